@@ -26,21 +26,21 @@ type workload struct {
 }
 
 // String returns a short description.
-func (f *workload) String() string {
-	text := fmt.Sprintf("%6d files, ", f.files)
+func (w *workload) String() string {
+	text := fmt.Sprintf("%6d files, ", w.files)
 	switch {
-	case f.otlp != nil:
-		return f.otlp.String()
-	case f.isIdle():
+	case w.otlp != nil:
+		return w.otlp.String()
+	case w.isIdle():
 		return text + "idle"
-	case f.burst > 0:
-		return text + fmt.Sprintf("%d lines each at once", f.burst)
+	case w.burst > 0:
+		return text + fmt.Sprintf("%d lines each at once", w.burst)
 	}
-	return text + fmt.Sprintf("%d lines/s", f.rate)
+	return text + fmt.Sprintf("%d lines/s", w.rate)
 }
 
 // isIdle reports whether the workload produces no data.
-func (f *workload) isIdle() bool { return f.rate == 0 && f.burst == 0 && f.otlp == nil }
+func (w *workload) isIdle() bool { return w.rate == 0 && w.burst == 0 && w.otlp == nil }
 
 // logScenarios returns the scenarios for logs.
 func logScenarios() []scenario {

@@ -134,18 +134,18 @@ func (p plan) takeSnapshot(agent, generator *exec.Cmd) (r snapshot, err error) {
 }
 
 // readClocks reads the CPU times of the processes and the machine.
-func (r *snapshot) readClocks(agent, generator *exec.Cmd) (err error) {
-	r.at = time.Now()
-	if r.agentCPU, err = readCPUSeconds(agent.Process.Pid); err != nil {
+func (s *snapshot) readClocks(agent, generator *exec.Cmd) (err error) {
+	s.at = time.Now()
+	if s.agentCPU, err = readCPUSeconds(agent.Process.Pid); err != nil {
 		return err
 	}
-	if r.testbedCPU, err = readCPUSeconds(generator.Process.Pid); err != nil {
+	if s.testbedCPU, err = readCPUSeconds(generator.Process.Pid); err != nil {
 		return err
 	}
-	if r.ownCPU, err = readCPUSeconds(os.Getpid()); err != nil {
+	if s.ownCPU, err = readCPUSeconds(os.Getpid()); err != nil {
 		return err
 	}
-	r.machine, err = readMachineCPU()
+	s.machine, err = readMachineCPU()
 	return err
 }
 

@@ -76,19 +76,19 @@ type panickingLog struct {
 }
 
 func (panickingLog) Enabled(_ context.Context, l slog.Level) bool { return l == slog.LevelWarn }
-func (h panickingLog) WithGroup(string) slog.Handler              { return h }
+func (l panickingLog) WithGroup(string) slog.Handler              { return l }
 
-func (h panickingLog) WithAttrs(attrs []slog.Attr) slog.Handler {
+func (l panickingLog) WithAttrs(attrs []slog.Attr) slog.Handler {
 	for _, a := range attrs {
 		if a.Key == "component" {
-			h.component = a.Value.String()
+			l.component = a.Value.String()
 		}
 	}
-	return h
+	return l
 }
 
-func (h panickingLog) Handle(_ context.Context, r slog.Record) error {
-	if _, again := h.panicked.LoadOrStore(h.component, true); !again && slices.Contains(writerIDs, h.component) {
+func (l panickingLog) Handle(_ context.Context, r slog.Record) error {
+	if _, again := l.panicked.LoadOrStore(l.component, true); !again && slices.Contains(writerIDs, l.component) {
 		panic("injected at: " + r.Message)
 	}
 	return nil

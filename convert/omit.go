@@ -69,8 +69,8 @@ var (
 
 // pruneNode removes the omission from n, the value of the setting name, which is nested in depth
 // mappings. It returns the number of enclosing elements that must be removed too.
-func (c *pruner) pruneNode(n *yaml.Node, name string, depth int) (outerLevels int) {
-	if outerLevels, done := c.results[n]; done {
+func (p *pruner) pruneNode(n *yaml.Node, name string, depth int) (outerLevels int) {
+	if outerLevels, done := p.results[n]; done {
 		return outerLevels
 	}
 	size := 1
@@ -87,26 +87,26 @@ func (c *pruner) pruneNode(n *yaml.Node, name string, depth int) (outerLevels in
 		if slices.Contains(freeFormSettings, name) {
 			below = 0
 		}
-		levels := c.pruneNode(value, name, below)
-		if levels == 0 && (c.isErrorNode(key) || c.isErrorNode(value)) {
-			levels = c.levels + countLevelsToBlock(n, key, depth)
+		levels := p.pruneNode(value, name, below)
+		if levels == 0 && (p.isErrorNode(key) || p.isErrorNode(value)) {
+			levels = p.levels + countLevelsToBlock(n, key, depth)
 		}
 		if levels == 1 {
-			c.removed = description
+			p.removed = description
 			continue
 		}
 		rest = append(rest, part...)
 		outerLevels = max(outerLevels, levels-1)
 	}
 	n.Content = rest
-	c.results[n] = outerLevels
+	p.results[n] = outerLevels
 	return outerLevels
 }
 
 // isErrorNode reports whether n is the leaf at the position of the error.
-func (c *pruner) isErrorNode(n *yaml.Node) bool {
-	from, _ := c.lines.locateNode(n)
-	return len(n.Content) == 0 && from == c.pos
+func (p *pruner) isErrorNode(n *yaml.Node) bool {
+	from, _ := p.lines.locateNode(n)
+	return len(n.Content) == 0 && from == p.pos
 }
 
 // countLevelsToBlock returns the number of levels from the element of n that starts with first to

@@ -28,22 +28,22 @@ const (
 const maxUntried = 3
 
 // examineConflicts searches until no piece is left to examine. It reports whether there were any.
-func (x *sideQueue) examineConflicts(ctx context.Context) (found bool) {
-	for round := 0; ctx.Err() == nil && x.e.Failures() == 0; round++ {
-		x.fillBuffer()
-		unexamined, suspected := x.listUntried(x.buffer, x.e.maxRequestItems())
+func (sq *sideQueue) examineConflicts(ctx context.Context) (found bool) {
+	for round := 0; ctx.Err() == nil && sq.e.Failures() == 0; round++ {
+		sq.fillBuffer()
+		unexamined, suspected := sq.listUntried(sq.buffer, sq.e.maxRequestItems())
 		p := slices.Concat(unexamined, suspected)
 		if len(p) == 0 {
 			break
 		}
-		s, _ := x.e.newSearch(ctx, &responseStreak{lost: true, ends: x.possibleEnds(p)})
-		s.trySpend = x.e.conflicts.examineLimiter.Allow
+		s, _ := sq.e.newSearch(ctx, &responseStreak{lost: true, ends: sq.possibleEnds(p)})
+		s.trySpend = sq.e.conflicts.examineLimiter.Allow
 		s.tryPieces(unexamined)
 		if len(suspected) > 0 { // the first series is also sent alone, so they take turns
 			first := round % len(suspected)
 			s.catchUp(slices.Concat(suspected[first:], suspected[:first]))
 		}
-		x.finishExamination(p, s, suspected...)
+		sq.finishExamination(p, s, suspected...)
 		if found = true; len(s.unsettled) > 0 {
 			break
 		}
@@ -53,33 +53,33 @@ func (x *sideQueue) examineConflicts(ctx context.Context) (found bool) {
 
 // finishExamination applies the result of s for p, which has the oldest pieces of some series. The
 // pieces in walked were not rejected alone.
-func (x *sideQueue) finishExamination(p []Piece, s *search, walked ...Piece) {
+func (sq *sideQueue) finishExamination(p []Piece, s *search, walked ...Piece) {
 	if len(p) == 0 {
 		return
 	}
-	x.e.dropRejected(s)
-	x.settleExamined(p, s, seriesOf(walked), time.Now())
-	x.buffer.removeOldest(p)
-	x.ackSettled(p, append(s.unsettled, s.failing...))
+	sq.e.dropRejected(s)
+	sq.settleExamined(p, s, seriesOf(walked), time.Now())
+	sq.buffer.removeOldest(p)
+	sq.ackSettled(p, append(s.unsettled, s.failing...))
 }
 
 // requestExamination marks the diverted series of p as possibly in conflict.
-func (x *seriesTracker) requestExamination(p []Piece) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (t *seriesTracker) requestExamination(p []Piece) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, q := range p {
-		if m := x.states[q.Series]; m != nil && m.diverted && !m.conflict.suspected {
+		if m := t.states[q.Series]; m != nil && m.diverted && !m.conflict.suspected {
 			m.conflict.unexamined = true
 		}
 	}
 }
 
 // listUntried returns the oldest piece of up to limit series that examineConflicts has to send.
-func (x *seriesTracker) listUntried(h pieceBuffer, limit int) (unexamined, suspected []Piece) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (t *seriesTracker) listUntried(h pieceBuffer, limit int) (unexamined, suspected []Piece) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for series, p := range h.series {
-		m := x.states[series]
+		m := t.states[series]
 		switch c := &m.conflict; {
 		case c.unexamined:
 			unexamined = append(unexamined, p[0])
@@ -98,31 +98,31 @@ func (x *seriesTracker) listUntried(h pieceBuffer, limit int) (unexamined, suspe
 }
 
 // settleExamined updates the series states for finishExamination.
-func (x *seriesTracker) settleExamined(p []Piece, s *search, walked map[uint64]bool, now time.Time) {
-	x.applySearch(p, s, now)
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (t *seriesTracker) settleExamined(p []Piece, s *search, walked map[uint64]bool, now time.Time) {
+	t.applySearch(p, s, now)
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, r := range s.rejected {
 		for _, q := range r.pieces {
-			m, ends := x.states[q.Series], s.ends[q.Series]
+			m, ends := t.states[q.Series], s.ends[q.Series]
 			c := &m.conflict
-			isInherited := q.Time < x.started && !c.suspected && m.outOfOrder < secondWriterThreshold
+			isInherited := q.Time < t.started && !c.suspected && m.outOfOrder < secondWriterThreshold
 			switch mayBeOwn := r.response.Blame == OutOfOrder && (isInherited || len(ends) > 0 && slices.Max(ends) > q.Time); {
 			case !r.response.Conflict:
 				c.unexamined, c.suspected = false, false
 			case mayBeOwn: // this node's own request may be the cause of the rejection
 				m.ends = ends
 			case !walked[q.Series]:
-				c.unexamined, c.suspected, c.rejected, x.suspects = false, true, s.now, true
+				c.unexamined, c.suspected, c.rejected, t.suspects = false, true, s.now, true
 			}
 			c.walked = c.untried && m.waiting > 0
 		}
 	}
 	for series := range seriesOf(append(s.accepted, s.failing)...) {
-		m := x.states[series]
+		m := t.states[series]
 		m.conflict, m.retryAt = seriesConflict{}, now
 	}
 	for series := range seriesOf(s.accepted...) {
-		x.states[series].rejections = 0 // its other pieces need no budget
+		t.states[series].rejections = 0 // its other pieces need no budget
 	}
 }

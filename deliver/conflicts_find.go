@@ -187,11 +187,11 @@ func (e *Endpoint) confirmConflict(q Piece, a Answer) {
 // evictConflicts drops obsolete pieces, which were diverted before the second writer of their group
 // was found, or were overtaken by a newer piece. The later pieces of these series are sent at once.
 // The result reports whether any piece was dropped.
-func (x *sideQueue) evictConflicts() bool {
+func (sq *sideQueue) evictConflicts() bool {
 	var obsolete []Piece
-	for series, p := range x.buffer.series {
-		until, _ := x.e.conflicts.findEnd(p[0].Group)
-		if until = max(until, x.findObsolete(series)); until > 0 && p[0].Time <= until {
+	for series, p := range sq.buffer.series {
+		until, _ := sq.e.conflicts.findEnd(p[0].Group)
+		if until = max(until, sq.findObsolete(series)); until > 0 && p[0].Time <= until {
 			old, _ := splitAt(p, until)
 			obsolete = append(obsolete, old...)
 		}
@@ -199,14 +199,14 @@ func (x *sideQueue) evictConflicts() bool {
 	if len(obsolete) == 0 {
 		return false
 	}
-	x.e.signal.Dropped(x.joinBySeries(obsolete, x.laneOf), "http_400")
-	x.buffer.removeOldest(obsolete)
-	x.releaseSeries(obsolete)
+	sq.e.signal.Dropped(sq.joinBySeries(obsolete, sq.laneOf), "http_400")
+	sq.buffer.removeOldest(obsolete)
+	sq.releaseSeries(obsolete)
 	var open []Piece // in the same records
 	for series := range seriesOf(obsolete) {
-		open = append(open, x.buffer.series[series]...)
+		open = append(open, sq.buffer.series[series]...)
 	}
-	x.buffer.removeOldest(open)
-	x.ackSettled(slices.Concat(obsolete, open), open)
+	sq.buffer.removeOldest(open)
+	sq.ackSettled(slices.Concat(obsolete, open), open)
 	return true
 }

@@ -36,31 +36,31 @@ const (
 )
 
 // probeSuspects probes the series that are due. It reports whether one has recovered.
-func (x *sideQueue) probeSuspects(ctx context.Context) (recovered bool) {
-	if x.e.Failures() > 0 || !x.hasProbeCredit() {
+func (sq *sideQueue) probeSuspects(ctx context.Context) (recovered bool) {
+	if sq.e.Failures() > 0 || !sq.hasProbeCredit() {
 		return false
 	}
-	s, _ := x.e.newSearch(ctx, &responseStreak{lost: true})
-	limiter, paid := x.e.conflicts.seriesLimiter, 0
+	s, _ := sq.e.newSearch(ctx, &responseStreak{lost: true})
+	limiter, paid := sq.e.conflicts.seriesLimiter, 0
 	s.trySpend = func() bool {
 		switch {
 		case len(s.accepted) > 0:
-			return x.e.conflicts.examineLimiter.Allow()
-		case !x.spendProbeCredit():
+			return sq.e.conflicts.examineLimiter.Allow()
+		case !sq.spendProbeCredit():
 			return false
 		case limiter.Allow():
 			paid++
 			return true
 		}
-		return x.e.conflicts.steadyLimiter.Allow()
+		return sq.e.conflicts.steadyLimiter.Allow()
 	}
 	send, requests := s.send, 0
 	s.send = func(p []Piece) Answer { requests++; return send(p) }
-	p := s.probeSeries(x.listSuspects(x.buffer))
+	p := s.probeSeries(sq.listSuspects(sq.buffer))
 	if requests > paid && len(s.accepted) == 0 { // later probes make up for these requests
 		limiter.ReserveN(time.Now(), min(requests-paid, probeBurst))
 	}
-	x.finishExamination(p, s)
+	sq.finishExamination(p, s)
 	return len(s.accepted) > 0
 }
 
@@ -120,45 +120,45 @@ func (s *search) probeOneSeries(p []Piece) (a Answer, jumped bool) {
 
 // listSuspects returns the waiting pieces of the suspected series, the least recently rejected first.
 // It leaves out a series for which this node's own request may be the cause of a rejection.
-func (x *seriesTracker) listSuspects(h pieceBuffer) (list [][]Piece) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (t *seriesTracker) listSuspects(h pieceBuffer) (list [][]Piece) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for series, p := range h.series {
-		if m := x.states[series]; m.conflict.suspected && !m.conflict.untried && len(m.ends) == 0 {
+		if m := t.states[series]; m.conflict.suspected && !m.conflict.untried && len(m.ends) == 0 {
 			list = append(list, p)
 		}
 	}
 	slices.SortFunc(list, func(p, q []Piece) int {
 		a, b := p[0].Series, q[0].Series
-		return cmp.Or(cmp.Compare(x.states[a].conflict.rejected, x.states[b].conflict.rejected), cmp.Compare(a, b))
+		return cmp.Or(cmp.Compare(t.states[a].conflict.rejected, t.states[b].conflict.rejected), cmp.Compare(a, b))
 	})
 	return list
 }
 
 // earnProbeCredit allows probes for p, which was rejected with a conflict.
-func (x *seriesTracker) earnProbeCredit(p []Piece, now time.Time) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (t *seriesTracker) earnProbeCredit(p []Piece, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	n := 0
 	for _, q := range p {
-		c := &x.ensureStateLocked(q.Series).conflict
+		c := &t.ensureStateLocked(q.Series).conflict
 		if c.since = cmp.Or(c.since, now.UnixMilli()); now.Sub(time.UnixMilli(c.since)) >= probeDelay {
 			n++
 		}
 	}
-	x.probeCredit = min(probeBurst, x.probeCredit+max((n+1)/2, min(n, minProbes)))
+	t.probeCredit = min(probeBurst, t.probeCredit+max((n+1)/2, min(n, minProbes)))
 }
 
-func (x *seriesTracker) hasProbeCredit() bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.probeCredit > 0
+func (t *seriesTracker) hasProbeCredit() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.probeCredit > 0
 }
 
-func (x *seriesTracker) spendProbeCredit() bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	had := x.probeCredit > 0
-	x.probeCredit = max(0, x.probeCredit-1)
+func (t *seriesTracker) spendProbeCredit() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	had := t.probeCredit > 0
+	t.probeCredit = max(0, t.probeCredit-1)
 	return had
 }

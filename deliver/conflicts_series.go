@@ -76,12 +76,12 @@ func (e *Endpoint) dropPartlyStored(ctx context.Context, p []Piece, j job, a Ans
 }
 
 // findDue returns the index of the piece whose series has been due for the longest time, or -1.
-func (x *seriesTracker) findDue(p []Piece, now time.Time) int {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (t *seriesTracker) findDue(p []Piece, now time.Time) int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	index := -1
 	for i, q := range p {
-		if m := x.states[q.Series]; m != nil && m.waiting == 0 && !m.retryAt.After(now) {
+		if m := t.states[q.Series]; m != nil && m.waiting == 0 && !m.retryAt.After(now) {
 			index, now = i, m.retryAt
 		}
 	}
@@ -89,38 +89,38 @@ func (x *seriesTracker) findDue(p []Piece, now time.Time) int {
 }
 
 // postponeRetry doubles the time until a series is due again.
-func (x *seriesTracker) postponeRetry(series uint64, now time.Time) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	m := x.ensureStateLocked(series)
+func (t *seriesTracker) postponeRetry(series uint64, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m := t.ensureStateLocked(series)
 	m.backoff = min(2*m.backoff, maxSeriesBackoff)
 	m.retryAt = now.Add(m.backoff)
 }
 
 // recordCause records whether the latest rejection of a series has shown a second writer.
-func (x *seriesTracker) recordCause(series uint64, conflict bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if m := x.states[series]; m != nil {
-		m.conflict.suspected, m.conflict.unexamined, x.suspects = conflict, false, x.suspects || conflict
+func (t *seriesTracker) recordCause(series uint64, conflict bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if m := t.states[series]; m != nil {
+		m.conflict.suspected, m.conflict.unexamined, t.suspects = conflict, false, t.suspects || conflict
 	}
 }
 
 // mayHaveSuspects is a cheap check before records are decoded.
-func (x *seriesTracker) mayHaveSuspects() bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.suspects = x.suspects && x.numDiverted > 0
-	return x.suspects
+func (t *seriesTracker) mayHaveSuspects() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.suspects = t.suspects && t.numDiverted > 0
+	return t.suspects
 }
 
 // partitionSuspected returns the pieces that may pass the waiting ones of their series, and the
 // others. Several pieces of a series may not, because a rejection would not concern them all.
-func (x *seriesTracker) partitionSuspected(p []Piece) (fresh, others []Piece) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (t *seriesTracker) partitionSuspected(p []Piece) (fresh, others []Piece) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	fresh, others = partition(p, func(q Piece) bool {
-		m := x.states[q.Series]
+		m := t.states[q.Series]
 		if m != nil && m.waiting == 0 {
 			m.conflict.untried = false
 		}
@@ -132,21 +132,21 @@ func (x *seriesTracker) partitionSuspected(p []Piece) (fresh, others []Piece) {
 }
 
 // endConflicts records that the receiver has accepted p ahead of the waiting pieces.
-func (x *seriesTracker) endConflicts(p []Piece) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (t *seriesTracker) endConflicts(p []Piece) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, q := range p {
-		m := x.ensureStateLocked(q.Series)
+		m := t.ensureStateLocked(q.Series)
 		if m.conflict.obsolete = q.Time; m.diverted && m.waiting == 0 {
 			m.diverted, m.rejections = false, 0
-			x.numDiverted--
+			t.numDiverted--
 		}
 	}
 }
 
 // findObsolete returns the time up to which the waiting pieces of a series are obsolete, or 0.
-func (x *seriesTracker) findObsolete(series uint64) int64 {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.states[series].conflict.obsolete
+func (t *seriesTracker) findObsolete(series uint64) int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.states[series].conflict.obsolete
 }

@@ -27,8 +27,8 @@ type dispatcher struct {
 	limiter byteLimiter
 }
 
-// countLanes returns the number of lanes at the time when p was written.
-func (p queuedRecord) countLanes() int { return max(1, int(p.Lanes)) }
+// countLanes returns the number of lanes at the time when r was written.
+func (r queuedRecord) countLanes() int { return max(1, int(r.Lanes)) }
 
 // readRecord returns the next record to send, or false when ctx is done.
 func (d *dispatcher) readRecord(ctx context.Context) (p queuedRecord, ok bool) {

@@ -20,10 +20,10 @@ func newByteLimiter(limit int64) byteLimiter {
 
 // acquire waits until n bytes are available. A record larger than the limit is admitted alone. It
 // returns false if ctx is done first.
-func (r *byteLimiter) acquire(ctx context.Context, n int) bool {
-	for !r.tryAcquire(int64(n)) {
+func (l *byteLimiter) acquire(ctx context.Context, n int) bool {
+	for !l.tryAcquire(int64(n)) {
 		select {
-		case <-r.freed:
+		case <-l.freed:
 		case <-ctx.Done():
 			return false
 		}
@@ -31,20 +31,20 @@ func (r *byteLimiter) acquire(ctx context.Context, n int) bool {
 	return true
 }
 
-func (r *byteLimiter) tryAcquire(n int64) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.limit > 0 && r.used > 0 && r.used+n > r.limit {
+func (l *byteLimiter) tryAcquire(n int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.limit > 0 && l.used > 0 && l.used+n > l.limit {
 		return false
 	}
-	r.used += n
+	l.used += n
 	return true
 }
 
 // release frees n bytes.
-func (r *byteLimiter) release(n int) {
-	r.mu.Lock()
-	r.used -= int64(n)
-	r.mu.Unlock()
-	notify(r.freed)
+func (l *byteLimiter) release(n int) {
+	l.mu.Lock()
+	l.used -= int64(n)
+	l.mu.Unlock()
+	notify(l.freed)
 }

@@ -61,8 +61,8 @@ func WarnOrphanedQueues(disk vfs.FS, root string, used []Place, log *slog.Logger
 }
 
 // endpointName returns the name that an endpoint needs to adopt the queue.
-func (s orphanedQueue) endpointName() string {
-	name := strings.TrimSuffix(path.Base(s.dir), sideQueueSuffix)
+func (q orphanedQueue) endpointName() string {
+	name := strings.TrimSuffix(path.Base(q.dir), sideQueueSuffix)
 	if plain, err := url.PathUnescape(name); err == nil {
 		return plain
 	}

@@ -173,23 +173,23 @@ type responseStreak struct {
 }
 
 // add counts a response. It reports whether that was the last attempt.
-func (v *responseStreak) add(a Answer) (last bool) {
-	if a.Outcome != v.outcome {
-		*v = responseStreak{outcome: a.Outcome, resent: v.resent, lost: v.lost, ends: v.ends}
+func (s *responseStreak) add(a Answer) (last bool) {
+	if a.Outcome != s.outcome {
+		*s = responseStreak{outcome: a.Outcome, resent: s.resent, lost: s.lost, ends: s.ends}
 	}
-	v.lost = v.lost || a.Outcome == Failed
+	s.lost = s.lost || a.Outcome == Failed
 	if !a.Unheard {
-		v.responses++
+		s.responses++
 	}
-	return a.Tries > 0 && v.responses > a.Tries
+	return a.Tries > 0 && s.responses > a.Tries
 }
 
 const failuresBeforeSearch = 5
 
 // searchIsDue reports whether to look for the pieces that the receiver does not accept: at the
 // first rejection, or after some failures, and then less and less often.
-func (v *responseStreak) searchIsDue() bool {
-	return v.outcome == Refused && v.searches == 0 || v.responses >= failuresBeforeSearch<<min(v.searches, 20)
+func (s *responseStreak) searchIsDue() bool {
+	return s.outcome == Refused && s.searches == 0 || s.responses >= failuresBeforeSearch<<min(s.searches, 20)
 }
 
 // postGated waits at the gate and sends b once. The error is that of ctx.

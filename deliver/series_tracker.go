@@ -68,55 +68,55 @@ func divertThreshold(b Blame) int {
 }
 
 // hasDiverted reports whether any series is diverted.
-func (x *seriesTracker) hasDiverted() bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.numDiverted > 0
+func (t *seriesTracker) hasDiverted() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.numDiverted > 0
 }
 
 // releaseSeries records that p was dropped because of a conflict that concerns no single series.
 // Its series return to their lanes, at once or when their later pieces are sent.
-func (x *seriesTracker) releaseSeries(p []Piece) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (t *seriesTracker) releaseSeries(p []Piece) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for series, n := range countBySeries(p) {
-		m := x.states[series]
+		m := t.states[series]
 		*m = seriesState{waiting: m.waiting - n, diverted: m.diverted, rejectedAt: m.rejectedAt, backoff: minSeriesBackoff, conflict: m.conflict}
 		if m.waiting == 0 && m.diverted {
 			m.diverted = false
-			x.numDiverted--
+			t.numDiverted--
 		}
 	}
 }
 
 // ensureStateLocked returns the state of a series, which it creates if necessary.
-func (x *seriesTracker) ensureStateLocked(series uint64) *seriesState {
-	m := x.states[series]
+func (t *seriesTracker) ensureStateLocked(series uint64) *seriesState {
+	m := t.states[series]
 	if m == nil {
 		m = &seriesState{}
-		x.states[series] = m
+		t.states[series] = m
 	}
 	return m
 }
 
 // setDivertedLocked marks a series as diverted and schedules its first retry.
-func (x *seriesTracker) setDivertedLocked(m *seriesState, now time.Time) {
+func (t *seriesTracker) setDivertedLocked(m *seriesState, now time.Time) {
 	if !m.diverted {
 		m.diverted, m.backoff, m.retryAt, m.conflict = true, minSeriesBackoff, now.Add(minSeriesBackoff), seriesConflict{}
-		x.numDiverted++
+		t.numDiverted++
 	}
 }
 
 // recordRejection records that pieces of a series were rejected alone. It reports whether this is
 // the first rejection within seriesStateTTL. With atOnce the series is diverted without a second
 // rejection.
-func (x *seriesTracker) recordRejection(series uint64, b Blame, atOnce bool, now time.Time) (isNew bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.states[series] == nil && len(x.states) >= maxTrackedSeries {
+func (t *seriesTracker) recordRejection(series uint64, b Blame, atOnce bool, now time.Time) (isNew bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.states[series] == nil && len(t.states) >= maxTrackedSeries {
 		return false
 	}
-	m := x.ensureStateLocked(series)
+	m := t.ensureStateLocked(series)
 	if b == OutOfOrder && m.diverted && m.sendsSingly() {
 		return false // expected: an earlier process has sent the piece
 	}
@@ -126,29 +126,29 @@ func (x *seriesTracker) recordRejection(series uint64, b Blame, atOnce bool, now
 	m.rejectedAt = now
 	m.unsure = m.unsure || b == OutOfOrder
 	if m.rejections++; m.rejections >= divertThreshold(b) || atOnce && b != TooOld {
-		x.setDivertedLocked(m, now)
+		t.setDivertedLocked(m, now)
 	}
 	return isNew
 }
 
 // setDiverted marks the series of p as diverted. s is the search that did not settle them.
-func (x *seriesTracker) setDiverted(p []Piece, s *search, now time.Time) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (t *seriesTracker) setDiverted(p []Piece, s *search, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for series := range seriesOf(p) {
-		m := x.ensureStateLocked(series)
+		m := t.ensureStateLocked(series)
 		m.ends, m.unsure = s.ends[series], m.unsure || s.uneven
-		x.setDivertedLocked(m, now)
+		t.setDivertedLocked(m, now)
 	}
 }
 
 // restorePiece accounts for a piece that an earlier process has diverted.
-func (x *seriesTracker) restorePiece(q Piece, lane uint16, ends []int64, now time.Time) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	m := x.ensureStateLocked(q.Series)
+func (t *seriesTracker) restorePiece(q Piece, lane uint16, ends []int64, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m := t.ensureStateLocked(q.Series)
 	m.waiting++
-	x.setDivertedLocked(m, now)
+	t.setDivertedLocked(m, now)
 	// An end shows that several pieces were sent at once, so the series was not unsure then.
 	m.ends, m.unsure = ends, len(ends) == 0 && (m.unsure || lane&unsureLane != 0)
 	if lane&secondWriterLane != 0 {
@@ -156,7 +156,7 @@ func (x *seriesTracker) restorePiece(q Piece, lane uint16, ends []int64, now tim
 	}
 	m.conflict.unexamined, m.conflict.untried = lane&conflictLane != 0, true
 	m.conflict.suspected = lane&suspectLane != 0
-	x.suspects = x.suspects || m.conflict.suspected
+	t.suspects = t.suspects || m.conflict.suspected
 	if lane&rejectedLane != 0 {
 		m.rejections, m.rejectedAt = divertThreshold(Unnamed), now
 	}
@@ -164,11 +164,11 @@ func (x *seriesTracker) restorePiece(q Piece, lane uint16, ends []int64, now tim
 
 // partitionDiverted returns the pieces of diverted series, which it counts as waiting, and the
 // others. tried is true if p was rejected with a conflict.
-func (x *seriesTracker) partitionDiverted(p []Piece, tried bool) (diverted, others []Piece) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (t *seriesTracker) partitionDiverted(p []Piece, tried bool) (diverted, others []Piece) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, q := range p {
-		if m := x.states[q.Series]; m != nil && m.diverted {
+		if m := t.states[q.Series]; m != nil && m.diverted {
 			m.waiting++
 			m.conflict.untried = m.conflict.untried || !tried
 			diverted = append(diverted, q)
@@ -180,10 +180,10 @@ func (x *seriesTracker) partitionDiverted(p []Piece, tried bool) (diverted, othe
 }
 
 // laneOf returns the lane for pieces of a series.
-func (x *seriesTracker) laneOf(series uint64) (lane uint16) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	m := x.states[series]
+func (t *seriesTracker) laneOf(series uint64) (lane uint16) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m := t.states[series]
 	if m.rejections > 0 {
 		lane |= rejectedLane
 	}
@@ -204,11 +204,11 @@ func (x *seriesTracker) laneOf(series uint64) (lane uint16) {
 
 // advanceMarkers sets markedEnd from p, which has one piece of each series. It returns the pieces
 // that changed it and so need a marker.
-func (x *seriesTracker) advanceMarkers(p []Piece) (list []Piece) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (t *seriesTracker) advanceMarkers(p []Piece) (list []Piece) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, q := range p {
-		if m := x.states[q.Series]; m.markedEnd != q.Time {
+		if m := t.states[q.Series]; m.markedEnd != q.Time {
 			m.markedEnd = q.Time
 			list = append(list, q)
 		}
@@ -219,26 +219,26 @@ func (x *seriesTracker) advanceMarkers(p []Piece) (list []Piece) {
 // listDue returns the pieces of h to retry now. They belong to at most maxSeries due series, or
 // fewer once limit pieces are reached. Series that were never rejected alone come first: they were
 // diverted only because others made the receiver fail, or because a search ended early.
-func (x *seriesTracker) listDue(h pieceBuffer, maxSeries, limit int, now time.Time) (p []Piece) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	isLater := func(series uint64) bool { return len(h.series[series]) == 0 || x.states[series].retryAt.After(now) }
-	list := slices.DeleteFunc(x.candidates, isLater)
+func (t *seriesTracker) listDue(h pieceBuffer, maxSeries, limit int, now time.Time) (p []Piece) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	isLater := func(series uint64) bool { return len(h.series[series]) == 0 || t.states[series].retryAt.After(now) }
+	list := slices.DeleteFunc(t.candidates, isLater)
 	if len(list) < maxSeries { // sorting all series for each request would cost more than the request
 		list = slices.DeleteFunc(slices.Collect(maps.Keys(h.series)), isLater)
 	}
 	slices.SortFunc(list, func(a, b uint64) int {
-		m, o := x.states[a], x.states[b]
+		m, o := t.states[a], t.states[b]
 		return cmp.Or(min(m.rejections, 1)-min(o.rejections, 1), m.retryAt.Compare(o.retryAt), cmp.Compare(a, b))
 	})
-	x.candidates = list[:min(len(list), max(2*maxSeries, 256))]
+	t.candidates = list[:min(len(list), max(2*maxSeries, 256))]
 	for _, series := range list[:min(maxSeries, len(list))] {
 		if limit <= 0 {
 			break
 		}
 		limit -= len(h.series[series])
 		for i, q := range h.series[series] {
-			if !x.states[series].canSend(q, i) {
+			if !t.states[series].canSend(q, i) {
 				break
 			}
 			p = append(p, q)
@@ -251,18 +251,18 @@ func (x *seriesTracker) listDue(h pieceBuffer, maxSeries, limit int, now time.Ti
 // canSend reports whether q may follow n pieces of its series in one request. While the series is
 // unsure, pieces are sent singly until one is accepted: if the response to several were lost, the
 // end of the receiver's data could not be determined.
-func (m *seriesState) canSend(q Piece, n int) bool {
-	return n == 0 || !m.sendsSingly() && (len(m.ends) == 0 || q.Time <= m.ends[len(m.ends)-1])
+func (s *seriesState) canSend(q Piece, n int) bool {
+	return n == 0 || !s.sendsSingly() && (len(s.ends) == 0 || q.Time <= s.ends[len(s.ends)-1])
 }
 
 // sendsSingly reports whether pieces of the series are sent one by one.
-func (m *seriesState) sendsSingly() bool { return m.unsure && m.outOfOrder < secondWriterThreshold }
+func (s *seriesState) sendsSingly() bool { return s.unsure && s.outOfOrder < secondWriterThreshold }
 
 // isNeverRejected reports whether none of the series in p was ever rejected alone.
-func (x *seriesTracker) isNeverRejected(p []Piece) bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return !slices.ContainsFunc(p, func(q Piece) bool { return x.states[q.Series].rejections > 0 })
+func (t *seriesTracker) isNeverRejected(p []Piece) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return !slices.ContainsFunc(p, func(q Piece) bool { return t.states[q.Series].rejections > 0 })
 }
 
 // countBySeries returns how many pieces each series has in p.
@@ -276,12 +276,12 @@ func countBySeries(p []Piece) map[uint64]int {
 
 // outOfOrderCounts returns the number of consecutive out-of-order pieces for each series of p that
 // has enough of them to indicate a second writer.
-func (x *seriesTracker) outOfOrderCounts(p []Piece) map[uint64]int {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (t *seriesTracker) outOfOrderCounts(p []Piece) map[uint64]int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	outOfOrder := map[uint64]int{}
 	for _, q := range p {
-		if n := x.states[q.Series].outOfOrder; n >= secondWriterThreshold {
+		if n := t.states[q.Series].outOfOrder; n >= secondWriterThreshold {
 			outOfOrder[q.Series] = n
 		}
 	}
@@ -289,12 +289,12 @@ func (x *seriesTracker) outOfOrderCounts(p []Piece) map[uint64]int {
 }
 
 // possibleEnds returns, for each series in p, the times at which the receiver's data may end.
-func (x *seriesTracker) possibleEnds(p []Piece) map[uint64][]int64 {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (t *seriesTracker) possibleEnds(p []Piece) map[uint64][]int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	ends := map[uint64][]int64{}
 	for _, q := range p {
-		if m := x.states[q.Series]; len(m.ends) > 0 {
+		if m := t.states[q.Series]; len(m.ends) > 0 {
 			ends[q.Series] = m.ends
 		}
 	}
@@ -303,18 +303,18 @@ func (x *seriesTracker) possibleEnds(p []Piece) map[uint64][]int64 {
 
 // applySearch records the result of s for p. A series with an accepted piece and no waiting pieces
 // returns to its lane. A series without progress backs off, unless the search did not reach it.
-func (x *seriesTracker) applySearch(p []Piece, s *search, now time.Time) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (t *seriesTracker) applySearch(p []Piece, s *search, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, q := range s.failing {
-		m := x.states[q.Series]
+		m := t.states[q.Series]
 		m.rejections = max(1, m.rejections) // a failure counts as a rejection
 	}
 	accepted, unsent, outOfOrder := seriesOf(s.accepted...), seriesOf(s.unsent), s.countOutOfOrder()
 	open := countBySeries(append(s.unsettled[:len(s.unsettled):len(s.unsettled)], s.failing...))
 	all := countBySeries(p)
 	for series, n := range all {
-		m := x.states[series]
+		m := t.states[series]
 		sentSingly := m.sendsSingly()
 		m.waiting -= n - open[series]
 		m.outOfOrder += outOfOrder[series]
@@ -328,7 +328,7 @@ func (x *seriesTracker) applySearch(p []Piece, s *search, now time.Time) {
 		switch {
 		case accepted[series] && m.waiting == 0:
 			m.diverted, m.rejections = false, 0
-			x.numDiverted--
+			t.numDiverted--
 		case sentSingly && accepted[series], unsent[series] && len(all) > 1:
 			continue // it is still due
 		case sentSingly && outOfOrder[series] > 0:
@@ -344,34 +344,34 @@ func (x *seriesTracker) applySearch(p []Piece, s *search, now time.Time) {
 }
 
 // recountWaiting sets the numbers of waiting pieces from h, which must hold all of them.
-func (x *seriesTracker) recountWaiting(h pieceBuffer) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for series, m := range x.states {
+func (t *seriesTracker) recountWaiting(h pieceBuffer) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for series, m := range t.states {
 		m.waiting = len(h.series[series])
 	}
 }
 
 // removeWaiting stops counting p as waiting.
-func (x *seriesTracker) removeWaiting(p []Piece) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (t *seriesTracker) removeWaiting(p []Piece) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, q := range p {
-		x.states[q.Series].waiting--
+		t.states[q.Series].waiting--
 	}
 }
 
 // expireStates removes the idle series that have had no rejection for seriesStateTTL.
-func (x *seriesTracker) expireStates(now time.Time) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for series, m := range x.states {
+func (t *seriesTracker) expireStates(now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for series, m := range t.states {
 		if m.waiting > 0 || now.Sub(m.rejectedAt) < seriesStateTTL || m.diverted && m.retryAt.After(now) {
 			continue
 		}
 		if m.diverted {
-			x.numDiverted--
+			t.numDiverted--
 		}
-		delete(x.states, series)
+		delete(t.states, series)
 	}
 }

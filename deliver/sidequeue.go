@@ -85,65 +85,65 @@ const (
 	sentLane    = markerLane | rejectedLane // marker: the series was sent up to this piece
 )
 
-func (x *sideQueue) init(e *Endpoint) {
-	x.e, x.dir = e, e.cfg.Dir(e.cfg.Root)+sideQueueSuffix
-	x.states, x.started = map[uint64]*seriesState{}, time.Now().UnixMilli()
-	x.lastRound, x.done, x.opened = make(chan struct{}), make(chan struct{}), make(chan struct{})
-	x.arrived = make(chan struct{}, 1)
-	x.budget.capacity = sideBudget
-	x.ctx, x.stop = context.WithCancel(context.Background())
-	x.startLastRound = sync.OnceFunc(func() { close(x.lastRound) })
+func (sq *sideQueue) init(e *Endpoint) {
+	sq.e, sq.dir = e, e.cfg.Dir(e.cfg.Root)+sideQueueSuffix
+	sq.states, sq.started = map[uint64]*seriesState{}, time.Now().UnixMilli()
+	sq.lastRound, sq.done, sq.opened = make(chan struct{}), make(chan struct{}), make(chan struct{})
+	sq.arrived = make(chan struct{}, 1)
+	sq.budget.capacity = sideBudget
+	sq.ctx, sq.stop = context.WithCancel(context.Background())
+	sq.startLastRound = sync.OnceFunc(func() { close(sq.lastRound) })
 }
 
 // addSeries diverts the series of p and stores p, which s has not settled.
-func (x *sideQueue) addSeries(p []Piece, s *search) {
+func (sq *sideQueue) addSeries(p []Piece, s *search) {
 	if len(p) > 0 {
-		x.setDiverted(p, s, time.Now())
-		x.divertPieces(p)
-		x.markEnds(p, s.ends)
+		sq.setDiverted(p, s, time.Now())
+		sq.divertPieces(p)
+		sq.markEnds(p, s.ends)
 	}
 }
 
 // divertPieces stores the pieces of p that belong to diverted series, and returns the others.
-func (x *sideQueue) divertPieces(p []Piece) (others []Piece) { return x.divertTried(p, false) }
+func (sq *sideQueue) divertPieces(p []Piece) (others []Piece) { return sq.divertTried(p, false) }
 
 // divertTried is like divertPieces. tried is true if p was rejected with a conflict.
-func (x *sideQueue) divertTried(p []Piece, tried bool) (others []Piece) {
-	x.diverting.RLock()
-	defer x.diverting.RUnlock()
-	diverted, others := x.partitionDiverted(p, tried)
-	if x.appendPieces(diverted); len(diverted) > 0 && x.mayHaveSuspects() {
-		notify(x.arrived)
+func (sq *sideQueue) divertTried(p []Piece, tried bool) (others []Piece) {
+	sq.diverting.RLock()
+	defer sq.diverting.RUnlock()
+	diverted, others := sq.partitionDiverted(p, tried)
+	if sq.appendPieces(diverted); len(diverted) > 0 && sq.mayHaveSuspects() {
+		notify(sq.arrived)
 	}
 	return others
 }
 
 // run sends the waiting pieces until stop or startLastRound is called.
-func (x *sideQueue) run(s *supervise.Supervisor) {
-	ctx := supervise.NewContext(x.ctx, s)
-	defer close(x.done)
+func (sq *sideQueue) run(s *supervise.Supervisor) {
+	ctx := supervise.NewContext(sq.ctx, s)
+	defer close(sq.done)
 	ticker := time.NewTicker(minSeriesBackoff)
 	defer ticker.Stop()
 	for {
 		select {
 		case now := <-ticker.C:
-			if x.hasDiverted() {
-				x.resolveConflicts(ctx)
-				x.retryDue(ctx, time.Now())
-				x.compactQueue(now)
-				x.expireStates(now)
+			if sq.hasDiverted() {
+				sq.resolveConflicts(ctx)
+				sq.retryDue(ctx, time.Now())
+				sq.compactQueue(now)
+				sq.expireStates(now)
 			}
-			x.fillBuffer() // markers would count as waiting items until they are read
-		case <-x.arrived:
-			if x.resolveConflicts(ctx) {
-				x.retryDue(ctx, time.Now())
+			sq.fillBuffer() // markers would count as waiting items until they are read
+		case <-sq.arrived:
+			if sq.resolveConflicts(ctx) {
+				sq.retryDue(ctx, time.Now())
 			}
-		case <-x.lastRound:
-			x.fillBuffer()
-			x.budget.reset(lastRoundBudget)
+		case <-sq.lastRound:
+			sq.fillBuffer()
+			sq.budget.reset(lastRoundBudget)
 			ctx, cancel := context.WithTimeout(ctx, lastRoundTimeout)
 			defer cancel()
-			x.retryDue(ctx, time.Now().Add(maxSeriesBackoff))
+			sq.retryDue(ctx, time.Now().Add(maxSeriesBackoff))
 			return
 		case <-ctx.Done():
 			return
@@ -153,19 +153,19 @@ func (x *sideQueue) run(s *supervise.Supervisor) {
 
 // resolveConflicts settles the waiting pieces of series with a second writer, as far as that is
 // possible without the budget. It reports whether some series may be due now.
-func (x *sideQueue) resolveConflicts(ctx context.Context) bool {
-	for x.fillBuffer(); x.evictConflicts(); {
-		x.fillBuffer()
+func (sq *sideQueue) resolveConflicts(ctx context.Context) bool {
+	for sq.fillBuffer(); sq.evictConflicts(); {
+		sq.fillBuffer()
 	}
-	examined := x.examineConflicts(ctx)
-	return x.probeSuspects(ctx) || examined
+	examined := sq.examineConflicts(ctx)
+	return sq.probeSuspects(ctx) || examined
 }
 
 // maintainQueue syncs the queue from its creation until ctx is done.
-func (x *sideQueue) maintainQueue(ctx context.Context) {
+func (sq *sideQueue) maintainQueue(ctx context.Context) {
 	select {
-	case <-x.opened:
-		x.queue.Load().Run(ctx)
+	case <-sq.opened:
+		sq.queue.Load().Run(ctx)
 	case <-ctx.Done():
 	}
 }
@@ -173,13 +173,13 @@ func (x *sideQueue) maintainQueue(ctx context.Context) {
 // retryDue sends the buffered series that are due at now, within the budget. It starts with one
 // series and doubles the number while they are accepted, because series that were rejected for the
 // same reason often recover together.
-func (x *sideQueue) retryDue(ctx context.Context, now time.Time) {
-	if x.e.Failures() > 0 && now.Before(x.retryAt) {
+func (sq *sideQueue) retryDue(ctx context.Context, now time.Time) {
+	if sq.e.Failures() > 0 && now.Before(sq.retryAt) {
 		return // the lanes notice first when the receiver is back
 	}
-	x.freeRequests, x.candidates = freeRequestsPerRound, nil
+	sq.freeRequests, sq.candidates = freeRequestsPerRound, nil
 	for series := 1; ; {
-		switch x.retrySeries(ctx, series, now) {
+		switch sq.retrySeries(ctx, series, now) {
 		case nil:
 			series *= 2
 		case errPartlyAccepted:
@@ -198,30 +198,30 @@ var (
 
 // allowRequest reports whether a request for p may be sent. It charges the request to freeRequests
 // if no series of p was ever rejected, and otherwise to the budget.
-func (x *sideQueue) allowRequest(p []Piece) bool {
-	if x.freeRequests > 0 && x.isNeverRejected(p) {
-		x.freeRequests--
+func (sq *sideQueue) allowRequest(p []Piece) bool {
+	if sq.freeRequests > 0 && sq.isNeverRejected(p) {
+		sq.freeRequests--
 		return true
 	}
-	return x.budget.trySpend(time.Now())
+	return sq.budget.trySpend(time.Now())
 }
 
 // retrySeries sends up to the given number of series that are due at now.
-func (x *sideQueue) retrySeries(ctx context.Context, series int, now time.Time) error {
-	p := x.listDue(x.buffer, series, x.e.maxRequestItems(), now)
-	if len(p) == 0 || ctx.Err() != nil || !x.allowRequest(p) {
+func (sq *sideQueue) retrySeries(ctx context.Context, series int, now time.Time) error {
+	p := sq.listDue(sq.buffer, series, sq.e.maxRequestItems(), now)
+	if len(p) == 0 || ctx.Err() != nil || !sq.allowRequest(p) {
 		return errNoneDue
 	}
-	s, err := x.sendAndSearch(ctx, p)
+	s, err := sq.sendAndSearch(ctx, p)
 	if len(s.accepted) > 0 || len(p)-len(s.unsettled)-len(s.failing) >= minPiecesForRefund {
-		x.budget.refundRequest()
+		sq.budget.refundRequest()
 	}
-	x.applySearch(p, s, time.Now())
-	x.buffer.removeOldest(p)
-	x.ackSettled(p, append(s.unsettled, s.failing...))
+	sq.applySearch(p, s, time.Now())
+	sq.buffer.removeOldest(p)
+	sq.ackSettled(p, append(s.unsettled, s.failing...))
 	for _, r := range s.rejected {
 		if r.response.Conflict { // the budget alone cannot keep up with its new pieces
-			x.requestExamination(r.pieces)
+			sq.requestExamination(r.pieces)
 		}
 	}
 	if err == nil && len(s.unsettled)+len(s.failing)+len(s.rejected) > 0 {
@@ -238,24 +238,24 @@ const (
 
 // sendAndSearch sends p. If p is rejected and belongs to a single series, it searches for the
 // pieces that the receiver accepts.
-func (x *sideQueue) sendAndSearch(ctx context.Context, p []Piece) (*search, error) {
-	s := &search{now: time.Now().UnixMilli(), outOfOrderCounts: x.outOfOrderCounts(p), ends: x.possibleEnds(p), isolate: x.e.newIsolator()}
+func (sq *sideQueue) sendAndSearch(ctx context.Context, p []Piece) (*search, error) {
+	s := &search{now: time.Now().UnixMilli(), outOfOrderCounts: sq.outOfOrderCounts(p), ends: sq.possibleEnds(p), isolate: sq.e.newIsolator()}
 	spent := 0
 	s.send = func(q []Piece) Answer {
-		x.markSent(q)
-		return x.e.postWithRetries(ctx, s, q)
+		sq.markSent(q)
+		return sq.e.postWithRetries(ctx, s, q)
 	}
 	s.shouldStop = func() bool { return ctx.Err() != nil || spent >= maxRequestsPerSeries }
 	s.trySpend = func() bool {
 		spent++
-		return x.budget.trySpend(time.Now())
+		return sq.budget.trySpend(time.Now())
 	}
 	a, one := s.send(p), isOneSeries(p)
 	ambiguous := a.Outcome == Failed || a.Outcome == TooLarge // the cause may be p or the receiver
 	switch {
-	case a.Unheard, a.RetryAfter > 0, a.Outcome == Barred, ambiguous && one && !x.e.health.hasAcceptedRecently() && !(a.Broken && s.isolate != nil):
+	case a.Unheard, a.RetryAfter > 0, a.Outcome == Barred, ambiguous && one && !sq.e.health.hasAcceptedRecently() && !(a.Broken && s.isolate != nil):
 		s.unsettled = p
-		x.retryAt = time.Now().Add(maxUnreachableBackoff)
+		sq.retryAt = time.Now().Add(maxUnreachableBackoff)
 		return s, errUnavailable
 	case a.Outcome != Taken && !one:
 		s.unsettled, s.unsent = p, p
@@ -265,6 +265,6 @@ func (x *sideQueue) sendAndSearch(ctx context.Context, p []Piece) (*search, erro
 		}
 		s.handleResponse(p, a)
 	}
-	x.e.dropRejected(s)
+	sq.e.dropRejected(s)
 	return s, nil
 }

@@ -14,26 +14,26 @@ type pieceBuffer struct {
 }
 
 // add inserts p in time order.
-func (h *pieceBuffer) add(p []Piece) {
-	if h.series == nil {
-		h.series = map[uint64][]Piece{}
+func (b *pieceBuffer) add(p []Piece) {
+	if b.series == nil {
+		b.series = map[uint64][]Piece{}
 	}
-	h.n += len(p)
+	b.n += len(p)
 	for _, one := range splitBySeries(p) {
-		all := append(h.series[one[0].Series], one...)
+		all := append(b.series[one[0].Series], one...)
 		sortByTime(all)
-		h.series[one[0].Series] = all
+		b.series[one[0].Series] = all
 	}
 }
 
 // removeOldest removes p, which must be the oldest pieces of their series.
-func (h *pieceBuffer) removeOldest(p []Piece) {
-	h.n -= len(p)
+func (b *pieceBuffer) removeOldest(p []Piece) {
+	b.n -= len(p)
 	for series, n := range countBySeries(p) {
-		if rest := h.series[series][n:]; len(rest) > 0 {
-			h.series[series] = rest
+		if rest := b.series[series][n:]; len(rest) > 0 {
+			b.series[series] = rest
 		} else {
-			delete(h.series, series)
+			delete(b.series, series)
 		}
 	}
 }

@@ -9,13 +9,13 @@ import (
 
 // restoreState reads the whole side queue of an earlier process, because the lanes need the
 // complete set of diverted series.
-func (x *sideQueue) restoreState() {
-	if names, err := x.e.cfg.FS.List(x.dir); err != nil || len(names) == 0 {
+func (sq *sideQueue) restoreState() {
+	if names, err := sq.e.cfg.FS.List(sq.dir); err != nil || len(names) == 0 {
 		return
 	}
-	log, err := x.openQueue()
+	log, err := sq.openQueue()
 	if err != nil {
-		x.e.cfg.Log.Error("cannot open the side queue of rejected series", "err", err)
+		sq.e.cfg.Log.Error("cannot open the side queue of rejected series", "err", err)
 		return
 	}
 	settled := map[uint64]Piece{} // the newest settled piece of each series
@@ -23,8 +23,8 @@ func (x *sideQueue) restoreState() {
 	lanes := map[uint64]uint16{}  // by sequence number of the record
 	var all []Piece
 	var done []uint64
-	for entry, ok := x.nextRecord(); ok; entry, ok = x.nextRecord() {
-		p := x.cutRecord(entry)
+	for entry, ok := sq.nextRecord(); ok; entry, ok = sq.nextRecord() {
+		p := sq.cutRecord(entry)
 		if entry.Lane&markerLane == 0 {
 			lanes[entry.Seq] = entry.Lane
 			all = append(all, p...)
@@ -44,11 +44,11 @@ func (x *sideQueue) restoreState() {
 	for _, q := range all {
 		if last, ok := settled[q.Series]; !ok || q.seq > last.seq || q.Time > last.Time {
 			unsettled = append(unsettled, q)
-			x.restorePiece(q, lanes[q.seq], ends[q.Series], time.Now())
+			sq.restorePiece(q, lanes[q.seq], ends[q.Series], time.Now())
 		}
 	}
-	x.buffer.add(unsettled)
-	x.budget.grantExtra(min(lastRoundBudget, creditPerRestoredSeries*float64(len(x.buffer.series))))
+	sq.buffer.add(unsettled)
+	sq.budget.grantExtra(min(lastRoundBudget, creditPerRestoredSeries*float64(len(sq.buffer.series))))
 	log.Ack(append(done, listSettledRecords(all, unsettled)...)...)
 }
 
@@ -69,8 +69,8 @@ func listSettledRecords(settled, unsettled []Piece) (seqs []uint64) {
 }
 
 // nextRecord returns the next record of the queue, if there is one.
-func (x *sideQueue) nextRecord() (queue.Entry, bool) {
-	log := x.queue.Load()
+func (sq *sideQueue) nextRecord() (queue.Entry, bool) {
+	log := sq.queue.Load()
 	if log == nil {
 		return queue.Entry{}, false
 	}
@@ -78,8 +78,8 @@ func (x *sideQueue) nextRecord() (queue.Entry, bool) {
 }
 
 // cutRecord returns the pieces of a record, tagged with its sequence number.
-func (x *sideQueue) cutRecord(entry queue.Entry) []Piece {
-	p := x.e.cutBatch(batch{records: []queue.Record{entry.Record}})
+func (sq *sideQueue) cutRecord(entry queue.Entry) []Piece {
+	p := sq.e.cutBatch(batch{records: []queue.Record{entry.Record}})
 	for i := range p {
 		p[i].seq = entry.Seq
 	}
@@ -87,58 +87,58 @@ func (x *sideQueue) cutRecord(entry queue.Entry) []Piece {
 }
 
 // openQueue returns the queue, which it opens on first use.
-func (x *sideQueue) openQueue() (*queue.Log, error) {
-	x.opening.Lock()
-	defer x.opening.Unlock()
-	if log := x.queue.Load(); log != nil {
+func (sq *sideQueue) openQueue() (*queue.Log, error) {
+	sq.opening.Lock()
+	defer sq.opening.Unlock()
+	if log := sq.queue.Load(); log != nil {
 		return log, nil
 	}
-	log, err := queue.Open(queue.Config{FS: x.e.cfg.FS, Dir: x.dir, MaxBytes: sideQueueBytes, Budget: x.e.cfg.Budget, Log: x.e.cfg.Log})
+	log, err := queue.Open(queue.Config{FS: sq.e.cfg.FS, Dir: sq.dir, MaxBytes: sideQueueBytes, Budget: sq.e.cfg.Budget, Log: sq.e.cfg.Log})
 	if err == nil {
-		x.queue.Store(log)
-		close(x.opened)
+		sq.queue.Store(log)
+		close(sq.opened)
 	}
 	return log, err
 }
 
 // close closes the queue if it is open.
-func (x *sideQueue) close() error {
-	if log := x.queue.Load(); log != nil {
+func (sq *sideQueue) close() error {
+	if log := sq.queue.Load(); log != nil {
 		return log.Close()
 	}
 	return nil
 }
 
 // stats returns the statistics of the queue, or zeros if it is not open.
-func (x *sideQueue) stats() queue.Stats {
-	if log := x.queue.Load(); log != nil {
+func (sq *sideQueue) stats() queue.Stats {
+	if log := sq.queue.Load(); log != nil {
 		return log.Stats()
 	}
 	return queue.Stats{}
 }
 
 // appendPieces appends p to the queue, or drops p if that fails.
-func (x *sideQueue) appendPieces(p []Piece) {
+func (sq *sideQueue) appendPieces(p []Piece) {
 	if len(p) == 0 {
 		return
 	}
-	recs := x.joinBySeries(p, x.laneOf)
-	log, err := x.openQueue()
+	recs := sq.joinBySeries(p, sq.laneOf)
+	log, err := sq.openQueue()
 	if err == nil {
 		err = log.Append(recs...)
 	}
 	if err != nil {
-		x.e.cfg.Log.Error("discard "+x.e.cfg.Items+" of rejected series: cannot write to the side queue", "err", err)
-		x.e.signal.Dropped(recs, FullReason)
-		x.removeWaiting(p)
+		sq.e.cfg.Log.Error("discard "+sq.e.cfg.Items+" of rejected series: cannot write to the side queue", "err", err)
+		sq.e.signal.Dropped(recs, FullReason)
+		sq.removeWaiting(p)
 	}
 }
 
 // joinBySeries returns one record for each series of p, so that a record can be acknowledged as
 // soon as its series is settled.
-func (x *sideQueue) joinBySeries(p []Piece, lane func(series uint64) uint16) (recs []queue.Record) {
+func (sq *sideQueue) joinBySeries(p []Piece, lane func(series uint64) uint16) (recs []queue.Record) {
 	for _, one := range splitBySeries(p) {
-		rec := x.e.signal.Join(one)
+		rec := sq.e.signal.Join(one)
 		rec.Lane, rec.Lanes = lane(one[0].Series), 1
 		recs = append(recs, rec)
 	}
@@ -146,40 +146,40 @@ func (x *sideQueue) joinBySeries(p []Piece, lane func(series uint64) uint16) (re
 }
 
 // fillBuffer reads the queue until it ends or maxBuffered pieces are in memory.
-func (x *sideQueue) fillBuffer() {
-	for x.buffer.n < maxBuffered {
-		entry, ok := x.nextRecord()
+func (sq *sideQueue) fillBuffer() {
+	for sq.buffer.n < maxBuffered {
+		entry, ok := sq.nextRecord()
 		switch {
 		case !ok:
-			x.recountAfterDrops()
+			sq.recountAfterDrops()
 			return
 		case entry.Lane&markerLane != 0:
-			x.queue.Load().Ack(entry.Seq)
+			sq.queue.Load().Ack(entry.Seq)
 		default:
-			x.buffer.add(x.cutRecord(entry))
+			sq.buffer.add(sq.cutRecord(entry))
 		}
 	}
 }
 
 // recountAfterDrops corrects the number of waiting pieces of each series after the queue has lost
 // records to its size limit. All remaining records must have been read.
-func (x *sideQueue) recountAfterDrops() {
-	log := x.queue.Load()
-	if log == nil || log.Stats().DroppedRecords == x.dropped {
+func (sq *sideQueue) recountAfterDrops() {
+	log := sq.queue.Load()
+	if log == nil || log.Stats().DroppedRecords == sq.dropped {
 		return
 	}
-	x.diverting.Lock()
-	defer x.diverting.Unlock()
+	sq.diverting.Lock()
+	defer sq.diverting.Unlock()
 	if s := log.Stats(); s.Records <= int64(s.InFlight) {
-		x.dropped = s.DroppedRecords
-		x.recountWaiting(x.buffer)
+		sq.dropped = s.DroppedRecords
+		sq.recountWaiting(sq.buffer)
 	}
 }
 
 // ackSettled records that p is settled, except for the pieces in unsettled, which return to the
 // buffer.
-func (x *sideQueue) ackSettled(p, unsettled []Piece) {
-	x.buffer.add(unsettled)
+func (sq *sideQueue) ackSettled(p, unsettled []Piece) {
+	sq.buffer.add(unsettled)
 	until := map[uint64]int64{}
 	for _, q := range unsettled {
 		if _, known := until[q.Series]; !known {
@@ -197,9 +197,9 @@ func (x *sideQueue) ackSettled(p, unsettled []Piece) {
 			newest = append(newest, old[len(old)-1])
 		}
 	}
-	log, done := x.queue.Load(), listSettledRecords(p, unsettled)
+	log, done := sq.queue.Load(), listSettledRecords(p, unsettled)
 	if log.Stats().Records > int64(len(done)) { // otherwise the cursor suffices
-		x.appendMarkers(settledLane, newest)
+		sq.appendMarkers(settledLane, newest)
 	}
 	log.Ack(done...)
 }
@@ -207,51 +207,51 @@ func (x *sideQueue) ackSettled(p, unsettled []Piece) {
 // markSent records how far the series of p are about to be sent. If the process is killed before
 // the response, the markers show the next process where the receiver's data may end. A series with
 // a single piece needs no marker.
-func (x *sideQueue) markSent(p []Piece) {
+func (sq *sideQueue) markSent(p []Piece) {
 	var newest []Piece
 	for _, one := range splitBySeries(p) {
 		if len(one) > 1 {
 			newest = append(newest, one[len(one)-1])
 		}
 	}
-	x.appendMarkers(sentLane, x.advanceMarkers(newest))
+	sq.appendMarkers(sentLane, sq.advanceMarkers(newest))
 }
 
 // markEnds appends a marker for each piece of p whose time is in ends.
-func (x *sideQueue) markEnds(p []Piece, ends map[uint64][]int64) {
+func (sq *sideQueue) markEnds(p []Piece, ends map[uint64][]int64) {
 	var list []Piece
 	for _, q := range p {
 		if slices.Contains(ends[q.Series], q.Time) {
 			list = append(list, q)
 		}
 	}
-	x.appendMarkers(sentLane, list)
+	sq.appendMarkers(sentLane, list)
 }
 
 // appendMarkers appends p to the queue as markers of the given lane.
-func (x *sideQueue) appendMarkers(lane uint16, p []Piece) {
-	log := x.queue.Load()
+func (sq *sideQueue) appendMarkers(lane uint16, p []Piece) {
+	log := sq.queue.Load()
 	if len(p) == 0 || log == nil {
 		return
 	}
-	if err := log.Append(x.joinBySeries(p, func(uint64) uint16 { return lane })...); err != nil {
-		x.e.cfg.Log.Warn("cannot record the progress of the side queue; its data may be sent again", "err", err)
+	if err := log.Append(sq.joinBySeries(p, func(uint64) uint16 { return lane })...); err != nil {
+		sq.e.cfg.Log.Warn("cannot record the progress of the side queue; its data may be sent again", "err", err)
 	}
 }
 
 // compactQueue rewrites the buffered pieces at the end of a large queue, so that the space of
 // settled records is freed.
-func (x *sideQueue) compactQueue(now time.Time) {
-	if log := x.queue.Load(); log == nil || log.Stats().Bytes < sideQueueBytes/2 || now.Sub(x.compactedAt) < time.Minute {
+func (sq *sideQueue) compactQueue(now time.Time) {
+	if log := sq.queue.Load(); log == nil || log.Stats().Bytes < sideQueueBytes/2 || now.Sub(sq.compactedAt) < time.Minute {
 		return
 	}
-	x.compactedAt = now
+	sq.compactedAt = now
 	var all []Piece
-	for _, p := range x.buffer.series {
+	for _, p := range sq.buffer.series {
 		all = append(all, p...)
 	}
-	x.buffer = pieceBuffer{}
-	x.appendPieces(all)
-	x.markEnds(all, x.possibleEnds(all))
-	x.queue.Load().Ack(listSettledRecords(all, nil)...)
+	sq.buffer = pieceBuffer{}
+	sq.appendPieces(all)
+	sq.markEnds(all, sq.possibleEnds(all))
+	sq.queue.Load().Ack(listSettledRecords(all, nil)...)
 }

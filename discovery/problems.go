@@ -40,22 +40,22 @@ type problemTracker struct {
 }
 
 // WithAttrs returns a handler that shares the tracker.
-func (l problemHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return problemHandler{l.Handler.WithAttrs(attrs), l.problemTracker}
+func (h problemHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return problemHandler{h.Handler.WithAttrs(attrs), h.problemTracker}
 }
 
 // WithGroup returns a handler that shares the tracker.
-func (l problemHandler) WithGroup(name string) slog.Handler {
-	return problemHandler{l.Handler.WithGroup(name), l.problemTracker}
+func (h problemHandler) WithGroup(name string) slog.Handler {
+	return problemHandler{h.Handler.WithGroup(name), h.problemTracker}
 }
 
 // Handle forwards a record, unless it is a warning or an error that was already logged during the
 // previous or the current attempt.
-func (l problemHandler) Handle(ctx context.Context, r slog.Record) error {
-	if r.Level >= slog.LevelWarn && !l.addRecord(&r) {
+func (h problemHandler) Handle(ctx context.Context, r slog.Record) error {
+	if r.Level >= slog.LevelWarn && !h.addRecord(&r) {
 		return nil
 	}
-	return l.Handler.Handle(ctx, r)
+	return h.Handler.Handle(ctx, r)
 }
 
 // localPortPattern matches the local port of a connection, which changes with each attempt.

@@ -29,13 +29,13 @@ type discovererFunc func(ctx context.Context, up chan<- []*targetgroup.Group)
 
 func (discovererFunc) Name() string { return "script" }
 
-func (s discovererFunc) NewDiscoverer(sd.DiscovererOptions) (sd.Discoverer, error) { return s, nil }
+func (f discovererFunc) NewDiscoverer(sd.DiscovererOptions) (sd.Discoverer, error) { return f, nil }
 
 func (discovererFunc) NewDiscovererMetrics(prometheus.Registerer, sd.RefreshMetricsInstantiator) sd.DiscovererMetrics {
 	return &sd.NoopDiscovererMetrics{}
 }
 
-func (s discovererFunc) Run(ctx context.Context, up chan<- []*targetgroup.Group) { s(ctx, up) }
+func (f discovererFunc) Run(ctx context.Context, up chan<- []*targetgroup.Group) { f(ctx, up) }
 
 func sendNoGroups(ctx context.Context, _ chan<- []*targetgroup.Group) { <-ctx.Done() }
 

@@ -58,11 +58,11 @@ type sentSeries struct {
 }
 
 // key names the series.
-func (e sentSeries) key() string { return fmt.Sprint(e.labels) }
+func (s sentSeries) key() string { return fmt.Sprint(s.labels) }
 
 // label returns the value of a label, or "".
-func (e sentSeries) label(name string) string {
-	for _, l := range e.labels {
+func (s sentSeries) label(name string) string {
+	for _, l := range s.labels {
 		if l[0] == name {
 			return l[1]
 		}

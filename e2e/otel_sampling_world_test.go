@@ -133,22 +133,22 @@ type sourceTrace int
 
 const punctualSpans = 4
 
-func (n sourceTrace) countSpans() int {
-	if n%3 == 0 {
+func (s sourceTrace) countSpans() int {
+	if s%3 == 0 {
 		return punctualSpans + 1
 	}
 	return punctualSpans
 }
 
 // findError returns the index of the span with an error, or -1.
-func (n sourceTrace) findError() int {
-	if i := int(n % 7); i < n.countSpans() {
+func (s sourceTrace) findError() int {
+	if i := int(s % 7); i < s.countSpans() {
 		return i
 	}
 	return -1
 }
 
-func (n sourceTrace) nameSpan(i int) string { return fmt.Sprintf("%d %d", n, i) }
+func (s sourceTrace) nameSpan(i int) string { return fmt.Sprintf("%d %d", s, i) }
 
 // sendTrace sends each span to a random node, until one accepts it.
 func (s *samplingCluster) sendTrace(client *http.Client, n sourceTrace) {

@@ -80,37 +80,37 @@ func filterScrapes(seen []testbed.Scrape, from, to time.Time) (some []testbed.Sc
 	return some
 }
 
-func (t *slotStats) addSlot(s slot) {
-	t.slots++
+func (ss *slotStats) addSlot(s slot) {
+	ss.slots++
 	switch {
 	case s.isMissed():
-		t.missed = append(t.missed, s)
-		t.badSlots[s.target]++
+		ss.missed = append(ss.missed, s)
+		ss.badSlots[s.target]++
 	case s.isDoubled():
-		t.doubled = append(t.doubled, s)
-		if last := s.scrapes[len(s.scrapes)-1].Time; last.After(t.lastDoubledAt) {
-			t.lastDoubledAt = last
+		ss.doubled = append(ss.doubled, s)
+		if last := s.scrapes[len(s.scrapes)-1].Time; last.After(ss.lastDoubledAt) {
+			ss.lastDoubledAt = last
 		}
 	case s.isLate():
-		t.late = append(t.late, s)
-		t.badSlots[s.target]++
+		ss.late = append(ss.late, s)
+		ss.badSlots[s.target]++
 	}
 }
 
 // recordGaps records the longest time without a scrape that ends in (from, to].
-func (t *slotStats) recordGaps(target string, seen []testbed.Scrape, from, to time.Time) {
+func (ss *slotStats) recordGaps(target string, seen []testbed.Scrape, from, to time.Time) {
 	last := from
 	for _, s := range append(seen, testbed.Scrape{Time: to}) {
-		if gap := s.Time.Sub(last); s.Time.After(from) && gap > t.gap {
-			t.gap, t.gapTarget = gap, target
+		if gap := s.Time.Sub(last); s.Time.After(from) && gap > ss.gap {
+			ss.gap, ss.gapTarget = gap, target
 		}
 		last = s.Time
 	}
 }
 
-func (t slotStats) String() string {
+func (ss slotStats) String() string {
 	return fmt.Sprintf("%d slots: %d missed, %d doubled, %d late, longest gap %s (%s)",
-		t.slots, len(t.missed), len(t.doubled), len(t.late), t.gap.Round(10*time.Millisecond), t.gapTarget)
+		ss.slots, len(ss.missed), len(ss.doubled), len(ss.late), ss.gap.Round(10*time.Millisecond), ss.gapTarget)
 }
 
 // formatSlots describes the first few slots.

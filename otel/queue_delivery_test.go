@@ -50,31 +50,31 @@ func numberNames(prefix string, n int) (names []string) {
 }
 
 // checkDelivered sleeps, and then checks that exactly the wanted items have arrived, each once.
-func (g *storeFixture) checkDelivered(after time.Duration, want ...[]string) {
-	g.t.Helper()
+func (s *storeFixture) checkDelivered(after time.Duration, want ...[]string) {
+	s.t.Helper()
 	time.Sleep(after)
-	if diff := cmp.Diff(slices.Sorted(slices.Values(slices.Concat(want...))), slices.Sorted(slices.Values(g.delivered()))); diff != "" {
-		g.t.Errorf("missing (-) or unexpected (+):\n%s", diff)
+	if diff := cmp.Diff(slices.Sorted(slices.Values(slices.Concat(want...))), slices.Sorted(slices.Values(s.delivered()))); diff != "" {
+		s.t.Errorf("missing (-) or unexpected (+):\n%s", diff)
 	}
 }
 
 // sendSpans sends one request of spans.
-func (g *storeFixture) sendSpans(ctx context.Context, names ...string) {
-	g.t.Helper()
+func (s *storeFixture) sendSpans(ctx context.Context, names ...string) {
+	s.t.Helper()
 	d := ptrace.NewTraces()
 	list := d.ResourceSpans().AppendEmpty().ScopeSpans().AppendEmpty().Spans()
 	for _, name := range names {
 		list.AppendEmpty().SetName(name)
 	}
-	if err := g.Gate().Traces(ctx, d); err != nil {
-		g.t.Fatal(err)
+	if err := s.Gate().Traces(ctx, d); err != nil {
+		s.t.Fatal(err)
 	}
 }
 
-func (g *storeFixture) sendAll(names []string) {
-	g.t.Helper()
+func (s *storeFixture) sendAll(names []string) {
+	s.t.Helper()
 	for _, name := range names {
-		g.sendSpanAndMetric(name)
+		s.sendSpanAndMetric(name)
 	}
 }
 

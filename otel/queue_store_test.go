@@ -65,10 +65,10 @@ func startStore(t *testing.T, disk *vfs.Mem, fail error) *storeFixture {
 }
 
 // post implements the exporter. It prefixes the names of items with their tenant.
-func (g *storeFixture) post(ctx context.Context, r wire.Request) Reply {
+func (s *storeFixture) post(ctx context.Context, r wire.Request) Reply {
 	tenant := strings.Join(client.FromContext(ctx).Metadata.Get("tenant"), "")
 	if cookie := client.FromContext(ctx).Metadata.Get("cookie"); len(cookie) > 0 {
-		g.t.Errorf("an unneeded header is stored: %q", cookie)
+		s.t.Errorf("an unneeded header is stored: %q", cookie)
 	}
 	var names []string
 	err := Input{
@@ -88,59 +88,59 @@ func (g *storeFixture) post(ctx context.Context, r wire.Request) Reply {
 		},
 	}.Decode(ctx, r)
 	if err != nil || len(names) != r.Items {
-		g.t.Errorf("a request of %d items has %d: %v", r.Items, len(names), err)
+		s.t.Errorf("a request of %d items has %d: %v", r.Items, len(names), err)
 	}
-	g.mu.Lock()
-	respond := g.respond
-	g.mu.Unlock()
+	s.mu.Lock()
+	respond := s.respond
+	s.mu.Unlock()
 	if respond != nil {
 		if a := respond(tenant, names); a.Outcome != deliver.Taken {
 			return Reply{Answer: a}
 		}
 	}
-	return convertError(g.export(ctx, names))
+	return convertError(s.export(ctx, names))
 }
 
 // export delivers items, unless the receiver fails.
-func (g *storeFixture) export(ctx context.Context, names []string) error {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.fail == errNoResponse {
-		g.mu.Unlock()
+func (s *storeFixture) export(ctx context.Context, names []string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.fail == errNoResponse {
+		s.mu.Unlock()
 		<-ctx.Done()
-		g.mu.Lock()
+		s.mu.Lock()
 		return ctx.Err()
 	}
-	if g.fail == nil {
-		g.got, g.sizes = append(g.got, names...), append(g.sizes, len(names))
+	if s.fail == nil {
+		s.got, s.sizes = append(s.got, names...), append(s.sizes, len(names))
 	}
-	return g.fail
+	return s.fail
 }
 
 // setError sets the error that the exporter returns.
-func (g *storeFixture) setError(fail error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.fail = fail
+func (s *storeFixture) setError(fail error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.fail = fail
 }
 
 // delivered returns the names of the delivered items, in order.
-func (g *storeFixture) delivered() []string {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return slices.Clone(g.got)
+func (s *storeFixture) delivered() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.got)
 }
 
 // sendSpanAndMetric sends a span and a metric of that name, and fails the test if the sender has to
 // wait.
-func (g *storeFixture) sendSpanAndMetric(name string) {
-	g.t.Helper()
+func (s *storeFixture) sendSpanAndMetric(name string) {
+	s.t.Helper()
 	start := time.Now()
-	if err := errors.Join(g.Gate().Traces(g.t.Context(), newSpan("span "+name)), g.Gate().Metrics(g.t.Context(), newGauge("metric "+name))); err != nil {
-		g.t.Fatal(err)
+	if err := errors.Join(s.Gate().Traces(s.t.Context(), newSpan("span "+name)), s.Gate().Metrics(s.t.Context(), newGauge("metric "+name))); err != nil {
+		s.t.Fatal(err)
 	}
 	if d := time.Since(start); d > 0 {
-		g.t.Fatalf("the sender of %s waited %s", name, d)
+		s.t.Fatalf("the sender of %s waited %s", name, d)
 	}
 }
 
@@ -247,11 +247,11 @@ func corruptText(t *testing.T, disk *vfs.Mem, text string) {
 }
 
 // sumMetric returns the sum of a metric over its series.
-func (g *storeFixture) sumMetric(name string) (sum float64) {
-	g.t.Helper()
-	families, err := g.registry.Gather()
+func (s *storeFixture) sumMetric(name string) (sum float64) {
+	s.t.Helper()
+	families, err := s.registry.Gather()
 	if err != nil {
-		g.t.Fatal(err)
+		s.t.Fatal(err)
 	}
 	for _, f := range families {
 		if f.GetName() == name {

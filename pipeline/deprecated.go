@@ -1,5 +1,7 @@
 package pipeline
 
+import "iter"
+
 // Told is the former name of ReceiveMessage.
 //
 // Deprecated: Use [Pipeline.ReceiveMessage].
@@ -13,3 +15,13 @@ func (c *Config) applyDeprecated() {
 		c.SendMessage = c.Tell
 	}
 }
+
+// Powers is the former name of ComponentsAs.
+//
+// Deprecated: Use [ComponentsAs].
+func Powers[T any](p *Pipeline) iter.Seq2[string, T] { return ComponentsAs[T](p) }
+
+// PowerOf is the former name of ComponentAs.
+//
+// Deprecated: Use [ComponentAs].
+func PowerOf[T any](p *Pipeline, id string) (T, bool) { return ComponentAs[T](p, id) }

@@ -9,30 +9,30 @@ type evalQueue struct {
 }
 
 // add adds the nodes that are not queued yet.
-func (a *evalQueue) add(nodes []*node) {
+func (q *evalQueue) add(nodes []*node) {
 	for _, n := range nodes {
-		if !a.queued[n] {
-			a.queued[n] = true
-			heap.Push(a, n)
+		if !q.queued[n] {
+			q.queued[n] = true
+			heap.Push(q, n)
 		}
 	}
 }
 
 // popFirst removes the first node and returns it.
-func (a *evalQueue) popFirst() *node {
-	n := heap.Pop(a).(*node)
-	delete(a.queued, n)
+func (q *evalQueue) popFirst() *node {
+	n := heap.Pop(q).(*node)
+	delete(q.queued, n)
 	return n
 }
 
 // Len and the following methods implement heap.Interface.
-func (a *evalQueue) Len() int           { return len(a.nodes) }
-func (a *evalQueue) Less(i, j int) bool { return a.nodes[i].order < a.nodes[j].order }
-func (a *evalQueue) Swap(i, j int)      { a.nodes[i], a.nodes[j] = a.nodes[j], a.nodes[i] }
-func (a *evalQueue) Push(n any)         { a.nodes = append(a.nodes, n.(*node)) }
-func (a *evalQueue) Pop() any {
-	last := len(a.nodes) - 1
-	n := a.nodes[last]
-	a.nodes = a.nodes[:last]
+func (q *evalQueue) Len() int           { return len(q.nodes) }
+func (q *evalQueue) Less(i, j int) bool { return q.nodes[i].order < q.nodes[j].order }
+func (q *evalQueue) Swap(i, j int)      { q.nodes[i], q.nodes[j] = q.nodes[j], q.nodes[i] }
+func (q *evalQueue) Push(n any)         { q.nodes = append(q.nodes, n.(*node)) }
+func (q *evalQueue) Pop() any {
+	last := len(q.nodes) - 1
+	n := q.nodes[last]
+	q.nodes = q.nodes[:last]
 	return n
 }

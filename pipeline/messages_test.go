@@ -11,9 +11,9 @@ import (
 // A replyingInstance records each message and sends a reply to the configured node.
 type replyingInstance struct{ fakeInstance[textValue] }
 
-func (c *replyingInstance) ReceiveMessage(from string, message []byte) {
-	c.rec.record("%s received from %s: %s", c.env.ID, from, message)
-	c.env.SendMessage(c.args.Value, []byte("thanks"))
+func (i *replyingInstance) ReceiveMessage(from string, message []byte) {
+	i.rec.record("%s received from %s: %s", i.env.ID, from, message)
+	i.env.SendMessage(i.args.Value, []byte("thanks"))
 }
 
 func TestMessagesReachComponentWithSameID(t *testing.T) {
@@ -56,7 +56,7 @@ type labelArguments struct {
 	Label string `alloy:"label,attr"`
 }
 
-func (s labelArguments) Stamps() map[string]string { return map[string]string{s.Label: "x"} }
+func (a labelArguments) Stamps() map[string]string { return map[string]string{a.Label: "x"} }
 
 // The result covers all modules, is filtered by data type, and reflects the latest arguments.
 func TestAddedLabelsAreListed(t *testing.T) {

@@ -95,10 +95,10 @@ type Pipeline struct {
 type chanMutex chan struct{}
 
 // Lock acquires the lock.
-func (t chanMutex) Lock() { t <- struct{}{} }
+func (m chanMutex) Lock() { m <- struct{}{} }
 
 // Unlock releases the lock.
-func (t chanMutex) Unlock() { <-t }
+func (m chanMutex) Unlock() { <-m }
 
 // A phase is the lifecycle state of a Pipeline.
 type phase uint8

@@ -60,31 +60,31 @@ func (f *faults) listStarts() []time.Time {
 	return slices.Clone(f.starts)
 }
 
-func (c *faulty) Update(args textValue) error {
+func (f *faulty) Update(args textValue) error {
 	if args.Value == "panic" {
 		panic("bad arguments")
 	}
-	c.env.Export(textValue{fmt.Sprint(args.Value, c.number)})
+	f.env.Export(textValue{fmt.Sprint(args.Value, f.number)})
 	return nil
 }
 
-func (c *faulty) Run(ctx context.Context) error {
-	c.mu.Lock()
-	c.starts = append(c.starts, time.Now())
-	c.mu.Unlock()
+func (f *faulty) Run(ctx context.Context) error {
+	f.mu.Lock()
+	f.starts = append(f.starts, time.Now())
+	f.mu.Unlock()
 	g := supervise.NewGroup(ctx)
 	defer g.Wait()
 	g.Go(func() { <-ctx.Done() })
 	select {
-	case where := <-c.trigger:
+	case where := <-f.trigger:
 		if where == "Run" {
 			panic("broken")
 		}
 		g.Go(func() { panic("broken") })
 		if where == "goroutine that holds a lock" {
 			time.Sleep(time.Hour)
-			c.env.Registry.Unregister(prometheus.NewGauge(prometheus.GaugeOpts{Name: "test_faulty", Help: "."}))
-			c.env.Export(textValue{"outdated"})
+			f.env.Registry.Unregister(prometheus.NewGauge(prometheus.GaugeOpts{Name: "test_faulty", Help: "."}))
+			f.env.Export(textValue{"outdated"})
 		}
 		<-ctx.Done()
 	case <-ctx.Done():
@@ -92,9 +92,9 @@ func (c *faulty) Run(ctx context.Context) error {
 	return nil
 }
 
-func (c *faulty) ReceiveMessage(string, []byte) { panic("bad message") }
+func (f *faulty) ReceiveMessage(string, []byte) { panic("bad message") }
 
-func (c *faulty) Handler() http.Handler {
+func (f *faulty) Handler() http.Handler {
 	return http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("bad request") })
 }
 

@@ -89,7 +89,7 @@ func TestBareNewlinesAreUnusualAtOnce(t *testing.T) {
 }
 
 // net/http parses every accepted response identically. The converse is not required.
-func FuzzAnswersAreThoseOfTheLibrary(f *testing.F) {
+func FuzzResponsesMatchNetHTTP(f *testing.F) {
 	f.Add([]byte("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"))
 	f.Add([]byte("HTTP/1.1 204 No Content\r\nRetry-After: 3\r\n\r\n"))
 	f.Add([]byte("HTTP/1.1 503 No\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\nHTTP/1.1"))

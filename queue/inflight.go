@@ -20,17 +20,17 @@ type inflightList struct {
 	unacked int
 }
 
-func (f *inflightList) records() []inflightRecord { return f.list[f.head:] }
+func (l *inflightList) records() []inflightRecord { return l.list[l.head:] }
 
 // add appends a record, which must have the highest sequence number so far.
-func (f *inflightList) add(h recordHeader, g *recordGroup) {
-	f.list = append(f.list, inflightRecord{h: h, g: g})
-	f.unacked++
+func (l *inflightList) add(h recordHeader, g *recordGroup) {
+	l.list = append(l.list, inflightRecord{h: h, g: g})
+	l.unacked++
 }
 
 // findUnacked returns the unacked record with seq, or nil.
-func (f *inflightList) findUnacked(seq uint64) *inflightRecord {
-	live := f.records()
+func (l *inflightList) findUnacked(seq uint64) *inflightRecord {
+	live := l.records()
 	i, ok := slices.BinarySearchFunc(live, seq, func(x inflightRecord, seq uint64) int {
 		return cmp.Compare(x.h.seq, seq)
 	})
@@ -41,22 +41,22 @@ func (f *inflightList) findUnacked(seq uint64) *inflightRecord {
 }
 
 // markAcked marks x, a result of findUnacked, and removes the acked records at the front.
-func (f *inflightList) markAcked(x *inflightRecord) {
+func (l *inflightList) markAcked(x *inflightRecord) {
 	x.acked, x.g = true, nil
-	f.unacked--
-	for f.head < len(f.list) && f.list[f.head].acked {
-		f.head++
+	l.unacked--
+	for l.head < len(l.list) && l.list[l.head].acked {
+		l.head++
 	}
-	if f.head*2 >= len(f.list) {
-		n := copy(f.list, f.records())
-		clear(f.list[n:])
-		f.list, f.head = f.list[:n], 0
+	if l.head*2 >= len(l.list) {
+		n := copy(l.list, l.records())
+		clear(l.list[n:])
+		l.list, l.head = l.list[:n], 0
 	}
 }
 
 // sumUnacked sums the unacked records from first to last inclusive.
-func (f *inflightList) sumUnacked(first, last uint64) (sum recordTotals) {
-	for _, x := range f.records() {
+func (l *inflightList) sumUnacked(first, last uint64) (sum recordTotals) {
+	for _, x := range l.records() {
 		if !x.acked && x.h.seq >= first && x.h.seq <= last {
 			sum.addRecord(x.h)
 		}

@@ -66,37 +66,37 @@ func openQueue(t *testing.T, cfg Config) testQueue {
 	return testQueue{l, t}
 }
 
-func (l testQueue) appendRange(from, to int) {
-	l.t.Helper()
+func (q testQueue) appendRange(from, to int) {
+	q.t.Helper()
 	var recs []Record
 	for n := from; n < to; n++ {
 		recs = append(recs, makeRecord(n))
 	}
-	if err := l.Append(recs...); err != nil {
-		l.t.Fatal(err)
+	if err := q.Append(recs...); err != nil {
+		q.t.Fatal(err)
 	}
 }
 
 // drain reads all available records without acking them.
-func (l testQueue) drain() (numbers []int, seqs []uint64) {
-	l.t.Helper()
+func (q testQueue) drain() (numbers []int, seqs []uint64) {
+	q.t.Helper()
 	for {
-		e, ok := l.TryNext()
+		e, ok := q.TryNext()
 		if !ok {
 			return numbers, seqs
 		}
-		numbers, seqs = append(numbers, numberOf(l.t, e.Record)), append(seqs, e.Seq)
+		numbers, seqs = append(numbers, numberOf(q.t, e.Record)), append(seqs, e.Seq)
 	}
 }
 
 // consumeRange checks that the available records are exactly [from, to), and acks them.
-func (l testQueue) consumeRange(from, to int) {
-	l.t.Helper()
-	got, seqs := l.drain()
+func (q testQueue) consumeRange(from, to int) {
+	q.t.Helper()
+	got, seqs := q.drain()
 	if d := cmp.Diff(makeRange(from, to), got); d != "" {
-		l.t.Fatalf("records (-want +got):\n%s", d)
+		q.t.Fatalf("records (-want +got):\n%s", d)
 	}
-	l.Ack(seqs...)
+	q.Ack(seqs...)
 }
 
 func makeRange(from, to int) (list []int) {
@@ -106,10 +106,10 @@ func makeRange(from, to int) (list []int) {
 	return list
 }
 
-func (l testQueue) close() {
-	l.t.Helper()
-	if err := l.Close(); err != nil {
-		l.t.Fatal(err)
+func (q testQueue) close() {
+	q.t.Helper()
+	if err := q.Close(); err != nil {
+		q.t.Fatal(err)
 	}
 }
 

@@ -44,98 +44,98 @@ type modelDriver struct {
 }
 
 // intercept fails segment writes, but not cursor writes.
-func (p *modelDriver) intercept(op vfs.Op) error {
-	if p.full && (op.Kind == vfs.Write || op.Kind == vfs.Create) && strings.HasSuffix(op.Name, liveSuffix) {
+func (m *modelDriver) intercept(op vfs.Op) error {
+	if m.full && (op.Kind == vfs.Write || op.Kind == vfs.Create) && strings.HasSuffix(op.Name, liveSuffix) {
 		return syscall.ENOSPC
 	}
 	return nil
 }
 
-func (p *modelDriver) doAppend(n int) {
-	err := p.Append(makeRecords(p.m.appended, n)...)
+func (m *modelDriver) doAppend(n int) {
+	err := m.Append(makeRecords(m.m.appended, n)...)
 	if err != nil {
-		if !p.full && len(p.m.pending) == 0 {
-			p.t.Fatal(err)
+		if !m.full && len(m.m.pending) == 0 {
+			m.t.Fatal(err)
 		}
 		return
 	}
 	for range n {
-		if p.full || len(p.m.pending) > 0 {
-			p.m.pending = append(p.m.pending, p.m.appended)
+		if m.full || len(m.m.pending) > 0 {
+			m.m.pending = append(m.m.pending, m.m.appended)
 		}
-		p.m.appended++
+		m.m.appended++
 	}
 }
 
-func (p *modelDriver) doNext() {
-	e, ok := p.TryNext()
-	if ok != (p.m.next < p.m.appended) {
-		p.t.Fatalf("next: %v, with %d of %d handed out", ok, p.m.next, p.m.appended)
+func (m *modelDriver) doNext() {
+	e, ok := m.TryNext()
+	if ok != (m.m.next < m.m.appended) {
+		m.t.Fatalf("next: %v, with %d of %d handed out", ok, m.m.next, m.m.appended)
 	}
 	if !ok {
 		return
 	}
-	if n := numberOf(p.t, e.Record); n != p.m.next {
-		p.t.Fatalf("got record %d; want %d", n, p.m.next)
+	if n := numberOf(m.t, e.Record); n != m.m.next {
+		m.t.Fatalf("got record %d; want %d", n, m.m.next)
 	}
-	p.seqs[p.m.next] = e.Seq
-	p.m.inflight = append(p.m.inflight, p.m.next)
-	p.m.next++
+	m.seqs[m.m.next] = e.Seq
+	m.m.inflight = append(m.m.inflight, m.m.next)
+	m.m.next++
 }
 
-func (p *modelDriver) doAck(pick int) {
-	if len(p.m.inflight) == 0 {
+func (m *modelDriver) doAck(pick int) {
+	if len(m.m.inflight) == 0 {
 		return
 	}
-	i := pick % len(p.m.inflight)
-	p.Ack(p.seqs[p.m.inflight[i]])
-	p.m.inflight = slices.Delete(p.m.inflight, i, i+1)
+	i := pick % len(m.m.inflight)
+	m.Ack(m.seqs[m.m.inflight[i]])
+	m.m.inflight = slices.Delete(m.m.inflight, i, i+1)
 }
 
-func (p *modelDriver) doMaintenance() {
-	p.repairAndMaintain()
-	if !p.full {
-		p.m.pending = nil
+func (m *modelDriver) doMaintenance() {
+	m.repairAndMaintain()
+	if !m.full {
+		m.m.pending = nil
 	}
 }
 
-func (p *modelDriver) doReopen() {
-	if p.full {
+func (m *modelDriver) doReopen() {
+	if m.full {
 		return
 	}
-	p.close()
-	p.testQueue = openQueue(p.t, p.cfg)
-	p.m.restart(p.m.watermark())
+	m.close()
+	m.testQueue = openQueue(m.t, m.cfg)
+	m.m.restart(m.m.watermark())
 }
 
 // doCrash kills the process. Records below the watermark are not repeated, however long ago the
 // last maintenance was. The crash is skipped while records are pending, because they would be lost.
-func (p *modelDriver) doCrash() {
-	if len(p.m.pending) > 0 {
+func (m *modelDriver) doCrash() {
+	if len(m.m.pending) > 0 {
 		return
 	}
-	p.disk = p.disk.Crash()
-	p.disk.Intercept(p.intercept)
-	p.cfg.FS = p.disk
-	p.testQueue = openQueue(p.t, p.cfg)
-	p.m.restart(p.m.watermark())
+	m.disk = m.disk.Crash()
+	m.disk.Intercept(m.intercept)
+	m.cfg.FS = m.disk
+	m.testQueue = openQueue(m.t, m.cfg)
+	m.m.restart(m.m.watermark())
 }
 
-func (p *modelDriver) check() {
-	s := p.Stats()
-	want := []int64{p.m.countUnacked(), int64(len(p.m.inflight)), int64(min(len(p.m.pending), 1))}
+func (m *modelDriver) check() {
+	s := m.Stats()
+	want := []int64{m.m.countUnacked(), int64(len(m.m.inflight)), int64(min(len(m.m.pending), 1))}
 	got := []int64{s.Records, int64(s.InFlight), min(s.MemoryBytes, 1)}
-	if p.hasAckedPending() { // the pending records may have been acked by now
+	if m.hasAckedPending() { // the pending records may have been acked by now
 		got[2] = want[2]
 	}
 	if d := cmp.Diff(want, got); d != "" || s.DamagedRecords != 0 || s.SetAside != 0 {
-		p.t.Fatalf("records, in flight, in memory (-want +got):\n%s\n%+v", d, s)
+		m.t.Fatalf("records, in flight, in memory (-want +got):\n%s\n%+v", d, s)
 	}
 }
 
 // hasAckedPending reports whether any pending record was acked.
-func (p *modelDriver) hasAckedPending() bool {
-	return slices.ContainsFunc(p.m.pending, func(n int) bool { return n < p.m.watermark() })
+func (m *modelDriver) hasAckedPending() bool {
+	return slices.ContainsFunc(m.m.pending, func(n int) bool { return n < m.m.watermark() })
 }
 
 // A Log behaves like its model under random operations.

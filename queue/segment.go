@@ -27,25 +27,25 @@ type recordTotals struct {
 	records, items, bytes int64 // bytes of payload
 }
 
-func (a *recordTotals) addRecord(h recordHeader) {
-	a.records++
-	a.items += int64(h.items)
-	a.bytes += int64(h.length)
+func (t *recordTotals) addRecord(h recordHeader) {
+	t.records++
+	t.items += int64(h.items)
+	t.bytes += int64(h.length)
 }
-func (a *recordTotals) removeRecord(h recordHeader) {
-	a.records--
-	a.items -= int64(h.items)
-	a.bytes -= int64(h.length)
+func (t *recordTotals) removeRecord(h recordHeader) {
+	t.records--
+	t.items -= int64(h.items)
+	t.bytes -= int64(h.length)
 }
-func (a *recordTotals) subtractTotals(b recordTotals) {
-	a.records -= b.records
-	a.items -= b.items
-	a.bytes -= b.bytes
+func (t *recordTotals) subtractTotals(b recordTotals) {
+	t.records -= b.records
+	t.items -= b.items
+	t.bytes -= b.bytes
 }
-func (a *recordTotals) addTotals(b recordTotals) {
-	a.records += b.records
-	a.items += b.items
-	a.bytes += b.bytes
+func (t *recordTotals) addTotals(b recordTotals) {
+	t.records += b.records
+	t.items += b.items
+	t.bytes += b.bytes
 }
 
 // A segment is a file of records. index.mu guards all fields except id and gaps, which are

@@ -99,8 +99,8 @@ type cachedSuffix struct {
 	data []byte
 }
 
-func (r cachedSuffix) ReadAt(p []byte, off int64) (int, error) {
-	return bytes.NewReader(r.data).ReadAt(p, off-r.off)
+func (s cachedSuffix) ReadAt(p []byte, off int64) (int, error) {
+	return bytes.NewReader(s.data).ReadAt(p, off-s.off)
 }
 
 func (cachedSuffix) Close() error { return nil }

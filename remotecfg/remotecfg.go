@@ -156,100 +156,100 @@ type pollSession struct {
 }
 
 // loadStored loads the text that is stored for the server. Without one it loads an empty text.
-func (c *pollSession) loadStored() error {
-	stored := c.store.readConfig(c.server)
-	if err := c.load(stored.Content); err != nil || stored == (storedConfig{}) {
+func (p *pollSession) loadStored() error {
+	stored := p.store.readConfig(p.server)
+	if err := p.load(stored.Content); err != nil || stored == (storedConfig{}) {
 		return err
 	}
-	c.received = &stored
-	c.metrics.lastSuccessful.Set(1)
-	c.markApplied(stored.Content)
+	p.received = &stored
+	p.metrics.lastSuccessful.Set(1)
+	p.markApplied(stored.Content)
 	return nil
 }
 
 // markApplied records that a text runs. The text is reported as the server sent it, so it
 // contains no secret that the server does not have.
-func (c *pollSession) markApplied(text string) {
-	c.status = &collectorv1.RemoteConfigStatus{Status: collectorv1.RemoteConfigStatuses_RemoteConfigStatuses_APPLIED}
-	c.effective = &collectorv1.EffectiveConfig{ConfigMap: &collectorv1.AgentConfigMap{
+func (p *pollSession) markApplied(text string) {
+	p.status = &collectorv1.RemoteConfigStatus{Status: collectorv1.RemoteConfigStatuses_RemoteConfigStatuses_APPLIED}
+	p.effective = &collectorv1.EffectiveConfig{ConfigMap: &collectorv1.AgentConfigMap{
 		ConfigMap: map[string]*collectorv1.AgentConfigFile{"": {Body: []byte(text), ContentType: "text/plain"}},
 	}}
-	c.effectiveSent = false
+	p.effectiveSent = false
 }
 
 // buildRequest returns a request for the configuration, with the reports that are pending.
-func (c *pollSession) buildRequest() *collectorv1.GetConfigRequest {
-	r := &collectorv1.GetConfigRequest{Id: c.server.ID, LocalAttributes: c.server.localAttributes()}
-	if c.received != nil {
-		r.Hash = c.received.Hash
+func (p *pollSession) buildRequest() *collectorv1.GetConfigRequest {
+	r := &collectorv1.GetConfigRequest{Id: p.server.ID, LocalAttributes: p.server.localAttributes()}
+	if p.received != nil {
+		r.Hash = p.received.Hash
 	}
-	if !c.statusSent {
-		r.RemoteConfigStatus = c.status
+	if !p.statusSent {
+		r.RemoteConfigStatus = p.status
 	}
-	if !c.effectiveSent {
-		r.EffectiveConfig = c.effective
+	if !p.effectiveSent {
+		r.EffectiveConfig = p.effective
 	}
 	return r
 }
 
 // pollOnce registers if necessary, requests the configuration, and loads it if it has changed.
-func (c *pollSession) pollOnce(ctx context.Context) error {
+func (p *pollSession) pollOnce(ctx context.Context) error {
 	reqCtx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	s := c.server
-	if !c.registered {
-		_, err := c.client.RegisterCollector(reqCtx, connect.NewRequest(&collectorv1.RegisterCollectorRequest{
+	s := p.server
+	if !p.registered {
+		_, err := p.client.RegisterCollector(reqCtx, connect.NewRequest(&collectorv1.RegisterCollectorRequest{
 			Id: s.ID, Name: s.Name, LocalAttributes: s.localAttributes(),
 		}))
 		if err != nil {
 			return fmt.Errorf("register collector %q: %w", s.ID, err)
 		}
-		c.registered, c.statusSent, c.effectiveSent = true, false, false
+		p.registered, p.statusSent, p.effectiveSent = true, false, false
 	}
-	request := c.buildRequest()
-	response, err := c.client.GetConfig(reqCtx, connect.NewRequest(request))
+	request := p.buildRequest()
+	response, err := p.client.GetConfig(reqCtx, connect.NewRequest(request))
 	if err != nil {
 		if connect.CodeOf(err) == connect.CodeNotFound { // the server has lost the registration
-			c.registered = false
+			p.registered = false
 		}
 		return fmt.Errorf("get configuration: %w", err)
 	}
-	c.statusSent, c.effectiveSent = true, true
+	p.statusSent, p.effectiveSent = true, true
 	next := storedConfig{Hash: response.Msg.Hash, Content: response.Msg.Content}
-	if response.Msg.NotModified || next.Hash != "" && next.Hash == request.Hash || c.received != nil && next == *c.received {
-		c.metrics.notModified.Set(1)
+	if response.Msg.NotModified || next.Hash != "" && next.Hash == request.Hash || p.received != nil && next == *p.received {
+		p.metrics.notModified.Set(1)
 		return nil
 	}
-	c.metrics.notModified.Set(0)
-	c.applyConfig(next)
+	p.metrics.notModified.Set(0)
+	p.applyConfig(next)
 	return nil
 }
 
 // applyConfig loads a text unless only its hash is new, and stores it if it runs.
-func (c *pollSession) applyConfig(next storedConfig) {
-	if c.received == nil || c.received.Content != next.Content {
-		c.loadConfig(next)
+func (p *pollSession) applyConfig(next storedConfig) {
+	if p.received == nil || p.received.Content != next.Content {
+		p.loadConfig(next)
 	}
-	c.received, c.statusSent = &next, false
-	if c.status.Status != collectorv1.RemoteConfigStatuses_RemoteConfigStatuses_APPLIED {
+	p.received, p.statusSent = &next, false
+	if p.status.Status != collectorv1.RemoteConfigStatuses_RemoteConfigStatuses_APPLIED {
 		return
 	}
-	if err := c.store.writeConfig(c.server, next); err != nil {
-		c.log.Warn("the configuration from the remotecfg server cannot be stored; the next start needs the server", "err", err)
+	if err := p.store.writeConfig(p.server, next); err != nil {
+		p.log.Warn("the configuration from the remotecfg server cannot be stored; the next start needs the server", "err", err)
 	}
 }
 
 // loadConfig loads a text and records the result.
-func (c *pollSession) loadConfig(next storedConfig) {
-	err := c.load(next.Content)
-	c.metrics.recordLoad(err)
+func (p *pollSession) loadConfig(next storedConfig) {
+	err := p.load(next.Content)
+	p.metrics.recordLoad(err)
 	if err != nil {
-		c.log.Error("the configuration from the remotecfg server is invalid; the previous one keeps running", "err", err)
-		c.status = &collectorv1.RemoteConfigStatus{
+		p.log.Error("the configuration from the remotecfg server is invalid; the previous one keeps running", "err", err)
+		p.status = &collectorv1.RemoteConfigStatus{
 			Status: collectorv1.RemoteConfigStatuses_RemoteConfigStatuses_FAILED, ErrorMessage: err.Error(),
 		}
 		return
 	}
-	c.log.Info("loaded the configuration from the remotecfg server", "hash", next.Hash, "bytes", len(next.Content))
-	c.markApplied(next.Content)
+	p.log.Info("loaded the configuration from the remotecfg server", "hash", next.Hash, "bytes", len(next.Content))
+	p.markApplied(next.Content)
 }

@@ -103,52 +103,52 @@ func newAlertFixture(t *testing.T) *alertFixture {
 }
 
 // start runs a writer until the test ends.
-func (s *alertFixture) start(base string) *Alerts {
-	return s.startWith(AlertsConfig{
-		Base: Base{Config: base, Strategy: "OnNamespace"}, Server: Alertmanager{URL: s.url, Client: http.DefaultClient}, Log: slog.New(slog.DiscardHandler),
+func (f *alertFixture) start(base string) *Alerts {
+	return f.startWith(AlertsConfig{
+		Base: Base{Config: base, Strategy: "OnNamespace"}, Server: Alertmanager{URL: f.url, Client: http.DefaultClient}, Log: slog.New(slog.DiscardHandler),
 	})
 }
 
 // startWith runs a writer with other settings.
-func (s *alertFixture) startWith(cfg AlertsConfig) *Alerts {
-	cfg.API, cfg.Every = s.api.Config(), 200*time.Millisecond
+func (f *alertFixture) startWith(cfg AlertsConfig) *Alerts {
+	cfg.API, cfg.Every = f.api.Config(), 200*time.Millisecond
 	a := NewAlerts(cfg)
-	ctx, cancel := context.WithCancel(s.t.Context())
+	ctx, cancel := context.WithCancel(f.t.Context())
 	done := make(chan error)
 	go func() { done <- a.Write(ctx, func() bool { return true }) }()
-	s.t.Cleanup(func() {
+	f.t.Cleanup(func() {
 		cancel()
 		if err := <-done; err != nil {
-			s.t.Error(err)
+			f.t.Error(err)
 		}
 	})
 	return a
 }
 
 // addObject creates an object that sends to a URL in a Secret.
-func (s *alertFixture) addObject(name, secret string) {
-	s.addSpec(name, fmt.Sprintf("{route: {receiver: hook}, receivers: [{name: hook, webhookConfigs: [{urlSecret: {name: %s, key: url}}]}]}", secret))
+func (f *alertFixture) addObject(name, secret string) {
+	f.addSpec(name, fmt.Sprintf("{route: {receiver: hook}, receivers: [{name: hook, webhookConfigs: [{urlSecret: {name: %s, key: url}}]}]}", secret))
 }
 
 // addSpec creates an object.
-func (s *alertFixture) addSpec(name, spec string) {
+func (f *alertFixture) addSpec(name, spec string) {
 	o := &monitoringv1alpha1.AlertmanagerConfig{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}}
 	if err := kyaml.UnmarshalStrict([]byte(spec), &o.Spec); err != nil {
-		s.t.Fatal(err)
+		f.t.Fatal(err)
 	}
-	s.api.Set("alertmanagerconfigs", o)
+	f.api.Set("alertmanagerconfigs", o)
 }
 
-func (s *alertFixture) addSecret(name, url string) {
-	s.api.Set("secrets", &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Data: map[string][]byte{"url": []byte(url)}})
+func (f *alertFixture) addSecret(name, url string) {
+	f.api.Set("secrets", &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Data: map[string][]byte{"url": []byte(url)}})
 }
 
 // awaitConfig waits until the server's configuration contains all texts. A text with the prefix "!"
 // must be absent.
-func (s *alertFixture) awaitConfig(texts ...string) {
-	s.t.Helper()
-	await(s.t, fmt.Sprint(texts), func() bool {
-		config, _ := s.server.config()
+func (f *alertFixture) awaitConfig(texts ...string) {
+	f.t.Helper()
+	await(f.t, fmt.Sprint(texts), func() bool {
+		config, _ := f.server.config()
 		for _, text := range texts {
 			text, not := strings.CutPrefix(text, "!")
 			if strings.Contains(config, text) == not {

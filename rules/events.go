@@ -27,34 +27,34 @@ func newEventRecorder(client kubernetes.Interface, log *slog.Logger, kind string
 }
 
 // recordErrors logs each new error and creates an Event for it.
-func (t *eventRecorder) recordErrors(ctx context.Context, list []Object) {
+func (r *eventRecorder) recordErrors(ctx context.Context, list []Object) {
 	for _, o := range list {
 		key := [2]string{o.Namespace, o.Name}
-		if t.reported[key] == o.Err {
+		if r.reported[key] == o.Err {
 			continue
 		}
-		t.reported[key] = o.Err
+		r.reported[key] = o.Err
 		if o.Err == "" {
 			continue
 		}
-		t.log.Warn("an object was rejected", "kind", t.kind, "object", o.Namespace+"/"+o.Name, "err", o.Err)
-		if t.forbidden {
+		r.log.Warn("an object was rejected", "kind", r.kind, "object", o.Namespace+"/"+o.Name, "err", o.Err)
+		if r.forbidden {
 			continue
 		}
 		reason, version := "RulesRefused", "monitoring.coreos.com/v1"
-		if t.kind == alertmanagerConfig {
+		if r.kind == alertmanagerConfig {
 			reason, version = "ConfigurationRefused", "monitoring.coreos.com/v1alpha1"
 		}
 		now := metav1.NewTime(time.Now())
-		_, err := t.client.CoreV1().Events(o.Namespace).Create(ctx, &corev1.Event{
+		_, err := r.client.CoreV1().Events(o.Namespace).Create(ctx, &corev1.Event{
 			ObjectMeta:     metav1.ObjectMeta{GenerateName: o.Name + ".", Namespace: o.Namespace},
-			InvolvedObject: corev1.ObjectReference{APIVersion: version, Kind: t.kind, Namespace: o.Namespace, Name: o.Name, UID: types.UID(o.UID)},
+			InvolvedObject: corev1.ObjectReference{APIVersion: version, Kind: r.kind, Namespace: o.Namespace, Name: o.Name, UID: types.UID(o.UID)},
 			Type:           corev1.EventTypeWarning, Reason: reason, Message: o.Err[:min(len(o.Err), 1000)],
 			Source: corev1.EventSource{Component: "divvy"}, FirstTimestamp: now, LastTimestamp: now, Count: 1,
 		}, metav1.CreateOptions{})
 		if apierrors.IsForbidden(err) {
-			t.forbidden = true
-			t.log.Info("cannot create events for rejected objects: the service account lacks permission", "err", err)
+			r.forbidden = true
+			r.log.Info("cannot create events for rejected objects: the service account lacks permission", "err", err)
 		}
 	}
 }

@@ -50,22 +50,22 @@ type desiredState struct {
 
 // planChanges returns the changes that bring the ruler to the desired state, and the namespaces
 // with this prefix that another writer has restored.
-func (m *syncState) planChanges(s Settings, want desiredState, have map[Place]string, now time.Time) (list []groupChange, others []string) {
+func (ss *syncState) planChanges(s Settings, want desiredState, have map[Place]string, now time.Time) (list []groupChange, others []string) {
 	desired, namespaceOf := map[Place]bool{}, map[string]string{}
 	for _, g := range want.groups {
 		desired[g.Place], namespaceOf[s.objectHash(g.Namespace)] = true, g.Namespace
-		delete(m.deleted, g.Place)
-		if r := m.rejected[g.Place]; r.text == g.Text && now.Before(r.retryAt) {
+		delete(ss.deleted, g.Place)
+		if r := ss.rejected[g.Place]; r.text == g.Text && now.Before(r.retryAt) {
 			continue
 		}
-		if listed, exists := have[g.Place]; !exists || !m.isInSync(s, g, listed) {
+		if listed, exists := have[g.Place]; !exists || !ss.isInSync(s, g, listed) {
 			list = append(list, groupChange{Place: g.Place, text: g.Text})
 		}
 	}
 	for p := range have {
 		switch object := s.objectHash(p.Namespace); {
 		case desired[p] || want.keep[object] || object == "":
-		case m.deleted[p]:
+		case ss.deleted[p]:
 			others = append(others, p.Namespace)
 		case namespaceOf[object] == p.Namespace:
 			list = append(list, groupChange{Place: p})
@@ -73,7 +73,7 @@ func (m *syncState) planChanges(s Settings, want desiredState, have map[Place]st
 			list = append(list, groupChange{Place: p, newNamespace: namespaceOf[object]})
 		}
 	}
-	maps.DeleteFunc(m.rejected, func(p Place, _ rejectedGroup) bool { return !desired[p] })
+	maps.DeleteFunc(ss.rejected, func(p Place, _ rejectedGroup) bool { return !desired[p] })
 	slices.SortFunc(list, func(a, b groupChange) int { // writes before deletions
 		return cmp.Or(-cmp.Compare(min(len(a.text), 1), min(len(b.text), 1)), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 	})
@@ -82,12 +82,12 @@ func (m *syncState) planChanges(s Settings, want desiredState, have map[Place]st
 }
 
 // isInSync reports whether the text listed by the ruler is equivalent to g.
-func (m *syncState) isInSync(s Settings, g Group, listed string) bool {
-	before, known := m.sent[g.Place]
+func (ss *syncState) isInSync(s Settings, g Group, listed string) bool {
+	before, known := ss.sent[g.Place]
 	if known && before.text == g.Text {
 		if before.listed == "" { // the first listing after the write
 			before.listed = listed
-			m.sent[g.Place] = before
+			ss.sent[g.Place] = before
 		}
 		if before.listed == listed {
 			return true
@@ -131,22 +131,22 @@ func (g groupSpec) normalise() groupSpec {
 
 // recordChange records that the ruler accepted a change, or the error with which it rejected the
 // change.
-func (m *syncState) recordChange(c groupChange, rejected error, now time.Time) {
-	delete(m.rejected, c.Place)
+func (ss *syncState) recordChange(c groupChange, rejected error, now time.Time) {
+	delete(ss.rejected, c.Place)
 	switch {
 	case rejected != nil:
-		m.rejected[c.Place] = rejectedGroup{text: c.text, err: rejected, retryAt: now.Add(rejectionRetryInterval)}
+		ss.rejected[c.Place] = rejectedGroup{text: c.text, err: rejected, retryAt: now.Add(rejectionRetryInterval)}
 	case c.text == "":
-		delete(m.sent, c.Place)
-		m.deleted[c.Place] = true
+		delete(ss.sent, c.Place)
+		ss.deleted[c.Place] = true
 	default:
-		m.sent[c.Place] = sentGroup{text: c.text}
+		ss.sent[c.Place] = sentGroup{text: c.text}
 	}
 }
 
 // hasRejectedGroup reports whether the ruler has rejected a group of the namespace.
-func (m *syncState) hasRejectedGroup(namespace string) bool {
-	for p := range m.rejected {
+func (ss *syncState) hasRejectedGroup(namespace string) bool {
+	for p := range ss.rejected {
 		if p.Namespace == namespace {
 			return true
 		}

@@ -32,50 +32,50 @@ type statusTracker struct {
 }
 
 // Status returns the result of the latest synchronisation.
-func (b *statusTracker) Status() Status {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.status
+func (t *statusTracker) Status() Status {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.status
 }
 
 // recordError records a failed synchronisation and returns err.
-func (b *statusTracker) recordError(err error) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.setErrorLocked(err)
+func (t *statusTracker) recordError(err error) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.setErrorLocked(err)
 	return err
 }
 
 // setWarning records a likely error in the settings, and logs it once.
-func (b *statusTracker) setWarning(text string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.status.Warning != text && text != "" {
-		b.log.Warn(text)
+func (t *statusTracker) setWarning(text string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.status.Warning != text && text != "" {
+		t.log.Warn(text)
 	}
-	b.status.Warning = text
+	t.status.Warning = text
 }
 
 // recordResult records the status of the objects after a synchronisation.
-func (b *statusTracker) recordResult(list []Object, others []string, err error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.status.Objects, b.status.Others = list, others
-	b.setErrorLocked(err)
+func (t *statusTracker) recordResult(list []Object, others []string, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.status.Objects, t.status.Others = list, others
+	t.setErrorLocked(err)
 }
 
 // setErrorLocked records why the server is out of date; nil means that it is up to date. The caller
 // must hold mu.
-func (b *statusTracker) setErrorLocked(err error) {
+func (t *statusTracker) setErrorLocked(err error) {
 	text := ""
 	if err != nil {
 		text = err.Error()
 	}
-	if b.status.Err == text && !b.status.Since.IsZero() {
+	if t.status.Err == text && !t.status.Since.IsZero() {
 		return
 	}
-	b.status.Err, b.status.Since = text, time.Now()
+	t.status.Err, t.status.Since = text, time.Now()
 	if err != nil {
-		b.log.Warn("the server is not up to date", "err", err)
+		t.log.Warn("the server is not up to date", "err", err)
 	}
 }

@@ -127,38 +127,38 @@ func newRulerFixture(t *testing.T) *rulerFixture {
 }
 
 // start runs a writer until the test ends.
-func (s *rulerFixture) start(change func(*Config)) *Writer {
-	w, stop := s.run(change)
-	s.t.Cleanup(stop)
+func (f *rulerFixture) start(change func(*Config)) *Writer {
+	w, stop := f.run(change)
+	f.t.Cleanup(stop)
 	return w
 }
 
 // run runs a writer until stop is called.
-func (s *rulerFixture) run(change func(*Config)) (w *Writer, stop func()) {
+func (f *rulerFixture) run(change func(*Config)) (w *Writer, stop func()) {
 	cfg := Config{
-		API: s.api.Config(), Every: 200 * time.Millisecond, Log: slog.New(slog.DiscardHandler),
-		Settings: Settings{Prefix: "alloy", Separator: "/"}, Ruler: Ruler{URL: s.url, Client: http.DefaultClient},
+		API: f.api.Config(), Every: 200 * time.Millisecond, Log: slog.New(slog.DiscardHandler),
+		Settings: Settings{Prefix: "alloy", Separator: "/"}, Ruler: Ruler{URL: f.url, Client: http.DefaultClient},
 	}
 	if change != nil {
 		change(&cfg)
 	}
 	w = New(cfg)
-	ctx, cancel := context.WithCancel(s.t.Context())
+	ctx, cancel := context.WithCancel(f.t.Context())
 	done := make(chan error)
 	go func() { done <- w.Write(ctx, func() bool { return true }) }()
 	return w, func() {
 		cancel()
 		if err := <-done; err != nil {
-			s.t.Error(err)
+			f.t.Error(err)
 		}
 	}
 }
 
 // addObject creates an object with one rule.
-func (s *rulerFixture) addObject(n int, expr string) {
-	r := newRuleObject(s.t, fmt.Sprint("o", n), fmt.Sprintf("groups: [{name: g, rules: [{alert: A, expr: %q}]}]", expr))
+func (f *rulerFixture) addObject(n int, expr string) {
+	r := newRuleObject(f.t, fmt.Sprint("o", n), fmt.Sprintf("groups: [{name: g, rules: [{alert: A, expr: %q}]}]", expr))
 	r.UID = types.UID(fmt.Sprintf("61061eff-4b08-4b19-8b5c-%012d", n))
-	s.api.Set("prometheusrules", r)
+	f.api.Set("prometheusrules", r)
 }
 
 // await waits until cond returns true.

@@ -34,14 +34,14 @@ func newEmitter(env component.Env, _ emitterArguments) (component.Instance[emitt
 	return &emitter{env}, nil
 }
 
-func (t *emitter) Run(ctx context.Context) error {
+func (e *emitter) Run(ctx context.Context) error {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for n := 0; ; n++ {
 		select {
 		case <-tick.C:
-			t.env.Live.Say(func() string { return fmt.Sprintf("line %d\nhttp://me:hush@host/", n) })
-			t.env.Flow.Add(100)
+			e.env.Live.Publish(func() string { return fmt.Sprintf("line %d\nhttp://me:hush@host/", n) })
+			e.env.Flow.Add(100)
 		case <-ctx.Done():
 			return nil
 		}

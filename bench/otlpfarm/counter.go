@@ -19,29 +19,29 @@ type itemCounter struct {
 }
 
 // report returns the numbers of distinct items, duplicates and request bytes received.
-func (l *itemCounter) report() (arrived, doubled, bytes int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.arrived, l.doubled, l.bytes
+func (c *itemCounter) report() (arrived, doubled, bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.arrived, c.doubled, c.bytes
 }
 
 // countItemLocked counts an item. The caller must hold mu.
-func (l *itemCounter) countItemLocked(n uint64) {
-	for uint64(len(l.seen)) <= n/64 {
-		l.seen = append(l.seen, 0)
+func (c *itemCounter) countItemLocked(n uint64) {
+	for uint64(len(c.seen)) <= n/64 {
+		c.seen = append(c.seen, 0)
 	}
-	if bit := uint64(1) << (n % 64); l.seen[n/64]&bit == 0 {
-		l.seen[n/64] |= bit
-		l.arrived++
+	if bit := uint64(1) << (n % 64); c.seen[n/64]&bit == 0 {
+		c.seen[n/64] |= bit
+		c.arrived++
 	} else {
-		l.doubled++
+		c.doubled++
 	}
 }
 
 // registerServers registers OTLP services on s that count the received items.
-func (l *itemCounter) registerServers(s *grpc.Server) {
-	ptraceotlp.RegisterGRPCServer(s, &traceServer{counter: l})
-	pmetricotlp.RegisterGRPCServer(s, &metricsServer{counter: l})
+func (c *itemCounter) registerServers(s *grpc.Server) {
+	ptraceotlp.RegisterGRPCServer(s, &traceServer{counter: c})
+	pmetricotlp.RegisterGRPCServer(s, &metricsServer{counter: c})
 }
 
 type traceServer struct {
@@ -86,11 +86,11 @@ func (s *metricsServer) Export(_ context.Context, r pmetricotlp.ExportRequest) (
 }
 
 // HandleRPC counts the compressed bytes of requests.
-func (l *itemCounter) HandleRPC(_ context.Context, s stats.RPCStats) {
+func (c *itemCounter) HandleRPC(_ context.Context, s stats.RPCStats) {
 	if in, ok := s.(*stats.InPayload); ok {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.bytes += int64(in.CompressedLength)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.bytes += int64(in.CompressedLength)
 	}
 }
 

@@ -36,7 +36,7 @@ func postPoints(client *http.Client, url string, data pmetric.Metrics) error {
 }
 
 // serveRemoteWrite counts the samples that were data points, which excludes target_info.
-func (l *itemCounter) serveRemoteWrite(w http.ResponseWriter, r *http.Request) {
+func (c *itemCounter) serveRemoteWrite(w http.ResponseWriter, r *http.Request) {
 	var request prompb.WriteRequest
 	body, err := io.ReadAll(r.Body)
 	size := len(body)
@@ -50,13 +50,13 @@ func (l *itemCounter) serveRemoteWrite(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.bytes += int64(size)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.bytes += int64(size)
 	for _, series := range request.Timeseries {
 		if slices.ContainsFunc(series.Labels, func(l prompb.Label) bool { return l.Name == "http_route" }) {
 			for _, s := range series.Samples {
-				l.countItemLocked(uint64(s.Value))
+				c.countItemLocked(uint64(s.Value))
 			}
 		}
 	}

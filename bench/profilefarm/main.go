@@ -73,20 +73,20 @@ func newTargetHandler() *targetHandler {
 	return f
 }
 
-func (f *targetHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	snapshot := min(int(time.Since(f.startedAt)/(15*time.Second)), snapshotCount-1)
+func (h *targetHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	snapshot := min(int(time.Since(h.startedAt)/(15*time.Second)), snapshotCount-1)
 	switch r.URL.Path {
 	case "/debug/pprof/allocs":
-		_, _ = w.Write(f.memory[snapshot])
+		_, _ = w.Write(h.memory[snapshot])
 	case "/debug/pprof/mutex":
-		_, _ = w.Write(f.mutex[snapshot])
+		_, _ = w.Write(h.mutex[snapshot])
 	case "/debug/pprof/goroutine":
-		_, _ = w.Write(f.goroutine)
+		_, _ = w.Write(h.goroutine)
 	case "/debug/pprof/profile":
 		seconds, _ := strconv.Atoi(r.FormValue("seconds"))
 		select {
 		case <-time.After(time.Duration(seconds) * time.Second):
-			_, _ = w.Write(f.cpu)
+			_, _ = w.Write(h.cpu)
 		case <-r.Context().Done():
 		}
 	default:
@@ -130,18 +130,18 @@ func newProfileGenerator(stacks int, types ...string) *profileGenerator {
 }
 
 // nextProfile increases the values of a third of the stacks and returns the encoded profile.
-func (s *profileGenerator) nextProfile() []byte {
-	s.p.TimeNanos = time.Now().UnixNano()
-	for _, x := range s.p.Sample {
-		if s.r.IntN(3) > 0 && x.Value[0] > 0 {
+func (g *profileGenerator) nextProfile() []byte {
+	g.p.TimeNanos = time.Now().UnixNano()
+	for _, x := range g.p.Sample {
+		if g.r.IntN(3) > 0 && x.Value[0] > 0 {
 			continue
 		}
 		for i := range x.Value {
-			x.Value[i] += int64(1 + s.r.IntN(10_000))
+			x.Value[i] += int64(1 + g.r.IntN(10_000))
 		}
 	}
 	var b bytes.Buffer
-	if err := s.p.Write(&b); err != nil {
+	if err := g.p.Write(&b); err != nil {
 		panic("BUG: write a profile: " + err.Error())
 	}
 	return b.Bytes()
@@ -150,13 +150,13 @@ func (s *profileGenerator) nextProfile() []byte {
 // A countingReceiver accepts and counts all pushes.
 type countingReceiver struct{ count, bytes atomic.Int64 }
 
-func (s *countingReceiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (c *countingReceiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/taken" {
-		fmt.Fprintln(w, s.count.Load(), s.bytes.Load())
+		fmt.Fprintln(w, c.count.Load(), c.bytes.Load())
 		return
 	}
 	n, _ := io.Copy(io.Discard, r.Body)
-	s.bytes.Add(n)
-	s.count.Add(1)
+	c.bytes.Add(n)
+	c.count.Add(1)
 	w.Header().Set("Content-Type", "application/proto")
 }

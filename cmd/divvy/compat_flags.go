@@ -20,36 +20,36 @@ type compatFlags struct {
 	priority          string
 }
 
-func (u *compatFlags) registerFlags(fs *pflag.FlagSet) {
+func (f *compatFlags) registerFlags(fs *pflag.FlagSet) {
 	const only = "accepted at its default only: "
-	fs.StringVar(&u.format, "config.format", "alloy", "format of PATH: alloy, prometheus, promtail or otelcol")
-	fs.BoolVar(&u.bypass, "config.bypass-conversion-errors", false, "run a converted configuration despite errors, omitting the invalid parts")
-	fs.StringVar(&u.extraArgs, "config.extra-args", "", "ignored for the format alloy; promtail accepts -config.expand-env, which always applies")
-	fs.BoolVar(&u.graphQL, "server.http.enable-graphql", false, only+"there is no GraphQL API")
-	fs.BoolVar(&u.graphQLPlayground, "server.http.enable-graphql-playground", false, only+"there is no GraphQL API")
-	fs.StringVar(&u.priority, "windows.priority", "normal", only+"priority is set by the system that starts divvy")
+	fs.StringVar(&f.format, "config.format", "alloy", "format of PATH: alloy, prometheus, promtail or otelcol")
+	fs.BoolVar(&f.bypass, "config.bypass-conversion-errors", false, "run a converted configuration despite errors, omitting the invalid parts")
+	fs.StringVar(&f.extraArgs, "config.extra-args", "", "ignored for the format alloy; promtail accepts -config.expand-env, which always applies")
+	fs.BoolVar(&f.graphQL, "server.http.enable-graphql", false, only+"there is no GraphQL API")
+	fs.BoolVar(&f.graphQLPlayground, "server.http.enable-graphql-playground", false, only+"there is no GraphQL API")
+	fs.StringVar(&f.priority, "windows.priority", "normal", only+"priority is set by the system that starts divvy")
 }
 
 // needsConversion reports whether the configuration has to be converted.
-func (u *compatFlags) needsConversion() bool { return converters[u.format] != nil }
+func (f *compatFlags) needsConversion() bool { return converters[f.format] != nil }
 
 // expandEnv matches the extra arguments that do not change a conversion.
 var expandEnv = regexp.MustCompile(`^\s*(--?config\.expand-env(=true)?)?\s*$`)
 
 // validate returns an error for each flag that requests an unsupported feature.
-func (u *compatFlags) validate() error {
+func (f *compatFlags) validate() error {
 	var errs []error
 	rejectIf := func(set bool, flag, remedy string) {
 		if set {
 			errs = append(errs, fmt.Errorf("--%s cannot work: %s", flag, remedy))
 		}
 	}
-	rejectIf(u.format != "alloy" && u.format != "" && !u.needsConversion(), "config.format="+u.format,
+	rejectIf(f.format != "alloy" && f.format != "" && !f.needsConversion(), "config.format="+f.format,
 		"divvy reads the formats alloy, prometheus, promtail and otelcol; convert the file first")
-	rejectIf(u.needsConversion() && !expandEnv.MatchString(u.extraArgs), "config.extra-args="+u.extraArgs, "only -config.expand-env is supported; put other settings into the file")
-	rejectIf(u.graphQL, "server.http.enable-graphql", "divvy has no GraphQL API; use /api/v0/web")
-	rejectIf(u.graphQLPlayground, "server.http.enable-graphql-playground", "divvy has no GraphQL API; use /api/v0/web")
-	rejectIf(u.priority != "normal" && u.priority != "", "windows.priority="+u.priority,
+	rejectIf(f.needsConversion() && !expandEnv.MatchString(f.extraArgs), "config.extra-args="+f.extraArgs, "only -config.expand-env is supported; put other settings into the file")
+	rejectIf(f.graphQL, "server.http.enable-graphql", "divvy has no GraphQL API; use /api/v0/web")
+	rejectIf(f.graphQLPlayground, "server.http.enable-graphql-playground", "divvy has no GraphQL API; use /api/v0/web")
+	rejectIf(f.priority != "normal" && f.priority != "", "windows.priority="+f.priority,
 		"divvy does not set its own priority; set it where divvy is started")
 	return errors.Join(errs...)
 }

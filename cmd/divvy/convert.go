@@ -131,9 +131,9 @@ func isSameFile(a, b string) bool {
 }
 
 // writeNotes lists the differences between the original and the converted configuration.
-func (f *convertedConfig) writeNotes(w io.Writer) {
-	for _, n := range f.Notes {
-		fmt.Fprintf(w, "%s, %s\n", f.name, n)
+func (c *convertedConfig) writeNotes(w io.Writer) {
+	for _, n := range c.Notes {
+		fmt.Fprintf(w, "%s, %s\n", c.name, n)
 	}
 }
 
@@ -175,17 +175,17 @@ func (s sourceFile) convert(encoded []byte) (*convertedConfig, error) {
 
 // findErrors returns the errors for which the original program would reject the configuration or,
 // if there are none, the errors that divvy's components find.
-func (f *convertedConfig) findErrors() diag.Diagnostics {
-	if len(f.Mistakes) > 0 {
-		return f.Mistakes
+func (c *convertedConfig) findErrors() diag.Diagnostics {
+	if len(c.Mistakes) > 0 {
+		return c.Mistakes
 	}
 	cfg := pipeline.Config{Kinds: components.All(), Blocks: newNopBlocks(), Level: component.Experimental}
-	_, err := pipeline.Check(cfg, map[string][]byte{f.name: f.Text})
-	return f.Locate(extractDiagnostics(err))
+	_, err := pipeline.Check(cfg, map[string][]byte{c.name: c.Text})
+	return c.Locate(extractDiagnostics(err))
 }
 
 // readGlob reads the files that match a pattern, and records their content in texts.
-func (f *convertedConfig) readGlob(pattern string) (all []convert.File) {
+func (c *convertedConfig) readGlob(pattern string) (all []convert.File) {
 	names, err := filepath.Glob(pattern)
 	if err != nil {
 		return []convert.File{{Name: pattern, Err: fmt.Errorf("read %s: %w", pattern, err)}}
@@ -198,7 +198,7 @@ func (f *convertedConfig) readGlob(pattern string) (all []convert.File) {
 				file.Err = fmt.Errorf("read %s: %w", name, err)
 			}
 		}
-		f.texts[name] = file.Text
+		c.texts[name] = file.Text
 		all = append(all, file)
 	}
 	return all
@@ -232,10 +232,10 @@ func (s sourceFile) readAndConvert() (map[string][]byte, *convertedConfig, error
 }
 
 // mapErrorPositions translates the positions in err from the converted text to the original file.
-func (f *convertedConfig) mapErrorPositions(err error) error {
+func (c *convertedConfig) mapErrorPositions(err error) error {
 	ds := extractDiagnostics(err)
-	if f == nil || ds == nil {
+	if c == nil || ds == nil {
 		return err
 	}
-	return &pipeline.Problems{Diagnostics: f.Locate(ds), Sources: f.texts}
+	return &pipeline.Problems{Diagnostics: c.Locate(ds), Sources: c.texts}
 }

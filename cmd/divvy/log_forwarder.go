@@ -42,65 +42,65 @@ var ownStream = &logs.Stream{Labels: labels.FromStrings("component", "alloy")}
 func newLogForwarder() *logForwarder { return &logForwarder{wake: make(chan struct{}, 1)} }
 
 // setSinks sets the receivers of the log. An empty list turns forwarding off.
-func (o *logForwarder) setSinks(sinks []logs.Sink) {
+func (f *logForwarder) setSinks(sinks []logs.Sink) {
 	if len(sinks) == 0 {
-		o.sink.Store(nil)
+		f.sink.Store(nil)
 		return
 	}
 	to := logs.Fanout(sinks)
-	o.sink.Store(&to)
+	f.sink.Store(&to)
 }
 
 // forwardingKey marks the context in which lines are forwarded.
 type forwardingKey struct{}
 
 // shouldForward reports whether a record logged with ctx is forwarded.
-func (o *logForwarder) shouldForward(ctx context.Context) bool {
-	return o.sink.Load() != nil && ctx.Value(forwardingKey{}) == nil
+func (f *logForwarder) shouldForward(ctx context.Context) bool {
+	return f.sink.Load() != nil && ctx.Value(forwardingKey{}) == nil
 }
 
 // add buffers a line without its trailing line feed.
-func (o *logForwarder) add(line []byte) {
+func (f *logForwarder) add(line []byte) {
 	line = bytes.TrimSuffix(line, []byte("\n"))
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.bytes+len(line) > maxForwardBytes {
-		o.dropped++
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.bytes+len(line) > maxForwardBytes {
+		f.dropped++
 		return
 	}
-	o.lines = append(o.lines, logs.Entry{Stream: ownStream, Time: time.Now().UnixNano(), Line: bytes.Clone(line)})
-	o.bytes += len(line)
+	f.lines = append(f.lines, logs.Entry{Stream: ownStream, Time: time.Now().UnixNano(), Line: bytes.Clone(line)})
+	f.bytes += len(line)
 	select {
-	case o.wake <- struct{}{}:
+	case f.wake <- struct{}{}:
 	default:
 	}
 }
 
 // drainLines empties the buffer and returns its lines.
-func (o *logForwarder) drainLines() []logs.Entry {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	out := o.lines
-	if o.dropped > 0 {
-		text := fmt.Appendf(nil, "level=%s msg=%q lines=%d", "warn", "log lines were not forwarded to write_to because the buffer was full", o.dropped)
+func (f *logForwarder) drainLines() []logs.Entry {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	out := f.lines
+	if f.dropped > 0 {
+		text := fmt.Appendf(nil, "level=%s msg=%q lines=%d", "warn", "log lines were not forwarded to write_to because the buffer was full", f.dropped)
 		out = append(out, logs.Entry{Stream: ownStream, Time: time.Now().UnixNano(), Line: text})
 	}
-	o.lines, o.bytes, o.dropped = nil, 0, 0
+	f.lines, f.bytes, f.dropped = nil, 0, 0
 	return out
 }
 
 // Run forwards lines until ctx is done.
-func (o *logForwarder) Run(ctx context.Context) {
+func (f *logForwarder) Run(ctx context.Context) {
 	forwardCtx := context.WithValue(ctx, forwardingKey{}, true)
 	for {
 		select {
-		case <-o.wake:
+		case <-f.wake:
 		case <-ctx.Done():
 			return
 		}
-		if to := o.sink.Load(); to != nil {
+		if to := f.sink.Load(); to != nil {
 			// A receiver that rejects the lines reports that itself. They are not retried.
-			_ = (*to).Append(forwardCtx, o.drainLines())
+			_ = (*to).Append(forwardCtx, f.drainLines())
 		}
 		select {
 		case <-time.After(forwardInterval):
@@ -114,8 +114,8 @@ func (o *logForwarder) Run(ctx context.Context) {
 type formatHandlers struct{ logfmt, json slog.Handler }
 
 // mapHandlers applies f to both handlers.
-func (s formatHandlers) mapHandlers(f func(slog.Handler) slog.Handler) formatHandlers {
-	return formatHandlers{f(s.logfmt), f(s.json)}
+func (h formatHandlers) mapHandlers(f func(slog.Handler) slog.Handler) formatHandlers {
+	return formatHandlers{f(h.logfmt), f(h.json)}
 }
 
 // A forwardingWriter writes each line to the log and to the logForwarder.

@@ -62,12 +62,12 @@ func mergeMaps(a, b map[string]any) map[string]any {
 
 func toSeconds(d time.Duration) int64 { return int64(d.Seconds()) }
 
-func (w awsScope) toMap() map[string]any {
-	roles := w.Roles
+func (s awsScope) toMap() map[string]any {
+	roles := s.Roles
 	if len(roles) == 0 {
 		roles = []awsRole{{}}
 	}
-	return map[string]any{"regions": w.Regions, "roles": roles}
+	return map[string]any{"regions": s.Regions, "roles": roles}
 }
 
 // toSortedPairs converts a map to a list of pairs, sorted by key.

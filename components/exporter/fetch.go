@@ -31,19 +31,19 @@ type poller struct {
 	result atomic.Pointer[prometheus.Gatherer]
 }
 
-func (l *poller) getLatest(context.Context) (prometheus.Gatherer, error) {
-	if g := l.result.Load(); g != nil {
+func (p *poller) getLatest(context.Context) (prometheus.Gatherer, error) {
+	if g := p.result.Load(); g != nil {
 		return *g, nil
 	}
 	return nil, errors.New("no metrics have been fetched yet")
 }
 
-func (l *poller) run(ctx context.Context, interval time.Duration, log *slog.Logger) {
+func (p *poller) run(ctx context.Context, interval time.Duration, log *slog.Logger) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		if g, err := l.fetch(ctx); err == nil {
-			l.result.Store(&g)
+		if g, err := p.fetch(ctx); err == nil {
+			p.result.Store(&g)
 		} else if ctx.Err() == nil {
 			log.Error("cannot fetch metrics; keeping the last result", "err", err)
 		}

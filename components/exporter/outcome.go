@@ -84,11 +84,11 @@ type errorRecorder struct {
 	outcome *outcome
 }
 
-func (h errorRecorder) Enabled(ctx context.Context, level slog.Level) bool {
-	return level >= slog.LevelError || h.Handler.Enabled(ctx, level)
+func (e errorRecorder) Enabled(ctx context.Context, level slog.Level) bool {
+	return level >= slog.LevelError || e.Handler.Enabled(ctx, level)
 }
 
-func (h errorRecorder) Handle(ctx context.Context, r slog.Record) error {
+func (e errorRecorder) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level >= slog.LevelError {
 		text := r.Message
 		for a := range r.Attrs {
@@ -96,17 +96,17 @@ func (h errorRecorder) Handle(ctx context.Context, r slog.Record) error {
 				text = fmt.Sprintf("%s: %s", text, a.Value)
 			}
 		}
-		h.outcome.mu.Lock()
-		h.outcome.logged = cmp.Or(h.outcome.logged, text)
-		h.outcome.mu.Unlock()
+		e.outcome.mu.Lock()
+		e.outcome.logged = cmp.Or(e.outcome.logged, text)
+		e.outcome.mu.Unlock()
 	}
-	return h.Handler.Handle(ctx, r)
+	return e.Handler.Handle(ctx, r)
 }
 
-func (h errorRecorder) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return errorRecorder{h.Handler.WithAttrs(attrs), h.outcome}
+func (e errorRecorder) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return errorRecorder{e.Handler.WithAttrs(attrs), e.outcome}
 }
 
-func (h errorRecorder) WithGroup(name string) slog.Handler {
-	return errorRecorder{h.Handler.WithGroup(name), h.outcome}
+func (e errorRecorder) WithGroup(name string) slog.Handler {
+	return errorRecorder{e.Handler.WithGroup(name), e.outcome}
 }

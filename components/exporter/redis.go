@@ -223,11 +223,11 @@ type redisErrorLogger struct {
 	name string
 }
 
-func (c redisErrorLogger) Collect(ch chan<- prometheus.Metric) {
-	for m := range supervise.Iterate(c.Collector.Collect) {
+func (l redisErrorLogger) Collect(ch chan<- prometheus.Metric) {
+	for m := range supervise.Iterate(l.Collector.Collect) {
 		var sample dto.Metric
-		if strings.Contains(m.Desc().String(), `"`+c.name+`"`) && m.Write(&sample) == nil && sample.GetGauge().GetValue() != 0 {
-			c.log.Error("scrape failed", "err", cmp.Or(sample.GetLabel()[0].GetValue(), "unknown"))
+		if strings.Contains(m.Desc().String(), `"`+l.name+`"`) && m.Write(&sample) == nil && sample.GetGauge().GetValue() != 0 {
+			l.log.Error("scrape failed", "err", cmp.Or(sample.GetLabel()[0].GetValue(), "unknown"))
 		}
 		ch <- m
 	}

@@ -50,13 +50,13 @@ type EC2 struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *EC2) SetToDefault() { *a = EC2{Common: defaultAWSCommon()} }
+func (e *EC2) SetToDefault() { *e = EC2{Common: defaultAWSCommon()} }
 
 // Validate checks the arguments.
-func (a *EC2) Validate() error { return validateArguments(*a, &a.Common.HTTP) }
+func (e *EC2) Validate() error { return validateArguments(*e, &e.Common.HTTP) }
 
-func (a EC2) buildConfig() (discovery.Config, error) {
-	c, err := a.Common.loadConfig(a, new(aws.EC2SDConfig))
+func (e EC2) buildConfig() (discovery.Config, error) {
+	c, err := e.Common.loadConfig(e, new(aws.EC2SDConfig))
 	if err != nil {
 		return nil, err
 	}
@@ -69,13 +69,13 @@ type Lightsail struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *Lightsail) SetToDefault() { *a = Lightsail{Common: defaultAWSCommon()} }
+func (l *Lightsail) SetToDefault() { *l = Lightsail{Common: defaultAWSCommon()} }
 
 // Validate checks the arguments.
-func (a *Lightsail) Validate() error { return validateArguments(*a, &a.Common.HTTP) }
+func (l *Lightsail) Validate() error { return validateArguments(*l, &l.Common.HTTP) }
 
-func (a Lightsail) buildConfig() (discovery.Config, error) {
-	c, err := a.Common.loadConfig(a, new(aws.LightsailSDConfig))
+func (l Lightsail) buildConfig() (discovery.Config, error) {
+	c, err := l.Common.loadConfig(l, new(aws.LightsailSDConfig))
 	if err != nil {
 		return nil, err
 	}

@@ -28,22 +28,22 @@ type DigitalOcean struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *DigitalOcean) SetToDefault() {
-	*a = DigitalOcean{RefreshInterval: time.Minute, Port: 80, HTTP: defaultTransportArguments()}
+func (o *DigitalOcean) SetToDefault() {
+	*o = DigitalOcean{RefreshInterval: time.Minute, Port: 80, HTTP: defaultTransportArguments()}
 }
 
 // httpClient returns the client settings, including the bearer token.
-func (a DigitalOcean) httpClient() *args.HTTPClient {
-	c := a.HTTP.withTLS(args.TLS{})
-	c.BearerToken, c.BearerTokenFile = a.BearerToken, a.BearerTokenFile
+func (o DigitalOcean) httpClient() *args.HTTPClient {
+	c := o.HTTP.withTLS(args.TLS{})
+	c.BearerToken, c.BearerTokenFile = o.BearerToken, o.BearerTokenFile
 	return c
 }
 
 // Validate checks the arguments.
-func (a *DigitalOcean) Validate() error { return validateArguments(*a, a.httpClient()) }
+func (o *DigitalOcean) Validate() error { return validateArguments(*o, o.httpClient()) }
 
-func (a DigitalOcean) buildConfig() (discovery.Config, error) {
-	return convertArguments(a, new(digitalocean.SDConfig), a.httpClient())
+func (o DigitalOcean) buildConfig() (discovery.Config, error) {
+	return convertArguments(o, new(digitalocean.SDConfig), o.httpClient())
 }
 
 // GCE finds instances of Google Compute Engine.
@@ -57,15 +57,15 @@ type GCE struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *GCE) SetToDefault() {
-	*a = GCE{RefreshInterval: time.Minute, Port: 80, TagSeparator: ","}
+func (e *GCE) SetToDefault() {
+	*e = GCE{RefreshInterval: time.Minute, Port: 80, TagSeparator: ","}
 }
 
 // Validate checks the arguments.
-func (a *GCE) Validate() error { return validateArguments(*a, new(args.HTTPClient)) }
+func (e *GCE) Validate() error { return validateArguments(*e, new(args.HTTPClient)) }
 
-func (a GCE) buildConfig() (discovery.Config, error) {
-	return convertArguments(a, new(gce.SDConfig), nil)
+func (e GCE) buildConfig() (discovery.Config, error) {
+	return convertArguments(e, new(gce.SDConfig), nil)
 }
 
 // Hetzner finds servers of Hetzner Cloud or Robot.
@@ -77,16 +77,16 @@ type Hetzner struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *Hetzner) SetToDefault() {
-	*a = Hetzner{RefreshInterval: time.Minute, Port: 80}
-	a.HTTP.SetToDefault()
+func (h *Hetzner) SetToDefault() {
+	*h = Hetzner{RefreshInterval: time.Minute, Port: 80}
+	h.HTTP.SetToDefault()
 }
 
 // Validate checks the arguments.
-func (a *Hetzner) Validate() error { return validateArguments(*a, &a.HTTP) }
+func (h *Hetzner) Validate() error { return validateArguments(*h, &h.HTTP) }
 
-func (a Hetzner) buildConfig() (discovery.Config, error) {
-	return convertArguments(a, new(hetzner.SDConfig), &a.HTTP)
+func (h Hetzner) buildConfig() (discovery.Config, error) {
+	return convertArguments(h, new(hetzner.SDConfig), &h.HTTP)
 }
 
 // IONOS finds servers of IONOS Cloud.
@@ -98,16 +98,16 @@ type IONOS struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *IONOS) SetToDefault() {
-	*a = IONOS{RefreshInterval: time.Minute, Port: 80}
-	a.HTTP.SetToDefault()
+func (s *IONOS) SetToDefault() {
+	*s = IONOS{RefreshInterval: time.Minute, Port: 80}
+	s.HTTP.SetToDefault()
 }
 
 // Validate checks the arguments.
-func (a *IONOS) Validate() error { return validateArguments(*a, &a.HTTP) }
+func (s *IONOS) Validate() error { return validateArguments(*s, &s.HTTP) }
 
-func (a IONOS) buildConfig() (discovery.Config, error) {
-	return convertArguments(a, new(ionos.SDConfig), &a.HTTP)
+func (s IONOS) buildConfig() (discovery.Config, error) {
+	return convertArguments(s, new(ionos.SDConfig), &s.HTTP)
 }
 
 // Linode finds instances of Linode.
@@ -120,16 +120,16 @@ type Linode struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *Linode) SetToDefault() {
-	*a = Linode{RefreshInterval: time.Minute, Port: 80, TagSeparator: ","}
-	a.HTTP.SetToDefault()
+func (l *Linode) SetToDefault() {
+	*l = Linode{RefreshInterval: time.Minute, Port: 80, TagSeparator: ","}
+	l.HTTP.SetToDefault()
 }
 
 // Validate checks the arguments.
-func (a *Linode) Validate() error { return validateArguments(*a, &a.HTTP) }
+func (l *Linode) Validate() error { return validateArguments(*l, &l.HTTP) }
 
-func (a Linode) buildConfig() (discovery.Config, error) {
-	return convertArguments(a, new(linode.SDConfig), &a.HTTP)
+func (l Linode) buildConfig() (discovery.Config, error) {
+	return convertArguments(l, new(linode.SDConfig), &l.HTTP)
 }
 
 // OpenStack finds instances of OpenStack Nova.
@@ -155,15 +155,15 @@ type OpenStack struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *OpenStack) SetToDefault() {
-	*a = OpenStack{RefreshInterval: time.Minute, Port: 80, Availability: "public"}
+func (s *OpenStack) SetToDefault() {
+	*s = OpenStack{RefreshInterval: time.Minute, Port: 80, Availability: "public"}
 }
 
 // Validate checks the arguments.
-func (a *OpenStack) Validate() error { return validateArguments(*a, &args.HTTPClient{TLS: a.TLS}) }
+func (s *OpenStack) Validate() error { return validateArguments(*s, &args.HTTPClient{TLS: s.TLS}) }
 
-func (a OpenStack) buildConfig() (discovery.Config, error) {
-	return convertArguments(a, new(openstack.SDConfig), &args.HTTPClient{TLS: a.TLS})
+func (s OpenStack) buildConfig() (discovery.Config, error) {
+	return convertArguments(s, new(openstack.SDConfig), &args.HTTPClient{TLS: s.TLS})
 }
 
 // OVHCloud finds servers of OVHcloud.
@@ -177,15 +177,15 @@ type OVHCloud struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *OVHCloud) SetToDefault() {
-	*a = OVHCloud{Endpoint: "ovh-eu", RefreshInterval: time.Minute}
+func (c *OVHCloud) SetToDefault() {
+	*c = OVHCloud{Endpoint: "ovh-eu", RefreshInterval: time.Minute}
 }
 
 // Validate checks the arguments.
-func (a *OVHCloud) Validate() error { return validateArguments(*a, new(args.HTTPClient)) }
+func (c *OVHCloud) Validate() error { return validateArguments(*c, new(args.HTTPClient)) }
 
-func (a OVHCloud) buildConfig() (discovery.Config, error) {
-	return convertArguments(a, new(ovhcloud.SDConfig), nil)
+func (c OVHCloud) buildConfig() (discovery.Config, error) {
+	return convertArguments(c, new(ovhcloud.SDConfig), nil)
 }
 
 // Scaleway finds servers of Scaleway.
@@ -206,15 +206,15 @@ type Scaleway struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *Scaleway) SetToDefault() {
-	*a = Scaleway{APIURL: "https://api.scaleway.com", Zone: "fr-par-1", RefreshInterval: time.Minute, Port: 80, HTTP: defaultTransportArguments()}
+func (s *Scaleway) SetToDefault() {
+	*s = Scaleway{APIURL: "https://api.scaleway.com", Zone: "fr-par-1", RefreshInterval: time.Minute, Port: 80, HTTP: defaultTransportArguments()}
 }
 
 // Validate checks the arguments.
-func (a *Scaleway) Validate() error { return validateArguments(*a, a.HTTP.withTLS(a.TLS)) }
+func (s *Scaleway) Validate() error { return validateArguments(*s, s.HTTP.withTLS(s.TLS)) }
 
-func (a Scaleway) buildConfig() (discovery.Config, error) {
-	return convertArguments(a, new(scaleway.SDConfig), a.HTTP.withTLS(a.TLS))
+func (s Scaleway) buildConfig() (discovery.Config, error) {
+	return convertArguments(s, new(scaleway.SDConfig), s.HTTP.withTLS(s.TLS))
 }
 
 // Triton finds containers or nodes of Triton.
@@ -231,13 +231,13 @@ type Triton struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *Triton) SetToDefault() {
-	*a = Triton{Role: "container", Port: 9163, RefreshInterval: time.Minute, Version: 1}
+func (t *Triton) SetToDefault() {
+	*t = Triton{Role: "container", Port: 9163, RefreshInterval: time.Minute, Version: 1}
 }
 
 // Validate checks the arguments.
-func (a *Triton) Validate() error { return validateArguments(*a, &args.HTTPClient{TLS: a.TLS}) }
+func (t *Triton) Validate() error { return validateArguments(*t, &args.HTTPClient{TLS: t.TLS}) }
 
-func (a Triton) buildConfig() (discovery.Config, error) {
-	return convertArguments(a, new(triton.SDConfig), &args.HTTPClient{TLS: a.TLS})
+func (t Triton) buildConfig() (discovery.Config, error) {
+	return convertArguments(t, new(triton.SDConfig), &args.HTTPClient{TLS: t.TLS})
 }

@@ -146,7 +146,7 @@ func defaultTransportArguments() transportArguments {
 	return transportArguments{FollowRedirects: true, EnableHTTP2: true}
 }
 
-// withTLS combines c and tls into complete client settings.
-func (c transportArguments) withTLS(tls args.TLS) *args.HTTPClient {
-	return &args.HTTPClient{Proxy: c.Proxy, FollowRedirects: c.FollowRedirects, EnableHTTP2: c.EnableHTTP2, Headers: c.Headers, TLS: tls}
+// withTLS combines a and tls into complete client settings.
+func (a transportArguments) withTLS(tls args.TLS) *args.HTTPClient {
+	return &args.HTTPClient{Proxy: a.Proxy, FollowRedirects: a.FollowRedirects, EnableHTTP2: a.EnableHTTP2, Headers: a.Headers, TLS: tls}
 }

@@ -32,23 +32,23 @@ type processLabels struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *Process) SetToDefault() {
-	*a = Process{RefreshInterval: time.Minute}
-	a.Labels = processLabels{Dir: true, Executable: true, CommandLine: true, User: true, UID: true, Container: true}
+func (p *Process) SetToDefault() {
+	*p = Process{RefreshInterval: time.Minute}
+	p.Labels = processLabels{Dir: true, Executable: true, CommandLine: true, User: true, UID: true, Container: true}
 }
 
 // Validate checks the arguments.
-func (a *Process) Validate() error {
-	if a.RefreshInterval <= 0 {
+func (p *Process) Validate() error {
+	if p.RefreshInterval <= 0 {
 		return errors.New(`refresh_interval must be greater than 0, for instance "1m"`)
 	}
 	return nil
 }
 
-func (a Process) buildConfig() (sd.Config, error) {
+func (p Process) buildConfig() (sd.Config, error) {
 	return &process.Config{
-		Every: a.RefreshInterval, Join: args.Targets(a.Join), Dir: a.Labels.Dir, Executable: a.Labels.Executable,
-		CommandLine: a.Labels.CommandLine, User: a.Labels.User, UID: a.Labels.UID, Container: a.Labels.Container, CGroup: a.Labels.CGroup,
+		Every: p.RefreshInterval, Join: args.Targets(p.Join), Dir: p.Labels.Dir, Executable: p.Labels.Executable,
+		CommandLine: p.Labels.CommandLine, User: p.Labels.User, UID: p.Labels.UID, Container: p.Labels.Container, CGroup: p.Labels.CGroup,
 	}, nil
 }
 

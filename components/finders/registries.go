@@ -37,16 +37,16 @@ type Consul struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *Consul) SetToDefault() {
-	*a = Consul{Server: "localhost:8500", TagSeparator: ",", Scheme: "http", AllowStale: true, RefreshInterval: 30 * time.Second}
-	a.HTTP.SetToDefault()
+func (c *Consul) SetToDefault() {
+	*c = Consul{Server: "localhost:8500", TagSeparator: ",", Scheme: "http", AllowStale: true, RefreshInterval: 30 * time.Second}
+	c.HTTP.SetToDefault()
 }
 
 // Validate checks the arguments.
-func (a *Consul) Validate() error { return validateArguments(*a, &a.HTTP) }
+func (c *Consul) Validate() error { return validateArguments(*c, &c.HTTP) }
 
-func (a Consul) buildConfig() (discovery.Config, error) {
-	return convertArguments(a, new(consul.SDConfig), &a.HTTP)
+func (c Consul) buildConfig() (discovery.Config, error) {
+	return convertArguments(c, new(consul.SDConfig), &c.HTTP)
 }
 
 // Eureka finds applications registered with Eureka.
@@ -57,16 +57,16 @@ type Eureka struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *Eureka) SetToDefault() {
-	*a = Eureka{RefreshInterval: 30 * time.Second}
-	a.HTTP.SetToDefault()
+func (e *Eureka) SetToDefault() {
+	*e = Eureka{RefreshInterval: 30 * time.Second}
+	e.HTTP.SetToDefault()
 }
 
 // Validate checks the arguments.
-func (a *Eureka) Validate() error { return validateArguments(*a, &a.HTTP) }
+func (e *Eureka) Validate() error { return validateArguments(*e, &e.HTTP) }
 
-func (a Eureka) buildConfig() (discovery.Config, error) {
-	return convertArguments(a, new(eureka.SDConfig), &a.HTTP)
+func (e Eureka) buildConfig() (discovery.Config, error) {
+	return convertArguments(e, new(eureka.SDConfig), &e.HTTP)
 }
 
 // Kuma finds data planes of a Kuma mesh.
@@ -78,16 +78,16 @@ type Kuma struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *Kuma) SetToDefault() {
-	*a = Kuma{RefreshInterval: 30 * time.Second, FetchTimeout: 2 * time.Minute}
-	a.HTTP.SetToDefault()
+func (k *Kuma) SetToDefault() {
+	*k = Kuma{RefreshInterval: 30 * time.Second, FetchTimeout: 2 * time.Minute}
+	k.HTTP.SetToDefault()
 }
 
 // Validate checks the arguments.
-func (a *Kuma) Validate() error { return validateArguments(*a, &a.HTTP) }
+func (k *Kuma) Validate() error { return validateArguments(*k, &k.HTTP) }
 
-func (a Kuma) buildConfig() (discovery.Config, error) {
-	return convertArguments(a, new(xds.KumaSDConfig), &a.HTTP)
+func (k Kuma) buildConfig() (discovery.Config, error) {
+	return convertArguments(k, new(xds.KumaSDConfig), &k.HTTP)
 }
 
 // Marathon finds applications of Marathon.
@@ -100,16 +100,16 @@ type Marathon struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *Marathon) SetToDefault() {
-	*a = Marathon{RefreshInterval: 30 * time.Second}
-	a.HTTP.SetToDefault()
+func (m *Marathon) SetToDefault() {
+	*m = Marathon{RefreshInterval: 30 * time.Second}
+	m.HTTP.SetToDefault()
 }
 
 // Validate checks the arguments.
-func (a *Marathon) Validate() error { return validateArguments(*a, &a.HTTP) }
+func (m *Marathon) Validate() error { return validateArguments(*m, &m.HTTP) }
 
-func (a Marathon) buildConfig() (discovery.Config, error) {
-	return convertArguments(a, new(marathon.SDConfig), &a.HTTP)
+func (m Marathon) buildConfig() (discovery.Config, error) {
+	return convertArguments(m, new(marathon.SDConfig), &m.HTTP)
 }
 
 // Nerve finds services that AirBnB's Nerve keeps in ZooKeeper.
@@ -120,15 +120,15 @@ type Nerve struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *Nerve) SetToDefault() {
-	*a = Nerve{Timeout: 10 * time.Second}
+func (n *Nerve) SetToDefault() {
+	*n = Nerve{Timeout: 10 * time.Second}
 }
 
 // Validate checks the arguments.
-func (a *Nerve) Validate() error { return validateArguments(*a, new(args.HTTPClient)) }
+func (n *Nerve) Validate() error { return validateArguments(*n, new(args.HTTPClient)) }
 
-func (a Nerve) buildConfig() (discovery.Config, error) {
-	return convertArguments(a, new(zookeeper.NerveSDConfig), nil)
+func (n Nerve) buildConfig() (discovery.Config, error) {
+	return convertArguments(n, new(zookeeper.NerveSDConfig), nil)
 }
 
 // Nomad finds services registered with Nomad.
@@ -143,16 +143,16 @@ type Nomad struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *Nomad) SetToDefault() {
-	*a = Nomad{AllowStale: true, Namespace: "default", RefreshInterval: 30 * time.Second, Region: "global", Server: "http://localhost:4646", TagSeparator: ","}
-	a.HTTP.SetToDefault()
+func (n *Nomad) SetToDefault() {
+	*n = Nomad{AllowStale: true, Namespace: "default", RefreshInterval: 30 * time.Second, Region: "global", Server: "http://localhost:4646", TagSeparator: ","}
+	n.HTTP.SetToDefault()
 }
 
 // Validate checks the arguments.
-func (a *Nomad) Validate() error { return validateArguments(*a, &a.HTTP) }
+func (n *Nomad) Validate() error { return validateArguments(*n, &n.HTTP) }
 
-func (a Nomad) buildConfig() (discovery.Config, error) {
-	return convertArguments(a, new(nomad.SDConfig), &a.HTTP)
+func (n Nomad) buildConfig() (discovery.Config, error) {
+	return convertArguments(n, new(nomad.SDConfig), &n.HTTP)
 }
 
 // PuppetDB finds resources in PuppetDB.
@@ -166,16 +166,16 @@ type PuppetDB struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *PuppetDB) SetToDefault() {
-	*a = PuppetDB{RefreshInterval: 30 * time.Second, Port: 80}
-	a.HTTP.SetToDefault()
+func (b *PuppetDB) SetToDefault() {
+	*b = PuppetDB{RefreshInterval: 30 * time.Second, Port: 80}
+	b.HTTP.SetToDefault()
 }
 
 // Validate checks the arguments.
-func (a *PuppetDB) Validate() error { return validateArguments(*a, &a.HTTP) }
+func (b *PuppetDB) Validate() error { return validateArguments(*b, &b.HTTP) }
 
-func (a PuppetDB) buildConfig() (discovery.Config, error) {
-	return convertArguments(a, new(puppetdb.SDConfig), &a.HTTP)
+func (b PuppetDB) buildConfig() (discovery.Config, error) {
+	return convertArguments(b, new(puppetdb.SDConfig), &b.HTTP)
 }
 
 // Serverset finds Finagle's serversets in ZooKeeper.
@@ -186,15 +186,15 @@ type Serverset struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *Serverset) SetToDefault() {
-	*a = Serverset{Timeout: 10 * time.Second}
+func (s *Serverset) SetToDefault() {
+	*s = Serverset{Timeout: 10 * time.Second}
 }
 
 // Validate checks the arguments.
-func (a *Serverset) Validate() error { return validateArguments(*a, new(args.HTTPClient)) }
+func (s *Serverset) Validate() error { return validateArguments(*s, new(args.HTTPClient)) }
 
-func (a Serverset) buildConfig() (discovery.Config, error) {
-	return convertArguments(a, new(zookeeper.ServersetSDConfig), nil)
+func (s Serverset) buildConfig() (discovery.Config, error) {
+	return convertArguments(s, new(zookeeper.ServersetSDConfig), nil)
 }
 
 // Uyuni finds systems that Uyuni manages.
@@ -210,13 +210,13 @@ type Uyuni struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *Uyuni) SetToDefault() {
-	*a = Uyuni{Entitlement: "monitoring_entitled", Separator: ",", RefreshInterval: time.Minute, HTTP: defaultTransportArguments()}
+func (u *Uyuni) SetToDefault() {
+	*u = Uyuni{Entitlement: "monitoring_entitled", Separator: ",", RefreshInterval: time.Minute, HTTP: defaultTransportArguments()}
 }
 
 // Validate checks the arguments.
-func (a *Uyuni) Validate() error { return validateArguments(*a, a.HTTP.withTLS(a.TLS)) }
+func (u *Uyuni) Validate() error { return validateArguments(*u, u.HTTP.withTLS(u.TLS)) }
 
-func (a Uyuni) buildConfig() (discovery.Config, error) {
-	return convertArguments(a, new(uyuni.SDConfig), a.HTTP.withTLS(a.TLS))
+func (u Uyuni) buildConfig() (discovery.Config, error) {
+	return convertArguments(u, new(uyuni.SDConfig), u.HTTP.withTLS(u.TLS))
 }

@@ -28,16 +28,16 @@ type filter struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *Swarm) SetToDefault() {
-	*a = Swarm{Port: 80, RefreshInterval: time.Minute}
-	a.HTTP.SetToDefault()
+func (s *Swarm) SetToDefault() {
+	*s = Swarm{Port: 80, RefreshInterval: time.Minute}
+	s.HTTP.SetToDefault()
 }
 
 // Validate checks the arguments.
-func (a *Swarm) Validate() error {
-	return errors.Join(dockerd.CheckHost(a.Host), validateArguments(*a, &a.HTTP))
+func (s *Swarm) Validate() error {
+	return errors.Join(dockerd.CheckHost(s.Host), validateArguments(*s, &s.HTTP))
 }
 
-func (a Swarm) buildConfig() (discovery.Config, error) {
-	return convertArguments(a, new(moby.DockerSwarmSDConfig), &a.HTTP)
+func (s Swarm) buildConfig() (discovery.Config, error) {
+	return convertArguments(s, new(moby.DockerSwarmSDConfig), &s.HTTP)
 }

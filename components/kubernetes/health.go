@@ -14,20 +14,20 @@ const maxListedInvalid = 3
 
 // Health reports errors from the API server and lists invalid objects. An invalid object does not
 // affect other objects, so it does not make the component unhealthy.
-func (f *operatorScraper) Health() component.Health {
-	h := component.Health{State: component.Healthy, Message: "reading " + string(f.kind)}
-	if err := f.engine.Health(); err != nil {
+func (s *operatorScraper) Health() component.Health {
+	h := component.Health{State: component.Healthy, Message: "reading " + string(s.kind)}
+	if err := s.engine.Health(); err != nil {
 		h.State, h.Message = component.Unhealthy, err.Error()
-	} else if f.engine.Synced() {
-		h.Message = summariseObjects(string(f.kind), f.listObjects())
+	} else if s.engine.Synced() {
+		h.Message = summariseObjects(string(s.kind), s.listObjects())
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if h.State != f.health.State || h.Message != f.health.Message {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if h.State != s.health.State || h.Message != s.health.Message {
 		h.Since = time.Now()
-		f.health = h
+		s.health = h
 	}
-	return f.health
+	return s.health
 }
 
 // summariseObjects returns a message that counts the objects and lists the invalid ones.

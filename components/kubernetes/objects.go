@@ -36,20 +36,20 @@ type targetDebug struct {
 }
 
 // DebugInfo shows the objects, invalid ones first, and the targets.
-func (f *operatorScraper) DebugInfo() any {
+func (s *operatorScraper) DebugInfo() any {
 	var d operatorDebug
-	for _, o := range f.listObjects() {
+	for _, o := range s.listObjects() {
 		object := objectDebug{Namespace: o.Namespace, Name: o.Name, LastReconcile: o.LastReconcile}
 		if o.Err != nil {
 			object.Err = o.Err.Error()
 		}
 		if o.Jobs > 0 {
-			object.ConfigsURL = f.env.HTTPPath + configsPath + o.Namespace + "/" + o.Name
+			object.ConfigsURL = s.env.HTTPPath + configsPath + o.Namespace + "/" + o.Name
 		}
 		d.Objects = append(d.Objects, object)
 	}
 	slices.SortStableFunc(d.Objects, func(a, b objectDebug) int { return compareErrorsFirst(a.Err, b.Err) })
-	for _, t := range f.pools.Targets() {
+	for _, t := range s.pools.Targets() {
 		d.Targets = append(d.Targets, targetDebug{
 			Job: t.Job, URL: t.URL, Health: t.Health, Labels: t.Labels.Map(),
 			LastErr: t.Err, Last: t.At, Duration: t.Duration,
@@ -70,14 +70,14 @@ func compareErrorsFirst(a, b string) int {
 }
 
 // listObjects returns the status of every object, including the errors of its scrape pools.
-func (f *operatorScraper) listObjects() []operator.ObjectStatus {
-	objects, errs := f.engine.Objects(), f.pools.Errs()
+func (s *operatorScraper) listObjects() []operator.ObjectStatus {
+	objects, errs := s.engine.Objects(), s.pools.Errs()
 	if len(errs) == 0 {
 		return objects
 	}
 	type name struct{ namespace, name string }
 	invalid := map[name][]error{}
-	for _, j := range f.jobs.latestJobs() {
+	for _, j := range s.jobs.latestJobs() {
 		if err := errs[j.Name]; err != nil {
 			n := name{j.Namespace, j.Object}
 			invalid[n] = append(invalid[n], err)
@@ -94,10 +94,10 @@ const configsPath = "scrapeConfig/"
 
 // Handler shows the scrape configurations of an object as YAML, with secrets
 // hidden, at /scrapeConfig/<namespace>/<name>.
-func (f *operatorScraper) Handler() http.Handler {
+func (s *operatorScraper) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /"+configsPath+"{namespace}/{name}", func(w http.ResponseWriter, r *http.Request) {
-		text, err := f.engine.ScrapeConfig(r.PathValue("namespace"), r.PathValue("name"))
+		text, err := s.engine.ScrapeConfig(r.PathValue("namespace"), r.PathValue("name"))
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusNotFound)
 			return

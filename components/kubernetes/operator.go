@@ -94,8 +94,8 @@ func newBuildFunc(kind operator.Kind) func(component.Env, operatorArgs) (compone
 type basicScraper struct{ *operatorScraper }
 
 // Update replaces the arguments.
-func (p basicScraper) Update(a operatorArgs) error {
-	return p.operatorScraper.Update(serviceArgs{Operator: a})
+func (s basicScraper) Update(a operatorArgs) error {
+	return s.operatorScraper.Update(serviceArgs{Operator: a})
 }
 
 // An operatorScraper scrapes the targets that the objects of one resource kind define.
@@ -140,7 +140,7 @@ func newOperatorScraper(env component.Env, kind operator.Kind, a serviceArgs) (*
 	return f, nil
 }
 
-func (f *operatorScraper) buildConfig(a serviceArgs) (operator.Config, error) {
+func (s *operatorScraper) buildConfig(a serviceArgs) (operator.Config, error) {
 	o := &a.Operator
 	api, err := o.Client.Kube().REST()
 	if err != nil {
@@ -152,58 +152,58 @@ func (f *operatorScraper) buildConfig(a serviceArgs) (operator.Config, error) {
 	}
 	var sharing *hostshare.Node
 	if a.sharesDiscovery {
-		sharing = f.env.Sharing
+		sharing = s.env.Sharing
 	}
 	return operator.Config{
-		Kind: f.kind, API: api, Namespaces: o.Namespaces, Selector: selector, Rules: args.Rules(o.Rules),
+		Kind: s.kind, API: api, Namespaces: o.Namespaces, Selector: selector, Rules: args.Rules(o.Rules),
 		Scrape: o.Scrape.toDefaults(), Role: o.KubernetesRole, FileAccess: a.AllowFiles,
-		SyncTimeout: o.InformerSyncTimeout, Log: f.env.Log, Registry: f.env.Registry, Sharing: sharing,
-		Publish: func(list []*operator.Job) { f.pools.SetJobs(f.jobs.setJobs(list)) }, ReusesTargets: true,
+		SyncTimeout: o.InformerSyncTimeout, Log: s.env.Log, Registry: s.env.Registry, Sharing: sharing,
+		Publish: func(list []*operator.Job) { s.pools.SetJobs(s.jobs.setJobs(list)) }, ReusesTargets: true,
 	}, nil
 }
 
 // selectOwnership returns the View and the lease that decide the ownership of targets.
-func (f *operatorScraper) selectOwnership(a *operatorArgs) (*cell.Cell[owner.View], *schedule.Lease) {
+func (s *operatorScraper) selectOwnership(a *operatorArgs) (*cell.Cell[owner.View], *schedule.Lease) {
 	if a.isClustered() {
-		return f.env.View, f.env.Lease
+		return s.env.View, s.env.Lease
 	}
-	return f.standaloneView, nil
+	return s.standaloneView, nil
 }
 
 // Run watches the objects and scrapes their targets until ctx is done.
-func (f *operatorScraper) Run(ctx context.Context) error {
+func (s *operatorScraper) Run(ctx context.Context) error {
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
-	wg.Go(func() { f.engine.Run(ctx) })
-	return f.pools.Run(ctx)
+	wg.Go(func() { s.engine.Run(ctx) })
+	return s.pools.Run(ctx)
 }
 
 // Update applies new arguments. The current jobs keep running until the engine has synced with the
 // new arguments.
-func (f *operatorScraper) Update(a serviceArgs) error {
-	cfg, err := f.buildConfig(a)
+func (s *operatorScraper) Update(a serviceArgs) error {
+	cfg, err := s.buildConfig(a)
 	if err != nil {
 		return err
 	}
-	if f.needsRelist(a) {
-		if err := f.engine.Update(cfg); err != nil {
+	if s.needsRelist(a) {
+		if err := s.engine.Update(cfg); err != nil {
 			return err
 		}
 	}
-	f.pools.Follow(f.selectOwnership(&a.Operator))
-	f.applyArguments(a)
-	if list, changed := f.jobs.setOptions(a.Operator.Scrape); changed {
-		f.pools.SetJobs(list)
+	s.pools.Follow(s.selectOwnership(&a.Operator))
+	s.applyArguments(a)
+	if list, changed := s.jobs.setOptions(a.Operator.Scrape); changed {
+		s.pools.SetJobs(list)
 	}
 	return nil
 }
 
 // needsRelist reports whether a changes the selection of objects or their translation, so that all
 // objects must be listed again.
-func (f *operatorScraper) needsRelist(a serviceArgs) bool {
-	f.mu.Lock()
-	before := f.args
-	f.mu.Unlock()
+func (s *operatorScraper) needsRelist(a serviceArgs) bool {
+	s.mu.Lock()
+	before := s.args
+	s.mu.Unlock()
 	for _, o := range []*operatorArgs{&before.Operator, &a.Operator} {
 		o.ForwardTo, o.Clustering = nil, nil
 		o.Scrape.HonorMetadata, o.Scrape.TypeAndUnitLabels, o.Scrape.StartTimestamps = false, false, false
@@ -213,39 +213,39 @@ func (f *operatorScraper) needsRelist(a serviceArgs) bool {
 
 // applyArguments stores a and passes the receivers to the pools. If the receivers are unchanged, it
 // keeps the sink, so that series need not be resolved again.
-func (f *operatorScraper) applyArguments(a serviceArgs) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.args, f.clustered = a, a.Operator.isClustered()
+func (s *operatorScraper) applyArguments(a serviceArgs) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.args, s.clustered = a, a.Operator.isClustered()
 	sinks := args.Sinks(a.Operator.ForwardTo)
-	if f.forwardTo == nil || !slices.Equal(sinks, f.forwardTo) {
-		f.forwardTo = append([]telemetry.Sink{}, sinks...)
-		f.pools.SetSink(telemetry.Fanout(f.forwardTo))
+	if s.forwardTo == nil || !slices.Equal(sinks, s.forwardTo) {
+		s.forwardTo = append([]telemetry.Sink{}, sinks...)
+		s.pools.SetSink(telemetry.Fanout(s.forwardTo))
 	}
 }
 
 // Primed reports whether all targets have been discovered and applied, or clustering is off.
-func (f *operatorScraper) Primed() bool {
-	return !f.isClustered() || f.engine.Synced() && f.pools.Applied()
+func (s *operatorScraper) Primed() bool {
+	return !s.isClustered() || s.engine.Synced() && s.pools.Applied()
 }
 
 // KubernetesAPI returns the server that the component watches.
-func (f *operatorScraper) KubernetesAPI() kube.Config {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.args.Operator.Client.Kube()
+func (s *operatorScraper) KubernetesAPI() kube.Config {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.args.Operator.Client.Kube()
 }
 
 // isClustered reports whether the targets are shared among the nodes of a cluster.
-func (f *operatorScraper) isClustered() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.clustered
+func (s *operatorScraper) isClustered() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.clustered
 }
 
 // ReceiveMessage receives a peer's message about targets that it took over.
-func (f *operatorScraper) ReceiveMessage(from string, message []byte) {
-	f.pools.ReceiveMessage(from, message)
+func (s *operatorScraper) ReceiveMessage(from string, message []byte) {
+	s.pools.ReceiveMessage(from, message)
 }
 
 // dialNetwork returns a dialer for the targets of Kubernetes objects, whose authors must not reach

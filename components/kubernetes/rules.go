@@ -86,27 +86,27 @@ type lokiMatcher struct {
 }
 
 // SetToDefault sets the documented defaults.
-func (a *mimirRules) SetToDefault() {
-	*a = mimirRules{Prefix: "alloy", Separator: "/", HTTPPath: "/prometheus", Common: ruleArguments{Interval: 5 * time.Minute}}
-	a.Common.HTTP.SetToDefault()
+func (r *mimirRules) SetToDefault() {
+	*r = mimirRules{Prefix: "alloy", Separator: "/", HTTPPath: "/prometheus", Common: ruleArguments{Interval: 5 * time.Minute}}
+	r.Common.HTTP.SetToDefault()
 }
 
 // SetToDefault sets the documented defaults.
-func (a *lokiRules) SetToDefault() {
-	*a = lokiRules{Prefix: "alloy", Separator: "-", Common: ruleArguments{Interval: 30 * time.Second}}
-	a.Common.HTTP.SetToDefault()
+func (r *lokiRules) SetToDefault() {
+	*r = lokiRules{Prefix: "alloy", Separator: "-", Common: ruleArguments{Interval: 30 * time.Second}}
+	r.Common.HTTP.SetToDefault()
 }
 
 // Validate reports all invalid arguments.
-func (a *mimirRules) Validate() error {
-	_, err := a.buildSettings()
-	return errors.Join(a.Common.validate(), err, checkNaming("mimir", a.Prefix, a.Separator))
+func (r *mimirRules) Validate() error {
+	_, err := r.buildSettings()
+	return errors.Join(r.Common.validate(), err, checkNaming("mimir", r.Prefix, r.Separator))
 }
 
 // Validate reports all invalid arguments.
-func (a *lokiRules) Validate() error {
-	_, err := a.buildSettings()
-	return errors.Join(a.Common.validate(), err, checkNaming("loki", a.Prefix, a.Separator))
+func (r *lokiRules) Validate() error {
+	_, err := r.buildSettings()
+	return errors.Join(r.Common.validate(), err, checkNaming("loki", r.Prefix, r.Separator))
 }
 
 // checkNaming requires a prefix and a separator, which identify the ruler namespaces that the
@@ -132,16 +132,16 @@ func (a *ruleArguments) validate() error {
 }
 
 // buildSettings returns the settings for converting objects to rules.
-func (a mimirRules) buildSettings() (rules.Settings, error) {
-	s := rules.Settings{Language: rules.PromQL, Prefix: a.Prefix, Separator: a.Separator, Labels: a.Common.Labels}
+func (r mimirRules) buildSettings() (rules.Settings, error) {
+	s := rules.Settings{Language: rules.PromQL, Prefix: r.Prefix, Separator: r.Separator, Labels: r.Common.Labels}
 	var err error
-	if s.Template, err = rules.ParseTemplate(a.Template); err != nil {
+	if s.Template, err = rules.ParseTemplate(r.Template); err != nil {
 		return s, fmt.Errorf("mimir_namespace_template: %w", err)
 	}
-	if a.Matchers == nil {
+	if r.Matchers == nil {
 		return s, nil
 	}
-	for _, m := range a.Matchers.Matchers {
+	for _, m := range r.Matchers.Matchers {
 		if (m.Value == "") == (m.FromLabel == "") {
 			return s, fmt.Errorf("extra_query_matchers > matcher %q: set one of value and value_from_label", m.Name)
 		}
@@ -155,16 +155,16 @@ func (a mimirRules) buildSettings() (rules.Settings, error) {
 }
 
 // buildSettings returns the settings for converting objects to rules.
-func (a lokiRules) buildSettings() (rules.Settings, error) {
-	s := rules.Settings{Language: rules.LogQL, Prefix: a.Prefix, Separator: a.Separator, Labels: a.Common.Labels}
+func (r lokiRules) buildSettings() (rules.Settings, error) {
+	s := rules.Settings{Language: rules.LogQL, Prefix: r.Prefix, Separator: r.Separator, Labels: r.Common.Labels}
 	var err error
-	if s.Template, err = rules.ParseTemplate(a.Template); err != nil {
+	if s.Template, err = rules.ParseTemplate(r.Template); err != nil {
 		return s, fmt.Errorf("loki_namespace_template: %w", err)
 	}
-	if a.Matchers == nil {
+	if r.Matchers == nil {
 		return s, nil
 	}
-	for _, m := range a.Matchers.Matchers {
+	for _, m := range r.Matchers.Matchers {
 		kind, err := parseMatchType(m.MatchType)
 		if err != nil {
 			return s, err
@@ -184,18 +184,18 @@ func parseMatchType(text string) (labels.MatchType, error) {
 }
 
 // commonArguments returns the shared arguments and the API path relative to the address.
-func (a mimirRules) commonArguments() (ruleArguments, string) {
-	if a.Common.Legacy {
-		return a.Common, "/api/v1/rules"
+func (r mimirRules) commonArguments() (ruleArguments, string) {
+	if r.Common.Legacy {
+		return r.Common, "/api/v1/rules"
 	}
-	return a.Common, "/" + strings.Trim(a.HTTPPath, "/") + "/config/v1/rules"
+	return r.Common, "/" + strings.Trim(r.HTTPPath, "/") + "/config/v1/rules"
 }
 
-func (a lokiRules) commonArguments() (ruleArguments, string) {
-	if a.Common.Legacy {
-		return a.Common, "/api/v1/rules"
+func (r lokiRules) commonArguments() (ruleArguments, string) {
+	if r.Common.Legacy {
+		return r.Common, "/api/v1/rules"
 	}
-	return a.Common, "/loki/api/v1/rules"
+	return r.Common, "/loki/api/v1/rules"
 }
 
 // rulerArguments are the arguments of a component that writes rules.
@@ -217,11 +217,11 @@ type writerArguments interface {
 	itemName() string // "rules" or "alert routes"
 }
 
-func (a mimirRules) newWriter(env component.Env) (writer, error) {
-	return newRulesWriter(env, a, live.Metrics)
+func (r mimirRules) newWriter(env component.Env) (writer, error) {
+	return newRulesWriter(env, r, live.Metrics)
 }
-func (a lokiRules) newWriter(env component.Env) (writer, error) {
-	return newRulesWriter(env, a, live.Logs)
+func (r lokiRules) newWriter(env component.Env) (writer, error) {
+	return newRulesWriter(env, r, live.Logs)
 }
 func (mimirRules) itemName() string { return "rules" }
 func (lokiRules) itemName() string  { return "rules" }

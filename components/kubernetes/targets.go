@@ -13,34 +13,34 @@ import (
 )
 
 // Targets returns the targets of all jobs: see component.Scraper.
-func (f *operatorScraper) Targets() []status.Target {
-	list, clustered := f.pools.Targets(), f.isClustered()
+func (s *operatorScraper) Targets() []status.Target {
+	list, clustered := s.pools.Targets(), s.isClustered()
 	for i := range list {
-		list[i].Component, list[i].Clustered = f.env.ID, clustered
+		list[i].Component, list[i].Clustered = s.env.ID, clustered
 	}
 	return list
 }
 
 // Summaries yields a summary of each target: see component.Summarizer.
-func (f *operatorScraper) Summaries(yield func(status.Target) bool) {
-	clustered := f.isClustered()
-	for t := range f.pools.Summaries {
-		if t.Component, t.Clustered = f.env.ID, clustered; !yield(t) {
+func (s *operatorScraper) Summaries(yield func(status.Target) bool) {
+	clustered := s.isClustered()
+	for t := range s.pools.Summaries {
+		if t.Component, t.Clustered = s.env.ID, clustered; !yield(t) {
 			return
 		}
 	}
 }
 
 // Census summarises the target list: see component.Scraper.
-func (f *operatorScraper) Census() status.Census {
-	c := f.pools.Census()
-	c.Component, c.Clustered = f.env.ID, f.isClustered()
+func (s *operatorScraper) Census() status.Census {
+	c := s.pools.Census()
+	c.Component, c.Clustered = s.env.ID, s.isClustered()
 	return c
 }
 
 // Costs returns the cost of each target: see component.Weigher.
-func (f *operatorScraper) Costs() []status.Cost {
-	costs, shared := f.pools.Costs(), f.isClustered()
+func (s *operatorScraper) Costs() []status.Cost {
+	costs, shared := s.pools.Costs(), s.isClustered()
 	for i := range costs {
 		costs[i].Shared = shared
 	}
@@ -48,34 +48,34 @@ func (f *operatorScraper) Costs() []status.Cost {
 }
 
 // Scrapes returns the recent scrapes of a target: see component.Scraper.
-func (f *operatorScraper) Scrapes(key owner.Key) []status.Scrape { return f.pools.Scrapes(key) }
+func (s *operatorScraper) Scrapes(key owner.Key) []status.Scrape { return s.pools.Scrapes(key) }
 
 // NewProbe returns the settings with which a target is fetched: see component.Prober.
-func (f *operatorScraper) NewProbe(key owner.Key) *probe.Target { return f.pools.NewProbe(key) }
+func (s *operatorScraper) NewProbe(key owner.Key) *probe.Target { return s.pools.NewProbe(key) }
 
 // Discovered returns a target's labels after relabelling: see component.Scraper. Explain returns
 // the labels before relabelling.
-func (f *operatorScraper) Discovered(key owner.Key) (telemetry.Labels, bool) {
-	return f.pools.Discovered(key)
+func (s *operatorScraper) Discovered(key owner.Key) (telemetry.Labels, bool) {
+	return s.pools.Discovered(key)
 }
 
 // Origins is like Discovered for all selected targets: see component.Scraper.
-func (f *operatorScraper) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
-	return f.pools.Origins(wanted)
+func (s *operatorScraper) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
+	return s.pools.Origins(wanted)
 }
 
 // Explain traces targets through the relabel rules of their jobs: see component.Relabeller. It
 // returns at most maxDropped dropped targets, because most jobs drop most of the discovered
 // targets.
-func (f *operatorScraper) Explain(wanted func(before, after telemetry.Labels) bool) []status.Relabelling {
+func (s *operatorScraper) Explain(wanted func(before, after telemetry.Labels) bool) []status.Relabelling {
 	var out []status.Relabelling
-	for _, j := range f.jobs.copyLatest() {
+	for _, j := range s.jobs.copyLatest() {
 		beforeOf := j.Before()
 		for i := range j.Targets {
 			t := &j.Targets[i]
 			before := beforeOf(t)
 			if shown := status.HideLabels(before); wanted(shown, status.HideLabels(t.Labels)) {
-				out = append(out, status.Relabelling{Component: f.env.ID, Before: shown, Steps: traceRules(before, j.Scrape.RelabelConfigs)})
+				out = append(out, status.Relabelling{Component: s.env.ID, Before: shown, Steps: traceRules(before, j.Scrape.RelabelConfigs)})
 			}
 		}
 	}
@@ -84,9 +84,9 @@ func (f *operatorScraper) Explain(wanted func(before, after telemetry.Labels) bo
 		return out
 	}
 	remaining := maxDropped
-	f.engine.Dropped(func(c *config.ScrapeConfig, before telemetry.Labels) bool {
+	s.engine.Dropped(func(c *config.ScrapeConfig, before telemetry.Labels) bool {
 		if shown := status.HideLabels(before); wanted(shown, none) {
-			out = append(out, status.Relabelling{Component: f.env.ID, Before: shown, Steps: traceRules(before, c.RelabelConfigs)})
+			out = append(out, status.Relabelling{Component: s.env.ID, Before: shown, Steps: traceRules(before, c.RelabelConfigs)})
 			remaining--
 		}
 		return remaining > 0

@@ -89,25 +89,25 @@ func (v *Server) Run(ctx context.Context) { listener.Follow(ctx, v.sockets, v.de
 func (v *Server) HasStarted() bool { return v.sockets.HasStarted() }
 
 // Address implements listener.Server.
-func (n *serverVersion) Address() listener.Address {
-	h := n.settings.HTTP
+func (sv *serverVersion) Address() listener.Address {
+	h := sv.settings.HTTP
 	return listener.Address{Network: "tcp", Address: net.JoinHostPort(h.ListenAddress, strconv.Itoa(h.ListenPort))}
 }
 
 // Run implements listener.Server.
-func (n *serverVersion) Run(ctx context.Context) {
-	listener.Retry(ctx, func() error { return n.serve(ctx) }, func(err error) {
-		if n.server.state.Fail(err) {
-			n.server.log.Error("cannot serve, trying again", "err", err)
+func (sv *serverVersion) Run(ctx context.Context) {
+	listener.Retry(ctx, func() error { return sv.serve(ctx) }, func(err error) {
+		if sv.server.state.Fail(err) {
+			sv.server.log.Error("cannot serve, trying again", "err", err)
 		}
 	})
 }
 
-func (n *serverVersion) serve(ctx context.Context) error {
-	v, s := n.server, n.settings
-	cfg := listener.Config{Address: n.Address(), MaxConnections: s.HTTP.ConnLimit, Memory: v.Memory}
+func (sv *serverVersion) serve(ctx context.Context) error {
+	v, s := sv.server, sv.settings
+	cfg := listener.Config{Address: sv.Address(), MaxConnections: s.HTTP.ConnLimit, Memory: v.Memory}
 	if s.HTTP.TLS != nil {
-		cfg.TLS = listener.ReloadTLS(n.loadTLS)
+		cfg.TLS = listener.ReloadTLS(sv.loadTLS)
 	}
 	l, err := v.sockets.Listen(ctx, cfg)
 	if err != nil {
@@ -118,10 +118,10 @@ func (n *serverVersion) serve(ctx context.Context) error {
 	return listener.ServeHTTP(ctx, l, s.Graceful, v.newHTTPServer(s))
 }
 
-func (n *serverVersion) loadTLS() (*tls.Config, error) {
-	cfg, err := n.settings.HTTP.TLS.loadConfig()
+func (sv *serverVersion) loadTLS() (*tls.Config, error) {
+	cfg, err := sv.settings.HTTP.TLS.loadConfig()
 	if err != nil {
-		n.server.log.Error("cannot use TLS files", "err", err)
+		sv.server.log.Error("cannot use TLS files", "err", err)
 		return nil, errors.New("TLS files cannot be used")
 	}
 	return cfg, nil

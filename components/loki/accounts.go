@@ -10,10 +10,10 @@ import (
 
 // The sources implement component.Accountant with the lines that they do not forward.
 
-func (c *sourceFile) ListCounts() []accounting.Entry    { return convertLosses(c.Losses()) }
-func (c *sourceDocker) ListCounts() []accounting.Entry  { return convertLosses(c.Losses()) }
-func (c *podLogs) ListCounts() []accounting.Entry       { return convertLosses(c.Losses()) }
-func (c *sourceJournal) ListCounts() []accounting.Entry { return convertLosses(c.Losses()) }
+func (f *sourceFile) ListCounts() []accounting.Entry    { return convertLosses(f.Losses()) }
+func (d *sourceDocker) ListCounts() []accounting.Entry  { return convertLosses(d.Losses()) }
+func (p *podLogs) ListCounts() []accounting.Entry       { return convertLosses(p.Losses()) }
+func (j *sourceJournal) ListCounts() []accounting.Entry { return convertLosses(j.Losses()) }
 func (s *sourceSyslog) ListCounts() []accounting.Entry  { return convertLosses(s.Losses()) }
 func (s *sourceAPI) ListCounts() []accounting.Entry     { return convertLosses(s.Losses()) }
 func (s *sourceGELF) ListCounts() []accounting.Entry    { return convertLosses(s.Losses()) }

@@ -57,22 +57,22 @@ func newEnrich(env component.Env, a enrichArguments) (component.Instance[enrichA
 	return c, nil
 }
 
-func (c *lokiEnrich) buildConfig(a enrichArguments) relabel.Config {
+func (e *lokiEnrich) buildConfig(a enrichArguments) relabel.Config {
 	match, _ := args.MatchLabels(a.Match, a.TargetLabel, a.LogsLabel) // already validated
 	index := enrich.New(enrich.Config{Targets: args.Targets(a.Targets), Match: match, Copy: a.Copy})
 	return relabel.Config{
-		Change: index.Labels, Next: logs.Fanout(Sinks(a.ForwardTo)), CacheSize: enrichCacheSize, Live: c.env.Live, Flow: c.env.Flow,
+		Change: index.Labels, Next: logs.Fanout(Sinks(a.ForwardTo)), CacheSize: enrichCacheSize, Live: e.env.Live, Flow: e.env.Flow,
 	}
 }
 
 // Run only waits for ctx: lines are forwarded during Append.
-func (c *lokiEnrich) Run(ctx context.Context) error {
+func (e *lokiEnrich) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
 
 // Update replaces targets and receivers.
-func (c *lokiEnrich) Update(a enrichArguments) error {
-	c.rules.Update(c.buildConfig(a))
+func (e *lokiEnrich) Update(a enrichArguments) error {
+	e.rules.Update(e.buildConfig(a))
 	return nil
 }

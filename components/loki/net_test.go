@@ -137,19 +137,19 @@ type textSink struct {
 	got []string
 }
 
-func (l *textSink) Append(_ context.Context, list []logs.Entry) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (s *textSink) Append(_ context.Context, list []logs.Entry) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, e := range list {
-		l.got = append(l.got, fmt.Sprintf("%s %s", e.Stream.Labels, e.Line))
+		s.got = append(s.got, fmt.Sprintf("%s %s", e.Stream.Labels, e.Line))
 	}
 	return nil
 }
 
-func (l *textSink) lines() []string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return append([]string(nil), l.got...)
+func (s *textSink) lines() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return append([]string(nil), s.got...)
 }
 
 // Lines pushed to loki.source.api pass through loki.relabel to a sink and loki.echo, and are
@@ -308,10 +308,10 @@ type blockingSink struct {
 	entered, release chan struct{}
 }
 
-func (g *blockingSink) Append(ctx context.Context, list []logs.Entry) error {
-	close(g.entered)
-	<-g.release
-	return g.textSink.Append(ctx, list)
+func (s *blockingSink) Append(ctx context.Context, list []logs.Entry) error {
+	close(s.entered)
+	<-s.release
+	return s.textSink.Append(ctx, list)
 }
 
 // Stopping waits for requests in progress, so that their lines are acknowledged.

@@ -52,7 +52,7 @@ func (a processArguments) buildConfig() process.Config {
 }
 
 // Run flushes the lines that stages have buffered.
-func (c *lokiProcess) Run(ctx context.Context) error { return c.pipeline.Run(ctx) }
+func (p *lokiProcess) Run(ctx context.Context) error { return p.pipeline.Run(ctx) }
 
 // Update replaces stages and receivers.
-func (c *lokiProcess) Update(a processArguments) error { return c.pipeline.Update(a.buildConfig()) }
+func (p *lokiProcess) Update(a processArguments) error { return p.pipeline.Update(a.buildConfig()) }

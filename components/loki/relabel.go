@@ -55,26 +55,26 @@ func newRelabel(env component.Env, a relabelArguments) (component.Instance[relab
 	return c, nil
 }
 
-func (c *lokiRelabel) buildConfig(a relabelArguments) relabel.Config {
+func (r *lokiRelabel) buildConfig(a relabelArguments) relabel.Config {
 	return relabel.Config{
 		Rules: args.Rules(a.Rules), Next: logs.Fanout(Sinks(a.ForwardTo)),
-		CacheSize: a.MaxCacheSize, Registry: c.env.Registry, Live: c.env.Live, Flow: c.env.Flow,
+		CacheSize: a.MaxCacheSize, Registry: r.env.Registry, Live: r.env.Live, Flow: r.env.Flow,
 	}
 }
 
 // Run only waits for ctx: lines are forwarded during Append.
-func (c *lokiRelabel) Run(ctx context.Context) error {
+func (r *lokiRelabel) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
 
 // Update replaces rules and receivers.
-func (c *lokiRelabel) Update(a relabelArguments) error {
-	c.rules.Update(c.buildConfig(a))
-	c.updateExports(a)
+func (r *lokiRelabel) Update(a relabelArguments) error {
+	r.rules.Update(r.buildConfig(a))
+	r.updateExports(a)
 	return nil
 }
 
-func (c *lokiRelabel) updateExports(a relabelArguments) {
-	c.env.Export(relabelExports{Receiver: Receiver{Sink: c.rules}, Rules: a.Rules})
+func (r *lokiRelabel) updateExports(a relabelArguments) {
+	r.env.Export(relabelExports{Receiver: Receiver{Sink: r.rules}, Rules: a.Rules})
 }

@@ -74,8 +74,8 @@ func newSecretFilter(env component.Env, a secretFilterArguments) (component.Inst
 	return c, nil
 }
 
-func (c *lokiSecretFilter) buildConfig(a secretFilterArguments) (secrets.Config, error) {
-	set, err := c.loadRules(a.GitleaksConfig)
+func (f *lokiSecretFilter) buildConfig(a secretFilterArguments) (secrets.Config, error) {
+	set, err := f.loadRules(a.GitleaksConfig)
 	if err != nil {
 		return secrets.Config{}, fmt.Errorf("gitleaks_config: %w", err)
 	}
@@ -90,27 +90,27 @@ func (c *lokiSecretFilter) buildConfig(a secretFilterArguments) (secrets.Config,
 }
 
 // loadRules reads the named file on every call. If name is empty, it returns the default rules.
-func (c *lokiSecretFilter) loadRules(name string) (set *rules.Set, err error) {
+func (f *lokiSecretFilter) loadRules(name string) (set *rules.Set, err error) {
 	if name != "" {
 		return rules.Read(name)
 	}
-	if c.defaultRules == nil {
-		c.defaultRules, err = rules.Default()
+	if f.defaultRules == nil {
+		f.defaultRules, err = rules.Default()
 	}
-	return c.defaultRules, err
+	return f.defaultRules, err
 }
 
 // Run only waits for ctx: lines are forwarded during Append.
-func (c *lokiSecretFilter) Run(ctx context.Context) error {
+func (f *lokiSecretFilter) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
 
 // Update applies new arguments and reloads the rules.
-func (c *lokiSecretFilter) Update(a secretFilterArguments) error {
-	cfg, err := c.buildConfig(a)
+func (f *lokiSecretFilter) Update(a secretFilterArguments) error {
+	cfg, err := f.buildConfig(a)
 	if err == nil {
-		c.filter.Update(cfg)
+		f.filter.Update(cfg)
 	}
 	return err
 }

@@ -51,10 +51,10 @@ type dockerHTTP struct {
 }
 
 // SetToDefault sets the HTTP client defaults.
-func (c *dockerHTTP) SetToDefault() { c.Client.SetToDefault() }
+func (p *dockerHTTP) SetToDefault() { p.Client.SetToDefault() }
 
 // Validate checks the HTTP client settings.
-func (c *dockerHTTP) Validate() error { return c.Client.Validate() }
+func (p *dockerHTTP) Validate() error { return p.Client.Validate() }
 
 // SetToDefault sets the documented defaults.
 func (a *dockerArguments) SetToDefault() {
@@ -101,69 +101,69 @@ func newSourceDocker(env component.Env, a dockerArguments) (component.Instance[d
 
 // buildSettings returns the engine's settings. It reuses the client if the host and the HTTP
 // settings are unchanged.
-func (c *sourceDocker) buildSettings(a dockerArguments) (docker.Settings, error) {
-	if c.client == nil || a.Host != c.args.Host || !reflect.DeepEqual(a.HTTP, c.args.HTTP) {
+func (d *sourceDocker) buildSettings(a dockerArguments) (docker.Settings, error) {
+	if d.client == nil || a.Host != d.args.Host || !reflect.DeepEqual(a.HTTP, d.args.HTTP) {
 		fresh, err := dockerd.New(a.Host, a.HTTP.Client.Prometheus())
 		if err != nil {
 			return docker.Settings{}, err
 		}
-		c.client = fresh
+		d.client = fresh
 	}
-	c.args = a
+	d.args = a
 	var rules []*relabel.Config
 	if len(a.RelabelRules) > 0 {
 		rules = args.Rules(a.RelabelRules)
 	}
 	settings := docker.Settings{
-		Client: c.client, Targets: docker.Targets(args.Targets(a.Targets), a.Labels, rules),
+		Client: d.client, Targets: docker.Targets(args.Targets(a.Targets), a.Labels, rules),
 		Next: logs.Fanout(Sinks(a.ForwardTo)), Every: a.RefreshInterval,
 	}
-	c.warnUnlabelled(settings.Targets)
-	if noContainers := len(a.Targets) > 0 && len(settings.Targets) == 0; noContainers != c.noContainers {
-		if c.noContainers = noContainers; noContainers {
-			c.env.Log.Warn("no target names a container, so no log is read: use targets of discovery.docker", "targets", len(a.Targets))
+	d.warnUnlabelled(settings.Targets)
+	if noContainers := len(a.Targets) > 0 && len(settings.Targets) == 0; noContainers != d.noContainers {
+		if d.noContainers = noContainers; noContainers {
+			d.env.Log.Warn("no target names a container, so no log is read: use targets of discovery.docker", "targets", len(a.Targets))
 		}
 	}
 	return settings, nil
 }
 
 // warnUnlabelled logs a warning when targets start to produce lines without labels.
-func (c *sourceDocker) warnUnlabelled(list []docker.Target) {
+func (d *sourceDocker) warnUnlabelled(list []docker.Target) {
 	hasUnlabelled := slices.ContainsFunc(list, docker.Target.IsBare)
-	if hasUnlabelled && !c.hasUnlabelled {
-		c.env.Log.Warn("lines have no labels, so receivers will reject them: set labels, or use relabel_rules to derive labels from the targets")
+	if hasUnlabelled && !d.hasUnlabelled {
+		d.env.Log.Warn("lines have no labels, so receivers will reject them: set labels, or use relabel_rules to derive labels from the targets")
 	}
-	c.hasUnlabelled = hasUnlabelled
+	d.hasUnlabelled = hasUnlabelled
 }
 
 // Run reads logs until ctx is done.
-func (c *sourceDocker) Run(ctx context.Context) error { return c.source.Run(ctx) }
+func (d *sourceDocker) Run(ctx context.Context) error { return d.source.Run(ctx) }
 
 // Update applies new arguments without interrupting containers that remain targets.
-func (c *sourceDocker) Update(a dockerArguments) error {
-	settings, err := c.buildSettings(a)
+func (d *sourceDocker) Update(a dockerArguments) error {
+	settings, err := d.buildSettings(a)
 	if err != nil {
 		return err
 	}
-	c.source.Update(settings)
+	d.source.Update(settings)
 	return nil
 }
 
 // Health reports why logs cannot be read.
-func (c *sourceDocker) Health() component.Health {
+func (d *sourceDocker) Health() component.Health {
 	h := component.Health{State: component.Healthy}
-	if problem := c.source.Trouble(); problem != "" {
+	if problem := d.source.Trouble(); problem != "" {
 		h.State, h.Message = component.Unhealthy, "cannot read logs: "+problem
-	} else if h.Message = summariseContainers(c.source.Statuses()); strings.HasPrefix(h.Message, "cannot") {
+	} else if h.Message = summariseContainers(d.source.Statuses()); strings.HasPrefix(h.Message, "cannot") {
 		h.State = component.Unhealthy
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if h.State != c.health.State || h.Message != c.health.Message {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if h.State != d.health.State || h.Message != d.health.Message {
 		h.Since = time.Now()
-		c.health = h
+		d.health = h
 	}
-	return c.health
+	return d.health
 }
 
 // summariseContainers returns the health message. It starts with "cannot" if reading fails for a
@@ -208,9 +208,9 @@ type dockerTarget struct {
 }
 
 // DebugInfo shows all containers.
-func (c *sourceDocker) DebugInfo() any {
+func (d *sourceDocker) DebugInfo() any {
 	var out dockerDebug
-	for _, s := range c.source.Statuses() {
+	for _, s := range d.source.Statuses() {
 		t := dockerTarget{ID: s.ID, LastError: s.Problem, Labels: s.Labels, IsRunning: s.Running}
 		if !s.Read.IsZero() {
 			t.ReadOffset = s.Read.Format(time.RFC3339Nano)

@@ -160,62 +160,62 @@ func newSourceFile(env component.Env, a fileArguments, tailers *tail.Circle) (co
 }
 
 // setMatchedFiles passes the finder's result to the tailer.
-func (c *sourceFile) setMatchedFiles(list []telemetry.Target) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.matchEnabled {
-		c.tailer.SetTargets(list)
+func (f *sourceFile) setMatchedFiles(list []telemetry.Target) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.matchEnabled {
+		f.tailer.SetTargets(list)
 	}
 }
 
 // Run reads files until ctx is done.
-func (c *sourceFile) Run(ctx context.Context) error {
+func (f *sourceFile) Run(ctx context.Context) error {
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
-	wg.Go(func() { c.finder.Run(ctx) })
-	return c.tailer.Run(ctx)
+	wg.Go(func() { f.finder.Run(ctx) })
+	return f.tailer.Run(ctx)
 }
 
 // Update applies new arguments without interrupting files that remain targets.
-func (c *sourceFile) Update(a fileArguments) error {
-	if err := c.tailer.Update(a.buildSettings()); err != nil {
+func (f *sourceFile) Update(a fileArguments) error {
+	if err := f.tailer.Update(a.buildSettings()); err != nil {
 		return err
 	}
-	c.applyArguments(a)
+	f.applyArguments(a)
 	return nil
 }
 
 // applyArguments passes receivers and targets to the engine.
-func (c *sourceFile) applyArguments(a fileArguments) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if sinks := Sinks(a.ForwardTo); c.forwardTo == nil || !slices.Equal(sinks, c.forwardTo) {
-		c.forwardTo = append([]logs.Sink{}, sinks...)
-		c.tailer.SetSink(logs.Fanout(c.forwardTo))
+func (f *sourceFile) applyArguments(a fileArguments) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if sinks := Sinks(a.ForwardTo); f.forwardTo == nil || !slices.Equal(sinks, f.forwardTo) {
+		f.forwardTo = append([]logs.Sink{}, sinks...)
+		f.tailer.SetSink(logs.Fanout(f.forwardTo))
 	}
-	if c.missingPath.Set(args.Targets(a.Targets)) {
-		c.log.Warn(c.missingPath.Text)
+	if f.missingPath.Set(args.Targets(a.Targets)) {
+		f.log.Warn(f.missingPath.Text)
 	}
-	c.matchEnabled = a.Match.Enabled
-	c.finder.Update(a.buildMatchConfig())
-	if !c.matchEnabled {
-		c.tailer.SetTargets(args.Targets(a.Targets))
+	f.matchEnabled = a.Match.Enabled
+	f.finder.Update(a.buildMatchConfig())
+	if !f.matchEnabled {
+		f.tailer.SetTargets(args.Targets(a.Targets))
 	}
 }
 
 // Health lists the files that cannot be read, with the reasons.
-func (c *sourceFile) Health() component.Health {
-	if problem := c.tailer.Trouble(); problem != "" {
+func (f *sourceFile) Health() component.Health {
+	if problem := f.tailer.Trouble(); problem != "" {
 		return component.Health{State: component.Unhealthy, Message: problem}
 	}
-	c.mu.Lock()
-	missingPath := c.missingPath
-	c.mu.Unlock()
+	f.mu.Lock()
+	missingPath := f.missingPath
+	f.mu.Unlock()
 	if missingPath.All {
 		return component.Health{State: component.Unhealthy, Message: missingPath.Text}
 	}
 	const maxListed = 5 // files in the message
-	problems, files := c.tailer.ListProblems()
+	problems, files := f.tailer.ListProblems()
 	if len(problems) == 0 {
 		text := fmt.Sprintf("logs: %d", files)
 		if missingPath.Text != "" {
@@ -247,9 +247,9 @@ type fileTarget struct {
 }
 
 // DebugInfo shows each file and its read lag.
-func (c *sourceFile) DebugInfo() any {
+func (f *sourceFile) DebugInfo() any {
 	var d fileDebug
-	for _, s := range c.tailer.Status() {
+	for _, s := range f.tailer.Status() {
 		d.Targets = append(d.Targets, fileTarget{
 			Path: telemetry.Text(s.Path), Labels: s.Labels.String(), IsRunning: s.Running, ReadOffset: s.Offset, Size: s.Size,
 			Behind: s.Behind, BehindFor: s.BehindFor.Round(time.Second), LastError: s.Problem,

@@ -75,15 +75,15 @@ func newSourceJournal(env component.Env, a journalArguments) (component.Instance
 	return c, nil
 }
 
-func (c *sourceJournal) buildConfig(a journalArguments) journal.Config {
+func (j *sourceJournal) buildConfig(a journalArguments) journal.Config {
 	rules := args.Rules(a.RelabelRules)
 	for _, r := range rules {
 		r.NameValidationScheme = model.LegacyValidation // as in Loki
 	}
 	cfg := journal.Config{
 		Path: a.Path, Matches: a.Matches, MaxAge: a.MaxAge, JSON: a.FormatAsJSON,
-		Labels: a.buildLabels(c.env.ID), Rules: rules, Next: Sinks(a.ForwardTo),
-		ID: c.env.ID, Dir: c.env.Dir, Log: c.env.Log, Registry: c.env.Registry, Live: c.env.Live, Flow: c.env.Flow,
+		Labels: a.buildLabels(j.env.ID), Rules: rules, Next: Sinks(a.ForwardTo),
+		ID: j.env.ID, Dir: j.env.Dir, Log: j.env.Log, Registry: j.env.Registry, Live: j.env.Live, Flow: j.env.Flow,
 	}
 	if l := a.LegacyPosition; l != nil {
 		cfg.Legacy = journal.Legacy{File: l.File, Job: l.Name}
@@ -92,17 +92,17 @@ func (c *sourceJournal) buildConfig(a journalArguments) journal.Config {
 }
 
 // Run reads the journal until ctx is done.
-func (c *sourceJournal) Run(ctx context.Context) error { return c.journal.Run(ctx) }
+func (j *sourceJournal) Run(ctx context.Context) error { return j.journal.Run(ctx) }
 
 // Update applies new arguments. Reading resumes after the last accepted entry.
-func (c *sourceJournal) Update(a journalArguments) error {
-	c.journal.Update(c.buildConfig(a))
+func (j *sourceJournal) Update(a journalArguments) error {
+	j.journal.Update(j.buildConfig(a))
 	return nil
 }
 
 // Health reports read errors.
-func (c *sourceJournal) Health() component.Health {
-	s := c.journal.Status()
+func (j *sourceJournal) Health() component.Health {
+	s := j.journal.Status()
 	if s.Err != nil {
 		return component.Health{State: component.Unhealthy, Message: s.Err.Error(), Since: s.Since}
 	}
@@ -117,7 +117,7 @@ type journalDebug struct {
 }
 
 // DebugInfo shows the read position.
-func (c *sourceJournal) DebugInfo() any {
-	s := c.journal.Status()
+func (j *sourceJournal) DebugInfo() any {
+	s := j.journal.Status()
 	return journalDebug{Cursor: s.Cursor, LastEntry: s.Time, OpenFiles: s.Files}
 }

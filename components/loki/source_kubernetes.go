@@ -68,13 +68,13 @@ func newSourceKubernetes(env component.Env, a podsArguments) (component.Instance
 }
 
 // Update applies new arguments without interrupting containers that remain targets.
-func (c *sourceKubernetes) Update(a podsArguments) error {
-	list, ignored := c.lister.List(args.ViewTargets(a.Targets), c.env.ID, false)
-	if ignored > 0 && c.ignored == 0 {
-		c.env.Log.Warn("ignoring targets that name no container: use targets from discovery.kubernetes with role = \"pod\"", "targets", ignored)
+func (k *sourceKubernetes) Update(a podsArguments) error {
+	list, ignored := k.lister.List(args.ViewTargets(a.Targets), k.env.ID, false)
+	if ignored > 0 && k.ignored == 0 {
+		k.env.Log.Warn("ignoring targets that name no container: use targets from discovery.kubernetes with role = \"pod\"", "targets", ignored)
 	}
-	c.ignored = ignored
-	return c.applySettings(a.Client, a.Clustering.isEnabled(), kube.Settings{List: list, Next: logs.Fanout(Sinks(a.ForwardTo))})
+	k.ignored = ignored
+	return k.applySettings(a.Client, a.Clustering.isEnabled(), kube.Settings{List: list, Next: logs.Fanout(Sinks(a.ForwardTo))})
 }
 
 // podLogs is the common part of the components that read logs through the Kubernetes API.
@@ -97,86 +97,86 @@ type podLogs struct {
 
 // applySettings adds the API configuration, View and lease to settings, then creates or updates the
 // engine. It reuses the API configuration if client is unchanged.
-func (c *podLogs) applySettings(client kubernetes.Client, clustered bool, settings kube.Settings) error {
-	if c.api == nil || !reflect.DeepEqual(client, c.client) {
+func (p *podLogs) applySettings(client kubernetes.Client, clustered bool, settings kube.Settings) error {
+	if p.api == nil || !reflect.DeepEqual(client, p.client) {
 		api, err := client.Kube().REST()
 		if err != nil {
 			return err
 		}
-		c.client, c.api = client, api
+		p.client, p.api = client, api
 	}
-	if c.standaloneView == nil {
-		c.standaloneView = cell.New(owner.Alone(c.env.Self))
+	if p.standaloneView == nil {
+		p.standaloneView = cell.New(owner.Alone(p.env.Self))
 	}
-	c.clustered.Store(clustered)
-	c.updateCensus(settings.List)
-	settings.API, settings.View = c.api, c.standaloneView
+	p.clustered.Store(clustered)
+	p.updateCensus(settings.List)
+	settings.API, settings.View = p.api, p.standaloneView
 	if clustered {
-		settings.View, settings.Lease = c.env.View, c.env.Lease
+		settings.View, settings.Lease = p.env.View, p.env.Lease
 	}
 	if settings.List.Len() > 0 || !clustered {
-		c.primed.Store(true)
+		p.primed.Store(true)
 	}
-	if c.source != nil {
-		return c.source.Update(settings)
+	if p.source != nil {
+		return p.source.Update(settings)
 	}
 	var err error
-	c.source, err = kube.New(kube.Config{
-		Settings: settings, Self: c.env.Self, Disk: vfs.OS(), Dir: c.env.Dir, Log: c.env.Log, Registry: c.env.Registry,
-		SendMessage: c.env.SendMessage, Reaches: c.env.Reaches, Live: c.env.Live, Flow: c.env.Flow,
+	p.source, err = kube.New(kube.Config{
+		Settings: settings, Self: p.env.Self, Disk: vfs.OS(), Dir: p.env.Dir, Log: p.env.Log, Registry: p.env.Registry,
+		SendMessage: p.env.SendMessage, Reaches: p.env.Reaches, Live: p.env.Live, Flow: p.env.Flow,
 	})
 	return err
 }
 
-func (c *podLogs) updateCensus(list *kube.List) {
+func (p *podLogs) updateCensus(list *kube.List) {
 	digest := list.Digest()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if digest != c.census.Digest || c.census.Changed.IsZero() {
-		c.census = status.Census{Component: c.env.ID, Count: list.Len(), Digest: digest, Changed: time.Now()}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if digest != p.census.Digest || p.census.Changed.IsZero() {
+		p.census = status.Census{Component: p.env.ID, Count: list.Len(), Digest: digest, Changed: time.Now()}
 	}
 }
 
 // Census summarises the list of logs: see component.Lister.
-func (c *podLogs) Census() status.Census {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	census := c.census
-	census.Clustered = c.clustered.Load()
+func (p *podLogs) Census() status.Census {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	census := p.census
+	census.Clustered = p.clustered.Load()
 	return census
 }
 
 // Run reads logs until ctx is done.
-func (c *podLogs) Run(ctx context.Context) error { return c.source.Run(ctx) }
+func (p *podLogs) Run(ctx context.Context) error { return p.source.Run(ctx) }
 
 // Primed reports whether the component has had targets, or needs none.
-func (c *podLogs) Primed() bool { return c.primed.Load() }
+func (p *podLogs) Primed() bool { return p.primed.Load() }
 
 // Costs returns the cost of each log that this node reads: see component.Weigher.
-func (c *podLogs) Costs() (costs []status.Cost) {
-	for _, l := range c.source.Costs() {
-		costs = append(costs, status.Cost{Key: l.Key, Fetch: l.Fetch, Place: l.Place, Shared: c.clustered.Load(), Memory: l.Memory, CPU: l.CPU})
+func (p *podLogs) Costs() (costs []status.Cost) {
+	for _, l := range p.source.Costs() {
+		costs = append(costs, status.Cost{Key: l.Key, Fetch: l.Fetch, Place: l.Place, Shared: p.clustered.Load(), Memory: l.Memory, CPU: l.CPU})
 	}
 	return costs
 }
 
 // NameOf returns the name of the container whose log has the key: see component.Namer.
-func (c *podLogs) NameOf(key owner.Key) string { return c.source.NameOf(key) }
+func (p *podLogs) NameOf(key owner.Key) string { return p.source.NameOf(key) }
 
 // ReceiveMessage receives a peer's handover message.
-func (c *podLogs) ReceiveMessage(from string, message []byte) { c.source.ReceiveMessage(from, message) }
+func (p *podLogs) ReceiveMessage(from string, message []byte) { p.source.ReceiveMessage(from, message) }
 
 // Health reports why logs cannot be read.
-func (c *podLogs) Health() component.Health {
+func (p *podLogs) Health() component.Health {
 	var h component.Health
-	h.Message, h.State = summarisePodLogs(c.source.Statuses())
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if h.State != c.health.State || h.Message != c.health.Message {
+	h.Message, h.State = summarisePodLogs(p.source.Statuses())
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if h.State != p.health.State || h.Message != p.health.Message {
 		h.Since = time.Now()
-		c.health = h
+		p.health = h
 	}
-	return c.health
+	return p.health
 }
 
 // summarisePodLogs returns the health of this node's logs. If any log fails, the message starts
@@ -213,9 +213,9 @@ type podsTarget struct {
 }
 
 // DebugInfo shows the logs that this node reads.
-func (c *podLogs) DebugInfo() any {
+func (p *podLogs) DebugInfo() any {
 	var out podsDebug
-	for _, s := range c.source.Statuses() {
+	for _, s := range p.source.Statuses() {
 		out.Targets = append(out.Targets, podsTarget{
 			Labels: s.Stream.Labels.Map(), DiscoveryLabels: s.Discovered.Map(),
 			LastError: s.Problem, UpdateTime: s.Updated, ReadSince: s.Since, LastLineTime: s.Read,

@@ -97,39 +97,39 @@ func newSourceEvents(env component.Env, a eventsArguments) (component.Instance[e
 }
 
 // Run reads events until ctx is done.
-func (c *sourceEvents) Run(ctx context.Context) error { return c.source.Run(ctx) }
+func (e *sourceEvents) Run(ctx context.Context) error { return e.source.Run(ctx) }
 
 // Update applies new arguments. Reading resumes after the last event.
-func (c *sourceEvents) Update(a eventsArguments) error {
-	settings, err := a.buildSettings(c.env)
+func (e *sourceEvents) Update(a eventsArguments) error {
+	settings, err := a.buildSettings(e.env)
 	if err != nil {
 		return err
 	}
-	c.source.Update(settings)
+	e.source.Update(settings)
 	return nil
 }
 
 // ReceiveMessage receives a peer's progress in the namespaces that it has read.
-func (c *sourceEvents) ReceiveMessage(from string, message []byte) {
-	c.source.ReceiveMessage(from, message)
+func (e *sourceEvents) ReceiveMessage(from string, message []byte) {
+	e.source.ReceiveMessage(from, message)
 }
 
 // Health reports errors from the API server, or else the nodes that read the events.
-func (c *sourceEvents) Health() component.Health {
-	h := component.Health{State: component.Healthy, Message: describeReaders(c.source.Status(), c.env.Self)}
-	since, err := c.source.Err()
+func (e *sourceEvents) Health() component.Health {
+	h := component.Health{State: component.Healthy, Message: describeReaders(e.source.Status(), e.env.Self)}
+	since, err := e.source.Err()
 	if err != nil {
 		h.State, h.Message = component.Unhealthy, err.Error()
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if h.State != c.health.State || h.Message != c.health.Message {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if h.State != e.health.State || h.Message != e.health.Message {
 		if h.Since = since; since.IsZero() {
 			h.Since = time.Now()
 		}
-		c.health = h
+		e.health = h
 	}
-	return c.health
+	return e.health
 }
 
 // describeReaders returns a health message that lists the nodes that read the events.
@@ -153,8 +153,8 @@ func describeReaders(list []kubeevents.Status, self string) string {
 }
 
 // Sources returns the namespaces that this node reads.
-func (c *sourceEvents) Sources() (list []status.Source) {
-	for _, s := range c.source.Status() {
+func (e *sourceEvents) Sources() (list []status.Source) {
+	for _, s := range e.source.Status() {
 		if !s.Here {
 			continue
 		}
@@ -184,9 +184,9 @@ type eventsController struct {
 }
 
 // DebugInfo shows each namespace.
-func (c *sourceEvents) DebugInfo() any {
+func (e *sourceEvents) DebugInfo() any {
 	var d eventsDebug
-	for _, s := range c.source.Status() {
+	for _, s := range e.source.Status() {
 		x := eventsController{Namespace: s.Namespace, Last: s.Last, ReadBy: s.Reader}
 		if s.Err != nil {
 			x.LastError = s.Err.Error()

@@ -91,83 +91,83 @@ func newSourcePodLogs(env component.Env, a podLogsArguments) (component.Instance
 
 // Update applies new arguments. The current containers are read until the finder publishes a new
 // list.
-func (c *sourcePodLogs) Update(a podLogsArguments) error {
-	c.updateMu.Lock()
-	defer c.updateMu.Unlock()
-	before := c.args
-	c.args = a
-	if err := c.applyLocked(); err != nil {
-		c.args = before
+func (l *sourcePodLogs) Update(a podLogsArguments) error {
+	l.updateMu.Lock()
+	defer l.updateMu.Unlock()
+	before := l.args
+	l.args = a
+	if err := l.applyLocked(); err != nil {
+		l.args = before
 		return err
 	}
-	if c.restart != nil {
-		c.restart()
+	if l.restart != nil {
+		l.restart()
 	}
 	return nil
 }
 
 // applyLocked passes the discovered targets and the arguments to the engine. The caller must hold
 // updateMu.
-func (c *sourcePodLogs) applyLocked() error {
-	list, _ := c.lister.List(c.targets, c.env.ID, c.args.KeepMeta)
-	return c.applySettings(c.args.Client, c.args.Clustering.isEnabled(), kube.Settings{
-		List: list, Next: logs.Fanout(Sinks(c.args.ForwardTo)), FromEnd: c.args.FromEnd,
+func (l *sourcePodLogs) applyLocked() error {
+	list, _ := l.lister.List(l.targets, l.env.ID, l.args.KeepMeta)
+	return l.applySettings(l.args.Client, l.args.Clustering.isEnabled(), kube.Settings{
+		List: list, Next: logs.Fanout(Sinks(l.args.ForwardTo)), FromEnd: l.args.FromEnd,
 	})
 }
 
 // Run finds containers and reads their logs until ctx is done.
-func (c *sourcePodLogs) Run(ctx context.Context) error {
+func (l *sourcePodLogs) Run(ctx context.Context) error {
 	group := supervise.NewGroup(ctx)
 	defer group.Wait()
 	group.Go(func() {
 		for ctx.Err() == nil {
-			c.discoverContainers(ctx)
+			l.discoverContainers(ctx)
 		}
 	})
-	return c.podLogs.Run(ctx)
+	return l.podLogs.Run(ctx)
 }
 
 // discoverContainers watches PodLogs objects and pods until ctx is done or the arguments change.
-func (c *sourcePodLogs) discoverContainers(ctx context.Context) {
-	c.updateMu.Lock()
-	ctx, c.restart = context.WithCancel(ctx)
-	defer c.restart()
-	objects, _ := c.args.Objects.Labels() // both were validated
-	namespaces, _ := c.args.Namespaces.Labels()
+func (l *sourcePodLogs) discoverContainers(ctx context.Context) {
+	l.updateMu.Lock()
+	ctx, l.restart = context.WithCancel(ctx)
+	defer l.restart()
+	objects, _ := l.args.Objects.Labels() // both were validated
+	namespaces, _ := l.args.Namespaces.Labels()
 	cfg := podlogs.Config{
-		API: c.api, Objects: objects.String(), Namespaces: namespaces, Node: c.args.Node.nodeName(), Log: c.env.Log,
+		API: l.api, Objects: objects.String(), Namespaces: namespaces, Node: l.args.Node.nodeName(), Log: l.env.Log,
 		Publish: func(list []telemetry.Labels) {
-			c.updateMu.Lock()
-			defer c.updateMu.Unlock()
+			l.updateMu.Lock()
+			defer l.updateMu.Unlock()
 			if ctx.Err() != nil {
 				return // the arguments have changed
 			}
-			c.targets = list
-			if err := c.applyLocked(); err != nil {
-				c.env.Log.Error("cannot follow containers", "err", err)
+			l.targets = list
+			if err := l.applyLocked(); err != nil {
+				l.env.Log.Error("cannot follow containers", "err", err)
 			}
-			c.discovered.Store(true)
+			l.discovered.Store(true)
 		},
 	}
-	c.updateMu.Unlock()
-	if err := c.finder.Run(ctx, cfg); err != nil {
-		c.env.Log.Error("cannot discover containers", "err", err)
+	l.updateMu.Unlock()
+	if err := l.finder.Run(ctx, cfg); err != nil {
+		l.env.Log.Error("cannot discover containers", "err", err)
 		<-ctx.Done()
 	}
 }
 
 // Primed reports whether the first discovery is complete, or clustering is off.
-func (c *sourcePodLogs) Primed() bool {
-	c.updateMu.Lock()
-	defer c.updateMu.Unlock()
-	return c.discovered.Load() || !c.args.Clustering.isEnabled()
+func (l *sourcePodLogs) Primed() bool {
+	l.updateMu.Lock()
+	defer l.updateMu.Unlock()
+	return l.discovered.Load() || !l.args.Clustering.isEnabled()
 }
 
 // Health reports discovery errors, or else read errors. Invalid PodLogs objects are listed, but do
 // not make the component unhealthy.
-func (c *sourcePodLogs) Health() component.Health {
-	h := c.podLogs.Health()
-	missing, invalid := c.finder.Problem()
+func (l *sourcePodLogs) Health() component.Health {
+	h := l.podLogs.Health()
+	missing, invalid := l.finder.Problem()
 	if missing != "" {
 		h.State, h.Message = component.Unhealthy, missing
 	} else if len(invalid) > 0 {

@@ -13,11 +13,11 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// This file implements component.Reader and component.Loser for the components of this package.
+// This file implements component.Reader and component.LossReporter for the components of this package.
 
 // Sources returns the files.
-func (c *sourceFile) Sources() []status.Source {
-	all := c.tailer.Status()
+func (f *sourceFile) Sources() []status.Source {
+	all := f.tailer.Status()
 	list := make([]status.Source, len(all))
 	for i, s := range all {
 		list[i] = status.Source{Name: telemetry.Text(s.Path), Open: s.Running, Lines: s.Lines, Lag: s.BehindFor, Bytes: s.Behind}
@@ -31,11 +31,11 @@ func (c *sourceFile) Sources() []status.Source {
 }
 
 // Losses counts the unread bytes of deleted files.
-func (c *sourceFile) Losses() []status.Loss { return collectLosses(c.tailer.Losses()) }
+func (f *sourceFile) Losses() []status.Loss { return collectLosses(f.tailer.Losses()) }
 
 // Sources returns the containers.
-func (c *sourceDocker) Sources() []status.Source {
-	all := c.source.Statuses()
+func (d *sourceDocker) Sources() []status.Source {
+	all := d.source.Statuses()
 	list := make([]status.Source, len(all))
 	for i, s := range all {
 		list[i] = status.Source{Name: s.Name, Open: s.Running, Lines: s.Lines, Lag: computeLag(s.Waiting), Err: s.Problem}
@@ -50,11 +50,11 @@ func (c *sourceDocker) Sources() []status.Source {
 }
 
 // Losses counts truncated and damaged lines.
-func (c *sourceDocker) Losses() []status.Loss { return collectLosses(c.source.Losses()) }
+func (d *sourceDocker) Losses() []status.Loss { return collectLosses(d.source.Losses()) }
 
 // Sources returns the container logs that this node reads.
-func (c *podLogs) Sources() []status.Source {
-	all := c.source.Statuses()
+func (p *podLogs) Sources() []status.Source {
+	all := p.source.Statuses()
 	list := make([]status.Source, len(all))
 	for i, s := range all {
 		list[i] = status.Source{
@@ -65,11 +65,11 @@ func (c *podLogs) Sources() []status.Source {
 }
 
 // Losses counts possible gaps in container logs.
-func (c *podLogs) Losses() []status.Loss { return collectLosses(c.source.Losses()) }
+func (p *podLogs) Losses() []status.Loss { return collectLosses(p.source.Losses()) }
 
 // Sources returns the journal.
-func (c *sourceJournal) Sources() []status.Source {
-	s := c.journal.Status()
+func (j *sourceJournal) Sources() []status.Source {
+	s := j.journal.Status()
 	source := status.Source{Name: "journal", Open: s.Files > 0, Lines: s.Lines, Lag: computeLag(s.Waiting), Bytes: s.Unread}
 	if s.Err != nil {
 		source.Err = s.Err.Error()
@@ -78,7 +78,7 @@ func (c *sourceJournal) Sources() []status.Source {
 }
 
 // Losses counts the entries that produced no line or an incomplete one.
-func (c *sourceJournal) Losses() []status.Loss { return collectLosses(c.journal.Losses()) }
+func (j *sourceJournal) Losses() []status.Loss { return collectLosses(j.journal.Losses()) }
 
 // Sources returns the listeners.
 func (s *sourceSyslog) Sources() (list []status.Source) {
@@ -106,8 +106,8 @@ func (s *sourceAPI) Sources() []status.Source {
 func (s *sourceAPI) Losses() []status.Loss { return collectLosses(s.receiver.Losses()) }
 
 // Losses counts the lines that stages have dropped.
-func (c *lokiProcess) Losses() []status.Loss {
-	list := collectLosses(map[string]prometheus.Collector{"": c.pipeline.Dropped()})
+func (p *lokiProcess) Losses() []status.Loss {
+	list := collectLosses(map[string]prometheus.Collector{"": p.pipeline.Dropped()})
 	for i := range list {
 		list[i] = status.Loss{Reason: "stage " + list[i].Reason, Count: list[i].Count, Wanted: true}
 	}
@@ -115,8 +115,8 @@ func (c *lokiProcess) Losses() []status.Loss {
 }
 
 // Losses counts the lines that the rules have dropped.
-func (c *lokiRelabel) Losses() []status.Loss {
-	return collectLosses(map[string]prometheus.Collector{"rules": c.rules.Dropped()})
+func (r *lokiRelabel) Losses() []status.Loss {
+	return collectLosses(map[string]prometheus.Collector{"rules": r.rules.Dropped()})
 }
 
 // computeLag returns the time since t, or 0 for the zero time.

@@ -213,7 +213,7 @@ func newWrite(env component.Env, a writeArguments) (component.Instance[writeArgu
 }
 
 // Update replaces the endpoints. Unchanged endpoints keep running.
-func (c *lokiWrite) Update(a writeArguments) error { return c.writer.Update(a.buildConfig(c.env)) }
+func (w *lokiWrite) Update(a writeArguments) error { return w.writer.Update(a.buildConfig(w.env)) }
 
 // writeDebug is the debug information on the component's page.
 type writeDebug struct {
@@ -233,9 +233,9 @@ type writeStatus struct {
 }
 
 // DebugInfo shows the backlog of each endpoint.
-func (c *lokiWrite) DebugInfo() any {
+func (w *lokiWrite) DebugInfo() any {
 	var out writeDebug
-	for _, s := range c.writer.Status() {
+	for _, s := range w.writer.Status() {
 		out.Endpoints = append(out.Endpoints, writeStatus{
 			Name: s.Name, URL: s.URL, SentLines: s.Sent, PendingLines: s.Backlog, PendingBytes: s.Bytes,
 			OldestPending: s.Oldest, Dropped: s.Dropped, FailingSince: s.FailingSince, LastError: s.LastError,

@@ -17,14 +17,14 @@ import (
 type basicAuthConfig basicauthextension.Config
 
 // Validate checks both blocks and requires at least one.
-func (p *basicAuthConfig) Validate() error {
-	if p.Htpasswd != nil && p.Htpasswd.File == "" && p.Htpasswd.Inline == "" {
+func (c *basicAuthConfig) Validate() error {
+	if c.Htpasswd != nil && c.Htpasswd.File == "" && c.Htpasswd.Inline == "" {
 		return errors.New("'htpasswd' needs file or inline")
 	}
-	if p.ClientAuth == nil && p.Htpasswd != nil {
+	if c.ClientAuth == nil && c.Htpasswd != nil {
 		return nil
 	}
-	return (&basicauthextension.Config{ClientAuth: p.ClientAuth}).Validate()
+	return (&basicauthextension.Config{ClientAuth: c.ClientAuth}).Validate()
 }
 
 // newBasicAuthFactory wraps the upstream extension, which is either a client or a server
@@ -74,16 +74,16 @@ type twoWayAuth struct {
 }
 
 // Start starts both authenticators.
-func (p twoWayAuth) Start(ctx context.Context, host component.Host) error {
-	return errors.Join(p.clientAuth.Start(ctx, host), p.server.Start(ctx, host))
+func (a twoWayAuth) Start(ctx context.Context, host component.Host) error {
+	return errors.Join(a.clientAuth.Start(ctx, host), a.server.Start(ctx, host))
 }
 
 // Shutdown stops both authenticators.
-func (p twoWayAuth) Shutdown(ctx context.Context) error {
-	return errors.Join(p.clientAuth.Shutdown(ctx), p.server.Shutdown(ctx))
+func (a twoWayAuth) Shutdown(ctx context.Context) error {
+	return errors.Join(a.clientAuth.Shutdown(ctx), a.server.Shutdown(ctx))
 }
 
 // Authenticate checks a request.
-func (p twoWayAuth) Authenticate(ctx context.Context, headers map[string][]string) (context.Context, error) {
-	return p.server.Authenticate(ctx, headers)
+func (a twoWayAuth) Authenticate(ctx context.Context, headers map[string][]string) (context.Context, error) {
+	return a.server.Authenticate(ctx, headers)
 }

@@ -153,42 +153,42 @@ func (k *kind) newQueuedExporter(env kinds.Env, i *instance) (kinds.Instance[any
 }
 
 // describeEndpoint returns the exporter's destination for display.
-func (p instanceSpec) describeEndpoint() string {
-	url, _ := p.values["endpoint"].(string)
-	if brokers, ok := p.values["brokers"].([]string); ok {
+func (i instanceSpec) describeEndpoint() string {
+	url, _ := i.values["endpoint"].(string)
+	if brokers, ok := i.values["brokers"].([]string); ok {
 		return "kafka://" + cmp.Or(brokers...)
-	} else if port, ok := p.values["port"]; ok {
+	} else if port, ok := i.values["port"]; ok {
 		return "syslog://" + net.JoinHostPort(strings.Trim(url, "[]"), fmt.Sprint(port))
 	}
 	return url
 }
 
 // hashDestination returns a hash that must be equal on two nodes for one to send the other's data.
-func (p instanceSpec) hashDestination() string {
+func (i instanceSpec) hashDestination() string {
 	headers := map[string]string{}
-	all, _ := p.values["headers"].(values)
+	all, _ := i.values["headers"].(values)
 	for name, value := range all {
 		headers[name] = fmt.Sprint(value)
 	}
 	var urls []string
 	for _, name := range signalEndpoints {
-		url, _ := p.values[name].(string)
+		url, _ := i.values[name].(string)
 		urls = append(urls, url)
 	}
-	if p.values["brokers"] != nil { // topics and encodings
-		urls = append(urls, fmt.Sprint(p.values["logs"], p.values["metrics"], p.values["traces"]))
+	if i.values["brokers"] != nil { // topics and encodings
+		urls = append(urls, fmt.Sprint(i.values["logs"], i.values["metrics"], i.values["traces"]))
 	}
-	return writer.HashDestination(p.describeEndpoint(), headers, urls...)
+	return writer.HashDestination(i.describeEndpoint(), headers, urls...)
 }
 
 // buildStoreSettings derives the store's settings from the sending_queue and retry_on_failure
 // blocks.
-func (p instanceSpec) buildStoreSettings() otel.StoreSettings {
-	queue, _ := p.values["sending_queue"].(values)
-	retry, _ := p.values["retry_on_failure"].(values)
-	s := otel.StoreSettings{Lanes: 10, MinBackoff: 5 * time.Second, MaxBackoff: 30 * time.Second, Needs: otel.NeedsOf(p.extensions)}
-	s.Needs.Headers = append(s.Needs.Headers, listKafkaHeaders(p.values)...)
-	s.URL, s.Destination = p.describeEndpoint(), p.hashDestination()
+func (i instanceSpec) buildStoreSettings() otel.StoreSettings {
+	queue, _ := i.values["sending_queue"].(values)
+	retry, _ := i.values["retry_on_failure"].(values)
+	s := otel.StoreSettings{Lanes: 10, MinBackoff: 5 * time.Second, MaxBackoff: 30 * time.Second, Needs: otel.NeedsOf(i.extensions)}
+	s.Needs.Headers = append(s.Needs.Headers, listKafkaHeaders(i.values)...)
+	s.URL, s.Destination = i.describeEndpoint(), i.hashDestination()
 	s.MaxBytes, _ = queue[maxBytes.name].(int64)
 	if n, ok := queue["num_consumers"].(int64); ok {
 		s.Lanes = int(n)

@@ -77,28 +77,28 @@ func newDiscoveryProcessor(env kinds.Env, a discoveryArguments) (kinds.Instance[
 }
 
 // Update replaces the arguments.
-func (l *discoveryProcessor) Update(a discoveryArguments) error {
+func (p *discoveryProcessor) Update(a discoveryArguments) error {
 	h := &hostIndex{a, map[string]telemetry.Target{}}
 	for _, t := range args.Targets(a.Targets) {
 		if host := (&url.URL{Host: t.Get("__address__")}).Hostname(); host != "" {
 			h.targets[host] = t
 		}
 	}
-	l.hosts.Store(h)
-	l.outlet.Set(a.Output.buildTargets())
+	p.hosts.Store(h)
+	p.outlet.Set(a.Output.buildTargets())
 	return nil
 }
 
 // Run forwards traces until ctx is done.
-func (l *discoveryProcessor) Run(ctx context.Context) error {
-	l.gate.Open(otel.Input{Traces: func(ctx context.Context, d ptrace.Traces) error {
+func (p *discoveryProcessor) Run(ctx context.Context) error {
+	p.gate.Open(otel.Input{Traces: func(ctx context.Context, d ptrace.Traces) error {
 		for _, r := range d.ResourceSpans().All() {
-			l.hosts.Load().addLabels(r.Resource().Attributes(), extractIP(client.FromContext(ctx).Addr))
+			p.hosts.Load().addLabels(r.Resource().Attributes(), extractIP(client.FromContext(ctx).Addr))
 		}
-		return l.outlet.Traces(ctx, d)
+		return p.outlet.Traces(ctx, d)
 	}})
 	<-ctx.Done()
-	l.gate.Close()
+	p.gate.Close()
 	return nil
 }
 

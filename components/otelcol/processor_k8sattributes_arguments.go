@@ -99,7 +99,7 @@ func (e *extractBlock) SetToDefault() { *e = extractBlock{FromReplica: true} }
 func (e *excludeBlock) SetToDefault() { *e = excludeBlock{} }
 
 // SetToDefault sets the documented defaults.
-func (n *extractRule) SetToDefault() { *n = extractRule{From: "pod"} }
+func (r *extractRule) SetToDefault() { *r = extractRule{From: "pod"} }
 
 // SetToDefault sets the documented defaults.
 func (f *filterBlock) SetToDefault() { *f = filterBlock{Op: "equals"} }
@@ -151,13 +151,13 @@ func (a *podArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-func (n extractRule) validate() error {
-	_, err := regexp.Compile(n.Pattern)
+func (r extractRule) validate() error {
+	_, err := regexp.Compile(r.Pattern)
 	switch {
-	case (n.Key == "") == (n.Pattern == ""):
+	case (r.Key == "") == (r.Pattern == ""):
 		return errors.New("set either key or key_regex")
-	case !slices.Contains([]string{"pod", "namespace", "node"}, n.From):
-		return fmt.Errorf("from %q is not known; use pod, namespace or node", n.From)
+	case !slices.Contains([]string{"pod", "namespace", "node"}, r.From):
+		return fmt.Errorf("from %q is not known; use pod, namespace or node", r.From)
 	case err != nil:
 		return fmt.Errorf("key_regex: %w", err)
 	}

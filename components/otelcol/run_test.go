@@ -41,24 +41,24 @@ type recorder struct {
 	names []string
 }
 
-func (b *recorder) add(name string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.names = append(b.names, name)
+func (r *recorder) add(name string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.names = append(r.names, name)
 }
 
 // list returns the recorded names, sorted and without duplicates.
-func (b *recorder) list() []string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return slices.Compact(slices.Sorted(slices.Values(b.names)))
+func (r *recorder) list() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Compact(slices.Sorted(slices.Values(r.names)))
 }
 
 // await waits until exactly the names in want are recorded.
-func (b *recorder) await(t *testing.T, want ...string) {
+func (r *recorder) await(t *testing.T, want ...string) {
 	t.Helper()
 	slices.Sort(want)
-	waitFor(t, func() bool { return slices.Equal(b.list(), want) }, func() string { return fmt.Sprintf("got %q; want %q", b.list(), want) })
+	waitFor(t, func() bool { return slices.Equal(r.list(), want) }, func() string { return fmt.Sprintf("got %q; want %q", r.list(), want) })
 }
 
 // waitFor polls ok until it returns true.
@@ -74,11 +74,11 @@ func waitFor(t *testing.T, ok func() bool, describeFailure func() string) {
 }
 
 // kind returns the component type test.inbox, which records its input.
-func (b *recorder) kind() kinds.Kind {
+func (r *recorder) kind() kinds.Kind {
 	return kinds.Of[struct{}, consumerExports]("test.inbox", func(env kinds.Env, _ struct{}) (kinds.Instance[struct{}], error) {
 		d := otel.NewGate(env.ID)
 		env.Export(consumerExports{Consumer{d}})
-		return recordingComponent{d, b}, nil
+		return recordingComponent{d, r}, nil
 	})
 }
 
@@ -88,25 +88,25 @@ type recordingComponent struct {
 	to   *recorder
 }
 
-func (o recordingComponent) Run(ctx context.Context) error {
-	o.gate.Open(otel.Input{
+func (c recordingComponent) Run(ctx context.Context) error {
+	c.gate.Open(otel.Input{
 		Metrics: func(_ context.Context, d pmetric.Metrics) error {
-			o.to.add(d.ResourceMetrics().At(0).ScopeMetrics().At(0).Metrics().At(0).Name())
+			c.to.add(d.ResourceMetrics().At(0).ScopeMetrics().At(0).Metrics().At(0).Name())
 			return nil
 		},
 		Logs: func(_ context.Context, d plog.Logs) error {
-			o.to.add(d.ResourceLogs().At(0).ScopeLogs().At(0).LogRecords().At(0).Body().Str())
+			c.to.add(d.ResourceLogs().At(0).ScopeLogs().At(0).LogRecords().At(0).Body().Str())
 			return nil
 		},
 		Traces: func(_ context.Context, d ptrace.Traces) error {
 			for _, r := range d.ResourceSpans().All() {
-				o.to.add(r.ScopeSpans().At(0).Spans().At(0).Name())
+				c.to.add(r.ScopeSpans().At(0).Spans().At(0).Name())
 			}
 			return nil
 		},
 	})
 	<-ctx.Done()
-	o.gate.Close()
+	c.gate.Close()
 	return nil
 }
 
@@ -454,9 +454,9 @@ type sinksExport struct {
 // A channelSink sends lines with their labels on the channel.
 type channelSink chan string
 
-func (w channelSink) Append(_ context.Context, list []logs.Entry) error {
+func (s channelSink) Append(_ context.Context, list []logs.Entry) error {
 	for _, e := range list {
-		w <- e.Stream.Labels.String() + " " + string(e.Line)
+		s <- e.Stream.Labels.String() + " " + string(e.Line)
 	}
 	return nil
 }

@@ -74,20 +74,20 @@ func deriveSchema(kind, path string, t reflect.Type, ancestors []reflect.Type, e
 }
 
 // appendField adds a field, unless there is one of that name.
-func (d *schemaBuilder) appendField(f field, t reflect.Type, tag string) {
-	if slices.ContainsFunc(d.fields, func(other field) bool { return other.name == f.name }) {
+func (b *schemaBuilder) appendField(f field, t reflect.Type, tag string) {
+	if slices.ContainsFunc(b.fields, func(other field) bool { return other.name == f.name }) {
 		return
 	}
 	tag = fmt.Sprintf(`alloy:"%s,%s"`, f.name, tag)
 	if key := strings.Join(f.key, "::"); key != f.name {
 		tag += fmt.Sprintf(" collector:%q", key)
 	}
-	d.tagged = append(d.tagged, reflect.StructField{Name: fmt.Sprintf("F%d", len(d.fields)), Type: t, Tag: reflect.StructTag(tag)})
-	d.fields = append(d.fields, f)
+	b.tagged = append(b.tagged, reflect.StructField{Name: fmt.Sprintf("F%d", len(b.fields)), Type: t, Tag: reflect.StructTag(tag)})
+	b.fields = append(b.fields, f)
 }
 
 // addStructFields adds the fields of struct t, whose values belong below key.
-func (d *schemaBuilder) addStructFields(t reflect.Type, key []string) {
+func (b *schemaBuilder) addStructFields(t reflect.Type, key []string) {
 	for f := range t.Fields() {
 		tag, flags, _ := strings.Cut(f.Tag.Get("mapstructure"), ",")
 		squashed := strings.Contains(flags, "squash") || f.Anonymous && tag == ""
@@ -95,30 +95,30 @@ func (d *schemaBuilder) addStructFields(t reflect.Type, key []string) {
 		switch {
 		case !f.IsExported() && !f.Anonymous || tag == "-" || strings.Contains(flags, "remain") || tag == "" && flags == "" && !f.Anonymous:
 		case squashed && (ft == reflect.TypeFor[configgrpc.ClientConfig]() || ft == reflect.TypeFor[confighttp.ClientConfig]()):
-			inner, required := deriveSchema(d.kind, d.path+"client.", ft, d.ancestors), "block"
-			if d.path != "" {
+			inner, required := deriveSchema(b.kind, b.path+"client.", ft, b.ancestors), "block"
+			if b.path != "" {
 				required = "block,optional" // the enclosing block may be present for other settings
 			}
-			d.appendField(field{name: "client", key: key, block: inner}, reflect.PointerTo(inner.typ), required)
+			b.appendField(field{name: "client", key: key, block: inner}, reflect.PointerTo(inner.typ), required)
 		case squashed:
 			if ft.Kind() == reflect.Struct {
-				d.addStructFields(ft, key)
+				b.addStructFields(ft, key)
 			}
 		default:
 			if tag == "" {
 				tag = strings.ToLower(f.Name)
 			}
-			x, known := exceptions[d.kind+" "+d.path+tag]
+			x, known := exceptions[b.kind+" "+b.path+tag]
 			if !known {
 				x = exceptions[t.String()+"."+tag]
 			}
-			d.addConfigField(field{name: tag, key: append(slices.Clone(key), tag), defaultValue: x.defaultValue, convert: x.convert}, ft, optional, x)
+			b.addConfigField(field{name: tag, key: append(slices.Clone(key), tag), defaultValue: x.defaultValue, convert: x.convert}, ft, optional, x)
 		}
 	}
 }
 
 // addConfigField adds the field f, whose type in the configuration is t.
-func (d *schemaBuilder) addConfigField(f field, t reflect.Type, optional bool, x exception) {
+func (b *schemaBuilder) addConfigField(f field, t reflect.Type, optional bool, x exception) {
 	t = cmp.Or(x.derivedFrom, t)
 	repeated := t.Kind() == reflect.Slice && t != headersType && isBlock(t.Elem())
 	if repeated && x.typ == nil {
@@ -130,41 +130,41 @@ func (d *schemaBuilder) addConfigField(f field, t reflect.Type, optional bool, x
 	switch {
 	case x.hidden:
 	case x.hoisted:
-		d.addStructFields(t, f.key)
+		b.addStructFields(t, f.key)
 	case x.typ != nil:
-		d.appendField(f, reflect.PointerTo(x.typ), "attr,optional")
+		b.appendField(f, reflect.PointerTo(x.typ), "attr,optional")
 	case t == reflect.TypeFor[configauth.Config]():
 		f.name, f.convert = "auth", toAuthConfig
-		d.appendField(f, reflect.TypeFor[*Handler](), "attr,optional")
+		b.appendField(f, reflect.TypeFor[*Handler](), "attr,optional")
 	case t == reflect.TypeFor[detect.Switches]():
-		d.addBlock(f, structOf(detect.Attributes(strings.TrimSuffix(d.path, ".")), t.Elem()), false, false)
+		b.addBlock(f, structOf(detect.Attributes(strings.TrimSuffix(b.path, ".")), t.Elem()), false, false)
 	case repeated || isBlock(t):
-		d.addBlock(f, t, optional, repeated)
+		b.addBlock(f, t, optional, repeated)
 	default:
 		if p := findAttributeType(t); p != nil {
-			d.appendField(f, reflect.PointerTo(p), "attr,optional")
+			b.appendField(f, reflect.PointerTo(p), "attr,optional")
 		}
 	}
 }
 
 // addBlock adds a block, unless its type is one of its own ancestors.
-func (d *schemaBuilder) addBlock(f field, t reflect.Type, optional, repeated bool) {
+func (b *schemaBuilder) addBlock(f field, t reflect.Type, optional, repeated bool) {
 	if repeated {
 		t, _ = unwrapType(t.Elem())
 	}
-	if slices.Contains(d.ancestors, t) {
+	if slices.Contains(b.ancestors, t) {
 		return
 	}
 	var extra []reflect.StructField
 	if _, has := t.FieldByName("Enabled"); optional && !has {
 		extra = []reflect.StructField{{Name: "Enabled", Type: reflect.TypeFor[*bool](), Tag: `alloy:"enabled,attr,optional"`}}
 	}
-	f.block, f.repeated = deriveSchema(d.kind, d.path+f.name+".", t, d.ancestors, extra...), repeated
+	f.block, f.repeated = deriveSchema(b.kind, b.path+f.name+".", t, b.ancestors, extra...), repeated
 	typ := reflect.PointerTo(f.block.typ)
 	if repeated {
 		typ = reflect.SliceOf(f.block.typ)
 	}
-	d.appendField(f, typ, "block,optional")
+	b.appendField(f, typ, "block,optional")
 }
 
 // structOf returns the struct that stands for a map with these keys.

@@ -76,7 +76,7 @@ func (e *enricher) Append(ctx context.Context, list []profiles.Profile) error {
 	state, enriched := e.state.Load(), slices.Clone(list)
 	for i, p := range list {
 		enriched[i].Labels, _ = state.index.Labels(p.Labels)
-		e.env.Live.Say(func() string { return p.Labels.String() + " => " + enriched[i].Labels.String() })
+		e.env.Live.Publish(func() string { return p.Labels.String() + " => " + enriched[i].Labels.String() })
 	}
 	err := state.next.Append(ctx, enriched)
 	e.env.Flow.AddForwarded(accounting.Profiles, len(list), err)

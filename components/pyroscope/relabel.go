@@ -55,26 +55,26 @@ func newRelabel(env component.Env, a relabelArguments) (component.Instance[relab
 	return c, nil
 }
 
-func (c *pyroscopeRelabel) buildConfig(a relabelArguments) relabel.Config {
+func (r *pyroscopeRelabel) buildConfig(a relabelArguments) relabel.Config {
 	return relabel.Config{
 		Rules: args.Rules(a.Rules), Next: profiles.Fanout(Sinks(a.ForwardTo)),
-		CacheSize: a.MaxCacheSize, Registry: c.env.Registry, Live: c.env.Live, Flow: c.env.Flow,
+		CacheSize: a.MaxCacheSize, Registry: r.env.Registry, Live: r.env.Live, Flow: r.env.Flow,
 	}
 }
 
 // Run only waits for ctx: profiles are forwarded during Append.
-func (c *pyroscopeRelabel) Run(ctx context.Context) error {
+func (r *pyroscopeRelabel) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
 
 // Update replaces rules and receivers.
-func (c *pyroscopeRelabel) Update(a relabelArguments) error {
-	c.rules.Update(c.buildConfig(a))
-	c.updateExports(a)
+func (r *pyroscopeRelabel) Update(a relabelArguments) error {
+	r.rules.Update(r.buildConfig(a))
+	r.updateExports(a)
 	return nil
 }
 
-func (c *pyroscopeRelabel) updateExports(a relabelArguments) {
-	c.env.Export(relabelExports{Receiver: Receiver{Sink: c.rules}, Rules: a.Rules})
+func (r *pyroscopeRelabel) updateExports(a relabelArguments) {
+	r.env.Export(relabelExports{Receiver: Receiver{Sink: r.rules}, Rules: a.Rules})
 }

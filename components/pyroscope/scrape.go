@@ -154,67 +154,67 @@ func newScrape(env component.Env, a scrapeArguments) (component.Instance[scrapeA
 }
 
 // Run scrapes profiles until ctx is done, then finishes the scrapes in flight.
-func (c *pyroscopeScrape) Run(ctx context.Context) error { return c.pool.Run(ctx) }
+func (s *pyroscopeScrape) Run(ctx context.Context) error { return s.pool.Run(ctx) }
 
 // Update applies new arguments. The remaining targets keep their state.
-func (c *pyroscopeScrape) Update(a scrapeArguments) error {
-	if err := c.pool.Update(a.buildConfig(c.env)); err != nil {
+func (s *pyroscopeScrape) Update(a scrapeArguments) error {
+	if err := s.pool.Update(a.buildConfig(s.env)); err != nil {
 		return err
 	}
-	c.applyArguments(a)
+	s.applyArguments(a)
 	return nil
 }
 
 // applyArguments passes receivers and targets to the pool.
-func (c *pyroscopeScrape) applyArguments(a scrapeArguments) {
-	c.mu.Lock()
-	c.clustered = a.isClustered()
+func (s *pyroscopeScrape) applyArguments(a scrapeArguments) {
+	s.mu.Lock()
+	s.clustered = a.isClustered()
 	sinks := Sinks(a.ForwardTo)
-	if c.forwardTo == nil || !slices.Equal(sinks, c.forwardTo) {
-		c.forwardTo = append([]profiles.Sink{}, sinks...)
-		c.pool.SetSink(profiles.Fanout(c.forwardTo))
+	if s.forwardTo == nil || !slices.Equal(sinks, s.forwardTo) {
+		s.forwardTo = append([]profiles.Sink{}, sinks...)
+		s.pool.SetSink(profiles.Fanout(s.forwardTo))
 	}
-	c.mu.Unlock()
-	c.pool.SetTargets(args.Targets(a.Targets))
+	s.mu.Unlock()
+	s.pool.SetTargets(args.Targets(a.Targets))
 	if len(a.Targets) > 0 || !a.isClustered() {
-		c.primed.Store(true)
+		s.primed.Store(true)
 	}
 }
 
 // Primed reports whether the component has had targets, or needs none.
-func (c *pyroscopeScrape) Primed() bool { return c.primed.Load() }
+func (s *pyroscopeScrape) Primed() bool { return s.primed.Load() }
 
 // ReceiveMessage receives a peer's handover message.
-func (c *pyroscopeScrape) ReceiveMessage(from string, message []byte) {
-	c.pool.ReceiveMessage(from, message)
+func (s *pyroscopeScrape) ReceiveMessage(from string, message []byte) {
+	s.pool.ReceiveMessage(from, message)
 }
 
 // isClustered reports whether the targets are shared.
-func (c *pyroscopeScrape) isClustered() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.clustered
+func (s *pyroscopeScrape) isClustered() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.clustered
 }
 
 // Targets returns the targets: see component.Scraper.
-func (c *pyroscopeScrape) Targets() []status.Target {
-	clustered, list := c.isClustered(), c.pool.Targets()
+func (s *pyroscopeScrape) Targets() []status.Target {
+	clustered, list := s.isClustered(), s.pool.Targets()
 	for i := range list {
-		list[i].Component, list[i].Clustered = c.env.ID, clustered
+		list[i].Component, list[i].Clustered = s.env.ID, clustered
 	}
 	return list
 }
 
 // Census summarises the target list: see component.Scraper.
-func (c *pyroscopeScrape) Census() status.Census {
-	census := c.pool.Census()
-	census.Component, census.Clustered = c.env.ID, c.isClustered()
+func (s *pyroscopeScrape) Census() status.Census {
+	census := s.pool.Census()
+	census.Component, census.Clustered = s.env.ID, s.isClustered()
 	return census
 }
 
 // Costs returns the cost of each target: see component.Weigher.
-func (c *pyroscopeScrape) Costs() []status.Cost {
-	clustered, costs := c.isClustered(), c.pool.Costs()
+func (s *pyroscopeScrape) Costs() []status.Cost {
+	clustered, costs := s.isClustered(), s.pool.Costs()
 	for i := range costs {
 		costs[i].Shared = clustered
 	}
@@ -222,19 +222,19 @@ func (c *pyroscopeScrape) Costs() []status.Cost {
 }
 
 // Scrapes returns the recent slots of a target: see component.Scraper.
-func (c *pyroscopeScrape) Scrapes(key owner.Key) []status.Scrape { return c.pool.Scrapes(key) }
+func (s *pyroscopeScrape) Scrapes(key owner.Key) []status.Scrape { return s.pool.Scrapes(key) }
 
 // NewProbe returns the settings with which a target is fetched: see component.Prober.
-func (c *pyroscopeScrape) NewProbe(key owner.Key) *probe.Target { return c.pool.NewProbe(key) }
+func (s *pyroscopeScrape) NewProbe(key owner.Key) *probe.Target { return s.pool.NewProbe(key) }
 
 // Discovered returns the discovered labels of a target: see component.Scraper.
-func (c *pyroscopeScrape) Discovered(key owner.Key) (telemetry.Labels, bool) {
-	return c.pool.Discovered(key)
+func (s *pyroscopeScrape) Discovered(key owner.Key) (telemetry.Labels, bool) {
+	return s.pool.Discovered(key)
 }
 
 // Origins returns the discovered labels of the selected targets: see component.Scraper.
-func (c *pyroscopeScrape) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
-	return c.pool.Origins(wanted)
+func (s *pyroscopeScrape) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
+	return s.pool.Origins(wanted)
 }
 
 // scrapeDebug is the debug information on the component's page.
@@ -253,9 +253,9 @@ type scrapeTarget struct {
 }
 
 // DebugInfo shows the last scrape of each profile type for this node's targets.
-func (c *pyroscopeScrape) DebugInfo() any {
+func (s *pyroscopeScrape) DebugInfo() any {
 	var d scrapeDebug
-	for _, t := range c.pool.Profiles() {
+	for _, t := range s.pool.Profiles() {
 		d.Targets = append(d.Targets, scrapeTarget{
 			Job: t.Job, URL: t.URL, Health: t.Health, Labels: t.Labels.Map(),
 			LastError: t.Err, LastScrape: t.At, LastScrapeDuration: t.Duration,

@@ -157,7 +157,7 @@ func newWrite(env component.Env, a writeArguments) (component.Instance[writeArgu
 }
 
 // Update replaces the endpoints. Unchanged endpoints keep running.
-func (c *pyroscopeWrite) Update(a writeArguments) error { return c.writer.Update(a.buildConfig(c.env)) }
+func (w *pyroscopeWrite) Update(a writeArguments) error { return w.writer.Update(a.buildConfig(w.env)) }
 
 // writeDebug is the debug information on the component's page.
 type writeDebug struct {
@@ -177,9 +177,9 @@ type writeStatus struct {
 }
 
 // DebugInfo shows the backlog of each endpoint.
-func (c *pyroscopeWrite) DebugInfo() any {
+func (w *pyroscopeWrite) DebugInfo() any {
 	var out writeDebug
-	for _, s := range c.writer.Status() {
+	for _, s := range w.writer.Status() {
 		out.Endpoints = append(out.Endpoints, writeStatus{
 			Name: s.Name, URL: s.URL, SentProfiles: s.Sent, PendingProfiles: s.Backlog, PendingBytes: s.Bytes,
 			OldestPending: s.Oldest, Dropped: s.Dropped, FailingSince: s.FailingSince, LastError: s.LastError,

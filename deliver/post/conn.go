@@ -46,25 +46,25 @@ func newConn(nc net.Conn) *conn {
 var errServerClosed = errors.New("connection was closed by the server")
 
 // roundTrip sends r and reads the response. keep reports whether the connection can be reused.
-func (k *conn) roundTrip(ctx context.Context, first string, r *Request) (a Answer, keep bool, err error) {
-	if k.buf = k.buf[:0]; k.used && k.isReadable() {
+func (c *conn) roundTrip(ctx context.Context, first string, r *Request) (a Answer, keep bool, err error) {
+	if c.buf = c.buf[:0]; c.used && c.isReadable() {
 		return Answer{}, false, errServerClosed
 	}
-	k.head = appendHead(k.head[:0], first, r)
-	sendErr := k.sendRequest(ctx, r.Body)
-	a, keep, err = k.readResponse(r)
+	c.head = appendHead(c.head[:0], first, r)
+	sendErr := c.sendRequest(ctx, r.Body)
+	a, keep, err = c.readResponse(r)
 	switch {
-	case k.tls != nil && tlsclient.IsVersionRejected(a.Code):
+	case c.tls != nil && tlsclient.IsVersionRejected(a.Code):
 		err = ErrUnusual
 	case err == nil:
 		return a, keep && sendErr == nil, nil
 	case errors.Is(err, ErrUnusual):
-		return k.readUnusual(r), false, err
+		return c.readUnusual(r), false, err
 	case ctx.Err() != nil, errors.Is(err, os.ErrDeadlineExceeded):
-	case k.used && len(k.buf) == 0:
+	case c.used && len(c.buf) == 0:
 		err = errServerClosed
 	case tlsclient.IsAlert(err):
-	case k.mayRequireHTTP2():
+	case c.mayRequireHTTP2():
 		err = ErrUnusual
 	case sendErr != nil && !errors.Is(sendErr, errEarlyResponse):
 		err = sendErr
@@ -89,31 +89,31 @@ const earlyResponseInterval = 200 * time.Millisecond
 var errEarlyResponse = errors.New("server responded before it had read the request")
 
 // sendRequest sends the head and a body.
-func (k *conn) sendRequest(ctx context.Context, body []byte) error {
-	defer clear(k.out[:])
-	if k.tls != nil && k.socket != nil {
-		return k.sendEncrypted(ctx, body)
+func (c *conn) sendRequest(ctx context.Context, body []byte) error {
+	defer clear(c.out[:])
+	if c.tls != nil && c.socket != nil {
+		return c.sendEncrypted(ctx, body)
 	}
-	k.out = [2][]byte{k.head, body}
-	return k.writeOut(ctx)
+	c.out = [2][]byte{c.head, body}
+	return c.writeOut(ctx)
 }
 
-// writeOut writes k.out to the connection.
-func (k *conn) writeOut(ctx context.Context) error {
-	if k.socket == nil {
-		_, err := (*net.Buffers)(&[][]byte{k.out[0], k.out[1]}).WriteTo(k.Conn)
+// writeOut writes c.out to the connection.
+func (c *conn) writeOut(ctx context.Context) error {
+	if c.socket == nil {
+		_, err := (*net.Buffers)(&[][]byte{c.out[0], c.out[1]}).WriteTo(c.Conn)
 		return err
 	}
-	err := k.socket.write(&k.out, false)
+	err := c.socket.write(&c.out, false)
 	if errors.Is(err, os.ErrDeadlineExceeded) && ctx.Err() == nil {
 		err = nil // the deadline of an earlier part; isReadable detects that of the request
 	}
-	for err == nil && len(k.out[0])+len(k.out[1]) > 0 {
-		if k.isReadable() {
+	for err == nil && len(c.out[0])+len(c.out[1]) > 0 {
+		if c.isReadable() {
 			return errEarlyResponse
 		}
-		_ = k.SetWriteDeadline(time.Now().Add(earlyResponseInterval))
-		err = k.socket.write(&k.out, true)
+		_ = c.SetWriteDeadline(time.Now().Add(earlyResponseInterval))
+		err = c.socket.write(&c.out, true)
 		if errors.Is(err, os.ErrDeadlineExceeded) && ctx.Err() == nil {
 			err = nil
 		}
@@ -123,29 +123,29 @@ func (k *conn) writeOut(ctx context.Context) error {
 
 // isReadable reports whether a read would return at once, with data, EOF or a timeout. It returns
 // false without a socket.
-func (k *conn) isReadable() bool {
-	if k.tls != nil && k.socket != nil {
-		return k.pollTLS()
+func (c *conn) isReadable() bool {
+	if c.tls != nil && c.socket != nil {
+		return c.pollTLS()
 	}
-	return k.socket != nil && k.socket.isReadable()
+	return c.socket != nil && c.socket.isReadable()
 }
 
 // fillBuffer reads at least one byte into buf.
-func (k *conn) fillBuffer() error {
-	if len(k.buf) == cap(k.buf) {
-		k.buf = append(k.buf, make([]byte, cap(k.buf))...)[:len(k.buf)]
+func (c *conn) fillBuffer() error {
+	if len(c.buf) == cap(c.buf) {
+		c.buf = append(c.buf, make([]byte, cap(c.buf))...)[:len(c.buf)]
 	}
-	free := k.buf[len(k.buf):cap(k.buf)]
+	free := c.buf[len(c.buf):cap(c.buf)]
 	n, err := 0, error(nil)
-	if k.socket != nil && len(k.buf) > 0 {
-		k.socket.sendQuickAck()
+	if c.socket != nil && len(c.buf) > 0 {
+		c.socket.sendQuickAck()
 	}
-	if k.socket != nil && k.tls == nil {
-		n, err = k.socket.read(free)
+	if c.socket != nil && c.tls == nil {
+		n, err = c.socket.read(free)
 	} else {
-		n, err = k.Read(free)
+		n, err = c.Read(free)
 	}
-	k.buf = k.buf[:len(k.buf)+n]
+	c.buf = c.buf[:len(c.buf)+n]
 	switch {
 	case n > 0:
 		return nil
@@ -157,33 +157,33 @@ func (k *conn) fillBuffer() error {
 
 // readResponse reads a response. Once the head is complete, err is nil even if the body cannot be
 // read.
-func (k *conn) readResponse(r *Request) (a Answer, keep bool, err error) {
-	h, body, err := plainhttp.ParseHead(k.buf, r.visitHeader)
+func (c *conn) readResponse(r *Request) (a Answer, keep bool, err error) {
+	h, body, err := plainhttp.ParseHead(c.buf, r.visitHeader)
 	for body == 0 && err == nil {
-		if err := k.fillBuffer(); err != nil {
-			return Answer{}, false, convertEOF(k, err)
+		if err := c.fillBuffer(); err != nil {
+			return Answer{}, false, convertEOF(c, err)
 		}
-		h, body, err = plainhttp.ParseHead(k.buf, r.visitHeader)
+		h, body, err = plainhttp.ParseHead(c.buf, r.visitHeader)
 	}
 	if err != nil {
 		return Answer{}, false, err
 	}
 	b := responseBody{length: h.Length, start: body, end: body}
-	for !b.consumeBuffer(k) && k.fillBuffer() == nil {
+	for !b.consumeBuffer(c) && c.fillBuffer() == nil {
 	}
-	a = Answer{Code: h.Code, Body: bytes.Clone(k.buf[body:b.end])}
-	keep = b.complete && b.end == len(k.buf) && !h.Last
-	if cap(k.buf) > initialBufferSize {
-		k.buf = make([]byte, 0, initialBufferSize) // most responses are small
+	a = Answer{Code: h.Code, Body: bytes.Clone(c.buf[body:b.end])}
+	keep = b.complete && b.end == len(c.buf) && !h.Last
+	if cap(c.buf) > initialBufferSize {
+		c.buf = make([]byte, 0, initialBufferSize) // most responses are small
 	}
 	return a, keep, nil
 }
 
 // readUnusual reads a response that plainhttp does not, such as one in HTTP/1.0. It returns the
 // zero Answer for a redirect or a rejection of HTTP/1.1.
-func (k *conn) readUnusual(r *Request) Answer {
-	resp, err := plainhttp.ReadFinalResponse(io.MultiReader(bytes.NewReader(k.buf), io.LimitReader(k.Conn, 2*maxBodyBytes)))
-	if err != nil || resp.StatusCode < 200 || resp.StatusCode/100 == 3 || k.tls != nil && tlsclient.RejectsHTTP1(k.tls, resp) {
+func (c *conn) readUnusual(r *Request) Answer {
+	resp, err := plainhttp.ReadFinalResponse(io.MultiReader(bytes.NewReader(c.buf), io.LimitReader(c.Conn, 2*maxBodyBytes)))
+	if err != nil || resp.StatusCode < 200 || resp.StatusCode/100 == 3 || c.tls != nil && tlsclient.RejectsHTTP1(c.tls, resp) {
 		return Answer{}
 	}
 	for name, values := range resp.Header {
@@ -191,7 +191,7 @@ func (k *conn) readUnusual(r *Request) Answer {
 	}
 	// A body without a length may never end, and the status counts without it. The connection is
 	// closed by the caller; Body.Close would read on.
-	_ = k.SetReadDeadline(time.Now().Add(time.Second))
+	_ = c.SetReadDeadline(time.Now().Add(time.Second))
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxBodyBytes))
 	return Answer{Code: resp.StatusCode, Body: body}
 }

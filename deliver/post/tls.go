@@ -59,29 +59,29 @@ func (t *transport) Close() error {
 }
 
 // startTLS completes the handshake, or closes the connection.
-func (k *conn) startTLS(ctx context.Context, addr string, config *tls.Config) (err error) {
-	k.transport = &transport{Conn: k.Conn}
-	if k.tls, err = tlsclient.Handshake(ctx, k.transport, addr, config); err == nil {
-		k.Conn, k.config, k.transport.socket = k.tls, config, k.socket
+func (c *conn) startTLS(ctx context.Context, addr string, config *tls.Config) (err error) {
+	c.transport = &transport{Conn: c.Conn}
+	if c.tls, err = tlsclient.Handshake(ctx, c.transport, addr, config); err == nil {
+		c.Conn, c.config, c.transport.socket = c.tls, config, c.socket
 	}
 	return err
 }
 
 // sendEncrypted sends the head and a body.
-func (k *conn) sendEncrypted(ctx context.Context, body []byte) error {
+func (c *conn) sendEncrypted(ctx context.Context, body []byte) error {
 	buffer := recordBuffers.Get().(*[64 << 10]byte)
 	defer recordBuffers.Put(buffer)
-	for head, t := k.head, k.transport; len(head)+len(body) > 0; head = nil {
+	for head, t := c.head, c.transport; len(head)+len(body) > 0; head = nil {
 		part := body[:min(len(body), encryptBytes)]
 		t.records, body = append(buffer[:0], t.records...), body[len(part):] // a read may have confirmed a key update
-		_, err := k.tls.Write(head)
+		_, err := c.tls.Write(head)
 		if err == nil {
-			_, err = k.tls.Write(part)
+			_, err = c.tls.Write(part)
 		}
-		if k.out, t.records = [2][]byte{t.records}, nil; err != nil {
+		if c.out, t.records = [2][]byte{t.records}, nil; err != nil {
 			return err
 		}
-		if err := k.writeOut(ctx); err != nil {
+		if err := c.writeOut(ctx); err != nil {
 			return err
 		}
 	}
@@ -90,13 +90,13 @@ func (k *conn) sendEncrypted(ctx context.Context, body []byte) error {
 
 // pollTLS is like socket.isReadable, but ignores messages of TLS itself, such as session tickets.
 // The bytes of a response are added to buf.
-func (k *conn) pollTLS() bool {
-	k.transport.polling = true
-	defer func() { k.transport.polling = false }()
-	return !errors.Is(k.fillBuffer(), tlsclient.ErrWouldBlock)
+func (c *conn) pollTLS() bool {
+	c.transport.polling = true
+	defer func() { c.transport.polling = false }()
+	return !errors.Is(c.fillBuffer(), tlsclient.ErrWouldBlock)
 }
 
 // mayRequireHTTP2 reports whether the protocol may be the cause of a failed request.
-func (k *conn) mayRequireHTTP2() bool {
-	return k.tls != nil && !k.used && tlsclient.MayRequireHTTP2(k.tls)
+func (c *conn) mayRequireHTTP2() bool {
+	return c.tls != nil && !c.used && tlsclient.MayRequireHTTP2(c.tls)
 }

@@ -161,7 +161,7 @@ func TestZeroWindowDisablesOrdering(t *testing.T) {
 	}
 }
 
-func FuzzWordIsReadOrRefused(f *testing.F) {
+func FuzzMessageRoundTrip(f *testing.F) {
 	f.Add(Encode(Word{Log: "out", Head: noon}))
 	f.Add(Encode(Word{Log: "out"}))
 	f.Add([]byte{0x08, 1, 0x1a, 1, 0})

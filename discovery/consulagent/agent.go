@@ -61,17 +61,17 @@ func (*Config) NewDiscovererMetrics(reg prometheus.Registerer, _ sd.RefreshMetri
 }
 
 // Register registers the metrics.
-func (c *rpcMetrics) Register() error {
-	if err := c.reg.Register(c.duration); err != nil {
+func (m *rpcMetrics) Register() error {
+	if err := m.reg.Register(m.duration); err != nil {
 		return err
 	}
-	return c.reg.Register(c.failures)
+	return m.reg.Register(m.failures)
 }
 
 // Unregister undoes Register.
-func (c *rpcMetrics) Unregister() {
-	c.reg.Unregister(c.duration)
-	c.reg.Unregister(c.failures)
+func (m *rpcMetrics) Unregister() {
+	m.reg.Unregister(m.duration)
+	m.reg.Unregister(m.failures)
 }
 
 // NewDiscoverer returns a discoverer without contacting the agent.
@@ -116,16 +116,16 @@ type healthEntry struct {
 }
 
 // Run sends the services periodically until ctx is done.
-func (f *agentDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
-	tick := time.NewTicker(f.conf.Every)
+func (d *agentDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
+	tick := time.NewTicker(d.conf.Every)
 	defer tick.Stop()
 	for {
-		list, err := f.listTargets(ctx)
+		list, err := d.listTargets(ctx)
 		if err != nil {
-			f.log.Error("cannot list services of the Consul agent", "err", err)
+			d.log.Error("cannot list services of the Consul agent", "err", err)
 		} else {
 			select {
-			case up <- []*targetgroup.Group{{Source: f.conf.URL, Targets: list}}:
+			case up <- []*targetgroup.Group{{Source: d.conf.URL, Targets: list}}:
 			case <-ctx.Done():
 				return
 			}
@@ -139,31 +139,31 @@ func (f *agentDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Grou
 }
 
 // listTargets returns a target for each selected service instance.
-func (f *agentDiscoverer) listTargets(ctx context.Context) (list []model.LabelSet, err error) {
-	if f.node.Config.NodeName == "" {
-		if err := f.getJSON(ctx, "/v1/agent/self", &f.node); err != nil {
+func (d *agentDiscoverer) listTargets(ctx context.Context) (list []model.LabelSet, err error) {
+	if d.node.Config.NodeName == "" {
+		if err := d.getJSON(ctx, "/v1/agent/self", &d.node); err != nil {
 			return nil, err
 		}
 	}
 	var all map[string]struct{ Service string }
-	if err := f.getJSON(ctx, "/v1/agent/services", &all); err != nil {
+	if err := d.getJSON(ctx, "/v1/agent/services", &all); err != nil {
 		return nil, err
 	}
 	names := map[string]bool{}
 	for _, s := range all {
-		names[s.Service] = len(f.conf.Services) == 0 || slices.Contains(f.conf.Services, s.Service)
+		names[s.Service] = len(d.conf.Services) == 0 || slices.Contains(d.conf.Services, s.Service)
 	}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		if !names[name] {
 			continue
 		}
 		var found []healthEntry
-		if err := f.getJSON(ctx, "/v1/agent/health/service/name/"+name, &found); err != nil {
+		if err := d.getJSON(ctx, "/v1/agent/health/service/name/"+name, &found); err != nil {
 			return nil, err
 		}
 		for _, s := range found {
-			if !slices.ContainsFunc(f.conf.Tags, func(tag string) bool { return !slices.Contains(s.Service.Tags, tag) }) {
-				list = append(list, f.buildLabels(s))
+			if !slices.ContainsFunc(d.conf.Tags, func(tag string) bool { return !slices.Contains(s.Service.Tags, tag) }) {
+				list = append(list, d.buildLabels(s))
 			}
 		}
 	}
@@ -172,25 +172,25 @@ func (f *agentDiscoverer) listTargets(ctx context.Context) (list []model.LabelSe
 
 // getJSON requests path from the agent and decodes the response. The health endpoint returns 429 or
 // 503 for an unhealthy service, but still lists it.
-func (f *agentDiscoverer) getJSON(ctx context.Context, path string, to any) (err error) {
+func (d *agentDiscoverer) getJSON(ctx context.Context, path string, to any) (err error) {
 	start := time.Now()
 	defer func() {
-		f.metrics.duration.WithLabelValues("agent", strings.Split(path, "/")[3]).Observe(time.Since(start).Seconds())
+		d.metrics.duration.WithLabelValues("agent", strings.Split(path, "/")[3]).Observe(time.Since(start).Seconds())
 		if err != nil {
-			f.metrics.failures.Inc()
+			d.metrics.failures.Inc()
 		}
 	}()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, f.conf.URL+path, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.conf.URL+path, nil)
 	if err != nil {
 		return err
 	}
-	if f.conf.Token != "" {
-		req.Header.Set("X-Consul-Token", f.conf.Token)
+	if d.conf.Token != "" {
+		req.Header.Set("X-Consul-Token", d.conf.Token)
 	}
-	if f.conf.Datacenter != "" {
-		req.URL.RawQuery = "dc=" + f.conf.Datacenter
+	if d.conf.Datacenter != "" {
+		req.URL.RawQuery = "dc=" + d.conf.Datacenter
 	}
-	resp, err := f.client.Do(req)
+	resp, err := d.client.Do(req)
 	if err != nil {
 		return err
 	}
@@ -217,20 +217,20 @@ func (f *agentDiscoverer) getJSON(ctx context.Context, path string, to any) (err
 }
 
 // buildLabels returns the target labels of a service instance.
-func (f *agentDiscoverer) buildLabels(s healthEntry) model.LabelSet {
+func (d *agentDiscoverer) buildLabels(s healthEntry) model.LabelSet {
 	const prefix = model.MetaLabelPrefix + "consulagent_"
-	sep := f.conf.Separator
+	sep := d.conf.Separator
 	address := s.Service.Address
 	if address == "" {
-		address = f.node.Member.Addr
+		address = d.node.Member.Addr
 	}
 	port := strconv.Itoa(s.Service.Port)
 	set := model.LabelSet{
 		model.AddressLabel:         model.LabelValue(net.JoinHostPort(address, port)),
-		prefix + "address":         model.LabelValue(f.node.Member.Addr),
-		prefix + "dc":              model.LabelValue(f.node.Config.Datacenter),
+		prefix + "address":         model.LabelValue(d.node.Member.Addr),
+		prefix + "dc":              model.LabelValue(d.node.Config.Datacenter),
 		prefix + "health":          model.LabelValue(s.AggregatedStatus),
-		prefix + "node":            model.LabelValue(f.node.Config.NodeName),
+		prefix + "node":            model.LabelValue(d.node.Config.NodeName),
 		prefix + "service":         model.LabelValue(s.Service.Service),
 		prefix + "service_address": model.LabelValue(s.Service.Address),
 		prefix + "service_id":      model.LabelValue(s.Service.ID),
@@ -241,7 +241,7 @@ func (f *agentDiscoverer) buildLabels(s healthEntry) model.LabelSet {
 	put := func(kind, key, value string) {
 		set[model.LabelName(prefix+kind+"_"+strutil.SanitizeLabelName(key))] = model.LabelValue(value)
 	}
-	for k, v := range f.node.Meta {
+	for k, v := range d.node.Meta {
 		put("metadata", k, v)
 	}
 	for k, v := range s.Service.Meta {

@@ -27,7 +27,7 @@ type cachedContainer struct {
 // retainShortLived returns list plus the targets of stopped containers that have not reached
 // minTargetLifetime. It also returns the time until the first of these expires, or 0 if there are
 // none.
-func (k containerCache) retainShortLived(list []*targetgroup.Group, now time.Time) ([]*targetgroup.Group, time.Duration) {
+func (cc containerCache) retainShortLived(list []*targetgroup.Group, now time.Time) ([]*targetgroup.Group, time.Duration) {
 	listed := map[model.LabelValue][]model.LabelSet{}
 	for _, g := range list {
 		for _, t := range g.Targets {
@@ -35,20 +35,20 @@ func (k containerCache) retainShortLived(list []*targetgroup.Group, now time.Tim
 		}
 	}
 	for id, targets := range listed {
-		if k[id] == nil {
-			k[id] = &cachedContainer{firstSeen: now}
+		if cc[id] == nil {
+			cc[id] = &cachedContainer{firstSeen: now}
 		}
-		k[id].targets = targets
+		cc[id].targets = targets
 	}
 	gone, wait := &targetgroup.Group{Source: "gone"}, time.Duration(0)
-	for _, id := range slices.Sorted(maps.Keys(k)) {
-		c := k[id]
+	for _, id := range slices.Sorted(maps.Keys(cc)) {
+		c := cc[id]
 		if listed[id] != nil {
 			continue
 		}
 		left := minTargetLifetime - now.Sub(c.firstSeen)
 		if left <= 0 {
-			delete(k, id)
+			delete(cc, id)
 			continue
 		}
 		gone.Targets = append(gone.Targets, c.targets...)

@@ -57,7 +57,7 @@ type eventDiscoverer struct {
 }
 
 // Run sends a group whenever it has changed, until ctx is done.
-func (f *eventDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
+func (d *eventDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	changes := make(chan struct{}, 1)
 	changed := func() {
 		select {
@@ -68,7 +68,7 @@ func (f *eventDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Grou
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	wg.Go(func() {
-		dockerd.Watch(ctx, f.client, dockerd.Watcher{
+		dockerd.Watch(ctx, d.client, dockerd.Watcher{
 			Actions:  []events.Action{events.ActionStart, events.ActionDie},
 			Happened: func(string, events.Action) { changed() },
 			Listening: func(isListening bool) {
@@ -80,24 +80,24 @@ func (f *eventDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Grou
 	})
 	cache := containerCache{}
 	for ctx.Err() == nil {
-		f.runUntilEvent(ctx, changes, cache, up)
+		d.runUntilEvent(ctx, changes, cache, up)
 		select {
 		case <-time.After(minListInterval):
 		case <-ctx.Done():
 		}
 	}
-	_ = f.client.Close()
+	_ = d.client.Close()
 }
 
 // runUntilEvent runs the discoverer until ctx is done, or a container has started or stopped since
 // the last list.
-func (f *eventDiscoverer) runUntilEvent(ctx context.Context, changes <-chan struct{}, cache containerCache, up chan<- []*targetgroup.Group) {
+func (d *eventDiscoverer) runUntilEvent(ctx context.Context, changes <-chan struct{}, cache containerCache, up chan<- []*targetgroup.Group) {
 	ctx, cancel := context.WithCancel(ctx)
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
 	found := make(chan []*targetgroup.Group)
-	wg.Go(func() { f.lister.Run(ctx, found) })
+	wg.Go(func() { d.lister.Run(ctx, found) })
 
 	var list []*targetgroup.Group
 	var outdated <-chan struct{}

@@ -69,55 +69,55 @@ type fileState struct {
 }
 
 // Run sends the groups of all files, then those of changed files, until ctx is done.
-func (r *fileDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
-	defer r.metrics.resetModTimes()
-	scan := func() { r.scanFiles(ctx, up) }
+func (d *fileDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
+	defer d.metrics.resetModTimes()
+	scan := func() { d.scanFiles(ctx, up) }
 	scan()
 	local.Watch(ctx, local.Config{
-		Patterns: r.conf.Paths, Every: min(r.conf.Every, pollInterval), Log: r.log,
-		Fault: func(error) { r.metrics.watchErrors.Inc() },
+		Patterns: d.conf.Paths, Every: min(d.conf.Every, pollInterval), Log: d.log,
+		Fault: func(error) { d.metrics.watchErrors.Inc() },
 	}, scan)
 }
 
 // scanFiles reads the changed files, sends their groups and logs all errors. It sends even an empty
 // batch, because that marks the end of the attempt.
-func (r *fileDiscoverer) scanFiles(ctx context.Context, up chan<- []*targetgroup.Group) {
+func (d *fileDiscoverer) scanFiles(ctx context.Context, up chan<- []*targetgroup.Group) {
 	start := time.Now()
-	force := r.lastFullRead.IsZero() || start.Sub(r.lastFullRead) >= r.conf.Every
+	force := d.lastFullRead.IsZero() || start.Sub(d.lastFullRead) >= d.conf.Every
 	if force {
-		r.lastFullRead = start
+		d.lastFullRead = start
 	}
 	groups := []*targetgroup.Group{}
 	present := map[string]bool{}
 	var empty []string // patterns without a match
-	for _, pattern := range r.conf.Paths {
+	for _, pattern := range d.conf.Paths {
 		paths, err := filepath.Glob(pattern)
 		switch {
 		case err != nil:
-			r.log.Error("cannot search for target lists", "err", fmt.Errorf("pattern %s: %w", pattern, err))
+			d.log.Error("cannot search for target lists", "err", fmt.Errorf("pattern %s: %w", pattern, err))
 		case len(paths) == 0:
 			empty = append(empty, pattern)
 		}
 		for _, path := range paths {
 			if !present[path] {
 				present[path] = true
-				groups = append(groups, r.readFile(path, force)...)
+				groups = append(groups, d.readFile(path, force)...)
 			}
 		}
 	}
 	for _, pattern := range empty {
 		if len(present) == 0 || !strings.ContainsAny(pattern, `*?[`) { // otherwise the lists may all have another extension
-			r.log.Error("cannot find target list", "err", fmt.Errorf("no file matches %s", pattern))
+			d.log.Error("cannot find target list", "err", fmt.Errorf("no file matches %s", pattern))
 		}
 	}
-	for _, path := range slices.Sorted(maps.Keys(r.files)) {
+	for _, path := range slices.Sorted(maps.Keys(d.files)) {
 		if !present[path] {
-			groups = append(groups, makeEmptyGroups(path, 0, r.files[path].groups)...)
-			delete(r.files, path)
-			r.metrics.setModTime(path, time.Time{})
+			groups = append(groups, makeEmptyGroups(path, 0, d.files[path].groups)...)
+			delete(d.files, path)
+			d.metrics.setModTime(path, time.Time{})
 		}
 	}
-	r.metrics.scans.Observe(time.Since(start).Seconds())
+	d.metrics.scans.Observe(time.Since(start).Seconds())
 	select {
 	case up <- groups:
 	case <-ctx.Done():
@@ -126,15 +126,15 @@ func (r *fileDiscoverer) scanFiles(ctx context.Context, up chan<- []*targetgroup
 
 // readFile returns the groups of a file whose content has changed, plus an empty group for each
 // removed one. Unless force is set, it skips a file with unchanged size and modification time.
-func (r *fileDiscoverer) readFile(path string, force bool) []*targetgroup.Group {
-	f := r.files[path]
+func (d *fileDiscoverer) readFile(path string, force bool) []*targetgroup.Group {
+	f := d.files[path]
 	if f == nil {
 		f = &fileState{}
-		r.files[path] = f
+		d.files[path] = f
 	}
 	info, err := os.Stat(path)
 	if err == nil && !force && f.size == info.Size() && f.modified.Equal(info.ModTime()) {
-		r.logReadError(path, f.err)
+		d.logReadError(path, f.err)
 		return nil
 	}
 	var groups []*targetgroup.Group
@@ -150,11 +150,11 @@ func (r *fileDiscoverer) readFile(path string, force bool) []*targetgroup.Group 
 	}
 	f.err = err
 	if err != nil {
-		r.metrics.readErrors.Inc()
-		r.logReadError(path, err)
+		d.metrics.readErrors.Inc()
+		d.logReadError(path, err)
 		return nil
 	}
-	r.metrics.setModTime(path, info.ModTime())
+	d.metrics.setModTime(path, info.ModTime())
 	if digest == f.digest {
 		return nil
 	}
@@ -164,13 +164,13 @@ func (r *fileDiscoverer) readFile(path string, force bool) []*targetgroup.Group 
 }
 
 // logReadError logs err unless it is nil.
-func (r *fileDiscoverer) logReadError(path string, err error) {
+func (d *fileDiscoverer) logReadError(path string, err error) {
 	if err != nil {
 		var pathErr *os.PathError
 		if errors.As(err, &pathErr) {
 			err = pathErr.Err // the message already includes the path
 		}
-		r.log.Error("cannot read target list; its last targets are kept", "err", fmt.Errorf("read %s: %w", text.Printable(path), err))
+		d.log.Error("cannot read target list; its last targets are kept", "err", fmt.Errorf("read %s: %w", text.Printable(path), err))
 	}
 }
 

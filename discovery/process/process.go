@@ -68,13 +68,13 @@ type procDiscoverer struct {
 }
 
 // Run sends all processes periodically until ctx is done.
-func (f *procDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
-	tick := time.NewTicker(f.conf.Every)
+func (d *procDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
+	tick := time.NewTicker(d.conf.Every)
 	defer tick.Stop()
 	for {
-		list, err := f.listTargets()
+		list, err := d.listTargets()
 		if err != nil {
-			f.log.Error("cannot list processes", "err", err)
+			d.log.Error("cannot list processes", "err", err)
 		} else {
 			select {
 			case up <- []*targetgroup.Group{{Source: "process", Targets: list}}:
@@ -91,13 +91,13 @@ func (f *procDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group
 }
 
 // listTargets returns the processes, followed by the targets of Config.Join.
-func (f *procDiscoverer) listTargets() (list []model.LabelSet, err error) {
-	entries, err := os.ReadDir(f.conf.Root)
+func (d *procDiscoverer) listTargets() (list []model.LabelSet, err error) {
+	entries, err := os.ReadDir(d.conf.Root)
 	if err != nil {
 		return nil, err
 	}
 	containers := map[string][]model.LabelSet{}
-	for _, t := range f.conf.Join {
+	for _, t := range d.conf.Join {
 		set := toLabelSet(t)
 		if id := findContainerID(set); id != "" {
 			containers[id] = append(containers[id], set)
@@ -108,7 +108,7 @@ func (f *procDiscoverer) listTargets() (list []model.LabelSet, err error) {
 		if _, err := strconv.Atoi(e.Name()); err != nil {
 			continue
 		}
-		p, err := f.readProcess(e.Name())
+		p, err := d.readProcess(e.Name())
 		switch {
 		case errors.Is(err, fs.ErrPermission):
 			denied++
@@ -124,11 +124,11 @@ func (f *procDiscoverer) listTargets() (list []model.LabelSet, err error) {
 			list = append(list, c.Merge(p))
 		}
 	}
-	if denied != f.denied && denied > 0 {
-		f.log.Warn("some processes are left out: this user may not read them", "processes", denied)
+	if denied != d.denied && denied > 0 {
+		d.log.Warn("some processes are left out: this user may not read them", "processes", denied)
 	}
-	f.denied = denied
-	for _, t := range f.conf.Join {
+	d.denied = denied
+	for _, t := range d.conf.Join {
 		list = append(list, toLabelSet(t))
 	}
 	return list, nil
@@ -141,8 +141,8 @@ const (
 )
 
 // readProcess returns the non-empty labels of a process.
-func (f *procDiscoverer) readProcess(pid string) (model.LabelSet, error) {
-	dir := path.Join(f.conf.Root, pid)
+func (d *procDiscoverer) readProcess(pid string) (model.LabelSet, error) {
+	dir := path.Join(d.conf.Root, pid)
 	set := model.LabelSet{labelPID: model.LabelValue(pid)}
 	put := func(enabled bool, name, value string) {
 		if enabled && value != "" {
@@ -153,21 +153,21 @@ func (f *procDiscoverer) readProcess(pid string) (model.LabelSet, error) {
 	if err != nil {
 		return nil, err
 	}
-	put(f.conf.Executable, labelPrefix+"exe", exe)
+	put(d.conf.Executable, labelPrefix+"exe", exe)
 	cwd, err := os.Readlink(path.Join(dir, "cwd"))
 	if err != nil {
 		return nil, err
 	}
-	put(f.conf.Dir, labelPrefix+"cwd", cwd)
+	put(d.conf.Dir, labelPrefix+"cwd", cwd)
 	line, err := os.ReadFile(path.Join(dir, "cmdline"))
 	if err != nil {
 		return nil, err
 	}
-	put(f.conf.CommandLine, labelPrefix+"commandline", strings.TrimSpace(strings.ReplaceAll(string(line), "\x00", " ")))
+	put(d.conf.CommandLine, labelPrefix+"commandline", strings.TrimSpace(strings.ReplaceAll(string(line), "\x00", " ")))
 	if info, err := os.Stat(dir); err == nil {
 		if st, ok := info.Sys().(*syscall.Stat_t); ok {
-			put(f.conf.UID, labelPrefix+"uid", strconv.Itoa(int(st.Uid)))
-			put(f.conf.User, labelPrefix+"username", f.lookupUsername(st.Uid))
+			put(d.conf.UID, labelPrefix+"uid", strconv.Itoa(int(st.Uid)))
+			put(d.conf.User, labelPrefix+"username", d.lookupUsername(st.Uid))
 		}
 	}
 	cgroup, err := os.ReadFile(path.Join(dir, "cgroup"))
@@ -175,19 +175,19 @@ func (f *procDiscoverer) readProcess(pid string) (model.LabelSet, error) {
 		return nil, err
 	}
 	id, cgroupPath := parseCgroup(string(cgroup))
-	put(f.conf.Container, labelContainer, id)
-	put(f.conf.CGroup, labelPrefix+"cgroup_path", cgroupPath)
+	put(d.conf.Container, labelContainer, id)
+	put(d.conf.CGroup, labelPrefix+"cgroup_path", cgroupPath)
 	return set, nil
 }
 
 // lookupUsername returns the name of a user, or "" if it is unknown.
-func (f *procDiscoverer) lookupUsername(uid uint32) string {
-	name, known := f.usernames[uid]
+func (d *procDiscoverer) lookupUsername(uid uint32) string {
+	name, known := d.usernames[uid]
 	if !known {
 		if u, err := user.LookupId(strconv.Itoa(int(uid))); err == nil {
 			name = u.Username
 		}
-		f.usernames[uid] = name
+		d.usernames[uid] = name
 	}
 	return name
 }

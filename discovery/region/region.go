@@ -70,12 +70,12 @@ const (
 )
 
 // Run finds the region, then targets, until ctx is done.
-func (s *lazyDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
+func (l *lazyDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	for ctx.Err() == nil {
-		region, err := s.findRegion(ctx)
+		region, err := l.findRegion(ctx)
 		if err == nil {
 			var d sd.Discoverer
-			if d, err = withRegion(s.config, region).NewDiscoverer(s.options); err == nil {
+			if d, err = withRegion(l.config, region).NewDiscoverer(l.options); err == nil {
 				cloudguard.Install(d)
 				d.Run(ctx, up)
 				return
@@ -83,7 +83,7 @@ func (s *lazyDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group
 		}
 		// All discoverers log this message, and package discovery recognises a failed attempt by
 		// it.
-		s.options.Logger.Error("Unable to refresh target groups", "err", fmt.Errorf("find the AWS region: %w; set region, or AWS_REGION in the environment", err))
+		l.options.Logger.Error("Unable to refresh target groups", "err", fmt.Errorf("find the AWS region: %w; set region, or AWS_REGION in the environment", err))
 		select {
 		case <-ctx.Done():
 		case <-time.After(retryInterval):
@@ -91,10 +91,10 @@ func (s *lazyDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group
 	}
 }
 
-func (s *lazyDiscoverer) findRegion(ctx context.Context) (string, error) {
+func (l *lazyDiscoverer) findRegion(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	return Find(ctx, getStringField(s.config, "Profile"))
+	return Find(ctx, getStringField(l.config, "Profile"))
 }
 
 // getStringField returns a field of a configuration, or "" if there is no such field.

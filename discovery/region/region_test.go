@@ -30,8 +30,8 @@ type combinedConfig struct {
 	Region string
 }
 
-func (b *combinedConfig) NewDiscoverer(o sd.DiscovererOptions) (sd.Discoverer, error) {
-	return b.FakeAWSConfig.NewDiscoverer(o)
+func (c *combinedConfig) NewDiscoverer(o sd.DiscovererOptions) (sd.Discoverer, error) {
+	return c.FakeAWSConfig.NewDiscoverer(o)
 }
 
 // A fakeDiscoverer sends its region as the source of a group.

@@ -97,12 +97,12 @@ var loadFlags = sync.OnceValue(func() map[string]flag {
 })
 
 // setValues sets the values of a flag. A repeatable flag appends values, so it is cleared first.
-func (x flag) setValues(name string, values []string) {
-	if x.list != nil {
-		*x.list = nil
+func (f flag) setValues(name string, values []string) {
+	if f.list != nil {
+		*f.list = nil
 	}
 	for _, v := range values {
-		if err := x.Set(v); err != nil {
+		if err := f.Set(v); err != nil {
 			panic(fmt.Sprintf("flag %s rejects %q: %v", name, v, err))
 		}
 	}

@@ -119,14 +119,14 @@ type flagScopedCollector struct {
 }
 
 // Collect waits for collectors with different flags to finish, and then collects.
-func (t flagScopedCollector) Collect(ch chan<- prometheus.Metric) {
-	defer globalFlags.Use(t.Flags)()
-	if len(t.WithoutSchemas) == 0 {
-		t.Collector.Collect(ch)
+func (c flagScopedCollector) Collect(ch chan<- prometheus.Metric) {
+	defer globalFlags.Use(c.Flags)()
+	if len(c.WithoutSchemas) == 0 {
+		c.Collector.Collect(ch)
 		return
 	}
-	for m := range supervise.Iterate(t.Collector.Collect) {
-		if !t.isExcluded(m) {
+	for m := range supervise.Iterate(c.Collector.Collect) {
+		if !c.isExcluded(m) {
 			ch <- m
 		}
 	}

@@ -58,8 +58,8 @@ func New(s Settings, log *slog.Logger) (*Collector, error) {
 // A utf8Namer makes group names valid label values.
 type utf8Namer struct{ common.MatchNamer }
 
-func (v utf8Namer) MatchAndName(a common.ProcAttributes) (bool, string) {
-	matches, name := v.MatchNamer.MatchAndName(a)
+func (n utf8Namer) MatchAndName(a common.ProcAttributes) (bool, string) {
+	matches, name := n.MatchNamer.MatchAndName(a)
 	return matches, toValidUTF8(name)
 }
 

@@ -47,20 +47,20 @@ func (c fakeConn) QueryContext(_ context.Context, text string, _ []driver.NamedV
 
 type fakeRows struct{ rows [][]driver.Value }
 
-func (a *fakeRows) Columns() []string {
+func (r *fakeRows) Columns() []string {
 	var names []string
-	for _, name := range a.rows[0] {
+	for _, name := range r.rows[0] {
 		names = append(names, name.(string))
 	}
 	return names
 }
-func (a *fakeRows) Close() error { return nil }
-func (a *fakeRows) Next(out []driver.Value) error {
-	if len(a.rows) < 2 {
+func (r *fakeRows) Close() error { return nil }
+func (r *fakeRows) Next(out []driver.Value) error {
+	if len(r.rows) < 2 {
 		return io.EOF
 	}
-	copy(out, a.rows[1])
-	a.rows = append([][]driver.Value{a.rows[0]}, a.rows[2:]...)
+	copy(out, r.rows[1])
+	r.rows = append([][]driver.Value{r.rows[0]}, r.rows[2:]...)
 	return nil
 }
 

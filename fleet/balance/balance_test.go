@@ -66,10 +66,10 @@ func newTestCluster(seed uint64, nodes, targets int, mix string, maxShare float6
 }
 
 // maxLoadRatio returns the load of the busiest node divided by the mean.
-func (w *testCluster) maxLoadRatio() float64 {
+func (tc *testCluster) maxLoadRatio() float64 {
 	load, total := map[string]float64{}, 0.0
-	for _, t := range w.targets {
-		m, _ := w.view.Owner(t.Key, w.now)
+	for _, t := range tc.targets {
+		m, _ := tc.view.Owner(t.Key, tc.now)
 		load[m.Name] += t.Load[0]
 		total += t.Load[0]
 	}
@@ -77,7 +77,7 @@ func (w *testCluster) maxLoadRatio() float64 {
 	for _, l := range load {
 		most = max(most, l)
 	}
-	return most / total * float64(w.view.Size(w.now))
+	return most / total * float64(tc.view.Size(tc.now))
 }
 
 // seedCount returns the number of seeds for each case. BALANCE_N overrides it.

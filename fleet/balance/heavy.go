@@ -14,10 +14,10 @@ type heavyTarget struct {
 }
 
 // isMovePending reports whether the target has yet to move to its destination.
-func (r *heavyTarget) isMovePending() bool { return r.owner != r.dest }
+func (t *heavyTarget) isMovePending() bool { return t.owner != t.dest }
 
 // isMovable reports whether this plan may move the target.
-func (r *heavyTarget) isMovable() bool { return !r.arc.held && r.run >= r.arc.first }
+func (t *heavyTarget) isMovable() bool { return !t.arc.held && t.run >= t.arc.first }
 
 // maxSwapCandidates is the number of heavy targets up to which the slow search for swaps runs.
 const maxSwapCandidates = 3000
@@ -55,9 +55,9 @@ func (p *plan) assignHeavyTargets() {
 }
 
 // setDestination changes the destination, and updates the heavy load of both nodes.
-func (r *heavyTarget) setDestination(to *node) {
-	r.dest.heavy, to.heavy = r.dest.heavy.minus(r.load), to.heavy.Plus(r.load)
-	r.dest = to
+func (t *heavyTarget) setDestination(to *node) {
+	t.dest.heavy, to.heavy = t.dest.heavy.minus(t.load), to.heavy.Plus(t.load)
+	t.dest = to
 }
 
 // findBestSwap returns the heavy target that should leave from, its destination, and the target

@@ -35,7 +35,7 @@ type assignedCost struct {
 
 // arcPosition returns a sort key that ascends along an arc, even if the arc wraps around the end of
 // the ring.
-func (p *assignedCost) arcPosition() uint64 { return uint64(p.Key - p.token.At - 1) }
+func (c *assignedCost) arcPosition() uint64 { return uint64(c.Key - c.token.At - 1) }
 
 // Survey returns the arcs of each member that serves at t, sorted by name.
 //

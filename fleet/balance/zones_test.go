@@ -18,32 +18,32 @@ func newZonedCluster(seed uint64, nodes []int, zones ...int) *testCluster {
 	return w
 }
 
-func (w *testCluster) setZones(nodes []int) {
+func (tc *testCluster) setZones(nodes []int) {
 	var members []owner.Member
 	for zone, n := range nodes {
 		for i := range n {
 			members = append(members, owner.Member{Name: fmt.Sprintf("z%d-%d", zone, i), Zone: fmt.Sprint("z", zone), Locality: owner.LocalityZone})
 		}
 	}
-	w.view = w.view.With(members...)
+	tc.view = tc.view.With(members...)
 }
 
 // settleZones applies all plans. It returns the load of the busiest node and the fraction of all
 // load that crosses zones.
-func (w *testCluster) settleZones(t *testing.T) (worst, across float64) {
+func (tc *testCluster) settleZones(t *testing.T) (worst, across float64) {
 	t.Helper()
-	o := Settle(w.view, w.now, w.targets, nil)
+	o := Settle(tc.view, tc.now, tc.targets, nil)
 	if o.Plans == maxPlans {
 		t.Errorf("the plans do not end")
 	}
-	w.view, w.now = o.View, w.now.Add(2*time.Hour)
-	if again := Settle(w.view, w.now, w.targets, nil); again.Moved > len(w.targets)/50 {
+	tc.view, tc.now = o.View, tc.now.Add(2*time.Hour)
+	if again := Settle(tc.view, tc.now, tc.targets, nil); again.Moved > len(tc.targets)/50 {
 		t.Errorf("%d more targets move when the loans are no longer held", again.Moved)
 	}
 	total := 0.0
-	for _, c := range w.targets {
-		m, _ := w.view.OwnerOf(c.spot(), w.now)
-		if total += c.Load[0]; w.view.Distance(m.Name, c.Place) == owner.AcrossZones {
+	for _, c := range tc.targets {
+		m, _ := tc.view.OwnerOf(c.spot(), tc.now)
+		if total += c.Load[0]; tc.view.Distance(m.Name, c.Place) == owner.AcrossZones {
 			across += c.Load[0]
 		}
 	}

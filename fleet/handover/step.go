@@ -30,6 +30,6 @@ const (
 )
 
 // String returns the name of the action.
-func (d Action) String() string {
-	return [...]string{"nothing", "serve", "wait", "start", "keep", "finish", "send", "spread", "mark", "end", "forget", "disown"}[d]
+func (a Action) String() string {
+	return [...]string{"nothing", "serve", "wait", "start", "keep", "finish", "send", "spread", "mark", "end", "forget", "disown"}[a]
 }

@@ -18,9 +18,9 @@ type fakeResolver map[string][]string
 
 var errNoSuchHost = errors.New("no such host")
 
-func (z fakeResolver) LookupNetIP(_ context.Context, _, host string) ([]netip.Addr, error) {
+func (r fakeResolver) LookupNetIP(_ context.Context, _, host string) ([]netip.Addr, error) {
 	var list []netip.Addr
-	for _, text := range z[host] {
+	for _, text := range r[host] {
 		if a, err := netip.ParseAddr(text); err == nil {
 			list = append(list, a)
 		}
@@ -31,9 +31,9 @@ func (z fakeResolver) LookupNetIP(_ context.Context, _, host string) ([]netip.Ad
 	return list, nil
 }
 
-func (z fakeResolver) LookupSRV(_ context.Context, service, proto, name string) (string, []*net.SRV, error) {
+func (r fakeResolver) LookupSRV(_ context.Context, service, proto, name string) (string, []*net.SRV, error) {
 	var list []*net.SRV
-	for _, text := range z[name] {
+	for _, text := range r[name] {
 		target, port, ok := strings.Cut(text, ".:")
 		if !ok || service != "" || proto != "" {
 			continue

@@ -25,7 +25,7 @@ type Provider interface {
 }
 
 // builtinProviders returns the providers that are always available. Each adds less than a megabyte,
-// and its vendor's library is maintained. See docs/dependencies.md for the omitted ones.
+// and its vendor's library is maintained. See docs/development.md for the omitted ones.
 func builtinProviders() map[string]Provider {
 	return map[string]Provider{
 		"gce":          &gce.Provider{},

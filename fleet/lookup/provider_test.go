@@ -14,7 +14,7 @@ import (
 // A providerFunc adapts a function to Provider.
 type providerFunc func(args map[string]string) ([]string, error)
 
-func (c providerFunc) Addrs(args map[string]string, _ *log.Logger) ([]string, error) { return c(args) }
+func (f providerFunc) Addrs(args map[string]string, _ *log.Logger) ([]string, error) { return f(args) }
 
 // The syntax is that of go-discover.
 func TestParseProviderArgs(t *testing.T) {

@@ -60,25 +60,25 @@ func startCkitNode(t *testing.T, bin, name string, join ...string) *ckitNode {
 }
 
 // sendRequest returns the lines of the node's response.
-func (f *ckitNode) sendRequest(method, path, body string) []string {
-	f.t.Helper()
-	req, _ := http.NewRequest(method, "http://"+f.addr+path, strings.NewReader(body))
+func (n *ckitNode) sendRequest(method, path, body string) []string {
+	n.t.Helper()
+	req, _ := http.NewRequest(method, "http://"+n.addr+path, strings.NewReader(body))
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
-		f.t.Fatal(err)
+		n.t.Fatal(err)
 	}
 	defer resp.Body.Close()
 	b, err := io.ReadAll(resp.Body)
 	if err != nil {
-		f.t.Fatal(err)
+		n.t.Fatal(err)
 	}
 	return strings.Fields(string(b))
 }
 
 // owners returns the owners of keys as the node sees them.
-func (p *testNode) owners(keys []owner.Key) []string {
+func (n *testNode) owners(keys []owner.Key) []string {
 	var names []string
-	view, now := p.View().Load(), time.Now()
+	view, now := n.View().Load(), time.Now()
 	for _, member := range keys {
 		m, ok := view.Owner(member, now)
 		if !ok {

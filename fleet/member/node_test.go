@@ -63,20 +63,20 @@ func startNodeWith(t *testing.T, name string, f func(*Config), join ...string) *
 }
 
 // stop shuts the node down after it has left.
-func (p *testNode) stop() {
-	p.cancel()
-	<-p.done
-	p.Close()
-	p.server.Close()
+func (n *testNode) stop() {
+	n.cancel()
+	<-n.done
+	n.Close()
+	n.server.Close()
 }
 
 // kill stops the node without an announcement.
-func (p *testNode) kill() {
-	p.server.Close()
-	p.cancel()
-	<-p.done
-	p.gossip.list.Shutdown()
-	p.client.http.CloseIdleConnections()
+func (n *testNode) kill() {
+	n.server.Close()
+	n.cancel()
+	<-n.done
+	n.gossip.list.Shutdown()
+	n.client.http.CloseIdleConnections()
 }
 
 // waitUntil waits until cond holds.

@@ -22,31 +22,31 @@ type modelStatement struct {
 	isDone      bool
 }
 
-func (d *modelOutbox) put(st ckit.Statement) {
-	for i, s := range d.history {
+func (o *modelOutbox) put(st ckit.Statement) {
+	for i, s := range o.history {
 		if s.Node == st.Node && !s.isDone {
 			if s.Time > st.Time {
 				return
 			}
-			d.history[i].isDone = true
+			o.history[i].isDone = true
 		}
 	}
-	d.history = append(d.history, modelStatement{Statement: st, order: len(d.history)})
+	o.history = append(o.history, modelStatement{Statement: st, order: len(o.history)})
 }
 
-func (d *modelOutbox) nextBatch(overhead, limit, nodes int) (list [][]byte) {
+func (o *modelOutbox) nextBatch(overhead, limit, nodes int) (list [][]byte) {
 	var waiting []int
-	for i, s := range d.history {
+	for i, s := range o.history {
 		if !s.isDone {
 			waiting = append(waiting, i)
 		}
 	}
 	slices.SortFunc(waiting, func(a, b int) int {
-		x, y := d.history[a], d.history[b]
+		x, y := o.history[a], o.history[b]
 		return cmp.Or(cmp.Compare(x.sent, y.sent), cmp.Compare(x.order, y.order))
 	})
 	for _, i := range waiting {
-		s := &d.history[i]
+		s := &o.history[i]
 		b := s.Encode()
 		if overhead+len(b) > limit {
 			continue
@@ -55,9 +55,9 @@ func (d *modelOutbox) nextBatch(overhead, limit, nodes int) (list [][]byte) {
 		list = append(list, b)
 		s.sent++
 	}
-	for i, s := range d.history {
+	for i, s := range o.history {
 		if s.sent >= retransmits*int(math.Ceil(math.Log10(float64(nodes+1)))) {
-			d.history[i].isDone = true
+			o.history[i].isDone = true
 		}
 	}
 	return list

@@ -20,26 +20,26 @@ type messageRecorder struct {
 }
 
 // install sets the OnMessage callback of a node.
-func (e *messageRecorder) install(c *Config) {
+func (r *messageRecorder) install(c *Config) {
 	name := c.Name
 	c.OnMessage = func(component, from string, payload []byte) {
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		e.received = append(e.received, fmt.Sprintf("%s receives from %s's %s: %s", name, from, component, payload))
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.received = append(r.received, fmt.Sprintf("%s receives from %s's %s: %s", name, from, component, payload))
 	}
 }
 
 // wantReceived checks the messages since the last call, in any order.
-func (e *messageRecorder) wantReceived(t *testing.T, desc string, want ...string) {
+func (r *messageRecorder) wantReceived(t *testing.T, desc string, want ...string) {
 	t.Helper()
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	slices.Sort(e.received)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	slices.Sort(r.received)
 	slices.Sort(want)
-	if !slices.Equal(e.received, want) {
-		t.Errorf("%s: received %.200q, want %.200q", desc, e.received, want)
+	if !slices.Equal(r.received, want) {
+		t.Errorf("%s: received %.200q, want %.200q", desc, r.received, want)
 	}
-	e.received = nil
+	r.received = nil
 }
 
 func TestMessagesReachTheirRecipient(t *testing.T) {

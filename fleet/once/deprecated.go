@@ -20,7 +20,7 @@ func (a *Agenda) Told(w handover.Message) []Act { return a.ReceiveMessage(w) }
 // Told is the former name of ReceiveMessage.
 //
 // Deprecated: Use [Tasks.ReceiveMessage].
-func (s *Tasks) Told(from string, payload []byte) { s.ReceiveMessage(from, payload) }
+func (t *Tasks) Told(from string, payload []byte) { t.ReceiveMessage(from, payload) }
 
 // applyDeprecated copies deprecated fields to their replacements.
 func (c *Config) applyDeprecated() {

@@ -99,39 +99,39 @@ func New(cfg Config) *Tasks {
 
 // Set replaces the list. A task that stays on it keeps running, and uses its new Do from its next
 // Turn.
-func (s *Tasks) Set(do map[owner.Key]Do) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.do = maps.Clone(do)
-	s.performLocked(s.agenda.Set(slices.Collect(maps.Keys(do))))
-	s.wakeRun()
+func (t *Tasks) Set(do map[owner.Key]Do) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.do = maps.Clone(do)
+	t.performLocked(t.agenda.Set(slices.Collect(maps.Keys(do))))
+	t.wakeRun()
 }
 
 // Follow replaces the View and lease that decide ownership.
-func (s *Tasks) Follow(view *cell.Cell[owner.View], lease *schedule.Lease) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.view, s.lease = view, lease
-	s.wakeRun()
+func (t *Tasks) Follow(view *cell.Cell[owner.View], lease *schedule.Lease) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.view, t.lease = view, lease
+	t.wakeRun()
 }
 
-func (s *Tasks) viewAndLease() (*cell.Cell[owner.View], *schedule.Lease) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.view, s.lease
+func (t *Tasks) viewAndLease() (*cell.Cell[owner.View], *schedule.Lease) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.view, t.lease
 }
 
 // Owner returns the name of a task's current owner, or "" if it has none.
-func (s *Tasks) Owner(key owner.Key) string {
-	view, _ := s.viewAndLease()
+func (t *Tasks) Owner(key owner.Key) string {
+	view, _ := t.viewAndLease()
 	m, _ := view.Load().Owner(key, time.Now().Round(0))
 	return m.Name
 }
 
 // wakeRun makes Run check the agenda.
-func (s *Tasks) wakeRun() {
+func (t *Tasks) wakeRun() {
 	select {
-	case s.wake <- struct{}{}:
+	case t.wake <- struct{}{}:
 	default:
 	}
 }
@@ -143,11 +143,11 @@ const (
 
 // Run runs tasks until ctx is done, and then hands them over to their next owners. It must be
 // called only once. When it returns, no Do is running.
-func (s *Tasks) Run(ctx context.Context) {
-	s.wg.Attach(ctx)
-	s.mu.Lock()
-	s.ctx = context.WithoutCancel(ctx)
-	s.mu.Unlock()
+func (t *Tasks) Run(ctx context.Context) {
+	t.wg.Attach(ctx)
+	t.mu.Lock()
+	t.ctx = context.WithoutCancel(ctx)
+	t.mu.Unlock()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var lastUsed, changed <-chan struct{} // change channels of the View that was used last
@@ -155,94 +155,94 @@ func (s *Tasks) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-timer.C:
-		case <-s.wake:
+		case <-t.wake:
 		case <-changed:
 		}
 		wait := leasePoll
 		changed = nil
-		if cell, lease := s.viewAndLease(); lease.Use(time.Now()) {
+		if cell, lease := t.viewAndLease(); lease.Use(time.Now()) {
 			view, current := cell.Get() // load after the lease check, to see the View of the last renewal
-			wait = s.advanceAgenda(view, current != lastUsed)
+			wait = t.advanceAgenda(view, current != lastUsed)
 			lastUsed, changed = current, current
 		}
 		timer.Reset(wait)
 	}
-	s.close()
+	t.close()
 }
 
 // advanceAgenda performs the actions that are due, and returns the time until the next call.
-func (s *Tasks) advanceAgenda(view owner.View, changed bool) time.Duration {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (t *Tasks) advanceAgenda(view owner.View, changed bool) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	now := time.Now().Round(0)
-	s.performLocked(s.agenda.Turn(now, view, changed))
-	if at, ok := s.agenda.Next(); ok {
+	t.performLocked(t.agenda.Turn(now, view, changed))
+	if at, ok := t.agenda.Next(); ok {
 		return min(max(at.Sub(now), 0), maxSleep)
 	}
 	return maxSleep
 }
 
 // close ends all tasks, and hands them over.
-func (s *Tasks) close() {
-	s.mu.Lock()
-	s.performLocked(s.agenda.Close(time.Now().Round(0)))
-	s.ctx = nil
-	s.mu.Unlock()
-	s.wg.Wait()
-	s.outbox.Flush()
+func (t *Tasks) close() {
+	t.mu.Lock()
+	t.performLocked(t.agenda.Close(time.Now().Round(0)))
+	t.ctx = nil
+	t.mu.Unlock()
+	t.wg.Wait()
+	t.outbox.Flush()
 }
 
 // performLocked performs the agenda's actions. The caller must hold mu.
-func (s *Tasks) performLocked(acts []Act) {
+func (t *Tasks) performLocked(acts []Act) {
 	for _, a := range acts {
 		switch a.Do {
 		case Begin:
-			s.startTaskLocked(a)
+			t.startTaskLocked(a)
 		case End:
-			s.cancels[a.Key](Moved{At: a.Since, To: a.Peer})
+			t.cancels[a.Key](Moved{At: a.Since, To: a.Peer})
 		case Send:
-			s.outbox.Send(a.Peer, a.Word)
+			t.outbox.Send(a.Peer, a.Word)
 		}
 	}
 }
 
 // startTaskLocked starts a task. The caller must hold mu.
-func (s *Tasks) startTaskLocked(a Act) {
-	if s.ctx == nil {
+func (t *Tasks) startTaskLocked(a Act) {
+	if t.ctx == nil {
 		return
 	}
-	do := s.do[a.Key]
-	ctx, cancel := context.WithCancelCause(s.ctx)
-	s.cancels[a.Key] = cancel
-	s.wg.Go(func() {
+	do := t.do[a.Key]
+	ctx, cancel := context.WithCancelCause(t.ctx)
+	t.cancels[a.Key] = cancel
+	t.wg.Go(func() {
 		defer cancel(nil)
-		s.finishTask(a.Key, do(ctx, &Turn{Since: a.Since, State: a.State, tasks: s, key: a.Key}))
+		t.finishTask(a.Key, do(ctx, &Turn{Since: a.Since, State: a.State, tasks: t, key: a.Key}))
 	})
 }
 
 // finishTask records the final state of a task that has returned.
-func (s *Tasks) finishTask(key owner.Key, state []byte) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.performLocked(s.agenda.Ended(key, state))
-	s.wakeRun()
+func (t *Tasks) finishTask(key owner.Key, state []byte) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.performLocked(t.agenda.Ended(key, state))
+	t.wakeRun()
 }
 
-func (s *Tasks) saveCheckpoint(key owner.Key, state []byte) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.agenda.Copy(key, state) {
-		s.wakeRun()
+func (t *Tasks) saveCheckpoint(key owner.Key, state []byte) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.agenda.Copy(key, state) {
+		t.wakeRun()
 	}
 }
 
 // ReceiveMessage handles a payload from the Tasks of another node. It does not block.
-func (s *Tasks) ReceiveMessage(from string, payload []byte) {
-	messages := post.Decode(s.cfg.Log, from, payload)
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (t *Tasks) ReceiveMessage(from string, payload []byte) {
+	messages := post.Decode(t.cfg.Log, from, payload)
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, m := range messages {
-		s.performLocked(s.agenda.ReceiveMessage(m))
+		t.performLocked(t.agenda.ReceiveMessage(m))
 	}
-	s.wakeRun()
+	t.wakeRun()
 }

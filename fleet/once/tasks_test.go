@@ -65,40 +65,40 @@ func newTestCluster(t *testing.T, names ...string) *testCluster {
 	return w
 }
 
-func (w *testCluster) reaches(node string) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return !w.dead[node]
+func (c *testCluster) reaches(node string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.dead[node]
 }
 
 // kill makes a node unreachable.
-func (w *testCluster) kill(node string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.dead[node] = true
+func (c *testCluster) kill(node string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.dead[node] = true
 }
 
-func (w *testCluster) recordEvent(format string, args ...any) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.events = append(w.events, fmt.Sprintf(format, args...))
+func (c *testCluster) recordEvent(format string, args ...any) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.events = append(c.events, fmt.Sprintf(format, args...))
 }
 
 // expectEvents checks the events since its previous call.
-func (w *testCluster) expectEvents(want ...string) {
-	w.t.Helper()
+func (c *testCluster) expectEvents(want ...string) {
+	c.t.Helper()
 	synctest.Wait()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !slices.Equal(w.events, want) {
-		w.t.Errorf("got  %q\nwant %q", w.events, want)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !slices.Equal(c.events, want) {
+		c.t.Errorf("got  %q\nwant %q", c.events, want)
 	}
-	w.events = nil
+	c.events = nil
 }
 
 // setMembers gives all nodes a View of the same members.
-func (w *testCluster) setMembers(members ...owner.Member) {
-	for name, view := range w.views {
+func (c *testCluster) setMembers(members ...owner.Member) {
+	for name, view := range c.views {
 		for i := range members {
 			members[i].Peer = members[i].Name != name
 		}

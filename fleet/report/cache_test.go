@@ -10,14 +10,14 @@ import (
 )
 
 // connectChecksums carries the checksums of the nodes to their peers, as slowly as pulses do.
-func (w *testCluster) connectChecksums() {
+func (tc *testCluster) connectChecksums() {
 	sums := map[string]*atomic.Uint64{}
-	for name, h := range w.nodes {
+	for name, h := range tc.nodes {
 		published := new(atomic.Uint64)
 		sums[name] = published
 		h.cfg.PublishChecksum = func(sum uint64) { time.AfterFunc(750*time.Millisecond, func() { published.Store(sum) }) }
 		h.cfg.LookUpChecksum = func(node string) uint64 {
-			if w.nodes[node].stopped.Load() {
+			if tc.nodes[node].stopped.Load() {
 				return 0
 			}
 			return sums[node].Load()

@@ -26,67 +26,67 @@ const slowComputation = 100 * time.Millisecond
 // getThrottled is like get, for CPU-bound computations. The result of a slow computation is reused
 // for longer than ttl, and also while the next one runs. So callers do not wait for a node that
 // needs seconds to scan its targets.
-func (m *cachedValue[T]) getThrottled(now time.Time, ttl time.Duration, compute func() T) T {
-	m.mu.Lock()
-	ttl = max(ttl, throttleFactor*m.took)
-	if m.inFlight != nil && m.took >= slowComputation && !m.at.IsZero() && now.Sub(m.at) < 2*ttl {
-		defer m.mu.Unlock()
-		return m.value
+func (v *cachedValue[T]) getThrottled(now time.Time, ttl time.Duration, compute func() T) T {
+	v.mu.Lock()
+	ttl = max(ttl, throttleFactor*v.took)
+	if v.inFlight != nil && v.took >= slowComputation && !v.at.IsZero() && now.Sub(v.at) < 2*ttl {
+		defer v.mu.Unlock()
+		return v.value
 	}
-	m.mu.Unlock()
-	return m.get(now, ttl, func() T {
+	v.mu.Unlock()
+	return v.get(now, ttl, func() T {
 		start := time.Now()
 		value := compute()
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		m.took = time.Since(start)
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		v.took = time.Since(start)
 		return value
 	})
 }
 
 // get returns the cached value, or calls compute if the value is at least ttl old.
-func (m *cachedValue[T]) get(now time.Time, ttl time.Duration, compute func() T) T {
-	m.mu.Lock()
-	for m.inFlight != nil {
-		inFlight := m.inFlight
-		m.mu.Unlock()
+func (v *cachedValue[T]) get(now time.Time, ttl time.Duration, compute func() T) T {
+	v.mu.Lock()
+	for v.inFlight != nil {
+		inFlight := v.inFlight
+		v.mu.Unlock()
 		<-inFlight
-		m.mu.Lock()
+		v.mu.Lock()
 	}
-	if age := now.Sub(m.at); !m.at.IsZero() && age < ttl && age > -ttl {
-		defer m.mu.Unlock()
-		return m.value
+	if age := now.Sub(v.at); !v.at.IsZero() && age < ttl && age > -ttl {
+		defer v.mu.Unlock()
+		return v.value
 	}
 	done := make(chan struct{})
-	m.inFlight = done
-	m.mu.Unlock()
+	v.inFlight = done
+	v.mu.Unlock()
 	value := compute()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.value, m.at, m.inFlight = value, now, nil
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.value, v.at, v.inFlight = value, now, nil
 	close(done)
 	return value
 }
 
 // expire drops a value that no caller would get any more, and reports whether it has.
-func (m *cachedValue[T]) expire(now time.Time) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.at.IsZero() || m.inFlight != nil || now.Sub(m.at) < max(maxStaleAge, 2*throttleFactor*m.took) {
+func (v *cachedValue[T]) expire(now time.Time) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.at.IsZero() || v.inFlight != nil || now.Sub(v.at) < max(maxStaleAge, 2*throttleFactor*v.took) {
 		return false
 	}
-	m.value, m.at = *new(T), time.Time{}
+	v.value, v.at = *new(T), time.Time{}
 	return true
 }
 
 // peek returns the cached value and its age. Without a value, the age is forever.
-func (m *cachedValue[T]) peek(now time.Time) (value T, age time.Duration) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.at.IsZero() {
-		return m.value, forever
+func (v *cachedValue[T]) peek(now time.Time) (value T, age time.Duration) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.at.IsZero() {
+		return v.value, forever
 	}
-	return m.value, now.Sub(m.at).Abs()
+	return v.value, now.Sub(v.at).Abs()
 }
 
 const forever = time.Duration(math.MaxInt64)

@@ -82,59 +82,59 @@ func newTestCluster(t *testing.T, names ...string) *testCluster {
 	return w
 }
 
-func (h *testNode) describe() Node {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.node
+func (tn *testNode) describe() Node {
+	tn.mu.Lock()
+	defer tn.mu.Unlock()
+	return tn.node
 }
 
-func (h *testNode) configHash() string {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.config
+func (tn *testNode) configHash() string {
+	tn.mu.Lock()
+	defer tn.mu.Unlock()
+	return tn.config
 }
 
-func (h *testNode) listTargets() []status.Target {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return slices.Clone(h.targets)
+func (tn *testNode) listTargets() []status.Target {
+	tn.mu.Lock()
+	defer tn.mu.Unlock()
+	return slices.Clone(tn.targets)
 }
 
-func (h *testNode) census() []status.Census {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	c := status.Census{Component: component, Clustered: true, Count: len(h.targets), Interval: interval, Changed: h.changed}
-	for _, t := range h.targets {
+func (tn *testNode) census() []status.Census {
+	tn.mu.Lock()
+	defer tn.mu.Unlock()
+	c := status.Census{Component: component, Clustered: true, Count: len(tn.targets), Interval: interval, Changed: tn.changed}
+	for _, t := range tn.targets {
 		c.Clustered, c.Digest = t.Clustered, c.Digest.Add(t.Key)
 	}
 	return []status.Census{c}
 }
 
-func (h *testNode) clonePeers() []Peer {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return slices.Clone(h.peers)
+func (tn *testNode) clonePeers() []Peer {
+	tn.mu.Lock()
+	defer tn.mu.Unlock()
+	return slices.Clone(tn.peers)
 }
 
-func (h *testNode) discovered(_ string, key owner.Key) (telemetry.Labels, bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	found, ok := h.discoveredLabels[key]
+func (tn *testNode) discovered(_ string, key owner.Key) (telemetry.Labels, bool) {
+	tn.mu.Lock()
+	defer tn.mu.Unlock()
+	found, ok := tn.discoveredLabels[key]
 	return found, ok
 }
 
-func (h *testNode) origins(_ string, wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	discovered := maps.Clone(h.discoveredLabels)
+func (tn *testNode) origins(_ string, wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
+	tn.mu.Lock()
+	defer tn.mu.Unlock()
+	discovered := maps.Clone(tn.discoveredLabels)
 	maps.DeleteFunc(discovered, func(key owner.Key, _ telemetry.Labels) bool { return !wanted(key) })
 	return discovered
 }
 
-func (h *testNode) scrapes(_ string, key owner.Key) []status.Scrape {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for _, t := range h.targets {
+func (tn *testNode) scrapes(_ string, key owner.Key) []status.Scrape {
+	tn.mu.Lock()
+	defer tn.mu.Unlock()
+	for _, t := range tn.targets {
 		if t.Key == key && !t.At.IsZero() {
 			return []status.Scrape{t.Scrape}
 		}
@@ -143,8 +143,8 @@ func (h *testNode) scrapes(_ string, key owner.Key) []status.Scrape {
 }
 
 // send implements Config.Ask. A request takes a millisecond.
-func (h *testNode) send(ctx context.Context, node string, body []byte) ([]byte, error) {
-	other := h.cluster.nodes[node]
+func (tn *testNode) send(ctx context.Context, node string, body []byte) ([]byte, error) {
+	other := tn.cluster.nodes[node]
 	if other == nil {
 		return nil, errors.New("connection refused")
 	}
@@ -157,54 +157,54 @@ func (h *testNode) send(ctx context.Context, node string, body []byte) ([]byte, 
 		return nil, ctx.Err()
 	}
 	<-time.After(time.Millisecond)
-	return other.Answer(ctx, h.name, body)
+	return other.Answer(ctx, tn.name, body)
 }
 
 // setTargets replaces the node's targets, each given as "host:port label=value …". Owned targets
 // get a successful scrape.
-func (h *testNode) setTargets(targets ...string) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.changed = time.Now()
-	h.targets, h.discoveredLabels = nil, map[owner.Key]telemetry.Labels{}
+func (tn *testNode) setTargets(targets ...string) {
+	tn.mu.Lock()
+	defer tn.mu.Unlock()
+	tn.changed = time.Now()
+	tn.targets, tn.discoveredLabels = nil, map[owner.Key]telemetry.Labels{}
 	for _, text := range targets {
 		words := strings.Fields(text)
-		b := labels.NewBuilder(labels.FromStrings("__address__", words[0], "__meta_node", h.name))
+		b := labels.NewBuilder(labels.FromStrings("__address__", words[0], "__meta_node", tn.name))
 		for _, w := range words[1:] {
 			name, value, _ := strings.Cut(w, "=")
 			b.Set(name, value)
 		}
 		discovered := b.Labels()
 		key := owner.TargetKey(discovered)
-		h.discoveredLabels[key] = discovered
+		tn.discoveredLabels[key] = discovered
 		url := "http://" + words[0] + "/metrics"
 		if sig := discovered.Get("__param_sig"); sig != "" {
 			url += "?sig=" + sig
 		}
 		t := status.Target{
-			Component: component, Key: key, Fetch: owner.FetchKey(discovered), Job: "j", URL: url, Interval: interval, Clustered: h.clustered, Health: status.Unknown,
+			Component: component, Key: key, Fetch: owner.FetchKey(discovered), Job: "j", URL: url, Interval: interval, Clustered: tn.clustered, Health: status.Unknown,
 			Labels: labels.FromStrings("instance", discovered.Get("instance"), "job", "j"),
 		}
-		if m, ok := t.Owner(h.view.Load(), time.Now()); !h.clustered || ok && m.Name == h.name {
+		if m, ok := t.Owner(tn.view.Load(), time.Now()); !tn.clustered || ok && m.Name == tn.name {
 			t.Health = status.Up
 			t.Scrape = status.Scrape{At: time.Now(), Slot: time.Now(), Duration: time.Millisecond, Bytes: 1000, Samples: 10, Kept: 10}
 		}
-		h.targets = append(h.targets, t)
+		tn.targets = append(tn.targets, t)
 	}
 }
 
 // setTargets replaces the targets of each node with the result of f.
-func (w *testCluster) setTargets(f func(node string) []string) {
-	for name, h := range w.nodes {
+func (tc *testCluster) setTargets(f func(node string) []string) {
+	for name, h := range tc.nodes {
 		h.setTargets(f(name)...)
 	}
 }
 
 // run runs all Reporters until stop is called.
-func (w *testCluster) run() (stop func()) {
-	ctx, cancel := context.WithCancel(w.t.Context())
+func (tc *testCluster) run() (stop func()) {
+	ctx, cancel := context.WithCancel(tc.t.Context())
 	var wg sync.WaitGroup
-	for _, h := range w.nodes {
+	for _, h := range tc.nodes {
 		wg.Go(func() { h.Run(ctx) })
 	}
 	return func() {
@@ -214,8 +214,8 @@ func (w *testCluster) run() (stop func()) {
 }
 
 // coverage returns the coverage of the component that a node reports.
-func (w *testCluster) coverage(node string) Coverage {
-	for _, c := range w.nodes[node].lastCheck.Load().coverage {
+func (tc *testCluster) coverage(node string) Coverage {
+	for _, c := range tc.nodes[node].lastCheck.Load().coverage {
 		if c.Component == component {
 			return c
 		}
@@ -224,18 +224,18 @@ func (w *testCluster) coverage(node string) Coverage {
 }
 
 // metric returns a metric of a node.
-func (w *testCluster) metric(node, name string) float64 {
-	w.t.Helper()
-	families, err := w.nodes[node].registry.Gather()
+func (tc *testCluster) metric(node, name string) float64 {
+	tc.t.Helper()
+	families, err := tc.nodes[node].registry.Gather()
 	if err != nil {
-		w.t.Fatal(err)
+		tc.t.Fatal(err)
 	}
 	for _, f := range families {
 		if f.GetName() == name {
 			return f.GetMetric()[0].GetGauge().GetValue()
 		}
 	}
-	w.t.Fatalf("there is no %s", name)
+	tc.t.Fatalf("there is no %s", name)
 	return 0
 }
 

@@ -19,8 +19,8 @@ type UnknownTarget struct {
 }
 
 // Error implements the error interface.
-func (e *UnknownTarget) Error() string {
-	return fmt.Sprintf("no node knows a target of %q with the key %d", e.Component, uint64(e.Key))
+func (t *UnknownTarget) Error() string {
+	return fmt.Sprintf("no node knows a target of %q with the key %d", t.Component, uint64(t.Key))
 }
 
 // A targetHistory holds the discovered labels, relabelling steps and recent scrapes of one target

@@ -52,9 +52,9 @@ type fleetFinding struct {
 }
 
 // hasCause ignores the text of an error, which differs between items.
-func (s fleetFinding) hasCause(f accounting.Finding) bool {
-	return s.Kind == f.Kind && s.Component == f.Component && s.Step == f.Step && s.Unit == f.Unit &&
-		(f.Kind != accounting.Discards || s.Reason == f.Reason)
+func (ff fleetFinding) hasCause(f accounting.Finding) bool {
+	return ff.Kind == f.Kind && ff.Component == f.Component && ff.Step == f.Step && ff.Unit == f.Unit &&
+		(f.Kind != accounting.Discards || ff.Reason == f.Reason)
 }
 
 func sumFindings(nodes []Node) (sums []fleetFinding) {

@@ -22,16 +22,16 @@ func newLoadCollector(r *Reporter) *loadCollector {
 }
 
 // Describe implements prometheus.Collector.
-func (m *loadCollector) Describe(ch chan<- *prometheus.Desc) {
-	ch <- m.series
-	ch <- m.samples
+func (c *loadCollector) Describe(ch chan<- *prometheus.Desc) {
+	ch <- c.series
+	ch <- c.samples
 }
 
 // Collect implements prometheus.Collector.
-func (m *loadCollector) Collect(ch chan<- prometheus.Metric) {
-	series, samples := m.r.sumOwnedCosts()
-	ch <- prometheus.MustNewConstMetric(m.series, prometheus.GaugeValue, float64(series))
-	ch <- prometheus.MustNewConstMetric(m.samples, prometheus.GaugeValue, samples)
+func (c *loadCollector) Collect(ch chan<- prometheus.Metric) {
+	series, samples := c.r.sumOwnedCosts()
+	ch <- prometheus.MustNewConstMetric(c.series, prometheus.GaugeValue, float64(series))
+	ch <- prometheus.MustNewConstMetric(c.samples, prometheus.GaugeValue, samples)
 }
 
 // sumOwnedCosts adds up the costs of this node's targets.

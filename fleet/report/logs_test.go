@@ -14,12 +14,12 @@ import (
 )
 
 // setLogSources sets the node's losses and its sources of loki.source.file.x.
-func (h *testNode) setLogSources(losses []status.Loss, sources ...status.Source) {
+func (tn *testNode) setLogSources(losses []status.Loss, sources ...status.Source) {
 	for i := range sources {
 		sources[i].Component = "loki.source.file.x"
 	}
-	h.cfg.Sources = func() []status.Source { return slices.Clone(sources) }
-	h.cfg.Losses = func() []status.Loss { return losses }
+	tn.cfg.Sources = func() []status.Source { return slices.Clone(sources) }
+	tn.cfg.Losses = func() []status.Loss { return losses }
 }
 
 func TestLogsOfAllNodesAreListedTheWorstFirst(t *testing.T) {

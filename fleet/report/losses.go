@@ -55,46 +55,46 @@ func readLossCounters(n *Node, at time.Time) lossCounters {
 
 // sampleCounters records the node's counters, at most once per sampleInterval. It returns the
 // number of scrapes skipped since the previous sample, and the time of that sample.
-func (r *lossTracker) sampleCounters(now time.Time, describe func() Node) (skipped int, since time.Time) {
-	r.mu.Lock()
-	due := len(r.samples) == 0 || now.Sub(r.samples[len(r.samples)-1].at) >= sampleInterval
-	r.mu.Unlock()
+func (l *lossTracker) sampleCounters(now time.Time, describe func() Node) (skipped int, since time.Time) {
+	l.mu.Lock()
+	due := len(l.samples) == 0 || now.Sub(l.samples[len(l.samples)-1].at) >= sampleInterval
+	l.mu.Unlock()
 	if !due {
 		return 0, now
 	}
 	n := describe()
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	latest := readLossCounters(&n, now)
-	if len(r.samples) > 0 {
-		before := r.samples[len(r.samples)-1]
+	if len(l.samples) > 0 {
+		before := l.samples[len(l.samples)-1]
 		skipped, since = int(latest.missed-before.missed), before.at
 	}
-	r.samples = slices.DeleteFunc(append(r.samples, latest), func(t lossCounters) bool { return now.Sub(t.at) > lossWindow })
+	l.samples = slices.DeleteFunc(append(l.samples, latest), func(t lossCounters) bool { return now.Sub(t.at) > lossWindow })
 	return skipped, since
 }
 
 // setSkippedTargets records the URLs of the targets with skipped scrapes.
-func (r *lossTracker) setSkippedTargets(urls []string, now time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.skipped, r.skippedAt = urls, now
+func (l *lossTracker) setSkippedTargets(urls []string, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.skipped, l.skippedAt = urls, now
 }
 
 // listSkipProblems reports the scrapes that a node has skipped in the last minutes.
-func (r *lossTracker) listSkipProblems(n *Node, now time.Time) (list []string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(r.samples) == 0 {
+func (l *lossTracker) listSkipProblems(n *Node, now time.Time) (list []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.samples) == 0 {
 		return nil
 	}
-	before := r.samples[0]
+	before := l.samples[0]
 	span := now.Sub(before.at).Round(time.Second)
 	// One skipped scrape is a gap of an interval; the timeline names its target.
 	if d := n.Load.SlotsMissed - before.missed; d > 1 {
 		text := fmt.Sprintf("%s skipped in the last %s", words.Count(int(d), "scrape"), span)
-		if len(r.skipped) > 0 && now.Sub(r.skippedAt) <= lossWindow {
-			text += ": " + words.List(r.skipped)
+		if len(l.skipped) > 0 && now.Sub(l.skippedAt) <= lossWindow {
+			text += ": " + words.List(l.skipped)
 		}
 		list = append(list, text)
 	}
@@ -102,13 +102,13 @@ func (r *lossTracker) listSkipProblems(n *Node, now time.Time) (list []string) {
 }
 
 // listDiscarded returns the items that a node's endpoints have dropped in the last minutes.
-func (r *lossTracker) listDiscarded(n *Node, now time.Time) (list []accounting.Finding) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(r.samples) == 0 {
+func (l *lossTracker) listDiscarded(n *Node, now time.Time) (list []accounting.Finding) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.samples) == 0 {
 		return nil
 	}
-	before := r.samples[0]
+	before := l.samples[0]
 	queues := slices.SortedFunc(slices.Values(n.Queues), func(a, b status.Endpoint) int {
 		return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Name, b.Name))
 	})

@@ -34,29 +34,29 @@ func newFleetCollector(lastCheck *cell.Cell[checkResult]) *fleetCollector {
 }
 
 // Describe implements prometheus.Collector.
-func (m *fleetCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.targets, m.unowned, m.multiple, m.disagreeing, m.drifting, m.silent} {
+func (f *fleetCollector) Describe(ch chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{f.targets, f.unowned, f.multiple, f.disagreeing, f.drifting, f.silent} {
 		ch <- d
 	}
 }
 
 // Collect implements prometheus.Collector.
-func (m *fleetCollector) Collect(ch chan<- prometheus.Metric) {
-	result := m.lastCheck.Load()
+func (f *fleetCollector) Collect(ch chan<- prometheus.Metric) {
+	result := f.lastCheck.Load()
 	gauge := func(d *prometheus.Desc, v int, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(v), labels...)
 	}
 	for i := range result.coverage {
 		c := &result.coverage[i]
-		gauge(m.targets, c.Targets, c.Component)
-		gauge(m.unowned, c.Unowned, c.Component)
-		gauge(m.multiple, c.Multiple, c.Component)
-		gauge(m.disagreeing, len(c.Disagree), c.Component)
+		gauge(f.targets, c.Targets, c.Component)
+		gauge(f.unowned, c.Unowned, c.Component)
+		gauge(f.multiple, c.Multiple, c.Component)
+		gauge(f.disagreeing, len(c.Disagree), c.Component)
 	}
 	drift := 0
 	for i := range result.drift {
 		drift += len(result.drift[i].Nodes)
 	}
-	gauge(m.drifting, drift)
-	gauge(m.silent, result.silent)
+	gauge(f.drifting, drift)
+	gauge(f.silent, result.silent)
 }

@@ -176,16 +176,16 @@ type queryCache[T any] struct {
 const maxCachedQueries = 64
 
 // entryFor returns the cache entry of q, and creates it if necessary.
-func (a *queryCache[T]) entryFor(q Query) *cachedValue[T] {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.entries == nil || len(a.entries) > maxCachedQueries {
-		a.entries = map[Query]*cachedValue[T]{}
+func (c *queryCache[T]) entryFor(q Query) *cachedValue[T] {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.entries == nil || len(c.entries) > maxCachedQueries {
+		c.entries = map[Query]*cachedValue[T]{}
 	}
-	if a.entries[q] == nil {
-		a.entries[q] = new(cachedValue[T])
+	if c.entries[q] == nil {
+		c.entries[q] = new(cachedValue[T])
 	}
-	return a.entries[q]
+	return c.entries[q]
 }
 
 // buildPage returns the page for m. It merges the nodes' parts if they are consistent, and

@@ -35,21 +35,21 @@ func newSharedDiscoveryCluster(t *testing.T, size int) *testCluster {
 }
 
 // listPods sets the node's targets to the pods of its hosts that isFound accepts.
-func (h *testNode) listPods(isFound func(pod int) bool) {
+func (tn *testNode) listPods(isFound func(pod int) bool) {
 	var found []string
 	for pod, target := range newAddresses(sharedPods) {
 		if isFound(pod) {
 			found = append(found, fmt.Sprintf("%s %s=%s", target, owner.PodHostLabel, nameHost(pod)))
 		}
 	}
-	h.setTargets(found...)
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for i := range h.targets {
-		h.targets[i].Place = owner.PlaceOf(h.discoveredLabels[h.targets[i].Key])
+	tn.setTargets(found...)
+	tn.mu.Lock()
+	defer tn.mu.Unlock()
+	for i := range tn.targets {
+		tn.targets[i].Place = owner.PlaceOf(tn.discoveredLabels[tn.targets[i].Key])
 	}
-	h.targets = slices.DeleteFunc(h.targets, func(t status.Target) bool {
-		partner, _ := findPartner(&t, h.view.Load(), h.name, time.Now())
+	tn.targets = slices.DeleteFunc(tn.targets, func(t status.Target) bool {
+		partner, _ := findPartner(&t, tn.view.Load(), tn.name, time.Now())
 		return partner == ""
 	})
 }

@@ -25,9 +25,9 @@ type nodeResponse[T any] struct {
 }
 
 // values returns the responses without the node names.
-func (h pollResult[T]) values() []T {
-	list := make([]T, len(h.responses))
-	for i, s := range h.responses {
+func (r pollResult[T]) values() []T {
+	list := make([]T, len(r.responses))
+	for i, s := range r.responses {
 		list[i] = s.value
 	}
 	return list

@@ -96,12 +96,12 @@ func TestRequestsAtRestStopGrowingBeyond16Nodes(t *testing.T) {
 }
 
 // waitForAll fails unless cond becomes true for all nodes within limit.
-func (w *testCluster) waitForAll(limit time.Duration, what string, cond func(node string) bool) {
-	w.t.Helper()
-	took := waitFor(w.t, limit, what, func() bool {
-		return !slices.ContainsFunc(w.names, func(node string) bool { return !cond(node) })
+func (tc *testCluster) waitForAll(limit time.Duration, what string, cond func(node string) bool) {
+	tc.t.Helper()
+	took := waitFor(tc.t, limit, what, func() bool {
+		return !slices.ContainsFunc(tc.names, func(node string) bool { return !cond(node) })
 	})
-	w.t.Logf("%s: %s", what, took)
+	tc.t.Logf("%s: %s", what, took)
 }
 
 func TestEveryNodeOfALargeClusterReportsADisagreeingNode(t *testing.T) {

@@ -112,7 +112,7 @@ type groupKey struct {
 }
 
 // groupNodes groups the nodes by component and digest, in order of first appearance.
-func (p *rowBuilder) groupNodes(reports []nodeTargets) (groups []nodeGroup) {
+func (b *rowBuilder) groupNodes(reports []nodeTargets) (groups []nodeGroup) {
 	at := map[groupKey]int{}
 	for _, a := range reports {
 		for i, d := range a.Digests {
@@ -133,42 +133,42 @@ func (p *rowBuilder) groupNodes(reports []nodeTargets) (groups []nodeGroup) {
 }
 
 // addGroup adds the targets of a group.
-func (p *rowBuilder) addGroup(g nodeGroup) {
+func (b *rowBuilder) addGroup(g nodeGroup) {
 	if !g.digest.Clustered {
 		for i, node := range g.nodes {
-			p.addRows(g, g.nodes[i:i+1], node)
+			b.addRows(g, g.nodes[i:i+1], node)
 		}
 		return
 	}
-	p.addRows(g, g.nodes, "")
+	b.addRows(g, g.nodes, "")
 }
 
 // addRows adds the targets of g as discovered by nodes. owner is the only node that scrapes them,
 // or "" if they are clustered.
-func (p *rowBuilder) addRows(g nodeGroup, nodes []string, owner string) {
+func (b *rowBuilder) addRows(g nodeGroup, nodes []string, owner string) {
 	merged := map[*string][]string{} // the union of nodes and a row's known list, by that list
 	for i := range g.list {
 		t := &g.list[i]
 		key := rowKey{g.digest.Component, t.Key, owner}
-		if at, ok := p.index[key]; ok {
-			known := p.rows[at].known
+		if at, ok := b.index[key]; ok {
+			known := b.rows[at].known
 			if merged[&known[0]] == nil {
 				all := slices.Concat(known, nodes)
 				slices.Sort(all)
 				merged[&known[0]] = slices.Compact(all)
 			}
-			p.rows[at].known = merged[&known[0]]
+			b.rows[at].known = merged[&known[0]]
 			continue
 		}
-		p.index[key] = len(p.rows)
+		b.index[key] = len(b.rows)
 		r := targetRow{Target: *t, known: nodes}
 		r.Health, r.Scrape = status.Unknown, status.Scrape{}
-		p.rows = append(p.rows, r)
+		b.rows = append(b.rows, r)
 	}
 }
 
 // applyServed updates the rows with the ownership and last scrapes that a node reports.
-func (p *rowBuilder) applyServed(a nodeTargets) {
+func (b *rowBuilder) applyServed(a nodeTargets) {
 	for i := range a.Targets {
 		s := &a.Targets[i]
 		if s.Set < 0 || s.Set >= len(a.Digests) {
@@ -178,11 +178,11 @@ func (p *rowBuilder) applyServed(a nodeTargets) {
 		if !a.Digests[s.Set].Clustered {
 			key.node = a.node
 		}
-		at, ok := p.index[key]
+		at, ok := b.index[key]
 		if !ok {
 			continue // the target appeared between two responses
 		}
-		r := &p.rows[at]
+		r := &b.rows[at]
 		if s.Owned {
 			r.owners = append(r.owners, a.node)
 		}

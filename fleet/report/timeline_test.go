@@ -164,9 +164,9 @@ func TestMovesAreExplained(t *testing.T) {
 }
 
 // changeMember edits the Peer and the Member of one node on all nodes.
-func (w *testCluster) changeMember(name string, peer func(*Peer), member func(*owner.Member)) {
+func (tc *testCluster) changeMember(name string, peer func(*Peer), member func(*owner.Member)) {
 	var view owner.View // its ring is reused
-	for _, h := range w.nodes {
+	for _, h := range tc.nodes {
 		h.mu.Lock()
 		for i := range h.peers {
 			if h.peers[i].Name == name {

@@ -13,12 +13,12 @@ import (
 )
 
 // scrape simulates a scrape of the node's owned targets. The first n of all targets fail.
-func (h *testNode) scrape(n int) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for i := range h.targets {
-		t := &h.targets[i]
-		if !isOwnedBy(t, h.view.Load(), h.name, time.Now()) {
+func (tn *testNode) scrape(n int) {
+	tn.mu.Lock()
+	defer tn.mu.Unlock()
+	for i := range tn.targets {
+		t := &tn.targets[i]
+		if !isOwnedBy(t, tn.view.Load(), tn.name, time.Now()) {
 			continue
 		}
 		t.Health, t.Scrape = status.Up, status.Scrape{Slot: time.Now(), At: time.Now(), Duration: time.Millisecond}
@@ -49,9 +49,9 @@ func TestOutageBeginsWithTheFirstFailure(t *testing.T) {
 }
 
 // problemsOf returns the problems that a node reports after its cache has expired.
-func (w *testCluster) problemsOf(node string) []Problem {
+func (tc *testCluster) problemsOf(node string) []Problem {
 	time.Sleep(cacheTTL + time.Millisecond)
-	return w.nodes[node].Fleet(w.t.Context()).Problems
+	return tc.nodes[node].Fleet(tc.t.Context()).Problems
 }
 
 // Failing targets are a problem until they recover. The start of an outage survives a change of

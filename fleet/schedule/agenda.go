@@ -51,7 +51,7 @@ func (a *Agenda) findOwner(t *scheduledEntry, view owner.View, slot time.Time) (
 }
 
 // latestSlot returns the latest slot that has passed.
-func (t *scheduledEntry) latestSlot() int64 { return t.previous }
+func (e *scheduledEntry) latestSlot() int64 { return e.previous }
 
 // NewAgenda returns the agenda of the node called self, without entries.
 func NewAgenda(self string) *Agenda {
@@ -124,13 +124,13 @@ func (a *Agenda) Replan(now time.Time) {
 }
 
 // planNextSlot sets next to the first slot after both now and the last checked slot.
-func (t *scheduledEntry) planNextSlot(now time.Time) {
-	if now.UnixNano() < t.passed {
-		now = time.Unix(0, t.passed)
+func (e *scheduledEntry) planNextSlot(now time.Time) {
+	if now.UnixNano() < e.passed {
+		now = time.Unix(0, e.passed)
 	}
-	wait := owner.NextSlot(t.Key, t.Interval, now).Sub(now)
-	t.next = now.UnixNano() + min(int64(wait), math.MaxInt64-max(now.UnixNano(), 0)) // Unix ns end in 2262
-	t.previous, t.isShifted = t.next-int64(t.Interval), false
+	wait := owner.NextSlot(e.Key, e.Interval, now).Sub(now)
+	e.next = now.UnixNano() + min(int64(wait), math.MaxInt64-max(now.UnixNano(), 0)) // Unix ns end in 2262
+	e.previous, e.isShifted = e.next-int64(e.Interval), false
 }
 
 // Next returns when Turn must be called next, or false if no slot is scheduled.

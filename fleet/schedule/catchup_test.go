@@ -12,12 +12,12 @@ import (
 )
 
 // collectLost is like collectDue, but returns the lost slots and the number of missed ones.
-func (d *clockFixture) collectLost(wait time.Duration) (lost []Lost, missed int) {
-	d.collectDue(wait)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	lost, missed = d.lost, d.missed
-	d.lost, d.missed = nil, 0
+func (f *clockFixture) collectLost(wait time.Duration) (lost []Lost, missed int) {
+	f.collectDue(wait)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	lost, missed = f.lost, f.missed
+	f.lost, f.missed = nil, 0
 	return lost, missed
 }
 
@@ -308,35 +308,35 @@ type naiveClock struct {
 	view    owner.View
 }
 
-func (d *naiveClock) serve(key owner.Key, slot time.Time, late bool) {
-	d.served[fmt.Sprintf("%x %d %t", key, slot.UnixNano(), late)]++
-	d.last[key] = slot
+func (c *naiveClock) serve(key owner.Key, slot time.Time, late bool) {
+	c.served[fmt.Sprintf("%x %d %t", key, slot.UnixNano(), late)]++
+	c.last[key] = slot
 }
 
-func (d *naiveClock) ownsSlot(v owner.View, key owner.Key, slot time.Time) bool {
+func (c *naiveClock) ownsSlot(v owner.View, key owner.Key, slot time.Time) bool {
 	m, ok := v.Owner(key, slot)
 	return ok && m.Name == "me"
 }
 
 // serveRange serves the slots in (from, to] that are ours.
-func (d *naiveClock) serveRange(from, to time.Time) {
-	for _, e := range d.entries {
+func (c *naiveClock) serveRange(from, to time.Time) {
+	for _, e := range c.entries {
 		for s := owner.NextSlot(e.Key, e.Interval, from); !s.After(to); s = s.Add(e.Interval) {
-			if d.ownsSlot(d.view, e.Key, s) {
-				d.serve(e.Key, s, false)
+			if c.ownsSlot(c.view, e.Key, s) {
+				c.serve(e.Key, s, false)
 			}
 		}
 	}
 }
 
 // hasEnded reports whether the window that contains the slot has ended.
-func (d *naiveClock) hasEnded(v owner.View, key owner.Key, slot, now time.Time) bool {
+func (c *naiveClock) hasEnded(v owner.View, key owner.Key, slot, now time.Time) bool {
 	m, _ := v.Owner(key, slot)
 	return !m.Until.IsZero() && !now.Before(m.Until)
 }
 
 // setView replaces the View and catches up slots.
-func (d *naiveClock) setView(now time.Time, view owner.View) {
+func (c *naiveClock) setView(now time.Time, view owner.View) {
 	ended := func(former owner.Member) bool {
 		for _, m := range view.Members() {
 			if m.Name == former.Name && m.From.Equal(former.From) && !m.Until.IsZero() {
@@ -345,20 +345,20 @@ func (d *naiveClock) setView(now time.Time, view owner.View) {
 		}
 		return false
 	}
-	for _, e := range d.entries {
+	for _, e := range c.entries {
 		s := owner.Slot(e.Key, e.Interval, now)
-		former, owned := d.view.Owner(e.Key, s)
+		former, owned := c.view.Owner(e.Key, s)
 		switch {
-		case s.Before(d.start), !s.After(d.last[e.Key]), now.Sub(s) > maxAge:
-		case !d.ownsSlot(view, e.Key, s), d.ownsSlot(d.view, e.Key, s):
+		case s.Before(c.start), !s.After(c.last[e.Key]), now.Sub(s) > maxAge:
+		case !c.ownsSlot(view, e.Key, s), c.ownsSlot(c.view, e.Key, s):
 		case owned && !ended(former):
 		case s.Add(e.Interval).Sub(now) < minGap:
-		case d.hasEnded(view, e.Key, s, now):
+		case c.hasEnded(view, e.Key, s, now):
 		default:
-			d.serve(e.Key, s, true)
+			c.serve(e.Key, s, true)
 		}
 	}
-	d.view = view
+	c.view = view
 }
 
 // The clocks must agree under random changes of the View.

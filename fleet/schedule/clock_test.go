@@ -51,35 +51,35 @@ func runWithClock(t *testing.T, f func(d *clockFixture)) {
 	})
 }
 
-func (d *clockFixture) now() time.Time {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return time.Now().Round(0).Add(d.shift)
+func (f *clockFixture) now() time.Time {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return time.Now().Round(0).Add(f.shift)
 }
 
-func (d *clockFixture) serve(r Round) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.calls++
-	d.dues = append(d.dues, r.Due...)
-	d.lost = append(d.lost, r.Lost...)
-	d.missed += r.Missed
+func (f *clockFixture) serve(r Round) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.calls++
+	f.dues = append(f.dues, r.Due...)
+	f.lost = append(f.lost, r.Lost...)
+	f.missed += r.Missed
 }
 
-func (d *clockFixture) stepWallClock(by time.Duration) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.shift += by
+func (f *clockFixture) stepWallClock(by time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.shift += by
 }
 
 // collectDue sleeps, and returns the slots served since its previous call.
-func (d *clockFixture) collectDue(wait time.Duration) (dues []Due, calls int) {
+func (f *clockFixture) collectDue(wait time.Duration) (dues []Due, calls int) {
 	time.Sleep(wait)
 	synctest.Wait()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	dues, calls = d.dues, d.calls
-	d.dues, d.calls = nil, 0
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	dues, calls = f.dues, f.calls
+	f.dues, f.calls = nil, 0
 	return dues, calls
 }
 

@@ -12,30 +12,30 @@ type heapItem struct {
 }
 
 // rebuild removes the deleted entries, and orders the others after their slots have changed.
-func (q *slotHeap) rebuild() {
-	*q = slices.DeleteFunc(*q, func(x heapItem) bool { return x.entry.isDeleted })
-	for i, x := range slices.Backward(*q) {
-		q.siftDown(i, x.entry)
+func (h *slotHeap) rebuild() {
+	*h = slices.DeleteFunc(*h, func(x heapItem) bool { return x.entry.isDeleted })
+	for i, x := range slices.Backward(*h) {
+		h.siftDown(i, x.entry)
 	}
 }
 
 // siftDown puts t at position i, or below it as far as its next slot requires.
-func (q slotHeap) siftDown(i int, t *scheduledEntry) {
-	for child := 2*i + 1; child < len(q); i, child = child, 2*child+1 {
-		if child+1 < len(q) && q[child+1].next < q[child].next {
+func (h slotHeap) siftDown(i int, t *scheduledEntry) {
+	for child := 2*i + 1; child < len(h); i, child = child, 2*child+1 {
+		if child+1 < len(h) && h[child+1].next < h[child].next {
 			child++
 		}
-		if q[child].next >= t.next {
+		if h[child].next >= t.next {
 			break
 		}
-		q[i] = q[child]
+		h[i] = h[child]
 	}
-	q[i] = heapItem{t.next, t}
+	h[i] = heapItem{t.next, t}
 }
 
 // all yields the entries in an order that depends only on the calls of the Agenda.
-func (q slotHeap) all(yield func(*scheduledEntry) bool) {
-	for _, x := range q {
+func (h slotHeap) all(yield func(*scheduledEntry) bool) {
+	for _, x := range h {
 		if !yield(x.entry) {
 			return
 		}

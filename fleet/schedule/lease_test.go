@@ -51,10 +51,10 @@ func TestWithoutALeaseThereIsNoLimit(t *testing.T) {
 	}
 }
 
-// attachLease gives d's clock a lease that the test renews.
-func (d *clockFixture) attachLease() *Lease {
+// attachLease gives f's clock a lease that the test renews.
+func (f *clockFixture) attachLease() *Lease {
 	l := NewLease(leaseTimeout, time.Now())
-	d.clock.Follow(d.view, l)
+	f.clock.Follow(f.view, l)
 	return l
 }
 

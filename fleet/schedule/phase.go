@@ -22,19 +22,19 @@ import (
 // maxLead is how far ahead a move is announced at most.
 const maxLead = 10 * time.Minute
 
-// findNextSlot returns the slot of t after the one at slot.
-func (t *scheduledEntry) findNextSlot(slot int64) int64 {
-	next := slot + int64(t.Interval)
-	if !t.isShifted || next <= t.holdUntil {
+// findNextSlot returns the slot of e after the one at slot.
+func (e *scheduledEntry) findNextSlot(slot int64) int64 {
+	next := slot + int64(e.Interval)
+	if !e.isShifted || next <= e.holdUntil {
 		return next
 	}
-	shift := -time.Duration(next - owner.Slot(t.Key, t.Interval, time.Unix(0, next)).UnixNano())
-	if shift < -t.Interval/2 || t.Continuous && shift < 0 {
-		shift += t.Interval
+	shift := -time.Duration(next - owner.Slot(e.Key, e.Interval, time.Unix(0, next)).UnixNano())
+	if shift < -e.Interval/2 || e.Continuous && shift < 0 {
+		shift += e.Interval
 	}
-	tick := owner.Tick(t.Interval)
-	limit := max((t.Interval / 4).Truncate(tick), tick)
-	t.isShifted = shift.Abs() > limit
+	tick := owner.Tick(e.Interval)
+	limit := max((e.Interval / 4).Truncate(tick), tick)
+	e.isShifted = shift.Abs() > limit
 	return next + int64(min(max(shift, -limit), limit))
 }
 
@@ -76,8 +76,8 @@ func sortByLabels(list []*scheduledEntry) {
 	})
 }
 
-// moveKey returns the key of t in a Move.
-func (t *scheduledEntry) moveKey() owner.Key { return t.Fetch + owner.Key(t.ordinal) }
+// moveKey returns the key of e in a Move.
+func (e *scheduledEntry) moveKey() owner.Key { return e.Fetch + owner.Key(e.ordinal) }
 
 // continueReplaced lets each added entry continue the slots of a removed one with its fetch key.
 func continueReplaced(added, removed []*scheduledEntry) {

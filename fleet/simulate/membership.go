@@ -154,8 +154,8 @@ func (w *simulation) findLiveNode(name string, at time.Time) *incarnation {
 }
 
 // isAlive reports whether the process has neither died nor left by the given time.
-func (l *incarnation) isAlive(at time.Time) bool {
-	return (l.diedAt.IsZero() || at.Before(l.diedAt)) && (l.Until.IsZero() || at.Before(l.Until))
+func (i *incarnation) isAlive(at time.Time) bool {
+	return (i.diedAt.IsZero() || at.Before(i.diedAt)) && (i.Until.IsZero() || at.Before(i.Until))
 }
 
 // buildViews builds the sequence of Views from the updates.

@@ -114,7 +114,7 @@ func TestTargetsHaveTheKeysOfDiscovery(t *testing.T) {
 }
 
 // Any input is either rejected or yields distinct targets that can be simulated.
-func FuzzTargetsCanBePlayed(f *testing.F) {
+func FuzzTargetsCanBeSimulated(f *testing.F) {
 	f.Add([]byte(`[{"targets":["a:1","b:1"],"labels":{"__scrape_interval__":"1m"}}]`))
 	f.Add([]byte("http://a:1/metrics\nb:1 # c\n"))
 	f.Add([]byte("[{\"targets\":[\"\xff\"]}]"))
@@ -133,7 +133,7 @@ func FuzzTargetsCanBePlayed(f *testing.F) {
 	})
 }
 
-func FuzzEventsAreReadOrRefused(f *testing.F) {
+func FuzzParseEvents(f *testing.F) {
 	f.Add("60s:join d,120s:leave a")
 	f.Add("1s:restart:a@2")
 	f.Fuzz(func(t *testing.T, text string) {

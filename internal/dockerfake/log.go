@@ -38,12 +38,12 @@ func (d *Daemon) Write(id string, stream int, at int64, text string) {
 }
 
 // encode returns the chunk in the format of a log response.
-func (p logChunk) encode(terminal bool) []byte {
-	text := time.Unix(0, p.time).UTC().Format("2006-01-02T15:04:05.000000000Z07:00") + " " + p.text
+func (c logChunk) encode(terminal bool) []byte {
+	text := time.Unix(0, c.time).UTC().Format("2006-01-02T15:04:05.000000000Z07:00") + " " + c.text
 	if terminal {
 		return []byte(strings.Replace(text, "\n", "\r\n", 1))
 	}
-	head := binary.BigEndian.AppendUint32([]byte{byte(p.stream), 0, 0, 0}, uint32(len(text)))
+	head := binary.BigEndian.AppendUint32([]byte{byte(c.stream), 0, 0, 0}, uint32(len(text)))
 	return append(head, text...)
 }
 

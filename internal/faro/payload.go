@@ -28,11 +28,11 @@ type payload struct {
 type lenientString string
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (t *lenientString) UnmarshalJSON(value []byte) error {
+func (s *lenientString) UnmarshalJSON(value []byte) error {
 	if value[0] == '"' || value[0] == 'n' {
-		return json.Unmarshal(value, (*string)(t))
+		return json.Unmarshal(value, (*string)(s))
 	}
-	*t = lenientString(value)
+	*s = lenientString(value)
 	return nil
 }
 

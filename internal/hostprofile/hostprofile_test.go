@@ -80,7 +80,7 @@ func encodeELF(entries, names []byte) []byte {
 	return slices.Concat(file, entries, names)
 }
 
-func FuzzSymbolsAreThoseOfTheLibrary(f *testing.F) {
+func FuzzSymbolsMatchDebugELF(f *testing.F) {
 	entries, _ := binary.Append(nil, binary.LittleEndian, elf.Sym64{Name: 1, Info: byte(elf.STT_FUNC), Value: 16, Size: 4})
 	f.Add(entries, []byte("\x00main\x00"))
 	f.Fuzz(func(t *testing.T, entries, names []byte) {

@@ -130,6 +130,6 @@ func (p *Profiler) forwardProfiles(ctx context.Context, w *window) {
 	}
 	p.forwarded.Add(float64(len(list)))
 	for _, profile := range list {
-		p.cfg.Live.Say(func() string { return fmt.Sprintf("%s %d bytes", profile.Labels, len(profile.Raw)) })
+		p.cfg.Live.Publish(func() string { return fmt.Sprintf("%s %d bytes", profile.Labels, len(profile.Raw)) })
 	}
 }

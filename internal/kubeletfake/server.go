@@ -260,7 +260,7 @@ type pipeBody struct {
 	stop func()
 }
 
-func (e *pipeBody) Close() error { e.stop(); return nil }
+func (b *pipeBody) Close() error { b.stop(); return nil }
 
 // A responseWriter is an http.ResponseWriter that writes to a pipe.
 type responseWriter struct {
@@ -271,16 +271,16 @@ type responseWriter struct {
 	headerSent chan struct{}
 }
 
-func (a *responseWriter) Header() http.Header { return a.header }
+func (w *responseWriter) Header() http.Header { return w.header }
 
-func (a *responseWriter) WriteHeader(status int) {
-	a.once.Do(func() { a.status = status; close(a.headerSent) })
+func (w *responseWriter) WriteHeader(status int) {
+	w.once.Do(func() { w.status = status; close(w.headerSent) })
 }
 
-func (a *responseWriter) Write(b []byte) (int, error) {
-	a.WriteHeader(http.StatusOK)
-	return a.out.Write(b)
+func (w *responseWriter) Write(b []byte) (int, error) {
+	w.WriteHeader(http.StatusOK)
+	return w.out.Write(b)
 }
 
 // Flush sends the header.
-func (a *responseWriter) Flush() { a.WriteHeader(http.StatusOK) }
+func (w *responseWriter) Flush() { w.WriteHeader(http.StatusOK) }

@@ -54,8 +54,8 @@ func ServeConnections(ctx context.Context, l *Listener, grace time.Duration, ser
 }
 
 // drainDeadline returns the time until which a server that stops now reads its socket.
-func (l *socketRef) drainDeadline() time.Time {
-	if l.hasSuccessor() {
+func (r *socketRef) drainDeadline() time.Time {
+	if r.hasSuccessor() {
 		return time.Now()
 	}
 	return time.Now().Add(drainTimeout)

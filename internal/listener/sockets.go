@@ -105,24 +105,24 @@ type socketRef struct {
 	once    sync.Once
 }
 
-func (l *socketRef) release() {
-	l.once.Do(func() {
-		s := l.sockets
+func (r *socketRef) release() {
+	r.once.Do(func() {
+		s := r.sockets
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.open[l.address].users--; !s.isRetainedLocked(l.address) {
-			s.closeIfUnusedLocked(l.address)
+		if s.open[r.address].users--; !s.isRetainedLocked(r.address) {
+			s.closeIfUnusedLocked(r.address)
 		}
 	})
 }
 
 // hasSuccessor reports whether another server reads the socket, now or soon.
-func (l *socketRef) hasSuccessor() bool {
-	s := l.sockets
+func (r *socketRef) hasSuccessor() bool {
+	s := r.sockets
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	open := s.open[l.address]
-	return open != nil && (open.users > 1 || s.isRetainedLocked(l.address))
+	open := s.open[r.address]
+	return open != nil && (open.users > 1 || s.isRetainedLocked(r.address))
 }
 
 // acquireSocket returns a duplicate of the socket at an address, which it opens if necessary.

@@ -89,7 +89,7 @@ func (f *Forwarder) TryForward(ctx context.Context, entries []logs.Entry) error 
 		f.cfg.Lines.Add(float64(len(entries)))
 	}
 	for i := 0; i < len(entries) && f.cfg.Live.Watched(); i++ {
-		f.cfg.Live.Say(func() string { return formatEntry(&entries[i]) })
+		f.cfg.Live.Publish(func() string { return formatEntry(&entries[i]) })
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ type row[S any] struct {
 	isCopied   bool   // the successor has the checkpoint
 }
 
-func (x *row[S]) toItem() Item[S] { return Item[S]{Custody: &x.custody, Spot: x.Spot, Part: x.part} }
+func (r *row[S]) toItem() Item[S] { return Item[S]{Custody: &r.custody, Spot: r.Spot, Part: r.part} }
 
 // Set replaces the entries. Of entries with the same ID or key, the first wins. The next Turn finds
 // the owners of new and changed ones.

@@ -25,7 +25,7 @@ type activeWatch struct {
 }
 
 // isSettled reports whether the watch has been listed or denied.
-func (f *activeWatch) isSettled() bool { return f.isListed || f.Denied() }
+func (w *activeWatch) isSettled() bool { return w.isListed || w.Denied() }
 
 // A watchUpdate is a change with the watch that received it.
 type watchUpdate struct {

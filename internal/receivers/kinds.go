@@ -126,51 +126,51 @@ type rejectedPoint struct {
 }
 
 // rejectPoint records that p is rejected. Prometheus does not report exemplar errors in version 1.
-func (v *writeResult) rejectPoint(p Point, err error) {
+func (w *writeResult) rejectPoint(p Point, err error) {
 	var cause Cause
 	if !errors.As(err, &cause) {
 		cause = Crash
 	}
-	if cause != LateExemplar || !v.isAtomic() {
-		v.rejected = append(v.rejected, rejectedPoint{p, cause, err})
+	if cause != LateExemplar || !w.isAtomic() {
+		w.rejected = append(w.rejected, rejectedPoint{p, cause, err})
 	}
 }
 
 // isAtomic reports whether the request is accepted completely or not at all.
-func (v *writeResult) isAtomic() bool { return v.kind.atomicV1 && v.version == 1 }
+func (w *writeResult) isAtomic() bool { return w.kind.atomicV1 && w.version == 1 }
 
 // needsRollback reports whether the whole request must be discarded.
-func (v *writeResult) needsRollback() bool {
-	return len(v.rejected) > 0 && (v.isAtomic() || v.rejected[len(v.rejected)-1].cause == Crash)
+func (w *writeResult) needsRollback() bool {
+	return len(w.rejected) > 0 && (w.isAtomic() || w.rejected[len(w.rejected)-1].cause == Crash)
 }
 
-func (v *writeResult) buildReply() Reply {
-	if len(v.rejected) == 0 {
-		return Reply{Status: http.StatusNoContent, Written: v.written}
+func (w *writeResult) buildReply() Reply {
+	if len(w.rejected) == 0 {
+		return Reply{Status: http.StatusNoContent, Written: w.written}
 	}
-	first := v.rejected[0]
-	if last := v.rejected[len(v.rejected)-1]; last.cause == Crash {
+	first := w.rejected[0]
+	if last := w.rejected[len(w.rejected)-1]; last.cause == Crash {
 		return Reply{Status: http.StatusInternalServerError, Text: last.err.Error()}
 	}
-	if v.isAtomic() {
-		return Reply{Status: v.kind.responses[first.cause].status, Text: first.err.Error()}
+	if w.isAtomic() {
+		return Reply{Status: w.kind.responses[first.cause].status, Text: first.err.Error()}
 	}
-	a := v.kind.responses[first.cause]
-	text := v.formatError(first)
-	if v.kind.listsAllErrors {
+	a := w.kind.responses[first.cause]
+	text := w.formatError(first)
+	if w.kind.listsAllErrors {
 		var all []string
-		for _, r := range v.rejected {
+		for _, r := range w.rejected {
 			all = append(all, fmt.Sprintf("%s for series %s", r.err, r.point.Series))
 		}
 		text = strings.Join(all, "\n")
 	}
-	return Reply{Status: a.status, Text: text, RetryAfter: a.retryAfter, Written: v.written}
+	return Reply{Status: a.status, Text: text, RetryAfter: a.retryAfter, Written: w.written}
 }
 
 // formatError returns the error text for r, with the placeholders filled in.
-func (v *writeResult) formatError(r rejectedPoint) string {
+func (w *writeResult) formatError(r rejectedPoint) string {
 	n := 0
-	for _, other := range v.rejected {
+	for _, other := range w.rejected {
 		if other.cause == r.cause {
 			n++
 		}
@@ -179,5 +179,5 @@ func (v *writeResult) formatError(r rejectedPoint) string {
 		"{time}", time.UnixMilli(r.point.T).UTC().Format("2006-01-02T15:04:05.999Z07:00"),
 		"{series}", r.point.Series,
 		"{n}", fmt.Sprint(n),
-	).Replace(v.kind.responses[r.cause].text)
+	).Replace(w.kind.responses[r.cause].text)
 }

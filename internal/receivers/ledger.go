@@ -37,16 +37,16 @@ func newLedger() ledger {
 }
 
 // recordRequest records the arrival of a request and its samples.
-func (b *ledger) recordRequest(now time.Time, points []Point) {
-	b.arrivals = append(b.arrivals, now)
+func (l *ledger) recordRequest(now time.Time, points []Point) {
+	l.arrivals = append(l.arrivals, now)
 	for _, p := range points {
 		if p.Exemplar != "" {
 			continue
 		}
-		times := b.samples[p.Series]
+		times := l.samples[p.Series]
 		if times == nil {
 			times = map[int64]Sample{}
-			b.samples[p.Series] = times
+			l.samples[p.Series] = times
 		}
 		s, known := times[p.T]
 		if !known {
@@ -57,55 +57,55 @@ func (b *ledger) recordRequest(now time.Time, points []Point) {
 	}
 }
 
-func (b *ledger) admitSeries(series string) { b.admitted[series] = true }
+func (l *ledger) admitSeries(series string) { l.admitted[series] = true }
 
 // recordCommit records the committed points of a request. If points within the request are out of
 // order, the store keeps the first.
-func (b *ledger) recordCommit(points []Point) {
+func (l *ledger) recordCommit(points []Point) {
 	for _, p := range points {
-		last, known := b.newest[p.Series]
+		last, known := l.newest[p.Series]
 		if p.Exemplar != "" || known && p.T < last {
 			continue
 		}
-		if !known && b.minTime > math.MinInt64 {
-			b.expired[p.Series] = []timeRange{{math.MinInt64, b.minTime}}
+		if !known && l.minTime > math.MinInt64 {
+			l.expired[p.Series] = []timeRange{{math.MinInt64, l.minTime}}
 		}
-		b.newest[p.Series] = p.T
-		s := b.samples[p.Series][p.T]
+		l.newest[p.Series] = p.T
+		s := l.samples[p.Series][p.T]
 		s.Written++
-		b.samples[p.Series][p.T] = s
+		l.samples[p.Series][p.T] = s
 	}
 }
 
 // newestTimes returns the newest written timestamp of each matching series.
-func (b *ledger) newestTimes(series func(string) bool) map[string]int64 {
-	newest := maps.Clone(b.newest)
+func (l *ledger) newestTimes(series func(string) bool) map[string]int64 {
+	newest := maps.Clone(l.newest)
 	maps.DeleteFunc(newest, func(name string, _ int64) bool { return !series(name) })
 	return newest
 }
 
 // setMinTime records that samples older than minTime are no longer accepted.
-func (b *ledger) setMinTime(minTime int64) {
-	b.minTime = minTime
-	for series, newest := range b.newest {
+func (l *ledger) setMinTime(minTime int64) {
+	l.minTime = minTime
+	for series, newest := range l.newest {
 		if newest >= minTime {
 			continue
 		}
-		ranges := b.expired[series]
+		ranges := l.expired[series]
 		if n := len(ranges); n > 0 && ranges[n-1].after == newest {
 			ranges[n-1].before = minTime
 		} else {
-			b.expired[series] = append(ranges, timeRange{newest, minTime})
+			l.expired[series] = append(ranges, timeRange{newest, minTime})
 		}
 	}
 }
 
 // isExpired reports whether a sample became too old before it arrived. See Config.Busy.
-func (b *ledger) isExpired(series string, t int64) bool {
-	if _, known := b.newest[series]; !known {
-		return t < b.minTime
+func (l *ledger) isExpired(series string, t int64) bool {
+	if _, known := l.newest[series]; !known {
+		return t < l.minTime
 	}
-	return slices.ContainsFunc(b.expired[series], func(s timeRange) bool { return t > s.after && t < s.before })
+	return slices.ContainsFunc(l.expired[series], func(s timeRange) bool { return t > s.after && t < s.before })
 }
 
 // A rejectionState is a rejection rule with the newest timestamps that its series had when the rule
@@ -116,17 +116,17 @@ type rejectionState struct {
 	newestAtStart map[string]int64
 }
 
-func (f *rejectionState) isActive(now time.Time) bool {
-	return f.started && (f.Until.IsZero() || now.Before(f.Until))
+func (s *rejectionState) isActive(now time.Time) bool {
+	return s.started && (s.Until.IsZero() || now.Before(s.Until))
 }
 
-// coversSample reports whether f would have rejected a sample: the sample had not arrived when f
-// started, and its timestamp precedes the end of f.
-func (f *rejectionState) coversSample(series string, t int64) bool {
-	if !f.started || !f.Series(series) || !f.Until.IsZero() && t >= f.Until.UnixMilli() {
+// coversSample reports whether s would have rejected a sample: the sample had not arrived when s
+// started, and its timestamp precedes the end of s.
+func (s *rejectionState) coversSample(series string, t int64) bool {
+	if !s.started || !s.Series(series) || !s.Until.IsZero() && t >= s.Until.UnixMilli() {
 		return false
 	}
-	newest, known := f.newestAtStart[series]
+	newest, known := s.newestAtStart[series]
 	return !known || t > newest
 }
 

@@ -91,7 +91,7 @@ func (w *World) addNode(name, host string, skew time.Duration) *Node {
 	n.version, n.monitor.node = w.rollout.version, n
 	n.discoverTargets()
 	n.instance = roster.NewInstance(n.clock(), uint16(w.rnd.Uint32()))
-	for w.findIncarnation(n.instance) != nil { // Settled starts hundreds of nodes in one millisecond
+	for w.findIncarnation(n.instance) != nil { // StartSettled starts hundreds of nodes in one millisecond
 		n.instance++
 	}
 	cfg := roster.Config{Name: name, Addr: addrOf(host), Instance: n.instance, Quorum: w.cfg.Quorum}

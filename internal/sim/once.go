@@ -52,28 +52,28 @@ func (w *World) RunTasks() *Tasks {
 }
 
 // Kill ends a process abruptly.
-func (d *Tasks) Kill(n *Node) {
-	d.killed[n] = true
+func (t *Tasks) Kill(n *Node) {
+	t.killed[n] = true
 	n.Kill()
 }
 
 // pollNode advances the tasks of a node. A node that has left continues until it has handed them
 // over.
-func (d *Tasks) pollNode(n *Node) {
-	k := d.workers[n]
+func (t *Tasks) pollNode(n *Node) {
+	k := t.workers[n]
 	if k == nil {
-		k = &taskWorker{agenda: once.NewAgenda(n.Name, func(node string) bool { return d.w.reachableName(n, node) != "" }), changes: -1, runs: map[owner.Key]bool{}}
-		d.workers[n] = k
-		k.agenda.Set(d.w.keys)
-		if d.disks[n.Host] == nil {
-			d.disks[n.Host] = map[owner.Key]int{}
+		k = &taskWorker{agenda: once.NewAgenda(n.Name, func(node string) bool { return t.w.reachableName(n, node) != "" }), changes: -1, runs: map[owner.Key]bool{}}
+		t.workers[n] = k
+		k.agenda.Set(t.w.keys)
+		if t.disks[n.Host] == nil {
+			t.disks[n.Host] = map[owner.Key]int{}
 		}
 	}
 	if n.alive {
-		for _, arrive := range d.unsent[n.Host] {
+		for _, arrive := range t.unsent[n.Host] {
 			arrive()
 		}
-		delete(d.unsent, n.Host)
+		delete(t.unsent, n.Host)
 	}
 	if n.alive && !n.lease.Use(n.clock()) {
 		return
@@ -81,35 +81,35 @@ func (d *Tasks) pollNode(n *Node) {
 	changed := k.changes != n.roster.Changes()
 	if at, ok := k.agenda.Next(); changed || ok && !at.After(n.clock()) {
 		k.changes = n.roster.Changes()
-		d.performActs(n, k.agenda.Turn(n.clock(), d.w.viewOf(n.roster), changed))
+		t.performActs(n, k.agenda.Turn(n.clock(), t.w.viewOf(n.roster), changed))
 	}
-	for _, key := range d.w.keys { // in a deterministic order
+	for _, key := range t.w.keys { // in a deterministic order
 		if k.runs[key] {
-			d.forwardItems(n, key)
+			t.forwardItems(n, key)
 		}
 	}
 }
 
 // performActs performs the actions of a node's agenda.
-func (d *Tasks) performActs(n *Node, acts []once.Act) {
-	k := d.workers[n]
+func (t *Tasks) performActs(n *Node, acts []once.Act) {
+	k := t.workers[n]
 	for _, a := range acts {
 		switch a.Do {
 		case once.Begin:
 			k.runs[a.Key] = true
 			if len(a.State) > 0 {
-				d.disks[n.Host][a.Key] = max(d.disks[n.Host][a.Key], int(binary.LittleEndian.Uint64(a.State)))
+				t.disks[n.Host][a.Key] = max(t.disks[n.Host][a.Key], int(binary.LittleEndian.Uint64(a.State)))
 			}
 		case once.End:
-			d.forwardItems(n, a.Key)
+			t.forwardItems(n, a.Key)
 			delete(k.runs, a.Key)
-			d.finishTask(n, a.Key)
+			t.finishTask(n, a.Key)
 		case once.Send:
 			for range 2 { // messages may be duplicated
-				to := d.w.Node(a.Peer)
-				d.w.send(n, to, func() {
-					if d.workers[to] != nil {
-						d.performActs(to, d.workers[to].agenda.ReceiveMessage(a.Word))
+				to := t.w.Node(a.Peer)
+				t.w.send(n, to, func() {
+					if t.workers[to] != nil {
+						t.performActs(to, t.workers[to].agenda.ReceiveMessage(a.Word))
 					}
 				})
 			}
@@ -119,14 +119,14 @@ func (d *Tasks) performActs(n *Node, acts []once.Act) {
 
 // finishTask reports the end of a task to the agenda, once its items are written and the process is
 // running.
-func (d *Tasks) finishTask(n *Node, key owner.Key) {
-	d.w.after(writeTime, func() {
+func (t *Tasks) finishTask(n *Node, key owner.Key) {
+	t.w.after(writeTime, func() {
 		switch {
-		case d.killed[n]:
+		case t.killed[n]:
 		case n.paused:
-			d.finishTask(n, key)
+			t.finishTask(n, key)
 		default:
-			d.performActs(n, d.workers[n].agenda.Ended(key, encodeCursor(d.disks[n.Host][key])))
+			t.performActs(n, t.workers[n].agenda.Ended(key, encodeCursor(t.disks[n.Host][key])))
 		}
 	})
 }
@@ -134,36 +134,36 @@ func (d *Tasks) finishTask(n *Node, key owner.Key) {
 func encodeCursor(next int) []byte { return binary.LittleEndian.AppendUint64(nil, uint64(next)) }
 
 // forwardItems forwards the available items of a task.
-func (d *Tasks) forwardItems(n *Node, key owner.Key) {
-	from, to := d.disks[n.Host][key], d.countLines()
+func (t *Tasks) forwardItems(n *Node, key owner.Key) {
+	from, to := t.disks[n.Host][key], t.countLines()
 	if from >= to {
 		return
 	}
-	d.disks[n.Host][key] = to
-	arrive := func() { d.recordArrivals(d.w.index[key], from, to) }
-	d.w.after(ackTime, func() {
-		if d.killed[n] && d.workers[n].agenda.Ours(key) { // the host's next process sends the queued items
-			d.unsent[n.Host] = append(d.unsent[n.Host], arrive)
+	t.disks[n.Host][key] = to
+	arrive := func() { t.recordArrivals(t.w.index[key], from, to) }
+	t.w.after(ackTime, func() {
+		if t.killed[n] && t.workers[n].agenda.Ours(key) { // the host's next process sends the queued items
+			t.unsent[n.Host] = append(t.unsent[n.Host], arrive)
 			return
 		}
 		arrive()
-		d.workers[n].agenda.Copy(key, encodeCursor(to))
+		t.workers[n].agenda.Copy(key, encodeCursor(to))
 	})
 }
 
 // countOwners counts the tasks that do not have exactly one owner.
-func (d *Tasks) countOwners() {
-	for _, key := range d.w.keys {
+func (t *Tasks) countOwners() {
+	for _, key := range t.w.keys {
 		owners := 0
-		for n, k := range d.workers {
-			if !n.paused && !d.killed[n] && k.agenda.Ours(key) && !n.lease.Lapsed(n.clock()) {
+		for n, k := range t.workers {
+			if !n.paused && !t.killed[n] && k.agenda.Ours(key) && !n.lease.Lapsed(n.clock()) {
 				owners++
 			}
 		}
 		if owners == 0 {
-			d.unowned++
+			t.unowned++
 		} else if owners > 1 {
-			d.multiplyOwned++
+			t.multiplyOwned++
 		}
 	}
 }

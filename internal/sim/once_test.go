@@ -57,9 +57,9 @@ func TestTasksOfKilledAndPausedNodesResume(t *testing.T) {
 }
 
 // CheckSingleOwner returns an error text unless each task has had exactly one owner since the previous call.
-func (d *Tasks) CheckSingleOwner() string {
-	unowned, multiplyOwned := d.unowned, d.multiplyOwned
-	d.unowned, d.multiplyOwned = 0, 0
+func (t *Tasks) CheckSingleOwner() string {
+	unowned, multiplyOwned := t.unowned, t.multiplyOwned
+	t.unowned, t.multiplyOwned = 0, 0
 	if unowned+multiplyOwned == 0 {
 		return ""
 	}

@@ -25,7 +25,7 @@ type historyRun struct {
 //   - settled: all nodes name the same owner of each key, which serves each
 //     slot once, except for temporary false deaths on a degraded network;
 //   - only starts and leaves, on a healthy network: no slot missed, none doubled;
-//   - crashes and pauses, on a healthy network: only the slots that Blame allows,
+//   - crashes and pauses, on a healthy network: only the slots that a fault explains,
 //     and a resumed node serves no slot from before it resumed;
 //   - one crash: no gap longer than the interval and five seconds;
 //   - no partition or pause: Views differ for ten seconds at most;
@@ -74,72 +74,72 @@ func playInto(h History, transcript *strings.Builder) error {
 
 // listSlots traces every slot that was not served exactly once and on time since the cluster was
 // settled.
-func (p *historyRun) listSlots() {
-	if p.trace == nil {
+func (r *historyRun) listSlots() {
+	if r.trace == nil {
 		return
 	}
-	end := p.Now() - p.cfg.Interval
-	for i := range p.keys {
-		for s := range p.slotsBetween(i, p.settled, end) {
-			if got := p.findSlotRecord(i, s); got.count != 1 || got.at[0].Sub(s) > tickEvery+p.cfg.Skew {
-				p.trace(p.describeSlot(i, s))
+	end := r.Now() - r.cfg.Interval
+	for i := range r.keys {
+		for s := range r.slotsBetween(i, r.settled, end) {
+			if got := r.findSlotRecord(i, s); got.count != 1 || got.at[0].Sub(s) > tickEvery+r.cfg.Skew {
+				r.trace(r.describeSlot(i, s))
 			}
 		}
 	}
-	p.trace(p.Tally(p.settled, end).String())
+	r.trace(r.Tally(r.settled, end).String())
 }
 
 // maxSplit is how long the nodes' Views may differ.
 const maxSplit = 10 * time.Second
 
 // markSettled starts a new period for checkProperties.
-func (p *historyRun) markSettled() {
-	p.settled = p.Now() - p.cfg.Interval
-	p.changed, p.actions = map[string]bool{}, map[Action]bool{}
-	p.Split()
+func (r *historyRun) markSettled() {
+	r.settled = r.Now() - r.cfg.Interval
+	r.changed, r.actions = map[string]bool{}, map[Action]bool{}
+	r.Split()
 }
 
-func (p *historyRun) applyStep(s Step) {
-	n := p.Node(s.Node)
+func (r *historyRun) applyStep(s Step) {
+	n := r.Node(s.Node)
 	runs := n != nil && n.isRunning()
 	switch s.Do {
 	case Wait:
-		p.Run(s.For)
+		r.Run(s.For)
 		return
 	case Settle:
-		p.Cut(nil)
-		p.Run(max(p.woken-p.Now(), 0) + settleTime + 5*p.cfg.Delay)
+		r.Cut(nil)
+		r.Run(max(r.woken-r.Now(), 0) + settleTime + 5*r.cfg.Delay)
 		return
 	case Heal:
-		p.Cut(nil)
+		r.Cut(nil)
 		return
 	case Cut, Mute:
-		p.partitionNetwork(s)
+		r.partitionNetwork(s)
 		return
 	case Start:
 		if n != nil && n.alive {
 			return
 		}
-		delete(p.offline, s.Node)
-		p.Start(s.Node)
+		delete(r.offline, s.Node)
+		r.Start(s.Node)
 	case Usurp:
 		host := "other-" + s.Node
-		if o := p.Node(host); o != nil && o.alive || !runs {
+		if o := r.Node(host); o != nil && o.alive || !runs {
 			return
 		}
-		p.StartAs(s.Node, host)
+		r.StartAs(s.Node, host)
 	default:
-		if !runs || p.countRunning() < 3 {
+		if !runs || r.countRunning() < 3 {
 			return
 		}
-		p.stopNode(s, n)
+		r.stopNode(s, n)
 	}
-	p.actions[s.Do] = true
-	p.changed[s.Node] = true
+	r.actions[s.Do] = true
+	r.changed[s.Node] = true
 }
 
 // stopNode applies a Leave, Kill, Vanish or Pause step to n.
-func (p *historyRun) stopNode(s Step, n *Node) {
+func (r *historyRun) stopNode(s Step, n *Node) {
 	switch s.Do {
 	case Leave:
 		n.Leave()
@@ -149,23 +149,23 @@ func (p *historyRun) stopNode(s Step, n *Node) {
 		n.Vanish()
 	case Pause:
 		n.Pause(s.For)
-		p.woken = max(p.woken, p.Now()+s.For)
+		r.woken = max(r.woken, r.Now()+s.For)
 	}
 }
 
 // partitionNetwork applies a Cut or Mute step, which may affect any node.
-func (p *historyRun) partitionNetwork(s Step) {
+func (r *historyRun) partitionNetwork(s Step) {
 	some := map[string]bool{}
 	for _, host := range strings.Split(s.Node, ",") {
 		some[host] = true
 	}
-	p.Cut(func(a, b string) bool { return some[a] != some[b] && (s.Do == Cut || some[a]) })
-	p.actions[s.Do] = true
+	r.Cut(func(a, b string) bool { return some[a] != some[b] && (s.Do == Cut || some[a]) })
+	r.actions[s.Do] = true
 }
 
-func (p *historyRun) countRunning() int {
+func (r *historyRun) countRunning() int {
 	count := 0
-	for _, n := range p.nodes {
+	for _, n := range r.nodes {
 		if n.isRunning() && n.roster.Stage() != roster.Leaving {
 			count++
 		}
@@ -175,35 +175,35 @@ func (p *historyRun) countRunning() int {
 
 // awaitOwners returns Owners. On a degraded network a node may be falsely declared dead at any
 // moment, so it then waits up to maxSplit for agreement.
-func (p *historyRun) awaitOwners() []string {
-	owners := p.Owners()
-	for end := p.Now() + maxSplit; owners == nil && !p.isNetworkHealthy() && p.Now() < end; owners = p.Owners() {
-		p.Run(tickEvery)
+func (r *historyRun) awaitOwners() []string {
+	owners := r.Owners()
+	for end := r.Now() + maxSplit; owners == nil && !r.isNetworkHealthy() && r.Now() < end; owners = r.Owners() {
+		r.Run(tickEvery)
 	}
 	return owners
 }
 
 // checkProperties checks the period since the cluster was last settled.
-func (p *historyRun) checkProperties() error {
-	before, owners := p.owners, p.awaitOwners()
+func (r *historyRun) checkProperties() error {
+	before, owners := r.owners, r.awaitOwners()
 	if owners == nil {
-		return fmt.Errorf("not settled: %s", p.describeStages())
+		return fmt.Errorf("not settled: %s", r.describeStages())
 	}
-	p.owners = owners
-	all, last := p.Tally(p.settled, p.Now()-p.cfg.Interval), p.Tally(p.Now()-2*p.cfg.Interval, p.Now()-p.cfg.Interval/2)
-	split := p.Split()
-	planned := !p.hasAnyAction(Kill, Vanish, Pause, Cut, Mute)
-	crash := p.hasAnyAction(Kill, Vanish) && !p.hasAnyAction(Pause, Cut, Mute)
-	moved, violation := p.findNeedlessMove(before, owners), ""
-	if p.isNetworkHealthy() && !p.hasAnyAction(Cut, Mute) {
-		violation = cmp.Or(p.FindUnexplainedSlot(p.settled, p.Now()-p.cfg.Interval), p.FindStaleSlot(p.settled))
+	r.owners = owners
+	all, last := r.Tally(r.settled, r.Now()-r.cfg.Interval), r.Tally(r.Now()-2*r.cfg.Interval, r.Now()-r.cfg.Interval/2)
+	split := r.Split()
+	planned := !r.hasAnyAction(Kill, Vanish, Pause, Cut, Mute)
+	crash := r.hasAnyAction(Kill, Vanish) && !r.hasAnyAction(Pause, Cut, Mute)
+	moved, violation := r.findNeedlessMove(before, owners), ""
+	if r.isNetworkHealthy() && !r.hasAnyAction(Cut, Mute) {
+		violation = cmp.Or(r.FindUnexplainedSlot(r.settled, r.Now()-r.cfg.Interval), r.FindStaleSlot(r.settled))
 	}
 	switch {
-	case last.Missed > 0, p.isNetworkHealthy() && last.Doubled > 0:
+	case last.Missed > 0, r.isNetworkHealthy() && last.Doubled > 0:
 		return fmt.Errorf("settled, and: %s", last)
-	case p.isNetworkHealthy() && planned && all.Missed+all.Doubled > 0:
+	case r.isNetworkHealthy() && planned && all.Missed+all.Doubled > 0:
 		return fmt.Errorf("only planned changes, and: %s", all)
-	case p.isNetworkHealthy() && crash && len(p.changed) == 1 && all.Hole > p.cfg.Interval+5*time.Second+2*p.cfg.Skew:
+	case r.isNetworkHealthy() && crash && len(r.changed) == 1 && all.Hole > r.cfg.Interval+5*time.Second+2*r.cfg.Skew:
 		return fmt.Errorf("one crash, and: %s", all)
 	case (planned || crash) && split > maxSplit:
 		return fmt.Errorf("the Views differed for %s", split)
@@ -212,23 +212,23 @@ func (p *historyRun) checkProperties() error {
 	case moved != "":
 		return fmt.Errorf("moved without need: %s", moved)
 	}
-	p.markSettled()
+	r.markSettled()
 	return nil
 }
 
 // findNeedlessMove describes a key that moved between two unaffected nodes, or returns "".
-func (p *historyRun) findNeedlessMove(before, after []string) string {
+func (r *historyRun) findNeedlessMove(before, after []string) string {
 	for i := range before {
-		if before[i] != after[i] && !p.changed[before[i]] && !p.changed[after[i]] {
+		if before[i] != after[i] && !r.changed[before[i]] && !r.changed[after[i]] {
 			return fmt.Sprintf("key %d from %s to %s", i, before[i], after[i])
 		}
 	}
 	return ""
 }
 
-func (p *historyRun) hasAnyAction(actions ...Action) bool {
+func (r *historyRun) hasAnyAction(actions ...Action) bool {
 	for _, d := range actions {
-		if p.actions[d] {
+		if r.actions[d] {
 			return true
 		}
 	}
@@ -237,8 +237,8 @@ func (p *historyRun) hasAnyAction(actions ...Action) bool {
 
 // isNetworkHealthy reports whether delay, loss and skew are low enough for planned changes to be
 // lossless.
-func (p *historyRun) isNetworkHealthy() bool {
-	return p.cfg.Delay <= 200*time.Millisecond && p.cfg.Loss <= 0.01 && p.cfg.Skew <= 50*time.Millisecond
+func (r *historyRun) isNetworkHealthy() bool {
+	return r.cfg.Delay <= 200*time.Millisecond && r.cfg.Loss <= 0.01 && r.cfg.Skew <= 50*time.Millisecond
 }
 
 // describeStages lists the stage and digest of each live node.

@@ -24,26 +24,26 @@ type storage struct {
 }
 
 // Append stores undecided spans.
-func (t storage) Append(id pcommon.TraceID, spans ptrace.Traces) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	tr := t.traces[id]
+func (s storage) Append(id pcommon.TraceID, spans ptrace.Traces) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	tr := s.traces[id]
 	if tr == nil {
 		tr = &trace{spans: ptrace.NewTraces(), arrival: time.Now()}
-		t.traces[id] = tr
+		s.traces[id] = tr
 	}
 	spans.ResourceSpans().MoveAndAppendTo(tr.spans.ResourceSpans())
-	if tr.isScheduled = true; tr.isStale || t.findDestinationLocked(id) != "" {
-		t.markDirtyLocked(id)
+	if tr.isScheduled = true; tr.isStale || s.findDestinationLocked(id) != "" {
+		s.markDirtyLocked(id)
 	}
 	return nil
 }
 
 // Take removes and returns the spans that the processor decides on.
-func (t storage) Take(id pcommon.TraceID) (ptrace.Traces, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	tr := t.traces[id]
+func (s storage) Take(id pcommon.TraceID) (ptrace.Traces, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	tr := s.traces[id]
 	if tr == nil {
 		return ptrace.NewTraces(), nil
 	}
@@ -58,17 +58,17 @@ func (t storage) Take(id pcommon.TraceID) (ptrace.Traces, error) {
 }
 
 // Delete records that the processor has deleted its entry, including any decision.
-func (t storage) Delete(id pcommon.TraceID) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if d, ok := t.decisions.get(id); ok {
+func (s storage) Delete(id pcommon.TraceID) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if d, ok := s.decisions.get(id); ok {
 		d.isExternal = true
-		t.decisions.put(id, d)
+		s.decisions.put(id, d)
 	}
-	if tr := t.traces[id]; tr != nil && tr.isDetached() {
-		t.unscheduleLocked(id, tr)
+	if tr := s.traces[id]; tr != nil && tr.isDetached() {
+		s.unscheduleLocked(id, tr)
 	} else {
-		t.removeLocked(id)
+		s.removeLocked(id)
 	}
 	return nil
 }

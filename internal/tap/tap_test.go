@@ -34,8 +34,8 @@ func TestSubscriptionEndsWithoutPolls(t *testing.T) {
 		_, _ = h.Poll(r)
 		for range 20 {
 			time.Sleep(PollInterval)
-			feed.Say(func() string { return `{job="a"}` })
-			feed.Say(func() string { return `{job="b"}` })
+			feed.Publish(func() string { return `{job="a"}` })
+			feed.Publish(func() string { return `{job="b"}` })
 			if items, err := h.Poll(r); len(items) != 1 || items[0].Labels["job"] != "a" {
 				t.Fatalf("got %v, %v", items, err)
 			}

@@ -19,20 +19,20 @@ type HTTPS struct {
 }
 
 // BindFlags defines the flags that Args returns.
-func (c *HTTPS) BindFlags(fs *flag.FlagSet) {
-	fs.StringVar(&c.Addr, "https", "", "also listen on `host:port`, with TLS and a bearer token")
-	fs.StringVar(&c.Dir, "credentials", ".", "with -https: write ca.pem and token to this `directory`")
+func (s *HTTPS) BindFlags(fs *flag.FlagSet) {
+	fs.StringVar(&s.Addr, "https", "", "also listen on `host:port`, with TLS and a bearer token")
+	fs.StringVar(&s.Dir, "credentials", ".", "with -https: write ca.pem and token to this `directory`")
 }
 
-// Args returns c as command-line flags.
-func (c HTTPS) Args() []string { return []string{"-https=" + c.Addr, "-credentials=" + c.Dir} }
+// Args returns s as command-line flags.
+func (s HTTPS) Args() []string { return []string{"-https=" + s.Addr, "-credentials=" + s.Dir} }
 
 // Serve writes new credentials and starts the server, like the function Serve.
-func (c HTTPS) Serve(hosts int, h http.Handler) (*Server, error) {
+func (s HTTPS) Serve(hosts int, h http.Handler) (*Server, error) {
 	cert, token := testcert.New("testbed"), strings.Repeat(rand.Text(), 40) // as long as a service account's
 	err := errors.Join(
-		os.WriteFile(filepath.Join(c.Dir, "ca.pem"), cert.CertPEM, 0o600),
-		os.WriteFile(filepath.Join(c.Dir, "token"), []byte(token), 0o600))
+		os.WriteFile(filepath.Join(s.Dir, "ca.pem"), cert.CertPEM, 0o600),
+		os.WriteFile(filepath.Join(s.Dir, "token"), []byte(token), 0o600))
 	if err != nil {
 		return nil, err
 	}
@@ -43,5 +43,5 @@ func (c HTTPS) Serve(hosts int, h http.Handler) (*Server, error) {
 		}
 		h.ServeHTTP(w, r)
 	}
-	return startServer(c.Addr, hosts, &http.Server{Handler: http.HandlerFunc(checkToken), TLSConfig: cert.NewServerConfig("h2", "http/1.1")})
+	return startServer(s.Addr, hosts, &http.Server{Handler: http.HandlerFunc(checkToken), TLSConfig: cert.NewServerConfig("h2", "http/1.1")})
 }

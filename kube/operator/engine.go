@@ -213,27 +213,27 @@ func (r statusRecord) currentStatus() ObjectStatus {
 	return out
 }
 
-func (l *statusStore) listRecords() []statusRecord {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return slices.Collect(maps.Values(l.records))
+func (s *statusStore) listRecords() []statusRecord {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Values(s.records))
 }
 
-func (l *statusStore) get(k objectKey) (statusRecord, bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	r, ok := l.records[k]
+func (s *statusStore) get(k objectKey) (statusRecord, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r, ok := s.records[k]
 	return r, ok
 }
 
-func (l *statusStore) set(k objectKey, r statusRecord) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.records[k] = r
+func (s *statusStore) set(k objectKey, r statusRecord) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.records[k] = r
 }
 
-func (l *statusStore) remove(k objectKey) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	delete(l.records, k)
+func (s *statusStore) remove(k objectKey) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.records, k)
 }

@@ -38,28 +38,28 @@ type jobRecorder struct {
 	updated chan struct{} // closed at every list
 }
 
-func (s *jobRecorder) recordJobs(jobs []*Job) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.lists = append(s.lists, jobs)
-	close(s.updated)
-	s.updated = make(chan struct{})
+func (r *jobRecorder) recordJobs(jobs []*Job) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.lists = append(r.lists, jobs)
+	close(r.updated)
+	r.updated = make(chan struct{})
 }
 
 // lastJobs returns the last list, and a channel that is closed when the next one is published.
-func (s *jobRecorder) lastJobs() ([]*Job, <-chan struct{}) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.lists) == 0 {
-		return nil, s.updated
+func (r *jobRecorder) lastJobs() ([]*Job, <-chan struct{}) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.lists) == 0 {
+		return nil, r.updated
 	}
-	return s.lists[len(s.lists)-1], s.updated
+	return r.lists[len(r.lists)-1], r.updated
 }
 
-func (s *jobRecorder) count() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.lists)
+func (r *jobRecorder) count() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.lists)
 }
 
 // formatJobs returns a line for each job and each target, with the labels that the tests check.
@@ -75,12 +75,12 @@ func formatJobs(jobs []*Job) string {
 }
 
 // awaitJobs waits for a list that formats as want.
-func (s *jobRecorder) awaitJobs(t *testing.T, want string) []*Job {
+func (r *jobRecorder) awaitJobs(t *testing.T, want string) []*Job {
 	t.Helper()
 	var got []*Job
 	for deadline := time.After(15 * time.Second); ; {
 		var updated <-chan struct{}
-		got, updated = s.lastJobs()
+		got, updated = r.lastJobs()
 		if formatJobs(got) == want {
 			return got
 		}

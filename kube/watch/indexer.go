@@ -48,50 +48,50 @@ type packedIndexer struct {
 	builtIn cache.Indexers
 }
 
-func (x packedIndexer) List() []any { return unpackObjects(x.Indexer.List()) }
+func (i packedIndexer) List() []any { return unpackObjects(i.Indexer.List()) }
 
-func (x packedIndexer) Get(obj any) (any, bool, error) {
-	item, exists, err := x.Indexer.Get(obj)
+func (i packedIndexer) Get(obj any) (any, bool, error) {
+	item, exists, err := i.Indexer.Get(obj)
 	return unpackObject(item), exists, err
 }
 
-func (x packedIndexer) GetByKey(key string) (any, bool, error) {
-	item, exists, err := x.Indexer.GetByKey(key)
+func (i packedIndexer) GetByKey(key string) (any, bool, error) {
+	item, exists, err := i.Indexer.GetByKey(key)
 	return unpackObject(item), exists, err
 }
 
-func (x packedIndexer) GetIndexers() cache.Indexers {
-	indexes := maps.Clone(x.Indexer.GetIndexers())
-	maps.Copy(indexes, x.builtIn)
+func (i packedIndexer) GetIndexers() cache.Indexers {
+	indexes := maps.Clone(i.Indexer.GetIndexers())
+	maps.Copy(indexes, i.builtIn)
 	return indexes
 }
 
-func (x packedIndexer) Index(name string, obj any) ([]any, error) {
-	items, err := x.Indexer.Index(name, obj)
-	if !isBucketed(name, x.builtIn) {
+func (i packedIndexer) Index(name string, obj any) ([]any, error) {
+	items, err := i.Indexer.Index(name, obj)
+	if !isBucketed(name, i.builtIn) {
 		return unpackObjects(items), err
 	}
-	return x.selectByPods(name, items, x.listPods(name, obj)), err
+	return i.selectByPods(name, items, i.listPods(name, obj)), err
 }
 
-func (x packedIndexer) ByIndex(name, value string) ([]any, error) {
-	if !isBucketed(name, x.builtIn) {
-		items, err := x.Indexer.ByIndex(name, value)
+func (i packedIndexer) ByIndex(name, value string) ([]any, error) {
+	if !isBucketed(name, i.builtIn) {
+		items, err := i.Indexer.ByIndex(name, value)
 		return unpackObjects(items), err
 	}
-	items, err := x.Indexer.ByIndex(name, findBucket(value))
+	items, err := i.Indexer.ByIndex(name, findBucket(value))
 	items = slices.DeleteFunc(items, func(item any) bool {
 		p, ok := item.(packedObject)
 		return ok && !p.mayContain(path.Base(value))
 	})
-	return x.selectByPods(name, items, []string{value}), err
+	return i.selectByPods(name, items, []string{value}), err
 }
 
-func (x packedIndexer) IndexKeys(name, value string) (keys []string, err error) {
-	if !isBucketed(name, x.builtIn) {
-		return x.Indexer.IndexKeys(name, value)
+func (i packedIndexer) IndexKeys(name, value string) (keys []string, err error) {
+	if !isBucketed(name, i.builtIn) {
+		return i.Indexer.IndexKeys(name, value)
 	}
-	items, err := x.ByIndex(name, value)
+	items, err := i.ByIndex(name, value)
 	for _, item := range items {
 		key, _ := cache.MetaNamespaceKeyFunc(item) // the cache has computed it before
 		keys = append(keys, key)
@@ -100,27 +100,27 @@ func (x packedIndexer) IndexKeys(name, value string) (keys []string, err error) 
 	return keys, err
 }
 
-func (x packedIndexer) ListIndexFuncValues(name string) (values []string) {
-	if !isBucketed(name, x.builtIn) {
-		return x.Indexer.ListIndexFuncValues(name)
+func (i packedIndexer) ListIndexFuncValues(name string) (values []string) {
+	if !isBucketed(name, i.builtIn) {
+		return i.Indexer.ListIndexFuncValues(name)
 	}
-	for _, item := range x.List() {
-		values = append(values, x.listPods(name, item)...)
+	for _, item := range i.List() {
+		values = append(values, i.listPods(name, item)...)
 	}
 	slices.Sort(values)
 	return slices.Compact(values)
 }
 
 // listPods returns the values of a bucketed index for an unpacked object.
-func (x packedIndexer) listPods(index string, obj any) []string {
-	pods, _ := x.builtIn[index](obj) // these indexes never fail
+func (i packedIndexer) listPods(index string, obj any) []string {
+	pods, _ := i.builtIn[index](obj) // these indexes never fail
 	return pods
 }
 
 // selectByPods unpacks items, and returns the objects that refer to one of the pods.
-func (x packedIndexer) selectByPods(index string, items []any, pods []string) []any {
+func (i packedIndexer) selectByPods(index string, items []any, pods []string) []any {
 	return slices.DeleteFunc(unpackObjects(items), func(obj any) bool {
-		return !slices.ContainsFunc(x.listPods(index, obj), func(pod string) bool { return slices.Contains(pods, pod) })
+		return !slices.ContainsFunc(i.listPods(index, obj), func(pod string) bool { return slices.Contains(pods, pod) })
 	})
 }
 

@@ -132,15 +132,15 @@ type resourceClient struct {
 }
 
 // List requests the objects.
-func (s resourceClient) List(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
-	o.LabelSelector, o.FieldSelector = s.key.Label, s.key.Field
-	return s.listFunc(ctx, o)
+func (c resourceClient) List(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+	o.LabelSelector, o.FieldSelector = c.key.Label, c.key.Field
+	return c.listFunc(ctx, o)
 }
 
 // Watch requests a stream of changes to the objects.
-func (s resourceClient) Watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
-	o.LabelSelector, o.FieldSelector = s.key.Label, s.key.Field
-	return s.watchFunc(ctx, o)
+func (c resourceClient) Watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+	o.LabelSelector, o.FieldSelector = c.key.Label, c.key.Field
+	return c.watchFunc(ctx, o)
 }
 
 func (s *Set) newResourceClient(k Key, r resourceType) resourceClient {

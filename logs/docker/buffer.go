@@ -45,23 +45,23 @@ func newLineBuffer() *lineBuffer {
 }
 
 // addLine waits for space and adds a line. It copies the text.
-func (s *lineBuffer) addLine(ctx context.Context, l logLine, oldestPartial int64) error {
-	for !s.tryAddLine(l, oldestPartial) {
+func (lb *lineBuffer) addLine(ctx context.Context, l logLine, oldestPartial int64) error {
+	for !lb.tryAddLine(l, oldestPartial) {
 		select {
-		case <-s.emptied:
+		case <-lb.emptied:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
-	signal(s.ready)
+	signal(lb.ready)
 	return nil
 }
 
 // tryAddLine adds a line unless the batch is full.
-func (s *lineBuffer) tryAddLine(l logLine, oldestPartial int64) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	b := &s.filling
+func (lb *lineBuffer) tryAddLine(l logLine, oldestPartial int64) bool {
+	lb.mu.Lock()
+	defer lb.mu.Unlock()
+	b := &lb.filling
 	if len(b.text) >= maxBatchBytes || len(b.lines) >= maxBatchBytes/32 {
 		return false
 	}
@@ -69,44 +69,44 @@ func (s *lineBuffer) tryAddLine(l logLine, oldestPartial int64) bool {
 	b.lines = append(b.lines, batchLine{time: l.time, end: len(b.text), stream: uint8(l.stream)})
 	b.oldestPartial = oldestPartial
 	if len(b.text) >= maxBatchBytes/2 {
-		signal(s.flushNow)
+		signal(lb.flushNow)
 	}
 	return true
 }
 
 // isEmpty reports whether no lines wait.
-func (s *lineBuffer) isEmpty() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.filling.lines) == 0
+func (lb *lineBuffer) isEmpty() bool {
+	lb.mu.Lock()
+	defer lb.mu.Unlock()
+	return len(lb.filling.lines) == 0
 }
 
 // close marks the end of the input.
-func (s *lineBuffer) close() {
-	s.mu.Lock()
-	s.closed = true
-	s.mu.Unlock()
-	signal(s.ready)
-	signal(s.flushNow)
+func (lb *lineBuffer) close() {
+	lb.mu.Lock()
+	lb.closed = true
+	lb.mu.Unlock()
+	signal(lb.ready)
+	signal(lb.flushNow)
 }
 
 // nextBatch waits for lines and swaps them into b, reusing the old memory of b. It returns false
 // when the buffer is closed and empty, or ctx is done.
-func (s *lineBuffer) nextBatch(ctx context.Context, b *batch) bool {
-	for s.awaitLines(ctx, b) {
-		s.mu.Lock()
-		taken, closed := s.filling, s.closed
+func (lb *lineBuffer) nextBatch(ctx context.Context, b *batch) bool {
+	for lb.awaitLines(ctx, b) {
+		lb.mu.Lock()
+		taken, closed := lb.filling, lb.closed
 		taken.entries = b.entries
-		*b, s.filling = taken, batch{lines: b.lines[:0], text: b.text[:0]}
+		*b, lb.filling = taken, batch{lines: b.lines[:0], text: b.text[:0]}
 		select {
-		case <-s.flushNow:
+		case <-lb.flushNow:
 		default:
 		}
-		s.mu.Unlock()
-		signal(s.emptied)
+		lb.mu.Unlock()
+		signal(lb.emptied)
 		if closed { // for the next call
-			signal(s.ready)
-			signal(s.flushNow)
+			signal(lb.ready)
+			signal(lb.flushNow)
 		}
 		if len(b.lines) > 0 || closed {
 			return len(b.lines) > 0
@@ -117,22 +117,22 @@ func (s *lineBuffer) nextBatch(ctx context.Context, b *batch) bool {
 
 // awaitLines waits until there are lines or the buffer is closed. It returns false when ctx is
 // done. After an idle second it frees the memory of b and of the next batch.
-func (s *lineBuffer) awaitLines(ctx context.Context, b *batch) bool {
+func (lb *lineBuffer) awaitLines(ctx context.Context, b *batch) bool {
 	idle := time.NewTimer(time.Second)
 	defer idle.Stop()
 	for {
 		select {
-		case <-s.ready:
+		case <-lb.ready:
 			return true
 		case <-ctx.Done():
 			return false
 		case <-idle.C:
 			*b = batch{}
-			s.mu.Lock()
-			if len(s.filling.lines) == 0 {
-				s.filling = batch{}
+			lb.mu.Lock()
+			if len(lb.filling.lines) == 0 {
+				lb.filling = batch{}
 			}
-			s.mu.Unlock()
+			lb.mu.Unlock()
 		}
 	}
 }

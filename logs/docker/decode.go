@@ -133,37 +133,37 @@ type ttyDecoder struct {
 	current    fragment // the line's time
 }
 
-func (p *ttyDecoder) next() (fragment, error) {
-	_, _ = p.in.Discard(p.used) // they are in the buffer
-	p.used = 0
+func (d *ttyDecoder) next() (fragment, error) {
+	_, _ = d.in.Discard(d.used) // they are in the buffer
+	d.used = 0
 	switch {
-	case len(p.stamp) == 0 && !p.current.stray:
-		if err := p.readTimestamp(); err != nil {
+	case len(d.stamp) == 0 && !d.current.stray:
+		if err := d.readTimestamp(); err != nil {
 			return fragment{}, err
 		}
-	case p.untilSplit == 0:
-		p.skipRepeatedTimestamp()
+	case d.untilSplit == 0:
+		d.skipRepeatedTimestamp()
 	}
-	if _, err := p.in.Peek(1); err != nil {
+	if _, err := d.in.Peek(1); err != nil {
 		return fragment{}, err // the last line may be unterminated
 	}
-	text, _ := p.in.Peek(min(p.in.Buffered(), p.untilSplit))
-	out := p.current
+	text, _ := d.in.Peek(min(d.in.Buffered(), d.untilSplit))
+	out := d.current
 	if end := bytes.IndexByte(text, '\n'); end >= 0 {
-		p.used, out.text, out.ends = end+1, text[:end], true
-		p.stamp, p.current.stray = p.stamp[:0], false
+		d.used, out.text, out.ends = end+1, text[:end], true
+		d.stamp, d.current.stray = d.stamp[:0], false
 		return out, nil
 	}
-	p.used, out.text = len(text), text
-	p.untilSplit -= len(text)
+	d.used, out.text = len(text), text
+	d.untilSplit -= len(text)
 	return out, nil
 }
 
 // readTimestamp reads the timestamp of a line. It does not read ahead, because the next bytes may
 // take hours to arrive.
-func (p *ttyDecoder) readTimestamp() error {
+func (d *ttyDecoder) readTimestamp() error {
 	for n := 1; ; n++ {
-		text, err := p.in.Peek(n)
+		text, err := d.in.Peek(n)
 		if err != nil && n == 1 {
 			return err
 		}
@@ -171,24 +171,24 @@ func (p *ttyDecoder) readTimestamp() error {
 			continue
 		}
 		at, rest := cutTime(text)
-		p.current, p.untilSplit = fragment{stream: stdout, time: at, stray: at == 0}, fragmentBytes
+		d.current, d.untilSplit = fragment{stream: stdout, time: at, stray: at == 0}, fragmentBytes
 		if at != 0 {
-			p.stamp = append(p.stamp[:0], text[:n-len(rest)]...)
-			_, _ = p.in.Discard(len(p.stamp))
+			d.stamp = append(d.stamp[:0], text[:n-len(rest)]...)
+			_, _ = d.in.Discard(len(d.stamp))
 		}
 		return nil
 	}
 }
 
 // skipRepeatedTimestamp skips the timestamp that the daemon inserts where it splits a line.
-func (p *ttyDecoder) skipRepeatedTimestamp() {
-	p.untilSplit = fragmentBytes
-	for n := range p.stamp {
-		if text, err := p.in.Peek(n + 1); err != nil || text[n] != p.stamp[n] {
+func (d *ttyDecoder) skipRepeatedTimestamp() {
+	d.untilSplit = fragmentBytes
+	for n := range d.stamp {
+		if text, err := d.in.Peek(n + 1); err != nil || text[n] != d.stamp[n] {
 			return
 		}
 	}
-	_, _ = p.in.Discard(len(p.stamp))
+	_, _ = d.in.Discard(len(d.stamp))
 }
 
 // cutTime returns the timestamp at the start of text and the text after the following space, or 0

@@ -56,12 +56,12 @@ func (j *lineJoiner) addFragment(p fragment, emit func(logLine)) {
 var carriageReturn = []byte("\r")
 
 // flush emits the line as it is.
-func (o *partialLine) flush(emit func(logLine)) {
-	if !o.begun {
+func (l *partialLine) flush(emit func(logLine)) {
+	if !l.begun {
 		return
 	}
-	whole := o.logLine
-	*o = partialLine{}
+	whole := l.logLine
+	*l = partialLine{}
 	if !whole.truncated {
 		whole.text = bytes.TrimSuffix(whole.text, carriageReturn)
 	}

@@ -81,17 +81,17 @@ type duplicateFilter struct {
 }
 
 // isNew reports whether the next line is new.
-func (s *duplicateFilter) isNew(stream int, at int64) bool {
-	m := &s.read.Streams[stream]
+func (f *duplicateFilter) isNew(stream int, at int64) bool {
+	m := &f.read.Streams[stream]
 	switch {
-	case s.caughtUp[stream]:
+	case f.caughtUp[stream]:
 		return true
-	case at < max(s.read.From, m.Time):
+	case at < max(f.read.From, m.Time):
 		return false
 	case at == m.Time && m.Lines > 0:
 		m.Lines--
 		return false
 	}
-	s.caughtUp[stream] = true
+	f.caughtUp[stream] = true
 	return true
 }

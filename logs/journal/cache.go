@@ -16,16 +16,16 @@ type dataCache struct {
 const setBits = 9 // of the number of sets
 
 // findSet returns the set of an offset, by multiplicative hashing.
-func (s *dataCache) findSet(offset uint64) *[4]dataObject {
-	return &s.sets[offset*0x9e3779b97f4a7c15>>(64-setBits)]
+func (c *dataCache) findSet(offset uint64) *[4]dataObject {
+	return &c.sets[offset*0x9e3779b97f4a7c15>>(64-setBits)]
 }
 
 // get returns the object at an offset, or nil. It is valid until the next put.
-func (s *dataCache) get(offset uint64) *dataObject {
-	if s.sets == nil {
+func (c *dataCache) get(offset uint64) *dataObject {
+	if c.sets == nil {
 		return nil
 	}
-	set := s.findSet(offset)
+	set := c.findSet(offset)
 	for i := range set {
 		if set[i].offset == offset && set[i].field != nil { // a damaged entry may point to 0, the offset of unused elements
 			return &set[i]
@@ -35,14 +35,14 @@ func (s *dataCache) get(offset uint64) *dataObject {
 }
 
 // put caches d, including its value if withValue is true.
-func (s *dataCache) put(d dataObject, withValue bool) {
+func (c *dataCache) put(d dataObject, withValue bool) {
 	if withValue && len(d.value) > maxCachedValue {
 		return
 	}
-	if s.sets == nil {
-		s.sets = make([][4]dataObject, 1<<setBits)
+	if c.sets == nil {
+		c.sets = make([][4]dataObject, 1<<setBits)
 	}
-	set := s.findSet(d.offset)
+	set := c.findSet(d.offset)
 	value := set[len(set)-1].value[:0]
 	if withValue {
 		value = append(value, d.value...)

@@ -43,22 +43,22 @@ func newCheckpoint(list []logs.Entry, before position) checkpoint {
 	return m
 }
 
-func (m *checkpoint) addEnd(e batchEnd) {
-	if n := len(m.ends); n > 0 && m.ends[n-1].origin == e.origin { // the common case
-		m.ends[n-1].at = max(m.ends[n-1].at, e.at)
+func (c *checkpoint) addEnd(e batchEnd) {
+	if n := len(c.ends); n > 0 && c.ends[n-1].origin == e.origin { // the common case
+		c.ends[n-1].at = max(c.ends[n-1].at, e.at)
 		return
 	}
-	i := slices.IndexFunc(m.ends, func(o batchEnd) bool { return o.origin == e.origin })
+	i := slices.IndexFunc(c.ends, func(o batchEnd) bool { return o.origin == e.origin })
 	if i < 0 {
-		m.ends = append(m.ends, e)
+		c.ends = append(c.ends, e)
 		return
 	}
-	m.ends[i].at = max(m.ends[i].at, e.at)
+	c.ends[i].at = max(c.ends[i].at, e.at)
 }
 
 // isHeld reports whether a stage holds a line of the batch, or an earlier line.
-func (m *checkpoint) isHeld() bool {
-	return slices.ContainsFunc(m.ends, func(e batchEnd) bool { return e.origin.Position(math.MaxInt64) <= e.at })
+func (c *checkpoint) isHeld() bool {
+	return slices.ContainsFunc(c.ends, func(e batchEnd) bool { return e.origin.Position(math.MaxInt64) <= e.at })
 }
 
 // pruneCheckpoints removes the leading checkpoints without held lines. If too many remain, it

@@ -37,8 +37,8 @@ type entryCursor struct {
 }
 
 // String returns the cursor in the format of journalctl.
-func (p entryCursor) String() string {
-	return fmt.Sprintf("s=%v;i=%x;b=%v;m=%x;t=%x;x=%x", p.source, p.number, p.boot, p.monotonic, p.time, p.hash)
+func (c entryCursor) String() string {
+	return fmt.Sprintf("s=%v;i=%x;b=%v;m=%x;t=%x;x=%x", c.source, c.number, c.boot, c.monotonic, c.time, c.hash)
 }
 
 // parseCursor parses the output of String and journalctl. Like systemd, it ignores unknown parts.
@@ -85,10 +85,10 @@ func compareCursors(a, b entryCursor) int {
 	return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.hash, b.hash))
 }
 
-// isAfter reports whether p was written after last, of the same source.
+// isAfter reports whether c was written after last, of the same source.
 //
 // After a power cut journald may lose the newest numbers and reuse them. They then belong to
 // another boot and a later time.
-func (p entryCursor) isAfter(last entryCursor) bool {
-	return p.number > last.number || p.boot != last.boot && p.time > last.time
+func (c entryCursor) isAfter(last entryCursor) bool {
+	return c.number > last.number || c.boot != last.boot && c.time > last.time
 }

@@ -35,38 +35,38 @@ type recordingSink struct {
 
 func newRecordingSink() *recordingSink { return &recordingSink{more: make(chan struct{}, 1)} }
 
-func (k *recordingSink) Append(_ context.Context, list []logs.Entry) error {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.onAppend != nil {
-		if err := k.onAppend(list); err != nil {
+func (s *recordingSink) Append(_ context.Context, list []logs.Entry) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.onAppend != nil {
+		if err := s.onAppend(list); err != nil {
 			return err
 		}
 	}
 	for _, e := range list {
-		k.lines = append(k.lines, string(e.Line))
-		k.ids = append(k.ids, fmt.Sprint(e.Origin.ID, e.At))
+		s.lines = append(s.lines, string(e.Line))
+		s.ids = append(s.ids, fmt.Sprint(e.Origin.ID, e.At))
 	}
 	select {
-	case k.more <- struct{}{}:
+	case s.more <- struct{}{}:
 	default:
 	}
 	return nil
 }
 
 // waitForLines waits until there are n lines, and returns them.
-func (k *recordingSink) waitForLines(t *testing.T, n int) []string {
+func (s *recordingSink) waitForLines(t *testing.T, n int) []string {
 	t.Helper()
 	timeout := time.After(waitTimeout)
 	for {
-		k.mu.Lock()
-		lines := slices.Clone(k.lines)
-		k.mu.Unlock()
+		s.mu.Lock()
+		lines := slices.Clone(s.lines)
+		s.mu.Unlock()
 		if len(lines) >= n {
 			return lines
 		}
 		select {
-		case <-k.more:
+		case <-s.more:
 		case <-timeout:
 			t.Fatalf("%d lines; want %d", len(lines), n)
 		}

@@ -28,11 +28,11 @@ type dirScanner struct {
 }
 
 // isScanDue reports whether files may have been created, deleted or renamed.
-func (f *dirScanner) isScanDue(now time.Time) bool {
-	if now.Sub(f.scanned) >= rescanInterval || now.Before(f.scanned) {
+func (s *dirScanner) isScanDue(now time.Time) bool {
+	if now.Sub(s.scanned) >= rescanInterval || now.Before(s.scanned) {
 		return true
 	}
-	for dir, modTime := range f.times {
+	for dir, modTime := range s.times {
 		if !readModTime(dir).Equal(modTime) {
 			return true
 		}
@@ -50,22 +50,22 @@ func readModTime(dir string) time.Time {
 }
 
 // listFiles returns the paths of the journal files, and an error for each unreadable directory.
-func (f *dirScanner) listFiles(now time.Time) (files []string, errs []error) {
-	f.scanned, f.times = now, map[string]time.Time{}
+func (s *dirScanner) listFiles(now time.Time) (files []string, errs []error) {
+	s.scanned, s.times = now, map[string]time.Time{}
 	var machineDirs []string
-	for _, root := range f.roots {
-		names, err := f.readDir(root, &files)
+	for _, root := range s.roots {
+		names, err := s.readDir(root, &files)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, err)
 		}
 		machineDirs = append(machineDirs, names...)
 	}
-	own := func(dir string) bool { return filepath.Base(dir) == f.machine }
-	if f.machine != "" && slices.ContainsFunc(machineDirs, own) {
+	own := func(dir string) bool { return filepath.Base(dir) == s.machine }
+	if s.machine != "" && slices.ContainsFunc(machineDirs, own) {
 		machineDirs = slices.DeleteFunc(machineDirs, func(dir string) bool { return !own(dir) })
 	}
 	for _, dir := range machineDirs {
-		if _, err := f.readDir(dir, &files); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if _, err := s.readDir(dir, &files); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, err)
 		}
 	}
@@ -73,12 +73,12 @@ func (f *dirScanner) listFiles(now time.Time) (files []string, errs []error) {
 }
 
 // readDir adds the journal files in dir to files, and returns the machine directories.
-func (f *dirScanner) readDir(dir string, files *[]string) ([]string, error) {
+func (s *dirScanner) readDir(dir string, files *[]string) ([]string, error) {
 	modTime := readModTime(dir)
-	if f.scanned.Sub(modTime) < mtimeResolution {
+	if s.scanned.Sub(modTime) < mtimeResolution {
 		modTime = time.Unix(0, 1) // the next change may not show
 	}
-	f.times[dir] = modTime
+	s.times[dir] = modTime
 	list, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, fmt.Errorf("list journal files: %w", err)

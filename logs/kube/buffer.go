@@ -40,9 +40,9 @@ func newLineBuffer() *lineBuffer {
 }
 
 // addLine waits for space and adds a line. It copies the text.
-func (s *lineBuffer) addLine(ctx context.Context, l *containerLog, x logLine, number int64) error {
+func (lb *lineBuffer) addLine(ctx context.Context, l *containerLog, x logLine, number int64) error {
 	for {
-		emptied := s.tryAddLine(l, x, number)
+		emptied := lb.tryAddLine(l, x, number)
 		l.blocked.Store(emptied != nil)
 		if emptied == nil {
 			return nil
@@ -58,48 +58,48 @@ func (s *lineBuffer) addLine(ctx context.Context, l *containerLog, x logLine, nu
 
 // tryAddLine adds a line. If the buffer is full, it instead returns a channel that is closed when
 // there is space.
-func (s *lineBuffer) tryAddLine(l *containerLog, x logLine, number int64) (emptied <-chan struct{}) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	b := &s.filling
+func (lb *lineBuffer) tryAddLine(l *containerLog, x logLine, number int64) (emptied <-chan struct{}) {
+	lb.mu.Lock()
+	defer lb.mu.Unlock()
+	b := &lb.filling
 	if len(b.text) >= maxBufferBytes || len(b.lines) >= maxBufferBytes/32 {
-		return s.emptied
+		return lb.emptied
 	}
 	b.text = append(b.text, x.text...)
 	b.lines = append(b.lines, bufferedLine{lineID: x.lineID, log: l, number: number, end: len(b.text)})
 	l.countBuffered()
-	signal(s.ready)
+	signal(lb.ready)
 	if len(b.text) >= maxBufferBytes/2 {
-		signal(s.halfFull)
+		signal(lb.halfFull)
 	}
 	return nil
 }
 
 // nextBatch waits for lines and swaps them into b, reusing the old memory of b. It returns false
 // when ctx is done and the buffer is empty.
-func (s *lineBuffer) nextBatch(ctx context.Context, b *batch) bool {
+func (lb *lineBuffer) nextBatch(ctx context.Context, b *batch) bool {
 	idle := time.NewTimer(time.Second)
 	defer idle.Stop()
 	for {
 		select {
-		case <-s.ready:
+		case <-lb.ready:
 		case <-idle.C: // free the memory while idle
 			*b = batch{}
-			s.mu.Lock()
-			if len(s.filling.lines) == 0 {
-				s.filling = batch{}
+			lb.mu.Lock()
+			if len(lb.filling.lines) == 0 {
+				lb.filling = batch{}
 			}
-			s.mu.Unlock()
+			lb.mu.Unlock()
 			continue
 		case <-ctx.Done():
 		}
-		s.mu.Lock()
-		taken := s.filling
+		lb.mu.Lock()
+		taken := lb.filling
 		clear(b.lines) // do not keep removed logs alive
-		*b, s.filling = taken, batch{lines: b.lines[:0], text: b.text[:0]}
-		close(s.emptied)
-		s.emptied = make(chan struct{})
-		s.mu.Unlock()
+		*b, lb.filling = taken, batch{lines: b.lines[:0], text: b.text[:0]}
+		close(lb.emptied)
+		lb.emptied = make(chan struct{})
+		lb.mu.Unlock()
 		if len(b.lines) > 0 || ctx.Err() != nil {
 			return len(b.lines) > 0
 		}

@@ -56,11 +56,11 @@ func (l *containerLog) isCheckDue(now time.Time) bool {
 
 // checkStream cancels the stream if it fails to deliver the last line of the log. The follower then
 // requests the log again.
-func (c *readerGroup) checkStream(l *containerLog) {
+func (g *readerGroup) checkStream(l *containerLog) {
 	before := l.cursor()
-	f := follower{source: c.Source, api: c.api, log: l}
+	f := follower{source: g.Source, api: g.api, log: l}
 	var last lineID
-	_, err := f.scanLines(c.ctx, logRequest{last: true}, func(x logLine) error {
+	_, err := f.scanLines(g.ctx, logRequest{last: true}, func(x logLine) error {
 		if !x.stray {
 			last = x.lineID
 		}
@@ -71,7 +71,7 @@ func (c *readerGroup) checkStream(l *containerLog) {
 	}
 	select {
 	case <-time.After(idleTimeout): // the line may be in flight
-	case <-c.ctx.Done():
+	case <-g.ctx.Done():
 		return
 	}
 	l.cancelStaleStream(last, before.Last)

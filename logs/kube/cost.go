@@ -24,34 +24,34 @@ type lineRate struct {
 }
 
 // add counts a line. Clocks may be wrong, so a future timestamp counts as now.
-func (p *lineRate) add(at, now time.Time) {
+func (r *lineRate) add(at, now time.Time) {
 	if at.After(now) {
 		at = now
 	}
-	if p.first.IsZero() || at.Before(p.first) {
-		p.first = at
+	if r.first.IsZero() || at.Before(r.first) {
+		r.first = at
 	}
 	minute := at.Unix() / 60
-	if minute > p.latest+rateWindowMinutes {
-		p.minutes, p.latest = [rateWindowMinutes]uint32{}, minute
+	if minute > r.latest+rateWindowMinutes {
+		r.minutes, r.latest = [rateWindowMinutes]uint32{}, minute
 	}
-	for ; p.latest < minute; p.latest++ {
-		p.minutes[(p.latest+1)%rateWindowMinutes] = 0
+	for ; r.latest < minute; r.latest++ {
+		r.minutes[(r.latest+1)%rateWindowMinutes] = 0
 	}
-	if minute > p.latest-rateWindowMinutes {
-		p.minutes[minute%rateWindowMinutes]++
+	if minute > r.latest-rateWindowMinutes {
+		r.minutes[minute%rateWindowMinutes]++
 	}
 }
 
 // perSecond returns the recent rate in lines per second. since is when reading started.
-func (p *lineRate) perSecond(since, now time.Time) float64 {
+func (r *lineRate) perSecond(since, now time.Time) float64 {
 	from := now.Unix()/60 - rateWindowMinutes + 1 // the first minute that counts
 	lines := 0.0
-	for minute := max(from, p.latest-rateWindowMinutes+1); minute <= p.latest; minute++ {
-		lines += float64(p.minutes[minute%rateWindowMinutes])
+	for minute := max(from, r.latest-rateWindowMinutes+1); minute <= r.latest; minute++ {
+		lines += float64(r.minutes[minute%rateWindowMinutes])
 	}
-	if !p.first.IsZero() && p.first.Before(since) {
-		since = p.first
+	if !r.first.IsZero() && r.first.Before(since) {
+		since = r.first
 	}
 	if windowStart := time.Unix(from*60, 0); since.Before(windowStart) {
 		since = windowStart

@@ -138,12 +138,12 @@ type lineSequence struct {
 }
 
 // next returns the number of the next line.
-func (n *lineSequence) next(at int64) int64 {
-	if at != n.time {
-		*n = lineSequence{time: at}
+func (s *lineSequence) next(at int64) int64 {
+	if at != s.time {
+		*s = lineSequence{time: at}
 	}
-	n.run++
-	return at + int64(n.run) - 1
+	s.run++
+	return at + int64(s.run) - 1
 }
 
 // A duplicateFilter skips the lines at the start of a response that have already been read.
@@ -157,12 +157,12 @@ type duplicateFilter struct {
 var errCursorMismatch = errors.New("the log does not match the read position")
 
 // isNew reports whether the next line is new.
-func (s *duplicateFilter) isNew(id lineID) (bool, error) {
-	if s.seen == s.cursor.Taken {
+func (f *duplicateFilter) isNew(id lineID) (bool, error) {
+	if f.seen == f.cursor.Taken {
 		return true, nil
 	}
-	s.seen++
-	if s.seen == 1 && id != s.cursor.First || s.seen == s.cursor.Taken && id != s.cursor.Last {
+	f.seen++
+	if f.seen == 1 && id != f.cursor.First || f.seen == f.cursor.Taken && id != f.cursor.Last {
 		return false, errCursorMismatch
 	}
 	return false, nil

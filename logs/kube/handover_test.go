@@ -196,14 +196,14 @@ type nodeSink struct {
 	node  *node
 }
 
-func (h nodeSink) Append(ctx context.Context, list []logs.Entry) error {
-	h.fleet.mu.Lock()
-	dead := h.node.dead
-	h.fleet.mu.Unlock()
+func (s nodeSink) Append(ctx context.Context, list []logs.Entry) error {
+	s.fleet.mu.Lock()
+	dead := s.node.dead
+	s.fleet.mu.Unlock()
 	if dead {
 		return errors.New("dead")
 	}
-	return h.fleet.sink.Append(ctx, list)
+	return s.fleet.sink.Append(ctx, list)
 }
 
 // kill stops a node without a handover. The others detect it after a delay.

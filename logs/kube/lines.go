@@ -94,8 +94,8 @@ type timestampParser struct {
 
 // parse returns the timestamp at the start of text in Unix ns, and its length including the
 // trailing space. It returns 0, 0 if there is none.
-func (s *timestampParser) parse(text []byte) (at int64, size int) {
-	const date, fraction = len(s.text), len("2006-01-02T15:04:05.123456789")
+func (p *timestampParser) parse(text []byte) (at int64, size int) {
+	const date, fraction = len(p.text), len("2006-01-02T15:04:05.123456789")
 	size = fraction + 2
 	if len(text) > fraction && text[fraction] != 'Z' {
 		size = maxTimestampLen
@@ -111,17 +111,17 @@ func (s *timestampParser) parse(text []byte) (at int64, size int) {
 		ns = ns*10 + int64(c-'0')
 	}
 	zone := text[fraction : size-1]
-	if string(s.text[:]) != string(text[:date]) || string(s.zone[:len(zone)]) != string(zone) {
+	if string(p.text[:]) != string(text[:date]) || string(p.zone[:len(zone)]) != string(zone) {
 		t, err := time.Parse(time.RFC3339, string(text[:date])+string(zone))
 		if err != nil || t.Year() < 1970 || t.Year() > 2261 { // the range of int64 nanoseconds
 			return 0, 0
 		}
-		copy(s.text[:], text)
-		copy(s.zone[:], zone)
-		s.second = t.UnixNano()
+		copy(p.text[:], text)
+		copy(p.zone[:], zone)
+		p.second = t.UnixNano()
 	}
-	if s.second == 0 && ns == 0 {
+	if p.second == 0 && ns == 0 {
 		ns = 1 // a lineID needs a non-zero timestamp
 	}
-	return s.second + ns, size
+	return p.second + ns, size
 }

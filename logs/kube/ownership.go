@@ -71,51 +71,51 @@ func (s *Source) setTargets(set Settings) {
 
 // assignReaders starts and stops readers as the View requires. It returns the time until its next call,
 // and a channel that is closed when the View changes.
-func (c *readerGroup) assignReaders(set Settings) (next time.Duration, viewChanged <-chan struct{}) {
+func (g *readerGroup) assignReaders(set Settings) (next time.Duration, viewChanged <-chan struct{}) {
 	if !set.Lease.Use(time.Now()) { // this process was suspended, and its View is out of date
 		return 20 * time.Millisecond, nil
 	}
 	view, viewChanged := set.View.Get()
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	now := time.Now().Round(0)
-	c.table.Turn(now, view, viewChanged != c.viewChanged)
-	c.viewChanged = viewChanged
+	g.table.Turn(now, view, viewChanged != g.viewChanged)
+	g.viewChanged = viewChanged
 	owned := 0
-	for id := range c.table.Owned {
-		x := c.sharedLogs[id]
+	for id := range g.table.Owned {
+		x := g.sharedLogs[id]
 		if x == nil {
-			position, _ := c.list.positions.Find(id)
-			x = &sharedLog{log: newLog(c.list.build(position))}
-			c.sharedLogs[id] = x
+			position, _ := g.list.positions.Find(id)
+			x = &sharedLog{log: newLog(g.list.build(position))}
+			g.sharedLogs[id] = x
 		}
 		if owned++; x.stop != nil && x.log.isCheckDue(now) {
-			c.wg.Go(func() { c.checkStream(x.log) })
+			g.wg.Go(func() { g.checkStream(x.log) })
 		}
 	}
-	c.api.scaleRateLimit(owned) // first, because a request keeps the rate limit under which it began to wait
-	c.applyActionsLocked(set)
-	maps.DeleteFunc(c.sharedLogs, func(id uint64, _ *sharedLog) bool { return !c.table.Contains(id) })
-	if at := c.table.Next(); !at.IsZero() {
+	g.api.scaleRateLimit(owned) // first, because a request keeps the rate limit under which it began to wait
+	g.applyActionsLocked(set)
+	maps.DeleteFunc(g.sharedLogs, func(id uint64, _ *sharedLog) bool { return !g.table.Contains(id) })
+	if at := g.table.Next(); !at.IsZero() {
 		return min(at.Sub(now), time.Second), viewChanged
 	}
 	return time.Second, viewChanged
 }
 
 // handOver stops all readers permanently. Each sends its cursor to the next owner of its log.
-func (c *readerGroup) handOver(set Settings) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.table.Close(time.Now().Round(0))
-	c.applyActionsLocked(set)
+func (g *readerGroup) handOver(set Settings) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.table.Close(time.Now().Round(0))
+	g.applyActionsLocked(set)
 }
 
 // applyActionsLocked performs the pending actions of the table. The caller must hold mu.
-func (c *readerGroup) applyActionsLocked(set Settings) {
-	for _, a := range c.table.TakeActions() {
-		switch x := c.sharedLogs[a.ID]; {
+func (g *readerGroup) applyActionsLocked(set Settings) {
+	for _, a := range g.table.TakeActions() {
+		switch x := g.sharedLogs[a.ID]; {
 		case !a.IsStop:
-			c.startReaderLocked(x, a.State, set)
+			g.startReaderLocked(x, a.State, set)
 		case x != nil && x.stop != nil:
 			x.stop()
 		}
@@ -123,43 +123,43 @@ func (c *readerGroup) applyActionsLocked(set Settings) {
 }
 
 // startReaderLocked starts reading a log at a cursor. The caller must hold mu.
-func (c *readerGroup) startReaderLocked(x *sharedLog, at Cursor, set Settings) {
+func (g *readerGroup) startReaderLocked(x *sharedLog, at Cursor, set Settings) {
 	if (at == Cursor{}) && set.FromEnd {
-		at.Since = c.created.Unix()
+		at.Since = g.created.Unix()
 	}
 	x.log.markStarted(at)
-	ctx, cancel := context.WithCancel(c.ctx)
+	ctx, cancel := context.WithCancel(g.ctx)
 	x.stop, x.checkpoint = cancel, Cursor{}
-	c.wg.Go(func() {
-		gone := c.followLog(ctx, c.api, x.log)
+	g.wg.Go(func() {
+		gone := g.followLog(ctx, g.api, x.log)
 		cancel()
-		c.finishReader(x, gone)
+		g.finishReader(x, gone)
 	})
 }
 
 // finishReader saves the last cursor of a reader and passes it to the table. It first waits for
 // the sink, but not for as long as a new owner waits for the cursor.
-func (c *readerGroup) finishReader(x *sharedLog, gone bool) {
-	limit, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), ownership.LogPolicy().Timeout-2*time.Second)
+func (g *readerGroup) finishReader(x *sharedLog, gone bool) {
+	limit, cancel := context.WithTimeout(context.WithoutCancel(g.ctx), ownership.LogPolicy().Timeout-2*time.Second)
 	defer cancel()
 	_ = x.log.awaitSink(limit)
-	if c.ctx.Err() == nil {
+	if g.ctx.Err() == nil {
 		_ = x.log.awaitRelease(limit)
 	} else { // later stages are stopping too, and leave their held lines to the next owner
 		x.log.origin.Close()
 	}
 	id, at := x.log.target.Load().id, x.log.safeCursor()
 	if gone {
-		c.reportSaveError(c.positions.Drop(id))
+		g.reportSaveError(g.positions.Drop(id))
 	} else {
-		c.savePosition(x.log)
+		g.savePosition(x.log)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	x.stop = nil
 	x.log.markStopped()
-	c.table.Stopped(id, at)
-	signal(c.wake)
+	g.table.Stopped(id, at)
+	signal(g.wake)
 }
 
 // ReceiveMessage handles messages from another node's source of the same name. It returns at once.

@@ -92,11 +92,11 @@ func TestOldFilesAreLeftOut(t *testing.T) {
 // A deniedFS has a directory that this user may not enter.
 type deniedFS struct{ fs.FS }
 
-func (c deniedFS) Open(name string) (fs.File, error) {
+func (s deniedFS) Open(name string) (fs.File, error) {
 	if strings.HasPrefix(name, "closed") {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrPermission}
 	}
-	return c.FS.Open(name)
+	return s.FS.Open(name)
 }
 
 func TestUnreadableDirectoriesAreReported(t *testing.T) {

@@ -74,24 +74,24 @@ func (w *workspace) commitCounts() {
 	*t = lineCounts{steps: t.steps, results: t.results[:0]}
 }
 
-// computeCounts fills t.results, and returns the total.
-func (t *lineCounts) computeCounts(steps []step) accounting.Counts {
-	total, lines := t.outside, int64(0)
+// computeCounts fills l.results, and returns the total.
+func (l *lineCounts) computeCounts(steps []step) accounting.Counts {
+	total, lines := l.outside, int64(0)
 	for i := range steps {
-		s := &t.steps[i]
+		s := &l.steps[i]
 		in := lines + s.entered + s.rejoined
 		lines = in - s.consumed - s.dropped
 		c := accounting.Counts{Dropped: s.dropped, Held: s.held, Errors: s.errors}
 		total = total.Plus(c)
-		c = completeCounts(c, in, lines+t.steps[i+1].entered)
+		c = completeCounts(c, in, lines+l.steps[i+1].entered)
 		c.Held += s.adopted
-		t.results = append(t.results, c)
+		l.results = append(l.results, c)
 		if after := steps[i].after; after > i+1 {
-			t.steps[after].rejoined += lines - s.matched
+			l.steps[after].rejoined += lines - s.matched
 			lines = s.matched
 		}
 	}
-	return completeCounts(total, t.steps[0].entered, t.forwarded)
+	return completeCounts(total, l.steps[0].entered, l.forwarded)
 }
 
 // completeCounts attributes the lines that c does not explain to joining or splitting.

@@ -6,9 +6,9 @@ import (
 )
 
 // sortedBlocks returns the blocks of the partition, oldest first.
-func (s *partition) sortedBlocks() []*block {
-	out := make([]*block, 0, len(s.blocks))
-	for _, b := range s.blocks {
+func (p *partition) sortedBlocks() []*block {
+	out := make([]*block, 0, len(p.blocks))
+	for _, b := range p.blocks {
 		out = append(out, b)
 	}
 	slices.SortFunc(out, func(a, b *block) int { return cmp.Compare(a.seq, b.seq) })

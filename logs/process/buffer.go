@@ -62,17 +62,17 @@ func newBlockBuffer() *blockBuffer {
 }
 
 // isEmpty reports whether there are no blocks and no locked partitions.
-func (s *blockBuffer) isEmpty() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.partitions) == 0
+func (bb *blockBuffer) isEmpty() bool {
+	bb.mu.Lock()
+	defer bb.mu.Unlock()
+	return len(bb.partitions) == 0
 }
 
 // lockPartitions locks the partitions for all keys of want and stores them in want. It never holds
 // some of them while it waits for others.
-func (s *blockBuffer) lockPartitions(ctx context.Context, want map[partitionKey]*partition, busy chan struct{}) error {
+func (bb *blockBuffer) lockPartitions(ctx context.Context, want map[partitionKey]*partition, busy chan struct{}) error {
 	for {
-		wait := s.tryLockPartitions(want, busy)
+		wait := bb.tryLockPartitions(want, busy)
 		if wait == nil {
 			return nil
 		}
@@ -86,34 +86,34 @@ func (s *blockBuffer) lockPartitions(ctx context.Context, want map[partitionKey]
 
 // tryLockPartitions locks all of want and returns nil, or locks none and returns the busy channel
 // of a partition that is already locked.
-func (s *blockBuffer) tryLockPartitions(want map[partitionKey]*partition, busy chan struct{}) chan struct{} {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (bb *blockBuffer) tryLockPartitions(want map[partitionKey]*partition, busy chan struct{}) chan struct{} {
+	bb.mu.Lock()
+	defer bb.mu.Unlock()
 	for p := range want {
-		if part := s.partitions[p]; part != nil && part.busy != nil {
+		if part := bb.partitions[p]; part != nil && part.busy != nil {
 			return part.busy
 		}
 	}
 	for p := range want {
-		if s.partitions[p] == nil {
-			s.partitions[p] = &partition{}
+		if bb.partitions[p] == nil {
+			bb.partitions[p] = &partition{}
 		}
-		s.partitions[p].busy = busy
-		want[p] = s.partitions[p]
+		bb.partitions[p].busy = busy
+		want[p] = bb.partitions[p]
 	}
 	return nil
 }
 
 // unlockPartitions unlocks partitions and deletes the empty ones.
-func (s *blockBuffer) unlockPartitions(partitions map[partitionKey]*partition, busy chan struct{}) {
-	s.mu.Lock()
+func (bb *blockBuffer) unlockPartitions(partitions map[partitionKey]*partition, busy chan struct{}) {
+	bb.mu.Lock()
 	for p, part := range partitions {
 		part.busy = nil
 		if len(part.blocks) == 0 {
-			delete(s.partitions, p)
+			delete(bb.partitions, p)
 		}
 	}
-	s.mu.Unlock()
+	bb.mu.Unlock()
 	close(busy)
 }
 
@@ -139,15 +139,15 @@ type block struct {
 // may exist but be unread, so the block waits. Other readers do not report lag. For them only idle
 // time counts, because the rest may be queued behind the lines being processed. Both extensions are
 // bounded.
-func (s *blockBuffer) isExpired(b *block, now time.Time) bool {
+func (bb *blockBuffer) isExpired(b *block, now time.Time) bool {
 	waited := now.Sub(b.updated)
 	switch {
-	case b.partial && b.seq <= s.flushSeq.Load():
+	case b.partial && b.seq <= bb.flushSeq.Load():
 		return true
 	case b.first.entry.Origin.Lags():
 		return waited >= 10*b.wait+maxReaderLag
 	}
-	return time.Duration(s.idleClock.Load()-b.idleClock) >= b.wait || waited >= 10*b.wait+time.Second
+	return time.Duration(bb.idleClock.Load()-b.idleClock) >= b.wait || waited >= 10*b.wait+time.Second
 }
 
 // maxReaderLag is how long a block waits for a lagging reader. It exceeds the time of one pass over
@@ -155,34 +155,34 @@ func (s *blockBuffer) isExpired(b *block, now time.Time) bool {
 const maxReaderLag = 10 * time.Minute
 
 // putBlock adds b to a partition and wakes Run.
-func (s *blockBuffer) putBlock(part *partition, key blockKey, b *block) {
+func (bb *blockBuffer) putBlock(part *partition, key blockKey, b *block) {
 	if part.blocks == nil {
 		part.blocks = map[blockKey]*block{}
 	}
 	part.blocks[key] = b
-	s.bytes.Add(int64(len(b.text)))
-	if b.partial && b.seq > s.flushSeq.Load() {
-		s.numPartial.Add(1)
+	bb.bytes.Add(int64(len(b.text)))
+	if b.partial && b.seq > bb.flushSeq.Load() {
+		bb.numPartial.Add(1)
 	}
-	if !s.awake.Load() {
+	if !bb.awake.Load() {
 		select {
-		case s.wake <- struct{}{}:
+		case bb.wake <- struct{}{}:
 		default:
 		}
 	}
 }
 
-func (s *partition) hasBlock(b *block) bool { return s.blocks[blockKeyOf(b.joiner, &b.first)] == b }
+func (p *partition) hasBlock(b *block) bool { return p.blocks[blockKeyOf(b.joiner, &b.first)] == b }
 
 // removeBlock removes b from a partition, if it is there.
-func (s *blockBuffer) removeBlock(part *partition, b *block) {
+func (bb *blockBuffer) removeBlock(part *partition, b *block) {
 	if !part.hasBlock(b) {
 		return
 	}
 	delete(part.blocks, blockKeyOf(b.joiner, &b.first))
-	s.bytes.Add(-int64(len(b.text)))
-	if b.partial && b.seq > s.flushSeq.Load() {
-		s.numPartial.Add(-1)
+	bb.bytes.Add(-int64(len(b.text)))
+	if b.partial && b.seq > bb.flushSeq.Load() {
+		bb.numPartial.Add(-1)
 	}
 }
 

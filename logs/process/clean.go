@@ -90,16 +90,16 @@ type Luhn struct {
 	SkipRegex   string // matching text is not redacted
 }
 
-func (s Luhn) declareValues(n *valueUsage) {
-	if s.Source != "" {
-		n.markRead(s.Source)
+func (l Luhn) declareValues(n *valueUsage) {
+	if l.Source != "" {
+		n.markRead(l.Source)
 	}
 }
 
-func (s Luhn) compile(b *builder) error {
-	d := &luhnStage{source: b.findSourceSlot(s.Source), replacement: s.Replacement, minLength: s.MinLength, delimiters: s.Delimiters}
-	if s.SkipRegex != "" {
-		re, err := regex.Compile(s.SkipRegex)
+func (l Luhn) compile(b *builder) error {
+	d := &luhnStage{source: b.findSourceSlot(l.Source), replacement: l.Replacement, minLength: l.MinLength, delimiters: l.Delimiters}
+	if l.SkipRegex != "" {
+		re, err := regex.Compile(l.SkipRegex)
 		if err != nil {
 			return fmt.Errorf("skip_regex: %w", err)
 		}
@@ -120,27 +120,27 @@ type luhnStage struct {
 	skip        *regex.Regexp // may be nil
 }
 
-func (f *luhnStage) processLine(l *line) verdict {
-	t, ok := l.getText(f.source)
+func (s *luhnStage) processLine(l *line) verdict {
+	t, ok := l.getText(s.source)
 	if !ok {
 		return nextStep
 	}
 	out := l.w.scratch[:0]
 	rest := t
-	if f.skip != nil {
-		for _, at := range f.skip.All(t) {
+	if s.skip != nil {
+		for _, at := range s.skip.All(t) {
 			done := len(t) - len(rest)
-			out = append(f.redactCards(out, t[done:at[0]]), t[at[0]:at[1]]...)
+			out = append(s.redactCards(out, t[done:at[0]]), t[at[0]:at[1]]...)
 			rest = t[at[1]:]
 		}
 	}
-	out = f.redactCards(out, rest)
+	out = s.redactCards(out, rest)
 	l.w.scratch = out
-	if bytes.Equal(out, t) && f.source == lineSlot {
+	if bytes.Equal(out, t) && s.source == lineSlot {
 		return nextStep
 	}
 	clean := l.w.copyText(out)
-	l.setText(f.source, clean)
+	l.setText(s.source, clean)
 	l.entry.Line = clean
 	return nextStep
 }
@@ -148,18 +148,18 @@ func (f *luhnStage) processLine(l *line) verdict {
 const maxCardDigits = 19
 
 // redactCards appends text to dst with its card numbers replaced.
-func (f *luhnStage) redactCards(dst, text []byte) []byte {
+func (s *luhnStage) redactCards(dst, text []byte) []byte {
 	for i := 0; i < len(text); {
 		if text[i]-'0' >= 10 {
 			dst = append(dst, text[i])
 			i++
 			continue
 		}
-		end := f.findDigitsEnd(text, i)
+		end := s.findDigitsEnd(text, i)
 		for i < end {
-			card := f.cardNumberLen(text[i:end])
+			card := s.cardNumberLen(text[i:end])
 			if card > 0 {
-				dst = append(dst, f.replacement...)
+				dst = append(dst, s.replacement...)
 				i += card
 				continue
 			}
@@ -175,12 +175,12 @@ func (f *luhnStage) redactCards(dst, text []byte) []byte {
 
 // findDigitsEnd returns the end of the run of digits that starts at i. Single delimiters are
 // allowed between digits.
-func (f *luhnStage) findDigitsEnd(text []byte, i int) int {
+func (s *luhnStage) findDigitsEnd(text []byte, i int) int {
 	for i++; i < len(text); i++ {
 		if text[i]-'0' < 10 {
 			continue
 		}
-		if strings.IndexByte(f.delimiters, text[i]) < 0 || i+1 == len(text) || text[i+1]-'0' >= 10 {
+		if strings.IndexByte(s.delimiters, text[i]) < 0 || i+1 == len(text) || text[i+1]-'0' >= 10 {
 			break
 		}
 	}
@@ -189,7 +189,7 @@ func (f *luhnStage) findDigitsEnd(text []byte, i int) int {
 
 // cardNumberLen returns the length of the longest card number at the start of run, or 0 if there is
 // none. A card number must end at the end of a group of digits.
-func (f *luhnStage) cardNumberLen(run []byte) (length int) {
+func (s *luhnStage) cardNumberLen(run []byte) (length int) {
 	var odd, even, digits int // sums with every second digit doubled, from either side
 	for i, c := range run {
 		if c-'0' >= 10 {
@@ -201,7 +201,7 @@ func (f *luhnStage) cardNumberLen(run []byte) (length int) {
 		odd, even = even+d, odd+double
 		digits++
 		last := i+1 == len(run) || run[i+1]-'0' >= 10
-		if last && digits >= f.minLength && digits <= max(maxCardDigits, f.minLength) && odd%10 == 0 {
+		if last && digits >= s.minLength && digits <= max(maxCardDigits, s.minLength) && odd%10 == 0 {
 			length = i + 1
 		}
 	}
@@ -220,7 +220,7 @@ type TruncateRule struct {
 	SourceType string   // line, label, structured_metadata or extracted
 }
 
-func (s Truncate) declareValues(n *valueUsage) { n.markWritten(truncatedValue) }
+func (t Truncate) declareValues(n *valueUsage) { n.markWritten(truncatedValue) }
 
 // truncatedValue names the value that lists the truncated source types.
 const truncatedValue = "truncated"

@@ -20,18 +20,18 @@ type CRI struct {
 	MaxPartialLineSizeTruncate bool
 }
 
-func (s CRI) declareValues(n *valueUsage) { n.markWritten("flags", "stream", "content", "time") }
+func (i CRI) declareValues(n *valueUsage) { n.markWritten("flags", "stream", "content", "time") }
 
-func (s CRI) compile(b *builder) error {
-	if s.MaxPartialLines <= 0 {
+func (i CRI) compile(b *builder) error {
+	if i.MaxPartialLines <= 0 {
 		return errors.New("max_partial_lines must be greater than 0: it is the number of incomplete lines that may be buffered")
 	}
 	d := &criStage{
 		flags: b.findSlot("flags"), stream: b.findSlot("stream"), content: b.findSlot("content"), time: b.findSlot("time"),
-		relabeler: b.registerRelabeler(), maxPartial: int64(s.MaxPartialLines), joiner: b.registerJoiner("cri"),
+		relabeler: b.registerRelabeler(), maxPartial: int64(i.MaxPartialLines), joiner: b.registerJoiner("cri"),
 	}
-	if s.MaxPartialLineSizeTruncate {
-		d.limit = int(min(s.MaxPartialLineSize, maxBlockBytes))
+	if i.MaxPartialLineSizeTruncate {
+		d.limit = int(min(i.MaxPartialLineSize, maxBlockBytes))
 	}
 	if b.p != nil {
 		d.truncations = b.p.metrics.criTruncated

@@ -15,15 +15,15 @@ type stageRef struct {
 }
 
 // childPath returns the path of the n-th nested stage.
-func (p stageRef) childPath(n int) string {
-	if p.path == "" {
+func (r stageRef) childPath(n int) string {
+	if r.path == "" {
 		return strconv.Itoa(n)
 	}
-	return p.path + "." + strconv.Itoa(n)
+	return r.path + "." + strconv.Itoa(n)
 }
 
 // String returns the path and the name, as in "2 stage.labels".
-func (p stageRef) String() string { return p.path + " stage." + Name(p.stage) }
+func (r stageRef) String() string { return r.path + " stage." + Name(r.stage) }
 
 // Name returns the name that a stage has in the configuration.
 func Name(s Stage) string {

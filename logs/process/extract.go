@@ -19,24 +19,24 @@ type Regex struct {
 	Labels     bool   // the groups become labels as well
 }
 
-func (s Regex) declareValues(n *valueUsage) {
-	if s.Source != "" {
-		n.markRead(s.Source)
+func (r Regex) declareValues(n *valueUsage) {
+	if r.Source != "" {
+		n.markRead(r.Source)
 	}
-	if re, err := regex.Compile(s.Expression); err == nil {
+	if re, err := regex.Compile(r.Expression); err == nil {
 		n.markWritten(re.Names()...)
 	}
 }
 
-func (s Regex) compile(b *builder) error {
-	if s.Expression == "" {
+func (r Regex) compile(b *builder) error {
+	if r.Expression == "" {
 		return errors.New(`expression is empty: write one with named groups, such as "(?P<level>\\w+)"`)
 	}
-	re, err := regex.Compile(s.Expression)
+	re, err := regex.Compile(r.Expression)
 	if err != nil {
 		return fmt.Errorf("expression: %w", err)
 	}
-	d := &regexStage{source: b.findSourceSlot(s.Source), expr: re}
+	d := &regexStage{source: b.findSourceSlot(r.Source), expr: re}
 	groups := captureGroups{}
 	for i, name := range re.Names() {
 		if name != "" {
@@ -44,10 +44,10 @@ func (s Regex) compile(b *builder) error {
 		}
 	}
 	if len(groups.list) == 0 {
-		b.warn("stage.regex has no named group, so it extracts no values; name one, such as (?P<level>\\w+)", "expression", s.Expression)
+		b.warn("stage.regex has no named group, so it extracts no values; name one, such as (?P<level>\\w+)", "expression", r.Expression)
 		return nil
 	}
-	if s.Labels {
+	if r.Labels {
 		if err := checkLabels(groups.labelNames()); err != nil {
 			return err
 		}
@@ -112,12 +112,12 @@ type regexStage struct {
 	groups captureGroups
 }
 
-func (f *regexStage) processLine(l *line) verdict {
-	t, ok := l.getText(f.source)
+func (s *regexStage) processLine(l *line) verdict {
+	t, ok := l.getText(s.source)
 	if !ok {
 		return nextStep
 	}
-	at := f.expr.Find(t)
+	at := s.expr.Find(t)
 	if at == nil {
 		return nextStep
 	}
@@ -130,7 +130,7 @@ func (f *regexStage) processLine(l *line) verdict {
 		captures = append(captures, capture)
 	}
 	l.w.captures = captures
-	f.groups.applyCaptures(l, captures)
+	s.groups.applyCaptures(l, captures)
 	return nextStep
 }
 
@@ -176,16 +176,16 @@ type patternStage struct {
 	found   []captureGroups // found[n-1] applies when n values were captured
 }
 
-func (f *patternStage) processLine(l *line) verdict {
-	t, ok := l.getText(f.source)
+func (s *patternStage) processLine(l *line) verdict {
+	t, ok := l.getText(s.source)
 	if !ok {
 		return nextStep
 	}
-	for len(l.w.captures) < len(f.found) {
+	for len(l.w.captures) < len(s.found) {
 		l.w.captures = append(l.w.captures, nil)
 	}
-	if n := f.pattern.Find(t, l.w.captures[:len(f.found)]); n > 0 {
-		f.found[n-1].applyCaptures(l, l.w.captures)
+	if n := s.pattern.Find(t, l.w.captures[:len(s.found)]); n > 0 {
+		s.found[n-1].applyCaptures(l, l.w.captures)
 	}
 	return nextStep
 }
@@ -197,33 +197,33 @@ type Logfmt struct {
 	Source  string            // "": the line
 }
 
-func (s Logfmt) declareValues(n *valueUsage) {
-	n.markWritten(sortedKeys(s.Mapping)...)
-	if s.Source != "" {
-		n.markRead(s.Source)
+func (l Logfmt) declareValues(n *valueUsage) {
+	n.markWritten(sortedKeys(l.Mapping)...)
+	if l.Source != "" {
+		n.markRead(l.Source)
 	}
 }
 
-func (s Logfmt) compile(b *builder) error {
-	if len(s.Mapping) == 0 && s.Regex == "" {
+func (l Logfmt) compile(b *builder) error {
+	if len(l.Mapping) == 0 && l.Regex == "" {
 		return errors.New(`mapping is empty: name the fields to find, such as {level = ""}, or set regex`)
 	}
-	d := &logfmtStage{source: b.findSourceSlot(s.Source)}
-	for _, name := range sortedKeys(s.Mapping) {
+	d := &logfmtStage{source: b.findSourceSlot(l.Source)}
+	for _, name := range sortedKeys(l.Mapping) {
 		if slot := b.findSlot(name); slot != noSlot {
-			d.fields = append(d.fields, logfmtField{[]byte(orDefault(s.Mapping[name], name)), slot})
+			d.fields = append(d.fields, logfmtField{[]byte(orDefault(l.Mapping[name], name)), slot})
 		}
 	}
-	if s.Regex != "" {
-		re, err := regex.Compile(s.Regex)
+	if l.Regex != "" {
+		re, err := regex.Compile(l.Regex)
 		if err != nil {
-			return fmt.Errorf("regex %q: %w", s.Regex, err)
+			return fmt.Errorf("regex %q: %w", l.Regex, err)
 		}
 		if b.readsAll {
 			d.nameRegex = re
 		} else {
 			for slot, name := range b.values {
-				if _, mapped := s.Mapping[name]; !mapped && re.MatchString(name) {
+				if _, mapped := l.Mapping[name]; !mapped && re.MatchString(name) {
 					d.fields = append(d.fields, logfmtField{[]byte(name), slot})
 				}
 			}
@@ -245,9 +245,9 @@ type logfmtField struct {
 	slot int
 }
 
-func (r *logfmtStage) processLine(l *line) verdict {
-	t, ok := l.getText(r.source)
-	if !ok || len(r.fields) == 0 && r.nameRegex == nil {
+func (ls *logfmtStage) processLine(l *line) verdict {
+	t, ok := l.getText(ls.source)
+	if !ok || len(ls.fields) == 0 && ls.nameRegex == nil {
 		return nextStep
 	}
 	for s := logfmt.Scan(t); ; {
@@ -255,12 +255,12 @@ func (r *logfmtStage) processLine(l *line) verdict {
 		if !ok {
 			return nextStep
 		}
-		for i := range r.fields {
-			if string(r.fields[i].key) == string(p.Key) {
-				l.vals[r.fields[i].slot] = l.w.decodeLogfmtValue(p)
+		for i := range ls.fields {
+			if string(ls.fields[i].key) == string(p.Key) {
+				l.vals[ls.fields[i].slot] = l.w.decodeLogfmtValue(p)
 			}
 		}
-		if r.nameRegex != nil && r.nameRegex.Match(p.Key) {
+		if ls.nameRegex != nil && ls.nameRegex.Match(p.Key) {
 			l.setNamed(p.Key, l.w.decodeLogfmtValue(p))
 		}
 	}

@@ -135,32 +135,32 @@ type Match struct {
 	Stages   []Stage
 }
 
-func (s Match) declareValues(n *valueUsage) {
-	for _, inner := range s.Stages {
+func (m Match) declareValues(n *valueUsage) {
+	for _, inner := range m.Stages {
 		inner.declareValues(n)
 	}
 }
 
-func (s Match) compile(b *builder) error {
-	if s.Selector == "" {
+func (m Match) compile(b *builder) error {
+	if m.Selector == "" {
 		return errors.New(`selector is empty: name the labels of the lines to match, such as "{job=\"shop\"}"`)
 	}
-	sel, err := selector.Parse(s.Selector)
+	sel, err := selector.Parse(m.Selector)
 	if err != nil {
 		return fmt.Errorf("selector: %w", err)
 	}
-	d := &matchStage{dropCounter: b.newDropCounter(s.Reason), sel: sel, step: len(b.steps), index: b.numSelectors, drops: s.Action == "drop"}
+	d := &matchStage{dropCounter: b.newDropCounter(m.Reason), sel: sel, step: len(b.steps), index: b.numSelectors, drops: m.Action == "drop"}
 	switch {
-	case s.Action != "keep" && s.Action != "drop":
-		return fmt.Errorf("action %q is unknown: use keep or drop", s.Action)
-	case d.drops && len(s.Stages) > 0:
+	case m.Action != "keep" && m.Action != "drop":
+		return fmt.Errorf("action %q is unknown: use keep or drop", m.Action)
+	case d.drops && len(m.Stages) > 0:
 		return errors.New(`action "drop" takes no stages: matching lines are dropped`)
-	case !d.drops && len(s.Stages) == 0:
+	case !d.drops && len(m.Stages) == 0:
 		return errors.New(`there are no stages for the lines that match: write some, or set action = "drop"`)
 	}
 	b.numSelectors++
 	at := b.addStep(d)
-	if err := b.compileStages(s.Stages); err != nil {
+	if err := b.compileStages(m.Stages); err != nil {
 		return err
 	}
 	b.steps[at].after = len(b.steps)

@@ -57,24 +57,24 @@ func recordPaths(dbType string) ([]map[string][]any, error) {
 	return nil, fmt.Errorf("db_type %q is unknown: use city, country or asn", dbType)
 }
 
-func (s GeoIP) declareValues(n *valueUsage) {
-	n.markRead(s.Source)
-	n.markWritten(sortedKeys(s.CustomLookups)...)
-	paths, _ := recordPaths(s.DBType)
+func (p GeoIP) declareValues(n *valueUsage) {
+	n.markRead(p.Source)
+	n.markWritten(sortedKeys(p.CustomLookups)...)
+	paths, _ := recordPaths(p.DBType)
 	for _, byName := range paths {
 		n.markWritten(sortedKeys(byName)...)
 	}
 }
 
-func (s GeoIP) compile(b *builder) error {
-	if s.DB == "" || s.Source == "" {
+func (p GeoIP) compile(b *builder) error {
+	if p.DB == "" || p.Source == "" {
 		return errors.New("db and source must not be empty: name the file of the database, and the value that has the address")
 	}
-	paths, err := recordPaths(s.DBType)
+	paths, err := recordPaths(p.DBType)
 	if err != nil {
 		return err
 	}
-	d := &geoIPStage{source: b.findSlot(s.Source)}
+	d := &geoIPStage{source: b.findSlot(p.Source)}
 	for _, byName := range paths {
 		for _, name := range sortedKeys(byName) {
 			if slot := b.findSlot(name); slot != noSlot {
@@ -82,10 +82,10 @@ func (s GeoIP) compile(b *builder) error {
 			}
 		}
 	}
-	for _, name := range sortedKeys(s.CustomLookups) {
-		expr, err := api.Compile(orDefault(s.CustomLookups[name], name))
+	for _, name := range sortedKeys(p.CustomLookups) {
+		expr, err := api.Compile(orDefault(p.CustomLookups[name], name))
 		if err != nil {
-			return fmt.Errorf("custom_lookups: expression %q for %s is not JMESPath: %w", s.CustomLookups[name], name, err)
+			return fmt.Errorf("custom_lookups: expression %q for %s is not JMESPath: %w", p.CustomLookups[name], name, err)
 		}
 		if slot := b.findSlot(name); slot != noSlot {
 			d.custom = append(d.custom, computedField{slot, expr})
@@ -93,7 +93,7 @@ func (s GeoIP) compile(b *builder) error {
 	}
 	if b.p != nil {
 		d.db = getSharedState(b, func() (db *maxminddb.Reader) {
-			db, err = maxminddb.Open(s.DB)
+			db, err = maxminddb.Open(p.DB)
 			return db
 		})
 		if err != nil {

@@ -71,7 +71,7 @@ type computedField struct {
 }
 
 // addExpression registers an expression whose result becomes the named value.
-func (r *jsonStage) addExpression(b *builder, name, expr string) error {
+func (s *jsonStage) addExpression(b *builder, name, expr string) error {
 	slot := b.findSlot(name)
 	tree, err := parsing.NewParser().Parse(orDefault(expr, name))
 	path, simple := toFieldPath(tree)
@@ -85,24 +85,24 @@ func (r *jsonStage) addExpression(b *builder, name, expr string) error {
 		return nil
 	}
 	if simple {
-		at := r.paths.Add(path...)
+		at := s.paths.Add(path...)
 		f := jsonField{slot, at, at}
 		if expr == "" { // a name such as log.level is a path, but may also be a literal key
-			f.fallback = r.paths.Add(name)
+			f.fallback = s.paths.Add(name)
 		}
-		r.simple = append(r.simple, f)
+		s.simple = append(s.simple, f)
 		return nil
 	}
 	compiled, err := api.Compile(expr)
 	if err != nil {
 		return fmt.Errorf("expression %q for %s: %w", expr, name, err)
 	}
-	r.computed = append(r.computed, computedField{slot, compiled})
+	s.computed = append(s.computed, computedField{slot, compiled})
 	return nil
 }
 
 // addMatchingFields registers the fields whose names match expr.
-func (r *jsonStage) addMatchingFields(b *builder, expr string) error {
+func (s *jsonStage) addMatchingFields(b *builder, expr string) error {
 	if expr == "" {
 		return nil
 	}
@@ -111,13 +111,13 @@ func (r *jsonStage) addMatchingFields(b *builder, expr string) error {
 		return fmt.Errorf("regex %q: %w", expr, err)
 	}
 	if b.readsAll {
-		r.nameRegex = re
+		s.nameRegex = re
 		return nil
 	}
 	for slot, name := range b.values {
-		if re.MatchString(name) && !slices.ContainsFunc(r.simple, func(f jsonField) bool { return f.slot == slot }) {
-			at := r.paths.Add(name)
-			r.simple = append(r.simple, jsonField{slot, at, at})
+		if re.MatchString(name) && !slices.ContainsFunc(s.simple, func(f jsonField) bool { return f.slot == slot }) {
+			at := s.paths.Add(name)
+			s.simple = append(s.simple, jsonField{slot, at, at})
 		}
 	}
 	return nil
@@ -140,36 +140,36 @@ func toFieldPath(n parsing.ASTNode) ([]string, bool) {
 	return nil, false
 }
 
-func (r *jsonStage) processLine(l *line) verdict {
-	t, ok := l.getText(r.source)
+func (s *jsonStage) processLine(l *line) verdict {
+	t, ok := l.getText(s.source)
 	if !ok {
 		return nextStep
 	}
-	if r.dropMalformed || r.nameRegex != nil || !r.canDefer(l) {
-		if !r.extractFields(l, t, false) && r.dropMalformed {
-			return r.dropped.dropLine()
+	if s.dropMalformed || s.nameRegex != nil || !s.canDefer(l) {
+		if !s.extractFields(l, t, false) && s.dropMalformed {
+			return s.dropped.dropLine()
 		}
 		return nextStep
 	}
-	l.texts[r.textIndex] = t
-	for _, f := range r.simple {
-		l.vals[f.slot] = value{kind: kindDeferred, from: r.textIndex}
+	l.texts[s.textIndex] = t
+	for _, f := range s.simple {
+		l.vals[f.slot] = value{kind: kindDeferred, from: s.textIndex}
 	}
-	for _, e := range r.computed {
-		l.vals[e.slot] = value{kind: kindDeferred, from: r.textIndex}
+	for _, e := range s.computed {
+		l.vals[e.slot] = value{kind: kindDeferred, from: s.textIndex}
 	}
 	return nextStep
 }
 
 // canDefer reports whether parsing may be deferred. That requires all of the stage's values to be
 // unset, because an existing value must survive if the text is not an object.
-func (r *jsonStage) canDefer(l *line) bool {
-	for _, f := range r.simple {
+func (s *jsonStage) canDefer(l *line) bool {
+	for _, f := range s.simple {
 		if l.vals[f.slot].kind != kindMissing {
 			return false
 		}
 	}
-	for _, e := range r.computed {
+	for _, e := range s.computed {
 		if l.vals[e.slot].kind != kindMissing {
 			return false
 		}
@@ -192,22 +192,22 @@ func (l *line) parseDeferred(i int) {
 
 // extractFields sets values from t, and returns false if t is not an object. A deferred call skips
 // the values that other stages have set in the meantime.
-func (r *jsonStage) extractFields(l *line, t []byte, deferred bool) bool {
+func (s *jsonStage) extractFields(l *line, t []byte, deferred bool) bool {
 	w := l.w
-	for len(w.found) < r.paths.Len() {
+	for len(w.found) < s.paths.Len() {
 		w.found = append(w.found, fields.Value{})
 	}
-	found := w.found[:r.paths.Len()]
-	if !r.paths.Find(t, found) {
-		if !r.dropMalformed {
-			l.countError(r.step, func() string { return "the text is not a JSON object" })
+	found := w.found[:s.paths.Len()]
+	if !s.paths.Find(t, found) {
+		if !s.dropMalformed {
+			l.countError(s.step, func() string { return "the text is not a JSON object" })
 		}
 		return false
 	}
 	shouldSet := func(slot int) bool {
-		return !deferred || l.vals[slot].kind == kindDeferred && l.vals[slot].from == r.textIndex
+		return !deferred || l.vals[slot].kind == kindDeferred && l.vals[slot].from == s.textIndex
 	}
-	for _, f := range r.simple {
+	for _, f := range s.simple {
 		if shouldSet(f.slot) {
 			v := found[f.path]
 			if v.Kind == fields.Missing {
@@ -216,10 +216,10 @@ func (r *jsonStage) extractFields(l *line, t []byte, deferred bool) bool {
 			l.vals[f.slot] = w.decodeJSONValue(v)
 		}
 	}
-	if len(r.computed) > 0 {
+	if len(s.computed) > 0 {
 		var decoded any
 		_ = json.Unmarshal(t, &decoded)
-		for _, e := range r.computed {
+		for _, e := range s.computed {
 			if shouldSet(e.slot) {
 				if deferred {
 					l.vals[e.slot] = value{}
@@ -228,8 +228,8 @@ func (r *jsonStage) extractFields(l *line, t []byte, deferred bool) bool {
 			}
 		}
 	}
-	if r.nameRegex != nil {
-		r.extractMatchingFields(l, t)
+	if s.nameRegex != nil {
+		s.extractMatchingFields(l, t)
 	}
 	return true
 }
@@ -257,14 +257,14 @@ func (l *line) evalExpression(e computedField, decoded any) {
 }
 
 // extractMatchingFields sets a value for each field whose name matches nameRegex.
-func (r *jsonStage) extractMatchingFields(l *line, t []byte) {
+func (s *jsonStage) extractMatchingFields(l *line, t []byte) {
 	members, _ := fields.Members(nil, t)
 	for _, m := range members {
 		name := m.Name.Text
 		if m.Name.Escaped {
 			name = fields.Unescape(nil, name)
 		}
-		if r.nameRegex.Match(name) {
+		if s.nameRegex.Match(name) {
 			l.setNamed(name, l.w.decodeJSONValue(m.Value))
 		}
 	}

@@ -71,23 +71,23 @@ type staticRelabeler struct {
 	change func(*labels.Builder)
 }
 
-func (f *staticRelabeler) processLine(l *line) verdict {
-	l.applyTransition(f.stage, l.startTransitionKey(f.stage), f)
+func (r *staticRelabeler) processLine(l *line) verdict {
+	l.applyTransition(r.stage, l.startTransitionKey(r.stage), r)
 	return nextStep
 }
 
-func (f *staticRelabeler) changeLabels(b *labels.Builder, _ *line) { f.change(b) }
+func (r *staticRelabeler) changeLabels(b *labels.Builder, _ *line) { r.change(b) }
 
 // LabelDrop removes labels.
 type LabelDrop struct{ Values []string }
 
-func (s LabelDrop) declareValues(*valueUsage) {}
+func (d LabelDrop) declareValues(*valueUsage) {}
 
-func (s LabelDrop) compile(b *builder) error {
-	if len(s.Values) == 0 {
+func (d LabelDrop) compile(b *builder) error {
+	if len(d.Values) == 0 {
 		return errors.New("values is empty: name the labels to drop")
 	}
-	b.addStep(&staticRelabeler{b.registerRelabeler(), func(lb *labels.Builder) { lb.Del(s.Values...) }})
+	b.addStep(&staticRelabeler{b.registerRelabeler(), func(lb *labels.Builder) { lb.Del(d.Values...) }})
 	return nil
 }
 
@@ -95,13 +95,13 @@ func (s LabelDrop) compile(b *builder) error {
 // would go to another tenant.
 type LabelKeep struct{ Values []string }
 
-func (s LabelKeep) declareValues(*valueUsage) {}
+func (k LabelKeep) declareValues(*valueUsage) {}
 
-func (s LabelKeep) compile(b *builder) error {
-	if len(s.Values) == 0 {
+func (k LabelKeep) compile(b *builder) error {
+	if len(k.Values) == 0 {
 		return errors.New("values is empty: name the labels to keep")
 	}
-	keep := append([]string{logs.LabelTenant}, s.Values...)
+	keep := append([]string{logs.LabelTenant}, k.Values...)
 	b.addStep(&staticRelabeler{b.registerRelabeler(), func(lb *labels.Builder) { lb.Keep(keep...) }})
 	return nil
 }
@@ -112,9 +112,9 @@ type Labels struct {
 	SourceType string            // extracted, or structured_metadata
 }
 
-func (s Labels) declareValues(n *valueUsage) {
-	if s.SourceType != sourceMetadata {
-		for name, from := range s.Values {
+func (l Labels) declareValues(n *valueUsage) {
+	if l.SourceType != sourceMetadata {
+		for name, from := range l.Values {
 			n.markRead(orDefault(from, name))
 		}
 	}
@@ -134,17 +134,17 @@ func orDefault(a, b string) string {
 	return b
 }
 
-func (s Labels) compile(b *builder) error {
-	if s.SourceType != sourceExtracted && s.SourceType != sourceMetadata {
-		return fmt.Errorf("source_type %q is unknown: use extracted or structured_metadata", s.SourceType)
+func (l Labels) compile(b *builder) error {
+	if l.SourceType != sourceExtracted && l.SourceType != sourceMetadata {
+		return fmt.Errorf("source_type %q is unknown: use extracted or structured_metadata", l.SourceType)
 	}
-	if err := checkLabelsUTF8(sortedKeys(s.Values)); err != nil {
+	if err := checkLabelsUTF8(sortedKeys(l.Values)); err != nil {
 		return err
 	}
 	d := &labelsStage{stage: b.registerRelabeler()}
-	for _, name := range sortedKeys(s.Values) {
-		from := orDefault(s.Values[name], name)
-		if s.SourceType == sourceMetadata {
+	for _, name := range sortedKeys(l.Values) {
+		from := orDefault(l.Values[name], name)
+		if l.SourceType == sourceMetadata {
 			d.list = append(d.list, labelMapping{name: name, meta: from})
 		} else {
 			d.list = append(d.list, labelMapping{name: name, slot: b.findSlot(from)})
@@ -197,15 +197,15 @@ func (s *labelsStage) changeLabels(b *labels.Builder, l *line) {
 // the tenant unchanged.
 type Tenant struct{ Label, Source, Value string }
 
-func (s Tenant) declareValues(n *valueUsage) {
-	if s.Source != "" {
-		n.markRead(s.Source)
+func (t Tenant) declareValues(n *valueUsage) {
+	if t.Source != "" {
+		n.markRead(t.Source)
 	}
 }
 
-func (s Tenant) compile(b *builder) error {
+func (t Tenant) compile(b *builder) error {
 	given := 0
-	for _, v := range []string{s.Label, s.Source, s.Value} {
+	for _, v := range []string{t.Label, t.Source, t.Value} {
 		if v != "" {
 			given++
 		}
@@ -213,11 +213,11 @@ func (s Tenant) compile(b *builder) error {
 	switch {
 	case given != 1:
 		return errors.New("a tenant comes from one of label, source and value: set exactly one")
-	case s.Source != "":
-		b.addStep(&tenantStage{b.registerRelabeler(), b.findSlot(s.Source)})
+	case t.Source != "":
+		b.addStep(&tenantStage{b.registerRelabeler(), b.findSlot(t.Source)})
 	default:
 		b.addStep(&staticRelabeler{b.registerRelabeler(), func(lb *labels.Builder) {
-			if v := orDefault(s.Value, lb.Get(s.Label)); v != "" {
+			if v := orDefault(t.Value, lb.Get(t.Label)); v != "" {
 				lb.Set(logs.LabelTenant, telemetry.Text(v))
 			}
 		}})

@@ -21,24 +21,24 @@ type Limit struct {
 	MaxDistinctLabels int    // approximate number of label values that are tracked
 }
 
-func (s Limit) declareValues(*valueUsage) {}
+func (l Limit) declareValues(*valueUsage) {}
 
-func (s Limit) compile(b *builder) error {
+func (l Limit) compile(b *builder) error {
 	switch {
-	case !(s.Rate > 0):
+	case !(l.Rate > 0):
 		return errors.New("rate must be greater than 0: it is the number of lines in a second")
-	case s.Burst <= 0:
+	case l.Burst <= 0:
 		return errors.New("burst must be greater than 0: it is how many lines may pass at once")
-	case s.ByLabelName != "" && !s.Drop:
-		return fmt.Errorf("by_label_name needs drop = true: lines with another %s would wait as well", s.ByLabelName)
-	case s.ByLabelName == "":
+	case l.ByLabelName != "" && !l.Drop:
+		return fmt.Errorf("by_label_name needs drop = true: lines with another %s would wait as well", l.ByLabelName)
+	case l.ByLabelName == "":
 		b.addStep(getSharedState(b, func() *limitStage {
-			return &limitStage{b.newDropCounter(reasonRateLimit), s.Drop, rate.NewLimiter(rate.Limit(s.Rate), s.Burst)}
+			return &limitStage{b.newDropCounter(reasonRateLimit), l.Drop, rate.NewLimiter(rate.Limit(l.Rate), l.Burst)}
 		}))
 		return nil
 	}
 	b.addStep(getSharedState(b, func() *labelLimitStage {
-		d := &labelLimitStage{dropCounter: b.newDropCounter(reasonRateLimit), cfg: s, limiters: cache.New[string, *rate.Limiter](2*max(minDistinctLabels, s.MaxDistinctLabels), maxSourceBytes)}
+		d := &labelLimitStage{dropCounter: b.newDropCounter(reasonRateLimit), cfg: l, limiters: cache.New[string, *rate.Limiter](2*max(minDistinctLabels, l.MaxDistinctLabels), maxSourceBytes)}
 		if d.limiters.OnEvict = d.deleteCounter; b.p != nil {
 			d.metrics = b.p.metrics
 		}

@@ -20,20 +20,20 @@ type Multiline struct {
 	TrimNewlines bool          // removes trailing line breaks from each line
 }
 
-func (s Multiline) declareValues(*valueUsage) {}
+func (m Multiline) declareValues(*valueUsage) {}
 
-func (s Multiline) compile(b *builder) error {
-	if s.Firstline == "" {
+func (m Multiline) compile(b *builder) error {
+	if m.Firstline == "" {
 		return errors.New(`firstline is empty: write an expression that first lines match, such as "^\\S"`)
 	}
-	re, err := regex.Compile(s.Firstline)
+	re, err := regex.Compile(m.Firstline)
 	if err != nil {
 		return fmt.Errorf("firstline: %w", err)
 	}
-	if s.MaxWaitTime < 0 {
+	if m.MaxWaitTime < 0 {
 		return errors.New("max_wait_time must not be negative")
 	}
-	b.addStep(&multilineStage{cfg: s, first: re, joiner: b.registerJoiner("multiline")})
+	b.addStep(&multilineStage{cfg: m, first: re, joiner: b.registerJoiner("multiline")})
 	return nil
 }
 

@@ -20,11 +20,11 @@ func (d *dropStage) requiredRegexp() *regex.Regexp {
 	return d.expr
 }
 
-func (f *regexStage) requiredRegexp() *regex.Regexp {
-	if f.source != lineSlot {
+func (s *regexStage) requiredRegexp() *regex.Regexp {
+	if s.source != lineSlot {
 		return nil
 	}
-	return f.expr
+	return s.expr
 }
 
 func (m *matchStage) requiredRegexp() *regex.Regexp { return m.sel.Needs() }
@@ -84,14 +84,14 @@ type prefilterResult struct {
 }
 
 // findSkipTarget returns the next step to run if s can be skipped for line, and 0 otherwise.
-func (k *prefilterResult) findSkipTarget(s *step, line []byte) int {
-	if text := unsafe.SliceData(line); k.screen != s.screen || k.text != text || k.size != len(line) {
-		*k = prefilterResult{s.screen, text, len(line), s.screen.Find(line)}
+func (r *prefilterResult) findSkipTarget(s *step, line []byte) int {
+	if text := unsafe.SliceData(line); r.screen != s.screen || r.text != text || r.size != len(line) {
+		*r = prefilterResult{s.screen, text, len(line), s.screen.Find(line)}
 	}
 	switch {
-	case k.hits == 0:
+	case r.hits == 0:
 		return s.skipTo
-	case k.hits&s.bit == 0:
+	case r.hits&s.bit == 0:
 		return s.after
 	}
 	return 0

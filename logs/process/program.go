@@ -82,19 +82,19 @@ type valueUsage struct {
 	readsAll      bool // values that are not listed are read too
 }
 
-func (n *valueUsage) markRead(list ...string) {
+func (u *valueUsage) markRead(list ...string) {
 	for _, name := range list {
-		n.read[name] = true
+		u.read[name] = true
 		// The Windows stages add the suffix only if a value with the plain name exists.
 		if plain, found := strings.CutSuffix(name, extractedSuffix); found {
-			n.read[plain] = true
+			u.read[plain] = true
 		}
 	}
 }
 
-func (n *valueUsage) markWritten(list ...string) {
+func (u *valueUsage) markWritten(list ...string) {
 	for _, name := range list {
-		n.written[name] = true
+		u.written[name] = true
 	}
 }
 

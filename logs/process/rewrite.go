@@ -15,13 +15,13 @@ import (
 // Output replaces the line with a value, if that value exists.
 type Output struct{ Source string }
 
-func (s Output) declareValues(n *valueUsage) { n.markRead(s.Source) }
+func (o Output) declareValues(n *valueUsage) { n.markRead(o.Source) }
 
-func (s Output) compile(b *builder) error {
-	if s.Source == "" {
+func (o Output) compile(b *builder) error {
+	if o.Source == "" {
 		return errors.New("source is empty: name the value that becomes the line")
 	}
-	b.addStep(&outputStage{b.findSlot(s.Source)})
+	b.addStep(&outputStage{b.findSlot(o.Source)})
 	return nil
 }
 
@@ -46,18 +46,18 @@ func (s Template) declareValues(n *valueUsage) {
 }
 
 // markTemplateReads records the values that t reads. source names the value bound to .Value.
-func (n *valueUsage) markTemplateReads(t *templates.Template, source string) {
+func (u *valueUsage) markTemplateReads(t *templates.Template, source string) {
 	list, all := t.Names()
-	n.readsAll = n.readsAll || all
+	u.readsAll = u.readsAll || all
 	for _, name := range list {
 		switch name {
 		case "Value":
 			if source != "" {
-				n.markRead(source)
+				u.markRead(source)
 			}
 		case "Entry":
 		default:
-			n.markRead(name)
+			u.markRead(name)
 		}
 	}
 }
@@ -80,17 +80,17 @@ type templateStage struct {
 	tmpl *templates.Template
 }
 
-func (f *templateStage) processLine(l *line) verdict {
-	if f.slot == noSlot {
+func (s *templateStage) processLine(l *line) verdict {
+	if s.slot == noSlot {
 		return nextStep
 	}
-	t, ok := l.executeTemplate(f.step, f.tmpl, *l.getValue(f.slot))
+	t, ok := l.executeTemplate(s.step, s.tmpl, *l.getValue(s.slot))
 	switch {
 	case !ok:
 	case len(t) == 0:
-		l.vals[f.slot] = value{}
+		l.vals[s.slot] = value{}
 	default:
-		l.vals[f.slot] = value{kind: kindString, text: t}
+		l.vals[s.slot] = value{kind: kindString, text: t}
 	}
 	return nextStep
 }
@@ -154,32 +154,32 @@ type Replace struct {
 	Replace    string // a template; its Value is the text of the group
 }
 
-func (s Replace) declareValues(n *valueUsage) {
-	if s.Source != "" {
-		n.markRead(s.Source)
-		n.markWritten(s.Source)
+func (r Replace) declareValues(n *valueUsage) {
+	if r.Source != "" {
+		n.markRead(r.Source)
+		n.markWritten(r.Source)
 	}
-	if re, err := regex.Compile(s.Expression); err == nil {
+	if re, err := regex.Compile(r.Expression); err == nil {
 		n.markWritten(re.Names()...)
 	}
-	if t, err := templates.Parse(s.Replace); err == nil {
+	if t, err := templates.Parse(r.Replace); err == nil {
 		n.markTemplateReads(t, "")
 	}
 }
 
-func (s Replace) compile(b *builder) error {
-	if s.Expression == "" {
+func (r Replace) compile(b *builder) error {
+	if r.Expression == "" {
 		return errors.New(`expression is empty: write one with a group around the text to replace, such as "password=(\\S+)"`)
 	}
-	re, err := regex.Compile(s.Expression)
+	re, err := regex.Compile(r.Expression)
 	if err != nil {
 		return fmt.Errorf("expression: %w", err)
 	}
-	t, err := templates.Parse(s.Replace)
+	t, err := templates.Parse(r.Replace)
 	if err != nil {
 		return fmt.Errorf("replace: %w", err)
 	}
-	d := &replaceStage{step: len(b.steps), source: b.findSourceSlot(s.Source), expr: re, replacement: t}
+	d := &replaceStage{step: len(b.steps), source: b.findSourceSlot(r.Source), expr: re, replacement: t}
 	for _, name := range re.Names() {
 		slot := noSlot
 		if name != "" {
@@ -235,10 +235,10 @@ type Pack struct {
 	IngestTimestamp bool // sets the timestamp to the time of processing
 }
 
-func (s Pack) declareValues(n *valueUsage) { n.markRead(s.Labels...) }
+func (p Pack) declareValues(n *valueUsage) { n.markRead(p.Labels...) }
 
-func (s Pack) compile(b *builder) error {
-	d := &packStage{labels: slices.Compact(slices.Sorted(slices.Values(s.Labels))), ingestTimestamp: s.IngestTimestamp}
+func (p Pack) compile(b *builder) error {
+	d := &packStage{labels: slices.Compact(slices.Sorted(slices.Values(p.Labels))), ingestTimestamp: p.IngestTimestamp}
 	d.drop = staticRelabeler{b.registerRelabeler(), func(lb *labels.Builder) { lb.Del(d.labels...) }}
 	for _, name := range d.labels {
 		d.slots = append(d.slots, b.findSlot(name))

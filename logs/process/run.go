@@ -64,10 +64,10 @@ func (p *Pipeline) flushExpired(ctx context.Context) {
 }
 
 // isIdle reports whether no partition is locked.
-func (s *blockBuffer) isIdle() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, part := range s.partitions {
+func (bb *blockBuffer) isIdle() bool {
+	bb.mu.Lock()
+	defer bb.mu.Unlock()
+	for _, part := range bb.partitions {
 		if part.busy != nil {
 			return false
 		}
@@ -106,11 +106,11 @@ func (p *Pipeline) flushBlocks(ctx context.Context, shouldFlush func(*block) boo
 }
 
 // lockMatching locks and returns the unlocked partitions that have a block to flush.
-func (s *blockBuffer) lockMatching(shouldFlush func(*block) bool, busy chan struct{}) map[partitionKey]*partition {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (bb *blockBuffer) lockMatching(shouldFlush func(*block) bool, busy chan struct{}) map[partitionKey]*partition {
+	bb.mu.Lock()
+	defer bb.mu.Unlock()
 	out := map[partitionKey]*partition{}
-	for p, part := range s.partitions {
+	for p, part := range bb.partitions {
 		if part.busy != nil {
 			continue
 		}

@@ -19,20 +19,20 @@ type Timestamp struct {
 	OnDuplicate string // fudge or keep
 }
 
-func (s Timestamp) declareValues(n *valueUsage) { n.markRead(s.Source) }
+func (t Timestamp) declareValues(n *valueUsage) { n.markRead(t.Source) }
 
-func (s Timestamp) compile(b *builder) error {
+func (t Timestamp) compile(b *builder) error {
 	switch {
-	case s.Source == "":
+	case t.Source == "":
 		return errors.New("source is empty: name the value that has the time")
-	case s.OnFailure != "fudge" && s.OnFailure != "skip":
-		return fmt.Errorf("action_on_failure %q is unknown: use fudge or skip", s.OnFailure)
-	case s.OnDuplicate != "fudge" && s.OnDuplicate != "keep":
-		return fmt.Errorf("action_on_duplicate_timestamp %q is unknown: use fudge or keep", s.OnDuplicate)
+	case t.OnFailure != "fudge" && t.OnFailure != "skip":
+		return fmt.Errorf("action_on_failure %q is unknown: use fudge or skip", t.OnFailure)
+	case t.OnDuplicate != "fudge" && t.OnDuplicate != "keep":
+		return fmt.Errorf("action_on_duplicate_timestamp %q is unknown: use fudge or keep", t.OnDuplicate)
 	}
-	d := &timestampStage{cfg: s, step: len(b.steps), slot: b.findSlot(s.Source), index: b.numTimestamps, fudge: s.OnFailure == "fudge", keep: s.OnDuplicate == "keep"}
-	for _, format := range append([]string{s.Format}, s.Fallbacks...) {
-		f, err := times.New(format, s.Location)
+	d := &timestampStage{cfg: t, step: len(b.steps), slot: b.findSlot(t.Source), index: b.numTimestamps, fudge: t.OnFailure == "fudge", keep: t.OnDuplicate == "keep"}
+	for _, format := range append([]string{t.Format}, t.Fallbacks...) {
+		f, err := times.New(format, t.Location)
 		if err != nil {
 			return err
 		}

@@ -96,21 +96,21 @@ func (w *workspace) traceSteps(l *line, from int) {
 }
 
 // addNote adds a row that is not about a stage.
-func (s *trace) addNote(depth int, format string, args ...any) {
-	s.rows = append(s.rows, traceRow{depth: depth, text: fmt.Sprintf(format, args...)})
+func (t *trace) addNote(depth int, format string, args ...any) {
+	t.rows = append(t.rows, traceRow{depth: depth, text: fmt.Sprintf(format, args...)})
 }
 
 // formatRows returns the trace as text. Consecutive stages without changes share a row.
-func (s *trace) formatRows() (out []string) {
+func (t *trace) formatRows() (out []string) {
 	unchanged := ""
-	for i, r := range s.rows {
-		indent := strings.Repeat("  ", r.depth-s.rows[0].depth)
+	for i, r := range t.rows {
+		indent := strings.Repeat("  ", r.depth-t.rows[0].depth)
 		switch {
 		case r.stage == "":
 			out = append(out, indent+r.text)
 		case r.text != "":
 			out = append(out, indent+r.stage+": "+r.text)
-		case i+1 < len(s.rows) && s.rows[i+1].stage != "" && s.rows[i+1].text == "" && s.rows[i+1].depth == r.depth:
+		case i+1 < len(t.rows) && t.rows[i+1].stage != "" && t.rows[i+1].text == "" && t.rows[i+1].depth == r.depth:
 			unchanged += r.stage + ", "
 		default:
 			out = append(out, indent+unchanged+r.stage+": no change")

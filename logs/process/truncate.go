@@ -10,12 +10,12 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 )
 
-func (s Truncate) compile(b *builder) error {
-	if len(s.Rules) == 0 {
+func (t Truncate) compile(b *builder) error {
+	if len(t.Rules) == 0 {
 		return errors.New("there is no rule: write one with a limit")
 	}
 	d := &truncateStage{slot: b.findSlot(truncatedValue)}
-	for _, r := range s.Rules {
+	for _, r := range t.Rules {
 		if r.Limit <= int64(len(r.Suffix)) {
 			return fmt.Errorf("limit is %d bytes, which leaves no room for anything but the suffix %q", r.Limit, r.Suffix)
 		}

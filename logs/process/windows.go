@@ -13,11 +13,11 @@ type EventLogMessage struct {
 	OverwriteExisting bool // replaces existing values instead of adding the suffix "_extracted"
 }
 
-func (s EventLogMessage) declareValues(n *valueUsage) { n.markRead(orDefault(s.Source, "message")) }
+func (m EventLogMessage) declareValues(n *valueUsage) { n.markRead(orDefault(m.Source, "message")) }
 
-func (s EventLogMessage) compile(b *builder) error {
-	return b.addEventStage(s.Source, s.OverwriteExisting, func(message string) []eventField {
-		return parseMessageFields(message, s.DropInvalidLabels)
+func (m EventLogMessage) compile(b *builder) error {
+	return b.addEventStage(m.Source, m.OverwriteExisting, func(message string) []eventField {
+		return parseMessageFields(message, m.DropInvalidLabels)
 	})
 }
 
@@ -30,11 +30,11 @@ type WindowsEvent struct {
 	OverwriteExisting bool
 }
 
-func (s WindowsEvent) declareValues(n *valueUsage) { n.markRead(orDefault(s.Source, "message")) }
+func (e WindowsEvent) declareValues(n *valueUsage) { n.markRead(orDefault(e.Source, "message")) }
 
-func (s WindowsEvent) compile(b *builder) error {
-	return b.addEventStage(s.Source, s.OverwriteExisting, func(message string) []eventField {
-		return parseSectionFields(message, s.DropInvalidLabels)
+func (e WindowsEvent) compile(b *builder) error {
+	return b.addEventStage(e.Source, e.OverwriteExisting, func(message string) []eventField {
+		return parseSectionFields(message, e.DropInvalidLabels)
 	})
 }
 

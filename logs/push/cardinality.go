@@ -33,17 +33,17 @@ func findHighestCardinality(list iter.Seq[*logs.Stream]) (name string, values in
 }
 
 // checkCardinality logs the label with the most values, unless it was logged last time.
-func (t *streamCache) checkCardinality() {
-	t.mu.Lock()
-	known := t.known.Keys()
-	t.mu.Unlock()
+func (c *streamCache) checkCardinality() {
+	c.mu.Lock()
+	known := c.known.Keys()
+	c.mu.Unlock()
 	name, values := findHighestCardinality(slices.Values(known))
-	t.mu.Lock()
-	isNew := t.warnedLabel != name
-	t.warnedLabel = name
-	t.mu.Unlock()
+	c.mu.Lock()
+	isNew := c.warnedLabel != name
+	c.warnedLabel = name
+	c.mu.Unlock()
 	if isNew {
-		t.log.Warn("a label has thousands of values, each of which counts towards the receiver's stream limit; if it identifies single lines or requests, send it as structured metadata",
+		c.log.Warn("a label has thousands of values, each of which counts towards the receiver's stream limit; if it identifies single lines or requests, send it as structured metadata",
 			"label", name, "values", values)
 	}
 }

@@ -236,7 +236,7 @@ func TestLinesWithoutOriginHaveNoRefs(t *testing.T) {
 	}
 }
 
-func FuzzReadNotes(f *testing.F) {
+func FuzzReadLineRefs(f *testing.F) {
 	var n lineRefs
 	for _, e := range newReader(0).read(9) {
 		n.add(&e)

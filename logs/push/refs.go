@@ -22,28 +22,28 @@ type lineRefs struct {
 	length int
 }
 
-// reset prepares n for the next record.
-func (n *lineRefs) reset() { *n = lineRefs{buf: n.buf[:0]} }
+// reset prepares r for the next record.
+func (r *lineRefs) reset() { *r = lineRefs{buf: r.buf[:0]} }
 
 // add records a line, if it has a stable identity.
-func (n *lineRefs) add(e *logs.Entry) {
+func (r *lineRefs) add(e *logs.Entry) {
 	if e.Origin == nil || e.Origin.ID == 0 {
 		return
 	}
-	if e.Origin != n.origin || e.At < n.at {
-		n.endRun()
-		n.buf = binary.LittleEndian.AppendUint64(n.buf, e.Origin.ID)
-		n.origin, n.at = e.Origin, 0
+	if e.Origin != r.origin || e.At < r.at {
+		r.endRun()
+		r.buf = binary.LittleEndian.AppendUint64(r.buf, e.Origin.ID)
+		r.origin, r.at = e.Origin, 0
 	}
-	n.buf = binary.AppendUvarint(n.buf, uint64(e.At-n.at)+1)
-	n.at, n.length = e.At, len(e.Line)
+	r.buf = binary.AppendUvarint(r.buf, uint64(e.At-r.at)+1)
+	r.at, r.length = e.At, len(e.Line)
 }
 
 // endRun terminates the open run.
-func (n *lineRefs) endRun() {
-	if n.origin != nil {
-		n.buf = binary.AppendUvarint(append(n.buf, 0), uint64(n.length))
-		n.origin = nil
+func (r *lineRefs) endRun() {
+	if r.origin != nil {
+		r.buf = binary.AppendUvarint(append(r.buf, 0), uint64(r.length))
+		r.origin = nil
 	}
 }
 

@@ -75,10 +75,10 @@ type logRecorder struct {
 	messages []string
 }
 
-func (e *logRecorder) Write(text []byte) (int, error) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.messages = append(e.messages, string(text))
+func (r *logRecorder) Write(text []byte) (int, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.messages = append(r.messages, string(text))
 	return len(text), nil
 }
 

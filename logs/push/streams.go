@@ -54,49 +54,49 @@ const (
 )
 
 // setExternalLabels replaces the external labels and clears the cache.
-func (t *streamCache) setExternalLabels(external map[string]string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.external, t.known, t.added = maps.Clone(external), cache.New[*logs.Stream, *stream](maxStreams, maxStreamBytes), 0
+func (c *streamCache) setExternalLabels(external map[string]string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.external, c.known, c.added = maps.Clone(external), cache.New[*logs.Stream, *stream](maxStreams, maxStreamBytes), 0
 }
 
 // get returns the stream for s, computing it on a cache miss.
-func (t *streamCache) get(s *logs.Stream) *stream {
-	t.mu.Lock()
-	known, _ := t.known.Get(s)
-	external := t.external
-	t.mu.Unlock()
+func (c *streamCache) get(s *logs.Stream) *stream {
+	c.mu.Lock()
+	known, _ := c.known.Get(s)
+	external := c.external
+	c.mu.Unlock()
 	if known != nil {
 		return known
 	}
 	lset, renamed := buildLabels(s.Labels, external)
 	known = newStream(lset, tenantOf(s.Labels, external))
-	t.tenants.add(known.tenant)
-	t.warnRenamed(renamed)
-	t.mu.Lock()
-	t.known.Put(s, known, len(known.head)+int(s.Labels.ByteSize()))
-	t.added++
-	many := t.added%(2*manyStreams) == manyStreams
-	t.mu.Unlock()
+	c.tenants.add(known.tenant)
+	c.warnRenamed(renamed)
+	c.mu.Lock()
+	c.known.Put(s, known, len(known.head)+int(s.Labels.ByteSize()))
+	c.added++
+	many := c.added%(2*manyStreams) == manyStreams
+	c.mu.Unlock()
 	if many {
-		t.checkCardinality()
+		c.checkCardinality()
 	}
 	return known
 }
 
 // warnRenamed logs which labels were renamed, each once.
-func (t *streamCache) warnRenamed(names []string) {
-	t.mu.Lock()
-	names = slices.DeleteFunc(names, func(name string) bool { return t.renamed[name] || len(t.renamed) >= maxRenamed })
+func (c *streamCache) warnRenamed(names []string) {
+	c.mu.Lock()
+	names = slices.DeleteFunc(names, func(name string) bool { return c.renamed[name] || len(c.renamed) >= maxRenamed })
 	for _, name := range names {
-		if t.renamed == nil {
-			t.renamed = map[string]bool{}
+		if c.renamed == nil {
+			c.renamed = map[string]bool{}
 		}
-		t.renamed[name] = true
+		c.renamed[name] = true
 	}
-	t.mu.Unlock()
+	c.mu.Unlock()
 	for _, name := range names {
-		t.log.Warn("a label is renamed: Loki cannot parse its name, and would reject the whole request", "label", name, "as", sanitizeName(name))
+		c.log.Warn("a label is renamed: Loki cannot parse its name, and would reject the whole request", "label", name, "as", sanitizeName(name))
 	}
 }
 
@@ -189,23 +189,23 @@ const (
 
 // add adds the tenant of a record unless the set is full. It reports whether the tenant is in the
 // set, and thus has its own metrics.
-func (c *tenantSet) add(tenant string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.tenants == nil {
-		c.tenants = map[string]bool{}
+func (s *tenantSet) add(tenant string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.tenants == nil {
+		s.tenants = map[string]bool{}
 	}
-	if len(c.tenants) < maxTenants {
-		c.tenants[tenant] = true
+	if len(s.tenants) < maxTenants {
+		s.tenants[tenant] = true
 	}
-	return c.tenants[tenant]
+	return s.tenants[tenant]
 }
 
 // pickAny returns an arbitrary tenant, or "" if the set is empty.
-func (c *tenantSet) pickAny() string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for tenant := range c.tenants {
+func (s *tenantSet) pickAny() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for tenant := range s.tenants {
 		return tenant
 	}
 	return ""

@@ -249,7 +249,7 @@ func (w *Writer) enqueueTo(ctx context.Context, e *endpoint, list []logs.Entry, 
 // publishLive sends the lines to the live debugging feed.
 func (w *Writer) publishLive(list []logs.Entry) {
 	for _, e := range list {
-		w.cfg.Live.Say(func() string {
+		w.cfg.Live.Publish(func() string {
 			text := fmt.Sprintf("line: time=%s, labels=%s, text=%s", time.Unix(0, e.Time).UTC().Format(time.RFC3339Nano), e.Stream.Labels, e.Line)
 			if !e.Meta.IsEmpty() {
 				text += ", metadata=" + e.Meta.String()

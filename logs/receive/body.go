@@ -47,12 +47,12 @@ type bodyBuffer struct {
 }
 
 // newBuffer returns an empty buffer that is limited to max bytes.
-func (r *bodyPool) newBuffer(max int, reserved *memory.Reservation) *bodyBuffer {
-	b := &bodyBuffer{pool: r, max: max, reserved: reserved}
-	if old, ok := r.free.Get().(*[]byte); ok {
+func (p *bodyPool) newBuffer(max int, reserved *memory.Reservation) *bodyBuffer {
+	b := &bodyBuffer{pool: p, max: max, reserved: reserved}
+	if old, ok := p.free.Get().(*[]byte); ok {
 		b.bytes = (*old)[:0]
 		b.held = int64(cap(*old))
-		r.used.Add(b.held)
+		p.used.Add(b.held)
 		reserved.Force(cap(*old))
 	}
 	return b

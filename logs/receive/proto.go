@@ -106,8 +106,8 @@ func (in *request) parseEntry(b []byte) (e logs.Entry, err error) {
 // A protoTimestamp is a google.protobuf.Timestamp.
 type protoTimestamp struct{ sec, nano int64 }
 
-// merge decodes b into m. As protobuf requires, a repeated message is merged with the earlier one.
-func (m *protoTimestamp) merge(b []byte) error {
+// merge decodes b into t. As protobuf requires, a repeated message is merged with the earlier one.
+func (t *protoTimestamp) merge(b []byte) error {
 	for len(b) > 0 {
 		f, rest, err := nextField(b)
 		if err != nil {
@@ -115,21 +115,21 @@ func (m *protoTimestamp) merge(b []byte) error {
 		}
 		switch b = rest; f.tag {
 		case varint1:
-			m.sec = int64(f.value)
+			t.sec = int64(f.value)
 		case varint2:
-			m.nano = int64(int32(f.value))
+			t.nano = int64(int32(f.value))
 		}
 	}
 	return nil
 }
 
 // unixNano returns the time in Unix ns, or noTimestamp if it is zero or out of range.
-func (m protoTimestamp) unixNano() int64 {
+func (t protoTimestamp) unixNano() int64 {
 	const maxSeconds = math.MaxInt64/1_000_000_000 - 1
-	if m == (protoTimestamp{}) || m.sec > maxSeconds || m.sec < -maxSeconds {
+	if t == (protoTimestamp{}) || t.sec > maxSeconds || t.sec < -maxSeconds {
 		return noTimestamp
 	}
-	return m.sec*1e9 + m.nano
+	return t.sec*1e9 + t.nano
 }
 
 func parseLabelPair(b []byte) (name, value []byte, err error) {

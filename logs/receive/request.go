@@ -216,28 +216,28 @@ type rejectionList struct {
 
 const maxRejections = 10
 
-func (f *rejectionList) add(err error) {
-	if len(f.first) == maxRejections {
-		f.more++
+func (l *rejectionList) add(err error) {
+	if len(l.first) == maxRejections {
+		l.more++
 		return
 	}
-	f.first = append(f.first, err.Error())
+	l.first = append(l.first, err.Error())
 }
 
 // toError returns the error for the response, or nil. fatal is the error that stopped the
 // processing of the body, if any, and takes precedence over the collected errors.
-func (f *rejectionList) toError(accepted int, fatal error) error {
+func (l *rejectionList) toError(accepted int, fatal error) error {
 	if fatal != nil {
 		return fmt.Errorf("%w; accepted %d lines before that", fatal, accepted)
 	}
-	if len(f.first) == 0 {
+	if len(l.first) == 0 {
 		return nil
 	}
 	more := ""
-	if f.more > 0 {
-		more = fmt.Sprintf("; and %d more", f.more)
+	if l.more > 0 {
+		more = fmt.Sprintf("; and %d more", l.more)
 	}
-	return fmt.Errorf("rejected %d lines, accepted %d: %s%s", f.lines, accepted, strings.Join(f.first, "; "), more)
+	return fmt.Errorf("rejected %d lines, accepted %d: %s%s", l.lines, accepted, strings.Join(l.first, "; "), more)
 }
 
 // truncateText shortens text for use in an error message.

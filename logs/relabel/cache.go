@@ -29,27 +29,27 @@ func newResultCache(size int) *resultCache {
 }
 
 // get returns the result for a stream, or false if that is not known.
-func (t *resultCache) get(from *logs.Stream) (result, bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.results.Get(from)
+func (c *resultCache) get(from *logs.Stream) (result, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.results.Get(from)
 }
 
 // put stores the result for a stream and returns it. If another goroutine has stored one first, put
 // returns that instead.
-func (t *resultCache) put(from *logs.Stream, to result) result {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if first, known := t.results.Get(from); known {
+func (c *resultCache) put(from *logs.Stream, to result) result {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if first, known := c.results.Get(from); known {
 		return first
 	}
-	t.results.Put(from, to, 2*int(from.Labels.ByteSize()))
+	c.results.Put(from, to, 2*int(from.Labels.ByteSize()))
 	return to
 }
 
 // size returns the number of streams.
-func (t *resultCache) size() int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.results.Len()
+func (c *resultCache) size() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.results.Len()
 }

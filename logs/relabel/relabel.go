@@ -128,7 +128,7 @@ func (r *Rules) relabelEntries(st *rulesState, kept, list []logs.Entry) []logs.E
 			}
 		}
 		if watched {
-			r.live.Say(func() string { return describeResult(e, to.stream) })
+			r.live.Publish(func() string { return describeResult(e, to.stream) })
 		}
 		if to.stream == nil {
 			dropped++

@@ -196,7 +196,7 @@ func (f *Filter) getTimedOutStream(s *logs.Stream) *logs.Stream {
 
 // publishLive sends a redacted line and the rules that matched to live debugging.
 func (f *Filter) publishLive(e *logs.Entry, found []rules.Finding) {
-	f.live.Say(func() string {
+	f.live.Publish(func() string {
 		text := e.Stream.Labels.String() + " " + string(e.Line)
 		for i, finding := range found {
 			if i == 0 {

@@ -51,93 +51,93 @@ func detectCompression(r io.ReaderAt, expected string) string {
 }
 
 // rewind starts reading at the beginning of the file.
-func (u *decompressor) rewind() {
-	u.base, u.window, u.complete, u.err = 0, nil, false, nil
-	u.stream = nil
-	compressed := io.NewSectionReader(u.fd, 0, 1<<62)
+func (d *decompressor) rewind() {
+	d.base, d.window, d.complete, d.err = 0, nil, false, nil
+	d.stream = nil
+	compressed := io.NewSectionReader(d.fd, 0, 1<<62)
 	var err error
-	switch u.format {
+	switch d.format {
 	case "gz":
-		u.stream, err = gzip.NewReader(compressed)
+		d.stream, err = gzip.NewReader(compressed)
 	case "z":
-		u.stream, err = zlib.NewReader(compressed)
+		d.stream, err = zlib.NewReader(compressed)
 	default:
-		u.stream = bzip2.NewReader(compressed)
+		d.stream = bzip2.NewReader(compressed)
 	}
 	if err != nil {
-		u.stream = nil
-		u.endStream(err)
+		d.stream = nil
+		d.endStream(err)
 	}
 }
 
 // endStream records why reading has ended.
-func (u *decompressor) endStream(err error) {
+func (d *decompressor) endStream(err error) {
 	switch {
-	case err == io.EOF && u.stream != nil:
-		u.complete = true
+	case err == io.EOF && d.stream != nil:
+		d.complete = true
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF): // it is being compressed
 	default:
-		u.err = fmt.Errorf("decompress: %w", err)
+		d.err = fmt.Errorf("decompress: %w", err)
 	}
-	u.stream = nil
+	d.stream = nil
 }
 
 // ReadAt reads decompressed content. Any error other than io.EOF and errSeekPending means that the
 // file is corrupt at that offset.
-func (u *decompressor) ReadAt(p []byte, off int64) (int, error) {
-	if off < u.base || u.stream == nil && u.base == 0 && u.window == nil {
-		u.rewind()
+func (d *decompressor) ReadAt(p []byte, off int64) (int, error) {
+	if off < d.base || d.stream == nil && d.base == 0 && d.window == nil {
+		d.rewind()
 	}
-	for skipped := 0; u.stream != nil && u.base+int64(len(u.window)) < off+int64(len(p)); {
-		if discard := off - u.base; discard > 0 {
-			discard = min(discard, int64(len(u.window)))
-			u.window = u.window[:copy(u.window, u.window[discard:])]
-			u.base += discard
-			if skipped += int(discard); skipped > maxSkipBytes && off > u.base {
+	for skipped := 0; d.stream != nil && d.base+int64(len(d.window)) < off+int64(len(p)); {
+		if discard := off - d.base; discard > 0 {
+			discard = min(discard, int64(len(d.window)))
+			d.window = d.window[:copy(d.window, d.window[discard:])]
+			d.base += discard
+			if skipped += int(discard); skipped > maxSkipBytes && off > d.base {
 				return 0, errSeekPending
 			}
 		}
-		u.fillWindow()
+		d.fillWindow()
 	}
-	at := min(max(off-u.base, 0), int64(len(u.window)))
-	n := copy(p, u.window[at:])
+	at := min(max(off-d.base, 0), int64(len(d.window)))
+	n := copy(p, d.window[at:])
 	switch {
 	case n == len(p):
 		return n, nil
-	case u.err != nil:
-		return n, u.err
+	case d.err != nil:
+		return n, d.err
 	}
 	return n, io.EOF
 }
 
 // fillWindow decompresses another chunk into the window.
-func (u *decompressor) fillWindow() {
+func (d *decompressor) fillWindow() {
 	const chunkBytes = 64 << 10
-	have := len(u.window)
-	u.window = append(u.window, make([]byte, chunkBytes)...)
-	n, err := u.stream.Read(u.window[have:])
-	u.window = u.window[:have+n]
+	have := len(d.window)
+	d.window = append(d.window, make([]byte, chunkBytes)...)
+	n, err := d.stream.Read(d.window[have:])
+	d.window = d.window[:have+n]
 	if err != nil {
-		u.endStream(err)
+		d.endStream(err)
 	}
 }
 
 // resetIfIncomplete makes the next read of an incomplete file start over. It is called when the
 // file has changed.
-func (u *decompressor) resetIfIncomplete() {
-	if !u.complete {
-		u.stream, u.base, u.window = nil, 0, nil
+func (d *decompressor) resetIfIncomplete() {
+	if !d.complete {
+		d.stream, d.base, d.window = nil, 0, nil
 	}
 }
 
 // hasLength reports whether the gzip trailer states this content size, modulo 2³². That avoids
 // decompressing a file whose lines have all been read.
-func (u *decompressor) hasLength(size int64) bool {
-	info, err := u.fd.Stat()
-	if err != nil || u.format != "gz" || info.Size() < 18 {
+func (d *decompressor) hasLength(size int64) bool {
+	info, err := d.fd.Stat()
+	if err != nil || d.format != "gz" || info.Size() < 18 {
 		return false
 	}
 	var b [4]byte
-	_, err = u.fd.ReadAt(b[:], info.Size()-4)
+	_, err = d.fd.ReadAt(b[:], info.Size()-4)
 	return err == nil && binary.LittleEndian.Uint32(b[:]) == uint32(size)
 }

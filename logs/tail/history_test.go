@@ -28,119 +28,119 @@ type simulation struct {
 	days   int  // of the nightly job
 }
 
-func (p *simulation) tracef(format string, args ...any) {
-	p.trace = append(p.trace, fmt.Sprintf(format, args...))
+func (s *simulation) tracef(format string, args ...any) {
+	s.trace = append(s.trace, fmt.Sprintf(format, args...))
 }
 
 // reopen opens app.log, as programs do after a signal.
-func (p *simulation) reopen() {
-	p.finishLine()
-	p.fd.Close()
-	p.openLog()
+func (s *simulation) reopen() {
+	s.finishLine()
+	s.fd.Close()
+	s.openLog()
 }
 
-func (p *simulation) openLog() {
-	isNew := !p.exists("app.log")
+func (s *simulation) openLog() {
+	isNew := !s.exists("app.log")
 	var err error
-	p.fd, err = os.OpenFile(p.path("app.log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
-	if p.must(err); isNew {
-		p.touch("app.log")
+	s.fd, err = os.OpenFile(s.path("app.log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+	if s.must(err); isNew {
+		s.touch("app.log")
 	}
 }
 
-func (p *simulation) writeText(text string) {
-	_, err := p.fd.WriteString(text)
-	p.must(err)
-	p.clock = p.clock.Add(time.Millisecond)
+func (s *simulation) writeText(text string) {
+	_, err := s.fd.WriteString(text)
+	s.must(err)
+	s.clock = s.clock.Add(time.Millisecond)
 	// Set the time through the descriptor, because the name may have changed.
-	p.must(os.Chtimes(fmt.Sprintf("/proc/self/fd/%d", p.fd.Fd()), p.clock, p.clock))
+	s.must(os.Chtimes(fmt.Sprintf("/proc/self/fd/%d", s.fd.Fd()), s.clock, s.clock))
 }
 
-func (p *simulation) finishLine() {
-	if p.inLine {
-		p.inLine = false
-		p.writeText(" end\n")
+func (s *simulation) finishLine() {
+	if s.inLine {
+		s.inLine = false
+		s.writeText(" end\n")
 	}
 }
 
 // writeRandomLines writes a random number of lines. The last may be incomplete.
-func (p *simulation) writeRandomLines() {
-	p.finishLine()
+func (s *simulation) writeRandomLines() {
+	s.finishLine()
 	var b strings.Builder
-	for range p.r.IntN(40) {
-		fmt.Fprintf(&b, "line %d%s end\n", p.written, strings.Repeat(" and more", p.r.IntN(30)))
-		p.written++
+	for range s.r.IntN(40) {
+		fmt.Fprintf(&b, "line %d%s end\n", s.written, strings.Repeat(" and more", s.r.IntN(30)))
+		s.written++
 	}
-	if p.r.IntN(3) == 0 {
-		fmt.Fprintf(&b, "line %d", p.written)
-		p.written++
-		p.inLine = true
+	if s.r.IntN(3) == 0 {
+		fmt.Fprintf(&b, "line %d", s.written)
+		s.written++
+		s.inLine = true
 	}
-	p.writeText(b.String())
-	p.tracef("written up to %d", p.written)
+	s.writeText(b.String())
+	s.tracef("written up to %d", s.written)
 }
 
-func (p *simulation) exists(name string) bool {
-	_, err := os.Stat(p.path(name))
+func (s *simulation) exists(name string) bool {
+	_, err := os.Stat(s.path(name))
 	return err == nil
 }
 
 // rotate imitates logrotate.
-func (p *simulation) rotate() {
-	if !p.unseen {
-		p.writeRandomLines()
-		p.finishLine()
-		p.writeLine()
-		p.observe()
+func (s *simulation) rotate() {
+	if !s.unseen {
+		s.writeRandomLines()
+		s.finishLine()
+		s.writeLine()
+		s.observe()
 	}
 	for i := 8; i > 0; i-- {
 		for _, ending := range []string{"", ".gz"} {
-			if from := fmt.Sprintf("%sapp.log.%d%s", p.oldDir, i, ending); p.exists(from) {
-				p.rename(from, fmt.Sprintf("%sapp.log.%d%s", p.oldDir, i+1, ending))
+			if from := fmt.Sprintf("%sapp.log.%d%s", s.oldDir, i, ending); s.exists(from) {
+				s.rename(from, fmt.Sprintf("%sapp.log.%d%s", s.oldDir, i+1, ending))
 			}
 		}
 	}
-	if p.exists(p.oldDir+"app.log.2") && p.r.IntN(2) == 0 {
-		p.compress(p.oldDir + "app.log.2")
-		p.tracef("compressed app.log.2")
+	if s.exists(s.oldDir+"app.log.2") && s.r.IntN(2) == 0 {
+		s.compress(s.oldDir + "app.log.2")
+		s.tracef("compressed app.log.2")
 	}
-	if p.copies {
-		p.finishLine()
-		p.copyTruncate("app.log", p.oldDir+"app.log.1")
-		p.tracef("copied and truncated")
+	if s.copies {
+		s.finishLine()
+		s.copyTruncate("app.log", s.oldDir+"app.log.1")
+		s.tracef("copied and truncated")
 		return
 	}
-	p.rename("app.log", p.oldDir+"app.log.1")
-	p.tracef("renamed")
-	for range p.r.IntN(3) { // the program continues to write to the old file
-		if p.r.IntN(2) == 0 {
-			p.advance(tick)
+	s.rename("app.log", s.oldDir+"app.log.1")
+	s.tracef("renamed")
+	for range s.r.IntN(3) { // the program continues to write to the old file
+		if s.r.IntN(2) == 0 {
+			s.advance(tick)
 		}
-		p.writeRandomLines()
+		s.writeRandomLines()
 	}
-	p.reopen()
-	p.tracef("reopened")
+	s.reopen()
+	s.tracef("reopened")
 }
 
-func (p *simulation) writeLine() {
-	p.writeText(fmt.Sprintf("line %d end\n", p.written))
-	p.written++
+func (s *simulation) writeLine() {
+	s.writeText(fmt.Sprintf("line %d end\n", s.written))
+	s.written++
 }
 
 // observe polls and attempts a batch, restarting the process until it survives that.
-func (p *simulation) observe() {
-	for alive := false; !alive; alive = !p.sink.dead {
-		if p.sink.dead {
-			p.restart()
+func (s *simulation) observe() {
+	for alive := false; !alive; alive = !s.sink.dead {
+		if s.sink.dead {
+			s.restart()
 		}
 		for range 2 {
-			p.clock = p.clock.Add(tick)
-			p.Tailer.targets.lost = true
-			p.poll(p.clock)
-			_, _ = p.forwardBatch(p.t.Context(), noRetry)
+			s.clock = s.clock.Add(tick)
+			s.Tailer.targets.lost = true
+			s.poll(s.clock)
+			_, _ = s.forwardBatch(s.t.Context(), noRetry)
 		}
 	}
-	p.tracef("observed")
+	s.tracef("observed")
 }
 
 const (
@@ -151,29 +151,29 @@ const (
 func nightlyName(day int) string { return fmt.Sprintf("backup-2026030%d.log", day) }
 
 // changeNeighbours changes the files around the log, or replaces it by a copy.
-func (p *simulation) changeNeighbours() {
-	switch n := p.r.IntN(4); {
+func (s *simulation) changeNeighbours() {
+	switch n := s.r.IntN(4); {
 	case n == 0:
-		p.write("app.log.3307", "line of a neighbour\n")
-	case n == 1 && p.days < maxDays: // the job deletes a file that has been read
-		if p.days > 0 && slices.Contains(p.sink.files, nightlyName(p.days)) && p.r.IntN(2) == 0 {
-			p.remove(nightlyName(p.days))
+		s.write("app.log.3307", "line of a neighbour\n")
+	case n == 1 && s.days < maxDays: // the job deletes a file that has been read
+		if s.days > 0 && slices.Contains(s.sink.files, nightlyName(s.days)) && s.r.IntN(2) == 0 {
+			s.remove(nightlyName(s.days))
 		}
-		p.days++
-		p.write(nightlyName(p.days), nightlyText)
-		p.tracef("nightly file %d", p.days)
+		s.days++
+		s.write(nightlyName(s.days), nightlyText)
+		s.tracef("nightly file %d", s.days)
 	case n == 2:
-		p.finishLine()
-		p.writeLine()
-		p.observe()
-		p.replace("app.log", "")
-		p.reopen()
-		p.observe()
-		p.tracef("replaced by a copy")
+		s.finishLine()
+		s.writeLine()
+		s.observe()
+		s.replace("app.log", "")
+		s.reopen()
+		s.observe()
+		s.tracef("replaced by a copy")
 	case n == 3:
-		b, err := os.ReadFile(p.path("app.log"))
-		p.must(err)
-		p.write("app.log.4000", string(b)+"line of an excluded copy\n")
+		b, err := os.ReadFile(s.path("app.log"))
+		s.must(err)
+		s.write("app.log.4000", string(b)+"line of an excluded copy\n")
 	}
 }
 
@@ -228,14 +228,14 @@ func playHistory(t *testing.T, seed uint64) {
 	}
 }
 
-func (p *simulation) checkLines(hasLink bool) error {
+func (s *simulation) checkLines(hasLink bool) error {
 	byFile, rotated := map[string][]string{}, []string(nil)
-	for i, name := range p.sink.files {
-		if byFile[name] = append(byFile[name], p.sink.lines[i]); strings.HasPrefix(name, "app.log") {
-			rotated = append(rotated, p.sink.lines[i])
+	for i, name := range s.sink.files {
+		if byFile[name] = append(byFile[name], s.sink.lines[i]); strings.HasPrefix(name, "app.log") {
+			rotated = append(rotated, s.sink.lines[i])
 		}
 	}
-	for day := 1; day <= p.days; day++ {
+	for day := 1; day <= s.days; day++ {
 		if got := strings.Join(byFile[nightlyName(day)], "\n") + "\n"; got != nightlyText {
 			return fmt.Errorf("%s has delivered %q", nightlyName(day), got)
 		}
@@ -249,41 +249,41 @@ func (p *simulation) checkLines(hasLink bool) error {
 	if !slices.IsSortedFunc(byFile["app.log"], compare) {
 		return errors.New("the lines of app.log are out of order")
 	}
-	if err := checkNumbering(byFile["link.log"], p.written); hasLink && err != nil {
+	if err := checkNumbering(byFile["link.log"], s.written); hasLink && err != nil {
 		return fmt.Errorf("link.log: %w", err)
 	}
 	slices.SortStableFunc(rotated, compare)
-	return checkNumbering(rotated, p.written)
+	return checkNumbering(rotated, s.written)
 }
 
-func (p *simulation) runRandomAction() {
-	if p.sink.dead {
-		p.restart()
-		p.tracef("started again")
+func (s *simulation) runRandomAction() {
+	if s.sink.dead {
+		s.restart()
+		s.tracef("started again")
 	}
-	switch n := p.r.IntN(25); {
+	switch n := s.r.IntN(25); {
 	case n >= 21:
-		p.changeNeighbours()
+		s.changeNeighbours()
 	case n < 8:
-		p.writeRandomLines()
+		s.writeRandomLines()
 	case n < 10:
-		p.rotate()
+		s.rotate()
 	case n < 12:
-		p.clock = p.clock.Add(tick)
-		p.poll(p.clock) // the receiver blocks, so only the poller runs
-		p.tracef("polled")
+		s.clock = s.clock.Add(tick)
+		s.poll(s.clock) // the receiver blocks, so only the poller runs
+		s.tracef("polled")
 	case n < 13:
-		p.restart()
-		p.tracef("killed")
+		s.restart()
+		s.tracef("killed")
 	case n < 14:
-		p.killAt(p.r.IntN(4), p.r.IntN(100))
-		p.tracef("to be killed")
+		s.killAt(s.r.IntN(4), s.r.IntN(100))
+		s.tracef("to be killed")
 	case n < 15:
-		p.sink.rejections = 1 + p.r.IntN(3)
-		p.tracef("rejecting")
+		s.sink.rejections = 1 + s.r.IntN(3)
+		s.tracef("rejecting")
 	default:
-		p.advance(tick)
-		p.tracef("passed up to %d", len(p.sink.lines))
+		s.advance(tick)
+		s.tracef("passed up to %d", len(s.sink.lines))
 	}
 }
 

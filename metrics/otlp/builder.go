@@ -104,10 +104,10 @@ type metricKey struct {
 
 // addTargetInfo adds the labels of target_info to the target's resource as attributes. The series
 // remains a metric if the target has no other metric or already has a target_info.
-func (g *metricsBuilder) addTargetInfo(p Point) {
-	r, ok := g.resources[p.Series.target]
+func (b *metricsBuilder) addTargetInfo(p Point) {
+	r, ok := b.resources[p.Series.target]
 	if !ok || slices.ContainsFunc(identifyingAttributes, func(name string) bool { return p.Series.labels.Has(name) }) || r.Resource().Attributes().Len() > p.Series.target.countAttributes() {
-		g.addNumber(p)
+		b.addNumber(p)
 		return
 	}
 	putLabels(r.Resource().Attributes(), p.Series.labels)
@@ -132,14 +132,14 @@ func (t target) countAttributes() (n int) {
 }
 
 // getOrCreateScope returns the ScopeMetrics for key, creating its resource if necessary.
-func (g *metricsBuilder) getOrCreateScope(key scopeKey) pmetric.ScopeMetrics {
-	if s, ok := g.scopes[key]; ok {
+func (b *metricsBuilder) getOrCreateScope(key scopeKey) pmetric.ScopeMetrics {
+	if s, ok := b.scopes[key]; ok {
 		return s
 	}
-	r, ok := g.resources[key.target]
+	r, ok := b.resources[key.target]
 	if !ok {
-		r = g.out.ResourceMetrics().AppendEmpty()
-		g.resources[key.target] = r
+		r = b.out.ResourceMetrics().AppendEmpty()
+		b.resources[key.target] = r
 		if key.target.job != "" {
 			r.Resource().Attributes().PutStr(serviceName, key.target.job)
 		}
@@ -148,7 +148,7 @@ func (g *metricsBuilder) getOrCreateScope(key scopeKey) pmetric.ScopeMetrics {
 		}
 	}
 	s := r.ScopeMetrics().AppendEmpty()
-	g.scopes[key] = s
+	b.scopes[key] = s
 	key.scope.Range(func(l labels.Label) {
 		switch name := strings.TrimPrefix(l.Name, scopePrefix); name {
 		case "name":
@@ -165,28 +165,28 @@ func (g *metricsBuilder) getOrCreateScope(key scopeKey) pmetric.ScopeMetrics {
 }
 
 // getOrCreateMetric returns the metric of that name and type that s belongs to.
-func (g *metricsBuilder) getOrCreateMetric(s *Series, name string, typ model.MetricType, o origin) (m pmetric.Metric, isNew bool) {
+func (b *metricsBuilder) getOrCreateMetric(s *Series, name string, typ model.MetricType, o origin) (m pmetric.Metric, isNew bool) {
 	key := metricKey{scopeKey{s.target, s.scope}, name, typ, o}
-	if m, ok := g.metrics[key]; ok {
+	if m, ok := b.metrics[key]; ok {
 		return m, false
 	}
-	m = g.getOrCreateScope(key.scopeKey).Metrics().AppendEmpty()
+	m = b.getOrCreateScope(key.scopeKey).Metrics().AppendEmpty()
 	m.SetName(name)
 	m.SetDescription(s.help)
 	m.SetUnit(convertUnit(s.unit))
 	m.Metadata().PutStr(typeKey, string(typ))
 	m.Metadata().PutStr(originKey, string(o))
-	g.metrics[key] = m
+	b.metrics[key] = m
 	return m, true
 }
 
 // addNumber adds a float sample as a point of a sum or gauge.
-func (g *metricsBuilder) addNumber(p Point) {
+func (b *metricsBuilder) addNumber(p Point) {
 	s, typ := p.Series, p.Series.typ
 	if s.role != roleStandalone || boundLabels[typ] != "" {
 		typ = model.MetricTypeUnknown // part of an incomplete histogram or summary
 	}
-	m, isNew := g.getOrCreateMetric(s, s.name, typ, originOpenMetrics)
+	m, isNew := b.getOrCreateMetric(s, s.name, typ, originOpenMetrics)
 	var to pmetric.NumberDataPoint
 	switch typ {
 	case model.MetricTypeCounter, model.MetricTypeInfo, model.MetricTypeStateset:

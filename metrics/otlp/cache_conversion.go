@@ -79,19 +79,19 @@ func filterChildren(message []byte, number protowire.Number, read func([]byte) (
 
 // readResource converts the known metrics of a resource. It returns the resource with the remaining
 // metrics, or nil if there are none.
-func (v *Conversion) readResource(b []byte) (rest []byte, ok bool) {
-	key := mixParent(maphash.Comparable(keySeed, v.settings), b)
-	v.times = timeRange{earliest: math.MaxUint64}
-	if rest, ok = filterChildren(b, 2, func(scope []byte) ([]byte, bool) { return v.readScope(key, scope) }); rest != nil {
+func (c *Conversion) readResource(b []byte) (rest []byte, ok bool) {
+	key := mixParent(maphash.Comparable(keySeed, c.settings), b)
+	c.times = timeRange{earliest: math.MaxUint64}
+	if rest, ok = filterChildren(b, 2, func(scope []byte) ([]byte, bool) { return c.readScope(key, scope) }); rest != nil {
 		rest = replaceChildren(b, rest)
 	}
-	return rest, ok && v.addTargetInfo(key, b)
+	return rest, ok && c.addTargetInfo(key, b)
 }
 
 // readScope is like readResource.
-func (v *Conversion) readScope(key uint64, b []byte) (rest []byte, ok bool) {
+func (c *Conversion) readScope(key uint64, b []byte) (rest []byte, ok bool) {
 	key = mixParent(key, b)
-	if rest, ok = filterChildren(b, 2, func(metric []byte) ([]byte, bool) { return v.readMetric(key, metric) }); rest != nil {
+	if rest, ok = filterChildren(b, 2, func(metric []byte) ([]byte, bool) { return c.readMetric(key, metric) }); rest != nil {
 		rest = replaceChildren(b, rest)
 	}
 	return rest, ok
@@ -99,67 +99,67 @@ func (v *Conversion) readScope(key uint64, b []byte) (rest []byte, ok bool) {
 
 // addTargetInfo adds a sample at the first and the last time of a resource. It fails if the
 // translator would add others in between.
-func (v *Conversion) addTargetInfo(key uint64, resource []byte) bool {
-	first, last := v.times.earliest, v.times.latest
+func (c *Conversion) addTargetInfo(key uint64, resource []byte) bool {
+	first, last := c.times.earliest, c.times.latest
 	if last > math.MaxInt64 || first < last && time.Duration(last-first) >= defaultLookback/2 {
 		return false
 	}
-	target, ok := v.cache.loadTargetInfo(key, resource, v.settings)
+	target, ok := c.cache.loadTargetInfo(key, resource, c.settings)
 	if first > last || len(target.labels) == 0 {
 		return ok
 	}
 	for _, t := range [...]int64{int64(first) / 1e6, int64(last) / 1e6} {
-		if sample := (infoSample{target.labels[0], t}); !v.infos[sample] {
-			v.infos[sample] = true
-			v.known = append(v.known, receive.Point{Labels: sample.labels, Metadata: &target.metric.metadata, T: t, V: 1})
+		if sample := (infoSample{target.labels[0], t}); !c.infos[sample] {
+			c.infos[sample] = true
+			c.known = append(c.known, receive.Point{Labels: sample.labels, Metadata: &target.metric.metadata, T: t, V: 1})
 		}
 	}
 	return true
 }
 
 // MeasureKnown returns the number of the known samples, and the bytes of their labels.
-func (v *Conversion) MeasureKnown() (samples, bytes int) {
-	for i := range v.known {
-		bytes += int(v.known[i].Labels.ByteSize())
+func (c *Conversion) MeasureKnown() (samples, bytes int) {
+	for i := range c.known {
+		bytes += int(c.known[i].Labels.ByteSize())
 	}
-	return len(v.known), bytes
+	return len(c.known), bytes
 }
 
 // Finish converts Rest, and returns all samples. They are valid until Release. The result is nil if
 // the translator rejects an item; Convert then reports the cause.
-func (v *Conversion) Finish(ctx context.Context) *receive.Request {
+func (c *Conversion) Finish(ctx context.Context) *receive.Request {
 	var samples []receive.Point
 	var sources []metricSource
-	if len(v.gaps) > 0 {
-		if samples = v.convertRest(ctx); samples == nil {
+	if len(c.gaps) > 0 {
+		if samples = c.convertRest(ctx); samples == nil {
 			return nil
 		}
-		visitStreams(v.Rest, v.settings, func(_ pmetric.Metric, s metricSource) { sources = append(sources, s) })
+		visitStreams(c.Rest, c.settings, func(_ pmetric.Metric, s metricSource) { sources = append(sources, s) })
 	}
-	keys, next := v.keys, 0
-	for i, g := range v.gaps {
-		v.addSamples(v.known[next:g.index])
+	keys, next := c.keys, 0
+	for i, g := range c.gaps {
+		c.addSamples(c.known[next:g.index])
 		metric := &cachedMetric{*samples[0].Metadata, sources[i]}
 		for _, key := range keys[:g.points] {
-			if v.addSamples(samples[:key.samples]); key.hash != 0 {
-				v.cache.addPoint(key.hash, metric, samples[:key.samples])
+			if c.addSamples(samples[:key.samples]); key.hash != 0 {
+				c.cache.addPoint(key.hash, metric, samples[:key.samples])
 			}
 			samples = samples[key.samples:]
 		}
 		keys, next = keys[g.points:], g.index
 	}
-	v.addSamples(v.known[next:])
-	return &v.request
+	c.addSamples(c.known[next:])
+	return &c.request
 }
 
 // convertRest returns the samples of Rest, or nil unless they can be assigned to its points.
-func (v *Conversion) convertRest(ctx context.Context) []receive.Point {
-	settings, expected := v.settings, 0
+func (c *Conversion) convertRest(ctx context.Context) []receive.Point {
+	settings, expected := c.settings, 0
 	settings.TargetInfo = false
-	for _, key := range v.keys {
+	for _, key := range c.keys {
 		expected += key.samples
 	}
-	samples, err := listSamples(ctx, v.Rest, settings)
+	samples, err := listSamples(ctx, c.Rest, settings)
 	isInfo := func(p receive.Point) bool { return p.Metadata.Family == infoName } // Convert removes its duplicates
 	if err != nil || len(samples) != expected || slices.ContainsFunc(samples, isInfo) {
 		return nil
@@ -167,21 +167,21 @@ func (v *Conversion) convertRest(ctx context.Context) []receive.Point {
 	return samples
 }
 
-func (v *Conversion) addSamples(list []receive.Point) {
+func (c *Conversion) addSamples(list []receive.Point) {
 	for i := range list {
-		v.request.Add(list[i])
+		c.request.Add(list[i])
 	}
 }
 
 // maxPooledPoints is the size of the largest request whose memory is reused.
 const maxPooledPoints = 20_000
 
-// Release recycles v, which must not be used afterwards.
-func (v *Conversion) Release() {
-	if cap(v.known)+cap(v.keys) <= maxPooledPoints {
-		v.request.Reset()
-		clear(v.infos)
-		*v = Conversion{known: v.known[:0], gaps: v.gaps[:0], keys: v.keys[:0], infos: v.infos, request: v.request}
-		conversions.Put(v)
+// Release recycles c, which must not be used afterwards.
+func (c *Conversion) Release() {
+	if cap(c.known)+cap(c.keys) <= maxPooledPoints {
+		c.request.Reset()
+		clear(c.infos)
+		*c = Conversion{known: c.known[:0], gaps: c.gaps[:0], keys: c.keys[:0], infos: c.infos, request: c.request}
+		conversions.Put(c)
 	}
 }

@@ -52,36 +52,36 @@ func parseMetric(key uint64, b []byte) (m encodedMetric, ok bool) {
 }
 
 // readMetric converts a metric if all its points are known, and returns it otherwise.
-func (v *Conversion) readMetric(key uint64, b []byte) (rest []byte, ok bool) {
+func (c *Conversion) readMetric(key uint64, b []byte) (rest []byte, ok bool) {
 	m, ok := parseMetric(key, b)
 	if !ok {
 		return nil, false
 	}
-	firstSample, firstKey, isKnown := len(v.known), len(v.keys), true
+	firstSample, firstKey, isKnown := len(c.known), len(c.keys), true
 	var cached cachedPoint
 	for tag, content := range protofield.All(m.data) {
 		if tag != pointTag {
 			continue
 		}
 		p := encodedPoint{key: m.key}
-		key := p.parse(m.kind, content, v.settings)
-		v.keys, v.times = append(v.keys, key), timeRange{min(v.times.earliest, p.time), max(v.times.latest, p.time)}
+		key := p.parse(m.kind, content, c.settings)
+		c.keys, c.times = append(c.keys, key), timeRange{min(c.times.earliest, p.time), max(c.times.latest, p.time)}
 		if isKnown = isKnown && !p.isComplex; isKnown {
-			cached, _ = v.cache.findPoint(p.key)
+			cached, _ = c.cache.findPoint(p.key)
 			isKnown = len(cached.labels) == key.samples
 		}
 		if isKnown {
-			v.known = p.appendSamples(v.known, cached)
+			c.known = p.appendSamples(c.known, cached)
 		}
 	}
-	if len(v.keys) == firstKey {
+	if len(c.keys) == firstKey {
 		return nil, false // the translator reports an empty metric
 	}
-	if isKnown && (!cached.metric.source.isCumulative || !v.cache.collisions.addSource(cached.metric.source, v.now)) {
-		v.keys = v.keys[:firstKey]
+	if isKnown && (!cached.metric.source.isCumulative || !c.cache.collisions.addSource(cached.metric.source, c.now)) {
+		c.keys = c.keys[:firstKey]
 		return nil, true
 	}
-	v.known, v.gaps = v.known[:firstSample], append(v.gaps, gap{firstSample, len(v.keys) - firstKey})
+	c.known, c.gaps = c.known[:firstSample], append(c.gaps, gap{firstSample, len(c.keys) - firstKey})
 	return b, true
 }
 

@@ -105,9 +105,9 @@ func (g *pointGroup) isCumulative() bool {
 }
 
 // addHistogram adds a group as a data point.
-func (g *metricsBuilder) addHistogram(from *pointGroup, o origin) {
+func (b *metricsBuilder) addHistogram(from *pointGroup, o origin) {
 	s := from.count.Series
-	m, isNew := g.getOrCreateMetric(s, s.family, s.typ, o)
+	m, isNew := b.getOrCreateMetric(s, s.family, s.typ, o)
 	if isNew {
 		m.SetEmptyHistogram().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)
 	}
@@ -142,9 +142,9 @@ func (g *metricsBuilder) addHistogram(from *pointGroup, o origin) {
 }
 
 // addSummary adds a group as a data point.
-func (g *metricsBuilder) addSummary(from *pointGroup, o origin) {
+func (b *metricsBuilder) addSummary(from *pointGroup, o origin) {
 	s := from.count.Series
-	m, isNew := g.getOrCreateMetric(s, s.family, s.typ, o)
+	m, isNew := b.getOrCreateMetric(s, s.family, s.typ, o)
 	if isNew {
 		m.SetEmptySummary()
 	}

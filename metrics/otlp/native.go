@@ -16,7 +16,7 @@ const maxBuckets = 1 << 14
 // addNativeHistogram adds a native histogram with exponential or custom buckets. It returns false
 // if the histogram has too many buckets or is a gauge histogram: OTLP has no such type, and
 // decreases of a cumulative histogram look like resets.
-func (g *metricsBuilder) addNativeHistogram(p Point) bool {
+func (b *metricsBuilder) addNativeHistogram(p Point) bool {
 	h := p.FH
 	if h == nil {
 		h = p.H.ToFloat(nil)
@@ -30,9 +30,9 @@ func (g *metricsBuilder) addNativeHistogram(p Point) bool {
 		return false
 	}
 	if h.UsesCustomBuckets() {
-		return g.addCustomBucketHistogram(p, h, positive, offset)
+		return b.addCustomBucketHistogram(p, h, positive, offset)
 	}
-	m, isNew := g.getOrCreateMetric(p.Series, p.Series.name, p.Series.typ, originNative)
+	m, isNew := b.getOrCreateMetric(p.Series, p.Series.name, p.Series.typ, originNative)
 	if isNew {
 		m.SetEmptyExponentialHistogram().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)
 	}
@@ -61,13 +61,13 @@ func (g *metricsBuilder) addNativeHistogram(p Point) bool {
 
 // addCustomBucketHistogram adds a native histogram with custom buckets as an explicit-bucket
 // histogram.
-func (g *metricsBuilder) addCustomBucketHistogram(p Point, h *histogram.FloatHistogram, counts []uint64, offset int32) bool {
+func (b *metricsBuilder) addCustomBucketHistogram(p Point, h *histogram.FloatHistogram, counts []uint64, offset int32) bool {
 	all := make([]uint64, len(h.CustomValues)+1)
 	if offset < 0 || int(offset)+len(counts) > len(all) {
 		return false
 	}
 	copy(all[offset:], counts)
-	m, isNew := g.getOrCreateMetric(p.Series, p.Series.name, p.Series.typ, originNative)
+	m, isNew := b.getOrCreateMetric(p.Series, p.Series.name, p.Series.typ, originNative)
 	if isNew {
 		m.SetEmptyHistogram().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)
 	}

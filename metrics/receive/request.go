@@ -16,10 +16,10 @@ type Request struct {
 	samples []sample // backing array for the samples of series
 }
 
-// Reset empties q and keeps its memory.
-func (q *Request) Reset() {
-	clear(q.series)
-	q.series, q.samples = q.series[:0], q.samples[:0]
+// Reset empties r and keeps its memory.
+func (r *Request) Reset() {
+	clear(r.series)
+	r.series, r.samples = r.series[:0], r.samples[:0]
 }
 
 // A Point is one sample of one series. Times are Unix milliseconds.
@@ -34,15 +34,15 @@ type Point struct {
 }
 
 // Add adds a point. The points of a series must be added in order.
-func (q *Request) Add(p Point) {
+func (r *Request) Add(p Point) {
 	s := series{labels: p.Labels, md: p.Metadata, exemplars: p.Exemplars}
 	if p.H == nil && p.FH == nil {
-		q.samples = append(q.samples, sample{t: p.T, start: p.Start, v: p.V})
-		s.samples = q.samples[len(q.samples)-1:]
+		r.samples = append(r.samples, sample{t: p.T, start: p.Start, v: p.V})
+		s.samples = r.samples[len(r.samples)-1:]
 	} else {
 		s.histograms = []telemetry.HistogramSample{{T: p.T, ST: p.Start, H: p.H, FH: p.FH}}
 	}
-	q.series = append(q.series, s)
+	r.series = append(r.series, s)
 }
 
 // Take appends the samples of q, and returns nil once the sink has committed them. After an

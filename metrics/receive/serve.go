@@ -20,10 +20,10 @@ type statusError struct {
 }
 
 // Error returns the message of the underlying error.
-func (r statusError) Error() string { return r.err.Error() }
+func (e statusError) Error() string { return e.err.Error() }
 
 // Unwrap returns the underlying error.
-func (r statusError) Unwrap() error { return r.err }
+func (e statusError) Unwrap() error { return e.err }
 
 func statusErrorf(status int, format string, args ...any) error {
 	return statusError{status: status, err: fmt.Errorf(format, args...)}

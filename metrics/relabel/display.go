@@ -59,7 +59,7 @@ func (d *liveDisplay) recordSeries(h telemetry.Handle, before, after telemetry.L
 // appended.
 func (d *liveDisplay) publishDropped(before telemetry.Labels) {
 	if d.enabled.Load() {
-		d.feed.Say(func() string { return before.String() + " => dropped" })
+		d.feed.Publish(func() string { return before.String() + " => dropped" })
 	}
 }
 
@@ -72,7 +72,7 @@ func (d *liveDisplay) publishBatch(b *telemetry.Batch) {
 	defer d.mu.RUnlock()
 	publish := func(h telemetry.Handle) {
 		if line := d.lines[h]; line != "" {
-			d.feed.Say(func() string { return line })
+			d.feed.Publish(func() string { return line })
 		}
 	}
 	for _, s := range b.Samples {

@@ -65,18 +65,18 @@ func (r *Rules) Revise(since telemetry.Epoch) *telemetry.Revision {
 
 // computeRevision returns the revision for replacing these rules with q, or nil if no fixed set of
 // labels determines it.
-func (p ruleList) computeRevision(q ruleList) *telemetry.Revision {
+func (l ruleList) computeRevision(q ruleList) *telemetry.Revision {
 	head, tail := 0, 0
-	for head < min(len(p), len(q)) && p[head].key == q[head].key {
+	for head < min(len(l), len(q)) && l[head].key == q[head].key {
 		head++
 	}
-	for tail < min(len(p), len(q))-head && p[len(p)-1-tail].key == q[len(q)-1-tail].key {
+	for tail < min(len(l), len(q))-head && l[len(l)-1-tail].key == q[len(q)-1-tail].key {
 		tail++
 	}
-	removed, added := p[head:len(p)-tail], q[head:len(q)-tail]
+	removed, added := l[head:len(l)-tail], q[head:len(q)-tail]
 	// Where a labelmap gives several labels one name, the one that was written
 	// last wins, even if it was written with the value that it had.
-	mapped := slices.ContainsFunc(p[len(p)-tail:], func(r compiledRule) bool { return r.Action == relabel.LabelMap })
+	mapped := slices.ContainsFunc(l[len(l)-tail:], func(r compiledRule) bool { return r.Action == relabel.LabelMap })
 	var names []string
 	for _, r := range slices.Concat(removed, added) {
 		if !r.isBounded() || mapped && !r.onlyDrops() {
@@ -84,7 +84,7 @@ func (p ruleList) computeRevision(q ruleList) *telemetry.Revision {
 		}
 		names = r.appendNames(names)
 	}
-	first, names, ok := p[:head].selectWriters(names)
+	first, names, ok := l[:head].selectWriters(names)
 	if !ok {
 		return nil
 	}
@@ -97,8 +97,8 @@ func (p ruleList) computeRevision(q ruleList) *telemetry.Revision {
 
 // translateRevision converts next, a revision of the downstream sink, to one for the series before
 // these rules. It returns nil if no fixed set of labels determines it.
-func (p ruleList) translateRevision(next *telemetry.Revision) *telemetry.Revision {
-	first, names, ok := p.selectWriters(next.Names)
+func (l ruleList) translateRevision(next *telemetry.Revision) *telemetry.Revision {
+	first, names, ok := l.selectWriters(next.Names)
 	if !ok {
 		return nil
 	}
@@ -111,10 +111,10 @@ func (p ruleList) translateRevision(next *telemetry.Revision) *telemetry.Revisio
 // selectWriters returns the rules that determine the named labels, and the names of all labels that
 // these rules need. It returns false if a rule with a variable target name may write one of them.
 // Rules that only drop are omitted, because they drop the same series before and after a change.
-func (p ruleList) selectWriters(names []string) (_ ruleList, all []string, ok bool) {
+func (l ruleList) selectWriters(names []string) (_ ruleList, all []string, ok bool) {
 	var part ruleList
 	names = slices.Clone(names)
-	for _, r := range slices.Backward(p) {
+	for _, r := range slices.Backward(l) {
 		if r.onlyDrops() || !slices.ContainsFunc(names, r.mayWrite) {
 			continue
 		}
@@ -196,9 +196,9 @@ func (r compiledRule) mayWrite(name string) bool {
 }
 
 // applyToLabels returns lset after the rules, and whether they keep it.
-func (p ruleList) applyToLabels(lset labels.Labels) (_ labels.Labels, kept bool) {
+func (l ruleList) applyToLabels(lset labels.Labels) (_ labels.Labels, kept bool) {
 	b := labels.NewBuilder(lset)
-	if !p.apply(b) {
+	if !l.apply(b) {
 		return labels.EmptyLabels(), false
 	}
 	return b.Labels(), true

@@ -36,8 +36,8 @@ func compileRules(rules []*relabel.Config, before ruleList) ruleList {
 }
 
 // findCache returns the cache of the rule with this key, or a new one.
-func (p ruleList) findCache(key string) *matchCache {
-	for _, r := range p {
+func (l ruleList) findCache(key string) *matchCache {
+	for _, r := range l {
 		if r.key == key {
 			return r.cache
 		}
@@ -46,18 +46,18 @@ func (p ruleList) findCache(key string) *matchCache {
 }
 
 // isEqual reports whether both lists have the same rules.
-func (p ruleList) isEqual(q ruleList) bool {
-	for i := range min(len(p), len(q)) {
-		if p[i].key != q[i].key {
+func (l ruleList) isEqual(q ruleList) bool {
+	for i := range min(len(l), len(q)) {
+		if l[i].key != q[i].key {
 			return false
 		}
 	}
-	return len(p) == len(q)
+	return len(l) == len(q)
 }
 
 // apply applies the rules and reports whether they keep the series.
-func (p ruleList) apply(lb *labels.Builder) bool {
-	for _, r := range p {
+func (l ruleList) apply(lb *labels.Builder) bool {
+	for _, r := range l {
 		if !r.apply(lb) {
 			return false
 		}

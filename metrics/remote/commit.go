@@ -44,16 +44,16 @@ func (e *endpoint) commit(ctx context.Context) error {
 
 // commit compresses the blocks of e and appends them to its queue. The caller must hold the commit
 // token.
-func (w *commitBuffer) commit(e *endpoint) error {
+func (c *commitBuffer) commit(e *endpoint) error {
 	e.mu.Lock()
-	w.blocks = e.blocks.removeAll(w.blocks[:0])
+	c.blocks = e.blocks.removeAll(c.blocks[:0])
 	copies := e.listCopiesLocked() // the batches of discarded copies are in the blocks
 	e.mu.Unlock()
-	defer w.saveCopies(e, copies)
+	defer c.saveCopies(e, copies)
 	var sum wire.Counts
 	var verdict wire.Verdict
-	for _, b := range w.blocks {
-		w.addBlock(b)
+	for _, b := range c.blocks {
+		c.addBlock(b)
 		sum = sum.Plus(b.Counts)
 		verdict = verdict.Plus(b.Verdict)
 		if b.Kind != wire.KindMetadata1 {
@@ -63,19 +63,19 @@ func (w *commitBuffer) commit(e *endpoint) error {
 	e.metrics.countCommitted(sum)
 	e.reportAudit(verdict)
 	e.mu.Lock()
-	e.blocks.recycle(w.blocks)
+	e.blocks.recycle(c.blocks)
 	e.mu.Unlock()
-	if len(w.records) == 0 {
+	if len(c.records) == 0 {
 		return nil
 	}
-	if err := e.Append(context.Background(), w.records...); err != nil {
-		w.arena = nil
-		e.updatePendingBytes(w.records)
+	if err := e.Append(context.Background(), c.records...); err != nil {
+		c.arena = nil
+		e.updatePendingBytes(c.records)
 		return err
 	}
-	e.metrics.committed.Add(float64(countItems(w.records)))
-	clear(w.records)
-	w.records, w.arena = w.records[:0], w.arena[:0]
+	e.metrics.committed.Add(float64(countItems(c.records)))
+	clear(c.records)
+	c.records, c.arena = c.records[:0], c.arena[:0]
 	e.updatePendingBytes(nil)
 	return nil
 }
@@ -102,17 +102,17 @@ func countItems(recs []queue.Record) (n int) {
 }
 
 // addBlock compresses b into a record.
-func (w *commitBuffer) addBlock(b *wire.Block) {
-	at := len(w.arena)
-	w.arena = b.Compress(w.arena)
-	w.records = append(w.records, queue.Record{
+func (c *commitBuffer) addBlock(b *wire.Block) {
+	at := len(c.arena)
+	c.arena = b.Compress(c.arena)
+	c.records = append(c.records, queue.Record{
 		Kind:    b.Kind,
 		Lane:    b.Lane,
 		Lanes:   b.Lanes,
 		Items:   uint32(b.Samples + b.Histograms),
 		MinTime: b.MinTime,
 		MaxTime: b.MaxTime,
-		Payload: w.arena[at:len(w.arena):len(w.arena)],
+		Payload: c.arena[at:len(c.arena):len(c.arena)],
 	})
 }
 

@@ -71,13 +71,13 @@ func (e *endpoint) listCopiesLocked() (recs []queue.Record) {
 
 // saveCopies writes recs to the held file. An error is only logged, since the samples are still
 // in memory.
-func (w *commitBuffer) saveCopies(e *endpoint, recs []queue.Record) {
-	if len(recs) == 0 && !w.hasCopies {
+func (c *commitBuffer) saveCopies(e *endpoint, recs []queue.Record) {
+	if len(recs) == 0 && !c.hasCopies {
 		return
 	}
 	err := e.SaveHeld(recs)
-	if err != nil && !w.copiesFail {
+	if err != nil && !c.copiesFail {
 		e.Logger().Warn("cannot save the first samples of moved targets; a crash in the next seconds would lose them", "err", err)
 	}
-	w.hasCopies, w.copiesFail = len(recs) > 0, err != nil
+	c.hasCopies, c.copiesFail = len(recs) > 0, err != nil
 }

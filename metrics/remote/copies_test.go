@@ -18,8 +18,8 @@ func saveCopy(s telemetry.Sink, n int) (discard func()) {
 }
 
 // deliverFrom runs a process on a disk, and returns the times of the samples that it delivers.
-func (g *rig) deliverFrom(disk *vfs.Mem) []int64 {
-	next := newRig(g.t, func(c *Config) { c.FS, c.Endpoints[0].Message = disk, g.cfg.Endpoints[0].Message })
+func (r *rig) deliverFrom(disk *vfs.Mem) []int64 {
+	next := newRig(r.t, func(c *Config) { c.FS, c.Endpoints[0].Message = disk, r.cfg.Endpoints[0].Message })
 	time.Sleep(10 * time.Second)
 	next.close()
 	return timesBySeries(next.rcv.points())[seriesLabels(0).String()]

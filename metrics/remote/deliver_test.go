@@ -21,13 +21,13 @@ import (
 )
 
 // appendMany appends count series at time n, in one batch.
-func (g *rig) appendMany(key uint64, n, count int) {
-	g.t.Helper()
+func (r *rig) appendMany(key uint64, n, count int) {
+	r.t.Helper()
 	all := make([]int, count)
 	for i := range all {
 		all[i] = i
 	}
-	g.appendSamples(key, n, all...)
+	r.appendSamples(key, n, all...)
 }
 
 // After any ten-minute outage, every sample arrives in order.

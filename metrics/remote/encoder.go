@@ -34,13 +34,13 @@ func newEncoder(e *endpoint, st *state, cfg *Endpoint, lane int) encoder {
 }
 
 // addLocked encodes the items of b that are sent to the endpoint.
-func (c *encoder) addLocked(b *telemetry.Batch) {
+func (e *encoder) addLocked(b *telemetry.Batch) {
 	starts := b.Starts
-	if c.kind != wire.KindWrite2 {
+	if e.kind != wire.KindWrite2 {
 		starts = nil // 1.0 has no start timestamps
 	}
-	exemplars := c.selectExemplars(b)
-	attached := groupExemplars(exemplars, c.kind)
+	exemplars := e.selectExemplars(b)
+	attached := groupExemplars(exemplars, e.kind)
 	for i := 0; i < len(b.Samples); {
 		until := len(b.Samples)
 		if len(starts) > 0 {
@@ -50,7 +50,7 @@ func (c *encoder) addLocked(b *telemetry.Batch) {
 			until = i + n
 		}
 		if i < until {
-			if n := c.addRunLocked(b.Samples[i:until]); n > 0 {
+			if n := e.addRunLocked(b.Samples[i:until]); n > 0 {
 				i += n
 				continue
 			}
@@ -59,22 +59,22 @@ func (c *encoder) addLocked(b *telemetry.Batch) {
 		if len(starts) > 0 && starts[0].Index <= i {
 			start, starts = starts[0].T, starts[1:]
 		}
-		c.addSampleLocked(b.Samples[i], start, attached.pop(b.Samples[i].Handle))
+		e.addSampleLocked(b.Samples[i], start, attached.pop(b.Samples[i].Handle))
 		i++
 	}
-	c.addHistogramsLocked(b.Histograms, attached)
-	c.addExemplarsLocked(exemplars, attached, c.findOmittedSeries(b, exemplars))
-	c.addPendingBytes()
+	e.addHistogramsLocked(b.Histograms, attached)
+	e.addExemplarsLocked(exemplars, attached, e.findOmittedSeries(b, exemplars))
+	e.addPendingBytes()
 }
 
 // selectExemplars returns the exemplars of b. If the endpoint has exemplars disabled, it counts
 // them as dropped and returns nil.
-func (c *encoder) selectExemplars(b *telemetry.Batch) []telemetry.ExemplarSample {
-	if c.cfg.Exemplars {
+func (e *encoder) selectExemplars(b *telemetry.Batch) []telemetry.ExemplarSample {
+	if e.cfg.Exemplars {
 		return b.Exemplars
 	}
-	if !c.uncounted {
-		c.e.metrics.skippedExemplars.Add(float64(len(b.Exemplars)))
+	if !e.uncounted {
+		e.e.metrics.skippedExemplars.Add(float64(len(b.Exemplars)))
 	}
 	return nil
 }
@@ -96,59 +96,59 @@ func groupExemplars(list []telemetry.ExemplarSample, kind uint8) seriesExemplars
 }
 
 // findFirstSample returns the index of the first sample with exemplars, or -1.
-func (a seriesExemplars) findFirstSample(list []telemetry.Sample) int {
-	if len(a) == 0 {
+func (e seriesExemplars) findFirstSample(list []telemetry.Sample) int {
+	if len(e) == 0 {
 		return -1
 	}
-	return slices.IndexFunc(list, func(s telemetry.Sample) bool { return a[s.Handle] != nil })
+	return slices.IndexFunc(list, func(s telemetry.Sample) bool { return e[s.Handle] != nil })
 }
 
 // pop removes and returns the exemplars of a series.
-func (a seriesExemplars) pop(h telemetry.Handle) []exemplar.Exemplar {
-	list := a[h]
-	delete(a, h)
+func (e seriesExemplars) pop(h telemetry.Handle) []exemplar.Exemplar {
+	list := e[h]
+	delete(e, h)
 	return list
 }
 
 // addRunLocked encodes the leading samples of list that belong to the current generation and fit in
 // one block. It returns the number of samples consumed, or 0 if the first one needs
 // addSampleLocked.
-func (c *encoder) addRunLocked(list []telemetry.Sample) (n int) {
-	if _, ok := c.lookupSeries(list[0].Handle); !ok || !c.known {
+func (e *encoder) addRunLocked(list []telemetry.Sample) (n int) {
+	if _, ok := e.lookupSeries(list[0].Handle); !ok || !e.known {
 		return 0 // avoid opening a block that stays empty
 	}
-	g := c.st.current
-	view := wire.View{Table: g.table, ID: g.id, Variant: c.variant}
-	return c.getOpenBlock().AddSamplesLocked(view, list, c.cfg.Queue.MaxSamples)
+	g := e.st.current
+	view := wire.View{Table: g.table, ID: g.id, Variant: e.variant}
+	return e.getOpenBlock().AddSamplesLocked(view, list, e.cfg.Queue.MaxSamples)
 }
 
 // addSampleLocked encodes one sample, unless its series is dropped for the endpoint.
-func (c *encoder) addSampleLocked(s telemetry.Sample, start int64, attached []exemplar.Exemplar) {
-	if l, ok := c.lookupSeries(s.Handle); ok {
-		c.getOpenBlock().AddSample(l, s, start, attached...)
+func (e *encoder) addSampleLocked(s telemetry.Sample, start int64, attached []exemplar.Exemplar) {
+	if l, ok := e.lookupSeries(s.Handle); ok {
+		e.getOpenBlock().AddSample(l, s, start, attached...)
 	}
 }
 
 // addHistogramsLocked encodes native histograms, or counts them as dropped if the endpoint omits
 // them.
-func (c *encoder) addHistogramsLocked(list []telemetry.HistogramSample, attached seriesExemplars) {
+func (e *encoder) addHistogramsLocked(list []telemetry.HistogramSample, attached seriesExemplars) {
 	var off, custom int
 	for _, s := range list {
-		l, ok := c.lookupSeries(s.Handle)
+		l, ok := e.lookupSeries(s.Handle)
 		if !ok {
 			continue
 		}
-		switch c.findOmitReason(s) {
+		switch e.findOmitReason(s) {
 		case "":
-			c.getOpenBlock().AddHistogram(l, s, attached.pop(s.Handle)...)
+			e.getOpenBlock().AddHistogram(l, s, attached.pop(s.Handle)...)
 		case histogramsOff:
 			off++
 		case customBucketsIn1:
 			custom++
 		}
 	}
-	c.countOmitted(histogramsOff, off)
-	c.countOmitted(customBucketsIn1, custom)
+	e.countOmitted(histogramsOff, off)
+	e.countOmitted(customBucketsIn1, custom)
 }
 
 // An omitReason is the reason label for native histograms that an endpoint omits. The empty string
@@ -169,11 +169,11 @@ var omitWarnings = map[omitReason]string{
 }
 
 // findOmitReason returns why the endpoint omits s, or "" if s is sent.
-func (c *encoder) findOmitReason(s telemetry.HistogramSample) omitReason {
+func (e *encoder) findOmitReason(s telemetry.HistogramSample) omitReason {
 	switch {
-	case !c.cfg.NativeHistograms:
+	case !e.cfg.NativeHistograms:
 		return histogramsOff
-	case c.kind != wire.KindWrite2 && hasCustomBuckets(s):
+	case e.kind != wire.KindWrite2 && hasCustomBuckets(s):
 		return customBucketsIn1
 	}
 	return ""
@@ -181,13 +181,13 @@ func (c *encoder) findOmitReason(s telemetry.HistogramSample) omitReason {
 
 // countOmitted counts n native histograms as dropped and logs a warning the first time. This is the
 // only message logged with the endpoint's lock held.
-func (c *encoder) countOmitted(reason omitReason, n int) {
-	if n == 0 || c.uncounted {
+func (e *encoder) countOmitted(reason omitReason, n int) {
+	if n == 0 || e.uncounted {
 		return
 	}
-	counter := c.e.metrics.droppedHistograms.WithLabelValues(string(reason))
+	counter := e.e.metrics.droppedHistograms.WithLabelValues(string(reason))
 	if readCounter(counter) == 0 {
-		c.e.Logger().Warn(omitWarnings[reason])
+		e.e.Logger().Warn(omitWarnings[reason])
 	}
 	counter.Add(float64(n))
 }
@@ -199,13 +199,13 @@ func hasCustomBuckets(s telemetry.HistogramSample) bool {
 // findOmittedSeries returns the series of b for which no sample is sent because the endpoint omits
 // their native histograms. Their exemplars must be omitted too, since receivers reject exemplars of
 // unknown series.
-func (c *encoder) findOmittedSeries(b *telemetry.Batch, exemplars []telemetry.ExemplarSample) map[telemetry.Handle]omitReason {
+func (e *encoder) findOmittedSeries(b *telemetry.Batch, exemplars []telemetry.ExemplarSample) map[telemetry.Handle]omitReason {
 	if len(exemplars) == 0 {
 		return nil
 	}
 	var omitted map[telemetry.Handle]omitReason
 	for _, s := range b.Histograms {
-		if reason := c.findOmitReason(s); reason != "" {
+		if reason := e.findOmitReason(s); reason != "" {
 			if omitted == nil {
 				omitted = map[telemetry.Handle]omitReason{}
 			}
@@ -216,7 +216,7 @@ func (c *encoder) findOmittedSeries(b *telemetry.Batch, exemplars []telemetry.Ex
 		return nil
 	}
 	for _, s := range b.Histograms {
-		if c.findOmitReason(s) == "" {
+		if e.findOmitReason(s) == "" {
 			delete(omitted, s.Handle)
 		}
 	}
@@ -228,54 +228,54 @@ func (c *encoder) findOmittedSeries(b *telemetry.Batch, exemplars []telemetry.Ex
 
 // addExemplarsLocked encodes the exemplars of list that were not attached to a sample, except for
 // omitted series. 2.0 cannot carry an exemplar without a sample, so there they are dropped.
-func (c *encoder) addExemplarsLocked(list []telemetry.ExemplarSample, attached seriesExemplars, omitted map[telemetry.Handle]omitReason) {
+func (e *encoder) addExemplarsLocked(list []telemetry.ExemplarSample, attached seriesExemplars, omitted map[telemetry.Handle]omitReason) {
 	for _, s := range list {
-		l, ok := c.lookupSeries(s.Handle)
+		l, ok := e.lookupSeries(s.Handle)
 		switch {
 		case !ok || attached != nil && attached[s.Handle] == nil:
 		case omitted[s.Handle] != "":
-			c.countDroppedExemplar(string(omitted[s.Handle]))
-		case c.kind == wire.KindWrite2:
-			c.countDroppedExemplar("without_sample")
+			e.countDroppedExemplar(string(omitted[s.Handle]))
+		case e.kind == wire.KindWrite2:
+			e.countDroppedExemplar("without_sample")
 		default:
-			c.getOpenBlock().AddExemplar(l, s.Exemplar)
+			e.getOpenBlock().AddExemplar(l, s.Exemplar)
 		}
 	}
 }
 
-func (c *encoder) countDroppedExemplar(reason string) {
-	if !c.uncounted {
-		c.e.metrics.droppedExemplars.WithLabelValues(reason).Inc()
+func (e *encoder) countDroppedExemplar(reason string) {
+	if !e.uncounted {
+		e.e.metrics.droppedExemplars.WithLabelValues(reason).Inc()
 	}
 }
 
 // getOpenBlock returns a block with space for at least one more item.
-func (c *encoder) getOpenBlock() *wire.Block {
-	if c.block == nil || c.block.Items() >= c.cfg.Queue.MaxSamples {
-		c.addPendingBytes()
-		c.block = c.blocks.getOpenBlock(c.kind, c.lane, c.cfg.Queue.MaxSamples)
-		c.startSize = c.block.Size()
+func (e *encoder) getOpenBlock() *wire.Block {
+	if e.block == nil || e.block.Items() >= e.cfg.Queue.MaxSamples {
+		e.addPendingBytes()
+		e.block = e.blocks.getOpenBlock(e.kind, e.lane, e.cfg.Queue.MaxSamples)
+		e.startSize = e.block.Size()
 	}
-	return c.block
+	return e.block
 }
 
 // addPendingBytes adds the growth of the current block to the pending bytes.
-func (c *encoder) addPendingBytes() {
-	if c.block != nil {
-		c.blocks.pending += c.block.Size() - c.startSize
-		c.startSize = c.block.Size()
+func (e *encoder) addPendingBytes() {
+	if e.block != nil {
+		e.blocks.pending += e.block.Size() - e.startSize
+		e.startSize = e.block.Size()
 	}
 }
 
 // lookupSeries returns the series of h for this endpoint, or false if it is unknown or dropped.
-func (c *encoder) lookupSeries(h telemetry.Handle) (wire.Line, bool) {
-	g, variant, known := c.st.current, c.variant, c.known
+func (e *encoder) lookupSeries(h telemetry.Handle) (wire.Line, bool) {
+	g, variant, known := e.st.current, e.variant, e.known
 	n, ours := g.id.Index(h)
 	if !ours {
-		if g, n = c.st.findGeneration(h); g == nil {
+		if g, n = e.st.findGeneration(h); g == nil {
 			return wire.Line{}, false
 		}
-		variant, known = g.endpointVariant[c.e]
+		variant, known = g.endpointVariant[e.e]
 	}
 	if !known {
 		return wire.Line{}, false

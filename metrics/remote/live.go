@@ -19,7 +19,7 @@ func (w *Writer) publishLiveLocked(st *state, b *telemetry.Batch) {
 		if !ok {
 			return
 		}
-		w.cfg.Live.Say(func() string {
+		w.cfg.Live.Publish(func() string {
 			return fmt.Sprintf("sample: ts=%d, labels=%s, value=%v", t, line.LabelsLocked(), value)
 		})
 	}

@@ -51,42 +51,42 @@ func newRig(t *testing.T, edit func(*Config)) *rig {
 }
 
 // start runs a Writer on the rig's disk.
-func (g *rig) start() {
-	g.t.Helper()
-	w, err := New(g.cfg)
+func (r *rig) start() {
+	r.t.Helper()
+	w, err := New(r.cfg)
 	if err != nil {
-		g.t.Fatal(err)
+		r.t.Fatal(err)
 	}
-	g.Writer = w
+	r.Writer = w
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		w.Run(ctx)
 	}()
-	g.stop = func() {
+	r.stop = func() {
 		cancel()
 		<-done
 	}
 }
 
 // close stops the Writer and the receiver.
-func (g *rig) close() {
-	g.stop()
-	g.rcv.close()
+func (r *rig) close() {
+	r.stop()
+	r.rcv.close()
 }
 
 // appendSamples appends a sample with timestamp and value n to each of the given series.
-func (g *rig) appendSamples(key uint64, n int, series ...int) {
-	g.t.Helper()
+func (r *rig) appendSamples(key uint64, n int, series ...int) {
+	r.t.Helper()
 	var b telemetry.Batch
-	b.Key, b.Epoch = key, g.Epoch()
+	b.Key, b.Epoch = key, r.Epoch()
 	for _, i := range series {
-		h := g.Resolve(seriesLabels(i), nil)
+		h := r.Resolve(seriesLabels(i), nil)
 		b.Samples = append(b.Samples, telemetry.Sample{Handle: h, T: int64(n), V: float64(n)})
 	}
-	if err := g.Append(&b); err != nil {
-		g.t.Errorf("append: %v", err)
+	if err := r.Append(&b); err != nil {
+		r.t.Errorf("append: %v", err)
 	}
 }
 

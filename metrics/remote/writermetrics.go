@@ -76,20 +76,20 @@ type maxTimestamp struct {
 func newMaxTimestamp(g prometheus.Gauge) *maxTimestamp { return &maxTimestamp{gauge: g} }
 
 // observe raises the maximum to t if t is higher.
-func (h *maxTimestamp) observe(t int64) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if t > h.value {
-		h.value = t
-		h.gauge.Set(float64(t) / 1000)
+func (m *maxTimestamp) observe(t int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if t > m.value {
+		m.value = t
+		m.gauge.Set(float64(t) / 1000)
 	}
 }
 
 // load returns the highest time so far.
-func (h *maxTimestamp) load() int64 {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.value
+func (m *maxTimestamp) load() int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.value
 }
 
 // readCounter returns the current value of c.

@@ -363,18 +363,18 @@ type oneConn struct {
 	closed    chan struct{}
 }
 
-func (l *oneConn) Accept() (net.Conn, error) {
+func (o *oneConn) Accept() (net.Conn, error) {
 	var c net.Conn
-	l.once.Do(func() { c = l.conn })
+	o.once.Do(func() { c = o.conn })
 	if c != nil {
 		return c, nil
 	}
-	<-l.closed
+	<-o.closed
 	return nil, net.ErrClosed
 }
 
-func (l *oneConn) Close() error   { l.end.Do(func() { close(l.closed) }); return nil }
-func (l *oneConn) Addr() net.Addr { return l.conn.LocalAddr() }
+func (o *oneConn) Close() error   { o.end.Do(func() { close(o.closed) }); return nil }
+func (o *oneConn) Addr() net.Addr { return o.conn.LocalAddr() }
 
 // defaultConfig returns a configuration with Prometheus' defaults and an interval of 10 s.
 func defaultConfig() Config {

@@ -15,25 +15,25 @@ type memoryBackoff struct {
 }
 
 // skipSlot returns the error for a slot without a request, or nil if a request is due.
-func (r *memoryBackoff) skipSlot() error {
-	if r == nil {
+func (b *memoryBackoff) skipSlot() error {
+	if b == nil {
 		return nil
 	}
-	if r.elapsed++; r.elapsed < r.distance {
-		return r.err
+	if b.elapsed++; b.elapsed < b.distance {
+		return b.err
 	}
 	return nil
 }
 
 // nextState returns the state after a scrape with the given error.
-func (r *memoryBackoff) nextState(err error) *memoryBackoff {
+func (b *memoryBackoff) nextState(err error) *memoryBackoff {
 	switch {
 	case !memory.IsExhausted(err):
 		return nil
-	case r == nil:
+	case b == nil:
 		return &memoryBackoff{err: err, distance: 1}
-	case err == r.err: // the slot was skipped
-		return r
+	case err == b.err: // the slot was skipped
+		return b
 	}
-	return &memoryBackoff{err: err, distance: min(2*r.distance, maxBackoffSlots)}
+	return &memoryBackoff{err: err, distance: min(2*b.distance, maxBackoffSlots)}
 }

@@ -211,16 +211,16 @@ func sendParts[D any](ctx context.Context, p *routingTable, parts map[string]D, 
 const maxRoutingAge = 30 * time.Second
 
 // newOwnerFunc returns a function that finds the owner of data at the time of that data.
-func (p *routingTable) newOwnerFunc(now time.Time) ownerFunc {
+func (t *routingTable) newOwnerFunc(now time.Time) ownerFunc {
 	return func(key owner.Key, at time.Time) string {
 		if at.IsZero() || at.After(now) {
 			at = now
 		} else if oldest := now.Add(-maxRoutingAge); at.Before(oldest) {
 			at = oldest
 		}
-		m, ok := p.view.Owner(key, at)
+		m, ok := t.view.Owner(key, at)
 		if !ok { // the cluster is younger than the data
-			m, _ = p.view.Owner(key, now)
+			m, _ = t.view.Owner(key, now)
 		}
 		return m.Name
 	}

@@ -55,44 +55,44 @@ type fakeExporter struct {
 
 func (fakeExporter) Capabilities() consumer.Capabilities { return consumer.Capabilities{} }
 
-func (s fakeExporter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.down[s.name] {
+func (e fakeExporter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.down[e.name] {
 		return errors.New("connection refused")
 	}
 	for _, r := range d.ResourceSpans().All() {
 		for _, scope := range r.ScopeSpans().All() {
 			for _, span := range scope.Spans().All() {
 				id, trace := span.SpanID(), span.TraceID()
-				s.spans[binary.BigEndian.Uint64(id[:])]++
+				e.spans[binary.BigEndian.Uint64(id[:])]++
 				n := binary.BigEndian.Uint64(trace[8:])
-				if s.nodes[n] == nil {
-					s.nodes[n] = map[string]bool{}
+				if e.nodes[n] == nil {
+					e.nodes[n] = map[string]bool{}
 				}
-				s.nodes[n][s.name] = true
+				e.nodes[n][e.name] = true
 			}
 		}
 	}
 	return nil
 }
 
-func (s *fakeBackends) newFactory() component.Factory {
+func (f *fakeBackends) newFactory() component.Factory {
 	return exporter.NewFactory(component.MustNewType("test"), func() component.Config { return &exporterConfig{} },
 		exporter.WithTraces(func(_ context.Context, _ exporter.Settings, cfg component.Config) (exporter.Traces, error) {
-			return fakeExporter{fakeBackends: s, name: cfg.(*exporterConfig).name}, nil
+			return fakeExporter{fakeBackends: f, name: cfg.(*exporterConfig).name}, nil
 		}, component.StabilityLevelStable))
 }
 
 // startBalancer runs a Balancer that keeps its queues in dir, until stop is called.
-func (s *fakeBackends) startBalancer(t *testing.T, dir string) (b *Balancer, stop func()) {
-	return s.startNode(t, dir, nil)
+func (f *fakeBackends) startBalancer(t *testing.T, dir string) (b *Balancer, stop func()) {
+	return f.startNode(t, dir, nil)
 }
 
 // startNode is like startBalancer for a node of a cluster.
-func (s *fakeBackends) startNode(t *testing.T, dir string, cluster *writer.Cluster) (b *Balancer, stop func()) {
+func (f *fakeBackends) startNode(t *testing.T, dir string, cluster *writer.Cluster) (b *Balancer, stop func()) {
 	b = New(Config{
-		Name: "test", Dir: dir, Cluster: cluster, Drain: time.Minute, Factory: s.newFactory, Members: s.members, Registry: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
+		Name: "test", Dir: dir, Cluster: cluster, Drain: time.Minute, Factory: f.newFactory, Members: f.members, Registry: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
 	}, Settings{
 		Keys:     Keys{Routing: ByTrace},
 		Store:    otel.StoreSettings{Lanes: 2, MinBackoff: 100 * time.Millisecond, MaxBackoff: time.Second},

@@ -40,25 +40,25 @@ type collectorList struct {
 }
 
 // Register adds c.
-func (m *collectorList) Register(c prometheus.Collector) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.list = append(m.list, c)
+func (l *collectorList) Register(c prometheus.Collector) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.list = append(l.list, c)
 	return nil
 }
 
 // MustRegister adds all of list.
-func (m *collectorList) MustRegister(list ...prometheus.Collector) {
+func (l *collectorList) MustRegister(list ...prometheus.Collector) {
 	for _, c := range list {
-		_ = m.Register(c)
+		_ = l.Register(c)
 	}
 }
 
 // Unregister is a no-op: the collectors are removed with their member.
-func (m *collectorList) Unregister(prometheus.Collector) bool { return false }
+func (l *collectorList) Unregister(prometheus.Collector) bool { return false }
 
-func (m *collectorList) snapshot() []prometheus.Collector {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.list[:len(m.list):len(m.list)]
+func (l *collectorList) snapshot() []prometheus.Collector {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.list[:len(l.list):len(l.list)]
 }

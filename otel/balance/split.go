@@ -50,21 +50,21 @@ func newPartitioner[D, R, S any](newPart func() D) *partitioner[D, R, S] {
 }
 
 // startResource moves on to the next resource, and startScope to the next scope in it.
-func (s *partitioner[D, R, S]) startResource(add func(D) R) { clear(s.resources); s.addResource = add }
-func (s *partitioner[D, R, S]) startScope(add func(R) S)    { clear(s.scopes); s.addScope = add }
+func (p *partitioner[D, R, S]) startResource(add func(D) R) { clear(p.resources); p.addResource = add }
+func (p *partitioner[D, R, S]) startScope(add func(R) S)    { clear(p.scopes); p.addScope = add }
 
 // ensureScope returns the current scope in the part of a member, and adds it if necessary.
-func (s *partitioner[D, R, S]) ensureScope(member string) S {
-	if _, ok := s.parts[member]; !ok {
-		s.parts[member] = s.newPart()
+func (p *partitioner[D, R, S]) ensureScope(member string) S {
+	if _, ok := p.parts[member]; !ok {
+		p.parts[member] = p.newPart()
 	}
-	if _, ok := s.resources[member]; !ok {
-		s.resources[member] = s.addResource(s.parts[member])
+	if _, ok := p.resources[member]; !ok {
+		p.resources[member] = p.addResource(p.parts[member])
 	}
-	if _, ok := s.scopes[member]; !ok {
-		s.scopes[member] = s.addScope(s.resources[member])
+	if _, ok := p.scopes[member]; !ok {
+		p.scopes[member] = p.addScope(p.resources[member])
 	}
-	return s.scopes[member]
+	return p.scopes[member]
 }
 
 // splitTraces divides d by member.

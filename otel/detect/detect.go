@@ -143,9 +143,9 @@ func addAttributes[R interface{ Resource() pcommon.Resource }](resources iter.Se
 }
 
 // appendValue adds a value to an attribute that is a list.
-func (f attributeMap) appendValue(key, value string) {
-	before, _ := f[key].([]any)
-	f[key] = append(before, value)
+func (m attributeMap) appendValue(key, value string) {
+	before, _ := m[key].([]any)
+	m[key] = append(before, value)
 }
 
 func matchesAny(patterns []*regexp.Regexp, tag string) bool {

@@ -110,7 +110,7 @@ func TestDetectorsDescribeTheirPlatforms(t *testing.T) {
 	f("detectors: [kubernetes_node]", nil, nil, "run the detector kubernetes_node: the variable K8S_NODE_NAME is empty; set it to spec.nodeName of the pod")
 }
 
-func FuzzEnvReadsWhatWasEscaped(f *testing.F) {
+func FuzzEnvEscapingRoundTrip(f *testing.F) {
 	f.Add("a=b, c%")
 	f.Fuzz(func(t *testing.T, value string) {
 		read := func(text string) (attributeMap, error) {

@@ -59,18 +59,18 @@ func (p *detection) detectSystem(ctx context.Context) (attributeMap, error) {
 }
 
 // addInterfaces adds the network interfaces that are up, except for loopback.
-func (f attributeMap) addInterfaces() {
+func (m attributeMap) addInterfaces() {
 	list, _ := net.Interfaces()
 	for _, i := range list {
 		if i.Flags&(net.FlagUp|net.FlagLoopback) != net.FlagUp {
 			continue
 		}
-		f.appendValue("host.interface", i.Name)
-		f.appendValue("host.mac", strings.ToUpper(strings.ReplaceAll(i.HardwareAddr.String(), ":", "-")))
+		m.appendValue("host.interface", i.Name)
+		m.appendValue("host.mac", strings.ToUpper(strings.ReplaceAll(i.HardwareAddr.String(), ":", "-")))
 		addrs, _ := i.Addrs()
 		for _, a := range addrs {
 			ip, _, _ := strings.Cut(a.String(), "/")
-			f.appendValue("host.ip", ip)
+			m.appendValue("host.ip", ip)
 		}
 	}
 }

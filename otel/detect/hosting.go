@@ -18,13 +18,13 @@ func requestToken(ctx context.Context, url, lifetimeHeader string) (string, erro
 }
 
 // addValues reads one plain-text document for each attribute in paths.
-func (f attributeMap) addValues(ctx context.Context, base string, header http.Header, paths map[string]string) error {
+func (m attributeMap) addValues(ctx context.Context, base string, header http.Header, paths map[string]string) error {
 	for attribute, path := range paths {
 		value, err := get(ctx, newDirectClient(), base+"/latest/meta-data/"+path, header)
 		if err != nil {
 			return fmt.Errorf("%w: %w", errOtherPlatform, err)
 		}
-		f[attribute] = strings.TrimSpace(string(value))
+		m[attribute] = strings.TrimSpace(string(value))
 	}
 	return nil
 }

@@ -67,7 +67,7 @@ func TestHTTPDropsOnlyInvalidRequests(t *testing.T) {
 	f("rejected {0 } 400 Bad Request: no name", 400, nil, "\x08\x03\x12\x07no name")
 }
 
-func FuzzAnswerOfHTTP(f *testing.F) {
+func FuzzHTTPResponse(f *testing.F) {
 	f.Add(200, "application/json", []byte(`{"partialSuccess": {"rejectedSpans": 1e99}}`))
 	f.Add(400, "", []byte("\x12\x01\xff"))
 	f.Fuzz(func(t *testing.T, code int, typ string, body []byte) {

@@ -34,8 +34,8 @@ func (*fullInstance) Health() Health        { return Health{State: Unhealthy, Me
 func (*fullInstance) DebugInfo() any        { return "inner" }
 func (*fullInstance) Handler() http.Handler { return http.NotFoundHandler() }
 
-func (a *fullInstance) ReceiveMessage(from string, message []byte) {
-	a.received = append(a.received, from+": "+string(message))
+func (i *fullInstance) ReceiveMessage(from string, message []byte) {
+	i.received = append(i.received, from+": "+string(message))
 }
 
 // A Kind uses the constructor and the types that were passed to Of.

@@ -20,3 +20,13 @@ func (e *Env) applyDeprecated() {
 	}
 	e.Tell = e.SendMessage
 }
+
+// Loser is the former name of LossReporter.
+//
+// Deprecated: Use [LossReporter].
+type Loser = LossReporter
+
+// Power is the former name of As.
+//
+// Deprecated: Use [As].
+func Power[T any](r Running) (T, bool) { return As[T](r) }

@@ -19,8 +19,8 @@ import (
 type reporter struct{ list diag.Diagnostics }
 
 // errorAt reports an error in the text from start to end.
-func (p *reporter) errorAt(start, end token.Pos, format string, args ...any) {
-	p.list.Add(diag.Diagnostic{
+func (r *reporter) errorAt(start, end token.Pos, format string, args ...any) {
+	r.list.Add(diag.Diagnostic{
 		Severity: diag.SeverityLevelError,
 		StartPos: resolvePosition(start),
 		EndPos:   resolvePosition(end),
@@ -29,13 +29,13 @@ func (p *reporter) errorAt(start, end token.Pos, format string, args ...any) {
 }
 
 // errorAtNode reports an error that spans n.
-func (p *reporter) errorAtNode(n ast.Node, format string, args ...any) {
-	p.errorAt(ast.StartPos(n), ast.EndPos(n), format, args...)
+func (r *reporter) errorAtNode(n ast.Node, format string, args ...any) {
+	r.errorAt(ast.StartPos(n), ast.EndPos(n), format, args...)
 }
 
 // errorAtHeader reports an error that spans the name and label of a block.
-func (p *reporter) errorAtHeader(b *ast.BlockStmt, format string, args ...any) {
-	p.errorAt(b.NamePos, headerEnd(b), format, args...)
+func (r *reporter) errorAtHeader(b *ast.BlockStmt, format string, args ...any) {
+	r.errorAt(b.NamePos, headerEnd(b), format, args...)
 }
 
 // At returns a diagnostic about the name and label of block b.

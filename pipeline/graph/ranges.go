@@ -45,7 +45,7 @@ var minBufferBytes = map[string]units.Base2Bytes{
 }
 
 // checkRanges reports the arguments of b, and of the blocks in it, that are out of range.
-func (p *reporter) checkRanges(b *ast.BlockStmt, t reflect.Type, vars Vars) {
+func (r *reporter) checkRanges(b *ast.BlockStmt, t reflect.Type, vars Vars) {
 	s, _ := schemaOf(t)
 	for _, stmt := range b.Body {
 		switch stmt := stmt.(type) {
@@ -56,10 +56,10 @@ func (p *reporter) checkRanges(b *ast.BlockStmt, t reflect.Type, vars Vars) {
 			}
 			evaluate := func(to any) bool { return evaluateInto(stmt.Value, to, vars) == nil }
 			if want := findRange(name, derefType(s.attrs[name].typ), evaluate); want != "" {
-				p.errorAtNode(stmt.Value, "%s must be %s", name, want)
+				r.errorAtNode(stmt.Value, "%s must be %s", name, want)
 			}
 		case *ast.BlockStmt:
-			p.checkRanges(stmt, s.blocks[stmt.GetBlockName()].typ, vars)
+			r.checkRanges(stmt, s.blocks[stmt.GetBlockName()].typ, vars)
 		}
 	}
 }

@@ -16,13 +16,13 @@ type selector struct {
 	start, end token.Pos
 }
 
-func (c selector) String() string { return strings.Join(c.names, ".") }
+func (s selector) String() string { return strings.Join(s.names, ".") }
 
 // stdlib is the scope that contains only the standard library.
 var stdlib = (*vm.Scope)(nil)
 
-// isStdlib reports whether c is a name of the standard library.
-func (c selector) isStdlib() bool { return stdlib.IsStdlibIdentifiers(c.names[0]) }
+// isStdlib reports whether s is a name of the standard library.
+func (s selector) isStdlib() bool { return stdlib.IsStdlibIdentifiers(s.names[0]) }
 
 // findSelectors returns the selectors in n, in source order. For a.b[c.d].e it returns a.b and c.d.
 func findSelectors(n ast.Node) []selector {

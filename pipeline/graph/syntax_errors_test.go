@@ -44,7 +44,7 @@ func TestSyntaxErrorsSuggestFix(t *testing.T) {
 	f("a {\n\tb [1]\n\tc =\n}", `2:2-2 an equals sign is missing after this; write b = …`, `3:4-4 a value is missing after =`)
 }
 
-func FuzzMistakesOfSyntax(f *testing.F) {
+func FuzzSyntaxErrors(f *testing.F) {
 	f.Add("a \"b\" {\n\tc = [15s, {\n}")
 	f.Add("a { b = \"\\")
 	f.Add("`")

@@ -34,9 +34,9 @@ var alternatives = map[string]string{
 }
 
 // reportUnsupported reports that divvy does not have the component type of b.
-func (p *reporter) reportUnsupported(b *ast.BlockStmt) {
-	p.errorAtHeader(b, "divvy has no component %s yet", b.GetBlockName())
-	p.list[len(p.list)-1].Value = b.GetBlockName()
+func (r *reporter) reportUnsupported(b *ast.BlockStmt) {
+	r.errorAtHeader(b, "divvy has no component %s yet", b.GetBlockName())
+	r.list[len(r.list)-1].Value = b.GetBlockName()
 }
 
 // Summary prepares the diagnostics of a configuration for display. It returns one diagnostic for

@@ -140,7 +140,7 @@ func (w *Writer) encodeRecords(list []profiles.Profile) ([]queue.Record, error) 
 			continue
 		}
 		recs = append(recs, r)
-		w.cfg.Live.Say(func() string {
+		w.cfg.Live.Publish(func() string {
 			return fmt.Sprintf("profile: labels=%s, bytes=%d", finaliseLabels(p.Labels, external), len(p.Raw))
 		})
 	}

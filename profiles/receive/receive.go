@@ -100,7 +100,7 @@ func (r *Receiver) forwardProfiles(ctx context.Context, list []profiles.Profile)
 		return err
 	}
 	for _, p := range list {
-		r.live.Say(func() string { return fmt.Sprintf("profile: labels=%s, bytes=%d", p.Labels, len(p.Raw)) })
+		r.live.Publish(func() string { return fmt.Sprintf("profile: labels=%s, bytes=%d", p.Labels, len(p.Raw)) })
 	}
 	return nil
 }

@@ -77,7 +77,7 @@ func (r *Rules) Append(ctx context.Context, list []profiles.Profile) error {
 	for _, p := range list {
 		result := r.applyRules(active, p.Labels)
 		lset, keep := result.after, !result.after.IsEmpty() || p.Labels.IsEmpty()
-		r.live.Say(func() string { return formatResult(p.Labels, lset, keep) })
+		r.live.Publish(func() string { return formatResult(p.Labels, lset, keep) })
 		if !keep {
 			active.steps.AddDropped(result.rule, 1)
 			continue

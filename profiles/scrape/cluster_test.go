@@ -156,15 +156,15 @@ type testNode struct {
 }
 
 // Append decodes and records the profiles.
-func (p *testNode) Append(_ context.Context, list []profiles.Profile) error {
-	tc := p.cluster
+func (n *testNode) Append(_ context.Context, list []profiles.Profile) error {
+	tc := n.cluster
 	tc.mu.Lock()
 	stall := tc.stallUntil
 	tc.mu.Unlock()
 	advanceTime(time.Until(stall))
 	tc.mu.Lock()
 	defer tc.mu.Unlock()
-	if tc.sinkErr != nil || p.crashed {
+	if tc.sinkErr != nil || n.crashed {
 		return tc.sinkErr
 	}
 	for _, x := range list {
@@ -174,7 +174,7 @@ func (p *testNode) Append(_ context.Context, list []profiles.Profile) error {
 			continue
 		}
 		u := receivedProfile{
-			node: p.name, instance: x.Labels.Get("instance"), kind: x.Labels.Get("__name__"), lset: x.Labels, id: x.ID,
+			node: n.name, instance: x.Labels.Get("instance"), kind: x.Labels.Get("__name__"), lset: x.Labels, id: x.ID,
 			at: time.Unix(0, got.TimeNanos), duration: time.Duration(got.DurationNanos), comments: got.Comments,
 		}
 		for _, s := range got.Sample {

@@ -264,7 +264,7 @@ func TestRestartedTargetIsCountedFromZero(t *testing.T) {
 	})
 }
 
-func FuzzNote(f *testing.F) {
+func FuzzMessage(f *testing.F) {
 	f.Add(handover.Encode([]handover.Message{{Kind: handover.Given, Key: 1, Part: "memory", Slot: time.Unix(1, 2), Hops: 1, Remark: "x"}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		decode := func(b []byte) ([]handover.Message, error) {

@@ -42,7 +42,7 @@ func (p *Pool) finishJobLocked(j *job, r jobResult) {
 		j.t.historyMu.Unlock()
 	}
 	if feed := j.set.cfg.Live; feed.Watched() {
-		feed.Say(func() string {
+		feed.Publish(func() string {
 			line := fmt.Sprintf("profile: type=%s, target=%s, samples=%d, kept=%d, bytes=%d, took=%s",
 				j.req.name, j.req.redactedURL, r.samples, r.kept, r.bytes, r.duration)
 			if r.err != nil {

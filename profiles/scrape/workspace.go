@@ -36,62 +36,62 @@ func newWorkspace() *workspace {
 }
 
 // trimBuffers frees the buffers that an unusually large profile has grown.
-func (b *workspace) trimBuffers() {
-	b.source.Reset(nil)
-	if b.decompressed.Cap() > maxRetainedBytes {
-		b.decompressed = bytes.Buffer{}
+func (w *workspace) trimBuffers() {
+	w.source.Reset(nil)
+	if w.decompressed.Cap() > maxRetainedBytes {
+		w.decompressed = bytes.Buffer{}
 	}
-	if b.compressed.Cap() > maxRetainedBytes {
-		b.compressed = bytes.Buffer{}
+	if w.compressed.Cap() > maxRetainedBytes {
+		w.compressed = bytes.Buffer{}
 	}
 }
 
 // openProfile returns a reader that decompresses raw if necessary, and fails after limit bytes.
-func (b *workspace) openProfile(raw []byte, limit int64) (io.Reader, error) {
-	b.source.Reset(raw)
+func (w *workspace) openProfile(raw []byte, limit int64) (io.Reader, error) {
+	w.source.Reset(raw)
 	if len(raw) < 2 || raw[0] != 0x1f || raw[1] != 0x8b {
-		return &limitedReader{r: &b.source, remaining: limit}, nil
+		return &limitedReader{r: &w.source, remaining: limit}, nil
 	}
-	if b.gzip == nil {
-		b.gzip = new(gzip.Reader)
+	if w.gzip == nil {
+		w.gzip = new(gzip.Reader)
 	}
-	if err := b.gzip.Reset(&b.source); err != nil {
+	if err := w.gzip.Reset(&w.source); err != nil {
 		return nil, fmt.Errorf("decompress profile: %w", err)
 	}
-	return &limitedReader{r: b.gzip, remaining: limit}, nil
+	return &limitedReader{r: w.gzip, remaining: limit}, nil
 }
 
 // checkProfile verifies that raw is a complete profile within the size limit.
-func (b *workspace) checkProfile(raw []byte, limit int64) (samples, size int, err error) {
-	r, err := b.openProfile(raw, limit)
+func (w *workspace) checkProfile(raw []byte, limit int64) (samples, size int, err error) {
+	r, err := w.openProfile(raw, limit)
 	if err != nil {
 		return 0, 0, err
 	}
-	b.buffered.Reset(r)
-	return wire.Check(b.buffered)
+	w.buffered.Reset(r)
+	return wire.Check(w.buffered)
 }
 
 // diffProfile computes the delta of raw. Its Profile is compressed, and valid until the workspace
 // is used again.
-func (b *workspace) diffProfile(raw []byte, limit int64, base wire.Baseline, opts diffOptions) (delta wire.Delta, size int, err error) {
-	r, err := b.openProfile(raw, limit)
+func (w *workspace) diffProfile(raw []byte, limit int64, base wire.Baseline, opts diffOptions) (delta wire.Delta, size int, err error) {
+	r, err := w.openProfile(raw, limit)
 	if err != nil {
 		return delta, 0, err
 	}
-	b.decompressed.Reset()
-	if _, err := b.decompressed.ReadFrom(r); err != nil {
+	w.decompressed.Reset()
+	if _, err := w.decompressed.ReadFrom(r); err != nil {
 		return delta, 0, err
 	}
-	size = b.decompressed.Len()
-	delta, err = b.differ.Diff(b.decompressed.Bytes(), base, opts.counters, opts.comment)
+	size = w.decompressed.Len()
+	delta, err = w.differ.Diff(w.decompressed.Bytes(), base, opts.counters, opts.comment)
 	if err != nil || delta.Profile == nil {
 		return delta, size, err
 	}
-	b.compressed.Reset()
-	b.compressor.Reset(&b.compressed)
-	b.compressor.Write(delta.Profile) // writes to a Buffer cannot fail
-	b.compressor.Close()
-	delta.Profile = b.compressed.Bytes()
+	w.compressed.Reset()
+	w.compressor.Reset(&w.compressed)
+	w.compressor.Write(delta.Profile) // writes to a Buffer cannot fail
+	w.compressor.Close()
+	delta.Profile = w.compressed.Bytes()
 	return delta, size, nil
 }
 
@@ -110,12 +110,12 @@ type limitedReader struct {
 }
 
 // Read implements io.Reader.
-func (b *limitedReader) Read(p []byte) (int, error) {
-	if b.remaining <= 0 {
+func (r *limitedReader) Read(p []byte) (int, error) {
+	if r.remaining <= 0 {
 		return 0, errProfileLimit
 	}
-	n, err := b.r.Read(p[:min(int64(len(p)), b.remaining)])
-	b.remaining -= int64(n)
+	n, err := r.r.Read(p[:min(int64(len(p)), r.remaining)])
+	r.remaining -= int64(n)
 	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		err = errors.New("profile is truncated")

@@ -63,18 +63,18 @@ func buildKey(lset telemetry.Labels, names []string) (string, bool) {
 
 // Labels returns lset with the labels of its target, which replace labels of the same name. It
 // never drops a series, so the second result is always true.
-func (x *Index) Labels(lset telemetry.Labels) (telemetry.Labels, bool) {
-	k, ok := buildKey(lset, x.match)
+func (i *Index) Labels(lset telemetry.Labels) (telemetry.Labels, bool) {
+	k, ok := buildKey(lset, i.match)
 	if !ok {
 		return lset, true
 	}
-	target, found := x.byKeys[k]
+	target, found := i.byKeys[k]
 	if !found {
 		return lset, true
 	}
 	b := labels.NewBuilder(lset)
 	target.Range(func(l labels.Label) {
-		if len(x.copyNames) == 0 && !(x.publicOnly && strings.HasPrefix(l.Name, "__")) || slices.Contains(x.copyNames, l.Name) {
+		if len(i.copyNames) == 0 && !(i.publicOnly && strings.HasPrefix(l.Name, "__")) || slices.Contains(i.copyNames, l.Name) {
 			b.Set(l.Name, l.Value)
 		}
 	})

@@ -4,14 +4,14 @@
 // of the lines. Lines are formatted only on demand, so an unwatched feed costs one pointer load. A
 // Flow counts the items whether or not they are watched.
 //
-//	component ── Say(line) ──► Feed ──► Watcher ── Take ──► web page
+//	component ── Publish(line) ──► Feed ──► Watcher ── Take ──► web page
 //	          ── Add(n) ─────► Flow ── Count ──► rates of the graph
 //
 // Invariant: a watcher never blocks a component. While its buffer is full, lines are counted as
 // lost without being formatted.
 //
 // Invariant: lines contain no terminal control characters, and no line breaks except between the
-// rows of Audience.Say, so data cannot imitate another row.
+// rows of Audience.Publish, so data cannot imitate another row.
 //
 // The zero Feed and the zero Flow are ready to use. A nil Feed is never watched, and a nil Flow
 // does not count. Both are safe for concurrent use.
@@ -88,9 +88,9 @@ type Feed struct {
 // Watched reports whether f has a watcher.
 func (f *Feed) Watched() bool { return f != nil && f.watchers.Load() != nil }
 
-// Say sends a line to each watcher, with that watcher's probability. line is called at most once,
+// Publish sends a line to each watcher, with that watcher's probability. line is called at most once,
 // and only if a watcher is selected.
-func (f *Feed) Say(line func() string) {
+func (f *Feed) Publish(line func() string) {
 	if to := f.SelectAudience(); len(to) > 0 {
 		to.Publish(line())
 	}

@@ -12,7 +12,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func publishText(f *Feed, text string) { f.Say(func() string { return text }) }
+func publishText(f *Feed, text string) { f.Publish(func() string { return text }) }
 
 func TestWatchersReceiveLinesOnlyWhileOpen(t *testing.T) {
 	var f Feed
@@ -45,15 +45,15 @@ func TestLinesAreFormattedOnceOnDemand(t *testing.T) {
 	var f Feed
 	formatted := 0
 	line := func() string { formatted++; return "x" }
-	f.Say(line)
+	f.Publish(line)
 	never := f.Watch(0)
-	f.Say(line)
+	f.Publish(line)
 	if formatted != 0 {
 		t.Errorf("formatted %d lines without a recipient", formatted)
 	}
 	defer f.Watch(1).Close()
 	defer f.Watch(1).Close()
-	f.Say(line)
+	f.Publish(line)
 	if formatted != 1 {
 		t.Errorf("formatted %d lines for two watchers", formatted)
 	}
@@ -147,7 +147,7 @@ func TestLinesAreNotFormattedForFullBuffer(t *testing.T) {
 	defer w.Close()
 	formatted := 0
 	for range maxLines + 5 {
-		f.Say(func() string { formatted++; return "x" })
+		f.Publish(func() string { formatted++; return "x" })
 	}
 	if _, lost := w.Take(); formatted != maxLines || lost != 5 {
 		t.Errorf("formatted %d lines, and %d are lost", formatted, lost)
@@ -207,6 +207,6 @@ func TestConcurrentWatchAndPublish(t *testing.T) {
 func BenchmarkUnwatched(b *testing.B) {
 	var f Feed
 	for b.Loop() {
-		f.Say(func() string { return "x" })
+		f.Publish(func() string { return "x" })
 	}
 }

@@ -58,15 +58,15 @@ func packScrape(s Scrape) packedScrape {
 func clampToLimit(n, limit int64) uint64 { return uint64(min(max(n, 0), limit)) }
 
 // toScrape decodes the scrape, and sets its error to err if it failed.
-func (o packedScrape) toScrape(err string) Scrape {
-	slot := time.UnixMilli(int64(o.when >> lateBits))
+func (p packedScrape) toScrape(err string) Scrape {
+	slot := time.UnixMilli(int64(p.when >> lateBits))
 	s := Scrape{
 		Slot:     slot,
-		At:       slot.Add(time.Duration(o.when&maxLate) * time.Millisecond),
-		Duration: time.Duration(o.took&maxDuration) * time.Microsecond,
-		Bytes:    int(o.bytes), Samples: int(o.samples), Kept: int(o.kept),
+		At:       slot.Add(time.Duration(p.when&maxLate) * time.Millisecond),
+		Duration: time.Duration(p.took&maxDuration) * time.Microsecond,
+		Bytes:    int(p.bytes), Samples: int(p.samples), Kept: int(p.kept),
 	}
-	if o.took&failedBit != 0 {
+	if p.took&failedBit != 0 {
 		s.Err = err
 	}
 	return s

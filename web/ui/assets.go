@@ -38,13 +38,13 @@ func newAssetServer(prefix string) assetServer {
 }
 
 // url returns the URL path of an asset.
-func (f assetServer) url(name string) string { return path.Join(f.base, name) }
+func (s assetServer) url(name string) string { return path.Join(s.base, name) }
 
 // ServeHTTP serves an asset.
-func (f assetServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s assetServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "public, max-age=31536000, immutable")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	f.server.ServeHTTP(w, r)
+	s.server.ServeHTTP(w, r)
 }
 
 // hashFiles returns a short hash of the names and contents of all files in fsys.

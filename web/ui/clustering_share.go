@@ -99,9 +99,9 @@ func limitBars(bars []chartBar) []chartBar {
 }
 
 // Gist summarises the chart in a sentence, which also serves screen readers.
-func (p barChart) Gist() string {
-	if p.Busiest == "" {
+func (c barChart) Gist() string {
+	if c.Busiest == "" {
 		return "none yet"
 	}
-	return fmt.Sprintf("%s in all, %s a node on average; %s has most, %s", p.Total, p.Mean, p.Busiest, p.Excess)
+	return fmt.Sprintf("%s in all, %s a node on average; %s has most, %s", c.Total, c.Mean, c.Busiest, c.Excess)
 }

@@ -68,7 +68,7 @@ type pageError struct {
 }
 
 // Error returns the sentence.
-func (r *pageError) Error() string { return r.Text }
+func (e *pageError) Error() string { return e.Text }
 
 // pageErrorf returns a *pageError with an HTTP status and a sentence.
 func pageErrorf(status int, format string, args ...any) error {

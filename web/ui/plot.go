@@ -30,11 +30,11 @@ type plotSeries struct {
 type plotValues []float64
 
 // MarshalJSON returns the values, null for a gap.
-func (f plotValues) MarshalJSON() ([]byte, error) {
-	values := make([]*float64, len(f))
-	for i := range f {
-		if !math.IsNaN(f[i]) {
-			values[i] = &f[i]
+func (v plotValues) MarshalJSON() ([]byte, error) {
+	values := make([]*float64, len(v))
+	for i := range v {
+		if !math.IsNaN(v[i]) {
+			values[i] = &v[i]
 		}
 	}
 	return json.Marshal(values)

@@ -53,25 +53,25 @@ func newRelabelTrace(r status.Relabelling) relabelTrace {
 }
 
 // Name returns the target's instance label, its address, or else all its label values.
-func (w relabelTrace) Name() string {
+func (t relabelTrace) Name() string {
 	for _, name := range []string{"instance", "__address__"} {
-		for _, l := range w.Before {
+		for _, l := range t.Before {
 			if l.Name == name {
 				return l.Value
 			}
 		}
 	}
 	var text []string
-	for _, l := range w.Before {
+	for _, l := range t.Before {
 		text = append(text, l.Value)
 	}
 	return strings.Join(text, " ")
 }
 
 // ID returns an element ID that is unique among the traces of a component.
-func (w relabelTrace) ID() string {
+func (t relabelTrace) ID() string {
 	sum := fnv.New64a()
-	for _, l := range w.Before {
+	for _, l := range t.Before {
 		fmt.Fprintf(sum, "%q%q", l.Name, l.Value)
 	}
 	return fmt.Sprintf("way-%x", sum.Sum64())

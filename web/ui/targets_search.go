@@ -24,7 +24,7 @@ type droppedMatches struct {
 }
 
 // More returns the number of omitted matches.
-func (f droppedMatches) More() int { return f.Count - len(f.Rows) }
+func (m droppedMatches) More() int { return m.Count - len(m.Rows) }
 
 // A droppedSearchCache caches the last search among dropped targets. A search applies all rules to
 // all targets, and an open page repeats it at every refresh.

@@ -41,17 +41,17 @@ type apiClient struct {
 
 // registerFlags binds the fields to fs. There is no password flag, because all users of a machine
 // can see the arguments of its processes.
-func (n *apiClient) registerFlags(fs *pflag.FlagSet) {
-	fs.StringVar(&n.Addr, "addr", n.Addr, "`host:port` or URL of the node to query; default: the environment variable DIVVY_ADDR, else "+defaultAddr)
-	fs.StringVar(&n.Username, "username", n.Username, "user `name` for basic authentication")
-	fs.StringVar(&n.PasswordFile, "password-file", n.PasswordFile, "`file` with the password for --username")
-	fs.StringVar(&n.BearerTokenFile, "bearer-token-file", n.BearerTokenFile, "`file` with a token, for a proxy that requires one")
-	fs.StringVar(&n.CA, "tls-ca", n.CA, "PEM `file` with the authorities that sign the node's certificate; empty: the system's")
-	fs.StringVar(&n.Cert, "tls-cert", n.Cert, "PEM `file` with the client certificate")
-	fs.StringVar(&n.Key, "tls-key", n.Key, "PEM `file` with its key")
-	fs.StringVar(&n.ServerName, "tls-server-name", n.ServerName, "`name` expected in the node's certificate; empty: its address")
-	fs.BoolVar(&n.Insecure, "tls-insecure-skip-verify", n.Insecure, "accept any certificate of the node")
-	fs.DurationVar(&n.Timeout, "timeout", 10*time.Second, "how long to wait for the response")
+func (c *apiClient) registerFlags(fs *pflag.FlagSet) {
+	fs.StringVar(&c.Addr, "addr", c.Addr, "`host:port` or URL of the node to query; default: the environment variable DIVVY_ADDR, else "+defaultAddr)
+	fs.StringVar(&c.Username, "username", c.Username, "user `name` for basic authentication")
+	fs.StringVar(&c.PasswordFile, "password-file", c.PasswordFile, "`file` with the password for --username")
+	fs.StringVar(&c.BearerTokenFile, "bearer-token-file", c.BearerTokenFile, "`file` with a token, for a proxy that requires one")
+	fs.StringVar(&c.CA, "tls-ca", c.CA, "PEM `file` with the authorities that sign the node's certificate; empty: the system's")
+	fs.StringVar(&c.Cert, "tls-cert", c.Cert, "PEM `file` with the client certificate")
+	fs.StringVar(&c.Key, "tls-key", c.Key, "PEM `file` with its key")
+	fs.StringVar(&c.ServerName, "tls-server-name", c.ServerName, "`name` expected in the node's certificate; empty: its address")
+	fs.BoolVar(&c.Insecure, "tls-insecure-skip-verify", c.Insecure, "accept any certificate of the node")
+	fs.DurationVar(&c.Timeout, "timeout", 10*time.Second, "how long to wait for the response")
 }
 
 // An apiRequest is a path of the API with its parameters.
@@ -68,10 +68,10 @@ type apiResponse struct {
 
 // getJSON sends q and decodes the response into v. Its errors are an *Exit with the address, the
 // cause and a remedy.
-func (n *apiClient) getJSON(ctx context.Context, q apiRequest, v any) (result apiResponse, err error) {
-	ctx, cancel := context.WithTimeout(ctx, n.Timeout)
+func (c *apiClient) getJSON(ctx context.Context, q apiRequest, v any) (result apiResponse, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	err = n.doRequest(ctx, q, func(resp *http.Response) (err error) {
+	err = c.doRequest(ctx, q, func(resp *http.Response) (err error) {
 		result, err = readResponse(resp, v)
 		return err
 	})
@@ -79,26 +79,26 @@ func (n *apiClient) getJSON(ctx context.Context, q apiRequest, v any) (result ap
 }
 
 // doRequest passes the response to read. The timeout applies only until the response begins.
-func (n *apiClient) doRequest(ctx context.Context, q apiRequest, read func(*http.Response) error) error {
-	base, err := parseAddr(cmp.Or(n.Addr, n.Default))
+func (c *apiClient) doRequest(ctx context.Context, q apiRequest, read func(*http.Response) error) error {
+	base, err := parseAddr(cmp.Or(c.Addr, c.Default))
 	if err != nil {
 		return exitFailed(err)
 	}
-	client, err := n.newHTTPClient()
+	client, err := c.newHTTPClient()
 	if err != nil {
 		return exitFailed(err)
 	}
 	defer client.CloseIdleConnections()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	timeout := time.AfterFunc(n.Timeout, func() { cancel(context.DeadlineExceeded) })
+	timeout := time.AfterFunc(c.Timeout, func() { cancel(context.DeadlineExceeded) })
 	resp, err := sendRequest(ctx, client, base, q)
 	if timeout.Stop(); err == nil {
 		defer resp.Body.Close()
 		err = read(resp)
 	}
 	if err != nil {
-		return exitFailed(fmt.Errorf("query %s: %w", base.Redacted(), n.addRemedy(err)))
+		return exitFailed(fmt.Errorf("query %s: %w", base.Redacted(), c.addRemedy(err)))
 	}
 	return nil
 }
@@ -125,19 +125,19 @@ func parseAddr(addr string) (*url.URL, error) {
 }
 
 // newHTTPClient returns a client with the credentials and TLS settings of the flags.
-func (n *apiClient) newHTTPClient() (*http.Client, error) {
-	if (n.PasswordFile == "") != (n.Username == "") {
+func (c *apiClient) newHTTPClient() (*http.Client, error) {
+	if (c.PasswordFile == "") != (c.Username == "") {
 		return nil, errors.New("--username and --password-file go together; give both or none")
 	}
 	cfg := promconfig.DefaultHTTPClientConfig
-	if n.Username != "" {
-		cfg.BasicAuth = &promconfig.BasicAuth{Username: n.Username, PasswordFile: n.PasswordFile}
+	if c.Username != "" {
+		cfg.BasicAuth = &promconfig.BasicAuth{Username: c.Username, PasswordFile: c.PasswordFile}
 	}
-	if n.BearerTokenFile != "" {
-		cfg.Authorization = &promconfig.Authorization{Type: "Bearer", CredentialsFile: n.BearerTokenFile}
+	if c.BearerTokenFile != "" {
+		cfg.Authorization = &promconfig.Authorization{Type: "Bearer", CredentialsFile: c.BearerTokenFile}
 	}
 	cfg.TLSConfig = promconfig.TLSConfig{
-		CAFile: n.CA, CertFile: n.Cert, KeyFile: n.Key, ServerName: n.ServerName, InsecureSkipVerify: n.Insecure,
+		CAFile: c.CA, CertFile: c.Cert, KeyFile: c.Key, ServerName: c.ServerName, InsecureSkipVerify: c.Insecure,
 	}
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("use the flags for credentials: %w", err)
@@ -151,11 +151,11 @@ type statusError struct {
 	text   string // first line of the body
 }
 
-func (r *statusError) Error() string {
-	if r.text == "" {
-		return "the server returned " + statusText(r.status)
+func (e *statusError) Error() string {
+	if e.text == "" {
+		return "the server returned " + statusText(e.status)
 	}
-	return fmt.Sprintf("the server returned %s: %s", statusText(r.status), r.text)
+	return fmt.Sprintf("the server returned %s: %s", statusText(e.status), e.text)
 }
 
 // statusText formats a status code, such as 404 Not Found.
@@ -199,19 +199,19 @@ func readResponse(resp *http.Response, v any) (apiResponse, error) {
 }
 
 // addRemedy appends a suggested remedy to err, if there is one.
-func (n *apiClient) addRemedy(err error) error {
+func (c *apiClient) addRemedy(err error) error {
 	var outer *url.Error
 	if errors.As(err, &outer) {
 		err = outer.Err // the caller adds the URL
 	}
-	if remedy := n.suggestRemedy(err); remedy != "" {
+	if remedy := c.suggestRemedy(err); remedy != "" {
 		return fmt.Errorf("%w; %s", err, remedy)
 	}
 	return err
 }
 
 // suggestRemedy returns advice for err, or "".
-func (n *apiClient) suggestRemedy(err error) string {
+func (c *apiClient) suggestRemedy(err error) string {
 	var statusErr *statusError
 	var name *net.DNSError
 	var authority x509.UnknownAuthorityError
@@ -225,7 +225,7 @@ func (n *apiClient) suggestRemedy(err error) string {
 	case errors.As(err, &name):
 		return "name another node with --addr or DIVVY_ADDR"
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Sprintf("no response within --timeout %s", n.Timeout)
+		return fmt.Sprintf("no response within --timeout %s", c.Timeout)
 	case errors.As(err, &authority):
 		return "name the authority that signed its certificate with --tls-ca"
 	case errors.As(err, &hostname):
@@ -239,15 +239,15 @@ func (n *apiClient) suggestRemedy(err error) string {
 }
 
 // suggestRemedy returns advice for the status, or "".
-func (r *statusError) suggestRemedy() string {
+func (e *statusError) suggestRemedy() string {
 	switch {
-	case strings.HasPrefix(r.text, "live debugging is off"):
+	case strings.HasPrefix(e.text, "live debugging is off"):
 		return ""
-	case r.status == http.StatusUnauthorized, r.status == http.StatusForbidden:
+	case e.status == http.StatusUnauthorized, e.status == http.StatusForbidden:
 		return "give --username and --password-file, or --bearer-token-file"
-	case r.status == http.StatusNotFound:
+	case e.status == http.StatusNotFound:
 		return "it is not a divvy node, or is an older one; if it is behind a proxy, add the prefix: --addr http://host:port/prefix"
-	case strings.Contains(r.text, "HTTP request to an HTTPS server"):
+	case strings.Contains(e.text, "HTTP request to an HTTPS server"):
 		return "use https:// in --addr"
 	}
 	return ""

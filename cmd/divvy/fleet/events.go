@@ -178,9 +178,9 @@ type rawEvent struct {
 }
 
 // UnmarshalJSON decodes the event and keeps a copy of text.
-func (t *rawEvent) UnmarshalJSON(text []byte) error {
-	t.raw = append(t.raw[:0], text...)
-	return json.Unmarshal(text, &t.Event)
+func (e *rawEvent) UnmarshalJSON(text []byte) error {
+	e.raw = append(e.raw[:0], text...)
+	return json.Unmarshal(text, &e.Event)
 }
 
 // An eventKey identifies an event, regardless of the node that reported it.
@@ -189,14 +189,14 @@ type eventKey struct {
 	node, kind, text string
 }
 
-func (t rawEvent) key() eventKey {
-	return eventKey{t.At.UnixNano(), t.Node, t.Kind, t.Text}
+func (e rawEvent) key() eventKey {
+	return eventKey{e.At.UnixNano(), e.Node, e.Kind, e.Text}
 }
 
 // filterRecent returns the events of the last window, or all events if window is 0.
-func (c eventList) filterRecent(now time.Time, window time.Duration) eventList {
+func (l eventList) filterRecent(now time.Time, window time.Duration) eventList {
 	selected := eventList{}
-	for _, t := range c {
+	for _, t := range l {
 		if window == 0 || t.At.After(now.Add(-window)) {
 			selected = append(selected, t)
 		}
@@ -205,9 +205,9 @@ func (c eventList) filterRecent(now time.Time, window time.Duration) eventList {
 }
 
 // filterNew returns the events that are not in known, and adds them to it.
-func (c eventList) filterNew(known map[eventKey]bool) eventList {
+func (l eventList) filterNew(known map[eventKey]bool) eventList {
 	var selected eventList
-	for _, t := range c {
+	for _, t := range l {
 		if !known[t.key()] {
 			known[t.key()] = true
 			selected = append(selected, t)
@@ -217,9 +217,9 @@ func (c eventList) filterNew(known map[eventKey]bool) eventList {
 }
 
 // rawMessages returns the original JSON of the events.
-func (c eventList) rawMessages() []json.RawMessage {
-	list := make([]json.RawMessage, len(c))
-	for i, t := range c {
+func (l eventList) rawMessages() []json.RawMessage {
+	list := make([]json.RawMessage, len(l))
+	for i, t := range l {
 		list[i] = t.raw
 	}
 	return list

@@ -75,7 +75,7 @@ func TestStoredResponsesMatchTheAPI(t *testing.T) {
 }
 
 // No response causes a panic.
-func FuzzAnswerIsShownOrRefused(f *testing.F) {
+func FuzzResponseIsPrintedOrRejected(f *testing.F) {
 	files, err := filepath.Glob("testdata/api/*/*.json")
 	if err != nil || len(files) == 0 {
 		f.Fatalf("no responses: %v", err)

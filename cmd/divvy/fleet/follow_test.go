@@ -18,11 +18,11 @@ type watchedBuffer struct {
 	onWrite func(text string)
 }
 
-func (p *watchedBuffer) Write(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.text.Write(b)
-	p.onWrite(p.text.String())
+func (w *watchedBuffer) Write(b []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.text.Write(b)
+	w.onWrite(w.text.String())
 	return len(b), nil
 }
 

@@ -20,14 +20,14 @@ type Outlet[X any] struct {
 }
 
 // Publish reports the component as healthy, and exports next if it differs from the last value.
-func (e *Outlet[X]) Publish(next X, message string) {
-	e.mu.Lock()
-	changed := e.last == nil || !reflect.DeepEqual(next, *e.last)
-	e.last = &next
-	e.mu.Unlock()
-	e.Set(component.Healthy, message)
+func (o *Outlet[X]) Publish(next X, message string) {
+	o.mu.Lock()
+	changed := o.last == nil || !reflect.DeepEqual(next, *o.last)
+	o.last = &next
+	o.mu.Unlock()
+	o.Set(component.Healthy, message)
 	if changed {
-		e.Export(next)
+		o.Export(next)
 	}
 }
 

@@ -23,7 +23,7 @@ func ShowTargets(env component.Env) func([]telemetry.Target) {
 		latest.Store(&list)
 		env.Flow.Add(len(list))
 		if env.Live.Watched() {
-			emitTargets(list, env.Live.Say)
+			emitTargets(list, env.Live.Publish)
 		}
 	}
 }

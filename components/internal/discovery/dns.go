@@ -59,12 +59,12 @@ func (a dnsSDArguments) buildConfig() sd.Config {
 type dnsConfig struct{ *dns.SDConfig }
 
 // NewDiscoverer implements sd.Config.
-func (r *dnsConfig) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) {
-	d, err := r.SDConfig.NewDiscoverer(opts)
+func (c *dnsConfig) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) {
+	d, err := c.SDConfig.NewDiscoverer(opts)
 	if err != nil {
 		return nil, err
 	}
-	return &dnsDiscoverer{Discoverer: d, log: opts.Logger, recordType: strings.ToUpper(r.Type)}, nil
+	return &dnsDiscoverer{Discoverer: d, log: opts.Logger, recordType: strings.ToUpper(c.Type)}, nil
 }
 
 // A dnsDiscoverer forwards target groups and logs the names that have no records.
@@ -75,11 +75,11 @@ type dnsDiscoverer struct {
 }
 
 // Run runs the discoverer until ctx is done.
-func (f *dnsDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
+func (d *dnsDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	found := make(chan []*targetgroup.Group)
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
-	wg.Go(func() { f.Discoverer.Run(ctx, found) })
+	wg.Go(func() { d.Discoverer.Run(ctx, found) })
 	for {
 		var list []*targetgroup.Group
 		select {
@@ -89,7 +89,7 @@ func (f *dnsDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group)
 		}
 		for _, g := range list {
 			if len(g.Targets) == 0 {
-				f.log.Error("DNS name has no records", "err", fmt.Errorf("%s has no %s records", g.Source, f.recordType))
+				d.log.Error("DNS name has no records", "err", fmt.Errorf("%s has no %s records", g.Source, d.recordType))
 			}
 		}
 		select {

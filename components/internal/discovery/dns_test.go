@@ -14,9 +14,9 @@ import (
 // A staticDiscoverer sends its groups once.
 type staticDiscoverer []*targetgroup.Group
 
-func (a staticDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
+func (d staticDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	select {
-	case up <- a:
+	case up <- d:
 	case <-ctx.Done():
 	}
 }

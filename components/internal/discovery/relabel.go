@@ -87,7 +87,7 @@ func (d *discoveryRelabel) Update(a targetRules) error {
 	d.args.Store(&a)
 	d.env.Flow.Add(len(kept))
 	if d.env.Live.Watched() {
-		d.emitResults(d.env.Live.Say)
+		d.emitResults(d.env.Live.Publish)
 	}
 	d.env.Export(targetRulesExport{Output: kept, Rules: a.Rules})
 	return nil

@@ -159,46 +159,46 @@ func FuzzTraceMatchesRelabelling(f *testing.F) {
 type generator struct{ seed []byte }
 
 // pick returns one of list.
-func (d *generator) pick(list ...string) string {
-	if len(d.seed) == 0 {
+func (g *generator) pick(list ...string) string {
+	if len(g.seed) == 0 {
 		return list[0]
 	}
-	n := int(d.seed[0])
-	d.seed = d.seed[1:]
+	n := int(g.seed[0])
+	g.seed = g.seed[1:]
 	return list[n%len(list)]
 }
 
-func (d *generator) pickName() string { return d.pick("a", "b", "x_a", "z_a", "x_b", "z_b", "job") }
+func (g *generator) pickName() string { return g.pick("a", "b", "x_a", "z_a", "x_b", "z_b", "job") }
 
-func (d *generator) newTarget() telemetry.Target {
+func (g *generator) newTarget() telemetry.Target {
 	b := labels.NewBuilder(labels.EmptyLabels())
 	for range 4 {
-		b.Set(d.pickName(), d.pick("1", "2", "x", ""))
+		b.Set(g.pickName(), g.pick("1", "2", "x", ""))
 	}
 	return b.Labels()
 }
 
-func (d *generator) newRules() (list []*args.Rule) {
+func (g *generator) newRules() (list []*args.Rule) {
 	for range 8 {
 		r := new(args.Rule)
 		r.SetToDefault()
-		action := d.pick("replace", "labelmap", "labeldrop", "labelkeep", "keep", "drop", "keepequal", "dropequal", "hashmod", "uppercase")
+		action := g.pick("replace", "labelmap", "labeldrop", "labelkeep", "keep", "drop", "keepequal", "dropequal", "hashmod", "uppercase")
 		r.Action = args.Action(action)
 		switch action {
 		case "labelmap":
-			r.Regex, r.Replacement = args.Regex(d.pick("._(.)", "(.)", "x_(.*)")), d.pick("$1", "x_$1", "${1}_a")
+			r.Regex, r.Replacement = args.Regex(g.pick("._(.)", "(.)", "x_(.*)")), g.pick("$1", "x_$1", "${1}_a")
 		case "labeldrop", "labelkeep":
-			r.Regex = args.Regex(d.pick("z_.*", "x_.*", ".*"))
+			r.Regex = args.Regex(g.pick("z_.*", "x_.*", ".*"))
 		default:
-			r.SourceLabels = []string{d.pickName()}
+			r.SourceLabels = []string{g.pickName()}
 		}
 		switch action {
 		case "replace":
-			r.Regex, r.TargetLabel, r.Replacement = args.Regex(d.pick("(.*)", "(1)", ".+")), d.pickName(), d.pick("$1", "", "v")
+			r.Regex, r.TargetLabel, r.Replacement = args.Regex(g.pick("(.*)", "(1)", ".+")), g.pickName(), g.pick("$1", "", "v")
 		case "keep", "drop":
-			r.Regex = args.Regex(d.pick(".*", "1", "x?"))
+			r.Regex = args.Regex(g.pick(".*", "1", "x?"))
 		case "keepequal", "dropequal", "uppercase", "hashmod":
-			r.TargetLabel, r.Modulus = d.pickName(), 2
+			r.TargetLabel, r.Modulus = g.pickName(), 2
 		}
 		if action != "hashmod" {
 			r.Modulus = 0

@@ -67,27 +67,27 @@ func newEnrich(env component.Env, a enrichArguments) (component.Instance[enrichA
 
 // updateConfig returns the engine's configuration for a. It reuses an unchanged index and sink, so
 // that series need not be resolved again.
-func (c *prometheusEnrich) updateConfig(a enrichArguments) relabel.Config {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if sinks := args.Sinks(a.ForwardTo); c.next == nil || !slices.Equal(sinks, c.forwardTo) {
-		c.forwardTo, c.next = sinks, telemetry.Fanout(sinks)
+func (e *prometheusEnrich) updateConfig(a enrichArguments) relabel.Config {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if sinks := args.Sinks(a.ForwardTo); e.next == nil || !slices.Equal(sinks, e.forwardTo) {
+		e.forwardTo, e.next = sinks, telemetry.Fanout(sinks)
 	}
 	match, _ := args.MatchLabels(a.Match, a.TargetLabel, a.MetricsLabel) // was validated
-	if cfg := (enrich.Config{Targets: args.Targets(a.Targets), Match: match, Copy: a.Copy, Visible: true}); c.index == nil || !reflect.DeepEqual(cfg, c.config) {
-		c.config, c.index = cfg, enrich.New(cfg)
+	if cfg := (enrich.Config{Targets: args.Targets(a.Targets), Match: match, Copy: a.Copy, Visible: true}); e.index == nil || !reflect.DeepEqual(cfg, e.config) {
+		e.config, e.index = cfg, enrich.New(cfg)
 	}
-	return relabel.Config{Labels: c.index, Next: c.next}
+	return relabel.Config{Labels: e.index, Next: e.next}
 }
 
 // Run blocks until ctx is done. Samples are forwarded in the goroutine that appends them.
-func (c *prometheusEnrich) Run(ctx context.Context) error {
+func (e *prometheusEnrich) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
 
 // Update replaces targets and receivers.
-func (c *prometheusEnrich) Update(a enrichArguments) error {
-	c.rules.Update(c.updateConfig(a))
+func (e *prometheusEnrich) Update(a enrichArguments) error {
+	e.rules.Update(e.updateConfig(a))
 	return nil
 }

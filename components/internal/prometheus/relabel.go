@@ -86,24 +86,24 @@ func newPrometheusRelabel(env component.Env, a relabelArguments) (component.Inst
 }
 
 // Run blocks until ctx is done. Samples are forwarded in the goroutine that appends them.
-func (c *prometheusRelabel) Run(ctx context.Context) error {
+func (r *prometheusRelabel) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
 
 // Update replaces the rules and receivers. Series are resolved again if either has changed.
-func (c *prometheusRelabel) Update(a relabelArguments) error {
-	c.mu.Lock()
-	if sinks := args.Sinks(a.ForwardTo); !slices.Equal(sinks, c.forwardTo) {
-		c.forwardTo, c.next = sinks, telemetry.Fanout(sinks)
+func (r *prometheusRelabel) Update(a relabelArguments) error {
+	r.mu.Lock()
+	if sinks := args.Sinks(a.ForwardTo); !slices.Equal(sinks, r.forwardTo) {
+		r.forwardTo, r.next = sinks, telemetry.Fanout(sinks)
 	}
-	next := c.next
-	c.mu.Unlock()
-	c.rules.Update(relabel.Config{Rules: seriesRules(a.Rules), Next: next})
-	c.export(a)
+	next := r.next
+	r.mu.Unlock()
+	r.rules.Update(relabel.Config{Rules: seriesRules(a.Rules), Next: next})
+	r.export(a)
 	return nil
 }
 
-func (c *prometheusRelabel) export(a relabelArguments) {
-	c.env.Export(relabelExports{Receiver: args.Receiver{Sink: c.rules}, Rules: a.Rules})
+func (r *prometheusRelabel) export(a relabelArguments) {
+	r.env.Export(relabelExports{Receiver: args.Receiver{Sink: r.rules}, Rules: a.Rules})
 }

@@ -337,12 +337,12 @@ func newRemoteWrite(env component.Env, a remoteWriteArguments) (component.Instan
 }
 
 // Update replaces the endpoints. Unchanged endpoints keep running.
-func (c *remoteWrite) Update(a remoteWriteArguments) error {
-	cfg := a.buildConfig(c.env)
+func (w *remoteWrite) Update(a remoteWriteArguments) error {
+	cfg := a.buildConfig(w.env)
 	if err := resolveRegions(&cfg); err != nil {
 		return err
 	}
-	return c.writer.Update(cfg)
+	return w.writer.Update(cfg)
 }
 
 // remoteWriteDebug is the debug information on the component's page.
@@ -362,9 +362,9 @@ type remoteWriteStatus struct {
 }
 
 // DebugInfo shows the backlog of each endpoint.
-func (c *remoteWrite) DebugInfo() any {
+func (w *remoteWrite) DebugInfo() any {
 	var out remoteWriteDebug
-	for _, s := range c.writer.Status() {
+	for _, s := range w.writer.Status() {
 		out.Endpoints = append(out.Endpoints, remoteWriteStatus{
 			Name: s.Name, URL: s.URL, Shards: s.Lanes, PendingSamples: s.Backlog, PendingBytes: s.Bytes,
 			OldestPending: s.Oldest, FailingSince: s.FailingSince, LastError: s.LastError,
@@ -374,4 +374,4 @@ func (c *remoteWrite) DebugInfo() any {
 }
 
 // TakeSnapshots implements component.SeriesSource.
-func (c *remoteWrite) TakeSnapshots() []volume.Snapshot { return c.writer.TakeSnapshots() }
+func (w *remoteWrite) TakeSnapshots() []volume.Snapshot { return w.writer.TakeSnapshots() }

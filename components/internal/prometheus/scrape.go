@@ -253,16 +253,16 @@ func newScrape(env component.Env, a scrapeArgs) (component.Instance[scrapeArgs],
 }
 
 // Run scrapes until ctx is cancelled.
-func (c *prometheusScrape) Run(ctx context.Context) error { return c.pool.Run(ctx) }
+func (s *prometheusScrape) Run(ctx context.Context) error { return s.pool.Run(ctx) }
 
 // Update replaces the arguments. Unchanged targets keep their scrape caches.
-func (c *prometheusScrape) Update(a scrapeArgs) error {
-	if !reflect.DeepEqual(a.poolSettings(), c.settings) { // the pool would examine all targets again
-		if err := c.pool.Update(a.buildConfig(c.env)); err != nil {
+func (s *prometheusScrape) Update(a scrapeArgs) error {
+	if !reflect.DeepEqual(a.poolSettings(), s.settings) { // the pool would examine all targets again
+		if err := s.pool.Update(a.buildConfig(s.env)); err != nil {
 			return err
 		}
 	}
-	c.applyArguments(a)
+	s.applyArguments(a)
 	return nil
 }
 
@@ -274,48 +274,48 @@ func (a scrapeArgs) poolSettings() scrapeArgs {
 
 // applyArguments passes the receivers and targets to the pool. It keeps the sink if the receivers
 // are unchanged, so that series need not be resolved again.
-func (c *prometheusScrape) applyArguments(a scrapeArgs) {
-	c.mu.Lock()
-	if strings.Contains(a.MetricsPath, "?") && a.MetricsPath != c.warnedPath {
-		c.warnedPath = a.MetricsPath
-		c.env.Log.Warn("metrics_path contains a query, which belongs in params; it is sent anyway", "metrics_path", status.HidePasswords(a.MetricsPath))
+func (s *prometheusScrape) applyArguments(a scrapeArgs) {
+	s.mu.Lock()
+	if strings.Contains(a.MetricsPath, "?") && a.MetricsPath != s.warnedPath {
+		s.warnedPath = a.MetricsPath
+		s.env.Log.Warn("metrics_path contains a query, which belongs in params; it is sent anyway", "metrics_path", status.HidePasswords(a.MetricsPath))
 	}
-	c.clustered, c.settings = a.isClustered(), a.poolSettings()
+	s.clustered, s.settings = a.isClustered(), a.poolSettings()
 	sinks := args.Sinks(a.ForwardTo)
-	if c.forwardTo == nil || !slices.Equal(sinks, c.forwardTo) {
-		c.forwardTo = append([]telemetry.Sink{}, sinks...)
-		c.pool.SetSink(telemetry.Fanout(c.forwardTo))
+	if s.forwardTo == nil || !slices.Equal(sinks, s.forwardTo) {
+		s.forwardTo = append([]telemetry.Sink{}, sinks...)
+		s.pool.SetSink(telemetry.Fanout(s.forwardTo))
 	}
-	c.mu.Unlock()
-	c.pool.SetTargets(args.ViewTargets(a.Targets))
+	s.mu.Unlock()
+	s.pool.SetTargets(args.ViewTargets(a.Targets))
 	if len(a.Targets) > 0 || !a.isClustered() {
-		c.primed.Store(true)
+		s.primed.Store(true)
 	}
 }
 
 // Primed reports whether there have been targets to share.
-func (c *prometheusScrape) Primed() bool { return c.primed.Load() }
+func (s *prometheusScrape) Primed() bool { return s.primed.Load() }
 
 // ReceiveMessage handles a peer's message about targets that the peer took over.
-func (c *prometheusScrape) ReceiveMessage(from string, note []byte) {
-	c.pool.ReceiveMessage(from, note)
+func (s *prometheusScrape) ReceiveMessage(from string, note []byte) {
+	s.pool.ReceiveMessage(from, note)
 }
 
 // Renew makes the pool resolve the host names of the targets again.
-func (c *prometheusScrape) Renew() { c.pool.Renew() }
+func (s *prometheusScrape) Renew() { s.pool.Renew() }
 
 // LeftOut returns the first 100 discovered targets that are not scraped, and their total number.
-func (c *prometheusScrape) LeftOut() ([]status.LeftOut, int) {
-	list, n, _ := c.pool.LeftOut()
+func (s *prometheusScrape) LeftOut() ([]status.LeftOut, int) {
+	list, n, _ := s.pool.LeftOut()
 	for i := range list {
-		list[i].Component = c.env.ID
+		list[i].Component = s.env.ID
 	}
 	return list, n
 }
 
 // Health reports why discovered targets are not scraped.
-func (c *prometheusScrape) Health() component.Health {
-	since, err := c.pool.Fault()
+func (s *prometheusScrape) Health() component.Health {
+	since, err := s.pool.Fault()
 	if err != nil {
 		return component.Health{State: component.Unhealthy, Message: err.Error(), Since: since}
 	}
@@ -346,18 +346,18 @@ type scrapeTarget struct {
 }
 
 // DebugInfo returns each target with the result of its last scrape.
-func (c *prometheusScrape) DebugInfo() any {
+func (s *prometheusScrape) DebugInfo() any {
 	var d scrapeDebug
-	left, _ := c.LeftOut()
+	left, _ := s.LeftOut()
 	for _, l := range left {
 		d.LeftOut = append(d.LeftOut, scrapeLeftOut{Labels: l.Labels.Map(), Reason: l.Reason})
 	}
 	now := time.Now()
-	for _, t := range c.Targets() {
+	for _, t := range s.Targets() {
 		by := ""
 		if t.Clustered {
-			m, _ := t.Owner(c.env.View.Load(), now)
-			if by = m.Name; by != c.env.Self { // this node's last result is out of date
+			m, _ := t.Owner(s.env.View.Load(), now)
+			if by = m.Name; by != s.env.Self { // this node's last result is out of date
 				t.Health, t.Scrape = status.Unknown, status.Scrape{}
 			}
 		}
@@ -370,36 +370,36 @@ func (c *prometheusScrape) DebugInfo() any {
 }
 
 // Targets returns the targets: see component.Scraper.
-func (c *prometheusScrape) Targets() []status.Target {
-	c.mu.Lock()
-	clustered := c.clustered
-	c.mu.Unlock()
-	list := c.pool.Targets()
+func (s *prometheusScrape) Targets() []status.Target {
+	s.mu.Lock()
+	clustered := s.clustered
+	s.mu.Unlock()
+	list := s.pool.Targets()
 	for i := range list {
-		list[i].Component = c.env.ID
+		list[i].Component = s.env.ID
 		list[i].Clustered = list[i].Clustered && clustered
 	}
 	return list
 }
 
 // Summaries implements component.Summarizer.
-func (c *prometheusScrape) Summaries(yield func(status.Target) bool) {
-	c.mu.Lock()
-	clustered := c.clustered
-	c.mu.Unlock()
-	for t := range c.pool.Summaries {
-		if t.Component, t.Clustered = c.env.ID, t.Clustered && clustered; !yield(t) {
+func (s *prometheusScrape) Summaries(yield func(status.Target) bool) {
+	s.mu.Lock()
+	clustered := s.clustered
+	s.mu.Unlock()
+	for t := range s.pool.Summaries {
+		if t.Component, t.Clustered = s.env.ID, t.Clustered && clustered; !yield(t) {
 			return
 		}
 	}
 }
 
 // Scrapes returns the recent scrapes of a target: see component.Scraper.
-func (c *prometheusScrape) Scrapes(key owner.Key) []status.Scrape { return c.pool.Scrapes(key) }
+func (s *prometheusScrape) Scrapes(key owner.Key) []status.Scrape { return s.pool.Scrapes(key) }
 
 // Discovered returns the discovered labels of a target: see component.Scraper.
-func (c *prometheusScrape) Discovered(key owner.Key) (telemetry.Labels, bool) {
-	return c.pool.Discovered(key)
+func (s *prometheusScrape) Discovered(key owner.Key) (telemetry.Labels, bool) {
+	return s.pool.Discovered(key)
 }
 
 // isHostExporter reports whether t is an exporter that describes the local machine or process.

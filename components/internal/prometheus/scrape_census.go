@@ -8,20 +8,20 @@ import (
 )
 
 // Census returns a summary of the target set: see component.Scraper.
-func (c *prometheusScrape) Census() status.Census {
-	census := c.pool.Census()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	census.Component, census.Clustered = c.env.ID, c.clustered
+func (s *prometheusScrape) Census() status.Census {
+	census := s.pool.Census()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	census.Component, census.Clustered = s.env.ID, s.clustered
 	return census
 }
 
 // Costs returns the cost of each target: see component.Weigher.
-func (c *prometheusScrape) Costs() []status.Cost {
-	c.mu.Lock()
-	clustered := c.clustered
-	c.mu.Unlock()
-	costs := c.pool.Costs()
+func (s *prometheusScrape) Costs() []status.Cost {
+	s.mu.Lock()
+	clustered := s.clustered
+	s.mu.Unlock()
+	costs := s.pool.Costs()
 	for i := range costs {
 		costs[i].Shared = costs[i].Shared && clustered
 	}
@@ -29,9 +29,9 @@ func (c *prometheusScrape) Costs() []status.Cost {
 }
 
 // Origins returns the discovered labels of the selected targets: see component.Scraper.
-func (c *prometheusScrape) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
-	return c.pool.Origins(wanted)
+func (s *prometheusScrape) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
+	return s.pool.Origins(wanted)
 }
 
 // NewProbe returns the settings with which a target is fetched: see component.Prober.
-func (c *prometheusScrape) NewProbe(key owner.Key) *probe.Target { return c.pool.NewProbe(key) }
+func (s *prometheusScrape) NewProbe(key owner.Key) *probe.Target { return s.pool.NewProbe(key) }

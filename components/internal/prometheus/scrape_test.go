@@ -73,17 +73,17 @@ func TestScrapeArgumentsReachTheEngine(t *testing.T) {
 // A labelSink sends the labels of each resolved series on its channel.
 type labelSink chan string
 
-func (n labelSink) Resolve(lset telemetry.Labels, _ *telemetry.Metadata) telemetry.Handle {
+func (s labelSink) Resolve(lset telemetry.Labels, _ *telemetry.Metadata) telemetry.Handle {
 	select {
-	case n <- lset.String():
+	case s <- lset.String():
 	default:
 	}
 	return telemetry.Dropped
 }
-func (n labelSink) Epoch() telemetry.Epoch        { return 1 }
-func (n labelSink) Append(*telemetry.Batch) error { return nil }
-func (n labelSink) Flush(context.Context) error   { return nil }
-func (n labelSink) Release([]telemetry.Handle)    {}
+func (s labelSink) Epoch() telemetry.Epoch        { return 1 }
+func (s labelSink) Append(*telemetry.Batch) error { return nil }
+func (s labelSink) Flush(context.Context) error   { return nil }
+func (s labelSink) Release([]telemetry.Handle)    {}
 
 func TestScrapeForwardsExposedSeries(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

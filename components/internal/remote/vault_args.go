@@ -107,13 +107,13 @@ func (o *vaultOptions) SetToDefault() {
 func (a *vaultAppRole) SetToDefault() { a.Mount = "approle" }
 
 // SetToDefault sets the documented defaults.
-func (a *vaultKubernetes) SetToDefault() { a.Mount = "kubernetes" }
+func (k *vaultKubernetes) SetToDefault() { k.Mount = "kubernetes" }
 
 // SetToDefault sets the documented defaults.
 func (a *vaultLDAP) SetToDefault() { a.Mount = "ldap" }
 
 // SetToDefault sets the documented defaults.
-func (a *vaultUserPass) SetToDefault() { a.Mount = "userpass" }
+func (p *vaultUserPass) SetToDefault() { p.Mount = "userpass" }
 
 // SetToDefault sets the documented defaults.
 func (a *vaultAWS) SetToDefault() { a.Region, a.Signature, a.Mount = "us-east-1", "pkcs7", "aws" }
@@ -122,7 +122,7 @@ func (a *vaultAWS) SetToDefault() { a.Region, a.Signature, a.Mount = "us-east-1"
 func (a *vaultAzure) SetToDefault() { a.Mount = "azure" }
 
 // SetToDefault sets the documented defaults.
-func (a *vaultGCP) SetToDefault() { a.Mount = "gcp" }
+func (p *vaultGCP) SetToDefault() { p.Mount = "gcp" }
 
 // Validate returns all argument errors, joined.
 func (a *vaultArguments) Validate() error {

@@ -79,11 +79,11 @@ type vaultResponse struct {
 }
 
 // token returns the token that a login or a renewal gave.
-func (a vaultResponse) token() (vaultToken, error) {
-	if a.Auth == nil || a.Auth.Token == "" {
+func (r vaultResponse) token() (vaultToken, error) {
+	if r.Auth == nil || r.Auth.Token == "" {
 		return vaultToken{}, errors.New("the response has no token")
 	}
-	return vaultToken{Text: a.Auth.Token, TTL: time.Duration(a.Auth.TTL) * time.Second, Renewable: a.Auth.Renewable}, nil
+	return vaultToken{Text: r.Auth.Token, TTL: time.Duration(r.Auth.TTL) * time.Second, Renewable: r.Auth.Renewable}, nil
 }
 
 // A vaultError is an unsuccessful response.

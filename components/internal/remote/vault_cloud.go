@@ -22,11 +22,11 @@ func (a *vaultAWS) Validate() error {
 }
 
 // Validate reports an unknown type and a missing service account.
-func (a *vaultGCP) Validate() error {
+func (p *vaultGCP) Validate() error {
 	switch {
-	case a.Type != "gce" && a.Type != "iam":
-		return fmt.Errorf("type %q is unknown: use gce or iam", a.Type)
-	case a.Type == "iam" && a.Account == "":
+	case p.Type != "gce" && p.Type != "iam":
+		return fmt.Errorf("type %q is unknown: use gce or iam", p.Type)
+	case p.Type == "iam" && p.Account == "":
 		return errors.New("the type iam needs iam_service_account")
 	}
 	return nil

@@ -56,45 +56,45 @@ func newTestCluster(nodes, targets int, mode Mode) *testCluster {
 	return w
 }
 
-func (w *testCluster) newAdviser(name string, mode Mode) *Adviser {
+func (tc *testCluster) newAdviser(name string, mode Mode) *Adviser {
 	return New(Config{
-		Self: name, Mode: mode, View: w.view, Log: slog.New(slog.DiscardHandler),
+		Self: name, Mode: mode, View: tc.view, Log: slog.New(slog.DiscardHandler),
 		Costs: func() []status.Cost {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			view, now := w.view.Load(), time.Now()
-			return slices.DeleteFunc(slices.Clone(w.targets), func(c status.Cost) bool {
+			tc.mu.Lock()
+			defer tc.mu.Unlock()
+			view, now := tc.view.Load(), time.Now()
+			return slices.DeleteFunc(slices.Clone(tc.targets), func(c status.Cost) bool {
 				m, _ := view.Owner(c.Key, now)
 				return m.Name != name
 			})
 		},
-		Capacity:   func() int64 { return w.memory[name][0] },
-		Used:       func() int64 { return w.memory[name][1] },
-		ConfigHash: func() string { return w.configs[name] },
+		Capacity:   func() int64 { return tc.memory[name][0] },
+		Used:       func() int64 { return tc.memory[name][1] },
+		ConfigHash: func() string { return tc.configs[name] },
 		Name:       func(key owner.Key) (name, unit string) { return fmt.Sprint("http://", uint64(key)), "" },
 		Peers: func() (list []Peer) {
-			for _, m := range w.view.Load().Members() {
-				list = append(list, Peer{Name: m.Name, Lends: w.lends == nil || w.lends(m.Name)})
+			for _, m := range tc.view.Load().Members() {
+				list = append(list, Peer{Name: m.Name, Lends: tc.lends == nil || tc.lends(m.Name)})
 			}
 			return list
 		},
 		Ask: func(ctx context.Context, node string, request []byte) ([]byte, error) {
-			if node == w.silent {
+			if node == tc.silent {
 				return nil, errors.New("no answer")
 			}
-			response, err := w.advisers[node].Answer(ctx, name, request)
-			w.bytes.Add(int64(len(request) + len(response)))
+			response, err := tc.advisers[node].Answer(ctx, name, request)
+			tc.bytes.Add(int64(len(request) + len(response)))
 			return response, err
 		},
-		Lend: func(date time.Time, take, giveUp []owner.Key) roster.Reply { return w.lend(name, date, take, giveUp) },
+		Lend: func(date time.Time, take, giveUp []owner.Key) roster.Reply { return tc.lend(name, date, take, giveUp) },
 	})
 }
 
 // lend changes the loans of a node as the roster would.
-func (w *testCluster) lend(name string, date time.Time, take, giveUp []owner.Key) roster.Reply {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	view := w.view.Load()
+func (tc *testCluster) lend(name string, date time.Time, take, giveUp []owner.Key) roster.Reply {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	view := tc.view.Load()
 	loans := view.Loans()
 	for i := range loans {
 		if l := &loans[i]; l.Holder == name && l.Until.IsZero() && slices.Contains(giveUp, l.At) {
@@ -104,18 +104,18 @@ func (w *testCluster) lend(name string, date time.Time, take, giveUp []owner.Key
 	for _, key := range take {
 		loans = append(loans, owner.Loan{At: key, Holder: name, From: date, Since: date})
 	}
-	w.view.Set(view.WithLoans(loans))
+	tc.view.Set(view.WithLoans(loans))
 	return roster.Taken
 }
 
 // run runs all advisers for d.
-func (w *testCluster) run(t *testing.T, d time.Duration) { w.runDuring(t, func() { time.Sleep(d) }) }
+func (tc *testCluster) run(t *testing.T, d time.Duration) { tc.runDuring(t, func() { time.Sleep(d) }) }
 
 // runDuring runs all advisers until f returns.
-func (w *testCluster) runDuring(t *testing.T, f func()) {
+func (tc *testCluster) runDuring(t *testing.T, f func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
-	for _, a := range w.advisers {
+	for _, a := range tc.advisers {
 		wg.Go(func() { a.Run(ctx) })
 	}
 	f()
@@ -124,10 +124,10 @@ func (w *testCluster) runDuring(t *testing.T, f func()) {
 }
 
 // maxLoadRatio returns the series of the busiest node divided by the mean.
-func (w *testCluster) maxLoadRatio() float64 {
+func (tc *testCluster) maxLoadRatio() float64 {
 	load, total := map[string]int{}, 0
-	for _, c := range w.targets {
-		m, _ := w.view.Load().Owner(c.Key, time.Now())
+	for _, c := range tc.targets {
+		m, _ := tc.view.Load().Owner(c.Key, time.Now())
 		load[m.Name] += c.Series
 		total += c.Series
 	}
@@ -135,7 +135,7 @@ func (w *testCluster) maxLoadRatio() float64 {
 	for _, l := range load {
 		most = max(most, l)
 	}
-	return float64(most) * float64(w.view.Load().Size(time.Now())) / float64(total)
+	return float64(most) * float64(tc.view.Load().Size(time.Now())) / float64(total)
 }
 
 func TestLoadBecomesEvenAndThenNothingMoves(t *testing.T) {
@@ -275,10 +275,10 @@ func TestANodeThatIsBusyWithLogsHasFewerMetrics(t *testing.T) {
 }
 
 // seriesFraction returns the fraction of all series that a node owns.
-func (w *testCluster) seriesFraction(name string) float64 {
+func (tc *testCluster) seriesFraction(name string) float64 {
 	has, total := 0, 0
-	for _, c := range w.targets {
-		if m, _ := w.view.Load().Owner(c.Key, time.Now()); m.Name == name {
+	for _, c := range tc.targets {
+		if m, _ := tc.view.Load().Owner(c.Key, time.Now()); m.Name == name {
 			has += c.Series
 		}
 		total += c.Series

@@ -28,17 +28,17 @@ type roundHistory struct {
 
 // updateNodes records the serving nodes. It resets the history once more of them have changed than
 // a plan may leave out.
-func (m *roundHistory) updateNodes(view owner.View, now time.Time) {
+func (h *roundHistory) updateNodes(view owner.View, now time.Time) {
 	var nodes []string
 	for _, member := range view.Members() {
 		if member.Serves(now) {
 			nodes = append(nodes, member.Name)
 		}
 	}
-	if countChanges(nodes, m.initial) > maxExcluded(len(nodes)) {
-		*m = roundHistory{initial: nodes, changed: now}
+	if countChanges(nodes, h.initial) > maxExcluded(len(nodes)) {
+		*h = roundHistory{initial: nodes, changed: now}
 	}
-	m.nodes = nodes
+	h.nodes = nodes
 }
 
 // A lastPlan is the latest plan that was computed from arcs.
@@ -65,15 +65,15 @@ type progressTracker struct {
 }
 
 // allowPlan counts a plan and reports whether it may be applied. worst is the current highest load.
-func (v *progressTracker) allowPlan(now time.Time, worst float64) bool {
-	if now.Before(v.until) {
+func (t *progressTracker) allowPlan(now time.Time, worst float64) bool {
+	if now.Before(t.until) {
 		return false
 	}
-	if v.count == 0 || worst < v.baseline-minGain {
-		v.baseline, v.count = worst, 0
+	if t.count == 0 || worst < t.baseline-minGain {
+		t.baseline, t.count = worst, 0
 	}
-	if v.count++; v.count > maxIneffectivePlans {
-		v.count, v.until = 0, now.Add(planBackoff)
+	if t.count++; t.count > maxIneffectivePlans {
+		t.count, t.until = 0, now.Add(planBackoff)
 		return false
 	}
 	return true

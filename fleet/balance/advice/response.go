@@ -30,7 +30,7 @@ type loadReport struct {
 }
 
 // isFull reports whether the node is short of memory.
-func (h loadReport) isFull() bool { return memoryUsage(h.Used, h.Capacity) > balance.FullAt }
+func (r loadReport) isFull() bool { return memoryUsage(r.Used, r.Capacity) > balance.FullAt }
 
 // A moveCause is the reason for the moves with one effective time.
 type moveCause struct {

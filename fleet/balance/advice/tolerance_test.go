@@ -15,8 +15,8 @@ import (
 )
 
 // silence makes the adviser's requests to these nodes fail.
-func (w *testCluster) silence(nodes ...string) {
-	cfg := &w.advisers["node-0"].cfg
+func (tc *testCluster) silence(nodes ...string) {
+	cfg := &tc.advisers["node-0"].cfg
 	ask := cfg.Ask
 	cfg.Ask = func(ctx context.Context, node string, request []byte) ([]byte, error) {
 		if slices.Contains(nodes, node) {
@@ -27,18 +27,18 @@ func (w *testCluster) silence(nodes ...string) {
 }
 
 // changeMember applies f to a member of the View.
-func (w *testCluster) changeMember(name string, f func(*owner.Member)) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	view := w.view.Load()
+func (tc *testCluster) changeMember(name string, f func(*owner.Member)) {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	view := tc.view.Load()
 	members := slices.Clone(view.Members())
 	f(&members[slices.IndexFunc(members, func(m owner.Member) bool { return m.Name == name })])
-	w.view.Set(view.With(members...).WithLoans(view.Loans()))
+	tc.view.Set(view.With(members...).WithLoans(view.Loans()))
 }
 
 // listOwned returns the keys of the targets that a node owns.
-func (w *testCluster) listOwned(node string) (keys []owner.Key) {
-	for _, c := range w.advisers[node].cfg.Costs() {
+func (tc *testCluster) listOwned(node string) (keys []owner.Key) {
+	for _, c := range tc.advisers[node].cfg.Costs() {
 		keys = append(keys, c.Key)
 	}
 	return keys

@@ -199,26 +199,26 @@ type outboundStream struct {
 // releaseWhenDone waits until the stream ends or ctx is done, and releases the request. A stream
 // that was closed while idle ends gracefully: the peer gets all written data, and its response is
 // drained until ctx is done. Any other stream is aborted.
-func (d *outboundStream) releaseWhenDone(ctx context.Context) {
-	defer d.body.Close()
-	defer d.cancel()
+func (s *outboundStream) releaseWhenDone(ctx context.Context) {
+	defer s.body.Close()
+	defer s.cancel()
 	select {
-	case <-d.done:
+	case <-s.done:
 	case <-ctx.Done():
 		if ctx.Err() == context.DeadlineExceeded {
-			d.closeWithError(os.ErrDeadlineExceeded)
+			s.closeWithError(os.ErrDeadlineExceeded)
 		}
-		d.closeWithError(errGate)
+		s.closeWithError(errGate)
 	}
-	if d.checkOpen() == net.ErrClosed && d.writing.TryLock() {
-		defer d.writing.Unlock()
-		d.w.Close()
-		if d.reading.TryLock() {
-			defer d.reading.Unlock()
-			_, _ = io.Copy(io.Discard, d.body)
+	if s.checkOpen() == net.ErrClosed && s.writing.TryLock() {
+		defer s.writing.Unlock()
+		s.w.Close()
+		if s.reading.TryLock() {
+			defer s.reading.Unlock()
+			_, _ = io.Copy(io.Discard, s.body)
 		}
 	}
-	d.w.CloseWithError(net.ErrClosed)
+	s.w.CloseWithError(net.ErrClosed)
 }
 
 // addrOf returns a peer's address as a net.Addr, which has no IP if addr is a

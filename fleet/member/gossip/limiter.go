@@ -38,60 +38,60 @@ type clientState struct {
 const maxClients = 1024
 
 // acquire decides whether to admit a request. The caller must call release for an admitted one.
-func (d *requestLimiter) acquire(from netip.Prefix, now time.Time) admissionResult {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.open >= d.maxOpen {
+func (l *requestLimiter) acquire(from netip.Prefix, now time.Time) admissionResult {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.open >= l.maxOpen {
 		return overTotalLimit
 	}
-	v := d.byAddr[from]
+	v := l.byAddr[from]
 	if v == nil {
-		if len(d.byAddr) >= maxClients && !d.evictIdleLocked(now) {
+		if len(l.byAddr) >= maxClients && !l.evictIdleLocked(now) {
 			return overTotalLimit
 		}
-		v = &clientState{tokens: 2 * d.rate, at: now}
-		if d.byAddr == nil {
-			d.byAddr = map[netip.Prefix]*clientState{}
+		v = &clientState{tokens: 2 * l.rate, at: now}
+		if l.byAddr == nil {
+			l.byAddr = map[netip.Prefix]*clientState{}
 		}
-		d.byAddr[from] = v
+		l.byAddr[from] = v
 	}
-	v.refillTokens(d.rate, now)
-	if v.open >= d.maxByAddr || d.rate > 0 && v.tokens < 1 {
+	v.refillTokens(l.rate, now)
+	if v.open >= l.maxByAddr || l.rate > 0 && v.tokens < 1 {
 		return overAddrLimit
 	}
 	v.tokens--
 	v.open++
-	d.open++
+	l.open++
 	return admitted
 }
 
 // release ends an admitted request.
-func (d *requestLimiter) release(from netip.Prefix) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.open--
-	d.byAddr[from].open--
+func (l *requestLimiter) release(from netip.Prefix) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.open--
+	l.byAddr[from].open--
 }
 
 // refillTokens adds the tokens that have accrued since the last call.
-func (v *clientState) refillTokens(rate float64, now time.Time) {
-	if earned := now.Sub(v.at).Seconds() * rate; earned > 0 {
-		v.tokens = min(v.tokens+earned, 2*rate)
+func (s *clientState) refillTokens(rate float64, now time.Time) {
+	if earned := now.Sub(s.at).Seconds() * rate; earned > 0 {
+		s.tokens = min(s.tokens+earned, 2*rate)
 	}
-	v.at = now
+	s.at = now
 }
 
 // evictIdleLocked removes the clients with no open request and a refilled bucket, and reports
 // whether there were any. The caller must hold mu.
-func (d *requestLimiter) evictIdleLocked(now time.Time) bool {
-	before := len(d.byAddr)
-	for from, v := range d.byAddr {
-		v.refillTokens(d.rate, now)
-		if v.open == 0 && v.tokens >= 2*d.rate-1 || v.open == 0 && d.rate == 0 {
-			delete(d.byAddr, from)
+func (l *requestLimiter) evictIdleLocked(now time.Time) bool {
+	before := len(l.byAddr)
+	for from, v := range l.byAddr {
+		v.refillTokens(l.rate, now)
+		if v.open == 0 && v.tokens >= 2*l.rate-1 || v.open == 0 && l.rate == 0 {
+			delete(l.byAddr, from)
 		}
 	}
-	return len(d.byAddr) < before
+	return len(l.byAddr) < before
 }
 
 // clientPrefix returns the key under which a client is limited: its IPv4 address, or the /64 of its

@@ -27,13 +27,13 @@ const (
 	Withdraw                      // this node has stopped participating for now: notify foreign nodes
 	Terminate                     // Until has been reached: notify foreign nodes
 	Depart                        // the last slot was served: finish and leave
-	Note                          // only in a Letter: a message between components
-	Has                           // only in a Letter: checks whether a component on another node can do its share
+	Note                          // only in a Message: a message between components
+	Has                           // only in a Message: checks whether a component on another node can do its share
 )
 
 // String returns the name of the kind.
-func (d ActionKind) String() string {
-	return [...]string{"announce", "tell", "ask", "sync", "participate", "withdraw", "terminate", "depart", "note", "has"}[d]
+func (k ActionKind) String() string {
+	return [...]string{"announce", "tell", "ask", "sync", "participate", "withdraw", "terminate", "depart", "note", "has"}[k]
 }
 
 // A Death describes an incarnation that was found dead.

@@ -51,11 +51,11 @@ var (
 const isolationTimeout = 30 * time.Second
 
 // AsideAt returns the time from which the node stands aside, or zero.
-func (a *Entry) AsideAt() time.Time {
-	if a.Aside == NoFault {
+func (e *Entry) AsideAt() time.Time {
+	if e.Aside == NoFault {
 		return time.Time{}
 	}
-	return a.Former[0].Until
+	return e.Former[0].Until
 }
 
 // StepAside announces that this node stops serving a lead from now, or returns why it may not.

@@ -239,8 +239,8 @@ type Message struct {
 }
 
 // Pulse returns the pulse that a response carries.
-func (l *Message) Pulse() Pulse {
-	return Pulse{Instance: l.Instance, Clock: l.Clock, Digest: l.Digest}
+func (m *Message) Pulse() Pulse {
+	return Pulse{Instance: m.Instance, Clock: m.Clock, Digest: m.Digest}
 }
 
 // EncodeMessage returns l in the wire format.

@@ -76,7 +76,7 @@ func TestForeignMetadataIsRecognised(t *testing.T) {
 	}
 }
 
-func FuzzLetter(f *testing.F) {
+func FuzzMessage(f *testing.F) {
 	f.Add(EncodeMessage(Message{Kind: Send, Sender: "a", Entries: []Entry{someEntry}}))
 	f.Add(EncodeMessage(Message{Kind: Note, Sender: "a", Component: "c", Note: []byte("n")}))
 	f.Add(EncodeMetadata(someEntry))

@@ -88,91 +88,91 @@ func (f Features) locality() owner.Locality {
 
 // mergeExtensions merges the fields that older builds omit from b, an entry of the same instance.
 // It reports whether the receiver has changed.
-func (a *Entry) mergeExtensions(b *Entry) bool {
-	loans, sharing := latestLoans(a.Loans, b.Loans), latestPeriod(a.Sharing, b.Sharing)
-	isChanged := loans.supersedes(a.Loans) || sharing != a.Sharing || b.Features&^a.Features != 0 || a.Host == 0 && b.Host != 0
-	a.Loans, a.Sharing, a.Features, a.Host = loans, sharing, a.Features|b.Features, cmp.Or(a.Host, b.Host)
+func (e *Entry) mergeExtensions(b *Entry) bool {
+	loans, sharing := latestLoans(e.Loans, b.Loans), latestPeriod(e.Sharing, b.Sharing)
+	isChanged := loans.supersedes(e.Loans) || sharing != e.Sharing || b.Features&^e.Features != 0 || e.Host == 0 && b.Host != 0
+	e.Loans, e.Sharing, e.Features, e.Host = loans, sharing, e.Features|b.Features, cmp.Or(e.Host, b.Host)
 	return isChanged
 }
 
 // supersedes reports whether a is newer than b, of the same instance.
-func (a *Entry) supersedes(b *Entry) bool {
-	if a.Seq != b.Seq {
-		return a.Seq > b.Seq
+func (e *Entry) supersedes(b *Entry) bool {
+	if e.Seq != b.Seq {
+		return e.Seq > b.Seq
 	}
-	if a.Down != b.Down {
-		return a.Down
+	if e.Down != b.Down {
+		return e.Down
 	}
-	return a.Down && a.DownAt.After(b.DownAt)
+	return e.Down && e.DownAt.After(b.DownAt)
 }
 
 // endTime returns when the entry stops serving, or the zero time.
-func (a *Entry) endTime() time.Time {
-	end := a.Until
-	if a.Down && (end.IsZero() || a.DownAt.Before(end)) {
-		end = a.DownAt
+func (e *Entry) endTime() time.Time {
+	end := e.Until
+	if e.Down && (end.IsZero() || e.DownAt.Before(end)) {
+		end = e.DownAt
 	}
 	return end
 }
 
 // appendWindows appends the entry's windows to list as members. If the node died or left before its
 // From, the window is empty, which shows late recipients that it served no slot.
-func (a *Entry) appendWindows(list []owner.Member) []owner.Member {
-	for i, w := range a.Former {
-		if i == 0 && a.Down && a.Aside != NoFault { // the node may have died before it stepped aside
-			w.Until = minNonZeroTime(w.Until, maxTime(a.DownAt, w.From))
+func (e *Entry) appendWindows(list []owner.Member) []owner.Member {
+	for i, w := range e.Former {
+		if i == 0 && e.Down && e.Aside != NoFault { // the node may have died before it stepped aside
+			w.Until = minNonZeroTime(w.Until, maxTime(e.DownAt, w.From))
 		}
 		if !w.From.IsZero() {
-			list = append(list, a.toMember(w.From, w.Until))
+			list = append(list, e.toMember(w.From, w.Until))
 		}
 	}
-	if a.From.IsZero() {
+	if e.From.IsZero() {
 		return list
 	}
-	end := a.endTime()
+	end := e.endTime()
 	if !end.IsZero() {
-		end = maxTime(end, a.From)
+		end = maxTime(end, e.From)
 	}
-	return append(list, a.toMember(a.From, end))
+	return append(list, e.toMember(e.From, end))
 }
 
-func (a *Entry) toMember(from, until time.Time) owner.Member {
+func (e *Entry) toMember(from, until time.Time) owner.Member {
 	return owner.Member{
-		Name: a.Name, From: from, Until: until, KnowsFetchKeys: a.Features&FetchKeys != 0,
-		Zone: a.Zone, Host: a.Host, Locality: a.Features.locality(), Sharing: a.Sharing,
+		Name: e.Name, From: from, Until: until, KnowsFetchKeys: e.Features&FetchKeys != 0,
+		Zone: e.Zone, Host: e.Host, Locality: e.Features.locality(), Sharing: e.Sharing,
 	}
 }
 
 // closeWindow ends the current window at end and moves it to Former.
-func (a *Entry) closeWindow(end time.Time) {
-	copy(a.Former[1:], a.Former[:])
-	a.Former[0] = Window{From: a.From, Until: maxTime(end, a.From)}
-	a.From, a.Until = time.Time{}, time.Time{}
+func (e *Entry) closeWindow(end time.Time) {
+	copy(e.Former[1:], e.Former[:])
+	e.Former[0] = Window{From: e.From, Until: maxTime(end, e.From)}
+	e.From, e.Until = time.Time{}, time.Time{}
 }
 
 // hasDeparted reports whether the incarnation has died or left by now.
-func (a *Entry) hasDeparted(now time.Time) bool {
-	return a.Down || !a.Until.IsZero() && !now.Before(a.Until)
+func (e *Entry) hasDeparted(now time.Time) bool {
+	return e.Down || !e.Until.IsZero() && !now.Before(e.Until)
 }
 
 // claimsName reports whether the incarnation is alive and has announced no end.
-func (a *Entry) claimsName() bool { return !a.Down && a.Until.IsZero() }
+func (e *Entry) claimsName() bool { return !e.Down && e.Until.IsZero() }
 
 // hasPriorityOver orders two incarnations that claim the same name: the earlier From wins, then the
 // earlier start.
-func (a *Entry) hasPriorityOver(b *Entry) bool {
-	if a.From.IsZero() != b.From.IsZero() {
+func (e *Entry) hasPriorityOver(b *Entry) bool {
+	if e.From.IsZero() != b.From.IsZero() {
 		return b.From.IsZero()
 	}
-	return cmp.Or(a.From.Compare(b.From), cmp.Compare(a.Instance, b.Instance)) < 0
+	return cmp.Or(e.From.Compare(b.From), cmp.Compare(e.Instance, b.Instance)) < 0
 }
 
 // reopenWindow undoes the changes of StepAside to the entry.
-func (a *Entry) reopenWindow() {
-	a.From, a.Aside = a.Former[0].From, NoFault
-	copy(a.Former[:], a.Former[1:])
-	a.Former[maxFormer-1] = Window{}
+func (e *Entry) reopenWindow() {
+	e.From, e.Aside = e.Former[0].From, NoFault
+	copy(e.Former[:], e.Former[1:])
+	e.Former[maxFormer-1] = Window{}
 }
 
 // hasJoined reports whether the incarnation has ever announced a window.
-func (a *Entry) hasJoined() bool { return !a.From.IsZero() || !a.Former[0].From.IsZero() }
+func (e *Entry) hasJoined() bool { return !e.From.IsZero() || !e.Former[0].From.IsZero() }

@@ -8,7 +8,7 @@ import (
 
 // For any input from peers, a roster keeps its size limits, its own entry, and a View in which each
 // slot has one owner.
-func FuzzRosterHearsAnything(f *testing.F) {
+func FuzzRosterReceivesAnyMessage(f *testing.F) {
 	entry := someEntry
 	f.Add(EncodeMessage(Message{Kind: Send, Entries: []Entry{entry, {Name: "me", Addr: "x:1", Instance: 3, Seq: 9, From: at(1)}}}), uint16(300))
 	f.Add(EncodeMessage(Message{Kind: Send, Entries: []Entry{{Name: "me", Instance: NewInstance(epoch, 0), Seq: 7, Down: true}}}), uint16(9))

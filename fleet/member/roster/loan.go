@@ -66,7 +66,7 @@ func (l Loans) pendingTime(now time.Time) (effective time.Time) {
 	return effective
 }
 
-func (a *Entry) supportsLoans() bool { return a.Loans.Seq > 0 }
+func (e *Entry) supportsLoans() bool { return e.Loans.Seq > 0 }
 
 // Loans returns the loans of all incarnations, as in the View. A loan ends at the latest when its
 // holder does, or when a node without support for loans starts to serve.
@@ -96,8 +96,8 @@ const (
 )
 
 // String returns the name of the reply.
-func (a Reply) String() string {
-	return [...]string{"refused", "taken", "busy", "full", "late", "unfit"}[a]
+func (r Reply) String() string {
+	return [...]string{"refused", "taken", "busy", "full", "late", "unfit"}[r]
 }
 
 // Lend is LendTokens for tokens without a zone.

@@ -28,12 +28,12 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // A fakeDiscoverer forwards the groups that the test sends.
 type fakeDiscoverer chan []*targetgroup.Group
 
-func (s fakeDiscoverer) Run(ctx context.Context, out chan<- []*targetgroup.Group) {
+func (d fakeDiscoverer) Run(ctx context.Context, out chan<- []*targetgroup.Group) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case list := <-s:
+		case list := <-d:
 			out <- list
 		}
 	}

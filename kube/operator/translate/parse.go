@@ -56,7 +56,7 @@ func newConfigParser(cfg Config) configParser {
 }
 
 // parse returns the scrape configurations of a Prometheus configuration.
-func (r configParser) parse(text []byte) ([]*config.ScrapeConfig, error) {
+func (p configParser) parse(text []byte) ([]*config.ScrapeConfig, error) {
 	var file struct {
 		Scrapes []checkedScrapeConfig `yaml:"scrape_configs"`
 		Rest    map[string]any        `yaml:",inline"`
@@ -70,10 +70,10 @@ func (r configParser) parse(text []byte) ([]*config.ScrapeConfig, error) {
 		if c.MetricNameEscapingScheme == model.AllowUTF8 && c.MetricNameValidationScheme == model.UnsetValidation {
 			c.MetricNameValidationScheme = model.UTF8Validation // requesting UTF-8 names implies accepting them
 		}
-		if err := c.Validate(r.global); err != nil {
+		if err := c.Validate(p.global); err != nil {
 			return nil, fmt.Errorf("check scrape configuration: %w", err)
 		}
-		r.applyComponentSettings(c)
+		p.applyComponentSettings(c)
 		out = append(out, c)
 	}
 	return out, nil
@@ -81,16 +81,16 @@ func (r configParser) parse(text []byte) ([]*config.ScrapeConfig, error) {
 
 // applyComponentSettings adds the component's histogram defaults and rules to c. It also removes
 // the sharding rules and interns the others.
-func (r configParser) applyComponentSettings(c *config.ScrapeConfig) {
+func (p configParser) applyComponentSettings(c *config.ScrapeConfig) {
 	if c.NativeHistogramBucketLimit == 0 {
-		c.NativeHistogramBucketLimit = r.conf.BucketLimit
+		c.NativeHistogramBucketLimit = p.conf.BucketLimit
 	}
 	if c.NativeHistogramMinBucketFactor == 0 {
-		c.NativeHistogramMinBucketFactor = r.conf.BucketFactor
+		c.NativeHistogramMinBucketFactor = p.conf.BucketFactor
 	}
-	c.RelabelConfigs = slices.Concat(r.conf.Rules, withoutShards(c.RelabelConfigs))
-	c.RelabelConfigs = r.rules.internRules(c.RelabelConfigs)
-	c.MetricRelabelConfigs = r.rules.internRules(c.MetricRelabelConfigs)
+	c.RelabelConfigs = slices.Concat(p.conf.Rules, withoutShards(c.RelabelConfigs))
+	c.RelabelConfigs = p.rules.internRules(c.RelabelConfigs)
+	c.MetricRelabelConfigs = p.rules.internRules(c.MetricRelabelConfigs)
 }
 
 // shardRule is the regular expression of the last of the operator's three sharding rules. They keep

@@ -77,8 +77,8 @@ func (s secretClient) Get(_ context.Context, name string, _ metav1.GetOptions) (
 type configMapsGetter struct{ *refStore }
 
 // ConfigMaps returns the config maps of a namespace.
-func (s configMapsGetter) ConfigMaps(namespace string) typedcorev1.ConfigMapInterface {
-	return configMapClient{store: s.refStore, namespace: namespace}
+func (g configMapsGetter) ConfigMaps(namespace string) typedcorev1.ConfigMapInterface {
+	return configMapClient{store: g.refStore, namespace: namespace}
 }
 
 // A configMapClient serves the config maps of one namespace. Only Get is implemented.
@@ -89,10 +89,10 @@ type configMapClient struct {
 }
 
 // Get returns one config map.
-func (s configMapClient) Get(_ context.Context, name string, _ metav1.GetOptions) (*corev1.ConfigMap, error) {
-	c, err := s.store.get(Ref{Namespace: s.namespace, Name: name})
+func (mc configMapClient) Get(_ context.Context, name string, _ metav1.GetOptions) (*corev1.ConfigMap, error) {
+	c, err := mc.store.get(Ref{Namespace: mc.namespace, Name: name})
 	if err != nil {
 		return nil, err
 	}
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: name}, Data: c.Text}, nil
+	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: mc.namespace, Name: name}, Data: c.Text}, nil
 }

@@ -76,7 +76,7 @@ func formatValue(v any) string {
 }
 
 // Find agrees with encoding/json.
-func FuzzValuesAreThoseOfEncodingJSON(f *testing.F) {
+func FuzzValuesMatchEncodingJSON(f *testing.F) {
 	for _, text := range []string{
 		`{"a":{"b":{"c":1}},"level":"info"}`, `{"level":"x","level":"y\u00e9\ud83d\ude00\n"}`, `{"a":{"b":1},"a":2}`, `{"a":1} x`, `null`, ` { } `,
 		`{"\u0061":[1, 2 ,{"x":null}],"ü":-0.5e+3}`, `{"a":01}`, `{"a":1.}`, `{"a":"` + "\x01" + `"}`, `{"a":"0123456789\"abcdef","a":"\ud800"}`,
@@ -110,7 +110,7 @@ func FuzzValuesAreThoseOfEncodingJSON(f *testing.F) {
 	})
 }
 
-func FuzzQuoteIsThatOfEncodingJSON(f *testing.F) {
+func FuzzQuoteMatchesEncodingJSON(f *testing.F) {
 	for _, text := range []string{"", "a<b>&\"\\\n\r\t\b\f\x00\x1f\x7f", "ü\u2028\u2029\xff€😀"} {
 		f.Add(text)
 	}

@@ -41,7 +41,7 @@ func TestPairsOfALine(t *testing.T) {
 }
 
 // The scanner agrees with go-logfmt.
-func FuzzPairsAreThoseOfGoLogfmt(f *testing.F) {
+func FuzzPairsMatchGoLogfmt(f *testing.F) {
 	for _, line := range []string{
 		`level=info msg="a \"b\" c" flag dup=1 dup=2`, `a=1 b="open`, `a=b=c`, `a="x"b=1`, `"a"=1`, `ü=é "`, "\xff=1 b=2", `a="\u00e9\ud83d\ude00\x"`, `a="\'"`, `a="\u12"`,
 	} {

@@ -48,7 +48,7 @@ func TestInvalidPatternsAreRejected(t *testing.T) {
 
 // A pattern captures the same values as an equivalent regular expression, up to the first literal
 // that the line lacks.
-func FuzzValuesAreThoseOfARegexp(f *testing.F) {
+func FuzzValuesMatchRegexp(f *testing.F) {
 	f.Add("<a> - <b>;", "1 - 2;3")
 	f.Add("x<a>yy<_>z<b>", "x1yyy2z")
 	f.Fuzz(func(t *testing.T, pattern, line string) {

@@ -35,7 +35,7 @@ func TestLiteralsAreExtracted(t *testing.T) {
 }
 
 // The results agree with package regexp.
-func FuzzAnswersAreThoseOfRegexp(f *testing.F) {
+func FuzzResultsMatchRegexp(f *testing.F) {
 	for _, expr := range []string{
 		`healthz|readyz|livez`, `(?i)debug|trace`, `^(\S+) (x|y)`, `a+b?c*`, `(ab){2,3}c`, `(?i)sky`, `\bfoo\b`, `x$`, "\ufffd", `(?s).*\n.*err`,
 		`(?:ab|ac)d`, `[Ee]rror`, `()`, `a{0}b`,

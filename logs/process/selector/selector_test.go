@@ -64,7 +64,7 @@ func replaceUnicodeSpace(r rune) rune {
 }
 
 // Label matchers are parsed as in PromQL.
-func FuzzLabelsAreThoseOfPromQL(f *testing.F) {
+func FuzzLabelsMatchPromQL(f *testing.F) {
 	for _, text := range []string{`{a="b"}`, `{a="b",c=~"x|y" , d!="\n\u00e9"}`, "{a!~`x`}", `{a="\xff"}`, `{a=~"("}`, "{a\f=\"b\"}", "{a=`\r`}"} {
 		f.Add(text)
 	}

@@ -55,19 +55,19 @@ type regexpCache struct {
 // maxExpressions bounds the cache, because a template may build an expression from the line.
 const maxExpressions = 100
 
-func (e *regexpCache) get(expr string) (*regexp.Regexp, error) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if re := e.all[expr]; re != nil {
+func (c *regexpCache) get(expr string) (*regexp.Regexp, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if re := c.all[expr]; re != nil {
 		return re, nil
 	}
 	re, err := regexp.Compile(expr)
 	if err != nil {
 		return nil, err
 	}
-	if e.all == nil || len(e.all) == maxExpressions {
-		e.all = map[string]*regexp.Regexp{}
+	if c.all == nil || len(c.all) == maxExpressions {
+		c.all = map[string]*regexp.Regexp{}
 	}
-	e.all[expr] = re
+	c.all[expr] = re
 	return re, nil
 }

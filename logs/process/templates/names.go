@@ -26,67 +26,67 @@ type nameCollector struct {
 	all   bool
 }
 
-func (r *nameCollector) visitList(l *parse.ListNode, top bool) {
+func (nc *nameCollector) visitList(l *parse.ListNode, top bool) {
 	if l == nil {
 		return
 	}
 	for _, n := range l.Nodes {
-		r.visitNode(n, top)
+		nc.visitNode(n, top)
 	}
 }
 
-func (r *nameCollector) visitNode(n parse.Node, top bool) {
+func (nc *nameCollector) visitNode(n parse.Node, top bool) {
 	switch n := n.(type) {
 	case *parse.ActionNode:
-		r.visitPipe(n.Pipe, top)
+		nc.visitPipe(n.Pipe, top)
 	case *parse.TemplateNode:
-		r.visitPipe(n.Pipe, top)
+		nc.visitPipe(n.Pipe, top)
 	case *parse.IfNode:
-		r.visitBranch(&n.BranchNode, top, top)
+		nc.visitBranch(&n.BranchNode, top, top)
 	case *parse.RangeNode:
-		r.visitBranch(&n.BranchNode, top, false)
+		nc.visitBranch(&n.BranchNode, top, false)
 	case *parse.WithNode:
-		r.visitBranch(&n.BranchNode, top, false)
+		nc.visitBranch(&n.BranchNode, top, false)
 	}
 }
 
 // visitBranch visits an if, range or with node. body is the value of top inside its body.
-func (r *nameCollector) visitBranch(n *parse.BranchNode, top, body bool) {
-	r.visitPipe(n.Pipe, top)
-	r.visitList(n.List, body)
-	r.visitList(n.ElseList, top)
+func (nc *nameCollector) visitBranch(n *parse.BranchNode, top, body bool) {
+	nc.visitPipe(n.Pipe, top)
+	nc.visitList(n.List, body)
+	nc.visitList(n.ElseList, top)
 }
 
-func (r *nameCollector) visitPipe(p *parse.PipeNode, top bool) {
+func (nc *nameCollector) visitPipe(p *parse.PipeNode, top bool) {
 	if p == nil {
 		return
 	}
 	for _, c := range p.Cmds {
 		for _, a := range c.Args {
-			r.visitArgument(a, top)
+			nc.visitArgument(a, top)
 		}
 	}
 }
 
-func (r *nameCollector) visitArgument(n parse.Node, top bool) {
+func (nc *nameCollector) visitArgument(n parse.Node, top bool) {
 	switch n := n.(type) {
 	case *parse.DotNode:
-		r.all = r.all || top
+		nc.all = nc.all || top
 	case *parse.FieldNode:
-		r.names = append(r.names, n.Ident[0])
+		nc.names = append(nc.names, n.Ident[0])
 	case *parse.VariableNode:
 		if n.Ident[0] != "$" {
 			return
 		}
 		if len(n.Ident) == 1 {
-			r.all = true
+			nc.all = true
 			return
 		}
-		r.names = append(r.names, n.Ident[1])
+		nc.names = append(nc.names, n.Ident[1])
 	case *parse.ChainNode:
-		r.names = append(r.names, n.Field...)
-		r.visitArgument(n.Node, top)
+		nc.names = append(nc.names, n.Field...)
+		nc.visitArgument(n.Node, top)
 	case *parse.PipeNode:
-		r.visitPipe(n, top)
+		nc.visitPipe(n, top)
 	}
 }

@@ -81,7 +81,7 @@ func TestInvalidFormatsAreRejected(t *testing.T) {
 }
 
 // The fast path agrees with package time.
-func FuzzRFC3339IsThatOfPackageTime(f *testing.F) {
+func FuzzRFC3339MatchesPackageTime(f *testing.F) {
 	for _, text := range []string{
 		"2026-07-01T12:00:00Z", "2024-02-29T23:59:59.999999999+14:00", "2023-02-29T00:00:00Z", "2026-12-31T00:00:00.1-00:30", "2026-00-01T00:00:00Z",
 		"2026-04-31T00:00:00Z", "2026-01-01T24:00:00Z", "2026-01-01T00:00:00.Z", "2026-01-01T00:00:00.1234567891234Z", "1969-12-31T23:59:59.5Z", "2026-01-01T00:00:60Z",

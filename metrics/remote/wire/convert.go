@@ -32,12 +32,12 @@ func (r Record) As(kind uint8) (Record, error) {
 }
 
 // appendAs appends s encoded as the given kind. For 2.0, its symbols are added to the table.
-func (t *plainSymbols) appendAs(kind uint8, out []byte, s Series) []byte {
+func (p *plainSymbols) appendAs(kind uint8, out []byte, s Series) []byte {
 	switch {
 	case kind == KindWrite2 && s.Kind == KindWrite2:
-		return t.appendSeries(out, s)
+		return p.appendSeries(out, s)
 	case kind == KindWrite2:
-		return t.appendUpgraded(out, s)
+		return p.appendUpgraded(out, s)
 	case s.Kind == KindWrite2:
 		return appendDowngraded(out, s)
 	}
@@ -45,14 +45,14 @@ func (t *plainSymbols) appendAs(kind uint8, out []byte, s Series) []byte {
 }
 
 // appendUpgraded appends the 1.0 series s encoded as 2.0.
-func (t *plainSymbols) appendUpgraded(out []byte, s Series) []byte {
+func (p *plainSymbols) appendUpgraded(out []byte, s Series) []byte {
 	if c := s.Counts(); c.Samples+c.Histograms == 0 {
 		return out
 	}
 	var refs []byte
 	eachField(s.encoded, func(num protowire.Number, value []byte) {
 		if num == 1 {
-			refs = t.appendPair(refs, value)
+			refs = p.appendPair(refs, value)
 		}
 	})
 	out, at := beginField(out, makeTag(5, wireBytes), 2)
@@ -62,7 +62,7 @@ func (t *plainSymbols) appendUpgraded(out []byte, s Series) []byte {
 		case 2:
 			out = appendMessage(out, 2, value)
 		case 3:
-			out = appendMessage(out, 4, t.upgradeExemplar(value))
+			out = appendMessage(out, 4, p.upgradeExemplar(value))
 		case 4:
 			out = appendMessage(out, 3, value)
 		}
@@ -71,14 +71,14 @@ func (t *plainSymbols) appendUpgraded(out []byte, s Series) []byte {
 }
 
 // appendPair appends the references of a Label message.
-func (t *plainSymbols) appendPair(refs, label []byte) []byte {
+func (p *plainSymbols) appendPair(refs, label []byte) []byte {
 	var pair [2]string
 	eachField(appendMessage(nil, 1, label), func(num protowire.Number, v []byte) { pair[(num-1)&1] = string(v) })
-	return appendVarint(appendVarint(refs, t.intern(pair[0])), t.intern(pair[1]))
+	return appendVarint(appendVarint(refs, p.intern(pair[0])), p.intern(pair[1]))
 }
 
 // upgradeExemplar converts a 1.0 exemplar to 2.0. Only the labels differ.
-func (t *plainSymbols) upgradeExemplar(msg []byte) []byte {
+func (p *plainSymbols) upgradeExemplar(msg []byte) []byte {
 	var refs, rest []byte
 	for len(msg) > 0 {
 		num, _, n := protowire.ConsumeField(msg)
@@ -88,7 +88,7 @@ func (t *plainSymbols) upgradeExemplar(msg []byte) []byte {
 		if num == 1 {
 			_, _, head := protowire.ConsumeTag(msg)
 			label, _ := protowire.ConsumeBytes(msg[head:n])
-			refs = t.appendPair(refs, label)
+			refs = p.appendPair(refs, label)
 		} else {
 			rest = append(rest, msg[:n]...)
 		}

@@ -20,12 +20,12 @@ const (
 )
 
 // find returns the number with this hash for which same returns true.
-func (x *hashIndex) find(hash uint64, same func(n uint32) bool) (n uint32, ok bool) {
-	if len(x.slots) == 0 {
+func (h *hashIndex) find(hash uint64, same func(n uint32) bool) (n uint32, ok bool) {
+	if len(h.slots) == 0 {
 		return 0, false
 	}
-	for i := x.firstSlot(hash); x.slots[i] != slotEmpty; i = x.nextSlot(i) {
-		if s := x.slots[i]; s >= slotFirst && same(s-slotFirst) {
+	for i := h.firstSlot(hash); h.slots[i] != slotEmpty; i = h.nextSlot(i) {
+		if s := h.slots[i]; s >= slotFirst && same(s-slotFirst) {
 			return s - slotFirst, true
 		}
 	}
@@ -33,35 +33,35 @@ func (x *hashIndex) find(hash uint64, same func(n uint32) bool) (n uint32, ok bo
 }
 
 // add stores n, which must not be present. hashOf is called for every number when the table grows.
-func (x *hashIndex) add(hash uint64, n uint32, hashOf func(n uint32) uint64) {
-	if 4*(x.used+1) > 3*len(x.slots) {
-		x.rebuild(hashOf)
+func (h *hashIndex) add(hash uint64, n uint32, hashOf func(n uint32) uint64) {
+	if 4*(h.used+1) > 3*len(h.slots) {
+		h.rebuild(hashOf)
 	}
-	x.put(hash, n)
+	h.put(hash, n)
 }
 
 // put stores n in the first free slot. The table must not be full.
-func (x *hashIndex) put(hash uint64, n uint32) {
-	i := x.firstSlot(hash)
-	for x.slots[i] >= slotFirst {
-		i = x.nextSlot(i)
+func (h *hashIndex) put(hash uint64, n uint32) {
+	i := h.firstSlot(hash)
+	for h.slots[i] >= slotFirst {
+		i = h.nextSlot(i)
 	}
-	if x.slots[i] == slotEmpty {
-		x.used++
+	if h.slots[i] == slotEmpty {
+		h.used++
 	}
-	x.slots[i] = n + slotFirst
-	x.live++
+	h.slots[i] = n + slotFirst
+	h.live++
 }
 
 // remove deletes n if it is present.
-func (x *hashIndex) remove(hash uint64, n uint32) {
-	if len(x.slots) == 0 {
+func (h *hashIndex) remove(hash uint64, n uint32) {
+	if len(h.slots) == 0 {
 		return
 	}
-	for i := x.firstSlot(hash); x.slots[i] != slotEmpty; i = x.nextSlot(i) {
-		if x.slots[i] == n+slotFirst {
-			x.slots[i] = slotTombstone
-			x.live--
+	for i := h.firstSlot(hash); h.slots[i] != slotEmpty; i = h.nextSlot(i) {
+		if h.slots[i] == n+slotFirst {
+			h.slots[i] = slotTombstone
+			h.live--
 			return
 		}
 	}
@@ -69,32 +69,32 @@ func (x *hashIndex) remove(hash uint64, n uint32) {
 
 // firstSlot returns the slot at which probing for hash starts. The size need not be a power of two,
 // so the table can grow by less than double.
-func (x *hashIndex) firstSlot(hash uint64) int {
-	i, _ := bits.Mul64(hash, uint64(len(x.slots)))
+func (h *hashIndex) firstSlot(hash uint64) int {
+	i, _ := bits.Mul64(hash, uint64(len(h.slots)))
 	return int(i)
 }
 
 // nextSlot returns the slot after i, wrapping around.
-func (x *hashIndex) nextSlot(i int) int {
-	if i++; i < len(x.slots) {
+func (h *hashIndex) nextSlot(i int) int {
+	if i++; i < len(h.slots) {
 		return i
 	}
 	return 0
 }
 
 // rebuild drops the tombstones and resizes the table to be half full.
-func (x *hashIndex) rebuild(hashOf func(n uint32) uint64) {
-	old := x.slots
-	*x = hashIndex{slots: make([]uint32, max(16, 2*(x.live+1)))}
+func (h *hashIndex) rebuild(hashOf func(n uint32) uint64) {
+	old := h.slots
+	*h = hashIndex{slots: make([]uint32, max(16, 2*(h.live+1)))}
 	for _, s := range old {
 		if s >= slotFirst {
-			x.put(hashOf(s-slotFirst), s-slotFirst)
+			h.put(hashOf(s-slotFirst), s-slotFirst)
 		}
 	}
 }
 
 // reset empties the table and keeps its memory.
-func (x *hashIndex) reset() {
-	clear(x.slots)
-	x.live, x.used = 0, 0
+func (h *hashIndex) reset() {
+	clear(h.slots)
+	h.live, h.used = 0, 0
 }

@@ -19,25 +19,25 @@ type metadataTable struct {
 }
 
 // replace releases old, adds a reference to md and returns its number.
-func (f *metadataTable) replace(old uint32, md telemetry.Metadata) uint32 {
-	n, known := f.byKey[md]
+func (t *metadataTable) replace(old uint32, md telemetry.Metadata) uint32 {
+	n, known := t.byKey[md]
 	if known && n == old {
 		return n
 	}
 	if !known {
-		n = f.add(md)
+		n = t.add(md)
 	}
-	f.refCounts[n]++
-	f.release(old)
+	t.refCounts[n]++
+	t.release(old)
 	return n
 }
 
 // add assigns md a number with no references. It copies the strings, because they may point into a
 // whole scrape response.
-func (f *metadataTable) add(md telemetry.Metadata) uint32 {
-	if f.byKey == nil {
-		f.byKey = map[telemetry.Metadata]uint32{}
-		f.list, f.refCounts = make([]telemetry.Metadata, 1), make([]int, 1)
+func (t *metadataTable) add(md telemetry.Metadata) uint32 {
+	if t.byKey == nil {
+		t.byKey = map[telemetry.Metadata]uint32{}
+		t.list, t.refCounts = make([]telemetry.Metadata, 1), make([]int, 1)
 	}
 	md = telemetry.Metadata{
 		Family: strings.Clone(md.Family),
@@ -45,33 +45,33 @@ func (f *metadataTable) add(md telemetry.Metadata) uint32 {
 		Unit:   strings.Clone(md.Unit),
 		Help:   strings.Clone(md.Help),
 	}
-	n := uint32(len(f.list))
-	if k := len(f.free); k > 0 {
-		n, f.free = f.free[k-1], f.free[:k-1]
-		f.list[n] = md
+	n := uint32(len(t.list))
+	if k := len(t.free); k > 0 {
+		n, t.free = t.free[k-1], t.free[:k-1]
+		t.list[n] = md
 	} else {
-		f.list, f.refCounts = append(f.list, md), append(f.refCounts, 0)
+		t.list, t.refCounts = append(t.list, md), append(t.refCounts, 0)
 	}
-	f.byKey[md] = n
+	t.byKey[md] = n
 	return n
 }
 
 // release removes one reference to n, and frees n after the last.
-func (f *metadataTable) release(n uint32) {
+func (t *metadataTable) release(n uint32) {
 	if n == 0 {
 		return
 	}
-	if f.refCounts[n]--; f.refCounts[n] == 0 {
-		delete(f.byKey, f.list[n])
-		f.list[n] = telemetry.Metadata{}
-		f.free = append(f.free, n)
+	if t.refCounts[n]--; t.refCounts[n] == 0 {
+		delete(t.byKey, t.list[n])
+		t.list[n] = telemetry.Metadata{}
+		t.free = append(t.free, n)
 	}
 }
 
 // listSorted returns the metadata in use, one entry per family, sorted by name.
-func (f *metadataTable) listSorted() []telemetry.Metadata {
+func (t *metadataTable) listSorted() []telemetry.Metadata {
 	var list []telemetry.Metadata
-	for md := range f.byKey {
+	for md := range t.byKey {
 		list = append(list, md)
 	}
 	slices.SortFunc(list, func(a, b telemetry.Metadata) int {

@@ -16,27 +16,27 @@ func newPlainSymbols() *plainSymbols {
 }
 
 // intern returns the number of a string.
-func (t *plainSymbols) intern(str string) uint64 {
-	n, known := t.numbers[str]
+func (p *plainSymbols) intern(str string) uint64 {
+	n, known := p.numbers[str]
 	if !known {
-		n = uint64(len(t.numbers))
-		t.numbers[str] = n
-		t.encoded = appendMessage(t.encoded, 4, []byte(str))
+		n = uint64(len(p.numbers))
+		p.numbers[str] = n
+		p.encoded = appendMessage(p.encoded, 4, []byte(str))
 	}
 	return n
 }
 
 // appendSeries appends the 2.0 series s with references into this table.
-func (t *plainSymbols) appendSeries(out []byte, s Series) []byte {
+func (p *plainSymbols) appendSeries(out []byte, s Series) []byte {
 	out, at := beginField(out, makeTag(5, wireBytes), 2)
 	eachField(s.encoded, func(num protowire.Number, value []byte) {
 		switch num {
 		case 1:
-			out = appendMessage(out, 1, t.remapRefs(value, s.strs))
+			out = appendMessage(out, 1, p.remapRefs(value, s.strs))
 		case 4:
-			out = appendMessage(out, 4, t.remapMessage(value, s.strs, 1, 0))
+			out = appendMessage(out, 4, p.remapMessage(value, s.strs, 1, 0))
 		case 5:
-			out = appendMessage(out, 5, t.remapMessage(value, s.strs, 0, 3, 4))
+			out = appendMessage(out, 5, p.remapMessage(value, s.strs, 0, 3, 4))
 		default:
 			out = appendMessage(out, byte(num), value)
 		}
@@ -45,7 +45,7 @@ func (t *plainSymbols) appendSeries(out []byte, s Series) []byte {
 }
 
 // remapRefs translates packed references into strs to references into this table.
-func (t *plainSymbols) remapRefs(refs []byte, strs []string) (out []byte) {
+func (p *plainSymbols) remapRefs(refs []byte, strs []string) (out []byte) {
 	for len(refs) > 0 {
 		ref, n := protowire.ConsumeVarint(refs)
 		if n < 0 {
@@ -55,7 +55,7 @@ func (t *plainSymbols) remapRefs(refs []byte, strs []string) (out []byte) {
 		if ref < uint64(len(strs)) {
 			str = strs[ref]
 		}
-		out = appendVarint(out, t.intern(str))
+		out = appendVarint(out, p.intern(str))
 		refs = refs[n:]
 	}
 	return out
@@ -63,7 +63,7 @@ func (t *plainSymbols) remapRefs(refs []byte, strs []string) (out []byte) {
 
 // remapMessage returns msg with its references translated. The field packed holds a list of
 // references, and the fields in single hold one each.
-func (t *plainSymbols) remapMessage(msg []byte, strs []string, packed protowire.Number, single ...protowire.Number) (out []byte) {
+func (p *plainSymbols) remapMessage(msg []byte, strs []string, packed protowire.Number, single ...protowire.Number) (out []byte) {
 	for len(msg) > 0 {
 		num, _, n := protowire.ConsumeField(msg)
 		if n < 0 {
@@ -73,9 +73,9 @@ func (t *plainSymbols) remapMessage(msg []byte, strs []string, packed protowire.
 		switch {
 		case num == packed:
 			refs, _ := protowire.ConsumeBytes(msg[head:n])
-			out = appendMessage(out, byte(num), t.remapRefs(refs, strs))
+			out = appendMessage(out, byte(num), p.remapRefs(refs, strs))
 		case num == single[0] || num == single[len(single)-1]:
-			out = append(append(out, makeTag(byte(num), wireVarint)), t.remapRefs(msg[head:n], strs)...)
+			out = append(append(out, makeTag(byte(num), wireVarint)), p.remapRefs(msg[head:n], strs)...)
 		default:
 			out = append(out, msg[:n]...)
 		}

@@ -27,28 +27,28 @@ type shadowEncoder struct {
 }
 
 // addSample adds one value with its exemplars.
-func (w *shadowEncoder) addSample(l Line, s telemetry.Sample, start int64, exemplars ...exemplar.Exemplar) {
-	msg := appendDouble(protowire.AppendTag(w.value[:0], 1, protowire.Fixed64Type), s.V)
+func (se *shadowEncoder) addSample(l Line, s telemetry.Sample, start int64, exemplars ...exemplar.Exemplar) {
+	msg := appendDouble(protowire.AppendTag(se.value[:0], 1, protowire.Fixed64Type), s.V)
 	msg = protowire.AppendTag(msg, 2, protowire.VarintType)
 	msg = protowire.AppendVarint(msg, uint64(s.T))
-	if start != 0 && w.kind == KindWrite2 {
+	if start != 0 && se.kind == KindWrite2 {
 		msg = protowire.AppendTag(msg, 3, protowire.VarintType)
 		msg = protowire.AppendVarint(msg, uint64(start))
 	}
-	w.value = msg
-	w.addSeries(l, 2, msg, Counts{Samples: 1}, exemplars...)
+	se.value = msg
+	se.addSeries(l, 2, msg, Counts{Samples: 1}, exemplars...)
 }
 
 // addHistogram adds one native histogram with its exemplars.
-func (w *shadowEncoder) addHistogram(l Line, s telemetry.HistogramSample, exemplars ...exemplar.Exemplar) {
-	_, field, _ := fieldNumbers(w.kind)
-	w.addSeries(l, field, appendHistogram(nil, s, w.kind == KindWrite2), Counts{Histograms: 1}, exemplars...)
+func (se *shadowEncoder) addHistogram(l Line, s telemetry.HistogramSample, exemplars ...exemplar.Exemplar) {
+	_, field, _ := fieldNumbers(se.kind)
+	se.addSeries(l, field, appendHistogram(nil, s, se.kind == KindWrite2), Counts{Histograms: 1}, exemplars...)
 }
 
 // addExemplar adds one exemplar by itself.
-func (w *shadowEncoder) addExemplar(l Line, e exemplar.Exemplar) {
-	_, _, field := fieldNumbers(w.kind)
-	w.addSeries(l, field, encodeInlineExemplar(e), Counts{Exemplars: 1})
+func (se *shadowEncoder) addExemplar(l Line, e exemplar.Exemplar) {
+	_, _, field := fieldNumbers(se.kind)
+	se.addSeries(l, field, encodeInlineExemplar(e), Counts{Exemplars: 1})
 }
 
 // encodeInlineExemplar returns an Exemplar message with inline labels.
@@ -59,26 +59,26 @@ func encodeInlineExemplar(e exemplar.Exemplar) (msg []byte) {
 
 // addSeries adds a series with its labels, one value field and exemplars. It omits the series if
 // the labels differ from the labels passed to Resolve.
-func (w *shadowEncoder) addSeries(l Line, field protowire.Number, body []byte, counts Counts, exemplars ...exemplar.Exemplar) {
+func (se *shadowEncoder) addSeries(l Line, field protowire.Number, body []byte, counts Counts, exemplars ...exemplar.Exemplar) {
 	counts.Exemplars += len(exemplars)
-	lset, ok := l.appendVerifiedLabels(w.fields[:0])
+	lset, ok := l.appendVerifiedLabels(se.fields[:0])
 	if !ok {
-		w.table, w.omitted = l.table, w.omitted.Plus(counts)
+		se.table, se.omitted = l.table, se.omitted.Plus(counts)
 		return
 	}
 	msg := protowire.AppendTag(lset, field, protowire.BytesType)
 	msg = protowire.AppendBytes(msg, body)
 	for _, e := range exemplars {
-		_, _, field := fieldNumbers(w.kind)
+		_, _, field := fieldNumbers(se.kind)
 		msg = protowire.AppendBytes(protowire.AppendTag(msg, field, protowire.BytesType), encodeInlineExemplar(e))
 	}
-	if w.kind == KindWrite2 && l.family != 0 {
+	if se.kind == KindWrite2 && l.family != 0 {
 		md := l.table.families.list[l.family]
 		msg = appendInlineMetadata(msg, metricType(md.Type), md.Help, md.Unit)
 	}
-	w.series = protowire.AppendTag(w.series, seriesField(w.kind), protowire.BytesType)
-	w.series = protowire.AppendBytes(w.series, msg)
-	w.fields = msg
+	se.series = protowire.AppendTag(se.series, seriesField(se.kind), protowire.BytesType)
+	se.series = protowire.AppendBytes(se.series, msg)
+	se.fields = msg
 }
 
 // seriesField is the number of the field of a request that holds its series.
@@ -134,12 +134,12 @@ func appendInlineMetadata(b []byte, kind uint64, help, unit string) []byte {
 
 // encodeRequest returns the series in wire format. For 2.0 it calls lookup to get the mapping from
 // strings to symbols.
-func (w *shadowEncoder) encodeRequest(lookup func() (ref func(str []byte) uint64)) (out []byte) {
-	if w.kind != KindWrite2 {
-		return w.series
+func (se *shadowEncoder) encodeRequest(lookup func() (ref func(str []byte) uint64)) (out []byte) {
+	if se.kind != KindWrite2 {
+		return se.series
 	}
 	ref := lookup()
-	_, list, err := splitRequest(w.series, w.kind)
+	_, list, err := splitRequest(se.series, se.kind)
 	if err != nil {
 		panic("BUG: split a shadow encoding: " + err.Error())
 	}

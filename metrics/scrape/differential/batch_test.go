@@ -83,19 +83,19 @@ type batchRecorder struct {
 	batches []batch
 }
 
-func (l *batchRecorder) add(b batch) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.batches = append(l.batches, b)
+func (r *batchRecorder) add(b batch) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.batches = append(r.batches, b)
 }
 
 // formatBatches returns the batches so far.
-func (l *batchRecorder) formatBatches(limit int64) []string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	out := make([]string, len(l.batches))
-	for i := range l.batches {
-		out[i] = l.batches[i].format(limit)
+func (r *batchRecorder) formatBatches(limit int64) []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	out := make([]string, len(r.batches))
+	for i := range r.batches {
+		out[i] = r.batches[i].format(limit)
 	}
 	return out
 }

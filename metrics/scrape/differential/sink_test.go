@@ -26,33 +26,33 @@ func newRecordingSink() *recordingSink {
 	}
 }
 
-func (o *recordingSink) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.Handle {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+func (r *recordingSink) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.Handle {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	text := lset.String()
-	i, ok := o.refs[text]
+	i, ok := r.refs[text]
 	if !ok {
-		i = len(o.names)
-		o.refs[text] = i
-		o.names, o.md = append(o.names, text), append(o.md, nil)
+		i = len(r.names)
+		r.refs[text] = i
+		r.names, r.md = append(r.names, text), append(r.md, nil)
 	}
-	o.md[i] = md
-	return o.id.Handle(i)
+	r.md[i] = md
+	return r.id.Handle(i)
 }
 
-func (o *recordingSink) Epoch() telemetry.Epoch { return 1 }
+func (r *recordingSink) Epoch() telemetry.Epoch { return 1 }
 
-func (o *recordingSink) Append(b *telemetry.Batch) error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+func (r *recordingSink) Append(b *telemetry.Batch) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	var out batch
 	name := func(h telemetry.Handle) string {
-		i, _ := o.id.Index(h)
-		if md := o.md[i]; md != nil && o.sent[i] != *md {
-			o.sent[i] = *md
-			out.addMetadata(o.names[i], string(md.Type), md.Unit, md.Help)
+		i, _ := r.id.Index(h)
+		if md := r.md[i]; md != nil && r.sent[i] != *md {
+			r.sent[i] = *md
+			out.addMetadata(r.names[i], string(md.Type), md.Unit, md.Help)
 		}
-		return o.names[i]
+		return r.names[i]
 	}
 	for _, s := range b.Samples {
 		out.addSample(name(s.Handle), s.T, s.V)
@@ -63,9 +63,9 @@ func (o *recordingSink) Append(b *telemetry.Batch) error {
 	for _, e := range b.Exemplars {
 		out.addExemplar(name(e.Handle), e.Exemplar)
 	}
-	o.recorder.add(out)
+	r.recorder.add(out)
 	return nil
 }
 
-func (o *recordingSink) Flush(context.Context) error { return nil }
-func (o *recordingSink) Release([]telemetry.Handle)  {}
+func (r *recordingSink) Flush(context.Context) error { return nil }
+func (r *recordingSink) Release([]telemetry.Handle)  {}

@@ -48,14 +48,14 @@ func newTestLoop(t *testing.T, scheme string, serve http.HandlerFunc) *testLoop 
 }
 
 // get requests uri and waits for the page.
-func (g *testLoop) get(uri string, timeout time.Duration, limit int64) (body string, err error) {
+func (l *testLoop) get(uri string, timeout time.Duration, limit int64) (body string, err error) {
 	done := make(chan struct{})
-	g.Get(&Request{
-		TLS: g.tls, Addr: g.addr, Host: g.addr, URI: uri, Header: "X-Test: 1\r\n", Timeout: timeout,
+	l.Get(&Request{
+		TLS: l.tls, Addr: l.addr, Host: l.addr, URI: uri, Header: "X-Test: 1\r\n", Timeout: timeout,
 		Deadline: time.Now().Add(timeout), Limit: limit,
 		Done: func(pg Page, e error) {
 			body, err = string(pg.Body), e
-			g.depot.Discard(pg)
+			l.depot.Discard(pg)
 			close(done)
 		},
 	})

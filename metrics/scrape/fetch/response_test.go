@@ -75,7 +75,7 @@ func TestUnsupportedResponsesReturnErrUnusual(t *testing.T) {
 }
 
 // net/http must agree on every response that this package accepts. The converse is not required.
-func FuzzAnswersAreThoseOfTheLibrary(f *testing.F) {
+func FuzzResponsesMatchNetHTTP(f *testing.F) {
 	f.Add([]byte("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nup 1\n"), uint8(3))
 	f.Add([]byte("HTTP/1.1 503 No\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n"), uint8(1))
 	f.Add([]byte("HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Encoding: gzip\r\nContent-Length: 1\r\n\r\na"), uint8(200))

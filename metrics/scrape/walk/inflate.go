@@ -29,10 +29,10 @@ type inflater struct {
 }
 
 // decodeBody returns the uncompressed body of v, which is valid until release.
-func (z *inflater) decodeBody(v *Visit) ([]byte, error) {
+func (i *inflater) decodeBody(v *Visit) ([]byte, error) {
 	switch v.Page.Encoding {
 	case fetch.Gzip:
-		return z.inflateBody(v)
+		return i.inflateBody(v)
 	case fetch.Zstd:
 		return v.Page.Body, errZstd
 	}
@@ -41,30 +41,30 @@ func (z *inflater) decodeBody(v *Visit) ([]byte, error) {
 
 // inflateBody decompresses a gzip body. The size limit applies to the output, which bounds a
 // decompression bomb, and the scrape timeout bounds the time.
-func (z *inflater) inflateBody(v *Visit) ([]byte, error) {
+func (i *inflater) inflateBody(v *Visit) ([]byte, error) {
 	body, deadline := v.Page.Body, v.Start.Add(v.Target.Timeout+v.Page.Waited)
-	if z.decoder == nil {
-		z.decoder = new(inflate.Decoder)
+	if i.decoder == nil {
+		i.decoder = new(inflate.Decoder)
 	}
-	z.reserved = v.Budget.ReserveForScrape()
+	i.reserved = v.Budget.ReserveForScrape()
 	limit := int(min(v.Rules.Limits.MaxBody(), math.MaxInt))
 	last := int(v.Memory.pageBytes)
 	size := min(limit, max(last+last/4, smallPageBytes))
-	if last > smallPageBytes && size > cap(z.buf) {
-		z.reserved.Force(size)
+	if last > smallPageBytes && size > cap(i.buf) {
+		i.reserved.Force(size)
 	}
-	b, err := z.decoder.Gzip(z.buf, body, inflate.Bounds{Bytes: size, Deadline: deadline})
+	b, err := i.decoder.Gzip(i.buf, body, inflate.Bounds{Bytes: size, Deadline: deadline})
 	for errors.Is(err, inflate.ErrLimit) && size < limit {
 		// The last four bytes have the size, unless the body has several members.
 		size = min(limit, max(2*size, 1+int(binary.LittleEndian.Uint32(body[len(body)-4:]))))
-		z.reserved.Release()
-		if err := z.reserved.Grow(size + size/2); err != nil { // the old and the new buffer coexist
-			z.rejected = true
+		i.reserved.Release()
+		if err := i.reserved.Grow(size + size/2); err != nil { // the old and the new buffer coexist
+			i.rejected = true
 			return nil, err
 		}
-		b, err = z.decoder.Gzip(b, body, inflate.Bounds{Bytes: size, Deadline: deadline})
+		b, err = i.decoder.Gzip(b, body, inflate.Bounds{Bytes: size, Deadline: deadline})
 	}
-	z.buf = b
+	i.buf = b
 	switch {
 	case errors.Is(err, inflate.ErrLimit):
 		return nil, fetch.ErrBodyLimit
@@ -77,10 +77,10 @@ func (z *inflater) inflateBody(v *Visit) ([]byte, error) {
 }
 
 // release ends the reservation. It frees the buffer if that is oversized or freeBuffer is set.
-func (z *inflater) release(freeBuffer bool) {
-	if freeBuffer || cap(z.buf) > maxRetainedBytes {
-		z.buf = nil
+func (i *inflater) release(freeBuffer bool) {
+	if freeBuffer || cap(i.buf) > maxRetainedBytes {
+		i.buf = nil
 	}
-	z.reserved.Release()
-	z.reserved, z.rejected = memory.Reservation{}, false
+	i.reserved.Release()
+	i.reserved, i.rejected = memory.Reservation{}, false
 }

@@ -15,7 +15,7 @@ func (v *Visit) publishLive(body []byte, r *Result) {
 	if !feed.Watched() {
 		return
 	}
-	feed.Say(func() string {
+	feed.Publish(func() string {
 		line := fmt.Sprintf("scrape: target=%s, samples=%d, kept=%d, bytes=%d, took=%s",
 			v.Target.Shown, r.Total, r.Added, r.Bytes, r.Took)
 		if r.Err != nil {
@@ -33,7 +33,7 @@ func (v *Visit) publishLive(body []byte, r *Result) {
 		case err != nil:
 			return
 		case kind == textparse.EntrySeries || kind == textparse.EntryHistogram:
-			feed.Say(func() string { return v.formatSample(p, kind) })
+			feed.Publish(func() string { return v.formatSample(p, kind) })
 		}
 	}
 }

@@ -21,66 +21,66 @@ type pageGenerator struct {
 	pages int
 }
 
-func (s *pageGenerator) nextPage() string {
-	s.pages++
-	if s.r.IntN(3) > 0 {
-		for range s.r.IntN(4) {
-			s.mutateLines()
+func (g *pageGenerator) nextPage() string {
+	g.pages++
+	if g.r.IntN(3) > 0 {
+		for range g.r.IntN(4) {
+			g.mutateLines()
 		}
 	}
 	var b strings.Builder
-	for i, l := range s.lines {
+	for i, l := range g.lines {
 		if strings.HasPrefix(l, "#") {
 			b.WriteString(l + "\n")
 			continue
 		}
-		b.WriteString(l + s.randomTail(i) + "\n")
+		b.WriteString(l + g.randomTail(i) + "\n")
 	}
-	if s.om {
+	if g.om {
 		b.WriteString("# EOF\n")
 	}
 	return b.String()
 }
 
 // randomTail returns the text after the series text of line i.
-func (s *pageGenerator) randomTail(i int) string {
-	switch s.r.IntN(60) {
+func (g *pageGenerator) randomTail(i int) string {
+	switch g.r.IntN(60) {
 	case 0:
 		return " 0x1"
 	case 1:
-		t := s.pages*10_000 + 5000 + s.r.IntN(1000) // later than the scrape before, earlier than the next
-		if s.om {
-			return fmt.Sprintf(" %d %d.%03d", s.r.IntN(10), t/1000, t%1000)
+		t := g.pages*10_000 + 5000 + g.r.IntN(1000) // later than the scrape before, earlier than the next
+		if g.om {
+			return fmt.Sprintf(" %d %d.%03d", g.r.IntN(10), t/1000, t%1000)
 		}
-		return fmt.Sprintf(" %d %d", s.r.IntN(10), t)
+		return fmt.Sprintf(" %d %d", g.r.IntN(10), t)
 	case 2:
 		return " NaN"
 	case 3:
-		if s.om {
-			return fmt.Sprintf(" %d # {t=\"%d\"} 1", s.r.IntN(10), i)
+		if g.om {
+			return fmt.Sprintf(" %d # {t=\"%d\"} 1", g.r.IntN(10), i)
 		}
 		return "\t 7 "
 	}
-	return fmt.Sprintf(" %d", s.r.IntN(10))
+	return fmt.Sprintf(" %d", g.r.IntN(10))
 }
 
-func (s *pageGenerator) mutateLines() {
-	at := s.r.IntN(len(s.lines) + 1)
-	switch s.r.IntN(8) {
+func (g *pageGenerator) mutateLines() {
+	at := g.r.IntN(len(g.lines) + 1)
+	switch g.r.IntN(8) {
 	case 0, 1:
-		s.lines = slices.Insert(s.lines, at, fmt.Sprintf("x%d{a=\"%d\"}", s.r.IntN(3), s.r.IntN(30)))
+		g.lines = slices.Insert(g.lines, at, fmt.Sprintf("x%d{a=\"%d\"}", g.r.IntN(3), g.r.IntN(30)))
 	case 2:
-		s.lines = slices.Insert(s.lines, at, fmt.Sprintf("y%d", s.r.IntN(5)))
+		g.lines = slices.Insert(g.lines, at, fmt.Sprintf("y%d", g.r.IntN(5)))
 	case 3:
-		s.lines = slices.Insert(s.lines, at, fmt.Sprintf("# HELP y%d text %d", s.pages, s.r.IntN(3)))
+		g.lines = slices.Insert(g.lines, at, fmt.Sprintf("# HELP y%d text %d", g.pages, g.r.IntN(3)))
 	case 4:
-		s.lines = slices.Insert(s.lines, at, fmt.Sprintf("x0{drop=\"%d\"}", s.r.IntN(5)))
+		g.lines = slices.Insert(g.lines, at, fmt.Sprintf("x0{drop=\"%d\"}", g.r.IntN(5)))
 	case 5, 6:
-		if at < len(s.lines) {
-			s.lines = slices.Delete(s.lines, at, min(len(s.lines), at+1+s.r.IntN(3)))
+		if at < len(g.lines) {
+			g.lines = slices.Delete(g.lines, at, min(len(g.lines), at+1+g.r.IntN(3)))
 		}
 	case 7:
-		s.r.Shuffle(len(s.lines), func(i, j int) { s.lines[i], s.lines[j] = s.lines[j], s.lines[i] })
+		g.r.Shuffle(len(g.lines), func(i, j int) { g.lines[i], g.lines[j] = g.lines[j], g.lines[i] })
 	}
 }
 

@@ -77,4 +77,4 @@ func classifyMetaLine(line []byte) entryFlags {
 	return meta
 }
 
-func (o *lineCursor) isActive() bool { return o.rest != nil }
+func (c *lineCursor) isActive() bool { return c.rest != nil }

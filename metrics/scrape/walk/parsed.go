@@ -26,7 +26,7 @@ type parserSample struct {
 	fh    *histogram.FloatHistogram
 }
 
-func (d *parserSample) isHistogram() bool { return d.h != nil || d.fh != nil }
+func (s *parserSample) isHistogram() bool { return s.h != nil || s.fh != nil }
 
 // readWithParser reads body with Prometheus' parser, which supports all formats and options.
 func (w *Walk) readWithParser(body []byte, contentType string) error {

@@ -66,16 +66,16 @@ func newDeliveryCounters(reg prometheus.Registerer, queues func() []*signalQueue
 }
 
 // addSent counts an accepted request. Items that the reply rejects count as dropped.
-func (t *deliveryCounters) addSent(r wire.Request, reply Reply) {
+func (d *deliveryCounters) addSent(r wire.Request, reply Reply) {
 	if reply.Rejected > 0 {
-		t.addDropped(r.Signal, reply.Rejected, cmp.Or(reply.DropReason, "partial_success"))
+		d.addDropped(r.Signal, reply.Rejected, cmp.Or(reply.DropReason, "partial_success"))
 	}
-	t.counter.AddSent(string(connect.FindUnit(r.Signal)), r.Items-reply.Rejected, len(r.Body))
+	d.counter.AddSent(string(connect.FindUnit(r.Signal)), r.Items-reply.Rejected, len(r.Body))
 }
 
-func (t *deliveryCounters) addDropped(signal wire.Signal, items int, reason string) {
-	if c := t.failed[signal]; c != nil {
+func (d *deliveryCounters) addDropped(signal wire.Signal, items int, reason string) {
+	if c := d.failed[signal]; c != nil {
 		c.WithLabelValues(reason).Add(float64(items))
 	}
-	t.counter.AddDropped(string(connect.FindUnit(signal)), reason, items, 0)
+	d.counter.AddDropped(string(connect.FindUnit(signal)), reason, items, 0)
 }

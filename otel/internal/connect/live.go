@@ -19,7 +19,7 @@ import (
 // ReportLive counts data in the flow and shows it in the feed.
 func ReportLive(feed *live.Feed, flow *live.Flow, data any) {
 	if flow.Add(MeasureItems(data).Items); feed.Watched() {
-		describeItems(data, feed.Say)
+		describeItems(data, feed.Publish)
 	}
 }
 

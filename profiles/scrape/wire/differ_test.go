@@ -110,29 +110,29 @@ func newProcess(seed uint64) *process {
 }
 
 // advance simulates 15 seconds of allocations.
-func (x *process) advance() {
-	x.p.TimeNanos += 15e9
-	for range x.r.IntN(4) {
-		n := uint64(len(x.p.Location) + 1)
+func (p *process) advance() {
+	p.p.TimeNanos += 15e9
+	for range p.r.IntN(4) {
+		n := uint64(len(p.p.Location) + 1)
 		f := &profile.Function{ID: n, Name: fmt.Sprintf("main.f%d", n), Filename: "f.go"}
 		g := &profile.Function{ID: n + 1000, Name: fmt.Sprintf("main.inlined%d", n), Filename: "f.go"}
-		x.p.Function = append(x.p.Function, f, g)
+		p.p.Function = append(p.p.Function, f, g)
 		lines := []profile.Line{{Function: g, Line: 3}, {Function: f, Line: int64(n)}}
-		x.p.Location = append(x.p.Location, &profile.Location{ID: n, Address: 0x1000 + 16*n, Mapping: x.p.Mapping[0], Line: lines})
+		p.p.Location = append(p.p.Location, &profile.Location{ID: n, Address: 0x1000 + 16*n, Mapping: p.p.Mapping[0], Line: lines})
 	}
-	for range x.r.IntN(5) {
-		if len(x.p.Location) == 0 {
+	for range p.r.IntN(5) {
+		if len(p.p.Location) == 0 {
 			break
 		}
-		s := &profile.Sample{Value: make([]int64, 4), NumLabel: map[string][]int64{"bytes": {int64(16 << x.r.IntN(2))}}}
-		for range 1 + x.r.IntN(3) {
-			s.Location = append(s.Location, x.p.Location[x.r.IntN(len(x.p.Location))])
+		s := &profile.Sample{Value: make([]int64, 4), NumLabel: map[string][]int64{"bytes": {int64(16 << p.r.IntN(2))}}}
+		for range 1 + p.r.IntN(3) {
+			s.Location = append(s.Location, p.p.Location[p.r.IntN(len(p.p.Location))])
 		}
-		x.p.Sample = append(x.p.Sample, s)
+		p.p.Sample = append(p.p.Sample, s)
 	}
-	for _, s := range x.p.Sample {
-		if x.r.IntN(3) == 0 {
-			n := int64(x.r.IntN(100))
+	for _, s := range p.p.Sample {
+		if p.r.IntN(3) == 0 {
+			n := int64(p.r.IntN(100))
 			s.Value[0], s.Value[1] = s.Value[0]+n, s.Value[1]+n*s.NumLabel["bytes"][0]
 			s.Value[2], s.Value[3] = n/2, n/2*s.NumLabel["bytes"][0]
 		}

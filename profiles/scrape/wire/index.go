@@ -10,30 +10,30 @@ type idIndex struct {
 // maxDenseID bounds the size of the dense table.
 const maxDenseID = 1 << 20
 
-func (n *idIndex) reset() {
-	clear(n.dense)
-	n.dense = n.dense[:0]
-	clear(n.sparse)
+func (i *idIndex) reset() {
+	clear(i.dense)
+	i.dense = i.dense[:0]
+	clear(i.sparse)
 }
 
-func (n *idIndex) set(id uint64, index int) {
+func (i *idIndex) set(id uint64, index int) {
 	if id >= maxDenseID {
-		if n.sparse == nil {
-			n.sparse = map[uint64]uint32{}
+		if i.sparse == nil {
+			i.sparse = map[uint64]uint32{}
 		}
-		n.sparse[id] = uint32(index) + 1
+		i.sparse[id] = uint32(index) + 1
 		return
 	}
-	for uint64(len(n.dense)) <= id {
-		n.dense = append(n.dense, 0)
+	for uint64(len(i.dense)) <= id {
+		i.dense = append(i.dense, 0)
 	}
-	n.dense[id] = uint32(index) + 1
+	i.dense[id] = uint32(index) + 1
 }
 
 // find returns the index for id, or -1.
-func (n *idIndex) find(id uint64) int {
-	if id < uint64(len(n.dense)) {
-		return int(n.dense[id]) - 1
+func (i *idIndex) find(id uint64) int {
+	if id < uint64(len(i.dense)) {
+		return int(i.dense[id]) - 1
 	}
-	return int(n.sparse[id]) - 1
+	return int(i.sparse[id]) - 1
 }
