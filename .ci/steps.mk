@@ -17,8 +17,8 @@ RACE   = CGO_ENABLED=1 $(TEST) -- -race -short
 # These tests simulate large clusters or many series, which takes minutes under the detector.
 # make unit runs them without it, and make race-rest with it.
 LARGE := EveryNodeOfALargeCluster|ChangingLargeCluster|OwnersInALargeCluster|Beyond16Nodes|ClusterAtRest
-LARGE := $(LARGE)|HundredsOfSingleSeries|HundredsOfRejectedTenants|CoverageOfSharedDiscovery|QuietCluster
-LARGE := $(LARGE)|LoadIsEvenAgain|KeepBeingEvenedOut|OthersStayInConflict|CacheIsBoundedInBytes
+LARGE := $(LARGE)|HundredsOfSingleSeries|HundredsOfRejectedTenants|CoverageOfSharedDiscovery|IdleTraffic
+LARGE := $(LARGE)|LoadIsEvenAgain|RebalancedRepeatedly|OthersStayInConflict|CacheIsBoundedInBytes
 
 E2E   = $(TEST) -v -repeat-after-stall -- ./e2e -count=1 -binary=../divvy
 IMAGE = $(wildcard $(abspath $(PACKAGING))/dist/*-image.tar)

@@ -90,7 +90,7 @@ func TestRollingUpgradeToEvenLoadAndBackCostsNoSlot(t *testing.T) {
 		}
 		u.waitUntil(2*time.Minute, "the balancer reports why it is paused", func() bool {
 			u.wait(time.Second)
-			return strings.Contains(u.fetchPauseReason("a"), "c knows no loans")
+			return strings.Contains(u.fetchPauseReason("a"), "c does not support loans")
 		})
 		if n := u.countLoans("a", "b"); n > 0 {
 			t.Errorf("%d loans although a node does not support loans", n)
@@ -144,7 +144,7 @@ func TestCkitNodeEndsLoansAndCostsNoSlot(t *testing.T) {
 	settled := time.Now()
 	u.waitUntil(2*time.Minute, "the balancer reports why it is paused", func() bool {
 		u.wait(time.Second)
-		return strings.Contains(u.fetchPauseReason(names...), "z knows no loans")
+		return strings.Contains(u.fetchPauseReason(names...), "z does not support loans")
 	})
 	if n := u.countLoans(names...); n > 0 {
 		t.Errorf("%d loans although a node does not support loans", n)

@@ -60,7 +60,7 @@ func TestMalformedRequestIsRejected(t *testing.T) {
 	f("x", "gzip", "unknown encoding")
 	f("x", "zstd", "decompress a request")
 	f(string(snappy.Encode(nil, []byte("req-0000-0000"))), "", "a line ID is truncated")
-	f(string(snappy.Encode(nil, []byte("req-0001-00000000"))), "", "find line")
+	f(string(snappy.Encode(nil, []byte("req-0001-00000000"))), "", "invalid line ID")
 }
 
 func TestOnlyProbeLinesMatchTheDropExpression(t *testing.T) {

@@ -104,7 +104,7 @@ func TestInvalidRemoteConfigIsRejected(t *testing.T) {
 		block, _ := serveRemote(t, text)
 		c := startCollector(t, block+"prometheus.exporter.self \"own\" { }\n")
 		c.waitUntil(func() bool {
-			return strings.Contains(c.log.String(), "the configuration from the remotecfg server is wrong")
+			return strings.Contains(c.log.String(), "the configuration from the remotecfg server is invalid")
 		}, "%q is rejected", text)
 		c.awaitComponents("prometheus.exporter.self.own", "!loaded_by")
 	}

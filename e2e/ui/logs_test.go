@@ -112,7 +112,7 @@ func TestLogsThatAreBehindAreExplained(t *testing.T) {
 	p.waitUntil("a file is behind", `[...document.querySelectorAll("tbody tr")].some(r => r.innerText.includes("slow.log") && r.innerText.includes("behind"))`)
 	p.awaitText("it is a directory")
 	p.awaitText("dropped by a stage (drop_stage)")
-	p.awaitText("longer than the receiver takes")
+	p.awaitText("longer than the receiver accepts")
 	p.awaitText("connection refused")
 	p.awaitText(`<b onclick="alert(1)">&'.log`)
 	for _, mode := range displayModes {
@@ -125,7 +125,7 @@ func TestLogsThatAreBehindAreExplained(t *testing.T) {
 		t.Error("the page holds a password")
 	}
 	p.openURL(w.nodes["a"].url("/logs?q=SLOW&node=b"))
-	p.waitUntil("one source is left", `document.querySelectorAll('[aria-label="What is read"] tbody tr').length === 1`)
+	p.waitUntil("one source is left", `document.querySelectorAll('[aria-label="Log sources"] tbody tr').length === 1`)
 	p.openURL(w.nodes["a"].url("/component/loki.source.file.slow"))
 	p.awaitText("Logs")
 }

@@ -126,7 +126,7 @@ func TestRelayingAndWaitingNodesAreNotReportedAsFailing(t *testing.T) {
 			h := w.nodes[name]
 			h.mu.Lock()
 			h.node.Queues = []status.Endpoint{e}
-			h.node.Problems = []string{"w is unhealthy: endpoint 1: the receiver has taken no samples since 10:00:00 UTC; they wait on disk: EOF"}
+			h.node.Problems = []string{"w is unhealthy: endpoint 1: the receiver has accepted no samples since 10:00:00 UTC; they wait on disk: EOF"}
 			h.mu.Unlock()
 		}
 		want := []Problem{

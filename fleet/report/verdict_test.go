@@ -231,7 +231,7 @@ func TestFailingReceiverIsOneProblem(t *testing.T) {
 			since := time.Now().Add(time.Duration(-10-i) * time.Second)
 			h.node.Queues = []status.Endpoint{{Component: "prometheus.remote_write.x", URL: "http://r/push", FailingSince: since, Err: "404 Not Found"}}
 			h.node.Problems = []string{
-				"prometheus.remote_write.x is unhealthy: endpoint 1: the receiver has taken no samples since 10:00:00 UTC; they wait on disk: 404 Not Found",
+				"prometheus.remote_write.x is unhealthy: endpoint 1: the receiver has accepted no samples since 10:00:00 UTC; they wait on disk: 404 Not Found",
 				"prometheus.remote_write.y is unhealthy: endpoint 1: cannot write to /data: no space left",
 			}
 			h.mu.Unlock()

@@ -24,6 +24,6 @@ func (i *Index) Add(name, page string) {
 // String returns the page.
 func (i *Index) String() string {
 	return "# Reference\n\nA page for each component, with its arguments, their types and defaults, and an example that works.\n\n" +
-		"| component | what it does |\n|---|---|\n" + strings.Join(i.components, "") +
+		"| component | description |\n|---|---|\n" + strings.Join(i.components, "") +
 		"\n## Arguments of several components\n\n| | |\n|---|---|\n" + strings.Join(i.shared, "")
 }

@@ -92,7 +92,7 @@ func (w *pageWriter) writeSection(heading string, t reflect.Type) {
 			fmt.Fprintf(w, "\n### `%s`\n", parent)
 		}
 		if a.Name == "" {
-			footer += fmt.Sprintf("\nIt also takes the arguments of %s.\n", w.formatLink(a.Type))
+			footer += fmt.Sprintf("\nIt also accepts the arguments of %s.\n", w.formatLink(a.Type))
 			continue
 		}
 		if !inTable {

@@ -33,7 +33,7 @@ const page = "# sender\n\nSends | things.\n\n## Arguments\n\n" +
 	"| `every` | duration | `\"5m\"` | How often. |\n" +
 	"| `endpoint` | blocks |  | Where to \\| there. |\n" +
 	"| `mode` | string | `\"a\\|b\"` | One of two. |\n\n" +
-	"It also takes the arguments of [http client](http-client.md).\n\n" +
+	"It also accepts the arguments of [http client](http-client.md).\n\n" +
 	"### `endpoint`\n\n" +
 	"| name | type | default | meaning |\n|---|---|---|---|\n" +
 	"| `url` | string | required | The address. |\n" +

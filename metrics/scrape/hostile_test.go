@@ -98,7 +98,7 @@ func TestHostileTargetIsDownWithAReason(t *testing.T) {
 		w.Header().Set("Content-Encoding", "gzip")
 		_, _ = w.Write(bomb[:len(bomb)/2][:100])
 	})
-	f("unrequested zstd", "zstd, which it was not asked for", func(w http.ResponseWriter, _ *http.Request) {
+	f("unrequested zstd", "zstd, which was not requested", func(w http.ResponseWriter, _ *http.Request) {
 		plainText(w)
 		w.Header().Set("Content-Encoding", "zstd")
 		_, _ = w.Write([]byte("\x28\xb5\x2f\xfd"))

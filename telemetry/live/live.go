@@ -5,7 +5,7 @@
 // Flow counts the items whether or not they are watched.
 //
 //	component ── Publish(line) ──► Feed ──► Watcher ── Take ──► web page
-//	          ── Add(n) ─────► Flow ── Count ──► rates of the graph
+//	          ── Add(n) ─────────► Flow ── Count ──► rates of the graph
 //
 // Invariant: a watcher never blocks a component. While its buffer is full, lines are counted as
 // lost without being formatted.

@@ -64,7 +64,7 @@ func TestLossesAreSummed(t *testing.T) {
 		{Loss: status.Loss{Component: "loki.source.file.f", Reason: "deleted_files", Count: 5, Unit: "bytes"}, Nodes: []string{"n"}},
 	}
 	want := []lossRow{
-		{"loki.write.a", "longer than the receiver takes", "lines", 4, []string{"m", "n"}, false},
+		{"loki.write.a", "longer than the receiver accepts", "lines", 4, []string{"m", "n"}, false},
 		{"loki.source.file.f", read[1].Text(), "bytes", 5, []string{"n"}, false},
 		{"loki.relabel.r", "dropped by relabeling rules", "lines", 9, []string{"m"}, true},
 	}
