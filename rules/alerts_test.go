@@ -2,6 +2,7 @@ package rules
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -19,6 +20,7 @@ import (
 	kyaml "sigs.k8s.io/yaml"
 
 	"github.com/divvy-collector/divvy/internal/kubefake"
+	"github.com/divvy-collector/divvy/kube/operator/translate"
 )
 
 // A fakeAlertmanager responds as Cortex does.
@@ -267,15 +269,16 @@ func TestAlertmanagerIsSyncedAfterOutage(t *testing.T) {
 	await(t, "no error", func() bool { return a.Status().Err == "" })
 }
 
-func TestDeletedSecretDoesNotBlockOtherObjects(t *testing.T) {
-	t.Parallel()
-	s := newAlertFixture(t)
-	s.addSecret("one", "http://one.example/")
-	s.addSecret("two", "http://two.example/")
-	s.addObject("a", "one")
-	s.start(baseConfig)
-	s.awaitConfig("shop/a/hook")
-	s.api.Delete("secrets", "shop", "one")
-	s.addObject("b", "two")
-	s.awaitConfig("shop/b/hook", "!shop/a")
+// A version that cannot be rendered would make every later document fail.
+func TestObjectWithDeletedSecretHasNoVersion(t *testing.T) {
+	o := &monitoringv1alpha1.AlertmanagerConfig{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "a"}}
+	spec := "{route: {receiver: hook}, receivers: [{name: hook, webhookConfigs: [{urlSecret: {name: one, key: url}}]}]}"
+	if err := kyaml.UnmarshalStrict([]byte(spec), &o.Spec); err != nil {
+		t.Fatal(err)
+	}
+	lookup := func(translate.Ref) (c translate.Content, err error) { return c, errors.New("deleted") }
+	version, err := Base{Config: baseConfig, Strategy: "OnNamespace"}.renderObject(t.Context(), o, lookup)
+	if version != nil || err == nil || !strings.Contains(err.Error(), "deleted") {
+		t.Errorf("got %v, %v; want only the error of the lookup", version, err)
+	}
 }
