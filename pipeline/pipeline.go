@@ -112,6 +112,7 @@ const (
 // New returns a Pipeline without a configuration.
 func New(cfg Config) *Pipeline {
 	cfg.applyDeprecated()
+	cfg.Secrets.SetNodeName(cfg.Env.Self)
 	cfg.Env.Log = cmp.Or(cfg.Env.Log, slog.New(slog.DiscardHandler))
 	cfg.ShutdownDeadline = cmp.Or(cfg.ShutdownDeadline, 10*time.Minute)
 	if cfg.Env.Registry == nil {

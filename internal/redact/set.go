@@ -36,7 +36,8 @@ type Set struct {
 	mu         sync.Mutex
 	components map[string]*componentSecrets
 	files      map[string]*credentialFile // by path
-	matcher    *matcher                   // nil: to be computed
+	nodeName   string
+	matcher    *matcher // nil: to be computed
 }
 
 type componentSecrets struct {
@@ -48,6 +49,17 @@ type componentSecrets struct {
 // NewSet returns an empty Set.
 func NewSet() *Set {
 	return &Set{components: map[string]*componentSecrets{}, files: map[string]*credentialFile{}}
+}
+
+// SetNodeName exempts the name of this node and its parts from masking. Configurations send it in
+// headers, and peers identify a node's reports by it.
+func (s *Set) SetNodeName(name string) {
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.nodeName, s.matcher = name, nil
 }
 
 // Add records the secrets in the arguments of the component with the given ID.
@@ -115,6 +127,7 @@ func (s *Set) loadMatcher() *matcher {
 			secrets[secret] = true
 		}
 	}
+	maps.DeleteFunc(secrets, func(secret string, _ bool) bool { return strings.Contains(s.nodeName, secret) })
 	for _, word := range commonWords {
 		delete(secrets, word)
 	}
