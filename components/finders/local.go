@@ -17,7 +17,7 @@ import (
 type Process struct {
 	Join            []args.Target `alloy:"join,attr,optional"` // targets of containers, whose labels processes get
 	RefreshInterval time.Duration `alloy:"refresh_interval,attr,optional"`
-	Labels          processLabels `alloy:"discover_config,block,optional"`
+	Tell            processLabels `alloy:"discover_config,block,optional"`
 }
 
 // processLabels is the discover_config block, which selects the labels of a process.
@@ -34,7 +34,7 @@ type processLabels struct {
 // SetToDefault sets the documented defaults.
 func (p *Process) SetToDefault() {
 	*p = Process{RefreshInterval: time.Minute}
-	p.Labels = processLabels{Dir: true, Executable: true, CommandLine: true, User: true, UID: true, Container: true}
+	p.Tell = processLabels{Dir: true, Executable: true, CommandLine: true, User: true, UID: true, Container: true}
 }
 
 // Validate checks the arguments.
@@ -47,8 +47,8 @@ func (p *Process) Validate() error {
 
 func (p Process) buildConfig() (sd.Config, error) {
 	return &process.Config{
-		Every: p.RefreshInterval, Join: args.Targets(p.Join), Dir: p.Labels.Dir, Executable: p.Labels.Executable,
-		CommandLine: p.Labels.CommandLine, User: p.Labels.User, UID: p.Labels.UID, Container: p.Labels.Container, CGroup: p.Labels.CGroup,
+		Every: p.RefreshInterval, Join: args.Targets(p.Join), Dir: p.Tell.Dir, Executable: p.Tell.Executable,
+		CommandLine: p.Tell.CommandLine, User: p.Tell.User, UID: p.Tell.UID, Container: p.Tell.Container, CGroup: p.Tell.CGroup,
 	}, nil
 }
 

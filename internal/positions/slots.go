@@ -26,10 +26,10 @@ type SlotFormat[K, P comparable] struct {
 	Encode func(K, P) []byte                          // returns at most SlotCapacity bytes
 	Decode func([]byte) (name K, position P, ok bool) // gets SlotCapacity bytes
 
-	// MaxSlots bounds the slots, because logs that are removed while divvy is stopped leave theirs
+	// Most bounds the slots, because logs that are removed while divvy is stopped leave theirs
 	// behind. Beyond it, the position with the lowest Age is dropped.
-	MaxSlots int
-	Age      func(P) int64
+	Most int
+	Age  func(P) int64
 }
 
 // Slots is a file with a slot of 128 bytes for each log. It is safe for concurrent use.
@@ -143,7 +143,7 @@ func (s *Slots[K, P]) allocateLocked() int {
 		s.free = s.free[:last]
 		return index
 	}
-	if s.count < s.format.MaxSlots {
+	if s.count < s.format.Most {
 		s.count++
 		return s.count - 1
 	}

@@ -24,7 +24,7 @@ func numberFormat() SlotFormat[uint64, int64] {
 			name, position := binary.LittleEndian.Uint64(b), int64(binary.LittleEndian.Uint64(b[8:]))
 			return name, position, name != 0
 		},
-		MaxSlots: 1000, Age: func(position int64) int64 { return position },
+		Most: 1000, Age: func(position int64) int64 { return position },
 	}
 }
 
@@ -103,7 +103,7 @@ func TestSlotsAreAMap(t *testing.T) {
 
 func TestOldestPositionIsEvicted(t *testing.T) {
 	f := openNumberSlots(t, vfs.NewMem())
-	f.format.MaxSlots = 3
+	f.format.Most = 3
 	for i := range uint64(4) {
 		if err := f.Put(i+1, int64(10+i%3)); err != nil {
 			t.Fatal(err)

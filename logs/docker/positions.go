@@ -19,7 +19,7 @@ type positionFile = positions.Slots[string, position]
 // openPositions opens the file in dir. If there is none yet, it imports Alloy's positions.
 func openPositions(disk vfs.FS, dir string) (*positionFile, error) {
 	format := positions.SlotFormat[string, position]{
-		Encode: encodeSlot, Decode: decodeSlot, MaxSlots: 50_000, Age: func(p position) int64 { return p.From },
+		Encode: encodeSlot, Decode: decodeSlot, Most: 50_000, Age: func(p position) int64 { return p.From },
 	}
 	return positions.OpenSlots(disk, dir, format, func() (map[string]position, error) { return readAlloyPositions(disk, dir) })
 }

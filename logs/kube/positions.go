@@ -27,7 +27,7 @@ type positionFile = positions.Slots[uint64, savedPosition]
 // openPositions opens the file in dir. If there is none yet, it imports Alloy's positions.
 func openPositions(disk vfs.FS, dir string) (*positionFile, error) {
 	format := positions.SlotFormat[uint64, savedPosition]{
-		Encode: encodeSlot, Decode: decodeSlot, MaxSlots: 100_000, Age: func(p savedPosition) int64 { return p.saved },
+		Encode: encodeSlot, Decode: decodeSlot, Most: 100_000, Age: func(p savedPosition) int64 { return p.saved },
 	}
 	return positions.OpenSlots(disk, dir, format, func() (map[uint64]savedPosition, error) { return readAlloyPositions(disk, dir) })
 }

@@ -1,8 +1,8 @@
 package podlogs
 
 import (
-	"strings"
 	"strconv"
+	"strings"
 
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"

@@ -43,8 +43,8 @@ type Sink struct {
 	sent     uint64        // total points sent or permanently rejected
 	err      error         // of the last attempt to send
 	attempt  chan struct{} // closed after the next attempt
-	closing  bool // Append rejects samples
-	closed   bool // the last attempt is over
+	closing  bool          // Append rejects samples
+	closed   bool          // the last attempt is over
 }
 
 // A seriesEntry is a reference-counted series.
