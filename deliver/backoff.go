@@ -68,7 +68,7 @@ func (e *Endpoint) logFailure(a Answer) {
 		e.cfg.Log.Error("the receiver does not accept requests from here; "+e.cfg.Items+" wait on disk: check url, credentials and tenant", "reason", a.Text)
 		return
 	}
-	e.cfg.Log.Warn("the receiver fails; "+e.cfg.Items+" wait on disk and are sent again", "reason", a.Text)
+	e.cfg.Log.Warn("delivery failed; "+e.cfg.Items+" stay in the queue and will be retried", "reason", a.Text)
 }
 
 const (

@@ -487,7 +487,7 @@ func (s *stage) loadImport(n *node, args any) (importContent, bool) {
 		content, err := f.fetch()
 		switch {
 		case err != nil && s.dryRun: // the file may exist at run time
-			s.addWarning(graph.At(n.Block, "cannot check what %s declares: %v", n.ID(), err)[0])
+			s.addWarning(graph.At(n.Block, "cannot check the declarations of %s: %v", n.ID(), err)[0])
 			return importContent{}, s.requireContent(n, importContent{})
 		case err != nil:
 			s.reportErrors(graph.At(n.Block, "%s: %v", n.ID(), err))

@@ -39,7 +39,7 @@ func (s *stage) warnOfMissingImports() {
 	known.Add(s.warnings)
 	for _, n := range s.tree.nodes {
 		if n.Role == graph.Import && len(n.children) == 0 && !known.In(n.Block) {
-			d := graph.At(n.Block, "cannot check what %s declares: divvy fetches it when it runs", n.ID())[0]
+			d := graph.At(n.Block, "cannot check the declarations of %s: divvy fetches it when it runs", n.ID())[0]
 			n.Blame(&d)
 			s.addWarning(d)
 		}

@@ -24,8 +24,8 @@ func Delivered(ctx context.Context, s Sink) error {
 
 type lastAppendKey struct{}
 
-// WithLastAppend restricts Delivered to the batches appended up to t, and to their order relative
-// to the batches of other nodes. Delivered may then return while they wait in a queue.
+// WithLastAppend restricts Delivered to the batches appended up to t, and lets it return while they
+// are queued, provided that later batches of other nodes cannot overtake them.
 func WithLastAppend(ctx context.Context, t time.Time) context.Context {
 	return context.WithValue(ctx, lastAppendKey{}, t)
 }

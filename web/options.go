@@ -96,10 +96,14 @@ func (o *Options) Validate() error {
 
 // Validate rejects an empty username or password, which would give no protection.
 func (b *BasicOptions) Validate() error {
-	if b.Username == "" || b.Password == "" {
-		return errors.New("auth.basic needs a username and a password that are not empty")
+	var errs []error
+	if b.Username == "" {
+		errs = append(errs, errors.New("username must not be empty"))
 	}
-	return nil
+	if b.Password == "" {
+		errs = append(errs, errors.New("password must not be empty"))
+	}
+	return errors.Join(errs...)
 }
 
 // Validate checks the tls block. It is separate from Options.Validate so that its errors are

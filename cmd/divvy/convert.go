@@ -47,6 +47,7 @@ func newConvertCommand(con console) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVarP(&format, "source-format", "f", "prometheus", "format of the file: prometheus, promtail or otelcol; without the flag it is detected")
+	cmd.Flags().Lookup("source-format").DefValue = "" // the help would contradict the detection
 	cmd.Flags().StringVarP(&output, "output", "o", "", "write the result into this file")
 	cmd.Flags().StringVarP(&report, "report", "r", "", "also write the list of differences into this file")
 	cmd.Flags().BoolVarP(&bypass, "bypass-errors", "b", false, "convert despite errors, omitting the invalid rules and blocks")

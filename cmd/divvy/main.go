@@ -64,7 +64,7 @@ var errReported = errors.New("already reported")
 func newRoot(con console) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "divvy",
-		Short:         "Collect telemetry, and share the work out among nodes",
+		Short:         "Collect telemetry, and distribute the work among nodes",
 		Version:       currentBuild().String(),
 		SilenceUsage:  true,
 		SilenceErrors: true,

@@ -72,7 +72,7 @@ func (c *Collector) openNode() error {
 	if c.node, err = member.Open(node); err != nil {
 		return fmt.Errorf("open node: %w", err)
 	}
-	c.log.Info("this is a node of a cluster", "node", node.Name, "cluster", node.Cluster, "advertised", node.Advertise)
+	c.log.Info("clustering is enabled", "node", node.Name, "cluster", node.Cluster, "advertised", node.Advertise)
 	if node.Advertise.Addr().IsLoopback() && c.cfg.Cluster.Self.Address == "" {
 		c.log.Warn("only nodes on this machine can reach this one; "+
 			"listen on other addresses with --server.http.listen-addr, or name the right one with --cluster.advertise-address",

@@ -23,7 +23,8 @@ type collector struct {
 	state   unsafe.Pointer // nil for the PBM collector, which sends only valid metrics
 }
 
-// sendMetrics drops the nil that the exporter sends for a label value that is not UTF-8.
+// sendMetrics sends the collector's metrics to ch. It drops the nil that the exporter sends for a
+// label value that is not UTF-8.
 func (c collector) sendMetrics(ch chan<- prometheus.Metric) {
 	if c.state == nil {
 		c.collect(nil, ch)

@@ -13,7 +13,7 @@ import (
 // determines which slots fall near an event.
 var start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// minGap is the least time to the next slot for a successor to catch up the previous one.
+// minGap is the minimum time before the next slot at which a successor still scrapes a missed slot.
 const minGap = 250 * time.Millisecond
 
 // maxEventTime limits Event.At.
@@ -88,9 +88,9 @@ func (w *simulation) applyEvent(i int, e Event) (memberUpdate, error) {
 	case e.At > maxEventTime:
 		return memberUpdate{}, fmt.Errorf("occurs more than %s after the start", maxEventTime)
 	case e.Do == Join && l != nil:
-		return memberUpdate{}, fmt.Errorf("%s is there already", e.Node)
+		return memberUpdate{}, fmt.Errorf("%s is already a member", e.Node)
 	case e.Do != Join && l == nil:
-		return memberUpdate{}, fmt.Errorf("%s is not there", e.Node)
+		return memberUpdate{}, fmt.Errorf("%s is not a member", e.Node)
 	case e.Do == Leave && !l.Until.IsZero():
 		return memberUpdate{}, fmt.Errorf("%s is leaving already", e.Node)
 	}

@@ -134,11 +134,11 @@ func TestImpossibleEventsAreRejected(t *testing.T) {
 			t.Errorf("%s: error is %v; want %s", events, err, want)
 		}
 	}
-	f("1s:join a", `event "1s:join a": a is there already`)
-	f("1s:leave x", `event "1s:leave x": x is not there`)
-	f("1s:kill a,2s:kill a", `event "2s:kill a": a is not there`)
+	f("1s:join a", `event "1s:join a": a is already a member`)
+	f("1s:leave x", `event "1s:leave x": x is not a member`)
+	f("1s:kill a,2s:kill a", `event "2s:kill a": a is not a member`)
 	f("1s:leave a,2s:leave a", `event "2s:leave a": a is leaving already`)
-	f("1s:leave a,2s:join a,3s:join b", "event \"2s:join a\": a is there already\nevent \"3s:join b\": b is there already")
+	f("1s:leave a,2s:join a,3s:join b", "event \"2s:join a\": a is already a member\nevent \"3s:join b\": b is already a member")
 	if _, err := Run(Config{Nodes: []Node{{Name: "a"}, {Name: "a"}}, Targets: []Target{{Name: "x"}}}); err == nil ||
 		err.Error() != "node a is listed twice\ninterval of target x is not positive" {
 		t.Errorf("error is %v", err)

@@ -1,6 +1,6 @@
 // Package tail reads lines from files while programs write and rotate them.
 //
-//	targets ─► poll: stat, inotify, open ─► queue of logs ─► read, split into lines
+//	targets ─► poll: stat, inotify, open ─► pending logs ──► read, split into lines
 //	             ▲                                             │
 //	             │                                             ▼
 //	           store ◄──── save the position ◄──────────── Sink.Append

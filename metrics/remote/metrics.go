@@ -152,7 +152,7 @@ func (m *metrics) addDivvyMetrics(e *endpoint) {
 		}
 		return 0
 	})
-	m.addGaugeFunc("divvy_remote_apart_samples", "Samples of series that the receiver rejects. They wait on disk and are sent again about once a minute.",
+	m.addGaugeFunc("divvy_remote_apart_samples", "Samples of series that the receiver rejects. They stay in the queue and will be retried about once a minute.",
 		func() float64 { return float64(e.Status(time.Now()).Apart) })
 	m.addCounterFunc("divvy_remote_log_dropped_samples_total", "Samples dropped because the queue reached its size limit.",
 		func() float64 { return float64(e.Stats().DroppedItems) })

@@ -314,7 +314,7 @@ var errAborted = errors.New("ended before the nodes had delivered their queued d
 func (d *demo) close(screen display, keys <-chan byte) error {
 	d.slotCutoff = time.Now()
 	d.setReceiver(false)
-	d.journal.addEvent("", "the demo ends: nodes deliver, and leave; q again: at once")
+	d.journal.addEvent("", "stopping: the nodes drain their queues; press q again to quit now")
 	if !d.finishLogs(keys) {
 		return errAborted
 	}

@@ -99,7 +99,7 @@ func TestFaultsAreDescribed(t *testing.T) {
 		}
 	}
 	a, b, c := singleOwner("a"), singleOwner("b"), singleOwner("c")
-	const remedy = "if a change is being rolled out, this ends when the last node has it; otherwise remove what is different per node, such as constants.hostname or sys.env, from the rule or the target that sets it"
+	const remedy = "if a change is being rolled out, this ends when the last node has it; otherwise remove node-specific values, such as constants.hostname or sys.env, from the rule or the target that sets it"
 
 	f("all agree", `
 		2 targets, 0 unowned, 0 multiple
@@ -133,13 +133,13 @@ func TestFaultsAreDescribed(t *testing.T) {
 
 	f("the owner lacks the target", `
 		2 targets, 1 unowned, 0 multiple
-		http://h:1: b does not find it: nobody scrapes it; compare what discovery says there
+		http://h:1: b does not find it: nobody scrapes it; compare the discovered targets of these nodes
 		`, node{"a", []string{"h:1", "h:2"}, b}, node{"b", []string{"h:2"}, b})
 
 	f("a node has no targets", `
 		2 targets, 1 unowned, 0 multiple
-		http://h:1: b does not find it: nobody scrapes it; compare what discovery says there
-		http://h:2: b does not find it: only a scrapes it now, but other nodes may start to; compare what discovery says there
+		http://h:1: b does not find it: nobody scrapes it; compare the discovered targets of these nodes
+		http://h:2: b does not find it: only a scrapes it now, but other nodes may start to; compare the discovered targets of these nodes
 		`, node{"a", []string{"h:1", "h:2"}, byTarget(map[string]string{"h:1": "b", "h:2": "a"})}, node{"b", nil, nil})
 
 	f("each node considers itself the owner", `

@@ -27,7 +27,7 @@ func (p *Place) Text(isVolatile bool) string {
 		return fmt.Sprintf("%s differs: %s; %s; if a change is being rolled out, this ends when the last node has it; otherwise %s",
 			describeLabel(p.Labels[0]), formatValues(p.Values), p.describeEffect(), suggestFix(p.Labels))
 	case len(p.missingOn) > 0:
-		return fmt.Sprintf("%s %s not find it: %s; compare what discovery says there", words.List(p.missingOn),
+		return fmt.Sprintf("%s %s not find it: %s; compare the discovered targets of these nodes", words.List(p.missingOn),
 			words.Verb(len(p.missingOn), "does", "do"), p.describeServers())
 	}
 	return fmt.Sprintf("%s: nodes do not agree on who is in the cluster", p.describeServers())
@@ -92,5 +92,5 @@ func suggestFix(labels []string) string {
 	if len(labels) > 1 {
 		others = fmt.Sprintf(" (%s, too)", words.List(labels[1:]))
 	}
-	return "remove what is different per node, such as constants.hostname or sys.env, from the rule or the target that sets it" + others
+	return "remove node-specific values, such as constants.hostname or sys.env, from the rule or the target that sets it" + others
 }
