@@ -64,7 +64,7 @@ func newWindow(start time.Time, account *memory.Account) *window {
 
 // addSample adds a sample, unless its stack is new and the memory budget is used up.
 func (w *window) addSample(s sample) {
-	b := w.findBuilder(s)
+	b := w.getOrCreateBuilder(s)
 	key := []byte(s.pid + "\x00" + s.comm + "\x00")
 	stack := make([]*profile.Location, len(s.stack))
 	for i, f := range s.stack {
@@ -85,7 +85,7 @@ func (w *window) addSample(s sample) {
 	}
 }
 
-func (w *window) findBuilder(s sample) *profileBuilder {
+func (w *window) getOrCreateBuilder(s sample) *profileBuilder {
 	key := seriesKey{string(s.target.Bytes(nil)), s.kind}
 	if w.builders[key] == nil {
 		name, valueType := cmp.Or(s.target.Get(profiles.LabelName), s.kind.name), &profile.ValueType{Type: s.kind.sampleType, Unit: s.kind.unit}

@@ -27,7 +27,7 @@ func BenchmarkLine(b *testing.B) {
 	f := s.newFollower("a", c, newProgress("x", position{}))
 	f.target.Store(&targetsOf("a")[0])
 	const block = 1000
-	lines := strings.Repeat(frame(1, stamp(1e18)+strings.Repeat("x", 199)+"\n"), block)
+	lines := strings.Repeat(encodeFrame(1, formatTimestamp(1e18)+strings.Repeat("x", 199)+"\n"), block)
 	b.SetBytes(int64(len(lines)) / block)
 	b.ReportAllocs()
 	n, err := f.readLog(context.Background(), context.Background(), &repeatReader{text: lines, times: b.N/block + 1}, readOptions{})

@@ -17,13 +17,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// stamp formats a timestamp as the daemon does.
-func stamp(at int64) string {
+// formatTimestamp formats a timestamp as the daemon does.
+func formatTimestamp(at int64) string {
 	return time.Unix(0, at).UTC().Format("2006-01-02T15:04:05.000000000Z") + " "
 }
 
-// frame returns text as one frame.
-func frame(stream byte, text string) string {
+// encodeFrame returns text as one frame.
+func encodeFrame(stream byte, text string) string {
 	return string(binary.BigEndian.AppendUint32([]byte{stream, 0, 0, 0}, uint32(len(text)))) + text
 }
 
@@ -62,20 +62,20 @@ func TestResponseIsDecoded(t *testing.T) {
 		}
 	}
 	f(false, "")
-	f(false, frame(1, stamp(7)+"a\n")+frame(2, stamp(7)+"b b\r\n")+frame(1, stamp(8)+"\n"), "0 7 a", "1 7 b b", "0 8 ")
+	f(false, encodeFrame(1, formatTimestamp(7)+"a\n")+encodeFrame(2, formatTimestamp(7)+"b b\r\n")+encodeFrame(1, formatTimestamp(8)+"\n"), "0 7 a", "1 7 b b", "0 8 ")
 	// Fragments of two streams are interleaved.
-	f(false, frame(1, stamp(1)+long)+frame(2, stamp(2)+long)+frame(1, stamp(1)+"1\n")+frame(2, stamp(2)+"2\n"), "0 1 "+long+"1", "1 2 "+long+"2")
+	f(false, encodeFrame(1, formatTimestamp(1)+long)+encodeFrame(2, formatTimestamp(2)+long)+encodeFrame(1, formatTimestamp(1)+"1\n")+encodeFrame(2, formatTimestamp(2)+"2\n"), "0 1 "+long+"1", "1 2 "+long+"2")
 	// Some daemons give each fragment its own timestamp.
-	f(false, frame(1, stamp(1)+long)+frame(1, stamp(2)+"end\n"), "0 1 "+long+"end")
+	f(false, encodeFrame(1, formatTimestamp(1)+long)+encodeFrame(1, formatTimestamp(2)+"end\n"), "0 1 "+long+"end")
 	// A container ended without a newline, and was started again.
-	f(false, frame(1, stamp(1)+"bye")+frame(1, stamp(2)+"hello\n")+frame(1, stamp(3)+"end"), "0 1 bye", "0 2 hello", "0 3 end")
-	f(false, frame(1, stamp(1)+longer+"\n"), "0 1 "+longer)
+	f(false, encodeFrame(1, formatTimestamp(1)+"bye")+encodeFrame(1, formatTimestamp(2)+"hello\n")+encodeFrame(1, formatTimestamp(3)+"end"), "0 1 bye", "0 2 hello", "0 3 end")
+	f(false, encodeFrame(1, formatTimestamp(1)+longer+"\n"), "0 1 "+longer)
 	// Text without a timestamp is skipped.
-	f(false, frame(1, "error: no such file\n")+frame(1, stamp(1)+"a\n"), "0 1 a")
+	f(false, encodeFrame(1, "error: no such file\n")+encodeFrame(1, formatTimestamp(1)+"a\n"), "0 1 a")
 	f(true, "")
-	f(true, stamp(1)+"a b\r\n"+stamp(1)+"\r\n2026-01-02T03:04:05Z c\r\n", "0 1 a b", "0 1 ", "0 1767323045000000000 c")
-	f(true, stamp(1)+long+stamp(1)+long+stamp(1)+"end\r\n"+stamp(2)+long+"\r\n", "0 1 "+long+long+"end", "0 2 "+long)
-	f(true, "no time\r\n"+stamp(1)+"a", "0 1 a")
+	f(true, formatTimestamp(1)+"a b\r\n"+formatTimestamp(1)+"\r\n2026-01-02T03:04:05Z c\r\n", "0 1 a b", "0 1 ", "0 1767323045000000000 c")
+	f(true, formatTimestamp(1)+long+formatTimestamp(1)+long+formatTimestamp(1)+"end\r\n"+formatTimestamp(2)+long+"\r\n", "0 1 "+long+long+"end", "0 2 "+long)
+	f(true, "no time\r\n"+formatTimestamp(1)+"a", "0 1 a")
 }
 
 func TestInvalidResponseReturnsError(t *testing.T) {
@@ -85,10 +85,10 @@ func TestInvalidResponseReturnsError(t *testing.T) {
 			t.Errorf("got %v; want %q", err, want)
 		}
 	}
-	f(frame(3, "the disk is gone\n"), "the disk is gone")
+	f(encodeFrame(3, "the disk is gone\n"), "the disk is gone")
 	f("<html>", "unexpected EOF")
 	f("<html></html>", "not in the format of a log")
-	f(frame(1, stamp(1)+"a\n")[:20], "unexpected EOF")
+	f(encodeFrame(1, formatTimestamp(1)+"a\n")[:20], "unexpected EOF")
 }
 
 func TestLineIsBounded(t *testing.T) {
@@ -110,8 +110,8 @@ func TestLineIsBounded(t *testing.T) {
 // they arrive.
 func FuzzDecode(f *testing.F) {
 	for _, terminal := range []bool{true, false} {
-		f.Add([]byte(frame(1, stamp(1)+"a\n")+frame(2, stamp(2)+"b")), terminal)
-		f.Add([]byte(stamp(1)+"a\r\n\r\n2026-01-02T03:04:05Z b"), terminal)
+		f.Add([]byte(encodeFrame(1, formatTimestamp(1)+"a\n")+encodeFrame(2, formatTimestamp(2)+"b")), terminal)
+		f.Add([]byte(formatTimestamp(1)+"a\r\n\r\n2026-01-02T03:04:05Z b"), terminal)
 	}
 	f.Fuzz(func(t *testing.T, body []byte, terminal bool) {
 		whole, err := decodeAll(bytes.NewReader(body), terminal)
@@ -155,8 +155,8 @@ func FuzzRoundTrip(f *testing.F) {
 				if n == len(list)-1 {
 					end = "\n"
 				}
-				framed.WriteString(frame(1, stamp(at)+p+end))
-				plain.WriteString(stamp(at) + p + strings.Replace(end, "\n", "\r\n", 1))
+				framed.WriteString(encodeFrame(1, formatTimestamp(at)+p+end))
+				plain.WriteString(formatTimestamp(at) + p + strings.Replace(end, "\n", "\r\n", 1))
 			}
 			want = append(want, fmt.Sprint("0 ", at, " ", l[:min(len(l), maxLineBytes)]))
 		}

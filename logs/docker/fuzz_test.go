@@ -23,7 +23,7 @@ type daemonTransport struct {
 
 func (d daemonTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if strings.HasSuffix(req.URL.Path, "/logs") {
-		d.body = []byte(frame(1, stamp(1e18)+"line\n"))
+		d.body = []byte(encodeFrame(1, formatTimestamp(1e18)+"line\n"))
 	}
 	return fuzztest.Response{Status: http.StatusOK, ContentType: d.contentType, Body: d.body}.RoundTrip(req)
 }

@@ -55,7 +55,7 @@ func TestEachEventArrivesOnce(t *testing.T) {
 }
 
 // A list of more than maxHeld events is read in several passes.
-func TestMoreEventsThanFitAreReadInParts(t *testing.T) {
+func TestLargeEventListIsReadInPasses(t *testing.T) {
 	runFixture(t, func(fx *fixture) {
 		for i := range 2345 {
 			fx.emitEvent("shop", fmt.Sprint(i%1000), 1)
