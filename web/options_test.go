@@ -29,7 +29,8 @@ func TestOptionsReportAllErrors(t *testing.T) {
 	pair := "cert_pem = \"x\"\nkey_pem = \"y\"\n"
 	f(``)
 	f("auth {\nbasic {\nusername = \"a\"\npassword = \"b\"\n}\n}")
-	f("auth {\nbasic {\nusername = \"\"\npassword = \"b\"\n}\n}", "not empty")
+	f("auth {\nbasic {\nusername = \"\"\npassword = \"b\"\n}\n}", "username must not be empty")
+	f("auth {\nbasic {\nusername = \"a\"\npassword = \"\"\n}\n}", "password must not be empty")
 	f(tls(pair))
 	f(tls(""), "one of cert_pem and cert_file", "one of key_pem and key_file")
 	f(tls(pair+"cert_file = \"f\"\nkey_file = \"f\""), "cert_pem and cert_file exclude", "key_pem and key_file exclude")
