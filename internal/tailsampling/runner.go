@@ -83,6 +83,7 @@ func (r *runner) Start(ctx context.Context, host component.Host) (err error) {
 	return nil
 }
 
+// startMover starts the goroutine that transfers traces to the nodes that own them.
 func (r *runner) startMover(ctx context.Context) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	group, m := supervise.NewGroup(ctx), &mover{sampler: r.sampler, processor: r.processor, output: r.output}
