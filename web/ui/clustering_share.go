@@ -103,5 +103,5 @@ func (c barChart) Gist() string {
 	if c.Busiest == "" {
 		return "none yet"
 	}
-	return fmt.Sprintf("%s in all, %s a node on average; %s has most, %s", c.Total, c.Mean, c.Busiest, c.Excess)
+	return fmt.Sprintf("%s in total, mean %s; highest: %s (%s)", c.Total, c.Mean, c.Busiest, c.Excess)
 }
