@@ -113,7 +113,7 @@ func discoveryIsShared(t *testing.T, api *kubetest.Server) {
 	k.createPodsOnHosts(sharedPods, sharedPods+6)
 	k.awaitCopies(2, "a", "b", "c", "d")
 	for _, name := range nameNodes(4) {
-		if _, page := k.node(name).get("/targets?q=" + url.QueryEscape("p0007 admin")); !strings.Contains(page, "1 dropped target fits") {
+		if _, page := k.node(name).get("/targets?q=" + url.QueryEscape("p0007 admin")); !strings.Contains(page, "1 dropped target matches") {
 			t.Errorf("%s does not find the dropped target once", name)
 		}
 		if text, code := k.node(name).runFleet("owner", k.instance(7)); code != 0 || !strings.Contains(text, "is scraped by "+k.findPodOwners()["p0007"]) || !strings.Contains(text, k.nameHost(7)) {
