@@ -11,8 +11,11 @@
 // Hold on their Origin. The saved position is that of the oldest held line, so held lines are read
 // again after a restart.
 //
-// Invariant: the caller may reuse the bytes of entries as soon as Append has returned. Invariant:
-// the entries of an Origin or a Stream are appended in order, by one goroutine at a time.
+// Invariant: the caller may reuse the bytes of entries as soon as Append has returned.
+//
+// Invariant: the entries of an Origin or a Stream are appended in order, by one goroutine at a
+// time.
+//
 // Invariant: this package starts no goroutines.
 package logs
 

@@ -99,7 +99,8 @@ func Open(cfg Config) (*Log, error) {
 // after Close, and an error for an oversized Payload.
 func (l *Log) Append(recs ...Record) error { return l.appendRecords(recs, true) }
 
-// AppendToDisk is like Append, but returns ErrDisk instead of buffering records in memory.
+// AppendToDisk is like Append, but returns ErrDisk instead of buffering records in memory. If the
+// write failed partway, some of the rejected records may be delivered after a restart.
 func (l *Log) AppendToDisk(recs ...Record) error { return l.appendRecords(recs, false) }
 
 func (l *Log) appendRecords(recs []Record, mayBuffer bool) error {

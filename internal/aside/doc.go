@@ -7,6 +7,9 @@
 // the number of nodes that stand aside.
 //
 // Invariant: faults are found only by comparison with peers, so a problem that all nodes share is
-// not a fault. Invariant: a healthy node sends one request every five seconds, regardless of the
-// cluster size. Invariant: a node connects only to targets that it lists itself.
+// not a fault.
+//
+// Invariant: a healthy node sends one request every five seconds, regardless of the cluster size.
+//
+// Invariant: a node connects only to targets that it lists itself.
 package aside

@@ -4,7 +4,8 @@
 // Limitations: a secret is found verbatim, in the usual escapes and in base64, but not in other
 // encodings. Only long tokens are also found when truncated. A secret shorter than minLength bytes
 // is not masked, nor is a plain word that the pages use anyway, since the masks would reveal it.
-// Such arguments are still hidden based on their types and names.
+// The same holds for a part of the node's name. Such arguments are still hidden based on their
+// types and names.
 package redact
 
 import (

@@ -18,10 +18,14 @@
 // costs a few system calls, works on any file system, and needs none of the scarce inotify watches.
 //
 // Invariant: the entries of a source are returned in sequence order, even across files: see
-// fileMerger.refresh. Invariant: an entry that journald copies from /run to /var is returned once:
-// see flush.go. Invariant: reading terminates with bounded memory for any file content: each offset
-// followed is greater than the previous one, and fields are truncated at maxField. Invariant:
-// journal files are only read.
+// fileMerger.refresh.
+//
+// Invariant: an entry that journald copies from /run to /var is returned once: see flush.go.
+//
+// Invariant: reading terminates with bounded memory for any file content: each offset followed is
+// greater than the previous one, and fields are truncated at maxField.
+//
+// Invariant: journal files are only read.
 //
 // Matches are checked against each entry; the index of a file is not used.
 package journal

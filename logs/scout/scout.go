@@ -14,9 +14,12 @@
 //	… no such user, key = AbC0123456789 for 10.0.0.7 …
 //	                └────── span ─────┘
 //
-// Invariant: package regexp finds the same matches in the spans as in the whole text. Invariant:
-// the time is linear in the length of the text. Invariant: memory is bounded by maxStates and
-// maxPaths. For a larger expression the span is the whole text.
+// Invariant: package regexp finds the same matches in the spans as in the whole text.
+//
+// Invariant: the time is linear in the length of the text.
+//
+// Invariant: memory is bounded by maxStates and maxPaths. For a larger expression the span is the
+// whole text.
 package scout
 
 import (
