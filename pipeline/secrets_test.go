@@ -48,3 +48,16 @@ func TestReloadRestoresSecretsAfterRejectedLoads(t *testing.T) {
 		t.Errorf("the token is shown as %q", got)
 	}
 }
+
+func TestNewExemptsTheNodeNameFromMasking(t *testing.T) {
+	type arguments struct {
+		Headers map[string]string `alloy:"headers,attr"`
+	}
+	cfg := Config{Secrets: redact.NewSet()}
+	cfg.Env.Self = "node-1"
+	New(cfg)
+	cfg.Secrets.Add("a", arguments{map[string]string{"X-Node": "node-1", "X-Key": "key-7f3a"}})
+	if got, want := string(cfg.Secrets.Mask([]byte("node-1 key-7f3a"))), "node-1 (redacted)"; got != want {
+		t.Errorf("got %q; want %q", got, want)
+	}
+}

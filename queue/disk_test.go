@@ -444,3 +444,23 @@ func TestRecordsAfterAPartialWriteAreDelivered(t *testing.T) {
 		}
 	}
 }
+
+// The receiver is down throughout, so no record is acknowledged before the last start.
+func TestAcceptedRecordsSurviveRepeatedPartialWritesAndKills(t *testing.T) {
+	disk, want := vfs.NewMem(), []int(nil)
+	for first := 10; first < 40; first += 10 {
+		l := openQueue(t, smallConfig(disk))
+		l.appendRange(first, first+1)
+		disk.Intercept(failWhile(newToggle(true), vfs.Short{N: 130, Err: syscall.ENOSPC}, isSegmentWrite))
+		if err := l.AppendToDisk(makeRecords(1, 2)...); !errors.Is(err, ErrDisk) {
+			t.Fatalf("got %v; want ErrDisk", err)
+		}
+		disk.Intercept(nil)
+		l.appendRange(first+1, first+3)
+		disk, want = disk.Crash(), append(want, first, first+1, first+2)
+	}
+	got, _ := openQueue(t, smallConfig(disk)).drain()
+	if got = slices.DeleteFunc(got, func(n int) bool { return n < 10 }); !slices.Equal(got, want) {
+		t.Errorf("got %v; want %v", got, want)
+	}
+}
