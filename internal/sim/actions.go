@@ -61,7 +61,7 @@ func (n *Node) mergeEntries(from *Node, entries ...roster.Entry) {
 		entries = slices.Clone(entries)
 		for i := range entries {
 			entries[i].Loans, entries[i].Features, entries[i].Aside = roster.Loans{}, 0, roster.NoFault
-			entries[i].Host, entries[i].Sharing = 0, owner.Period{}
+			entries[i].Host, entries[i].Sharing, entries[i].IsUnconfirmed = 0, owner.Period{}, false
 		}
 	}
 	n.roster.Learn(n.clock(), entries...)

@@ -121,21 +121,64 @@ func TestSlotsAreLostWithoutStandingAside(t *testing.T) {
 }
 
 // Only the first two flaps cost slots; later ones and the return do not.
+// checkFlapping disconnects one node five times. It must step aside once, after the second time,
+// and the later interruptions must not affect any slot.
+func (w *World) checkFlapping(rnd *rand.Rand) string {
+	faulty, from := nodeName(rnd.IntN(len(w.nodes))), time.Duration(0)
+	for flap := range 5 {
+		if flap == 2 {
+			from = w.Now()
+		}
+		w.Disconnect(time.Duration(5+rnd.IntN(10))*time.Second, faulty)
+		w.Run(time.Duration(22+rnd.IntN(15)) * time.Second)
+	}
+	if !slices.Equal(w.ListAside(), []string{faulty}) || w.countSteps() != 1 {
+		return fmt.Sprintf("%s flaps; %v stand aside after %d steps", faulty, w.ListAside(), w.countSteps())
+	}
+	return w.checkRecovery(from, 70*time.Second)
+}
+
 func TestAFlappingNodeStandsAside(t *testing.T) {
 	forEachSeed(t, 20, func(seed uint64) string {
 		w, rnd := newWatchedWorld(seed, nil)
-		faulty, from := nodeName(rnd.IntN(len(w.nodes))), time.Duration(0)
-		for flap := range 5 {
-			if flap == 2 {
-				from = w.Now()
-			}
-			w.Disconnect(time.Duration(5+rnd.IntN(10))*time.Second, faulty)
-			w.Run(time.Duration(22+rnd.IntN(15)) * time.Second)
+		return w.checkFlapping(rnd)
+	}, 184)
+}
+
+// The node learns one by one that its peers are alive, so it briefly sees fewer than the quorum.
+func TestAFlappingNodeStaysAsideWithAQuorum(t *testing.T) {
+	playSeeds(t, budget{seeds: 10, divisor: 4}, func(seed uint64) string {
+		w, rnd := newWatchedWorld(seed, func(c *Config, nodes int) { c.Quorum.Size = nodes - 1 })
+		return w.checkFlapping(rnd)
+	})
+}
+
+// The node reports the deaths of its peers to nodes that have no lifeline to them.
+func TestAFlappingNodeOfALargeClusterDoublesNoSlot(t *testing.T) {
+	playSeeds(t, budget{seeds: 2, divisor: 40}, func(seed uint64) string {
+		rnd, c := rand.New(rand.NewPCG(seed, 30)), healthyConfig(seed)
+		c.StandAside, c.FetchKeys, c.Keys = true, true, 200
+		w := New(c)
+		w.StartSettled(20 + rnd.IntN(20))
+		w.Run(10 * time.Second)
+		return w.checkFlapping(rnd)
+	})
+}
+
+// No death has a witness while the whole network is down, and only some nodes notice the real one.
+func TestACrashDuringANetworkOutageIsDetectedAfterwards(t *testing.T) {
+	playSeeds(t, budget{seeds: 2, divisor: 40}, func(seed uint64) string {
+		rnd, c := rand.New(rand.NewPCG(seed, 30)), healthyConfig(seed)
+		w := New(c)
+		w.StartSettled(20 + rnd.IntN(20))
+		w.Run(10 * time.Second)
+		w.nodes[rnd.IntN(len(w.nodes))].Vanish()
+		w.Disconnect(time.Duration(5+rnd.IntN(10))*time.Second, w.listHosts()...)
+		w.Run(15 * time.Second)
+		if failure := w.checkAgreement(); failure != "" {
+			return failure
 		}
-		if !slices.Equal(w.ListAside(), []string{faulty}) || w.countSteps() != 1 {
-			return fmt.Sprintf("%s flaps; %v stand aside after %d steps", faulty, w.ListAside(), w.countSteps())
-		}
-		return w.checkRecovery(from, 70*time.Second)
+		return w.checkRecovery(w.Now(), 20*time.Second)
 	})
 }
 

@@ -109,7 +109,9 @@ func (lc *lifecycle) returnIfNeeded(now time.Time) {
 	if lc.table.self.Aside == NoFault {
 		return
 	}
-	isIsolated := len(lc.table.peers.listAlive(now)) == 0 && now.Sub(lc.contact.isolatedAt) < isolationTimeout
+	// An isolated node finds its peers dead one by one, and later learns one by one that they are alive.
+	isUnconfirmed := func(p *peerState) bool { return p.IsUnconfirmed }
+	isIsolated := now.Sub(lc.contact.isolatedAt) < isolationTimeout && slices.ContainsFunc(lc.table.peers, isUnconfirmed)
 	if lc.table.self.Aside == Flapping && isIsolated {
 		return
 	}

@@ -87,3 +87,41 @@ func TestWitnessesAreRecentlyHeardPeersOrAVaryingSample(t *testing.T) {
 		t.Errorf("asked %v; want n050 about all 10 suspects, and mostly different peers beside it", asked)
 	}
 }
+
+// newDeathReport returns the entry of a serving node that was found dead.
+func newDeathReport(name string, seconds float64, isUnconfirmed bool) Entry {
+	e := newServingEntry(name)
+	e.Down, e.DownAt, e.IsUnconfirmed = true, at(seconds), isUnconfirmed
+	return e
+}
+
+func TestUnconfirmedDeathIsVerified(t *testing.T) {
+	r := newTestRoster("a", "b")
+	f := func(seconds float64, want string) {
+		t.Helper()
+		r.Learn(at(seconds), newDeathReport("a", 1, true))
+		if got := r.drainActions(); got != want || r.Named("a")[0].Down {
+			t.Errorf("at %g s: got %q and %+v, want %q and a live peer", seconds, got, r.Named("a"), want)
+		}
+	}
+	f(10, "tell a")
+	f(12, "tell a")
+	r.Heard(at(12.5), "a", idOf("a"))
+	f(13, "tell a")
+	f(16, "tell a, ask b")
+	r.Answered(at(16.1), "a", idOf("a"), false)
+	if e := r.Named("a")[0]; !e.Down || e.IsUnconfirmed || !e.DownAt.Equal(at(1)) {
+		t.Errorf("got %+v, want a confirmed death at the reported time", e)
+	}
+}
+
+func TestConfirmationAndTimeOfDeathMergeInAnyOrder(t *testing.T) {
+	confirmed, later := newDeathReport("a", 1, false), newDeathReport("a", 2, true)
+	for _, reports := range [][]Entry{{confirmed, later}, {later, confirmed}} {
+		r := newTestRoster()
+		r.Learn(at(5), reports...)
+		if e := r.Named("a")[0]; e.IsUnconfirmed || !e.DownAt.Equal(at(2)) {
+			t.Errorf("%+v are merged to %+v", reports, e)
+		}
+	}
+}

@@ -61,6 +61,19 @@ func (d *detector) suspectPeer(now time.Time, name string, instance Instance) {
 	d.checkSuspect(now, p)
 }
 
+// verifyDeath forwards a doubtful report of a peer's death to that peer, so that it can refute it.
+// The peer becomes suspect if the report is repeated after Config.Silence without a proof of life.
+func (d *detector) verifyDeath(now time.Time, p *peerState, report Entry) {
+	d.outbox.sendEntries(p, []Entry{report})
+	switch {
+	case p.suspicion.reportedAt.IsZero():
+		p.suspicion.reportedAt = now
+	case now.Sub(p.suspicion.reportedAt) > d.cfg.Silence:
+		p.lastClock = maxTime(p.lastClock, report.DownAt.Add(storeLag))
+		d.suspectPeer(now, p.Name, p.Instance)
+	}
+}
+
 // recordProbe implements [Roster.Answered].
 func (d *detector) recordProbe(now time.Time, name string, instance Instance, reachable bool) {
 	p := d.table.peers.findPeer(name, instance)
@@ -108,7 +121,7 @@ func (d *detector) checkSuspect(now time.Time, p *peerState) {
 	}
 	witnesses := d.selectWitnesses(now, p)
 	if len(witnesses) == 0 {
-		d.contact.isolatedAt = now
+		d.contact.isolatedAt, p.IsUnconfirmed = now, true
 		d.deaths.markDown(now, p)
 		return
 	}

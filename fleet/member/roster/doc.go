@@ -39,7 +39,8 @@
 // A crash is not announced. Each key of the dead node has one new owner, which starts as soon as it
 // learns of the death. A node becomes suspect when its lifeline is silent, when its lifeline breaks
 // and redialling is refused, or when the gossip declares it dead. It is marked down once another
-// peer, if there is one, cannot reach it either.
+// peer, if there is one, cannot reach it either. A death without such a witness is unconfirmed.
+// Other nodes verify it instead of accepting it, because a node that is cut off finds all peers dead.
 //
 // Invariant: the owner of a past slot changes only for the keys of an incarnation that was found
 // dead, or when partitions of the cluster merge.

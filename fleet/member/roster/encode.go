@@ -14,16 +14,16 @@ import (
 // Messages between nodes use the protobuf wire format, so that a node skips unknown fields and a
 // newer version may add some:
 //
-//	Entry  = 1 name, 2 addr, 3 instance (fixed64), 4 seq, 5 from, 6 until,
-//	         7 down, 8 down at, 9 version, 10 zone, 11 config (fixed64),
-//	         12 former …: from, duration, 13 loans …, 14 loans' seq, 15 features,
-//	         16 fault, 17 host (fixed64), 18 loans with a zone …, 19 sharing from,
-//	         20 sharing until
-//	Loan   = 1 at (fixed64), 2 from, 3 until, 4 since, if that is not from, 5 zone
-//	Pulse  = 1 instance (fixed64), 2 clock, 3 digest (fixed64), 4 checksum (fixed64)
-//	Letter = 1 kind, 2 sender, 3 sender's instance (fixed64), 4 entries …,
-//	         5 suspect, 6 suspect's instance (fixed64), 7 reachable,
-//	         8 clock, 9 digest (fixed64), 10 component, 11 note
+//	Entry   = 1 name, 2 addr, 3 instance (fixed64), 4 seq, 5 from, 6 until,
+//	          7 down, 8 down at, 9 version, 10 zone, 11 config (fixed64),
+//	          12 former …: from, duration, 13 loans …, 14 loans' seq, 15 features,
+//	          16 fault, 17 host (fixed64), 18 loans with a zone …, 19 sharing from,
+//	          20 sharing until, 21 unconfirmed
+//	Loan    = 1 at (fixed64), 2 from, 3 until, 4 since, if that is not from, 5 zone
+//	Pulse   = 1 instance (fixed64), 2 clock, 3 digest (fixed64), 4 checksum (fixed64)
+//	Message = 1 kind, 2 sender, 3 sender's instance (fixed64), 4 entries …,
+//	          5 suspect, 6 suspect's instance (fixed64), 7 reachable,
+//	          8 clock, 9 digest (fixed64), 10 component, 11 note
 //
 // Times are Unix milliseconds as varints. Metadata and pulses travel inside messages that other
 // software uses too, so they begin with magic.
@@ -92,7 +92,8 @@ func appendEntry(b []byte, e Entry) []byte {
 	b = appendNumber(b, 16, uint64(e.Aside))
 	b = appendFixed(b, 17, uint64(e.Host))
 	b = appendTime(b, 19, e.Sharing.From)
-	return appendTime(b, 20, e.Sharing.Until)
+	b = appendTime(b, 20, e.Sharing.Until)
+	return appendFlag(b, 21, e.IsUnconfirmed)
 }
 
 func appendLoan(b []byte, l Loan) []byte {
@@ -178,6 +179,8 @@ func decodeEntry(b []byte) (Entry, error) {
 			e.Sharing.From = v.time()
 		case 20:
 			e.Sharing.Until = v.time()
+		case 21:
+			e.IsUnconfirmed = v.number != 0
 		}
 	})
 	if e.Loans.Seq = min(e.Loans.Seq, e.Seq); e.Loans.Seq == 0 {
@@ -243,63 +246,63 @@ func (m *Message) Pulse() Pulse {
 	return Pulse{Instance: m.Instance, Clock: m.Clock, Digest: m.Digest}
 }
 
-// EncodeMessage returns l in the wire format.
-func EncodeMessage(l Message) []byte {
-	b := appendNumber(nil, 1, uint64(l.Kind))
-	b = appendText(b, 2, l.Sender)
-	b = appendFixed(b, 3, uint64(l.Instance))
-	for _, e := range l.Entries {
+// EncodeMessage returns m in the wire format.
+func EncodeMessage(m Message) []byte {
+	b := appendNumber(nil, 1, uint64(m.Kind))
+	b = appendText(b, 2, m.Sender)
+	b = appendFixed(b, 3, uint64(m.Instance))
+	for _, e := range m.Entries {
 		b = protowire.AppendTag(b, 4, protowire.BytesType)
 		b = protowire.AppendBytes(b, appendEntry(nil, e))
 	}
-	b = appendText(b, 5, l.Suspect)
-	b = appendFixed(b, 6, uint64(l.SuspectInstance))
-	b = appendFlag(b, 7, l.Reachable)
-	b = appendTime(b, 8, l.Clock)
-	b = appendFixed(b, 9, l.Digest)
-	if l.Kind == Note || l.Kind == Has {
-		b = protowire.AppendString(protowire.AppendTag(b, 10, protowire.BytesType), l.Component)
-		b = protowire.AppendBytes(protowire.AppendTag(b, 11, protowire.BytesType), l.Note)
+	b = appendText(b, 5, m.Suspect)
+	b = appendFixed(b, 6, uint64(m.SuspectInstance))
+	b = appendFlag(b, 7, m.Reachable)
+	b = appendTime(b, 8, m.Clock)
+	b = appendFixed(b, 9, m.Digest)
+	if m.Kind == Note || m.Kind == Has {
+		b = protowire.AppendString(protowire.AppendTag(b, 10, protowire.BytesType), m.Component)
+		b = protowire.AppendBytes(protowire.AppendTag(b, 11, protowire.BytesType), m.Note)
 	}
 	return b
 }
 
 // DecodeMessage is the inverse of EncodeMessage.
 func DecodeMessage(b []byte) (Message, error) {
-	var l Message
+	var m Message
 	var nestedErr error
 	err := eachField(b, func(n protowire.Number, v fieldValue) {
 		switch n {
 		case 1:
-			l.Kind = ActionKind(v.number)
+			m.Kind = ActionKind(v.number)
 		case 2:
-			l.Sender = v.text()
+			m.Sender = v.text()
 		case 3:
-			l.Instance = Instance(v.number)
+			m.Instance = Instance(v.number)
 		case 4:
 			e, err := decodeEntry(v.bytes)
 			if err == nil && e.Name == "" {
 				err = errors.New("entry has no name")
 			}
 			nestedErr = errors.Join(nestedErr, err)
-			l.Entries = append(l.Entries, e)
+			m.Entries = append(m.Entries, e)
 		case 5:
-			l.Suspect = v.text()
+			m.Suspect = v.text()
 		case 6:
-			l.SuspectInstance = Instance(v.number)
+			m.SuspectInstance = Instance(v.number)
 		case 7:
-			l.Reachable = v.number != 0
+			m.Reachable = v.number != 0
 		case 8:
-			l.Clock = v.time()
+			m.Clock = v.time()
 		case 9:
-			l.Digest = v.number
+			m.Digest = v.number
 		case 10:
-			l.Component = string(v.bytes)
+			m.Component = string(v.bytes)
 		case 11:
-			l.Note = v.bytes
+			m.Note = v.bytes
 		}
 	})
-	return l, errors.Join(err, nestedErr)
+	return m, errors.Join(err, nestedErr)
 }
 
 // A fieldValue is the value of one protobuf field: a number or bytes.

@@ -12,7 +12,7 @@ import (
 
 var someEntry = Entry{
 	Name: "node-1", Addr: "10.0.0.1:12345", Instance: NewInstance(time.UnixMilli(1790000000123), 7), Seq: 3,
-	From: time.UnixMilli(1790000005000), Until: time.UnixMilli(1790000095000), Down: true,
+	From: time.UnixMilli(1790000005000), Until: time.UnixMilli(1790000095000), Down: true, IsUnconfirmed: true,
 	DownAt: time.UnixMilli(1790000090000), Version: "v1.2.3", Zone: "eu-1a", Config: 0xFEED,
 	Former: [maxFormer]Window{
 		{time.UnixMilli(1790000000000), time.UnixMilli(1790000002500)},
@@ -47,7 +47,7 @@ func TestEncodingRoundTrips(t *testing.T) {
 	}
 	l := Message{Kind: Ask, Sender: "a", Instance: 3, Entries: []Entry{someEntry, {Name: "b", Instance: 1}}, Suspect: "c", SuspectInstance: 4, Reachable: true}
 	if got, err := DecodeMessage(EncodeMessage(l)); err != nil || !cmp.Equal(got, l) {
-		t.Errorf("letter: %v, %s", err, cmp.Diff(l, got))
+		t.Errorf("message: %v, %s", err, cmp.Diff(l, got))
 	}
 }
 

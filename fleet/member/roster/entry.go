@@ -39,6 +39,10 @@ type Entry struct {
 	Down     bool      // found dead
 	DownAt   time.Time // the last proof of life that the reporting node had, less storeLag
 
+	// IsUnconfirmed is set if the node that found it dead could reach no witness, and may have been
+	// cut off itself. Older builds pass entries on without it.
+	IsUnconfirmed bool
+
 	// Former holds the windows that have ended or were cancelled, the latest first: the node was
 	// fenced, or moved its From. They let all nodes agree on the owner of a past slot.
 	Former [maxFormer]Window
@@ -95,7 +99,7 @@ func (e *Entry) mergeExtensions(b *Entry) bool {
 	return isChanged
 }
 
-// supersedes reports whether a is newer than b, of the same instance.
+// supersedes reports whether e is newer than b, of the same instance.
 func (e *Entry) supersedes(b *Entry) bool {
 	if e.Seq != b.Seq {
 		return e.Seq > b.Seq

@@ -57,15 +57,18 @@ func (r *Roster) mergeEntry(now time.Time, e Entry) bool {
 		p.Aside = max(p.Aside, e.Aside)
 		e.Aside = p.Aside
 	}
+	if e.Seq == p.Seq && e.Down && p.Down { // one confirmation is enough
+		p.IsUnconfirmed = p.IsUnconfirmed && e.IsUnconfirmed
+		e.IsUnconfirmed = p.IsUnconfirmed
+	}
 	if e.mergeExtensions(&p.Entry); isExtended {
 		r.table.changes++
 	}
 	switch {
 	case !e.supersedes(&p.Entry):
 		return isExtended
-	case e.Down && !p.Down && r.watch.hasIntactLifeline(p, now):
-		// The peer is reachable from here. Forward the report, so that the peer refutes it.
-		r.outbox.queueAction(Action{Do: Send, Peer: p.Name, Addr: p.Addr, Entries: []Entry{e}})
+	case e.Down && !p.Down && (e.IsUnconfirmed || r.watch.hasIntactLifeline(p, now)):
+		r.detector.verifyDeath(now, p, e)
 		return isExtended
 	case e.Down && !p.Down:
 		r.deaths.recordDeath(now, p, e.DownAt.Add(storeLag))

@@ -39,6 +39,8 @@ type suspicion struct {
 	witnesses int       // in this round
 	failures  int       // witnesses in this round that did not reach the peer
 	isRetry   bool      // the previous round failed after a long series of successes
+
+	reportedAt time.Time // when the first doubtful report of its death arrived; zero: never
 }
 
 // markSeen records a proof of life, which ends any suspicion.
