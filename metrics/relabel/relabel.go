@@ -64,8 +64,11 @@ type Rules struct {
 	next      telemetry.Sink
 	epoch     telemetry.Epoch
 	revisions revisionState
-	owners    map[telemetry.SinkID]*handleOwner // the sinks that issued the held handles
 	held      int
+
+	// owners has the sinks that returned the held handles, the oldest first. An ID has several after
+	// a reload has inserted or removed a sink that passes handles on, as Rules does.
+	owners map[telemetry.SinkID][]handleOwner
 }
 
 // A handleOwner is a sink that has issued handles, with the number of holds on them.
@@ -77,7 +80,7 @@ type handleOwner struct {
 // New returns the sink that cfg describes.
 func New(cfg Config) *Rules {
 	r := &Rules{
-		owners: map[telemetry.SinkID]*handleOwner{}, epoch: telemetry.NextEpoch(),
+		owners: map[telemetry.SinkID][]handleOwner{}, epoch: telemetry.NextEpoch(),
 		flow: cfg.Flow, display: liveDisplay{feed: cfg.Live},
 	}
 	r.builders.New = func() any { return labels.NewBuilder(labels.EmptyLabels()) }
@@ -170,12 +173,12 @@ func (r *Rules) dropSeries(before telemetry.Labels) telemetry.Handle {
 func (r *Rules) addHold(h telemetry.Handle, sink telemetry.Sink) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	o := r.owners[h.Sink()]
-	if o == nil {
-		o = &handleOwner{sink: sink}
-		r.owners[h.Sink()] = o
+	owners := r.owners[h.Sink()]
+	if len(owners) == 0 || owners[len(owners)-1].sink != sink {
+		owners = append(owners, handleOwner{sink: sink})
+		r.owners[h.Sink()] = owners
 	}
-	o.holds++
+	owners[len(owners)-1].holds++
 	r.held++
 }
 
@@ -230,15 +233,13 @@ func (r *Rules) invalidateHandles() {
 	r.epoch = telemetry.NextEpoch()
 }
 
-// previousSinksLocked returns the previous next sinks whose handles are still held. Each receives
-// the whole batch and skips unknown handles. The caller must hold mu.
+// previousSinksLocked returns the previous next sinks whose handles are still held and do not reach
+// them through next. Each receives the whole batch and skips unknown handles. The caller must hold mu.
 func (r *Rules) previousSinksLocked(next telemetry.Sink) (list []telemetry.Sink) {
-	if len(r.owners) < 2 {
-		return nil
-	}
-	for _, o := range r.owners {
-		if o.sink != next && !slices.Contains(list, o.sink) {
-			list = append(list, o.sink)
+	isNext := func(o handleOwner) bool { return o.sink == next }
+	for _, owners := range r.owners {
+		if sink := owners[0].sink; !slices.ContainsFunc(owners, isNext) && !slices.Contains(list, sink) {
+			list = append(list, sink)
 		}
 	}
 	return list
@@ -289,14 +290,19 @@ func (r *Rules) removeHolds(handles []telemetry.Handle) map[telemetry.Sink][]tel
 	defer r.mu.Unlock()
 	bySink := map[telemetry.Sink][]telemetry.Handle{}
 	for _, h := range handles {
-		o := r.owners[h.Sink()]
-		if h == telemetry.Dropped || o == nil {
+		owners := r.owners[h.Sink()]
+		if h == telemetry.Dropped || len(owners) == 0 {
 			continue
 		}
+		o := &owners[0]
 		bySink[o.sink] = append(bySink[o.sink], h)
 		r.held--
-		if o.holds--; o.holds == 0 {
+		switch o.holds--; {
+		case o.holds > 0:
+		case len(owners) == 1:
 			delete(r.owners, h.Sink())
+		default:
+			r.owners[h.Sink()] = slices.Delete(owners, 0, 1)
 		}
 		r.metrics.deletes.Inc()
 	}

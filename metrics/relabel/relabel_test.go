@@ -154,6 +154,39 @@ func TestOldHandlesGoToTheirSink(t *testing.T) {
 	}
 }
 
+// A reload that empties forward_to leaves only handles of the previous sink.
+func TestOldHandlesGoToTheirSinkWithoutNewOnes(t *testing.T) {
+	old := sinktest.NewRecorder()
+	r := relabel.New(relabel.Config{Next: old})
+	h := r.Resolve(labels.FromStrings("a", "1"), nil)
+	r.Update(relabel.Config{})
+	err := r.Append(&telemetry.Batch{Epoch: r.Epoch(), Samples: []telemetry.Sample{{Handle: h, T: 1}}})
+	if err != nil || len(old.Points()) != 1 {
+		t.Errorf("got %v and the samples %v; want one sample", err, old.Points())
+	}
+}
+
+// Handles have the same ID with and without the rules in the middle.
+func TestInsertedAndRemovedRulesDoubleNoSampleAndLeakNoHold(t *testing.T) {
+	last := sinktest.NewRecorder()
+	middle := relabel.New(relabel.Config{Next: last})
+	r := relabel.New(relabel.Config{})
+	var held []telemetry.Handle
+	for i, next := range []telemetry.Sink{middle, last, middle, last} {
+		r.Update(relabel.Config{Next: next})
+		h := r.Resolve(labels.FromStrings("a", "1"), nil)
+		err := r.Append(&telemetry.Batch{Epoch: r.Epoch(), Samples: []telemetry.Sample{{Handle: h, T: int64(i)}}})
+		if err != nil || len(last.Points()) != i+1 {
+			t.Fatalf("after %d batches: got %v and the samples %v", i+1, err, last.Points())
+		}
+		r.Release(held)
+		held = []telemetry.Handle{h}
+	}
+	if r.Release(held); len(last.Held()) != 0 {
+		t.Errorf("%v are still held", last.Held())
+	}
+}
+
 func TestWithoutNextSinkEverythingIsDropped(t *testing.T) {
 	r := relabel.New(relabel.Config{})
 	if h := r.Resolve(labels.FromStrings("a", "1"), nil); h != telemetry.Dropped {
