@@ -1,7 +1,8 @@
 package statsd
 
 import (
-	"errors"
+	"cmp"
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -40,7 +41,10 @@ var seriesBytes = map[metrics.MetricType]int{
 	metrics.CounterMetricType: 2 << 10, metrics.GaugeMetricType: 2 << 10, metrics.HistogramMetricType: 4 << 10, metrics.SummaryMetricType: 80 << 10,
 }
 
-var errReservedLabel = errors.New("the label is reserved for this type of metric")
+// reservedLabels has the label that a type of metric adds to its series.
+var reservedLabels = map[metrics.MetricType]string{
+	metrics.HistogramMetricType: model.BucketLabel, metrics.SummaryMetricType: model.QuantileLabel,
+}
 
 // A guardedRegistry rejects new series that do not fit into the memory budget or would make the
 // metrics library panic.
@@ -49,6 +53,7 @@ type guardedRegistry struct {
 	memory              *memory.Account
 	served              memory.Reservation // for gathering and scraping the series
 	series, servedBytes int                // the series and bytes that served covers
+	rejection           error              // of a series of the current line
 }
 
 // servedBytes is the memory that gathering and scraping a series takes, without its text.
@@ -75,6 +80,9 @@ func (r *guardedRegistry) admitSeries(name string, labels prometheus.Labels, kin
 	}
 	bytes := seriesBytes[kind] + 2*len(name)
 	for label, value := range labels {
+		if reserved, ok := reservedLabels[kind]; ok && label == reserved {
+			return fmt.Errorf("rename the tag %s, which is reserved for timers", label)
+		}
 		bytes += 200 + 2*len(label) + 2*len(value)
 	}
 	served := servedBytes + 2*(bytes-seriesBytes[kind])
@@ -87,34 +95,38 @@ func (r *guardedRegistry) admitSeries(name string, labels prometheus.Labels, kin
 
 func (r *guardedRegistry) GetCounter(name string, labels prometheus.Labels, help string, m *mapper.MetricMapping, count *prometheus.GaugeVec) (prometheus.Counter, error) {
 	if err := r.admitSeries(name, labels, metrics.CounterMetricType); err != nil {
-		return nil, err
+		return nil, r.recordRejection(err)
 	}
-	return r.Registry.GetCounter(name, labels, help, m, count)
+	series, err := r.Registry.GetCounter(name, labels, help, m, count)
+	return series, r.recordRejection(err)
 }
 
 func (r *guardedRegistry) GetGauge(name string, labels prometheus.Labels, help string, m *mapper.MetricMapping, count *prometheus.GaugeVec) (prometheus.Gauge, error) {
 	if err := r.admitSeries(name, labels, metrics.GaugeMetricType); err != nil {
-		return nil, err
+		return nil, r.recordRejection(err)
 	}
-	return r.Registry.GetGauge(name, labels, help, m, count)
+	series, err := r.Registry.GetGauge(name, labels, help, m, count)
+	return series, r.recordRejection(err)
 }
 
 func (r *guardedRegistry) GetHistogram(name string, labels prometheus.Labels, help string, m *mapper.MetricMapping, count *prometheus.GaugeVec) (prometheus.Observer, error) {
-	if _, has := labels[model.BucketLabel]; has {
-		return nil, errReservedLabel
-	}
 	if err := r.admitSeries(name, labels, metrics.HistogramMetricType); err != nil {
-		return nil, err
+		return nil, r.recordRejection(err)
 	}
-	return r.Registry.GetHistogram(name, labels, help, m, count)
+	series, err := r.Registry.GetHistogram(name, labels, help, m, count)
+	return series, r.recordRejection(err)
 }
 
 func (r *guardedRegistry) GetSummary(name string, labels prometheus.Labels, help string, m *mapper.MetricMapping, count *prometheus.GaugeVec) (prometheus.Observer, error) {
-	if _, has := labels[model.QuantileLabel]; has {
-		return nil, errReservedLabel
-	}
 	if err := r.admitSeries(name, labels, metrics.SummaryMetricType); err != nil {
-		return nil, err
+		return nil, r.recordRejection(err)
 	}
-	return r.Registry.GetSummary(name, labels, help, m, count)
+	series, err := r.Registry.GetSummary(name, labels, help, m, count)
+	return series, r.recordRejection(err)
+}
+
+// recordRejection returns err, and stores it unless it is nil. The exporter only logs such errors.
+func (r *guardedRegistry) recordRejection(err error) error {
+	r.rejection = cmp.Or(err, r.rejection)
+	return err
 }

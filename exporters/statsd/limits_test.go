@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/internal/memory/memorytest"
 )
@@ -94,4 +95,21 @@ func FuzzPacket(f *testing.F) {
 			t.Errorf("the next line is not counted: %s", got)
 		}
 	})
+}
+
+func TestLinesOfRejectedSeriesCountAsFailed(t *testing.T) {
+	f := func(packet string, forwarded, failed int64) {
+		t.Helper()
+		r := newTestReceiver(t, nil)
+		r.Ledger = accounting.NewLedger()
+		r.handlePacket(packet)
+		if got := r.Ledger.CountAdded(accounting.Lines); got.Out != forwarded || got.Failed != failed {
+			t.Errorf("%q: got %+v, want %d forwarded and %d failed", packet, got, forwarded, failed)
+		}
+	}
+	f("a:1|c\nb:1|g\nc:1|ms", 3, 0)
+	f("a:1|c\na:1|g\na:1|c", 2, 1)
+	f("a:1|g\na:1|c\na:1|ms", 1, 2)
+	f("a:1|ms|#quantile:1\nb:1|c|#quantile:1", 1, 1)
+	f("nonsense", 0, 1)
 }

@@ -15,6 +15,7 @@ package statsd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -223,32 +224,40 @@ func (r *Receiver) handleLine(text string) {
 	if r.relay != nil {
 		r.relay.addLine(text)
 	}
-	var list event.Events
-	defer func() { r.countLine(text, len(list) > 0) }()
+	if err := r.applyLineLocked(text); err != nil {
+		r.Ledger.AddFailed(accounting.Lines, 1, accounting.Failure{Error: err.Error(), Content: text})
+		return
+	}
+	r.Ledger.Add(accounting.Entry{Unit: accounting.Lines, Counts: accounting.Counts{Out: 1, Merged: 1}})
+}
+
+var errInvalidLine = errors.New("the line is not valid StatsD")
+
+// applyLineLocked updates the metrics with a line. It returns an error if the line is invalid or
+// one of its series is rejected. The caller must hold mu.
+func (r *Receiver) applyLineLocked(text string) (err error) {
 	if hasTooManyEvents(text) {
 		r.stats.sampleErrors.WithLabelValues("invalid_sample_factor").Inc()
-		return
+		return errInvalidLine
 	}
 	defer func() {
 		if panicValue := recover(); panicValue != nil { // the parser panics for a name like a]b[
 			r.stats.sampleErrors.WithLabelValues("malformed_line").Inc()
 			r.log.Debug("line rejected", "line", text, "panic", panicValue)
+			err = errInvalidLine
 		}
 	}()
-	list = r.parser.LineToEvents(text, *r.stats.sampleErrors, r.stats.samples, r.stats.tagErrors, r.stats.tags, r.log)
+	list := r.parser.LineToEvents(text, *r.stats.sampleErrors, r.stats.samples, r.stats.tagErrors, r.stats.tags, r.log)
 	events := make(chan event.Events, 1)
 	events <- list
 	close(events)
+	r.registry.rejection = nil
 	r.exporter.Listen(events) // returns when the events are applied
 	r.stats.flushes.Inc()
-}
-
-func (r *Receiver) countLine(text string, isValid bool) {
-	if isValid {
-		r.Ledger.Add(accounting.Entry{Unit: accounting.Lines, Counts: accounting.Counts{Out: 1, Merged: 1}})
-	} else {
-		r.Ledger.AddFailed(accounting.Lines, 1, accounting.Failure{Error: "the line is not valid StatsD", Content: text})
+	if len(list) == 0 {
+		return errInvalidLine
 	}
+	return r.registry.rejection
 }
 
 // Run receives lines until ctx is done.
