@@ -173,6 +173,7 @@ func (lc *lifecycle) announceChange(now time.Time) {
 	case Left:
 	case Displaced:
 		lc.table.self.Seq++ // not gossiped: the gossip identifies nodes by name, and another process has this name
+		lc.table.changes++
 		lc.outbox.resendUnacked(now)
 	default:
 		lc.outbox.announce(now)

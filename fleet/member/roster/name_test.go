@@ -75,3 +75,17 @@ func TestANameIsFreeWhenTheGossipNoLongerRefusesIt(t *testing.T) {
 	r.run(3, 3.5, nil)
 	r.wantStage(t, Serving)
 }
+
+func TestDigestOfADisplacedNodeFollowsItsReloads(t *testing.T) {
+	r := newTestRoster()
+	rival := newServingEntry("me")
+	rival.Addr = "elsewhere:1"
+	r.Learn(at(0), rival)
+	r.receivePulses(at(0), "me")
+	r.Ready(at(0))
+	r.wantStage(t, Displaced)
+	before := r.Digest(at(1))
+	if r.SetConfig(at(1), 7); r.Digest(at(1)) == before {
+		t.Error("the digest has not changed with the entry")
+	}
+}
