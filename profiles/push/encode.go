@@ -173,10 +173,17 @@ func encodeIngest(p profiles.Profile, lset telemetry.Labels) []byte {
 	return append(b, p.Raw...)
 }
 
+// ingestDelimiters replaces the characters that end a value in the name parameter, which has no
+// escape sequences.
+var ingestDelimiters = strings.NewReplacer(",", "_", "}", "_")
+
 // ingestName formats labels for the name parameter: the service name, then the other labels in
 // braces.
 func ingestName(lset telemetry.Labels) string {
 	set := lset.Map()
+	for name, value := range set {
+		set[name] = ingestDelimiters.Replace(value)
+	}
 	if service := set[profiles.LabelService]; service != "" {
 		set[profiles.LabelName] = service
 	}

@@ -80,6 +80,13 @@ func TestOnlyUnencodableLabelsAreRejected(t *testing.T) {
 	f("a", "\xff", "not valid UTF-8", "not valid UTF-8")
 }
 
+func TestIngestValuesCannotAddOrHideLabels(t *testing.T) {
+	got := ingestName(labels.FromStrings("__name__", "app", "a", "1,tenant=x", "b", "2}", "c", "3"))
+	if want := "app{a=1_tenant=x,b=2_,c=3}"; got != want {
+		t.Errorf("got %s; want %s", got, want)
+	}
+}
+
 // labelsOf returns the labels that a server would decode from a record.
 func labelsOf(t *testing.T, r queue.Record) map[string]string {
 	t.Helper()
