@@ -96,16 +96,16 @@ func TestLongValuesAreCollapsedAndDownloadable(t *testing.T) {
 		N int `alloy:"n,attr"`
 	}
 	type long struct {
-		Words  []string `alloy:"words,attr"`
-		Text   string   `alloy:"text,attr"`
-		Blocks []block  `alloy:"block,block"`
+		Description []string `alloy:"words,attr"`
+		Text        string   `alloy:"text,attr"`
+		Blocks      []block  `alloy:"block,block"`
 	}
 	v := long{Text: strings.Repeat("ü", shownBytes), Blocks: make([]block, shownBlocks+5)}
 	for i := range v.Blocks {
 		v.Blocks[i].N = i + 1
 	}
 	for i := range 5000 {
-		v.Words = append(v.Words, fmt.Sprint("word", i))
+		v.Description = append(v.Description, fmt.Sprint("word", i))
 	}
 	got := renderValue(t, v)
 	for _, part := range []string{"[5,000 items get s/0]", "[16 KiB of text get s/1]", "block [n] and 5 more"} {
@@ -150,8 +150,8 @@ func TestLongListsAreTruncatedBeforeEncoding(t *testing.T) {
 		N int `alloy:"n,attr"`
 	}
 	type long struct {
-		Words  []int   `alloy:"words,attr"`
-		Blocks []block `alloy:"block,block,optional"`
+		Description []int   `alloy:"words,attr"`
+		Blocks      []block `alloy:"block,block,optional"`
 	}
 	v := long{make([]int, 10000), make([]block, 5000)}
 	for i := range v.Blocks {
@@ -167,11 +167,11 @@ func TestLongListsAreTruncatedBeforeEncoding(t *testing.T) {
 	}
 	f(v)
 	f(&v)
-	f(map[string]any{"words": v.Words, "other": 1})
+	f(map[string]any{"words": v.Description, "other": 1})
 	if got := dumpBody(sectionSource{value: func() any { return v }, hide: status.HideArguments}.buildView(func(string) string { return "" }).Body); !strings.Contains(got, "and 4900 more") {
 		t.Errorf("shows\n%s", got)
 	}
-	if len(v.Words) != 10000 || len(v.Blocks) != 5000 {
+	if len(v.Description) != 10000 || len(v.Blocks) != 5000 {
 		t.Error("the component's own lists were cut")
 	}
 }

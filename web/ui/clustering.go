@@ -82,7 +82,7 @@ func newClusteringView(f report.Fleet, events []report.Event) clusteringView {
 	for i := range v.Coverage {
 		c := &v.Coverage[i]
 		if c.Clustered && c.Whole && !f.Quorum.Admits {
-			c.Whole, c.Words = false, "scraped by nobody"
+			c.Whole, c.Description = false, "scraped by nobody"
 		}
 		v.Whole = v.Whole && c.Whole
 	}
@@ -121,7 +121,7 @@ func coverageSentence(f report.Fleet) string {
 }
 
 // A quorumView shows whether the cluster has the required number of nodes.
-type quorumView struct{ Tone, Words string }
+type quorumView struct{ Tone, Description string }
 
 // newQuorumView returns the view of q. It is empty if no quorum is required.
 func newQuorumView(q report.Quorum, now time.Time) quorumView {
@@ -146,9 +146,9 @@ const coverageRows = 100
 // A coverageView is one component's row of the coverage table.
 type coverageView struct {
 	report.Coverage
-	Whole bool
-	Words string // short description of the coverage
-	More  int    // faults that are not listed
+	Whole       bool
+	Description string // of the coverage
+	More        int    // faults that are not listed
 }
 
 // coverageViews returns a row for each component.
@@ -156,7 +156,7 @@ func coverageViews(f report.Fleet) []coverageView {
 	var views []coverageView
 	for _, c := range f.Coverage {
 		v := coverageView{Coverage: c, Whole: c.Unowned == 0 && c.Multiple == 0 && len(c.Disagree) == 0}
-		v.Words = describeCoverage(c, f.At)
+		v.Description = describeCoverage(c, f.At)
 		v.More = max(0, c.Unowned+c.Multiple-len(c.Faults))
 		if v.Whole || len(c.Faults) == 0 {
 			v.More = 0
@@ -209,7 +209,7 @@ func describeCoverage(c report.Coverage, now time.Time) string {
 // A driftView is a group of nodes whose configuration differs from the others'.
 type driftView struct {
 	report.Drift
-	Words string
+	Description string
 }
 
 // driftViews returns a notice for each difference between configurations.
@@ -266,16 +266,16 @@ func describeSameConfig(nodes []nodeView) string {
 // A nodeView is one row of the table of nodes.
 type nodeView struct {
 	report.Node
-	Self   bool
-	Silent string        // why it sent no report
-	Tone   string        // of its state: good, busy, bad or dim
-	Words  string        // its state
-	Behind time.Duration // of its slowest endpoint
-	Cause  string        // of that lag, if it is a peer or rejected data
-	Late   bool          // the lag has reached lagCritical and is not caused by a peer
-	Clock  clockView
-	Hash   string // abbreviated configuration hash
-	Drifts bool   // its configuration differs from the majority's
+	Self        bool
+	Silent      string        // why it sent no report
+	Tone        string        // of its state: good, busy, bad or dim
+	Description string        // of its state
+	Behind      time.Duration // of its slowest endpoint
+	Cause       string        // of that lag, if it is a peer or rejected data
+	Late        bool          // the lag has reached lagCritical and is not caused by a peer
+	Clock       clockView
+	Hash        string // abbreviated configuration hash
+	Drifts      bool   // its configuration differs from the majority's
 }
 
 // nodeViews returns a row for each node, with unresponsive nodes last.
@@ -284,7 +284,7 @@ func nodeViews(f report.Fleet) []nodeView {
 	var views []nodeView
 	for _, n := range f.Nodes {
 		v := nodeView{Node: n, Self: n.Name == f.Asked, Clock: newClockView(n.Skew)}
-		v.Tone, v.Words = nodeState(n, f.At)
+		v.Tone, v.Description = nodeState(n, f.At)
 		for _, q := range n.Queues {
 			b := report.ExplainLag(n.Name, q)
 			if q.Lag >= v.Behind {
@@ -297,9 +297,9 @@ func nodeViews(f report.Fleet) []nodeView {
 		views = append(views, v)
 	}
 	for _, s := range f.Silent {
-		v := nodeView{Node: report.Node{Name: s.Name, Addr: s.Addr, State: s.State}, Silent: s.Reason, Tone: "bad", Words: "no answer"}
+		v := nodeView{Node: report.Node{Name: s.Name, Addr: s.Addr, State: s.State}, Silent: s.Reason, Tone: "bad", Description: "no answer"}
 		if s.Aside != "" {
-			v.Words, v.Silent = "stands aside", s.Aside
+			v.Description, v.Silent = "stands aside", s.Aside
 		}
 		views = append(views, v)
 	}
@@ -398,8 +398,8 @@ func newClockView(skew map[string]float64) clockView {
 	return clockView{Known: true, Off: off, Bad: off.Abs() > maxClockSkew, All: strings.Join(lines, "\n")}
 }
 
-// Words formats the offset with its sign.
-func (c clockView) Words() string {
+// Description formats the offset with its sign.
+func (c clockView) Description() string {
 	switch {
 	case c.Off.Abs() < time.Millisecond:
 		return "±0"

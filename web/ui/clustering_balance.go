@@ -13,11 +13,11 @@ import (
 
 // A balanceView describes how evenly the load is distributed, and how to improve that.
 type balanceView struct {
-	Tone   string
-	Words  string
-	Others []string           // problems that no placement can solve, each with a remedy
-	At     time.Time          // of the measurement
-	Loads  map[string]float64 // of nodes, as multiples of their fair shares; nil: not known
+	Tone        string
+	Description string
+	Problems    []string           // problems that no placement can solve, each with a remedy
+	At          time.Time          // of the measurement
+	Loads       map[string]float64 // of nodes, as multiples of their fair shares; nil: not known
 }
 
 // Load formats the load of a node. It returns "" if the load is unknown.
@@ -49,11 +49,11 @@ func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 	if len(s.Loads) > 0 && slices.ContainsFunc(nodes, func(n report.Node) bool {
 		return n.Load.Series > 0 && (n.From.After(s.At) || slices.Contains(s.Loads, balance.Share{Node: n.Name}))
 	}) {
-		return balanceView{Words: "Targets have moved since the load was measured. The next measurement follows within a minute."}
+		return balanceView{Description: "Targets have moved since the load was measured. The next measurement follows within a minute."}
 	}
-	v.Tone, v.Words = describeBalance(s, sharesDiscovery)
+	v.Tone, v.Description = describeBalance(s, sharesDiscovery)
 	if v.At = s.At; len(s.Giants) > 0 && s.Busiest != "" {
-		v.Words += " These figures count a target that is too large for one node as one fair share; the Load column shows its full size."
+		v.Description += " These figures count a target that is too large for one node as one fair share; the Load column shows its full size."
 	}
 	for _, l := range s.Loads {
 		if v.Loads == nil {
@@ -62,10 +62,10 @@ func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 		v.Loads[l.Node] = l.Load
 	}
 	for _, g := range s.Giants {
-		v.Others = append(v.Others, describeHeavyTarget(g))
+		v.Problems = append(v.Problems, describeHeavyTarget(g))
 	}
 	if text := describeMemoryShortage(s); text != "" {
-		v.Others = append(v.Others, text)
+		v.Problems = append(v.Problems, text)
 	}
 	return v
 }

@@ -15,10 +15,10 @@ const secondsPerMonth = 30 * 24 * 3600
 // A trafficView shows how far the scraped bytes travel. It has no rows if there is no scrape
 // traffic.
 type trafficView struct {
-	Rows    []trafficRow
-	Tone    string
-	Words   string
-	Sharing string // whether discovery is shared
+	Rows        []trafficRow
+	Tone        string
+	Description string
+	Sharing     string // whether discovery is shared
 }
 
 // A trafficRow is the traffic over one distance.
@@ -47,7 +47,7 @@ func newTrafficView(f report.Fleet) (v trafficView) {
 	if sum.Unknown > 0 {
 		addRow(owner.UnknownDistance, "Zone not known", sum.Unknown)
 	}
-	v.Tone, v.Words = describeLocality(f, sum)
+	v.Tone, v.Description = describeLocality(f, sum)
 	if f.SharesDiscovery {
 		v.Sharing = "Discovery is shared: each node lists only the pods that it scrapes or would inherit."
 	}

@@ -17,8 +17,8 @@ func TestThePageShowsHowFarScrapesTravel(t *testing.T) {
 		for _, r := range v.Rows {
 			got = append(got, r.ID+" "+r.Share)
 		}
-		if strings.Join(got, ", ") != shares || !strings.Contains(v.Words, words) {
-			t.Errorf("%q, %q; want %q, %q", got, v.Words, shares, words)
+		if strings.Join(got, ", ") != shares || !strings.Contains(v.Description, words) {
+			t.Errorf("%q, %q; want %q, %q", got, v.Description, shares, words)
 		}
 	}
 	off, zone := owner.LocalityOff, owner.LocalityZone

@@ -97,9 +97,9 @@ var toneOrder = [...]string{"bad", "busy", "dim", "good"}
 type endpointRow struct {
 	Node string
 	status.Endpoint
-	Tone  string // good, busy, bad or dim
-	Words string // description of its state
-	Lost  int64  // dropped items, summed over all reasons
+	Tone        string // good, busy, bad or dim
+	Description string // of its state
+	Lost        int64  // dropped items, summed over all reasons
 }
 
 // ID returns an element ID that is independent of the row's position.
@@ -113,8 +113,8 @@ const (
 // newEndpointRow returns the row of an endpoint.
 func newEndpointRow(node string, e status.Endpoint, now time.Time) endpointRow {
 	row := endpointRow{Node: node, Endpoint: e}
-	row.Tone, row.Words = endpointState(e, now)
-	row.Words += report.DescribeBackoff(e, now)
+	row.Tone, row.Description = endpointState(e, now)
+	row.Description += report.DescribeBackoff(e, now)
 	for _, n := range e.Dropped {
 		row.Lost += n
 	}
