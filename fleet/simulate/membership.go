@@ -55,16 +55,16 @@ type memberUpdate struct {
 
 // newSimulation applies the events. It fails if any of them is impossible.
 func newSimulation(cfg *Config) (*simulation, error) {
-	w := &simulation{cfg: cfg}
+	sim := &simulation{cfg: cfg}
 	var updates []memberUpdate
 	for _, n := range cfg.Nodes {
-		l := &incarnation{Member: cfg.newMember(n, time.Time{})}
-		w.incarnations = append(w.incarnations, l)
-		updates = append(updates, memberUpdate{start, l, l.Member})
+		inc := &incarnation{Member: cfg.newMember(n, time.Time{})}
+		sim.incarnations = append(sim.incarnations, inc)
+		updates = append(updates, memberUpdate{start, inc, inc.Member})
 	}
 	var errs []error
 	for i, e := range cfg.Events {
-		update, err := w.applyEvent(i, e)
+		update, err := sim.applyEvent(i, e)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("event %q: %w", fmt.Sprintf("%s:%s %s", e.At, e.Do, e.Node), err))
 			continue
@@ -74,80 +74,80 @@ func newSimulation(cfg *Config) (*simulation, error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	w.buildViews(updates)
-	return w, nil
+	sim.buildViews(updates)
+	return sim, nil
 }
 
 // applyEvent applies the i-th event and returns the resulting update.
-func (w *simulation) applyEvent(i int, e Event) (memberUpdate, error) {
+func (sim *simulation) applyEvent(i int, e Event) (memberUpdate, error) {
 	at := start.Add(e.At)
-	l := w.findLiveNode(e.Node, at)
+	inc := sim.findLiveNode(e.Node, at)
 	switch {
 	case e.At < 0:
 		return memberUpdate{}, errors.New("occurs before the start")
 	case e.At > maxEventTime:
 		return memberUpdate{}, fmt.Errorf("occurs more than %s after the start", maxEventTime)
-	case e.Do == Join && l != nil:
+	case e.Do == Join && inc != nil:
 		return memberUpdate{}, fmt.Errorf("%s is already a member", e.Node)
-	case e.Do != Join && l == nil:
+	case e.Do != Join && inc == nil:
 		return memberUpdate{}, fmt.Errorf("%s is not a member", e.Node)
-	case e.Do == Leave && !l.Until.IsZero():
+	case e.Do == Leave && !inc.Until.IsZero():
 		return memberUpdate{}, fmt.Errorf("%s is leaving already", e.Node)
 	}
-	t := w.cfg.Timings
+	t := sim.cfg.Timings
 	switch e.Do {
 	case Join:
-		l = &incarnation{Member: w.cfg.newMember(w.cfg.findNode(e.Node), at.Add(w.leadTime(nil, at)))}
-		w.incarnations = append(w.incarnations, l)
-		return w.recordSettled(l.From, memberUpdate{at, l, l.Member}), nil
+		inc = &incarnation{Member: sim.cfg.newMember(sim.cfg.findNode(e.Node), at.Add(sim.leadTime(nil, at)))}
+		sim.incarnations = append(sim.incarnations, inc)
+		return sim.recordSettled(inc.From, memberUpdate{at, inc, inc.Member}), nil
 	case Leave:
-		if l.Until = at.Add(w.leadTime(l, at)); l.From.After(at) {
-			l.Until = l.From // it leaves before it starts to serve
+		if inc.Until = at.Add(sim.leadTime(inc, at)); inc.From.After(at) {
+			inc.Until = inc.From // it leaves before it starts to serve
 		}
-		return w.recordSettled(l.Until, memberUpdate{at, l, l.Member}), nil
+		return sim.recordSettled(inc.Until, memberUpdate{at, inc, inc.Member}), nil
 	case Kill:
-		return w.applyDeath(l, i, at, t.Killed), nil
+		return sim.applyDeath(inc, i, at, t.Killed), nil
 	case Vanish:
-		return w.applyDeath(l, i, at, t.Vanished), nil
+		return sim.applyDeath(inc, i, at, t.Vanished), nil
 	}
 	return memberUpdate{}, fmt.Errorf("%q is not one of join, leave, kill, vanish, restart", e.Do)
 }
 
 // applyDeath ends an incarnation immediately. Its peers detect the death after delay, and then use
 // its last proof of life as its end time.
-func (w *simulation) applyDeath(l *incarnation, event int, at time.Time, delay time.Duration) memberUpdate {
-	l.diedAt, l.cause = at, event
-	window := l.Member
-	if end := at.Add(-w.cfg.Timings.Proof); window.Until.IsZero() || end.Before(window.Until) {
+func (sim *simulation) applyDeath(inc *incarnation, event int, at time.Time, delay time.Duration) memberUpdate {
+	inc.diedAt, inc.cause = at, event
+	window := inc.Member
+	if end := at.Add(-sim.cfg.Timings.Proof); window.Until.IsZero() || end.Before(window.Until) {
 		window.Until = end
 	}
-	return w.recordSettled(at.Add(delay), memberUpdate{at.Add(delay), l, window})
+	return sim.recordSettled(at.Add(delay), memberUpdate{at.Add(delay), inc, window})
 }
 
 // recordSettled records when the current event is complete, and returns update.
-func (w *simulation) recordSettled(at time.Time, update memberUpdate) memberUpdate {
-	w.settled = append(w.settled, at)
+func (sim *simulation) recordSettled(at time.Time, update memberUpdate) memberUpdate {
+	sim.settled = append(sim.settled, at)
 	return update
 }
 
 // leadTime returns how far ahead self announces a change. It is 0 for a node without peers.
-func (w *simulation) leadTime(self *incarnation, at time.Time) time.Duration {
-	if w.hasLivePeers(self, at) {
-		return w.cfg.Timings.Lead
+func (sim *simulation) leadTime(self *incarnation, at time.Time) time.Duration {
+	if sim.hasLivePeers(self, at) {
+		return sim.cfg.Timings.Lead
 	}
 	return 0
 }
 
 // hasLivePeers reports whether any incarnation other than self is alive at the given time.
-func (w *simulation) hasLivePeers(self *incarnation, at time.Time) bool {
-	return slices.ContainsFunc(w.incarnations, func(l *incarnation) bool { return l != self && l.isAlive(at) })
+func (sim *simulation) hasLivePeers(self *incarnation, at time.Time) bool {
+	return slices.ContainsFunc(sim.incarnations, func(inc *incarnation) bool { return inc != self && inc.isAlive(at) })
 }
 
 // findLiveNode returns the incarnation of a node that is alive at the given time, or nil.
-func (w *simulation) findLiveNode(name string, at time.Time) *incarnation {
-	for _, l := range w.incarnations {
-		if l.Name == name && l.isAlive(at) {
-			return l
+func (sim *simulation) findLiveNode(name string, at time.Time) *incarnation {
+	for _, inc := range sim.incarnations {
+		if inc.Name == name && inc.isAlive(at) {
+			return inc
 		}
 	}
 	return nil
@@ -159,7 +159,7 @@ func (i *incarnation) isAlive(at time.Time) bool {
 }
 
 // buildViews builds the sequence of Views from the updates.
-func (w *simulation) buildViews(updates []memberUpdate) {
+func (sim *simulation) buildViews(updates []memberUpdate) {
 	slices.SortStableFunc(updates, func(a, b memberUpdate) int { return a.at.Compare(b.at) })
 	var view owner.View
 	known := map[*incarnation]owner.Member{}
@@ -169,28 +169,28 @@ func (w *simulation) buildViews(updates []memberUpdate) {
 			continue
 		}
 		var members []owner.Member
-		for _, l := range w.incarnations {
-			if m, ok := known[l]; ok && (m.Until.IsZero() || m.From.Before(m.Until)) {
+		for _, inc := range sim.incarnations {
+			if m, ok := known[inc]; ok && (m.Until.IsZero() || m.From.Before(m.Until)) {
 				members = append(members, m)
 			}
 		}
-		view = view.With(members...).WithLoans(w.cfg.Loans)
-		w.views = append(w.views, viewVersion{update.at, view})
+		view = view.With(members...).WithLoans(sim.cfg.Loans)
+		sim.views = append(sim.views, viewVersion{update.at, view})
 	}
 }
 
 // findIncarnation returns the incarnation of a member of a View.
-func (w *simulation) findIncarnation(m owner.Member) *incarnation {
-	i := slices.IndexFunc(w.incarnations, func(l *incarnation) bool { return l.Name == m.Name && l.From.Equal(m.From) })
+func (sim *simulation) findIncarnation(m owner.Member) *incarnation {
+	i := slices.IndexFunc(sim.incarnations, func(inc *incarnation) bool { return inc.Name == m.Name && inc.From.Equal(m.From) })
 	if i < 0 {
 		panic("BUG: a View has a member without an incarnation")
 	}
-	return w.incarnations[i]
+	return sim.incarnations[i]
 }
 
 // findViewIndex returns the index of the View in effect at the given time.
-func (w *simulation) findViewIndex(at time.Time) int {
-	i, found := slices.BinarySearchFunc(w.views, at, func(e viewVersion, at time.Time) int { return e.at.Compare(at) })
+func (sim *simulation) findViewIndex(at time.Time) int {
+	i, found := slices.BinarySearchFunc(sim.views, at, func(e viewVersion, at time.Time) int { return e.at.Compare(at) })
 	if !found {
 		i--
 	}
@@ -202,11 +202,11 @@ type timeRange struct{ from, to time.Time }
 
 // listAffectedRanges returns the sorted, disjoint periods in which slots can be late, missed or
 // doubled: around each event, and while no node serves.
-func (w *simulation) listAffectedRanges() []timeRange {
+func (sim *simulation) listAffectedRanges() []timeRange {
 	var list []timeRange
-	for i, e := range w.cfg.Events {
-		from := start.Add(e.At - w.cfg.Timings.Proof)
-		list = append(list, timeRange{from, w.nextServedTime(w.settled[i])})
+	for i, e := range sim.cfg.Events {
+		from := start.Add(e.At - sim.cfg.Timings.Proof)
+		list = append(list, timeRange{from, sim.nextServedTime(sim.settled[i])})
 	}
 	slices.SortFunc(list, func(a, b timeRange) int { return a.from.Compare(b.from) })
 	merged := list[:0]
@@ -224,13 +224,13 @@ func (w *simulation) listAffectedRanges() []timeRange {
 
 // nextServedTime returns the first time, not before at, at which any node serves. It returns at if
 // there is none.
-func (w *simulation) nextServedTime(at time.Time) time.Time {
+func (sim *simulation) nextServedTime(at time.Time) time.Time {
 	var next time.Time
-	for _, l := range w.incarnations {
+	for _, inc := range sim.incarnations {
 		switch {
-		case l.From.After(at) && (next.IsZero() || l.From.Before(next)):
-			next = l.From
-		case !l.From.After(at) && l.isAlive(at):
+		case inc.From.After(at) && (next.IsZero() || inc.From.Before(next)):
+			next = inc.From
+		case !inc.From.After(at) && inc.isAlive(at):
 			return at
 		}
 	}

@@ -26,7 +26,7 @@ type Node struct {
 type Target struct {
 	Name     string
 	Key      owner.Key
-	Fetch    owner.Key     // places it on the ring; zero: Key does
+	Fetch    owner.Key     // determines the owner; if it is zero, Key is used
 	Interval time.Duration // between two slots; positive
 	Samples  float64       // of one scrape; 0: not known
 	Place    owner.Place
@@ -52,7 +52,7 @@ type Event struct {
 	Node string        `json:"node"`
 
 	Capacity float64 `json:"capacity,omitempty"` // of a node that joins; 0: its previous capacity, or 1
-	Zone     string  `json:"zone,omitempty"`     // of a node that joins for the first time
+	Zone     string  `json:"zone,omitempty"`     // of a node that is not in Config.Nodes; the first one that is set applies throughout
 }
 
 // Timings holds the delays of the membership protocol. A zero duration selects the default of the
@@ -127,7 +127,8 @@ type Move struct {
 	Targets int    `json:"targets"`
 }
 
-// Run simulates the events. If cfg is invalid, the error lists all its problems.
+// Run simulates the events. The error lists all invalid nodes and targets or, if there are none, all
+// impossible events.
 func Run(cfg Config) (Result, error) {
 	cfg.Timings = cfg.Timings.withDefaults()
 	cfg.Events = slices.Clone(cfg.Events)
@@ -135,7 +136,7 @@ func Run(cfg Config) (Result, error) {
 	if err := cfg.validate(); err != nil {
 		return Result{}, err
 	}
-	w, err := newSimulation(&cfg)
+	sim, err := newSimulation(&cfg)
 	if err != nil {
 		return Result{}, err
 	}
@@ -153,14 +154,14 @@ func Run(cfg Config) (Result, error) {
 		before := owners
 		view = cfg.newStableView(nodes)
 		owners = listOwners(view, cfg.Targets)
-		step := Step{Event: e, Settled: w.settled[i].Sub(start), After: newDivision(view, nodes, cfg.Targets, owners)}
+		step := Step{Event: e, Settled: sim.settled[i].Sub(start), After: newDivision(view, nodes, cfg.Targets, owners)}
 		step.Moves = countMoves(before, owners)
 		for _, m := range step.Moves {
 			step.Moved += m.Targets
 		}
 		result.Steps = append(result.Steps, step)
 	}
-	w.countSlots(result.Steps)
+	sim.countSlots(result.Steps)
 	return result, nil
 }
 

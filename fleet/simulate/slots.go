@@ -14,12 +14,12 @@ type slotOutcome struct {
 }
 
 // countSlots adds each late, missed or doubled slot to the step that caused it.
-func (w *simulation) countSlots(steps []Step) {
-	for _, s := range w.listAffectedRanges() {
-		for i := range w.cfg.Targets {
-			t := &w.cfg.Targets[i]
+func (sim *simulation) countSlots(steps []Step) {
+	for _, s := range sim.listAffectedRanges() {
+		for i := range sim.cfg.Targets {
+			t := &sim.cfg.Targets[i]
 			for slot := owner.NextSlot(t.Key, t.Interval, s.from.Add(-1)); !slot.After(s.to); slot = slot.Add(t.Interval) {
-				o := w.simulateSlot(t, slot)
+				o := sim.simulateSlot(t, slot)
 				if o.cause < 0 {
 					continue
 				}
@@ -38,25 +38,25 @@ func (w *simulation) countSlots(steps []Step) {
 
 // simulateSlot determines whether the owner serves a slot on time, and whether a successor serves
 // it after a death is detected.
-func (w *simulation) simulateSlot(t *Target, slot time.Time) slotOutcome {
-	i := w.findViewIndex(slot)
-	former, owned := w.views[i].view.OwnerOf(t.spot(), slot)
-	o := slotOutcome{cause: w.findLastEvent(slot)}
+func (sim *simulation) simulateSlot(t *Target, slot time.Time) slotOutcome {
+	i := sim.findViewIndex(slot)
+	former, owned := sim.views[i].view.OwnerOf(t.spot(), slot)
+	o := slotOutcome{cause: sim.findLastEvent(slot)}
 	if owned {
-		l := w.findIncarnation(former)
-		if l.isAlive(slot) {
+		inc := sim.findIncarnation(former)
+		if inc.isAlive(slot) {
 			o.served++
 		}
-		if !l.diedAt.IsZero() {
-			o.cause = l.cause
+		if !inc.diedAt.IsZero() {
+			o.cause = inc.cause
 		}
 	}
-	// Only the latest slot is caught up, so a death counts until the next one.
+	// Only the latest slot is caught up, so only deaths detected before the next slot matter.
 	next := slot.Add(t.Interval)
-	for i++; i < len(w.views) && w.views[i].at.Before(next); i++ {
-		e := w.views[i]
+	for i++; i < len(sim.views) && sim.views[i].at.Before(next); i++ {
+		e := sim.views[i]
 		successor, ok := e.view.OwnerOf(t.spot(), slot)
-		if inherits := ok && !isSameOwner(successor, former, owned); inherits && w.findIncarnation(successor).isAlive(e.at) && next.Sub(e.at) >= minGap {
+		if inherits := ok && !isSameOwner(successor, former, owned); inherits && sim.findIncarnation(successor).isAlive(e.at) && next.Sub(e.at) >= minGap {
 			o.served++
 			o.late = true
 		}
@@ -70,10 +70,10 @@ func isSameOwner(successor, former owner.Member, owned bool) bool {
 	return owned && successor.Name == former.Name && successor.From.Equal(former.From)
 }
 
-// findLastEvent returns the index of the last event before a slot, or -1.
-func (w *simulation) findLastEvent(slot time.Time) int {
-	for i := len(w.cfg.Events) - 1; i >= 0; i-- {
-		if !start.Add(w.cfg.Events[i].At).After(slot) {
+// findLastEvent returns the index of the last event at or before a slot, or -1.
+func (sim *simulation) findLastEvent(slot time.Time) int {
+	for i := len(sim.cfg.Events) - 1; i >= 0; i-- {
+		if !start.Add(sim.cfg.Events[i].At).After(slot) {
 			return i
 		}
 	}

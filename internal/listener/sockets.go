@@ -48,7 +48,7 @@ type Sockets struct {
 	open   map[Address]*socket
 	retain func(Address) bool // nil: none
 
-	untried map[Address]bool // of the first servers of Follow; nil before it runs
+	untried map[Address]bool // initial addresses that no server has tried to open yet; nil until Follow runs
 }
 
 // A socket is open while it has users or is retained.
@@ -145,6 +145,8 @@ func acquireSocket[T io.Closer](s *Sockets, a Address, open func() (T, error), d
 	return conn, &socketRef{sockets: s, address: a}, nil
 }
 
+// openLocked opens the socket at a. If another socket of the component has the port, it closes that
+// socket and retries, or returns ErrOwnPort if the socket is in use.
 func (s *Sockets) openLocked(a Address, open func() (io.Closer, error)) error {
 	if a.isPath() {
 		removeDeadSocket(a)

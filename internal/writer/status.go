@@ -26,7 +26,7 @@ func (e *Endpoint) Status(now time.Time) deliver.Status {
 		s = s.Plus(side)
 	}
 	for _, r := range e.listRunnersOf(mainRole, guestRole) {
-		if head := r.Head(); head.After(time.UnixMilli(1)) && !r.unordered { // earlier heads are not known yet
+		if head := r.Head(); head.After(time.UnixMilli(1)) && !r.unordered { // an earlier time means that the head is unknown
 			s.Behind = max(s.Behind, now.Sub(head))
 		}
 	}
@@ -52,20 +52,21 @@ func (c *coordinator) addStatus(s *status.Endpoint, now time.Time) {
 func (e *Endpoint) Stats() queue.Stats {
 	sum := e.main.Stats()
 	sum.DroppedItems += e.retired.Load().Dropped[deliver.FullReason]
-	addLosses(&sum, e.main.Apart())
+	mergeDiskStats(&sum, e.main.Apart())
 	for _, r := range e.side.Load() {
 		s := r.Stats()
 		if r.role != retryRole {
 			sum.Records, sum.Items, sum.Bytes = sum.Records+s.Records, sum.Items+s.Items, sum.Bytes+s.Bytes
 		}
-		addLosses(&sum, s)
-		addLosses(&sum, r.Apart())
+		mergeDiskStats(&sum, s)
+		mergeDiskStats(&sum, r.Apart())
 	}
 	return sum
 }
 
-// addLosses adds the fields of s that do not count the backlog.
-func addLosses(sum *queue.Stats, s queue.Stats) {
+// mergeDiskStats merges the disk usage, the loss counters and the other fields of s that do not count the
+// backlog into sum.
+func mergeDiskStats(sum *queue.Stats, s queue.Stats) {
 	sum.DiskBytes += s.DiskBytes
 	sum.DroppedItems += s.DroppedItems
 	sum.DamagedRecords += s.DamagedRecords

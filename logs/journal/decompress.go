@@ -59,7 +59,7 @@ func (i *decompressor) readLimited(r io.Reader, limit int) ([]byte, bool, error)
 func (i *decompressor) decodeXZ(src []byte, limit int) ([]byte, bool, error) {
 	size, dictionary, ok := parseXZBlock(src)
 	if !ok || dictionary > maxDictionary {
-		return nil, false, errors.New("decompress xz: journald does not write such a stream")
+		return nil, false, errors.New("decompress xz: unsupported stream header")
 	}
 	r, err := xz.ReaderConfig{SingleStream: true}.NewReader(bytes.NewReader(src))
 	if err != nil {
@@ -125,11 +125,11 @@ func (i *decompressor) decodeZstd(src []byte, limit int) ([]byte, bool, error) {
 // decodeLZ4 decompresses a length-prefixed block.
 func (i *decompressor) decodeLZ4(src []byte, limit int) ([]byte, bool, error) {
 	if len(src) < 8 {
-		return nil, false, errors.New("decompress lz4: there is no length")
+		return nil, false, errors.New("decompress lz4: the size prefix is truncated")
 	}
 	size := binary.LittleEndian.Uint64(src)
 	if size > maxLZ4 {
-		return nil, false, fmt.Errorf("decompress lz4: %d bytes are too long", size)
+		return nil, false, fmt.Errorf("decompress lz4: the size of %d bytes exceeds the limit", size)
 	}
 	if uint64(cap(i.out)) < size {
 		i.out = make([]byte, size)

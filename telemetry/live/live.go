@@ -55,7 +55,8 @@ func (f *Flow) Ledger() *accounting.Ledger {
 	return f.ledger
 }
 
-// AddForwarded counts n items for which the next component has returned err, also in the ledger.
+// AddForwarded records in the ledger that n items were forwarded with the result err. It adds them
+// to Count only if err is nil.
 func (f *Flow) AddForwarded(unit accounting.Unit, n int, err error) {
 	if f.Ledger().AddForwarded(unit, n, err); err == nil {
 		f.Add(n)
@@ -137,7 +138,8 @@ func (f *Feed) SetInitialState(initialState func(publish func(line string))) {
 // must be closed.
 func (f *Feed) Watch(probability float64) *Watcher { return f.WatchSelected(probability, nil) }
 
-// WatchSelected is like Watch for the lines that selects accepts. Nil accepts all.
+// WatchSelected is like Watch, but keeps only lines for which selects returns true. A nil function
+// keeps all lines.
 func (f *Feed) WatchSelected(probability float64, selects func(line string) bool) *Watcher {
 	w := &Watcher{feed: f, probability: probability, selects: selects}
 	f.mu.Lock()

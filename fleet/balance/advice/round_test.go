@@ -77,7 +77,7 @@ func TestIdleTrafficIsUnderAKilobytePerMinuteAndNode(t *testing.T) {
 			})
 			each := w.bytes.Load() / 120 / 4
 			if t.Logf("%s, largest target × %d: %d bytes", mode, giant, each); each == 0 || each > 500 {
-				t.Error("want up to 500, which leaves as much for HTTP")
+				t.Error("want 1 to 500, which leaves 500 for the overhead of HTTP")
 			}
 		})
 	}
@@ -96,7 +96,7 @@ func TestNodesThatAreSwitchedOffEndTheirLoans(t *testing.T) {
 			w.advisers[name] = w.newAdviser(name, Off)
 		}
 		if w.run(t, 2*time.Minute); w.maxLoadRatio() != ring || even == ring {
-			t.Errorf("the busiest node had %.2f by the ring, then %.2f, and has %.2f now", ring, even, w.maxLoadRatio())
+			t.Errorf("the highest load ratio is %.2f before balancing, %.2f with it, and %.2f after it is switched off", ring, even, w.maxLoadRatio())
 		}
 	})
 }

@@ -8,8 +8,7 @@ import (
 )
 
 // A node that cannot do its work steps aside: its window ends at an announced time, and its
-// incarnation continues. The entry has the window as a former one, which older builds follow as
-// well.
+// incarnation continues. The window is stored in Entry.Former, so older builds also apply its end.
 //
 //	Serving ── StepAside ──► SteppingAside ── time ──► Aside ── Return ──► Joining ──► Serving
 //	   ▲                           │
@@ -58,7 +57,8 @@ func (e *Entry) AsideAt() time.Time {
 	return e.Former[0].Until
 }
 
-// StepAside announces that this node stops serving a lead from now, or returns why it may not.
+// StepAside announces that this node stops serving after Config.Lead. It returns an error if the
+// node is not serving or the cluster cannot spare it.
 func (r *Roster) StepAside(now time.Time, fault Fault) error {
 	return r.lifecycle.stepAside(now, fault)
 }
@@ -103,8 +103,8 @@ func (lc *lifecycle) startReturning(now time.Time) {
 	}
 }
 
-// returnIfNeeded ends the time aside if the cluster cannot spare this node. Nodes that have
-// departed recently still count for the third, so that a rolling restart causes no return.
+// returnIfNeeded ends the time aside if the cluster cannot spare this node. Nodes that have departed
+// recently still count towards the size of the cluster, so that a rolling restart causes no return.
 func (lc *lifecycle) returnIfNeeded(now time.Time) {
 	if lc.table.self.Aside == NoFault {
 		return
@@ -148,7 +148,8 @@ func (t *table) checkRoomAside(now, effective time.Time, nodes int) error {
 	return nil
 }
 
-// countNodes returns the number of names among peers, which are sorted, the foreign nodes and this node.
+// countNodes counts this node, the foreign nodes and the distinct names in peers, which must be
+// sorted by name.
 func (t *table) countNodes(peers []*peerState) int {
 	count := 1 + len(t.foreign)
 	for i, p := range peers {
@@ -159,7 +160,8 @@ func (t *table) countNodes(peers []*peerState) int {
 	return count
 }
 
-// limitReturn returns from, or the earlier time at which a leaving peer would break the quorum.
+// limitReturn returns from, or the earlier time at which a leaving peer would break the quorum. That
+// time is raised to a fifth of a lead after now, so that peers learn it in time.
 func (t *table) limitReturn(now, from time.Time) time.Time {
 	view := t.currentView()
 	dates := view.Dates(now, from)

@@ -101,7 +101,7 @@ func (d *detector) checkSuspects(now time.Time) {
 }
 
 // checkSuspect marks a suspect down or starts another round of probes, if either is due. Without
-// witnesses, the suspicion alone is sufficient.
+// witnesses, it marks the suspect down as unconfirmed, and records that this node may be isolated.
 func (d *detector) checkSuspect(now time.Time, p *peerState) {
 	s := &p.suspicion
 	isReached := !s.reachedAt.IsZero() && !s.reachedAt.Before(s.probedAt)
@@ -112,7 +112,7 @@ func (d *detector) checkSuspect(now time.Time, p *peerState) {
 	case isFailed && d.table.peers.lacksProof(now, p):
 		return
 	case isFailed && isPartitioned && !s.isRetry:
-		s.isRetry = true // witnesses have long reached it, so this may be one lost message: probe again at once
+		s.isRetry = true // earlier probes succeeded, so the failure may be one lost message: retry at once
 	case isFailed:
 		d.deaths.markDown(now, p)
 		return
@@ -132,8 +132,8 @@ func (d *detector) checkSuspect(now time.Time, p *peerState) {
 }
 
 // selectWitnesses returns the peers that are to probe a suspect: live peers that are not suspected,
-// the most recently seen first. After a round without a response, only peers that were seen since
-// the suspicion began qualify.
+// the most recently seen first. From the third round on, only peers that were seen since the
+// suspicion began qualify.
 func (d *detector) selectWitnesses(now time.Time, p *peerState) []*peerState {
 	list := d.table.peers.listAlive(now)
 	isLarge := len(list) > maxSmallPeers

@@ -40,7 +40,8 @@
 // learns of the death. A node becomes suspect when its lifeline is silent, when its lifeline breaks
 // and redialling is refused, or when the gossip declares it dead. It is marked down once another
 // peer, if there is one, cannot reach it either. A death without such a witness is unconfirmed.
-// Other nodes verify it instead of accepting it, because a node that is cut off finds all peers dead.
+// Nodes that know the peer as alive verify such a death before they accept it, because a node that
+// is cut off finds all peers dead.
 //
 // Invariant: the owner of a past slot changes only for the keys of an incarnation that was found
 // dead, or when partitions of the cluster merge.

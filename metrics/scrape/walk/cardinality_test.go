@@ -107,7 +107,8 @@ func newDropRules(metrics ...string) (rules []*promrelabel.Config) {
 	return rules
 }
 
-// The samples of dropped series count for their rules, although they never reach them.
+// Each rule counts the samples of the series that it drops, although the scraper does not forward
+// these samples.
 func TestDroppedSamplesCountInEachComponent(t *testing.T) {
 	first, left, right := live.NewFlow(), live.NewFlow(), live.NewFlow()
 	branches := telemetry.Fanout([]telemetry.Sink{
