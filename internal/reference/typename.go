@@ -18,7 +18,7 @@ func typeName(t reflect.Type) string {
 	case t == reflect.TypeFor[time.Duration]():
 		return "duration"
 	case t.Implements(reflect.TypeFor[syntax.Capsule]()):
-		return cmp.Or(map[string]string{"RuleSet": "rules", "OptionalSecret": "secret"}[t.Name()], strings.ToLower(t.Name()))
+		return cmp.Or(map[string]string{"RuleSet": "rules", "OptionalSecret": "string or secret"}[t.Name()], strings.ToLower(t.Name()))
 	case t.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()), reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextUnmarshaler]()):
 		return "string"
 	}
@@ -43,5 +43,5 @@ func pluralise(name string) string {
 	if first, rest, many := strings.Cut(name, " of "); many {
 		return first + "s of " + rest
 	}
-	return name + "s"
+	return strings.ReplaceAll(name, " or ", "s or ") + "s"
 }
