@@ -37,8 +37,8 @@ func parseProviderArgs(text string) (map[string]string, error) {
 }
 
 // cutToken returns the first token of text and the rest. An unquoted token ends at any character of
-// end.
-func cutToken(text, end string) (w, rest string, err error) {
+// end. Errors do not quote the text, which may contain credentials.
+func cutToken(text, end string) (token, rest string, err error) {
 	if !strings.HasPrefix(text, `"`) {
 		i := strings.IndexAny(text, end)
 		if i < 0 {
@@ -48,14 +48,14 @@ func cutToken(text, end string) (w, rest string, err error) {
 			return "", "", errors.New("missing value")
 		}
 		if strings.ContainsAny(text[:i], `"=`) {
-			return "", "", fmt.Errorf("%s needs double quotes around it", text[:i])
+			return "", "", errors.New(`text with = or " needs double quotes around it`)
 		}
 		return text[:i], text[i:], nil
 	}
 	quoted, err := strconv.QuotedPrefix(text)
 	if err != nil {
-		return "", "", fmt.Errorf("unbalanced quotes in %s", text)
+		return "", "", errors.New("unbalanced quotes")
 	}
-	w, err = strconv.Unquote(quoted)
-	return w, text[len(quoted):], err
+	token, err = strconv.Unquote(quoted)
+	return token, text[len(quoted):], err
 }

@@ -44,7 +44,7 @@ var omittedProviders = []string{
 func (c *Config) selectProvider() (map[string]string, Provider, error) {
 	args, err := parseProviderArgs(c.Provider)
 	if err != nil {
-		return nil, nil, fmt.Errorf("read %q: %w", c.Provider, err)
+		return nil, nil, fmt.Errorf("parse provider arguments: %w", err)
 	}
 	known := builtinProviders()
 	maps.Copy(known, c.Providers)
