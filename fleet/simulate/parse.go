@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -111,7 +112,7 @@ func parseEvent(text string) ([]Event, error) {
 	}
 	n, err := parseNode(strings.TrimSpace(node))
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("is invalid: %w", err)
 	}
 	e := Event{At: at, Do: Action(action), Node: n.Name, Capacity: n.Capacity, Zone: n.Zone}
 	switch e.Do {
@@ -140,6 +141,9 @@ func Targets(n int, defaults Target) ([]Target, error) {
 	return list, nil
 }
 
+// ipv6Prefix matches the start of an IPv6 address in brackets, which is never valid JSON.
+var ipv6Prefix = regexp.MustCompile(`^\[[[:xdigit:]]*:`)
+
 // ParseTargets parses target groups in the format of HTTP and file service discovery, [{"targets":
 // ["host:port"], "labels": {}}], or one URL or host:port on each line, where # starts a comment. It
 // drops targets with duplicate keys. Fields that a target does not specify come from defaults.
@@ -149,7 +153,7 @@ func Targets(n int, defaults Target) ([]Target, error) {
 func ParseTargets(text []byte, defaults Target) ([]Target, error) {
 	var found []labels.Labels
 	var err error
-	if trimmed := bytes.TrimSpace(text); len(trimmed) > 0 && trimmed[0] == '[' {
+	if trimmed := bytes.TrimSpace(text); len(trimmed) > 0 && trimmed[0] == '[' && !ipv6Prefix.Match(trimmed) {
 		found, err = parseGroups(trimmed)
 	} else {
 		found, err = parseLines(string(text))

@@ -293,3 +293,10 @@ func TestANodeThatJoinsAZoneTakesTargetsOnlyFromIt(t *testing.T) {
 		t.Errorf("%+v, and then %+v", r.Start, s)
 	}
 }
+
+func TestListOfTargetsMayStartWithAnIPv6Address(t *testing.T) {
+	list, err := ParseTargets([]byte("[fd00::1]:9100\n[::1]:9100\n"), Target{})
+	if err != nil || len(list) != 2 || list[0].Name != "http://[fd00::1]:9100/metrics" {
+		t.Errorf("got %+v and %v", list, err)
+	}
+}
