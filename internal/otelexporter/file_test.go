@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/klauspost/compress/zstd"
 	"go.opentelemetry.io/collector/exporter"
@@ -93,5 +94,17 @@ func TestConcurrentRotationKeepsWholeFrames(t *testing.T) {
 		if len(files) != wantFiles || slices.ContainsFunc(files, func(e fs.DirEntry) bool { info, _ := e.Info(); return info.Size() != 1<<20 }) {
 			t.Errorf("want %d full files: %v", wantFiles, files)
 		}
+	}
+}
+
+func TestBackupsOfAFileWithoutExtensionAreSeparate(t *testing.T) {
+	stem := filepath.Join(t.TempDir(), "out")
+	for _, extension := range []string{"", ".json"} {
+		if err := os.WriteFile(stem+time.Unix(0, 0).UTC().Format(backupLayout)+extension, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if times, err := listBackups(stem+".json", time.UTC); err != nil || len(times) != 1 {
+		t.Errorf("got %v and %v; want one backup", times, err)
 	}
 }

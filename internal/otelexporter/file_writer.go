@@ -109,7 +109,8 @@ func listBackups(name string, zone *time.Location) (times []time.Time, err error
 	entries, err := os.ReadDir(filepath.Dir(name))
 	for _, e := range entries {
 		rest, hasStem := strings.CutPrefix(e.Name(), strings.TrimSuffix(filepath.Base(name), extension))
-		if t, err := time.ParseInLocation(backupLayout, strings.TrimSuffix(rest, extension), zone); hasStem && err == nil {
+		stamp, hasExtension := strings.CutSuffix(rest, extension)
+		if t, err := time.ParseInLocation(backupLayout, stamp, zone); hasStem && hasExtension && err == nil {
 			times = append(times, t)
 		}
 	}
