@@ -25,6 +25,8 @@ type Target struct {
 	Client  *http.Client
 	Dial    func(ctx context.Context, network, addr string) (net.Conn, error) // nil: a net.Dialer
 	Proxy   func(*http.Request) (*url.URL, error)                             // nil: none
+
+	Accepts2xx bool // any status from 200 to 299 is a success; otherwise only 200
 }
 
 // Connect opens and closes a TCP connection to the target, or to its proxy.
@@ -85,7 +87,7 @@ func (t *Target) readBody(ctx context.Context) (size int64, err error) {
 		return 0, err
 	}
 	defer resp.Body.Close()
-	if resp.StatusCode/100 != 2 {
+	if isSuccess := resp.StatusCode == http.StatusOK || t.Accepts2xx && resp.StatusCode/100 == 2; !isSuccess {
 		return 0, fmt.Errorf("server returned HTTP status %s", resp.Status)
 	}
 	return io.Copy(io.Discard, io.LimitReader(resp.Body, maxBody))

@@ -38,6 +38,8 @@ func TestFetchReportsSizeOrErrorWithoutPasswords(t *testing.T) {
 		switch r.URL.Path {
 		case "/metrics":
 			w.Write([]byte(r.Header.Get("Accept")))
+		case "/empty":
+			w.WriteHeader(http.StatusNoContent)
 		case "/slow":
 			<-r.Context().Done()
 		default:
@@ -57,4 +59,9 @@ func TestFetchReportsSizeOrErrorWithoutPasswords(t *testing.T) {
 	f(server.URL+"/other", time.Minute, 0, "404 Not Found")
 	f(server.URL+"/slow?password=hunter2", time.Millisecond, 0, "deadline exceeded")
 	f("http://user:hunter2@[app/metrics", time.Minute, 0, "invalid address")
+	f(server.URL+"/empty", time.Minute, 0, "204 No Content")
+	lenient := Target{URL: server.URL + "/empty", Header: http.Header{}, Timeout: time.Minute, Client: server.Client(), Accepts2xx: true}
+	if got := lenient.Fetch(t.Context()); got.Err != "" {
+		t.Errorf("with Accepts2xx: %+v", got)
+	}
 }

@@ -23,6 +23,6 @@ func (p *Pool) NewProbe(key owner.Key) *probe.Target {
 	proxy := set.cfg.HTTP.ProxyConfig // a copy, because Proxy stores its result
 	return &probe.Target{
 		URL: r.urlWithSeconds(min(r.seconds, 1)), Header: http.Header{"User-Agent": {userAgent}}, Timeout: set.cfg.Timeout + time.Second,
-		Client: set.client, Dial: set.cfg.Dial, Proxy: proxy.Proxy(),
+		Client: set.client, Dial: set.cfg.Dial, Proxy: proxy.Proxy(), Accepts2xx: true,
 	}
 }
