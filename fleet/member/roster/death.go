@@ -23,6 +23,7 @@ type deathLog struct {
 	unreported []*peerState // found dead by this node, and waiting for the next batch
 	reportedAt time.Time    // when the last batch was sent
 	recent     []Death      // since the last drainRecent
+	latestAt   time.Time    // when the latest death became known
 	total      int
 }
 
@@ -59,7 +60,7 @@ func (d *deathLog) markReplacedDown(now time.Time, name string) {
 
 // recordDeath records a death for metrics and for the choice of watched peers.
 func (d *deathLog) recordDeath(now time.Time, p *peerState, proof time.Time) {
-	p.diedAt = now
+	p.diedAt, d.latestAt = now, now
 	d.total++
 	if !p.From.IsZero() && !now.Before(p.From) {
 		d.recent = append(d.recent, Death{Name: p.Name, Instance: p.Instance, Proof: proof, Known: now})

@@ -125,3 +125,19 @@ func TestConfirmationAndTimeOfDeathMergeInAnyOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestLargeClusterExchangesEntriesSoonerAfterADeath(t *testing.T) {
+	f := func(reports []Entry, seconds float64, want int) {
+		t.Helper()
+		r := newMemberOf("n000", makeNames(30))
+		r.Compare(at(2), "n001", Pulse{Instance: idOf("n001"), Clock: at(2), Digest: 2}, -1)
+		r.Learn(at(2.5), reports...)
+		if r.Tick(at(seconds)); r.Counts(at(seconds)).Disagreement != want {
+			t.Errorf("%d deaths, at %g s: got %+v, want %d exchanges", len(reports), seconds, r.Counts(at(seconds)), want)
+		}
+	}
+	death := []Entry{newDeathReport("n020", 0, false)}
+	f(nil, 2.75, 0)
+	f(death, 2.6, 0)
+	f(death, 2.75, 1)
+}

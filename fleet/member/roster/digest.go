@@ -63,6 +63,7 @@ func (t *table) makeDigest(now time.Time) cachedDigest {
 type digestSync struct {
 	table  *table
 	outbox *outbox
+	deaths *deathLog
 
 	agreedAt  time.Time // when no digest was last known to differ; zero: never
 	exchanges int       // started so far
@@ -74,9 +75,10 @@ type digestSync struct {
 //
 // In a large cluster, a node starts one exchange in each such period, and the peers take turns.
 // Digests differ all the time while many nodes change, and more exchanges would only slow them down.
+// The period is also halved just after a series of deaths, because their reports are sent only once.
 func (s *digestSync) compareDigests(now time.Time, isJoining, isLarge bool) {
 	timeout, allAgree := maxDigestMismatch, true
-	if isJoining {
+	if isJoining || isLarge && s.haveDeathsJustEnded(now) {
 		timeout /= 2
 	}
 	var due []*peerState
@@ -107,4 +109,11 @@ func (s *digestSync) compareDigests(now time.Time, isJoining, isLarge bool) {
 		s.exchanges++
 		s.outbox.queueAction(Action{Do: Sync, Peer: p.Name, Addr: p.Addr})
 	}
+}
+
+// haveDeathsJustEnded reports whether the latest death became known recently, but long enough ago
+// that no further batch of reports is expected.
+func (s *digestSync) haveDeathsJustEnded(now time.Time) bool {
+	age := now.Sub(s.deaths.latestAt)
+	return age > reportInterval && age < maxDigestMismatch
 }

@@ -79,7 +79,7 @@ func New(cfg Config) *Roster {
 	r.detector = &detector{cfg: r.cfg, table: r.table, outbox: r.outbox, watch: r.watch, deaths: r.deaths, contact: r.contact}
 	r.lifecycle = lifecycle{cfg: r.cfg, table: r.table, outbox: r.outbox, contact: r.contact, isStarved: r.detector.isStarved}
 	r.lender = lender{cfg: r.cfg, table: r.table, outbox: r.outbox}
-	r.digests = digestSync{table: r.table, outbox: r.outbox}
+	r.digests = digestSync{table: r.table, outbox: r.outbox, deaths: r.deaths}
 	return r
 }
 
