@@ -13,7 +13,7 @@ import (
 //	            └─ rejected alone ──► suspected ──► untried pieces: one request for each scrape
 //
 // The series in such a request lose their pieces together. That is only done for pieces that are
-// older than the series' last rejection alone.
+// older than the series' last rejection alone, or if the receiver stores the valid part of a request.
 //
 // A suspected series without untried pieces returns to its lane (conflicts_series.go).
 
@@ -24,7 +24,8 @@ const (
 )
 
 // maxUntried is the number of pieces that may remain untried after an examination. They have
-// arrived meanwhile, and so would others during the next one.
+// arrived meanwhile, and so would others during the next one. None may remain if the receiver stores
+// the valid part of a request, because a series can then have recovered unnoticed.
 const maxUntried = 3
 
 // examineConflicts searches until no piece is left to examine. It reports whether there were any.
@@ -84,7 +85,7 @@ func (t *seriesTracker) listUntried(h pieceBuffer, limit int) (unexamined, suspe
 		case c.unexamined:
 			unexamined = append(unexamined, p[0])
 		case !c.suspected || !c.untried:
-		case p[0].Time <= c.rejected:
+		case p[0].Time <= c.rejected, c.partial:
 			suspected = append(suspected, p[0])
 		case c.walked && m.waiting <= maxUntried:
 			c.untried, c.walked = false, false
@@ -115,7 +116,7 @@ func (t *seriesTracker) settleExamined(p []Piece, s *search, walked map[uint64]b
 			case !walked[q.Series]:
 				c.unexamined, c.suspected, c.rejected, t.suspects = false, true, s.now, true
 			}
-			c.walked = c.untried && m.waiting > 0
+			c.walked, c.partial = c.untried && m.waiting > 0, r.response.Partial
 		}
 	}
 	for series := range seriesOf(append(s.accepted, s.failing)...) {

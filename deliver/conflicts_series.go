@@ -21,6 +21,7 @@ type seriesConflict struct {
 	suspected  bool
 	untried    bool  // a waiting piece has not been in any request
 	walked     bool  // some of the untried pieces were rejected, and others still wait
+	partial    bool  // the receiver stores the valid part of a rejected request
 	obsolete   int64 // pieces up to this time are older than the receiver's newest
 	since      int64 // when a new piece was first rejected together with other suspects, Unix ms
 	rejected   int64 // when a piece was last rejected alone, Unix ms
