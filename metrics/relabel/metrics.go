@@ -39,7 +39,7 @@ func newMetrics(r *Rules) *metrics {
 	})
 	m.all = append(m.all, m.latency, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "prometheus_relabel_cache_size", Help: "Series whose labels are known.",
-	}, func() float64 { return float64(r.countHolds()) }))
+	}, func() float64 { return float64(r.holds.countHolds()) }))
 	return m
 }
 

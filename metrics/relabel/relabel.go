@@ -14,14 +14,13 @@
 // The package normally stores no labels. When live debugging starts, the epoch changes, and the
 // liveDisplay records the labels as the series are resolved again.
 //
-// Invariant: every hold that Resolve acquires in a sink is released in that sink.
+// Invariant: each sink gets one release for each hold that Resolve has acquired in it.
 package relabel
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -54,6 +53,7 @@ type Rules struct {
 	metrics *metrics
 	flow    *live.Flow
 	display liveDisplay
+	holds   holdTable
 
 	builders sync.Pool // of *labels.Builder
 
@@ -64,25 +64,11 @@ type Rules struct {
 	next      telemetry.Sink
 	epoch     telemetry.Epoch
 	revisions revisionState
-	held      int
-
-	// owners has the sinks that returned the held handles, the oldest first. An ID has several after
-	// a reload has inserted or removed a sink that passes handles on, as Rules does.
-	owners map[telemetry.SinkID][]handleOwner
-}
-
-// A handleOwner is a sink that has issued handles, with the number of holds on them.
-type handleOwner struct {
-	sink  telemetry.Sink
-	holds int
 }
 
 // New returns the sink that cfg describes.
 func New(cfg Config) *Rules {
-	r := &Rules{
-		owners: map[telemetry.SinkID][]handleOwner{}, epoch: telemetry.NextEpoch(),
-		flow: cfg.Flow, display: liveDisplay{feed: cfg.Live},
-	}
+	r := &Rules{epoch: telemetry.NextEpoch(), flow: cfg.Flow, display: liveDisplay{feed: cfg.Live}}
 	r.builders.New = func() any { return labels.NewBuilder(labels.EmptyLabels()) }
 	r.labels, r.rules, r.next = cfg.Labels, compileRules(cfg.Rules, nil), nextSink(cfg)
 	r.steps = r.flow.Ledger().SetSteps(accounting.Samples, accounting.NameRules(cfg.Rules))
@@ -157,7 +143,7 @@ func (r *Rules) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry
 	if h == telemetry.Dropped {
 		return r.dropSeries(before)
 	}
-	r.addHold(h, next)
+	r.holds.addHold(h, next)
 	r.display.recordSeries(h, before, lset)
 	return h
 }
@@ -169,19 +155,6 @@ func (r *Rules) dropSeries(before telemetry.Labels) telemetry.Handle {
 	return telemetry.Dropped
 }
 
-// addHold records a hold on h, which sink has issued.
-func (r *Rules) addHold(h telemetry.Handle, sink telemetry.Sink) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	owners := r.owners[h.Sink()]
-	if len(owners) == 0 || owners[len(owners)-1].sink != sink {
-		owners = append(owners, handleOwner{sink: sink})
-		r.owners[h.Sink()] = owners
-	}
-	owners[len(owners)-1].holds++
-	r.held++
-}
-
 // Epoch changes with the rules, the next sink and the next sink's epoch.
 func (r *Rules) Epoch() telemetry.Epoch {
 	r.mu.RLock()
@@ -190,30 +163,44 @@ func (r *Rules) Epoch() telemetry.Epoch {
 	return max(epoch, next.Epoch())
 }
 
-// Append forwards b to the next sink.
+// Append forwards b to the next sink, and to the former sinks that have issued some of its handles.
 func (r *Rules) Append(b *telemetry.Batch) error {
+	end, err := r.forwardBatch(b)
+	if errors.Is(err, telemetry.ErrEpoch) {
+		return telemetry.ErrEpoch
+	}
+	// Handles of former sinks are used only for staleness markers. Errors are ignored: such a
+	// sink may have stopped, which is no reason to fail or retry a batch that end has accepted.
+	for _, sink := range r.holds.listOtherIssuers(b, end) {
+		part := *b
+		part.Epoch = sink.Epoch()
+		_ = sink.Append(&part)
+	}
+	return err
+}
+
+// forwardBatch passes b along a chain of Rules, and returns the sink at its end. It leaves former
+// sinks to the head of the chain, so that they get b once.
+func (r *Rules) forwardBatch(b *telemetry.Batch) (end telemetry.Sink, err error) {
 	start := time.Now()
 	if r.display.syncWatched() {
 		r.invalidateHandles()
 	}
 	r.mu.RLock()
 	epoch, next, steps := r.epoch, r.next, r.steps
-	previous := r.previousSinksLocked(next)
 	r.mu.RUnlock()
 	part := *b
 	part.Epoch = next.Epoch()
 	if b.Epoch != max(epoch, part.Epoch) {
-		return telemetry.ErrEpoch
+		return nil, telemetry.ErrEpoch
 	}
-	err := next.Append(&part)
+	if rules, ok := next.(*Rules); ok {
+		end, err = rules.forwardBatch(&part)
+	} else {
+		end, err = next, next.Append(&part)
+	}
 	if errors.Is(err, telemetry.ErrEpoch) {
-		return telemetry.ErrEpoch
-	}
-	// Handles of previous sinks are used only for staleness markers. Errors are ignored: such a
-	// sink may have stopped, which is no reason to fail or retry a batch that next has accepted.
-	for _, sink := range previous {
-		part.Epoch = sink.Epoch()
-		_ = sink.Append(&part)
+		return nil, err
 	}
 	n := len(b.Samples) + len(b.Histograms)
 	if steps.AddForwarded(n, err); err == nil {
@@ -222,7 +209,13 @@ func (r *Rules) Append(b *telemetry.Batch) error {
 		r.flow.Ledger().ExcludeMarkers(b.CountMarkers)
 		r.display.publishBatch(b)
 	}
-	return err
+	return end, err
+}
+
+func (r *Rules) loadNext() telemetry.Sink {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.next
 }
 
 // invalidateHandles makes callers resolve every series again, so that the display records them.
@@ -233,84 +226,30 @@ func (r *Rules) invalidateHandles() {
 	r.epoch = telemetry.NextEpoch()
 }
 
-// previousSinksLocked returns the previous next sinks whose handles are still held and do not reach
-// them through next. Each receives the whole batch and skips unknown handles. The caller must hold mu.
-func (r *Rules) previousSinksLocked(next telemetry.Sink) (list []telemetry.Sink) {
-	isNext := func(o handleOwner) bool { return o.sink == next }
-	for _, owners := range r.owners {
-		if sink := owners[0].sink; !slices.ContainsFunc(owners, isNext) && !slices.Contains(list, sink) {
-			list = append(list, sink)
-		}
-	}
-	return list
-}
-
 // Flush flushes the next sink.
 func (r *Rules) Flush(ctx context.Context) error {
-	r.mu.RLock()
-	next := r.next
-	r.mu.RUnlock()
-	return next.Flush(ctx)
+	return r.loadNext().Flush(ctx)
 }
 
 // CommitSoon implements telemetry.Committer.
 func (r *Rules) CommitSoon() {
-	r.mu.RLock()
-	next := r.next
-	r.mu.RUnlock()
-	telemetry.CommitSoon(next)
+	telemetry.CommitSoon(r.loadNext())
 }
 
 // Delivered waits for the next sink.
 func (r *Rules) Delivered(ctx context.Context) error {
-	r.mu.RLock()
-	next := r.next
-	r.mu.RUnlock()
-	return telemetry.Delivered(ctx, next)
+	return telemetry.Delivered(ctx, r.loadNext())
 }
 
 // SaveCopy implements telemetry.Saver.
 func (r *Rules) SaveCopy(b *telemetry.Batch) (discard func()) {
-	r.mu.RLock()
-	next := r.next
-	r.mu.RUnlock()
-	return telemetry.SaveCopy(next, b)
+	return telemetry.SaveCopy(r.loadNext(), b)
 }
 
 // Release releases the handles in the sinks that issued them.
 func (r *Rules) Release(handles []telemetry.Handle) {
-	for sink, list := range r.removeHolds(handles) {
+	for sink, list := range r.holds.removeHolds(handles) {
+		r.metrics.deletes.Add(float64(len(list)))
 		sink.Release(list)
 	}
-}
-
-// removeHolds decrements the hold counts and returns the handles grouped by sink.
-func (r *Rules) removeHolds(handles []telemetry.Handle) map[telemetry.Sink][]telemetry.Handle {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	bySink := map[telemetry.Sink][]telemetry.Handle{}
-	for _, h := range handles {
-		owners := r.owners[h.Sink()]
-		if h == telemetry.Dropped || len(owners) == 0 {
-			continue
-		}
-		o := &owners[0]
-		bySink[o.sink] = append(bySink[o.sink], h)
-		r.held--
-		switch o.holds--; {
-		case o.holds > 0:
-		case len(owners) == 1:
-			delete(r.owners, h.Sink())
-		default:
-			r.owners[h.Sink()] = slices.Delete(owners, 0, 1)
-		}
-		r.metrics.deletes.Inc()
-	}
-	return bySink
-}
-
-func (r *Rules) countHolds() int {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	return r.held
 }

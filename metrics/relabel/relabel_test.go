@@ -1,6 +1,8 @@
 package relabel_test
 
 import (
+	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -184,6 +186,45 @@ func TestInsertedAndRemovedRulesDoubleNoSampleAndLeakNoHold(t *testing.T) {
 	}
 	if r.Release(held); len(last.Held()) != 0 {
 		t.Errorf("%v are still held", last.Held())
+	}
+}
+
+// Each reload connects three Rules and two final sinks anew, also in the reverse order. A sample
+// with an old handle must reach every sink that has its series, and nothing may circulate or leak.
+func TestOldHandlesArriveAfterAnyRewiring(t *testing.T) {
+	for seed := range uint64(500) {
+		rnd, withFanouts := rand.New(rand.NewPCG(seed, 0)), seed%2 == 1
+		ends := []*sinktest.Recorder{sinktest.NewRecorder(), sinktest.NewRecorder()}
+		head := relabel.New(relabel.Config{})
+		inner := []*relabel.Rules{relabel.New(relabel.Config{}), relabel.New(relabel.Config{}), relabel.New(relabel.Config{})}
+		rewire := func() {
+			rnd.Shuffle(len(inner), func(i, j int) { inner[i], inner[j] = inner[j], inner[i] })
+			sinks := []telemetry.Sink{ends[0], ends[1]}
+			for _, r := range append(inner, head) {
+				next := sinks[rnd.IntN(len(sinks))]
+				if withFanouts && rnd.IntN(3) == 0 {
+					next = telemetry.Fanout([]telemetry.Sink{next, sinktest.NewRecorder()})
+				}
+				r.Update(relabel.Config{Next: next})
+				sinks = append(sinks, r)
+			}
+		}
+		rewire()
+		held := []telemetry.Handle{head.Resolve(labels.FromStrings("a", "old"), nil)}
+		if rewire(); rnd.IntN(2) == 0 {
+			held = append(held, head.Resolve(labels.FromStrings("a", "new"), nil))
+		}
+		b := telemetry.Batch{Epoch: head.Epoch()}
+		for _, h := range held {
+			b.Samples = append(b.Samples, telemetry.Sample{Handle: h, T: 1})
+		}
+		err := head.Append(&b)
+		if got := slices.Concat(ends[0].Points(), ends[1].Points()); err != nil || len(got) != len(held) {
+			t.Errorf("seed %d: got %v and the samples %v; want %d", seed, err, got, len(held))
+		}
+		if head.Release(held); len(ends[0].Held())+len(ends[1].Held()) > 0 {
+			t.Errorf("seed %d: %v and %v are still held", seed, ends[0].Held(), ends[1].Held())
+		}
 	}
 }
 

@@ -45,6 +45,13 @@ type jobPool struct {
 	stop  context.CancelFunc
 }
 
+// connectSink makes the pool forward to s. It creates new rules, because updated ones would send
+// staleness markers to their former sink.
+func (p *jobPool) connectSink(s telemetry.Sink) {
+	p.rules = relabel.New(relabel.Config{Rules: p.set.Rules, Next: s})
+	p.SetSink(p.rules)
+}
+
 // New returns Pools without jobs and with a sink that drops all samples. The fields of env from
 // Self on apply to all pools, whose metrics are counted under name. New fails if the metrics cannot
 // be registered.
@@ -77,7 +84,7 @@ func (p *Pools) SetSink(s telemetry.Sink) {
 	p.sink = s
 	p.mu.Unlock()
 	for _, pool := range p.listPools() {
-		pool.rules.Update(relabel.Config{Rules: pool.set.Rules, Next: s})
+		pool.connectSink(s)
 	}
 }
 
@@ -159,8 +166,7 @@ func (p *Pools) applyJob(j *Job, start func(*jobPool)) error {
 			return fmt.Errorf("start job %s: %w", j.Name, err)
 		}
 		pool, started = &jobPool{Pool: made, set: j.Settings, job: &Job{}}, false
-		pool.rules = relabel.New(relabel.Config{Rules: j.Settings.Rules, Next: p.currentSink()})
-		pool.SetSink(pool.rules)
+		pool.connectSink(p.currentSink())
 		p.setPool(j.Name, pool)
 	}
 	var err error
