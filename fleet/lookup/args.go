@@ -20,7 +20,7 @@ func parseProviderArgs(text string) (map[string]string, error) {
 		}
 		after, ok := strings.CutPrefix(rest, "=")
 		if !ok {
-			return nil, fmt.Errorf("%s: missing '='", key)
+			return nil, fmt.Errorf("argument %d: missing '='", len(args)+1) // key may be the rest of a password
 		}
 		if value, rest, err = cutToken(after, " \t"); err != nil {
 			return nil, fmt.Errorf("%s: %w", key, err)

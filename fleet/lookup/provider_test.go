@@ -41,12 +41,13 @@ func TestParseProviderArgs(t *testing.T) {
 		}
 	}
 	expectError("region=x", "no provider")
-	expectError("provider", "provider: missing '='")
+	expectError("provider", "argument 1: missing '='")
 	expectError("provider=", "provider: missing value")
 	expectError("provider= x=y", "provider: missing value")
 	expectError("provider=a provider=b", "provider: duplicate key")
 	expectError("provider=a selector=app=divvy", `selector: text with = or " needs double quotes around it`)
 	expectError(`provider="a`, `provider: unbalanced quotes`)
+	expectError("provider=a password=two words", "argument 3: missing '='")
 	expectError("=a", "missing value")
 }
 
@@ -75,7 +76,7 @@ func TestPeersQueriesProvider(t *testing.T) {
 		}
 	}
 	expectError("provider=rain", "query provider rain for peers: no umbrella")
-	expectError("provider", "parse provider arguments: provider: missing '='")
+	expectError("provider", "parse provider arguments: argument 1: missing '='")
 	expectError(`provider=sky region="a token=hunter2`, "parse provider arguments: region: unbalanced quotes")
 	expectError("provider=sun", `provider "sun" is unknown; there are gce, linode, mdns, rain, sky, tencentcloud. DNS names can be joined without a provider`)
 	expectError("provider=aws", `provider "aws" is not part of this build; there are gce, linode, mdns, rain, sky, tencentcloud. DNS names can be joined without a provider`)
