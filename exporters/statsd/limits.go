@@ -53,7 +53,7 @@ type guardedRegistry struct {
 	memory              *memory.Account
 	served              memory.Reservation // for gathering and scraping the series
 	series, servedBytes int                // the series and bytes that served covers
-	rejection           error              // of a series of the current line
+	rejection           error              // the last error for a series of the current line
 }
 
 // servedBytes is the memory that gathering and scraping a series takes, without its text.
@@ -98,7 +98,7 @@ func (r *guardedRegistry) GetCounter(name string, labels prometheus.Labels, help
 		return nil, r.recordRejection(err)
 	}
 	series, err := r.Registry.GetCounter(name, labels, help, m, count)
-	return series, r.recordRejection(err)
+	return series, r.recordRejection(explainConflict(name, err))
 }
 
 func (r *guardedRegistry) GetGauge(name string, labels prometheus.Labels, help string, m *mapper.MetricMapping, count *prometheus.GaugeVec) (prometheus.Gauge, error) {
@@ -106,7 +106,7 @@ func (r *guardedRegistry) GetGauge(name string, labels prometheus.Labels, help s
 		return nil, r.recordRejection(err)
 	}
 	series, err := r.Registry.GetGauge(name, labels, help, m, count)
-	return series, r.recordRejection(err)
+	return series, r.recordRejection(explainConflict(name, err))
 }
 
 func (r *guardedRegistry) GetHistogram(name string, labels prometheus.Labels, help string, m *mapper.MetricMapping, count *prometheus.GaugeVec) (prometheus.Observer, error) {
@@ -114,7 +114,7 @@ func (r *guardedRegistry) GetHistogram(name string, labels prometheus.Labels, he
 		return nil, r.recordRejection(err)
 	}
 	series, err := r.Registry.GetHistogram(name, labels, help, m, count)
-	return series, r.recordRejection(err)
+	return series, r.recordRejection(explainConflict(name, err))
 }
 
 func (r *guardedRegistry) GetSummary(name string, labels prometheus.Labels, help string, m *mapper.MetricMapping, count *prometheus.GaugeVec) (prometheus.Observer, error) {
@@ -122,11 +122,19 @@ func (r *guardedRegistry) GetSummary(name string, labels prometheus.Labels, help
 		return nil, r.recordRejection(err)
 	}
 	series, err := r.Registry.GetSummary(name, labels, help, m, count)
-	return series, r.recordRejection(err)
+	return series, r.recordRejection(explainConflict(name, err))
 }
 
 // recordRejection returns err, and stores it unless it is nil. The exporter only logs such errors.
 func (r *guardedRegistry) recordRejection(err error) error {
 	r.rejection = cmp.Or(err, r.rejection)
+	return err
+}
+
+// explainConflict rewords the registry's error for a name that is in use.
+func explainConflict(name string, err error) error {
+	if err != nil && strings.HasSuffix(err.Error(), "is already registered") {
+		return fmt.Errorf("the name %s conflicts with a metric of another type; send one type for each name", name)
+	}
 	return err
 }

@@ -113,3 +113,11 @@ func TestLinesOfRejectedSeriesCountAsFailed(t *testing.T) {
 	f("a:1|ms|#quantile:1\nb:1|c|#quantile:1", 1, 1)
 	f("nonsense", 0, 1)
 }
+
+func TestConflictOfTypesIsExplained(t *testing.T) {
+	r := newTestReceiver(t, nil)
+	r.handleLine("a:1|c")
+	if err := r.applyLineLocked("a:1|g"); err == nil || !strings.Contains(err.Error(), "a conflicts with a metric of another type") {
+		t.Errorf("got %v", err)
+	}
+}
