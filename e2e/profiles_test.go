@@ -36,7 +36,7 @@ type profiledState struct {
 
 func (p *profiledProcess) fetchState(t *testing.T) (s profiledState) {
 	t.Helper()
-	resp, err := (&http.Client{Transport: directTransport, Timeout: 30 * time.Second}).Get("http://" + p.addr + "/told")
+	resp, err := (&http.Client{Transport: directTransport, Timeout: 30 * time.Second}).Get("http://" + p.addr + "/state")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,8 @@ type retention struct {
 	dirChanged bool       // the directory has unsynced entries
 }
 
-// reserveBytes charges the budget for the current size plus n bytes, and returns the limits.
+// reserveBytes charges the budget for the current size plus n bytes. It returns the configured
+// limits, lowered to those that the budget allows.
 func (r *retention) reserveBytes(n int64) sizeLimits {
 	if r.budget == nil {
 		return r.limits

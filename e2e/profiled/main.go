@@ -4,7 +4,7 @@
 //	profiled host:port
 //
 //	GET /debug/pprof/allocs, /debug/pprof/profile?seconds=N
-//	GET /told    the total of each served memory profile, and the CPU time, as JSON
+//	GET /state   the total of each served memory profile, and the CPU time, as JSON
 //
 // The totals are exact: the deliberate allocations are so much larger than the runtime's sampling
 // rate that all of them are sampled. Most other allocations are not, which keeps the profile small
@@ -32,7 +32,7 @@ type MemoryTotal struct {
 	Bytes     int64 // that allocate has allocated so far
 }
 
-// State is the response of /told.
+// State is the response of /state.
 type State struct {
 	Memory   []MemoryTotal
 	CPUNanos int64 // that the process has used so far
@@ -45,7 +45,7 @@ func main() {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/debug/pprof/allocs", p.serveAllocs)
 	mux.HandleFunc("/debug/pprof/profile", httppprof.Profile)
-	mux.HandleFunc("/told", p.serveState)
+	mux.HandleFunc("/state", p.serveState)
 	panic(http.ListenAndServe(os.Args[1], mux))
 }
 

@@ -30,7 +30,7 @@ func TestOversizedDatagramIsRejectedAlone(t *testing.T) {
 	}
 }
 
-func TestValuesCannotEndTheirField(t *testing.T) {
+func TestSyslogDelimitersAreEscapedOrReplaced(t *testing.T) {
 	record := plog.NewLogRecord()
 	record.SetObservedTimestamp(1772359200e9)
 	record.Body().SetStr("the body")

@@ -161,7 +161,7 @@ func (t *table) countNodes(peers []*peerState) int {
 }
 
 // limitReturn returns from, or the earlier time at which a leaving peer would break the quorum. That
-// time is raised to a fifth of a lead after now, so that peers learn it in time.
+// time is at least Config.Lead/5 after now, so that peers learn it in time.
 func (t *table) limitReturn(now, from time.Time) time.Time {
 	view := t.currentView()
 	dates := view.Dates(now, from)

@@ -75,7 +75,7 @@ type digestSync struct {
 //
 // In a large cluster, a node starts one exchange in each such period, and the peers take turns.
 // Digests differ all the time while many nodes change, and more exchanges would only slow them down.
-// The period is also halved just after a series of deaths, because their reports are sent only once.
+// The period is also halved just after one or more deaths, because their reports are sent only once.
 func (s *digestSync) compareDigests(now time.Time, isJoining, isLarge bool) {
 	timeout, allAgree := maxDigestMismatch, true
 	if isJoining || isLarge && s.haveDeathsJustEnded(now) {

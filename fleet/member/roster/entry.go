@@ -39,7 +39,7 @@ type Entry struct {
 	Down     bool      // found dead
 	DownAt   time.Time // the last proof of life that the reporting node had, less storeLag
 
-	// IsUnconfirmed is set if the node that found it dead could reach no witness, and may have been
+	// IsUnconfirmed is set if the reporter of the death could reach no witness, and may have been
 	// cut off itself. Older builds pass entries on without it.
 	IsUnconfirmed bool
 

@@ -44,7 +44,8 @@ func (r *Roster) refuteIfWrong(now time.Time, e Entry) {
 }
 
 // mergeEntry stores e if it is newer than the known entry, and reports whether the entry has
-// changed. A doubtful report of a known peer's death is verified instead of stored.
+// changed. A report of a live peer's death is doubtful if it is unconfirmed or the peer's lifeline
+// is intact. Such a report is verified instead of stored.
 func (r *Roster) mergeEntry(now time.Time, e Entry) bool {
 	i, known := r.table.peers.findIndex(e.Name, e.Instance)
 	if !known {
