@@ -246,7 +246,7 @@ func (r *Rules) SaveCopy(b *telemetry.Batch) (discard func()) {
 	return telemetry.SaveCopy(r.loadNext(), b)
 }
 
-// Release releases the handles in the sinks that issued them.
+// Release releases the handles in the current or former next sinks that returned them.
 func (r *Rules) Release(handles []telemetry.Handle) {
 	for sink, list := range r.holds.removeHolds(handles) {
 		r.metrics.deletes.Add(float64(len(list)))
