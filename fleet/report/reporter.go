@@ -91,7 +91,9 @@ type Peer struct {
 	Aside       string    // the reason why it stands aside; "": it does not
 	AsideAt     time.Time // the effective time of Aside
 
-	lastPhase phase // set by timeline.update
+	// These fields are set by timeline.update.
+	lastPhase  phase
+	returnedAt time.Time // when it last turned out to be alive after a reported death
 }
 
 const (

@@ -201,15 +201,15 @@ func diffPeers(before, after []Peer, now time.Time) (events []Event) {
 	return events
 }
 
-// listEventsSince returns the events that led from before to p, and sets p.lastPhase. before is nil
-// for a new incarnation.
+// listEventsSince returns the events that led from before to p, and sets p's unexported fields.
+// before is nil for a new incarnation.
 func (p *Peer) listEventsSince(before *Peer, now time.Time) (events []Event) {
 	add := func(kind string, at, date time.Time) {
 		events = append(events, Event{At: at, Node: p.Name, Kind: kind, Date: date})
 	}
 	was, is := viewing, p.phaseAt(now)
 	if before != nil {
-		was = before.lastPhase
+		was, p.returnedAt = before.lastPhase, before.returnedAt
 	}
 	p.lastPhase = is
 	if p.Displaced && (before == nil || !before.Displaced) {
@@ -233,6 +233,7 @@ func (p *Peer) listEventsSince(before *Peer, now time.Time) (events []Event) {
 		if started || was == aside && !p.From.IsZero() {
 			add(eventJoined, p.From, p.From)
 		} else if was == dead {
+			p.returnedAt = now
 			add(eventReturned, now, time.Time{})
 		}
 	case leaving:
@@ -251,17 +252,29 @@ func (p *Peer) listEventsSince(before *Peer, now time.Time) (events []Event) {
 		}
 	case dead:
 		if was != dead && (before != nil || !p.From.IsZero()) {
-			add(eventDied, p.DownAt, p.DownAt)
+			add(eventDied, p.findDeathTime(now), p.DownAt)
 		}
 	}
 	return events
+}
+
+// findDeathTime returns the time at which the death of p is listed. DownAt precedes the last proof
+// of life, so it is moved past the events of p that would otherwise appear to end the death.
+func (p *Peer) findDeathTime(now time.Time) time.Time {
+	at := p.DownAt
+	for _, event := range []time.Time{p.From, p.AsideAt, p.returnedAt} {
+		if !event.Before(at) && !event.After(now) {
+			at = event.Add(time.Millisecond)
+		}
+	}
+	return at
 }
 
 // countMoved counts the keys that an event moves to or from its node.
 func countMoved(e *Event, before, after owner.View, spots []owner.Spot) (n int) {
 	from, to := after, after
 	was, is := e.Date.Add(-time.Millisecond), e.Date
-	if e.Date.IsZero() {
+	if e.Date.IsZero() || e.Kind == eventDied && e.At.After(e.Date) {
 		from, was, is = before, e.At, e.At
 	}
 	for _, spot := range spots {
@@ -306,7 +319,7 @@ func describeEvent(e *Event) string {
 }
 
 // mergeEvents merges the events of several nodes, oldest first. Observations of the same change
-// become one event.
+// become one event. Two deaths with a return between them are different changes, and vice versa.
 func mergeEvents(lists ...[]Event) []Event {
 	all := slices.Concat(lists...)
 	slices.SortStableFunc(all, func(a, b Event) int {
@@ -318,12 +331,17 @@ func mergeEvents(lists ...[]Event) []Event {
 	for _, e := range all {
 		about := subject{e.Node, normalizeKind(e.Kind)}
 		same := slices.IndexFunc(seen[about], func(i int) bool { return e.isDuplicateOf(&merged[i]) })
-		if same < 0 {
-			seen[about] = append(seen[about], len(merged))
-			merged = append(merged, e)
+		if same >= 0 {
+			merged[seen[about][same]].merge(e)
 			continue
 		}
-		merged[seen[about][same]].merge(e)
+		seen[about] = append(seen[about], len(merged))
+		merged = append(merged, e)
+		if e.Kind == eventDied {
+			delete(seen, subject{e.Node, eventJoined})
+		} else if e.endsDeath() {
+			delete(seen, subject{e.Node, eventDied})
+		}
 	}
 	return merged
 }
@@ -346,6 +364,11 @@ func normalizeKind(kind string) string {
 		return eventJoined
 	}
 	return kind
+}
+
+// endsDeath reports whether e shows that its node has come back from an earlier death.
+func (e *Event) endsDeath() bool {
+	return normalizeKind(e.Kind) == eventJoined || e.Kind == eventAside
 }
 
 // isDuplicateOf reports whether two events with the same kind and node describe the same change.

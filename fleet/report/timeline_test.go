@@ -20,24 +20,49 @@ var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
 func at(seconds int) time.Time { return noon.Add(time.Duration(seconds) * time.Second) }
 
-// formatPeerEvents replays the states of one incarnation, one per second from noon. It returns the
-// kinds of the resulting events with their effective times.
-func formatPeerEvents(steps ...Peer) string {
+// replayPeer returns the events that observer records for the states of one incarnation, one per
+// second from noon.
+func replayPeer(observer string, steps []Peer) (events []Event) {
 	var before []Peer
-	var got []string
 	for i, p := range steps {
 		p.Name, p.Instance = "b", "1"
 		after := []Peer{p}
 		for _, e := range diffPeers(before, after, at(i)) {
-			text := e.Kind
-			if !e.Date.IsZero() {
-				text += fmt.Sprintf("@%d", int(e.Date.Sub(noon).Seconds()))
-			}
-			got = append(got, text)
+			e.Seen = observer
+			events = append(events, e)
 		}
 		before = after
 	}
+	return events
+}
+
+// formatPeerEvents returns the kinds of the events of replayPeer with their effective times.
+func formatPeerEvents(steps ...Peer) string {
+	var got []string
+	for _, e := range replayPeer("a", steps) {
+		text := e.Kind
+		if !e.Date.IsZero() {
+			text += fmt.Sprintf("@%d", int(e.Date.Sub(noon).Seconds()))
+		}
+		got = append(got, text)
+	}
 	return strings.Join(got, " ")
+}
+
+func TestDeathJustAfterAJoinCountsTheMovedTargets(t *testing.T) {
+	var events timeline
+	keys := func() []owner.Spot { return make([]owner.Spot, 3) }
+	events.update("a", nil, owner.View{}, at(0), keys)
+	events.update("a", []Peer{{Name: "b", From: at(2)}}, owner.View{}.With(owner.Member{Name: "b", From: at(2)}), at(2), keys)
+	events.update("a", []Peer{{Name: "b", From: at(2), Down: true, DownAt: at(1)}}, owner.View{}, at(3), keys)
+	var got []string
+	for _, e := range mergeEvents(events.listEvents()) {
+		got = append(got, e.Text)
+	}
+	want := []string{"b joined and took over 3 targets", "b died; others took over 3 targets"}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
 }
 
 func TestPhaseChangesProduceEvents(t *testing.T) {

@@ -72,7 +72,7 @@ func findMissingNodes(f *Fleet) (deaths []Event) {
 // listUnresolvedDeaths returns the deaths among events after which the node did not come back.
 func listUnresolvedDeaths(events []Event, now time.Time) (deaths []Event) {
 	for _, e := range events {
-		if kind := normalizeKind(e.Kind); kind == eventDied || kind == eventJoined || kind == eventAside {
+		if e.Kind == eventDied || e.endsDeath() {
 			deaths = slices.DeleteFunc(deaths, func(d Event) bool { return d.Node == e.Node })
 		}
 		if e.Kind == eventDied && now.Sub(e.At) < deathReportPeriod {

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -130,6 +131,37 @@ func TestDeadNodeIsAProblemUntilItReturns(t *testing.T) {
 	f(0, Node{Name: "a", Events: []Event{died}}, Node{Name: "b"})
 	f(1, Node{Name: "a", Events: []Event{died, back}}, Node{Name: "c", Events: []Event{died}}, Node{Name: "d", Events: []Event{
 		{At: at.Add(time.Second), Date: at.Add(time.Second), Seen: "d", Node: "b", Kind: eventDied}}})
+}
+
+// A death is dated by the last proof of life, which may precede the node's latest event.
+func TestDeathJustAfterAnotherEventIsAProblem(t *testing.T) {
+	f := func(want int, observations ...[]Peer) {
+		t.Helper()
+		fleet := Fleet{At: at(60)}
+		for i, steps := range observations {
+			name := fmt.Sprint("observer", i)
+			fleet.Nodes = append(fleet.Nodes, Node{Name: name, Events: replayPeer(name, steps)})
+		}
+		if got := listProblems(&fleet); len(got) != want {
+			t.Errorf("%+v; want %d", got, want)
+		}
+	}
+	kill := func(p Peer, second int) Peer {
+		p.Down, p.DownAt = true, at(second)
+		return p
+	}
+	joins, serves, aside := Peer{From: at(2)}, Peer{From: at(-9)}, Peer{Aside: "it flaps", AsideAt: at(2)}
+	f(1, []Peer{joins, joins, joins, kill(joins, 1)})
+	f(1, []Peer{joins, joins, joins, kill(joins, 2)})
+	f(1, []Peer{serves, aside, aside, kill(aside, 1)})
+	f(1, []Peer{serves, kill(serves, 0), serves, serves, kill(serves, 1)})
+	// The observers have different proofs of life, or learn of the death at different times.
+	f(1, []Peer{joins, joins, joins, kill(joins, 1)}, []Peer{joins, joins, joins, kill(joins, 3)})
+	f(1, []Peer{joins, kill(joins, 1)}, []Peer{joins, joins, joins, kill(joins, 1)})
+	// Each observer sees one of two deaths.
+	first := []Peer{serves, kill(serves, 0), serves}
+	f(1, first, []Peer{serves, serves, serves, serves, kill(serves, 3)})
+	f(0, first, []Peer{serves, serves, serves, serves, kill(serves, 3), serves})
 }
 
 // A query 15 seconds after the failure reports it, regardless of when the previous query filled the
