@@ -55,6 +55,51 @@ func TestRefreshPreservesPageState(t *testing.T) {
 	}
 }
 
+// Opened details, scrolled tables and the focus survive a section that appears above them.
+func TestRefreshPreservesStateBelowANewSection(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 30)
+	w.startNodes("a")
+	p := openTab(t, displayModes[0])
+	p.openURL(w.nodes["a"].url("/component/prometheus.scrape.shops"))
+	p.waitUntil("the page is complete", `["#balance", "main details", ".block tr:nth-child(20)"].every(s => document.querySelector(s))`)
+	p.runActions(chromedp.Evaluate(`
+		document.querySelector("#balance").closest("section").remove();
+		document.querySelector("aside li").remove();
+		document.body.normalize();
+		window.opened = document.querySelector("main details");
+		opened.open = true;
+		window.table = document.querySelector(".block .scroll");
+		table.scrollTop = 40;
+		window.link = document.querySelector("aside a");
+		link.focus();
+	`, nil))
+	p.waitUntil("the section appears", `document.querySelector("#balance") !== null`)
+	for _, condition := range []string{
+		`opened.isConnected && opened.open`,
+		`table.isConnected && table.scrollTop === 40`,
+		`document.activeElement === link && link.hash === "#arguments"`,
+	} {
+		if !eval[bool](p, condition) {
+			t.Errorf("not true after a refresh: %s", condition)
+		}
+	}
+}
+
+// A click on text focuses the surrounding table or the whole content, which must still be updated.
+func TestFocusedContentIsRefreshed(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 5)
+	w.startNodes("a")
+	p := openTab(t, displayModes[0])
+	p.openURL(w.nodes["a"].url("/targets"))
+	p.awaitText("shop-0001")
+	for _, selector := range []string{"#main", ".scroll"} {
+		p.runActions(chromedp.Focus(selector, chromedp.ByQuery), chromedp.Evaluate(`document.querySelector("tbody").replaceChildren()`, nil))
+		p.awaitText("shop-0001")
+	}
+}
+
 // Filters apply while they are typed, and appear in the URL.
 func TestFiltersApplyWhileTyped(t *testing.T) {
 	t.Parallel()

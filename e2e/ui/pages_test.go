@@ -51,6 +51,7 @@ func TestEachPageLoadsAndIsAccessible(t *testing.T) {
 					p.awaitText(r.text)
 					p.checkAccessibility()
 					p.checkWidth()
+					p.checkStatefulElements()
 					p.saveScreenshot(r.name + "-" + mode.name)
 					if strings.Contains(eval[string](p, "document.documentElement.outerHTML"), "not-for-your-eyes") {
 						t.Error("the page holds a password")

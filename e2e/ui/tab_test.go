@@ -159,9 +159,11 @@ func (p *tab) waitUntil(what, condition string) {
 	ctx, cancel := context.WithTimeout(p.ctx, pageTimeout)
 	defer cancel()
 	var holds bool
+	began := time.Now()
 	if err := chromedp.Run(ctx, chromedp.Poll(condition, &holds, chromedp.WithPollingInterval(50*time.Millisecond))); err != nil {
+		waited := time.Since(began).Round(time.Second)
 		p.saveScreenshot("fault")
-		p.t.Fatalf("%s: not within %s; the page shows:\n%s", what, pageTimeout, eval[string](p, "document.body.innerText"))
+		p.t.Fatalf("%s: not within %s: %s; the page shows:\n%s", what, waited, err, eval[string](p, "document.body.innerText"))
 	}
 }
 
@@ -203,5 +205,18 @@ func (p *tab) checkWidth() {
 		p.t.Errorf("the page is %d pixels wider than the window; the widest:\n%s", over, eval[string](p, `
 			[...document.querySelectorAll("body *")].filter(e => e.getBoundingClientRect().right > innerWidth + 1 && !e.closest(".scroll, pre"))
 				.slice(0, 5).map(e => e.outerHTML.slice(0, 120)).join("\n")`))
+	}
+}
+
+// checkStatefulElements fails the test for each element that has client-side state but no unique ID,
+// because a refresh may replace such an element.
+func (p *tab) checkStatefulElements() {
+	p.t.Helper()
+	for _, element := range eval[[]string](p, `
+		[...document.querySelectorAll("details, form, .scroll, [data-own], [data-keep]")]
+			.filter(e => !e.closest(".manual")) // its content never changes
+			.filter(e => !e.id || document.querySelectorAll("#" + CSS.escape(e.id)).length > 1)
+			.map(e => e.outerHTML.slice(0, 120))`) {
+		p.t.Errorf("no unique ID: %s", element)
 	}
 }

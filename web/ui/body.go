@@ -3,6 +3,7 @@ package ui
 import (
 	"encoding/json"
 	"fmt"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -50,8 +51,28 @@ type bodyView struct {
 	Tables     []blockTable
 }
 
+// assignIDs sets the IDs of all values and tables. The IDs consist of prefix and names, so they stay
+// the same when other statements appear or disappear.
+func (b bodyView) assignIDs(prefix string) {
+	join := func(parent, name string) string { return parent + pathSeparator + url.PathEscape(name) }
+	for i, a := range b.Attributes {
+		b.Attributes[i].ID = join(prefix, a.Name)
+	}
+	for _, block := range b.Blocks {
+		block.Body.assignIDs(join(prefix, block.Name))
+	}
+	for i := range b.Tables {
+		table := &b.Tables[i]
+		table.ID = join(prefix, table.Name)
+		for n, row := range table.Rows {
+			bodyView{Attributes: row}.assignIDs(join(table.ID, strconv.Itoa(n)))
+		}
+	}
+}
+
 // An attributeView is a name with a value, printed as in a configuration.
 type attributeView struct {
+	ID       string // of its HTML element
 	Name     string
 	Text     string
 	Summary  string       // shown while a long value is collapsed; "" for a short one
@@ -79,6 +100,7 @@ type blockView struct {
 
 // A blockTable shows blocks that share a name and contain only attributes, one per row.
 type blockTable struct {
+	ID      string // of its HTML element
 	Name    string
 	Columns []string
 	Rows    [][]attributeView

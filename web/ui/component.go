@@ -113,8 +113,9 @@ func (s sectionSource) buildView(download func(path string) string) sectionView 
 	if err != nil {
 		return sectionView{ID: s.id, Name: s.name, Err: err.Error()}
 	}
-	printer := bodyPrinter{download, lengths, s.capsules}
-	return sectionView{ID: s.id, Name: s.name, Body: printer.formatBody(list, s.id), Empty: len(list) == 0}
+	body := bodyPrinter{download, lengths, s.capsules}.formatBody(list, s.id)
+	body.assignIDs(s.id)
+	return sectionView{ID: s.id, Name: s.name, Body: body, Empty: len(list) == 0}
 }
 
 // downloadValue returns the value of c at a path as a file.

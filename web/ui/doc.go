@@ -18,6 +18,9 @@
 // protect client-side state: data-keep lists attributes that belong to the browser ("open",
 // "viewBox"), and data-own marks an element that a script fills. See assets/live.js.
 //
+// An element with such state needs a unique and stable id. Without one, it is replaced when a notice
+// or section appears above it.
+//
 // Templates create links with href, which adds the path prefix and the query. They format values
 // with the functions in format.go, so that numbers look the same on every page and have their full
 // value in a tooltip.

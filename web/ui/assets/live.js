@@ -4,7 +4,7 @@
 // Client-side state is preserved:
 //   data-own           the element and its content, except its data-… attributes
 //   data-keep="a b"    these attributes of the element
-//   form fields that the user has edited, and the content while text is selected
+//   form fields that are focused or edited, and the content while text is selected
 //
 // Scripts update their data-own elements on the document's "refreshed" event.
 import { Idiomorph } from "./vendored/idiomorph.esm.js";
@@ -26,7 +26,7 @@ const callbacks = {
       if (next.ariaLabel) node.ariaLabel = next.ariaLabel;
       return false;
     }
-    return !(node.matches("input, select, textarea") && isEdited(node));
+    return !(node.matches("input, select, textarea") && (node === document.activeElement || isEdited(node)));
   },
   beforeAttributeUpdated(name, node) {
     return !(node.dataset?.keep ?? "").split(" ").includes(name);
@@ -82,13 +82,25 @@ async function refresh() {
 // morphPage morphs this page into the HTML in text.
 function morphPage(text) {
   const next = new DOMParser().parseFromString(text, "text/html");
+  const restoreScrollPositions = saveScrollPositions();
   for (const id of ["strip", "main"]) {
     const fresh = next.getElementById(id);
-    if (fresh) Idiomorph.morph(document.getElementById(id), fresh, { ignoreActiveValue: true, callbacks });
+    if (fresh) Idiomorph.morph(document.getElementById(id), fresh, { callbacks });
   }
+  restoreScrollPositions();
   document.title = next.title;
   loadPageScripts();
   document.dispatchEvent(new Event("refreshed"));
+}
+
+// saveScrollPositions returns a function that restores the scroll positions inside the
+// content. Browsers reset the position of an element that a morph moves.
+function saveScrollPositions() {
+  const isScrolled = (e) => e.scrollLeft !== 0 || e.scrollTop !== 0;
+  const saved = [...document.querySelectorAll(".scroll, .stream, details[open] pre")].filter(isScrolled).map((e) => [e, e.scrollLeft, e.scrollTop]);
+  return () => {
+    for (const [element, left, top] of saved) if (!isScrolled(element)) element.scrollTo(left, top);
+  };
 }
 
 // setStaleNotice marks the page as out of date; "" removes the notice.
