@@ -201,8 +201,8 @@ func diffPeers(before, after []Peer, now time.Time) (events []Event) {
 	return events
 }
 
-// listEventsSince returns the events that led from before to p, and sets p's unexported fields.
-// before is nil for a new incarnation.
+// listEventsSince returns the events that led from before to p, and sets p.lastPhase and
+// p.returnedAt. before is nil for a new incarnation.
 func (p *Peer) listEventsSince(before *Peer, now time.Time) (events []Event) {
 	add := func(kind string, at, date time.Time) {
 		events = append(events, Event{At: at, Node: p.Name, Kind: kind, Date: date})
@@ -258,8 +258,9 @@ func (p *Peer) listEventsSince(before *Peer, now time.Time) (events []Event) {
 	return events
 }
 
-// findDeathTime returns the time at which the death of p is listed. DownAt precedes the last proof
-// of life, so it is moved past the events of p that would otherwise appear to end the death.
+// findDeathTime returns the time at which the death of p is listed: DownAt, or just after p last
+// joined, returned or stepped aside, whichever is later. DownAt precedes the last proof of life, so
+// such an event could otherwise appear to end the death.
 func (p *Peer) findDeathTime(now time.Time) time.Time {
 	at := p.DownAt
 	for _, event := range []time.Time{p.From, p.AsideAt, p.returnedAt} {
@@ -274,6 +275,7 @@ func (p *Peer) findDeathTime(now time.Time) time.Time {
 func countMoved(e *Event, before, after owner.View, spots []owner.Spot) (n int) {
 	from, to := after, after
 	was, is := e.Date.Add(-time.Millisecond), e.Date
+	// A death that findDeathTime has postponed may have a Date at which the node owned no keys.
 	if e.Date.IsZero() || e.Kind == eventDied && e.At.After(e.Date) {
 		from, was, is = before, e.At, e.At
 	}
@@ -319,7 +321,8 @@ func describeEvent(e *Event) string {
 }
 
 // mergeEvents merges the events of several nodes, oldest first. Observations of the same change
-// become one event. Two deaths with a return between them are different changes, and vice versa.
+// become one event. Two deaths with a return between them are different changes, as are two returns
+// with a death between them.
 func mergeEvents(lists ...[]Event) []Event {
 	all := slices.Concat(lists...)
 	slices.SortStableFunc(all, func(a, b Event) int {

@@ -133,7 +133,7 @@ func TestDeadNodeIsAProblemUntilItReturns(t *testing.T) {
 		{At: at.Add(time.Second), Date: at.Add(time.Second), Seen: "d", Node: "b", Kind: eventDied}}})
 }
 
-// A death is dated by the last proof of life, which may precede the node's latest event.
+// A death is dated before the last proof of life, and so may precede the node's latest event.
 func TestDeathJustAfterAnotherEventIsAProblem(t *testing.T) {
 	f := func(want int, observations ...[]Peer) {
 		t.Helper()

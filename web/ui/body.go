@@ -52,7 +52,7 @@ type bodyView struct {
 }
 
 // assignIDs sets the IDs of all values and tables. The IDs consist of prefix and names, so they stay
-// the same when other statements appear or disappear.
+// the same when statements with other names appear. Blocks that share a name are numbered.
 func (b bodyView) assignIDs(prefix string) {
 	join := func(parent, name string) string { return parent + pathSeparator + url.PathEscape(name) }
 	for i, a := range b.Attributes {

@@ -5,6 +5,8 @@
 //   data-own           the element and its content, except its data-… attributes
 //   data-keep="a b"    these attributes of the element
 //   form fields that are focused or edited, and the content while text is selected
+//   scroll positions
+// An element with such state needs a unique and stable id.
 //
 // Scripts update their data-own elements on the document's "refreshed" event.
 import { Idiomorph } from "./vendored/idiomorph.esm.js";
