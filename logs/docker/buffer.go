@@ -25,6 +25,7 @@ type batch struct {
 type batchLine struct {
 	time   int64
 	end    int // end offset in batch.text; the line starts where the previous one ends
+	ending lineEnding
 	stream uint8
 }
 
@@ -66,7 +67,7 @@ func (lb *lineBuffer) tryAddLine(l logLine, oldestPartial int64) bool {
 		return false
 	}
 	b.text = append(b.text, l.text...)
-	b.lines = append(b.lines, batchLine{time: l.time, end: len(b.text), stream: uint8(l.stream)})
+	b.lines = append(b.lines, batchLine{time: l.time, end: len(b.text), ending: l.ending, stream: uint8(l.stream)})
 	b.oldestPartial = oldestPartial
 	if len(b.text) >= maxBatchBytes/2 {
 		signal(lb.flushNow)

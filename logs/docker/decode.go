@@ -25,12 +25,19 @@ type fragment struct {
 	stream int
 	time   int64  // Unix ns
 	text   []byte // without the newline; valid until the next fragment is read
+	size   int    // bytes in the response, with timestamp and newline but without a frame header
 	ends   bool   // the line ends here
 	stray  bool   // has no timestamp, so it is not part of the log
 }
 
-// A decoder reads fragments from a response. At the end, next returns io.EOF.
-type decoder interface{ next() (fragment, error) }
+// A decoder reads fragments from a response.
+type decoder interface {
+	// next returns the next fragment, or io.EOF.
+	next() (fragment, error)
+
+	// breakLine starts a new line n bytes before the end of the last fragment.
+	breakLine(n int)
+}
 
 // newDecoder returns the decoder for a container with or without a terminal.
 func newDecoder(in *bufio.Reader, terminal bool) decoder {
@@ -76,12 +83,15 @@ func (f *frameDecoder) next() (fragment, error) {
 		f.current.stray = f.current.time == 0
 	}
 	p := f.current
-	p.text, p.ends = text, false
+	p.text, p.size = text, f.used
 	if f.left == 0 {
 		p.text, p.ends = bytes.CutSuffix(text, []byte("\n"))
 	}
 	return p, nil
 }
+
+// breakLine does nothing, because a frame never holds parts of two lines.
+func (*frameDecoder) breakLine(int) {}
 
 // readHeader reads the header of a frame.
 func (f *frameDecoder) readHeader() error {
@@ -129,15 +139,17 @@ type ttyDecoder struct {
 	in         *bufio.Reader
 	used       int      // buffered bytes that the last fragment aliases
 	untilSplit int      // bytes until the next possible split; 0 at the split
-	stamp      []byte   // of the line, with the space; empty between two lines
+	stamp      []byte   // of the line, with the space
 	current    fragment // the line's time
+	inLine     bool     // the last fragment did not end its line
+	afterBreak bool     // the last line was ended by breakLine
 }
 
 func (d *ttyDecoder) next() (fragment, error) {
 	_, _ = d.in.Discard(d.used) // they are in the buffer
-	d.used = 0
+	d.used, d.current.size = 0, 0
 	switch {
-	case len(d.stamp) == 0 && !d.current.stray:
+	case !d.inLine:
 		if err := d.readTimestamp(); err != nil {
 			return fragment{}, err
 		}
@@ -151,13 +163,21 @@ func (d *ttyDecoder) next() (fragment, error) {
 	out := d.current
 	if end := bytes.IndexByte(text, '\n'); end >= 0 {
 		d.used, out.text, out.ends = end+1, text[:end], true
-		d.stamp, d.current.stray = d.stamp[:0], false
-		return out, nil
+	} else {
+		d.used, out.text = len(text), text
+		d.untilSplit -= len(text)
 	}
-	d.used, out.text = len(text), text
-	d.untilSplit -= len(text)
+	out.size += d.used
+	d.inLine, d.afterBreak = !out.ends, false
 	return out, nil
 }
+
+func (d *ttyDecoder) breakLine(n int) {
+	d.used, d.inLine, d.afterBreak = max(d.used-n, 0), false, true
+}
+
+// discardTimestamp skips the buffered timestamp, and counts it toward the next fragment.
+func (d *ttyDecoder) discardTimestamp() { d.current.size, _ = d.in.Discard(len(d.stamp)) }
 
 // readTimestamp reads the timestamp of a line. It does not read ahead, because the next bytes may
 // take hours to arrive.
@@ -171,11 +191,13 @@ func (d *ttyDecoder) readTimestamp() error {
 			continue
 		}
 		at, rest := cutTime(text)
-		d.current, d.untilSplit = fragment{stream: stdout, time: at, stray: at == 0}, fragmentBytes
-		if at != 0 {
-			d.stamp = append(d.stamp[:0], text[:n-len(rest)]...)
-			_, _ = d.in.Discard(len(d.stamp))
+		d.untilSplit = fragmentBytes
+		if at == 0 && d.afterBreak { // the break was within a line, whose rest keeps its time
+			return nil
 		}
+		d.current = fragment{stream: stdout, time: at, stray: at == 0}
+		d.stamp = append(d.stamp[:0], text[:len(text)-len(rest)]...)
+		d.discardTimestamp()
 		return nil
 	}
 }
@@ -188,7 +210,7 @@ func (d *ttyDecoder) skipRepeatedTimestamp() {
 			return
 		}
 	}
-	_, _ = d.in.Discard(len(d.stamp))
+	d.discardTimestamp()
 }
 
 // cutTime returns the timestamp at the start of text and the text after the following space, or 0

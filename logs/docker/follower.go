@@ -151,7 +151,7 @@ func (f *follower) pollContainer(ctx context.Context) (res pollResult) {
 	defer f.finishRead()
 
 	begin := time.Now()
-	at := f.progress.acceptedPosition().From
+	at := f.progress.acceptedPosition().startTime()
 	body, err := f.client.ContainerLogs(readCtx, f.id, client.ContainerLogsOptions{
 		ShowStdout: true, ShowStderr: true, Timestamps: true, Follow: follow,
 		Since: fmt.Sprintf("%d.%09d", at/int64(time.Second), at%int64(time.Second)),
@@ -202,10 +202,6 @@ func (f *follower) readLog(ctx, readCtx context.Context, body io.Reader, opts re
 	})
 	n := f.forwardBatches(ctx, s)
 	wg.Wait()
-	if err == nil && opts.terminal && opts.ended && ctx.Err() == nil {
-		f.progress.finishTerminalLog()
-		f.savePosition()
-	}
 	return n, err
 }
 
@@ -214,7 +210,7 @@ func (f *follower) decodeLines(ctx context.Context, body io.Reader, opts readOpt
 	in := newDecoder(bufio.NewReaderSize(body, bufferBytes), opts.terminal)
 	var lines lineJoiner
 	var err error
-	filter := duplicateFilter{read: f.progress.acceptedPosition()}
+	filter := newDuplicateFilter(f.progress.acceptedPosition())
 	emit := func(l logLine) {
 		if err != nil || !filter.isNew(l.stream, l.time) {
 			return
@@ -222,6 +218,7 @@ func (f *follower) decodeLines(ctx context.Context, body io.Reader, opts readOpt
 		if l.truncated {
 			f.source.metrics.truncated.Inc()
 		}
+		l.ending.terminal = opts.terminal
 		err = s.addLine(ctx, l, lines.oldestPartial())
 	}
 	for err == nil {
@@ -236,8 +233,9 @@ func (f *follower) decodeLines(ctx context.Context, body io.Reader, opts readOpt
 			return fmt.Errorf("read log: %w", readErr)
 		case p.stray:
 			f.source.metrics.parseErrors.Inc()
-		default:
+		case !filter.isBeforeLastTime(p):
 			lines.addFragment(p, emit)
+			filter.breakAtOffset(p.stream, &lines.open[p.stream], in)
 		}
 	}
 	return err
@@ -290,7 +288,7 @@ func (f *follower) appendEntries(b *batch, list []logs.Entry) []logs.Entry {
 				Origin: f.progress.streams[l.stream].origin, At: number,
 			})
 		}
-		at.addLine(int(l.stream), l.time)
+		at.countLine(int(l.stream), l.time)
 		begin = l.end
 	}
 	return list

@@ -14,6 +14,14 @@ type logLine struct {
 	time      int64  // of its first fragment, in Unix ns
 	text      []byte // valid until the next fragment is added
 	truncated bool   // exceeded maxLineBytes
+	ending    lineEnding
+}
+
+// A lineEnding describes where and how a line ends in a response.
+type lineEnding struct {
+	offset       uint32 // total size of the stream's lines with this timestamp, up to this one
+	unterminated bool   // the log ended before the newline
+	terminal     bool   // the container has a TTY
 }
 
 // A lineJoiner assembles lines from fragments. Fragments of stdout and stderr may be interleaved.
@@ -23,7 +31,8 @@ type logLine struct {
 // where the daemon splits lines.
 type lineJoiner struct{ open [numStreams]partialLine }
 
-// A partialLine is the start of an unterminated line.
+// A partialLine is the start of an unterminated line. Between two lines, it keeps the time and
+// offset of the previous one.
 type partialLine struct {
 	logLine
 	begun bool
@@ -36,13 +45,15 @@ func (j *lineJoiner) addFragment(p fragment, emit func(logLine)) {
 	if o.begun && o.time != p.time && o.bytes%fragmentBytes != 0 {
 		o.flush(emit)
 	}
+	if !o.begun && o.time != p.time {
+		o.time, o.ending.offset = p.time, 0
+	}
+	o.ending.offset += uint32(p.size)
 	if !o.begun && p.ends {
-		emit(logLine{stream: p.stream, time: p.time, text: bytes.TrimSuffix(p.text, carriageReturn)})
+		emit(logLine{stream: p.stream, time: p.time, text: bytes.TrimSuffix(p.text, carriageReturn), ending: o.ending})
 		return
 	}
-	if !o.begun {
-		*o = partialLine{begun: true, logLine: logLine{stream: p.stream, time: p.time}}
-	}
+	o.begun, o.stream = true, p.stream
 	room := maxLineBytes - len(o.text)
 	o.truncated = o.truncated || len(p.text) > room
 	o.text = append(o.text, p.text[:min(len(p.text), room)]...)
@@ -61,16 +72,22 @@ func (l *partialLine) flush(emit func(logLine)) {
 		return
 	}
 	whole := l.logLine
-	*l = partialLine{}
+	l.discardText(l.ending.offset)
 	if !whole.truncated {
 		whole.text = bytes.TrimSuffix(whole.text, carriageReturn)
 	}
 	emit(whole)
 }
 
+// discardText drops the line. The next one starts at offset, if it has the same timestamp.
+func (l *partialLine) discardText(offset uint32) {
+	*l = partialLine{logLine: logLine{time: l.time, ending: lineEnding{offset: offset}}}
+}
+
 // flushAll emits the unterminated lines at the end of the log.
 func (j *lineJoiner) flushAll(emit func(logLine)) {
 	for i := range j.open {
+		j.open[i].ending.unterminated = true
 		j.open[i].flush(emit)
 	}
 }

@@ -14,18 +14,39 @@ const maxSkew = int64(3 * time.Second)
 type streamPosition struct {
 	Time  int64 // Unix ns
 	Lines uint32
+
+	// Offset is the size of these lines in a response if one of them is unterminated, and otherwise
+	// zero. Such a line runs into the first line of the container's next run, so a count of lines
+	// would skip too much.
+	Offset uint32
 }
 
 // A position records how far the log of a container has been read. The zero position is the start
 // of the log.
 type position struct {
-	// From is the start time for the next request. Every line before it has been read.
+	// From is the time before which every line has been read, but see startTime.
 	From    int64
 	Streams [numStreams]streamPosition
 }
 
-// addLine records a line that was read.
-func (p *position) addLine(stream int, at int64) {
+// advancePast records a line that was read.
+func (p *position) advancePast(stream int, at int64, ending lineEnding) {
+	m := &p.Streams[stream]
+	if ending.terminal && m.Offset > 0 && at > m.Time {
+		p.From = at // the unterminated line must not be requested without its offset
+	}
+	p.countLine(stream, at)
+	if !ending.unterminated && m.Offset == 0 {
+		return
+	}
+	m.Offset = ending.offset
+	if ending.terminal {
+		p.From = at + 1 // earlier builds ignore the offset
+	}
+}
+
+// countLine updates the time and the number of lines of a stream.
+func (p *position) countLine(stream int, at int64) {
 	m := &p.Streams[stream]
 	switch {
 	case at == m.Time:
@@ -65,28 +86,51 @@ func (p *position) advanceFrom(oldestPending int64) {
 	}
 }
 
-// skipPastLastLine moves From past the last line of a stopped container with a terminal. If that
-// line is unterminated, it would otherwise run into the timestamp of the next line.
-func (p *position) skipPastLastLine() {
-	if m := p.Streams[stdout]; m.Lines > 0 {
-		p.From = max(p.From, m.Time+1)
+// startTime returns the time from which the log is requested.
+func (p position) startTime() int64 {
+	if m := p.Streams[stdout]; m.Offset > 0 && p.From == m.Time+1 { // see advancePast
+		return m.Time
 	}
+	return p.From
 }
 
 // A duplicateFilter skips the lines at the start of a response that have already been read. They
 // come first in each stream, because a stream is ordered by time.
 type duplicateFilter struct {
-	read     position
+	since    int64
+	read     [numStreams]streamPosition
 	caughtUp [numStreams]bool // the stream has had a new line
+}
+
+func newDuplicateFilter(read position) *duplicateFilter {
+	return &duplicateFilter{since: read.startTime(), read: read.Streams}
+}
+
+// isBeforeLastTime reports whether p was read before the stream's last timestamp. Such a fragment
+// is skipped at once: if its line is unterminated, it could absorb a line that has to be counted.
+func (f *duplicateFilter) isBeforeLastTime(p fragment) bool {
+	return !f.caughtUp[p.stream] && p.time < f.read[p.stream].Time
+}
+
+// breakAtOffset must be called after each fragment, with the line that it belongs to. If the
+// fragment has reached the stream's Offset, it starts a new line there.
+func (f *duplicateFilter) breakAtOffset(stream int, l *partialLine, in decoder) {
+	m := &f.read[stream]
+	if m.Offset == 0 || f.caughtUp[stream] || l.time != m.Time || l.ending.offset < m.Offset {
+		return
+	}
+	in.breakLine(int(l.ending.offset - m.Offset))
+	l.discardText(m.Offset)
+	m.Lines, m.Offset = 0, 0
 }
 
 // isNew reports whether the next line is new.
 func (f *duplicateFilter) isNew(stream int, at int64) bool {
-	m := &f.read.Streams[stream]
+	m := &f.read[stream]
 	switch {
 	case f.caughtUp[stream]:
 		return true
-	case at < max(f.read.From, m.Time):
+	case at < max(f.since, m.Time), at == m.Time && m.Offset > 0:
 		return false
 	case at == m.Time && m.Lines > 0:
 		m.Lines--

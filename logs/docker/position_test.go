@@ -35,14 +35,14 @@ func TestNextAction(t *testing.T) {
 // After the clock is set back, lines may be duplicated, but no new line is skipped.
 func TestClockRewindSkipsNoNewLines(t *testing.T) {
 	var p position
-	p.addLine(stdout, 100e9)
-	p.addLine(stderr, 100e9)
+	p.countLine(stdout, 100e9)
+	p.countLine(stderr, 100e9)
 	p.advanceFrom(200e9)
-	if want := (position{From: 97e9, Streams: [numStreams]streamPosition{{100e9, 1}, {100e9, 1}}}); p != want {
+	if want := (position{From: 97e9, Streams: [numStreams]streamPosition{{Time: 100e9, Lines: 1}, {Time: 100e9, Lines: 1}}}); p != want {
 		t.Errorf("got %v; want %v", p, want)
 	}
-	p.addLine(stdout, 50e9)
-	s := duplicateFilter{read: p}
+	p.countLine(stdout, 50e9)
+	s := newDuplicateFilter(p)
 	for _, stream := range []int{stdout, stderr} {
 		if !s.isNew(stream, 50e9+int64(1-stream)) {
 			t.Errorf("a new line of stream %d is left out", stream)
@@ -83,7 +83,7 @@ func TestLineNumbersAreStable(t *testing.T) {
 	before := []position{p}
 	for _, at := range times {
 		all = append(all, p.lineNumber(stdout, at))
-		p.addLine(stdout, at)
+		p.countLine(stdout, at)
 		before = append(before, p)
 	}
 	if want := []int64{5, 6, 7, 9, 12, 13, 20}; !slices.Equal(all, want) {
@@ -94,7 +94,7 @@ func TestLineNumbersAreStable(t *testing.T) {
 			if got := p.lineNumber(stdout, at); got != all[i+k] {
 				t.Errorf("line %d has number %d, read from line %d on; want %d", i+k, got, i, all[i+k])
 			}
-			p.addLine(stdout, at)
+			p.countLine(stdout, at)
 		}
 	}
 }

@@ -27,10 +27,13 @@ func openPositions(disk vfs.FS, dir string) (*positionFile, error) {
 // A slot of the file is
 //
 //	| length of ID uint32 | from int64 | time int64, lines uint32 of stdout | the same of stderr | ID |
+//	| offset uint32 of stdout | the same of stderr |
 //
-// Integers are little-endian.
+// Integers are little-endian. The offsets are omitted if the ID leaves no room. Earlier builds ignore
+// them, and write zeros in their place.
 const (
 	slotHeaderSize = 12 + numStreams*12
+	offsetsSize    = numStreams * 4
 	maxIDBytes     = positions.SlotCapacity - slotHeaderSize // Docker's IDs have 64 bytes
 )
 
@@ -43,7 +46,13 @@ func encodeSlot(id string, p position) []byte {
 		binary.LittleEndian.PutUint64(b[12+12*i:], uint64(m.Time))
 		binary.LittleEndian.PutUint32(b[20+12*i:], m.Lines)
 	}
-	return append(b, id...)
+	b = append(b, id...)
+	if len(b)+offsetsSize <= positions.SlotCapacity {
+		for _, m := range p.Streams {
+			b = binary.LittleEndian.AppendUint32(b, m.Offset)
+		}
+	}
+	return b
 }
 
 // decodeSlot is the inverse of encodeSlot. It returns false for an empty or invalid slot.
@@ -56,6 +65,9 @@ func decodeSlot(b []byte) (id string, p position, ok bool) {
 	for i := range p.Streams {
 		p.Streams[i].Time = int64(binary.LittleEndian.Uint64(b[12+12*i:]))
 		p.Streams[i].Lines = binary.LittleEndian.Uint32(b[20+12*i:])
+		if offsets := b[slotHeaderSize+size:]; len(offsets) >= offsetsSize {
+			p.Streams[i].Offset = binary.LittleEndian.Uint32(offsets[4*i:])
+		}
 	}
 	return string(b[slotHeaderSize : slotHeaderSize+size]), p, true
 }

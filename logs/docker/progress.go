@@ -26,7 +26,7 @@ type progress struct {
 	mu            sync.Mutex
 	accepted      position // after all lines that the sink has accepted
 	released      position // after the lines that no stage holds
-	oldestPartial int64    // time of the oldest unterminated line
+	oldestPartial int64    // no unterminated line is older
 	streams       [numStreams]streamProgress
 }
 
@@ -40,11 +40,12 @@ type streamProgress struct {
 type pendingLine struct {
 	number int64 // see position.lineNumber
 	time   int64
+	ending lineEnding
 }
 
 // newProgress returns the progress of the container id, which was read up to p.
 func newProgress(id string, p position) *progress {
-	out := &progress{accepted: p, released: p, oldestPartial: math.MaxInt64}
+	out := &progress{accepted: p, released: p, oldestPartial: p.From}
 	for i := range out.streams {
 		out.streams[i].origin = &logs.Origin{ID: xxhash.Sum64String(fmt.Sprint(id, i))}
 	}
@@ -65,8 +66,8 @@ func (p *progress) markAccepted(b *batch) {
 	defer p.mu.Unlock()
 	for _, l := range b.lines {
 		t := &p.streams[l.stream]
-		t.pending = append(t.pending, pendingLine{p.accepted.lineNumber(int(l.stream), l.time), l.time})
-		p.accepted.addLine(int(l.stream), l.time)
+		t.pending = append(t.pending, pendingLine{p.accepted.lineNumber(int(l.stream), l.time), l.time, l.ending})
+		p.accepted.advancePast(int(l.stream), l.time, l.ending)
 	}
 	p.oldestPartial = b.oldestPartial
 	p.accepted.advanceFrom(p.oldestPartial)
@@ -85,7 +86,7 @@ func (p *progress) safePosition() position {
 			done = max(done-maxHeld, slices.IndexFunc(t.pending, func(w pendingLine) bool { return w.number == held }), 0)
 		}
 		for _, w := range t.pending[:done] {
-			p.released.addLine(i, w.time)
+			p.released.advancePast(i, w.time, w.ending)
 		}
 		t.pending = append(t.pending[:0], t.pending[done:]...)
 		if len(t.pending) > 0 {
@@ -100,17 +101,6 @@ func (p *progress) safePosition() position {
 func (p *progress) closeOrigins() {
 	for _, t := range p.streams {
 		t.origin.Close()
-	}
-}
-
-// finishTerminalLog records that a container with a terminal has stopped and its log has been read.
-func (p *progress) finishTerminalLog() {
-	pending := p.hasPendingLines()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.accepted.skipPastLastLine()
-	if !pending {
-		p.released.skipPastLastLine()
 	}
 }
 
