@@ -139,8 +139,8 @@ func (d *divvy) sumCounts() map[string]accounting.Counts {
 
 // awaitForwarded waits until the balance of a source has the wanted number of items, all forwarded.
 func (d *divvy) awaitForwarded(id string, want func() int) {
-	d.w.t.Helper()
-	d.w.waitUntil(time.Minute, "the balance of "+id, func() bool { return d.sumCounts()[id] == accounting.Counts{Out: int64(want())} })
+	d.fx.t.Helper()
+	d.fx.waitUntil(time.Minute, "the balance of "+id, func() bool { return d.sumCounts()[id] == accounting.Counts{Out: int64(want())} })
 }
 
 // Each component's input count equals the items that its source sent, and its output count equals
@@ -148,14 +148,14 @@ func (d *divvy) awaitForwarded(id string, want func() int) {
 func TestEveryComponentBalancesItsItems(t *testing.T) {
 	t.Parallel()
 	const items = 40
-	w, c := newWorld(t, testbed.FleetConfig{Targets: 1}), newAccountingConfig(t)
-	sink := w.serve(w.host+":4418", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	fx, c := newFixture(t, testbed.FleetConfig{Targets: 1}), newAccountingConfig(t)
+	sink := fx.serve(fx.host+":4418", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/reject") {
 			http.Error(w, "invalid", http.StatusBadRequest)
 		}
 	}))
 	defer sink.Close()
-	d, node := w.newDivvy(), senders.Node{Host: w.host, BasePort: 20_000}
+	d, node := fx.newDivvy(), senders.Node{Host: fx.host, BasePort: 20_000}
 	if err := os.WriteFile(d.path("app.log"), []byte(strings.Repeat("line\n", items)), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -179,7 +179,7 @@ func TestEveryComponentBalancesItsItems(t *testing.T) {
 	}
 	var wrong []string
 	defer func() { t.Log(strings.Join(wrong, "\n")) }()
-	w.waitUntil(time.Minute, "all balances are right", func() bool {
+	fx.waitUntil(time.Minute, "all balances are right", func() bool {
 		wrong = c.listViolations(d.sumCounts(), sent)
 		return len(wrong) == 0
 	})
@@ -188,9 +188,9 @@ func TestEveryComponentBalancesItsItems(t *testing.T) {
 // Each listener that decodes messages reports one that it cannot decode.
 func TestInvalidMessagesAreProblems(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testbed.FleetConfig{Targets: 1})
-	d, node := w.newDivvy(), senders.Node{Host: w.host, BasePort: 20_000}
-	d.configure(node.FormatConfig(w.host + ":4418"))
+	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
+	d, node := fx.newDivvy(), senders.Node{Host: fx.host, BasePort: 20_000}
+	d.configure(node.FormatConfig(fx.host + ":4418"))
 	d.args = append(d.args, "--stability.level=experimental")
 	d.start()
 	countFailed := func() (sum int64) {
@@ -206,7 +206,7 @@ func TestInvalidMessagesAreProblems(t *testing.T) {
 		_, _ = in.Send(t.Context(), node, []byte("\xc1 not valid\n"), "")
 		// A listener that accepts any text queues it instead.
 		for i := 0; countFailed() == before; i++ {
-			if w.wait(200 * time.Millisecond); i == 100 {
+			if fx.wait(200 * time.Millisecond); i == 100 {
 				t.Errorf("%s: the message is neither failed nor held", in.Name)
 				break
 			}
@@ -222,9 +222,9 @@ func TestFailedHandshakesAreProblems(t *testing.T) {
 	key, _ := x509.MarshalPKCS8PrivateKey(donor.TLS.Certificates[0].PrivateKey)
 	block := fmt.Sprintf("tls {\ncert_pem = %q\nkey_pem = %q\n}",
 		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: donor.Certificate().Raw}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))
-	w := newWorld(t, testbed.FleetConfig{Targets: 1})
-	d := w.newDivvy()
-	d.configure(strings.NewReplacer("; ", "\n", "HOST", w.host, "TLS", block, "OUTPUT", "output { logs = [otelcol.exporter.debug.out.input] }").Replace(`
+	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
+	d := fx.newDivvy()
+	d.configure(strings.NewReplacer("; ", "\n", "HOST", fx.host, "TLS", block, "OUTPUT", "output { logs = [otelcol.exporter.debug.out.input] }").Replace(`
 		otelcol.receiver.otlp "http" { http { endpoint = "HOST:5001"; TLS }; OUTPUT }
 		otelcol.receiver.otlp "grpc" { grpc { endpoint = "HOST:5002"; TLS }; OUTPUT }
 		otelcol.receiver.tcplog "tcp" { listen_address = "HOST:5003"; TLS; OUTPUT }
@@ -232,20 +232,20 @@ func TestFailedHandshakesAreProblems(t *testing.T) {
 	d.args = append(d.args, "--stability.level=experimental")
 	d.start()
 	for _, port := range []string{":5001", ":5002", ":5003"} {
-		probe, err1 := net.Dial("tcp", w.host+port)
-		trusting, err2 := tls.Dial("tcp", w.host+port, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}})
+		probe, err1 := net.Dial("tcp", fx.host+port)
+		trusting, err2 := tls.Dial("tcp", fx.host+port, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}})
 		if err := cmp.Or(err1, err2); err != nil {
 			t.Fatal(err)
 		}
 		probe.Close()
 		trusting.Close()
-		if _, err := tls.Dial("tcp", w.host+port, nil); err == nil {
+		if _, err := tls.Dial("tcp", fx.host+port, nil); err == nil {
 			t.Fatal("the certificate is trusted")
 		}
 	}
 	text := ""
 	defer func() { t.Log(text) }()
-	w.waitUntil(30*time.Second, "each listener has one failed handshake", func() bool {
+	fx.waitUntil(30*time.Second, "each listener has one failed handshake", func() bool {
 		text, _ = d.runFleet("status")
 		return strings.Count(text, "rejected 1 of 1 request") == 3 && strings.Count(text, "TLS handshake: ") == 3
 	})

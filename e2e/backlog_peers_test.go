@@ -57,10 +57,10 @@ func TestReleasedPeerIsNotWaitedForAndLogsNoErrors(t *testing.T) {
 
 // grepLog returns the matching lines from the logs of all processes of d.
 func (d *divvy) grepLog(pattern string) []string {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	text, err := os.ReadFile(d.path("log"))
 	if err != nil {
-		d.w.t.Fatal(err)
+		d.fx.t.Fatal(err)
 	}
 	re := regexp.MustCompile(pattern)
 	return slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return !re.MatchString(line) })
@@ -117,17 +117,17 @@ func (c *cluster) startIdleNodes(names ...string) {
 
 // postBacklog sends a truncated backlog in the name of a node, and returns the response.
 func (d *divvy) postBacklog(from string) (code int, text string) {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	client := &http.Client{Transport: directTransport, Timeout: backlogTimeout}
 	resp, err := client.Post("http://"+d.addr+"/api/v1/divvy/ask/backlog/"+from, "application/octet-stream",
 		strings.NewReader("prometheus.remote_write.sink\x00\x01"))
 	if err != nil {
-		d.w.t.Fatal(err)
+		d.fx.t.Fatal(err)
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
-		d.w.t.Fatal(err)
+		d.fx.t.Fatal(err)
 	}
 	return resp.StatusCode, string(body)
 }

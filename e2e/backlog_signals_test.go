@@ -106,7 +106,7 @@ type signalsCluster struct {
 func TestLeavingNodesHandOverLogsProfilesAndTraces(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
-	s := &signalsCluster{cluster: c, backend: startStorageBackend(c.world), want: deliveries{}}
+	s := &signalsCluster{cluster: c, backend: startStorageBackend(c.fixture), want: deliveries{}}
 	names := []string{"a", "b", "c"}
 	for _, name := range names {
 		port := findSignalsPort(name)
@@ -209,7 +209,7 @@ func (s *signalsCluster) waitForItems() {
 func TestOtelFullDiskRespondsWith503AndLosesNoAcknowledgedSpans(t *testing.T) {
 	const diskBytes = 1 << 20
 	t.Parallel()
-	o := newOtelWorld(t)
+	o := newOtelFixture(t)
 	o.configure(o.formatExporter() + o.formatReceiver("", "otelcol.exporter.otlp.inbox"))
 	o.mountStorage(fmt.Sprint("size=", diskBytes))
 	o.backend.close()

@@ -42,7 +42,7 @@ exec "$@"`
 
 // launchPod starts the pod with arguments as the chart writes them.
 func (p *chartPod) launchPod(net *testNetwork, number int, args ...string) {
-	p.w.t.Helper()
+	p.fx.t.Helper()
 	var mounts []string
 	for path, source := range p.mounts {
 		mounts = append(mounts, path+"="+source)
@@ -64,35 +64,35 @@ func (p *chartPod) launchPod(net *testNetwork, number int, args ...string) {
 // writeConfigMap makes text the content of the ConfigMap, and swaps it as the kubelet does:
 // the file is a link through ..data, which is replaced at once.
 func (p *chartPod) writeConfigMap(text string) {
-	p.w.t.Helper()
+	p.fx.t.Helper()
 	p.revision++
 	dir, fresh := p.mounts["/etc/alloy"], fmt.Sprintf("..2026_%d", p.revision)
-	check(p.w.t, os.Mkdir(filepath.Join(dir, fresh), 0o755))
-	check(p.w.t, os.WriteFile(filepath.Join(dir, fresh, "config.alloy"), []byte(text), 0o644))
-	check(p.w.t, os.Symlink(fresh, filepath.Join(dir, "..data_tmp")))
-	check(p.w.t, os.Rename(filepath.Join(dir, "..data_tmp"), filepath.Join(dir, "..data")))
+	check(p.fx.t, os.Mkdir(filepath.Join(dir, fresh), 0o755))
+	check(p.fx.t, os.WriteFile(filepath.Join(dir, fresh, "config.alloy"), []byte(text), 0o644))
+	check(p.fx.t, os.Symlink(fresh, filepath.Join(dir, "..data_tmp")))
+	check(p.fx.t, os.Rename(filepath.Join(dir, "..data_tmp"), filepath.Join(dir, "..data")))
 	if p.revision == 1 {
-		check(p.w.t, os.Symlink("..data/config.alloy", filepath.Join(dir, "config.alloy")))
+		check(p.fx.t, os.Symlink("..data/config.alloy", filepath.Join(dir, "config.alloy")))
 	}
 }
 
 // checkReload swaps the configuration and reloads it as the chart's sidecar does.
 func (p *chartPod) checkReload(text string) {
-	p.w.t.Helper()
+	p.fx.t.Helper()
 	p.writeConfigMap(text + "\nprometheus.relabel \"later\" {\n  forward_to = []\n}\n")
 	resp, err := http.Post("http://"+p.addr+"/-/reload", "", nil)
-	check(p.w.t, err)
+	check(p.fx.t, err)
 	defer resp.Body.Close()
 	if response, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK {
-		p.w.t.Errorf("reload: %s: %s", resp.Status, response)
+		p.fx.t.Errorf("reload: %s: %s", resp.Status, response)
 	}
 	if _, body := p.get("/api/v0/web/components"); !strings.Contains(body, "prometheus.relabel.later") {
-		p.w.t.Error("the new configuration does not run")
+		p.fx.t.Error("the new configuration does not run")
 	}
 }
 
 // newChartPods prepares pods of one image in a network, with names as a StatefulSet gives them.
-func newChartPods(t *testing.T, net *testNetwork, w *world, count int, variant string) (list []*chartPod) {
+func newChartPods(t *testing.T, net *testNetwork, fx *fixture, count int, variant string) (list []*chartPod) {
 	t.Helper()
 	image := unpackImage(t, *image, variant)
 	for _, dir := range []string{"proc", "dev", "var/log"} { // a runtime creates the mount points
@@ -106,7 +106,7 @@ func newChartPods(t *testing.T, net *testNetwork, w *world, count int, variant s
 	check(t, os.WriteFile(names, []byte(hosts.String()), 0o644))
 	check(t, os.WriteFile(filepath.Join(image.root, "etc/hosts"), nil, 0o644))
 	for i := range count {
-		d := &divvy{w: w, dir: t.TempDir(), addr: net.addr(i) + ":12345"}
+		d := &divvy{fx: fx, dir: t.TempDir(), addr: net.addr(i) + ":12345"}
 		list = append(list, &chartPod{divvy: d, image: image, name: fmt.Sprintf("alloy-%d", i),
 			mounts: map[string]string{"/etc/alloy": t.TempDir(), "/etc/hosts": names}})
 	}
@@ -117,19 +117,19 @@ func newChartPods(t *testing.T, net *testNetwork, w *world, count int, variant s
 func TestChartOfAlloyRunsADeployment(t *testing.T) {
 	t.Parallel()
 	net := newNetwork(t, 1)
-	w := openWorld(t, clusterFleet, net.addr(-1))
-	p := newChartPods(t, net, w, 1, "")[0]
+	fx := openFixture(t, clusterFleet, net.addr(-1))
+	p := newChartPods(t, net, fx, 1, "")[0]
 	if p.image.User != "473:473" {
 		t.Errorf("the image runs as %s", p.image.User)
 	}
 	p.command = []string{"/bin/alloy"}
-	config := w.formatFleetConfig("", w.formatEndpoint(9009, ""))
+	config := fx.formatFleetConfig("", fx.formatEndpoint(9009, ""))
 	p.writeConfigMap(config)
 	p.launchPod(net, 0, "--disable-reporting")
 	p.awaitReady()
-	w.awaitReceived(2 * clusterTargets)
+	fx.awaitReceived(2 * clusterTargets)
 	p.checkReload(config)
-	w.awaitReceived(clusterTargets)
+	fx.awaitReceived(clusterTargets)
 	p.stop()
 }
 
@@ -137,16 +137,16 @@ func TestChartOfAlloyRunsADeployment(t *testing.T) {
 func TestChartOfAlloyRunsADaemonSet(t *testing.T) {
 	t.Parallel()
 	net := newNetwork(t, 1)
-	w := openWorld(t, clusterFleet, net.addr(-1))
-	p := newChartPods(t, net, w, 1, "-root")[0]
+	fx := openFixture(t, clusterFleet, net.addr(-1))
+	p := newChartPods(t, net, fx, 1, "-root")[0]
 	p.mounts["/var/log"] = t.TempDir()
 	check(t, os.WriteFile(filepath.Join(p.mounts["/var/log"], "secret.log"), []byte("a line\n"), 0o600))
 	var lines atomic.Int32
-	defer w.serve(w.host+":3100", http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) {
+	defer fx.serve(fx.host+":3100", http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) {
 		lines.Add(1)
 		rw.WriteHeader(http.StatusNoContent)
 	})).Close()
-	config := w.formatFleetConfig("", w.formatEndpoint(9009, "")) + fmt.Sprintf(`
+	config := fx.formatFleetConfig("", fx.formatEndpoint(9009, "")) + fmt.Sprintf(`
 loki.source.file "node" {
   targets    = [{"__path__" = "/var/log/secret.log"}]
   forward_to = [loki.write.out.receiver]
@@ -157,12 +157,12 @@ loki.write "out" {
     url = "http://%s:3100/loki/api/v1/push"
   }
 }
-`, w.host)
+`, fx.host)
 	p.writeConfigMap(config)
 	p.launchPod(net, 0)
 	p.awaitReady()
-	w.awaitReceived(2 * clusterTargets)
-	w.waitUntil(10*time.Second, "the node's log arrives", func() bool { return lines.Load() > 0 })
+	fx.awaitReceived(2 * clusterTargets)
+	fx.waitUntil(10*time.Second, "the node's log arrives", func() bool { return lines.Load() > 0 })
 	p.checkReload(config)
 	p.stop()
 }
@@ -171,9 +171,9 @@ loki.write "out" {
 func TestChartOfAlloyRunsACluster(t *testing.T) {
 	t.Parallel()
 	net := newNetwork(t, 3)
-	w := openWorld(t, clusterFleet, net.addr(-1))
-	all := newChartPods(t, net, w, 3, "")
-	config := w.formatFleetConfig("  clustering {\n    enabled = true\n  }\n", w.formatEndpoint(9009, ""))
+	fx := openFixture(t, clusterFleet, net.addr(-1))
+	all := newChartPods(t, net, fx, 3, "")
+	config := fx.formatFleetConfig("  clustering {\n    enabled = true\n  }\n", fx.formatEndpoint(9009, ""))
 	for i, p := range all {
 		p.writeConfigMap(config)
 		p.launchPod(net, i, "--cluster.enabled=true", "--cluster.join-addresses=alloy-cluster", "--cluster.name=shop")
@@ -181,12 +181,12 @@ func TestChartOfAlloyRunsACluster(t *testing.T) {
 	for _, p := range all {
 		p.awaitReady()
 	}
-	w.waitUntil(30*time.Second, "all pods take part", func() bool {
+	fx.waitUntil(30*time.Second, "all pods take part", func() bool {
 		return !slices.ContainsFunc(all, func(p *chartPod) bool {
 			return !slices.Equal(p.listParticipants(), []string{"alloy-0", "alloy-1", "alloy-2"})
 		})
 	})
-	w.awaitReceived(2 * clusterTargets)
+	fx.awaitReceived(2 * clusterTargets)
 	for _, p := range all {
 		p.checkReload(config)
 	}

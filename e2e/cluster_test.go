@@ -50,7 +50,7 @@ func TestLeavingCostsNoSlot(t *testing.T) {
 func TestPlannedChangesCostNoSlotAtShortInterval(t *testing.T) {
 	t.Parallel()
 	const interval = time.Second
-	c := &cluster{world: newWorld(t, testbed.FleetConfig{Targets: 60, Series: 10}), nodes: map[string]*divvy{}}
+	c := &cluster{fixture: newFixture(t, testbed.FleetConfig{Targets: 60, Series: 10}), nodes: map[string]*divvy{}}
 	paceStart(3)
 	c.addrs = []string{c.host + ":12345", c.host + ":12346", c.host + ":12347"}
 	for _, name := range []string{"a", "b", "c"} {

@@ -274,8 +274,8 @@ func nativeTarget() http.Handler {
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
 }
 
-// formatScrape returns a component that scrapes one target of the world each second.
-func (w *world) formatScrape(name, more string) string {
+// formatScrape returns a component that scrapes one target of the fixture each second.
+func (fx *fixture) formatScrape(name, more string) string {
 	return fmt.Sprintf(`prometheus.scrape %[1]q {
   targets         = [{"__address__" = "%[2]s:9101", "instance" = %[1]q}]
   metrics_path    = "/%[1]s"
@@ -284,14 +284,14 @@ func (w *world) formatScrape(name, more string) string {
   scrape_timeout  = "1s"
   forward_to      = [prometheus.remote_write.sink.receiver]
 %[3]s}
-`, name, w.host, more)
+`, name, fx.host, more)
 }
 
 // recordRequests runs divvy on varied targets until some series have gone stale, and returns all
 // requests.
 func recordRequests(t *testing.T, message string) []*writeRequest {
 	t.Helper()
-	w := newWorld(t, testbed.FleetConfig{Targets: 1, Series: 1})
+	fx := newFixture(t, testbed.FleetConfig{Targets: 1, Series: 1})
 	receiver := &scriptedBackend{}
 	mux := http.NewServeMux()
 	mux.Handle("/push", receiver)
@@ -305,11 +305,11 @@ func recordRequests(t *testing.T, message string) []*writeRequest {
 	}))
 	mux.Handle("/leaving", serveOpenMetrics(func(int) string { return "# TYPE here gauge\nhere 1\n" }))
 	mux.Handle("/twofold", serveOpenMetrics(func(int) string { return "# TYPE twice gauge\ntwice{a=\"1\",b=\"2\",a=\"3\"} 1\n" }))
-	server := w.serve(w.host+":9101", mux)
+	server := fx.serve(fx.host+":9101", mux)
 	defer server.Close()
 
-	config := w.formatScrape("rich", "  honor_metadata = true\n  start_timestamp_zero_ingestion = true\n") +
-		w.formatScrape("native", "  scrape_native_histograms = true\n") + w.formatScrape("failing", "") + w.formatScrape("twofold", "") +
+	config := fx.formatScrape("rich", "  honor_metadata = true\n  start_timestamp_zero_ingestion = true\n") +
+		fx.formatScrape("native", "  scrape_native_histograms = true\n") + fx.formatScrape("failing", "") + fx.formatScrape("twofold", "") +
 		fmt.Sprintf(`prometheus.remote_write "sink" {
   endpoint {
     url                    = "http://%s:9101/push"
@@ -318,22 +318,22 @@ func recordRequests(t *testing.T, message string) []*writeRequest {
     headers                = {"X-Scope-OrgID" = "team"}
   }
 }
-`, w.host, message)
-	d := w.newDivvy()
+`, fx.host, message)
+	d := fx.newDivvy()
 	d.args = []string{"--stability.level=experimental"}
-	leaving := fmt.Sprintf(`{"__address__" = "%s:9101", "__metrics_path__" = "/leaving", "instance" = "leaving"}, `, w.host)
+	leaving := fmt.Sprintf(`{"__address__" = "%s:9101", "__metrics_path__" = "/leaving", "instance" = "leaving"}, `, fx.host)
 	d.configure(strings.Replace(config, "= [", "= ["+leaving, 1))
 	d.start()
 	ends := func(name string) func() bool {
 		return func() bool { return len(receiver.listStaleMarkers(name)) > 0 }
 	}
-	w.waitUntil(20*time.Second, "a series is no longer exposed", ends("passing"))
-	w.waitUntil(20*time.Second, "a target fails", ends("short"))
+	fx.waitUntil(20*time.Second, "a series is no longer exposed", ends("passing"))
+	fx.waitUntil(20*time.Second, "a target fails", ends("short"))
 	d.configure(config)
 	if status, body := d.get("/-/reload"); status != http.StatusOK {
 		t.Fatalf("reload: status %d: %s", status, body)
 	}
-	w.waitUntil(20*time.Second, "a target is gone", ends("here"))
+	fx.waitUntil(20*time.Second, "a target is gone", ends("here"))
 	d.stop()
 	return receiver.requests()
 }
@@ -577,10 +577,10 @@ func checkVersion2(t *testing.T, all []*writeRequest) {
 // The headers that the protocol needs cannot be set by users.
 func TestReservedHeadersAreRejected(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testbed.FleetConfig{Targets: 1, Series: 1})
+	fx := newFixture(t, testbed.FleetConfig{Targets: 1, Series: 1})
 	for _, name := range []string{"Content-Encoding", "content-type", "User-Agent", "X-Prometheus-Remote-Write-Version"} {
-		d := w.newDivvy()
-		d.configure(w.formatFleetConfig("", w.formatEndpoint(9009, fmt.Sprintf("    headers = {%q = \"x\"}\n", name))))
+		d := fx.newDivvy()
+		d.configure(fx.formatFleetConfig("", fx.formatEndpoint(9009, fmt.Sprintf("    headers = {%q = \"x\"}\n", name))))
 		if out, err := exec.Command(*binary, "validate", d.path("config.alloy")).CombinedOutput(); err == nil || !strings.Contains(string(out), name) {
 			t.Errorf("%s: %v, %s", name, err, out)
 		}

@@ -51,8 +51,8 @@ func TestCollectorAndDivvyGiveTheSameOutputForOneFile(t *testing.T) {
 	collector := buildProgram(t, ".cache/otelcol")
 	t.Parallel()
 	const spans = 20
-	run := func(start func(*otelWorld)) (output []string) {
-		o, server, recorder := newOtelWorld(t), grpc.NewServer(), &spanRecorder{received: make(chan string, 10*spans)}
+	run := func(start func(*otelFixture)) (output []string) {
+		o, server, recorder := newOtelFixture(t), grpc.NewServer(), &spanRecorder{received: make(chan string, 10*spans)}
 		l, err := testbed.Listen(o.host + ":6317")
 		if err != nil {
 			t.Fatal(err)
@@ -72,8 +72,8 @@ func TestCollectorAndDivvyGiveTheSameOutputForOneFile(t *testing.T) {
 		slices.Sort(output)
 		return output
 	}
-	want := run(func(o *otelWorld) { o.spawn([]string{collector, "--config", o.path("config.alloy")}) })
-	got := run(func(o *otelWorld) { o.args = []string{"--config.format=otelcol"}; o.start() })
+	want := run(func(o *otelFixture) { o.spawn([]string{collector, "--config", o.path("config.alloy")}) })
+	got := run(func(o *otelFixture) { o.args = []string{"--config.format=otelcol"}; o.start() })
 	if !slices.Equal(got, want) {
 		t.Errorf("divvy has sent\n%q\nand the Collector\n%q", got, want)
 	}

@@ -39,9 +39,9 @@ func TestPrometheusConfigurationsMakeTheSameSeries(t *testing.T) {
 
 // checkSameSeries runs config with Prometheus and with divvy.
 func checkSameSeries(t *testing.T, config string) {
-	w := newWorld(t, testbed.FleetConfig{Targets: 1})
+	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
 	theirs := testbed.NewReceiver(testbed.ReceiverConfig{Record: true})
-	sink := w.serve(w.host+":9010", theirs)
+	sink := fx.serve(fx.host+":9010", theirs)
 	t.Cleanup(func() { sink.Close() })
 	page := httptest.NewServer(http.HandlerFunc(serveEchoTarget))
 	t.Cleanup(page.Close)
@@ -66,14 +66,14 @@ func checkSameSeries(t *testing.T, config string) {
 	}
 	file := func(name string, port int) string {
 		text := strings.NewReplacer("TARGET", page.Listener.Addr().String(), "TLS_TARGET", secure.Listener.Addr().String(), "DIR", dir,
-			"WRITE", fmt.Sprintf("http://%s:%d/api/v1/write", w.host, port)).Replace(config)
+			"WRITE", fmt.Sprintf("http://%s:%d/api/v1/write", fx.host, port)).Replace(config)
 		path := filepath.Join(dir, name)
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		return path
 	}
-	agent := exec.Command(buildProgram(t, prometheusProgram), "--agent", "--log.level=warn", "--web.listen-address="+w.host+":9090",
+	agent := exec.Command(buildProgram(t, prometheusProgram), "--agent", "--log.level=warn", "--web.listen-address="+fx.host+":9090",
 		"--storage.agent.path="+filepath.Join(dir, "agent"), "--config.file="+file("theirs.yml", 9010))
 	agent.Env = append(os.Environ(), "ZONE=west")
 	log := &strings.Builder{}
@@ -88,7 +88,7 @@ func checkSameSeries(t *testing.T, config string) {
 			t.Logf("log of Prometheus:\n%s\nconfiguration:\n%s", log, config)
 		}
 	})
-	d := w.newDivvy()
+	d := fx.newDivvy()
 	text, err := os.ReadFile(file("ours.yml", 9009))
 	if err != nil {
 		t.Fatal(err)
@@ -99,8 +99,8 @@ func checkSameSeries(t *testing.T, config string) {
 
 	diff := ""
 	for range 40 { // the first series to arrive may be incomplete
-		w.wait(500 * time.Millisecond)
-		want, got := listScrapedSeries(theirs), listScrapedSeries(w.receiver)
+		fx.wait(500 * time.Millisecond)
+		want, got := listScrapedSeries(theirs), listScrapedSeries(fx.receiver)
 		if diff = cmp.Diff(want, got); len(want) > 0 && diff == "" {
 			return
 		}

@@ -29,13 +29,13 @@ const (
 // A discoveryServer serves the fleet's targets. While fresh is set, a URL parameter changes with
 // every response.
 type discoveryServer struct {
-	w     *world
+	fx    *fixture
 	fresh atomic.Bool
 	count atomic.Int64
 }
 
 func (s *discoveryServer) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
-	groups := s.w.fleet.Groups(s.w.targets.Addr())
+	groups := s.fx.fleet.Groups(s.fx.targets.Addr())
 	if s.fresh.Load() {
 		for _, g := range groups {
 			g.Labels["__param_sig"] = fmt.Sprint(s.count.Add(1))
@@ -51,7 +51,7 @@ func startCoverageCluster(t *testing.T, rules string) (*cluster, *discoveryServe
 	t.Helper()
 	t.Parallel()
 	c := newCluster(t, 3)
-	sd := &discoveryServer{w: c.world}
+	sd := &discoveryServer{fx: c.fixture}
 	server := c.serve(c.host+":9200", sd)
 	t.Cleanup(func() { server.Close() })
 	for _, name := range []string{"a", "b", "c"} {

@@ -21,23 +21,23 @@ const commitLag = 450 * time.Millisecond
 // Scrapes that were committed before kill -9 arrive in order after the restart, and the queue opens
 // every time.
 func TestKillLosesNothingCommitted(t *testing.T) {
-	w := newWorld(t, testbed.FleetConfig{Targets: 40, Series: 500})
-	d := w.newDivvy()
+	fx := newFixture(t, testbed.FleetConfig{Targets: 40, Series: 500})
+	d := fx.newDivvy()
 	seed := time.Now().UnixNano()
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(uint64(seed), 0))
 	var killed []time.Time
 	for i := range *kills {
-		w.receiver.SetFault([]testbed.Fault{
+		fx.receiver.SetFault([]testbed.Fault{
 			{}, {Status: 500}, {Latency: 100 * time.Millisecond}, {Status: 503, Every: 2},
 		}[i%4])
 		d.start()
-		w.wait(time.Duration(500+rnd.IntN(2500)) * time.Millisecond)
+		fx.wait(time.Duration(500+rnd.IntN(2500)) * time.Millisecond)
 		killed = append(killed, d.kill())
 	}
-	w.receiver.SetFault(testbed.Fault{})
+	fx.receiver.SetFault(testbed.Fault{})
 	d.start()
-	w.awaitScrapes(80)
+	fx.awaitScrapes(80)
 	d.stop()
 
 	safe := func(s testbed.Scrape) bool {
@@ -49,14 +49,14 @@ func TestKillLosesNothingCommitted(t *testing.T) {
 		return true
 	}
 	var lost []testbed.Scrape
-	all, late := w.findLostScrapes(time.Now())
+	all, late := fx.findLostScrapes(time.Now())
 	for _, s := range all {
 		if safe(s) {
 			lost = append(lost, s)
 		}
 	}
-	r := w.receiver.Report()
-	t.Logf("%d scrapes served, %d too late, %d lost around a kill, %+v", w.fleet.Answered(), late, len(all)-len(lost), r)
+	r := fx.receiver.Report()
+	t.Logf("%d scrapes served, %d too late, %d lost around a kill, %+v", fx.fleet.Answered(), late, len(all)-len(lost), r)
 	if len(lost) > 0 {
 		t.Errorf("%d committed scrapes were lost: %s", len(lost), describeScrapes(lost))
 	}
@@ -69,57 +69,57 @@ func TestKillLosesNothingCommitted(t *testing.T) {
 // the rest of the queue.
 func TestUndeliveredSamplesSurviveSIGTERM(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testbed.FleetConfig{Targets: 10, Series: 100})
-	d := w.newDivvy()
+	fx := newFixture(t, testbed.FleetConfig{Targets: 10, Series: 100})
+	d := fx.newDivvy()
 	d.args = []string{"--feature.component-shutdown-deadline=2s"}
 	d.start()
-	w.awaitReceived(10)
-	w.stopReceiver()
-	w.awaitScrapes(50)
+	fx.awaitReceived(10)
+	fx.stopReceiver()
+	fx.awaitScrapes(50)
 	d.signal(syscall.SIGTERM)
 	d.awaitExit(10 * time.Second)
-	if lost, _ := w.findLostScrapes(time.Now()); len(lost) == 0 {
+	if lost, _ := fx.findLostScrapes(time.Now()); len(lost) == 0 {
 		t.Error("the queue was empty at shutdown, so the test is ineffective")
 	}
-	w.startReceiver()
+	fx.startReceiver()
 	d.start()
-	w.awaitScrapes(20)
+	fx.awaitScrapes(20)
 	d.stop()
-	w.checkComplete(80)
+	fx.checkComplete(80)
 }
 
 // Reloading by signal or by HTTP, with and without changes, costs no scrape.
 func TestReloadLosesNothing(t *testing.T) {
 	t.Parallel()
-	w, d := startSingleNode(t, testbed.FleetConfig{Targets: 20, Series: 200})
+	fx, d := startSingleNode(t, testbed.FleetConfig{Targets: 20, Series: 200})
 	for i := range 8 {
 		// Reloads change the scrape, the endpoint, or neither.
-		endpoint := w.formatEndpoint(9009, fmt.Sprintf("    headers = {\"X-Test\" = \"%d\"}\n", i/2%2))
-		d.configure(w.formatFleetConfig(fmt.Sprintf("  label_limit = %d\n", 100+i/4), endpoint))
+		endpoint := fx.formatEndpoint(9009, fmt.Sprintf("    headers = {\"X-Test\" = \"%d\"}\n", i/2%2))
+		d.configure(fx.formatFleetConfig(fmt.Sprintf("  label_limit = %d\n", 100+i/4), endpoint))
 		if i%2 == 0 {
 			d.signal(syscall.SIGHUP)
 		} else if status, body := d.get("/-/reload"); status != http.StatusOK {
 			t.Errorf("reload: status %d: %s", status, body)
 		}
-		w.awaitScrapes(20)
+		fx.awaitScrapes(20)
 	}
 	d.stop()
-	w.checkComplete(160)
+	fx.checkComplete(160)
 }
 
 // An invalid configuration is rejected with the reason, and the previous one keeps running.
 func TestFailedReloadChangesNothing(t *testing.T) {
 	t.Parallel()
-	w, d := startSingleNode(t, testbed.FleetConfig{Targets: 5, Series: 50})
-	d.configure(w.formatFleetConfig("  no_such_argument = 1\n", w.formatEndpoint(9009, "")))
+	fx, d := startSingleNode(t, testbed.FleetConfig{Targets: 5, Series: 50})
+	d.configure(fx.formatFleetConfig("  no_such_argument = 1\n", fx.formatEndpoint(9009, "")))
 	status, body := d.get("/-/reload")
 	if status != http.StatusBadRequest || !strings.Contains(body, "no_such_argument") {
 		t.Errorf("reload: status %d: %s", status, body)
 	}
 	d.signal(syscall.SIGHUP)
-	w.awaitScrapes(20)
+	fx.awaitScrapes(20)
 	d.stop()
-	w.checkComplete(20)
+	fx.checkComplete(20)
 }
 
 // findLargestFile returns the largest file below dir.

@@ -86,24 +86,24 @@ func (r *debianRoot) readUnitCommand() []string {
 func TestDebianPackage(t *testing.T) {
 	t.Parallel()
 	r := newDebian(t)
-	w := newWorld(t, testbed.FleetConfig{Targets: 10, Series: 20})
-	d := &divvy{w: w, dir: t.TempDir(), addr: w.host + ":12345"}
+	fx := newFixture(t, testbed.FleetConfig{Targets: 10, Series: 20})
+	d := &divvy{fx: fx, dir: t.TempDir(), addr: fx.host + ":12345"}
 	configure := func() {
 		t.Helper()
 		config := filepath.Join(r.dir, "etc/divvy/config.alloy")
-		check(t, os.WriteFile(config, []byte(w.formatFleetConfig("", w.formatEndpoint(9009, ""))), 0o640))
+		check(t, os.WriteFile(config, []byte(fx.formatFleetConfig("", fx.formatEndpoint(9009, ""))), 0o640))
 		flags := fmt.Sprintf("CONFIG_FILE=/etc/divvy/config.alloy\nCUSTOM_ARGS=\"--server.http.listen-addr=%s\"\n", d.addr)
 		check(t, os.WriteFile(filepath.Join(r.dir, "etc/default/divvy"), []byte(flags), 0o644))
 	}
 	if *debBefore != "" {
 		r.installPackage(*debBefore)
 		configure()
-		w.stopReceiver()
+		fx.stopReceiver()
 		d.spawn(r.readUnitCommand())
 		d.awaitReady()
-		w.awaitScrapes(50)
+		fx.awaitScrapes(50)
 		d.stop()
-		w.startReceiver()
+		fx.startReceiver()
 	}
 	r.installPackage(*debPackage)
 	if *debBefore == "" {
@@ -111,8 +111,8 @@ func TestDebianPackage(t *testing.T) {
 	}
 	d.spawn(r.readUnitCommand())
 	d.awaitReady()
-	w.awaitReceived(50)
-	w.awaitDelivery(20 * time.Second) // including the older version's queue
+	fx.awaitReceived(50)
+	fx.awaitDelivery(20 * time.Second) // including the older version's queue
 	d.stop()
 	if owner := strings.TrimSpace(r.run("stat", "-c", "%U %a", "/var/lib/divvy", "/var/lib/divvy/lock")); owner != "divvy 750\ndivvy 640" {
 		t.Errorf("storage belongs to %s", owner)
@@ -132,11 +132,11 @@ func TestDebianPackage(t *testing.T) {
 func TestDebianPackageWithUnwritableStorage(t *testing.T) {
 	t.Parallel()
 	r := newDebian(t)
-	w := newWorld(t, testbed.FleetConfig{Targets: 1})
+	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
 	r.installPackage(*debPackage)
 	r.run("chown", "--recursive", "root:root", "/var/lib/divvy")
 	r.run("chmod", "755", "/var/lib/divvy") // the working directory
-	d := &divvy{w: w, dir: t.TempDir(), addr: w.host + ":12345"}
+	d := &divvy{fx: fx, dir: t.TempDir(), addr: fx.host + ":12345"}
 	d.spawn(r.readUnitCommand())
 	if code := d.awaitExit(10 * time.Second); code != 1 {
 		t.Errorf("exit code %d", code)

@@ -22,7 +22,7 @@ import (
 
 // A divvy is one process with its configuration and storage, which survive restarts.
 type divvy struct {
-	w           *world
+	fx          *fixture
 	dir         string // config.alloy, storage/, log
 	storage     string
 	addr        string
@@ -36,32 +36,32 @@ type divvy struct {
 	exit chan error // receives the result of cmd.Wait, once
 }
 
-// newDivvy prepares a divvy that scrapes the world's fleet once a second and
+// newDivvy prepares a divvy that scrapes the fixture's fleet once a second and
 // writes to its receiver.
-func (w *world) newDivvy() *divvy {
-	w.t.Helper()
-	dir := w.t.TempDir()
-	d := &divvy{w: w, dir: dir, storage: filepath.Join(dir, "storage"), addr: w.host + ":12345"}
-	d.configure(w.formatFleetConfig("", w.formatEndpoint(9009, "")))
+func (fx *fixture) newDivvy() *divvy {
+	fx.t.Helper()
+	dir := fx.t.TempDir()
+	d := &divvy{fx: fx, dir: dir, storage: filepath.Join(dir, "storage"), addr: fx.host + ":12345"}
+	d.configure(fx.formatFleetConfig("", fx.formatEndpoint(9009, "")))
 	return d
 }
 
-// formatEndpoint returns an endpoint block for a port of the world, with extra arguments.
-func (w *world) formatEndpoint(port int, more string) string {
-	return fmt.Sprintf("  endpoint {\n    url = \"http://%s:%d/api/v1/write\"\n    remote_timeout = \"3s\"\n%s  }\n", w.host, port, more)
+// formatEndpoint returns an endpoint block for a port of the fixture, with extra arguments.
+func (fx *fixture) formatEndpoint(port int, more string) string {
+	return fmt.Sprintf("  endpoint {\n    url = \"http://%s:%d/api/v1/write\"\n    remote_timeout = \"3s\"\n%s  }\n", fx.host, port, more)
 }
 
 // formatFleetConfig returns a configuration that scrapes the fleet, with the extra arguments in
 // scrape, and writes to endpoints.
-func (w *world) formatFleetConfig(scrape string, endpoints ...string) string {
-	return w.formatTimedConfig(time.Second, 900*time.Millisecond, scrape, endpoints...)
+func (fx *fixture) formatFleetConfig(scrape string, endpoints ...string) string {
+	return fx.formatTimedConfig(time.Second, 900*time.Millisecond, scrape, endpoints...)
 }
 
 // formatTimedConfig is formatFleetConfig with a custom scrape interval and timeout.
-func (w *world) formatTimedConfig(interval, timeout time.Duration, scrape string, endpoints ...string) string {
+func (fx *fixture) formatTimedConfig(interval, timeout time.Duration, scrape string, endpoints ...string) string {
 	var b strings.Builder
 	b.WriteString("prometheus.scrape \"fleet\" {\n  targets = [\n")
-	for _, g := range w.fleet.Groups(w.targets.Addr()) {
+	for _, g := range fx.fleet.Groups(fx.targets.Addr()) {
 		fmt.Fprintf(&b, "    {\"__address__\" = %q, \"__metrics_path__\" = %q, \"instance\" = %q},\n",
 			g.Targets[0], g.Labels["__metrics_path__"], g.Labels["instance"])
 	}
@@ -74,9 +74,9 @@ func (w *world) formatTimedConfig(interval, timeout time.Duration, scrape string
 
 // configure replaces the configuration file.
 func (d *divvy) configure(text string) {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	if err := os.WriteFile(d.path("config.alloy"), []byte(text), 0o644); err != nil {
-		d.w.t.Fatal(err)
+		d.fx.t.Fatal(err)
 	}
 }
 
@@ -84,18 +84,18 @@ func (d *divvy) path(name string) string { return filepath.Join(d.dir, name) }
 
 // start runs the process until the test ends, and waits until it is ready.
 func (d *divvy) start() {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	d.launch()
 	d.awaitReady()
 }
 
 func (d *divvy) awaitReady() {
-	d.w.t.Helper()
-	d.w.waitUntil(20*time.Second, "divvy is ready", func() bool {
+	d.fx.t.Helper()
+	d.fx.waitUntil(20*time.Second, "divvy is ready", func() bool {
 		select {
 		case err := <-d.exit:
 			d.exit <- err
-			d.w.t.Fatalf("divvy ended: %v\n%s", err, d.readLogTail())
+			d.fx.t.Fatalf("divvy ended: %v\n%s", err, d.readLogTail())
 		default:
 		}
 		status, _ := d.get("/-/ready")
@@ -105,7 +105,7 @@ func (d *divvy) awaitReady() {
 
 // launch starts the process without waiting for it to be ready.
 func (d *divvy) launch() {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	var newer []string
 	if d.program == "" {
 		newer = d.currentArgs
@@ -116,30 +116,30 @@ func (d *divvy) launch() {
 
 // spawn runs args as the process.
 func (d *divvy) spawn(args []string) {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	log, err := os.OpenFile(d.path("log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
-		d.w.t.Fatal(err)
+		d.fx.t.Fatal(err)
 	}
 	defer log.Close()
 	d.cmd = exec.Command(args[0], args[1:]...)
 	d.cmd.Env = append(os.Environ(), d.env...)
 	d.cmd.Stdout, d.cmd.Stderr = log, log
 	if err := d.cmd.Start(); err != nil {
-		d.w.t.Fatal(err)
+		d.fx.t.Fatal(err)
 	}
 	cmd, exit := d.cmd, make(chan error, 1)
 	d.exit = exit
 	go func() { exit <- cmd.Wait() }()
-	d.w.t.Cleanup(func() {
+	d.fx.t.Cleanup(func() {
 		cmd.Process.Kill()
 		<-exit
 		exit <- nil
 		if crash := d.findCrash(); crash != "" {
-			d.w.t.Errorf("divvy crashed:\n%s", crash)
-			forbidRepeat(d.w.t)
-		} else if d.w.t.Failed() {
-			d.w.t.Logf("log of divvy:\n%s", d.readLogTail())
+			d.fx.t.Errorf("divvy crashed:\n%s", crash)
+			forbidRepeat(d.fx.t)
+		} else if d.fx.t.Failed() {
+			d.fx.t.Logf("log of divvy:\n%s", d.readLogTail())
 		}
 	})
 }
@@ -165,15 +165,15 @@ func (d *divvy) readLogTail() string {
 }
 
 func (d *divvy) signal(sig syscall.Signal) {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	if err := d.cmd.Process.Signal(sig); err != nil {
-		d.w.t.Fatal(err)
+		d.fx.t.Fatal(err)
 	}
 }
 
 // awaitExit waits for the process to exit, and returns its exit code.
 func (d *divvy) awaitExit(limit time.Duration) int {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	select {
 	case err := <-d.exit:
 		d.exit <- err
@@ -183,23 +183,23 @@ func (d *divvy) awaitExit(limit time.Duration) int {
 		}
 		return 0
 	case <-time.After(limit):
-		d.w.t.Fatalf("divvy has not ended within %s", limit)
+		d.fx.t.Fatalf("divvy has not ended within %s", limit)
 		return -1
 	}
 }
 
 // stop sends SIGTERM, on which the process drains its queues, and expects exit code 0.
 func (d *divvy) stop() {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	d.signal(syscall.SIGTERM)
 	if code := d.awaitExit(30 * time.Second); code != 0 {
-		d.w.t.Errorf("divvy exited with code %d", code)
+		d.fx.t.Errorf("divvy exited with code %d", code)
 	}
 }
 
 // kill sends SIGKILL, waits for the exit, and returns the time of the signal.
 func (d *divvy) kill() time.Time {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	at := time.Now()
 	d.signal(syscall.SIGKILL)
 	d.awaitExit(5 * time.Second)
@@ -215,7 +215,7 @@ func (d *divvy) get(path string) (status int, body string) {
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+d.addr+path, nil)
 	if err != nil {
-		d.w.t.Fatal(err)
+		d.fx.t.Fatal(err)
 	}
 	req.Close = true
 	resp, err := directTransport.RoundTrip(req)
@@ -227,12 +227,12 @@ func (d *divvy) get(path string) (status int, body string) {
 	return resp.StatusCode, string(text)
 }
 
-// startSingleNode starts a world with one divvy, and waits for the first scrape to arrive.
-func startSingleNode(t *testing.T, cfg testbed.FleetConfig) (*world, *divvy) {
+// startSingleNode starts a fixture with one divvy, and waits for the first scrape to arrive.
+func startSingleNode(t *testing.T, cfg testbed.FleetConfig) (*fixture, *divvy) {
 	t.Helper()
-	w := newWorld(t, cfg)
-	d := w.newDivvy()
+	fx := newFixture(t, cfg)
+	d := fx.newDivvy()
 	d.start()
-	w.awaitReceived(1)
-	return w, d
+	fx.awaitReceived(1)
+	return fx, d
 }

@@ -1,5 +1,5 @@
 // Package e2e tests the built binary with real processes, signals, files and loopback connections.
-// Each test creates its own environment, called a world: a fleet of targets and a receiver from
+// Each test creates its own fixture: a fleet of targets and a receiver from
 // package testbed. It runs divvy there, injects faults, stops divvy, and compares the served
 // scrapes with the received ones.
 //
@@ -15,7 +15,7 @@
 //	go test ./e2e -run OtelReload -reloads 200 -quiet
 //	DIVVY_LONG=1 go test ./e2e -run TwentyNodes -restarts 10 -timeout 30m
 //
-// A cluster is several processes in one world. Its tests use the targets' records to check which
+// A cluster is several processes in one fixture. Its tests use the targets' records to check which
 // node served each slot. In tests of network faults each process has its own network namespace,
 // which requires root and iproute2.
 //

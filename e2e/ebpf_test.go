@@ -58,14 +58,14 @@ func TestEBPFShowsHotFunctionsBeforeAndAfterAReload(t *testing.T) {
 	const compile = `gcc -O2 -fomit-frame-pointer -o "$0" testdata/busy/busy.c`
 	inGo, inC := startBusyProgram(t, `go build -ldflags=-s -o "$0" testdata/busy/busy.go`), startBusyProgram(t, compile)
 	stripped := startBusyProgram(t, compile+` -no-pie && objcopy --only-keep-debug "$0" "$0.debug" && objcopy -S --add-gnu-debuglink="$0.debug" "$0"`)
-	w, receiver := newWorld(t, testbed.FleetConfig{Targets: 1}), profileserver.New()
-	defer w.serve(w.host+":4040", receiver).Close()
+	fx, receiver := newFixture(t, testbed.FleetConfig{Targets: 1}), profileserver.New()
+	defer fx.serve(fx.host+":4040", receiver).Close()
 	defer func() {
 		if t.Failed() {
 			t.Logf("the stacks begin with%.4000s", listStacks(t, receiver.Pushes()))
 		}
 	}()
-	d := w.newDivvy()
+	d := fx.newDivvy()
 	for i, suffix := range []string{"", " busy"} {
 		d.configure(fmt.Sprintf(`
 			pyroscope.ebpf "host" {
@@ -86,7 +86,7 @@ func TestEBPFShowsHotFunctionsBeforeAndAfterAReload(t *testing.T) {
 			}
 			pyroscope.write "out" {
 				endpoint { url = "http://%s:4040" }
-			}`, inGo, inC, stripped, 97+i, []string{"none", "stackframe"}[i], w.host))
+			}`, inGo, inC, stripped, 97+i, []string{"none", "stackframe"}[i], fx.host))
 		if d.args = []string{"--stability.level=experimental"}; i == 0 {
 			d.start()
 		} else {
@@ -94,7 +94,7 @@ func TestEBPFShowsHotFunctionsBeforeAndAfterAReload(t *testing.T) {
 		}
 		for _, want := range []string{"go/ main.burnInGo .*runtime.main", "c/core burn_in_c main", "stripped/ burn_in_c main"} {
 			pattern := regexp.MustCompile("(?m)^" + want + ".*" + suffix + "$")
-			w.waitUntil(time.Minute, pattern.String(), func() bool { return pattern.MatchString(listStacks(t, receiver.Pushes())) })
+			fx.waitUntil(time.Minute, pattern.String(), func() bool { return pattern.MatchString(listStacks(t, receiver.Pushes())) })
 		}
 	}
 	d.awaitForwarded("pyroscope.ebpf.host", func() int { return len(receiver.Pushes()) })
@@ -107,25 +107,25 @@ func checkProfilesSurviveOutage(d *divvy, receiver *profileserver.Server) {
 	receiver.SetStatusFunc(func(*http.Request) int { return http.StatusServiceUnavailable })
 	config, err := os.ReadFile(d.path("config.alloy"))
 	if err != nil {
-		d.w.t.Fatal(err)
+		d.fx.t.Fatal(err)
 	}
 	d.configure(strings.Replace(string(config), "collect_interval", "perl_enabled = false\ncollect_interval", 1))
 	d.signal(syscall.SIGHUP)
 	thirdSession := regexp.MustCompile(`(?m)^pyroscope_ebpf_profiling_sessions_total.* 3$`)
-	d.w.waitUntil(time.Minute, "the reload restarts the profiler", func() bool {
+	d.fx.waitUntil(time.Minute, "the reload restarts the profiler", func() bool {
 		_, metrics := d.get("/metrics")
 		return thirdSession.MatchString(metrics)
 	})
 	forwarded := 0
-	d.w.waitUntil(time.Minute, "profiles are queued", func() bool {
+	d.fx.waitUntil(time.Minute, "profiles are queued", func() bool {
 		forwarded = int(d.sumCounts()["pyroscope.ebpf.host"].Out)
 		return forwarded >= len(receiver.Pushes())+6
 	})
 	d.kill()
-	d.configure(fmt.Sprintf(`pyroscope.write "out" { endpoint { url = "http://%s:4040" } }`, d.w.host))
+	d.configure(fmt.Sprintf(`pyroscope.write "out" { endpoint { url = "http://%s:4040" } }`, d.fx.host))
 	receiver.SetStatusFunc(nil)
 	d.start()
-	d.w.waitUntil(time.Minute, "the queued profiles arrive", func() bool {
+	d.fx.waitUntil(time.Minute, "the queued profiles arrive", func() bool {
 		distinct := map[string]bool{}
 		for _, push := range receiver.Pushes() {
 			distinct[push.ID] = true
@@ -137,8 +137,8 @@ func checkProfilesSurviveOutage(d *divvy, receiver *profileserver.Server) {
 
 func TestUnavailableComponentsReportTheReason(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testbed.FleetConfig{Targets: 1})
-	d := w.newDivvy()
+	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
+	d := fx.newDivvy()
 	if os.Getuid() == 0 {
 		d.wrap = []string{"setpriv", "--bounding-set=-bpf,-sys_admin", "--inh-caps=-all"}
 	}
@@ -152,7 +152,7 @@ func TestUnavailableComponentsReportTheReason(t *testing.T) {
 		"loki.source.windowsevent":    `"healthy".*reads no events`,
 		"prometheus.exporter.windows": `"healthy".*exports no targets`,
 	} {
-		w.waitUntil(time.Minute, want, func() bool {
+		fx.waitUntil(time.Minute, want, func() bool {
 			_, body := d.get("/api/v0/web/components/" + kind + ".a")
 			return regexp.MustCompile(want).MatchString(body)
 		})

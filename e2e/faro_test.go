@@ -19,10 +19,10 @@ import (
 // Each request has a line and a span. Both receivers are down while divvy reloads and is killed.
 func TestFaroDataSurvivesOutageReloadAndKill(t *testing.T) {
 	t.Parallel()
-	o := newOtelWorld(t)
+	o := newOtelFixture(t)
 	o.backend.close()
 	configure := func(version int) {
-		o.configure(o.formatExporter() + writeToLoki(o.world) + fmt.Sprintf(`
+		o.configure(o.formatExporter() + writeToLoki(o.fixture) + fmt.Sprintf(`
 			faro.receiver "in" {
 				extra_log_labels = {job = "v%d"}
 				server { listen_address = %q }

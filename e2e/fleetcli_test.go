@@ -18,13 +18,13 @@ import (
 
 // runFleet runs divvy fleet against d and returns its output and exit code.
 func (d *divvy) runFleet(args ...string) (text string, code int) {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	cmd := exec.Command(*binary, append([]string{"fleet"}, args...)...)
 	cmd.Env = append(cmd.Environ(), "DIVVY_ADDR="+d.addr)
 	out, err := cmd.CombinedOutput()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
-		d.w.t.Fatal(err)
+		d.fx.t.Fatal(err)
 	}
 	return string(out), cmd.ProcessState.ExitCode()
 }
@@ -32,14 +32,14 @@ func (d *divvy) runFleet(args ...string) (text string, code int) {
 // checkFleetOutput fails the test unless divvy fleet exits with code and its output matches each
 // pattern.
 func (d *divvy) checkFleetOutput(code int, args string, patterns ...string) (text string) {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	text, got := d.runFleet(strings.Fields(args)...)
 	if got != code {
-		d.w.t.Errorf("fleet %s ends with %d; want %d\n%s", args, got, code, text)
+		d.fx.t.Errorf("fleet %s ends with %d; want %d\n%s", args, got, code, text)
 	}
 	for _, p := range patterns {
 		if !regexp.MustCompile("(?m)" + p).MatchString(text) {
-			d.w.t.Errorf("fleet %s does not print %s:\n%s", args, p, text)
+			d.fx.t.Errorf("fleet %s does not print %s:\n%s", args, p, text)
 		}
 	}
 	return text
@@ -47,16 +47,16 @@ func (d *divvy) checkFleetOutput(code int, args string, patterns ...string) (tex
 
 // decodeFleetOutput runs divvy fleet with --json and decodes the output into v.
 func (d *divvy) decodeFleetOutput(v any, args ...string) {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	text, _ := d.runFleet(append(args, "--json")...)
 	if err := json.Unmarshal([]byte(text), v); err != nil {
-		d.w.t.Fatalf("fleet %v: %v\n%s", args, err, text)
+		d.fx.t.Fatalf("fleet %v: %v\n%s", args, err, text)
 	}
 }
 
 // fetchShares returns how many targets each node owns, according to d.
 func (d *divvy) fetchShares() map[string]int {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	var page report.Page
 	d.decodeFleetOutput(&page, "targets", "--limit", "0")
 	shares := map[string]int{}

@@ -13,28 +13,28 @@ import (
 
 // Targets with invalid responses are down, and other targets are unaffected.
 func TestHostileTargetsDoNotAffectOthers(t *testing.T) {
-	w := newWorld(t, testbed.FleetConfig{Targets: 20, Series: 100})
+	fx := newFixture(t, testbed.FleetConfig{Targets: 20, Series: 100})
 	hostile := []testbed.Mode{
 		{Kind: testbed.Down}, {Kind: testbed.Failing}, {Kind: testbed.Drip}, {Kind: testbed.Endless},
 		{Kind: testbed.Bomb}, {Kind: testbed.Garbage}, {Kind: testbed.OK, Delay: 5 * time.Second},
 	}
 	for n, m := range hostile {
-		w.fleet.SetMode(n, m)
+		fx.fleet.SetMode(n, m)
 	}
-	w.fleet.SetMode(len(hostile), testbed.Mode{Kind: testbed.Shuffled})
-	w.fleet.SetMode(len(hostile)+1, testbed.Mode{Kind: testbed.Churn})
-	d := w.newDivvy()
+	fx.fleet.SetMode(len(hostile), testbed.Mode{Kind: testbed.Shuffled})
+	fx.fleet.SetMode(len(hostile)+1, testbed.Mode{Kind: testbed.Churn})
+	d := fx.newDivvy()
 	d.start()
-	w.wait(10 * time.Second)
+	fx.wait(10 * time.Second)
 	peak := d.readPeakMemory()
 	t.Logf("memory rose to %d MiB", peak)
 	if peak > 300 && !*racy { // the race detector multiplies it
 		t.Error("peak memory exceeds 300 MiB")
 	}
 	d.stop()
-	w.checkComplete(100)
+	fx.checkComplete(100)
 
-	up := w.listUpSamples()
+	up := fx.listUpSamples()
 	for n := range 20 {
 		name := fmt.Sprintf("t%04d", n)
 		if len(up[name]) < 8 {
@@ -46,7 +46,7 @@ func TestHostileTargetsDoNotAffectOthers(t *testing.T) {
 				t.Errorf("up of %s is %g", name, p.V)
 			}
 		}
-		if scrapes := len(w.fleet.Scrapes(n)); n >= len(hostile) && scrapes < 8 {
+		if scrapes := len(fx.fleet.Scrapes(n)); n >= len(hostile) && scrapes < 8 {
 			t.Errorf("%s was scraped %d times in 10 s", name, scrapes)
 		}
 	}
@@ -54,10 +54,10 @@ func TestHostileTargetsDoNotAffectOthers(t *testing.T) {
 
 // readPeakMemory returns the peak resident memory of the process, in MiB.
 func (d *divvy) readPeakMemory() int {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", d.cmd.Process.Pid))
 	if err != nil {
-		d.w.t.Skip(err)
+		d.fx.t.Skip(err)
 	}
 	_, rest, _ := strings.Cut(string(text), "VmHWM:")
 	n, _ := strconv.Atoi(strings.Fields(rest)[0])

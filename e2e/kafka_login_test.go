@@ -17,9 +17,9 @@ import (
 
 func TestKafkaLogsInWithTokens(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testbed.FleetConfig{Targets: 1})
-	issuer := w.host + ":8200"
-	defer w.serve(issuer, http.HandlerFunc(issueToken)).Close()
+	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
+	issuer := fx.host + ":8200"
+	defer fx.serve(issuer, http.HandlerFunc(issueToken)).Close()
 	startBroker := func(want string) string {
 		b, token := kafkatest.StartBroker(t, kfake.SeedTopics(1, "otlp_logs")), cell.New("")
 		b.AcceptTokens(token.Set)
@@ -43,7 +43,7 @@ func TestKafkaLogsInWithTokens(t *testing.T) {
 				output { logs = [otelcol.exporter.debug.out.input] }
 			}`, label, broker, sasl)
 	}
-	d := w.newDivvy()
+	d := fx.newDivvy()
 	d.env = []string{
 		"AWS_ACCESS_KEY_ID=key", "AWS_SECRET_ACCESS_KEY=secret", "AWS_EC2_METADATA_DISABLED=true",
 		"AZURE_TOKEN_CREDENTIALS=ManagedIdentityCredential", "IDENTITY_ENDPOINT=http://" + issuer, "IDENTITY_HEADER=secret",

@@ -24,9 +24,9 @@ import (
 // Two members read lines while Loki is down. One reloads, the other is killed and comes back.
 func TestKafkaLinesSurviveOutageKillAndRebalance(t *testing.T) {
 	t.Parallel()
-	w, b := newWorld(t, testbed.FleetConfig{Targets: 1}), kafkatest.StartBroker(t, kfake.SeedTopics(4, "logs", "more"))
-	client, first, second := b.Connect(), w.newDivvy(), w.newDivvy()
-	second.addr = w.host + ":12346"
+	fx, b := newFixture(t, testbed.FleetConfig{Targets: 1}), kafkatest.StartBroker(t, kfake.SeedTopics(4, "logs", "more"))
+	client, first, second := b.Connect(), fx.newDivvy(), fx.newDivvy()
+	second.addr = fx.host + ":12346"
 	configure := func(d *divvy, topics string) {
 		d.configure(fmt.Sprintf(`
 			loki.source.kafka "in" {
@@ -42,12 +42,12 @@ func TestKafkaLinesSurviveOutageKillAndRebalance(t *testing.T) {
 					max_wait_time = "1s"
 				}
 				forward_to = [loki.write.out.receiver]
-			}`, b.Address, topics) + writeToLoki(w))
+			}`, b.Address, topics) + writeToLoki(fx))
 	}
 	written := 0
 	produceFor := func(members int) {
 		end := written + 500
-		w.waitUntil(time.Minute, "the group reads", func() bool {
+		fx.waitUntil(time.Minute, "the group reads", func() bool {
 			var lines []string
 			for ; len(lines) < 20; written++ {
 				lines = append(lines, fmt.Sprint("line ", written))
@@ -69,8 +69,8 @@ func TestKafkaLinesSurviveOutageKillAndRebalance(t *testing.T) {
 	produceFor(2)
 
 	receiver := loki.New(loki.Config{})
-	defer w.serve(w.host+":3100", receiver).Close()
-	w.waitUntil(time.Minute, "all lines arrive", func() bool {
+	defer fx.serve(fx.host+":3100", receiver).Close()
+	fx.waitUntil(time.Minute, "all lines arrive", func() bool {
 		distinct := map[string]bool{}
 		for _, line := range receiver.Lines() {
 			distinct[line.Text] = true
@@ -80,20 +80,20 @@ func TestKafkaLinesSurviveOutageKillAndRebalance(t *testing.T) {
 	t.Logf("%d of %d lines were doubled", len(receiver.Lines())-written, written)
 }
 
-func writeToLoki(w *world) string {
+func writeToLoki(fx *fixture) string {
 	return fmt.Sprintf(`
 		loki.write "out" {
 			endpoint {
 				url                = "http://%s:3100/loki/api/v1/push"
 				max_backoff_period = "1s"
 			}
-		}`, w.host)
+		}`, fx.host)
 }
 
 // Spans pass OTLP, Kafka and OTLP. First the broker is down, then the receiver, and divvy is killed in both.
 func TestKafkaSpansSurviveOutagesAndKills(t *testing.T) {
 	t.Parallel()
-	o, port := newOtelWorld(t), testport.Reserve(t)
+	o, port := newOtelFixture(t), testport.Reserve(t)
 	o.configure(o.formatExporter() + o.formatReceiver("", "otelcol.exporter.kafka.out") + fmt.Sprintf(`
 		otelcol.exporter.kafka "out" {
 			brokers = ["127.0.0.1:%[1]d"]
@@ -131,13 +131,13 @@ func TestKafkaSpansSurviveOutagesAndKills(t *testing.T) {
 
 func TestEventHubsAndDrainsReachLoki(t *testing.T) {
 	t.Parallel()
-	l, cert := newLogWorld(t, loki.Config{}), testcert.New("hubs")
+	l, cert := newLogFixture(t, loki.Config{}), testcert.New("hubs")
 	b := kafkatest.StartBroker(t, kfake.SeedTopics(1, "hub"), kfake.TLS(cert.NewServerConfig()), kfake.EnableSASL(), kfake.Superuser("PLAIN", "$ConnectionString", "Endpoint=sb"))
 	login, _ := kafka.NewPasswordLogin("PLAIN", "$ConnectionString", "Endpoint=sb")
 	b.Connect(kgo.SASL(login), kgo.DialTLSConfig(cert.NewClientConfig())).ProduceValues("hub", `{"records": [{"from":"azure"}]}`)
 	l.appendToFile("ca.pem", string(cert.CertPEM))
 	l.env = []string{"SSL_CERT_FILE=" + l.path("ca.pem")}
-	l.configure(writeToLoki(l.world) + fmt.Sprintf(`
+	l.configure(writeToLoki(l.fixture) + fmt.Sprintf(`
 		loki.source.azure_event_hubs "in" {
 			fully_qualified_namespace = %q
 			event_hubs                = ["hub"]
@@ -192,8 +192,8 @@ func TestEventHubsAndDrainsReachLoki(t *testing.T) {
 
 func TestKafkaKeepsRecordsWhileDiskAndReceiverFail(t *testing.T) {
 	t.Parallel()
-	w, b := newWorld(t, testbed.FleetConfig{Targets: 1}), kafkatest.StartBroker(t, kfake.SeedTopics(2, "logs"))
-	client, d := b.Connect(), w.newDivvy()
+	fx, b := newFixture(t, testbed.FleetConfig{Targets: 1}), kafkatest.StartBroker(t, kfake.SeedTopics(2, "logs"))
+	client, d := b.Connect(), fx.newDivvy()
 	d.mountStorage("size=256k")
 	if err := os.WriteFile(filepath.Join(d.storage, "ballast"), make([]byte, 1<<20), 0o644); err == nil {
 		t.Fatal("the disk is not full")
@@ -204,18 +204,18 @@ func TestKafkaKeepsRecordsWhileDiskAndReceiverFail(t *testing.T) {
 			topics     = ["logs"]
 			labels     = {job = "kafka"}
 			forward_to = [loki.write.out.receiver]
-		}`, b.Address) + writeToLoki(w))
+		}`, b.Address) + writeToLoki(fx))
 	client.ProduceValues("logs", "a", "b", "c", "d")
 	d.start()
-	w.waitUntil(time.Minute, "the source waits", func() bool { return strings.Contains(d.readLogTail(), "cannot write to the disk or deliver") })
+	fx.waitUntil(time.Minute, "the source waits", func() bool { return strings.Contains(d.readLogTail(), "cannot write to the disk or deliver") })
 	d.stop()
 	if n := client.SumCommitted("loki.source.kafka"); n > 0 {
 		t.Fatalf("%d records are committed", n)
 	}
 	receiver := loki.New(loki.Config{})
-	defer w.serve(w.host+":3100", receiver).Close()
+	defer fx.serve(fx.host+":3100", receiver).Close()
 	d.start()
-	w.waitUntil(time.Minute, "all records are committed", func() bool { return client.SumCommitted("loki.source.kafka") == 4 })
+	fx.waitUntil(time.Minute, "all records are committed", func() bool { return client.SumCommitted("loki.source.kafka") == 4 })
 	d.awaitForwarded("loki.source.kafka.in", func() int { return 4 })
 	if lines := receiver.Lines(); len(lines) != 4 {
 		t.Errorf("got %v", lines)
@@ -224,7 +224,7 @@ func TestKafkaKeepsRecordsWhileDiskAndReceiverFail(t *testing.T) {
 
 func TestKafkaReceiverBalancesItsItems(t *testing.T) {
 	t.Parallel()
-	d, b := newWorld(t, testbed.FleetConfig{Targets: 1}).newDivvy(), kafkatest.StartBroker(t, kfake.SeedTopics(2, "otlp_logs"))
+	d, b := newFixture(t, testbed.FleetConfig{Targets: 1}).newDivvy(), kafkatest.StartBroker(t, kfake.SeedTopics(2, "otlp_logs"))
 	b.Connect().ProduceValues("otlp_logs", "1", "not JSON", "2", "3")
 	d.configure(fmt.Sprintf(`
 		otelcol.exporter.debug "out" { }
@@ -236,7 +236,7 @@ func TestKafkaReceiverBalancesItsItems(t *testing.T) {
 		}`, b.Address))
 	d.start()
 	d.awaitForwarded("otelcol.receiver.kafka.in", func() int { return 3 })
-	d.w.waitUntil(time.Minute, "the invalid record is a problem", func() bool {
+	d.fx.waitUntil(time.Minute, "the invalid record is a problem", func() bool {
 		text, _ := d.runFleet("status")
 		return strings.Contains(text, "decode json")
 	})

@@ -80,12 +80,12 @@ func listAllowed(t *testing.T) (out []string) {
 // exactly the permissions in the manifests. Once they are granted, all components recover without a
 // restart.
 func rolesMatchRequiredPermissions(t *testing.T, api *kubetest.Server) {
-	w := newWorld(t, clusterFleet)
+	fx := newFixture(t, clusterFleet)
 	api = api.With(t)
 	api.AddNamespace("nobody", nil)
 	account := "{kind: ServiceAccount, namespace: nobody, name: nobody}"
 	api.Apply("{apiVersion: v1, kind: ServiceAccount, metadata: {namespace: nobody, name: nobody}}")
-	d := w.newDivvy()
+	d := fx.newDivvy()
 	d.env = []string{"KUBECONFIG=" + api.Kubeconfig(api.Token("nobody", "nobody"))}
 	d.args = experimentalFlags
 	d.configure(formatKubeComponents("nobody", startEmptyRuler(t)))
@@ -97,7 +97,7 @@ func rolesMatchRequiredPermissions(t *testing.T, api *kubetest.Server) {
 			t.Logf("denied: %q\n%s", denied, d.describeUnhealthy())
 		}
 	}()
-	w.waitUntil(20*time.Second, "every component reports its missing permissions", func() bool {
+	fx.waitUntil(20*time.Second, "every component reports its missing permissions", func() bool {
 		denied = d.listDenied()
 		return slices.Equal(denied, omitWatchVerbs(listAllowed(t)))
 	})
@@ -107,7 +107,7 @@ func rolesMatchRequiredPermissions(t *testing.T, api *kubetest.Server) {
 	}
 	api.SetSecret("nobody", "one", map[string]string{"x": "plain"})
 	api.Apply("{apiVersion: v1, kind: ConfigMap, metadata: {namespace: nobody, name: one}, data: {x: plain}}")
-	w.waitUntil(time.Minute, "every component is healthy", func() bool { return d.describeUnhealthy() == "" })
+	fx.waitUntil(time.Minute, "every component is healthy", func() bool { return d.describeUnhealthy() == "" })
 }
 
 // experimentalFlags lets nodes run every component.
@@ -200,26 +200,26 @@ type componentState struct {
 }
 
 func (d *divvy) fetchComponents() (all []componentState) {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	_, body := d.get("/api/v0/web/components")
 	if err := json.Unmarshal([]byte(body), &all); err != nil {
-		d.w.t.Fatalf("components: %v in %s", err, body)
+		d.fx.t.Fatalf("components: %v in %s", err, body)
 	}
 	return all
 }
 
 func (d *divvy) fetchComponent(id string) (c componentState) {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	_, body := d.get("/api/v0/web/components/" + id)
 	if err := json.Unmarshal([]byte(body), &c); err != nil {
-		d.w.t.Fatalf("component %s: %v in %s", id, err, body)
+		d.fx.t.Fatalf("component %s: %v in %s", id, err, body)
 	}
 	return c
 }
 
 // Every role discovers the selected objects, with the labels of related objects.
 func everyRoleFindsItsObjects(t *testing.T, api *kubetest.Server) {
-	w := newWorld(t, clusterFleet)
+	fx := newFixture(t, clusterFleet)
 	api = api.With(t)
 	const namespace = "roles"
 	api.AddNamespace(namespace, map[string]string{"team": "shop"})
@@ -229,7 +229,7 @@ func everyRoleFindsItsObjects(t *testing.T, api *kubetest.Server) {
 	api.SetService(namespace, "front", map[string]string{"tier": "front"}, web)
 	addObjects(t, api, namespace)
 
-	d := w.newDivvy()
+	d := fx.newDivvy()
 	d.env = []string{"KUBECONFIG=" + api.Kubeconfig(api.Token("divvy", "divvy"))}
 	d.args = experimentalFlags
 	d.configure(formatSelectorConfig(t, namespace))
@@ -242,7 +242,7 @@ func everyRoleFindsItsObjects(t *testing.T, api *kubetest.Server) {
 				t.Logf("%s exports %.3000s", id, got)
 			}
 		}()
-		w.waitUntil(20*time.Second, id+" finds its objects", func() bool {
+		fx.waitUntil(20*time.Second, id+" finds its objects", func() bool {
 			got = string(d.fetchComponent(id).Exports)
 			return !slices.ContainsFunc(want, func(s string) bool { return !strings.Contains(got, s+`"`) })
 		})
@@ -257,12 +257,12 @@ func everyRoleFindsItsObjects(t *testing.T, api *kubetest.Server) {
 	f("discovery.kubernetes.node", "192.0.2.7:10250")
 	f("discovery.kubernetes.ingress", "shop.example.org", "/cart")
 	f("remote.kubernetes.configmap.one", "x", `plain\`)
-	w.waitUntil(20*time.Second, "the secret is there and hidden", func() bool {
+	fx.waitUntil(20*time.Second, "the secret is there and hidden", func() bool {
 		got := string(d.fetchComponent("remote.kubernetes.secret.one").Exports)
 		return strings.Contains(got, `"password"`) && !strings.Contains(got, "hush")
 	})
 	api.DeletePod(namespace, "web")
-	w.waitUntil(20*time.Second, "the deleted pod is no longer exported", func() bool {
+	fx.waitUntil(20*time.Second, "the deleted pod is no longer exported", func() bool {
 		return !strings.Contains(string(d.fetchComponent("discovery.kubernetes.pod").Exports), "10.0.0.1")
 	})
 	if unhealthy := d.describeUnhealthy(); unhealthy != "" {

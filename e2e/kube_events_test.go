@@ -24,7 +24,7 @@ const eventNamespaces = 8
 // may be repeated, as identical lines.
 func eventsArriveOnce(t *testing.T, api *kubetest.Server) {
 	names := []string{"a", "b", "c"}
-	c := &cluster{world: newWorld(t, testbed.FleetConfig{Targets: 1}), nodes: map[string]*divvy{}}
+	c := &cluster{fixture: newFixture(t, testbed.FleetConfig{Targets: 1}), nodes: map[string]*divvy{}}
 	for i := range names {
 		c.addrs = append(c.addrs, fmt.Sprintf("%s:%d", c.host, 12345+i))
 	}

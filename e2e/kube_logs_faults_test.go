@@ -111,9 +111,9 @@ func (w gatedWriter) Write(p []byte) (int, error) {
 
 // routeNode makes a node reach the API server at url through the balancer.
 func (b *loadBalancer) routeNode(d *divvy, url string) {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	last := len(d.env) - 1
-	d.env[last] = "KUBECONFIG=" + b.rewriteKubeconfig(d.w.t, strings.TrimPrefix(d.env[last], "KUBECONFIG="), url)
+	d.env[last] = "KUBECONFIG=" + b.rewriteKubeconfig(d.fx.t, strings.TrimPrefix(d.env[last], "KUBECONFIG="), url)
 }
 
 func (b *loadBalancer) closeConns() {

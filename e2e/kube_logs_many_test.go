@@ -71,9 +71,9 @@ func TestKubernetesManyLogsAreFollowedSoon(t *testing.T) {
 func TestKubernetesManyLogsCostLittle(t *testing.T) {
 	t.Parallel()
 	n := *logContainers
-	w := newWorld(t, testbed.FleetConfig{Targets: 1})
+	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
 	receiver, api := loki.New(loki.Config{}), kubeletfake.New()
-	sink := w.serve(w.host+":3100", receiver)
+	sink := fx.serve(fx.host+":3100", receiver)
 	defer sink.Close()
 	web := httptest.NewUnstartedServer(api)
 	web.EnableHTTP2 = true
@@ -89,11 +89,11 @@ func TestKubernetesManyLogsCostLittle(t *testing.T) {
 		fmt.Fprintf(&targets, "{__pod_namespace__ = \"logs\", __pod_name__ = %q, __pod_container_name__ = \"app\", __pod_uid__ = %q},\n",
 			c.Pod().Name, string(c.Pod().UID))
 	}
-	d := w.newDivvy()
-	configure := func(targets string) { d.configure(fmt.Sprintf(staticLogs, targets, web.URL, w.host)) }
+	d := fx.newDivvy()
+	configure := func(targets string) { d.configure(fmt.Sprintf(staticLogs, targets, web.URL, fx.host)) }
 	configure("")
 	d.start()
-	w.wait(5 * time.Second)
+	fx.wait(5 * time.Second)
 	before := d.readAnonymousMemory()
 
 	configure(targets.String())
@@ -101,12 +101,12 @@ func TestKubernetesManyLogsCostLittle(t *testing.T) {
 	if status, body := d.get("/-/reload"); status != http.StatusOK {
 		t.Fatalf("reload: %d %s", status, body)
 	}
-	w.waitUntil(10*followTimeout, "all logs are read", func() bool { return len(receiver.Lines()) == n })
+	fx.waitUntil(10*followTimeout, "all logs are read", func() bool { return len(receiver.Lines()) == n })
 	took := time.Since(began)
 	start = d.readCPUTime() - start
-	w.wait(10 * time.Second)
+	fx.wait(10 * time.Second)
 	idle, since := d.readCPUTime(), time.Now()
-	w.wait(10 * time.Second)
+	fx.wait(10 * time.Second)
 	used, memory := d.readCPUTime()-idle, d.readAnonymousMemory()-before
 	t.Logf("%d logs are followed after %s and %s of CPU time; each takes %.1f kB of memory, and %.1f µs of CPU time a second while nothing is written",
 		n, took.Round(10*time.Millisecond), start, float64(memory)/float64(n)/1000, used.Seconds()/time.Since(since).Seconds()/float64(n)*1e6)
@@ -116,7 +116,7 @@ func TestKubernetesManyLogsCostLittle(t *testing.T) {
 	for _, c := range list {
 		c.Write("second")
 	}
-	w.waitUntil(followTimeout, "the next lines arrive", func() bool { return len(receiver.Lines()) == 2*n })
+	fx.waitUntil(followTimeout, "the next lines arrive", func() bool { return len(receiver.Lines()) == 2*n })
 	if again := receiver.Duplicates(); again > 0 {
 		t.Errorf("%d lines arrived twice", again)
 	}
@@ -145,21 +145,21 @@ loki.write "out" {
 // readAnonymousMemory returns the resident anonymous memory of the process in bytes, after garbage
 // collection.
 func (d *divvy) readAnonymousMemory() int {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	for range 2 {
 		if status, _ := d.get("/debug/pprof/heap?gc=1"); status != http.StatusOK {
-			d.w.t.Fatalf("the heap is not collected: %d", status)
+			d.fx.t.Fatalf("the heap is not collected: %d", status)
 		}
-		d.w.wait(3 * time.Second) // until the memory is returned to the kernel
+		d.fx.wait(3 * time.Second) // until the memory is returned to the kernel
 	}
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", d.cmd.Process.Pid))
 	if err != nil {
-		d.w.t.Fatal(err)
+		d.fx.t.Fatal(err)
 	}
 	_, after, _ := strings.Cut(string(text), "RssAnon:")
 	kib, err := strconv.Atoi(strings.Fields(after)[0])
 	if err != nil {
-		d.w.t.Fatal(err)
+		d.fx.t.Fatal(err)
 	}
 	return kib << 10
 }
@@ -194,18 +194,18 @@ func TestKubernetesLogsAreTheSameFromFiles(t *testing.T) {
 	}
 	var readers []*logReader
 	for _, name := range []string{"pod-logs", "node-logs"} {
-		w := newWorld(t, testbed.FleetConfig{Targets: 1})
-		x := &logReader{name: name, d: w.newDivvy(), receiver: loki.New(loki.Config{Rate: 1 << 30, Burst: 1 << 30})}
-		sink := w.serve(w.host+":3100", x.receiver)
+		fx := newFixture(t, testbed.FleetConfig{Targets: 1})
+		x := &logReader{name: name, d: fx.newDivvy(), receiver: loki.New(loki.Config{Rate: 1 << 30, Burst: 1 << 30})}
+		sink := fx.serve(fx.host+":3100", x.receiver)
 		t.Cleanup(func() { sink.Close() })
-		x.d.env = []string{"KUBECONFIG=" + kubeconfig, "NODE_NAME=n1", "LOKI_URL=http://" + w.host + ":3100/loki/api/v1/push"}
+		x.d.env = []string{"KUBECONFIG=" + kubeconfig, "NODE_NAME=n1", "LOKI_URL=http://" + fx.host + ":3100/loki/api/v1/push"}
 		x.d.configure(adaptExample(t, name, kubelet.Root()))
 		readers = append(readers, x)
 	}
 	awaitLines := func() {
 		t.Helper()
 		for _, x := range readers {
-			x.d.w.waitUntil(10*time.Minute, x.name+": all lines arrive", func() bool { return len(x.receiver.Lines()) >= number })
+			x.d.fx.waitUntil(10*time.Minute, x.name+": all lines arrive", func() bool { return len(x.receiver.Lines()) >= number })
 		}
 	}
 	// measure runs act, waits for the lines, and logs the CPU time per line.
@@ -230,7 +230,7 @@ func TestKubernetesLogsAreTheSameFromFiles(t *testing.T) {
 	measure("read while they are written", written, func() {
 		for range written / 100 {
 			write(100)
-			readers[0].d.w.wait(20 * time.Millisecond)
+			readers[0].d.fx.wait(20 * time.Millisecond)
 		}
 	})
 	for _, x := range readers {

@@ -64,7 +64,7 @@ type crdStatus struct {
 // list the object.
 func (d *divvy) fetchReconcileError(name string) (text string, ok bool) {
 	info := string(d.fetchComponent("prometheus.operator.podmonitors.pods").DebugInfo)
-	for _, c := range parseCRDStatuses(d.w.t, info) {
+	for _, c := range parseCRDStatuses(d.fx.t, info) {
 		if c.Name == name {
 			return c.ReconcileError, true
 		}

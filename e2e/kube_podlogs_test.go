@@ -44,11 +44,11 @@ func podLogsObjects(t *testing.T, api *kubetest.Server, kubelet *kubetest.Kubele
 	for _, name := range []string{"web", "db"} {
 		pods[name] = kubelet.Run(kubetest.Pod{Namespace: "shop", Name: name, Labels: map[string]string{"app": name}})
 	}
-	w := newWorld(t, testbed.FleetConfig{Targets: 1})
+	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
 	receiver := loki.New(loki.Config{})
-	sink := w.serve(w.host+":3100", receiver)
+	sink := fx.serve(fx.host+":3100", receiver)
 	t.Cleanup(func() { sink.Close() })
-	d := w.newDivvy()
+	d := fx.newDivvy()
 	d.env = []string{"KUBECONFIG=" + api.Kubeconfig(api.Token("divvy", "divvy"))}
 	d.configure(fmt.Sprintf(`
 loki.source.podlogs "all" {
@@ -63,7 +63,7 @@ loki.write "out" {
     url = "http://%s:3100/loki/api/v1/push"
   }
 }
-`, w.host))
+`, fx.host))
 	health := func() string { return d.fetchComponent("loki.source.podlogs.all").Health.Message }
 	number := 0
 	// write makes a container write a line, which must arrive with these labels. If labels is
@@ -82,9 +82,9 @@ loki.write "out" {
 			return lines[i].Labels
 		}
 		if labels != "" {
-			w.waitUntil(20*time.Second, text+" arrives", func() bool { return arrived() != "" })
+			fx.waitUntil(20*time.Second, text+" arrives", func() bool { return arrived() != "" })
 		} else {
-			w.wait(2 * time.Second)
+			fx.wait(2 * time.Second)
 		}
 		if got := arrived(); got != labels {
 			t.Errorf("%s has the labels %s; want %s", text, got, labels)
@@ -94,14 +94,14 @@ loki.write "out" {
 	apply := func(logs int, spec string) {
 		t.Helper()
 		api.Apply("{apiVersion: monitoring.grafana.com/v1alpha2, kind: PodLogs, metadata: {namespace: shop, name: all}, spec: " + spec + "}")
-		w.waitUntil(20*time.Second, fmt.Sprintf("%d logs are read, not: %s", logs, health()), func() bool {
+		fx.waitUntil(20*time.Second, fmt.Sprintf("%d logs are read, not: %s", logs, health()), func() bool {
 			return strings.HasPrefix(health(), fmt.Sprintf("reading the logs of %d containers", logs))
 		})
 	}
 
 	writeAlloyPositions(t, d, pods["web"])
 	d.start()
-	w.waitUntil(denialTimeout, "the missing permission is reported", func() bool { return strings.Contains(health(), "list podlogs") })
+	fx.waitUntil(denialTimeout, "the missing permission is reported", func() bool { return strings.Contains(health(), "list podlogs") })
 	api.Apply(podLogsRole)
 	const container = `namespaceSelector: {matchLabels: {env: prod}}, relabelings: [{sourceLabels: [__meta_kubernetes_pod_container_name], targetLabel: container}`
 	apply(1, `{selector: {matchLabels: {app: web}}, `+container+`]}`)
@@ -114,13 +114,13 @@ loki.write "out" {
 	write(debugger, `{container="debugger", instance="shop/web:debugger", job="shop/all", team="shop"}`)
 
 	api.Apply("{apiVersion: monitoring.grafana.com/v1alpha2, kind: PodLogs, metadata: {namespace: shop, name: wrong}, spec: {selector: {}, relabelings: [{regex: '('}]}}")
-	w.waitUntil(20*time.Second, "the invalid object is reported", func() bool { return strings.Contains(health(), "wrong PodLogs: shop/wrong") })
+	fx.waitUntil(20*time.Second, "the invalid object is reported", func() bool { return strings.Contains(health(), "wrong PodLogs: shop/wrong") })
 	write(pods["db"], `{container="app", instance="shop/db:app", job="shop/all", team="shop"}`)
 	apply(1, `{selector: {}, `+container+`, {sourceLabels: [__meta_kubernetes_pod_container_ephemeral], regex: "true", action: keep}]}`)
 	write(debugger, `{container="debugger", instance="shop/web:debugger", job="shop/all"}`)
 	api.Delete(kubetest.MustParse("{apiVersion: monitoring.grafana.com/v1alpha2, kind: PodLogs, metadata: {namespace: shop, name: all}}"))
-	w.waitUntil(20*time.Second, "nothing is read", func() bool { return strings.HasPrefix(health(), "reading the logs of 0 containers") })
-	w.wait(6 * time.Second) // a pod that was deleted may have last lines
+	fx.waitUntil(20*time.Second, "nothing is read", func() bool { return strings.HasPrefix(health(), "reading the logs of 0 containers") })
+	fx.wait(6 * time.Second) // a pod that was deleted may have last lines
 	write(pods["db"], "")
 	if n := receiver.Duplicates(); n > 0 {
 		t.Errorf("%d lines arrived twice", n)

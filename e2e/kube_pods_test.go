@@ -50,8 +50,8 @@ func newKubeCluster(t *testing.T, api *kubetest.Server, pods, nodes int) *kubeCl
 	t.Helper()
 	k := &kubeCluster{
 		cluster: &cluster{
-			world: newWorld(t, testbed.FleetConfig{Targets: pods, Series: 5, Hosts: pods}),
-			nodes: map[string]*divvy{},
+			fixture: newFixture(t, testbed.FleetConfig{Targets: pods, Series: 5, Hosts: pods}),
+			nodes:   map[string]*divvy{},
 		},
 		api: api.With(t), lifetimes: make([]podLifetime, pods),
 		password: &atomic.Pointer[string]{}, nodeReceivers: map[string]*testbed.Receiver{}, writeURLs: map[string]string{},
@@ -103,7 +103,7 @@ func (k *kubeCluster) servePod(w http.ResponseWriter, r *http.Request) {
 func (k *kubeCluster) startNodeReceiver(node, addr string) {
 	k.t.Helper()
 	own := testbed.NewReceiver(testbed.ReceiverConfig{Record: true})
-	s := k.world.serve(addr, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := k.fixture.serve(addr, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
 			return

@@ -191,7 +191,7 @@ pyroscope.write "out" {
 // Each pod is profiled once in each slot while a node joins and another one leaves.
 func profiledPodsAreShared(t *testing.T, api *kubetest.Server) {
 	k, server := newSharedKube(t, api, "zone"), profileserver.New()
-	listener := k.world.serve(k.host+":4040", server)
+	listener := k.fixture.serve(k.host+":4040", server)
 	t.Cleanup(func() { listener.Close() })
 	discovery, _, _ := strings.Cut(describeSharedDiscovery(k.namespace, true), "prometheus.scrape")
 	k.configureNodes(discovery+fmt.Sprintf(sharedProfiles, k.host), nameNodes(4)...)

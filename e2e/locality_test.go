@@ -14,10 +14,10 @@ import (
 
 // readFleet returns the status of the fleet as d reports it.
 func (d *divvy) readFleet() (f report.Fleet) {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	_, body := d.get("/api/v0/fleet/status")
 	if err := json.Unmarshal([]byte(body), &f); err != nil {
-		d.w.t.Fatalf("%v: %s", err, body)
+		d.fx.t.Fatalf("%v: %s", err, body)
 	}
 	return f
 }

@@ -16,10 +16,10 @@ import (
 
 // readCPUTime returns the processor time that the process has used.
 func (d *divvy) readCPUTime() time.Duration {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", d.cmd.Process.Pid))
 	if err != nil {
-		d.w.t.Fatal(err)
+		d.fx.t.Fatal(err)
 	}
 	fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
 	user, _ := strconv.Atoi(fields[11])
@@ -31,7 +31,7 @@ func (d *divvy) readCPUTime() time.Duration {
 // line are delivered, whole or split, with bounded memory.
 func TestMemoryIsBoundedForExtremeLines(t *testing.T) {
 	t.Parallel()
-	l := newLogWorld(t, loki.Config{MaxLine: 4 << 20, Streams: 1 << 30, Rate: 1 << 30, Burst: 1 << 30})
+	l := newLogFixture(t, loki.Config{MaxLine: 4 << 20, Streams: 1 << 30, Rate: 1 << 30, Burst: 1 << 30})
 	l.configureTailing("*.log", `
   stage.cri {
     max_partial_lines = 1000
@@ -84,7 +84,7 @@ func TestMemoryIsBoundedForExtremeLines(t *testing.T) {
 // Ten thousand idle files use less than 1% of a core.
 func TestIdleFilesUseLittleCPU(t *testing.T) {
 	t.Parallel()
-	l := newLogWorld(t, loki.Config{Streams: 1 << 30})
+	l := newLogFixture(t, loki.Config{Streams: 1 << 30})
 	l.configureTailing("*/*.log", "", "")
 	const files = 10_000
 	for n := range files {
@@ -112,7 +112,7 @@ func TestIdleFilesUseLittleCPU(t *testing.T) {
 // their files.
 func TestFullDiskLosesNoLine(t *testing.T) {
 	t.Parallel()
-	l := newLogWorld(t, loki.Config{Rate: 1 << 30, Burst: 1 << 30})
+	l := newLogFixture(t, loki.Config{Rate: 1 << 30, Burst: 1 << 30})
 	l.mountStorage("size=1m")
 	l.configureTailing("*.log", "", "")
 	l.loki.SetFault(func(*http.Request) int { return http.StatusServiceUnavailable })

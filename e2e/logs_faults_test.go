@@ -15,7 +15,7 @@ import (
 // limit is an hour. It rejects no line after an outage in which divvy was killed and restarted.
 func TestBacklogOfLinesArrivesInOrder(t *testing.T) {
 	t.Parallel()
-	l := newLogWorld(t, loki.Config{MaxBehind: 2 * time.Second})
+	l := newLogFixture(t, loki.Config{MaxBehind: 2 * time.Second})
 	l.configureTailing("*.log", "", "")
 	l.start()
 	var programs []*countingWriter
@@ -50,7 +50,7 @@ func TestBacklogOfLinesArrivesInOrder(t *testing.T) {
 // affect other lines.
 func TestLogDeliveryFaultsAreIsolated(t *testing.T) {
 	t.Parallel()
-	l := newLogWorld(t, loki.Config{})
+	l := newLogFixture(t, loki.Config{})
 	hanging := l.serve(l.host+":3101", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		select {
 		case <-r.Context().Done():
@@ -112,7 +112,7 @@ func TestLogDeliveryFaultsAreIsolated(t *testing.T) {
 // is restarted, reloaded and killed in the middle of them.
 func TestUnfinishedLinesSurvive(t *testing.T) {
 	t.Parallel()
-	l := newLogWorld(t, loki.Config{})
+	l := newLogFixture(t, loki.Config{})
 	stages := "  stage.cri {}\n  stage.multiline {\n    firstline     = \"^\\\\S\"\n    max_wait_time = \"1m\"\n  }\n"
 	l.configureTailing("*.log", stages, "")
 	l.start()

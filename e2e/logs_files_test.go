@@ -13,8 +13,8 @@ import (
 )
 
 // gzipFile replaces a file with a compressed copy, as gzip does.
-func (l *logWorld) gzipFile(name string) {
-	l.world.t.Helper()
+func (l *logFixture) gzipFile(name string) {
+	l.fixture.t.Helper()
 	from, err := os.Open(l.path(name))
 	l.must(err)
 	defer from.Close()
@@ -32,7 +32,7 @@ func (l *logWorld) gzipFile(name string) {
 // compressed files.
 func TestRotatedLogsArriveOnce(t *testing.T) {
 	t.Parallel()
-	l := newLogWorld(t, loki.Config{})
+	l := newLogFixture(t, loki.Config{})
 	l.configureTailing("*.log*", "", "")
 	config, err := os.ReadFile(l.divvy.path("config.alloy"))
 	l.must(err)
@@ -108,7 +108,7 @@ loki.source.file "packed" {
 // content.
 func TestReplacedFilesAreReadWhole(t *testing.T) {
 	t.Parallel()
-	l := newLogWorld(t, loki.Config{})
+	l := newLogFixture(t, loki.Config{})
 	l.configureTailing("*.log", "", "")
 	l.start()
 	old := "the beginning\nold 1\nold 2\n"

@@ -20,11 +20,11 @@ import (
 // response, with the same timestamp.
 func TestLogLinesArriveThroughKillsRotationsAndOutages(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testbed.FleetConfig{Targets: 1})
+	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
 	receiver := loki.New(loki.Config{})
-	server := w.serve(w.host+":3100", receiver)
+	server := fx.serve(fx.host+":3100", receiver)
 	defer server.Close()
-	d := w.newDivvy()
+	d := fx.newDivvy()
 	d.configure(fmt.Sprintf(`
 local.file_match "app" {
   path_targets = [{__path__ = %q, job = "app"}]
@@ -52,7 +52,7 @@ loki.write "out" {
     max_backoff_period = "1s"
   }
 }
-`, d.path("app.log"), w.host))
+`, d.path("app.log"), fx.host))
 	d.start()
 
 	name := d.path("app.log")
@@ -87,10 +87,10 @@ loki.write "out" {
 				t.Fatal(err)
 			}
 		}
-		w.wait(100 * time.Millisecond)
+		fx.wait(100 * time.Millisecond)
 	}
 	receiver.SetFault(nil)
-	w.waitUntil(60*time.Second, "all lines arrive", func() bool { return len(receiver.Lines()) >= written })
+	fx.waitUntil(60*time.Second, "all lines arrive", func() bool { return len(receiver.Lines()) >= written })
 	d.stop()
 
 	streams := map[string][]int{}

@@ -21,14 +21,14 @@ import (
 // A victoriaLogs is a VictoriaLogs server behind a proxy that can fail. It stores a repeated line
 // twice, so duplicates can be counted.
 type victoriaLogs struct {
-	l    *logWorld
+	l    *logFixture
 	url  string // of VictoriaLogs itself
 	down atomic.Bool
 }
 
-// startVictoriaLogs runs VictoriaLogs until the test ends, behind port 3200 of the world.
-func startVictoriaLogs(l *logWorld) *victoriaLogs {
-	t := l.world.t
+// startVictoriaLogs runs VictoriaLogs until the test ends, behind port 3200 of the fixture.
+func startVictoriaLogs(l *logFixture) *victoriaLogs {
+	t := l.fixture.t
 	t.Helper()
 	v := &victoriaLogs{l: l, url: "http://" + l.host + ":9428"}
 	cmd := exec.Command(buildProgram(t, victoriaLogsProgram), "-httpListenAddr="+l.host+":9428", "-storageDataPath="+t.TempDir(), "-memory.allowedBytes=256MiB")
@@ -79,7 +79,7 @@ func (v *victoriaLogs) countLines() (lines, different int) {
 }
 
 func (v *victoriaLogs) queryCounts(stats string) (lines, different int) {
-	v.l.world.t.Helper()
+	v.l.fixture.t.Helper()
 	body, err := v.get("/select/logsql/query?query=" + url.QueryEscape("* | stats "+stats))
 	v.l.must(err)
 	var response struct {
@@ -97,7 +97,7 @@ func (v *victoriaLogs) queryCounts(stats string) (lines, different int) {
 // Each line is stored once.
 func TestKillsInABacklogRepeatNoLine(t *testing.T) {
 	t.Parallel()
-	l := newLogWorld(t, loki.Config{})
+	l := newLogFixture(t, loki.Config{})
 	v := startVictoriaLogs(l)
 	l.configureTailing("*.log", "  stage.logfmt {\n    mapping = {level = \"\"}\n  }\n  stage.labels {\n    values = {level = \"\"}\n  }\n", "")
 	config, err := os.ReadFile(l.divvy.path("config.alloy"))

@@ -12,9 +12,9 @@ import (
 // A testNetwork is a switch in this process's network namespace, with the targets
 // and the receiver at it, and a namespace for each node:
 //
-//	world .1 ──┬── switch ──┬── a .2
-//	           │            ├── b .3
-//	                        └── c .4
+//	fixture .1 ──┬── switch ──┬── a .2
+//	             │            ├── b .3
+//	                          └── c .4
 //
 // Traffic from one node to another is cut by giving the sender a wrong hardware address for the
 // destination. The switch silently drops such frames, in that direction only.
@@ -22,7 +22,7 @@ type testNetwork struct {
 	t      *testing.T
 	prefix string // of the names of namespaces and links
 	subnet string // the first three octets
-	first  int    // last octet of the world's address
+	first  int    // last octet of the fixture's address
 }
 
 // networkCount numbers the networks of this process.
@@ -31,7 +31,7 @@ var networkCount atomic.Int32
 // unusedMAC is a hardware address that no interface has.
 const unusedMAC = "02:00:00:00:00:99"
 
-// switchAddress is the hardware address of the world. A bridge without an address of
+// switchAddress is the hardware address of the fixture. A bridge without an address of
 // its own uses the lowest one of its ports, which changes when that port is unplugged.
 const switchAddress = "02:00:00:00:00:01"
 
@@ -80,7 +80,7 @@ func (n *testNetwork) connectNode(i int) {
 // namespace returns the name of a node's namespace, and of the switch's port to it.
 func (n *testNetwork) namespace(i int) string { return fmt.Sprintf("%s%c", n.prefix, 'a'+i) }
 
-// addr returns the address of a node; -1 is the world.
+// addr returns the address of a node; -1 is the fixture.
 func (n *testNetwork) addr(i int) string { return fmt.Sprintf("%s%d", n.subnet, n.first+1+i) }
 
 // cutLink drops the packets that node from sends to node to.

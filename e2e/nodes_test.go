@@ -21,19 +21,19 @@ const (
 	leadTime = 5 * time.Second
 )
 
-// A cluster is a world in which several nodes share the targets. Each node sends its name in a
+// A cluster is a fixture in which several nodes share the targets. Each node sends its name in a
 // header of its scrapes.
 type cluster struct {
-	*world
+	*fixture
 	nodes map[string]*divvy
 	addrs []string     // of all nodes, running or not
 	net   *testNetwork // nil: loopback
 }
 
-// newCluster prepares a world on loopback for that many nodes.
+// newCluster prepares a fixture on loopback for that many nodes.
 func newCluster(t *testing.T, nodes int) *cluster {
 	t.Helper()
-	c := &cluster{world: newWorld(t, clusterFleet), nodes: map[string]*divvy{}}
+	c := &cluster{fixture: newFixture(t, clusterFleet), nodes: map[string]*divvy{}}
 	paceStart(nodes)
 	for i := range nodes {
 		c.addrs = append(c.addrs, fmt.Sprintf("%s:%d", c.host, 12345+i))
@@ -41,10 +41,10 @@ func newCluster(t *testing.T, nodes int) *cluster {
 	return c
 }
 
-// newClusterIn prepares a world in a network.
+// newClusterIn prepares a fixture in a network.
 func newClusterIn(t *testing.T, n *testNetwork, nodes int) *cluster {
 	t.Helper()
-	c := &cluster{world: openWorld(t, clusterFleet, n.addr(-1)), nodes: map[string]*divvy{}, net: n}
+	c := &cluster{fixture: openFixture(t, clusterFleet, n.addr(-1)), nodes: map[string]*divvy{}, net: n}
 	paceStart(nodes)
 	for i := range nodes {
 		c.addrs = append(c.addrs, n.addr(i)+":12345")
@@ -82,7 +82,7 @@ func (c *cluster) node(name string) *divvy {
 		return d
 	}
 	dir := c.t.TempDir()
-	d := &divvy{w: c.world, dir: dir, storage: filepath.Join(dir, "storage"), addr: c.addrs[indexOf(name)]}
+	d := &divvy{fx: c.fixture, dir: dir, storage: filepath.Join(dir, "storage"), addr: c.addrs[indexOf(name)]}
 	d.args = []string{
 		"--cluster.enabled", "--cluster.node-name=" + name, "--cluster.advertise-address=" + d.addr,
 		"--cluster.join-addresses=" + strings.Join(c.addrs, ","),
@@ -169,18 +169,18 @@ func (d *divvy) listParticipants() (names []string) {
 // listPeers returns the name and state of each node that d shows, its own name
 // with a star.
 func (d *divvy) listPeers() (lines []string) {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	var list []struct {
 		Name, Addr, State string
 		IsSelf            bool
 	}
 	_, body := d.get("/api/v0/web/peers")
 	if err := json.Unmarshal([]byte(body), &list); err != nil {
-		d.w.t.Fatalf("%v: %s", err, body)
+		d.fx.t.Fatalf("%v: %s", err, body)
 	}
 	for _, p := range list {
 		if _, err := netip.ParseAddrPort(p.Addr); err != nil {
-			d.w.t.Errorf("peer %s has no address: %v", p.Name, err)
+			d.fx.t.Errorf("peer %s has no address: %v", p.Name, err)
 		}
 		if p.IsSelf {
 			p.Name += "*"

@@ -22,7 +22,7 @@ func (s *spanSender) sendSpans(ctx context.Context, n int) {
 // batch processor.
 func TestOtelKillsWithoutReceiverLoseNothing(t *testing.T) {
 	t.Parallel()
-	o := newOtelWorld(t)
+	o := newOtelFixture(t)
 	o.configure(o.formatExporter() + o.formatReceiver("", "otelcol.processor.batch.slow") + `
 otelcol.processor.batch "slow" {
   timeout = "5s"
@@ -51,7 +51,7 @@ otelcol.processor.batch "slow" {
 // Clients are unaffected when all endpoints hang or are unreachable.
 func TestOtelDeadReceiversDoNotBlockClients(t *testing.T) {
 	t.Parallel()
-	o := newOtelWorld(t)
+	o := newOtelFixture(t)
 	o.backend.setHanging(true)
 	o.configure(o.formatExporter() + fmt.Sprintf(`
 otelcol.receiver.otlp "in" {
@@ -138,7 +138,7 @@ loki.write "dead" {
 // Data that a processor holds at shutdown is delivered, or queued on disk for the next process.
 func TestOtelOpenBatchesSurviveShutdown(t *testing.T) {
 	t.Parallel()
-	o := newOtelWorld(t)
+	o := newOtelFixture(t)
 	o.configure(o.formatExporter() + o.formatReceiver("", "otelcol.processor.batch.slow") + `
 otelcol.processor.batch "slow" {
   timeout             = "1h"
@@ -171,7 +171,7 @@ otelcol.processor.batch "slow" {
 // and the health message reports the error.
 func TestOtelBusyPortIsReportedAndRetried(t *testing.T) {
 	t.Parallel()
-	o := newOtelWorld(t)
+	o := newOtelFixture(t)
 	other, err := net.Listen("tcp", o.host+":4317")
 	if err != nil {
 		t.Fatal(err)
@@ -195,7 +195,7 @@ func TestOtelBusyPortIsReportedAndRetried(t *testing.T) {
 // In a reload one component takes over the port of another, which moves to a third one.
 func TestOtelPortMovesBetweenComponents(t *testing.T) {
 	t.Parallel()
-	o := newOtelWorld(t)
+	o := newOtelFixture(t)
 	first := o.formatReceiver("", "otelcol.exporter.otlp.inbox")
 	second := strings.Replace(first, `"in"`, `"new"`, 1)
 	moved := strings.ReplaceAll(strings.ReplaceAll(first, ":4317", ":6317"), ":4318", ":6318")

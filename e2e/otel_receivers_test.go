@@ -19,7 +19,7 @@ import (
 // and the Loki push API. Prometheus stores the same series with both protocols.
 func TestOtelSDKToPrometheusAndVictoriaLogs(t *testing.T) {
 	t.Parallel()
-	l := newLogWorld(t, loki.Config{})
+	l := newLogFixture(t, loki.Config{})
 	v := startVictoriaLogs(l)
 	p := newPrometheus(l)
 	l.configure(fmt.Sprintf(`
@@ -76,7 +76,7 @@ loki.write "out" {
 }
 `, l.host, p.url, v.url))
 	l.start()
-	(&otelWorld{world: l.world, divvy: l.divvy}).sendWithSDK()
+	(&otelFixture{fixture: l.fixture, divvy: l.divvy}).sendWithSDK()
 
 	const overOTLP = `{__name__="sales_total", instance="1", item="book", job="eu/shop"} 3`
 	want := []string{strings.Replace(overOTLP, "}", `, via="remote write"}`, 1), overOTLP}
@@ -97,13 +97,13 @@ loki.write "out" {
 
 // A promServer is a Prometheus server that accepts remote write and OTLP.
 type promServer struct {
-	l   *logWorld
+	l   *logFixture
 	url string
 }
 
 // newPrometheus runs Prometheus until the test ends.
-func newPrometheus(l *logWorld) *promServer {
-	t := l.world.t
+func newPrometheus(l *logFixture) *promServer {
+	t := l.fixture.t
 	t.Helper()
 	config := l.path("prometheus.yml")
 	l.must(os.WriteFile(config, []byte("{}\n"), 0o600))
@@ -125,7 +125,7 @@ func newPrometheus(l *logWorld) *promServer {
 
 // query returns the series that an expression gives now, each with its value.
 func (p *promServer) query(expr string) (series []string) {
-	p.l.world.t.Helper()
+	p.l.fixture.t.Helper()
 	body, err := fetchBody(p.url + "/api/v1/query?query=" + url.QueryEscape(expr))
 	p.l.must(err)
 	var response struct {

@@ -16,11 +16,11 @@ var (
 )
 
 // reload reloads the process, and returns how long that took.
-func (o *otelWorld) reload() time.Duration {
-	o.world.t.Helper()
+func (o *otelFixture) reload() time.Duration {
+	o.fixture.t.Helper()
 	begin := time.Now()
 	if status, body := o.get("/-/reload"); status != http.StatusOK {
-		o.world.t.Fatalf("reload: status %d, %s", status, body)
+		o.fixture.t.Fatalf("reload: status %d, %s", status, body)
 	}
 	return time.Since(begin)
 }
@@ -29,7 +29,7 @@ func (o *otelWorld) reload() time.Duration {
 // port stays closed, and no accepted span is lost.
 func TestOtelReloadsUnderLoad(t *testing.T) {
 	t.Parallel()
-	o := newOtelWorld(t)
+	o := newOtelFixture(t)
 	const batch = `
 otelcol.processor.batch "more" {
   timeout = "20ms"

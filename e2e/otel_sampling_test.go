@@ -67,11 +67,11 @@ func sendTraces(ctx context.Context, hosts []string) (traces int) {
 // is lost, and all but a few traces were whole on one node.
 func TestOtelTracesStayTogetherDuringMembershipChanges(t *testing.T) {
 	t.Parallel()
-	o := newOtelWorld(t)
-	c := &cluster{world: o.world, nodes: map[string]*divvy{}}
+	o := newOtelFixture(t)
+	c := &cluster{fixture: o.fixture, nodes: map[string]*divvy{}}
 	var hosts []string
 	for range 4 {
-		hosts = append(hosts, newWorld(t, testbed.FleetConfig{Targets: 1}).host)
+		hosts = append(hosts, newFixture(t, testbed.FleetConfig{Targets: 1}).host)
 		c.addrs = append(c.addrs, hosts[len(hosts)-1]+":12345")
 	}
 	for i, name := range []string{"a", "b", "c", "d"} {

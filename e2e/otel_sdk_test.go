@@ -27,7 +27,7 @@ import (
 // OTLP, metrics over remote write, and logs to Loki.
 func TestOtelSDKThroughTwoNodes(t *testing.T) {
 	t.Parallel()
-	o := newOtelWorld(t)
+	o := newOtelFixture(t)
 	lines := loki.New(loki.Config{})
 	server := o.serve(o.host+":3100", lines)
 	t.Cleanup(func() { server.Close() })
@@ -90,8 +90,8 @@ loki.write "out" {
 }
 
 // sendWithSDK emits a span, a metric and a log record through the SDK, and shuts the SDK down.
-func (o *otelWorld) sendWithSDK() {
-	t := o.world.t
+func (o *otelFixture) sendWithSDK() {
+	t := o.fixture.t
 	t.Helper()
 	ctx := t.Context()
 	res := resource.NewSchemaless(attribute.String("service.name", "shop"), attribute.String("service.namespace", "eu"), attribute.String("service.instance.id", "1"))

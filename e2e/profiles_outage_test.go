@@ -17,8 +17,8 @@ import (
 // kill -9, and each arrives once.
 func TestPushedProfilesSurviveOutageAndKill(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testbed.FleetConfig{Targets: 1})
-	d := w.newDivvy()
+	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
+	d := fx.newDivvy()
 	d.configure(fmt.Sprintf(`
 pyroscope.receive_http "in" {
   http {
@@ -34,10 +34,10 @@ pyroscope.write "out" {
     max_backoff_period = "1s"
   }
 }
-`, w.host))
+`, fx.host))
 	d.start()
-	w.waitUntil(10*time.Second, "the component listens", func() bool {
-		conn, err := net.Dial("tcp", w.host+":4041")
+	fx.waitUntil(10*time.Second, "the component listens", func() bool {
+		conn, err := net.Dial("tcp", fx.host+":4041")
 		if err == nil {
 			_ = conn.Close()
 		}
@@ -51,7 +51,7 @@ pyroscope.write "out" {
 	defer client.CloseIdleConnections()
 	for n := range profiles {
 		_, _ = rnd.Read(raw)
-		url := fmt.Sprintf("http://%s:4041/ingest?name=app%d&number=%d", w.host, n%10, n)
+		url := fmt.Sprintf("http://%s:4041/ingest?name=app%d&number=%d", fx.host, n%10, n)
 		resp, err := client.Post(url, "application/octet-stream", bytes.NewReader(raw))
 		if err != nil {
 			t.Fatal(err)
@@ -68,13 +68,13 @@ pyroscope.write "out" {
 		t.Errorf("the process grew from %d to %d MiB", idle, grown)
 	}
 	server := profileserver.New()
-	listener, err := testbed.Serve(w.host+":4040", 0, server)
+	listener, err := testbed.Serve(fx.host+":4040", 0, server)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer listener.Close()
 	d.start()
-	w.waitUntil(30*time.Second, "every profile arrives", func() bool { return len(server.Pushes()) >= profiles })
+	fx.waitUntil(30*time.Second, "every profile arrives", func() bool { return len(server.Pushes()) >= profiles })
 	d.stop()
 	seen := map[string]int{}
 	for _, p := range server.Pushes() {

@@ -10,13 +10,13 @@ import (
 // A receiver that refuses connections only delays the samples.
 func TestOutageLosesNothing(t *testing.T) {
 	t.Parallel()
-	w, d := startSingleNode(t, testbed.FleetConfig{Targets: 20, Series: 200})
-	w.stopReceiver()
-	w.wait(*outage)
-	w.startReceiver()
-	w.awaitDelivery(30*time.Second + *outage/4)
+	fx, d := startSingleNode(t, testbed.FleetConfig{Targets: 20, Series: 200})
+	fx.stopReceiver()
+	fx.wait(*outage)
+	fx.startReceiver()
+	fx.awaitDelivery(30*time.Second + *outage/4)
 	d.stop()
-	w.checkComplete(int64(20 * (outage.Seconds() - 1)))
+	fx.checkComplete(int64(20 * (outage.Seconds() - 1)))
 }
 
 // After each kind of receiver fault, all samples arrive once and in order.
@@ -25,19 +25,19 @@ func TestFaultsLoseNothing(t *testing.T) {
 	f := func(name string, fault testbed.Fault, duplicates bool) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w, d := startSingleNode(t, testbed.FleetConfig{Targets: 10, Series: 100})
-			w.receiver.SetFault(fault)
-			w.wait(10 * time.Second)
-			w.receiver.SetFault(testbed.Fault{})
-			w.awaitScrapes(20)
+			fx, d := startSingleNode(t, testbed.FleetConfig{Targets: 10, Series: 100})
+			fx.receiver.SetFault(fault)
+			fx.wait(10 * time.Second)
+			fx.receiver.SetFault(testbed.Fault{})
+			fx.awaitScrapes(20)
 			d.stop()
-			if r := w.receiver.Report(); r.Refused == 0 && !fault.Taken && fault.Latency == 0 {
+			if r := fx.receiver.Report(); r.Refused == 0 && !fault.Taken && fault.Latency == 0 {
 				t.Error("no request met the fault")
 			}
 			if duplicates {
-				w.checkNoLoss()
+				fx.checkNoLoss()
 			} else {
-				w.checkComplete(80)
+				fx.checkComplete(80)
 			}
 		})
 	}
@@ -54,31 +54,31 @@ func TestFaultsLoseNothing(t *testing.T) {
 // No request is retried before the time in Retry-After.
 func TestRetryAfterIsHonoured(t *testing.T) {
 	t.Parallel()
-	w, d := startSingleNode(t, testbed.FleetConfig{Targets: 4, Series: 50})
-	w.receiver.SetFault(testbed.Fault{Status: 429, RetryAfter: 3 * time.Second})
-	before := w.receiver.Report().Refused
-	w.wait(9 * time.Second)
-	rejected := w.receiver.Report().Refused - before
-	w.receiver.SetFault(testbed.Fault{})
+	fx, d := startSingleNode(t, testbed.FleetConfig{Targets: 4, Series: 50})
+	fx.receiver.SetFault(testbed.Fault{Status: 429, RetryAfter: 3 * time.Second})
+	before := fx.receiver.Report().Refused
+	fx.wait(9 * time.Second)
+	rejected := fx.receiver.Report().Refused - before
+	fx.receiver.SetFault(testbed.Fault{})
 	// Every sender may retry at 0, 3, 6 and 9 s.
 	if rejected == 0 || rejected > 4*8 {
 		t.Errorf("%d requests in 9 s", rejected)
 	}
 	d.stop()
-	w.checkComplete(30)
+	fx.checkComplete(30)
 }
 
 // If the receiver rejects one series in ten thousand, only that series is lost.
 func TestOnlyTheRejectedSeriesIsDropped(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testbed.FleetConfig{Targets: 10, Series: 1000, Defective: 1})
-	w.receiver.SetFault(testbed.Fault{RejectLabel: "defect", Text: "out of bounds"})
-	d := w.newDivvy()
+	fx := newFixture(t, testbed.FleetConfig{Targets: 10, Series: 1000, Defective: 1})
+	fx.receiver.SetFault(testbed.Fault{RejectLabel: "defect", Text: "out of bounds"})
+	d := fx.newDivvy()
 	d.start()
-	w.awaitScrapes(100)
+	fx.awaitScrapes(100)
 	d.stop()
-	w.checkComplete(100)
-	r := w.receiver.Report()
+	fx.checkComplete(100)
+	r := fx.receiver.Report()
 	if want := r.Scrapes * 1001; r.Samples != want {
 		t.Errorf("%d samples arrived; want %d: all but those of the bad series", r.Samples, want)
 	}
@@ -90,15 +90,15 @@ func TestOnlyTheRejectedSeriesIsDropped(t *testing.T) {
 // Remote write 2.0 delivers the same samples, with metadata.
 func TestRemoteWrite2(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testbed.FleetConfig{Targets: 5, Series: 100})
-	d := w.newDivvy()
-	d.configure(w.formatFleetConfig("  honor_metadata = true\n", w.formatEndpoint(9009, "    protobuf_message = \"io.prometheus.write.v2.Request\"\n")))
+	fx := newFixture(t, testbed.FleetConfig{Targets: 5, Series: 100})
+	d := fx.newDivvy()
+	d.configure(fx.formatFleetConfig("  honor_metadata = true\n", fx.formatEndpoint(9009, "    protobuf_message = \"io.prometheus.write.v2.Request\"\n")))
 	d.args = []string{"--stability.level=experimental"}
 	d.start()
-	w.awaitScrapes(40)
+	fx.awaitScrapes(40)
 	d.stop()
-	w.checkComplete(40)
-	if r := w.receiver.Report(); r.Samples != r.Scrapes*101 || r.Metadata == 0 {
+	fx.checkComplete(40)
+	if r := fx.receiver.Report(); r.Samples != r.Scrapes*101 || r.Metadata == 0 {
 		t.Errorf("%d samples of %d scrapes, %d times metadata", r.Samples, r.Scrapes, r.Metadata)
 	}
 }
@@ -106,19 +106,19 @@ func TestRemoteWrite2(t *testing.T) {
 // An endpoint that is down does not block another one, and receives all samples later.
 func TestEndpointsDoNotWaitForEachOther(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testbed.FleetConfig{Targets: 5, Series: 100})
-	d := w.newDivvy()
-	d.configure(w.formatFleetConfig("", w.formatEndpoint(9009, ""), w.formatEndpoint(9010, "    name = \"second\"\n")))
+	fx := newFixture(t, testbed.FleetConfig{Targets: 5, Series: 100})
+	d := fx.newDivvy()
+	d.configure(fx.formatFleetConfig("", fx.formatEndpoint(9009, ""), fx.formatEndpoint(9010, "    name = \"second\"\n")))
 	d.start()
-	w.awaitScrapes(40)
-	w.awaitDelivery(10 * time.Second)
+	fx.awaitScrapes(40)
+	fx.awaitDelivery(10 * time.Second)
 	second := testbed.NewReceiver(testbed.ReceiverConfig{Verify: true})
-	sink := w.serve(w.host+":9010", second)
+	sink := fx.serve(fx.host+":9010", second)
 	defer sink.Close()
-	w.awaitScrapes(10)
+	fx.awaitScrapes(10)
 	d.stop()
-	w.checkComplete(50)
-	if lost := testbed.Check(w.fleet, second, time.Now()).Lost; len(lost) > 0 {
+	fx.checkComplete(50)
+	if lost := testbed.Check(fx.fleet, second, time.Now()).Lost; len(lost) > 0 {
 		t.Errorf("%d scrapes did not arrive at the second endpoint: %s", len(lost), describeScrapes(lost))
 	}
 }

@@ -57,8 +57,8 @@ func failOn(words ...string) backendFault {
 type storageBackend struct {
 	ptraceotlp.UnimplementedGRPCServer
 
-	world *world
-	stop  func() // closes the servers
+	fixture *fixture
+	stop    func() // closes the servers
 
 	mu       sync.Mutex
 	fault    backendFault // nil: none
@@ -69,27 +69,27 @@ type storageBackend struct {
 }
 
 // startStorageBackend starts a backend that ends with the test.
-func startStorageBackend(w *world) *storageBackend {
-	w.t.Helper()
-	b := &storageBackend{world: w, stop: func() {}}
+func startStorageBackend(fx *fixture) *storageBackend {
+	fx.t.Helper()
+	b := &storageBackend{fixture: fx, stop: func() {}}
 	b.reset()
-	w.t.Cleanup(func() { b.stop() })
+	fx.t.Cleanup(func() { b.stop() })
 	return b
 }
 
 // listen starts the servers.
 func (b *storageBackend) listen() {
-	w := b.world
-	w.t.Helper()
-	listener, err := testbed.Listen(w.host + ":5317")
+	fx := b.fixture
+	fx.t.Helper()
+	listener, err := testbed.Listen(fx.host + ":5317")
 	if err != nil {
-		w.t.Fatal(err)
+		fx.t.Fatal(err)
 	}
 	grpcServer := grpc.NewServer(grpc.WaitForHandlers(true))
 	ptraceotlp.RegisterGRPCServer(grpcServer, b)
 	served := make(chan error, 1)
 	go func() { served <- grpcServer.Serve(listener) }()
-	server := w.serve(w.host+":3100", b)
+	server := fx.serve(fx.host+":3100", b)
 	b.stop = func() {
 		server.Close()
 		grpcServer.Stop()

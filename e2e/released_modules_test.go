@@ -33,12 +33,12 @@ var moduleCases = []storageCase{
 		name: "git-checkout", upgrade: true, // its name is a hash of the repository's path
 		write:   writeGitCheckout,
 		files:   []string{"import.git.library/*/current/logs.alloy"},
-		prepare: func(*storageWorld) {},
+		prepare: func(*storageFixture) {},
 		want:    waitingModuleLine,
 	},
 	{
 		name: "foreach-queue", static: true,
-		write:   func(s *storageWorld) { queueModuleLine(s, foreachQueueConfig) },
+		write:   func(s *storageFixture) { queueModuleLine(s, foreachQueueConfig) },
 		files:   []string{"foreach.each/*/loki.write.out/main/*.log"},
 		prepare: useConfig(foreachQueueConfig),
 		want:    waitingModuleLine,
@@ -56,7 +56,7 @@ foreach "each" {
 `, lokiAPIConfig+lokiWriteConfig("out"))
 
 // queueModuleLine runs a configuration with loki.source.api and kills divvy while one line waits.
-func queueModuleLine(s *storageWorld, config string) {
+func queueModuleLine(s *storageFixture, config string) {
 	s.configure(config)
 	s.backend.setFault(rejectAll)
 	s.start()
@@ -66,7 +66,7 @@ func queueModuleLine(s *storageWorld, config string) {
 
 // writeGitCheckout imports a module and deletes its repository. The endpoint of the module has
 // no name, so its queue is in a directory that is named by a hash of the URL.
-func writeGitCheckout(s *storageWorld) {
+func writeGitCheckout(s *storageFixture) {
 	repo := clonetest.New(s.t)
 	unnamed := strings.Replace(lokiWriteConfig("out"), `name               = "main"`, "", 1)
 	repo.Commit("logs.alloy", `declare "logs" {`+lokiAPIConfig+unnamed+"}\n")
@@ -98,7 +98,7 @@ type remoteConfigServer struct {
 }
 
 // serveRemoteConfig starts a remoteConfigServer and returns a function that closes it.
-func (s *storageWorld) serveRemoteConfig(server *remoteConfigServer) (closeServer func()) {
+func (s *storageFixture) serveRemoteConfig(server *remoteConfigServer) (closeServer func()) {
 	_, handler := collectorv1connect.NewCollectorServiceHandler(server)
 	listening := s.serve(s.host+":8080", handler)
 	return func() { listening.Close() }
@@ -117,7 +117,7 @@ func (s *remoteConfigServer) GetConfig(_ context.Context, r *connect.Request[col
 }
 
 // writeRemoteConfigCache runs the configuration of a server and stops divvy while one line waits.
-func writeRemoteConfigCache(s *storageWorld) {
+func writeRemoteConfigCache(s *storageFixture) {
 	defer s.serveRemoteConfig(&remoteConfigServer{content: lokiAPIConfig + lokiWriteConfig("out")})()
 	s.configure(remoteConfigBlock)
 	s.backend.setFault(rejectAll)
@@ -128,7 +128,7 @@ func writeRemoteConfigCache(s *storageWorld) {
 
 // prepareRemoteConfigOutage starts a server that returns no configuration, and checks at the
 // end of the test that divvy has sent the stored ID and hash.
-func prepareRemoteConfigOutage(s *storageWorld) {
+func prepareRemoteConfigOutage(s *storageFixture) {
 	var seed struct{ UID string }
 	text, err := os.ReadFile(filepath.Join(s.storage, "alloy_seed.json"))
 	s.must(err)

@@ -57,14 +57,14 @@ var otlpCases = []storageCase{
 	},
 	{
 		name: "otel-file-storage", static: true, rollback: true,
-		write: func(s *storageWorld) {
+		write: func(s *storageFixture) {
 			configureFilelog(s, "before", "acknowledged\n")
 			s.start()
 			s.waitForItems(1)
 			s.stop()
 		},
 		files:   []string{"otelcol.storage.file.positions/*"},
-		prepare: func(s *storageWorld) { configureFilelog(s, "out", "acknowledged\nnew\n") },
+		prepare: func(s *storageFixture) { configureFilelog(s, "out", "acknowledged\nnew\n") },
 		want: deliveries{"logs": {normalizeJSON(`{"resource": {}, "scopeLogs": [{"scope": {}, "logRecords": [{
 			"body": {"stringValue": "new"},
 			"attributes": [{"key": "log.file.name", "value": {"stringValue": "app.log"}}]
@@ -98,14 +98,14 @@ func logJSON(body string) string {
 }
 
 // pushOTLP sends one resource of a signal to otelcol.receiver.otlp.
-func (s *storageWorld) pushOTLP(signal, tenant, resource string) {
+func (s *storageFixture) pushOTLP(signal, tenant, resource string) {
 	s.t.Helper()
 	body := fmt.Appendf(nil, `{%q: [%s]}`, otlpResourceFields[signal], resource)
 	s.post(storageRequest{path: "/v1/" + signal, contentType: "application/json", tenant: tenant, body: body})
 }
 
 // pushAllSignals sends a span, a data point and a log record with the given name.
-func (s *storageWorld) pushAllSignals(tenant, name string) {
+func (s *storageFixture) pushAllSignals(tenant, name string) {
 	s.t.Helper()
 	s.pushOTLP("traces", tenant, spanJSON(name))
 	s.pushOTLP("metrics", tenant, metricJSON(name))
@@ -161,7 +161,7 @@ otelcol.exporter.otlphttp %q {
 var otlpQueueConfig = otlpReceiverConfig("otelcol.exporter.otlphttp.out", "traces", "metrics", "logs") + otlpExporterConfig("out", 1)
 
 // writeOTLPQueues leaves each signal with and without a tenant, behind acknowledged requests.
-func writeOTLPQueues(s *storageWorld) {
+func writeOTLPQueues(s *storageFixture) {
 	s.configure(otlpQueueConfig)
 	s.start()
 	s.pushAllSignals("", "acknowledged")
@@ -187,7 +187,7 @@ otelcol.processor.batch "all" {
 
 // writeOTLPBatch kills divvy while the records of a batch wait for its timeout. They share one
 // of ten lanes.
-func writeOTLPBatch(s *storageWorld) {
+func writeOTLPBatch(s *storageFixture) {
 	s.configure(otlpBatchConfig)
 	s.backend.setFault(rejectAll)
 	s.start()
@@ -199,7 +199,7 @@ func writeOTLPBatch(s *storageWorld) {
 
 // writeOTLPFailing leaves a request of each signal in the quarantine. The delivery of the next
 // request of a signal shows that the failing one has left the main queue.
-func writeOTLPFailing(s *storageWorld) {
+func writeOTLPFailing(s *storageFixture) {
 	s.configure(otlpQueueConfig)
 	s.backend.setFault(failOn("stuck"))
 	s.start()
@@ -239,7 +239,7 @@ otelcol.exporter.loadbalancing "out" {
 `
 
 // writeBalancerQueue leaves two spans in the queue of a member, behind an acknowledged span.
-func writeBalancerQueue(s *storageWorld) {
+func writeBalancerQueue(s *storageFixture) {
 	s.configure(otlpBalancerConfig)
 	s.start()
 	s.pushOTLP("traces", "", spanJSON("acknowledged"))
@@ -268,7 +268,7 @@ otelcol.processor.tail_sampling "all" {
 
 // writeSamplerQueue kills divvy while its sampler holds two spans. An earlier run has delivered
 // another span at its shutdown.
-func writeSamplerQueue(s *storageWorld) {
+func writeSamplerQueue(s *storageFixture) {
 	s.configure(samplerConfig("before", "5m"))
 	s.start()
 	s.pushOTLP("traces", "", spanJSON("acknowledged"))
@@ -282,7 +282,7 @@ func writeSamplerQueue(s *storageWorld) {
 
 // configureFilelog writes a file and configures otelcol.receiver.filelog to read it. The
 // receiver recognises a file by its first bytes, so its directory and inode may change.
-func configureFilelog(s *storageWorld, label, content string) {
+func configureFilelog(s *storageFixture, label, content string) {
 	writeFileWithParents(s.t, s.path("app.log"), []byte(content))
 	s.configure(otlpExporterConfig(label, 1) + fmt.Sprintf(`
 otelcol.storage.file "positions" { }

@@ -39,21 +39,21 @@ var positionCases = []storageCase{
 		name: "imported-file-positions", upgrade: true, // they contain absolute paths
 		write:   writeImportedPositions,
 		files:   []string{"loki.source.file.in/positions.yml"},
-		prepare: func(s *storageWorld) { configureFiles(s, "out", "first", "later") },
+		prepare: func(s *storageFixture) { configureFiles(s, "out", "first", "later") },
 		want:    deliveries{`{job="later"}`: {"2026-01-01T00:00:00Z later 2"}},
 	},
 	{
 		name: "docker-positions", static: true, rollback: true,
-		write:   readSource(3, func(s *storageWorld) { configureDocker(s, "before", dockerLines[:3]) }),
+		write:   readSource(3, func(s *storageFixture) { configureDocker(s, "before", dockerLines[:3]) }),
 		files:   []string{"loki.source.docker.in/positions"},
-		prepare: func(s *storageWorld) { configureDocker(s, "out", dockerLines) },
+		prepare: func(s *storageFixture) { configureDocker(s, "out", dockerLines) },
 		want:    newDockerLines,
 	},
 	{
 		name: "kubernetes-log-positions", static: true, rollback: true,
-		write:   readSource(4, func(s *storageWorld) { configurePodLog(s, "before", 4) }),
+		write:   readSource(4, func(s *storageFixture) { configurePodLog(s, "before", 4) }),
 		files:   []string{"loki.source.kubernetes.in/positions"},
-		prepare: func(s *storageWorld) { configurePodLog(s, "out", 6) },
+		prepare: func(s *storageFixture) { configurePodLog(s, "out", 6) },
 		want: deliveries{`{instance="shop/cart:web", job="pod"}`: {
 			"2026-01-01T00:00:20.123456789Z line 5",
 			"2026-01-01T00:00:21.123456789Z line 6",
@@ -61,9 +61,9 @@ var positionCases = []storageCase{
 	},
 	{
 		name: "kubernetes-event-positions", static: true, rollback: true,
-		write:   readSource(2, func(s *storageWorld) { configureEvents(s, "before", 2) }),
+		write:   readSource(2, func(s *storageFixture) { configureEvents(s, "before", 2) }),
 		files:   []string{"loki.source.kubernetes_events.in/positions.json"},
-		prepare: func(s *storageWorld) { configureEvents(s, "out", 4) },
+		prepare: func(s *storageFixture) { configureEvents(s, "out", 4) },
 		want: deliveries{`{instance="loki.source.kubernetes_events.in", job="events", namespace="shop"}`: {
 			`2026-01-01T00:00:01Z name=cart eventRV=4 msg="event 3" `,
 			`2026-01-01T00:00:01Z name=cart eventRV=5 msg="event 4" `,
@@ -73,7 +73,7 @@ var positionCases = []storageCase{
 		name: "journal-cursor", static: true, rollback: true,
 		write:   writeJournalCursor,
 		files:   []string{"loki.source.journal.in/position"},
-		prepare: func(s *storageWorld) { configureJournal(s, "out", 60) },
+		prepare: func(s *storageFixture) { configureJournal(s, "out", 60) },
 		want: deliveries{`{job="loki.source.journal.in"}`: {
 			`2026-03-01T12:00:00.153074Z message 59 <of> "44ff"`,
 			`2026-03-01T12:00:00.156904Z message 60 <of> "44ff"`,
@@ -82,8 +82,8 @@ var positionCases = []storageCase{
 }
 
 // readSource returns a write function that sets up a source and delivers n lines of it.
-func readSource(n int, setUp func(*storageWorld)) func(*storageWorld) {
-	return func(s *storageWorld) {
+func readSource(n int, setUp func(*storageFixture)) func(*storageFixture) {
+	return func(s *storageFixture) {
 		setUp(s)
 		s.start()
 		s.waitForItems(n)
@@ -93,7 +93,7 @@ func readSource(n int, setUp func(*storageWorld)) func(*storageWorld) {
 
 // configureFiles configures loki.source.file to read JOB.log for each job. A stage replaces the
 // labels and times that differ between runs.
-func configureFiles(s *storageWorld, label string, jobs ...string) {
+func configureFiles(s *storageFixture, label string, jobs ...string) {
 	targets := ""
 	for _, job := range jobs {
 		targets += fmt.Sprintf("    {__path__ = %q, job = %q},\n", s.path(job+".log"), job)
@@ -125,7 +125,7 @@ loki.process "fixed" {
 }
 
 // writeLogFile replaces the content of a file in the directory of divvy and keeps its inode.
-func (s *storageWorld) writeLogFile(name, content string) {
+func (s *storageFixture) writeLogFile(name, content string) {
 	s.t.Helper()
 	writeFileWithParents(s.t, s.path(name), []byte(content))
 }
@@ -134,7 +134,7 @@ func (s *storageWorld) writeLogFile(name, content string) {
 var logFileJobs = []string{"unchanged", "appended", "renamed", "copied", "gzipped", "rewritten"}
 
 // writeFilePositions delivers two lines of each file.
-func writeFilePositions(s *storageWorld) {
+func writeFilePositions(s *storageFixture) {
 	for _, job := range logFileJobs {
 		s.writeLogFile(job+".log", job+" 1\n"+job+" 2\n")
 	}
@@ -146,7 +146,7 @@ func writeFilePositions(s *storageWorld) {
 
 // changeLogFiles appends to the files and rotates them, so that the second program needs the
 // offsets, the inodes and the checksums of the positions.
-func changeLogFiles(s *storageWorld) {
+func changeLogFiles(s *storageFixture) {
 	s.writeLogFile("appended.log", "appended 1\nappended 2\nappended 3\n")
 
 	s.writeLogFile("renamed.log", "renamed 1\nrenamed 2\nrenamed 3\n")
@@ -170,7 +170,7 @@ func changeLogFiles(s *storageWorld) {
 
 // writeImportedPositions imports a position of Promtail for a file that is no target yet, and
 // deletes Promtail's file.
-func writeImportedPositions(s *storageWorld) {
+func writeImportedPositions(s *storageFixture) {
 	s.writeLogFile("first.log", "first 1\n")
 	s.writeLogFile("later.log", "later 1\nlater 2\n")
 	s.writeLogFile("promtail.yml", fmt.Sprintf("positions:\n  %q: \"8\"\n", s.path("later.log")))
@@ -204,7 +204,7 @@ var newDockerLines = deliveries{
 }
 
 // configureDocker starts a daemon with one container and configures loki.source.docker for it.
-func configureDocker(s *storageWorld, label string, lines []dockerLine) {
+func configureDocker(s *storageFixture, label string, lines []dockerLine) {
 	const id = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 	daemon := dockerfake.Start(s.t)
 	daemon.Create(id, false, nil)
@@ -232,7 +232,7 @@ loki.source.docker "in" {
 
 // configurePodLog starts an API server with the first n lines of a container's log and
 // configures loki.source.kubernetes for it.
-func configurePodLog(s *storageWorld, label string, n int) {
+func configurePodLog(s *storageFixture, label string, n int) {
 	api := kubeletfake.New()
 	container := api.Add("shop", "cart", corev1.RestartPolicyAlways, "web")[0]
 	container.Start()
@@ -260,7 +260,7 @@ loki.source.kubernetes "in" {
 
 // configureEvents starts an API server with n events and configures loki.source.kubernetes_events
 // for it. All events have the same time, so only the resource version tells them apart.
-func configureEvents(s *storageWorld, label string, n int) {
+func configureEvents(s *storageFixture, label string, n int) {
 	api := kubefake.Start(s.t)
 	for i := 1; i <= n; i++ {
 		api.Set("events", &corev1.Event{
@@ -287,7 +287,7 @@ loki.source.kubernetes_events "in" {
 const storedJournal = "input.journal.gz"
 
 // writeJournalCursor delivers the journal up to entry 58.
-func writeJournalCursor(s *storageWorld) {
+func writeJournalCursor(s *storageFixture) {
 	sample, err := os.ReadFile("../logs/journal/testdata/compact.journal.gz")
 	s.must(err)
 	writeFileWithParents(s.t, filepath.Join(s.storage, storedJournal), sample)
@@ -301,7 +301,7 @@ func writeJournalCursor(s *storageWorld) {
 
 // configureJournal unpacks the stored journal with its first n entries and configures
 // loki.source.journal to read entries of any age.
-func configureJournal(s *storageWorld, label string, n uint64) {
+func configureJournal(s *storageFixture, label string, n uint64) {
 	const entryCountOffset = 152 // of n_entries in the header of a journal file
 	compressed, err := os.ReadFile(filepath.Join(s.storage, storedJournal))
 	s.must(err)

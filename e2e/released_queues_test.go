@@ -59,7 +59,7 @@ var queueCases = []storageCase{
 		name: "loki-queued-lines-read-again", static: true,
 		write:   writeLokiQueueWithoutPositions,
 		files:   []string{"loki.write.out/main/*.log"},
-		prepare: func(s *storageWorld) { configureDocker(s, "out", dockerLines) },
+		prepare: func(s *storageFixture) { configureDocker(s, "out", dockerLines) },
 		want:    newDockerLines,
 	},
 	{
@@ -129,7 +129,7 @@ loki.write %q {
 }
 
 // pushLine sends one line with structured metadata to loki.source.api.
-func (s *storageWorld) pushLine(tenant, app string, second int, text string) {
+func (s *storageFixture) pushLine(tenant, app string, second int, text string) {
 	s.t.Helper()
 	entry := []any{fmt.Sprint(storageTime(second).UnixNano()), text, map[string]string{"trace_id": fmt.Sprint("t", second)}}
 	body, err := json.Marshal(map[string]any{"streams": []any{
@@ -140,7 +140,7 @@ func (s *storageWorld) pushLine(tenant, app string, second int, text string) {
 }
 
 // writeLokiQueue leaves the lines of three tenants behind an acknowledged line.
-func writeLokiQueue(s *storageWorld) {
+func writeLokiQueue(s *storageFixture) {
 	s.configure(lokiAPIConfig + lokiWriteConfig("out"))
 	s.start()
 	s.pushLine("", "cart", 1, "acknowledged")
@@ -156,7 +156,7 @@ func writeLokiQueue(s *storageWorld) {
 
 // writeLokiTenantQueue leaves lines in the queue of a rate-limited tenant, behind a line that
 // was delivered from that queue.
-func writeLokiTenantQueue(s *storageWorld) {
+func writeLokiTenantQueue(s *storageFixture) {
 	limitBank := func(tenant string, _ []byte) int {
 		if tenant == "bank.eu" {
 			return http.StatusTooManyRequests
@@ -179,7 +179,7 @@ func writeLokiTenantQueue(s *storageWorld) {
 
 // writeLokiQuarantine quarantines two streams. The later one is then delivered. Only a record in
 // the quarantine marks that delivery, because the cursor cannot pass the earlier stream.
-func writeLokiQuarantine(s *storageWorld) {
+func writeLokiQuarantine(s *storageFixture) {
 	s.configure(lokiAPIConfig + lokiWriteConfig("out"))
 	s.start()
 	s.backend.setFault(failOn("stuck", "recovers"))
@@ -198,7 +198,7 @@ func writeLokiQuarantine(s *storageWorld) {
 // writeLokiQueueWithoutPositions leaves the state after a crash between the write to the queue
 // and the first write of a position. The source reads all lines again, and the queue has to
 // recognise them by the origins and offsets in its records.
-func writeLokiQueueWithoutPositions(s *storageWorld) {
+func writeLokiQueueWithoutPositions(s *storageFixture) {
 	configureDocker(s, "out", dockerLines[:3])
 	s.start()
 	s.waitForItems(3)
@@ -248,7 +248,7 @@ func newStoredSeries(name string, second int) prompb.TimeSeries {
 }
 
 // pushSeries sends series to prometheus.receive_http.
-func (s *storageWorld) pushSeries(series ...prompb.TimeSeries) {
+func (s *storageFixture) pushSeries(series ...prompb.TimeSeries) {
 	s.t.Helper()
 	body, err := (&prompb.WriteRequest{Timeseries: series}).Marshal()
 	s.must(err)
@@ -256,7 +256,7 @@ func (s *storageWorld) pushSeries(series ...prompb.TimeSeries) {
 }
 
 // writeRemoteWriteQueue leaves samples, an exemplar and a histogram behind an acknowledged sample.
-func writeRemoteWriteQueue(s *storageWorld) {
+func writeRemoteWriteQueue(s *storageFixture) {
 	s.configure(remoteWriteQueueConfig)
 	s.start()
 	s.pushSeries(newStoredSeries("orders", 1))
@@ -273,7 +273,7 @@ func writeRemoteWriteQueue(s *storageWorld) {
 }
 
 // writeRemoteWriteQuarantine leaves two samples of a quarantined series.
-func writeRemoteWriteQuarantine(s *storageWorld) {
+func writeRemoteWriteQuarantine(s *storageFixture) {
 	s.configure(remoteWriteQueueConfig)
 	s.start()
 	s.backend.setFault(failOn("stuck"))
@@ -307,7 +307,7 @@ pyroscope.write "out" {
 
 // pushProfile sends a numbered profile to the push API. Its bytes are plain text, since divvy
 // does not decode them.
-func (s *storageWorld) pushProfile(service string, n int) {
+func (s *storageFixture) pushProfile(service string, n int) {
 	s.t.Helper()
 	body, err := json.Marshal(map[string]any{"series": []any{map[string]any{
 		"labels":  []map[string]string{{"name": "__name__", "value": "process_cpu"}, {"name": "service_name", "value": service}},
@@ -318,7 +318,7 @@ func (s *storageWorld) pushProfile(service string, n int) {
 }
 
 // writePyroscopeQueues leaves a quarantined profile, and profiles of both APIs in the main queue.
-func writePyroscopeQueues(s *storageWorld) {
+func writePyroscopeQueues(s *storageFixture) {
 	s.configure(pyroscopeQueueConfig)
 	s.start()
 	s.backend.setFault(failOn("stuck"))

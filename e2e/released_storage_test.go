@@ -38,14 +38,14 @@ type storageCase struct {
 
 	// write runs the first program and ends it. Components with the label "before" exist
 	// only in this phase, so their state has no effect on the second program.
-	write func(*storageWorld)
+	write func(*storageFixture)
 
 	// files has patterns of the files that a release must have written. They prove that
 	// write has produced the format that the case is about.
 	files []string
 
 	// prepare configures the second program and sets up its sources.
-	prepare func(*storageWorld)
+	prepare func(*storageFixture)
 
 	// want is everything that the second program must deliver.
 	want deliveries
@@ -75,7 +75,7 @@ func TestReleasedStorageIsRead(t *testing.T) {
 				if *writeStorage != "" {
 					generateStorage(t, c, buildRelease(t, commit), archive)
 				}
-				s := newStorageWorld(t)
+				s := newStorageFixture(t)
 				s.unpackStorage(archive)
 				s.checkDelivery(c, "")
 			})
@@ -94,7 +94,7 @@ func TestReleasedStorageSurvivesUpgrade(t *testing.T) {
 		}
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			s := newStorageWorld(t)
+			s := newStorageFixture(t)
 			s.program = release
 			c.write(s)
 			s.checkFiles(c.files)
@@ -113,7 +113,7 @@ func TestReleasedStorageSurvivesRollback(t *testing.T) {
 		}
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			s := newStorageWorld(t)
+			s := newStorageFixture(t)
 			c.write(s)
 			s.checkDelivery(c, release)
 		})
@@ -124,7 +124,7 @@ func TestReleasedStorageSurvivesRollback(t *testing.T) {
 // lock files and without the state of components that have the label "before".
 func generateStorage(t *testing.T, c storageCase, program, archive string) {
 	t.Helper()
-	s := newStorageWorld(t)
+	s := newStorageFixture(t)
 	s.program = program
 	c.write(s)
 	s.checkFiles(c.files)
@@ -149,7 +149,7 @@ func generateStorage(t *testing.T, c storageCase, program, archive string) {
 }
 
 // unpackStorage extracts a zip archive into the storage path.
-func (s *storageWorld) unpackStorage(archive string) {
+func (s *storageFixture) unpackStorage(archive string) {
 	s.t.Helper()
 	r, err := zip.OpenReader(archive)
 	s.must(err)
@@ -168,26 +168,26 @@ func writeFileWithParents(t *testing.T, name string, data []byte) {
 	}
 }
 
-// A storageWorld is a divvy and the backend of its exporters. Configurations find the
+// A storageFixture is a divvy and the backend of its exporters. Configurations find the
 // address of both in the environment variable HOST, and the directory of the divvy in DIR.
-type storageWorld struct {
-	*world
+type storageFixture struct {
+	*fixture
 	*divvy
 	backend *storageBackend
 }
 
-// newStorageWorld returns a world whose backend listens. Its divvy does not run yet.
-func newStorageWorld(t *testing.T) *storageWorld {
+// newStorageFixture returns a fixture whose backend listens. Its divvy does not run yet.
+func newStorageFixture(t *testing.T) *storageFixture {
 	t.Helper()
-	w := newWorld(t, testbed.FleetConfig{Targets: 1})
-	s := &storageWorld{world: w, divvy: w.newDivvy(), backend: startStorageBackend(w)}
+	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
+	s := &storageFixture{fixture: fx, divvy: fx.newDivvy(), backend: startStorageBackend(fx)}
 	s.args = []string{"--stability.level=experimental"}
-	s.env = []string{"HOST=" + w.host, "DIR=" + s.dir}
+	s.env = []string{"HOST=" + fx.host, "DIR=" + s.dir}
 	return s
 }
 
 // must fails the test on an error.
-func (s *storageWorld) must(err error) {
+func (s *storageFixture) must(err error) {
 	s.t.Helper()
 	if err != nil {
 		s.t.Fatal(err)
@@ -196,7 +196,7 @@ func (s *storageWorld) must(err error) {
 
 // checkDelivery runs program on the storage and compares its deliveries with c.want. An empty
 // program is the binary under test.
-func (s *storageWorld) checkDelivery(c storageCase, program string) {
+func (s *storageFixture) checkDelivery(c storageCase, program string) {
 	s.t.Helper()
 	s.program = program
 	s.backend.reset()
@@ -216,7 +216,7 @@ func (s *storageWorld) checkDelivery(c storageCase, program string) {
 }
 
 // waitForItems waits until the backend has accepted n items in total.
-func (s *storageWorld) waitForItems(n int) {
+func (s *storageFixture) waitForItems(n int) {
 	s.t.Helper()
 	s.waitUntil(storageTimeout, "the backend accepts all items", func() bool {
 		return s.backend.listDeliveries().countItems() >= n
@@ -224,7 +224,7 @@ func (s *storageWorld) waitForItems(n int) {
 }
 
 // findFiles returns the paths of the files below the storage path that match the pattern.
-func (s *storageWorld) findFiles(pattern string) []string {
+func (s *storageFixture) findFiles(pattern string) []string {
 	s.t.Helper()
 	names, err := filepath.Glob(filepath.Join(s.storage, pattern))
 	s.must(err)
@@ -233,7 +233,7 @@ func (s *storageWorld) findFiles(pattern string) []string {
 
 // waitForRecord waits until a matching file below the storage path contains the word. Snappy
 // keeps the first occurrence of a word in a small record as it is.
-func (s *storageWorld) waitForRecord(pattern, word string) {
+func (s *storageFixture) waitForRecord(pattern, word string) {
 	s.t.Helper()
 	s.waitUntil(storageTimeout, pattern+" contains "+word, func() bool {
 		return slices.ContainsFunc(s.findFiles(pattern), func(name string) bool {
@@ -244,7 +244,7 @@ func (s *storageWorld) waitForRecord(pattern, word string) {
 }
 
 // checkFiles fails the test unless each pattern matches a file below the storage path.
-func (s *storageWorld) checkFiles(patterns []string) {
+func (s *storageFixture) checkFiles(patterns []string) {
 	s.t.Helper()
 	for _, pattern := range patterns {
 		if len(s.findFiles(pattern)) == 0 {
@@ -260,7 +260,7 @@ type storageRequest struct {
 }
 
 // post sends a request to divvy, which must accept it.
-func (s *storageWorld) post(r storageRequest) {
+func (s *storageFixture) post(r storageRequest) {
 	s.t.Helper()
 	var resp *http.Response
 	s.waitUntil(storageTimeout, "the receiver of divvy listens", func() bool {
@@ -280,8 +280,8 @@ func (s *storageWorld) post(r storageRequest) {
 }
 
 // useConfig returns a prepare function that only sets the configuration.
-func useConfig(text string) func(*storageWorld) {
-	return func(s *storageWorld) { s.configure(text) }
+func useConfig(text string) func(*storageFixture) {
+	return func(s *storageFixture) { s.configure(text) }
 }
 
 // storageTime returns a fixed time in the past plus the given seconds.

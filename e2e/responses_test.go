@@ -213,12 +213,12 @@ func listResponseCases() map[string]responseCase {
 // Each response is handled as the specifications require, except for documented differences.
 func TestRemoteWriteResponsesAreHandled(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testbed.FleetConfig{Targets: 1, Series: 1})
+	fx := newFixture(t, testbed.FleetConfig{Targets: 1, Series: 1})
 	mux, receivers, all := http.NewServeMux(), map[string]*scriptedBackend{}, listResponseCases()
 	mux.Handle("/plain", serveOpenMetrics(func(int) string {
 		return "# TYPE good gauge\ngood{n=\"1\"} 1\ngood{n=\"2\"} 2\n# TYPE bad gauge\nbad{defect=\"yes\"} 3\n"
 	}))
-	cfg := w.formatScrape("plain", "") + "prometheus.remote_write \"sink\" {\n"
+	cfg := fx.formatScrape("plain", "") + "prometheus.remote_write \"sink\" {\n"
 	names := slices.Sorted(maps.Keys(all))
 	for i, name := range names {
 		receivers[name] = &scriptedBackend{respond: all[name].respond}
@@ -234,11 +234,11 @@ func TestRemoteWriteResponsesAreHandled(t *testing.T) {
       send = false
     }
   }
-`, w.host, i, cmp.Or(all[name].message, message1), all[name].queue)
+`, fx.host, i, cmp.Or(all[name].message, message1), all[name].queue)
 	}
-	server := w.serve(w.host+":9101", mux)
+	server := fx.serve(fx.host+":9101", mux)
 	defer server.Close()
-	d := w.newDivvy()
+	d := fx.newDivvy()
 	d.args = []string{"--stability.level=experimental"}
 	d.configure(cfg + "}\n")
 	d.start()
@@ -247,7 +247,7 @@ func TestRemoteWriteResponsesAreHandled(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			err := all[name].check(receivers[name])
 			for ; err != nil && time.Now().Before(end); err = all[name].check(receivers[name]) {
-				w.wait(20 * time.Millisecond)
+				fx.wait(20 * time.Millisecond)
 			}
 			if err != nil {
 				t.Error(err)

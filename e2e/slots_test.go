@@ -54,13 +54,13 @@ type slotStats struct {
 
 // collectSlotStats counts the slots that start in (from, to-slotLate], and the gaps that end after
 // from. It uses only the scrapes that ok accepts.
-func (w *world) collectSlotStats(from, to time.Time, ok func(testbed.Scrape) bool) slotStats {
-	w.t.Helper()
-	requireSlotGroup(w.t)
+func (fx *fixture) collectSlotStats(from, to time.Time, ok func(testbed.Scrape) bool) slotStats {
+	fx.t.Helper()
+	requireSlotGroup(fx.t)
 	t := slotStats{badSlots: map[string]int{}}
-	for n, g := range w.fleet.Groups(w.targets.Addr()) {
+	for n, g := range fx.fleet.Groups(fx.targets.Addr()) {
 		name, path := g.Labels["instance"], g.Labels["__metrics_path__"]
-		seen := slices.DeleteFunc(w.fleet.Scrapes(n), func(s testbed.Scrape) bool { return s.Time.After(to) || !ok(s) })
+		seen := slices.DeleteFunc(fx.fleet.Scrapes(n), func(s testbed.Scrape) bool { return s.Time.After(to) || !ok(s) })
 		key := owner.TargetKey(labels.FromStrings("__address__", g.Targets[0], "__metrics_path__", path, "instance", name))
 		for at := owner.NextSlot(key, slotInterval, from); !at.Add(slotLate).After(to); at = at.Add(slotInterval) {
 			t.addSlot(slot{name, at, filterScrapes(seen, at.Add(-slotEarly), at.Add(slotInterval-slotEarly))})

@@ -90,7 +90,7 @@ func TestSoakSteadyRejectionCostsFewRequests(t *testing.T) {
 // A soakRun has a divvy, targets that record their scrapes, and a receiver that tracks which
 // samples it would accept.
 type soakRun struct {
-	*world
+	*fixture
 	d        *divvy
 	targets  []*countingTarget
 	receiver *receivers.Receiver
@@ -115,7 +115,7 @@ const smallRequests = "    queue_config {\n      max_samples_per_send = 1500\n  
 func newSoak(t *testing.T, i int) *soakRun {
 	t.Helper()
 	to := soakReceivers[i]
-	s := &soakRun{world: newWorld(t, testbed.FleetConfig{Series: 1})}
+	s := &soakRun{fixture: newFixture(t, testbed.FleetConfig{Series: 1})}
 	s.stopReceiver() // another receiver takes that port
 	cfg := receivers.Config{Kind: to.kind}
 	if to.database {

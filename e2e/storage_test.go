@@ -14,19 +14,19 @@ import (
 
 // mountStorage mounts a tmpfs at d.storage. It requires root.
 func (d *divvy) mountStorage(options string) {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	if os.Getuid() != 0 {
-		d.w.t.Skip("only root mounts file systems")
+		d.fx.t.Skip("only root mounts file systems")
 	}
 	if err := os.MkdirAll(d.storage, 0o755); err != nil {
-		d.w.t.Fatal(err)
+		d.fx.t.Fatal(err)
 	}
 	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", options, "tmpfs", d.storage).CombinedOutput(); err != nil {
-		d.w.t.Skipf("mount: %v: %s", err, out)
+		d.fx.t.Skipf("mount: %v: %s", err, out)
 	}
-	d.w.t.Cleanup(func() {
+	d.fx.t.Cleanup(func() {
 		if err := syscall.Unmount(d.storage, syscall.MNT_DETACH); err != nil {
-			d.w.t.Error(err)
+			d.fx.t.Error(err)
 		}
 	})
 }
@@ -34,21 +34,21 @@ func (d *divvy) mountStorage(options string) {
 // If the disk is full from the start, samples are buffered in memory, even during a short outage.
 func TestFullDiskLosesNothingWhileMemoryLasts(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testbed.FleetConfig{Targets: 10, Series: 100})
-	d := w.newDivvy()
+	fx := newFixture(t, testbed.FleetConfig{Targets: 10, Series: 100})
+	d := fx.newDivvy()
 	d.mountStorage("size=256k")
 	ballast := make([]byte, 1<<20)
 	if err := os.WriteFile(filepath.Join(d.storage, "ballast"), ballast, 0o644); err == nil {
 		t.Fatal("the disk is not full")
 	}
 	d.start()
-	w.awaitReceived(20)
-	w.stopReceiver()
-	w.awaitScrapes(50)
-	w.startReceiver()
-	w.awaitScrapes(20)
+	fx.awaitReceived(20)
+	fx.stopReceiver()
+	fx.awaitScrapes(50)
+	fx.startReceiver()
+	fx.awaitScrapes(20)
 	d.stop()
-	w.checkComplete(90)
+	fx.checkComplete(90)
 	if !strings.Contains(d.readLogTail(), "no space left") {
 		t.Error("the log does not say that the disk is full")
 	}
@@ -57,30 +57,30 @@ func TestFullDiskLosesNothingWhileMemoryLasts(t *testing.T) {
 // No sample is lost when the disk fills up during an outage.
 func TestDiskThatFillsUpLosesNothingWhileMemoryLasts(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testbed.FleetConfig{Targets: 10, Series: 1000})
-	d := w.newDivvy()
+	fx := newFixture(t, testbed.FleetConfig{Targets: 10, Series: 1000})
+	d := fx.newDivvy()
 	d.mountStorage("size=1m")
 	d.start()
-	w.awaitReceived(10)
-	w.stopReceiver()
-	w.waitUntil(60e9, "the disk is full", func() bool { return strings.Contains(d.readLogTail(), "no space left") })
-	w.awaitScrapes(50)
-	w.startReceiver()
-	w.awaitScrapes(50)
+	fx.awaitReceived(10)
+	fx.stopReceiver()
+	fx.waitUntil(60e9, "the disk is full", func() bool { return strings.Contains(d.readLogTail(), "no space left") })
+	fx.awaitScrapes(50)
+	fx.startReceiver()
+	fx.awaitScrapes(50)
 	d.stop()
-	w.checkComplete(100)
+	fx.checkComplete(100)
 }
 
 // With read-only storage, divvy logs the problem and still delivers.
 func TestReadOnlyStorageDelivers(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testbed.FleetConfig{Targets: 10, Series: 100})
-	d := w.newDivvy()
+	fx := newFixture(t, testbed.FleetConfig{Targets: 10, Series: 100})
+	d := fx.newDivvy()
 	d.mountStorage("size=1m,ro")
 	d.start()
-	w.awaitScrapes(50)
+	fx.awaitScrapes(50)
 	d.stop()
-	w.checkComplete(50)
+	fx.checkComplete(50)
 	if !strings.Contains(d.readLogTail(), "read-only") {
 		t.Error("the log does not say that the storage is read-only")
 	}
@@ -89,10 +89,10 @@ func TestReadOnlyStorageDelivers(t *testing.T) {
 // A second process on the same storage exits at once and logs the reason. The first is unaffected.
 func TestStorageIsNotShared(t *testing.T) {
 	t.Parallel()
-	w, d := startSingleNode(t, testbed.FleetConfig{Targets: 5, Series: 50})
-	other := w.newDivvy()
+	fx, d := startSingleNode(t, testbed.FleetConfig{Targets: 5, Series: 50})
+	other := fx.newDivvy()
 	other.storage = d.storage
-	other.addr = w.host + ":12346"
+	other.addr = fx.host + ":12346"
 	other.launch()
 	if code := other.awaitExit(10e9); code == 0 {
 		t.Error("the second process exited with code 0")
@@ -100,19 +100,19 @@ func TestStorageIsNotShared(t *testing.T) {
 	if log := other.readLogTail(); !strings.Contains(log, d.storage) || !strings.Contains(log, "another") {
 		t.Errorf("the second process logged: %s", log)
 	}
-	w.awaitScrapes(10)
+	fx.awaitScrapes(10)
 	d.stop()
-	w.checkComplete(10)
+	fx.checkComplete(10)
 }
 
 // Overwriting bytes in the queue loses only the records that contain them.
 func TestDamagedQueueLosesOnlyDamagedRecords(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testbed.FleetConfig{Targets: 10, Series: 100})
-	w.stopReceiver()
-	d := w.newDivvy()
+	fx := newFixture(t, testbed.FleetConfig{Targets: 10, Series: 100})
+	fx.stopReceiver()
+	d := fx.newDivvy()
 	d.start()
-	w.awaitScrapes(100)
+	fx.awaitScrapes(100)
 	d.kill()
 	name, size := findLargestFile(t, d.storage)
 	file, err := os.OpenFile(name, os.O_WRONLY, 0)
@@ -123,18 +123,18 @@ func TestDamagedQueueLosesOnlyDamagedRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	file.Close()
-	w.startReceiver()
+	fx.startReceiver()
 	d.start()
-	w.awaitScrapes(20)
+	fx.awaitScrapes(20)
 	d.stop()
 
-	lost, _ := w.findLostScrapes(time.Now())
-	t.Logf("%d of %d scrapes lost", len(lost), w.fleet.Answered())
+	lost, _ := fx.findLostScrapes(time.Now())
+	t.Logf("%d of %d scrapes lost", len(lost), fx.fleet.Answered())
 	// One record holds 250 ms of one lane's scrapes; the kill loses as much again.
 	if len(lost) == 0 || len(lost) > 25 {
 		t.Errorf("%d scrapes were lost by one damaged record and a kill: %s", len(lost), describeScrapes(lost))
 	}
-	if n := w.receiver.Report().OutOfOrder; n > 0 {
+	if n := fx.receiver.Report().OutOfOrder; n > 0 {
 		t.Errorf("%d scrapes arrived out of order", n)
 	}
 	if !strings.Contains(d.readLogTail(), "damage") {

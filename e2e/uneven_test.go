@@ -49,8 +49,8 @@ func unevenSize(n int) int { return int(unevenLargest / math.Pow(float64(n+1), 0
 // newUnevenCluster prepares an uneven cluster for that many nodes.
 func newUnevenCluster(t *testing.T, nodes int) *unevenCluster {
 	t.Helper()
-	w := newWorld(t, testbed.FleetConfig{Targets: 1})
-	u := &unevenCluster{cluster: &cluster{world: w, nodes: map[string]*divvy{}}, keys: map[string]owner.Key{}, backend: &arrivalBackend{}}
+	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
+	u := &unevenCluster{cluster: &cluster{fixture: fx, nodes: map[string]*divvy{}}, keys: map[string]owner.Key{}, backend: &arrivalBackend{}}
 	for i := range nodes {
 		u.addrs = append(u.addrs, fmt.Sprintf("%s:%d", u.host, 12345+i))
 	}
@@ -77,7 +77,7 @@ func serveUnevenTarget(w http.ResponseWriter, r *http.Request) {
 }
 
 // chooseKeys sets the keys of the targets, and returns the value of their URL parameter salt.
-// The keys depend on the address of the world, so the ring alone could give these
+// The keys depend on the address of the fixture, so the ring alone could give these
 // nodes equal loads by chance. With the salt, one has at least 1.2 times the mean,
 // both by fetch keys and by the keys of older builds.
 func (u *unevenCluster) chooseKeys(names []string) string {

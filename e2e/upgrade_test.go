@@ -61,8 +61,8 @@ var (
 // metadata entry and profile once. Data that was already acknowledged is not sent again.
 func TestStorageOfOlderVersionIsDelivered(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, testbed.FleetConfig{Targets: 1})
-	d := w.newDivvy()
+	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
+	d := fx.newDivvy()
 	if err := os.CopyFS(d.storage, os.DirFS(filepath.Join("testdata", "storage-0358601"))); err != nil {
 		t.Fatal(err)
 	}
@@ -89,12 +89,12 @@ pyroscope.write "shop" {
     url  = "http://%[1]s:4040"
   }
 }
-`, w.host))
+`, fx.host))
 	metrics, profiles := &writeRecorder{lines: map[string][]string{}}, profileserver.New()
-	defer w.serve(w.host+":9010", metrics).Close()
-	defer w.serve(w.host+":4040", profiles).Close()
+	defer fx.serve(fx.host+":9010", metrics).Close()
+	defer fx.serve(fx.host+":4040", profiles).Close()
 	d.start()
-	w.waitUntil(20*time.Second, "everything arrives", func() bool {
+	fx.waitUntil(20*time.Second, "everything arrives", func() bool {
 		all := len(storedSamples) + len(storedMetadata)
 		return len(metrics.listLines("/one")) >= all && len(metrics.listLines("/two")) >= all && len(profiles.Pushes()) >= len(storedProfiles)
 	})

@@ -24,14 +24,14 @@ import (
 // the scrape.
 func TestValuesArriveAsExposed(t *testing.T) {
 	t.Parallel()
-	w, d := startSingleNode(t, testbed.FleetConfig{Targets: 3, Series: 300})
-	w.awaitScrapes(15)
+	fx, d := startSingleNode(t, testbed.FleetConfig{Targets: 3, Series: 300})
+	fx.awaitScrapes(15)
 	d.stop()
-	w.checkComplete(15)
-	got := indexValues(w.receiver.Series())
+	fx.checkComplete(15)
+	got := indexValues(fx.receiver.Series())
 	for n := range 3 {
 		target := fmt.Sprintf("t%04d", n)
-		counts := w.receiver.Series()[fmt.Sprintf(`{__name__="testbed_scrapes_total",instance=%q,job="fleet",target=%q}`, target, target)]
+		counts := fx.receiver.Series()[fmt.Sprintf(`{__name__="testbed_scrapes_total",instance=%q,job="fleet",target=%q}`, target, target)]
 		if len(counts) < 4 {
 			t.Fatalf("%s: %d scrapes arrived", target, len(counts))
 		}
@@ -39,7 +39,7 @@ func TestValuesArriveAsExposed(t *testing.T) {
 			if c.Stale() {
 				continue
 			}
-			for name, want := range parseExposition(t, w.fleet.Exposition(n, uint64(c.V)), target) {
+			for name, want := range parseExposition(t, fx.fleet.Exposition(n, uint64(c.V)), target) {
 				if v, ok := got[name][c.T]; !ok || v != want {
 					t.Fatalf("%s in scrape %g: %g (arrived: %t); want %g", name, c.V, v, ok, want)
 				}
@@ -93,22 +93,22 @@ func parseExposition(t *testing.T, text []byte, target string) map[string]float6
 // ones stale, also when targets misbehave.
 func TestSameSeriesAndMarkersAsPrometheus(t *testing.T) {
 	program := buildProgram(t, prometheusProgram)
-	w, d := startSingleNode(t, testbed.FleetConfig{Targets: 6, Series: 60})
+	fx, d := startSingleNode(t, testbed.FleetConfig{Targets: 6, Series: 60})
 	theirs := testbed.NewReceiver(testbed.ReceiverConfig{Record: true})
-	sink := w.serve(w.host+":9010", theirs)
+	sink := fx.serve(fx.host+":9010", theirs)
 	defer sink.Close()
-	end := w.startPrometheus(program, "http://"+sink.Addr()+"/api/v1/write")
+	end := fx.startPrometheus(program, "http://"+sink.Addr()+"/api/v1/write")
 	defer end()
-	w.waitUntil(30*time.Second, "the Prometheus agent delivers", func() bool { return theirs.Report().Scrapes > 12 })
+	fx.waitUntil(30*time.Second, "the Prometheus agent delivers", func() bool { return theirs.Report().Scrapes > 12 })
 
 	for n, k := range []testbed.Kind{testbed.Down, testbed.Garbage, testbed.Failing, testbed.Shuffled, testbed.Duplicate} {
-		w.fleet.SetMode(n, testbed.Mode{Kind: k})
+		fx.fleet.SetMode(n, testbed.Mode{Kind: k})
 	}
-	w.wait(4 * time.Second)
+	fx.wait(4 * time.Second)
 	until := time.Now()
-	w.waitUntil(30*time.Second, "the Prometheus agent delivers", func() bool { return theirs.Report().LagP50 > 0 && hasUpAfter(theirs, until) })
+	fx.waitUntil(30*time.Second, "the Prometheus agent delivers", func() bool { return theirs.Report().LagP50 > 0 && hasUpAfter(theirs, until) })
 	d.stop()
-	if diff := cmp.Diff(summariseMarkers(theirs, until), summariseMarkers(w.receiver, until)); diff != "" {
+	if diff := cmp.Diff(summariseMarkers(theirs, until), summariseMarkers(fx.receiver, until)); diff != "" {
 		t.Errorf("series and whether they end in a marker (-Prometheus +divvy):\n%s", diff)
 	}
 }
@@ -144,13 +144,13 @@ func summariseMarkers(r *testbed.Receiver, until time.Time) []string {
 	return list
 }
 
-// startPrometheus runs the agent on the world's fleet and returns a function that stops it.
-func (w *world) startPrometheus(program, url string) (end func()) {
-	w.t.Helper()
-	dir := w.t.TempDir()
+// startPrometheus runs the agent on the fixture's fleet and returns a function that stops it.
+func (fx *fixture) startPrometheus(program, url string) (end func()) {
+	fx.t.Helper()
+	dir := fx.t.TempDir()
 	type object = map[string]any
 	var groups []object
-	for _, g := range w.fleet.Groups(w.targets.Addr()) {
+	for _, g := range fx.fleet.Groups(fx.targets.Addr()) {
 		groups = append(groups, object{"targets": g.Targets, "labels": g.Labels})
 	}
 	// JSON is valid YAML.
@@ -161,16 +161,16 @@ func (w *world) startPrometheus(program, url string) (end func()) {
 		"remote_write": []object{{"url": url}},
 	})
 	if err != nil {
-		w.t.Fatal(err)
+		fx.t.Fatal(err)
 	}
 	config := filepath.Join(dir, "prometheus.yml")
 	if err := os.WriteFile(config, text, 0o644); err != nil {
-		w.t.Fatal(err)
+		fx.t.Fatal(err)
 	}
 	cmd := exec.Command(program, "--agent", "--config.file="+config,
-		"--storage.agent.path="+filepath.Join(dir, "storage"), "--web.listen-address="+w.host+":9090")
+		"--storage.agent.path="+filepath.Join(dir, "storage"), "--web.listen-address="+fx.host+":9090")
 	if err := cmd.Start(); err != nil {
-		w.t.Fatal(err)
+		fx.t.Fatal(err)
 	}
 	return func() {
 		cmd.Process.Signal(syscall.SIGTERM)

@@ -13,12 +13,12 @@ func TestFailuresAndVolumeLeadToTheirCause(t *testing.T) {
 	const markup = `<b onclick="alert(1)">`
 	dir := t.TempDir()
 	writeLog(t, dir, "app/"+markup+".log", slices.Repeat([]string{markup + " GET /", "GET /healthz"}, 50)...)
-	w := newLogsWorld(t, dir)
-	w.config = "livedebugging { enabled = true }\n" + strings.Replace(w.config, "  forward_to = [loki.write.store.receiver, loki.write.dead.receiver]", `
+	fx := newLogsFixture(t, dir)
+	fx.config = "livedebugging { enabled = true }\n" + strings.Replace(fx.config, "  forward_to = [loki.write.store.receiver, loki.write.dead.receiver]", `
 		stage.json { expressions = {level = ""} }
 		stage.labels { values = {level = ""} }
 		forward_to = [loki.write.store.receiver]`, 1)
-	w.startNodes("a", "b")
+	fx.startNodes("a", "b")
 	p := openTab(t, displayModes[0])
 	check := func(name string, texts ...string) {
 		t.Helper()
@@ -34,17 +34,17 @@ func TestFailuresAndVolumeLeadToTheirCause(t *testing.T) {
 	}
 	follow := func(selector string) { p.openURL(eval[string](p, "document.querySelector('"+selector+"').href")) }
 
-	p.openURL(w.nodes["a"].url("/"))
+	p.openURL(fx.nodes["a"].url("/"))
 	p.awaitText("stage 2 (json), had errors for 100 of 100 lines")
 	follow(`#strip a[href$="loki.process.app"]`)
 	p.waitUntil("the history is drawn", `document.querySelector("#account-0 canvas") !== null`)
 	check("balance", "Sums of 2 nodes", "the text is not a JSON object", markup+" GET /")
-	p.openURL(w.nodes["a"].url("/graph?window=300"))
+	p.openURL(fx.nodes["a"].url("/graph?window=300"))
 	check("graph-lines", "lines/s")
-	p.openURL(w.nodes["a"].url("/volume?by=filename"))
+	p.openURL(fx.nodes["a"].url("/volume?by=filename"))
 	check("volume-lines", "100 lines", markup)
 	follow(`.volume a[href*="relabel"]`)
 	p.awaitText("dropped here")
-	p.openURL(w.nodes["a"].url("/relabel?" + url.Values{"rules": {`stage.logfmt { mapping = {a = ""} }`}, "input": {"a=1 " + markup}}.Encode()))
+	p.openURL(fx.nodes["a"].url("/relabel?" + url.Values{"rules": {`stage.logfmt { mapping = {a = ""} }`}, "input": {"a=1 " + markup}}.Encode()))
 	check("try-stages", `1 stage.logfmt: a="1"`, markup)
 }

@@ -1,7 +1,7 @@
 // Package ui tests the pages of a real cluster in headless Chromium. It is a separate module,
 // because no other package needs the library that controls the browser.
 //
-// A world is the environment of a test: up to three processes that share fake targets and send to a
+// A fixture is the environment of a test: up to three processes that share fake targets and send to a
 // fake receiver. A tab is a browser page, which fails its test if the page logs an error or
 // requests a missing resource.
 //

@@ -68,10 +68,10 @@ func TestFaroReceivesEverySignalOfTheWebSDK(t *testing.T) {
 	mux.HandleFunc("/{$}", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, faroPage, address) })
 	site := httptest.NewServer(mux)
 	defer site.Close()
-	w := newWorld(t, 0)
+	fx := newFixture(t, 0)
 	_, port, _ := net.SplitHostPort(address)
-	w.config = fmt.Sprintf(faroConfig, port, site.URL)
-	w.startNodes("a")
+	fx.config = fmt.Sprintf(faroConfig, port, site.URL)
+	fx.startNodes("a")
 	openTab(t, displayModes[0]).runActions(chromedp.Navigate(site.URL))
 
 	deadline := time.After(30 * time.Second)
@@ -83,7 +83,7 @@ func TestFaroReceivesEverySignalOfTheWebSDK(t *testing.T) {
 			select {
 			case <-time.After(100 * time.Millisecond):
 			case <-deadline:
-				t.Fatalf("no %s in\n%s\n%s", want, content, w.nodes["a"].readLog())
+				t.Fatalf("no %s in\n%s\n%s", want, content, fx.nodes["a"].readLog())
 			}
 		}
 	}

@@ -23,10 +23,10 @@ func (p *tab) awaitRefreshes(n int) {
 // typed but not applied.
 func TestRefreshPreservesPageState(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 30)
-	w.startNodes("a")
+	fx := newFixture(t, 30)
+	fx.startNodes("a")
 	p := openTab(t, displayModes[0])
-	p.openURL(w.nodes["a"].url("/component/prometheus.scrape.shops"))
+	p.openURL(fx.nodes["a"].url("/component/prometheus.scrape.shops"))
 	p.awaitText("Debug information")
 	p.runActions(chromedp.Evaluate(`
 		window.opened = document.querySelector("main details");
@@ -58,10 +58,10 @@ func TestRefreshPreservesPageState(t *testing.T) {
 // Opened details, scrolled tables and the focus survive a section that appears above them.
 func TestRefreshPreservesStateBelowANewSection(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 30)
-	w.startNodes("a")
+	fx := newFixture(t, 30)
+	fx.startNodes("a")
 	p := openTab(t, displayModes[0])
-	p.openURL(w.nodes["a"].url("/component/prometheus.scrape.shops"))
+	p.openURL(fx.nodes["a"].url("/component/prometheus.scrape.shops"))
 	p.waitUntil("the page is complete", `["#balance", "main details", ".block tr:nth-child(20)"].every(s => document.querySelector(s))`)
 	p.runActions(chromedp.Evaluate(`
 		document.querySelector("#balance").closest("section").remove();
@@ -89,10 +89,10 @@ func TestRefreshPreservesStateBelowANewSection(t *testing.T) {
 // A click on text focuses the surrounding table or the whole content, which must still be updated.
 func TestFocusedContentIsRefreshed(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 5)
-	w.startNodes("a")
+	fx := newFixture(t, 5)
+	fx.startNodes("a")
 	p := openTab(t, displayModes[0])
-	p.openURL(w.nodes["a"].url("/targets"))
+	p.openURL(fx.nodes["a"].url("/targets"))
 	p.awaitText("shop-0001")
 	for _, selector := range []string{"#main", ".scroll"} {
 		p.runActions(chromedp.Focus(selector, chromedp.ByQuery), chromedp.Evaluate(`document.querySelector("tbody").replaceChildren()`, nil))
@@ -103,10 +103,10 @@ func TestFocusedContentIsRefreshed(t *testing.T) {
 // Filters apply while they are typed, and appear in the URL.
 func TestFiltersApplyWhileTyped(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 5)
-	w.startNodes("a")
+	fx := newFixture(t, 5)
+	fx.startNodes("a")
 	p := openTab(t, displayModes[0])
-	p.openURL(w.nodes["a"].url("/"))
+	p.openURL(fx.nodes["a"].url("/"))
 	p.awaitText("discovery.http.shops")
 	p.runActions(input.DispatchKeyEvent(input.KeyRawDown).WithKey("/"), input.InsertText("remote"))
 	p.waitUntil("one row is left", `document.querySelectorAll("tbody tr").length === 1`)
@@ -125,10 +125,10 @@ func TestFiltersApplyWhileTyped(t *testing.T) {
 // Rules are tried while they are typed, and updates leave the text alone.
 func TestRulesAreTriedWhileTyped(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 5)
-	w.startNodes("a")
+	fx := newFixture(t, 5)
+	fx.startNodes("a")
 	p := openTab(t, displayModes[0])
-	p.openURL(w.nodes["a"].url("/relabel"))
+	p.openURL(fx.nodes["a"].url("/relabel"))
 	p.runActions(chromedp.Focus(`[name="labels"]`), input.InsertText(`up{job=“api”}`), chromedp.Focus(`[name="rules"]`), input.InsertText("rule {\n  source_labels = [\"job\"]\n"))
 	p.waitUntil("half a rule is explained", `document.querySelector("#rules-fault") !== null`)
 	p.runActions(input.InsertText("  target_label = \"team\"\n}"))
@@ -142,10 +142,10 @@ func TestRulesAreTriedWhileTyped(t *testing.T) {
 // A target that is down is counted at the top of each page, which leads to it.
 func TestDownTargetsAreFoundFromEachPage(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 120) // of which one fails, and another is dropped
-	w.startNodes("a")
+	fx := newFixture(t, 120) // of which one fails, and another is dropped
+	fx.startNodes("a")
 	p := openTab(t, displayModes[0])
-	p.openURL(w.nodes["a"].url("/graph"))
+	p.openURL(fx.nodes["a"].url("/graph"))
 	p.waitUntil("the strip counts them", `document.querySelector("#strip").innerText.includes("1 of 103 targets down")`)
 	p.runActions(chromedp.Click(`#strip span a[href*="/targets"]`), chromedp.WaitVisible("#counts"))
 	p.waitUntil("only the failing target is listed", `document.querySelectorAll("tbody tr").length === 1`)
@@ -156,11 +156,11 @@ func TestDownTargetsAreFoundFromEachPage(t *testing.T) {
 // The remote write page shows how rejected series are handled.
 func TestRejectedSeriesAreExplained(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 10)
-	w.hasRejectedSeries = true
-	w.startNodes("a")
+	fx := newFixture(t, 10)
+	fx.hasRejectedSeries = true
+	fx.startNodes("a")
 	p := openTab(t, displayModes[0])
-	p.openURL(w.nodes["a"].url("/remote-write"))
+	p.openURL(fx.nodes["a"].url("/remote-write"))
 	p.awaitText("delivering; the receiver rejects some series")
 	p.awaitText("of rejected series wait")
 	p.awaitText("the receiver answered HTTP 400")
@@ -171,10 +171,10 @@ func TestRejectedSeriesAreExplained(t *testing.T) {
 // A healthy component keeps the time at which it became healthy.
 func TestHealthKeepsItsTimestamp(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 5)
-	w.startNodes("a")
+	fx := newFixture(t, 5)
+	fx.startNodes("a")
 	p := openTab(t, displayModes[0])
-	p.openURL(w.nodes["a"].url("/"))
+	p.openURL(fx.nodes["a"].url("/"))
 	for _, id := range []string{"discovery.http.shops", "prometheus.scrape.shops"} {
 		p.waitUntil(id+" has been healthy for some seconds", `[...document.querySelectorAll("tbody tr")].some(r =>
 			r.innerText.includes("`+id+`") && /\b([6-9]|\d\d) s ago/.test(r.innerText))`)
@@ -184,10 +184,10 @@ func TestHealthKeepsItsTimestamp(t *testing.T) {
 // A paused page stays as it is; a chosen theme stays chosen.
 func TestPauseAndThemeAreKept(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 5)
-	w.startNodes("a")
+	fx := newFixture(t, 5)
+	fx.startNodes("a")
 	p := openTab(t, displayModes[0])
-	p.openURL(w.nodes["a"].url("/"))
+	p.openURL(fx.nodes["a"].url("/"))
 	p.runActions(chromedp.Click("#pause"), chromedp.Click("#theme"))
 	p.waitUntil("the page is dark", `document.documentElement.dataset.theme === "dark"`)
 	before := eval[string](p, "document.querySelector('main').innerHTML")
@@ -205,10 +205,10 @@ func TestPauseAndThemeAreKept(t *testing.T) {
 // Live data arrives as a stream that can be filtered, paused and cleared.
 func TestLiveDataStream(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 30)
-	w.startNodes("a")
+	fx := newFixture(t, 30)
+	fx.startNodes("a")
 	p := openTab(t, displayModes[0])
-	p.openURL(w.nodes["a"].url("/debug/prometheus.scrape.shops"))
+	p.openURL(fx.nodes["a"].url("/debug/prometheus.scrape.shops"))
 	p.waitUntil("lines come", `document.querySelectorAll("#stream pre").length > 5`)
 	p.saveScreenshot("debug-lines-light")
 	p.runActions(chromedp.Click(`[data-do="pause"]`))
@@ -230,10 +230,10 @@ func TestLiveDataStream(t *testing.T) {
 // The pipeline graph shows the rate on each edge, and keeps its zoom level across refreshes.
 func TestGraphShowsRates(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 60)
-	w.startNodes("a")
+	fx := newFixture(t, 60)
+	fx.startNodes("a")
 	p := openTab(t, displayModes[0])
-	p.openURL(w.nodes["a"].url("/graph"))
+	p.openURL(fx.nodes["a"].url("/graph"))
 	p.waitUntil("samples flow along both edges", `[...document.querySelectorAll(".rate")].filter(e => /^[1-9]/.test(e.textContent)).length === 2`)
 	p.saveScreenshot("graph-rates-light")
 	p.checkAccessibility()

@@ -10,15 +10,15 @@ import (
 // An open page shows that a node has died, without a reload.
 func TestKilledNodeIsShownWithoutAReload(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 60)
-	w.startNodes("a", "b", "c")
+	fx := newFixture(t, 60)
+	fx.startNodes("a", "b", "c")
 	p := openTab(t, displayModes[0])
-	p.openURL(w.nodes["a"].url("/clustering"))
+	p.openURL(fx.nodes["a"].url("/clustering"))
 	p.waitUntil("all nodes serve", `["a", "b", "c"].every(n => document.querySelector("#node-" + n)?.innerText.includes("serving"))`)
 	p.saveScreenshot("alive")
 	eval[bool](p, `window.same = true`)
 	began := time.Now()
-	w.nodes["c"].kill()
+	fx.nodes["c"].kill()
 	p.waitUntil("the death of c is shown", `document.querySelector("#events").innerText.includes("died")`)
 	t.Logf("the page showed the death %s after the kill", time.Since(began).Round(100*time.Millisecond))
 	p.waitUntil("its death stays a problem", `document.querySelector("#strip").innerText.includes("node c died at ")`)
@@ -28,7 +28,7 @@ func TestKilledNodeIsShownWithoutAReload(t *testing.T) {
 	}
 	p.checkAccessibility()
 	p.saveScreenshot("killed")
-	p.openURL(w.nodes["a"].url("/targets?owner=c"))
+	p.openURL(fx.nodes["a"].url("/targets?owner=c"))
 	p.awaitText("none matched of 52")
 }
 
@@ -36,17 +36,17 @@ func TestKilledNodeIsShownWithoutAReload(t *testing.T) {
 // the label.
 func TestBrokenCoverageIsShown(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 30)
-	w.config = strings.Replace(w.config, "MORE", `
+	fx := newFixture(t, 30)
+	fx.config = strings.Replace(fx.config, "MORE", `
   rule {
     target_label = "collector"
     replacement  = sys.env("NODE")
   }`, 1)
-	w.startNodes("a", "b", "c")
+	fx.startNodes("a", "b", "c")
 	p := openTab(t, displayModes[0])
-	p.openURL(w.nodes["b"].url("/"))
+	p.openURL(fx.nodes["b"].url("/"))
 	p.waitUntil("the strip is red", `document.querySelector("#strip.bad") !== null`)
-	p.openURL(w.nodes["b"].url("/clustering"))
+	p.openURL(fx.nodes["b"].url("/clustering"))
 	p.waitUntil("the label is named", `document.querySelector("#coverage").innerText.includes("collector")`)
 	for _, mode := range displayModes {
 		p.setDisplayMode(mode)
@@ -66,21 +66,21 @@ const (
 // Pages are no larger with ten thousand targets than with a few hundred, so each loads within a
 // second. Load times are logged but not checked, because they depend on the machine.
 func TestTenThousandTargetsFitOnAPage(t *testing.T) {
-	w := newWorld(t, 11700) // a seventh is dropped by a rule
-	w.config = strings.Replace(w.config, `"2s"`, `"60s"`, 1)
-	w.startNodes("a", "b", "c")
+	fx := newFixture(t, 11700) // a seventh is dropped by a rule
+	fx.config = strings.Replace(fx.config, `"2s"`, `"60s"`, 1)
+	fx.startNodes("a", "b", "c")
 	p := openTab(t, displayModes[0])
-	p.openURL(w.nodes["b"].url("/targets"))
+	p.openURL(fx.nodes["b"].url("/targets"))
 	p.waitUntil("all targets are known", `document.querySelector("main").innerText.includes("of 10,0")`)
 	f := func(path string) {
 		t.Helper()
-		p.checkPageSize(w.nodes["b"].url(path))
+		p.checkPageSize(fx.nodes["b"].url(path))
 	}
 	f("/targets")
 	f("/targets?sort=-samples&offset=5000")
 	f("/targets?q=" + url.QueryEscape(`{shop="s3"}`))
 	f("/clustering")
-	f("/target?" + w.fetchTargetQuery())
+	f("/target?" + fx.fetchTargetQuery())
 	f("/component/prometheus.scrape.shops")
 	p.saveScreenshot("ten-thousand")
 }

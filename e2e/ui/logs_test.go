@@ -68,9 +68,9 @@ loki.write "dead" {
 }
 `
 
-// newLogsWorld prepares a world whose nodes read the files below dir.
-func newLogsWorld(t *testing.T, dir string) *world {
-	w := newWorld(t, 1)
+// newLogsFixture prepares a fixture whose nodes read the files below dir.
+func newLogsFixture(t *testing.T, dir string) *fixture {
+	fx := newFixture(t, 1)
 	sink := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		if body, _ := io.ReadAll(r.Body); bytes.Contains(body, []byte(rejectedSeries)) {
 			http.Error(rw, "max entry size '262144' bytes exceeded for stream '{}', total ignored: 2 out of 3", http.StatusBadRequest)
@@ -79,8 +79,8 @@ func newLogsWorld(t *testing.T, dir string) *world {
 		rw.WriteHeader(http.StatusNoContent)
 	}))
 	t.Cleanup(func() { sink.CloseClientConnections(); sink.Close() })
-	w.config = strings.NewReplacer("DIR", dir, "SINK", sink.URL).Replace(logsConfig)
-	return w
+	fx.config = strings.NewReplacer("DIR", dir, "SINK", sink.URL).Replace(logsConfig)
+	return fx
 }
 
 // writeLog writes lines to a log below dir.
@@ -105,10 +105,10 @@ func TestLogsThatAreBehindAreExplained(t *testing.T) {
 	writeLog(t, dir, "app/"+strings.Repeat("a-folder-with-a-long-name/", 20)+strings.Repeat("x", 200)+".log", "deep")
 	writeLog(t, dir, "app/odd.log", "fine", rejectedSeries, rejectedSeries)
 	writeLog(t, dir, "slow.log", strings.Split(strings.Repeat("a line that has to wait\n", 1000), "\n")...)
-	w := newLogsWorld(t, dir)
-	w.startNodes("a", "b")
+	fx := newLogsFixture(t, dir)
+	fx.startNodes("a", "b")
 	p := openTab(t, displayModes[0])
-	p.openURL(w.nodes["a"].url("/logs"))
+	p.openURL(fx.nodes["a"].url("/logs"))
 	p.waitUntil("a file is behind", `[...document.querySelectorAll("tbody tr")].some(r => r.innerText.includes("slow.log") && r.innerText.includes("behind"))`)
 	p.awaitText("it is a directory")
 	p.awaitText("dropped by a stage (drop_stage)")
@@ -124,9 +124,9 @@ func TestLogsThatAreBehindAreExplained(t *testing.T) {
 	if strings.Contains(eval[string](p, "document.documentElement.outerHTML"), "not-for-your-eyes") {
 		t.Error("the page holds a password")
 	}
-	p.openURL(w.nodes["a"].url("/logs?q=SLOW&node=b"))
+	p.openURL(fx.nodes["a"].url("/logs?q=SLOW&node=b"))
 	p.waitUntil("one source is left", `document.querySelectorAll('[aria-label="Log sources"] tbody tr').length === 1`)
-	p.openURL(w.nodes["a"].url("/component/loki.source.file.slow"))
+	p.openURL(fx.nodes["a"].url("/component/loki.source.file.slow"))
 	p.awaitText("Logs")
 }
 
@@ -137,17 +137,17 @@ func TestTenThousandLogsFitOnAPage(t *testing.T) {
 		writeLog(t, dir, fmt.Sprintf("app/shop-%02d/till-%04d.log", i%50, i), "one", "two")
 	}
 	writeLog(t, dir, "slow.log", strings.Split(strings.Repeat("a line that has to wait\n", 1000), "\n")...)
-	w := newLogsWorld(t, dir)
-	w.startNodes("a")
+	fx := newLogsFixture(t, dir)
+	fx.startNodes("a")
 	p := openTab(t, displayModes[0])
-	p.openURL(w.nodes["a"].url("/logs"))
+	p.openURL(fx.nodes["a"].url("/logs"))
 	p.waitUntil("all files are found", `document.querySelector(".pager")?.innerText.includes("of 10,003")`)
 	p.waitUntil("all files are read", `document.querySelector("#counts").innerText.includes("10,001 current")`)
 	p.waitUntil("the lagging file is listed first", `document.querySelectorAll("tbody tr")[1].innerText.includes("slow.log")`)
-	p.checkPageSize(w.nodes["a"].url("/logs"))
-	p.checkPageSize(w.nodes["a"].url("/logs?q=till-0777"))
-	p.checkPageSize(w.nodes["a"].url("/logs?offset=5000"))
-	p.checkPageSize(w.nodes["a"].url("/component/loki.source.file.app"))
-	p.openURL(w.nodes["a"].url("/logs"))
+	p.checkPageSize(fx.nodes["a"].url("/logs"))
+	p.checkPageSize(fx.nodes["a"].url("/logs?q=till-0777"))
+	p.checkPageSize(fx.nodes["a"].url("/logs?offset=5000"))
+	p.checkPageSize(fx.nodes["a"].url("/component/loki.source.file.app"))
+	p.openURL(fx.nodes["a"].url("/logs"))
 	p.saveScreenshot("logs-ten-thousand")
 }

@@ -36,8 +36,8 @@ var routes = []route{
 // secret.
 func TestEachPageLoadsAndIsAccessible(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 60)
-	w.startNodes("a", "b", "c")
+	fx := newFixture(t, 60)
+	fx.startNodes("a", "b", "c")
 	for _, mode := range displayModes {
 		t.Run(mode.name, func(t *testing.T) {
 			t.Parallel()
@@ -47,7 +47,7 @@ func TestEachPageLoadsAndIsAccessible(t *testing.T) {
 					if r.name == "lost" {
 						p.expectError("404")
 					}
-					p.openURL(w.nodes["a"].url(strings.Replace(r.path, "TARGET", w.fetchTargetQuery(), 1)))
+					p.openURL(fx.nodes["a"].url(strings.Replace(r.path, "TARGET", fx.fetchTargetQuery(), 1)))
 					p.awaitText(r.text)
 					p.checkAccessibility()
 					p.checkWidth()
@@ -63,12 +63,12 @@ func TestEachPageLoadsAndIsAccessible(t *testing.T) {
 }
 
 // fetchTargetQuery returns the query string for the page of an arbitrary target.
-func (w *world) fetchTargetQuery() string {
+func (fx *fixture) fetchTargetQuery() string {
 	var page struct {
 		Targets []struct{ Component, Key string }
 	}
-	if err := json.Unmarshal([]byte(w.nodes["a"].get("/api/v0/fleet/targets?limit=1")), &page); err != nil || len(page.Targets) == 0 {
-		w.t.Fatalf("list targets: %v, %d of them", err, len(page.Targets))
+	if err := json.Unmarshal([]byte(fx.nodes["a"].get("/api/v0/fleet/targets?limit=1")), &page); err != nil || len(page.Targets) == 0 {
+		fx.t.Fatalf("list targets: %v, %d of them", err, len(page.Targets))
 	}
 	return "component=" + page.Targets[0].Component + "&key=" + page.Targets[0].Key
 }

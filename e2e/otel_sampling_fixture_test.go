@@ -44,7 +44,7 @@ otelcol.processor.tail_sampling "errors" {
 // A samplingCluster has nodes that sample errors, a source of traces and a receiver.
 type samplingCluster struct {
 	*cluster
-	otel         *otelWorld
+	otel         *otelFixture
 	hosts        []string
 	decisionWait time.Duration
 	stopSource   func() (traces int) // waits for the last span
@@ -53,11 +53,11 @@ type samplingCluster struct {
 // newSamplingCluster prepares the nodes a, b and c.
 func newSamplingCluster(t *testing.T, decisionWait time.Duration) *samplingCluster {
 	t.Helper()
-	o := newOtelWorld(t)
-	s := &samplingCluster{cluster: &cluster{world: o.world, nodes: map[string]*divvy{}}, otel: o, decisionWait: decisionWait}
+	o := newOtelFixture(t)
+	s := &samplingCluster{cluster: &cluster{fixture: o.fixture, nodes: map[string]*divvy{}}, otel: o, decisionWait: decisionWait}
 	paceStart(3)
 	for i := range 3 {
-		s.hosts = append(s.hosts, newWorld(t, testbed.FleetConfig{Targets: 1}).host)
+		s.hosts = append(s.hosts, newFixture(t, testbed.FleetConfig{Targets: 1}).host)
 		s.addrs = append(s.addrs, s.hosts[i]+":12345")
 	}
 	for i, name := range []string{"a", "b", "c"} {

@@ -13,8 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// A world is the environment of one test: a fleet of targets and a receiver.
-type world struct {
+// A fixture is the environment of one test: a fleet of targets and a receiver.
+type fixture struct {
 	t        *testing.T
 	fleet    *testbed.Fleet
 	receiver *testbed.Receiver
@@ -24,88 +24,88 @@ type world struct {
 	sink    *testbed.Server // nil while the receiver is down
 }
 
-// worldCount numbers the worlds of this process.
-var worldCount atomic.Int32
+// fixtureCount numbers the fixtures of this process.
+var fixtureCount atomic.Int32
 
-// newWorld starts a fleet and a receiver on loopback, and ends them with the
+// newFixture starts a fleet and a receiver on loopback, and ends them with the
 // test.
-func newWorld(t *testing.T, cfg testbed.FleetConfig) *world {
+func newFixture(t *testing.T, cfg testbed.FleetConfig) *fixture {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("runs processes for seconds")
 	}
-	n := worldCount.Add(1)
-	return openWorld(t, cfg, fmt.Sprintf("127.%d.%d.%d", 64+os.Getpid()%128, os.Getpid()/128%256, n))
+	n := fixtureCount.Add(1)
+	return openFixture(t, cfg, fmt.Sprintf("127.%d.%d.%d", 64+os.Getpid()%128, os.Getpid()/128%256, n))
 }
 
-// openWorld starts a world at an address of this machine.
-func openWorld(t *testing.T, cfg testbed.FleetConfig, host string) *world {
+// openFixture starts a fixture at an address of this machine.
+func openFixture(t *testing.T, cfg testbed.FleetConfig, host string) *fixture {
 	t.Helper()
 	paceStart(1)
-	w := &world{
+	fx := &fixture{
 		t:        t,
 		fleet:    testbed.NewFleet(cfg),
 		receiver: testbed.NewReceiver(testbed.ReceiverConfig{Verify: true, Record: true}),
 		host:     host,
 	}
-	w.targets = w.serve(w.host+":9100", w.fleet)
-	w.startReceiver()
+	fx.targets = fx.serve(fx.host+":9100", fx.fleet)
+	fx.startReceiver()
 	t.Cleanup(func() {
-		w.targets.Close()
-		w.stopReceiver()
+		fx.targets.Close()
+		fx.stopReceiver()
 	})
-	return w
+	return fx
 }
 
-func (w *world) serve(addr string, h http.Handler) *testbed.Server {
-	w.t.Helper()
+func (fx *fixture) serve(addr string, h http.Handler) *testbed.Server {
+	fx.t.Helper()
 	s, err := testbed.Serve(addr, 0, h)
 	if err != nil {
-		w.t.Fatal(err)
+		fx.t.Fatal(err)
 	}
 	return s
 }
 
-func (w *world) startReceiver() { w.sink = w.serve(w.host+":9009", w.receiver) }
+func (fx *fixture) startReceiver() { fx.sink = fx.serve(fx.host+":9009", fx.receiver) }
 
 // stopReceiver closes the receiver's port: connections are refused.
-func (w *world) stopReceiver() {
-	if w.sink != nil {
-		w.sink.Close()
+func (fx *fixture) stopReceiver() {
+	if fx.sink != nil {
+		fx.sink.Close()
 	}
-	w.sink = nil
+	fx.sink = nil
 }
 
 // wait sleeps for d, and fails the test if it is interrupted.
-func (w *world) wait(d time.Duration) {
-	w.t.Helper()
+func (fx *fixture) wait(d time.Duration) {
+	fx.t.Helper()
 	select {
 	case <-time.After(d):
-	case <-w.t.Context().Done():
-		w.t.Fatal("interrupted")
+	case <-fx.t.Context().Done():
+		fx.t.Fatal("interrupted")
 	}
 }
 
 // waitUntil waits for ok to become true, or fails the test after limit. The pause
 // between two calls grows, because the requests of many waiting tests would
 // otherwise use all cores.
-func (w *world) waitUntil(limit time.Duration, what string, ok func() bool) {
-	w.t.Helper()
+func (fx *fixture) waitUntil(limit time.Duration, what string, ok func() bool) {
+	fx.t.Helper()
 	pause := 20 * time.Millisecond
 	for end := time.Now().Add(limit); !ok(); pause = min(pause*5/4, 150*time.Millisecond) {
 		if time.Now().After(end) {
-			w.t.Fatalf("%s: not within %s", what, limit)
+			fx.t.Fatalf("%s: not within %s", what, limit)
 		}
-		w.wait(pause)
+		fx.wait(pause)
 	}
 }
 
 // awaitReceived waits until n more scrapes have arrived.
-func (w *world) awaitReceived(n int64) {
-	w.t.Helper()
-	have := w.receiver.Report().Scrapes
-	w.waitUntil(30*time.Second, fmt.Sprintf("%d more scrapes arrive", n), func() bool {
-		return w.receiver.Report().Scrapes >= have+n
+func (fx *fixture) awaitReceived(n int64) {
+	fx.t.Helper()
+	have := fx.receiver.Report().Scrapes
+	fx.waitUntil(30*time.Second, fmt.Sprintf("%d more scrapes arrive", n), func() bool {
+		return fx.receiver.Report().Scrapes >= have+n
 	})
 }
 
@@ -114,35 +114,35 @@ func (w *world) awaitReceived(n int64) {
 const maxSchedulingDelay = 5 * time.Second
 
 // awaitDelivery waits until all scrapes older than maxSchedulingDelay have arrived.
-func (w *world) awaitDelivery(limit time.Duration) {
-	w.t.Helper()
+func (fx *fixture) awaitDelivery(limit time.Duration) {
+	fx.t.Helper()
 	var lost []testbed.Scrape
 	defer func() {
 		if len(lost) > 0 {
-			w.t.Logf("%d scrapes have not arrived, the first: %s; %+v", len(lost), describeScrapes(lost), w.receiver.Report())
+			fx.t.Logf("%d scrapes have not arrived, the first: %s; %+v", len(lost), describeScrapes(lost), fx.receiver.Report())
 		}
 	}()
-	w.waitUntil(limit, "everything has arrived", func() bool {
-		lost, _ = w.findLostScrapes(time.Now().Add(-maxSchedulingDelay))
+	fx.waitUntil(limit, "everything has arrived", func() bool {
+		lost, _ = fx.findLostScrapes(time.Now().Add(-maxSchedulingDelay))
 		return len(lost) == 0
 	})
 }
 
 // awaitScrapes waits until the targets have served n more scrapes.
-func (w *world) awaitScrapes(n int64) {
-	w.t.Helper()
-	have := w.fleet.Answered()
-	w.waitUntil(30*time.Second, fmt.Sprintf("%d more scrapes are made", n), func() bool {
-		return w.fleet.Answered() >= have+n
+func (fx *fixture) awaitScrapes(n int64) {
+	fx.t.Helper()
+	have := fx.fleet.Answered()
+	fx.waitUntil(30*time.Second, fmt.Sprintf("%d more scrapes are made", n), func() bool {
+		return fx.fleet.Answered() >= have+n
 	})
 }
 
 // findLostScrapes returns the scrapes that were served before the given time and have not arrived.
 // A scrape that timed out counts as late instead, because an up of 0 arrived for it. A busy machine
 // causes a few timeouts.
-func (w *world) findLostScrapes(before time.Time) (lost []testbed.Scrape, late int) {
-	all := testbed.Check(w.fleet, w.receiver, before).Lost
-	down := w.listDownTimes()
+func (fx *fixture) findLostScrapes(before time.Time) (lost []testbed.Scrape, late int) {
+	all := testbed.Check(fx.fleet, fx.receiver, before).Lost
+	down := fx.listDownTimes()
 	for _, s := range all { // the oldest first, as in down
 		i := slices.IndexFunc(down[s.Target], func(at time.Time) bool {
 			return at.After(s.Time.Add(-maxSchedulingDelay)) && at.Before(s.Time.Add(100*time.Millisecond))
@@ -157,9 +157,9 @@ func (w *world) findLostScrapes(before time.Time) (lost []testbed.Scrape, late i
 }
 
 // listDownTimes returns the times at which up was 0, by target.
-func (w *world) listDownTimes() map[string][]time.Time {
+func (fx *fixture) listDownTimes() map[string][]time.Time {
 	down := map[string][]time.Time{}
-	for instance, points := range w.listUpSamples() {
+	for instance, points := range fx.listUpSamples() {
 		for _, p := range points {
 			if p.V == 0 {
 				down[instance] = append(down[instance], time.UnixMilli(p.T))
@@ -170,9 +170,9 @@ func (w *world) listDownTimes() map[string][]time.Time {
 }
 
 // listUpSamples returns the samples of up by instance, without markers.
-func (w *world) listUpSamples() map[string][]testbed.Point {
+func (fx *fixture) listUpSamples() map[string][]testbed.Point {
 	all := map[string][]testbed.Point{}
-	for name, points := range w.receiver.SelectSeries(`__name__="up"`) {
+	for name, points := range fx.receiver.SelectSeries(`__name__="up"`) {
 		_, rest, _ := strings.Cut(name, `instance="`)
 		instance, _, _ := strings.Cut(rest, `"`)
 		all[instance] = slices.DeleteFunc(points, testbed.Point.Stale)
@@ -182,37 +182,37 @@ func (w *world) listUpSamples() map[string][]testbed.Point {
 
 // checkComplete fails the test unless at least that many scrapes were made, and all
 // of them arrived, each once, in order.
-func (w *world) checkComplete(atLeast int64) {
-	w.t.Helper()
-	r := w.receiver.Report()
-	w.t.Logf("%d scrapes served, %+v", w.fleet.Answered(), r)
-	if n := w.fleet.Answered(); n < atLeast {
-		w.t.Errorf("only %d scrapes were made; want at least %d", n, atLeast)
+func (fx *fixture) checkComplete(atLeast int64) {
+	fx.t.Helper()
+	r := fx.receiver.Report()
+	fx.t.Logf("%d scrapes served, %+v", fx.fleet.Answered(), r)
+	if n := fx.fleet.Answered(); n < atLeast {
+		fx.t.Errorf("only %d scrapes were made; want at least %d", n, atLeast)
 	}
-	w.checkNoLoss()
+	fx.checkNoLoss()
 	if r.Duplicates != 0 || r.SeriesRepeated != 0 {
-		w.t.Errorf("%d scrapes and %d samples arrived twice", r.Duplicates, r.SeriesRepeated)
+		fx.t.Errorf("%d scrapes and %d samples arrived twice", r.Duplicates, r.SeriesRepeated)
 	}
 	if r.SeriesOutOfOrder != 0 {
-		w.t.Errorf("%d samples arrived out of order", r.SeriesOutOfOrder)
+		fx.t.Errorf("%d samples arrived out of order", r.SeriesOutOfOrder)
 	}
 }
 
 // checkNoLoss fails the test unless all scrapes arrived in order, at least once.
-func (w *world) checkNoLoss() {
-	w.t.Helper()
-	lost, late := w.findLostScrapes(time.Now())
+func (fx *fixture) checkNoLoss() {
+	fx.t.Helper()
+	lost, late := fx.findLostScrapes(time.Now())
 	if len(lost) > 0 {
-		w.t.Errorf("%d scrapes were lost, the first: %s", len(lost), describeScrapes(lost))
+		fx.t.Errorf("%d scrapes were lost, the first: %s", len(lost), describeScrapes(lost))
 	}
 	if late > 0 {
-		w.t.Logf("%d scrapes timed out", late)
+		fx.t.Logf("%d scrapes timed out", late)
 	}
-	if int64(late)*10 > w.fleet.Answered() {
-		w.t.Error("more than a tenth of the scrapes timed out")
+	if int64(late)*10 > fx.fleet.Answered() {
+		fx.t.Error("more than a tenth of the scrapes timed out")
 	}
-	if n := w.receiver.Report().OutOfOrder; n != 0 {
-		w.t.Errorf("%d scrapes arrived out of order", n)
+	if n := fx.receiver.Report().OutOfOrder; n != 0 {
+		fx.t.Errorf("%d scrapes arrived out of order", n)
 	}
 }
 

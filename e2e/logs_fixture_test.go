@@ -15,28 +15,28 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// A logWorld is a world with a receiver of lines, and a divvy that reads files.
-type logWorld struct {
-	*world
+// A logFixture is a fixture with a receiver of lines, and a divvy that reads files.
+type logFixture struct {
+	*fixture
 	*divvy
 	loki *loki.Loki
 	logs string // directory of the log files
 }
 
-// newLogWorld returns a world whose receiver has these limits. Its divvy does not run yet.
-func newLogWorld(t *testing.T, cfg loki.Config) *logWorld {
+// newLogFixture returns a fixture whose receiver has these limits. Its divvy does not run yet.
+func newLogFixture(t *testing.T, cfg loki.Config) *logFixture {
 	t.Helper()
-	w := newWorld(t, testbed.FleetConfig{Targets: 1})
-	l := &logWorld{world: w, divvy: w.newDivvy(), loki: loki.New(cfg), logs: t.TempDir()}
-	server := w.serve(w.host+":3100", l.loki)
+	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
+	l := &logFixture{fixture: fx, divvy: fx.newDivvy(), loki: loki.New(cfg), logs: t.TempDir()}
+	server := fx.serve(fx.host+":3100", l.loki)
 	t.Cleanup(func() { server.Close() })
 	return l
 }
 
 // configureTailing configures divvy to send the files that match pattern through stages. more has
 // extra blocks of loki.write.
-func (l *logWorld) configureTailing(pattern, stages, more string) {
-	l.world.t.Helper()
+func (l *logFixture) configureTailing(pattern, stages, more string) {
+	l.fixture.t.Helper()
 	l.configure(fmt.Sprintf(`
 local.file_match "all" {
   path_targets = [{__path__ = %q, job = "test"}]
@@ -60,19 +60,19 @@ loki.write "out" {
 `, l.path(pattern), stages, l.host, more))
 }
 
-func (l *logWorld) path(name string) string { return filepath.Join(l.logs, name) }
+func (l *logFixture) path(name string) string { return filepath.Join(l.logs, name) }
 
 // must fails the test on an error.
-func (l *logWorld) must(err error) {
-	l.world.t.Helper()
+func (l *logFixture) must(err error) {
+	l.fixture.t.Helper()
 	if err != nil {
-		l.world.t.Fatal(err)
+		l.fixture.t.Fatal(err)
 	}
 }
 
 // appendToFile appends text to a file, and creates the file if necessary.
-func (l *logWorld) appendToFile(name, text string) {
-	l.world.t.Helper()
+func (l *logFixture) appendToFile(name, text string) {
+	l.fixture.t.Helper()
 	f, err := os.OpenFile(l.path(name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	l.must(err)
 	_, err = io.WriteString(f, text)
@@ -81,13 +81,13 @@ func (l *logWorld) appendToFile(name, text string) {
 }
 
 // hasLine reports whether a line has arrived.
-func (l *logWorld) hasLine(text string) bool {
+func (l *logFixture) hasLine(text string) bool {
 	return slices.ContainsFunc(l.loki.Lines(), func(line loki.Line) bool { return line.Text == text })
 }
 
 // A countingWriter writes lines "NAME N" or "NAME N MORE", with N counted from 0.
 type countingWriter struct {
-	l         *logWorld
+	l         *logFixture
 	name      string
 	more      func() string // returns MORE; may be nil
 	written   int
@@ -96,7 +96,7 @@ type countingWriter struct {
 
 // writeLines writes n lines to a file.
 func (c *countingWriter) writeLines(file string, n int) {
-	c.l.world.t.Helper()
+	c.l.fixture.t.Helper()
 	var b strings.Builder
 	for range n {
 		fmt.Fprintf(&b, "%s %d", c.name, c.written)
@@ -113,8 +113,8 @@ func (c *countingWriter) writeLines(file string, n int) {
 func (c *countingWriter) lastLine() string { return fmt.Sprintf("%s %d", c.name, c.written-1) }
 
 // listLineNumbers returns the received line numbers by writer, in order of arrival.
-func (l *logWorld) listLineNumbers() map[string][]int {
-	l.world.t.Helper()
+func (l *logFixture) listLineNumbers() map[string][]int {
+	l.fixture.t.Helper()
 	out := map[string][]int{}
 	for _, line := range l.loki.Lines() {
 		name, rest, _ := strings.Cut(line.Text, " ")
@@ -128,8 +128,8 @@ func (l *logWorld) listLineNumbers() map[string][]int {
 
 // checkEachLineOnce waits until the lines of all programs have arrived, and checks that each did once
 // and in order.
-func (l *logWorld) checkEachLineOnce(programs ...*countingWriter) {
-	l.world.t.Helper()
+func (l *logFixture) checkEachLineOnce(programs ...*countingWriter) {
+	l.fixture.t.Helper()
 	l.waitUntil(60*time.Second, "all lines arrive", func() bool {
 		got := l.listLineNumbers()
 		return !slices.ContainsFunc(programs, func(c *countingWriter) bool { return len(got[c.name]) < c.written })
@@ -142,7 +142,7 @@ func (l *logWorld) checkEachLineOnce(programs ...*countingWriter) {
 		}
 		for i, n := range got[c.name] {
 			if i != n {
-				l.world.t.Errorf("%s: of %d lines %d came; number %d is at index %d", c.name, c.written, len(got[c.name]), n, i)
+				l.fixture.t.Errorf("%s: of %d lines %d came; number %d is at index %d", c.name, c.written, len(got[c.name]), n, i)
 				break
 			}
 		}

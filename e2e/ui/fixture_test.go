@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// A world is the environment of one test: targets, a receiver, and the nodes' configuration.
-type world struct {
+// A fixture is the environment of one test: targets, a receiver, and the nodes' configuration.
+type fixture struct {
 	t                 *testing.T
 	targets           int
 	fleet             *httptest.Server // each path below / is a target
@@ -46,23 +46,23 @@ type node struct {
 	log bytes.Buffer
 }
 
-// newWorld prepares a world for up to three nodes.
-func newWorld(t *testing.T, targets int) *world {
+// newFixture prepares a fixture for up to three nodes.
+func newFixture(t *testing.T, targets int) *fixture {
 	t.Helper()
-	w := &world{t: t, targets: targets, nodes: map[string]*node{}, config: config}
-	w.fleet = httptest.NewServer(http.HandlerFunc(w.serveTargets))
-	w.sink = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	fx := &fixture{t: t, targets: targets, nodes: map[string]*node{}, config: config}
+	fx.fleet = httptest.NewServer(http.HandlerFunc(fx.serveTargets))
+	fx.sink = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if body, _ := io.ReadAll(r.Body); bytes.Contains(body, []byte(rejectedSeries)) {
 			http.Error(w, "label value too long", http.StatusBadRequest)
 			return
 		}
 		w.WriteHeader(http.StatusNoContent)
 	}))
-	t.Cleanup(func() { w.fleet.CloseClientConnections(); w.fleet.Close(); w.sink.Close() })
+	t.Cleanup(func() { fx.fleet.CloseClientConnections(); fx.fleet.Close(); fx.sink.Close() })
 	for range 3 {
-		w.addrs = append(w.addrs, freeAddr(t))
+		fx.addrs = append(fx.addrs, freeAddr(t))
 	}
-	return w
+	return fx
 }
 
 var usedAddrs sync.Map
@@ -82,16 +82,16 @@ func freeAddr(t *testing.T) string {
 
 // serveTargets serves the targets at /metrics/N, and lists them at /sd. A target fails if N ends in
 // 13.
-func (w *world) serveTargets(rw http.ResponseWriter, r *http.Request) {
+func (fx *fixture) serveTargets(rw http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/sd" {
 		rw.Header().Set("Content-Type", "application/json")
 		fmt.Fprint(rw, "[")
-		for i := range w.targets {
+		for i := range fx.targets {
 			if i > 0 {
 				fmt.Fprint(rw, ",")
 			}
 			fmt.Fprintf(rw, `{"targets":[%q],"labels":{"__metrics_path__":"/metrics/%d","shop":"s%d","instance":"shop-%04d"}}`,
-				w.fleet.Listener.Addr(), i, i%7, i)
+				fx.fleet.Listener.Addr(), i, i%7, i)
 		}
 		fmt.Fprint(rw, "]")
 		return
@@ -100,7 +100,7 @@ func (w *world) serveTargets(rw http.ResponseWriter, r *http.Request) {
 		http.Error(rw, "out of order", http.StatusServiceUnavailable)
 		return
 	}
-	if w.hasRejectedSeries {
+	if fx.hasRejectedSeries {
 		fmt.Fprintln(rw, rejectedSeries, 1)
 	}
 	for i := range 20 {
@@ -177,46 +177,46 @@ prometheus.remote_write "store" {
 `
 
 // startNodes starts nodes and waits until they see each other.
-func (w *world) startNodes(names ...string) {
-	w.t.Helper()
+func (fx *fixture) startNodes(names ...string) {
+	fx.t.Helper()
 	for _, name := range names {
-		w.launchNode(name)
+		fx.launchNode(name)
 	}
 	deadline := time.Now().Add(30 * time.Second)
 	for _, name := range names {
-		for n := w.nodes[name]; strings.Count(n.get("/api/v0/web/peers"), `"participant"`) != len(names); {
+		for n := fx.nodes[name]; strings.Count(n.get("/api/v0/web/peers"), `"participant"`) != len(names); {
 			if time.Now().After(deadline) {
-				w.t.Fatalf("node %s does not see %v as participants; its log:\n%s", name, names, n.readLog())
+				fx.t.Fatalf("node %s does not see %v as participants; its log:\n%s", name, names, n.readLog())
 			}
 			<-time.After(100 * time.Millisecond)
 		}
 	}
 }
 
-func (w *world) launchNode(name string) {
-	w.t.Helper()
-	dir := w.t.TempDir()
-	text := strings.NewReplacer("SD", w.fleet.URL+"/sd", "SINK", w.sink.URL+"/write", "MORE", "").Replace(w.config)
+func (fx *fixture) launchNode(name string) {
+	fx.t.Helper()
+	dir := fx.t.TempDir()
+	text := strings.NewReplacer("SD", fx.fleet.URL+"/sd", "SINK", fx.sink.URL+"/write", "MORE", "").Replace(fx.config)
 	path := filepath.Join(dir, "config.alloy")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		w.t.Fatal(err)
+		fx.t.Fatal(err)
 	}
-	n := &node{t: w.t, name: name, addr: w.addrs[name[0]-'a'], dir: dir, done: make(chan struct{})}
+	n := &node{t: fx.t, name: name, addr: fx.addrs[name[0]-'a'], dir: dir, done: make(chan struct{})}
 	n.cmd = exec.Command(*binary, "run", "--server.http.listen-addr="+n.addr,
 		"--storage.path="+filepath.Join(dir, "data"), "--cluster.enabled", "--cluster.node-name="+name,
-		"--cluster.advertise-address="+n.addr, "--cluster.join-addresses="+strings.Join(w.addrs, ","), path)
+		"--cluster.advertise-address="+n.addr, "--cluster.join-addresses="+strings.Join(fx.addrs, ","), path)
 	n.cmd.Env = append(os.Environ(), "NODE="+name)
 	n.cmd.Stdout, n.cmd.Stderr = n, n
 	n.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := n.cmd.Start(); err != nil {
-		w.t.Fatal(err)
+		fx.t.Fatal(err)
 	}
 	go func() {
 		_ = n.cmd.Wait() // the exit status is irrelevant here
 		close(n.done)
 	}()
-	w.nodes[name] = n
-	w.t.Cleanup(n.kill)
+	fx.nodes[name] = n
+	fx.t.Cleanup(n.kill)
 }
 
 // Write records the node's output.

@@ -24,26 +24,26 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// An otelWorld is a world with an OTLP backend, and a divvy that receives OTLP: gRPC on port 4317,
+// An otelFixture is a fixture with an OTLP backend, and a divvy that receives OTLP: gRPC on port 4317,
 // HTTP on 4318.
-type otelWorld struct {
-	*world
+type otelFixture struct {
+	*fixture
 	*divvy
 	backend *otlpBackend
 }
 
-// newOtelWorld returns a world whose receiver listens. Its divvy does not run yet.
-func newOtelWorld(t *testing.T) *otelWorld {
+// newOtelFixture returns a fixture whose receiver listens. Its divvy does not run yet.
+func newOtelFixture(t *testing.T) *otelFixture {
 	t.Helper()
-	w := newWorld(t, testbed.FleetConfig{Targets: 1})
-	o := &otelWorld{world: w, divvy: w.newDivvy(), backend: &otlpBackend{t: t, addr: w.host + ":5317", names: map[string]int{}}}
+	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
+	o := &otelFixture{fixture: fx, divvy: fx.newDivvy(), backend: &otlpBackend{t: t, addr: fx.host + ":5317", names: map[string]int{}}}
 	o.backend.listen()
 	t.Cleanup(o.backend.close)
 	return o
 }
 
 // formatExporter returns the component otelcol.exporter.otlp.inbox, which sends to the backend.
-func (o *otelWorld) formatExporter() string {
+func (o *otelFixture) formatExporter() string {
 	return fmt.Sprintf(`
 otelcol.exporter.otlp "inbox" {
   client {
@@ -64,7 +64,7 @@ otelcol.exporter.otlp "inbox" {
 
 // formatReceiver returns the component otelcol.receiver.otlp.in, which forwards spans to next. more
 // has extra arguments of its http block.
-func (o *otelWorld) formatReceiver(more, next string) string {
+func (o *otelFixture) formatReceiver(more, next string) string {
 	return fmt.Sprintf(`
 otelcol.receiver.otlp "in" {
   grpc {
@@ -165,12 +165,12 @@ func (b *otlpBackend) listMissing(names []string) (list []string) {
 }
 
 // awaitItems fails the test unless all of names arrive soon.
-func (o *otelWorld) awaitItems(names []string) {
-	o.world.t.Helper()
+func (o *otelFixture) awaitItems(names []string) {
+	o.fixture.t.Helper()
 	var missing []string
 	defer func() {
 		if len(missing) > 0 {
-			o.world.t.Errorf("%d of %d items did not arrive, the first: %q", len(missing), len(names), missing[0])
+			o.fixture.t.Errorf("%d of %d items did not arrive, the first: %q", len(missing), len(names), missing[0])
 		}
 	}()
 	o.waitUntil(60*time.Second, "everything arrives", func() bool {
@@ -252,13 +252,13 @@ func newSpanRequest(name string) ptraceotlp.ExportRequest {
 }
 
 // newGRPCSender returns a sender that uses gRPC as the SDKs do.
-func (o *otelWorld) newGRPCSender(name string) *spanSender {
-	o.world.t.Helper()
+func (o *otelFixture) newGRPCSender(name string) *spanSender {
+	o.fixture.t.Helper()
 	conn, err := grpc.NewClient("passthrough:///"+o.host+":4317", grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
-		o.world.t.Fatal(err)
+		o.fixture.t.Fatal(err)
 	}
-	o.world.t.Cleanup(func() { conn.Close() })
+	o.fixture.t.Cleanup(func() { conn.Close() })
 	client := ptraceotlp.NewGRPCClient(conn)
 	return &spanSender{name: name, post: func(ctx context.Context, r ptraceotlp.ExportRequest) error {
 		_, err := client.Export(ctx, r)
@@ -267,9 +267,9 @@ func (o *otelWorld) newGRPCSender(name string) *spanSender {
 }
 
 // newHTTPSender returns a sender that uses a persistent HTTP connection.
-func (o *otelWorld) newHTTPSender(name string) *spanSender {
+func (o *otelFixture) newHTTPSender(name string) *spanSender {
 	transport := &http.Transport{}
-	o.world.t.Cleanup(transport.CloseIdleConnections)
+	o.fixture.t.Cleanup(transport.CloseIdleConnections)
 	return &spanSender{name: name, post: func(ctx context.Context, r ptraceotlp.ExportRequest) error {
 		body, err := r.MarshalProto()
 		if err != nil {

@@ -55,7 +55,7 @@ func newBacklogCluster(c *cluster, owners string) *backlogCluster {
 	b := &backlogCluster{
 		cluster:     c,
 		targetFleet: testbed.NewFleet(testbed.FleetConfig{Targets: backlogTargets, Series: backlogSeries}),
-		prometheus:  newPrometheus(&logWorld{world: c.world, logs: c.t.TempDir()}),
+		prometheus:  newPrometheus(&logFixture{fixture: c.fixture, logs: c.t.TempDir()}),
 		killed:      map[string]time.Time{},
 	}
 	b.proxy = newOutageProxy(c.t, c.host+":9090")
@@ -91,7 +91,7 @@ prometheus.remote_write "sink" {
 }
 
 // formatTargets returns the elements of the targets argument. Keys depend on the address of the
-// world, so each target gets a URL parameter salt with which the ring assigns it to the wanted owner.
+// fixture, so each target gets a URL parameter salt with which the ring assigns it to the wanted owner.
 func (b *backlogCluster) formatTargets(owners string) string {
 	var members []owner.Member
 	for i := range b.addrs {
@@ -202,10 +202,10 @@ func (b *backlogCluster) endOutage(first string) {
 
 // readReport returns the node's report about itself, or the zero value if it does not respond.
 func (d *divvy) readReport() (node report.Node) {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	if code, body := d.get("/api/v0/fleet/node"); code == http.StatusOK && body != "" {
 		if err := json.Unmarshal([]byte(body), &node); err != nil {
-			d.w.t.Fatalf("decode the report of %s: %v", d.addr, err)
+			d.fx.t.Fatalf("decode the report of %s: %v", d.addr, err)
 		}
 	}
 	return node
@@ -213,7 +213,7 @@ func (d *divvy) readReport() (node report.Node) {
 
 // readQueue returns the state of the node's first endpoint, or the zero value if it does not respond.
 func (d *divvy) readQueue() status.Endpoint {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	if queues := d.readReport().Queues; len(queues) > 0 {
 		return queues[0]
 	}
@@ -222,9 +222,9 @@ func (d *divvy) readQueue() status.Endpoint {
 
 // deleteStorage deletes the disk of a node that has stopped.
 func (d *divvy) deleteStorage() {
-	d.w.t.Helper()
+	d.fx.t.Helper()
 	if err := os.RemoveAll(d.storage); err != nil {
-		d.w.t.Fatal(err)
+		d.fx.t.Fatal(err)
 	}
 }
 
