@@ -351,12 +351,17 @@ func mergeEvents(lists ...[]Event) []Event {
 
 // merge adds another node's observation of the same event.
 func (e *Event) merge(other Event) {
+	isReturn := e.Kind == eventReturned || other.Kind == eventReturned
 	if e.IsPartial && other.IsPartial && e.Moved > 0 && other.Moved > 0 {
 		text := strings.TrimSuffix(e.Text, words.Count(e.Moved, "target"))
 		e.Moved += other.Moved
 		e.Text = text + words.Count(e.Moved, "target")
 	} else if other.Moved > e.Moved {
-		e.Moved, e.Text, e.Kind, e.IsPartial = other.Moved, other.Text, other.Kind, other.IsPartial
+		e.Moved, e.Text, e.IsPartial = other.Moved, other.Text, other.IsPartial
+	}
+	if isReturn {
+		e.Kind = eventReturned
+		e.Text = describeEvent(e)
 	}
 }
 

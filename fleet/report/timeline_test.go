@@ -127,6 +127,19 @@ func TestDuplicateEventsAreMerged(t *testing.T) {
 	f("5 a returned b 2", []Event{joined}, []Event{by(joined, "c", func(e *Event) { e.Kind, e.Moved = eventReturned, 2 })})
 }
 
+// A restarted node has no record of its death, so it reports a join where its peers report a return.
+func TestReturnTakesPrecedenceOverJoin(t *testing.T) {
+	for _, moved := range []int{-1, 2, 3} {
+		own := Event{At: at(5), Date: at(5), Node: "b", Kind: eventJoined, Seen: "b", Moved: moved}
+		peer := Event{At: at(5), Date: at(5), Node: "b", Kind: eventReturned, Seen: "a", Moved: 2}
+		own.Text, peer.Text = describeEvent(&own), describeEvent(&peer)
+		want := fmt.Sprintf("b is back and took over %d targets", max(moved, 2))
+		if got := mergeEvents([]Event{own}, []Event{peer}); len(got) != 1 || got[0].Kind != eventReturned || got[0].Text != want {
+			t.Errorf("got %+v; want %q", got, want)
+		}
+	}
+}
+
 // A node dies and returns. Its death is reported once with the number of moved targets, and each of
 // these targets explains its new owner.
 func TestMovesAreExplained(t *testing.T) {
