@@ -100,6 +100,23 @@ func TestFocusedContentIsRefreshed(t *testing.T) {
 	}
 }
 
+// A filter that the user has set keeps its value, and still offers a node that joins later.
+func TestChangedSelectGetsNewOptions(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t, 30)
+	fx.startNodes("a")
+	p := openTab(t, displayModes[0])
+	p.openURL(fx.nodes["a"].url("/targets"))
+	p.waitUntil("node a is offered", `document.querySelector("[name=owner] [value=a]") !== null`)
+	p.runActions(chromedp.SetValue("[name=owner]", "a", chromedp.ByQuery))
+	p.waitUntil("the filter applies", `location.search.includes("owner=a")`)
+	fx.launchNode("b")
+	p.waitUntil("node b is offered", `document.querySelector("[name=owner] [value=b]") !== null`)
+	if got := eval[string](p, `document.querySelector("[name=owner]").value`); got != "a" {
+		t.Errorf("the filter has the value %q; want a", got)
+	}
+}
+
 // Filters apply while they are typed, and appear in the URL.
 func TestFiltersApplyWhileTyped(t *testing.T) {
 	t.Parallel()

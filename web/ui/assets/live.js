@@ -28,7 +28,9 @@ const callbacks = {
       if (next.ariaLabel) node.ariaLabel = next.ariaLabel;
       return false;
     }
-    return !(node.matches("input, select, textarea") && (node === document.activeElement || isEdited(node)));
+    const isInUse = node.matches("input, select, textarea") && (node === document.activeElement || isEdited(node));
+    if (isInUse && node instanceof HTMLSelectElement) updateOptions(node, next);
+    return !isInUse;
   },
   beforeAttributeUpdated(name, node) {
     return !(node.dataset?.keep ?? "").split(" ").includes(name);
@@ -41,6 +43,22 @@ function isEdited(field) {
   if (field instanceof HTMLSelectElement)
     return [...field.options].some((o) => o.selected !== o.defaultSelected);
   return field.value !== field.defaultValue || field.checked !== field.defaultChecked;
+}
+
+// updateOptions gives select the options of next, and keeps the user's choice. An open list is not
+// changed, because its options would move under the pointer.
+function updateOptions(select, next) {
+  if (select.matches(CSS.supports("selector(:open)") ? ":open" : ":focus")) {
+    etag = null; // the next refresh must try again
+    return;
+  }
+  const chosen = select.selectedOptions[0];
+  const options = [...next.options].map((o) => new Option(o.text, o.value));
+  if (chosen && !options.some((o) => o.value === chosen.value)) options.push(chosen);
+  const describe = (list) => JSON.stringify([...list].map((o) => [o.text, o.value]));
+  if (describe(options) === describe(select.options)) return;
+  select.replaceChildren(...options);
+  if (chosen) select.value = chosen.value;
 }
 
 // hasSelection reports whether text in the content is selected.
