@@ -57,9 +57,12 @@ test: .cache/ci ## all steps of CI; needs root
 	@./.ci/install
 	@'$(RUNNER)' steps programs lint api unit race mixin package slots e2e kube ui
 
+# .github/workflows/nightly.yml divides these steps among its jobs.
+LONG_STEPS = typecheck tagged faro lint-heavy race-rest seeds cortex debian soak-slots soak fuzz
+
 long: .cache/ci ## the steps that take too long for make test; needs root; ALLOY= names Alloy's program
 	@./.ci/install
-	@'$(RUNNER)' steps typecheck tagged faro lint-heavy race-rest seeds cortex debian soak-slots soak fuzz
+	@'$(RUNNER)' steps $(LONG_STEPS)
 
 vuln: ## look for known vulnerabilities in the code that divvy calls
 	./.ci/vuln

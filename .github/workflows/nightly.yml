@@ -12,6 +12,13 @@ jobs:
   long:
     runs-on: ubuntu-latest
     timeout-minutes: 300
+    strategy:
+      fail-fast: false
+      matrix:
+        steps: # LONG_STEPS of the Makefile; one job for all of them could exceed the timeout.
+          - typecheck tagged faro lint-heavy race-rest cortex debian soak-slots soak
+          - seeds
+          - fuzz
     # The tests install Debian packages, create network namespaces and mount file
     # systems, so they run as root in a privileged container.
     container:
@@ -37,7 +44,7 @@ jobs:
       - run: .ci/install
       - run: apt-get install -y -q --no-install-recommends npm
       - uses: mamba-org/setup-micromamba@v2
-      - run: make long
+      - run: make long LONG_STEPS='${{ matrix.steps }}'
 
   vuln:
     runs-on: ubuntu-latest
