@@ -16,7 +16,7 @@ const maxBatchBytes = 256 << 10
 type batch struct {
 	lines         []batchLine
 	text          []byte // the concatenated text of all lines
-	oldestPartial int64  // time of the oldest unterminated line
+	oldestPartial int64  // time of the oldest incomplete line
 
 	entries []logs.Entry // the consumer's scratch space
 }

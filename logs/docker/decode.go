@@ -47,7 +47,8 @@ func newDecoder(in *bufio.Reader, terminal bool) decoder {
 	return &frameDecoder{in: in}
 }
 
-// A frameDecoder decodes the log of a container without a terminal. Each frame is a fragment:
+// A frameDecoder decodes the log of a container without a terminal. A frame is one fragment, or
+// several if it exceeds bufferBytes:
 //
 //	| stream byte | 0 0 0 | length uint32, big-endian | time, space, text |
 //

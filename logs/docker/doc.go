@@ -28,7 +28,7 @@
 //
 // Invariant: when Run returns, all of its goroutines have exited.
 //
-// If the clock is set back while a container writes, and its log is reopened soon after, lines may
-// be duplicated. Lines that a position cannot distinguish from earlier ones are sent rather than
-// skipped.
+// If the clock is set back while a container writes, and its log is reopened before it has a line
+// newer than all earlier ones, lines may be duplicated. Lines that a position cannot distinguish
+// from earlier ones are sent rather than skipped.
 package docker

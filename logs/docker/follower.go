@@ -218,7 +218,7 @@ func (f *follower) decodeLines(ctx context.Context, body io.Reader, opts readOpt
 		if l.truncated {
 			f.source.metrics.truncated.Inc()
 		}
-		l.ending.terminal = opts.terminal
+		l.ending.tty = opts.terminal
 		err = s.addLine(ctx, l, lines.oldestPartial())
 	}
 	for err == nil {
@@ -233,7 +233,7 @@ func (f *follower) decodeLines(ctx context.Context, body io.Reader, opts readOpt
 			return fmt.Errorf("read log: %w", readErr)
 		case p.stray:
 			f.source.metrics.parseErrors.Inc()
-		case !filter.isBeforeLastTime(p):
+		case !filter.skipsFragment(p):
 			lines.addFragment(p, emit)
 			filter.breakAtOffset(p.stream, &lines.open[p.stream], in)
 		}

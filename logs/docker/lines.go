@@ -19,9 +19,9 @@ type logLine struct {
 
 // A lineEnding describes where and how a line ends in a response.
 type lineEnding struct {
-	offset       uint32 // total size of the stream's lines with this timestamp, up to this one
+	offset       uint32 // total size of the stream's lines with this timestamp, including this one
 	unterminated bool   // the log ended before the newline
-	terminal     bool   // the container has a TTY
+	tty          bool   // the container has a TTY
 }
 
 // A lineJoiner assembles lines from fragments. Fragments of stdout and stderr may be interleaved.
@@ -31,7 +31,7 @@ type lineEnding struct {
 // where the daemon splits lines.
 type lineJoiner struct{ open [numStreams]partialLine }
 
-// A partialLine is the start of an unterminated line. Between two lines, it keeps the time and
+// A partialLine is the start of an incomplete line. Between two lines, it keeps the time and
 // offset of the previous one.
 type partialLine struct {
 	logLine
@@ -66,7 +66,7 @@ func (j *lineJoiner) addFragment(p fragment, emit func(logLine)) {
 // carriageReturn ends the lines of terminals and Windows programs. It is not part of the text.
 var carriageReturn = []byte("\r")
 
-// flush emits the line as it is.
+// flush emits the buffered line, if any, and resets l.
 func (l *partialLine) flush(emit func(logLine)) {
 	if !l.begun {
 		return
@@ -92,7 +92,7 @@ func (j *lineJoiner) flushAll(emit func(logLine)) {
 	}
 }
 
-// oldestPartial returns the time of the oldest unterminated line, or math.MaxInt64 if there is
+// oldestPartial returns the time of the oldest incomplete line, or math.MaxInt64 if there is
 // none.
 func (j *lineJoiner) oldestPartial() int64 {
 	at := int64(math.MaxInt64)

@@ -19,6 +19,9 @@ type streamPosition struct {
 	// zero. Such a line runs into the first line of the container's next run, so a count of lines
 	// would skip too much.
 	Offset uint32
+
+	// AfterOffset is true if the previous timestamp had an Offset.
+	AfterOffset bool
 }
 
 // A position records how far the log of a container has been read. The zero position is the start
@@ -29,19 +32,22 @@ type position struct {
 	Streams [numStreams]streamPosition
 }
 
-// advancePast records a line that was read.
+// advancePast records a line that was read. From an unterminated line on, it also records the
+// Offset, until the timestamp changes.
 func (p *position) advancePast(stream int, at int64, ending lineEnding) {
 	m := &p.Streams[stream]
-	if ending.terminal && m.Offset > 0 && at > m.Time {
-		p.From = at // the unterminated line must not be requested without its offset
-	}
+	leavesOffset := m.Offset > 0 && at > m.Time
 	p.countLine(stream, at)
+	m.AfterOffset = m.AfterOffset || leavesOffset
+	if leavesOffset && ending.tty {
+		p.From = at // the unterminated line would hide this line's timestamp
+	}
 	if !ending.unterminated && m.Offset == 0 {
 		return
 	}
 	m.Offset = ending.offset
-	if ending.terminal {
-		p.From = at + 1 // earlier builds ignore the offset
+	if ending.tty {
+		p.From = at + 1 // for earlier builds, which ignore Offset; startTime undoes the +1
 	}
 }
 
@@ -63,8 +69,8 @@ func (p *position) countLine(stream int, at int64) {
 	*m = streamPosition{Time: at, Lines: 1}
 }
 
-// lineNumber returns the number of the next line of a stream, given its timestamp. The number is
-// stable, because timestamps are in nanoseconds and lines with equal timestamps keep their order.
+// lineNumber returns the next line's timestamp plus the number of earlier lines with that timestamp.
+// The result is stable, because lines with equal timestamps keep their order.
 func (p *position) lineNumber(stream int, at int64) int64 {
 	if m := p.Streams[stream]; m.Time == at {
 		return at + int64(m.Lines)
@@ -106,10 +112,11 @@ func newDuplicateFilter(read position) *duplicateFilter {
 	return &duplicateFilter{since: read.startTime(), read: read.Streams}
 }
 
-// isBeforeLastTime reports whether p was read before the stream's last timestamp. Such a fragment
-// is skipped at once: if its line is unterminated, it could absorb a line that has to be counted.
-func (f *duplicateFilter) isBeforeLastTime(p fragment) bool {
-	return !f.caughtUp[p.stream] && p.time < f.read[p.stream].Time
+// skipsFragment reports whether p may belong to an unterminated line with an earlier timestamp than
+// the position. Such a line could absorb the next one, which isNew has to count.
+func (f *duplicateFilter) skipsFragment(p fragment) bool {
+	m := &f.read[p.stream]
+	return m.AfterOffset && !f.caughtUp[p.stream] && p.time < m.Time
 }
 
 // breakAtOffset must be called after each fragment, with the line that it belongs to. If the
@@ -124,7 +131,7 @@ func (f *duplicateFilter) breakAtOffset(stream int, l *partialLine, in decoder) 
 	m.Lines, m.Offset = 0, 0
 }
 
-// isNew reports whether the next line is new.
+// isNew reports whether the next line is new. It updates the filter, so call it once per line.
 func (f *duplicateFilter) isNew(stream int, at int64) bool {
 	m := &f.read[stream]
 	switch {

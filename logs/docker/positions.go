@@ -27,13 +27,13 @@ func openPositions(disk vfs.FS, dir string) (*positionFile, error) {
 // A slot of the file is
 //
 //	| length of ID uint32 | from int64 | time int64, lines uint32 of stdout | the same of stderr | ID |
-//	| offset uint32 of stdout | the same of stderr |
+//	| offset uint32, after offset bool of stdout | the same of stderr |
 //
 // Integers are little-endian. The offsets are omitted if the ID leaves no room. Earlier builds ignore
 // them, and write zeros in their place.
 const (
 	slotHeaderSize = 12 + numStreams*12
-	offsetsSize    = numStreams * 4
+	offsetsSize    = numStreams * 5
 	maxIDBytes     = positions.SlotCapacity - slotHeaderSize // Docker's IDs have 64 bytes
 )
 
@@ -50,6 +50,7 @@ func encodeSlot(id string, p position) []byte {
 	if len(b)+offsetsSize <= positions.SlotCapacity {
 		for _, m := range p.Streams {
 			b = binary.LittleEndian.AppendUint32(b, m.Offset)
+			b, _ = binary.Append(b, binary.LittleEndian, m.AfterOffset) // cannot fail for a bool
 		}
 	}
 	return b
@@ -66,7 +67,8 @@ func decodeSlot(b []byte) (id string, p position, ok bool) {
 		p.Streams[i].Time = int64(binary.LittleEndian.Uint64(b[12+12*i:]))
 		p.Streams[i].Lines = binary.LittleEndian.Uint32(b[20+12*i:])
 		if offsets := b[slotHeaderSize+size:]; len(offsets) >= offsetsSize {
-			p.Streams[i].Offset = binary.LittleEndian.Uint32(offsets[4*i:])
+			p.Streams[i].Offset = binary.LittleEndian.Uint32(offsets[5*i:])
+			p.Streams[i].AfterOffset = offsets[5*i+4] != 0
 		}
 	}
 	return string(b[slotHeaderSize : slotHeaderSize+size]), p, true

@@ -26,7 +26,7 @@ type progress struct {
 	mu            sync.Mutex
 	accepted      position // after all lines that the sink has accepted
 	released      position // after the lines that no stage holds
-	oldestPartial int64    // no unterminated line is older
+	oldestPartial int64    // no incomplete line is older
 	streams       [numStreams]streamProgress
 }
 

@@ -124,6 +124,19 @@ func TestRestOfLineThatSeemedCompleteIsRead(t *testing.T) {
 	}
 }
 
+// Some daemons give each fragment its own timestamp, which the next line may share.
+func TestLineAfterSplitLineIsNotDuplicated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, start := newMemoryLog(false), strings.Repeat("x", fragmentBytes)
+		m.writeLine(stdout, 10e9, start, "")
+		m.writeLine(stdout, 11e9, "rest", "\n")
+		m.writeLine(stdout, 11e9, "next", "\n")
+		m.readAfterRestart(t, false)
+		m.readAfterRestart(t, false)
+		m.sink.await(t, "a/out", start+"rest", "next")
+	})
+}
+
 // runCrashLoop writes lines with few distinct timestamps, and returns them by stream. The container
 // often stops within a line, and the log is then read with the probability seenStops.
 func runCrashLoop(t *testing.T, seed uint64, seenStops float64) (*receiver, map[string][]string) {
