@@ -15,7 +15,8 @@ import (
 
 func newTestReceiver(t testing.TB, account *memory.Account) *Receiver {
 	r := New(slog.New(slog.DiscardHandler))
-	const mapping = "mappings:\n- {match: hist.*, name: hist, observer_type: histogram}\n"
+	const mapping = "mappings:\n- {match: hist.*, name: hist, observer_type: histogram}\n" +
+		"- {match: dropped.*, name: dropped, action: drop}\n- {match: negated.*, name: negated, scale: -1}\n"
 	if err := r.Set(Settings{Mapping: mapping, DogStatsD: true, InfluxDB: true, Librato: true, SignalFX: true, Memory: account}); err != nil {
 		t.Fatal(err)
 	}
@@ -112,6 +113,8 @@ func TestLinesOfRejectedSeriesCountAsFailed(t *testing.T) {
 	f("a:1|g\na:1|c\na:1|ms", 1, 2)
 	f("a:1|ms|#quantile:1\nb:1|c|#quantile:1", 1, 1)
 	f("nonsense", 0, 1)
+	f("a:-1|c\na:0|c\nb:-1|g", 2, 1)
+	f("dropped.a:-1|c\nnegated.a:-1|c", 2, 0)
 }
 
 func TestConflictOfTypesIsExplained(t *testing.T) {

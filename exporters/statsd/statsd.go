@@ -19,6 +19,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -257,7 +258,20 @@ func (r *Receiver) applyLineLocked(text string) (err error) {
 	if len(list) == 0 {
 		return errInvalidLine
 	}
+	if slices.ContainsFunc(list, r.decrementsCounterLocked) {
+		return errors.New("a counter cannot decrease; send the value as a gauge")
+	}
 	return r.registry.rejection
+}
+
+// decrementsCounterLocked reports whether e is a negative increment that no mapping drops or makes
+// positive. The exporter discards such events without an error. The caller must hold mu.
+func (r *Receiver) decrementsCounterLocked(e event.Event) bool {
+	if isNegative := e.Value() < 0; !isNegative || e.MetricType() != mapper.MetricTypeCounter {
+		return false
+	}
+	m, _, _ := r.mapper.GetMapping(e.MetricName(), e.MetricType())
+	return m == nil || m.Action != mapper.ActionTypeDrop && (!m.Scale.Set || m.Scale.Val > 0)
 }
 
 // Run receives lines until ctx is done.
