@@ -31,7 +31,7 @@ var (
 // examplePorts are the ports of the servers in the examples.
 var examplePorts = []int{80, 443, 1433, 2181, 3100, 3128, 3306, 4040, 4646, 5000, 5432, 5676, 6060, 6379, 8080, 8081, 8200, 8500, 8501, 8761, 9090, 9092, 9100, 9163, 9200, 10250, 11211, 27017}
 
-// unservedComponents need an API that the stand-in does not have. They must run, but they may be
+// unservedComponents need an API that the fake server does not have. They must run, but they may be
 // unhealthy and their scrapes may fail. All others must be healthy.
 var unservedComponents = []string{
 	"discovery.dockerswarm", "discovery.eureka", "discovery.kuma", "discovery.nerve",
@@ -81,12 +81,13 @@ func readExamples(t *testing.T) (examples []example) {
 
 // batchExamples distributes examples so that no two in a batch listen on the same port.
 func batchExamples(examples []example) (batches [][]example) {
+	const examplesPerBatch = 12
 	next := map[string]int{}
 	for _, e := range examples {
 		listener := listenerBlock.FindString(e.text)
 		i := next[listener]
 		if next[listener]++; listener == "" {
-			i /= 12
+			i /= examplesPerBatch
 		}
 		if i == len(batches) {
 			batches = append(batches, nil)
@@ -101,7 +102,7 @@ func runExamples(t *testing.T, examples []example) {
 	if !slices.ContainsFunc(examples, func(e example) bool { return strings.Contains(e.text, `otelcol.receiver.otlp "`) }) {
 		ports = append(ports, 4317)
 	}
-	startStandIn(t, ports...)
+	startFakeServer(t, ports...)
 	p, err := startProcess()
 	defer p.close()
 	if err != nil {

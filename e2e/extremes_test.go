@@ -24,15 +24,15 @@ func TestEveryValidExtremeValueRuns(t *testing.T) {
 	if !enterSandbox(t) {
 		return
 	}
-	r := &extremeRun{t: t, standIn: startStandIn(t, 80, 443, 9163), processes: make(chan struct{}, 4), rejections: map[string]string{}}
-	usual, busy := generateExtremes(t, newVariantFactory(t, r.standIn, "hints-start.txt"))
+	r := &extremeRun{t: t, fakeServer: startFakeServer(t, 80, 443, 9163), processes: make(chan struct{}, 4), rejections: map[string]string{}}
+	usual, busy := generateExtremes(t, newVariantFactory(t, r.fakeServer, "hints-start.txt"))
 	t.Logf("starting %d variants", len(usual)+len(busy))
 	batches := slices.Concat(slices.Collect(slices.Chunk(usual, 80)), slices.Collect(slices.Chunk(busy, 20)))
 	forEach(batches, cap(r.processes), func(batch []variant) { r.bisect(batch) })
 
 	r.checkCoverage(slices.Concat(usual, busy))
 	for _, path := range sinkPaths {
-		if *startOnly == "" && len(r.standIn.readSink(path)) == 0 {
+		if *startOnly == "" && len(r.fakeServer.readSink(path)) == 0 {
 			t.Errorf("no data has passed through the components to %s", path)
 		}
 	}
@@ -63,9 +63,9 @@ func generateExtremes(t *testing.T, f *variantFactory) (usual, busy []variant) {
 
 // An extremeRun runs batches of variants.
 type extremeRun struct {
-	t         *testing.T
-	standIn   *standIn
-	processes chan struct{} // holds a token for each process
+	t          *testing.T
+	fakeServer *fakeServer
+	processes  chan struct{} // holds a token for each process
 
 	mu         sync.Mutex
 	rejections map[string]string // by label: the errors of valid variants that cannot be built
@@ -96,7 +96,7 @@ func (r *extremeRun) runBatch(batch []variant) error {
 		err = r.exerciseBatch(p, batch)
 	}
 	for _, v := range batch {
-		r.standIn.failures.Delete(v.server)
+		r.fakeServer.failures.Delete(v.server)
 	}
 	if err == nil {
 		err = p.stop()
@@ -121,7 +121,7 @@ func (r *extremeRun) exerciseBatch(p *sandboxProcess, batch []variant) error {
 			}
 		}
 		for _, v := range loaded {
-			r.standIn.failures.Store(v.server, http.StatusServiceUnavailable)
+			r.fakeServer.failures.Store(v.server, http.StatusServiceUnavailable)
 		}
 	}
 	var all []componentDetail

@@ -31,7 +31,7 @@ type variant struct {
 func (v variant) id() string     { return v.kind + "." + v.label }
 func (v variant) String() string { return fmt.Sprintf("%s %s = %.80s", v.kind, v.argument, v.value) }
 
-// sinks receive the data of all variants, and send it to the stand-in.
+// sinks receive the data of all variants, and send it to the fake server.
 const sinks = `
 prometheus.remote_write "sink" {
 	endpoint { url = "http://` + sinkAddress + `:9999/metrics" }
@@ -47,7 +47,7 @@ otelcol.exporter.otlphttp "sink" {
 }
 `
 
-// sinkPaths are the paths at which the stand-in receives the data of sinks.
+// sinkPaths are the paths at which the fake server receives the data of sinks.
 var sinkPaths = []string{"/metrics", "/logs", "/push.v1.PusherService/Push", "/v1/traces", "/v1/metrics", "/v1/logs"}
 
 // sources has the components that connect a variant to sendTraffic, by the type that it exports.
@@ -79,14 +79,14 @@ func writeOTLPSource(input string) string {
 
 // A variantFactory makes the variants of one sandbox.
 type variantFactory struct {
-	kinds   []component.Kind
-	hints   configgen.Hints
-	standIn *standIn
-	count   int
+	kinds      []component.Kind
+	hints      configgen.Hints
+	fakeServer *fakeServer
+	count      int
 }
 
-func newVariantFactory(t *testing.T, s *standIn, hintFiles ...string) *variantFactory {
-	f := &variantFactory{kinds: components.All(), hints: configgen.DefaultHints(), standIn: s}
+func newVariantFactory(t *testing.T, s *fakeServer, hintFiles ...string) *variantFactory {
+	f := &variantFactory{kinds: components.All(), hints: configgen.DefaultHints(), fakeServer: s}
 	for _, name := range hintFiles {
 		text, err := os.ReadFile("testdata/" + name)
 		if err != nil {
@@ -133,7 +133,7 @@ func (f *variantFactory) newVariant(kind component.Kind, g configgen.Generator, 
 	}
 	escape := func(s string) string { return strings.Trim(strconv.Quote(s), `"`) }
 	v.text = strings.NewReplacer("$ID", v.id(), "$LABEL", v.label, "$HOST", v.host, "$SERVER", v.server, "127.0.0.1:1", v.server+":80",
-		"$SINK", sink+".sink.receiver", "$CERT", escape(f.standIn.certPEM), "$KEY", escape(f.standIn.keyPEM)).Replace(v.text)
+		"$SINK", sink+".sink.receiver", "$CERT", escape(f.fakeServer.certPEM), "$KEY", escape(f.fakeServer.keyPEM)).Replace(v.text)
 	return v
 }
 

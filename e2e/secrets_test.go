@@ -40,7 +40,7 @@ func TestEveryPlantedSecretStaysHidden(t *testing.T) {
 			if status == refuse {
 				ports = nil
 			}
-			s := startStandIn(t, ports...)
+			s := startFakeServer(t, ports...)
 			s.failures.Store("", status)
 			searchForSecrets(t, s)
 		})
@@ -66,7 +66,7 @@ const exporterScrape = `prometheus.scrape %q {
 }
 `
 
-func searchForSecrets(t *testing.T, s *standIn) {
+func searchForSecrets(t *testing.T, s *fakeServer) {
 	m := &secretMarkers{leaks: map[string]map[string]string{}}
 	variants := generateSecrets(newVariantFactory(t, s, "hints-start.txt", "hints-secrets.txt"), m)
 	root := m.plantSecrets(secretsRoot, "remotecfg")

@@ -16,7 +16,7 @@ import (
 // An Extension is a component that others refer to by its ID, such as an authenticator.
 type Extension struct {
 	ID    component.ID
-	Needs Needs // of exporters that use it
+	Needs Needs // the sender metadata that exporters with this extension require
 
 	instance lifecycle.Instance
 	started  chan struct{}

@@ -110,9 +110,9 @@ func compareRanks(a, b netip.Addr) int { return rankAddr(a) - rankAddr(b) }
 func listInterfaceAddrs(name string) ([]netip.Addr, error) {
 	list, err := net.InterfaceAddrs()
 	if name != "all" {
-		i, noInterface := net.InterfaceByName(name)
-		if noInterface != nil {
-			return nil, noInterface
+		i, lookupErr := net.InterfaceByName(name)
+		if lookupErr != nil {
+			return nil, lookupErr
 		}
 		list, err = i.Addrs()
 	}

@@ -68,7 +68,7 @@ func (v *cachedValue[T]) get(now time.Time, ttl time.Duration, compute func() T)
 	return value
 }
 
-// expire drops a value that no caller would get any more, and reports whether it has.
+// expire drops the value if it is too old to be served, and reports whether it did.
 func (v *cachedValue[T]) expire(now time.Time) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -126,7 +126,7 @@ func TestOnlyTheCauseOfAChainIsReported(t *testing.T) {
 	}
 }
 
-func TestBalancesOfNodesAddUp(t *testing.T) {
+func TestMergeSumsReportsOfNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var nodes [][]Balance
 		for _, name := range []string{"early", "late"} {
@@ -145,7 +145,7 @@ func TestBalancesOfNodesAddUp(t *testing.T) {
 	})
 }
 
-func TestKeptShareCountsQueuedSamplesButNotMarkers(t *testing.T) {
+func TestKeptShareCountsQueuedSamplesButNotStaleMarkers(t *testing.T) {
 	l := NewLedger()
 	l.AddForwarded(Samples, 100, nil)
 	l.NoteReload(time.Now())

@@ -22,7 +22,7 @@ import (
 func guardAzure(next refreshFunc) refreshFunc {
 	options := policy.RetryOptions{ShouldRetry: func(resp *http.Response, err error) bool {
 		if err == nil && resp.StatusCode == http.StatusOK {
-			rewriteBody(resp)
+			removeNullsFromBody(resp)
 		}
 		// The result is that of the SDK's default policy.
 		return err != nil || runtime.HasStatusCode(resp, http.StatusRequestTimeout, http.StatusTooManyRequests,
@@ -43,8 +43,8 @@ func replaceJanitor(cache reflect.Value, next refreshFunc) refreshFunc {
 	}
 }
 
-// rewriteBody removes null values from a body. Invalid JSON stays, and the SDK reports it.
-func rewriteBody(resp *http.Response) {
+// removeNullsFromBody removes null values from a body. Invalid JSON stays, and the SDK reports it.
+func removeNullsFromBody(resp *http.Response) {
 	body, err := runtime.Payload(resp)
 	if err != nil || !bytes.Contains(body, []byte("null")) {
 		return

@@ -137,7 +137,7 @@ func (c *coordinator) collectState(queues []*queueRunner) (l order.Local, heads 
 	e.route.mu.Unlock()
 	for _, r := range queues {
 		head, stats := r.Head(), r.Stats()
-		if isStuck(r, head, queues, l, time.Now()) {
+		if updateBypass(r, head, queues, l, time.Now()) {
 			head = time.Time{}
 		}
 		heads, l.Items, l.Bytes = append(heads, head), l.Items+stats.Items, l.Bytes+stats.Bytes

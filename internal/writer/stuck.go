@@ -43,8 +43,9 @@ func (p *queueProgress) recordResult(a deliver.Answer) (failed bool) {
 	return true
 }
 
-// isStuck reports whether the other queues may bypass r, whose head is given.
-func isStuck(r *queueRunner, head time.Time, all []*queueRunner, l order.Local, now time.Time) bool {
+// updateBypass starts or ends a trial, and reports whether the other queues may bypass r. head is
+// the time of the oldest undelivered item of r.
+func updateBypass(r *queueRunner, head time.Time, all []*queueRunner, l order.Local, now time.Time) bool {
 	p := &r.progress
 	failedInTrial := func(other *queueRunner) bool {
 		return other != r && other.progress.failed.Load() > p.bypassed.UnixNano()

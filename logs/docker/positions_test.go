@@ -77,7 +77,7 @@ func TestInvalidAlloyPositionsAreReported(t *testing.T) {
 }
 
 // Files of earlier builds stay readable.
-func TestSlotsOfEarlierBuildsAreRead(t *testing.T) {
+func TestPositionFilesOfEarlierBuildsAreRead(t *testing.T) {
 	slot, err := hex.DecodeString("d275738a030000000000faed51728618005ecaa0527286180200000000ca94295272861801000000616263")
 	if err != nil {
 		t.Fatal(err)

@@ -109,7 +109,7 @@ func TestInvalidAlloyPositionsAreReported(t *testing.T) {
 }
 
 // Files of earlier builds stay readable.
-func TestSlotsOfEarlierBuildsAreRead(t *testing.T) {
+func TestPositionFilesOfEarlierBuildsAreRead(t *testing.T) {
 	slot, err := hex.DecodeString("ee6b0797000000004d00000000000000002865dc527286180105000000000000000180f2d6ca06038080e8ef9eca9cc3180980bca986aaca9cc3180801")
 	if err != nil {
 		t.Fatal(err)

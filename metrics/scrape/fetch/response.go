@@ -2,8 +2,8 @@ package fetch
 
 import "github.com/divvy-collector/divvy/plainhttp"
 
-// ErrUnusual is returned for a response that this package does not support. The response may still
-// be valid.
+// ErrUnusual is returned for a connection, request or response that this package does not support.
+// It may still work with net/http.
 var ErrUnusual = plainhttp.ErrUnusual
 
 // A responseHead holds the parsed status line and headers of a response.

@@ -38,14 +38,14 @@ import (
 
 // Addresses in a sandbox.
 const (
-	standInAddress    = "192.0.2.1" // of every name
+	fakeServerAddress = "192.0.2.1" // of every name
 	kubernetesAddress = "192.0.2.2"
 	sinkAddress       = "192.0.2.3" // accepts and records all requests
 )
 
-// A standIn replaces all servers in a sandbox. It serves DNS, the APIs of Kubernetes and Docker,
+// A fakeServer replaces all servers in a sandbox. It serves DNS, the APIs of Kubernetes and Docker,
 // and on its TCP ports HTTP and gRPC with or without TLS. Other protocols fail.
-type standIn struct {
+type fakeServer struct {
 	certPEM, keyPEM string // of the authority, which also serves as any other certificate
 	authority       *x509.Certificate
 	key             *ecdsa.PrivateKey
@@ -57,10 +57,10 @@ type standIn struct {
 	received map[string][]byte // by path: the decompressed bodies that the sink has received
 }
 
-// startStandIn fills the directories of a sandbox, and serves the ports until the test ends.
-func startStandIn(t *testing.T, ports ...int) *standIn {
+// startFakeServer fills the directories of a sandbox, and serves the ports until the test ends.
+func startFakeServer(t *testing.T, ports ...int) *fakeServer {
 	t.Helper()
-	s := &standIn{kubernetes: kubefake.Start(t), received: map[string][]byte{}}
+	s := &fakeServer{kubernetes: kubefake.Start(t), received: map[string][]byte{}}
 	s.createAuthority(t)
 	s.createFiles(t)
 	meta := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "monitoring", Name: name} }
@@ -83,13 +83,13 @@ func startStandIn(t *testing.T, ports ...int) *standIn {
 	return s
 }
 
-func (s *standIn) createAuthority(t *testing.T) {
+func (s *fakeServer) createAuthority(t *testing.T) {
 	var err error
 	if s.key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
 		t.Fatal(err)
 	}
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "stand-in"}, NotAfter: time.Now().Add(24 * time.Hour),
+		Subject: pkix.Name{CommonName: "fake server"}, NotAfter: time.Now().Add(24 * time.Hour),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
 	}
 	cert, err := x509.CreateCertificate(rand.Reader, template, template, s.key.Public(), s.key)
@@ -108,7 +108,7 @@ func (s *standIn) createAuthority(t *testing.T) {
 }
 
 // issueCertificate returns a certificate for the name or address that a client has dialled.
-func (s *standIn) issueCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+func (s *fakeServer) issueCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	template := &x509.Certificate{NotAfter: s.authority.NotAfter, IPAddresses: []net.IP{hello.Conn.LocalAddr().(*net.TCPAddr).IP}}
 	if hello.ServerName != "" {
 		template.DNSNames = []string{hello.ServerName}
@@ -120,7 +120,7 @@ func (s *standIn) issueCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate
 const targetList = `[{"targets": ["10.0.0.5:9100"], "labels": {"hostname": "a"}}]`
 
 // createFiles writes the system files, and the files that configurations refer to.
-func (s *standIn) createFiles(t *testing.T) {
+func (s *fakeServer) createFiles(t *testing.T) {
 	const account = "/run/secrets/kubernetes.io/serviceaccount/"
 	for text, paths := range map[string][]string{
 		"nameserver 127.0.0.1\n":                   {"/etc/resolv.conf"},
@@ -162,7 +162,7 @@ var sandboxEnvironment = []string{
 	"PASSWORD=from-environment", "TOKEN=from-environment", "UYUNI_PASSWORD=from-environment", "VAULT_SECRET_ID=from-environment",
 }
 
-// serveDNS resolves every name to standInAddress.
+// serveDNS resolves every name to fakeServerAddress.
 func serveDNS(t *testing.T) {
 	conn, err := net.ListenPacket("udp", "127.0.0.1:53")
 	if err != nil {
@@ -173,7 +173,7 @@ func serveDNS(t *testing.T) {
 		response.RecursionAvailable = true
 		switch header := (dns.RR_Header{Name: q.Name, Rrtype: q.Qtype, Class: dns.ClassINET}); q.Qtype {
 		case dns.TypeA:
-			response.Answer = []dns.RR{&dns.A{Hdr: header, A: net.ParseIP(standInAddress)}}
+			response.Answer = []dns.RR{&dns.A{Hdr: header, A: net.ParseIP(fakeServerAddress)}}
 		case dns.TypeSRV:
 			response.Answer = []dns.RR{&dns.SRV{Hdr: header, Port: 9100, Target: "a.example.com."}}
 		}
@@ -208,7 +208,7 @@ type peekedConn struct {
 
 func (c peekedConn) Read(p []byte) (int, error) { return c.reader.Read(p) }
 
-func (s *standIn) listen(t *testing.T, address string) {
+func (s *fakeServer) listen(t *testing.T, address string) {
 	tcp, err := net.Listen("tcp", address)
 	if err != nil {
 		t.Fatal(err)
@@ -231,7 +231,7 @@ var httpMethod = regexp.MustCompile(`^(GET|PUT|POST|HEAD|DELETE|PATCH|PRI|CONNEC
 
 // serveConn recognises the protocol by its first bytes. A client of another protocol than HTTP
 // gets these bytes back in an error, which has the format of Redis.
-func (s *standIn) serveConn(conn net.Conn, listener httpListener) {
+func (s *fakeServer) serveConn(conn net.Conn, listener httpListener) {
 	reader := bufio.NewReader(conn)
 	conn.SetReadDeadline(time.Now().Add(3 * time.Second)) // some clients wait for a greeting
 	reader.Peek(1)
@@ -254,7 +254,7 @@ func (s *standIn) serveConn(conn net.Conn, listener httpListener) {
 	conn.Close()
 }
 
-func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *fakeServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	address := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr).IP.String()
 	status, fails := s.failures.Load(address)
 	if !fails {
@@ -274,7 +274,7 @@ func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // recordBody keeps the body of a request to the sink.
-func (s *standIn) recordBody(r *http.Request) {
+func (s *fakeServer) recordBody(r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	if plain, err := snappy.Decode(nil, body); err == nil {
 		body = plain
@@ -287,7 +287,7 @@ func (s *standIn) recordBody(r *http.Request) {
 }
 
 // readSink returns the bodies that the sink has received at a path.
-func (s *standIn) readSink(path string) []byte {
+func (s *fakeServer) readSink(path string) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.received[path]
