@@ -212,14 +212,18 @@ func (f *follower) decodeLines(ctx context.Context, body io.Reader, opts readOpt
 	var err error
 	filter := newDuplicateFilter(f.progress.acceptedPosition())
 	emit := func(l logLine) {
-		if err != nil || !filter.isNew(l.stream, l.time) {
-			return
-		}
-		if l.truncated {
-			f.source.metrics.truncated.Inc()
-		}
 		l.ending.tty = opts.terminal
-		err = s.addLine(ctx, l, lines.oldestPartial())
+		switch {
+		case err != nil:
+		case filter.isNew(l.stream, l.time):
+			if l.truncated {
+				f.source.metrics.truncated.Inc()
+			}
+			err = s.addLine(ctx, l, lines.oldestPartial())
+		case l.ending.unterminated:
+			f.progress.addMissingOffset(l)
+			f.savePosition()
+		}
 	}
 	for err == nil {
 		p, readErr := in.next()

@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"cmp"
 	"math"
 	"time"
 )
@@ -27,27 +28,44 @@ type streamPosition struct {
 // A position records how far the log of a container has been read. The zero position is the start
 // of the log.
 type position struct {
-	// From is the time before which every line has been read, but see startTime.
+	// From is the start time for the next request, unless TTYFrom is set. Every line before it has
+	// been read.
 	From    int64
 	Streams [numStreams]streamPosition
+
+	// TTYFrom replaces From for a container with a terminal. Its response has no frames, so the start
+	// time decides where lines begin. TTYFrom is chosen so that the lines with the last timestamp
+	// begin where they did when they were counted.
+	TTYFrom int64
 }
 
 // advancePast records a line that was read. From an unterminated line on, it also records the
 // Offset, until the timestamp changes.
 func (p *position) advancePast(stream int, at int64, ending lineEnding) {
 	m := &p.Streams[stream]
-	leavesOffset := m.Offset > 0 && at > m.Time
+	previous := *m
 	p.countLine(stream, at)
-	m.AfterOffset = m.AfterOffset || leavesOffset
-	if leavesOffset && ending.tty {
-		p.From = at // the unterminated line would hide this line's timestamp
+	if at != previous.Time {
+		m.AfterOffset = previous.Offset > 0
 	}
-	if !ending.unterminated && m.Offset == 0 {
-		return
+	if at != previous.Time && ending.tty {
+		p.TTYFrom = min(previous.Time, at)
+		if p.From > previous.Time { // the previous line may be unterminated, and would absorb this one
+			p.TTYFrom = at
+		}
 	}
+	if ending.unterminated || m.Offset > 0 {
+		p.setOffset(stream, ending)
+	}
+}
+
+// setOffset records where the last line of a stream ends.
+func (p *position) setOffset(stream int, ending lineEnding) {
+	m := &p.Streams[stream]
 	m.Offset = ending.offset
 	if ending.tty {
-		p.From = at + 1 // for earlier builds, which ignore Offset; startTime undoes the +1
+		p.TTYFrom = cmp.Or(p.TTYFrom, m.Time)
+		p.From = m.Time + 1 // earlier builds ignore Offset, and must resume after the line
 	}
 }
 
@@ -93,12 +111,7 @@ func (p *position) advanceFrom(oldestPending int64) {
 }
 
 // startTime returns the time from which the log is requested.
-func (p position) startTime() int64 {
-	if m := p.Streams[stdout]; m.Offset > 0 && p.From == m.Time+1 { // see advancePast
-		return m.Time
-	}
-	return p.From
-}
+func (p position) startTime() int64 { return cmp.Or(p.TTYFrom, p.From) }
 
 // A duplicateFilter skips the lines at the start of a response that have already been read. They
 // come first in each stream, because a stream is ordered by time.

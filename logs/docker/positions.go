@@ -27,14 +27,14 @@ func openPositions(disk vfs.FS, dir string) (*positionFile, error) {
 // A slot of the file is
 //
 //	| length of ID uint32 | from int64 | time int64, lines uint32 of stdout | the same of stderr | ID |
-//	| offset uint32, after offset bool of stdout | the same of stderr |
+//	| TTY from int64 | offset uint32, after offset bool of stdout | the same of stderr |
 //
-// Integers are little-endian. The offsets are omitted if the ID leaves no room. Earlier builds ignore
-// them, and write zeros in their place.
+// Integers are little-endian. The trailer after the ID is omitted if there is no room. Earlier builds
+// ignore it, and write zeros in its place.
 const (
-	slotHeaderSize = 12 + numStreams*12
-	offsetsSize    = numStreams * 5
-	maxIDBytes     = positions.SlotCapacity - slotHeaderSize // Docker's IDs have 64 bytes
+	slotHeaderSize  = 12 + numStreams*12
+	slotTrailerSize = 8 + numStreams*5
+	maxIDBytes      = positions.SlotCapacity - slotHeaderSize // Docker's IDs have 64 bytes
 )
 
 // encodeSlot returns the slot of a container.
@@ -47,7 +47,8 @@ func encodeSlot(id string, p position) []byte {
 		binary.LittleEndian.PutUint32(b[20+12*i:], m.Lines)
 	}
 	b = append(b, id...)
-	if len(b)+offsetsSize <= positions.SlotCapacity {
+	if len(b)+slotTrailerSize <= positions.SlotCapacity {
+		b = binary.LittleEndian.AppendUint64(b, uint64(p.TTYFrom))
 		for _, m := range p.Streams {
 			b = binary.LittleEndian.AppendUint32(b, m.Offset)
 			b, _ = binary.Append(b, binary.LittleEndian, m.AfterOffset) // cannot fail for a bool
@@ -66,9 +67,12 @@ func decodeSlot(b []byte) (id string, p position, ok bool) {
 	for i := range p.Streams {
 		p.Streams[i].Time = int64(binary.LittleEndian.Uint64(b[12+12*i:]))
 		p.Streams[i].Lines = binary.LittleEndian.Uint32(b[20+12*i:])
-		if offsets := b[slotHeaderSize+size:]; len(offsets) >= offsetsSize {
-			p.Streams[i].Offset = binary.LittleEndian.Uint32(offsets[5*i:])
-			p.Streams[i].AfterOffset = offsets[5*i+4] != 0
+	}
+	if trailer := b[slotHeaderSize+size:]; len(trailer) >= slotTrailerSize {
+		p.TTYFrom = int64(binary.LittleEndian.Uint64(trailer))
+		for i := range p.Streams {
+			p.Streams[i].Offset = binary.LittleEndian.Uint32(trailer[8+5*i:])
+			p.Streams[i].AfterOffset = trailer[12+5*i] != 0
 		}
 	}
 	return string(b[slotHeaderSize : slotHeaderSize+size]), p, true

@@ -73,6 +73,17 @@ func (p *progress) markAccepted(b *batch) {
 	p.accepted.advanceFrom(p.oldestPartial)
 }
 
+// addMissingOffset records the end of an unterminated line that an earlier build has already read.
+func (p *progress) addMissingOffset(l logLine) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, pos := range []*position{&p.accepted, &p.released} {
+		if m := pos.Streams[l.stream]; m.Time == l.time && m.Offset == 0 && len(p.streams[l.stream].pending) == 0 {
+			pos.setOffset(l.stream, l.ending)
+		}
+	}
+}
+
 // safePosition advances past the released lines, and returns the position to resume from after a
 // restart.
 func (p *progress) safePosition() position {

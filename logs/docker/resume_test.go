@@ -42,6 +42,9 @@ func TestRestartWithinOneTimestampLosesNoLines(t *testing.T) {
 	}
 }
 
+// longID has the length of Docker's IDs.
+var longID = strings.Repeat("a", 64)
+
 // A memoryLog is the log of one container, which is read without a daemon.
 type memoryLog struct {
 	terminal bool
@@ -78,8 +81,7 @@ func (m *memoryLog) readAfterRestart(t *testing.T, ended bool) position {
 	if s.positions, err = openPositions(m.disk, "dir"); err != nil {
 		t.Fatal(err)
 	}
-	id := strings.Repeat("a", 64)
-	f := s.newFollower(id, nil, newProgress(id, getPosition(s.positions, id)))
+	f := s.newFollower(longID, nil, newProgress(longID, getPosition(s.positions, longID)))
 	f.target.Store(&targetsOf("a")[0])
 	first, _ := slices.BinarySearch(m.times, f.progress.acceptedPosition().startTime())
 	body := strings.Join(m.messages[first:], "")
@@ -92,7 +94,7 @@ func (m *memoryLog) readAfterRestart(t *testing.T, ended bool) position {
 	}
 	m.sink.held = nil
 	f.savePosition()
-	return getPosition(s.positions, id)
+	return getPosition(s.positions, longID)
 }
 
 // A stage such as multiline holds the last line beyond the end of the response.
@@ -135,6 +137,43 @@ func TestLineAfterSplitLineIsNotDuplicated(t *testing.T) {
 		m.readAfterRestart(t, false)
 		m.sink.await(t, "a/out", start+"rest", "next")
 	})
+}
+
+// The positions of c98868d have no offset, so it is added when the stopped container is read again.
+func TestUpgradeAfterUnterminatedLineLosesNoLines(t *testing.T) {
+	for _, terminal := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newMemoryLog(terminal)
+			m.writeLine(stdout, 10e9, "bye", "")
+			file, err := openPositions(m.disk, "dir")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := file.Put(longID, position{From: 7e9, Streams: [numStreams]streamPosition{{Time: 10e9, Lines: 1}}}); err != nil {
+				t.Fatal(err)
+			}
+			m.readAfterRestart(t, true)
+			m.writeLine(stdout, 10e9, "hello", "\n")
+			m.readAfterRestart(t, false)
+			m.sink.await(t, "a/out", "hello")
+		})
+	}
+}
+
+// A request that started at the second part of a joined line would show one line more than was counted.
+func TestLinesAfterJoinedLineAreNotDuplicated(t *testing.T) {
+	for _, ending := range []string{"\n", ""} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newMemoryLog(true)
+			m.writeLine(stdout, 10e9, "bye", "")
+			m.writeLine(stdout, 20e9, "hello", "\n")
+			m.writeLine(stdout, 20e9, "last", ending)
+			m.readAfterRestart(t, true)
+			m.writeLine(stdout, 30e9, "again", "\n")
+			m.readAfterRestart(t, false)
+			m.sink.await(t, "a/out", "bye"+formatTimestamp(20e9)+"hello", "last", "again")
+		})
+	}
 }
 
 // runCrashLoop writes lines with few distinct timestamps, and returns them by stream. The container
