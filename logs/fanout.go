@@ -20,10 +20,14 @@ func Fanout(sinks []Sink) Sink {
 	if len(sinks) == 1 {
 		return sinks[0]
 	}
-	return &fanout{sinks: slices.Clone(sinks)}
+	f := &fanout{}
+	for i, s := range sinks {
+		f.sinks = append(f.sinks, branchSink{s, i})
+	}
+	return f
 }
 
-type fanout struct{ sinks []Sink }
+type fanout struct{ sinks []branchSink }
 
 // SameSinks reports whether a and b forward to the same sinks.
 func SameSinks(a, b Sink) bool {
@@ -59,9 +63,9 @@ func (f *fanout) Append(ctx context.Context, list []Entry) error {
 		case <-ctx.Done():
 			return err
 		}
-		again := make([]Sink, len(left))
+		again := make([]branchSink, len(left))
 		for i, r := range left {
-			again[i] = r.Sink
+			again[i] = r.branchSink
 		}
 		left, err = appendTo(ctx, again, list)
 	}
@@ -70,17 +74,17 @@ func (f *fanout) Append(ctx context.Context, list []Entry) error {
 
 // A rejectingSink is a sink with the error of its last Append.
 type rejectingSink struct {
-	Sink
+	branchSink
 	err error
 }
 
 // appendTo appends to each of sinks, and returns the sinks that failed.
-func appendTo(ctx context.Context, sinks []Sink, list []Entry) (left []rejectingSink, err error) {
+func appendTo(ctx context.Context, sinks []branchSink, list []Entry) (left []rejectingSink, err error) {
 	var errs []error
-	for i, s := range sinks {
+	for _, s := range sinks {
 		if err := s.Append(ctx, list); err != nil {
 			left = append(left, rejectingSink{s, err})
-			errs = append(errs, fmt.Errorf("append to receiver %d: %w", i+1, err))
+			errs = append(errs, fmt.Errorf("append to receiver %d: %w", s.index+1, err))
 		}
 	}
 	return left, errors.Join(errs...)

@@ -46,6 +46,7 @@ type Entry struct {
 
 	Origin *Origin // nil: the line cannot be read again
 	At     int64   // where the line begins in Origin
+	Branch Branch  // distinguishes copies of the line
 }
 
 // A Sink accepts lines. It is safe for concurrent use. Sinks are compared by identity.

@@ -94,7 +94,7 @@ func newSourceDocker(env component.Env, a dockerArguments) (component.Instance[d
 		return nil, err
 	}
 	c.source = docker.New(docker.Config{
-		Settings: settings, Disk: vfs.OS(), Dir: env.Dir, Log: env.Log, Registry: env.Registry, Live: env.Live, Flow: env.Flow,
+		Settings: settings, ID: env.ID, Disk: vfs.OS(), Dir: env.Dir, Log: env.Log, Registry: env.Registry, Live: env.Live, Flow: env.Flow,
 	})
 	return c, nil
 }

@@ -122,7 +122,7 @@ func (p *podLogs) applySettings(client kubernetes.Client, clustered bool, settin
 	}
 	var err error
 	p.source, err = kube.New(kube.Config{
-		Settings: settings, Self: p.env.Self, Disk: vfs.OS(), Dir: p.env.Dir, Log: p.env.Log, Registry: p.env.Registry,
+		Settings: settings, ID: p.env.ID, Self: p.env.Self, Disk: vfs.OS(), Dir: p.env.Dir, Log: p.env.Log, Registry: p.env.Registry,
 		SendMessage: p.env.SendMessage, Reaches: p.env.Reaches, Live: p.env.Live, Flow: p.env.Flow,
 	})
 	return err

@@ -35,6 +35,9 @@ type Config struct {
 	Flow       *live.Flow         // counts accepted lines for the graph
 	Lines      prometheus.Counter // counts accepted lines
 	Rejections prometheus.Counter // counts failed attempts
+
+	// Branch is set in all entries. A source needs one if another source may use the same Origin.ID.
+	Branch logs.Branch
 }
 
 // A Forwarder appends the lines of one source to its sink. It is safe for concurrent use.
@@ -74,6 +77,11 @@ func (f *Forwarder) ForwardUntil(ctx context.Context, stop <-chan struct{}, entr
 func (f *Forwarder) TryForward(ctx context.Context, entries []logs.Entry) error {
 	if len(entries) == 0 {
 		return nil
+	}
+	if f.cfg.Branch.ID != 0 {
+		for i := range entries {
+			entries[i].Branch = f.cfg.Branch
+		}
 	}
 	if err := f.cfg.Sink().Append(ctx, entries); err != nil {
 		if ctx.Err() == nil {

@@ -56,6 +56,7 @@ type follower struct {
 func (s *Source) newFollower(id string, c *client.Client, p *progress) *follower {
 	return &follower{id: id, source: s, client: c, progress: p, wake: make(chan struct{}, 1), targeted: true, forwarder: logsource.NewForwarder(logsource.Config{
 		Sink: func() logs.Sink { return s.settings.Load().Next }, Log: s.log.With("container", id), Live: s.conf.Live, Flow: s.conf.Flow, Lines: s.metrics.entries,
+		Branch: logs.NewBranch(s.conf.ID),
 	})}
 }
 

@@ -37,6 +37,7 @@ type Settings struct {
 // Config configures a Source.
 type Config struct {
 	Settings
+	ID       string // the component ID; see logs.NewBranch
 	Disk     vfs.FS
 	Dir      string // directory of the positions file
 	Log      *slog.Logger

@@ -98,7 +98,9 @@ func New(cfg Config) *Journal {
 	}
 	j := &Journal{fixed: cfg, metrics: newMetrics(cfg.Registry), config: cfg, changed: make(chan struct{}), origins: originMap{}}
 	j.positions = newPositionFile(cfg.FS, filepath.ToSlash(cfg.Dir))
-	j.forwarder = logsource.NewForwarder(logsource.Config{Sink: j.loadSink, Log: cfg.Log, Live: cfg.Live, Flow: cfg.Flow, Lines: j.metrics.lines})
+	j.forwarder = logsource.NewForwarder(logsource.Config{
+		Sink: j.loadSink, Log: cfg.Log, Live: cfg.Live, Flow: cfg.Flow, Lines: j.metrics.lines, Branch: logs.NewBranch(cfg.ID),
+	})
 	j.status.Since = time.Now()
 	return j
 }

@@ -41,6 +41,7 @@ type Settings struct {
 // Config configures a Source.
 type Config struct {
 	Settings
+	ID       string // the component ID; see logs.NewBranch
 	Self     string // this node's name in View
 	Disk     vfs.FS
 	Dir      string // directory of the positions file
@@ -96,6 +97,7 @@ func New(cfg Config) (*Source, error) {
 	s.table = s.newTable()
 	s.forwarder = logsource.NewForwarder(logsource.Config{
 		Sink: func() logs.Sink { return s.settings.Load().Next }, Log: cfg.Log, Live: cfg.Live, Flow: cfg.Flow, Lines: s.metrics.lines,
+		Branch: logs.NewBranch(cfg.ID),
 	})
 	return s, nil
 }

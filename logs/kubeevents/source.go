@@ -79,7 +79,9 @@ func New(conf Config) *Source {
 		conf: conf, maxHeld: maxHeld, settings: cell.New(conf.Settings),
 		tasks: once.New(conf.Settings.Share), states: map[string]*namespaceState{},
 	}
-	s.forwarder = logsource.NewForwarder(logsource.Config{Sink: func() logs.Sink { return s.settings.Load().Next }, Live: conf.Live, Flow: conf.Flow})
+	s.forwarder = logsource.NewForwarder(logsource.Config{
+		Sink: func() logs.Sink { return s.settings.Load().Next }, Live: conf.Live, Flow: conf.Flow, Branch: logs.NewBranch(conf.ID),
+	})
 	s.tasks.Set(s.buildTasks(conf.Settings))
 	return s
 }

@@ -14,8 +14,8 @@ import (
 //
 // A reader saves its position after its lines are queued. The lines are read again if the process
 // is killed between the two steps, during a write, or while a stage holds an earlier line. They
-// then have the same origin and position, and are skipped if they are already queued. Each queue
-// decides separately, because another may lack them.
+// then have the same origin, position and branch, and are skipped if they are already queued. Each
+// queue decides separately, because another may lack them.
 //
 // Skipped lines are referenced again in the next record. The segments with the old references get
 // deleted, but a stage may still hold an earlier line when the process next exits.
@@ -29,8 +29,7 @@ type dedupIndex struct {
 
 // A queuedLine identifies a line in the queue.
 type queuedLine struct {
-	at      int64
-	length  int
+	lineRef
 	matched bool // each queued line cancels only one duplicate
 }
 
@@ -44,8 +43,8 @@ func loadDedupIndex(log *queue.Log) *dedupIndex {
 	d := &dedupIndex{byOrigin: map[uint64][]queuedLine{}}
 	log.Last(maxDedupBytes, func(rec queue.Record) {
 		if b, err := readBlock(rec); err == nil {
-			_ = readLineRefs(b.refs, func(origin uint64, at int64, length int) {
-				d.byOrigin[origin] = append(d.byOrigin[origin], queuedLine{at: at, length: length})
+			_ = readLineRefs(b.refs, func(origin uint64, ref lineRef) {
+				d.byOrigin[origin] = append(d.byOrigin[origin], queuedLine{lineRef: ref})
 			})
 		}
 	})
@@ -86,7 +85,7 @@ func (d *dedupIndex) filterDuplicates(list []logs.Entry) dedupResult {
 				candidates = d.byOrigin[last.ID]
 			}
 		}
-		k := findUnmatched(candidates, e.At, len(e.Line))
+		k := findUnmatched(candidates, &list[i])
 		switch {
 		case k == nil && res.duplicates != nil:
 			res.fresh = append(res.fresh, e)
@@ -100,19 +99,20 @@ func (d *dedupIndex) filterDuplicates(list []logs.Entry) dedupResult {
 		}
 	}
 	if d.refs.endRun(); len(res.fresh) > 0 {
-		res.refs, d.refs.buf = d.refs.buf, nil
+		res.refs, d.refs = d.refs.buf, lineRefs{}
 	}
 	return res
 }
 
-// findUnmatched returns an unmatched line with the given position and length, or nil.
-func findUnmatched(list []queuedLine, at int64, length int) *queuedLine {
+// findUnmatched returns an unmatched line that is the same as e, or nil.
+func findUnmatched(list []queuedLine, e *logs.Entry) *queuedLine {
+	at := e.At
 	if n := len(list); n == 0 || list[n-1].at < at {
 		return nil
 	}
 	i, _ := slices.BinarySearchFunc(list, at, func(k queuedLine, at int64) int { return cmp.Compare(k.at, at) })
 	for ; i < len(list) && list[i].at == at; i++ {
-		if k := &list[i]; !k.matched && (k.length == length || k.length == anyLength) {
+		if k := &list[i]; !k.matched && k.matches(e) {
 			return k
 		}
 	}
@@ -129,5 +129,5 @@ func (d *dedupIndex) undoFilter(res dedupResult) {
 	for _, k := range res.duplicates {
 		k.matched = false
 	}
-	d.refs.buf = append(d.refs.buf, res.refs...)
+	d.refs = lineRefs{buf: append(d.refs.buf, res.refs...)}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -212,6 +213,41 @@ func TestGrownBlockIsNotLost(t *testing.T) {
 	})
 }
 
+// Each branch of a line is queued once, whichever branches were queued before each restart.
+func TestBranchesAreDeduplicatedSeparately(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fx := newFixture(t, nil)
+		for restart := range 4 {
+			var list []logs.Entry
+			for branch := restart; branch >= 0; branch-- { // the new branch comes first
+				for _, e := range newReader(0).read(20) {
+					e.Branch, e.Line = logs.Branch{ID: uint32(branch)}, fmt.Appendf(e.Line, " in branch %d", branch)
+					list = append(list, e)
+				}
+			}
+			if err := fx.Append(t.Context(), list); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+			fx.stop()
+			fx.start()
+		}
+		fx.close()
+		got := slices.Sorted(slices.Values(fx.receivedLines()))
+		if total, distinct := len(got), len(slices.Compact(got)); total != 80 || distinct != 80 {
+			t.Errorf("%d lines arrived, %d of them distinct; want 80", total, distinct)
+		}
+	})
+}
+
+func TestRefsOfEarlierBuildsMatchAnyBranch(t *testing.T) {
+	var got []lineRef
+	err := readLineRefs([]byte{7, 0, 0, 0, 0, 0, 0, 0, 11, 0, 4}, func(_ uint64, ref lineRef) { got = append(got, ref) })
+	if err != nil || len(got) != 1 || got[0].at != 10 || !got[0].matches(&logs.Entry{At: 10, Line: []byte("line"), Branch: logs.Branch{ID: 3}}) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
 // Records without lineRefs are valid. They come from older queues, and from sources that cannot
 // read lines again.
 func TestLinesWithoutOriginHaveNoRefs(t *testing.T) {
@@ -227,7 +263,7 @@ func TestLinesWithoutOriginHaveNoRefs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := readLineRefs(b.refs, func(_ uint64, at int64, length int) { got = append(got, fmt.Sprint(at, length)) }); err != nil {
+		if err := readLineRefs(b.refs, func(_ uint64, ref lineRef) { got = append(got, fmt.Sprint(ref)) }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -244,6 +280,6 @@ func FuzzReadLineRefs(f *testing.F) {
 	n.endRun()
 	f.Add(n.buf)
 	f.Fuzz(func(_ *testing.T, b []byte) {
-		_ = readLineRefs(b, func(uint64, int64, int) {})
+		_ = readLineRefs(b, func(uint64, lineRef) {})
 	})
 }

@@ -15,11 +15,17 @@ import (
 // The first step is the position of the first line, and each further step is the distance to the
 // next. length is the length of the last line, which may be a multiline block that grows later.
 // Labels are not stored, because they may have changed when a line is read again.
+//
+// A run with the ID 0 has one step, whose position is the Branch.ID of the following runs. Earlier
+// builds ignore such runs and do not write them.
 type lineRefs struct {
 	buf    []byte
 	origin *logs.Origin // of the open run; nil if there is none
 	at     int64
 	length int
+
+	branch    uint32 // of the last run
+	hasBranch bool   // false: the next run must state its branch
 }
 
 // reset prepares r for the next record.
@@ -30,6 +36,9 @@ func (r *lineRefs) add(e *logs.Entry) {
 	if e.Origin == nil || e.Origin.ID == 0 {
 		return
 	}
+	if !r.hasBranch || e.Branch.ID != r.branch {
+		r.startBranch(e.Branch.ID)
+	}
 	if e.Origin != r.origin || e.At < r.at {
 		r.endRun()
 		r.buf = binary.LittleEndian.AppendUint64(r.buf, e.Origin.ID)
@@ -37,6 +46,14 @@ func (r *lineRefs) add(e *logs.Entry) {
 	}
 	r.buf = binary.AppendUvarint(r.buf, uint64(e.At-r.at)+1)
 	r.at, r.length = e.At, len(e.Line)
+}
+
+// startBranch records the branch of the following runs.
+func (r *lineRefs) startBranch(branch uint32) {
+	r.endRun()
+	r.buf = binary.LittleEndian.AppendUint64(r.buf, 0)
+	r.buf = append(binary.AppendUvarint(r.buf, uint64(branch)+1), 0, 0)
+	r.branch, r.hasBranch = branch, true
 }
 
 // endRun terminates the open run.
@@ -47,11 +64,26 @@ func (r *lineRefs) endRun() {
 	}
 }
 
-// anyLength stands for a line length that was not recorded.
-const anyLength = -1
+// These values stand for a length or a branch that was not recorded.
+const (
+	anyLength = -1
+	anyBranch = -1
+)
+
+// A lineRef identifies a line within its origin.
+type lineRef struct {
+	at     int64
+	length int
+	branch int64
+}
+
+// matches reports whether e, which has the position of r, is the same line.
+func (r lineRef) matches(e *logs.Entry) bool {
+	return (r.length == anyLength || r.length == len(e.Line)) && (r.branch == anyBranch || r.branch == int64(e.Branch.ID))
+}
 
 // readLineRefs calls f for each line in the encoded lineRefs b.
-func readLineRefs(b []byte, f func(origin uint64, at int64, length int)) error {
+func readLineRefs(b []byte, f func(origin uint64, ref lineRef)) error {
 	readUvarint := func() (n uint64, err error) {
 		n, size := binary.Uvarint(b)
 		if size <= 0 {
@@ -60,6 +92,7 @@ func readLineRefs(b []byte, f func(origin uint64, at int64, length int)) error {
 		b = b[size:]
 		return n, nil
 	}
+	branch := int64(anyBranch)
 	for len(b) > 0 {
 		if len(b) < 8 {
 			return fmt.Errorf("read the line references of a record: %w", errTruncated)
@@ -76,11 +109,15 @@ func readLineRefs(b []byte, f func(origin uint64, at int64, length int)) error {
 				if err != nil {
 					return err
 				}
-				f(origin, at, int(length))
+				if origin == 0 {
+					branch = at
+				} else {
+					f(origin, lineRef{at, int(length), branch})
+				}
 				break
 			}
 			if begun {
-				f(origin, at, anyLength)
+				f(origin, lineRef{at, anyLength, branch})
 			}
 			at += int64(step - 1)
 		}

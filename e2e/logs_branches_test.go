@@ -1,0 +1,90 @@
+package e2e
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/dockerfake"
+	"github.com/divvy-collector/divvy/internal/receivers/loki"
+)
+
+// branchesConfig has a multiline stage that holds each block until the next one starts.
+const branchesConfig = `
+loki.process "blocks" {
+  stage.multiline {
+    firstline     = "^start"
+    max_wait_time = "1h"
+  }
+  stage.static_labels {
+    values = {joined = "yes"}
+  }
+  forward_to = [loki.write.out.receiver]
+}
+
+loki.write "out" {
+  endpoint {
+    url = "http://%s:3100/loki/api/v1/push"
+  }
+}
+`
+
+// Two copies of each line reach one queue. The copy that is held at a restart must not be mistaken
+// for a duplicate of the other.
+func TestLogBranchesIntoOneQueueSurviveRestart(t *testing.T) {
+	t.Parallel()
+	t.Run("one source", func(t *testing.T) {
+		t.Parallel()
+		l := newLogFixture(t, loki.Config{})
+		l.checkBothBranches(fmt.Sprintf(`
+loki.source.file "app" {
+  targets    = [{__path__ = %q}]
+  forward_to = [loki.process.blocks.receiver, loki.write.out.receiver]
+}
+`, l.path("app.log")), func(line string) { l.appendToFile("app.log", line) })
+	})
+	t.Run("two sources", func(t *testing.T) {
+		t.Parallel()
+		l, daemon := newLogFixture(t, loki.Config{}), dockerfake.Start(t)
+		daemon.Create("app", false, nil)
+		daemon.Run("app")
+		const source = `
+loki.source.docker %q {
+  host       = %q
+  targets    = [{__meta_docker_container_id = "app"}]
+  labels     = {job = "app"}
+  forward_to = [%s.receiver]
+}
+`
+		sources := fmt.Sprintf(source, "a", daemon.Host, "loki.process.blocks") + fmt.Sprintf(source, "b", daemon.Host, "loki.write.out")
+		l.checkBothBranches(sources, func(line string) { daemon.Write("app", dockerfake.Stdout, time.Now().UnixNano(), line) })
+	})
+}
+
+// checkBothBranches restarts divvy while a block is held, and checks the lines with and without the
+// multiline stage.
+func (l *logFixture) checkBothBranches(sources string, writeLine func(string)) {
+	l.configure(sources + fmt.Sprintf(branchesConfig, l.host))
+	writeLine("start 1\n")
+	writeLine("more\n")
+	l.start()
+	l.waitUntil(time.Minute, "the plain lines arrive", func() bool { return l.hasLine("more") })
+	l.stop()
+	for _, line := range []string{"start 2\n", "end\n", "start 3\n"} {
+		writeLine(line)
+	}
+	l.start()
+	l.waitUntil(time.Minute, "the later lines arrive", func() bool { return l.hasLine("start 2\nend") && l.hasLine("start 3") })
+	got := map[bool][]string{}
+	for _, line := range l.loki.Lines() {
+		joined := strings.Contains(line.Labels, "joined=")
+		got[joined] = append(got[joined], line.Text)
+	}
+	for joined, want := range map[bool][]string{true: {"start 1\nmore", "start 2\nend"}, false: {"start 1", "more", "start 2", "end", "start 3"}} {
+		if !slices.Equal(got[joined], want) {
+			l.fixture.t.Errorf("got %q; want %q", got[joined], want)
+		}
+	}
+}
