@@ -35,16 +35,21 @@ loki.write "out" {
 // for a duplicate of the other.
 func TestLogBranchesIntoOneQueueSurviveRestart(t *testing.T) {
 	t.Parallel()
-	t.Run("one source", func(t *testing.T) {
-		t.Parallel()
-		l := newLogFixture(t, loki.Config{})
-		l.checkBothBranches(fmt.Sprintf(`
+	const blocksFirst = "loki.process.blocks.receiver, loki.write.out.receiver"
+	for name, before := range map[string]string{"one source": blocksFirst, "reordered": "loki.write.out.receiver, loki.process.blocks.receiver"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newLogFixture(t, loki.Config{})
+			const source = `
 loki.source.file "app" {
   targets    = [{__path__ = %q}]
-  forward_to = [loki.process.blocks.receiver, loki.write.out.receiver]
+  forward_to = [%s]
 }
-`, l.path("app.log")), func(line string) { l.appendToFile("app.log", line) })
-	})
+`
+			path := l.path("app.log")
+			l.checkBothBranches(fmt.Sprintf(source, path, before), fmt.Sprintf(source, path, blocksFirst), func(line string) { l.appendToFile("app.log", line) })
+		})
+	}
 	t.Run("two sources", func(t *testing.T) {
 		t.Parallel()
 		l, daemon := newLogFixture(t, loki.Config{}), dockerfake.Start(t)
@@ -59,19 +64,20 @@ loki.source.docker %q {
 }
 `
 		sources := fmt.Sprintf(source, "a", daemon.Host, "loki.process.blocks") + fmt.Sprintf(source, "b", daemon.Host, "loki.write.out")
-		l.checkBothBranches(sources, func(line string) { daemon.Write("app", dockerfake.Stdout, time.Now().UnixNano(), line) })
+		l.checkBothBranches(sources, sources, func(line string) { daemon.Write("app", dockerfake.Stdout, time.Now().UnixNano(), line) })
 	})
 }
 
 // checkBothBranches restarts divvy while a block is held, and checks the lines with and without the
-// multiline stage.
-func (l *logFixture) checkBothBranches(sources string, writeLine func(string)) {
-	l.configure(sources + fmt.Sprintf(branchesConfig, l.host))
+// multiline stage. before and after configure the sources of the two runs.
+func (l *logFixture) checkBothBranches(before, after string, writeLine func(string)) {
+	l.configure(before + fmt.Sprintf(branchesConfig, l.host))
 	writeLine("start 1\n")
 	writeLine("more\n")
 	l.start()
 	l.waitUntil(time.Minute, "the plain lines arrive", func() bool { return l.hasLine("more") })
 	l.stop()
+	l.configure(after + fmt.Sprintf(branchesConfig, l.host))
 	for _, line := range []string{"start 2\n", "end\n", "start 3\n"} {
 		writeLine(line)
 	}

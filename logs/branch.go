@@ -7,30 +7,26 @@ import (
 )
 
 // A Branch identifies the path of a line through the components. It distinguishes the copies of a
-// line that two sources have read, or that a Fanout has passed to two sinks.
-type Branch struct {
-	ID    uint32 // stored in queues, so it must be stable across restarts and builds
-	depth uint32 // number of Fanouts on the path
-}
+// line that two sources have read, or that a Fanout has passed to two sinks. Queues store it, so it
+// must be stable across restarts and builds.
+type Branch uint32
 
-// NewBranch returns the branch that starts at the source with the given component ID.
-func NewBranch(sourceID string) Branch { return Branch{ID: crc32.ChecksumIEEE([]byte(sourceID))} }
+// NewBranch returns the branch that starts at the component with the given ID.
+func NewBranch(componentID string) Branch { return Branch(crc32.ChecksumIEEE([]byte(componentID))) }
 
-// fork returns the branch that leads from b to the sink of a Fanout with the given index. The first
-// sink keeps the ID, so adding a second one does not change it.
-func (b Branch) fork(index int) Branch {
+// join returns the branch that consists of b and then next.
+func (b Branch) join(next Branch) Branch {
 	const fnvPrime = 16777619
-	b.depth++
-	if index > 0 {
-		b.ID = (b.ID ^ (b.depth<<16 | uint32(index))) * fnvPrime
-	}
-	return b
+	return (b ^ next) * fnvPrime
 }
 
-// A branchSink is a sink of a Fanout with its index.
+// WithBranch returns a sink that appends to s, and adds the ID of its component to the Branch of
+// each entry. Each of several sinks of a Fanout needs it. Results for equal arguments are equal.
+func WithBranch(s Sink, componentID string) Sink { return branchSink{s, NewBranch(componentID)} }
+
 type branchSink struct {
-	Sink
-	index int
+	next   Sink
+	branch Branch
 }
 
 var entryPool = sync.Pool{New: func() any { return new([]Entry) }}
@@ -42,7 +38,10 @@ func (s branchSink) Append(ctx context.Context, list []Entry) error {
 	*buf = append((*buf)[:0], list...)
 	defer clear(*buf)
 	for i := range list {
-		(*buf)[i].Branch = list[i].Branch.fork(s.index)
+		(*buf)[i].Branch = list[i].Branch.join(s.branch)
 	}
-	return s.Sink.Append(ctx, *buf)
+	return s.next.Append(ctx, *buf)
 }
+
+// Delivered implements Deliverer.
+func (s branchSink) Delivered(ctx context.Context) error { return Delivered(ctx, s.next) }

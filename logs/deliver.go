@@ -22,7 +22,7 @@ func Delivered(ctx context.Context, s Sink) error {
 // Delivered waits for each sink in turn.
 func (f *fanout) Delivered(ctx context.Context) error {
 	for _, s := range f.sinks {
-		if err := Delivered(ctx, s.Sink); err != nil {
+		if err := Delivered(ctx, s); err != nil {
 			return err
 		}
 	}

@@ -20,14 +20,10 @@ func Fanout(sinks []Sink) Sink {
 	if len(sinks) == 1 {
 		return sinks[0]
 	}
-	f := &fanout{}
-	for i, s := range sinks {
-		f.sinks = append(f.sinks, branchSink{s, i})
-	}
-	return f
+	return &fanout{sinks: slices.Clone(sinks)}
 }
 
-type fanout struct{ sinks []branchSink }
+type fanout struct{ sinks []Sink }
 
 // SameSinks reports whether a and b forward to the same sinks.
 func SameSinks(a, b Sink) bool {
@@ -63,9 +59,9 @@ func (f *fanout) Append(ctx context.Context, list []Entry) error {
 		case <-ctx.Done():
 			return err
 		}
-		again := make([]branchSink, len(left))
+		again := make([]Sink, len(left))
 		for i, r := range left {
-			again[i] = r.branchSink
+			again[i] = r.Sink
 		}
 		left, err = appendTo(ctx, again, list)
 	}
@@ -74,17 +70,17 @@ func (f *fanout) Append(ctx context.Context, list []Entry) error {
 
 // A rejectingSink is a sink with the error of its last Append.
 type rejectingSink struct {
-	branchSink
+	Sink
 	err error
 }
 
 // appendTo appends to each of sinks, and returns the sinks that failed.
-func appendTo(ctx context.Context, sinks []branchSink, list []Entry) (left []rejectingSink, err error) {
+func appendTo(ctx context.Context, sinks []Sink, list []Entry) (left []rejectingSink, err error) {
 	var errs []error
-	for _, s := range sinks {
+	for i, s := range sinks {
 		if err := s.Append(ctx, list); err != nil {
 			left = append(left, rejectingSink{s, err})
-			errs = append(errs, fmt.Errorf("append to receiver %d: %w", s.index+1, err))
+			errs = append(errs, fmt.Errorf("append to receiver %d: %w", i+1, err))
 		}
 	}
 	return left, errors.Join(errs...)

@@ -53,7 +53,7 @@ type lokiEnrich struct {
 func newEnrich(env component.Env, a enrichArguments) (component.Instance[enrichArguments], error) {
 	c := &lokiEnrich{env: env}
 	c.rules = relabel.New(c.buildConfig(a))
-	env.Export(enrichExports{Receiver: Receiver{Sink: c.rules}})
+	env.Export(enrichExports{Receiver: Receiver{ID: env.ID, Sink: c.rules}})
 	return c, nil
 }
 

@@ -43,7 +43,7 @@ func newProcess(env component.Env, a processArguments) (component.Instance[proce
 	if err != nil {
 		return nil, err
 	}
-	env.Export(processExports{Receiver{Sink: pipeline}})
+	env.Export(processExports{Receiver{ID: env.ID, Sink: pipeline}})
 	return &lokiProcess{pipeline}, nil
 }
 

@@ -13,7 +13,10 @@ import (
 // A Receiver is the capsule that holds a log sink. It is the type of the `receiver` export and of
 // the elements of forward_to. Receivers are equal if they hold the same sink; never compare sinks
 // by their contents.
-type Receiver struct{ Sink logs.Sink }
+type Receiver struct {
+	Sink logs.Sink
+	ID   string // of the exporting component; may be empty
+}
 
 var _ syntax.Capsule = Receiver{}
 
@@ -21,11 +24,15 @@ var _ syntax.Capsule = Receiver{}
 func (Receiver) AlloyCapsule() {}
 
 // Sinks returns the sinks of the receivers in list. It skips receivers that are null in the
-// configuration.
+// configuration. If there are several, each gets its own logs.Branch.
 func Sinks(list []Receiver) []logs.Sink {
 	out := make([]logs.Sink, 0, len(list))
 	for _, r := range list {
-		if r.Sink != nil {
+		switch {
+		case r.Sink == nil:
+		case len(list) > 1 && r.ID != "":
+			out = append(out, logs.WithBranch(r.Sink, r.ID))
+		default:
 			out = append(out, r.Sink)
 		}
 	}

@@ -76,5 +76,5 @@ func (r *lokiRelabel) Update(a relabelArguments) error {
 }
 
 func (r *lokiRelabel) updateExports(a relabelArguments) {
-	r.env.Export(relabelExports{Receiver: Receiver{Sink: r.rules}, Rules: a.Rules})
+	r.env.Export(relabelExports{Receiver: Receiver{ID: r.env.ID, Sink: r.rules}, Rules: a.Rules})
 }

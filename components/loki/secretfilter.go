@@ -70,7 +70,7 @@ func newSecretFilter(env component.Env, a secretFilterArguments) (component.Inst
 	}
 	cfg.Registry, cfg.Log, cfg.Live, cfg.Flow = env.Registry, env.Log, env.Live, env.Flow
 	c.filter = secrets.New(cfg)
-	env.Export(secretFilterExports{Receiver{Sink: c.filter}})
+	env.Export(secretFilterExports{Receiver{ID: env.ID, Sink: c.filter}})
 	return c, nil
 }
 

@@ -72,7 +72,7 @@ func decodeSourceFile(t *testing.T, body string, recorder logs.Sink) any {
 		t.Fatal(err)
 	}
 	v := reflect.New(SourceFile().Arguments())
-	if err := vm.New(file).Evaluate(vm.NewScope(map[string]any{"recorder": Receiver{recorder}}), v.Interface()); err != nil {
+	if err := vm.New(file).Evaluate(vm.NewScope(map[string]any{"recorder": Receiver{Sink: recorder}}), v.Interface()); err != nil {
 		t.Fatal(err)
 	}
 	return v.Elem().Interface()

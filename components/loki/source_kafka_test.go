@@ -36,7 +36,7 @@ func TestKafkaLogsInOverTLSAfterThePasswordIsCorrected(t *testing.T) {
 					}
 				}`
 			sink := &textSink{}
-			vars := map[string]any{"broker": b.Address, "sink": Receiver{sink}, "mechanism": mechanism, "password": "wrong", "ca": string(cert.CertPEM)}
+			vars := map[string]any{"broker": b.Address, "sink": Receiver{Sink: sink}, "mechanism": mechanism, "password": "wrong", "ca": string(cert.CertPEM)}
 			source := startComponent(t, SourceKafka(), body, vars)
 			waitFor(t, "unhealthy", func() bool { h, _ := source.Health(); return h.State == component.Unhealthy })
 			vars["password"] = "right"

@@ -208,7 +208,7 @@ func newWrite(env component.Env, a writeArguments) (component.Instance[writeArgu
 	if err != nil {
 		return nil, err
 	}
-	env.Export(writeExports{Receiver: Receiver{Sink: w}})
+	env.Export(writeExports{Receiver: Receiver{ID: env.ID, Sink: w}})
 	return &lokiWrite{Component: delivery.Component{Engine: w, ID: env.ID, Items: "lines"}, env: env, writer: w}, nil
 }
 

@@ -36,7 +36,7 @@ type lokiReceiver struct {
 
 func newLokiReceiver(env kinds.Env, a lokiReceiverArguments) (kinds.Instance[lokiReceiverArguments], error) {
 	l := &lokiReceiver{env: env, outlet: otel.Outlet{Live: env.Live, Flow: env.Flow}}
-	env.Export(lokiReceiverExports{loki.Receiver{Sink: l}})
+	env.Export(lokiReceiverExports{loki.Receiver{ID: env.ID, Sink: l}})
 	return l, l.Update(a)
 }
 

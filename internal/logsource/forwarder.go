@@ -78,7 +78,7 @@ func (f *Forwarder) TryForward(ctx context.Context, entries []logs.Entry) error 
 	if len(entries) == 0 {
 		return nil
 	}
-	if f.cfg.Branch.ID != 0 {
+	if f.cfg.Branch != 0 {
 		for i := range entries {
 			entries[i].Branch = f.cfg.Branch
 		}

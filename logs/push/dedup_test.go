@@ -221,7 +221,7 @@ func TestBranchesAreDeduplicatedSeparately(t *testing.T) {
 			var list []logs.Entry
 			for branch := restart; branch >= 0; branch-- { // the new branch comes first
 				for _, e := range newReader(0).read(20) {
-					e.Branch, e.Line = logs.Branch{ID: uint32(branch)}, fmt.Appendf(e.Line, " in branch %d", branch)
+					e.Branch, e.Line = logs.Branch(branch), fmt.Appendf(e.Line, " in branch %d", branch)
 					list = append(list, e)
 				}
 			}
@@ -243,7 +243,7 @@ func TestBranchesAreDeduplicatedSeparately(t *testing.T) {
 func TestRefsOfEarlierBuildsMatchAnyBranch(t *testing.T) {
 	var got []lineRef
 	err := readLineRefs([]byte{7, 0, 0, 0, 0, 0, 0, 0, 11, 0, 4}, func(_ uint64, ref lineRef) { got = append(got, ref) })
-	if err != nil || len(got) != 1 || got[0].at != 10 || !got[0].matches(&logs.Entry{At: 10, Line: []byte("line"), Branch: logs.Branch{ID: 3}}) {
+	if err != nil || len(got) != 1 || got[0].at != 10 || !got[0].matches(&logs.Entry{At: 10, Line: []byte("line"), Branch: 3}) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }

@@ -16,7 +16,7 @@ import (
 // next. length is the length of the last line, which may be a multiline block that grows later.
 // Labels are not stored, because they may have changed when a line is read again.
 //
-// A run with the ID 0 has one step, whose position is the Branch.ID of the following runs. Earlier
+// A run with the ID 0 has one step, whose position is the logs.Branch of the following runs. Earlier
 // builds ignore such runs and do not write them.
 type lineRefs struct {
 	buf    []byte
@@ -24,8 +24,8 @@ type lineRefs struct {
 	at     int64
 	length int
 
-	branch    uint32 // of the last run
-	hasBranch bool   // false: the next run must state its branch
+	branch    logs.Branch // of the last run
+	hasBranch bool        // false: the next run must state its branch
 }
 
 // reset prepares r for the next record.
@@ -36,8 +36,8 @@ func (r *lineRefs) add(e *logs.Entry) {
 	if e.Origin == nil || e.Origin.ID == 0 {
 		return
 	}
-	if !r.hasBranch || e.Branch.ID != r.branch {
-		r.startBranch(e.Branch.ID)
+	if !r.hasBranch || e.Branch != r.branch {
+		r.startBranch(e.Branch)
 	}
 	if e.Origin != r.origin || e.At < r.at {
 		r.endRun()
@@ -49,7 +49,7 @@ func (r *lineRefs) add(e *logs.Entry) {
 }
 
 // startBranch records the branch of the following runs.
-func (r *lineRefs) startBranch(branch uint32) {
+func (r *lineRefs) startBranch(branch logs.Branch) {
 	r.endRun()
 	r.buf = binary.LittleEndian.AppendUint64(r.buf, 0)
 	r.buf = append(binary.AppendUvarint(r.buf, uint64(branch)+1), 0, 0)
@@ -79,7 +79,7 @@ type lineRef struct {
 
 // matches reports whether e, which has the position of r, is the same line.
 func (r lineRef) matches(e *logs.Entry) bool {
-	return (r.length == anyLength || r.length == len(e.Line)) && (r.branch == anyBranch || r.branch == int64(e.Branch.ID))
+	return (r.length == anyLength || r.length == len(e.Line)) && (r.branch == anyBranch || r.branch == int64(e.Branch))
 }
 
 // readLineRefs calls f for each line in the encoded lineRefs b.
