@@ -14,8 +14,8 @@ type Branch uint32
 // NewBranch returns the branch that starts at the component with the given ID.
 func NewBranch(componentID string) Branch { return Branch(crc32.ChecksumIEEE([]byte(componentID))) }
 
-// join returns the branch that consists of b and then next.
-func (b Branch) join(next Branch) Branch {
+// appendBranch returns the branch that consists of b and then next.
+func (b Branch) appendBranch(next Branch) Branch {
 	const fnvPrime = 16777619
 	return (b ^ next) * fnvPrime
 }
@@ -38,7 +38,7 @@ func (s branchSink) Append(ctx context.Context, list []Entry) error {
 	*buf = append((*buf)[:0], list...)
 	defer clear(*buf)
 	for i := range list {
-		(*buf)[i].Branch = list[i].Branch.join(s.branch)
+		(*buf)[i].Branch = list[i].Branch.appendBranch(s.branch)
 	}
 	return s.next.Append(ctx, *buf)
 }

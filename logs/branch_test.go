@@ -39,7 +39,7 @@ func TestNestedFanoutsGiveEachPathItsOwnBranch(t *testing.T) {
 
 // Queues store branches.
 func TestBranchesAreStable(t *testing.T) {
-	if got, want := NewBranch("a").join(NewBranch("b")), Branch(2745935822); got != want {
+	if got, want := NewBranch("a").appendBranch(NewBranch("b")), Branch(2745935822); got != want {
 		t.Errorf("got %d; want %d", got, want)
 	}
 }

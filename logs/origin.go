@@ -11,7 +11,7 @@ import (
 // reader creates it, and saves the result of Position for the next start. It is safe for concurrent
 // use. The zero value is ready to use.
 type Origin struct {
-	// ID and Entry.At together identify a line across restarts, so that a queue can drop
+	// ID, Entry.At and Entry.Branch identify a line across restarts, so that a queue can drop
 	// duplicates. 0 means that lines have no stable identity. It is set before the first entry.
 	ID uint64
 

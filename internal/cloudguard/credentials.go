@@ -16,7 +16,7 @@ import (
 
 // GuardCredentials makes a cache of AWS credentials return an error for an incomplete response of
 // STS or SSO. The providers for these services dereference its fields without a check, and the
-// cache calls them in a goroutine of its own. Call it before the cache is first used.
+// cache calls them in a goroutine of its own. GuardCredentials must precede any use of the cache.
 func GuardCredentials(cache aws.CredentialsProvider) {
 	if _, ok := cache.(*aws.CredentialsCache); !ok {
 		return

@@ -3,11 +3,11 @@
 //	/events ─────────► wakes ─┐
 //	/containers/ID/logs ─► fragments ─► lines ─► batch ─► Sink.Append ─► positions
 //
-// The daemon reports the time of each line in nanoseconds, and accepts a start time. Several lines
-// can have the same time, and stdout and stderr are timestamped independently, so their lines can
-// be slightly out of order. A container's position therefore holds, for each of the two streams,
-// the last timestamp and the number of lines with it: see position. A reopened log is requested
-// from a few seconds earlier, and lines already read are skipped. If a container stops within a
+// The daemon reports the time of each line (Podman in whole seconds), and accepts a start time.
+// Several lines can have the same time, and stdout and stderr are timestamped independently, so
+// their lines can be slightly out of order. A container's position therefore holds, for each of the
+// two streams, the last timestamp and the number of lines with it: see position. A reopened log is
+// requested with some overlap, and lines already read are skipped. If a container stops within a
 // line, the position also holds a byte offset, at which the first line of its next run starts.
 //
 // Each container has a follower, which runs this loop:

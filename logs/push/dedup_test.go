@@ -215,8 +215,17 @@ func TestGrownBlockIsNotLost(t *testing.T) {
 
 // Each branch of a line is queued once, whichever branches were queued before each restart.
 func TestBranchesAreDeduplicatedSeparately(t *testing.T) {
+	t.Run("available", func(t *testing.T) { checkBranchesAcrossRestarts(t, nil) })
+	t.Run("outage", func(t *testing.T) {
+		checkBranchesAcrossRestarts(t, func(*http.Request) int { return http.StatusServiceUnavailable })
+	})
+}
+
+// checkBranchesAcrossRestarts adds a branch at each restart. fault applies until after the last one.
+func checkBranchesAcrossRestarts(t *testing.T, fault func(*http.Request) int) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, nil)
+		fx.SetFault(fault)
 		for restart := range 4 {
 			var list []logs.Entry
 			for branch := restart; branch >= 0; branch-- { // the new branch comes first
@@ -232,6 +241,11 @@ func TestBranchesAreDeduplicatedSeparately(t *testing.T) {
 			fx.stop()
 			fx.start()
 		}
+		if n := len(fx.Lines()); fault != nil && n > 0 {
+			t.Fatalf("%d lines arrived during the outage", n)
+		}
+		fx.SetFault(nil)
+		time.Sleep(time.Minute)
 		fx.close()
 		got := slices.Sorted(slices.Values(fx.receivedLines()))
 		if total, distinct := len(got), len(slices.Compact(got)); total != 80 || distinct != 80 {

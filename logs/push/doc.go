@@ -22,7 +22,7 @@
 // Delivery is at least once: requests in flight when the process is killed are sent again. Their
 // timestamps are identical to the nanosecond, so Loki stores the lines once.
 //
-// A record also lists the origin and position of its lines (refs.go). A reader may resume before
+// A record lists the origin, position and branch of its lines (refs.go). A reader may resume before
 // lines that it has already appended, after a kill or because a stage held a line. Each queue then
 // skips the lines that it already has (dedup.go).
 //
