@@ -23,6 +23,7 @@ func (c *Collector) newAdviser() *advice.Adviser {
 	a := advice.New(advice.Config{
 		Self:       c.cfg.Cluster.Node.Name,
 		Mode:       c.cfg.Cluster.Balance,
+		Interval:   c.cfg.Cluster.balanceInterval,
 		View:       c.node.View(),
 		Costs:      c.listCosts,
 		Behind:     c.measureBacklog,

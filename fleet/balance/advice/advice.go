@@ -49,6 +49,7 @@ const (
 type Config struct {
 	Self       string // this node's name in View
 	Mode       Mode
+	Interval   time.Duration // between plans; 0: a minute. Only tests need another one
 	View       *cell.Cell[owner.View]
 	Costs      func() []status.Cost                // of the targets that this node has scraped, and the logs that it reads
 	Behind     func() time.Duration                // how long the oldest undelivered item has been queued here; may be nil
@@ -77,10 +78,9 @@ type Peer struct {
 }
 
 const (
-	planInterval   = time.Minute
+	planInterval   = time.Minute // the default of Config.Interval
 	requestTimeout = 5 * time.Second
 	planLead       = 10 * time.Second // from a plan to its effective time: twice the roster's lead
-	minSettleTime  = 30 * time.Second // least time between a change and the next plan
 	horizon        = 24 * time.Hour   // how far ahead announced changes are considered
 )
 
@@ -96,6 +96,7 @@ type Adviser struct {
 
 // New returns an Adviser. It sends no request before Run.
 func New(cfg Config) *Adviser {
+	cfg.Interval = cmp.Or(cfg.Interval, planInterval)
 	a := &Adviser{cfg: cfg}
 	a.metrics = newMetrics(a)
 	if cfg.Registry != nil {
@@ -111,17 +112,18 @@ func (a *Adviser) State() *balance.State {
 	return a.state
 }
 
-// Run makes a plan each minute while this node is the adviser, until ctx is done.
+// Run makes a plan at each interval while this node is the adviser, until ctx is done.
 func (a *Adviser) Run(ctx context.Context) {
 	var history roundHistory
-	for wait := planInterval; ; {
+	for wait := a.cfg.Interval; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(wait):
 		}
 		var state *balance.State
-		switch wait = planInterval; {
+		wait = a.cfg.Interval
+		switch {
 		case a.cfg.Mode == Off:
 			a.endAllLoans()
 		case a.isAdviser():

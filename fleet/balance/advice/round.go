@@ -85,24 +85,24 @@ func hasOverflow(view owner.View, now time.Time) bool {
 func (a *Adviser) findObstacle(view owner.View, now time.Time) (reason string, unsettled []string, wait time.Duration) {
 	for _, p := range a.cfg.Peers() {
 		if !p.Lends {
-			return fmt.Sprintf("%s does not support loans: it runs an older version, or other software", p.Name), nil, planInterval
+			return fmt.Sprintf("%s does not support loans: it runs an older version, or other software", p.Name), nil, a.cfg.Interval
 		}
 	}
 	if !view.Admits(now) {
-		return "too few nodes serve", nil, planInterval
+		return "too few nodes serve", nil, a.cfg.Interval
 	}
-	since := now.Add(-computeSettleTime(a.cfg.Costs()))
+	since := now.Add(-computeSettleTime(a.cfg.Costs(), a.cfg.Interval/2))
 	unsettled, isTolerable := findUnsettled(view, now, since, now.Add(horizon))
 	if dates := view.Dates(since, now.Add(horizon)); len(dates) > 0 && !isTolerable {
-		return "nodes or targets have just moved, or are about to", nil, min(planInterval, dates[len(dates)-1].Sub(since)+time.Second)
+		return "nodes or targets have just moved, or are about to", nil, min(a.cfg.Interval, dates[len(dates)-1].Sub(since)+time.Second)
 	}
-	return "", unsettled, planInterval
+	return "", unsettled, a.cfg.Interval
 }
 
 // computeSettleTime returns how long after a change the costs of targets are known, which is when
 // the new owners have scraped 99 % of the series. So a small target with an interval of hours
 // causes no delay.
-func computeSettleTime(costs []status.Cost) time.Duration {
+func computeSettleTime(costs []status.Cost, minSettleTime time.Duration) time.Duration {
 	series, left := map[time.Duration]int{}, 0 // by interval
 	for _, c := range costs {
 		if c.Shared && c.SamplesPerSecond > 0 {

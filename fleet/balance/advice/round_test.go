@@ -121,7 +121,7 @@ func TestPlansWaitForMostSeriesToBeScraped(t *testing.T) {
 		for interval, n := range seriesByInterval {
 			costs = append(costs, status.Cost{Shared: true, Series: n, SamplesPerSecond: float64(n) / interval.Seconds()})
 		}
-		if got := computeSettleTime(costs); got != want {
+		if got := computeSettleTime(costs, minSettleTime); got != want {
 			t.Errorf("%v: %s; want %s", seriesByInterval, got, want)
 		}
 	}
@@ -130,3 +130,6 @@ func TestPlansWaitForMostSeriesToBeScraped(t *testing.T) {
 	f(65*time.Second, map[time.Duration]int{time.Minute: 1000, time.Hour: 9})
 	f(305*time.Second, map[time.Duration]int{time.Minute: 1000, 5 * time.Minute: 200})
 }
+
+// minSettleTime is the least time between a change and the next plan.
+const minSettleTime = 30 * time.Second
