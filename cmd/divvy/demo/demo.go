@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/testbed"
+	"github.com/divvy-collector/divvy/internal/testkit/stall"
 )
 
 const (
@@ -31,7 +32,7 @@ const (
 
 // Run shows a demo on out until ctx ends, the duration is over or q is pressed
 // on in. It returns an error if a scrape is lost, or a slot was missed or served
-// twice although no node was killed.
+// twice although no node was killed. A stall of the machine excuses missed slots.
 func Run(ctx context.Context, cfg Config, in io.Reader, out io.Writer) (err error) {
 	dir, err := os.MkdirTemp("", "divvy-demo-")
 	if err != nil {
@@ -43,8 +44,13 @@ func Run(ctx context.Context, cfg Config, in io.Reader, out io.Writer) (err erro
 		return err
 	}
 	defer d.abort()
+
+	var background sync.WaitGroup
+	defer background.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	background.Go(func() { stall.Watch(ctx, d.journal.recordStall) })
+
 	if cfg.Duration > 0 {
 		ctx, cancel = context.WithTimeout(ctx, cfg.Duration)
 		defer cancel()

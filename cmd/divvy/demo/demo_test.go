@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/divvy-collector/divvy/internal/testbed"
+	"github.com/divvy-collector/divvy/internal/testkit/stall"
 )
 
 // Steps may be in any order, and an error names the invalid part.
@@ -47,6 +48,33 @@ func TestConfigNamesFlags(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), flag) {
 			t.Errorf("%s is not in %v", flag, err)
 		}
+	}
+}
+
+// A stall explains the slots that were missed during it and until the nodes serve again.
+func TestStallExplainsOnlyMissedSlots(t *testing.T) {
+	start := time.Unix(1000, 0)
+	stalls := []stall.Stall{{Start: start, Duration: 5 * time.Second}}
+	f := func(after time.Duration, scrapes int, want bool) {
+		t.Helper()
+		slip := testbed.Violation{Slot: start.Add(after), Scrapes: scrapes}
+		if got := isCausedByStall(stalls, slip, 2*time.Second); got != want {
+			t.Errorf("%d scrapes %s after the stall began: got %t", scrapes, after, got)
+		}
+	}
+	f(-3*time.Second, 0, false)
+	f(-time.Second, 0, true)
+	f(14*time.Second, 0, true)
+	f(16*time.Second, 0, false)
+	f(time.Second, 2, false)
+
+	s := state{planned: slotErrors{missed: 3}, stalls: stalls, missedInStall: 3}
+	if want := "This machine stalled for 5.0s"; !strings.Contains(s.formatSummary(), want) || s.checkGuarantees() != nil {
+		t.Errorf("got %q and %v; want %q and no error", s.formatSummary(), s.checkGuarantees(), want)
+	}
+	s.planned.missed++
+	if s.checkGuarantees() == nil {
+		t.Error("a slot that no stall explains is no error")
 	}
 }
 

@@ -3,11 +3,14 @@ package demo
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/testkit/stall"
 )
 
 // An event is an entry of the journal.
@@ -24,6 +27,7 @@ type journal struct {
 	mu     sync.Mutex
 	events []event
 	deaths map[string]time.Time // when a node was last found dead
+	stalls []stall.Stall
 }
 
 func (j *journal) addEvent(node, text string) {
@@ -47,6 +51,21 @@ func (j *journal) recordDeath(node, by, after string) {
 	j.deaths[node] = time.Now()
 	text := "found dead by " + by + " after " + after + "; others serve its targets"
 	j.events = append(j.events, event{time.Since(j.started), node, text})
+}
+
+// recordStall records that the machine did not run the demo for a while.
+func (j *journal) recordStall(s stall.Stall) {
+	j.addEvent("", fmt.Sprintf("this machine stalled for %.1fs: it is overloaded, or was suspended", s.Duration.Seconds()))
+
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.stalls = append(j.stalls, s)
+}
+
+func (j *journal) listStalls() []stall.Stall {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return slices.Clone(j.stalls)
 }
 
 // listEvents returns the events, oldest first.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/testbed"
+	"github.com/divvy-collector/divvy/internal/testkit/stall"
 )
 
 // A nodeExit records when a node was killed or stopped.
@@ -33,7 +34,7 @@ func (d *demo) collectState() state {
 	s := state{
 		elapsed: time.Since(d.journal.started), interval: d.cfg.Interval,
 		targets: d.cfg.Targets, series: d.bed.Fleet.Series(),
-		nodes: d.pollNodes(), down: d.down, events: d.journal.listEvents(),
+		nodes: d.pollNodes(), down: d.down, events: d.journal.listEvents(), stalls: d.journal.listStalls(),
 	}
 	d.countSlots(&s)
 	now := time.Now()
@@ -104,13 +105,26 @@ func (d *demo) countSlots(s *state) {
 		count := &s.planned
 		if isCausedByKill(d.kills, slip, d.cfg.Interval) {
 			count = &s.crashed
+		} else if isCausedByStall(s.stalls, slip, d.cfg.Interval) {
+			s.missedInStall++
 		}
+
 		if slip.Scrapes == 0 {
 			count.missed++
 		} else {
 			count.doubled++
 		}
 	}
+}
+
+// rejoinTime is how long a node may need to serve again after a stall has made it withdraw.
+const rejoinTime = 10 * time.Second
+
+// isCausedByStall reports whether one of the stalls explains slip. None explains a doubled slot.
+func isCausedByStall(stalls []stall.Stall, slip testbed.Violation, interval time.Duration) bool {
+	return slip.Scrapes == 0 && slices.ContainsFunc(stalls, func(s stall.Stall) bool {
+		return s.Overlaps(slip.Slot.Add(-rejoinTime), slip.Slot.Add(interval))
+	})
 }
 
 // isCausedByKill reports whether one of the kills explains slip: the killed node owned the target,

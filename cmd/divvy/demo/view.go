@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/testkit/stall"
 )
 
 // A state is the data of one frame of the demo. Counts are totals since the start, unless they are
@@ -20,6 +22,9 @@ type state struct {
 	planned slotErrors    // failed slots that no kill explains
 	crashed slotErrors    // slots that failed because a node was killed
 	maxGap  time.Duration // longest time between two scrapes of one target
+
+	stalls        []stall.Stall
+	missedInStall int64 // the part of planned.missed that stalls explain
 
 	scraped   int64         // scrapes that the targets have served
 	delivered int64         // scrapes that the receiver has
@@ -66,6 +71,9 @@ func (s state) formatLine() string {
 		s.scraped, s.delivered, s.waiting, s.late, s.killed, s.lost, s.receiverStatus(), s.rate)
 	fmt.Fprintf(&b, " lines=%d lines_waiting=%d lines_gone=%d lines_lost=%d lines_doubled=%d",
 		s.lines.written, s.lines.waiting, s.lines.gone, s.lines.lost, s.lines.doubled)
+	if len(s.stalls) > 0 {
+		fmt.Fprintf(&b, " stalled=%.1fs stall_missed=%d", s.sumStalls().Seconds(), s.missedInStall)
+	}
 	for _, n := range s.nodes {
 		fmt.Fprintf(&b, " %s{stage=%s targets=%d samples_per_second=%.0f backlog=%d rss_mb=%.1f cpu=%.2f}",
 			n.name, n.stage, n.targets, n.samples, n.backlog, megabytes(n.rss), n.cpu)
@@ -86,7 +94,18 @@ func (s state) formatSummary() string {
 	if s.lines.gone > 0 {
 		text += fmt.Sprintf("\n%s lines wait for nodes that have ended.", groupDigits(s.lines.gone))
 	}
+	if len(s.stalls) > 0 {
+		text += fmt.Sprintf("\nThis machine stalled for %.1fs, because it was overloaded or suspended. That explains %d missed slots.",
+			s.sumStalls().Seconds(), s.missedInStall)
+	}
 	return text
+}
+
+func (s state) sumStalls() (total time.Duration) {
+	for _, one := range s.stalls {
+		total += one.Duration
+	}
+	return total
 }
 
 // String returns the numbers of written, lost and duplicated lines.
@@ -103,8 +122,8 @@ func (s state) checkGuarantees() error {
 	if s.lines.lost+s.lines.doubled > 0 {
 		errs = append(errs, fmt.Errorf("%d lines of logs are lost and %d doubled", s.lines.lost, s.lines.doubled))
 	}
-	if s.planned != (slotErrors{}) {
-		errs = append(errs, fmt.Errorf("%d slots were missed and %d doubled although no node was killed", s.planned.missed, s.planned.doubled))
+	if missed := s.planned.missed - s.missedInStall; missed > 0 || s.planned.doubled > 0 {
+		errs = append(errs, fmt.Errorf("%d slots were missed and %d doubled although no node was killed", missed, s.planned.doubled))
 	}
 	return errors.Join(errs...)
 }
@@ -204,9 +223,14 @@ func (s state) slotLines() []string {
 		}
 		return text
 	}
+
+	missed := "not scraped"
+	if s.missedInStall > 0 {
+		missed = fmt.Sprintf("%s of them because this machine stalled", groupDigits(s.missedInStall))
+	}
 	return []string{
 		fmt.Sprintf("  slots    served  %9s   scraped by one node", groupDigits(s.served)),
-		fmt.Sprintf("           missed  %9s   %s", groupDigits(s.planned.missed), describe(s.planned.missed, s.crashed.missed, "not scraped")),
+		fmt.Sprintf("           missed  %9s   %s", groupDigits(s.planned.missed), describe(s.planned.missed-s.missedInStall, s.crashed.missed, missed)),
 		fmt.Sprintf("           doubled %9s   %s", groupDigits(s.planned.doubled), describe(s.planned.doubled, s.crashed.doubled, "scraped twice")),
 		fmt.Sprintf("           hole    %8.1fs   longest time between two scrapes of a target", s.maxGap.Seconds()),
 	}
