@@ -20,7 +20,6 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/balance/advice"
 	"github.com/divvy-collector/divvy/fleet/lookup"
-	"github.com/divvy-collector/divvy/fleet/lookup/kube"
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/internal/aside"
@@ -42,6 +41,8 @@ type ClusterConfig struct {
 	StandAside   aside.Mode
 	ShareBacklog string // "on" or "off"
 	SecretFile   string // file with the secret that all nodes share; empty: no secret
+
+	balanceInterval time.Duration // 0: the default
 }
 
 // ClusterTLS holds the TLS settings for connections between peers.
@@ -64,7 +65,7 @@ func hostName() string {
 func defaultClusterConfig() ClusterConfig {
 	return ClusterConfig{
 		Node:  member.Config{Name: hostName(), Rejoin: time.Minute, MaxPeers: 5},
-		Peers: lookup.Config{Providers: map[string]lookup.Provider{kube.Name: kube.Provider()}},
+		Peers: lookup.Config{Providers: peerProviders()},
 		Self:  lookup.Self{Interfaces: defaultInterfaces()},
 
 		Balance:      advice.On,
@@ -103,6 +104,9 @@ func (c *ClusterConfig) registerFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&c.SecretFile, "cluster.secret-file", c.SecretFile,
 		"`file` with a secret that all nodes share; nodes without it are rejected, and so is other software")
 	c.TLS.registerFlags(fs)
+
+	fs.DurationVar(&c.balanceInterval, "cluster.balance-interval", c.balanceInterval, "for tests: the time between two plans of the balancer")
+	fs.Lookup("cluster.balance-interval").Hidden = true
 }
 
 func (c *ClusterTLS) registerFlags(fs *pflag.FlagSet) {

@@ -21,7 +21,6 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/aside"
-	"github.com/divvy-collector/divvy/internal/topology"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/remotecfg"
@@ -42,10 +41,10 @@ type Collector struct {
 	registry      *prometheus.Registry // not global, so that a process can hold several Collectors
 	node          *member.Node         // nil without a cluster
 	closeNodeOnce sync.Once
-	reporter      *report.Reporter  // serves the fleet API
-	adviser       *advice.Adviser   // balances the load; nil without a cluster
-	monitor       *aside.Monitor    // makes the node stand aside; nil without a cluster
-	topology      *topology.Watcher // finds zones; nil without a cluster
+	reporter      *report.Reporter // serves the fleet API
+	adviser       *advice.Adviser  // balances the load; nil without a cluster
+	monitor       *aside.Monitor   // makes the node stand aside; nil without a cluster
+	topology      *zoneWatcher     // finds zones; nil without a cluster
 	started       time.Time
 	loads         loadStatus
 	usage         usageMeter

@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"k8s.io/klog/v2"
 )
 
 // newRunCommand returns divvy run.
@@ -51,8 +50,7 @@ func run(ctx context.Context, cfg Config, path string, con console) error {
 		return err
 	}
 	defer c.Close()
-	// The Kubernetes client logs watch errors itself, through a global logger.
-	klog.SetSlogLogger(c.log.With("component", "kubernetes"))
+	redirectKubernetesLog(c.log)
 	if con.err == os.Stderr {
 		restore, err := captureStderr(c.log.With("component", "library"))
 		if err != nil {

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
@@ -11,39 +10,12 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/backoff"
 	"github.com/divvy-collector/divvy/internal/hostshare"
-	"github.com/divvy-collector/divvy/internal/topology"
-	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // topologyID stands for the topology watcher among the IDs of the components that a node waits for.
 const topologyID = "the zones of the Kubernetes nodes"
-
-// newTopology returns the watcher of zones, or nil without a cluster.
-func (c *Collector) newTopology() *topology.Watcher {
-	if c.node == nil {
-		return nil
-	}
-	node := &c.cfg.Cluster.Node
-	return topology.New(topology.Config{
-		Node: c.node, Location: owner.Location{Zone: node.Zone, Host: node.Host}, Locality: node.Locality,
-		HostName: hostName(), FindAPI: c.findKubernetes, Log: c.log,
-	})
-}
-
-// findKubernetes returns the API server that has the hosts of the targets. That is the server of
-// this pod, unless all Kubernetes components use other ones; then it is that of the first.
-func (c *Collector) findKubernetes() (api kube.Config, ok bool) {
-	for _, client := range pipeline.ComponentsAs[interface{ KubernetesAPI() kube.Config }](c.pipeline) {
-		if next := client.KubernetesAPI(); next.File == "" && next.Server == "" {
-			return kube.Config{}, true
-		} else if !ok {
-			api, ok = next, true
-		}
-	}
-	return api, ok || os.Getenv("KUBERNETES_SERVICE_HOST") != ""
-}
 
 // listUnprimed returns the IDs of the components that are not ready for their share of the work,
 // and topologyID until the zones are known.

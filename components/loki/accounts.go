@@ -11,8 +11,6 @@ import (
 // The sources implement component.Accountant with the lines that they do not forward.
 
 func (f *sourceFile) ListCounts() []accounting.Entry    { return convertLosses(f.Losses()) }
-func (d *sourceDocker) ListCounts() []accounting.Entry  { return convertLosses(d.Losses()) }
-func (p *podLogs) ListCounts() []accounting.Entry       { return convertLosses(p.Losses()) }
 func (j *sourceJournal) ListCounts() []accounting.Entry { return convertLosses(j.Losses()) }
 func (s *sourceSyslog) ListCounts() []accounting.Entry  { return convertLosses(s.Losses()) }
 func (s *sourceAPI) ListCounts() []accounting.Entry     { return convertLosses(s.Losses()) }

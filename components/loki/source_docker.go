@@ -1,3 +1,5 @@
+//go:build !demo
+
 package loki
 
 import (
@@ -14,11 +16,13 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/local/dockerd"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/docker"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
+	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -219,3 +223,25 @@ func (d *sourceDocker) DebugInfo() any {
 	}
 	return out
 }
+
+// Sources returns the containers.
+func (d *sourceDocker) Sources() []status.Source {
+	all := d.source.Statuses()
+	list := make([]status.Source, len(all))
+	for i, s := range all {
+		list[i] = status.Source{Name: s.Name, Open: s.Running, Lines: s.Lines, Lag: computeLag(s.Waiting), Err: s.Problem}
+		if s.Name == "" {
+			list[i].Name = s.ID
+		}
+		if s.Unreadable {
+			list[i].Err, list[i].Skipped = "", "its logging driver does not support reading"
+		}
+	}
+	return list
+}
+
+// Losses counts truncated and damaged lines.
+func (d *sourceDocker) Losses() []status.Loss { return collectLosses(d.source.Losses()) }
+
+// ListCounts implements component.Accountant.
+func (d *sourceDocker) ListCounts() []accounting.Entry { return convertLosses(d.Losses()) }

@@ -1,3 +1,5 @@
+//go:build !demo
+
 package loki
 
 import (
@@ -14,6 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/kubernetes"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/kube"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -223,3 +226,24 @@ func (p *podLogs) DebugInfo() any {
 	}
 	return out
 }
+
+// Sources returns the container logs that this node reads.
+func (p *podLogs) Sources() []status.Source {
+	all := p.source.Statuses()
+	list := make([]status.Source, len(all))
+	for i, s := range all {
+		list[i] = status.Source{
+			Name: s.String(), Open: s.Problem == "", Since: s.Since, Lines: s.Lines, Lag: s.Lag, Err: s.Problem,
+		}
+	}
+	return list
+}
+
+// Losses counts possible gaps in container logs.
+func (p *podLogs) Losses() []status.Loss { return collectLosses(p.source.Losses()) }
+
+// ListCounts implements component.Accountant.
+func (p *podLogs) ListCounts() []accounting.Entry { return convertLosses(p.Losses()) }
+
+// SharesTargets implements component.TargetSharer.
+func (a podsArguments) SharesTargets() bool { return a.Clustering.isEnabled() }

@@ -33,40 +33,6 @@ func (f *sourceFile) Sources() []status.Source {
 // Losses counts the unread bytes of deleted files.
 func (f *sourceFile) Losses() []status.Loss { return collectLosses(f.tailer.Losses()) }
 
-// Sources returns the containers.
-func (d *sourceDocker) Sources() []status.Source {
-	all := d.source.Statuses()
-	list := make([]status.Source, len(all))
-	for i, s := range all {
-		list[i] = status.Source{Name: s.Name, Open: s.Running, Lines: s.Lines, Lag: computeLag(s.Waiting), Err: s.Problem}
-		if s.Name == "" {
-			list[i].Name = s.ID
-		}
-		if s.Unreadable {
-			list[i].Err, list[i].Skipped = "", "its logging driver does not support reading"
-		}
-	}
-	return list
-}
-
-// Losses counts truncated and damaged lines.
-func (d *sourceDocker) Losses() []status.Loss { return collectLosses(d.source.Losses()) }
-
-// Sources returns the container logs that this node reads.
-func (p *podLogs) Sources() []status.Source {
-	all := p.source.Statuses()
-	list := make([]status.Source, len(all))
-	for i, s := range all {
-		list[i] = status.Source{
-			Name: s.String(), Open: s.Problem == "", Since: s.Since, Lines: s.Lines, Lag: s.Lag, Err: s.Problem,
-		}
-	}
-	return list
-}
-
-// Losses counts possible gaps in container logs.
-func (p *podLogs) Losses() []status.Loss { return collectLosses(p.source.Losses()) }
-
 // Sources returns the journal.
 func (j *sourceJournal) Sources() []status.Source {
 	s := j.journal.Status()

@@ -11,10 +11,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hashicorp/go-discover/provider/gce"
-	"github.com/hashicorp/go-discover/provider/linode"
-	"github.com/hashicorp/go-discover/provider/tencentcloud"
-
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
@@ -22,17 +18,6 @@ import (
 type Provider interface {
 	// Addrs returns host or host:port of each peer. args holds the pairs of Config.Provider.
 	Addrs(args map[string]string, log *log.Logger) ([]string, error)
-}
-
-// builtinProviders returns the providers that are always available. Each adds less than a megabyte,
-// and its vendor's library is maintained. See docs/development.md for the omitted ones.
-func builtinProviders() map[string]Provider {
-	return map[string]Provider{
-		"gce":          &gce.Provider{},
-		"linode":       &linode.Provider{},
-		"mdns":         mdnsProvider{},
-		"tencentcloud": &tencentcloud.Provider{},
-	}
 }
 
 // omittedProviders are the providers of go-discover that this build lacks.

@@ -1,8 +1,6 @@
 package sandbox
 
 import (
-	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,11 +11,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/textparse"
-	"go.opentelemetry.io/collector/pdata/plog"
-	"go.opentelemetry.io/collector/pdata/pmetric"
-	"go.opentelemetry.io/collector/pdata/ptrace"
 
-	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/web/ui/rules"
 )
@@ -121,41 +115,4 @@ func appendSamples(sink telemetry.Sink, list []sample, at time.Time) error {
 		}
 	}
 	return sink.Append(&b)
-}
-
-// A sendFunc sends decoded OTLP to a component.
-type sendFunc func(context.Context, *otel.Gate) error
-
-// parseRequests reads one or more requests of OTLP in JSON.
-func parseRequests(text string) (list []sendFunc, err error) {
-	for decoder := json.NewDecoder(strings.NewReader(text)); ; {
-		var body json.RawMessage
-		var r sendFunc
-		if err = decoder.Decode(&body); err == io.EOF {
-			return list, nil
-		} else if err == nil {
-			r, err = parseRequest(body)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("read request %d of the input as OTLP in JSON: %w", len(list)+1, err)
-		}
-		list = append(list, r)
-	}
-}
-
-func parseRequest(body []byte) (sendFunc, error) {
-	traces, err1 := new(ptrace.JSONUnmarshaler).UnmarshalTraces(body)
-	records, err2 := new(plog.JSONUnmarshaler).UnmarshalLogs(body)
-	metrics, err3 := new(pmetric.JSONUnmarshaler).UnmarshalMetrics(body)
-	switch err := cmp.Or(err1, err2, err3); {
-	case err != nil:
-		return nil, err
-	case traces.SpanCount() > 0:
-		return func(ctx context.Context, gate *otel.Gate) error { return gate.Traces(ctx, traces) }, nil
-	case records.LogRecordCount() > 0:
-		return func(ctx context.Context, gate *otel.Gate) error { return gate.Logs(ctx, records) }, nil
-	case metrics.MetricCount() > 0:
-		return func(ctx context.Context, gate *otel.Gate) error { return gate.Metrics(ctx, metrics) }, nil
-	}
-	return nil, errors.New(`it has no items; write for example {"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "a"}]}]}]}`)
 }

@@ -9,17 +9,11 @@ import (
 	"sync"
 	"time"
 
-	"go.opentelemetry.io/collector/pdata/plog"
-	"go.opentelemetry.io/collector/pdata/pmetric"
-	"go.opentelemetry.io/collector/pdata/ptrace"
-
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/loki"
-	"github.com/divvy-collector/divvy/components/otelcol"
 	"github.com/divvy-collector/divvy/components/pyroscope"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/metrics/echo"
-	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/profiles"
 )
 
@@ -34,7 +28,7 @@ type recorder struct {
 
 func isInput(t reflect.Type) bool {
 	return t == reflect.TypeFor[loki.Receiver]() || t == reflect.TypeFor[args.Receiver]() ||
-		t == reflect.TypeFor[otelcol.Consumer]() || t == reflect.TypeFor[pyroscope.Receiver]()
+		t == otlpInputType || t == reflect.TypeFor[pyroscope.Receiver]()
 }
 
 // newInput returns a value of type t that leads to r, or nil if t is not the type of an input.
@@ -46,18 +40,8 @@ func (r *recorder) newInput(t reflect.Type) any {
 		return pyroscope.Receiver{Sink: profileRecorder{r}}
 	case reflect.TypeFor[args.Receiver]():
 		return args.Receiver{Sink: echo.New(r, echo.Text)}
-	case reflect.TypeFor[otelcol.Consumer]():
-		gate := otel.NewGate("the output")
-		gate.Open(otel.Input{
-			Metrics: func(_ context.Context, d pmetric.Metrics) error {
-				return r.addOTLP(new(pmetric.JSONMarshaler).MarshalMetrics(d))
-			},
-			Logs: func(_ context.Context, d plog.Logs) error { return r.addOTLP(new(plog.JSONMarshaler).MarshalLogs(d)) },
-			Traces: func(_ context.Context, d ptrace.Traces) error {
-				return r.addOTLP(new(ptrace.JSONMarshaler).MarshalTraces(d))
-			},
-		})
-		return otelcol.Consumer{Door: gate}
+	case otlpInputType:
+		return r.newOTLPInput()
 	}
 	return nil
 }
@@ -78,14 +62,6 @@ func (r *recorder) Write(p []byte) (int, error) {
 // isCurrent reports whether a time in Unix ns comes from the clock during the run.
 func (r *recorder) isCurrent(ns int64) bool {
 	return ns >= r.start.Add(-time.Second).UnixNano() && ns <= time.Now().UnixNano()
-}
-
-func (r *recorder) addOTLP(request []byte, err error) error {
-	if err != nil {
-		return err
-	}
-	r.addItems(flattenRequest(request, r.isCurrent)...)
-	return nil
 }
 
 // listItems returns the output. Samples and data points are sorted, since their order is not defined.

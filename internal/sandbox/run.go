@@ -13,7 +13,6 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/loki"
-	"github.com/divvy-collector/divvy/components/otelcol"
 	"github.com/divvy-collector/divvy/components/pyroscope"
 	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/supervise"
@@ -102,13 +101,7 @@ func (r *run) feedInput(ctx context.Context, first Component, in Input) error {
 		}
 		return err
 	default:
-		requests, err := parseRequests(in.Text)
-		for _, send := range requests {
-			if rejected := send(ctx, input.(otelcol.Consumer).Door); len(r.listErrors()) == 0 {
-				err = cmp.Or(err, rejected)
-			}
-		}
-		return err
+		return r.feedOTLP(ctx, input, in)
 	}
 }
 

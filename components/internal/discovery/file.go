@@ -10,7 +10,14 @@ import (
 
 	"github.com/divvy-collector/divvy/components/internal/adapter"
 	"github.com/divvy-collector/divvy/discovery/lists"
+	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/live"
 )
+
+// File returns the component type discovery.file.
+func File() component.Kind {
+	return component.Of[fileSDArguments, adapter.TargetsExport]("discovery.file", newFinder(fileSDArguments.buildConfig)).Shows(live.Targets)
+}
 
 // fileSDArguments are the arguments of discovery.file: target groups in JSON
 // or YAML files, which are watched.

@@ -9,7 +9,14 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/internal/adapter"
 	"github.com/divvy-collector/divvy/discovery/lists"
+	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/live"
 )
+
+// HTTP returns the component type discovery.http.
+func HTTP() component.Kind {
+	return component.Of[httpSDArguments, adapter.TargetsExport]("discovery.http", newFinder(httpSDArguments.buildConfig)).Shows(live.Targets)
+}
 
 // httpSDArguments are the arguments of discovery.http: target groups in JSON from a URL. A request
 // times out after the refresh interval, or after a minute.

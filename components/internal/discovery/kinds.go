@@ -1,5 +1,5 @@
-// Package discovery holds the adapters of the discovery.* components. The arguments
-// for service registries and clouds are declared in package finders.
+//go:build !demo
+
 package discovery
 
 import (
@@ -22,10 +22,10 @@ func Kinds() []component.Kind {
 		newRegistryKind[finders.Swarm]("discovery.dockerswarm"),
 		newRegistryKind[finders.EC2]("discovery.ec2"),
 		newRegistryKind[finders.Eureka]("discovery.eureka"),
-		component.Of[fileSDArguments, adapter.TargetsExport]("discovery.file", newFinder(fileSDArguments.buildConfig)).Shows(live.Targets),
+		File(),
 		newRegistryKind[finders.GCE]("discovery.gce"),
 		newRegistryKind[finders.Hetzner]("discovery.hetzner"),
-		component.Of[httpSDArguments, adapter.TargetsExport]("discovery.http", newFinder(httpSDArguments.buildConfig)).Shows(live.Targets),
+		HTTP(),
 		newRegistryKind[finders.IONOS]("discovery.ionos"),
 		component.Of[kubeletSDArguments, adapter.TargetsExport]("discovery.kubelet", newFinder(kubeletSDArguments.buildConfig)).Shows(live.Targets),
 		component.Of[kubernetesSDArguments, adapter.TargetsExport]("discovery.kubernetes", newDiscoveryKubernetes).Shows(live.Targets),

@@ -1,0 +1,56 @@
+//go:build !demo
+
+package main
+
+import (
+	"log/slog"
+	"os"
+
+	"k8s.io/klog/v2"
+
+	"github.com/divvy-collector/divvy/fleet/lookup"
+	kubelookup "github.com/divvy-collector/divvy/fleet/lookup/kube"
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/topology"
+	"github.com/divvy-collector/divvy/kube"
+	"github.com/divvy-collector/divvy/pipeline"
+)
+
+// A zoneWatcher finds the zones of the Kubernetes nodes.
+type zoneWatcher = topology.Watcher
+
+// newTopology returns the watcher of zones, or nil without a cluster.
+func (c *Collector) newTopology() *zoneWatcher {
+	if c.node == nil {
+		return nil
+	}
+	node := &c.cfg.Cluster.Node
+	return topology.New(topology.Config{
+		Node: c.node, Location: owner.Location{Zone: node.Zone, Host: node.Host}, Locality: node.Locality,
+		HostName: hostName(), FindAPI: c.findKubernetes, Log: c.log,
+	})
+}
+
+// findKubernetes returns the API server that has the hosts of the targets. That is the server of
+// this pod, unless all Kubernetes components use other ones; then it is that of the first.
+func (c *Collector) findKubernetes() (api kube.Config, ok bool) {
+	for _, client := range pipeline.ComponentsAs[interface{ KubernetesAPI() kube.Config }](c.pipeline) {
+		if next := client.KubernetesAPI(); next.File == "" && next.Server == "" {
+			return kube.Config{}, true
+		} else if !ok {
+			api, ok = next, true
+		}
+	}
+	return api, ok || os.Getenv("KUBERNETES_SERVICE_HOST") != ""
+}
+
+// peerProviders returns the providers of --cluster.discover-peers that package lookup lacks.
+func peerProviders() map[string]lookup.Provider {
+	return map[string]lookup.Provider{kubelookup.Name: kubelookup.Provider()}
+}
+
+// redirectKubernetesLog replaces the global logger through which the Kubernetes client reports
+// errors of watches.
+func redirectKubernetesLog(log *slog.Logger) {
+	klog.SetSlogLogger(log.With("component", "kubernetes"))
+}

@@ -1,0 +1,35 @@
+//go:build demo
+
+package main
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/divvy-collector/divvy/fleet/lookup"
+	"github.com/divvy-collector/divvy/fleet/owner"
+)
+
+// A zoneWatcher of the demo build, which has no client for Kubernetes, knows only the flags.
+type zoneWatcher struct{ location owner.Location }
+
+func (c *Collector) newTopology() *zoneWatcher {
+	node := &c.cfg.Cluster.Node
+	return &zoneWatcher{owner.Location{Zone: node.Zone, Host: node.Host}}
+}
+
+// Location returns the zone and the host of this node.
+func (w *zoneWatcher) Location() owner.Location { return w.location }
+
+// IsSettled reports that the location is final.
+func (*zoneWatcher) IsSettled() bool { return true }
+
+// Problem returns nil.
+func (*zoneWatcher) Problem() error { return nil }
+
+// Run returns at once.
+func (*zoneWatcher) Run(context.Context) {}
+
+func peerProviders() map[string]lookup.Provider { return nil }
+
+func redirectKubernetesLog(*slog.Logger) {}
