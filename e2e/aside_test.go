@@ -42,12 +42,14 @@ func TestEmptyDiscoveryDuringAnOutageCostsNoSlotAfterTheTakeover(t *testing.T) {
 	c.checkDelivered()
 }
 
-// Node d runs a build that cannot step aside, but still honours the effective time.
+// Node d runs a release. One that cannot step aside still honours the effective time.
 func TestUnreachableTargetsCostNoSlotAfterTheTakeover(t *testing.T) {
-	old := buildRelease(t, "c98868d")
-	t.Parallel()
+	forEachRelease(t, release020, blockTargetsOfOneNode)
+}
+
+func blockTargetsOfOneNode(t *testing.T, old release) {
 	c := newClusterIn(t, newNetwork(t, 4), 4)
-	c.node("d").program, c.node("d").currentArgs = old, nil
+	c.node("d").program = old.program
 	c.startAndWarmUp("a", "b", "c", "d")
 	_, port, _ := net.SplitHostPort(c.targets.Addr())
 	unblock := c.net.blockPort(2, -1, port)

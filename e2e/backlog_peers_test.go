@@ -19,7 +19,7 @@ import (
 // its backlog on disk at shutdown. After a restart it delivers that backlog, while the outage
 // continues for the peer, which holds older samples.
 func TestReleasedPeerIsNotWaitedForAndLogsNoErrors(t *testing.T) {
-	old := buildRelease(t, "c98868d")
+	old := buildRelease(t, release020)
 	t.Parallel()
 	b := newBacklogCluster(newCluster(t, 2), twoOwners)
 	b.node("b").program = old

@@ -19,7 +19,6 @@ import (
 // until no node has more than 1.05 times the mean load. No slot is missed, even while nodes join,
 // leave and restart with -changes. Killing the owner of the heavy target overloads no node.
 func TestLoadIsEvenedOutWithoutCostingASlot(t *testing.T) {
-	long.Require(t)
 	t.Parallel()
 	u := newUnevenCluster(t, 6)
 	u.configureNodes([]string{"a", "b", "c", "d", "e", "f"})
@@ -69,8 +68,7 @@ func (u *unevenCluster) changeMembers() []string {
 // back. No slot is missed or doubled. While an old node runs there are no loans, and the status
 // gives the reason.
 func TestRollingUpgradeToEvenLoadAndBackCostsNoSlot(t *testing.T) {
-	long.Require(t)
-	old := buildRelease(t, "0358601")
+	old := buildRelease(t, release010)
 	t.Parallel()
 	u := newUnevenCluster(t, 3)
 	names := []string{"a", "b", "c"}
@@ -100,20 +98,22 @@ func TestRollingUpgradeToEvenLoadAndBackCostsNoSlot(t *testing.T) {
 	u.checkSlots(from, anyKey)
 }
 
-// Three nodes of c98868d have evened out their load. They are upgraded one by one
+// Three nodes of a release have evened out their load. They are upgraded one by one
 // and rolled back. No slot is missed or doubled, and the loans survive both ways.
 func TestRollingUpgradeWithLoansCostsNoSlot(t *testing.T) {
-	old := buildRelease(t, "c98868d")
-	t.Parallel()
+	forEachRelease(t, release020, upgradeWithLoans)
+}
+
+func upgradeWithLoans(t *testing.T, old release) {
 	u := newUnevenCluster(t, 3)
 	names := []string{"a", "b", "c"}
 	u.configureNodes(names)
 	for _, name := range names {
-		u.node(name).program = old
+		u.node(name).program = old.program
 	}
 	from := u.join(names...)
 	u.waitForEvenLoans(names...)
-	for _, program := range []string{"", old} {
+	for _, program := range []string{"", old.program} {
 		for _, name := range names {
 			u.restart(name, program)
 		}

@@ -7,14 +7,12 @@ import (
 )
 
 // One node is added, one stops and one is killed. The demo loses no data, and only the kill may
-// cost a slot.
+// cost a slot. The test runs the small build of make demo.
 func TestDemoLosesNothingAndMissesNoSlot(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs processes for seconds")
-	}
+	demo := buildProgram(t, demoProgram)
 	t.Parallel()
 	paceStart(4)
-	out, err := exec.CommandContext(t.Context(), *binary, "demo", "--duration=36s",
+	out, err := exec.CommandContext(t.Context(), demo, "demo", "--duration=36s",
 		"--script=6s:add,16s:stop,24s:kill,28s:add", "--targets=40", "--series=20").CombinedOutput()
 	text := string(out)
 	if regexp.MustCompile(`targets in \d+s: \d+ missed, [1-9]\d* doubled`).MatchString(text) {

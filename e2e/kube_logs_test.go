@@ -193,19 +193,21 @@ func TestKubernetesLogsMoveWithoutLossOrDuplicates(t *testing.T) {
 	s.checkLines(0)
 }
 
-// Nodes of c98868d are upgraded one by one and rolled back, so logs are handed over
+// Nodes of a release are upgraded one by one and rolled back, so logs are handed over
 // in both directions: each line arrives once.
 func TestKubernetesLogsSurviveUpgradeAndRollback(t *testing.T) {
-	old := buildRelease(t, "c98868d")
-	t.Parallel()
+	forEachRelease(t, release020, upgradePodLogReaders)
+}
+
+func upgradePodLogReaders(t *testing.T, old release) {
 	names := []string{"a", "b"}
 	s := newPodLogSetup(t, *logPods, names...)
 	for _, name := range names {
-		s.node(name).program = old
+		s.node(name).program = old.program
 	}
 	stop := s.startWriting()
 	s.start(names...)
-	for _, program := range []string{"", old} {
+	for _, program := range []string{"", old.program} {
 		for _, name := range names {
 			s.node(name).stop()
 			s.node(name).program = program

@@ -17,7 +17,6 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/long"
 )
 
 // A lenderNode is an in-process cluster member. It lends keys but does not scrape.
@@ -152,8 +151,7 @@ func (l *lenderNode) countActiveLoans() (n int) {
 // reach. It neither applies nor forwards loans. All loans end at the effective time of its join,
 // and each slot has one owner throughout.
 func TestNodeOfTheFirstVersionEndsLoansAndCostsNoSlot(t *testing.T) {
-	long.Require(t)
-	old := buildRelease(t, "0358601")
+	old := buildRelease(t, release010)
 	t.Parallel()
 	c := newCluster(t, 3)
 	between := &peerLink{}

@@ -22,11 +22,21 @@ func (d *divvy) readFleet() (f report.Fleet) {
 	return f
 }
 
-// Each of three nodes has a zone of its name. A rolling upgrade turns the locality on. Then a zone
+// Each of three nodes has a zone of its name. A rolling restart turns the locality on. Then a zone
 // loses its node, which returns with the locality off.
 func TestLocalityIsRolledOutAtNoSlot(t *testing.T) {
 	t.Parallel()
-	names, old := []string{"a", "b", "c"}, buildRelease(t, "c98868d")
+	rollOutLocality(t, release{program: *binary})
+}
+
+// The same holds if the restart is an upgrade.
+func TestLocalityIsRolledOutByAnUpgradeAtNoSlot(t *testing.T) {
+	forEachRelease(t, release020, rollOutLocality)
+}
+
+// rollOutLocality starts two of the nodes with the program of old, without a locality.
+func rollOutLocality(t *testing.T, old release) {
+	names := []string{"a", "b", "c"}
 	c := newCluster(t, len(names))
 	for _, name := range names {
 		d, target := c.node(name), -1
@@ -40,7 +50,7 @@ func TestLocalityIsRolledOutAtNoSlot(t *testing.T) {
 		}))
 		d.args, d.currentArgs = append(d.args, "--cluster.zone="+name), append(d.currentArgs, "--cluster.locality=zone")
 	}
-	c.node("a").program, c.node("b").program = old, old
+	c.node("a").program, c.node("b").program = old.program, old.program
 	countAcross := func() (n int) {
 		for target := range clusterTargets {
 			if scrapes := c.fleet.Scrapes(target); scrapes[len(scrapes)-1].By != names[target%3] {

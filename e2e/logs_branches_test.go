@@ -11,8 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/receivers/loki"
 )
 
-// branchesConfig has a multiline stage that holds each block until the next one starts.
-const branchesConfig = `
+// blocksConfig has a multiline stage that holds each block until the next one starts.
+const blocksConfig = `
 loki.process "blocks" {
   stage.multiline {
     firstline     = "^start"
@@ -23,7 +23,9 @@ loki.process "blocks" {
   }
   forward_to = [loki.write.out.receiver]
 }
+`
 
+const branchesConfig = blocksConfig + `
 loki.write "out" {
   endpoint {
     url = "http://%s:3100/loki/api/v1/push"

@@ -85,18 +85,20 @@ func TestOtelKillDuringTransferLosesNoSpan(t *testing.T) {
 	}
 }
 
-// The nodes are upgraded from c98868d one by one, and then rolled back.
+// The nodes are upgraded from a release one by one, and then rolled back.
 func TestOtelSamplingLosesNoSpanInUpgradeAndRollback(t *testing.T) {
 	long.Require(t)
-	old := buildRelease(t, "c98868d")
-	t.Parallel()
+	forEachRelease(t, release020, upgradeSamplers)
+}
+
+func upgradeSamplers(t *testing.T, old release) {
 	s := newSamplingCluster(t, 10*time.Second)
 	s.keepAllTraces()
 	for _, d := range s.nodes {
-		d.program = old
+		d.program = old.program
 	}
 	s.startAll()
-	for _, program := range []string{"", old} {
+	for _, program := range []string{"", old.program} {
 		for _, name := range []string{"a", "b", "c"} {
 			s.node(name).program = program
 			s.restart(name, true)
@@ -110,8 +112,7 @@ func TestOtelSamplingLosesNoSpanInUpgradeAndRollback(t *testing.T) {
 
 // Node b is killed soon after it has transferred spans, and c98868d replays its queue.
 func TestOtelReleasedSamplerReadsQueueAfterTransfer(t *testing.T) {
-	long.Require(t)
-	old := buildRelease(t, "c98868d")
+	old := buildRelease(t, release020)
 	t.Parallel()
 	s := newSamplingCluster(t, 10*time.Second)
 	s.keepAllTraces()

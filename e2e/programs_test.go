@@ -13,14 +13,15 @@ const (
 	victoriaLogsProgram = ".cache/victoria-logs"
 	ckitProgram         = ".cache/ckit"
 	profiledProgram     = ".cache/profiled"
+	demoProgram         = ".cache/demo/divvy"
 )
 
 // buildMu keeps two tests from building the same program at once.
 var buildMu sync.Mutex
 
 // buildProgram returns the path of a program, and builds it if it is missing or
-// outdated. A failed build fails the test. make test builds all programs before
-// the first test, so that no compiler runs while slots are counted.
+// outdated. A failed build fails the test. make builds all programs before the
+// first test, so that no compiler runs while slots are counted.
 func buildProgram(t *testing.T, target string) string {
 	t.Helper()
 	if testing.Short() {
@@ -36,10 +37,4 @@ func buildProgram(t *testing.T, target string) string {
 		t.Fatal(err)
 	}
 	return path
-}
-
-// buildRelease returns the path of divvy as built from a released commit.
-func buildRelease(t *testing.T, commit string) string {
-	t.Helper()
-	return buildProgram(t, ".cache/divvy-"+commit)
 }

@@ -154,12 +154,14 @@ func prepareRemoteConfigOutage(s *storageFixture) {
 // A node without join addresses finds the peer that the release has stored. The peer has lost
 // its own storage, so it cannot make the contact.
 func TestReleasedStorageKeepsPeers(t *testing.T) {
-	release := buildRelease(t, "c98868d")
-	t.Parallel()
+	forEachRelease(t, release020, checkStoredPeers)
+}
+
+func checkStoredPeers(t *testing.T, old release) {
 	c := newCluster(t, 2)
 	a, b := c.node("a"), c.node("b")
 	for _, d := range []*divvy{a, b} {
-		d.program = release
+		d.program = old.program
 		d.configure("")
 		d.start()
 	}

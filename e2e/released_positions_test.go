@@ -50,6 +50,13 @@ var positionCases = []storageCase{
 		want:    newDockerLines,
 	},
 	{
+		name: "docker-offsets", since: release030, static: true, rollback: true,
+		write:   readSource(2, func(s *storageFixture) { configureRestartedContainer(s, "before", false) }),
+		files:   []string{"loki.source.docker.in/positions"},
+		prepare: func(s *storageFixture) { configureRestartedContainer(s, "out", true) },
+		want:    deliveries{`{stream="stdout"}`: {"2026-01-01T00:00:01.123456789Z second run"}},
+	},
+	{
 		name: "kubernetes-log-positions", static: true, rollback: true,
 		write:   readSource(4, func(s *storageFixture) { configurePodLog(s, "before", 4) }),
 		files:   []string{"loki.source.kubernetes.in/positions"},
@@ -203,15 +210,37 @@ var newDockerLines = deliveries{
 	`{stream="stderr"}`: {"2026-01-01T00:00:02.123456789Z stderr 2"},
 }
 
+const containerID = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+
 // configureDocker starts a daemon with one container and configures loki.source.docker for it.
 func configureDocker(s *storageFixture, label string, lines []dockerLine) {
-	const id = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
-	daemon := dockerfake.Start(s.t)
-	daemon.Create(id, false, nil)
-	daemon.Run(id)
+	daemon := startContainer(s, label)
 	for _, l := range lines {
-		daemon.Write(id, l.stream, storageTime(l.second).UnixNano(), l.text+"\n")
+		daemon.Write(containerID, l.stream, storageTime(l.second).UnixNano(), l.text+"\n")
 	}
+}
+
+// configureRestartedContainer is configureDocker for a container whose first run ends without a
+// newline. The line of the second run has the same time, so only an offset separates the two.
+func configureRestartedContainer(s *storageFixture, label string, hasSecondRun bool) {
+	daemon := startContainer(s, label)
+	at := storageTime(1).UnixNano()
+	daemon.Write(containerID, dockerfake.Stdout, at, "complete\n")
+	daemon.Write(containerID, dockerfake.Stdout, at, "unterminated")
+	daemon.Stop(containerID)
+
+	if hasSecondRun {
+		daemon.Run(containerID)
+		daemon.Write(containerID, dockerfake.Stdout, at, "second run\n")
+	}
+}
+
+// startContainer starts a daemon with one running container, and configures loki.source.docker for it.
+func startContainer(s *storageFixture, label string) *dockerfake.Daemon {
+	daemon := dockerfake.Start(s.t)
+	daemon.Create(containerID, false, nil)
+	daemon.Run(containerID)
+
 	s.configure(lokiWriteConfig(label) + fmt.Sprintf(`
 discovery.relabel "stream" {
   targets = []
@@ -227,7 +256,8 @@ loki.source.docker "in" {
   relabel_rules = discovery.relabel.stream.rules
   forward_to    = [loki.write.%s.receiver]
 }
-`, daemon.Host, id, label))
+`, daemon.Host, containerID, label))
+	return daemon
 }
 
 // configurePodLog starts an API server with the first n lines of a container's log and

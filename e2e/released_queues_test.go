@@ -10,6 +10,8 @@ import (
 	"github.com/klauspost/compress/s2"
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/prompb"
+
+	"github.com/divvy-collector/divvy/internal/dockerfake"
 )
 
 // queueCases has the queues of loki.write, prometheus.remote_write and pyroscope.write.
@@ -61,6 +63,30 @@ var queueCases = []storageCase{
 		files:   []string{"loki.write.out/main/*.log"},
 		prepare: func(s *storageFixture) { configureDocker(s, "out", dockerLines) },
 		want:    newDockerLines,
+	},
+	{
+		name: "loki-branches", since: release030, static: true, rollback: true,
+		write:   writeLokiBranches,
+		files:   []string{"loki.write.out/main/*.log"},
+		prepare: func(s *storageFixture) { configureBranches(s, "start 1", "more", "start 2") },
+		want: deliveries{
+			`{job="app"}`:               {"2026-01-01T00:00:02.123456789Z start 2"},
+			`{job="app", joined="yes"}`: {"2026-01-01T00:00:00.123456789Z start 1\nmore"},
+		},
+	},
+	{
+		name: "loki-retry-queue", since: release030, static: true,
+		write:   writeLokiRetryQueue,
+		files:   []string{"loki.write.out/main.tenants/*retry*/*.log"},
+		prepare: useConfig(lokiAPIConfig + lokiWriteConfig("out")),
+		want:    deliveries{`shop {app="cart"}`: {"2026-01-01T00:00:01.123456789Z stuck [trace_id=t1]"}},
+	},
+	{
+		name: "loki-queue-without-url", since: release030, static: true, rollback: true,
+		write:   writeLokiQueueWithoutURL,
+		files:   []string{"loki.write.out/*/*.log"},
+		prepare: useConfig(unnamedEndpointConfig(`"http://" + sys.env("HOST") + ":3100/loki/api/v1/push"`)),
+		want:    deliveries{`{app="cart"}`: {"2026-01-01T00:00:01.123456789Z first [trace_id=t1]"}},
 	},
 	{
 		name: "remote-write-queue", static: true, rollback: true,
@@ -206,6 +232,67 @@ func writeLokiQueueWithoutPositions(s *storageFixture) {
 	s.must(os.RemoveAll(filepath.Join(s.storage, "loki.source.docker.in")))
 }
 
+// configureBranches starts a daemon whose container has written the lines. They reach one queue
+// twice: directly, and through a stage that holds each block until the next one starts.
+func configureBranches(s *storageFixture, lines ...string) {
+	daemon := dockerfake.Start(s.t)
+	daemon.Create("app", false, nil)
+	daemon.Run("app")
+	for i, line := range lines {
+		daemon.Write("app", dockerfake.Stdout, storageTime(i).UnixNano(), line+"\n")
+	}
+
+	s.configure(lokiWriteConfig("out") + blocksConfig + fmt.Sprintf(`
+loki.source.docker "in" {
+  host       = %q
+  targets    = [{__meta_docker_container_id = "app"}]
+  labels     = {job = "app"}
+  forward_to = [loki.process.blocks.receiver, loki.write.out.receiver]
+}
+`, daemon.Host))
+}
+
+// writeLokiBranches delivers two lines on one branch, while the other branch holds them. Both are
+// read again, and the records of the queue must filter them only on the first branch.
+func writeLokiBranches(s *storageFixture) {
+	configureBranches(s, "start 1", "more")
+	s.start()
+	s.waitForItems(2)
+	s.stop()
+}
+
+// writeLokiRetryQueue leaves a line that makes the receiver fail, and that a later line has overtaken.
+func writeLokiRetryQueue(s *storageFixture) {
+	s.configure(lokiAPIConfig + lokiWriteConfig("out"))
+	s.start()
+	s.backend.setFault(failOn("stuck"))
+	s.pushLine("shop", "cart", 1, "stuck")
+	s.pushLine("shop", "cart", 2, "acknowledged")
+	s.waitForItems(1)
+	s.waitForRecord("loki.write.out/main.tenants/*retry*/*.log", "stuck")
+	s.stop()
+}
+
+// unnamedEndpointConfig returns a pipeline for logs whose queue is named after the URL.
+func unnamedEndpointConfig(urlExpression string) string {
+	return lokiAPIConfig + fmt.Sprintf(`
+loki.write "out" {
+  endpoint {
+    url        = %s
+    batch_wait = "10ms"
+  }
+}
+`, urlExpression)
+}
+
+// writeLokiQueueWithoutURL leaves a line in the queue of an endpoint whose URL is still unknown.
+func writeLokiQueueWithoutURL(s *storageFixture) {
+	s.configure(unnamedEndpointConfig(`sys.env("UNSET_URL")`))
+	s.start()
+	s.pushLine("", "cart", 1, "first")
+	s.stop()
+}
+
 const remoteWriteQueueConfig = `
 prometheus.receive_http "in" {
   http {
@@ -214,7 +301,9 @@ prometheus.receive_http "in" {
   }
   forward_to = [prometheus.remote_write.out.receiver]
 }
+` + remoteWriteConfig
 
+const remoteWriteConfig = `
 prometheus.remote_write "out" {
   endpoint {
     name                   = "v1"

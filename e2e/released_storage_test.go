@@ -22,7 +22,7 @@ import (
 var writeStorage = flag.String("write-storage", "", "let the release with this commit write testdata/storage-COMMIT in TestReleasedStorageIsRead")
 
 // storageReleases lists the releases whose data for storageCases is in testdata.
-var storageReleases = []string{"c98868d"}
+var storageReleases = []string{release020, release030}
 
 // storageTimeout bounds each wait of a storageCase.
 const storageTimeout = 30 * time.Second
@@ -30,7 +30,8 @@ const storageTimeout = 30 * time.Second
 // A storageCase checks one format below --storage.path with two programs: the first one
 // writes the storage, and the second one reads it.
 type storageCase struct {
-	name string
+	name  string
+	since string // the first release with this format; empty: release020
 
 	static   bool // the data is in testdata
 	upgrade  bool // the release writes the data during the test
@@ -53,20 +54,20 @@ type storageCase struct {
 
 // storageCases returns the cases of all formats.
 func storageCases() []storageCase {
-	return slices.Concat(queueCases, otlpCases, positionCases, moduleCases)
+	return slices.Concat(queueCases, otlpCases, positionCases, moduleCases, clusterCases)
 }
 
 // The binary under test delivers all data that a release has left in testdata, exactly once
 // and in order, and its sources continue at the stored positions.
 func TestReleasedStorageIsRead(t *testing.T) {
 	t.Parallel()
-	releases := storageReleases
+	commits := storageReleases
 	if *writeStorage != "" {
-		releases = []string{*writeStorage}
+		commits = []string{*writeStorage}
 	}
-	for _, commit := range releases {
+	for _, commit := range commits {
 		for _, c := range storageCases() {
-			if !c.static {
+			if !c.static || !isAtLeast(commit, c.since) {
 				continue
 			}
 			t.Run(commit+"/"+c.name, func(t *testing.T) {
@@ -86,38 +87,38 @@ func TestReleasedStorageIsRead(t *testing.T) {
 // Some formats contain inodes, absolute paths or addresses, or expire. The release writes
 // these during the test.
 func TestReleasedStorageSurvivesUpgrade(t *testing.T) {
-	release := buildRelease(t, "c98868d")
-	t.Parallel()
-	for _, c := range storageCases() {
-		if !c.upgrade {
-			continue
+	forEachRelease(t, release020, func(t *testing.T, old release) {
+		for _, c := range storageCases() {
+			if !c.upgrade || !isAtLeast(old.commit, c.since) {
+				continue
+			}
+			t.Run(c.name, func(t *testing.T) {
+				t.Parallel()
+				s := newStorageFixture(t)
+				s.program = old.program
+				c.write(s)
+				s.checkFiles(c.files)
+				s.checkDelivery(c, "")
+			})
 		}
-		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
-			s := newStorageFixture(t)
-			s.program = release
-			c.write(s)
-			s.checkFiles(c.files)
-			s.checkDelivery(c, "")
-		})
-	}
+	})
 }
 
 // The release delivers the queues of the binary under test and continues at its positions.
 func TestReleasedStorageSurvivesRollback(t *testing.T) {
-	release := buildRelease(t, "c98868d")
-	t.Parallel()
-	for _, c := range storageCases() {
-		if !c.rollback {
-			continue
+	forEachRelease(t, release020, func(t *testing.T, old release) {
+		for _, c := range storageCases() {
+			if !c.rollback || !isAtLeast(old.commit, c.since) {
+				continue
+			}
+			t.Run(c.name, func(t *testing.T) {
+				t.Parallel()
+				s := newStorageFixture(t)
+				c.write(s)
+				s.checkDelivery(c, old.program)
+			})
 		}
-		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
-			s := newStorageFixture(t)
-			c.write(s)
-			s.checkDelivery(c, release)
-		})
-	}
+	})
 }
 
 // generateStorage lets program write the storage for c and saves it as a zip archive, without

@@ -16,18 +16,11 @@ import (
 // between old and new nodes in both directions, and no scrape of metrics or profiles is missed or
 // doubled.
 func TestRollingUpgradeAndBackCostsNoSlot(t *testing.T) {
-	upgradeAndRollBack(t, buildRelease(t, "c98868d"))
+	forEachRelease(t, release010, upgradeAndRollBack)
 }
 
-// The same holds for the first released build.
-func TestRollingUpgradeFromFirstVersionCostsNoSlot(t *testing.T) {
-	long.Require(t)
-	upgradeAndRollBack(t, buildRelease(t, "0358601"))
-}
-
-// upgradeAndRollBack replaces nodes of the program old, and then restores them.
-func upgradeAndRollBack(t *testing.T, old string) {
-	t.Parallel()
+// upgradeAndRollBack replaces the nodes of a release, and then restores them.
+func upgradeAndRollBack(t *testing.T, old release) {
 	c := newCluster(t, 2)
 	server := profileserver.New()
 	listener := c.serve(c.host+":4040", server)
@@ -45,14 +38,14 @@ func upgradeAndRollBack(t *testing.T, old string) {
 			t.Fatal(err)
 		}
 		c.node(name).configure(string(metrics) + "\n" + string(profiles))
-		c.node(name).program = old
+		c.node(name).program = old.program
 		c.node(name).currentArgs = nil // default flags, as the old program has
 	}
 	from := c.startAndWarmUp(names...)
 	for _, p := range list {
 		p.initial = p.fetchState(t)
 	}
-	for _, program := range []string{"", old} {
+	for _, program := range []string{"", old.program} {
 		for _, name := range names {
 			d := c.node(name)
 			c.checkNoExpiredHolds(d)

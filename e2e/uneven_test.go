@@ -21,6 +21,7 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
@@ -118,7 +119,8 @@ func (u *unevenCluster) configureNodes(names []string) {
 		fmt.Fprintf(&targets, "    {\"__address__\" = \"%s:9101\", \"__metrics_path__\" = \"/t%d\", \"instance\" = \"t%d\", \"__param_salt\" = %q},\n", u.host, n, n, salt)
 	}
 	for _, name := range names {
-		u.node(name).currentArgs = nil // balancing is on by default
+		// Balancing is on by default. make long keeps its period of a minute.
+		u.node(name).currentArgs = long.Pick([]string{"--cluster.balance-interval=10s"}, nil)
 		u.node(name).configure(fmt.Sprintf(`prometheus.scrape "uneven" {
   targets = [
 %s  ]

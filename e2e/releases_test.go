@@ -1,0 +1,56 @@
+package e2e
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/divvy-collector/divvy/internal/long"
+)
+
+// The commits of the released builds.
+const (
+	release010 = "0358601"
+	release020 = "c98868d"
+	release030 = "a1fd3128"
+
+	latestRelease = release030
+)
+
+// releases lists the released builds, oldest first.
+var releases = []string{release010, release020, release030}
+
+// isAtLeast reports whether a release is not older than oldest. An empty oldest allows all.
+func isAtLeast(release, oldest string) bool {
+	return slices.Index(releases, release) >= slices.Index(releases, oldest)
+}
+
+// buildRelease returns the path of divvy as built from a released commit. Outside make long, it
+// skips the test for all releases but the latest.
+func buildRelease(t *testing.T, commit string) string {
+	t.Helper()
+	if commit != latestRelease {
+		long.Require(t)
+	}
+	return buildProgram(t, ".cache/divvy-"+commit)
+}
+
+// A release is a released build of divvy.
+type release struct {
+	commit  string
+	program string // path
+}
+
+// forEachRelease runs a parallel subtest for the release oldest and for each later one.
+func forEachRelease(t *testing.T, oldest string, test func(*testing.T, release)) {
+	t.Parallel()
+	for _, commit := range releases {
+		if !isAtLeast(commit, oldest) {
+			continue
+		}
+		t.Run(commit, func(t *testing.T) {
+			program := buildRelease(t, commit)
+			t.Parallel()
+			test(t, release{commit, program})
+		})
+	}
+}
