@@ -8,59 +8,63 @@ DATE    ?= $(shell TZ=UTC git show -s --date=format-local:%Y-%m-%dT%H:%M:%SZ --f
 # The second version is for libraries that read it before main runs.
 LDFLAGS  = -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT) -X main.date=$(DATE) \
   -X github.com/prometheus/common/version.Version=$(VERSION)
-export CGO_ENABLED ?= 0
 
-# A released binary contains no paths of the machine that built it. Tests and the demo
-# leave the flag out, since with it every dependency is compiled a second time.
-TRIM ?= -trimpath
-
-# Compilers and linters are faster when they collect garbage less often. Tests keep the default.
-FAST_GC = GOGC=400 GOMEMLIMIT=5GiB
-COMPILE = $(FAST_GC) $(GO)
-
-# The compiler needs a fifth less time without debug information, which the linker would drop anyway.
-# The flag is part of the key of the build cache, so every command gets it.
-NO_DWARF = -gcflags=all=-dwarf=false
-export GOFLAGS := $(filter-out $(NO_DWARF),$(shell $(GO) env GOFLAGS)) $(NO_DWARF)
+include .ci/flags.mk
 
 # GOFMT runs gofmt on all Go files, also where there is no git, as in an unpacked
 # archive. Directories such as .cache are skipped.
 GOFMT = find . -name '.?*' -prune -o -name '*.go' -print0 | xargs -0 gofmt
 
 .DEFAULT_GOAL := help
-.PHONY: help build demo check test long release package debian bench vuln update cover hooks fmt clean \
-  programs kubeserver format lint api unit race mixin slots kube-slots e2e kube ui \
-  typecheck tagged faro lint-heavy race-rest seeds cortex soak-slots soak fuzz
+.PHONY: help build demo check test ci ci-rest long release package bench vuln update cover hooks fmt goflags clean
 
 help: ## list the targets
-	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  %-11s %s\n", $$1, $$2}'
+	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  %-13s %s\n", $$1, $$2}'
 
 build: ## build ./divvy
-	$(COMPILE) build $(TRIM) -ldflags '$(LDFLAGS)' -o divvy ./cmd/divvy
+	@echo "building ./divvy"
+	@$(BUILD) -ldflags '$(LDFLAGS)' -o divvy ./cmd/divvy
 
-demo check test long programs package debian slots kube-slots e2e kube ui faro soak-slots soak: export TRIM =
+# The demo's build has no Kubernetes, no discovery in clouds, no exporters and no Collector.
+DEMO_PROGRAM = .cache/demo/divvy
 
-demo: build ## targets, three nodes and a receiver in your terminal; DEMO= takes flags
-	./divvy demo $(DEMO)
+.PHONY: $(DEMO_PROGRAM)
+$(DEMO_PROGRAM):
+	@echo "building a small divvy for the demo; the first time, that takes a few minutes"
+	@$(BUILD) -tags=demo -ldflags '$(LDFLAGS)' -o $@ ./cmd/divvy
+
+demo: $(DEMO_PROGRAM) ## targets, three nodes and a receiver in your terminal; DEMO= takes flags
+	@$(DEMO_PROGRAM) demo $(DEMO)
 
 # RUNNER runs steps and tests, and decides whether they have passed; see internal/ci.
 RUNNER = $(CURDIR)/.cache/ci
-TEST   = '$(RUNNER)' test -skips '$(CURDIR)/.ci/skips'
+TEST   = $(COMPILER_ENV) '$(RUNNER)' test -skips '$(CURDIR)/.ci/skips'
 
-.cache/ci: $(wildcard internal/ci/*.go internal/ci/cmd/ci/*.go)
-	$(GO) build -o $@ ./internal/ci/cmd/ci
+.cache/ci: $(wildcard internal/ci/*.go internal/ci/cmd/ci/*.go internal/testkit/stall/*.go)
+	@$(BUILD) -o $@ ./internal/ci/cmd/ci
 
 check: .cache/ci format ## the quick loop: changed packages and their importers; see CONTRIBUTING.md
-	@'$(RUNNER)' check -base='$(BASE)' $(if $(LIMIT),-limit=$(LIMIT)) ./internal/arch
+	@$(LINTER_ENV) '$(RUNNER)' check -base='$(BASE)' $(if $(LIMIT),-limit=$(LIMIT)) ./internal/arch
 
-test: .cache/ci ## all steps of CI; needs root
+TEST_STEPS = format build unit promises
+CI_STEPS   = programs lint api unit-rest race mixin package slots e2e kube ui
+
+test: .cache/ci ## short tests, and a test of the binary for each promise; needs only Go and Make
+	@'$(RUNNER)' steps $(TEST_STEPS)
+
+ci: .cache/ci ## make test, and all other steps of CI; needs root and the Git history
 	@./.ci/install
-	@'$(RUNNER)' steps programs lint api unit race mixin package slots e2e kube ui
+	@'$(RUNNER)' steps $(TEST_STEPS) $(CI_STEPS)
 
-# .github/workflows/nightly.yml divides these steps among its jobs.
-LONG_STEPS = typecheck tagged faro lint-heavy race-rest seeds cortex debian soak-slots soak fuzz
+ci-rest: .cache/ci ## the steps of make ci that follow make test
+	@./.ci/install
+	@'$(RUNNER)' steps $(CI_STEPS)
 
-long: .cache/ci ## the steps that take too long for make test; needs root; ALLOY= names Alloy's program
+# Each part takes less than an hour, and is a job of .github/workflows/nightly.yml.
+LONG_STEPS = typecheck tagged faro lint-heavy race-rest seeds-cluster seeds-data cortex debian \
+  old-releases soak-slots soak fuzz-1 fuzz-2 fuzz-3
+
+long: .cache/ci ## all other tests; needs root; LONG_STEPS= selects parts, ALLOY= names Alloy's program
 	@./.ci/install
 	@'$(RUNNER)' steps $(LONG_STEPS)
 
@@ -69,7 +73,7 @@ vuln: ## look for known vulnerabilities in the code that divvy calls
 
 PACKAGING = packaging/.cache
 
-include .ci/programs.mk .ci/steps.mk
+include .ci/programs.mk .ci/steps.mk .ci/long.mk
 
 DIST     ?= dist
 RELEASED  = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
@@ -83,11 +87,11 @@ release: build ## packages, archives and the image of all platforms in dist; see
 	@cp divvy $(PACKAGING)/divvy-$$($(GO) env GOHOSTOS)-$$($(GO) env GOHOSTARCH) # Go need not link it again
 	@for platform in $(RELEASED); do \
 	  echo "build for $$platform"; \
-	  GOOS=$${platform%/*} GOARCH=$${platform#*/} $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(PACKAGING)/divvy-$${platform%/*}-$${platform#*/} ./cmd/divvy || exit 1; \
+	  GOOS=$${platform%/*} GOARCH=$${platform#*/} $(BUILD) -ldflags '$(LDFLAGS)' -o $(PACKAGING)/divvy-$${platform%/*}-$${platform#*/} ./cmd/divvy || exit 1; \
 	done
 	@for platform in $(FULL); do \
 	  echo "build the full variant for $$platform"; \
-	  GOOS=$${platform%/*} GOARCH=$${platform#*/} $(GO) build -tags mongodb,cloudwatch -trimpath -ldflags '$(LDFLAGS)' -o $(PACKAGING)/divvy-full-$${platform%/*}-$${platform#*/} ./cmd/divvy || exit 1; \
+	  GOOS=$${platform%/*} GOARCH=$${platform#*/} $(BUILD) -tags=mongodb,cloudwatch -ldflags '$(LDFLAGS)' -o $(PACKAGING)/divvy-full-$${platform%/*}-$${platform#*/} ./cmd/divvy || exit 1; \
 	done
 	rm -rf $(DIST)
 	$(PACK) -out '$(abspath $(DIST))' $(foreach p,$(RELEASED),$(p)=.cache/divvy-$(subst /,-,$(p))) \
@@ -113,6 +117,9 @@ hooks: ## run make check before every commit
 
 fmt: ## format the code
 	$(GOFMT) -w
+
+goflags: ## print the GOFLAGS with which your own go commands share the build cache of make
+	@echo "$$GOFLAGS"
 
 clean: ## remove build outputs
 	rm -rf divvy dist cover.out cover.html .cache bench/.cache e2e/kubeserver/.cache packaging/.cache

@@ -2,28 +2,32 @@
 
 KUBESERVER = e2e/kubeserver/.cache
 
+LATEST_RELEASE = a1fd3128
+
+.PHONY: programs kubeserver
+
 # The compilers run here, before any test measures time.
-programs: build kubeserver $(addprefix .cache/,prometheus promtool victoria-logs ckit profiled divvy-c98868d) ## divvy, and the programs that tests run beside it
+programs: build kubeserver $(addprefix .cache/,prometheus promtool victoria-logs ckit profiled divvy-$(LATEST_RELEASE)) ## divvy, and the programs that tests run beside it
 
 kubeserver: $(addprefix $(KUBESERVER)/,apiserver etcd kubelet)
 
-# BUILD writes the target, from any directory.
-BUILD = $(COMPILE) build -ldflags '-s -w' -o '$(CURDIR)/$@'
+# BUILD_TARGET writes the target, from any directory.
+BUILD_TARGET = $(BUILD) -ldflags '-s -w' -o '$(CURDIR)/$@'
 
 $(KUBESERVER)/%: e2e/kubeserver/go.mod e2e/kubeserver/%/main.go
-	cd e2e/kubeserver && $(BUILD) ./$*
+	cd e2e/kubeserver && $(BUILD_TARGET) ./$*
 
 .cache/prometheus .cache/promtool: .cache/%: e2e/prometheus/go.mod
-	cd e2e/prometheus && $(BUILD) -tags remove_all_sd,enable_file_sd,enable_http_sd github.com/prometheus/prometheus/cmd/$*
+	cd e2e/prometheus && $(BUILD_TARGET) -tags=remove_all_sd,enable_file_sd,enable_http_sd github.com/prometheus/prometheus/cmd/$*
 
 .cache/victoria-logs: bench/peers/logs/go.mod
-	cd bench/peers/logs && $(BUILD) github.com/VictoriaMetrics/VictoriaLogs/app/victoria-logs
+	cd bench/peers/logs && $(BUILD_TARGET) github.com/VictoriaMetrics/VictoriaLogs/app/victoria-logs
 
 .cache/cortex: e2e/cortex/go.mod
-	cd e2e/cortex && $(BUILD) github.com/cortexproject/cortex/cmd/cortex
+	cd e2e/cortex && $(BUILD_TARGET) github.com/cortexproject/cortex/cmd/cortex
 
 .cache/otelcol: bench/peers/otel/go.mod $(wildcard bench/peers/otel/*.go)
-	cd bench/peers/otel && $(BUILD) .
+	cd bench/peers/otel && $(BUILD_TARGET) .
 
 .cache/mongodb:
 	micromamba create -y -q -p '$(CURDIR)/$@' -c conda-forge mongodb
@@ -35,11 +39,11 @@ $(KUBESERVER)/%: e2e/kubeserver/go.mod e2e/kubeserver/%/main.go
 	mv $@.new $@
 
 .cache/ckit: e2e/ckit/go.mod $(wildcard e2e/ckit/*.go)
-	cd e2e/ckit && $(BUILD) .
+	cd e2e/ckit && $(BUILD_TARGET) .
 
 .cache/profiled: go.mod $(wildcard e2e/profiled/*.go)
-	$(BUILD) ./e2e/profiled
+	$(BUILD_TARGET) ./e2e/profiled
 
 # A released build, from the history. It shares the compiled dependencies that have not changed.
 .cache/divvy-%:
-	source=$$(./.ci/source $*) && cd "$$source" && $(BUILD) -buildvcs=false ./cmd/divvy
+	source=$$(./.ci/source $*) && cd "$$source" && $(BUILD_TARGET) -buildvcs=false ./cmd/divvy

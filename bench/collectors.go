@@ -100,8 +100,8 @@ func (p plan) shouldMeasure(s scenario, c collector) bool {
 	}
 }
 
-// compileBinary builds c like its release, with two exceptions: VCS stamping would change the build
-// ID with every commit, and -trimpath would recompile all dependencies.
+// compileBinary builds c like its release, but without VCS stamping, which would change the build
+// ID with every commit.
 func compileBinary(ctx context.Context, c collector) error {
 	binary, err := filepath.Abs(c.binary)
 	if err != nil {

@@ -46,6 +46,9 @@ var dependsOnMachine = regexp.MustCompile(`no such file or directory|is a direct
 
 // Every argument gets odd values. The components are built but not run.
 func TestValidatedConfigurationsLoad(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	t.Setenv("AWS_REGION", "eu-west-1")
 	t.Setenv("GCE_METADATA_HOST", "127.0.0.1:1")

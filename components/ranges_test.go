@@ -41,6 +41,9 @@ func TestValuesThatExhaustTheProcessAreRejected(t *testing.T) {
 // Every number, size and duration gets 0, -1, tiny and huge values. A test in e2e starts the
 // components with the valid values.
 func TestExtremeValuesAreCheckedWithoutAPanic(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	hints, tried := configgen.DefaultHints(), 0
 	for _, kind := range All() {
 		g := configgen.New(kind, hints)

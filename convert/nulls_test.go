@@ -25,6 +25,9 @@ func listSettings(t reflect.Type) (names []string) {
 // A setting without a value changes the result or its notes if it changes the configuration that
 // Prometheus loads, and the result is valid. @ marks where each setting is inserted.
 func TestNullSettingsAreConvertedOrReported(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	log := slog.New(slog.DiscardHandler)
 	f := func(template string, section func(*config.Config) any) {
 		t.Helper()

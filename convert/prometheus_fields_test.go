@@ -92,6 +92,9 @@ var argumentNames = strings.NewReplacer(
 // value. If Prometheus accepts that, the result is valid, and each of its effective values equals
 // Prometheus' or is reported. Otherwise the conversion reports an error.
 func TestEveryPrometheusSettingIsConvertedOrReported(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	t.Setenv("AWS_REGION", region.Unknown) // Prometheus' loader looks up a missing region
 	const write = "remote_write: [{url: 'http://r/'}]\n"

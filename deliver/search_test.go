@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/divvy-collector/divvy/internal/long"
 )
 
 // A fakeReceiver follows Prometheus' rules: it rejects pieces that are out of order or too old, and
@@ -128,7 +130,7 @@ func countMissing(before, r *fakeReceiver, list []Piece) (n int) {
 // rejections.
 func TestSearchDeliversAllValidPieces(t *testing.T) {
 	seeds := uint64(1000)
-	if testing.Short() {
+	if long.IsShort(t) {
 		seeds = 200
 	}
 	for seed := range seeds {

@@ -97,7 +97,7 @@ func failDiskAt(disk *vfs.Mem, n, keep int) (cut *bool, length *int) {
 // forEachCrashPoint runs the workload with a failure at each change and inside each write, and
 // calls f with the resulting disk. With -short it skips some changes.
 func forEachCrashPoint(t *testing.T, f func(n, keep int, disk *vfs.Mem, s workloadResult)) {
-	step := 300 / scaleRounds(300)
+	step := 300 / scaleRounds(t, 300)
 	for n := 0; ; n += step {
 		keeps := []int{0}
 		for i := 0; i < len(keeps); i++ {

@@ -38,7 +38,7 @@ func segmentFiles(t *testing.T, fs vfs.FS) (names []string) {
 // A changed byte loses only the record that contains it. The file is kept unchanged after delivery.
 func TestDamagedByteLosesOnlyItsRecord(t *testing.T) {
 	r := newRand(3)
-	for round := range scaleRounds(300) {
+	for round := range scaleRounds(t, 300) {
 		fs := newFilledDisk(t, 40)
 		names := segmentFiles(t, fs)
 		name := names[r.IntN(len(names))]
@@ -79,7 +79,7 @@ func TestDamagedByteLosesOnlyItsRecord(t *testing.T) {
 // and remains usable.
 func TestDamageNeverYieldsCorruptRecords(t *testing.T) {
 	r := newRand(4)
-	for range scaleRounds(300) {
+	for range scaleRounds(t, 300) {
 		fs := newFilledDisk(t, 40)
 		cut := 0 // files that may look like the result of a crash, which does not count as damage
 		for _, name := range segmentFiles(t, fs) {

@@ -237,7 +237,7 @@ func TestDirectoryBelongsToLatestLockHolder(t *testing.T) {
 // After random deletions, each record is delivered in order or counted as lost. Records appended
 // after the deletion is detected are on disk.
 func TestDeletionCountsEveryLostRecord(t *testing.T) {
-	for seed := range uint64(scaleRounds(600)) {
+	for seed := range uint64(scaleRounds(t, 600)) {
 		r := newRand(seed)
 		disk := vfs.NewMem()
 		l := openQueue(t, smallConfig(disk))

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
 
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -114,8 +115,8 @@ func (q testQueue) close() {
 }
 
 // scaleRounds returns n, or fewer with -short.
-func scaleRounds(n int) int {
-	if testing.Short() {
+func scaleRounds(t *testing.T, n int) int {
+	if long.IsShort(t) {
 		return n / 6
 	}
 	return n

@@ -140,7 +140,7 @@ func (m *modelDriver) hasAckedPending() bool {
 
 // A Log behaves like its model under random operations.
 func TestLogMatchesModel(t *testing.T) {
-	for seed := range uint64(scaleRounds(150)) {
+	for seed := range uint64(scaleRounds(t, 150)) {
 		p := &modelDriver{disk: vfs.NewMem(), seqs: map[int]uint64{}}
 		p.disk.Intercept(p.intercept)
 		p.testQueue = openQueue(t, smallConfig(p.disk))

@@ -11,14 +11,26 @@ permissions:
 jobs:
   long:
     runs-on: ubuntu-latest
-    timeout-minutes: 300
+    timeout-minutes: 120
     strategy:
       fail-fast: false
       matrix:
-        steps: # LONG_STEPS of the Makefile; one job for all of them could exceed the timeout.
-          - typecheck tagged faro lint-heavy race-rest cortex debian soak-slots soak
-          - seeds
-          - fuzz
+        steps: # LONG_STEPS of the Makefile
+          - typecheck
+          - tagged
+          - faro
+          - lint-heavy
+          - race-rest
+          - seeds-cluster
+          - seeds-data
+          - cortex
+          - debian
+          - old-releases
+          - soak-slots
+          - soak
+          - fuzz-1
+          - fuzz-2
+          - fuzz-3
     # The tests install Debian packages, create network namespaces and mount file
     # systems, so they run as root in a privileged container.
     container:

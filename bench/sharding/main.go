@@ -1,6 +1,5 @@
 // Command sharding measures how clusters of divvy and vmagent divide the pods of a real Kubernetes
-// API server. It needs Linux, and must be built without -trimpath, because kubetest locates the
-// API server relative to its own source.
+// API server. It needs Linux, and must run in the source tree.
 //
 //	make build kubeserver && go run ./bench/sharding -vmagent bench/.cache/vmagent
 //

@@ -59,6 +59,9 @@ otelcol.exporter.otlphttp "a" {
 `
 
 func TestNoOutputShowsASecret(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/ok" {
 			user, password, _ := r.BasicAuth()

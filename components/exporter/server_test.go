@@ -13,9 +13,12 @@ import (
 )
 
 // findProgram returns the path of an executable, which Debian may install outside PATH. It skips
-// the test if there is none.
+// the test if there is none, and with -short.
 func findProgram(t *testing.T, name, debianPackage string) string {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("starts a server")
+	}
 	if path, err := exec.LookPath(name); err == nil {
 		return path
 	}

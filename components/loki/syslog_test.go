@@ -73,6 +73,9 @@ func TestLoggerMessagesAreParsed(t *testing.T) {
 // testRelay checks that messages relayed by a syslog server are parsed. DIR and PORT in config are
 // replaced with a directory and the listener's port.
 func testRelay(t *testing.T, program, config string, arguments ...string) {
+	if testing.Short() {
+		t.Skip("starts a server")
+	}
 	path, err := exec.LookPath(program)
 	if err != nil {
 		t.Skip("needs " + program)

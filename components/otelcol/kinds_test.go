@@ -216,6 +216,9 @@ func TestSyslogListensForUDPBesideTCP(t *testing.T) {
 // Each number and duration is set to 0, -1 and 1. The component must reject the value or run
 // without crashing.
 func TestNumericArgumentsDoNotCrash(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	file := filepath.Join(t.TempDir(), "app.log")
 	if err := os.WriteFile(file, []byte("a line\n"), 0o600); err != nil {
 		t.Fatal(err)

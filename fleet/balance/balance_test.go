@@ -85,7 +85,7 @@ func seedCount(t *testing.T) uint64 {
 	if n, err := strconv.ParseUint(os.Getenv("BALANCE_N"), 10, 64); err == nil {
 		return n
 	}
-	if testing.Short() {
+	if long.IsShort(t) {
 		return 1
 	}
 	return long.Pick[uint64](2, 20)

@@ -290,7 +290,7 @@ func (b *bubble) formatViews() string {
 // seed: after each, the nodes see one cluster again.
 func TestHistoriesOfRealNodes(t *testing.T) {
 	histories := long.Pick(6, 30)
-	if testing.Short() {
+	if long.IsShort(t) {
 		histories = 1
 	}
 	for seed := range uint64(histories) {

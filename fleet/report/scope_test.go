@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -82,14 +83,14 @@ func TestRequestsAtRestStopGrowingBeyond16Nodes(t *testing.T) {
 	if peers != 15 {
 		t.Errorf("a node of 16 polls %d peers", peers)
 	}
-	if _, peers := f(pickLargeSize(), func(w *testCluster) { w.nodes["n000"].cfg.Watched = nil }); peers != pickLargeSize()-1 {
+	if _, peers := f(pickLargeSize(t), func(w *testCluster) { w.nodes["n000"].cfg.Watched = nil }); peers != pickLargeSize(t)-1 {
 		t.Errorf("a node without Config.Watched polls %d peers", peers)
 	}
 	for name, change := range map[string]func(*testCluster){
 		"all respond":   func(*testCluster) {},
 		"one is silent": func(w *testCluster) { w.nodes["n001"].stopped.Store(true) },
 	} {
-		if requests, peers := f(pickLargeSize(), change); requests > limit || peers > 13 {
+		if requests, peers := f(pickLargeSize(t), change); requests > limit || peers > 13 {
 			t.Errorf("%s: a node of a large cluster sends %d requests to %d peers, and one of 16 sends %d", name, requests, peers, limit)
 		}
 	}
@@ -106,7 +107,7 @@ func (tc *testCluster) waitForAll(limit time.Duration, what string, cond func(no
 
 func TestEveryNodeOfALargeClusterReportsADisagreeingNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWatchingCluster(t, pickLargeSize())
+		w := newWatchingCluster(t, pickLargeSize(t))
 		counter, outlier := countRequests(w.nodes["n000"]), w.nodes["n030"]
 		defer w.run()()
 		time.Sleep(3 * time.Second)
@@ -232,8 +233,8 @@ func TestOutagesSurviveTheirOwnersInALargeCluster(t *testing.T) {
 }
 
 // pickLargeSize returns fewer nodes for short tests, which also run under the race detector.
-func pickLargeSize() int {
-	if testing.Short() {
+func pickLargeSize(t *testing.T) int {
+	if long.IsShort(t) {
 		return 32
 	}
 	return 60

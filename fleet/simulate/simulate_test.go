@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/long"
 )
 
 // mustRun runs a simulation of n targets and fails the test on an error.
@@ -225,7 +226,7 @@ func countSlotsNaively(w *simulation, until time.Duration) (late, missed, double
 func TestSlotCountsMatchNaiveImplementation(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
 	rounds := 30
-	if testing.Short() {
+	if long.IsShort(t) {
 		rounds = 10
 	}
 	for round := range rounds {

@@ -6,6 +6,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"maps"
 	"os"
@@ -378,6 +379,73 @@ func TestTestsNeverSleepInRealTime(t *testing.T) {
 			return true
 		})
 	}
+}
+
+// make ci runs only the tests that -short has skipped, or that have called long.IsShort.
+func TestShortenedTestsAreMarked(t *testing.T) {
+	for _, f := range parseSources(t) {
+		if !f.test || strings.HasPrefix(f.pkg, "e2e") {
+			continue
+		}
+		ast.Inspect(f.file, func(n ast.Node) bool {
+			if stmt, ok := n.(*ast.IfStmt); ok && isShortCall(stmt.Cond) && startsWithSkip(stmt.Body) {
+				return false
+			}
+			if isShortCall(n) {
+				t.Errorf("%s: call long.IsShort, unless the test is skipped", f.fset.Position(n.Pos()))
+			}
+			return true
+		})
+	}
+}
+
+func isShortCall(n ast.Node) bool {
+	call, ok := n.(*ast.CallExpr)
+	return ok && types.ExprString(call.Fun) == "testing.Short"
+}
+
+func startsWithSkip(block *ast.BlockStmt) bool {
+	if len(block.List) == 0 {
+		return false
+	}
+	stmt, ok := block.List[0].(*ast.ExprStmt)
+	return ok && strings.HasPrefix(types.ExprString(stmt.X), "t.Skip(")
+}
+
+func TestRaceListHasAllConcurrentPackages(t *testing.T) {
+	text, err := os.ReadFile("../../.ci/race")
+	if err != nil {
+		t.Fatal(err)
+	}
+	isListed := map[string]bool{}
+	for line := range strings.Lines(string(text)) {
+		pkg, _, _ := strings.Cut(strings.TrimSpace(line), " ")
+		isListed[pkg] = true
+	}
+
+	files := parseSources(t)
+	hasTests := map[string]bool{}
+	for _, f := range files {
+		hasTests[f.pkg] = hasTests[f.pkg] || f.test
+	}
+
+	for _, f := range files {
+		isExempt := f.test || !hasTests[f.pkg] || isSupportProgram(f.pkg)
+		if !isExempt && !isListed[f.pkg] && sharesState(f.file) {
+			t.Errorf("%s uses goroutines or locks: add %s to .ci/race", f.name, f.pkg)
+		}
+	}
+}
+
+// isSupportProgram reports whether a package is a program of the tests, the bench or the release.
+func isSupportProgram(pkg string) bool {
+	return slices.ContainsFunc([]string{"e2e", "bench", "packaging", "internal/tools"}, func(dir string) bool {
+		return strings.HasPrefix(pkg, dir)
+	})
+}
+
+func sharesState(file *ast.File) bool {
+	return importsPath(file, "sync") || importsPath(file, "sync/atomic") || importsPath(file, module+"internal/supervise")
 }
 
 func TestOnlyCommandsExit(t *testing.T) {

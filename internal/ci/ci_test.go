@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/testkit/stall"
 )
 
 var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -36,7 +38,7 @@ func parseRun(t *testing.T, events string) *Run {
 }
 
 func TestOnlyTestsThatRanDuringAStallAreRepeated(t *testing.T) {
-	stalls := []Stall{{epoch.Add(10 * time.Second), time.Second}}
+	stalls := []stall.Stall{{Start: epoch.Add(10 * time.Second), Duration: time.Second}}
 	f := func(events string, want ...string) {
 		t.Helper()
 		var got []string

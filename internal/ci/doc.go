@@ -9,6 +9,6 @@
 // and are never repeated.
 //
 // Invariant: a test is repeated at most once, and only if the machine stalled
-// while it ran. The stall is measured by [WatchStalls] in the process that
+// while it ran. The stall is measured by [stall.Watch] in the process that
 // starts go test, which is otherwise idle, and never by the tested program.
 package ci

@@ -4,12 +4,14 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/divvy-collector/divvy/internal/testkit/stall"
 )
 
 // A Repeat is a test function that gets a second attempt, and the reason.
 type Repeat struct {
 	Test  *Result
-	Stall Stall
+	Stall stall.Stall
 }
 
 // SelectRepeats returns the test functions of a failed run that get a second
@@ -18,7 +20,7 @@ type Repeat struct {
 //
 // A test forbids its repetition with t.Attr("repeat", "never"), for results that
 // no stall excuses.
-func (run *Run) SelectRepeats(stalls []Stall) []Repeat {
+func (run *Run) SelectRepeats(stalls []stall.Stall) []Repeat {
 	var repeats []Repeat
 	for _, r := range run.results {
 		if r.Test == "" && run.wasAborted(r) {
@@ -27,7 +29,7 @@ func (run *Run) SelectRepeats(stalls []Stall) []Repeat {
 		if r.Test == "" || r.Outcome != Failed {
 			continue
 		}
-		i := slices.IndexFunc(stalls, func(s Stall) bool { return s.overlaps(r) })
+		i := slices.IndexFunc(stalls, func(s stall.Stall) bool { return s.Overlaps(r.start, r.end) })
 		if i < 0 || r.neverRepeat {
 			return nil
 		}

@@ -31,6 +31,7 @@ type Result struct {
 	start, end  time.Time // a parallel test starts when it is continued
 	output      []string
 	neverRepeat bool // the test has set the attribute repeat=never
+	isShortened bool // the test has set the attribute size=short
 }
 
 // Name returns the package without the module's path, and the test.
@@ -119,7 +120,12 @@ func (run *Run) applyEvent(e event) *Result {
 			r.output = append(r.output, e.Output)
 		}
 	case "attr":
-		r.neverRepeat = r.neverRepeat || e.Key == "repeat" && e.Value == "never"
+		switch e.Key + "=" + e.Value {
+		case "repeat=never":
+			r.neverRepeat = true
+		case "size=short":
+			r.isShortened = true
+		}
 	case "pass", "fail", "skip":
 		r.Outcome, r.end = Outcome(e.Action), e.Time
 		r.Elapsed = time.Duration(e.Elapsed * float64(time.Second))

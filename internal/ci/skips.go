@@ -44,19 +44,20 @@ func ParseSkipList(text string) (SkipList, error) {
 func (l SkipList) Unlisted(run *Run) []string {
 	var unlisted []string
 	for _, t := range run.Tests() {
-		if t.Outcome != Skipped {
-			continue
-		}
-		message := skipMessage(t)
-		allows := func(rule skipRule) bool {
-			matches, _ := path.Match(rule.tests, t.topLevel())
-			return matches && strings.Contains(message, rule.reason)
-		}
-		if !slices.ContainsFunc(l, allows) {
-			unlisted = append(unlisted, t.Name()+": skipped: "+message)
+		if t.Outcome == Skipped && !l.allows(t) {
+			unlisted = append(unlisted, t.Name()+": skipped: "+skipMessage(t))
 		}
 	}
 	return unlisted
+}
+
+// allows reports whether the list has a skipped test and its message.
+func (l SkipList) allows(t *Result) bool {
+	message := skipMessage(t)
+	return slices.ContainsFunc(l, func(rule skipRule) bool {
+		matches, _ := path.Match(rule.tests, t.topLevel())
+		return matches && strings.Contains(message, rule.reason)
+	})
 }
 
 // skipMessage returns the output of a skipped test as one line.

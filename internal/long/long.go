@@ -1,12 +1,22 @@
-// Package long lets a test do more in make long than in make test. make long
-// sets the environment variable DIVVY_LONG, and runs every package that imports
-// this one.
+// Package long lets a test run in three sizes: short in make test, normal in make ci, and long in
+// make long. make long sets the environment variable DIVVY_LONG, and runs every package that calls
+// Pick or Require.
 package long
 
 import (
 	"os"
 	"testing"
 )
+
+// IsShort reports whether -short is set, for a test that then does less. It marks the test, so
+// that make ci runs it in full. A test that is skipped needs no mark.
+func IsShort(t testing.TB) bool {
+	if !testing.Short() {
+		return false
+	}
+	t.Attr("size", "short")
+	return true
+}
 
 // Pick returns full in make long, and quick otherwise. It chooses amounts, such
 // as seeds and durations, and never the limit that a test asserts.
@@ -17,8 +27,7 @@ func Pick[T any](quick, full T) T {
 	return quick
 }
 
-// Require skips a test outside make long. A shorter test of the same property must stay in make
-// test.
+// Require skips a test outside make long. A shorter test of the same property must stay in make ci.
 func Require(t testing.TB) {
 	t.Helper()
 	if Pick(true, false) {

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/long"
 )
 
 // seedOptions selects the seeds that the property tests play.
@@ -85,7 +87,7 @@ func forEachSeed(t *testing.T, n int, play func(seed uint64) string, regressions
 func playSeeds(t *testing.T, b budget, play func(seed uint64) string, regressions ...uint64) {
 	t.Helper()
 	t.Parallel()
-	for _, seed := range options.listSeeds(b, testing.Short(), regressions) {
+	for _, seed := range options.listSeeds(b, long.IsShort(t), regressions) {
 		if failure := play(seed); failure != "" {
 			t.Errorf("seed %d: %s", seed, failure)
 		}

@@ -30,7 +30,7 @@ func TestAnyChangesDuringAnOutageLoseNothing(t *testing.T) {
 	for seed := range long.Pick[uint64](10, 1000) {
 		seeds = append(seeds, seed)
 	}
-	if testing.Short() {
+	if long.IsShort(t) {
 		seeds = seeds[:2]
 	}
 	for _, seed := range slices.Compact(slices.Sorted(slices.Values(seeds))) {
@@ -263,7 +263,7 @@ func TestBacklogStaysIfNoPeerCanSendIt(t *testing.T) {
 // power, so only its synced data survives.
 func TestKillAtAnyWriteOfAHandoverLosesNothing(t *testing.T) {
 	step := int64(1)
-	if testing.Short() {
+	if long.IsShort(t) {
 		step = 15
 	}
 	for _, victim := range []string{"giver", "taker"} {

@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/divvy-collector/divvy/internal/dockerfake"
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/local/dockerd"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/vfs"
@@ -333,8 +334,8 @@ func TestPositionOfRemovedContainerIsDeleted(t *testing.T) {
 }
 
 // seedCount returns the number of random scenarios per test.
-func seedCount() uint64 {
-	if testing.Short() {
+func seedCount(t *testing.T) uint64 {
+	if long.IsShort(t) {
 		return 2
 	}
 	return 8
@@ -342,7 +343,7 @@ func seedCount() uint64 {
 
 // Each line arrives once and in order despite restarts and broken connections.
 func TestEachLineArrivesOnce(t *testing.T) {
-	for seed := range seedCount() {
+	for seed := range seedCount(t) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			d, sink := dockerfake.Start(t), newReceiver()
@@ -360,7 +361,7 @@ func TestEachLineArrivesOnce(t *testing.T) {
 
 // A kill may duplicate lines, but loses none.
 func TestKillLosesNoLines(t *testing.T) {
-	for seed := range seedCount() {
+	for seed := range seedCount(t) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			d, sink := dockerfake.Start(t), newReceiver()

@@ -20,6 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/kubeletfake"
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/internal/ownership"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -124,7 +125,7 @@ func TestLinesArriveOnceAcrossDisconnects(t *testing.T) {
 func TestManyLogsAreFollowedSoon(t *testing.T) {
 	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
 		n := 2000
-		if testing.Short() {
+		if long.IsShort(t) {
 			n = 400
 		}
 		var list []telemetry.Target

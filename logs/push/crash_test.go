@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -40,7 +41,7 @@ var errDead = errors.New("the process is dead")
 // order, even if a tenant has its own queue.
 func TestAcceptedLinesSurviveCrash(t *testing.T) {
 	seeds := uint64(200)
-	if testing.Short() {
+	if long.IsShort(t) {
 		seeds = 30
 	}
 	accepted := 0

@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -49,7 +50,7 @@ func (r *reader) read(n int) (list []logs.Entry) {
 // that are already queued, and with different labels.
 func TestKillCausesNoDuplicates(t *testing.T) {
 	seeds := uint64(200)
-	if testing.Short() {
+	if long.IsShort(t) {
 		seeds = 30
 	}
 	reread := 0

@@ -181,7 +181,7 @@ func (s *simulation) changeNeighbours() {
 // line once, the lines of a log are in order, and no other file is read.
 func TestEachLineIsDeliveredOnceAndInOrder(t *testing.T) {
 	seeds := uint64(long.Pick(450, 2000))
-	if testing.Short() {
+	if long.IsShort(t) {
 		seeds = 30
 	}
 	t.Run("unseen file in old/", func(t *testing.T) { playHistory(t, 623) })

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/prometheus/prometheus/model/value"
+
+	"github.com/divvy-collector/divvy/internal/long"
 )
 
 // referenceNumber parses a value as Prometheus' parser does.
@@ -94,7 +96,7 @@ func TestNumberEqualsStrconv(t *testing.T) {
 func TestNumberEqualsStrconvAtRandom(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	n := 200_000
-	if testing.Short() {
+	if long.IsShort(t) {
 		n = 20_000
 	}
 	for range n {

@@ -109,7 +109,7 @@ func TestFreshSamplesArriveAfterAConflict(t *testing.T) {
 		}
 	}
 	f("same timestamps", conflictRig{targets: 20, series: 200, canary: true})
-	if !testing.Short() {
+	if !long.IsShort(t) {
 		f("later timestamps", conflictRig{targets: 20, series: 200, canary: true, lead: time.Millisecond})
 		f("no canary", conflictRig{targets: 20, series: 200, lead: time.Millisecond})
 		f("large targets", conflictRig{targets: 4, series: long.Pick(2500, 5000), canary: true})
@@ -144,7 +144,7 @@ func TestFreshSamplesArriveAfterAConflictOfSingleSeries(t *testing.T) {
 	}
 	f(conflictRig{targets: 1, series: 200, stride: 200, canary: true}, 2*time.Second, 40)
 	f(conflictRig{targets: 2, series: 100, stride: 10, canary: true}, 2*time.Second, 3)
-	if !testing.Short() {
+	if !long.IsShort(t) {
 		for scrapes := 4; scrapes < 10; scrapes++ {
 			f(conflictRig{targets: 1, series: 30, stride: 10, canary: true, lead: time.Millisecond}, 5*time.Second, scrapes)
 		}
@@ -200,7 +200,7 @@ func TestSingleSeriesRecoverAfterASecondFault(t *testing.T) {
 	f := func(name string, history func(*conflictRig) []int64) {
 		t.Run(name, func(t *testing.T) {
 			checkRecovery(t, 1, 30, history)
-			if !testing.Short() {
+			if !long.IsShort(t) {
 				checkRecovery(t, long.Pick(5, 10), long.Pick(200, 1000), history)
 			}
 		})

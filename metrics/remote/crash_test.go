@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -40,7 +41,7 @@ var errDead = errors.New("the process is dead")
 // restart.
 func TestCommittedSamplesSurviveCrash(t *testing.T) {
 	seeds := uint64(60)
-	if testing.Short() {
+	if long.IsShort(t) {
 		seeds = 15
 	}
 	afterCommit := 0

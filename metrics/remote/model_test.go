@@ -36,7 +36,7 @@ func (r *modelRig) scrape(times, n int) {
 func forEachReceiver(t *testing.T, c receivers.Config, f func(t *testing.T, r *modelRig)) {
 	for i, kind := range receivers.Kinds {
 		for version, message := range []string{Message1, Message2} {
-			if testing.Short() && i != version {
+			if long.IsShort(t) && i != version {
 				continue
 			}
 			t.Run(kind.Name+"/"+[]string{"1.0", "2.0"}[version], func(t *testing.T) {
@@ -201,7 +201,7 @@ func TestSeriesCausing500DoesNotBlockOthers(t *testing.T) {
 // No sample is missing after half an hour of random faults.
 func TestRandomFaultsLoseNoSamples(t *testing.T) {
 	seeds := long.Pick[uint64](2, 10)
-	if testing.Short() {
+	if long.IsShort(t) {
 		seeds = 1
 	}
 	for seed := range seeds {

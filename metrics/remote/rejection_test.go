@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 )
 
@@ -59,7 +60,7 @@ func (w *Writer) endpoint() *endpoint { return w.state.Load().endpoints[0] }
 // Only the randomly chosen bad series are lost, however the records were merged.
 func TestIsolationDropsExactlyTheBadSeries(t *testing.T) {
 	seeds := uint64(20)
-	if testing.Short() {
+	if long.IsShort(t) {
 		seeds = 4
 	}
 	for seed := range seeds {

@@ -119,7 +119,7 @@ func TestRandomHistoryLosesNoSamples(t *testing.T) {
 	seeds, kinds := *soakSeeds, receivers.Kinds
 	switch {
 	case seeds > 0:
-	case testing.Short():
+	case long.IsShort(t):
 		seeds, kinds = 1, kinds[:1]
 	default:
 		seeds = long.Pick[uint64](1, 8)

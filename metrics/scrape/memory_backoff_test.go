@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/internal/memory/memorytest"
 )
 
@@ -106,13 +107,13 @@ func TestTargetThatOutgrowsTheMemoryFailsAloneAndRecovers(t *testing.T) {
 			})
 		})
 	}
-	long := bytes.Repeat([]byte("# "+strings.Repeat("x", 1021)+"\n"), 12<<10)
+	longBody := bytes.Repeat([]byte("# "+strings.Repeat("x", 1021)+"\n"), 12<<10)
 	f("series", "", formatPage("a", 50_000), 12)
 	f("empty lines", "", bytes.Repeat([]byte{'\n'}, 200_000), 18)
-	if !testing.Short() {
-		f("announced body", "", long, 12)
-		f("chunked body", "chunked", long, 8) // its end is not known
-		f("compressed body", "gzip", long, 12)
+	if !long.IsShort(t) {
+		f("announced body", "", longBody, 12)
+		f("chunked body", "chunked", longBody, 8) // its end is not known
+		f("compressed body", "gzip", longBody, 12)
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/divvy-collector/divvy/internal/long"
 )
 
 func TestClockAdvancesPastObservedTimes(t *testing.T) {
@@ -142,7 +144,7 @@ func TestNonMemberStatementsAreBounded(t *testing.T) {
 // lost. After exchanging snapshots, all nodes agree.
 func TestTablesConverge(t *testing.T) {
 	histories := 300
-	if testing.Short() {
+	if long.IsShort(t) {
 		histories = 50
 	}
 	for seed := range uint64(histories) {

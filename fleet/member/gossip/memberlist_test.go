@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/divvy-collector/divvy/internal/long"
 )
 
 // A member is one memberlist over a Transport. It records the messages that it receives.
@@ -187,7 +189,7 @@ func TestMemberlistOnLoopback(t *testing.T) {
 	}
 	f(2, false, nil)
 	f(3, true, nil)
-	if testing.Short() {
+	if long.IsShort(t) {
 		return
 	}
 	f(5, false, nil)
@@ -235,7 +237,7 @@ func TestMemberlistDetectsDeadNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all, kill := startInMemoryCluster(t, 5)
 		quiet := 5 * time.Minute
-		if testing.Short() {
+		if long.IsShort(t) {
 			quiet = 20 * time.Second
 		}
 		time.Sleep(quiet)

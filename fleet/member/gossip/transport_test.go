@@ -17,6 +17,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"github.com/divvy-collector/divvy/internal/long"
 )
 
 const (
@@ -452,7 +454,7 @@ func TestConnectionCutIsNoticed(t *testing.T) {
 // Ten thousand attempts from one address leave room for other peers.
 func TestStreamFloodDoesNotStarveGossip(t *testing.T) {
 	attempts := 10_000
-	if testing.Short() {
+	if long.IsShort(t) {
 		attempts = 1000
 	}
 	synctest.Test(t, func(t *testing.T) {

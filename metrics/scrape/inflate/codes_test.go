@@ -7,6 +7,8 @@ import (
 	"math/bits"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/divvy-collector/divvy/internal/long"
 )
 
 // A bitWriter appends bits, the lowest of each byte first.
@@ -81,7 +83,7 @@ func TestRandomCodesMatchStandardLibrary(t *testing.T) {
 	var d Decoder
 	inflated := 0
 	for seed := range uint64(8000) {
-		if testing.Short() && seed == 1000 {
+		if long.IsShort(t) && seed == 1000 {
 			break
 		}
 		src := randomBlock(rand.New(rand.NewPCG(seed, 0)))

@@ -16,6 +16,7 @@ import (
 
 	fast "github.com/klauspost/compress/gzip"
 
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
@@ -87,7 +88,7 @@ func TestOutputMatchesStandardLibrary(t *testing.T) {
 	}
 	var d Decoder
 	step := 1
-	if testing.Short() {
+	if long.IsShort(t) {
 		step = 4
 	}
 	for name, text := range map[string][]byte{

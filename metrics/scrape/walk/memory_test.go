@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -87,7 +88,7 @@ func (g *pageGenerator) mutateLines() {
 // The cache only adds staleness markers for series that have disappeared.
 func TestCachedAndUncachedScrapesAgree(t *testing.T) {
 	rounds := 400
-	if testing.Short() {
+	if long.IsShort(t) {
 		rounds = 60
 	}
 	for _, media := range []string{mediaText, mediaOpenMetrics} {

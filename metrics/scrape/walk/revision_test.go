@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	promrelabel "github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/metrics/exposition"
 	"github.com/divvy-collector/divvy/metrics/relabel"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -34,7 +35,7 @@ func randomDropRules(r *rand.Rand) (rules []*promrelabel.Config) {
 // After a rule change, resolving only the affected series gives the same samples as an empty cache.
 func TestRuleChangeResolvesOnlyAffectedSeries(t *testing.T) {
 	rounds := 300
-	if testing.Short() {
+	if long.IsShort(t) {
 		rounds = 50
 	}
 	resolved, lines := 0, 0

@@ -44,9 +44,8 @@ func runCheck(args []string) error {
 	return checkImporters(importers, deadline)
 }
 
-// quickTests are the arguments of go test in make check. The vet of go test does
-// not share the cache of go vet, and would analyse every dependency again.
-var quickTests = []string{"test", "-json", "-short", "-vet=off"}
+// quickTests are the arguments of go test in make check.
+var quickTests = append(slices.Clip(testFlags), "-short")
 
 // checkChanged runs the short tests of the changed packages and of always, and
 // vet and staticcheck on the changed packages.

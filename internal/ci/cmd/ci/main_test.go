@@ -95,6 +95,19 @@ func TestRepeatsNeedTheFlag(t *testing.T) {
 	expectRun(t, "", nil, []string{"test", "--", "./testdata/suite", "-count=1", "-run", "^TestFailsOnceInStall$"}, false, "!repeating")
 }
 
+// Only the tests that a run with -short has skipped or shortened remain for the second run.
+func TestRemainingTestsRunInFull(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	skips, list := filepath.Join(dir, "skips"), filepath.Join(dir, "remaining")
+	writeFile(t, skips, "TestSkips there is no server\n")
+
+	expectRun(t, "", nil, []string{"test", "-skips", skips, "-save-remaining", list, "--",
+		"./testdata/suite", "-short", "-run", "^Test(Passes|Skips|IsShortened|HasSlowPart)$"}, true)
+	expectRun(t, "", nil, []string{"test", "-v", "-remaining", list}, true,
+		"PASS: TestIsShortened", "PASS: TestHasSlowPart/slow_(part|2)", "!quick_part", "!TestPasses", "!TestSkips")
+}
+
 func TestBuildErrorFailsTheRun(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

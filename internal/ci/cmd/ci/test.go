@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/divvy-collector/divvy/internal/ci"
+	"github.com/divvy-collector/divvy/internal/testkit/stall"
 )
 
 // A testCommand is one go test, and the rules by which it is judged.
@@ -20,6 +21,8 @@ type testCommand struct {
 	verbose  bool
 	repeat   bool
 	skipList string // path
+
+	saveRemaining string // path of the list of tests that -short has left out; empty: none is written
 }
 
 func runTests(args []string) error {
@@ -28,8 +31,18 @@ func runTests(args []string) error {
 	flags.BoolVar(&c.verbose, "v", false, "print the output of tests that pass, too")
 	flags.BoolVar(&c.repeat, "repeat-after-stall", false, "give tests a second attempt if the machine stalled while they ran")
 	flags.StringVar(&c.skipList, "skips", "", "`file` of the skips that are allowed with CI=true")
+	flags.StringVar(&c.saveRemaining, "save-remaining", "", "write the tests that -short skips or shortens to `file`")
+	remaining := flags.String("remaining", "", "run the tests in a `file` of -save-remaining")
 	flags.Parse(args)
 	c.args = flags.Args()
+
+	if *remaining != "" {
+		list, err := os.ReadFile(*remaining)
+		if err != nil {
+			return fmt.Errorf("read the remaining tests; make unit lists them: %w", err)
+		}
+		c.args = append(c.args, strings.Fields(string(list))...)
+	}
 
 	report, err := c.runAndReport()
 	if err != nil {
@@ -76,12 +89,19 @@ func (c testCommand) runAndReport() (ci.Report, error) {
 		}
 		run.MergeRepeats(second)
 	}
+	if c.saveRemaining != "" {
+		list := strings.Join(run.SelectRemaining(allowed), "\n")
+		if err := os.WriteFile(c.saveRemaining, []byte(list), 0o644); err != nil {
+			return report, err
+		}
+	}
+
 	report.Tests, report.Problems = run.Tests(), run.Failures()
 	if len(report.Tests) == 0 {
 		report.Problems = append(report.Problems, "no test ran")
 	}
 	switch {
-	case slices.Contains(c.args, "-short"): // the same tests also run without -short
+	case slices.Contains(c.args, "-short"): // make ci runs the skipped tests without -short
 	case os.Getenv("CI") == "true":
 		for _, skip := range allowed.Unlisted(run) {
 			report.Problems = append(report.Problems, skip+" (with CI=true, a skip must be listed in .ci/skips)")
@@ -92,13 +112,19 @@ func (c testCommand) runAndReport() (ci.Report, error) {
 	return report, nil
 }
 
+// testFlags starts every go test. Its vet does not share the cache of go vet, and would analyse
+// every dependency again. The Makefile tunes the Go runtime for the compiler and the linker,
+// and the tests must not inherit that.
+var testFlags = []string{"test", "-json", "-vet=off", "-exec=env -u GOGC -u GOMEMLIMIT -u GOMAXPROCS"}
+
 // runOnce runs go test with further arguments, and watches for stalls meanwhile.
-func (c testCommand) runOnce(more ...string) (run *ci.Run, stalls []ci.Stall, err error) {
+func (c testCommand) runOnce(more ...string) (run *ci.Run, stalls []stall.Stall, err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
-	wg.Go(func() { stalls = ci.WatchStalls(ctx) })
-	// make lint runs vet; here it would analyse every dependency once more.
-	run, err = readTests(context.Background(), slices.Concat([]string{"test", "-json", "-vet=off"}, c.args, more), c.verbose)
+	wg.Go(func() {
+		stall.Watch(ctx, func(s stall.Stall) { stalls = append(stalls, s) })
+	})
+	run, err = readTests(context.Background(), slices.Concat(testFlags, c.args, more), c.verbose)
 	cancel()
 	wg.Wait()
 	return run, stalls, err

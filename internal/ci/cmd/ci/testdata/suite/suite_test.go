@@ -81,3 +81,18 @@ func TestAlwaysFailsInStall(t *testing.T) {
 	stallMachine(t)
 	t.Error("a slot is missed")
 }
+
+func TestIsShortened(t *testing.T) {
+	if testing.Short() {
+		t.Attr("size", "short")
+	}
+}
+
+func TestHasSlowPart(t *testing.T) {
+	t.Run("quick part", func(*testing.T) {})
+	t.Run("slow (part|2)", func(t *testing.T) {
+		if testing.Short() {
+			t.Skip("takes long")
+		}
+	})
+}

@@ -1,0 +1,70 @@
+# The parts of make long. Each one also runs alone.
+
+.PHONY: $(LONG_STEPS) fuzz
+
+typecheck: ## other platforms and build tags
+	$(GO) build -o .cache/typecheck ./internal/ci/cmd/typecheck
+	.cache/typecheck -tests -tags mongodb,cloudwatch
+	for platform in $(filter-out linux/amd64,$(RELEASED)); do \
+	  GOOS=$${platform%/*} GOARCH=$${platform#*/} .cache/typecheck -tags mongodb,cloudwatch && \
+	  GOOS=$${platform%/*} GOARCH=$${platform#*/} .cache/typecheck || exit 1; \
+	done
+
+tagged: .cache/ci .cache/mongodb ## the tests of the exporters of the full variant; needs micromamba
+	@$(TEST) -- -tags mongodb ./exporters/mongodb -mongod='$(CURDIR)/.cache/mongodb/bin/mongod'
+	@$(TEST) -- -tags cloudwatch ./exporters/cloudwatch
+
+faro: .cache/ci .cache/faro build ## faro.receiver with Faro's web SDK in Chromium; needs npm
+	@cd e2e/ui && $(TEST) -- . -count=1 -run Faro -binary=../../divvy -faro=../../.cache/faro
+
+lint-heavy: ## vet and staticcheck for the modules that build servers
+	@$(call LINT,e2e/kubeserver bench/peers/otel)
+
+race-rest: .cache/ci ## the race detector for the packages and tests that make race leaves out
+	@$(RACE) -run '$(LARGE)' $(RACED)
+	@$(RACE) $(filter-out $(RACED:./%=\%/divvy/%),$(PACKAGES))
+
+# SEEDED are the packages whose tests do more in make long.
+SEEDED = $(shell grep -rlE --include='*_test.go' --exclude-dir='.?*' --exclude-dir=e2e 'long\.(Pick|Require)' . | xargs dirname | sort -u)
+SEEDS  = DIVVY_LONG=1 SIM_N=2000 $(TEST) -- -count=1 -timeout 60m
+
+seeds-cluster: .cache/ci ## thousands of random histories of clusters, in virtual time
+	@$(SEEDS) ./internal/sim
+
+seeds-data: .cache/ci ## more seeds and larger sizes for the other packages
+	@$(SEEDS) $(filter-out ./internal/sim,$(SEEDED))
+
+cortex: .cache/ci .cache/cortex ## rules and alert routes with a real Cortex
+	@$(TEST) -- ./rules -count=1 -run Cortex -cortex='$(CURDIR)/.cache/cortex'
+
+debian: package ## install the package on a bare Debian, and upgrade the first version; needs root
+	@./packaging/debian
+	@$(E2E) -run '^TestDebian' -debian=$(abspath $(PACKAGING))/debian \
+	  -deb="$$(ls $(abspath $(PACKAGING))/dist/*.deb)" -deb-before="$$(ls $(abspath $(PACKAGING))/first/*.deb)"
+
+LONG_E2E = DIVVY_LONG=1 $(E2E) -timeout 60m -alloy='$(abspath $(ALLOY))'
+
+# These tests need the older releases.
+WITH_RELEASES = Upgrade|Rollback|Released|FirstVersion|UnreachableTargets
+
+old-releases: .cache/ci programs .cache/divvy-0358601 .cache/divvy-c98868d ## upgrades from all releases, and rollbacks
+	@$(LONG_E2E) -run '($(WITH_RELEASES)).*Slot' -at-once 7
+	@$(LONG_E2E) -run '$(WITH_RELEASES)' -skip Slot -at-once 8
+
+soak-slots: .cache/ci programs $(DEMO_PROGRAM) ## the tests that count slots, with long faults and fifty nodes
+	@$(LONG_E2E) -run Slot -skip 'Kubernetes|TwentyNodes|FiftyNodes|Overloaded|$(WITH_RELEASES)' -at-once 7 -changes -rolling 5 -pause 60s -split 90s
+	@$(LONG_E2E) -run 'TwentyNodes|FiftyNodes' # they need both cores
+	@$(LONG_E2E) -run Overloaded
+	@$(LONG_E2E) -run 'Kubernetes.*Slot' -at-once 8 -api-outage 2m
+
+soak: .cache/ci package programs .cache/otelcol ## make e2e with outages of ten minutes, and more kills and reloads
+	@$(LONG_E2E) -skip 'Slot|Kubernetes|Debian|$(WITH_RELEASES)' -image='$(IMAGE)' -at-once 8 -outage 10m -soak 10m -kills 50 -reloads 200
+	@$(LONG_E2E) -run Kubernetes -skip 'Slot|$(WITH_RELEASES)' -at-once 12 -long-trouble
+
+FUZZ = ./.ci/fuzz $(or $(T),30s)
+
+fuzz: ## fuzz every parser of external data for T each (default 30s); WITHOUT= names directories to skip
+	@$(FUZZ) $(WITHOUT)
+
+fuzz-1 fuzz-2 fuzz-3: fuzz-%: # a third of the targets each
+	@PART=$*/3 $(FUZZ) $(WITHOUT)
