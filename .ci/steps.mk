@@ -18,13 +18,13 @@ E2E   = $(TEST) -v -repeat-after-stall -- ./e2e -count=1 -binary=../divvy
 IMAGE = $(wildcard $(abspath $(PACKAGING))/dist/*-image.tar)
 
 # The tests of the binary that make test runs. None needs root, the Git history or another server.
-PROMISED_SLOTS := JoiningCostsNoSlot|LeavingCostsNoSlot|RollingRestartCostsNoSlot|KillCostsAtMostOneSlot
-PROMISED_SLOTS := $(PROMISED_SLOTS)|StaleDiscoveryCostsNoSlotAfterTheTakeover|LoadIsEvenedOutWithoutCostingASlot
-PROMISED_SLOTS := $(PROMISED_SLOTS)|LocalityIsRolledOutAtNoSlot|DemoLosesNothingAndMissesNoSlot
-PROMISED_DATA  := OutageLosesNothing|KillLosesNothingCommitted|LeavingNodesHandOverLogsProfilesAndTraces
-PROMISED_DATA  := $(PROMISED_DATA)|LogLinesArriveThroughKillsRotationsAndOutages|OtelKillsWithoutReceiverLoseNothing
-PROMISED_DATA  := $(PROMISED_DATA)|StorageOfOlderVersionIsDelivered
-PROMISED        = ^Test($(PROMISED_SLOTS)|$(PROMISED_DATA))$$
+PROMISES := JoiningCostsNoSlot|LeavingCostsNoSlot|RollingRestartCostsNoSlot|KillCostsAtMostOneSlot
+PROMISES := $(PROMISES)|StaleDiscoveryCostsNoSlotAfterTheTakeover|LoadIsEvenedOutWithoutCostingASlot
+PROMISES := $(PROMISES)|LocalityIsRolledOutAtNoSlot|DemoLosesNothingAndMissesNoSlot
+PROMISES := $(PROMISES)|OutageLosesNothing|KillLosesNothingCommitted|LeavingNodesHandOverLogsProfilesAndTraces
+PROMISES := $(PROMISES)|LogLinesArriveThroughKillsRotationsAndOutages|OtelKillsWithoutReceiverLoseNothing
+PROMISES := $(PROMISES)|StorageOfOlderVersionIsDelivered
+PROMISED  = ^Test($(PROMISES))$$
 
 # Steps of make test.
 
@@ -41,8 +41,7 @@ unit: .cache/ci ## the short tests of all packages
 	@$(TEST) -save-remaining $(REMAINING) -- -short -p 4 $(WAITING) $(PACKAGES)
 
 promises: .cache/ci build $(DEMO_PROGRAM) ## a test of the binary for each promise of the README
-	@$(E2E) -run '^Test($(PROMISED_SLOTS))$$' -at-once 8
-	@$(E2E) -run '^Test($(PROMISED_DATA))$$' -at-once 8
+	@$(E2E) -run '$(PROMISED)' -at-once 8
 
 # Further steps of make ci.
 

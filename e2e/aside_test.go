@@ -136,7 +136,7 @@ func TestNoSlotMovesForAdviceOrASharedFault(t *testing.T) {
 func newDiscoveringCluster(t *testing.T, n int) *cluster {
 	t.Helper()
 	t.Parallel()
-	c := newClusterIn(t, newNetwork(t, 3), 3)
+	c := newCluster(t, 3)
 	for _, name := range []string{"a", "b", "c"} {
 		d := c.node(name)
 		text, err := os.ReadFile(d.path("config.alloy"))

@@ -136,6 +136,9 @@ func TestA(t *testing.T) { t.Fail() }`)
 // make check fails for a change that breaks an importer, ignores other packages,
 // and names the importers for which the time was too short.
 func TestCheckCoversImporters(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs git and go test")
+	}
 	t.Parallel()
 	dir := t.TempDir()
 	writeFile(t, dir+"/go.mod", "module github.com/divvy-collector/divvy\ngo 1.26\n")
