@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+	"os/exec"
 
 	"github.com/go-git/go-billy/v5/memfs"
 	"github.com/go-git/go-billy/v5/osfs"
@@ -28,6 +29,10 @@ type Repo struct {
 // New returns an empty repository. Cloning it requires the git executable.
 func New(t *testing.T) *Repo {
 	t.Helper()
+	if _, err := exec.LookPath("git"); err != nil {
+		t.Skip("needs git, which serves a local repository")
+	}
+
 	dir := filepath.Join(t.TempDir(), "repo.git")
 	store := filesystem.NewStorage(osfs.New(dir), cache.NewObjectLRUDefault())
 	repo, err := git.InitWithOptions(store, memfs.New(), git.InitOptions{DefaultBranch: plumbing.Main})
