@@ -45,6 +45,11 @@ func (e *Endpoint) waitBackoff(ctx context.Context, a Answer, attempt int) error
 	}
 	wait := computeBackoff(*e.settings.Load(), a, attempt)
 	e.health.recordBackoff(wait)
+	if a.Throttled {
+		// The other senders wait too, but not for a long backoff of one request that alone is limited.
+		defer e.gate.throttle(min(wait, computeBackoff(*e.settings.Load(), a, streak-1)))()
+	}
+
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	defer func(start time.Time) { e.load.busy.Add(int64(time.Since(start))) }(time.Now())

@@ -11,7 +11,7 @@ import (
 type budget struct {
 	capacity   float64 // requests
 	mu         sync.Mutex
-	spent      float64   // requests; negative after grantExtra
+	spent      float64   // requests
 	refilledAt time.Time // time of the last refill by creditPerMinute
 }
 
@@ -59,13 +59,6 @@ func (b *budget) keepOnly(requests float64) {
 	b.spent = max(b.spent, b.capacity-requests)
 }
 
-// grantExtra adds requests that are not refilled once they are spent.
-func (b *budget) grantExtra(requests float64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.spent -= requests
-}
-
 func (b *budget) addCredit(requests float64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -74,7 +67,5 @@ func (b *budget) addCredit(requests float64) {
 
 // addCreditLocked refills the budget, at most to its capacity. The caller must hold b.mu.
 func (b *budget) addCreditLocked(requests float64) {
-	if b.spent > 0 {
-		b.spent = max(0, b.spent-requests)
-	}
+	b.spent = max(0, b.spent-requests)
 }

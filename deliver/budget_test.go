@@ -19,9 +19,8 @@ func TestBudgetIsSpentAndRefilled(t *testing.T) {
 			t.Errorf("%s: %d requests; want %d", name, n, want)
 		}
 	}
-	b.grantExtra(10)
 	b.creditAccepted()
-	f("at first, with a grant", 13)
+	f("at first", 3)
 	f("at once again", 0)
 	b.refundRequest()
 	f("after a refund", 1)

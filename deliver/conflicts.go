@@ -27,17 +27,12 @@ type conflictSet struct {
 	ongoing int
 	swept   time.Time
 
-	probeLimiter   *rate.Limiter // of rejected probes
-	canaryLimiter  *rate.Limiter // of requests with canaries, which is about one per group
-	examineLimiter *rate.Limiter // of the search for single series in the side queue
-	seriesLimiter  *rate.Limiter // of the probes of single series
-	steadyLimiter  *rate.Limiter // of the same probes while seriesLimiter allows none
+	probeLimiter  *rate.Limiter // of rejected probes
+	canaryLimiter *rate.Limiter // of requests with canaries, which is about one per group
 }
 
 func (c *conflictSet) init() {
 	c.probeLimiter, c.canaryLimiter = rate.NewLimiter(10, 50), rate.NewLimiter(100, 5000)
-	c.examineLimiter, c.seriesLimiter = rate.NewLimiter(examineRate, examineBurst), rate.NewLimiter(probeRate, probeBurst)
-	c.steadyLimiter = rate.NewLimiter(steadyRate, steadyBurst)
 }
 
 // A conflict is the state of one group.

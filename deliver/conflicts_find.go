@@ -3,6 +3,7 @@ package deliver
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // A group has a second writer if this many of its series are rejected alone.
@@ -185,13 +186,12 @@ func (e *Endpoint) confirmConflict(q Piece, a Answer) {
 }
 
 // evictConflicts drops obsolete pieces, which were diverted before the second writer of their group
-// was found, or were overtaken by a newer piece. The later pieces of these series are sent at once.
-// The result reports whether any piece was dropped.
+// was found. The later pieces of these series are sent at once. The result reports whether any piece was dropped.
 func (sq *sideQueue) evictConflicts() bool {
 	var obsolete []Piece
-	for series, p := range sq.buffer.series {
+	for _, p := range sq.buffer.series {
 		until, _ := sq.e.conflicts.findEnd(p[0].Group)
-		if until = max(until, sq.findObsolete(series)); until > 0 && p[0].Time <= until {
+		if until > 0 && p[0].Time <= until {
 			old, _ := splitAt(p, until)
 			obsolete = append(obsolete, old...)
 		}
@@ -201,7 +201,7 @@ func (sq *sideQueue) evictConflicts() bool {
 	}
 	sq.e.signal.Dropped(sq.joinBySeries(obsolete, sq.laneOf), "http_400")
 	sq.buffer.removeOldest(obsolete)
-	sq.releaseSeries(obsolete)
+	sq.releaseSeries(obsolete, time.Now())
 	var open []Piece // in the same records
 	for series := range seriesOf(obsolete) {
 		open = append(open, sq.buffer.series[series]...)

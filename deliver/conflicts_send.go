@@ -14,18 +14,8 @@ import (
 // A rejection does not show whether some groups of the request have recovered, so groups are also
 // probed one by one.
 
-// deliverBatch is like deliver, but sends series and groups in conflict in requests of their own.
+// deliverBatch is like deliver, but sends the groups in conflict after the others.
 func (e *Endpoint) deliverBatch(ctx context.Context, b batch, j job) (whole bool, err error) {
-	b, divided, err := e.trySuspectedSeries(ctx, b, j)
-	if err != nil {
-		return false, err
-	}
-	whole, err = e.deliverGroups(ctx, b, j)
-	return whole && !divided, err
-}
-
-// deliverGroups is like deliver, but sends the groups in conflict after the others.
-func (e *Endpoint) deliverGroups(ctx context.Context, b batch, j job) (whole bool, err error) {
 	if e.conflicts.countOngoing() == 0 {
 		return e.deliver(ctx, b, j)
 	}

@@ -9,31 +9,95 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// dispatch passes each record to the sender of its lane until ctx is done: first the pending
-// records of an earlier dispatch, then the records of the queue. When the number of lanes changes,
-// all earlier records are delivered first, because a series may move to another lane.
-func (e *Endpoint) dispatch(ctx context.Context) {
-	d := &dispatcher{Endpoint: e, replay: e.pending.list(), limiter: newByteLimiter(e.cfg.MaxFlight)}
+// A dispatcher passes the records of the queue to senders. It lives until the senders are
+// interrupted; the next one starts with the records that are still pending.
+type dispatcher struct {
+	*Endpoint
+	replay  []queuedRecord // read from the queue, and not yet passed on
+	limiter byteLimiter
+
+	lanesUntil time.Time // no catch-up begins before
+	flights    []*flight // the last two windows of a catch-up
+}
+
+func (e *Endpoint) newDispatcher(lanesUntil time.Time) *dispatcher {
+	return &dispatcher{
+		Endpoint:   e,
+		replay:     e.pending.list(),
+		limiter:    newByteLimiter(e.cfg.MaxFlight),
+		lanesUntil: lanesUntil,
+	}
+}
+
+// A dispatchStart is the first step of a dispatcher.
+type dispatchStart uint8
+
+const (
+	startLanes   dispatchStart = iota
+	startCatchUp               // the lanes were too slow
+	startRepeat                // with the windows of an earlier process, if it had some
+)
+
+// dispatch delivers records until ctx is done. When the number of lanes changes, all earlier
+// records are delivered first, because a series may move to another lane.
+func (d *dispatcher) dispatch(ctx context.Context, start dispatchStart) {
+	var repeats []savedWindow
+	if start == startRepeat && d.cfg.Splitter != nil {
+		repeats = d.loadWindows()
+	}
+	if start == startCatchUp || len(repeats) > 0 {
+		d.catchUp(ctx, repeats)
+		if !d.awaitFlights(ctx) {
+			return
+		}
+	}
+
 	next, ok := d.readRecord(ctx)
 	for ok {
 		next, ok = d.runLanes(ctx, next)
 	}
 }
 
-// A dispatcher is the state of one call of dispatch.
-type dispatcher struct {
-	*Endpoint
-	replay  []queuedRecord
-	limiter byteLimiter
+// awaitFlights waits until the windows are delivered, and releases them. It returns false if ctx is
+// done first.
+func (d *dispatcher) awaitFlights(ctx context.Context) bool {
+	for _, f := range d.flights {
+		if !awaitClose(ctx, f.acked) {
+			return false
+		}
+	}
+	d.flights = nil
+	d.removeSavedWindows()
+	return ctx.Err() == nil
 }
 
 // countLanes returns the number of lanes at the time when r was written.
 func (r queuedRecord) countLanes() int { return max(1, int(r.Lanes)) }
 
-// readRecord returns the next record to send, or false when ctx is done.
+// peekRecord returns the next record without waiting, and leaves it in replay.
+func (d *dispatcher) peekRecord() (queuedRecord, bool) {
+	if len(d.replay) == 0 {
+		rec, ok := d.tryRead()
+		if !ok {
+			return queuedRecord{}, false
+		}
+		d.replay = append(d.replay, rec)
+	}
+	return d.replay[0], true
+}
+
+// popRecord removes the first record from replay.
+func (d *dispatcher) popRecord() queuedRecord {
+	rec := d.replay[0]
+	d.replay[0] = queuedRecord{}
+	d.replay = d.replay[1:]
+	return rec
+}
+
+// readRecord returns the next record for a lane, or false when ctx is done.
 func (d *dispatcher) readRecord(ctx context.Context) (p queuedRecord, ok bool) {
 	if len(d.replay) > 0 {
-		p, d.replay, ok = d.replay[0], d.replay[1:], true
+		p, ok = d.popRecord(), true
 	}
 	for !ok {
 		entry, err := d.queue.Next(ctx)
@@ -147,7 +211,12 @@ func (d *dispatcher) serveLane(ctx context.Context, ln *lane) error {
 		for _, p := range list {
 			d.limiter.release(len(p.Payload))
 		}
+		isTooSlow := whole && d.needsCatchUp(list)
 		d.ackRecords(list, false)
+		if isTooSlow {
+			d.gate.setClosed(true) // at once, or the catch-up would wait for this lane's next request
+			notify(d.control.behind)
+		}
 		clear(list) // the lane still has the array
 	}
 }

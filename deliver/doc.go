@@ -16,14 +16,41 @@
 // finds the offending pieces. Series that are rejected repeatedly, or that make the receiver fail,
 // are diverted to a side queue and retried periodically, while the other series continue.
 //
-// The new samples of series with a second writer are sent ahead of the rejected ones: for whole
-// targets in conflicts_send.go, and for single series in conflicts_series.go and
-// conflicts_examine.go.
+// The lanes of a backlog were chosen when it was written. If they are too few for the receiver's
+// latency, the Endpoint regroups the backlog by series and sends it with up to Settings.MaxSenders
+// requests at a time (catchup.go). After a rate limit it sends one request at a time.
 //
 // Barriers hold records back for other queues (gate.go), and Export moves them to another node.
 //
 // The life cycle of an endpoint is New ─► Open ─► Run … Drain ─► Close. Only dispatch, the senders
 // and the side queue have their own goroutines; all other code runs in the goroutine of its caller.
+//
+// # The state of a series
+//
+// Each series has one state. Those from queued on are diverted to the side queue.
+//
+//	healthy    no recent rejection
+//	warned     one piece was rejected; it is still sent by its lane
+//	queued     no fault is known; its pieces are sent in the next round
+//	unsure     the receiver may have some of its pieces; they are sent one at a time
+//	rejected   it is retried with a backoff of up to a minute, within a budget of requests
+//	contested  it has a second writer; a sweep every 30 s sends or drops its pieces
+//
+// The result of each request is an event (see seriesEvent). A dash keeps the state.
+//
+//	           rejection  repeat  conflict   deferral  doubt   accept  empty
+//	healthy    warned     warned  warned     queued    unsure  -       -
+//	warned     rejected   unsure  contested  queued    unsure  -       -
+//	queued     rejected   unsure  contested  -         unsure  -       healthy
+//	unsure     rejected   -       contested  -         -       queued  -
+//	rejected   -          unsure  contested  -         unsure  queued  -
+//	contested  rejected   -       -          -         -       queued  -
+//
+// A whole target with a second writer, as after a network split, is not diverted. Its samples are
+// sent at once and dropped if they are rejected, so it recovers with its next scrape
+// (conflicts_send.go).
+//
+// # Invariants
 //
 // Delivery is at least once: requests that were in flight when the process was killed are sent
 // again.

@@ -45,6 +45,10 @@ type Config struct {
 	// If it is nil, the items of a series never overtake each other.
 	Isolate func(queue.Record) error
 
+	// Splitter lets a backlog be sent with up to Settings.MaxSenders concurrent requests. It needs
+	// Came. If it is nil, a backlog has as many senders as it has lanes.
+	Splitter Splitter
+
 	Budget *queue.Budget // caps the disk space together with other endpoints; may be nil
 	Resent bool          // another node may have sent the records before
 }
@@ -53,6 +57,7 @@ type Config struct {
 type Settings struct {
 	Capacity   int           // items read ahead for each lane
 	MaxItems   int           // of one request, unless a single record has more
+	MaxSenders int           // concurrent requests for a backlog; see Config.Splitter
 	MinBackoff time.Duration // wait before the first retry, doubled with each
 	MaxBackoff time.Duration // longest backoff, unless the receiver requests more
 	MaxAge     time.Duration // older items are dropped instead of being sent; 0: no limit
@@ -68,9 +73,10 @@ type Endpoint struct {
 	signal   Signal
 	settings atomic.Pointer[Settings]
 
-	opened   chan struct{} // closed once queue is set
-	queue    *queue.Log
-	firstSeq uint64 // number of the first record that this process has written
+	opened    chan struct{} // closed once queue is set
+	queue     *queue.Log
+	firstSeq  uint64 // number of the first record that no other process has sent
+	endAtOpen uint64 // number of the first record that this process has written
 
 	health       health
 	budget       budget
@@ -124,10 +130,13 @@ func (e *Endpoint) Open(ctx context.Context) *queue.Log {
 	for {
 		log, err := queue.Open(queue.Config{FS: e.cfg.FS, Dir: e.cfg.Dir(e.cfg.Root), MaxBytes: e.cfg.MaxBytes, Budget: e.cfg.Budget, Log: e.cfg.Log})
 		if err == nil {
-			e.queue, e.firstSeq = log, log.End()
-			if e.resentBelow = e.firstSeq; e.cfg.Resent {
-				e.firstSeq, e.resentBelow = math.MaxUint64, math.MaxUint64
+			e.queue, e.endAtOpen = log, log.End()
+			e.firstSeq = e.endAtOpen
+			if e.cfg.Resent {
+				e.firstSeq = math.MaxUint64
 			}
+			e.resentBelow = e.firstSeq
+
 			e.side.restoreState()
 			close(e.opened)
 			e.Disk(nil)

@@ -13,6 +13,9 @@ type position struct {
 	barrier int64 // the latest queue.Record.Barrier up to this record
 }
 
+// holdsBack reports whether a request at p exceeds the limit l.
+func (l position) holdsBack(p position) bool { return p.written > l.written || p.barrier > l.barrier }
+
 // A gate decides whether a request may be sent now. It is safe for concurrent use.
 type gate struct {
 	mu      sync.Mutex
@@ -21,7 +24,11 @@ type gate struct {
 	changed chan struct{} // closed and replaced when a waiter may be able to continue
 	active  int           // attempts in progress
 	entered time.Time     // start of the latest attempt
-	waiting int           // lanes that wait for the limit
+
+	// After a rate limit, attempts and pauses together may not exceed maxActive. It starts at one and
+	// grows with each accepted request; 0: there is no limit.
+	maxActive int
+	pauses    int
 }
 
 func (g *gate) init() {
@@ -33,7 +40,8 @@ func (g *gate) update(change func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	limit, closed := g.limit, g.closed
-	if change(); g.limit != limit || g.closed != closed {
+	change()
+	if g.limit != limit || g.closed != closed {
 		g.wakeLocked()
 	}
 }
@@ -54,19 +62,16 @@ func (g *gate) loadLimit() position {
 func (g *gate) enter(ctx context.Context, p position) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for g.closed || p.written > g.limit.written || p.barrier > g.limit.barrier {
+	for g.closed || g.limit.holdsBack(p) || g.isFullLocked() {
 		changed := g.changed
-		g.waiting++
 		g.mu.Unlock()
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
+		isChanged := awaitClose(ctx, changed)
 		g.mu.Lock()
-		if g.waiting--; ctx.Err() != nil {
+		if !isChanged || ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}
+
 	g.active++
 	g.entered = time.Now()
 	return nil
@@ -76,28 +81,78 @@ func (g *gate) enter(ctx context.Context, p position) error {
 func (g *gate) leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.active--; g.active == 0 && g.closed {
+	g.active--
+	if g.maxActive > 0 || (g.active == 0 && g.closed) {
 		g.wakeLocked()
 	}
 }
 
-// closeAndWait stops new attempts. It waits for the attempts in progress until they are as old as
-// grace.
-func (g *gate) closeAndWait(grace time.Duration) {
+func (g *gate) isFullLocked() bool { return g.maxActive > 0 && g.active+g.pauses >= g.maxActive }
+
+// throttle allows one attempt at a time, and none for d or until end is called.
+func (g *gate) throttle(d time.Duration) (end func()) {
 	g.mu.Lock()
-	g.closed = true
-	idle, changed, timeout := g.active == 0, g.changed, time.After(time.Until(g.entered.Add(grace)))
-	g.mu.Unlock()
-	for !idle {
-		select {
-		case <-changed:
-		case <-timeout:
-			return
-		}
+	defer g.mu.Unlock()
+	g.maxActive = 1
+	g.pauses++
+
+	endPause := sync.OnceFunc(func() {
 		g.mu.Lock()
-		idle, changed = g.active == 0, g.changed
-		g.mu.Unlock()
+		defer g.mu.Unlock()
+		g.pauses--
+		g.wakeLocked()
+	})
+	timer := time.AfterFunc(d, endPause)
+	return func() {
+		timer.Stop()
+		endPause()
 	}
+}
+
+// acceptsAfterThrottling is the number of accepted requests after which a rate limit is forgotten.
+const acceptsAfterThrottling = 100
+
+// recordAccept allows one more attempt at a time.
+func (g *gate) recordAccept() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.maxActive == 0 {
+		return
+	}
+
+	g.maxActive++
+	if g.maxActive > acceptsAfterThrottling {
+		g.maxActive = 0
+	}
+	g.wakeLocked()
+}
+
+// isThrottled reports whether the receiver has accepted no request since a rate limit.
+func (g *gate) isThrottled() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.maxActive == 1
+}
+
+// setClosed stops new attempts, or allows them again.
+func (g *gate) setClosed(closed bool) { g.update(func() { g.closed = closed }) }
+
+// closeAndWait stops new attempts. It waits for the attempts in progress until they are as old as
+// grace, and reports whether they have ended.
+func (g *gate) closeAndWait(grace time.Duration) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.closed = true
+	ctx, cancel := context.WithDeadline(context.Background(), g.entered.Add(grace))
+	defer cancel()
+
+	for g.active > 0 && ctx.Err() == nil {
+		changed := g.changed
+		g.mu.Unlock()
+		awaitClose(ctx, changed)
+		g.mu.Lock()
+	}
+	return g.active == 0
 }
 
 // toLimit converts a time to a limit. The zero time is no limit.
@@ -130,6 +185,5 @@ func (e *Endpoint) FindAttemptStart() time.Time {
 // IsHeldBack reports whether records wait because of Until or OpenBarriers, and none is being sent.
 func (e *Endpoint) IsHeldBack() bool {
 	first, ok := e.pending.findFirst()
-	limit := e.gate.loadLimit()
-	return ok && (first.written > limit.written || first.barrier > limit.barrier)
+	return ok && e.gate.loadLimit().holdsBack(first)
 }

@@ -9,7 +9,8 @@ import (
 
 // A receiver does not always report that a request is too large. Loki and Mimir return 429 above
 // their burst size, gRPC servers use many wordings, and proxies close the connection. So a request
-// that keeps failing is halved, regardless of the text of the response.
+// that keeps failing is halved, regardless of the text of the response, unless the receiver has
+// accepted one of its size.
 const (
 	largeRequest = 2 << 20  // bytes; gRPC accepts 4 MiB by default
 	largeItem    = 64 << 10 // bytes; a smaller item fits any burst size
@@ -22,11 +23,13 @@ const (
 	growAfterThrottling = 5 * time.Minute
 )
 
-// mayBeTooLarge reports whether the size of a request may be the cause of its failure.
-// before is the number of earlier attempts with the same size.
-func mayBeTooLarge(a Answer, before int) bool {
+// mayBeTooLarge reports whether the size of b may be the cause of the failure a. before is the
+// number of earlier attempts with the same size.
+func (e *Endpoint) mayBeTooLarge(b batch, a Answer, before int) bool {
 	switch {
 	case a.Outcome != Failed || a.Broken:
+		return false
+	case e.size.wasAccepted(b.countItems(), a.Size):
 		return false
 	case a.Throttled:
 		return before >= 2 || a.Size > largeRequest
@@ -56,7 +59,7 @@ func (e *Endpoint) deliverHalves(ctx context.Context, b batch, j job, a Answer, 
 		return true, err
 	}
 	if e.load.retried.Load() == retried && j.depth < maxLearnedDepth && !e.cfg.NoSearch {
-		e.size.shrink(len(p)+1, growAfterThrottling)
+		e.size.shrinkToAccepted(len(p)+1, growAfterThrottling)
 	}
 	_, err = e.deliver(ctx, e.newPart(p[len(p)/2:]), second)
 	return true, err

@@ -15,6 +15,8 @@ type queuedRecord struct {
 	items  int
 	tenant string    // see Config.Tenant
 	due    time.Time // see Config.Wait
+
+	isRemainder bool // it has only some of the items of the record on disk
 }
 
 // A lane buffers the records for one sender, in queue order. It has one producer and one consumer.

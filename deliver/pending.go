@@ -40,6 +40,13 @@ func (p *pendingRecords) add(rec queuedRecord, written int64) queuedRecord {
 	return rec
 }
 
+// replace changes the content of a pending record.
+func (p *pendingRecords) replace(rec queuedRecord) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.records[rec.Seq] = rec
+}
+
 // remove forgets acknowledged records. With exported, they have moved to another node.
 func (p *pendingRecords) remove(list []queuedRecord, exported bool) {
 	p.mu.Lock()

@@ -71,7 +71,7 @@ func (e *Endpoint) runSearch(ctx context.Context, p []Piece, a Answer, v *respon
 		v.searches++
 		return batch{pieces: p}
 	}
-	conflict, stored := a.Conflict && !v.resent, a.Conflict && a.Partial
+	stored := a.Conflict && a.Partial
 	if a.Conflict && s.certain {
 		var changed bool
 		if p, changed = e.findConflicts(s, p, a); changed && len(p) > 0 {
@@ -93,13 +93,6 @@ func (e *Endpoint) runSearch(ctx context.Context, p []Piece, a Answer, v *respon
 	e.side.addSeries(s.failing, s)
 	if interrupted() {
 		return batch{pieces: s.unsettled}
-	}
-	if conflict {
-		e.side.setDiverted(s.unsettled, s, time.Now())
-		e.side.requestExamination(s.unsettled)
-		for _, r := range s.rejected {
-			e.side.requestExamination(r.pieces)
-		}
 	}
 	e.side.addSeries(s.unsettled, s)
 	return batch{}
@@ -184,15 +177,12 @@ func (e *Endpoint) dropRejected(s *search) {
 			if until, known := e.conflicts.findEnd(p.Group); known && p.Time <= until && r.response.Conflict {
 				continue
 			}
-			if e.side.recordRejection(p.Series, r.response.Blame, s.certain && s.badSeries >= manyRejected, time.Now()) {
+			if e.side.recordRejection(p.Series, r.response, s, time.Now()) {
 				names = append(names, e.signal.Name(p))
-			}
-			if s.certain || !r.response.Conflict { // otherwise this node's own request may be the cause
-				e.side.recordCause(p.Series, r.response.Conflict)
 			}
 		}
 	}
-	if s.certain && s.badSeries >= manyRejected {
+	if s.hasRejectedMany() {
 		e.side.budget.keepOnly(maxProbes) // the search has just examined them; a few show whether they recover
 	}
 	last := s.rejected[len(s.rejected)-1].response
@@ -206,6 +196,9 @@ func (e *Endpoint) dropRejected(s *search) {
 		e.rejections.logRequest(e.cfg.Log, e.cfg.Items, last.Text)
 	}
 }
+
+// hasRejectedMany reports whether s has found manyRejected series with a fault of their own.
+func (s *search) hasRejectedMany() bool { return s.certain && s.badSeries >= manyRejected }
 
 // A rejectionLogger logs the names of rejected series, each once and at a limited rate.
 type rejectionLogger struct {

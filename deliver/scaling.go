@@ -6,11 +6,15 @@ import (
 	"time"
 )
 
-// senderStats are the counters of an endpoint's senders. Lanes resets busy and delivered.
+// senderStats are the counters of an endpoint's senders. Lanes resets the first three.
 type senderStats struct {
 	busy      atomic.Int64 // nanoseconds spent on requests and backoff
 	delivered atomic.Int64 // accepted items
-	senders   atomic.Int64 // lanes that are being delivered
+	catchUps  atomic.Int64 // times that the lanes were too slow
+
+	senders  atomic.Int64 // lanes that are being delivered, or concurrent requests of a catch-up
+	latency  atomic.Int64 // nanoseconds of the latest accepted request
+	retrying atomic.Int64 // batches that are being delivered after an unsuccessful attempt
 
 	// These are totals.
 	retried  atomic.Int64 // failed requests that were scheduled for a retry
@@ -20,7 +24,8 @@ type senderStats struct {
 // LookEvery is the interval at which Lanes must be called.
 const LookEvery = 10 * time.Second
 
-// Senders returns the number of lanes that are being delivered.
+// Senders returns the number of lanes that are being delivered, or of concurrent requests while the
+// endpoint catches up.
 func (e *Endpoint) Senders() int { return int(e.load.senders.Load()) }
 
 // Lanes returns the number of lanes for new records, between minLanes and maxLanes. lanes is the
@@ -38,7 +43,8 @@ func (e *Endpoint) Lanes(lanes, minLanes, maxLanes int, before int64) (next int,
 		Delivered: delivered,
 		Capacity:  int64(e.settings.Load().Capacity),
 		Busy:      float64(e.load.busy.Swap(0)) / float64(LookEvery) / float64(senders),
-		Failing:   delivered == 0 && e.health.countFailures() > 0,
+		Failing:   (delivered == 0 && e.health.countFailures() > 0) || e.gate.isThrottled(),
+		TooSlow:   e.load.catchUps.Swap(0) > 0,
 	}), backlog
 }
 
@@ -50,7 +56,8 @@ type scalingInput struct {
 	Delivered       int64   // items since the last check
 	Capacity        int64   // items that one lane reads ahead
 	Busy            float64 // fraction of time that the senders spent on requests and backoff, 0 to 1
-	Failing         bool    // the receiver accepts no requests
+	Failing         bool    // the receiver accepts no requests, or limits their rate
+	TooSlow         bool    // the lanes have left a backlog to a catch-up
 }
 
 // headroom is the desired ratio of send rate to incoming rate. It lets a backlog shrink.
@@ -62,11 +69,16 @@ const headroom = 1.25
 // compress badly.
 func nextLanes(p scalingInput) int {
 	n := p.Lanes
+	incoming := float64(p.Backlog - p.Before + p.Delivered)
+	isSaturated := p.Busy > 0.8 && p.Backlog > p.Capacity && p.Backlog >= p.Before
+
 	switch {
 	case p.Failing:
-	case p.Busy > 0.8 && p.Backlog > p.Capacity && p.Backlog >= p.Before && p.Delivered > 0:
-		incoming := p.Backlog - p.Before + p.Delivered
-		n = max(n, int(math.Ceil(headroom*float64(p.Senders)*float64(incoming)/float64(p.Delivered))))
+	case p.TooSlow && p.Delivered > 0:
+		// Lanes are not filled evenly, so they need more headroom than a catch-up.
+		n = max(n, int(math.Ceil(2*p.Busy*float64(p.Senders)*incoming/float64(p.Delivered))))
+	case isSaturated && p.Delivered > 0:
+		n = max(n, int(math.Ceil(headroom*float64(p.Senders)*incoming/float64(p.Delivered))))
 	case p.Busy < 0.2 && p.Backlog < p.Capacity:
 		n /= 2
 	}

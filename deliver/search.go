@@ -31,10 +31,9 @@ type search struct {
 	isolate func(Piece) bool // stores a piece outside its series; nil: series keep their order
 	working map[uint64]bool  // failing series of which a piece was accepted
 
-	certain          bool           // the receiver cannot have had the pieces before
-	now              int64          // Unix ms
-	uneven           bool           // an earlier process may have sent some series further than others
-	outOfOrderCounts map[uint64]int // earlier out-of-order pieces of the series that had many
+	certain bool  // the receiver cannot have had the pieces before
+	now     int64 // Unix ms
+	uneven  bool  // an earlier process may have sent some series further than others
 
 	// ends holds, for each series, the times at which the receiver's data may end. Each is the end
 	// of a request whose response was lost, or that was rejected because of other pieces. The data
@@ -77,8 +76,6 @@ func (s *search) handleResponse(p []Piece, a Answer) {
 	case len(p) == 1, a.Outcome == Rejected,
 		one && a.Outcome == Refused && (a.Blame == OfSeries || a.Blame == Unnamed && s.loneRejections[p[0].Series] >= maxLoneRejections):
 		s.recordRejected(p, a)
-	case a.Blame == OutOfOrder && one && s.outOfOrderCounts[p[0].Series] > 0:
-		s.skipOutOfOrder(p, a)
 	case a.Blame == TooOld:
 		s.settleTooOld(p, a)
 	case a.Blame == OutOfOrder && hasRepeatedSeries(p):
@@ -415,48 +412,6 @@ func (s *search) catchUp(p []Piece) {
 	}
 }
 
-// secondWriterThreshold is the number of consecutive out-of-order pieces of a series after which
-// several are dropped at a time.
-const secondWriterThreshold = 10
-
-// skipOutOfOrder settles p, which belongs to one series with a second writer and is out of order
-// again. It probes increasingly late pieces: if one is out of order, so are all earlier ones. Each
-// step skips as many pieces as were rejected so far, so few are lost when the other writer stops.
-func (s *search) skipOutOfOrder(p []Piece, a Answer) {
-	for rejected := s.outOfOrderCounts[p[0].Series]; ; {
-		if s.shouldStop() || !s.trySpend() {
-			s.unsettled = append(s.unsettled, p...)
-			return
-		}
-		n := min(rejected, len(p))
-		last := p[n-1 : n]
-		if b := s.send(last); b.Outcome != Refused || b.Blame != OutOfOrder {
-			s.recordRejected(p[:n-1], a)
-			s.handleResponse(last, b)
-			s.tryPieces(p[n:])
-			return
-		}
-		s.recordRejected(p[:n], a)
-		if p = p[n:]; len(p) == 0 {
-			return
-		}
-		rejected += n
-	}
-}
-
-// countOutOfOrder returns the number of pieces of each series that were rejected as out of order.
-func (s *search) countOutOfOrder() map[uint64]int {
-	n := map[uint64]int{}
-	for _, r := range s.rejected {
-		if r.response.Blame == OutOfOrder {
-			for _, q := range r.pieces {
-				n[q.Series]++
-			}
-		}
-	}
-	return n
-}
-
 // splitInTwo splits p into parts that can be sent consecutively. head has as many series as are
 // likely to be all valid, given the results so far. For a single series, head is the older half.
 func (s *search) splitInTwo(p []Piece) (head, tail []Piece) {
@@ -470,88 +425,3 @@ func (s *search) splitInTwo(p []Piece) (head, tail []Piece) {
 	}
 	return splitAfterSeries(p, most)
 }
-
-// splitAfterSeries returns the pieces of the first n series, and the others.
-func splitAfterSeries(p []Piece, n int) (head, tail []Piece) {
-	in := map[uint64]bool{}
-	for _, q := range p {
-		if in[q.Series] || len(in) < n {
-			in[q.Series] = true
-			head = append(head, q)
-		} else {
-			tail = append(tail, q)
-		}
-	}
-	return head, tail
-}
-
-// splitOldest returns the first piece of each series, and the others.
-func splitOldest(p []Piece) (first, rest []Piece) {
-	seen := make(map[uint64]bool, len(p))
-	for _, q := range p {
-		if seen[q.Series] {
-			rest = append(rest, q)
-		} else {
-			seen[q.Series] = true
-			first = append(first, q)
-		}
-	}
-	return first, rest
-}
-
-// splitAt returns the pieces up to and including time t, and the later ones.
-func splitAt(p []Piece, t int64) (old, young []Piece) {
-	for _, q := range p {
-		if q.Time <= t {
-			old = append(old, q)
-		} else {
-			young = append(young, q)
-		}
-	}
-	return old, young
-}
-
-// withoutPiece returns p without the first piece of the series of one.
-func withoutPiece(p []Piece, one Piece) []Piece {
-	i := slices.IndexFunc(p, func(q Piece) bool { return q.Series == one.Series })
-	return slices.Delete(slices.Clone(p), i, i+1)
-}
-
-// seriesOf returns the set of series in lists.
-func seriesOf(lists ...[]Piece) map[uint64]bool {
-	in := map[uint64]bool{}
-	for _, p := range lists {
-		for _, q := range p {
-			in[q.Series] = true
-		}
-	}
-	return in
-}
-
-// splitBySeries returns the pieces of each series.
-func splitBySeries(p []Piece) [][]Piece { return splitBy(p, func(q Piece) uint64 { return q.Series }) }
-
-// splitBy returns the pieces with each key, in the order in which the keys first occur.
-func splitBy(p []Piece, key func(Piece) uint64) (lists [][]Piece) {
-	at := map[uint64]int{}
-	for _, q := range p {
-		i, known := at[key(q)]
-		if !known {
-			i = len(lists)
-			at[key(q)] = i
-			lists = append(lists, nil)
-		}
-		lists[i] = append(lists[i], q)
-	}
-	return lists
-}
-
-func countSeries(p []Piece) int { return len(seriesOf(p)) }
-
-// isOneSeries reports whether all of p is of one series.
-func isOneSeries(p []Piece) bool {
-	return !slices.ContainsFunc(p, func(q Piece) bool { return q.Series != p[0].Series })
-}
-
-// hasRepeatedSeries reports whether p has several pieces of a series.
-func hasRepeatedSeries(p []Piece) bool { return countSeries(p) < len(p) }

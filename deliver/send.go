@@ -18,16 +18,22 @@ type batch struct {
 type job struct {
 	position
 	resent   bool // the receiver may have stored the batch already, joined with other records
+	isRepeat bool // the receiver may have stored exactly this batch already
 	attempts int  // failed attempts of the batch that this one is a part of
 	depth    int  // number of times that the batch was halved after failures
 
 	// readMore takes the next records of the lane into the batch. Both functions are nil for parts.
 	readMore func() []queue.Record
 	isFull   func() bool // reports whether the batch has the records of a full request
+
+	// onStuck is called while the batch keeps making the receiver fail. It may be nil.
+	onStuck func()
 }
 
 // forPart returns the job of a part of the batch.
-func (j job) forPart() job { return job{position: j.position, resent: j.resent, depth: j.depth} }
+func (j job) forPart() job {
+	return job{position: j.position, resent: j.resent, depth: j.depth, onStuck: j.onStuck}
+}
 
 // toRecords returns the records of a list.
 func toRecords(list []queuedRecord) []queue.Record {
@@ -81,54 +87,109 @@ func (e *Endpoint) cutBatch(b batch) []Piece {
 // the first request with a response was accepted. An error means that ctx is done or that the drain
 // has ended; b is then sent again later.
 func (e *Endpoint) deliver(ctx context.Context, b batch, j job) (whole bool, err error) {
-	v, start := responseStreak{resent: j.resent}, time.Now()
-	whole = true
-	for attempt := j.attempts; ; attempt++ {
-		if b = e.filterBatch(b); b.isEmpty() {
+	d := delivery{Endpoint: e, job: j, batch: b, streak: responseStreak{resent: j.resent}, whole: true}
+	defer d.setRetrying(false)
+
+	start := time.Now()
+	for d.attempt = j.attempts; ; d.attempt++ {
+		d.batch = e.filterBatch(d.batch)
+		if d.batch.isEmpty() {
 			e.side.budget.creditSkipped()
 			return false, nil
 		}
-		if e.size.isExceeded(b.countItems()) {
-			return false, e.deliverInParts(ctx, e.cutBatch(b), j)
+		if e.size.isExceeded(d.batch.countItems()) {
+			return false, e.deliverInParts(ctx, e.cutBatch(d.batch), j)
 		}
-		a, err := e.postGated(ctx, b, j, Try{attempt, start})
+
+		a, err := e.postGated(ctx, d.batch, j, Try{d.attempt, start})
 		if err != nil {
 			return false, err
 		}
-		if a.Outcome == TooLarge {
-			if n := b.countItems(); n > 1 {
-				e.size.shrink(n, growAfter)
-				continue
-			}
-			attempt = max(attempt, e.health.countFailures())
+		if a.Outcome == Taken || a.Outcome == Stored {
+			return d.whole, nil
 		}
-		switch last := v.add(a); {
-		case a.Outcome == TooLarge && (e.size.recordOversizeItem() || v.responses >= maxOversizeAttempts):
-			e.side.addSeries(e.cutBatch(b), &search{})
-			return false, nil
-		case a.Outcome == Taken, a.Outcome == Stored:
-			return whole, nil
-		case a.Outcome == Kept:
-			return false, nil
-		case a.Outcome == Divide:
-			return false, e.deliverEach(ctx, e.cutBatch(b), j)
-		case a.Outcome == Rejected, last:
-			e.dropRejected(&search{rejected: []rejection{{e.cutBatch(b), a}}})
-			return false, nil
-		case mayBeTooLarge(a, attempt-j.attempts):
-			if done, err := e.deliverHalves(ctx, b, j, a, attempt); done {
-				return false, err
-			}
-		case !a.Unheard && !a.Throttled && !e.cfg.NoSearch && (e.extendBatch(&b, j, a, &v) || v.searchIsDue()):
-			whole = false
-			if b, err = e.searchGated(ctx, b, j, a, &v); b.isEmpty() || err != nil {
-				return false, err
-			}
+		if n := d.batch.countItems(); a.Outcome == TooLarge && n > 1 {
+			e.size.shrink(n, growAfter)
+			continue
 		}
-		if err := e.waitBackoff(ctx, a, attempt); err != nil {
+
+		d.setRetrying(true)
+		if settled, err := d.handleFailure(ctx, a); settled || err != nil {
+			return false, err
+		}
+		if err := e.waitBackoff(ctx, a, d.attempt); err != nil {
 			return false, err
 		}
 	}
+}
+
+// A delivery is the state of one call of deliver.
+type delivery struct {
+	*Endpoint
+	job        job
+	batch      batch // the unsettled pieces
+	streak     responseStreak
+	attempt    int
+	whole      bool // no search has divided the batch
+	isRetrying bool // an attempt has not succeeded
+}
+
+// setRetrying updates the endpoint's count of such deliveries.
+func (d *delivery) setRetrying(isRetrying bool) {
+	switch {
+	case isRetrying && !d.isRetrying:
+		d.load.retrying.Add(1)
+	case !isRetrying && d.isRetrying:
+		d.load.retrying.Add(-1)
+	}
+	d.isRetrying = isRetrying
+}
+
+// handleFailure handles a response that has not accepted the batch. Unless that settles the batch, it
+// must be retried after a backoff.
+func (d *delivery) handleFailure(ctx context.Context, a Answer) (settled bool, err error) {
+	if a.Outcome == TooLarge {
+		d.attempt = max(d.attempt, d.health.countFailures())
+	}
+	isLast := d.streak.add(a)
+
+	switch {
+	case a.Outcome == TooLarge && (d.size.recordOversizeItem() || d.streak.responses >= maxOversizeAttempts):
+		d.side.addSeries(d.cutBatch(d.batch), &search{})
+		return true, nil
+	case a.Outcome == Kept:
+		return true, nil
+	case a.Outcome == Divide:
+		return true, d.deliverEach(ctx, d.cutBatch(d.batch), d.job)
+	case a.Outcome == Rejected, isLast:
+		d.dropRejected(&search{rejected: []rejection{{d.cutBatch(d.batch), a}}})
+		return true, nil
+	case d.mayBeTooLarge(d.batch, a, d.attempt-d.job.attempts):
+		return d.deliverHalves(ctx, d.batch, d.job, a, d.attempt)
+	case a.Unheard, a.Throttled, d.cfg.NoSearch:
+		return false, nil
+	}
+	return d.searchIfDue(ctx, a)
+}
+
+// searchIfDue looks for the pieces that have caused the response a.
+func (d *delivery) searchIfDue(ctx context.Context, a Answer) (settled bool, err error) {
+	if d.job.isRepeat && a.Blame == OutOfOrder {
+		d.job.isRepeat = false
+		if settled, err := d.settleRepeat(ctx, d.batch, d.job, a); settled || err != nil {
+			return settled, err
+		}
+	}
+	if d.job.onStuck != nil && a.Broken && d.streak.searches > 0 {
+		d.job.onStuck()
+	}
+	if !d.extendBatch(&d.batch, d.job, a, &d.streak) && !d.streak.searchIsDue() {
+		return false, nil
+	}
+
+	d.whole = false
+	d.batch, err = d.searchGated(ctx, d.batch, d.job, a, &d.streak)
+	return d.batch.isEmpty(), err
 }
 
 // maxOversizeAttempts is the number of attempts with a single piece that is too large before its
@@ -210,10 +271,14 @@ func (e *Endpoint) postBatch(ctx context.Context, b batch, try Try) Answer {
 	start := time.Now()
 	recs := e.joinBatch(b)
 	a := e.signal.Post(ctx, recs, try)
-	e.load.busy.Add(int64(time.Since(start)))
+	elapsed := time.Since(start)
+	e.load.busy.Add(int64(elapsed))
+
 	switch a.Outcome {
 	case Taken, Stored:
-		e.size.recordAccept()
+		e.load.latency.Store(int64(elapsed))
+		e.gate.recordAccept()
+		e.size.recordAccept(b.countItems(), a.Size)
 		e.load.delivered.Add(sumItems(recs))
 		e.budget.creditAccepted()
 		e.side.budget.addCredit(sideCreditPerAccept)

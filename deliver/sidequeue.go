@@ -21,8 +21,7 @@ import (
 // The queue's cursor cannot pass a series that waits for a long time. Markers therefore record the
 // settled pieces after the cursor, so that the next process does not resend them.
 //
-// Invariant: while the side queue has pieces of a series, no lane sends that series, except to find
-// the end of a conflict (conflicts_series.go).
+// Invariant: while the side queue has pieces of a series, no lane sends that series.
 type sideQueue struct {
 	seriesTracker
 	e      *Endpoint
@@ -36,11 +35,11 @@ type sideQueue struct {
 	diverting sync.RWMutex // held for reading while pieces are being appended to the queue
 	dropped   int64        // records lost to the queue's size limit, as of the last recount
 
-	freeRequests int           // requests left in this round for series that were never rejected
+	freeRequests int           // requests left in this round for series that are not rejected
 	compactedAt  time.Time     // time of the last compaction
+	sweptAt      time.Time     // start of the last sweep
 	retryAt      time.Time     // earliest retry while the receiver fails
 	buffer       pieceBuffer   // unsettled pieces that were read from queue; owned by run
-	arrived      chan struct{} // signal: newly diverted pieces may belong to a suspected series
 	lastRound    chan struct{} // closed to retry all series one last time
 	done         chan struct{} // closed when run returns
 
@@ -58,10 +57,6 @@ const (
 	// refunds, series that are always rejected add less than half to the number of requests.
 	sideCreditPerAccept = 0.2
 
-	// creditPerRestoredSeries is the number of extra requests for each series that an earlier
-	// process left in the side queue. They are needed to find out how far it was sent.
-	creditPerRestoredSeries = 4
-
 	// A drain retries all series one last time, within these limits.
 	lastRoundBudget  = 500 // requests
 	lastRoundTimeout = 10 * time.Second
@@ -71,25 +66,10 @@ const (
 	sideQueueSuffix = ".apart"
 )
 
-// The lane of a record in the side queue is a bit set. It preserves the reason for the diversion
-// across restarts.
-const (
-	rejectedLane     = 1 << iota // the receiver has rejected a piece of the series
-	unsureLane                   // the receiver may have more pieces than are known to be sent
-	secondWriterLane             // many pieces were out of order, so the series has a second writer
-	markerLane                   // the piece is a marker, and is not sent
-	conflictLane                 // it may be in conflict: see conflicts_examine.go
-	suspectLane                  // the examination has shown a second writer
-
-	settledLane = markerLane                // marker: the series is settled up to this piece
-	sentLane    = markerLane | rejectedLane // marker: the series was sent up to this piece
-)
-
 func (sq *sideQueue) init(e *Endpoint) {
 	sq.e, sq.dir = e, e.cfg.Dir(e.cfg.Root)+sideQueueSuffix
-	sq.states, sq.started = map[uint64]*seriesState{}, time.Now().UnixMilli()
+	sq.series = map[uint64]*trackedSeries{}
 	sq.lastRound, sq.done, sq.opened = make(chan struct{}), make(chan struct{}), make(chan struct{})
-	sq.arrived = make(chan struct{}, 1)
 	sq.budget.capacity = sideBudget
 	sq.ctx, sq.stop = context.WithCancel(context.Background())
 	sq.startLastRound = sync.OnceFunc(func() { close(sq.lastRound) })
@@ -97,24 +77,24 @@ func (sq *sideQueue) init(e *Endpoint) {
 
 // addSeries diverts the series of p and stores p, which s has not settled.
 func (sq *sideQueue) addSeries(p []Piece, s *search) {
-	if len(p) > 0 {
-		sq.setDiverted(p, s, time.Now())
-		sq.divertPieces(p)
-		sq.markEnds(p, s.ends)
+	if len(p) == 0 {
+		return
 	}
+	sq.diverting.RLock()
+	defer sq.diverting.RUnlock()
+
+	sq.deferPieces(p, s, time.Now())
+	sq.appendPieces(p)
+	sq.markEnds(p, s.ends)
 }
 
 // divertPieces stores the pieces of p that belong to diverted series, and returns the others.
-func (sq *sideQueue) divertPieces(p []Piece) (others []Piece) { return sq.divertTried(p, false) }
-
-// divertTried is like divertPieces. tried is true if p was rejected with a conflict.
-func (sq *sideQueue) divertTried(p []Piece, tried bool) (others []Piece) {
+func (sq *sideQueue) divertPieces(p []Piece) (others []Piece) {
 	sq.diverting.RLock()
 	defer sq.diverting.RUnlock()
-	diverted, others := sq.partitionDiverted(p, tried)
-	if sq.appendPieces(diverted); len(diverted) > 0 && sq.mayHaveSuspects() {
-		notify(sq.arrived)
-	}
+
+	diverted, others := sq.partitionDiverted(p)
+	sq.appendPieces(diverted)
 	return others
 }
 
@@ -124,26 +104,21 @@ func (sq *sideQueue) run(s *supervise.Supervisor) {
 	defer close(sq.done)
 	ticker := time.NewTicker(minSeriesBackoff)
 	defer ticker.Stop()
+
 	for {
 		select {
 		case now := <-ticker.C:
 			if sq.hasDiverted() {
-				sq.resolveConflicts(ctx)
-				sq.retryDue(ctx, time.Now())
+				sq.runRound(ctx, time.Now())
 				sq.compactQueue(now)
-				sq.expireStates(now)
 			}
+			sq.expireSeries(now)
 			sq.fillBuffer() // markers would count as waiting items until they are read
-		case <-sq.arrived:
-			if sq.resolveConflicts(ctx) {
-				sq.retryDue(ctx, time.Now())
-			}
 		case <-sq.lastRound:
-			sq.fillBuffer()
-			sq.budget.reset(lastRoundBudget)
 			ctx, cancel := context.WithTimeout(ctx, lastRoundTimeout)
 			defer cancel()
-			sq.retryDue(ctx, time.Now().Add(maxSeriesBackoff))
+			sq.budget.reset(lastRoundBudget)
+			sq.runRound(ctx, time.Now().Add(maxSeriesBackoff))
 			return
 		case <-ctx.Done():
 			return
@@ -151,14 +126,21 @@ func (sq *sideQueue) run(s *supervise.Supervisor) {
 	}
 }
 
-// resolveConflicts settles the waiting pieces of series with a second writer, as far as that is
-// possible without the budget. It reports whether some series may be due now.
-func (sq *sideQueue) resolveConflicts(ctx context.Context) bool {
-	for sq.fillBuffer(); sq.evictConflicts(); {
+// runRound retries the series that are due at now.
+func (sq *sideQueue) runRound(ctx context.Context, now time.Time) {
+	sq.fillBuffer()
+	for sq.evictConflicts() {
 		sq.fillBuffer()
 	}
-	examined := sq.examineConflicts(ctx)
-	return sq.probeSuspects(ctx) || examined
+
+	if sq.e.Failures() > 0 && now.Before(sq.retryAt) {
+		return // the lanes notice first when the receiver is back
+	}
+	if now.Sub(sq.sweptAt) >= sweepInterval {
+		sq.sweptAt = time.Now()
+		sq.sweepContested(ctx)
+	}
+	sq.retryDue(ctx, now)
 }
 
 // maintainQueue syncs the queue from its creation until ctx is done.
@@ -174,89 +156,97 @@ func (sq *sideQueue) maintainQueue(ctx context.Context) {
 // series and doubles the number while they are accepted, because series that were rejected for the
 // same reason often recover together.
 func (sq *sideQueue) retryDue(ctx context.Context, now time.Time) {
-	if sq.e.Failures() > 0 && now.Before(sq.retryAt) {
-		return // the lanes notice first when the receiver is back
-	}
 	sq.freeRequests, sq.candidates = freeRequestsPerRound, nil
-	for series := 1; ; {
-		switch sq.retrySeries(ctx, series, now) {
-		case nil:
-			series *= 2
-		case errPartlyAccepted:
-			series = max(1, series/4)
-		default:
+	for series := 1; ctx.Err() == nil; {
+		p := sq.listDue(sq.buffer, series, sq.e.maxRequestItems(), now)
+		if len(p) == 0 || !sq.allowRequest(p) {
 			return
+		}
+
+		s, err := sq.retryPieces(ctx, p)
+		if err != nil {
+			return
+		}
+		open := len(s.unsettled) + len(s.failing)
+		if len(s.accepted) > 0 || len(p)-open >= minPiecesForRefund {
+			sq.budget.refundRequest()
+		}
+
+		if open+len(s.rejected) == 0 {
+			series = min(2*series, maxBuffered)
+		} else {
+			series = max(1, series/4)
 		}
 	}
 }
 
-var (
-	errNoneDue        = errors.New("no series is due, or the budget is spent")
-	errUnavailable    = errors.New("the receiver is unavailable")
-	errPartlyAccepted = errors.New("some pieces were not accepted")
+const (
+	freeRequestsPerRound = 500 // for series that are not in the state rejected
+	maxRequestsPerSeries = 8   // before the next series gets its turn
+	minPiecesForRefund   = 100 // a request that settles this many pieces is refunded, even if rejected
 )
 
-// allowRequest reports whether a request for p may be sent. It charges the request to freeRequests
-// if no series of p was ever rejected, and otherwise to the budget.
+// allowRequest reports whether a request for p may be sent, and charges it to freeRequests or to
+// the budget.
 func (sq *sideQueue) allowRequest(p []Piece) bool {
-	if sq.freeRequests > 0 && sq.isNeverRejected(p) {
+	if sq.freeRequests > 0 && !sq.hasRejected(p) {
 		sq.freeRequests--
 		return true
 	}
 	return sq.budget.trySpend(time.Now())
 }
 
-// retrySeries sends up to the given number of series that are due at now.
-func (sq *sideQueue) retrySeries(ctx context.Context, series int, now time.Time) error {
-	p := sq.listDue(sq.buffer, series, sq.e.maxRequestItems(), now)
-	if len(p) == 0 || ctx.Err() != nil || !sq.allowRequest(p) {
-		return errNoneDue
-	}
-	s, err := sq.sendAndSearch(ctx, p)
-	if len(s.accepted) > 0 || len(p)-len(s.unsettled)-len(s.failing) >= minPiecesForRefund {
-		sq.budget.refundRequest()
-	}
+// retryPieces sends the oldest pieces of some series, and records the result.
+func (sq *sideQueue) retryPieces(ctx context.Context, p []Piece) (*search, error) {
+	s := sq.newSearch(ctx, p)
+	err := sq.sendAndSearch(s, p)
+
 	sq.applySearch(p, s, time.Now())
 	sq.buffer.removeOldest(p)
 	sq.ackSettled(p, append(s.unsettled, s.failing...))
-	for _, r := range s.rejected {
-		if r.response.Conflict { // the budget alone cannot keep up with its new pieces
-			sq.requestExamination(r.pieces)
-		}
-	}
-	if err == nil && len(s.unsettled)+len(s.failing)+len(s.rejected) > 0 {
-		return errPartlyAccepted
-	}
-	return err
+	return s, err
 }
 
-const (
-	freeRequestsPerRound = 200 // for series that were never rejected
-	maxRequestsPerSeries = 8   // before the next series gets its turn
-	minPiecesForRefund   = 100 // a request that settles this many pieces is refunded, even if rejected
-)
-
-// sendAndSearch sends p. If p is rejected and belongs to a single series, it searches for the
-// pieces that the receiver accepts.
-func (sq *sideQueue) sendAndSearch(ctx context.Context, p []Piece) (*search, error) {
-	s := &search{now: time.Now().UnixMilli(), outOfOrderCounts: sq.outOfOrderCounts(p), ends: sq.possibleEnds(p), isolate: sq.e.newIsolator()}
-	spent := 0
+// newSearch returns a search for p that spends the budget of the side queue.
+func (sq *sideQueue) newSearch(ctx context.Context, p []Piece) *search {
+	s := &search{
+		now:     time.Now().UnixMilli(),
+		certain: true,
+		ends:    sq.possibleEnds(p),
+		isolate: sq.e.newIsolator(),
+	}
 	s.send = func(q []Piece) Answer {
 		sq.markSent(q)
 		return sq.e.postWithRetries(ctx, s, q)
 	}
+
+	spent := 0
 	s.shouldStop = func() bool { return ctx.Err() != nil || spent >= maxRequestsPerSeries }
 	s.trySpend = func() bool {
 		spent++
 		return sq.budget.trySpend(time.Now())
 	}
-	a, one := s.send(p), isOneSeries(p)
-	ambiguous := a.Outcome == Failed || a.Outcome == TooLarge // the cause may be p or the receiver
-	switch {
-	case a.Unheard, a.RetryAfter > 0, a.Outcome == Barred, ambiguous && one && !sq.e.health.hasAcceptedRecently() && !(a.Broken && s.isolate != nil):
+	return s
+}
+
+var errUnavailable = errors.New("the receiver is unavailable")
+
+// sendAndSearch sends p. If p is rejected and belongs to a single series, it searches for the
+// pieces that the receiver accepts.
+func (sq *sideQueue) sendAndSearch(s *search, p []Piece) error {
+	a := s.send(p)
+	isDown := a.Unheard || a.RetryAfter > 0 || a.Outcome == Barred
+
+	// The failure of one series says nothing about it, unless other requests succeed.
+	isAmbiguous := a.Outcome == Failed || a.Outcome == TooLarge
+	canIsolate := a.Broken && s.isolate != nil
+	hasUnknownCause := isAmbiguous && !canIsolate && !sq.e.health.hasAcceptedRecently()
+
+	switch one := isOneSeries(p); {
+	case isDown, one && hasUnknownCause:
 		s.unsettled = p
 		sq.retryAt = time.Now().Add(maxUnreachableBackoff)
-		return s, errUnavailable
+		return errUnavailable
 	case a.Outcome != Taken && !one:
 		s.unsettled, s.unsent = p, p
 	default:
@@ -265,6 +255,7 @@ func (sq *sideQueue) sendAndSearch(ctx context.Context, p []Piece) (*search, err
 		}
 		s.handleResponse(p, a)
 	}
+
 	sq.e.dropRejected(s)
-	return s, nil
+	return nil
 }

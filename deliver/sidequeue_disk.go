@@ -25,14 +25,14 @@ func (sq *sideQueue) restoreState() {
 	var done []uint64
 	for entry, ok := sq.nextRecord(); ok; entry, ok = sq.nextRecord() {
 		p := sq.cutRecord(entry)
-		if entry.Lane&markerLane == 0 {
+		if !isMarker(entry.Lane) {
 			lanes[entry.Seq] = entry.Lane
 			all = append(all, p...)
 			continue
 		}
 		done = append(done, entry.Seq)
 		for _, q := range p {
-			if entry.Lane == sentLane {
+			if entry.Lane == sentMarker {
 				ends[q.Series] = withEnd(ends[q.Series], q.Time)
 			} else {
 				settled[q.Series] = q
@@ -44,11 +44,10 @@ func (sq *sideQueue) restoreState() {
 	for _, q := range all {
 		if last, ok := settled[q.Series]; !ok || q.seq > last.seq || q.Time > last.Time {
 			unsettled = append(unsettled, q)
-			sq.restorePiece(q, lanes[q.seq], ends[q.Series], time.Now())
+			sq.restorePiece(q, decodeState(lanes[q.seq]), ends[q.Series], time.Now())
 		}
 	}
 	sq.buffer.add(unsettled)
-	sq.budget.grantExtra(min(lastRoundBudget, creditPerRestoredSeries*float64(len(sq.buffer.series))))
 	log.Ack(append(done, listSettledRecords(all, unsettled)...)...)
 }
 
@@ -130,7 +129,7 @@ func (sq *sideQueue) appendPieces(p []Piece) {
 	if err != nil {
 		sq.e.cfg.Log.Error("discard "+sq.e.cfg.Items+" of rejected series: cannot write to the side queue", "err", err)
 		sq.e.signal.Dropped(recs, FullReason)
-		sq.removeWaiting(p)
+		sq.removeWaiting(p, time.Now())
 	}
 }
 
@@ -153,7 +152,7 @@ func (sq *sideQueue) fillBuffer() {
 		case !ok:
 			sq.recountAfterDrops()
 			return
-		case entry.Lane&markerLane != 0:
+		case isMarker(entry.Lane):
 			sq.queue.Load().Ack(entry.Seq)
 		default:
 			sq.buffer.add(sq.cutRecord(entry))
@@ -172,7 +171,7 @@ func (sq *sideQueue) recountAfterDrops() {
 	defer sq.diverting.Unlock()
 	if s := log.Stats(); s.Records <= int64(s.InFlight) {
 		sq.dropped = s.DroppedRecords
-		sq.recountWaiting(sq.buffer)
+		sq.recountWaiting(sq.buffer, time.Now())
 	}
 }
 
@@ -199,7 +198,7 @@ func (sq *sideQueue) ackSettled(p, unsettled []Piece) {
 	}
 	log, done := sq.queue.Load(), listSettledRecords(p, unsettled)
 	if log.Stats().Records > int64(len(done)) { // otherwise the cursor suffices
-		sq.appendMarkers(settledLane, newest)
+		sq.appendMarkers(settledMarker, newest)
 	}
 	log.Ack(done...)
 }
@@ -214,7 +213,7 @@ func (sq *sideQueue) markSent(p []Piece) {
 			newest = append(newest, one[len(one)-1])
 		}
 	}
-	sq.appendMarkers(sentLane, sq.advanceMarkers(newest))
+	sq.appendMarkers(sentMarker, sq.advanceMarkers(newest))
 }
 
 // markEnds appends a marker for each piece of p whose time is in ends.
@@ -225,7 +224,7 @@ func (sq *sideQueue) markEnds(p []Piece, ends map[uint64][]int64) {
 			list = append(list, q)
 		}
 	}
-	sq.appendMarkers(sentLane, list)
+	sq.appendMarkers(sentMarker, list)
 }
 
 // appendMarkers appends p to the queue as markers of the given lane.

@@ -14,6 +14,43 @@ type sizeLimit struct {
 	changedAt      time.Time     // when it was last changed
 	ttl            time.Duration // how long the limit lasts before it doubles
 	oversizeStreak int           // single items in a row that were too large
+
+	accepted acceptedSize
+}
+
+// An acceptedSize is the largest request that the receiver has accepted recently.
+type acceptedSize struct {
+	items, bytes int
+	at           time.Time
+}
+
+// acceptedTTL is the time for which an accepted size counts. A request that fails for longer may
+// exceed a burst size that was lowered meanwhile, and would block its queue for good.
+const acceptedTTL = 15 * time.Minute
+
+// loadAcceptedLocked returns the accepted size, or zeros if it has expired.
+func (s *sizeLimit) loadAcceptedLocked() acceptedSize {
+	if time.Since(s.accepted.at) > acceptedTTL {
+		return acceptedSize{}
+	}
+	return s.accepted
+}
+
+// wasAccepted reports whether the receiver has recently accepted a request of about that size.
+func (s *sizeLimit) wasAccepted(items, bytes int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	accepted := s.loadAcceptedLocked()
+	return items <= accepted.items+accepted.items/10 && bytes <= accepted.bytes+accepted.bytes/10
+}
+
+// shrinkToAccepted is like shrink, for a size that the receiver has not named as the cause. The limit
+// stays at or above the size that it has accepted.
+func (s *sizeLimit) shrinkToAccepted(n int, ttl time.Duration) {
+	s.mu.Lock()
+	accepted := s.loadAcceptedLocked()
+	s.mu.Unlock()
+	s.shrink(max(n, 2*accepted.items), ttl)
 }
 
 // growAfter is how long a limit holds before twice as much is tried.
@@ -39,9 +76,14 @@ func (s *sizeLimit) recordOversizeItem() bool {
 
 // recordAccept records an accepted request. It removes a limit that resulted from single oversize
 // items.
-func (s *sizeLimit) recordAccept() {
+func (s *sizeLimit) recordAccept(items, bytes int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	largest := s.loadAcceptedLocked()
+	if items >= largest.items-largest.items/10 {
+		s.accepted = acceptedSize{max(items, largest.items), max(bytes, largest.bytes), time.Now()}
+	}
+
 	if s.oversizeStreak > 0 {
 		s.oversizeStreak, s.maxItems = 0, 0
 	}
@@ -68,6 +110,7 @@ func (s *sizeLimit) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.maxItems = 0
+	s.accepted = acceptedSize{}
 }
 
 // maxRequestItems returns how many items a request may have.

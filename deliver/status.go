@@ -71,6 +71,9 @@ func (s Status) Plus(o Status) Status {
 	for _, b := range o.Held {
 		s.Held = status.AddBacklog(s.Held, b)
 	}
+	for _, b := range o.Lost {
+		s.Lost = status.AddBacklog(s.Lost, b)
+	}
 	for _, b := range o.Stranded {
 		s.Stranded = status.AddBacklog(s.Stranded, b)
 	}

@@ -44,6 +44,7 @@ type backlogCluster struct {
 	targetFleet *testbed.Fleet
 	prometheus  *promServer
 	proxy       *outageProxy
+	config      string               // of all nodes
 	members     []string             // the running nodes, sorted
 	killed      map[string]time.Time // by node
 }
@@ -63,7 +64,7 @@ func newBacklogCluster(c *cluster, owners string) *backlogCluster {
 		server := c.serve(c.host+port, h)
 		c.t.Cleanup(func() { server.Close() })
 	}
-	config := fmt.Sprintf(`prometheus.scrape "fleet" {
+	b.config = fmt.Sprintf(`prometheus.scrape "fleet" {
   targets = [
 %[1]s  ]
   job_name        = "fleet"
@@ -85,7 +86,7 @@ prometheus.remote_write "sink" {
 }
 `, b.formatTargets(owners), backlogInterval, backlogInterval-100*time.Millisecond, testbed.NodeHeader, c.host)
 	for i := range c.addrs {
-		c.node(string(rune('a' + i))).configure(config)
+		c.node(string(rune('a' + i))).configure(b.config)
 	}
 	return b
 }
@@ -234,6 +235,7 @@ type outageProxy struct {
 	next *httputil.ReverseProxy
 
 	mu          sync.Mutex
+	latency     time.Duration          // of each forwarded request
 	disconnects bool                   // a failed request ends with a closed connection instead of 503
 	fault       func(node string) bool // reports whether a request fails; nil: none does
 	accepted    map[string]int         // requests with samples, by node
@@ -254,10 +256,11 @@ func newOutageProxy(t *testing.T, addr string) *outageProxy {
 
 func (p *outageProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.mu.Lock()
-	fault, disconnects := p.fault, p.disconnects
+	fault, disconnects, latency := p.fault, p.disconnects, p.latency
 	p.mu.Unlock()
 	switch {
 	case fault == nil || !fault(r.Header.Get(testbed.NodeHeader)):
+		time.Sleep(latency)
 		p.next.ServeHTTP(w, r)
 	case disconnects:
 		panic(http.ErrAbortHandler)
@@ -287,6 +290,12 @@ func (p *outageProxy) setFault(fault func(node string) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.fault = fault
+}
+
+func (p *outageProxy) setLatency(d time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.latency = d
 }
 
 // useDisconnects makes failed requests end with a closed connection.

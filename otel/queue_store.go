@@ -41,12 +41,13 @@ type StoreConfig struct {
 
 // StoreSettings may be replaced while a Store runs.
 type StoreSettings struct {
-	Lanes                  int // concurrent requests of traces and of logs
+	Lanes                  int // concurrent requests of each signal
 	MinBackoff, MaxBackoff time.Duration
 	Needs                  Needs  // the metadata of senders that is stored
 	MaxBytes               int64  // limit of all queues together on disk; 0: 10 GiB
 	URL                    string // replaces StoreConfig.URL
 	Destination            string // equal on nodes that may send each other's data; empty: the URL decides
+	Tenant                 string // equal on nodes that may take over a backlog at shutdown; empty: Destination decides
 }
 
 // A Store keeps data on disk until an exporter has delivered it. Each signal has its own queue, and
@@ -77,7 +78,7 @@ func convertSettings(s StoreSettings) backlog.Settings {
 	return backlog.Settings{
 		Lanes: s.Lanes, MinBackoff: s.MinBackoff, MaxBackoff: s.MaxBackoff,
 		Headers: s.Needs.Headers, Attributes: s.Needs.Attributes,
-		MaxBytes: s.MaxBytes, URL: s.URL, Destination: s.Destination,
+		MaxBytes: s.MaxBytes, URL: s.URL, Destination: s.Destination, Tenant: s.Tenant,
 	}
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/internal/aside"
+	"github.com/divvy-collector/divvy/internal/order"
 )
 
 // ClusterConfig holds the cluster settings of this node. The zero value is a single-node cluster.
@@ -39,8 +40,9 @@ type ClusterConfig struct {
 	TLS          ClusterTLS
 	Balance      advice.Mode
 	StandAside   aside.Mode
-	ShareBacklog string // "on" or "off"
-	SecretFile   string // file with the secret that all nodes share; empty: no secret
+	ShareBacklog string        // "on" or "off"
+	SecretFile   string        // file with the secret that all nodes share; empty: no secret
+	OrderTimeout time.Duration // 0: the default
 
 	balanceInterval time.Duration // 0: the default
 }
@@ -71,6 +73,7 @@ func defaultClusterConfig() ClusterConfig {
 		Balance:      advice.On,
 		StandAside:   aside.On,
 		ShareBacklog: "on",
+		OrderTimeout: order.DefaultTimeout,
 	}
 }
 
@@ -101,6 +104,8 @@ func (c *ClusterConfig) registerFlags(fs *pflag.FlagSet) {
 		"whether this node leaves its targets to its peers while it has a fault that they do not have: off, advise (only report the fault) or on")
 	fs.StringVar(&c.ShareBacklog, "cluster.share-backlog", c.ShareBacklog,
 		"whether undelivered data moves to a peer when this node stops or cannot reach a receiver, and from peers to this node: on or off")
+	fs.DurationVar(&c.OrderTimeout, "cluster.order-timeout", c.OrderTimeout,
+		"how long new data waits for the older data of a peer that is down or delivers nothing, while the receiver is reachable")
 	fs.StringVar(&c.SecretFile, "cluster.secret-file", c.SecretFile,
 		"`file` with a secret that all nodes share; nodes without it are rejected, and so is other software")
 	c.TLS.registerFlags(fs)
@@ -157,6 +162,7 @@ func (c *ClusterConfig) Validate() error {
 		"--cluster.join-addresses and --cluster.discover-peers cannot be used together; leave one out")
 	errs = append(errs, c.validateNames()...)
 	rejectIf(c.Node.Rejoin < 0, "--cluster.rejoin-interval %s is negative", c.Node.Rejoin)
+	rejectIf(c.OrderTimeout < 0, "--cluster.order-timeout %s is negative", c.OrderTimeout)
 	rejectIf(c.Node.MaxPeers < 0, "--cluster.max-join-peers %d is negative", c.Node.MaxPeers)
 	rejectIf(c.Node.Quorum.Size < 0, "--cluster.wait-for-size %d is negative", c.Node.Quorum.Size)
 	rejectIf(c.Node.Quorum.Patience < 0, "--cluster.wait-timeout %s is negative", c.Node.Quorum.Patience)

@@ -41,6 +41,7 @@ type Collector struct {
 	registry      *prometheus.Registry // not global, so that a process can hold several Collectors
 	node          *member.Node         // nil without a cluster
 	closeNodeOnce sync.Once
+	leaving       chan struct{}    // closed when the node begins to leave
 	reporter      *report.Reporter // serves the fleet API
 	adviser       *advice.Adviser  // balances the load; nil without a cluster
 	monitor       *aside.Monitor   // makes the node stand aside; nil without a cluster
@@ -98,6 +99,7 @@ func (c *Collector) buildPipelineAndServer() {
 	self, view := c.cfg.Cluster.Node.Name, c.view()
 	c.remote = remotecfg.New(c.cfg.remoteStore(), c.loadRemote, c.log)
 	c.registry.MustRegister(c.remote)
+	c.leaving = make(chan struct{})
 	kinds, blocks := components.All(), newConfigBlocks(c.output.Apply, c.listener.Apply, c.applyLiveDebugging, warnAboutTracing(c.log), c.applyRemote)
 	c.pipeline = pipeline.New(pipeline.Config{
 		Kinds:  kinds,
@@ -120,6 +122,8 @@ func (c *Collector) buildPipelineAndServer() {
 
 			MinInterval:     c.intervals.loadMin,
 			HandOverTimeout: c.cfg.ShutdownDeadline / 10 * 8,
+			Leaving:         c.leaving,
+			OrderTimeout:    c.cfg.Cluster.OrderTimeout,
 		},
 		Memory:           newMemoryBudget(),
 		Secrets:          c.output.secrets,

@@ -143,7 +143,10 @@ func (c *Collector) joinAndLeave(ctx context.Context) {
 		c.node.SetSharing(c.pipeline.SharesDiscovery())
 		c.node.Ready()
 	}
+
 	<-ctx.Done()
+	close(c.leaving)
+
 	leaveCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(leaveTimeout, c.cfg.ShutdownDeadline))
 	defer cancel()
 	if err := c.node.Leave(leaveCtx); err != nil {

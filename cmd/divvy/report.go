@@ -101,6 +101,7 @@ func (c *Collector) describeMember(n *report.Node) {
 	location := c.topology.Location()
 	n.Stage, n.Zone, n.Host, n.Locality = c.node.Stage().String(), location.Zone, location.Host, c.cfg.Cluster.Node.Locality
 	n.Balance, n.UnlistedHosts = c.adviser.State(), c.listUnlistedHosts()
+	n.ClockAhead = new(-c.node.Skew().Seconds())
 	n.Skew = map[string]float64{}
 	for name, skew := range c.node.Skews() {
 		n.Skew[name] = skew.Seconds()

@@ -43,6 +43,7 @@ func NewCluster(env component.Env) *writer.Cluster {
 	return &writer.Cluster{
 		Self: env.Self, View: env.View, Peers: func() []string { return listPeers(env) },
 		Send: env.SendMessage, Call: env.HandOver, HandoverTimeout: env.HandOverTimeout, MinInterval: env.MinInterval,
+		Leaving: env.Leaving, OrderTimeout: env.OrderTimeout,
 	}
 }
 

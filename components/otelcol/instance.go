@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components/delivery"
+	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel"
@@ -163,22 +164,28 @@ func (i instanceSpec) describeEndpoint() string {
 	return url
 }
 
-// hashDestination returns a hash that must be equal on two nodes for one to send the other's data.
-func (i instanceSpec) hashDestination() string {
+// hashDestination returns the hashes that decide whether one node may send another's data: see
+// writer.Settings. The queue of an exporter follows a changed endpoint, like one with a name.
+func (i instanceSpec) hashDestination() (destination, tenant string) {
 	headers := map[string]string{}
 	all, _ := i.values["headers"].(values)
 	for name, value := range all {
 		headers[name] = fmt.Sprint(value)
 	}
+
 	var urls []string
 	for _, name := range signalEndpoints {
 		url, _ := i.values[name].(string)
 		urls = append(urls, url)
 	}
-	if i.values["brokers"] != nil { // topics and encodings
-		urls = append(urls, fmt.Sprint(i.values["logs"], i.values["metrics"], i.values["traces"]))
+
+	var topics []string // with their encodings
+	if i.values["brokers"] != nil {
+		topics = []string{fmt.Sprint(i.values["logs"], i.values["metrics"], i.values["traces"])}
 	}
-	return writer.HashDestination(i.describeEndpoint(), headers, urls...)
+
+	place := deliver.Place{Name: "exporter", URL: i.describeEndpoint()}
+	return writer.HashDestination(place.URL, headers, append(urls, topics...)...), writer.HashTenant(place, headers, topics...)
 }
 
 // buildStoreSettings derives the store's settings from the sending_queue and retry_on_failure
@@ -188,7 +195,8 @@ func (i instanceSpec) buildStoreSettings() otel.StoreSettings {
 	retry, _ := i.values["retry_on_failure"].(values)
 	s := otel.StoreSettings{Lanes: 10, MinBackoff: 5 * time.Second, MaxBackoff: 30 * time.Second, Needs: otel.NeedsOf(i.extensions)}
 	s.Needs.Headers = append(s.Needs.Headers, listKafkaHeaders(i.values)...)
-	s.URL, s.Destination = i.describeEndpoint(), i.hashDestination()
+	s.URL = i.describeEndpoint()
+	s.Destination, s.Tenant = i.hashDestination()
 	s.MaxBytes, _ = queue[maxBytes.name].(int64)
 	if n, ok := queue["num_consumers"].(int64); ok {
 		s.Lanes = int(n)

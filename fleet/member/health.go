@@ -73,14 +73,21 @@ func (s *clusterState) checkHealth() error {
 	now := time.Now().Round(0)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var errs []error
+	skew := s.roster.Skew(now)
 	switch s.roster.Stage() {
 	case roster.Displaced:
 		errs = append(errs, fmt.Errorf("another node has the name %q: give each its own with --cluster.node-name (%s)", s.cfg.Name, cmp.Or(s.roster.Rival(), "address not known")))
 	case roster.Fenced:
-		errs = append(errs, errors.New("withdrawn after a pause; joining again"))
+		if skew.Abs() <= skewWarning {
+			errs = append(errs, errors.New("withdrawn after a pause; joining again"))
+		}
 	}
-	if skew := s.roster.Skew(now); skew.Abs() > skewWarning {
+	if a, b, found := s.roster.FindTwins(now); found && a.Name != s.cfg.Name {
+		errs = append(errs, fmt.Errorf("two nodes have the name %q: give each its own with --cluster.node-name (%s and %s)", a.Name, a.Addr, b.Addr))
+	}
+	if skew.Abs() > skewWarning {
 		errs = append(errs, errWrongClock(skew))
 	}
 	if s.joinError != "" {

@@ -124,6 +124,12 @@ func (n *Node) Self() (self roster.Entry) {
 	return self
 }
 
+// Skew returns the cluster's clock minus the local clock: see roster.Roster.Skew.
+func (n *Node) Skew() (skew time.Duration) {
+	n.state.withRoster(func(r *roster.Roster, now time.Time) { skew = r.Skew(now) })
+	return skew
+}
+
 // Skews returns each live peer's clock minus the local clock, by name, where it has been measured.
 func (n *Node) Skews() (skews map[string]time.Duration) {
 	n.state.withRoster(func(r *roster.Roster, now time.Time) { skews = r.Skews(now) })

@@ -107,8 +107,7 @@ func signal(c chan struct{}) {
 // warnOfSkew logs when this node's clock starts or stops differing from the median clock.
 func (n *Node) warnOfSkew(ctx context.Context) {
 	for warned := false; sleep(ctx, 10*time.Second); {
-		var skew time.Duration
-		n.state.withRoster(func(r *roster.Roster, now time.Time) { skew = r.Skew(now) })
+		skew := n.Skew()
 		isSkewed := skew.Abs() > skewWarning
 		if isSkewed && !warned {
 			n.cfg.Log.Warn("this node's clock differs from those of its peers; above 1s the node stops scraping", "peers_ahead", skew)

@@ -28,6 +28,7 @@ type clusterState struct {
 
 	mu          sync.Mutex // guards the fields below
 	roster      *roster.Roster
+	usedAt      time.Time // of the latest withRoster
 	states      *ckit.States
 	members     map[string]gossipMember // the other members of the gossip, by name
 	gossiped    string                  // the metadata that memberlist has accepted
@@ -60,10 +61,20 @@ func newClusterState(cfg *Config, c *counters, needsSearch bool) (s *clusterStat
 }
 
 // withRoster calls f with mu held. Any resulting actions wait for the next tick.
+//
+// now has a monotonic reading, so a step of the wall clock does not change the age of a local
+// observation. Times in entries have none, and are compared by the wall clock.
 func (s *clusterState) withRoster(f func(r *roster.Roster, now time.Time)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	f(s.roster, time.Now().Round(0))
+
+	now := time.Now()
+	if schedule.MeasureStep(s.usedAt, now).Abs() > skewWarning {
+		s.roster.RecordClockStep(now)
+	}
+	s.usedAt = now
+
+	f(s.roster, now)
 }
 
 // update calls f with mu held, and wakes the main loop to perform the resulting actions.
@@ -182,7 +193,7 @@ func (s *clusterState) startLeaving() {
 func (s *clusterState) recordRequest() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.roster.RecordRequest(time.Now().Round(0))
+	s.roster.RecordRequest(time.Now())
 }
 
 // currentStage implements [Node.Stage].

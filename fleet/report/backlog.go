@@ -25,7 +25,7 @@ type Backlog struct {
 	Items int64         `json:"items"`
 	Bytes int64         `json:"bytes"`         // 0 in the state rejected, where the size is not known
 	Lag   time.Duration `json:"lag"`           // age of the oldest item
-	Seen  time.Time     `json:"seen,omitzero"` // time of the last report of a stranded backlog
+	Seen  time.Time     `json:"seen,omitzero"` // time of the last report of a lost or stranded backlog
 }
 
 // A BacklogState describes where a Backlog is, or why it is not sent.
@@ -33,6 +33,7 @@ type BacklogState string
 
 // States of a Backlog.
 const (
+	BacklogLost     BacklogState = "lost"     // its node has returned without it
 	BacklogStranded BacklogState = "stranded" // its node has stopped reporting it and does not respond
 	BacklogHeld     BacklogState = "held"     // its node has handed it over to Peer
 	BacklogRelayed  BacklogState = "relayed"  // its node cannot reach the receiver and sends through Peer
@@ -41,7 +42,7 @@ const (
 )
 
 // backlogOrder is the order of the states in Fleet.Backlogs.
-var backlogOrder = [...]BacklogState{BacklogStranded, BacklogHeld, BacklogRelayed, BacklogWaiting, BacklogRejected}
+var backlogOrder = [...]BacklogState{BacklogLost, BacklogStranded, BacklogHeld, BacklogRelayed, BacklogWaiting, BacklogRejected}
 
 // DescribeState returns the state in a few words, such as "held by b".
 func (b Backlog) DescribeState() string {
@@ -104,7 +105,7 @@ func newBacklog(e status.Endpoint, b status.Backlog) Backlog {
 
 // mergeBacklogs returns the backlogs that the nodes report, by state and then by node.
 func mergeBacklogs(nodes []Node) []Backlog {
-	list := mergeStranded(nodes)
+	list := append(mergeLost(nodes), mergeStranded(nodes)...)
 	for i := range nodes {
 		for _, e := range nodes[i].Queues {
 			for _, held := range e.Held {
@@ -126,23 +127,37 @@ func mergeBacklogs(nodes []Node) []Backlog {
 	return nonNil(list)
 }
 
+// mergeLost returns the latest report of each lost backlog.
+func mergeLost(nodes []Node) []Backlog {
+	return mergePeerReports(nodes, BacklogLost, func(e status.Endpoint) []status.Backlog { return e.Lost })
+}
+
 // mergeStranded returns the latest report of each stranded backlog. A node that responds has none,
 // because its own report is more recent than that of any peer.
-func mergeStranded(nodes []Node) (list []Backlog) {
+func mergeStranded(nodes []Node) []Backlog {
 	responded := make(map[string]bool, len(nodes))
 	for i := range nodes {
 		responded[nodes[i].Name] = true
 	}
+
+	list := mergePeerReports(nodes, BacklogStranded, func(e status.Endpoint) []status.Backlog { return e.Stranded })
+	return slices.DeleteFunc(list, func(b Backlog) bool { return responded[b.Node] })
+}
+
+// mergePeerReports returns the latest of the reports that nodes make about each backlog of a peer.
+func mergePeerReports(nodes []Node, state BacklogState, listReports func(status.Endpoint) []status.Backlog) (list []Backlog) {
 	index := map[[3]string]int{} // into list, by node, component and endpoint
 	for i := range nodes {
 		for _, e := range nodes[i].Queues {
-			for _, stranded := range e.Stranded {
-				b, key := newBacklog(e, stranded), [3]string{stranded.Node, e.Component, e.Name}
-				b.State = BacklogStranded
+			for _, report := range listReports(e) {
+				b := newBacklog(e, report)
+				b.State = state
+
+				key := [3]string{b.Node, e.Component, e.Name}
 				switch at, known := index[key]; {
-				case responded[b.Node]:
 				case !known:
-					index[key], list = len(list), append(list, b)
+					index[key] = len(list)
+					list = append(list, b)
 				case b.Seen.After(list[at].Seen):
 					list[at] = b
 				}
@@ -152,14 +167,22 @@ func mergeStranded(nodes []Node) (list []Backlog) {
 	return list
 }
 
-// listStrandedProblems returns a problem for each stranded backlog.
-func listStrandedProblems(backlogs []Backlog) (list []Problem) {
+// listBacklogProblems returns a problem for each lost or stranded backlog.
+func listBacklogProblems(backlogs []Backlog) (list []Problem) {
 	for _, b := range backlogs {
-		if b.State == BacklogStranded {
-			list = append(list, Problem{About: AboutDelivery, Component: b.Component, Text: fmt.Sprintf(
-				"node %s last reported a backlog of %s for %s (%s) at %s; it is stranded until the node returns with its disk",
-				b.Node, b.FormatItems(), b.URL, b.Component, words.Time(b.Seen))})
+		var fate string
+		switch b.State {
+		case BacklogLost:
+			fate = "it is lost, because the node has returned with an empty disk"
+		case BacklogStranded:
+			fate = "it is stranded until the node returns with its disk"
+		default:
+			continue
 		}
+
+		text := fmt.Sprintf("node %s last reported a backlog of %s for %s (%s) at %s; %s",
+			b.Node, b.FormatItems(), b.URL, b.Component, words.Time(b.Seen), fate)
+		list = append(list, Problem{About: AboutDelivery, Component: b.Component, Text: text})
 	}
 	return list
 }

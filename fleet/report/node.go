@@ -31,11 +31,12 @@ type Node struct {
 
 	Findings []accounting.Finding `json:"findings,omitempty"` // the first Problems, in a form that can be added up
 
-	Load    Load               `json:"load"`
-	Queues  []status.Endpoint  `json:"queues"`
-	Skew    map[string]float64 `json:"skew"` // seconds by which each peer's clock is ahead of its own
-	Targets []Digest           `json:"targets"`
-	Events  []Event            `json:"events"` // the latest, oldest first
+	Load       Load               `json:"load"`
+	Queues     []status.Endpoint  `json:"queues"`
+	Skew       map[string]float64 `json:"skew"`                  // seconds by which each peer's clock is ahead of its own
+	ClockAhead *float64           `json:"clockAhead,omitempty"` // seconds by which its clock is ahead of the cluster's; nil from an older build
+	Targets    []Digest           `json:"targets"`
+	Events     []Event            `json:"events"` // the latest, oldest first
 
 	Locality owner.Locality `json:"locality,omitzero"` // the value of its flag
 	Pairs    []PairCoverage `json:"pairs,omitempty"`   // its disagreements with peers about shared discovery

@@ -145,7 +145,7 @@ type Reporter struct {
 // New returns a Reporter. It sends no request until a method is called.
 func New(cfg Config) *Reporter {
 	if cfg.Now == nil {
-		cfg.Now = func() time.Time { return time.Now().Round(0) }
+		cfg.Now = time.Now
 	}
 	r := &Reporter{cfg: cfg, timeline: timeline{busy: cfg.Busy}, lastCheck: cell.New(checkResult{}), refresh: make(chan struct{}, 1)}
 	r.overview = cell.New(overview{})

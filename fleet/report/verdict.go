@@ -36,7 +36,7 @@ func listProblems(f *Fleet) []Problem {
 			add(AboutCluster, fmt.Sprintf("node %s does not answer: %s", s.Name, s.Reason))
 		}
 	}
-	all = append(all, listStrandedProblems(f.Backlogs)...)
+	all = append(all, listBacklogProblems(f.Backlogs)...)
 	if down, all := countFailingTargets(f.Nodes); down > 0 {
 		add(AboutTargets, fmt.Sprintf("%s of %s down", words.Number(down), words.Count(all, "target")))
 	}

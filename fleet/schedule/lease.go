@@ -48,8 +48,13 @@ func (l *Lease) Lapsed(now time.Time) bool {
 }
 
 func (l *Lease) lapsedLocked(now time.Time) bool {
-	monoElapsed, wallElapsed := now.Sub(l.renewed), now.Round(0).Sub(l.renewed.Round(0))
-	return monoElapsed.Abs() > l.timeout || (wallElapsed-monoElapsed).Abs() > l.timeout
+	return now.Sub(l.renewed).Abs() > l.timeout || MeasureStep(l.renewed, now).Abs() > l.timeout
+}
+
+// MeasureStep returns how much further the wall clock has advanced than the monotonic clock between
+// two readings. It is 0 unless both are from time.Now.
+func MeasureStep(from, to time.Time) time.Duration {
+	return to.Round(0).Sub(from.Round(0)) - to.Sub(from)
 }
 
 // Use records that slots up to now are being served. If the lease has lapsed it returns false, and

@@ -21,6 +21,8 @@ type announcer struct {
 	notified  []string        // the audience of the last Update, sorted
 	replies   map[string]bool // peers that wait for a reply; true after a query
 	reminded  time.Time       // the latest message to the awaited peer
+	failed    time.Time       // the latest failure that was announced
+	asked     time.Time       // the latest query to silent members
 	successor string          // peer that has received records since the last message
 	oldest    time.Time       // write time of the oldest of these records
 }
@@ -42,12 +44,25 @@ func (t *Tracker) RecordHandover(successor string, oldest time.Time) {
 
 // composeMessage returns the state of the local queue.
 func (t *Tracker) composeMessage(l Local, waitsFor string, stalled bool, now time.Time) Message {
-	m := Message{Sent: now, WaitsFor: waitsFor, Stalled: stalled, Reached: l.lastSuccess(), Probe: l.findProbeResult(now)}
-	m.Query = l.PeerTimeout > 0 && now.Sub(t.started) < startupWait // the zero Policy needs no heads
+	m := Message{
+		Sent:     now,
+		WaitsFor: waitsFor,
+		Stalled:  stalled,
+		Query:    l.PeerTimeout > 0 && now.Sub(t.started) < startupWait, // the zero Policy needs no heads
+		Reached:  l.lastSuccess(),
+		Probe:    l.findProbeResult(now),
+		Started:  t.started,
+		IsNew:    t.isNew,
+	}
 	if !l.Head.IsZero() && now.Sub(l.Head) >= behindAfter {
 		m.setBacklog(l)
 	}
+
 	m.Failing = l.Failed.After(l.Accepted) && l.Answered && m.Probe != ProbeUnknown
+	if m.Failing {
+		m.Failed = l.Failed
+	}
+
 	if l.Window > 0 && t.successor != "" && now.Sub(t.oldest) >= behindAfter {
 		m.Successor, m.SuccessorHead = t.successor, t.oldest
 	}
@@ -55,10 +70,32 @@ func (t *Tracker) composeMessage(l Local, waitsFor string, stalled bool, now tim
 	return m
 }
 
+// askSilentMembers makes the message of plan a query to the members that have stopped reporting a
+// backlog. They may have delivered it, or have returned without it.
+func (t *Tracker) askSilentMembers(plan *Plan, l Local, now time.Time) {
+	if now.Sub(t.asked) < heartbeat {
+		return
+	}
+
+	for _, name := range l.Peers {
+		p := t.peers[name]
+		if p == nil || p.Items == 0 || !p.isSilent(now) {
+			continue
+		}
+
+		t.asked = now
+		plan.Message.Query = true
+		if !slices.Contains(plan.SendTo, name) {
+			plan.SendTo = append(plan.SendTo, name)
+		}
+	}
+}
+
 func (m *Message) setBacklog(l Local) {
 	m.Oldest, m.Items, m.Bytes = l.Head, l.Items, l.Bytes
 	if l.Window > 0 {
 		m.Head = l.Head
+		m.Active = l.Active
 	}
 }
 
@@ -84,7 +121,7 @@ func (m Message) isNotable() bool { return !m.Oldest.IsZero() || m.Stalled || m.
 func (t *Tracker) listAudience(l Local, now time.Time) []string {
 	all := slices.Clone(l.Peers)
 	for name, p := range t.peers {
-		if now.Sub(p.lastSeen) < 2*heartbeat {
+		if !p.isSilent(now) {
 			all = append(all, name)
 		}
 	}
@@ -111,6 +148,14 @@ func (t *Tracker) listRecipients(m Message, l Local, now time.Time) []string {
 		p := t.peers[name]
 		if query || !m.isNotable() || p != nil && p.isWaitingFor(t.self) && !m.Head.Before(p.Head) {
 			recipients[name] = true
+		}
+	}
+	if m.Failed.After(t.failed) { // the peers that wait need a fresh failure to time out
+		t.failed = m.Failed
+		for name, p := range t.peers {
+			if p.isWaitingFor(t.self) && !p.isSilent(now) {
+				recipients[name] = true
+			}
 		}
 	}
 	if m.WaitsFor != "" && (recipients[m.WaitsFor] || now.Sub(t.reminded) >= reminderInterval) {

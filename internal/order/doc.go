@@ -17,13 +17,16 @@
 //
 // Invariant: the queue with the oldest head waits for no other, so there is no deadlock.
 //
-// Invariant: a node waits for a peer without progress only until the receiver has been reachable
-// for Policy.PeerTimeout, and then bypasses it. The peer's first restart resets the timeout. The
-// timeout is up to eight times as long while the peer waits for a third node, and 45 times while
-// the receiver may be down: it fails the peer's data, treats the probes of both nodes alike, and
-// has accepted no other data.
+// # The rule for waiting
 //
-// Invariant: a node does not wait for a peer that sends no messages.
+// A node waits for a peer's older data as long as the peer is active: the receiver accepts its
+// requests or has told it to wait, or it waits for a third node. Otherwise the node waits until it
+// has reached the receiver for Policy.PeerTimeout, and then bypasses the peer. That includes a
+// peer that is silent, or that only an earlier process has heard of. A peer's first restart counts
+// as activity.
+//
+// A bypass is a trial, because some receivers accept the empty probes during an outage. The wait
+// begins again if the node's own data fails, and when the peer is active again.
 //
 // The order is exact while the clocks of two nodes differ by less than half a second.
 package order

@@ -27,6 +27,12 @@ type Message struct {
 	// Reached is the time of the latest contact with the receiver, if that was successful.
 	Reached time.Time
 
+	Active time.Time // see Local.Active
+	Failed time.Time // of the latest failed request, if Failing is set
+
+	Started time.Time // when the sender's process opened the queue
+	IsNew   bool      // the queue did not exist before that
+
 	// Successor is a peer that has just received records from the sender. The next field is the write
 	// time of the oldest of them. The peer's own message about them may still be in flight.
 	Successor     string
@@ -50,6 +56,10 @@ const (
 	fieldSuccessor
 	fieldSuccessorHead
 	fieldProbe
+	fieldActive
+	fieldFailed
+	fieldStarted
+	fieldIsNew
 )
 
 // Encode returns the bytes of m.
@@ -85,6 +95,10 @@ func (m Message) Encode() (b []byte) {
 	putText(fieldSuccessor, m.Successor)
 	putTime(fieldSuccessorHead, m.SuccessorHead)
 	putNumber(fieldProbe, int64(m.Probe))
+	putTime(fieldActive, m.Active)
+	putTime(fieldFailed, m.Failed)
+	putTime(fieldStarted, m.Started)
+	putNumber(fieldIsNew, int64(protowire.EncodeBool(m.IsNew)))
 	return b
 }
 
@@ -152,6 +166,14 @@ func (m *Message) setNumber(field protowire.Number, n int64) {
 		m.Reached = time.UnixMilli(n)
 	case fieldSuccessorHead:
 		m.SuccessorHead = time.UnixMilli(n)
+	case fieldActive:
+		m.Active = time.UnixMilli(n)
+	case fieldFailed:
+		m.Failed = time.UnixMilli(n)
+	case fieldStarted:
+		m.Started = time.UnixMilli(n)
+	case fieldIsNew:
+		m.IsNew = true
 	case fieldProbe:
 		if n <= int64(ProbeRejected) {
 			m.Probe = ProbeResult(n)

@@ -96,41 +96,101 @@ func TestPeerWithoutProgressIsBypassed(t *testing.T) {
 			t.Errorf("%s: bypassed in second %d, want %d", name, got, want)
 		}
 	}
-	f("stuck", 20, func(int, *Message, *Local) {})
+	f("stuck", 120, func(int, *Message, *Local) {})
 	f("advancing", -1, func(s int, m *Message, _ *Local) { m.Head = at(float64(s - 5000)) })
-	f("crawling", 20, func(s int, m *Message, _ *Local) { m.Head = at(float64(s)/4 - 5000) })
+	f("crawling", -1, func(s int, m *Message, _ *Local) { m.Head = at(float64(s/100) - 5000) })
+	f("accepted without a new head", -1, func(_ int, m *Message, _ *Local) { m.Active = m.Sent })
+	f("told to wait until second 300", 420, func(_ int, m *Message, _ *Local) { m.Active = at(300) })
+	f("told to wait, by a clock that is behind", 420, func(s int, m *Message, _ *Local) { m.Sent, m.Active = at(float64(s-60)), at(240) })
+	f("a limit of 10 s", 10, func(_ int, _ *Message, l *Local) { l.PeerTimeout = 10 * time.Second })
 	f("not in the way", -1, func(_ int, _ *Message, l *Local) { l.HeldBack = false })
-	f("outage until second 100", 120, func(s int, _ *Message, l *Local) { l.ProbeFailed = at(float64(min(s, 100))) })
+	f("outage until second 100", 220, func(s int, _ *Message, l *Local) { l.ProbeFailed = at(float64(min(s, 100))) })
 	f("all probes fail", -1, func(_ int, m *Message, l *Local) { l.Contact = Contact{ProbeFailed: m.Sent} })
-	f("failing", 900, func(_ int, m *Message, _ *Local) { m.Failing = true })
-	f("failing until second 50", 70, func(s int, m *Message, _ *Local) { m.Failing = s <= 50 })
-	f("failing alone", 20, func(_ int, m *Message, l *Local) { m.Failing, l.Accepted = true, m.Sent })
-	f("only its probes are rejected", 20, func(_ int, m *Message, _ *Local) { m.Failing, m.Probe = true, ProbeRejected })
-	f("all probes are rejected until second 100", 120, func(s int, m *Message, l *Local) {
-		if m.Failing, m.Probe = true, ProbeRejected; s <= 100 {
-			l.ProbeRejections = 1
-		}
-	})
-	f("waiting for a third node", 160, func(_ int, m *Message, _ *Local) { m.WaitsFor = "c" })
-	f("waiting until second 15", 35, func(s int, m *Message, _ *Local) {
-		if s <= 15 {
-			m.WaitsFor = "c"
-		}
-	})
-	f("restarting every 8 s", 27, func(s int, m *Message, _ *Local) { m.Query = s%8 == 7 })
+	f("failing every 7 s", 126, func(s int, m *Message, _ *Local) { m.Failing, m.Failed = true, at(float64(s-s%7)) })
+	f("failing, in a build that sends no time", 120, func(_ int, m *Message, _ *Local) { m.Failing = true })
+	f("waiting for a third node", -1, func(_ int, m *Message, _ *Local) { m.WaitsFor = "c" })
+	f("waiting for this node", 120, func(_ int, m *Message, _ *Local) { m.WaitsFor = "a" })
+	f("restarting every 8 s", 127, func(s int, m *Message, _ *Local) { m.Query = s%8 == 7 })
 }
 
-func TestTwoSlowPeersAreBypassed(t *testing.T) {
+func TestSilentPeersTimeOutTogether(t *testing.T) {
 	tracker := NewTracker("a", at(-100))
-	for second := range 200 {
+	tracker.Receive("b", Message{Head: at(-60), Items: 1}, epoch)
+	tracker.Receive("c", Message{Head: at(-50), Items: 1}, epoch)
+
+	for second := range 131 {
 		now := at(float64(second))
-		tracker.Receive("b", Message{Head: at(float64(second)/10 - 5000), Sent: now}, now)
-		tracker.Receive("c", Message{Head: at(float64(second)/10 - 4000), Sent: now}, now)
-		if tracker.Update(waitingState(now), now).Head.IsZero() {
-			return
+		if waits := !tracker.Update(waitingState(now), now).Head.IsZero(); waits != (second < 129) {
+			t.Fatalf("second %d: waits is %t", second, waits)
 		}
 	}
-	t.Error("the queue still waits after 200 s")
+}
+
+func TestNextProcessWaitsForRememberedBacklogs(t *testing.T) {
+	old := NewTracker("a", at(-100))
+	old.Receive("b", Message{Head: at(-60), Oldest: at(-60), Items: 7}, at(-5))
+	restart := func() *Tracker {
+		tracker := NewTracker("a", epoch)
+		if err := tracker.RestoreHeads(old.SaveHeads()); err != nil {
+			t.Fatal(err)
+		}
+		return tracker
+	}
+	waits := func(tracker *Tracker, second float64) bool {
+		return tracker.Update(waitingState(at(second)), at(second)).WaitsFor == "b"
+	}
+
+	absent := restart()
+	if !waits(absent, 119) || len(absent.ListSilent(at(119))) != 1 {
+		t.Error("the backlog is not awaited and listed within the timeout")
+	}
+	if waits(absent, 120) || len(absent.ListSilent(at(120))) != 0 || absent.SaveHeads() != nil {
+		t.Error("the backlog is awaited, listed or saved after the timeout")
+	}
+
+	informed := restart()
+	informed.Receive("c", Message{Sent: at(1), Started: at(-3)}, at(1))
+	if !waits(informed, 1) {
+		t.Error("a peer that has restarted too has ended the wait")
+	}
+	informed.Receive("d", Message{Sent: at(1), Started: at(-100)}, at(1))
+	if waits(informed, 1) {
+		t.Error("the backlog is awaited although a peer that has been running does not wait for it")
+	}
+
+	current := restart()
+	current.Receive("b", Message{Sent: at(1), Started: at(-2), IsNew: true}, at(1))
+	if waits(current, 1) || len(current.ListLost(at(1))) != 0 {
+		t.Error("the backlog is awaited or counts as lost after its node has reported none")
+	}
+}
+
+func TestBacklogIsLostIfItsNodeReturnsWithANewQueue(t *testing.T) {
+	f := func(name string, next Message, want int) {
+		t.Helper()
+		tracker := NewTracker("a", at(-100))
+		tracker.Receive("b", Message{Oldest: at(-60), Items: 7, Sent: epoch, Started: at(-90), IsNew: true}, epoch)
+		tracker.Receive("b", next, at(30))
+		tracker.Receive("b", next, at(31))
+
+		logged := tracker.Update(Local{}, at(31)).Lost
+		if listed := tracker.ListLost(at(31)); len(listed) != want || len(logged) != want || len(tracker.ListLost(at(3600))) != 0 {
+			t.Errorf("%s: lists %v and logs %v, want %d for a limited time", name, listed, logged, want)
+		}
+	}
+	f("delivered", Message{Sent: at(30), Started: at(-90), IsNew: true}, 0)
+	f("restarted with its disk", Message{Sent: at(30), Started: at(29)}, 0)
+	f("restarted with an empty disk", Message{Sent: at(30), Started: at(29), IsNew: true}, 1)
+}
+
+// A queue without an order sends no query at its start, so its peers have to ask.
+func TestMemberThatIsSilentAboutItsBacklogIsAsked(t *testing.T) {
+	tracker := NewTracker("a", at(-100))
+	tracker.Receive("b", Message{Oldest: at(-60), Items: 7}, epoch)
+
+	if plan := tracker.Update(Local{Peers: []string{"b"}}, at(10)); !plan.Message.Query || !slices.Equal(plan.SendTo, []string{"b"}) {
+		t.Errorf("sends %+v to %q", plan.Message, plan.SendTo)
+	}
 }
 
 func TestBypassEnds(t *testing.T) {
@@ -138,7 +198,7 @@ func TestBypassEnds(t *testing.T) {
 	f := func(name string, contact Contact, messages []Message, wantWait bool) {
 		t.Helper()
 		tracker := NewTracker("a", at(-100))
-		tracker.Receive("b", Message{Head: head}, epoch)
+		tracker.Receive("b", Message{Head: head, Items: 1}, at(-100))
 		if plan := tracker.Update(waitingState(at(20)), at(20)); !plan.Head.IsZero() {
 			t.Fatalf("%s: the peer was not bypassed", name)
 		}
@@ -155,9 +215,8 @@ func TestBypassEnds(t *testing.T) {
 	f("data is accepted, then fails", Contact{Accepted: at(21), Failed: at(22)}, nil, false)
 	f("data only fails", Contact{Failed: at(21)}, nil, true)
 	f("the peer restarts", Contact{}, []Message{{Head: head, Query: true}}, true)
-	f("the peer advances", Contact{Accepted: at(21)}, []Message{{Head: at(-30)}}, false)
-	f("the peer has almost caught up", Contact{Accepted: at(21)}, []Message{{Head: at(-15)}}, true)
-	f("the peer catches up and falls behind", Contact{Accepted: at(21)}, []Message{{}, {Head: head}}, true)
+	f("the peer advances", Contact{Accepted: at(21)}, []Message{{Head: at(-30)}}, true)
+	f("the peer is told to wait", Contact{Accepted: at(21)}, []Message{{Head: head, Sent: at(22), Active: at(50)}}, true)
 }
 
 func TestRelayNeedsOwnFailuresAfterAPeersSuccess(t *testing.T) {

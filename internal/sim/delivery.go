@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/divvy-collector/divvy/internal/order"
 )
 
@@ -13,6 +15,12 @@ type DeliveryConfig struct {
 	Policy  order.Policy
 	Speedup int     // capacity of the receiver, as a multiple of the rate of samples
 	Drop    float64 // share of the order messages that is lost without a retry
+
+	Latency   time.Duration // of each request, in addition to the time for its samples
+	RateLimit float64       // requests with samples per second, of all nodes; 0: no limit
+
+	// RetryAfter returns the wait that a response with 429 asks of a host. It may be nil.
+	RetryAfter func(host string) time.Duration
 
 	NoBarriers bool // the writers ignore order.Barriers; for control experiments
 }
@@ -27,6 +35,7 @@ const (
 	Unavailable         // all requests get an error response
 	FailsSamples        // only empty requests succeed
 	Broken              // all requests get an internal error
+	Throttling          // all requests get 429
 )
 
 // A Delivery makes the nodes of a World scrape one series for each key and deliver the samples to a
@@ -48,6 +57,7 @@ type Delivery struct {
 	blocked   map[string]bool // hosts that cannot reach the receiver
 	failing   map[string]bool // hosts whose requests get an internal error
 	busyUntil time.Time       // of the receiver
+	limiter   *rate.Limiter   // nil: no rate limit
 	newest    []time.Time     // by series
 	stored    map[sampleID]bool
 	rejected  []*sample // that the receiver did not have
@@ -80,6 +90,9 @@ func (w *World) Deliver(cfg DeliveryConfig) *Delivery {
 		w: w, cfg: cfg, writers: map[*Node]*writer{}, disks: map[string]*disk{}, blocked: map[string]bool{}, failing: map[string]bool{},
 		newest: make([]time.Time, len(w.keys)), stored: map[sampleID]bool{},
 	}
+	if cfg.RateLimit > 0 {
+		w.delivery.limiter = rate.NewLimiter(rate.Limit(cfg.RateLimit), 4)
+	}
 	return w.delivery
 }
 
@@ -106,13 +119,18 @@ func (d *Delivery) HasProcess(host string) bool {
 }
 
 // A response is the result of a request to the receiver.
-type response struct{ ok, answered, internalError bool }
+type response struct {
+	ok, answered, internalError bool
+
+	throttled  bool
+	retryAfter time.Duration
+}
 
 func (r response) toProbeResult() order.ProbeResult {
 	switch {
 	case r.ok:
 		return order.ProbeAccepted
-	case r.internalError:
+	case r.internalError, r.throttled:
 		return order.ProbeRejected
 	}
 	return order.ProbeUnknown
@@ -126,13 +144,29 @@ func (d *Delivery) postSamples(from *writer, samples []*sample, timeout time.Dur
 		return
 	}
 	w.after(w.drawDelay()/4, func() {
-		r, wait := response{answered: d.outage != Refusing}, w.drawDelay()/4
-		r.internalError = r.answered && (d.outage == Broken || d.failing[from.node.Host])
-		if r.ok = !r.internalError && (d.outage == NoOutage || d.outage == FailsSamples && len(samples) == 0); r.ok {
-			wait += d.ingestSamples(samples)
+		r := d.chooseResponse(from.node.Host, len(samples))
+		wait := w.drawDelay() / 4
+		if r.ok {
+			wait += d.cfg.Latency + d.ingestSamples(samples)
 		}
 		from.after(wait, func() { done(r) })
 	})
+}
+
+// chooseResponse returns the response to a request of a host with the given number of samples.
+func (d *Delivery) chooseResponse(host string, samples int) response {
+	r := response{answered: d.outage != Refusing}
+	r.internalError = r.answered && (d.outage == Broken || d.failing[host])
+	r.ok = !r.internalError && (d.outage == NoOutage || d.outage == FailsSamples && samples == 0)
+
+	isOverLimit := r.ok && samples > 0 && d.limiter != nil && !d.limiter.AllowN(d.w.now, 1)
+	if isOverLimit || d.outage == Throttling {
+		r = response{answered: true, throttled: true}
+	}
+	if r.throttled && d.cfg.RetryAfter != nil {
+		r.retryAfter = d.cfg.RetryAfter(host)
+	}
+	return r
 }
 
 // ingestSamples stores or rejects samples, and returns the time that the receiver needs for that.

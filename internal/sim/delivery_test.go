@@ -175,7 +175,7 @@ func TestSteppingAsideDuringAnOutageLosesNoSample(t *testing.T) {
 func TestMostHoldsAreShortDuringAnOutage(t *testing.T) {
 	t.Parallel()
 	var holds []time.Duration
-	for seed := range uint64(9) {
+	for seed := range uint64(30) {
 		r := newDeliveryRun(seed+1, nil)
 		r.beginOutage()
 		r.Run(15 * time.Second)
@@ -271,7 +271,7 @@ func playFaultyNode(seed uint64, fault string) (catchUp time.Duration, loss stri
 	r.runUpTo(r.random, 20*time.Second)
 	r.SetOutage(NoOutage)
 	end := r.now
-	r.Run(time.Minute)
+	r.Run(order.DefaultTimeout + time.Minute)
 	for _, s := range r.samples {
 		if s.node != faulty && s.scraped.Before(end) {
 			catchUp = max(catchUp, s.arrived.Sub(end))
@@ -281,11 +281,11 @@ func playFaultyNode(seed uint64, fault string) (catchUp time.Duration, loss stri
 }
 
 // The delay is measured against the same history without the fault.
-func TestOneFaultyNodeDelaysTheOthersBy30SecondsAtMost(t *testing.T) {
+func TestOneFaultyNodeDelaysTheOthersByTheTimeoutAtMost(t *testing.T) {
 	playSeeds(t, budget{seeds: 4, divisor: 16}, func(seed uint64) string {
 		normal, _ := playFaultyNode(seed, "none")
 		for _, fault := range []string{"frozen", "killed", "vanished", "blocked", "failing"} {
-			if catchUp, loss := playFaultyNode(seed, fault); loss != "" || catchUp > normal+30*time.Second {
+			if catchUp, loss := playFaultyNode(seed, fault); loss != "" || catchUp > normal+order.DefaultTimeout+10*time.Second {
 				return fmt.Sprintf("with a %s node the others catch up in %s instead of %s; %s", fault, catchUp, normal, loss)
 			}
 		}
@@ -352,7 +352,7 @@ func TestAllQueuesDrainAfterAnyFaults(t *testing.T) {
 				r.Start(nodeName(i)) // its disk may hold a backlog
 			}
 		}
-		r.Run(2 * time.Minute)
+		r.Run(order.DefaultTimeout + 2*time.Minute)
 		return r.FindUnsent()
 	})
 }

@@ -118,6 +118,14 @@ func (n *Node) isRunning() bool { return n.alive && !n.paused }
 // clock is the node's own clock.
 func (n *Node) clock() time.Time { return n.w.now.Add(n.skew) }
 
+// StepClock sets the node's wall clock forward or back. The model has no monotonic clock, so the
+// node's ages step too, which is worse than in a real process.
+func (n *Node) StepClock(by time.Duration) {
+	n.skew += by
+	n.roster.RecordClockStep(n.clock())
+	n.performActions()
+}
+
 // runEvery calls f periodically while the process runs. Each timer has a random phase.
 func (n *Node) runEvery(d time.Duration, f func()) {
 	var again func()

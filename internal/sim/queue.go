@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -16,6 +17,7 @@ const (
 type disk struct {
 	main   *queue
 	guests []*queue
+	heads  []byte // from order.Tracker.SaveHeads
 }
 
 // A record is an entry of a queue.
@@ -43,6 +45,10 @@ type sender struct {
 	inBackoff bool
 	failures  int // consecutive
 	attempts  int
+
+	active    time.Time // the latest accepted request, or the end of Retry-After
+	throttled bool      // the latest response was 429
+	mustWait  bool      // the backoff is a Retry-After
 }
 
 // findHead returns the write time of the first record, or the zero time.
@@ -101,11 +107,19 @@ func (wr *writer) sendNext(q *queue) {
 		if q.attempts != attempt {
 			return // a handover has cancelled the request
 		}
-		if q.inFlight = false; !r.ok {
+
+		q.inFlight = false
+		q.throttled = r.throttled
+		if r.ok || r.retryAfter > 0 {
+			q.active = wr.node.clock().Add(r.retryAfter)
+		}
+		if !r.ok {
 			wr.contact.Failed, wr.contact.Answered = wr.node.clock(), r.answered
-			wr.beginBackoff(q)
+			wr.beginBackoff(q, r.retryAfter)
+			wr.scheduleUpdate()
 			return
 		}
+
 		wr.contact.RecordAccepted(wr.node.clock())
 		if wr.node.w.trace != nil {
 			wr.d.tracef("%s has delivered %s to %s, behind the barrier %s", wr.node.Name,
@@ -117,13 +131,24 @@ func (wr *writer) sendNext(q *queue) {
 	})
 }
 
-func (wr *writer) beginBackoff(q *queue) {
+func (wr *writer) beginBackoff(q *queue, retryAfter time.Duration) {
 	attempt := q.attempts
-	wr.after(min(maxBackoff, minBackoff<<min(q.failures, 20)), func() {
+	wr.after(cmp.Or(retryAfter, min(maxBackoff, minBackoff<<min(q.failures, 20))), func() {
 		if q.attempts == attempt {
 			q.inBackoff = false
 			wr.sendNext(q)
 		}
 	})
-	q.inBackoff, q.failures = true, q.failures+1
+
+	q.inBackoff = true
+	q.mustWait = retryAfter > 0
+	q.failures++
+}
+
+// findActive returns order.Local.Active for the queue.
+func (q *queue) findActive(now time.Time) time.Time {
+	if q.throttled && q.active.Before(now) {
+		return now
+	}
+	return q.active
 }

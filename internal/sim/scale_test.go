@@ -126,13 +126,15 @@ func TestIdleTrafficOfANodeDoesNotGrowBeyondSixteenNodes(t *testing.T) {
 }
 
 // A node restarts with an empty disk every ten seconds, during an outage of a minute and until the
-// end. Other nodes fall silent for good. The receiver needs an eighth of the outage for the backlog.
+// end. Other nodes fall silent for good, and time out after 20 s. The receiver needs an eighth of the outage for the backlog.
 func TestBacklogsDrainInOrderWhileSomeNodeIsAlwaysJoiningOrSilent(t *testing.T) {
 	playSeeds(t, budget{seeds: 1, divisor: 1000}, func(seed uint64) string {
 		nodes, c := long.Pick(24, 200), healthyConfig(seed)
 		c.Keys, c.Interval = 4*nodes, 15*time.Second
 		r := &deliveryRun{World: New(c), random: rand.New(rand.NewPCG(seed, 31))}
-		r.Delivery = r.Deliver(DeliveryConfig{Policy: order.ForSamples(time.Hour), Speedup: 8})
+		policy := order.ForSamples(time.Hour)
+		policy.PeerTimeout = 20 * time.Second
+		r.Delivery = r.Deliver(DeliveryConfig{Policy: policy, Speedup: 8})
 		r.StartSettled(nodes)
 		r.Run(10 * time.Second)
 		r.SetOutage(Refusing)

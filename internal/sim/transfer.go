@@ -36,6 +36,7 @@ func (wr *writer) shutDown() {
 		wr.await(func() bool { return wr.transfer == nil && (wr.localState().Head.IsZero() || w.now.After(deadline)) }, func() {
 			wr.suspendQueues(false, func() {
 				wr.exportRecords(wr.tracker.RankSuccessors(wr.listPeers()), func(bool) {
+					wr.disk.heads = wr.tracker.SaveHeads()
 					wr.sendOrderMessage(wr.tracker.Finish(wr.localState(), wr.node.clock()))
 					wr.after(tickEvery, func() { wr.closed = true })
 				})

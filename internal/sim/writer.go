@@ -12,6 +12,7 @@ const (
 	updateEvery     = time.Second
 	busyUpdateEvery = 50 * time.Millisecond
 	probeTimeout    = 4 * time.Second
+	saveHeadsEvery  = 5 * time.Second
 	messageAttempts = 5
 )
 
@@ -29,7 +30,8 @@ type writer struct {
 	tracker     *order.Tracker
 	contact     order.Contact
 	probing     bool
-	timer       int // sequence number of the current update timer
+	savedAt     time.Time // of disk.heads
+	timer       int       // sequence number of the current update timer
 
 	living   map[string]bool // the nodes that are not known to be dead
 	livingAt int             // the changes of the roster for which that holds
@@ -58,6 +60,12 @@ func (d *Delivery) openWriter(n *Node) {
 		d.disks[n.Host] = &disk{main: &queue{}}
 	}
 	wr := &writer{d: d, node: n, disk: d.disks[n.Host], viewChanges: -1, tracker: order.NewTracker(n.Name, n.clock())}
+	if wr.disk.heads != nil {
+		if err := wr.tracker.RestoreHeads(wr.disk.heads); err != nil {
+			panic("BUG: " + err.Error())
+		}
+	}
+
 	wr.barriers.MinInterval = d.w.cfg.Interval
 	wr.scraper = &scraper{writer: wr, targets: make([]target, len(d.w.keys))}
 	for _, q := range wr.listQueues() {
@@ -143,7 +151,9 @@ func (wr *writer) localState() order.Local {
 	for _, q := range wr.listQueues() {
 		l.Items, l.Bytes = l.Items+int64(len(q.records)), l.Bytes+int64(len(q.records))
 		if isOlder(q.findHead(), l.Head) {
-			l.Head, l.HeldBack = q.findHead(), q.isHeldBack()
+			l.Head = q.findHead()
+			l.HeldBack = q.isHeldBack()
+			l.Active = q.findActive(wr.node.clock())
 		}
 	}
 	l.Relaying = wr.transfer != nil && wr.transfer.relays
@@ -169,12 +179,16 @@ func (wr *writer) updatePlan() {
 		if q.barrierLimit, q.writtenLimit = local.ComputeLimits(oldest); plan.Listening {
 			q.writtenLimit = time.UnixMilli(0)
 		}
-		q.inBackoff = q.inBackoff && !plan.Retry
+		q.inBackoff = q.inBackoff && (q.mustWait || !plan.Retry)
 	}
 	for _, q := range queues {
 		wr.sendNext(q)
 	}
 	wr.sendOrderMessage(plan.Message, plan.SendTo)
+	if now := wr.node.w.now; now.Sub(wr.savedAt) >= saveHeadsEvery {
+		wr.savedAt = now
+		wr.disk.heads = wr.tracker.SaveHeads()
+	}
 	if plan.Probe {
 		wr.sendProbe()
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/s2"
+	"golang.org/x/time/rate"
 )
 
 // ReceiverConfig configures how much detail a Receiver records.
@@ -32,6 +33,7 @@ type Receiver struct {
 	cfg           ReceiverConfig
 	fault         Fault
 	faultChanged  chan struct{} // closed when fault is replaced
+	limiter       *rate.Limiter // of fault.RateLimit
 	faultRequests int64         // requests since fault was set
 	ledger        ledger
 }
@@ -48,6 +50,9 @@ type Fault struct {
 	Reset       bool          // reset the connection
 	Taken       bool          // accept the request anyway, so that only the response is lost
 	RejectLabel string        // respond with 400 if any series has this label
+
+	RateLimit    float64                  // respond with 429 to requests beyond this many per second; 0: no limit
+	RetryAfterOf map[string]time.Duration // replaces RetryAfter, by the request's NodeHeader
 }
 
 // overridesResponse reports whether f determines the response regardless of the request.
@@ -70,6 +75,7 @@ func (r *Receiver) SetFault(f Fault) {
 	close(r.faultChanged)
 	r.faultChanged = make(chan struct{})
 	r.fault, r.faultRequests = f, 0
+	r.limiter = rate.NewLimiter(rate.Limit(f.RateLimit), max(1, int(f.RateLimit)))
 }
 
 // Report returns the counts so far.
@@ -97,14 +103,22 @@ func (r *Receiver) SelectSeries(text string) map[string][]Point {
 	return all
 }
 
-// nextFault returns the fault that applies to the next request, and a channel that is closed when
-// the fault is replaced.
-func (r *Receiver) nextFault() (Fault, <-chan struct{}) {
+// nextFault returns the fault that applies to the next request of a node, and a channel that is
+// closed when the fault is replaced.
+func (r *Receiver) nextFault(node string) (Fault, <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	f := r.fault
 	r.faultRequests++
-	if f.Every > 1 && r.faultRequests%int64(f.Every) != 0 {
+	if wait, differs := f.RetryAfterOf[node]; differs {
+		f.RetryAfter = wait
+	}
+
+	switch {
+	case f.RateLimit > 0 && !r.limiter.Allow():
+		f = Fault{Status: http.StatusTooManyRequests, RetryAfter: f.RetryAfter, Text: "rate limit exceeded"}
+	case f.Every > 1 && r.faultRequests%int64(f.Every) != 0:
 		f = Fault{Latency: f.Latency}
 	}
 	return f, r.faultChanged
@@ -116,7 +130,7 @@ func (r *Receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if err != nil {
 		return
 	}
-	f, faultChanged := r.nextFault()
+	f, faultChanged := r.nextFault(req.Header.Get(NodeHeader))
 	if !sleepContext(req.Context(), f.Latency) {
 		return
 	}

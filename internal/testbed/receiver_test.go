@@ -238,3 +238,18 @@ func FuzzDecode(f *testing.F) {
 		decodeV2(msg, func(*series) error { return nil })
 	})
 }
+
+func TestRateLimitAsksEachNodeForItsOwnWait(t *testing.T) {
+	r := NewReceiver(ReceiverConfig{})
+	r.SetFault(Fault{RateLimit: 0.001, RetryAfter: 25 * time.Second, RetryAfterOf: map[string]time.Duration{"a": 75 * time.Second}})
+
+	for _, want := range []struct {
+		node   string
+		status int
+		wait   time.Duration
+	}{{"b", 0, 25 * time.Second}, {"a", http.StatusTooManyRequests, 75 * time.Second}, {"b", http.StatusTooManyRequests, 25 * time.Second}} {
+		if f, _ := r.nextFault(want.node); f.Status != want.status || f.RetryAfter != want.wait {
+			t.Errorf("got %+v, want %+v", f, want)
+		}
+	}
+}

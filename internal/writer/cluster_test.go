@@ -12,6 +12,7 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/long"
+	"github.com/divvy-collector/divvy/internal/order"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -122,9 +123,10 @@ func TestHealthyReceiverCausesNoMessagesOrDelay(t *testing.T) {
 	})
 }
 
-func TestDeadNodeDelaysOthersByThirtySecondsAtMost(t *testing.T) {
+func TestDeadNodeDelaysOthersByTheTimeoutAtMost(t *testing.T) {
 	runFleet(t, func(t *testing.T, f *fleet) {
 		f.maxBackoff = 5 * time.Second
+		f.orderTimeout = 20 * time.Second
 		f.startInOutage("a", "b")
 		f.kill("a")
 		f.scrape(20 * time.Second)
@@ -163,7 +165,7 @@ func TestNodeWithoutARouteSendsThroughAPeer(t *testing.T) {
 }
 
 // The outage ends for all nodes but the one with the oldest samples, which the new node waits for.
-func TestNodeThatAloneGetsErrorsDelaysOthersByThirtySecondsAtMost(t *testing.T) {
+func TestNodeThatAloneGetsErrorsSendsThroughAPeer(t *testing.T) {
 	for _, a := range []deliver.Answer{internalError, {Outcome: deliver.Failed, Throttled: true, Text: "429"}} {
 		runFleet(t, func(t *testing.T, f *fleet) {
 			f.maxBackoff = 5 * time.Second
@@ -187,7 +189,7 @@ func TestFailingGuestQueueIsBypassed(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.stop("a")
-		if f.scrape(2 * time.Minute); f.countMissing("") != 1 {
+		if f.scrape(order.DefaultTimeout + 30*time.Second); f.countMissing("") != 1 {
 			t.Errorf("%d samples are missing; want only the one that makes the receiver fail", f.countMissing(""))
 		}
 	})
@@ -207,8 +209,7 @@ func TestOutageWithInternalErrorsKeepsTheOrder(t *testing.T) {
 	})
 }
 
-// The receiver recovers at various points during a request that hangs for longer than the peers
-// wait.
+// The receiver recovers at various points during a request that hangs.
 func TestHangingRequestKeepsItsPlaceInTheOrder(t *testing.T) {
 	for extra := time.Duration(0); extra <= 35*time.Second; extra += 5 * time.Second {
 		runFleet(t, func(t *testing.T, f *fleet) {
@@ -241,7 +242,7 @@ func TestOutageOfAllNodesMovesNothing(t *testing.T) {
 }
 
 func TestBacklogStaysIfNoPeerCanSendIt(t *testing.T) {
-	for name, c := range map[string]testConfig{"another URL": {url: "http://other"}, "no room": {url: "http://receiver", maxBytes: 100}} {
+	for name, c := range map[string]testConfig{"another tenant": {url: "http://other@receiver"}, "no room": {url: "http://receiver", maxBytes: 100}} {
 		t.Run(name, func(t *testing.T) {
 			runFleet(t, func(t *testing.T, f *fleet) {
 				f.startInOutage("a")
@@ -257,6 +258,96 @@ func TestBacklogStaysIfNoPeerCanSendIt(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestBacklogPrefersAPeerWithTheSameURL(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		f.startInOutage("a")
+		f.start("b", nil)
+		corrected := f.start("c", nil)
+		corrected.configure(t, testConfig{url: "http://corrected"})
+
+		f.stop("a")
+		if held := corrected.status().Held; len(held) > 0 {
+			t.Errorf("the node with another URL holds %+v", held)
+		}
+
+		f.stop("b")
+		f.setFault(nil)
+		f.wait(time.Minute)
+		f.checkComplete()
+	})
+}
+
+func TestHandoverBeginsWhenTheNodeBeginsToLeave(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		f.startInOutage("a", "b", "c")
+		a := f.nodes["a"]
+		close(f.nodes["b"].leaving)
+		close(a.leaving)
+		f.scrape(5 * time.Second)
+
+		if s := a.status(); s.Backlog > 0 || len(f.nodes["c"].status().Held) != 2 {
+			t.Errorf("a still has %d samples, and c holds %+v", s.Backlog, f.nodes["c"].status().Held)
+		}
+
+		f.scrape(5 * time.Second)
+		f.stop("a")
+		f.stop("b")
+		f.scrape(10 * time.Second)
+		f.setFault(nil)
+		f.scrape(f.maxBackoff + time.Minute)
+		f.checkComplete()
+	})
+}
+
+func TestPeerThatObeysRetryAfterIsNotOvertaken(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		f.orderTimeout = 20 * time.Second
+		f.start("a", nil)
+		f.setFault(func(_, _, _ string) deliver.Answer {
+			return deliver.Answer{Outcome: deliver.Failed, Throttled: true, RetryAfter: 5 * time.Minute, Text: "429"}
+		})
+		f.scrape(20 * time.Second)
+
+		f.setFault(nil)
+		f.start("b", nil)
+		f.wait(2 * time.Second)
+		f.scrape(6 * time.Minute)
+		f.checkComplete()
+	})
+}
+
+func TestAllNodesRestartWithBacklogs(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		f.startInOutage("a", "b")
+		disks := map[string]*vfs.Mem{"a": f.kill("a"), "b": f.kill("b")}
+		f.setFault(nil)
+
+		f.start("a", disks["a"])
+		f.scrape(time.Minute)
+		f.start("b", disks["b"])
+		f.scrape(time.Minute)
+
+		f.checkComplete()
+		if names, _ := disks["a"].List("data/out"); slices.Contains(names, headsFile) {
+			t.Errorf("%s remains without a backlog", headsFile)
+		}
+	})
+}
+
+func TestBacklogOfAReplacedNodeIsReportedAsLost(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		f.startInOutage("a", "b", "c")
+		f.start("b", f.kill("b"))
+		f.kill("c")
+		f.start("c", nil)
+		f.wait(10 * time.Second)
+
+		if lost := f.nodes["a"].status().Lost; len(lost) != 1 || lost[0].Node != "c" || lost[0].Items == 0 {
+			t.Errorf("a reports the lost backlogs %+v; want that of c", lost)
+		}
+	})
 }
 
 // The victim is killed at its n-th write or request, for each n. The receiving node also loses

@@ -66,6 +66,13 @@ type Cluster struct {
 
 	// HandoverTimeout bounds the handover at shutdown.
 	HandoverTimeout time.Duration
+
+	// Leaving is closed when the node begins to leave, some seconds before its components stop. It
+	// may be nil.
+	Leaving <-chan struct{}
+
+	// OrderTimeout replaces order.Policy.PeerTimeout, unless it is 0.
+	OrderTimeout time.Duration
 }
 
 // Settings are the parts of an endpoint that a reload may change, except for Place.Key.
@@ -77,6 +84,10 @@ type Settings struct {
 
 	// Destination is equal on two nodes if one may send the other's data: see HashDestination.
 	Destination string
+
+	// Tenant is set if the queue follows a changed URL: see HashTenant. A node that stops then
+	// hands its backlog to a peer with the same Tenant, if no peer has the same Destination.
+	Tenant string
 }
 
 // tenantHeader matches the names of headers that select a tenant.
@@ -96,6 +107,20 @@ func HashDestination(url string, headers map[string]string, tenant ...string) st
 		}
 	}
 	return fmt.Sprintf("%.16x", sha256.Sum256(fmt.Appendf(nil, "%q", parts)))
+}
+
+// HashTenant computes a Settings.Tenant. It is like HashDestination without the address, and empty
+// for a place without a name.
+func HashTenant(place deliver.Place, headers map[string]string, tenant ...string) string {
+	if place.Name == "" {
+		return ""
+	}
+
+	user := ""
+	if u, err := neturl.Parse(place.URL); err == nil {
+		user = u.User.Username()
+	}
+	return HashDestination("", headers, append([]string{user}, tenant...)...)
 }
 
 // FindUsername returns the basic authentication username, which some services use as the tenant.

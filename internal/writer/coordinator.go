@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -30,6 +31,7 @@ type coordinator struct {
 	queue    *queueRunner
 	started  time.Time
 	wake     chan struct{}
+	heads    savedHeads
 
 	mu       sync.Mutex
 	tracker  *order.Tracker
@@ -45,7 +47,7 @@ func newCoordinator(e *Endpoint, r *queueRunner) *coordinator {
 	if e.cfg.Cluster == nil {
 		return nil
 	}
-	now := time.Now().Round(0)
+	now := time.Now()
 	return &coordinator{
 		endpoint: e, queue: r, started: now, wake: make(chan struct{}, 1),
 		tracker: order.NewTracker(e.cfg.Cluster.Self, now), unsent: map[string]bool{},
@@ -72,7 +74,7 @@ func ReceiveMessage(from string, data []byte, find func(key string, needed bool)
 	c := r.coordinator
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.tracker.Receive(from, m, time.Now().Round(0))
+	c.tracker.Receive(from, m, time.Now())
 	notifyWaiter(c.wake)
 	return nil
 }
@@ -107,6 +109,9 @@ func (c *coordinator) run(ctx context.Context) {
 		c.plan.Message.Successor, c.probe = "", false
 		c.mu.Unlock()
 		c.sendMessage(plan.Message, recipients)
+		if time.Since(c.heads.savedAt) >= saveHeadsInterval {
+			c.saveHeads()
+		}
 		if probe {
 			probes.Go(func() {
 				c.endpoint.sendProbe(ctx)
@@ -132,6 +137,10 @@ func (c *coordinator) listQueues() []*queueRunner {
 func (c *coordinator) collectState(queues []*queueRunner) (l order.Local, heads []time.Time) {
 	e := c.endpoint
 	l = order.Local{Policy: e.settings.Load().Order, Peers: e.cfg.Cluster.Peers(), MayRelay: c.queue.role == mainRole}
+	if l.PeerTimeout > 0 {
+		l.PeerTimeout = cmp.Or(e.cfg.Cluster.OrderTimeout, l.PeerTimeout)
+	}
+
 	e.route.mu.Lock()
 	l.Contact, l.Relaying = e.route.contact, l.MayRelay && e.route.relaying
 	e.route.mu.Unlock()
@@ -142,7 +151,9 @@ func (c *coordinator) collectState(queues []*queueRunner) (l order.Local, heads 
 		}
 		heads, l.Items, l.Bytes = append(heads, head), l.Items+stats.Items, l.Bytes+stats.Bytes
 		if !head.IsZero() && (l.Head.IsZero() || head.Before(l.Head)) {
-			l.Head, l.HeldBack = head, r.IsHeldBack()
+			l.Head = head
+			l.HeldBack = r.IsHeldBack()
+			l.Active = r.progress.findActive(time.Now())
 		}
 	}
 	// The records of an earlier process or of another node may be of a source that has moved.
@@ -161,7 +172,7 @@ func (c *coordinator) updatePlan() {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	queues, now := c.listQueues(), time.Now().Round(0)
+	queues, now := c.listQueues(), time.Now()
 	local, heads := c.collectState(queues)
 	plan := c.tracker.Update(local, now)
 	for i, r := range queues {
@@ -180,7 +191,7 @@ func (c *coordinator) updatePlan() {
 		// Another local queue sends no message when it has advanced.
 		plan.Busy = plan.Busy || local.Strict && len(queues) > 1 && r.IsHeldBack() && !plan.Message.Stalled
 		if plan.Retry {
-			retryStalled(r, local, now)
+			r.RetryNow()
 		}
 	}
 	if last := c.plan.Message; plan.Message.Successor == "" { // it may not have been sent yet
@@ -191,6 +202,7 @@ func (c *coordinator) updatePlan() {
 	}
 	c.plan, c.probe = plan, c.probe || plan.Probe
 	c.logWait(now)
+	c.logLosses()
 	if e := c.endpoint; c.queue.role == mainRole && e.cfg.Cluster.Call != nil {
 		e.route.mu.Lock()
 		defer e.route.mu.Unlock()
@@ -200,30 +212,24 @@ func (c *coordinator) updatePlan() {
 	}
 }
 
-// hangsAfter is the age at which a request is considered lost while the receiver responds to
-// probes.
-const hangsAfter = 8 * time.Second
-
-// retryStalled makes a stalled queue try again, because the receiver is reachable. A hanging request is
-// cancelled if peers would stop waiting before its timeout. That may repeat samples, which is harmless.
-func retryStalled(r *queueRunner, l order.Local, now time.Time) {
-	start := r.FindAttemptStart()
-	if l.Strict && !start.IsZero() && (now.Sub(start) >= hangsAfter || start.Before(l.ProbeFailed.Add(probeTimeout)) && now.Sub(start) >= time.Second) {
-		r.Interrupt()
-	}
-	r.RetryNow()
-}
-
 // logWait periodically logs that the queue waits for a peer. The caller must hold c.mu.
 func (c *coordinator) logWait(now time.Time) {
 	if c.plan.Bypassed != "" {
-		c.endpoint.log.Warn("no longer waiting for a node that makes no progress; the receiver may reject its older "+c.endpoint.cfg.Items, "node", c.plan.Bypassed)
+		c.endpoint.log.Warn("no longer waiting for a node that has delivered nothing within --cluster.order-timeout; the receiver may reject its older "+c.endpoint.cfg.Items, "node", c.plan.Bypassed)
 	}
 	if c.plan.WaitsFor == "" {
 		c.waitFrom = now
 	} else if now.Sub(c.waitFrom) >= logWaitAfter && now.Sub(c.logged) >= logWaitInterval {
 		c.logged = now
 		c.endpoint.log.Info(c.endpoint.cfg.Items+" wait on disk for older ones of another node, which have to arrive first", "node", c.plan.WaitsFor)
+	}
+}
+
+// logLosses logs the lost backlogs of the latest plan. The caller must hold c.mu.
+func (c *coordinator) logLosses() {
+	items := c.endpoint.cfg.Items
+	for _, b := range c.plan.Lost {
+		c.endpoint.log.Error(items+" are lost: a node has returned without its backlog; keep --storage.path on a persistent volume", "node", b.Node, items, b.Items)
 	}
 }
 
@@ -262,7 +268,9 @@ func (c *coordinator) sendFinalMessage() {
 	}
 	c.mu.Lock()
 	local, _ := c.collectState(c.listQueues())
-	m, recipients := c.tracker.Finish(local, time.Now().Round(0))
+	m, recipients := c.tracker.Finish(local, time.Now())
 	c.mu.Unlock()
+
 	c.sendMessage(m, recipients)
+	c.saveHeads()
 }

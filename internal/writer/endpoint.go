@@ -224,7 +224,12 @@ func (e *Endpoint) Run(ctx context.Context, handOver func() bool) {
 	if e.protocol.Run != nil {
 		wg.Go(func() { e.protocol.Run(ctx) })
 	}
-	wg.Go(func() { e.runRelay(ctx) })
+	var early *handover
+	wg.Go(func() {
+		if e.runRelay(ctx); ctx.Err() == nil {
+			early = e.handOverEarly(ctx)
+		}
+	})
 	for tick := time.Tick(status.PointEvery); ctx.Err() == nil; {
 		select {
 		case <-ctx.Done():
@@ -237,7 +242,7 @@ func (e *Endpoint) Run(ctx context.Context, handOver func() bool) {
 	e.stopping.Store(true)
 	e.inbox.mu.Unlock()
 	wg.Wait()
-	e.emptyQueues(handOver())
+	e.emptyQueues(handOver(), early)
 }
 
 func (e *Endpoint) closeClient() {

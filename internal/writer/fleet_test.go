@@ -37,12 +37,13 @@ var (
 // record has one sample, as the text "tenant/series number", and the numbers of a series count from
 // 0.
 type fleet struct {
-	t          *testing.T
-	view       *cell.Cell[owner.View]
-	padding    int // bytes in each record
-	maxBackoff time.Duration
-	hangs      atomic.Bool // requests time out, even if the receiver recovers meanwhile
-	afterCall  func()      // may be nil
+	t            *testing.T
+	view         *cell.Cell[owner.View]
+	padding      int // bytes in each record
+	maxBackoff   time.Duration
+	orderTimeout time.Duration // 0: the default
+	hangs        atomic.Bool   // requests time out, even if the receiver recovers meanwhile
+	afterCall    func()        // may be nil
 
 	mu       sync.Mutex
 	nodes    map[string]*node
@@ -57,10 +58,11 @@ type fleet struct {
 // A node is a running Set with one endpoint.
 type node struct {
 	*Set[testConfig, *testSignal]
-	name string
-	disk *vfs.Mem
-	stop func()
-	dead bool // its requests and messages are lost; guarded by fleet.mu
+	name    string
+	disk    *vfs.Mem
+	stop    func()
+	leaving chan struct{}
+	dead    bool // its requests and messages are lost; guarded by fleet.mu
 }
 
 type testConfig struct {
@@ -108,7 +110,7 @@ func (f *fleet) findPeer(from *node, name string) *node {
 // connect returns the Cluster of n.
 func (f *fleet) connect(n *node) *Cluster {
 	return &Cluster{
-		Self: n.name, View: f.view, HandoverTimeout: time.Minute,
+		Self: n.name, View: f.view, HandoverTimeout: time.Minute, OrderTimeout: f.orderTimeout, Leaving: n.leaving,
 		Peers: func() []string { return slices.DeleteFunc(f.listNodes(), func(s string) bool { return s == n.name }) },
 		Send: func(name string, message []byte) {
 			if to := f.findPeer(n, name); to != nil {
@@ -138,12 +140,13 @@ func (f *fleet) start(name string, disk *vfs.Mem) *node {
 	if disk == nil {
 		disk = vfs.NewMem()
 	}
-	n := &node{name: name, disk: disk}
+	n := &node{name: name, disk: disk, leaving: make(chan struct{})}
 	settingsOf := func(c testConfig) Settings {
 		return Settings{
 			Place: deliver.Place{Name: "out", URL: c.url, MaxBytes: c.maxBytes}, HTTP: &httpsend.Config{URL: c.url},
 			Delivery: deliver.Settings{Capacity: 100, MaxItems: 20, MinBackoff: 50 * time.Millisecond, MaxBackoff: f.maxBackoff},
 			Order:    order.ForSamples(time.Hour), Destination: HashDestination(c.url, nil),
+			Tenant: HashTenant(deliver.Place{Name: "out", URL: c.url}, nil),
 		}
 	}
 	n.Set = NewSet(Config{Dir: "data", FS: disk, Items: "samples", Drain: 30 * time.Second, Cluster: f.connect(n)}, settingsOf,

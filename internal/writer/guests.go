@@ -67,9 +67,9 @@ func ReceiveBacklog(ctx context.Context, request []byte, find func(key string, n
 	switch s := e.inbox.streams[h.Stream]; {
 	case s != nil && h.Batch > 0 && h.Batch <= s.stored:
 		return nil // the response was lost
-	case h.Destination != e.settings.Load().Destination:
+	case !e.settings.Load().accepts(h):
 		return fmt.Errorf("the endpoint %.100q has a different URL or tenant", h.Queue)
-	case e.stopping.Load():
+	case e.stopping.Load(), e.isLeaving():
 		return errors.New("this node is stopping too")
 	case e.quota.disk.Free() < int64(h.Total)+1 || e.main.Stats().Degraded != nil:
 		return errors.New("not enough disk space on this node")
@@ -79,6 +79,11 @@ func ReceiveBacklog(ctx context.Context, request []byte, find func(key string, n
 		return nil
 	}
 	return e.addFragmentLocked(ctx, h, fragment)
+}
+
+// accepts reports whether the records of a stream may be sent to the receiver of s.
+func (s *Settings) accepts(h header) bool {
+	return h.Destination == s.Destination || h.Tenant != "" && h.Tenant == s.Tenant
 }
 
 // addFragmentLocked adds a fragment to its batch, and stores a complete batch.

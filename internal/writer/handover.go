@@ -18,6 +18,9 @@ const (
 	callTimeout  = 10 * time.Second // of one fragment, including the sync of a batch
 	offerTimeout = 2 * time.Second  // of the first, empty request to a peer
 	callAttempts = 2
+
+	// earlyHandoverLag is the lag from which a queue is not expected to drain while the node leaves.
+	earlyHandoverLag = 5 * time.Second
 )
 
 // A handover moves the records of some queues to peers. It is used by one goroutine.
@@ -27,6 +30,7 @@ type handover struct {
 	streams   map[*queueRunner]*outgoingStream // to successor
 	resumes   map[*queueRunner]func()          // of the suspended queues
 	items     int64                            // handed over so far
+	tenant    string                           // for the headers; empty while only peers with the same URL qualify
 }
 
 // An outgoingStream is the transfer of consecutive records of one queue to one guest queue.
@@ -45,15 +49,54 @@ func (e *Endpoint) canHandOver() bool {
 	return c != nil && c.Call != nil && len(c.Peers()) > 0
 }
 
-// handOverAll hands all queues to peers at shutdown, and reports whether that has succeeded.
-func (e *Endpoint) handOverAll() bool {
-	ctx, cancel := context.WithTimeout(e.drainCtx, e.cfg.Cluster.HandoverTimeout)
-	defer cancel()
+// isLeaving reports whether the node has begun to leave the cluster.
+func (e *Endpoint) isLeaving() bool {
+	select {
+	case <-e.watchLeaving():
+		return true
+	default:
+		return false
+	}
+}
+
+// watchLeaving returns Cluster.Leaving, or nil without a cluster.
+func (e *Endpoint) watchLeaving() <-chan struct{} {
+	if e.cfg.Cluster == nil {
+		return nil
+	}
+	return e.cfg.Cluster.Leaving
+}
+
+// handOverEarly hands a backlog, and the records that follow it, to peers while the node still
+// collects. It returns when ctx is done. The result continues the handover; it is nil if the queues
+// deliver by themselves.
+func (e *Endpoint) handOverEarly(ctx context.Context) *handover {
+	hasBacklog := slices.ContainsFunc(e.listRunnersOf(mainRole, guestRole), func(r *queueRunner) bool {
+		return r.isReady() && !r.Head().IsZero() && time.Since(r.Head()) >= earlyHandoverLag
+	})
+	if !hasBacklog || !e.canHandOver() {
+		return nil
+	}
+
 	h := newHandover(e)
+	for {
+		if err := h.exportToAny(e.listRunnersOf(mainRole, guestRole)); err != nil {
+			h.resumeQueues()
+			return nil // handOverAll tries again, and reports the error
+		}
+		if !sleep(ctx, relayInterval) {
+			return h
+		}
+	}
+}
+
+// handOverAll hands all queues to peers at shutdown, and reports whether that has succeeded.
+func (e *Endpoint) handOverAll(h *handover) bool {
 	defer h.resumeQueues()
 	h.suspendQueues(e.listRunnersOf(mainRole, guestRole))
 	h.suspendQueues(e.listRunners()) // the first ones may have added side queues
-	err := h.exportAll(ctx, e.listRunners(), e.main.coordinator.rankSuccessors())
+
+	err := h.exportToAny(e.listRunners())
 	if h.items > 0 {
 		e.log.Info("handed undelivered "+e.cfg.Items+" to a peer", "node", h.successor, e.cfg.Items, h.items)
 	}
@@ -61,6 +104,20 @@ func (e *Endpoint) handOverAll() bool {
 		e.log.Warn("no peer accepts the undelivered "+e.cfg.Items, "err", err)
 	}
 	return err == nil
+}
+
+// exportToAny moves the records of queues to any peer. It prefers those with the same URL.
+func (h *handover) exportToAny(queues []*queueRunner) error {
+	e := h.endpoint
+	ctx, cancel := context.WithTimeout(e.drainCtx, e.cfg.Cluster.HandoverTimeout)
+	defer cancel()
+
+	err := h.exportAll(ctx, slices.Clone(queues), e.main.coordinator.rankSuccessors())
+	if tenant := e.settings.Load().Tenant; err != nil && h.tenant != tenant {
+		h.tenant = tenant
+		err = h.exportAll(ctx, queues, e.main.coordinator.rankSuccessors())
+	}
+	return err
 }
 
 // suspendQueues stops the delivery of queues until resumeQueues is called.
@@ -142,7 +199,11 @@ func (h *handover) exportQueue(ctx context.Context, r *queueRunner, successor st
 func (h *handover) openStream(ctx context.Context, r *queueRunner, successor, prefix string) (*outgoingStream, error) {
 	e := h.endpoint
 	s := &outgoingStream{successor: successor, header: header{
-		Queue: e.key, Destination: e.settings.Load().Destination, Stream: (prefix + rand.Text())[:streamIDLength], Origin: e.cfg.Cluster.Self,
+		Queue:       e.key,
+		Destination: e.settings.Load().Destination,
+		Tenant:      h.tenant,
+		Stream:      (prefix + rand.Text())[:streamIDLength],
+		Origin:      e.cfg.Cluster.Self,
 	}}
 	if r.role == guestRole {
 		s.Origin = r.label

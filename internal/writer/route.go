@@ -177,11 +177,13 @@ func (r *route) setRelay(relaying bool, via string) {
 }
 
 // runRelay relays records through peers whenever the coordinator's plan requires it, until ctx is
-// done.
+// done or the node leaves.
 func (e *Endpoint) runRelay(ctx context.Context) {
 	for {
 		select {
 		case <-e.relayWanted:
+		case <-e.watchLeaving():
+			return
 		case <-ctx.Done():
 			return
 		}

@@ -101,6 +101,10 @@ func (e *Endpoint) findWriteTime(rec queue.Record) int64 {
 
 // open opens the queue, and retries while another process has it. It returns false if ctx ends first.
 func (r *queueRunner) open(ctx context.Context) bool {
+	if r.coordinator != nil {
+		r.coordinator.restoreState()
+	}
+
 	q := r.Open(ctx)
 	if q == nil {
 		return false

@@ -11,21 +11,28 @@ import (
 // drainBeforeHandover is the drain timeout if the remaining records can be handed over to a peer.
 const drainBeforeHandover = 3 * time.Second
 
-// emptyQueues delivers or hands over as much as possible, and stops the intake.
-func (e *Endpoint) emptyQueues(handOver bool) {
+// emptyQueues delivers or hands over as much as possible, and stops the intake. early is the result
+// of handOverEarly.
+func (e *Endpoint) emptyQueues(handOver bool, early *handover) {
 	deadline := time.Now().Add(e.cfg.Drain)
 	if s := e.settings.Load(); e.protocol.SkipsDrain || s.HTTP != nil && !s.Place.HasUsableURL() {
 		deadline = time.Now()
 	}
-	if handOver && e.canHandOver() {
+
+	h := early
+	if h == nil && handOver && e.canHandOver() {
 		e.drain(min(drainBeforeHandover, time.Until(deadline)))
-		e.stopIntake()
-		if !e.handOverAll() {
-			e.drain(time.Until(deadline))
-		}
-	} else {
+		h = newHandover(e)
+	}
+	if h == nil {
 		e.drain(time.Until(deadline))
 		e.stopIntake()
+		return
+	}
+
+	e.stopIntake()
+	if !e.handOverAll(h) {
+		e.drain(time.Until(deadline))
 	}
 }
 

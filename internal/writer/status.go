@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/order"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -42,9 +43,15 @@ func (c *coordinator) addStatus(s *status.Endpoint, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.WaitsFor = c.plan.WaitsFor
-	for _, b := range c.tracker.ListSilent(now) {
-		s.Stranded = append(s.Stranded, status.Backlog{Node: b.Node, Items: b.Items, Bytes: b.Bytes, Lag: now.Sub(b.Oldest), Seen: b.LastSeen})
+	s.Stranded = convertBacklogs(c.tracker.ListSilent(now), now)
+	s.Lost = convertBacklogs(c.tracker.ListLost(now), now)
+}
+
+func convertBacklogs(backlogs []order.Backlog, now time.Time) (list []status.Backlog) {
+	for _, b := range backlogs {
+		list = append(list, status.Backlog{Node: b.Node, Items: b.Items, Bytes: b.Bytes, Lag: now.Sub(b.Oldest), Seen: b.LastSeen})
 	}
+	return list
 }
 
 // Stats returns the sums of the main, guest and tenant queues. OldestTime and the loss counters

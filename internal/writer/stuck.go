@@ -11,25 +11,42 @@ import (
 
 // A guest queue may end with an item that makes the receiver fail. Within that queue this cannot be
 // distinguished from an outage, and the other queues would wait for it forever. They therefore
-// bypass it as a trial, which becomes final when the receiver accepts one of their requests.
-const (
-	stuckFactor = 4 // times order.Policy.PeerTimeout, but at most maxStuck
-	maxStuck    = 10 * time.Minute
-
-	// freshFailure is the age of a failure up to which a trial may begin. An outage that ended
-	// since would let newer samples overtake.
-	freshFailure = 200 * time.Millisecond
-)
+// treat it like an inactive peer: after order.Policy.PeerTimeout they bypass it as a trial, which
+// becomes final when the receiver accepts one of their requests.
 
 // queueProgress tracks the delivery of one local queue for its coordinator.
 type queueProgress struct {
 	failed  atomic.Int64 // latest failure, Unix ns
 	suspect atomic.Bool  // that failure may be due to the content of the request
 
+	active    atomic.Int64 // see order.Local.Active, Unix ns
+	throttled atomic.Bool  // the latest response was a rate limit
+
 	// These fields belong to the coordinator.
 	head     time.Time
 	since    time.Time // when the head last changed or had to wait
 	bypassed time.Time // start of the trial; zero: none
+}
+
+// recordActivity records whether a response has accepted a request, or asks the queue to wait.
+func (p *queueProgress) recordActivity(a deliver.Answer) {
+	isFailure := a.Outcome == deliver.Failed || a.Outcome == deliver.Barred
+	if !isFailure || a.RetryAfter > 0 {
+		p.active.Store(time.Now().Add(a.RetryAfter).UnixNano())
+	}
+	p.throttled.Store(isFailure && a.Throttled)
+}
+
+// findActive returns order.Local.Active for the queue.
+func (p *queueProgress) findActive(now time.Time) time.Time {
+	active := p.active.Load()
+	if p.throttled.Load() {
+		active = max(active, now.UnixNano())
+	}
+	if active == 0 {
+		return time.Time{}
+	}
+	return time.Unix(0, active)
 }
 
 // recordResult records a response, and reports whether it was a failure.
@@ -50,6 +67,8 @@ func updateBypass(r *queueRunner, head time.Time, all []*queueRunner, l order.Lo
 	failedInTrial := func(other *queueRunner) bool {
 		return other != r && other.progress.failed.Load() > p.bypassed.UnixNano()
 	}
+	hasFreshFailure := p.suspect.Load() && now.Sub(time.Unix(0, p.failed.Load())) < order.FreshFailure
+
 	switch {
 	case r.role != guestRole || !head.Equal(p.head) || r.IsHeldBack():
 		p.head, p.since, p.bypassed = head, now, time.Time{}
@@ -57,7 +76,7 @@ func updateBypass(r *queueRunner, head time.Time, all []*queueRunner, l order.Lo
 		if l.Accepted.Before(p.bypassed) && slices.ContainsFunc(all, failedInTrial) {
 			p.since, p.bypassed = now, time.Time{}
 		}
-	case now.Sub(p.since) >= min(stuckFactor*l.PeerTimeout, maxStuck) && p.suspect.Load() && now.Sub(time.Unix(0, p.failed.Load())) < freshFailure:
+	case now.Sub(p.since) >= l.PeerTimeout && hasFreshFailure:
 		p.bypassed = now
 	}
 	return !p.bypassed.IsZero()

@@ -99,9 +99,12 @@ func (s queueSender) Post(ctx context.Context, recs []queue.Record, try deliver.
 		e.recordRejection(tenant, a)
 		return deliver.Answer{Outcome: deliver.Taken}
 	}
+	if ctx.Err() == nil {
+		s.queue.progress.recordActivity(a)
+	}
 	if ctx.Err() == nil && (s.queue.role != tenantRole || !isTenantRejection(a)) {
 		e.route.recordResult(a)
-		if c := e.main.coordinator; s.queue.progress.recordResult(a) && c != nil && len(e.side.Load()) > 0 {
+		if c := e.main.coordinator; s.queue.progress.recordResult(a) && c != nil {
 			notifyWaiter(c.wake)
 		}
 	}

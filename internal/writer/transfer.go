@@ -31,14 +31,15 @@ const (
 
 // A header describes one fragment.
 type header struct {
-	Queue       string `json:"queue"`       // the endpoint's key
-	Destination string `json:"destination"` // see Settings
-	Stream      string `json:"stream"`      // random capital letters and digits
-	Origin      string `json:"origin"`      // the node that has collected the records
-	Sent        int64  `json:"sent"`        // Unix ms
-	Batch       int    `json:"batch"`       // counts from 1
-	Offset      int    `json:"offset"`      // of the fragment in the batch
-	Total       int    `json:"total"`       // bytes of the batch
+	Queue       string `json:"queue"`            // the endpoint's key
+	Destination string `json:"destination"`      // see Settings
+	Tenant      string `json:"tenant,omitempty"` // see Settings; empty: Destination must be equal
+	Stream      string `json:"stream"`           // random capital letters and digits
+	Origin      string `json:"origin"`           // the node that has collected the records
+	Sent        int64  `json:"sent"`             // Unix ms
+	Batch       int    `json:"batch"`            // counts from 1
+	Offset      int    `json:"offset"`           // of the fragment in the batch
+	Total       int    `json:"total"`            // bytes of the batch
 }
 
 var errTruncated = errors.New("it is truncated")

@@ -13,15 +13,12 @@ import (
 )
 
 const (
-	maxFlight = 16 << 20 // bytes of records that wait in the lanes of one queue
-	laneDepth = 4        // requests that wait in one lane
+	maxFlight  = 16 << 20 // bytes of records that wait in the lanes of one queue
+	laneDepth  = 4        // requests that wait in one lane
+	maxSenders = 50       // concurrent requests for a backlog
 
 	// lineBytes converts batch_size, which is in bytes, to the items that package deliver counts.
 	lineBytes = 200
-
-	// minPeerTimeout is how long a node without progress is waited for while the receiver is
-	// reachable. That node may pause for max_backoff_period after a failure.
-	minPeerTimeout = 10 * time.Minute
 
 	headerTenant = "X-Scope-Orgid"
 )
@@ -46,11 +43,18 @@ type endpoint struct {
 func buildSettings(c Endpoint) writer.Settings {
 	items := toItems(c.BatchBytes)
 	return writer.Settings{
-		Place:       c.toPlace(),
-		Delivery:    deliver.Settings{Capacity: laneDepth * items, MaxItems: items, MinBackoff: c.MinBackoff, MaxBackoff: c.MaxBackoff},
+		Place: c.toPlace(),
+		Delivery: deliver.Settings{
+			Capacity:   laneDepth * items,
+			MaxItems:   items,
+			MaxSenders: maxSenders,
+			MinBackoff: c.MinBackoff,
+			MaxBackoff: c.MaxBackoff,
+		},
 		HTTP:        &httpsend.Config{Name: "loki_write", URL: c.URL, Timeout: c.Timeout, Headers: c.Headers, HTTP: c.HTTP},
-		Order:       order.Policy{Window: c.Window, PeerTimeout: max(minPeerTimeout, 2*c.MaxBackoff)},
+		Order:       order.Policy{Window: c.Window, PeerTimeout: order.DefaultTimeout},
 		Destination: writer.HashDestination(c.URL, c.Headers, c.Tenant, writer.FindUsername(c.HTTP)),
+		Tenant:      writer.HashTenant(c.toPlace(), c.Headers, c.Tenant, writer.FindUsername(c.HTTP)),
 	}
 }
 
@@ -67,7 +71,7 @@ func (w *Writer) newEndpoint(shared *writer.Endpoint, c Endpoint) *endpoint {
 // Protocol implements writer.Handler.
 func (e *endpoint) Protocol() writer.Protocol {
 	return writer.Protocol{
-		Signal: e, Queue: deliver.Config{Merges: kindPush, MaxFlight: maxFlight, Came: readArrival}, Isolates: true,
+		Signal: e, Queue: deliver.Config{Merges: kindPush, MaxFlight: maxFlight, Came: readArrival, Splitter: splitter{}}, Isolates: true,
 		Probe: e.probe, Totals: e.counter.Totals, Tenant: readTenant, IsShared: e.moves.Load,
 		Load: func(log *queue.Log) { e.dedup.Store(loadDedupIndex(log)) }, Run: e.run,
 	}

@@ -283,6 +283,6 @@ func TestFailingNodeDelaysOthersOnlyUntilPeerTimeout(t *testing.T) {
 			}
 		})
 	}
-	f(true, 9*time.Minute, 13*time.Minute)
+	f(true, time.Minute, 4*time.Minute)
 	f(false, 0, 2*time.Minute)
 }

@@ -278,11 +278,7 @@ func joinSingleTenant(pieces []deliver.Piece) queue.Record {
 		}
 		streams[i] = append(streams[i], p.Of.(decodedLine))
 	}
-	raw := encodePlain(streams)
-	block := s2.EncodeSnappy(nil, raw)
-	_, n := binary.Uvarint(block)
-	rec.Payload = append(appendHeader(nil, 0, pieces[0].Of.(decodedLine).tenant), block[n:]...)
-	putRawSize(rec.Payload, len(raw))
+	rec.Payload = encodePayload(0, pieces[0].Of.(decodedLine).tenant, encodePlain(streams))
 	return rec
 }
 

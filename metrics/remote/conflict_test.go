@@ -130,8 +130,9 @@ func TestFreshSamplesArriveAfterAConflictOfSingleSeries(t *testing.T) {
 					for range scrapes {
 						c.scrapeAll(all)
 					}
-					for scrape := range 4 {
-						if n := c.countAbsent(c.scrapeAll(none), all); n > 0 {
+					after := c.scrapeFor(recoveryTime, none)
+					for scrape, at := range after {
+						if n := c.countAbsent(at, all); n > 0 {
 							t.Errorf("%d series lack scrape %d after the conflict", n, scrape)
 						}
 					}
@@ -153,6 +154,17 @@ func TestFreshSamplesArriveAfterAConflictOfSingleSeries(t *testing.T) {
 	}
 }
 
+// recoveryTime is the time within which a single series is current after its conflict.
+const recoveryTime = 65 * time.Second
+
+// scrapeFor scrapes for the given time and returns the times.
+func (c *conflictRig) scrapeFor(d time.Duration, contested func(target int) bool) (times []int64) {
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		times = append(times, c.scrapeAll(contested))
+	}
+	return times
+}
+
 // scrapeRepeatedly scrapes several times and returns the times.
 func (c *conflictRig) scrapeRepeatedly(scrapes int, contested bool) (times []int64) {
 	for range scrapes {
@@ -169,7 +181,8 @@ func (c *conflictRig) useStrictReceiver() {
 }
 
 // checkRecovery runs a history in which every tenth series has a second writer. The history returns
-// the times of its scrapes after the conflict; these scrapes and the next two must arrive.
+// the times of its scrapes after the conflict; these scrapes and the next two must arrive within
+// recoveryTime.
 func checkRecovery(t *testing.T, targets, series int, history func(*conflictRig) []int64) {
 	for _, kind := range []receivers.Kind{receivers.Prometheus, receivers.Mimir} {
 		t.Run(fmt.Sprint(kind.Name, "/", targets*series), func(t *testing.T) {
@@ -178,7 +191,10 @@ func checkRecovery(t *testing.T, targets, series int, history func(*conflictRig)
 				c.modelRig = &modelRig{model: receivers.New(receivers.Config{Kind: kind}), interval: 15 * time.Second, rig: newRig(t, nil)}
 				defer c.close()
 				c.useStrictReceiver()
-				for scrape, at := range append(history(c), c.scrapeRepeatedly(2, false)...) {
+				after := append(history(c), c.scrapeRepeatedly(2, false)...)
+				c.scrapeFor(recoveryTime, func(int) bool { return false })
+
+				for scrape, at := range after {
 					if n := c.countAbsent(at, func(int) bool { return true }); n > 0 {
 						t.Errorf("%d series lack scrape %d after the conflict", n, scrape)
 					}
@@ -237,9 +253,9 @@ func TestSingleSeriesRecoverAfterASecondFault(t *testing.T) {
 	})
 }
 
-// first is the number of the scrape from which the released series must be complete.
+// Series that recover while others stay in conflict are complete after recoveryTime.
 func TestReleasedSeriesRecoverWhileOthersStayInConflict(t *testing.T) {
-	f := func(name string, targets, series, scrapes, first int, released func(target, series int) bool) {
+	f := func(name string, targets, series, scrapes int, released func(target, series int) bool) {
 		for _, kind := range []receivers.Kind{receivers.Prometheus, receivers.Mimir} {
 			t.Run(name+"/"+kind.Name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
@@ -248,18 +264,15 @@ func TestReleasedSeriesRecoverWhileOthersStayInConflict(t *testing.T) {
 					defer c.close()
 					c.useStrictReceiver()
 					c.scrapeRepeatedly(scrapes, true)
+
 					c.released = released
-					for scrape, at := range c.scrapeRepeatedly(first+2, true)[first-1:] {
-						absent := 0
-						for target := range targets {
-							for n, lset := range c.listSeries(target) {
-								if released(target, n) && c.model.Written(lset.String(), at) == 0 {
-									absent++
-								}
-							}
-						}
-						if absent > 0 {
-							t.Errorf("%d series lack scrape %d after their conflict", absent, first+scrape)
+					c.scrapeFor(recoveryTime, func(int) bool { return true })
+					after := c.scrapeRepeatedly(3, true)
+					c.scrapeFor(recoveryTime/2, func(int) bool { return true })
+
+					for scrape, at := range after {
+						if n := c.countReleasedAbsent(at); n > 0 {
+							t.Errorf("%d series lack scrape %d after their recovery", n, scrape)
 						}
 					}
 				})
@@ -267,13 +280,25 @@ func TestReleasedSeriesRecoverWhileOthersStayInConflict(t *testing.T) {
 		}
 	}
 	for _, one := range []int{0, 30, 147} {
-		f(fmt.Sprint("only series ", one), 1, 150, 16, 3, func(_, n int) bool { return n == one })
+		f(fmt.Sprint("only series ", one), 1, 150, 16, func(_, n int) bool { return n == one })
 	}
-	f("one of three", 1, 9, 12, 1, func(_, n int) bool { return n == 3 })
+	f("one of three", 1, 9, 12, func(_, n int) bool { return n == 3 })
 	for _, scrapes := range []int{6, 8, 9, 12} {
-		f(fmt.Sprint("all but one after ", scrapes), long.Pick(4, 10), 180, scrapes, 2, func(target, n int) bool { return target+n > 0 })
-		f(fmt.Sprint("half after ", scrapes), long.Pick(4, 10), 180, scrapes, 2, func(_, n int) bool { return n%2 == 0 })
+		f(fmt.Sprint("all but one after ", scrapes), long.Pick(4, 10), 180, scrapes, func(target, n int) bool { return target+n > 0 })
+		f(fmt.Sprint("half after ", scrapes), long.Pick(4, 10), 180, scrapes, func(_, n int) bool { return n%2 == 0 })
 	}
+}
+
+// countReleasedAbsent returns the number of released series that have no sample at the given time.
+func (c *conflictRig) countReleasedAbsent(at int64) (absent int) {
+	for target := range c.targets {
+		for n, lset := range c.listSeries(target) {
+			if c.released(target, n) && c.model.Written(lset.String(), at) == 0 {
+				absent++
+			}
+		}
+	}
+	return absent
 }
 
 // The request with both series is always rejected, so the recovered one must be found alone.

@@ -14,7 +14,8 @@
 //
 // The batch's key selects the lane, so a series stays in one lane and its samples stay in order.
 // The number of lanes adapts to the load. Each record stores the number of lanes it was written
-// for, and when that number changes, delivery waits until all earlier records have arrived.
+// for, and when that number changes, delivery waits until all earlier records have arrived. A
+// backlog that needs more senders than it has lanes is divided by series (split.go).
 //
 // classifyResponse maps each response to an outcome, which package deliver acts on.
 //
@@ -32,6 +33,6 @@
 // Invariant: appending a sample neither processes labels nor allocates.
 //
 // Limitations: requests are built when samples are appended, not when they are sent. Therefore
-// batch_send_deadline is an upper bound that always holds, 2.0 requests are not merged, and new
-// external labels or rules do not apply to queued samples.
+// batch_send_deadline is an upper bound that always holds, 2.0 requests are merged only in a
+// backlog, and new external labels or rules do not apply to queued samples.
 package remote

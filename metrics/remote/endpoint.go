@@ -80,18 +80,24 @@ func buildSettings(c Endpoint) writer.Settings {
 	return writer.Settings{
 		Place: c.toPlace(),
 		Delivery: deliver.Settings{
-			Capacity: q.Capacity, MaxItems: q.MaxSamples, MinBackoff: q.MinBackoff, MaxBackoff: q.MaxBackoff, MaxAge: q.SampleMaxAge,
+			Capacity:   q.Capacity,
+			MaxItems:   q.MaxSamples,
+			MaxSenders: q.MaxLanes,
+			MinBackoff: q.MinBackoff,
+			MaxBackoff: q.MaxBackoff,
+			MaxAge:     q.SampleMaxAge,
 		},
 		HTTP:        c.buildClientConfig(),
 		Order:       order.ForSamples(c.Window),
 		Destination: writer.HashDestination(c.URL, c.Headers, writer.FindUsername(c.HTTP)),
+		Tenant:      writer.HashTenant(c.toPlace(), c.Headers, writer.FindUsername(c.HTTP)),
 	}
 }
 
 // Protocol implements writer.Handler.
 func (e *endpoint) Protocol() writer.Protocol {
 	return writer.Protocol{
-		Signal: e, Queue: deliver.Config{Merges: wire.KindWrite1}, Probe: e.probe, Totals: e.metrics.readTotals,
+		Signal: e, Queue: deliver.Config{Merges: wire.KindWrite1, Splitter: splitter{}}, Probe: e.probe, Totals: e.metrics.readTotals,
 		Run: e.run, Flush: func() error { return e.commit(context.Background()) }, Stop: e.stop,
 	}
 }

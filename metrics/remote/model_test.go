@@ -132,8 +132,8 @@ func TestLateExemplarLosesNoSamples(t *testing.T) {
 
 // A tenth of the series is always rejected. After the first minute that costs few requests, and the
 // other series are written once. A rejection that a second writer may have caused can end at any
-// scrape, for any series. So it costs one more request for each scrape, and one for every second
-// series if the receiver rejects requests whole.
+// time, for any series. So it costs one more request for each scrape, a probe for each sweep, and
+// one for every second series if the receiver rejects requests whole.
 func TestPermanentlyRejectedSeriesDoNotDelayOthers(t *testing.T) {
 	const scrapes = 36
 	f := func(cause receivers.Cause, maxRequests int) {
@@ -160,7 +160,7 @@ func TestPermanentlyRejectedSeriesDoNotDelayOthers(t *testing.T) {
 		})
 	}
 	f(receivers.BadLabel, scrapes*3/2)
-	f(receivers.OutOfOrder, scrapes*3/2+scrapes)
+	f(receivers.OutOfOrder, scrapes*3/2+scrapes+scrapes/2)
 }
 
 // Rejected samples and all later ones arrive once the receiver accepts their series again.

@@ -98,6 +98,14 @@ func (e *endpoint) buildRequest(recs []queue.Record, buffer *httpsend.Buffer) (r
 			return r, err
 		}
 	}
+	if len(list) > 1 && list[0].Kind == wire.KindWrite2 {
+		combined, err := wire.Combine(list)
+		if err != nil {
+			return r, err
+		}
+		list = []wire.Record{combined}
+	}
+
 	r.Record = wire.MergeInto(buffer.Bytes, list)
 	if fallback := e.version.fallbackKind.Load(); fallback != 0 {
 		r.Record, err = r.As(uint8(fallback))

@@ -143,14 +143,29 @@ func (p fieldPath) splitMessage(message []byte, first int) (head, tail []byte) {
 
 // ByService yields each resource as a request, with its service.name if that is a string.
 func (r Request) ByService() iter.Seq2[string, Request] {
+	return r.byResource(func(resource []byte) string { return findAttribute(resource, "service.name") })
+}
+
+// ByInstance yields each resource as a request, with a text that is equal for resources of the same
+// service instance.
+func (r Request) ByInstance() iter.Seq2[string, Request] {
+	return r.byResource(func(resource []byte) string {
+		return findAttribute(resource, "service.name") + "\xff" + findAttribute(resource, "service.instance.id")
+	})
+}
+
+// byResource yields each resource as a request, with the result of name for its Resource message.
+func (r Request) byResource(name func(resource []byte) string) iter.Seq2[string, Request] {
 	return func(yield func(string, Request) bool) {
 		for b := r.Body; len(b) > 0; {
 			tag, content, rest := protofield.Next(b)
 			part := Request{r.Signal, r.Items, b[:len(b)-len(rest)]}
-			if b = rest; len(part.Body) < len(r.Body) {
+			b = rest
+			if len(part.Body) < len(r.Body) {
 				part.Items = part.CountItems()
 			}
-			if tag == firstField && !yield(findService(protofield.Find(content, firstField)), part) {
+
+			if tag == firstField && !yield(name(protofield.Find(content, firstField)), part) {
 				return
 			}
 		}
@@ -159,9 +174,10 @@ func (r Request) ByService() iter.Seq2[string, Request] {
 
 const firstField, secondField = 1<<3 | protofield.Bytes, 2<<3 | protofield.Bytes
 
-func findService(resource []byte) string {
+// findAttribute returns the value of an attribute, or "" unless it is a string.
+func findAttribute(resource []byte, key string) string {
 	for tag, attribute := range protofield.All(resource) {
-		if tag == firstField && string(protofield.Find(attribute, firstField)) == "service.name" {
+		if tag == firstField && string(protofield.Find(attribute, firstField)) == key {
 			return string(protofield.Find(protofield.Find(attribute, secondField), firstField))
 		}
 	}

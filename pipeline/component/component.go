@@ -119,6 +119,13 @@ type Env struct {
 	HandOver        func(ctx context.Context, node string, request []byte) error
 	HandOverTimeout time.Duration
 
+	// Leaving is closed when the node begins to leave the cluster, before the components stop. It
+	// may be nil.
+	Leaving <-chan struct{}
+
+	// OrderTimeout is how long data waits for the older data of an inactive peer; 0: the default.
+	OrderTimeout time.Duration
+
 	// MinInterval returns the shortest interval of all shared targets, or 0 if it is unknown. The
 	// value may be a few seconds old. MinInterval does not block, and may be nil.
 	MinInterval func() time.Duration

@@ -146,6 +146,7 @@ type Endpoint struct {
 	Via        string        `json:"via,omitempty"`        // node that sends for this one, which cannot reach the receiver
 	Held       []Backlog     `json:"held,omitempty"`       // parts of Backlog that other nodes have collected
 	Stranded   []Backlog     `json:"stranded,omitempty"`   // last known backlogs of nodes that have stopped reporting
+	Lost       []Backlog     `json:"lost,omitempty"`       // backlogs of nodes that have recently returned without them
 	HandedOver int64         `json:"handedOver,omitempty"` // items passed to other nodes since the start
 
 	// Totals since the start of the process.

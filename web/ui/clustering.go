@@ -284,6 +284,10 @@ func nodeViews(f report.Fleet) []nodeView {
 	var views []nodeView
 	for _, n := range f.Nodes {
 		v := nodeView{Node: n, Self: n.Name == f.Asked, Clock: newClockView(n.Skew)}
+		if n.ClockAhead != nil && len(n.Skew) == 1 { // of two nodes, only they know which one is wrong
+			v.Clock.Off = fromSeconds(*n.ClockAhead)
+			v.Clock.Bad = v.Clock.Off.Abs() > maxClockSkew
+		}
 		v.Tone, v.Description = nodeState(n, f.At)
 		for _, q := range n.Queues {
 			b := report.ExplainLag(n.Name, q)

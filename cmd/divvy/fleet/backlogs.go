@@ -7,7 +7,7 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
-// showBacklogs shows the backlogs that are stranded, held, relayed, waiting or rejected, if any.
+// showBacklogs shows the backlogs that are lost, stranded, held, relayed, waiting or rejected, if any.
 func showBacklogs(p printer, now time.Time, backlogs []report.Backlog) {
 	if len(backlogs) == 0 {
 		return
@@ -19,7 +19,7 @@ func showBacklogs(p printer, now time.Time, backlogs []report.Backlog) {
 	for _, b := range backlogs {
 		row := newRow(b.Node, b.DescribeState(), b.FormatItems(), human.Bytes(b.Bytes), formatDuration(b.Lag), b.Component, b.URL)
 		switch b.State {
-		case report.BacklogStranded:
+		case report.BacklogLost, report.BacklogStranded:
 			row[1] = cell{row[1].text + ", seen " + formatAgo(now, b.Seen), bad}
 		case report.BacklogRejected:
 			row[3].text = "-"

@@ -98,6 +98,9 @@ func hasClusteredTargets(n report.Node) bool {
 // list them.
 func nodeRow(now time.Time, n report.Node, drifts bool) []cell {
 	lag, ahead := maxLag(n), computeSkew(n.Skew)
+	if n.ClockAhead != nil { // of two nodes, only they know which one is wrong
+		ahead = time.Duration(math.Round(*n.ClockAhead*1000)) * time.Millisecond
+	}
 	row := newRow(
 		n.Name, n.Stage, formatAgo(now, stageTime(n)), formatNumber(n.Load.Owned), formatNumber(int(n.Load.SamplesPerSecond+0.5)),
 		fmt.Sprintf("%.2f", n.Load.CPU), human.Bytes(cmp.Or(n.Load.Anonymous, n.Load.RSS)), "-", "-", n.Version, shortHash(n.Config.Hash),

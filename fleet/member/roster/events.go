@@ -46,14 +46,23 @@ func (r *Roster) Leave(now time.Time) { r.lifecycle.startLeaving(now) }
 // served is the time of the last slot that the node has served. The entry records it, so that the
 // new owners resume after it. A node without peers continues to serve.
 func (r *Roster) Fence(now, served time.Time) {
-	for i, p := range r.table.peers.listAlive(now) {
+	for _, p := range r.table.peers.listAlive(now) {
 		p.markSeen(now)
-		if i < maxWitnesses {
-			r.outbox.queueAction(Action{Do: Sync, Peer: p.Name, Addr: p.Addr})
-		}
 	}
-	r.contact.recordPause(now)
+	r.syncWithSomePeers(now)
+
+	// A wrong clock and its correction are not two interruptions.
+	if !r.lifecycle.hasJustStepped(now) {
+		r.contact.recordPause(now)
+	}
 	r.lifecycle.withdrawNow(now, served)
+}
+
+func (r *Roster) syncWithSomePeers(now time.Time) {
+	alive := r.table.peers.listAlive(now)
+	for _, p := range alive[:min(len(alive), maxWitnesses)] {
+		r.outbox.queueAction(Action{Do: Sync, Peer: p.Name, Addr: p.Addr})
+	}
 }
 
 // SetConfig sets the hash of the running configuration and announces it. From and Until do not

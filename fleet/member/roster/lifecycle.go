@@ -42,6 +42,7 @@ type lifecycle struct {
 
 	stage        Stage
 	readyAt      time.Time // since when the node can serve; zero: it cannot, or is leaving
+	steppedAt    time.Time // when the local clock last stepped
 	rejectedAt   time.Time // when the gossip last rejected the node's name
 	fencedAt     time.Time // when the node was fenced; zero once it serves again
 	isPostponed  bool      // the pending change has been postponed
@@ -100,8 +101,14 @@ func (lc *lifecycle) isOverloaded(now time.Time) bool {
 // areClocksMeasured reports whether the skew of every peer is known, or the wait for it has timed
 // out.
 func (lc *lifecycle) areClocksMeasured(now time.Time) bool {
-	return now.Sub(lc.readyAt) >= lc.cfg.Measure ||
-		!slices.ContainsFunc(lc.table.peers.listAlive(now), func(p *peerState) bool { return p.measuredAt.IsZero() })
+	hasTimedOut := now.Sub(lc.readyAt).Abs() >= lc.cfg.Measure && !lc.hasJustStepped(now)
+	isUnmeasured := func(p *peerState) bool { return p.measuredAt.IsZero() }
+	return hasTimedOut || !slices.ContainsFunc(lc.table.peers.listAlive(now), isUnmeasured)
+}
+
+// hasJustStepped reports whether the local clock has stepped too recently to have been compared.
+func (lc *lifecycle) hasJustStepped(now time.Time) bool {
+	return !lc.steppedAt.IsZero() && now.Sub(lc.steppedAt) < lc.cfg.Measure
 }
 
 // startLeaving implements [Roster.Leave].

@@ -57,3 +57,21 @@ func (lc *lifecycle) reclaimName(now time.Time) {
 		lc.table.changes++
 	}
 }
+
+// twinProofTime is how long two processes with one name must both have lived to be twins. After a
+// crash, the old process counts as alive for a few seconds.
+const twinProofTime = 3 * time.Second
+
+// FindTwins returns two peers that run under one name.
+func (r *Roster) FindTwins(now time.Time) (a, b Entry, found bool) {
+	alive := r.table.peers.listAlive(now)
+	for i := 1; i < len(alive); i++ {
+		p, q := alive[i-1], alive[i]
+		bothKnown := maxTime(p.discoveredAt, q.discoveredAt).Add(twinProofTime)
+		areBothAlive := p.seenAt.After(bothKnown) && q.seenAt.After(bothKnown)
+		if p.Name == q.Name && p.Addr != q.Addr && areBothAlive && p.Until.IsZero() && q.Until.IsZero() {
+			return p.Entry, q.Entry, true
+		}
+	}
+	return Entry{}, Entry{}, false
+}

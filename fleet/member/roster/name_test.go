@@ -89,3 +89,20 @@ func TestDigestOfADisplacedNodeFollowsItsReloads(t *testing.T) {
 		t.Error("the digest has not changed with the entry")
 	}
 }
+
+func TestPeersWithOneNameAreTwinsWhileBothAreAlive(t *testing.T) {
+	r := newTestRoster("a")
+	twin := newServingEntry("a")
+	twin.Addr, twin.Instance, twin.From = "elsewhere:1", NewInstance(at(1), 0), time.Time{}
+	r.Learn(at(1), twin)
+
+	r.Heard(at(5), "a", twin.Instance)
+	if _, _, found := r.FindTwins(at(5)); found {
+		t.Error("a process that may have crashed is a twin")
+	}
+
+	r.Heard(at(5), "a", newServingEntry("a").Instance)
+	if _, b, found := r.FindTwins(at(5)); !found || b.Addr != twin.Addr {
+		t.Errorf("found is %t, at %q", found, b.Addr)
+	}
+}

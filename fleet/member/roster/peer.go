@@ -23,12 +23,10 @@ type peerState struct {
 	pulsedAt time.Time // of the last pulse on its lifeline
 	checksum uint64    // in that pulse
 
-	suspicion    suspicion
-	skew         time.Duration // its clock minus the local clock
-	rtt          time.Duration // of the request that measured skew
-	measuredAt   time.Time     // when skew was measured; zero: never
-	differsSince time.Time     // since when its digest differs from the local one; zero: they are equal
-	syncedAt     time.Time     // when a differing digest last caused an exchange of entries
+	suspicion suspicion
+	clockOffset
+	differsSince time.Time // since when its digest differs from the local one; zero: they are equal
+	syncedAt     time.Time // when a differing digest last caused an exchange of entries
 }
 
 // A suspicion tracks the indirect probes of a peer that may be dead.
@@ -101,28 +99,4 @@ const newPeerGracePeriod = 5 * time.Second
 func (ps peerList) lacksProof(now time.Time, p *peerState) bool {
 	return p.lastClock.Equal(p.Instance.Started()) && now.Sub(p.discoveredAt) < newPeerGracePeriod &&
 		slices.ContainsFunc(ps, func(o *peerState) bool { return o.Name != p.Name && !o.hasDeparted(now) })
-}
-
-// isSkewed reports whether the local clock is too far off to serve, however asymmetric the round
-// trips were.
-func (ps peerList) isSkewed(now time.Time, limit time.Duration) bool {
-	lowerBound := func(p *peerState) time.Duration {
-		if p.skew < 0 {
-			return min(p.skew+p.rtt/2, 0)
-		}
-		return max(p.skew-p.rtt/2, 0)
-	}
-	isFar := func(p *peerState) bool { return p.skew.Abs() > limit } // avoids the median in most ticks
-	return slices.ContainsFunc(ps, isFar) && ps.medianSkew(now, lowerBound).Abs() > limit
-}
-
-func (ps peerList) medianSkew(now time.Time, skew func(*peerState) time.Duration) time.Duration {
-	list := []time.Duration{0}
-	for _, p := range ps {
-		if !p.measuredAt.IsZero() && !p.hasDeparted(now) {
-			list = append(list, skew(p))
-		}
-	}
-	slices.Sort(list)
-	return list[(len(list)-1)/2]
 }

@@ -2,10 +2,8 @@ package roster
 
 import "time"
 
-const (
-	maxDigestMismatch = time.Second      // how long a digest may differ before entries are exchanged
-	skewMaxAge        = 30 * time.Second // age at which a less precise measurement may replace a skew
-)
+// maxDigestMismatch is how long a digest may differ before entries are exchanged.
+const maxDigestMismatch = time.Second
 
 // A Pulse is the status that a node sends on its lifelines and in every response.
 type Pulse struct {
@@ -48,10 +46,10 @@ func (r *Roster) Compare(now time.Time, name string, p Pulse, rtt time.Duration)
 	peer.lastClock = maxTime(peer.lastClock, p.Clock)
 	if rtt < 0 {
 		peer.checksum, peer.pulsedAt = p.Checksum, now
+	} else if peer.recordSkew(now, p.Clock, rtt, r.cfg.MaxSkew) {
+		peer.lastClock = p.Clock
 	}
-	if rtt >= 0 && (peer.measuredAt.IsZero() || rtt <= peer.rtt || now.Sub(peer.measuredAt) > skewMaxAge) {
-		peer.skew, peer.rtt, peer.measuredAt = p.Clock.Sub(now.Add(-rtt/2)), rtt, now
-	}
+
 	switch {
 	case p.Digest == r.table.currentDigest(now):
 		peer.differsSince = time.Time{}
@@ -72,20 +70,3 @@ func (r *Roster) Disagreed(now time.Time) time.Duration {
 // Digest returns a hash of the state that determines ownership. Nodes with equal digests agree on
 // every owner from now on.
 func (r *Roster) Digest(now time.Time) uint64 { return r.table.currentDigest(now) }
-
-// Skew returns the offset of the median clock of all nodes, including this one, from the local
-// clock. It is positive if the peers are ahead.
-func (r *Roster) Skew(now time.Time) time.Duration {
-	return r.table.peers.medianSkew(now, func(p *peerState) time.Duration { return p.skew })
-}
-
-// Skews returns each peer's clock minus the local clock, by name, where it has been measured.
-func (r *Roster) Skews(now time.Time) map[string]time.Duration {
-	skews := map[string]time.Duration{}
-	for _, p := range r.table.peers {
-		if !p.measuredAt.IsZero() && !p.hasDeparted(now) {
-			skews[p.Name] = p.skew
-		}
-	}
-	return skews
-}

@@ -39,7 +39,7 @@ type quarantine interface {
 }
 
 // A signalQueue is one queue of a Set, and its deliver.Signal. Metrics use one lane, since receivers
-// reject samples that are older than their newest.
+// reject samples that are older than their newest. Only their backlog is sent concurrently.
 type signalQueue struct {
 	shared     *sharedState
 	quarantine quarantine
@@ -72,6 +72,9 @@ func newSignalQueue(s *sharedState, failing quarantine, dir string) *signalQueue
 	if !q.isQuarantine() && dir != selectDir(q.signal, "") {
 		p.Tenant = hashOrigin
 	}
+	if q.signal == wire.Metrics {
+		p.Queue.Splitter = metricsSplitter{hasTenants: p.Tenant != nil}
+	}
 	q.itemLimit.Store(DefaultMaxItems)
 	q.byteLimit.Store(maxJoined)
 	q.endpoint = writer.NewEndpoint(cfg, q.buildSettings(*s.settings.Load()), s.cfg.Quota, func(*writer.Endpoint) writer.Protocol { return p })
@@ -90,9 +93,16 @@ func hashOrigin(rec queue.Record) (tenant string, ok bool) {
 func (q *signalQueue) buildSettings(from Settings) writer.Settings {
 	url := cmp.Or(from.URL, q.shared.cfg.URL)
 	s := writer.Settings{
-		Place:       deliver.Place{Name: q.dir, URL: url, MaxBytes: from.MaxBytes},
-		Delivery:    deliver.Settings{Capacity: 2 * fullRequest, MaxItems: fullRequest, MinBackoff: from.MinBackoff, MaxBackoff: from.MaxBackoff},
+		Place: deliver.Place{Name: q.dir, URL: url, MaxBytes: from.MaxBytes},
+		Delivery: deliver.Settings{
+			Capacity:   2 * fullRequest,
+			MaxItems:   fullRequest,
+			MaxSenders: from.Lanes,
+			MinBackoff: from.MinBackoff,
+			MaxBackoff: from.MaxBackoff,
+		},
 		Destination: cmp.Or(from.Destination, writer.HashDestination(url, nil)),
+		Tenant:      from.Tenant,
 	}
 	switch {
 	case q.isQuarantine():

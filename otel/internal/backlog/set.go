@@ -49,12 +49,13 @@ type Config struct {
 
 // Settings may be replaced while a Set runs.
 type Settings struct {
-	Lanes                  int // concurrent requests of traces and of logs
+	Lanes                  int // concurrent requests of each signal
 	MinBackoff, MaxBackoff time.Duration
 	Headers, Attributes    []string // the metadata of senders that is stored
 	MaxBytes               int64    // limit of all queues together on disk; 0: 10 GiB
 	URL                    string   // replaces Config.URL
 	Destination            string   // equal on nodes that may send each other's data; empty: the URL decides
+	Tenant                 string   // see writer.Settings
 }
 
 // sharedState is the state that all queues of a Set use.

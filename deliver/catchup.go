@@ -1,0 +1,268 @@
+package deliver
+
+import (
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/queue"
+)
+
+// The lanes of a backlog were chosen when it was written, so they are too few for a receiver that
+// has become slow since. An Endpoint with a Splitter then catches up in windows:
+//
+//	queue ─► window ─► parts, by series ─► concurrent requests ─► ack of the window
+//
+// Two windows are in flight at a time. Their size follows the backlog and the receiver's latency.
+// The lanes take over again when the records are recent, or when a part keeps making the receiver
+// fail, because only a lane can look ahead for the cause.
+const (
+	// behindAge is the age of a record, in addition to the receiver's latency, from which the queue
+	// is behind.
+	behindAge = 2 * time.Second
+
+	// catchUpTime is the time in which the senders try to deliver the backlog.
+	catchUpTime = time.Second
+
+	// laneTrialTime is the time that the lanes get after a part has failed.
+	laneTrialTime = 10 * time.Second
+)
+
+// countSenders returns the number of concurrent requests that deliver a backlog of that many
+// requests within catchUpTime, or as soon as possible.
+func countSenders(requests float64, latency time.Duration, maxSenders int) int {
+	needed := requests * min(1, float64(latency)/float64(catchUpTime))
+	return max(1, int(min(math.Ceil(needed), float64(maxSenders))))
+}
+
+// estimateRequests returns how many requests the backlog needs, if each has that many bytes.
+func (e *Endpoint) estimateRequests(requestBytes float64) float64 {
+	return float64(e.queue.Stats().Bytes) / max(1, requestBytes)
+}
+
+// needsCatchUp reports whether the lanes are too slow. sent is the request that one of them has just
+// delivered.
+func (d *dispatcher) needsCatchUp(sent []queuedRecord) bool {
+	if d.cfg.Splitter == nil || d.cfg.Came == nil {
+		return false
+	}
+
+	latency := time.Duration(d.load.latency.Load())
+	isBehind := time.Since(time.UnixMilli(sent[len(sent)-1].written)) > behindAge+2*latency
+	isHealthy := d.load.retrying.Load() == 0 && !d.gate.isThrottled()
+	if !isBehind || !isHealthy || time.Now().Before(d.lanesUntil) {
+		return false
+	}
+
+	requests := d.estimateRequests(float64(sumBytes(sent)))
+	return countSenders(requests, latency, d.settings.Load().MaxSenders) > 1
+}
+
+func sumBytes(list []queuedRecord) (bytes int) {
+	for _, rec := range list {
+		bytes += len(rec.Payload)
+	}
+	return bytes
+}
+
+// A flight is a window whose parts are being sent.
+type flight struct {
+	*window
+	isRepeat bool          // an earlier process has sent some of the same parts
+	acked    chan struct{} // closed when all parts are delivered
+}
+
+// catchUp delivers windows until the queue is no longer behind or ctx is done. It starts with the
+// windows that an earlier process had in flight.
+func (d *dispatcher) catchUp(ctx context.Context, repeats []savedWindow) {
+	senders := supervise.NewGroup(ctx)
+	defer senders.Wait()
+	slots := make(chan struct{}, max(1, d.settings.Load().MaxSenders))
+	d.load.catchUps.Add(1)
+
+	previous := &flight{acked: make(chan struct{})}
+	close(previous.acked)
+	for count := 0; ctx.Err() == nil; count++ {
+		f := &flight{acked: make(chan struct{})}
+		if count < len(repeats) {
+			f.window = d.repeatWindow(repeats[count], previous.window)
+			f.isRepeat = true
+		} else {
+			f.window = d.readWindow(previous.window)
+		}
+		if f.window == nil {
+			return
+		}
+
+		d.flights = []*flight{previous, f}
+		d.saveWindows(previous.window, f.window)
+		senders.Go(func() { d.ackWindow(ctx, f) })
+		// Data from before the start may have been sent beyond the windows that are repeated.
+		resent := count < 2 && f.records[0].Seq < d.resentBelow
+		d.startParts(ctx, senders, f, slots, resent)
+
+		if !awaitClose(ctx, previous.acked) {
+			return
+		}
+		previous = f
+	}
+}
+
+// awaitClose waits until c is closed. It returns false if ctx is done first.
+func awaitClose(ctx context.Context, c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// readWindow returns the next window, or nil if the queue is not behind.
+func (d *dispatcher) readWindow(previous *window) *window {
+	first, ok := d.peekRecord()
+	latency := time.Duration(d.load.latency.Load())
+	if !ok || time.Since(time.UnixMilli(first.written)) < behindAge+latency {
+		return nil
+	}
+
+	maxItems := d.maxRequestItems()
+	requests := d.estimateRequests(float64(len(first.Payload)) * float64(maxItems) / float64(max(1, first.items)))
+	senders := countSenders(requests, latency, d.settings.Load().MaxSenders)
+	d.load.senders.Store(int64(senders))
+
+	b := d.newWindowBuilder()
+	limit := d.gate.loadLimit()
+	items, bytes := 0, int64(0)
+	for rec, ok := first, true; ok; rec, ok = d.peekRecord() {
+		items += max(1, rec.items)
+		bytes += int64(len(rec.Payload))
+		isTooLarge := items > senders*maxItems || (d.cfg.MaxFlight > 0 && bytes > d.cfg.MaxFlight/2)
+		isLater := rec.barrier != first.barrier || rec.written > limit.written
+		if len(b.records) > 0 && (isTooLarge || isLater) {
+			break
+		}
+
+		if b.addRecord(rec) != nil {
+			break
+		}
+		d.popRecord()
+	}
+	return d.buildWindow(b, maxItems, previous)
+}
+
+func (d *dispatcher) newWindowBuilder() *windowBuilder {
+	return &windowBuilder{splitter: d.cfg.Splitter, open: d.signal.Open, indexOf: map[uint64]int32{}}
+}
+
+// buildWindow returns the window of b. It returns nil if b is empty or cannot be split, and then
+// leaves its records to the lanes.
+func (d *dispatcher) buildWindow(b *windowBuilder, maxItems int, previous *window) *window {
+	if len(b.records) == 0 {
+		return nil
+	}
+
+	w, err := b.build(maxItems, previous)
+	if err != nil {
+		d.replay = slices.Concat(b.records, d.replay)
+		return nil
+	}
+	return w
+}
+
+// startParts starts the senders of f in order, each when its predecessors are delivered and a slot
+// is free. A part that waits at the gate therefore never takes the slot of an earlier one.
+func (d *dispatcher) startParts(ctx context.Context, senders *supervise.Group, f *flight, slots chan struct{}, resent bool) {
+	for _, p := range f.parts {
+		for _, earlier := range p.after {
+			if !awaitClose(ctx, earlier) {
+				return
+			}
+		}
+		select {
+		case slots <- struct{}{}:
+		case <-ctx.Done():
+			return
+		}
+
+		j := job{position: f.records[0].position, resent: resent, isRepeat: f.isRepeat, onStuck: d.leaveToLanes}
+		senders.Go(func() {
+			defer func() { <-slots }()
+			d.sendPart(ctx, p, f.maxItems, j)
+		})
+	}
+}
+
+// sendPart delivers the records of p, until ctx is done or the drain has ended.
+func (d *dispatcher) sendPart(ctx context.Context, p *part, maxItems int, j job) {
+	for len(p.records) > 0 {
+		n := p.countJoinable(maxItems)
+		if _, err := d.deliverBatch(ctx, batch{records: toRecords(p.records[:n])}, j); err != nil {
+			return
+		}
+		clear(p.records[:n])
+		p.records = p.records[n:]
+	}
+	close(p.done)
+}
+
+// leaveToLanes ends the catch-up.
+func (d *dispatcher) leaveToLanes() { notify(d.control.stuck) }
+
+// ackWindow acknowledges the records of f when all its parts are delivered.
+func (d *dispatcher) ackWindow(ctx context.Context, f *flight) {
+	for _, p := range f.parts {
+		if !awaitClose(ctx, p.done) {
+			return
+		}
+	}
+	d.ackRecords(f.records, false)
+	close(f.acked)
+}
+
+// keepRemainders reduces the pending records of the unfinished windows to their undelivered items,
+// so that the next dispatcher or a peer sends no item twice. The dispatcher must have returned.
+func (d *dispatcher) keepRemainders() {
+	for _, f := range d.flights {
+		select {
+		case <-f.acked:
+		default:
+			d.removeSavedWindows()
+			d.keepRemaindersOf(f.window)
+		}
+	}
+}
+
+func (d *dispatcher) keepRemaindersOf(w *window) {
+	undelivered := map[uint64][]queue.Record{} // by sequence number
+	for _, p := range w.parts {
+		for _, piece := range p.records {
+			undelivered[piece.Seq] = append(undelivered[piece.Seq], piece.Record)
+		}
+	}
+
+	var delivered []queuedRecord
+	for _, rec := range w.records {
+		pieces := undelivered[rec.Seq]
+		if len(pieces) == 0 {
+			delivered = append(delivered, rec)
+		} else if sumItems(pieces) < int64(rec.Items) {
+			d.keepRemainder(rec, pieces)
+		}
+	}
+	d.ackRecords(delivered, false)
+}
+
+// keepRemainder replaces a pending record with some of its pieces. If they cannot be joined, the
+// whole record is sent again.
+func (d *dispatcher) keepRemainder(rec queuedRecord, pieces []queue.Record) {
+	items, err := d.signal.Cut(pieces)
+	if err != nil || len(items) == 0 {
+		return
+	}
+	if rest, err := rec.withContent(d.signal.Join(items), d.signal.Open); err == nil {
+		d.pending.replace(rest)
+	}
+}

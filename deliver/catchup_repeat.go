@@ -1,0 +1,122 @@
+package deliver
+
+import (
+	"context"
+	"encoding/json"
+	"path"
+	"slices"
+
+	"github.com/divvy-collector/divvy/internal/atomicfile"
+	"github.com/divvy-collector/divvy/queue"
+)
+
+// A restart repeats the windows that were in flight. If they were divided differently, each request
+// would mix stored and new items, and a strict receiver would need a request for each series to tell
+// them apart. The file windowsFile in the queue's directory therefore lists their records, as JSON.
+// The same records give the same parts, and the receiver has stored a part either whole or not at all.
+//
+// The file is only an optimisation. Older versions ignore it, and so does this one if it is invalid.
+const windowsFile = "windows.v1"
+
+// A savedWindow identifies a window.
+type savedWindow struct {
+	MaxItems int      `json:"max_items"`
+	Seqs     []uint64 `json:"records"`
+}
+
+func (e *Endpoint) windowsPath() string { return path.Join(e.cfg.Dir(e.cfg.Root), windowsFile) }
+
+// saveWindows lists the windows in flight. previous may be nil.
+func (e *Endpoint) saveWindows(previous, current *window) {
+	var list []savedWindow
+	for _, w := range []*window{previous, current} {
+		if w == nil {
+			continue
+		}
+		saved := savedWindow{MaxItems: w.maxItems}
+		for _, rec := range w.records {
+			if rec.isRemainder { // the queue has other items
+				e.removeSavedWindows()
+				return
+			}
+			saved.Seqs = append(saved.Seqs, rec.Seq)
+		}
+		list = append(list, saved)
+	}
+
+	text, _ := json.Marshal(list) // it has only numbers
+	if atomicfile.WriteUnsynced(e.cfg.FS, e.windowsPath(), text) != nil {
+		e.removeSavedWindows()
+	}
+}
+
+func (e *Endpoint) removeSavedWindows() { _ = e.cfg.FS.Remove(e.windowsPath()) }
+
+// loadWindows returns the windows that an earlier process had in flight, if the queue still starts
+// with one of them.
+func (d *dispatcher) loadWindows() []savedWindow {
+	text, err := atomicfile.Read(d.cfg.FS, d.windowsPath())
+	if err != nil {
+		return nil
+	}
+
+	var list []savedWindow
+	isInvalid := func(w savedWindow) bool {
+		return w.MaxItems <= 0 || len(w.Seqs) == 0 || slices.Max(w.Seqs) >= d.endAtOpen
+	}
+	first, ok := d.peekRecord()
+	if ok && json.Unmarshal(text, &list) == nil && !slices.ContainsFunc(list, isInvalid) {
+		if i := slices.IndexFunc(list, func(w savedWindow) bool { return w.Seqs[0] == first.Seq }); i >= 0 {
+			return list[i:]
+		}
+	}
+
+	d.removeSavedWindows()
+	return nil
+}
+
+// repeatWindow rebuilds a window of an earlier process, or returns nil if a record is missing.
+func (d *dispatcher) repeatWindow(saved savedWindow, previous *window) *window {
+	b := d.newWindowBuilder()
+	for _, seq := range saved.Seqs {
+		rec, ok := d.peekRecord()
+		for ; ok && rec.Seq < seq; rec, ok = d.peekRecord() {
+			d.ackRecords([]queuedRecord{d.popRecord()}, false) // a lane had delivered it
+		}
+
+		if !ok || rec.Seq != seq || b.addRecord(rec) != nil {
+			d.replay = slices.Concat(b.records, d.replay)
+			return nil
+		}
+		d.popRecord()
+	}
+	return d.buildWindow(b, saved.MaxItems, previous)
+}
+
+// repeatProbes is the number of series that show that the receiver has a repeated request.
+const repeatProbes = 3
+
+// settleRepeat reports whether an earlier process has delivered b, a repeated request to which the
+// response a is "out of order". It then counts b as sent.
+func (e *Endpoint) settleRepeat(ctx context.Context, b batch, j job, a Answer) (bool, error) {
+	p := e.cutBatch(b)
+	if !a.Partial {
+		// The newest piece of a series is accepted again, so the oldest of several is the better probe.
+		oldest, later := splitOldest(p)
+		if hasLater := seriesOf(later); len(hasLater) > 0 {
+			oldest = slices.DeleteFunc(oldest, func(q Piece) bool { return !hasLater[q.Series] })
+		}
+
+		for _, probe := range sampleEvenly(oldest, repeatProbes) {
+			response, err := e.postUntilAnswered(ctx, []Piece{probe}, j)
+			if err != nil || response.Blame != OutOfOrder {
+				return false, err
+			}
+		}
+	}
+
+	if len(p) > 0 {
+		e.signal.Dropped([]queue.Record{e.signal.Join(p)}, KnownReason)
+	}
+	return true, nil
+}

@@ -1,0 +1,220 @@
+package deliver
+
+import (
+	"fmt"
+
+	"github.com/divvy-collector/divvy/queue"
+)
+
+// A Splitter divides records by series, so that an Endpoint can send a backlog with more concurrent
+// requests than it has lanes. It must be safe for concurrent use.
+type Splitter interface {
+	// ListRuns appends the runs of rec to list, in order. An error means that rec must stay in its
+	// lane.
+	ListRuns(list []Run, rec queue.Record) ([]Run, error)
+
+	// Split divides rec into n records. The i-th run of rec goes into the record targets[i]. Split
+	// sets only Kind, Items and Payload.
+	//
+	// Signal.Post must accept the resulting records of one kind and tenant in one request.
+	Split(rec queue.Record, targets []int, n int) ([]queue.Record, error)
+}
+
+// A Run is a sequence of items in a record that belong to one series.
+type Run struct {
+	Series uint64 // equal for items that must arrive in order
+	Weight int    // size, in any unit that is the same for all runs of the record
+}
+
+// A window is a sequence of records that is regrouped into parts. A series is in one part, so the
+// parts can be sent concurrently.
+type window struct {
+	records  []queuedRecord
+	maxItems int // of a request
+	parts    []*part
+	partOf   map[uint64]int32 // index into parts, by series
+}
+
+// A part holds the items of some series of a window, in order. It fills one request, unless a single
+// series needs more.
+type part struct {
+	records []queuedRecord // not yet delivered; each has the Seq of the record that it is from
+	after   []<-chan struct{}
+	done    chan struct{}
+}
+
+// A requestClass is the same for all records of a request.
+type requestClass struct {
+	kind   uint8
+	tenant string
+}
+
+// A seriesSize is the size of one series in a window, in the items of Signal.Open.
+type seriesSize struct {
+	items float64
+	class *requestClass
+}
+
+// A windowBuilder collects the records of a window.
+type windowBuilder struct {
+	splitter Splitter
+	open     func(queue.Record) (items int, err error)
+
+	records []queuedRecord
+	runs    [][]int32        // for each record, the series of its runs, as indexes into sizes
+	sizes   []seriesSize     // in the order in which the series first occur
+	indexOf map[uint64]int32 // into sizes, by series
+	scratch []Run
+}
+
+// addRecord adds a record to the window, unless it returns an error.
+func (b *windowBuilder) addRecord(rec queuedRecord) error {
+	runs, err := b.splitter.ListRuns(b.scratch[:0], rec.Record)
+	if err != nil {
+		return err
+	}
+	b.scratch = runs
+
+	weight := 0
+	for _, run := range runs {
+		weight += run.Weight
+	}
+	itemsPerWeight := float64(rec.items) / float64(max(1, weight))
+	class := &requestClass{rec.Kind, rec.tenant}
+
+	indexes := make([]int32, len(runs))
+	for i, run := range runs {
+		index, known := b.indexOf[run.Series]
+		if !known {
+			index = int32(len(b.sizes))
+			b.indexOf[run.Series] = index
+			b.sizes = append(b.sizes, seriesSize{class: class})
+		}
+		b.sizes[index].items += itemsPerWeight * float64(run.Weight)
+		indexes[i] = index
+	}
+
+	b.records = append(b.records, rec)
+	b.runs = append(b.runs, indexes)
+	return nil
+}
+
+// packSeries returns the part of each series, and the number of parts. It fills the parts in the
+// order of sizes, so the series of a target stay together, and equal windows get equal parts.
+func packSeries(sizes []seriesSize, maxItems int) (partOf []int32, parts int) {
+	type openPart struct {
+		index int32
+		items float64
+	}
+	open := map[requestClass]*openPart{}
+	var class *requestClass
+	var current *openPart
+
+	partOf = make([]int32, len(sizes))
+	for i, s := range sizes {
+		if s.class != class {
+			class, current = s.class, open[*s.class]
+		}
+		if current == nil || current.items+s.items > float64(maxItems) {
+			current = &openPart{index: int32(parts)}
+			open[*class] = current
+			parts++
+		}
+		current.items += s.items
+		partOf[i] = current.index
+	}
+	return partOf, parts
+}
+
+// build divides the records into parts of maxItems. Each part waits for the parts of previous,
+// which may be nil, with which it shares a series.
+func (b *windowBuilder) build(maxItems int, previous *window) (*window, error) {
+	partOf, count := packSeries(b.sizes, maxItems)
+	w := &window{records: b.records, maxItems: maxItems, partOf: b.indexOf}
+	for range count {
+		w.parts = append(w.parts, &part{done: make(chan struct{})})
+	}
+	for series, index := range b.indexOf {
+		w.partOf[series] = partOf[index]
+	}
+
+	for i, rec := range b.records {
+		if err := b.distributeRecord(w, rec, b.runs[i], partOf); err != nil {
+			return nil, fmt.Errorf("split a record by series: %w", err)
+		}
+	}
+	if previous != nil {
+		w.orderAfter(previous)
+	}
+	return w, nil
+}
+
+// distributeRecord appends each run of rec to the part of its series.
+func (b *windowBuilder) distributeRecord(w *window, rec queuedRecord, runs, partOf []int32) error {
+	var parts []*part
+	targetOf := make([]int, len(w.parts)) // 1 + the index into parts; 0: none
+	targets := make([]int, len(runs))
+	for i, series := range runs {
+		index := partOf[series]
+		if targetOf[index] == 0 {
+			parts = append(parts, w.parts[index])
+			targetOf[index] = len(parts)
+		}
+		targets[i] = targetOf[index] - 1
+	}
+
+	if len(parts) == 1 {
+		parts[0].records = append(parts[0].records, rec)
+		return nil
+	}
+
+	list, err := b.splitter.Split(rec.Record, targets, len(parts))
+	if err != nil {
+		return err
+	}
+	for i, content := range list {
+		piece, err := rec.withContent(content, b.open)
+		if err != nil {
+			return err
+		}
+		parts[i].records = append(parts[i].records, piece)
+	}
+	return nil
+}
+
+// withContent returns r with the items of content, which are a subset of its own.
+func (r queuedRecord) withContent(content queue.Record, open func(queue.Record) (int, error)) (queuedRecord, error) {
+	r.Kind = content.Kind
+	r.Items = content.Items
+	r.Payload = content.Payload
+	r.isRemainder = true
+
+	var err error
+	r.items, err = open(r.Record)
+	return r, err
+}
+
+// orderAfter makes each part of w wait for the parts of previous that have one of its series.
+func (w *window) orderAfter(previous *window) {
+	isOrdered := map[[2]int32]bool{}
+	for series, index := range w.partOf {
+		earlier, shared := previous.partOf[series]
+		if pair := [2]int32{index, earlier}; shared && !isOrdered[pair] {
+			isOrdered[pair] = true
+			w.parts[index].after = append(w.parts[index].after, previous.parts[earlier].done)
+		}
+	}
+}
+
+// countJoinable returns how many of the part's first records go into its next request.
+func (p *part) countJoinable(maxItems int) int {
+	first, items := p.records[0], p.records[0].items
+	for n, rec := range p.records[1:] {
+		items += rec.items
+		// A record without items, such as metadata, has a size that the limit does not cover.
+		if rec.Kind != first.Kind || rec.tenant != first.tenant || rec.items == 0 || items > maxItems {
+			return n + 1
+		}
+	}
+	return len(p.records)
+}

@@ -1,0 +1,108 @@
+package roster
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// skewMaxAge is the age at which a less precise measurement may replace a skew.
+const skewMaxAge = 30 * time.Second
+
+// A clockOffset is the measured difference between a peer's clock and the local one.
+type clockOffset struct {
+	skew       time.Duration // its clock minus the local clock
+	rtt        time.Duration // of the request that measured skew
+	measuredAt time.Time     // zero: skew is unknown
+	stepper    stepper
+}
+
+// A stepper is the clock whose step has caused a skew. It decides which of two nodes is wrong.
+type stepper uint8
+
+const (
+	noStepper stepper = iota
+	localStepper
+	peerStepper
+)
+
+// recordSkew records the peer's clock in a response, and reports whether that clock has stepped.
+func (o *clockOffset) recordSkew(now, clock time.Time, rtt, limit time.Duration) (hasStepped bool) {
+	skew := clock.Sub(now.Add(-rtt / 2))
+	isFirst := o.measuredAt.IsZero()
+	hasStepped = !isFirst && (skew-o.skew).Abs() > (rtt+o.rtt)/2+limit/2
+
+	if isFirst || hasStepped || rtt <= o.rtt || now.Sub(o.measuredAt) > skewMaxAge {
+		o.skew = skew
+		o.rtt = rtt
+		o.measuredAt = now
+	}
+
+	switch {
+	case o.skew.Abs() <= limit/2:
+		o.stepper = noStepper
+	case hasStepped:
+		o.stepper = peerStepper
+	}
+	return hasStepped
+}
+
+// RecordClockStep records that the local wall clock has stepped, or that the machine has slept. The
+// node measures the clocks of its peers again, and does not join until it has.
+func (r *Roster) RecordClockStep(now time.Time) {
+	for _, p := range r.table.peers {
+		p.clockOffset = clockOffset{stepper: localStepper}
+	}
+
+	r.lifecycle.steppedAt = now
+	r.syncWithSomePeers(now)
+}
+
+// Skew returns the offset of the median clock of all nodes, including this one, from the local
+// clock. It is positive if the peers are ahead.
+func (r *Roster) Skew(now time.Time) time.Duration {
+	return r.table.peers.medianSkew(now, func(p *peerState) time.Duration { return p.skew })
+}
+
+// Skews returns each peer's clock minus the local clock, by name, where it has been measured.
+func (r *Roster) Skews(now time.Time) map[string]time.Duration {
+	skews := map[string]time.Duration{}
+	for _, p := range r.table.peers {
+		if !p.measuredAt.IsZero() && !p.hasDeparted(now) {
+			skews[p.Name] = p.skew
+		}
+	}
+	return skews
+}
+
+// isSkewed reports whether the local clock is too far off to serve, however asymmetric the round
+// trips were.
+func (ps peerList) isSkewed(now time.Time, limit time.Duration) bool {
+	lowerBound := func(p *peerState) time.Duration {
+		if p.skew < 0 {
+			return min(p.skew+p.rtt/2, 0)
+		}
+		return max(p.skew-p.rtt/2, 0)
+	}
+	isFar := func(p *peerState) bool { return p.skew.Abs() > limit } // avoids the median in most ticks
+	return slices.ContainsFunc(ps, isFar) && ps.medianSkew(now, lowerBound).Abs() > limit
+}
+
+// medianSkew returns the median of the skews of all nodes. Of two middle clocks it takes the earlier,
+// so that both nodes choose the same, unless that one has stepped.
+func (ps peerList) medianSkew(now time.Time, skewOf func(*peerState) time.Duration) time.Duration {
+	list := []clockOffset{{}} // this node
+	for _, p := range ps {
+		if !p.measuredAt.IsZero() && !p.hasDeparted(now) {
+			list = append(list, clockOffset{skew: skewOf(p), stepper: p.stepper})
+		}
+	}
+	slices.SortFunc(list, func(a, b clockOffset) int { return cmp.Compare(a.skew, b.skew) })
+
+	earlier, later := list[(len(list)-1)/2], list[len(list)/2]
+	hasEarlierStepped := earlier.stepper == peerStepper || earlier.skew == 0 && later.stepper == localStepper
+	if hasEarlierStepped {
+		return later.skew
+	}
+	return earlier.skew
+}

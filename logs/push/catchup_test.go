@@ -1,0 +1,55 @@
+package push
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// The backlog fills about 100 requests, for which one sender would need more than three minutes.
+func TestBacklogIsSentConcurrentlyToAReceiverThatHasBecomeSlow(t *testing.T) {
+	const streams, lines = 40, 60
+	synctest.Test(t, func(t *testing.T) {
+		fx := newFixture(t, func(c *Config) {
+			c.Endpoints[0].BatchBytes = 4096
+			c.Endpoints[0].MaxBackoff = time.Second
+		})
+		defer fx.close()
+
+		fx.setIntercept(func(w http.ResponseWriter, _ []byte) bool {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return true
+		})
+		for n := range lines {
+			for s := range streams {
+				fx.appendLine(fmt.Sprint(s, " ", n), "stream", fmt.Sprint(s), "padding", strings.Repeat("x", 150))
+			}
+			time.Sleep(time.Second)
+		}
+
+		var mu sync.Mutex
+		active, peak := 0, 0
+		count := func(n int) {
+			mu.Lock()
+			defer mu.Unlock()
+			active += n
+			peak = max(peak, active)
+		}
+		fx.setIntercept(func(http.ResponseWriter, []byte) bool {
+			count(1)
+			defer count(-1)
+			time.Sleep(2 * time.Second)
+			return false
+		})
+		time.Sleep(30 * time.Second)
+
+		fx.checkOrder(streams, lines)
+		if got := len(fx.Lines()); got != streams*lines || peak < 10 {
+			t.Errorf("%d lines have arrived, with up to %d requests at a time", got, peak)
+		}
+	})
+}

@@ -1,0 +1,159 @@
+package wire
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"sync"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/klauspost/compress/s2"
+
+	"github.com/divvy-collector/divvy/internal/protofield"
+	"github.com/divvy-collector/divvy/queue"
+)
+
+// This file divides whole backlogs by series. For 1.0 it avoids the allocations of Cut and Join.
+
+const (
+	seriesTag1 = 1<<3 | protofield.Bytes // in a WriteRequest
+	labelTag1  = 1<<3 | protofield.Bytes // in a TimeSeries
+)
+
+var errSeriesCount = errors.New("the number of series does not match")
+
+// rawBuffers holds buffers for uncompressed requests.
+var rawBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// withRequest calls f with the uncompressed request of r, which is valid until f returns.
+func (r Record) withRequest(f func(request []byte) error) error {
+	buffer := rawBuffers.Get().(*[]byte)
+	defer rawBuffers.Put(buffer)
+
+	request, err := s2.Decode((*buffer)[:cap(*buffer)], r.Body)
+	if err != nil {
+		return fmt.Errorf("decode record: %w", err)
+	}
+	*buffer = request
+	return f(request)
+}
+
+// allSeries1 yields each TimeSeries of a 1.0 request, with and without its tag and length.
+func allSeries1(request []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func(field, content []byte) bool) {
+		for len(request) > 0 {
+			tag, content, rest := protofield.Next(request)
+			if tag != seriesTag1 || !yield(request[:len(request)-len(rest)], content) {
+				return
+			}
+			request = rest
+		}
+	}
+}
+
+// findLabels1 returns the Label fields at the start of a 1.0 TimeSeries.
+func findLabels1(series []byte) []byte {
+	for rest := series; ; {
+		tag, _, next := protofield.Next(rest)
+		if tag != labelTag1 {
+			return series[:len(series)-len(rest)]
+		}
+		rest = next
+	}
+}
+
+// VisitSeries calls visit with a hash of the labels of each TimeSeries, in order. The hash is the
+// same in both versions, and for the samples and the exemplars of a series.
+func (r Record) VisitSeries(visit func(key uint64)) error {
+	if r.Kind == KindWrite1 {
+		return r.withRequest(func(request []byte) error {
+			for _, series := range allSeries1(request) {
+				visit(xxhash.Sum64(findLabels1(series)))
+			}
+			return nil
+		})
+	}
+
+	list, err := Cut(r.Kind, r.Body)
+	for _, s := range list {
+		visit(xxhash.Sum64(s.encodeLabels()))
+	}
+	return err
+}
+
+// Split divides r into n queue records. The i-th TimeSeries goes into the record targets[i], and
+// each record must get one.
+func (r Record) Split(targets []int, n int) (recs []queue.Record, err error) {
+	if r.Kind == KindWrite1 && r.Histograms+r.Exemplars == 0 {
+		err = r.withRequest(func(request []byte) error {
+			recs, err = splitSamples1(request, targets, n)
+			return err
+		})
+		return recs, err
+	}
+
+	list, err := Cut(r.Kind, r.Body)
+	if err != nil {
+		return nil, err
+	}
+	if len(list) != len(targets) {
+		return nil, errSeriesCount
+	}
+
+	groups := make([][]Series, n)
+	for i, s := range list {
+		groups[targets[i]] = append(groups[targets[i]], s)
+	}
+	for _, group := range groups {
+		recs = append(recs, Join(group))
+	}
+	return recs, nil
+}
+
+// splitSamples1 is Split for a 1.0 request in which each TimeSeries is one sample.
+func splitSamples1(request []byte, targets []int, n int) ([]queue.Record, error) {
+	groups := make([][][]byte, n)
+	count := 0
+	for field := range allSeries1(request) {
+		if count < len(targets) {
+			groups[targets[count]] = append(groups[targets[count]], field)
+		}
+		count++
+	}
+	if count != len(targets) {
+		return nil, errSeriesCount
+	}
+
+	raw, compressed := rawBuffers.Get().(*[]byte), rawBuffers.Get().(*[]byte)
+	defer rawBuffers.Put(raw)
+	defer rawBuffers.Put(compressed)
+
+	recs := make([]queue.Record, n)
+	for i, group := range groups {
+		*raw = (*raw)[:0]
+		for _, field := range group {
+			*raw = append(*raw, field...)
+		}
+		*compressed = s2.EncodeSnappy((*compressed)[:cap(*compressed)], *raw)
+
+		payload := append(appendCounts(nil, Counts{}), *compressed...)
+		recs[i] = queue.Record{Kind: KindWrite1, Items: uint32(len(group)), Payload: payload}
+	}
+	return recs, nil
+}
+
+// Combine is like Merge for records of KindWrite2, which it has to encode again.
+func Combine(list []Record) (Record, error) {
+	var all []Series
+	for _, r := range list {
+		series, err := Cut(r.Kind, r.Body)
+		if err != nil {
+			return Record{}, err
+		}
+		all = append(all, series...)
+	}
+	if len(all) == 0 {
+		return list[0], nil
+	}
+	return OpenRecord(Join(all))
+}
