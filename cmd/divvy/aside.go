@@ -60,6 +60,9 @@ func (c *Collector) describeDiscovery() aside.Report {
 			r.Failing = append(r.Failing, id)
 		}
 	}
+	for _, d := range pipeline.ComponentsAs[interface{ RefreshInterval() time.Duration }](c.pipeline) {
+		r.Refresh = max(r.Refresh, d.RefreshInterval())
+	}
 	return r
 }
 

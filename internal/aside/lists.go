@@ -11,12 +11,14 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report/words"
 )
 
-// staleAfter is how long a list may lag behind the majority's list.
+// staleAfter is how long a list may lag behind the majority's list after a refresh has failed or
+// was due.
 const staleAfter = 45 * time.Second
 
 // A listCheck finds stale discovery. A component is suspect when more than half of the nodes, with
 // the same configuration, agree on a list that is ahead of this node's. It is stale if the list
-// here then stays unchanged and behind for staleAfter. The other lists may change meanwhile.
+// here then stays unchanged and behind for too long: see findPatience. The other lists may change
+// meanwhile.
 type listCheck struct {
 	suspects   map[string]*suspectList // by component
 	isUrgent   bool                    // one peer is ahead, so all peers must be polled
@@ -61,8 +63,17 @@ func (c *listCheck) recordReports(now time.Time, own Report, peers map[string]Re
 		components[id] = true
 	}
 	for id := range components {
-		c.updateSuspect(now, id, countLists(id, own, peers), nodes)
+		c.updateSuspect(now, id, countLists(id, own, peers), nodes, findPatience(own))
 	}
+}
+
+// findPatience returns how long a list of this node may be behind. While its discovery works, the
+// next refresh may just come later than those of the peers.
+func findPatience(own Report) time.Duration {
+	if len(own.Failing) > 0 {
+		return staleAfter
+	}
+	return own.Refresh + staleAfter
 }
 
 // A listTally counts the nodes by their lists of one component.
@@ -92,7 +103,7 @@ func countLists(component string, own Report, peers map[string]Report) listTally
 
 // updateSuspect advances the state of one component. A stale one recovers only when most nodes are seen
 // level with this one, so silent peers or a reload do not end the fault.
-func (c *listCheck) updateSuspect(now time.Time, component string, t listTally, nodes int) {
+func (c *listCheck) updateSuspect(now time.Time, component string, t listTally, nodes int, patience time.Duration) {
 	s := c.suspects[component]
 	if s != nil && (2*t.level > nodes || !s.isStale && s.digest != t.own.Digest) {
 		delete(c.suspects, component)
@@ -103,7 +114,7 @@ func (c *listCheck) updateSuspect(now time.Time, component string, t listTally, 
 		c.suspects[component] = s
 	}
 	if s != nil && 2*t.ahead > nodes {
-		s.isStale = s.isStale || now.Sub(s.since) >= staleAfter
+		s.isStale = s.isStale || now.Sub(s.since) >= patience
 		s.detail = fmt.Sprintf("%s has %s here, and most nodes have another list with %s",
 			component, words.Count(t.own.Count, "target"), words.Number(t.common.Count))
 	}

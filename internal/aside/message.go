@@ -24,6 +24,7 @@ type Report struct {
 	Config         string          `json:"config"`            // the hash of the configuration
 	Lists          map[string]List `json:"lists,omitempty"`   // by component
 	Failing        []string        `json:"failing,omitempty"` // the discovery components that are unhealthy
+	Refresh        time.Duration   `json:"-"`                 // the longest refresh interval of the discovery components
 	WasInterrupted bool            `json:"interrupted,omitempty"`
 	Connected      int             `json:"connected,omitempty"` // the number of probes that succeeded
 	ProbeErr       string          `json:"-"`                   // the error of one that failed

@@ -34,6 +34,7 @@ type fakeNode struct {
 	config    string
 	list      List
 	failing   []string
+	refresh   time.Duration
 	contact   roster.Contact
 	scrapes   string // one letter for each target: + succeeded, - failed
 	connects  bool
@@ -126,7 +127,7 @@ func startCluster(t *testing.T, mode Mode, size int) *fakeCluster {
 			Mode: mode, Node: n, Targets: n.yieldTargets, Connect: n.connect, Log: slog.New(slog.DiscardHandler), Registry: n.registry,
 			Discovery: func() Report {
 				defer n.lock()()
-				return Report{Config: n.config, Lists: map[string]List{"scrape": n.list}, Failing: n.failing}
+				return Report{Config: n.config, Lists: map[string]List{"scrape": n.list}, Failing: n.failing, Refresh: n.refresh}
 			},
 		})
 		c.nodes = append(c.nodes, n)
@@ -241,6 +242,22 @@ func TestStaleNodeStaysAsideUntilItsListIsRight(t *testing.T) {
 		c.setList("a", 2, 12)
 		c.checkAfter(t, 10*time.Second, roster.NoFault)
 	})
+}
+
+func TestListIsStaleOnlyAfterARefreshHasFailedOrIsOverdue(t *testing.T) {
+	f := func(failing []string, healthyFor time.Duration) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			c := startCluster(t, On, 3)
+			c.updateNodes("a", func(n *fakeNode) { n.refresh, n.failing = 2*time.Minute, failing })
+			c.setList("bc", 2, 11)
+
+			c.checkAfter(t, healthyFor, roster.NoFault)
+			c.checkAfter(t, 30*time.Second, roster.StaleDiscovery)
+		})
+	}
+	f(nil, 2*time.Minute+40*time.Second)
+	f([]string{"discovery.http.a"}, 40*time.Second)
 }
 
 func TestTimeAsideDoublesAndIsResetByService(t *testing.T) {

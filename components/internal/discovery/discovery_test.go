@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/dns"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/components/finders"
 	"github.com/divvy-collector/divvy/components/internal/adapter"
 	"github.com/divvy-collector/divvy/components/internal/componenttest"
 )
@@ -120,4 +122,16 @@ func TestSecretsStaySecret(t *testing.T) {
 	if err == nil || strings.Contains(err.Error(), string(componenttest.Secret)) {
 		t.Errorf("a secret as a file name gives %v", err)
 	}
+}
+
+func TestRefreshIntervalIsFoundInTheArguments(t *testing.T) {
+	f := func(arguments any, want time.Duration) {
+		t.Helper()
+		if got := findRefreshInterval(reflect.ValueOf(arguments)); got != want {
+			t.Errorf("%T: got %s, want %s", arguments, got, want)
+		}
+	}
+	f(httpSDArguments{RefreshInterval: 2 * time.Minute}, 2*time.Minute)
+	f(finders.Azure{RefreshInterval: 5 * time.Minute}, 5*time.Minute)
+	f(fileSDArguments{RefreshInterval: 5 * time.Minute}, 0)
 }

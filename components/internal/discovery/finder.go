@@ -2,6 +2,10 @@ package discovery
 
 import (
 	"context"
+	"reflect"
+	"strings"
+	"sync/atomic"
+	"time"
 
 	sd "github.com/prometheus/prometheus/discovery"
 
@@ -17,6 +21,7 @@ import (
 type finder[A any] struct {
 	source   func(A) sd.Config
 	provider *discovery.Provider
+	refresh  atomic.Int64 // see RefreshInterval
 }
 
 // newFinder returns the build function of a discovery component type.
@@ -51,7 +56,10 @@ func buildFinder[A any](env component.Env, a A, source func(A) sd.Config, access
 	if err != nil {
 		return nil, err
 	}
-	return &finder[A]{source: source, provider: p}, nil
+
+	f := &finder[A]{source: source, provider: p}
+	f.refresh.Store(int64(findRefreshInterval(reflect.ValueOf(a))))
+	return f, nil
 }
 
 // Run runs the discoverer until ctx is done.
@@ -62,7 +70,30 @@ func (f *finder[A]) Run(ctx context.Context) error {
 
 // Update replaces the discoverer. The old targets remain until the new discoverer has sent its
 // first result.
-func (f *finder[A]) Update(a A) error { return f.provider.Update(f.source(a)) }
+func (f *finder[A]) Update(a A) error {
+	f.refresh.Store(int64(findRefreshInterval(reflect.ValueOf(a))))
+	return f.provider.Update(f.source(a))
+}
+
+// RefreshInterval returns how long a change may go unnoticed while the discovery works.
+func (f *finder[A]) RefreshInterval() time.Duration { return time.Duration(f.refresh.Load()) }
+
+// findRefreshInterval returns the argument refresh_interval, or 0 if changes are watched for.
+func findRefreshInterval(arguments reflect.Value) (interval time.Duration) {
+	if arguments.Kind() != reflect.Struct || arguments.Type() == reflect.TypeFor[fileSDArguments]() {
+		return 0
+	}
+
+	for field, v := range arguments.Fields() {
+		switch name, kind, _ := strings.Cut(field.Tag.Get("alloy"), ","); {
+		case name == "refresh_interval":
+			return time.Duration(v.Int())
+		case kind == "squash":
+			interval = max(interval, findRefreshInterval(v))
+		}
+	}
+	return interval
+}
 
 // Health reports the problems that prevent the discovery of all targets.
 func (f *finder[A]) Health() component.Health {
