@@ -278,7 +278,8 @@ func TestScenariosAreChosenByName(t *testing.T) {
 	}
 	f("rw1", "rw1")
 	f("tiny,gzip", "tiny gzip")
-	f("all", "rw1 gzip rw2 https https-small protobuf rules ksm tiny shuffled million reload delay idle logs logs-https logs-json logs-stages logs-drop logs-burst logs-idle otlp-spans otlp-points otlp-batch otlp-batch-points otlp-write")
+	f("all", "rw1 gzip rw2 https https-small protobuf rules ksm tiny shuffled million reload delay idle logs logs-https logs-json logs-stages logs-drop logs-burst logs-idle otlp-spans otlp-points otlp-batch otlp-batch-points otlp-write "+
+		"catch-up/20ms catch-up/500ms catch-up/2s catch-up-logs/20ms catch-up-logs/500ms catch-up-logs/2s")
 	f("rw3", `find scenario "rw3": use -list to see them`)
 }
 
@@ -314,12 +315,27 @@ func makeSampleRuns() (runs []run) {
 	return runs
 }
 
-func isLogOrOTLPRun(r run) bool {
-	return strings.HasPrefix(r.Scenario, "logs") || strings.HasPrefix(r.Scenario, "otlp")
+func isInOtherTable(r run) bool {
+	return strings.HasPrefix(r.Scenario, "logs") || strings.HasPrefix(r.Scenario, "otlp") || strings.HasPrefix(r.Scenario, "catch-up")
+}
+
+func TestCatchUpComparesTimeAndMemoryWithEachPeer(t *testing.T) {
+	list, err := selectScenarios("catch-up")
+	if err != nil || len(list) != 3 {
+		t.Fatalf("catch-up selects %v, %v; want three latencies", list, err)
+	}
+
+	table := formatTables([]run{
+		{Scenario: "catch-up/2s", Collector: "divvy", measurement: measurement{CatchUp: time.Minute, PeakAnonymous: 60}},
+		{Scenario: "catch-up/2s", Collector: "prometheus", measurement: measurement{CatchUp: 2 * time.Minute, PeakAnonymous: 30}},
+	})
+	if want := "| catch-up/2s | prometheus | 120 | 0.50 (≤ 1) | 30 | **2.00** (≤ 1) |"; !strings.Contains(table, want) {
+		t.Errorf("%s\nlacks %s", table, want)
+	}
 }
 
 func TestTableRowsMatchHeadings(t *testing.T) {
-	lines := strings.Split(strings.TrimSpace(formatTables(slices.DeleteFunc(makeSampleRuns(), isLogOrOTLPRun))), "\n")[2:]
+	lines := strings.Split(strings.TrimSpace(formatTables(slices.DeleteFunc(makeSampleRuns(), isInOtherTable))), "\n")[2:]
 	for _, line := range lines {
 		if n := strings.Count(line, "|"); n != len(metricColumns())+1 {
 			t.Errorf("%d cells in %s", n-1, line)

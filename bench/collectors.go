@@ -92,7 +92,7 @@ func (p plan) shouldMeasure(s scenario, c collector) bool {
 	}
 	switch p.only {
 	case "":
-		return c.name == "divvy" || c.name == "divvy-before" || c.name == s.peer
+		return c.name == "divvy" || c.name == "divvy-before" || c.name == s.peer || c.name == s.secondPeer
 	case "all":
 		return true
 	default:

@@ -197,6 +197,10 @@ func (p plan) measureLogs(ctx context.Context, s scenario, c collector) (m measu
 	if err := sleep(ctx, p.warmupTime(s, c)); err != nil {
 		return m, err
 	}
+	if s.latency > 0 {
+		return p.measureCatchUp(ctx, s, agent)
+	}
+
 	before, err := takeLogSnapshot(agent, farm)
 	if err != nil {
 		return m, err

@@ -32,10 +32,17 @@ type measurement struct {
 	Bed       float64 // fraction of a core used by the testbed
 	Others    float64 // fraction of a core used by other processes
 	Stolen    float64 // steal time, as a fraction of a core
+
+	// The only results of catchUpScenarios.
+	CatchUp       time.Duration `json:",omitempty"`
+	PeakAnonymous float64       `json:",omitempty"` // MiB
 }
 
 // String formats the measurement as a log line.
 func (m measurement) String() string {
+	if m.CatchUp > 0 {
+		return fmt.Sprintf("current after %.0f s, at most %.0f MiB of anonymous memory", m.CatchUp.Seconds(), m.PeakAnonymous)
+	}
 	return fmt.Sprintf("%.2f CPU s/M, %.1f %% of a core (peak %.1f), RSS %.0f MiB (max %.0f, anonymous %.0f), %.1f B/sample, %.1f %% arrived, %d lost, %d twice, %d samples off, lag p99 %s, testbed at %.0f %%, others at %.0f %%, %.0f %% stolen",
 		m.CPU, 100*m.Core, m.Peak, m.MeanRSS, m.MaxRSS, m.Anonymous, m.Wire, 100*m.Share, m.Lost, m.Again, m.Off, m.LagP99, 100*m.Bed, 100*m.Others, 100*m.Stolen)
 }
@@ -61,6 +68,10 @@ func (p plan) measureCollector(ctx context.Context, s scenario, c collector) (m 
 	if err := sleep(ctx, p.warmupTime(s, c)); err != nil {
 		return m, err
 	}
+	if s.latency > 0 {
+		return p.measureCatchUp(ctx, s, agent)
+	}
+
 	before, err := p.takeSnapshot(agent, generator)
 	if err != nil {
 		return m, err

@@ -32,6 +32,9 @@ type scenario struct {
 	measure time.Duration // duration of the measurement
 	peer    string        // the collector that divvy is compared with
 	limits  limits
+
+	latency    time.Duration // if set, the measurement is an outage, after which requests take this long
+	secondPeer string        // also measured by default
 }
 
 // limits holds the maximum ratios of divvy's usage to the peer's; peak is relative to divvy's own
@@ -119,12 +122,13 @@ func metricScenarios() []scenario {
 	}
 }
 
-// allScenarios returns the scenarios for metrics, logs and OTLP, in that order.
+// allScenarios returns the scenarios for metrics, logs, OTLP and catching up, in that order.
 func allScenarios() []scenario {
-	return slices.Concat(metricScenarios(), logScenarios(), otlpScenarios())
+	return slices.Concat(metricScenarios(), logScenarios(), otlpScenarios(), catchUpScenarios())
 }
 
 // selectScenarios returns the scenarios with the comma-separated names; "all" selects all of them.
+// A name before a slash selects its variants.
 func selectScenarios(names string) ([]scenario, error) {
 	list := allScenarios()
 	if names == "all" {
@@ -132,11 +136,15 @@ func selectScenarios(names string) ([]scenario, error) {
 	}
 	var chosen []scenario
 	for name := range strings.SplitSeq(names, ",") {
-		i := slices.IndexFunc(list, func(s scenario) bool { return s.name == name })
-		if i < 0 {
+		before := len(chosen)
+		for _, s := range list {
+			if s.name == name || strings.HasPrefix(s.name, name+"/") {
+				chosen = append(chosen, s)
+			}
+		}
+		if len(chosen) == before {
 			return nil, fmt.Errorf("find scenario %q: use -list to see them", name)
 		}
-		chosen = append(chosen, list[i])
 	}
 	return chosen, nil
 }

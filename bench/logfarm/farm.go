@@ -20,6 +20,8 @@ import (
 	"net/http"
 	"os"
 	"strconv"
+	"sync/atomic"
+	"time"
 
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
@@ -91,8 +93,27 @@ func newHandler(w *writer, l *lineCounter) http.Handler {
 		}
 	})
 	mux.HandleFunc("POST /pause", func(http.ResponseWriter, *http.Request) { w.pause() })
+
+	var fault atomic.Pointer[testbed.Fault] // only Latency and Status apply
+	fault.Store(&testbed.Fault{})
+	mux.HandleFunc("POST /fault", func(rw http.ResponseWriter, r *http.Request) {
+		var f testbed.Fault
+		if err := json.NewDecoder(r.Body).Decode(&f); err != nil {
+			http.Error(rw, err.Error(), http.StatusBadRequest)
+			return
+		}
+		fault.Store(&f)
+	})
+
 	mux.HandleFunc("POST /", func(rw http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
+		f := fault.Load()
+		time.Sleep(f.Latency)
+		if f.Status != 0 {
+			rw.WriteHeader(f.Status)
+			return
+		}
+
 		if err == nil {
 			err = l.countRequest(body, r.Header.Get("Content-Encoding"))
 		}
