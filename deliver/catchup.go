@@ -15,7 +15,7 @@ import (
 //
 //	queue ─► window ─► parts, by series ─► concurrent requests ─► ack of the window
 //
-// Two windows are in flight at a time. Their size follows the backlog and the receiver's latency.
+// Two small windows or one large one are in flight at a time. Their size follows the backlog and the receiver's latency.
 // The lanes take over again when the records are recent, or when a part keeps making the receiver
 // fail, because only a lane can look ahead for the cause.
 const (
@@ -25,6 +25,11 @@ const (
 
 	// catchUpTime is the time in which the senders try to deliver the backlog.
 	catchUpTime = time.Second
+
+	// A window exceeds smallWindowBytes only to cover the data of minSpeedUp times the latency. More
+	// would catch up sooner, but a window is in memory three times.
+	smallWindowBytes = 2 << 20
+	minSpeedUp       = 4
 
 	// laneTrialTime is the time that the lanes get after a part has failed.
 	laneTrialTime = 10 * time.Second
@@ -103,7 +108,8 @@ func (d *dispatcher) catchUp(ctx context.Context, repeats []savedWindow) {
 		resent := count < 2 && f.records[0].Seq < d.resentBelow
 		d.startParts(ctx, senders, f, slots, resent)
 
-		if !awaitClose(ctx, previous.acked) {
+		isLarge := sumBytes(f.records) > smallWindowBytes
+		if !awaitClose(ctx, previous.acked) || isLarge && !awaitClose(ctx, f.acked) {
 			return
 		}
 		previous = f
@@ -140,8 +146,9 @@ func (d *dispatcher) readWindow(previous *window) *window {
 		items += max(1, rec.items)
 		bytes += int64(len(rec.Payload))
 		isTooLarge := items > senders*maxItems || (d.cfg.MaxFlight > 0 && bytes > d.cfg.MaxFlight/2)
+		isFastEnough := bytes > smallWindowBytes && rec.written-first.written > minSpeedUp*latency.Milliseconds()
 		isLater := rec.barrier != first.barrier || rec.written > limit.written
-		if len(b.records) > 0 && (isTooLarge || isLater) {
+		if len(b.records) > 0 && (isTooLarge || isFastEnough || isLater) {
 			break
 		}
 

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"iter"
@@ -51,24 +52,37 @@ func allSeries1(request []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// findLabels1 returns the Label fields at the start of a 1.0 TimeSeries.
-func findLabels1(series []byte) []byte {
+// bucketsPerInstance is the number of keys that hashLabels1 has for the series of one target. A key
+// for each series would need as much memory as the samples that are being divided.
+const bucketsPerInstance = 128
+
+// instancePrefix begins the encoding of the Label instance.
+var instancePrefix = []byte("\x0a\x08instance")
+
+// hashLabels1 returns a key for the Label fields at the start of a 1.0 TimeSeries.
+func hashLabels1(series []byte) uint64 {
+	var instance []byte
 	for rest := series; ; {
-		tag, _, next := protofield.Next(rest)
+		tag, label, next := protofield.Next(rest)
 		if tag != labelTag1 {
-			return series[:len(series)-len(rest)]
+			labels := series[:len(series)-len(rest)]
+			return xxhash.Sum64(instance) + xxhash.Sum64(labels)%bucketsPerInstance
+		}
+
+		if bytes.HasPrefix(label, instancePrefix) {
+			instance = label
 		}
 		rest = next
 	}
 }
 
-// VisitSeries calls visit with a hash of the labels of each TimeSeries, in order. The hash is the
-// same in both versions, and for the samples and the exemplars of a series.
+// VisitSeries calls visit with a key for each TimeSeries, in order. The key is the same in both
+// versions, and for the samples and the exemplars of a series. Several series may share it.
 func (r Record) VisitSeries(visit func(key uint64)) error {
 	if r.Kind == KindWrite1 {
 		return r.withRequest(func(request []byte) error {
 			for _, series := range allSeries1(request) {
-				visit(xxhash.Sum64(findLabels1(series)))
+				visit(hashLabels1(series))
 			}
 			return nil
 		})
@@ -76,7 +90,7 @@ func (r Record) VisitSeries(visit func(key uint64)) error {
 
 	list, err := Cut(r.Kind, r.Body)
 	for _, s := range list {
-		visit(xxhash.Sum64(s.encodeLabels()))
+		visit(hashLabels1(s.encodeLabels()))
 	}
 	return err
 }
