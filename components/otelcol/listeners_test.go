@@ -20,7 +20,8 @@ import (
 
 func TestTraceReceiversEnforceLimits(t *testing.T) {
 	b, addrs, heap := newBackend(t), reserveAddrs(t, 2), &memorytest.Heap{}
-	startWithBudget(t, memory.NewBudget(memory.Config{Limit: 20 << 20, Heap: heap}), b.buildConfig("", "", fmt.Sprintf(`
+	budget := memory.NewBudget(memory.Config{Limit: 20 << 20, Heap: heap})
+	startWithBudget(t, budget, b.buildConfig("", "", fmt.Sprintf(`
 otelcol.receiver.zipkin "x" { endpoint = IN; max_request_body_size = "1MiB"; output { traces = OUT } }
 otelcol.receiver.jaeger "x" {
 	protocols { thrift_http { endpoint = %q; max_request_body_size = "1MiB" }; grpc { endpoint = %q } }
@@ -69,6 +70,7 @@ otelcol.receiver.jaeger "x" {
 	span := `[{"traceId": "0102030405060708", "id": "0102030405060708", "name": "[null]", "parentId": null}]`
 	f(v2, "json", "[]", http.StatusAccepted) // a new connection would wait for memory
 	heap.SetLive(20 << 20)
+	budget.CountFree() // small requests read the heap only now and then
 	postSpans(nestFields([]byte("checkout"), 1, 3), codes.Unavailable)
 	f(v2, "json", span, http.StatusServiceUnavailable)
 	heap.SetLive(0)

@@ -101,3 +101,21 @@ func (v View) Assign(s Spot, t time.Time) (Assignment, bool) {
 	}
 	return a, at != noOwner
 }
+
+// ExcludeLabels returns the labels from which the TargetKey and the FetchKey of a target are derived
+// if some labels must not decide its owner. key keeps those of them that tell its series apart, or
+// different targets would be taken for one.
+func ExcludeLabels(target labels.Labels, names []string) (key, fetch labels.Labels) {
+	if len(names) == 0 {
+		return target, target
+	}
+
+	b := labels.NewBuilder(target)
+	for _, name := range names {
+		if strings.HasPrefix(name, model.ReservedLabelPrefix) && name != model.AddressLabel {
+			b.Del(name)
+		}
+	}
+	key = b.Labels()
+	return key, b.Del(names...).Labels()
+}

@@ -26,6 +26,9 @@ const (
 	// wait for the processors.
 	maxRequestBytes = 256 << 20
 
+	// maxScrapeBytes bounds the growth of all responses together in a process without a limit.
+	maxScrapeBytes = 2 << 30
+
 	measureEvery   = 256 << 10   // requested bytes between two readings of the heap
 	collectEvery   = time.Second // between two collections that are forced by a rejection
 	smallPageBytes = 64 << 10    // see claim.isSmallScrape
@@ -62,7 +65,7 @@ type purpose uint8
 const (
 	forRequest purpose = iota
 	forScrape          // may be mapped outside the heap
-	forArrival         // a request of unknown length that is being received
+	forArrival         // a request that is being received
 	forConnection
 	forFlush // the copy that a flush or a scrape will make of a series; it leaves room for that scrape
 	forState
@@ -200,6 +203,9 @@ func (b *Budget) countFreeLocked(c claim) int64 {
 	}
 	if others := b.reserved[forRequest] - c.held; c.purpose == forRequest && others > maxRequestBytes/8 {
 		free = min(free, maxRequestBytes-b.reserved[forRequest])
+	}
+	if c.purpose == forScrape && b.cfg.Limit == Unlimited && !c.isSmallScrape() {
+		free = min(free, maxScrapeBytes-b.reserved[forScrape]+c.held)
 	}
 	if c.purpose == forArrival { // stalled senders must not block the other listeners
 		free = min(free, b.cfg.Limit/4-b.reserved[forArrival])

@@ -21,7 +21,7 @@ func (a *Account) ReserveForRequest() Reservation { return a.reserve(forRequest,
 // ReserveForScrape returns an empty Reservation. Its user calls NoteFailedScrape.
 func (a *Account) ReserveForScrape() Reservation { return a.reserve(forScrape, forScrape) }
 
-// ReserveForArrival returns an empty Reservation for a request whose length is not known yet.
+// ReserveForArrival returns an empty Reservation for the part of a request that has arrived.
 // Unlike ReserveForRequest, it is unrestricted without a memory limit.
 func (a *Account) ReserveForArrival() Reservation { return a.reserve(forArrival, forRequest) }
 

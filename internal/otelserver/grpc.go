@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"strings"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -17,8 +16,6 @@ import (
 )
 
 const (
-	arrivalWait            = time.Second      // for other messages to arrive first
-	arrivalTimeout         = 30 * time.Second // while a message holds memory of the budget
 	maxMetadataBytes       = 64 << 10
 	defaultMaxMessageBytes = 4 << 20 // of gRPC
 )
@@ -49,7 +46,7 @@ func (s *Servers) describeService(l *listener.Listener, m Method, maxBytes int) 
 		if err := m.Handle(stream.Context(), body, &reserved); err != nil {
 			return err
 		}
-		return stream.SendMsg(&rawMessage{})
+		return stream.SendMsg(struct{}{})
 	}
 	handle := func(_ any, stream grpc.ServerStream) error {
 		err := l.AdmitRequest(func() error {
@@ -67,45 +64,11 @@ func (s *Servers) describeService(l *listener.Listener, m Method, maxBytes int) 
 	return &grpc.ServiceDesc{ServiceName: service, Streams: []grpc.StreamDesc{{StreamName: method, Handler: handle}}}
 }
 
-// receiveMessage reads a request. gRPC does not expose the length in advance, so the maximum size
-// is reserved.
-func (s *Servers) receiveMessage(stream grpc.ServerStream, maxBytes int) ([]byte, error) {
-	reserved := s.Memory().ReserveForArrival()
-	defer reserved.Release()
-	waiting, cancel := context.WithTimeout(stream.Context(), arrivalWait)
-	defer cancel()
-	if err := reserved.Wait(waiting, int(min(int64(maxBytes), s.Memory().Limit()/8))); err != nil {
-		return nil, ConvertError(err).Err()
-	}
-	var request rawMessage
-	received := make(chan error, 1)
-	if s.Memory().Limit() == memory.Unlimited {
-		received <- stream.RecvMsg(&request)
-	} else {
-		supervise.NewGroup(s.ctx).Go(func() { received <- stream.RecvMsg(&request) }) // it ends with the stream
-	}
-	select {
-	case err := <-received:
-		return request.body, err
-	case <-time.After(arrivalTimeout):
-		return nil, status.Error(codes.Unavailable, "the message has not arrived within "+arrivalTimeout.String())
-	}
-}
-
 var bodies memory.BufferPool
 
-// A rawMessage is an encoded request, or an empty response.
-type rawMessage struct{ body []byte }
+// An emptyCodec encodes empty responses. Requests are read without a codec.
+type emptyCodec struct{}
 
-// A rawCodec is the codec for *rawMessage.
-type rawCodec struct{}
-
-func (rawCodec) Name() string                         { return "proto" }
-func (rawCodec) Marshal(any) (mem.BufferSlice, error) { return nil, nil }
-
-func (rawCodec) Unmarshal(data mem.BufferSlice, v any) error {
-	body := bodies.Get(data.Len())[:data.Len()]
-	data.CopyTo(body)
-	v.(*rawMessage).body = body
-	return nil
-}
+func (emptyCodec) Name() string                         { return "proto" }
+func (emptyCodec) Marshal(any) (mem.BufferSlice, error) { return nil, nil }
+func (emptyCodec) Unmarshal(mem.BufferSlice, any) error { return nil }

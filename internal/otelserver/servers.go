@@ -132,7 +132,7 @@ func (s *Servers) ServeGRPC(cfg *configgrpc.ServerConfig, methods ...Method) err
 	}
 	options = append(options,
 		configgrpc.WithGrpcServerOption(grpc.MaxHeaderListSize(maxMetadataBytes)),
-		configgrpc.WithGrpcServerOption(grpc.ForceServerCodecV2(rawCodec{})))
+		configgrpc.WithGrpcServerOption(grpc.ForceServerCodecV2(emptyCodec{})))
 	server, err := limited.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry, options...)
 	if err != nil {
 		return err

@@ -34,7 +34,8 @@ func (p *Parser) readHistogram(b []byte) bool {
 		}
 	}
 	p.family.layout = cmp.Or(p.family.layout, l)
-	if p.family.layout != l || l&native != 0 && !p.addNative(h) {
+	p.mixed = p.mixed || p.family.layout != l
+	if l&native != 0 && !p.addNative(h) {
 		return false
 	}
 	if l&classic != 0 {

@@ -4,8 +4,8 @@
 //
 // Invariant: unless IsUnusual reports true after all labels were requested, the results equal
 // those of Prometheus' parser, except that the latter skips exemplars of the second and later
-// native histograms of a family. Float histograms, unknown fields and families that mix the
-// representations of histograms are unusual.
+// native histograms of a family, and misreads a family that mixes native and classic histograms.
+// Float histograms and unknown fields are unusual.
 package protopage
 
 import (
@@ -37,6 +37,7 @@ type Parser struct {
 	options Options
 	page    []byte // the families after the current one
 	unusual bool
+	mixed   bool // a family has histograms of different layouts
 	family  family
 	metric  metric
 	next    int     // index in metric.samples
@@ -72,6 +73,7 @@ var (
 func (p *Parser) Reset(page []byte, o Options) {
 	p.options, p.page, p.unusual, p.family = o, page, false, family{}
 	p.metric.samples, p.next, p.used = p.metric.samples[:0], 0, 0
+	p.mixed = false
 }
 
 // IsUnusual reports whether the results are void, and the page needs Prometheus' parser.

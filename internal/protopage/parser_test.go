@@ -94,7 +94,7 @@ func compareParsers(t *testing.T, p *Parser, page []byte) bool {
 	for _, o := range []Options{{}, {Native: true}, {Native: true, Classic: true}} {
 		p.Reset(page, o)
 		got := describePage(p)
-		if p.IsUnusual() {
+		if p.IsUnusual() || p.mixed {
 			return false
 		}
 		want := describePage(textparse.NewProtobufParser(page, !o.Native, o.Classic, false, false, nil))
@@ -182,4 +182,34 @@ func FuzzParser(f *testing.F) {
 		f.Add(newPage(f, seed))
 	}
 	f.Fuzz(func(t *testing.T, page []byte) { compareParsers(t, new(Parser), page) })
+}
+
+func TestFamilyMayMixNativeAndClassicHistograms(t *testing.T) {
+	histogram := func(route string, factor float64) prometheus.Histogram {
+		h := prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name: "wait", ConstLabels: prometheus.Labels{"route": route}, Buckets: []float64{1}, NativeHistogramBucketFactor: factor,
+		})
+		h.Observe(0.5)
+		return h
+	}
+
+	for _, routes := range [][2]string{{"a", "b"}, {"b", "a"}} {
+		registry := prometheus.NewRegistry()
+		registry.MustRegister(histogram(routes[0], 1.1), histogram(routes[1], 0))
+		families, err := registry.Gather()
+		var page bytes.Buffer
+		if err := errors.Join(err, expfmt.NewEncoder(&page, expfmt.NewFormat(expfmt.TypeProtoDelim)).Encode(families[0])); err != nil {
+			t.Fatal(err)
+		}
+
+		var p Parser
+		p.Reset(page.Bytes(), Options{Native: true, Classic: true})
+		entries := map[textparse.Entry]int{}
+		for kind, err := p.Next(); err == nil; kind, err = p.Next() {
+			entries[kind]++
+		}
+		if p.IsUnusual() || entries[textparse.EntryHistogram] != 1 || entries[textparse.EntrySeries] != 8 {
+			t.Errorf("native in route %s: entries %v, want 1 histogram and 8 series", routes[0], entries)
+		}
+	}
 }

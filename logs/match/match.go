@@ -20,6 +20,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -124,15 +125,16 @@ func (l *searchLog) findFiles(pattern string) []string {
 
 // glob returns the files in f, the tree below base, that match.
 func (l *searchLog) glob(f fs.FS, base, pattern string) []string {
-	names, _ := doublestar.Glob(recordingFS{f, base, l}, pattern, doublestar.WithFilesOnly()) // an unreadable directory has no matches
+	names, _ := doublestar.Glob(recordingFS{f, base, l, strings.Contains(pattern, "**")}, pattern, doublestar.WithFilesOnly()) // an unreadable directory has no matches
 	return names
 }
 
 // A recordingFS records each access in a searchLog.
 type recordingFS struct {
 	fs.FS
-	base   string
-	search *searchLog
+	base        string
+	search      *searchLog
+	isRecursive bool // the pattern would follow a loop of links
 }
 
 // ReadDir reads a directory.
@@ -148,7 +150,31 @@ func (s recordingFS) ReadDir(name string) ([]fs.DirEntry, error) {
 	if errors.Is(err, fs.ErrPermission) {
 		s.search.denied[dir] = true
 	}
+
+	if s.isRecursive {
+		entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return isLinkToAncestor(dir, e) })
+	}
 	return entries, err
+}
+
+// isLinkToAncestor reports whether an entry of dir is a link to dir or to a directory above it.
+func isLinkToAncestor(dir string, e fs.DirEntry) bool {
+	if e.Type()&fs.ModeSymlink == 0 {
+		return false
+	}
+	target, err := os.Stat(filepath.Join(dir, e.Name()))
+	if err != nil || !target.IsDir() {
+		return false
+	}
+
+	for ; ; dir = filepath.Dir(dir) {
+		if ancestor, err := os.Stat(dir); err == nil && os.SameFile(ancestor, target) {
+			return true
+		}
+		if dir == filepath.Dir(dir) {
+			return false
+		}
+	}
 }
 
 // Stat follows links.
@@ -207,12 +233,24 @@ func (f *Finder) storeResult(found Found) {
 	}
 }
 
-// The delay after a scan is delayFactor times its duration, and at least minDelay. That limits the
-// cost when files are created and deleted all the time.
+// The delay after a scan is delayFactor times its cost, and at least minDelay. That limits the
+// work when files are created and deleted all the time.
 const (
 	minDelay    = 100 * time.Millisecond
 	delayFactor = 50
 )
+
+// A scanPacer holds the durations of the latest scans. Their minimum is the cost of a scan, because
+// the others may have waited for a processor.
+type scanPacer struct{ recent []time.Duration }
+
+// chooseDelay returns the delay after a scan. It never exceeds the period.
+func (p *scanPacer) chooseDelay(took, period time.Duration) time.Duration {
+	const remembered = 8
+	p.recent = append(p.recent[max(0, len(p.recent)+1-remembered):], took)
+
+	return max(minDelay, min(delayFactor*slices.Min(p.recent), period-took))
+}
 
 // Run finds files until ctx is done.
 func (f *Finder) Run(ctx context.Context) {
@@ -232,6 +270,7 @@ func (f *Finder) Run(ctx context.Context) {
 	var searched Config
 	var found Found
 	var observed snapshot
+	var pacer scanPacer
 	for first := true; ctx.Err() == nil; first = false {
 		f.mu.Lock()
 		c := f.config
@@ -252,7 +291,7 @@ func (f *Finder) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(max(minDelay, delayFactor*time.Since(began))):
+		case <-time.After(pacer.chooseDelay(time.Since(began), c.Every)):
 		}
 		watched.waitForChange(began.Add(c.Every))
 	}

@@ -45,6 +45,9 @@ type Config struct {
 	ClassicHistograms bool // ingest classic ones in addition to native ones
 	ConvertToNHCB     bool // convert classic ones to native ones with custom buckets
 
+	Host           string   // the header Host; empty: the address of the target
+	ExcludedLabels []string // do not decide the owner of a target: see owner.ExcludeLabels
+
 	// FinalKeys derives the key of a target from its final URL and series labels instead of its
 	// discovered labels. It is for targets that are already relabelled.
 	FinalKeys bool

@@ -1,6 +1,7 @@
 package scrape
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -25,6 +26,7 @@ func (s *settings) fetchPage(ctx context.Context, j *job) (fetch.Page, error) {
 		"User-Agent":                          {userAgent},
 		"X-Prometheus-Scrape-Timeout-Seconds": {strconv.FormatFloat(id.Timeout.Seconds(), 'f', -1, 64)},
 	}
+	req.Host = cmp.Or(s.cfg.Host, req.Host)
 	req.Close = j.renew // the next request then reconnects and resolves the name again
 	resp, err := s.client.Do(req)
 	if err != nil {

@@ -125,28 +125,27 @@ func TestHostileTargetIsDownWithAReason(t *testing.T) {
 	})
 }
 
-// Only a few large bodies are in memory at a time; the others wait.
-func TestConcurrentLargeBodiesAreLimited(t *testing.T) {
+func TestStalledLargeBodiesDelayNoOther(t *testing.T) {
 	runPool(t, defaultConfig(), func(r *runningPool) {
 		body := append(bytes.Repeat([]byte("# a comment of forty-odd bytes, many times\n"), 110_000), "x 1\n"...)
 		var addrs []string
 		for i := range 4 {
 			addrs = append(addrs, fmt.Sprintf("large%d:80", i))
-			r.serve(addrs[i], func(w http.ResponseWriter, _ *http.Request) {
+			r.serve(addrs[i], func(w http.ResponseWriter, req *http.Request) {
 				w.Header().Set("Content-Type", "text/plain")
 				_, _ = w.Write(body)
+				if i > 0 {
+					<-req.Context().Done()
+				}
 			})
 		}
 		r.pool.SetTargets(makeTargets(addrs...))
 		time.Sleep(20 * time.Second)
 		synctest.Wait()
 		for _, s := range r.pool.Targets() {
-			if s.Health != "up" {
+			if (s.Health == "up") != strings.Contains(s.URL, "large0") {
 				t.Errorf("%s is %s: %s", s.URL, s.Health, s.Err)
 			}
-		}
-		if n := len(r.pool.set.depot.Large); n != 0 {
-			t.Errorf("%d reservations for large bodies are not released", n)
 		}
 	})
 }

@@ -28,13 +28,14 @@ import (
 // a job when it starts, and then needs only the target's mutex. No code waits for a sink or the
 // network while holding mu.
 type Pool struct {
-	clock   *schedule.Clock
-	walks   chan *walk.Walk // as many as there are processors
-	loop    *fetch.Loop
-	tls     atomic.Pointer[tls.Config] // of its connections in loop
-	wg      supervise.Group
-	outbox  *post.Outbox
-	commons *Commons
+	createdAt time.Time
+	clock     *schedule.Clock
+	walks     chan *walk.Walk // as many as there are processors
+	loop      *fetch.Loop
+	tls       atomic.Pointer[tls.Config] // of its connections in loop
+	wg        supervise.Group
+	outbox    *post.Outbox
+	commons   *Commons
 
 	mu             sync.Mutex
 	set            *settings
@@ -83,7 +84,8 @@ func New(cfg Config) (*Pool, error) {
 	}
 	set.useCommons(commons)
 	p := &Pool{
-		set: set, sink: telemetry.Fanout(nil), targets: map[owner.Key]*target{}, overdue: map[*target]struct{}{},
+		createdAt: time.Now(),
+		set:       set, sink: telemetry.Fanout(nil), targets: map[owner.Key]*target{}, overdue: map[*target]struct{}{},
 		commons: commons, walks: commons.walks, list: &targetList{}, spare: &targetList{},
 	}
 	p.driver = p.newDriver(cfg)
@@ -246,6 +248,7 @@ func (p *Pool) startScrapeLocked(t *target, d schedule.Due, unconfirmed bool) {
 		previousOwner: t.custody.Former(), returned: t.returned, scheduledAt: now, start: now, err: cmp.Or(p.targetLimitErr, t.backoff.skipSlot()), hold: t.hold,
 		size: t.size, contentType: t.contentType, connCutoff: p.connCutoffLocked(t, now), unconfirmed: unconfirmed,
 	}
+	j.isNew = t.served.IsZero() && d.From == "" && !d.CaughtUp
 	j.renew = !t.served.IsZero() && !j.connCutoff.Before(t.served)
 	idle := t.pendingScrapes == 0 && t.isDone()
 	t.pendingScrapes++

@@ -70,7 +70,11 @@ func (p *Pool) sendRequests(jobs ...*job) {
 			Addr: j.id.addr, Host: j.id.host, URI: j.id.uri, Header: header, Timeout: j.id.Timeout,
 			Deadline: j.start.Add(j.id.Timeout), Size: j.size, Limit: j.set.cfg.Limits.MaxBody(), Type: j.contentType,
 			Since: j.connCutoff, Memory: j.set.cfg.Memory,
-			Done: func(pg fetch.Page, err error) { p.handleResponse(j, pg, err) },
+		}
+		r.Done = func(pg fetch.Page, err error) {
+			j.queued = r.Queued
+			j.start = j.start.Add(r.Queued)
+			p.handleResponse(j, pg, err)
 		}
 		if j.id.usesTLS() {
 			r.TLS = credentials.TLS

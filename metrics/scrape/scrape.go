@@ -29,6 +29,7 @@ type job struct {
 	late        time.Duration // of the clock's call
 	scheduledAt time.Time     // when the clock called, by the monotonic clock
 	start       time.Time     // when the scrape began
+	queued      time.Duration // see fetch.Request.Queued
 	taskDone    chan struct{} // the target's lastTask while package fetch has the request
 
 	size        int    // body size on the wire, in bytes; initially that of the previous scrape
@@ -38,6 +39,7 @@ type job struct {
 	connCutoff time.Time // an older connection is not used; zero: any is
 	renew      bool      // net/http may have a connection from before connCutoff
 
+	isNew         bool       // the target was just discovered, and has not moved here
 	caughtUp      bool       // the slot became ours after it had passed
 	previousOwner string     // live node that scraped the target before this one; empty: none
 	hold          *walk.Hold // holds back the appended samples; may be nil
@@ -74,7 +76,7 @@ const gracePeriod = time.Second
 func (j *job) checkOverdue() error {
 	wall := time.Now().Round(0).Sub(j.scheduledAt.Round(0)) // advances while the machine sleeps
 	shared := len(j.set.cfg.View.Load().Members()) > 1
-	if shared && max(wall, time.Since(j.scheduledAt)) > j.id.Timeout+gracePeriod {
+	if shared && max(wall, time.Since(j.scheduledAt)) > j.queued+j.id.Timeout+gracePeriod {
 		return errOverdue
 	}
 	return nil
@@ -108,6 +110,10 @@ func (p *Pool) appendPage(j *job, pg fetch.Page) walk.Result {
 		Sink: j.sink, Hold: j.hold, Start: j.start, Time: j.timestamp(j.start), Page: pg, Err: j.annotateError(),
 		Check: j.checkOverdue, Live: j.set.cfg.Live, Budget: j.set.cfg.Memory,
 	}
+	if j.isNew {
+		visit.UnscrapedSince = p.createdAt
+	}
+
 	var r walk.Result
 	if err := p.wg.Supervisor().Call(func() error { r = w.Take(&visit); return nil }); err != nil {
 		// The page fails its own scrape. A restart would let it interrupt all targets in each interval.

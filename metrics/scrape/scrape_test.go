@@ -376,6 +376,56 @@ func TestZeroSampleOnlyWhereNoneCanBeLater(t *testing.T) {
 	})
 }
 
+func TestNewlyDiscoveredTargetGetsItsZeroSample(t *testing.T) {
+	cfg := defaultConfig()
+	cfg.StartTimestamps = true
+	runPool(t, cfg, func(r *runningPool) {
+		r.pool.SetTargets(nil)
+		time.Sleep(time.Minute)
+		began := time.Now().Truncate(time.Second)
+		r.serve("new:80", func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/openmetrics-text; version=1.0.0")
+			fmt.Fprintf(w, "# TYPE x counter\nx_total 7\nx_created %d\n# EOF\n", began.Unix())
+		})
+
+		time.Sleep(time.Minute)
+		r.sink.drainLines()
+		r.pool.SetTargets(makeTargets("new:80"))
+
+		if got, want := strings.Join(r.nextInterval(), "\n"), fmt.Sprintf(" 0 @%d\n", began.UnixMilli()); !strings.Contains(got, want) {
+			t.Errorf("%q lacks %q", got, want)
+		}
+	})
+}
+
+func TestSignedURLsKeepTheirKeysAndUseTheNewestSignature(t *testing.T) {
+	cfg := defaultConfig()
+	cfg.ExcludedLabels = []string{"__param_sig"}
+	cfg.Host = "shop.example"
+	runPool(t, cfg, func(r *runningPool) {
+		r.serve("a:80", func(w http.ResponseWriter, req *http.Request) {
+			w.Header().Set("Content-Type", "text/plain")
+			fmt.Fprintf(w, "x %s\nhost_bytes %d\n", req.FormValue("sig"), len(req.Host))
+		})
+
+		var keys []owner.Spot
+		for _, signature := range []string{"1", "2"} {
+			target := labels.FromStrings("__address__", "a:80", "__param_sig", signature)
+			id, err := newIdentity(r.pool.set, target, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			keys = append(keys, id.spot())
+
+			r.pool.SetTargets([]telemetry.Target{target})
+			expectBatches(t, r.nextInterval(), `{"host_bytes"} 12`+"\n"+`{"x"} `+signature)
+		}
+		if keys[0] != keys[1] {
+			t.Errorf("the keys differ: %v", keys)
+		}
+	})
+}
+
 // OpenMetrics allows the labels of an exemplar 128 characters, and receivers no
 // more.
 func TestExemplarWithTooLongLabelsIsLeftOut(t *testing.T) {

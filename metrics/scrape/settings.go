@@ -120,7 +120,7 @@ func buildClient(cfg *Config) (*http.Client, error) {
 	if cfg.Dial != nil {
 		opts = append(opts, config.WithDialContextFunc(config.DialContextFunc(cfg.Dial)))
 	}
-	return config.NewClientFromConfig(cfg.HTTP, cfg.JobName, opts...)
+	return httpauth.NewClient(cfg.HTTP, cfg.JobName, opts...)
 }
 
 // isPlainHTTPConfig reports whether cfg has no authentication, proxy or TLS settings.

@@ -1,6 +1,7 @@
 package scrape
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -79,7 +80,8 @@ func newIdentity(set *settings, found telemetry.Target, foreign owner.Key) (*ide
 			status.HideLabels(labels.FromStrings(model.AddressLabel, addr)).Get(model.AddressLabel))
 	}
 	setDefault(lb, model.InstanceLabel, addr)
-	id := &identity{foreign: foreign, fetch: owner.FetchKey(own), place: owner.PlaceOf(found), url: targetURL(lb, cfg.Params)}
+	keyLabels, fetchLabels := owner.ExcludeLabels(own, cfg.ExcludedLabels)
+	id := &identity{foreign: foreign, fetch: owner.FetchKey(fetchLabels), place: owner.PlaceOf(found), url: targetURL(lb, cfg.Params)}
 	if err := errors.Join(id.readTimes(lb), id.readFlags(lb)); err != nil {
 		return nil, err
 	}
@@ -90,7 +92,7 @@ func newIdentity(set *settings, found telemetry.Target, foreign owner.Key) (*ide
 	if err != nil {
 		return nil, err
 	}
-	id.Labels, id.key = public, owner.TargetKey(own)
+	id.Labels, id.key = public, owner.TargetKey(keyLabels)
 	if cfg.Here != nil && cfg.Here(found) {
 		id.localNode = cfg.Self
 	}
@@ -99,6 +101,7 @@ func newIdentity(set *settings, found telemetry.Target, foreign owner.Key) (*ide
 	}
 	id.shown, id.Shown = status.HideLabels(public), status.HidePasswords(id.url)
 	id.addr, id.host, id.uri = splitURL(id.url)
+	id.host = cmp.Or(cfg.Host, id.host)
 	id.hasHostname = hasHostname(addr)
 	id.Key = uint64(id.key)
 	id.Scope = public.Get(model.JobLabel) + "/" + public.Get(model.InstanceLabel)

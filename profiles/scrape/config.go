@@ -15,6 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -24,6 +25,10 @@ type Config struct {
 	JobName  string        // value of the job label
 	Interval time.Duration // between two slots of a target
 	Timeout  time.Duration // per profile, in addition to its duration
+
+	Host           string          // the header Host; empty: the address of the target
+	ExcludedLabels []string        // do not decide the owner of a target: see owner.ExcludeLabels
+	Memory         *memory.Account // admits large responses; may be nil
 
 	// Lasting is the duration of timed profiles, in whole seconds. Zero means a second less than
 	// Interval.

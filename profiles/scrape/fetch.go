@@ -1,6 +1,7 @@
 package scrape
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/divvy-collector/divvy/internal/memory"
 )
 
 // fetchProfile requests a profile and returns the response body, which the caller must return to
@@ -21,6 +24,7 @@ func (s *poolSettings) fetchProfile(ctx context.Context, address, redactedURL st
 		return nil, fmt.Errorf("parse URL %q: it has an invalid address or scheme", redactedURL)
 	}
 	req.Header = http.Header{"Accept-Encoding": {"identity"}, "User-Agent": {userAgent}}
+	req.Host = cmp.Or(s.cfg.Host, req.Host)
 	resp, err := s.client.Do(req)
 	if outer, ok := errors.AsType[*url.Error](err); ok {
 		return nil, outer.Err // the URL is displayed next to the error
@@ -32,8 +36,8 @@ func (s *poolSettings) fetchProfile(ctx context.Context, address, redactedURL st
 	if resp.StatusCode/100 != 2 {
 		return nil, newStatusError(resp)
 	}
-	b := s.bodies.get()
-	if err := b.readAll(ctx, resp.Body, s.cfg.Limits.maxBodyBytes()); err != nil {
+	b := s.bodies.get(s.cfg.Memory)
+	if err := b.readAll(resp.Body, s.cfg.Limits.maxBodyBytes()); err != nil {
 		s.bodies.put(b)
 		return nil, err
 	}
@@ -54,82 +58,68 @@ func newStatusError(resp *http.Response) error {
 	return fmt.Errorf("server returned HTTP status %s%s", resp.Status, line)
 }
 
-// A body larger than largeBytes needs one of maxLargeBodies permits, so a hundred targets with
-// endless bodies use as much memory as a few.
-const (
-	largeBytes     = 1 << 20
-	maxLargeBodies = 4
-)
+// largeBytes is the size above which a body needs memory of the budget, and its buffer is not reused.
+const largeBytes = 1 << 20
 
 var errBodyLimit = errors.New("response is larger than allowed")
 
 // A responseBody is a reusable buffer for the body of a response.
 type responseBody struct {
-	bytes     []byte
-	permits   chan struct{} // semaphore for large bodies
-	hasPermit bool
+	bytes    []byte
+	reserved memory.Reservation
 }
 
-// readAll reads r to its end. It waits for a permit before it reads beyond largeBytes.
-func (b *responseBody) readAll(ctx context.Context, r io.Reader, limit int64) error {
-	done, err := b.readUpTo(r, min(limit, largeBytes))
-	if done || err != nil {
-		return err
-	}
-	if limit > largeBytes {
-		select {
-		case b.permits <- struct{}{}:
-			b.hasPermit = true
-		case <-ctx.Done():
-			return fmt.Errorf("wait for memory for a large profile: %w", ctx.Err())
-		}
-		if done, err = b.readUpTo(r, limit); done || err != nil {
+// readAll reads r to its end.
+func (b *responseBody) readAll(r io.Reader, limit int64) error {
+	for int64(len(b.bytes)) < limit {
+		if err := b.ensureRoom(); err != nil {
 			return err
+		}
+
+		n, err := r.Read(b.bytes[len(b.bytes):cap(b.bytes)])
+		b.bytes = b.bytes[:len(b.bytes)+n]
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return fmt.Errorf("read profile: %w", err)
 		}
 	}
 	return fmt.Errorf("%w: %d bytes", errBodyLimit, limit)
 }
 
-// readUpTo reads until the end of r, or until there are limit bytes.
-func (b *responseBody) readUpTo(r io.Reader, limit int64) (done bool, err error) {
-	for int64(len(b.bytes)) < limit {
-		if len(b.bytes) == cap(b.bytes) {
-			b.bytes = append(b.bytes, 0)[:len(b.bytes)]
-		}
-		n, err := r.Read(b.bytes[len(b.bytes):cap(b.bytes)])
-		b.bytes = b.bytes[:len(b.bytes)+n]
-		switch {
-		case errors.Is(err, io.EOF):
-			return true, nil
-		case err != nil:
-			return false, fmt.Errorf("read profile: %w", err)
+// ensureRoom doubles a full buffer.
+func (b *responseBody) ensureRoom() error {
+	size := len(b.bytes)
+	if size < cap(b.bytes) {
+		return nil
+	}
+
+	if size >= largeBytes {
+		if err := b.reserved.Grow(size); err != nil {
+			return fmt.Errorf("read profile: %w", err)
 		}
 	}
-	return false, nil
+	b.bytes = append(make([]byte, 0, 2*size), b.bytes...)
+	return nil
 }
 
-// A bodyPool reuses response buffers and limits the number of large ones.
-type bodyPool struct {
-	free    sync.Pool
-	permits chan struct{}
-}
+// A bodyPool reuses response buffers.
+type bodyPool struct{ free sync.Pool }
 
-func newBodyPool() *bodyPool { return &bodyPool{permits: make(chan struct{}, maxLargeBodies)} }
-
-func (p *bodyPool) get() *responseBody {
-	if b, ok := p.free.Get().(*responseBody); ok {
-		return b
+func (p *bodyPool) get(account *memory.Account) *responseBody {
+	b, ok := p.free.Get().(*responseBody)
+	if !ok {
+		b = &responseBody{bytes: make([]byte, 0, 16<<10)}
 	}
-	return &responseBody{bytes: make([]byte, 0, 16<<10), permits: p.permits}
+	b.reserved = account.ReserveForScrape()
+	return b
 }
 
 func (p *bodyPool) put(b *responseBody) {
-	if b.hasPermit {
-		<-b.permits
+	b.reserved.Release()
+	if cap(b.bytes) <= largeBytes {
+		b.bytes = b.bytes[:0]
+		p.free.Put(b)
 	}
-	if b.hasPermit = false; cap(b.bytes) > largeBytes {
-		return
-	}
-	b.bytes = b.bytes[:0]
-	p.free.Put(b)
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/memory/memorytest"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -286,22 +288,33 @@ func FuzzMessage(f *testing.F) {
 	})
 }
 
-func TestLargeBodiesReleasePermits(t *testing.T) {
-	p := newBodyPool()
-	for range 3 * maxLargeBodies {
-		b := p.get()
-		if err := b.readAll(t.Context(), io.LimitReader(zeroReader{}, largeBytes+5), 2*largeBytes); err != nil || len(b.bytes) != largeBytes+5 {
+func TestLargeBodiesAreLimitedOnlyByMemory(t *testing.T) {
+	account, _ := memorytest.NewAccount(48 << 20)
+	var p bodyPool
+	read := func(size int64) (*responseBody, error) {
+		b := p.get(account)
+		return b, b.readAll(io.LimitReader(zeroReader{}, size), 1<<30)
+	}
+
+	var held []*responseBody
+	for range 10 {
+		b, err := read(largeBytes + 5)
+		if err != nil || len(b.bytes) != largeBytes+5 {
 			t.Fatal(len(b.bytes), err)
 		}
-		p.put(b)
-		b = p.get()
-		if err := b.readAll(t.Context(), zeroReader{}, 2*largeBytes); !errors.Is(err, errBodyLimit) {
-			t.Fatal(err)
-		}
+		held = append(held, b)
+	}
+
+	b, err := read(20 << 20)
+	if !memory.IsExhausted(err) {
+		t.Errorf("a body beyond the budget: %v", err)
+	}
+
+	for _, b := range append(held, b) {
 		p.put(b)
 	}
-	if len(p.permits) != 0 {
-		t.Errorf("%d permits are still held", len(p.permits))
+	if _, err := read(20 << 20); err != nil {
+		t.Errorf("after the others were released: %v", err)
 	}
 }
 

@@ -85,7 +85,8 @@ func newIdentity(cfg *Config, discovered telemetry.Target) (*targetIdentity, err
 	if err := all.Validate(checkLabelValue); err != nil {
 		return nil, err
 	}
-	id := &targetIdentity{key: owner.TargetKey(discovered), fetch: owner.FetchKey(discovered), job: all.Get(model.JobLabel), displayLabels: status.HideLabels(publicLabels(all))}
+	keyLabels, fetchLabels := owner.ExcludeLabels(discovered, cfg.ExcludedLabels)
+	id := &targetIdentity{key: owner.TargetKey(keyLabels), fetch: owner.FetchKey(fetchLabels), job: all.Get(model.JobLabel), displayLabels: status.HideLabels(publicLabels(all))}
 	id.place = owner.PlaceOf(discovered)
 	id.url = status.HidePasswords(targetURL(cfg, all, "", 0))
 	id.addRequests(cfg, all)

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/prometheus/common/config"
+
+	"github.com/divvy-collector/divvy/internal/httpauth"
 )
 
 // poolSettings holds a Config and the objects derived from it. The struct is immutable, but the
@@ -29,7 +31,7 @@ func newSettings(cfg Config, before *poolSettings) (*poolSettings, error) {
 	if before != nil {
 		s.metrics, s.bodies = before.metrics, before.bodies
 	} else {
-		s.bodies = newBodyPool()
+		s.bodies = &bodyPool{}
 	}
 	if before != nil && reflect.DeepEqual(before.cfg.HTTP, cfg.HTTP) {
 		s.client = before.client
@@ -55,7 +57,7 @@ func newClient(cfg *Config) (*http.Client, error) {
 		if cfg.Dial != nil {
 			opts = append(opts, config.WithDialContextFunc(config.DialContextFunc(cfg.Dial)))
 		}
-		return config.NewClientFromConfig(cfg.HTTP, cfg.JobName, opts...)
+		return httpauth.NewClient(cfg.HTTP, cfg.JobName, opts...)
 	}
 	dial := cfg.Dial
 	if dial == nil {

@@ -128,7 +128,9 @@ func TestFaultsAreDescribed(t *testing.T) {
 
 	f("a parameter", "\n"+
 		"1 targets, 1 unowned, 0 multiple\n"+
-		"http://h:1: URL parameter `sig` differs: \"1\" on node a, \"2\" on node b; each node takes it for a target of its own, and nobody scrapes it; "+remedy+"\n",
+		"http://h:1: URL parameter `sig` differs: \"1\" on node a, \"2\" on node b; each node takes it for a target of its own, and nobody scrapes it; "+
+		"if a change is being rolled out, this ends when the last node has it; otherwise give it one value, or, for a signed URL, "+
+		"add excluded_labels = [\"__param_sig\"] to the clustering block\n",
 		node{"a", []string{"h:1 __param_sig=1"}, b}, node{"b", []string{"h:1 __param_sig=2"}, a})
 
 	f("the owner lacks the target", `

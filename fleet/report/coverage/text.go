@@ -19,7 +19,7 @@ func (p *Place) Text(isVolatile bool) string {
 			words.List(p.unclusteredOn), words.Verb(len(p.unclusteredOn), "scrapes", "scrape"))
 	case len(p.Labels) > 0 && isVolatile:
 		return fmt.Sprintf("%s has a fresh value each time: %s; %s", describeLabel(p.Labels[0]), p.describeEffect(),
-			"leave it out of the target, or give it a value that lasts")
+			suggestFixForVolatile(p.Labels[0]))
 	case len(p.Labels) > 0 && p.hasAgreedOwner():
 		return fmt.Sprintf("%s differs: %s; %s; this is expected while a change is rolled out; if it lasts, %s",
 			describeLabel(p.Labels[0]), formatValues(p.Values), p.describeEffect(), suggestFix(p.Labels))
@@ -61,7 +61,6 @@ func formatValues(values map[string][]string) string {
 
 // hasAgreedOwner reports whether the nodes agree on one owner although their labels differ.
 func (p *Place) hasAgreedOwner() bool {
-	isParameter := func(name string) bool { return strings.HasPrefix(name, model.ParamLabelPrefix) }
 	return p.ByURL && p.Unowned+p.Multiple == 0 && len(p.Servers) > 0 && !slices.ContainsFunc(p.Labels, isParameter)
 }
 
@@ -88,9 +87,27 @@ func (p *Place) describeServers() string {
 
 // suggestFix describes how to make the labels equal on all nodes.
 func suggestFix(labels []string) string {
+	if !slices.ContainsFunc(labels, func(name string) bool { return !isParameter(name) }) {
+		return "give it one value, or, for a signed URL, " + suggestExclusion(labels)
+	}
+
 	var others string
 	if len(labels) > 1 {
 		others = fmt.Sprintf(" (%s, too)", words.List(labels[1:]))
 	}
 	return "remove node-specific values, such as constants.hostname or sys.env, from the rule or the target that sets it" + others
 }
+
+// suggestFixForVolatile describes what to do about a label that always has a new value.
+func suggestFixForVolatile(label string) string {
+	if isParameter(label) {
+		return "if the target needs it, as in a signed URL, " + suggestExclusion([]string{label})
+	}
+	return "leave it out of the target, or give it a value that lasts"
+}
+
+func suggestExclusion(labels []string) string {
+	return fmt.Sprintf(`add excluded_labels = ["%s"] to the clustering block`, strings.Join(labels, `", "`))
+}
+
+func isParameter(label string) bool { return strings.HasPrefix(label, model.ParamLabelPrefix) }

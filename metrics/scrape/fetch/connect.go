@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"runtime"
 	"syscall"
 	"time"
 
@@ -18,6 +19,10 @@ type destination struct {
 
 // connect opens a connection for r, and passes both to the loop.
 func (l *Loop) connect(r *Request) {
+	if r.TLS != nil {
+		l.awaitProcessor(r)
+	}
+
 	ctx, cancel := context.WithDeadline(context.Background(), r.Deadline)
 	defer cancel()
 	c, err := l.openConn(ctx, destination{r.Addr, r.TLS})
@@ -30,6 +35,20 @@ func (l *Loop) connect(r *Request) {
 		closeDescriptor(c.fd)
 		r.Done(Page{}, ErrUnusual)
 	}
+}
+
+// awaitProcessor lets the work that is ready run before another handshake begins, and moves the
+// deadline of r by that time. Thousands of handshakes at once would all time out together. A target
+// that stalls is not ready to run, so it delays no other.
+func (l *Loop) awaitProcessor(r *Request) {
+	start := time.Now()
+	l.handshakeTurn.Lock()
+	runtime.Gosched()
+	l.handshakeTurn.Unlock()
+
+	waited := time.Since(start)
+	r.Queued += waited
+	r.Deadline = r.Deadline.Add(waited)
 }
 
 // openConn dials and completes the handshake. The result has its own descriptor, because the

@@ -39,6 +39,8 @@ type Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
 // A Loop fetches pages. Get is safe for concurrent use.
 type Loop struct {
+	handshakeTurn sync.Mutex // see awaitProcessor
+
 	depot   *Depot
 	dial    Dial
 	onIdle  func() // called by run when all responses have been delivered
@@ -62,7 +64,6 @@ type Loop struct {
 	slowScore  int             // up for a response slower than the short delays, down for others
 	lastPoll   time.Time       // data that arrived earlier has been read
 	responses  int             // since onIdle was called
-	stalled    []*conn         // waiting for a permit from Depot.Large
 	deadline   time.Time       // no request in flight has an earlier one
 	lastSweep  time.Time       // last call of closeExpiredConns
 	scratch    []byte
@@ -201,8 +202,6 @@ func (l *Loop) awaitResponses() {
 	now := time.Now()
 	sleeps, until := l.inFlight > 0 && l.bulky == 0, time.Time{}
 	switch {
-	case len(l.stalled) > 0:
-		sleeps = true
 	case l.inFlight == 0:
 		until = now.Add(maxIdle)
 	case !sleeps:
@@ -226,9 +225,6 @@ func (l *Loop) awaitResponses() {
 }
 
 func (l *Loop) nextPollDelay() time.Duration {
-	if len(l.stalled) > 0 {
-		return minPollDelay
-	}
 	d := pollDelays[l.delayIndex]
 	l.delayIndex = min(l.delayIndex+1, len(pollDelays)-1)
 	return d
@@ -320,13 +316,8 @@ func (l *Loop) failRequest(c *conn, err error) {
 	r.Done(Page{}, err)
 }
 
-// checkTimeouts retries stalled reads, fails overdue requests, and closes expired idle connections.
+// checkTimeouts fails overdue requests, and closes expired idle connections.
 func (l *Loop) checkTimeouts(now time.Time) {
-	for _, c := range l.takeStalled() {
-		if c.r != nil {
-			l.readConn(c)
-		}
-	}
 	if l.inFlight > 0 && !now.Before(l.deadline) {
 		next := now.Add(time.Hour)
 		for _, c := range l.open {
@@ -353,13 +344,6 @@ func (l *Loop) timeOutRequest(c *conn) {
 	if l.readConn(c); c.r == r {
 		l.failRequest(c, context.DeadlineExceeded)
 	}
-}
-
-// takeStalled returns and clears l.stalled.
-func (l *Loop) takeStalled() []*conn {
-	list := l.stalled
-	l.stalled = nil
-	return list
 }
 
 // closeExpiredConns closes connections that have been idle for maxIdle.

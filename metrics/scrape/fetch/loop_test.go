@@ -272,27 +272,35 @@ func TestTimelyResponseSucceedsWhenReadLate(t *testing.T) {
 	})
 }
 
-func TestLargeBodiesSharePermits(t *testing.T) {
+func TestStalledLargeBodiesDelayNoOther(t *testing.T) {
+	const size, stalled = LargeBytes + LargeBytes/2, 4
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
-		g := newTestLoop(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Length", fmt.Sprint(LargeBytes+LargeBytes/2))
-			page := make([]byte, 1<<16)
-			for sent := 0; sent < LargeBytes+LargeBytes/2; sent += len(page) {
-				w.Write(page)
+		hanging, release := make(chan struct{}), make(chan struct{})
+		g := newTestLoop(t, scheme, func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Length", fmt.Sprint(size))
+			w.Write(make([]byte, size-1))
+			if r.URL.Path == "/stalled" {
+				w.(http.Flusher).Flush()
+				hanging <- struct{}{}
+				<-release
 			}
+			w.Write([]byte{0})
 		})
+		get := func(path string) {
+			if body, err := g.get(path, time.Minute, 1<<30); err != nil || len(body) != size {
+				t.Errorf("%s: %d bytes, %v", path, len(body), err)
+			}
+		}
+
 		var wg sync.WaitGroup
-		for range 5 {
-			wg.Go(func() {
-				if body, err := g.get("/", 20*time.Second, 1<<30); err != nil || len(body) != LargeBytes+LargeBytes/2 {
-					t.Errorf("%d bytes, %v", len(body), err)
-				}
-			})
+		for range stalled {
+			wg.Go(func() { get("/stalled") })
+			<-hanging
 		}
+		get("/")
+
+		close(release)
 		wg.Wait()
-		if len(g.depot.Large) != 0 {
-			t.Errorf("%d permits are still held", len(g.depot.Large))
-		}
 	})
 }
 

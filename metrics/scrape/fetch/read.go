@@ -25,9 +25,7 @@ func (l *Loop) readConn(c *conn) {
 	}
 	for {
 		if err := l.ensureBufferSpace(c); err != nil {
-			if !errors.Is(err, errStalled) {
-				l.failRequest(c, err)
-			}
+			l.failRequest(c, err)
 			return
 		}
 		n, arrived, err := c.readResponse(c.buf[len(c.buf):cap(c.buf)])
@@ -64,16 +62,22 @@ func classifyConnError(c *conn, err error) error {
 		return err
 	case isFirst && tlsclient.MayRequireHTTP2(c.tls):
 		return ErrUnusual
-	case len(c.buf) == 0:
+	case len(c.buf) == 0 && (err == nil || errors.Is(err, io.EOF)):
 		return errServerClosed
+	case len(c.buf) == 0:
+		return unansweredError{err}
 	case err != nil:
 		return fmt.Errorf("read response: %w", err)
 	}
 	return io.ErrUnexpectedEOF
 }
 
-// errStalled indicates that Depot.Large has no free permit.
-var errStalled = errors.New("too many concurrent large bodies")
+// An unansweredError is the cause with which a connection has ended before any response. It also
+// counts as errServerClosed, so a request on a reused connection is repeated.
+type unansweredError struct{ cause error }
+
+func (e unansweredError) Error() string   { return "read response: " + e.cause.Error() }
+func (e unansweredError) Unwrap() []error { return []error{e.cause, errServerClosed} }
 
 // ensureBufferSpace allocates or grows the buffer of c for the next read.
 func (l *Loop) ensureBufferSpace(c *conn) error {
@@ -83,15 +87,6 @@ func (l *Loop) ensureBufferSpace(c *conn) error {
 	var end int64
 	if c.bodyStart > 0 && c.head.Length > 0 {
 		end = int64(c.bodyStart) + min(c.head.Length, c.r.Limit)
-	}
-	if c.needsPermit(c.chooseSize(end)) {
-		select {
-		case l.depot.Large <- struct{}{}:
-			c.large = true
-		default:
-			l.stalled = append(l.stalled, c)
-			return errStalled
-		}
 	}
 	return l.depot.growBuffer(&c.buffer, c.chooseSize(end), c.r)
 }

@@ -35,6 +35,10 @@ type Request struct {
 	// Done receives the page or the error. It may block, but that delays other responses.
 	Done func(Page, error)
 
+	// Queued is set before Done. It is the time for which a handshake has waited for this process, and
+	// by which Deadline has moved.
+	Queued time.Duration
+
 	isRetry bool // the first attempt reused a connection that was already closed
 }
 
@@ -63,6 +67,7 @@ type Page struct {
 	Unusual     bool          // only net/http could parse it, and the connection was closed
 
 	buffer
+	hasPermit bool // see NewPage
 }
 
 // A StatusError is the status of a non-200 response.

@@ -10,8 +10,6 @@ import (
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
-
-	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // A target's series are watched in two ways. Limits.Series rejects new series beyond a limit, and
@@ -34,21 +32,6 @@ type cardinality struct {
 	cause         string
 }
 
-// A seriesLimiter decides which new series one pass over a page may forward.
-type seriesLimiter struct {
-	quota     int // new series allowed in total
-	perMetric int // new series allowed per metric
-	extra     int // metrics that may have one more
-	admitted  int
-	byMetric  map[string]*newSeries // includes rejected series
-}
-
-// A newSeries summarises the new series of one metric.
-type newSeries struct {
-	count    int
-	examples []telemetry.Labels
-}
-
 // maxSeries returns the effective series limit.
 func (l *Limits) maxSeries() int {
 	return cmp.Or(int(min(l.Series, math.MaxInt32)), math.MaxInt32)
@@ -56,53 +39,6 @@ func (l *Limits) maxSeries() int {
 
 // isOverLimit reports whether the limit was lowered below the known series. Then all count as new.
 func (c *cardinality) isOverLimit(l *Limits) bool { return int(c.series) > l.maxSeries() }
-
-// admitSeries counts a new series and reports whether it may be forwarded.
-func (l *seriesLimiter) admitSeries(lset telemetry.Labels) bool {
-	name := lset.Get(model.MetricNameLabel)
-	if l.byMetric == nil {
-		l.byMetric = map[string]*newSeries{}
-	}
-	n := l.byMetric[name]
-	if n == nil {
-		n = &newSeries{}
-		l.byMetric[name] = n
-	}
-	if n.count++; len(n.examples) < maxExamples {
-		n.examples = append(n.examples, lset)
-	}
-	switch {
-	case l.admitted >= l.quota, n.count-1 > l.perMetric, n.count > l.perMetric && l.extra == 0:
-		return false
-	case n.count > l.perMetric:
-		l.extra--
-	}
-	l.admitted++
-	return true
-}
-
-func (l *seriesLimiter) discardPass() { l.admitted, l.byMetric = 0, nil }
-
-// listDemands returns the number of new series of each metric.
-func (l *seriesLimiter) listDemands() (demands []int) {
-	for _, n := range l.byMetric {
-		demands = append(demands, n.count)
-	}
-	return demands
-}
-
-// divideQuota returns a limiter that meets small demands and cuts the others equally.
-func divideQuota(quota int, demands []int) seriesLimiter {
-	slices.Sort(demands)
-	rest := quota
-	for i, demand := range demands {
-		if open := len(demands) - i; demand > rest/open {
-			return seriesLimiter{quota: quota, perMetric: rest / open, extra: rest % open}
-		}
-		rest -= demand
-	}
-	return seriesLimiter{quota: quota, perMetric: quota}
-}
 
 // commitCardinality records the size of a successful scrape, and describes any excess in r.
 func (c *cardinality) commitCardinality(r *Result, now int64, byMetric map[string]*newSeries) {

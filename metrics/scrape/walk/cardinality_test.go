@@ -3,6 +3,8 @@ package walk
 import (
 	"fmt"
 	"hash/maphash"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -144,8 +146,8 @@ func TestDroppedSamplesCountInEachComponent(t *testing.T) {
 
 func TestSeriesLimiterFavoursSmallMetrics(t *testing.T) {
 	admit := func(l *seriesLimiter) (admitted string) {
-		for name := range strings.SplitSeq("aaaaabbbbbc", "") {
-			if l.admitSeries(labels.FromStrings(model.MetricNameLabel, name)) {
+		for n, name := range strings.Split("aaaaabbbbbc", "") {
+			if l.admitSeries(labels.FromStrings(model.MetricNameLabel, name, "n", fmt.Sprint(n))) {
 				admitted += name
 			}
 		}
@@ -156,4 +158,36 @@ func TestSeriesLimiterFavoursSmallMetrics(t *testing.T) {
 	if got := admit(new(divideQuota(6, counting.listDemands()))); got != "aaabbc" {
 		t.Errorf("admitted %q; want aaabbc", got)
 	}
+}
+
+func TestSeriesLimiterAdmitsWholeHistograms(t *testing.T) {
+	// Some clients write all buckets of a family before its sums.
+	f := func(families, users, quota, want int) {
+		t.Helper()
+		admit := func(l *seriesLimiter) map[string]int {
+			parts := map[string]int{}
+			for family := range families {
+				for _, part := range [][2]string{{"_bucket", "1"}, {"_bucket", "+Inf"}, {"_sum", ""}, {"_count", ""}} {
+					for user := range users {
+						b := labels.NewBuilder(labels.FromStrings(model.MetricNameLabel, fmt.Sprint("h", family, part[0]), "user", fmt.Sprint(user)))
+						if l.admitSeries(b.Set("le", part[1]).Labels()) {
+							parts[fmt.Sprint(family, " ", user)]++
+						}
+					}
+				}
+			}
+			return parts
+		}
+
+		var counting seriesLimiter
+		admit(&counting)
+		parts := admit(new(divideQuota(quota, counting.listDemands())))
+		if len(parts) != want || slices.ContainsFunc(slices.Collect(maps.Values(parts)), func(n int) bool { return n != 4 }) {
+			t.Errorf("admitted %v; want %d histograms of 4 series", parts, want)
+		}
+	}
+	f(1, 100, 30, 7)
+	f(3, 10, 30, 7)
+	f(100, 1, 30, 7)
+	f(1, 5, 3, 0)
 }

@@ -3,7 +3,6 @@ package walk
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -113,13 +112,18 @@ func (m *Memory) deleteLatest(h telemetry.Handle) {
 }
 
 // findLastWrite returns the latest time at which the series h may have been written: its last
-// explicit timestamp, or else the target's last scrape, or else one interval ago.
-func (m *Memory) findLastWrite(h telemetry.Handle, now int64, interval time.Duration) int64 {
+// explicit timestamp, or else the target's last scrape, or else one interval ago or v.UnscrapedSince.
+func (m *Memory) findLastWrite(h telemetry.Handle, now int64, v *Visit) int64 {
 	if last, ok := m.timestamps[h]; ok {
 		return last
 	}
 	if m.lastT != 0 {
 		return m.lastT
 	}
-	return now - interval.Milliseconds()
+
+	last := now - v.Target.Interval.Milliseconds()
+	if !v.UnscrapedSince.IsZero() {
+		last = min(last, v.UnscrapedSince.UnixMilli())
+	}
+	return last
 }

@@ -114,7 +114,7 @@ func (w *Walk) readSampleEntry(p textparse.Parser, kind textparse.Entry) (text [
 		return d.text, nil
 	}
 	h := e.handle
-	last := w.visit.Memory.findLastWrite(h, w.now, w.visit.Target.Interval)
+	last := w.visit.Memory.findLastWrite(h, w.now, w.visit)
 	at, ok := w.admitSample(e, d.t)
 	if !ok {
 		w.recordRejectedEntry(w.visit, p, d.text)

@@ -27,6 +27,9 @@ type Visit struct {
 	Page  fetch.Page
 	Err   error // why there is no page
 
+	// UnscrapedSince is set for a newly discovered target. No node has scraped it after that time.
+	UnscrapedSince time.Time
+
 	// Check is called before the batch is appended. An error discards the batch, so neither samples
 	// nor staleness markers are written.
 	Check func() error

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
-	"math"
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -150,7 +149,7 @@ func (w *Walk) startScrape(wall int64) {
 	}
 	w.matcher.load(m.entries, epochChanged, resolveAll)
 	w.auditor.planAudits(m, v.Target.Key)
-	w.limiter = seriesLimiter{quota: v.Rules.Limits.maxSeries() - int(m.series), perMetric: math.MaxInt}
+	w.limiter = seriesLimiter{quota: v.Rules.Limits.maxSeries() - int(m.series)}
 	w.growth.setBaseline(m)
 	w.timestamps.setClock(wall)
 	w.startPass()
