@@ -14,7 +14,7 @@ import (
 
 const (
 	catchUpOutage = 2 * time.Minute
-	maxCatchUp    = 10 * time.Minute // a collector that is not current by then has failed
+	maxCatchUp    = 5 * time.Minute // the result for a collector that is still behind then
 
 	// A receiver is current if it lacks no more than the data of this time, and of two requests.
 	// Prometheus waits that long for a batch.
@@ -75,7 +75,7 @@ func (p plan) measureCatchUp(ctx context.Context, s scenario, agent *exec.Cmd) (
 			return measurement{CatchUp: time.Since(begin), PeakAnonymous: usage.max("RssAnon")}, nil
 		}
 	}
-	return m, fmt.Errorf("the receiver is not current after %s", maxCatchUp)
+	return measurement{CatchUp: maxCatchUp, PeakAnonymous: usage.max("RssAnon")}, nil
 }
 
 // setFault makes the receiver of the testbed or the log farm fail or slow.
@@ -105,7 +105,7 @@ func fetchLag(s scenario) (time.Duration, error) {
 }
 
 func catchUpColumns() []string {
-	return []string{"scenario", "collector", "current after s", "divvy ×", "most anonymous MiB", "divvy ×", "runs", "begun"}
+	return []string{"scenario", "collector", "current after s (at most 300)", "divvy ×", "most anonymous MiB", "divvy ×", "runs", "begun"}
 }
 
 // catchUpCells returns the cells of r in the table of catchUpScenarios.

@@ -37,6 +37,7 @@ import (
 	"github.com/prometheus/common/model"
 	"go.yaml.in/yaml/v3"
 
+	textfile "github.com/divvy-collector/divvy/local/text"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
@@ -206,9 +207,26 @@ func (w *writer) reportUnknown(key *yaml.Node, known []string, format string, ar
 	w.addNote(key, format, args...)
 }
 
-// addError records an error at n.
 func (w *writer) addError(n *yaml.Node, format string, args ...any) {
-	w.errs = append(w.errs, w.lines.newError(n, format, args...))
+	d := w.lines.newError(n, format, args...)
+	if cause := textfile.FindLookAlikeIn(n.Value); cause != "" {
+		d.Message += "; it has " + cause
+	}
+	w.errs = append(w.errs, d)
+}
+
+// checkKind reports the settings of n with these names that are neither empty nor of the given kind.
+func (w *writer) checkKind(n *yaml.Node, kind yaml.Kind, names ...string) {
+	want := "a mapping"
+	if kind == yaml.SequenceNode {
+		want = "a list"
+	}
+
+	for _, name := range names {
+		if value := get(n, name); value != nil && value.Kind != kind && value.Tag != "!!null" {
+			w.addError(value, "%s must be %s", name, want)
+		}
+	}
 }
 
 // checkKeys reports the keys of n that are not in known. The caller converts the known ones.

@@ -178,6 +178,19 @@ func TestResultIsValidAfterOmittingErrors(t *testing.T) {
 }
 
 // Paths in an included file are relative to its own directory, and errors refer to that file.
+func TestSectionOfTheWrongTypeIsAnError(t *testing.T) {
+	f := func(from func(convert.Source, []component.Kind) (convert.Result, error), text, want string) {
+		t.Helper()
+		r, err := from(convert.Source{Text: []byte(text)}, components.All())
+		if got := fmt.Sprint(err, []diag.Diagnostic(r.Mistakes)); !strings.Contains(got, want) {
+			t.Errorf("%q: got %s, want %s", text, got, want)
+		}
+	}
+	f(convert.Promtail, "clients: [{url: 'http://a'}]\nscrape_configs: all\n", "scrape_configs must be a list")
+	f(convert.Promtail, "clients: [{url: 'http://a'}]\npositions:\n  filename:\u00a0/a\n", "positions must be a mapping; it has a no-break space")
+	f(convert.Promtail, "clients:\n\t- url: a\n", "has a tab")
+}
+
 func TestIncludedFilesAreConverted(t *testing.T) {
 	f := func(included string) (convert.Result, error) {
 		return convert.Prometheus(convert.Source{

@@ -12,6 +12,8 @@ import (
 	"github.com/grafana/alloy/syntax/diag"
 	"github.com/grafana/alloy/syntax/token"
 	"go.yaml.in/yaml/v3"
+
+	textfile "github.com/divvy-collector/divvy/local/text"
 )
 
 // An origin maps a part of the result, up to the next origin, to a range in the source. Its offset
@@ -175,7 +177,11 @@ func convertYAMLError(name string, text []byte, err error) error {
 		})
 	}
 	if ds == nil {
-		return err
+		return textfile.ExplainError(text, true, err)
+	}
+
+	if cause := textfile.FindLookAlike(text, true, err); cause != "" {
+		ds[0].Message += "; " + cause
 	}
 	return ds
 }

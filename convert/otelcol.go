@@ -29,6 +29,8 @@ func Collector(from Source, kinds []component.Kind) (Result, error) {
 	service := cmp.Or(get(root, "service"), root)
 	c.checkKeys(root, "receivers", "processors", "exporters", "connectors", "extensions", "service")
 	c.checkKeys(get(root, "service"), "pipelines", "extensions", "telemetry")
+	c.checkKind(root, yaml.MappingNode, "receivers", "processors", "exporters", "connectors", "extensions")
+	c.checkKind(get(root, "service"), yaml.MappingNode, "telemetry")
 	if pipelines := get(service, "pipelines"); pipelines == nil || pipelines.Kind != yaml.MappingNode || len(pipelines.Content) == 0 {
 		c.addError(service, "service has no pipelines, so nothing would run")
 	}

@@ -49,6 +49,8 @@ func Promtail(from Source, kinds []component.Kind) (Result, error) {
 	p.applyOmissions(root, from.omitted)
 	p.resolveNulls(root)
 	p.configureExpansion()
+	p.checkKind(root, yaml.SequenceNode, "scrape_configs")
+	p.checkKind(root, yaml.MappingNode, "positions", "target_config", "limits_config")
 	if saved := get(get(root, "positions"), "filename"); saved != nil {
 		p.positions = saved.Value
 	}
@@ -69,7 +71,9 @@ func Promtail(from Source, kinds []component.Kind) (Result, error) {
 			p.noteLimits(value)
 		case "scrape_configs":
 			for _, s := range value.Content {
-				p.writeJob(s)
+				if value.Kind == yaml.SequenceNode {
+					p.writeJob(s)
+				}
 			}
 		default:
 			if reason := promtailOmissionReasons[key.Value]; reason != "" {

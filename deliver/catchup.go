@@ -28,8 +28,8 @@ const (
 
 	// A window exceeds smallWindowBytes only to cover the data of minSpeedUp times the latency. More
 	// would catch up sooner, but a window is in memory three times.
-	smallWindowBytes = 2 << 20
-	minSpeedUp       = 4
+	smallWindowBytes = 1 << 20
+	minSpeedUp       = 10
 
 	// laneTrialTime is the time that the lanes get after a part has failed.
 	laneTrialTime = 10 * time.Second

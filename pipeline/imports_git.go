@@ -304,12 +304,12 @@ func (g *gitImport) pullOnce(ctx context.Context, c *checkout) error {
 	case err == nil:
 		g.setHealth(component.Healthy, fmt.Sprintf("version %.7s of %s", version, c.args.Revision))
 	default:
-		message := fmt.Sprintf("cannot pull: %v; nothing is imported yet", err)
+		effect := "nothing is imported yet"
 		if version != "" {
-			message = fmt.Sprintf("cannot pull: %v; version %.7s is still used", err, version)
+			effect = fmt.Sprintf("version %.7s is still used", version)
 		}
-		if g.setHealth(component.Unhealthy, message) {
-			g.env.Log.Error("cannot pull the repository; the last imported version is still used", "err", err)
+		if g.setHealth(component.Unhealthy, fmt.Sprintf("cannot pull: %v; %s", err, effect)) {
+			g.env.Log.Error("cannot pull the repository; "+effect, "err", err)
 		}
 	}
 	return err

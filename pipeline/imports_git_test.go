@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -36,6 +37,31 @@ func awaitEvent(t *testing.T, rec *recorder, text string) {
 		seen += rec.drainEvents()
 		return strings.Contains(seen, text)
 	}, func() string { return seen })
+}
+
+func TestModuleThatWasNeverFetchedIsNotHealthy(t *testing.T) {
+	cfg := newTestConfig(newRecorder(), nil)
+	cfg.Env.Dir = t.TempDir()
+	p, stop := startPipeline(t, cfg, `
+		import.git "lib" {
+			repository = "`+filepath.Join(t.TempDir(), "missing")+`"
+			path       = "lib"
+		}
+		test.pass "in" { value = "x" }
+		lib.one "a" { n = test.pass.in.value }`)
+
+	health := func(id string) string {
+		s, _ := p.Component(id)
+		return s.Health.Message
+	}
+	waitUntil(t, func() bool { return strings.Contains(health("import.git.lib"), "nothing is imported yet") }, func() string { return health("import.git.lib") })
+	if got := health("lib.one.a"); got != "waiting for import.git.lib" {
+		t.Errorf("the module's health is %q", got)
+	}
+
+	if err := stop(); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func TestImportGitFollowsItsRepositoryAndStartsWithoutIt(t *testing.T) {

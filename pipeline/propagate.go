@@ -76,6 +76,10 @@ func (p *Pipeline) reevaluate(n *node, needsReload *bool) (changed bool) {
 	if n.Role == graph.Component || n.Role == graph.Import {
 		return p.reevaluateComponent(n)
 	}
+	if n.From != nil && len(n.children) == 0 {
+		return false // its import has no content yet, and will cause a reload
+	}
+
 	trace, ds := p.recheckPartialLists(n, nil)
 	if len(ds) > 0 {
 		p.setNodeError(n, ds)

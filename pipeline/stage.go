@@ -204,7 +204,7 @@ func (s *stage) reportOrWait(n *node, ds diag.Diagnostics) {
 	if len(ds) == 0 {
 		return
 	}
-	if n.pending == "" && !(s.dryRun && refersOnlyToHandles(n)) {
+	if n.pending == "" && !(s.dryRun && n.Kind.Check != nil && refersOnlyToHandles(n)) {
 		if n.pending = s.p.findMissingExport(n, s.dryRun); n.pending != "" {
 			n.evalError = ds[0].Message
 		}
@@ -212,7 +212,7 @@ func (s *stage) reportOrWait(n *node, ds diag.Diagnostics) {
 	for _, d := range ds {
 		blamed := !rejectsAnyString(d) && n.Blame(&d)
 		switch {
-		case n.pending != "" && !isTypeError(d) && n.Depends(d):
+		case n.pending != "" && mayAwaitExport(n, d):
 		case s.dryRun && blamed && !n.Kind.IsMissing:
 			s.addWarning(d)
 		default:
@@ -221,8 +221,15 @@ func (s *stage) reportOrWait(n *node, ds diag.Diagnostics) {
 	}
 }
 
-// refersOnlyToHandles reports whether n has a derived component type and refers only to inputs and
-// handlers. Kind.Check does not inspect these, so its errors do not depend on exports.
+// mayAwaitExport reports whether a later export may fix d, an error of n. For an error of the whole
+// block that takes a reference to a value.
+func mayAwaitExport(n *node, d diag.Diagnostic) bool {
+	isOfWholeBlock := d.StartPos == n.Block.NamePos.Position()
+	return !isTypeError(d) && n.Depends(d) && !(isOfWholeBlock && refersOnlyToHandles(n))
+}
+
+// refersOnlyToHandles reports whether n refers only to inputs and handlers. Kind.Check does not
+// inspect these, so its errors do not depend on exports.
 func refersOnlyToHandles(n *node) bool {
 	for _, ref := range n.Refs {
 		to := n.frame.findNode(ref.To)
@@ -235,7 +242,7 @@ func refersOnlyToHandles(n *node) bool {
 			}
 		}
 	}
-	return n.Kind.Check != nil
+	return true
 }
 
 // isHandle reports whether values of t refer to a running component, as a receiver does.

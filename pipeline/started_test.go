@@ -1,6 +1,8 @@
 package pipeline
 
 import (
+	"context"
+	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -47,4 +49,65 @@ func TestPipelineHasStartedWithItsListenersOrAfterATimeout(t *testing.T) {
 			}
 		})
 	}
+}
+
+type lateContent struct {
+	Value string `alloy:"value,attr"`
+}
+
+func TestPipelineHasNotStartedWhileAListenerWaitsForAValue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rec := newRecorder()
+		cfg := newTestConfig(rec, nil)
+		var export func(any)
+		var started atomic.Bool
+
+		source := component.Of[textValue, lateContent]("test.late", func(env component.Env, args textValue) (component.Instance[textValue], error) {
+			export = env.Export
+			return &fakeInstance[textValue]{rec: rec, env: env, args: args, check: acceptAll[textValue]}, nil
+		})
+		listener := component.Of[portArguments, component.None]("test.listener", func(component.Env, portArguments) (component.Instance[portArguments], error) {
+			return &portListener{&started}, nil
+		})
+		cfg.Kinds = append(cfg.Kinds, source, listener.Listens())
+		p, stop := startPipeline(t, cfg, "test.late \"a\" { value = \"x\" }\ntest.listener \"a\" { port = test.late.a.value }")
+
+		expectAfter := func(d time.Duration, want bool) {
+			t.Helper()
+			time.Sleep(d)
+			if p.HasStarted() != want {
+				t.Errorf("HasStarted is %t", !want)
+			}
+		}
+		expectAfter(time.Minute, false)
+		export(lateContent{"80"})
+		expectAfter(time.Second, false)
+		started.Store(true)
+		expectAfter(time.Second, true)
+
+		if err := stop(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+type portArguments struct {
+	Port string `alloy:"port,attr"`
+}
+
+func (a *portArguments) Validate() error {
+	if a.Port == "" {
+		return errors.New("port must not be empty")
+	}
+	return nil
+}
+
+type portListener struct{ started *atomic.Bool }
+
+func (l *portListener) HasStarted() bool         { return l.started.Load() }
+func (*portListener) Update(portArguments) error { return nil }
+
+func (*portListener) Run(ctx context.Context) error {
+	<-ctx.Done()
+	return nil
 }

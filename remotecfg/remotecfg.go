@@ -126,7 +126,7 @@ func (f *Follower) pollLoop(ctx context.Context, s *Server) {
 		case ctx.Err() != nil:
 			return
 		case err != nil && err.Error() != lastErr:
-			f.log.Error("cannot get a configuration from the remotecfg server; the previous one keeps running", "err", err)
+			f.log.Error("cannot get a configuration from the remotecfg server; the running components stay as they are", "err", err)
 		case err == nil && lastErr != "":
 			f.log.Info("the remotecfg server is responding again")
 		}
@@ -244,7 +244,7 @@ func (p *pollSession) loadConfig(next storedConfig) {
 	err := p.load(next.Content)
 	p.metrics.recordLoad(err)
 	if err != nil {
-		p.log.Error("the configuration from the remotecfg server is invalid; the previous one keeps running", "err", err)
+		p.log.Error("the configuration from the remotecfg server is invalid; the running components stay as they are", "err", err)
 		p.status = &collectorv1.RemoteConfigStatus{
 			Status: collectorv1.RemoteConfigStatuses_RemoteConfigStatuses_FAILED, ErrorMessage: err.Error(),
 		}

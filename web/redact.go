@@ -10,9 +10,9 @@ import (
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/grafana/alloy/syntax/ast"
-	"github.com/grafana/alloy/syntax/parser"
 	"github.com/grafana/alloy/syntax/token"
 
+	"github.com/divvy-collector/divvy/pipeline/graph"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -73,8 +73,8 @@ func Veil(types map[string]reflect.Type, sources map[string][]byte) map[string][
 // findSecrets returns the spans of the secrets in a configuration file, including their quotes. ok
 // is false if the file does not parse.
 func (r sourceRedactor) findSecrets(name string, text []byte) (spans []span, ok bool) {
-	file, err := parser.ParseFile(name, text)
-	if err != nil {
+	file, errs := graph.ParseFile(name, text)
+	if len(errs) > 0 {
 		return nil, false
 	}
 	r.maskTopLevel(file.Body, &spans)

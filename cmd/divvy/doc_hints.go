@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/grafana/alloy/syntax/ast"
-	"github.com/grafana/alloy/syntax/parser"
 
 	"github.com/divvy-collector/divvy/components"
+	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
 // formatDocHints returns one line for each component type with an error in err. The line refers to
@@ -27,7 +27,7 @@ func formatDocHints(sources map[string][]byte, err error) string {
 		name := d.StartPos.Filename
 		body, parsed := files[name]
 		if !parsed {
-			if file, _ := parser.ParseFile(name, sources[name]); file != nil {
+			if file, _ := graph.ParseFile(name, sources[name]); file != nil {
 				body = file.Body
 			}
 			files[name] = body

@@ -76,6 +76,7 @@ type logOutput struct {
 	tee        atomic.Pointer[io.Writer] // receives records of all levels while a support bundle is created
 	forwarder  *logForwarder             // receives the same lines as w
 	secrets    *redact.Set               // are masked in every line
+	limiter    logLimiter
 
 	mu      sync.Mutex // guards w and pending
 	w       io.Writer
@@ -210,7 +211,7 @@ func (h *logHandler) Handle(ctx context.Context, r slog.Record) error {
 }
 
 func (h *logHandler) write(ctx context.Context, r slog.Record) error {
-	if r.Level < h.out.level.Level() {
+	if r.Level < h.out.level.Level() || !h.out.limiter.admitRecord(&r) {
 		return nil
 	}
 	to := h.plain

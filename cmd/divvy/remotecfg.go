@@ -9,9 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prometheus/common/config"
-
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/httpauth"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 	"github.com/divvy-collector/divvy/remotecfg"
@@ -59,7 +58,7 @@ func (c *Collector) applyRemote(a RemoteConfigArguments) error {
 		c.remote.Set(nil)
 		return nil
 	}
-	client, err := config.NewClientFromConfig(a.HTTP.Prometheus(), "remotecfg")
+	client, err := httpauth.NewClient(a.HTTP.Prometheus(), "remotecfg")
 	if err != nil {
 		return fmt.Errorf("set up HTTP client: %w", err)
 	}

@@ -102,7 +102,9 @@ func (c *HTTPClient) Validate() error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Headers)) {
 		errs = append(errs, CheckHeader(fmt.Sprintf("http_headers > %q", name), c.Headers[name]...))
-		if _, reserved := config.ReservedHeaders[http.CanonicalHeaderKey(name)]; reserved {
+		if isHostHeader(name) {
+			errs = append(errs, fmt.Errorf("http_headers must not set %q in this component; an endpoint block takes it in headers", name))
+		} else if _, reserved := config.ReservedHeaders[http.CanonicalHeaderKey(name)]; reserved {
 			errs = append(errs, fmt.Errorf("http_headers must not set %q: the collector sets it itself", name))
 		}
 	}

@@ -73,7 +73,7 @@ func parseBlackboxModules(text string) (*config.Config, error) {
 	c, d := new(config.Config), yaml.NewDecoder(strings.NewReader(text))
 	d.KnownFields(true)
 	if err := d.Decode(c); err != nil {
-		return nil, explainModulesError(err)
+		return nil, explainModulesError([]byte(text), err)
 	}
 	return c, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/internal/redact"
+	"github.com/divvy-collector/divvy/local/text"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -43,6 +44,7 @@ func hideCredentials(address string) string {
 var quotedValue = regexp.MustCompile(" `[^`]*`")
 
 // explainModulesError returns err without the quoted values, which may contain credentials.
-func explainModulesError(err error) error {
+func explainModulesError(modules []byte, err error) error {
+	err = text.ExplainError(modules, true, err)
 	return fmt.Errorf("read the modules: %s", quotedValue.ReplaceAllString(err.Error(), ""))
 }

@@ -71,7 +71,7 @@ func (a *snmpArguments) Validate() error {
 		errs = append(errs, fmt.Errorf("config_merge_strategy must be replace or merge, not %q", a.Merge))
 	}
 	if err := yaml.UnmarshalStrict([]byte(a.Config.Value), new(config.Config)); err != nil {
-		errs = append(errs, explainModulesError(err))
+		errs = append(errs, explainModulesError([]byte(a.Config.Value), err))
 	}
 	return errors.Join(errs...)
 }
@@ -107,7 +107,7 @@ func (a *snmpArguments) loadConfig() (*config.Config, error) {
 	}
 	custom := new(config.Config)
 	if err := yaml.UnmarshalStrict(text, custom); err != nil {
-		return nil, explainModulesError(err)
+		return nil, explainModulesError(text, err)
 	}
 	if a.Merge == "merge" {
 		return snmp.Merge(snmp.Known(), custom), nil

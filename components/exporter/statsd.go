@@ -21,7 +21,7 @@ import (
 
 // Statsd returns the component type prometheus.exporter.statsd.
 func Statsd() component.Kind {
-	return component.Of[statsdArguments, Exports]("prometheus.exporter.statsd", newStatsd)
+	return component.Of[statsdArguments, Exports]("prometheus.exporter.statsd", newStatsd).Listens()
 }
 
 type statsdArguments struct {

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
-	"github.com/prometheus/common/config"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/httpauth"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/rules"
@@ -80,7 +80,7 @@ func (a mimirAlerts) newWriter(env component.Env) (writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	client, err := config.NewClientFromConfig(a.HTTP.Prometheus(), env.ID)
+	client, err := httpauth.NewClient(a.HTTP.Prometheus(), env.ID)
 	if err != nil {
 		return nil, fmt.Errorf("set up HTTP client: %w", err)
 	}

@@ -11,12 +11,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/common/config"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/fleet/once"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/httpauth"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/rules"
@@ -301,7 +301,7 @@ func buildRulesConfig(env component.Env, a rulerArguments) (rules.Config, error)
 	if err != nil {
 		return rules.Config{}, err
 	}
-	client, err := config.NewClientFromConfig(common.HTTP.Prometheus(), env.ID)
+	client, err := httpauth.NewClient(common.HTTP.Prometheus(), env.ID)
 	if err != nil {
 		return rules.Config{}, fmt.Errorf("set up HTTP client: %w", err)
 	}

@@ -17,7 +17,7 @@ import (
 
 // SourceAPI returns the component type loki.source.api.
 func SourceAPI() component.Kind {
-	return component.Of[apiArguments, component.None]("loki.source.api", newSourceAPI).Shows(live.Logs)
+	return component.Of[apiArguments, component.None]("loki.source.api", newSourceAPI).Shows(live.Logs).Listens()
 }
 
 // apiArguments are the arguments of loki.source.api.

@@ -14,7 +14,7 @@ import (
 
 // SourceFirehose returns the component type loki.source.awsfirehose.
 func SourceFirehose() component.Kind {
-	return component.Of[firehoseArguments, component.None]("loki.source.awsfirehose", newSourceFirehose).Shows(live.Logs)
+	return component.Of[firehoseArguments, component.None]("loki.source.awsfirehose", newSourceFirehose).Shows(live.Logs).Listens()
 }
 
 type firehoseArguments struct {

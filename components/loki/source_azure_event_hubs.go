@@ -36,6 +36,7 @@ type eventHubsAuthentication struct {
 // SetToDefault sets the documented defaults.
 func (a *eventHubsArguments) SetToDefault() {
 	*a = eventHubsArguments{Consumer: consumerArguments{Group: "loki.source.azure_event_hubs", Assignor: "range"}}
+	a.Consumer.Labels = map[string]string{"job": "loki.source.azure_event_hubs"}
 }
 
 // Validate reports all invalid arguments.

@@ -17,7 +17,7 @@ import (
 
 // SourceGELF returns the component type loki.source.gelf.
 func SourceGELF() component.Kind {
-	return component.Of[gelfArguments, component.None]("loki.source.gelf", newSourceGELF).Shows(live.Logs)
+	return component.Of[gelfArguments, component.None]("loki.source.gelf", newSourceGELF).Shows(live.Logs).Listens()
 }
 
 // gelfArguments are the arguments of loki.source.gelf.

@@ -13,7 +13,7 @@ import (
 
 // SourceHeroku returns the component type loki.source.heroku.
 func SourceHeroku() component.Kind {
-	return component.Of[herokuArguments, component.None]("loki.source.heroku", newSourceHeroku).Shows(live.Logs)
+	return component.Of[herokuArguments, component.None]("loki.source.heroku", newSourceHeroku).Shows(live.Logs).Listens()
 }
 
 type herokuArguments struct {

@@ -20,7 +20,7 @@ import (
 
 // SourceSyslog returns the component type loki.source.syslog.
 func SourceSyslog() component.Kind {
-	return component.Of[syslogArguments, component.None]("loki.source.syslog", newSourceSyslog).Shows(live.Logs)
+	return component.Of[syslogArguments, component.None]("loki.source.syslog", newSourceSyslog).Shows(live.Logs).Listens()
 }
 
 // syslogArguments are the arguments of loki.source.syslog.

@@ -146,6 +146,7 @@ func (p *prometheusExporter) warnAboutCluster() {
 
 // collisionWarning describes cumulative streams that share an output series, and the remedies.
 const collisionWarning = "several cumulative streams write the same series, so its values are wrong. " +
+	"After otelcol.connector.spanmetrics, set its resource_metrics_key_attributes to the attributes that identify a service. " +
 	"Remove otelcol.processor.deltatocumulative if it precedes this component, which adds the deltas of all processes itself. " +
 	"Otherwise give each process its own service.instance.id, or set resource_to_telemetry_conversion or include_scope_labels"
 

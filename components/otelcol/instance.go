@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components/delivery"
-	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel"
@@ -184,8 +183,8 @@ func (i instanceSpec) hashDestination() (destination, tenant string) {
 		topics = []string{fmt.Sprint(i.values["logs"], i.values["metrics"], i.values["traces"])}
 	}
 
-	place := deliver.Place{Name: "exporter", URL: i.describeEndpoint()}
-	return writer.HashDestination(place.URL, headers, append(urls, topics...)...), writer.HashTenant(place, headers, topics...)
+	url := i.describeEndpoint()
+	return writer.HashDestination(url, headers, append(urls, topics...)...), writer.HashTenant("exporter", url, headers, topics...)
 }
 
 // buildStoreSettings derives the store's settings from the sending_queue and retry_on_failure

@@ -142,7 +142,9 @@ func newDetectionFactory() component.Factory {
 func Kinds() []kinds.Kind {
 	all := []kinds.Kind{exporterLoki(), exporterPrometheus(), processorDiscovery(), processorK8sAttributes(), receiverLoki(), receiverPrometheus()}
 	for _, k := range listCollectorKinds() {
-		all = append(all, k.toComponentKind())
+		kind := k.toComponentKind()
+		kind.OpensPorts = k.isInNamespace("receiver") && k.name != "otelcol.receiver.filelog" && k.name != "otelcol.receiver.kafka"
+		all = append(all, kind)
 	}
 	for i := range all {
 		all[i].Signals = listSignals(all[i].Name)

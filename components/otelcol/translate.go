@@ -96,15 +96,16 @@ func setValue(m values, key []string, value any) {
 	in[name] = value
 }
 
-// toUpstreamValue converts secrets and handlers to plain strings.
+// toUpstreamValue converts secrets and handlers to plain strings. Like other components, it removes
+// the line breaks that editors and echo append to a file with a secret.
 func toUpstreamValue(v any) any {
 	switch v := v.(type) {
 	case alloytypes.Secret:
-		return string(v)
+		return strings.TrimRight(string(v), "\r\n")
 	case map[string]alloytypes.OptionalSecret:
 		m := values{}
 		for name, s := range v {
-			m[name] = s.Value
+			m[name] = strings.TrimRight(s.Value, "\r\n")
 		}
 		return m
 	case Handler:

@@ -15,7 +15,7 @@ import (
 
 // ReceiveHTTP returns the component type pyroscope.receive_http.
 func ReceiveHTTP() component.Kind {
-	return component.Of[receiveArguments, component.None]("pyroscope.receive_http", newReceiveHTTP).Shows(live.Profiles)
+	return component.Of[receiveArguments, component.None]("pyroscope.receive_http", newReceiveHTTP).Shows(live.Profiles).Listens()
 }
 
 // receiveArguments are the arguments of pyroscope.receive_http.

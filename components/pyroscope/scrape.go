@@ -12,6 +12,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/components/internal/adapter"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/probe"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -48,13 +49,8 @@ type scrapeArguments struct {
 
 	HTTP args.HTTPClient `alloy:",squash"`
 
-	Profiling  profilingConfig   `alloy:"profiling_config,block,optional"`
-	Clustering *scrapeClustering `alloy:"clustering,block,optional"`
-}
-
-// scrapeClustering is the clustering block.
-type scrapeClustering struct {
-	Enabled bool `alloy:"enabled,attr"`
+	Profiling  profilingConfig           `alloy:"profiling_config,block,optional"`
+	Clustering *adapter.ScrapeClustering `alloy:"clustering,block,optional"`
 }
 
 // SetToDefault sets the documented defaults.
@@ -71,7 +67,7 @@ func (a *scrapeArguments) SetToDefault() {
 
 // Validate reports all invalid arguments and combinations.
 func (a *scrapeArguments) Validate() error {
-	errs := []error{a.validateTimes(), a.HTTP.Validate()}
+	errs := []error{a.validateTimes(), a.HTTP.WithoutHost().Validate(), a.HTTP.ValidateHost()}
 	if a.Scheme != "http" && a.Scheme != "https" {
 		errs = append(errs, fmt.Errorf(`scheme must be "http" or "https", not %q`, a.Scheme))
 	}
@@ -115,7 +111,8 @@ func (a *scrapeArguments) isClustered() bool { return a.Clustering != nil && a.C
 func (a *scrapeArguments) buildConfig(env component.Env) scrape.Config {
 	c := scrape.Config{
 		JobName: telemetry.Text(a.JobName), Interval: a.ScrapeInterval, Timeout: a.ScrapeTimeout, Scheme: a.Scheme,
-		PathPrefix: a.Profiling.PathPrefix, Params: a.Params, HTTP: a.HTTP.Prometheus(), Types: a.Profiling.listTypes(),
+		PathPrefix: a.Profiling.PathPrefix, Params: a.Params, Types: a.Profiling.listTypes(),
+		HTTP: a.HTTP.WithoutHost().Prometheus(), Host: a.HTTP.Host(), Memory: env.Memory,
 		Drain: env.Drain, Self: env.Self, View: env.View, Lease: env.Lease, Log: env.Log, Registry: env.Registry,
 		Live: env.Live, Flow: env.Flow, Dial: env.Dial, SendMessage: env.SendMessage, Reaches: env.Reaches,
 	}
@@ -125,7 +122,9 @@ func (a *scrapeArguments) buildConfig(env component.Env) scrape.Config {
 	if c.JobName == "" {
 		c.JobName = env.ID
 	}
-	if !a.isClustered() {
+	if a.isClustered() {
+		c.ExcludedLabels = a.Clustering.ExcludedLabels
+	} else {
 		c.View, c.Lease = cell.New(owner.Alone(env.Self)), nil
 	}
 	return c

@@ -22,6 +22,8 @@ import (
 	sd "github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 	"github.com/prometheus/prometheus/util/strutil"
+
+	"github.com/divvy-collector/divvy/internal/httpauth"
 )
 
 // Config selects the agent and its services.
@@ -76,7 +78,7 @@ func (m *rpcMetrics) Unregister() {
 
 // NewDiscoverer returns a discoverer without contacting the agent.
 func (c *Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) {
-	client, err := config.NewClientFromConfig(c.HTTP, "consulagent")
+	client, err := httpauth.NewClient(c.HTTP, "consulagent")
 	if err != nil {
 		return nil, fmt.Errorf("set up HTTP client: %w", err)
 	}

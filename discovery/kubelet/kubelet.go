@@ -29,6 +29,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/divvy-collector/divvy/internal/httpauth"
 	"github.com/divvy-collector/divvy/internal/podtargets"
 )
 
@@ -65,7 +66,7 @@ func (c *Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error)
 	if err != nil {
 		return nil, fmt.Errorf("parse URL: %w", err)
 	}
-	client, err := config.NewClientFromConfig(c.HTTP, "kubelet")
+	client, err := httpauth.NewClient(c.HTTP, "kubelet")
 	if err != nil {
 		return nil, fmt.Errorf("set up HTTP client: %w", err)
 	}

@@ -39,7 +39,7 @@ func parseGroups(list []byte, isYAML bool, label model.LabelName, from string) (
 		err = parseJSON(list, &groups)
 	}
 	if err != nil {
-		return nil, err
+		return nil, text.ExplainError(list, isYAML, err)
 	}
 	for i, g := range groups {
 		if g == nil {

@@ -18,6 +18,8 @@ import (
 	sd "github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/refresh"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
+
+	"github.com/divvy-collector/divvy/internal/httpauth"
 )
 
 // Server configures a discoverer for a target list served over HTTP.
@@ -67,7 +69,7 @@ func (s *Server) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error)
 	if !ok {
 		panic(fmt.Sprintf("BUG: metrics of %T are not those of an HTTP server", opts.Metrics))
 	}
-	client, err := config.NewClientFromConfig(s.HTTP, "http", opts.HTTPClientOptions...)
+	client, err := httpauth.NewClient(s.HTTP, "http", opts.HTTPClientOptions...)
 	if err != nil {
 		return nil, fmt.Errorf("set up HTTP client: %w", err)
 	}

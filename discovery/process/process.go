@@ -149,19 +149,25 @@ func (d *procDiscoverer) readProcess(pid string) (model.LabelSet, error) {
 			set[model.LabelName(name)] = model.LabelValue(telemetry.Text(value))
 		}
 	}
-	exe, err := os.Readlink(path.Join(dir, "exe")) // kernel threads have none
-	if err != nil {
-		return nil, err
+
+	// Only the owner of a process may read its links.
+	for link, isEnabled := range map[string]bool{"exe": d.conf.Executable, "cwd": d.conf.Dir} {
+		if !isEnabled {
+			continue
+		}
+		target, err := os.Readlink(path.Join(dir, link))
+		if err != nil {
+			return nil, err
+		}
+		put(true, labelPrefix+link, target)
 	}
-	put(d.conf.Executable, labelPrefix+"exe", exe)
-	cwd, err := os.Readlink(path.Join(dir, "cwd"))
-	if err != nil {
-		return nil, err
-	}
-	put(d.conf.Dir, labelPrefix+"cwd", cwd)
+
 	line, err := os.ReadFile(path.Join(dir, "cmdline"))
 	if err != nil {
 		return nil, err
+	}
+	if isKernelThread := len(line) == 0 && !d.conf.Executable; isKernelThread { // it has no exe either
+		return nil, fs.ErrNotExist
 	}
 	put(d.conf.CommandLine, labelPrefix+"commandline", strings.TrimSpace(strings.ReplaceAll(string(line), "\x00", " ")))
 	if info, err := os.Stat(dir); err == nil {

@@ -68,6 +68,21 @@ func TestProcessesAreFoundWithTheirContainers(t *testing.T) {
 	}
 }
 
+// The links of another user's process cannot be read.
+func TestDisabledLinksAreNotRead(t *testing.T) {
+	root := writeFakeProc(t)
+	for _, link := range []string{"8/exe", "8/cwd"} {
+		if err := os.Remove(filepath.Join(root, link)); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	want := []model.LabelSet{{labelPID: "7"}, {labelPID: "8"}}
+	if diff := cmp.Diff(want, discoverTargets(t, Config{Root: root})); diff != "" {
+		t.Error(diff)
+	}
+}
+
 func TestTargetsJoinTheProcessesOfTheirContainer(t *testing.T) {
 	pod := labels.FromStrings("__meta_kubernetes_pod_container_id", "containerd://"+id, "pod", "web")
 	joined := model.LabelSet{"__meta_kubernetes_pod_container_id": model.LabelValue("containerd://" + id), "pod": "web"}

@@ -3,7 +3,9 @@ package postgres
 import (
 	"cmp"
 	"errors"
+	"net"
 	"net/url"
+	"os"
 	"regexp"
 	"strings"
 
@@ -20,7 +22,19 @@ func Instance(source string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return "postgresql://" + cmp.Or(u.Host, "localhost:5432") + "/" + strings.TrimPrefix(u.Path, "/"), nil
+
+	// The query overrides the other parts, and is the only place for the directory of a socket.
+	q := u.Query()
+	host := u.Host
+	if q.Has("host") || q.Has("port") {
+		host = cmp.Or(q.Get("host"), u.Hostname(), "localhost")
+		if port := cmp.Or(q.Get("port"), u.Port()); port != "" {
+			host = net.JoinHostPort(host, port)
+		}
+	}
+
+	database := cmp.Or(q.Get("dbname"), strings.TrimPrefix(u.Path, "/"))
+	return "postgresql://" + cmp.Or(host, "localhost:5432") + "/" + database, nil
 }
 
 // ValidateSource returns the error that New would return for a source.
@@ -38,10 +52,12 @@ func normaliseSource(source string) (string, error) {
 		return "", err
 	}
 	q := u.Query()
-	if !q.Has("connect_timeout") {
+	if !q.Has("connect_timeout") && os.Getenv("PGCONNECT_TIMEOUT") == "" {
 		q.Set("connect_timeout", defaultConnectTimeout)
 	}
 	u.RawQuery = q.Encode()
+	u.Path = cmp.Or(u.Path, "/") // without host and path, the result would lack its slashes
+
 	password, _ := u.User.Password()
 	values := []string{u.User.Username(), password, u.Path}
 	for name := range q {

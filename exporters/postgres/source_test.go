@@ -18,6 +18,16 @@ func TestInstanceHasNoSecret(t *testing.T) {
 	f("postgresql:///shop", "postgresql://localhost:5432/shop")
 	f("host=db  user = me password='it\\'s hush' dbname=shop", "postgresql://db:5432/shop")
 	f("host=db port=1 sslmode=disable ", "postgresql://db:1/")
+	f("postgresql://me:hush@/shop?host=/run/sql/north", "postgresql:///run/sql/north/shop")
+	f("postgresql://?host=db&port=5433&dbname=shop", "postgresql://db:5433/shop")
+	f("host=/run/sql/north dbname=shop", "postgresql:///run/sql/north/shop")
+}
+
+func TestURLWithOnlyAQueryStaysAURL(t *testing.T) {
+	got, err := normaliseSource("postgresql://?host=/run/sql")
+	if want := "postgresql:///?connect_timeout=5&host=%2Frun%2Fsql"; got != want || err != nil {
+		t.Errorf("got %s, %v; want %s", got, err, want)
+	}
 }
 
 // Errors omit the password, even if it is in the wrong place.

@@ -25,6 +25,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/model"
 	"go.yaml.in/yaml/v3"
+
+	textfile "github.com/divvy-collector/divvy/local/text"
 )
 
 // A Set defines queries and the metrics derived from them.
@@ -66,7 +68,7 @@ func Parse(text string) (*Set, error) {
 	d.KnownFields(true)
 	s := &Set{}
 	if err := d.Decode(s); err != nil {
-		return nil, fmt.Errorf("read queries: %w", err)
+		return nil, fmt.Errorf("read queries: %w", textfile.ExplainError([]byte(text), true, err))
 	}
 	var errs []error
 	if len(s.Metrics) == 0 {

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/grafana/alloy/syntax/ast"
 	"github.com/grafana/alloy/syntax/parser"
@@ -27,6 +28,9 @@ type Block struct {
 func Parse(files map[string][]byte) Block {
 	var body ast.Body
 	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if !utf8.Valid(files[name]) {
+			continue // the parser would keep an error for each byte
+		}
 		if file, err := parser.ParseFile(name, files[name]); err == nil {
 			body = append(body, file.Body...)
 		}

@@ -26,6 +26,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/httpbody"
 	"github.com/divvy-collector/divvy/internal/logbatch"
 	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/otel/otlpjson"
 	"github.com/divvy-collector/divvy/internal/sourcemaps"
 	"github.com/divvy-collector/divvy/internal/writer"
 )
@@ -172,7 +173,7 @@ func (h *Handler) forwardTraces(r *http.Request, s *handlerState, encoded []byte
 	if s.ConsumeTraces == nil || len(encoded) == 0 || string(encoded) == "null" {
 		return nil
 	}
-	traces, err := new(ptrace.JSONUnmarshaler).UnmarshalTraces(encoded)
+	traces, err := new(ptrace.JSONUnmarshaler).UnmarshalTraces(otlpjson.RemoveNulls(encoded))
 	if err != nil {
 		spans := max(bytes.Count(encoded, []byte(`"spanId"`)), 1)
 		h.cfg.Ledger.AddFailed(accounting.Spans, spans, accounting.Failure{Error: "the traces are not valid OTLP", Content: err.Error()})

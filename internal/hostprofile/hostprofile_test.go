@@ -28,7 +28,7 @@ func TestTargetsSelectAndLabelProcesses(t *testing.T) {
 	f(false, 7, "abc", `{__process_pid__="7", env="prod", service_name="db"} true`)
 	f(false, 8, "abc", `{__container_id__="abc", service_name="ebpf/shop/web"} true`)
 	f(false, 8, "", `{} false`)
-	f(true, 8, "", `{service_name="unspecified"} true`)
+	f(true, 8, "", `{service_name="ebpf/unspecified"} true`)
 }
 
 func TestWindowSumsEqualStacks(t *testing.T) {

@@ -23,7 +23,7 @@ type Targets struct {
 }
 
 // NewTargets indexes the targets with a process or container ID. With includesAll, other processes
-// are profiled too, as the service "unspecified".
+// are profiled too, as the service "ebpf/unspecified".
 func NewTargets(list []labels.Labels, includesAll bool) Targets {
 	t := Targets{map[uint32]labels.Labels{}, map[string]labels.Labels{}, includesAll}
 	for _, target := range list {
@@ -52,7 +52,7 @@ func (t Targets) findLabels(pid uint32, container string) (labels.Labels, bool) 
 		lset, ok = t.byContainer[container]
 	}
 	if !ok && t.includesAll {
-		return labels.FromStrings(profiles.LabelService, chooseService(lset)), true
+		return labels.FromStrings(profiles.LabelService, "ebpf/unspecified"), true
 	}
 	return lset, ok
 }

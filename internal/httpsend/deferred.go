@@ -7,13 +7,15 @@ import (
 	"sync"
 
 	"github.com/prometheus/common/config"
+
+	"github.com/divvy-collector/divvy/internal/httpauth"
 )
 
 // newLibraryClient returns a client for cfg. With AllowDefects, each request fails while a
 // certificate is missing or its text is invalid.
 func newLibraryClient(cfg Config, dial DialFunc) (*http.Client, error) {
 	build := func() (*http.Client, error) {
-		return config.NewClientFromConfig(cfg.HTTP, cfg.Name, config.WithDialContextFunc(dial))
+		return httpauth.NewClient(cfg.HTTP, cfg.Name, config.WithDialContextFunc(dial))
 	}
 	client, err := build()
 	if err == nil || !cfg.AllowDefects || !errors.Is(err, fs.ErrNotExist) && !hasInvalidPEM(cfg.HTTP.TLSConfig) {

@@ -2,6 +2,7 @@ package httpsend
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -29,6 +30,7 @@ func (c *Client) postWithLibrary(ctx context.Context, r Request) deliver.Reply {
 		req.GetBody = func() (io.ReadCloser, error) { return r.Buffer.newReader(), nil }
 	}
 	req.Header = c.mergeHeader(r.Header)
+	req.Host = cmp.Or(c.header.Get("Host"), req.Host) // net/http ignores it in the header
 	resp, err := c.library.Do(req)
 	if err != nil {
 		return deliver.Reply{Err: err}

@@ -5,9 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"slices"
+	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,8 +27,9 @@ const (
 
 // A healthCheck reports the faults that the client retries silently.
 type healthCheck struct {
-	report    func(error)
-	lastError atomic.Int64 // Unix ns
+	report       func(error)
+	lastError    atomic.Int64 // Unix ns
+	failingSince sync.Map     // time.Time by broker ID, while no connection to it succeeds
 }
 
 // reportError reports err, unless it is nil or the result of a stop.
@@ -36,13 +40,27 @@ func (h *healthCheck) reportError(err error) {
 	}
 }
 
+// hangUpGrace is the time for which a broker may end new connections. That is how Event Hubs asks
+// for an older protocol, and the client then connects again.
+const hangUpGrace = 2 * time.Second
+
 // OnBrokerConnect implements kgo.HookBrokerConnect. It ignores the configured addresses, of which
 // one is enough.
 func (h *healthCheck) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
-	if err != nil && broker.NodeID >= 0 {
+	if err == nil {
+		h.failingSince.Delete(broker.NodeID)
+		return
+	}
+
+	since, _ := h.failingSince.LoadOrStore(broker.NodeID, time.Now())
+	isExpected := isHangUp(err) && time.Since(since.(time.Time)) < hangUpGrace
+	if broker.NodeID >= 0 && !isExpected {
 		h.reportError(fmt.Errorf("connect to broker %d at its advertised address: %w", broker.NodeID, err))
 	}
 }
+
+// isHangUp reports whether a broker has accepted a connection and then ended it.
+func isHangUp(err error) bool { return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) }
 
 // checkCommit reports the errors of a commit. A commit that fails during a rebalance is retried.
 func (h *healthCheck) checkCommit(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, response *kmsg.OffsetCommitResponse, err error) {

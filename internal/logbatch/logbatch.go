@@ -6,6 +6,7 @@ package logbatch
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -97,7 +98,7 @@ func (s *Source) Collect(ctx context.Context, fill func(*Batch) error) error {
 
 // SelectStream sets the labels of the following lines, as pairs of name and value before the rules.
 func (b *Batch) SelectStream(pairs ...string) {
-	tenant := telemetry.Text(b.Tenant)
+	tenant := cmp.Or(telemetry.Text(b.Tenant), b.route.Labels[logs.LabelTenant])
 	builder := labels.NewBuilder(labels.EmptyLabels()).Set(logs.LabelTenant, tenant)
 	for pair := range slices.Chunk(pairs, 2) {
 		builder.Set(telemetry.Text(pair[0]), telemetry.Text(pair[1][:min(len(pair[1]), maxValueBytes)]))

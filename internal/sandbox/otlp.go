@@ -17,6 +17,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/divvy-collector/divvy/components/otelcol"
+	"github.com/divvy-collector/divvy/internal/otel/otlpjson"
 	"github.com/divvy-collector/divvy/otel"
 )
 
@@ -81,6 +82,7 @@ func parseRequests(text string) (list []sendFunc, err error) {
 }
 
 func parseRequest(body []byte) (sendFunc, error) {
+	body = otlpjson.RemoveNulls(body)
 	traces, err1 := new(ptrace.JSONUnmarshaler).UnmarshalTraces(body)
 	records, err2 := new(plog.JSONUnmarshaler).UnmarshalLogs(body)
 	metrics, err3 := new(pmetric.JSONUnmarshaler).UnmarshalMetrics(body)

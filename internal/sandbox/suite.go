@@ -11,6 +11,8 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 	"go.yaml.in/yaml/v3"
+
+	textfile "github.com/divvy-collector/divvy/local/text"
 )
 
 // SuiteSuffix ends the name of a test file.
@@ -39,21 +41,23 @@ type Test struct {
 
 // ParseSuite parses a test file. Errors include the line number.
 func ParseSuite(text []byte) (*Suite, error) {
+	text, err := textfile.Decode(text)
+	if err != nil {
+		return nil, err
+	}
+
 	s := &Suite{hasCRLF: bytes.Contains(text, []byte("\r\n"))}
 	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	if err := decoder.Decode(&s.root); err != nil && err != io.EOF {
-		if bytes.Contains(text, []byte("\n\t")) || bytes.ContainsRune(text, '\u00a0') {
-			err = fmt.Errorf("%w; the file has tabs or no-break spaces, and YAML needs plain spaces", err)
-		}
-		return nil, err
+		return nil, textfile.ExplainError(text, true, err)
 	}
 	if decoder.Decode(new(yaml.Node)) != io.EOF {
 		return nil, errors.New("the file has several documents; put all tests in one list")
 	}
 	for _, top := range s.root.Content {
 		if err := cmp.Or(checkKeys(top, "config", "tests"), top.Decode(s)); err != nil {
-			return nil, err
+			return nil, textfile.ExplainError(text, true, err)
 		}
 	}
 	if len(s.Tests) == 0 {

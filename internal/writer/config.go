@@ -110,14 +110,14 @@ func HashDestination(url string, headers map[string]string, tenant ...string) st
 }
 
 // HashTenant computes a Settings.Tenant. It is like HashDestination without the address, and empty
-// for a place without a name.
-func HashTenant(place deliver.Place, headers map[string]string, tenant ...string) string {
-	if place.Name == "" {
+// for an endpoint without a name.
+func HashTenant(name, url string, headers map[string]string, tenant ...string) string {
+	if name == "" {
 		return ""
 	}
 
 	user := ""
-	if u, err := neturl.Parse(place.URL); err == nil {
+	if u, err := neturl.Parse(url); err == nil {
 		user = u.User.Username()
 	}
 	return HashDestination("", headers, append([]string{user}, tenant...)...)

@@ -31,7 +31,7 @@ func parseMatches(text string) ([]fieldMatch, error) {
 	for _, part := range strings.Fields(text) {
 		name, value, ok := strings.Cut(part, "=")
 		if !ok || !isFieldName(name) {
-			return nil, fmt.Errorf("match %q: write FIELD=value, as in _SYSTEMD_UNIT=ssh.service", part)
+			return nil, fmt.Errorf("matches has %q: write FIELD=value, as in _SYSTEMD_UNIT=ssh.service", part)
 		}
 		i := slices.IndexFunc(list, func(m fieldMatch) bool { return m.name == name })
 		if i < 0 {

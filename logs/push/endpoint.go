@@ -54,7 +54,7 @@ func buildSettings(c Endpoint) writer.Settings {
 		HTTP:        &httpsend.Config{Name: "loki_write", URL: c.URL, Timeout: c.Timeout, Headers: c.Headers, HTTP: c.HTTP},
 		Order:       order.Policy{Window: c.Window, PeerTimeout: order.DefaultTimeout},
 		Destination: writer.HashDestination(c.URL, c.Headers, c.Tenant, writer.FindUsername(c.HTTP)),
-		Tenant:      writer.HashTenant(c.toPlace(), c.Headers, c.Tenant, writer.FindUsername(c.HTTP)),
+		Tenant:      writer.HashTenant(c.Name, c.URL, c.Headers, c.Tenant, writer.FindUsername(c.HTTP)),
 	}
 }
 

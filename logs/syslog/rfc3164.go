@@ -30,10 +30,11 @@ func (m *Message) parse3164(b []byte, now time.Time, cisco Cisco) bool {
 		if !spaced {
 			return false
 		}
-		if m.Time, ok = parseRFC3339(value); !ok {
+		stamp := bytes.TrimSuffix(value, []byte{':'}) // as Cisco FTD writes it
+		if m.Time, ok = parseRFC3339(stamp); !ok {
 			return false
 		}
-		rest = b[len(b)-len(after)-1:]
+		rest = b[len(b)-len(after)-1-(len(value)-len(stamp)):]
 		if cisco != (Cisco{}) {
 			_, rest = cutZone(rest, true)
 		}
@@ -50,6 +51,11 @@ func (m *Message) parse3164(b []byte, now time.Time, cisco Cisco) bool {
 	if host, after, more := cutField(rest); more && host[len(host)-1] != ':' {
 		m.Host, rest = host, after
 	}
+	if text, found := bytes.CutPrefix(rest, []byte(": ")); found { // no program, as Cisco ASA writes
+		m.Text = text
+		return true
+	}
+
 	m.parseTag(rest)
 	return true
 }

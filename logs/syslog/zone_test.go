@@ -5,6 +5,21 @@ import (
 	"time"
 )
 
+func TestCiscoFirewallsBeginWithTheMessageID(t *testing.T) {
+	f := func(head, want string) {
+		t.Helper()
+		var m Message
+		ok := Format{Kind: RFC3164}.Parse([]byte("<13>"+head+"%ASA-6-302013: built"), time.Date(2026, 7, 1, 12, 0, 0, 0, time.UTC), &m)
+		if got := formatMessage(&m); !ok || got != "user.notice 2026-07-01T12:00:00Z "+want+"| %ASA-6-302013: built" {
+			t.Errorf("%s: got %s, %v", head, got, ok)
+		}
+	}
+	f("Jul 01 2026 12:00:00: ", "")
+	f("Jul 01 2026 12:00:00 wall : ", "host=wall ")
+	f("2026-07-01T12:00:00Z wall : ", "host=wall ")
+	f("2026-07-01T12:00:00Z: ", "")
+}
+
 func TestRFC3164TimeZones(t *testing.T) {
 	tokyo, newYork := time.FixedZone("JST", 9*3600), time.FixedZone("EDT", -4*3600)
 	format := Format{Kind: RFC3164}

@@ -90,7 +90,7 @@ func buildSettings(c Endpoint) writer.Settings {
 		HTTP:        c.buildClientConfig(),
 		Order:       order.ForSamples(c.Window),
 		Destination: writer.HashDestination(c.URL, c.Headers, writer.FindUsername(c.HTTP)),
-		Tenant:      writer.HashTenant(c.toPlace(), c.Headers, writer.FindUsername(c.HTTP)),
+		Tenant:      writer.HashTenant(c.Name, c.URL, c.Headers, writer.FindUsername(c.HTTP)),
 	}
 }
 

@@ -36,7 +36,7 @@ type Config struct {
 	SeriesExpiration time.Duration `mapstructure:"series_expiration"`  // 0: never
 	MaxSeries        int           `mapstructure:"aggregation_cardinality_limit"`
 	MaxResources     int           `mapstructure:"resource_metrics_cache_size"`
-	ResourceKey      []string      `mapstructure:"resource_metrics_key_attributes"` // none: all
+	ResourceKey      []string      `mapstructure:"resource_metrics_key_attributes"` // none: see isKeyAttribute
 
 	// InstanceID adds the attribute collector.instance.id, which is random for each connector.
 	InstanceID bool `mapstructure:"include_collector_instance_id"`

@@ -123,7 +123,7 @@ func (c *spanCounter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 func (c *spanCounter) findResourceLocked(attributes pcommon.Map, now time.Time) *resourceSeries {
 	key := ""
 	for _, name := range sortedNames(attributes) {
-		if len(c.cfg.ResourceKey) == 0 || slices.Contains(c.cfg.ResourceKey, name) {
+		if c.isKeyAttribute(name) {
 			v, _ := attributes.Get(name)
 			key += name + "\x00" + v.AsString() + "\x00"
 		}
@@ -148,6 +148,19 @@ func (c *spanCounter) findResourceLocked(attributes pcommon.Map, now time.Time) 
 	}
 	r.lastSeen = now
 	return r
+}
+
+// isKeyAttribute reports whether an attribute tells resources apart. By default those that change
+// with every start of a process do not: the old and the new counters would write the same series.
+func (c *spanCounter) isKeyAttribute(name string) bool {
+	if len(c.cfg.ResourceKey) > 0 {
+		return slices.Contains(c.cfg.ResourceKey, name)
+	}
+	return !slices.Contains(restartAttributes, name)
+}
+
+var restartAttributes = []string{
+	"process.pid", "process.parent_pid", "process.creation.time", "container.id", "k8s.container.restart_count",
 }
 
 // A scopedSpan is a span with its scope and resource.

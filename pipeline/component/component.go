@@ -211,7 +211,8 @@ type Kind struct {
 	Exports   reflect.Type        // struct with alloy tags; nil if there are none
 	Data      string              // data type published to Env.Live: a constant of package live, or "" for none
 
-	IsMissing bool // this build lacks it, so its errors do not depend on the machine
+	OpensPorts bool // its instances are Listeners
+	IsMissing  bool // this build lacks it, so its errors do not depend on the machine
 
 	Check func(args any) error // see Derived; nil if the arguments validate themselves
 
@@ -257,6 +258,12 @@ func (k Kind) At(s Stability) Kind {
 // in Env.Flow.
 func (k Kind) Shows(data string) Kind {
 	k.Data = data
+	return k
+}
+
+// Listens returns a copy of k whose instances open ports.
+func (k Kind) Listens() Kind {
+	k.OpensPorts = true
 	return k
 }
 

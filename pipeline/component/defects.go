@@ -43,6 +43,7 @@ func NewDefect(err error, path ...string) Defect {
 //
 //	check:"url"           it must pass CheckURL
 //	check:"optional url"  the same, unless it is empty
+//	check:"url or socket" the same, unless it is unix://PATH
 //	check:"file"          the file must exist, if one is named
 //
 // Arguments with names such as ca_file, cert_file and key_file need no tag.
@@ -121,7 +122,7 @@ var errMissingFile = errors.New("does not exist yet")
 
 func checkText(name, check, text string) error {
 	switch {
-	case check == "url", check == "optional url" && text != "":
+	case check == "url or socket" && !strings.HasPrefix(text, "unix://"), check == "url", check == "optional url" && text != "":
 		return CheckURL(text)
 	case text != "" && (check == "file" || strings.HasSuffix(name, "_file") && certificateFile.MatchString(name)):
 		if _, err := os.Stat(text); errors.Is(err, fs.ErrNotExist) {

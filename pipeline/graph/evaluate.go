@@ -72,7 +72,7 @@ func evaluateInto(n ast.Node, v any, vars Vars) (err error) {
 			err = fmt.Errorf("cannot be evaluated: %v", r)
 		}
 	}()
-	return vm.New(n).Evaluate(vm.NewScope(vars), v)
+	return vm.New(n).Evaluate(newScope(vars), v)
 }
 
 // checkExpression evaluates expr as type t, discards the value and returns the errors.

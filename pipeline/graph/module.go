@@ -135,6 +135,13 @@ func ParseFile(name string, source []byte) (file *ast.File, ds diag.Diagnostics)
 			Message: "the file is not UTF-8 text; save it as UTF-8",
 		}}
 	}
+	if at := findBareCarriageReturn(source); at >= 0 {
+		pos := positionIn(name, source, at)
+		return nil, diag.Diagnostics{{
+			Severity: diag.SeverityLevelError, StartPos: pos, EndPos: pos,
+			Message: "the lines of the file end in a carriage return (CR) alone; save it with LF or CR LF",
+		}}
+	}
 	if f, found := findExceededLimit(source); found {
 		if ds := diagnoseYAML(name, source); len(ds) > 0 {
 			return nil, ds
@@ -160,6 +167,17 @@ func positionIn(name string, source []byte, at int) token.Position {
 	line := 1 + bytes.Count(source[:at], []byte("\n"))
 	column := at - bytes.LastIndexByte(source[:at], '\n')
 	return token.Position{Filename: name, Offset: at, Line: line, Column: column}
+}
+
+// findBareCarriageReturn returns the offset of the first CR if most lines end in CR alone, or else
+// -1. The parser would take the whole file for one line, or for one comment.
+func findBareCarriageReturn(source []byte) int {
+	source = bytes.TrimRight(source, "\r\n")
+	bare := bytes.Count(source, []byte("\r")) - bytes.Count(source, []byte("\r\n"))
+	if bare <= bytes.Count(source, []byte("\n")) {
+		return -1
+	}
+	return bytes.IndexByte(source, '\r')
 }
 
 // findInvalidByte returns the offset of the first NUL or invalid UTF-8 byte, or -1. The parser's

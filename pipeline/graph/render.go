@@ -60,11 +60,25 @@ func renderLine(b *bytes.Buffer, lines []string, d diag.Diagnostic) {
 		to = len(line)
 	}
 	to = max(min(to, len(line)), from)
+	line, from, to = shortenLine(line, from, to)
+
 	number := strconv.Itoa(n)
 	margin := strings.Repeat(" ", len(number))
 	carets := strings.Repeat("^", max(1, len([]rune(sanitizeLine(line[from:to])))))
 	fmt.Fprintf(b, "%s |\n%s | %s\n%s | %s%s\n", margin, number, sanitizeLine(line), margin,
 		strings.Repeat(" ", len([]rune(sanitizeLine(line[:from])))), carets)
+}
+
+// shortenLine cuts a very long line, as of a file that is no text, to the part around from:to.
+func shortenLine(line string, from, to int) (short string, shortFrom, shortTo int) {
+	const maxBytes = 400
+	if len(line) <= maxBytes {
+		return line, from, to
+	}
+
+	start := max(0, from-maxBytes/2)
+	short = line[start:min(len(line), start+maxBytes)]
+	return short, from - start, min(to-start, len(short))
 }
 
 // sanitizeLine expands tabs, so that a line has the same width on every terminal, and replaces

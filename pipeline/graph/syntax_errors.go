@@ -14,6 +14,8 @@ import (
 	"github.com/grafana/alloy/syntax/parser"
 	"github.com/grafana/alloy/syntax/scanner"
 	"github.com/grafana/alloy/syntax/token"
+
+	"github.com/divvy-collector/divvy/local/text"
 )
 
 // maxSyntaxErrors limits the number of syntax errors reported for one file.
@@ -112,6 +114,8 @@ func (t tokenizedSource) explainError(d diag.Diagnostic) syntaxError {
 			s.message = fmt.Sprintf(`%c is not a valid quote; write straight quotes: "…"`, r)
 		} else if r == ';' {
 			s.message = "remove the semicolon; an argument ends with its line"
+		} else if what := text.DescribeLookAlike(r); what != "" {
+			s.message = "this is " + what
 		}
 	case t.findQuantity(at) != "":
 		number := t.findQuantity(at)

@@ -40,7 +40,7 @@ func buildSettings(c Endpoint) writer.Settings {
 		Delivery:    deliver.Settings{Capacity: laneDepth, MaxItems: 1, MinBackoff: c.MinBackoff, MaxBackoff: c.MaxBackoff},
 		HTTP:        &httpsend.Config{Name: "pyroscope_write", URL: c.URL, Timeout: c.Timeout, Headers: c.Headers, HTTP: c.HTTP},
 		Destination: writer.HashDestination(c.URL, c.Headers, writer.FindUsername(c.HTTP)),
-		Tenant:      writer.HashTenant(c.toPlace(), c.Headers, writer.FindUsername(c.HTTP)),
+		Tenant:      writer.HashTenant(c.Name, c.URL, c.Headers, writer.FindUsername(c.HTTP)),
 	}
 }
 

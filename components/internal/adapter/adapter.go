@@ -19,3 +19,9 @@ func CheckPositive(name string, d time.Duration) error {
 type Clustering struct {
 	Enabled bool `alloy:"enabled,attr"`
 }
+
+// ScrapeClustering is the clustering block of a component that scrapes a list of targets.
+type ScrapeClustering struct {
+	Enabled        bool     `alloy:"enabled,attr"`
+	ExcludedLabels []string `alloy:"excluded_labels,attr,optional"`
+}

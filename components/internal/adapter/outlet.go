@@ -31,6 +31,17 @@ func (o *Outlet[X]) Publish(next X, message string) {
 	}
 }
 
+// DescribeFailure returns the log message for a failed attempt, with its effect on the users of the
+// value.
+func (o *Outlet[X]) DescribeFailure(failure string) string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.last == nil {
+		return failure + "; the components that use it wait"
+	}
+	return failure + "; the last content is still used"
+}
+
 // ContentExport is the export of components that read a single string.
 type ContentExport struct {
 	Content alloytypes.OptionalSecret `alloy:"content,attr"`

@@ -23,7 +23,7 @@ import (
 
 // Receiver returns the component type faro.receiver.
 func Receiver() component.Kind {
-	return component.Of[receiverArguments, component.None]("faro.receiver", newReceiver).Shows(live.Logs)
+	return component.Of[receiverArguments, component.None]("faro.receiver", newReceiver).Shows(live.Logs).Listens()
 }
 
 // A receiver is an HTTP server for the telemetry of browsers.

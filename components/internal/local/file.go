@@ -117,7 +117,7 @@ func (f *localFile) watchFile(ctx context.Context, a localFileArguments, changed
 	conf := local.Config{Path: a.Filename, Every: a.PollFrequency, Poll: a.Detector == "poll", Log: f.log}
 	local.Watch(ctx, conf, func() {
 		if err := f.exportContent(a); err != nil && f.out.Fail(err) {
-			f.log.Error("cannot read the file; the last content is still used", "path", a.Filename, "err", err)
+			f.log.Error(f.out.DescribeFailure("cannot read the file"), "path", a.Filename, "err", err)
 		}
 	})
 }

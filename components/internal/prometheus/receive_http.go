@@ -18,7 +18,7 @@ import (
 
 // ReceiveHTTP returns the component type prometheus.receive_http.
 func ReceiveHTTP() component.Kind {
-	return component.Of[receiveArguments, component.None]("prometheus.receive_http", newReceiveHTTP).Shows(live.Metrics)
+	return component.Of[receiveArguments, component.None]("prometheus.receive_http", newReceiveHTTP).Shows(live.Metrics).Listens()
 }
 
 // receiveArguments are the arguments of prometheus.receive_http.

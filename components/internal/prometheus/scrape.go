@@ -73,7 +73,7 @@ type scrapeArgs struct {
 	EnableTypeAndUnitLabels        bool    `alloy:"enable_type_and_unit_labels,attr,optional"`
 	StartTimestampZeroIngestion    bool    `alloy:"start_timestamp_zero_ingestion,attr,optional"`
 
-	Clustering *adapter.Clustering `alloy:"clustering,block,optional"`
+	Clustering *adapter.ScrapeClustering `alloy:"clustering,block,optional"`
 }
 
 // textProtocols is the default of scrape_protocols.
@@ -100,7 +100,7 @@ func (a *scrapeArgs) SetToDefault() {
 // Validate returns all argument errors, joined. It fills in the defaults that depend on other
 // arguments.
 func (a *scrapeArgs) Validate() error {
-	errs := []error{a.validateTimes(), a.validateProtocols(), a.validateNames(), a.HTTP.Validate()}
+	errs := []error{a.validateTimes(), a.validateProtocols(), a.validateNames(), a.HTTP.WithoutHost().Validate(), a.HTTP.ValidateHost()}
 	if a.Scheme != "http" && a.Scheme != "https" {
 		errs = append(errs, fmt.Errorf(`scheme must be "http" or "https", not %q`, a.Scheme))
 	}
@@ -186,7 +186,7 @@ func (a *scrapeArgs) buildConfig(env component.Env) scrape.Config {
 	c := scrape.Config{
 		JobName: telemetry.Text(a.JobName), Interval: a.ScrapeInterval, Timeout: a.ScrapeTimeout,
 		MetricsPath: a.MetricsPath, Scheme: a.Scheme, Params: a.Params,
-		HTTP: a.HTTP.Prometheus(), Compression: a.EnableCompression,
+		HTTP: a.HTTP.WithoutHost().Prometheus(), Host: a.HTTP.Host(), Compression: a.EnableCompression,
 		Fallback: scrape.Protocol(a.ScrapeFallbackProtocol),
 		Rules: walk.Rules{
 			HonorLabels: a.HonorLabels, HonorTimestamps: a.HonorTimestamps,
@@ -212,6 +212,7 @@ func (a *scrapeArgs) buildConfig(env component.Env) scrape.Config {
 	}
 	if a.isClustered() {
 		c.Here = isHostExporter
+		c.ExcludedLabels = a.Clustering.ExcludedLabels
 	} else {
 		c.View, c.Lease = cell.New(owner.Alone(env.Self)), nil
 	}

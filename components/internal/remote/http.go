@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
-	"github.com/prometheus/common/config"
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/internal/adapter"
+	"github.com/divvy-collector/divvy/internal/httpauth"
 	"github.com/divvy-collector/divvy/local"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -111,7 +111,7 @@ func newRemoteHTTP(env component.Env, a remoteHTTPArguments) (component.Instance
 
 // newHTTPPoll returns an error if a file of the client is unusable.
 func newHTTPPoll(a remoteHTTPArguments) (httpPoll, error) {
-	client, err := config.NewClientFromConfig(a.Client.HTTP.Prometheus(), "remote.http")
+	client, err := httpauth.NewClient(a.Client.HTTP.Prometheus(), "remote.http")
 	if err != nil {
 		return httpPoll{}, fmt.Errorf("set up HTTP client: %w", err)
 	}
@@ -142,7 +142,7 @@ func (r *remoteHTTP) pollUntilChanged(ctx context.Context, p httpPoll, changed <
 	defer p.client.CloseIdleConnections()
 	runPeriodically(ctx, changed, p.args.PollFrequency, func() {
 		if err := r.pollOnce(ctx, p); err != nil && ctx.Err() == nil && r.out.Fail(err) {
-			r.log.Error("cannot fetch the URL; the last content is still used", "url", args.URL(p.args.URL).Redacted(), "err", err)
+			r.log.Error(r.out.DescribeFailure("cannot fetch the URL"), "url", args.URL(p.args.URL).Redacted(), "err", err)
 		}
 	})
 }

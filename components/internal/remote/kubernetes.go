@@ -157,7 +157,7 @@ func (r *remoteKubernetes) Run(ctx context.Context) error {
 func (r *remoteKubernetes) pollUntilChanged(ctx context.Context, p kubernetesPoll, changed <-chan struct{}) {
 	runPeriodically(ctx, changed, p.args.PollFrequency, func() {
 		if err := r.pollOnce(ctx, p); err != nil && ctx.Err() == nil && r.out.Fail(err) {
-			r.log.Error("cannot read the object; the last entries are still used", "err", err)
+			r.log.Error(r.out.DescribeFailure("cannot read the object"), "err", err)
 		}
 	})
 }

@@ -182,7 +182,7 @@ func (r *remoteS3) pollUntilChanged(ctx context.Context, p *s3Poll, changed <-ch
 	defer func() { p.client.CloseIdleConnections() }() // the first request replaces the client
 	runPeriodically(ctx, changed, p.args.PollFrequency, func() {
 		if err := r.pollOnce(ctx, p); err != nil && ctx.Err() == nil && r.out.Fail(err) {
-			r.log.Error("cannot read the object; the last content is still used", "path", p.args.Path, "err", err)
+			r.log.Error(r.out.DescribeFailure("cannot read the object"), "path", p.args.Path, "err", err)
 		}
 	})
 }

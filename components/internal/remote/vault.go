@@ -100,7 +100,7 @@ func (v *remoteVault) pollUntilChanged(ctx context.Context, p vaultPoll, changed
 		var due <-chan time.Time
 		if err := v.refreshSession(ctx, &s); err != nil {
 			if ctx.Err() == nil && v.out.Fail(err) {
-				v.log.Error("cannot read the secret; the last version is still used", "err", err)
+				v.log.Error(v.out.DescribeFailure("cannot read the secret"), "err", err)
 			}
 			delay := retry.Next()
 			if untilRenewal := time.Until(s.renewAt); untilRenewal > 0 {

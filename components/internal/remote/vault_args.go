@@ -13,7 +13,7 @@ import (
 
 // vaultArguments are the arguments of remote.vault. Exactly one auth block is given.
 type vaultArguments struct {
-	Server    string        `alloy:"server,attr" check:"url"`
+	Server    string        `alloy:"server,attr" check:"url or socket"`
 	Namespace string        `alloy:"namespace,attr,optional"` // of Vault Enterprise
 	Path      string        `alloy:"path,attr"`               // MOUNT/SECRET; with Key, MOUNT
 	Key       string        `alloy:"key,attr,optional"`       // SECRET, if the name of the mount has slashes

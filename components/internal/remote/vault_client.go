@@ -8,9 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -32,24 +35,89 @@ type vaultClient struct {
 }
 
 // newVaultClient returns an error if a TLS file is unusable. Like Vault's own client, it reads the
-// TLS settings from the environment.
+// TLS settings from the environment, and reaches an agent at unix://PATH.
 func newVaultClient(a vaultArguments) (*vaultClient, error) {
-	insecure, _ := strconv.ParseBool(os.Getenv("VAULT_SKIP_VERIFY"))
+	tls, err := readVaultTLS()
+	if err != nil {
+		return nil, err
+	}
+
+	server := strings.TrimRight(a.Server, "/")
+	socket, isLocal := strings.CutPrefix(server, "unix://")
+	var options []config.HTTPClientOption
+	if isLocal {
+		server = "http://" + vaultSocketHost
+		options = append(options, config.WithDialContextFunc(newSocketDialer(socket)))
+	}
+
 	client, err := config.NewClientFromConfig(config.HTTPClientConfig{
-		FollowRedirects: true, EnableHTTP2: true, ProxyConfig: config.ProxyConfig{ProxyFromEnvironment: true},
-		TLSConfig: config.TLSConfig{
-			CAFile: os.Getenv("VAULT_CACERT"), CertFile: os.Getenv("VAULT_CLIENT_CERT"), KeyFile: os.Getenv("VAULT_CLIENT_KEY"),
-			ServerName: os.Getenv("VAULT_TLS_SERVER_NAME"), InsecureSkipVerify: insecure,
-		},
-	}, "remote.vault")
+		FollowRedirects: true,
+		EnableHTTP2:     true,
+		ProxyConfig:     config.ProxyConfig{ProxyFromEnvironment: true},
+		TLSConfig:       tls,
+	}, "remote.vault", options...)
 	if err != nil {
 		return nil, fmt.Errorf("set up HTTP client: %w", err)
 	}
 	client.Timeout = a.Client.Timeout
+
 	return &vaultClient{
-		http: client, server: strings.TrimRight(a.Server, "/"), options: a.Client, cloud: vaultlogin.DefaultEndpoints(),
+		http: client, server: server, options: a.Client, cloud: vaultlogin.DefaultEndpoints(),
 		namespace: cmp.Or(a.Namespace, os.Getenv("VAULT_NAMESPACE")),
 	}, nil
+}
+
+// vaultSocketHost stands for the Unix socket in URLs. No proxy is used for it.
+const vaultSocketHost = "localhost"
+
+// newSocketDialer returns a dialer that connects to socket for vaultSocketHost. The logins of clouds
+// use the same client for other hosts.
+func newSocketDialer(socket string) config.DialContextFunc {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr == vaultSocketHost+":80" {
+			network, addr = "unix", socket
+		}
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}
+}
+
+// readVaultTLS returns the TLS settings of the environment.
+func readVaultTLS() (config.TLSConfig, error) {
+	insecure, _ := strconv.ParseBool(os.Getenv("VAULT_SKIP_VERIFY"))
+	c := config.TLSConfig{
+		CertFile:           os.Getenv("VAULT_CLIENT_CERT"),
+		KeyFile:            os.Getenv("VAULT_CLIENT_KEY"),
+		ServerName:         os.Getenv("VAULT_TLS_SERVER_NAME"),
+		InsecureSkipVerify: insecure,
+	}
+
+	var err error
+	switch file, text, dir := os.Getenv("VAULT_CACERT"), os.Getenv("VAULT_CACERT_BYTES"), os.Getenv("VAULT_CAPATH"); {
+	case file != "":
+		c.CAFile = file
+	case text != "":
+		c.CA = text
+	case dir != "":
+		c.CA, err = readAuthorities(dir)
+	}
+	return c, err
+}
+
+// readAuthorities returns the files below dir, one after the other.
+func readAuthorities(dir string) (string, error) {
+	var all []string
+	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, _ fs.DirEntry, err error) error {
+		text, readErr := os.ReadFile(filepath.Join(dir, name))
+		if readErr == nil { // it fails for a directory
+			all = append(all, string(text))
+		}
+		return err
+	})
+
+	if err != nil || len(all) == 0 {
+		return "", fmt.Errorf("VAULT_CAPATH: %s has no readable certificates", dir)
+	}
+	return strings.Join(all, "\n"), nil
 }
 
 // A vaultToken is the result of a login.
@@ -101,13 +169,17 @@ func (e *vaultError) Error() string {
 	return text
 }
 
-// sendWithRetries sends r and retries after failures, except for rejections with a status below
-// 500.
+// isFinal reports whether a retry is useless. 412 means that a replica is behind.
+func (e *vaultError) isFinal() bool {
+	return e.status < 500 && e.status != http.StatusPreconditionFailed && e.status != http.StatusTooManyRequests
+}
+
+// sendWithRetries sends r and retries after failures.
 func (c *vaultClient) sendWithRetries(ctx context.Context, r vaultRequest) (vaultResponse, error) {
 	for try := 0; ; try++ {
 		response, err := c.sendRequest(ctx, r)
 		var rejection *vaultError
-		if err == nil || errors.As(err, &rejection) && rejection.status < 500 || try >= c.options.Retries {
+		if err == nil || errors.As(err, &rejection) && rejection.isFinal() || try >= c.options.Retries {
 			return response, err
 		}
 		if !backoff.Sleep(ctx, backoff.Delay(c.options.MinWait, c.options.MaxWait, try)) {
@@ -167,7 +239,7 @@ func (c *vaultClient) login(ctx context.Context, a vaultArguments) (vaultToken, 
 		if err != nil {
 			return vaultToken{}, err
 		}
-		r = vaultRequest{path: "auth/" + a.AppRole.Mount + "/login", body: map[string]string{"role_id": a.AppRole.Role, "secret_id": secret}}
+		r = vaultRequest{path: "auth/" + cmp.Or(a.AppRole.Mount, "approle") + "/login", body: map[string]string{"role_id": a.AppRole.Role, "secret_id": secret}}
 	case a.AWS != nil || a.Azure != nil || a.GCP != nil:
 		var err error
 		if r, err = c.newCloudLogin(ctx, a); err != nil {
@@ -178,11 +250,11 @@ func (c *vaultClient) login(ctx context.Context, a vaultArguments) (vaultToken, 
 		if err != nil {
 			return vaultToken{}, err
 		}
-		r = vaultRequest{path: "auth/" + a.Kubernetes.Mount + "/login", body: map[string]string{"role": a.Kubernetes.Role, "jwt": strings.TrimSpace(string(jwt))}}
+		r = vaultRequest{path: "auth/" + cmp.Or(a.Kubernetes.Mount, "kubernetes") + "/login", body: map[string]string{"role": a.Kubernetes.Role, "jwt": strings.TrimSpace(string(jwt))}}
 	case a.LDAP != nil:
-		r = vaultRequest{path: "auth/" + a.LDAP.Mount + "/login/" + a.LDAP.Username, body: map[string]string{"password": string(a.LDAP.Password)}}
+		r = vaultRequest{path: "auth/" + cmp.Or(a.LDAP.Mount, "ldap") + "/login/" + a.LDAP.Username, body: map[string]string{"password": string(a.LDAP.Password)}}
 	case a.UserPass != nil:
-		r = vaultRequest{path: "auth/" + a.UserPass.Mount + "/login/" + a.UserPass.Username, body: map[string]string{"password": string(a.UserPass.Password)}}
+		r = vaultRequest{path: "auth/" + cmp.Or(a.UserPass.Mount, "userpass") + "/login/" + a.UserPass.Username, body: map[string]string{"password": string(a.UserPass.Password)}}
 	case a.Custom != nil:
 		data := map[string]string{}
 		for name, value := range a.Custom.Data {

@@ -2,7 +2,9 @@ package remote
 
 import (
 	"encoding/json"
+	"encoding/pem"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -128,6 +130,30 @@ func TestRemoteVaultLogsInByEveryMethod(t *testing.T) {
 	f("auth.approle {\n role_id = \"r\"\n secret = \"wrap\"\n wrapping_token = true\n}")
 	f(fmt.Sprintf("auth.kubernetes {\n role = \"r\"\n service_account_file = %q\n}", pod))
 	f("auth.custom {\n path = \"auth/special/login/here\"\n data = {\"a\" = \"b\"}\n}")
+}
+
+func TestRemoteVaultUsesASocketAndADirectoryOfAuthorities(t *testing.T) {
+	v, dir := newVault(t), t.TempDir()
+	socket, err := net.Listen("unix", filepath.Join(t.TempDir(), "s"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	agent := &http.Server{Handler: v}
+	go agent.Serve(socket)
+	defer agent.Close()
+
+	secure := httptest.NewTLSServer(v)
+	defer secure.Close()
+	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw})
+	if err := os.WriteFile(filepath.Join(dir, "ca.pem"), authority, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("VAULT_CAPATH", dir)
+
+	for _, server := range []string{"unix://" + socket.Addr().String(), secure.URL} {
+		body := strings.Replace(vaultBody(v, `auth.token { token = "root" }`), v.URL, server, 1)
+		componenttest.AwaitExport(componenttest.Start(t, newRemoteVault, body, nil), hasUser("me"))
+	}
 }
 
 const userPass = "auth.userpass {\n username = \"me\"\n password = \"hush\"\n}"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/decodesize"
 	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/otel/otlpjson"
 	"github.com/divvy-collector/divvy/internal/otelserver"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel/internal/connect"
@@ -35,6 +36,7 @@ func (r encodedRequest) decode(to unmarshaler, message *decodesize.Message, rese
 	estimate, unmarshal := message.Estimate, to.UnmarshalProto
 	if r.isJSON {
 		estimate, unmarshal = decodesize.EstimateJSON, to.UnmarshalJSON
+		r.body = otlpjson.RemoveNulls(r.body)
 	}
 	if err := otelserver.ReserveDecoded(reserved, r.body, estimate); err != nil {
 		return err

@@ -1,0 +1,44 @@
+package graph
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/grafana/alloy/syntax/alloytypes"
+	"github.com/grafana/alloy/syntax/parser"
+)
+
+func TestFormatTakesTheTextOfAContent(t *testing.T) {
+	f := func(function string, isSecret bool, want any) {
+		t.Helper()
+		expr, err := parser.ParseExpression(function + `("shop:%s:%d", content, 7)`)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		got, ds := Value(expr, Vars{"content": alloytypes.OptionalSecret{Value: "jam", IsSecret: isSecret}})
+		if got != want || len(ds) > 0 {
+			t.Errorf("got %#v, %v; want %#v", got, ds, want)
+		}
+	}
+	f("string.format", false, "shop:jam:7")
+	f("string.format", true, alloytypes.Secret("shop:jam:7"))
+	f("format", false, "shop:jam:7")
+}
+
+func TestFilesAsPeopleSaveThemAreExplainedBriefly(t *testing.T) {
+	f := func(source, want string) {
+		t.Helper()
+		_, ds := ParseFile("a", []byte(source))
+
+		var text strings.Builder
+		err := Render(&text, map[string][]byte{"a": []byte(source)}, ds)
+		if err != nil || !strings.Contains(text.String(), want) || text.Len() > 1000 {
+			t.Errorf("%.40q: got %.1000s, %v; want %s", source, text.String(), err, want)
+		}
+	}
+	f("// logs\rloki.echo \"a\" { }\r", "a:1:8: the lines of the file end in a carriage return")
+	f("a {\n\u00a0b = 1\n}\n", "a:2:1: this is a no-break space (U+00A0); write a space")
+	f("a {\n b\u200b = 1\n}\n", "this is an invisible character (U+200B); remove it")
+	f(strings.Repeat("\xff", 1<<20), "not UTF-8")
+}
