@@ -128,6 +128,12 @@ func restartAllDuringOutage(t *testing.T, whileStopped func(*divvy)) {
 	}
 	b.endOutage(names[len(names)-1])
 	b.requireNoLoss()
+
+	for _, name := range names {
+		if lost := b.node(name).readQueue().Lost; len(lost) > 0 {
+			t.Errorf("%s reports the lost backlogs %+v", name, lost)
+		}
+	}
 }
 
 // startBalancedCluster starts two nodes with uneven loads and the default balancer, whose first
