@@ -108,8 +108,10 @@ func (d *dispatcher) catchUp(ctx context.Context, repeats []savedWindow) {
 		resent := count < 2 && f.records[0].Seq < d.resentBelow
 		d.startParts(ctx, senders, f, slots, resent)
 
-		isLarge := sumBytes(f.records) > smallWindowBytes
-		if !awaitClose(ctx, previous.acked) || isLarge && !awaitClose(ctx, f.acked) {
+		if !awaitClose(ctx, previous.acked) {
+			return
+		}
+		if isLarge := sumBytes(f.records) > smallWindowBytes; isLarge && !awaitClose(ctx, f.acked) {
 			return
 		}
 		previous = f

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/collector/client"
@@ -187,6 +188,53 @@ func TestDataSurvivesOutageAndKills(t *testing.T) {
 		slices.Sort(spans)
 		if !slices.Equal(metrics, all) || !slices.Equal(spans, all) {
 			t.Errorf("%d metrics and %d spans of %d have arrived in order", len(metrics), len(spans), len(all))
+		}
+	})
+}
+
+// Metrics have only one lane.
+func TestBacklogOfMetricsIsSentConcurrentlyAndInOrder(t *testing.T) {
+	const services, rounds = 10, 30
+	synctest.Test(t, func(t *testing.T) {
+		g := startStore(t, vfs.NewMem(), errUnreachable)
+		defer g.stop()
+		for round := range rounds {
+			for service := range services {
+				d := newGauge(fmt.Sprintf("%d %02d", service, round))
+				d.ResourceMetrics().At(0).Resource().Attributes().PutStr("service.name", fmt.Sprint(service))
+				d.ResourceMetrics().At(0).Resource().Attributes().PutStr("padding", strings.Repeat("x", 300<<10))
+				if err := g.Gate().Metrics(t.Context(), d); err != nil {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(time.Second)
+		}
+
+		var active, concurrent atomic.Int32
+		g.mu.Lock()
+		g.fail = nil
+		g.respond = func(string, []string) deliver.Answer {
+			if active.Add(1) > 2 {
+				concurrent.Add(1)
+			}
+			defer active.Add(-1)
+
+			time.Sleep(time.Second)
+			return deliver.Answer{Outcome: deliver.Taken}
+		}
+		g.mu.Unlock()
+		time.Sleep(80 * time.Second)
+
+		next := map[int]int{}
+		for _, name := range g.delivered() {
+			var service, round int
+			if _, err := fmt.Sscanf(name, "%d %d", &service, &round); err != nil || round != next[service] {
+				t.Fatalf("%q has arrived instead of round %d: %v", name, next[service], err)
+			}
+			next[service]++
+		}
+		if got := len(g.delivered()); got != services*rounds || concurrent.Load() == 0 {
+			t.Errorf("%d of %d items have arrived, %d requests beside two others", got, services*rounds, concurrent.Load())
 		}
 	})
 }

@@ -53,6 +53,7 @@ var mayImport = []struct {
 	{"internal/cloudguard", nil},
 	{"internal/consulguard", nil},
 	{"internal/vaultlogin", []string{"internal/cloudguard"}},
+	{"internal/clock/atomictime", nil},
 	{"internal/decodesize", nil},
 	{"internal/otel/otlpjson", nil},
 	{"internal/protofield", nil},
@@ -171,7 +172,7 @@ var mayImport = []struct {
 }
 
 // foundations may be imported by every package. Their own imports must be listed in mayImport.
-var foundations = []string{"internal/accounting", "internal/atomicfile", "internal/backoff", "internal/cache", "internal/decodesize", "internal/httpauth", "internal/memory", "internal/otel/otlpjson", "local/text", "internal/probe", "internal/protofield", "internal/supervise", "internal/volume"}
+var foundations = []string{"internal/accounting", "internal/atomicfile", "internal/backoff", "internal/cache", "internal/clock/atomictime", "internal/decodesize", "internal/httpauth", "internal/memory", "internal/otel/otlpjson", "local/text", "internal/probe", "internal/protofield", "internal/supervise", "internal/volume"}
 
 // pure lists the packages without side effects, and the imports that are forbidden in each.
 var pure = map[string][]string{

@@ -9,7 +9,6 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/divvy-collector/divvy/internal/backoff"
+	"github.com/divvy-collector/divvy/internal/clock/atomictime"
 )
 
 const (
@@ -28,14 +28,14 @@ const (
 // A healthCheck reports the faults that the client retries silently.
 type healthCheck struct {
 	report       func(error)
-	lastError    atomic.Int64 // Unix ns
-	failingSince sync.Map     // time.Time by broker ID, while no connection to it succeeds
+	lastError    atomictime.Time
+	failingSince sync.Map // time.Time by broker ID, while no connection to it succeeds
 }
 
 // reportError reports err, unless it is nil or the result of a stop.
 func (h *healthCheck) reportError(err error) {
 	if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, kgo.ErrClientClosed) {
-		h.lastError.Store(time.Now().UnixNano())
+		h.lastError.Store(time.Now())
 		h.report(err)
 	}
 }
@@ -80,7 +80,7 @@ func (h *healthCheck) checkCommit(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, re
 func (h *healthCheck) watchTopics(ctx context.Context, client *kgo.Client, topics []string) {
 	for ; ctx.Err() == nil; backoff.Sleep(ctx, checkInterval) {
 		h.reportError(CheckTopics(ctx, client, slices.DeleteFunc(slices.Clone(topics), isPattern), false))
-		if ctx.Err() == nil && time.Since(time.Unix(0, h.lastError.Load())) > errorLifetime {
+		if ctx.Err() == nil && time.Since(h.lastError.Load()) > errorLifetime {
 			h.report(nil)
 		}
 	}

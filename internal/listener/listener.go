@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/backoff"
+	"github.com/divvy-collector/divvy/internal/clock/atomictime"
 	"github.com/divvy-collector/divvy/internal/memory"
 )
 
@@ -42,7 +43,7 @@ type Listener struct {
 	cfg      Config
 	slots    chan struct{}
 	requests atomic.Int64
-	accepted atomic.Int64 // time of the last connection, Unix ns
+	accepted atomictime.Time // time of the last connection
 
 	open   context.Context // done after Close
 	cancel context.CancelFunc
@@ -116,7 +117,7 @@ func (l *Listener) accept() (*conn, error) {
 		<-l.slots
 		return nil, err
 	}
-	l.accepted.Store(time.Now().UnixNano())
+	l.accepted.Store(time.Now())
 	c := &conn{Conn: raw, slots: l.slots, account: l.cfg.Memory, reserved: l.cfg.Memory.ReserveForConnection()}
 	if len(l.slots) <= minConnections {
 		c.reserved.Force(connectionBytes)

@@ -96,7 +96,7 @@ func ServeHTTP(ctx context.Context, l *Listener, grace time.Duration, server *ht
 	expired, cancel := context.WithTimeout(context.Background(), grace)
 	defer cancel()
 	// Shutdown would drop a request that it reads from a new connection.
-	backoff.Sleep(expired, time.Until(time.Unix(0, l.accepted.Load()).Add(drainTimeout)))
+	backoff.Sleep(expired, time.Until(l.accepted.Load().Add(drainTimeout)))
 	_ = server.Shutdown(expired)
 	return nil
 }

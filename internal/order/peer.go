@@ -54,7 +54,10 @@ func (p *peer) isSilent(now time.Time) bool {
 func (p *peer) isObsolete(now time.Time) bool {
 	silence := now.Sub(p.lastSeen)
 	isSettled := p.Items == 0 && (p.Head.IsZero() || !p.bypassed.IsZero())
-	return silence > silentBacklogTTL || isSettled && silence > DefaultTimeout
+	if isSettled {
+		return silence > DefaultTimeout
+	}
+	return silence > silentBacklogTTL
 }
 
 // hasTimedOut reports whether p has been inactive for the timeout while this node reached the

@@ -11,6 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/clock/atomictime"
 	"github.com/divvy-collector/divvy/internal/httpsend"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/queue"
@@ -57,7 +58,7 @@ type Endpoint struct {
 	rejection    atomic.Pointer[rejection]
 	relayWanted  chan struct{}
 	handedOver   atomic.Int64 // items
-	lastHandover atomic.Int64 // Unix ns
+	lastHandover atomictime.Time
 
 	drainCtx   context.Context // cancelled when a replacement endpoint needs the queue
 	abortDrain func()
@@ -181,7 +182,7 @@ func (e *Endpoint) WaitOrdered(ctx context.Context, written time.Time) error {
 			return ctx.Err()
 		}
 	}
-	if time.Since(time.Unix(0, e.lastHandover.Load())) < 2*relayBackoff {
+	if time.Since(e.lastHandover.Load()) < 2*relayBackoff {
 		return errRelayed
 	}
 	return nil
@@ -226,7 +227,8 @@ func (e *Endpoint) Run(ctx context.Context, handOver func() bool) {
 	}
 	var early *handover
 	wg.Go(func() {
-		if e.runRelay(ctx); ctx.Err() == nil {
+		e.runRelay(ctx)
+		if e.isLeaving() && ctx.Err() == nil {
 			early = e.handOverEarly(ctx)
 		}
 	})

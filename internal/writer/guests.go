@@ -83,7 +83,8 @@ func ReceiveBacklog(ctx context.Context, request []byte, find func(key string, n
 
 // accepts reports whether the records of a stream may be sent to the receiver of s.
 func (s *Settings) accepts(h header) bool {
-	return h.Destination == s.Destination || h.Tenant != "" && h.Tenant == s.Tenant
+	hasSameTenant := h.Tenant != "" && h.Tenant == s.Tenant
+	return h.Destination == s.Destination || hasSameTenant
 }
 
 // addFragmentLocked adds a fragment to its batch, and stores a complete batch.

@@ -229,7 +229,7 @@ func (h *handover) sendBatch(ctx context.Context, s *outgoingStream, recs []queu
 	e, items := h.endpoint, countItems(recs)
 	h.successor, h.items = s.successor, h.items+items
 	e.handedOver.Add(items)
-	e.lastHandover.Store(time.Now().UnixNano())
+	e.lastHandover.Store(time.Now())
 	if strings.HasPrefix(s.Stream, orderedPrefix) {
 		e.main.coordinator.recordHandover(s.successor, time.UnixMilli(max(1, recs[0].Written)))
 	}

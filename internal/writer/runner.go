@@ -5,10 +5,10 @@ import (
 	"context"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/clock/atomictime"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/queue"
 )
@@ -37,8 +37,8 @@ type queueRunner struct {
 	load        func(context.Context, *queue.Log)
 	openTimeout time.Duration
 
-	ready    chan struct{} // closed when records may be appended
-	appended atomic.Int64  // time of the last append, Unix ns
+	ready    chan struct{}   // closed when records may be appended
+	appended atomictime.Time // time of the last append
 
 	ctx     context.Context // of the delivery
 	cancel  func()
@@ -55,7 +55,7 @@ func (e *Endpoint) newRunner(role queueRole, name, root string, log *slog.Logger
 	cfg.FS, cfg.Log, cfg.Items, cfg.Budget, cfg.Resent = e.cfg.FS, log, e.cfg.Items, e.quota.disk, role == guestRole
 	r := &queueRunner{role: role, name: name, dir: cfg.Dir(root), ready: make(chan struct{}), openTimeout: e.cfg.Drain + openGrace}
 	r.attachContext(supervise.NewContext(context.Background(), e.supervisor.Load()))
-	r.appended.Store(time.Now().UnixNano())
+	r.appended.Store(time.Now())
 	cfg.Came = e.findWriteTime
 	if e.protocol.Tenant != nil {
 		cfg.Tenant = e.observeTenant
@@ -157,7 +157,7 @@ func (r *queueRunner) appendRecords(recs []queue.Record, diskOnly bool) error {
 		return ErrStopped
 	}
 	if r.role != mainRole {
-		r.appended.Store(time.Now().UnixNano())
+		r.appended.Store(time.Now())
 	}
 	if diskOnly {
 		return r.AppendToDisk(recs...)

@@ -182,7 +182,7 @@ func (e *Endpoint) removeIdleQueues(now time.Time) {
 	e.changing.Lock()
 	defer e.changing.Unlock()
 	for _, r := range e.side.Load() {
-		if now.Sub(time.Unix(0, r.appended.Load())) < idleQueueTTL || !r.rejectAppendsIfEmpty() {
+		if now.Sub(r.appended.Load()) < idleQueueTTL || !r.rejectAppendsIfEmpty() {
 			continue
 		}
 		r.stopDelivery()

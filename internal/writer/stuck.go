@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/clock/atomictime"
 	"github.com/divvy-collector/divvy/internal/order"
 )
 
@@ -16,11 +17,11 @@ import (
 
 // queueProgress tracks the delivery of one local queue for its coordinator.
 type queueProgress struct {
-	failed  atomic.Int64 // latest failure, Unix ns
-	suspect atomic.Bool  // that failure may be due to the content of the request
+	failed  atomictime.Time // latest failure
+	suspect atomic.Bool     // that failure may be due to the content of the request
 
-	active    atomic.Int64 // see order.Local.Active, Unix ns
-	throttled atomic.Bool  // the latest response was a rate limit
+	active    atomictime.Time // see order.Local.Active
+	throttled atomic.Bool     // the latest response was a rate limit
 
 	// These fields belong to the coordinator.
 	head     time.Time
@@ -32,7 +33,7 @@ type queueProgress struct {
 func (p *queueProgress) recordActivity(a deliver.Answer) {
 	isFailure := a.Outcome == deliver.Failed || a.Outcome == deliver.Barred
 	if !isFailure || a.RetryAfter > 0 {
-		p.active.Store(time.Now().Add(a.RetryAfter).UnixNano())
+		p.active.Store(time.Now().Add(a.RetryAfter))
 	}
 	p.throttled.Store(isFailure && a.Throttled)
 }
@@ -40,13 +41,10 @@ func (p *queueProgress) recordActivity(a deliver.Answer) {
 // findActive returns order.Local.Active for the queue.
 func (p *queueProgress) findActive(now time.Time) time.Time {
 	active := p.active.Load()
-	if p.throttled.Load() {
-		active = max(active, now.UnixNano())
+	if p.throttled.Load() && active.Before(now) {
+		return now
 	}
-	if active == 0 {
-		return time.Time{}
-	}
-	return time.Unix(0, active)
+	return active
 }
 
 // recordResult records a response, and reports whether it was a failure.
@@ -56,7 +54,7 @@ func (p *queueProgress) recordResult(a deliver.Answer) (failed bool) {
 		return false
 	}
 	p.suspect.Store(a.Broken || unexplained)
-	p.failed.Store(time.Now().UnixNano())
+	p.failed.Store(time.Now())
 	return true
 }
 
@@ -65,9 +63,9 @@ func (p *queueProgress) recordResult(a deliver.Answer) (failed bool) {
 func updateBypass(r *queueRunner, head time.Time, all []*queueRunner, l order.Local, now time.Time) bool {
 	p := &r.progress
 	failedInTrial := func(other *queueRunner) bool {
-		return other != r && other.progress.failed.Load() > p.bypassed.UnixNano()
+		return other != r && other.progress.failed.Load().After(p.bypassed)
 	}
-	hasFreshFailure := p.suspect.Load() && now.Sub(time.Unix(0, p.failed.Load())) < order.FreshFailure
+	hasFreshFailure := p.suspect.Load() && now.Sub(p.failed.Load()) < order.FreshFailure
 
 	switch {
 	case r.role != guestRole || !head.Equal(p.head) || r.IsHeldBack():

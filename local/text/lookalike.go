@@ -69,7 +69,8 @@ func FindLookAlike(text []byte, isYAML bool, err error) string {
 	number := 0
 	for line := range bytes.Lines(text) {
 		number++
-		if number < first || first > 1 && number >= first+maxLines {
+		isFarBelow := first > 1 && number >= first+maxLines
+		if number < first || isFarBelow {
 			continue
 		}
 		if column, what := findInLine(line, isYAML); what != "" {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/clock/atomictime"
 	"github.com/divvy-collector/divvy/internal/httpsend"
 	"github.com/divvy-collector/divvy/internal/order"
 	"github.com/divvy-collector/divvy/internal/writer"
@@ -116,16 +117,16 @@ func (e *endpoint) tenantLabel(tenant string) string {
 
 // A lanePacer keeps each lane from sending many small requests.
 type lanePacer struct {
-	sent     [lanes]atomic.Int64 // last request of each lane, Unix ns
-	draining chan struct{}       // closed when the drain begins
+	sent     [lanes]atomictime.Time // last request of each lane
+	draining chan struct{}          // closed when the drain begins
 }
 
 // wait blocks until batchWait/2 after the lane's last request. Lines that arrive meanwhile wait at
 // most as long again.
 func (p *lanePacer) wait(ctx context.Context, lane uint16, batchWait time.Duration) {
 	sent := &p.sent[lane%lanes]
-	defer func() { sent.Store(time.Now().UnixNano()) }()
-	left := time.Until(time.Unix(0, sent.Load()).Add(batchWait / 2))
+	defer func() { sent.Store(time.Now()) }()
+	left := time.Until(sent.Load().Add(batchWait / 2))
 	if left <= 0 {
 		return
 	}

@@ -100,8 +100,8 @@ func (ps peerList) medianSkew(now time.Time, skewOf func(*peerState) time.Durati
 	slices.SortFunc(list, func(a, b clockOffset) int { return cmp.Compare(a.skew, b.skew) })
 
 	earlier, later := list[(len(list)-1)/2], list[len(list)/2]
-	hasEarlierStepped := earlier.stepper == peerStepper || earlier.skew == 0 && later.stepper == localStepper
-	if hasEarlierStepped {
+	isLocalStepper := earlier.skew == 0 && later.stepper == localStepper
+	if earlier.stepper == peerStepper || isLocalStepper {
 		return later.skew
 	}
 	return earlier.skew

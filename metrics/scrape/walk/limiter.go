@@ -171,7 +171,7 @@ func divideQuota(quota int, demands []*familyDemand) seriesLimiter {
 		rest -= s.series
 	}
 
-	// What the rounding has left goes to the families that have nothing.
+	// The rest after rounding goes to the families without a share.
 	for _, d := range demands {
 		if shares[d.name].series == 0 && d.unitSize <= rest {
 			shares[d.name] = share{series: d.unitSize, unitSize: d.unitSize}
