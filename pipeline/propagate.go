@@ -198,11 +198,11 @@ func (p *Pipeline) buildAndStart(n *node, args any) (built bool, err error) {
 }
 
 // findUnbuiltDependency returns the ID of a component that n reads, directly or through modules,
-// and that is neither built nor deferred, or "" if there is none.
+// and that is neither built nor deferred or is still fetching, or "" if there is none.
 func (p *Pipeline) findUnbuiltDependency(n *node) string {
 	for _, r := range n.dependencies {
 		if r.inst != nil {
-			if !r.inst.built && !isDeferred(r) {
+			if isUnbuilt := !r.inst.built && !isDeferred(r); isUnbuilt || p.isStillFetching(r) {
 				return r.id
 			}
 		} else if id := p.findUnbuiltDependency(r); id != "" {
@@ -210,6 +210,12 @@ func (p *Pipeline) findUnbuiltDependency(n *node) string {
 		}
 	}
 	return ""
+}
+
+// isStillFetching reports whether n has not fetched its first value. Its users must not run with an
+// empty one, such as a missing tenant.
+func (p *Pipeline) isStillFetching(n *node) bool {
+	return n.inst != nil && n.Kind.IsRemote && !p.hasExported(n.inst)
 }
 
 // reloadModules reloads the current sources after a structural change. If that fails, the running

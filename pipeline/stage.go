@@ -155,7 +155,8 @@ func listDependencies(n *node) []*node {
 // findBlockingDependency returns the ID of a dependency that n must wait for, or "".
 func (s *stage) findBlockingDependency(n *node) string {
 	for _, r := range n.dependencies {
-		if s.failed[r] || r.pending != "" && (r.inst == nil || !r.inst.built) {
+		isWaiting := r.pending != "" && (r.inst == nil || !r.inst.built)
+		if s.failed[r] || isWaiting || (!s.dryRun && s.p.isStillFetching(r)) {
 			return r.id
 		}
 	}

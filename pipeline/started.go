@@ -3,10 +3,15 @@ package pipeline
 import (
 	"slices"
 	"time"
+
+	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
 // startTimeout limits the wait for a component whose start hangs.
 const startTimeout = 5 * time.Second
+
+// moduleTimeout limits the wait for modules, which may or may not have listeners.
+const moduleTimeout = 20 * time.Second
 
 // HasStarted reports whether the components of the first configuration have tried to open their
 // ports. That includes those that still wait for a value, however long that takes. Once it is true,
@@ -25,6 +30,9 @@ func (p *Pipeline) HasStarted() bool {
 		p.startedAt.Store(new(time.Now())) // its own start has not begun
 		return false
 	}
+	if time.Since(*since) < moduleTimeout && slices.ContainsFunc(p.currentTree().nodes, p.isWaitingModule) {
+		return false
+	}
 	if time.Since(*since) < startTimeout && slices.ContainsFunc(components, p.isStarting) {
 		return false
 	}
@@ -40,12 +48,16 @@ func (p *Pipeline) isWaitingListener(n *node) bool {
 	return n.inst != nil && n.Kind.OpensPorts && !n.inst.built && len(n.defects) == 0
 }
 
-// isStarting reports whether n is about to open its ports, or is a module that may have some.
-func (p *Pipeline) isStarting(n *node) bool {
-	if n.From != nil && len(n.children) == 0 {
-		return true
-	}
+// isWaitingModule reports whether n is a module or a foreach whose content is still being fetched.
+func (p *Pipeline) isWaitingModule(n *node) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	isModule := n.From != nil || n.Role == graph.Foreach
+	return isModule && n.pending != "" && len(n.children) == 0
+}
 
+// isStarting reports whether n is about to open its ports.
+func (p *Pipeline) isStarting(n *node) bool {
 	r, built := p.runningOf(n.id)
 	return built && !r.HasStarted()
 }

@@ -2,7 +2,6 @@ package pipeline
 
 import (
 	"context"
-	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -55,6 +54,7 @@ type lateContent struct {
 	Value string `alloy:"value,attr"`
 }
 
+// An empty value would be valid, but is not the one that the user means.
 func TestPipelineHasNotStartedWhileAListenerWaitsForAValue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newRecorder()
@@ -66,10 +66,13 @@ func TestPipelineHasNotStartedWhileAListenerWaitsForAValue(t *testing.T) {
 			export = env.Export
 			return &fakeInstance[textValue]{rec: rec, env: env, args: args, check: acceptAll[textValue]}, nil
 		})
-		listener := component.Of[portArguments, component.None]("test.listener", func(component.Env, portArguments) (component.Instance[portArguments], error) {
+		listener := component.Of[portArguments, component.None]("test.listener", func(_ component.Env, args portArguments) (component.Instance[portArguments], error) {
+			if args.Port != "80" {
+				t.Errorf("the listener is built with %+v", args)
+			}
 			return &portListener{&started}, nil
 		})
-		cfg.Kinds = append(cfg.Kinds, source, listener.Listens())
+		cfg.Kinds = append(cfg.Kinds, source.Fetches(), listener.Listens())
 		p, stop := startPipeline(t, cfg, "test.late \"a\" { value = \"x\" }\ntest.listener \"a\" { port = test.late.a.value }")
 
 		expectAfter := func(d time.Duration, want bool) {
@@ -93,13 +96,6 @@ func TestPipelineHasNotStartedWhileAListenerWaitsForAValue(t *testing.T) {
 
 type portArguments struct {
 	Port string `alloy:"port,attr"`
-}
-
-func (a *portArguments) Validate() error {
-	if a.Port == "" {
-		return errors.New("port must not be empty")
-	}
-	return nil
 }
 
 type portListener struct{ started *atomic.Bool }

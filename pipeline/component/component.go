@@ -211,6 +211,7 @@ type Kind struct {
 	Exports   reflect.Type        // struct with alloy tags; nil if there are none
 	Data      string              // data type published to Env.Live: a constant of package live, or "" for none
 
+	IsRemote   bool // its export is fetched, and its users wait for the first one
 	OpensPorts bool // its instances are Listeners
 	IsMissing  bool // this build lacks it, so its errors do not depend on the machine
 
@@ -258,6 +259,12 @@ func (k Kind) At(s Stability) Kind {
 // in Env.Flow.
 func (k Kind) Shows(data string) Kind {
 	k.Data = data
+	return k
+}
+
+// Fetches returns a copy of k whose users wait for its first export.
+func (k Kind) Fetches() Kind {
+	k.IsRemote = true
 	return k
 }
 

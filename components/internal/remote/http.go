@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,7 +25,7 @@ import (
 
 // HTTP returns the component type remote.http.
 func HTTP() component.Kind {
-	return component.Of[remoteHTTPArguments, adapter.ContentExport]("remote.http", newRemoteHTTP)
+	return component.Of[remoteHTTPArguments, adapter.ContentExport]("remote.http", newRemoteHTTP).Fetches()
 }
 
 // remoteHTTPArguments are the arguments of remote.http.
@@ -158,6 +159,8 @@ func (r *remoteHTTP) pollOnce(ctx context.Context, p httpPoll) error {
 	for name, value := range p.args.Headers {
 		req.Header.Set(name, strings.TrimRight(value, "\r\n"))
 	}
+	req.Host = cmp.Or(req.Header.Get("Host"), req.Host) // net/http ignores it in the header
+
 	text, err := fetchBody(p.client, req)
 	if err != nil {
 		return fmt.Errorf("poll: %w", err)

@@ -20,12 +20,12 @@ import (
 
 // KubernetesConfigMap returns the component type remote.kubernetes.configmap.
 func KubernetesConfigMap() component.Kind {
-	return component.Of[remoteKubernetesArguments, kubernetesExport]("remote.kubernetes.configmap", newRemoteKubernetes(kubernetesConfigMap()))
+	return component.Of[remoteKubernetesArguments, kubernetesExport]("remote.kubernetes.configmap", newRemoteKubernetes(kubernetesConfigMap())).Fetches()
 }
 
 // KubernetesSecret returns the component type remote.kubernetes.secret.
 func KubernetesSecret() component.Kind {
-	return component.Of[remoteKubernetesArguments, kubernetesExport]("remote.kubernetes.secret", newRemoteKubernetes(kubernetesSecret()))
+	return component.Of[remoteKubernetesArguments, kubernetesExport]("remote.kubernetes.secret", newRemoteKubernetes(kubernetesSecret())).Fetches()
 }
 
 // remoteKubernetesArguments are the arguments of remote.kubernetes.secret and

@@ -29,7 +29,7 @@ import (
 
 // S3 returns the component type remote.s3.
 func S3() component.Kind {
-	return component.Of[s3Arguments, adapter.ContentExport]("remote.s3", newRemoteS3)
+	return component.Of[s3Arguments, adapter.ContentExport]("remote.s3", newRemoteS3).Fetches()
 }
 
 // s3Arguments are the arguments of remote.s3.

@@ -21,7 +21,7 @@ import (
 
 // Vault returns the component type remote.vault.
 func Vault() component.Kind {
-	return component.Of[vaultArguments, vaultExport]("remote.vault", newRemoteVault)
+	return component.Of[vaultArguments, vaultExport]("remote.vault", newRemoteVault).Fetches()
 }
 
 // vaultExport is the entries of a secret, by name.
