@@ -318,6 +318,23 @@ func TestPeerThatObeysRetryAfterIsNotOvertaken(t *testing.T) {
 	})
 }
 
+func TestProbesObeyRetryAfter(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		var requests atomic.Int32
+		f.start("a", nil)
+		f.start("b", nil)
+		f.setFault(func(_, _, _ string) deliver.Answer {
+			requests.Add(1)
+			return deliver.Answer{Outcome: deliver.Failed, Throttled: true, RetryAfter: time.Minute, Text: "429"}
+		})
+
+		f.scrape(50 * time.Second)
+		if n := requests.Load(); n != 2 {
+			t.Errorf("%d requests within the wait, want one of each node", n)
+		}
+	})
+}
+
 func TestAllNodesRestartWithBacklogs(t *testing.T) {
 	runFleet(t, func(t *testing.T, f *fleet) {
 		f.startInOutage("a", "b")

@@ -22,7 +22,8 @@ type route struct {
 	mu              sync.Mutex
 	contact         order.Contact
 	probing         bool
-	probeError      string // of the latest failed probe
+	quietUntil      time.Time // the end of the latest Retry-After, which also applies to probes
+	probeError      string    // of the latest failed probe
 	probeFailsSince time.Time
 	successors      []string // peers to relay through; none: send directly
 	via             string   // the peer that is in use; empty: none
@@ -40,8 +41,10 @@ func (r *route) recordResult(a deliver.Answer) {
 	case deliver.Kept:
 	case deliver.Failed, deliver.Barred:
 		r.contact.Failed, r.contact.Answered = time.Now(), !a.Unheard
+		r.quietUntil = time.Now().Add(a.RetryAfter)
 	default:
 		r.contact.RecordAccepted(time.Now())
+		r.quietUntil = time.Time{}
 	}
 }
 
@@ -51,22 +54,27 @@ func (r *route) hasAcceptedWithin(d time.Duration) bool {
 	return time.Since(r.contact.Accepted) < d
 }
 
-// sendProbe sends an empty request, unless one is in progress.
+// sendProbe sends an empty request, unless one is in progress or the receiver has asked for a wait.
 func (e *Endpoint) sendProbe(ctx context.Context) {
 	r := &e.route
 	r.mu.Lock()
-	busy := r.probing
-	r.probing = true
+	maySend := !r.probing && !time.Now().Before(r.quietUntil)
+	r.probing = r.probing || maySend
 	r.mu.Unlock()
-	if busy {
+	if !maySend {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	start, a := time.Now(), e.protocol.Probe(ctx)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.probing = false
+	if a.RetryAfter > 0 {
+		r.quietUntil = time.Now().Add(a.RetryAfter)
+	}
+
 	result := classifyProbe(a)
 	if r.contact.RecordProbe(result, start, time.Now()); result == order.ProbeUnknown {
 		if r.probeError = a.Text; r.contact.ProbeFailures == 1 {
