@@ -30,6 +30,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/grafana/alloy/syntax/diag"
 	"github.com/grafana/alloy/syntax/parser"
@@ -98,8 +99,29 @@ func parseYAML(name string, text []byte) (*yaml.Node, error) {
 	if root.Content[0].Kind != yaml.MappingNode {
 		return nil, errNoSettings
 	}
+	if err := findMistypedScalar(root.Content[0]); err != nil {
+		return nil, convertYAMLError(name, text, err)
+	}
+
 	resolveAliases(root.Content[0], map[*yaml.Node]bool{})
 	return root.Content[0], nil
+}
+
+// findMistypedScalar returns an error for the first text that is valid YAML, but has curly quotes in
+// place of straight ones, or an invisible character at its start.
+func findMistypedScalar(n *yaml.Node) error {
+	first, _ := utf8.DecodeRuneInString(n.Value)
+	isPlain := n.Kind == yaml.ScalarNode && n.Style == 0
+	if what := textfile.DescribeLookAlike(first); isPlain && what != "" {
+		return fmt.Errorf("line %d: column %d has %s", n.Line, n.Column, what)
+	}
+
+	for _, inner := range n.Content {
+		if err := findMistypedScalar(inner); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // resolveAliases replaces aliases with their targets, expands merge keys and removes comments. It

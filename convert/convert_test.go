@@ -188,6 +188,7 @@ func TestSectionOfTheWrongTypeIsAnError(t *testing.T) {
 	}
 	f(convert.Promtail, "clients: [{url: 'http://a'}]\nscrape_configs: all\n", "scrape_configs must be a list")
 	f(convert.Promtail, "clients: [{url: 'http://a'}]\npositions:\n  filename:\u00a0/a\n", "positions must be a mapping; it has a no-break space")
+	f(convert.Promtail, "clients: [{url: “a”}]\n", "column 17 has a curly quote")
 	f(convert.Promtail, "clients:\n\t- url: a\n", "has a tab")
 }
 

@@ -180,7 +180,7 @@ func convertYAMLError(name string, text []byte, err error) error {
 		return textfile.ExplainError(text, true, err)
 	}
 
-	if cause := textfile.FindLookAlike(text, true, err); cause != "" {
+	if cause := textfile.FindLookAlike(text, true, err); cause != "" && !strings.HasSuffix(cause, ds[0].Message) {
 		ds[0].Message += "; " + cause
 	}
 	return ds

@@ -103,7 +103,7 @@ func (c *HTTPClient) Validate() error {
 	for _, name := range slices.Sorted(maps.Keys(c.Headers)) {
 		errs = append(errs, CheckHeader(fmt.Sprintf("http_headers > %q", name), c.Headers[name]...))
 		if isHostHeader(name) {
-			errs = append(errs, fmt.Errorf("http_headers must not set %q in this component; an endpoint block takes it in headers", name))
+			errs = append(errs, fmt.Errorf("http_headers must not set %q here; use the argument headers, if the component has one", name))
 		} else if _, reserved := config.ReservedHeaders[http.CanonicalHeaderKey(name)]; reserved {
 			errs = append(errs, fmt.Errorf("http_headers must not set %q: the collector sets it itself", name))
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"net/http"
+	"strings"
 
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/basicauthextension"
 	"go.opentelemetry.io/collector/component"
@@ -34,6 +35,10 @@ func newBasicAuthFactory() library.Factory {
 	f := basicauthextension.NewFactory()
 	create := func(ctx context.Context, s library.Settings, cfg component.Config) (library.Extension, error) {
 		user, htpasswd := cfg.(*basicAuthConfig).ClientAuth, cfg.(*basicAuthConfig).Htpasswd
+		if user != nil { // secrets are trimmed already
+			user = new(*user)
+			user.Username = strings.TrimRight(user.Username, "\r\n")
+		}
 		if htpasswd == nil && user.Username != "" && user.Password != "" {
 			sum := sha1.Sum([]byte(user.Password))
 			htpasswd = &basicauthextension.HtpasswdSettings{Inline: user.Username + ":{SHA}" + base64.StdEncoding.EncodeToString(sum[:])}

@@ -19,7 +19,6 @@ import (
 	"github.com/open-telemetry/opentelemetry-collector-contrib/connector/countconnector"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/bearertokenauthextension"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/headerssetterextension"
-	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/oauth2clientauthextension"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/attributesprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/filterprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/probabilisticsamplerprocessor"
@@ -71,7 +70,7 @@ func listCollectorKinds() []*kind {
 		{name: "otelcol.auth.basic", factory: adaptFactory(newBasicAuthFactory)},
 		{name: "otelcol.auth.bearer", factory: adaptFactory(bearertokenauthextension.NewFactory)},
 		{name: "otelcol.auth.headers", factory: adaptFactory(headerssetterextension.NewFactory)},
-		{name: "otelcol.auth.oauth2", factory: adaptFactory(oauth2clientauthextension.NewFactory)},
+		{name: "otelcol.auth.oauth2", factory: adaptFactory(newOAuth2Factory)},
 		{name: "otelcol.auth.sigv4", factory: adaptFactory(newSigV4Factory)},
 		{name: "otelcol.connector.count", factory: adaptFactory(countconnector.NewFactory)},
 		{name: "otelcol.connector.host_info", factory: adaptFactory(hostinfo.NewFactory)},

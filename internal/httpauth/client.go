@@ -19,14 +19,19 @@ func NewClient(cfg config.HTTPClientConfig, name string, options ...config.HTTPC
 		return client, err
 	}
 
-	client.Transport = &renewingTransport{
-		current: client.Transport,
-		build:   func() (http.RoundTripper, error) { return config.NewRoundTripperFromConfig(cfg, name, options...) },
-	}
+	client.Transport = RenewAfter401(client.Transport, func() (http.RoundTripper, error) {
+		return config.NewRoundTripperFromConfig(cfg, name, options...)
+	})
 	return client, nil
 }
 
-// A renewingTransport replaces Prometheus' transport, which cannot be made to forget its token.
+// RenewAfter401 returns a transport that uses first. After a response with 401 it replaces that with
+// a result of build, and repeats the request.
+func RenewAfter401(first http.RoundTripper, build func() (http.RoundTripper, error)) http.RoundTripper {
+	return &renewingTransport{current: first, build: build}
+}
+
+// A renewingTransport replaces a transport that cannot be made to forget its token.
 type renewingTransport struct {
 	build func() (http.RoundTripper, error)
 

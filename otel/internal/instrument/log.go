@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"time"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -16,7 +17,7 @@ import (
 
 // NewZapLogger returns a logger for the collector's components that writes to log.
 func NewZapLogger(log *slog.Logger) *zap.Logger {
-	return zap.New(slogCore{log.Handler(), rate.NewLimiter(1, 100)})
+	return zap.New(slogCore{log.Handler(), rate.NewLimiter(rate.Every(10*time.Second), 5)})
 }
 
 // A slogCore writes zap entries to a slog.Handler.
