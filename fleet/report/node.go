@@ -33,7 +33,7 @@ type Node struct {
 
 	Load       Load               `json:"load"`
 	Queues     []status.Endpoint  `json:"queues"`
-	Skew       map[string]float64 `json:"skew"`                  // seconds by which each peer's clock is ahead of its own
+	Skew       map[string]float64 `json:"skew"`                 // seconds by which each peer's clock is ahead of its own
 	ClockAhead *float64           `json:"clockAhead,omitempty"` // seconds by which its clock is ahead of the cluster's; nil from an older build
 	Targets    []Digest           `json:"targets"`
 	Events     []Event            `json:"events"` // the latest, oldest first

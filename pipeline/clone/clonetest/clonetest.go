@@ -2,10 +2,10 @@
 package clonetest
 
 import (
+	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
-	"os/exec"
 
 	"github.com/go-git/go-billy/v5/memfs"
 	"github.com/go-git/go-billy/v5/osfs"
