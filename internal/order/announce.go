@@ -114,6 +114,12 @@ func (t *Tracker) Finish(l Local, now time.Time) (Message, []string) {
 // isWaitingFor reports whether the sender of m waits for a node. A node may have no name.
 func (m Message) isWaitingFor(node string) bool { return node != "" && m.WaitsFor == node }
 
+// mayBeWaitingFor is like isWaitingFor, but also true if the sender waits and node has no name.
+// Programs that give a writer only its peers do not tell it its name.
+func (m Message) mayBeWaitingFor(node string) bool {
+	return m.WaitsFor != "" && (node == "" || m.WaitsFor == node)
+}
+
 // isNotable reports whether m announces a backlog, a stall or a handover.
 func (m Message) isNotable() bool { return !m.Oldest.IsZero() || m.Stalled || m.Successor != "" }
 
@@ -153,7 +159,7 @@ func (t *Tracker) listRecipients(m Message, l Local, now time.Time) []string {
 	if m.Failed.After(t.failed) { // the peers that wait need a fresh failure to time out
 		t.failed = m.Failed
 		for name, p := range t.peers {
-			if p.isWaitingFor(t.self) && !p.isSilent(now) {
+			if p.mayBeWaitingFor(t.self) && !p.isSilent(now) {
 				recipients[name] = true
 			}
 		}

@@ -17,7 +17,7 @@ func (t *Tracker) planRoute(plan *Plan, l Local, stalled bool, now time.Time) {
 		fresh := now.Sub(p.lastSeen) < 3*heartbeat && !p.Sent.IsZero()
 		informed, peerStalled = informed || fresh, peerStalled || fresh && p.Stalled
 		peerRejected = peerRejected || fresh && p.Stalled && p.Probe == ProbeRejected
-		awaited = awaited || fresh && p.WaitsFor == t.self
+		awaited = awaited || fresh && p.mayBeWaitingFor(t.self)
 		// The peer's contact must be later than the stall, or both have just seen an outage begin.
 		reaches := stalled && fresh && !p.Reached.IsZero() && p.Sent.Sub(p.Reached) < 3*probeInterval &&
 			p.lastSeen.Add(p.Reached.Sub(p.Sent)).Sub(t.advanced) > stalledAfter/2 && !p.Failing &&
