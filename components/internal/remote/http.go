@@ -141,10 +141,12 @@ func (r *remoteHTTP) Run(ctx context.Context) error {
 // pollUntilChanged polls until ctx is done or the arguments change.
 func (r *remoteHTTP) pollUntilChanged(ctx context.Context, p httpPoll, changed <-chan struct{}) {
 	defer p.client.CloseIdleConnections()
-	runPeriodically(ctx, changed, p.args.PollFrequency, func() {
-		if err := r.pollOnce(ctx, p); err != nil && ctx.Err() == nil && r.out.Fail(err) {
+	runPeriodically(ctx, changed, p.args.PollFrequency, func() error {
+		err := r.pollOnce(ctx, p)
+		if err != nil && ctx.Err() == nil && r.out.Fail(err) {
 			r.log.Error(r.out.DescribeFailure("cannot fetch the URL"), "url", args.URL(p.args.URL).Redacted(), "err", err)
 		}
+		return err
 	})
 }
 

@@ -155,10 +155,12 @@ func (r *remoteKubernetes) Run(ctx context.Context) error {
 
 // pollUntilChanged polls until ctx is done or the arguments change.
 func (r *remoteKubernetes) pollUntilChanged(ctx context.Context, p kubernetesPoll, changed <-chan struct{}) {
-	runPeriodically(ctx, changed, p.args.PollFrequency, func() {
-		if err := r.pollOnce(ctx, p); err != nil && ctx.Err() == nil && r.out.Fail(err) {
+	runPeriodically(ctx, changed, p.args.PollFrequency, func() error {
+		err := r.pollOnce(ctx, p)
+		if err != nil && ctx.Err() == nil && r.out.Fail(err) {
 			r.log.Error(r.out.DescribeFailure("cannot read the object"), "err", err)
 		}
+		return err
 	})
 }
 

@@ -10,19 +10,38 @@ import (
 // maxRemoteBytes limits the size of a response body.
 const maxRemoteBytes = 64 << 20
 
-// runPeriodically calls f immediately and then at each interval, until ctx is done or changed is
-// closed.
-func runPeriodically(ctx context.Context, changed <-chan struct{}, every time.Duration, f func()) {
+// Dependent components wait for the first result, so it is retried sooner than the poll interval.
+const (
+	minFirstRetry = 500 * time.Millisecond
+	maxFirstRetry = 5 * time.Second
+)
+
+// runPeriodically calls poll immediately and then at each interval, until ctx is done or changed is
+// closed. Until its first success, poll is also retried with a short backoff.
+func runPeriodically(ctx context.Context, changed <-chan struct{}, every time.Duration, poll func() error) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
+
+	hasSucceeded := false
+	backoff := minFirstRetry
 	for {
-		f()
+		if poll() == nil {
+			hasSucceeded = true
+		}
+
+		var retry <-chan time.Time
+		if !hasSucceeded {
+			retry = time.After(backoff)
+			backoff = min(2*backoff, maxFirstRetry)
+		}
+
 		select {
 		case <-ctx.Done():
 			return
 		case <-changed:
 			return
 		case <-tick.C:
+		case <-retry:
 		}
 	}
 }

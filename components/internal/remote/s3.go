@@ -180,10 +180,12 @@ func (r *remoteS3) Run(ctx context.Context) error {
 // pollUntilChanged polls until ctx is done or the arguments change.
 func (r *remoteS3) pollUntilChanged(ctx context.Context, p *s3Poll, changed <-chan struct{}) {
 	defer func() { p.client.CloseIdleConnections() }() // the first request replaces the client
-	runPeriodically(ctx, changed, p.args.PollFrequency, func() {
-		if err := r.pollOnce(ctx, p); err != nil && ctx.Err() == nil && r.out.Fail(err) {
+	runPeriodically(ctx, changed, p.args.PollFrequency, func() error {
+		err := r.pollOnce(ctx, p)
+		if err != nil && ctx.Err() == nil && r.out.Fail(err) {
 			r.log.Error(r.out.DescribeFailure("cannot read the object"), "path", p.args.Path, "err", err)
 		}
+		return err
 	})
 }
 
