@@ -92,6 +92,9 @@ func TestBacklogIsSentConcurrentlyToAReceiverThatHasBecomeSlow(t *testing.T) {
 		}
 
 		time.Sleep(10 * time.Second)
+
+		slow.mu.Lock()
+		defer slow.mu.Unlock()
 		if slow.peak != backlogSenders || slices.Max(slow.sizes) > backlogSeries/4 {
 			t.Errorf("up to %d requests at a time, with up to %d samples", slow.peak, slices.Max(slow.sizes))
 		}
