@@ -113,6 +113,8 @@ func TestKillDuringACatchUpLosesNothing(t *testing.T) {
 		disk := r.disk.Crash()
 		r.rcv.setHandler(respondWith(http.StatusServiceUnavailable))
 		r.stop()
+		synctest.Wait() // no request from after the kill may reach the next handler
+
 		r.cfg.FS = disk
 		slowDown(r, 500*time.Millisecond)
 		r.start()
