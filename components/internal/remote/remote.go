@@ -5,6 +5,8 @@ package remote
 import (
 	"context"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/backoff"
 )
 
 // maxRemoteBytes limits the size of a response body.
@@ -23,7 +25,7 @@ func runPeriodically(ctx context.Context, changed <-chan struct{}, every time.Du
 	defer tick.Stop()
 
 	hasSucceeded := false
-	backoff := minFirstRetry
+	delays := backoff.Backoff{Min: minFirstRetry, Max: maxFirstRetry}
 	for {
 		if poll() == nil {
 			hasSucceeded = true
@@ -31,8 +33,7 @@ func runPeriodically(ctx context.Context, changed <-chan struct{}, every time.Du
 
 		var retry <-chan time.Time
 		if !hasSucceeded {
-			retry = time.After(backoff)
-			backoff = min(2*backoff, maxFirstRetry)
+			retry = time.After(delays.Next())
 		}
 
 		select {
