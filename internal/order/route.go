@@ -33,19 +33,29 @@ func (t *Tracker) planRoute(plan *Plan, l Local, stalled bool, now time.Time) {
 		}
 	}
 	plan.Relay = t.RankSuccessors(plan.Relay)
-	waits := plan.WaitsFor != "" && now.Sub(t.peers[plan.WaitsFor].waited) >= behindAfter
+
 	// Accepted data replaces a probe, unless a peer needs to compare the results of probes.
-	needed := (stalled && informed || peerStalled || waits) && now.Sub(l.Accepted) >= probeInterval || peerRejected
-	if needed && now.Sub(t.probed) >= probeInterval {
-		plan.Probe, t.probed = true, now
+	waits := plan.WaitsFor != "" && now.Sub(t.peers[plan.WaitsFor].waited) >= behindAfter
+	needsContact := stalled && informed || peerStalled || waits
+	needsProbe := needsContact && now.Sub(l.Accepted) >= probeInterval || peerRejected
+	if needsProbe && now.Sub(t.probed) >= probeInterval {
+		plan.Probe = true
+		t.probed = now
 	}
+
+	isReachable := l.ProbeOK.After(latest(l.Failed, l.ProbeFailed, t.retried))
 	recovered := l.ProbeFailed.After(t.retried) || l.ProbeRejections == 0 && l.ProbeRejected.After(t.retried)
-	if stalled && l.ProbeOK.After(latest(l.Failed, l.ProbeFailed, t.retried)) && (recovered || awaited) {
-		plan.Retry, t.retried = true, now
+	if stalled && isReachable && (recovered || awaited) {
+		plan.Retry = true
+		t.retried = now
 	}
+
 	// A peer's progress shows that an outage has ended. A queue that spent a short recovery in
 	// backoff would appear unhealthy to that peer.
-	plan.Retry, t.resumed = plan.Retry || t.resumed && l.Failed.After(l.Accepted), false
+	if t.resumed && l.Failed.After(l.Accepted) {
+		plan.Retry = true
+	}
+	t.resumed = false
 }
 
 // RankSuccessors returns nodes in the order in which they are offered a backlog: the smallest backlog
