@@ -2,14 +2,9 @@ package httpauth
 
 import (
 	"net/http"
-	"sync"
-	"time"
 
 	"github.com/prometheus/common/config"
 )
-
-// minRenewalInterval limits the tokens that a client fetches while a server rejects all of them.
-const minRenewalInterval = time.Minute
 
 // NewClient is like config.NewClientFromConfig. With OAuth2, the client fetches a new token after a
 // response with 401 and repeats the request, because a token may be revoked before it expires.
@@ -28,53 +23,21 @@ func NewClient(cfg config.HTTPClientConfig, name string, options ...config.HTTPC
 // RenewAfter401 returns a transport that uses first. After a response with 401 it replaces that with
 // a result of build, and repeats the request.
 func RenewAfter401(first http.RoundTripper, build func() (http.RoundTripper, error)) http.RoundTripper {
-	return &renewingTransport{current: first, build: build}
+	replace := func(old http.RoundTripper) (http.RoundTripper, error) {
+		closeIdleConnections(old)
+		return build()
+	}
+	return &renewingTransport{NewRenewable(first, replace)}
 }
 
-// A renewingTransport replaces a transport that cannot be made to forget its token.
 type renewingTransport struct {
-	build func() (http.RoundTripper, error)
-
-	mu        sync.Mutex
-	current   http.RoundTripper
-	renewals  int
-	renewedAt time.Time
-}
-
-func (t *renewingTransport) load() (_ http.RoundTripper, renewals int) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.current, t.renewals
-}
-
-// renew replaces the transport that has followed the given number of renewals, and reports whether
-// there is a newer one.
-func (t *renewingTransport) renew(renewals int) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.renewals > renewals {
-		return true
-	}
-	if t.renewals > 0 && time.Since(t.renewedAt) < minRenewalInterval {
-		return false
-	}
-
-	next, err := t.build()
-	if err != nil {
-		return false
-	}
-	(&http.Client{Transport: t.current}).CloseIdleConnections()
-
-	t.current = next
-	t.renewals++
-	t.renewedAt = time.Now()
-	return true
+	current *Renewable[http.RoundTripper]
 }
 
 func (t *renewingTransport) RoundTrip(req *http.Request) (*http.Response, error) {
-	transport, renewals := t.load()
+	transport, renewals := t.current.Load()
 	resp, err := transport.RoundTrip(req)
-	if err != nil || resp.StatusCode != http.StatusUnauthorized || !t.renew(renewals) {
+	if err != nil || resp.StatusCode != http.StatusUnauthorized || !t.current.Renew(renewals) {
 		return resp, err
 	}
 
@@ -84,7 +47,7 @@ func (t *renewingTransport) RoundTrip(req *http.Request) (*http.Response, error)
 	}
 	_ = resp.Body.Close()
 
-	transport, _ = t.load()
+	transport, _ = t.current.Load()
 	return transport.RoundTrip(again)
 }
 
@@ -104,6 +67,10 @@ func rewindRequest(req *http.Request) (_ *http.Request, ok bool) {
 }
 
 func (t *renewingTransport) CloseIdleConnections() {
-	transport, _ := t.load()
+	transport, _ := t.current.Load()
+	closeIdleConnections(transport)
+}
+
+func closeIdleConnections(transport http.RoundTripper) {
 	(&http.Client{Transport: transport}).CloseIdleConnections()
 }

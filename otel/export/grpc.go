@@ -33,10 +33,18 @@ type grpcExporter struct {
 	*reporter
 	cfg  *otlpexporter.Config
 	conn *grpc.ClientConn
+	auth tokenRenewer // nil unless the exporter uses OAuth2
 }
+
+// A tokenRenewer is an authenticator whose token may be revoked before it expires.
+type tokenRenewer interface{ RenewToken() }
 
 // Start creates the connection, which dials on the first request.
 func (e *grpcExporter) Start(ctx context.Context, host component.Host) (err error) {
+	if auth := e.cfg.ClientConfig.Auth.Get(); auth != nil {
+		e.auth, _ = host.GetExtensions()[auth.AuthenticatorID].(tokenRenewer)
+	}
+
 	redial := backoff.DefaultConfig
 	redial.MaxDelay = 5 * time.Second // gRPC would notice the end of an outage two minutes late
 	e.conn, err = e.cfg.ClientConfig.ToClientConn(ctx, host.GetExtensions(), e.set.TelemetrySettings,
@@ -63,6 +71,9 @@ func (e *grpcExporter) Post(ctx context.Context, r wire.Request) otel.Reply {
 	return e.sendAndCount(ctx, r, &url.URL{Host: e.cfg.ClientConfig.Endpoint}, func() (deliver.Answer, partialSuccess) {
 		var body []byte
 		err := e.conn.Invoke(ctx, r.Signal.Method(), r.Body, &body, grpc.ForceCodecV2(rawCodec{}), grpc.WaitForReady(e.cfg.ClientConfig.WaitForReady))
+		if e.auth != nil && status.Code(err) == codes.Unauthenticated {
+			e.auth.RenewToken()
+		}
 		return classifyGRPCError(err), parsePartialSuccess(body)
 	})
 }
