@@ -149,3 +149,22 @@ func TestReloadKeepsThePortOfEveryReceiver(t *testing.T) {
 		}
 	}
 }
+
+func TestAnInvalidItemOfOTLPInJSONAffectsOnlyItself(t *testing.T) {
+	b := newBackend(t)
+	startNode(t, t.TempDir(), b.buildConfig("", "", `otelcol.receiver.otlp "x" { http { endpoint = IN }; output { traces = OUT } }`))
+	postJSON(t, b.in, "traces", "{}")
+
+	body := `{"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "first"}, {"traceId": "x"}, {"name": "last"}]}]}]}`
+	resp, err := http.Post(fmt.Sprint("http://", b.in, "/v1/traces"), "application/json", strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+
+	text, _ := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK || !strings.Contains(string(text), `"rejectedSpans":"1"`) {
+		t.Errorf("got %s: %s", resp.Status, text)
+	}
+	b.awaitTexts(`"name":"first"`, `"name":"last"`)
+}

@@ -55,7 +55,7 @@ var mayImport = []struct {
 	{"internal/vaultlogin", []string{"internal/cloudguard"}},
 	{"internal/clock/atomictime", nil},
 	{"internal/decodesize", nil},
-	{"internal/otel/otlpjson", nil},
+	{"internal/otel/otlpjson", []string{"internal/accounting"}},
 	{"internal/protofield", nil},
 	{"internal/memory", []string{"internal/backoff"}},
 	{"internal/sqlguard", nil},

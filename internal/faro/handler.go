@@ -9,6 +9,7 @@ package faro
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -173,12 +174,16 @@ func (h *Handler) forwardTraces(r *http.Request, s *handlerState, encoded []byte
 	if s.ConsumeTraces == nil || len(encoded) == 0 || string(encoded) == "null" {
 		return nil
 	}
-	traces, err := new(ptrace.JSONUnmarshaler).UnmarshalTraces(otlpjson.RemoveNulls(encoded))
-	if err != nil {
+
+	traces, err := otlpjson.Decode(encoded, new(ptrace.JSONUnmarshaler).UnmarshalTraces)
+	if partial, ok := errors.AsType[*otlpjson.PartialError](err); ok {
+		partial.CountAsFailed(h.cfg.Ledger, accounting.Spans)
+	} else if err != nil {
 		spans := max(bytes.Count(encoded, []byte(`"spanId"`)), 1)
 		h.cfg.Ledger.AddFailed(accounting.Spans, spans, accounting.Failure{Error: "the traces are not valid OTLP", Content: err.Error()})
 		return nil
 	}
+
 	ctx := writer.WithRetryingSender(r.Context())
 	if s.IncludeMetadata {
 		ctx = client.NewContext(ctx, client.Info{Metadata: client.NewMetadata(r.Header)})

@@ -143,3 +143,17 @@ func FuzzPayload(f *testing.F) {
 		}
 	})
 }
+
+func TestAnInvalidSpanAffectsOnlyItself(t *testing.T) {
+	forwarded := 0
+	h, _ := newTestHandler(Settings{ConsumeTraces: func(_ context.Context, d ptrace.Traces) error {
+		forwarded += d.SpanCount()
+		return nil
+	}})
+
+	newPoster(t, h)(202, `{"traces": {"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "a"}, {"spanId": "x"}, {"name": "b"}]}]}]}}`)
+
+	if failed := h.cfg.Ledger.CountAdded(accounting.Spans).Failed; forwarded != 2 || failed != 1 {
+		t.Errorf("%d spans are forwarded and %d have failed; want 2 and 1", forwarded, failed)
+	}
+}

@@ -3,6 +3,7 @@ package otelreceiver
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -28,6 +29,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/kafka"
 	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/otel/otlpjson"
 	"github.com/divvy-collector/divvy/internal/otelserver"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/internal/writer"
@@ -163,6 +165,12 @@ func (r *kafkaReceiver[D]) Start(ctx context.Context, host component.Host) error
 }
 
 // storeRecords is a kafka.Handler. It skips a record that would fail again.
+var itemUnits = map[wire.Signal]accounting.Unit{
+	wire.Metrics: accounting.DataPoints,
+	wire.Logs:    accounting.LogRecords,
+	wire.Traces:  accounting.Spans,
+}
+
 func (r *kafkaReceiver[D]) storeRecords(ctx context.Context, _ *kafka.Partition, records []*kgo.Record) (int, error) {
 	ledger := accounting.FromContext(ctx)
 	for i, record := range records {
@@ -193,10 +201,16 @@ func (r *kafkaReceiver[D]) storeRecord(ctx context.Context, record *kgo.Record) 
 			return err
 		})
 	}
-	if err != nil {
+	partial, isPartial := errors.AsType[*otlpjson.PartialError](err)
+	if err != nil && !isPartial {
 		return consumererror.NewPermanent(fmt.Errorf("decode %s: %s", r.cfg.resolveSignal(r.signal).Encoding, status.Convert(err).Message()))
 	}
-	return r.forward(client.NewContext(reserved.AllowCopies(ctx), describeRecord(record)), data, record)
+
+	err = r.forward(client.NewContext(reserved.AllowCopies(ctx), describeRecord(record)), data, record)
+	if isPartial && err == nil { // otherwise the record is read again
+		partial.CountAsFailed(accounting.FromContext(ctx), itemUnits[r.signal])
+	}
+	return err
 }
 
 // describeRecord returns the position and the headers of a record as the metadata of a request.

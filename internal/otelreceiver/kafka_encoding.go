@@ -46,7 +46,7 @@ func findEncoding[D any](name string, known map[string]recordEncoding[D]) (recor
 func findMetricsEncoding(name string) (recordEncoding[pmetric.Metrics], error) {
 	return findEncoding(name, map[string]recordEncoding[pmetric.Metrics]{
 		"otlp_proto": {decodesize.OTLPMetrics.Estimate, new(pmetric.ProtoUnmarshaler).UnmarshalMetrics},
-		"otlp_json":  {decodesize.EstimateJSON, otlpjson.TolerateNulls(new(pmetric.JSONUnmarshaler).UnmarshalMetrics)},
+		"otlp_json":  {decodesize.EstimateJSON, otlpjson.Tolerate(new(pmetric.JSONUnmarshaler).UnmarshalMetrics)},
 	})
 }
 
@@ -54,7 +54,7 @@ func findTracesEncoding(name string) (recordEncoding[ptrace.Traces], error) {
 	unmarshalJSON := func(s *model.Span, text []byte) error { return jsonpb.Unmarshal(bytes.NewReader(text), s) }
 	return findEncoding(name, map[string]recordEncoding[ptrace.Traces]{
 		"otlp_proto":    {decodesize.OTLPTraces.Estimate, new(ptrace.ProtoUnmarshaler).UnmarshalTraces},
-		"otlp_json":     {decodesize.EstimateJSON, otlpjson.TolerateNulls(new(ptrace.JSONUnmarshaler).UnmarshalTraces)},
+		"otlp_json":     {decodesize.EstimateJSON, otlpjson.Tolerate(new(ptrace.JSONUnmarshaler).UnmarshalTraces)},
 		"jaeger_proto":  {jaegerRequest[1].Inner[1].Inner.Estimate, newJaegerDecoder((*model.Span).Unmarshal)},
 		"jaeger_json":   {estimateZipkinJSON, newJaegerDecoder(unmarshalJSON)},
 		"zipkin_proto":  {zipkinSpans.Estimate, zipkinv2.NewProtobufTracesUnmarshaler(false, false).UnmarshalTraces},
@@ -84,7 +84,7 @@ func findLogsEncoding(name string) (recordEncoding[plog.Logs], error) {
 	}
 	return findEncoding(name, map[string]recordEncoding[plog.Logs]{
 		"otlp_proto":          {decodesize.OTLPLogs.Estimate, new(plog.ProtoUnmarshaler).UnmarshalLogs},
-		"otlp_json":           {decodesize.EstimateJSON, otlpjson.TolerateNulls(new(plog.JSONUnmarshaler).UnmarshalLogs)},
+		"otlp_json":           {decodesize.EstimateJSON, otlpjson.Tolerate(new(plog.JSONUnmarshaler).UnmarshalLogs)},
 		"azure_resource_logs": {decodesize.EstimateJSON, azure.ResourceLogsUnmarshaler{Logger: zap.NewNop()}.UnmarshalLogs},
 		"raw":                 {estimateText, newBodyDecoder(func(value []byte) (any, error) { return value, nil })},
 		"text":                {estimateText, newBodyDecoder(func(value []byte) (any, error) { return charset.NewDecoder().String(string(value)) })},

@@ -1,4 +1,5 @@
-// Package otlpjson prepares OTLP in JSON for the Collector's decoder.
+// Package otlpjson prepares OTLP in JSON for the Collector's decoder, so that one bad item affects
+// only itself.
 package otlpjson
 
 import "bytes"
@@ -51,9 +52,4 @@ func measureString(text []byte) int {
 		}
 	}
 	return len(text)
-}
-
-// TolerateNulls returns a decoder that applies RemoveNulls first.
-func TolerateNulls[T any](decode func([]byte) (T, error)) func([]byte) (T, error) {
-	return func(text []byte) (T, error) { return decode(RemoveNulls(text)) }
 }

@@ -95,7 +95,8 @@ func (in *otlpReceiver) Start(ctx context.Context, h component.Host) (err error)
 func (in *otlpReceiver) listMethods() (methods []otelserver.Method) {
 	for _, signal := range in.listSignals() {
 		methods = append(methods, otelserver.Method{Name: signal.Method(), Handle: func(ctx context.Context, body []byte, reserved *memory.Reservation) error {
-			return in.consumeRequest(ctx, encodedRequest{signal: signal, body: body, report: in.grpc}, reserved)
+			_, err := in.consumeRequest(ctx, encodedRequest{signal: signal, body: body, report: in.grpc}, reserved)
+			return err
 		}})
 	}
 	return methods

@@ -2,6 +2,7 @@ package intake
 
 import (
 	"context"
+	"errors"
 
 	"go.opentelemetry.io/collector/pdata/plog/plogotlp"
 	"go.opentelemetry.io/collector/pdata/pmetric/pmetricotlp"
@@ -15,6 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel/internal/connect"
 	"github.com/divvy-collector/divvy/otel/wire"
+	"github.com/divvy-collector/divvy/internal/accounting"
 )
 
 // An encodedRequest is an OTLP request from either transport.
@@ -25,26 +27,40 @@ type encodedRequest struct {
 	report *receiverhelper.ObsReport
 }
 
-// An unmarshaler is the decoded request of one signal.
-type unmarshaler interface {
+// An exportRequest is the decoded request of one signal.
+type exportRequest interface {
 	UnmarshalProto([]byte) error
 	UnmarshalJSON([]byte) error
 }
 
-// decode reserves the memory of the decoded request, and then decodes it. The error is a status.
-func (r encodedRequest) decode(to unmarshaler, message *decodesize.Message, reserved *memory.Reservation) error {
-	estimate, unmarshal := message.Estimate, to.UnmarshalProto
+// decodeRequest reserves the memory of the decoded request, and then decodes it. invalid is nil
+// unless items were left out. The error is a status.
+func decodeRequest[R exportRequest](r encodedRequest, newRequest func() R, message *decodesize.Message, reserved *memory.Reservation) (
+	decoded R, invalid *otlpjson.PartialError, err error,
+) {
+	estimate := message.Estimate
 	if r.isJSON {
-		estimate, unmarshal = decodesize.EstimateJSON, to.UnmarshalJSON
-		r.body = otlpjson.RemoveNulls(r.body)
+		estimate = decodesize.EstimateJSON
 	}
 	if err := otelserver.ReserveDecoded(reserved, r.body, estimate); err != nil {
-		return err
+		return decoded, nil, err
 	}
-	if err := unmarshal(r.body); err != nil {
-		return otelserver.ConvertError(err).Err()
+
+	if r.isJSON {
+		decoded, err = otlpjson.Decode(r.body, func(text []byte) (R, error) {
+			request := newRequest()
+			return request, request.UnmarshalJSON(text)
+		})
+	} else {
+		decoded = newRequest()
+		err = decoded.UnmarshalProto(r.body)
 	}
-	return nil
+
+	invalid, isPartial := errors.AsType[*otlpjson.PartialError](err)
+	if err != nil && !isPartial {
+		return decoded, nil, otelserver.ConvertError(err).Err()
+	}
+	return decoded, invalid, nil
 }
 
 // validate returns r for a Forwarder, with an estimator of its decoded size. That is nil if r must
@@ -69,38 +85,56 @@ const maxRoughBytes = 16 << 20
 // formatLabel is the format in metrics for both protobuf and JSON, as in the collector's receiver.
 const formatLabel = "protobuf"
 
-// consumeRequest forwards a request, and decodes it first unless it passes wire.Validate. The error
-// is a status.
-func (in *otlpReceiver) consumeRequest(ctx context.Context, r encodedRequest, reserved *memory.Reservation) (err error) {
+// consumeRequest forwards a request, and decodes it first unless it passes wire.Validate. invalid is
+// nil unless items were left out. The error is a status.
+func (in *otlpReceiver) consumeRequest(ctx context.Context, r encodedRequest, reserved *memory.Reservation) (invalid *otlpjson.PartialError, err error) {
 	ctx = writer.WithRetryingSender(ctx)
 	if next, ok := connect.SelectBySignal[any](r.signal, in.metrics, in.logs, in.traces).(connect.Forwarder); ok {
 		if request, estimate := r.validate(); estimate != nil {
 			if err := otelserver.ReserveDecoded(reserved, r.body, estimate); err != nil { // a later component may decode it
-				return err
+				return nil, err
 			}
+
 			start := connect.SelectBySignal(r.signal, r.report.StartMetricsOp, r.report.StartLogsOp, r.report.StartTracesOp)
 			end := connect.SelectBySignal(r.signal, r.report.EndMetricsOp, r.report.EndLogsOp, r.report.EndTracesOp)
-			return otelserver.ConvertConsumerError(forwardAndCount(reserved.AllowCopies(ctx), request, request.Items, next.Forward, start, end))
+			err = forwardAndCount(reserved.AllowCopies(ctx), request, request.Items, next.Forward, start, end)
+			return nil, otelserver.ConvertConsumerError(err)
 		}
 	}
+
+	invalid, err = in.consumeDecoded(ctx, r, reserved)
+	if invalid != nil && err == nil {
+		invalid.CountAsFailed(accounting.FromContext(in.Context()), connect.FindUnit(r.signal))
+	}
+	return invalid, otelserver.ConvertConsumerError(err)
+}
+
+func (in *otlpReceiver) consumeDecoded(ctx context.Context, r encodedRequest, reserved *memory.Reservation) (*otlpjson.PartialError, error) {
 	switch r.signal {
 	case wire.Metrics:
-		d := pmetricotlp.NewExportRequest()
-		if err = r.decode(d, decodesize.OTLPMetrics, reserved); err == nil {
-			err = forwardAndCount(reserved.AllowCopies(ctx), d.Metrics(), d.Metrics().DataPointCount(), in.metrics.ConsumeMetrics, r.report.StartMetricsOp, r.report.EndMetricsOp)
+		request, invalid, err := decodeRequest(r, pmetricotlp.NewExportRequest, decodesize.OTLPMetrics, reserved)
+		if err != nil {
+			return nil, err
 		}
+		d := request.Metrics()
+		return invalid, forwardAndCount(reserved.AllowCopies(ctx), d, d.DataPointCount(), in.metrics.ConsumeMetrics, r.report.StartMetricsOp, r.report.EndMetricsOp)
+
 	case wire.Logs:
-		d := plogotlp.NewExportRequest()
-		if err = r.decode(d, decodesize.OTLPLogs, reserved); err == nil {
-			err = forwardAndCount(reserved.AllowCopies(ctx), d.Logs(), d.Logs().LogRecordCount(), in.logs.ConsumeLogs, r.report.StartLogsOp, r.report.EndLogsOp)
+		request, invalid, err := decodeRequest(r, plogotlp.NewExportRequest, decodesize.OTLPLogs, reserved)
+		if err != nil {
+			return nil, err
 		}
+		d := request.Logs()
+		return invalid, forwardAndCount(reserved.AllowCopies(ctx), d, d.LogRecordCount(), in.logs.ConsumeLogs, r.report.StartLogsOp, r.report.EndLogsOp)
+
 	default:
-		d := ptraceotlp.NewExportRequest()
-		if err = r.decode(d, decodesize.OTLPTraces, reserved); err == nil {
-			err = forwardAndCount(reserved.AllowCopies(ctx), d.Traces(), d.Traces().SpanCount(), in.traces.ConsumeTraces, r.report.StartTracesOp, r.report.EndTracesOp)
+		request, invalid, err := decodeRequest(r, ptraceotlp.NewExportRequest, decodesize.OTLPTraces, reserved)
+		if err != nil {
+			return nil, err
 		}
+		d := request.Traces()
+		return invalid, forwardAndCount(reserved.AllowCopies(ctx), d, d.SpanCount(), in.traces.ConsumeTraces, r.report.StartTracesOp, r.report.EndTracesOp)
 	}
-	return otelserver.ConvertConsumerError(err)
 }
 
 // forwardAndCount passes data with the given number of items to a consumer, and counts the result.

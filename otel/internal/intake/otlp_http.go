@@ -1,9 +1,11 @@
 package intake
 
 import (
+	"encoding/json"
 	"io"
 	"mime"
 	"net/http"
+	"strconv"
 
 	"go.opentelemetry.io/collector/receiver/otlpreceiver"
 	"google.golang.org/grpc/codes"
@@ -12,7 +14,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/otel/otlpjson"
 	"github.com/divvy-collector/divvy/internal/otelserver"
+	"github.com/divvy-collector/divvy/otel/internal/connect"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -53,8 +57,10 @@ func (in *otlpReceiver) newHandler(signal wire.Signal) http.HandlerFunc {
 		defer reserved.Release()
 		body, err := reserved.ReadInto(bodies.Get(0), r.Body, r.ContentLength)
 		defer bodies.Put(body)
+
+		var invalid *otlpjson.PartialError
 		if err == nil {
-			err = in.consumeRequest(r.Context(), encodedRequest{signal: signal, body: body, isJSON: format == typeJSON, report: in.http}, &reserved)
+			invalid, err = in.consumeRequest(r.Context(), encodedRequest{signal: signal, body: body, isJSON: format == typeJSON, report: in.http}, &reserved)
 		} else {
 			err = otelserver.ConvertError(err).Err()
 		}
@@ -63,9 +69,21 @@ func (in *otlpReceiver) newHandler(signal wire.Signal) http.HandlerFunc {
 			writeStatus(w, format, otelserver.ConvertToHTTP(s), s)
 			return
 		}
+
 		w.Header().Set("Content-Type", format)
+		if invalid != nil {
+			writePartialSuccess(w, signal, invalid)
+			return
+		}
 		_, _ = io.WriteString(w, successBodies[format])
 	}
+}
+
+// writePartialSuccess writes the response to a request in JSON of which some items are invalid.
+func writePartialSuccess(w io.Writer, signal wire.Signal, invalid *otlpjson.PartialError) {
+	rejected := connect.SelectBySignal(signal, "rejectedDataPoints", "rejectedLogRecords", "rejectedSpans")
+	fields := map[string]string{rejected: strconv.Itoa(invalid.Items), "errorMessage": invalid.Error()}
+	_ = json.NewEncoder(w).Encode(map[string]any{"partialSuccess": fields})
 }
 
 // parseContentType returns the content type of r, or "" if it is not supported.
