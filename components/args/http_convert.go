@@ -2,6 +2,7 @@ package args
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
@@ -133,4 +134,13 @@ func CheckHeader(name string, list ...alloytypes.Secret) error {
 		}
 	}
 	return nil
+}
+
+// TrimHeaders returns headers without the trailing line breaks of their values.
+func TrimHeaders(headers map[string]string) map[string]string {
+	trimmed := maps.Clone(headers)
+	for name, value := range trimmed {
+		trimmed[name] = strings.TrimRight(value, lineBreaks)
+	}
+	return trimmed
 }

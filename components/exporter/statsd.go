@@ -25,8 +25,8 @@ func Statsd() component.Kind {
 }
 
 type statsdArguments struct {
-	ListenUDP      string `alloy:"listen_udp,attr,optional"`
-	ListenTCP      string `alloy:"listen_tcp,attr,optional"`
+	ListenUDP      string `alloy:"listen_udp,attr,optional" check:"host and port"`
+	ListenTCP      string `alloy:"listen_tcp,attr,optional" check:"host and port"`
 	ListenUnixgram string `alloy:"listen_unixgram,attr,optional"`
 	UnixSocketMode string `alloy:"unix_socket_mode,attr,optional"`
 	ReadBuffer     int    `alloy:"read_buffer,attr,optional"` // in bytes

@@ -19,9 +19,9 @@ import (
 
 // HTTP is the block http of components that have a server of their own.
 type HTTP struct {
-	ListenAddress string        `alloy:"listen_address,attr,optional"` // empty: all addresses
-	ListenPort    int           `alloy:"listen_port,attr,optional"`    // 0: any free port
-	ConnLimit     int           `alloy:"conn_limit,attr,optional"`     // connections at a time; 0: the default of all listeners
+	ListenAddress string        `alloy:"listen_address,attr,optional" check:"host"` // empty: all addresses
+	ListenPort    int           `alloy:"listen_port,attr,optional"`                 // 0: any free port
+	ConnLimit     int           `alloy:"conn_limit,attr,optional"`                  // connections at a time; 0: the default of all listeners
 	ReadTimeout   time.Duration `alloy:"server_read_timeout,attr,optional"`
 	WriteTimeout  time.Duration `alloy:"server_write_timeout,attr,optional"`
 	IdleTimeout   time.Duration `alloy:"server_idle_timeout,attr,optional"` // HTTP/2 too

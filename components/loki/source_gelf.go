@@ -22,7 +22,7 @@ func SourceGELF() component.Kind {
 
 // gelfArguments are the arguments of loki.source.gelf.
 type gelfArguments struct {
-	Address      string       `alloy:"listen_address,attr,optional"`
+	Address      string       `alloy:"listen_address,attr,optional" check:"host and port"`
 	IncomingTime bool         `alloy:"use_incoming_timestamp,attr,optional"`
 	RelabelRules args.RuleSet `alloy:"relabel_rules,attr,optional"`
 	ForwardTo    []Receiver   `alloy:"forward_to,attr"`

@@ -19,11 +19,11 @@ import (
 
 // syslogListener is the listener block.
 type syslogListener struct {
-	Address  string            `alloy:"address,attr"`               // host:port
-	Protocol string            `alloy:"protocol,attr,optional"`     // tcp or udp
-	Idle     time.Duration     `alloy:"idle_timeout,attr,optional"` // TCP only; 0: no timeout
-	TLS      *args.TLS         `alloy:"tls_config,block,optional"`  // see loadServerTLS
-	Labels   map[string]string `alloy:"labels,attr,optional"`       // added to every line
+	Address  string            `alloy:"address,attr" check:"host and port"` // host:port
+	Protocol string            `alloy:"protocol,attr,optional"`             // tcp or udp
+	Idle     time.Duration     `alloy:"idle_timeout,attr,optional"`         // TCP only; 0: no timeout
+	TLS      *args.TLS         `alloy:"tls_config,block,optional"`          // see loadServerTLS
+	Labels   map[string]string `alloy:"labels,attr,optional"`               // added to every line
 
 	Format     string       `alloy:"syslog_format,attr,optional"`
 	Raw        *syslogRaw   `alloy:"raw_format_options,block,optional"`

@@ -9,6 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/grafana/alloy/syntax/alloytypes"
+
+	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/internal/kafka"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -108,7 +111,7 @@ func replaceUnusable(m values) (defects []kinds.Defect) {
 	return defects
 }
 
-// findDefects returns the addresses in args that are unusable.
+// findDefects returns the addresses and certificates in args that are unusable.
 func (k *kind) findDefects(args any) []kinds.Defect {
 	m := values{}
 	_ = k.schema().translate(reflect.ValueOf(args), m) // the kind's Check reports its errors
@@ -118,6 +121,21 @@ func (k *kind) findDefects(args any) []kinds.Defect {
 	}
 	brokers, _ := m["brokers"].([]string)
 	defects = append(defects, kinds.ListDefect(kafka.CheckBrokers(brokers...), "brokers")...)
+	return append(defects, findPEMDefects(m)...)
+}
+
+// findPEMDefects returns the invalid certificates that are given as text, in any block of m.
+func findPEMDefects(m values) []kinds.Defect {
+	ca, _ := m["ca_pem"].(string)
+	cert, _ := m["cert_pem"].(string)
+	key, _ := m["key_pem"].(string)
+	defects := args.TLS{CA: ca, Cert: cert, Key: alloytypes.Secret(key)}.FindDefects()
+
+	for _, name := range slices.Sorted(maps.Keys(m)) {
+		if block, ok := m[name].(values); ok {
+			defects = append(defects, findPEMDefects(block)...)
+		}
+	}
 	return defects
 }
 

@@ -177,18 +177,25 @@ func (k *kind) toComponentKind() kinds.Kind {
 		Check:       func(args any) error { _, _, err := k.buildConfig(args); return err },
 		FindDefects: k.findDefects,
 	}
+	isExtension := k.isInNamespace("auth") || k.isInNamespace("storage")
 	switch {
-	case k.isInNamespace("auth"), k.isInNamespace("storage"):
+	case isExtension:
 		d.Exports, d.Build = reflect.TypeFor[handlerExports](), k.newExtension
-		return d.Kind()
 	case k.isInNamespace("receiver"):
 		d.Exports = nil
 	case k.isBalancer:
 		d.Build = k.newBalancer
 	}
-	described := d.Kind().Shows(live.OpenTelemetry)
-	if k.name == "otelcol.exporter.otlphttp" {
+
+	described := d.Kind()
+	if !isExtension {
+		described = described.Shows(live.OpenTelemetry)
+	}
+	switch k.name {
+	case "otelcol.exporter.otlphttp":
 		described.Lint = k.lintHTTPEndpoint
+	case "otelcol.auth.headers":
+		described.Lint = k.lintHostHeader
 	}
 	return described
 }

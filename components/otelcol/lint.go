@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/headerssetterextension"
+
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -34,6 +36,22 @@ func (k *kind) lintHTTPEndpoint(args any) []component.Mistake {
 		if path := fmt.Sprint("/v1/", signal); strings.HasSuffix(strings.TrimSuffix(endpoint, "/"), path) && m[fmt.Sprint(signal, "_endpoint")] == nil {
 			text := fmt.Sprintf("requests will go to %s%[1]s; remove %[1]s from endpoint, or set %s_endpoint", path, signal)
 			return []component.Mistake{{Path: []string{"client", "endpoint"}, Text: text}}
+		}
+	}
+	return nil
+}
+
+// lintHostHeader finds the header Host in otelcol.auth.headers. HTTP and gRPC clients ignore it.
+func (k *kind) lintHostHeader(args any) []component.Mistake {
+	cfg, _, err := k.buildConfig(args)
+	if err != nil {
+		return nil // the kind's Check reports it
+	}
+
+	for _, h := range cfg.(*headerssetterextension.Config).HeadersConfig {
+		if h.Key != nil && strings.EqualFold(*h.Key, "Host") {
+			text := "the header Host has no effect here; set it in headers of otelcol.exporter.otlphttp, or as authority of otelcol.exporter.otlp"
+			return []component.Mistake{{Path: []string{"header"}, Text: text}}
 		}
 	}
 	return nil

@@ -71,7 +71,7 @@ func (e *writeEndpoint) Validate() error {
 // toEndpoint converts e to the engine's type.
 func (e *writeEndpoint) toEndpoint(maxBytes int64) push.Endpoint {
 	return push.Endpoint{
-		Name: e.Name, URL: e.URL, Timeout: e.Timeout, Headers: e.Headers,
+		Name: e.Name, URL: e.URL, Timeout: e.Timeout, Headers: args.TrimHeaders(e.Headers),
 		MinBackoff: e.MinBackoff, MaxBackoff: e.MaxBackoff, MaxRetries: e.MaxRetries, Retry429: e.Retry429,
 		MaxBytes: maxBytes, AllowDefects: true, HTTP: e.HTTP.Prometheus(),
 	}

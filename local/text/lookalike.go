@@ -43,6 +43,19 @@ func DescribeLookAlike(r rune) string {
 	return ""
 }
 
+// DescribeForeignLetter names the first Cyrillic or Greek letter of a name that should have only
+// Latin ones, or returns "". Many of them look the same.
+func DescribeForeignLetter(name string) string {
+	for _, r := range name {
+		for _, script := range []string{"Cyrillic", "Greek"} {
+			if unicode.Is(unicode.Scripts[script], r) {
+				return fmt.Sprintf("the %s letter %c (%[2]U)", script, r)
+			}
+		}
+	}
+	return ""
+}
+
 // FindLookAlikeIn is like DescribeLookAlike for the first such character of a value.
 func FindLookAlikeIn(value string) string {
 	for _, r := range value {

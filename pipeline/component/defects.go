@@ -44,6 +44,8 @@ func NewDefect(err error, path ...string) Defect {
 //	check:"url"           it must pass CheckURL
 //	check:"optional url"  the same, unless it is empty
 //	check:"url or socket" the same, unless it is unix://PATH
+//	check:"host"          it must be empty, an IP address or a name
+//	check:"host and port" the same with a valid port, unless it is empty
 //	check:"file"          the file must exist, if one is named
 //
 // Arguments with names such as ca_file, cert_file and key_file need no tag.
@@ -124,6 +126,10 @@ func checkText(name, check, text string) error {
 	switch {
 	case check == "url or socket" && !strings.HasPrefix(text, "unix://"), check == "url", check == "optional url" && text != "":
 		return CheckURL(text)
+	case check == "host":
+		return checkHost(text)
+	case check == "host and port" && text != "":
+		return checkHostAndPort(text)
 	case text != "" && (check == "file" || strings.HasSuffix(name, "_file") && certificateFile.MatchString(name)):
 		if _, err := os.Stat(text); errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("the file %s %w", text, errMissingFile)

@@ -6,15 +6,39 @@ import (
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/grafana/alloy/syntax/vm"
+
+	"github.com/divvy-collector/divvy/local/text"
 )
 
 // ownFunctions replace parts of the standard library.
 var ownFunctions = func() Vars {
-	library, _ := stdlib.Lookup("string")
-	functions := maps.Clone(library.(map[string]any))
-	functions["format"] = formatValues
-	return Vars{"string": functions, "format": formatValues}
+	strings := cloneNamespace("string")
+	strings["format"] = formatValues
+
+	encoding := cloneNamespace("encoding")
+	encoding["from_json"] = explainErrors(encoding["from_json"].(decodeFunc), false)
+	encoding["from_yaml"] = explainErrors(encoding["from_yaml"].(decodeFunc), true)
+
+	return Vars{
+		"string": strings, "format": formatValues,
+		"encoding": encoding, "json_decode": encoding["from_json"], "yaml_decode": encoding["from_yaml"],
+	}
 }()
+
+func cloneNamespace(name string) map[string]any {
+	functions, _ := stdlib.Lookup(name)
+	return maps.Clone(functions.(map[string]any))
+}
+
+type decodeFunc = func(source string) (any, error)
+
+// explainErrors returns a decoder whose errors name invisible and look-alike characters.
+func explainErrors(decode decodeFunc, isYAML bool) decodeFunc {
+	return func(source string) (any, error) {
+		value, err := decode(source)
+		return value, text.ExplainError([]byte(source), isYAML, err)
+	}
+}
 
 // newScope returns the scope with vars and all functions.
 func newScope(vars Vars) *vm.Scope {
@@ -34,9 +58,9 @@ func formatValues(format string, values ...any) any {
 		}
 	}
 
-	text := fmt.Sprintf(format, values...)
+	result := fmt.Sprintf(format, values...)
 	if isSecret {
-		return alloytypes.Secret(text)
+		return alloytypes.Secret(result)
 	}
-	return text
+	return result
 }

@@ -42,3 +42,26 @@ func TestFilesAsPeopleSaveThemAreExplainedBriefly(t *testing.T) {
 	f("a {\n b\u200b = 1\n}\n", "this is an invisible character (U+200B); remove it")
 	f(strings.Repeat("\xff", 1<<20), "not UTF-8")
 }
+
+func TestDecodersNameLookAlikes(t *testing.T) {
+	f := func(function, source, want string) {
+		t.Helper()
+		expr, err := parser.ParseExpression(function + "(source)")
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if _, ds := Value(expr, Vars{"source": source}); len(ds) == 0 || !strings.Contains(ds.Error(), want) {
+			t.Errorf("%s(%q): got %v; want %s", function, source, ds, want)
+		}
+	}
+	f("encoding.from_json", `{“a”: 1}`, "line 1, column 2 has a curly quote")
+	f("encoding.from_yaml", "a:\n\tb: 1", "line 2, column 1 has a tab")
+}
+
+func TestAForeignLetterInANameIsNamed(t *testing.T) {
+	const want = "; it has the Cyrillic letter \u0430 (U+0430); did you mean \"forward_to\"?"
+	if got := didYouMean("forw\u0430rd_to", []string{"forward_to"}); got != want {
+		t.Errorf("got %s; want %s", got, want)
+	}
+}

@@ -4,15 +4,20 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/divvy-collector/divvy/local/text"
 )
 
-// didYouMean returns "; did you mean "x"?" for the candidate nearest to name,
-// or the empty string if none is near.
-func didYouMean(name string, candidates []string) string {
-	if best := findNearest(name, candidates); best != "" {
-		return fmt.Sprintf("; did you mean %q?", best)
+// didYouMean returns "; did you mean "x"?" for the candidate nearest to name, or the empty string if
+// none is near. It first names a letter that looks like a Latin one.
+func didYouMean(name string, candidates []string) (hint string) {
+	if letter := text.DescribeForeignLetter(name); letter != "" {
+		hint = "; it has " + letter
 	}
-	return ""
+	if best := findNearest(name, candidates); best != "" {
+		hint += fmt.Sprintf("; did you mean %q?", best)
+	}
+	return hint
 }
 
 // prometheusHints describes the replacements for common Prometheus settings.

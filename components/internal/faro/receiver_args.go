@@ -29,7 +29,7 @@ type receiverArguments struct {
 }
 
 type serverBlock struct {
-	Address         string            `alloy:"listen_address,attr,optional"`
+	Address         string            `alloy:"listen_address,attr,optional" check:"host"`
 	Port            int               `alloy:"listen_port,attr,optional"`
 	Origins         []string          `alloy:"cors_allowed_origins,attr,optional"`
 	APIKey          alloytypes.Secret `alloy:"api_key,attr,optional"`

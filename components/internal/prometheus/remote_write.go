@@ -265,7 +265,7 @@ func (a *remoteWriteArguments) buildConfig(env component.Env) remote.Config {
 func (e *remoteWriteEndpoint) buildEndpoint(maxBytes int64) remote.Endpoint {
 	q, m := e.Queue, e.Metadata
 	out := remote.Endpoint{
-		Name: e.Name, URL: e.URL, Timeout: e.Timeout, Headers: e.Headers, Message: e.Message,
+		Name: e.Name, URL: e.URL, Timeout: e.Timeout, Headers: args.TrimHeaders(e.Headers), Message: e.Message,
 		Exemplars: e.Exemplars, NativeHistograms: e.NativeHistograms, RoundRobinDNS: e.RoundRobinDNS,
 		MaxBytes: maxBytes, AllowDefects: true, Window: e.Window,
 		Queue: remote.Queue{

@@ -158,8 +158,8 @@ func (r *remoteHTTP) pollOnce(ctx context.Context, p httpPoll) error {
 	if err != nil {
 		return fmt.Errorf("make request: %w", err)
 	}
-	for name, value := range p.args.Headers {
-		req.Header.Set(name, strings.TrimRight(value, "\r\n"))
+	for name, value := range args.TrimHeaders(p.args.Headers) {
+		req.Header.Set(name, value)
 	}
 	req.Host = cmp.Or(req.Header.Get("Host"), req.Host) // net/http ignores it in the header
 

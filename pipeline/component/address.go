@@ -1,0 +1,35 @@
+package component
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"regexp"
+	"strings"
+)
+
+var hostName = regexp.MustCompile(`^[\w.-]*$`)
+
+// checkHost reports a host on which no machine can listen.
+func checkHost(host string) error {
+	_, err := netip.ParseAddr(strings.Trim(host, "[]"))
+	if err != nil && !hostName.MatchString(host) {
+		return fmt.Errorf(`%q is neither an IP address nor a name; write for example "0.0.0.0"`, host)
+	}
+	return nil
+}
+
+// checkHostAndPort is like checkHost for an address with a port.
+func checkHostAndPort(address string) error {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return fmt.Errorf("%q has no port", address)
+	}
+
+	_, tcpErr := net.LookupPort("tcp", port)
+	_, udpErr := net.LookupPort("udp", port)
+	if tcpErr != nil && udpErr != nil {
+		return fmt.Errorf("%q has no valid port: use a number up to 65535", address)
+	}
+	return checkHost(host)
+}
