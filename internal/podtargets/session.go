@@ -100,7 +100,7 @@ func (s *session) planWatches(now time.Time) (viewChanged <-chan struct{}) {
 	hosts, isKnown := []string{""}, true
 	if s.hosts != nil {
 		_, viewChanged = s.hosts.node.View.Get()
-		hosts, isKnown = s.hosts.chooseHosts(now.Round(0), s.listWatchedHosts())
+		hosts, isKnown = s.hosts.chooseHosts(now, s.listWatchedHosts())
 	}
 	// The pods are listed last, so that no target appears without its attached labels.
 	if !isKnown || slices.ContainsFunc(s.metadata, func(f *activeWatch) bool { return !f.isListed }) {

@@ -196,7 +196,7 @@ func newSeriesStore() *seriesStore {
 // A series is a metric with one label set.
 type series struct {
 	metric  prometheus.Metric // nil if the series was rejected
-	changed atomic.Int64      // Unix ns
+	changed atomic.Int64      // nanoseconds since epoch
 	idle    bool              // not exposed; guarded by seriesStore.mu
 	removed atomic.Bool       // deleted from the store
 }
@@ -270,9 +270,12 @@ func (f *metricFamily) newMetric(lset telemetry.Labels) prometheus.Metric {
 	return prometheus.NewHistogram(prometheus.HistogramOpts{Name: f.fullName, Help: help, ConstLabels: constLabels, Buckets: f.Buckets})
 }
 
+// epoch is the origin of series.changed. It makes that a reading of the monotonic clock.
+var epoch = time.Now()
+
 // update applies the metric's action with the operand n.
 func (s *series) update(f *metricFamily, n float64, now time.Time) {
-	s.changed.Store(now.UnixNano())
+	s.changed.Store(int64(now.Sub(epoch)))
 	switch m := s.metric.(type) {
 	case nil:
 		f.rejected.Inc()
@@ -334,7 +337,7 @@ func (c *customCollector) Collect(ch chan<- prometheus.Metric) {
 	c.mu.Lock()
 	families := c.families
 	c.mu.Unlock()
-	now := time.Now().UnixNano()
+	now := int64(time.Since(epoch))
 	for _, f := range families {
 		for _, m := range f.store.collect(now - int64(f.MaxIdleDuration)) {
 			ch <- m

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/internal/cache"
+	"github.com/divvy-collector/divvy/internal/clock/atomictime"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -32,7 +33,7 @@ type sourceCache struct {
 	prog        *program
 	mu          sync.Mutex
 	all         *cache.Cache[*logs.Stream, *source]
-	lastWarning atomic.Int64 // when a label with too many values was last reported
+	lastWarning atomictime.Time // when a label with too many values was last reported
 }
 
 func newSourceCache(prog *program) *sourceCache {
@@ -178,8 +179,7 @@ func (s *source) internLabelsLocked(lset telemetry.Labels) *labelSet {
 // the cache overflows. Each value is a separate stream for the receiver. The caller must hold
 // src.mu.
 func (s *sourceCache) warnHighCardinality(src *source) {
-	now := time.Now().UnixNano()
-	if last := s.lastWarning.Load(); now-last < int64(time.Minute) || !s.lastWarning.CompareAndSwap(last, now) || s.prog.p == nil {
+	if s.prog.p == nil || !s.lastWarning.StoreIfOlder(time.Minute) {
 		return
 	}
 	values := map[string]map[string]bool{}

@@ -36,7 +36,7 @@ type endpoint struct {
 
 	awaited  atomic.Int32           // appends that wait for delivery because disk writes fail
 	moves    atomic.Bool            // lines of a source that moves between nodes have arrived
-	logged   atomic.Int64           // last warning about rejected lines, Unix s
+	logged   atomictime.Time        // last warning about rejected lines
 	accepted atomic.Pointer[string] // tenant of the latest accepted request
 }
 

@@ -103,8 +103,7 @@ func (e *endpoint) countResult(r request, reply deliver.Reply, v verdict) {
 
 // logRejection warns of rejected lines once a minute, because the warning may be sent as well.
 func (e *endpoint) logRejection(lines int, reason string) {
-	now, last := time.Now().Unix(), e.logged.Load()
-	if now-last >= 60 && e.logged.CompareAndSwap(last, now) {
+	if e.logged.StoreIfOlder(time.Minute) {
 		e.Logger().Warn("the receiver rejects lines; they are discarded, the others are stored", "lines", lines, "reason", reason)
 	}
 }

@@ -36,6 +36,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/internal/clock/atomictime"
 	"github.com/divvy-collector/divvy/internal/logsource"
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/logs"
@@ -78,8 +79,8 @@ type Receiver struct {
 	clock     arrival.Clock
 	bodies    bodyPool
 	forwarder *logsource.Forwarder
-	waiting   logs.Origin  // holds the times at which requests started waiting for the sink, in Unix ns
-	logged    atomic.Int64 // the Unix minute in which a rejection was last logged
+	waiting   logs.Origin     // holds the times at which requests started waiting for the sink, in Unix ns
+	logged    atomictime.Time // when a rejection was last logged
 	config    atomic.Pointer[activeConfig]
 }
 
@@ -175,7 +176,7 @@ func (r *Receiver) writeError(w http.ResponseWriter, err error) {
 		w.Header().Set("Retry-After", "1")
 	}
 	// Log once a minute, to avoid a loop if this log is itself pushed here.
-	if now := time.Now().Unix() / 60; r.logged.Swap(now) != now {
+	if r.logged.StoreIfOlder(time.Minute) {
 		r.log.Warn("rejected all or part of a push request; this is logged at most once a minute", "status", code, "err", err)
 	}
 	http.Error(w, err.Error(), code)

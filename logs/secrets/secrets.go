@@ -24,6 +24,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/clock/atomictime"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/secrets/rules"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -64,8 +65,8 @@ type Filter struct {
 	flow        *live.Flow
 	metrics     *metrics
 	state       atomic.Pointer[Config]
-	lastWarning atomic.Int64 // about a timeout, in Unix ns
-	pool        sync.Pool    // of *workspace
+	lastWarning atomictime.Time // about a timeout
+	pool        sync.Pool       // of *workspace
 
 	mu              sync.Mutex
 	timedOutStreams map[*logs.Stream]*logs.Stream // streams with LabelLate
@@ -165,8 +166,7 @@ func (f *Filter) handleTimeout(cfg *Config, e *logs.Entry) bool {
 		f.metrics.dropped.Inc()
 		return true
 	}
-	now := time.Now().UnixNano()
-	if last := f.lastWarning.Load(); now-last >= int64(time.Minute) && f.lastWarning.CompareAndSwap(last, now) {
+	if f.lastWarning.StoreIfOlder(time.Minute) {
 		f.log.Warn("a line took longer than processing_timeout and is forwarded although it may contain secrets; drop_on_timeout = true drops such lines",
 			"bytes", len(e.Line), "labels", e.Stream.Labels.String())
 	}

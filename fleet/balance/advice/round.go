@@ -17,7 +17,8 @@ import (
 // runRound polls all nodes, computes a plan, and applies it if that is allowed. It returns the new
 // state and the time until the next round.
 func (a *Adviser) runRound(ctx context.Context, history *roundHistory) (*balance.State, time.Duration) {
-	now, view := time.Now().Round(0), a.cfg.View.Load()
+	now := time.Now() // with the monotonic reading, for the ages in history
+	view := a.cfg.View.Load()
 	history.updateNodes(view, now)
 	obstacle, unsettled, wait := a.findObstacle(view, now)
 	reports, advice, err := a.computePlan(ctx, history, unsettled, now)

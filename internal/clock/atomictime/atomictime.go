@@ -20,3 +20,13 @@ func (t *Time) Load() time.Time {
 	}
 	return time.Time{}
 }
+
+// StoreIfOlder stores the current time if the stored one is zero or at least that old, and reports
+// whether it did. Of concurrent callers only one succeeds.
+func (t *Time) StoreIfOlder(age time.Duration) bool {
+	last := t.p.Load()
+	if last != nil && time.Since(*last) < age {
+		return false
+	}
+	return t.p.CompareAndSwap(last, new(time.Now()))
+}
