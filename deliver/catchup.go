@@ -15,9 +15,9 @@ import (
 //
 //	queue ─► window ─► parts, by series ─► concurrent requests ─► ack of the window
 //
-// Two small windows or one large one are in flight at a time. Their size follows the backlog and the receiver's latency.
-// The lanes take over again when the records are recent, or when a part keeps making the receiver
-// fail, because only a lane can look ahead for the cause.
+// Two small windows or one large one are in flight at a time. Their size follows the backlog and the
+// receiver's latency. The lanes take over again when the records are recent, or when a part keeps
+// making the receiver fail, because only a lane can look ahead for the cause.
 const (
 	// behindAge is the age of a record, in addition to the receiver's latency, from which the queue
 	// is behind.

@@ -5,8 +5,14 @@ import (
 	"hash/crc32"
 )
 
-// readAheadBytes is the size of one read from a segment, unless a record is larger.
-const readAheadBytes = 256 << 10
+const (
+	// readAheadBytes is the size of one read of small records from a segment.
+	readAheadBytes = 256 << 10
+
+	// A larger record is read alone. A buffer stays in memory until its records are acked, and the
+	// rest of it would have only the start of the next record.
+	maxSmallRecord = readAheadBytes / 8
+)
 
 // A reader returns the unread records of an index in order, from the tail or from segment files,
 // and skips damaged ones. It is not safe for concurrent use.
@@ -131,7 +137,11 @@ func (r *reader) readAhead(s *segment, size int64) bool {
 		r.index.skipSegment(s, size)
 		return false
 	}
-	n := max(h.size(), min(readAheadBytes, size-at))
+
+	n := h.size()
+	if n <= maxSmallRecord {
+		n = max(n, min(readAheadBytes, size-at))
+	}
 	g := r.index.acquireGroup(int(n))
 	g.buf = g.buf[:n]
 	readPages(r.file, g.buf, at)

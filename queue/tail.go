@@ -7,7 +7,7 @@ import (
 )
 
 // maxCachedBytes caps the groups that are on disk and also kept in memory for Next.
-const maxCachedBytes = 4 << 20
+const maxCachedBytes = 1 << 20
 
 // A tailBuffer holds the newest groups in order: first the cached ones, which are also on disk,
 // then the pending ones, which are not. It is not safe for concurrent use.

@@ -137,6 +137,30 @@ func TestSecondOutageDuringACatchUpLosesNothing(t *testing.T) {
 	})
 }
 
+func TestReloadsDuringACatchUpLoseNothing(t *testing.T) {
+	runWithBacklog(t, func(t *testing.T, r *modelRig) {
+		slowDown(r, 500*time.Millisecond)
+
+		for _, change := range []func(*Endpoint){
+			func(e *Endpoint) { e.Queue.MaxLanes = 2 * backlogSenders },
+			func(e *Endpoint) { e.Queue.MaxSamples /= 2 },
+			func(e *Endpoint) { e.Headers = map[string]string{"X-Team": "shop"} },
+			func(e *Endpoint) { e.Queue.MaxLanes = backlogSenders / 2 },
+		} {
+			r.scrape(4, backlogSeries)
+			time.Sleep(300 * time.Millisecond)
+
+			r.cfg.Endpoints = slices.Clone(r.cfg.Endpoints)
+			change(&r.cfg.Endpoints[0])
+			if err := r.Update(r.cfg); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		time.Sleep(2 * time.Minute)
+	})
+}
+
 func TestRateLimitsDoNotShrinkRequests(t *testing.T) {
 	runWithBacklog(t, func(t *testing.T, r *modelRig) {
 		for range 5 {
