@@ -38,7 +38,7 @@ demo: $(DEMO_PROGRAM) ## targets, three nodes and a receiver in your terminal; D
 
 # RUNNER runs steps and tests, and decides whether they have passed; see internal/ci.
 RUNNER = $(CURDIR)/.cache/ci
-TEST   = $(COMPILER_ENV) '$(RUNNER)' test -skips '$(CURDIR)/.ci/skips'
+TEST   = '$(RUNNER)' test -skips '$(CURDIR)/.ci/skips'
 
 .cache/ci: $(wildcard internal/ci/*.go internal/ci/cmd/ci/*.go internal/testkit/stall/*.go)
 	@$(BUILD) -o $@ ./internal/ci/cmd/ci
@@ -46,8 +46,9 @@ TEST   = $(COMPILER_ENV) '$(RUNNER)' test -skips '$(CURDIR)/.ci/skips'
 check: .cache/ci format ## the quick loop: changed packages and their importers; see CONTRIBUTING.md
 	@$(LINTER_ENV) '$(RUNNER)' check -base='$(BASE)' $(if $(LIMIT),-limit=$(LIMIT)) ./internal/arch
 
+# In A+B, the step B uses the CPU time that the tests of A leave while they wait.
 TEST_STEPS = format build unit promises
-CI_STEPS   = programs lint api unit-rest race mixin package slots e2e kube ui
+CI_STEPS   = programs unit-rest race mixin package slots e2e+lint kube+api ui
 
 test: .cache/ci ## short tests, and a test of the binary for each promise; needs only Go and Make
 	@'$(RUNNER)' steps $(TEST_STEPS)

@@ -18,14 +18,13 @@ BUILD_FLAGS = -trimpath -gcflags=all=-dwarf=false $(NO_INLINING:%='-gcflags=%/..
 # With few cores, one compiler for each core needs less time than compilers with several threads.
 FEW_CORES := $(filter 1 2 3 4,$(shell nproc 2>/dev/null))
 
+# Compilers and linters are faster when they collect garbage less often. Tests must not inherit that.
+TOOL_FLAGS = '-toolexec=env GOGC=800 GOMEMLIMIT=3GiB$(if $(FEW_CORES), GOMAXPROCS=1)' $(FEW_CORES:%=-p=%)
+LINTER_ENV = GOGC=400 GOMEMLIMIT=5GiB
+
 USER_FLAGS := $(shell $(GO) env GOFLAGS)
-export GOFLAGS := $(strip $(USER_FLAGS) $(if $(findstring -dwarf=false,$(USER_FLAGS)),,$(BUILD_FLAGS) $(FEW_CORES:%=-p=%)))
+export GOFLAGS := $(strip $(USER_FLAGS) $(if $(findstring -dwarf=false,$(USER_FLAGS)),,$(BUILD_FLAGS) $(TOOL_FLAGS)))
 export CGO_ENABLED ?= 0
 
-# Compilers and linters are faster when they collect garbage less often.
-COMPILER_ENV = GOGC=800 GOMEMLIMIT=3GiB $(if $(FEW_CORES),GOMAXPROCS=1)
-LINTER_ENV   = GOGC=400 GOMEMLIMIT=5GiB
-COMPILE      = $(COMPILER_ENV) $(GO)
-
 # BUILD is go build with a report of its progress.
-BUILD = $(COMPILER_ENV) '$(CURDIR)/.ci/build'
+BUILD = '$(CURDIR)/.ci/build'

@@ -46,14 +46,14 @@ promises: .cache/ci build $(DEMO_PROGRAM) ## a test of the binary for each promi
 # Further steps of make ci.
 
 # LINT runs vet and staticcheck in each module of its first argument.
-LINT = staticcheck=$$($(COMPILE) tool -n staticcheck) && for module in $(1); do \
+LINT = staticcheck=$$($(GO) tool -n staticcheck) && for module in $(1); do \
 	  echo "vet and staticcheck in $$module"; \
-	  (cd $$module && $(COMPILE) vet ./... && $(LINTER_ENV) "$$staticcheck" ./...) || exit 1; \
+	  (cd $$module && $(GO) vet ./... && $(LINTER_ENV) "$$staticcheck" ./...) || exit 1; \
 	done
 
 lint: ## vet, staticcheck, the workflows and the list of linked modules
 	@$(call LINT,. packaging e2e/ui e2e/ckit internal/tools)
-	$(COMPILE) vet -tags=demo ./cmd/divvy
+	$(GO) vet -tags=demo ./cmd/divvy
 	./.ci/workflows
 	./.ci/modules
 

@@ -1,6 +1,6 @@
 // Command ci runs the steps and tests of the Makefile; see package ci.
 //
-//	ci steps TARGET…           runs make for each target and prints a summary
+//	ci steps TARGET…           runs make for each target, for A+B side by side, and prints a summary
 //	ci test [FLAG…] -- ARG…    runs go test ARG… and judges the result
 //	ci check [FLAG…] [PKG…]    checks the packages that a change affects, and each PKG
 package main

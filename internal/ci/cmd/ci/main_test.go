@@ -190,3 +190,22 @@ flaky:
 		"Repeated after a stall of the machine:\n  internal/ci/cmd/ci/testdata/suite TestFailsOnceInStall", "\n2 passed, 1 failed, 0 skipped\n")
 	expectRun(t, dir, nil, []string{"steps", "flaky"}, true, "\n2 passed, 0 failed, 0 skipped\n")
 }
+
+// Each target waits for the other to start.
+func TestJoinedStepsRunSideBySide(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	writeFile(t, dir+"/Makefile", `a:
+	@echo a > "$$SUITE_STATE/a"; for i in $$(seq 3000); do test -e "$$SUITE_STATE/b" && exit; sleep 0.01; done; false
+b:
+	@echo b > "$$SUITE_STATE/b"; for i in $$(seq 3000); do test -e "$$SUITE_STATE/a" && exit; sleep 0.01; done; false
+quick:
+	@true
+broken:
+	@echo the cause; false
+`)
+
+	expectRun(t, dir, nil, []string{"steps", "a+b"}, true, "ok      a+b")
+	expectRun(t, dir, nil, []string{"steps", "quick+broken"}, false, "== make broken\nthe cause", "FAILED  quick+broken")
+	expectRun(t, dir, nil, []string{"steps", "broken+quick"}, false, "FAILED  broken+quick")
+}

@@ -113,9 +113,8 @@ func (c testCommand) runAndReport() (ci.Report, error) {
 }
 
 // testFlags starts every go test. Its vet does not share the cache of go vet, and would analyse
-// every dependency again. The Makefile tunes the Go runtime for the compiler and the linker,
-// and the tests must not inherit that.
-var testFlags = []string{"test", "-json", "-vet=off", "-exec=env -u GOGC -u GOMEMLIMIT -u GOMAXPROCS"}
+// every dependency again.
+var testFlags = []string{"test", "-json", "-vet=off"}
 
 // runOnce runs go test with further arguments, and watches for stalls meanwhile.
 func (c testCommand) runOnce(more ...string) (run *ci.Run, stalls []stall.Stall, err error) {
