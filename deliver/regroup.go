@@ -64,7 +64,10 @@ type windowBuilder struct {
 	runs    [][]int32        // for each record, the series of its runs, as indexes into sizes
 	sizes   []seriesSize     // in the order in which the series first occur
 	indexOf map[uint64]int32 // into sizes, by series
+
+	// These are reused for each record.
 	scratch []Run
+	targets []int
 }
 
 // addRecord adds a record to the window, unless it returns an error.
@@ -153,14 +156,14 @@ func (b *windowBuilder) build(maxItems int, previous *window) (*window, error) {
 func (b *windowBuilder) distributeRecord(w *window, rec queuedRecord, runs, partOf []int32) error {
 	var parts []*part
 	targetOf := make([]int, len(w.parts)) // 1 + the index into parts; 0: none
-	targets := make([]int, len(runs))
-	for i, series := range runs {
+	b.targets = b.targets[:0]
+	for _, series := range runs {
 		index := partOf[series]
 		if targetOf[index] == 0 {
 			parts = append(parts, w.parts[index])
 			targetOf[index] = len(parts)
 		}
-		targets[i] = targetOf[index] - 1
+		b.targets = append(b.targets, targetOf[index]-1)
 	}
 
 	if len(parts) == 1 {
@@ -168,7 +171,7 @@ func (b *windowBuilder) distributeRecord(w *window, rec queuedRecord, runs, part
 		return nil
 	}
 
-	list, err := b.splitter.Split(rec.Record, targets, len(parts))
+	list, err := b.splitter.Split(rec.Record, b.targets, len(parts))
 	if err != nil {
 		return err
 	}

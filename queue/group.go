@@ -5,6 +5,7 @@ import "slices"
 const (
 	idlePoolSize   = 2        // buffers that the pool keeps even if they are unused
 	maxPoolSize    = 64       // buffers that it keeps while they are reused within a second
+	maxSpareBytes  = 2 << 20  // their total capacity
 	maxPooledBytes = 1 << 20  // larger buffers are not pooled
 	bufferQuantum  = 16 << 10 // large capacities are a multiple of it
 	minBufferBytes = 1 << 10  // small capacities double from here
@@ -54,17 +55,26 @@ func (p *groupPool) acquire(n int) *recordGroup {
 // release drops one reference to g.
 func (p *groupPool) release(g *recordGroup) {
 	g.refs--
-	switch {
-	case g.refs < 0:
+	if g.refs < 0 {
 		panic("BUG: group released too often")
-	case g.refs > 0 || cap(g.buf) > maxPooledBytes:
-		return
-	case len(p.spare) == maxPoolSize: // the newest replaces the oldest, which may be too small
-		copy(p.spare, p.spare[1:])
-		p.spare[maxPoolSize-1] = g
-	default:
-		p.spare = append(p.spare, g)
 	}
+	if g.refs > 0 || cap(g.buf) > maxPooledBytes {
+		return
+	}
+
+	// The newest buffer replaces the oldest ones, which may be too small.
+	p.spare = append(p.spare, g)
+	for len(p.spare) > maxPoolSize || p.sumSpareBytes() > maxSpareBytes {
+		p.spare = slices.Delete(p.spare, 0, 1)
+	}
+	p.unused = min(p.unused, len(p.spare))
+}
+
+func (p *groupPool) sumSpareBytes() (bytes int) {
+	for _, g := range p.spare {
+		bytes += cap(g.buf)
+	}
+	return bytes
 }
 
 // freeIdle frees all but a few of the buffers that were unused since the last call.

@@ -37,3 +37,15 @@ func TestIdleBuffersAreFreed(t *testing.T) {
 	f(idlePoolSize)
 	f(idlePoolSize)
 }
+
+// The buffers of a backlog have many sizes, so few of them would be reused.
+func TestSpareBuffersAreBoundedInBytes(t *testing.T) {
+	var p groupPool
+	for i := range maxPoolSize {
+		p.release(p.acquire((i + 1) * bufferQuantum))
+	}
+
+	if bytes := p.sumSpareBytes(); bytes == 0 || bytes > maxSpareBytes {
+		t.Errorf("the pool keeps %d bytes", bytes)
+	}
+}

@@ -278,7 +278,7 @@ func joinSingleTenant(pieces []deliver.Piece) queue.Record {
 		}
 		streams[i] = append(streams[i], p.Of.(decodedLine))
 	}
-	rec.Payload = encodePayload(0, pieces[0].Of.(decodedLine).tenant, encodePlain(streams))
+	rec.Payload = new(decodeBuffer).encodePayload(0, pieces[0].Of.(decodedLine).tenant, encodePlain(streams))
 	return rec
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"sync"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/klauspost/compress/s2"
@@ -16,76 +17,81 @@ import (
 // A splitter is the deliver.Splitter of Loki's push API. A run is one stream message of a request.
 type splitter struct{}
 
-// A decodeBuffer holds a request with and without compression.
-type decodeBuffer struct{ compressed, raw []byte }
+// A decodeBuffer holds a request in each of its forms.
+type decodeBuffer struct{ compressed, raw, parts []byte }
 
 var decodeBuffers = sync.Pool{New: func() any { return new(decodeBuffer) }}
 
-// visitStreams calls visit for each stream message of a record. The message is valid until visit
-// returns.
-func visitStreams(rec queue.Record, visit func(b block, stream []byte)) error {
-	buffer := decodeBuffers.Get().(*decodeBuffer)
-	defer decodeBuffers.Put(buffer)
-
-	r, err := mergeRecords([]queue.Record{rec}, buffer.compressed)
+// decodeRecord decompresses the request of a record into b.raw, and returns its header.
+func (b *decodeBuffer) decodeRecord(rec queue.Record) (block, error) {
+	r, err := mergeRecords([]queue.Record{rec}, b.compressed)
 	if err != nil {
-		return err
+		return block{}, err
 	}
-	raw, err := s2.Decode(buffer.raw[:cap(buffer.raw)], r.body)
-	if err != nil {
-		return fmt.Errorf("decompress a record: %w", err)
-	}
-	buffer.compressed, buffer.raw = r.body, raw
+	b.compressed = r.body
 
-	for _, stream := range protofield.All(raw) {
-		visit(r.blocks[0], stream)
+	if b.raw, err = s2.Decode(b.raw[:cap(b.raw)], r.body); err != nil {
+		return block{}, fmt.Errorf("decompress a record: %w", err)
 	}
-	return nil
+	return r.blocks[0], nil
+}
+
+// encodePayload returns the payload of a record for an uncompressed request.
+func (b *decodeBuffer) encodePayload(arrival int64, tenant string, raw []byte) []byte {
+	b.compressed = s2.EncodeSnappy(b.compressed[:cap(b.compressed)], raw)
+	_, prefix := binary.Uvarint(b.compressed)
+
+	payload := slices.Concat(appendHeader(nil, arrival, tenant), b.compressed[prefix:])
+	putRawSize(payload, len(raw))
+	return payload
 }
 
 // ListRuns implements deliver.Splitter.
 func (splitter) ListRuns(list []deliver.Run, rec queue.Record) ([]deliver.Run, error) {
-	err := visitStreams(rec, func(b block, stream []byte) {
+	buffer := decodeBuffers.Get().(*decodeBuffer)
+	defer decodeBuffers.Put(buffer)
+	header, err := buffer.decodeRecord(rec)
+	if err != nil {
+		return list, err
+	}
+
+	for _, stream := range protofield.All(buffer.raw) {
 		_, labels, _ := protofield.Next(stream) // they precede the entries
-		key := xxhash.Sum64(labels) ^ xxhash.Sum64String(b.tenant)
+		key := xxhash.Sum64(labels) ^ xxhash.Sum64String(header.tenant)
 		list = append(list, deliver.Run{Series: key, Weight: len(stream)})
-	})
-	return list, err
+	}
+	return list, nil
 }
 
 // Split implements deliver.Splitter.
 func (splitter) Split(rec queue.Record, targets []int, n int) ([]queue.Record, error) {
-	recs, raws := make([]queue.Record, n), make([][]byte, n)
-	var header block
-	err := visitStreams(rec, func(b block, stream []byte) {
-		target := targets[0]
-		targets = targets[1:]
-		header = b
-
-		raws[target] = protofield.Append(raws[target], fieldStreams, stream)
-		for tag := range protofield.All(stream) {
-			if tag == fieldEntries<<3|protofield.Bytes {
-				recs[target].Items++
-			}
-		}
-	})
+	buffer := decodeBuffers.Get().(*decodeBuffer)
+	defer decodeBuffers.Put(buffer)
+	header, err := buffer.decodeRecord(rec)
+	if err != nil {
+		return nil, err
+	}
+	parts, err := protofield.Partition(&buffer.parts, buffer.raw, targets, n)
 	if err != nil {
 		return nil, err
 	}
 
-	for i, raw := range raws {
-		recs[i].Kind = kindPush
-		recs[i].Payload = encodePayload(header.arrival, header.tenant, raw)
+	recs := make([]queue.Record, n)
+	for i, part := range parts {
+		payload := buffer.encodePayload(header.arrival, header.tenant, part)
+		recs[i] = queue.Record{Kind: kindPush, Items: countEntries(part), Payload: payload}
 	}
 	return recs, nil
 }
 
-// encodePayload returns the payload of a record for an uncompressed request.
-func encodePayload(arrival int64, tenant string, raw []byte) []byte {
-	compressed := s2.EncodeSnappy(nil, raw)
-	_, prefix := binary.Uvarint(compressed)
-
-	payload := append(appendHeader(nil, arrival, tenant), compressed[prefix:]...)
-	putRawSize(payload, len(raw))
-	return payload
+// countEntries returns the number of lines in an uncompressed request.
+func countEntries(raw []byte) (n uint32) {
+	for _, stream := range protofield.All(raw) {
+		for tag := range protofield.All(stream) {
+			if tag == fieldEntries<<3|protofield.Bytes {
+				n++
+			}
+		}
+	}
+	return n
 }

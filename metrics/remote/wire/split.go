@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"iter"
 	"sync"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/klauspost/compress/s2"
@@ -23,8 +23,11 @@ const (
 
 var errSeriesCount = errors.New("the number of series does not match")
 
-// rawBuffers holds buffers for uncompressed requests.
-var rawBuffers = sync.Pool{New: func() any { return new([]byte) }}
+// These pools have buffers for requests with and without compression.
+var (
+	rawBuffers        = sync.Pool{New: func() any { return new([]byte) }}
+	compressedBuffers = sync.Pool{New: func() any { return new([]byte) }}
+)
 
 // withRequest calls f with the uncompressed request of r, which is valid until f returns.
 func (r Record) withRequest(f func(request []byte) error) error {
@@ -39,18 +42,6 @@ func (r Record) withRequest(f func(request []byte) error) error {
 	return f(request)
 }
 
-// allSeries1 yields each TimeSeries of a 1.0 request, with and without its tag and length.
-func allSeries1(request []byte) iter.Seq2[[]byte, []byte] {
-	return func(yield func(field, content []byte) bool) {
-		for len(request) > 0 {
-			tag, content, rest := protofield.Next(request)
-			if tag != seriesTag1 || !yield(request[:len(request)-len(rest)], content) {
-				return
-			}
-			request = rest
-		}
-	}
-}
 
 // bucketsPerInstance is the number of keys that hashLabels1 has for the series of one target. A key
 // for each series would need as much memory as the samples that are being divided.
@@ -81,8 +72,10 @@ func hashLabels1(series []byte) uint64 {
 func (r Record) VisitSeries(visit func(key uint64)) error {
 	if r.Kind == KindWrite1 {
 		return r.withRequest(func(request []byte) error {
-			for _, series := range allSeries1(request) {
-				visit(hashLabels1(series))
+			for tag, series := range protofield.All(request) {
+				if tag == seriesTag1 {
+					visit(hashLabels1(series))
+				}
 			}
 			return nil
 		})
@@ -126,32 +119,24 @@ func (r Record) Split(targets []int, n int) (recs []queue.Record, err error) {
 
 // splitSamples1 is Split for a 1.0 request in which each TimeSeries is one sample.
 func splitSamples1(request []byte, targets []int, n int) ([]queue.Record, error) {
-	groups := make([][][]byte, n)
-	count := 0
-	for field := range allSeries1(request) {
-		if count < len(targets) {
-			groups[targets[count]] = append(groups[targets[count]], field)
-		}
-		count++
-	}
-	if count != len(targets) {
-		return nil, errSeriesCount
-	}
-
-	raw, compressed := rawBuffers.Get().(*[]byte), rawBuffers.Get().(*[]byte)
+	raw := rawBuffers.Get().(*[]byte)
 	defer rawBuffers.Put(raw)
-	defer rawBuffers.Put(compressed)
+	parts, err := protofield.Partition(raw, request, targets, n)
+	if err != nil {
+		return nil, err
+	}
 
 	recs := make([]queue.Record, n)
-	for i, group := range groups {
-		*raw = (*raw)[:0]
-		for _, field := range group {
-			*raw = append(*raw, field...)
-		}
-		*compressed = s2.EncodeSnappy((*compressed)[:cap(*compressed)], *raw)
+	for _, target := range targets {
+		recs[target].Items++
+	}
 
-		payload := append(appendCounts(nil, Counts{}), *compressed...)
-		recs[i] = queue.Record{Kind: KindWrite1, Items: uint32(len(group)), Payload: payload}
+	compressed := compressedBuffers.Get().(*[]byte)
+	defer compressedBuffers.Put(compressed)
+	for i, part := range parts {
+		*compressed = s2.EncodeSnappy((*compressed)[:cap(*compressed)], part)
+		recs[i].Kind = KindWrite1
+		recs[i].Payload = slices.Concat(appendCounts(nil, Counts{}), *compressed)
 	}
 	return recs, nil
 }
