@@ -111,10 +111,20 @@ func (d *dispatcher) catchUp(ctx context.Context, repeats []savedWindow) {
 		if !awaitClose(ctx, previous.acked) {
 			return
 		}
-		if isLarge := sumBytes(f.records) > smallWindowBytes; isLarge && !awaitClose(ctx, f.acked) {
-			return
+		if sumBytes(f.records) > smallWindowBytes {
+			if !awaitClose(ctx, f.acked) {
+				return
+			}
+			f.releasePayloads()
 		}
 		previous = f
+	}
+}
+
+// releasePayloads frees the memory of a flight that is acknowledged.
+func (f *flight) releasePayloads() {
+	for i := range f.records {
+		f.records[i].Payload = nil
 	}
 }
 
