@@ -153,7 +153,8 @@ func (d *dispatcher) readWindow(previous *window) *window {
 
 	b := d.newWindowBuilder()
 	limit := d.gate.loadLimit()
-	items, bytes := 0, int64(0)
+	var items int
+	var bytes int64
 	for rec, ok := first, true; ok; rec, ok = d.peekRecord() {
 		items += max(1, rec.items)
 		bytes += int64(len(rec.Payload))

@@ -116,7 +116,8 @@ func packSeries(sizes []seriesSize, maxItems int) (partOf []int32, parts int) {
 	partOf = make([]int32, len(sizes))
 	for i, s := range sizes {
 		if s.class != class {
-			class, current = s.class, open[*s.class]
+			class = s.class
+			current = open[*s.class]
 		}
 		if current == nil || current.items+s.items > float64(maxItems) {
 			current = &openPart{index: int32(parts)}
@@ -211,7 +212,8 @@ func (w *window) orderAfter(previous *window) {
 
 // countJoinable returns how many of the part's first records go into its next request.
 func (p *part) countJoinable(maxItems int) int {
-	first, items := p.records[0], p.records[0].items
+	first := p.records[0]
+	items := p.records[0].items
 	for n, rec := range p.records[1:] {
 		items += rec.items
 		// A record without items, such as metadata, has a size that the limit does not cover.

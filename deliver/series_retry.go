@@ -117,7 +117,8 @@ func (s *search) listResults(p []Piece) map[uint64]*seriesResult {
 		for _, q := range r.pieces {
 			one := results[q.Series]
 			one.dropped++
-			one.newest, one.response = q.Time, r.response
+			one.newest = q.Time
+			one.response = r.response
 		}
 	}
 	return results
@@ -129,7 +130,8 @@ func (t *seriesTracker) applySearch(p []Piece, s *search, now time.Time) {
 	defer t.mu.Unlock()
 	results := s.listResults(p)
 	for series, n := range countBySeries(p) {
-		m, r := t.series[series], results[series]
+		m := t.series[series]
+		r := results[series]
 		switch {
 		case r.accepted:
 			t.acceptLocked(m, now)

@@ -107,7 +107,8 @@ func (sq *sideQueue) sendSlice(ctx context.Context, p []Piece) (released map[uin
 		released = seriesOf(p)
 		sq.releaseSeries(p, time.Now())
 	default: // the ordinary retries find the cause
-		released, unsettled = seriesOf(p), p
+		released = seriesOf(p)
+		unsettled = p
 		sq.requeueSeries(p, time.Now())
 	}
 

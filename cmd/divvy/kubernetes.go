@@ -38,7 +38,8 @@ func (c *Collector) findKubernetes() (api kube.Config, ok bool) {
 		if next := client.KubernetesAPI(); next.File == "" && next.Server == "" {
 			return kube.Config{}, true
 		} else if !ok {
-			api, ok = next, true
+			api = next
+			ok = true
 		}
 	}
 	return api, ok || os.Getenv("KUBERNETES_SERVICE_HOST") != ""

@@ -53,7 +53,8 @@ func (c *coordinator) saveHeads() {
 	data := c.tracker.SaveHeads()
 	c.mu.Unlock()
 
-	disk, name := c.endpoint.cfg.FS, path.Join(c.queue.dir, headsFile)
+	disk := c.endpoint.cfg.FS
+	name := path.Join(c.queue.dir, headsFile)
 	switch {
 	case data != nil:
 		c.heads = savedHeads{exists: true, savedAt: time.Now()}

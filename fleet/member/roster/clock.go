@@ -99,7 +99,8 @@ func (ps peerList) medianSkew(now time.Time, skewOf func(*peerState) time.Durati
 	}
 	slices.SortFunc(list, func(a, b clockOffset) int { return cmp.Compare(a.skew, b.skew) })
 
-	earlier, later := list[(len(list)-1)/2], list[len(list)/2]
+	earlier := list[(len(list)-1)/2]
+	later := list[len(list)/2]
 	isLocalStepper := earlier.skew == 0 && later.stepper == localStepper
 	if earlier.stepper == peerStepper || isLocalStepper {
 		return later.skew
