@@ -3,8 +3,8 @@ package push
 import (
 	"encoding/binary"
 	"fmt"
-	"sync"
 	"slices"
+	"sync"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/klauspost/compress/s2"

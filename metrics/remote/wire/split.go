@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"sync"
 	"slices"
+	"sync"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/klauspost/compress/s2"
@@ -41,7 +41,6 @@ func (r Record) withRequest(f func(request []byte) error) error {
 	*buffer = request
 	return f(request)
 }
-
 
 // bucketsPerInstance is the number of keys that hashLabels1 has for the series of one target. A key
 // for each series would need as much memory as the samples that are being divided.

@@ -9,6 +9,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace/ptraceotlp"
 	"go.opentelemetry.io/collector/receiver/receiverhelper"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/decodesize"
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/internal/otel/otlpjson"
@@ -16,7 +17,6 @@ import (
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel/internal/connect"
 	"github.com/divvy-collector/divvy/otel/wire"
-	"github.com/divvy-collector/divvy/internal/accounting"
 )
 
 // An encodedRequest is an OTLP request from either transport.
