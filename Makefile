@@ -50,7 +50,7 @@ check: .cache/ci format ## the quick loop: changed packages and their importers;
 TEST_STEPS = format build unit promises
 CI_STEPS   = programs unit-rest race mixin package slots e2e+lint kube+api ui
 
-test: .cache/ci ## short tests, and a test of the binary for each promise; needs only Go and Make
+test: .cache/ci ## short tests, and tests of the binary for the promises; needs only Go and Make
 	@'$(RUNNER)' steps $(TEST_STEPS)
 
 ci: .cache/ci ## make test, and all other steps of CI; needs root and the Git history

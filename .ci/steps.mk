@@ -28,7 +28,7 @@ PROMISED  = ^Test($(PROMISES))$$
 
 # Steps of make test.
 
-format:
+format: ## check the format of the code
 	@wrong=$$($(GOFMT) -l) || exit 1; test -z "$$wrong" || { echo "run make fmt; it will format:"; echo "$$wrong"; exit 1; }
 
 # These packages mostly wait, so they start first and run beside the others.
@@ -40,7 +40,7 @@ REMAINING = .cache/remaining-tests
 unit: .cache/ci ## the short tests of all packages
 	@$(TEST) -save-remaining $(REMAINING) -- -short -p 4 $(WAITING) $(PACKAGES)
 
-promises: .cache/ci build $(DEMO_PROGRAM) ## a test of the binary for each promise of the README
+promises: .cache/ci build $(DEMO_PROGRAM) ## tests of the binary for the promises of the README
 	@$(E2E) -run '$(PROMISED)' -at-once 8
 
 # Further steps of make ci.

@@ -27,7 +27,11 @@ type console struct {
 func execute(args []string, con console) int {
 	root := newRoot(con)
 	root.SetArgs(args)
-	err := root.Execute()
+	command, err := root.ExecuteC()
+	if isDemoBuild && err != nil && command.Name() != "demo" {
+		defer fmt.Fprintln(con.err, "This small build is for the demo, and lacks most components. make build builds the complete ./divvy.")
+	}
+
 	code := 1
 	var exit *fleet.Exit
 	if errors.As(err, &exit) {

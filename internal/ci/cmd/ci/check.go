@@ -85,7 +85,7 @@ func checkImporters(importers []string, deadline time.Time) error {
 		finished := run.DropUnfinished()
 		rest := slices.DeleteFunc(importers, func(dir string) bool { return slices.Contains(finished, dir) })
 		fmt.Printf("\nNOT CHECKED within the time limit: %s\n", strings.Join(rest, " "))
-		fmt.Println("Run make check again to continue with these importers, or set LIMIT=1h.")
+		fmt.Printf("Run make check again to continue with these importers (%d), or set LIMIT=1h.\n", len(rest))
 	} else if err != nil {
 		return err
 	}
