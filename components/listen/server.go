@@ -17,6 +17,7 @@ import (
 	"net/http"
 	"reflect"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -91,7 +92,7 @@ func (v *Server) HasStarted() bool { return v.sockets.HasStarted() }
 // Address implements listener.Server.
 func (sv *serverVersion) Address() listener.Address {
 	h := sv.settings.HTTP
-	return listener.Address{Network: "tcp", Address: net.JoinHostPort(h.ListenAddress, strconv.Itoa(h.ListenPort))}
+	return listener.Address{Network: "tcp", Address: net.JoinHostPort(strings.Trim(h.ListenAddress, "[]"), strconv.Itoa(h.ListenPort))}
 }
 
 // Run implements listener.Server.

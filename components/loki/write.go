@@ -3,6 +3,7 @@ package loki
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/alecthomas/units"
@@ -110,7 +111,7 @@ func (e *writeEndpoint) Validate() error {
 // toEndpoint converts e to the engine's type.
 func (e *writeEndpoint) toEndpoint(maxBytes int64) push.Endpoint {
 	return push.Endpoint{
-		Name: e.Name, URL: e.URL, Tenant: e.TenantID, Headers: args.TrimHeaders(e.Headers), Timeout: e.Timeout,
+		Name: e.Name, URL: e.URL, Tenant: strings.TrimRight(e.TenantID, "\r\n"), Headers: args.TrimHeaders(e.Headers), Timeout: e.Timeout,
 		BatchBytes: int(e.BatchSize), BatchWait: e.BatchWait,
 		MinBackoff: e.MinBackoff, MaxBackoff: e.MaxBackoff, Retry429: e.Retry429,
 		Window: e.Window, MaxBytes: maxBytes, AllowDefects: true, HTTP: e.HTTP.Prometheus(),

@@ -5,14 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"reflect"
 	"slices"
 	"strings"
 
-	"github.com/grafana/alloy/syntax/alloytypes"
-
-	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/kafka"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -106,34 +101,6 @@ func replaceUnusable(m values) (defects []kinds.Defect) {
 			if m[name] = ""; name != "endpoint" || !isOverridden { // Alloy always requires an endpoint
 				m[name], defects = v.substitute, append(defects, kinds.NewDefect(v.err, v.argument))
 			}
-		}
-	}
-	return defects
-}
-
-// findDefects returns the addresses and certificates in args that are unusable.
-func (k *kind) findDefects(args any) []kinds.Defect {
-	m := values{}
-	_ = k.schema().translate(reflect.ValueOf(args), m) // the kind's Check reports its errors
-	defects := replaceUnusable(m)
-	if names, _ := ensureSection(m, []string{"resolver", "static"})["hostnames"].([]string); slices.Contains(names, "") {
-		defects = append(defects, kinds.NewDefect(errors.New("an element is empty"), "resolver", "static", "hostnames"))
-	}
-	brokers, _ := m["brokers"].([]string)
-	defects = append(defects, kinds.ListDefect(kafka.CheckBrokers(brokers...), "brokers")...)
-	return append(defects, findPEMDefects(m)...)
-}
-
-// findPEMDefects returns the invalid certificates that are given as text, in any block of m.
-func findPEMDefects(m values) []kinds.Defect {
-	ca, _ := m["ca_pem"].(string)
-	cert, _ := m["cert_pem"].(string)
-	key, _ := m["key_pem"].(string)
-	defects := args.TLS{CA: ca, Cert: cert, Key: alloytypes.Secret(key)}.FindDefects()
-
-	for _, name := range slices.Sorted(maps.Keys(m)) {
-		if block, ok := m[name].(values); ok {
-			defects = append(defects, findPEMDefects(block)...)
 		}
 	}
 	return defects

@@ -142,7 +142,7 @@ func Kinds() []kinds.Kind {
 	all := []kinds.Kind{exporterLoki(), exporterPrometheus(), processorDiscovery(), processorK8sAttributes(), receiverLoki(), receiverPrometheus()}
 	for _, k := range listCollectorKinds() {
 		kind := k.toComponentKind()
-		kind.OpensPorts = k.isInNamespace("receiver") && k.name != "otelcol.receiver.filelog" && k.name != "otelcol.receiver.kafka"
+		kind.OpensPorts = k.opensPorts()
 		all = append(all, kind)
 	}
 	for i := range all {

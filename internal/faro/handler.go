@@ -131,10 +131,12 @@ func (h *Handler) acceptRequest(r *http.Request, s *handlerState) error {
 		h.outputErrors.WithLabelValues("logs exporter").Inc()
 		return err
 	}
-	h.logs.Add(float64(len(p.Logs)))
-	h.exceptions.Add(float64(len(p.Exceptions)))
-	h.measurements.Add(float64(len(p.Measurements)))
-	h.events.Add(float64(len(p.Events)))
+
+	h.cfg.Ledger.AddFailed(accounting.Lines, p.countInvalid(), accounting.Failure{Error: "a field of the item has the wrong type"})
+	h.logs.Add(float64(len(p.Logs.valid)))
+	h.exceptions.Add(float64(len(p.Exceptions.valid)))
+	h.measurements.Add(float64(len(p.Measurements.valid)))
+	h.events.Add(float64(len(p.Events.valid)))
 	return nil
 }
 
@@ -158,7 +160,7 @@ func (s *handlerState) readPayload(r *http.Request, reserved *memory.Reservation
 	if err := httpbody.DecodeJSON(body, &p, reserved); err != nil {
 		return nil, err
 	}
-	items := len(p.Logs) + len(p.Exceptions) + len(p.Measurements) + len(p.Events)
+	items := len(p.Logs.valid) + len(p.Exceptions.valid) + len(p.Measurements.valid) + len(p.Events.valid)
 	if items*len(p.Meta.buildLine().encodeLogfmt()) > maxRepeatedBytes {
 		return nil, httpbody.Errorf(http.StatusRequestEntityTooLarge, "the lines would have more than %d MiB; send smaller batches", maxRepeatedBytes>>20)
 	}
@@ -199,7 +201,7 @@ func (h *Handler) forwardTraces(r *http.Request, s *handlerState, encoded []byte
 
 func (h *Handler) forwardLines(ctx context.Context, s *handlerState, p *payload) error {
 	var stacks [][]sourcemaps.Frame
-	for _, e := range p.Exceptions {
+	for _, e := range p.Exceptions.valid {
 		stacks = append(stacks, e.Stacktrace.Frames)
 	}
 	ctx = context.WithoutCancel(ctx) // a page that closes does not wait for the response

@@ -157,3 +157,14 @@ func TestAnInvalidSpanAffectsOnlyItself(t *testing.T) {
 		t.Errorf("%d spans are forwarded and %d have failed; want 2 and 1", forwarded, failed)
 	}
 }
+
+func TestAnInvalidItemAffectsOnlyItself(t *testing.T) {
+	h, sink := newTestHandler(Settings{})
+
+	newPoster(t, h)(202, `{"logs": [{"message": "a"}, {"context": "x"}, 7], "events": [{"attributes": []}, {"name": "b"}],
+		"measurements": [{"values": {"a": "1.5"}}], "exceptions": [{"stacktrace": "x"}]}`)
+
+	if lines, failed := len(sink.Lines()), h.cfg.Ledger.CountAdded(accounting.Lines).Failed; lines != 2 || failed != 5 {
+		t.Errorf("%d lines are forwarded and %d have failed; want 2 and 5", lines, failed)
+	}
+}

@@ -16,12 +16,41 @@ import (
 
 // A payload is the body of a request.
 type payload struct {
-	Logs         []logItem
-	Exceptions   []exception
-	Measurements []measurement
-	Events       []event
+	Logs         itemList[logItem]
+	Exceptions   itemList[exception]
+	Measurements itemList[measurement]
+	Events       itemList[event]
 	Traces       json.RawMessage // OTLP
 	Meta         meta
+}
+
+// An itemList is a list from which items with a field of the wrong type are left out.
+type itemList[I item] struct {
+	valid   []I
+	invalid int
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (l *itemList[I]) UnmarshalJSON(value []byte) error {
+	*l = itemList[I]{}
+	if json.Unmarshal(value, &l.valid) == nil {
+		return nil
+	}
+
+	var elements []json.RawMessage
+	if err := json.Unmarshal(value, &elements); err != nil {
+		return err
+	}
+
+	l.valid = nil
+	for _, element := range elements {
+		var i I
+		if json.Unmarshal(element, &i) == nil {
+			l.valid = append(l.valid, i)
+		}
+	}
+	l.invalid = len(elements) - len(l.valid)
+	return nil
 }
 
 // A lenientString accepts any JSON value, because applications put numbers and objects where strings belong.
@@ -170,7 +199,14 @@ func (m *meta) buildLine() (l logLine) {
 type item interface{ buildLine() logLine }
 
 func (p *payload) listItems() []item {
-	return appendItems(appendItems(appendItems(appendItems(nil, p.Logs), p.Exceptions), p.Measurements), p.Events)
+	list := appendItems(nil, p.Logs.valid)
+	list = appendItems(list, p.Exceptions.valid)
+	list = appendItems(list, p.Measurements.valid)
+	return appendItems(list, p.Events.valid)
+}
+
+func (p *payload) countInvalid() int {
+	return p.Logs.invalid + p.Exceptions.invalid + p.Measurements.invalid + p.Events.invalid
 }
 
 func appendItems[I item](list []item, more []I) []item {

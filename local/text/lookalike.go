@@ -118,13 +118,20 @@ func findInLine(line []byte, isYAML bool) (column int, what string) {
 	return 0, ""
 }
 
-// ExplainError adds the result of FindLookAlike to err, which may be nil.
+// mixedWord matches a word in which Latin letters adjoin Cyrillic or Greek ones.
+var mixedWord = regexp.MustCompile(`\pL*([A-Za-z][\p{Cyrillic}\p{Greek}]|[\p{Cyrillic}\p{Greek}][A-Za-z])\pL*`)
+
+// ExplainError adds the result of FindLookAlike to err, which may be nil. It also names a foreign
+// letter in a word that err quotes.
 func ExplainError(text []byte, isYAML bool, err error) error {
 	if err == nil {
 		return nil
 	}
 	if cause := FindLookAlike(text, isYAML, err); cause != "" {
 		return fmt.Errorf("%w; %s", err, cause)
+	}
+	if word := mixedWord.FindString(err.Error()); word != "" {
+		return fmt.Errorf("%w; %s has %s", err, word, DescribeForeignLetter(word))
 	}
 	return err
 }

@@ -19,3 +19,14 @@ func TestLookAlikesAreNamedWithTheirPlace(t *testing.T) {
 	f("a: \"x – y\" # “z”\nb: größe\n", true, "line 1: bad", "")
 	f("a: x – y\n\n\n\n\nb: [\n", true, "line 6: bad", "")
 }
+
+func TestAForeignLetterInAQuotedWordIsNamed(t *testing.T) {
+	f := func(message, want string) {
+		t.Helper()
+		if got := ExplainError(nil, true, errors.New(message)).Error(); got != message+want {
+			t.Errorf("got %q, want the suffix %q", got, want)
+		}
+	}
+	f("field t\u0430rgets not found", "; t\u0430rgets has the Cyrillic letter \u0430 (U+0430)")
+	f("field \u0446\u0435\u043b\u0438 not found", "")
+}

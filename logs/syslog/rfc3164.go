@@ -20,6 +20,12 @@ func (m *Message) parse3164(b []byte, now time.Time, cisco Cisco) bool {
 	if cisco != (Cisco{}) {
 		b = m.parseCiscoHeader(b, cisco)
 	}
+	if isFirewallText(b) { // logging timestamp is off by default
+		m.Text = b
+		return true
+	}
+	b = bytes.TrimPrefix(b, []byte{':'}) // the format EMBLEM
+
 	wall, rest, ok := parseWallClock(b)
 	if ok {
 		var offsets []time.Duration
@@ -60,9 +66,18 @@ func (m *Message) parse3164(b []byte, now time.Time, cisco Cisco) bool {
 	return true
 }
 
+// isFirewallText reports whether b begins with a message ID of Cisco ASA or FTD.
+func isFirewallText(b []byte) bool {
+	return bytes.HasPrefix(b, []byte("%ASA-")) || bytes.HasPrefix(b, []byte("%FTD-"))
+}
+
 // parseTag parses APP[PROC]: TEXT. Without such a prefix, all of b is text.
 func (m *Message) parseTag(b []byte) {
 	m.Text = b
+	if isFirewallText(b) {
+		return
+	}
+
 	i := 0
 	for i < len(b) && b[i] != ' ' && b[i] != ':' && b[i] != '[' {
 		i++

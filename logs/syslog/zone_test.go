@@ -18,6 +18,13 @@ func TestCiscoFirewallsBeginWithTheMessageID(t *testing.T) {
 	f("Jul 01 2026 12:00:00 wall : ", "host=wall ")
 	f("2026-07-01T12:00:00Z wall : ", "host=wall ")
 	f("2026-07-01T12:00:00Z: ", "")
+	f("2026-07-01T12:00:00Z wall ", "host=wall ")
+	f(":Jul 01 12:00:00 UTC: ", "")
+
+	var m Message
+	if ok := (Format{Kind: RFC3164}).Parse([]byte("<13>%FTD-6-430002: built"), time.Time{}, &m); !ok || string(m.Text) != "%FTD-6-430002: built" {
+		t.Errorf("without a time: got %q, %v", m.Text, ok)
+	}
 }
 
 func TestRFC3164TimeZones(t *testing.T) {

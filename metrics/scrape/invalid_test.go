@@ -137,6 +137,8 @@ func TestFaultReportsTimeOfLastChange(t *testing.T) {
 		}
 		f("left out", "a:80", "http://a:80")
 		f("", "a:80")
+		f("__address__ has a curly quote (U+201C)", "a:80", "“b:80”")
+		f("", "a:80")
 		f("target_limit", "a:80", "b:80", "c:80")
 		f("", "a:80", "b:80")
 	})

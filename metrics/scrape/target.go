@@ -18,6 +18,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/local/text"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -79,6 +80,11 @@ func newIdentity(set *settings, found telemetry.Target, foreign owner.Key) (*ide
 		return nil, fmt.Errorf("%q is not a valid hostname: use host:port, and set __scheme__ and __metrics_path__ for the rest of a URL",
 			status.HideLabels(labels.FromStrings(model.AddressLabel, addr)).Get(model.AddressLabel))
 	}
+	host := addr[strings.LastIndexByte(addr, '@')+1:]
+	if what := text.FindLookAlikeIn(host); what != "" {
+		return nil, fmt.Errorf("__address__ has %s", what)
+	}
+
 	setDefault(lb, model.InstanceLabel, addr)
 	keyLabels, fetchLabels := owner.ExcludeLabels(own, cfg.ExcludedLabels)
 	id := &identity{foreign: foreign, fetch: owner.FetchKey(fetchLabels), place: owner.PlaceOf(found), url: targetURL(lb, cfg.Params)}

@@ -19,11 +19,11 @@ func checkHost(host string) error {
 	return nil
 }
 
-// checkHostAndPort is like checkHost for an address with a port.
-func checkHostAndPort(address string) error {
+// CheckHostAndPort reports an address on which no machine can listen.
+func CheckHostAndPort(address string) error {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
-		return fmt.Errorf("%q has no port", address)
+		return fmt.Errorf(`%q is not a host and a port; write for example "0.0.0.0:4318"`, address)
 	}
 
 	_, tcpErr := net.LookupPort("tcp", port)

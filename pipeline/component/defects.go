@@ -129,7 +129,7 @@ func checkText(name, check, text string) error {
 	case check == "host":
 		return checkHost(text)
 	case check == "host and port" && text != "":
-		return checkHostAndPort(text)
+		return CheckHostAndPort(text)
 	case text != "" && (check == "file" || strings.HasSuffix(name, "_file") && certificateFile.MatchString(name)):
 		if _, err := os.Stat(text); errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("the file %s %w", text, errMissingFile)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
@@ -91,7 +90,8 @@ func (s *serverBlock) Validate() error { return new(s.buildSettings().HTTP).Vali
 func (s *serverBlock) buildSettings() listen.Settings {
 	settings := listen.Settings{Graceful: 15 * time.Second}
 	settings.HTTP.SetToDefault()
-	settings.HTTP.ListenAddress, settings.HTTP.ListenPort = strings.Trim(s.Address, "[]"), s.Port
+	settings.HTTP.ListenAddress = s.Address
+	settings.HTTP.ListenPort = s.Port
 	return settings
 }
 

@@ -15,7 +15,7 @@ type PartialError struct {
 }
 
 func (e *PartialError) Error() string {
-	return fmt.Sprintf("%d of the items are not valid OTLP: %v", e.Items, e.Cause)
+	return fmt.Sprintf("a part of the request is not valid OTLP: %v", e.Cause)
 }
 
 // CountAsFailed adds the items to a ledger.

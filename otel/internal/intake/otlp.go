@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"go.opentelemetry.io/collector/component"
-	"go.opentelemetry.io/collector/config/confighttp"
 	"go.opentelemetry.io/collector/consumer"
 	"go.opentelemetry.io/collector/receiver"
 	"go.opentelemetry.io/collector/receiver/otlpreceiver"
@@ -85,7 +84,7 @@ func (in *otlpReceiver) Start(ctx context.Context, h component.Host) (err error)
 			err = in.ServeGRPC(cfg, in.listMethods()...)
 		}
 		if cfg := in.cfg.Protocols.HTTP.Get(); cfg != nil && err == nil {
-			err = in.ServeHTTP(&cfg.ServerConfig, in.newMux(cfg), confighttp.WithErrorHandler(handleMiddlewareError))
+			err = in.serveHTTP(cfg)
 		}
 	})
 	return err

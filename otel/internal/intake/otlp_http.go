@@ -2,11 +2,13 @@ package intake
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"mime"
 	"net/http"
 	"strconv"
 
+	"go.opentelemetry.io/collector/config/confighttp"
 	"go.opentelemetry.io/collector/receiver/otlpreceiver"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -31,13 +33,28 @@ const (
 var successBodies = map[string]string{typeProtobuf: "", typeJSON: "{}"}
 
 // newMux returns the handler for the signals that have a consumer.
-func (in *otlpReceiver) newMux(cfg *otlpreceiver.HTTPConfig) http.Handler {
+func (in *otlpReceiver) newMux(cfg *otlpreceiver.HTTPConfig) (http.Handler, error) {
 	paths := map[wire.Signal]otlpreceiver.SanitizedURLPath{wire.Metrics: cfg.MetricsURLPath, wire.Logs: cfg.LogsURLPath, wire.Traces: cfg.TracesURLPath}
 	mux := http.NewServeMux()
+	signalOf := map[string]wire.Signal{}
 	for _, signal := range in.listSignals() {
-		mux.HandleFunc(string(paths[signal]), in.newHandler(signal))
+		path := string(paths[signal])
+		if other, isTaken := signalOf[path]; isTaken {
+			return nil, fmt.Errorf("%s_url_path and %s_url_path are both %s; give each signal its own", other, signal, path)
+		}
+
+		signalOf[path] = signal
+		mux.HandleFunc(path, in.newHandler(signal))
 	}
-	return mux
+	return mux, nil
+}
+
+func (in *otlpReceiver) serveHTTP(cfg *otlpreceiver.HTTPConfig) error {
+	mux, err := in.newMux(cfg)
+	if err != nil {
+		return err
+	}
+	return in.ServeHTTP(&cfg.ServerConfig, mux, confighttp.WithErrorHandler(handleMiddlewareError))
 }
 
 // newHandler returns the handler for the requests of one signal.
