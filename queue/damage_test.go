@@ -206,6 +206,17 @@ func TestForeignFilesAreLeftAlone(t *testing.T) {
 	}
 }
 
+func TestFilesOfTheUserAreNotReported(t *testing.T) {
+	fs := newFilledDisk(t, 20)
+	for _, name := range []string{"windows.v1", "peers.v1", "peers.v1.new"} {
+		editFile(t, fs, "q/"+name, func([]byte) []byte { return []byte("[]") })
+	}
+
+	if s := openQueue(t, smallConfig(fs)).Stats(); s.SetAside != 0 {
+		t.Errorf("%d files are set aside", s.SetAside)
+	}
+}
+
 // The format must not change, because other versions read it.
 func TestFormatIsFixed(t *testing.T) {
 	fs := vfs.NewMem()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"regexp"
 	"slices"
 )
 
@@ -77,6 +78,9 @@ func (r *recovery) readCursor() {
 	}
 }
 
+// userFile matches the files in which the user of a queue keeps its own state, such as windows.v1.
+var userFile = regexp.MustCompile(`^[a-z]+\.v\d+\b`)
+
 // findSegments returns the files that are named like segments, oldest first, and reports files
 // with unknown names.
 func (r *recovery) findSegments(names []string) []foundSegment {
@@ -87,7 +91,7 @@ func (r *recovery) findSegments(names []string) []foundSegment {
 		case ok:
 			list = append(list, r.readSegmentHeader(&segment{id: id, quarantined: damaged, damaged: damaged}))
 			r.nextID = max(r.nextID, id+1)
-		case !slices.Contains([]string{"cursor", "cursor.damaged", "lock"}, name):
+		case !slices.Contains([]string{"cursor", "cursor.damaged", "lock"}, name) && !userFile.MatchString(name):
 			r.reportSkipped(name, errors.New("not a queue file"))
 		}
 	}
