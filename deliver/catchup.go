@@ -222,8 +222,7 @@ func (d *dispatcher) sendPart(ctx context.Context, p *part, maxItems int, j job)
 		if _, err := d.deliverBatch(ctx, batch{records: toRecords(p.records[:n])}, j); err != nil {
 			return
 		}
-		clear(p.records[:n])
-		p.records = p.records[n:]
+		p.markDelivered(n)
 	}
 	close(p.done)
 }

@@ -14,14 +14,16 @@ import (
 // would mix stored and new items, and a strict receiver would need a request for each series to tell
 // them apart. The file windowsFile in the queue's directory therefore lists their records, as JSON.
 // The same records give the same parts, and the receiver has stored a part either whole or not at all.
+// The file also has the progress of each part, so that a stop repeats only the requests in flight.
 //
 // The file is only an optimisation. Older versions ignore it, and so does this one if it is invalid.
 const windowsFile = "windows.v1"
 
 // A savedWindow identifies a window.
 type savedWindow struct {
-	MaxItems int      `json:"max_items"`
-	Seqs     []uint64 `json:"records"`
+	MaxItems int            `json:"max_items"`
+	Seqs     []uint64       `json:"records"`
+	Parts    []partProgress `json:"parts"`
 }
 
 func (e *Endpoint) windowsPath() string { return path.Join(e.cfg.Dir(e.cfg.Root), windowsFile) }
@@ -41,12 +43,22 @@ func (e *Endpoint) saveWindows(previous, current *window) {
 			}
 			saved.Seqs = append(saved.Seqs, rec.Seq)
 		}
+		for _, p := range w.parts {
+			saved.Parts = append(saved.Parts, *p.delivered.Load())
+		}
 		list = append(list, saved)
 	}
 
 	text, _ := json.Marshal(list) // it has only numbers
 	if atomicfile.WriteUnsynced(e.cfg.FS, e.windowsPath(), text) != nil {
 		e.removeSavedWindows()
+	}
+}
+
+// saveProgress is saveWindows for a dispatcher that has returned.
+func (d *dispatcher) saveProgress() {
+	if len(d.flights) > 0 {
+		d.saveWindows(d.flights[0].window, d.flights[1].window)
 	}
 }
 
@@ -90,7 +102,23 @@ func (d *dispatcher) repeatWindow(saved savedWindow, previous *window) *window {
 		}
 		d.popRecord()
 	}
-	return d.buildWindow(b, saved.MaxItems, previous)
+
+	w := d.buildWindow(b, saved.MaxItems, previous)
+	if w != nil && len(w.parts) == len(saved.Parts) {
+		w.skipDelivered(saved.Parts)
+	}
+	return w
+}
+
+// skipDelivered removes the records that an earlier process has delivered. The checksums differ if
+// another version has divided the window in another way.
+func (w *window) skipDelivered(saved []partProgress) {
+	for i, p := range w.parts {
+		n := saved[i].Records
+		if n > 0 && n <= len(p.records) && p.progressAfter(n) == saved[i] {
+			p.markDelivered(n)
+		}
+	}
 }
 
 // repeatProbes is the number of series that show that the receiver has a repeated request.

@@ -2,6 +2,10 @@ package deliver
 
 import (
 	"fmt"
+	"math/bits"
+	"sync/atomic"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/divvy-collector/divvy/queue"
 )
@@ -41,6 +45,37 @@ type part struct {
 	records []queuedRecord // not yet delivered; each has the Seq of the record that it is from
 	after   []<-chan struct{}
 	done    chan struct{}
+
+	delivered atomic.Pointer[partProgress] // never nil
+}
+
+// A partProgress identifies the first records of a part.
+type partProgress struct {
+	Records  int    `json:"records"`
+	Checksum uint64 `json:"checksum"` // of their payloads
+}
+
+func newPart() *part {
+	p := &part{done: make(chan struct{})}
+	p.delivered.Store(&partProgress{})
+	return p
+}
+
+// progressAfter returns the progress of p after its next n records.
+func (p *part) progressAfter(n int) partProgress {
+	progress := *p.delivered.Load()
+	for _, rec := range p.records[:n] {
+		progress.Records++
+		progress.Checksum = bits.RotateLeft64(progress.Checksum, 1) ^ xxhash.Sum64(rec.Payload)
+	}
+	return progress
+}
+
+// markDelivered removes the next n records of p.
+func (p *part) markDelivered(n int) {
+	p.delivered.Store(new(p.progressAfter(n)))
+	clear(p.records[:n])
+	p.records = p.records[n:]
 }
 
 // A requestClass is the same for all records of a request.
@@ -136,7 +171,7 @@ func (b *windowBuilder) build(maxItems int, previous *window) (*window, error) {
 	partOf, count := packSeries(b.sizes, maxItems)
 	w := &window{records: b.records, maxItems: maxItems, partOf: b.indexOf}
 	for range count {
-		w.parts = append(w.parts, &part{done: make(chan struct{})})
+		w.parts = append(w.parts, newPart())
 	}
 	for series, index := range b.indexOf {
 		w.partOf[series] = partOf[index]

@@ -80,7 +80,8 @@ func (e *Endpoint) runSenders(ctx context.Context) {
 		}
 		stop()
 		if ctx.Err() != nil && s.stopped == nil {
-			return // the next process repeats the windows
+			d.saveProgress() // the next process continues the windows
+			return
 		}
 
 		d.keepRemainders()

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"sync/atomic"
 )
 
 // The backlog fills about 100 requests, for which one sender would need more than three minutes.
@@ -51,5 +52,56 @@ func TestBacklogIsSentConcurrentlyToAReceiverThatHasBecomeSlow(t *testing.T) {
 		if got := len(fx.Lines()); got != streams*lines || peak < 10 {
 			t.Errorf("%d lines have arrived, with up to %d requests at a time", got, peak)
 		}
+	})
+}
+
+// Each stream needs several requests for one window, and the stop comes between them.
+func TestStopDuringACatchUpRepeatsNoAcceptedRequest(t *testing.T) {
+	const streams, lines = 4, 200
+	synctest.Test(t, func(t *testing.T) {
+		fx := newFixture(t, func(c *Config) {
+			c.Drain = 0
+			c.Endpoints[0].BatchBytes = 4096
+			c.Endpoints[0].MaxBackoff = time.Second
+		})
+		defer fx.close()
+
+		fx.SetFault(func(*http.Request) int { return http.StatusServiceUnavailable })
+		for n := range lines {
+			for s := range streams {
+				fx.appendLine(fmt.Sprint(s, " ", n), "stream", fmt.Sprint(s), "padding", strings.Repeat("x", 150))
+			}
+			time.Sleep(time.Second)
+		}
+
+		var stops atomic.Int64
+		var accepted sync.Map // bodies
+		fx.SetFault(nil)
+		fx.setIntercept(func(w http.ResponseWriter, body []byte) bool {
+			before := stops.Load()
+			time.Sleep(2 * time.Second)
+			if stops.Load() != before {
+				w.WriteHeader(http.StatusServiceUnavailable)
+				return true
+			}
+
+			if _, isRepeated := accepted.LoadOrStore(string(body), true); isRepeated {
+				t.Errorf("a request of %d bytes has arrived twice", len(body))
+			}
+			return false
+		})
+
+		for range 2 {
+			time.Sleep(7500 * time.Millisecond)
+			stops.Add(1)
+			fx.stop()
+			fx.start()
+		}
+		if n := len(fx.Lines()); n == 0 || n == streams*lines {
+			t.Fatalf("the stops were not during the catch-up: %d lines have arrived", n)
+		}
+
+		time.Sleep(2 * time.Minute)
+		fx.checkOrder(streams, lines)
 	})
 }
