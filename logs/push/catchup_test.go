@@ -5,10 +5,10 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
-	"sync/atomic"
 )
 
 // The backlog fills about 100 requests, for which one sender would need more than three minutes.

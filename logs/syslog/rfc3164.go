@@ -20,12 +20,16 @@ func (m *Message) parse3164(b []byte, now time.Time, cisco Cisco) bool {
 	if cisco != (Cisco{}) {
 		b = m.parseCiscoHeader(b, cisco)
 	}
-	if isFirewallText(b) { // logging timestamp is off by default
-		m.Text = b
+	if m.parseFromTime(b, now, cisco) {
 		return true
 	}
-	b = bytes.TrimPrefix(b, []byte{':'}) // the format EMBLEM
 
+	m.Time = noTime
+	return m.parseFirewallMessage(b, now)
+}
+
+// parseFromTime parses a message that begins with its time.
+func (m *Message) parseFromTime(b []byte, now time.Time, cisco Cisco) bool {
 	wall, rest, ok := parseWallClock(b)
 	if ok {
 		var offsets []time.Duration
@@ -66,18 +70,14 @@ func (m *Message) parse3164(b []byte, now time.Time, cisco Cisco) bool {
 	return true
 }
 
-// isFirewallText reports whether b begins with a message ID of Cisco ASA or FTD.
-func isFirewallText(b []byte) bool {
-	return bytes.HasPrefix(b, []byte("%ASA-")) || bytes.HasPrefix(b, []byte("%FTD-"))
-}
-
 // parseTag parses APP[PROC]: TEXT. Without such a prefix, all of b is text.
 func (m *Message) parseTag(b []byte) {
-	m.Text = b
-	if isFirewallText(b) {
+	if text := bytes.TrimLeft(b, " "); isFirewallText(text) {
+		m.Text = text
 		return
 	}
 
+	m.Text = b
 	i := 0
 	for i < len(b) && b[i] != ' ' && b[i] != ':' && b[i] != '[' {
 		i++

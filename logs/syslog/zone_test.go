@@ -20,10 +20,19 @@ func TestCiscoFirewallsBeginWithTheMessageID(t *testing.T) {
 	f("2026-07-01T12:00:00Z: ", "")
 	f("2026-07-01T12:00:00Z wall ", "host=wall ")
 	f(":Jul 01 12:00:00 UTC: ", "")
+	f("wall :Jul 01 08:00:00 EDT: ", "host=wall ")
+	f("2026-07-01T12:00:00Z   ", "")
+}
 
-	var m Message
-	if ok := (Format{Kind: RFC3164}).Parse([]byte("<13>%FTD-6-430002: built"), time.Time{}, &m); !ok || string(m.Text) != "%FTD-6-430002: built" {
-		t.Errorf("without a time: got %q, %v", m.Text, ok)
+func TestCiscoFirewallsMayOmitTheTime(t *testing.T) {
+	const text = "%FTD-6-430002: built"
+	for head, host := range map[string]string{"": "", ":": "", "wall ": "wall", "wall: ": "wall", "wall : ": "wall"} {
+		var m Message
+		ok := Format{Kind: RFC3164}.Parse([]byte("<13>"+head+text), time.Time{}, &m)
+
+		if !ok || string(m.Text) != text || string(m.Host) != host || m.Time != noTime {
+			t.Errorf("%q: got %s, %v", head, formatMessage(&m), ok)
+		}
 	}
 }
 
