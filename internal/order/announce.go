@@ -13,11 +13,16 @@ const (
 	// reminderInterval is the interval of messages to the peer that a queue waits for. The reply
 	// replaces a lost message about that peer's progress.
 	reminderInterval = time.Second
+
+	// finalCopies is how often the last message of a queue is sent. No reply can replace it, and a
+	// peer that misses it waits for a backlog that is gone.
+	finalCopies = 3
 )
 
 // An announcer tracks the messages that were sent to peers.
 type announcer struct {
 	last      Message         // the latest broadcast
+	wasBehind bool            // some message was notable
 	notified  []string        // the audience of the last Update, sorted
 	replies   map[string]bool // peers that wait for a reply; true after a query
 	reminded  time.Time       // the latest message to the awaited peer
@@ -53,6 +58,8 @@ func (t *Tracker) composeMessage(l Local, waitsFor string, stalled bool, now tim
 		Probe:    l.findProbeResult(now),
 		Started:  t.started,
 		IsNew:    t.isNew,
+
+		ClusterStarted: t.clusterStarted,
 	}
 	if !l.Head.IsZero() && now.Sub(l.Head) >= behindAfter {
 		m.setBacklog(l)
@@ -99,16 +106,20 @@ func (m *Message) setBacklog(l Local) {
 	}
 }
 
-// Finish returns the last message of a queue that is being closed, and its recipients.
+// Finish returns the last message of a queue that is being closed, and its recipients. Each of them
+// is listed finalCopies times.
 func (t *Tracker) Finish(l Local, now time.Time) (Message, []string) {
 	m := t.composeMessage(l, "", false, now)
-	if m.Reached, m.Query = (time.Time{}), false; !l.Head.IsZero() {
+	m.Reached = time.Time{}
+	m.Query = false
+	if !l.Head.IsZero() {
 		m.setBacklog(l)
 	}
-	if !m.isNotable() && !t.last.isNotable() {
+
+	if !m.isNotable() && !t.wasBehind {
 		return m, nil
 	}
-	return m, t.listAudience(l, now)
+	return m, slices.Repeat(t.listAudience(l, now), finalCopies)
 }
 
 // isWaitingFor reports whether the sender of m waits for a node. A node may have no name.
@@ -142,6 +153,8 @@ func (t *Tracker) listRecipients(m Message, l Local, now time.Time) []string {
 	if broadcast {
 		t.last = m
 	}
+	t.wasBehind = t.wasBehind || m.isNotable()
+
 	for _, name := range audience {
 		_, notified := slices.BinarySearch(t.notified, name)
 		if broadcast || !notified && (m.isNotable() || m.Query) {

@@ -114,12 +114,18 @@ func (t *Tracker) RestoreHeads(data []byte) error {
 	return nil
 }
 
-// forgetOutdatedHeads forgets the restored heads about which the sender of m knows more, because it
-// has been running since. Their nodes may have left with a handover. If not, the sender waits for
-// them, and this node waits for the sender.
+// forgetOutdatedHeads forgets the restored heads about which the sender of m knows more, because the
+// cluster has been running since. Their nodes may have left with a handover. If not, the sender waits
+// for them, and this node waits for the sender.
 func (t *Tracker) forgetOutdatedHeads(m Message) {
+	if m.ClusterStarted.IsZero() {
+		return
+	}
+	if m.ClusterStarted.Before(t.clusterStarted) {
+		t.clusterStarted = m.ClusterStarted
+	}
+
 	maps.DeleteFunc(t.peers, func(name string, p *peer) bool {
-		knowsMore := !m.Started.IsZero() && m.Started.Before(p.lastSeen)
-		return p.restored && knowsMore && m.WaitsFor != name
+		return p.restored && m.ClusterStarted.Before(p.lastSeen) && m.WaitsFor != name
 	})
 }

@@ -33,6 +33,10 @@ type Message struct {
 	Started time.Time // when the sender's process opened the queue
 	IsNew   bool      // the queue did not exist before that
 
+	// ClusterStarted is the time since which some node has always been running, as far as the sender
+	// knows.
+	ClusterStarted time.Time
+
 	// Successor is a peer that has just received records from the sender. The next field is the write
 	// time of the oldest of them. The peer's own message about them may still be in flight.
 	Successor     string
@@ -60,6 +64,7 @@ const (
 	fieldFailed
 	fieldStarted
 	fieldIsNew
+	fieldClusterStarted
 )
 
 // Encode returns the bytes of m.
@@ -98,6 +103,7 @@ func (m Message) Encode() (b []byte) {
 	putTime(fieldActive, m.Active)
 	putTime(fieldFailed, m.Failed)
 	putTime(fieldStarted, m.Started)
+	putTime(fieldClusterStarted, m.ClusterStarted)
 	putNumber(fieldIsNew, int64(protowire.EncodeBool(m.IsNew)))
 	return b
 }
@@ -172,6 +178,8 @@ func (m *Message) setNumber(field protowire.Number, n int64) {
 		m.Failed = time.UnixMilli(n)
 	case fieldStarted:
 		m.Started = time.UnixMilli(n)
+	case fieldClusterStarted:
+		m.ClusterStarted = time.UnixMilli(n)
 	case fieldIsNew:
 		m.IsNew = true
 	case fieldProbe:

@@ -17,6 +17,7 @@ var fullMessage = Message{
 	Items: 4, Bytes: 5 << 40, WaitsFor: "b", Stalled: true, Query: true, Failing: true, Probe: ProbeRejected,
 	Reached: time.UnixMilli(6006), Successor: "c", SuccessorHead: time.UnixMilli(7007),
 	Active: time.UnixMilli(8008), Failed: time.UnixMilli(9009), Started: time.UnixMilli(10_010), IsNew: true,
+	ClusterStarted: time.UnixMilli(11_011),
 }
 
 func TestEveryFieldSurvivesEncoding(t *testing.T) {

@@ -102,6 +102,8 @@ type Tracker struct {
 	peers      map[string]*peer
 	successors map[string]successorHead
 
+	clusterStarted time.Time // see Message.ClusterStarted
+
 	head     time.Time // of the last Update
 	advanced time.Time // when the head last changed or had to wait
 	probed   time.Time
@@ -116,7 +118,10 @@ type successorHead struct{ head, expires time.Time }
 
 // NewTracker returns the Tracker of the node self, whose queue was opened now.
 func NewTracker(self string, now time.Time) *Tracker {
-	return &Tracker{self: self, started: now, advanced: now, peers: map[string]*peer{}, successors: map[string]successorHead{}}
+	return &Tracker{
+		self: self, started: now, clusterStarted: now, advanced: now,
+		peers: map[string]*peer{}, successors: map[string]successorHead{},
+	}
 }
 
 // MarkCreated records that the queue did not exist before this process.

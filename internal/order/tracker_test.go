@@ -149,11 +149,11 @@ func TestNextProcessWaitsForRememberedBacklogs(t *testing.T) {
 	}
 
 	informed := restart()
-	informed.Receive("c", Message{Sent: at(1), Started: at(-3)}, at(1))
+	informed.Receive("c", Message{Sent: at(1), Started: at(-3), ClusterStarted: at(-3)}, at(1))
 	if !waits(informed, 1) {
 		t.Error("a peer that has restarted too has ended the wait")
 	}
-	informed.Receive("d", Message{Sent: at(1), Started: at(-100)}, at(1))
+	informed.Receive("d", Message{Sent: at(1), Started: at(-3), ClusterStarted: at(-100)}, at(1))
 	if waits(informed, 1) {
 		t.Error("the backlog is awaited although a peer that has been running does not wait for it")
 	}

@@ -141,7 +141,7 @@ func TestChangesDuringAnOutageLoseNoSample(t *testing.T) {
 		r := newDeliveryRun(seed, nil)
 		r.playOutage()
 		return r.FindLoss()
-	}, 99, 240)
+	}, 99, 239, 240, 824)
 }
 
 // A node that stands aside keeps its backlog, which must stay in order with the backlogs of its
@@ -167,7 +167,7 @@ func TestSteppingAsideDuringAnOutageLosesNoSample(t *testing.T) {
 		r.SetOutage(NoOutage)
 		r.Run(time.Minute)
 		return r.FindLoss()
-	})
+	}, 285)
 }
 
 // Held samples are in memory only, so a kill would lose them. Slow scrapes and short intervals
@@ -228,7 +228,7 @@ func TestPlannedChangesAroundOutagesLoseNoSample(t *testing.T) {
 		r.SetOutage(NoOutage)
 		r.catchUp(r.now.Sub(begin))
 		return r.FindLoss()
-	}, 3, 79, 210, 405, 492)
+	}, 3, 79, 129, 210, 405, 492, 699)
 }
 
 func TestNoQueueWaitsWithAHealthyReceiver(t *testing.T) {
