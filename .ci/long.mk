@@ -59,6 +59,8 @@ soak-slots: .cache/ci programs $(DEMO_PROGRAM) ## the tests that count slots, wi
 
 soak: .cache/ci package programs .cache/otelcol ## make e2e with outages of ten minutes, and more kills and reloads
 	@$(LONG_E2E) -skip 'Slot|Kubernetes|Debian|$(WITH_RELEASES)' -image='$(IMAGE)' -at-once 8 -outage 10m -soak 10m -kills 50 -reloads 200
+
+soak-kube: .cache/ci programs ## make kube with long faults
 	@$(LONG_E2E) -run Kubernetes -skip 'Slot|$(WITH_RELEASES)' -at-once 12 -long-trouble
 
 FUZZ = ./.ci/fuzz $(or $(T),30s)

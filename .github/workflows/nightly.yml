@@ -28,6 +28,7 @@ jobs:
           - old-releases
           - soak-slots
           - soak
+          - soak-kube
           - fuzz-1
           - fuzz-2
           - fuzz-3
