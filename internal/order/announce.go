@@ -110,6 +110,7 @@ func (m *Message) setBacklog(l Local) {
 // is listed finalCopies times.
 func (t *Tracker) Finish(l Local, now time.Time) (Message, []string) {
 	m := t.composeMessage(l, "", false, now)
+	m.Sent = now.Add(time.Microsecond) // an earlier message of the same instant must not replace it
 	m.Reached = time.Time{}
 	m.Query = false
 	if !l.Head.IsZero() {

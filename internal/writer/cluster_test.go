@@ -27,7 +27,7 @@ func (f *fleet) startInOutage(names ...string) {
 }
 
 func TestAnyChangesDuringAnOutageLoseNothing(t *testing.T) {
-	seeds := []uint64{36, 103, 104, 191} // regression seeds
+	seeds := []uint64{36, 103, 104, 191, 315, 409} // regression seeds
 	for seed := range long.Pick[uint64](10, 1000) {
 		seeds = append(seeds, seed)
 	}
