@@ -18,7 +18,7 @@ const (
 
 	// The first step of a sweep ends at these limits. The next sweep continues with other series.
 	maxSweepProbes    = 300
-	maxSweepProbeTime = 10 * time.Second
+	maxSweepProbeTime = sweepInterval
 
 	sweepSlices = 30 // of the waiting pieces
 	minSlice    = time.Second

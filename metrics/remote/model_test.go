@@ -222,7 +222,7 @@ func TestRandomFaultsLoseNoSamples(t *testing.T) {
 // Some series are rejected temporarily and others permanently. The receiver accepts old samples
 // once a rejection ends, so no later sample may be missing.
 func TestRandomTemporaryRejectionsLoseNoSamples(t *testing.T) {
-	for seed := range long.Pick[uint64](1, 10) {
+	for seed := range long.Pick[uint64](2, 10) {
 		forEachReceiver(t, receivers.Config{Rejections: []receivers.Rejection{{Series: everyTenth}}}, func(t *testing.T, r *modelRig) {
 			t.Logf("seed %d", seed)
 			const length = 8 * time.Minute
