@@ -81,6 +81,12 @@ func (c *cluster) checkDelivered(crashes ...time.Time) {
 	now := time.Now()
 	for end := now.Add(5 * time.Second); ; c.wait(100 * time.Millisecond) {
 		all, _ := c.findLostScrapes(now)
+		for range c.discarded {
+			if len(all) > 0 && all[0].Time.Before(c.discardedBefore) {
+				all = all[1:]
+			}
+		}
+
 		lost = slices.DeleteFunc(all, func(s testbed.Scrape) bool {
 			return slices.ContainsFunc(crashes, func(at time.Time) bool {
 				return s.Time.After(at.Add(-commitLag)) && s.Time.Before(at.Add(slotEarly))

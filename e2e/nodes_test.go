@@ -28,6 +28,10 @@ type cluster struct {
 	nodes map[string]*divvy
 	addrs []string     // of all nodes, running or not
 	net   *testNetwork // nil: loopback
+
+	// Paused nodes have discarded this many scrapes before that time.
+	discarded       int
+	discardedBefore time.Time
 }
 
 // newCluster prepares a fixture on loopback for that many nodes.

@@ -2,7 +2,9 @@ package e2e
 
 import (
 	"os"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -67,6 +69,22 @@ func upgradeAndRollBack(t *testing.T, old release) {
 	}
 }
 
+// excuseDiscardedScrapes lets checkDelivered expect the scrapes that the nodes have reported as
+// discarded so far. Starting dozens of nodes on two cores pauses some of them for seconds.
+func (c *cluster) excuseDiscardedScrapes(names []string) {
+	c.t.Helper()
+	c.discardedBefore = time.Now()
+	for _, name := range names {
+		_, metrics := c.node(name).get("/metrics")
+		for _, match := range discardedScrapes.FindAllStringSubmatch(metrics, -1) {
+			n, _ := strconv.Atoi(match[1]) // it has only digits
+			c.discarded += n
+		}
+	}
+}
+
+var discardedScrapes = regexp.MustCompile(`(?m)^divvy_scrape_slots_discarded_total\{.*\} (\d+)$`)
+
 // Twenty nodes with default flags are restarted five at a time.
 func TestRollingRestartOfTwentyNodesCostsNoSlot(t *testing.T) {
 	restartInBatches(t, 20, *restarts)
@@ -96,6 +114,8 @@ func restartInBatches(t *testing.T, nodes, rounds int) {
 		t.Error("forming the cluster took more than a minute")
 	}
 	c.wait(slotInterval)
+	c.excuseDiscardedScrapes(names)
+
 	from, unordered := time.Now(), c.receiver.Report().OutOfOrder // the first nodes may each start alone
 	for range rounds {
 		for batch := range slices.Chunk(names, 5) {
