@@ -1,6 +1,9 @@
 package components
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -22,9 +25,20 @@ func TestHeadersOfWritersMayEndInALineBreak(t *testing.T) {
 	}
 }
 
-func TestAnIgnoredHostHeaderCausesAWarning(t *testing.T) {
-	warnings, err := checkConfig(t, `otelcol.auth.headers "a" { header { key = "host"; value = "shop" } }`)
-	if err != nil || warnings == nil || !strings.Contains(warnings.Error(), "Host has no effect") {
-		t.Errorf("got %v, and the warnings %v", err, warnings)
+func TestSettingsThatWouldNotWorkAsWrittenCauseAWarning(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(file, []byte("\ufeffjam\r\n"), 0o600); err != nil {
+		t.Fatal(err)
 	}
+
+	f := func(config, want string) {
+		t.Helper()
+		warnings, err := checkConfig(t, config)
+		if err != nil || warnings == nil || !strings.Contains(warnings.Error(), want) {
+			t.Errorf("%s: got %v, and the warnings %v; want %s", config, err, warnings, want)
+		}
+	}
+	f(`otelcol.auth.headers "a" { header { key = "host"; value = "shop" } }`, "Host has no effect")
+	f(fmt.Sprintf(`otelcol.auth.headers "a" { header { key = "a"; value_file = %q } }`, file), "byte order mark")
+	f(`otelcol.receiver.otlp "a" { http { logs_url_path = "/v1/traces" }; output { } }`, "are both /v1/traces")
 }

@@ -195,7 +195,9 @@ func (k *kind) toComponentKind() kinds.Kind {
 	case "otelcol.exporter.otlphttp":
 		described.Lint = k.lintHTTPEndpoint
 	case "otelcol.auth.headers":
-		described.Lint = k.lintHostHeader
+		described.Lint = k.lintHeaders
+	case "otelcol.receiver.otlp":
+		described.Lint = k.lintURLPaths
 	}
 	return described
 }

@@ -1,11 +1,14 @@
 package otelcol
 
 import (
+	"bytes"
 	"fmt"
+	"os"
 	"reflect"
 	"strings"
 
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/headerssetterextension"
+	"go.opentelemetry.io/collector/receiver/otlpreceiver"
 
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -41,17 +44,52 @@ func (k *kind) lintHTTPEndpoint(args any) []component.Mistake {
 	return nil
 }
 
-// lintHostHeader finds the header Host in otelcol.auth.headers. HTTP and gRPC clients ignore it.
-func (k *kind) lintHostHeader(args any) []component.Mistake {
+// lintHeaders finds the headers of otelcol.auth.headers that would not arrive as intended.
+func (k *kind) lintHeaders(args any) (found []component.Mistake) {
 	cfg, _, err := k.buildConfig(args)
 	if err != nil {
 		return nil // the kind's Check reports it
 	}
 
+	report := func(text string) { found = append(found, component.Mistake{Path: []string{"header"}, Text: text}) }
 	for _, h := range cfg.(*headerssetterextension.Config).HeadersConfig {
 		if h.Key != nil && strings.EqualFold(*h.Key, "Host") {
-			text := "the header Host has no effect here; set it in headers of otelcol.exporter.otlphttp, or as authority of otelcol.exporter.otlp"
-			return []component.Mistake{{Path: []string{"header"}, Text: text}}
+			report("the header Host has no effect here; set it in headers of otelcol.exporter.otlphttp, or as authority of otelcol.exporter.otlp")
+		}
+		if h.ValueFile != nil && hasByteOrderMark(*h.ValueFile) {
+			report(fmt.Sprintf("%s begins with a byte order mark, which would be sent; save it without one, or read it with local.file", *h.ValueFile))
+		}
+	}
+	return found
+}
+
+func hasByteOrderMark(path string) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return false // it may exist only on another machine
+	}
+
+	content, _ := os.ReadFile(path) // the component reports an unreadable file
+	return bytes.HasPrefix(content, []byte("\ufeff"))
+}
+
+// lintURLPaths finds two signals that otelcol.receiver.otlp would receive at one path.
+func (k *kind) lintURLPaths(args any) []component.Mistake {
+	cfg, _, err := k.buildConfig(args)
+	if err != nil {
+		return nil // the kind's Check reports it
+	}
+	http := cfg.(*otlpreceiver.Config).Protocols.HTTP.Get()
+	if http == nil {
+		return nil
+	}
+
+	paths := map[wire.Signal]otlpreceiver.SanitizedURLPath{wire.Metrics: http.MetricsURLPath, wire.Logs: http.LogsURLPath, wire.Traces: http.TracesURLPath}
+	for i, a := range wire.Signals {
+		for _, b := range wire.Signals[i+1:] {
+			if paths[a] == paths[b] {
+				text := fmt.Sprintf("%s_url_path and %s_url_path are both %s, so the receiver cannot start with outputs for both", a, b, paths[a])
+				return []component.Mistake{{Path: []string{"http"}, Text: text}}
+			}
 		}
 	}
 	return nil
