@@ -39,6 +39,6 @@ func TestSettingsThatWouldNotWorkAsWrittenCauseAWarning(t *testing.T) {
 		}
 	}
 	f(`otelcol.auth.headers "a" { header { key = "host"; value = "shop" } }`, "Host has no effect")
-	f(fmt.Sprintf(`otelcol.auth.headers "a" { header { key = "a"; value_file = %q } }`, file), "byte order mark")
+	f(fmt.Sprintf(`otelcol.auth.headers "a" { header { key = "a"; value_file = %q } }`, file), "byte-order mark")
 	f(`otelcol.receiver.otlp "a" { http { logs_url_path = "/v1/traces" }; output { } }`, "are both /v1/traces")
 }

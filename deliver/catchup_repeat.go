@@ -16,7 +16,7 @@ import (
 // The same records give the same parts, and the receiver has stored a part either whole or not at all.
 // The file also has the progress of each part, so that a stop repeats only the requests in flight.
 //
-// The file is only an optimisation. Older versions ignore it, and so does this one if it is invalid.
+// The file is only an optimisation. It is ignored if it is invalid; older versions log it as foreign.
 const windowsFile = "windows.v1"
 
 // A savedWindow identifies a window.

@@ -11,23 +11,23 @@ import (
 // validateSecretFiles reports secret files in which the library would read a different value than
 // an editor shows.
 func (c *HTTPClient) validateSecretFiles() error {
-	errs := []error{checkSecretFile("bearer_token_file", c.BearerTokenFile, true)}
+	errs := []error{CheckSecretFile("bearer_token_file", c.BearerTokenFile, true)}
 	if a := c.BasicAuth; a != nil {
-		errs = append(errs, checkSecretFile("basic_auth > password_file", a.PasswordFile, false))
+		errs = append(errs, CheckSecretFile("basic_auth > password_file", a.PasswordFile, false))
 	}
 	if a := c.Authorization; a != nil {
-		errs = append(errs, checkSecretFile("authorization > credentials_file", a.CredentialsFile, true))
+		errs = append(errs, CheckSecretFile("authorization > credentials_file", a.CredentialsFile, true))
 	}
 	if o := c.OAuth2; o != nil {
-		errs = append(errs, checkSecretFile("oauth2 > client_secret_file", o.ClientSecretFile, false))
+		errs = append(errs, CheckSecretFile("oauth2 > client_secret_file", o.ClientSecretFile, false))
 	}
 	return errors.Join(errs...)
 }
 
-// checkSecretFile checks the file at path. An unreadable file is not an error, because it may exist
+// CheckSecretFile checks the file at path. An unreadable file is not an error, because it may exist
 // only on the machine that runs the configuration. inHeader is true if the secret is sent without
 // encoding.
-func checkSecretFile(name, path string, inHeader bool) error {
+func CheckSecretFile(name, path string, inHeader bool) error {
 	if path == "" {
 		return nil
 	}

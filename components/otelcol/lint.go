@@ -1,15 +1,14 @@
 package otelcol
 
 import (
-	"bytes"
 	"fmt"
-	"os"
 	"reflect"
 	"strings"
 
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/headerssetterextension"
 	"go.opentelemetry.io/collector/receiver/otlpreceiver"
 
+	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -45,8 +44,8 @@ func (k *kind) lintHTTPEndpoint(args any) []component.Mistake {
 }
 
 // lintHeaders finds the headers of otelcol.auth.headers that would not arrive as intended.
-func (k *kind) lintHeaders(args any) (found []component.Mistake) {
-	cfg, _, err := k.buildConfig(args)
+func (k *kind) lintHeaders(arguments any) (found []component.Mistake) {
+	cfg, _, err := k.buildConfig(arguments)
 	if err != nil {
 		return nil // the kind's Check reports it
 	}
@@ -56,20 +55,14 @@ func (k *kind) lintHeaders(args any) (found []component.Mistake) {
 		if h.Key != nil && strings.EqualFold(*h.Key, "Host") {
 			report("the header Host has no effect here; set it in headers of otelcol.exporter.otlphttp, or as authority of otelcol.exporter.otlp")
 		}
-		if h.ValueFile != nil && hasByteOrderMark(*h.ValueFile) {
-			report(fmt.Sprintf("%s begins with a byte order mark, which would be sent; save it without one, or read it with local.file", *h.ValueFile))
+		if h.ValueFile == nil {
+			continue
+		}
+		if err := args.CheckSecretFile("value_file", *h.ValueFile, true); err != nil {
+			report(err.Error())
 		}
 	}
 	return found
-}
-
-func hasByteOrderMark(path string) bool {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return false // it may exist only on another machine
-	}
-
-	content, _ := os.ReadFile(path) // the component reports an unreadable file
-	return bytes.HasPrefix(content, []byte("\ufeff"))
 }
 
 // lintURLPaths finds two signals that otelcol.receiver.otlp would receive at one path.

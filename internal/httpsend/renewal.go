@@ -1,8 +1,9 @@
 package httpsend
 
 import (
-	"sync/atomic"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/clock/atomictime"
 )
 
 const (
@@ -13,15 +14,16 @@ const (
 // A Renewal decides when a client replaces its connections, so that the receiver's name is looked
 // up again. The zero value is ready, and safe for concurrent use.
 type Renewal struct {
-	last atomic.Pointer[time.Time]
+	last atomictime.Time
 }
 
 // IsDue reports whether to renew before a request that has had the given number of attempts.
 func (r *Renewal) IsDue(attempt int) bool {
-	last := r.last.Load()
-	keepsFailing := attempt%renewFailures == renewFailures-1
-	if last != nil && !keepsFailing && time.Since(*last) < renewEvery {
-		return false
+	minAge := renewEvery
+	if attempt%renewFailures == renewFailures-1 {
+		minAge = 0
 	}
-	return r.last.CompareAndSwap(last, new(time.Now())) && last != nil
+
+	isFirst := r.last.Load().IsZero()
+	return r.last.StoreIfOlder(minAge) && !isFirst
 }

@@ -164,13 +164,13 @@ func (r *kafkaReceiver[D]) Start(ctx context.Context, host component.Host) error
 	return nil
 }
 
-// storeRecords is a kafka.Handler. It skips a record that would fail again.
 var itemUnits = map[wire.Signal]accounting.Unit{
 	wire.Metrics: accounting.DataPoints,
 	wire.Logs:    accounting.LogRecords,
 	wire.Traces:  accounting.Spans,
 }
 
+// storeRecords is a kafka.Handler. It skips a record that would fail again.
 func (r *kafkaReceiver[D]) storeRecords(ctx context.Context, _ *kafka.Partition, records []*kgo.Record) (int, error) {
 	ledger := accounting.FromContext(ctx)
 	for i, record := range records {

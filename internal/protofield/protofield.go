@@ -1,4 +1,4 @@
-// Package protofield reads the fields of protobuf messages in place. It is pure.
+// Package protofield reads and regroups the fields of protobuf messages without decoding them. It is pure.
 package protofield
 
 import (
