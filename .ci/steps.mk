@@ -6,7 +6,10 @@
 PACKAGES = $(shell $(GO) list ./... | grep -v /e2e)
 
 RACED ?= $(shell awk '/^[a-z]/ && $$2 != "long" { print "./" $$1 }' .ci/race)
-RACE   = CGO_ENABLED=1 $(TEST) -- -race -short
+
+# The detector crashes if two threads run timers of one synctest bubble at the same time
+# (go.dev/issue/78156). It finds races by the order of events, so it needs only one thread.
+RACE = CGO_ENABLED=1 $(TEST) -- -race -short -cpu 1
 
 # These tests simulate large clusters or many series, which takes minutes under the detector.
 # make unit runs them without it, and make race-rest with it.
