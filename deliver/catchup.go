@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/supervise"
-	"github.com/divvy-collector/divvy/queue"
 )
 
 // The lanes of a backlog were chosen when it was written, so they are too few for a receiver that
@@ -27,7 +26,7 @@ const (
 	catchUpTime = time.Second
 
 	// A window exceeds smallWindowBytes only to cover the data of minSpeedUp times the latency. More
-	// would catch up sooner, but a window is in memory three times.
+	// would catch up sooner, but a window is in memory twice.
 	smallWindowBytes = 1 << 20
 	minSpeedUp       = 10
 
@@ -111,7 +110,7 @@ func (d *dispatcher) catchUp(ctx context.Context, repeats []savedWindow) {
 		if !awaitClose(ctx, previous.acked) {
 			return
 		}
-		if sumBytes(f.records) > smallWindowBytes {
+		if f.bytes > smallWindowBytes {
 			if !awaitClose(ctx, f.acked) {
 				return
 			}
@@ -174,19 +173,28 @@ func (d *dispatcher) readWindow(previous *window) *window {
 }
 
 func (d *dispatcher) newWindowBuilder() *windowBuilder {
-	return &windowBuilder{splitter: d.cfg.Splitter, open: d.signal.Open, indexOf: map[uint64]int32{}}
+	return &windowBuilder{
+		splitter: d.cfg.Splitter,
+		open:     d.signal.Open,
+		release:  d.releaseRecord,
+		indexOf:  map[uint64]int32{},
+	}
 }
 
-// buildWindow returns the window of b. It returns nil if b is empty or cannot be split, and then
-// leaves its records to the lanes.
-func (d *dispatcher) buildWindow(b *windowBuilder, maxItems int, previous *window) *window {
-	if len(b.records) == 0 {
-		return nil
-	}
+// releaseRecord frees the payload of a pending record, whose items the parts of a window have now.
+// keepRemainders restores it if the window is not delivered.
+func (d *dispatcher) releaseRecord(rec queuedRecord) {
+	d.pending.replace(rec)
+	d.queue.Release(rec.Seq)
+}
 
-	w, err := b.build(maxItems, previous)
-	if err != nil {
-		d.replay = slices.Concat(b.records, d.replay)
+// buildWindow returns the window of b, and puts back the records that are not in it. It returns nil
+// if b is empty or its first record cannot be split, which leaves the records to the lanes.
+func (d *dispatcher) buildWindow(b *windowBuilder, maxItems int, previous *window) *window {
+	w := b.build(maxItems, previous)
+	d.replay = slices.Concat(b.records[len(w.records):], d.replay)
+
+	if len(w.records) == 0 {
 		return nil
 	}
 	return w
@@ -239,49 +247,4 @@ func (d *dispatcher) ackWindow(ctx context.Context, f *flight) {
 	}
 	d.ackRecords(f.records, false)
 	close(f.acked)
-}
-
-// keepRemainders reduces the pending records of the unfinished windows to their undelivered items,
-// so that the next dispatcher or a peer sends no item twice. The dispatcher must have returned.
-func (d *dispatcher) keepRemainders() {
-	for _, f := range d.flights {
-		select {
-		case <-f.acked:
-		default:
-			d.removeSavedWindows()
-			d.keepRemaindersOf(f.window)
-		}
-	}
-}
-
-func (d *dispatcher) keepRemaindersOf(w *window) {
-	undelivered := map[uint64][]queue.Record{} // by sequence number
-	for _, p := range w.parts {
-		for _, piece := range p.records {
-			undelivered[piece.Seq] = append(undelivered[piece.Seq], piece.Record)
-		}
-	}
-
-	var delivered []queuedRecord
-	for _, rec := range w.records {
-		pieces := undelivered[rec.Seq]
-		if len(pieces) == 0 {
-			delivered = append(delivered, rec)
-		} else if sumItems(pieces) < int64(rec.Items) {
-			d.keepRemainder(rec, pieces)
-		}
-	}
-	d.ackRecords(delivered, false)
-}
-
-// keepRemainder replaces a pending record with some of its pieces. If they cannot be joined, the
-// whole record is sent again.
-func (d *dispatcher) keepRemainder(rec queuedRecord, pieces []queue.Record) {
-	items, err := d.signal.Cut(pieces)
-	if err != nil || len(items) == 0 {
-		return
-	}
-	if rest, err := rec.withContent(d.signal.Join(items), d.signal.Open); err == nil {
-		d.pending.replace(rest)
-	}
 }

@@ -1,7 +1,6 @@
 package deliver
 
 import (
-	"fmt"
 	"math/bits"
 	"sync/atomic"
 
@@ -18,7 +17,7 @@ type Splitter interface {
 	ListRuns(list []Run, rec queue.Record) ([]Run, error)
 
 	// Split divides rec into n records. The i-th run of rec goes into the record targets[i]. Split
-	// sets only Kind, Items and Payload.
+	// sets only Kind, Items and Payload, which must not share memory with rec.
 	//
 	// Signal.Post must accept the resulting records of one kind and tenant in one request.
 	Split(rec queue.Record, targets []int, n int) ([]queue.Record, error)
@@ -33,8 +32,9 @@ type Run struct {
 // A window is a sequence of records that is regrouped into parts. A series is in one part, so the
 // parts can be sent concurrently.
 type window struct {
-	records  []queuedRecord
-	maxItems int // of a request
+	records  []queuedRecord // without Payload if the parts have pieces of it
+	bytes    int            // of the records before they were split
+	maxItems int            // of a request
 	parts    []*part
 	partOf   map[uint64]int32 // index into parts, by series
 }
@@ -94,6 +94,7 @@ type seriesSize struct {
 type windowBuilder struct {
 	splitter Splitter
 	open     func(queue.Record) (items int, err error)
+	release  func(queuedRecord) // is called with each record that was split, without its Payload
 
 	records []queuedRecord
 	runs    [][]int32        // for each record, the series of its runs, as indexes into sizes
@@ -166,10 +167,11 @@ func packSeries(sizes []seriesSize, maxItems int) (partOf []int32, parts int) {
 }
 
 // build divides the records into parts of maxItems. Each part waits for the parts of previous,
-// which may be nil, with which it shares a series.
-func (b *windowBuilder) build(maxItems int, previous *window) (*window, error) {
+// which may be nil, with which it shares a series. The window ends before a record that cannot be
+// split.
+func (b *windowBuilder) build(maxItems int, previous *window) *window {
 	partOf, count := packSeries(b.sizes, maxItems)
-	w := &window{records: b.records, maxItems: maxItems, partOf: b.indexOf}
+	w := &window{maxItems: maxItems, partOf: b.indexOf}
 	for range count {
 		w.parts = append(w.parts, newPart())
 	}
@@ -177,22 +179,39 @@ func (b *windowBuilder) build(maxItems int, previous *window) (*window, error) {
 		w.partOf[series] = partOf[index]
 	}
 
-	for i, rec := range b.records {
-		if err := b.distributeRecord(w, rec, b.runs[i], partOf); err != nil {
-			return nil, fmt.Errorf("split a record by series: %w", err)
+	for i := range b.records {
+		rec := &b.records[i]
+		parts := b.listParts(w, b.runs[i], partOf)
+		pieces, err := b.splitRecord(*rec, len(parts))
+		if err != nil {
+			break
+		}
+
+		for j, piece := range pieces {
+			parts[j].records = append(parts[j].records, piece)
+		}
+		w.records = b.records[:i+1]
+		w.bytes += len(rec.Payload)
+
+		if len(pieces) > 1 {
+			rec.Payload = nil
+			b.release(*rec)
 		}
 	}
+
 	if previous != nil {
 		w.orderAfter(previous)
 	}
-	return w, nil
+	return w
 }
 
-// distributeRecord appends each run of rec to the part of its series.
-func (b *windowBuilder) distributeRecord(w *window, rec queuedRecord, runs, partOf []int32) error {
+// listParts returns the parts that have the series of some runs. It sets b.targets to the index of
+// each run's part in that list.
+func (b *windowBuilder) listParts(w *window, runs, partOf []int32) []*part {
 	var parts []*part
 	targetOf := make([]int, len(w.parts)) // 1 + the index into parts; 0: none
 	b.targets = b.targets[:0]
+
 	for _, series := range runs {
 		index := partOf[series]
 		if targetOf[index] == 0 {
@@ -201,24 +220,28 @@ func (b *windowBuilder) distributeRecord(w *window, rec queuedRecord, runs, part
 		}
 		b.targets = append(b.targets, targetOf[index]-1)
 	}
+	return parts
+}
 
-	if len(parts) == 1 {
-		parts[0].records = append(parts[0].records, rec)
-		return nil
+// splitRecord divides rec into n pieces, by b.targets.
+func (b *windowBuilder) splitRecord(rec queuedRecord, n int) ([]queuedRecord, error) {
+	if n == 1 {
+		return []queuedRecord{rec}, nil
 	}
 
-	list, err := b.splitter.Split(rec.Record, b.targets, len(parts))
+	list, err := b.splitter.Split(rec.Record, b.targets, n)
 	if err != nil {
-		return err
+		return nil, err
 	}
+
+	pieces := make([]queuedRecord, len(list))
 	for i, content := range list {
-		piece, err := rec.withContent(content, b.open)
+		pieces[i], err = rec.withContent(content, b.open)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		parts[i].records = append(parts[i].records, piece)
 	}
-	return nil
+	return pieces, nil
 }
 
 // withContent returns r with the items of content, which are a subset of its own.

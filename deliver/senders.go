@@ -2,6 +2,7 @@ package deliver
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/divvy-collector/divvy/cell"
@@ -23,6 +24,9 @@ type senderControl struct {
 	behind      chan struct{} // signal: the lanes are too slow
 	stuck       chan struct{} // signal: a part of a catch-up keeps failing
 	finished    chan struct{} // closed when the senders have ended for good
+
+	// keepRemainders calls that method of the last dispatcher, once. It is set before finished is closed.
+	keepRemainders func()
 }
 
 func (c *senderControl) init() {
@@ -33,6 +37,8 @@ func (c *senderControl) init() {
 		behind:      make(chan struct{}, 1),
 		stuck:       make(chan struct{}, 1),
 		finished:    make(chan struct{}),
+
+		keepRemainders: func() {},
 	}
 }
 
@@ -44,6 +50,7 @@ func (e *Endpoint) Suspend() (resume func()) {
 	case e.control.suspensions <- s:
 		<-s.stopped
 	case <-e.control.finished:
+		e.control.keepRemainders()
 	}
 	return func() { close(s.resumed) }
 }
@@ -81,6 +88,7 @@ func (e *Endpoint) runSenders(ctx context.Context) {
 		stop()
 		if ctx.Err() != nil && s.stopped == nil {
 			d.saveProgress() // the next process continues the windows
+			e.control.keepRemainders = sync.OnceFunc(d.keepRemainders)
 			return
 		}
 

@@ -200,7 +200,7 @@ func (x *index) ackRecords(seqs []uint64) (acked, cursorBehind bool) {
 		if s := x.segs.findSegment(seq); s != nil && s.first <= seq {
 			s.unacked.removeRecord(r.h)
 		}
-		x.pool.release(r.g)
+		x.releasePayloadLocked(r)
 		x.inflight.markAcked(r)
 		acked = true
 	}
@@ -208,6 +208,23 @@ func (x *index) ackRecords(seqs []uint64) (acked, cursorBehind bool) {
 		x.trimTailLocked()
 	}
 	return acked, acked && x.cursor.needsAdvance(x.watermarkLocked())
+}
+
+// releasePayload implements Log.Release.
+func (x *index) releasePayload(seq uint64) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+
+	if r := x.inflight.findUnacked(seq); r != nil {
+		x.releasePayloadLocked(r)
+	}
+}
+
+func (x *index) releasePayloadLocked(r *inflightRecord) {
+	if r.g != nil {
+		x.pool.release(r.g)
+		r.g = nil
+	}
 }
 
 // watermarkLocked returns the lowest unacked sequence number.

@@ -8,7 +8,7 @@ import (
 // An inflightRecord is a record that Next has returned.
 type inflightRecord struct {
 	h     recordHeader
-	g     *recordGroup // holds the payload
+	g     *recordGroup // holds the payload; nil: it is released
 	acked bool
 }
 
@@ -42,7 +42,7 @@ func (l *inflightList) findUnacked(seq uint64) *inflightRecord {
 
 // markAcked marks x, a result of findUnacked, and removes the acked records at the front.
 func (l *inflightList) markAcked(x *inflightRecord) {
-	x.acked, x.g = true, nil
+	x.acked = true
 	l.unacked--
 	for l.head < len(l.list) && l.list[l.head].acked {
 		l.head++

@@ -165,6 +165,10 @@ func (l *Log) Ack(seqs ...uint64) {
 	}
 }
 
+// Release frees the memory of a record that is in flight, without acknowledging it. The caller must
+// not use its Payload afterwards.
+func (l *Log) Release(seq uint64) { l.index.releasePayload(seq) }
+
 // Last calls f, in order, with the records that start in the last maxBytes of the queue's files,
 // whether or not they are acked. It does not affect Next. To read the records of the previous
 // process, call it before Run, which deletes acked segments. The record's Payload is valid until f

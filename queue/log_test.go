@@ -457,3 +457,28 @@ func ExampleLog() {
 	// 1: two samples
 	// 0 <nil>
 }
+
+func TestReleasedRecordsFreeTheirMemoryAndStayInTheQueue(t *testing.T) {
+	cfg := smallConfig(vfs.NewMem())
+	q := openQueue(t, cfg)
+	q.appendRange(0, 10)
+	q.close()
+
+	q = openQueue(t, cfg)
+	_, seqs := q.drain()
+	group := q.index.inflight.findUnacked(seqs[0]).g
+	for _, seq := range seqs {
+		q.Release(seq)
+		q.Release(seq)
+	}
+	if group.refs != 0 {
+		t.Errorf("the buffer still has %d references", group.refs)
+	}
+
+	q.Ack(seqs[:4]...)
+	q.close()
+
+	q = openQueue(t, cfg)
+	defer q.close()
+	q.consumeRange(4, 10)
+}

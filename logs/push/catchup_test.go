@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/divvy-collector/divvy/logs"
 )
 
 // The backlog fills about 100 requests, for which one sender would need more than three minutes.
@@ -66,17 +68,10 @@ func TestStopDuringACatchUpRepeatsNoAcceptedRequest(t *testing.T) {
 		})
 		defer fx.close()
 
-		fx.SetFault(func(*http.Request) int { return http.StatusServiceUnavailable })
-		for n := range lines {
-			for s := range streams {
-				fx.appendLine(fmt.Sprint(s, " ", n), "stream", fmt.Sprint(s), "padding", strings.Repeat("x", 150))
-			}
-			time.Sleep(time.Second)
-		}
+		fx.buildBacklog(streams, lines)
 
 		var stops atomic.Int64
 		var accepted sync.Map // bodies
-		fx.SetFault(nil)
 		fx.setIntercept(func(w http.ResponseWriter, body []byte) bool {
 			before := stops.Load()
 			time.Sleep(2 * time.Second)
@@ -104,4 +99,51 @@ func TestStopDuringACatchUpRepeatsNoAcceptedRequest(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		fx.checkOrder(streams, lines)
 	})
+}
+
+// The records of a window are freed when they are split, so they must be joined again.
+func TestSuspensionsDuringACatchUpLoseNothing(t *testing.T) {
+	const streams, lines = 20, 200
+	synctest.Test(t, func(t *testing.T) {
+		fx := newFixture(t, func(c *Config) {
+			c.Endpoints[0].BatchBytes = 4096
+			c.Endpoints[0].MaxBackoff = time.Second
+		})
+		defer fx.close()
+
+		fx.buildBacklog(streams, lines)
+		fx.setIntercept(func(http.ResponseWriter, []byte) bool {
+			time.Sleep(2 * time.Second)
+			return false
+		})
+
+		for range 2 {
+			time.Sleep(5500 * time.Millisecond)
+			fx.set.Handlers()[0].Main().Suspend()()
+		}
+		if n := len(fx.Lines()); n == 0 || n == streams*lines {
+			t.Fatalf("the suspensions were not during the catch-up: %d lines have arrived", n)
+		}
+
+		time.Sleep(2 * time.Minute)
+		fx.checkOrder(streams, lines)
+	})
+}
+
+// buildBacklog appends a record with a line of each stream every second, during an outage.
+func (fx *fixture) buildBacklog(streams, lines int) {
+	fx.SetFault(func(*http.Request) int { return http.StatusServiceUnavailable })
+	defer fx.SetFault(nil)
+
+	for n := range lines {
+		var batch []logs.Entry
+		for s := range streams {
+			batch = append(batch, fx.newEntry(fmt.Sprint(s, " ", n), "stream", fmt.Sprint(s), "padding", strings.Repeat("x", 150)))
+		}
+
+		if err := fx.Append(fx.t.Context(), batch); err != nil {
+			fx.t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+	}
 }
