@@ -31,8 +31,21 @@ type listedPackage struct {
 
 // isPublic reports whether another module can import the package.
 func (p *listedPackage) isPublic() bool {
+	return p.Name != "main" && len(p.GoFiles) > 0 && !p.isInternal()
+}
+
+func (p *listedPackage) isInternal() bool {
 	relative := strings.TrimPrefix(p.ImportPath, p.Module.Path)
-	return p.Name != "main" && len(p.GoFiles) > 0 && !strings.Contains(relative+"/", "/internal/")
+	return strings.Contains(relative+"/", "/internal/")
+}
+
+// comparedPath returns the path by which the package is identified in a comparison. Other modules
+// cannot name the types of an internal package, so its place is not a part of the API.
+func (p *listedPackage) comparedPath() string {
+	if p.DepOnly || !p.isInternal() {
+		return p.ImportPath
+	}
+	return p.Module.Path + "/internal/" + p.Name
 }
 
 // loadModule type-checks the public packages of the module in dir.
@@ -122,7 +135,7 @@ func (l *loader) checkPackage(path string) (*types.Package, error) {
 		Sizes:            types.SizesFor("gc", "amd64"),
 		Importer:         importerFunc(func(path string) (*types.Package, error) { return l.checkPackage(p.resolveImport(path)) }),
 	}
-	pkg, err := config.Check(path, l.fset, files, nil)
+	pkg, err := config.Check(p.comparedPath(), l.fset, files, nil)
 	if err != nil {
 		return nil, err
 	}

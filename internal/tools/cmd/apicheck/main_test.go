@@ -18,6 +18,8 @@ var released = files{
 	"b/b.go":          `package b; import "os"; func G() { os.Exit(0) }`,
 	"cmd/c/c.go":      `package main; func Exported() {}; func main() {}`,
 	"internal/i/i.go": `package i; func Exported() {}`,
+	"d/d.go":          `package d; import "example.org/m/internal/j"; var V j.J`,
+	"internal/j/j.go": `package j; type J struct{}`,
 }
 
 func writeFiles(t *testing.T, dir string, contents files) {
@@ -53,6 +55,11 @@ func TestCheckAPI(t *testing.T) {
 	f("added name", files{"a/new.go": `package a; func New() {}`}, "")
 	f("changed command", files{"cmd/c/c.go": `package main; func main() {}`}, "")
 	f("removed internal package", files{"internal/i/i.go": ""}, "")
+	f("moved internal package", files{
+		"d/d.go":            strings.Replace(released["d/d.go"], "internal/j", "internal/d/j", 1),
+		"internal/j/j.go":   "",
+		"internal/d/j/j.go": released["internal/j/j.go"],
+	}, "")
 	f("removed name", files{"a/a.go": withoutF}, "incompatible with v1: ./a.F: removed")
 	f("removed package", files{"b/b.go": ""}, "example.org/m/b: removed")
 	f("package with only tests left", files{"b/b.go": "", "b/b_test.go": "package b"}, "example.org/m/b: removed")
@@ -64,7 +71,7 @@ func TestCheckAPI(t *testing.T) {
 	f("syntax error", files{"a/new.go": "package a; func ("}, "load the current API")
 	f("type error", files{"a/new.go": "package a; var V Missing"}, "undefined: Missing")
 	f("missing import", files{"a/new.go": `package a; import _ "example.org/m/missing"`}, "load the current API")
-	f("no public packages", files{"a/a.go": "", "b/b.go": ""}, "there are none")
+	f("no public packages", files{"a/a.go": "", "b/b.go": "", "d/d.go": ""}, "there are none")
 
 	const alias = `package a; import "example.org/m/internal/i"; type T = i.T; func F(int) {}`
 	f("moved type without its field", files{"a/a.go": alias, "internal/i/t.go": `package i; type T struct{}`}, "./a.T: changed")
