@@ -36,15 +36,15 @@ $(DEMO_PROGRAM):
 demo: $(DEMO_PROGRAM) ## targets, three nodes and a receiver in your terminal; DEMO= takes flags
 	@$(DEMO_PROGRAM) demo $(DEMO)
 
-# RUNNER runs steps and tests, and decides whether they have passed; see internal/ci.
+# RUNNER runs steps and tests, and decides whether they have passed; see internal/dev/ci.
 RUNNER = $(CURDIR)/.cache/ci
 TEST   = '$(RUNNER)' test -skips '$(CURDIR)/.ci/skips'
 
-.cache/ci: $(wildcard internal/ci/*.go internal/ci/cmd/ci/*.go internal/testkit/stall/*.go)
-	@$(BUILD) -o $@ ./internal/ci/cmd/ci
+.cache/ci: $(wildcard internal/dev/ci/*.go internal/dev/ci/cmd/ci/*.go internal/testkit/stall/*.go)
+	@$(BUILD) -o $@ ./internal/dev/ci/cmd/ci
 
 check: .cache/ci format ## the quick loop: changed packages and their importers; see CONTRIBUTING.md
-	@$(LINTER_ENV) '$(RUNNER)' check -base='$(BASE)' $(if $(LIMIT),-limit=$(LIMIT)) ./internal/arch
+	@$(LINTER_ENV) '$(RUNNER)' check -base='$(BASE)' $(if $(LIMIT),-limit=$(LIMIT)) ./internal/dev/arch
 
 # In A+B, the step B uses the CPU time that the tests of A leave while they wait.
 TEST_STEPS = format build unit promises
@@ -107,7 +107,7 @@ bench: ## compare divvy with vmagent and Prometheus on the same targets and rece
 	./bench/run.sh $(BENCH)
 
 update: ## rewrite golden files; read the diff before committing it
-	$(GO) test -short $$(grep -rlE 'flag.Bool\("update"|internal/script"' --include='*_test.go' --exclude-dir='.?*' . | xargs dirname | sort -u) -update
+	$(GO) test -short $$(grep -rlE 'flag.Bool\("update"|internal/testkit/script"' --include='*_test.go' --exclude-dir='.?*' . | xargs dirname | sort -u) -update
 
 cover: ## coverage of the short tests, in cover.html
 	$(GO) test -short -coverprofile=cover.out $(PACKAGES)

@@ -3,7 +3,7 @@
 .PHONY: $(LONG_STEPS) fuzz
 
 typecheck: ## other platforms and build tags
-	$(GO) build -o .cache/typecheck ./internal/ci/cmd/typecheck
+	$(GO) build -o .cache/typecheck ./internal/dev/ci/cmd/typecheck
 	.cache/typecheck -tests -tags mongodb,cloudwatch
 	for platform in $(filter-out linux/amd64,$(RELEASED)); do \
 	  GOOS=$${platform%/*} GOARCH=$${platform#*/} .cache/typecheck -tags mongodb,cloudwatch && \
@@ -29,10 +29,10 @@ SEEDED = $(shell grep -rlE --include='*_test.go' --exclude-dir='.?*' --exclude-d
 SEEDS  = DIVVY_LONG=1 SIM_N=2000 $(TEST) -- -count=1 -timeout 60m
 
 seeds-cluster: .cache/ci ## thousands of random histories of clusters, in virtual time
-	@$(SEEDS) ./internal/sim
+	@$(SEEDS) ./internal/testkit/sim
 
 seeds-data: .cache/ci ## more seeds and larger sizes for the other packages
-	@$(SEEDS) $(filter-out ./internal/sim,$(SEEDED))
+	@$(SEEDS) $(filter-out ./internal/testkit/sim,$(SEEDED))
 
 cortex: .cache/ci .cache/cortex ## rules and alert routes with a real Cortex
 	@$(TEST) -- ./rules -count=1 -run Cortex -cortex='$(CURDIR)/.cache/cortex'

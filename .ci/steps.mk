@@ -55,13 +55,13 @@ LINT = staticcheck=$$($(GO) tool -n staticcheck) && for module in $(1); do \
 	done
 
 lint: ## vet, staticcheck, the workflows and the list of linked modules
-	@$(call LINT,. packaging e2e/ui e2e/ckit internal/tools)
+	@$(call LINT,. packaging e2e/ui e2e/ckit internal/dev/tools)
 	$(GO) vet -tags=demo ./cmd/divvy
 	./.ci/workflows
 	./.ci/modules
 
 api: .cache/ci ## the exported Go API against the released builds
-	@cd internal/tools && $(TEST) -- -count=1 ./...
+	@cd internal/dev/tools && $(TEST) -- -count=1 ./...
 	./.ci/api
 
 unit-rest: .cache/ci kubeserver ## the tests that make unit has skipped or shortened

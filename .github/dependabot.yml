@@ -37,7 +37,7 @@ updates:
       - /e2e/kubeserver
       - /e2e/prometheus
       - /e2e/ui
-      - /internal/tools
+      - /internal/dev/tools
       - /packaging
     schedule:
       interval: monthly

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/bench/logfarm"
-	"github.com/divvy-collector/divvy/internal/testbed"
+	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
 // A measurement is the cost of one run of one collector.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/configgen"
-	"github.com/divvy-collector/divvy/internal/reference"
+	"github.com/divvy-collector/divvy/internal/dev/reference"
+	"github.com/divvy-collector/divvy/internal/testkit/configgen"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )

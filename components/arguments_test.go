@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/reference"
+	"github.com/divvy-collector/divvy/internal/dev/reference"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

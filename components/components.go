@@ -6,15 +6,15 @@ import (
 	"slices"
 
 	"github.com/divvy-collector/divvy/components/exporter"
-	"github.com/divvy-collector/divvy/components/internal/discovery"
-	"github.com/divvy-collector/divvy/components/internal/faro"
-	"github.com/divvy-collector/divvy/components/internal/local"
-	"github.com/divvy-collector/divvy/components/internal/prometheus"
-	"github.com/divvy-collector/divvy/components/internal/remote"
 	"github.com/divvy-collector/divvy/components/kubernetes"
 	"github.com/divvy-collector/divvy/components/loki"
 	"github.com/divvy-collector/divvy/components/otelcol"
 	"github.com/divvy-collector/divvy/components/pyroscope"
+	"github.com/divvy-collector/divvy/internal/components/discovery"
+	"github.com/divvy-collector/divvy/internal/components/faro"
+	"github.com/divvy-collector/divvy/internal/components/local"
+	"github.com/divvy-collector/divvy/internal/components/prometheus"
+	"github.com/divvy-collector/divvy/internal/components/remote"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

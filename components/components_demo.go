@@ -3,9 +3,9 @@
 package components
 
 import (
-	"github.com/divvy-collector/divvy/components/internal/discovery"
-	"github.com/divvy-collector/divvy/components/internal/prometheus"
 	"github.com/divvy-collector/divvy/components/loki"
+	"github.com/divvy-collector/divvy/internal/components/discovery"
+	"github.com/divvy-collector/divvy/internal/components/prometheus"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/components/internal/componenttest"
-	"github.com/divvy-collector/divvy/internal/testport"
+	"github.com/divvy-collector/divvy/internal/components/componenttest"
+	"github.com/divvy-collector/divvy/internal/testkit/testport"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/kubernetes"
 	"github.com/divvy-collector/divvy/components/listen"
-	"github.com/divvy-collector/divvy/internal/reference"
+	"github.com/divvy-collector/divvy/internal/dev/reference"
 )
 
 var update = flag.Bool("update", false, "rewrite docs/reference")

@@ -14,7 +14,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components"
 	"github.com/divvy-collector/divvy/convert"
-	"github.com/divvy-collector/divvy/internal/script"
+	"github.com/divvy-collector/divvy/internal/testkit/script"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/backoff"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 // errDrainAbandoned means that the drain has ended early.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
 // The lanes of a backlog were chosen when it was written, so they are too few for a receiver that

@@ -6,7 +6,7 @@ import (
 	"path"
 	"slices"
 
-	"github.com/divvy-collector/divvy/internal/atomicfile"
+	"github.com/divvy-collector/divvy/internal/base/atomicfile"
 	"github.com/divvy-collector/divvy/queue"
 )
 

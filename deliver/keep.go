@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
 // Keep runs each endpoint in wanted until it is removed or ctx is done. It returns when all runs

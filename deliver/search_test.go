@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/long"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
 )
 
 // A fakeReceiver follows Prometheus' rules: it rejects pieces that are out of order or too old, and

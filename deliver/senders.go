@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
 // The age at which a change of the senders cancels a request is twice the receiver's latency,

@@ -13,7 +13,7 @@ import (
 	sd "github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/targetlist"
+	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

@@ -33,9 +33,9 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
 	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/sdguard"
-	"github.com/divvy-collector/divvy/internal/supervise"
-	"github.com/divvy-collector/divvy/internal/targetlist"
+	"github.com/divvy-collector/divvy/internal/discovery/sdguard"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

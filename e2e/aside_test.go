@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/long"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
 )
 
 // takeoverTimeout is the time within which the targets of a faulty node get a healthy owner.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/long"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
 )
 
 // A node that cannot reach the receiver delivers through a peer, and directly once it can again.

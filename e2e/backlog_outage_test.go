@@ -8,7 +8,7 @@ import (
 	"time"
 
 	balancing "github.com/divvy-collector/divvy/fleet/balance"
-	"github.com/divvy-collector/divvy/internal/long"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
 )
 
 // Owners of the targets in clusters of two and three nodes, and of two nodes with uneven loads.

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testbed"
+	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
 // A divvy is one process with its configuration and storage, which survive restarts.

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/configgen"
-	"github.com/divvy-collector/divvy/internal/long"
-	"github.com/divvy-collector/divvy/internal/reference"
+	"github.com/divvy-collector/divvy/internal/dev/reference"
+	"github.com/divvy-collector/divvy/internal/testkit/configgen"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

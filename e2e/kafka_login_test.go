@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/kafka/kafkatest"
-	"github.com/divvy-collector/divvy/internal/testbed"
+	"github.com/divvy-collector/divvy/internal/logs/kafka/kafkatest"
+	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
 func TestKafkaLogsInWithTokens(t *testing.T) {

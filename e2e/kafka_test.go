@@ -13,12 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/divvy-collector/divvy/internal/kafka"
-	"github.com/divvy-collector/divvy/internal/kafka/kafkatest"
-	"github.com/divvy-collector/divvy/internal/receivers/loki"
-	"github.com/divvy-collector/divvy/internal/testbed"
-	"github.com/divvy-collector/divvy/internal/testcert"
-	"github.com/divvy-collector/divvy/internal/testport"
+	"github.com/divvy-collector/divvy/internal/logs/kafka"
+	"github.com/divvy-collector/divvy/internal/logs/kafka/kafkatest"
+	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/internal/testkit/testcert"
+	"github.com/divvy-collector/divvy/internal/testkit/testport"
 )
 
 // Two members read lines while Loki is down. One reloads, the other is killed and comes back.

@@ -14,7 +14,7 @@ import (
 	policy "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/divvy-collector/divvy/internal/kubetest"
+	"github.com/divvy-collector/divvy/internal/testkit/kubetest"
 )
 
 // readManifestFlags returns the StatefulSet's flags for a node whose peers are at addrs. It omits

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/kubetest"
+	"github.com/divvy-collector/divvy/internal/testkit/kubetest"
 )
 
 // formatPodMonitorsConfig returns a component that scrapes the PodMonitors in namespaces.

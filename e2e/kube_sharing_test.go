@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/kubetest"
-	"github.com/divvy-collector/divvy/internal/profileserver"
-	"github.com/divvy-collector/divvy/internal/testbed"
+	"github.com/divvy-collector/divvy/internal/testkit/kubetest"
+	"github.com/divvy-collector/divvy/internal/testkit/profileserver"
+	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
 const (

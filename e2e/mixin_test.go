@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/prometheus/model/textparse"
 
 	"github.com/divvy-collector/divvy/deploy/mixin"
-	"github.com/divvy-collector/divvy/internal/receivers/loki"
+	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
 )
 
 // A running cluster exposes every metric, label and matcher value that the alerts, rules and

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/receivers/loki"
+	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
 )
 
 // Data from the OpenTelemetry SDK arrives at Prometheus and VictoriaLogs over OTLP, remote write

@@ -19,8 +19,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/long"
-	"github.com/divvy-collector/divvy/internal/testbed/senders"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/internal/testkit/testbed/senders"
 )
 
 var overloadFor = flag.Duration("overload", 10*time.Minute, "duration of the test with nodes of 256 MiB")

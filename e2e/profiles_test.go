@@ -12,8 +12,8 @@ import (
 
 	"github.com/google/pprof/profile"
 
-	"github.com/divvy-collector/divvy/internal/profileserver"
-	"github.com/divvy-collector/divvy/internal/testbed"
+	"github.com/divvy-collector/divvy/internal/testkit/profileserver"
+	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
 const (

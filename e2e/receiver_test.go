@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testbed"
+	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
 // A receiver that refuses connections only delays the samples.

@@ -21,9 +21,9 @@ import (
 	"google.golang.org/grpc/codes"
 	grpcstatus "google.golang.org/grpc/status"
 
-	"github.com/divvy-collector/divvy/internal/profileserver"
-	"github.com/divvy-collector/divvy/internal/receivers/loki"
-	"github.com/divvy-collector/divvy/internal/testbed"
+	"github.com/divvy-collector/divvy/internal/testkit/profileserver"
+	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
+	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
 // deliveries has the items that a backend has accepted, in the order of their arrival. A key

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/divvy-collector/divvy/internal/testbed"
+	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/vfs"
 )

@@ -16,7 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/divvy-collector/divvy/internal/testbed"
+	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
 var writeStorage = flag.String("write-storage", "", "let the release with this commit write testdata/storage-COMMIT in TestReleasedStorageIsRead")

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/long"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
 )
 
 // The commits of the released builds.

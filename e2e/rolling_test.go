@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/long"
-	"github.com/divvy-collector/divvy/internal/profileserver"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/internal/testkit/profileserver"
 )
 
 // A cluster is upgraded from a released build node by node, and then rolled back. Targets move

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components"
-	"github.com/divvy-collector/divvy/internal/configgen"
-	"github.com/divvy-collector/divvy/internal/reference"
+	"github.com/divvy-collector/divvy/internal/dev/reference"
+	"github.com/divvy-collector/divvy/internal/testkit/configgen"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )

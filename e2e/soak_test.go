@@ -15,10 +15,10 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/long"
-	"github.com/divvy-collector/divvy/internal/receivers"
-	"github.com/divvy-collector/divvy/internal/receivers/prom"
-	"github.com/divvy-collector/divvy/internal/testbed"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/internal/testkit/receivers"
+	"github.com/divvy-collector/divvy/internal/testkit/receivers/prom"
+	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
 var (

@@ -21,8 +21,8 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/long"
-	"github.com/divvy-collector/divvy/internal/testbed"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
 const (

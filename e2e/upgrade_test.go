@@ -19,8 +19,8 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 	writev2 "github.com/prometheus/prometheus/prompb/io/prometheus/write/v2"
 
-	"github.com/divvy-collector/divvy/internal/profileserver"
-	"github.com/divvy-collector/divvy/internal/testbed"
+	"github.com/divvy-collector/divvy/internal/testkit/profileserver"
+	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
 // The queued data in testdata/storage-0358601: samples and metadata for each remote write endpoint,

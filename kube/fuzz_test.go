@@ -31,7 +31,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 
-	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 	"github.com/divvy-collector/divvy/kube/attributes"
 	"github.com/divvy-collector/divvy/kube/watch"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/backoff"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 // ErrGone is returned by a sink that has stopped permanently.

@@ -5,14 +5,14 @@
 //	                                                               └► deliver ─► Gate ─► exporter
 //
 // The package has three jobs. The files of each have a common prefix, and build on packages below
-// otel/internal:
+// internal/otel:
 //
 //	job                          files         types                 internal packages
 //	connect components           connect_*.go  Input, Gate, Outlet   connect
 //	run and replace components   run_*.go      Runner, Extension     lifecycle, instrument
 //	queue their data on disk     queue_*.go    Store, Journal        backlog, journal, record
 //
-// The receivers [OTLP] and [FluentForward] are implemented in otel/internal/intake.
+// The receivers [OTLP] and [FluentForward] are implemented in internal/otel/intake.
 //
 // # Connecting
 //

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/divvy-collector/divvy/otel/internal/backlog"
+	"github.com/divvy-collector/divvy/internal/otel/backlog"
 )
 
 // A Batch identifies data that a Store sends together. It is passed in the context, so that the

@@ -17,8 +17,8 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/long"
-	"github.com/divvy-collector/divvy/otel/internal/backlog"
+	"github.com/divvy-collector/divvy/internal/otel/backlog"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
 	"github.com/divvy-collector/divvy/vfs"
 )
 

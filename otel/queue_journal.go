@@ -8,8 +8,8 @@ import (
 
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
-	"github.com/divvy-collector/divvy/internal/supervise"
-	"github.com/divvy-collector/divvy/otel/internal/journal"
+	"github.com/divvy-collector/divvy/internal/otel/journal"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/vfs"
 )

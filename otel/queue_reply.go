@@ -4,7 +4,7 @@ import (
 	"go.opentelemetry.io/collector/consumer/consumererror"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/otel/internal/backlog"
+	"github.com/divvy-collector/divvy/internal/otel/backlog"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 

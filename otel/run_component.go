@@ -10,11 +10,11 @@ import (
 	"go.opentelemetry.io/collector/component"
 
 	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/backoff"
-	"github.com/divvy-collector/divvy/internal/listener"
-	"github.com/divvy-collector/divvy/internal/memory"
-	"github.com/divvy-collector/divvy/otel/internal/instrument"
-	"github.com/divvy-collector/divvy/otel/internal/lifecycle"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/otel/instrument"
+	"github.com/divvy-collector/divvy/internal/otel/lifecycle"
+	"github.com/divvy-collector/divvy/internal/runtime/listener"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
 )
 
 // Config holds the settings that are fixed while a Runner runs.

@@ -6,8 +6,8 @@ import (
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/exporter"
 
-	"github.com/divvy-collector/divvy/otel/internal/instrument"
-	"github.com/divvy-collector/divvy/otel/internal/lifecycle"
+	"github.com/divvy-collector/divvy/internal/otel/instrument"
+	"github.com/divvy-collector/divvy/internal/otel/lifecycle"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 

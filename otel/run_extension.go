@@ -8,9 +8,9 @@ import (
 
 	"go.opentelemetry.io/collector/component"
 
-	"github.com/divvy-collector/divvy/otel/internal/connect"
-	"github.com/divvy-collector/divvy/otel/internal/instrument"
-	"github.com/divvy-collector/divvy/otel/internal/lifecycle"
+	"github.com/divvy-collector/divvy/internal/otel/connect"
+	"github.com/divvy-collector/divvy/internal/otel/instrument"
+	"github.com/divvy-collector/divvy/internal/otel/lifecycle"
 )
 
 // An Extension is a component that others refer to by its ID, such as an authenticator.

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
 // Log wraps next so that each panic is logged in one line. The server still closes the connection.

@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/internal/script"
+	"github.com/divvy-collector/divvy/internal/testkit/script"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

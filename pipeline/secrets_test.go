@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/redact"
+	"github.com/divvy-collector/divvy/internal/telemetry/redact"
 )
 
 // A reload allocates about the same with and without a set of secrets.

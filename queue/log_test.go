@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/internal/long"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
 	"github.com/divvy-collector/divvy/vfs"
 )
 

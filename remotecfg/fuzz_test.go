@@ -10,7 +10,7 @@ import (
 	"github.com/grafana/alloy-remote-config/api/gen/proto/go/collector/v1/collectorv1connect"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 )
 
 // The configuration in a response has its own target, FuzzLoad of package pipeline.

@@ -14,7 +14,7 @@ import (
 	monitoringv1alpha1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1alpha1"
 	"k8s.io/client-go/rest"
 
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/kube/operator/refs"
 	"github.com/divvy-collector/divvy/kube/operator/translate"
 	"github.com/divvy-collector/divvy/kube/watch"

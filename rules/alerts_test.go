@@ -19,7 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kyaml "sigs.k8s.io/yaml"
 
-	"github.com/divvy-collector/divvy/internal/kubefake"
+	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
 	"github.com/divvy-collector/divvy/kube/operator/translate"
 )
 

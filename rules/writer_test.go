@@ -17,7 +17,7 @@ import (
 	"go.yaml.in/yaml/v2"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/divvy-collector/divvy/internal/kubefake"
+	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
 )
 
 // A fakeRuler responds as Cortex does.

@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/divvy-collector/divvy/internal/listener"
+	"github.com/divvy-collector/divvy/internal/runtime/listener"
 )
 
 // A Listener accepts connections from the network and from this process, with settings that Apply

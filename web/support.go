@@ -23,7 +23,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/expfmt"
 
-	"github.com/divvy-collector/divvy/internal/redact"
+	"github.com/divvy-collector/divvy/internal/telemetry/redact"
 )
 
 // BundleConfig provides the content of a support bundle. Values are passed unredacted; secrets are

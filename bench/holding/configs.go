@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/divvy-collector/divvy/internal/podtargets"
+	"github.com/divvy-collector/divvy/internal/kube/podtargets"
 )
 
 const (

@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/bench/internal/nodes"
-	"github.com/divvy-collector/divvy/internal/podtargets"
-	"github.com/divvy-collector/divvy/internal/targetlist"
+	"github.com/divvy-collector/divvy/internal/kube/podtargets"
+	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"github.com/divvy-collector/divvy/internal/kubetest"
+	"github.com/divvy-collector/divvy/internal/testkit/kubetest"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/aside"
-	"github.com/divvy-collector/divvy/internal/probe"
+	"github.com/divvy-collector/divvy/internal/clients/probe"
+	"github.com/divvy-collector/divvy/internal/fleet/aside"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"

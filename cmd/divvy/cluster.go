@@ -22,8 +22,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/lookup"
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
-	"github.com/divvy-collector/divvy/internal/aside"
-	"github.com/divvy-collector/divvy/internal/order"
+	"github.com/divvy-collector/divvy/internal/deliver/order"
+	"github.com/divvy-collector/divvy/internal/fleet/aside"
 )
 
 // ClusterConfig holds the cluster settings of this node. The zero value is a single-node cluster.

@@ -20,7 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/balance/advice"
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/aside"
+	"github.com/divvy-collector/divvy/internal/fleet/aside"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/remotecfg"

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/cmd/divvy/fleet"
-	"github.com/divvy-collector/divvy/internal/plan"
+	"github.com/divvy-collector/divvy/internal/try/plan"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/grafana/alloy/syntax/printer"
 	"github.com/spf13/cobra"
 
-	"github.com/divvy-collector/divvy/internal/atomicfile"
+	"github.com/divvy-collector/divvy/internal/base/atomicfile"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/backoff"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/lookup"
 	kubelookup "github.com/divvy-collector/divvy/fleet/lookup/kube"
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/topology"
+	"github.com/divvy-collector/divvy/internal/kube/topology"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/pipeline"
 )

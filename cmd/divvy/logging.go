@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components/loki"
-	"github.com/divvy-collector/divvy/internal/redact"
+	"github.com/divvy-collector/divvy/internal/telemetry/redact"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 

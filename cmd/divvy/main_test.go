@@ -10,7 +10,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/internal/script"
+	"github.com/divvy-collector/divvy/internal/testkit/script"
 )
 
 // asDivvy is the environment variable that makes the test binary run as divvy. The demo needs it to

@@ -3,7 +3,7 @@ package main
 import (
 	"runtime/debug"
 
-	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
 )
 
 // newMemoryBudget returns a budget that follows the soft limit of the runtime, which GOMEMLIMIT or

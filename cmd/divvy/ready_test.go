@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testport"
+	"github.com/divvy-collector/divvy/internal/testkit/testport"
 )
 
 // listeners has a configuration for each way in which a component opens a port.

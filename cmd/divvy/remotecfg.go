@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/httpauth"
+	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 	"github.com/divvy-collector/divvy/remotecfg"

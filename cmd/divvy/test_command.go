@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/divvy-collector/divvy/internal/atomicfile"
-	"github.com/divvy-collector/divvy/internal/sandbox"
+	"github.com/divvy-collector/divvy/internal/base/atomicfile"
+	"github.com/divvy-collector/divvy/internal/try/sandbox"
 	"github.com/divvy-collector/divvy/local/text"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )

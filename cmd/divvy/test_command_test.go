@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/sandbox"
-	"github.com/divvy-collector/divvy/internal/snippet"
+	"github.com/divvy-collector/divvy/internal/try/sandbox"
+	"github.com/divvy-collector/divvy/internal/web/snippet"
 )
 
 func TestExamplesPassTheirTests(t *testing.T) {

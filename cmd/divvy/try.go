@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/divvy-collector/divvy/internal/redact"
-	"github.com/divvy-collector/divvy/internal/sandbox"
+	"github.com/divvy-collector/divvy/internal/telemetry/redact"
+	"github.com/divvy-collector/divvy/internal/try/sandbox"
 	"github.com/divvy-collector/divvy/web/ui/rules"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/prometheus/procfs"
 	"github.com/spf13/cobra"
 
-	"github.com/divvy-collector/divvy/internal/sandbox"
-	"github.com/divvy-collector/divvy/internal/snippet"
+	"github.com/divvy-collector/divvy/internal/try/sandbox"
+	"github.com/divvy-collector/divvy/internal/web/snippet"
 	"github.com/divvy-collector/divvy/web/ui/rules"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/common/config"
 	snmp "github.com/prometheus/snmp_exporter/config"
 
-	"github.com/divvy-collector/divvy/internal/redact"
+	"github.com/divvy-collector/divvy/internal/telemetry/redact"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

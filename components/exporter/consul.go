@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/consul/api"
 	"github.com/prometheus/consul_exporter/pkg/exporter"
 
-	"github.com/divvy-collector/divvy/internal/consulguard"
+	"github.com/divvy-collector/divvy/internal/clients/consulguard"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

@@ -22,7 +22,7 @@ import (
 	"golang.org/x/net/ipv6"
 	linux "golang.org/x/sys/unix"
 
-	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 )
 
 func enableLoopback() error {

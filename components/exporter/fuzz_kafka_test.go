@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/fuzztest"
-	"github.com/divvy-collector/divvy/internal/kafkastats"
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/exporters/kafkastats"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 )
 
 // encodeKafkaAPI returns the pattern of a request: key, version and a small correlation ID.

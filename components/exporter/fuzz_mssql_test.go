@@ -11,8 +11,8 @@ import (
 	"github.com/microsoft/go-mssqldb/msdsn"
 
 	"github.com/divvy-collector/divvy/exporters/queries"
-	"github.com/divvy-collector/divvy/internal/fuzztest"
-	"github.com/divvy-collector/divvy/internal/tdsguard"
+	"github.com/divvy-collector/divvy/internal/exporters/tdsguard"
+	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 )
 
 func (d fixedDialer) DialContext(_ context.Context, network, address string) (net.Conn, error) {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/gosnmp/gosnmp"
 
-	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 )
 
 const (

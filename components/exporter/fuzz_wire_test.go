@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/fuzztest"
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

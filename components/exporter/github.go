@@ -11,7 +11,7 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/github"
+	"github.com/divvy-collector/divvy/internal/exporters/github"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

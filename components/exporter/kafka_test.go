@@ -13,8 +13,8 @@ import (
 
 	"github.com/Shopify/sarama"
 
-	"github.com/divvy-collector/divvy/internal/fuzztest"
-	"github.com/divvy-collector/divvy/internal/kafkastats"
+	"github.com/divvy-collector/divvy/internal/exporters/kafkastats"
+	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 )
 
 // Every metric has the labels of its own component, regardless of other components.

@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/memcached_exporter/pkg/exporter"
 
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/relay"
+	"github.com/divvy-collector/divvy/internal/exporters/relay"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/microsoft/go-mssqldb/msdsn"
 
 	"github.com/divvy-collector/divvy/exporters/queries"
-	"github.com/divvy-collector/divvy/internal/tdsguard"
+	"github.com/divvy-collector/divvy/internal/exporters/tdsguard"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/oliver006/redis_exporter/exporter"
 
-	"github.com/divvy-collector/divvy/internal/relay"
+	"github.com/divvy-collector/divvy/internal/exporters/relay"
 )
 
 // A redisServer is a parsed redis_addr.

@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors/version"
 
 	"github.com/divvy-collector/divvy/exporters/statsd"
-	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

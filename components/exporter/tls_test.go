@@ -21,8 +21,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/fuzztest"
-	"github.com/divvy-collector/divvy/internal/testport"
+	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
+	"github.com/divvy-collector/divvy/internal/testkit/testport"
 )
 
 // writeCertificate writes a self-signed certificate for 127.0.0.1 and its key into one file,

@@ -15,7 +15,7 @@ import (
 
 	"github.com/prometheus/common/config"
 
-	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 )
 
 // isolateCloudClients hides the credentials of the machine, and returns a server for tokens and

@@ -17,9 +17,9 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
 	"github.com/divvy-collector/divvy/discovery"
-	"github.com/divvy-collector/divvy/internal/cloudguard"
-	"github.com/divvy-collector/divvy/internal/consulguard"
-	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/internal/clients/cloudguard"
+	"github.com/divvy-collector/divvy/internal/clients/consulguard"
+	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

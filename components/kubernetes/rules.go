@@ -16,7 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/fleet/once"
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/httpauth"
+	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/rules"

@@ -23,8 +23,8 @@ import (
 	"golang.org/x/net/http2"
 
 	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/listener"
-	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/runtime/listener"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 

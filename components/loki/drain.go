@@ -10,9 +10,9 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/listen"
-	"github.com/divvy-collector/divvy/internal/logbatch"
-	"github.com/divvy-collector/divvy/internal/logdrain"
-	"github.com/divvy-collector/divvy/internal/logsource"
+	"github.com/divvy-collector/divvy/internal/logs/logbatch"
+	"github.com/divvy-collector/divvy/internal/logs/logdrain"
+	"github.com/divvy-collector/divvy/internal/logs/logsource"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"

@@ -3,7 +3,7 @@ package loki
 import (
 	"context"
 
-	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/echo"
 	"github.com/divvy-collector/divvy/pipeline/component"

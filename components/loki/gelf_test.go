@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/testport"
+	"github.com/divvy-collector/divvy/internal/testkit/testport"
 )
 
 // A message is forwarded as the original JSON, also if it is chunked or the listen address has

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/kafka"
+	"github.com/divvy-collector/divvy/internal/logs/kafka"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

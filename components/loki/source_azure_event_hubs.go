@@ -9,7 +9,7 @@ import (
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 
-	"github.com/divvy-collector/divvy/internal/kafka"
+	"github.com/divvy-collector/divvy/internal/logs/kafka"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )

@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"github.com/divvy-collector/divvy/components/listen"
-	"github.com/divvy-collector/divvy/internal/logbatch"
-	"github.com/divvy-collector/divvy/internal/logdrain"
+	"github.com/divvy-collector/divvy/internal/logs/logbatch"
+	"github.com/divvy-collector/divvy/internal/logs/logdrain"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )

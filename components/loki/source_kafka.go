@@ -5,7 +5,7 @@ package loki
 import (
 	"errors"
 
-	"github.com/divvy-collector/divvy/internal/kafka"
+	"github.com/divvy-collector/divvy/internal/logs/kafka"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )

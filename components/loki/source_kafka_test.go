@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/divvy-collector/divvy/internal/kafka"
-	"github.com/divvy-collector/divvy/internal/kafka/kafkatest"
-	"github.com/divvy-collector/divvy/internal/testcert"
+	"github.com/divvy-collector/divvy/internal/logs/kafka"
+	"github.com/divvy-collector/divvy/internal/logs/kafka/kafkatest"
+	"github.com/divvy-collector/divvy/internal/testkit/testcert"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

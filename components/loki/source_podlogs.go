@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/divvy-collector/divvy/components/kubernetes"
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/kube"
 	"github.com/divvy-collector/divvy/logs/podlogs"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/listener"
+	"github.com/divvy-collector/divvy/internal/runtime/listener"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/syslog"
 	"github.com/divvy-collector/divvy/pipeline/component"

@@ -21,7 +21,7 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/testport"
+	"github.com/divvy-collector/divvy/internal/testkit/testport"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/receivers/loki"
+	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"

@@ -14,7 +14,7 @@ import (
 	library "go.opentelemetry.io/collector/extension"
 	"go.opentelemetry.io/collector/extension/extensionauth"
 
-	"github.com/divvy-collector/divvy/internal/cloudguard"
+	"github.com/divvy-collector/divvy/internal/clients/cloudguard"
 )
 
 // sigV4Config is the upstream configuration without its Validate method, which requests credentials

@@ -8,8 +8,8 @@ import (
 	"go.opentelemetry.io/collector/pdata/plog"
 
 	"github.com/divvy-collector/divvy/components/loki"
-	"github.com/divvy-collector/divvy/internal/accounting"
-	"github.com/divvy-collector/divvy/internal/admission"
+	"github.com/divvy-collector/divvy/internal/otel/admission"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/arrival"
 	"github.com/divvy-collector/divvy/logs/otlp"

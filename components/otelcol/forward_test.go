@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/protofield"
-	"github.com/divvy-collector/divvy/internal/testport"
+	"github.com/divvy-collector/divvy/internal/base/protofield"
+	"github.com/divvy-collector/divvy/internal/testkit/testport"
 )
 
 const forwardingConfig = `

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components/delivery"
-	"github.com/divvy-collector/divvy/internal/supervise"
-	"github.com/divvy-collector/divvy/internal/writer"
+	"github.com/divvy-collector/divvy/internal/deliver/writer"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/divvy-collector/divvy/internal/kafka/kafkatest"
-	"github.com/divvy-collector/divvy/internal/testcert"
+	"github.com/divvy-collector/divvy/internal/logs/kafka/kafkatest"
+	"github.com/divvy-collector/divvy/internal/testkit/testcert"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 

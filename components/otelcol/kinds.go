@@ -32,9 +32,9 @@ import (
 	"go.opentelemetry.io/collector/featuregate"
 	"go.opentelemetry.io/collector/processor/memorylimiterprocessor"
 
-	"github.com/divvy-collector/divvy/internal/admission"
-	"github.com/divvy-collector/divvy/internal/otelexporter"
-	"github.com/divvy-collector/divvy/internal/otelreceiver"
+	"github.com/divvy-collector/divvy/internal/otel/admission"
+	"github.com/divvy-collector/divvy/internal/otel/otelexporter"
+	"github.com/divvy-collector/divvy/internal/otel/otelreceiver"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/batch"
 	"github.com/divvy-collector/divvy/otel/detect"

@@ -9,9 +9,9 @@ import (
 
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
-	"github.com/divvy-collector/divvy/internal/accounting"
-	"github.com/divvy-collector/divvy/internal/admission"
-	"github.com/divvy-collector/divvy/internal/tailsampling"
+	"github.com/divvy-collector/divvy/internal/otel/admission"
+	"github.com/divvy-collector/divvy/internal/otel/tailsampling"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )

@@ -10,7 +10,7 @@ import (
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/pdata/pmetric"
 
-	"github.com/divvy-collector/divvy/internal/admission"
+	"github.com/divvy-collector/divvy/internal/otel/admission"
 )
 
 // This file describes the state that the upstream processors keep for each series.

@@ -8,7 +8,7 @@ import (
 	"fmt"
 
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/hostprofile"
+	"github.com/divvy-collector/divvy/internal/profiles/hostprofile"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/telemetry/live"

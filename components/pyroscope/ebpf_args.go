@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/hostprofile"
+	"github.com/divvy-collector/divvy/internal/profiles/hostprofile"
 )
 
 // ebpfArguments are the arguments of pyroscope.ebpf.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"os"
 
-	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/profiles/echo"

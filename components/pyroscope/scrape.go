@@ -12,9 +12,9 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/components/internal/adapter"
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/probe"
+	"github.com/divvy-collector/divvy/internal/clients/probe"
+	"github.com/divvy-collector/divvy/internal/components/adapter"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/profiles/scrape"

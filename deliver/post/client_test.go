@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testcert"
+	"github.com/divvy-collector/divvy/internal/testkit/testcert"
 )
 
 // A testClient is a Client with a test server.

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/tlsclient"
+	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
 	"github.com/divvy-collector/divvy/plainhttp"
 )
 

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/divvy-collector/divvy/discovery"
-	"github.com/divvy-collector/divvy/internal/dockerfake"
+	"github.com/divvy-collector/divvy/internal/testkit/dockerfake"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

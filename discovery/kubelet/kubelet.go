@@ -29,8 +29,8 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/divvy-collector/divvy/internal/httpauth"
-	"github.com/divvy-collector/divvy/internal/podtargets"
+	"github.com/divvy-collector/divvy/internal/clients/httpauth"
+	"github.com/divvy-collector/divvy/internal/kube/podtargets"
 )
 
 // Config configures a discoverer. It implements the Config interface of Prometheus' discovery.

@@ -26,7 +26,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/divvy-collector/divvy/discovery/sdtest"
-	"github.com/divvy-collector/divvy/internal/podtargets"
+	"github.com/divvy-collector/divvy/internal/kube/podtargets"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -19,7 +19,7 @@ import (
 	sd "github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
-	"github.com/divvy-collector/divvy/internal/cloudguard"
+	"github.com/divvy-collector/divvy/internal/clients/cloudguard"
 )
 
 // Unknown is the placeholder for a configuration that sets no region.

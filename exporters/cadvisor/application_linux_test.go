@@ -11,7 +11,7 @@ import (
 	"github.com/google/cadvisor/container"
 	v1 "github.com/google/cadvisor/info/v1"
 
-	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 )
 
 // A labeledContainer is the process of the test.

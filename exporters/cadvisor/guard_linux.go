@@ -10,7 +10,7 @@ import (
 	"github.com/google/cadvisor/watcher"
 	"k8s.io/klog/v2"
 
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
 // A guardedPlugin registers its factory as a guardedFactory.

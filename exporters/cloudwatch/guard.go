@@ -13,8 +13,8 @@ import (
 	"github.com/prometheus-community/yet-another-cloudwatch-exporter/pkg/clients/tagging"
 	"github.com/prometheus-community/yet-another-cloudwatch-exporter/pkg/model"
 
-	"github.com/divvy-collector/divvy/internal/cloudguard"
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/clients/cloudguard"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
 // guardCredentials guards the credentials of each region and role of the jobs.

@@ -15,7 +15,7 @@ import (
 	"go.mongodb.org/mongo-driver/mongo/options"
 	"go.mongodb.org/mongo-driver/x/mongo/driver/ocsp"
 
-	"github.com/divvy-collector/divvy/internal/connguard"
+	"github.com/divvy-collector/divvy/internal/exporters/connguard"
 )
 
 // connectTimeout applies unless the URI has connectTimeoutMS.

@@ -18,8 +18,8 @@ import (
 	"go.mongodb.org/mongo-driver/bson"
 	"go.mongodb.org/mongo-driver/mongo/options"
 
-	"github.com/divvy-collector/divvy/internal/connguard"
-	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/internal/exporters/connguard"
+	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 )
 
 const (

@@ -19,7 +19,7 @@ import (
 	"github.com/percona/mongodb_exporter/exporter"
 	"go.mongodb.org/mongo-driver/bson"
 
-	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 )
 
 // A lineChannel is a log that sends a notification for a line, unless one is pending.

@@ -14,9 +14,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/mysqld_exporter/collector"
 
-	"github.com/divvy-collector/divvy/internal/connguard"
-	"github.com/divvy-collector/divvy/internal/sqlguard"
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/exporters/connguard"
+	"github.com/divvy-collector/divvy/internal/exporters/sqlguard"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
 func init() { sqlguard.Replace("mysql", connect) }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/lib/pq"
 
-	"github.com/divvy-collector/divvy/internal/connguard"
-	"github.com/divvy-collector/divvy/internal/sqlguard"
+	"github.com/divvy-collector/divvy/internal/exporters/connguard"
+	"github.com/divvy-collector/divvy/internal/exporters/sqlguard"
 )
 
 func init() { sqlguard.Replace("postgres", connect) }

@@ -37,10 +37,10 @@ import (
 	"github.com/prometheus/statsd_exporter/pkg/registry"
 
 	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/accounting"
-	"github.com/divvy-collector/divvy/internal/listener"
-	"github.com/divvy-collector/divvy/internal/memory"
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/listener"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
 // Settings configure the sockets of a Receiver and the parsing and mapping of lines.

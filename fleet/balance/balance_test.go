@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/long"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
 )
 
 // A testCluster holds nodes and their targets.

@@ -18,7 +18,7 @@
 //
 // # How engines use it
 //
-// An engine keeps a Custody for each item, and the driver of internal/ownership performs the
+// An engine keeps a Custody for each item, and the driver of internal/fleet/ownership performs the
 // Steps that concern other nodes. Any message may be lost, late or duplicated.
 //
 //   - metrics/scrape scrapes in Waiting too, but holds the samples until Start. Its state is

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/script"
+	"github.com/divvy-collector/divvy/internal/testkit/script"
 )
 
 // The scripts in testdata hand one item over between nodes. Each line has a node and an event;

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/divvy-collector/divvy/fleet/lookup/kube"
-	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 )
 
 // providerRoutes has a valid response for each request of a provider. A new one belongs at the

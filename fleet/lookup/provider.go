@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
 // A Provider discovers the addresses of machines that are tagged as peers.

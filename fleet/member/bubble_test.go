@@ -17,8 +17,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/long"
-	"github.com/divvy-collector/divvy/internal/memnet"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/internal/testkit/memnet"
 )
 
 // A bubble is a cluster of real nodes in a network in memory, in virtual time.

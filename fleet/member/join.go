@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
-	"github.com/divvy-collector/divvy/internal/backoff"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/long"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
 )
 
 // A ckitNode is a process of e2e/ckit: a node of the kind that Grafana Alloy

@@ -19,7 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/ckit"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/memnet"
+	"github.com/divvy-collector/divvy/internal/testkit/memnet"
 )
 
 // newTestConfig returns a configuration without a network, and the buffer that receives its log.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/ownership"
+	"github.com/divvy-collector/divvy/internal/fleet/ownership"
 )
 
 // An Act is an action that the caller of an Agenda must perform.

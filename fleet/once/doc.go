@@ -9,7 +9,7 @@
 // In a planned change both nodes have the same effective time. The previous owner stops at that
 // time and sends its state, for which the new owner waits a few seconds at most. The successor of a
 // dead node resumes from the last checkpoint that it received. An Agenda makes these decisions by
-// the rules of internal/ownership, and Tasks carries them out.
+// the rules of internal/fleet/ownership, and Tasks carries them out.
 //
 // A component gets a Config from component.Env.Once, passes messages from other nodes to
 // ReceiveMessage, and sets its tasks:

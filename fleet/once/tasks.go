@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
 // Config describes the cluster that shares the tasks.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/report/words"
-	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 )
 
 // describeFinding returns a finding as a sentence.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 )
 
 func TestLossComesFirstAndEachCauseOnce(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/backoff"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 // In a large cluster, a node at rest requests outages only from the peers that it watches, and

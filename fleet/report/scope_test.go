@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/long"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 

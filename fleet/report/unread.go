@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/report/words"
-	"github.com/divvy-collector/divvy/internal/backoff"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 // Unread lists the logs that only a dead node could read, such as its files.

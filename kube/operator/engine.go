@@ -15,7 +15,7 @@ import (
 	"go.yaml.in/yaml/v2"
 
 	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/hostshare"
+	"github.com/divvy-collector/divvy/internal/fleet/hostshare"
 	"github.com/divvy-collector/divvy/kube/operator/sources"
 )
 

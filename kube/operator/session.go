@@ -13,8 +13,8 @@ import (
 	"github.com/prometheus/prometheus/config"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/divvy-collector/divvy/internal/keyindex"
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/base/keyindex"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/kube/operator/refs"
 	"github.com/divvy-collector/divvy/kube/operator/sources"
 	"github.com/divvy-collector/divvy/kube/operator/translate"

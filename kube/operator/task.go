@@ -14,8 +14,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/keyindex"
-	"github.com/divvy-collector/divvy/internal/targetlist"
+	"github.com/divvy-collector/divvy/internal/base/keyindex"
+	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
 	"github.com/divvy-collector/divvy/kube/operator/sources"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/prometheus/common/config"
 
-	"github.com/divvy-collector/divvy/internal/backoff"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 // CheckHost returns an error if host is not a valid daemon address.

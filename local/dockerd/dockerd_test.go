@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/common/config"
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/internal/dockerfake"
+	"github.com/divvy-collector/divvy/internal/testkit/dockerfake"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -18,7 +18,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	promrelabel "github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/divvy-collector/divvy/internal/cache"
+	"github.com/divvy-collector/divvy/internal/base/cache"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/relabel"
 	"github.com/divvy-collector/divvy/telemetry"

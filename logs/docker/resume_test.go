@@ -10,8 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/divvy-collector/divvy/internal/dockerfake"
-	"github.com/divvy-collector/divvy/internal/long"
+	"github.com/divvy-collector/divvy/internal/testkit/dockerfake"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
 	"github.com/divvy-collector/divvy/vfs"
 )
 

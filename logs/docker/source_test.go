@@ -18,8 +18,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/internal/dockerfake"
-	"github.com/divvy-collector/divvy/internal/long"
+	"github.com/divvy-collector/divvy/internal/testkit/dockerfake"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
 	"github.com/divvy-collector/divvy/local/dockerd"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/vfs"

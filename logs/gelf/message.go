@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
 )
 
 // maxMessage limits the decompressed size of a message.

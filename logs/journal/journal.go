@@ -12,8 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/divvy-collector/divvy/internal/logsource"
-	"github.com/divvy-collector/divvy/internal/positions"
+	"github.com/divvy-collector/divvy/internal/logs/logsource"
+	"github.com/divvy-collector/divvy/internal/logs/positions"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/positions"
+	"github.com/divvy-collector/divvy/internal/logs/positions"
 	"github.com/divvy-collector/divvy/vfs"
 )
 

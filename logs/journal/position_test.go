@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/atomicfile"
+	"github.com/divvy-collector/divvy/internal/base/atomicfile"
 	"github.com/divvy-collector/divvy/vfs"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/ownership"
+	"github.com/divvy-collector/divvy/internal/fleet/ownership"
 	"github.com/divvy-collector/divvy/logs"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/divvy-collector/divvy/internal/kubeletfake"
+	"github.com/divvy-collector/divvy/internal/testkit/kubeletfake"
 )
 
 func TestUnreadablePreviousLogDoesNotBlockRunningContainer(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/kubeletfake"
+	"github.com/divvy-collector/divvy/internal/testkit/kubeletfake"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/vfs"

@@ -9,8 +9,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/ownership"
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/fleet/ownership"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
 // A sharedLog is a log that the nodes share, with its reader on this node. It is guarded by

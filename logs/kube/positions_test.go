@@ -10,7 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/divvy-collector/divvy/internal/kubeletfake"
+	"github.com/divvy-collector/divvy/internal/testkit/kubeletfake"
 	"github.com/divvy-collector/divvy/vfs"
 )
 

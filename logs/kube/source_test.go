@@ -19,9 +19,9 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/kubeletfake"
-	"github.com/divvy-collector/divvy/internal/long"
-	"github.com/divvy-collector/divvy/internal/ownership"
+	"github.com/divvy-collector/divvy/internal/fleet/ownership"
+	"github.com/divvy-collector/divvy/internal/testkit/kubeletfake"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/vfs"

@@ -4,7 +4,7 @@
 package places
 
 import (
-	"github.com/divvy-collector/divvy/internal/positions"
+	"github.com/divvy-collector/divvy/internal/logs/positions"
 	"github.com/divvy-collector/divvy/vfs"
 )
 

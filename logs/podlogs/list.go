@@ -9,7 +9,7 @@ import (
 	kube "k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/divvy-collector/divvy/internal/targetlist"
+	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

@@ -14,7 +14,7 @@ import (
 	kube "k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/yaml"
 
-	"github.com/divvy-collector/divvy/internal/kubefake"
+	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
 	"github.com/divvy-collector/divvy/kube/watch"
 	"github.com/divvy-collector/divvy/telemetry"
 )

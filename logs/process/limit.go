@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/divvy-collector/divvy/internal/cache"
+	"github.com/divvy-collector/divvy/internal/base/cache"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/divvy-collector/divvy/logs/internal/tiebreak"
+	"github.com/divvy-collector/divvy/internal/logs/tiebreak"
 	"github.com/divvy-collector/divvy/logs/process/times"
 )
 

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/clock/atomictime"
-	"github.com/divvy-collector/divvy/internal/httpsend"
-	"github.com/divvy-collector/divvy/internal/order"
-	"github.com/divvy-collector/divvy/internal/writer"
+	"github.com/divvy-collector/divvy/internal/base/atomictime"
+	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
+	"github.com/divvy-collector/divvy/internal/deliver/order"
+	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/queue"
 )
 

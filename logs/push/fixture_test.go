@@ -16,8 +16,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/internal/memnet"
-	"github.com/divvy-collector/divvy/internal/receivers/loki"
+	"github.com/divvy-collector/divvy/internal/testkit/memnet"
+	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/vfs"
 )

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/receivers/loki"
+	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
 	"github.com/divvy-collector/divvy/logs"
 )
 

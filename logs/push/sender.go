@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/httpsend"
+	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
 	"github.com/divvy-collector/divvy/queue"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/protofield"
+	"github.com/divvy-collector/divvy/internal/base/protofield"
 	"github.com/divvy-collector/divvy/queue"
 )
 

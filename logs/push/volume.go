@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/divvy-collector/divvy/internal/volume"
+	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/logs"
 )
 

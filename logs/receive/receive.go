@@ -36,9 +36,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/divvy-collector/divvy/internal/clock/atomictime"
-	"github.com/divvy-collector/divvy/internal/logsource"
-	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/base/atomictime"
+	"github.com/divvy-collector/divvy/internal/logs/logsource"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/arrival"
 	"github.com/divvy-collector/divvy/telemetry"

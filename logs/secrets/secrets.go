@@ -23,8 +23,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/accounting"
-	"github.com/divvy-collector/divvy/internal/clock/atomictime"
+	"github.com/divvy-collector/divvy/internal/base/atomictime"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/secrets/rules"
 	"github.com/divvy-collector/divvy/telemetry/live"

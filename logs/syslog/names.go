@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
 // Names resolves and caches the host names of senders. It is safe for concurrent use. A nil Names

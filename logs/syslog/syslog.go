@@ -32,12 +32,12 @@ import (
 
 	"github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/divvy-collector/divvy/internal/listener"
-	"github.com/divvy-collector/divvy/internal/logsource"
-	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/logs/logsource"
+	"github.com/divvy-collector/divvy/internal/logs/tiebreak"
+	"github.com/divvy-collector/divvy/internal/runtime/listener"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/arrival"
-	"github.com/divvy-collector/divvy/logs/internal/tiebreak"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 

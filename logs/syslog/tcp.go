@@ -11,8 +11,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/listener"
-	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/runtime/listener"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
 )
 
 // Limits of a connection.

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/positions"
+	"github.com/divvy-collector/divvy/internal/logs/positions"
 	"github.com/divvy-collector/divvy/vfs"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/logsource"
+	"github.com/divvy-collector/divvy/internal/logs/logsource"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/notice"
 	"github.com/divvy-collector/divvy/telemetry"

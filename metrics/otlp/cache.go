@@ -9,8 +9,8 @@ import (
 
 	"go.opentelemetry.io/collector/pdata/pmetric"
 
-	"github.com/divvy-collector/divvy/internal/cache"
-	"github.com/divvy-collector/divvy/internal/protofield"
+	"github.com/divvy-collector/divvy/internal/base/cache"
+	"github.com/divvy-collector/divvy/internal/base/protofield"
 	"github.com/divvy-collector/divvy/metrics/receive"
 	"github.com/divvy-collector/divvy/telemetry"
 )

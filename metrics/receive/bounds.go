@@ -3,7 +3,7 @@ package receive
 import (
 	"errors"
 
-	"github.com/divvy-collector/divvy/internal/decodesize"
+	"github.com/divvy-collector/divvy/internal/runtime/decodesize"
 )
 
 // The decoded sizes of the elements of both request versions.

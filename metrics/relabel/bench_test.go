@@ -7,7 +7,7 @@ import (
 	promrelabel "github.com/prometheus/prometheus/model/relabel"
 	"github.com/prometheus/prometheus/model/textparse"
 
-	"github.com/divvy-collector/divvy/internal/testbed"
+	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 	"github.com/divvy-collector/divvy/metrics/relabel"
 	"github.com/divvy-collector/divvy/telemetry"
 )

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/receivers"
+	"github.com/divvy-collector/divvy/internal/testkit/receivers"
 )
 
 // A slowReceiver passes requests to a model after a delay, and records how they arrive.

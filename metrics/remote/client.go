@@ -11,8 +11,8 @@ import (
 	"github.com/prometheus/sigv4"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/cloudguard"
-	"github.com/divvy-collector/divvy/internal/httpsend"
+	"github.com/divvy-collector/divvy/internal/clients/cloudguard"
+	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 	"github.com/divvy-collector/divvy/plainhttp"
 )

@@ -1,7 +1,7 @@
 package remote
 
 import (
-	"github.com/divvy-collector/divvy/internal/volume"
+	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 )
 
 // TakeSnapshots returns the active series.

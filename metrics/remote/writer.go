@@ -10,10 +10,10 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/accounting"
-	"github.com/divvy-collector/divvy/internal/supervise"
-	"github.com/divvy-collector/divvy/internal/volume"
-	"github.com/divvy-collector/divvy/internal/writer"
+	"github.com/divvy-collector/divvy/internal/deliver/writer"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
-	"github.com/divvy-collector/divvy/internal/keyindex"
-	"github.com/divvy-collector/divvy/internal/targetlist"
+	"github.com/divvy-collector/divvy/internal/base/keyindex"
+	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

@@ -1,6 +1,6 @@
 package scrape
 
-import "github.com/divvy-collector/divvy/internal/memory"
+import "github.com/divvy-collector/divvy/internal/runtime/memory"
 
 // maxBackoffSlots is the largest distance, in slots, between two requests to a target that does
 // not fit into the memory. Each request takes memory from the other targets for a moment.

@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/long"
-	"github.com/divvy-collector/divvy/internal/memory/memorytest"
+	"github.com/divvy-collector/divvy/internal/runtime/memory/memorytest"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
 )
 
 const mib = 1 << 20

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/probe"
+	"github.com/divvy-collector/divvy/internal/clients/probe"
 )
 
 // NewProbe returns the settings with which a target is fetched, or nil if the pool does not list

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/httpauth"
-	"github.com/divvy-collector/divvy/internal/memory"
-	"github.com/divvy-collector/divvy/internal/tlsclient"
+	"github.com/divvy-collector/divvy/internal/clients/httpauth"
+	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/prometheus/common/config"
 
-	"github.com/divvy-collector/divvy/internal/httpauth"
+	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 )

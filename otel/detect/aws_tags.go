@@ -19,7 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	"go.uber.org/zap"
 
-	"github.com/divvy-collector/divvy/internal/cloudguard"
+	"github.com/divvy-collector/divvy/internal/clients/cloudguard"
 )
 
 // An instance identifies an EC2 instance.

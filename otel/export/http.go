@@ -24,7 +24,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/httpsend"
+	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/wire"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	signer "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
-	"github.com/divvy-collector/divvy/internal/cloudguard"
+	"github.com/divvy-collector/divvy/internal/clients/cloudguard"
 )
 
 // CloudMap finds members by the instances of a service in AWS Cloud Map. It needs only one

@@ -2,9 +2,9 @@ package component
 
 import (
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/accounting"
-	"github.com/divvy-collector/divvy/internal/probe"
-	"github.com/divvy-collector/divvy/internal/volume"
+	"github.com/divvy-collector/divvy/internal/clients/probe"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )

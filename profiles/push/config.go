@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/common/config"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/writer"
+	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/vfs"
 )

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/httpsend"
-	"github.com/divvy-collector/divvy/internal/writer"
+	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
+	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/queue"
 )
 

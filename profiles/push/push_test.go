@@ -16,8 +16,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"go.uber.org/goleak"
 
-	"github.com/divvy-collector/divvy/internal/memnet"
-	"github.com/divvy-collector/divvy/internal/profileserver"
+	"github.com/divvy-collector/divvy/internal/testkit/memnet"
+	"github.com/divvy-collector/divvy/internal/testkit/profileserver"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/vfs"
 )

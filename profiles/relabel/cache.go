@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	generic "github.com/divvy-collector/divvy/internal/cache"
+	generic "github.com/divvy-collector/divvy/internal/base/cache"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

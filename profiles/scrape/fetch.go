@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
 )
 
 // fetchProfile requests a profile and returns the response body, which the caller must return to

@@ -6,7 +6,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/handover/post"
-	"github.com/divvy-collector/divvy/internal/ownership"
+	"github.com/divvy-collector/divvy/internal/fleet/ownership"
 	"github.com/divvy-collector/divvy/profiles/scrape/wire"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/memory"
-	"github.com/divvy-collector/divvy/internal/memory/memorytest"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/internal/runtime/memory/memorytest"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/probe"
+	"github.com/divvy-collector/divvy/internal/clients/probe"
 )
 
 // NewProbe returns the settings with which the shortest profile of a target is fetched, or nil if

@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/common/config"
 
-	"github.com/divvy-collector/divvy/internal/httpauth"
+	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 )
 
 // poolSettings holds a Config and the objects derived from it. The struct is immutable, but the

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/accounting"
-	"github.com/divvy-collector/divvy/internal/volume"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 )
 
 // Accounts is a Fleet that adds up the balances and the volume of all nodes.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/docs"
-	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/web/excerpt"

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 )
 
 func FuzzPageRequest(f *testing.F) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/snippet"
+	"github.com/divvy-collector/divvy/internal/web/snippet"
 	"github.com/divvy-collector/divvy/pipeline"
 )
 

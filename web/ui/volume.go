@@ -7,7 +7,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/report/selector"
-	"github.com/divvy-collector/divvy/internal/volume"
+	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testbed"
 	"github.com/divvy-collector/divvy/internal/testkit/stall"
+	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testbed"
+	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
 // A node is one member of the cluster. Its name, address and storage persist across restarts of its

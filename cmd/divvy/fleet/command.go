@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/divvy-collector/divvy/internal/plan"
+	"github.com/divvy-collector/divvy/internal/try/plan"
 )
 
 // Config holds the output streams and the environment of the commands.

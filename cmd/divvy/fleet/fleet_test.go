@@ -18,7 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/script"
+	"github.com/divvy-collector/divvy/internal/testkit/script"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

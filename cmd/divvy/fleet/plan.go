@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/fleet/report/words"
-	"github.com/divvy-collector/divvy/internal/configdiff"
-	"github.com/divvy-collector/divvy/internal/plan"
+	"github.com/divvy-collector/divvy/internal/base/configdiff"
+	"github.com/divvy-collector/divvy/internal/try/plan"
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/divvy-collector/divvy/internal/tap"
+	"github.com/divvy-collector/divvy/internal/fleet/tap"
 )
 
 // tapOptions are the flags of divvy fleet tap.

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 )
 
 func FuzzPeerRequest(f *testing.F) {

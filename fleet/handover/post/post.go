@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/handover"
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
 const (

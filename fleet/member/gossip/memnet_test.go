@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/divvy-collector/divvy/internal/memnet"
+	"github.com/divvy-collector/divvy/internal/testkit/memnet"
 )
 
 // A memNet is an in-memory network that can start nodes and unresponsive peers.

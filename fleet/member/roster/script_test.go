@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/script"
+	"github.com/divvy-collector/divvy/internal/testkit/script"
 )
 
 // The scripts in testdata give times in seconds since epoch. There are four ticks a second. The

@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/divvy-collector/divvy/internal/kubefake"
+	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
 	"github.com/divvy-collector/divvy/kube/operator/translate"
 )
 

@@ -10,9 +10,9 @@ import (
 	"github.com/prometheus/prometheus/discovery/kubernetes"
 
 	"github.com/divvy-collector/divvy/discovery/region"
-	"github.com/divvy-collector/divvy/internal/kubesd"
-	"github.com/divvy-collector/divvy/internal/sdguard"
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/discovery/sdguard"
+	"github.com/divvy-collector/divvy/internal/kube/kubesd"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 

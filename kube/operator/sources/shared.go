@@ -11,10 +11,10 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/hostshare"
-	"github.com/divvy-collector/divvy/internal/kubesd"
-	"github.com/divvy-collector/divvy/internal/podtargets"
-	"github.com/divvy-collector/divvy/internal/sdguard"
+	"github.com/divvy-collector/divvy/internal/discovery/sdguard"
+	"github.com/divvy-collector/divvy/internal/fleet/hostshare"
+	"github.com/divvy-collector/divvy/internal/kube/kubesd"
+	"github.com/divvy-collector/divvy/internal/kube/podtargets"
 )
 
 // With shared discovery, one Source has the pods of all namespaces, because a watch for each

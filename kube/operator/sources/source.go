@@ -26,9 +26,9 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
 	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/hostshare"
-	"github.com/divvy-collector/divvy/internal/kubesd"
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/fleet/hostshare"
+	"github.com/divvy-collector/divvy/internal/kube/kubesd"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 

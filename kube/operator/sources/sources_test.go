@@ -18,8 +18,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/divvy-collector/divvy/internal/kubefake"
-	"github.com/divvy-collector/divvy/internal/kubesd"
+	"github.com/divvy-collector/divvy/internal/kube/kubesd"
+	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 

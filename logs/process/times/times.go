@@ -15,7 +15,7 @@ import (
 	"time"
 	_ "time/tzdata" // for images that contain only the binary
 
-	"github.com/divvy-collector/divvy/internal/yearless"
+	"github.com/divvy-collector/divvy/internal/logs/yearless"
 )
 
 // A Format parses timestamps. It is safe for concurrent use.

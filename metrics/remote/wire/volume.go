@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/volume"
+	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 )
 
 // TakeSnapshot returns the series with the labels of their first variant that has any. Only the

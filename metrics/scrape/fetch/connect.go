@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/tlsclient"
+	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
 )
 
 // A destination identifies the connections that a request may use.

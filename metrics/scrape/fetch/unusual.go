@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"os"
 
-	"github.com/divvy-collector/divvy/internal/tlsclient"
+	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
 	"github.com/divvy-collector/divvy/plainhttp"
 )
 

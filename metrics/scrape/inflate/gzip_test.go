@@ -16,8 +16,8 @@ import (
 
 	fast "github.com/klauspost/compress/gzip"
 
-	"github.com/divvy-collector/divvy/internal/long"
-	"github.com/divvy-collector/divvy/internal/testbed"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
 // newPage returns a page of n application or pod series.

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

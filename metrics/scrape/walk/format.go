@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"mime"
 
-	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
 )
 
 // Media types of the exposition formats.

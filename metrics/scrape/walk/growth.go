@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"errors"
 
-	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

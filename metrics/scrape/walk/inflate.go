@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 	"github.com/divvy-collector/divvy/metrics/scrape/inflate"
 )

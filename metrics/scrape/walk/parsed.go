@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/textparse"
 
-	"github.com/divvy-collector/divvy/internal/protopage"
+	"github.com/divvy-collector/divvy/internal/metrics/protopage"
 	"github.com/divvy-collector/divvy/metrics/exposition"
 	"github.com/divvy-collector/divvy/telemetry"
 )

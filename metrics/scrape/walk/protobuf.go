@@ -1,7 +1,7 @@
 package walk
 
 import (
-	"github.com/divvy-collector/divvy/internal/protopage"
+	"github.com/divvy-collector/divvy/internal/metrics/protopage"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/internal/protopage"
+	"github.com/divvy-collector/divvy/internal/metrics/protopage"
 	"github.com/divvy-collector/divvy/metrics/exposition"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 	"github.com/divvy-collector/divvy/telemetry"

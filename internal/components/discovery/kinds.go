@@ -1,0 +1,53 @@
+//go:build !demo
+
+package discovery
+
+import (
+	"github.com/divvy-collector/divvy/components/finders"
+	"github.com/divvy-collector/divvy/internal/components/adapter"
+	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/live"
+)
+
+// Kinds returns the discovery component types, sorted by name.
+func Kinds() []component.Kind {
+	return []component.Kind{
+		newRegistryKind[finders.AWS]("discovery.aws"),
+		newRegistryKind[finders.Azure]("discovery.azure"),
+		newRegistryKind[finders.Consul]("discovery.consul"),
+		newRegistryKind[finders.ConsulAgent]("discovery.consulagent"),
+		newRegistryKind[finders.DigitalOcean]("discovery.digitalocean"),
+		component.Of[dnsSDArguments, adapter.TargetsExport]("discovery.dns", newFinder(dnsSDArguments.buildConfig)).Shows(live.Targets),
+		component.Of[dockerSDArguments, adapter.TargetsExport]("discovery.docker", newDiscoveryDocker).Shows(live.Targets),
+		newRegistryKind[finders.Swarm]("discovery.dockerswarm"),
+		newRegistryKind[finders.EC2]("discovery.ec2"),
+		newRegistryKind[finders.Eureka]("discovery.eureka"),
+		File(),
+		newRegistryKind[finders.GCE]("discovery.gce"),
+		newRegistryKind[finders.Hetzner]("discovery.hetzner"),
+		HTTP(),
+		newRegistryKind[finders.IONOS]("discovery.ionos"),
+		component.Of[kubeletSDArguments, adapter.TargetsExport]("discovery.kubelet", newFinder(kubeletSDArguments.buildConfig)).Shows(live.Targets),
+		component.Of[kubernetesSDArguments, adapter.TargetsExport]("discovery.kubernetes", newDiscoveryKubernetes).Shows(live.Targets),
+		newRegistryKind[finders.Kuma]("discovery.kuma"),
+		newRegistryKind[finders.Lightsail]("discovery.lightsail"),
+		newRegistryKind[finders.Linode]("discovery.linode"),
+		newRegistryKind[finders.Marathon]("discovery.marathon"),
+		newRegistryKind[finders.Nerve]("discovery.nerve"),
+		newRegistryKind[finders.Nomad]("discovery.nomad"),
+		newRegistryKind[finders.OpenStack]("discovery.openstack"),
+		newRegistryKind[finders.OVHCloud]("discovery.ovhcloud"),
+		newRegistryKind[finders.Process]("discovery.process"),
+		newRegistryKind[finders.PuppetDB]("discovery.puppetdb"),
+		component.Of[targetRules, targetRulesExport]("discovery.relabel", newDiscoveryRelabel).Shows(live.Targets),
+		newRegistryKind[finders.Scaleway]("discovery.scaleway"),
+		newRegistryKind[finders.Serverset]("discovery.serverset"),
+		newRegistryKind[finders.Triton]("discovery.triton"),
+		newRegistryKind[finders.Uyuni]("discovery.uyuni"),
+	}
+}
+
+// newRegistryKind returns a component type whose arguments are declared in package finders.
+func newRegistryKind[A finders.Arguments](name string) component.Kind {
+	return component.Of[A, adapter.TargetsExport](name, newFinder(finders.Source[A])).Shows(live.Targets)
+}

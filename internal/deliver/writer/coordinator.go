@@ -1,0 +1,276 @@
+package writer
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/deliver/order"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+)
+
+const (
+	updateInterval     = time.Second
+	busyUpdateInterval = 50 * time.Millisecond
+	logWaitAfter       = 5 * time.Second
+	logWaitInterval    = 10 * time.Minute
+
+	// messageBurst is the number of messages before a pause. The cluster buffers a few hundred.
+	messageBurst = 100
+)
+
+// A coordinator executes the plans of an order.Tracker for one queue. The coordinator of the main
+// queue also covers the guest queues. updatePlan and sendFinalMessage are no-ops on a nil
+// coordinator.
+type coordinator struct {
+	endpoint *Endpoint
+	queue    *queueRunner
+	started  time.Time
+	wake     chan struct{}
+	heads    savedHeads
+
+	mu       sync.Mutex
+	tracker  *order.Tracker
+	plan     order.Plan      // the latest
+	unsent   map[string]bool // recipients of plan.Message
+	probe    bool            // a probe is due
+	waitFrom time.Time       // start of the current wait
+	logged   time.Time
+}
+
+// newCoordinator returns nil if there is no cluster.
+func newCoordinator(e *Endpoint, r *queueRunner) *coordinator {
+	if e.cfg.Cluster == nil {
+		return nil
+	}
+	now := time.Now()
+	return &coordinator{
+		endpoint: e, queue: r, started: now, wake: make(chan struct{}, 1),
+		tracker: order.NewTracker(e.cfg.Cluster.Self, now), unsent: map[string]bool{},
+	}
+}
+
+// ReceiveMessage passes a message of the node from to the endpoint that find returns for a key.
+// find may return nil. needed is true if the sender has a backlog for that endpoint.
+func ReceiveMessage(from string, data []byte, find func(key string, needed bool) *Endpoint) error {
+	m, err := order.Decode(data)
+	if err != nil {
+		return err
+	}
+	var r *queueRunner
+	key, _, ofTenant := strings.Cut(m.Queue, tenantInfix)
+	if e := find(m.Queue, !ofTenant && !m.Oldest.IsZero()); e != nil {
+		r = e.main
+	} else if e := find(key, false); e != nil {
+		r = e.findSideQueue(m.Queue)
+	}
+	if r == nil || r.coordinator == nil {
+		return nil
+	}
+	c := r.coordinator
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.tracker.Receive(from, m, time.Now())
+	notifyWaiter(c.wake)
+	return nil
+}
+
+// notifyWaiter wakes the goroutine that receives from c. It does not block.
+func notifyWaiter(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// run updates the plan and sends its messages until ctx is done.
+func (c *coordinator) run(ctx context.Context) {
+	probes := supervise.NewGroup(ctx)
+	defer probes.Wait()
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case <-timer.C:
+		case <-c.wake:
+		case <-c.endpoint.followView():
+		case <-ctx.Done():
+			return
+		}
+		c.endpoint.followView()
+		c.updatePlan()
+		c.mu.Lock()
+		plan, recipients, probe := c.plan, slices.Sorted(maps.Keys(c.unsent)), c.probe
+		clear(c.unsent)
+		c.plan.Message.Successor, c.probe = "", false
+		c.mu.Unlock()
+		c.sendMessage(plan.Message, recipients)
+		if time.Since(c.heads.savedAt) >= saveHeadsInterval {
+			c.saveHeads()
+		}
+		if probe {
+			probes.Go(func() {
+				c.endpoint.sendProbe(ctx)
+				notifyWaiter(c.wake)
+			})
+		}
+		if timer.Reset(updateInterval); plan.Busy {
+			timer.Reset(busyUpdateInterval)
+		}
+	}
+}
+
+// listQueues returns the open queues that the coordinator covers.
+func (c *coordinator) listQueues() []*queueRunner {
+	if c.queue.role != mainRole {
+		return []*queueRunner{c.queue}
+	}
+	return slices.DeleteFunc(c.endpoint.listRunnersOf(mainRole, guestRole), func(r *queueRunner) bool { return !r.isReady() || r.unordered })
+}
+
+// collectState returns the combined state of the queues and the head of each, which is zero for a
+// stuck queue. The caller must hold c.mu.
+func (c *coordinator) collectState(queues []*queueRunner) (l order.Local, heads []time.Time) {
+	e := c.endpoint
+	l = order.Local{Policy: e.settings.Load().Order, Peers: e.cfg.Cluster.Peers(), MayRelay: c.queue.role == mainRole}
+	if l.PeerTimeout > 0 {
+		l.PeerTimeout = cmp.Or(e.cfg.Cluster.OrderTimeout, l.PeerTimeout)
+	}
+
+	e.route.mu.Lock()
+	l.Contact, l.Relaying = e.route.contact, l.MayRelay && e.route.relaying
+	e.route.mu.Unlock()
+	for _, r := range queues {
+		head, stats := r.Head(), r.Stats()
+		if updateBypass(r, head, queues, l, time.Now()) {
+			head = time.Time{}
+		}
+		heads, l.Items, l.Bytes = append(heads, head), l.Items+stats.Items, l.Bytes+stats.Bytes
+		if !head.IsZero() && (l.Head.IsZero() || head.Before(l.Head)) {
+			l.Head = head
+			l.HeldBack = r.IsHeldBack()
+			l.Active = r.progress.findActive(time.Now())
+		}
+	}
+	// The records of an earlier process or of another node may be of a source that has moved.
+	inherited := len(queues) > 1 || !l.Head.IsZero() && l.Head.Before(c.started)
+	if isShared := e.protocol.IsShared; isShared != nil && !isShared() && !inherited {
+		l.Window = 0
+	}
+	l.HeldBack = l.HeldBack && !l.Relaying
+	return l, heads
+}
+
+// updatePlan makes a plan and applies it to the queues. Messages and probes are left to run.
+func (c *coordinator) updatePlan() {
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	queues, now := c.listQueues(), time.Now()
+	local, heads := c.collectState(queues)
+	plan := c.tracker.Update(local, now)
+	for i, r := range queues {
+		oldest := plan.Head
+		for k, head := range heads {
+			if k != i && !head.IsZero() && (oldest.IsZero() || head.Before(oldest)) {
+				oldest = head
+			}
+		}
+		barrier, written := local.ComputeLimits(oldest)
+		if plan.Listening {
+			written = time.UnixMilli(0)
+		}
+		r.OpenBarriers(barrier)
+		r.Until(written)
+		// Another local queue sends no message when it has advanced.
+		plan.Busy = plan.Busy || local.Strict && len(queues) > 1 && r.IsHeldBack() && !plan.Message.Stalled
+		if plan.Retry {
+			r.RetryNow()
+		}
+	}
+	if last := c.plan.Message; plan.Message.Successor == "" { // it may not have been sent yet
+		plan.Message.Successor, plan.Message.SuccessorHead = last.Successor, last.SuccessorHead
+	}
+	for _, node := range plan.SendTo {
+		c.unsent[node] = true
+	}
+	c.plan, c.probe = plan, c.probe || plan.Probe
+	c.logWait(now)
+	c.logLosses()
+	if e := c.endpoint; c.queue.role == mainRole && e.cfg.Cluster.Call != nil {
+		e.route.mu.Lock()
+		defer e.route.mu.Unlock()
+		if e.route.successors = plan.Relay; len(plan.Relay) > 0 {
+			notifyWaiter(e.relayWanted)
+		}
+	}
+}
+
+// logWait periodically logs that the queue waits for a peer. The caller must hold c.mu.
+func (c *coordinator) logWait(now time.Time) {
+	if c.plan.Bypassed != "" {
+		c.endpoint.log.Warn("no longer waiting for a node that has delivered nothing within --cluster.order-timeout; the receiver may reject its older "+c.endpoint.cfg.Items, "node", c.plan.Bypassed)
+	}
+	if c.plan.WaitsFor == "" {
+		c.waitFrom = now
+	} else if now.Sub(c.waitFrom) >= logWaitAfter && now.Sub(c.logged) >= logWaitInterval {
+		c.logged = now
+		c.endpoint.log.Info(c.endpoint.cfg.Items+" wait on disk for older ones of another node, which have to arrive first", "node", c.plan.WaitsFor)
+	}
+}
+
+// logLosses logs the lost backlogs of the latest plan. The caller must hold c.mu.
+func (c *coordinator) logLosses() {
+	items := c.endpoint.cfg.Items
+	for _, b := range c.plan.Lost {
+		c.endpoint.log.Error(items+" are lost: a node has returned without its backlog; keep --storage.path on a persistent volume", "node", b.Node, items, b.Items)
+	}
+}
+
+func (c *coordinator) sendMessage(m order.Message, nodes []string) {
+	if len(nodes) == 0 {
+		return
+	}
+	m.Queue = c.queue.name
+	data := m.Encode()
+	for i, node := range nodes {
+		if i > 0 && i%messageBurst == 0 {
+			time.Sleep(100 * time.Millisecond)
+		}
+		c.endpoint.cfg.Cluster.Send(node, data)
+	}
+}
+
+// recordHandover makes the next message name the peer that has stored records.
+func (c *coordinator) recordHandover(successor string, oldest time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.tracker.RecordHandover(successor, oldest)
+}
+
+// rankSuccessors returns the peers in the order in which they are offered a backlog.
+func (c *coordinator) rankSuccessors() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.tracker.RankSuccessors(c.endpoint.cfg.Cluster.Peers())
+}
+
+// sendFinalMessage announces the remaining backlog to the peers after delivery has stopped.
+func (c *coordinator) sendFinalMessage() {
+	if c == nil || !c.queue.isReady() {
+		return
+	}
+	c.mu.Lock()
+	local, _ := c.collectState(c.listQueues())
+	m, recipients := c.tracker.Finish(local, time.Now())
+	c.mu.Unlock()
+
+	c.sendMessage(m, recipients)
+	c.saveHeads()
+}

@@ -1,0 +1,252 @@
+package writer
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/queue"
+)
+
+const (
+	callTimeout  = 10 * time.Second // of one fragment, including the sync of a batch
+	offerTimeout = 2 * time.Second  // of the first, empty request to a peer
+	callAttempts = 2
+
+	// earlyHandoverLag is the lag from which a queue is not expected to drain while the node leaves.
+	earlyHandoverLag = 5 * time.Second
+)
+
+// A handover moves the records of some queues to peers. It is used by one goroutine.
+type handover struct {
+	endpoint  *Endpoint
+	successor string                           // the peer that most recently stored records
+	streams   map[*queueRunner]*outgoingStream // to successor
+	resumes   map[*queueRunner]func()          // of the suspended queues
+	items     int64                            // handed over so far
+	tenant    string                           // for the headers; empty while only peers with the same URL qualify
+}
+
+// An outgoingStream is the transfer of consecutive records of one queue to one guest queue.
+type outgoingStream struct {
+	header
+	successor string
+}
+
+func newHandover(e *Endpoint) *handover {
+	return &handover{endpoint: e, streams: map[*queueRunner]*outgoingStream{}, resumes: map[*queueRunner]func(){}}
+}
+
+// canHandOver reports whether there are peers that may accept a backlog.
+func (e *Endpoint) canHandOver() bool {
+	c := e.cfg.Cluster
+	return c != nil && c.Call != nil && len(c.Peers()) > 0
+}
+
+// isLeaving reports whether the node has begun to leave the cluster.
+func (e *Endpoint) isLeaving() bool {
+	select {
+	case <-e.watchLeaving():
+		return true
+	default:
+		return false
+	}
+}
+
+// watchLeaving returns Cluster.Leaving, or nil without a cluster.
+func (e *Endpoint) watchLeaving() <-chan struct{} {
+	if e.cfg.Cluster == nil {
+		return nil
+	}
+	return e.cfg.Cluster.Leaving
+}
+
+// handOverEarly hands a backlog, and the records that follow it, to peers while the node still
+// collects. It returns when ctx is done. The result continues the handover; it is nil if the queues
+// deliver by themselves.
+func (e *Endpoint) handOverEarly(ctx context.Context) *handover {
+	hasBacklog := slices.ContainsFunc(e.listRunnersOf(mainRole, guestRole), func(r *queueRunner) bool {
+		return r.isReady() && !r.Head().IsZero() && time.Since(r.Head()) >= earlyHandoverLag
+	})
+	if !hasBacklog || !e.canHandOver() {
+		return nil
+	}
+
+	h := newHandover(e)
+	for {
+		if err := h.exportToAny(e.listRunnersOf(mainRole, guestRole)); err != nil {
+			h.resumeQueues()
+			return nil // handOverAll tries again, and reports the error
+		}
+		if !sleep(ctx, relayInterval) {
+			return h
+		}
+	}
+}
+
+// handOverAll hands all queues to peers at shutdown, and reports whether that has succeeded.
+func (e *Endpoint) handOverAll(h *handover) bool {
+	defer h.resumeQueues()
+	h.suspendQueues(e.listRunnersOf(mainRole, guestRole))
+	h.suspendQueues(e.listRunners()) // the first ones may have added side queues
+
+	err := h.exportToAny(e.listRunners())
+	if h.items > 0 {
+		e.log.Info("handed undelivered "+e.cfg.Items+" to a peer", "node", h.successor, e.cfg.Items, h.items)
+	}
+	if err != nil {
+		e.log.Warn("no peer accepts the undelivered "+e.cfg.Items, "err", err)
+	}
+	return err == nil
+}
+
+// exportToAny moves the records of queues to any peer. It prefers those with the same URL.
+func (h *handover) exportToAny(queues []*queueRunner) error {
+	e := h.endpoint
+	ctx, cancel := context.WithTimeout(e.drainCtx, e.cfg.Cluster.HandoverTimeout)
+	defer cancel()
+
+	err := h.exportAll(ctx, slices.Clone(queues), e.main.coordinator.rankSuccessors())
+	if tenant := e.settings.Load().Tenant; err != nil && h.tenant != tenant {
+		h.tenant = tenant
+		err = h.exportAll(ctx, queues, e.main.coordinator.rankSuccessors())
+	}
+	return err
+}
+
+// suspendQueues stops the delivery of queues until resumeQueues is called.
+func (h *handover) suspendQueues(queues []*queueRunner) {
+	queues = slices.DeleteFunc(slices.Clone(queues), func(r *queueRunner) bool { return h.resumes[r] != nil || !r.isReady() })
+	resumes := make([]func(), len(queues))
+	var wg supervise.Parallel
+	for i, r := range queues {
+		wg.Go(func() { resumes[i] = r.Suspend() })
+	}
+	wg.Wait()
+	for i, r := range queues {
+		h.resumes[r] = resumes[i]
+	}
+}
+
+// resumeQueues continues the delivery of the suspended queues.
+func (h *handover) resumeQueues() {
+	for _, resume := range h.resumes {
+		resume()
+	}
+}
+
+// exportAll moves the records of queues to the first of successors that stores them, starting with
+// the queue that has the oldest record. It prefers the most recently used peer.
+func (h *handover) exportAll(ctx context.Context, queues []*queueRunner, successors []string) error {
+	h.suspendQueues(queues)
+	queues = slices.DeleteFunc(queues, func(r *queueRunner) bool { return h.resumes[r] == nil || r.isEmpty() })
+	slices.SortStableFunc(queues, func(a, b *queueRunner) int { return a.Head().Compare(b.Head()) })
+	if i := slices.Index(successors, h.successor); i > 0 {
+		successors = slices.Concat(successors[i:], successors[:i])
+	}
+	var errs []error
+	for _, r := range queues {
+		for ; len(successors) > 0; successors = successors[1:] {
+			err := h.exportQueue(ctx, r, successors[0])
+			if err == nil {
+				break
+			}
+			if delete(h.streams, r); len(errs) < 3 {
+				errs = append(errs, fmt.Errorf("%s: %w", successors[0], err))
+			}
+		}
+		if len(successors) == 0 {
+			return cmp.Or(errors.Join(errs...), errors.New("no peer is known"))
+		}
+	}
+	return nil
+}
+
+// exportQueue moves the records of a suspended queue to one peer.
+func (h *handover) exportQueue(ctx context.Context, r *queueRunner, successor string) error {
+	if h.endpoint.stopping.Load() && r.Apart().Records > 0 {
+		// The older items of rejected series are in their side queue.
+		s, err := h.openStream(ctx, r, successor, unorderedPrefix)
+		if err == nil {
+			err = r.ExportApart(time.Now(), func(recs []queue.Record) error { return h.sendBatch(ctx, s, recs) })
+		}
+		if err != nil {
+			return err
+		}
+	}
+	s := h.streams[r]
+	if s == nil || s.successor != successor {
+		prefix := orderedPrefix
+		if r.role == retryRole || r.unordered {
+			prefix = unorderedPrefix
+		}
+		var err error
+		if s, err = h.openStream(ctx, r, successor, prefix); err != nil {
+			return err
+		}
+		h.streams[r] = s
+	}
+	return r.Export(func(recs []queue.Record) error { return h.sendBatch(ctx, s, recs) })
+}
+
+// openStream checks that a peer accepts the records of a queue, and returns a stream to it.
+func (h *handover) openStream(ctx context.Context, r *queueRunner, successor, prefix string) (*outgoingStream, error) {
+	e := h.endpoint
+	s := &outgoingStream{successor: successor, header: header{
+		Queue:       e.key,
+		Destination: e.settings.Load().Destination,
+		Tenant:      h.tenant,
+		Stream:      (prefix + rand.Text())[:streamIDLength],
+		Origin:      e.cfg.Cluster.Self,
+	}}
+	if r.role == guestRole {
+		s.Origin = r.label
+	}
+	return s, h.sendFragment(ctx, s, nil, offerTimeout)
+}
+
+// sendBatch returns nil once the successor has synced recs.
+func (h *handover) sendBatch(ctx context.Context, s *outgoingStream, recs []queue.Record) error {
+	data := encodeRecords(recs)
+	s.Batch, s.Total = s.Batch+1, len(data)
+	for s.Offset = 0; s.Offset < len(data); s.Offset += maxFragment {
+		var err error
+		for range callAttempts {
+			if err = h.sendFragment(ctx, s, data[s.Offset:min(len(data), s.Offset+maxFragment)], callTimeout); err == nil {
+				break
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	e, items := h.endpoint, countItems(recs)
+	h.successor, h.items = s.successor, h.items+items
+	e.handedOver.Add(items)
+	e.lastHandover.Store(time.Now())
+	if strings.HasPrefix(s.Stream, orderedPrefix) {
+		e.main.coordinator.recordHandover(s.successor, time.UnixMilli(max(1, recs[0].Written)))
+	}
+	return nil
+}
+
+// sendFragment sends one fragment of the current batch.
+func (h *handover) sendFragment(ctx context.Context, s *outgoingStream, fragment []byte, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	s.Sent = time.Now().UnixMilli()
+	return h.endpoint.cfg.Cluster.Call(ctx, s.successor, encodeRequest(s.header, fragment))
+}
+
+func countItems(recs []queue.Record) (n int64) {
+	for _, rec := range recs {
+		n += int64(rec.Items)
+	}
+	return n
+}

@@ -1,0 +1,87 @@
+package writer
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/base/atomicfile"
+	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/vfs"
+)
+
+// The held file has copies of records that the signal will append later, because older data of
+// another node must be ahead of them. It exists for a few seconds after a change of ownership:
+//
+//	KEY.held = | transferVersion | records, as in a batch of transfer.go |
+//
+// The next process appends them with the time of the last write. That is before the crash, so
+// they are delivered before the records of the nodes that have inherited their sources.
+const heldSuffix = ".held"
+
+// SaveHeld replaces the held file, or removes it if recs is empty. It overwrites their Written.
+// The file survives a kill, but not a power cut. Calls must not be concurrent.
+func (e *Endpoint) SaveHeld(recs []queue.Record) error {
+	name := e.main.dir + heldSuffix
+	if len(recs) == 0 {
+		return removeFile(e.cfg.FS, name)
+	}
+	now := time.Now().UnixMilli()
+	for i := range recs {
+		recs[i].Written = now
+	}
+	if err := atomicfile.WriteUnsynced(e.cfg.FS, name, append([]byte{transferVersion}, encodeRecords(recs)...)); err != nil {
+		// The old content may be in the queue by now.
+		return errors.Join(err, removeFile(e.cfg.FS, name))
+	}
+	return nil
+}
+
+// recoverHeld moves the held records of an earlier process to the main queue q.
+func (e *Endpoint) recoverHeld(q *queue.Log) {
+	name := e.main.dir + heldSuffix
+	recs, err := readHeld(e.cfg.FS, name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	if len(recs) > 0 {
+		// A write time before a barrier of the same queue could make two nodes wait for each other.
+		written := recs[0].Written
+		q.Last(1<<20, func(rec queue.Record) { written = max(written, rec.Written) })
+		for i := range recs {
+			recs[i].Written = written
+		}
+		recs[0].Barrier = written
+		err = e.main.appendRecords(recs, false)
+	}
+	if err == nil {
+		err = removeFile(e.cfg.FS, name)
+	} else {
+		err = errors.Join(err, e.cfg.FS.Rename(name, name+".damaged"))
+	}
+	if err != nil {
+		e.log.Error("cannot recover the "+e.cfg.Items+" that the last process held", "file", name, "err", err)
+	}
+}
+
+func readHeld(disk vfs.FS, name string) ([]queue.Record, error) {
+	data, err := atomicfile.Read(disk, name)
+	if err != nil || len(data) == 0 { // a power cut may leave an empty file
+		return nil, err
+	}
+	data, known := bytes.CutPrefix(data, []byte{transferVersion})
+	if !known {
+		return nil, fmt.Errorf("decode held records: version %d is unknown", data[0])
+	}
+	return decodeRecords(data)
+}
+
+// removeFile removes a file if it exists.
+func removeFile(disk vfs.FS, name string) error {
+	if err := disk.Remove(name); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}

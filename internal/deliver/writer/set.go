@@ -1,0 +1,217 @@
+package writer
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// A Handler is a signal's part of one endpoint, whose configuration has the type C.
+type Handler[C any] interface {
+	Protocol() Protocol
+
+	// Configure applies a changed configuration. It may be called at any time.
+	Configure(C)
+}
+
+// A Set holds the endpoints of one component. It is safe for concurrent use, except that Update
+// must not be called concurrently with itself.
+type Set[C any, H Handler[C]] struct {
+	cfg        Config
+	settingsOf func(C) Settings
+	newHandler func(*Endpoint, C) H
+
+	endpoints *cell.Cell[[]*Endpoint]
+	handlers  *cell.Cell[[]H]
+	configs   []C
+
+	mu      sync.Mutex
+	removed map[string]*Endpoint // removed endpoints that are still draining, by key
+}
+
+// NewSet returns a Set without endpoints. newHandler can only call Logger on its endpoint.
+func NewSet[C any, H Handler[C]](cfg Config, settingsOf func(C) Settings, newHandler func(*Endpoint, C) H) *Set[C, H] {
+	return &Set[C, H]{
+		cfg: cfg.withDefaults(), settingsOf: settingsOf, newHandler: newHandler,
+		endpoints: cell.New[[]*Endpoint](nil), handlers: cell.New[[]H](nil), removed: map[string]*Endpoint{},
+	}
+}
+
+// Handlers returns the handlers in the order of the configuration.
+func (s *Set[C, H]) Handlers() []H { return s.handlers.Load() }
+
+// Update replaces the endpoints. An endpoint with a known key keeps running with its queues. A
+// removed endpoint is drained, and its remaining data stays on disk. On error, s is unchanged.
+func (s *Set[C, H]) Update(configs []C) error {
+	old, settings := s.endpoints.Load(), make([]Settings, len(configs))
+	previous, clients := make([]int, len(configs)), make([]*httpsend.Client, len(configs))
+	for i, c := range configs {
+		settings[i] = s.settingsOf(c)
+		previous[i] = slices.IndexFunc(old, func(e *Endpoint) bool { return e.key == settings[i].Place.Key() })
+		if k := previous[i]; k >= 0 && reflect.DeepEqual(old[k].settings.Load().HTTP, settings[i].HTTP) {
+			clients[i] = old[k].Client()
+			continue
+		}
+		config, err := *settings[i].HTTP, error(nil)
+		config.AllowDefects = settings[i].Place.AllowDefects
+		if clients[i], err = httpsend.New(config, s.cfg.Dial); err != nil {
+			return fmt.Errorf("configure endpoint %q: %w", settings[i].Place.Title(), err)
+		}
+	}
+	endpoints, handlers := make([]*Endpoint, len(configs)), make([]H, len(configs))
+	for i, c := range configs {
+		k := previous[i]
+		if k < 0 {
+			endpoints[i], handlers[i] = s.createEndpoint(c, settings[i], clients[i], deliver.NamePlaceholder(i, len(configs)))
+			continue
+		}
+		endpoints[i], handlers[i] = old[k], s.Handlers()[k]
+		if replaced := old[k].client.Swap(clients[i]); replaced != clients[i] {
+			replaced.Close()
+		}
+		if !reflect.DeepEqual(s.configs[k], c) {
+			handlers[i].Configure(c)
+			old[k].Configure(settings[i])
+		}
+	}
+	s.mu.Lock()
+	for _, e := range old {
+		if !slices.Contains(endpoints, e) {
+			s.removed[e.key] = e
+		}
+	}
+	s.mu.Unlock()
+	s.configs = slices.Clone(configs)
+	s.handlers.Set(handlers)
+	s.endpoints.Set(endpoints)
+	return nil
+}
+
+// createEndpoint returns a new endpoint. A removed one that still has its queue stops draining.
+func (s *Set[C, H]) createEndpoint(c C, settings Settings, client *httpsend.Client, placeholder string) (e *Endpoint, h H) {
+	s.mu.Lock()
+	if predecessor := s.removed[settings.Place.Key()]; predecessor != nil {
+		predecessor.abortDrain()
+	}
+	s.mu.Unlock()
+	cfg := s.cfg
+	cfg.Log = cfg.Log.With("endpoint", settings.Place.Title())
+	if settings.Place.Key() == placeholder && cfg.Cluster != nil {
+		local := *cfg.Cluster
+		local.Call = nil // a peer that cannot deliver either must not receive the backlog
+		cfg.Cluster = &local
+	}
+	e = NewEndpoint(cfg, settings, NewQuota(), func(e *Endpoint) Protocol {
+		h = s.newHandler(e, c)
+		return h.Protocol()
+	})
+	e.client.Store(client)
+	e.placeholder = placeholder
+	return e, h
+}
+
+// Run runs the endpoints until ctx is done and they have stopped. It must be called once.
+func (s *Set[C, H]) Run(ctx context.Context) {
+	deliver.Keep(ctx, s.endpoints, func(endpointCtx context.Context, e *Endpoint) {
+		history := supervise.NewGroup(ctx)
+		history.Go(func() { RecordHistory(endpointCtx, e, e.Status) })
+		e.Run(endpointCtx, func() bool { return ctx.Err() != nil })
+		history.Wait()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.removed[e.key] == e {
+			delete(s.removed, e.key)
+		}
+	}, s.reportOrphanedQueues)
+}
+
+// RecordHistory adds points to the history of e until ctx is done.
+func RecordHistory(ctx context.Context, e *Endpoint, statusAt func(time.Time) deliver.Status) {
+	for tick := time.Tick(status.PointEvery); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case now := <-tick:
+			if e.main.isReady() {
+				e.main.Remember(statusAt(now), now)
+			}
+		}
+	}
+}
+
+// reportOrphanedQueues warns of queues on disk that no endpoint delivers.
+func (s *Set[C, H]) reportOrphanedQueues() {
+	var used []deliver.Place
+	for _, e := range s.endpoints.Load() {
+		used = append(append(used, e.settings.Load().Place, deliver.Place{Name: e.placeholder}), e.listGuestPlaces()...)
+	}
+	deliver.WarnOrphanedQueues(s.cfg.FS, s.cfg.Dir, used, s.cfg.Log, s.cfg.Items)
+}
+
+func (s *Set[C, H]) findEndpoint(key string, _ bool) *Endpoint {
+	for _, e := range s.endpoints.Load() {
+		if e.key == key {
+			return e
+		}
+	}
+	return nil
+}
+
+// ReceiveMessage receives a message of Cluster.Send. It does not block.
+func (s *Set[C, H]) ReceiveMessage(from string, message []byte) {
+	if err := ReceiveMessage(from, message, s.findEndpoint); err != nil {
+		s.cfg.Log.Warn("cannot decode a peer's message", "peer", from, "err", err)
+	}
+}
+
+// ReceiveBacklog receives a request of Cluster.Call.
+func (s *Set[C, H]) ReceiveBacklog(ctx context.Context, request []byte) error {
+	return ReceiveBacklog(ctx, request, s.findEndpoint)
+}
+
+// Status returns the state of each endpoint, in the order of the configuration.
+func (s *Set[C, H]) Status() (list []deliver.Status) {
+	now := time.Now()
+	for _, e := range s.endpoints.Load() {
+		list = append(list, e.Status(now))
+	}
+	return list
+}
+
+// History returns the last hour of the endpoint with the given key.
+func (s *Set[C, H]) History(key string) []status.Point {
+	if e := s.findEndpoint(key, false); e != nil {
+		return deliver.Endpoints{e.Main()}.History(key)
+	}
+	return nil
+}
+
+// IsOpen reports whether appended records survive a crash.
+func (s *Set[C, H]) IsOpen() bool {
+	return !slices.ContainsFunc(s.endpoints.Load(), func(e *Endpoint) bool { return !e.IsOpen() })
+}
+
+// Health returns an error if an endpoint is unhealthy, and the time at which the current state
+// began.
+func (s *Set[C, H]) Health() (since time.Time, err error) {
+	for _, e := range s.endpoints.Load() {
+		switch reason, at, side := e.Trouble(); {
+		case side:
+			return at, fmt.Errorf("endpoint %s, %s", e.key, reason)
+		case reason != "":
+			return at, fmt.Errorf("endpoint %s: %s", e.key, reason)
+		case at.After(since):
+			since = at
+		}
+	}
+	return since, nil
+}

@@ -1,0 +1,34 @@
+// Package sdguard builds Prometheus' discoverers so that a faulty server can neither crash the
+// process nor delay its shutdown.
+package sdguard
+
+import (
+	sd "github.com/prometheus/prometheus/discovery"
+
+	"github.com/divvy-collector/divvy/internal/clients/cloudguard"
+	"github.com/divvy-collector/divvy/internal/clients/consulguard"
+	"github.com/divvy-collector/divvy/internal/discovery/zookeeper"
+	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
+)
+
+// NewDiscoverer replaces config.NewDiscoverer.
+func NewDiscoverer(config sd.Config, options sd.DiscovererOptions) (sd.Discoverer, error) {
+	if d := zookeeper.NewDiscoverer(config, options.Logger); d != nil {
+		return d, nil
+	}
+	d, err := config.NewDiscoverer(options)
+	if err != nil {
+		return nil, err
+	}
+	cloudguard.Install(d)
+	consulguard.Install(d)
+	return Detach(d), nil
+}
+
+// Detach returns a discoverer that does not wait long for d to return.
+func Detach(d sd.Discoverer) sd.Discoverer {
+	if packer, ok := d.(targetlist.Discoverer); ok {
+		return detachedPacker{detached{d}, packer}
+	}
+	return detached{d}
+}

@@ -1,0 +1,73 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/aws/aws-msk-iam-sasl-signer-go/signer"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/kafka/configkafka"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"go.opentelemetry.io/collector/component"
+	"golang.org/x/oauth2"
+
+	"github.com/divvy-collector/divvy/internal/exporters/kafkastats"
+)
+
+// LoadClientOptions returns the brokers, TLS and the login of an OpenTelemetry component.
+func LoadClientOptions(ctx context.Context, c configkafka.ClientConfig, host component.Host) ([]kgo.Opt, error) {
+	options := []kgo.Opt{kgo.SeedBrokers(c.Brokers...), kgo.ClientID(c.ClientID), kgo.Rack(c.RackID), kgo.DisableClientMetrics()}
+	if secure := cmp.Or(c.TLS, c.Authentication.TLS); secure != nil {
+		cfg, err := secure.LoadTLSConfig(ctx)
+		if err != nil {
+			return nil, err
+		}
+		options = append(options, kgo.DialTLSConfig(cfg))
+	}
+	login, err := newCollectorLogin(c.Authentication, host)
+	if login != nil {
+		options = append(options, kgo.SASL(login))
+	}
+	return options, cmp.Or(CheckBrokers(c.Brokers...), err)
+}
+
+// newCollectorLogin returns the configured SASL mechanism, or nil.
+func newCollectorLogin(a configkafka.AuthenticationConfig, host component.Host) (sasl.Mechanism, error) {
+	switch k, plain := a.Kerberos, a.PlainText; {
+	case k != nil:
+		return kafkastats.NewGSSAPI(kafkastats.SASL{
+			User: k.Username, Password: k.Password, Service: cmp.Or(k.ServiceName, "kafka"), Realm: k.Realm, NoFAST: k.DisablePAFXFAST,
+			KerberosConfig: cmp.Or(k.ConfigPath, "/etc/krb5.conf"), UseKeytab: k.KeyTabPath != "", Keytab: k.KeyTabPath,
+		}), nil
+	case plain != nil:
+		return NewPasswordLogin("PLAIN", plain.Username, plain.Password)
+	case a.SASL == nil:
+		return nil, nil
+	case a.SASL.Mechanism == "AWS_MSK_IAM_OAUTHBEARER":
+		return NewTokenLogin(func(ctx context.Context) (string, error) {
+			token, _, err := signer.GenerateAuthToken(ctx, a.SASL.AWSMSK.Region)
+			return token, err
+		}), nil
+	case a.SASL.Mechanism == "OAUTHBEARER":
+		return newOAuth2Login(host.GetExtensions()[a.SASL.OAuthBearerTokenSource])
+	}
+	return NewPasswordLogin(a.SASL.Mechanism, a.SASL.Username, a.SASL.Password)
+}
+
+// newOAuth2Login returns a mechanism with the tokens of an extension of the Collector.
+func newOAuth2Login(extension any) (sasl.Mechanism, error) {
+	source, ok := extension.(interface {
+		Token(context.Context) (*oauth2.Token, error)
+	})
+	if !ok {
+		return nil, errors.New("oauthbearer_token_source must be the handler of an otelcol.auth.oauth2")
+	}
+	return NewTokenLogin(func(ctx context.Context) (string, error) {
+		token, err := source.Token(ctx)
+		if err != nil {
+			return "", err
+		}
+		return token.AccessToken, nil
+	}), nil
+}

@@ -1,0 +1,88 @@
+package positions
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+
+	"go.yaml.in/yaml/v2"
+
+	"github.com/divvy-collector/divvy/internal/base/atomicfile"
+	"github.com/divvy-collector/divvy/vfs"
+)
+
+// AlloyName is the name of Alloy's file in the directory of a component.
+const AlloyName = "positions.yml"
+
+// An AlloyEntry is one position of another collector. Alloy has one for each set of labels that a
+// log had; Promtail and Grafana Agent have no labels:
+//
+//	positions:                                positions:
+//	  ? path: /var/log/a.log                    /var/log/a.log: "5120"
+//	    labels: '{app="x"}'
+//	  : "5120"
+//
+// The path of a log that is not a file starts with "cursor-".
+type AlloyEntry struct{ Path, Labels, Value string }
+
+// An alloyKey is either a path or a path with labels.
+type alloyKey struct{ Path, Labels string }
+
+// UnmarshalYAML implements yaml.Unmarshaler.
+func (k *alloyKey) UnmarshalYAML(unmarshal func(any) error) error {
+	if k.Labels = "{}"; unmarshal(&k.Path) == nil {
+		return nil
+	}
+	type plain alloyKey
+	return unmarshal((*plain)(k))
+}
+
+type alloyFile struct{ Positions map[alloyKey]string }
+
+// ReadAlloy returns the entries of a file, in no order. A missing file gives fs.ErrNotExist.
+func ReadAlloy(disk vfs.FS, name string) ([]AlloyEntry, error) {
+	text, err := atomicfile.Read(disk, name)
+	if err != nil {
+		return nil, err
+	}
+	var file alloyFile
+	if err := yaml.Unmarshal(text, &file); err != nil {
+		return nil, err
+	}
+	var entries []AlloyEntry
+	for key, value := range file.Positions {
+		entries = append(entries, AlloyEntry{key.Path, key.Labels, value})
+	}
+	return entries, nil
+}
+
+// WriteAlloy writes entries in Alloy's format.
+func WriteAlloy(disk vfs.FS, name string, entries []AlloyEntry) error {
+	file := alloyFile{Positions: map[alloyKey]string{}}
+	for _, e := range entries {
+		file.Positions[alloyKey{e.Path, e.Labels}] = e.Value
+	}
+	text, err := yaml.Marshal(file)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(disk, name, text)
+}
+
+// ImportAlloy calls parse for each entry of Alloy's file in dir, if there is one.
+func ImportAlloy(disk vfs.FS, dir string, parse func(path, value string) error) error {
+	return Import(disk, path.Join(dir, AlloyName), parse)
+}
+
+// Import is like ImportAlloy for a file with any name. Its error names the remedy.
+func Import(disk vfs.FS, name string, parse func(path, value string) error) error {
+	entries, err := ReadAlloy(disk, name)
+	for i := 0; i < len(entries) && err == nil; i++ {
+		err = parse(entries[i].Path, entries[i].Value)
+	}
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return fmt.Errorf("import positions: %w: repair %s, or remove it to read the logs again", err, name)
+}

@@ -1,0 +1,103 @@
+package positions
+
+import (
+	"errors"
+	"fmt"
+	"path"
+
+	"github.com/divvy-collector/divvy/internal/base/atomicfile"
+	"github.com/divvy-collector/divvy/vfs"
+)
+
+// ErrDamaged is returned when part of a Log cannot be read.
+var ErrDamaged = errors.New("the file is damaged")
+
+// A Log is a file to which changes of positions are appended, each with one write. Its user
+// replaces it by a snapshot from time to time. It is not safe for concurrent use.
+type Log struct {
+	disk     vfs.FS
+	name     string
+	codec    codec
+	minBytes int64 // IsLarge is false up to this size
+
+	file      vfs.File // nil: Rewrite must come first
+	end       int64    // of the last whole record
+	compacted int64    // size after the last Rewrite
+	buf       []byte
+}
+
+// NewFileLog returns the Log of loki.source.file in dir.
+func NewFileLog(disk vfs.FS, dir string) *Log {
+	return &Log{disk: disk, name: path.Join(dir, "positions"), codec: binaryCodec{}, minBytes: 1 << 20}
+}
+
+// NewJournalLog returns the Log of loki.source.journal in dir. Its records must be lines of text.
+func NewJournalLog(disk vfs.FS, dir string) *Log {
+	return &Log{disk: disk, name: path.Join(dir, "position"), codec: lineCodec{}, minBytes: 64 << 10}
+}
+
+// Read returns the valid records, oldest first, even with ErrDamaged. For a missing file it returns
+// fs.ErrNotExist.
+func (l *Log) Read() ([][]byte, error) {
+	content, err := atomicfile.Read(l.disk, l.name)
+	if err != nil {
+		return nil, fmt.Errorf("read positions: %w", err)
+	}
+	records, complete := l.codec.splitRecords(content)
+	if !complete {
+		err = fmt.Errorf("read positions from %s: %w", l.name, ErrDamaged)
+	}
+	return records, err
+}
+
+// IsOpen reports whether Append may be called.
+func (l *Log) IsOpen() bool { return l.file != nil }
+
+// IsLarge reports whether a Rewrite is due.
+func (l *Log) IsLarge() bool { return l.end > max(l.minBytes, 4*l.compacted) }
+
+// IsLost reports whether the open file has been deleted or replaced.
+func (l *Log) IsLost() bool {
+	if l.file == nil {
+		return false
+	}
+	named, err := l.file.Named(l.name)
+	return err == nil && !named
+}
+
+// Append adds a record. After an error the next record overwrites it.
+func (l *Log) Append(record []byte) error {
+	l.buf = l.codec.appendRecord(l.buf[:0], record)
+	if _, err := l.file.WriteAt(l.buf, l.end); err != nil {
+		return fmt.Errorf("write positions: %w", err)
+	}
+	l.end += int64(len(l.buf))
+	return nil
+}
+
+// Rewrite replaces the file by one that has only the snapshot, which may be empty.
+func (l *Log) Rewrite(snapshot []byte) error {
+	content := []byte(l.codec.fileHeader())
+	if len(snapshot) > 0 {
+		content = l.codec.appendRecord(content, snapshot)
+	}
+	file, err := atomicfile.Create(l.disk, l.name, content)
+	if err != nil {
+		if l.compacted = max(l.compacted, l.end); l.IsLost() { // IsLarge delays the next attempt
+			_ = l.Close()
+		}
+		return fmt.Errorf("write positions: %w", err)
+	}
+	_ = l.Close() // the old file is already unlinked
+	l.file, l.end, l.compacted = file, int64(len(content)), int64(len(content))
+	return nil
+}
+
+// Close closes the file. Rewrite opens it again.
+func (l *Log) Close() error {
+	file := l.file
+	if l.file = nil; file == nil {
+		return nil
+	}
+	return file.Close()
+}

@@ -1,0 +1,51 @@
+package protopage
+
+import (
+	"encoding/binary"
+
+	dto "github.com/prometheus/prometheus/prompb/io/prometheus/client"
+
+	"github.com/divvy-collector/divvy/internal/base/protofield"
+)
+
+// ReadNumbers is a faster Next for counters, gauges and untyped metrics without timestamps and
+// exemplars. It passes the next samples of the family to accept, without their start timestamps.
+// It stops before the first sample that has another form or is not accepted.
+func (p *Parser) ReadNumbers(accept func(key []byte, value float64) bool) {
+	f := &p.family
+	isCounter := f.kind == dto.MetricType_COUNTER
+	if p.unusual || len(f.metadata) > 0 || !isCounter && f.kind != dto.MetricType_GAUGE && f.kind != dto.MetricType_UNTYPED {
+		return
+	}
+	const valueEnd = 11 // of tag, length, tag and double
+	valueTag, key := byte(valueFields[f.kind]<<3|protofield.Bytes), append(p.key[:len(f.name)], byte(noBound))
+	for {
+		tag, metric, rest := protofield.Next(f.rest)
+		labels, b := cutLabels(metric)
+		if tag != metricTag || len(b) < valueEnd || b[0] != valueTag || int(b[1]) != len(b)-2 || b[2] != 1<<3|protofield.Fixed64 ||
+			len(b) > valueEnd && !(isCounter && isStartField(b[valueEnd:])) {
+			break
+		}
+		if key = append(key[:len(f.name)+1], labels...); !accept(key, protofield.Float(b[3:])) {
+			break
+		}
+		f.rest = rest
+	}
+	p.key = key
+}
+
+// isStartField reports whether b is a counter's start timestamp between the years 1979 and 3058.
+func isStartField(b []byte) bool {
+	const (
+		mask    = 0x8080808080FF00FF // two tags, and the continuation bits of the seconds
+		pattern = 0x0080808080080000 | 3<<3 | protofield.Bytes
+	)
+	if len(b) < 8 || int(b[1]) != len(b)-2 || binary.LittleEndian.Uint64(b)&mask != pattern {
+		return false
+	}
+	if len(b) == 8 {
+		return true
+	}
+	_, n := binary.Uvarint(b[9:])
+	return b[8] == 2<<3|protofield.Varint && n > 0 && 9+n == len(b)
+}

@@ -1,0 +1,54 @@
+package backlog
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/divvy-collector/divvy/internal/otel/record"
+	"github.com/divvy-collector/divvy/otel/wire"
+)
+
+// Directories of the queues that are not named after their signal.
+const (
+	metricsDir    = "otlp"
+	quarantineDir = "failing"
+)
+
+// selectDir returns the directory of the queue for a signal and an origin.
+func selectDir(signal wire.Signal, o record.Origin) string {
+	switch {
+	case o != "":
+		return fmt.Sprintf("%s-%d", signal, xxhash.Sum64String(string(o))%buckets)
+	case signal == wire.Metrics:
+		return metricsDir
+	}
+	return signal.String()
+}
+
+// parseDirSignal returns the signal of a result of selectDir, or 0 for other directories.
+func parseDirSignal(dir string) wire.Signal {
+	for _, signal := range wire.Signals {
+		if dir == selectDir(signal, "") || strings.HasPrefix(dir, signal.String()+"-") {
+			return signal
+		}
+	}
+	return 0
+}
+
+// listDirs returns all directories that a Set may have.
+func listDirs() []string {
+	list := []string{quarantineDir}
+	for _, signal := range wire.Signals {
+		list = append(list, selectDir(signal, ""))
+		for bucket := range buckets {
+			list = append(list, fmt.Sprintf("%s-%d", signal, bucket))
+		}
+	}
+	return list
+}
+
+// buckets is how many queues the origins of one signal share. Senders choose their origins,
+// so there cannot be one for each.
+const buckets = 64

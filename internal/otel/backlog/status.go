@@ -1,0 +1,91 @@
+package backlog
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/otel/connect"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// Status returns the state of all queues, combined into one endpoint.
+func (s *Set) Status(now time.Time) deliver.Status {
+	sum, totals := s.primary.endpoint.Status(now), s.counters.counter.Totals()
+	for _, q := range s.listQueues() {
+		if q == s.primary {
+			continue
+		}
+		other := q.endpoint.Status(now)
+		if q.isQuarantine() {
+			other.Apart, other.Backlog, other.Bytes, other.Behind = other.Apart+other.Backlog, 0, 0, 0
+			other.Err, other.FailingSince = "", time.Time{}
+		}
+		sum = sum.Plus(other)
+	}
+	sum.Signals = s.countSignals()
+	return sum.Plus(deliver.Status{Endpoint: status.Endpoint{Sent: totals.Sent, SentBytes: totals.SentBytes, Dropped: totals.Dropped}})
+}
+
+// countSignals returns the counts of the signals that have any. The quarantine mixes signals, so
+// its unit is "items".
+func (s *Set) countSignals() (list []status.SignalCounts) {
+	byUnit := map[string]status.SignalCounts{}
+	for unit, counts := range s.counters.counter.ByTenant() {
+		c := status.SignalCounts{Sent: counts.Sent.Items}
+		for _, dropped := range counts.Dropped {
+			c.Dropped += dropped.Items
+		}
+		byUnit[unit] = c
+	}
+	for _, q := range s.listQueues() {
+		unit, stats := string(connect.FindUnit(q.signal)), q.endpoint.Stats()
+		if q.isQuarantine() {
+			unit = ""
+		}
+		c := byUnit[unit]
+		c.Backlog, c.Dropped = c.Backlog+stats.Items, c.Dropped+stats.DroppedItems
+		byUnit[unit] = c
+	}
+	for _, unit := range slices.Sorted(maps.Keys(byUnit)) {
+		if c := byUnit[unit]; c != (status.SignalCounts{}) {
+			c.Unit = cmp.Or(unit, "items")
+			list = append(list, c)
+		}
+	}
+	return list
+}
+
+// History returns the delivery history of the last hour.
+func (s *Set) History(name string) []status.Point {
+	return deliver.Endpoints{s.primary.endpoint.Main()}.History(name)
+}
+
+// Opened reports whether all queues are open, so that accepted data survives a crash and Status is
+// complete.
+func (s *Set) Opened() bool {
+	return s.primary.endpoint.IsOpen() && !slices.ContainsFunc(s.listQueues(), func(q *signalQueue) bool { return !q.endpoint.IsOpen() })
+}
+
+// Health returns the error that blocks delivery, or nil, and the time since which that state holds.
+func (s *Set) Health() (since time.Time, err error) {
+	for _, q := range s.listQueues() {
+		reason, at, side := q.endpoint.Trouble()
+		switch {
+		case reason == "" && at.After(since):
+			since = at
+		case reason == "":
+		case q.dir == selectDir(q.signal, ""):
+			return at, fmt.Errorf("%s: %s", q.signal, reason)
+		case !side && q.endpoint.IsOpen() && q.endpoint.Stats().Records == 0: // an empty queue may never get a request that clears its error
+		case q.isQuarantine():
+			return at, fmt.Errorf("quarantined requests: %s", reason)
+		default:
+			return at, fmt.Errorf("%s of a tenant: %s", q.signal, reason)
+		}
+	}
+	return since, nil
+}

@@ -1,0 +1,145 @@
+package otelreceiver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/apache/thrift/lib/go/thrift"
+	"github.com/jaegertracing/jaeger-idl/proto-gen/api_v2"
+	"github.com/jaegertracing/jaeger-idl/thrift-gen/agent"
+	translator "github.com/open-telemetry/opentelemetry-collector-contrib/pkg/translator/jaeger"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/jaegerreceiver"
+	"go.opentelemetry.io/collector/component"
+	"go.opentelemetry.io/collector/consumer"
+	"go.opentelemetry.io/collector/pdata/ptrace"
+	"go.opentelemetry.io/collector/receiver"
+	"go.opentelemetry.io/collector/receiver/receiverhelper"
+	"go.uber.org/zap"
+	"golang.org/x/time/rate"
+
+	"github.com/divvy-collector/divvy/internal/otel/otelserver"
+	"github.com/divvy-collector/divvy/internal/runtime/listener"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
+)
+
+// Jaeger returns the factory of a receiver for Jaeger's collector and agent protocols.
+func Jaeger() receiver.Factory {
+	library := jaegerreceiver.NewFactory()
+	create := func(ctx context.Context, set receiver.Settings, cfg component.Config, next consumer.Traces) (receiver.Traces, error) {
+		inner, err := library.CreateTraces(ctx, set, cfg, next)
+		if err != nil {
+			return nil, err
+		}
+		r := &jaegerReceiver{cfg: cfg.(*jaegerreceiver.Config), set: set, next: next, library: inner.(jaegerCollector)}
+		r.Telemetry = set.TelemetrySettings
+		return r, nil
+	}
+	return otelserver.Overlapping{Factory: receiver.NewFactory(library.Type(), library.CreateDefaultConfig, receiver.WithTraces(create, library.TracesStability()))}
+}
+
+// A jaegerCollector is the library's receiver, which is never started.
+type jaegerCollector interface {
+	api_v2.CollectorServiceServer
+	HandleThriftHTTPBatch(http.ResponseWriter, *http.Request)
+}
+
+type jaegerReceiver struct {
+	otelserver.Servers
+	cfg     *jaegerreceiver.Config
+	set     receiver.Settings
+	next    consumer.Traces
+	library jaegerCollector
+}
+
+func (r *jaegerReceiver) Start(ctx context.Context, host component.Host) error {
+	r.Servers.Start(ctx, host)
+	errs := []error{
+		r.serveAgent(r.cfg.ThriftBinaryUDP.Get(), "udp_thrift_binary", binaryThrift),
+		r.serveAgent(r.cfg.ThriftCompactUDP.Get(), "udp_thrift_compact", compactThrift),
+	}
+	if cfg := r.cfg.ThriftHTTP.Get(); cfg != nil {
+		estimate := func(*http.Request) func([]byte) (int, error) { return estimateBinaryThrift(thrift.STRUCT) }
+		mux := http.NewServeMux()
+		mux.Handle("POST /api/traces", admitRequests(&r.Servers, estimate, http.HandlerFunc(r.library.HandleThriftHTTPBatch)))
+		errs = append(errs, r.ServeHTTP(cfg, mux))
+	}
+	if cfg := r.cfg.GRPC.Get(); cfg != nil {
+		errs = append(errs, r.ServeGRPC(cfg, otelserver.Method{Name: "/jaeger.api_v2.CollectorService/PostSpans", Handle: r.postSpans}))
+	}
+	return errors.Join(errs...)
+}
+
+func (r *jaegerReceiver) postSpans(ctx context.Context, body []byte, reserved *memory.Reservation) error {
+	if err := otelserver.ReserveDecoded(reserved, body, jaegerRequest.Estimate); err != nil {
+		return err
+	}
+	var request api_v2.PostSpansRequest
+	if err := request.Unmarshal(body); err != nil {
+		return otelserver.ConvertError(err).Err()
+	}
+	_, err := r.library.PostSpans(reserved.AllowCopies(ctx), &request)
+	return otelserver.ConvertConsumerError(err)
+}
+
+// serveAgent receives batches over UDP, unless cfg is nil.
+func (r *jaegerReceiver) serveAgent(cfg *jaegerreceiver.ProtocolUDP, transport string, protocol thrift.TProtocolFactory) error {
+	if cfg == nil {
+		return nil
+	}
+	report, err := receiverhelper.NewObsReport(receiverhelper.ObsReportSettings{ReceiverID: r.set.ID, Transport: transport, ReceiverCreateSettings: r.set})
+	if err != nil {
+		return err
+	}
+	logLimit := &rate.Sometimes{Interval: time.Minute}
+	socket := listener.PacketConfig{
+		Address:    listener.Address{Network: "udp", Address: cfg.Endpoint, Server: transport},
+		ReadBuffer: cfg.SocketBufferSize, Queue: cfg.QueueSize, Workers: cfg.Workers,
+	}
+	return r.ServePackets(socket, func(_ net.PacketConn, data []byte, from net.Addr) {
+		reserved := r.Memory().ReserveForRequest()
+		defer reserved.Release()
+		traces, err := decodeAgentBatch(protocol, data, cfg.MaxPacketSize, &reserved)
+		if r.CountMessage(from, err); err == nil {
+			ctx, spans := report.StartTracesOp(r.WorkContext()), traces.SpanCount()
+			err = r.next.ConsumeTraces(ctx, traces)
+			report.EndTracesOp(ctx, "thrift", spans, err)
+		}
+		if err != nil {
+			logLimit.Do(func() { r.set.Logger.Warn("datagram rejected", zap.Stringer("peer", from), zap.Error(err)) })
+		}
+	})
+}
+
+// decodeAgentBatch returns the spans of a call of emitBatch.
+func decodeAgentBatch(protocol thrift.TProtocolFactory, data []byte, maxBytes int, reserved *memory.Reservation) (none ptrace.Traces, err error) {
+	if len(data) > maxBytes {
+		return none, fmt.Errorf("it has %d bytes, and max_packet_size is %d", len(data), maxBytes)
+	}
+	ctx, examined, decoded := context.Background(), newThriftReader(protocol, data), newThriftReader(protocol, data)
+	for _, in := range []thrift.TProtocol{examined, decoded} {
+		if method, _, _, err := in.ReadMessageBegin(ctx); err != nil {
+			return none, err
+		} else if method != "emitBatch" {
+			return none, fmt.Errorf("the method %.50q is not supported; send Jaeger's format with emitBatch", method)
+		}
+	}
+	size, err := estimateThrift(examined, thrift.STRUCT)
+	if err == nil {
+		err = reserved.Grow(size + 2*len(data))
+	}
+	var call agent.AgentEmitBatchArgs
+	if err == nil {
+		err = call.Read(ctx, decoded)
+	}
+	if err == nil && call.Batch == nil {
+		err = errors.New("the call has no batch")
+	}
+	if err != nil {
+		return none, err
+	}
+	return translator.ThriftToTraces(call.Batch)
+}

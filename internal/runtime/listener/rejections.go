@@ -1,0 +1,101 @@
+package listener
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+
+	"google.golang.org/genproto/googleapis/rpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+)
+
+// countRequests counts the POST and PUT requests that next accepts or rejects. Other methods come
+// from health checks and browsers.
+func countRequests(ledger *accounting.Ledger, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodPost && r.Method != http.MethodPut {
+			next.ServeHTTP(w, r)
+			return
+		}
+		response := &recordingWriter{ResponseWriter: w}
+		if next.ServeHTTP(response, r); response.code < http.StatusBadRequest {
+			ledger.AddForwarded(accounting.Requests, 1, nil)
+			return
+		}
+		sender, _, _ := net.SplitHostPort(r.RemoteAddr)
+		ledger.AddFailed(accounting.Requests, 1, accounting.Failure{
+			Error:   fmt.Sprintf("HTTP %d for %.100s: %s", response.code, r.URL.Path, response.readMessage()),
+			Example: fmt.Sprintf("from %s (%.100s)", sender, r.UserAgent()),
+		})
+	})
+}
+
+// CountHandshake counts a TLS handshake that has failed with err as a rejected request. A connection
+// that only ends or stays silent comes from a health check.
+func CountHandshake(ledger *accounting.Ledger, from net.Addr, err error) {
+	op, isOp := errors.AsType[*net.OpError](err)
+	if err == nil || isOp && op.Net != "" || errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) { // an alert has no Net
+		return
+	}
+	ledger.AddFailed(accounting.Requests, 1, accounting.Failure{Error: "TLS handshake: " + err.Error(), Example: fmt.Sprint("from ", from)})
+}
+
+// countClosed counts a failed handshake of a closed connection. Handshake returns the cached error.
+func countClosed(ctx context.Context, c net.Conn) {
+	if secure, ok := c.(*tls.Conn); ok {
+		CountHandshake(accounting.FromContext(ctx), c.RemoteAddr(), secure.Handshake())
+	}
+}
+
+// countHandshakes adds countClosed to the ConnState of a server.
+func countHandshakes(ctx context.Context, next func(net.Conn, http.ConnState)) func(net.Conn, http.ConnState) {
+	return func(c net.Conn, state http.ConnState) {
+		if next(c, state); state == http.StateClosed {
+			countClosed(ctx, c)
+		}
+	}
+}
+
+// A recordingWriter keeps the status and the beginning of an error response.
+type recordingWriter struct {
+	http.ResponseWriter
+	code int
+	body []byte
+}
+
+func (w *recordingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w *recordingWriter) WriteHeader(code int) {
+	w.code = code
+	w.ResponseWriter.WriteHeader(code)
+}
+
+func (w *recordingWriter) Write(p []byte) (int, error) {
+	if w.code >= http.StatusBadRequest {
+		w.body = append(w.body, p[:min(len(p), accounting.MaxTextBytes-len(w.body))]...)
+	}
+	return w.ResponseWriter.Write(p)
+}
+
+// readMessage returns the text of the response, which OTLP, Connect and Firehose wrap in a status.
+func (w *recordingWriter) readMessage() string {
+	var s status.Status
+	switch w.Header().Get("Content-Type") {
+	case "application/x-protobuf":
+		_ = proto.Unmarshal(w.body, &s)
+	case "application/json":
+		_ = json.Unmarshal(w.body, &struct{ Message, ErrorMessage *string }{&s.Message, &s.Message})
+	default:
+		s.Message = strings.TrimSpace(string(w.body))
+	}
+	return cmp.Or(s.Message, http.StatusText(w.code))
+}

@@ -1,0 +1,198 @@
+// Package plan predicts the effects of a new configuration on a running fleet. It is pure.
+//
+//	a node ─► State ──────────────────────────────┬─► Compare ─► Plan
+//	            └─ discovered targets ─► Model of the new file
+//
+// The client evaluates the new file, so a node never sees it, and no server in it is contacted.
+//
+// Limitations: the new file gets the targets that the running components have found. Series are
+// known only as they are sent, so new rules are applied to those labels, and series that a removed
+// rule would let through are not known.
+package plan
+
+import (
+	"cmp"
+	"reflect"
+	"strings"
+
+	"github.com/grafana/alloy/syntax/alloytypes"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/base/configdiff"
+	"github.com/divvy-collector/divvy/internal/telemetry/volume"
+	"github.com/divvy-collector/divvy/internal/try/sandbox"
+	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/status"
+	"github.com/divvy-collector/divvy/web/ui/rules"
+)
+
+// A Model is the part of a configuration that plans depend on. It has no secrets.
+type Model struct {
+	Text       configdiff.Block `json:"text"`
+	Components []Component      `json:"components"` // in dependency order
+	Notes      []string         `json:"notes"`      // about missing input
+}
+
+// A State is a running fleet, as one node reports it.
+type State struct {
+	Model
+	Node   string            `json:"node"`
+	Queues []status.Endpoint `json:"queues"` // of all nodes
+	Series []volume.Sample   `json:"series"` // of all nodes
+}
+
+// A Component is one component of a Model.
+type Component struct {
+	ID          string `json:"id"`
+	Kind        string `json:"kind"`
+	Fingerprint string `json:"fingerprint"`
+
+	ForwardTo []string           `json:"forwardTo,omitempty"`
+	Rules     [][]*rules.Rule    `json:"rules,omitempty"` // on series; one list for each endpoint
+	Fetched   sandbox.Fetched    `json:"fetched,omitzero"`
+	Targets   []telemetry.Target `json:"targets,omitempty"` // scraped or read by the component
+
+	isUnknown bool     // its arguments could not be evaluated
+	fetches   bool     // its exports come from the network
+	lacksURL  bool     // the URL of an endpoint comes from a value that is missing
+	queues    []string // the keys of its endpoints
+}
+
+// An Instance is a component with the values of its arguments and exports.
+type Instance struct {
+	ID, Kind, Fingerprint string
+	Arguments, Exports    any
+}
+
+// NewModel describes a configuration.
+func NewModel(text configdiff.Block, instances []Instance) Model {
+	m, byInput := Model{Text: text}, map[any]string{}
+	for _, i := range instances {
+		for _, input := range sandbox.ListInputs(i.Exports) {
+			byInput[input] = i.ID
+		}
+	}
+	for _, i := range instances {
+		c := Component{ID: i.ID, Kind: i.Kind, Fingerprint: i.Fingerprint, isUnknown: i.Arguments == nil}
+		for _, input := range sandbox.ListInputs(i.Arguments) {
+			c.ForwardTo = append(c.ForwardTo, byInput[input])
+		}
+		c.addFetched(i)
+		c.addTargets(i)
+		c.addRules(i)
+		m.Components = append(m.Components, c)
+	}
+	return m
+}
+
+// readField returns an argument or export, or the zero value if it is missing or has another type.
+func readField[T any](body any, name string) (value T) {
+	if field := rules.Field(body, name); field.IsValid() {
+		value, _ = reflect.TypeAssert[T](field)
+	}
+	return value
+}
+
+// secretPlaceholder replaces the secrets that a component has fetched.
+const secretPlaceholder = "unknown-secret"
+
+// addFetched adds the exports that come from the network.
+func (c *Component) addFetched(i Instance) {
+	c.fetches = rules.Field(i.Exports, "targets").IsValid()
+	for _, t := range readField[[]args.Target](i.Exports, "targets") {
+		c.Fetched.Targets = append(c.Fetched.Targets, status.HideLabels(t.Target))
+	}
+	if !strings.HasPrefix(c.Kind, "remote.") {
+		return
+	}
+	values := readField[map[string]alloytypes.OptionalSecret](i.Exports, "data")
+	if values == nil {
+		values = map[string]alloytypes.OptionalSecret{"": readField[alloytypes.OptionalSecret](i.Exports, "content")}
+	}
+	c.fetches, c.Fetched.Values = true, map[string]string{}
+	for key, v := range values {
+		if c.Fetched.Values[key] = secretPlaceholder; !v.IsSecret {
+			c.Fetched.Values[key] = v.Value
+		}
+	}
+}
+
+// addTargets adds the targets, keeping the labels that are attached to their data or that locate
+// them.
+func (c *Component) addTargets(i Instance) {
+	if !strings.HasSuffix(c.Kind, ".scrape") && !strings.HasPrefix(c.Kind, "loki.source.") {
+		return
+	}
+	b := labels.NewBuilder(labels.EmptyLabels())
+	var defaults map[string]string
+	if strings.HasSuffix(c.Kind, ".scrape") {
+		defaults = map[string]string{
+			"job": cmp.Or(readField[string](i.Arguments, "job_name"), c.ID), "__scheme__": readField[string](i.Arguments, "scheme"),
+			"__metrics_path__": readField[string](i.Arguments, "metrics_path"),
+		}
+	}
+	for _, t := range readField[[]args.Target](i.Arguments, "targets") {
+		if b.Reset(t.Target); defaults != nil {
+			defaults["instance"] = b.Get("__address__")
+		}
+		for name, value := range defaults {
+			b.Set(name, cmp.Or(b.Get(name), value))
+		}
+		t.Target.Range(func(l labels.Label) {
+			if strings.HasPrefix(l.Name, "__") && !isLocation(c.Kind, l.Name) {
+				b.Del(l.Name)
+			}
+		})
+		c.Targets = append(c.Targets, status.HideLabels(b.Labels()))
+	}
+}
+
+// isLocation reports whether a label is part of the location that a component scrapes or reads.
+func isLocation(kind, name string) bool {
+	switch name {
+	case "__address__", "__scheme__", "__metrics_path__":
+		return strings.HasSuffix(kind, ".scrape")
+	case "__meta_kubernetes_namespace", "__meta_kubernetes_pod_name", "__meta_kubernetes_pod_container_name", "__pod_namespace__", "__pod_name__", "__pod_container_name__":
+		return kind == "loki.source.kubernetes"
+	case "__meta_docker_container_id":
+		return kind == "loki.source.docker"
+	}
+	return name == "__path__" || strings.HasPrefix(name, "__param_")
+}
+
+func (c *Component) addRules(i Instance) {
+	if c.Kind == "prometheus.relabel" {
+		c.Rules = [][]*rules.Rule{rules.Of(i.Arguments, "rule")}
+	}
+	if endpoints := rules.Field(i.Arguments, "endpoint"); endpoints.Kind() == reflect.Slice {
+		for _, value := range endpoints.Seq2() {
+			e := value.Interface()
+			c.Rules = append(c.Rules, rules.Of(e, "write_relabel_config"))
+			url := readField[string](e, "url")
+			c.lacksURL = c.lacksURL || !strings.Contains(url, "://") || strings.Contains(url, secretPlaceholder)
+			c.queues = append(c.queues, deliver.Place{Name: readField[string](e, "name"), URL: url}.Key())
+		}
+	}
+}
+
+// ListFetched returns the exports that components have fetched from the network, by ID.
+func (m Model) ListFetched() map[string]sandbox.Fetched {
+	byID := map[string]sandbox.Fetched{}
+	for _, c := range m.Components {
+		byID[c.ID] = c.Fetched
+	}
+	return byID
+}
+
+// A graph indexes the components of a Model by ID.
+type graph map[string]*Component
+
+func (m Model) buildGraph() graph {
+	g := graph{}
+	for i := range m.Components {
+		g[m.Components[i].ID] = &m.Components[i]
+	}
+	return g
+}

@@ -1,0 +1,209 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/internal/base/configdiff"
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// A Plan lists the effects of a new configuration.
+type Plan struct {
+	Node    string              `json:"node"` // the node whose configuration is the base
+	Changes []configdiff.Change `json:"changes"`
+
+	Gained    []TargetChange `json:"targetsGained"`
+	Lost      []TargetChange `json:"targetsLost"`
+	Relabeled []TargetChange `json:"targetsRelabeled"`
+
+	Series  int64        `json:"series"` // number of series that the fleet sends now
+	Dropped []SeriesDrop `json:"seriesDropped"`
+	Orphans []Orphan     `json:"orphans"`
+	Notes   []string     `json:"notes"` // the limits of this prediction
+}
+
+// A TargetChange is a target with its old and new labels. Before is empty for a gained target, and
+// After for a lost one.
+type TargetChange struct {
+	Component string           `json:"component"`
+	Target    string           `json:"target"`
+	Before    telemetry.Labels `json:"before"`
+	After     telemetry.Labels `json:"after"`
+}
+
+// An Orphan is a queue that the new configuration would not send.
+type Orphan struct {
+	Component string `json:"component"`
+	Endpoint  string `json:"endpoint"` // its name
+	URL       string `json:"url"`
+	Items     int64  `json:"items"` // on all nodes now
+	Unit      string `json:"unit"`
+	Remedy    string `json:"remedy"`
+}
+
+// Compare returns the effects of replacing the running configuration by next.
+func Compare(running State, next Model) Plan {
+	p := Plan{
+		Node: running.Node, Changes: configdiff.Compare(running.Text, next.Text), Notes: append([]string{}, slices.Concat(running.Notes, next.Notes)...),
+		Gained: []TargetChange{}, Lost: []TargetChange{}, Relabeled: []TargetChange{}, Dropped: []SeriesDrop{}, Orphans: []Orphan{},
+	}
+	before, after := running.buildGraph(), next.buildGraph()
+	p.fillGaps(before, after)
+	p.noteUnpredictable()
+	p.compareTargets(before, after)
+	p.findDropped(running.Series, before, after)
+	p.findOrphans(running, before, after)
+	return p
+}
+
+func (p *Plan) addNote(format string, args ...any) {
+	if note := fmt.Sprintf(format, args...); !slices.Contains(p.Notes, note) {
+		p.Notes = append(p.Notes, note)
+	}
+}
+
+func (p *Plan) hasChange(id string) bool {
+	return slices.ContainsFunc(p.Changes, func(c configdiff.Change) bool { return c.Component == id })
+}
+
+// noteUnpredictable adds a note for each change whose effect on data is not computed.
+func (p *Plan) noteUnpredictable() {
+	for _, c := range p.Changes {
+		switch {
+		case c.After == "":
+		case strings.HasSuffix(c.Argument, "_limit"):
+			p.addNote("The effect of %s in %s is not computed: targets beyond it lose data. divvy fleet targets shows their sizes.", c.Argument, c.Component)
+		case strings.HasPrefix(c.Component, "import.http."), strings.HasPrefix(c.Component, "import.git."):
+			p.addNote("The module of %s is not fetched, so its effects are not known.", c.Component)
+		}
+	}
+}
+
+// fillGaps assumes that components which cannot be evaluated stay as they are, and notes the limits
+// of the plan.
+func (p *Plan) fillGaps(before, after graph) {
+	evaluated := map[string]bool{} // components and modules of the root
+	for _, id := range slices.Sorted(maps.Keys(after)) {
+		c, old := after[id], before[id]
+		evaluated[findRoot(id)] = true
+		if c.isUnknown && old != nil {
+			c.ForwardTo, c.Rules, c.Targets = old.ForwardTo, old.Rules, old.Targets
+		}
+		switch isWritten := p.hasChange(findRoot(id)); {
+		case old != nil && old.Fingerprint == c.Fingerprint && (id == findRoot(id) || !isWritten):
+		case c.isUnknown:
+			p.addNote("%s needs a value that is missing here, so its effects are not known.", id)
+		case c.fetches && old == nil:
+			p.addNote("%s is new, so its results are not known; the plan assumes none.", id)
+		case isWritten && (c.fetches || strings.HasPrefix(c.Kind, "prometheus.operator.")):
+			p.addNote("%s may have other results; the plan assumes the current ones.", id)
+		case !isWritten && id == findRoot(id):
+			p.addNote("%s differs in a secret or in its layout.", id)
+		case !isWritten:
+			p.addNote("%s differs in its module.", id)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(before)) {
+		root := findRoot(id)
+		isRemoved := slices.ContainsFunc(p.Changes, func(c configdiff.Change) bool { return c.Component == root && c.Argument == "" })
+		if root != id && !evaluated[root] && !isRemoved {
+			after[id] = before[id]
+			p.addNote("The components in %s cannot be evaluated here; the plan assumes that they stay.", root)
+		}
+	}
+}
+
+func findRoot(id string) string {
+	root, _, _ := strings.Cut(id, "/")
+	return root
+}
+
+// A targetKey identifies a target with its labels, whichever component has it.
+type targetKey struct {
+	kind, location string
+	labels         telemetry.Labels
+}
+
+func newTargetKey(kind string, t telemetry.Target) targetKey {
+	b, location := labels.NewBuilder(t), ""
+	if address := t.Get("__address__"); address != "" {
+		location = t.Get("__scheme__") + "://" + address + t.Get("__metrics_path__")
+		b.Del("__scheme__", "__address__", "__metrics_path__")
+	}
+	b.Labels().Range(func(l labels.Label) {
+		if strings.HasPrefix(l.Name, "__") {
+			location += " " + l.Value
+			b.Del(l.Name)
+		}
+	})
+	return targetKey{kind, strings.TrimSpace(location), b.Labels()}
+}
+
+// indexTargets returns the component of each target.
+func (g graph) indexTargets() map[targetKey]string {
+	index := map[targetKey]string{}
+	for _, id := range slices.Sorted(maps.Keys(g)) {
+		for _, t := range g[id].Targets {
+			index[newTargetKey(g[id].Kind, t)] = id
+		}
+	}
+	return index
+}
+
+// listMissing returns the keys of a that b lacks, sorted.
+func listMissing(a, b map[targetKey]string) []targetKey {
+	keys := slices.DeleteFunc(slices.Collect(maps.Keys(a)), func(k targetKey) bool { return b[k] != "" })
+	slices.SortFunc(keys, func(a, b targetKey) int { return cmp.Or(compareLocations(a, b), labels.Compare(a.labels, b.labels)) })
+	return keys
+}
+
+func compareLocations(a, b targetKey) int {
+	return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.location, b.location))
+}
+
+// compareTargets counts a target that disappears and one that appears at its location as relabeled.
+func (p *Plan) compareTargets(before, after graph) {
+	old, next := before.indexTargets(), after.indexTargets()
+	for lost, gained := listMissing(old, next), listMissing(next, old); len(lost)+len(gained) > 0; {
+		switch {
+		case len(gained) == 0 || len(lost) > 0 && compareLocations(lost[0], gained[0]) < 0:
+			p.Lost, lost = append(p.Lost, TargetChange{Component: old[lost[0]], Target: lost[0].location, Before: lost[0].labels}), lost[1:]
+		case len(lost) == 0 || compareLocations(lost[0], gained[0]) > 0:
+			p.Gained, gained = append(p.Gained, TargetChange{Component: next[gained[0]], Target: gained[0].location, After: gained[0].labels}), gained[1:]
+		default:
+			p.Relabeled = append(p.Relabeled, TargetChange{next[gained[0]], gained[0].location, lost[0].labels, gained[0].labels})
+			lost, gained = lost[1:], gained[1:]
+		}
+	}
+}
+
+// findOrphans also lists empty queues, which may fill before the change is applied.
+func (p *Plan) findOrphans(running State, before, after graph) {
+	for _, q := range running.Queues {
+		c, remedy := after[q.Component], ""
+		switch {
+		case before[q.Component] == nil: // only another node has it
+			continue
+		case c == nil:
+			remedy = "keep the name of the component until its queue is empty"
+		case c == before[c.ID], !strings.HasSuffix(c.Kind, "write"), slices.Contains(c.queues, q.Name), strings.HasPrefix(q.Name, "without-url-"):
+			continue
+		case c.isUnknown || c.lacksURL:
+			p.addNote("The URL of %s needs a value that is missing here; the plan assumes that it stays.", c.ID)
+			continue
+		default:
+			remedy = fmt.Sprintf("its URL or name is different here; set name = %q in the endpoint that is to send it", q.Name)
+		}
+		i := slices.IndexFunc(p.Orphans, func(o Orphan) bool { return o.Component == q.Component && o.Endpoint == q.Name })
+		if i < 0 {
+			i, p.Orphans = len(p.Orphans), append(p.Orphans, Orphan{Component: q.Component, Endpoint: q.Name, URL: q.URL, Unit: q.Units(), Remedy: remedy})
+		}
+		p.Orphans[i].Items += q.Backlog + q.Apart
+	}
+}

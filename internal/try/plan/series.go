@@ -1,0 +1,234 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/model/relabel"
+
+	"github.com/divvy-collector/divvy/internal/telemetry/volume"
+	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/web/ui/rules"
+)
+
+// A SeriesDrop counts the series that would end for one reason.
+type SeriesDrop struct {
+	Cause   string           `json:"cause"`
+	Series  int64            `json:"series"`
+	Metrics map[string]int64 `json:"metrics"` // series by metric name
+}
+
+// A route follows the series of one source through the new configuration.
+type route struct {
+	plan    *Plan // for notes
+	graph   graph
+	writer  string                          // the component that sends the series now
+	applied map[string]bool                 // rules that the series have already passed
+	pending map[*rules.Rule]*relabel.Config // the other rules, compiled; nil: skip the rule
+	sent    map[uint64]uint64               // hash of the new labels -> hash of the current labels
+}
+
+// collectRules adds the rules between a component and the writer, and reports whether a path
+// connects them.
+func (r route) collectRules(running graph, id string) (arrives bool) {
+	c := running[id]
+	if c == nil {
+		return false
+	}
+	arrives = id == r.writer
+	for _, next := range c.ForwardTo {
+		arrives = r.collectRules(running, next) || arrives
+	}
+	for _, rule := range slices.Concat(c.Rules...) {
+		r.applied[rule.Line()] = r.applied[rule.Line()] || arrives
+	}
+	return arrives
+}
+
+// traceSeries returns the labels with which a series would get from a component to the writer, or else
+// the reason why it would not.
+func (r route) traceSeries(id string, lset telemetry.Labels) (_ telemetry.Labels, cause string) {
+	c := r.graph[id]
+	if c == nil {
+		return lset, notForwarded + r.writer
+	}
+	isWriter := id == r.writer || r.graph[r.writer] == nil && c.Kind == "prometheus.remote_write" // a renamed one
+	if !isWriter && len(c.ForwardTo) == 0 {
+		return lset, notForwarded + r.writer
+	}
+	for _, list := range c.Rules { // one endpoint that keeps the series is enough
+		b := labels.NewBuilder(lset)
+		if cause = r.applyRules(c, list, b); cause == "" {
+			lset = b.Labels()
+			break
+		}
+	}
+	if isWriter || cause != "" {
+		return lset, cause
+	}
+	for _, next := range c.ForwardTo {
+		sent, found := r.traceSeries(next, lset)
+		if found == "" {
+			return sent, ""
+		}
+		if cause == "" || cause == notForwarded+r.writer {
+			cause = found
+		}
+	}
+	return lset, cause
+}
+
+const notForwarded = "no longer forwarded to "
+
+// applyRules applies the new rules of a list, and returns the name of the one that drops the series.
+func (r route) applyRules(c *Component, list []*rules.Rule, b *labels.Builder) string {
+	for i, rule := range list {
+		compiled, ok := r.pending[rule]
+		if !ok && !r.applied[rule.Line()] {
+			if at := slices.IndexFunc(rule.SourceLabels, func(name string) bool { return r.isChangedLater(name, list[i+1:], c) }); at >= 0 {
+				r.plan.addNote("The effect of %s, rule %d is not computed, because a later rule changes %s; use divvy try.", c.ID, i+1, rule.SourceLabels[at])
+			} else {
+				compiled, _ = rule.Compile()
+			}
+		}
+		if r.pending[rule] = compiled; compiled != nil && !relabel.ProcessBuilder(b, compiled) {
+			return fmt.Sprintf("%s, rule %d", c.ID, i+1)
+		}
+	}
+	return ""
+}
+
+// isChangedLater reports whether a running rule in rest or downstream of c sets or removes a label,
+// so that its earlier value is not known.
+func (r route) isChangedLater(name string, rest []*rules.Rule, c *Component) bool {
+	return slices.ContainsFunc(rest, func(rule *rules.Rule) bool {
+		compiled, err := rule.Compile()
+		if err != nil || !r.applied[rule.Line()] {
+			return false
+		}
+		if compiled.Action == relabel.LabelDrop || compiled.Action == relabel.LabelKeep {
+			return compiled.Regex.MatchString(name) == (compiled.Action == relabel.LabelDrop)
+		}
+		return rule.TargetLabel == name
+	}) || slices.ContainsFunc(c.ForwardTo, func(id string) bool {
+		next := r.graph[id]
+		return next != nil && r.isChangedLater(name, slices.Concat(next.Rules...), next)
+	})
+}
+
+// detectCollision returns a cause if another series would be sent with the same labels.
+func (r route) detectCollision(now, sent telemetry.Labels) (cause string) {
+	if first, ok := r.sent[sent.Hash()]; ok && first != now.Hash() {
+		return "new rules give them the labels of another series"
+	}
+	r.sent[sent.Hash()] = now.Hash()
+	return ""
+}
+
+// A seriesOrigin is the component that a series comes from, now and in the new configuration.
+type seriesOrigin struct{ before, after string }
+
+// findOrigins returns the origins of scraped series by job and instance. The zero key has the
+// origins of all other series.
+func (p *Plan) findOrigins(before, after graph) map[[2]string][]seriesOrigin {
+	moved := after.indexTargets()
+	for _, t := range p.Relabeled {
+		moved[targetKey{"prometheus.scrape", t.Target, t.Before}] = t.Component
+	}
+	origins, isReceiver := map[[2]string][]seriesOrigin{}, map[string]bool{}
+	for _, c := range before {
+		for _, id := range c.ForwardTo {
+			isReceiver[id] = true
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(before)) {
+		if !isReceiver[id] && len(before[id].ForwardTo) > 0 {
+			origins[[2]string{}] = append(origins[[2]string{}], seriesOrigin{id, id})
+		}
+		for _, t := range before[id].Targets {
+			if key := identifyTarget(t); before[id].Kind == "prometheus.scrape" {
+				origins[key] = append(origins[key], seriesOrigin{id, moved[newTargetKey("prometheus.scrape", t)]})
+			}
+		}
+	}
+	return origins
+}
+
+func identifyTarget(lset telemetry.Labels) [2]string {
+	return [2]string{lset.Get(model.JobLabel), lset.Get(model.InstanceLabel)}
+}
+
+// A router determines whether series would still reach their writer.
+type router struct {
+	plan          *Plan
+	before, after graph
+	origins       map[[2]string][]seriesOrigin
+	routes        map[[2]string]*route // by source and writer; nil if there is no path
+}
+
+// findCause returns why a series would end, or "" if it continues from any of its possible origins.
+func (r router) findCause(writer string, lset telemetry.Labels) (cause string) {
+	origins, ok := r.origins[identifyTarget(lset)]
+	if !ok {
+		origins = r.origins[[2]string{}]
+	}
+	for _, o := range origins {
+		switch rt := r.findRoute(o.before, writer); {
+		case rt == nil:
+		case o.after == "":
+			cause = "targets that " + o.before + " loses"
+		default:
+			var sent telemetry.Labels
+			if sent, cause = rt.traceSeries(o.after, lset); cause == "" {
+				return rt.detectCollision(lset, sent)
+			}
+		}
+	}
+	return cause
+}
+
+func (r router) findRoute(source, writer string) *route {
+	rt, ok := r.routes[[2]string{source, writer}]
+	if !ok {
+		rt = &route{plan: r.plan, sent: map[uint64]uint64{}, graph: r.after, writer: writer, applied: map[string]bool{}, pending: map[*rules.Rule]*relabel.Config{}}
+		if !rt.collectRules(r.before, source) {
+			rt = nil
+		}
+		r.routes[[2]string{source, writer}] = rt
+	}
+	return rt
+}
+
+func (p *Plan) findDropped(samples []volume.Sample, before, after graph) {
+	r := router{plan: p, before: before, after: after, origins: p.findOrigins(before, after), routes: map[[2]string]*route{}}
+	byCause := map[string]map[string]float64{}
+	for _, s := range samples {
+		if p.Series += int64(s.Total); len(s.Series) < s.Total {
+			p.addNote("The numbers of series are estimated from a sample.")
+		}
+		for _, lset := range s.Series {
+			cause := r.findCause(s.Component, lset)
+			if byCause[cause] == nil {
+				byCause[cause] = map[string]float64{}
+			}
+			byCause[cause][lset.Get(model.MetricNameLabel)] += float64(s.Total) / float64(len(s.Series))
+		}
+	}
+	delete(byCause, "")
+	for cause, metrics := range byCause {
+		d, sum := SeriesDrop{Cause: cause, Metrics: map[string]int64{}}, 0.0
+		for name, n := range metrics {
+			d.Metrics[name], sum = int64(math.Round(n)), sum+n
+		}
+		d.Series = int64(math.Round(sum))
+		p.Dropped = append(p.Dropped, d)
+	}
+	slices.SortFunc(p.Dropped, func(a, b SeriesDrop) int {
+		return cmp.Or(cmp.Compare(b.Series, a.Series), cmp.Compare(a.Cause, b.Cause))
+	})
+}
