@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/deliver/writer"
+	"github.com/divvy-collector/divvy/internal/telemetry/retrying"
 	"github.com/divvy-collector/divvy/internal/testkit/long"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -156,7 +156,7 @@ func TestFlushFailsForARetryingSenderWhileDiskAndReceiverFail(t *testing.T) {
 			}
 			return nil
 		})
-		ctx := writer.WithRetryingSender(t.Context())
+		ctx := retrying.WithSender(t.Context())
 		if g.appendSamples(1, 0, 1); g.Flush(ctx) != nil {
 			t.Error("Flush fails although the receiver has the sample")
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/internal/telemetry/retrying"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -228,7 +229,7 @@ func (w *Writer) Flush(ctx context.Context) error {
 	var errs []error
 	for _, e := range w.state.Load().endpoints {
 		err := e.commit(ctx)
-		if err == nil && writer.HasRetryingSender(ctx) {
+		if err == nil && retrying.HasSender(ctx) {
 			err = e.WaitDurable(ctx)
 		}
 		if err != nil {

@@ -181,14 +181,3 @@ type Quota struct {
 
 // NewQuota returns a Quota. Its disk budget is the Place.MaxBytes of the latest Settings.
 func NewQuota() *Quota { return &Quota{disk: queue.NewBudget(0)} }
-
-type retryingSenderKey struct{}
-
-// WithRetryingSender marks the data of a request whose sender retries after an error. Such data is
-// never kept in memory only: while the disk is full, Append delivers it directly or fails.
-func WithRetryingSender(ctx context.Context) context.Context {
-	return context.WithValue(ctx, retryingSenderKey{}, true)
-}
-
-// HasRetryingSender reports whether ctx derives from WithRetryingSender.
-func HasRetryingSender(ctx context.Context) bool { return ctx.Value(retryingSenderKey{}) != nil }

@@ -14,6 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/base/atomictime"
 	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/internal/telemetry/retrying"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -136,7 +137,7 @@ func (e *Endpoint) Append(ctx context.Context, recs ...queue.Record) error {
 		e.observeTenant(rec)
 	}
 	e.stampRecords(recs)
-	diskOnly := HasRetryingSender(ctx)
+	diskOnly := retrying.HasSender(ctx)
 	err := e.main.appendRecords(recs, diskOnly)
 	if err != nil && recs[0].Barrier != 0 {
 		e.route.repeatBarrier()
@@ -192,7 +193,7 @@ func (e *Endpoint) WaitOrdered(ctx context.Context, written time.Time) error {
 const durableTimeout = 2 * time.Second
 
 // WaitDurable returns nil once the appended records are on disk or delivered. It is for signals
-// that append later than their senders' requests, and so cannot use WithRetryingSender there.
+// that append later than their senders' requests, and so cannot use retrying.WithSender there.
 func (e *Endpoint) WaitDurable(ctx context.Context) error {
 	if e.main.Stats().MemoryBytes == 0 {
 		return nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/telemetry/retrying"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -95,7 +96,7 @@ func TestSenderKeepsItsDataWhileDiskAndReceiverFail(t *testing.T) {
 			}
 			return nil
 		})
-		ctx := WithRetryingSender(t.Context())
+		ctx := retrying.WithSender(t.Context())
 		if err := f.write(ctx, "a", "/0"); err != nil {
 			t.Errorf("with a healthy receiver: %v", err)
 		}

@@ -23,13 +23,13 @@ import (
 	"go.opentelemetry.io/collector/consumer/consumererror"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
-	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/internal/logs/logbatch"
 	"github.com/divvy-collector/divvy/internal/logs/sourcemaps"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/httpbody"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/internal/telemetry/otlpjson"
+	"github.com/divvy-collector/divvy/internal/telemetry/retrying"
 )
 
 // Config holds the dependencies of a Handler. Only Source is required.
@@ -186,7 +186,7 @@ func (h *Handler) forwardTraces(r *http.Request, s *handlerState, encoded []byte
 		return nil
 	}
 
-	ctx := writer.WithRetryingSender(r.Context())
+	ctx := retrying.WithSender(r.Context())
 	if s.IncludeMetadata {
 		ctx = client.NewContext(ctx, client.Info{Metadata: client.NewMetadata(r.Header)})
 	}

@@ -18,10 +18,10 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/internal/logs/logsource"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/httpbody"
+	"github.com/divvy-collector/divvy/internal/telemetry/retrying"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/arrival"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -83,7 +83,7 @@ type Batch struct {
 // Collect calls fill with a new Batch, and forwards its lines. An error of the sink is an
 // httpbody.Error with the status 503. The sink never keeps the lines in memory only.
 func (s *Source) Collect(ctx context.Context, fill func(*Batch) error) error {
-	b := &Batch{ctx: writer.WithRetryingSender(ctx), source: s, route: s.route.Load(), table: s.tables.Take()}
+	b := &Batch{ctx: retrying.WithSender(ctx), source: s, route: s.route.Load(), table: s.tables.Take()}
 	defer s.tables.Give(b.table)
 	if err := fill(b); err != nil {
 		return err

@@ -9,13 +9,13 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace/ptraceotlp"
 	"go.opentelemetry.io/collector/receiver/receiverhelper"
 
-	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/internal/otel/connect"
 	"github.com/divvy-collector/divvy/internal/otel/otelserver"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/decodesize"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/internal/telemetry/otlpjson"
+	"github.com/divvy-collector/divvy/internal/telemetry/retrying"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -88,7 +88,7 @@ const formatLabel = "protobuf"
 // consumeRequest forwards a request, and decodes it first unless it passes wire.Validate. invalid is
 // nil unless items were left out. The error is a status.
 func (in *otlpReceiver) consumeRequest(ctx context.Context, r encodedRequest, reserved *memory.Reservation) (invalid *otlpjson.PartialError, err error) {
-	ctx = writer.WithRetryingSender(ctx)
+	ctx = retrying.WithSender(ctx)
 	if next, ok := connect.SelectBySignal[any](r.signal, in.metrics, in.logs, in.traces).(connect.Forwarder); ok {
 		if request, estimate := r.validate(); estimate != nil {
 			if err := otelserver.ReserveDecoded(reserved, r.body, estimate); err != nil { // a later component may decode it

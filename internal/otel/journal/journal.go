@@ -15,9 +15,9 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/divvy-collector/divvy/internal/base/backoff"
-	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/internal/otel/connect"
 	"github.com/divvy-collector/divvy/internal/otel/record"
+	"github.com/divvy-collector/divvy/internal/telemetry/retrying"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/queue"
 )
@@ -74,7 +74,7 @@ func (q *Queue) Append(ctx context.Context, d ptrace.Traces, hold time.Duration)
 	}
 	now, e := time.Now().UnixMilli(), record.Entry{Request: wire.Request{Signal: wire.Traces, Items: d.SpanCount(), Body: body}}
 	write := q.records.Append
-	if writer.HasRetryingSender(ctx) {
+	if retrying.HasSender(ctx) {
 		write = q.records.AppendToDisk
 	}
 	return write(e.EncodeParts(queue.Record{MinTime: now, MaxTime: now + hold.Milliseconds()}, e.Items)...)

@@ -26,13 +26,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/internal/logs/kafka"
 	"github.com/divvy-collector/divvy/internal/otel/otelserver"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/internal/telemetry/otlpjson"
+	"github.com/divvy-collector/divvy/internal/telemetry/retrying"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -153,7 +153,7 @@ func (r *kafkaReceiver[D]) Start(ctx context.Context, host component.Host) error
 			}
 		},
 	}
-	ctx, cancel := context.WithCancel(writer.WithRetryingSender(ctx))
+	ctx, cancel := context.WithCancel(retrying.WithSender(ctx))
 	running := supervise.NewGroup(ctx)
 	running.Go(func() { kafka.Consume(ctx, cfg) })
 	r.ShutdownFunc = func(context.Context) error {

@@ -10,9 +10,9 @@ import (
 	"go.opentelemetry.io/collector/pdata/pcommon"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
-	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/internal/otel/otelserver"
 	"github.com/divvy-collector/divvy/internal/runtime/decodesize"
+	"github.com/divvy-collector/divvy/internal/telemetry/retrying"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -51,7 +51,7 @@ func (s *Sampler) receiveSpans(ctx context.Context, body []byte, input consumer.
 		return err
 	}
 	count := spans.SpanCount()
-	if err := input(writer.WithRetryingSender(ctx), spans); err != nil {
+	if err := input(retrying.WithSender(ctx), spans); err != nil {
 		return err
 	}
 	s.receivedSpans.Add(float64(count))
