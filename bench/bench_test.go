@@ -308,7 +308,9 @@ func makeSampleRuns() (runs []run) {
 			r := run{Scenario: s.name, Collector: c.name, Build: "3f2a", Size: 75e6, At: at, Seconds: 15, Series: 200_000}
 			r.measurement = measurement{CPU: 2, Anonymous: 10, Wire: 15, Others: 0.02, Lost: 1}
 			runs = append(runs, r)
-			r.CPU, r.Anonymous, r.Stolen = 1, 20, 0.02
+			r.CPU = 1
+			r.Anonymous = 20
+			r.Stolen = 0.02
 			runs = append(runs, r)
 		}
 	}

@@ -187,7 +187,7 @@ func sameDefault(a, b string) bool {
 		}
 		return strings.ReplaceAll(s, " ", "")
 	}
-	return plain(a) == plain(b) || plain(a) == "0" && plain(b) == "0s"
+	return plain(a) == plain(b) || (plain(a) == "0" && plain(b) == "0s")
 }
 
 // Component types have unique names and are sorted by them.

@@ -106,7 +106,7 @@ func TestADefectMakesOnlyItsComponentUnhealthy(t *testing.T) {
 		body := strings.NewReplacer("UNSET", `sys.env("DIVVY_IS_NOT_SET")`, "FILE", `"/none/a.pem"`).Replace(c.body)
 		sources := toSources(fmt.Sprintf("%s \"a\" {\n%s\n}", c.kind, body))
 		config := pipeline.Config{Kinds: All(), Env: component.Env{Dir: t.TempDir()}}
-		if warnings, err := pipeline.Check(config, sources); err != nil || c.want != missing && (warnings == nil || !strings.Contains(warnings.Error(), c.want)) {
+		if warnings, err := pipeline.Check(config, sources); err != nil || (c.want != missing && (warnings == nil || !strings.Contains(warnings.Error(), c.want))) {
 			t.Errorf("validate %s { %s }: %v, and the warnings %v", c.kind, c.body, err, warnings)
 		}
 		p := pipeline.New(config)
@@ -154,7 +154,9 @@ func (r *itemReceiver) checkOnce(t *testing.T, names []string) {
 // The URL is lost during an outage, and returns with a reload.
 func TestDataWaitsForAUsableURL(t *testing.T) {
 	t.Parallel()
-	receiver, listen, dir := &itemReceiver{counts: map[string]int{}}, fmt.Sprint("127.0.0.1:", testport.Reserve(t)), t.TempDir()
+	receiver := &itemReceiver{counts: map[string]int{}}
+	listen := fmt.Sprint("127.0.0.1:", testport.Reserve(t))
+	dir := t.TempDir()
 	server := httptest.NewServer(receiver)
 	defer server.Close()
 	withURL := func(url string) string {

@@ -64,7 +64,9 @@ func readTokenWithBlock(t testing.TB, url string) bool {
 func readTokenWithExtension(t testing.TB, url string) bool {
 	factory := oauth2clientauthextension.NewFactory()
 	c := factory.CreateDefaultConfig().(*oauth2clientauthextension.Config)
-	c.ClientID, c.ClientSecret, c.TokenURL = "c", "s", url
+	c.ClientID = "c"
+	c.ClientSecret = "s"
+	c.TokenURL = url
 	settings := extension.Settings{ID: otelcomponent.NewID(factory.Type()), TelemetrySettings: otelcomponent.TelemetrySettings{Logger: zap.NewNop()}}
 	e, err := factory.Create(t.Context(), settings, c)
 	if err != nil {

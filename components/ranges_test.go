@@ -52,7 +52,7 @@ func TestExtremeValuesAreCheckedWithoutAPanic(t *testing.T) {
 				tried++
 				got := validateText(g.Generate(a, value))
 				isOffset := strings.HasSuffix(a.Name, "offset") || strings.HasSuffix(a.Name, "tolerance")
-				if strings.Contains(got, "runtime error") || got == "<nil>" && value == `"1ns"` && !isOffset {
+				if strings.Contains(got, "runtime error") || (got == "<nil>" && value == `"1ns"` && !isOffset) {
 					t.Errorf("%s %s = %s: %s", kind.Name, a.Path(), value, got)
 				}
 			}

@@ -302,7 +302,7 @@ func isUnusable(path string, c *config.Config) bool {
 		}
 	}
 	write := c.RemoteWriteConfigs[0]
-	return write.URL.String() == "" || write.AzureADConfig != nil && write.AzureADConfig.Certificate != nil ||
+	return write.URL.String() == "" || (write.AzureADConfig != nil && write.AzureADConfig.Certificate != nil) ||
 		strings.HasSuffix(path, ".cert_ref") || strings.HasSuffix(path, ".key_ref") // Prometheus has no secret manager
 }
 

@@ -5,7 +5,9 @@ import "testing"
 func TestLanesScaleWithLoad(t *testing.T) {
 	f := func(p scalingInput, want int) {
 		t.Helper()
-		p.Min, p.Max, p.Capacity = 1, 50, 1000
+		p.Min = 1
+		p.Max = 50
+		p.Capacity = 1000
 		if got := nextLanes(p); got != want {
 			t.Errorf("%+v gives %d lanes; want %d", p, got, want)
 		}

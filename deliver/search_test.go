@@ -72,7 +72,7 @@ func (r *fakeReceiver) handleRequest(list []Piece) Answer {
 			first = a
 		}
 	}
-	if first.Outcome == Taken || r.partial && first.Outcome == Refused {
+	if first.Outcome == Taken || (r.partial && first.Outcome == Refused) {
 		for _, p := range good {
 			r.store(p)
 		}

@@ -86,7 +86,9 @@ type accountingConfig struct {
 
 func (c *accountingConfig) addComponent(k component.Kind, export reflect.StructField) {
 	families := map[string]string{"loki.Receiver": "loki", "args.Receiver": "prometheus", "pyroscope.Receiver": "pyroscope"}
-	id, label, body := k.Name+".law", strings.ReplaceAll(k.Name, ".", "_"), accountingArguments[k.Name]
+	id := k.Name + ".law"
+	label := strings.ReplaceAll(k.Name, ".", "_")
+	body := accountingArguments[k.Name]
 	feed := cmp.Or(families[export.Type.String()], append(k.Signals, "traces")[max(len(k.Signals)-1, 0)])
 	c.inputs[feed], c.echoes[id] = c.inputs[feed]+id+"."+strings.ToLower(export.Name)+", ", ""
 	echo := ""
@@ -97,7 +99,8 @@ func (c *accountingConfig) addComponent(k component.Kind, export reflect.StructF
 		echo = "otelcol.exporter.debug"
 		body += fmt.Sprintf("; output { traces = [%s]; logs = [%[1]s]; metrics = [%[1]s] }", echo+"."+label+".input")
 	}
-	if c.text += fmt.Sprintf("%s \"law\" { %s }\n", k.Name, body); echo != "" {
+	c.text += fmt.Sprintf("%s \"law\" { %s }\n", k.Name, body)
+	if echo != "" {
 		c.text, c.echoes[id] = c.text+fmt.Sprintf("%s %q { }\n", echo, label), echo+"."+label
 	}
 }
@@ -206,7 +209,8 @@ func TestInvalidMessagesAreProblems(t *testing.T) {
 		_, _ = in.Send(t.Context(), node, []byte("\xc1 not valid\n"), "")
 		// A listener that accepts any text queues it instead.
 		for i := 0; countFailed() == before; i++ {
-			if fx.wait(200 * time.Millisecond); i == 100 {
+			fx.wait(200 * time.Millisecond)
+			if i == 100 {
 				t.Errorf("%s: the message is neither failed nor held", in.Name)
 				break
 			}
@@ -271,7 +275,7 @@ func sendToSources(t *testing.T, node senders.Node, items int) map[string]int64 
 func (c *accountingConfig) listViolations(counts map[string]accounting.Counts, sent map[string]int64) (wrong []string) {
 	for id, want := range sent {
 		got, echo := counts[id], c.echoes[id]
-		if got.In()-got.Created != want || echo != "" && (got.Forwarded() != counts[echo].In() || got.Held != 0) {
+		if got.In()-got.Created != want || (echo != "" && (got.Forwarded() != counts[echo].In() || got.Held != 0)) {
 			wrong = append(wrong, fmt.Sprintf("%s has %+v for %d items sent and %d forwarded", id, got, want, counts[echo].In()))
 		}
 	}

@@ -256,7 +256,9 @@ func newOutageProxy(t *testing.T, addr string) *outageProxy {
 
 func (p *outageProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.mu.Lock()
-	fault, disconnects, latency := p.fault, p.disconnects, p.latency
+	fault := p.fault
+	disconnects := p.disconnects
+	latency := p.latency
 	p.mu.Unlock()
 	switch {
 	case fault == nil || !fault(r.Header.Get(testbed.NodeHeader)):

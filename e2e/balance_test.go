@@ -40,7 +40,8 @@ func TestLoadIsEvenedOutWithoutCostingASlot(t *testing.T) {
 		worst = u.measureImbalance(names...)
 		return !math.IsInf(worst, 1)
 	})
-	if t.Logf("after the death of %s the busiest has %.2f times the new mean", victim, worst); worst > 1.6 {
+	t.Logf("after the death of %s the busiest has %.2f times the new mean", victim, worst)
+	if worst > 1.6 {
 		t.Error("the busiest node is overloaded")
 	}
 	u.wait(unevenInterval)

@@ -82,7 +82,8 @@ func decodeWriteRequest(req *http.Request) *writeRequest {
 	}
 	if strings.Contains(req.Header.Get("Content-Type"), message2) {
 		r.v2 = &writev2.Request{}
-		if r.err = r.v2.Unmarshal(msg); r.err == nil {
+		r.err = r.v2.Unmarshal(msg)
+		if r.err == nil {
 			r.err = r.resolveSymbols()
 		}
 		return r
@@ -153,7 +154,9 @@ func (b *scriptedBackend) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 	var samples, histograms, exemplars int
 	for _, e := range r.series {
-		samples, histograms, exemplars = samples+len(e.samples), histograms+len(e.histograms), exemplars+e.exemplars
+		samples = samples + len(e.samples)
+		histograms = histograms + len(e.histograms)
+		exemplars = exemplars + e.exemplars
 	}
 	if r.v2 != nil {
 		w.Header().Set("X-Prometheus-Remote-Write-Samples-Written", fmt.Sprint(samples))
@@ -366,7 +369,8 @@ func checkEachSeries(t *testing.T, name string, all []*writeRequest, check func(
 	t.Run(name, func(t *testing.T) {
 		for _, r := range all {
 			for _, e := range r.series {
-				if check(t, e); t.Failed() {
+				check(t, e)
+				if t.Failed() {
 					t.Fatalf("in the series %v", e.labels)
 				}
 			}

@@ -52,7 +52,9 @@ func TestCollectorAndDivvyGiveTheSameOutputForOneFile(t *testing.T) {
 	t.Parallel()
 	const spans = 20
 	run := func(start func(*otelFixture)) (output []string) {
-		o, server, recorder := newOtelFixture(t), grpc.NewServer(), &spanRecorder{received: make(chan string, 10*spans)}
+		o := newOtelFixture(t)
+		server := grpc.NewServer()
+		recorder := &spanRecorder{received: make(chan string, 10*spans)}
 		l, err := testbed.Listen(o.host + ":6317")
 		if err != nil {
 			t.Fatal(err)

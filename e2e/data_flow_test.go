@@ -102,7 +102,7 @@ func (c *flowCluster) awaitOutput(args string, patterns ...string) {
 	for deadline := time.Now().Add(100 * time.Second); ; c.wait(time.Second) {
 		text, _ := c.node("a").runFleet(strings.Fields(args)...)
 		i := slices.IndexFunc(patterns, func(p string) bool { return !regexp.MustCompile(p).MatchString(text) })
-		if strings.Contains(text, "secret-token") || i >= 0 && time.Now().After(deadline) {
+		if strings.Contains(text, "secret-token") || (i >= 0 && time.Now().After(deadline)) {
 			c.t.Fatalf("divvy fleet %s shows a secret, or does not match %q:\n%s", args, patterns[max(i, 0)], text)
 		}
 		if i < 0 {

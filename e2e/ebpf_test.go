@@ -87,7 +87,8 @@ func TestEBPFShowsHotFunctionsBeforeAndAfterAReload(t *testing.T) {
 			pyroscope.write "out" {
 				endpoint { url = "http://%s:4040" }
 			}`, inGo, inC, stripped, 97+i, []string{"none", "stackframe"}[i], fx.host))
-		if d.args = []string{"--stability.level=experimental"}; i == 0 {
+		d.args = []string{"--stability.level=experimental"}
+		if i == 0 {
 			d.start()
 		} else {
 			d.signal(syscall.SIGHUP)

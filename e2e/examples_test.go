@@ -86,7 +86,8 @@ func batchExamples(examples []example) (batches [][]example) {
 	for _, e := range examples {
 		listener := listenerBlock.FindString(e.text)
 		i := next[listener]
-		if next[listener]++; listener == "" {
+		next[listener]++
+		if listener == "" {
 			i /= examplesPerBatch
 		}
 		if i == len(batches) {
@@ -146,7 +147,7 @@ func checkExample(p *sandboxProcess, e example) error {
 		id, mayFail := fmt.Sprintf("%s.x/%s.%s", e.module, block[1], block[2]), slices.Contains(unservedComponents, block[1])
 		err := p.await(id+" runs", func() error {
 			var c componentDetail
-			if err := p.getJSON("/api/v0/web/components/"+id, &c); err != nil || c.Health.State == "healthy" || mayFail && c.isRunning() {
+			if err := p.getJSON("/api/v0/web/components/"+id, &c); err != nil || c.Health.State == "healthy" || (mayFail && c.isRunning()) {
 				return err
 			}
 			return fmt.Errorf("it is %s: %s", c.Health.State, c.Health.Message)

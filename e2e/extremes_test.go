@@ -81,7 +81,7 @@ func (r *extremeRun) bisect(batch []variant) (passed bool) {
 	if halves := [2][]variant{batch[:len(batch)/2], batch[len(batch)/2:]}; len(batch) > 1 {
 		forEach([]int{0, 1}, 2, func(i int) { passes[i] = r.bisect(halves[i]) })
 	}
-	if len(batch) == 1 || passes[0] && passes[1] {
+	if len(batch) == 1 || (passes[0] && passes[1]) {
 		r.t.Errorf("%v: %v", batch, err)
 	}
 	return false

@@ -25,7 +25,9 @@ import (
 func TestKafkaLinesSurviveOutageKillAndRebalance(t *testing.T) {
 	t.Parallel()
 	fx, b := newFixture(t, testbed.FleetConfig{Targets: 1}), kafkatest.StartBroker(t, kfake.SeedTopics(4, "logs", "more"))
-	client, first, second := b.Connect(), fx.newDivvy(), fx.newDivvy()
+	client := b.Connect()
+	first := fx.newDivvy()
+	second := fx.newDivvy()
 	second.addr = fx.host + ":12346"
 	configure := func(d *divvy, topics string) {
 		d.configure(fmt.Sprintf(`

@@ -273,7 +273,9 @@ func everyRoleFindsItsObjects(t *testing.T, api *kubetest.Server) {
 // addObjects creates one of each of the rarer kinds.
 func addObjects(t *testing.T, api *kubetest.Server, namespace string) {
 	t.Helper()
-	ctx, c, opts := t.Context(), api.Client(), metav1.CreateOptions{}
+	ctx := t.Context()
+	c := api.Client()
+	opts := metav1.CreateOptions{}
 	meta := metav1.ObjectMeta{Namespace: namespace, Name: "one"}
 	prefix := networking.PathTypePrefix
 	path := networking.HTTPIngressPath{Path: "/cart", PathType: &prefix, Backend: networking.IngressBackend{

@@ -262,7 +262,8 @@ func (k *kubeCluster) checkStaleMarkers(delay time.Duration, left ...time.Time) 
 			case unmarked && slices.ContainsFunc(left, l.isDeletedDuringHandover):
 				tolerated++
 			default:
-				if wrong++; wrong <= 5 {
+				wrong++
+				if wrong <= 5 {
 					k.t.Errorf("%s of %s (created %s, deleted %s): %s", name, k.pod(n).Name,
 						l.created.Format("15:04:05.000"), l.deleted.Format("15:04:05.000"), why)
 				}

@@ -150,14 +150,15 @@ func podMonitorsAreShared(t *testing.T, api *kubetest.Server) {
 	holders := k.findPodOwners()
 	for n := range sharedPods {
 		host, node := n%sharedHosts, indexOf(holders[k.pod(n).Name])
-		if host < 4 && node != host || node%2 != host%2 {
+		if (host < 4 && node != host) || node%2 != host%2 {
 			t.Errorf("node %d scrapes a pod on host %d", node, host)
 		}
 	}
 	k.receiver.SetFault(testbed.Fault{Status: http.StatusServiceUnavailable})
 	// No peer accepts the backlog of another URL. If a peer's is older, a waits for it until its drain ends.
 	const drain = 30 * time.Second
-	if k.node("a").signal(syscall.SIGTERM); k.node("a").awaitExit(leadTime+slotInterval+drain+maxSchedulingDelay) != 0 {
+	k.node("a").signal(syscall.SIGTERM)
+	if k.node("a").awaitExit(leadTime+slotInterval+drain+maxSchedulingDelay) != 0 {
 		t.Error("a has ended with an error")
 	}
 	k.node("d").signal(syscall.SIGHUP)

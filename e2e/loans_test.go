@@ -113,7 +113,9 @@ func (c *cluster) listFetchKeys() (keys []owner.Key) {
 func (c *cluster) checkOwnedSlots(name string, from time.Time, lenders ...*lenderNode) {
 	c.t.Helper()
 	requireSlotGroup(c.t)
-	to, wrong, own := time.Now().Add(-slotLate), 0, 0
+	to := time.Now().Add(-slotLate)
+	wrong := 0
+	own := 0
 	for i, spot := range c.listSpots() {
 		for slot := owner.NextSlot(spot.Key, slotInterval, from); slot.Before(to); slot = slot.Add(slotInterval) {
 			seen := filterScrapes(c.fleet.Scrapes(i), slot.Add(-slotEarly), slot.Add(slotInterval-slotEarly))

@@ -63,7 +63,9 @@ func TestMemoryIsBoundedForExtremeLines(t *testing.T) {
 	}
 	l.appendToFile("parts.log", b.String())
 	l.waitUntil(60*time.Second, "most of it arrives", func() bool {
-		got, ids, endless := l.loki.Lines(), 0, 0
+		got := l.loki.Lines()
+		ids := 0
+		endless := 0
 		for _, line := range got {
 			switch {
 			case strings.HasPrefix(line.Text, "trace="):

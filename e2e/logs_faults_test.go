@@ -162,7 +162,8 @@ func TestUnfinishedLinesSurvive(t *testing.T) {
 	l.stop()
 	seen := map[string]int{}
 	for _, line := range l.loki.Lines() {
-		if seen[line.Text]++; line.Text != want && !strings.HasPrefix(line.Text, "aside") {
+		seen[line.Text]++
+		if line.Text != want && !strings.HasPrefix(line.Text, "aside") {
 			t.Errorf("a line is %q", line.Text)
 		}
 	}

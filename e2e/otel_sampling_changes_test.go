@@ -42,7 +42,8 @@ func TestOtelRollingRestartSplitsNoTrace(t *testing.T) {
 				s.otel.backend.close()
 			}
 			for _, name := range []string{"a", "b", "c"} {
-				if s.restart(name, keepsDisks); !isFast {
+				s.restart(name, keepsDisks)
+				if !isFast {
 					s.waitForOwners("a", "b", "c")
 				}
 			}

@@ -53,7 +53,8 @@ func sendTraces(ctx context.Context, hosts []string) (traces int) {
 				traces, span, traces+1, time.Now().UnixNano())
 			if resp, err := c.Post("http://"+hosts[rnd.IntN(len(hosts))]+":4318/v1/traces", "application/json", strings.NewReader(body)); err == nil {
 				io.Copy(io.Discard, resp.Body)
-				if resp.Body.Close(); resp.StatusCode == http.StatusOK {
+				resp.Body.Close()
+				if resp.StatusCode == http.StatusOK {
 					span++
 				}
 			}
@@ -103,7 +104,9 @@ func TestOtelTracesStayTogetherDuringMembershipChanges(t *testing.T) {
 	serve("a", "c", "d")
 	cancel()
 
-	traces, spans, traceNodes := <-sent, map[string]bool{}, map[string]bool{}
+	traces := <-sent
+	spans := map[string]bool{}
+	traceNodes := map[string]bool{}
 	defer func() {
 		t.Logf("%d of %d spans arrived; %d traces were divided", len(spans), 3*traces, len(traceNodes)-traces)
 	}()

@@ -352,7 +352,9 @@ func writeRemoteWriteQueue(s *storageFixture) {
 	s.waitForItems(2)
 	s.backend.setFault(rejectAll)
 	s.pushSeries(newStoredSeries("orders", 2))
-	at, orders, sizes := storageTime(3).UnixMilli(), newStoredSeries("orders", 3), newStoredSeries("sizes", 3)
+	at := storageTime(3).UnixMilli()
+	orders := newStoredSeries("orders", 3)
+	sizes := newStoredSeries("sizes", 3)
 	orders.Exemplars = []prompb.Exemplar{{Labels: []prompb.Label{{Name: "trace_id", Value: "t3"}}, Value: 3, Timestamp: at}}
 	sizes.Samples, sizes.Histograms = nil, []prompb.Histogram{prompb.FromIntHistogram(at, &histogram.Histogram{
 		Count: 3, Sum: 5, PositiveSpans: []histogram.Span{{Length: 2}}, PositiveBuckets: []int64{1, 1},

@@ -214,7 +214,9 @@ func listResponseCases() map[string]responseCase {
 func TestRemoteWriteResponsesAreHandled(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, testbed.FleetConfig{Targets: 1, Series: 1})
-	mux, receivers, all := http.NewServeMux(), map[string]*scriptedBackend{}, listResponseCases()
+	mux := http.NewServeMux()
+	receivers := map[string]*scriptedBackend{}
+	all := listResponseCases()
 	mux.Handle("/plain", serveOpenMetrics(func(int) string {
 		return "# TYPE good gauge\ngood{n=\"1\"} 1\ngood{n=\"2\"} 2\n# TYPE bad gauge\nbad{defect=\"yes\"} 3\n"
 	}))

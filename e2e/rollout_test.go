@@ -33,7 +33,8 @@ func (c *cluster) rollOutLabel() {
 		d := c.node(name)
 		text, err := os.ReadFile(d.path("config.alloy"))
 		check(t, err)
-		if d.configure(strings.ReplaceAll(string(text), `"instance" =`, `"team" = "new", "instance" =`)); name == "b" {
+		d.configure(strings.ReplaceAll(string(text), `"instance" =`, `"team" = "new", "instance" =`))
+		if name == "b" {
 			d.stop()
 			d.start()
 		} else {
@@ -65,7 +66,8 @@ func (c *cluster) checkRollout(from time.Time) {
 		if !strings.Contains(name, `team="new"`) || !strings.Contains(name, `"up"`) {
 			continue
 		}
-		if relabelled++; points[len(points)-1].Stale() {
+		relabelled++
+		if points[len(points)-1].Stale() {
 			t.Errorf("%s has ended", name)
 		}
 	}

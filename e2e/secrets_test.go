@@ -161,7 +161,8 @@ func generateSecrets(f *variantFactory, m *secretMarkers) (variants []variant) {
 			return
 		}
 		isShared := sharedName.MatchString(a.Path())
-		if counts[a.Path()]++; isShared && counts[a.Path()] > long.Pick(3, math.MaxInt) {
+		counts[a.Path()]++
+		if isShared && counts[a.Path()] > long.Pick(3, math.MaxInt) {
 			return
 		}
 		for _, value := range slices.Compact([]string{value, strings.Replace(value, "/x?token=$URLSECRET", "", 1), strings.Replace(value, "user:$URLSECRET@", "", 1)}) {

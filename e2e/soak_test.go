@@ -334,7 +334,9 @@ func (s *soakRun) isLossTolerated(c *countingTarget, at time.Time) bool {
 func (s *soakRun) checkAllSamples() {
 	s.t.Helper()
 	lost := s.findLostSamples(time.Now())
-	served, written, repeated := 0, 0, 0
+	served := 0
+	written := 0
+	repeated := 0
 	for _, c := range s.targets {
 		served += c.seq * len(c.series)
 		for _, series := range c.series {

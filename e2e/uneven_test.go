@@ -213,7 +213,9 @@ func (u *unevenCluster) waitForEvenLoans(names ...string) {
 
 // measureImbalance returns the load of the busiest node divided by the mean.
 func (u *unevenCluster) measureImbalance(names ...string) float64 {
-	loads, sum, most := u.backend.measureLoads(time.Now()), 0, 0
+	loads := u.backend.measureLoads(time.Now())
+	sum := 0
+	most := 0
 	for _, load := range loads {
 		sum, most = sum+load, max(most, load)
 	}

@@ -124,13 +124,14 @@ func (s *apiServer) RoundTrip(req *http.Request) (*http.Response, error) {
 	o, response := objects[resource], fuzztest.Response{Status: http.StatusOK, ContentType: runtime.ContentTypeJSON}
 	switch {
 	case resource == s.resource && request == s.request && !s.sent.Swap(true):
-		if response.Body = s.body; s.asProtobuf {
+		response.Body = s.body
+		if s.asProtobuf {
 			response.ContentType = runtime.ContentTypeProtobuf
 		}
 	case request == watchRequest:
 		<-req.Context().Done()
 		return nil, req.Context().Err()
-	case request == streamRequest || resource == s.resource && s.sent.Load():
+	case request == streamRequest || (resource == s.resource && s.sent.Load()):
 		response.Status = http.StatusUnprocessableEntity
 	case resource == s.resource:
 		response.Body = []byte(o.encodeList(""))

@@ -15,7 +15,8 @@ type countingSink struct {
 }
 
 func (c *countingSink) Append(_ context.Context, list []Entry) error {
-	if c.tries++; c.tries <= c.failures {
+	c.tries++
+	if c.tries <= c.failures {
 		return c.err
 	}
 	c.n += len(list)

@@ -43,7 +43,9 @@ func TestCallWaitsUntilGateOpens(t *testing.T) {
 // A component is stopped only after all calls to it have returned.
 func TestOpenWaitsForCallsToPreviousInput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, leave, left := NewGate("next"), make(chan struct{}), false
+		d := NewGate("next")
+		leave := make(chan struct{})
+		left := false
 		d.Open(Input{Traces: func(context.Context, ptrace.Traces) error { <-leave; left = true; return nil }})
 		go func() { _ = d.Traces(t.Context(), newSpan("slow")) }()
 		synctest.Wait()

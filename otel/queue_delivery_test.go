@@ -31,7 +31,8 @@ func runWithReceiver(t *testing.T, a deliver.Answer, matches func(tenant string,
 		defer g.stop()
 		g.mu.Lock()
 		g.respond = func(tenant string, names []string) deliver.Answer {
-			if time.Sleep(100 * time.Millisecond); matches != nil && matches(tenant, names) {
+			time.Sleep(100 * time.Millisecond)
+			if matches != nil && matches(tenant, names) {
 				return a
 			}
 			return deliver.Answer{}
@@ -268,7 +269,8 @@ func TestBatchWaitsOnDiskForLastPartOrTimeout(t *testing.T) {
 		f(Batch{Number: 2, Wait: 10 * time.Second}, 2, 11*time.Second, 4)
 		f(Batch{Number: 3, MaxItems: 6}, 20, time.Second, 5, 5, 5, 5)
 		f(Batch{Number: 4, Wait: time.Hour}, 1, time.Second)
-		if g.stop(); !slices.Equal(g.sizes, []int{1}) {
+		g.stop()
+		if !slices.Equal(g.sizes, []int{1}) {
 			g.t.Error("the incomplete batch was not sent at shutdown")
 		}
 	})

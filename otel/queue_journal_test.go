@@ -98,7 +98,8 @@ func TestJournalKeepsUndecidedSpansBeyondTheHold(t *testing.T) {
 			time.Sleep(time.Minute)
 			synctest.Wait()
 			_, tracker, stop := start(disk.Crash())
-			if stop(); !slices.Equal(tracker.replayed, want) {
+			stop()
+			if !slices.Equal(tracker.replayed, want) {
 				t.Errorf("the spans %q are replayed, want %q", tracker.replayed, want)
 			}
 		}

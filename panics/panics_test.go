@@ -22,7 +22,7 @@ func TestPanicLeavesOneLine(t *testing.T) {
 			}()
 			Log(handler, slog.New(slog.NewTextHandler(&log, nil))).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "/page?token=x", nil))
 		}()
-		if got := log.String(); want == "" && got != "" || strings.Count(got, "\n") > 1 || !strings.Contains(got, want) || strings.Contains(got, "token") {
+		if got := log.String(); (want == "" && got != "") || strings.Count(got, "\n") > 1 || !strings.Contains(got, want) || strings.Contains(got, "token") {
 			t.Errorf("log: %s; want %s", got, want)
 		}
 	}

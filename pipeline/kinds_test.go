@@ -35,7 +35,8 @@ func (r *recorder) drainEvents() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	out := strings.Join(r.events, "\n")
-	if r.events = nil; out != "" {
+	r.events = nil
+	if out != "" {
 		out += "\n"
 	}
 	return out
@@ -131,7 +132,8 @@ func (f *fakeInstance[A]) Update(args A) error {
 		return err
 	}
 	f.rec.record("update %s: %v", f.env.ID, formatArguments(args))
-	if f.args = args; f.export != nil {
+	f.args = args
+	if f.export != nil {
 		f.env.Export(f.export(args))
 	}
 	return nil

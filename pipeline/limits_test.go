@@ -80,7 +80,8 @@ divvy_memory_rejections_total{component_id="test.hungry.a",component_path="/",ki
 		if err := testutil.GatherAndCompare(registry, strings.NewReader(want), "divvy_memory_rejections_total"); err != nil {
 			t.Error(err)
 		}
-		if time.Sleep(3 * time.Minute); p.Components()[0].Health.State != component.Healthy {
+		time.Sleep(3 * time.Minute)
+		if p.Components()[0].Health.State != component.Healthy {
 			t.Errorf("the health stays %+v", p.Components()[0].Health)
 		}
 	})

@@ -29,7 +29,8 @@ func TestPipelineHasStartedWithItsListenersOrAfterATimeout(t *testing.T) {
 				}))
 			expect := func(p *Pipeline, when string, want bool) {
 				t.Helper()
-				if synctest.Wait(); p.HasStarted() != want {
+				synctest.Wait()
+				if p.HasStarted() != want {
 					t.Errorf("%s: HasStarted is %t", when, !want)
 				}
 			}
@@ -37,7 +38,8 @@ func TestPipelineHasStartedWithItsListenersOrAfterATimeout(t *testing.T) {
 			p, stop := startPipeline(t, cfg, `test.listener "a" { value = "x" }`)
 			time.Sleep(time.Second)
 			expect(p, "before the component listens", false)
-			if started.Store(!hangs); hangs {
+			started.Store(!hangs)
+			if hangs {
 				time.Sleep(startTimeout)
 			}
 			expect(p, "after the start", true)

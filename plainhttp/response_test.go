@@ -104,7 +104,7 @@ func FuzzResponsesMatchNetHTTP(f *testing.F) {
 			t.Fatalf("%q is accepted; net/http returns %v", response, err)
 		}
 		want, err := io.ReadAll(resp.Body)
-		if err != nil || !bytes.Equal(body, want) || h.Code != resp.StatusCode || resp.Close && !h.Last {
+		if err != nil || !bytes.Equal(body, want) || h.Code != resp.StatusCode || (resp.Close && !h.Last) {
 			t.Fatalf("%q gives %+v, %q; net/http reads %+v, %q, %v", response, h, body, resp, want, err)
 		}
 		for name := range fields {

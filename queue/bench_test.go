@@ -64,7 +64,8 @@ func BenchmarkAppendNextAck(b *testing.B) {
 			seqs[i] = e.Seq
 		}
 		l.Ack(seqs...)
-		if n++; n%100 == 0 {
+		n++
+		if n%100 == 0 {
 			l.cursor.persistWatermark() // as Run does each second
 			l.writer.trimSegments()
 		}

@@ -33,7 +33,8 @@ func TestBudgetDropsFromLargestQueue(t *testing.T) {
 	}
 	check(limit)
 	for i, l := range queues[1:] {
-		if l.appendRange(0, 20); l.Stats().DroppedRecords > 0 {
+		l.appendRange(0, 20)
+		if l.Stats().DroppedRecords > 0 {
 			t.Errorf("the small queue %d has dropped records", i+1)
 		}
 	}
@@ -77,7 +78,8 @@ func TestAppendToDiskKeepsNothingInMemory(t *testing.T) {
 	if err := l.AppendToDisk(makeRecord(1)); !errors.Is(err, ErrDisk) || l.Stats().Records != 0 {
 		t.Errorf("got %v and %d records; want ErrDisk and none", err, l.Stats().Records)
 	}
-	if l.appendRange(2, 3); l.Sync() == nil {
+	l.appendRange(2, 3)
+	if l.Sync() == nil {
 		t.Error("Sync succeeds while a record is in memory only")
 	}
 	disk.Intercept(nil)

@@ -85,7 +85,8 @@ func failDiskAt(disk *vfs.Mem, n, keep int) (cut *bool, length *int) {
 		if !op.Changes() && op.Kind != vfs.Sync && op.Kind != vfs.SyncDir {
 			return nil
 		}
-		if n--; n >= 0 {
+		n--
+		if n >= 0 {
 			return nil
 		}
 		*cut, *length = true, op.Len
@@ -142,7 +143,7 @@ func TestKillAnywhereYieldsPrefix(t *testing.T) {
 		if len(got) > 0 {
 			from, to = got[0], got[len(got)-1]+1
 		}
-		if len(got) == 0 && s.acked < s.committed || from > s.acked && len(got) > 0 || from < ackWritten || to < s.committed {
+		if (len(got) == 0 && s.acked < s.committed) || (from > s.acked && len(got) > 0) || from < ackWritten || to < s.committed {
 			t.Fatalf("cut at %d, %d bytes in: got %d to %d of %+v", n, keep, from, to, s)
 		}
 		if d := cmp.Diff(makeRange(from, to), got); d != "" {

@@ -166,7 +166,9 @@ func TestConcurrentAcksMoveCursorForward(t *testing.T) {
 
 // A failed cursor write is retried once a second, not at each ack, and is logged once.
 func TestAcksDoNotRetryFailedCursorWrite(t *testing.T) {
-	disk, full, attempts := vfs.NewMem(), true, 0
+	disk := vfs.NewMem()
+	full := true
+	attempts := 0
 	var out bytes.Buffer
 	cfg := smallConfig(disk)
 	cfg.Log = slog.New(slog.NewTextHandler(&out, nil))

@@ -96,7 +96,7 @@ func TestDamageNeverYieldsCorruptRecords(t *testing.T) {
 		if !slices.IsSorted(got) || len(slices.Compact(slices.Clone(got))) != len(got) {
 			t.Fatalf("out of order: %v", got)
 		}
-		if s := l.Stats(); s.Records != int64(len(got)) || len(got) < 40 && s.DamagedRecords+int64(s.SetAside+cut) == 0 {
+		if s := l.Stats(); s.Records != int64(len(got)) || (len(got) < 40 && s.DamagedRecords+int64(s.SetAside+cut) == 0) {
 			t.Fatalf("%d records came out: %+v", len(got), s)
 		}
 		checkStillUsable(t, l, seqs)
@@ -177,7 +177,10 @@ func TestForeignFilesAreLeftAlone(t *testing.T) {
 	other := encodeSegmentHeader(77, 1)
 	other[8] = 9 // version
 	sum := segmentChecksum(other)
-	other[12], other[13], other[14], other[15] = byte(sum), byte(sum>>8), byte(sum>>16), byte(sum>>24)
+	other[12] = byte(sum)
+	other[13] = byte(sum >> 8)
+	other[14] = byte(sum >> 16)
+	other[15] = byte(sum >> 24)
 	foreign := map[string]string{
 		"0000000005.log":     "short",
 		"0000000077.log":     string(other),

@@ -316,7 +316,7 @@ func TestKillDuringRestoreLeavesValidQueue(t *testing.T) {
 			disk.Intercept(nil)
 			again := openQueue(t, smallConfig(disk.Crash()))
 			got, seqs := again.drain()
-			if d := cmp.Diff(makeRange(0, len(got)), got); d != "" || !*cut && len(got) != 5 {
+			if d := cmp.Diff(makeRange(0, len(got)), got); d != "" || (!*cut && len(got) != 5) {
 				t.Fatalf("cut at %d, %d bytes in: got %v", n, keeps[i], got)
 			}
 			if s := again.Stats(); s.DamagedRecords != 0 || s.SetAside != 0 {

@@ -361,7 +361,8 @@ func TestAnyOperationMayFailOnce(t *testing.T) {
 			if op.Kind == vfs.Close || op.Kind == vfs.Unlock {
 				return nil
 			}
-			if count--; count == -1 {
+			count--
+			if count == -1 {
 				return syscall.EIO
 			}
 			return nil

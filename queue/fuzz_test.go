@@ -31,7 +31,8 @@ func FuzzSegment(f *testing.F) {
 		var seqs []uint64
 		last := uint64(0)
 		for e, ok := l.TryNext(); ok; e, ok = l.TryNext() {
-			if total += headerBytes + len(e.Payload); total > len(b) || e.Seq <= last {
+			total += headerBytes + len(e.Payload)
+			if total > len(b) || e.Seq <= last {
 				t.Fatalf("record %d after %d, %d bytes of %d", e.Seq, last, total, len(b))
 			}
 			last = e.Seq

@@ -26,7 +26,8 @@ func TestIdleBuffersAreFreed(t *testing.T) {
 	}
 	f := func(want int) {
 		t.Helper()
-		if p.freeIdle(); len(p.spare) != want {
+		p.freeIdle()
+		if len(p.spare) != want {
 			t.Errorf("%d buffers are kept; want %d", len(p.spare), want)
 		}
 	}

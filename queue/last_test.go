@@ -30,7 +30,7 @@ func TestLastReturnsAckedRecordsAfterCrash(t *testing.T) {
 	}
 	size := headerBytes + int64(len(makeRecord(n-1).Payload))
 	for want, maxBytes := range map[int]int64{0: 0, 1: size, 2: size + headerBytes + int64(len(makeRecord(n-2).Payload))} {
-		if got := last(maxBytes); !cmp.Equal(got, all[len(all)-want:]) && want > 0 || len(got) != want {
+		if got := last(maxBytes); (!cmp.Equal(got, all[len(all)-want:]) && want > 0) || len(got) != want {
 			t.Errorf("the last %d bytes have records %v; want %v", maxBytes, got, all[len(all)-want:])
 		}
 	}

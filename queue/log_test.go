@@ -353,7 +353,7 @@ func TestLaneCountChangeWaitsForEarlierAcks(t *testing.T) {
 	next := func(want int) (seq uint64) {
 		t.Helper()
 		e, ok := l.TryNext()
-		if got := int(e.Items); ok != (want >= 0) || ok && got != want {
+		if got := int(e.Items); ok != (want >= 0) || (ok && got != want) {
 			t.Fatalf("got %d, %v; want %d", got, ok, want)
 		}
 		return e.Seq

@@ -31,7 +31,9 @@ func (m *model) countUnacked() int64 { return int64(m.appended - m.next + len(m.
 
 // restart resets the model to the state after a process restart.
 func (m *model) restart(from int) {
-	m.next, m.inflight, m.pending = from, nil, nil
+	m.next = from
+	m.inflight = nil
+	m.pending = nil
 }
 
 // A modelDriver applies the same operations to a Log and its model.

@@ -37,7 +37,7 @@ func FuzzResponse(f *testing.F) {
 			client: collectorv1connect.NewCollectorServiceClient(s.Client, s.URL),
 		}
 		fuzztest.CheckAllocation(t, len(body), func() {
-			if err := c.pollOnce(t.Context()); isError && err == nil || err != nil && loaded {
+			if err := c.pollOnce(t.Context()); (isError && err == nil) || (err != nil && loaded) {
 				t.Errorf("status %d: the error is %v, and loaded is %t", response.Status, err, loaded)
 			}
 		})

@@ -190,7 +190,11 @@ func TestCollectorStartsWithoutItsServer(t *testing.T) {
 	c, _, stop := startCollector(t, dir, s)
 	await(t, "one", func() bool { return c.last() == "one" })
 	stop()
-	f.set(func() { f.down, f.text, f.registered = true, "two", map[string]*collectorv1.RegisterCollectorRequest{} })
+	f.set(func() {
+		f.down = true
+		f.text = "two"
+		f.registered = map[string]*collectorv1.RegisterCollectorRequest{}
+	})
 	other := *s
 	other.Attributes = nil
 	c, follower, _ := startCollector(t, dir, &other)

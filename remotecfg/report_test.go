@@ -97,7 +97,9 @@ func (s *recordingServer) startFollower(dir string) (f *Follower, stop func()) {
 func (s *recordingServer) respondWith(text, hash string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.text, s.hash, s.err = text, hash, err
+	s.text = text
+	s.hash = hash
+	s.err = err
 }
 
 // expectEvents checks the events up to the end of the next five polls.

@@ -39,7 +39,9 @@ func startCortex(t *testing.T) string {
 	}
 	var log strings.Builder
 	cmd := exec.Command(*cortex, "-config.file="+file)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &log, &log
+	cmd.Dir = dir
+	cmd.Stdout = &log
+	cmd.Stderr = &log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

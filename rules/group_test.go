@@ -20,7 +20,9 @@ func newRuleObject(t *testing.T, name, spec string) *monitoringv1.PrometheusRule
 		t.Fatal(err)
 	}
 	r.APIVersion, r.Kind = "monitoring.coreos.com/v1", "PrometheusRule"
-	r.Namespace, r.Name, r.UID = "shop", name, uid
+	r.Namespace = "shop"
+	r.Name = name
+	r.UID = uid
 	return r
 }
 

@@ -192,7 +192,7 @@ func TestUnscopedRulesCauseWarning(t *testing.T) {
 	f := func(matchers []Matcher, added map[string]string, want bool) {
 		t.Helper()
 		got := Settings{Matchers: matchers}.scopeWarning(added)
-		if named := strings.Contains(got, "prometheus.remote_write.out adds the label cluster"); named != want || !want && got != "" {
+		if named := strings.Contains(got, "prometheus.remote_write.out adds the label cluster"); named != want || (!want && got != "") {
 			t.Error(got)
 		}
 	}

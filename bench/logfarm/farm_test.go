@@ -32,7 +32,7 @@ func TestLinesAreCountedInAnyFormat(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if lines := bytes.Count(text, []byte("\n")); lines != 100 || kind != "cri" && len(text) != lines*lineSize {
+			if lines := bytes.Count(text, []byte("\n")); lines != 100 || (kind != "cri" && len(text) != lines*lineSize) {
 				t.Errorf("%s: %d lines in %d bytes", kind, lines, len(text))
 			}
 			body := snappy.Encode(nil, text)

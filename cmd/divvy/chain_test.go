@@ -261,7 +261,7 @@ func runChain(t *testing.T, c *configGenerator, minimal bool) {
 		text := c.generateConfig(cfg)
 		sources := map[string][]byte{filepath.Join("conf", "main.alloy"): text}
 		invalid, err := pipeline.Validate(cfg, sources), p.Load(sources)
-		if minimal && err != nil || invalid != nil && err == nil {
+		if (minimal && err != nil) || (invalid != nil && err == nil) {
 			t.Errorf("%s\nLoad: %v\nValidate: %v", text, err, invalid)
 		}
 		time.Sleep(2 * time.Minute)

@@ -138,7 +138,8 @@ func TestAwaitPrimedTimesOut(t *testing.T) {
 		start := time.Now()
 		calls := 0
 		if got := awaitPrimed(t.Context(), func() []string {
-			if calls++; calls > 9 {
+			calls++
+			if calls > 9 {
 				return nil
 			}
 			return []string{"slow"}
@@ -195,7 +196,9 @@ func TestPeersAndUsersAuthenticateSeparately(t *testing.T) {
 		return []tls.Certificate{pair}
 	}
 	userCert, userKey := userCA.issueCert(dir, "user")
-	anonymous, peer, user := clusterCA.newClient(), clusterCA.newClient(load(cert, key)...), clusterCA.newClient(load(userCert, userKey)...)
+	anonymous := clusterCA.newClient()
+	peer := clusterCA.newClient(load(cert, key)...)
+	user := clusterCA.newClient(load(userCert, userKey)...)
 	f := func(more string, want map[string]int) {
 		t.Helper()
 		c := startCollector(t, tlsBlock(cert, key, more), func(cfg *Config) {

@@ -93,7 +93,7 @@ func TestDemoExitStopsNodes(t *testing.T) {
 		}
 		waitFor(t, 5*time.Second, "no node runs after "+sig.String(), func() bool { return len(findNodePIDs(t, dir)) == 0 })
 		left, err := os.ReadDir(dir)
-		if err != nil || isGraceful && len(left) > 0 {
+		if err != nil || (isGraceful && len(left) > 0) {
 			t.Errorf("%d files are left, %v", len(left), err)
 		}
 	}

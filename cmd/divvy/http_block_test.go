@@ -118,7 +118,8 @@ func TestTLSIsReloaded(t *testing.T) {
 		t.Errorf("status %d over HTTP/%d", res.StatusCode, res.ProtoMajor)
 	}
 	if res, err := c.client.Get("http://" + c.Addr() + "/-/ready"); err == nil {
-		if res.Body.Close(); res.StatusCode == 200 {
+		res.Body.Close()
+		if res.StatusCode == 200 {
 			t.Error("plain HTTP is still served")
 		}
 	}

@@ -199,7 +199,7 @@ func TestMalformedPEMFilesAreRejected(t *testing.T) {
 			t.Fatal(err)
 		}
 		err := (&TLS{CAFile: path}).Validate()
-		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+		if (want == "" && err != nil) || (want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
 			t.Errorf("%q gives %v; want %q", content, err, want)
 		}
 	}
@@ -222,7 +222,7 @@ func TestMalformedSecretFilesAreRejected(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, c := range []HTTPClient{{BearerTokenFile: path}, {Authorization: &authorization{CredentialsFile: path}}} {
-			if err := c.Validate(); want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+			if err := c.Validate(); (want == "" && err != nil) || (want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
 				t.Errorf("%q gives %v; want %q", content, err, want)
 			}
 		}

@@ -65,7 +65,7 @@ func TestRulesAgreeWithPrometheus(t *testing.T) {
 		got, want := labels.NewBuilder(in), labels.NewBuilder(in)
 		keptGot := relabel.ProcessBuilder(got, Rules(r.Rules)...)
 		keptWant := relabel.ProcessBuilder(want, &theirs)
-		if keptGot != keptWant || keptGot && got.Labels() != want.Labels() {
+		if keptGot != keptWant || (keptGot && got.Labels() != want.Labels()) {
 			t.Errorf("%s gives %v %s; want %v %s", ours, keptGot, got.Labels(), keptWant, want.Labels())
 		}
 	}

@@ -7,7 +7,7 @@ func TestSizes(t *testing.T) {
 	f := func(text string, want int64) {
 		t.Helper()
 		var s Size
-		if err := s.UnmarshalText([]byte(text)); (err != nil) != (want < 0) || want >= 0 && int64(s) != want {
+		if err := s.UnmarshalText([]byte(text)); (err != nil) != (want < 0) || (want >= 0 && int64(s) != want) {
 			t.Errorf("%s is %d, %v; want %d", text, s, err, want)
 		}
 	}

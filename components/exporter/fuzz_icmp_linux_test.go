@@ -90,7 +90,8 @@ func FuzzICMPResponse(f *testing.F) {
 	run := fuzztest.StartNetworkNamespace(f)
 	var pending atomic.Pointer[[]byte]
 	var err error
-	if run(func() { err = startEchoServers(f, &pending) }); err != nil {
+	run(func() { err = startEchoServers(f, &pending) })
+	if err != nil {
 		f.Fatal(err)
 	}
 	modules := &config.Config{Modules: map[string]config.Module{
@@ -110,7 +111,8 @@ func FuzzICMPResponse(f *testing.F) {
 		if rawSocket {
 			groups = "1 0"
 		}
-		if run(func() { err = setNetworkParameter("ipv4/ping_group_range", groups) }); err != nil {
+		run(func() { err = setNetworkParameter("ipv4/ping_group_range", groups) })
+		if err != nil {
 			t.Fatal(err)
 		}
 		pending.Store(new(bytes.Clone(mask)))

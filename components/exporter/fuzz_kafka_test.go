@@ -27,7 +27,10 @@ func frameKafkaResponse(request, body []byte) []byte {
 func prefix32(s string) string { return be32(len(s)) + s }
 
 func newKafkaScript() fuzztest.Script {
-	api, one, topic, broker := encodeKafkaAPI, be32(1), prefix16("orders"), be32(1)+prefix16("broker.invalid")+be32(9092)
+	api := encodeKafkaAPI
+	one := be32(1)
+	topic := prefix16("orders")
+	broker := be32(1) + prefix16("broker.invalid") + be32(9092)
 	assignment := be16(0) + one + topic + one + be32(0) + be32(0)
 	return newScript(frameKafkaResponse,
 		api(3, 6), be32(0)+one+broker+prefix16("rack")+prefix16("id")+one+one+be16(0)+topic+"\x00"+one+be16(0)+be32(0)+one+one+one+one+one+be32(0),
@@ -95,7 +98,9 @@ func newZooKeeperScript() fuzztest.Script {
 func loadKafkaConfig(t testing.TB, server *fuzztest.ScriptedServer, change func(*kafkaArguments)) kafkastats.Config {
 	var a kafkaArguments
 	a.SetToDefault()
-	a.Brokers, a.SASLUsername, a.SASLPassword = []string{server.Address}, "me", "hush"
+	a.Brokers = []string{server.Address}
+	a.SASLUsername = "me"
+	a.SASLPassword = "hush"
 	change(&a)
 	config, err := a.loadConfig(discardLog)
 	if err != nil {

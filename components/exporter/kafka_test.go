@@ -99,8 +99,14 @@ func TestKafkaLoginOverTLSIsGuarded(t *testing.T) {
 	f := func(serverName, wantErr string) {
 		t.Helper()
 		config := loadKafkaConfig(t, &fuzztest.ScriptedServer{Address: site.Listener.Addr().String()}, func(a *kafkaArguments) {
-			a.UseTLS, a.CAFile, a.CertFile, a.KeyFile, a.TLSServerName = true, file, file, file, serverName
-			a.UseSASL, a.SASLHandshake, a.SASLPassword = true, false, "hush\r\n" // the line break ends the request
+			a.UseTLS = true
+			a.CAFile = file
+			a.CertFile = file
+			a.KeyFile = file
+			a.TLSServerName = serverName
+			a.UseSASL = true
+			a.SASLHandshake = false
+			a.SASLPassword = "hush\r\n" // the line break ends the request
 		})
 		if _, err := kafkastats.Open(t.Context(), config); err == nil || !strings.Contains(err.Error(), wantErr) {
 			t.Errorf("server name %q: got %v; want %q", serverName, err, wantErr)

@@ -68,7 +68,9 @@ func startAsymmetricDevice(t *testing.T) (address string) {
 				return
 			}
 			if p, err := new(gosnmp.GoSNMP).SnmpDecodePacket(request[:n]); err == nil {
-				p.PDUType, p.Variables[0].Type, p.Variables[0].Value = gosnmp.GetResponse, gosnmp.Integer, 7
+				p.PDUType = gosnmp.GetResponse
+				p.Variables[0].Type = gosnmp.Integer
+				p.Variables[0].Value = 7
 				response, _ := p.MarshalMsg()
 				sockets[1].WriteTo(response, from)
 			}

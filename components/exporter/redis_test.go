@@ -71,7 +71,9 @@ func TestRedisExportsServerMetrics(t *testing.T) {
 
 func TestRedisAcceptsEachFormOfAddressAndLogin(t *testing.T) {
 	dir := t.TempDir()
-	socket, passwords, script := filepath.Join(dir, "s"), filepath.Join(dir, "passwords"), filepath.Join(dir, "a.lua")
+	socket := filepath.Join(dir, "s")
+	passwords := filepath.Join(dir, "passwords")
+	script := filepath.Join(dir, "a.lua")
 	address := startRedis(t, "--requirepass", "hush", "--unixsocket", socket, "--user", "me", "on", ">mine", "~*", "+@all")
 	runRedisCommands(t, "default:hush@"+address+"/3", "SET k 3")
 	for path, text := range map[string]string{

@@ -135,7 +135,8 @@ func TestStatsdRelaysLines(t *testing.T) {
 	got, buf := "", make([]byte, 100)
 	for want := "a:1|c\nb:2|g\n"; got != want; {
 		n, _, err := next.ReadFrom(buf)
-		if got += string(buf[:n]); err != nil || !strings.HasPrefix(want, got) {
+		got += string(buf[:n])
+		if err != nil || !strings.HasPrefix(want, got) {
 			t.Fatalf("got %q, %v", got, err)
 		}
 	}

@@ -80,10 +80,16 @@ func TestInstancesAreFoundInTheRegionOfTheMachine(t *testing.T) {
 		t.Setenv("AWS_REGION", "")
 		switch kind := a.(type) {
 		case EC2:
-			kind.Common.Endpoint, kind.Common.AccessKey, kind.Common.SecretKey, kind.Common.RefreshInterval = srv.URL, "a", "s", 50*time.Millisecond
+			kind.Common.Endpoint = srv.URL
+			kind.Common.AccessKey = "a"
+			kind.Common.SecretKey = "s"
+			kind.Common.RefreshInterval = 50 * time.Millisecond
 			a = kind
 		case AWS:
-			kind.Common.Endpoint, kind.Common.AccessKey, kind.Common.SecretKey, kind.Common.RefreshInterval = srv.URL, "a", "s", 50*time.Millisecond
+			kind.Common.Endpoint = srv.URL
+			kind.Common.AccessKey = "a"
+			kind.Common.SecretKey = "s"
+			kind.Common.RefreshInterval = 50 * time.Millisecond
 			a = kind
 		}
 		c := Source(a)

@@ -207,7 +207,9 @@ func TestNullInstanceOfConsulIsLoggedAsAnError(t *testing.T) {
 	server := fuzztest.StartServer(t, newRoute("/health/service/", "[null]"))
 	var a Consul
 	a.SetToDefault()
-	a.Server, a.Datacenter, a.Services = strings.TrimPrefix(server.URL, "http://"), "dc", []string{"web"}
+	a.Server = strings.TrimPrefix(server.URL, "http://")
+	a.Datacenter = "dc"
+	a.Services = []string{"web"}
 	failures := make(failureLog, 1)
 	p, err := discovery.New(discovery.Config{
 		Source: Source(a), Registry: prometheus.NewRegistry(), Publish: func([]telemetry.Target) {},

@@ -133,7 +133,8 @@ func TestUnreachableAPIServerDelaysPriming(t *testing.T) {
 	defer tick.Stop()
 	deadline := time.Now().Add(20 * time.Second)
 	for h := f.Health(); h.State != component.Unhealthy || !strings.Contains(h.Message, "watch probes: dial tcp"); h = f.Health() {
-		if <-tick.C; time.Now().After(deadline) {
+		<-tick.C
+		if time.Now().After(deadline) {
 			t.Fatalf("health is %s %q", h.State, h.Message)
 		}
 	}
@@ -247,7 +248,9 @@ func TestObjectsAreScrapedAndReported(t *testing.T) {
 	}
 	checkReportedStatus(t, f)
 	next := a
-	next.ForwardTo, next.Clustering, next.Scrape.HonorMetadata = nil, nil, true
+	next.ForwardTo = nil
+	next.Clustering = nil
+	next.Scrape.HonorMetadata = true
 	if err := f.Update(next); err != nil || !f.engine.Synced() || f.isClustered() {
 		t.Errorf("other receivers: %v, synced %t, shared %t", err, f.engine.Synced(), f.isClustered())
 	}

@@ -94,7 +94,9 @@ stage.output { source = "msg" }
 
 // A typical configuration loads, and its stages take effect.
 func TestConfiguredStagesProcessLines(t *testing.T) {
-	out, feed, registry := &recorder{}, &live.Feed{}, prometheus.NewRegistry()
+	out := &recorder{}
+	feed := &live.Feed{}
+	registry := prometheus.NewRegistry()
 	watcher := feed.Watch(1)
 	defer watcher.Close()
 	vars := map[string]any{"out": Receiver{Sink: out}}

@@ -50,7 +50,9 @@ relabel_rules = rules`
 
 // The component reads container logs, applies the relabel rules and reports its health.
 func TestSourceDocker(t *testing.T) {
-	d, lines, registry := dockerfake.Start(t), make(channelSink, 100), prometheus.NewRegistry()
+	d := dockerfake.Start(t)
+	lines := make(channelSink, 100)
+	registry := prometheus.NewRegistry()
 	d.Create("abc", false, nil)
 	d.Run("abc")
 	d.Write("abc", dockerfake.Stderr, 1, "hello\n")

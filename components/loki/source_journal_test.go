@@ -144,7 +144,7 @@ func TestJournalArgumentsAreChecked(t *testing.T) {
 		if err != nil {
 			got = err.Error()
 		}
-		if !strings.Contains(got, want) || want == "" && got != "" {
+		if !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("%s: got %q; want %q", body, got, want)
 		}
 	}

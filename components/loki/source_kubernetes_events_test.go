@@ -104,7 +104,7 @@ func TestEventsArgumentsAreChecked(t *testing.T) {
 	f := func(body, want string) {
 		t.Helper()
 		_, err := decodeEventsArguments(t, "forward_to = []\n"+body, nil)
-		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+		if (want == "" && err != nil) || (want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
 			t.Errorf("%s: got %v; want %q", body, err, want)
 		}
 	}

@@ -50,7 +50,9 @@ func TestPodLogsArguments(t *testing.T) {
 // The component reads the containers that a PodLogs object selects, and applies the object's
 // relabel rules.
 func TestSourcePodLogs(t *testing.T) {
-	kubelet, api, lines := kubeletfake.New(), kubefake.Start(t), make(channelSink, 100)
+	kubelet := kubeletfake.New()
+	api := kubefake.Start(t)
+	lines := make(channelSink, 100)
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.Contains(r.URL.Path, "/pods/web") {
 			kubelet.ServeHTTP(w, r)
@@ -63,7 +65,9 @@ func TestSourcePodLogs(t *testing.T) {
 	c.Start()
 	c.Write("hello")
 	pod := c.Pod().DeepCopy()
-	pod.APIVersion, pod.Kind, pod.Spec.NodeName = "v1", "Pod", "n1"
+	pod.APIVersion = "v1"
+	pod.Kind = "Pod"
+	pod.Spec.NodeName = "n1"
 	api.Set("pods", pod)
 	api.Set("namespaces", &corev1.Namespace{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Namespace"}, ObjectMeta: metav1.ObjectMeta{Name: "shop"}})
 	source := &watch.PodLogs{

@@ -81,7 +81,9 @@ func testRelay(t *testing.T, program, config string, arguments ...string) {
 		t.Skip("needs " + program)
 	}
 	checkGoroutineLeaks(t)
-	sink, port, dir := &textSink{}, testport.Reserve(t), t.TempDir()
+	sink := &textSink{}
+	port := testport.Reserve(t)
+	dir := t.TempDir()
 	c := startSyslog(t, sink, port, ``)
 	write := func(name, text string) {
 		t.Helper()
@@ -200,7 +202,9 @@ func TestSyslogOverTLS(t *testing.T) {
 // ones.
 func TestReloadKeepsSyslogConnections(t *testing.T) {
 	checkGoroutineLeaks(t)
-	sink, unchangedPort, changedPort := &textSink{}, testport.Reserve(t), testport.Reserve(t)
+	sink := &textSink{}
+	unchangedPort := testport.Reserve(t)
+	changedPort := testport.Reserve(t)
 	vars := map[string]any{"out": Receiver{Sink: sink}, "rules": syslogRules}
 	second := func(more string) string {
 		return syslogBody(unchangedPort, "") + fmt.Sprintf("listener {\n address = \"127.0.0.1:%d\"\n protocol = \"udp\"\n %s\n}", changedPort, more)

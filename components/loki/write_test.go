@@ -120,7 +120,7 @@ func scrapeRegistry(t *testing.T, registry *prometheus.Registry) string {
 func TestWriteArgumentsAreValidated(t *testing.T) {
 	f := func(body, want string) {
 		t.Helper()
-		if _, err := decodeWriteArguments(t, body); err == nil && want != "" || err != nil && (want == "" || !strings.Contains(err.Error(), want)) {
+		if _, err := decodeWriteArguments(t, body); (err == nil && want != "") || (err != nil && (want == "" || !strings.Contains(err.Error(), want))) {
 			t.Errorf("%s: %v; want %q", body, err, want)
 		}
 	}

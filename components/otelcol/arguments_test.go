@@ -99,7 +99,7 @@ func (r manualRow) findMismatches(k *kind, list []blockLocation) (mismatches []s
 	}
 	found := false
 	for _, p := range list {
-		if len(p.path) == 0 && r.Block != "" || len(p.path) > 0 && p.path[len(p.path)-1] != r.Block {
+		if (len(p.path) == 0 && r.Block != "") || (len(p.path) > 0 && p.path[len(p.path)-1] != r.Block) {
 			continue
 		}
 		i := slices.IndexFunc(p.schema.fields, func(f field) bool { return f.name == r.Name && f.block == nil })
@@ -147,7 +147,8 @@ func (k *kind) evaluateBlock(path []string, text string) (any, error) {
 	if err := k.schema().translate(args.Elem(), m); err != nil {
 		return nil, err
 	}
-	if replaceUnusable(m); k.adjust != nil {
+	replaceUnusable(m)
+	if k.adjust != nil {
 		k.adjust(m)
 	}
 	cfg := k.factory().CreateDefaultConfig()
@@ -171,7 +172,7 @@ func (k *kind) defaultValue(p blockLocation, f field) any {
 func equalDefault(documented string, got any) bool {
 	documented = strings.Trim(documented, `"`)
 	v := reflect.ValueOf(got)
-	if !v.IsValid() || v.IsZero() || got == "[REDACTED]" || (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0 {
+	if !v.IsValid() || v.IsZero() || got == "[REDACTED]" || ((v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0) {
 		return slices.Contains([]string{"", "0", "false", "0s", "[]", "{}", "0MiB", "null"}, documented)
 	}
 	text := fmt.Sprint(got)
@@ -189,7 +190,7 @@ func equalDefault(documented string, got any) bool {
 // sampleValue returns a value that fits the argument.
 func (r manualRow) sampleValue() string {
 	for _, s := range sampleValues {
-		if s.name == r.Name || s.name == "" && strings.HasPrefix(r.Type, s.typ) {
+		if s.name == r.Name || (s.name == "" && strings.HasPrefix(r.Type, s.typ)) {
 			return s.value
 		}
 	}

@@ -20,7 +20,9 @@ import (
 // The function returns the new samples in order of their series.
 func exportSamples(t *testing.T, a prometheusArguments, sink *sinktest.Recorder) func(pmetric.Metrics) (string, error) {
 	p := &prometheusExporter{settings: a.buildSettings(), logged: map[string]bool{}}
-	p.env.ID, p.env.Log, p.env.Registry = "test", slog.New(slog.DiscardHandler), prometheus.NewRegistry()
+	p.env.ID = "test"
+	p.env.Log = slog.New(slog.DiscardHandler)
+	p.env.Registry = prometheus.NewRegistry()
 	var err error
 	if p.receiver, err = receive.New(p.buildConfig(a), sink); err != nil {
 		t.Fatal(err)

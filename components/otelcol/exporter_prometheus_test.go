@@ -40,7 +40,9 @@ func runPrometheusExporter(t *testing.T, env kinds.Env, sink telemetry.Sink) *pr
 	var a prometheusArguments
 	a.SetToDefault()
 	a.ForwardTo = []args.Receiver{{Sink: sink}}
-	env.ID, env.Registry, env.Export = "test", prometheus.NewRegistry(), func(any) {}
+	env.ID = "test"
+	env.Registry = prometheus.NewRegistry()
+	env.Export = func(any) {}
 	p, err := newPrometheusExporter(env, a)
 	if err != nil {
 		t.Fatal(err)

@@ -96,7 +96,8 @@ func TestRequestsAreDecodedOnlyWhenNeeded(t *testing.T) {
 				}
 			}
 		}
-		if n.stop(); accepted != 3*4 {
+		n.stop()
+		if accepted != 3*4 {
 			t.Errorf("the receiver and two limiters have accepted %g %s; want 4 each", accepted, signal)
 		}
 	}

@@ -60,7 +60,9 @@ func TestEachEncodingPassesThroughKafkaBehindAnInvalidRecord(t *testing.T) {
 	for _, signal := range wire.Signals {
 		for _, encoding := range slices.DeleteFunc(listKafkaEncodings(signal), func(e string) bool { return e == "raw" }) {
 			t.Run(signal.String()+" "+encoding, func(t *testing.T) {
-				b, address, end := kafkatest.StartBroker(t, kfake.SeedTopics(1, "data")), reserveAddrs(t, 1)[0], &recorder{}
+				b := kafkatest.StartBroker(t, kfake.SeedTopics(1, "data"))
+				address := reserveAddrs(t, 1)[0]
+				end := &recorder{}
 				b.Connect().ProduceValues("data", "\xff invalid", strings.Repeat("[", 100_000))
 				startNode(t, t.TempDir(), receiveFor(address, "exporter.kafka", signal.String())+
 					passThroughKafka(b.Address, signal.String(), fmt.Sprintf("encoding = %q", encoding), ""), end.kind())
@@ -72,7 +74,9 @@ func TestEachEncodingPassesThroughKafkaBehindAnInvalidRecord(t *testing.T) {
 }
 
 func TestKafkaExporterKeepsForbiddenDataAndSplitsLargeRequests(t *testing.T) {
-	cert, address, end := testcert.New("kafka"), reserveAddrs(t, 1)[0], &recorder{}
+	cert := testcert.New("kafka")
+	address := reserveAddrs(t, 1)[0]
+	end := &recorder{}
 	b := kafkatest.StartBroker(t, kfake.SeedTopics(1, "data"), kfake.TLS(cert.NewServerConfig()), kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-512", "u", "p"))
 	var wasForbidden atomic.Bool
 	b.ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
@@ -90,7 +94,8 @@ func TestKafkaExporterKeepsForbiddenDataAndSplitsLargeRequests(t *testing.T) {
 		records = append(records, fmt.Sprintf(`{"body": {"stringValue": %q}}`, want[i]))
 	}
 	postJSON(t, address, "logs", `{"resourceLogs": [{"scopeLogs": [{"logRecords": [`+strings.Join(records, ",")+`]}]}]}`)
-	if end.await(t, want...); !wasForbidden.Load() {
+	end.await(t, want...)
+	if !wasForbidden.Load() {
 		t.Error("the broker never rejected a request")
 	}
 }

@@ -165,7 +165,9 @@ func TestExportersAuthenticate(t *testing.T) {
 }
 
 func TestFilelogResumesAfterRestart(t *testing.T) {
-	b, dir, file := newBackend(t), t.TempDir(), filepath.Join(t.TempDir(), "app.log")
+	b := newBackend(t)
+	dir := t.TempDir()
+	file := filepath.Join(t.TempDir(), "app.log")
 	lines := ""
 	reader := b.buildConfig("", "", fmt.Sprintf(`otelcol.storage.file "x" { }
 otelcol.receiver.filelog "x" { include = [%q]; start_at = "beginning"; storage = otelcol.storage.file.x.handler; output { logs = OUT } }`, file))
@@ -179,7 +181,8 @@ otelcol.receiver.filelog "x" { include = [%q]; start_at = "beginning"; storage =
 		n.stop()
 	}
 	readings := regexp.MustCompile(`"observedTimeUnixNano":"\d+","body":{"stringValue":"(before|after)`).FindAllString(fmt.Sprint(b.list()), -1)
-	if slices.Sort(readings); len(slices.Compact(readings)) != 2 {
+	slices.Sort(readings)
+	if len(slices.Compact(readings)) != 2 {
 		t.Errorf("a line was read again: %s", b.list())
 	}
 }
@@ -252,7 +255,9 @@ func TestNumericArgumentsDoNotCrash(t *testing.T) {
 
 // runBriefly starts a component, sends it a trace if it has started, and stops it.
 func runBriefly(t *testing.T, k *kind, cfg any) {
-	nowhere, next, started := otel.NewGate("nowhere"), &otel.Outlet{}, make(chan error, 100)
+	nowhere := otel.NewGate("nowhere")
+	next := &otel.Outlet{}
+	started := make(chan error, 100)
 	nowhere.Close()
 	next.Set(otel.Targets{Metrics: []*otel.Gate{nowhere}, Logs: []*otel.Gate{nowhere}, Traces: []*otel.Gate{nowhere}})
 	r := otel.NewRunner(otel.Config{

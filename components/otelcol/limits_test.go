@@ -37,7 +37,9 @@ func dialWhenListening(t *testing.T, addr any) (conn net.Conn) {
 }
 
 func TestOTLPReceiverEnforcesLimits(t *testing.T) {
-	b, overGRPC, heap := newBackend(t), reserveAddrs(t, 1)[0], &memorytest.Heap{}
+	b := newBackend(t)
+	overGRPC := reserveAddrs(t, 1)[0]
+	heap := &memorytest.Heap{}
 	startWithBudget(t, memory.NewBudget(memory.Config{Limit: 20 << 20, Heap: heap}),
 		b.buildConfig("", "", fmt.Sprintf(`otelcol.receiver.otlp "x" { http { endpoint = IN }; grpc { endpoint = %q }; output { logs = OUT } }`, overGRPC)))
 	dialWhenListening(t, b.in)
@@ -135,7 +137,8 @@ func TestCopiesForSeveralOutputsAreCharged(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if resp.Body.Close(); resp.StatusCode != want {
+		resp.Body.Close()
+		if resp.StatusCode != want {
 			t.Errorf("%s beside %d bytes: got %d; want %d", outputs, live, resp.StatusCode, want)
 		}
 	}
@@ -165,7 +168,8 @@ func TestCopiesOfAResourceAreCharged(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if resp.Body.Close(); resp.StatusCode != want {
+				resp.Body.Close()
+				if resp.StatusCode != want {
 					t.Errorf("%d items: got %d; want %d", count, resp.StatusCode, want)
 				}
 			}

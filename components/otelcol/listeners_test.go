@@ -19,7 +19,9 @@ import (
 )
 
 func TestTraceReceiversEnforceLimits(t *testing.T) {
-	b, addrs, heap := newBackend(t), reserveAddrs(t, 2), &memorytest.Heap{}
+	b := newBackend(t)
+	addrs := reserveAddrs(t, 2)
+	heap := &memorytest.Heap{}
 	budget := memory.NewBudget(memory.Config{Limit: 20 << 20, Heap: heap})
 	startWithBudget(t, budget, b.buildConfig("", "", fmt.Sprintf(`
 otelcol.receiver.zipkin "x" { endpoint = IN; max_request_body_size = "1MiB"; output { traces = OUT } }
@@ -43,7 +45,9 @@ otelcol.receiver.jaeger "x" {
 			t.Errorf("%s %.40q: got %d %q; want %d", url, body, resp.StatusCode, text, want)
 		}
 	}
-	v1, v2, jaeger := fmt.Sprint("http://", b.in, "/api/v1/spans"), fmt.Sprint("http://", b.in, "/api/v2/spans"), fmt.Sprint("http://", addrs[0], "/api/traces")
+	v1 := fmt.Sprint("http://", b.in, "/api/v1/spans")
+	v2 := fmt.Sprint("http://", b.in, "/api/v2/spans")
+	jaeger := fmt.Sprint("http://", addrs[0], "/api/traces")
 	f(v2, "json", strings.Repeat(" ", 1<<20+1), http.StatusRequestEntityTooLarge)
 	f(jaeger, "x-thrift", strings.Repeat(" ", 1<<20+1), http.StatusRequestEntityTooLarge)
 	f(v2, "json", "["+strings.Repeat("{},", 100_000)+"{}]", http.StatusRequestEntityTooLarge)

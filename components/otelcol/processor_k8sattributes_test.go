@@ -58,7 +58,9 @@ func TestSpansGetPodAttributes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a Kubernetes API server")
 	}
-	s, a, got := kubetest.Start(t), reserveAddrs(t, 1), make(resourceSink, 100)
+	s := kubetest.Start(t)
+	a := reserveAddrs(t, 1)
+	got := make(resourceSink, 100)
 	s.AddNamespace("shop", map[string]string{"stage": "live"})
 	s.SetPod(kubetest.Pod{Namespace: "shop", Name: "web-0", IP: "127.0.0.1", Labels: map[string]string{"team": "a"}})
 	s.Apply(listerRole)

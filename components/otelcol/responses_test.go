@@ -67,7 +67,8 @@ otelcol.processor.transform "x" { error_mode = "propagate"; statements { trace =
 		if err != nil {
 			t.Fatal(err)
 		}
-		if resp.Body.Close(); resp.StatusCode != want {
+		resp.Body.Close()
+		if resp.StatusCode != want {
 			t.Errorf("with %s first the status is %s; want %d", first, resp.Status, want)
 		}
 	}

@@ -158,7 +158,9 @@ func startPipeline(t *testing.T, cfg pipeline.Config, text string) *node {
 	t.Helper()
 	registry, env := prometheus.NewRegistry(), &cfg.Env
 	cfg.Kinds = append(Kinds(), cfg.Kinds...)
-	env.Log, env.Registry, env.Drain = slog.New(slog.NewTextHandler(t.Output(), nil)), registry, 50*time.Millisecond
+	env.Log = slog.New(slog.NewTextHandler(t.Output(), nil))
+	env.Registry = registry
+	env.Drain = 50 * time.Millisecond
 	n := &node{t: t, registry: registry, Pipeline: pipeline.New(cfg)}
 	n.load(text)
 	ctx, cancel := context.WithCancel(context.Background())

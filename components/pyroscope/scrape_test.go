@@ -57,7 +57,7 @@ func TestInvalidScrapeArgumentsAreRejected(t *testing.T) {
 	f := func(body, want string) {
 		t.Helper()
 		_, err := decodeArguments(t, Scrape(), "targets = []\nforward_to = []\n"+body, nil)
-		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+		if (want == "" && err != nil) || (want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
 			t.Errorf("%q gives %v; want %q", body, err, want)
 		}
 	}

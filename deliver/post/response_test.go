@@ -18,7 +18,8 @@ type scriptedConn struct {
 
 func (s *scriptedConn) Read(b []byte) (int, error) {
 	n := copy(b, s.response[:min(s.step, len(s.response))])
-	if s.response = s.response[n:]; n == 0 {
+	s.response = s.response[n:]
+	if n == 0 {
 		return 0, io.EOF
 	}
 	return n, nil
@@ -45,7 +46,7 @@ func FuzzResponsesMatchNetHTTP(f *testing.F) {
 		if a.Code != resp.StatusCode || fields.Get("Retry-After") != resp.Header.Get("Retry-After") {
 			t.Fatalf("%q gives %+v with %v; net/http gives %+v", response, a, fields, resp)
 		}
-		if !bytes.HasPrefix(want, a.Body) || keep && (err != nil || resp.Close || len(a.Body) != len(want)) {
+		if !bytes.HasPrefix(want, a.Body) || (keep && (err != nil || resp.Close || len(a.Body) != len(want))) {
 			t.Fatalf("%q gives %q, %t; net/http reads %q, %v", response, a.Body, keep, want, err)
 		}
 	})

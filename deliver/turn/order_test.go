@@ -21,7 +21,7 @@ func TestLeadOverOldestHeadIsBounded(t *testing.T) {
 			o.Hear(name, noon.Add(-age), noon)
 		}
 		s := o.Look(noon.Add(-head), noon)
-		if s.For != waits || until == 0 != s.Until.IsZero() || until != 0 && !s.Until.Equal(noon.Add(-until)) {
+		if s.For != waits || until == 0 != s.Until.IsZero() || (until != 0 && !s.Until.Equal(noon.Add(-until))) {
 			t.Errorf("%s: up to %s, for %q; want %s, for %q", desc, s.Until, s.For, noon.Add(-until), waits)
 		}
 	}
@@ -144,7 +144,7 @@ func TestInheritedBacklogWaitsAtStartup(t *testing.T) {
 		o := newOrder()
 		o.Begun = noon
 		head := noon.Add(-age)
-		if s := o.Look(head, noon.Add(after)); s.Until.IsZero() != free || !free && !s.Until.Before(head) {
+		if s := o.Look(head, noon.Add(after)); s.Until.IsZero() != free || (!free && !s.Until.Before(head)) {
 			t.Errorf("%s: up to %s", desc, s.Until)
 		}
 	}

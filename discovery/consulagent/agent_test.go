@@ -40,7 +40,9 @@ func discoverTargets(t *testing.T, c Config) ([]model.LabelSet, error) {
 	t.Helper()
 	srv := httptest.NewServer(http.HandlerFunc(serveFakeAgent))
 	defer srv.Close()
-	c.URL, c.Separator, c.Every = srv.URL, ",", time.Minute
+	c.URL = srv.URL
+	c.Separator = ","
+	c.Every = time.Minute
 	metrics := c.NewDiscovererMetrics(prometheus.NewRegistry(), nil)
 	d, err := c.NewDiscoverer(sd.DiscovererOptions{Logger: slog.New(slog.DiscardHandler), Metrics: metrics})
 	if err != nil {

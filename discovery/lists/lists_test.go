@@ -140,7 +140,7 @@ func TestInvalidAndOversizedResponsesAreRejected(t *testing.T) {
 		src := &httpSource{conf: Server{URL: srv.URL, Every: time.Second}, client: &http.Client{Timeout: time.Minute}}
 		defer src.client.CloseIdleConnections()
 		groups, err := src.refresh(t.Context())
-		if reason == "" && (err != nil || len(groups) != 1) || reason != "" && (err == nil || !strings.Contains(err.Error(), reason)) {
+		if (reason == "" && (err != nil || len(groups) != 1)) || (reason != "" && (err == nil || !strings.Contains(err.Error(), reason))) {
 			t.Errorf("got %d groups, %v; want %q", len(groups), err, reason)
 		}
 	}

@@ -61,7 +61,9 @@ func TestFaroReceivesEverySignalOfTheWebSDK(t *testing.T) {
 	if *faroSDK == "" {
 		t.Skip("runs in make long")
 	}
-	address, output, mux := freeAddr(t), filepath.Join(t.TempDir(), "out.json"), http.NewServeMux()
+	address := freeAddr(t)
+	output := filepath.Join(t.TempDir(), "out.json")
+	mux := http.NewServeMux()
 	t.Setenv("FARO_OUTPUT", output)
 	mux.Handle("/", http.FileServer(http.Dir(*faroSDK)))
 	mux.HandleFunc("/favicon.ico", func(http.ResponseWriter, *http.Request) {})

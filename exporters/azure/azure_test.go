@@ -40,7 +40,10 @@ func scrapeFakeAzure(t *testing.T, s Settings, respond func(path string, r *http
 	s.Cloud = cloud.Configuration{ActiveDirectoryAuthorityHost: server.URL, Services: map[cloud.ServiceName]cloud.ServiceConfiguration{
 		cloud.ResourceManager: {Audience: server.URL, Endpoint: server.URL},
 	}}
-	s.Name, s.Help, s.Timespan, s.Interval = "azure_{type}_{metric}_{aggregation}_{unit}", "{metric} of {type}", "PT5M", "PT1M"
+	s.Name = "azure_{type}_{metric}_{aggregation}_{unit}"
+	s.Help = "{metric} of {type}"
+	s.Timespan = "PT5M"
+	s.Interval = "PT1M"
 	c, err := New(s, fakeCredential{}, azcore.ClientOptions{Transport: server.Client()}, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	if err != nil {
 		t.Fatal(err)

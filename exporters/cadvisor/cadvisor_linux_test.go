@@ -160,7 +160,9 @@ func TestDockerNeedsNeitherContainerdNorItsStorageDirectory(t *testing.T) {
 			path, _ := createContainerCgroup(t)
 			replaceResponse(t, "/info", `{"ServerVersion":"29.1.0","Driver":"`+driver+`","DockerRootDir":"/none"}`)
 			s := testSettings
-			s.DockerOnly, s.ContainerdHost, s.EnvPrefixes = true, filepath.Join(t.TempDir(), "none"), []string{"APP"}
+			s.DockerOnly = true
+			s.ContainerdHost = filepath.Join(t.TempDir(), "none")
+			s.EnvPrefixes = []string{"APP"}
 			waitForSeries(t, startRun(t, s), "container_memory_usage_bytes{", `id="`+path+`"`, `name="web"`, `image="web:1"`,
 				`container_label_a="b"`, `container_label_restartcount="1"`, `container_env_app="web"`)
 		})

@@ -168,7 +168,8 @@ func FuzzRuntimeResponse(f *testing.F) {
 		f.Add(uint8(i), uint8(len(routes)), []byte(validSpec))
 	}
 	f.Fuzz(func(t *testing.T, runtime, route uint8, body []byte) {
-		if route %= uint8(len(routes) + 1); int(route) == len(routes) {
+		route %= uint8(len(routes) + 1)
+		if int(route) == len(routes) {
 			route, body = containerRoute, []byte(encodeContainer(string(body)))
 		}
 		servers.replace(routes[route].Pattern, body)

@@ -42,7 +42,10 @@ func TestAgentStatusDependsOnHeartbeatAndSubsystems(t *testing.T) {
 	f := func(heartbeat uint32, control, node, storage bool, want int64) {
 		t.Helper()
 		var a pbmAgent
-		a.Heartbeat.T, a.Control.OK, a.Node.OK, a.Storage.OK = heartbeat, control, node, storage
+		a.Heartbeat.T = heartbeat
+		a.Control.OK = control
+		a.Node.OK = node
+		a.Storage.OK = storage
 		if got := computeAgentStatus(&a, primitive.Timestamp{T: 100}); got != want {
 			t.Errorf("got %d, want %d", got, want)
 		}

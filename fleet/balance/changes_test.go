@@ -21,11 +21,12 @@ func TestLoadsBecomeEvenAgainAfterEachChange(t *testing.T) {
 		for change := range 5 {
 			o := Settle(w.view, w.now, w.targets, nil)
 			w.view, w.now = o.View, w.now.Add(time.Duration(o.Plans+1)*time.Minute)
-			if plans[o.Plans]++; w.maxLoadRatio() > 1.05 || o.Plans > 8 {
+			plans[o.Plans]++
+			if w.maxLoadRatio() > 1.05 || o.Plans > 8 {
 				t.Errorf("seed %d, %s, after %d changes: from %.2f to %.3f by %d plans", seed+1, mix, change, o.Before, w.maxLoadRatio(), o.Plans)
 			}
 			members := slices.Clone(w.view.Members())
-			if n := len(members); n < 5 || n == 5 && rnd.IntN(2) == 0 {
+			if n := len(members); n < 5 || (n == 5 && rnd.IntN(2) == 0) {
 				members = append(members, owner.Member{Name: fmt.Sprint("new-", change)})
 			} else {
 				i := rnd.IntN(n)

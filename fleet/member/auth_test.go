@@ -27,7 +27,9 @@ func newSignedRequest(s signer, cluster, path string, body []byte) (*http.Reques
 func newTestSigner(secret string) signer { return signer{deriveKey([]byte(secret), routesKey)} }
 
 func TestRequestsNeedAValidSignature(t *testing.T) {
-	ours, theirs, none := newTestSigner("0123456789abcdef"), newTestSigner("0123456789abcdeF"), signer{}
+	ours := newTestSigner("0123456789abcdef")
+	theirs := newTestSigner("0123456789abcdeF")
+	none := signer{}
 	body := []byte("letter")
 	f := func(desc string, by signer, change func(*http.Request), want bool) {
 		t.Helper()

@@ -8,7 +8,8 @@ import (
 func TestSplitRightAfterTheJoinHeals(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		x, y := b.start("node-0", nil), b.start("node-1", nil)
-		if b.advanceTime(time.Second); !x.Reaches("node-1") {
+		b.advanceTime(time.Second)
+		if !x.Reaches("node-1") {
 			t.Fatal("the nodes have not met")
 		}
 		b.net.Cut(func(string, string) bool { return true })

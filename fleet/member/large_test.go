@@ -32,12 +32,14 @@ func TestWatchersKnowAChecksumWhileTheLifelineIsIntact(t *testing.T) {
 		b.awaitConverged(time.Minute, "both serve", 2, watcher, publisher)
 		for _, want := range []uint64{0, 7, 9} {
 			publisher.PublishChecksum(want)
-			if b.advanceTime(time.Second); watcher.LookUpChecksum("node-1") != want {
+			b.advanceTime(time.Second)
+			if watcher.LookUpChecksum("node-1") != want {
 				t.Errorf("the checksum is %d, want %d", watcher.LookUpChecksum("node-1"), want)
 			}
 		}
 		b.net.Cut(func(_, _ string) bool { return true })
-		if b.advanceTime(2 * time.Second); watcher.LookUpChecksum("node-1") != 0 {
+		b.advanceTime(2 * time.Second)
+		if watcher.LookUpChecksum("node-1") != 0 {
 			t.Error("a silent peer still has a checksum")
 		}
 	})
@@ -55,7 +57,9 @@ func TestRejoinContactsOnlyUnknownPeers(t *testing.T) {
 		b.start("node-5", func(c *Config) {
 			withPeers(append(addrs, unknown)...)(c)
 			dial := c.Dial
-			c.Rejoin, c.MaxPeers, c.Dial = 10*time.Second, 1, func(ctx context.Context, network, addr string) (net.Conn, error) {
+			c.Rejoin = 10 * time.Second
+			c.MaxPeers = 1
+			c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 				if addr == unknown {
 					dials.Add(1)
 				}
@@ -65,7 +69,8 @@ func TestRejoinContactsOnlyUnknownPeers(t *testing.T) {
 		b.awaitConverged(time.Minute, "all serve", 6, b.listNodes()...)
 		for round := range 6 {
 			dials.Store(0)
-			if b.advanceTime(15 * time.Second); dials.Load() == 0 {
+			b.advanceTime(15 * time.Second)
+			if dials.Load() == 0 {
 				t.Fatalf("round %d has not tried the unknown address", round)
 			}
 		}

@@ -116,7 +116,8 @@ func TestQueueDropsAMessageAfterMaxAttempts(t *testing.T) {
 		q.pushMessage(componentMessage{})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if q.run(ctx); attempts.Load() != maxAttempts {
+		q.run(ctx)
+		if attempts.Load() != maxAttempts {
 			t.Errorf("%d attempts, want %d", attempts.Load(), maxAttempts)
 		}
 	})

@@ -140,7 +140,9 @@ func TestMessagesToAllPeersOfALargeClusterArrive(t *testing.T) {
 
 func TestLeavingAloneTakesNoTime(t *testing.T) {
 	inBubble(t, func(b *bubble) {
-		x, y, z := b.start("node-0", nil), b.start("node-1", nil), b.start("node-2", nil)
+		x := b.start("node-0", nil)
+		y := b.start("node-1", nil)
+		z := b.start("node-2", nil)
 		b.awaitConverged(15*time.Second, "three serve", 3, x, y, z)
 		b.kill(y)
 		b.kill(z)

@@ -33,7 +33,8 @@ func TestOnlyRetriesOfPendingMessagesAreDropped(t *testing.T) {
 			}
 		}
 		close(response)
-		if wg.Wait(); int(sent.Load()) != len(messages) {
+		wg.Wait()
+		if int(sent.Load()) != len(messages) {
 			t.Errorf("round %d: %d messages were sent, want %d", round, sent.Load(), len(messages))
 		}
 	}

@@ -49,7 +49,7 @@ func TestOwnersChangeOnlyAtEffectiveTimes(t *testing.T) {
 			if before.Name != now.Name {
 				since = at
 			}
-			if got, former := v.Reign(key, at); !since.IsZero() && (!got.Equal(since) || got.Equal(at) && former.Name != before.Name) {
+			if got, former := v.Reign(key, at); !since.IsZero() && (!got.Equal(since) || (got.Equal(at) && former.Name != before.Name)) {
 				t.Errorf("seed %d: at %s %q is the owner since %s; want %s", seed, at, now.Name, got, since)
 			}
 		}

@@ -35,13 +35,16 @@ func naiveOwnerWithLoans(v View, loans []Loan, key Key, t time.Time) string {
 		return slices.ContainsFunc(v.members, func(m Member) bool { return m.Name == name && m.Serves(t) })
 	}
 	for _, l := range loans {
-		if t.Before(l.From) || !l.Until.IsZero() && !t.Before(l.Until) || !serves(l.Holder) {
+		if t.Before(l.From) || (!l.Until.IsZero() && !t.Before(l.Until)) || !serves(l.Holder) {
 			continue
 		}
 		d := uint64(l.At - key)
-		younger := l.Since.After(since) || l.Since.Equal(since) && l.Holder < holder
-		if !borrowed || d < best || d == best && younger {
-			best, holder, since, borrowed = d, l.Holder, l.Since, true
+		younger := l.Since.After(since) || (l.Since.Equal(since) && l.Holder < holder)
+		if !borrowed || d < best || (d == best && younger) {
+			best = d
+			holder = l.Holder
+			since = l.Since
+			borrowed = true
 		}
 	}
 	for _, name := range v.names() {

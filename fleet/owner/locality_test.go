@@ -78,7 +78,9 @@ func TestPlacesCountOnlyWhileAllServingMembersUseThem(t *testing.T) {
 		}
 	}
 	for i := range members {
-		members[i].Zone, members[i].Host, members[i].Locality = "", 0, LocalityOff
+		members[i].Zone = ""
+		members[i].Host = 0
+		members[i].Locality = LocalityOff
 	}
 	zoned := view.WithLoans([]Loan{{At: 1, Holder: "n0", Zone: "z1"}})
 	if zoned.Digest(before) != NewView(members...).Digest(before) {
@@ -132,7 +134,9 @@ func TestALoanServesOnlyTheTargetsOfItsZone(t *testing.T) {
 }
 
 func TestSharedDiscoveryGivesAllPodsOfAHostOneOwner(t *testing.T) {
-	members, from, until := placeMembers(6, LocalityZone), placedAt, placedAt.Add(time.Minute)
+	members := placeMembers(6, LocalityZone)
+	from := placedAt
+	until := placedAt.Add(time.Minute)
 	for i := range members {
 		members[i].From = placedAt.Add(-time.Hour)
 		members[i].Sharing.From = placedAt.Add(-2 * time.Hour)

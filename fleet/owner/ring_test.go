@@ -112,7 +112,7 @@ func naiveOwner(names []string, key Key) string {
 		}
 	}
 	sort.Slice(ring, func(i, j int) bool {
-		return ring[i].at < ring[j].at || ring[i].at == ring[j].at && ring[i].name < ring[j].name
+		return ring[i].at < ring[j].at || (ring[i].at == ring[j].at && ring[i].name < ring[j].name)
 	})
 	i := sort.Search(len(ring), func(i int) bool { return ring[i].at >= uint64(key) })
 	return ring[i%len(ring)].name

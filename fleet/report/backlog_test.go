@@ -122,7 +122,9 @@ func TestRelayingAndWaitingNodesAreNotReportedAsFailing(t *testing.T) {
 		for name, e := range map[string]status.Endpoint{
 			"a": {WaitsFor: "d", Lag: time.Minute}, "b": {WaitsFor: "d", Lag: time.Hour}, "c": {Via: "a"},
 		} {
-			e.Component, e.URL, e.FailingSince = "w", "U", time.Now().Add(-time.Minute)
+			e.Component = "w"
+			e.URL = "U"
+			e.FailingSince = time.Now().Add(-time.Minute)
 			h := w.nodes[name]
 			h.mu.Lock()
 			h.node.Queues = []status.Endpoint{e}

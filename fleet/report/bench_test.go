@@ -50,7 +50,10 @@ func BenchmarkPageCold(b *testing.B) {
 	a := w.nodes["a"]
 	for b.Loop() {
 		for _, h := range w.nodes {
-			h.inventory, h.rows, h.pages.entries, h.parts.entries = cachedValue[inventory]{}, cachedValue[targetTable]{}, nil, nil
+			h.inventory = cachedValue[inventory]{}
+			h.rows = cachedValue[targetTable]{}
+			h.pages.entries = nil
+			h.parts.entries = nil
 		}
 		p, err := a.Targets(context.Background(), Query{Text: "pod-99", Sort: "-samples"})
 		if err != nil || p.Total != 10_000 || len(p.Targets) != 50 {
@@ -66,7 +69,11 @@ func BenchmarkOpenPage(b *testing.B) {
 			w := newBenchCluster(b, n, "a")
 			a := w.nodes["a"]
 			for b.Loop() {
-				a.inventory, a.summary, a.nodes, a.pages.entries, a.parts.entries = cachedValue[inventory]{}, cachedValue[inventory]{}, cachedValue[pollResult[Node]]{}, nil, nil
+				a.inventory = cachedValue[inventory]{}
+				a.summary = cachedValue[inventory]{}
+				a.nodes = cachedValue[pollResult[Node]]{}
+				a.pages.entries = nil
+				a.parts.entries = nil
 				a.Fleet(b.Context())
 				p, err := a.Targets(b.Context(), Query{Sort: "health"})
 				if err != nil || p.Total != n || len(p.Targets) != 50 {

@@ -185,7 +185,7 @@ func (tn *testNode) setTargets(targets ...string) {
 			Component: component, Key: key, Fetch: owner.FetchKey(discovered), Job: "j", URL: url, Interval: interval, Clustered: tn.clustered, Health: status.Unknown,
 			Labels: labels.FromStrings("instance", discovered.Get("instance"), "job", "j"),
 		}
-		if m, ok := t.Owner(tn.view.Load(), time.Now()); !tn.clustered || ok && m.Name == tn.name {
+		if m, ok := t.Owner(tn.view.Load(), time.Now()); !tn.clustered || (ok && m.Name == tn.name) {
 			t.Health = status.Up
 			t.Scrape = status.Scrape{At: time.Now(), Slot: time.Now(), Duration: time.Millisecond, Bytes: 1000, Samples: 10, Kept: 10}
 		}

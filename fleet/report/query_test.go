@@ -75,7 +75,9 @@ func TestPaginationReturnsAllMatchesInOrder(t *testing.T) {
 					want++
 				}
 			}
-			for q.Sort, q.Limit, q.Offset = name, 7, 0; ; q.Offset += 7 {
+			q.Sort = name
+			q.Limit = 7
+			for q.Offset = 0; ; q.Offset += 7 {
 				m, err := q.compile()
 				if err != nil {
 					t.Fatal(err)

@@ -215,7 +215,11 @@ func TestOutagesSurviveTheirOwnersInALargeCluster(t *testing.T) {
 		for _, name := range []string{"n010", "n020"} {
 			died := time.Now()
 			w.nodes[name].stopped.Store(true)
-			w.changeMember(name, func(p *Peer) { p.Down, p.Gone, p.DownAt = true, true, died }, func(m *owner.Member) { m.Until = died })
+			w.changeMember(name, func(p *Peer) {
+				p.Down = true
+				p.Gone = true
+				p.DownAt = died
+			}, func(m *owner.Member) { m.Until = died })
 			time.Sleep(3 * time.Second)
 			failAll()
 		}

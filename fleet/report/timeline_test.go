@@ -72,7 +72,9 @@ func TestPhaseChangesProduceEvents(t *testing.T) {
 			t.Errorf("%q; want %q", got, want)
 		}
 	}
-	viewer, joins, serves := Peer{}, Peer{From: at(3)}, Peer{From: at(0)}
+	viewer := Peer{}
+	joins := Peer{From: at(3)}
+	serves := Peer{From: at(0)}
 	f("", viewer, viewer)
 	f("joining@3 joined@3", viewer, joins, joins, joins, joins)
 	f("joined@0", serves, serves)
@@ -151,7 +153,11 @@ func TestMovesAreExplained(t *testing.T) {
 		time.Sleep(7 * time.Second)
 		before := w.nodes["a"].view.Load()
 		died := time.Now().Add(-2 * time.Second).Truncate(time.Millisecond)
-		w.changeMember("b", func(p *Peer) { p.Down, p.Gone, p.DownAt = true, true, died }, func(m *owner.Member) { m.Until = died })
+		w.changeMember("b", func(p *Peer) {
+			p.Down = true
+			p.Gone = true
+			p.DownAt = died
+		}, func(m *owner.Member) { m.Until = died })
 		time.Sleep(2 * time.Second)
 		moved := 0
 		page, err := w.nodes["c"].Targets(t.Context(), Query{Limit: 100})

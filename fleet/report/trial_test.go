@@ -24,7 +24,8 @@ func TestTargetIsTriedFromItsOwnerAndTwoOtherNodes(t *testing.T) {
 		var fetches atomic.Int32
 		for name, h := range w.nodes {
 			h.cfg.Try = func(ctx context.Context, _ string, _ owner.Key) status.Scrape {
-				if fetches.Add(1); name == m.Name {
+				fetches.Add(1)
+				if name == m.Name {
 					<-ctx.Done()
 					return status.Scrape{Err: "timeout"}
 				}

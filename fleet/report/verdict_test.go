@@ -39,7 +39,7 @@ func TestOutageBeginsWithTheFirstFailure(t *testing.T) {
 			list = append(list, status.Scrape{At: now.Add(time.Duration(i) * time.Second), Err: strings.Trim(string(e), ".")})
 		}
 		got := firstFailure(list)
-		if want < 0 && !got.IsZero() || want >= 0 && !got.Equal(now.Add(time.Duration(want)*time.Second)) {
+		if (want < 0 && !got.IsZero()) || (want >= 0 && !got.Equal(now.Add(time.Duration(want)*time.Second))) {
 			t.Errorf("%q: %s; want %d", errs, got, want)
 		}
 	}
@@ -91,7 +91,11 @@ func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 
 		died := time.Now()
 		w.nodes["b"].stopped.Store(true)
-		w.changeMember("b", func(p *Peer) { p.Down, p.Gone, p.DownAt = true, true, died }, func(m *owner.Member) { m.Until = died })
+		w.changeMember("b", func(p *Peer) {
+			p.Down = true
+			p.Gone = true
+			p.DownAt = died
+		}, func(m *owner.Member) { m.Until = died })
 		missing := Problem{Text: "node b died at " + words.Time(died) + " and has not come back", About: AboutCluster}
 		check(missing, Problem{Text: "11 of 59 targets down", About: AboutTargets})
 		w.nodes["a"].scrape(11)
@@ -150,7 +154,9 @@ func TestDeathJustAfterAnotherEventIsAProblem(t *testing.T) {
 		p.Down, p.DownAt = true, at(second)
 		return p
 	}
-	joins, serves, aside := Peer{From: at(2)}, Peer{From: at(-9)}, Peer{Aside: "it flaps", AsideAt: at(2)}
+	joins := Peer{From: at(2)}
+	serves := Peer{From: at(-9)}
+	aside := Peer{Aside: "it flaps", AsideAt: at(2)}
 	f(1, []Peer{joins, joins, joins, kill(joins, 1)})
 	f(1, []Peer{joins, joins, joins, kill(joins, 2)})
 	f(1, []Peer{serves, aside, aside, kill(aside, 1)})
@@ -201,7 +207,9 @@ func TestOutageOfAReceiverShowsWithin15Seconds(t *testing.T) {
 		})
 		f(" behind in sending to http://r/push", after, func(e *status.Endpoint, since time.Time) { e.Lag = time.Since(since) })
 		f("receiver http://r/push rejects samples since ", after, func(e *status.Endpoint, since time.Time) {
-			e.FailingSince, e.Refused, e.Err = since, true, "HTTP 400"
+			e.FailingSince = since
+			e.Refused = true
+			e.Err = "HTTP 400"
 		})
 	}
 }
@@ -241,7 +249,7 @@ func TestSkippedScrapesNameTheirTargets(t *testing.T) {
 				t.Errorf("the last event is %+v", last)
 			}
 			got := w.problemsOf("a")
-			if wantProblem == "" && len(got) > 0 || wantProblem != "" && (len(got) != 1 || !strings.Contains(got[0].Text, wantProblem)) {
+			if (wantProblem == "" && len(got) > 0) || (wantProblem != "" && (len(got) != 1 || !strings.Contains(got[0].Text, wantProblem))) {
 				t.Errorf("problems: %+v; want %+v", got, wantProblem)
 			}
 		})

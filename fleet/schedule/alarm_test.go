@@ -35,7 +35,8 @@ func TestAlarmFollowsFakeClock(t *testing.T) {
 		}
 		start := time.Now()
 		a.set(time.Hour)
-		if <-a.C; time.Since(start) != time.Hour {
+		<-a.C
+		if time.Since(start) != time.Hour {
 			t.Errorf("fired after %s", time.Since(start))
 		}
 	})

@@ -73,7 +73,7 @@ func TestSuccessorCatchesUpLatestSlotWithinASecond(t *testing.T) {
 					wantMissed++
 				}
 			}
-			if want := m.Name == "other" && !tooLate; was != want || was && !at.Equal(latest) {
+			if want := m.Name == "other" && !tooLate; was != want || (was && !at.Equal(latest)) {
 				t.Errorf("key %x of %s: caught up %t %s; want %t %s", e.Key, m.Name, was, at, want, latest)
 			}
 		}
@@ -233,7 +233,7 @@ func TestLostAndGainedKeysAreReported(t *testing.T) {
 			t.Fatalf("reported as lost: %v", lost)
 		}
 		for i, l := range lost {
-			if l.Key != key || l.Owner != "other" || l.Slots != i+1 || i > 0 && l.Slot.Sub(lost[i-1].Slot) != time.Second {
+			if l.Key != key || l.Owner != "other" || l.Slots != i+1 || (i > 0 && l.Slot.Sub(lost[i-1].Slot) != time.Second) {
 				t.Errorf("lost slot %d: %+v", i, l)
 			}
 		}

@@ -138,7 +138,7 @@ func TestOnlyOwnSlotsAreServed(t *testing.T) {
 		at := d.now().Add(3 * time.Second).Truncate(time.Second)
 		d.view.Set(owner.NewView(owner.Member{Name: "other", Until: at}, owner.Member{Name: "me", From: at}))
 		dues, _ := d.collectDue(6 * time.Second)
-		if len(dues) != 3 && len(dues) != 4 || dues[0].Slot.Before(at) || !dues[0].Slot.Before(at.Add(time.Second)) {
+		if (len(dues) != 3 && len(dues) != 4) || dues[0].Slot.Before(at) || !dues[0].Slot.Before(at.Add(time.Second)) {
 			t.Errorf("served %v; want every slot from %s on", dues, at)
 		}
 	})
@@ -211,7 +211,8 @@ func TestStepForwardMakesNoBurst(t *testing.T) {
 				t.Fatalf("%d slots in one tick", len(dues))
 			}
 			for _, x := range dues {
-				if seen[x.Key]++; x.Late > maxStep {
+				seen[x.Key]++
+				if x.Late > maxStep {
 					t.Fatalf("slot %s is %s late", x.Slot, x.Late)
 				}
 			}

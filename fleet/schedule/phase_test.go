@@ -19,7 +19,8 @@ func TestChangedKeyShiftsSlotsGradually(t *testing.T) {
 			changed.Key = owner.Key(2*interval + phase)
 			a, last := NewAgenda("a"), time.Unix(1000, 0)
 			a.Set(last, []Entry{old})
-			if old.Gone = true; continuous { // profiles drop the old target, and metrics keep it for a while
+			old.Gone = true
+			if continuous { // profiles drop the old target, and metrics keep it for a while
 				a.Set(last.Add(7*time.Second), []Entry{changed})
 			} else {
 				a.Set(last.Add(7*time.Second), []Entry{changed, old})
@@ -30,7 +31,7 @@ func TestChangedKeyShiftsSlotsGradually(t *testing.T) {
 					if d.Key != changed.Key {
 						continue
 					}
-					if shift := d.Slot.Sub(last) - interval; shift.Abs() > interval/4 || continuous && shift < 0 {
+					if shift := d.Slot.Sub(last) - interval; shift.Abs() > interval/4 || (continuous && shift < 0) {
 						t.Fatalf("phase %s, continuous %t: slot %d is shifted by %s", phase, continuous, served, shift)
 					}
 					last, served = d.Slot, served+1

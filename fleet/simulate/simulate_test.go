@@ -57,7 +57,7 @@ func TestJoinMovesOnlyToNewcomerAndLeaveOnlyFromLeaver(t *testing.T) {
 		sum := 0
 		for _, m := range s.Moves {
 			sum += m.Targets
-			if from != "" && m.From != from || to != "" && m.To != to {
+			if (from != "" && m.From != from) || (to != "" && m.To != to) {
 				t.Errorf("%s %s moves %d from %s to %s", s.Do, s.Node, m.Targets, m.From, m.To)
 			}
 		}
@@ -107,7 +107,9 @@ func TestSlotsAreMissedWhileNoNodeServes(t *testing.T) {
 
 func TestDivisionAddsUp(t *testing.T) {
 	d := mustRun(t, "a@2,b,c", 3000, "").Start
-	targets, samples, ofMean := 0, 0.0, 0.0
+	targets := 0
+	samples := 0.0
+	ofMean := 0.0
 	for _, s := range d.Shares {
 		targets += s.Targets
 		samples += s.SamplesPerSecond
@@ -160,7 +162,9 @@ func countSlotsNaively(w *simulation, until time.Duration) (late, missed, double
 		target int
 		at     time.Time
 	}
-	served, caught, due := map[slotID]int{}, map[slotID]bool{}, []slotID{}
+	served := map[slotID]int{}
+	caught := map[slotID]bool{}
+	due := []slotID{}
 	moments := []time.Time{}
 	for _, e := range w.views {
 		moments = append(moments, e.at)
@@ -185,7 +189,7 @@ func countSlotsNaively(w *simulation, until time.Duration) (late, missed, double
 			}
 			before, viewChanged := a.view, false
 			for _, e := range w.views {
-				if e.at.Equal(now) || e.at.Before(now) && len(before.Members()) == 0 {
+				if e.at.Equal(now) || (e.at.Before(now) && len(before.Members()) == 0) {
 					a.view, viewChanged = e.view, true
 				}
 			}
@@ -202,7 +206,7 @@ func countSlotsNaively(w *simulation, until time.Duration) (late, missed, double
 				switch {
 				case slot.Equal(now):
 					served[slotID{i, slot}]++
-				case len(before.Members()) == 0 || owned && isSelf(a, former):
+				case len(before.Members()) == 0 || (owned && isSelf(a, former)):
 				case slot.Add(target.Interval).Sub(now) >= minGap:
 					served[slotID{i, slot}]++
 					caught[slotID{i, slot}] = true

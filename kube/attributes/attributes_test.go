@@ -49,7 +49,7 @@ func TestPodIsFoundByItsRule(t *testing.T) {
 		t.Helper()
 		m := newResource(pairs...)
 		table.Annotate(m, sender)
-		if v, ok := m.Get("k8s.deployment.name"); ok != found || ok && v.Str() != "web" {
+		if v, ok := m.Get("k8s.deployment.name"); ok != found || (ok && v.Str() != "web") {
 			t.Errorf("%v from %s becomes %v", pairs, sender, m.AsRaw())
 		}
 	}

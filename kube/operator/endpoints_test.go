@@ -24,7 +24,9 @@ func TestTargetsOfServicesFollowTheirPods(t *testing.T) {
 		s.Set("endpoints", &corev1.Endpoints{ObjectMeta: meta, Subsets: []corev1.EndpointSubset{{
 			Addresses: []corev1.EndpointAddress{{IP: "10.0.0.1", TargetRef: ref}}, Ports: []corev1.EndpointPort{{Name: "web", Port: 8080}},
 		}}})
-		port, name, ready := int32(8080), "web", true
+		port := int32(8080)
+		name := "web"
+		ready := true
 		slice := meta
 		slice.Labels = map[string]string{discoveryv1.LabelServiceName: "web"}
 		s.Set("endpointslices", &discoveryv1.EndpointSlice{ObjectMeta: slice, AddressType: "IPv4", Ports: []discoveryv1.EndpointPort{{Name: &name, Port: &port}},

@@ -456,7 +456,9 @@ func TestSelectorsAndRulesOfTheComponent(t *testing.T) {
 	one := got.awaitJobs(t, "podMonitor/shop/mine/0\n\t10.0.0.1:8080 job=shop/mine instance=mine\n")
 
 	// An equivalent configuration leaves the jobs unchanged.
-	cfg.Namespaces, cfg.Publish, cfg.Log = []string{"cellar", "shop"}, got.recordJobs, slog.New(slog.DiscardHandler)
+	cfg.Namespaces = []string{"cellar", "shop"}
+	cfg.Publish = got.recordJobs
+	cfg.Log = slog.New(slog.DiscardHandler)
 	if err := e.Update(cfg); err != nil {
 		t.Fatal(err)
 	}
@@ -489,7 +491,9 @@ func TestServiceMonitors(t *testing.T) {
 	s.Set("endpoints", &corev1.Endpoints{ObjectMeta: meta, Subsets: []corev1.EndpointSubset{{
 		Addresses: []corev1.EndpointAddress{{IP: "10.0.0.1", TargetRef: ref}}, Ports: []corev1.EndpointPort{{Name: "web", Port: 8080}},
 	}}})
-	port, name, ready := int32(8080), "web", true
+	port := int32(8080)
+	name := "web"
+	ready := true
 	for family, address := range map[discoveryv1.AddressType]string{"IPv4": "10.0.0.1", "IPv6": "fd00::1"} {
 		slice := meta
 		slice.Name, slice.Labels = "web-"+strings.ToLower(string(family)), map[string]string{discoveryv1.LabelServiceName: "web"}

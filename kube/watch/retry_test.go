@@ -16,7 +16,8 @@ func TestRequestIsRetriedUntilServerResponds(t *testing.T) {
 		unreachable := &url.Error{Op: "Get", URL: "https://x", Err: errors.New("connection refused")}
 		start, requests := time.Now(), 0
 		err := retryUntilResponse(t.Context(), func() error {
-			if requests++; time.Since(start) < 2*time.Minute {
+			requests++
+			if time.Since(start) < 2*time.Minute {
 				return unreachable
 			}
 			return nil

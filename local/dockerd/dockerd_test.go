@@ -22,7 +22,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func TestHostIsChecked(t *testing.T) {
 	f := func(host, want string) {
 		t.Helper()
-		if err := CheckHost(host); want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+		if err := CheckHost(host); (want == "" && err != nil) || (want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
 			t.Errorf("%s: got %v; want %q", host, err, want)
 		}
 	}
@@ -61,7 +61,9 @@ func TestWatchReconnects(t *testing.T) {
 	}
 	defer c.Close()
 	ctx, cancel := context.WithCancel(t.Context())
-	listening, happened, done := make(chan bool, 100), make(chan string, 100), make(chan struct{})
+	listening := make(chan bool, 100)
+	happened := make(chan string, 100)
+	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		Watch(ctx, c, Watcher{

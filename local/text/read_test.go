@@ -12,7 +12,7 @@ func TestReadFileAcceptsOnlyRegularFiles(t *testing.T) {
 	f := func(path, reason string) {
 		t.Helper()
 		_, err := ReadFile(path)
-		if reason == "" && err != nil || reason != "" && (err == nil || !strings.Contains(err.Error(), reason)) {
+		if (reason == "" && err != nil) || (reason != "" && (err == nil || !strings.Contains(err.Error(), reason))) {
 			t.Errorf("%s gives %v; want %q", path, err, reason)
 		}
 	}

@@ -61,7 +61,10 @@ func TestTablesAreLentToOneAtATime(t *testing.T) {
 
 func TestTimestampsAreUnique(t *testing.T) {
 	var c Clock
-	if a, b, d := c.Take(100, 3), c.Take(101, 1), c.Take(200, 1); a != 100 || b != 103 || d != 200 {
+	a := c.Take(100, 3)
+	b := c.Take(101, 1)
+	d := c.Take(200, 1)
+	if a != 100 || b != 103 || d != 200 {
 		t.Errorf("got %d, %d, %d", a, b, d)
 	}
 	var wg sync.WaitGroup
@@ -85,7 +88,10 @@ func TestTimestampsAreUnique(t *testing.T) {
 
 func TestInternalLabelsAreRemoved(t *testing.T) {
 	rule := promrelabel.DefaultRelabelConfig
-	rule.Action, rule.Regex, rule.Replacement, rule.NameValidationScheme = promrelabel.LabelMap, promrelabel.MustNewRegexp("__(a.*)"), "$1", 2
+	rule.Action = promrelabel.LabelMap
+	rule.Regex = promrelabel.MustNewRegexp("__(a.*)")
+	rule.Replacement = "$1"
+	rule.NameValidationScheme = 2
 	got, keep := Labels([]*promrelabel.Config{&rule}, labels.FromStrings("__a", "1", "__b", "2", "c", "3"))
 	if want := `{a="1", c="3"}`; !keep || got.String() != want {
 		t.Errorf("got %s, %v; want %s", got, keep, want)

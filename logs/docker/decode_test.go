@@ -96,7 +96,8 @@ func TestLineIsBounded(t *testing.T) {
 	text, n := bytes.Repeat([]byte("x"), fragmentBytes), 0
 	for i := range 200 {
 		j.addFragment(fragment{time: 1, text: text, ends: i == 199}, func(l logLine) {
-			if n++; len(l.text) != maxLineBytes || !l.truncated {
+			n++
+			if len(l.text) != maxLineBytes || !l.truncated {
 				t.Errorf("line has %d bytes, cut: %v", len(l.text), l.truncated)
 			}
 		})

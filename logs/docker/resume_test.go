@@ -20,7 +20,9 @@ func TestRestartWithinOneTimestampLosesNoLines(t *testing.T) {
 	for _, terminal := range []bool{false, true} {
 		for _, ending := range []string{"\n", ""} {
 			t.Run(fmt.Sprintf("terminal=%v,ending=%q", terminal, ending), func(t *testing.T) {
-				d, disk, r := dockerfake.Start(t), vfs.NewMem(), newReceiver()
+				d := dockerfake.Start(t)
+				disk := vfs.NewMem()
+				r := newReceiver()
 				d.Create("a", terminal, nil)
 				d.Write("a", dockerfake.Stdout, 10e9, "bye"+ending)
 				s := startSource(t, d, disk, r, "a")

@@ -170,7 +170,9 @@ func startSource(t *testing.T, d *dockerfake.Daemon, disk vfs.FS, next logs.Sink
 // A position survives a restart of the container or of the source. Lines written in the meantime
 // are delivered.
 func TestStoppedContainerResumesAtItsPosition(t *testing.T) {
-	d, disk, r := dockerfake.Start(t), vfs.NewMem(), newReceiver()
+	d := dockerfake.Start(t)
+	disk := vfs.NewMem()
+	r := newReceiver()
 	d.Create("a", false, nil)
 	d.Run("a")
 	s := startSource(t, d, disk, r, "a")
@@ -271,7 +273,9 @@ func TestStartIsNoticedWithoutEvents(t *testing.T) {
 
 // A line that a later stage holds is read again after a restart, until it is released.
 func TestHeldLinesAreReadAgainAfterRestart(t *testing.T) {
-	d, disk, r := dockerfake.Start(t), vfs.NewMem(), newReceiver()
+	d := dockerfake.Start(t)
+	disk := vfs.NewMem()
+	r := newReceiver()
 	d.Create("a", false, nil)
 	d.Run("a")
 	d.Write("a", dockerfake.Stdout, 5e9, "first\n")
@@ -390,7 +394,9 @@ func TestKillLosesNoLines(t *testing.T) {
 // random. It returns the written lines. With kill the source gets no time to save positions.
 func runChaos(t *testing.T, r *rand.Rand, d *dockerfake.Daemon, sink *receiver, kill bool) map[string][]string {
 	disk, ids := vfs.NewMem(), []string{"a", "bb", "terminal"}
-	want, clock, up := map[string][]string{}, map[string]int64{}, map[string]bool{}
+	want := map[string][]string{}
+	clock := map[string]int64{}
+	up := map[string]bool{}
 	for _, id := range ids {
 		d.Create(id, id == "terminal", nil)
 		d.Run(id)
@@ -405,7 +411,8 @@ func runChaos(t *testing.T, r *rand.Rand, d *dockerfake.Daemon, sink *receiver, 
 		case 0:
 			d.AbortStreams()
 		case 1, 2:
-			if up[id] = !up[id]; up[id] {
+			up[id] = !up[id]
+			if up[id] {
 				d.Run(id)
 			} else {
 				d.Stop(id)
@@ -413,7 +420,8 @@ func runChaos(t *testing.T, r *rand.Rand, d *dockerfake.Daemon, sink *receiver, 
 		case 3:
 			sink.setClosed(true) // reject all lines from now on
 			killed := disk.Crash()
-			if s.stop(); !kill {
+			s.stop()
+			if !kill {
 				killed = disk.Crash()
 			}
 			sink.setClosed(false)

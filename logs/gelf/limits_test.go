@@ -39,7 +39,8 @@ func TestChunkOverheadCountsTowardsLimit(t *testing.T) {
 	for id := range uint32(20_000) {
 		b := newChunk(0, 0, maxChunks, "")
 		binary.BigEndian.PutUint32(b[2:], id)
-		if c.addChunk(b, time.Unix(1000, 0)); len(c.partial)*maxChunks*24 > maxHeldBytes {
+		c.addChunk(b, time.Unix(1000, 0))
+		if len(c.partial)*maxChunks*24 > maxHeldBytes {
 			t.Fatalf("%d incomplete messages are held", len(c.partial))
 		}
 	}

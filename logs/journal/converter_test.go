@@ -44,7 +44,8 @@ func convertSample(t testing.TB, name string, c *converter) (out []labelledLine,
 	var cache dataCache
 	for f.nextEntry() {
 		text, s, result := c.convertEntry(f, &cache, nil)
-		if count[result]++; result == converted {
+		count[result]++
+		if result == converted {
 			out = append(out, labelledLine{s.Labels.String(), string(text)})
 		}
 		f.releaseBuffers()

@@ -42,7 +42,9 @@ func FuzzFile(f *testing.F) {
 		if err != nil || !file.nextEntry() {
 			f.Fatal(err)
 		}
-		array, entry, data := file.arrayOffset, file.offset, file.fields[0]
+		array := file.arrayOffset
+		entry := file.offset
+		data := file.fields[0]
 		f.Add(compact, []byte(nil))
 		f.Add(compact, patch(96, 1<<62))             // a huge size
 		f.Add(compact, patch(152, 1<<63, 96, 1<<61)) // and a huge number of entries

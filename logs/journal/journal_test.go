@@ -150,10 +150,13 @@ func TestKillRepeatsOneBatch(t *testing.T) {
 	want := messagesOf(readWithJournalctl(t, filepath.Join(dir, "a.journal")))
 	for kill := range 4 {
 		state := t.TempDir()
-		killed, batches, before := t.TempDir(), 0, 0
+		killed := t.TempDir()
+		batches := 0
+		before := 0
 		k := newRecordingSink()
 		k.onAppend = func([]logs.Entry) error {
-			if batches++; batches == kill+1 {
+			batches++
+			if batches == kill+1 {
 				before = len(k.lines)
 				return os.CopyFS(filepath.Join(killed, "state"), os.DirFS(state)) // the state that a kill would leave
 			}

@@ -141,7 +141,9 @@ func (m *machine) exportEntries(n int) []byte {
 	}
 	for range n {
 		step := time.Duration(m.rand.IntN(5000)+1) * time.Microsecond
-		m.now, m.uptime, m.n = m.now.Add(step), m.uptime+step, m.n+1
+		m.now = m.now.Add(step)
+		m.uptime = m.uptime + step
+		m.n = m.n + 1
 		add("__REALTIME_TIMESTAMP", strconv.FormatInt(m.now.UnixMicro(), 10))
 		add("__MONOTONIC_TIMESTAMP", strconv.FormatInt(m.uptime.Microseconds(), 10))
 		add("_BOOT_ID", m.boot)

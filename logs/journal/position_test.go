@@ -131,7 +131,7 @@ func TestAlloyAndPromtailPositionsAreImported(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := importPosition(name, key)
-		if (err != nil) != bad || (got.base != nil) != found || found && (*got.base != want || got.read[0] != want) {
+		if (err != nil) != bad || (got.base != nil) != found || (found && (*got.base != want || got.read[0] != want)) {
 			t.Errorf("%s: got %v, %v", text, got, err)
 		}
 	}

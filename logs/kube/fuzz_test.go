@@ -24,7 +24,7 @@ func FuzzLogStream(f *testing.F) {
 			emit := func(l logLine) error {
 				if !l.stray {
 					stamp, _, _ := bytes.Cut(texts[len(lines)], []byte(" "))
-					if want, err := time.Parse(time.RFC3339Nano, string(stamp)); err != nil || l.Time != want.UnixNano() && want.UnixNano() != 0 {
+					if want, err := time.Parse(time.RFC3339Nano, string(stamp)); err != nil || (l.Time != want.UnixNano() && want.UnixNano() != 0) {
 						t.Errorf("%q has the time %d; want %d, %v", stamp, l.Time, want.UnixNano(), err)
 					}
 					tracker.add(l.lineID)

@@ -14,7 +14,9 @@ import (
 // The source skips some lists, and reads its current one while the next ones are made.
 func TestReusedListsEqualNewOnes(t *testing.T) {
 	var lister Lister
-	current, want, random := &List{}, &List{}, rand.New(rand.NewPCG(1, 2))
+	current := &List{}
+	want := &List{}
+	random := rand.New(rand.NewPCG(1, 2))
 	for step := range 300 {
 		found := make([]telemetry.Target, 8+random.IntN(4))
 		for i := range found {

@@ -102,7 +102,7 @@ func TestInvalidAlloyPositionsAreReported(t *testing.T) {
 		disk := vfs.NewMem()
 		writeFile(t, disk, "positions.yml", "positions:\n  ? path: cursor-a/b:c:d\n    labels: ''\n  : \""+text+"\"\n")
 		p, err := openPositions(disk, "")
-		if want == "" && (err != nil || p.Len() != 0) || want != "" && !strings.Contains(fmt.Sprint(err), want) {
+		if (want == "" && (err != nil || p.Len() != 0)) || (want != "" && !strings.Contains(fmt.Sprint(err), want)) {
 			t.Errorf("%s: got %v", text, err)
 		}
 	}

@@ -75,7 +75,9 @@ func runSource(t *testing.T, scenario func(api *kubeletfake.Server, s *Source, s
 func runSourceWithSetup(t *testing.T, setup func(*kubeletfake.Server, vfs.FS), scenario func(*kubeletfake.Server, *Source, Settings, *recordingSink)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		api, sink, disk := kubeletfake.New(), &recordingSink{}, vfs.NewMem()
+		api := kubeletfake.New()
+		sink := &recordingSink{}
+		disk := vfs.NewMem()
 		setup(api, disk)
 		set := Settings{API: &rest.Config{Host: "http://api", Transport: api}, Next: sink, View: cell.New(owner.Alone("a"))}
 		s, err := New(Config{Settings: set, Self: "a", Disk: disk, Log: slog.New(slog.DiscardHandler)})

@@ -136,7 +136,8 @@ func (n *node) kill() {
 func (n *node) setPartitioned(partitioned bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.partitioned = partitioned; !partitioned {
+	n.partitioned = partitioned
+	if !partitioned {
 		n.fx.receive(n.waiting)
 		n.waiting = nil
 	}

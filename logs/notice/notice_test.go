@@ -34,7 +34,7 @@ func waitForEvent(t *testing.T, w *Watcher, dir Dir, kind Kind, name string) {
 		if time.Now().After(end) {
 			t.Fatalf("no event of kind %d about %q", kind, name)
 		}
-		w.Wait(end, func(e Event) { seen = seen || e.Dir == dir && e.Kind == kind && string(e.Name) == name })
+		w.Wait(end, func(e Event) { seen = seen || (e.Dir == dir && e.Kind == kind && string(e.Name) == name) })
 	}
 }
 

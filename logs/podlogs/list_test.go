@@ -36,7 +36,8 @@ func TestUpdatedListEqualsANewOne(t *testing.T) {
 			updated.markChanged(p.Namespace + "/" + p.Name)
 		}
 		got, want := updated.update(selections, namespaces, pods), new(containerList).update(selections, namespaces, pods)
-		if total += len(got); !slices.Equal(got, want) {
+		total += len(got)
+		if !slices.Equal(got, want) {
 			t.Fatalf("step %d: got %v, want %v", step, got, want)
 		}
 	}

@@ -47,7 +47,10 @@ func readBalance(flow *live.Flow) accounting.Balance {
 func TestBalanceAgreesWithSourceAndSink(t *testing.T) {
 	texts := []string{"a", "b", "c", "ax", "bx", "dx", `["a","cx","d"]`, "[]"}
 	for seed := range uint64(300) {
-		r, sink, flow, feed := rand.New(rand.NewPCG(seed, 0)), &countingSink{}, live.NewFlow(), &live.Feed{}
+		r := rand.New(rand.NewPCG(seed, 0))
+		sink := &countingSink{}
+		flow := live.NewFlow()
+		feed := &live.Feed{}
 		p, err := New(Config{Stages: drawStages(r, 0), Next: sink, Flow: flow, Live: feed, Drain: time.Minute})
 		if err != nil {
 			t.Fatal(err)
@@ -57,7 +60,8 @@ func TestBalanceAgreesWithSourceAndSink(t *testing.T) {
 		}
 		stream, sent := streamOf("job", "j"), int64(0)
 		for range 30 {
-			if sink.err = nil; r.IntN(5) == 0 {
+			sink.err = nil
+			if r.IntN(5) == 0 {
 				sink.err = errors.New("full")
 			} else if r.IntN(10) == 0 {
 				_ = p.Update(Config{Stages: drawStages(r, 0), Next: sink})

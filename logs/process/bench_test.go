@@ -105,7 +105,8 @@ func BenchmarkWatched(b *testing.B) {
 		if err := p.Append(b.Context(), list); err != nil {
 			b.Fatal(err)
 		}
-		if n += len(list); n%100_000 == 0 { // simulates 100,000 lines per second
+		n += len(list)
+		if n%100_000 == 0 { // simulates 100,000 lines per second
 			w.Take()
 		}
 	}

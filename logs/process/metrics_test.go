@@ -47,8 +47,14 @@ func newTestMetric(kind, name, action string) Metric {
 func TestMetricsStage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		registry := prometheus.NewRegistry()
-		all, bytes, ok, sum, gauge := newTestMetric(Counter, "all", "inc"), newTestMetric(Counter, "bytes", "add"), newTestMetric(Counter, "ok", "inc"), newTestMetric(Counter, "n", "add"), newTestMetric(Gauge, "g", "sub")
-		all.MatchAll, bytes.MatchAll, bytes.CountEntryBytes = true, true, true
+		all := newTestMetric(Counter, "all", "inc")
+		bytes := newTestMetric(Counter, "bytes", "add")
+		ok := newTestMetric(Counter, "ok", "inc")
+		sum := newTestMetric(Counter, "n", "add")
+		gauge := newTestMetric(Gauge, "g", "sub")
+		all.MatchAll = true
+		bytes.MatchAll = true
+		bytes.CountEntryBytes = true
 		ok.Source, ok.Value = "status", "200"
 		gauge.Source = "d"
 		h := newTestMetric(Histogram, "h", "")

@@ -276,7 +276,7 @@ func TestTimesKeepTheOrder(t *testing.T) {
 	}
 	list := runStages(t, []Stage{extractJSON("t"), s}, lines...)
 	for i := range list {
-		if string(list[i].Line) != lines[i] || i > 0 && list[i].Time <= list[i-1].Time || list[i].Time-list[0].Time > 1e9 {
+		if string(list[i].Line) != lines[i] || (i > 0 && list[i].Time <= list[i-1].Time) || list[i].Time-list[0].Time > 1e9 {
 			t.Fatalf("line %d is %q at %d, after %d", i, list[i].Line, list[i].Time, list[max(i, 1)-1].Time)
 		}
 	}

@@ -100,7 +100,9 @@ func TestTraceEscapesLineText(t *testing.T) {
 // Live debugging changes neither the lines nor the state of stages.
 func TestTracingPreservesResults(t *testing.T) {
 	run := func(watch func(i int, feed *live.Feed)) (string, string) {
-		r, feed, registry := &recorder{}, &live.Feed{}, prometheus.NewRegistry()
+		r := &recorder{}
+		feed := &live.Feed{}
+		registry := prometheus.NewRegistry()
 		stages := append([]Stage{Limit{Rate: 1e-9, Burst: 60, Drop: true}, Limit{Rate: 1e-9, Burst: 9, Drop: true, ByLabelName: "filename"}}, allStages()...)
 		p, err := New(Config{Stages: stages, Next: r, Live: feed, Registry: registry})
 		if err != nil {

@@ -56,7 +56,9 @@ func BenchmarkAppend(b *testing.B) {
 
 // BenchmarkEncode measures the same without the disk.
 func BenchmarkEncode(b *testing.B) {
-	batch, c, known := accessLog(640, 1), &encoder{}, newStreamCache()
+	batch := accessLog(640, 1)
+	c := &encoder{}
+	known := newStreamCache()
 	b.ReportAllocs()
 	lines, start := 0, cpuTime()
 	for b.Loop() {

@@ -62,7 +62,11 @@ func TestAcceptedLinesSurviveCrash(t *testing.T) {
 func crashOnce(t *testing.T, seed uint64) (accepted int) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	disk := vfs.NewMem()
-	fx := newFixture(t, func(c *Config) { c.FS, c.Drain, c.Endpoints[0].BatchBytes = disk, 0, 1000 })
+	fx := newFixture(t, func(c *Config) {
+		c.FS = disk
+		c.Drain = 0
+		c.Endpoints[0].BatchBytes = 1000
+	})
 	synctest.Wait() // the queue is open
 	crash := &crashPoint{torn: r.IntN(400)}
 	crash.left.Store(1 + r.Int64N(80))

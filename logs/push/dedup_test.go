@@ -67,7 +67,11 @@ func killOnce(t *testing.T, seed uint64) int {
 	r := rand.New(rand.NewPCG(seed, 1))
 	disk := vfs.NewMem()
 	unavailable := func(*http.Request) int { return http.StatusServiceUnavailable }
-	fx := newFixture(t, func(c *Config) { c.FS, c.Drain, c.Endpoints[0].BatchBytes = disk, 0, 2000 })
+	fx := newFixture(t, func(c *Config) {
+		c.FS = disk
+		c.Drain = 0
+		c.Endpoints[0].BatchBytes = 2000
+	})
 	fx.SetFault(unavailable)
 	synctest.Wait() // the queue is open
 	crash := &crashPoint{torn: r.IntN(3000)}

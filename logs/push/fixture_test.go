@@ -123,7 +123,7 @@ func (fx *fixture) appendLine(text string, lset ...string) {
 func (fx *fixture) checkHealth(want string) {
 	fx.t.Helper()
 	since, err := fx.Health()
-	if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) || since.IsZero() {
+	if (want == "" && err != nil) || (want != "" && (err == nil || !strings.Contains(err.Error(), want))) || since.IsZero() {
 		fx.t.Errorf("health %v since %s; want %q", err, since, want)
 	}
 }

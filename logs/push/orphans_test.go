@@ -17,7 +17,9 @@ func TestLinesThatWaitedForAWrongURLAreDeliveredByName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		fx := newFixture(t, func(c *Config) {
-			c.FS, c.Dir, c.Log = vfs.OS(), t.TempDir(), slog.New(slog.NewTextHandler(&log, nil))
+			c.FS = vfs.OS()
+			c.Dir = t.TempDir()
+			c.Log = slog.New(slog.NewTextHandler(&log, nil))
 			c.Endpoints[0].URL = "http://10.0.0.1:81/loki/api/v1/push"
 		})
 		fx.appendLine("waits", "job", "a")

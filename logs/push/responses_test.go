@@ -44,7 +44,8 @@ func TestLineThatMakesTheReceiverFailDoesNotStopItsStream(t *testing.T) {
 				t.Errorf("after a pause of %s: %d of 20 lines have arrived; status %+v", quiet, len(fx.Lines()), s)
 			}
 			fx.setIntercept(nil)
-			if time.Sleep(2 * time.Minute); len(fx.Lines()) != 21 {
+			time.Sleep(2 * time.Minute)
+			if len(fx.Lines()) != 21 {
 				t.Errorf("after a pause of %s: the isolated line is not retried", quiet)
 			}
 		})

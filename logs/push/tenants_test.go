@@ -57,7 +57,7 @@ func TestRejectedTenantDoesNotDelayOthers(t *testing.T) {
 					}
 					next[stream]++
 				}
-				if rejected == "a" && late > 2*time.Second || len(fx.Lines()) != 8*n {
+				if (rejected == "a" && late > 2*time.Second) || len(fx.Lines()) != 8*n {
 					t.Errorf("%d of %d lines arrived, those of b up to %s late", len(fx.Lines()), 8*n, late)
 				}
 			})

@@ -32,7 +32,8 @@ func TestRequestsBeyondALimitAreRejected(t *testing.T) {
 	f(header(), stream(1, "v", strings.Repeat("x", 21<<20)), http.StatusRequestEntityTooLarge, "send smaller requests")
 	heap.SetLive(40 << 20)
 	f(header(), stream(1, "v", strings.Repeat("x", maxReusedBytes)), http.StatusServiceUnavailable, "not enough memory")
-	if heap.SetLive(0); account.Check(26<<20-100) != nil {
+	heap.SetLive(0)
+	if account.Check(26<<20-100) != nil {
 		t.Error("the requests have left a reservation")
 	}
 	if _, err := parseLabels([]byte("{" + strings.Repeat(`a="b",`, maxLabels+1) + "}")); err != errManyLabels {

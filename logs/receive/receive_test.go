@@ -265,12 +265,16 @@ func TestArrivalTimestampsAreUnique(t *testing.T) {
 // Raw lines get the fixed labels but no relabelling. Pushed lines get both, and keep no internal
 // label except the tenant.
 func TestLabelsOfLines(t *testing.T) {
-	next, reg, feed := &recorder{}, prometheus.NewRegistry(), new(live.Feed)
+	next := &recorder{}
+	reg := prometheus.NewRegistry()
+	feed := new(live.Feed)
 	w := feed.Watch(1)
 	defer w.Close()
 	rename, drop := promrelabel.DefaultRelabelConfig, promrelabel.DefaultRelabelConfig
 	rename.SourceLabels, rename.TargetLabel = append(rename.SourceLabels, "__from"), "from"
-	drop.SourceLabels, drop.Regex, drop.Action = append(drop.SourceLabels, "a"), promrelabel.MustNewRegexp("no"), promrelabel.Drop
+	drop.SourceLabels = append(drop.SourceLabels, "a")
+	drop.Regex = promrelabel.MustNewRegexp("no")
+	drop.Action = promrelabel.Drop
 	rename.NameValidationScheme, drop.NameValidationScheme = 2, 2
 	r := New(Config{Next: next, MaxBytes: 1 << 20, Labels: map[string]string{"via": "divvy"}, Rules: []*promrelabel.Config{&rename, &drop}, Registry: reg, Live: feed})
 	tenant := header("Content-Type", "application/json", "X-Scope-OrgID", "t")

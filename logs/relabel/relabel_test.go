@@ -36,7 +36,10 @@ func (r *recorder) Append(_ context.Context, list []logs.Entry) error {
 
 func newRule(action promrelabel.Action, source, regex, target, replacement string) *promrelabel.Config {
 	c := promrelabel.DefaultRelabelConfig
-	c.Action, c.Regex, c.TargetLabel, c.Replacement = action, promrelabel.MustNewRegexp(regex), target, replacement
+	c.Action = action
+	c.Regex = promrelabel.MustNewRegexp(regex)
+	c.TargetLabel = target
+	c.Replacement = replacement
 	c.NameValidationScheme = 2 // UTF-8
 	if source != "" {
 		c.SourceLabels = append(c.SourceLabels, "a")
@@ -65,7 +68,10 @@ func TestRulesDecideOncePerStream(t *testing.T) {
 		newRule(promrelabel.LabelDrop, "", "c", "", ""),
 	}}
 	rules := New(cfg)
-	one, two, none, bare := newStream("a", "1", "__b", "x"), newStream("a", "2"), newStream(), newStream("c", "1")
+	one := newStream("a", "1", "__b", "x")
+	two := newStream("a", "2")
+	none := newStream()
+	bare := newStream("c", "1")
 	for range 2 {
 		if err := rules.Append(t.Context(), newEntries(one, one, two, none, bare, one)); err != nil {
 			t.Fatal(err)

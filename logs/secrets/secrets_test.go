@@ -103,10 +103,16 @@ func TestOverlappingSecrets(t *testing.T) {
 // A line that times out is counted, and is forwarded with a warning unless DropLate is set.
 func TestProcessingTimeout(t *testing.T) {
 	var log bytes.Buffer
-	r, registry, feed := &recorder{}, prometheus.NewRegistry(), &live.Feed{}
+	r := &recorder{}
+	registry := prometheus.NewRegistry()
+	feed := &live.Feed{}
 	cfg := newDefaultConfig(t, r)
-	cfg.Timeout, cfg.LabelLate, cfg.OriginLabel = time.Nanosecond, true, "a"
-	cfg.Registry, cfg.Log, cfg.Live = registry, slog.New(slog.NewTextHandler(&log, nil)), feed
+	cfg.Timeout = time.Nanosecond
+	cfg.LabelLate = true
+	cfg.OriginLabel = "a"
+	cfg.Registry = registry
+	cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+	cfg.Live = feed
 	f := New(cfg)
 	watcher := feed.Watch(1)
 	defer watcher.Close()

@@ -128,7 +128,7 @@ func Fuzz5424(f *testing.F) {
 		if want != nil {
 			priority, _ := strconv.Atoi(string(want[1]))
 			at, err := time.Parse(time.RFC3339Nano, string(want[2]))
-			if priority > 191 || string(want[2]) != "-" && (err != nil || at.Year() < 1970 || at.Year() > 2261) {
+			if priority > 191 || (string(want[2]) != "-" && (err != nil || at.Year() < 1970 || at.Year() > 2261)) {
 				want = nil
 			}
 		}

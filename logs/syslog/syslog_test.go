@@ -75,7 +75,9 @@ func (r *recorder) failWith(err error) {
 // mapAll is the rule of the manual that keeps all labels.
 func mapAll() []*relabel.Config {
 	r := relabel.DefaultRelabelConfig
-	r.Action, r.Regex, r.NameValidationScheme = relabel.LabelMap, relabel.MustNewRegexp("__syslog_(.+)"), 2
+	r.Action = relabel.LabelMap
+	r.Regex = relabel.MustNewRegexp("__syslog_(.+)")
+	r.NameValidationScheme = 2
 	return []*relabel.Config{&r}
 }
 
@@ -118,7 +120,9 @@ func send(t testing.TB, network, address, text string) {
 func TestValidAndInvalidMessagesAreForwarded(t *testing.T) {
 	for _, network := range []string{"tcp", "udp"} {
 		next, cfg := &recorder{}, newTestConfig(network == "udp", RFC5424)
-		cfg.Labels, cfg.LabelData, cfg.IncomingTime = map[string]string{"job": "syslog"}, true, true
+		cfg.Labels = map[string]string{"job": "syslog"}
+		cfg.LabelData = true
+		cfg.IncomingTime = true
 		address, stop := startListener(t, New(cfg, Route{Next: next, Rules: mapAll()}))
 		long := "<13>1 - - - - - - " + strings.Repeat("x", 300)
 		sent := []string{`<34>1 2003-10-11T22:14:15.003Z host su 7 ID47 [a.x@1 b="c"] text`, "no syslog \xff", "<13>1 - - - - - -", long}
@@ -142,7 +146,11 @@ func TestValidAndInvalidMessagesAreForwarded(t *testing.T) {
 			t.Errorf("%s: the time of the message is lost: %d", network, next.times)
 		}
 		m := cfg.Metrics
-		if e, p, n, c := testutil.ToFloat64(m.entries), testutil.ToFloat64(m.errors), testutil.ToFloat64(m.empty), testutil.ToFloat64(m.truncated); e != 3 || p != 1 || n != 1 || c != 1 {
+		e := testutil.ToFloat64(m.entries)
+		p := testutil.ToFloat64(m.errors)
+		n := testutil.ToFloat64(m.empty)
+		c := testutil.ToFloat64(m.truncated)
+		if e != 3 || p != 1 || n != 1 || c != 1 {
 			t.Errorf("%s: counted %v lines, %v not parsed, %v empty, %v cut", network, e, p, n, c)
 		}
 	}

@@ -14,7 +14,9 @@ func TestArchiveResumesAtPositionOfAnotherTailer(t *testing.T) {
 			t.Run(fmt.Sprintf("unread %v, killed %s", unread, killed), func(t *testing.T) {
 				live := newFixture(t, Settings{})
 				archives := newFixture(t, Settings{Format: "gz"})
-				archives.dir, archives.sink, archives.birthTimes = live.dir, live.sink, live.birthTimes
+				archives.dir = live.dir
+				archives.sink = live.sink
+				archives.birthTimes = live.birthTimes
 				archives.selectFiles("app.log.1.gz", "app.log.2.gz")
 				live.circle = &Circle{}
 				archives.circle = live.circle

@@ -178,7 +178,7 @@ func (r *fixture) readAll() {
 	r.t.Helper()
 	for n := 0; ; n++ {
 		more, err := r.forwardBatch(r.t.Context(), noRetry)
-		if !more && err == nil || r.sink.dead {
+		if (!more && err == nil) || r.sink.dead {
 			return
 		}
 		if n > 100_000 {

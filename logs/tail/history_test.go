@@ -43,7 +43,8 @@ func (s *simulation) openLog() {
 	isNew := !s.exists("app.log")
 	var err error
 	s.fd, err = os.OpenFile(s.path("app.log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
-	if s.must(err); isNew {
+	s.must(err)
+	if isNew {
 		s.touch("app.log")
 	}
 }
@@ -192,7 +193,9 @@ func TestEachLineIsDeliveredOnceAndInOrder(t *testing.T) {
 
 func playHistory(t *testing.T, seed uint64) {
 	p := &simulation{r: rand.New(rand.NewPCG(seed, 2))}
-	names, hasRotated, hasLink := []string{"app.log"}, p.r.IntN(2) == 0, p.r.IntN(3) == 0
+	names := []string{"app.log"}
+	hasRotated := p.r.IntN(2) == 0
+	hasLink := p.r.IntN(3) == 0
 	if seed%3 == 2 {
 		p.oldDir = "old/"
 	}
@@ -204,7 +207,8 @@ func playHistory(t *testing.T, seed uint64) {
 	p.copies, p.unseen = p.r.IntN(2) == 0, hasRotated && !hasLink
 	p.fixture = newFixture(t, Settings{Format: "gz"})
 	p.must(os.Mkdir(p.path("old"), 0o700))
-	if p.exclude = "*.4000"; hasLink {
+	p.exclude = "*.4000"
+	if hasLink {
 		p.must(os.Symlink("app.log", p.path("link.log")))
 		names = append(names, "link.log")
 	}
@@ -231,7 +235,8 @@ func playHistory(t *testing.T, seed uint64) {
 func (s *simulation) checkLines(hasLink bool) error {
 	byFile, rotated := map[string][]string{}, []string(nil)
 	for i, name := range s.sink.files {
-		if byFile[name] = append(byFile[name], s.sink.lines[i]); strings.HasPrefix(name, "app.log") {
+		byFile[name] = append(byFile[name], s.sink.lines[i])
+		if strings.HasPrefix(name, "app.log") {
 			rotated = append(rotated, s.sink.lines[i])
 		}
 	}

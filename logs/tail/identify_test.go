@@ -39,7 +39,8 @@ func TestContentDecidesWhereAFileIsRead(t *testing.T) {
 				r.selectFiles(append(others, "app.log")...)
 				r.write("app.log", lines(0, 200))
 				r.advance(tick)
-				if change(r); stopped {
+				change(r)
+				if stopped {
 					r.restart()
 				}
 				r.advance(tick)
@@ -117,7 +118,8 @@ func TestUnseenRotatedFileIsReportedAndNotRead(t *testing.T) {
 	r.restart()
 	var log bytes.Buffer
 	r.logTo(&log)
-	if r.expectFiles(map[string]int{"app.log": 4}); strings.Count(log.String(), "level=WARN") != 1 || !strings.Contains(log.String(), r.path("app.log.1")) {
+	r.expectFiles(map[string]int{"app.log": 4})
+	if strings.Count(log.String(), "level=WARN") != 1 || !strings.Contains(log.String(), r.path("app.log.1")) {
 		t.Errorf("the log is %q", &log)
 	}
 }
@@ -164,7 +166,8 @@ func TestPreallocatedFileIsFollowed(t *testing.T) {
 		for n := 1; n < 6; n++ {
 			r.advance(time.Hour)
 			r.writeAt("app.log", len(lines(0, n)), lines(n, n+1))
-			if r.advance(tick); n%2 == 0 {
+			r.advance(tick)
+			if n%2 == 0 {
 				r.restart()
 			}
 		}
@@ -231,7 +234,8 @@ func TestUnsupportedArchiveIsReported(t *testing.T) {
 	r.restart()
 	var logged bytes.Buffer
 	r.logTo(&logged)
-	if r.advance(tick); !strings.Contains(logged.String(), "compression is not supported") {
+	r.advance(tick)
+	if !strings.Contains(logged.String(), "compression is not supported") {
 		t.Errorf("the log is %q", logged.String())
 	}
 }
@@ -259,7 +263,8 @@ func TestRestOfACopyInASubdirectoryIsRead(t *testing.T) {
 		r.advance(tick)
 		r.write("app.log", lines(100, 110))
 		r.write("old/app.log.2", lines(0, 90)+lines(500, 600))
-		if r.copyTruncate("app.log", "old/app.log.1"); compressed {
+		r.copyTruncate("app.log", "old/app.log.1")
+		if compressed {
 			r.compress("old/app.log.1")
 		}
 		r.write("app.log", lines(110, 115))
@@ -289,7 +294,8 @@ func TestSelectedCopyInAnotherDirectoryContinuesItsLog(t *testing.T) {
 					r.advance(tick)
 					r.advance(10 * time.Second)
 				}
-				if r.selectFiles("logs/app.log", to); when == "stopped" {
+				r.selectFiles("logs/app.log", to)
+				if when == "stopped" {
 					r.restart()
 				}
 				r.advance(tick)
@@ -312,7 +318,8 @@ func TestEqualFileOfAnotherDirectoryIsReadFromItsStart(t *testing.T) {
 			r.must(os.Mkdir(r.path("b"), 0o700))
 			r.write("a/app.log", lines(0, c.lines))
 			r.advance(tick)
-			if r.write("b/app.log.1", lines(0, c.lines)); c.truncate {
+			r.write("b/app.log.1", lines(0, c.lines))
+			if c.truncate {
 				r.truncate("a/app.log")
 			}
 			r.expectFiles(map[string]int{"app.log": c.lines, "app.log.1": c.lines})

@@ -62,7 +62,8 @@ func TestLogSetQueuesEachLogOnce(t *testing.T) {
 	for _, l := range []*log{b, a, b} {
 		s.enqueue(l)
 	}
-	if s.enqueue(s.dequeue()); !slices.Equal(s.queue, []*log{a, b}) {
+	s.enqueue(s.dequeue())
+	if !slices.Equal(s.queue, []*log{a, b}) {
 		t.Errorf("the queue is %v; want a, b", s.queue)
 	}
 }
@@ -78,11 +79,13 @@ func TestFileTableKeepsUnselectedLogUntilItsFileIsClosed(t *testing.T) {
 	files.detachFile(selected, time.Now())
 	l.selected = false
 	set.retireLog(l)
-	if set.publishLogs(); !files.detached[f] || files.findReader(f.pos) != f || len(set.listStatus(time.Now())) != 1 {
+	set.publishLogs()
+	if !files.detached[f] || files.findReader(f.pos) != f || len(set.listStatus(time.Now())) != 1 {
 		t.Error("the detached file or its log was removed")
 	}
 	files.closeFile(f)
-	if set.publishLogs(); len(files.detached)+len(files.byInode)+len(set.listStatus(time.Now())) != 0 {
+	set.publishLogs()
+	if len(files.detached)+len(files.byInode)+len(set.listStatus(time.Now())) != 0 {
 		t.Error("the closed file or its log remains")
 	}
 }

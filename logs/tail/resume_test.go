@@ -105,7 +105,8 @@ func TestChangedLabelsKeepThePosition(t *testing.T) {
 	r.advance(tick)
 	for i := range 5 {
 		r.targets = []telemetry.Target{labels.FromStrings(match.Path, r.path("app.log"), "annotation", fmt.Sprint(i))}
-		if r.SetTargets(r.targets); i%2 == 1 {
+		r.SetTargets(r.targets)
+		if i%2 == 1 {
 			r.restart()
 		}
 		r.advance(tick)

@@ -44,7 +44,8 @@ func failAfter(changes, torn int) func(vfs.Op) error {
 		if !op.Changes() {
 			return nil
 		}
-		switch changes--; {
+		changes--
+		switch {
 		case changes >= 0:
 			return nil
 		case changes == -1 && op.Kind == vfs.Write:

@@ -147,7 +147,7 @@ func FuzzTail(f *testing.F) {
 		if (err == nil) != (parseErr == nil) {
 			t.Fatalf("Tail(%q) fails with %v, Parse with %v", tail, err, parseErr)
 		}
-		if err == nil && (l.Size != 8+n || l.HasT != (ts != NoTime) || l.HasT && l.T != ts || v != l.Value && v == v) {
+		if err == nil && (l.Size != 8+n || l.HasT != (ts != NoTime) || (l.HasT && l.T != ts) || (v != l.Value && v == v)) {
 			t.Fatalf("Tail(%q) = %v %d %d; the line has %v %d %d", tail, v, ts, n, l.Value, l.T, l.Size)
 		}
 	})

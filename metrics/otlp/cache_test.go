@@ -40,7 +40,8 @@ func generateRequest(seed uint64, r *rand.Rand) []byte {
 			p.SetCount(r.Uint64N(99))
 			p.SetStartTimestamp(at - 5e9)
 			p.SetTimestamp(at)
-			if p.SetFlags(flags); r.IntN(4) > 0 {
+			p.SetFlags(flags)
+			if r.IntN(4) > 0 {
 				p.SetSum(r.Float64())
 			}
 			if r.IntN(4) == 0 {
@@ -97,7 +98,8 @@ func TestCacheMatchesConvert(t *testing.T) {
 			compareConversions(t, c, body, s)
 		}
 		c.Expire()
-		if c.Expire(); c.entries.Len() > 0 {
+		c.Expire()
+		if c.entries.Len() > 0 {
 			t.Fatalf("seed %d: %d idle entries remain", seed, c.entries.Len())
 		}
 	}
@@ -122,7 +124,8 @@ func TestCollisionOfCachedPointsIsDetected(t *testing.T) {
 		v := c.Begin(body, Settings{}, now)
 		v.Finish(t.Context())
 		collisions.Observe(v.Rest, Settings{}, now)
-		if v.Release(); i >= 3 && collisions.FindRecent(now) == "" {
+		v.Release()
+		if i >= 3 && collisions.FindRecent(now) == "" {
 			t.Fatalf("no collision after %d minutes", i)
 		}
 	}

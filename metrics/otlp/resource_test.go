@@ -27,7 +27,8 @@ func TestResourceDescribesTarget(t *testing.T) {
 			h := sink.Resolve(labels.FromStrings(append(pairs, "instance", instance)...), nil)
 			b.Samples = append(b.Samples, telemetry.Sample{Handle: h, T: 1, V: 1})
 		}
-		if add("__name__", "up"); info != nil {
+		add("__name__", "up")
+		if info != nil {
 			add(append(info, "__name__", "target_info")...)
 		}
 		if err := sink.Append(b); err != nil {

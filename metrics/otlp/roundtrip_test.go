@@ -50,7 +50,8 @@ func (p *pageGenerator) addFamily(i int) {
 		more = append(more, "otel_scope_name", "s", "otel_scope_version", p.pick("", "v1"), "otel_scope_more", "m")
 	}
 	stale := p.IntN(10) == 0
-	switch md.Type = model.MetricType(p.pick("counter", "gauge", "unknown", "info", "stateset", "gaugehistogram", "histogram", "summary")); md.Type {
+	md.Type = model.MetricType(p.pick("counter", "gauge", "unknown", "info", "stateset", "gaugehistogram", "histogram", "summary"))
+	switch md.Type {
 	case model.MetricTypeHistogram:
 		p.addHistogram(md, stale, more)
 	case model.MetricTypeSummary:
@@ -72,9 +73,12 @@ func (p *pageGenerator) addHistogram(md telemetry.Metadata, stale bool, more []s
 	if p.IntN(2) == 0 {
 		write = func(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64) }
 	}
-	n, odd, lost := 0.0, p.IntN(8) == 0, p.IntN(20)
+	n := 0.0
+	odd := p.IntN(8) == 0
+	lost := p.IntN(20)
 	for i, bound := range []float64{0, 0.25, 1, 1e6, math.Inf(1)} {
-		if n += float64(p.IntN(5)); odd {
+		n += float64(p.IntN(5))
+		if odd {
 			n += 0.5
 		}
 		if i != lost {

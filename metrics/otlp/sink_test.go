@@ -111,7 +111,8 @@ func TestSamplesAreRejectedDuringTheLastAttempt(t *testing.T) {
 	if err := s.Append(batch); err != nil {
 		t.Fatal(err)
 	}
-	if s.close(); !errors.Is(got, errClosed) {
+	s.close()
+	if !errors.Is(got, errClosed) {
 		t.Errorf("got %v; want %v", got, errClosed)
 	}
 }

@@ -110,7 +110,9 @@ func TestIncreaseEqualsSumOfDistinctDeltas(t *testing.T) {
 		settings := Settings{Suffixes: r.IntN(2) == 0, ResourceLabels: r.IntN(3) == 0, ScopeLabels: r.IntN(3) == 0, NativeHistograms: r.IntN(3) == 0}
 		var s *Sums
 		var now time.Time
-		want, got, last := map[string]float64{}, map[string]float64{}, map[string]sinktest.Point{}
+		want := map[string]float64{}
+		got := map[string]float64{}
+		last := map[string]sinktest.Point{}
 		convert := func(d pmetric.Metrics) []sinktest.Point {
 			points, err := convertToSamples(t, d, settings)
 			if err != nil {
@@ -124,7 +126,8 @@ func TestIncreaseEqualsSumOfDistinctDeltas(t *testing.T) {
 				if p.T <= before.T || p.T > now.Add(time.Second).UnixMilli() {
 					t.Fatalf("seed %d: at %d, %+v follows %+v", seed, now.UnixMilli(), p, before)
 				}
-				if got[p.Series] += countOf(p); countOf(p) >= countOf(before) { // otherwise a reset
+				got[p.Series] += countOf(p)
+				if countOf(p) >= countOf(before) { // otherwise a reset
 					got[p.Series] -= countOf(before)
 				}
 				last[p.Series] = p
@@ -232,7 +235,8 @@ func TestKnownSeriesContinueAtSeriesLimit(t *testing.T) {
 	s.SetDelegate(true)
 	other := newDeltaCounter(1, 3)
 	firstSumPoints(other).At(0).Attributes().PutStr("user", "new")
-	if s.Add(other, time.Unix(3, 0)); s.Len() != maxTotals+1 {
+	s.Add(other, time.Unix(3, 0))
+	if s.Len() != maxTotals+1 {
 		t.Errorf("a delegate has %d totals; want %d", s.Len(), maxTotals+1)
 	}
 }
@@ -240,10 +244,12 @@ func TestKnownSeriesContinueAtSeriesLimit(t *testing.T) {
 func TestNewSettingsRemoveOnlyRenamedTotals(t *testing.T) {
 	var s Sums
 	s.Add(newDeltaCounter(1, 1), time.Unix(1, 0))
-	if s.SetSettings(Settings{ResourceLabels: true}); s.Len() != 1 {
+	s.SetSettings(Settings{ResourceLabels: true})
+	if s.Len() != 1 {
 		t.Error("the total of an unchanged series is removed")
 	}
-	if s.SetSettings(Settings{Suffixes: true}); s.Len() != 0 {
+	s.SetSettings(Settings{Suffixes: true})
+	if s.Len() != 0 {
 		t.Error("the total of a renamed series is kept")
 	}
 }

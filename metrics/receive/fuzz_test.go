@@ -55,7 +55,7 @@ func checkRequest(t *testing.T, r decodedRequest) {
 		}
 		previous := ""
 		s.labels.Range(func(l labels.Label) {
-			if l.Name <= previous && previous != "" || l.Value == "" {
+			if (l.Name <= previous && previous != "") || l.Value == "" {
 				t.Errorf("series %s is not sorted or has empty values", s.labels)
 			}
 			previous = l.Name

@@ -59,7 +59,8 @@ func TestCacheTakesAThirdOfTheMemory(t *testing.T) {
 	if bytes := c.bytes.Load(); bytes > 1<<20 || bytes < 1<<20-500 {
 		t.Errorf("the cache has %d bytes; want 1 MiB", bytes)
 	}
-	if c.evictIdle(time.Now()); c.bytes.Load() != 0 {
+	c.evictIdle(time.Now())
+	if c.bytes.Load() != 0 {
 		t.Errorf("the empty cache has %d bytes", c.bytes.Load())
 	}
 }

@@ -323,7 +323,8 @@ func TestEpochChangeLosesNothing(t *testing.T) {
 	sink := newRecordingSink(t)
 	calls := 0
 	sink.drop = func(telemetry.Labels) bool {
-		if calls++; calls <= 3 {
+		calls++
+		if calls <= 3 {
 			sink.epoch = telemetry.NextEpoch()
 		}
 		return false

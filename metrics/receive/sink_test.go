@@ -125,7 +125,8 @@ func (rs *recordingSink) Release(handles []telemetry.Handle) {
 			rs.t.Errorf("release of handle %x of another sink", h)
 			continue
 		}
-		if rs.holds[i-1]--; rs.holds[i-1] < 0 {
+		rs.holds[i-1]--
+		if rs.holds[i-1] < 0 {
 			rs.t.Errorf("%s released more often than resolved", rs.lsets[i-1])
 		}
 	}

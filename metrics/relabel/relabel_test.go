@@ -19,7 +19,9 @@ import (
 // compiledRule returns a rule with the defaults of the language.
 func compiledRule(action promrelabel.Action, source, regex, target, replacement string) *promrelabel.Config {
 	c := promrelabel.DefaultRelabelConfig
-	c.Action, c.TargetLabel, c.Replacement = action, target, replacement
+	c.Action = action
+	c.TargetLabel = target
+	c.Replacement = replacement
 	c.Regex = promrelabel.MustNewRegexp(regex)
 	c.NameValidationScheme = model.UTF8Validation
 	if source != "" {
@@ -68,7 +70,8 @@ func TestCopiesAreSavedByTheNextSink(t *testing.T) {
 	next := &saver{Sink: sinktest.NewRecorder()}
 	discard := telemetry.SaveCopy(relabel.New(relabel.Config{Next: next}), &telemetry.Batch{})
 	saved := next.copies
-	if discard(); saved != 1 || next.copies != 0 {
+	discard()
+	if saved != 1 || next.copies != 0 {
 		t.Errorf("the next sink had %d copies, and has %d after the discard; want 1 and 0", saved, next.copies)
 	}
 }
@@ -110,18 +113,22 @@ func TestEpochChangesOnlyWithTheRules(t *testing.T) {
 	}
 	r := relabel.New(relabel.Config{Next: next, Rules: drop()})
 	before := r.Epoch()
-	if r.Update(relabel.Config{Next: next, Rules: drop()}); r.Epoch() != before {
+	r.Update(relabel.Config{Next: next, Rules: drop()})
+	if r.Epoch() != before {
 		t.Error("the epoch changed with equal rules")
 	}
-	if r.Update(relabel.Config{Next: next}); r.Epoch() == before {
+	r.Update(relabel.Config{Next: next})
+	if r.Epoch() == before {
 		t.Error("the epoch did not change with the rules")
 	}
 	before = r.Epoch()
-	if r.Update(relabel.Config{Next: sinktest.NewRecorder()}); r.Epoch() == before {
+	r.Update(relabel.Config{Next: sinktest.NewRecorder()})
+	if r.Epoch() == before {
 		t.Error("the epoch did not change with the next sink")
 	}
 	before = r.Epoch()
-	if next.Change(); r.Epoch() != before {
+	next.Change()
+	if r.Epoch() != before {
 		t.Error("the epoch changed with the previous next sink")
 	}
 }
@@ -184,7 +191,8 @@ func TestInsertedAndRemovedRulesDoubleNoSampleAndLeakNoHold(t *testing.T) {
 		r.Release(held)
 		held = []telemetry.Handle{h}
 	}
-	if r.Release(held); len(last.Held()) != 0 {
+	r.Release(held)
+	if len(last.Held()) != 0 {
 		t.Errorf("%v are still held", last.Held())
 	}
 }
@@ -211,7 +219,8 @@ func TestOldHandlesArriveAfterAnyRewiring(t *testing.T) {
 		}
 		rewire()
 		held := []telemetry.Handle{head.Resolve(labels.FromStrings("a", "old"), nil)}
-		if rewire(); rnd.IntN(2) == 0 {
+		rewire()
+		if rnd.IntN(2) == 0 {
 			held = append(held, head.Resolve(labels.FromStrings("a", "new"), nil))
 		}
 		b := telemetry.Batch{Epoch: head.Epoch()}
@@ -222,7 +231,8 @@ func TestOldHandlesArriveAfterAnyRewiring(t *testing.T) {
 		if got := slices.Concat(ends[0].Points(), ends[1].Points()); err != nil || len(got) != len(held) {
 			t.Errorf("seed %d: got %v and the samples %v; want %d", seed, err, got, len(held))
 		}
-		if head.Release(held); len(ends[0].Held())+len(ends[1].Held()) > 0 {
+		head.Release(held)
+		if len(ends[0].Held())+len(ends[1].Held()) > 0 {
 			t.Errorf("seed %d: %v and %v are still held", seed, ends[0].Held(), ends[1].Held())
 		}
 	}

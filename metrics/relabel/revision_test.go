@@ -53,7 +53,9 @@ func referenceResult(rules []*relabel.Config, lset labels.Labels) labels.Labels 
 // translated through upstream rules.
 func TestRevisionKeepsNoSeriesThatChanges(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
-	checked, same, wrong := 0, 0, 0
+	checked := 0
+	same := 0
+	wrong := 0
 	check := func(rev *telemetry.Revision, lset, was, is labels.Labels) {
 		if rev == nil {
 			return

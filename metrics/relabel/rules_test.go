@@ -26,7 +26,7 @@ func TestRuleListMatchesPrometheus(t *testing.T) {
 			lset := randomLabels(r)
 			want, got := labels.NewBuilder(lset), labels.NewBuilder(lset)
 			wantKeep, gotKeep := relabel.ProcessBuilder(want, rules...), p.apply(got)
-			if wantKeep != gotKeep || wantKeep && !labels.Equal(want.Labels(), got.Labels()) {
+			if wantKeep != gotKeep || (wantKeep && !labels.Equal(want.Labels(), got.Labels())) {
 				t.Fatalf("%s\nof %s: %t %s; want %t %s", rulesKey(rules), lset, gotKeep, got.Labels(), wantKeep, want.Labels())
 			}
 		}
@@ -71,7 +71,9 @@ func randomLabels(r *rand.Rand) labels.Labels {
 // Long texts are matched normally, but not cached.
 func TestLongTextsAreNotCached(t *testing.T) {
 	c := relabel.DefaultRelabelConfig
-	c.Action, c.Regex, c.SourceLabels = relabel.Keep, relabel.MustNewRegexp("x*"), model.LabelNames{"a"}
+	c.Action = relabel.Keep
+	c.Regex = relabel.MustNewRegexp("x*")
+	c.SourceLabels = model.LabelNames{"a"}
 	p := compileRules([]*relabel.Config{&c}, nil)
 	kept := func(text string) (keep bool, n int) {
 		keep = p.apply(labels.NewBuilder(labels.FromStrings("a", text)))
@@ -96,7 +98,9 @@ func TestLongTextsAreNotCached(t *testing.T) {
 func TestCacheSurvivesReload(t *testing.T) {
 	drop := func(text string) *relabel.Config {
 		c := relabel.DefaultRelabelConfig
-		c.Action, c.Regex, c.SourceLabels = relabel.Drop, relabel.MustNewRegexp(text), model.LabelNames{"a"}
+		c.Action = relabel.Drop
+		c.Regex = relabel.MustNewRegexp(text)
+		c.SourceLabels = model.LabelNames{"a"}
 		return &c
 	}
 	p := compileRules([]*relabel.Config{drop("x"), drop("y")}, nil)

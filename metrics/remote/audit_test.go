@@ -32,7 +32,10 @@ func TestAuditFailuresAreCountedAndLoggedOnce(t *testing.T) {
 	if n := strings.Count(logged.String(), "level=ERROR"); n != 1 {
 		t.Errorf("logged %d times; want once:\n%s", n, &logged)
 	}
-	if c, d, n := readCounter(e.metrics.checked), readCounter(e.metrics.damaged), readCounter(e.metrics.torn); c != 5 || d != 2 || n != 5 {
+	c := readCounter(e.metrics.checked)
+	d := readCounter(e.metrics.damaged)
+	n := readCounter(e.metrics.torn)
+	if c != 5 || d != 2 || n != 5 {
 		t.Errorf("counted %v checked, %v damaged, %v torn; want 5, 2, 5", c, d, n)
 	}
 }
@@ -44,7 +47,9 @@ func TestCorruptTableIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	lset := labels.FromStrings("a", "b")
-	h, epoch, st := w.Resolve(lset, nil), w.Epoch(), w.state.Load()
+	h := w.Resolve(lset, nil)
+	epoch := w.Epoch()
+	st := w.state.Load()
 	w.replaceGeneration(st)
 	w.replaceGeneration(st) // a second caller has no effect
 	b := &telemetry.Batch{Epoch: epoch, Samples: []telemetry.Sample{{Handle: h}}}

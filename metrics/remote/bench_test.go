@@ -56,7 +56,9 @@ func reportCPUPerSample(b *testing.B, start time.Duration, samples int) {
 func benchAppend(b *testing.B, message string) {
 	w, batches := benchWriter(b, message)
 	b.ReportAllocs()
-	samples, round, start := 0, int64(0), cpuTime()
+	samples := 0
+	round := int64(0)
+	start := cpuTime()
 	for b.Loop() {
 		round++
 		for i := range batches {

@@ -50,7 +50,7 @@ func (c *conflictRig) scrapeAll(contested func(target int) bool) int64 {
 			if n%5 == 0 || n == c.series {
 				p.V = 2
 			}
-			if (c.stride == 0 || n%c.stride == 0 && n < c.series) && (c.released == nil || !c.released(target, n)) {
+			if (c.stride == 0 || (n%c.stride == 0 && n < c.series)) && (c.released == nil || !c.released(target, n)) {
 				rival.Points = append(rival.Points, p)
 			}
 		}

@@ -30,7 +30,11 @@ func TestSavedCopiesAreDeliveredOnlyAfterAKill(t *testing.T) {
 		for _, message := range []string{Message1, Message2} {
 			t.Run(name+"/"+message, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					g := newRig(t, func(c *Config) { c.Drain, c.Endpoints[0].Message, c.Endpoints[0].Queue.MinLanes = 0, message, 3 })
+					g := newRig(t, func(c *Config) {
+						c.Drain = 0
+						c.Endpoints[0].Message = message
+						c.Endpoints[0].Queue.MinLanes = 3
+					})
 					g.rcv.setHandler(respondWith(503))
 					g.appendSamples(2, 0, 0)
 					act(g, telemetry.Fanout([]telemetry.Sink{sinktest.NewRecorder(), g.Writer}))

@@ -157,11 +157,13 @@ func TestFlushFailsForARetryingSenderWhileDiskAndReceiverFail(t *testing.T) {
 			return nil
 		})
 		ctx := retrying.WithSender(t.Context())
-		if g.appendSamples(1, 0, 1); g.Flush(ctx) != nil {
+		g.appendSamples(1, 0, 1)
+		if g.Flush(ctx) != nil {
 			t.Error("Flush fails although the receiver has the sample")
 		}
 		g.rcv.setHandler(respondWith(503))
-		if g.appendSamples(1, 1, 1); g.Flush(ctx) == nil || g.Flush(t.Context()) != nil {
+		g.appendSamples(1, 1, 1)
+		if g.Flush(ctx) == nil || g.Flush(t.Context()) != nil {
 			t.Error("Flush must fail for the retrying sender only")
 		}
 	})

@@ -79,7 +79,7 @@ func TestExemplarsAreOmittedWithTheirSeries(t *testing.T) {
 					t.Errorf("%s, %v: %v exemplars counted as %s; want %v", message, native, got, reason, n)
 				}
 			}
-			if n := strings.Count(log.String(), "not sent to this endpoint"); wantLog == "" && n != 0 || wantLog != "" && (n != 1 || !strings.Contains(log.String(), wantLog)) {
+			if n := strings.Count(log.String(), "not sent to this endpoint"); (wantLog == "" && n != 0) || (wantLog != "" && (n != 1 || !strings.Contains(log.String(), wantLog))) {
 				t.Errorf("%s, %v: logged %d warnings; want %q:\n%s", message, native, n, wantLog, &log)
 			}
 		})

@@ -90,7 +90,10 @@ func (c *testCluster) startWith(name string, hosts []string) {
 		view: cell.New(c.currentView()), done: make(chan struct{}),
 	}
 	cfg := defaultConfig()
-	cfg.Self, cfg.View, cfg.Dial, cfg.Registry = name, p.view, c.dial, p.registry
+	cfg.Self = name
+	cfg.View = p.view
+	cfg.Dial = c.dial
+	cfg.Registry = p.registry
 	cfg.SendMessage = func(node string, payload []byte) {
 		go func() {
 			time.Sleep(messageDelay)

@@ -54,7 +54,8 @@ func (r *recorder) SaveCopy(*telemetry.Batch) (discard func()) {
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if r.copies--; len(r.batches) == appended {
+		r.copies--
+		if len(r.batches) == appended {
 			r.faults = append(r.faults, "a copy was discarded before its batch was appended")
 		}
 	}

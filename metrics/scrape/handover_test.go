@@ -88,7 +88,7 @@ func TestRandomPlannedChangesServeEverySlotOnce(t *testing.T) {
 					names = append(names, name)
 				}
 				slices.Sort(names)
-				if len(names) < 2 || len(names) < 6 && r.IntN(2) == 0 {
+				if len(names) < 2 || (len(names) < 6 && r.IntN(2) == 0) {
 					serial++
 					c.join(fmt.Sprintf("n%d", serial))
 				} else {
@@ -134,7 +134,8 @@ func TestCrashLeavesOneLateSlotAndNoMarker(t *testing.T) {
 				}
 				last = p.ms
 			}
-			if caught += late; late > 1 || late > 0 && !slices.Contains(orphans, h) {
+			caught += late
+			if late > 1 || (late > 0 && !slices.Contains(orphans, h)) {
 				t.Errorf("%s: %d late slots", h, late)
 			}
 		}
@@ -403,7 +404,8 @@ func TestOverdueScrapeIsDiscarded(t *testing.T) {
 			synctest.Wait()
 			kept, discarded := len(c.points("h0:80", "up"))-before, c.sumMetric("divvy_scrape_slots_discarded_total")
 			time.Sleep(3 * interval)
-			if c.expectNoMarkers(); shared != (discarded > 0) || shared != (kept == 0) {
+			c.expectNoMarkers()
+			if shared != (discarded > 0) || shared != (kept == 0) {
 				t.Errorf("shared %t: %d scrapes kept, %v discarded", shared, kept, discarded)
 			}
 		})

@@ -131,7 +131,7 @@ func TestFaultReportsTimeOfLastChange(t *testing.T) {
 				time.Sleep(time.Second)
 			}
 			since, err := r.pool.Fault()
-			if !since.Equal(began) || (err == nil) != (fails == "") || err != nil && !strings.Contains(err.Error(), fails) {
+			if !since.Equal(began) || (err == nil) != (fails == "") || (err != nil && !strings.Contains(err.Error(), fails)) {
 				t.Errorf("%v since %s; want %q since %s", err, since, fails, began)
 			}
 		}

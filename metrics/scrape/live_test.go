@@ -26,7 +26,8 @@ func TestWatchersSeeScrapes(t *testing.T) {
 			lines, _ := w.Take()
 			for i, line := range lines {
 				before, after, _ := strings.Cut(line, "took=")
-				if lines[i] = before; after != "" {
+				lines[i] = before
+				if after != "" {
 					_, rest, _ := strings.Cut(after, ",")
 					lines[i] += rest
 				}

@@ -130,10 +130,14 @@ func TestTargetThatHasNotGrownNeedsNoFreeMemory(t *testing.T) {
 				return r.waitForError("a", 1)
 			}
 			scrape("a", 1000)
-			if heap.SetLive(100 * mib); account.Check(mib) == nil {
+			heap.SetLive(100 * mib)
+			if account.Check(mib) == nil {
 				t.Fatal("memory is free")
 			}
-			if same, replaced, fewer := scrape("a", 1000), scrape("b", 1000), scrape("c", 999); same+replaced+fewer != "" {
+			same := scrape("a", 1000)
+			replaced := scrape("b", 1000)
+			fewer := scrape("c", 999)
+			if same+replaced+fewer != "" {
 				t.Errorf("%q: the same series give %q, others %q, and fewer %q", encoding, same, replaced, fewer)
 			}
 			if err := scrape("c", 1010); !strings.HasPrefix(err, "not enough memory") {

@@ -23,7 +23,10 @@ import (
 // startHTTPS scrapes a real server until the test ends. The result waits for a sample with a text.
 func startHTTPS(t *testing.T, addr string, client config.HTTPClientConfig) (await func(text string)) {
 	cfg, sink := defaultConfig(), newRecorder()
-	cfg.Scheme, cfg.HTTP, cfg.Interval, cfg.Timeout = "https", client, time.Second/2, time.Second/2
+	cfg.Scheme = "https"
+	cfg.HTTP = client
+	cfg.Interval = time.Second / 2
+	cfg.Timeout = time.Second / 2
 	p, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)

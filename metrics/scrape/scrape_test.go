@@ -451,7 +451,7 @@ func TestBatchesHaveDiscoveryOnlyWithMetadata(t *testing.T) {
 			r.serveText("b:80", "x 1\n")
 			r.pool.SetTargets([]telemetry.Target{found})
 			got := r.nextBatch(t).batch.Discovery
-			if (got != nil) != honor || honor && (got.Scheme != "http" || !labels.Equal(got.Labels, found)) {
+			if (got != nil) != honor || (honor && (got.Scheme != "http" || !labels.Equal(got.Labels, found))) {
 				t.Errorf("honor_metadata = %v: got %+v", honor, got)
 			}
 		})

@@ -96,7 +96,8 @@ func TestAChangeExaminesOnlyTheNewTargets(t *testing.T) {
 	}
 	p := poolWith(t, cfg)
 	p.SetTargets(makeTargets("a:80", "b:80", "c:80", "d:80"))
-	if p.SetTargets(makeTargets("d:80", "a:80", "e:80", "c:80")); examined != 5 {
+	p.SetTargets(makeTargets("d:80", "a:80", "e:80", "c:80"))
+	if examined != 5 {
 		t.Errorf("%d targets were examined, want 5", examined)
 	}
 	if !sameSeries(cfg, cfg) {
@@ -117,7 +118,9 @@ func TestPoolKeepsStateOnlyForItsOwnTargets(t *testing.T) {
 					t.Errorf("%s: active %t, owned %t", full.URL, isActive, isOwned)
 				}
 				if !isActive {
-					full.Job, full.URL, full.Labels = "", "", labels.EmptyLabels()
+					full.Job = ""
+					full.URL = ""
+					full.Labels = labels.EmptyLabels()
 				}
 				if full != summaries[i] || isActive != (full.Health == status.Up) {
 					t.Errorf("got the summary %v, want %v", summaries[i], full)

@@ -129,7 +129,10 @@ func TestMembershipChangesLoseNoSpans(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		at := func(seconds int) time.Time { return start.Add(time.Duration(seconds) * time.Second) }
-		a, b, c, d := owner.Member{Name: "a"}, owner.Member{Name: "b"}, owner.Member{Name: "c"}, owner.Member{Name: "d", From: at(20)}
+		a := owner.Member{Name: "a"}
+		b := owner.Member{Name: "b"}
+		c := owner.Member{Name: "c"}
+		d := owner.Member{Name: "d", From: at(20)}
 		s := newFakeBackends(a, b, c)
 		var nodes []*Balancer
 		for i := range 3 {
@@ -220,7 +223,8 @@ func TestLeavingNodeRedirectsItsOwnQueue(t *testing.T) {
 			}
 		}
 		time.Sleep(500 * time.Millisecond)
-		if stop(); len(s.spans) != 20 {
+		stop()
+		if len(s.spans) != 20 {
 			t.Errorf("%d of 20 spans have arrived", len(s.spans))
 		}
 	})

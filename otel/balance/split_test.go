@@ -86,7 +86,8 @@ func TestMetricsAndLogsAreDivided(t *testing.T) {
 	for _, p := range (Keys{Routing: ByTrace}).splitLogs(d, memberPerKey) {
 		sizes = append(sizes, p.LogRecordCount())
 	}
-	if slices.Sort(sizes); !slices.Equal(sizes, []int{1, 1, 2}) {
+	slices.Sort(sizes)
+	if !slices.Equal(sizes, []int{1, 1, 2}) {
 		t.Errorf("parts have %v records", sizes)
 	}
 }

@@ -57,10 +57,14 @@ func FuzzMetadataResponse(f *testing.F) {
 	}
 	countAttributes := func(t testing.TB, route uint8) int {
 		p := &detection{cfg: newConfig().(*Config), log: zap.NewNop(), Machine: machine}
-		p.cfg.Timeout, p.cfg.Detectors, p.cfg.Strict = time.Minute, strings.Fields(fuzztest.Pick(detectors, route)), true
+		p.cfg.Timeout = time.Minute
+		p.cfg.Detectors = strings.Fields(fuzztest.Pick(detectors, route))
+		p.cfg.Strict = true
 		p.cfg.EC2.Tags, p.cfg.EC2.Attempts = []*regexp.Regexp{regexp.MustCompile("^a$")}, 1
 		p.cfg.Nova.Labels, p.cfg.Consul.Meta = p.cfg.EC2.Tags, []string{"a"}
-		p.cfg.Consul.Address, p.cfg.OpenShift.Address, p.cfg.OpenShift.Token = server.URL, server.URL, "t"
+		p.cfg.Consul.Address = server.URL
+		p.cfg.OpenShift.Address = server.URL
+		p.cfg.OpenShift.Token = "t"
 		attributes, err := p.runDetectors(t.Context())
 		if err != nil {
 			return 0

@@ -63,7 +63,10 @@ func TestDNSPublishesChangedAddresses(t *testing.T) {
 }
 
 func TestKubernetesFindsReadyEndpoints(t *testing.T) {
-	s, yes, no, name := kubefake.Start(t), true, false, "web-0"
+	s := kubefake.Start(t)
+	yes := true
+	no := false
+	name := "web-0"
 	s.Set("endpointslices", &discoveryv1.EndpointSlice{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web-1", Labels: map[string]string{discoveryv1.LabelServiceName: "web"}},
 		Endpoints: []discoveryv1.Endpoint{

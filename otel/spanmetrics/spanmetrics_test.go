@@ -116,7 +116,9 @@ func TestSpansAreCountedAndMeasured(t *testing.T) {
 
 func TestDeltaSeriesAreResetAfterFlush(t *testing.T) {
 	got := runConnector(t, func(c *Config) {
-		c.Temporality, c.Histogram.Disable, c.MaxSeries = "DELTA", true, 1
+		c.Temporality = "DELTA"
+		c.Histogram.Disable = true
+		c.MaxSeries = 1
 		c.Exclude = []string{"service.name", "span.kind", "status.code"}
 	}, func(consume func(ptrace.Traces)) {
 		consume(newSpan("a", 0))
@@ -215,7 +217,8 @@ func TestLargeFlushIsSentInParts(t *testing.T) {
 		c.ConsumeTraces(t.Context(), newSpan(fmt.Sprint(i), time.Second))
 	}
 	c.(*spanCounter).flush(t.Context(), time.Now())
-	if slices.Sort(points); parts < 4 || len(points) != 4000 || len(slices.Compact(points)) != 4000 {
+	slices.Sort(points)
+	if parts < 4 || len(points) != 4000 || len(slices.Compact(points)) != 4000 {
 		t.Errorf("%d points in %d parts; want 4000 different ones in several", len(points), parts)
 	}
 }

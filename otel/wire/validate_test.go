@@ -26,7 +26,7 @@ func generateMessage(r *rand.Rand, t fieldType, depth, faults int) (b []byte) {
 			number, field = 1+r.IntN(20), varint+fieldType(r.IntN(int(stringField)))
 		}
 		isData := t == metric && field > metric
-		if field == unknownField || r.IntN(12) < depth || isData && hasData && faults == 0 {
+		if field == unknownField || r.IntN(12) < depth || (isData && hasData && faults == 0) {
 			continue
 		}
 		hasData = hasData || isData

@@ -89,7 +89,8 @@ func FuzzHalvesHaveAllSpans(f *testing.F) {
 		left := d.SpanCount()
 		for _, half := range (Request{Traces, left, body}).Halve() {
 			got, err := (&ptrace.ProtoUnmarshaler{}).UnmarshalTraces(half.Body)
-			if left -= half.Items; err != nil || got.SpanCount() != half.Items {
+			left -= half.Items
+			if err != nil || got.SpanCount() != half.Items {
 				t.Fatalf("a half does not decode to its %d spans: %v", half.Items, err)
 			}
 		}

@@ -124,7 +124,8 @@ func FuzzGitResponse(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, part uint8, input []byte) {
 		s, objects := valid, slices.Clone(validObjects)
-		switch part %= uint8(len(seeds)); part {
+		part %= uint8(len(seeds))
+		switch part {
 		case 0:
 			s.references = input
 		case 1:

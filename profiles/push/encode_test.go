@@ -159,7 +159,7 @@ func TestValidateReportsErrors(t *testing.T) {
 	f := func(want string, c Config) {
 		t.Helper()
 		err := c.Validate()
-		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+		if (want == "" && err != nil) || (want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
 			t.Errorf("got %v; want %q", err, want)
 		}
 	}

@@ -19,7 +19,8 @@ func TestRequestsBeyondALimitAreRejected(t *testing.T) {
 		t.Helper()
 		req, w := httptest.NewRequest(http.MethodPost, path, bytes.NewReader(body)), httptest.NewRecorder()
 		req.Header.Set("Content-Type", contentType)
-		if r.ServeHTTP(w, req); w.Code != wantCode || !strings.Contains(w.Body.String(), wantText) {
+		r.ServeHTTP(w, req)
+		if w.Code != wantCode || !strings.Contains(w.Body.String(), wantText) {
 			t.Errorf("%s: got %d %.300q; want %d %q", path, w.Code, w.Body, wantCode, wantText)
 		}
 	}

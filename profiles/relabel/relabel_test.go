@@ -36,7 +36,10 @@ func (r *recorder) Append(_ context.Context, list []profiles.Profile) error {
 
 func newRule(action promrelabel.Action, source, regex, target, replacement string) *promrelabel.Config {
 	c := promrelabel.DefaultRelabelConfig
-	c.Action, c.Regex, c.TargetLabel, c.Replacement = action, promrelabel.MustNewRegexp(regex), target, replacement
+	c.Action = action
+	c.Regex = promrelabel.MustNewRegexp(regex)
+	c.TargetLabel = target
+	c.Replacement = replacement
 	c.NameValidationScheme = 2 // UTF-8
 	if source != "" {
 		c.SourceLabels = append(c.SourceLabels, "a")

@@ -452,7 +452,8 @@ func (tc *testCluster) checkComplete(from, to time.Time, gaps map[string]bool) {
 				case gap < 0:
 					tc.t.Errorf("%s: %s are counted twice before %s, by %s and %s", h, -gap, u.at, list[i-1].node, u.node)
 				case gap > 0:
-					if holes++; !gaps[h] || len(u.comments) == 0 || !strings.Contains(u.comments[0], "no delta before this one") {
+					holes++
+					if !gaps[h] || len(u.comments) == 0 || !strings.Contains(u.comments[0], "no delta before this one") {
 						tc.t.Errorf("%s: a gap of %s before %s, from %s to %s, comments %q", h, gap, u.at, list[i-1].node, u.node, u.comments)
 					}
 				}

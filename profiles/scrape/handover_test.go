@@ -118,7 +118,7 @@ func TestRandomPlannedChangesKeepEveryDelta(t *testing.T) {
 					names = append(names, name)
 				}
 				slices.Sort(names)
-				if len(names) < 2 || len(names) < 6 && r.IntN(2) == 0 {
+				if len(names) < 2 || (len(names) < 6 && r.IntN(2) == 0) {
 					tc.join(fmt.Sprintf("n%d", serial))
 				} else {
 					tc.leave(names[r.IntN(len(names))])
@@ -152,7 +152,7 @@ func TestCrashLeavesMarkedGap(t *testing.T) {
 				if len(u.comments) > 0 {
 					marked++
 				}
-				if gap < 0 || gap > 0 && (len(u.comments) == 0 || gap > interval+5*time.Second) || u.value != u.duration.Milliseconds() {
+				if gap < 0 || (gap > 0 && (len(u.comments) == 0 || gap > interval+5*time.Second)) || u.value != u.duration.Milliseconds() {
 					t.Errorf("%s: a gap of %s before %+v", h, gap, u)
 				}
 			}
@@ -197,7 +197,7 @@ func TestLostMessageLeavesMarkedGap(t *testing.T) {
 			list := tc.profilesOf(h, "memory")
 			for i, u := range list[1:] {
 				gap := u.at.Add(-u.duration).Sub(list[i].at)
-				if gap < 0 || (gap > 0) != (len(u.comments) > 0) || gap > 0 && !gaps[h] {
+				if gap < 0 || (gap > 0) != (len(u.comments) > 0) || (gap > 0 && !gaps[h]) {
 					t.Errorf("%s: a gap of %s before %+v", h, gap, u)
 				}
 			}

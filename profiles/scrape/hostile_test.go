@@ -159,7 +159,7 @@ func TestProfileSlowerThanIntervalIsReported(t *testing.T) {
 		list := tc.nodes[tc.ownerOf(tc.hosts[0])].pool.Scrapes(owner.TargetKey(tc.targets()[0]))
 		reported := false
 		for _, s := range list {
-			reported = reported || strings.Contains(s.Err, "slower than its interval") && s.Slot.After(start)
+			reported = reported || (strings.Contains(s.Err, "slower than its interval") && s.Slot.After(start))
 		}
 		if n := len(tc.profilesOf(tc.hosts[0], "goroutine")); !reported || n < 3 || tc.sumMetric("divvy_profile_slots_missed_total") == 0 {
 			t.Errorf("%d profiles; %v", n, list)
@@ -187,7 +187,7 @@ func TestNextDeltaCoversOutage(t *testing.T) {
 			list, longest := tc.profilesOf(h, "memory"), time.Duration(0)
 			for i, u := range list {
 				longest = max(longest, u.duration)
-				if i > 0 && !u.at.Add(-u.duration).Equal(list[i-1].at) || u.value != u.duration.Milliseconds() || len(u.comments) > 0 && i > 0 {
+				if (i > 0 && !u.at.Add(-u.duration).Equal(list[i-1].at)) || u.value != u.duration.Milliseconds() || (len(u.comments) > 0 && i > 0) {
 					t.Errorf("%s: %+v does not follow %s", h, u, list[max(i-1, 0)].at)
 				}
 			}

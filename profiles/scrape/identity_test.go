@@ -43,7 +43,11 @@ func TestRequestsFollowConfigurationAndLabels(t *testing.T) {
 	f(nil, []string{"__address__", "a:1"},
 		"memory http://a:1/debug/pprof/allocs", "process_cpu http://a:1/debug/pprof/profile?seconds=14",
 		"mutex http://a:1/debug/pprof/delta_mutex", "mine http://a:1/mine")
-	f(func(c *Config) { c.Lasting, c.PathPrefix, c.Types = 5*time.Second, "/x", c.Types[1:2] }, []string{"__address__", "a:1"},
+	f(func(c *Config) {
+		c.Lasting = 5 * time.Second
+		c.PathPrefix = "/x"
+		c.Types = c.Types[1:2]
+	}, []string{"__address__", "a:1"},
 		"process_cpu http://a:1/x/debug/pprof/profile?seconds=5")
 	f(func(c *Config) { c.Types = c.Types[:1] }, []string{"__address__", "a", "__scheme__", "https", "__profile_path_prefix__", "/y/"},
 		"memory https://a:443/y/debug/pprof/allocs")

@@ -50,7 +50,9 @@ func TestModuleGraphShowsOnlyItsComponents(t *testing.T) {
 // A foreach is not a module itself: it has one for each item.
 func TestBreadcrumbsLinkOnlyToExistingPages(t *testing.T) {
 	each, box := newComponentState("each"), newComponentState("box")
-	each.ID, each.LocalID, each.ModuleIDs = "box/each", "each", []string{"box/each/a_1", "box/each/b_1"}
+	each.ID = "box/each"
+	each.LocalID = "each"
+	each.ModuleIDs = []string{"box/each/a_1", "box/each/b_1"}
 	box.ModuleIDs = []string{"box"}
 	all := []pipeline.ComponentState{each, box}
 	f := func(module string, want ...breadcrumb) {
@@ -70,7 +72,9 @@ func newTotals(unit accounting.Unit, rates accounting.Rates) []accounting.Accoun
 
 func TestModuleRateCountsOnlyItsOutputs(t *testing.T) {
 	out := newComponentState("m/out")
-	out.ModuleID, out.ReferencesTo, out.DataFlowTo = "m", []string{"argument.to"}, nil
+	out.ModuleID = "m"
+	out.ReferencesTo = []string{"argument.to"}
+	out.DataFlowTo = nil
 	within := newComponentState("m/within", "out")
 	within.ModuleID = "m"
 	box := newComponentState("m")

@@ -79,7 +79,9 @@ func TestNaturalOrderIsTransitive(t *testing.T) {
 		return s
 	}
 	for range 20000 {
-		a, b, c := word(), word(), word()
+		a := word()
+		b := word()
+		c := word()
 		if compareNatural(a, b) <= 0 && compareNatural(b, c) <= 0 && compareNatural(a, c) > 0 {
 			t.Fatalf("%q <= %q <= %q, but not %q <= %q", a, b, c, a, c)
 		}

@@ -16,7 +16,8 @@ func TestLinksOfTheManualLeadToItsHeadings(t *testing.T) {
 	for _, name := range slices.Concat(docs.ListPages(""), docs.ListPages("reference/")) {
 		source, _ := docs.ReadPage(name)
 		body, err := renderManual(path.Dir(name), []byte(source))
-		if pages[name+".md"] = string(body); err != nil || strings.Contains(string(body), "<img") {
+		pages[name+".md"] = string(body)
+		if err != nil || strings.Contains(string(body), "<img") {
 			t.Errorf("%s has an image or the error %v", name, err)
 		}
 	}
@@ -29,7 +30,7 @@ func TestLinksOfTheManualLeadToItsHeadings(t *testing.T) {
 			if link.Path == "" {
 				target = body
 			}
-			if !link.IsAbs() && name != "reference" && (target == "" || link.Fragment != "" && !strings.Contains(target, `id="`+link.Fragment+`"`)) {
+			if !link.IsAbs() && name != "reference" && (target == "" || (link.Fragment != "" && !strings.Contains(target, `id="`+link.Fragment+`"`))) {
 				t.Errorf("%s links to %s", name, link)
 			}
 		}

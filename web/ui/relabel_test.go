@@ -39,11 +39,17 @@ func relabelPipeline() []pipeline.ComponentState {
 			Receiver args.Receiver `alloy:"receiver,attr"`
 		}
 	)
-	relabel, store, echo := args.Receiver{Sink: &namedSink{name: "relabel"}}, args.Receiver{Sink: &namedSink{name: "store"}}, args.Receiver{Sink: &namedSink{name: "echo"}}
+	relabel := args.Receiver{Sink: &namedSink{name: "relabel"}}
+	store := args.Receiver{Sink: &namedSink{name: "store"}}
+	echo := args.Receiver{Sink: &namedSink{name: "echo"}}
 	rule := func(action, source, regex, target, replacement string) *args.Rule {
 		r := new(args.Rule)
 		r.SetToDefault()
-		r.Action, r.SourceLabels, r.Regex, r.TargetLabel, r.Replacement = args.Action(action), []string{source}, args.Regex(regex), target, replacement
+		r.Action = args.Action(action)
+		r.SourceLabels = []string{source}
+		r.Regex = args.Regex(regex)
+		r.TargetLabel = target
+		r.Replacement = replacement
 		return r
 	}
 	return []pipeline.ComponentState{

@@ -95,7 +95,9 @@ func (f *tryingFleet) Try(context.Context, string, owner.Key) ([]report.Trial, e
 
 func TestTargetThatIsDownIsTriedOnRequestOnly(t *testing.T) {
 	u, stored := loadFixture(t, "broken")
-	stored.One.Err, stored.One.Scrapes, stored.One.Known = "connection refused", nil, []string{"n1", "n2"}
+	stored.One.Err = "connection refused"
+	stored.One.Scrapes = nil
+	stored.One.Known = []string{"n1", "n2"}
 	fleet := &tryingFleet{storedFleet: stored}
 	u.cfg.Fleet = fleet
 	path := fmt.Sprintf("/target?component=%s&key=%d", stored.One.Component, stored.One.Key)

@@ -69,7 +69,8 @@ func TestSearchFindsDroppedTargets(t *testing.T) {
 // Text that looks like a selector but matches no target may be part of a URL.
 func TestUnmatchedSelectorFallsBackToTextSearch(t *testing.T) {
 	u, fleet := loadFixture(t, "whole")
-	if getMain(t, u, "/targets?q=module%3Dhttp"); fleet.lastQuery.Text != "module=http" || fleet.lastQuery.Matchers != "" {
+	getMain(t, u, "/targets?q=module%3Dhttp")
+	if fleet.lastQuery.Text != "module=http" || fleet.lastQuery.Matchers != "" {
 		t.Errorf("got the query %+v", fleet.lastQuery)
 	}
 }

@@ -87,7 +87,10 @@ func TestScreenExplainsItself(t *testing.T) {
 `)
 	broken := exampleState()
 	broken.nodes = nil
-	broken.down, broken.waiting, broken.lost, broken.planned = false, 4, 2, slotErrors{missed: 1, doubled: 2}
+	broken.down = false
+	broken.waiting = 4
+	broken.lost = 2
+	broken.planned = slotErrors{missed: 1, doubled: 2}
 	f(broken, 20, `
   divvy demo 1m23s   60 targets; each is due every 2s at one node: a slot
   no node serves the UI yet
@@ -146,7 +149,10 @@ func TestSummaryAndGuarantees(t *testing.T) {
 	s := state{elapsed: 30 * time.Second, targets: 60, served: 890, scraped: 900, delivered: 900, lines: lineCount{written: 1800}}
 	f(s, "890 slots of 60 targets in 30s: 0 missed, 0 doubled. 900 scrapes: 900 delivered, 0 late, 0 lost.\n"+
 		"1,800 lines written, 0 lost, 0 doubled.", "<nil>")
-	s.crashed, s.killed, s.delivered, s.lines.gone = slotErrors{missed: 1, doubled: 2}, 3, 897, 40
+	s.crashed = slotErrors{missed: 1, doubled: 2}
+	s.killed = 3
+	s.delivered = 897
+	s.lines.gone = 40
 	f(s, "891 slots of 60 targets in 30s: 0 missed, 0 doubled. 900 scrapes: 897 delivered, 0 late, 0 lost.\n"+
 		"1,800 lines written, 0 lost, 0 doubled.\n"+
 		"Because of killed nodes: 1 slots missed, 2 doubled, 3 scrapes not delivered.\n"+

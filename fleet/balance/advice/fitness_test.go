@@ -26,7 +26,7 @@ func TestNothingMovesWhileANodeMightNotServeIt(t *testing.T) {
 			w.runDuring(t, func() {
 				time.Sleep(5*planInterval + time.Second)
 				s, loans := w.advisers["node-0"].State(), len(w.view.Load().Loans())
-				if s == nil || (loans == 0) != (want != "") || want != "" && s.Paused != want {
+				if s == nil || (loans == 0) != (want != "") || (want != "" && s.Paused != want) {
 					t.Errorf("%d loans, state %+v; want it paused by %q", loans, s, want)
 				}
 			})

@@ -76,7 +76,8 @@ func TestIdleTrafficIsUnderAKilobytePerMinuteAndNode(t *testing.T) {
 				time.Sleep(2 * time.Hour)
 			})
 			each := w.bytes.Load() / 120 / 4
-			if t.Logf("%s, largest target × %d: %d bytes", mode, giant, each); each == 0 || each > 500 {
+			t.Logf("%s, largest target × %d: %d bytes", mode, giant, each)
+			if each == 0 || each > 500 {
 				t.Error("want 1 to 500, which leaves 500 for the overhead of HTTP")
 			}
 		})
@@ -95,7 +96,8 @@ func TestNodesThatAreSwitchedOffEndTheirLoans(t *testing.T) {
 		for name := range w.advisers {
 			w.advisers[name] = w.newAdviser(name, Off)
 		}
-		if w.run(t, 2*time.Minute); w.maxLoadRatio() != ring || even == ring {
+		w.run(t, 2*time.Minute)
+		if w.maxLoadRatio() != ring || even == ring {
 			t.Errorf("the highest load ratio is %.2f before balancing, %.2f with it, and %.2f after it is switched off", ring, even, w.maxLoadRatio())
 		}
 	})

@@ -51,7 +51,9 @@ func TestLargeClusterIsBalancedWhileNodesAreJoiningAndSilent(t *testing.T) {
 			w.targets[i].Series, w.targets[i].SamplesPerSecond = 150, 10
 		}
 		w.silence("node-7")
-		before, silent, joining := w.maxLoadRatio(), w.listOwned("node-7"), w.listOwned("node-9")
+		before := w.maxLoadRatio()
+		silent := w.listOwned("node-7")
+		joining := w.listOwned("node-9")
 		w.runDuring(t, func() {
 			for range 60 {
 				w.changeMember("node-9", func(m *owner.Member) { m.From = time.Now() })
@@ -117,7 +119,8 @@ func TestMovedTargetsStayUntilATenthOfALargeClusterHasChanged(t *testing.T) {
 			members = append(members, owner.Member{Name: fmt.Sprint("node-", i)})
 		}
 		now := start.Add(time.Duration(size) * time.Minute)
-		if history.updateNodes(owner.NewView(members...), now); history.changed.Equal(now) != wantReset || len(history.nodes) != size {
+		history.updateNodes(owner.NewView(members...), now)
+		if history.changed.Equal(now) != wantReset || len(history.nodes) != size {
 			t.Errorf("%d nodes: %+v", size, history)
 		}
 	}

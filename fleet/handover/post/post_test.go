@@ -12,7 +12,9 @@ import (
 // A batch that exceeds the size limit is split into several payloads.
 func TestMessagesAreBatchedPerNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		got, payloads, start := map[string]int{}, map[string]int{}, time.Now()
+		got := map[string]int{}
+		payloads := map[string]int{}
+		start := time.Now()
 		o := New(func(node string, payload []byte) {
 			messages, err := handover.Decode(payload)
 			if took := time.Since(start); err != nil || len(payload) > maxPayload+handover.MaxState+100 || took != batchDelay {
@@ -35,7 +37,8 @@ func TestMessagesAreBatchedPerNode(t *testing.T) {
 		}
 		o.Flush()
 		o.Send("one", handover.Message{Kind: handover.Failed})
-		if o.Flush(); got["one"] != 2 {
+		o.Flush()
+		if got["one"] != 2 {
 			t.Error("Flush has not sent all")
 		}
 		time.Sleep(time.Minute)
@@ -62,7 +65,8 @@ func TestOnlyTheLastScheduledSlotIsSent(t *testing.T) {
 	for _, slot := range []int64{1000, 3000, 1000} {
 		o.Send("b", handover.Message{Kind: handover.Scheduled, Key: 7, Slot: time.UnixMilli(slot)})
 	}
-	if o.Flush(); len(got) != 1 || got[0].Slot.UnixMilli() != 1000 {
+	o.Flush()
+	if len(got) != 1 || got[0].Slot.UnixMilli() != 1000 {
 		t.Errorf("sent %+v", got)
 	}
 }

@@ -76,7 +76,7 @@ func TestReceivedStatementsAreRelayedOrRefuted(t *testing.T) {
 		s.Join("peer")
 		s.Receive(Statement{"peer", Participant, 5}) // now at 6
 		got, ok := s.Receive(received)
-		if ok != (want != nil) || ok && got != *want {
+		if ok != (want != nil) || (ok && got != *want) {
 			t.Errorf("%v: broadcasts %v %v, want %v", received, got, ok, want)
 		}
 		if ok && s.latest[got.Node] != got {

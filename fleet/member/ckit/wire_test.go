@@ -54,7 +54,7 @@ func encodeMsgpack(v any) string {
 func TestDecode(t *testing.T) {
 	f := func(in string, want error) {
 		t.Helper()
-		if s, err := Decode([]byte(in)); !errors.Is(err, want) || err != nil && s != (Statement{}) {
+		if s, err := Decode([]byte(in)); !errors.Is(err, want) || (err != nil && s != (Statement{})) {
 			t.Errorf("%q: %v, %v, want %v", in, s, err, want)
 		}
 	}

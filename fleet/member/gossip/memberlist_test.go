@@ -140,7 +140,9 @@ func startLoopbackCluster(t *testing.T, n int, secure bool, change func(*memberl
 		close(made)
 		t.Cleanup(func() { _ = tr.Shutdown(); srv.Close() })
 		m := newMember(t, fmt.Sprintf("node-%d", i), tr, func(c *memberlist.Config) {
-			c.ProbeInterval, c.ProbeTimeout, c.TCPTimeout = 5*time.Second, 2*time.Second, 20*time.Second
+			c.ProbeInterval = 5 * time.Second
+			c.ProbeTimeout = 2 * time.Second
+			c.TCPTimeout = 20 * time.Second
 			if change != nil {
 				change(c)
 			}

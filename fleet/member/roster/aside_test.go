@@ -238,7 +238,7 @@ func TestOnlyRepeatedInterruptionsOfItsOwnMakeANodeFlap(t *testing.T) {
 				now = now.Add(d)
 			}
 		}
-		if got := c.summarize(now); got.IsFlapping != want || want && !got.WasInterrupted {
+		if got := c.summarize(now); got.IsFlapping != want || (want && !got.WasInterrupted) {
 			t.Errorf("%s: %+v", events, got)
 		}
 	}

@@ -91,7 +91,9 @@ func TestWitnessesAreRecentlyHeardPeersOrAVaryingSample(t *testing.T) {
 // newDeathReport returns the entry of a serving node that was found dead.
 func newDeathReport(name string, seconds float64, isUnconfirmed bool) Entry {
 	e := newServingEntry(name)
-	e.Down, e.DownAt, e.IsUnconfirmed = true, at(seconds), isUnconfirmed
+	e.Down = true
+	e.DownAt = at(seconds)
+	e.IsUnconfirmed = isUnconfirmed
 	return e
 }
 
@@ -132,7 +134,8 @@ func TestLargeClusterExchangesEntriesSoonerAfterADeath(t *testing.T) {
 		r := newMemberOf("n000", makeNames(30))
 		r.Compare(at(2), "n001", Pulse{Instance: idOf("n001"), Clock: at(2), Digest: 2}, -1)
 		r.Learn(at(2.5), reports...)
-		if r.Tick(at(seconds)); r.Counts(at(seconds)).Disagreement != want {
+		r.Tick(at(seconds))
+		if r.Counts(at(seconds)).Disagreement != want {
 			t.Errorf("%d deaths, at %g s: got %+v, want %d exchanges", len(reports), seconds, r.Counts(at(seconds)), want)
 		}
 	}

@@ -17,7 +17,8 @@ func TestFeaturesSurviveOlderBuilds(t *testing.T) {
 			if got, want := r.View().UsesFetchKeys(at(0)), order[0].Features != 0; got != want {
 				t.Errorf("Seq %d: fetch keys are used after the first entry: %t", seq, got)
 			}
-			if r.Learn(at(0), order[1]); !r.View().UsesFetchKeys(at(0)) {
+			r.Learn(at(0), order[1])
+			if !r.View().UsesFetchKeys(at(0)) {
 				t.Errorf("Seq %d: the feature is lost", seq)
 			}
 		}

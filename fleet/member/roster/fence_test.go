@@ -96,7 +96,9 @@ func TestSingleNodeIsNotFenced(t *testing.T) {
 func TestADeathBeforeFromLeavesAnEmptyWindow(t *testing.T) {
 	r := newWatchingRoster("a", "b")
 	joiner := newServingEntry("b")
-	joiner.Instance, joiner.Addr, joiner.From = NewInstance(at(5), 0), "b:2", at(12)
+	joiner.Instance = NewInstance(at(5), 0)
+	joiner.Addr = "b:2"
+	joiner.From = at(12)
 	joiner.Down, joiner.DownAt = true, at(11)
 	b := newServingEntry("b")
 	b.Down, b.DownAt = true, at(1)

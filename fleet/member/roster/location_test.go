@@ -71,7 +71,8 @@ func TestSharingThatResumesAtOnceLeavesItsAnnouncedEndInPlace(t *testing.T) {
 	var changes []int
 	for second, was := 2, true; second < 200; second++ {
 		now := start.Add(time.Duration(second) * time.Second)
-		if r.Tick(now); r.View().SharesDiscovery(now) != was {
+		r.Tick(now)
+		if r.View().SharesDiscovery(now) != was {
 			changes, was = append(changes, second), !was
 		}
 	}

@@ -18,7 +18,9 @@ func TestRestartAtSameAddressEndsPreviousIncarnation(t *testing.T) {
 func TestARestartWithAClockThatWentBack(t *testing.T) {
 	r := newTestRoster()
 	past := newServingEntry("me")
-	past.Addr, past.Instance, past.From = "me:1", NewInstance(at(100), 0), at(-50)
+	past.Addr = "me:1"
+	past.Instance = NewInstance(at(100), 0)
+	past.From = at(-50)
 	r.Learn(at(0), past)
 	if !r.Ended(at(0), "me", past.Instance) {
 		t.Error("the previous incarnation still counts as alive")
@@ -55,12 +57,16 @@ func TestTheLaterOfTwoWithdraws(t *testing.T) {
 	r.receivePulses(at(0), "a")
 	r.Ready(at(0))
 	later := newServingEntry("me")
-	later.Addr, later.Instance, later.From = "elsewhere:1", NewInstance(at(1), 0), at(8)
+	later.Addr = "elsewhere:1"
+	later.Instance = NewInstance(at(1), 0)
+	later.From = at(8)
 	r.Learn(at(3), later)
 	r.wantStage(t, Joining)
 	r.wantMembers(t, "a -3600, me 5")
 	earlier := later
-	earlier.Addr, earlier.Instance, earlier.From = "third:1", NewInstance(at(-1), 0), at(4)
+	earlier.Addr = "third:1"
+	earlier.Instance = NewInstance(at(-1), 0)
+	earlier.From = at(4)
 	r.Learn(at(3), earlier)
 	r.wantStage(t, Displaced)
 	r.wantMembers(t, "a -3600, me 4")
@@ -85,7 +91,8 @@ func TestDigestOfADisplacedNodeFollowsItsReloads(t *testing.T) {
 	r.Ready(at(0))
 	r.wantStage(t, Displaced)
 	before := r.Digest(at(1))
-	if r.SetConfig(at(1), 7); r.Digest(at(1)) == before {
+	r.SetConfig(at(1), 7)
+	if r.Digest(at(1)) == before {
 		t.Error("the digest has not changed with the entry")
 	}
 }
@@ -93,7 +100,9 @@ func TestDigestOfADisplacedNodeFollowsItsReloads(t *testing.T) {
 func TestPeersWithOneNameAreTwinsWhileBothAreAlive(t *testing.T) {
 	r := newTestRoster("a")
 	twin := newServingEntry("a")
-	twin.Addr, twin.Instance, twin.From = "elsewhere:1", NewInstance(at(1), 0), time.Time{}
+	twin.Addr = "elsewhere:1"
+	twin.Instance = NewInstance(at(1), 0)
+	twin.From = time.Time{}
 	r.Learn(at(1), twin)
 
 	r.Heard(at(5), "a", twin.Instance)

@@ -20,7 +20,8 @@ func TestStarvedNodeOfALargeClusterDelaysItsJoin(t *testing.T) {
 		r.Tick(at(0))
 		now := 0.0
 		for r.Stage() == Viewing && now < 60 {
-			if now += 0.25; now < starvedUntil {
+			now += 0.25
+			if now < starvedUntil {
 				now += 0.75
 			}
 			r.receivePulses(at(now), names...)
@@ -47,7 +48,8 @@ func TestPausesBeforeTheFirstSlotAreNoFlapping(t *testing.T) {
 	}
 	r.Ready(at(3))
 	r.run(3, 15, func(now time.Time) { r.receivePulses(now, "a", "b"); r.receiveAcks(now, "a", "b") })
-	if r.Fence(at(17), at(15)); !r.Contact(at(17)).IsFlapping {
+	r.Fence(at(17), at(15))
+	if !r.Contact(at(17)).IsFlapping {
 		t.Error("a further pause of a serving node is no flapping")
 	}
 }
@@ -58,10 +60,12 @@ func TestFalselyAccusedNodeMakesItsWatchersPoll(t *testing.T) {
 	r.SetChecksum(7)
 	accusation := r.Self()
 	accusation.Down = true
-	if r.Learn(at(1), accusation); r.Pulse(at(1)).Checksum != 0 {
+	r.Learn(at(1), accusation)
+	if r.Pulse(at(1)).Checksum != 0 {
 		t.Error("the watchers may still use their caches")
 	}
-	if r.RecordRequest(at(2)); r.Pulse(at(2)).Checksum != 7 {
+	r.RecordRequest(at(2))
+	if r.Pulse(at(2)).Checksum != 7 {
 		t.Error("the checksum has not returned")
 	}
 }

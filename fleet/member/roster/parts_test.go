@@ -35,7 +35,8 @@ func TestTableDigestDependsOnEntriesButNotOnTheirOrder(t *testing.T) {
 		tab, _ := newTestTable(peers...)
 		return tab.currentDigest(epoch)
 	}
-	if ab, ba, a := digest("a", "b"), digest("b", "a"), digest("a"); ab != ba || ab == a {
+	ab, ba := digest("a", "b"), digest("b", "a")
+	if a := digest("a"); ab != ba || ab == a {
 		t.Errorf("digests are %x, %x and %x; want only the first two equal", ab, ba, a)
 	}
 }
@@ -56,7 +57,8 @@ func TestWatchListDropsAPeerWhenItLeaves(t *testing.T) {
 	tab.peers[0].Until = at(1)
 	w := watchList{cfg: tab.cfg, table: tab, contact: &contactLog{}}
 	for second, want := range []int{2, 1} {
-		if w.updateWatched(at(float64(second))); len(w.watched) != want {
+		w.updateWatched(at(float64(second)))
+		if len(w.watched) != want {
 			t.Errorf("second %d: %d peers are watched, want %d", second, len(w.watched), want)
 		}
 	}
@@ -123,7 +125,8 @@ func TestTransitionIsCountedOnce(t *testing.T) {
 	tab.peers[0].Until = at(1.5)
 	var c transitionCounter
 	for i, want := range []int{0, 1, 1} {
-		if c.countTransitions(tab, at(float64(i)), at(float64(i+1))); c.total != want {
+		c.countTransitions(tab, at(float64(i)), at(float64(i+1)))
+		if c.total != want {
 			t.Errorf("second %d: %d transitions, want %d", i+1, c.total, want)
 		}
 	}

@@ -161,7 +161,8 @@ func TestMergingIsIndependentOfOrder(t *testing.T) {
 			e := newServingEntry(fmt.Sprint("n", rnd.IntN(3)))
 			e.Seq = uint32(rnd.IntN(5))
 			e.From = at(float64(e.Seq)) // entries with the same Seq have the same content
-			if e.Loans.Seq = e.Seq / 2 * 2; e.Loans.Seq > 0 {
+			e.Loans.Seq = e.Seq / 2 * 2
+			if e.Loans.Seq > 0 {
 				e.Loans.List = []Loan{{At: owner.Key(e.Loans.Seq), From: at(float64(e.Loans.Seq))}}
 			}
 			if rnd.IntN(3) == 0 {

@@ -66,7 +66,9 @@ func (s *scriptRunner) runCommand(c script.Command) string {
 	case "learn":
 		e := newServingEntry(words[1])
 		seq, _ := strconv.Atoi(words[2])
-		e.Seq, e.From, e.Until = uint32(seq), s.parseTime(words[3]), s.parseTime(words[4])
+		e.Seq = uint32(seq)
+		e.From = s.parseTime(words[3])
+		e.Until = s.parseTime(words[4])
 		s.Learn(now, e)
 	case "wait":
 		return s.wait(s.parseSeconds(words[1]))

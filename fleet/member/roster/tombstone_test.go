@@ -18,7 +18,9 @@ func newRosterWithTombstone(t *testing.T, hasSuccessor bool, end func(*Entry)) *
 	r.Learn(at(0), ended)
 	if hasSuccessor {
 		newer := newServingEntry("a")
-		newer.Addr, newer.Instance, newer.From = "elsewhere:1", NewInstance(at(1), 0), at(6)
+		newer.Addr = "elsewhere:1"
+		newer.Instance = NewInstance(at(1), 0)
+		newer.From = at(6)
 		r.Learn(at(1), newer)
 	}
 	r.run(1.25, 90, func(now time.Time) { r.Heard(now, "b", idOf("b")) })

@@ -80,7 +80,7 @@ func TestMixedClusterWatchesEveryNodeAndHeartbeatsReachAllWatchers(t *testing.T)
 			recipients := r.watch.listWatchers(at(0))
 			for i, peer := range names {
 				byOld, byNew := isWatchedByReleasedBuild(i, j, n), slices.Contains(watched[peer], name)
-				isCovered = isCovered || byOld && byNew
+				isCovered = isCovered || (byOld && byNew)
 				if got := slices.Contains(recipients, r.table.peers.findPeer(peer, idOf(peer))); got != (byOld || byNew) {
 					t.Errorf("%d nodes: heartbeat from %s to %s: %t", n, name, peer, got)
 				}

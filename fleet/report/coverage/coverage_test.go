@@ -98,7 +98,9 @@ func TestFaultsAreDescribed(t *testing.T) {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
-	a, b, c := singleOwner("a"), singleOwner("b"), singleOwner("c")
+	a := singleOwner("a")
+	b := singleOwner("b")
+	c := singleOwner("c")
 	const remedy = "if a change is being rolled out, this ends when the last node has it; otherwise remove node-specific values, such as constants.hostname or sys.env, from the rule or the target that sets it"
 
 	f("all agree", `

@@ -11,7 +11,9 @@ import (
 func TestFileHasOldOrNewContentAfterEveryFailure(t *testing.T) {
 	for _, write := range []func(vfs.FS, string, []byte) error{Write, WriteUnsynced} {
 		for step := range 16 {
-			disk, left, dies := vfs.NewMem(), step/2, step%2 == 1
+			disk := vfs.NewMem()
+			left := step / 2
+			dies := step%2 == 1
 			if err := Write(disk, "dir/a", []byte("old")); err != nil {
 				t.Fatal(err)
 			}
@@ -19,9 +21,10 @@ func TestFileHasOldOrNewContentAfterEveryFailure(t *testing.T) {
 				if !op.Changes() {
 					return nil
 				}
-				if left--; left == -1 && op.Kind == vfs.Write {
+				left--
+				if left == -1 && op.Kind == vfs.Write {
 					return vfs.Short{N: 1, Err: syscall.ENOSPC}
-				} else if left == -1 || left < 0 && dies {
+				} else if left == -1 || (left < 0 && dies) {
 					return syscall.ENOSPC
 				}
 				return nil

@@ -27,7 +27,7 @@ func TestIncompleteInstancesFailTheRequest(t *testing.T) {
 		}
 		Install(&struct{ client *api.Client }{client})
 		instances, _, err := client.Health().Service(service, "", false, nil)
-		if wantErr == "" && (err != nil || len(instances) != 1) || wantErr != "" && (err == nil || !strings.Contains(err.Error(), wantErr)) {
+		if (wantErr == "" && (err != nil || len(instances) != 1)) || (wantErr != "" && (err == nil || !strings.Contains(err.Error(), wantErr))) {
 			t.Errorf("%s: got %d instances and %v; want the error %q", body, len(instances), err, wantErr)
 		}
 	}

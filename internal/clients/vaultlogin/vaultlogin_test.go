@@ -121,7 +121,7 @@ func FuzzIdentityResponse(f *testing.F) {
 			azure, azureErr := e.ProveAzureIdentity(t.Context(), "r")
 			gce, gceErr := e.ProveGCEInstance(t.Context(), "s", "r")
 			signed, signErr := e.signToken(t.Context(), http.DefaultClient, "a", "r")
-			if azureErr == nil && azure["jwt"] == "" || gceErr == nil && gce["jwt"] == "" || signErr == nil && signed == "" {
+			if (azureErr == nil && azure["jwt"] == "") || (gceErr == nil && gce["jwt"] == "") || (signErr == nil && signed == "") {
 				t.Error("an empty token is accepted")
 			}
 		})

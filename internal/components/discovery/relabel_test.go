@@ -145,11 +145,11 @@ func FuzzTraceMatchesRelabelling(f *testing.F) {
 		b := labels.NewBuilder(target)
 		wantKept := relabel.ProcessBuilder(b, args.Rules(rules)...)
 		want := b.Labels()
-		if kept != wantKept || kept && !labels.Equal(after, want) {
+		if kept != wantKept || (kept && !labels.Equal(after, want)) {
 			t.Errorf("steps end at %s, %v; together the rules give %s, %v\n%s",
 				after, kept, want, wantKept, strings.Join(w.lines, "\n"))
 		}
-		if end := w.relabelTarget(target); kept && !labels.Equal(end, want) || !kept && !end.IsEmpty() {
+		if end := w.relabelTarget(target); (kept && !labels.Equal(end, want)) || (!kept && !end.IsEmpty()) {
 			t.Errorf("relabelTarget returns %s, %v", end, kept)
 		}
 	})
@@ -194,7 +194,9 @@ func (g *generator) newRules() (list []*args.Rule) {
 		}
 		switch action {
 		case "replace":
-			r.Regex, r.TargetLabel, r.Replacement = args.Regex(g.pick("(.*)", "(1)", ".+")), g.pickName(), g.pick("$1", "", "v")
+			r.Regex = args.Regex(g.pick("(.*)", "(1)", ".+"))
+			r.TargetLabel = g.pickName()
+			r.Replacement = g.pick("$1", "", "v")
 		case "keep", "drop":
 			r.Regex = args.Regex(g.pick(".*", "1", "x?"))
 		case "keepequal", "dropequal", "uppercase", "hashmod":
@@ -222,7 +224,9 @@ func TestCachedResultsMatchNewComponent(t *testing.T) {
 	for step := range 300 {
 		drop := new(args.Rule)
 		drop.SetToDefault()
-		drop.SourceLabels, drop.Action, drop.Regex = []string{"n"}, "drop", args.Regex(fmt.Sprint(step/10%5))
+		drop.SourceLabels = []string{"n"}
+		drop.Action = "drop"
+		drop.Regex = args.Regex(fmt.Sprint(step / 10 % 5))
 		a := targetRules{Rules: []*args.Rule{drop}}
 		for range random.IntN(8) {
 			a.Targets = append(a.Targets, args.FromMap(map[string]string{"n": fmt.Sprint(random.IntN(5))}))

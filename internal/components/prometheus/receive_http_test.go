@@ -82,7 +82,8 @@ func TestReceiveHTTPAcceptsSamples(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if resp.Body.Close(); resp.StatusCode != http.StatusNotFound {
+	resp.Body.Close()
+	if resp.StatusCode != http.StatusNotFound {
 		t.Errorf("another path gives %s", resp.Status)
 	}
 	checkServerMetrics(t, r)
@@ -274,7 +275,7 @@ func TestReceiveHTTPSpeaksTLS(t *testing.T) {
 		t.Error("an invalid key is accepted")
 	}
 	var alert net.Error
-	if _, err := newTLSClient(pool, pair).Get(base); err == nil || errors.As(err, &alert) && alert.Timeout() {
+	if _, err := newTLSClient(pool, pair).Get(base); err == nil || (errors.As(err, &alert) && alert.Timeout()) {
 		t.Errorf("with a broken key: %v", err)
 	}
 }

@@ -72,7 +72,9 @@ func TestRemoteWritePassesArguments(t *testing.T) {
 		},
 		Metadata: remote.Metadata{Interval: 8 * 60e9, MaxEntries: 9},
 	}
-	e.Rules, e.SigV4, e.HTTP = nil, nil, want.HTTP
+	e.Rules = nil
+	e.SigV4 = nil
+	e.HTTP = want.HTTP
 	if !reflect.DeepEqual(e, want) {
 		t.Errorf("endpoint %+v; want %+v", e, want)
 	}

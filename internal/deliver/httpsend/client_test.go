@@ -96,7 +96,7 @@ func compareRequests(t *testing.T, scheme string) {
 				if plainReq.RequestURI != libraryReq.RequestURI || plainReq.Host != libraryReq.Host || plainReq.ContentLength != libraryReq.ContentLength {
 					t.Errorf("%+v; the library's is %+v", plainReq, libraryReq)
 				}
-				if got != want || sent == "" && len(written) != 2 || sent == "22" && !strings.HasSuffix(got.Text, "total ignored: 3 out of 9") {
+				if got != want || (sent == "" && len(written) != 2) || (sent == "22" && !strings.HasSuffix(got.Text, "total ignored: 3 out of 9")) {
 					t.Errorf("reply %+v with counts %q; want %+v", got, written, want)
 				}
 			}

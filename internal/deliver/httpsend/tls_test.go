@@ -37,7 +37,9 @@ func TestRotatedFilesApplyToTheNextRequest(t *testing.T) {
 	writeClient := func(c testcert.Certificate) string {
 		return writeFile(t, dir+"/client", append(c.CertPEM, c.KeyPEM...))
 	}
-	pair, ca, token := writeClient(testcert.New("a")), writeFile(t, dir+"/ca", cert.CertPEM), writeFile(t, dir+"/token", []byte("x"))
+	pair := writeClient(testcert.New("a"))
+	ca := writeFile(t, dir+"/ca", cert.CertPEM)
+	token := writeFile(t, dir+"/token", []byte("x"))
 	c := newClient(t, Config{URL: srv.URL, HTTP: config.HTTPClientConfig{
 		EnableHTTP2: true, BearerTokenFile: token, TLSConfig: config.TLSConfig{CAFile: ca, CertFile: pair, KeyFile: pair},
 	}}, nil)

@@ -80,7 +80,8 @@ func TestChangeBetweenTwoRecordsIsABarrier(t *testing.T) {
 	var b Barriers
 	b.SetView(owner.Alone("a"), epoch)
 	b.Next(at(100))
-	if b.SetView(owner.Alone("a"), at(130)); !b.Next(at(130)).Equal(at(130)) {
+	b.SetView(owner.Alone("a"), at(130))
+	if !b.Next(at(130)).Equal(at(130)) {
 		t.Error("the record has no barrier")
 	}
 }

@@ -22,7 +22,9 @@ func exchangeMessages(t *testing.T, seconds int, state func(node string, now tim
 			}
 			node := due[0]
 			l := state(node, now)
-			l.Policy, l.Peers, l.MayRelay = policy, []string{other[node]}, true
+			l.Policy = policy
+			l.Peers = []string{other[node]}
+			l.MayRelay = true
 			plan := trackers[node].Update(l, now)
 			for _, to := range plan.SendTo {
 				trackers[to].Receive(node, plan.Message, now)

@@ -55,12 +55,14 @@ func TestAnyChangesDuringAnOutageLoseNothing(t *testing.T) {
 					default:
 						disk = f.kill(name)
 					}
-					if f.scrape(10 * time.Second); name != "" {
+					f.scrape(10 * time.Second)
+					if name != "" {
 						f.start(name, disk)
 					}
 					f.scrape(time.Duration(1+random.IntN(4)) * 5 * time.Second)
 				}
-				if f.setFault(nil); len(f.listNodes()) == 1 {
+				f.setFault(nil)
+				if len(f.listNodes()) == 1 {
 					f.scrape(f.maxBackoff) // no peer's message ends its backoff
 				}
 				f.scrape(time.Minute)
@@ -148,7 +150,8 @@ func TestNodeWithoutARouteSendsThroughAPeer(t *testing.T) {
 		f.start("c", nil)
 		f.wait(2 * time.Second) // a real node announces its start 5 s ahead
 		f.scrape(25 * time.Second)
-		if f.checkComplete(); a.status().Via == "" {
+		f.checkComplete()
+		if a.status().Via == "" {
 			t.Errorf("a does not relay: %+v", a.status())
 		}
 		if err := a.Handlers()[0].WaitOrdered(t.Context(), time.Time{}); err == nil {
@@ -158,7 +161,8 @@ func TestNodeWithoutARouteSendsThroughAPeer(t *testing.T) {
 		f.scrape(15 * time.Second)
 		handedOver := a.status().HandedOver
 		f.scrape(time.Minute)
-		if f.checkComplete(); a.status().Via != "" || a.status().HandedOver != handedOver {
+		f.checkComplete()
+		if a.status().Via != "" || a.status().HandedOver != handedOver {
 			t.Errorf("a still relays: %+v", a.status())
 		}
 	})
@@ -189,7 +193,8 @@ func TestFailingGuestQueueIsBypassed(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.stop("a")
-		if f.scrape(order.DefaultTimeout + 30*time.Second); f.countMissing("") != 1 {
+		f.scrape(order.DefaultTimeout + 30*time.Second)
+		if f.countMissing("") != 1 {
 			t.Errorf("%d samples are missing; want only the one that makes the receiver fail", f.countMissing(""))
 		}
 	})
@@ -235,7 +240,8 @@ func TestOutageOfAllNodesMovesNothing(t *testing.T) {
 		f.startInOutage("a", "b")
 		f.setFault(nil)
 		f.scrape(time.Minute)
-		if f.checkComplete(); f.nodes["a"].status().HandedOver+f.nodes["b"].status().HandedOver > 0 {
+		f.checkComplete()
+		if f.nodes["a"].status().HandedOver+f.nodes["b"].status().HandedOver > 0 {
 			t.Error("a backlog has moved")
 		}
 	})

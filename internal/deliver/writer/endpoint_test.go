@@ -25,7 +25,8 @@ func TestNewURLIsUsedAtOnceWhileTheOldReceiverHangs(t *testing.T) {
 			t.Errorf("append after the reload: %v after %s", err, time.Since(start))
 		}
 		f.wait(time.Second)
-		if f.checkComplete(); n.status().URL != "http://receiver" {
+		f.checkComplete()
+		if n.status().URL != "http://receiver" {
 			t.Errorf("the status has the URL %s", n.status().URL)
 		}
 	})
@@ -49,7 +50,8 @@ func TestHundredsOfRejectedTenantsDelayNoOtherAndLoseNothing(t *testing.T) {
 			if err := f.write(t.Context(), "a", "good/0"); err != nil {
 				t.Fatal(err)
 			}
-			if f.wait(10 * time.Second); f.countMissing("good") > 0 {
+			f.wait(10 * time.Second)
+			if f.countMissing("good") > 0 {
 				t.Fatal("the admitted tenant waits")
 			}
 		}

@@ -297,7 +297,9 @@ func readTestTenant(rec queue.Record) (string, bool) {
 
 // Post takes 20 ms. The receiver rejects out-of-order samples, unless they have a tenant.
 func (s *testSignal) Post(ctx context.Context, recs []queue.Record, _ deliver.Try) deliver.Answer {
-	f, tenant, url := s.fleet, "", s.settings.Load().Place.URL
+	f := s.fleet
+	tenant := ""
+	url := s.settings.Load().Place.URL
 	if len(recs) > 0 {
 		tenant, _ = readTestTenant(recs[0])
 	}
@@ -314,7 +316,8 @@ func (s *testSignal) Post(ctx context.Context, recs []queue.Record, _ deliver.Tr
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.requests++; s.node.dead {
+	f.requests++
+	if s.node.dead {
 		return unreachable
 	}
 	if f.fault != nil {
@@ -329,7 +332,7 @@ func (s *testSignal) Post(ctx context.Context, recs []queue.Record, _ deliver.Tr
 		var series string
 		var n int
 		_, _ = fmt.Sscan(string(rec.Payload[:min(len(rec.Payload), 40)]), &series, &n)
-		if list := f.stored[series]; slices.Contains(list, n) || tenant == "" && len(list) > 0 && n < list[len(list)-1] {
+		if list := f.stored[series]; slices.Contains(list, n) || (tenant == "" && len(list) > 0 && n < list[len(list)-1]) {
 			f.rejected++
 		} else {
 			f.stored[series] = append(list, n)

@@ -27,7 +27,7 @@ func TestComponentsStartOnlySupervisedGoroutines(t *testing.T) {
 		ast.Inspect(f.file, func(n ast.Node) bool {
 			_, isGo := n.(*ast.GoStmt)
 			selector, _ := n.(*ast.SelectorExpr)
-			if isGo || selector != nil && selector.Sel.Name == "WaitGroup" && plainWaitGroups[f.name] == "" {
+			if isGo || (selector != nil && selector.Sel.Name == "WaitGroup" && plainWaitGroups[f.name] == "") {
 				t.Errorf("%s: a panic in this goroutine would end the process: use supervise.Group or supervise.Parallel", f.fset.Position(n.Pos()))
 			}
 			return true

@@ -59,7 +59,9 @@ func (s *fakeServer) dial(context.Context, string, string) (net.Conn, error) {
 	}
 	client, server := net.Pipe()
 	outbox, closed := make(chan []byte, 10000), make(chan struct{})
-	s.conn, s.outbox, s.watches = server, outbox, map[watch]bool{}
+	s.conn = server
+	s.outbox = outbox
+	s.watches = map[watch]bool{}
 	go func() {
 		defer close(closed)
 		s.serve(server)

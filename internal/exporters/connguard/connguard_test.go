@@ -31,7 +31,7 @@ func newCheck(t *testing.T, guard func(net.Conn) net.Conn, requests ...string) f
 		var got []byte
 		var err error
 		fuzztest.CheckAllocation(t, len(responses), func() { got, err = io.ReadAll(c) })
-		if string(got) != want || (err == nil) != (wantErr == "") || err != nil && !strings.Contains(err.Error(), wantErr) {
+		if string(got) != want || (err == nil) != (wantErr == "") || (err != nil && !strings.Contains(err.Error(), wantErr)) {
 			t.Errorf("%.40q: got %.40q, %v; want %.40q, %q", responses, got, err, want, wantErr)
 		}
 	}

@@ -65,7 +65,9 @@ func (c *cluster) apply() {
 }
 
 func (c *cluster) open(config Config) *Collector {
-	config.Brokers, config.Version, config.Log = []string{c.Addr()}, "2.0.0", slog.New(slog.DiscardHandler)
+	config.Brokers = []string{c.Addr()}
+	config.Version = "2.0.0"
+	config.Log = slog.New(slog.DiscardHandler)
 	collector, err := Open(c.t.Context(), config)
 	if err != nil {
 		c.t.Fatal(err)
@@ -142,7 +144,8 @@ func TestEstimateLastsAsLongAsItsGroup(t *testing.T) {
 	checkPage(t, c, estimate, `current_offset{consumergroup="shop",partition="0",topic="orders"}`)
 	cl.groups = nil
 	cl.apply()
-	if checkPage(t, c, "orders", "shop"); c.lags.histories != 0 {
+	checkPage(t, c, "orders", "shop")
+	if c.lags.histories != 0 {
 		t.Errorf("%d histories remain", c.lags.histories)
 	}
 }

@@ -80,7 +80,9 @@ func encodeIterations(n uint32) []byte {
 
 func encodeRejection(code int32, data []byte) []byte {
 	e := messages.NewKRBError(types.NewPrincipalName(nametype.KRB_NT_SRV_INST, "krbtgt/A"), "A", code, "")
-	e.CName, e.CRealm, e.EData = types.NewPrincipalName(nametype.KRB_NT_PRINCIPAL, "me"), "A", data
+	e.CName = types.NewPrincipalName(nametype.KRB_NT_PRINCIPAL, "me")
+	e.CRealm = "A"
+	e.EData = data
 	return must(e.Marshal())
 }
 
@@ -94,7 +96,9 @@ func encodeDER(tag byte, content []byte) []byte {
 
 // issueTicket returns a reply and the plaintext of its encrypted part.
 func (l *login) issueTicket(request messages.KDCReqFields, service string) (messages.KDCRepFields, []byte) {
-	body, name, now := request.ReqBody, types.NewPrincipalName(nametype.KRB_NT_SRV_INST, service), time.Now().UTC()
+	body := request.ReqBody
+	name := types.NewPrincipalName(nametype.KRB_NT_SRV_INST, service)
+	now := time.Now().UTC()
 	part := messages.EncKDCRepPart{Key: l.selectSessionKey(), Nonce: body.Nonce, Flags: types.NewKrbFlags(),
 		AuthTime: now, EndTime: now.Add(time.Hour), SRealm: body.Realm, SName: name}
 	return messages.KDCRepFields{PVNO: 5, MsgType: request.MsgType + 1, CRealm: "A", CName: body.CName,

@@ -61,7 +61,8 @@ func TestLagTableIsBounded(t *testing.T) {
 	if table.histories != 1 || table.indexBytes != measureEntry("g", first) {
 		t.Errorf("after the deletion of a group: %d histories, %d bytes", table.histories, table.indexBytes)
 	}
-	if table.prune(exists, func(string) bool { return false }); len(table.groups) != 0 {
+	table.prune(exists, func(string) bool { return false })
+	if len(table.groups) != 0 {
 		t.Error("the history of a deleted topic remains")
 	}
 }

@@ -80,7 +80,7 @@ func TestGuardAppliesWithEveryEncryption(t *testing.T) {
 func TestInvalidPreloginFailsBeforeLogin(t *testing.T) {
 	for _, response := range []string{"\xff", "\x01\x00", "\x01\x00\x06\x00\x00\xff\x02", "\x01\x00\x07\x00\x01\xff\x02", "\x01\xff\xff\x00\x02\xff\x02", "\x01\x00\x00\x00\x01"} {
 		results, events := (&mock{prelogin: response}).run(t, plainAddress, true)
-		if !strings.Contains(results[0], "invalid prelogin option") && !strings.Contains(results[0], "negotiation failed") || strings.Contains(events, "\nlogin") {
+		if (!strings.Contains(results[0], "invalid prelogin option") && !strings.Contains(results[0], "negotiation failed")) || strings.Contains(events, "\nlogin") {
 			t.Errorf("%q: %q", response, results)
 		}
 	}

@@ -48,7 +48,10 @@ func queryOnce(t *testing.T, response string, login, guarded bool) string {
 	m := respondWith(response)
 	m.chunkBytes = minPacketBytes - headerBytes // the response may lower the packet size
 	if login {
-		m.user, m.logins, m.responses, m.closesAfterLogin = domainUser, []string{response}, nil, true
+		m.user = domainUser
+		m.logins = []string{response}
+		m.responses = nil
+		m.closesAfterLogin = true
 	}
 	db := m.open(t, plainAddress, guarded)
 	defer m.stop()

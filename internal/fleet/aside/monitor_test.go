@@ -109,7 +109,8 @@ func (n *fakeNode) yieldTargets(yield func(Target, Result) bool) {
 
 func (n *fakeNode) connect(context.Context, Target) error {
 	defer n.lock()()
-	if n.attempted++; !n.connects {
+	n.attempted++
+	if !n.connects {
 		return errors.New("connection refused")
 	}
 	return nil

@@ -19,7 +19,8 @@ func TestRoutineComparisonsOfALargeClusterOpenNoConnections(t *testing.T) {
 	if !slices.Equal(polled, []string{"m", "c", "m", "c"}) {
 		t.Errorf("%v were polled", polled)
 	}
-	if d.lists.isUrgent = true; len(d.Plan(now, s).Peers) != maxCompared {
+	d.lists.isUrgent = true
+	if len(d.Plan(now, s).Peers) != maxCompared {
 		t.Error("a suspicion is not checked with the other peers")
 	}
 }

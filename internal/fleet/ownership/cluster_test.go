@@ -90,7 +90,8 @@ func newCluster(t *testing.T, view owner.View) *cluster {
 func (c *cluster) startNode(name string) {
 	n := &node{name: name}
 	cfg := buildConfig(name, func(to string, m handover.Message) {
-		if c.sent = append(c.sent, m); !n.isMuted {
+		c.sent = append(c.sent, m)
+		if !n.isMuted {
 			c.after(c.delay(), func() { c.nodes[to].Receive(m) })
 		}
 	})
@@ -139,7 +140,7 @@ func (c *cluster) runUntil(second float64) {
 }
 
 func (c *cluster) turn(n *node) {
-	if next := n.Next(); n.isNewView || n.isChanged || !next.IsZero() && !next.After(c.now) {
+	if next := n.Next(); n.isNewView || n.isChanged || (!next.IsZero() && !next.After(c.now)) {
 		n.Turn(c.now, n.view, n.isNewView)
 		n.isNewView = false
 	}
@@ -157,7 +158,8 @@ func (c *cluster) turn(n *node) {
 // expect runs until a second, and checks the events since the previous call.
 func (c *cluster) expect(second float64, want ...string) {
 	c.t.Helper()
-	if c.runUntil(second); !slices.Equal(c.events, want) {
+	c.runUntil(second)
+	if !slices.Equal(c.events, want) {
 		c.t.Errorf("got  %q\nwant %q", c.events, want)
 	}
 	c.events = nil

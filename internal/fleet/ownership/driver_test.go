@@ -24,7 +24,8 @@ func newSlotEngine(t *testing.T, hasState bool, periods ...ownerPeriod) *slotEng
 	cfg := buildConfig("b", func(to string, m handover.Message) {
 		e.sent = append(e.sent, fmt.Sprintf("%s: %q for %v, hops %d", to, m.State, m.Slot.Sub(epoch), m.Hops))
 	})
-	if cfg.Timeout = 5 * time.Second; !hasState {
+	cfg.Timeout = 5 * time.Second
+	if !hasState {
 		cfg.Encode, cfg.Decode = nil, nil
 	}
 	e.Driver = NewDriver(cfg, func(int) Item[string] {
@@ -49,7 +50,8 @@ func (e *slotEngine) receive(slot float64, hops int) {
 func (e *slotEngine) expect(second float64, want ...string) {
 	e.t.Helper()
 	e.Observe(at(second), e.view)
-	if e.Advance(); !slices.Equal(e.sent, want) {
+	e.Advance()
+	if !slices.Equal(e.sent, want) {
 		e.t.Errorf("got  %q\nwant %q", e.sent, want)
 	}
 	e.sent = nil
@@ -107,10 +109,12 @@ func TestWaitOfAnEarlierTermDoesNotEndALaterOne(t *testing.T) {
 	e.Acquire(0, at(10), "a")
 	e.Observe(at(14), e.view)
 	e.Acquire(0, at(14), "c")
-	if e.expect(18); e.custody.Stage() != handover.Waiting || !e.Next().Equal(at(19)) {
+	e.expect(18)
+	if e.custody.Stage() != handover.Waiting || !e.Next().Equal(at(19)) {
 		t.Errorf("the item is %s until %v", e.custody.Stage(), e.Next())
 	}
-	if e.expect(19); e.custody.Stage() != handover.Serving || !e.Next().IsZero() {
+	e.expect(19)
+	if e.custody.Stage() != handover.Serving || !e.Next().IsZero() {
 		t.Errorf("the item is %s until %v", e.custody.Stage(), e.Next())
 	}
 }

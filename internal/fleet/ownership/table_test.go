@@ -120,7 +120,8 @@ func TestRemovedItemRunsForTheGracePeriod(t *testing.T) {
 	if a := c.nodes["a"]; a.Owns(id) || !a.Contains(id) {
 		t.Error("the item is not in its grace period")
 	}
-	if c.expect(20, "15.0 a stops"); c.nodes["a"].Contains(id) {
+	c.expect(20, "15.0 a stops")
+	if c.nodes["a"].Contains(id) {
 		t.Error("the item was not deleted")
 	}
 }
@@ -222,7 +223,8 @@ func TestTableKeepsNoStateForItemsOfOtherNodes(t *testing.T) {
 	if starts := len(table.TakeActions()); starts != owned || len(table.rows) != owned {
 		t.Errorf("%d starts and %d rows, want %d", starts, len(table.rows), owned)
 	}
-	if table.Turn(now, owner.Alone("a"), true); len(table.TakeActions()) != len(entries)-owned {
+	table.Turn(now, owner.Alone("a"), true)
+	if len(table.TakeActions()) != len(entries)-owned {
 		t.Error("the items of a node that is gone have not all started")
 	}
 }

@@ -44,7 +44,8 @@ func TestSubscriptionEndsWithoutPolls(t *testing.T) {
 		if _, err := h.Poll(r); err != denied {
 			t.Errorf("the error is %v", err)
 		}
-		if time.Sleep(idleTimeout + time.Second); feed.Watched() {
+		time.Sleep(idleTimeout + time.Second)
+		if feed.Watched() {
 			t.Error("the feed is still watched")
 		}
 	})

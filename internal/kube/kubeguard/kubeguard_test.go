@@ -64,7 +64,8 @@ func TestEveryQuantityOfEveryKindIsReplacedAndNoOtherField(t *testing.T) {
 		for _, format := range scheme.Codecs.SupportedMediaTypes() {
 			s := format.Serializer
 			input, n := encode(s, excessive)
-			if total += n; n == 0 {
+			total += n
+			if n == 0 {
 				continue
 			}
 			original := bytes.Clone(input)

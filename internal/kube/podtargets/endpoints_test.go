@@ -110,7 +110,8 @@ func TestFirstBatchOfEndpointsIsComplete(t *testing.T) {
 		batches := make(chan []targetlist.Group)
 		wg.Go(func() { d.(targetlist.Discoverer).RunPacked(ctx, batches) })
 		var groups targetlist.Groups
-		if groups.Merge(<-batches); len(groups.List()) != 3*services {
+		groups.Merge(<-batches)
+		if len(groups.List()) != 3*services {
 			t.Errorf("%d services have %d targets", services, len(groups.List()))
 		}
 	}

@@ -69,7 +69,7 @@ func TestANodeFindsItsLocation(t *testing.T) {
 		prepare(api, node)
 		w := start(t, api, node, flags)
 		err := w.Problem()
-		if got := w.Location(); got != want || (err == nil) != (problem == "") || err != nil && !strings.Contains(err.Error(), problem) {
+		if got := w.Location(); got != want || (err == nil) != (problem == "") || (err != nil && !strings.Contains(err.Error(), problem)) {
 			t.Errorf("%+v: %+v, %v; want %+v, %q", flags, got, err, want, problem)
 		}
 	}

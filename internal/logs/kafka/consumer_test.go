@@ -136,7 +136,8 @@ func TestRebalancesNeitherLoseNorDuplicateRecords(t *testing.T) {
 	for _, m := range members {
 		got = append(got, m.Lines()...)
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		t.Errorf("got %d lines of %d: %q", len(got), len(want), got)
 	}
 }

@@ -163,7 +163,7 @@ func TestPositionsOfAlloy(t *testing.T) {
 			got += path + " " + position
 			return nil
 		})
-		if got != want || wantErr == "" && err != nil || wantErr != "" && !strings.Contains(fmt.Sprint(err), wantErr) {
+		if got != want || (wantErr == "" && err != nil) || (wantErr != "" && !strings.Contains(fmt.Sprint(err), wantErr)) {
 			t.Errorf("got %q, %v; want %q, %q", got, err, want, wantErr)
 		}
 	}

@@ -31,7 +31,8 @@ func newChecker(t *testing.T, s *Store) func(script, release string, isResolved 
 		t.Helper()
 		want := Frame{Function: "a", Filename: script, Line: 1}
 		stack := []Frame{want}
-		if s.ResolveStacks(t.Context(), release, [][]Frame{stack}); isResolved {
+		s.ResolveStacks(t.Context(), release, [][]Frame{stack})
+		if isResolved {
 			want = Frame{Function: "pay", Filename: "webpack:///cart.ts", Line: 2}
 		}
 		if stack[0] != want {

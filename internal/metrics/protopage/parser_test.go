@@ -72,14 +72,18 @@ func describePage(p textparse.Parser) (lines []string) {
 			natives = 0
 		default:
 			series, t, h, _ := p.Histogram()
-			text, at, value, natives = series, t, *h, natives+1
+			text = series
+			at = t
+			value = *h
+			natives = natives + 1
 		}
 		if text == nil {
 			continue
 		}
 		var lset labels.Labels
 		p.Labels(&lset)
-		if add(lset, fmt.Sprint(value, p.StartTimestamp())); at != nil {
+		add(lset, fmt.Sprint(value, p.StartTimestamp()))
+		if at != nil {
 			add(fmt.Sprint(*at))
 		}
 		for e := (exemplar.Exemplar{}); natives < 2 && p.Exemplar(&e); e = (exemplar.Exemplar{}) {

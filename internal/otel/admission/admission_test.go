@@ -56,7 +56,8 @@ func (h testHost) start(t *testing.T, c component.Component, err error) {
 	}
 	t.Cleanup(func() {
 		c.Shutdown(context.Background())
-		if h.setLive(0); h.account.Check(limit/100*65) != nil {
+		h.setLive(0)
+		if h.account.Check(limit/100*65) != nil {
 			t.Error("memory stays reserved after the shutdown")
 		}
 	})
@@ -182,7 +183,7 @@ func TestNewTracesAreRetriedWhileKnownOnesContinue(t *testing.T) {
 			for _, id := range ids {
 				addSpan(data, "shop", id, ptrace.SpanKindClient)
 			}
-			if err := traces.Admit(data, time.Minute); (err == nil) != want || err != nil && !memory.IsExhausted(err) {
+			if err := traces.Admit(data, time.Minute); (err == nil) != want || (err != nil && !memory.IsExhausted(err)) {
 				t.Errorf("traces %v: %v", ids, err)
 			}
 		}

@@ -36,7 +36,7 @@ func TestDecodersStayWithinTheirLimits(t *testing.T) {
 		b := &decodedBody{reserved: account.ReserveForRequest()}
 		b.reader, b.err = decode(bytes.NewReader(body), maxBytes, &b.reserved)
 		got, err := io.ReadAll(b)
-		if err == nil && (want != http.StatusOK || !bytes.Equal(got, text)) || err != nil && ConvertToHTTP(ConvertError(err)) != want {
+		if (err == nil && (want != http.StatusOK || !bytes.Equal(got, text))) || (err != nil && ConvertToHTTP(ConvertError(err)) != want) {
 			t.Errorf("%s: got %d bytes and %v; want the status %d", name, len(got), err, want)
 		}
 	}
@@ -76,7 +76,8 @@ func TestAnnouncedWindowIsNotAllocated(t *testing.T) {
 	if _, err := overGRPC([]byte(huge)); err == nil {
 		t.Error("gRPC accepts the window")
 	}
-	if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > 16<<20 {
+	runtime.ReadMemStats(&after)
+	if after.TotalAlloc-before.TotalAlloc > 16<<20 {
 		t.Errorf("%d bytes were allocated", after.TotalAlloc-before.TotalAlloc)
 	}
 	for _, text := range [][]byte{bytes.Repeat([]byte("a"), 1<<20), []byte("second")} {

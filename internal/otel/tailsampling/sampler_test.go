@@ -167,7 +167,8 @@ func TestTracesAreDecidedLocallyIfTheOwnerFails(t *testing.T) {
 					time.Sleep(8 * time.Second)
 					c.routeSpans("a", 1, "second!")
 					if begin := time.Now(); stops {
-						if c.stop("a"); time.Since(begin) > 2*requestTimeout+time.Second {
+						c.stop("a")
+						if time.Since(begin) > 2*requestTimeout+time.Second {
 							t.Errorf("the shutdown has taken %s", time.Since(begin))
 						}
 					}
@@ -231,7 +232,8 @@ func TestLargeTracesAreSentInParts(t *testing.T) {
 		}
 		requests := 0
 		c.setFault(func(ctx context.Context) error {
-			if requests++; requests%2 == 0 {
+			requests++
+			if requests%2 == 0 {
 				return failRequest(ctx)
 			}
 			return nil

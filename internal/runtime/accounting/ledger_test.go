@@ -98,7 +98,7 @@ func TestJumpOfDropsAfterReloadIsFound(t *testing.T) {
 			steps.AddForwarded(100-dropped, nil)
 		}
 		found := l.Diagnose("a", time.Now())
-		if got := formatFindings(found); got != want || got != "" && found[0].ShareBefore != shareBefore {
+		if got := formatFindings(found); got != want || (got != "" && found[0].ShareBefore != shareBefore) {
 			t.Errorf("%v: got %+v, want %q", percentages, found, want)
 		}
 		if got := l.Diagnose("a", time.Now().Add(dropReportSpan)); len(got) > 0 {

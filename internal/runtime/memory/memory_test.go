@@ -86,7 +86,8 @@ func TestScrapesLowerTheLimitOfTheRuntime(t *testing.T) {
 	r := a.ReserveForScrape()
 	r.Force(33 * mib)
 	during := heap.Limit.Load()
-	if r.Release(); during != 68*mib || heap.Limit.Load() != 100*mib {
+	r.Release()
+	if during != 68*mib || heap.Limit.Load() != 100*mib {
 		t.Errorf("the limit is %d during the scrape, and %d after it", during, heap.Limit.Load())
 	}
 }
@@ -102,7 +103,8 @@ func TestRejectionsForceOneCollectionPerSecondAndExpire(t *testing.T) {
 		if n := heap.Collections.Load(); n != 3 {
 			t.Errorf("%d collections in 3 s", n)
 		}
-		if time.Sleep(2 * time.Minute); a.LoadRejections().AreRecent() {
+		time.Sleep(2 * time.Minute)
+		if a.LoadRejections().AreRecent() {
 			t.Error("the rejections still count as recent")
 		}
 	})
@@ -169,7 +171,8 @@ func TestSmallTargetsAreScrapedWhileListenersAreOverloaded(t *testing.T) {
 	if err := errors.Join(page.Grow(100_000), a.ChargeTarget(100_000, 50_000)); err != nil {
 		t.Errorf("a small page: %v", err)
 	}
-	if heap.SetLive(76 * mib); a.ChargeTarget(mib, 50_000) == nil {
+	heap.SetLive(76 * mib)
+	if a.ChargeTarget(mib, 50_000) == nil {
 		t.Error("small targets have no limit")
 	}
 }

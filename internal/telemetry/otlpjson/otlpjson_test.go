@@ -36,7 +36,8 @@ func FuzzRemoveNulls(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, text []byte) {
 		var value, got any
-		if RemoveNulls(text); json.Unmarshal(text, &value) != nil {
+		RemoveNulls(text)
+		if json.Unmarshal(text, &value) != nil {
 			return
 		}
 		text, _ = json.MarshalIndent(value, "", " ") // without duplicate names

@@ -135,7 +135,8 @@ func TestOldSecretsStayForAWhile(t *testing.T) {
 	if got := string(s.Mask([]byte("hush0 hush1 hush8"))); got != "hush0 "+mask+" "+mask {
 		t.Errorf("got %q", got)
 	}
-	if s.Retain(func(string) bool { return false }); string(s.Mask([]byte("hush8"))) != "hush8" {
+	s.Retain(func(string) bool { return false })
+	if string(s.Mask([]byte("hush8"))) != "hush8" {
 		t.Error("the secret of a removed component is still known")
 	}
 }

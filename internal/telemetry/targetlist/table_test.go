@@ -24,7 +24,8 @@ func TestMergedGroupsEqualARecomputation(t *testing.T) {
 			if changed := g.Merge([]Group{next}); changed == slices.Equal(plain[next.Source], next.Targets) {
 				t.Fatalf("seed %d: changed is %t for %v after %v", seed, changed, next, plain[next.Source])
 			}
-			if plain[next.Source] = next.Targets; random.IntN(4) > 0 {
+			plain[next.Source] = next.Targets
+			if random.IntN(4) > 0 {
 				continue
 			}
 			var want []telemetry.Target

@@ -33,7 +33,8 @@ func TestPanicLogReportsOnlyPanics(t *testing.T) {
 		t.Helper()
 		r := &failureRecorder{TB: t}
 		log.NewLogger().Debug(message, args...)
-		if log.Check(r); r.failed != wantFailure {
+		log.Check(r)
+		if r.failed != wantFailure {
 			t.Errorf("%q: failed is %t", message, r.failed)
 		}
 	}

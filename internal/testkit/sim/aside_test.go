@@ -42,7 +42,9 @@ var faultTypes = []faultType{
 // newWatchedWorld returns a settled cluster of 3 to 6 nodes that may stand aside.
 func newWatchedWorld(seed uint64, adjust func(c *Config, nodes int)) (*World, *rand.Rand) {
 	rnd, c := rand.New(rand.NewPCG(seed, 30)), healthyConfig(seed)
-	c.StandAside, c.FetchKeys, c.Keys = true, true, 40
+	c.StandAside = true
+	c.FetchKeys = true
+	c.Keys = 40
 	nodes := 3 + rnd.IntN(4)
 	if adjust != nil {
 		adjust(&c, nodes)
@@ -157,7 +159,9 @@ func TestAFlappingNodeStaysAsideWithAQuorum(t *testing.T) {
 func TestAFlappingNodeOfALargeClusterDoublesNoSlot(t *testing.T) {
 	playSeeds(t, budget{seeds: 2, divisor: 40}, func(seed uint64) string {
 		rnd, c := rand.New(rand.NewPCG(seed, 30)), healthyConfig(seed)
-		c.StandAside, c.FetchKeys, c.Keys = true, true, 200
+		c.StandAside = true
+		c.FetchKeys = true
+		c.Keys = 200
 		w := New(c)
 		w.StartSettled(20 + rnd.IntN(20))
 		w.Run(10 * time.Second)
@@ -209,7 +213,8 @@ func TestTargetsThatFailAtRandomMoveNothing(t *testing.T) {
 		for _, host := range w.listHosts() {
 			w.BlockTargets(host, 0.5)
 		}
-		if w.Run(3 * time.Minute); w.countSteps() > 0 {
+		w.Run(3 * time.Minute)
+		if w.countSteps() > 0 {
 			return fmt.Sprintf("%d steps aside", w.countSteps())
 		}
 		return ""
@@ -225,7 +230,8 @@ func TestAtMostAThirdStandAsideAndTheQuorumHolds(t *testing.T) {
 		faultTypes[2].inject(w, faulty...)
 		want := min(len(hosts)/3, len(hosts)-w.cfg.Quorum.Size, len(faulty))
 		for range 2 * takeover / time.Second {
-			if w.Run(time.Second); len(w.ListAside()) > want {
+			w.Run(time.Second)
+			if len(w.ListAside()) > want {
 				return fmt.Sprintf("%v of %d nodes stand aside, with a quorum of %d", w.ListAside(), len(hosts), w.cfg.Quorum.Size)
 			}
 		}

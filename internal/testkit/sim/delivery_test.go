@@ -188,7 +188,8 @@ func TestMostHoldsAreShortDuringAnOutage(t *testing.T) {
 			}
 		}
 	}
-	if slices.Sort(holds); len(holds) < 10 || holds[len(holds)/2] > commitTime {
+	slices.Sort(holds)
+	if len(holds) < 10 || holds[len(holds)/2] > commitTime {
 		t.Errorf("samples were held for %v; want half of them for %s at most", holds, commitTime)
 	}
 }
@@ -200,7 +201,8 @@ func TestSamplesAreLostWithoutBarriers(t *testing.T) {
 	lossy := 0
 	for seed := range uint64(seeds) {
 		r := newDeliveryRun(seed+1, func(c *DeliveryConfig) { c.NoBarriers = true })
-		if r.playOutage(); len(r.rejected) > 0 {
+		r.playOutage()
+		if len(r.rejected) > 0 {
 			lossy++
 		}
 	}
@@ -277,7 +279,7 @@ func playFaultyNode(seed uint64, fault string) (catchUp time.Duration, loss stri
 			catchUp = max(catchUp, s.arrived.Sub(end))
 		}
 	}
-	return catchUp, r.findMissing(func(s *sample) bool { return r.stored[s.sampleID] || s.node == faulty && !faulty.isRunning() })
+	return catchUp, r.findMissing(func(s *sample) bool { return r.stored[s.sampleID] || (s.node == faulty && !faulty.isRunning()) })
 }
 
 // The delay is measured against the same history without the fault.

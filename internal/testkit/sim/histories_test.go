@@ -31,7 +31,9 @@ func TestPropertiesHoldInRandomHistories(t *testing.T) {
 func TestDegradedNetworkConverges(t *testing.T) {
 	forEachSeed(t, 40, func(seed uint64) string {
 		c := healthyConfig(seed)
-		c.Keys, c.Delay, c.Loss = 40, 2*time.Second, 0.05
+		c.Keys = 40
+		c.Delay = 2 * time.Second
+		c.Loss = 0.05
 		h := RandomHistory(c, 3+int(seed%5), 8)
 		h.Steps = slices.DeleteFunc(h.Steps, func(s Step) bool { return s.Do == Cut || s.Do == Mute })
 		return playOrShrink(h)

@@ -39,7 +39,8 @@ func parseSeedOptions(count, seed string) (o seedOptions, err error) {
 			return o, fmt.Errorf("SIM_N is %q; want a positive integer", count)
 		}
 	}
-	if o.single = seed != ""; o.single {
+	o.single = seed != ""
+	if o.single {
 		if o.only, err = strconv.ParseUint(seed, 10, 64); err != nil {
 			return o, fmt.Errorf("SIM_SEED is %q; want an unsigned integer", seed)
 		}

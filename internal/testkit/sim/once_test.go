@@ -12,7 +12,9 @@ import (
 func TestPlannedChangesLeaveEachTaskToOneNode(t *testing.T) {
 	playSeeds(t, budget{seeds: 10, divisor: 2}, func(seed uint64) string {
 		c := healthyConfig(seed)
-		c.Keys, c.Loss, c.Skew = 20, 0, 0
+		c.Keys = 20
+		c.Loss = 0
+		c.Skew = 0
 		w := New(c)
 		w.startCluster(3)
 		tasks := w.RunTasks()

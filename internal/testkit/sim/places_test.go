@@ -64,7 +64,7 @@ func TestRolloutsOfALocalityMissAndDoubleNothing(t *testing.T) {
 			w.places.locality = l
 			w.restartAll()
 			across, offHost := w.countFarTargets(owner.SameZone), w.countFarTargets(owner.SameHost)
-			if (across == 0) != (l != owner.LocalityOff) || l == owner.LocalityHost && offHost != w.cfg.Keys/2 {
+			if (across == 0) != (l != owner.LocalityOff) || (l == owner.LocalityHost && offHost != w.cfg.Keys/2) {
 				return fmt.Sprintf("locality %s: %d targets across zones, %d off their hosts", l, across, offHost)
 			}
 		}
@@ -159,14 +159,18 @@ func TestSharedDiscoverySurvivesCrashes(t *testing.T) {
 // The size is a tenth outside make long.
 func TestAMillionTargetsAreDividedAmongThreeHundredNodes(t *testing.T) {
 	t.Parallel()
-	nodes, targets, now := long.Pick(30, 300), long.Pick(100_000, 1_000_000), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	nodes := long.Pick(30, 300)
+	targets := long.Pick(100_000, 1_000_000)
+	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	hosts, topology := newTopology(targets / 200)
 	var members []owner.Member
 	for i := range nodes {
 		from := now.Add(-time.Hour)
 		members = append(members, owner.Member{Name: nodeName(i), From: from, Zone: nameZone(i), Locality: owner.LocalityZone, Sharing: owner.Period{From: from}})
 	}
-	random, costs, onHost := rand.New(rand.NewPCG(1, 1)), make([]balance.Cost, targets), map[string]int{}
+	random := rand.New(rand.NewPCG(1, 1))
+	costs := make([]balance.Cost, targets)
+	onHost := map[string]int{}
 	for i := range costs {
 		host, series := hosts[random.IntN(len(hosts))], min(1e7/math.Pow(float64(i+1), 0.8), 50_000)
 		costs[i] = balance.Cost{Key: owner.Key(random.Uint64()), Load: balance.Load{series, series / 30}, Place: owner.NewPlace(owner.Location{Host: host, IsPod: true})}
@@ -174,7 +178,9 @@ func TestAMillionTargetsAreDividedAmongThreeHundredNodes(t *testing.T) {
 	}
 	o := balance.Settle(owner.NewView(members...).WithTopology(topology), now, costs, nil)
 	now = now.Add(2 * time.Hour)
-	listed, most, isListed := 0, 0, map[[2]string]bool{}
+	listed := 0
+	most := 0
+	isListed := map[[2]string]bool{}
 	for _, m := range members {
 		count := 0
 		for _, host := range new(hostshare.Selector).Select(now, hostshare.Input{Self: m.Name, View: o.View, Hosts: slices.Values(hosts)}).Hosts {

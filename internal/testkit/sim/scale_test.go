@@ -44,7 +44,9 @@ func checkDetection(t *testing.T, w *World, victims []*Node, limit time.Duration
 	for _, n := range victims {
 		n.Vanish()
 	}
-	start, requests, survivors := w.Now(), w.requests, w.Alive()
+	start := w.Now()
+	requests := w.requests
+	survivors := w.Alive()
 	isBehind := func(n *Node) bool { return len(n.roster.Living(n.clock())) != len(survivors)-1 }
 	for slices.ContainsFunc(survivors, isBehind) {
 		if w.Now()-start >= limit {

@@ -119,7 +119,7 @@ func checkWrongClock(w *World, wrong *Node) string {
 		blamesItself := n.roster.Skew(n.clock()).Abs() > time.Second
 		serves := n.roster.Stage() == roster.Serving
 
-		if blamesItself != (n == wrong) || serves == (n == wrong) || n != wrong && !isOwner {
+		if blamesItself != (n == wrong) || serves == (n == wrong) || (n != wrong && !isOwner) {
 			return fmt.Sprintf("%s is %s with a skew of %s; the clock of %s is wrong", n.Name, n.roster.Stage(), n.roster.Skew(n.clock()), wrong.Name)
 		}
 	}

@@ -109,7 +109,9 @@ func TestBothVersionsAreCountedAlike(t *testing.T) {
 			t.Fatalf("status %d", status)
 		}
 		got := bed.Receiver.Report()
-		got.WireBytes, got.LagP50, got.LagP99 = 0, 0, 0
+		got.WireBytes = 0
+		got.LagP50 = 0
+		got.LagP99 = 0
 		want := Report{
 			Requests: 1, Bytes: int64(len(msg)), Samples: 2, ReportSamples: 1, Stale: 1, Metadata: metadata,
 			Scrapes: 1, Late: 1, Series: 3,
@@ -195,7 +197,7 @@ func TestCheckListsLostScrapes(t *testing.T) {
 	for _, s := range v.Lost {
 		lost = append(lost, s.Target+"/"+string('0'+rune(s.Seq)))
 	}
-	if got := strings.Join(lost, " "); v.Answered != 6 || v.Arrived != 3 || got != "t0000/2 t0001/1 t0001/3" && got != "t0001/1 t0000/2 t0001/3" {
+	if got := strings.Join(lost, " "); v.Answered != 6 || v.Arrived != 3 || (got != "t0000/2 t0001/1 t0001/3" && got != "t0001/1 t0000/2 t0001/3") {
 		t.Errorf("answered %d, arrived %d, lost %s", v.Answered, v.Arrived, got)
 	}
 }

@@ -37,7 +37,8 @@ func FuzzBuildConfig(f *testing.F) {
 			return
 		}
 		var g guard
-		if ast.Walk(&g, file); len(file.Body) != 1 || g.err != nil {
+		ast.Walk(&g, file)
+		if len(file.Body) != 1 || g.err != nil {
 			t.Errorf("%s: %v", config, g.err)
 		}
 	})

@@ -43,8 +43,12 @@ func TestFields(t *testing.T) {
 				case "endpointslice":
 					cfg.Role = word
 				case "defaults":
-					cfg.SampleLimit, cfg.BucketLimit, cfg.BucketFactor = 7, 8, 1.5
-					cfg.NativeHistograms, cfg.ClassicHistograms, cfg.ConvertToNHCB = true, true, true
+					cfg.SampleLimit = 7
+					cfg.BucketLimit = 8
+					cfg.BucketFactor = 1.5
+					cfg.NativeHistograms = true
+					cfg.ClassicHistograms = true
+					cfg.ConvertToNHCB = true
 				case "rule":
 					cfg.Rules = []*relabel.Config{{SourceLabels: nil, Separator: ";", Regex: relabel.DefaultRelabelConfig.Regex, TargetLabel: "team", Replacement: "a", Action: relabel.Replace}}
 				}
@@ -208,7 +212,7 @@ func diffLines(before, after string) string {
 		switch {
 		case i < len(a) && j < len(b) && a[i] == b[j]:
 			i, j = i+1, j+1
-		case j == len(b) || i < len(a) && common[i+1][j] >= common[i][j+1]:
+		case j == len(b) || (i < len(a) && common[i+1][j] >= common[i][j+1]):
 			fmt.Fprintf(&out, "- %s\n", a[i])
 			i++
 		default:

@@ -201,7 +201,8 @@ func TestAuditVerifiesEveryNthPiece(t *testing.T) {
 		b.WatchedBy(a)
 		b.AddSamplesLocked(View{Table: p.tab, ID: p.id}, list, math.MaxInt)
 		b.Pack()
-		if checked += b.Checked; checked != piece/4+1 {
+		checked += b.Checked
+		if checked != piece/4+1 {
 			t.Errorf("%d pieces of %d were checked; want %d", checked, piece+1, piece/4+1)
 		}
 	}

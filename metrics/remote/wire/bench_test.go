@@ -113,7 +113,9 @@ func BenchmarkEncode(b *testing.B) {
 	for _, kind := range []uint8{KindWrite1, KindWrite2} {
 		b.Run(fmt.Sprint("version=", kind), func(b *testing.B) {
 			var blk Block
-			samples, bytes, round := 0, 0, 0
+			samples := 0
+			bytes := 0
+			round := 0
 			start := cpuTime()
 			for b.Loop() {
 				for i, list := range f.scrapes[round%benchRounds] {
@@ -150,7 +152,9 @@ func BenchmarkBlock(b *testing.B) {
 func (f *fleetLoad) benchBlock(b *testing.B, kind uint8, a *Audit) {
 	var blk Block
 	var payload []byte
-	samples, bytes, round := 0, 0, 0
+	samples := 0
+	bytes := 0
+	round := 0
 	start := cpuTime()
 	for b.Loop() {
 		for i, list := range f.scrapes[round%benchRounds] {

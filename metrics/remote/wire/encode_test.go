@@ -125,7 +125,10 @@ func fillBlock(r *rand.Rand, t *Table, blk *Block, n int) (want []sinktest.Point
 		case 0:
 			s := randomHistogram(r)
 			blk.AddHistogram(l, s)
-			p.T, p.H, p.FH, p.ST = s.T, s.H, s.FH, s.ST
+			p.T = s.T
+			p.H = s.H
+			p.FH = s.FH
+			p.ST = s.ST
 		case 1:
 			e := exemplar.Exemplar{Labels: randomLabels(r), Value: randomValue(r), Ts: randomTime(r)}
 			if blk.Kind == KindWrite1 {
@@ -135,7 +138,9 @@ func fillBlock(r *rand.Rand, t *Table, blk *Block, n int) (want []sinktest.Point
 				blk.AddSample(l, s, 0, e)
 				want = append(want, sinktest.Point{Series: p.Series, T: s.T, V: s.V})
 			}
-			p.T, p.V, p.Exemplar = e.Ts, e.Value, e.Labels.String()
+			p.T = e.Ts
+			p.V = e.Value
+			p.Exemplar = e.Labels.String()
 		default:
 			s := telemetry.Sample{T: randomTime(r), V: randomValue(r)}
 			p.ST = int64(r.IntN(3)) * 1000
@@ -187,8 +192,8 @@ func samePoint(a, b sinktest.Point) bool {
 	return a.Series == b.Series && a.T == b.T && a.ST == b.ST && a.Exemplar == b.Exemplar &&
 		math.Float64bits(a.V) == math.Float64bits(b.V) &&
 		(a.H == nil) == (b.H == nil) && (a.FH == nil) == (b.FH == nil) &&
-		(a.H == nil || a.H.Equals(b.H) && a.H.CounterResetHint == b.H.CounterResetHint) &&
-		(a.FH == nil || a.FH.Equals(b.FH) && a.FH.CounterResetHint == b.FH.CounterResetHint)
+		(a.H == nil || (a.H.Equals(b.H) && a.H.CounterResetHint == b.H.CounterResetHint)) &&
+		(a.FH == nil || (a.FH.Equals(b.FH) && a.FH.CounterResetHint == b.FH.CounterResetHint))
 }
 
 // decode1 and decode2 read with the libraries of Prometheus.

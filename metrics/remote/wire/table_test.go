@@ -44,7 +44,8 @@ func TestTableAgreesWithAMap(t *testing.T) {
 				held[i] = held[len(held)-1]
 				held = held[:len(held)-1]
 				gone := tab.Release(n)
-				if byNumber[n].holds--; gone != (byNumber[n].holds == 0) {
+				byNumber[n].holds--
+				if gone != (byNumber[n].holds == 0) {
 					t.Fatalf("seed %d: Release returned %v with %d references left", seed, gone, byNumber[n].holds)
 				}
 				if gone {
@@ -61,7 +62,7 @@ func TestTableAgreesWithAMap(t *testing.T) {
 			text := variants[0].String() + variants[1].String()
 			n, created, ok := tab.Resolve(variants, &telemetry.Metadata{Family: fmt.Sprint(r.IntN(5))})
 			before, known := byText[text]
-			if !ok || created == known || known && n != before {
+			if !ok || created == known || (known && n != before) {
 				t.Fatalf("seed %d: %s is %d (new: %v); want %d (known: %v)", seed, text, n, created, before, known)
 			}
 			if !known {

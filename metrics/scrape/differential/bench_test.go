@@ -233,7 +233,11 @@ func benchPrometheus(b *testing.B, s *server) {
 
 func benchDivvy(b *testing.B, s *server) {
 	cfg := ourConfig()
-	cfg.Interval, cfg.Timeout, cfg.Dial, cfg.Compression, cfg.NativeHistograms = benchInterval, benchInterval, s.dial, false, true
+	cfg.Interval = benchInterval
+	cfg.Timeout = benchInterval
+	cfg.Dial = s.dial
+	cfg.Compression = false
+	cfg.NativeHistograms = true
 	cfg.Protocols = []scrape.Protocol{scrape.PrometheusProto, scrape.OpenMetrics100, scrape.PrometheusText004}
 	pool, err := scrape.New(cfg)
 	if err != nil {

@@ -40,7 +40,9 @@ func featureSetting(options func(*promscrape.Options), ours func(*scrape.Config)
 func compareScrapes(t *testing.T, settings []setting, script ...response) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		cfg, yaml, opts := ourConfig(), "", &promscrape.Options{}
+		cfg := ourConfig()
+		yaml := ""
+		opts := &promscrape.Options{}
 		for _, s := range settings {
 			s.ours(&cfg)
 			s.options(opts)

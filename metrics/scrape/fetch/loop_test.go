@@ -245,7 +245,9 @@ func TestPagesReportWaitTime(t *testing.T) {
 // A response that arrived before its deadline succeeds, even if the loop was busy until after it.
 func TestTimelyResponseSucceedsWhenReadLate(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
-		requested, busy, late := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+		requested := make(chan struct{})
+		busy := make(chan struct{})
+		late := make(chan error, 1)
 		g := newTestLoop(t, scheme, func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/late" {
 				close(requested)

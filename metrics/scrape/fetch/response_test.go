@@ -94,7 +94,7 @@ func FuzzResponsesMatchNetHTTP(f *testing.F) {
 			t.Fatalf("%q gives %q; the library reads %q, %v", response, body, want, err)
 		}
 		if h.isOK() != (resp.StatusCode == 200) || h.encoding != EncodingOf(resp.Header.Get("Content-Encoding")) ||
-			h.contentType != resp.Header.Get("Content-Type") || resp.Close && !h.Last {
+			h.contentType != resp.Header.Get("Content-Type") || (resp.Close && !h.Last) {
 			t.Fatalf("%q has head %+v; the library's is %+v", response, h, resp)
 		}
 	})

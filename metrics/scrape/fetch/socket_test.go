@@ -107,7 +107,9 @@ func TestUnusualResponsesNeedNoSecondRequest(t *testing.T) {
 }
 
 func TestRetiredConnectionIsClosedAfterItsRequest(t *testing.T) {
-	requested, retired, closed := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+	requested := make(chan struct{})
+	retired := make(chan struct{})
+	closed := make(chan error, 1)
 	g := newTestLoop(t, "https", func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/slow" {
 			return

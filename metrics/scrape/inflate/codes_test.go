@@ -89,7 +89,10 @@ func TestRandomCodesMatchStandardLibrary(t *testing.T) {
 		src := randomBlock(rand.New(rand.NewPCG(seed, 0)))
 		rest := bytes.NewReader(src)
 		want, wantErr := io.ReadAll(flate.NewReader(rest))
-		d.bounds, d.out, d.w, d.start = Bounds{Bytes: maxTest}, d.out[:cap(d.out)], 0, 0
+		d.bounds = Bounds{Bytes: maxTest}
+		d.out = d.out[:cap(d.out)]
+		d.w = 0
+		d.start = 0
 		d.seek(src, 0)
 		err := d.inflateStream()
 		switch {

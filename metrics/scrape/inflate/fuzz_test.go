@@ -20,7 +20,10 @@ func FuzzDeflate(f *testing.F) {
 	}
 	var d Decoder
 	f.Fuzz(func(t *testing.T, src []byte) {
-		d.bounds, d.out, d.w, d.start = Bounds{Bytes: 1 << 20}, nil, 0, 0
+		d.bounds = Bounds{Bytes: 1 << 20}
+		d.out = nil
+		d.w = 0
+		d.start = 0
 		d.seek(src, 0)
 		err := d.inflateStream()
 		if errors.Is(err, ErrLimit) {

@@ -184,7 +184,7 @@ func TestDeadlineIsEnforced(t *testing.T) {
 	f := func(want error, deadline time.Time) {
 		t.Helper()
 		out, err := d.Gzip(nil, bomb, Bounds{Bytes: 1 << 30, Deadline: deadline})
-		if !errors.Is(err, want) || want != nil && len(out) > deadlineCheckBytes+deadlineCheckBytes/2 {
+		if !errors.Is(err, want) || (want != nil && len(out) > deadlineCheckBytes+deadlineCheckBytes/2) {
 			t.Errorf("%d bytes, error %v; want %v", len(out), err, want)
 		}
 	}

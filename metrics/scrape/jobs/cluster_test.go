@@ -290,7 +290,8 @@ func (c *testCluster) expectOnce(pods []int, from, to time.Time, late int) {
 		key := owner.FinalKey("http://"+podAddr(i)+"/metrics", podTarget(i).DropReserved(func(name string) bool { return strings.HasPrefix(name, "__") }))
 		for s := owner.NextSlot(key, interval, from); s.Before(to); s = s.Add(interval) {
 			if n := got[s.Local()]; n != 1 {
-				if off++; n > 1 || off > late {
+				off++
+				if n > 1 || off > late {
 					c.t.Errorf("pod %d: slot %s was served %d times", i, s, n)
 				}
 			}

@@ -169,8 +169,9 @@ func TestCorruptEntryIsNotUsed(t *testing.T) {
 			if *one == was {
 				continue // a swap with itself, or of two lines without a series
 			}
-			if one.isIntact() || *other != otherWas && other.isIntact() {
-				if missed++; missed > 1 { // a single miss occurs in one run of 200
+			if one.isIntact() || (*other != otherWas && other.isIntact()) {
+				missed++
+				if missed > 1 { // a single miss occurs in one run of 200
 					t.Errorf("corruption %d is not noticed", i)
 				}
 				continue
@@ -195,7 +196,8 @@ func TestChecksumCoversEveryBit(t *testing.T) {
 		for range 2000 {
 			e := entry{hash: r.Uint64(), handle: telemetry.SinkID(3).Handle(r.IntN(1 << 20)), size: uint32(r.IntN(300)), flags: tracked}
 			e.checksum = e.computeChecksum()
-			if change(&e); e.isIntact() {
+			change(&e)
+			if e.isIntact() {
 				missed++
 			}
 		}
@@ -243,7 +245,8 @@ func TestCorruptCacheIsNotUsedAfterFailedScrape(t *testing.T) {
 		one.handle, other.handle = other.handle, one.handle
 		one.setFlags(one.flags)
 		other.setFlags(other.flags)
-		if scrapeAndCommit(w, sink, formatPage(series, media, r)+"{", media); w.auditor.damaged == 0 {
+		scrapeAndCommit(w, sink, formatPage(series, media, r)+"{", media)
+		if w.auditor.damaged == 0 {
 			t.Fatalf("%s: not found", media)
 		}
 		w.auditor.every = math.MaxInt

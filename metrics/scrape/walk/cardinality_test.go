@@ -64,7 +64,7 @@ func TestSeriesLimitKeepsKnownSeries(t *testing.T) {
 			t.Helper()
 			for range 2 { // the second scrape uses the cache
 				r, series := s.scrapePage(t, page), sink.Held()
-				if r.Added != added || r.Limited != limited || len(series) != added+basicReports || limited > 0 && r.GrowthCause != "the label id of big" {
+				if r.Added != added || r.Limited != limited || len(series) != added+basicReports || (limited > 0 && r.GrowthCause != "the label id of big") {
 					t.Errorf("%s: %+v, with %d series in the sink", contentType, r, len(series))
 				}
 				for _, want := range held {
@@ -112,7 +112,9 @@ func newDropRules(metrics ...string) (rules []*promrelabel.Config) {
 // Each rule counts the samples of the series that it drops, although the scraper does not forward
 // these samples.
 func TestDroppedSamplesCountInEachComponent(t *testing.T) {
-	first, left, right := live.NewFlow(), live.NewFlow(), live.NewFlow()
+	first := live.NewFlow()
+	left := live.NewFlow()
+	right := live.NewFlow()
 	branches := telemetry.Fanout([]telemetry.Sink{
 		relabel.New(relabel.Config{Flow: left, Rules: newDropRules("b", "c"), Next: sinktest.NewRecorder()}),
 		relabel.New(relabel.Config{Flow: right, Rules: newDropRules("c|up"), Next: sinktest.NewRecorder()}),

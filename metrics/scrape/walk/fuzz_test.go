@@ -20,12 +20,17 @@ import (
 func checkScrapes(t *testing.T, page []byte, media string, options uint8) {
 	isSet := func(bit int) bool { return options>>bit&1 == 1 }
 	rules := defaultRules()
-	rules.StartTimestamps, rules.TypeAndUnitLabels, rules.HonorMetadata, rules.HonorLabels = isSet(0), isSet(1), isSet(2), isSet(3)
+	rules.StartTimestamps = isSet(0)
+	rules.TypeAndUnitLabels = isSet(1)
+	rules.HonorMetadata = isSet(2)
+	rules.HonorLabels = isSet(3)
 	if isSet(4) {
 		rules.Limits = Limits{Buckets: 2, BucketFactor: 1.5}
 	}
 	target := &Target{Labels: labels.FromStrings("job", "j"), Interval: time.Second, Native: isSet(5), Classic: isSet(6), NHCB: isSet(7)}
-	w, sink, memory := New(maphash.MakeSeed()), newRecorder(), &Memory{}
+	w := New(maphash.MakeSeed())
+	sink := newRecorder()
+	memory := &Memory{}
 	for i := range 2 {
 		fuzztest.CheckAllocation(t, len(page), func() {
 			r := w.Take(&Visit{

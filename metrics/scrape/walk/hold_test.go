@@ -17,7 +17,10 @@ func TestHoldKeepsClones(t *testing.T) {
 	handles := []telemetry.Handle{1}
 	h.delayAppend(nil, b)
 	h.delayRelease(nil, handles)
-	b.Samples[0].V, b.Histograms[0].H.Count, b.Histograms[1].FH.Count, handles[0] = 2, 2, 2, 2
+	b.Samples[0].V = 2
+	b.Histograms[0].H.Count = 2
+	b.Histograms[1].FH.Count = 2
+	handles[0] = 2
 	b.Reset()
 	got := h.calls[0].batch
 	if got.Samples[0].V != 1 || got.Histograms[0].H.Count != 1 || got.Histograms[1].FH.Count != 1 || h.calls[1].handles[0] != 1 {

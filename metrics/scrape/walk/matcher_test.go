@@ -34,7 +34,9 @@ func matchPage(m *matcher, cache *Memory, sink *recorder, page string) (resolved
 }
 
 func TestMatcherFindsAddedAndRemovedSeries(t *testing.T) {
-	m, cache, sink := newMatcher(maphash.MakeSeed()), &Memory{}, newRecorder()
+	m := newMatcher(maphash.MakeSeed())
+	cache := &Memory{}
+	sink := newRecorder()
 	f := func(page, wantResolved, wantStale string) {
 		t.Helper()
 		resolved, stale := matchPage(&m, cache, sink, page)
@@ -51,7 +53,9 @@ func TestMatcherFindsAddedAndRemovedSeries(t *testing.T) {
 }
 
 func TestDiscardedPassLeavesCacheAndSinkUnchanged(t *testing.T) {
-	m, cache, sink := newMatcher(maphash.MakeSeed()), &Memory{}, newRecorder()
+	m := newMatcher(maphash.MakeSeed())
+	cache := &Memory{}
+	sink := newRecorder()
 	matchPage(&m, cache, sink, "ab")
 	m.commit(cache)
 	entries, held := slices.Clone(cache.entries), sink.heldSeries()

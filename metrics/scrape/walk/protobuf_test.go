@@ -57,7 +57,9 @@ func TestBothProtobufParsersGiveTheSameSamplesAndMarkers(t *testing.T) {
 		rules.HonorMetadata = seed%2 == 0
 		ownSink, librarySink := newRecorder(), newRecorder()
 		own, library := newTestWalk(rules, ownSink), newTestWalk(rules, librarySink)
-		own.auditor.every, library.visit.Memory.sink, library.visit.Memory.isUnusual = 7, librarySink, true
+		own.auditor.every = 7
+		library.visit.Memory.sink = librarySink
+		library.visit.Memory.isUnusual = true
 		for scrape := range 30 {
 			page := string(encodeRandomPage(t, r, own.t+15_000, scrape == unusualScrape))
 			got, _ := scrapeAndCommit(own, ownSink, page, mediaProtobuf)

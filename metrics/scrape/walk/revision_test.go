@@ -63,7 +63,9 @@ func TestRuleChangeResolvesOnlyAffectedSeries(t *testing.T) {
 			}
 			before := cachedSink.resolveCalls
 			got, _ := scrapeAndCommit(cached, cachedSink, body, media)
-			resolved, lines, live = resolved+cachedSink.resolveCalls-before, lines+len(got), tracked
+			resolved = resolved + cachedSink.resolveCalls - before
+			lines = lines + len(got)
+			live = tracked
 			slices.Sort(want)
 			slices.Sort(got)
 			if diff := cmp.Diff(want, got); diff != "" {

@@ -152,7 +152,7 @@ func TestDeltasMatchReference(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if (got.Profile == nil) != (step == 0) || !got.Counts || got.Restart && step == 0 {
+			if (got.Profile == nil) != (step == 0) || !got.Counts || (got.Restart && step == 0) {
 				t.Fatalf("seed %d, step %d: %+v", seed, step, got)
 			}
 			if step > 0 {

@@ -124,7 +124,7 @@ func TestRulesBehaveAsInComponents(t *testing.T) {
 		b := labels.NewBuilder(ls)
 		kept := relabel.ProcessBuilder(b, args.Rules(other.Rules)...)
 		steps, got := Apply(ls, list, model.UTF8Validation)
-		if steps[0].Kept != kept || kept && !labels.Equal(got, b.Labels()) {
+		if steps[0].Kept != kept || (kept && !labels.Equal(got, b.Labels())) {
 			t.Fatalf("%s gives %s, %t; in a component %s, %t", &text, got, steps[0].Kept, b.Labels(), kept)
 		}
 	}

@@ -45,7 +45,7 @@ func TestCheckAPI(t *testing.T) {
 			writeFiles(t, oldDir, released)
 			writeFiles(t, newDir, current)
 			err := checkAPI(newDir, newDir, []string{oldDir})
-			if (err == nil) != (wantError == "") || err != nil && !strings.Contains(err.Error(), wantError) {
+			if (err == nil) != (wantError == "") || (err != nil && !strings.Contains(err.Error(), wantError)) {
 				t.Errorf("got error %v; want %q", err, wantError)
 			}
 		})
