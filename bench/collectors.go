@@ -188,7 +188,9 @@ func (c collector) supportsScenario(s scenario) bool {
 	case s.logs != nil:
 		return c.logs != "" || c.name == "vlagent"
 	}
-	return c.name != "vlagent" && c.name != "otelcol" && (!s.v2 && !s.protobuf || !strings.HasPrefix(c.name, "vmagent"))
+
+	lacksProtocol := (s.v2 || s.protobuf) && strings.HasPrefix(c.name, "vmagent")
+	return c.name != "vlagent" && c.name != "otelcol" && !lacksProtocol
 }
 
 func divvyArgs(config, storage string, _ scenario) []string {

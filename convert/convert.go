@@ -291,7 +291,8 @@ var invalidLabelChars = regexp.MustCompile(`[^A-Za-z0-9_]+`)
 // allocateLabel returns a valid label that is unique for the component type.
 func (w *writer) allocateLabel(kind, preferred string) string {
 	name := invalidLabelChars.ReplaceAllString(preferred, "_")
-	if name == "" || name[0] >= '0' && name[0] <= '9' || slices.Contains([]string{"null", "true", "false"}, name) {
+	startsWithDigit := name != "" && name[0] >= '0' && name[0] <= '9'
+	if name == "" || startsWithDigit || slices.Contains([]string{"null", "true", "false"}, name) {
 		name = "_" + name
 	}
 	for i, try := 2, name; ; i, try = i+1, fmt.Sprintf("%s_%d", name, i) {

@@ -86,7 +86,8 @@ func fillRegions(n *yaml.Node, t reflect.Type) {
 	fill := func(list *yaml.Node) {
 		for _, item := range listOf(list) {
 			region := get(item, "region")
-			if item.Kind == yaml.MappingNode && (region == nil || region.Tag == "!!null" || region.Kind == yaml.ScalarNode && region.Value == "") {
+			isUnset := region == nil || region.Tag == "!!null" || (region.Kind == yaml.ScalarNode && region.Value == "")
+			if item.Kind == yaml.MappingNode && isUnset {
 				item.Content = withSetting(item, "region", newScalar("placeholder", item)).Content
 			}
 		}

@@ -112,8 +112,9 @@ func (p *pruner) isErrorNode(n *yaml.Node) bool {
 // countLevelsToBlock returns the number of levels from the element of n that starts with first to
 // its enclosing rule or block.
 func countLevelsToBlock(n, first *yaml.Node, depth int) int {
+	isInBlock := depth > 2 || (depth == 2 && slices.Contains(essentialSettings, first.Value))
 	switch {
-	case n.Kind == yaml.MappingNode && (depth > 2 || depth == 2 && slices.Contains(essentialSettings, first.Value)):
+	case n.Kind == yaml.MappingNode && isInBlock:
 		return 1
 	case n.Kind == yaml.SequenceNode && depth > 2 && first.Kind == yaml.ScalarNode:
 		return 2

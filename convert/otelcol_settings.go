@@ -60,7 +60,7 @@ func (c *otelcolConverter) writeSettings(n *yaml.Node, t reflect.Type, path stri
 // hasKey reports whether a block or one inside it has a key.
 func hasKey(t reflect.Type, key string) bool {
 	return slices.ContainsFunc(listArguments(t), func(a argument) bool {
-		return strings.HasSuffix("::"+a.key, "::"+key) || a.block && hasKey(a.t, key)
+		return strings.HasSuffix("::"+a.key, "::"+key) || (a.block && hasKey(a.t, key))
 	})
 }
 

@@ -46,7 +46,9 @@ func (c *otelcolConverter) writeFiles() {
 // checkProviders reports the references that quoteText cannot convert.
 func (c *otelcolConverter) checkProviders(n *yaml.Node) {
 	for _, m := range collectorReference.FindAllStringSubmatch(n.Value, -1) {
-		if m[1] != "" && m[1] != "env" && m[1] != "file" || strings.Contains(m[0][1:], "${") {
+		isOtherProvider := m[1] != "" && m[1] != "env" && m[1] != "file"
+		isNested := strings.Contains(m[0][1:], "${")
+		if isOtherProvider || isNested {
 			c.addError(n, "divvy expands only ${env:NAME}, ${env:NAME:-default} and ${file:PATH}, without nesting")
 		}
 	}

@@ -130,7 +130,7 @@ func (p *promtailConverter) noteIgnoredSettings() {
 // isFalse reports whether a boolean setting is absent or false. A variable may be true.
 func isFalse(n *yaml.Node) bool {
 	var value bool
-	return n == nil || n.Decode(&value) == nil && !value
+	return n == nil || (n.Decode(&value) == nil && !value)
 }
 
 // noteLimits reports the replacement for each setting of limits_config.

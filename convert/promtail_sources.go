@@ -66,7 +66,8 @@ var sourcePrecedence = []string{"journal", "syslog", "loki_push_api", "gelf", "d
 func (p *promtailConverter) noteExtraSources(s *yaml.Node) {
 	first := ""
 	for key, value := range mappingPairs(s) {
-		isFiles := key.Value == "static_configs" || strings.HasSuffix(key.Value, "_sd_configs") && key.Value != "docker_sd_configs"
+		discoversFiles := strings.HasSuffix(key.Value, "_sd_configs") && key.Value != "docker_sd_configs"
+		isFiles := key.Value == "static_configs" || discoversFiles
 		if isFiles && len(value.Content) > 0 {
 			first = cmp.Or(first, key.Value)
 		}
@@ -101,7 +102,8 @@ func (p *promtailConverter) writeFileSource(s *yaml.Node, job, forward string) {
 	fmt.Fprintf(&p.out, "targets = local.file_match.%s.targets\nlegacy_positions_file = %s\n", match, p.quote(p.positions))
 	own := &yaml.Node{Kind: yaml.MappingNode}
 	for key, value := range mappingPairs(s) {
-		if key.Value == "encoding" || key.Value == "decompression" && !isFalse(get(value, "enabled")) {
+		decompresses := key.Value == "decompression" && !isFalse(get(value, "enabled"))
+		if key.Value == "encoding" || decompresses {
 			own.Content = append(own.Content, key, value)
 		}
 	}

@@ -194,7 +194,8 @@ func escapeGroups(text string, regex *yaml.Node) string {
 	return groupReference.ReplaceAllStringFunc(text, func(reference string) string {
 		name := strings.Trim(reference, "${}")
 		_, err := strconv.Atoi(name)
-		if err == nil || name != "" && regex != nil && strings.Contains(regex.Value, "<"+name+">") {
+		isNamedGroup := name != "" && regex != nil && strings.Contains(regex.Value, "<"+name+">")
+		if err == nil || isNamedGroup {
 			return "$" + reference
 		}
 		return reference

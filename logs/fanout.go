@@ -29,7 +29,8 @@ type fanout struct{ sinks []Sink }
 func SameSinks(a, b Sink) bool {
 	f, _ := a.(*fanout)
 	g, _ := b.(*fanout)
-	return a == b || f != nil && g != nil && slices.Equal(f.sinks, g.sinks)
+	areFanouts := f != nil && g != nil
+	return a == b || (areFanouts && slices.Equal(f.sinks, g.sinks))
 }
 
 const (

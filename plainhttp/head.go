@@ -68,11 +68,13 @@ func ParseHead(b []byte, onField func(name, val []byte)) (h Head, n int, err err
 // parseStatus parses the status line. Informational responses and redirects are unusual.
 func parseStatus(line []byte) (h Head, err error) {
 	text, ok := bytes.CutPrefix(line, []byte("HTTP/1.1 "))
-	if !ok || len(text) < 3 || len(text) > 3 && text[3] != ' ' {
+	if !ok || len(text) < 3 || (len(text) > 3 && text[3] != ' ') {
 		return Head{}, ErrUnusual
 	}
+
 	code, err := strconv.Atoi(string(text[:3]))
-	if err != nil || code < 200 || code >= 300 && code < 400 || code == http.StatusResetContent {
+	isRedirect := code >= 300 && code < 400
+	if err != nil || code < 200 || isRedirect || code == http.StatusResetContent {
 		return Head{}, ErrUnusual
 	}
 	h = Head{Code: code, Length: unknownLength}
@@ -141,7 +143,7 @@ func hasBareNewline(b []byte) bool {
 // hasControls reports whether b has a control character other than a tab. That includes characters
 // that other parsers treat as the end of a line.
 func hasControls(b []byte) bool {
-	return bytes.ContainsFunc(b, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7F })
+	return bytes.ContainsFunc(b, func(r rune) bool { return (r < ' ' && r != '\t') || r == 0x7F })
 }
 
 // isToken reports whether b may be the name of a header field.

@@ -216,7 +216,9 @@ func (p *pollSession) pollOnce(ctx context.Context) error {
 	}
 	p.statusSent, p.effectiveSent = true, true
 	next := storedConfig{Hash: response.Msg.Hash, Content: response.Msg.Content}
-	if response.Msg.NotModified || next.Hash != "" && next.Hash == request.Hash || p.received != nil && next == *p.received {
+	hasSameHash := next.Hash != "" && next.Hash == request.Hash
+	hasSameContent := p.received != nil && next == *p.received
+	if response.Msg.NotModified || hasSameHash || hasSameContent {
 		p.metrics.notModified.Set(1)
 		return nil
 	}

@@ -86,7 +86,8 @@ type Document struct {
 
 // equal reports whether two documents are equal apart from formatting.
 func (d Document) equal(other Document) bool {
-	if len(d.Templates) != len(other.Templates) || len(d.Templates) > 0 && !reflect.DeepEqual(d.Templates, other.Templates) {
+	hasTemplates := len(d.Templates)+len(other.Templates) > 0
+	if hasTemplates && !reflect.DeepEqual(d.Templates, other.Templates) {
 		return false
 	}
 	var x, y any

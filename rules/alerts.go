@@ -208,7 +208,9 @@ func (a *Alerts) updateServer(ctx context.Context, isOwner func() bool, want map
 	if err != nil {
 		return nil, fmt.Errorf("read configuration: %w", err)
 	}
-	if have.equal(doc) || reflect.DeepEqual(doc, a.sent) && reflect.DeepEqual(have, a.listed) {
+
+	isAsSent := reflect.DeepEqual(doc, a.sent) && reflect.DeepEqual(have, a.listed)
+	if isAsSent || have.equal(doc) {
 		a.accepted, a.sent, a.listed, a.baseAccepted = want, doc, have, true
 		return nil, nil
 	}

@@ -140,7 +140,7 @@ func isOwnScrape(r *http.Request) bool {
 // isTrustedClient reports whether the client of r is this process, or has the password.
 func (l *Listener) isTrustedClient(r *http.Request) bool {
 	a := l.access.Load()
-	return isOwnScrape(r) || a.basic != nil && a.hasPassword(r)
+	return isOwnScrape(r) || (a.basic != nil && a.hasPassword(r))
 }
 
 // isAuthorised reports whether r has the password or does not need it.

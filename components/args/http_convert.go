@@ -124,7 +124,7 @@ func trimLineBreaks(s alloytypes.Secret) config.Secret {
 // breaks are allowed, because they are trimmed. Without this check every request would fail, with
 // an error that does not name the argument.
 func CheckHeader(name string, list ...alloytypes.Secret) error {
-	control := func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }
+	control := func(r rune) bool { return (r < ' ' && r != '\t') || r == 0x7f }
 	for _, s := range list {
 		switch text := string(trimLineBreaks(s)); {
 		case strings.ContainsAny(text, lineBreaks):

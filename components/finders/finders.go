@@ -103,7 +103,8 @@ func collectFields(s reflect.Value) map[string]any {
 	out := map[string]any{}
 	for field, v := range s.Fields() {
 		name, kind, _ := strings.Cut(field.Tag.Get("alloy"), ",")
-		if kind == "squash" || name == "tls_config" || v.Kind() == reflect.Slice && v.Len() == 0 || v.Kind() == reflect.Map && v.Len() == 0 {
+		isEmpty := (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0
+		if kind == "squash" || name == "tls_config" || isEmpty {
 			continue
 		}
 		out[cmp.Or(field.Tag.Get("yaml"), name)] = toYAMLValue(v)

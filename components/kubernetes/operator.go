@@ -226,7 +226,7 @@ func (s *operatorScraper) applyArguments(a serviceArgs) {
 
 // Primed reports whether all targets have been discovered and applied, or clustering is off.
 func (s *operatorScraper) Primed() bool {
-	return !s.isClustered() || s.engine.Synced() && s.pools.Applied()
+	return !s.isClustered() || (s.engine.Synced() && s.pools.Applied())
 }
 
 // KubernetesAPI returns the server that the component watches.

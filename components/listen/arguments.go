@@ -157,7 +157,10 @@ func (t *TLS) Validate() error {
 	if (t.Key == "") == (t.KeyFile == "") {
 		errs = append(errs, errors.New("exactly one of key_pem and key_file must be set"))
 	}
-	if t.ClientCAFile != "" && t.clientCA() != "" || t.ClientCA != "" && t.ClientCAPEM != "" {
+
+	hasFileAndText := t.ClientCAFile != "" && t.clientCA() != ""
+	hasTwoTexts := t.ClientCA != "" && t.ClientCAPEM != ""
+	if hasFileAndText || hasTwoTexts {
 		errs = append(errs, errors.New("at most one of client_ca_pem, client_ca and client_ca_file may be set"))
 	}
 	if _, known := clientAuthTypes[t.ClientAuthType]; !known {

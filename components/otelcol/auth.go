@@ -31,7 +31,8 @@ func (k *kind) newExtension(env kinds.Env, args any) (kinds.Instance[any], error
 // are updated too.
 func (e *extension) Update(args any) error {
 	cfg, m, err := e.kind.buildConfig(args)
-	if err != nil || e.last != nil && reflect.DeepEqual(m, e.last) {
+	isUnchanged := e.last != nil && reflect.DeepEqual(m, e.last)
+	if err != nil || isUnchanged {
 		return err
 	}
 	setDefaultStorageDir(cfg, e.env.Dir)

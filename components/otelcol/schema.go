@@ -90,10 +90,15 @@ func (b *schemaBuilder) appendField(f field, t reflect.Type, tag string) {
 func (b *schemaBuilder) addStructFields(t reflect.Type, key []string) {
 	for f := range t.Fields() {
 		tag, flags, _ := strings.Cut(f.Tag.Get("mapstructure"), ",")
-		squashed := strings.Contains(flags, "squash") || f.Anonymous && tag == ""
+		isPrivate := !f.IsExported() && !f.Anonymous
+		isUntagged := tag == "" && flags == "" && !f.Anonymous
+		if isPrivate || isUntagged || tag == "-" || strings.Contains(flags, "remain") {
+			continue
+		}
+
+		squashed := strings.Contains(flags, "squash") || (f.Anonymous && tag == "")
 		ft, optional := unwrapType(f.Type)
 		switch {
-		case !f.IsExported() && !f.Anonymous || tag == "-" || strings.Contains(flags, "remain") || tag == "" && flags == "" && !f.Anonymous:
 		case squashed && (ft == reflect.TypeFor[configgrpc.ClientConfig]() || ft == reflect.TypeFor[confighttp.ClientConfig]()):
 			inner, required := deriveSchema(b.kind, b.path+"client.", ft, b.ancestors), "block"
 			if b.path != "" {

@@ -38,8 +38,9 @@ func newDeltaToCumulative() component.Factory {
 func newInterval() component.Factory {
 	return admission.LimitSeries(intervalprocessor.NewFactory(), func(cfg *intervalprocessor.Config) admission.MetricRule {
 		keeps := func(m pmetric.Metric) bool {
-			return isCumulative(m) || m.Type() == pmetric.MetricTypeGauge && !cfg.PassThrough.Gauge ||
-				m.Type() == pmetric.MetricTypeSummary && !cfg.PassThrough.Summary
+			keepsGauge := m.Type() == pmetric.MetricTypeGauge && !cfg.PassThrough.Gauge
+			keepsSummary := m.Type() == pmetric.MetricTypeSummary && !cfg.PassThrough.Summary
+			return isCumulative(m) || keepsGauge || keepsSummary
 		}
 		return admission.MetricRule{Keeps: keeps, Retention: max(2*cfg.Interval, 2*time.Minute), Flushes: true}
 	})

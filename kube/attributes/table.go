@@ -271,7 +271,8 @@ func (t *Table) addLocked(resource pcommon.Map, p *podInfo) {
 	putAllIfAbsent(resource, t.related[objectKey("node", p.node)])
 	name, id := getAttribute(resource, containerName), getAttribute(resource, containerID)
 	for _, c := range p.containers {
-		if len(p.containers) == 1 || name == c.name || c.id != "" && id == c.id {
+		hasID := c.id != "" && id == c.id
+		if len(p.containers) == 1 || name == c.name || hasID {
 			putAllIfAbsent(resource, c.attributes)
 			if _, has := resource.Get(imageDigests); !has && c.digest != "" {
 				resource.PutEmptySlice(imageDigests).AppendEmpty().SetStr(c.digest)

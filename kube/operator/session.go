@@ -140,7 +140,7 @@ func (s *session) run(ctx context.Context, replaced <-chan struct{}) {
 			armed, lastReconcile = false, time.Now()
 		case <-tick.C:
 			s.engine.metrics.watches.Set(float64(len(s.set.Watches())))
-			if !armed && (!s.synced && s.isSynced() || s.synced && s.hasExpiredStaleTargets()) {
+			if !armed && ((!s.synced && s.isSynced()) || (s.synced && s.hasExpiredStaleTargets())) {
 				s.publishJobs()
 			}
 		}

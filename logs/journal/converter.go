@@ -153,7 +153,9 @@ func (c *converter) lookUpField(name []byte) *field {
 	}
 	f := &field{name: string(name), quoted: string(appendQuoted(nil, name)), message: string(name) == "MESSAGE"}
 	f.match = slices.IndexFunc(c.matches, func(m fieldMatch) bool { return m.name == f.name })
-	if label := telemetry.Text(labelOf(f.name)); c.reads(label) || f.name == "PRIORITY" && c.reads(label+"_keyword") {
+
+	label := telemetry.Text(labelOf(f.name))
+	if c.reads(label) || (f.name == "PRIORITY" && c.reads(label+"_keyword")) {
 		f.label = label
 	}
 	if len(c.fields) < maxNames {

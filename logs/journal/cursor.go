@@ -90,5 +90,6 @@ func compareCursors(a, b entryCursor) int {
 // After a power cut journald may lose the newest numbers and reuse them. They then belong to
 // another boot and a later time.
 func (c entryCursor) isAfter(last entryCursor) bool {
-	return c.number > last.number || c.boot != last.boot && c.time > last.time
+	isOfLaterBoot := c.boot != last.boot && c.time > last.time
+	return c.number > last.number || isOfLaterBoot
 }

@@ -75,7 +75,7 @@ func (s *source) skipCopy(p entryCursor) bool {
 	}
 	// Entries that journald receives together have the same time, and the cursor can be in the
 	// middle of them. They are skipped only if the copy of the cursor's entry is still ahead.
-	ahead := state.started || state.ties > 0 && p.source != s.last.source
+	ahead := state.started || (state.ties > 0 && p.source != s.last.source)
 	if !ahead || state.finished {
 		return false
 	}
@@ -99,7 +99,7 @@ func (f *inputFile) precedes(g *inputFile) bool {
 	a, b := &f.cursor, &g.cursor
 	if f.runtime != g.runtime && a.source != b.source && a.boot == b.boot {
 		order := cmp.Compare(a.monotonic, b.monotonic)
-		return order < 0 || order == 0 && f.runtime
+		return order < 0 || (order == 0 && f.runtime)
 	}
 	return compareCursors(*a, *b) < 0
 }

@@ -17,7 +17,8 @@ type position struct {
 
 // equal reports whether p and q are the same.
 func (p position) equal(q position) bool {
-	same := p.base == q.base || p.base != nil && q.base != nil && *p.base == *q.base
+	hasBases := p.base != nil && q.base != nil
+	same := p.base == q.base || (hasBases && *p.base == *q.base)
 	return same && slices.Equal(p.read, q.read)
 }
 

@@ -58,7 +58,8 @@ func (a *apiClient) getPod(ctx context.Context, c container) (*corev1.Pod, error
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	pod, err := a.client.CoreV1().Pods(c.namespace).Get(ctx, c.pod, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) || err == nil && !hasUID(pod, c.uid) {
+	isReplaced := err == nil && !hasUID(pod, c.uid)
+	if apierrors.IsNotFound(err) || isReplaced {
 		return nil, nil
 	}
 	return pod, kube.Question{Verb: "get", Resource: "pods", Namespace: c.namespace, Name: c.pod}.Wrap(err)

@@ -162,7 +162,9 @@ func (f *duplicateFilter) isNew(id lineID) (bool, error) {
 		return true, nil
 	}
 	f.seen++
-	if f.seen == 1 && id != f.cursor.First || f.seen == f.cursor.Taken && id != f.cursor.Last {
+	firstDiffers := f.seen == 1 && id != f.cursor.First
+	lastDiffers := f.seen == f.cursor.Taken && id != f.cursor.Last
+	if firstDiffers || lastDiffers {
 		return false, errCursorMismatch
 	}
 	return false, nil
@@ -193,7 +195,7 @@ func (s *cursorSearch) add(id lineID) {
 		s.newer = s.newer || id.Time > want.Time
 		equal := id.Time/int64(time.Microsecond) == want.Time/int64(time.Microsecond)
 		s.exact = s.exact || equal
-		isMatch = equal || !s.newer && !s.exact
+		isMatch = equal || (!s.newer && !s.exact)
 	} else {
 		isMatch = id == want && s.found == 0
 	}

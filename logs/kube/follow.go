@@ -227,7 +227,8 @@ func (f *follower) isPreviousLost(err error) bool {
 	}
 	text := strings.ToLower(err.Error())
 	removed := strings.Contains(text, "unable to retrieve container logs") || strings.Contains(text, "no such file or directory")
-	return removed || !f.failingSince.IsZero() && time.Since(f.failingSince) >= previousTimeout
+	hasTimedOut := !f.failingSince.IsZero() && time.Since(f.failingSince) >= previousTimeout
+	return removed || hasTimedOut
 }
 
 // skipPrevious counts the log of the previous instance as lost, so that the next poll reads the

@@ -39,7 +39,7 @@ func isEncodable(t time.Time) bool {
 
 // maxCursor returns the more advanced of two cursors.
 func maxCursor(a, b cursor) cursor {
-	if b.Version > a.Version || b.Version == a.Version && b.Time.After(a.Time) {
+	if b.Version > a.Version || (b.Version == a.Version && b.Time.After(a.Time)) {
 		return b
 	}
 	return a

@@ -22,7 +22,7 @@ func openPositions(disk vfs.FS, dir string) (*positions.Table[cursor], error) {
 		cursors := map[string]cursor{}
 		return cursors, positions.ImportAlloy(disk, dir, func(path, value string) error {
 			namespace, ok := strings.CutPrefix(path, "cursor-events")
-			if !ok || namespace != "" && namespace[0] != '-' {
+			if !ok || (namespace != "" && namespace[0] != '-') {
 				return nil
 			}
 			micros, err := strconv.ParseInt(value, 10, 64)

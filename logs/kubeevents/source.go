@@ -160,7 +160,8 @@ func (s *Source) reportError(namespace string, err error) {
 	s.mu.Lock()
 	st := s.stateLocked(namespace)
 	before := st.err
-	if (err == nil) != (before == nil) || err != nil && err.Error() != before.Error() {
+	hasNewText := err != nil && before != nil && err.Error() != before.Error()
+	if (err == nil) != (before == nil) || hasNewText {
 		st.err, st.since = err, time.Now()
 	}
 	s.mu.Unlock()

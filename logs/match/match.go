@@ -82,7 +82,8 @@ func searchFiles(c Config, now time.Time) (Found, snapshot) {
 		}
 		b := labels.NewBuilder(t)
 		for _, path := range search.findFiles(pattern) {
-			if exclude != "" && doublestar.PathMatchUnvalidated(exclude, path) || c.isOld(path, now) {
+			isExcluded := exclude != "" && doublestar.PathMatchUnvalidated(exclude, path)
+			if isExcluded || c.isOld(path, now) {
 				continue
 			}
 			out.Targets = append(out.Targets, b.Set(Path, path).Labels())

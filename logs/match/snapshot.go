@@ -22,7 +22,10 @@ type pathDigest struct {
 // isCurrent reports whether the search would get the same results again.
 func (s snapshot) isCurrent() bool {
 	for _, a := range s {
-		if a.isList && a.digest != digestDirectory(a.path) || !a.isList && a.digest != digestType(os.Stat(a.path)) {
+		if a.isList && a.digest != digestDirectory(a.path) {
+			return false
+		}
+		if !a.isList && a.digest != digestType(os.Stat(a.path)) {
 			return false
 		}
 	}

@@ -145,14 +145,16 @@ func (f *metricFamily) extractAmount(l *line) (float64, bool) {
 		return float64(len(l.entry.Line)), f.CountEntryBytes
 	}
 	v := l.getValue(f.slot)
-	if v.kind <= kindNull || f.Value != "" && f.Value != string(v.text) {
+	isOtherValue := f.Value != "" && f.Value != string(v.text)
+	if v.kind <= kindNull || isOtherValue {
 		return 0, false
 	}
 	if f.Action == "inc" || f.Action == "dec" {
 		return 1, true
 	}
 	n, ok := parseAmount(v)
-	if !ok || f.Kind == Counter && n < 0 {
+	decreasesCounter := f.Kind == Counter && n < 0
+	if !ok || decreasesCounter {
 		f.rejected.Inc()
 		return 0, false
 	}

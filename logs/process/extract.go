@@ -247,7 +247,8 @@ type logfmtField struct {
 
 func (ls *logfmtStage) processLine(l *line) verdict {
 	t, ok := l.getText(ls.source)
-	if !ok || len(ls.fields) == 0 && ls.nameRegex == nil {
+	extractsNothing := len(ls.fields) == 0 && ls.nameRegex == nil
+	if !ok || extractsNothing {
 		return nextStep
 	}
 	for s := logfmt.Scan(t); ; {

@@ -73,9 +73,14 @@ func (d *dropStage) processLine(l *line) verdict {
 		}
 		return d.dropLine()
 	}
-	if d.longerThan > 0 && len(l.entry.Line) <= d.longerThan ||
-		d.olderThan > 0 && l.w.now().UnixNano()-l.entry.Time <= int64(d.olderThan) ||
-		!d.matchesText(l) {
+
+	isTooShort := d.longerThan > 0 && len(l.entry.Line) <= d.longerThan
+	if isTooShort {
+		return nextStep
+	}
+
+	isTooRecent := d.olderThan > 0 && l.w.now().UnixNano()-l.entry.Time <= int64(d.olderThan)
+	if isTooRecent || !d.matchesText(l) {
 		return nextStep
 	}
 	return d.dropLine()

@@ -205,7 +205,7 @@ func (s *jsonStage) extractFields(l *line, t []byte, deferred bool) bool {
 		return false
 	}
 	shouldSet := func(slot int) bool {
-		return !deferred || l.vals[slot].kind == kindDeferred && l.vals[slot].from == s.textIndex
+		return !deferred || (l.vals[slot].kind == kindDeferred && l.vals[slot].from == s.textIndex)
 	}
 	for _, f := range s.simple {
 		if shouldSet(f.slot) {

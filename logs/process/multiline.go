@@ -62,7 +62,8 @@ func (m *multilineStage) processLine(l *line) verdict {
 		t = bytes.TrimRight(t, "\r\n")
 	}
 	w.appendToBlock(b, l, "\n", t)
-	if m.cfg.MaxLines > 0 && uint64(b.lines) >= m.cfg.MaxLines || w.isBlockFull(b) {
+	hasMaxLines := m.cfg.MaxLines > 0 && uint64(b.lines) >= m.cfg.MaxLines
+	if hasMaxLines || w.isBlockFull(b) {
 		w.emitBlock(b)
 		w.startBlock(m.joiner, &b.first, m.cfg.MaxWaitTime)
 	}

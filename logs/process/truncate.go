@@ -60,7 +60,10 @@ type compiledRule struct {
 
 // appliesTo reports whether the rule covers the named label or value.
 func (c *compiledRule) appliesTo(name string) bool {
-	return len(c.sources) == 0 && !strings.HasPrefix(name, "__") || slices.Contains(c.sources, name)
+	if len(c.sources) == 0 {
+		return !strings.HasPrefix(name, "__")
+	}
+	return slices.Contains(c.sources, name)
 }
 
 func (t *truncateStage) processLine(l *line) verdict {

@@ -77,7 +77,7 @@ func splitEventLines(text string) []string {
 func parseMessageFields(message string, strict bool) (out []eventField) {
 	for _, line := range splitEventLines(message) {
 		key, v, found := strings.Cut(line, ":")
-		if !found || key == "" || strict && !isValidLabelName(key) {
+		if !found || key == "" || (strict && !isValidLabelName(key)) {
 			continue
 		}
 		out = append(out, eventField{sanitizeLabelName(key), strings.TrimSpace(v)})

@@ -265,7 +265,7 @@ func cutLabelName(s string) (name, rest string, err error) {
 // cutQuoted cuts a quoted string off the start of s. It allows raw newlines, which some senders do
 // not escape.
 func cutQuoted(s string) (text, rest string, err error) {
-	if s == "" || s[0] != '"' && s[0] != '`' && s[0] != '\'' {
+	if s == "" || (s[0] != '"' && s[0] != '`' && s[0] != '\'') {
 		return "", "", errLabelSyntax
 	}
 	quote, escaped := s[0], false

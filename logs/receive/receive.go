@@ -187,7 +187,7 @@ func (r *Receiver) writeError(w http.ResponseWriter, err error) {
 func parsePush(in *request, header http.Header, body []byte) error {
 	mediaType, _, _ := strings.Cut(header.Get("Content-Type"), ";")
 	mediaType = strings.TrimSpace(strings.ToLower(mediaType))
-	asJSON := mediaType == "application/json" || mediaType != "application/x-protobuf" && looksLikeJSON(body)
+	asJSON := mediaType == "application/json" || (mediaType != "application/x-protobuf" && looksLikeJSON(body))
 	if asJSON && header.Get("Content-Encoding") != "snappy" {
 		return parseJSON(in, body)
 	}

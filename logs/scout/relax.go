@@ -30,7 +30,9 @@ func trimOptionalPrefix(re *syntax.Regexp) (*syntax.Regexp, int) {
 	bytes := 0
 	for len(re.Sub) > 1 {
 		first := re.Sub[0]
-		if first.Op != syntax.OpRepeat && first.Op != syntax.OpQuest || first.Op == syntax.OpRepeat && (first.Min > 0 || first.Max < 0) || !isSingleChar(first.Sub[0]) {
+		isOptionalRepeat := first.Op == syntax.OpRepeat && first.Min <= 0 && first.Max >= 0
+		isOptional := first.Op == syntax.OpQuest || isOptionalRepeat
+		if !isOptional || !isSingleChar(first.Sub[0]) {
 			break
 		}
 		bytes += utf8.UTFMax * max(first.Max, 1)

@@ -189,7 +189,9 @@ func (f *framer) readDelimited(b []byte, atEOF bool) frame {
 // With raw, each line is a message.
 func splitDatagram(b []byte, format Format, maxLen int, f func(message []byte, truncated bool)) {
 	fr := framer{max: maxLen, raw: format.Kind == Raw, delimiter: format.delimiter()}
-	if head, n, _ := fr.parseLength(b, true); fr.raw || head > 0 && head+n <= len(b) {
+	head, n, _ := fr.parseLength(b, true)
+	hasLength := head > 0 && head+n <= len(b)
+	if fr.raw || hasLength {
 		for len(b) > 0 {
 			one := fr.nextFrame(b, true)
 			if one.found {

@@ -70,9 +70,9 @@ func findLabelUsage(rules []*relabel.Config, data bool) (n labelUsage) {
 	}
 	n.priority = n.headers[0] || n.headers[1]
 	for _, r := range rules { // the names in structured data are not known in advance
-		n.data = n.data || data && r.Action == relabel.LabelMap
+		n.data = n.data || (data && r.Action == relabel.LabelMap)
 		for _, source := range r.SourceLabels {
-			n.data = n.data || data && strings.HasPrefix(string(source), labelData)
+			n.data = n.data || (data && strings.HasPrefix(string(source), labelData))
 		}
 	}
 	return n
@@ -165,7 +165,7 @@ func sanitizeLabelName(name string) string {
 			good[i] = '_'
 		}
 	}
-	if len(good) == 0 || good[0] >= '0' && good[0] <= '9' {
+	if len(good) == 0 || (good[0] >= '0' && good[0] <= '9') {
 		return "_" + string(good)
 	}
 	return string(good)

@@ -133,7 +133,9 @@ func (m *Message) parse5424(b []byte) bool {
 			*to = value
 		}
 	}
-	if m.Data, b, ok = cutData(b); !ok || len(b) > 0 && b[0] != ' ' {
+
+	m.Data, b, ok = cutData(b)
+	if !ok || (len(b) > 0 && b[0] != ' ') {
 		return false
 	}
 	if len(b) > 0 {

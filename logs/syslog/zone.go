@@ -92,7 +92,7 @@ func cutOffset(b []byte) (offset time.Duration, rest []byte, ok bool) {
 		}
 		offset, rest = offset+time.Duration(minutes)*time.Minute, after
 	}
-	if len(rest) == 0 || rest[0] != ' ' && rest[0] != ':' {
+	if len(rest) == 0 || (rest[0] != ' ' && rest[0] != ':') {
 		return 0, b, false
 	}
 	if b[0] == '-' {

@@ -263,7 +263,8 @@ func (b *Balancer) updateRoutes(members Members, at time.Time) (left []*member) 
 	var serving []owner.Member
 	for _, m := range members.View.Members() {
 		address := members.resolveAddress(m.Name)
-		if address == "" || !m.Until.IsZero() && !at.Before(m.Until) {
+		hasLeft := !m.Until.IsZero() && !at.Before(m.Until)
+		if address == "" || hasLeft {
 			continue
 		}
 		target := b.ensureMemberLocked(m.Name)

@@ -128,7 +128,9 @@ func (p *detection) describeEKSNode(ctx context.Context, f attributeMap) error {
 	if wantName && node.account != "" { // the metadata is reachable
 		name, _ = readIMDS(ctx, c, "tags/instance/aws:eks:cluster-name") // the API is the fallback
 	}
-	if wantName && name == "" || node.account == "" {
+
+	lacksName := wantName && name == ""
+	if lacksName || node.account == "" {
 		var tags map[string]string
 		var account string
 		tags, account, err = describeInstance(ctx, node)

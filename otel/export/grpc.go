@@ -126,8 +126,8 @@ func isTooLarge(text string) bool { return containsAny(text, sizeTexts...) }
 
 // isNoGRPCServer reports whether an error of the gRPC client describes a web page or a plain 400.
 func isNoGRPCServer(text string) bool {
-	return containsAny(text, "received from server: 400 ") ||
-		containsAny(text, `unexpected content-type "text/html`) && !containsAny(text, "received from server: 5")
+	isPage := containsAny(text, `unexpected content-type "text/html`) && !containsAny(text, "received from server: 5")
+	return isPage || containsAny(text, "received from server: 400 ")
 }
 
 // rawCodec is the codec for messages that are already encoded.

@@ -50,7 +50,8 @@ func (c *spanCounter) findSeries(t seriesTable, list []attribute, now time.Time)
 		key.WriteString(a.name + "\x00" + a.AsString() + "\x00")
 	}
 	id := key.String()
-	if limit := c.cfg.MaxSeries; t[id] == nil && (limit > 0 && len(t) >= limit || c.memory.AdmitSeries(estimateSeries(len(list), len(id))) != nil) {
+	isFull := c.cfg.MaxSeries > 0 && len(t) >= c.cfg.MaxSeries
+	if t[id] == nil && (isFull || c.memory.AdmitSeries(estimateSeries(len(list), len(id))) != nil) {
 		id, list = overflow, []attribute{{overflow, pcommon.NewValueBool(true)}}
 	}
 	s := t[id]

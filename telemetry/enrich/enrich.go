@@ -74,7 +74,8 @@ func (i *Index) Labels(lset telemetry.Labels) (telemetry.Labels, bool) {
 	}
 	b := labels.NewBuilder(lset)
 	target.Range(func(l labels.Label) {
-		if len(i.copyNames) == 0 && !(i.publicOnly && strings.HasPrefix(l.Name, "__")) || slices.Contains(i.copyNames, l.Name) {
+		isCopiedByDefault := len(i.copyNames) == 0 && !(i.publicOnly && strings.HasPrefix(l.Name, "__"))
+		if isCopiedByDefault || slices.Contains(i.copyNames, l.Name) {
 			b.Set(l.Name, l.Value)
 		}
 	})

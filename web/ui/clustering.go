@@ -294,7 +294,9 @@ func nodeViews(f report.Fleet) []nodeView {
 			if q.Lag >= v.Behind {
 				v.Behind, v.Cause = q.Lag, b.DescribeState()
 			}
-			v.Late = v.Late || q.Lag >= lagCritical && b.State != report.BacklogWaiting
+			if q.Lag >= lagCritical && b.State != report.BacklogWaiting {
+				v.Late = true
+			}
 		}
 		v.Hash = n.Config.Hash[:min(7, len(n.Config.Hash))]
 		v.Drifts = drifts(n)

@@ -114,7 +114,9 @@ func drawGraph(module string, all []pipeline.ComponentState, totals map[string][
 	for i, c := range inside {
 		index[c.LocalID] = i
 		n := newGraphNode(c)
-		if n.Loss, n.IsFailing = describeLoss(totals[c.ID]); c.Data != "" && c.Data != live.Targets || n.Loss != "" {
+		n.Loss, n.IsFailing = describeLoss(totals[c.ID])
+		passesData := c.Data != "" && c.Data != live.Targets
+		if passesData || n.Loss != "" {
 			n.W, n.H = max(n.W, 200), n.H+16
 		}
 		p.Nodes = append(p.Nodes, n)
@@ -205,7 +207,7 @@ func newGraphNode(c pipeline.ComponentState) graphNode {
 func moduleBreadcrumbs(module string, all []pipeline.ComponentState) []breadcrumb {
 	var list []breadcrumb
 	for end := range len(module) + 1 {
-		if end == 0 || end < len(module) && module[end] != '/' {
+		if end == 0 || (end < len(module) && module[end] != '/') {
 			continue
 		}
 		c := breadcrumb{Name: module[:end]}

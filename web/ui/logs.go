@@ -77,7 +77,7 @@ func listLogs(l pageURL, f report.Fleet, found report.LogPage, histories []repor
 	q := logQuery(l)
 	page := logsPage{
 		Link: l, Search: q.Text, Silent: found.Silent, Unread: found.Unread,
-		Reads: len(found.Components) > 0 && q.Component == "" || slices.Contains(found.Components, q.Component),
+		Reads: (len(found.Components) > 0 && q.Component == "") || slices.Contains(found.Components, q.Component),
 		Pager: l.newPager(q.Limit, found.Sum.Sources, found.Total), Others: found.Sum, Losses: sumLosses(f, found.Losses, q),
 	}
 	components, nodes, sends := slices.Clone(found.Components), []string{}, false
@@ -203,7 +203,9 @@ func sumLosses(f report.Fleet, read []report.LogLoss, q report.LogQuery) []lossR
 	}
 	for _, n := range f.Nodes {
 		for _, e := range n.Queues {
-			if !isLogEndpoint(e) || q.Node != "" && q.Node != n.Name || q.Component != "" && q.Component != e.Component {
+			isOtherNode := q.Node != "" && q.Node != n.Name
+			isOtherComponent := q.Component != "" && q.Component != e.Component
+			if !isLogEndpoint(e) || isOtherNode || isOtherComponent {
 				continue
 			}
 			for _, reason := range slices.Sorted(maps.Keys(e.Dropped)) {

@@ -27,7 +27,7 @@ func listTotals(all []pipeline.ComponentState, balances []accounting.Balance) ma
 	totals := map[string][]accounting.Account{}
 	for _, b := range balances {
 		totals[b.Component] = slices.DeleteFunc(slices.Clone(b.Totals), func(a accounting.Account) bool {
-			return a.Unit == accounting.Targets || !a.Unit.IsData() && a.Rates.Failed == 0
+			return a.Unit == accounting.Targets || (!a.Unit.IsData() && a.Rates.Failed == 0)
 		})
 	}
 	owners := map[string]string{} // by module

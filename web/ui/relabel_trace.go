@@ -91,7 +91,7 @@ func diffLabels(before, after telemetry.Labels) []labelChange {
 	var list []labelChange
 	for len(was) > 0 || len(is) > 0 {
 		switch {
-		case len(is) == 0 || len(was) > 0 && was[0].Name < is[0].Name:
+		case len(is) == 0, len(was) > 0 && was[0].Name < is[0].Name:
 			list = append(list, labelChange{was[0].Name, "removed", was[0].Value, ""})
 			was = was[1:]
 		case len(was) == 0 || is[0].Name < was[0].Name:

@@ -75,7 +75,7 @@ func (u *UI) findDropped(ctx context.Context, text string, limit int) (found rep
 	}
 	for _, relabeller := range pipeline.ComponentsAs[component.Relabeller](u.cfg.Pipeline) {
 		found.Targets = append(found.Targets, relabeller.Explain(func(before, after telemetry.Labels) bool {
-			if !after.IsEmpty() || !matches(status.HideLabels(before)) || hasPeers && peers.IsReportedByPeer(before) {
+			if !after.IsEmpty() || !matches(status.HideLabels(before)) || (hasPeers && peers.IsReportedByPeer(before)) {
 				return false
 			}
 			count++

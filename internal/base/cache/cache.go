@@ -50,7 +50,8 @@ func GetBytes[V any](c *Cache[string, V], key []byte) (V, bool) {
 // Put stores a value. bytes is the memory that key and value keep alive. The result reports
 // whether other entries were evicted.
 func (c *Cache[K, V]) Put(key K, value V, bytes int) (evicted bool) {
-	if len(c.young) >= c.maxEntries || c.bytes >= c.maxBytes && c.bytes > 0 {
+	hasMaxBytes := c.bytes >= c.maxBytes && c.bytes > 0
+	if len(c.young) >= c.maxEntries || hasMaxBytes {
 		evicted = len(c.old) > 0
 		c.Rotate()
 	}

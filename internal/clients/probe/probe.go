@@ -87,7 +87,9 @@ func (t *Target) readBody(ctx context.Context) (size int64, err error) {
 		return 0, err
 	}
 	defer resp.Body.Close()
-	if isSuccess := resp.StatusCode == http.StatusOK || t.Accepts2xx && resp.StatusCode/100 == 2; !isSuccess {
+
+	isSuccess := resp.StatusCode == http.StatusOK || (t.Accepts2xx && resp.StatusCode/100 == 2)
+	if !isSuccess {
 		return 0, fmt.Errorf("server returned HTTP status %s", resp.Status)
 	}
 	return io.Copy(io.Discard, io.LimitReader(resp.Body, maxBody))

@@ -67,5 +67,6 @@ func IsVersionRejected(status int) bool {
 
 // RejectsHTTP1 is like IsVersionRejected, and also recognises the HTTP/1.0 403 response of Node.js.
 func RejectsHTTP1(conn *tls.Conn, resp *http.Response) bool {
-	return IsVersionRejected(resp.StatusCode) || resp.StatusCode == http.StatusForbidden && resp.ProtoMinor == 0 && MayRequireHTTP2(conn)
+	looksLikeNode := resp.StatusCode == http.StatusForbidden && resp.ProtoMinor == 0
+	return IsVersionRejected(resp.StatusCode) || (looksLikeNode && MayRequireHTTP2(conn))
 }

@@ -226,7 +226,10 @@ func (k *kubernetesFinder) SharingStatus() hostshare.Status {
 // Primed reports whether shared discovery has listed the pods that this node is going to get.
 // Otherwise the components that read the targets decide.
 func (k *kubernetesFinder) Primed() bool {
-	return !k.access.Load().isShared || k.provider.HasAnswered() && !k.SharingStatus().IsUnfit
+	if !k.access.Load().isShared {
+		return true
+	}
+	return k.provider.HasAnswered() && !k.SharingStatus().IsUnfit
 }
 
 // KubernetesAPI returns the server that the component watches.

@@ -100,7 +100,9 @@ func (a *s3Arguments) objectURL(endpoint string) (string, error) {
 func s3Escape(path string) string {
 	var out strings.Builder
 	for _, b := range []byte(path) {
-		if 'a' <= b && b <= 'z' || 'A' <= b && b <= 'Z' || '0' <= b && b <= '9' || strings.IndexByte("-._~/", b) >= 0 {
+		isLetter := ('a' <= b && b <= 'z') || ('A' <= b && b <= 'Z')
+		isDigit := '0' <= b && b <= '9'
+		if isLetter || isDigit || strings.IndexByte("-._~/", b) >= 0 {
 			out.WriteByte(b)
 		} else {
 			fmt.Fprintf(&out, "%%%02X", b)

@@ -137,7 +137,8 @@ type vaultSession struct {
 
 // nextDeadline returns the time of the next renewal or read.
 func (s *vaultSession) nextDeadline() time.Time {
-	if s.renewAt.IsZero() || !s.rereadAt.IsZero() && s.rereadAt.Before(s.renewAt) {
+	rereadsFirst := !s.rereadAt.IsZero() && s.rereadAt.Before(s.renewAt)
+	if s.renewAt.IsZero() || rereadsFirst {
 		return s.rereadAt
 	}
 	return s.renewAt

@@ -179,7 +179,8 @@ func (c *vaultClient) sendWithRetries(ctx context.Context, r vaultRequest) (vaul
 	for try := 0; ; try++ {
 		response, err := c.sendRequest(ctx, r)
 		var rejection *vaultError
-		if err == nil || errors.As(err, &rejection) && rejection.isFinal() || try >= c.options.Retries {
+		isFinal := errors.As(err, &rejection) && rejection.isFinal()
+		if err == nil || isFinal || try >= c.options.Retries {
 			return response, err
 		}
 		if !backoff.Sleep(ctx, backoff.Delay(c.options.MinWait, c.options.MaxWait, try)) {

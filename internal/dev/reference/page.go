@@ -159,7 +159,8 @@ func formatLiteral(value any) string {
 	case time.Duration:
 		return formatDuration(v)
 	case fmt.Stringer:
-		if reflect.ValueOf(v).Kind() == reflect.Pointer && reflect.ValueOf(v).IsNil() || v.String() == "" {
+		isNil := reflect.ValueOf(v).Kind() == reflect.Pointer && reflect.ValueOf(v).IsNil()
+		if isNil || v.String() == "" {
 			return ""
 		}
 		return fmt.Sprintf("%q", v.String())

@@ -60,7 +60,9 @@ func (p *Progress) IsComplete() bool {
 			}
 		}
 	}
-	if len(p.leases) > 0 && len(p.missing) == 0 || time.Since(p.lastGroup) > SilenceTimeout {
+
+	hasAllGroups := len(p.leases) > 0 && len(p.missing) == 0
+	if hasAllGroups || time.Since(p.lastGroup) > SilenceTimeout {
 		*p = Progress{isComplete: true} // an emptied map keeps its memory
 	}
 	return p.isComplete

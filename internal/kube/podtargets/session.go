@@ -166,7 +166,9 @@ func (s *session) buildStatus() (status hostshare.Status) {
 	}
 	for _, f := range all {
 		status.Err = cmp.Or(status.Err, f.Err())
-		status.IsUnfit = status.IsUnfit || f.Err() != nil && !f.Denied()
+		if f.Err() != nil && !f.Denied() {
+			status.IsUnfit = true
+		}
 	}
 	if s.hosts != nil && s.hosts.nodes.Denied() {
 		status.Err = fmt.Errorf("shared discovery watches all pods, because it needs the names of the Kubernetes nodes: %w", s.hosts.nodes.Err())
@@ -184,7 +186,9 @@ func (s *session) buildStatus() (status hostshare.Status) {
 			status.Unlisted = append(status.Unlisted, host)
 		}
 	}
-	status.IsUnfit = status.IsUnfit || denied > 0 && denied == len(s.desired)
+
+	areAllDenied := denied > 0 && denied == len(s.desired)
+	status.IsUnfit = status.IsUnfit || areAllDenied
 	status.Unlisted = slices.Compact(slices.Sorted(slices.Values(status.Unlisted)))
 	return status
 }

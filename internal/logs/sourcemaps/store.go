@@ -130,7 +130,7 @@ func (s *Store) findCached(key string) (*sourcemap.Consumer, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e, ok := s.maps.Get(key)
-	if !ok || e.ttl > 0 && time.Since(e.since) > e.ttl {
+	if !ok || (e.ttl > 0 && time.Since(e.since) > e.ttl) {
 		return nil, false
 	}
 	if e.consumer != nil {

@@ -81,7 +81,14 @@ func (s *keySet) admitKey(key uint64, bytes int, flushed bool) bool {
 	if flushed {
 		flushBytes = min(flushFactor*bytes, 1<<30)
 	}
-	if flushed && s.flush.AdmitSeries(bytes, flushBytes) != nil || !flushed && s.account.AdmitSeries(bytes) != nil {
+
+	var err error
+	if flushed {
+		err = s.flush.AdmitSeries(bytes, flushBytes)
+	} else {
+		err = s.account.AdmitSeries(bytes)
+	}
+	if err != nil {
 		return false
 	}
 	s.young[key] = int32(flushBytes)

@@ -50,7 +50,8 @@ func (q *signalQueue) handleFailure(ctx context.Context, recs []queue.Record, tr
 	case len(recs) > 1 && a.Outcome == deliver.TooLarge:
 		q.byteLimit.Store(min(q.byteLimit.Load(), int64(len(record.Join(recs).Body)/2+1)))
 		a.Outcome = deliver.Divide
-	case len(recs) > 1 && (a.Outcome == deliver.Rejected && q.mayRepeatParts(r.Stored) || a.Broken && try.Before > 0):
+	case len(recs) > 1 && a.Outcome == deliver.Rejected && q.mayRepeatParts(r.Stored),
+		len(recs) > 1 && a.Broken && try.Before > 0:
 		a.Outcome = deliver.Divide
 	case a.Outcome == deliver.TooLarge && len(e.Halve()) > 1:
 		a.Outcome = deliver.Divide

@@ -89,8 +89,11 @@ func CountCall[D any](ctx context.Context, c *InputCounter, data D, consume func
 // isTemporary reports whether an error has a cause outside the component, such as a reload. The
 // errors of a memory_limiter, which filters, are its own.
 func (c *InputCounter) isTemporary(ctx context.Context, err error) bool {
-	return ctx.Err() != nil || otelserver.IsMemoryError(err) || errors.Is(err, ErrNotStarted) || errors.Is(err, errStopped) ||
-		c.Role != Filters && !consumererror.IsPermanent(err)
+	isNotRunning := errors.Is(err, ErrNotStarted) || errors.Is(err, errStopped)
+	if ctx.Err() != nil || otelserver.IsMemoryError(err) || isNotRunning {
+		return true
+	}
+	return c.Role != Filters && !consumererror.IsPermanent(err)
 }
 
 // An OutputCounter counts the items that leave a component.

@@ -96,7 +96,9 @@ func (r *rotationConfig) rotateFile(name string, now time.Time) error {
 		return err
 	}
 	for i, t := range backups {
-		if r.MaxBackups > 0 && len(backups)-i >= r.MaxBackups || r.MaxDays > 0 && now.Sub(t).Hours()/24 > float64(r.MaxDays) {
+		isSurplus := r.MaxBackups > 0 && len(backups)-i >= r.MaxBackups
+		isExpired := r.MaxDays > 0 && now.Sub(t).Hours()/24 > float64(r.MaxDays)
+		if isSurplus || isExpired {
 			_ = os.Remove(nameBackup(t)) // the next rotation retries
 		}
 	}

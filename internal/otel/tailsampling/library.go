@@ -78,7 +78,8 @@ func newDecisionCache(t *table, isSampled bool, size int) (_ cache.Cache, err er
 func newHook(t *table, isSampled bool, maxBytes uint64) library.DecisionHook {
 	return func(_ context.Context, id pcommon.TraceID, d *library.TraceData) {
 		t.recordDecision(id, isSampled, func() bool {
-			return d.ReceivedBatches.SpanCount() > 0 || maxBytes > 0 && d.SizeBytes > maxBytes
+			isTooLarge := maxBytes > 0 && d.SizeBytes > maxBytes
+			return d.ReceivedBatches.SpanCount() > 0 || isTooLarge
 		})
 	}
 }

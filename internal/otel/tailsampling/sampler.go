@@ -66,7 +66,8 @@ func New(cfg Config) *Sampler {
 // findPeer returns the name of the other process that owns a trace now, or "" if there is none.
 func (s *Sampler) findPeer(id pcommon.TraceID) string {
 	m, ok := s.cfg.View.Load().Owner(balance.TraceKey(id), time.Now())
-	if !ok || m.Name == s.cfg.Self && !m.Peer {
+	isSelf := m.Name == s.cfg.Self && !m.Peer
+	if !ok || isSelf {
 		return ""
 	}
 	return m.Name

@@ -113,12 +113,15 @@ func (c decisionCache) Get(id pcommon.TraceID) (cache.DecisionMetadata, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	d, isDecided := t.decisions.get(id)
-	found = found || isDecided && d.isExternal && d.isSampled == c.isSampled
+	if isDecided && d.isExternal && d.isSampled == c.isSampled {
+		found = true
+	}
+
 	tr := t.traces[id]
 	if found && tr != nil && !tr.isScheduled {
 		t.unscheduleLocked(id, tr) // it was restarted, and no Append follows
 	}
-	return metadata, found || tr != nil && tr.isDiscarded
+	return metadata, found || (tr != nil && tr.isDiscarded)
 }
 
 // Put stores a decision, unless it is discarded.

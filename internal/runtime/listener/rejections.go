@@ -43,7 +43,8 @@ func countRequests(ledger *accounting.Ledger, next http.Handler) http.Handler {
 // that only ends or stays silent comes from a health check.
 func CountHandshake(ledger *accounting.Ledger, from net.Addr, err error) {
 	op, isOp := errors.AsType[*net.OpError](err)
-	if err == nil || isOp && op.Net != "" || errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) { // an alert has no Net
+	isNetworkError := isOp && op.Net != "" // an alert has no Net
+	if err == nil || isNetworkError || errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) {
 		return
 	}
 	ledger.AddFailed(accounting.Requests, 1, accounting.Failure{Error: "TLS handshake: " + err.Error(), Example: fmt.Sprint("from ", from)})

@@ -107,7 +107,8 @@ type claim struct {
 // isSmallScrape reports whether a claim has priority over requests and pushed series. An overloaded
 // listener must not keep the node from scraping an ordinary target that moves to it.
 func (c claim) isSmallScrape() bool {
-	return c.purpose == forSmallTarget || c.purpose == forScrape && c.held+c.bytes <= 4*smallPageBytes
+	hasSmallPage := c.purpose == forScrape && c.held+c.bytes <= 4*smallPageBytes
+	return c.purpose == forSmallTarget || hasSmallPage
 }
 
 // admit adds a claim to the used memory, or returns an *Error.

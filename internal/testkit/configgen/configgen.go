@@ -46,7 +46,12 @@ func (g Generator) writeBody(w *strings.Builder, block, wanted, value string) {
 	}
 	attributes, implied := map[string]string{}, ""
 	for _, a := range g.Arguments {
-		if a.Parent != block || !a.Required && a.Name != next && !g.Hints.needsArgument(g.Kind, block, a.Name, next) {
+		if a.Parent != block {
+			continue
+		}
+
+		isNeeded := a.Required || a.Name == next || g.Hints.needsArgument(g.Kind, block, a.Name, next)
+		if !isNeeded {
 			continue
 		}
 		implied += "; " + g.Hints.findHint(verbImplies, g.Kind, a.Path())
@@ -150,7 +155,8 @@ func ListExtremes(a reference.Argument) []string {
 
 func isSize(a reference.Argument) bool {
 	t := dereference(a.Type)
-	return sizeType.MatchString(t.Name()) || t.Kind() == reflect.String && sizeName.MatchString(a.Name)
+	isSizeText := t.Kind() == reflect.String && sizeName.MatchString(a.Name)
+	return sizeType.MatchString(t.Name()) || isSizeText
 }
 
 func isNumber(t reflect.Type) bool { return t.Kind() >= reflect.Int && t.Kind() <= reflect.Float64 }

@@ -53,7 +53,8 @@ func (h Hints) findHint(verb, kind, path string) string {
 	exact := strings.TrimSpace(kind + " " + path)
 	for _, hint := range slices.Backward(h) {
 		end, anywhere := strings.CutPrefix(hint.pattern, "* ")
-		if hint.verb == verb && (hint.pattern == exact || anywhere && (path == end || strings.HasSuffix(path, " > "+end))) {
+		matchesEnd := anywhere && (path == end || strings.HasSuffix(path, " > "+end))
+		if hint.verb == verb && (hint.pattern == exact || matchesEnd) {
 			return hint.text
 		}
 	}

@@ -29,7 +29,7 @@ type logChunk struct {
 func (d *Daemon) Write(id string, stream int, at int64, text string) {
 	d.applyChange(func() {
 		c := d.containers[id]
-		for len(text) > maxChunkBytes+1 || len(text) == maxChunkBytes+1 && !strings.HasSuffix(text, "\n") {
+		for len(strings.TrimSuffix(text, "\n")) > maxChunkBytes {
 			c.log = append(c.log, logChunk{stream, at, text[:maxChunkBytes]})
 			text = text[maxChunkBytes:]
 		}

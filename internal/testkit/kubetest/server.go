@@ -122,7 +122,8 @@ func (s *Server) waitUntilReady() {
 	deadline := time.Now().Add(readyTimeout)
 	s.WaitUntil(2*readyTimeout, "the API server is ready", func() bool {
 		err := s.checkReady()
-		if s.api.hasExited() || s.etcd.hasExited() || err != nil && time.Now().After(deadline) {
+		isLate := err != nil && time.Now().After(deadline)
+		if s.api.hasExited() || s.etcd.hasExited() || isLate {
 			s.t.Fatalf("the API server does not start: %v\n%s\n%s", err, s.readLogTail("etcd.log"), s.readLogTail("apiserver.log"))
 		}
 		return err == nil

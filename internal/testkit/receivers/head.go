@@ -90,7 +90,7 @@ func (h *head) Rollback() { h.pending = h.pending[:0] }
 
 // isExemplarBefore reports whether the exemplar p sorts before last.
 func isExemplarBefore(p, last Point) bool {
-	return p.T < last.T || p.T == last.T && p.V < last.V
+	return p.T < last.T || (p.T == last.T && p.V < last.V)
 }
 
 // sameValue reports whether two samples have equal values or histograms.

@@ -64,7 +64,8 @@ func (l *ledger) admitSeries(series string) { l.admitted[series] = true }
 func (l *ledger) recordCommit(points []Point) {
 	for _, p := range points {
 		last, known := l.newest[p.Series]
-		if p.Exemplar != "" || known && p.T < last {
+		isOutOfOrder := known && p.T < last
+		if p.Exemplar != "" || isOutOfOrder {
 			continue
 		}
 		if !known && l.minTime > math.MinInt64 {
@@ -123,7 +124,8 @@ func (s *rejectionState) isActive(now time.Time) bool {
 // coversSample reports whether s would have rejected a sample: the sample had not arrived when s
 // started, and its timestamp precedes the end of s.
 func (s *rejectionState) coversSample(series string, t int64) bool {
-	if !s.started || !s.Series(series) || !s.Until.IsZero() && t >= s.Until.UnixMilli() {
+	hasEnded := !s.Until.IsZero() && t >= s.Until.UnixMilli()
+	if !s.started || !s.Series(series) || hasEnded {
 		return false
 	}
 	newest, known := s.newestAtStart[series]

@@ -157,7 +157,8 @@ func (d *Delivery) postSamples(from *writer, samples []*sample, timeout time.Dur
 func (d *Delivery) chooseResponse(host string, samples int) response {
 	r := response{answered: d.outage != Refusing}
 	r.internalError = r.answered && (d.outage == Broken || d.failing[host])
-	r.ok = !r.internalError && (d.outage == NoOutage || d.outage == FailsSamples && samples == 0)
+	isSpared := d.outage == NoOutage || (d.outage == FailsSamples && samples == 0)
+	r.ok = !r.internalError && isSpared
 
 	isOverLimit := r.ok && samples > 0 && d.limiter != nil && !d.limiter.AllowN(d.w.now, 1)
 	if isOverLimit || d.outage == Throttling {

@@ -10,7 +10,7 @@ type event struct {
 }
 
 func (e event) isBefore(f event) bool {
-	return e.at < f.at || e.at == f.at && e.serial < f.serial
+	return e.at < f.at || (e.at == f.at && e.serial < f.serial)
 }
 
 // An eventHeap has the earliest event on top. Unlike container/heap, it does not allocate per

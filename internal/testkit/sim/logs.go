@@ -91,7 +91,8 @@ func (s *logSource) listLogs() {
 // advanceTable runs the table of a node if the View has changed or work is due. Logs have no slots.
 func (l *Logs) advanceTable(n *Node, _ schedule.Round) {
 	s := l.openSource(n)
-	if s.changes != n.changes || !s.next.IsZero() && !s.next.After(n.clock()) {
+	isDue := !s.next.IsZero() && !s.next.After(n.clock())
+	if s.changes != n.changes || isDue {
 		s.table.Turn(n.clock(), n.view, s.changes != n.changes)
 		s.changes = n.changes
 		s.performActions()

@@ -295,7 +295,8 @@ func (n *Node) reconnectPeer() {
 	var missing []*Node
 	for _, to := range n.w.nodes { // in a deterministic order
 		addr := addrOf(to.Host)
-		remembered := n.peers[to.Name] == addr || len(living) == 0 && slices.Contains(n.seeds, to.Host)
+		needsSeed := len(living) == 0 && slices.Contains(n.seeds, to.Host)
+		remembered := n.peers[to.Name] == addr || needsSeed
 		if remembered && !living[addr] && n.w.byAddr[addr] == to {
 			missing = append(missing, to)
 		}

@@ -79,7 +79,9 @@ func (t *Tasks) pollNode(n *Node) {
 		return
 	}
 	changed := k.changes != n.roster.Changes()
-	if at, ok := k.agenda.Next(); changed || ok && !at.After(n.clock()) {
+	at, ok := k.agenda.Next()
+	isDue := ok && !at.After(n.clock())
+	if changed || isDue {
 		k.changes = n.roster.Changes()
 		t.performActs(n, k.agenda.Turn(n.clock(), t.w.viewOf(n.roster), changed))
 	}

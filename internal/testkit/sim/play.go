@@ -124,7 +124,7 @@ func (r *historyRun) applyStep(s Step) {
 		r.Start(s.Node)
 	case Usurp:
 		host := "other-" + s.Node
-		if o := r.Node(host); o != nil && o.alive || !runs {
+		if o := r.Node(host); (o != nil && o.alive) || !runs {
 			return
 		}
 		r.StartAs(s.Node, host)

@@ -76,7 +76,7 @@ func (d *Delivery) openWriter(n *Node) {
 }
 
 // exists reports whether the process has not ended.
-func (wr *writer) exists() bool { return wr.node.alive || wr.node.departed && !wr.closed }
+func (wr *writer) exists() bool { return wr.node.alive || (wr.node.departed && !wr.closed) }
 
 // after runs f in the process after d, or when a pause ends.
 func (wr *writer) after(d time.Duration, f func()) {

@@ -172,7 +172,7 @@ func (p *Plan) compareTargets(before, after graph) {
 	old, next := before.indexTargets(), after.indexTargets()
 	for lost, gained := listMissing(old, next), listMissing(next, old); len(lost)+len(gained) > 0; {
 		switch {
-		case len(gained) == 0 || len(lost) > 0 && compareLocations(lost[0], gained[0]) < 0:
+		case len(gained) == 0, len(lost) > 0 && compareLocations(lost[0], gained[0]) < 0:
 			p.Lost, lost = append(p.Lost, TargetChange{Component: old[lost[0]], Target: lost[0].location, Before: lost[0].labels}), lost[1:]
 		case len(lost) == 0 || compareLocations(lost[0], gained[0]) > 0:
 			p.Gained, gained = append(p.Gained, TargetChange{Component: next[gained[0]], Target: gained[0].location, After: gained[0].labels}), gained[1:]

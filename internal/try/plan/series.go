@@ -57,7 +57,9 @@ func (r route) traceSeries(id string, lset telemetry.Labels) (_ telemetry.Labels
 	if c == nil {
 		return lset, notForwarded + r.writer
 	}
-	isWriter := id == r.writer || r.graph[r.writer] == nil && c.Kind == "prometheus.remote_write" // a renamed one
+
+	isRenamedWriter := r.graph[r.writer] == nil && c.Kind == "prometheus.remote_write"
+	isWriter := id == r.writer || isRenamedWriter
 	if !isWriter && len(c.ForwardTo) == 0 {
 		return lset, notForwarded + r.writer
 	}

@@ -190,7 +190,9 @@ func compareItems(before, after []string) (lines []string) {
 	if slices.Equal(before, after) {
 		return []string{indent + "no change"}
 	}
-	if last := len(after) - 1; len(before) != len(after) || strings.HasPrefix(after[last], errorPrefix) && after[last] != before[last] {
+
+	last := len(after) - 1
+	if len(before) != len(after) || (strings.HasPrefix(after[last], errorPrefix) && after[last] != before[last]) {
 		for _, line := range Diff(before, after) {
 			if line[0] != ' ' {
 				lines = append(lines, indent+line)

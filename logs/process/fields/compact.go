@@ -66,7 +66,7 @@ func (r *reader) storeScalar(n *pathNode, name []byte, kind Kind, text []byte) {
 // skipDecimal returns the end of a number without sign and exponent, or len(text) if there is none.
 func skipDecimal(text []byte, begin int) int {
 	end := skipDigits(text, begin)
-	if end == begin || text[begin] == '0' && end > begin+1 {
+	if end == begin || (text[begin] == '0' && end > begin+1) {
 		return len(text)
 	}
 	if end+1 < len(text) && text[end] == '.' && text[end+1]-'0' < 10 {

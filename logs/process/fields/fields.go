@@ -124,7 +124,7 @@ const maxDepth = 10_000
 // skipSpace skips white space and returns the next byte, or 0 at the end.
 func (r *reader) skipSpace() byte {
 	for ; r.pos < len(r.text); r.pos++ {
-		if c := r.text[r.pos]; c > ' ' || c != ' ' && c != '\n' && c != '\t' && c != '\r' {
+		if c := r.text[r.pos]; c > ' ' || (c != ' ' && c != '\n' && c != '\t' && c != '\r') {
 			return c
 		}
 	}
@@ -204,7 +204,7 @@ func (n *pathNode) findKey(name Value, fold bool) *pathKey {
 		text = Unescape(nil, text)
 	}
 	for i := range n.keys {
-		if k := &n.keys[i]; k.name == string(text) || fold && bytes.EqualFold([]byte(k.name), text) {
+		if k := &n.keys[i]; k.name == string(text) || (fold && bytes.EqualFold([]byte(k.name), text)) {
 			return k
 		}
 	}
@@ -273,7 +273,9 @@ func (r *reader) readNumber() bool {
 	if r.pos < len(r.text) && r.text[r.pos] == '-' {
 		r.pos++
 	}
-	if first := r.pos; r.readDigits() == 0 || r.text[first] == '0' && r.pos > first+1 {
+
+	first := r.pos
+	if r.readDigits() == 0 || (r.text[first] == '0' && r.pos > first+1) {
 		return false
 	}
 	if r.pos < len(r.text) && r.text[r.pos] == '.' {

@@ -61,7 +61,7 @@ func parseZoneOffset(b []byte) (int64, bool) {
 	if len(b) == 1 && b[0] == 'Z' {
 		return 0, true
 	}
-	if len(b) != 6 || b[3] != ':' || b[0] != '+' && b[0] != '-' {
+	if len(b) != 6 || b[3] != ':' || (b[0] != '+' && b[0] != '-') {
 		return 0, false
 	}
 	hours, minutes := parseTwoDigits(b[1:]), parseTwoDigits(b[4:])

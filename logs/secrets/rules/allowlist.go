@@ -49,7 +49,7 @@ func (a *allowlist) allowsMatch(m *match) bool {
 	case a.requireAll:
 		return (!a.hasRegexes || a.matchesRegex(m)) && (a.stopWords == nil || a.hasStopWord(m))
 	}
-	return a.stopWords != nil && a.hasStopWord(m) || a.hasRegexes && a.matchesRegex(m)
+	return (a.stopWords != nil && a.hasStopWord(m)) || (a.hasRegexes && a.matchesRegex(m))
 }
 
 func (a *allowlist) hasStopWord(m *match) bool {

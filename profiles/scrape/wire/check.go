@@ -49,7 +49,8 @@ func rejectText(head []byte) error {
 	for rest := head; len(rest) > 0; {
 		c, n := utf8.DecodeRune(rest)
 		cut := c == utf8.RuneError && len(rest) < utf8.UTFMax && len(head) == headBytes
-		if !cut && (c == utf8.RuneError || !unicode.IsPrint(c) && !unicode.IsSpace(c)) {
+		isText := c != utf8.RuneError && (unicode.IsPrint(c) || unicode.IsSpace(c))
+		if !cut && !isText {
 			return nil
 		}
 		rest = rest[n:]

@@ -158,7 +158,7 @@ func (p *printer) writeList(brackets, indent string, n int, item func(i int, ind
 // formatKey quotes name unless it is an identifier.
 func formatKey(name string) string {
 	for i, r := range name {
-		letter := r == '_' || 'a' <= r|0x20 && r|0x20 <= 'z'
+		letter := r == '_' || ('a' <= r|0x20 && r|0x20 <= 'z')
 		if !letter && (i == 0 || r < '0' || r > '9') {
 			return strconv.Quote(name)
 		}

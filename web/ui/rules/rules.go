@@ -87,7 +87,8 @@ func (r *Rule) nonDefaultArguments() (list [][2]string) {
 	defaults.SetToDefault()
 	v, d := reflect.ValueOf(r).Elem(), reflect.ValueOf(defaults)
 	for i := range v.NumField() {
-		if reflect.DeepEqual(v.Field(i).Interface(), d.Field(i).Interface()) || v.Field(i).IsZero() && v.Field(i).Kind() == reflect.Slice {
+		isNilList := v.Field(i).Kind() == reflect.Slice && v.Field(i).IsZero()
+		if isNilList || reflect.DeepEqual(v.Field(i).Interface(), d.Field(i).Interface()) {
 			continue
 		}
 		name, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("alloy"), ",")
