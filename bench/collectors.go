@@ -173,7 +173,9 @@ func listCollectors(p plan) []collector {
 	}}
 	if p.before != "" {
 		before := list[0]
-		before.name, before.binary, before.source = "divvy-before", p.before, ""
+		before.name = "divvy-before"
+		before.binary = p.before
+		before.source = ""
 		list = slices.Insert(list, 1, before)
 	}
 	return list

@@ -43,7 +43,9 @@ func (c collector) renderConfig(s scenario, variant int) (string, error) {
 	case s.logs != nil && s.logs.otlp != nil:
 		text, data.Batch = c.otlp, s.logs.otlp.batch
 	case s.logs != nil:
-		text, data.Dir, data.Stages = c.logs, s.dir, s.logs.stages
+		text = c.logs
+		data.Dir = s.dir
+		data.Stages = s.logs.stages
 	}
 	t, err := template.New(c.name).Parse(text + credentialTemplates)
 	if err != nil {

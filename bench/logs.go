@@ -57,7 +57,9 @@ func logScenarios() []scenario {
 	half, whole := limits{cpu: 0.5, memory: 1}, limits{cpu: 1}
 	plain := newScenario("logs", "lines of a web server, 200 bytes each", limits{cpu: 0.35, memory: 0.5}, workload{kind: "access", files: 10, rate: 50_000})
 	secure := plain
-	secure.name, secure.description, secure.https = "logs-https", "the same with HTTPS and a bearer token", true
+	secure.name = "logs-https"
+	secure.description = "the same with HTTPS and a bearer token"
+	secure.https = true
 	return []scenario{
 		plain, secure,
 		newScenario("logs-json", "JSON objects, forwarded unchanged", half, workload{kind: "json", files: 10, rate: 50_000}),
@@ -227,7 +229,9 @@ func (p plan) measureLogs(ctx context.Context, s scenario, c collector) (m measu
 		return m, fmt.Errorf("no line arrived: see the log in %s", p.runDir(c))
 	}
 	m.Lost, m.Again = int(missingLines(end, c.dropsProbes(s))), end.Doubled
-	m.MeanRSS, m.MaxRSS, m.Anonymous = usage.mean("VmRSS"), usage.max("VmRSS"), usage.mean("RssAnon")
+	m.MeanRSS = usage.mean("VmRSS")
+	m.MaxRSS = usage.max("VmRSS")
+	m.Anonymous = usage.mean("RssAnon")
 	return m, nil
 }
 
@@ -278,7 +282,8 @@ func diffLogSnapshots(a, b snapshot, drops bool) measurement {
 		lines += float64(b.lines.Probes - a.lines.Probes)
 	}
 	m := computeCPUShares(a, b)
-	if m.Samples = lines; lines > 0 {
+	m.Samples = lines
+	if lines > 0 {
 		m.Share = lines / float64(b.lines.Written-a.lines.Written)
 		m.CPU = (b.agentCPU - a.agentCPU) / lines * 1e6
 		m.Wire = float64(b.lines.Bytes-a.lines.Bytes) / lines

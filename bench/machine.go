@@ -39,6 +39,11 @@ func parseMachineCPU(text string) (m machineCPU, err error) {
 		}
 		seconds[i] = float64(n) / 100
 	}
-	user, nice, system, irq, softirq, steal := seconds[0], seconds[1], seconds[2], seconds[5], seconds[6], seconds[7]
+	user := seconds[0]
+	nice := seconds[1]
+	system := seconds[2]
+	irq := seconds[5]
+	softirq := seconds[6]
+	steal := seconds[7]
 	return machineCPU{busy: user + nice + system + irq + softirq, stolen: steal}, nil
 }

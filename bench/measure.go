@@ -99,7 +99,9 @@ func (p plan) measureCollector(ctx context.Context, s scenario, c collector) (m 
 		m = measurement{Others: m.Others, Stolen: m.Stolen}
 	}
 	m.Peak = usage.peakCPURatio(int(s.interval.Seconds()), s.firstReloadSecond(p.measuredSeconds(s)))
-	m.MeanRSS, m.MaxRSS, m.Anonymous = usage.mean("VmRSS"), usage.max("VmRSS"), usage.mean("RssAnon")
+	m.MeanRSS = usage.mean("VmRSS")
+	m.MaxRSS = usage.max("VmRSS")
+	m.Anonymous = usage.mean("RssAnon")
 	return m, nil
 }
 
@@ -193,7 +195,9 @@ func diffSnapshots(a, b snapshot, perScrape int) measurement {
 // two snapshots.
 func computeCPUShares(a, b snapshot) measurement {
 	elapsed := b.at.Sub(a.at).Seconds()
-	agent, generator, own := b.agentCPU-a.agentCPU, b.testbedCPU-a.testbedCPU, b.ownCPU-a.ownCPU
+	agent := b.agentCPU - a.agentCPU
+	generator := b.testbedCPU - a.testbedCPU
+	own := b.ownCPU - a.ownCPU
 	return measurement{
 		Core:   agent / elapsed,
 		Bed:    generator / elapsed,

@@ -76,29 +76,41 @@ func metricScenarios() []scenario {
 			s.gzip, s.limits = true, limits{cpu: 0.3}
 		}),
 		newScenario("rw2", "the same by remote write 2.0, which vmagent does not support", func(s *scenario) {
-			s.v2, s.peer, s.limits = true, "prometheus", limits{cpu: 0.1, wire: 1}
+			s.v2 = true
+			s.peer = "prometheus"
+			s.limits = limits{cpu: 0.1, wire: 1}
 		}),
 		newScenario("https", "HTTPS, a bearer token and gzip, to targets and receiver", func(s *scenario) {
-			s.https, s.gzip, s.limits = true, true, limits{cpu: 0.3, memory: 0.9}
+			s.https = true
+			s.gzip = true
+			s.limits = limits{cpu: 0.3, memory: 0.9}
 		}),
 		newScenario("https-small", "the same with many small targets", func(s *scenario) {
 			s.targets, s.series = 2000, 100
-			s.https, s.gzip, s.limits = true, true, limits{cpu: 0.35, memory: 0.7}
+			s.https = true
+			s.gzip = true
+			s.limits = limits{cpu: 0.35, memory: 0.7}
 		}),
 		newScenario("protobuf", "protobuf pages; one series in nine is a native histogram", func(s *scenario) {
-			s.protobuf, s.peer, s.limits = true, "prometheus", limits{cpu: 0.15, memory: 0.25}
+			s.protobuf = true
+			s.peer = "prometheus"
+			s.limits = limits{cpu: 0.15, memory: 0.25}
 		}),
 		newScenario("rules", "ten relabelling rules, which drop three series in ten", func(s *scenario) {
 			s.rules, s.limits = true, limits{cpu: 0.15}
 		}),
 		newScenario("ksm", "like kube-state-metrics: few large targets, 2 % of the pods replaced each minute", func(s *scenario) {
-			s.targets, s.series, s.interval = 10, 100_000, 15*time.Second
+			s.targets = 10
+			s.series = 100_000
+			s.interval = 15 * time.Second
 			s.warmup, s.measure = 30*time.Second, 30*time.Second
 			s.testbedFlags = []string{"-kube", "-renew=200"}
 			s.limits = limits{cpu: 0.35, memory: 1}
 		}),
 		newScenario("tiny", "many small targets, each at an address of its own", func(s *scenario) {
-			s.targets, s.series, s.interval = 10_000, 50, time.Minute
+			s.targets = 10_000
+			s.series = 50
+			s.interval = time.Minute
 			s.warmup, s.measure = 62*time.Second, time.Minute
 			s.limits = limits{memory: 0.4}
 		}),
@@ -110,13 +122,18 @@ func metricScenarios() []scenario {
 			s.warmup, s.measure = 30*time.Second, 30*time.Second
 		}),
 		newScenario("reload", "ten rules, of which one changes every three intervals", func(s *scenario) {
-			s.rules, s.reload, s.limits = true, true, limits{peak: 2}
+			s.rules = true
+			s.reload = true
+			s.limits = limits{peak: 2}
 		}),
 		newScenario("delay", "targets respond after 5 to 500 ms", func(s *scenario) {
 			s.mode, s.limits = "kind=ok&delay=5ms&until=500ms", limits{cpu: 0.25, memory: 1}
 		}),
 		newScenario("idle", "the quickstart: the collector scrapes only itself", func(s *scenario) {
-			s.targets, s.series, s.interval, s.idle = 1, 1, 10*time.Second, true
+			s.targets = 1
+			s.series = 1
+			s.interval = 10 * time.Second
+			s.idle = true
 			s.warmup, s.measure = 70*time.Second, 10*time.Second
 		}),
 	}

@@ -131,7 +131,10 @@ func resolveAliases(n *yaml.Node, done map[*yaml.Node]bool) {
 		return
 	}
 	done[n] = true
-	n.Anchor, n.HeadComment, n.LineComment, n.FootComment = "", "", "", ""
+	n.Anchor = ""
+	n.HeadComment = ""
+	n.LineComment = ""
+	n.FootComment = ""
 	for i, inner := range n.Content {
 		if inner.Kind == yaml.AliasNode {
 			inner = inner.Alias

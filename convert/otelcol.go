@@ -173,7 +173,9 @@ func (c *otelcolConverter) connectPipeline(name, pipeline *yaml.Node) {
 		}
 		return list
 	}
-	receivers, processors, next := listInstances("receivers", ""), listInstances("processors", name.Value), listInstances("exporters", "")
+	receivers := listInstances("receivers", "")
+	processors := listInstances("processors", name.Value)
+	next := listInstances("exporters", "")
 	for _, p := range slices.Backward(processors) {
 		p.outputs[signal], next = next, []*instance{p}
 	}

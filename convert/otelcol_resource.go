@@ -24,7 +24,9 @@ func (c *otelcolConverter) writeResourceActions(in *instance) {
 
 // convertAction returns the expression for the OTTL statement that equals an action.
 func (c *otelcolConverter) convertAction(n *yaml.Node) string {
-	key, value, source := get(n, "key"), get(n, "value"), get(n, "from_attribute")
+	key := get(n, "key")
+	value := get(n, "value")
+	source := get(n, "from_attribute")
 	action := strings.ToLower(getText(n, "action", ""))
 	condition, sets := map[string]string{
 		"insert": " where resource.attributes[%[1]q] == nil", "update": " where resource.attributes[%[1]q] != nil", "upsert": "",

@@ -252,7 +252,8 @@ func (p *promtailConverter) openSource(kind, job, forward string) {
 // openWithRules is like openSource for a source that applies the job's relabelling rules itself.
 func (p *promtailConverter) openWithRules(s *yaml.Node, kind, job, forward string) {
 	rules := p.writeRuleSet(s, job, "")
-	if p.openSource(kind, job, forward); rules != "" {
+	p.openSource(kind, job, forward)
+	if rules != "" {
 		fmt.Fprintf(&p.out, "relabel_rules = %s\n", rules)
 	}
 }

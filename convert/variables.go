@@ -88,7 +88,8 @@ func measureReference(text string) int {
 		if strings.HasPrefix(text[i:], "${") {
 			depth++
 		} else if text[i] == '}' {
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return i + 1
 			}
 		}

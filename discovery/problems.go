@@ -103,7 +103,9 @@ func (tracker *problemTracker) endAttemptLocked(now time.Time) {
 		now = tracker.state.Since
 	}
 	tracker.state, tracker.awaitingResponse = Problems{List: tracker.errors, Since: now}, false
-	tracker.last, tracker.current, tracker.errors = tracker.current, nil, nil
+	tracker.last = tracker.current
+	tracker.current = nil
+	tracker.errors = nil
 }
 
 // markNoResponse records that the discoverer has not responded yet, unless there is another

@@ -227,7 +227,10 @@ func (p *Provider) runDiscoverer(ctx context.Context, d sd.Discoverer, replaced 
 				due.Reset(delay)
 				continue
 			}
-			armed, changes.first, changes.graceDeadline, changes.isUrgent = false, time.Time{}, time.Time{}, false
+			armed = false
+			changes.first = time.Time{}
+			changes.graceDeadline = time.Time{}
+			changes.isUrgent = false
 			p.hasAnswered.CompareAndSwap(false, !first)
 		}
 	}
@@ -242,7 +245,8 @@ type pendingChanges struct {
 }
 
 func (c *pendingChanges) add(now time.Time) {
-	if c.last = now; c.first.IsZero() {
+	c.last = now
+	if c.first.IsZero() {
 		c.first = now
 	}
 }

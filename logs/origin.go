@@ -64,7 +64,8 @@ func (o *Origin) Release(at int64) {
 	if !found {
 		return
 	}
-	if o.held[i].count--; o.held[i].count == 0 {
+	o.held[i].count--
+	if o.held[i].count == 0 {
 		o.held = slices.Delete(o.held, i, i+1)
 	}
 }

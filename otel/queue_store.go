@@ -123,7 +123,8 @@ func encodeFor[D any](s *Store, signal wire.Signal, marshal func(D) ([]byte, err
 
 // appendRequest writes a request to its queue.
 func (s *Store) appendRequest(ctx context.Context, r wire.Request) error {
-	if connect.ReportLive(s.feed, s.flow, r); r.Items == 0 {
+	connect.ReportLive(s.feed, s.flow, r)
+	if r.Items == 0 {
 		return nil
 	}
 	if err := s.queues.Append(ctx, r); err != nil {

@@ -122,7 +122,9 @@ func (r *Release) buildImage(arch, user string, layers ...v1.Layer) (v1.Image, e
 		return nil, err
 	}
 	config = config.DeepCopy()
-	config.OS, config.Architecture, config.Created = "linux", arch, v1.Time{Time: r.Time}
+	config.OS = "linux"
+	config.Architecture = arch
+	config.Created = v1.Time{Time: r.Time}
 	config.History = nil
 	// The default command matches that of Alloy's image.
 	config.Config = v1.Config{

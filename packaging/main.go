@@ -96,7 +96,7 @@ func openBinary(arg string) (Binary, error) {
 		if s.Key == "-tags" {
 			b.Tags = s.Value
 		}
-		if s.Key == "GOOS" && s.Value != system || s.Key == "GOARCH" && s.Value != arch {
+		if (s.Key == "GOOS" && s.Value != system) || (s.Key == "GOARCH" && s.Value != arch) {
 			return Binary{}, fmt.Errorf("%s is not for %s: %s=%s", path, platform, s.Key, s.Value)
 		}
 	}
@@ -124,7 +124,7 @@ func (r *Release) Pack(binaries []Binary) error {
 		if err := errors.Join(r.writeArchive(b), r.writeSBOM(b)); err != nil {
 			return err
 		}
-		if b.OS != "linux" || b.Tags != "" && len(binaries) > 1 {
+		if b.OS != "linux" || (b.Tags != "" && len(binaries) > 1) {
 			continue
 		}
 		linux = append(linux, b)

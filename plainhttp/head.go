@@ -134,7 +134,8 @@ func hasBareNewline(b []byte) bool {
 		if i < 0 {
 			return false
 		}
-		if at += i; at == 0 || b[at-1] != '\r' {
+		at += i
+		if at == 0 || b[at-1] != '\r' {
 			return true
 		}
 	}

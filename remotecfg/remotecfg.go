@@ -204,7 +204,9 @@ func (p *pollSession) pollOnce(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("register collector %q: %w", s.ID, err)
 		}
-		p.registered, p.statusSent, p.effectiveSent = true, false, false
+		p.registered = true
+		p.statusSent = false
+		p.effectiveSent = false
 	}
 	request := p.buildRequest()
 	response, err := p.client.GetConfig(reqCtx, connect.NewRequest(request))

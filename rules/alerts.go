@@ -211,7 +211,10 @@ func (a *Alerts) updateServer(ctx context.Context, isOwner func() bool, want map
 
 	isAsSent := reflect.DeepEqual(doc, a.sent) && reflect.DeepEqual(have, a.listed)
 	if isAsSent || have.equal(doc) {
-		a.accepted, a.sent, a.listed, a.baseAccepted = want, doc, have, true
+		a.accepted = want
+		a.sent = doc
+		a.listed = have
+		a.baseAccepted = true
 		return nil, nil
 	}
 	if reflect.DeepEqual(doc, a.sent) { // another writer has replaced the configuration
@@ -257,7 +260,9 @@ func (a *Alerts) sendChanges(ctx context.Context, isOwner func() bool, changes [
 	err = a.cfg.Server.writeConfig(ctx, doc)
 	switch rejected := errors.As(err, new(Refused)); {
 	case err == nil:
-		a.accepted, a.sent, a.baseAccepted = all, doc, true
+		a.accepted = all
+		a.sent = doc
+		a.baseAccepted = true
 		a.log.Info("changed the configuration of the Alertmanager", "objects", len(all))
 		return nil
 	case !rejected:

@@ -158,7 +158,8 @@ func (w *Writer) applyChanges(ctx context.Context, isOwner func() bool, list []g
 		default:
 			err = fmt.Errorf("write group %q of %s: %w", c.Name, c.Namespace, e)
 			failed[c.Namespace] = true
-			if failures++; failures == maxConsecutiveFailures {
+			failures++
+			if failures == maxConsecutiveFailures {
 				return rejections, err
 			}
 		}

@@ -145,7 +145,8 @@ func (f *fanout) Release(handles []Handle) {
 		for k, next := range f.series[i] {
 			perSink[k] = append(perSink[k], next)
 		}
-		if f.holds[i]--; f.holds[i] == 0 {
+		f.holds[i]--
+		if f.holds[i] == 0 {
 			delete(f.byKey, keyOf(f.series[i]))
 			f.series[i], f.drops[i] = nil, nil
 			f.free = append(f.free, i)
@@ -211,7 +212,8 @@ func (f *fanout) translateBatch(b *Batch, k int) *Batch {
 		if len(starts) > 0 && starts[0].Index == i {
 			start, starts = starts[0].T, starts[1:]
 		}
-		if s.Handle = next(s.Handle); s.Handle == Dropped {
+		s.Handle = next(s.Handle)
+		if s.Handle == Dropped {
 			continue
 		}
 		if start != 0 {
@@ -220,12 +222,14 @@ func (f *fanout) translateBatch(b *Batch, k int) *Batch {
 		out.Samples = append(out.Samples, s)
 	}
 	for _, h := range b.Histograms {
-		if h.Handle = next(h.Handle); h.Handle != Dropped {
+		h.Handle = next(h.Handle)
+		if h.Handle != Dropped {
 			out.Histograms = append(out.Histograms, h)
 		}
 	}
 	for _, e := range b.Exemplars {
-		if e.Handle = next(e.Handle); e.Handle != Dropped {
+		e.Handle = next(e.Handle)
+		if e.Handle != Dropped {
 			out.Exemplars = append(out.Exemplars, e)
 		}
 	}

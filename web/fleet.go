@@ -108,7 +108,8 @@ func (s *Server) fleetOwner(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if q.URL = r.URL.Query().Get("url"); q.URL == "" && q.Matchers == "" {
+	q.URL = r.URL.Query().Get("url")
+	if q.URL == "" && q.Matchers == "" {
 		return nil, fmt.Errorf("name a target: ?url=http://… or ?l={job=\"…\"}")
 	}
 	return s.cfg.Fleet.Targets(r.Context(), q)

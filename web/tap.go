@@ -46,7 +46,8 @@ func (s *Server) serveTap(w http.ResponseWriter, r *http.Request, fleet tapper) 
 		before := reported
 		reported = map[string]bool{}
 		for _, node := range silent {
-			if reported[node.Name] = true; !before[node.Name] {
+			reported[node.Name] = true
+			if !before[node.Name] {
 				items = append(items, tap.Item{Node: node.Name, Outcome: tap.Notice, Text: "its items are missing: " + node.Reason})
 			}
 		}

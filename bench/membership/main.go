@@ -131,7 +131,10 @@ func (o options) printRow(group *nodes.Group, size int, formTime time.Duration) 
 		}
 		usages = append(usages, u)
 	}
-	formed, first, last, sockets := usages[0], usages[1], usages[len(usages)-1], 0
+	formed := usages[0]
+	first := usages[1]
+	last := usages[len(usages)-1]
+	sockets := 0
 	for _, u := range usages[2:] {
 		sockets += u.Sockets
 	}

@@ -27,7 +27,8 @@ func Names(list []Endpoint) []string {
 	}
 	names := make([]string, len(list))
 	for i, e := range list {
-		if names[i] = e.Name; e.Name == "" && shared[e.URL] > 1 && same[e] == 1 {
+		names[i] = e.Name
+		if e.Name == "" && shared[e.URL] > 1 && same[e] == 1 {
 			h := fnv.New64a()
 			fmt.Fprintf(h, "%q %q", e.URL, e.More)
 			names[i] = fmt.Sprintf("%016x", h.Sum64())[:12]

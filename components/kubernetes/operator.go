@@ -206,7 +206,9 @@ func (s *operatorScraper) needsRelist(a serviceArgs) bool {
 	s.mu.Unlock()
 	for _, o := range []*operatorArgs{&before.Operator, &a.Operator} {
 		o.ForwardTo, o.Clustering = nil, nil
-		o.Scrape.HonorMetadata, o.Scrape.TypeAndUnitLabels, o.Scrape.StartTimestamps = false, false, false
+		o.Scrape.HonorMetadata = false
+		o.Scrape.TypeAndUnitLabels = false
+		o.Scrape.StartTimestamps = false
 	}
 	return !reflect.DeepEqual(before, a)
 }

@@ -25,7 +25,8 @@ func (s *operatorScraper) Targets() []status.Target {
 func (s *operatorScraper) Summaries(yield func(status.Target) bool) {
 	clustered := s.isClustered()
 	for t := range s.pools.Summaries {
-		if t.Component, t.Clustered = s.env.ID, clustered; !yield(t) {
+		t.Component, t.Clustered = s.env.ID, clustered
+		if !yield(t) {
 			return
 		}
 	}

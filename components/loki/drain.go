@@ -63,7 +63,9 @@ func (d drain) applyArguments(a drainArguments, route logbatch.Route) error {
 	if err := d.Server.Update(a.buildSettings()); err != nil {
 		return err
 	}
-	route.Next, route.Rules, route.IncomingTime = logs.Fanout(Sinks(a.ForwardTo)), args.Rules(a.RelabelRules), a.IncomingTime
+	route.Next = logs.Fanout(Sinks(a.ForwardTo))
+	route.Rules = args.Rules(a.RelabelRules)
+	route.IncomingTime = a.IncomingTime
 	d.source.SetRoute(route)
 	return nil
 }

@@ -97,7 +97,9 @@ func (a *kafkaAuthentication) loadOptions() (options []kgo.Opt, err error) {
 		if err != nil {
 			return nil, err
 		}
-		options, secure, usesTLS = []kgo.Opt{kgo.SASL(login)}, a.SASL.TLS, a.SASL.UseTLS
+		options = []kgo.Opt{kgo.SASL(login)}
+		secure = a.SASL.TLS
+		usesTLS = a.SASL.UseTLS
 	}
 	if !usesTLS {
 		return options, nil

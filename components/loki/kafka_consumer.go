@@ -75,7 +75,8 @@ func newKafkaSource(env component.Env) *kafkaSource {
 func (k *kafkaSource) applyArguments(a consumerArguments, s subscription) {
 	k.source.SetRoute(logbatch.Route{Next: logs.Fanout(Sinks(a.ForwardTo)), Labels: a.Labels, Rules: args.Rules(a.RelabelRules), IncomingTime: a.IncomingTime})
 	// A converted Promtail configuration may have empty values.
-	if s.group, s.assignor = cmp.Or(a.Group, "promtail"), cmp.Or(a.Assignor, "range"); !reflect.DeepEqual(s, k.desired.Load()) {
+	s.group, s.assignor = cmp.Or(a.Group, "promtail"), cmp.Or(a.Assignor, "range")
+	if !reflect.DeepEqual(s, k.desired.Load()) {
 		k.desired.Set(s)
 	}
 }

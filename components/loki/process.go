@@ -37,7 +37,11 @@ type lokiProcess struct{ pipeline *process.Pipeline }
 
 func newProcess(env component.Env, a processArguments) (component.Instance[processArguments], error) {
 	cfg := a.buildConfig()
-	cfg.Registry, cfg.Log, cfg.Live, cfg.Flow, cfg.Drain = env.Registry, env.Log, env.Live, env.Flow, env.Drain
+	cfg.Registry = env.Registry
+	cfg.Log = env.Log
+	cfg.Live = env.Live
+	cfg.Flow = env.Flow
+	cfg.Drain = env.Drain
 	cfg.Memory = env.Memory
 	pipeline, err := process.New(cfg)
 	if err != nil {

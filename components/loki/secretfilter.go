@@ -70,7 +70,10 @@ func newSecretFilter(env component.Env, a secretFilterArguments) (component.Inst
 	if err != nil {
 		return nil, err
 	}
-	cfg.Registry, cfg.Log, cfg.Live, cfg.Flow = env.Registry, env.Log, env.Live, env.Flow
+	cfg.Registry = env.Registry
+	cfg.Log = env.Log
+	cfg.Live = env.Live
+	cfg.Flow = env.Flow
 	c.filter = secrets.New(cfg)
 	env.Export(secretFilterExports{Receiver{ID: env.ID, Sink: c.filter}})
 	return c, nil

@@ -124,7 +124,8 @@ func (d *sourceDocker) buildSettings(a dockerArguments) (docker.Settings, error)
 	}
 	d.warnUnlabelled(settings.Targets)
 	if noContainers := len(a.Targets) > 0 && len(settings.Targets) == 0; noContainers != d.noContainers {
-		if d.noContainers = noContainers; noContainers {
+		d.noContainers = noContainers
+		if noContainers {
 			d.env.Log.Warn("no target names a container, so no log is read: use targets of discovery.docker", "targets", len(a.Targets))
 		}
 	}
@@ -157,10 +158,14 @@ func (d *sourceDocker) Update(a dockerArguments) error {
 func (d *sourceDocker) Health() component.Health {
 	h := component.Health{State: component.Healthy}
 	if problem := d.source.Trouble(); problem != "" {
-		h.State, h.Message = component.Unhealthy, "cannot read logs: "+problem
-	} else if h.Message = summariseContainers(d.source.Statuses()); strings.HasPrefix(h.Message, "cannot") {
+		h.Message = "cannot read logs: " + problem
+	} else {
+		h.Message = summariseContainers(d.source.Statuses())
+	}
+	if strings.HasPrefix(h.Message, "cannot") {
 		h.State = component.Unhealthy
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if h.State != d.health.State || h.Message != d.health.Message {
@@ -180,7 +185,8 @@ func summariseContainers(list []docker.Status) string {
 		case s.Unreadable:
 			unreadable++
 		case s.Problem != "":
-			if failing++; first == "" {
+			failing++
+			if first == "" {
 				first = fmt.Sprintf("%.12s: %s", s.ID, s.Problem)
 			}
 		case s.Running:

@@ -190,7 +190,8 @@ func summarisePodLogs(list []kube.Status) (string, component.HealthState) {
 		if s.Problem == "" {
 			continue
 		}
-		if failing++; first == "" {
+		failing++
+		if first == "" {
 			first = s.Problem
 		}
 	}

@@ -126,7 +126,8 @@ func (e *sourceEvents) Health() component.Health {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if h.State != e.health.State || h.Message != e.health.Message {
-		if h.Since = since; since.IsZero() {
+		h.Since = since
+		if since.IsZero() {
 			h.Since = time.Now()
 		}
 		e.health = h

@@ -88,7 +88,9 @@ func (s *sourceSyslog) findOrCreate(a syslogListener, index int, route syslog.Ro
 		}
 	}
 	cfg := a.buildConfig(s.env, s.metrics)
-	cfg.Sockets, cfg.Index, cfg.Memory = &s.sockets, index, s.env.Memory
+	cfg.Sockets = &s.sockets
+	cfg.Index = index
+	cfg.Memory = s.env.Memory
 	return &configuredListener{args: a, Listener: syslog.New(cfg, route)}
 }
 

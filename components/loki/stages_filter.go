@@ -123,7 +123,9 @@ func (m *counterMetric) SetToDefault()   { *m = counterMetric{Common: defaultMet
 func (m *counterMetric) Validate() error { return checkMetric(m.toMetric()) }
 func (m *counterMetric) toMetric() process.Metric {
 	out := m.Common.toMetric(process.Counter)
-	out.Action, out.MatchAll, out.CountEntryBytes = m.Action, m.MatchAll, m.CountEntryBytes
+	out.Action = m.Action
+	out.MatchAll = m.MatchAll
+	out.CountEntryBytes = m.CountEntryBytes
 	return out
 }
 

@@ -67,7 +67,8 @@ func (p *bypassedProcessor) ConsumeMetrics(ctx context.Context, d pmetric.Metric
 	if p.isDefault {
 		delegates = p.bypass.outlet.FindAccumulators()
 	}
-	if p.bypass.setDelegates(delegates); len(delegates) > 0 {
+	p.bypass.setDelegates(delegates)
+	if len(delegates) > 0 {
 		return p.next.ConsumeMetrics(ctx, d)
 	}
 	return p.Metrics.ConsumeMetrics(ctx, d)

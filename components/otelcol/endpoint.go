@@ -98,7 +98,8 @@ func replaceUnusable(m values) (defects []kinds.Defect) {
 		case values:
 			defects = append(defects, replaceUnusable(v)...)
 		case unusableAddress:
-			if m[name] = ""; name != "endpoint" || !isOverridden { // Alloy always requires an endpoint
+			m[name] = ""
+			if name != "endpoint" || !isOverridden { // Alloy always requires an endpoint
 				m[name], defects = v.substitute, append(defects, kinds.NewDefect(v.err, v.argument))
 			}
 		}

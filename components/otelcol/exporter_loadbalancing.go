@@ -138,7 +138,9 @@ func (b *balancer) Update(args any) error {
 	otlp := ensureSection(m, []string{"protocol", "otlp"})
 	exporter := func(address string) otel.Blueprint {
 		memberValues := maps.Clone(otlp)
-		memberValues["endpoint"], memberValues["sending_queue"], memberValues["retry_on_failure"] = address, values{"enabled": false}, values{"enabled": false}
+		memberValues["endpoint"] = address
+		memberValues["sending_queue"] = values{"enabled": false}
+		memberValues["retry_on_failure"] = values{"enabled": false}
 		if c.Resolver.Cluster.HasValue() {
 			headers := values{balance.RoutingHeader: c.Routing}
 			configured, _ := otlp["headers"].(values)

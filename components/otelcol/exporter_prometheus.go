@@ -97,7 +97,9 @@ const maxCacheBytes = 512 << 20
 func newPrometheusExporter(env kinds.Env, a prometheusArguments) (kinds.Instance[prometheusArguments], error) {
 	p := &prometheusExporter{env: env, gate: otel.NewGate(env.ID), settings: a.buildSettings(), logged: map[string]bool{}}
 	p.sums.Memory, p.warning.Interval = env.Memory, time.Hour
-	p.sums.Started, p.ordering, p.collisionWarning.Interval = time.Now(), make(chan struct{}, 1), time.Hour
+	p.sums.Started = time.Now()
+	p.ordering = make(chan struct{}, 1)
+	p.collisionWarning.Interval = time.Hour
 	p.sums.SetSettings(p.settings)
 	p.cache = otlp.NewCache(int(min(maxCacheBytes, env.Memory.Limit()/16)), &p.collisions)
 	var err error

@@ -127,7 +127,8 @@ func (i *instance) Update(args any) error {
 	}
 	i.outlet.Set(to)
 	same := reflect.DeepEqual(p.values, i.last.values) && slices.Equal(p.extensions, i.last.extensions) && p.signals == i.last.signals
-	if i.last = p; !same {
+	i.last = p
+	if !same {
 		i.runner.Replace(blueprint)
 		if i.kind.compiles {
 			i.outlet.Flow.Ledger().RemoveSteps() // the steps of the old statements

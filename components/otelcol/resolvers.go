@@ -86,7 +86,8 @@ func newAddressFinder(f members.Finder) memberFinder {
 	return func(ctx context.Context, to *cell.Cell[balance.Members]) {
 		var last balance.Members
 		f.Run(ctx, func(addresses []string, err error) {
-			if last.Err = err; err == nil {
+			last.Err = err
+			if err == nil {
 				var list []owner.Member
 				for _, a := range addresses {
 					list = append(list, owner.Member{Name: a})

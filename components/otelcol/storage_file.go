@@ -14,7 +14,9 @@ func newFileStorageFactory() library.Factory {
 	f := filestorage.NewFactory()
 	return library.NewFactory(f.Type(), func() component.Config {
 		c := f.CreateDefaultConfig().(*filestorage.Config)
-		c.CreateDirectory, c.Directory, c.Compaction.Directory = true, "", ""
+		c.CreateDirectory = true
+		c.Directory = ""
+		c.Compaction.Directory = ""
 		return c
 	}, f.Create, f.Stability())
 }

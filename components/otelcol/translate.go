@@ -121,7 +121,8 @@ func (k *kind) buildConfig(args any) (component.Config, values, error) {
 	if err := k.schema().translate(reflect.ValueOf(args), m); err != nil {
 		return nil, nil, err
 	}
-	if replaceUnusable(m); k.adjust != nil {
+	replaceUnusable(m)
+	if k.adjust != nil {
 		k.adjust(m)
 	}
 	cfg, err := k.decodeConfig(m)

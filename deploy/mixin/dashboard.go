@@ -111,7 +111,9 @@ func (r Row) layOutPanels(y, id int) (panels []object, height int) {
 	for _, p := range r.Panels {
 		w, h := p.size(len(r.Panels))
 		if x+w > columns {
-			x, below, tallest = 0, below+tallest, 0
+			x = 0
+			below += tallest
+			tallest = 0
 		}
 		o := p.buildObject()
 		o["id"], o["gridPos"] = id+len(panels), gridPos(x, y+below, w, h)
@@ -179,7 +181,9 @@ func (p Panel) buildTargets() []object {
 	for i, q := range p.Queries {
 		t := object{"refId": string(rune('A' + i)), "expr": strings.ReplaceAll(q.Expr, "SEL", matchers), "legendFormat": q.Legend, "datasource": dataSource()}
 		if p.Kind == Table {
-			t["instant"], t["range"], t["format"] = true, false, "table"
+			t["instant"] = true
+			t["range"] = false
+			t["format"] = "table"
 		}
 		list = append(list, t)
 	}

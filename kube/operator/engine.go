@@ -109,7 +109,11 @@ func (e *Engine) runSession(ctx context.Context, cfg Config, replaced <-chan str
 func (e *Engine) setSession(s *session, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.current, e.err, e.synced, e.startedAt = s, err, false, time.Now()
+
+	e.current = s
+	e.err = err
+	e.synced = false
+	e.startedAt = time.Now()
 }
 
 // currentSession returns the running session, or nil.
@@ -131,7 +135,10 @@ func (e *Engine) Synced() bool {
 // verb and resource, or the duration of an overdue initial sync.
 func (e *Engine) Health() error {
 	e.mu.Lock()
-	s, synced, startedAt, err := e.current, e.synced, e.startedAt, e.err
+	s := e.current
+	synced := e.synced
+	startedAt := e.startedAt
+	err := e.err
 	e.mu.Unlock()
 	if s == nil {
 		return err

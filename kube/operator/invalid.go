@@ -35,7 +35,8 @@ func (c *invalidObjectCollector) Collect(out chan<- prometheus.Metric) {
 		if o.Err == nil {
 			continue
 		}
-		if n++; n > maxInvalid {
+		n++
+		if n > maxInvalid {
 			return
 		}
 		reason := o.Err.Error()

@@ -136,7 +136,8 @@ func (t *task) updateJob(targets []Target) *Job {
 		t.recycleTargets(targets)
 		return t.last
 	}
-	if t.spare = nil; t.last != nil {
+	t.spare = nil
+	if t.last != nil {
 		t.replaced = t.last.Targets
 	}
 	t.last = &Job{Name: t.scrape.JobName, Namespace: t.object.namespace, Object: t.object.name, Scrape: t.scrape, Targets: targets}
@@ -189,7 +190,9 @@ func (t *task) hasSameDiscovery(c *config.ScrapeConfig) bool {
 func buildJobs(tasks map[string]*task, seen *keyindex.Index[uint64]) (jobs []*Job, targets, duplicates int) {
 	names := slices.Collect(maps.Keys(tasks))
 	sort.Strings(names)
-	lists, lengths, total := make([]iter.Seq[hashedTarget], len(names)), make([]int, len(names)), 0
+	lists := make([]iter.Seq[hashedTarget], len(names))
+	lengths := make([]int, len(names))
+	total := 0
 	for i, name := range names {
 		lists[i], lengths[i] = tasks[name].listTargets()
 		total += lengths[i]

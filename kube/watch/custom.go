@@ -34,7 +34,8 @@ func newCustomTransform(newObject func() runtime.Object) cache.TransformFunc {
 		}}
 		unstructured.RemoveNestedField(u.Object, "status")
 		unstructured.RemoveNestedField(u.Object, "metadata", "managedFields")
-		if out.Err = checkQuantity(u); out.Err != nil {
+		out.Err = checkQuantity(u)
+		if out.Err != nil {
 			return out, nil
 		}
 		decoded := newObject()

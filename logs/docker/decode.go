@@ -163,7 +163,9 @@ func (d *ttyDecoder) next() (fragment, error) {
 	text, _ := d.in.Peek(min(d.in.Buffered(), d.untilSplit))
 	out := d.current
 	if end := bytes.IndexByte(text, '\n'); end >= 0 {
-		d.used, out.text, out.ends = end+1, text[:end], true
+		d.used = end + 1
+		out.text = text[:end]
+		out.ends = true
 	} else {
 		d.used, out.text = len(text), text
 		d.untilSplit -= len(text)
@@ -174,7 +176,9 @@ func (d *ttyDecoder) next() (fragment, error) {
 }
 
 func (d *ttyDecoder) breakLine(n int) {
-	d.used, d.inLine, d.afterBreak = max(d.used-n, 0), false, true
+	d.used = max(d.used-n, 0)
+	d.inLine = false
+	d.afterBreak = true
 }
 
 // discardTimestamp skips the buffered timestamp, and counts it toward the next fragment.

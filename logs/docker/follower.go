@@ -276,7 +276,9 @@ func (f *follower) forwardBatches(ctx context.Context, s *lineBuffer) (n int) {
 // seconds, and receivers store equal lines with equal times only once, so such lines get distinct
 // offsets. The offsets follow from the position, so a restart repeats them.
 func (f *follower) appendEntries(b *batch, list []logs.Entry) []logs.Entry {
-	target, at, begin := f.target.Load(), f.progress.acceptedPosition(), 0
+	target := f.target.Load()
+	at := f.progress.acceptedPosition()
+	begin := 0
 	merged := target.mergesStreams()
 	for _, l := range b.lines {
 		if s := target.Streams[l.stream]; s != nil {

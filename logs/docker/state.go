@@ -37,7 +37,9 @@ func (f *follower) status() Status {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	out.Running, out.Problem, out.Unreadable = f.running, f.problem, f.unreadable
+	out.Running = f.running
+	out.Problem = f.problem
+	out.Unreadable = f.unreadable
 	out.Problem = cmp.Or(f.forwarder.Problem(), out.Problem)
 	return out
 }

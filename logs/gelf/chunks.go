@@ -45,7 +45,9 @@ func (c *chunkAssembler) addChunk(b []byte, now time.Time) (whole []byte, lost i
 	if len(b) < chunkHeader || b[10] >= b[11] || b[11] > maxChunks {
 		return nil, lost + 1
 	}
-	id, number, count := [8]byte(b[2:10]), int(b[10]), int(b[11])
+	id := [8]byte(b[2:10])
+	number := int(b[10])
+	count := int(b[11])
 	p := c.partial[id]
 	if p == nil {
 		if c.partial == nil {

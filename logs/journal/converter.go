@@ -76,13 +76,19 @@ func newConverter(lset telemetry.Labels, rules []*relabel.Config, matches []fiel
 }
 
 func (c *converter) resetStreams() {
-	c.streams, c.byLabels, c.keyBytes = map[string]*logs.Stream{}, map[string]*logs.Stream{}, 0
+	c.streams = map[string]*logs.Stream{}
+	c.byLabels = map[string]*logs.Stream{}
+	c.keyBytes = 0
 }
 
 // convertEntry appends the line of the loaded entry of f to buf. It returns buf and, if there is a
 // line, its stream.
 func (c *converter) convertEntry(f *file, cache *dataCache, buf []byte) ([]byte, *logs.Stream, outcome) {
-	c.key, c.found, c.values, c.parts, c.line = c.key[:0], 0, c.values[:0], c.parts[:0], c.line[:0]
+	c.key = c.key[:0]
+	c.found = 0
+	c.values = c.values[:0]
+	c.parts = c.parts[:0]
+	c.line = c.line[:0]
 	for _, offset := range f.fields {
 		d := cache.get(offset)
 		if d == nil {

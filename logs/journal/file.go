@@ -95,7 +95,11 @@ func (f *file) nextEntry() bool {
 // seek moves to the first entry for which after is true. after should be roughly monotonic: false
 // for earlier entries, and true for later ones.
 func (f *file) seek(after func(entryCursor) bool) {
-	f.arrayOffset, f.slots, f.index, f.seen, f.offset = 0, 0, 0, 0, 0
+	f.arrayOffset = 0
+	f.slots = 0
+	f.index = 0
+	f.seen = 0
+	f.offset = 0
 	f.after = after
 	cursorAt := func(i uint64) (entryCursor, bool) {
 		offset, ok := f.readSlot(i)
@@ -159,7 +163,10 @@ func (f *file) nextArray() bool {
 	if b == nil {
 		return false
 	}
-	f.arrayOffset, f.slots, f.index = next, (size-arrayItems)/f.itemSize(8), 0
+
+	f.arrayOffset = next
+	f.slots = (size - arrayItems) / f.itemSize(8)
+	f.index = 0
 	return true
 }
 
@@ -204,7 +211,9 @@ func (f *file) loadEntry(offset uint64) bool {
 	for b = b[entryFields:]; len(b) >= w; b = b[w:] {
 		f.fields = append(f.fields, f.decodeOffset(b))
 	}
-	f.prevOffset, f.offset, f.fieldBytes = f.offset, offset, 0
+	f.prevOffset = f.offset
+	f.offset = offset
+	f.fieldBytes = 0
 	return true
 }
 
@@ -294,7 +303,8 @@ func (f *file) readField(offset uint64) (text []byte, cut bool, err error) {
 	default:
 		n = min(n, 2*limit) // more than enough for the beginning
 	}
-	if f.fieldBytes += int(n); f.fieldBytes > maxTexts {
+	f.fieldBytes += int(n)
+	if f.fieldBytes > maxTexts {
 		return nil, false, fmt.Errorf("read field at %d: its entry is too long", offset)
 	}
 	text = w.get(offset+uint64(head), int(n))

@@ -90,7 +90,9 @@ func (s *source) moveCursor(p entryCursor) {
 	if p.boot == s.last.boot && p.monotonic == s.last.monotonic {
 		ties += s.flush.ties
 	}
-	s.last, s.read, s.flush = p, true, flushState{ties: ties}
+	s.last = p
+	s.read = true
+	s.flush = flushState{ties: ties}
 }
 
 // precedes reports whether the loaded entry of f comes before that of g. An entry of the runtime

@@ -188,7 +188,8 @@ func (j *Journal) commitBatch(list []logs.Entry, pos position) {
 // line.
 func (j *Journal) savePosition() error {
 	pos := j.pos
-	if j.checkpoints = pruneCheckpoints(j.checkpoints); len(j.checkpoints) > 0 {
+	j.checkpoints = pruneCheckpoints(j.checkpoints)
+	if len(j.checkpoints) > 0 {
 		pos = j.checkpoints[0].pos
 	}
 	j.lastSave = time.Now()

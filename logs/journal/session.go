@@ -97,7 +97,9 @@ func (r *readSession) forwardAvailable(ctx context.Context) bool {
 
 // readBatch reads the next entries, and returns false if there are none.
 func (r *readSession) readBatch() bool {
-	r.list, r.buf, r.seen = r.list[:0], r.buf[:0], 0
+	r.list = r.list[:0]
+	r.buf = r.buf[:0]
+	r.seen = 0
 	if cap(r.buf) > 4*batchBytes {
 		r.buf = nil
 	}
@@ -124,7 +126,9 @@ func (r *readSession) readBatch() bool {
 	r.metrics.countErrors(errorEmptyLabels, count[emptyLabels])
 	r.metrics.countErrors(errorDamaged, r.merger.damaged+r.converter.damaged)
 	r.metrics.countErrors(errorTooLong, r.converter.truncated)
-	r.merger.damaged, r.converter.damaged, r.converter.truncated = 0, 0, 0
+	r.merger.damaged = 0
+	r.converter.damaged = 0
+	r.converter.truncated = 0
 	return r.seen > 0
 }
 
@@ -170,7 +174,9 @@ func (r *readSession) updateLag(waiting time.Time) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.status.Waiting, r.status.Unread, r.status.Lines = waiting, unread, r.lines
+	r.status.Waiting = waiting
+	r.status.Unread = unread
+	r.status.Lines = r.lines
 }
 
 // findProblem returns err, or else the errors of the last scan.

@@ -31,7 +31,8 @@ func (l *containerLog) setFollowedStream(cancel context.CancelFunc) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := &l.stream
-	if s.cancel = cancel; cancel != nil && (s.interval > 0 || s.nextCheck.IsZero()) {
+	s.cancel = cancel
+	if cancel != nil && (s.interval > 0 || s.nextCheck.IsZero()) {
 		s.nextCheck, s.interval = time.Now().Add(firstCheckDelay), 0
 	}
 }

@@ -84,7 +84,9 @@ func (s *Source) Costs() []Cost {
 	for id, x := range s.sharedLogs {
 		if x.stop != nil && s.table.Owns(id) {
 			c, spot := x.log.estimateCost(now), x.log.target.Load().spot()
-			c.Key, c.Fetch, c.Place = spot.Key, spot.Fetch, spot.Place
+			c.Key = spot.Key
+			c.Fetch = spot.Fetch
+			c.Place = spot.Place
 			costs = append(costs, c)
 		}
 	}

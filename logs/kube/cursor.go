@@ -214,7 +214,10 @@ func (s *cursorSearch) result() (c Cursor, found bool) {
 	case s.found == 0:
 		return Cursor{Instance: c.Instance, Restarts: c.Restarts}, false
 	}
-	c.Taken, c.First, c.Last, c.Run = s.found, s.first, s.last, max(c.Run, 1)
+
+	c.Taken = s.found
+	c.First, c.Last = s.first, s.last
+	c.Run = max(c.Run, 1)
 	return c, true
 }
 
@@ -252,7 +255,9 @@ func decodeCursor(b []byte) (c Cursor, ok bool) {
 		}
 		list[i], b = n, b[size:]
 	}
-	c.Restarts, c.Since, c.Taken = int32(list[0]), int64(list[1]), uint32(list[2])
+	c.Restarts = int32(list[0])
+	c.Since = int64(list[1])
+	c.Taken = uint32(list[2])
 	c.First = lineID{Time: int64(list[3]), Hash: uint32(list[4])}
 	c.Last = lineID{Time: int64(list[5]), Hash: uint32(list[6])}
 	c.Run = uint32(list[7])

@@ -272,7 +272,9 @@ func (f *follower) confirmInstance(ctx context.Context, previous bool) error {
 // bufferNewLines requests the log and adds its new lines to the buffer. It calls confirm before
 // each of them and stops on an error.
 func (f *follower) bufferNewLines(ctx context.Context, r logRequest, c Cursor, confirm func() error) (res readResult) {
-	filter, number, strayText := duplicateFilter{cursor: c}, lineSequence{time: c.Last.Time, run: c.Run}, ""
+	filter := duplicateFilter{cursor: c}
+	number := lineSequence{time: c.Last.Time, run: c.Run}
+	strayText := ""
 	rest, err := f.scanLines(ctx, r, func(l logLine) error {
 		if l.stray {
 			strayText = string(l.text)

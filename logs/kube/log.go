@@ -66,7 +66,9 @@ func (l *containerLog) setTarget(t Target) {
 func (l *containerLog) setCursor(c Cursor) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.instance, l.tracker, l.held = containerInstance{c.Instance, c.Restarts}, newCursorTracker(c), nil
+	l.instance = containerInstance{c.Instance, c.Restarts}
+	l.tracker = newCursorTracker(c)
+	l.held = nil
 }
 
 // markStarted records that this node reads the log, starting at c.

@@ -55,7 +55,8 @@ func (s *Source) setTargets(set Settings) {
 	if s.list != set.List {
 		s.list.release()
 	}
-	if s.list = set.List; s.list == nil {
+	s.list = set.List
+	if s.list == nil {
 		s.list = wrapTargets(set.Targets)
 	}
 	for id, x := range s.sharedLogs {
@@ -89,7 +90,8 @@ func (g *readerGroup) assignReaders(set Settings) (next time.Duration, viewChang
 			x = &sharedLog{log: newLog(g.list.build(position))}
 			g.sharedLogs[id] = x
 		}
-		if owned++; x.stop != nil && x.log.isCheckDue(now) {
+		owned++
+		if x.stop != nil && x.log.isCheckDue(now) {
 			g.wg.Go(func() { g.checkStream(x.log) })
 		}
 	}

@@ -115,7 +115,8 @@ func (s *Source) Update(set Settings) error {
 // positions.
 func (s *Source) Run(ctx context.Context) error {
 	s.outbox.Attach(ctx)
-	if s.loadPositions(ctx); s.positions == nil {
+	s.loadPositions(ctx)
+	if s.positions == nil {
 		return nil
 	}
 	forwardCtx, stop := context.WithCancel(context.WithoutCancel(ctx))

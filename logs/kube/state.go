@@ -83,7 +83,9 @@ func (s *containerState) readStatus(c *corev1.ContainerStatus) {
 	}
 	switch {
 	case c.State.Running != nil:
-		s.current, s.previous, s.running = newInstance(c.ContainerID, c.RestartCount), last, true
+		s.current = newInstance(c.ContainerID, c.RestartCount)
+		s.previous = last
+		s.running = true
 		s.startedAt = unixNanoOrZero(c.State.Running.StartedAt)
 	case c.State.Terminated != nil && c.State.Terminated.ContainerID != "":
 		s.current, s.previous = newInstance(c.State.Terminated.ContainerID, c.RestartCount), last

@@ -45,7 +45,9 @@ func (l *containerLog) setProblem(err error) {
 }
 
 func (l *containerLog) status() Status {
-	t, c, now := l.target.Load(), l.cursor(), time.Now()
+	t := l.target.Load()
+	c := l.cursor()
+	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := Status{Target: *t, Since: l.state.since, Lines: l.state.lines, Problem: l.state.problem, Updated: l.state.changed}

@@ -128,7 +128,8 @@ func (r *namespaceReader) collectNewEvents(ctx context.Context) (held []event, v
 				held = append(held, e)
 			}
 		}
-		if o.Continue = list.Continue; len(held) > 2*r.maxHeld || o.Continue == "" {
+		o.Continue = list.Continue
+		if len(held) > 2*r.maxHeld || o.Continue == "" {
 			slices.SortFunc(held, func(a, b event) int { return cmp.Compare(a.version, b.version) })
 			held = slices.Clip(held[:min(len(held), r.maxHeld+1)])
 		}
@@ -166,7 +167,8 @@ func (r *namespaceReader) watchEvents(ctx context.Context) error {
 		case <-ticker.C:
 			r.startCheckpoint(ctx)
 		case ok := <-r.delivered:
-			if r.delivered = nil; ok {
+			r.delivered = nil
+			if ok {
 				r.turn.Copy(r.checkpoint.encode())
 			} else {
 				r.checkpoint = cursor{}

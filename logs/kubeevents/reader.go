@@ -103,7 +103,10 @@ var errSettingsChanged = errors.New("settings have changed")
 // error occurs.
 func (r *namespaceReader) runSession(ctx context.Context) error {
 	set, changed := r.settings.Get()
-	r.set, r.streams, r.checkpoint, r.delivered = set, map[string]*logs.Stream{}, cursor{}, nil
+	r.set = set
+	r.streams = map[string]*logs.Stream{}
+	r.checkpoint = cursor{}
+	r.delivered = nil
 	r.wg.Attach(ctx)
 	defer r.wg.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -231,7 +231,11 @@ func (s *Source) Status() []Status {
 	defer s.mu.Unlock()
 	for i := range list {
 		if st := s.states[list[i].Namespace]; st != nil {
-			list[i].Here, list[i].Last, list[i].Lines, list[i].Waiting, list[i].Err = true, st.last, st.lines, st.waiting, st.err
+			list[i].Here = true
+			list[i].Last = st.last
+			list[i].Lines = st.lines
+			list[i].Waiting = st.waiting
+			list[i].Err = st.err
 		}
 	}
 	slices.SortFunc(list, func(a, b Status) int { return strings.Compare(a.Namespace, b.Namespace) })

@@ -17,7 +17,9 @@ type Note struct {
 
 // Set updates the note for list. It reports whether the problem has newly appeared.
 func (n *Note) Set(list []telemetry.Target) (isNew bool) {
-	before, missing, hint := *n, 0, ""
+	before := *n
+	missing := 0
+	hint := ""
 	for _, t := range list {
 		if t.Get(Path) != "" {
 			continue

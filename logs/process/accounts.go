@@ -43,7 +43,8 @@ func (p *program) nameSteps() (names []string) {
 // batch is described, unless the line is watched.
 func (l *line) countError(step int, describe func() string) {
 	t := &l.w.counts.steps[step]
-	if t.errors++; t.errors == 1 || l.w.trace != nil {
+	t.errors++
+	if t.errors == 1 || l.w.trace != nil {
 		t.failure = accounting.Failure{Error: describe(), Example: l.set.stream.Labels.String(), Content: abbreviateText(l.entry.Line, maxShownLine)}
 	}
 }

@@ -111,7 +111,9 @@ func (c *criStage) bufferPart(l *line, b *block) verdict {
 func (c *criStage) joinParts(l *line, b *block) {
 	w := l.w
 	w.detachBlock(b)
-	l.entry.Origin, l.entry.At, l.entry.Branch = b.first.entry.Origin, b.first.entry.At, b.first.entry.Branch
+	l.entry.Origin = b.first.entry.Origin
+	l.entry.At = b.first.entry.At
+	l.entry.Branch = b.first.entry.Branch
 	w.scratch = append(append(w.scratch[:0], b.text...), l.entry.Line...)
 	if c.limit > 0 && len(w.scratch) > c.limit {
 		w.scratch, _ = truncateText(w.scratch, c.limit, "")

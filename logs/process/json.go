@@ -76,7 +76,9 @@ func (s *jsonStage) addExpression(b *builder, name, expr string) error {
 	tree, err := parsing.NewParser().Parse(orDefault(expr, name))
 	path, simple := toFieldPath(tree)
 	if expr == "" && (err != nil || !simple) {
-		path, simple, err = []string{name}, true, nil // such as user-id, which parses as a subtraction
+		path = []string{name}
+		simple = true
+		err = nil // such as user-id, which parses as a subtraction
 	}
 	if err != nil {
 		return fmt.Errorf("expression %q for %s is not JMESPath: %w; put names with other characters than letters, digits and underscores in double quotes", expr, name, err)

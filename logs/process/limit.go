@@ -39,7 +39,8 @@ func (l Limit) compile(b *builder) error {
 	}
 	b.addStep(getSharedState(b, func() *labelLimitStage {
 		d := &labelLimitStage{dropCounter: b.newDropCounter(reasonRateLimit), cfg: l, limiters: cache.New[string, *rate.Limiter](2*max(minDistinctLabels, l.MaxDistinctLabels), maxSourceBytes)}
-		if d.limiters.OnEvict = d.deleteCounter; b.p != nil {
+		d.limiters.OnEvict = d.deleteCounter
+		if b.p != nil {
 			d.metrics = b.p.metrics
 		}
 		return d

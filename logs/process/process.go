@@ -146,13 +146,15 @@ func (p *Pipeline) Append(ctx context.Context, list []logs.Entry) error {
 		if len(w.out) >= maxBatch || len(w.mem) >= maxMemory {
 			w.flush()
 			w.commitOrRollback()
-			if w.mem = w.mem[:0]; w.err == nil {
+			w.mem = w.mem[:0]
+			if w.err == nil {
 				committed = i + 1
 			}
 		}
 	}
 	w.flush()
-	if w.commitOrRollback(); w.err != nil {
+	w.commitOrRollback()
+	if w.err != nil {
 		p.flow.AddForwarded(accounting.Lines, len(list)-committed, w.err)
 	}
 	return w.err
@@ -233,7 +235,8 @@ func (w *workspace) flush() {
 	if w.err != nil || len(w.out) == 0 {
 		return
 	}
-	if w.err = w.next.Append(w.ctx, w.out); w.err == nil {
+	w.err = w.next.Append(w.ctx, w.out)
+	if w.err == nil {
 		w.p.flow.Add(len(w.out))
 		w.counts.forwarded += int64(len(w.out))
 	}

@@ -278,7 +278,10 @@ func (p *program) acquireWorkspace(ctx context.Context, next logs.Sink) *workspa
 		p = p.tracingProgram()
 	}
 	w := p.pool.Get().(*workspace)
-	w.ctx, w.next, w.err, w.tracing = ctx, next, nil, watched
+	w.ctx = ctx
+	w.next = next
+	w.err = nil
+	w.tracing = watched
 	return w
 }
 
@@ -287,7 +290,12 @@ func (p *program) acquireWorkspace(ctx context.Context, next logs.Sink) *workspa
 func (w *workspace) release() {
 	w.endTxn()
 	clear(w.out)
-	w.ctx, w.next, w.stream, w.source, w.cachedNow, w.ticks = nil, nil, nil, nil, time.Time{}, 0
+	w.ctx = nil
+	w.next = nil
+	w.stream = nil
+	w.source = nil
+	w.cachedNow = time.Time{}
+	w.ticks = 0
 	w.out, w.mem = w.out[:0], w.mem[:0]
 	if cap(w.mem) <= maxMemory && cap(w.out) <= 2*maxBatch {
 		w.prog.pool.Put(w)

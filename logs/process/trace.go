@@ -56,7 +56,9 @@ func (w *workspace) runTraced(l *line, from int) {
 
 // traceSteps sends l through the steps and records the effect of each.
 func (w *workspace) traceSteps(l *line, from int) {
-	s, depth, first := w.trace, 2*w.depth, l.snapshot()
+	s := w.trace
+	depth := 2 * w.depth
+	first := l.snapshot()
 	w.counts.steps[from].entered++
 	for i := from; i < len(w.prog.steps); {
 		step, ref := &w.prog.steps[i], w.prog.stageRefs[i]
@@ -70,7 +72,8 @@ func (w *workspace) traceSteps(l *line, from int) {
 			s.rows[at].text = w.err.Error()
 			return
 		case verdict == nextStep:
-			if s.rows[at].text = l.describeChanges(&before); counts.errors > errors {
+			s.rows[at].text = l.describeChanges(&before)
+			if counts.errors > errors {
 				s.rows[at].text = strings.TrimSuffix("error: "+counts.failure.Error+"; "+s.rows[at].text, "; ")
 			}
 			i++

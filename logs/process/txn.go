@@ -166,7 +166,9 @@ func (w *workspace) startPartialBlock(joiner int, l *line) *block {
 func (w *workspace) appendToBlock(b *block, l *line, separator string, text []byte) {
 	before := len(b.text)
 	if b.lines == 0 {
-		b.first.entry.Origin, b.first.entry.At, b.first.entry.Branch = l.entry.Origin, l.entry.At, l.entry.Branch
+		b.first.entry.Origin = l.entry.Origin
+		b.first.entry.At = l.entry.At
+		b.first.entry.Branch = l.entry.Branch
 		b.holdPosition()
 	} else {
 		b.text = append(b.text, separator...)

@@ -83,7 +83,8 @@ func parseJSONValues(in *request, sc *jsonScanner) error {
 		e, n := logs.Entry{Time: noTimestamp}, 0
 		var at []byte
 		err := sc.readArray(func() (err error) {
-			switch n++; n {
+			n++
+			switch n {
 			case 1:
 				at, err = sc.readValue()
 			case 2:
@@ -132,7 +133,8 @@ func parseJSONLabels(text []byte) (telemetry.Labels, error) {
 	b := labels.NewBuilder(labels.EmptyLabels())
 	count := 0
 	err := sc.readObject(func(key []byte) error {
-		if count++; count > maxLabels {
+		count++
+		if count > maxLabels {
 			return errManyLabels
 		}
 		kind := sc.peek()

@@ -104,7 +104,8 @@ func (r *Rules) Append(ctx context.Context, list []logs.Entry) error {
 		return nil
 	}
 	err := st.next.Append(ctx, kept)
-	if st.steps.AddForwarded(len(kept), err); err != nil {
+	st.steps.AddForwarded(len(kept), err)
+	if err != nil {
 		return err
 	}
 	r.metrics.written.Add(float64(len(kept)))
@@ -116,7 +117,9 @@ func (r *Rules) Append(ctx context.Context, list []logs.Entry) error {
 // a stream, which is looked up once.
 func (r *Rules) relabelEntries(st *rulesState, kept, list []logs.Entry) []logs.Entry {
 	watched, misses := r.live.Watched(), 0
-	from, to, dropped := (*logs.Stream)(nil), result{}, 0
+	var from *logs.Stream
+	var to result
+	dropped := 0
 	for i := range list {
 		e := &list[i]
 		if e.Stream != from || i == 0 {

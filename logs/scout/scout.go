@@ -109,7 +109,8 @@ func (s *Scout) compileSteps(prog *syntax.Prog) bool {
 			}
 		}
 		st.to, st.ends = s.findSuccessors(prog, in.Out)
-		if paths += len(st.to); paths > maxPaths {
+		paths += len(st.to)
+		if paths > maxPaths {
 			return false
 		}
 	}
@@ -270,7 +271,10 @@ func (s *Scout) Spans(dst []Span, text []byte) []Span {
 		return append(dst, Span{0, len(text)})
 	}
 	idle := s.idle.Load()
-	st, begin, found, first := idle, 0, false, len(dst)
+	st := idle
+	begin := 0
+	found := false
+	first := len(dst)
 	add := func(to int) {
 		span := Span{max(begin-s.prefixBytes-1, 0), to}
 		for span.From > 0 && !utf8.RuneStart(text[span.From]) {

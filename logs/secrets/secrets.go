@@ -110,7 +110,9 @@ const maxMemory = 4 << 20
 
 // Append forwards list with its secrets redacted.
 func (f *Filter) Append(ctx context.Context, list []logs.Entry) error {
-	cfg, w, began := f.state.Load(), f.pool.Get().(*workspace), time.Now()
+	cfg := f.state.Load()
+	w := f.pool.Get().(*workspace)
+	began := time.Now()
 	for i := range list {
 		w.out = append(w.out, list[i])
 		f.redactLastEntry(cfg, w)

@@ -209,7 +209,8 @@ func splitDatagram(b []byte, format Format, maxLen int, f func(message []byte, t
 				i = len(b)
 				break
 			}
-			if i += n; new(Message).hasPriorityPrefix(b[i+1:]) {
+			i += n
+			if new(Message).hasPriorityPrefix(b[i+1:]) {
 				break
 			}
 			i++

@@ -85,7 +85,9 @@ func (m *Message) parseTag(b []byte) {
 	if i == 0 || i == len(b) || b[i] == ' ' {
 		return
 	}
-	app, proc, rest := b[:i], []byte(nil), b[i:]
+	app := b[:i]
+	var proc []byte
+	rest := b[i:]
 	if rest[0] == '[' {
 		end := bytes.IndexByte(rest, ']')
 		if end < 0 {
@@ -97,7 +99,9 @@ func (m *Message) parseTag(b []byte) {
 	if len(rest) > 0 && rest[0] != ' ' {
 		return // as in http://shop or a[1]=2
 	}
-	m.App, m.Proc, m.Text = app, proc, bytes.TrimPrefix(rest, []byte{' '})
+	m.App = app
+	m.Proc = proc
+	m.Text = bytes.TrimPrefix(rest, []byte{' '})
 }
 
 // parseCiscoHeader reads the fields before the time, and returns the remaining bytes.

@@ -43,7 +43,8 @@ func (l *Listener) serveTCP(ctx, graceCtx context.Context) error {
 
 func (l *Listener) reportAccept(err error) {
 	l.updateStatus(func(s *Status) {
-		if s.Problem = ""; err != nil {
+		s.Problem = ""
+		if err != nil {
 			s.Problem = err.Error()
 		}
 	})

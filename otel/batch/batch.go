@@ -140,7 +140,8 @@ func (b *batcher) addToBatch(items, bytes int) otel.Batch {
 	if o.timer == nil {
 		o.deadline, o.timer = time.Now().Add(b.cfg.Timeout), time.AfterFunc(b.cfg.Timeout, func() { b.expireBatch(part.Number) })
 	}
-	if o.items, o.bytes = o.items+items, o.bytes+bytes; o.items >= int(b.cfg.SendBatchSize) || b.cfg.Timeout == 0 {
+	o.items, o.bytes = o.items+items, o.bytes+bytes
+	if o.items >= int(b.cfg.SendBatchSize) || b.cfg.Timeout == 0 {
 		b.closeBatchLocked(b.metrics.full)
 	} else {
 		part.Wait = max(time.Until(o.deadline), 0)

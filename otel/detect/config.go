@@ -130,7 +130,9 @@ type Kubernetes struct {
 func newConfig() component.Config {
 	c := &Config{Detectors: []string{"env"}, Override: true, Timeout: 5 * time.Second}
 	c.EC2.Attempts, c.EC2.MaxBackoff = 3, 20*time.Second
-	c.Kubeadm.Auth, c.Node.Auth, c.Node.Variable = "none", "none", "K8S_NODE_NAME"
+	c.Kubeadm.Auth = "none"
+	c.Node.Auth = "none"
+	c.Node.Variable = "K8S_NODE_NAME"
 	c.System.Sources = []string{"dns", "os"}
 	return c
 }

@@ -65,13 +65,21 @@ func parseInfrastructure(body []byte) (attributeMap, error) {
 	var provider, platform, region string
 	switch s := infrastructure.Status.PlatformStatus; strings.ToLower(s.Type) {
 	case "aws":
-		provider, platform, region = "aws", "aws_openshift", s.AWS.Region
+		provider = "aws"
+		platform = "aws_openshift"
+		region = s.AWS.Region
 	case "azure":
-		provider, platform, region = "azure", "azure.openshift", s.Azure.CloudName
+		provider = "azure"
+		platform = "azure.openshift"
+		region = s.Azure.CloudName
 	case "gcp":
-		provider, platform, region = "gcp", "gcp_openshift", s.GCP.Region
+		provider = "gcp"
+		platform = "gcp_openshift"
+		region = s.GCP.Region
 	case "ibmcloud":
-		provider, platform, region = "ibm_cloud", "ibm_cloud_openshift", s.IBMCloud.Location
+		provider = "ibm_cloud"
+		platform = "ibm_cloud_openshift"
+		region = s.IBMCloud.Location
 	case "openstack":
 		region = s.OpenStack.CloudName
 	}

@@ -105,7 +105,9 @@ func classifyGRPCError(err error) deliver.Answer {
 	}
 	switch {
 	case a.Outcome != deliver.Barred && !a.Unheard && isTooLarge(s.Message()):
-		a.Outcome, a.Broken, a.Throttled = deliver.TooLarge, false, false
+		a.Outcome = deliver.TooLarge
+		a.Broken = false
+		a.Throttled = false
 	case a.Broken && isNoGRPCServer(s.Message()):
 		a.Outcome, a.Broken = deliver.Barred, false
 		a.Text = "the endpoint does not speak gRPC: check its port, tls and any proxy: " + a.Text

@@ -181,7 +181,9 @@ func (c *spanCounter) countSpan(to *resourceSeries, o scopedSpan, now time.Time)
 	}
 	x := observation{value: duration, weight: parseWeight(o.TraceState().AsRaw()), now: now}
 	if c.cfg.Exemplars.Enabled && !o.TraceID().IsEmpty() {
-		x.trace, x.span, x.maxExemplars = o.TraceID(), o.SpanID(), c.cfg.Exemplars.Max
+		x.trace = o.TraceID()
+		x.span = o.SpanID()
+		x.maxExemplars = c.cfg.Exemplars.Max
 	}
 	c.findSeries(to.calls, c.buildAttributes(o, c.calls), now).add(x)
 	if !c.cfg.Histogram.Disable {
@@ -226,7 +228,9 @@ func (c *spanCounter) flush(ctx context.Context, now time.Time) {
 func (c *spanCounter) collectMetrics(now time.Time, send func(pmetric.Metrics)) pmetric.Metrics {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	part, partBytes, prefix := pmetric.NewMetrics(), 0, c.cfg.Namespace
+	part := pmetric.NewMetrics()
+	partBytes := 0
+	prefix := c.cfg.Namespace
 	if prefix != "" {
 		prefix += "."
 	}
@@ -240,7 +244,9 @@ func (c *spanCounter) collectMetrics(now time.Time, send func(pmetric.Metrics)) 
 			for chunk, bytes := range t.split(maxPartBytes) {
 				if partBytes+bytes > maxPartBytes {
 					c.callUnlocked(func() { send(part) })
-					part, partBytes, w = pmetric.NewMetrics(), 0, nil
+					part = pmetric.NewMetrics()
+					partBytes = 0
+					w = nil
 				}
 				if w == nil {
 					w = c.addResource(part, r, now)

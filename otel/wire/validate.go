@@ -65,7 +65,8 @@ func (v *validator) checkMessage(t fieldType, b []byte, depth int) bool {
 			}
 			hasData = true
 		}
-		if v.bytes += messageBytes; depth == 0 || !v.checkMessage(field, content, depth-1) {
+		v.bytes += messageBytes
+		if depth == 0 || !v.checkMessage(field, content, depth-1) {
 			return false
 		}
 	}

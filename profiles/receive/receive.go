@@ -95,7 +95,8 @@ func (r *Receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) { r.mux.S
 // forwardProfiles appends the profiles of one request to the next sink.
 func (r *Receiver) forwardProfiles(ctx context.Context, list []profiles.Profile) error {
 	err := (*r.next.Load()).Append(ctx, list)
-	if r.flow.AddForwarded(accounting.Profiles, len(list), err); err != nil {
+	r.flow.AddForwarded(accounting.Profiles, len(list), err)
+	if err != nil {
 		r.log.Warn("cannot forward pushed profiles", "profiles", len(list), "err", err)
 		return err
 	}

@@ -93,7 +93,8 @@ func (r *Rules) Append(ctx context.Context, list []profiles.Profile) error {
 	start := time.Now()
 	err := active.next.Append(ctx, kept)
 	r.metrics.latency.Observe(time.Since(start).Seconds())
-	if active.steps.AddForwarded(len(kept), err); err == nil {
+	active.steps.AddForwarded(len(kept), err)
+	if err == nil {
 		r.metrics.written.Add(float64(len(kept)))
 		r.flow.Add(len(kept))
 	}

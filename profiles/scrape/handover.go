@@ -41,11 +41,13 @@ func (p *Pool) applyStepLocked(x handoverItem, step handover.Step[deltaState]) {
 	case handover.Start:
 		x.s.endWait()
 	case handover.Finish: // a profile in flight is discarded: the new owner's delta contains it
-		if p.driver.Finish(x); x.s.custody.Stage() != handover.Passing {
+		p.driver.Finish(x)
+		if x.s.custody.Stage() != handover.Passing {
 			x.s.endWait()
 		}
 	case handover.Send:
-		if x.s.endWait(); step.State.base != nil {
+		x.s.endWait()
+		if step.State.base != nil {
 			p.set.metrics.sent.Inc()
 		}
 	}

@@ -128,7 +128,9 @@ func (p *Pool) runJob(j *job) (r jobResult) {
 		return r
 	}
 	if err := p.appendProfile(j, raw); err != nil {
-		r.err, r.kept, r.missed = fmt.Errorf("%w: %w", errSink, err), 0, true
+		r.err = fmt.Errorf("%w: %w", errSink, err)
+		r.kept = 0
+		r.missed = true
 	}
 	return r
 }
@@ -160,7 +162,10 @@ func (p *Pool) computeDelta(j *job, w *workspace, raw []byte, r *jobResult) []by
 	}
 	d := diffOptions{counters: j.req.counters, comment: from.gapComment}
 	delta, size, err := w.diffProfile(raw, j.set.cfg.Limits.maxProfileBytes(), from.base, d)
-	r.samples, r.kept, r.bytes, r.err = delta.Samples, delta.Kept, size, err
+	r.samples = delta.Samples
+	r.kept = delta.Kept
+	r.bytes = size
+	r.err = err
 	switch {
 	case err != nil:
 		return nil

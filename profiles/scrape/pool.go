@@ -86,7 +86,9 @@ func New(cfg Config) (*Pool, error) {
 // countOwned returns the number of targets that this node currently owns.
 func (p *Pool) countOwned() float64 {
 	p.mu.Lock()
-	spots, view, self := make([]owner.Spot, len(p.order)), p.set.cfg.View.Load(), p.set.cfg.Self
+	spots := make([]owner.Spot, len(p.order))
+	view := p.set.cfg.View.Load()
+	self := p.set.cfg.Self
 	for i, key := range p.order {
 		spots[i] = p.targets[key].id.spot()
 	}
@@ -107,7 +109,10 @@ func (p *Pool) Update(cfg Config) error {
 	defer p.mu.Unlock()
 	before := p.set
 	cfg.Self, cfg.Log = before.cfg.Self, before.cfg.Log
-	cfg.Registry, cfg.Dial, cfg.SendMessage, cfg.Reaches = before.cfg.Registry, before.cfg.Dial, before.cfg.SendMessage, before.cfg.Reaches
+	cfg.Registry = before.cfg.Registry
+	cfg.Dial = before.cfg.Dial
+	cfg.SendMessage = before.cfg.SendMessage
+	cfg.Reaches = before.cfg.Reaches
 	set, err := newSettings(cfg, before)
 	if err != nil {
 		return err

@@ -36,7 +36,8 @@ func (p *Pool) finishJobLocked(j *job, r jobResult) {
 	j.updateMetrics(r)
 	j.s.recordResult(j, r)
 	j.scrape.results[j.index] = r
-	if j.scrape.remaining--; j.scrape.remaining == 0 {
+	j.scrape.remaining--
+	if j.scrape.remaining == 0 {
 		j.t.historyMu.Lock()
 		j.t.history.Add(j.scrape.summariseResults())
 		j.t.historyMu.Unlock()
@@ -178,7 +179,10 @@ func (p *Pool) Profiles() []Profile {
 		}
 		for _, s := range t.sources {
 			last := s.last
-			last.Job, last.Type, last.URL, last.Labels = t.id.job, s.req.name, s.req.redactedURL, status.HideLabels(s.req.labels)
+			last.Job = t.id.job
+			last.Type = s.req.name
+			last.URL = s.req.redactedURL
+			last.Labels = status.HideLabels(s.req.labels)
 			if last.At.IsZero() {
 				last.Health = status.Unknown
 			}

@@ -58,7 +58,8 @@ func (f *Flow) Ledger() *accounting.Ledger {
 // AddForwarded records in the ledger that n items were forwarded with the result err. It adds them
 // to Count only if err is nil.
 func (f *Flow) AddForwarded(unit accounting.Unit, n int, err error) {
-	if f.Ledger().AddForwarded(unit, n, err); err == nil {
+	f.Ledger().AddForwarded(unit, n, err)
+	if err == nil {
 		f.Add(n)
 	}
 }
@@ -199,7 +200,9 @@ func (w *Watcher) Take() (lines []string, lost int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	lines, lost = w.lines, w.lost
-	w.lines, w.bytes, w.lost = nil, 0, 0
+	w.lines = nil
+	w.bytes = 0
+	w.lost = 0
 	return lines, lost
 }
 

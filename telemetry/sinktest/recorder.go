@@ -179,7 +179,8 @@ func (r *Recorder) Release(handles []telemetry.Handle) {
 			continue
 		}
 		s := &r.series[i]
-		if s.holds--; s.holds == 0 && r.byText[s.lset.String()] == i {
+		s.holds--
+		if s.holds == 0 && r.byText[s.lset.String()] == i {
 			delete(r.byText, s.lset.String())
 		}
 	}

@@ -27,6 +27,8 @@ func AddBacklog(list []Backlog, b Backlog) []Backlog {
 		return slices.Insert(list, i, b)
 	}
 	x := &list[i]
-	x.Items, x.Bytes, x.Lag = x.Items+b.Items, x.Bytes+b.Bytes, max(x.Lag, b.Lag)
+	x.Items += b.Items
+	x.Bytes += b.Bytes
+	x.Lag = max(x.Lag, b.Lag)
 	return list
 }

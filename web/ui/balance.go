@@ -84,7 +84,8 @@ func (row componentRow) addProblem(problems map[string]string) componentRow {
 // addProblems marks the same components in the drawing and in the list.
 func (p graphPage) addProblems(problems map[string]string) {
 	for i := range p.Rows {
-		if p.Rows[i].componentRow = p.Rows[i].addProblem(problems); p.Nodes != nil {
+		p.Rows[i].componentRow = p.Rows[i].addProblem(problems)
+		if p.Nodes != nil {
 			p.Nodes[i].State = p.Rows[i].State
 		}
 	}

@@ -96,7 +96,9 @@ func newClusteringView(f report.Fleet, events []report.Event) clusteringView {
 
 // coverageSentence summarises complete coverage.
 func coverageSentence(f report.Fleet) string {
-	targets, own, serving := 0, 0, 0
+	targets := 0
+	own := 0
+	serving := 0
 	for _, c := range f.Coverage {
 		if c.Clustered {
 			targets += c.Targets

@@ -52,7 +52,8 @@ func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 		return balanceView{Description: "Targets have moved since the load was measured. The next measurement follows within a minute."}
 	}
 	v.Tone, v.Description = describeBalance(s, sharesDiscovery)
-	if v.At = s.At; len(s.Giants) > 0 && s.Busiest != "" {
+	v.At = s.At
+	if len(s.Giants) > 0 && s.Busiest != "" {
 		v.Description += " These figures count a target that is too large for one node as one fair share; the Load column shows its full size."
 	}
 	for _, l := range s.Loads {

@@ -67,7 +67,9 @@ func (u *UI) componentModel(r *http.Request) (any, error) {
 	u.incidents.recordHealth(all, u.cfg.Now())
 	p := newComponentPage(c, all)
 	if row := newComponentRow(c).addProblem(indexProblems(u.listProblems(r.Context()))); row.State != p.State {
-		p.State, p.Message, p.Since = row.State, row.Message, time.Time{}
+		p.State = row.State
+		p.Message = row.Message
+		p.Since = time.Time{}
 	}
 	p.Balance = newBalanceSection(u.fetchBalances(r.Context(), accounting.Query{Component: id, Window: max(time.Minute, findMinWindow(all))}))
 	if last, ok := u.incidents.lastIncident(id); ok {

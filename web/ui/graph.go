@@ -142,7 +142,9 @@ func drawGraph(module string, all []pipeline.ComponentState, totals map[string][
 		p.Rows = append(p.Rows, row)
 	}
 	if len(p.Nodes) > maxDrawn {
-		p.TooMany, p.Nodes, p.Edges = len(p.Nodes), nil, nil
+		p.TooMany = len(p.Nodes)
+		p.Nodes = nil
+		p.Edges = nil
 		return p
 	}
 	p.applyLayout(g)

@@ -93,7 +93,9 @@ func (u *UI) pageHandler(v pageRoute, tmpl, errorTmpl lazyTemplate) http.Handler
 		if err != nil {
 			pageErr := &pageError{http.StatusInternalServerError, err.Error()}
 			errors.As(err, &pageErr)
-			code, p, f.Model = pageErr.Status, errorTmpl, pageErr
+			code = pageErr.Status
+			p = errorTmpl
+			f.Model = pageErr
 		}
 		var out bytes.Buffer
 		if err := p().Execute(&out, f); err != nil {

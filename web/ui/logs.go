@@ -80,7 +80,9 @@ func listLogs(l pageURL, f report.Fleet, found report.LogPage, histories []repor
 		Reads: (len(found.Components) > 0 && q.Component == "") || slices.Contains(found.Components, q.Component),
 		Pager: l.newPager(q.Limit, found.Sum.Sources, found.Total), Others: found.Sum, Losses: sumLosses(f, found.Losses, q),
 	}
-	components, nodes, sends := slices.Clone(found.Components), []string{}, false
+	components := slices.Clone(found.Components)
+	nodes := []string{}
+	sends := false
 	for _, n := range f.Nodes {
 		nodes = append(nodes, n.Name)
 		for _, e := range n.Queues {

@@ -173,7 +173,9 @@ func (t *seriesTracer) visitRemoteWrite(c pipeline.ComponentState, ls telemetry.
 		after := ls
 		if list := rules.Of(e, "write_relabel_config"); len(list) > 0 {
 			trace, left := traceRules(c.ID, ls, list)
-			a.Ways, a.Dropped, after = append(a.Ways, trace), trace.Dropped, left
+			a.Ways = append(a.Ways, trace)
+			a.Dropped = trace.Dropped
+			after = left
 		}
 		t.addDestination(a, after)
 	}

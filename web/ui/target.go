@@ -43,7 +43,8 @@ func (u *UI) targetModel(r *http.Request) (any, error) {
 	}
 	page := describeTarget(d, u.cfg.Fleet.Fleet(r.Context()))
 	trier, ok := u.cfg.Fleet.(Trier)
-	if page.CanTry = ok && !d.Own && len(d.Known) > 1; page.CanTry && l.Get("try") != "" {
+	page.CanTry = ok && !d.Own && len(d.Known) > 1
+	if page.CanTry && l.Get("try") != "" {
 		if page.Trials, err = trier.Try(r.Context(), d.Component, d.Key); err != nil {
 			return nil, pageErrorf(http.StatusNotFound, "%s.", capitalise(err.Error()))
 		}
@@ -100,7 +101,8 @@ func scrapePlots(scrapes []status.Scrape) []plot {
 		times = append(times, s.At)
 		good, bad := s.Duration.Seconds(), math.NaN()
 		if s.Err != "" { // NaN is a gap: each scrape is in only one series
-			good, bad, anyFailed = bad, good, true
+			good, bad = bad, good
+			anyFailed = true
 		}
 		succeeded, failed = append(succeeded, good), append(failed, bad)
 		exposed, kept = append(exposed, float64(s.Samples)), append(kept, float64(s.Kept))

@@ -52,7 +52,10 @@ func (u *UI) searchDropped(ctx context.Context, text string) droppedMatches {
 	found := newDroppedMatches(u.findDropped(context.WithoutCancel(ctx), text, shownDropped))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.text, s.at, s.took, s.found = text, now, time.Since(start), found
+	s.text = text
+	s.at = now
+	s.took = time.Since(start)
+	s.found = found
 	return found
 }
 

@@ -111,7 +111,7 @@ func (k kubelet) findLogFile(namespace, pod, container string, previous bool) (s
 		last--
 	}
 	file := filepath.Join(dir, fmt.Sprint(last)+".log")
-	if _, err := os.Stat(file); last < 0 || err != nil && previous {
+	if _, err := os.Stat(file); last < 0 || (err != nil && previous) {
 		return "", fmt.Errorf("container %q in pod %q has no such instance", container, pod)
 	}
 	return file, nil

@@ -67,7 +67,10 @@ func (c *Cache[K, V]) Rotate() {
 			c.OnEvict(key)
 		}
 	}
-	c.young, c.old, c.bytes = map[K]entry[V]{}, c.young, 0
+
+	c.old = c.young
+	c.young = map[K]entry[V]{}
+	c.bytes = 0
 }
 
 // Len returns the number of entries.

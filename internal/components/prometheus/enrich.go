@@ -59,7 +59,9 @@ type prometheusEnrich struct {
 func newEnrich(env component.Env, a enrichArguments) (component.Instance[enrichArguments], error) {
 	c := &prometheusEnrich{env: env}
 	cfg := c.updateConfig(a)
-	cfg.Registry, cfg.Live, cfg.Flow = env.Registry, env.Live, env.Flow
+	cfg.Registry = env.Registry
+	cfg.Live = env.Live
+	cfg.Flow = env.Flow
 	c.rules = relabel.New(cfg)
 	env.Export(enrichExports{Receiver: args.Receiver{Sink: c.rules}})
 	return c, nil

@@ -389,7 +389,8 @@ func (s *prometheusScrape) Summaries(yield func(status.Target) bool) {
 	clustered := s.clustered
 	s.mu.Unlock()
 	for t := range s.pool.Summaries {
-		if t.Component, t.Clustered = s.env.ID, t.Clustered && clustered; !yield(t) {
+		t.Component, t.Clustered = s.env.ID, t.Clustered && clustered
+		if !yield(t) {
 			return
 		}
 	}

@@ -149,7 +149,9 @@ func isDue(at time.Time) bool { return !at.IsZero() && !time.Now().Before(at) }
 
 // setToken stores t and schedules its renewal after two thirds of its TTL.
 func (s *vaultSession) setToken(t vaultToken) {
-	s.token, s.renewAt, s.expiry = t, time.Time{}, time.Now().Add(t.TTL)
+	s.token = t
+	s.renewAt = time.Time{}
+	s.expiry = time.Now().Add(t.TTL)
 	s.renewal = backoff.Backoff{Min: minVaultBackoff, Max: maxVaultBackoff}
 	if t.TTL > 0 && (t.Renewable || !s.args.hasStaticToken()) {
 		s.renewAt = time.Now().Add(max(t.TTL*2/3, time.Second))

@@ -116,7 +116,11 @@ func (a *vaultLDAP) SetToDefault() { a.Mount = "ldap" }
 func (p *vaultUserPass) SetToDefault() { p.Mount = "userpass" }
 
 // SetToDefault sets the documented defaults.
-func (a *vaultAWS) SetToDefault() { a.Region, a.Signature, a.Mount = "us-east-1", "pkcs7", "aws" }
+func (a *vaultAWS) SetToDefault() {
+	a.Region = "us-east-1"
+	a.Signature = "pkcs7"
+	a.Mount = "aws"
+}
 
 // SetToDefault sets the documented defaults.
 func (a *vaultAzure) SetToDefault() { a.Mount = "azure" }

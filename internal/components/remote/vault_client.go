@@ -91,8 +91,12 @@ func readVaultTLS() (config.TLSConfig, error) {
 		InsecureSkipVerify: insecure,
 	}
 
+	file := os.Getenv("VAULT_CACERT")
+	text := os.Getenv("VAULT_CACERT_BYTES")
+	dir := os.Getenv("VAULT_CAPATH")
+
 	var err error
-	switch file, text, dir := os.Getenv("VAULT_CACERT"), os.Getenv("VAULT_CACERT_BYTES"), os.Getenv("VAULT_CAPATH"); {
+	switch {
 	case file != "":
 		c.CAFile = file
 	case text != "":

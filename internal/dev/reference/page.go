@@ -84,11 +84,15 @@ func (w *pageWriter) writeSection(heading string, t reflect.Type) {
 	if len(list) == 0 {
 		w.WriteString("\nNone.\n")
 	}
-	parent, inTable, footer := "", false, ""
+	parent := ""
+	inTable := false
+	footer := ""
 	for _, a := range list {
 		if a.Parent != parent {
 			w.WriteString(footer)
-			parent, inTable, footer = a.Parent, false, ""
+			parent = a.Parent
+			inTable = false
+			footer = ""
 			fmt.Fprintf(w, "\n### `%s`\n", parent)
 		}
 		if a.Name == "" {

@@ -41,7 +41,8 @@ func (p *Progress) Record(batch []*targetgroup.Group) {
 			continue
 		}
 		_, key, _ := strings.Cut(g.Source, "/")
-		if delete(p.missing, key); p.missing == nil {
+		delete(p.missing, key)
+		if p.missing == nil {
 			p.received[key] = true
 		}
 	}

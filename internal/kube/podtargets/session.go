@@ -86,7 +86,8 @@ func (s *session) applyUpdate(u watchUpdate) (needsPlan bool) {
 	}
 	s.events.WithLabelValues("pod", u.event).Add(float64(len(u.objects)))
 	groups := s.table.applyPods(f.Key, u.change)
-	if s.groups = append(s.groups, groups...); isFirst {
+	s.groups = append(s.groups, groups...)
+	if isFirst {
 		if len(groups) > 0 {
 			s.groups[len(s.groups)-1].IsUrgent = true
 		}

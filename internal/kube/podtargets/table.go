@@ -107,7 +107,8 @@ func (t *targetTable) setPod(pods podSet, source string, targets []telemetry.Tar
 	if old := pods[source]; slices.Equal(old, targets) {
 		targets = old // the consumers hold this copy
 	}
-	if pods[source] = targets; !isVisible {
+	pods[source] = targets
+	if !isVisible {
 		targets = nil
 	}
 	return targetlist.Group{Source: source, Targets: targets}

@@ -193,7 +193,8 @@ func (h *Handler) forwardTraces(r *http.Request, s *handlerState, encoded []byte
 	if err = s.ConsumeTraces(ctx, traces); err == nil {
 		return nil
 	}
-	if h.outputErrors.WithLabelValues("traces exporter").Inc(); consumererror.IsPermanent(err) {
+	h.outputErrors.WithLabelValues("traces exporter").Inc()
+	if consumererror.IsPermanent(err) {
 		return nil
 	}
 	return httpbody.Errorf(http.StatusServiceUnavailable, "forward spans: %w", err)

@@ -88,7 +88,8 @@ func (s *Source) Collect(ctx context.Context, fill func(*Batch) error) error {
 	if err := fill(b); err != nil {
 		return err
 	}
-	if b.flush(); b.err != nil {
+	b.flush()
+	if b.err != nil {
 		return httpbody.Errorf(http.StatusServiceUnavailable, "forward lines: %w", b.err)
 	}
 	b.skipped.Unit = accounting.Lines
@@ -106,7 +107,8 @@ func (b *Batch) SelectStream(pairs ...string) {
 	for name, value := range b.route.Labels {
 		builder.Set(name, value)
 	}
-	if b.stream = nil; !relabel.ProcessBuilder(builder, b.route.Rules...) {
+	b.stream = nil
+	if !relabel.ProcessBuilder(builder, b.route.Rules...) {
 		return
 	}
 	if b.route.RulesSetTenant {

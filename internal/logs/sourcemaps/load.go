@@ -139,7 +139,8 @@ func (l loader) download(ctx context.Context, address string, origins []string) 
 		return nil, err
 	}
 	defer response.Body.Close()
-	if l.Metrics.downloads.WithLabelValues(strconv.Itoa(response.StatusCode)).Inc(); response.StatusCode != http.StatusOK {
+	l.Metrics.downloads.WithLabelValues(strconv.Itoa(response.StatusCode)).Inc()
+	if response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("download %s: HTTP %d", trimQuery(request.URL.Redacted()), response.StatusCode)
 	}
 	return l.readLimited(response.Body)

@@ -92,7 +92,8 @@ func (s *Store) ResolveStacks(ctx context.Context, release string, stacks [][]Fr
 				consumer = s.findMap(ctx, f.Filename, release)
 				found[f.Filename] = consumer
 			}
-			if frames++; consumer != nil && frames <= maxFrames {
+			frames++
+			if consumer != nil && frames <= maxFrames {
 				stack[i] = resolveFrame(consumer, f)
 			}
 		}

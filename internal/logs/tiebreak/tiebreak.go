@@ -40,7 +40,9 @@ func (h *History) Assign(ns int64) int64 {
 	for i := uint8(0); i < h.used && free <= h.highest; {
 		if s := h.spans[i]; s.first <= free && free <= s.last && s.last < math.MaxInt64 {
 			// The nanosecond after this span may be in another, so the search restarts.
-			free, h.current, i = s.last+1, i, 0
+			free = s.last + 1
+			h.current = i
+			i = 0
 		} else {
 			i++
 		}

@@ -39,7 +39,10 @@ func (s *keySet) start(host component.Host) {
 
 func (s *keySet) useAccount(a *memory.Account) {
 	if a.Limit() < memory.Unlimited {
-		s.account, s.flush, s.rotated, s.young = a, a.ReserveForFlush(), time.Now(), map[uint64]int32{}
+		s.account = a
+		s.flush = a.ReserveForFlush()
+		s.rotated = time.Now()
+		s.young = map[uint64]int32{}
 	}
 }
 
@@ -55,7 +58,11 @@ func (s *keySet) expireKeys() {
 		for _, bytes := range s.old {
 			s.flush.Shrink(int(bytes))
 		}
-		if s.old, s.young, s.rotated = s.young, map[uint64]int32{}, s.rotated.Add(s.retention); len(s.old) == 0 {
+
+		s.old = s.young
+		s.young = map[uint64]int32{}
+		s.rotated = s.rotated.Add(s.retention)
+		if len(s.old) == 0 {
 			s.rotated = time.Now()
 		}
 	}

@@ -92,11 +92,15 @@ func (f *edgeFilter) removeRejected(data ptrace.Traces) {
 }
 
 func (f *edgeFilter) admitSpan(resource pcommon.Map, span ptrace.Span) bool {
-	id, labels, own := callID{span.TraceID(), span.SpanID()}, f.clientLabels, edgeSide{}
+	id := callID{span.TraceID(), span.SpanID()}
+	labels := f.clientLabels
+	own := edgeSide{}
 	switch span.Kind() {
 	case ptrace.SpanKindClient, ptrace.SpanKindProducer:
 	case ptrace.SpanKindServer, ptrace.SpanKindConsumer:
-		id.span, labels, own.isServer = span.ParentSpanID(), f.serverLabels, true
+		id.span = span.ParentSpanID()
+		labels = f.serverLabels
+		own.isServer = true
 	default:
 		return true
 	}

@@ -44,7 +44,8 @@ func (t *Traces) Admit(data ptrace.Traces, hold time.Duration) error {
 			traces := map[uint64]bool{}
 			for _, span := range s.Spans().All() {
 				key := combineHash(0, span.TraceID())
-				if traces[key] = true; !known.touch(key) {
+				traces[key] = true
+				if !known.touch(key) {
 					added[key] = 0
 				}
 			}

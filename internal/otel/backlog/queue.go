@@ -126,7 +126,8 @@ func (q *signalQueue) run(ctx context.Context) { q.endpoint.Run(ctx, func() bool
 func (q *signalQueue) appendEntry(ctx context.Context, e record.Entry) error {
 	settings, now := q.shared.settings.Load(), time.Now().UnixMilli()
 	batch, batched := ctx.Value(batchKey{}).(Batch)
-	if batch.MaxItems = cmp.Or(batch.MaxItems, math.MaxInt32); batched {
+	batch.MaxItems = cmp.Or(batch.MaxItems, math.MaxInt32)
+	if batched {
 		q.itemLimit.Store(int64(batch.MaxItems))
 		q.batched.Store(true)
 	}
@@ -169,10 +170,12 @@ func (q *signalQueue) mayJoin() bool {
 func (q *signalQueue) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
 	e := record.JoinInto(recs, q.bodies.Get)
 	r := q.shared.cfg.Post(e.Origin.RestoreContext(ctx), e.Request)
-	if r.Size = len(e.Body); r.Outcome != deliver.Taken {
+	r.Size = len(e.Body)
+	if r.Outcome != deliver.Taken {
 		return q.handleFailure(ctx, recs, try, r)
 	}
-	if q.quarantined.Store(0); e.Origin != "" {
+	q.quarantined.Store(0)
+	if e.Origin != "" {
 		q.origin.Store(new(e.Origin))
 	}
 	q.shared.counters.addSent(e.Request, r)

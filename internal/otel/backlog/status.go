@@ -21,7 +21,10 @@ func (s *Set) Status(now time.Time) deliver.Status {
 		}
 		other := q.endpoint.Status(now)
 		if q.isQuarantine() {
-			other.Apart, other.Backlog, other.Bytes, other.Behind = other.Apart+other.Backlog, 0, 0, 0
+			other.Apart += other.Backlog
+			other.Backlog = 0
+			other.Bytes = 0
+			other.Behind = 0
 			other.Err, other.FailingSince = "", time.Time{}
 		}
 		sum = sum.Plus(other)

@@ -18,7 +18,8 @@ import (
 
 // ReportLive counts data in the flow and shows it in the feed.
 func ReportLive(feed *live.Feed, flow *live.Flow, data any) {
-	if flow.Add(MeasureItems(data).Items); feed.Watched() {
+	flow.Add(MeasureItems(data).Items)
+	if feed.Watched() {
 		describeItems(data, feed.Publish)
 	}
 }

@@ -44,7 +44,8 @@ func readValue[T any](d *decoder, f func([]byte) (T, []byte, error)) (value T) {
 		return value
 	}
 	got, rest, err := f(d.rest)
-	if d.rest = rest; err != nil {
+	d.rest = rest
+	if err != nil {
 		d.fail(err)
 		return value
 	}
@@ -52,7 +53,8 @@ func readValue[T any](d *decoder, f func([]byte) (T, []byte, error)) (value T) {
 }
 
 func (d *decoder) reserve(bytes int) {
-	if d.spare -= bytes; d.spare < 0 && d.err == nil {
+	d.spare -= bytes
+	if d.spare < 0 && d.err == nil {
 		d.fail(d.reserved.Grow(reserveBytes - d.spare))
 		d.spare = reserveBytes
 	}
@@ -78,7 +80,8 @@ func (d *decoder) readBytes() []byte {
 
 func (d *decoder) readText() string {
 	b := d.readBytes()
-	if d.reserve(len(b)); d.err != nil {
+	d.reserve(len(b))
+	if d.err != nil {
 		return ""
 	}
 	return string(b)
@@ -135,7 +138,8 @@ func (d *decoder) readEventTime() (t time.Time, ok bool) {
 }
 
 func (d *decoder) decodeValue(to pcommon.Value, depth int) {
-	if d.reserve(valueBytes); depth == 0 {
+	d.reserve(valueBytes)
+	if depth == 0 {
 		d.fail(fmt.Errorf("a value is nested more than %d levels deep", maxDepth))
 	}
 	switch msgp.NextType(d.rest) {
@@ -177,7 +181,8 @@ func skipValue(b []byte) (_ struct{}, rest []byte, err error) {
 
 func (d *decoder) decodeOptions() (chunk, compression string) {
 	options := pcommon.NewValueEmpty()
-	if d.decodeValue(options, maxDepth); options.Type() != pcommon.ValueTypeMap {
+	d.decodeValue(options, maxDepth)
+	if options.Type() != pcommon.ValueTypeMap {
 		return "", ""
 	}
 	if v, ok := options.Map().Get("chunk"); ok {

@@ -115,7 +115,9 @@ func copyObject(out io.Writer, in *msgp.Reader) error {
 
 // decodeMessage decodes a whole message.
 func (d *decoder) decodeMessage() (Message, error) {
-	m, elements, tag := Message{Logs: plog.NewLogs()}, d.readArrayHeader(), d.readText()
+	m := Message{Logs: plog.NewLogs()}
+	elements := d.readArrayHeader()
+	tag := d.readText()
 	records := m.Logs.ResourceLogs().AppendEmpty().ScopeLogs().AppendEmpty().LogRecords()
 	used, packed := 2, []byte(nil)
 	switch msgp.NextType(d.rest) {
@@ -138,7 +140,8 @@ func (d *decoder) decodeMessage() (Message, error) {
 	if elements > used {
 		m.Chunk, compression = d.decodeOptions()
 	}
-	if d.rest = packed; compression == "gzip" && packed != nil && d.err == nil {
+	d.rest = packed
+	if compression == "gzip" && packed != nil && d.err == nil {
 		d.rest, d.err = decompress(packed, d.reserved)
 	}
 	for len(d.rest) > 0 && d.err == nil {

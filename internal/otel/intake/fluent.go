@@ -106,7 +106,8 @@ func (r *fluentReceiver) serveMessage(ctx context.Context, conn net.Conn, in *fl
 	reserved.Release()
 	_ = conn.SetDeadline(time.Now().Add(fluentMessageTimeout))
 	m, err := in.Read(&reserved)
-	if r.CountMessage(conn.RemoteAddr(), err); err != nil {
+	r.CountMessage(conn.RemoteAddr(), err)
+	if err != nil {
 		r.failures.Add(ctx, 1)
 		r.logLimit.Do(func() {
 			r.log.Warn("message rejected; its connection is closed", zap.Stringer("peer", conn.RemoteAddr()), zap.Error(err))

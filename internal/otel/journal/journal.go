@@ -93,7 +93,8 @@ func (q *Queue) Replay(ctx context.Context, consume func(context.Context, ptrace
 	q.cancelled = nil
 	for e := range readRemaining(ctx, q.records) {
 		replayed := connect.Consumers{Traces: func(ctx context.Context, d ptrace.Traces) error {
-			if cancelled.removeSpans(d, e.Seq); q.tracker != nil {
+			cancelled.removeSpans(d, e.Seq)
+			if q.tracker != nil {
 				q.tracker.NoteReplayed(d)
 			}
 			return consume(ctx, d)

@@ -55,7 +55,8 @@ func (inst *Instance) addPart(part component.Component, err error) bool {
 	if errors.Is(err, pipeline.ErrSignalNotSupported) {
 		return false
 	}
-	if inst.err = errors.Join(inst.err, err); err == nil {
+	inst.err = errors.Join(inst.err, err)
+	if err == nil {
 		inst.parts = append(inst.parts, part)
 	}
 	return err == nil
@@ -65,7 +66,10 @@ func (inst *Instance) addPart(part component.Component, err error) bool {
 // does not accept.
 func Create(f component.Factory, set Settings) (inst Instance, err error) {
 	defer recoverAsError(&err)
-	id, t, cfg, next := set.ID, set.Telemetry, set.Config, set.Next
+	id := set.ID
+	t := set.Telemetry
+	cfg := set.Config
+	next := set.Next
 	switch f := f.(type) {
 	case receiver.Factory:
 		inst.createReceiver(f, receiver.Settings{ID: id, TelemetrySettings: t}, cfg, next)

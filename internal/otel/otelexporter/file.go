@@ -55,7 +55,8 @@ type fileExporter struct {
 
 // Start creates the file, so that an invalid path is detected before data arrives.
 func (e *fileExporter) Start(ctx context.Context, host component.Host) error {
-	if e.host, e.ledger = host, accounting.FromContext(ctx); e.cfg.GroupBy.Enabled {
+	e.host, e.ledger = host, accounting.FromContext(ctx)
+	if e.cfg.GroupBy.Enabled {
 		return nil
 	}
 	return e.writer.appendFrame(e.cfg.Path, nil)

@@ -198,7 +198,8 @@ func classifyKafkaError(err error, isTopicFromData bool) otel.Reply {
 	case kerr.SaslAuthenticationFailed, kerr.ClusterAuthorizationFailed:
 		r.Outcome = deliver.Barred
 	case kerr.InvalidTopicException, kerr.UnknownTopicOrPartition, kerr.TopicAuthorizationFailed:
-		if r.Broken = isTopicFromData; !r.Broken {
+		r.Broken = isTopicFromData
+		if !r.Broken {
 			r.Outcome = deliver.Barred
 		}
 	}

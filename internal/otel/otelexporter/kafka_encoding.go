@@ -80,7 +80,8 @@ func (e *recordEncoder) encodeTraces(_ context.Context, data ptrace.Traces) (err
 	hasKey := e.template.Key != nil
 	for _, batch := range jaeger.ProtoFromTraces(data) {
 		for _, span := range batch.Spans {
-			if span.Process = batch.Process; !hasKey {
+			span.Process = batch.Process
+			if !hasKey {
 				e.template.Key = []byte(span.TraceID.String())
 			}
 			if e.encoding == "jaeger_proto" {

@@ -89,7 +89,8 @@ func (b *recordBatch) addMetrics(_ context.Context, data pmetric.Metrics) error 
 func (b *recordBatch) addLogs(_ context.Context, data plog.Logs) error {
 	for _, r := range data.ResourceLogs().All() {
 		record, parts := b.routeResource(r.Resource(), b.cfg.PartitionLogsByResourceAttributes), []plog.Logs{plog.NewLogs()}
-		if r.MoveTo(parts[0].ResourceLogs().AppendEmpty()); b.cfg.PartitionLogsByTraceID {
+		r.MoveTo(parts[0].ResourceLogs().AppendEmpty())
+		if b.cfg.PartitionLogsByTraceID {
 			parts = batchpersignal.SplitLogs(parts[0])
 		}
 		for _, part := range parts {
@@ -106,7 +107,8 @@ func (b *recordBatch) addLogs(_ context.Context, data plog.Logs) error {
 func (b *recordBatch) addTraces(_ context.Context, data ptrace.Traces) error {
 	for _, r := range data.ResourceSpans().All() {
 		record, parts := b.routeResource(r.Resource(), false), []ptrace.Traces{ptrace.NewTraces()}
-		if r.MoveTo(parts[0].ResourceSpans().AppendEmpty()); b.cfg.PartitionTracesByID {
+		r.MoveTo(parts[0].ResourceSpans().AppendEmpty())
+		if b.cfg.PartitionTracesByID {
 			parts = batchpersignal.SplitTraces(parts[0])
 		}
 		for _, part := range parts {

@@ -62,7 +62,8 @@ func formatStructuredData(attributes pcommon.Map) string {
 	}
 	var out strings.Builder
 	for id, parameters := range elements.Map().All() {
-		if out.WriteString("[" + cleanField(id, `="]`)); parameters.Type() == pcommon.ValueTypeMap {
+		out.WriteString("[" + cleanField(id, `="]`))
+		if parameters.Type() == pcommon.ValueTypeMap {
 			for name, value := range parameters.Map().All() {
 				fmt.Fprintf(&out, ` %s="%s"`, cleanField(name, `="]`), parameterEscaper.Replace(value.AsString()))
 			}

@@ -103,7 +103,8 @@ func (r *jaegerReceiver) serveAgent(cfg *jaegerreceiver.ProtocolUDP, transport s
 		reserved := r.Memory().ReserveForRequest()
 		defer reserved.Release()
 		traces, err := decodeAgentBatch(protocol, data, cfg.MaxPacketSize, &reserved)
-		if r.CountMessage(from, err); err == nil {
+		r.CountMessage(from, err)
+		if err == nil {
 			ctx, spans := report.StartTracesOp(r.WorkContext()), traces.SpanCount()
 			err = r.next.ConsumeTraces(ctx, traces)
 			report.EndTracesOp(ctx, "thrift", spans, err)
@@ -119,7 +120,9 @@ func decodeAgentBatch(protocol thrift.TProtocolFactory, data []byte, maxBytes in
 	if len(data) > maxBytes {
 		return none, fmt.Errorf("it has %d bytes, and max_packet_size is %d", len(data), maxBytes)
 	}
-	ctx, examined, decoded := context.Background(), newThriftReader(protocol, data), newThriftReader(protocol, data)
+	ctx := context.Background()
+	examined := newThriftReader(protocol, data)
+	decoded := newThriftReader(protocol, data)
 	for _, in := range []thrift.TProtocol{examined, decoded} {
 		if method, _, _, err := in.ReadMessageBegin(ctx); err != nil {
 			return none, err

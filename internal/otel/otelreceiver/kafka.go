@@ -148,7 +148,8 @@ func (r *kafkaReceiver[D]) Start(ctx context.Context, host component.Host) error
 		},
 		Report: func(err error) {
 			event, isNew := r.health.setProblem(r.signal, err)
-			if componentstatus.ReportStatus(host, event); isNew {
+			componentstatus.ReportStatus(host, event)
+			if isNew {
 				r.log.Warn("cannot consume records; retrying", zap.Error(err))
 			}
 		},

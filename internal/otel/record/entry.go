@@ -72,7 +72,9 @@ func JoinInto(recs []queue.Record, allocate func(size int) []byte) Entry {
 
 // Encode returns e as a record with the lane and the times of head.
 func (e Entry) Encode(head queue.Record) queue.Record {
-	head.Kind, head.Items, head.Payload = uint8(e.Signal), uint32(e.Items), e.Body
+	head.Kind = uint8(e.Signal)
+	head.Items = uint32(e.Items)
+	head.Payload = e.Body
 	if e.Origin != "" {
 		head.Kind &^= lowerCase
 		head.Payload = append(protowire.AppendString(nil, string(e.Origin)), e.Body...)

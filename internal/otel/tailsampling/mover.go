@@ -118,7 +118,8 @@ func (m *mover) tryTransfer(ctx context.Context, peer string, to *transfer, r *r
 	if ctx.Err() != nil {
 		return
 	}
-	if m.sampler.table.setFailing(peer, err != nil); err == nil {
+	m.sampler.table.setFailing(peer, err != nil)
+	if err == nil {
 		*r = retryState{}
 		return
 	}
@@ -126,7 +127,8 @@ func (m *mover) tryTransfer(ctx context.Context, peer string, to *transfer, r *r
 		r.first = start
 	}
 	r.next = time.Now().Add(backoff.Delay(roundInterval, maxBackoff, r.failures))
-	if r.failures++; !r.isLogged && r.next.Sub(r.first) >= failureTimeout {
+	r.failures++
+	if !r.isLogged && r.next.Sub(r.first) >= failureTimeout {
 		r.isLogged = true
 		m.sampler.cfg.Log.Warn("cannot transfer traces to their owner, so they are decided on this node and may be incomplete", "peer", peer, "err", err)
 	}

@@ -60,7 +60,8 @@ func (t *table) recordRequestLocked(isRouted bool) {
 		t.isRouted = t.isRouted && time.Now().Before(t.routedUntil)
 		return
 	}
-	if t.routedUntil = time.Now().Add(routedGracePeriod); !t.isRouted {
+	t.routedUntil = time.Now().Add(routedGracePeriod)
+	if !t.isRouted {
 		t.isRouted = true
 		t.scanOwnershipLocked()
 	}
@@ -132,7 +133,8 @@ func (t *table) planTraceLocked(p *plan, id pcommon.TraceID, hasProcessor bool) 
 		tr.isStale = true
 	case hasProcessor && tr.isStale && !tr.isScheduled && (peer == "" || t.failing[peer]):
 		p.restarts = append(p.restarts, tr.restart())
-		if tr.restarts++; peer != "" && tr.restarts >= maxRestarts {
+		tr.restarts++
+		if peer != "" && tr.restarts >= maxRestarts {
 			t.pinned[id] = true // a hanging peer would hold the spans at each deadline
 		}
 	case peer != "":

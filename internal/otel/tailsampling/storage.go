@@ -33,7 +33,8 @@ func (s storage) Append(id pcommon.TraceID, spans ptrace.Traces) error {
 		s.traces[id] = tr
 	}
 	spans.ResourceSpans().MoveAndAppendTo(tr.spans.ResourceSpans())
-	if tr.isScheduled = true; tr.isStale || s.findDestinationLocked(id) != "" {
+	tr.isScheduled = true
+	if tr.isStale || s.findDestinationLocked(id) != "" {
 		s.markDirtyLocked(id)
 	}
 	return nil

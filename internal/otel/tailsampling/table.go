@@ -125,7 +125,9 @@ func (t *table) removeLocked(id pcommon.TraceID) {
 
 // unscheduleLocked records that the processor will not decide a trace.
 func (t *table) unscheduleLocked(id pcommon.TraceID, tr *trace) {
-	tr.isScheduled, tr.isDiscarded, tr.isStale = false, false, true
+	tr.isScheduled = false
+	tr.isDiscarded = false
+	tr.isStale = true
 	if tr.hasSpans() || tr.isSending {
 		t.markDirtyLocked(id)
 	} else {

@@ -124,7 +124,8 @@ func (p *Profiler) forwardProfiles(ctx context.Context, w *window) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), forwardTimeout)
 	defer cancel()
 	err := p.settings.Load().Next.Append(ctx, list)
-	if p.cfg.Flow.AddForwarded(accounting.Profiles, len(list), err); err != nil {
+	p.cfg.Flow.AddForwarded(accounting.Profiles, len(list), err)
+	if err != nil {
 		p.cfg.Log.Warn("cannot forward profiles", "profiles", len(list), "err", err)
 		return
 	}

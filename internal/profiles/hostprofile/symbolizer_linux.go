@@ -50,7 +50,8 @@ func (s *symbolizer) nameFrame(pid int, f libpf.Frame) string {
 			table, err = s.loadTable(pid, file)
 			return err
 		})
-		if s.failed[file.FileID] = err != nil; err != nil {
+		s.failed[file.FileID] = err != nil
+		if err != nil {
 			s.log.Debug("cannot read symbols", "file", file.FileName.String(), "pid", pid, "err", err)
 		} else {
 			s.tables.Put(file.FileID, table, table.countBytes())

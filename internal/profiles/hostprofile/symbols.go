@@ -62,7 +62,9 @@ func readSymbols(f *elf.File, account *memory.Account) (table symbolTable, err e
 	// File.Symbols would copy each name, and entries can share one.
 	// | name: 4 | type and binding: 1 | visibility: 1 | section: 2 | address: 8 | size: 8 |
 	for names := string(nameBytes); len(entries) >= elf.Sym64Size; entries = entries[elf.Sym64Size:] {
-		offset, start, size := int(f.ByteOrder.Uint32(entries)), f.ByteOrder.Uint64(entries[8:]), f.ByteOrder.Uint64(entries[16:])
+		offset := int(f.ByteOrder.Uint32(entries))
+		start := f.ByteOrder.Uint64(entries[8:])
+		size := f.ByteOrder.Uint64(entries[16:])
 		if elf.ST_TYPE(entries[4]) == elf.STT_FUNC && size > 0 && offset < len(names) {
 			name, _, _ := strings.Cut(names[offset:min(offset+maxNameBytes, len(names))], "\x00")
 			table = append(table, symbol{start, start + size, name})

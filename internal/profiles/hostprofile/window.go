@@ -68,7 +68,8 @@ func (w *window) addSample(s sample) {
 	key := []byte(s.pid + "\x00" + s.comm + "\x00")
 	stack := make([]*profile.Location, len(s.stack))
 	for i, f := range s.stack {
-		if stack[i] = b.locations[f]; stack[i] == nil {
+		stack[i] = b.locations[f]
+		if stack[i] == nil {
 			if w.memory.AdmitSeries(locationBytes) != nil {
 				return
 			}
@@ -105,7 +106,10 @@ func (b *profileBuilder) addLocation(f frame) *profile.Location {
 	p, id := &b.profile, uint64(len(b.locations)+1)
 	function := &profile.Function{ID: id, Name: telemetry.Text(f.function), Filename: telemetry.Text(f.file)}
 	location := &profile.Location{ID: id, Mapping: p.Mapping[0], Line: []profile.Line{{Function: function, Line: f.line}}}
-	p.Function, p.Location, b.locations[f] = append(p.Function, function), append(p.Location, location), location
+
+	p.Function = append(p.Function, function)
+	p.Location = append(p.Location, location)
+	b.locations[f] = location
 	return location
 }
 

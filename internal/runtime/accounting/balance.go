@@ -123,7 +123,9 @@ func addAccounts(sums, more []Account) []Account {
 			a.History = slices.Clone(a.History)
 			sums = append(sums, a)
 		} else if s := &sums[i]; a.Unit != Targets {
-			s.Counts, s.Rates, s.History = s.Counts.Plus(a.Counts), s.Rates.Plus(a.Rates), addPoints(s.History, a.History)
+			s.Counts = s.Counts.Plus(a.Counts)
+			s.Rates = s.Rates.Plus(a.Rates)
+			s.History = addPoints(s.History, a.History)
 			if a.Last.At.After(s.Last.At) {
 				s.Last = a.Last
 			}

@@ -85,7 +85,8 @@ func (l *Ledger) NoteReload(now time.Time) {
 	l.reloaded = now
 	for _, a := range l.totals {
 		if c := a.countSinceReload(); !a.dropsAll(now) {
-			if a.reload.at = now; c.Dropped+c.Out > 0 || a.unit == Targets {
+			a.reload.at = now
+			if c.Dropped+c.Out > 0 || a.unit == Targets {
 				a.reload.share = 1 - float64(max(c.In()-c.Merged-c.Dropped, 0))/float64(max(c.In()-c.Merged, 1))
 			}
 		}

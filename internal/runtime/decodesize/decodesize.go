@@ -51,7 +51,8 @@ func (m *Message) estimate(b []byte, depth int) (bytes int, err error) {
 			continue
 		}
 		f := &m[number]
-		if bytes += f.Bytes + f.PerByte*len(content); f.Inner != nil && len(content) > 0 {
+		bytes += f.Bytes + f.PerByte*len(content)
+		if f.Inner != nil && len(content) > 0 {
 			inner, err := f.Inner.estimate(content, depth-1)
 			if err != nil {
 				return 0, err
@@ -100,7 +101,8 @@ func EstimateJSON(text []byte) (bytes int, err error) {
 			inString = !inString
 		case inString:
 		case c == '{' || c == '[':
-			if depth++; depth > MaxDepth {
+			depth++
+			if depth > MaxDepth {
 				return 0, ErrTooDeep
 			}
 			if c == '{' {

@@ -27,7 +27,8 @@ func countRequests(ledger *accounting.Ledger, next http.Handler) http.Handler {
 			return
 		}
 		response := &recordingWriter{ResponseWriter: w}
-		if next.ServeHTTP(response, r); response.code < http.StatusBadRequest {
+		next.ServeHTTP(response, r)
+		if response.code < http.StatusBadRequest {
 			ledger.AddForwarded(accounting.Requests, 1, nil)
 			return
 		}
@@ -60,7 +61,8 @@ func countClosed(ctx context.Context, c net.Conn) {
 // countHandshakes adds countClosed to the ConnState of a server.
 func countHandshakes(ctx context.Context, next func(net.Conn, http.ConnState)) func(net.Conn, http.ConnState) {
 	return func(c net.Conn, state http.ConnState) {
-		if next(c, state); state == http.StateClosed {
+		next(c, state)
+		if state == http.StateClosed {
 			countClosed(ctx, c)
 		}
 	}

@@ -43,7 +43,8 @@ func ServeConnections(ctx context.Context, l *Listener, grace time.Duration, ser
 			defer countClosed(ctx, c)
 			defer c.Close()
 			defer context.AfterFunc(ctx, func() {
-				if raw.drain(); l.cfg.OneWay { // the sender notices it, and its last lines are still read
+				raw.drain()
+				if l.cfg.OneWay { // the sender notices it, and its last lines are still read
 					_ = raw.CloseWrite()
 				}
 			})()

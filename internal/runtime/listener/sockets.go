@@ -93,7 +93,8 @@ func (s *Sockets) closeIfUnusedLocked(a Address) {
 		return
 	}
 	s.open[a].file.Close()
-	if delete(s.open, a); a.isPath() {
+	delete(s.open, a)
+	if a.isPath() {
 		os.Remove(a.Address)
 	}
 }
@@ -110,7 +111,8 @@ func (r *socketRef) release() {
 		s := r.sockets
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.open[r.address].users--; !s.isRetainedLocked(r.address) {
+		s.open[r.address].users--
+		if !s.isRetainedLocked(r.address) {
 			s.closeIfUnusedLocked(r.address)
 		}
 	})
@@ -154,7 +156,8 @@ func (s *Sockets) openLocked(a Address, open func() (io.Closer, error)) error {
 	conn, err := open()
 	for other := range s.open {
 		if errors.Is(err, syscall.EADDRINUSE) && other.Network == a.Network && other.port() == a.port() {
-			if s.closeIfUnusedLocked(other); s.open[other] != nil {
+			s.closeIfUnusedLocked(other)
+			if s.open[other] != nil {
 				return fmt.Errorf("%w: %w", ErrOwnPort, err)
 			}
 			conn, err = open()

@@ -132,7 +132,8 @@ func (b *Budget) admit(c claim) error {
 // throttle waits for a garbage collection if an allocation of the given size would exceed the limit.
 func (b *Budget) throttle(bytes int64) {
 	b.mu.Lock()
-	if b.unmeasured += bytes; b.unmeasured >= measureEvery {
+	b.unmeasured += bytes
+	if b.unmeasured >= measureEvery {
 		b.measureLocked()
 	}
 	full, cycle := b.isFullOfGarbageLocked(bytes), b.usage.Cycle
@@ -159,7 +160,8 @@ func (b *Budget) collectGarbage(cycle uint64) {
 func (b *Budget) tryAdmit(c claim) (free int64, cycle uint64, collect bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.unmeasured += c.bytes; b.unmeasured >= measureEvery || c.bytes > b.countFreeLocked(c) {
+	b.unmeasured += c.bytes
+	if b.unmeasured >= measureEvery || c.bytes > b.countFreeLocked(c) {
 		b.measureLocked()
 	}
 	switch free = b.countFreeLocked(c); {

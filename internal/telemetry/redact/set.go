@@ -83,7 +83,9 @@ func (s *Set) Add(id string, arguments any) {
 		return
 	}
 	c.versions = append(slices.DeleteFunc(c.versions, isSame), found.secrets)
-	c.versions, c.words, s.matcher = c.versions[max(0, len(c.versions)-maxVersions):], found.words, nil
+	c.versions = c.versions[max(0, len(c.versions)-maxVersions):]
+	c.words = found.words
+	s.matcher = nil
 }
 
 // Retain removes the components for which keep returns false.

@@ -102,7 +102,8 @@ func (f *hashFinder) find(t telemetry.Target) int32 {
 		return -1
 	}
 	wanted := entry{t, t.Hash()}
-	if f.scans++; f.scans <= maxScans {
+	f.scans++
+	if f.scans <= maxScans {
 		return int32(slices.IndexFunc(f.entries, func(e entry) bool { return e.hash == wanted.hash && e == wanted }))
 	}
 	if f.byHash == nil {

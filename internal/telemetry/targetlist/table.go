@@ -84,7 +84,8 @@ func (t *Table[T]) applyPending() {
 	}
 	for _, source := range slices.Sorted(maps.Keys(t.pending)) {
 		at, replaced := findSection(t.sorted, source)
-		if keepUntil(at); replaced != nil {
+		keepUntil(at)
+		if replaced != nil {
 			next++
 		}
 		if items := t.pending[source]; len(items) > 0 {

@@ -183,7 +183,8 @@ func (b *Builder) Build() Report {
 			row := &t.Rows[i]
 			row.Saving = b.suggestForRow(t.Signal, row.Labels)
 			row.Share = float64(cmp.Or(row.Bytes, row.Count)) / float64(cmp.Or(t.Total.Bytes, t.Total.Count, 1))
-			if row.ShareOf = t.Signal; t.Total.Bytes > 0 {
+			row.ShareOf = t.Signal
+			if t.Total.Bytes > 0 {
 				row.ShareOf = "bytes"
 			}
 		}

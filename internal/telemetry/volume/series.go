@@ -82,7 +82,8 @@ func (s *seriesScan) examineLabel(id uint32) *scannedLabel {
 		if m.Name != string(name) {
 			continue
 		}
-		if l.rejects = l.rejects || !m.Matches(string(value)); !m.Matches("") {
+		l.rejects = l.rejects || !m.Matches(string(value))
+		if !m.Matches("") {
 			l.required++
 		}
 	}
@@ -96,7 +97,9 @@ func (s *seriesScan) countSeries() {
 		found, rejects := 0, false
 		for _, id := range ids {
 			l := s.examineLabel(id)
-			byRole[l.role], found, rejects = id+1, found+int(l.required), rejects || l.rejects
+			byRole[l.role] = id + 1
+			found += int(l.required)
+			rejects = rejects || l.rejects
 		}
 		if rejects || found < required {
 			continue
@@ -104,7 +107,8 @@ func (s *seriesScan) countSeries() {
 		for _, id := range ids {
 			s.labels[id].series++
 		}
-		if s.total++; byRole[jobRole] > 0 && byRole[instanceRole] > 0 {
+		s.total++
+		if byRole[jobRole] > 0 && byRole[instanceRole] > 0 {
 			s.targets[[2]uint32{byRole[jobRole] - 1, byRole[instanceRole] - 1}]++
 		}
 	}
@@ -133,7 +137,9 @@ func (b *Builder) AddSeries(snapshot Snapshot) {
 	names.addToBuilder(b, Series)
 	for _, by := range b.listGroupings() {
 		t := b.openTable(Series, by)
-		switch t.total.Count += s.total; by {
+		t.total.Count += s.total
+
+		switch by {
 		case ByTarget:
 			for ids, n := range s.targets {
 				t.addRow(s.ReadLabels(ids[:]...), Amount{Count: n})

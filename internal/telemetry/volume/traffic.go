@@ -65,7 +65,10 @@ func (t labelTally) addValue(name, value []byte, items int64) {
 		l = &Label{Name: string(name)}
 		t[l.Name] = l
 	}
-	l.Values, l.Count, l.Sketch = l.Values+1, l.Count+items, append(l.Sketch, xxhash.Sum64(value))
+
+	l.Values++
+	l.Count += items
+	l.Sketch = append(l.Sketch, xxhash.Sum64(value))
 	if len(l.Sketch) >= 8*sketchSize {
 		l.Sketch = newSketch(l.Sketch)
 	}

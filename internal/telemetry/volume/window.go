@@ -39,7 +39,8 @@ func (w *slidingWindow[K]) add(now time.Time, key K, keyBytes int, a Amount) {
 	b.total = b.total.plus(a)
 	sum, isKnown := b.sums[key]
 	if !isKnown {
-		if b.bytes += keyBytes + entryBytes; b.bytes > maxBucketBytes {
+		b.bytes += keyBytes + entryBytes
+		if b.bytes > maxBucketBytes {
 			return
 		}
 	}

@@ -107,7 +107,8 @@ func (d *Daemon) Stop(id string) { d.setRunning(id, false, "die") }
 func (d *Daemon) setRunning(id string, running bool, action string) {
 	d.applyChange(func() {
 		c := d.containers[id]
-		if c.running = running; running {
+		c.running = running
+		if running {
 			c.runs++
 		}
 		d.events = append(d.events, event{id, action})
@@ -208,7 +209,9 @@ func (d *Daemon) serveEvents(w http.ResponseWriter, r *http.Request) {
 	for {
 		_ = http.NewResponseController(w).Flush()
 		d.mu.Lock()
-		list, changed, currentEpoch := slices.Clone(d.events[next:]), d.changed, d.epoch
+		list := slices.Clone(d.events[next:])
+		changed := d.changed
+		currentEpoch := d.epoch
 		d.mu.Unlock()
 		if currentEpoch != epoch {
 			panic(http.ErrAbortHandler)

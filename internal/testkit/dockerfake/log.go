@@ -58,9 +58,13 @@ func parseSince(r *http.Request) int64 {
 
 // serveLogs streams the log of a container, starting at the parameter since.
 func (d *Daemon) serveLogs(w http.ResponseWriter, r *http.Request) {
-	id, from, follow := r.PathValue("id"), parseSince(r), r.URL.Query().Get("follow") == "1"
+	id := r.PathValue("id")
+	from := parseSince(r)
+	follow := r.URL.Query().Get("follow") == "1"
 	d.mu.Lock()
-	c, epoch, runs := d.containers[id], d.epoch, 0
+	c := d.containers[id]
+	epoch := d.epoch
+	runs := 0
 	if c != nil {
 		runs = c.runs
 	}
@@ -72,7 +76,9 @@ func (d *Daemon) serveLogs(w http.ResponseWriter, r *http.Request) {
 	for next, matched := 0, false; ; {
 		_ = http.NewResponseController(w).Flush()
 		d.mu.Lock()
-		list, changed, running := c.log[next:len(c.log):len(c.log)], d.changed, c.running && c.runs == runs && d.containers[id] == c
+		list := c.log[next:len(c.log):len(c.log)]
+		changed := d.changed
+		running := c.running && c.runs == runs && d.containers[id] == c
 		aborted := d.epoch != epoch
 		d.mu.Unlock()
 		for _, chunk := range list {

@@ -52,7 +52,9 @@ func (s *Server) Replace(route uint8, body []byte) (restore func()) {
 	set := func(i int, body []byte) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.replaced, s.body, s.uses = i, body, 0
+		s.replaced = i
+		s.body = body
+		s.uses = 0
 	}
 	set(int(route)%len(s.Routes), bytes.Clone(body))
 	return func() { set(-1, nil) }

@@ -289,7 +289,9 @@ func (req apiRequest) convertObject(obj runtime.Object) runtime.Object {
 // serveList responds with one page of the matching objects, sorted by namespace and name.
 func (s *Server) serveList(w http.ResponseWriter, req apiRequest) {
 	s.mu.Lock()
-	items, last, next := []runtime.Object{}, "", ""
+	items := []runtime.Object{}
+	last := ""
+	next := ""
 	for _, k := range slices.SortedFunc(maps.Keys(s.objects), func(a, b objectKey) int { return strings.Compare(a.path(), b.path()) }) {
 		if obj := s.objects[k]; k.path() > req.after && req.matches(k, obj) {
 			if req.limit > 0 && len(items) == req.limit {

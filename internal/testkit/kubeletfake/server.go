@@ -198,9 +198,13 @@ func (s *Server) serveLog(w http.ResponseWriter, r *http.Request, p *pod) {
 		s.mu.Lock()
 		text, more := pos.readRecord(since)
 		if !more && pos.file.next != nil && q.Get("follow") == "true" && !s.missesRotation {
-			pos.file, pos.index, more = pos.file.next, 0, true
+			pos.file = pos.file.next
+			pos.index = 0
+			more = true
 		}
-		changed, ended, failure := s.changed, q.Get("follow") != "true" || !inst.isRunning(), s.failure
+		changed := s.changed
+		ended := q.Get("follow") != "true" || !inst.isRunning()
+		failure := s.failure
 		s.mu.Unlock()
 		if more {
 			_, _ = io.WriteString(w, text)

@@ -67,7 +67,9 @@ func Script(seed uint64, length time.Duration) (steps []Step) {
 		}
 		d := min(left, half+time.Duration(rnd.Int64N(int64(half)+1)))
 		steps = append(steps, Step{outages[first[0]](rnd), d / 2}, Step{recoveryFaults[second[0]](rnd), d / 4}, Step{For: d - d/2 - d/4})
-		first, second, left = first[1:], second[1:], left-d
+		first = first[1:]
+		second = second[1:]
+		left -= d
 	}
 	return steps
 }

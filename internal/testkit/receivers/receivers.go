@@ -176,7 +176,11 @@ func (r *Receiver) writePoints(req Request) Reply {
 			accepted = append(accepted, p)
 			result.written.countPoint(p)
 			r.ledger.admitSeries(p.Series)
-		} else if result.rejectPoint(p, err); result.needsRollback() {
+			continue
+		}
+
+		result.rejectPoint(p, err)
+		if result.needsRollback() {
 			r.cfg.Store.Rollback()
 			return result.buildReply()
 		}

@@ -111,7 +111,8 @@ func escapeBlankLines(output string) string {
 	}
 	lines := strings.Split(strings.TrimSuffix(output, "\n"), "\n")
 	for i, line := range lines {
-		if lines[i] = strings.TrimRight(line, " "); lines[i] == "" {
+		lines[i] = strings.TrimRight(line, " ")
+		if lines[i] == "" {
 			lines[i] = "."
 		}
 	}

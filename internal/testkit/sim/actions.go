@@ -60,8 +60,12 @@ func (n *Node) mergeEntries(from *Node, entries ...roster.Entry) {
 	if n.old || from.old {
 		entries = slices.Clone(entries)
 		for i := range entries {
-			entries[i].Loans, entries[i].Features, entries[i].Aside = roster.Loans{}, 0, roster.NoFault
-			entries[i].Host, entries[i].Sharing, entries[i].IsUnconfirmed = 0, owner.Period{}, false
+			entries[i].Loans = roster.Loans{}
+			entries[i].Features = 0
+			entries[i].Aside = roster.NoFault
+			entries[i].Host = 0
+			entries[i].Sharing = owner.Period{}
+			entries[i].IsUnconfirmed = false
 		}
 	}
 	n.roster.Learn(n.clock(), entries...)

@@ -110,7 +110,8 @@ func (m *monitor) runCheck(c aside.Check, addrs map[string]string) {
 			}
 			r := to.monitor.buildReport(probe)
 			n.w.send(to, n, func() {
-				if reports[name] = r; len(reports) == len(c.Peers) && len(c.Probe) == 0 {
+				reports[name] = r
+				if len(reports) == len(c.Peers) && len(c.Probe) == 0 {
 					finish()
 				}
 			})

@@ -85,7 +85,10 @@ func ParseHistory(text string) (History, error) {
 			continue
 		}
 		if h.Nodes == 0 {
-			c, delay, skew, interval := &h.Config, "", "", ""
+			c := &h.Config
+			delay := ""
+			skew := ""
+			interval := ""
 			if _, err := fmt.Sscanf(line, "seed %d nodes %d delay %s loss %g skew %s keys %d interval %s", &c.Seed, &h.Nodes, &delay, &c.Loss, &skew, &c.Keys, &interval); err != nil {
 				return History{}, fmt.Errorf("read %q: %w", line, err)
 			}

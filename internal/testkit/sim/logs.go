@@ -57,7 +57,8 @@ func (l *Logs) openSource(n *Node) *logSource {
 	s := &logSource{Logs: l, node: n, cursors: map[uint64]int{}, saved: map[uint64]savedCursor{}, changes: -1}
 	for _, o := range l.w.nodes {
 		if before := l.sources[o]; before != nil && o.Host == n.Host {
-			if clear(s.saved); o.departed {
+			clear(s.saved)
+			if o.departed {
 				maps.Copy(s.saved, before.saved)
 			}
 		}
@@ -116,7 +117,8 @@ func (s *logSource) performActions() {
 		}
 	}
 	if at := s.table.Next(); !at.Equal(s.next) {
-		if s.next = at; !at.IsZero() {
+		s.next = at
+		if !at.IsZero() {
 			s.w.after(max(at.Sub(s.node.clock()), 0), s.node.serveRound)
 		}
 	}

@@ -95,7 +95,8 @@ func (w *World) addNode(name, host string, skew time.Duration) *Node {
 		n.instance++
 	}
 	cfg := roster.Config{Name: name, Addr: addrOf(host), Instance: n.instance, Quorum: w.cfg.Quorum}
-	if n.old = w.old[name]; w.cfg.FetchKeys && !n.old {
+	n.old = w.old[name]
+	if w.cfg.FetchKeys && !n.old {
 		cfg.Features = roster.FetchKeys
 	}
 	n.roster = roster.New(w.assignLocation(cfg, n.old))
@@ -227,7 +228,8 @@ func (n *Node) Pause(d time.Duration) {
 	n.paused = true
 	n.w.interruptions = append(n.w.interruptions, interruption{n, n.w.now, n.w.now.Add(d)})
 	n.w.after(d, func() {
-		if n.paused = false; !n.alive {
+		n.paused = false
+		if !n.alive {
 			return
 		}
 		if n.w.rnd.IntN(2) == 0 {

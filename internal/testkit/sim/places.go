@@ -57,7 +57,9 @@ func (w *World) assignLocation(cfg roster.Config, isOld bool) roster.Config {
 		return cfg
 	}
 	number, _ := strconv.Atoi(cfg.Name[strings.LastIndexByte(cfg.Name, '-')+1:])
-	cfg.Zone, cfg.Host, cfg.Features = nameZone(number), w.places.hosts[number%w.cfg.Hosts], roster.NewFeatures(w.places.locality)
+	cfg.Zone = nameZone(number)
+	cfg.Host = w.places.hosts[number%w.cfg.Hosts]
+	cfg.Features = roster.NewFeatures(w.places.locality)
 	return cfg
 }
 
@@ -108,7 +110,8 @@ func (n *Node) chooseHosts() {
 	}
 	listed := make(map[string]time.Time, len(hosts))
 	for _, host := range hosts {
-		if listed[host] = n.pods.listed[host]; listed[host].IsZero() {
+		listed[host] = n.pods.listed[host]
+		if listed[host].IsZero() {
 			listed[host] = n.w.now.Add(took)
 		}
 	}

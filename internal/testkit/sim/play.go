@@ -51,7 +51,8 @@ func playInto(h History, transcript *strings.Builder) error {
 		p.Run(time.Second)
 	}
 	p.Run(settleTime + 10*time.Second)
-	if p.owners = p.Owners(); p.owners == nil {
+	p.owners = p.Owners()
+	if p.owners == nil {
 		return fmt.Errorf("not settled at the start")
 	}
 	p.markSettled()

@@ -101,7 +101,9 @@ func (wr *writer) sendNext(q *queue) {
 		return
 	}
 	samples, n := q.buildRequest()
-	q.inFlight, q.sent, q.attempts = true, wr.node.w.now, q.attempts+1
+	q.inFlight = true
+	q.sent = wr.node.w.now
+	q.attempts++
 	attempt := q.attempts
 	wr.d.postSamples(wr, samples, requestTimeout, func(r response) {
 		if q.attempts != attempt {

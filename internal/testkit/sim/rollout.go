@@ -38,7 +38,8 @@ func (w *World) listEntries(version int) []schedule.Entry {
 
 // ChangeLabels makes a new version of the labels, for reloads and for processes that start later.
 func (w *World) ChangeLabels() {
-	if w.rollout.version++; w.rollout.slots == nil {
+	w.rollout.version++
+	if w.rollout.slots == nil {
 		w.rollout.slots = map[int][]time.Time{}
 	}
 }

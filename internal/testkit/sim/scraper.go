@@ -82,7 +82,8 @@ func (s *scraper) scrapeTarget(i int, slot time.Time) {
 		t.ends = ends
 	}
 	s.after(t.ends.Sub(w.now), func() {
-		if x.held = t.isHeld; x.held {
+		x.held = t.isHeld
+		if x.held {
 			t.held, x.ended = append(t.held, x), w.now
 		} else {
 			s.commitSample(x)
@@ -97,7 +98,8 @@ func (s *scraper) isIdle() bool {
 
 // commitSample adds a sample to the next record.
 func (s *scraper) commitSample(x *sample) {
-	if s.uncommitted = append(s.uncommitted, x); len(s.uncommitted) == 1 {
+	s.uncommitted = append(s.uncommitted, x)
+	if len(s.uncommitted) == 1 {
 		s.after(commitTime, func() {
 			s.appendRecord(s.uncommitted)
 			s.uncommitted = nil

@@ -61,7 +61,9 @@ func (wr *writer) suspendQueues(relays bool, then func()) {
 	isBusy := func(q *queue) bool { return q.inFlight && w.now.Sub(q.sent) < suspendGrace }
 	wr.await(func() bool { return !slices.ContainsFunc(wr.listQueues(), isBusy) }, func() {
 		for _, q := range wr.listQueues() {
-			q.inFlight, q.inBackoff, q.attempts = false, false, q.attempts+1
+			q.inFlight = false
+			q.inBackoff = false
+			q.attempts++
 		}
 		then()
 	})

@@ -193,7 +193,8 @@ func (s *series) decodeLabelRefs(refs []byte, symbols [][]byte) error {
 			return errMalformed
 		}
 		refs = refs[n:]
-		if pair[i%2] = symbols[ref]; i%2 == 1 {
+		pair[i%2] = symbols[ref]
+		if i%2 == 1 {
 			s.labels = append(s.labels, pair)
 		}
 	}

@@ -187,7 +187,8 @@ func (l *ledger) snapshot() Report {
 func (l *ledger) lagQuantile(q float64) time.Duration {
 	rest := int64(q * float64(l.Scrapes))
 	for i, n := range l.lag {
-		if rest -= n; rest < 0 {
+		rest -= n
+		if rest < 0 {
 			return time.Duration(1<<i) * time.Millisecond
 		}
 	}

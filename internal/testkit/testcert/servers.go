@@ -20,7 +20,8 @@ func RunWithBothSchemes(t *testing.T, test func(t *testing.T, scheme string)) {
 
 // Start starts a server, which presents c if the scheme is https, and returns c.
 func (c Certificate) Start(s *httptest.Server, scheme string) Certificate {
-	if s.Config.ErrorLog = log.New(io.Discard, "", 0); scheme == "http" {
+	s.Config.ErrorLog = log.New(io.Discard, "", 0)
+	if scheme == "http" {
 		s.Start()
 		return c
 	}

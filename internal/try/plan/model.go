@@ -113,7 +113,8 @@ func (c *Component) addFetched(i Instance) {
 	}
 	c.fetches, c.Fetched.Values = true, map[string]string{}
 	for key, v := range values {
-		if c.Fetched.Values[key] = secretPlaceholder; !v.IsSecret {
+		c.Fetched.Values[key] = secretPlaceholder
+		if !v.IsSecret {
 			c.Fetched.Values[key] = v.Value
 		}
 	}
@@ -134,7 +135,8 @@ func (c *Component) addTargets(i Instance) {
 		}
 	}
 	for _, t := range readField[[]args.Target](i.Arguments, "targets") {
-		if b.Reset(t.Target); defaults != nil {
+		b.Reset(t.Target)
+		if defaults != nil {
 			defaults["instance"] = b.Get("__address__")
 		}
 		for name, value := range defaults {

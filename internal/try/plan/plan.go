@@ -93,7 +93,9 @@ func (p *Plan) fillGaps(before, after graph) {
 		c, old := after[id], before[id]
 		evaluated[findRoot(id)] = true
 		if c.isUnknown && old != nil {
-			c.ForwardTo, c.Rules, c.Targets = old.ForwardTo, old.Rules, old.Targets
+			c.ForwardTo = old.ForwardTo
+			c.Rules = old.Rules
+			c.Targets = old.Targets
 		}
 		switch isWritten := p.hasChange(findRoot(id)); {
 		case old != nil && old.Fingerprint == c.Fingerprint && (id == findRoot(id) || !isWritten):

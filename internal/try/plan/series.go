@@ -98,7 +98,8 @@ func (r route) applyRules(c *Component, list []*rules.Rule, b *labels.Builder) s
 				compiled, _ = rule.Compile()
 			}
 		}
-		if r.pending[rule] = compiled; compiled != nil && !relabel.ProcessBuilder(b, compiled) {
+		r.pending[rule] = compiled
+		if compiled != nil && !relabel.ProcessBuilder(b, compiled) {
 			return fmt.Sprintf("%s, rule %d", c.ID, i+1)
 		}
 	}
@@ -210,7 +211,8 @@ func (p *Plan) findDropped(samples []volume.Sample, before, after graph) {
 	r := router{plan: p, before: before, after: after, origins: p.findOrigins(before, after), routes: map[[2]string]*route{}}
 	byCause := map[string]map[string]float64{}
 	for _, s := range samples {
-		if p.Series += int64(s.Total); len(s.Series) < s.Total {
+		p.Series += int64(s.Total)
+		if len(s.Series) < s.Total {
 			p.addNote("The numbers of series are estimated from a sample.")
 		}
 		for _, lset := range s.Series {

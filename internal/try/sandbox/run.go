@@ -155,7 +155,8 @@ func (r *run) startComponent(ctx context.Context, c Component) (_ *instance, err
 		return list
 	})
 	i := &instance{}
-	if i.env = newEnv(c.ID, &i.exports); c.Kind.Name == "otelcol.processor.tail_sampling" && err == nil {
+	i.env = newEnv(c.ID, &i.exports)
+	if c.Kind.Name == "otelcol.processor.tail_sampling" && err == nil {
 		i.env.Dir, err = os.MkdirTemp("", "divvy-sampler-") // it accepts spans only after storing them
 	}
 	if err != nil {

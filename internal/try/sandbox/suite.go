@@ -72,7 +72,8 @@ func (t *Test) UnmarshalYAML(node *yaml.Node) error {
 	if err := cmp.Or(checkKeys(node, "name", "component", "until", "labels", "input", "output"), node.Decode((*plain)(t))); err != nil {
 		return err
 	}
-	if t.node, t.Name = node, cmp.Or(t.Name, t.Component); t.Component == "" || t.Input == "" {
+	t.node, t.Name = node, cmp.Or(t.Name, t.Component)
+	if t.Component == "" || t.Input == "" {
 		return fmt.Errorf("line %d: a test needs a component and an input", node.Line)
 	}
 	return nil

@@ -65,7 +65,8 @@ func BuildConfig(r Request) (id, config string, err error) {
 			continue
 		}
 		var g guard
-		if ast.Walk(&g, statement); g.err != nil {
+		ast.Walk(&g, statement)
+		if g.err != nil {
 			return "", "", g.err
 		}
 		start := ast.StartPos(statement)

@@ -182,7 +182,9 @@ func (b *Book) refreshEntry(ctx context.Context, r translate.Ref) {
 	if e.resolved == final && sameError(e.err, err) && reflect.DeepEqual(e.content, content) {
 		return
 	}
-	e.content, e.err, e.resolved = content, err, final
+	e.content = content
+	e.err = err
+	e.resolved = final
 	b.dirty[r] = true
 	b.onChange()
 }

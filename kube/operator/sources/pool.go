@@ -53,7 +53,8 @@ func (p *Pool) Release(list []*Source) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, s := range list {
-		if s.users--; s.users > 0 {
+		s.users--
+		if s.users > 0 {
 			continue
 		}
 		delete(p.sources, s.key)
@@ -135,7 +136,9 @@ func (p *Pool) acquireSharedLocked(scope kubesd.Scope) *Source {
 // startLocked starts s for its first user. The caller must hold mu.
 func (p *Pool) startLocked(s *Source) *Source {
 	ctx, stop := context.WithCancel(supervise.NewContext(p.ctx, p.running.Supervisor()))
-	s.stop, s.users, s.onChange = stop, 1, p.onChange
+	s.stop = stop
+	s.users = 1
+	s.onChange = p.onChange
 	s.groups, s.dirty = map[string]*Group{}, map[string]bool{}
 	p.sources[s.key] = s
 	p.running.Go(func() { s.runDiscoverer(ctx) })

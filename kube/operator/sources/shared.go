@@ -60,7 +60,9 @@ func (p *Pool) SharingStatus() (all hostshare.Status) {
 	for _, s := range p.sources {
 		if s.isPartial() {
 			one := s.sharing.Load()
-			all.Err, all.IsUnfit, all.Unlisted = cmp.Or(all.Err, one.Err), all.IsUnfit || one.IsUnfit, append(all.Unlisted, one.Unlisted...)
+			all.Err = cmp.Or(all.Err, one.Err)
+			all.IsUnfit = all.IsUnfit || one.IsUnfit
+			all.Unlisted = append(all.Unlisted, one.Unlisted...)
 		}
 	}
 	all.Unlisted = slices.Compact(slices.Sorted(slices.Values(all.Unlisted)))

@@ -39,7 +39,8 @@ func (r *reader) readCompactMembers(n *pathNode) (ended bool) {
 		if lengths>>(uint(nameEnd-name)%64)&1 != 0 {
 			r.storeScalar(n, text[name:nameEnd], kind, text[begin:end])
 		}
-		if r.pos = next + 1; ended {
+		r.pos = next + 1
+		if ended {
 			return true
 		}
 	}
@@ -57,7 +58,9 @@ func (r *reader) storeScalar(n *pathNode, name []byte, kind Kind, text []byte) {
 		}
 		if k.out >= 0 {
 			v := &r.out[k.out]
-			v.Kind, v.Escaped, v.Text = kind, false, text
+			v.Kind = kind
+			v.Escaped = false
+			v.Text = text
 		}
 		return
 	}

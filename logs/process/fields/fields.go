@@ -103,7 +103,8 @@ func (p *Paths) Find(text []byte, out []Value) bool {
 	case 'n':
 		ok = r.readLiteral("null")
 	}
-	if r.skipSpace(); !ok || r.pos != len(text) {
+	r.skipSpace()
+	if !ok || r.pos != len(text) {
 		clear(out)
 		return false
 	}

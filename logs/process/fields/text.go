@@ -188,7 +188,8 @@ func Elements(dst [][]byte, text []byte) ([][]byte, bool) {
 	if !r.readArray(1) {
 		return dst, false
 	}
-	if r.skipSpace(); r.pos != len(text) {
+	r.skipSpace()
+	if r.pos != len(text) {
 		return dst, false
 	}
 	for r.pos = begin + 1; r.skipSpace() != ']'; {

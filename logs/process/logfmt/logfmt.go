@@ -74,7 +74,8 @@ func (s *Scanner) readQuotedValue(p Pair, line []byte) (Pair, bool) {
 		if n < 0 {
 			return Pair{}, false
 		}
-		if i += n; line[i] == '"' {
+		i += n
+		if line[i] == '"' {
 			if i > 0 {
 				p.Value = line[:i]
 			}
@@ -82,7 +83,8 @@ func (s *Scanner) readQuotedValue(p Pair, line []byte) (Pair, bool) {
 			return p, true
 		}
 		p.Escaped = true
-		if i++; !isValidEscape(line[i:]) {
+		i++
+		if !isValidEscape(line[i:]) {
 			return Pair{}, false
 		}
 	}

@@ -59,7 +59,9 @@ func NewScreen(list []*Regexp) *Screen {
 // Find returns a bit for each expression that may have a match in text. The others have
 // none.
 func (s *Screen) Find(text []byte) (hits uint64) {
-	known, stride, at := &s.hashBits, s.stride, 0
+	known := &s.hashBits
+	stride := s.stride
+	at := 0
 	for ; at <= len(text)-4; at += stride {
 		p := binary.LittleEndian.Uint32(text[at:])&0xffffff | lowerCaseMask
 		if h := hashTrigram(p); known[h/64]>>(h%64)&1 != 0 {

@@ -17,8 +17,12 @@ func newFuncMap() template.FuncMap {
 	all := sprig.TxtFuncMap()
 	all["ToLower"], all["ToUpper"] = strings.ToLower, strings.ToUpper
 	all["Replace"] = strings.Replace
-	all["Trim"], all["TrimLeft"], all["TrimRight"] = strings.Trim, strings.TrimLeft, strings.TrimRight
-	all["TrimPrefix"], all["TrimSuffix"], all["TrimSpace"] = strings.TrimPrefix, strings.TrimSuffix, strings.TrimSpace
+	all["Trim"] = strings.Trim
+	all["TrimLeft"] = strings.TrimLeft
+	all["TrimRight"] = strings.TrimRight
+	all["TrimPrefix"] = strings.TrimPrefix
+	all["TrimSuffix"] = strings.TrimSuffix
+	all["TrimSpace"] = strings.TrimSpace
 	all["Hash"] = func(salt, text string) string {
 		sum := sha3.Sum256([]byte(salt + text))
 		return hex.EncodeToString(sum[:])

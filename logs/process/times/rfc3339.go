@@ -25,7 +25,9 @@ func parseRFC3339Fast(b []byte) (int64, bool) {
 	}
 	year := parseTwoDigits(b)*100 + parseTwoDigits(b[2:])
 	month, day := parseTwoDigits(b[5:]), parseTwoDigits(b[8:])
-	hour, minute, second := parseTwoDigits(b[11:]), parseTwoDigits(b[14:]), parseTwoDigits(b[17:])
+	hour := parseTwoDigits(b[11:])
+	minute := parseTwoDigits(b[14:])
+	second := parseTwoDigits(b[17:])
 	if year < 1700 || year > 2200 || month-1 > 11 || day-1 >= daysIn(year, month) || hour > 23 || minute > 59 || second > 59 {
 		return 0, false
 	}

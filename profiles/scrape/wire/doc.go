@@ -69,7 +69,8 @@ func consumeField(b []byte) (f field, rest []byte, err error) {
 		return f, nil, errTruncated
 	}
 	m := 0
-	switch f.number = number; typ {
+	f.number = number
+	switch typ {
 	case protowire.VarintType:
 		f.value, m = protowire.ConsumeVarint(b[n:])
 	case protowire.BytesType:

@@ -189,7 +189,9 @@ func (r *Rule) isTooLarge(size, total int) bool {
 // skipped if its target label is not valid in the scheme names, as happens with non-legacy names in
 // rules for series.
 func Apply(before telemetry.Labels, list []*Rule, names model.ValidationScheme) (steps []status.Rule, after telemetry.Labels) {
-	b, size, total := labels.NewBuilder(before), int(before.ByteSize()), 0
+	b := labels.NewBuilder(before)
+	size := int(before.ByteSize())
+	total := 0
 	for _, r := range list {
 		if r.isTooLarge(size, total) {
 			return append(steps, status.Rule{Rule: r.Line() + ": not tried, because the labels have become too large to show"}), labels.EmptyLabels()
@@ -206,7 +208,8 @@ func Apply(before telemetry.Labels, list []*Rule, names model.ValidationScheme) 
 		}
 		lset := b.Labels()
 		size = int(lset.ByteSize())
-		if total += size; total > maxTrialBytes {
+		total += size
+		if total > maxTrialBytes {
 			return append(steps, status.Rule{Rule: r.Line() + ": the labels have become too large to show"}), labels.EmptyLabels()
 		}
 		b.Reset(lset)

@@ -45,7 +45,8 @@ func (l *Loki) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	resp := response{}
 	if fault != nil {
-		if resp.status = fault(r); resp.status < 0 {
+		resp.status = fault(r)
+		if resp.status < 0 {
 			panic(http.ErrAbortHandler)
 		}
 	}
@@ -211,7 +212,8 @@ func (l *Loki) pushLocked(tenant string, s *stream, labels string, list []push.E
 		}
 		if e.Timestamp.Before(s.newest.Add(-l.cfg.MaxBehind)) {
 			l.rejected[TooFarBehind]++
-			if rejected++; rejected <= 10 {
+			rejected++
+			if rejected <= 10 {
 				fmt.Fprintf(&message, "entry with timestamp %s ignored, reason: '%s',\n", e.Timestamp.Format(time.RFC3339Nano), TooFarBehind)
 			}
 			continue

@@ -151,9 +151,13 @@ func (in Input) post(ctx context.Context, n Node, message []byte, encoding strin
 		if prefix = binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))); encoding != "" {
 			prefix[0], header["Grpc-Encoding"] = 1, []string{encoding}
 		}
-	} else if transport.Protocols.SetHTTP1(true); encoding+in.encoding != "" {
-		header.Set("Content-Encoding", encoding+in.encoding)
+	} else {
+		transport.Protocols.SetHTTP1(true)
+		if encoding+in.encoding != "" {
+			header.Set("Content-Encoding", encoding+in.encoding)
+		}
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+in.Address(n)+in.path, io.MultiReader(bytes.NewReader(prefix), bytes.NewReader(message)))
 	if err != nil {
 		return "", err
