@@ -31,10 +31,14 @@ type batchPart struct {
 
 // resetBuffer prepares the buffer for the next batch.
 func (b *batch) resetBuffer() {
-	if cap(b.buf) != bufferBytes && !b.full || b.buf == nil {
-		b.buf = make([]byte, bufferBytes) // a long line no longer needs the large one
+	// The large buffer is kept only while a long line needs it.
+	isOversized := cap(b.buf) != bufferBytes && !b.full
+	if b.buf == nil || isOversized {
+		b.buf = make([]byte, bufferBytes)
 	}
-	b.used, b.full = 0, false
+
+	b.used = 0
+	b.full = false
 }
 
 // growBuffer makes room for a line that is longer than the rest of the buffer. It returns true.
@@ -53,18 +57,22 @@ func (b *batch) assignStreams(l *log, first int, now time.Time) {
 	if first == last || len(l.streams) == 0 {
 		return
 	}
+
 	for range l.streams[1:] {
 		b.entries = append(b.entries, b.entries[first:last]...)
 	}
+
 	n := last - first
 	for i, s := range l.streams {
 		at := now.UnixNano()
 		if s.last < at+int64(time.Hour) { // otherwise the clock was wrong
 			at = max(at, s.last+1)
 		}
+
 		list := b.entries[first+i*n:][:n]
 		for j := range list {
-			list[j].Stream, list[j].Time = s.Stream, at
+			list[j].Stream = s.Stream
+			list[j].Time = at
 			at++
 		}
 		s.last = at - 1
@@ -76,8 +84,11 @@ func (b *batch) detachFile(f *file) {
 	for i := range b.parts {
 		if b.parts[i].f == f {
 			old := new(*f)
-			old.closed, old.src = true, bytes.NewReader(nil)
-			b.parts[i].f, f.inBatch = old, false
+			old.closed = true
+			old.src = bytes.NewReader(nil)
+
+			b.parts[i].f = old
+			f.inBatch = false
 		}
 	}
 }
@@ -94,22 +105,33 @@ func (b *batch) splitLines(f *file, data []byte, atEnd bool, now time.Time) (siz
 			at = len(data) - len(rest) + len(c.newline)
 		}
 	}
+
 	first := len(b.entries)
-	e, most := logs.Entry{Origin: f.origin, At: f.off + int64(at)}, max(maxEntries-first, 1)
+	e := logs.Entry{Origin: f.origin, At: f.off + int64(at)}
+	limit := max(maxEntries-first, 1)
 	if c.decoder == nil {
-		b.entries, size = appendLines(b.entries, data[at:], e, most)
+		b.entries, size = appendLines(b.entries, data[at:], e, limit)
 	} else {
-		b.entries, size = c.appendLines(b.entries, data[at:], e, most, &b.text)
+		b.entries, size = c.appendLines(b.entries, data[at:], e, limit, &b.text)
 	}
 	size += at
+
+	// Bytes without a newline wait for it, unless none will follow or they are too many.
 	rest := data[size:]
-	isLast := atEnd && (f.closePolicy == closeAtEOF || f.compressed != nil && f.compressed.complete || now.Sub(f.changed) > lastLineTimeout)
-	if len(rest) > 0 && (isLast || len(rest) > maxLine) && c.indexNewline(rest) < 0 {
+	isLast := atEnd && f.isComplete(now)
+	cannotWait := isLast || len(rest) > maxLine
+	if len(rest) > 0 && cannotWait && c.indexNewline(rest) < 0 {
 		size += b.addFragment(f, rest[:c.findSplitPoint(rest, maxLine)], f.off+int64(size))
 	}
+
 	lines = len(b.entries) - first
 	b.assignStreams(f.log, first, now)
 	return size, lines
+}
+
+// isComplete reports whether no further bytes are expected in f.
+func (f *file) isComplete(now time.Time) bool {
+	return f.closePolicy == closeAtEOF || f.isDecompressed() || now.Sub(f.changed) > lastLineTimeout
 }
 
 // addFragment adds a line without a newline: the last one, or a part of one that is too long. A

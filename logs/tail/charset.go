@@ -27,9 +27,11 @@ func newCharset(name string) (charset, error) {
 	if name == "" {
 		return utf8Charset, nil
 	}
+
 	e, err := ianaindex.IANA.Encoding(name)
 	if err != nil || e == nil {
-		return utf8Charset, fmt.Errorf("unknown encoding %q: use a name that IANA lists, for instance utf-16le or windows-1252", name)
+		return utf8Charset, fmt.Errorf(
+			"unknown encoding %q: use a name that IANA lists, for instance utf-16le or windows-1252", name)
 	}
 	switch canonical, _ := ianaindex.IANA.Name(e); canonical {
 	case "UTF-8", "US-ASCII":
@@ -37,6 +39,7 @@ func newCharset(name string) (charset, error) {
 	case "UTF-16":
 		e = newUTF16(unicode.BigEndian) // unless the file has a byte-order mark
 	}
+
 	newline, err := e.NewEncoder().Bytes([]byte("\n"))
 	if err != nil || len(newline) == 0 {
 		return utf8Charset, fmt.Errorf("encoding %q has no newline, so it cannot be used for log files", name)
@@ -53,7 +56,9 @@ func newUTF16(order unicode.Endianness) encoding.Encoding {
 func (c charset) detectFrom(r io.ReaderAt) charset {
 	var b [3]byte
 	n, _ := r.ReadAt(b[:], 0)
-	head, wide := b[:n], len(c.newline) == 2
+	head := b[:n]
+	mayBeUTF16 := len(c.newline) == 2 && n >= 2
+
 	switch {
 	case bytes.HasPrefix(head, []byte("\xef\xbb\xbf")):
 		return charset{newline: utf8Charset.newline, bomBytes: 3}
@@ -61,9 +66,9 @@ func (c charset) detectFrom(r io.ReaderAt) charset {
 		return charset{decoder: newUTF16(unicode.LittleEndian).NewDecoder(), newline: []byte("\n\x00"), bomBytes: 2}
 	case bytes.HasPrefix(head, []byte("\xfe\xff")):
 		return charset{decoder: newUTF16(unicode.BigEndian).NewDecoder(), newline: []byte("\x00\n"), bomBytes: 2}
-	case wide && n >= 2 && b[0] != 0 && b[1] == 0:
+	case mayBeUTF16 && b[0] != 0 && b[1] == 0:
 		return charset{decoder: newUTF16(unicode.LittleEndian).NewDecoder(), newline: []byte("\n\x00")}
-	case wide && n >= 2 && b[0] == 0 && b[1] != 0:
+	case mayBeUTF16 && b[0] == 0 && b[1] != 0:
 		return charset{decoder: newUTF16(unicode.BigEndian).NewDecoder(), newline: []byte("\x00\n")}
 	}
 	return c
@@ -77,7 +82,9 @@ func (c *charset) indexNewline(b []byte) int {
 		if at < 0 {
 			return -1
 		}
-		if from += at; from%len(c.newline) == 0 {
+
+		from += at
+		if from%len(c.newline) == 0 {
 			return from
 		}
 		from++

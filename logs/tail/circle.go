@@ -53,28 +53,46 @@ func (c *Circle) leave(m *circleMember) {
 // wait is true if a member is still reading that content, or is busy.
 func (m *circleMember) findPosition(f *file, now time.Time) (own *position, wait bool) {
 	c := m.circle
-	if base := trimRotation(f.path); c == nil || base == f.path || m.targets.byPath[base] != nil || f.size == 0 {
+	if c == nil || f.size == 0 {
+		return nil, false
+	}
+	if base := trimRotation(f.path); base == f.path || m.targets.byPath[base] != nil {
 		return nil, false
 	}
 	if now.Sub(m.policy.started) < startupDelay {
 		return nil, true
 	}
+
 	c.mu.Lock()
 	members := slices.Clone(c.members)
 	c.mu.Unlock()
+
 	for _, other := range members {
 		if other == m {
 			continue
 		}
-		if p, wait := other.lookUpContent(f, m.inbox.loadSink(), now); wait {
+
+		p, wait := other.lookUpContent(f, m.inbox.loadSink(), now)
+		if wait {
 			return nil, true
-		} else if p != nil {
-			own = m.store.add(f.id, f.log.path, p.at)
-			own.originID, own.off, own.final, own.head, own.headSize, own.tail = p.originID, p.off, p.final, p.head, p.headSize, p.tail
-			return own, false
+		}
+		if p != nil {
+			return m.copyPosition(p, f), false
 		}
 	}
 	return nil, false
+}
+
+// copyPosition adds a position for f that continues p, the position of another member.
+func (m *circleMember) copyPosition(p *position, f *file) *position {
+	own := m.store.add(f.id, f.log.path, p.at)
+	own.originID = p.originID
+	own.off = p.off
+	own.final = p.final
+	own.head = p.head
+	own.headSize = p.headSize
+	own.tail = p.tail
+	return own
 }
 
 // lookUpContent returns a copy of the position for a file of another Tailer. The caller holds that
@@ -83,6 +101,7 @@ func (m *circleMember) lookUpContent(f *file, sink logs.Sink, now time.Time) (fo
 	if !logs.SameSinks(m.inbox.loadSink(), sink) {
 		return nil, false
 	}
+
 	if !m.filesMu.TryLock() {
 		return nil, true
 	}
@@ -90,17 +109,31 @@ func (m *circleMember) lookUpContent(f *file, sink logs.Sink, now time.Time) (fo
 	if !m.opener.isConfigured() {
 		return nil, true // it has not polled yet
 	}
+
 	for _, p := range slices.Backward(m.store.listOriginals(f)) {
 		if !canRotateTo(p.path, f.path) || !f.hasContent(p) {
 			continue
 		}
+
 		reader := m.files.findReader(p)
-		if reader != nil && reader.target != nil && resolvesTo(reader.path, reader.id) && reader.id != f.id && reader.hasContent(p) {
+		isAtTarget := reader != nil && reader.target != nil && resolvesTo(reader.path, reader.id)
+		if isAtTarget && reader.id != f.id && reader.hasContent(p) {
 			return nil, f.mayBeCopying(now) // the original still has the content
 		}
-		isRead := p.final || f.compressed == nil && p.off == f.size || f.compressed != nil && f.compressed.hasLength(p.off)
+
+		isRead := p.final || f.endsAt(p.off)
 		l := m.logs.byPath[p.path]
-		return new(*p), !isRead && (reader != nil || l != nil && l.polled == 0)
+		awaitsFirstPoll := l != nil && l.polled == 0
+		mayAdvance := reader != nil || awaitsFirstPoll
+		return new(*p), !isRead && mayAdvance
 	}
 	return nil, false
+}
+
+// endsAt reports whether the content of f is known to have the length off.
+func (f *file) endsAt(off int64) bool {
+	if f.compressed != nil {
+		return f.compressed.hasLength(off)
+	}
+	return off == f.size
 }

@@ -14,6 +14,7 @@ func (r *batchReader) saveNewPositions() {
 			isNew = isNew || f.pos.unsaved
 		}
 	}
+
 	if isNew {
 		r.reportSave(r.store.save())
 	}
@@ -23,19 +24,27 @@ func (r *batchReader) saveNewPositions() {
 func (r *batchReader) commitBatch(now time.Time) {
 	b := r.batch
 	for _, part := range b.parts {
-		f, l := part.f, part.f.log
-		f.inBatch, f.sent, f.size = false, f.off, max(f.size, f.off)
+		f := part.f
+		f.inBatch = false
+		f.sent = f.off
+		f.size = max(f.size, f.off)
 		f.origin.Lag(part.more)
+
 		f.pos.at = max(f.pos.at, part.at)
 		if !r.store.updatePosition(f) {
 			r.held[f] = true
 		}
-		l.state.lines.Add(int64(part.lines))
-		l.updateProgress(now)
+
+		f.log.state.lines.Add(int64(part.lines))
+		f.log.updateProgress(now)
 	}
+
 	r.reportSave(r.store.save())
+
 	clear(b.entries)
-	b.entries, b.parts, b.text = b.entries[:0], b.parts[:0], b.text[:0]
+	b.entries = b.entries[:0]
+	b.parts = b.parts[:0]
+	b.text = b.text[:0]
 }
 
 // releaseHeldFiles saves the positions of files with held lines, and reports whether any remain.
@@ -43,11 +52,13 @@ func (r *batchReader) releaseHeldFiles() bool {
 	held := r.held
 	for f := range held {
 		if f.closed || f.pos == nil || r.store.updatePosition(f) {
-			if delete(held, f); !f.closed {
+			delete(held, f)
+			if !f.closed {
 				r.logs.enqueue(f.log)
 			}
 		}
 	}
+
 	r.reportSave(r.store.save())
 	return len(held) > 0
 }
@@ -56,7 +67,11 @@ func (r *batchReader) releaseHeldFiles() bool {
 func (r *batchReader) reportSave(err error) {
 	if err == nil {
 		r.saveError.Store(nil)
-	} else if r.saveError.Swap(new(err.Error())) == nil {
+		return
+	}
+
+	previous := r.saveError.Swap(new(err.Error()))
+	if previous == nil {
 		r.logger.Error("cannot write positions of files", "err", err)
 	}
 }

@@ -39,12 +39,17 @@ type decompressor struct {
 // if it is expected, because two letters of text can look like its header.
 func detectCompression(r io.ReaderAt, expected string) string {
 	var b [4]byte
-	switch n, _ := r.ReadAt(b[:], 0); {
-	case n >= 3 && bytes.HasPrefix(b[:], []byte{0x1f, 0x8b, 8}):
+	n, _ := r.ReadAt(b[:], 0)
+	head := b[:n]
+
+	hasBlockSize := b[3] >= '1' && b[3] <= '9'
+	hasZlibHeader := n >= 2 && b[0]&0x0f == 8 && binary.BigEndian.Uint16(b[:])%31 == 0
+	switch {
+	case bytes.HasPrefix(head, []byte{0x1f, 0x8b, 8}):
 		return "gz"
-	case n >= 4 && bytes.HasPrefix(b[:], []byte("BZh")) && b[3] >= '1' && b[3] <= '9':
+	case n >= 4 && bytes.HasPrefix(head, []byte("BZh")) && hasBlockSize:
 		return "bz2"
-	case n >= 2 && expected == "z" && b[0]&0x0f == 8 && binary.BigEndian.Uint16(b[:])%31 == 0:
+	case expected == "z" && hasZlibHeader:
 		return "z"
 	}
 	return ""
@@ -52,8 +57,10 @@ func detectCompression(r io.ReaderAt, expected string) string {
 
 // rewind starts reading at the beginning of the file.
 func (d *decompressor) rewind() {
-	d.base, d.window, d.complete, d.err = 0, nil, false, nil
-	d.stream = nil
+	d.clearWindow()
+	d.complete = false
+	d.err = nil
+
 	compressed := io.NewSectionReader(d.fd, 0, 1<<62)
 	var err error
 	switch d.format {
@@ -68,6 +75,13 @@ func (d *decompressor) rewind() {
 		d.stream = nil
 		d.endStream(err)
 	}
+}
+
+// clearWindow discards the stream and the buffered content.
+func (d *decompressor) clearWindow() {
+	d.stream = nil
+	d.base = 0
+	d.window = nil
 }
 
 // endStream records why reading has ended.
@@ -85,20 +99,26 @@ func (d *decompressor) endStream(err error) {
 // ReadAt reads decompressed content. Any error other than io.EOF and errSeekPending means that the
 // file is corrupt at that offset.
 func (d *decompressor) ReadAt(p []byte, off int64) (int, error) {
-	if off < d.base || d.stream == nil && d.base == 0 && d.window == nil {
+	isUnread := d.stream == nil && d.base == 0 && d.window == nil
+	if off < d.base || isUnread {
 		d.rewind()
 	}
-	for skipped := 0; d.stream != nil && d.base+int64(len(d.window)) < off+int64(len(p)); {
+
+	skipped := 0
+	for d.stream != nil && d.base+int64(len(d.window)) < off+int64(len(p)) {
 		if discard := off - d.base; discard > 0 {
 			discard = min(discard, int64(len(d.window)))
 			d.window = d.window[:copy(d.window, d.window[discard:])]
 			d.base += discard
-			if skipped += int(discard); skipped > maxSkipBytes && off > d.base {
+
+			skipped += int(discard)
+			if skipped > maxSkipBytes && off > d.base {
 				return 0, errSeekPending
 			}
 		}
 		d.fillWindow()
 	}
+
 	at := min(max(off-d.base, 0), int64(len(d.window)))
 	n := copy(p, d.window[at:])
 	switch {
@@ -115,6 +135,7 @@ func (d *decompressor) fillWindow() {
 	const chunkBytes = 64 << 10
 	have := len(d.window)
 	d.window = append(d.window, make([]byte, chunkBytes)...)
+
 	n, err := d.stream.Read(d.window[have:])
 	d.window = d.window[:have+n]
 	if err != nil {
@@ -126,7 +147,7 @@ func (d *decompressor) fillWindow() {
 // file has changed.
 func (d *decompressor) resetIfIncomplete() {
 	if !d.complete {
-		d.stream, d.base, d.window = nil, 0, nil
+		d.clearWindow()
 	}
 }
 
@@ -137,6 +158,7 @@ func (d *decompressor) hasLength(size int64) bool {
 	if err != nil || d.format != "gz" || info.Size() < 18 {
 		return false
 	}
+
 	var b [4]byte
 	_, err = d.fd.ReadAt(b[:], info.Size()-4)
 	return err == nil && binary.LittleEndian.Uint32(b[:]) == uint32(size)

@@ -14,9 +14,11 @@ func findBirthTime(f *os.File) (at int64) {
 	if err != nil {
 		return 0
 	}
+
 	_ = conn.Control(func(fd uintptr) { // an error leaves the time unknown
 		var st unix.Statx_t
-		if unix.Statx(int(fd), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &st) == nil && st.Mask&unix.STATX_BTIME != 0 {
+		err := unix.Statx(int(fd), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &st)
+		if err == nil && st.Mask&unix.STATX_BTIME != 0 {
 			at = st.Btime.Sec*1e9 + int64(st.Btime.Nsec)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"time"
@@ -39,8 +40,10 @@ func statFile(f *os.File) (info fileInfo, err error) {
 	if err != nil {
 		return info, err
 	}
+
 	var st unix.Stat_t
-	if outer := conn.Control(func(fd uintptr) { err = unix.Fstat(int(fd), &st) }); outer != nil || err != nil {
+	outer := conn.Control(func(fd uintptr) { err = unix.Fstat(int(fd), &st) })
+	if outer != nil || err != nil {
 		return info, errors.Join(outer, err)
 	}
 	return newFileInfo(&st), nil
@@ -48,8 +51,12 @@ func statFile(f *os.File) (info fileInfo, err error) {
 
 func newFileInfo(st *unix.Stat_t) fileInfo {
 	return fileInfo{
-		id: inode{dev: uint64(st.Dev), ino: st.Ino}, size: st.Size, modified: st.Mtim.Nano(),
-		blocks: int64(st.Blocks) * 512, links: uint64(st.Nlink), mode: uint32(st.Mode),
+		id:       inode{dev: uint64(st.Dev), ino: st.Ino},
+		size:     st.Size,
+		modified: st.Mtim.Nano(),
+		blocks:   int64(st.Blocks) * 512,
+		links:    uint64(st.Nlink),
+		mode:     uint32(st.Mode),
 	}
 }
 
@@ -123,25 +130,61 @@ type file struct {
 // setInfo records a new result of stat, and reports whether the file has changed.
 func (f *file) setInfo(info fileInfo, now time.Time) bool {
 	changed := info.size != f.size || info.modified != f.modified
-	if f.fileInfo = info; changed {
+	f.fileInfo = info
+	if changed {
 		f.changed = now
 	}
 	return changed
 }
 
-func (f *file) setPosition(p *position) { f.pos, f.origin = p, &logs.Origin{ID: p.originID} }
+func (f *file) setPosition(p *position) {
+	f.pos = p
+	f.origin = &logs.Origin{ID: p.originID}
+}
 
 func (f *file) isUnidentified() bool { return f.pos == nil && !f.closed }
 
 // isMisplaced reports whether f has been renamed to another selected path than that of its log.
 func (f *file) isMisplaced() bool { return !f.closed && f.target != nil && f.target.log != f.log }
 
+// isDescribedBy reports whether f is the file that info describes. The result is false for a closed
+// file that has changed, so that it is opened again.
+func (f *file) isDescribedBy(info fileInfo) bool {
+	if f.id != info.id {
+		return false
+	}
+	isUnchanged := f.size == info.size && f.modified == info.modified
+	return !f.closed || isUnchanged
+}
+
+// isLastLineDue reports whether f has undelivered bytes that have waited too long for a newline.
+func (f *file) isLastLineDue(now time.Time) bool {
+	if f.compressed != nil || f.inBatch {
+		return false
+	}
+	return f.countUnread() > 0 && now.Sub(f.changed) > lastLineTimeout
+}
+
+// hasNewExcludedName reports whether f has been renamed to an excluded path, and has no limit yet.
+func (f *file) hasNewExcludedName() bool {
+	return len(f.log.exclusions) > 0 && f.limit == math.MaxInt64 && f.log.excludes(findCurrentPath(f.fd))
+}
+
+// isDecompressed reports whether f is compressed, and its decompressor has reached the end.
+func (f *file) isDecompressed() bool { return f.compressed != nil && f.compressed.complete }
+
 // isFileOf reports whether f is the very file that p was saved for, with the same content.
 func (f *file) isFileOf(p *position) bool {
 	if f.id != p.id || f.birthTime > p.at {
 		return false
 	}
-	return p.isEmpty() || f.compressed != nil && p.matchesHead(f.src) || f.hasContent(p)
+	if p.isEmpty() {
+		return true
+	}
+	if f.compressed != nil && p.matchesHead(f.src) {
+		return true
+	}
+	return f.hasContent(p)
 }
 
 // hasContent reports whether f has the content that was read for p.
@@ -156,8 +199,12 @@ func (f *file) hasContent(p *position) bool {
 	case !p.final || f.compressed.hasLength(p.off): // p.tail is not exact while a stage holds lines
 		return true
 	}
+
 	before, err := readBefore(f.src, p.off)
-	return errors.Is(err, errSeekPending) || err == nil && xxhash.Sum64(before) == p.tail
+	if err != nil {
+		return errors.Is(err, errSeekPending)
+	}
+	return xxhash.Sum64(before) == p.tail
 }
 
 // isPrefix reports whether g begins with the content of f, judging by its first and last bytes.
@@ -168,15 +215,22 @@ func isPrefix(f, g *file) bool {
 		m, _ := g.src.ReadAt(b, off)
 		return n > 0 && n <= m && bytes.Equal(a[:n], b[:n])
 	}
+
 	info, err := statFile(f.fd)
-	return err == nil && isEqualAt(0, headBytes) &&
-		(f.compressed != nil || g.compressed != nil || isEqualAt(max(0, info.size-tailBytes), tailBytes))
+	if err != nil || !isEqualAt(0, headBytes) {
+		return false
+	}
+	if f.compressed != nil || g.compressed != nil {
+		return true
+	}
+	return isEqualAt(max(0, info.size-tailBytes), tailBytes)
 }
 
 // mayBeCopying reports whether f is so new that the program that copies it may still be running.
 func (f *file) mayBeCopying(now time.Time) bool {
 	syncTime := time.Duration(f.size/copyRate) * time.Second
-	return min(now.Sub(f.opened), now.Sub(f.changed)) < copyTime+syncTime && now.Sub(f.opened) < maxCopyTime+syncTime
+	openFor, idleFor := now.Sub(f.opened), now.Sub(f.changed)
+	return min(openFor, idleFor) < copyTime+syncTime && openFor < maxCopyTime+syncTime
 }
 
 // countUnread returns the undelivered bytes of f. For a compressed file it returns the size on
@@ -195,7 +249,11 @@ func (f *file) countUnread() int64 {
 
 // seek makes off the offset of the next line.
 func (f *file) seek(off int64) {
-	if f.off, f.sent, f.before = off, off, nil; f.compressed == nil {
+	f.off = off
+	f.sent = off
+
+	f.before = nil
+	if f.compressed == nil {
 		f.before, _ = readBefore(f.src, off) // after a truncation, the next read restarts the file
 	}
 }
@@ -211,6 +269,7 @@ func explainError(err error) string {
 	if path, ok := errors.AsType[*fs.PathError](err); ok {
 		err = path.Err
 	}
+
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return "permission denied: let the user that divvy runs as read it, for instance by its group"

@@ -34,7 +34,10 @@ func (t *fileTable) replaceDescriptor(old, f *file) {
 	_ = old.fd.Close() // it was only read
 	removeFrom(t.byInode, old.id, old)
 	removeFrom(t.byInode, f.id, f)
-	old.descriptor, old.changed, f.closed = f.descriptor, f.changed, true
+
+	old.descriptor = f.descriptor
+	old.changed = f.changed
+	f.closed = true
 	t.addFile(old)
 }
 
@@ -65,8 +68,10 @@ func (t *fileTable) closeFile(f *file) {
 	f.closed = true
 	f.origin.Lag(false)
 	_ = f.fd.Close() // it was only read
+
 	removeFrom(t.byInode, f.id, f)
 	delete(t.detached, f)
+
 	f.log.removeFile(f)
 	f.log.updateProgress(t.now())
 	t.logs.retireLog(f.log)
@@ -90,18 +95,27 @@ func (t *fileTable) followFile(f *file, l *log) {
 
 // attachFile records that a target leads to f.
 func (t *fileTable) attachFile(p *target, f *file) {
-	p.file, f.target, f.path, f.closePolicy, f.limit = f, p, p.path, keepOpen, math.MaxInt64
+	p.file = f
+	f.target = p
+	f.path = p.path
+
+	f.closePolicy = keepOpen
+	f.limit = math.MaxInt64
 	delete(t.detached, f)
 }
 
 // detachFile records that a target no longer leads to its file.
 func (t *fileTable) detachFile(p *target, now time.Time) {
 	f := p.file
-	if p.file = nil; f == nil {
+	if f == nil {
 		return
 	}
-	if f.target = nil; !f.closed {
-		t.detached[f], f.changed = true, now
+
+	p.file = nil
+	f.target = nil
+	if !f.closed {
+		t.detached[f] = true
+		f.changed = now
 		t.logs.enqueue(f.log)
 	}
 }

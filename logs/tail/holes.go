@@ -28,38 +28,60 @@ type hole struct {
 	afterTruncation bool  // a program that does not append leaves zeros at the start
 }
 
+// isExpired reports whether the timeout of the hole runs, and has passed.
+func (h *hole) isExpired(now time.Time) bool { return !h.deadline.IsZero() && !now.Before(h.deadline) }
+
 // cutAtHole returns data, which begins at f.off, up to a hole that may still be filled.
 func (f *file) cutAtHole(data []byte, now time.Time) (before []byte, found bool) {
-	h, waited := &f.hole, f.hole.waits
-	for h.waits = false; f.compressed == nil; {
+	h := &f.hole
+	waited := h.waits
+	h.waits = false
+	if f.compressed != nil {
+		return data, false
+	}
+
+	for {
 		from := int(min(max(h.settled-f.off, 0), int64(len(data))))
 		i := bytes.Index(data[from:], make([]byte, minHoleUnits*len(f.chars.newline)))
 		if i < 0 {
-			break
+			return data, false
 		}
 		i += from
-		if off := f.off + int64(i); !waited || off != h.off || h.deadline.IsZero() && h.seen != f.fileInfo {
-			h.off, h.seen, h.deadline = off, f.fileInfo, f.changed.Add(holeTimeout)
+
+		// The timeout starts at a new hole, and again if a file that ended with zeros has changed.
+		off := f.off + int64(i)
+		isNew := !waited || off != h.off
+		mayHaveData := h.deadline.IsZero() && h.seen != f.fileInfo
+		if isNew || mayHaveData {
+			h.off = off
+			h.seen = f.fileInfo
+			h.deadline = f.changed.Add(holeTimeout)
 		}
-		if !h.deadline.IsZero() && !now.Before(h.deadline) || h.off == 0 && h.afterTruncation {
+
+		isLeftByTruncation := h.off == 0 && h.afterTruncation
+		if h.isExpired(now) || isLeftByTruncation {
 			if end := findDataEnd(f.src, h.off, h.seen.size); end > h.off {
-				h.settled, waited = end, false
+				h.settled = end
+				waited = false
 				continue
 			}
 			h.deadline = time.Time{}
 		}
+
 		h.waits = true
 		unit := len(f.chars.newline) // the first zero may belong to a character
 		return data[:(i+unit-1)/unit*unit], true
 	}
-	return data, false
 }
 
 // isHoleDue reports whether the reader should return to the hole at which it waits. Writes through
 // mmap cause no notification, and may change neither size nor time.
 func (f *file) isHoleDue(now time.Time) bool {
 	h := &f.hole
-	return h.waits && (!h.deadline.IsZero() && !now.Before(h.deadline) || findDataEnd(f.src, h.off, h.off+minHoleUnits) > h.off)
+	if !h.waits {
+		return false
+	}
+	return h.isExpired(now) || findDataEnd(f.src, h.off, h.off+minHoleUnits) > h.off
 }
 
 // findDataEnd returns the offset after the last byte between from and to that is not zero, or from.
@@ -82,15 +104,20 @@ func (c *contentTracker) matchBefore(f *file, current []byte) bool {
 	if len(current) < len(f.before) {
 		return false
 	}
-	if current = current[len(current)-len(f.before):]; bytes.Equal(current, f.before) {
+
+	current = current[len(current)-len(f.before):]
+	if bytes.Equal(current, f.before) {
 		return true
 	}
+
 	for i, b := range f.before {
 		if b != 0 && b != current[i] {
 			return false
 		}
 	}
-	c.logger.Warn("zeros in a file were filled in after they had been skipped; those lines are not read", "path", f.path, "timeout", holeTimeout)
+
+	c.logger.Warn("zeros in a file were filled in after they had been skipped; those lines are not read",
+		"path", f.path, "timeout", holeTimeout)
 	copy(f.before, current)
 	if before, err := readBefore(f.src, f.pos.off); err == nil {
 		f.pos.tail = xxhash.Sum64(before)

@@ -52,7 +52,9 @@ func (c *contentTracker) admitFile(f *file, now time.Time) error {
 	if f.log.polled == 0 { // earlier files may have unread lines, even if this one is known
 		defer c.findRotatedFiles(f.log, now)
 	}
-	if p := c.findByInode(f); p != nil {
+
+	p := c.findByInode(f)
+	if p != nil {
 		c.resumeFile(f, p)
 		return nil
 	}
@@ -63,20 +65,40 @@ func (c *contentTracker) admitFile(f *file, now time.Time) error {
 // link to it does not count.
 func (c *contentTracker) findByInode(f *file) (found *position) {
 	for _, p := range c.store.byID[f.id] {
-		switch other := c.targets.byPath[p.path]; {
-		case c.files.findReader(p) != nil:
-		case !f.isFileOf(p): // it was truncated, or its inode was reused
+		if c.files.findReader(p) != nil {
+			continue
+		}
+		if !f.isFileOf(p) { // it was truncated, or its inode was reused
 			c.store.releasePosition(p)
-		case other != nil && other != f.target && (resolvesTo(p.path, f.id) || c.targets.isSecondName(other.log)):
-		case found == nil || isCloser(p.path, found.path, f.path):
+			continue
+		}
+		if c.belongsToOtherLink(p, f) {
+			continue
+		}
+
+		if found == nil || isCloser(p.path, found.path, f.path) {
 			found = p
 		}
 	}
 	return found
 }
 
+// belongsToOtherLink reports whether p is the position of another selected name of the file f.
+func (c *contentTracker) belongsToOtherLink(p *position, f *file) bool {
+	other := c.targets.byPath[p.path]
+	if other == nil || other == f.target {
+		return false
+	}
+	return resolvesTo(p.path, f.id) || c.targets.isSecondName(other.log)
+}
+
 // isCloser reports whether a is a better former name of path than b.
-func isCloser(a, b, path string) bool { return a == path || b != path && canRotateTo(a, path) }
+func isCloser(a, b, path string) bool {
+	if a == path {
+		return true
+	}
+	return b != path && canRotateTo(a, path)
+}
 
 // identifyContent applies the rules from the second on.
 func (c *contentTracker) identifyContent(f *file, now time.Time) error {
@@ -84,6 +106,7 @@ func (c *contentTracker) identifyContent(f *file, now time.Time) error {
 		c.waiting[f] = true
 		return nil
 	}
+
 	p, wait := c.findReplaced(f, now)
 	if p == nil && !wait {
 		c.findRotatedFiles(f.log, now)
@@ -92,6 +115,7 @@ func (c *contentTracker) identifyContent(f *file, now time.Time) error {
 	if p == nil && !wait && f.isUnidentified() {
 		p, wait = c.member.findPosition(f, now)
 	}
+
 	switch {
 	case !f.isUnidentified(): // the search has found it as the copy of another file
 	case wait:
@@ -109,10 +133,12 @@ func (c *contentTracker) identifyContent(f *file, now time.Time) error {
 // isBeingCompressed reports whether a compressed file may still grow. Each poll would decompress it
 // from its start.
 func (c *contentTracker) isBeingCompressed(f *file, now time.Time) bool {
-	age, source := time.Duration(now.UnixNano()-f.modified), trimCompression(f.path)
+	age := time.Duration(now.UnixNano() - f.modified)
 	if age < c.settings.Delay {
 		return true
 	}
+
+	source := trimCompression(f.path)
 	if age > compressTime || source == f.path {
 		return false
 	}
@@ -123,12 +149,26 @@ func (c *contentTracker) isBeingCompressed(f *file, now time.Time) bool {
 // findReplaced returns the position of the last file at the path of f, if f has its content.
 func (c *contentTracker) findReplaced(f *file, now time.Time) (p *position, wait bool) {
 	p = c.store.findLatest(f.path)
-	if p == nil || p.isEmpty() || f.isRewritten || !p.matchesHead(f.src) || c.search.wasRotated(p, f, now) {
+	if p == nil || p.isEmpty() || f.isRewritten {
 		return nil, false
 	}
-	if old := c.files.findReader(p); f.hasContent(p) && (old == nil || isPrefix(old, f)) {
-		return p, false
-	} else if old != nil && f.size >= old.size || old == nil && f.size >= p.off {
+	if !p.matchesHead(f.src) || c.search.wasRotated(p, f, now) {
+		return nil, false
+	}
+
+	old := c.files.findReader(p)
+	if f.hasContent(p) {
+		if old == nil || isPrefix(old, f) {
+			return p, false
+		}
+	}
+
+	// f begins like the last file. If it is shorter, it may be a copy that is still being made.
+	oldSize := p.off
+	if old != nil {
+		oldSize = old.size
+	}
+	if f.size >= oldSize {
 		return nil, false
 	}
 	return nil, p.headSize == headBytes && f.mayBeCopying(now)
@@ -138,29 +178,49 @@ func (c *contentTracker) findReplaced(f *file, now time.Time) (p *position, wait
 // While the original still has that content, f is a file of its own.
 func (c *contentTracker) findOriginal(f *file, now time.Time) (*position, bool) {
 	c.verifyEmptyOriginals(f, now)
+
 	for _, p := range slices.Backward(c.store.listOriginals(f)) {
-		if !canRotateTo(p.path, f.path) || f.compressed == nil && c.store.isNumberedLog(p) {
+		if !canRotateTo(p.path, f.path) {
 			continue
 		}
+		if f.compressed == nil && c.store.isNumberedLog(p) {
+			continue
+		}
+
 		if original := c.files.findReader(p); original != nil {
 			c.verifyContent(original, now)
 		}
+
 		switch original := c.files.findReader(p); {
 		case !f.isUnidentified():
 			return nil, false
 		case c.store.byKey[p.key] != p: // it was empty
 		case original != nil:
 			// A deleted file is read to its end first.
-			if original.links == 0 && f.hasContent(p) || isPrefix(f, original) && f.mayBeCopying(now) {
+			if original.links == 0 && f.hasContent(p) {
+				return nil, true
+			}
+			if isPrefix(f, original) && f.mayBeCopying(now) {
 				return nil, true
 			}
 		case f.hasContent(p) && !c.search.hasFile(p, f, now):
 			return p, false
-		case p.origin != nil && p.headSize == headBytes && f.compressed == nil && f.size < p.off && p.matchesHead(f.src):
+		case f.isShortCopyOf(p):
 			return p, false // the last lines were read between the copy and the truncation
 		}
 	}
 	return nil, false
+}
+
+// isShortCopyOf reports whether f begins like the truncated content of p, but ends before its offset.
+func (f *file) isShortCopyOf(p *position) bool {
+	wasTruncated := p.origin != nil
+	isShorter := f.compressed == nil && f.size < p.off
+	hasFullHead := p.headSize == headBytes
+	if !wasTruncated || !isShorter || !hasFullHead {
+		return false
+	}
+	return p.matchesHead(f.src)
 }
 
 // startFile gives new content a position.
@@ -173,15 +233,19 @@ func (c *contentTracker) startFile(f *file, now time.Time) error {
 		c.files.closeFile(f)
 		return err
 	}
+
 	at := max(f.modified, f.birthTime)
 	if f.size == 0 {
 		at = max(at, now.UnixNano())
 	}
+
 	f.setPosition(c.store.add(f.id, f.log.path, at))
 	f.pos.extendHead(f.src, headBytes)
-	if f.seek(off); off > 0 {
+	f.seek(off)
+	if off > 0 {
 		c.store.updatePosition(f)
 	}
+
 	c.files.followFile(f, f.log)
 	return nil
 }
@@ -190,31 +254,44 @@ func (c *contentTracker) startFile(f *file, now time.Time) error {
 func (c *contentTracker) resumeFile(f *file, p *position) {
 	c.store.assignPosition(p, f)
 	f.setPosition(p)
+
 	off := p.off
 	if p.origin != nil {
-		f.origin, off, p.origin = p.origin, p.read, nil
+		f.origin = p.origin
+		off = p.read
+		p.origin = nil
 	}
 	if f.compressed == nil {
 		off = min(off, f.size)
 	}
-	if f.seek(off); off < p.off {
+	f.seek(off)
+	if off < p.off {
 		c.store.updatePosition(f)
 	}
-	isDone := f.compressed != nil && (p.final || f.compressed.hasLength(off))
+
+	isDone := false
+	if f.compressed != nil {
+		isDone = p.final || f.compressed.hasLength(off)
+	}
 	if p.final != isDone {
 		p.final = isDone
 		c.store.markChanged(p)
 	}
+
 	if isDone {
 		c.files.closeFile(f)
 		return
 	}
+
 	// The unread lines of a rotated file were written under its former name.
-	if l := c.logs.byPath[p.path]; l != nil && (f.target == nil || canRotateTo(p.path, f.target.path)) {
+	l := c.logs.byPath[p.path]
+	isRotated := f.target == nil || canRotateTo(p.path, f.target.path)
+	if l != nil && isRotated {
 		f.log = l
 	} else if p.path != f.log.path {
 		c.store.moveToLog(p, f.log.path)
 	}
+
 	c.files.followFile(f, f.log)
 }
 
@@ -232,6 +309,7 @@ func (c *contentTracker) moveToTarget(f *file) {
 	old.removeFile(f)
 	old.updateProgress(c.now())
 	c.logs.retireLog(old)
+
 	c.store.moveToLog(f.pos, f.target.path)
 	c.files.followFile(f, f.target.log)
 }
@@ -240,6 +318,7 @@ func (c *contentTracker) moveToTarget(f *file) {
 func (c *contentTracker) retryWaiting(now time.Time) {
 	waiting := c.waiting
 	c.waiting = map[*file]bool{}
+
 	for f := range waiting {
 		switch {
 		case !f.isUnidentified():
@@ -255,6 +334,7 @@ func (c *contentTracker) reidentifyFile(f *file, now time.Time) {
 	if info, err := statFile(f.fd); err == nil {
 		f.setInfo(info, now)
 	}
+
 	c.opener.detectFormat(f)
 	if err := c.identifyContent(f, now); err != nil {
 		c.logs.reportProblem(f.log, f.path, err)
@@ -276,39 +356,52 @@ func (c *contentTracker) verifyContent(f *file, now time.Time) bool {
 	case f.compressed != nil:
 		return false
 	default:
-		if before, err := readBefore(f.src, f.off); err == nil && c.matchBefore(f, before) && f.pos.matchesHead(f.src) {
+		before, err := readBefore(f.src, f.off)
+		if err == nil && c.matchBefore(f, before) && f.pos.matchesHead(f.src) {
 			return false
 		}
 	}
+
 	c.restartFile(f, now)
 	return true
 }
 
 // restartFile identifies the new content of an open file.
 func (c *contentTracker) restartFile(f *file, now time.Time) {
-	p, wasEmpty := f.pos, f.pos.isEmpty() && f.off == 0
+	p := f.pos
+	wasEmpty := p.isEmpty() && f.off == 0
 	if wasEmpty && f.target == nil { // it was renamed before its first line
-		if c.opener.detectFormat(f); f.compressed != nil { // a compressor had just created it; its new name decides
+		c.opener.detectFormat(f)
+		if f.compressed != nil { // a compressor had just created it; its new name decides
 			c.store.releasePosition(p)
 			c.files.closeFile(f)
 			return
 		}
+
 		p.extendHead(f.src, headBytes)
 		c.store.markChanged(p)
 		return
 	}
+
+	// The position keeps the state of the reader, so that a copy of the old content continues there.
 	c.batch.detachFile(f)
-	p.read, p.origin = f.off, f.origin
+	p.read = f.off
+	p.origin = f.origin
 	c.store.releasePosition(p)
 	f.pos = nil
+
 	if f.target == nil { // the configuration does not select the new content
 		c.files.closeFile(f)
 		return
 	}
+
 	f.log.removeFile(f)
 	c.logs.enqueue(f.log)
+
 	info, _ := statFile(f.fd)
-	f.log, f.opened, f.isRestarted = f.target.log, now, true
+	f.log = f.target.log
+	f.opened = now
+	f.isRestarted = true
 	f.isRewritten = wasEmpty && info.modified-p.at > int64(saveTime)
 	f.hole = hole{afterTruncation: !wasEmpty || f.hole.afterTruncation}
 	f.seek(0)

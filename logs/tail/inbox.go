@@ -27,6 +27,7 @@ type inbox struct {
 func (in *inbox) takeUpdate() desiredState {
 	in.mu.Lock()
 	defer in.mu.Unlock()
+
 	u := in.desired
 	in.desired.isNew = false
 	return u
@@ -42,8 +43,10 @@ func (in *inbox) setWatcher(w *notice.Watcher) {
 func (in *inbox) changeDesired(change func(*desiredState)) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
+
 	change(&in.desired)
-	if in.desired.isNew = true; in.watcher != nil {
+	in.desired.isNew = true
+	if in.watcher != nil {
 		in.watcher.Wake()
 	}
 }

@@ -55,13 +55,18 @@ type problem struct {
 // setSelection replaces the labels and exclusions. It keeps the streams whose labels stay.
 func (l *log) setSelection(s selection) {
 	l.state.labels.Store(&s.labels[0])
+	l.selected = true
+	l.labels = s.alloyLabels
+	l.exclusions = s.exclusions
+
 	old := l.streams
-	l.selected, l.streams, l.labels, l.exclusions = true, nil, s.alloyLabels, s.exclusions
+	l.streams = nil
 	for _, set := range s.labels {
 		if i := slices.IndexFunc(old, func(s *stream) bool { return labels.Equal(s.Labels, set) }); i >= 0 {
 			l.streams = append(l.streams, old[i])
 			continue
 		}
+
 		added := &stream{Stream: &logs.Stream{Labels: set}}
 		for _, o := range old {
 			added.last = max(added.last, o.last)
@@ -74,9 +79,15 @@ func (l *log) setSelection(s selection) {
 // which may be a link.
 func (l *log) excludes(path string) bool {
 	return slices.ContainsFunc(l.exclusions, func(pattern string) bool {
+		if doublestar.PathMatchUnvalidated(pattern, path) {
+			return true
+		}
+
 		dir := filepath.Dir(l.path)
-		return doublestar.PathMatchUnvalidated(pattern, path) ||
-			filepath.Dir(path) == resolveLink(dir) && doublestar.PathMatchUnvalidated(pattern, filepath.Join(dir, filepath.Base(path)))
+		if filepath.Dir(path) != resolveLink(dir) {
+			return false
+		}
+		return doublestar.PathMatchUnvalidated(pattern, filepath.Join(dir, filepath.Base(path)))
 	})
 }
 
@@ -85,6 +96,7 @@ func (l *log) updateProgress(now time.Time) {
 	for _, f := range l.files {
 		behind += f.countUnread()
 	}
+
 	if len(l.files) > 0 {
 		f := l.files[len(l.files)-1]
 		l.state.read.Store(f.sent)
@@ -92,6 +104,7 @@ func (l *log) updateProgress(now time.Time) {
 	}
 	l.state.running.Store(len(l.files) > 0)
 	l.state.behind.Store(behind)
+
 	switch {
 	case behind == 0:
 		l.state.since.Store(0)
@@ -107,6 +120,9 @@ func (l *log) removeFile(f *file) {
 
 // addFile inserts f in the order of the positions, which is that of the lines, and ends the round.
 func (l *log) addFile(f *file) {
-	f.log, l.inRound, l.files = l, false, append(slices.Clone(l.files), f)
+	f.log = l
+	l.inRound = false
+
+	l.files = append(slices.Clone(l.files), f)
 	slices.SortFunc(l.files, func(a, b *file) int { return cmp.Compare(a.pos.key, b.pos.key) })
 }

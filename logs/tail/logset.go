@@ -34,7 +34,8 @@ func (s *logSet) selectLog(selected selection) *log {
 	l := s.byPath[selected.path]
 	if l == nil {
 		l = &log{path: selected.path}
-		s.byPath[l.path], s.changed = l, true
+		s.byPath[l.path] = l
+		s.changed = true
 	}
 	l.setSelection(selected)
 	return l
@@ -43,14 +44,16 @@ func (s *logSet) selectLog(selected selection) *log {
 // dequeue removes the first log from the queue, which must not be empty.
 func (s *logSet) dequeue() *log {
 	l := s.queue[0]
-	s.queue, l.queued = s.queue[1:], false
+	s.queue = s.queue[1:]
+	l.queued = false
 	return l
 }
 
 // enqueue makes the reader examine l.
 func (s *logSet) enqueue(l *log) {
 	if !l.queued {
-		l.queued, s.queue = true, append(s.queue, l)
+		l.queued = true
+		s.queue = append(s.queue, l)
 	}
 }
 
@@ -77,11 +80,15 @@ func (s *logSet) reportProblem(l *log, path string, err error) {
 		l.state.problem.Store(nil)
 		return
 	}
-	p, level := &problem{text: explainError(err), intended: errors.Is(err, errCompressed)}, slog.LevelWarn
+
+	p := &problem{text: explainError(err), intended: errors.Is(err, errCompressed)}
+	level := slog.LevelWarn
 	if p.intended {
 		level = slog.LevelInfo
 	}
-	if last := l.state.problem.Swap(p); last == nil || last.text != p.text {
+
+	last := l.state.problem.Swap(p)
+	if last == nil || last.text != p.text {
 		s.logger.Log(context.Background(), level, "cannot read file", "path", path, "err", p.text)
 	}
 }
@@ -93,7 +100,8 @@ func (s *logSet) markChanged() { s.changed = true }
 func (s *logSet) publishLogs() {
 	if s.changed {
 		s.changed = false
-		s.published.Store(new(slices.SortedFunc(maps.Values(s.byPath), func(a, b *log) int { return strings.Compare(a.path, b.path) })))
+		sorted := slices.SortedFunc(maps.Values(s.byPath), func(a, b *log) int { return strings.Compare(a.path, b.path) })
+		s.published.Store(&sorted)
 	}
 }
 
@@ -102,13 +110,19 @@ func (s *logSet) listStatus(now time.Time) []Status {
 	if published == nil {
 		return nil
 	}
+
 	list := make([]Status, 0, len(*published))
 	for _, l := range *published {
 		p := &l.state
 		s := Status{
-			Path: l.path, Running: p.running.Load(), Offset: p.read.Load(), Size: p.size.Load(),
-			Lines: p.lines.Load(), Behind: p.behind.Load(),
+			Path:    l.path,
+			Running: p.running.Load(),
+			Offset:  p.read.Load(),
+			Size:    p.size.Load(),
+			Lines:   p.lines.Load(),
+			Behind:  p.behind.Load(),
 		}
+
 		if labels := p.labels.Load(); labels != nil {
 			s.Labels = *labels
 		}
@@ -116,8 +130,10 @@ func (s *logSet) listStatus(now time.Time) []Status {
 			s.BehindFor = max(0, now.Sub(time.Unix(0, since)))
 		}
 		if problem := p.problem.Load(); problem != nil {
-			s.Problem, s.OnPurpose = problem.text, problem.intended
+			s.Problem = problem.text
+			s.OnPurpose = problem.intended
 		}
+
 		list = append(list, s)
 	}
 	return list
@@ -128,6 +144,7 @@ func (s *logSet) listProblems() (problems []string, files int) {
 	if published == nil {
 		return nil, 0
 	}
+
 	for _, l := range *published {
 		if p := l.state.problem.Load(); p != nil && p.text != "" && !p.intended {
 			problems = append(problems, l.path+": "+p.text)

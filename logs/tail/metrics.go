@@ -22,26 +22,31 @@ type metrics struct {
 const prefix = "loki_source_file_"
 
 var (
-	readBytes     = prometheus.NewDesc(prefix+"read_bytes_total", "Number of bytes read.", []string{"path"}, nil)
-	fileBytes     = prometheus.NewDesc(prefix+"file_bytes_total", "Number of bytes total.", []string{"path"}, nil)
-	readLines     = prometheus.NewDesc(prefix+"read_lines_total", "Number of lines read.", []string{"path"}, nil)
-	filesActive   = prometheus.NewDesc(prefix+"files_active_total", "Number of active files.", nil, nil)
-	behindBytes   = prometheus.NewDesc(prefix+"behind_bytes", "Bytes in files of the log that are not delivered yet.", []string{"path"}, nil)
-	behindSeconds = prometheus.NewDesc(prefix+"behind_seconds", "How long the log has had undelivered bytes.", []string{"path"}, nil)
+	readBytes   = prometheus.NewDesc(prefix+"read_bytes_total", "Number of bytes read.", []string{"path"}, nil)
+	fileBytes   = prometheus.NewDesc(prefix+"file_bytes_total", "Number of bytes total.", []string{"path"}, nil)
+	readLines   = prometheus.NewDesc(prefix+"read_lines_total", "Number of lines read.", []string{"path"}, nil)
+	filesActive = prometheus.NewDesc(prefix+"files_active_total", "Number of active files.", nil, nil)
+	behindBytes = prometheus.NewDesc(prefix+"behind_bytes",
+		"Bytes in files of the log that are not delivered yet.", []string{"path"}, nil)
+	behindSeconds = prometheus.NewDesc(prefix+"behind_seconds",
+		"How long the log has had undelivered bytes.", []string{"path"}, nil)
 )
 
 func newMetrics(set *logSet, now func() time.Time) *metrics {
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: prefix + name, Help: help})
 	}
+
 	return &metrics{
-		logs:         set,
-		now:          now,
-		cutLines:     counter("cut_lines_total", "Pieces of lines that were longer than a mebibyte."),
-		rejections:   counter("refused_appends_total", "Number of batches that a receiver rejected. They are retried."),
-		droppedBytes: counter("given_up_bytes_total", "Bytes of deleted files that were not read, because the files used too much disk space."),
+		logs:       set,
+		now:        now,
+		cutLines:   counter("cut_lines_total", "Pieces of lines that were longer than a mebibyte."),
+		rejections: counter("refused_appends_total", "Number of batches that a receiver rejected. They are retried."),
+		droppedBytes: counter("given_up_bytes_total",
+			"Bytes of deleted files that were not read, because the files used too much disk space."),
 		deletedBytes: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: prefix + "deleted_bytes", Help: "Disk space used by deleted files that are still being read.",
+			Name: prefix + "deleted_bytes",
+			Help: "Disk space used by deleted files that are still being read.",
 		}),
 	}
 }
@@ -76,6 +81,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 		if !s.Running && s.Lines == 0 {
 			continue
 		}
+
 		gauge := func(d *prometheus.Desc, v float64) {
 			out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, path)
 		}
@@ -85,6 +91,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 		gauge(behindSeconds, s.BehindFor.Seconds())
 		out <- prometheus.MustNewConstMetric(readLines, prometheus.CounterValue, float64(s.Lines), path)
 	}
+
 	out <- prometheus.MustNewConstMetric(filesActive, prometheus.GaugeValue, float64(active))
 	for _, c := range m.listCollectors() {
 		c.Collect(out)

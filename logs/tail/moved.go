@@ -14,36 +14,42 @@ import (
 const maxSearchedFiles = 20000
 
 // findMovedFile resumes a position whose content has left the rotated names of its log, by a copy
-// or while divvy was stopped. It searches beside the log, beside the destination of its link, and in their
-// subdirectories. It warns if the content seems to be in an unreadable archive.
+// or while divvy was stopped. It searches beside the log, beside the destination of its link, and
+// in their subdirectories. It warns if the content seems to be in an unreadable archive.
 func (c *contentTracker) findMovedFile(l *log, p *position, now time.Time) {
-	isMissing := func() bool { return c.files.findReader(p) == nil && !p.final }
 	isRecent := func(path string) bool {
 		info, err := statPath(path)
 		return err == nil && info.modified >= p.at-int64(clockStep) && !l.excludes(path)
 	}
+
 	var archives []string
 	for _, name := range slices.Compact([]string{c.targets.resolvePath(l), l.path}) {
 		dir := c.search.dirs.searchDirectory(filepath.Dir(name), now)
-		if path := dir.findInode(p.id); path != "" && isMissing() && !resolvesTo(l.path, p.id) && !l.excludes(path) {
+
+		path := dir.findInode(p.id)
+		hasMoved := path != "" && c.needsFile(p) && !resolvesTo(l.path, p.id)
+		if hasMoved && !l.excludes(path) {
 			// The target of another name continues the position itself, unless it is that of a link.
 			if c.targets.byPath[path] == nil || canRotateTo(name, path) || c.targets.isSecondName(l) {
 				c.resumeRotated(p, path, (*file).isFileOf, now)
 			}
 		}
+
 		for _, path := range dir.rotated[filepath.Base(name)] {
 			switch {
 			case !isRecent(path):
 			case trimUnsupportedCompression(path) != path:
 				archives = append(archives, path)
 			case filepath.Dir(path) == filepath.Dir(name): // findRotatedFiles has tried it
-			case isMissing() && c.mayBeCopy(l, p, path, now):
+			case c.needsFile(p) && c.mayBeCopy(l, p, path, now):
 				c.resumeRotated(p, path, (*file).isCopyOf, now)
 			}
 		}
 	}
-	if len(archives) > 0 && l.searched == 0 && isMissing() {
-		c.logger.Warn("a rotated log may have unread lines, but its compression is not supported; use gzip or delaycompress", "path", archives[0], "log", l.path)
+
+	if len(archives) > 0 && l.searched == 0 && c.needsFile(p) {
+		c.logger.Warn("a rotated log may have unread lines, but its compression is not supported; "+
+			"use gzip or delaycompress", "path", archives[0], "log", l.path)
 	}
 }
 
@@ -63,6 +69,7 @@ type searchedDir struct {
 
 func (c *dirCache) searchDirectory(dir string, now time.Time) *searchedDir {
 	c.expire(now)
+
 	found, ok := c.searched[dir]
 	if !ok {
 		found = &searchedDir{rotated: map[string][]string{}}
@@ -79,6 +86,7 @@ func (d *searchedDir) addFiles(dir string) (subdirs []string) {
 	if len(d.paths) >= maxSearchedFiles {
 		return nil
 	}
+
 	entries, _ := os.ReadDir(dir) // a directory that cannot be listed has no candidates
 	for _, e := range entries[:min(len(entries), maxSearchedFiles)] {
 		path := filepath.Join(dir, e.Name())
@@ -87,6 +95,7 @@ func (d *searchedDir) addFiles(dir string) (subdirs []string) {
 		} else if e.Type().IsRegular() {
 			d.paths = append(d.paths, path)
 		}
+
 		if name := trimRotation(trimUnsupportedCompression(e.Name())); name != e.Name() {
 			d.rotated[name] = append(d.rotated[name], path)
 		}
@@ -115,15 +124,24 @@ func (s *positionStore) listOriginals(f *file) (list []*position) {
 	if !s.isRotatedWithoutLog(f.path) || !head.extendHead(f.src, headBytes) {
 		return s.listRelatives(f.path)
 	}
+
 	dir := filepath.Dir(f.path)
 	for p := range s.byName[findLogName(f.path)] {
-		if p.headSize == 0 || p.headSize > head.headSize || p.headSize == head.headSize && p.head != head.head || f.modified < p.at-int64(copySlack) {
+		hasOtherHead := p.headSize == head.headSize && p.head != head.head
+		if p.headSize == 0 || p.headSize > head.headSize || hasOtherHead {
 			continue
 		}
-		if from := filepath.Dir(p.path); from != dir && (p.headSize >= tailBytes || from == filepath.Dir(dir)) && p.matchesHead(f.src) {
+		if f.modified < p.at-int64(copySlack) {
+			continue
+		}
+
+		from := filepath.Dir(p.path)
+		isHeadSufficient := p.headSize >= tailBytes || from == filepath.Dir(dir)
+		if from != dir && isHeadSufficient && p.matchesHead(f.src) {
 			list = append(list, p)
 		}
 	}
+
 	slices.SortFunc(list, func(a, b *position) int { return cmp.Compare(a.key, b.key) })
 	return append(list, s.listRelatives(f.path)...)
 }
@@ -140,6 +158,7 @@ func (c *contentTracker) verifyEmptyOriginals(f *file, now time.Time) {
 	if !c.store.isRotatedWithoutLog(f.path) {
 		return
 	}
+
 	for _, p := range slices.Collect(maps.Keys(c.store.byName[findLogName(f.path)])) {
 		if p.isEmpty() && canRotateTo(p.path, f.path) && c.files.findReader(p) != nil {
 			c.verifyContent(c.files.findReader(p), now)

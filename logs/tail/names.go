@@ -19,8 +19,10 @@ func trimRotation(path string) string {
 		}
 		name = name[:at]
 	}
+
 	ext := filepath.Ext(name)
 	stem := name[:len(name)-len(ext)]
+
 	// In app-2026-12-31.log, a date of at least eight digits precedes the extension.
 	at := strings.LastIndexFunc(stem, func(r rune) bool { return !strings.ContainsRune("0123456789-_.T:", r) }) + 1
 	if at > 0 && countDigits(stem[at:]) >= 8 && strings.ContainsAny(stem[at:at+1], "-_.") {
@@ -42,7 +44,10 @@ func trimCompression(path string) string {
 }
 
 func isRotationSuffix(part string) bool {
-	return part == "old" || part == "bak" || strings.Trim(part, "0123456789T:Z") == "" && countDigits(part) > 0
+	if part == "old" || part == "bak" {
+		return true
+	}
+	return strings.Trim(part, "0123456789T:Z") == "" && countDigits(part) > 0
 }
 
 func countDigits(s string) (n int) {
@@ -63,15 +68,20 @@ func canRotateTo(from, to string) bool {
 	if from == to || to == base || trimRotation(from) != base {
 		return false
 	}
+
 	isCompressed := trimCompression(to) != to
 	from, to = trimCompression(from), trimCompression(to)
 	if from == base || from == to {
 		return true
 	}
+
 	// job.1.log and job.2.log are often logs of their own. A rename is recognized by the inode.
 	if ext := filepath.Ext(base); isCompressed && filepath.Ext(to) == ext {
-		from, to, base = strings.TrimSuffix(from, ext), strings.TrimSuffix(to, ext), strings.TrimSuffix(base, ext)
+		from = strings.TrimSuffix(from, ext)
+		to = strings.TrimSuffix(to, ext)
+		base = strings.TrimSuffix(base, ext)
 	}
+
 	i, j := parseIndex(from, base), parseIndex(to, base)
 	return i >= 0 && j > i
 }
@@ -101,6 +111,7 @@ func (c *dirCache) expire(now time.Time) {
 // listRelatives returns the other paths that differ from path only by the additions of a rotation.
 func (c *dirCache) listRelatives(path string, now time.Time) (relatives []string) {
 	c.expire(now)
+
 	dir := filepath.Dir(path)
 	if c.dirs[dir] == nil {
 		c.dirs[dir] = map[string][]string{}
@@ -112,6 +123,7 @@ func (c *dirCache) listRelatives(path string, now time.Time) (relatives []string
 			}
 		}
 	}
+
 	for _, name := range c.dirs[dir][trimRotation(path)] {
 		if name != path {
 			relatives = append(relatives, name)

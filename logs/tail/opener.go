@@ -27,15 +27,19 @@ func (o *fileOpener) openFile(path string, l *log, now time.Time) (*file, error)
 	if err != nil {
 		return nil, err
 	}
+
 	f := &file{descriptor: descriptor{fd: fd, path: path}, log: l, opened: now, limit: math.MaxInt64}
-	if f.fileInfo, err = statFile(fd); err == nil {
+	f.fileInfo, err = statFile(fd)
+	if err == nil {
 		err = f.checkType()
 	}
 	if err != nil {
 		_ = fd.Close() // it was not read
 		return nil, err
 	}
-	f.birthTime, f.changed = o.findBirthTime(fd), minTime(now, time.Unix(0, f.modified))
+
+	f.birthTime = o.findBirthTime(fd)
+	f.changed = minTime(now, time.Unix(0, f.modified))
 	o.detectFormat(f)
 	return f, nil
 }
@@ -52,7 +56,8 @@ func (o *fileOpener) inspectFile(path string, now time.Time, check func(*file) b
 
 // detectFormat finds the compression and the encoding of f.
 func (o *fileOpener) detectFormat(f *file) {
-	f.src, f.compressed = f.fd, nil
+	f.src = f.fd
+	f.compressed = nil
 	if format := detectCompression(f.fd, o.settings.Format); format != "" {
 		f.compressed = &decompressor{fd: f.fd, format: format}
 		f.src = f.compressed

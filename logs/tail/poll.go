@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"maps"
-	"math"
 	"os"
 	"slices"
 	"strings"
@@ -52,23 +51,30 @@ func (c *fileChecker) checkFiles(now time.Time, yield func()) time.Time {
 		if i%targetsPerLock == targetsPerLock-1 {
 			yield()
 		}
+
 		waitsAtHole := p.file != nil && !p.file.closed && p.file.hole.waits
-		if p.notified || c.targets.lost || waitsAtHole || !now.Before(p.next) {
+		isDue := !now.Before(p.next)
+		if p.notified || c.targets.lost || waitsAtHole || isDue {
 			c.checkTarget(p, now)
 		}
-		if next = minTime(next, p.next); waitsAtHole {
+
+		next = minTime(next, p.next)
+		if waitsAtHole {
 			next = minTime(next, now.Add(c.settings.MaxPoll))
 		}
 	}
 	c.targets.lost = false
+
 	for f := range c.files.detached {
 		c.checkDetached(f, now)
 	}
 	c.limitDeleted()
+
 	if now.Sub(c.retried) >= time.Second {
 		c.retried = now
 		c.tracker.retryWaiting(now)
 	}
+
 	if len(c.files.detached)+len(c.tracker.waiting) > 0 {
 		next = minTime(next, now.Add(time.Second))
 	}
@@ -78,16 +84,19 @@ func (c *fileChecker) checkFiles(now time.Time, yield func()) time.Time {
 func (c *fileChecker) checkTarget(p *target, now time.Time) {
 	p.notified = false
 	c.targets.watch(p, c.watcher, now)
+
 	info, err := statPath(p.path)
 	switch f := p.file; {
 	case err != nil:
 		c.handleMissing(p, err, now)
-	case f != nil && f.id == info.id && (!f.closed || f.size == info.size && f.modified == info.modified):
+	case f != nil && f.isDescribedBy(info):
 		c.updateFile(f, info, now)
 	default:
-		err, p.missing = c.openTarget(p, info, now), false
+		err = c.openTarget(p, info, now)
+		p.missing = false
 		c.logs.reportProblem(p.log, p.path, err)
 	}
+
 	if err == nil {
 		p.log.polled = now.UnixNano()
 	}
@@ -96,12 +105,15 @@ func (c *fileChecker) checkTarget(p *target, now time.Time) {
 
 // findPollInterval returns an interval that grows with the time for which a target has been idle.
 func (c *fileChecker) findPollInterval(p *target, now time.Time) time.Duration {
-	longest, shortest, divisor := maxPollInterval, 8*c.settings.MinPoll, time.Duration(1)
+	shortest, longest := 8*c.settings.MinPoll, maxPollInterval
+	divisor := time.Duration(1)
 	if !p.watched {
 		// A check takes a few microseconds, so all together take less than 1 % of the time.
 		longest = max(c.settings.MaxPoll, time.Duration(len(c.targets.list))*400*time.Microsecond)
-		shortest, divisor = c.settings.MinPoll, 4
+		shortest = c.settings.MinPoll
+		divisor = 4
 	}
+
 	idle := time.Duration(0)
 	if p.file != nil {
 		idle = now.Sub(p.file.changed)
@@ -111,11 +123,13 @@ func (c *fileChecker) findPollInterval(p *target, now time.Time) time.Duration {
 	return min(max(idle/divisor, shortest), longest)
 }
 
-var errPattern = errors.New("no file has that name: for a pattern, set enabled = true in the block file_match, or use local.file_match")
+var errPattern = errors.New("no file has that name: for a pattern, set enabled = true in the block file_match, " +
+	"or use local.file_match")
 
 // handleMissing handles a target for which stat fails.
 func (c *fileChecker) handleMissing(p *target, err error, now time.Time) {
 	c.files.detachFile(p, now)
+
 	if errors.Is(err, fs.ErrNotExist) && strings.ContainsAny(p.path, "*{") {
 		err = errPattern
 	}
@@ -123,13 +137,16 @@ func (c *fileChecker) handleMissing(p *target, err error, now time.Time) {
 		c.logs.reportProblem(p.log, p.path, err)
 		return
 	}
+
 	if !p.missing {
 		c.tracker.findRotatedFiles(p.log, now)
 		c.logger.Info("a file does not exist; it is read as soon as it does", "path", p.path)
 	}
+
 	if _, err := os.Lstat(p.path); err == nil { // a link, whose destination cannot be watched yet
-		p.watched, p.retry = false, time.Time{}
+		p.resetWatch()
 	}
+
 	p.missing = true
 	c.logs.reportProblem(p.log, p.path, nil)
 }
@@ -139,18 +156,24 @@ func (c *fileChecker) updateFile(f *file, info fileInfo, now time.Time) {
 	if f.closed {
 		return
 	}
+
 	if f.setInfo(info, now) {
 		if f.compressed != nil {
 			f.compressed.resetIfIncomplete()
 		}
+
 		// The reader notices a truncation itself, unless it is blocked while several happen.
-		if f.pos != nil && (len(c.batch.parts) > 0 || f.log.queued || f.size < f.off || f.pos.isEmpty()) {
-			c.tracker.verifyContent(f, now)
+		mayBeBlocked := len(c.batch.parts) > 0 || f.log.queued
+		hasShrunk := f.size < f.off
+		wasEmpty := f.pos != nil && f.pos.isEmpty()
+		if mayBeBlocked || hasShrunk || wasEmpty {
+			c.tracker.verifyContent(f, now) // skips an unidentified file
 		}
 		c.logs.enqueue(f.log)
-	} else if f.isHoleDue(now) || f.countUnread() > 0 && f.compressed == nil && !f.inBatch && now.Sub(f.changed) > lastLineTimeout {
+	} else if f.isHoleDue(now) || f.isLastLineDue(now) {
 		c.logs.enqueue(f.log)
 	}
+
 	f.log.updateProgress(now)
 }
 
@@ -159,12 +182,16 @@ func (c *fileChecker) openTarget(p *target, info fileInfo, now time.Time) error 
 	if err := info.checkType(); err != nil {
 		return err
 	}
+
 	c.files.detachFile(p, now)
 	if to := resolveLink(p.path); to != "" && !slices.Contains(p.names, to) {
-		p.watched, p.retry = false, time.Time{} // it has become a link
+		p.resetWatch() // it has become a link
 	}
-	if f := c.findRenamed(p, info.id, now); f != nil {
-		if c.files.attachFile(p, f); f.pos == nil {
+
+	f := c.findRenamed(p, info.id, now)
+	if f != nil {
+		c.files.attachFile(p, f)
+		if f.pos == nil {
 			f.log = p.log
 		} else if f.isMisplaced() && !canRotateTo(f.log.path, p.path) {
 			c.tracker.moveToTarget(f)
@@ -172,10 +199,12 @@ func (c *fileChecker) openTarget(p *target, info fileInfo, now time.Time) error 
 		c.logs.enqueue(f.log)
 		return nil
 	}
+
 	f, err := c.opener.openFile(p.path, p.log, now)
 	if err != nil {
 		return err
 	}
+
 	c.files.addFile(f)
 	c.files.attachFile(p, f)
 	return c.tracker.admitFile(f, now)
@@ -188,7 +217,14 @@ func (c *fileChecker) findRenamed(p *target, id inode, now time.Time) (found *fi
 			c.files.detachFile(old, now)
 			c.checkTarget(old, now)
 		}
-		if f.target == nil && !f.closed && (f.log == p.log || !c.targets.isSecondName(f.log)) && (found == nil || isCloser(f.log.path, found.log.path, p.path)) {
+
+		if f.target != nil || f.closed {
+			continue
+		}
+		if f.log != p.log && c.targets.isSecondName(f.log) {
+			continue
+		}
+		if found == nil || isCloser(f.log.path, found.log.path, p.path) {
 			found = f
 		}
 	}
@@ -200,12 +236,16 @@ func (c *fileChecker) checkDetached(f *file, now time.Time) {
 	if info, err := statFile(f.fd); err == nil {
 		c.updateFile(f, info, now)
 	}
+
 	timeout := renamedTimeout
 	if f.links == 0 {
 		timeout = deletedTimeout
-	} else if len(f.log.exclusions) > 0 && f.limit == math.MaxInt64 && f.log.excludes(findCurrentPath(f.fd)) {
-		f.limit, f.closePolicy, f.log.inRound = f.size, closeAtEOF, false
+	} else if f.hasNewExcludedName() {
+		f.limit = f.size
+		f.closePolicy = closeAtEOF
+		f.log.inRound = false
 	}
+
 	if f.closePolicy == keepOpen && now.Sub(f.changed) > timeout {
 		f.closePolicy = closeAtEOF
 	}
@@ -221,17 +261,22 @@ func (c *fileChecker) limitDeleted() {
 	sum := int64(0)
 	for f := range c.files.detached {
 		if f.links == 0 {
-			list, sum = append(list, f), sum+f.blocks
+			list = append(list, f)
+			sum += f.blocks
 		}
 	}
+
 	slices.SortFunc(list, func(a, b *file) int {
 		return cmp.Or(compareBool(a.countUnread() > 0, b.countUnread() > 0), cmp.Compare(b.blocks, a.blocks))
 	})
+
 	for _, f := range list {
 		if sum <= c.maxDeletedBytes {
 			break
 		}
+
 		sum -= f.blocks
+
 		if n := f.countUnread(); n > 0 {
 			c.metrics.droppedBytes.Add(float64(n))
 			c.logger.Warn("dropped the rest of a deleted file, because deleted files hold too much of the disk",
@@ -239,31 +284,39 @@ func (c *fileChecker) limitDeleted() {
 		}
 		c.files.closeFile(f)
 	}
+
 	c.metrics.deletedBytes.Set(float64(sum))
 }
 
 // replaceTargets selects these paths, and no others.
 func (c *fileChecker) replaceTargets(list []selection, now time.Time) {
-	s, removed := c.targets, maps.Clone(c.targets.byPath)
+	s := c.targets
+	removed := maps.Clone(s.byPath)
 	s.list = nil
 	for _, selected := range list {
-		path, l := selected.path, c.logs.selectLog(selected)
+		path := selected.path
+		l := c.logs.selectLog(selected)
 		if s.byPath[path] == nil {
 			s.byPath[path] = &target{path: path, log: l}
 		}
 		delete(removed, path)
 		s.list = append(s.list, s.byPath[path])
 	}
+
 	for _, p := range removed {
 		p.log.selected = false
 		s.remove(p, c.watcher)
+
 		// A file that was deleted or renamed is read to its end; any other is left as it is.
 		if f := p.file; f != nil {
-			if c.files.detachFile(p, now); resolvesTo(p.path, f.id) {
+			c.files.detachFile(p, now)
+			if resolvesTo(p.path, f.id) {
 				f.closePolicy = closeAtEOL
 			}
 		}
+
 		c.logs.retireLog(p.log)
 	}
+
 	c.logs.markChanged()
 }

@@ -57,13 +57,17 @@ func (p *position) extendHead(r io.ReaderAt, limit int64) bool {
 	if size <= p.headSize {
 		return false
 	}
+
 	b := make([]byte, size)
 	n, _ := r.ReadAt(b, 0)
 	head, _, _ := bytes.Cut(b[:n], make([]byte, minHoleUnits))
-	if head = bytes.TrimRight(head, "\x00"); len(head) <= p.headSize {
+	head = bytes.TrimRight(head, "\x00")
+	if len(head) <= p.headSize {
 		return false
 	}
-	p.head, p.headSize = xxhash.Sum64(head), len(head)
+
+	p.head = xxhash.Sum64(head)
+	p.headSize = len(head)
 	return true
 }
 
@@ -74,6 +78,7 @@ func (p *position) matchesHead(r io.ReaderAt) bool {
 	if p.headSize == 0 {
 		return true
 	}
+
 	buf := headBuffers.Get().(*[headBytes]byte)
 	defer headBuffers.Put(buf)
 	n, _ := r.ReadAt(buf[:p.headSize], 0)
@@ -96,6 +101,7 @@ func readBefore(r io.ReaderAt, off int64) ([]byte, error) {
 	if n == len(b) {
 		return b, nil
 	}
+
 	if err == nil || errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
@@ -131,6 +137,7 @@ func appendPosition(b []byte, p *position, dropped bool) []byte {
 	if dropped {
 		flags |= isDropped
 	}
+
 	b = append(binary.AppendUvarint(b, p.key), flags)
 	for _, n := range [...]uint64{p.id.dev, p.id.ino, uint64(p.off)} {
 		b = binary.AppendUvarint(b, n)
@@ -139,6 +146,7 @@ func appendPosition(b []byte, p *position, dropped bool) []byte {
 	b = binary.AppendUvarint(b, uint64(p.headSize))
 	b = binary.LittleEndian.AppendUint64(b, p.tail)
 	b = binary.AppendUvarint(b, uint64(p.at))
+
 	if flags&hasPath != 0 {
 		b = binary.AppendUvarint(b, uint64(len(p.path)))
 		b = append(b, p.path...)
@@ -175,7 +183,8 @@ func (d *decoder) readBytes(n uint64) []byte {
 
 // decodeRecord applies a record to byKey, and reports whether it is valid.
 func decodeRecord(record []byte, byKey map[uint64]*position) bool {
-	for d := (decoder{b: record}); len(d.b) > 0; {
+	d := decoder{b: record}
+	for len(d.b) > 0 {
 		p := &position{key: d.readVarint(), pathSaved: true}
 		flags := d.readBytes(1)[0]
 		p.id = inode{dev: d.readVarint(), ino: d.readVarint()}
@@ -184,19 +193,27 @@ func decodeRecord(record []byte, byKey map[uint64]*position) bool {
 		p.headSize = int(d.readVarint())
 		p.tail = binary.LittleEndian.Uint64(d.readBytes(8))
 		p.at = int64(d.readVarint())
-		p.final, p.isMoved = flags&isFinal != 0, flags&isMoved != 0
+		p.final = flags&isFinal != 0
+		p.isMoved = flags&isMoved != 0
+
 		if flags&hasPath != 0 {
-			p.path, p.originID = string(d.readBytes(d.readVarint())), rand.Uint64()
+			p.path = string(d.readBytes(d.readVarint()))
+			p.originID = rand.Uint64()
 		} else if old := byKey[p.key]; old != nil {
-			p.path, p.originID = old.path, old.originID
+			p.path = old.path
+			p.originID = old.originID
 		}
 		if flags&hasName != 0 {
 			p.originID = binary.LittleEndian.Uint64(d.readBytes(8))
 		}
-		if d.invalid || p.off < 0 || p.headSize < 0 || p.headSize > headBytes || p.path == "" {
+
+		isInRange := p.off >= 0 && p.headSize >= 0 && p.headSize <= headBytes
+		if d.invalid || !isInRange || p.path == "" {
 			return false
 		}
-		if byKey[p.key] = p; flags&isDropped != 0 {
+
+		byKey[p.key] = p
+		if flags&isDropped != 0 {
 			delete(byKey, p.key)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -44,8 +45,10 @@ func (r *batchReader) prepareBatch() (entries []logs.Entry, isEmpty bool) {
 func (r *batchReader) collectBatch(now time.Time) {
 	b := r.batch
 	b.resetBuffer()
+
 	for n := len(r.logs.queue); n > 0 && !b.full; n-- {
-		if l := r.logs.dequeue(); r.readLog(l, now) {
+		l := r.logs.dequeue()
+		if r.readLog(l, now) {
 			r.logs.enqueue(l)
 		}
 	}
@@ -57,20 +60,23 @@ func (r *batchReader) collectBatch(now time.Time) {
 // file to the oldest, and then reads each up to its size, the oldest first.
 func (r *batchReader) readLog(l *log, now time.Time) (more bool) {
 	files := l.files
-	for i := len(files) - 1; i >= 0 && !l.inRound; i-- {
-		f := files[i]
-		if f.until = f.limit; len(files) > 1 && f.compressed == nil {
-			if info, err := statFile(f.fd); err == nil {
-				f.until = min(f.limit, info.size)
+	if !l.inRound {
+		for _, f := range slices.Backward(files) {
+			f.until = f.limit
+			if len(files) > 1 && f.compressed == nil {
+				if info, err := statFile(f.fd); err == nil {
+					f.until = min(f.limit, info.size)
+				}
 			}
 		}
+		l.inRound = true
 	}
-	l.inRound = true
+
 	for _, f := range files {
 		switch {
 		case r.readFile(f, now):
 			return true
-		case f.closePolicy == keepOpen && (f.compressed == nil || !f.compressed.complete):
+		case f.closePolicy == keepOpen && !f.isDecompressed():
 			if f.isMisplaced() { // later lines are written under its new name
 				r.tracker.moveToTarget(f)
 			}
@@ -80,12 +86,14 @@ func (r *batchReader) readLog(l *log, now time.Time) (more bool) {
 			r.finishFile(f)
 		}
 	}
+
 	l.inRound = false
 	return false
 }
 
 func (r *batchReader) finishFile(f *file) {
-	if f.pos.final = f.closePolicy != closeAtEOL; f.pos.final {
+	f.pos.final = f.closePolicy != closeAtEOL
+	if f.pos.final {
 		r.store.markChanged(f.pos)
 	}
 	r.files.closeFile(f)
@@ -99,19 +107,23 @@ func (r *batchReader) readFile(f *file, now time.Time) (more bool) {
 		b.full = true
 		return true
 	}
-	k, buf := len(f.before), b.buf[b.used:]
+
+	k := len(f.before)
+	buf := b.buf[b.used:]
 	if left := f.until - f.off; left < int64(len(buf)-k) {
 		buf = buf[:k+int(max(left, 0))]
 	}
+
 	n, err := f.src.ReadAt(buf, f.off-int64(k))
 	switch {
 	case errors.Is(err, errSeekPending):
 		return true
 	case err != nil && !errors.Is(err, io.EOF):
-		if r.logs.reportProblem(f.log, f.path, err); n <= k {
+		r.logs.reportProblem(f.log, f.path, err)
+		if n <= k {
 			return false
 		}
-	case n < k || !r.tracker.matchBefore(f, buf[:k]) || f.compressed == nil && f.off > 0 && (n == 0 || !f.pos.matchesHead(f.src)):
+	case r.isReplaced(f, buf[:n]):
 		r.tracker.restartFile(f, now)
 		return true
 	case f.off == 0 && n > 0 && r.tracker.verifyContent(f, now):
@@ -119,24 +131,44 @@ func (r *batchReader) readFile(f *file, now time.Time) (more bool) {
 	case n > k && f.log.state.problem.Load() != nil:
 		r.logs.reportProblem(f.log, f.path, nil)
 	}
+
 	waited := f.hole.waits
 	data, atHole := f.cutAtHole(buf[k:n], now)
 	if atHole && !waited {
 		r.watcher.Wake() // only a poll notices that the hole is filled
 	}
+
 	atEnd := atHole || n < len(buf) || int64(n-k) == f.until-f.off
 	size, lines := r.batch.splitLines(f, data, atEnd, now)
 	f.origin.Lag(!atEnd || size > 0)
 	if size == 0 {
 		return !atEnd && b.growBuffer()
 	}
+
 	f.advance(buf[:k+size], size)
 	b.used += k + size
+
 	added := batchPart{f: f, lines: lines, more: !atEnd}
 	if k+size == n && n < len(buf) {
 		added.at = f.log.polled
 	}
 	b.parts = append(b.parts, added)
-	f.inBatch, b.full = true, len(b.entries) >= maxEntries
+
+	f.inBatch = true
+	b.full = len(b.entries) >= maxEntries
 	return !atEnd || b.full
+}
+
+// isReplaced reports whether f no longer has the content that has been read from it. current has
+// the bytes that are now at the offset of f.before, and those that follow.
+func (r *batchReader) isReplaced(f *file, current []byte) bool {
+	k := len(f.before)
+	if len(current) < k || !r.tracker.matchBefore(f, current[:k]) {
+		return true
+	}
+
+	if f.compressed != nil || f.off <= 0 {
+		return false
+	}
+	return len(current) == 0 || !f.pos.matchesHead(f.src)
 }

@@ -16,28 +16,40 @@ func (c *contentTracker) findRotatedFiles(l *log, now time.Time) {
 	if c.store.findLatest(l.path) == nil {
 		return
 	}
-	paths, since := c.search.listRelatives(l, now), c.store.findReadTime(l.path)
+
+	paths := c.search.listRelatives(l, now)
+	since := c.store.findReadTime(l.path)
 	for _, p := range c.store.listRelatives(l.path) {
-		if p.path != l.path || p.final || c.files.findReader(p) != nil {
+		if p.path != l.path || !c.needsFile(p) {
 			continue
 		}
+
 		for _, path := range paths {
 			if resolvesTo(path, p.id) {
 				c.resumeRotated(p, path, (*file).isFileOf, now)
 			}
 		}
+
 		for _, path := range paths {
-			if c.files.findReader(p) == nil && !p.final && c.mayBeCopy(l, p, path, now) {
+			if c.needsFile(p) && c.mayBeCopy(l, p, path, now) {
 				c.resumeRotated(p, path, (*file).isCopyOf, now)
 			}
 		}
+
 		// After the first search an open file follows its renames, so only a truncation matters.
-		if (l.searched == 0 || p.origin != nil) && c.files.findReader(p) == nil && !p.final {
+		mayHaveMoved := l.searched == 0 || p.origin != nil
+		if mayHaveMoved && c.needsFile(p) {
 			c.findMovedFile(l, p, now)
 		}
 	}
+
 	c.search.reportUnreadFiles(l, paths, max(since, l.searched), now)
 	l.searched = now.UnixNano()
+}
+
+// needsFile reports whether p may have unread lines, but no open file.
+func (c *contentTracker) needsFile(p *position) bool {
+	return !p.final && c.files.findReader(p) == nil
 }
 
 // mayBeCopy reports whether the file at path can have unread lines of p, and has no position of its own.
@@ -49,11 +61,16 @@ func (c *contentTracker) mayBeCopy(l *log, p *position, path string, now time.Ti
 	if trimCompression(path) == path && c.store.isNumberedLog(p) {
 		return false
 	}
+
 	for _, f := range c.files.byInode[info.id] { // cp may have overwritten an earlier copy
 		c.verifyContent(f, now)
 	}
+
 	return !slices.ContainsFunc(c.store.byID[info.id], func(own *position) bool {
-		return findLogName(own.path) == findLogName(p.path) && c.opener.inspectFile(path, now, func(f *file) bool { return f.isFileOf(own) })
+		if findLogName(own.path) != findLogName(p.path) {
+			return false
+		}
+		return c.opener.inspectFile(path, now, func(f *file) bool { return f.isFileOf(own) })
 	})
 }
 
@@ -67,9 +84,11 @@ func (c *contentTracker) resumeRotated(p *position, path string, matches func(*f
 		_ = f.fd.Close() // it was only read
 		return
 	}
-	if target := c.targets.byPath[path]; target != nil && target.file != nil && target.file.id == f.id && target.file.isUnidentified() {
+
+	if target := c.targets.byPath[path]; target != nil && target.hasUnidentifiedFile(f.id) {
 		_ = f.fd.Close() // the target has opened it already
-		target.file.fileInfo, f = f.fileInfo, target.file
+		target.file.fileInfo = f.fileInfo
+		f = target.file
 		c.opener.detectFormat(f)
 	} else {
 		c.files.addDetached(f)
@@ -81,5 +100,7 @@ func (c *contentTracker) resumeRotated(p *position, path string, matches func(*f
 // such as a header, prove that only for a file that was created after they were read.
 func (f *file) isCopyOf(p *position) bool {
 	isShort := max(p.off, int64(p.headSize)) < tailBytes
-	return f.hasContent(p) && (!isShort || f.birthTime == 0 || f.birthTime >= p.at-int64(copySlack))
+	mayBeNewer := f.birthTime == 0 || f.birthTime >= p.at-int64(copySlack)
+	isConclusive := !isShort || mayBeNewer
+	return f.hasContent(p) && isConclusive
 }

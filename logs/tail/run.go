@@ -19,25 +19,32 @@ import (
 func (t *Tailer) Run(ctx context.Context) error {
 	t.start()
 	defer t.stop()
+
 	work, cancel := listener.WithGrace(ctx, t.cfg.Drain)
 	defer cancel()
+
 	poller := supervise.NewGroup(ctx)
 	defer poller.Wait()
 	poller.Go(func() {
 		for ctx.Err() == nil {
-			if next := t.poll(t.now()); backoff.Sleep(ctx, minPollInterval) {
+			next := t.poll(t.now())
+			if backoff.Sleep(ctx, minPollInterval) {
 				t.watcher.Wait(next, t.targets.handleEvent)
 			}
 		}
 	})
+
 	for ctx.Err() == nil {
-		if more, _ := t.forwardBatch(work, ctx.Done()); !more { // an error means that ctx is done
+		more, _ := t.forwardBatch(work, ctx.Done()) // an error means that ctx is done
+		if !more {
 			select {
 			case <-ctx.Done():
 			case <-t.logs.work:
 			}
 		}
 	}
+
+	// The poller may be waiting for a notification.
 	t.watcher.Wake()
 	return nil
 }
@@ -46,14 +53,17 @@ func (t *Tailer) Run(ctx context.Context) error {
 func (t *Tailer) start() {
 	t.filesMu.Lock()
 	defer t.filesMu.Unlock()
+
 	if err := t.store.open(t.cfg.FS, filepath.ToSlash(t.cfg.Dir)); err != nil {
 		t.cfg.Log.Warn("cannot read or write the positions of files; lines may be sent twice", "err", err)
 	}
+
 	watcher, err := notice.Open()
 	if err != nil {
 		t.cfg.Log.Info("the system has no notifications of changed files; polling them instead", "err", err)
 	}
 	t.setWatcher(watcher)
+
 	t.policy.started = t.now()
 	t.cfg.Circle.join(t.member)
 }
@@ -61,14 +71,18 @@ func (t *Tailer) start() {
 // stop saves the positions and closes all files.
 func (t *Tailer) stop() {
 	t.cfg.Circle.leave(t.member)
+
 	t.filesMu.Lock()
 	defer t.filesMu.Unlock()
+
 	t.reader.releaseHeldFiles()
 	if err := t.store.close(); err != nil {
 		t.cfg.Log.Error("cannot save the positions of files; lines may be sent twice after the next start", "err", err)
 	}
+
 	t.files.closeAll()
 	t.store.closeOrigins()
+
 	watcher := t.watcher
 	t.setWatcher(nil)
 	watcher.Close()
@@ -76,7 +90,9 @@ func (t *Tailer) stop() {
 
 // setWatcher passes the watcher to the parts that use it. The caller must hold filesMu.
 func (t *Tailer) setWatcher(w *notice.Watcher) {
-	t.watcher, t.checker.watcher, t.reader.watcher = w, w, w
+	t.watcher = w
+	t.checker.watcher = w
+	t.reader.watcher = w
 	t.inbox.setWatcher(w)
 }
 
@@ -84,16 +100,21 @@ func (t *Tailer) setWatcher(w *notice.Watcher) {
 func (t *Tailer) poll(now time.Time) time.Time {
 	t.filesMu.Lock()
 	defer t.filesMu.Unlock()
+
 	t.applyUpdates(now)
 	next := t.checker.checkFiles(now, t.yieldToReader)
 	if t.reader.releaseHeldFiles() {
 		next = now
 	}
+
 	if now.Sub(t.pruned) > time.Minute {
 		t.pruned = now
 		t.store.restoreFile()
-		t.store.prune(now, func(p *position) bool { return t.files.findReader(p) != nil || resolvesTo(p.path, p.id) })
+		t.store.prune(now, func(p *position) bool {
+			return t.files.findReader(p) != nil || resolvesTo(p.path, p.id)
+		})
 	}
+
 	t.logs.publishLogs()
 	t.logs.wakeReader()
 	return now.Add(max(next.Sub(now), t.settings.MinPoll))
@@ -112,12 +133,14 @@ func (t *Tailer) applyUpdates(now time.Time) {
 	if !u.isNew {
 		return
 	}
+
 	if *t.settings != u.settings || !t.opener.isConfigured() {
 		*t.settings = u.settings
 		t.opener.setEncoding(u.settings.Encoding)
 		t.files.detectCharsets(t.opener.chars)
 		t.policy.importPositions(t.cfg.Dir)
 	}
+
 	if !slices.EqualFunc(t.targets.input, u.targets, labels.Equal) {
 		t.targets.input = u.targets
 		t.checker.replaceTargets(mergeTargets(u.targets), now)
@@ -134,9 +157,12 @@ func (t *Tailer) forwardBatch(ctx context.Context, stop <-chan struct{}) (more b
 	if isEmpty {
 		return more, nil
 	}
+
+	// The lock is released, so that new files are opened while the sink blocks.
 	if err := t.forwarder.ForwardUntil(ctx, stop, entries); err != nil {
 		return false, err
 	}
+
 	t.filesMu.Lock()
 	defer t.filesMu.Unlock()
 	t.reader.commitBatch(t.now())

@@ -32,33 +32,56 @@ func (s *rotationSearch) listRelatives(l *log, now time.Time) []string {
 // wasRotated reports whether a rotated file has the content of p. The same content in f, at the old
 // path, has then been written a second time. A backup of an editor is no rotation.
 func (s *rotationSearch) wasRotated(p *position, f *file, now time.Time) bool {
+	hasContent := func(g *file) bool {
+		if g.id != f.id && g.isFileOf(p) {
+			return true
+		}
+		return g.compressed != nil && f.compressed == nil && g.hasContent(p)
+	}
+
 	return slices.ContainsFunc(s.listRelatives(f.log, now), func(path string) bool {
-		return !strings.HasSuffix(path, ".bak") && s.opener.inspectFile(path, now, func(g *file) bool {
-			return g.id != f.id && g.isFileOf(p) || g.compressed != nil && f.compressed == nil && g.hasContent(p)
-		})
+		return !strings.HasSuffix(path, ".bak") && s.opener.inspectFile(path, now, hasContent)
 	})
 }
 
 // hasFile reports whether the file of p, which is closed, still exists beside its log or beside f.
 func (s *rotationSearch) hasFile(p *position, f *file, now time.Time) bool {
-	paths := slices.Concat(s.dirs.listRelatives(f.path, now), s.dirs.listRelatives(p.path, now), []string{p.path, trimRotation(p.path)})
+	paths := slices.Concat(
+		s.dirs.listRelatives(f.path, now),
+		s.dirs.listRelatives(p.path, now),
+		[]string{p.path, trimRotation(p.path)},
+	)
+
+	isFileOfPosition := func(g *file) bool { return g.isFileOf(p) }
 	return slices.ContainsFunc(paths, func(path string) bool {
-		return path != f.path && resolvesTo(path, p.id) && s.opener.inspectFile(path, now, func(g *file) bool { return g.isFileOf(p) })
+		return path != f.path && resolvesTo(path, p.id) && s.opener.inspectFile(path, now, isFileOfPosition)
 	})
 }
 
 // reportUnreadFiles logs the unselected files that seem to have been created and rotated unseen.
 func (s *rotationSearch) reportUnreadFiles(l *log, paths []string, since int64, now time.Time) {
+	isNew := func(f *file) bool {
+		isKnown := func(p *position) bool {
+			if p.id == f.id {
+				return true
+			}
+			return p.headSize > 0 && p.matchesHead(f.src)
+		}
+		return f.birthTime >= since && !slices.ContainsFunc(s.store.listRelatives(l.path), isKnown)
+	}
+
 	for _, path := range paths {
 		info, err := statPath(path)
-		if err != nil || info.size == 0 || info.modified < since || s.targets.byPath[path] != nil || !canRotateTo(s.targets.resolvePath(l), path) {
+		if err != nil || info.size == 0 || info.modified < since {
 			continue
 		}
-		if s.opener.inspectFile(path, now, func(f *file) bool {
-			isKnown := func(p *position) bool { return p.id == f.id || p.headSize > 0 && p.matchesHead(f.src) }
-			return f.birthTime >= since && !slices.ContainsFunc(s.store.listRelatives(l.path), isKnown)
-		}) {
-			s.logger.Warn("a new file looks like a rotated log, but no target selects it, so it is not read; use a pattern to read it", "path", path, "log", l.path)
+		if s.targets.byPath[path] != nil || !canRotateTo(s.targets.resolvePath(l), path) {
+			continue
+		}
+
+		if s.opener.inspectFile(path, now, isNew) {
+			s.logger.Warn("a new file looks like a rotated log, but no target selects it, so it is not read; "+
+				"use a pattern to read it", "path", path, "log", l.path)
 		}
 	}
 }

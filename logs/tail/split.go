@@ -11,14 +11,18 @@ import (
 // first is the template of the entries and has the offset of data. Each entry is a nanosecond later
 // than the previous one.
 func appendLines(list []logs.Entry, data []byte, first logs.Entry, limit int) ([]logs.Entry, int) {
-	e, at := first, 0
+	e := first
+	at := 0
 	for range limit {
 		size := bytes.IndexByte(data[at:], '\n')
 		if size < 0 {
 			break
 		}
-		e.Line, e.At = trimLine(data[at:at+size]), first.At+int64(at)
+
+		e.Line = trimLine(data[at : at+size])
+		e.At = first.At + int64(at)
 		list = append(list, e)
+
 		e.Time++
 		at += size + 1
 	}
@@ -39,15 +43,21 @@ func trimLine(line []byte) []byte {
 
 // appendLines is like the function appendLines, for charsets other than UTF-8. It appends the
 // decoded lines to text.
-func (c *charset) appendLines(list []logs.Entry, data []byte, first logs.Entry, limit int, text *[]byte) ([]logs.Entry, int) {
-	e, at := first, 0
+func (c *charset) appendLines(
+	list []logs.Entry, data []byte, first logs.Entry, limit int, text *[]byte,
+) ([]logs.Entry, int) {
+	e := first
+	at := 0
 	for range limit {
 		size := c.indexNewline(data[at:])
 		if size < 0 {
 			break
 		}
-		e.Line, e.At = c.decodeLine(data[at:at+size], text), first.At+int64(at)
+
+		e.Line = c.decodeLine(data[at:at+size], text)
+		e.At = first.At + int64(at)
 		list = append(list, e)
+
 		e.Time++
 		at += size + len(c.newline)
 	}
@@ -59,6 +69,7 @@ func (c *charset) decodeLine(line []byte, text *[]byte) []byte {
 	if c.decoder == nil {
 		return trimLine(line)
 	}
+
 	from := len(*text)
 	*text = c.appendUTF8(*text, line)
 	return trimLine((*text)[from:len(*text):len(*text)])
@@ -73,6 +84,7 @@ func (c *charset) findSplitPoint(line []byte, max int) int {
 	if c.decoder != nil {
 		return max - max%len(c.newline)
 	}
+
 	for cut := max; cut > max-utf8.UTFMax; cut-- {
 		if utf8.RuneStart(line[cut]) {
 			return cut

@@ -36,13 +36,15 @@ func (s *startPolicy) importPositions(dir string) {
 	entries, err := positions.ReadAlloy(vfs.OS(), own)
 	if errors.Is(err, fs.ErrNotExist) && s.settings.Legacy != "" {
 		name = s.settings.Legacy
-		if entries, err = positions.ReadAlloy(vfs.OS(), name); err == nil {
+		entries, err = positions.ReadAlloy(vfs.OS(), name)
+		if err == nil {
 			err = positions.WriteAlloy(vfs.OS(), own, entries)
 		}
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.logger.Warn("cannot import positions; files may be read from their beginning", "path", name, "err", err)
 	}
+
 	imported := importedPositions{}
 	for _, e := range entries {
 		if imported[e.Path] == nil {
@@ -57,33 +59,38 @@ func (s *startPolicy) importPositions(dir string) {
 // changed, it returns the lowest, so that no line is skipped.
 func (imported importedPositions) findValue(path, labels string) (value string, ok bool) {
 	for _, l := range []string{labels, "{}"} {
-		if value, ok = imported[path][l]; ok {
-			return value, true
+		if exact, isKnown := imported[path][l]; isKnown {
+			return exact, true
 		}
 	}
+
 	lowest := int64(0)
 	for _, v := range imported[path] {
-		if n, err := strconv.ParseInt(v, 10, 64); !ok || err == nil && n < lowest {
-			value, lowest, ok = v, n, true
+		n, err := strconv.ParseInt(v, 10, 64)
+		isLower := err == nil && n < lowest
+		if !ok || isLower {
+			value = v
+			lowest = n
+			ok = true
 		}
 	}
 	return value, ok
 }
 
-var errPosition = errors.New("its position in " + positions.AlloyName + " is not a number, and on_positions_file_error is " + Skip)
+var errPosition = errors.New("its position in " + positions.AlloyName +
+	" is not a number, and on_positions_file_error is " + Skip)
 
 // findFirstLine returns the offset at which new content is first read.
 func (s *startPolicy) findFirstLine(f *file) (int64, error) {
-	base := trimRotation(f.path)
-	isRotatedUnseen := canRotateTo(base, f.path) && s.store.findLatest(base) != nil && f.modified >= s.store.findReadTime(base)
 	if f.isRestarted || s.store.wasRead(f.path) {
 		return 0, nil
 	}
-	fromEnd := s.settings.FromEnd && f.birthTime < s.started.UnixNano() && !isRotatedUnseen
+
+	fromEnd := s.settings.FromEnd && f.birthTime < s.started.UnixNano() && !s.isRotatedUnseen(f)
 	if value, ok := s.imported.findValue(f.path, f.log.labels); ok {
 		off, err := strconv.ParseInt(value, 10, 64)
 		switch {
-		case err == nil && (f.compressed != nil || off > 0 && off <= f.size && f.endsLine(off)):
+		case err == nil && f.canStartAt(off):
 			return max(off, 0), nil
 		case err == nil: // the file has been replaced
 			return 0, nil
@@ -92,10 +99,27 @@ func (s *startPolicy) findFirstLine(f *file) (int64, error) {
 		}
 		fromEnd = s.settings.BadPosition == RestartFromEnd
 	}
+
 	if !fromEnd || f.compressed != nil {
 		return 0, nil
 	}
 	return f.findLastLine(), nil
+}
+
+// isRotatedUnseen reports whether f is a rotated file of a known log, and has been written since
+// that log was last read.
+func (s *startPolicy) isRotatedUnseen(f *file) bool {
+	base := trimRotation(f.path)
+	return canRotateTo(base, f.path) && s.store.findLatest(base) != nil && f.modified >= s.store.findReadTime(base)
+}
+
+// canStartAt reports whether an imported offset fits the content of f. The offset of a compressed
+// file is not checked.
+func (f *file) canStartAt(off int64) bool {
+	if f.compressed != nil {
+		return true
+	}
+	return off > 0 && off <= f.size && f.endsLine(off)
 }
 
 func (f *file) endsLine(off int64) bool {
@@ -107,14 +131,18 @@ func (f *file) endsLine(off int64) bool {
 func (f *file) findLastLine() int64 {
 	unit := int64(len(f.chars.newline))
 	end := min(f.size, (findDataEnd(f.src, 0, f.size)+unit-1)/unit*unit)
+
 	b := make([]byte, min(end, bufferBytes))
 	from := end - int64(len(b))
 	n, _ := f.src.ReadAt(b, from)
+
 	for at := n; at > 0; {
-		if at = bytes.LastIndex(b[:at], f.chars.newline); at >= 0 && (from+int64(at))%unit == 0 {
+		at = bytes.LastIndex(b[:at], f.chars.newline)
+		if at >= 0 && (from+int64(at))%unit == 0 {
 			return from + int64(at) + unit
 		}
 	}
+
 	if from > 0 {
 		return end
 	}

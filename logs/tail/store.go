@@ -41,20 +41,30 @@ type positionStore struct {
 // may lack some.
 func (s *positionStore) open(disk vfs.FS, dir string) error {
 	*s = positionStore{
-		log: positions.NewFileLog(disk, dir), byKey: map[uint64]*position{}, byID: map[inode][]*position{},
-		byBase: map[string][]*position{}, byName: map[string]map[*position]bool{},
+		log:    positions.NewFileLog(disk, dir),
+		byKey:  map[uint64]*position{},
+		byID:   map[inode][]*position{},
+		byBase: map[string][]*position{},
+		byName: map[string]map[*position]bool{},
 	}
+
 	records, err := s.log.Read()
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	} else if err != nil && !errors.Is(err, positions.ErrDamaged) {
 		return err
 	}
-	if slices.ContainsFunc(records, func(record []byte) bool { return !decodeRecord(record, s.byKey) }) {
-		err = positions.ErrDamaged
+
+	for _, record := range records {
+		if !decodeRecord(record, s.byKey) {
+			err = positions.ErrDamaged
+			break
+		}
 	}
-	for _, s.lastKey = range slices.Sorted(maps.Keys(s.byKey)) {
-		s.addToIndexes(s.byKey[s.lastKey])
+
+	for _, key := range slices.Sorted(maps.Keys(s.byKey)) {
+		s.lastKey = key
+		s.addToIndexes(s.byKey[key])
 	}
 	return errors.Join(err, s.rewrite())
 }
@@ -64,8 +74,10 @@ func (s *positionStore) addToIndexes(p *position) {
 	if p.id != (inode{}) {
 		s.byID[p.id] = append(s.byID[p.id], p)
 	}
+
 	base := trimRotation(p.path)
 	s.byBase[base] = append(s.byBase[base], p)
+
 	name := findLogName(p.path)
 	if s.byName[name] == nil {
 		s.byName[name] = map[*position]bool{}
@@ -75,7 +87,8 @@ func (s *positionStore) addToIndexes(p *position) {
 
 // removeFrom removes a value from the list of a key, without changing the old list.
 func removeFrom[K, V comparable](lists map[K][]V, key K, value V) {
-	if lists[key] = slices.DeleteFunc(slices.Clone(lists[key]), func(v V) bool { return v == value }); len(lists[key]) == 0 {
+	lists[key] = slices.DeleteFunc(slices.Clone(lists[key]), func(v V) bool { return v == value })
+	if len(lists[key]) == 0 {
 		delete(lists, key)
 	}
 }
@@ -101,18 +114,27 @@ func (s *positionStore) isNumberedLog(p *position) bool {
 // wasRead reports whether an earlier file at this path has been read. Its position may have moved
 // to a rotated name.
 func (s *positionStore) wasRead(path string) bool {
-	return s.findLatest(path) != nil || slices.ContainsFunc(s.listRelatives(path), func(p *position) bool { return p.isMoved && canRotateTo(path, p.path) })
+	if s.findLatest(path) != nil {
+		return true
+	}
+	return slices.ContainsFunc(s.listRelatives(path), func(p *position) bool {
+		return p.isMoved && canRotateTo(path, p.path)
+	})
 }
 
-// findReadTime returns the time up to which a log has been read completely, in Unix ns.
+// findReadTime returns the time up to which a log has been read completely, in Unix ns. That is the
+// earliest time of its unfinished positions, or else the latest time of all.
 func (s *positionStore) findReadTime(path string) (at int64) {
-	open := false
+	hasUnfinished := false
 	for _, p := range s.listRelatives(path) {
 		switch {
 		case p.path != path:
-		case !p.final && (!open || p.at < at):
-			at, open = p.at, true
-		case !open:
+		case !p.final && !hasUnfinished:
+			at = p.at
+			hasUnfinished = true
+		case !p.final:
+			at = min(at, p.at)
+		case !hasUnfinished:
 			at = max(at, p.at)
 		}
 	}
@@ -131,7 +153,8 @@ func (s *positionStore) add(id inode, path string, at int64) *position {
 // setInode records the file that has the content of p. The zero inode means none.
 func (s *positionStore) setInode(p *position, id inode) {
 	removeFrom(s.byID, p.id, p)
-	if p.id = id; id != (inode{}) {
+	p.id = id
+	if id != (inode{}) {
 		s.byID[id] = append(s.byID[id], p)
 	}
 	s.markChanged(p)
@@ -140,15 +163,21 @@ func (s *positionStore) setInode(p *position, id inode) {
 // moveToLog makes p the latest position of another log.
 func (s *positionStore) moveToLog(p *position, path string) {
 	s.drop(p)
+
 	s.lastKey++
-	p.key, p.path, p.pathSaved, p.isMoved = s.lastKey, path, false, true
+	p.key = s.lastKey
+	p.path = path
+	p.pathSaved = false
+	p.isMoved = true
+
 	s.addToIndexes(p)
 	s.markChanged(p)
 }
 
 func (s *positionStore) markChanged(p *position) {
 	if !p.unsaved {
-		p.unsaved, s.unsaved = true, append(s.unsaved, p)
+		p.unsaved = true
+		s.unsaved = append(s.unsaved, p)
 	}
 }
 
@@ -156,10 +185,13 @@ func (s *positionStore) drop(p *position) {
 	delete(s.byKey, p.key)
 	removeFrom(s.byID, p.id, p)
 	removeFrom(s.byBase, trimRotation(p.path), p)
+
 	name := findLogName(p.path)
-	if delete(s.byName[name], p); len(s.byName[name]) == 0 {
+	delete(s.byName[name], p)
+	if len(s.byName[name]) == 0 {
 		delete(s.byName, name)
 	}
+
 	s.dropped = append(s.dropped, new(*p))
 }
 
@@ -171,6 +203,7 @@ func (s *positionStore) save() error {
 	if !s.log.IsOpen() {
 		return s.rewrite()
 	}
+
 	s.buf = s.buf[:0]
 	for _, p := range s.unsaved {
 		if s.byKey[p.key] == p {
@@ -195,19 +228,26 @@ func (s *positionStore) rewrite() error {
 }
 
 func (s *positionStore) finishSave(err error) error {
-	if err == nil {
-		for _, p := range s.unsaved {
-			p.unsaved, p.pathSaved = false, true
-		}
-		s.unsaved, s.dropped = s.unsaved[:0], s.dropped[:0]
+	if err != nil {
+		return err
 	}
-	return err
+
+	for _, p := range s.unsaved {
+		p.unsaved = false
+		p.pathSaved = true
+	}
+	s.unsaved = s.unsaved[:0]
+	s.dropped = s.dropped[:0]
+	return nil
 }
 
 // prune drops unused positions by age and number.
 func (s *positionStore) prune(now time.Time, isUsed func(*position) bool) {
 	unused := slices.DeleteFunc(slices.Collect(maps.Values(s.byKey)), isUsed)
-	slices.SortFunc(unused, func(a, b *position) int { return cmp.Or(cmp.Compare(b.at, a.at), cmp.Compare(b.key, a.key)) })
+	slices.SortFunc(unused, func(a, b *position) int {
+		return cmp.Or(cmp.Compare(b.at, a.at), cmp.Compare(b.key, a.key))
+	})
+
 	for i, p := range unused {
 		if i >= maxUnused || p.at < now.Add(-keepUnusedFor).UnixNano() {
 			s.drop(p)
@@ -242,7 +282,8 @@ func (s *positionStore) assignPosition(p *position, f *file) {
 
 // releasePosition records that the file of p no longer has its content.
 func (s *positionStore) releasePosition(p *position) {
-	if s.setInode(p, inode{}); p.isEmpty() {
+	s.setInode(p, inode{})
+	if p.isEmpty() {
 		s.drop(p)
 	}
 }
@@ -250,19 +291,26 @@ func (s *positionStore) releasePosition(p *position) {
 // updatePosition moves the position of f to its first line that is undelivered or held. It returns
 // false if a stage holds one.
 func (s *positionStore) updatePosition(f *file) bool {
-	p, off := f.pos, f.origin.Position(f.sent)
+	p := f.pos
+	off := f.origin.Position(f.sent)
 	if off == p.off {
 		return off == f.sent
 	}
-	before, err := f.before, error(nil)
+
+	before := f.before
 	if off != f.off && f.compressed == nil {
+		var err error
 		before, err = readBefore(f.src, off)
-	}
-	if err == nil { // otherwise the file has just been truncated
-		if p.off, p.tail = off, xxhash.Sum64(before); f.compressed == nil {
-			p.extendHead(f.src, off)
+		if err != nil { // the file has just been truncated
+			return off == f.sent
 		}
-		s.markChanged(p)
 	}
+
+	p.off = off
+	p.tail = xxhash.Sum64(before)
+	if f.compressed == nil {
+		p.extendHead(f.src, off)
+	}
+	s.markChanged(p)
 	return off == f.sent
 }

@@ -82,16 +82,20 @@ func (s Settings) Validate() error {
 	if _, err := newCharset(s.Encoding); err != nil {
 		errs = append(errs, err)
 	}
+
 	switch s.Format {
 	case "", "gz", "z", "bz2":
 	default:
 		errs = append(errs, fmt.Errorf("unknown format %q of compressed files: use gz, z or bz2", s.Format))
 	}
+
 	switch s.BadPosition {
 	case "", Restart, RestartFromEnd, Skip:
 	default:
-		errs = append(errs, fmt.Errorf("unknown on_positions_file_error %q: use %s, %s or %s", s.BadPosition, Restart, RestartFromEnd, Skip))
+		errs = append(errs, fmt.Errorf("unknown on_positions_file_error %q: use %s, %s or %s",
+			s.BadPosition, Restart, RestartFromEnd, Skip))
 	}
+
 	return errors.Join(errs...)
 }
 
@@ -124,45 +128,96 @@ func New(cfg Config, s Settings) (*Tailer, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}
+
 	if cfg.FS == nil {
 		cfg.FS = vfs.OS()
 	}
+
 	t := newTailer(cfg, s, time.Now)
 	if cfg.Registry != nil {
 		if err := cfg.Registry.Register(t.metrics); err != nil {
 			return nil, fmt.Errorf("register metrics: %w", err)
 		}
 	}
+
 	return t, nil
 }
 
 // newTailer connects the parts. Each depends only on parts that are created before it.
 func newTailer(cfg Config, s Settings, now func() time.Time) *Tailer {
 	t := &Tailer{
-		cfg: cfg, now: now, inbox: &inbox{desired: desiredState{settings: s, sink: logs.Fanout(nil), isNew: true}},
-		settings: &Settings{}, store: &positionStore{}, targets: newTargetSet(), logs: newLogSet(cfg.Log),
+		cfg:      cfg,
+		now:      now,
+		inbox:    &inbox{desired: desiredState{settings: s, sink: logs.Fanout(nil), isNew: true}},
+		settings: &Settings{},
+		store:    &positionStore{},
+		targets:  newTargetSet(),
+		logs:     newLogSet(cfg.Log),
 	}
 	t.metrics = newMetrics(t.logs, now)
-	t.forwarder = logsource.NewForwarder(logsource.Config{Sink: t.inbox.loadSink, Log: cfg.Log, Live: cfg.Live, Flow: cfg.Flow, Rejections: t.metrics.rejections})
+	t.forwarder = logsource.NewForwarder(logsource.Config{
+		Sink:       t.inbox.loadSink,
+		Log:        cfg.Log,
+		Live:       cfg.Live,
+		Flow:       cfg.Flow,
+		Rejections: t.metrics.rejections,
+	})
+
 	t.opener = &fileOpener{settings: t.settings, findBirthTime: findBirthTime}
 	t.files = newFileTable(t.logs, now)
+	b := &batch{cutLines: t.metrics.cutLines}
+
+	search := &rotationSearch{logger: cfg.Log, opener: t.opener, store: t.store, targets: t.targets}
 	t.policy = &startPolicy{logger: cfg.Log, settings: t.settings, store: t.store}
 	t.member = &circleMember{
-		circle: cfg.Circle, inbox: t.inbox, filesMu: &t.filesMu,
-		opener: t.opener, store: t.store, targets: t.targets, logs: t.logs, files: t.files, policy: t.policy,
+		circle:  cfg.Circle,
+		inbox:   t.inbox,
+		filesMu: &t.filesMu,
+		opener:  t.opener,
+		store:   t.store,
+		targets: t.targets,
+		logs:    t.logs,
+		files:   t.files,
+		policy:  t.policy,
 	}
-	b := &batch{cutLines: t.metrics.cutLines}
-	search := &rotationSearch{logger: cfg.Log, opener: t.opener, store: t.store, targets: t.targets}
+
 	tracker := &contentTracker{
-		logger: cfg.Log, now: now, settings: t.settings, opener: t.opener, store: t.store, targets: t.targets,
-		logs: t.logs, files: t.files, batch: b, search: search, policy: t.policy, member: t.member, waiting: map[*file]bool{},
+		logger:   cfg.Log,
+		now:      now,
+		settings: t.settings,
+		opener:   t.opener,
+		store:    t.store,
+		targets:  t.targets,
+		logs:     t.logs,
+		files:    t.files,
+		batch:    b,
+		search:   search,
+		policy:   t.policy,
+		member:   t.member,
+		waiting:  map[*file]bool{},
 	}
+
 	t.checker = &fileChecker{
-		logger: cfg.Log, metrics: t.metrics, settings: t.settings, opener: t.opener, targets: t.targets,
-		logs: t.logs, files: t.files, batch: b, tracker: tracker, maxDeletedBytes: maxDeletedBytes,
+		logger:          cfg.Log,
+		metrics:         t.metrics,
+		settings:        t.settings,
+		opener:          t.opener,
+		targets:         t.targets,
+		logs:            t.logs,
+		files:           t.files,
+		batch:           b,
+		tracker:         tracker,
+		maxDeletedBytes: maxDeletedBytes,
 	}
 	t.reader = &batchReader{
-		logger: cfg.Log, now: now, store: t.store, logs: t.logs, files: t.files, tracker: tracker, batch: b, held: map[*file]bool{},
+		logger:  cfg.Log,
+		now:     now,
+		store:   t.store,
+		logs:    t.logs,
+		files:   t.files,
+		tracker: tracker,
+		batch:   b,
+		held:    map[*file]bool{},
 	}
 	return t
 }
@@ -174,7 +229,9 @@ func (t *Tailer) SetTargets(list []telemetry.Target) {
 }
 
 // SetSink replaces the receiver of the lines.
-func (t *Tailer) SetSink(s logs.Sink) { t.inbox.changeDesired(func(u *desiredState) { u.sink = s }) }
+func (t *Tailer) SetSink(s logs.Sink) {
+	t.inbox.changeDesired(func(u *desiredState) { u.sink = s })
+}
 
 // Update replaces the settings. Open files continue at their positions.
 func (t *Tailer) Update(s Settings) error {

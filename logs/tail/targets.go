@@ -30,6 +30,17 @@ type target struct {
 	notified bool
 }
 
+// resetWatch makes the next check of p request its notifications again.
+func (p *target) resetWatch() {
+	p.watched = false
+	p.retry = time.Time{}
+}
+
+// hasUnidentifiedFile reports whether p has opened the file with this inode, and has no position for it.
+func (p *target) hasUnidentifiedFile(id inode) bool {
+	return p.file != nil && p.file.id == id && p.file.isUnidentified()
+}
+
 // A targetSet has all targets, and the directories that are watched for them.
 type targetSet struct {
 	input  []telemetry.Target
@@ -47,7 +58,11 @@ type watchedDir struct {
 }
 
 func newTargetSet() *targetSet {
-	return &targetSet{byPath: map[string]*target{}, dirs: map[string]*watchedDir{}, byID: map[notice.Dir]*watchedDir{}}
+	return &targetSet{
+		byPath: map[string]*target{},
+		dirs:   map[string]*watchedDir{},
+		byID:   map[notice.Dir]*watchedDir{},
+	}
 }
 
 func (s *targetSet) handleEvent(e notice.Event) {
@@ -61,7 +76,8 @@ func (s *targetSet) handleEvent(e notice.Event) {
 		delete(s.byID, e.Dir)
 		for _, list := range d.names {
 			for _, p := range list {
-				p.notified, p.watched, p.retry = true, false, time.Time{}
+				p.notified = true
+				p.resetWatch()
 			}
 		}
 	default:
@@ -76,7 +92,9 @@ func (s *targetSet) watch(p *target, watcher *notice.Watcher, now time.Time) {
 	if p.watched || now.Before(p.retry) {
 		return
 	}
-	p.retry, p.watched = now.Add(time.Minute), s.watchName(p, p.path, watcher)
+
+	p.retry = now.Add(time.Minute)
+	p.watched = s.watchName(p, p.path, watcher)
 	if to := resolveLink(p.path); to != "" {
 		p.watched = s.watchName(p, to, watcher) && p.watched
 	}
@@ -89,12 +107,17 @@ func (s *targetSet) watchName(p *target, path string, watcher *notice.Watcher) b
 		d = &watchedDir{names: map[string][]*target{}}
 		s.dirs[name] = d
 	}
+
 	if !slices.Contains(p.names, path) {
-		p.names, d.names[base] = append(p.names, path), append(d.names[base], p)
+		p.names = append(p.names, path)
+		d.names[base] = append(d.names[base], p)
 	}
+
 	if !d.watched {
 		if id, err := watcher.Add(name, true); err == nil {
-			d.id, d.watched, s.byID[id] = id, true, d
+			d.id = id
+			d.watched = true
+			s.byID[id] = d
 		}
 	}
 	return d.watched
@@ -106,10 +129,13 @@ func (s *targetSet) remove(p *target, watcher *notice.Watcher) {
 	for _, path := range p.names {
 		name, base := filepath.Split(path)
 		d := s.dirs[name]
-		if removeFrom(d.names, base, p); len(d.names) > 0 {
+		removeFrom(d.names, base, p)
+		if len(d.names) > 0 {
 			continue
 		}
-		if delete(s.dirs, name); d.watched {
+
+		delete(s.dirs, name)
+		if d.watched {
 			delete(s.byID, d.id)
 			watcher.Remove(d.id)
 		}
@@ -136,10 +162,13 @@ func mergeTargets(targets []telemetry.Target) (list []selection) {
 		if abs, err := filepath.Abs(path); err == nil {
 			path = abs
 		}
+
 		sent, alloyLabels := buildLabels(target, path)
 		if _, known := indexes[path]; !known {
-			indexes[path], list = len(list), append(list, selection{path: path, isRotated: trimRotation(path) != path, alloyLabels: alloyLabels})
+			indexes[path] = len(list)
+			list = append(list, selection{path: path, isRotated: trimRotation(path) != path, alloyLabels: alloyLabels})
 		}
+
 		s := &list[indexes[path]]
 		if !slices.ContainsFunc(s.labels, func(l telemetry.Labels) bool { return labels.Equal(l, sent) }) {
 			s.labels = append(s.labels, sent)
@@ -148,6 +177,7 @@ func mergeTargets(targets []telemetry.Target) (list []selection) {
 			s.exclusions = append(s.exclusions, pattern)
 		}
 	}
+
 	slices.SortStableFunc(list, func(a, b selection) int {
 		return cmp.Or(compareBool(a.isRotated, b.isRotated), cmp.Compare(a.path, b.path))
 	})
@@ -172,6 +202,7 @@ func buildLabels(target telemetry.Target, path string) (sent telemetry.Labels, a
 			b.Del(l.Name)
 		}
 	})
+
 	alloyLabels = b.Labels().String()
 	return b.Set(labelFile, telemetry.Text(path)).Labels(), alloyLabels
 }
