@@ -63,6 +63,7 @@ func (f *Forwarder) ForwardUntil(ctx context.Context, stop <-chan struct{}, entr
 		if err == nil {
 			return nil
 		}
+
 		select {
 		case <-time.After(retry.Next()):
 		case <-stop:
@@ -78,11 +79,13 @@ func (f *Forwarder) TryForward(ctx context.Context, entries []logs.Entry) error 
 	if len(entries) == 0 {
 		return nil
 	}
+
 	if f.cfg.Branch != 0 {
 		for i := range entries {
 			entries[i].Branch = f.cfg.Branch
 		}
 	}
+
 	if err := f.cfg.Sink().Append(ctx, entries); err != nil {
 		if ctx.Err() == nil {
 			f.recordRejection(err)
@@ -90,12 +93,14 @@ func (f *Forwarder) TryForward(ctx context.Context, entries []logs.Entry) error 
 		}
 		return err
 	}
+
 	f.problem.Store(nil)
 	f.lines.Add(int64(len(entries)))
 	f.cfg.Flow.AddForwarded(accounting.Lines, len(entries), nil)
 	if f.cfg.Lines != nil {
 		f.cfg.Lines.Add(float64(len(entries)))
 	}
+
 	for i := 0; i < len(entries) && f.cfg.Live.Watched(); i++ {
 		f.cfg.Live.Publish(func() string { return formatEntry(&entries[i]) })
 	}
@@ -106,8 +111,11 @@ func (f *Forwarder) recordRejection(err error) {
 	if f.cfg.Rejections != nil {
 		f.cfg.Rejections.Inc()
 	}
+
 	problem := "cannot forward lines: " + err.Error()
-	if last := f.problem.Swap(&problem); f.cfg.Log != nil && (last == nil || *last != problem) {
+	last := f.problem.Swap(&problem)
+	isNew := last == nil || *last != problem
+	if isNew && f.cfg.Log != nil {
 		f.cfg.Log.Warn("cannot forward lines; retrying", "err", err)
 	}
 }

@@ -31,9 +31,11 @@ type alloyKey struct{ Path, Labels string }
 
 // UnmarshalYAML implements yaml.Unmarshaler.
 func (k *alloyKey) UnmarshalYAML(unmarshal func(any) error) error {
-	if k.Labels = "{}"; unmarshal(&k.Path) == nil {
+	k.Labels = "{}"
+	if unmarshal(&k.Path) == nil {
 		return nil
 	}
+
 	type plain alloyKey
 	return unmarshal((*plain)(k))
 }
@@ -46,10 +48,12 @@ func ReadAlloy(disk vfs.FS, name string) ([]AlloyEntry, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var file alloyFile
 	if err := yaml.Unmarshal(text, &file); err != nil {
 		return nil, err
 	}
+
 	var entries []AlloyEntry
 	for key, value := range file.Positions {
 		entries = append(entries, AlloyEntry{key.Path, key.Labels, value})
@@ -63,6 +67,7 @@ func WriteAlloy(disk vfs.FS, name string, entries []AlloyEntry) error {
 	for _, e := range entries {
 		file.Positions[alloyKey{e.Path, e.Labels}] = e.Value
 	}
+
 	text, err := yaml.Marshal(file)
 	if err != nil {
 		return err
@@ -81,6 +86,7 @@ func Import(disk vfs.FS, name string, parse func(path, value string) error) erro
 	for i := 0; i < len(entries) && err == nil; i++ {
 		err = parse(entries[i].Path, entries[i].Value)
 	}
+
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

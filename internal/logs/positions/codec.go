@@ -36,11 +36,18 @@ func (binaryCodec) appendRecord(b, record []byte) []byte {
 func (c binaryCodec) splitRecords(content []byte) (records [][]byte, complete bool) {
 	rest, valid := bytes.CutPrefix(content, []byte(c.fileHeader()))
 	for valid && len(rest) >= 8 {
-		size, sum := int64(binary.LittleEndian.Uint32(rest)), binary.LittleEndian.Uint32(rest[4:])
-		if size == 0 || size > int64(len(rest)-8) || crc32.Checksum(rest[8:8+size], castagnoli) != sum {
+		size := int64(binary.LittleEndian.Uint32(rest))
+		sum := binary.LittleEndian.Uint32(rest[4:])
+		if size == 0 || size > int64(len(rest)-8) {
 			break
 		}
-		records, rest = append(records, rest[8:8+size]), rest[8+size:]
+
+		record := rest[8 : 8+size]
+		if crc32.Checksum(record, castagnoli) != sum {
+			break
+		}
+		records = append(records, record)
+		rest = rest[8+size:]
 	}
 	return records, len(rest) == 0
 }
@@ -63,7 +70,9 @@ func (lineCodec) splitRecords(content []byte) (records [][]byte, complete bool) 
 	for line := range bytes.Lines(content) {
 		line, ended := bytes.CutSuffix(line, []byte("\n"))
 		hex, record, _ := bytes.Cut(line, []byte(" "))
-		if sum, err := strconv.ParseUint(string(hex), 16, 32); ended && err == nil && uint32(sum) == crc32.ChecksumIEEE(record) {
+		sum, err := strconv.ParseUint(string(hex), 16, 32)
+
+		if ended && err == nil && uint32(sum) == crc32.ChecksumIEEE(record) {
 			records = append(records, record)
 		} else {
 			complete = false

@@ -43,6 +43,7 @@ func (l *Log) Read() ([][]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read positions: %w", err)
 	}
+
 	records, complete := l.codec.splitRecords(content)
 	if !complete {
 		err = fmt.Errorf("read positions from %s: %w", l.name, ErrDamaged)
@@ -81,23 +82,30 @@ func (l *Log) Rewrite(snapshot []byte) error {
 	if len(snapshot) > 0 {
 		content = l.codec.appendRecord(content, snapshot)
 	}
+
 	file, err := atomicfile.Create(l.disk, l.name, content)
 	if err != nil {
-		if l.compacted = max(l.compacted, l.end); l.IsLost() { // IsLarge delays the next attempt
+		l.compacted = max(l.compacted, l.end) // IsLarge delays the next attempt
+		if l.IsLost() {
 			_ = l.Close()
 		}
 		return fmt.Errorf("write positions: %w", err)
 	}
+
 	_ = l.Close() // the old file is already unlinked
-	l.file, l.end, l.compacted = file, int64(len(content)), int64(len(content))
+	l.file = file
+	l.end = int64(len(content))
+	l.compacted = l.end
 	return nil
 }
 
 // Close closes the file. Rewrite opens it again.
 func (l *Log) Close() error {
 	file := l.file
-	if l.file = nil; file == nil {
+	if file == nil {
 		return nil
 	}
+
+	l.file = nil
 	return file.Close()
 }

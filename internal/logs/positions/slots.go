@@ -53,14 +53,20 @@ type slot[P comparable] struct {
 }
 
 // OpenSlots opens the file in dir. If there is none, it creates one with the result of inherit.
-func OpenSlots[K, P comparable](disk vfs.FS, dir string, format SlotFormat[K, P], inherit func() (map[K]P, error)) (*Slots[K, P], error) {
-	s, name := &Slots[K, P]{format: format, known: map[K]slot[P]{}}, path.Join(dir, "positions")
+func OpenSlots[K, P comparable](
+	disk vfs.FS, dir string, format SlotFormat[K, P], inherit func() (map[K]P, error),
+) (*Slots[K, P], error) {
+	s := &Slots[K, P]{format: format, known: map[K]slot[P]{}}
+	name := path.Join(dir, "positions")
+
 	content, err := atomicfile.Read(disk, name)
 	if errors.Is(err, fs.ErrNotExist) {
 		var inherited map[K]P
-		if inherited, err = inherit(); err != nil {
+		inherited, err = inherit()
+		if err != nil {
 			return nil, err
 		}
+
 		for log, position := range inherited {
 			content = append(content, s.encodeSlot(log, position)...)
 		}
@@ -71,6 +77,7 @@ func OpenSlots[K, P comparable](disk vfs.FS, dir string, format SlotFormat[K, P]
 	if err != nil {
 		return nil, fmt.Errorf("open positions: %w", err)
 	}
+
 	for b := range slices.Chunk(content[:len(content)/slotBytes*slotBytes], slotBytes) {
 		if !s.loadSlot(b) {
 			s.free = append(s.free, s.count)
@@ -92,10 +99,12 @@ func (s *Slots[K, P]) loadSlot(b []byte) bool {
 	if binary.LittleEndian.Uint32(b) != crc32.Checksum(b[4:], castagnoli) {
 		return false
 	}
+
 	name, position, ok := s.format.Decode(b[4:])
 	if _, duplicate := s.known[name]; !ok || duplicate {
 		return false
 	}
+
 	s.known[name] = slot[P]{s.count, position}
 	return true
 }
@@ -119,10 +128,12 @@ func (s *Slots[K, P]) Len() int {
 func (s *Slots[K, P]) Put(name K, position P) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	known, ok := s.known[name]
 	if known.position == position {
 		return nil
 	}
+
 	if !ok {
 		known.index = s.allocateLocked()
 	}
@@ -132,6 +143,7 @@ func (s *Slots[K, P]) Put(name K, position P) error {
 		}
 		return fmt.Errorf("save position: %w", err)
 	}
+
 	s.known[name] = slot[P]{known.index, position}
 	return nil
 }
@@ -143,17 +155,21 @@ func (s *Slots[K, P]) allocateLocked() int {
 		s.free = s.free[:last]
 		return index
 	}
+
 	if s.count < s.format.Most {
 		s.count++
 		return s.count - 1
 	}
+
 	var oldest K
 	found := false
 	for name, known := range s.known {
 		if !found || s.format.Age(known.position) < s.format.Age(s.known[oldest].position) {
-			oldest, found = name, true
+			oldest = name
+			found = true
 		}
 	}
+
 	index := s.known[oldest].index
 	delete(s.known, oldest)
 	return index
@@ -163,13 +179,16 @@ func (s *Slots[K, P]) allocateLocked() int {
 func (s *Slots[K, P]) Drop(name K) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	known, ok := s.known[name]
 	if !ok {
 		return nil
 	}
+
 	if _, err := s.file.WriteAt(make([]byte, slotBytes), int64(known.index)*slotBytes); err != nil {
 		return fmt.Errorf("remove position: %w", err)
 	}
+
 	delete(s.known, name)
 	s.free = append(s.free, known.index)
 	return nil

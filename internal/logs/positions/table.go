@@ -33,11 +33,13 @@ type tableFile[P any] struct {
 // OpenTable reads the table in dir. If there is none, it starts with the result of inherit.
 func OpenTable[P comparable](disk vfs.FS, dir string, inherit func() (map[string]P, error)) (*Table[P], error) {
 	t := &Table[P]{disk: disk, name: path.Join(dir, "positions.json"), known: map[string]P{}}
+
 	var file tableFile[P]
 	text, err := atomicfile.Read(disk, t.name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		if file.Namespaces, err = inherit(); err != nil {
+		file.Namespaces, err = inherit()
+		if err != nil {
 			return nil, err
 		}
 	case err != nil:
@@ -47,6 +49,7 @@ func OpenTable[P comparable](disk vfs.FS, dir string, inherit func() (map[string
 			return nil, fmt.Errorf("read positions: %w; repair %s, or remove it to read the logs again", err, t.name)
 		}
 	}
+
 	maps.Copy(t.known, file.Namespaces)
 	return t, nil
 }
@@ -64,7 +67,8 @@ func (t *Table[P]) Put(namespace string, p P) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.known[namespace] != p {
-		t.known[namespace], t.changed = p, true
+		t.known[namespace] = p
+		t.changed = true
 	}
 }
 
@@ -72,13 +76,16 @@ func (t *Table[P]) Put(namespace string, p P) {
 func (t *Table[P]) Save() error {
 	t.writing.Lock()
 	defer t.writing.Unlock()
+
 	t.mu.Lock()
-	changed, known := t.changed, maps.Clone(t.known)
+	changed := t.changed
+	known := maps.Clone(t.known)
 	t.changed = false
 	t.mu.Unlock()
 	if !changed {
 		return nil
 	}
+
 	text, err := json.Marshal(tableFile[P]{Version: 1, Namespaces: known})
 	if err == nil {
 		err = atomicfile.Write(t.disk, t.name, text)
@@ -86,6 +93,7 @@ func (t *Table[P]) Save() error {
 	if err == nil {
 		return nil
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.changed = true
