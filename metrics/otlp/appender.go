@@ -34,21 +34,37 @@ var _ storage.AppenderV2 = (*appender)(nil)
 
 var errRollbackUnsupported = errors.New("not supported")
 
-func (a *appender) Append(_ storage.SeriesRef, ls labels.Labels, start, t int64, v float64, h *histogram.Histogram, fh *histogram.FloatHistogram, o storage.AppendV2Options) (storage.SeriesRef, error) {
+func (a *appender) Append(
+	_ storage.SeriesRef, ls labels.Labels, start, t int64,
+	v float64, h *histogram.Histogram, fh *histogram.FloatHistogram, o storage.AppendV2Options,
+) (storage.SeriesRef, error) {
 	ls = repairLabels(ls)
 	if o.MetricFamilyName == infoName {
-		if key := (infoSample{ls, t}); a.seenInfos[key] {
+		key := infoSample{ls, t}
+		if a.seenInfos[key] {
 			return 0, nil
-		} else {
-			a.seenInfos[key] = true
 		}
+		a.seenInfos[key] = true
 	}
+
 	if a.origin == originOpenMetrics {
 		ls = formatOpenMetricsBound(ls, o.Metadata.Type)
 	}
+
 	a.add(receive.Point{
-		Labels: ls, Start: start, T: t, V: v, H: h, FH: fh, Exemplars: slices.Clone(o.Exemplars),
-		Metadata: &telemetry.Metadata{Family: o.MetricFamilyName, Type: o.Metadata.Type, Unit: repairText(o.Metadata.Unit), Help: repairText(o.Metadata.Help)},
+		Labels:    ls,
+		Start:     start,
+		T:         t,
+		V:         v,
+		H:         h,
+		FH:        fh,
+		Exemplars: slices.Clone(o.Exemplars),
+		Metadata: &telemetry.Metadata{
+			Family: o.MetricFamilyName,
+			Type:   o.Metadata.Type,
+			Unit:   repairText(o.Metadata.Unit),
+			Help:   repairText(o.Metadata.Help),
+		},
 	})
 	return 0, nil
 }
@@ -71,10 +87,12 @@ func formatOpenMetricsBound(ls labels.Labels, t model.MetricType) labels.Labels 
 	if name == "" || !ls.Has(name) {
 		return ls
 	}
+
 	bound, err := strconv.ParseFloat(ls.Get(name), 64)
 	if err != nil {
 		return ls
 	}
+
 	b := labels.NewBuilder(ls)
 	b.Set(name, labels.FormatOpenMetricsFloat(bound))
 	return b.Labels()

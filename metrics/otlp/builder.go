@@ -35,7 +35,13 @@ type Point struct {
 // separate metrics under their own names. The points of each series must be in order. dropped
 // counts native histograms that have too many buckets or are gauge histograms.
 func Metrics(points []Point) (all pmetric.Metrics, dropped int) {
-	b := metricsBuilder{out: pmetric.NewMetrics(), resources: map[target]pmetric.ResourceMetrics{}, scopes: map[scopeKey]pmetric.ScopeMetrics{}, metrics: map[metricKey]pmetric.Metric{}}
+	b := metricsBuilder{
+		out:       pmetric.NewMetrics(),
+		resources: map[target]pmetric.ResourceMetrics{},
+		scopes:    map[scopeKey]pmetric.ScopeMetrics{},
+		metrics:   map[metricKey]pmetric.Metric{},
+	}
+
 	var infos []Point
 	var groups []*pointGroup
 	byKey := map[groupKey]*pointGroup{}
@@ -43,9 +49,13 @@ func Metrics(points []Point) (all pmetric.Metrics, dropped int) {
 	var last Point // consecutive points mostly have the same target
 	for _, p := range applyCreated(points) {
 		s := p.Series
-		if p.discovery != nil && (p.discovery != last.discovery || s.target != last.Series.target) {
-			discovered[s.target], last = p.discovery, p
+		if p.discovery != nil {
+			if p.discovery != last.discovery || s.target != last.Series.target {
+				discovered[s.target] = p.discovery
+				last = p
+			}
 		}
+
 		switch {
 		case p.H != nil || p.FH != nil:
 			if !b.addNativeHistogram(p) {
@@ -64,6 +74,7 @@ func Metrics(points []Point) (all pmetric.Metrics, dropped int) {
 			byKey[key].add(p)
 		}
 	}
+
 	for _, group := range groups {
 		if o, complete := group.checkComplete(); !complete {
 			group.forEachPoint(b.addNumber)
@@ -73,6 +84,7 @@ func Metrics(points []Point) (all pmetric.Metrics, dropped int) {
 			b.addHistogram(group, o)
 		}
 	}
+
 	for _, p := range infos {
 		b.addTargetInfo(p)
 	}
@@ -106,11 +118,20 @@ type metricKey struct {
 // remains a metric if the target has no other metric or already has a target_info.
 func (b *metricsBuilder) addTargetInfo(p Point) {
 	r, ok := b.resources[p.Series.target]
-	if !ok || slices.ContainsFunc(identifyingAttributes, func(name string) bool { return p.Series.labels.Has(name) }) || r.Resource().Attributes().Len() > p.Series.target.countAttributes() {
+	if !ok || !canAddAttributes(r.Resource(), p.Series) {
 		b.addNumber(p)
 		return
 	}
 	putLabels(r.Resource().Attributes(), p.Series.labels)
+}
+
+// canAddAttributes reports whether the labels of target_info may become attributes of its resource:
+// they replace no identifying attribute, and the resource has no others yet.
+func canAddAttributes(r pcommon.Resource, info *Series) bool {
+	if slices.ContainsFunc(identifyingAttributes, info.labels.Has) {
+		return false
+	}
+	return r.Attributes().Len() <= info.target.countAttributes()
 }
 
 // Resource attributes that correspond to the job and instance labels.
@@ -136,6 +157,7 @@ func (b *metricsBuilder) getOrCreateScope(key scopeKey) pmetric.ScopeMetrics {
 	if s, ok := b.scopes[key]; ok {
 		return s
 	}
+
 	r, ok := b.resources[key.target]
 	if !ok {
 		r = b.out.ResourceMetrics().AppendEmpty()
@@ -147,6 +169,7 @@ func (b *metricsBuilder) getOrCreateScope(key scopeKey) pmetric.ScopeMetrics {
 			r.Resource().Attributes().PutStr(instanceID, key.target.instance)
 		}
 	}
+
 	s := r.ScopeMetrics().AppendEmpty()
 	b.scopes[key] = s
 	key.scope.Range(func(l labels.Label) {
@@ -165,27 +188,33 @@ func (b *metricsBuilder) getOrCreateScope(key scopeKey) pmetric.ScopeMetrics {
 }
 
 // getOrCreateMetric returns the metric of that name and type that s belongs to.
-func (b *metricsBuilder) getOrCreateMetric(s *Series, name string, typ model.MetricType, o origin) (m pmetric.Metric, isNew bool) {
+func (b *metricsBuilder) getOrCreateMetric(
+	s *Series, name string, typ model.MetricType, o origin,
+) (m pmetric.Metric, isNew bool) {
 	key := metricKey{scopeKey{s.target, s.scope}, name, typ, o}
 	if m, ok := b.metrics[key]; ok {
 		return m, false
 	}
+
 	m = b.getOrCreateScope(key.scopeKey).Metrics().AppendEmpty()
 	m.SetName(name)
 	m.SetDescription(s.help)
 	m.SetUnit(convertUnit(s.unit))
 	m.Metadata().PutStr(typeKey, string(typ))
 	m.Metadata().PutStr(originKey, string(o))
+
 	b.metrics[key] = m
 	return m, true
 }
 
 // addNumber adds a float sample as a point of a sum or gauge.
 func (b *metricsBuilder) addNumber(p Point) {
-	s, typ := p.Series, p.Series.typ
+	s := p.Series
+	typ := s.typ
 	if s.role != roleStandalone || boundLabels[typ] != "" {
 		typ = model.MetricTypeUnknown // part of an incomplete histogram or summary
 	}
+
 	m, isNew := b.getOrCreateMetric(s, s.name, typ, originOpenMetrics)
 	var to pmetric.NumberDataPoint
 	switch typ {
@@ -201,12 +230,14 @@ func (b *metricsBuilder) addNumber(p Point) {
 		}
 		to = m.Gauge().DataPoints().AppendEmpty()
 	}
+
 	initDataPoint(p, to)
 	if value.IsStaleNaN(p.V) {
 		to.SetFlags(to.Flags().WithNoRecordedValue(true))
 	} else {
 		to.SetDoubleValue(p.V)
 	}
+
 	s.putBoundAttribute(to.Attributes())
 	appendExemplars(to.Exemplars(), p.Exemplars)
 }
@@ -240,13 +271,17 @@ func putLabels(to pcommon.Map, from telemetry.Labels) {
 // appendExemplars appends list sorted by value, which the translator needs to assign exemplars to
 // buckets.
 func appendExemplars(to pmetric.ExemplarSlice, list []exemplar.Exemplar) {
-	list = slices.SortedStableFunc(slices.Values(list), func(a, b exemplar.Exemplar) int { return cmp.Compare(a.Value, b.Value) })
+	list = slices.SortedStableFunc(slices.Values(list), func(a, b exemplar.Exemplar) int {
+		return cmp.Compare(a.Value, b.Value)
+	})
+
 	for _, from := range list {
 		e := to.AppendEmpty()
 		e.SetDoubleValue(from.Value)
 		if from.HasTs {
 			e.SetTimestamp(millisToTimestamp(from.Ts))
 		}
+
 		from.Labels.Range(func(l labels.Label) {
 			var trace pcommon.TraceID
 			var span pcommon.SpanID

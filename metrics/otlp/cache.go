@@ -61,10 +61,14 @@ func (c *Cache) addPoint(key uint64, metric *cachedMetric, samples []receive.Poi
 	if p, ok := c.findPoint(key); ok {
 		return p
 	}
-	p, bytes := cachedPoint{make([]telemetry.Labels, len(samples)), metric}, 128+len(metric.metadata.Help)+len(metric.metadata.Unit)
+
+	p := cachedPoint{labels: make([]telemetry.Labels, len(samples)), metric: metric}
+	bytes := 128 + len(metric.metadata.Help) + len(metric.metadata.Unit)
 	for i, s := range samples {
-		p.labels[i], bytes = s.Labels, bytes+16+int(s.Labels.ByteSize())
+		p.labels[i] = s.Labels
+		bytes += 16 + int(s.Labels.ByteSize())
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.entries.Put(key, p, bytes)
@@ -76,13 +80,17 @@ func (c *Cache) loadTargetInfo(key uint64, resource []byte, s Settings) (_ cache
 	if p, ok := c.findPoint(key); ok {
 		return p, true
 	}
-	d, err := new(pmetric.ProtoUnmarshaler).UnmarshalMetrics(protofield.Append(nil, 1, replaceChildren(resource, nil)))
+
+	request := protofield.Append(nil, 1, replaceChildren(resource, nil))
+	d, err := new(pmetric.ProtoUnmarshaler).UnmarshalMetrics(request)
 	if err != nil {
 		return cachedPoint{}, false
 	}
+
 	probe := d.ResourceMetrics().At(0).ScopeMetrics().AppendEmpty().Metrics().AppendEmpty()
 	probe.SetName("probe") // the translator skips a resource without points
 	probe.SetEmptyGauge().DataPoints().AppendEmpty()
+
 	samples, err := listSamples(context.Background(), d, s)
 	if err != nil {
 		return cachedPoint{}, false

@@ -48,11 +48,16 @@ func (c *Cache) Begin(body []byte, s Settings, now time.Time) *Conversion {
 	if s.ScopeInfo {
 		return nil
 	}
+
 	v := conversions.Get().(*Conversion)
-	v.cache, v.settings, v.now = c, s, now
+	v.cache = c
+	v.settings = s
+	v.now = now
+
 	rest, ok := filterChildren(body, 1, v.readResource)
 	var err error
-	if v.Rest, err = new(pmetric.ProtoUnmarshaler).UnmarshalMetrics(rest); !ok || err != nil {
+	v.Rest, err = new(pmetric.ProtoUnmarshaler).UnmarshalMetrics(rest)
+	if !ok || err != nil {
 		v.Release()
 		return nil
 	}
@@ -66,6 +71,7 @@ func filterChildren(message []byte, number protowire.Number, read func([]byte) (
 		if tag != uint64(number)<<3|protofield.Bytes {
 			continue
 		}
+
 		child, ok := read(content)
 		if !ok {
 			return nil, false
@@ -82,7 +88,9 @@ func filterChildren(message []byte, number protowire.Number, read func([]byte) (
 func (c *Conversion) readResource(b []byte) (rest []byte, ok bool) {
 	key := mixParent(maphash.Comparable(keySeed, c.settings), b)
 	c.times = timeRange{earliest: math.MaxUint64}
-	if rest, ok = filterChildren(b, 2, func(scope []byte) ([]byte, bool) { return c.readScope(key, scope) }); rest != nil {
+
+	rest, ok = filterChildren(b, 2, func(scope []byte) ([]byte, bool) { return c.readScope(key, scope) })
+	if rest != nil {
 		rest = replaceChildren(b, rest)
 	}
 	return rest, ok && c.addTargetInfo(key, b)
@@ -91,7 +99,8 @@ func (c *Conversion) readResource(b []byte) (rest []byte, ok bool) {
 // readScope is like readResource.
 func (c *Conversion) readScope(key uint64, b []byte) (rest []byte, ok bool) {
 	key = mixParent(key, b)
-	if rest, ok = filterChildren(b, 2, func(metric []byte) ([]byte, bool) { return c.readMetric(key, metric) }); rest != nil {
+	rest, ok = filterChildren(b, 2, func(metric []byte) ([]byte, bool) { return c.readMetric(key, metric) })
+	if rest != nil {
 		rest = replaceChildren(b, rest)
 	}
 	return rest, ok
@@ -101,17 +110,25 @@ func (c *Conversion) readScope(key uint64, b []byte) (rest []byte, ok bool) {
 // translator would add others in between.
 func (c *Conversion) addTargetInfo(key uint64, resource []byte) bool {
 	first, last := c.times.earliest, c.times.latest
-	if last > math.MaxInt64 || first < last && time.Duration(last-first) >= defaultLookback/2 {
+	needsMoreSamples := first < last && time.Duration(last-first) >= defaultLookback/2
+	if last > math.MaxInt64 || needsMoreSamples {
 		return false
 	}
+
 	target, ok := c.cache.loadTargetInfo(key, resource, c.settings)
 	if first > last || len(target.labels) == 0 {
 		return ok
 	}
+
 	for _, t := range [...]int64{int64(first) / 1e6, int64(last) / 1e6} {
 		if sample := (infoSample{target.labels[0], t}); !c.infos[sample] {
 			c.infos[sample] = true
-			c.known = append(c.known, receive.Point{Labels: sample.labels, Metadata: &target.metric.metadata, T: t, V: 1})
+			c.known = append(c.known, receive.Point{
+				Labels:   sample.labels,
+				Metadata: &target.metric.metadata,
+				T:        t,
+				V:        1,
+			})
 		}
 	}
 	return true
@@ -131,37 +148,52 @@ func (c *Conversion) Finish(ctx context.Context) *receive.Request {
 	var samples []receive.Point
 	var sources []metricSource
 	if len(c.gaps) > 0 {
-		if samples = c.convertRest(ctx); samples == nil {
+		samples = c.convertRest(ctx)
+		if samples == nil {
 			return nil
 		}
 		visitStreams(c.Rest, c.settings, func(_ pmetric.Metric, s metricSource) { sources = append(sources, s) })
 	}
-	keys, next := c.keys, 0
+
+	// The samples of Rest fill the gaps between the known ones, which restores the order of the request.
+	keys := c.keys
+	next := 0
 	for i, g := range c.gaps {
 		c.addSamples(c.known[next:g.index])
+
 		metric := &cachedMetric{*samples[0].Metadata, sources[i]}
 		for _, key := range keys[:g.points] {
-			if c.addSamples(samples[:key.samples]); key.hash != 0 {
+			c.addSamples(samples[:key.samples])
+			if key.hash != 0 {
 				c.cache.addPoint(key.hash, metric, samples[:key.samples])
 			}
 			samples = samples[key.samples:]
 		}
-		keys, next = keys[g.points:], g.index
+
+		keys = keys[g.points:]
+		next = g.index
 	}
+
 	c.addSamples(c.known[next:])
 	return &c.request
 }
 
 // convertRest returns the samples of Rest, or nil unless they can be assigned to its points.
 func (c *Conversion) convertRest(ctx context.Context) []receive.Point {
-	settings, expected := c.settings, 0
-	settings.TargetInfo = false
+	expected := 0
 	for _, key := range c.keys {
 		expected += key.samples
 	}
+
+	settings := c.settings
+	settings.TargetInfo = false
 	samples, err := listSamples(ctx, c.Rest, settings)
+	if err != nil {
+		return nil
+	}
+
 	isInfo := func(p receive.Point) bool { return p.Metadata.Family == infoName } // Convert removes its duplicates
-	if err != nil || len(samples) != expected || slices.ContainsFunc(samples, isInfo) {
+	if len(samples) != expected || slices.ContainsFunc(samples, isInfo) {
 		return nil
 	}
 	return samples

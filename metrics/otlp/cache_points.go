@@ -14,7 +14,14 @@ import (
 )
 
 // The fields of the message Metric.
-const gaugeField, sumField, histogramField, exponentialField, summaryField, metadataField = 5, 7, 9, 10, 11, 12
+const (
+	gaugeField       = 5
+	sumField         = 7
+	histogramField   = 9
+	exponentialField = 10
+	summaryField     = 11
+	metadataField    = 12
+)
 
 const pointTag = 1<<3 | protofield.Bytes
 
@@ -30,7 +37,9 @@ func parseMetric(key uint64, b []byte) (m encodedMetric, ok bool) {
 	for tag, content := range protofield.All(b) {
 		switch tag >> 3 {
 		case gaugeField, sumField, histogramField, exponentialField, summaryField:
-			m.kind, m.data, content = tag>>3, content, nil
+			m.kind = tag >> 3
+			m.data = content
+			content = nil // the points are not part of the key
 		case metadataField:
 			if bytes.Contains(content, []byte(originKey)) {
 				return m, false
@@ -38,6 +47,7 @@ func parseMetric(key uint64, b []byte) (m encodedMetric, ok bool) {
 		}
 		key = mixField(key, tag, content)
 	}
+
 	isCumulative := false
 	for tag, content := range protofield.All(m.data) {
 		if tag == 2<<3|protofield.Varint {
@@ -47,6 +57,7 @@ func parseMetric(key uint64, b []byte) (m encodedMetric, ok bool) {
 			key = mixField(key, tag, content)
 		}
 	}
+
 	m.key = mixField(key, pointTag, nil)
 	return m, isCumulative || m.kind == gaugeField || m.kind == summaryField
 }
@@ -57,16 +68,22 @@ func (c *Conversion) readMetric(key uint64, b []byte) (rest []byte, ok bool) {
 	if !ok {
 		return nil, false
 	}
-	firstSample, firstKey, isKnown := len(c.known), len(c.keys), true
+
+	firstSample, firstKey := len(c.known), len(c.keys)
+	isKnown := true
 	var cached cachedPoint
 	for tag, content := range protofield.All(m.data) {
 		if tag != pointTag {
 			continue
 		}
+
 		p := encodedPoint{key: m.key}
 		key := p.parse(m.kind, content, c.settings)
-		c.keys, c.times = append(c.keys, key), timeRange{min(c.times.earliest, p.time), max(c.times.latest, p.time)}
-		if isKnown = isKnown && !p.isComplex; isKnown {
+		c.keys = append(c.keys, key)
+		c.times.addTime(p.time)
+
+		isKnown = isKnown && !p.isComplex
+		if isKnown {
 			cached, _ = c.cache.findPoint(p.key)
 			isKnown = len(cached.labels) == key.samples
 		}
@@ -74,14 +91,23 @@ func (c *Conversion) readMetric(key uint64, b []byte) (rest []byte, ok bool) {
 			c.known = p.appendSamples(c.known, cached)
 		}
 	}
+
 	if len(c.keys) == firstKey {
 		return nil, false // the translator reports an empty metric
 	}
-	if isKnown && (!cached.metric.source.isCumulative || !c.cache.collisions.addSource(cached.metric.source, c.now)) {
-		c.keys = c.keys[:firstKey]
-		return nil, true
+
+	if isKnown {
+		// A metric with several sources is decoded, so that Collisions can examine its points.
+		source := cached.metric.source
+		hasSeveralSources := source.isCumulative && c.cache.collisions.addSource(source, c.now)
+		if !hasSeveralSources {
+			c.keys = c.keys[:firstKey]
+			return nil, true
+		}
 	}
-	c.known, c.gaps = c.known[:firstSample], append(c.gaps, gap{firstSample, len(c.keys) - firstKey})
+
+	c.known = c.known[:firstSample]
+	c.gaps = append(c.gaps, gap{index: firstSample, points: len(c.keys) - firstKey})
 	return b, true
 }
 
@@ -115,19 +141,23 @@ func (p *encodedPoint) parse(kind uint64, b []byte, s Settings) pointKey {
 			p.bounds++
 		}
 	}
+
 	samples := 1
 	switch {
 	case kind == gaugeField || kind == sumField:
 		p.hasValue = true
 	case kind == histogramField && !s.NativeHistograms:
-		if samples = 2 + min(p.buckets, p.bounds); p.hasValue {
+		samples = 2 + min(p.buckets, p.bounds)
+		if p.hasValue {
 			samples++
 		}
 	case kind == summaryField:
-		samples, p.isComplex = 2+p.bounds, true
+		samples = 2 + p.bounds
+		p.isComplex = true
 	default:
 		p.isComplex = true
 	}
+
 	if p.isComplex {
 		return pointKey{samples: samples}
 	}
@@ -154,11 +184,15 @@ func (p *encodedPoint) readHistogramField(field uint64, content []byte) {
 	case 4:
 		p.count = binary.LittleEndian.Uint64(content)
 	case 5:
-		p.value, p.hasValue, p.key = protofield.Float(content), true, mixField(p.key, field, nil)
+		p.value = protofield.Float(content)
+		p.hasValue = true
+		p.key = mixField(p.key, field, nil)
 	case 6: // the decoder keeps the last list
-		p.counts, p.buckets = content, len(content)/8
+		p.counts = content
+		p.buckets = len(content) / 8
 	case 7:
-		p.bounds, p.key = len(content)/8, mixField(p.key, field, content)
+		p.bounds = len(content) / 8
+		p.key = mixField(p.key, field, content)
 	case 8: // exemplars
 		p.isComplex = true
 	case 9: // attributes
@@ -175,20 +209,30 @@ func (p *encodedPoint) appendSamples(list []receive.Point, cached cachedPoint) [
 		if p.isStale {
 			v = math.Float64frombits(value.StaleNaN)
 		}
-		list = append(list, receive.Point{Labels: series[0], Metadata: &cached.metric.metadata, Start: int64(p.start) / 1e6, T: int64(p.time) / 1e6, V: v})
+		list = append(list, receive.Point{
+			Labels:   series[0],
+			Metadata: &cached.metric.metadata,
+			Start:    int64(p.start) / 1e6,
+			T:        int64(p.time) / 1e6,
+			V:        v,
+		})
 		series = series[1:]
 	}
+
 	if p.hasValue {
 		add(p.value)
 	}
 	if len(series) == 0 {
 		return list
 	}
+
 	add(float64(p.count))
-	for counts, total := p.counts, uint64(0); len(series) > 1; counts = counts[8:] {
+
+	total := uint64(0)
+	for counts := p.counts; len(series) > 1; counts = counts[8:] {
 		total += binary.LittleEndian.Uint64(counts)
 		add(float64(total))
 	}
-	add(float64(p.count))
+	add(float64(p.count)) // the bucket +Inf
 	return list
 }

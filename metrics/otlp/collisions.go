@@ -77,6 +77,7 @@ func visitStreams(d pmetric.Metrics, settings Settings, visit func(pmetric.Metri
 		if !settings.ResourceLabels {
 			target = hashTarget(attributes)
 		}
+
 		for _, s := range r.ScopeMetrics().All() {
 			scope := mixHash(mixHash(hashAttributes(s.Scope().Attributes()), s.Scope().Name()), s.Scope().Version())
 			source := mixHash(resource, "") + scope
@@ -95,9 +96,13 @@ func visitStreams(d pmetric.Metrics, settings Settings, visit func(pmetric.Metri
 func (c *Collisions) addSource(s metricSource, now time.Time) (isShared bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.metrics == nil || now.Sub(c.cleared) >= collisionWindow {
-		c.metrics, c.series, c.cleared = sourceTable{}, sourceTable{}, now
+		c.metrics = sourceTable{}
+		c.series = sourceTable{}
+		c.cleared = now
 	}
+
 	isShared, _ = c.metrics.add(s.key, s.source)
 	return isShared
 }
@@ -107,11 +112,15 @@ func (c *Collisions) observeMetric(m pmetric.Metric, s metricSource, now time.Ti
 	if !c.addSource(s, now) {
 		return false
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	visitPoints(m, func(attributes pcommon.Map) {
-		if isShared, isFirst := c.series.add(s.key+hashAttributes(attributes), s.source); isShared && isFirst {
-			found, c.metric, c.detected = true, m.Name(), now
+		isShared, isFirst := c.series.add(s.key+hashAttributes(attributes), s.source)
+		if isShared && isFirst {
+			found = true
+			c.metric = m.Name()
+			c.detected = now
 		}
 	})
 	return found

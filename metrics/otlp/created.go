@@ -26,6 +26,7 @@ func applyCreated(points []Point) []Point {
 	if len(starts) == 0 {
 		return points
 	}
+
 	applied := make(map[groupKey]bool, len(starts))
 	out := make([]Point, len(points))
 	for i, p := range points {
@@ -38,6 +39,7 @@ func applyCreated(points []Point) []Point {
 		}
 		out[i] = p
 	}
+
 	return slices.DeleteFunc(out, func(p Point) bool {
 		key, _, ok := parseCreated(p)
 		return ok && applied[key]
@@ -48,8 +50,9 @@ func applyCreated(points []Point) []Point {
 // milliseconds. A staleness marker has the start time 0.
 func parseCreated(p Point) (key groupKey, start int64, ok bool) {
 	family, ok := strings.CutSuffix(p.Series.name, "_created")
+	isHistogram := p.H != nil || p.FH != nil
 	switch {
-	case !ok || p.Series.typ != model.MetricTypeUnknown || p.H != nil || p.FH != nil:
+	case !ok || p.Series.typ != model.MetricTypeUnknown || isHistogram:
 	case value.IsStaleNaN(p.V):
 		return p.groupKey(family), 0, true
 	case p.V >= 0 && p.V < maxCreatedSeconds:

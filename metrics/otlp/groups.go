@@ -60,16 +60,19 @@ func (g *pointGroup) checkComplete() (o origin, complete bool) {
 	if g.count.Series == nil || len(g.duplicates) > 0 {
 		return "", false
 	}
+
 	slices.SortStableFunc(g.buckets, func(a, b Point) int { return cmp.Compare(a.Series.bound, b.Series.bound) })
 	o = originOpenMetrics
 	for _, p := range g.listPoints() {
-		if p.Start != g.count.Start || value.IsStaleNaN(p.V) != value.IsStaleNaN(g.count.V) || p.Series.typ != g.count.Series.typ {
+		hasSameStaleness := value.IsStaleNaN(p.V) == g.isStale()
+		if p.Start != g.count.Start || !hasSameStaleness || p.Series.typ != g.count.Series.typ {
 			return "", false
 		}
 		if p.Series.role == roleBucket && !p.Series.hasBoundFormat(originOpenMetrics) {
 			o = originPlain
 		}
 	}
+
 	if slices.ContainsFunc(g.buckets, func(p Point) bool { return !p.Series.hasBoundFormat(o) }) {
 		return "", false
 	}
@@ -78,8 +81,10 @@ func (g *pointGroup) checkComplete() (o origin, complete bool) {
 			return "", false
 		}
 	}
+
 	if g.count.Series.typ == model.MetricTypeSummary {
-		return o, g.sum.Series != nil && (g.isStale() || isValidCount(g.count.V))
+		hasValidCount := g.isStale() || isValidCount(g.count.V)
+		return o, g.sum.Series != nil && hasValidCount
 	}
 	return o, g.isCumulative()
 }
@@ -94,6 +99,7 @@ func (g *pointGroup) isCumulative() bool {
 	if g.isStale() {
 		return true
 	}
+
 	last := 0.0
 	for _, p := range g.buckets {
 		if !isValidCount(p.V) || p.V < last {
@@ -111,9 +117,13 @@ func (b *metricsBuilder) addHistogram(from *pointGroup, o origin) {
 	if isNew {
 		m.SetEmptyHistogram().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)
 	}
+
 	to := m.Histogram().DataPoints().AppendEmpty()
 	initDataPoint(from.count, to)
-	bounds, counts, last := make([]float64, 0, len(from.buckets)), make([]uint64, len(from.buckets)), uint64(0)
+
+	bounds := make([]float64, 0, len(from.buckets))
+	counts := make([]uint64, len(from.buckets))
+	last := uint64(0)
 	var exemplars []exemplar.Exemplar
 	for i, p := range from.buckets {
 		if p.Series.boundText != "+Inf" {
@@ -125,9 +135,11 @@ func (b *metricsBuilder) addHistogram(from *pointGroup, o origin) {
 		}
 		exemplars = append(exemplars, p.Exemplars...)
 	}
+
 	to.ExplicitBounds().FromRaw(bounds)
 	to.BucketCounts().FromRaw(counts)
 	appendExemplars(to.Exemplars(), exemplars)
+
 	if from.sum.Series != nil {
 		to.SetSum(0) // without a sum, Convert would omit the _sum series
 	}
@@ -135,6 +147,7 @@ func (b *metricsBuilder) addHistogram(from *pointGroup, o origin) {
 		to.SetFlags(to.Flags().WithNoRecordedValue(true))
 		return
 	}
+
 	to.SetCount(uint64(from.count.V))
 	if from.sum.Series != nil {
 		to.SetSum(from.sum.V)
@@ -148,6 +161,7 @@ func (b *metricsBuilder) addSummary(from *pointGroup, o origin) {
 	if isNew {
 		m.SetEmptySummary()
 	}
+
 	to := m.Summary().DataPoints().AppendEmpty()
 	initDataPoint(from.count, to)
 	for _, p := range from.buckets {
@@ -157,6 +171,7 @@ func (b *metricsBuilder) addSummary(from *pointGroup, o origin) {
 			q.SetValue(p.V)
 		}
 	}
+
 	if from.isStale() {
 		to.SetFlags(to.Flags().WithNoRecordedValue(true))
 		return

@@ -34,11 +34,17 @@ func chooseLookback(metrics pmetric.Metrics) time.Duration {
 			spanned += float64(r.latest - r.earliest)
 		}
 	}
+
 	lookback := 2 * spanned / float64(metrics.DataPointCount()+extraInfoSamples)
 	return max(defaultLookback, time.Duration(min(lookback, 1<<62)))
 }
 
 type timeRange struct{ earliest, latest pcommon.Timestamp }
+
+func (r *timeRange) addTime(t pcommon.Timestamp) {
+	r.earliest = min(r.earliest, t)
+	r.latest = max(r.latest, t)
+}
 
 func (r *timeRange) addMetric(m pmetric.Metric) {
 	switch m.Type() {
@@ -62,7 +68,6 @@ type pointSlice[P timestampedPoint] interface {
 
 func addPoints[P timestampedPoint](r *timeRange, points pointSlice[P]) {
 	for i := range points.Len() {
-		t := points.At(i).Timestamp()
-		r.earliest, r.latest = min(r.earliest, t), max(r.latest, t)
+		r.addTime(points.At(i).Timestamp())
 	}
 }

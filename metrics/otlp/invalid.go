@@ -25,6 +25,7 @@ func removeInvalid(metrics pmetric.Metrics) error {
 			return true
 		})
 	}
+
 	for m := range allMetrics(metrics) {
 		f.metric = m.Name()
 		switch m.Type() {
@@ -66,14 +67,17 @@ func removePoints[P attributed](f *invalidItemFilter, removeIf func(func(P) bool
 func (f *invalidItemFilter) checkPoint(p attributed) bool {
 	for name := range p.Attributes().All() {
 		if !hasLabelName(name) {
-			f.recordErrorf("drop a point of metric %q: the name of attribute %q has no ASCII letter or digit", f.metric, name)
+			f.recordErrorf("drop a point of metric %q: the name of attribute %q has no ASCII letter or digit",
+				f.metric, name)
 			return false
 		}
 	}
+
 	if h, ok := p.(pmetric.ExponentialHistogramDataPoint); ok && h.Scale() < histogram.ExponentialSchemaMin {
 		f.recordErrorf("drop a point of metric %q: its scale is below %d", f.metric, histogram.ExponentialSchemaMin)
 		return false
 	}
+
 	if p, ok := p.(dataPoint); ok && p.Exemplars().Len() > 0 {
 		p.Exemplars().RemoveIf(func(e pmetric.Exemplar) bool {
 			if e.ValueType() != pmetric.ExemplarValueTypeEmpty {
@@ -91,7 +95,10 @@ func (f *invalidItemFilter) checkPoint(p attributed) bool {
 // underscores.
 func hasLabelName(attribute string) bool {
 	return strings.ContainsFunc(attribute, func(c rune) bool {
-		return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
+		isLower := 'a' <= c && c <= 'z'
+		isUpper := 'A' <= c && c <= 'Z'
+		isDigit := '0' <= c && c <= '9'
+		return isLower || isUpper || isDigit
 	})
 }
 
@@ -114,6 +121,7 @@ func repairLabels(ls labels.Labels) labels.Labels {
 			b.Set(l.Name, repairText(l.Value))
 		}
 	})
+
 	if b == nil {
 		return ls
 	}

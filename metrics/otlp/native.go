@@ -24,14 +24,17 @@ func (b *metricsBuilder) addNativeHistogram(p Point) bool {
 	if h.CounterResetHint == histogram.GaugeType || p.Series.typ == model.MetricTypeGaugeHistogram {
 		return false
 	}
+
 	positive, offset, ok := expandSpans(h.PositiveSpans, h.PositiveBuckets)
 	negative, negativeOffset, fits := expandSpans(h.NegativeSpans, h.NegativeBuckets)
 	if !ok || !fits {
 		return false
 	}
+
 	if h.UsesCustomBuckets() {
 		return b.addCustomBucketHistogram(p, h, positive, offset)
 	}
+
 	m, isNew := b.getOrCreateMetric(p.Series, p.Series.name, p.Series.typ, originNative)
 	if isNew {
 		m.SetEmptyExponentialHistogram().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)
@@ -39,18 +42,22 @@ func (b *metricsBuilder) addNativeHistogram(p Point) bool {
 	if m.Type() != pmetric.MetricTypeExponentialHistogram {
 		return false // another series with this name has custom buckets
 	}
+
 	to := m.ExponentialHistogram().DataPoints().AppendEmpty()
 	initDataPoint(p, to)
 	appendExemplars(to.Exemplars(), p.Exemplars)
 	to.SetScale(h.Schema)
 	to.SetZeroThreshold(h.ZeroThreshold)
+
 	if value.IsStaleNaN(h.Sum) {
 		to.SetFlags(to.Flags().WithNoRecordedValue(true))
 		return true
 	}
+
 	to.SetSum(h.Sum)
 	to.SetCount(roundCount(h.Count))
 	to.SetZeroCount(roundCount(h.ZeroCount))
+
 	// Bucket i ends at base^i in Prometheus, but starts there in OTLP.
 	to.Positive().SetOffset(offset - 1)
 	to.Positive().BucketCounts().FromRaw(positive)
@@ -61,12 +68,15 @@ func (b *metricsBuilder) addNativeHistogram(p Point) bool {
 
 // addCustomBucketHistogram adds a native histogram with custom buckets as an explicit-bucket
 // histogram.
-func (b *metricsBuilder) addCustomBucketHistogram(p Point, h *histogram.FloatHistogram, counts []uint64, offset int32) bool {
+func (b *metricsBuilder) addCustomBucketHistogram(
+	p Point, h *histogram.FloatHistogram, counts []uint64, offset int32,
+) bool {
 	all := make([]uint64, len(h.CustomValues)+1)
 	if offset < 0 || int(offset)+len(counts) > len(all) {
 		return false
 	}
 	copy(all[offset:], counts)
+
 	m, isNew := b.getOrCreateMetric(p.Series, p.Series.name, p.Series.typ, originNative)
 	if isNew {
 		m.SetEmptyHistogram().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)
@@ -74,15 +84,18 @@ func (b *metricsBuilder) addCustomBucketHistogram(p Point, h *histogram.FloatHis
 	if m.Type() != pmetric.MetricTypeHistogram {
 		return false
 	}
+
 	to := m.Histogram().DataPoints().AppendEmpty()
 	initDataPoint(p, to)
 	appendExemplars(to.Exemplars(), p.Exemplars)
 	to.ExplicitBounds().FromRaw(h.CustomValues)
 	to.BucketCounts().FromRaw(all)
+
 	if value.IsStaleNaN(h.Sum) {
 		to.SetFlags(to.Flags().WithNoRecordedValue(true))
 		return true
 	}
+
 	to.SetSum(h.Sum)
 	to.SetCount(roundCount(h.Count))
 	return true
@@ -99,6 +112,7 @@ func expandSpans(spans []histogram.Span, buckets []float64) (counts []uint64, of
 		} else {
 			counts = append(counts, make([]uint64, s.Offset)...)
 		}
+
 		if int64(s.Length) > int64(len(buckets)) || len(counts)+int(s.Length) > maxBuckets {
 			return nil, 0, false
 		}

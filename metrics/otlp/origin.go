@@ -47,6 +47,7 @@ func splitByOrigin(all pmetric.Metrics) iter.Seq2[origin, pmetric.Metrics] {
 			found = append(found, o)
 		}
 	}
+
 	return func(yield func(origin, pmetric.Metrics) bool) {
 		for _, o := range found {
 			part := all
@@ -79,6 +80,7 @@ func allMetrics(all pmetric.Metrics) iter.Seq[pmetric.Metric] {
 func filterByOrigin(all pmetric.Metrics, o origin) pmetric.Metrics {
 	part := pmetric.NewMetrics()
 	all.CopyTo(part)
+
 	for _, r := range part.ResourceMetrics().All() {
 		for _, s := range r.ScopeMetrics().All() {
 			s.Metrics().RemoveIf(func(m pmetric.Metric) bool { return originOf(m) != o })

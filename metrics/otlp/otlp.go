@@ -44,13 +44,14 @@ func Convert(ctx context.Context, metrics pmetric.Metrics, s Settings) (*receive
 
 // convertPoints is like Convert, and calls add for each sample.
 func convertPoints(ctx context.Context, metrics pmetric.Metrics, s Settings, add func(receive.Point)) error {
-	a := appender{add: add, seenInfos: map[infoSample]bool{}}
 	if metrics.IsReadOnly() {
 		shared := metrics
 		metrics = pmetric.NewMetrics()
 		shared.CopyTo(metrics)
 	}
 	errs := []error{removeInvalid(metrics)}
+
+	a := appender{add: add, seenInfos: map[infoSample]bool{}}
 	for o, part := range splitByOrigin(metrics) {
 		a.origin = o
 		settings := s.translatorSettings(o)
@@ -58,6 +59,7 @@ func convertPoints(ctx context.Context, metrics pmetric.Metrics, s Settings, add
 		_, err := prometheusremotewrite.NewPrometheusConverter(&a).FromMetrics(ctx, part, settings)
 		errs = append(errs, err)
 	}
+
 	if s.ScopeInfo {
 		addScopeInfo(add, metrics)
 	}
@@ -66,15 +68,25 @@ func convertPoints(ctx context.Context, metrics pmetric.Metrics, s Settings, add
 
 // translatorSettings returns the translator's settings for metrics of an origin.
 func (s Settings) translatorSettings(o origin) prometheusremotewrite.Settings {
+	promoted := config.OTLPConfig{PromoteAllResourceAttributes: s.ResourceLabels}
 	t := prometheusremotewrite.Settings{
-		DisableTargetInfo: !s.TargetInfo, AddMetricSuffixes: s.Suffixes, PromoteScopeMetadata: s.ScopeLabels,
-		KeepIdentifyingResourceAttributes: s.IdentifyingInfo, ConvertHistogramsToNHCB: s.NativeHistograms,
-		PromoteResourceAttributes: prometheusremotewrite.NewPromoteResourceAttributes(config.OTLPConfig{PromoteAllResourceAttributes: s.ResourceLabels}),
+		DisableTargetInfo:                 !s.TargetInfo,
+		AddMetricSuffixes:                 s.Suffixes,
+		PromoteScopeMetadata:              s.ScopeLabels,
+		KeepIdentifyingResourceAttributes: s.IdentifyingInfo,
+		ConvertHistogramsToNHCB:           s.NativeHistograms,
+		PromoteResourceAttributes:         prometheusremotewrite.NewPromoteResourceAttributes(promoted),
+
 		// As in the OpenTelemetry Collector, so that the series are identical.
-		LabelNameUnderscoreSanitization: true, LabelNamePreserveMultipleUnderscores: true,
+		LabelNameUnderscoreSanitization:      true,
+		LabelNamePreserveMultipleUnderscores: true,
 	}
+
+	// Metrics that were converted from Prometheus series get their original names back.
 	if o != originOTLP {
-		t.AddMetricSuffixes, t.PromoteScopeMetadata, t.LabelNameUnderscoreSanitization = false, true, false
+		t.AddMetricSuffixes = false
+		t.PromoteScopeMetadata = true
+		t.LabelNameUnderscoreSanitization = false
 		t.ConvertHistogramsToNHCB = s.NativeHistograms || o == originNative
 	}
 	return t

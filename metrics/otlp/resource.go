@@ -31,6 +31,7 @@ func addTargetAttributes(to pcommon.Map, instance string, d *telemetry.Discovery
 	if instance == "" {
 		return
 	}
+
 	host, port, err := net.SplitHostPort(instance)
 	if err != nil {
 		host = instance
@@ -39,6 +40,7 @@ func addTargetAttributes(to pcommon.Map, instance string, d *telemetry.Discovery
 		putMissing(to, host, "server.address", "net.host.name")
 	}
 	putMissing(to, port, "server.port", "net.host.port")
+
 	scheme := "http"
 	if d != nil {
 		scheme = d.Scheme
@@ -53,6 +55,7 @@ func addKubernetesAttributes(to pcommon.Map, from telemetry.Target) {
 			putMissing(to, value, a.attribute)
 		}
 	}
+
 	switch kind := from.Get(kubernetesPrefix + "pod_controller_kind"); kind {
 	case "ReplicaSet", "DaemonSet", "StatefulSet", "Job", "CronJob":
 		if name := from.Get(kubernetesPrefix + "pod_controller_name"); name != "" {
@@ -63,8 +66,15 @@ func addKubernetesAttributes(to pcommon.Map, from telemetry.Target) {
 
 // isLocalHost reports whether host has the same name on every machine.
 func isLocalHost(host string) bool {
+	if host == "localhost" {
+		return true
+	}
+
 	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && (ip.IsLoopback() || ip.IsUnspecified())
+	if err != nil {
+		return false
+	}
+	return ip.IsLoopback() || ip.IsUnspecified()
 }
 
 // putMissing sets the named attributes, unless target_info has supplied them. A label with

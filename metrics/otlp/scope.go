@@ -31,6 +31,7 @@ func addScopeInfo(add func(receive.Point), metrics pmetric.Metrics) {
 			}
 		}
 	}
+
 	md := &telemetry.Metadata{Family: scopeInfoName, Type: model.MetricTypeGauge}
 	for lset, t := range latest {
 		add(receive.Point{Labels: lset, Metadata: md, T: t.AsTime().UnixMilli(), V: 1})
@@ -41,12 +42,14 @@ func addScopeInfo(add func(receive.Point), metrics pmetric.Metrics) {
 func buildScopeLabels(resource pcommon.Map, scope pcommon.InstrumentationScope) telemetry.Labels {
 	//lint:ignore SA1019 The translator sets this field for the labels of all other series.
 	namer := otlptranslator.LabelNamer{UnderscoreLabelSanitization: true, PreserveMultipleUnderscores: true}
+
 	b := labels.NewBuilder(labels.EmptyLabels())
 	for name, value := range scope.Attributes().All() {
 		if label, err := namer.Build(name); err == nil {
 			b.Set(label, value.AsString())
 		}
 	}
+
 	t := identifyResource(resource)
 	b.Set(model.MetricNameLabel, scopeInfoName).Set(model.JobLabel, t.job).Set(model.InstanceLabel, t.instance)
 	b.Set(scopePrefix+"name", scope.Name()).Set(scopePrefix+"version", scope.Version())

@@ -45,10 +45,14 @@ const scopePrefix = "otel_scope_"
 func Describe(lset telemetry.Labels, md *telemetry.Metadata) *Series {
 	s := &Series{typ: model.MetricTypeUnknown}
 	if md != nil && md.Type != "" {
-		s.typ, s.help, s.unit = md.Type, strings.Clone(md.Help), strings.Clone(md.Unit)
+		s.typ = md.Type
+		s.help = strings.Clone(md.Help)
+		s.unit = strings.Clone(md.Unit)
 		s.role, s.family = classifySeries(lset, md)
 	}
-	rest, scope := labels.NewScratchBuilder(lset.Len()), labels.NewScratchBuilder(0)
+
+	rest := labels.NewScratchBuilder(lset.Len())
+	scope := labels.NewScratchBuilder(0)
 	scoped := lset.Get(scopePrefix+"name") != ""
 	lset.Range(func(l labels.Label) {
 		switch {
@@ -67,7 +71,9 @@ func Describe(lset telemetry.Labels, md *telemetry.Metadata) *Series {
 			rest.Add(l.Name, l.Value)
 		}
 	})
-	s.labels, s.scope = rest.Labels(), scope.Labels()
+
+	s.labels = rest.Labels()
+	s.scope = scope.Labels()
 	return s
 }
 
@@ -78,24 +84,30 @@ func classifySeries(lset telemetry.Labels, md *telemetry.Metadata) (seriesRole, 
 	if label == "" {
 		return roleStandalone, ""
 	}
+
 	name := lset.Get(model.MetricNameLabel)
 	text := lset.Get(label)
+	isInFamily := func(family string) bool { return md.Family == "" || md.Family == family }
+
 	bound, err := strconv.ParseFloat(text, 64)
 	bounded := text != "" && err == nil && !math.IsNaN(bound)
+
 	family, isBucket := strings.CutSuffix(name, "_bucket")
 	if md.Type == model.MetricTypeSummary {
-		family, isBucket = name, true
+		family = name
+		isBucket = true
 	}
-	if bounded && isBucket && (md.Family == "" || md.Family == family) {
+	if bounded && isBucket && isInFamily(family) {
 		return roleBucket, strings.Clone(family)
 	}
+
 	role := roleSum
 	family, ok := strings.CutSuffix(name, "_sum")
 	if !ok {
 		role = roleCount
 		family, ok = strings.CutSuffix(name, "_count")
 	}
-	if ok && text == "" && (md.Family == "" || md.Family == family) {
+	if ok && text == "" && isInFamily(family) {
 		return role, strings.Clone(family)
 	}
 	return roleStandalone, ""
@@ -111,8 +123,10 @@ func (s *Series) hasBoundFormat(o origin) bool {
 
 // otelUnits maps Prometheus unit names to OpenTelemetry's notation.
 var otelUnits = map[string]string{
-	"days": "d", "hours": "h", "minutes": "min", "seconds": "s", "milliseconds": "ms", "microseconds": "us", "nanoseconds": "ns",
-	"bytes": "By", "kibibytes": "KiBy", "mebibytes": "MiBy", "gibibytes": "GiBy", "tebibytes": "TiBy", "tibibytes": "TiBy",
+	"days": "d", "hours": "h", "minutes": "min", "seconds": "s",
+	"milliseconds": "ms", "microseconds": "us", "nanoseconds": "ns",
+	"bytes": "By", "kibibytes": "KiBy", "mebibytes": "MiBy", "gibibytes": "GiBy",
+	"tebibytes": "TiBy", "tibibytes": "TiBy",
 	"kilobytes": "KBy", "megabytes": "MBy", "gigabytes": "GBy", "terabytes": "TBy",
 	"meters": "m", "volts": "V", "amperes": "A", "joules": "J", "watts": "W", "grams": "g",
 	"celsius": "Cel", "hertz": "Hz", "ratio": "1", "percent": "%",

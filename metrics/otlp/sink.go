@@ -66,13 +66,21 @@ func NewSink(next func(context.Context, pmetric.Metrics) error, log *slog.Logger
 	send := func(ctx context.Context, list []Point) error {
 		all, dropped := Metrics(list)
 		if dropped > 0 {
-			log.Warn("native histograms dropped: they are gauge histograms or have too many buckets", "histograms", dropped)
+			log.Warn("native histograms dropped: they are gauge histograms or have too many buckets",
+				"histograms", dropped)
 		}
 		return next(ctx, all)
 	}
+
 	return &Sink{
-		send: send, log: log, id: telemetry.NewSinkID(), epoch: telemetry.NextEpoch(), wake: make(chan struct{}, 1),
-		series: make([]seriesEntry, 1), byLabels: map[telemetry.Labels]int{}, attempt: make(chan struct{}),
+		send:     send,
+		log:      log,
+		id:       telemetry.NewSinkID(),
+		epoch:    telemetry.NextEpoch(),
+		wake:     make(chan struct{}, 1),
+		series:   make([]seriesEntry, 1),
+		byLabels: map[telemetry.Labels]int{},
+		attempt:  make(chan struct{}),
 	}
 }
 
@@ -83,10 +91,12 @@ func (s *Sink) Epoch() telemetry.Epoch { return s.epoch }
 func (s *Sink) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.Handle {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	i, known := s.byLabels[lset]
 	if !known {
 		if n := len(s.free); n > 0 {
-			i, s.free = s.free[n-1], s.free[:n-1]
+			i = s.free[n-1]
+			s.free = s.free[:n-1]
 		} else {
 			i = len(s.series)
 			s.series = append(s.series, seriesEntry{})
@@ -94,8 +104,10 @@ func (s *Sink) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.
 		s.series[i].key = lset.Copy()
 		s.byLabels[s.series[i].key] = i
 	}
+
 	h := &s.series[i]
-	if h.Series == nil || md != nil && !h.hasMetadata(md) {
+	hasNewMetadata := h.Series != nil && md != nil && !h.hasMetadata(md)
+	if h.Series == nil || hasNewMetadata {
 		h.Series = Describe(h.key, md)
 	}
 	h.refCount++
@@ -111,13 +123,16 @@ func (s *Series) hasMetadata(md *telemetry.Metadata) bool {
 func (s *Sink) Release(handles []telemetry.Handle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, handle := range handles {
 		i, ours := s.id.Index(handle)
 		if !ours || i >= len(s.series) || s.series[i].refCount == 0 {
 			continue
 		}
+
 		h := &s.series[i]
-		if h.refCount--; h.refCount == 0 {
+		h.refCount--
+		if h.refCount == 0 {
 			delete(s.byLabels, h.key)
 			*h = seriesEntry{}
 			s.free = append(s.free, i)
@@ -130,6 +145,7 @@ func (s *Sink) Append(b *telemetry.Batch) error {
 	if b.Epoch != s.epoch {
 		return telemetry.ErrEpoch
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -138,27 +154,37 @@ func (s *Sink) Append(b *telemetry.Batch) error {
 	case len(s.pending)+len(b.Samples)+len(b.Histograms) > maxPending:
 		return errFull
 	}
+
 	exemplars := map[telemetry.Handle][]exemplar.Exemplar{}
 	for _, e := range b.Exemplars {
 		e.Exemplar.Labels = e.Exemplar.Labels.Copy()
 		exemplars[e.Handle] = append(exemplars[e.Handle], e.Exemplar)
 	}
+
 	before := len(s.pending)
 	add := func(h telemetry.Handle, p Point) {
-		if i, ours := s.id.Index(h); ours && i < len(s.series) && s.series[i].refCount > 0 {
-			p.Series, p.Exemplars, p.discovery = s.series[i].Series, exemplars[h], b.Discovery
-			delete(exemplars, h) // attach them to only one point of the series
-			s.pending = append(s.pending, p)
+		i, ours := s.id.Index(h)
+		if !ours || i >= len(s.series) || s.series[i].refCount == 0 {
+			return
 		}
+
+		p.Series = s.series[i].Series
+		p.Exemplars = exemplars[h]
+		p.discovery = b.Discovery
+		delete(exemplars, h) // attach them to only one point of the series
+		s.pending = append(s.pending, p)
 	}
+
 	starts := b.Starts
 	for i, v := range b.Samples {
 		p := Point{T: v.T, V: v.V}
 		if len(starts) > 0 && starts[0].Index == i {
-			p.Start, starts = starts[0].T, starts[1:]
+			p.Start = starts[0].T
+			starts = starts[1:]
 		}
 		add(v.Handle, p)
 	}
+
 	for _, v := range b.Histograms {
 		p := Point{T: v.T, Start: v.ST}
 		if v.H != nil {
@@ -168,6 +194,7 @@ func (s *Sink) Append(b *telemetry.Batch) error {
 		}
 		add(v.Handle, p)
 	}
+
 	s.appended += uint64(len(s.pending) - before)
 	select {
 	case s.wake <- struct{}{}:
@@ -189,6 +216,7 @@ func (s *Sink) Flush(ctx context.Context) error {
 			defer s.mu.Unlock()
 			return s.err
 		}
+
 		next := s.attempt
 		s.mu.Unlock()
 		select {
@@ -196,6 +224,7 @@ func (s *Sink) Flush(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+
 		s.mu.Lock()
 	}
 	s.mu.Unlock()
@@ -211,8 +240,10 @@ func (s *Sink) Run(ctx context.Context) {
 			return
 		case <-s.wake:
 		}
+
 		s.waitUntilIdle(ctx)
-		for retry := (backoff.Backoff{Min: maxBatchDelay, Max: maxBackoff}); ctx.Err() == nil && s.trySend(ctx) != nil; {
+		retry := backoff.Backoff{Min: maxBatchDelay, Max: maxBackoff}
+		for ctx.Err() == nil && s.trySend(ctx) != nil {
 			retry.Wait(ctx)
 		}
 	}
@@ -229,6 +260,7 @@ func (s *Sink) waitUntilIdle(ctx context.Context) {
 			return
 		}
 		last = now
+
 		select {
 		case <-ctx.Done():
 			return
@@ -242,11 +274,13 @@ func (s *Sink) close() {
 	s.mu.Lock()
 	s.closing = true
 	s.mu.Unlock()
+
 	ctx, cancel := context.WithTimeout(context.Background(), maxBackoff)
 	defer cancel()
 	if err := s.trySend(ctx); err != nil {
 		s.log.Warn("samples lost at shutdown", "err", err)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
@@ -262,17 +296,21 @@ func (s *Sink) trySend(ctx context.Context) error {
 	if len(list) == 0 {
 		return nil
 	}
+
 	err := s.send(ctx, list)
 	if consumererror.IsPermanent(err) {
 		s.log.Warn("samples dropped: the next component rejects them", "samples", len(list), "err", err)
 		err = nil
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.err = err; err == nil {
+	s.err = err
+	if err == nil {
 		s.sent += uint64(len(list))
 		s.pending = append([]Point(nil), s.pending[len(list):]...)
 	}
+
 	close(s.attempt)
 	s.attempt = make(chan struct{})
 	return err

@@ -67,10 +67,12 @@ var errTooManyTotals = fmt.Errorf("there are more than %d series with delta temp
 func (s *Sums) SetSettings(settings Settings) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if settings == s.settings {
 		return
 	}
 	s.settings = settings
+
 	for key, t := range s.series {
 		r := t.ResourceMetrics().At(0)
 		keys := newSeriesKeys(scopedMetric{r, r.ScopeMetrics().At(0), t.metric}, settings)
@@ -93,7 +95,9 @@ func (s *Sums) removeTotalLocked(key string, t *runningTotal) {
 func (s *Sums) SetDelegate(isDelegate bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.isDelegate = isDelegate; !isDelegate {
+
+	s.isDelegate = isDelegate
+	if !isDelegate {
 		for key, t := range s.series {
 			s.removeTotalLocked(key, t)
 		}
@@ -117,10 +121,18 @@ func (s *Sums) Add(d pmetric.Metrics, now time.Time) { _ = s.Accumulate(d, now) 
 // Accumulate removes invalid points and the points of new series that exceed a limit. The error
 // describes the first invalid point; all other points are processed.
 func (s *Sums) Accumulate(d pmetric.Metrics, now time.Time) error {
-	a := accumulation{Sums: s, now: now, occurrences: map[uint64]uint64{}, output: map[*runningTotal]dataPoint{}}
+	a := accumulation{
+		Sums:        s,
+		now:         now,
+		occurrences: map[uint64]uint64{},
+		output:      map[*runningTotal]dataPoint{},
+	}
+
 	for _, r := range d.ResourceMetrics().All() {
 		for _, scope := range r.ScopeMetrics().All() {
-			scope.Metrics().RemoveIf(func(m pmetric.Metric) bool { return isDelta(m) && !a.addMetric(scopedMetric{r, scope, m}) })
+			scope.Metrics().RemoveIf(func(m pmetric.Metric) bool {
+				return isDelta(m) && !a.addMetric(scopedMetric{r, scope, m})
+			})
 		}
 	}
 	return a.err
@@ -169,25 +181,30 @@ type accumulation struct {
 func (a *accumulation) addMetric(in scopedMetric) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	if a.series == nil {
 		a.series = map[string]*runningTotal{}
 	}
+
 	const cumulative = pmetric.AggregationTemporalityCumulative
 	keys := newSeriesKeys(in, a.settings)
 	switch m := in.metric; m.Type() {
 	case pmetric.MetricTypeSum:
 		m.Sum().SetAggregationTemporality(cumulative)
-		m.Sum().DataPoints().RemoveIf(func(p pmetric.NumberDataPoint) bool { return !a.addPointLocked(keys, p) })
-		return m.Sum().DataPoints().Len() > 0
+		points := m.Sum().DataPoints()
+		points.RemoveIf(func(p pmetric.NumberDataPoint) bool { return !a.addPointLocked(keys, p) })
+		return points.Len() > 0
 	case pmetric.MetricTypeHistogram:
 		m.Histogram().SetAggregationTemporality(cumulative)
-		m.Histogram().DataPoints().RemoveIf(func(p pmetric.HistogramDataPoint) bool { return !a.addPointLocked(keys, p) })
-		return m.Histogram().DataPoints().Len() > 0
+		points := m.Histogram().DataPoints()
+		points.RemoveIf(func(p pmetric.HistogramDataPoint) bool { return !a.addPointLocked(keys, p) })
+		return points.Len() > 0
 	default:
 		h := m.ExponentialHistogram()
 		h.SetAggregationTemporality(cumulative)
-		h.DataPoints().RemoveIf(func(p pmetric.ExponentialHistogramDataPoint) bool { return !a.addPointLocked(keys, p) })
-		return h.DataPoints().Len() > 0
+		points := h.DataPoints()
+		points.RemoveIf(func(p pmetric.ExponentialHistogramDataPoint) bool { return !a.addPointLocked(keys, p) })
+		return points.Len() > 0
 	}
 }
 
@@ -197,6 +214,7 @@ func (a *accumulation) addPointLocked(keys *seriesKeys, p dataPoint) bool {
 	if p.Flags().NoRecordedValue() {
 		return false // other sources may continue the series
 	}
+
 	key, err := keys.buildKey(p.Attributes())
 	if err == nil {
 		err = validateDelta(keys.metric, p)
@@ -207,47 +225,77 @@ func (a *accumulation) addPointLocked(keys *seriesKeys, p dataPoint) bool {
 		}
 		return false
 	}
+
 	source, size := keys.hashSource(p.Attributes())
 	id := fingerprintDelta(source, p)
 	// Equal points in one request are distinct deltas: a processor may have removed an attribute.
 	a.occurrences[id]++
 	id += a.occurrences[id]
+
 	hasTime := p.Timestamp() != 0
 	limitTimes(p, pcommon.NewTimestampFromTime(a.now))
 
 	t := a.series[key]
 	if t == nil {
-		if t = a.createTotalLocked(key, keys.scopedMetric, p, size); t == nil {
+		t = a.createTotalLocked(key, keys.scopedMetric, p, size)
+		if t == nil {
 			return false
 		}
-		t.source, t.lastDelta, t.received, t.written = source, id, a.now, a.now
+
+		t.source = source
+		t.recordDelta(id, a.now)
 		a.recent.add(id, a.now, a.Memory)
 		a.scheduleZeroLocked(t)
 		a.output[t] = p
 		return true
 	}
+
 	isRepeated := a.recent.add(id, a.now, a.Memory) || id == t.lastDelta
 	if !isRepeated || !hasTime { // points without a time have no identity
 		addDelta(t.point(), p, a.Memory)
 	}
-	t.lastDelta, t.received, t.written = id, a.now, a.now
-	if source != t.source && (size <= t.charged || a.Memory.Charge(size-t.charged) == nil) {
-		// Repeat must not write the target_info of a process that has been replaced.
+	t.recordDelta(id, a.now)
+
+	// Repeat must not write the target_info of a process that has been replaced.
+	if source != t.source && t.tryCharge(size, a.Memory) {
 		t.setSource(keys.scopedMetric, p.Attributes())
-		t.source, t.charged = source, max(size, t.charged)
+		t.source = source
 	}
 	return a.writeTotal(t, p)
+}
+
+// recordDelta records that the delta with the fingerprint id has arrived, and that t is written.
+func (t *runningTotal) recordDelta(id uint64, now time.Time) {
+	t.lastDelta = id
+	t.received = now
+	t.written = now
+}
+
+// tryCharge reports whether t may have a source of size bytes. It charges the growth to the account.
+func (t *runningTotal) tryCharge(size int, account *memory.Account) bool {
+	if size <= t.charged {
+		return true
+	}
+	if account.Charge(size-t.charged) != nil {
+		return false
+	}
+
+	t.charged = size
+	return true
 }
 
 // writeTotal copies t to p and returns true. If the request already has a sample of t and p is
 // not later, it updates that sample instead, so that timestamps do not drift into the future.
 func (a *accumulation) writeTotal(t *runningTotal, p dataPoint) bool {
 	sum := t.point()
-	if earlier, ok := a.output[t]; ok && earlier.Timestamp() == sum.Timestamp() && p.Timestamp() < sum.Timestamp()+millisecond {
+	earlier, ok := a.output[t]
+	isLater := p.Timestamp() >= sum.Timestamp()+millisecond
+	if ok && earlier.Timestamp() == sum.Timestamp() && !isLater {
 		p.Exemplars().MoveAndAppendTo(earlier.Exemplars())
 		copyValue(earlier, sum)
 		return false
 	}
+
 	advanceTime(sum, p.Timestamp())
 	copyValue(p, sum)
 	a.output[t] = p
@@ -264,6 +312,7 @@ func (s *Sums) createTotalLocked(key string, in scopedMetric, p dataPoint, size 
 	if s.Memory.AdmitSeries(totalBytes+len(key)+size) != nil {
 		return nil
 	}
+
 	t := &runningTotal{Metrics: pmetric.NewMetrics(), charged: size}
 	t.metric = t.ResourceMetrics().AppendEmpty().ScopeMetrics().AppendEmpty().Metrics().AppendEmpty()
 	const cumulative = pmetric.AggregationTemporalityCumulative
@@ -278,6 +327,7 @@ func (s *Sums) createTotalLocked(key string, in scopedMetric, p dataPoint, size 
 		t.metric.SetEmptyExponentialHistogram().SetAggregationTemporality(cumulative)
 		t.metric.ExponentialHistogram().DataPoints().AppendEmpty()
 	}
+
 	t.setSource(in, p.Attributes())
 	copyValue(t.point(), p)
 	s.series[key] = t
@@ -291,6 +341,7 @@ func (t *runningTotal) setSource(in scopedMetric, attributes pcommon.Map) {
 	scope := r.ScopeMetrics().At(0)
 	in.scope.Scope().CopyTo(scope.Scope())
 	scope.SetSchemaUrl(in.scope.SchemaUrl())
+
 	t.metric.SetName(in.metric.Name())
 	t.metric.SetUnit(in.metric.Unit())
 	t.metric.SetDescription(in.metric.Description())
@@ -298,6 +349,7 @@ func (t *runningTotal) setSource(in scopedMetric, attributes pcommon.Map) {
 	if o := originOf(in.metric); o != originOTLP {
 		t.metric.Metadata().PutStr(originKey, string(o))
 	}
+
 	if t.metric.Type() == pmetric.MetricTypeSum {
 		t.metric.Sum().SetIsMonotonic(in.metric.Sum().IsMonotonic())
 	}
@@ -321,6 +373,7 @@ func (s *Sums) Repeat(now time.Time) pmetric.Metrics {
 	out := pmetric.NewMetrics()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.recent.expire(now)
 	for key, t := range s.series {
 		if now.Sub(t.received) >= expireAfter {
@@ -330,9 +383,11 @@ func (s *Sums) Repeat(now time.Time) pmetric.Metrics {
 		if now.Sub(t.written) < repeatAfter {
 			continue
 		}
+
 		t.written = now
 		advanceTime(t.point(), pcommon.NewTimestampFromTime(now))
-		if t.ResourceMetrics().At(0).CopyTo(out.ResourceMetrics().AppendEmpty()); out.ResourceMetrics().Len() == maxRepeated {
+		t.ResourceMetrics().At(0).CopyTo(out.ResourceMetrics().AppendEmpty())
+		if out.ResourceMetrics().Len() == maxRepeated {
 			break
 		}
 	}

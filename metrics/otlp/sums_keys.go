@@ -35,9 +35,11 @@ func newSeriesKeys(in scopedMetric, settings Settings) *seriesKeys {
 	k := &seriesKeys{scopedMetric: in, defaults: map[string]string{}, overrides: map[string]string{}}
 	k.namer = otlptranslator.LabelNamer{
 		//lint:ignore SA1019 The translator sets this field, and the keys must match its labels.
-		UnderscoreLabelSanitization: t.LabelNameUnderscoreSanitization, PreserveMultipleUnderscores: t.LabelNamePreserveMultipleUnderscores,
+		UnderscoreLabelSanitization: t.LabelNameUnderscoreSanitization,
+		PreserveMultipleUnderscores: t.LabelNamePreserveMultipleUnderscores,
 	}
-	resource, scope := in.resource.Resource().Attributes(), in.scope.Scope()
+
+	resource := in.resource.Resource().Attributes()
 	if settings.ResourceLabels {
 		k.setLabels(k.defaults, "", resource)
 	}
@@ -50,6 +52,8 @@ func newSeriesKeys(in scopedMetric, settings Settings) *seriesKeys {
 	if id, ok := resource.Get(instanceID); ok {
 		k.overrides[model.InstanceLabel] = id.AsString()
 	}
+
+	scope := in.scope.Scope()
 	hasScope := t.PromoteScopeMetadata && scope.Name() != ""
 	if hasScope {
 		k.setLabels(k.overrides, scopePrefix, scope.Attributes())
@@ -60,12 +64,16 @@ func newSeriesKeys(in scopedMetric, settings Settings) *seriesKeys {
 		k.overrides[scopePrefix+"version"] = scope.Version()
 		k.overrides[scopePrefix+"schema_url"] = in.scope.SchemaUrl()
 	}
+
 	namer := otlptranslator.MetricNamer{WithMetricSuffixes: t.AddMetricSuffixes}
-	k.overrides[model.MetricNameLabel], k.err = namer.Build(prometheusremotewrite.TranslatorMetricFromOtelMetric(in.metric))
+	translated := prometheusremotewrite.TranslatorMetricFromOtelMetric(in.metric)
+	k.overrides[model.MetricNameLabel], k.err = namer.Build(translated)
 
 	text := appendMap(appendMap(nil, resource), scope.Attributes())
-	text = appendStrings(text, scope.Name(), scope.Version(), in.scope.SchemaUrl(), in.metric.Name(), in.metric.Unit(), in.metric.Type().String())
-	k.sourceHash, k.sourceBytes = xxhash.Sum64(text), len(text)
+	text = appendStrings(text, scope.Name(), scope.Version(), in.scope.SchemaUrl())
+	text = appendStrings(text, in.metric.Name(), in.metric.Unit(), in.metric.Type().String())
+	k.sourceHash = xxhash.Sum64(text)
+	k.sourceBytes = len(text)
 	return k
 }
 
@@ -85,18 +93,21 @@ func (k *seriesKeys) buildKey(attributes pcommon.Map) (string, error) {
 	if k.err != nil {
 		return "", k.err
 	}
+
 	labels := map[string]string{}
 	for _, name := range sortNames(attributes) {
 		label, err := k.namer.Build(name)
 		if err != nil {
 			return "", err
 		}
+
 		v, _ := attributes.Get(name)
 		if labels[label] != "" {
 			labels[label] += ";"
 		}
 		labels[label] += v.AsString()
 	}
+
 	for name, value := range k.defaults {
 		if labels[name] == "" {
 			labels[name] = value
@@ -104,6 +115,7 @@ func (k *seriesKeys) buildKey(attributes pcommon.Map) (string, error) {
 	}
 	maps.Copy(labels, k.overrides)
 	maps.DeleteFunc(labels, isEmptyLabel)
+
 	key := append(make([]byte, 0, 256), byte(k.metric.Type()))
 	for _, name := range slices.Sorted(maps.Keys(labels)) {
 		key = appendStrings(key, name, repairText(labels[name]))
@@ -129,7 +141,8 @@ func fingerprintDelta(source uint64, p dataPoint) uint64 {
 		text = appendNumbers(text, p.Count(), math.Float64bits(p.Sum()))
 		text = appendNumbers(text, p.BucketCounts().AsRaw()...)
 	case pmetric.ExponentialHistogramDataPoint:
-		text = appendNumbers(text, p.Count(), math.Float64bits(p.Sum()), uint64(p.Positive().Offset()), uint64(p.Negative().Offset()))
+		text = appendNumbers(text, p.Count(), math.Float64bits(p.Sum()))
+		text = appendNumbers(text, uint64(p.Positive().Offset()), uint64(p.Negative().Offset()))
 		text = appendNumbers(text, p.Positive().BucketCounts().AsRaw()...)
 		text = appendNumbers(text, p.Negative().BucketCounts().AsRaw()...)
 	}
@@ -189,13 +202,28 @@ func (r *recentDeltas) add(id uint64, now time.Time, account *memory.Account) bo
 		return true
 	}
 	_, found := r.previous[id]
-	n := len(r.current)
-	mustCharge := n > 0 && n%fingerprintBatch == 0
-	if n >= maxFingerprints || mustCharge && account.Charge(fingerprintBatch*fingerprintBytes) != nil && n >= len(r.previous) {
+
+	if r.needsRotation(account) {
 		r.rotate(now)
 	}
+
 	r.current[id] = struct{}{}
 	return found
+}
+
+// needsRotation reports whether the current generation is full. It charges the account for each
+// further batch of fingerprints.
+func (r *recentDeltas) needsRotation(account *memory.Account) bool {
+	n := len(r.current)
+	if n >= maxFingerprints {
+		return true
+	}
+	if n == 0 || n%fingerprintBatch != 0 {
+		return false
+	}
+
+	isRejected := account.Charge(fingerprintBatch*fingerprintBytes) != nil
+	return isRejected && n >= len(r.previous)
 }
 
 func (r *recentDeltas) expire(now time.Time) {
@@ -205,5 +233,7 @@ func (r *recentDeltas) expire(now time.Time) {
 }
 
 func (r *recentDeltas) rotate(now time.Time) {
-	r.current, r.previous, r.rotated = map[uint64]struct{}{}, r.current, now
+	r.previous = r.current
+	r.current = map[uint64]struct{}{}
+	r.rotated = now
 }

@@ -33,18 +33,22 @@ func validateDelta(m pmetric.Metric, p dataPoint) error {
 	var v float64
 	switch p := p.(type) {
 	case pmetric.NumberDataPoint:
-		if v = floatValue(p); v < 0 && m.Sum().IsMonotonic() {
+		v = floatValue(p)
+		if v < 0 && m.Sum().IsMonotonic() {
 			return errNegative
 		}
 	case pmetric.HistogramDataPoint:
-		if v = p.Sum(); !hasValidBounds(p) {
+		v = p.Sum()
+		if !hasValidBounds(p) {
 			return errBuckets
 		}
 	case pmetric.ExponentialHistogramDataPoint:
-		if v = p.Sum(); !hasValidIndexes(p) {
+		v = p.Sum()
+		if !hasValidIndexes(p) {
 			return errBuckets
 		}
 	}
+
 	if math.IsNaN(v) || math.IsInf(v, 0) {
 		return errNotFinite
 	}
@@ -55,7 +59,8 @@ func validateDelta(m pmetric.Metric, p dataPoint) error {
 func hasValidBounds(p pmetric.HistogramDataPoint) bool {
 	bounds := p.ExplicitBounds()
 	for i, bound := range bounds.All() {
-		if math.IsNaN(bound) || i > 0 && bound <= bounds.At(i-1) {
+		isOutOfOrder := i > 0 && bound <= bounds.At(i-1)
+		if math.IsNaN(bound) || isOutOfOrder {
 			return false
 		}
 	}
@@ -68,9 +73,13 @@ func hasValidIndexes(p pmetric.ExponentialHistogramDataPoint) bool {
 	if p.Scale() < histogram.ExponentialSchemaMin || p.Scale() > 20 {
 		return false
 	}
+
 	limit := math.Ldexp(1100, int(p.Scale()))
 	for _, b := range []pmetric.ExponentialHistogramDataPointBuckets{p.Positive(), p.Negative()} {
-		if first, n := float64(b.Offset()), b.BucketCounts().Len(); n > 0 && (first < -limit || first+float64(n) > limit) {
+		first := float64(b.Offset())
+		n := b.BucketCounts().Len()
+		isOutOfRange := first < -limit || first+float64(n) > limit
+		if n > 0 && isOutOfRange {
 			return false
 		}
 	}
@@ -160,11 +169,14 @@ func addHistogram(to, from pmetric.HistogramDataPoint, account *memory.Account) 
 	if to.BucketCounts().Len() == 0 {
 		to.BucketCounts().Append(to.Count())
 	}
+
 	if !to.ExplicitBounds().Equal(from.ExplicitBounds()) {
 		union := append(to.ExplicitBounds().AsRaw(), from.ExplicitBounds().AsRaw()...)
 		slices.Sort(union)
 		union = slices.Compact(union)
-		if added := len(union) - to.ExplicitBounds().Len(); added > 0 && len(union) <= maxWidth && account.Charge(16*added) == nil {
+
+		added := len(union) - to.ExplicitBounds().Len()
+		if added > 0 && len(union) <= maxWidth && account.Charge(16*added) == nil {
 			wider := pmetric.NewHistogramDataPoint()
 			wider.ExplicitBounds().FromRaw(union)
 			wider.BucketCounts().FromRaw(make([]uint64, len(union)+1))
@@ -173,19 +185,25 @@ func addHistogram(to, from pmetric.HistogramDataPoint, account *memory.Account) 
 			wider.BucketCounts().MoveTo(to.BucketCounts())
 		}
 	}
+
 	addBuckets(to, from)
 	addSummary(to, from)
 }
 
 // addBuckets adds each bucket of from to the bucket of to that contains its upper bound.
 func addBuckets(to, from pmetric.HistogramDataPoint) {
-	counts, last := to.BucketCounts(), to.ExplicitBounds().Len()
+	counts := to.BucketCounts()
+	last := to.ExplicitBounds().Len()
 	if from.BucketCounts().Len() == 0 {
 		counts.SetAt(last, counts.At(last)+from.Count())
 	}
+
 	j := 0
 	for i, n := range from.BucketCounts().All() {
-		for j < last && (i == from.ExplicitBounds().Len() || to.ExplicitBounds().At(j) < from.ExplicitBounds().At(i)) {
+		if i == from.ExplicitBounds().Len() { // the bucket +Inf
+			j = last
+		}
+		for j < last && to.ExplicitBounds().At(j) < from.ExplicitBounds().At(i) {
 			j++
 		}
 		counts.SetAt(j, counts.At(j)+n)
@@ -195,11 +213,10 @@ func addBuckets(to, from pmetric.HistogramDataPoint) {
 // addExponential adds a delta to a total, at the highest scale at which both fit into maxWidth buckets.
 func addExponential(to, from pmetric.ExponentialHistogramDataPoint) {
 	scale := min(to.Scale(), from.Scale())
-	for ; ; scale-- {
-		if mergedWidth(to, from, scale, pmetric.ExponentialHistogramDataPoint.Positive) <= maxWidth && mergedWidth(to, from, scale, pmetric.ExponentialHistogramDataPoint.Negative) <= maxWidth {
-			break
-		}
+	for !fitsAtScale(to, from, scale) {
+		scale--
 	}
+
 	mergeBuckets(to.Positive(), to.Scale()-scale, from.Positive(), from.Scale()-scale)
 	mergeBuckets(to.Negative(), to.Scale()-scale, from.Negative(), from.Scale()-scale)
 	to.SetScale(scale)
@@ -207,35 +224,51 @@ func addExponential(to, from pmetric.ExponentialHistogramDataPoint) {
 	addSummary(to, from)
 }
 
-// mergedWidth returns how many buckets two histograms have together at a scale.
-func mergedWidth(a, b pmetric.ExponentialHistogramDataPoint, scale int32, side func(pmetric.ExponentialHistogramDataPoint) pmetric.ExponentialHistogramDataPointBuckets) int64 {
-	first, last := mergedRange(side(a), a.Scale()-scale, side(b), b.Scale()-scale)
+// fitsAtScale reports whether two histograms together fit into maxWidth buckets on each side.
+func fitsAtScale(a, b pmetric.ExponentialHistogramDataPoint, scale int32) bool {
+	shiftA, shiftB := a.Scale()-scale, b.Scale()-scale
+	return mergedWidth(a.Positive(), shiftA, b.Positive(), shiftB) <= maxWidth &&
+		mergedWidth(a.Negative(), shiftA, b.Negative(), shiftB) <= maxWidth
+}
+
+// exponentialBuckets are the positive or the negative buckets of an exponential histogram.
+type exponentialBuckets = pmetric.ExponentialHistogramDataPointBuckets
+
+// mergedWidth returns the number of buckets in the result of mergedRange.
+func mergedWidth(a exponentialBuckets, shiftA int32, b exponentialBuckets, shiftB int32) int64 {
+	first, last := mergedRange(a, shiftA, b, shiftB)
 	return int64(last) - int64(first)
 }
 
 // mergedRange returns the half-open range of bucket indexes that covers a and b after their scales
 // are reduced by shiftA and shiftB. Empty lists are ignored.
-func mergedRange(a pmetric.ExponentialHistogramDataPointBuckets, shiftA int32, b pmetric.ExponentialHistogramDataPointBuckets, shiftB int32) (first, last int32) {
+func mergedRange(a exponentialBuckets, shiftA int32, b exponentialBuckets, shiftB int32) (first, last int32) {
+	lists := []struct {
+		buckets exponentialBuckets
+		shift   int32
+	}{{a, shiftA}, {b, shiftB}}
+
 	isFirst := true
-	for _, list := range []struct {
-		pmetric.ExponentialHistogramDataPointBuckets
-		by int32
-	}{{a, shiftA}, {b, shiftB}} {
-		n := int32(list.BucketCounts().Len())
+	for _, list := range lists {
+		n := int32(list.buckets.BucketCounts().Len())
 		if n == 0 {
 			continue
 		}
-		from, to := list.Offset()>>list.by, (list.Offset()+n-1)>>list.by+1
+
+		from := list.buckets.Offset() >> list.shift
+		to := (list.buckets.Offset()+n-1)>>list.shift + 1
 		if isFirst {
-			first, last, isFirst = from, to, false
+			first, last = from, to
+			isFirst = false
 		}
-		first, last = min(first, from), max(last, to)
+		first = min(first, from)
+		last = max(last, to)
 	}
 	return first, last
 }
 
 // mergeBuckets adds the buckets of b to a, after reducing their scales by shiftB and shiftA.
-func mergeBuckets(a pmetric.ExponentialHistogramDataPointBuckets, shiftA int32, b pmetric.ExponentialHistogramDataPointBuckets, shiftB int32) {
+func mergeBuckets(a exponentialBuckets, shiftA int32, b exponentialBuckets, shiftB int32) {
 	first, last := mergedRange(a, shiftA, b, shiftB)
 	counts := make([]uint64, last-first)
 	for i, n := range a.BucketCounts().All() {
@@ -244,6 +277,7 @@ func mergeBuckets(a pmetric.ExponentialHistogramDataPointBuckets, shiftA int32, 
 	for i, n := range b.BucketCounts().All() {
 		counts[(b.Offset()+int32(i))>>shiftB-first] += n
 	}
+
 	a.SetOffset(first)
 	a.BucketCounts().FromRaw(counts)
 }

@@ -9,13 +9,16 @@ import (
 // if an earlier total of the series may have a later sample: a receiver that accepts samples out
 // of order would then count that total twice. The caller holds mu.
 func (s *Sums) scheduleZeroLocked(t *runningTotal) {
-	if s.Started.IsZero() || t.metric.Type() == pmetric.MetricTypeSum && !t.metric.Sum().IsMonotonic() {
+	isUpDownCounter := t.metric.Type() == pmetric.MetricTypeSum && !t.metric.Sum().IsMonotonic()
+	if s.Started.IsZero() || isUpDownCounter {
 		return
 	}
+
 	first := t.point().Timestamp()
 	if first < max(pcommon.NewTimestampFromTime(s.Started), s.removed)+2*millisecond {
 		return
 	}
+
 	if s.zeros == nil {
 		s.zeros = map[*runningTotal]pcommon.Timestamp{}
 	}
@@ -33,9 +36,11 @@ func (s *Sums) StoreZeros(store func(pmetric.Metrics) error) error {
 		if len(totals) == 0 {
 			return nil
 		}
+
 		if err := store(zeros); err != nil {
 			return err
 		}
+
 		s.mu.Lock()
 		for _, t := range totals {
 			delete(s.zeros, t)
@@ -49,14 +54,18 @@ func (s *Sums) buildZeros() (zeros pmetric.Metrics, totals []*runningTotal) {
 	zeros = pmetric.NewMetrics()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for t, at := range s.zeros {
 		r := zeros.ResourceMetrics().AppendEmpty()
 		t.ResourceMetrics().At(0).CopyTo(r)
+
 		p := (&runningTotal{metric: r.ScopeMetrics().At(0).Metrics().At(0)}).point()
 		clearValue(p)
 		p.SetTimestamp(at)
 		p.SetStartTimestamp(min(p.StartTimestamp(), at))
-		if totals = append(totals, t); len(totals) == maxRepeated {
+
+		totals = append(totals, t)
+		if len(totals) == maxRepeated {
 			break
 		}
 	}
@@ -75,6 +84,7 @@ func clearValue(p dataPoint) {
 		p.Positive().BucketCounts().FromRaw(nil)
 		p.Negative().BucketCounts().FromRaw(nil)
 	}
+
 	if h, ok := p.(histogramPoint); ok {
 		h.SetCount(0)
 		if h.HasSum() {
