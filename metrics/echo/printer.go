@@ -40,6 +40,7 @@ func (p *printer) writeMetadata(entry *seriesEntry) {
 		return
 	}
 	p.lastFamily = name
+
 	if entry.md.Help != "" {
 		fmt.Fprintf(p.w, "# HELP %s %s\n", escapeComment(name), escapeComment(entry.md.Help))
 	}
@@ -69,13 +70,13 @@ func (p *printer) typeName(t model.MetricType) string {
 
 func (p *printer) writeSample(lset telemetry.Labels, v telemetry.Sample, e *exemplar.Exemplar) {
 	if value.IsStaleNaN(v.V) {
-		p.w.WriteString("# stale: ")
-		p.writeSeries(lset)
-		fmt.Fprintf(p.w, " %s\n", p.formatTime(v.T))
+		p.writeStale(lset, v.T)
 		return
 	}
+
 	p.writeSeries(lset)
 	fmt.Fprintf(p.w, " %s %s", formatValue(v.V), p.formatTime(v.T))
+
 	if e != nil && p.format == OpenMetrics {
 		p.w.WriteString(" # {")
 		p.writeLabels(e.Labels, false)
@@ -84,7 +85,15 @@ func (p *printer) writeSample(lset telemetry.Labels, v telemetry.Sample, e *exem
 			p.w.WriteString(" " + p.formatTime(e.Ts))
 		}
 	}
+
 	p.w.WriteByte('\n')
+}
+
+// writeStale writes a staleness marker as a comment.
+func (p *printer) writeStale(lset telemetry.Labels, ms int64) {
+	p.w.WriteString("# stale: ")
+	p.writeSeries(lset)
+	fmt.Fprintf(p.w, " %s\n", p.formatTime(ms))
 }
 
 // writeHistogram writes a native histogram as a comment, because neither format supports it.
@@ -92,16 +101,18 @@ func (p *printer) writeHistogram(lset telemetry.Labels, h telemetry.HistogramSam
 	var text string
 	var sum float64
 	if h.FH != nil {
-		text, sum = h.FH.String(), h.FH.Sum
+		text = h.FH.String()
+		sum = h.FH.Sum
 	} else {
-		text, sum = h.H.String(), h.H.Sum
+		text = h.H.String()
+		sum = h.H.Sum
 	}
+
 	if value.IsStaleNaN(sum) {
-		p.w.WriteString("# stale: ")
-		p.writeSeries(lset)
-		fmt.Fprintf(p.w, " %s\n", p.formatTime(h.T))
+		p.writeStale(lset, h.T)
 		return
 	}
+
 	p.w.WriteString("# native histogram: ")
 	p.writeSeries(lset)
 	fmt.Fprintf(p.w, " %s %s\n", text, p.formatTime(h.T))
@@ -118,6 +129,7 @@ func (p *printer) writeSeries(lset telemetry.Labels) {
 			return
 		}
 	}
+
 	p.w.WriteByte('{')
 	if !plain {
 		fmt.Fprintf(p.w, `"%s"`, escapeQuoted(name))
@@ -133,10 +145,12 @@ func (p *printer) writeLabels(lset telemetry.Labels, comma bool) {
 		if l.Name == model.MetricNameLabel {
 			return
 		}
+
 		if comma {
 			p.w.WriteByte(',')
 		}
 		comma = true
+
 		name := l.Name
 		if !model.LegacyValidation.IsValidLabelName(name) {
 			name = `"` + escapeQuoted(name) + `"`

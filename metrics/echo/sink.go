@@ -76,10 +76,12 @@ func (s *Sink) Epoch() telemetry.Epoch { return s.epoch }
 func (s *Sink) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.Handle {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	i, have := s.byLabels[lset]
 	if !have {
 		i = s.addLocked(lset.Copy())
 	}
+
 	entry := &s.series[i]
 	entry.holds++
 	if md != nil {
@@ -98,6 +100,7 @@ func (s *Sink) addLocked(lset telemetry.Labels) int {
 	} else {
 		s.series = append(s.series, seriesEntry{labels: lset})
 	}
+
 	s.byLabels[lset] = i
 	return i
 }
@@ -106,12 +109,15 @@ func (s *Sink) addLocked(lset telemetry.Labels) int {
 func (s *Sink) Release(handles []telemetry.Handle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, h := range handles {
 		entry := s.lookupLocked(h)
 		if entry == nil {
 			continue
 		}
-		if entry.holds--; entry.holds == 0 {
+
+		entry.holds--
+		if entry.holds == 0 {
 			i, _ := s.id.Index(h)
 			delete(s.byLabels, entry.labels)
 			s.free = append(s.free, i-1)
@@ -134,25 +140,30 @@ func (s *Sink) Append(b *telemetry.Batch) error {
 	if b.Epoch != s.epoch {
 		return telemetry.ErrEpoch
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p := printer{w: s.out, format: s.format}
+
 	exemplars := map[telemetry.Handle]*exemplar.Exemplar{}
 	for i := range b.Exemplars {
 		exemplars[b.Exemplars[i].Handle] = &b.Exemplars[i].Exemplar
 	}
+
+	p := printer{w: s.out, format: s.format}
 	for _, v := range b.Samples {
 		if entry := s.lookupLocked(v.Handle); entry != nil {
 			p.writeMetadata(entry)
 			p.writeSample(entry.labels, v, exemplars[v.Handle])
 		}
 	}
+
 	for _, h := range b.Histograms {
 		if entry := s.lookupLocked(h.Handle); entry != nil {
 			p.writeMetadata(entry)
 			p.writeHistogram(entry.labels, h)
 		}
 	}
+
 	p.endBatch()
 	return s.out.Flush()
 }

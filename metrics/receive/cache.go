@@ -47,11 +47,18 @@ func estimateEntry(lset telemetry.Labels) int64 { return entryBytes + 2*int64(ls
 // admitSeries counts a new entry, unless the cache or the memory is full. The cache gets only a third of
 // the memory, because the sink copies all labels at once when its table grows.
 func (c *handleCache) admitSeries(lset telemetry.Labels) bool {
-	excess, bytes := countExcess(lset), estimateEntry(lset)
-	isFull := c.entries.Load() >= c.maxEntries || excess > 0 && c.excess.Load()+excess > maxExcessBytes || c.bytes.Load()+bytes > c.memory.Limit()/3
-	if isFull || c.memory.Charge(int(bytes)) != nil {
+	excess := countExcess(lset)
+	bytes := estimateEntry(lset)
+
+	hasTooManySeries := c.entries.Load() >= c.maxEntries
+	hasTooMuchExcess := excess > 0 && c.excess.Load()+excess > maxExcessBytes
+	if hasTooManySeries || hasTooMuchExcess || c.bytes.Load()+bytes > c.memory.Limit()/3 {
 		return false
 	}
+	if c.memory.Charge(int(bytes)) != nil {
+		return false
+	}
+
 	c.bytes.Add(bytes)
 	c.entries.Add(1)
 	c.excess.Add(excess)
@@ -103,7 +110,10 @@ type handleQuery struct {
 
 // isValidFor reports whether e has the epoch and metadata that q requires.
 func (e *cacheEntry) isValidFor(q handleQuery) bool {
-	return e != nil && e.epoch == q.epoch && (q.md == nil || *q.md == e.md)
+	if e == nil || e.epoch != q.epoch {
+		return false
+	}
+	return q.md == nil || *q.md == e.md
 }
 
 // pin returns an entry whose handle stays valid until it is unpinned.
@@ -126,9 +136,11 @@ func (c *handleCache) pin(lane int, q handleQuery) *cacheEntry {
 	if q.md != nil {
 		fresh.md = *q.md
 	}
+
 	s.mu.Lock()
 	kept, old := c.insertLocked(s, q, fresh)
 	s.mu.Unlock()
+
 	c.releaseHandles(old)
 	return kept
 }
@@ -141,6 +153,7 @@ func (c *handleCache) insertLocked(s *shard, q handleQuery, fresh *cacheEntry) (
 	if old != nil {
 		fresh.latest = old.latest
 	}
+
 	switch {
 	case old.isValidFor(q):
 		old.pins++
@@ -149,6 +162,7 @@ func (c *handleCache) insertLocked(s *shard, q handleQuery, fresh *cacheEntry) (
 	case s.closed, old != nil && old.pins > 0, old == nil && !c.admitSeries(q.labels):
 		return fresh, nil
 	}
+
 	if old != nil {
 		old.isCached = false
 	}
@@ -163,18 +177,21 @@ func (c *handleCache) unpin(lane int, list []*cacheEntry) {
 	s := &c.shards[lane]
 	s.mu.Lock()
 	for _, e := range list {
-		if e.pins--; e.pins == 0 && !e.isCached {
+		e.pins--
+		if e.pins == 0 && !e.isCached {
 			unused = append(unused, e)
 		}
 	}
 	s.mu.Unlock()
+
 	c.releaseHandles(unused...)
 }
 
 // evictIdle releases the series that were last used before the given time.
 func (c *handleCache) evictIdle(before time.Time) {
+	isIdle := func(e *cacheEntry) bool { return e.pins == 0 && e.lastUsed.Before(before) }
 	for i := range c.shards {
-		c.releaseHandles(c.removeEntries(&c.shards[i], func(e *cacheEntry) bool { return e.pins == 0 && e.lastUsed.Before(before) })...)
+		c.releaseHandles(c.removeEntries(&c.shards[i], isIdle)...)
 	}
 }
 
@@ -186,6 +203,7 @@ func (c *handleCache) close() {
 		s.mu.Lock()
 		s.closed = true
 		s.mu.Unlock()
+
 		c.releaseHandles(c.removeEntries(s, func(*cacheEntry) bool { return true })...)
 	}
 }
@@ -195,15 +213,19 @@ func (c *handleCache) removeEntries(s *shard, shouldRemove func(*cacheEntry) boo
 	var unused []*cacheEntry
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for lset, e := range s.series {
 		if !shouldRemove(e) {
 			continue
 		}
+
 		delete(s.series, lset)
 		c.entries.Add(-1)
 		c.excess.Add(-countExcess(lset))
 		c.bytes.Add(-estimateEntry(lset))
-		if e.isCached = false; e.pins == 0 {
+
+		e.isCached = false
+		if e.pins == 0 {
 			unused = append(unused, e)
 		}
 	}

@@ -76,9 +76,12 @@ func (b *labelBuilder) addLabel(name, value string) error {
 	case !utf8.ValidString(value):
 		return fmt.Errorf("value %q of label %s is not valid UTF-8", value, name)
 	}
-	if b.remaining -= len(name) + len(value); b.remaining < 0 {
+
+	b.remaining -= len(name) + len(value)
+	if b.remaining < 0 {
 		return errTooLarge
 	}
+
 	if value != "" {
 		b.builder.Add(name, value)
 	}
@@ -127,6 +130,7 @@ func familyOf(name string, t model.MetricType) string {
 	case model.MetricTypeSummary:
 		suffixes = familySuffixes[1:3]
 	}
+
 	for _, suffix := range suffixes {
 		if family, has := strings.CutSuffix(name, suffix); has {
 			return family

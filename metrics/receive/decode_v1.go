@@ -17,11 +17,13 @@ func decodeV1(body []byte, limit int) (decodedRequest, error) {
 	if err := req.Unmarshal(body); err != nil {
 		return decodedRequest{}, fmt.Errorf("decode request: %w", err)
 	}
+
 	out := decodedRequest{series: make([]series, 0, len(req.Timeseries))}
 	builder := labelBuilder{remaining: limit}
 	for i := range req.Timeseries {
 		out.addV1(&req.Timeseries[i], &builder)
 	}
+
 	for i := range req.Metadata {
 		m := &req.Metadata[i]
 		out.families = append(out.families, telemetry.Metadata{
@@ -53,10 +55,12 @@ func (r *decodedRequest) addV1(ts *prompb.TimeSeries, builder *labelBuilder) {
 		r.addError(err)
 		return
 	}
+
 	s := series{labels: lset, samples: make([]sample, len(ts.Samples))}
 	for i, p := range ts.Samples {
 		s.samples[i] = sample{t: p.Timestamp, v: p.Value}
 	}
+
 	for i := range ts.Histograms {
 		h, err := decodeHistogramV1(&ts.Histograms[i])
 		if err != nil {
@@ -65,20 +69,29 @@ func (r *decodedRequest) addV1(ts *prompb.TimeSeries, builder *labelBuilder) {
 		}
 		s.histograms = append(s.histograms, h)
 	}
+
 	for _, e := range ts.Exemplars {
 		lset, err := decodeLabelsV1(e.Labels, builder, (*labelBuilder).buildLabels)
 		if err != nil {
 			r.addError(fmt.Errorf("exemplar of %s: %w", s.labels, err))
 			continue
 		}
-		s.exemplars = append(s.exemplars, exemplar.Exemplar{Labels: lset, Value: e.Value, Ts: e.Timestamp, HasTs: e.Timestamp != 0})
+		s.exemplars = append(s.exemplars, exemplar.Exemplar{
+			Labels: lset,
+			Value:  e.Value,
+			Ts:     e.Timestamp,
+			HasTs:  e.Timestamp != 0,
+		})
 	}
+
 	r.series = append(r.series, s)
 }
 
 // decodeLabelsV1 converts list. finish builds and validates the result, for a series or an
 // exemplar.
-func decodeLabelsV1(list []prompb.Label, builder *labelBuilder, finish func(*labelBuilder) (telemetry.Labels, error)) (telemetry.Labels, error) {
+func decodeLabelsV1(
+	list []prompb.Label, builder *labelBuilder, finish func(*labelBuilder) (telemetry.Labels, error),
+) (telemetry.Labels, error) {
 	builder.reset()
 	for _, l := range list {
 		if err := builder.addLabel(l.Name, l.Value); err != nil {

@@ -19,6 +19,7 @@ func decodeV2(body []byte, limit int, typed bool) (decodedRequest, error) {
 	if err := req.Unmarshal(body); err != nil {
 		return decodedRequest{}, fmt.Errorf("decode request: %w", err)
 	}
+
 	d := decoderV2{symbols: req.Symbols, typed: typed, builder: labelBuilder{remaining: limit}}
 	d.out.series = make([]series, 0, len(req.Timeseries))
 	for i := range req.Timeseries {
@@ -42,6 +43,7 @@ func (d *decoderV2) addSeries(ts *writev2.TimeSeries) {
 		d.out.addError(err)
 		return
 	}
+
 	for i := range ts.Exemplars {
 		e := &ts.Exemplars[i]
 		lset, err := d.decodeLabels(e.LabelsRefs, (*labelBuilder).buildLabels)
@@ -49,8 +51,14 @@ func (d *decoderV2) addSeries(ts *writev2.TimeSeries) {
 			d.out.addError(fmt.Errorf("exemplar of %s: %w", s.labels, err))
 			continue
 		}
-		s.exemplars = append(s.exemplars, exemplar.Exemplar{Labels: lset, Value: e.Value, Ts: e.Timestamp, HasTs: e.Timestamp != 0})
+		s.exemplars = append(s.exemplars, exemplar.Exemplar{
+			Labels: lset,
+			Value:  e.Value,
+			Ts:     e.Timestamp,
+			HasTs:  e.Timestamp != 0,
+		})
 	}
+
 	d.out.series = append(d.out.series, s)
 }
 
@@ -60,16 +68,20 @@ func (d *decoderV2) decodeSeries(ts *writev2.TimeSeries) (series, error) {
 	if err != nil {
 		return series{}, err
 	}
+
 	s := series{labels: lset, samples: make([]sample, len(ts.Samples))}
-	if s.md, err = d.decodeMetadata(ts, lset.Get(model.MetricNameLabel)); err != nil {
+	s.md, err = d.decodeMetadata(ts, lset.Get(model.MetricNameLabel))
+	if err != nil {
 		return series{}, fmt.Errorf("metadata of %s: %w", lset, err)
 	}
 	if d.typed && s.md != nil {
 		s.labels = withType(lset, s.md)
 	}
+
 	for i, p := range ts.Samples {
 		s.samples[i] = sample{t: p.Timestamp, start: p.StartTimestamp, v: p.Value}
 	}
+
 	for i := range ts.Histograms {
 		h, err := decodeHistogramV2(&ts.Histograms[i])
 		if err != nil {
@@ -81,10 +93,13 @@ func (d *decoderV2) decodeSeries(ts *writev2.TimeSeries) (series, error) {
 }
 
 // decodeLabels resolves pairs of references.
-func (d *decoderV2) decodeLabels(refs []uint32, finish func(*labelBuilder) (telemetry.Labels, error)) (telemetry.Labels, error) {
+func (d *decoderV2) decodeLabels(
+	refs []uint32, finish func(*labelBuilder) (telemetry.Labels, error),
+) (telemetry.Labels, error) {
 	if len(refs)%2 != 0 {
 		return telemetry.Labels{}, errors.New("a label name without a value")
 	}
+
 	d.builder.reset()
 	for i := 0; i < len(refs); i += 2 {
 		name, err := d.lookupSymbol(refs[i])
@@ -111,9 +126,11 @@ func (d *decoderV2) lookupSymbol(ref uint32) (string, error) {
 
 // decodeMetadata returns the metadata of ts, or nil if it has none.
 func (d *decoderV2) decodeMetadata(ts *writev2.TimeSeries, name string) (*telemetry.Metadata, error) {
-	if ts.Metadata.Type == writev2.Metadata_METRIC_TYPE_UNSPECIFIED && ts.Metadata.HelpRef == 0 && ts.Metadata.UnitRef == 0 {
+	hasType := ts.Metadata.Type != writev2.Metadata_METRIC_TYPE_UNSPECIFIED
+	if !hasType && ts.Metadata.HelpRef == 0 && ts.Metadata.UnitRef == 0 {
 		return nil, nil
 	}
+
 	help, err := d.lookupSymbol(ts.Metadata.HelpRef)
 	if err != nil {
 		return nil, err
@@ -122,6 +139,7 @@ func (d *decoderV2) decodeMetadata(ts *writev2.TimeSeries, name string) (*teleme
 	if err != nil {
 		return nil, err
 	}
+
 	t, known := typesV2[ts.Metadata.Type]
 	if !known {
 		t = model.MetricTypeUnknown

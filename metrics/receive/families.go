@@ -22,12 +22,16 @@ func (f *familyTable) storeMetadata(list []telemetry.Metadata) {
 	if len(list) == 0 {
 		return
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	for i := range list {
 		md := &list[i]
 		old := f.byName[md.Family]
-		if old != nil && *old == *md || old == nil && len(f.byName) >= maxFamilies {
+		isUnchanged := old != nil && *old == *md
+		exceedsLimit := old == nil && len(f.byName) >= maxFamilies
+		if isUnchanged || exceedsLimit {
 			continue
 		}
 		f.byName[md.Family] = md
@@ -38,9 +42,11 @@ func (f *familyTable) storeMetadata(list []telemetry.Metadata) {
 func (f *familyTable) lookup(name string) *telemetry.Metadata {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
+
 	if md := f.byName[name]; md != nil || len(f.byName) == 0 {
 		return md
 	}
+
 	for _, suffix := range familySuffixes {
 		if family, has := strings.CutSuffix(name, suffix); has {
 			return f.byName[family]

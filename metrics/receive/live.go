@@ -9,11 +9,15 @@ func (s *receiverState) publishSamples(list []series, indexes []int) {
 	if !feed.Watched() {
 		return
 	}
+
 	for _, i := range indexes {
 		item := &list[i]
 		publish := func(t int64, value any) {
-			feed.Publish(func() string { return fmt.Sprintf("sample: ts=%d, labels=%s, value=%v", t, item.labels, value) })
+			feed.Publish(func() string {
+				return fmt.Sprintf("sample: ts=%d, labels=%s, value=%v", t, item.labels, value)
+			})
 		}
+
 		for _, p := range item.samples {
 			publish(p.t, p.v)
 		}

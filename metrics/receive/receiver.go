@@ -108,6 +108,7 @@ func New(cfg Config, sink telemetry.Sink) (*Receiver, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+
 	r := &Receiver{
 		metrics:  newMetrics(),
 		logLimit: rate.Sometimes{First: 10, Interval: 10 * time.Second},
@@ -117,6 +118,7 @@ func New(cfg Config, sink telemetry.Sink) (*Receiver, error) {
 	if err := r.metrics.register(cfg.Registry); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
+
 	r.state.Store(newState(cfg, sink))
 	return r, nil
 }
@@ -138,6 +140,7 @@ func (r *Receiver) Update(cfg Config, sink telemetry.Sink) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
+
 	old := r.state.Swap(newState(cfg, sink))
 	old.cache.close()
 	return nil
@@ -195,24 +198,29 @@ func (w *workspace) release() {
 func (r *Receiver) storeSeries(s *receiverState, list []series) (writeStats, error) {
 	w := workspaces.Get().(*workspace)
 	defer w.release()
+
 	w.list = list
 	for i := range list {
 		lane := laneOf(list[i].labels, &w.labels)
 		w.byLane[lane] = append(w.byLane[lane], i)
 	}
+
 	var done writeStats
 	for lane, indexes := range w.byLane {
 		if len(indexes) == 0 {
 			continue
 		}
+
 		n, err := r.storeLane(s, lane, w)
 		if err != nil {
 			return done, err
 		}
+
 		done.samples += n.samples
 		done.histograms += n.histograms
 		done.exemplars += n.exemplars
 	}
+
 	r.metrics.forwarded.Add(float64(done.samples + done.histograms))
 	return done, nil
 }
@@ -236,19 +244,28 @@ func (r *Receiver) storeLane(s *receiverState, lane int, w *workspace) (writeSta
 func (r *Receiver) tryStoreLane(s *receiverState, lane int, w *workspace) (writeStats, error) {
 	now := time.Now()
 	sink := s.cache.sink
-	b, list, indexes := &w.batch, w.list, w.byLane[lane]
+	list := w.list
+	indexes := w.byLane[lane]
+	w.pinned = w.pinned[:0]
+
+	b := &w.batch
 	defer b.Reset()
-	b.Epoch, b.Key, b.Scope, w.pinned = sink.Epoch(), s.keys[lane], s.conf.Name, w.pinned[:0]
+	b.Epoch = sink.Epoch()
+	b.Key = s.keys[lane]
+	b.Scope = s.conf.Name
+
 	var n writeStats
 	var zeros *startZeros
 	var drops accounting.DropTally
 	if s.conf.StartZeros {
 		zeros = &startZeros{shard: &s.cache.shards[lane], latest: map[*cacheEntry]int64{}}
 	}
+
 	for _, i := range indexes {
 		item := &list[i]
 		e := s.cache.pin(lane, handleQuery{labels: item.labels, md: r.findMetadata(s, item), epoch: b.Epoch, now: now})
 		w.pinned = append(w.pinned, e)
+
 		n.samples += len(item.samples)
 		n.histograms += len(item.histograms)
 		n.exemplars += len(item.exemplars)
@@ -256,17 +273,20 @@ func (r *Receiver) tryStoreLane(s *receiverState, lane int, w *workspace) (write
 			drops.Add(e.drop, len(item.samples)+len(item.histograms))
 			continue
 		}
+
 		if zeros != nil {
 			zeros.appendZeros(b, e, item)
 		}
 		item.appendTo(b, e.handle)
 	}
+
 	err := sink.Append(b)
 	if err == nil && zeros != nil {
 		zeros.commit()
 	}
 	r.metrics.latency.Observe(time.Since(now).Seconds())
 	s.cache.unpin(lane, w.pinned)
+
 	if !errors.Is(err, telemetry.ErrEpoch) {
 		s.conf.Flow.AddForwarded(accounting.Samples, len(b.Samples)+len(b.Histograms), err)
 	}

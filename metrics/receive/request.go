@@ -19,7 +19,8 @@ type Request struct {
 // Reset empties r and keeps its memory.
 func (r *Request) Reset() {
 	clear(r.series)
-	r.series, r.samples = r.series[:0], r.samples[:0]
+	r.series = r.series[:0]
+	r.samples = r.samples[:0]
 }
 
 // A Point is one sample of one series. Times are Unix milliseconds.
@@ -62,6 +63,7 @@ func (r *Receiver) Append(q *Request) (commit func(context.Context) error, err e
 	if _, err := r.storeSeries(s, q.series); err != nil {
 		return nil, fmt.Errorf("append: %w", err)
 	}
+
 	return func(ctx context.Context) error {
 		if err := s.cache.sink.Flush(ctx); err != nil {
 			return fmt.Errorf("commit: %w", err)

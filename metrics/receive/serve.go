@@ -42,6 +42,7 @@ func (r *Receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		r.writeResponse(s, w, err)
 		return
 	}
+
 	n, err := r.handleWrite(s, message, w, req)
 	if message == MessageV2 {
 		w.Header().Set("X-Prometheus-Remote-Write-Samples-Written", strconv.Itoa(n.samples))
@@ -57,6 +58,7 @@ func (r *Receiver) writeResponse(s *receiverState, w http.ResponseWriter, err er
 		w.WriteHeader(http.StatusNoContent)
 		return
 	}
+
 	status := http.StatusServiceUnavailable
 	var statusErr statusError
 	switch {
@@ -65,6 +67,7 @@ func (r *Receiver) writeResponse(s *receiverState, w http.ResponseWriter, err er
 	case !memory.IsExhausted(err) && errors.As(err, &statusErr):
 		status = statusErr.status
 	}
+
 	r.logLimit.Do(func() { s.conf.Log.Warn("request rejected", "status", status, "err", err) })
 	http.Error(w, err.Error(), status)
 }
@@ -77,6 +80,7 @@ func checkHeaders(req *http.Request, s *receiverState) (string, error) {
 	if e := req.Header.Get("Content-Encoding"); e != "" && e != "snappy" {
 		return "", statusErrorf(http.StatusUnsupportedMediaType, "content encoding %q: use snappy", e)
 	}
+
 	message := MessageV1
 	if text := req.Header.Get("Content-Type"); text != "" {
 		kind, params, err := mime.ParseMediaType(text)
@@ -87,25 +91,32 @@ func checkHeaders(req *http.Request, s *receiverState) (string, error) {
 			message = params["proto"]
 		}
 	}
+
 	if !s.acceptsMessage(message) {
-		return "", statusErrorf(http.StatusUnsupportedMediaType, "message %q is not accepted: send one of %v", message, s.conf.Messages)
+		return "", statusErrorf(http.StatusUnsupportedMediaType,
+			"message %q is not accepted: send one of %v", message, s.conf.Messages)
 	}
 	return message, nil
 }
 
 // handleWrite decodes, stores and commits the request.
-func (r *Receiver) handleWrite(s *receiverState, message string, w http.ResponseWriter, req *http.Request) (writeStats, error) {
+func (r *Receiver) handleWrite(
+	s *receiverState, message string, w http.ResponseWriter, req *http.Request,
+) (writeStats, error) {
 	reserved := s.conf.Memory.ReserveForRequest()
 	defer reserved.Release()
+
 	compressed, err := readBody(s.conf, w, req, &reserved)
 	if err != nil {
 		return writeStats{}, err
 	}
+
 	release, err := r.acquireDecodePermit(req.Context())
 	if err != nil {
 		return writeStats{}, err
 	}
 	defer release()
+
 	body, err := decompressBody(s.conf, compressed, &reserved)
 	if err != nil {
 		return writeStats{}, err
@@ -114,6 +125,7 @@ func (r *Receiver) handleWrite(s *receiverState, message string, w http.Response
 	if err != nil {
 		return writeStats{}, statusErrorf(http.StatusBadRequest, "%w", err)
 	}
+
 	if s.conf.Metadata {
 		r.families.storeMetadata(in.families)
 	}
@@ -121,11 +133,13 @@ func (r *Receiver) handleWrite(s *receiverState, message string, w http.Response
 	if err != nil {
 		return writeStats{}, fmt.Errorf("append: %w", err)
 	}
+
 	release() // a commit takes time, but no memory
 	reserved.Release()
 	if err := s.cache.sink.Flush(req.Context()); err != nil {
 		return writeStats{}, fmt.Errorf("commit: %w", err)
 	}
+
 	if err := in.joinErrors(); err != nil {
 		return n, statusErrorf(http.StatusBadRequest, "%w", err)
 	}
@@ -155,10 +169,12 @@ func decompressBody(cfg Config, compressed []byte, reserved *memory.Reservation)
 	case err != nil:
 		return nil, statusErrorf(http.StatusBadRequest, "decompress body: %w", err)
 	case size > cfg.MaxDecodedBytes:
-		return nil, statusErrorf(http.StatusRequestEntityTooLarge, "a body of %d bytes decompressed, more than %d", size, cfg.MaxDecodedBytes)
+		return nil, statusErrorf(http.StatusRequestEntityTooLarge,
+			"a body of %d bytes decompressed, more than %d", size, cfg.MaxDecodedBytes)
 	case size > maxSnappyRatio*len(compressed):
 		return nil, statusErrorf(http.StatusBadRequest, "decompress body: %d bytes cannot hold %d", len(compressed), size)
 	}
+
 	if err := reserved.Grow(size); err != nil {
 		return nil, err
 	}
@@ -182,6 +198,7 @@ func decodeRequest(cfg Config, message string, body []byte, reserved *memory.Res
 	if err != nil {
 		return decodedRequest{}, fmt.Errorf("decode request: %w", err)
 	}
+
 	if message == MessageV2 {
 		return decodeV2(body, limit, cfg.Typed)
 	}

@@ -18,12 +18,14 @@ func (z *startZeros) appendZeros(b *telemetry.Batch, e *cacheEntry, item *series
 	if !item.isCumulative() {
 		return
 	}
+
 	// A series of a Request has one sample.
 	for _, p := range item.samples {
 		if z.recordSample(e, p.start, p.t) {
 			b.Samples = append(b.Samples, telemetry.Sample{Handle: e.handle, T: p.start})
 		}
 	}
+
 	for _, p := range item.histograms {
 		if z.recordSample(e, p.ST, p.T) {
 			h, fh := telemetry.ZeroHistogram(p.H, p.FH)
@@ -36,8 +38,10 @@ func (z *startZeros) appendZeros(b *telemetry.Batch, e *cacheEntry, item *series
 // not cached gets none, because it would get one in every request.
 func (z *startZeros) recordSample(e *cacheEntry, start, t int64) bool {
 	z.shard.mu.Lock()
-	last, isCached := max(e.latest, z.latest[e]), e.isCached
+	last := max(e.latest, z.latest[e])
+	isCached := e.isCached
 	z.shard.mu.Unlock()
+
 	z.latest[e] = max(last, t)
 	return isCached && start > last && start < t
 }
@@ -56,6 +60,12 @@ func (s *series) isCumulative() bool {
 	if s.md == nil {
 		return false
 	}
-	t := s.md.Type
-	return t == model.MetricTypeCounter || t == model.MetricTypeHistogram || t == model.MetricTypeSummary && !s.labels.Has(model.QuantileLabel)
+
+	switch s.md.Type {
+	case model.MetricTypeCounter, model.MetricTypeHistogram:
+		return true
+	case model.MetricTypeSummary:
+		return !s.labels.Has(model.QuantileLabel)
+	}
+	return false
 }

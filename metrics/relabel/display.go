@@ -29,11 +29,13 @@ func (d *liveDisplay) syncWatched() bool {
 	if watched == d.enabled.Load() {
 		return false
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if watched == d.enabled.Load() {
 		return false // another goroutine was faster
 	}
+
 	d.lines = nil
 	if watched {
 		d.lines = map[telemetry.Handle]string{}
@@ -48,9 +50,13 @@ func (d *liveDisplay) recordSeries(h telemetry.Handle, before, after telemetry.L
 	if !d.enabled.Load() {
 		return
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if _, known := d.lines[h]; d.lines != nil && (known || len(d.lines) < maxDisplayed) {
+
+	_, known := d.lines[h]
+	fits := known || len(d.lines) < maxDisplayed
+	if d.lines != nil && fits {
 		d.lines[h] = before.String() + " => " + after.String()
 	}
 }
@@ -68,13 +74,16 @@ func (d *liveDisplay) publishBatch(b *telemetry.Batch) {
 	if !d.enabled.Load() {
 		return
 	}
+
 	d.mu.RLock()
 	defer d.mu.RUnlock()
+
 	publish := func(h telemetry.Handle) {
 		if line := d.lines[h]; line != "" {
 			d.feed.Publish(func() string { return line })
 		}
 	}
+
 	for _, s := range b.Samples {
 		publish(s.Handle)
 	}

@@ -12,20 +12,26 @@ import (
 // FindDrop implements accounting.DropFinder. Rules without a ledger belong to their caller.
 func (r *Rules) FindDrop(lset telemetry.Labels) accounting.Drop {
 	r.mu.RLock()
-	enriched, rules, next := r.labels, r.rules, r.next
+	enriched := r.labels
+	rules := r.rules
+	next := r.next
 	r.mu.RUnlock()
+
 	if enriched != nil {
 		lset, _ = enriched.Labels(lset)
 	}
+
 	b := r.builders.Get().(*labels.Builder)
 	defer r.builders.Put(b)
 	b.Reset(lset)
+
 	d := dropCounter{rules: r}
 	if i := slices.IndexFunc(rules, func(rule compiledRule) bool { return !rule.apply(b) }); i >= 0 {
 		d.key = rules[i].key
-	} else if lset = b.Labels(); !lset.IsEmpty() {
-		d.next = accounting.FindDrop(next, lset)
+	} else if after := b.Labels(); !after.IsEmpty() {
+		d.next = accounting.FindDrop(next, after)
 	}
+
 	if r.flow.Ledger() == nil {
 		return d.next
 	}
@@ -41,12 +47,15 @@ type dropCounter struct {
 
 func (d dropCounter) Count(samples int) {
 	d.rules.mu.RLock()
-	rules, steps := d.rules.rules, d.rules.steps
+	rules := d.rules.rules
+	steps := d.rules.steps
 	d.rules.mu.RUnlock()
+
 	if d.next == nil {
 		steps.AddDropped(slices.IndexFunc(rules, func(r compiledRule) bool { return r.key == d.key }), samples)
 		return
 	}
+
 	steps.AddForwarded(samples, nil)
 	d.next.Count(samples)
 }

@@ -36,8 +36,10 @@ func (t *holdTable) addHold(h telemetry.Handle, next telemetry.Sink) {
 	if rules, ok := next.(*Rules); ok {
 		sink = rules.holds.findIssuer(h)
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.byID == nil {
 		t.byID = map[telemetry.SinkID]*issuer{}
 	}
@@ -47,6 +49,7 @@ func (t *holdTable) addHold(h telemetry.Handle, next telemetry.Sink) {
 		t.byID[h.Sink()] = i
 	}
 	i.sink = sink
+
 	if len(i.routes) == 0 || i.routes[len(i.routes)-1].next != next {
 		i.routes = append(i.routes, route{next: next})
 	}
@@ -86,16 +89,20 @@ func hasHandleOf(b *telemetry.Batch, id telemetry.SinkID) bool {
 func (t *holdTable) removeHolds(handles []telemetry.Handle) map[telemetry.Sink][]telemetry.Handle {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	bySink := map[telemetry.Sink][]telemetry.Handle{}
 	for _, h := range handles {
 		i := t.byID[h.Sink()]
 		if h == telemetry.Dropped || i == nil {
 			continue
 		}
+
 		oldest := &i.routes[0]
 		bySink[oldest.next] = append(bySink[oldest.next], h)
 		t.total--
-		if oldest.holds--; oldest.holds == 0 {
+
+		oldest.holds--
+		if oldest.holds == 0 {
 			i.routes = slices.Delete(i.routes, 0, 1)
 		}
 		if len(i.routes) == 0 {

@@ -25,21 +25,26 @@ func newMetrics(r *Rules) *metrics {
 		m.all = append(m.all, c)
 		return c
 	}
+
 	m.processed = counter("prometheus_relabel_metrics_processed", "Samples received, and each dropped series once.")
 	m.written = counter("prometheus_relabel_metrics_written", "Samples that were forwarded.")
 	m.hits = counter("prometheus_relabel_cache_hits", "Samples of series whose labels were known.")
 	m.misses = counter("prometheus_relabel_cache_misses", "Series that the rules were applied to.")
 	m.deletes = counter("prometheus_relabel_cache_deletes", "Series that their source no longer has.")
-	counter("prometheus_relabel_cache_ttl_evictions", "Always 0: series are released by their source, not evicted by age.")
+	counter("prometheus_relabel_cache_ttl_evictions",
+		"Always 0: series are released by their source, not evicted by age.")
 	m.forwarded = counter("prometheus_forwarded_samples_total", "Total number of samples sent to downstream components.")
+
 	m.latency = prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    "prometheus_fanout_latency",
 		Help:    "Write latency for sending to direct and indirect components.",
 		Buckets: []float64{.0001, .0005, .001, .005, .01, .05, .1, .5, 1, 5},
 	})
-	m.all = append(m.all, m.latency, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "prometheus_relabel_cache_size", Help: "Series whose labels are known.",
-	}, func() float64 { return float64(r.holds.countHolds()) }))
+	size := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "prometheus_relabel_cache_size",
+		Help: "Series whose labels are known.",
+	}, func() float64 { return float64(r.holds.countHolds()) })
+	m.all = append(m.all, m.latency, size)
 	return m
 }
 

@@ -68,10 +68,17 @@ type Rules struct {
 
 // New returns the sink that cfg describes.
 func New(cfg Config) *Rules {
-	r := &Rules{epoch: telemetry.NextEpoch(), flow: cfg.Flow, display: liveDisplay{feed: cfg.Live}}
+	r := &Rules{
+		flow:    cfg.Flow,
+		display: liveDisplay{feed: cfg.Live},
+		epoch:   telemetry.NextEpoch(),
+		labels:  cfg.Labels,
+		rules:   compileRules(cfg.Rules, nil),
+		next:    nextSink(cfg),
+	}
 	r.builders.New = func() any { return labels.NewBuilder(labels.EmptyLabels()) }
-	r.labels, r.rules, r.next = cfg.Labels, compileRules(cfg.Rules, nil), nextSink(cfg)
 	r.steps = r.flow.Ledger().SetSteps(accounting.Samples, accounting.NameRules(cfg.Rules))
+
 	r.metrics = newMetrics(r)
 	r.metrics.register(cfg.Registry)
 	return r
@@ -89,19 +96,25 @@ func nextSink(cfg Config) telemetry.Sink {
 func (r *Rules) Update(cfg Config) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	rules := compileRules(cfg.Rules, r.rules)
-	sameLabels := cfg.Labels == r.labels
-	if cfg.Next == r.next && sameLabels && rules.isEqual(r.rules) {
+	onlyRulesMayDiffer := cfg.Next == r.next && cfg.Labels == r.labels
+	hasSameRules := rules.isEqual(r.rules)
+	if onlyRulesMayDiffer && hasSameRules {
 		return
 	}
+
 	r.revisions = revisionState{previousEpoch: r.epoch}
-	if cfg.Next == r.next && sameLabels {
+	if onlyRulesMayDiffer {
 		r.revisions.own = r.rules.computeRevision(rules)
 	}
-	if !rules.isEqual(r.rules) {
+	if !hasSameRules {
 		r.steps = r.flow.Ledger().SetSteps(accounting.Samples, accounting.NameRules(cfg.Rules))
 	}
-	r.labels, r.rules, r.next = cfg.Labels, rules, nextSink(cfg)
+
+	r.labels = cfg.Labels
+	r.rules = rules
+	r.next = nextSink(cfg)
 	r.epoch = telemetry.NextEpoch()
 }
 
@@ -120,29 +133,37 @@ func rulesKey(rules []*relabel.Config) string {
 // the rules drop the series or the next sink does.
 func (r *Rules) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.Handle {
 	r.mu.RLock()
-	enriched, rules, next := r.labels, r.rules, r.next
+	enriched := r.labels
+	rules := r.rules
+	next := r.next
 	r.mu.RUnlock()
+
 	r.metrics.misses.Inc()
 	before := lset
 	if enriched != nil {
 		lset, _ = enriched.Labels(lset)
 	}
+
 	if len(rules) > 0 {
 		b := r.builders.Get().(*labels.Builder)
 		defer r.builders.Put(b)
+
 		b.Reset(lset)
 		if !rules.apply(b) {
 			return r.dropSeries(before)
 		}
 		lset = b.Labels()
 	}
+
 	if lset.IsEmpty() {
 		return r.dropSeries(before)
 	}
+
 	h := next.Resolve(lset, md)
 	if h == telemetry.Dropped {
 		return r.dropSeries(before)
 	}
+
 	r.holds.addHold(h, next)
 	r.display.recordSeries(h, before, lset)
 	return h
@@ -158,8 +179,10 @@ func (r *Rules) dropSeries(before telemetry.Labels) telemetry.Handle {
 // Epoch changes with the rules, the next sink and the next sink's epoch.
 func (r *Rules) Epoch() telemetry.Epoch {
 	r.mu.RLock()
-	epoch, next := r.epoch, r.next
+	epoch := r.epoch
+	next := r.next
 	r.mu.RUnlock()
+
 	return max(epoch, next.Epoch())
 }
 
@@ -169,6 +192,7 @@ func (r *Rules) Append(b *telemetry.Batch) error {
 	if errors.Is(err, telemetry.ErrEpoch) {
 		return telemetry.ErrEpoch
 	}
+
 	// Handles of former sinks are used only for staleness markers. Errors are ignored: such a
 	// sink may have stopped, which is no reason to fail or retry a batch that end has accepted.
 	for _, sink := range r.holds.listOtherIssuers(b, end) {
@@ -186,24 +210,32 @@ func (r *Rules) forwardBatch(b *telemetry.Batch) (end telemetry.Sink, err error)
 	if r.display.syncWatched() {
 		r.invalidateHandles()
 	}
+
 	r.mu.RLock()
-	epoch, next, steps := r.epoch, r.next, r.steps
+	epoch := r.epoch
+	next := r.next
+	steps := r.steps
 	r.mu.RUnlock()
+
 	part := *b
 	part.Epoch = next.Epoch()
 	if b.Epoch != max(epoch, part.Epoch) {
 		return nil, telemetry.ErrEpoch
 	}
+
 	if rules, ok := next.(*Rules); ok {
 		end, err = rules.forwardBatch(&part)
 	} else {
-		end, err = next, next.Append(&part)
+		end = next
+		err = next.Append(&part)
 	}
 	if errors.Is(err, telemetry.ErrEpoch) {
 		return nil, err
 	}
+
 	n := len(b.Samples) + len(b.Histograms)
-	if steps.AddForwarded(n, err); err == nil {
+	steps.AddForwarded(n, err)
+	if err == nil {
 		r.metrics.observeAppend(n, time.Since(start))
 		r.flow.Add(n)
 		r.flow.Ledger().ExcludeMarkers(b.CountMarkers)

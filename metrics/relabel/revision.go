@@ -35,17 +35,24 @@ type revisionState struct {
 // Revise implements telemetry.Reviser for one change, either of these rules or downstream.
 func (r *Rules) Revise(since telemetry.Epoch) *telemetry.Revision {
 	r.mu.RLock()
-	rules, next, epoch, state, enriched := r.rules, r.next, r.epoch, r.revisions, r.labels != nil
+	rules := r.rules
+	next := r.next
+	epoch := r.epoch
+	state := r.revisions
+	enriched := r.labels != nil
 	r.mu.RUnlock()
+
 	if enriched {
 		return nil // the input of the rules differs from the source's labels
 	}
+
 	if epoch > since {
 		if state.previousEpoch > since || next.Epoch() > since {
 			return nil // more than one change, or another one downstream
 		}
 		return state.own
 	}
+
 	downstream := telemetry.Revise(next, since)
 	switch downstream {
 	case nil:
@@ -53,41 +60,50 @@ func (r *Rules) Revise(since telemetry.Epoch) *telemetry.Revision {
 	case state.next:
 		return state.translated
 	}
+
 	translated := rules.translateRevision(downstream)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.epoch != epoch {
 		return nil // the rules have just changed, too
 	}
-	r.revisions.next, r.revisions.translated = downstream, translated
+	r.revisions.next = downstream
+	r.revisions.translated = translated
 	return translated
 }
 
 // computeRevision returns the revision for replacing these rules with q, or nil if no fixed set of
 // labels determines it.
 func (l ruleList) computeRevision(q ruleList) *telemetry.Revision {
-	head, tail := 0, 0
+	head := 0
 	for head < min(len(l), len(q)) && l[head].key == q[head].key {
 		head++
 	}
+	tail := 0
 	for tail < min(len(l), len(q))-head && l[len(l)-1-tail].key == q[len(q)-1-tail].key {
 		tail++
 	}
-	removed, added := l[head:len(l)-tail], q[head:len(q)-tail]
+	removed := l[head : len(l)-tail]
+	added := q[head : len(q)-tail]
+
 	// Where a labelmap gives several labels one name, the one that was written
 	// last wins, even if it was written with the value that it had.
 	mapped := slices.ContainsFunc(l[len(l)-tail:], func(r compiledRule) bool { return r.Action == relabel.LabelMap })
 	var names []string
 	for _, r := range slices.Concat(removed, added) {
-		if !r.isBounded() || mapped && !r.onlyDrops() {
+		mayChangeMapping := mapped && !r.onlyDrops()
+		if !r.isBounded() || mayChangeMapping {
 			return nil
 		}
 		names = r.appendNames(names)
 	}
+
 	first, names, ok := l[:head].selectWriters(names)
 	if !ok {
 		return nil
 	}
+
 	return newRevision(names, func(lset labels.Labels) bool {
 		a, aKept := slices.Concat(first, removed).applyToLabels(lset)
 		b, bKept := slices.Concat(first, added).applyToLabels(lset)
@@ -102,6 +118,7 @@ func (l ruleList) translateRevision(next *telemetry.Revision) *telemetry.Revisio
 	if !ok {
 		return nil
 	}
+
 	return newRevision(names, func(lset labels.Labels) bool {
 		downstream, _ := first.applyToLabels(lset) // it has no rule that drops
 		return next.Same(appendValues(nil, next.Names, downstream))
@@ -118,6 +135,7 @@ func (l ruleList) selectWriters(names []string) (_ ruleList, all []string, ok bo
 		if r.onlyDrops() || !slices.ContainsFunc(names, r.mayWrite) {
 			continue
 		}
+
 		switch r.Action {
 		case relabel.LabelDrop, relabel.LabelKeep: // these treat each label independently
 		default:
@@ -128,6 +146,7 @@ func (l ruleList) selectWriters(names []string) (_ ruleList, all []string, ok bo
 		}
 		part = append(part, r)
 	}
+
 	slices.Reverse(part)
 	return part, names, true
 }
@@ -157,6 +176,7 @@ func (r compiledRule) appendNames(names []string) []string {
 	if r.Action != relabel.Keep && r.Action != relabel.Drop {
 		all = append(slices.Clone(all), model.LabelName(r.TargetLabel))
 	}
+
 	for _, name := range all {
 		if !slices.Contains(names, string(name)) {
 			names = append(names, string(name))
@@ -177,18 +197,22 @@ func (r compiledRule) mayWrite(name string) bool {
 	case relabel.LabelMap:
 		template = r.Replacement
 	}
+
 	// The name must contain the literal parts in order, with the first and last at its ends.
 	parts := groupReference.Split(template, -1)
 	if len(parts) == 1 {
 		return template == name
 	}
+
 	last := len(parts) - 1
 	rest, ok := strings.CutPrefix(name, parts[0])
 	if !ok || !strings.HasSuffix(rest, parts[last]) {
 		return false
 	}
+
 	for _, part := range parts[1:last] {
-		if _, rest, ok = strings.Cut(rest, part); !ok {
+		_, rest, ok = strings.Cut(rest, part)
+		if !ok {
 			return false
 		}
 	}
@@ -216,6 +240,7 @@ func newRevision(names []string, same func(labels.Labels) bool) *telemetry.Revis
 		if v := bucket.Load(); v != nil && v.text == string(values) {
 			return v.matches
 		}
+
 		v := &matchResult{text: string(values)}
 		v.matches = same(decodeValues(names, values))
 		if len(values) <= maxCachedTextBytes {
@@ -230,10 +255,12 @@ func decodeValues(names []string, values []byte) labels.Labels {
 	b := labels.NewScratchBuilder(len(names))
 	for _, name := range names {
 		val, rest, _ := bytes.Cut(values, []byte{telemetry.EndOfValue})
-		if values = rest; len(val) > 0 {
+		values = rest
+		if len(val) > 0 {
 			b.Add(name, string(val))
 		}
 	}
+
 	b.Sort()
 	return b.Labels()
 }

@@ -125,6 +125,7 @@ func (r compiledRule) matchCached(text []byte) *matchResult {
 	if v := bucket.Load(); v != nil && v.text == string(text) {
 		return v
 	}
+
 	v := r.matchText(string(text))
 	if len(text) <= maxCachedTextBytes {
 		bucket.Store(v)
@@ -139,7 +140,8 @@ func (r compiledRule) matchText(text string) *matchResult {
 	case relabel.Replace:
 		r.expandReplacement(v)
 	case relabel.LabelMap:
-		if v.matches = r.Regex.MatchString(text); v.matches {
+		v.matches = r.Regex.MatchString(text)
+		if v.matches {
 			v.result = r.Regex.ReplaceAllString(text, r.Replacement)
 		}
 	default:
@@ -151,14 +153,19 @@ func (r compiledRule) matchText(text string) *matchResult {
 // expandReplacement fills in the target and result of a replace action. Like Prometheus, it does
 // not validate the target name in the simplest case.
 func (r compiledRule) expandReplacement(v *matchResult) {
-	if v.text == "" && r.Regex == relabel.DefaultRelabelConfig.Regex && !strings.Contains(r.TargetLabel+r.Replacement, "$") {
-		v.matches, v.target, v.result = true, r.TargetLabel, r.Replacement
+	isEmptyMatch := v.text == "" && r.Regex == relabel.DefaultRelabelConfig.Regex
+	if isEmptyMatch && !strings.Contains(r.TargetLabel+r.Replacement, "$") {
+		v.matches = true
+		v.target = r.TargetLabel
+		v.result = r.Replacement
 		return
 	}
+
 	at := r.Regex.FindStringSubmatchIndex(v.text)
 	if at == nil {
 		return
 	}
+
 	v.target = string(r.Regex.ExpandString(nil, r.TargetLabel, v.text, at))
 	v.result = string(r.Regex.ExpandString(nil, r.Replacement, v.text, at))
 	v.matches = r.NameValidationScheme.IsValidLabelName(v.target)

@@ -25,6 +25,7 @@ func mergeFiles(files []parsedFile) (errs []error) {
 			}
 		}
 	}
+
 	for _, f := range files {
 		for _, family := range f.families {
 			name := family.GetName()
@@ -34,6 +35,7 @@ func mergeFiles(files []parsedFile) (errs []error) {
 			family.Help = new(help[name])
 		}
 	}
+
 	seen := map[string]string{} // file name by series
 	for _, f := range files {
 		errs = append(errs, f.removeDuplicates(seen))
@@ -43,20 +45,28 @@ func mergeFiles(files []parsedFile) (errs []error) {
 
 // removeDuplicates removes the series that are in seen, and adds the others to it.
 func (f *parsedFile) removeDuplicates(seen map[string]string) error {
-	first, from, n := "", "", 0
+	var first, from string // the first duplicate, and the file that has its original
+	n := 0
 	for _, family := range f.families {
 		kept := family.Metric[:0]
 		for _, m := range family.Metric {
 			series := formatSeries(family.GetName(), m)
-			if other, twice := seen[series]; !twice {
+			other, twice := seen[series]
+			if !twice {
 				seen[series] = f.name
 				kept = append(kept, m)
-			} else if n++; n == 1 {
-				first, from = series, other
+				continue
+			}
+
+			n++
+			if n == 1 {
+				first = series
+				from = other
 			}
 		}
 		family.Metric = kept
 	}
+
 	switch {
 	case n == 0:
 		return nil

@@ -35,15 +35,19 @@ func (d Directory) Gather(warn func(file, why string)) ([]*dto.MetricFamily, err
 	if dirs, _ := filepath.Glob(string(d)); len(dirs) == 0 {
 		errs = append(errs, fmt.Errorf("there is no directory %s", text.Printable(string(d))))
 	}
-	var files []parsedFile
+
 	registry := prometheus.NewRegistry()
 	times := prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Name: "node_textfile_mtime_seconds", Help: "When the file was written, Unix seconds.",
+		Name: "node_textfile_mtime_seconds",
+		Help: "When the file was written, Unix seconds.",
 	}, []string{"file"})
 	failed := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "node_textfile_scrape_error", Help: "1 if a file could not be used, else 0.",
+		Name: "node_textfile_scrape_error",
+		Help: "1 if a file could not be used, else 0.",
 	})
 	registry.MustRegister(times, failed)
+
+	var files []parsedFile
 	for _, path := range paths {
 		name := text.Printable(path)
 		families, mtime, err := readFile(path, warn)
@@ -55,12 +59,15 @@ func (d Directory) Gather(warn func(file, why string)) ([]*dto.MetricFamily, err
 		files = append(files, parsedFile{name, families})
 	}
 	errs = append(errs, mergeFiles(files)...)
+
 	var all prometheus.Gatherers
 	for _, f := range files {
 		all = append(all, prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return f.families, nil }))
 	}
 	families, err := all.Gather() // a metric that has two types is an error
-	if errs = append(errs, err); errors.Join(errs...) != nil {
+	errs = append(errs, err)
+
+	if errors.Join(errs...) != nil {
 		failed.Set(1)
 	}
 	own, err := registry.Gather()
@@ -82,22 +89,27 @@ func readFile(name string, warn func(file, why string)) (families []*dto.MetricF
 	if err != nil {
 		return nil, 0, err
 	}
+
 	if why := text.Odd(content); why != "" {
 		warn(name, why)
 	}
-	if content, err = text.Decode(content); err != nil {
+	content, err = text.Decode(content)
+	if err != nil {
 		return nil, 0, err
 	}
+
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	content = trailingBlanks.ReplaceAll(text.Lines(content), nil)
 	byName, err := parser.TextToMetricFamilies(bytes.NewReader(content))
 	if err != nil {
 		return nil, 0, err
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		family := byName[name]
 		if slices.ContainsFunc(family.Metric, func(m *dto.Metric) bool { return m.TimestampMs != nil }) {
-			return nil, 0, fmt.Errorf("%s has a timestamp: remove it, because samples get the time of the scrape", family.GetName())
+			return nil, 0, fmt.Errorf("%s has a timestamp: remove it, because samples get the time of the scrape",
+				family.GetName())
 		}
 		families = append(families, family)
 	}
