@@ -30,6 +30,7 @@ func (c *Config) Validate() error {
 			errs = append(errs, errors.New(text))
 		}
 	}
+
 	rejectIf(c.Nodes < 1 || c.Nodes > maxNodes, fmt.Sprintf("--nodes %d is not between 1 and %d", c.Nodes, maxNodes))
 	rejectIf(c.Targets < 1, "--targets: the demo needs at least one target")
 	rejectIf(c.Series < 1, "--series: a target needs at least one series")
@@ -80,6 +81,7 @@ func (s *Script) Set(text string) error {
 		if !ok {
 			return fmt.Errorf("%q is not TIME:ACTION, such as 5s:add", item)
 		}
+
 		after, err := time.ParseDuration(at)
 		if err != nil || after < 0 {
 			return fmt.Errorf("%q is not a time after the start, such as 5s", at)
@@ -87,8 +89,10 @@ func (s *Script) Set(text string) error {
 		if !slices.Contains(actions[:], Action(do)) {
 			return fmt.Errorf("%q is none of %s, %s, %s, %s", do, Add, Stop, Kill, Receiver)
 		}
+
 		steps = append(steps, Step{after, Action(do)})
 	}
+
 	slices.SortStableFunc(steps, func(a, b Step) int { return int(a.At - b.At) })
 	*s = steps
 	return nil

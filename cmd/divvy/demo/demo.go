@@ -39,6 +39,7 @@ func Run(ctx context.Context, cfg Config, in io.Reader, out io.Writer) (err erro
 		return fmt.Errorf("make a directory for the demo: %w", err)
 	}
 	defer os.RemoveAll(dir)
+
 	d, err := startDemo(cfg, dir)
 	if err != nil {
 		return err
@@ -55,14 +56,18 @@ func Run(ctx context.Context, cfg Config, in io.Reader, out io.Writer) (err erro
 		ctx, cancel = context.WithTimeout(ctx, cfg.Duration)
 		defer cancel()
 	}
+
 	keys := make(chan byte)
 	screen := openDisplay(ctx, in, out, keys)
 	// Restore the terminal from raw mode even after a panic.
 	defer sync.OnceFunc(screen.close)()
+
 	err = d.runLoop(ctx, screen, keys)
-	if err = errors.Join(err, d.close(screen, keys)); err != nil {
+	err = errors.Join(err, d.close(screen, keys))
+	if err != nil {
 		return err
 	}
+
 	last := d.collectState()
 	screen.close()
 	fmt.Fprintln(out, last.formatSummary())
@@ -99,20 +104,28 @@ func startDemo(cfg Config, dir string) (*demo, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	lines, err := startLineTracker()
 	if err != nil {
 		return nil, errors.Join(err, bed.Close())
 	}
+
 	d := &demo{
-		cfg: cfg, dir: dir, bed: bed, lines: lines, config: filepath.Join(dir, "demo.alloy"),
+		cfg:     cfg,
+		dir:     dir,
+		config:  filepath.Join(dir, "demo.alloy"),
+		bed:     bed,
+		lines:   lines,
 		client:  &http.Client{Transport: &http.Transport{}, Timeout: metricsTimeout},
 		journal: &journal{started: time.Now()},
 	}
+
 	if err := os.WriteFile(d.config, []byte(configText(bed, lines.pushURL(), cfg.Interval)), 0o600); err != nil {
 		d.abort()
 		return nil, fmt.Errorf("write the demo's configuration: %w", err)
 	}
 	d.journal.addEvent("", "all nodes have one configuration: "+d.config)
+
 	if err := d.addNode(); err != nil {
 		d.abort()
 		return nil, err
@@ -126,16 +139,19 @@ func startDemo(cfg Config, dir string) (*demo, error) {
 func (d *demo) runLoop(ctx context.Context, screen display, keys <-chan byte) error {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
+
 	script := d.cfg.Script
 	for {
 		var next <-chan time.Time
 		if len(script) > 0 {
 			next = time.After(time.Until(d.journal.started.Add(script[0].At)))
 		}
+
 		if err := d.reconcileNodes(); err != nil {
 			return err
 		}
 		screen.show(d.collectState())
+
 		var err error
 		select {
 		case <-ctx.Done():
@@ -158,7 +174,14 @@ func (d *demo) runLoop(ctx context.Context, screen display, keys <-chan byte) er
 
 // isQuit reports whether key ends the demo: q, or Ctrl-C and Ctrl-D, which a raw
 // terminal passes on.
-func isQuit(key byte) bool { return key == 'q' || key == 'Q' || key == 3 || key == 4 }
+func isQuit(key byte) bool {
+	const ctrlC, ctrlD = 3, 4
+	switch key {
+	case 'q', 'Q', ctrlC, ctrlD:
+		return true
+	}
+	return false
+}
 
 // handleKey applies the action whose first letter is key, if there is one.
 func (d *demo) handleKey(key byte) error {
@@ -204,12 +227,14 @@ func (d *demo) reapNodes() error {
 		if n.isRunning() || !n.gone.IsZero() {
 			return false
 		}
+
 		if n.leaving && n.log.hasBacklog() {
 			n.gone = time.Now()
 			d.stops = append(d.stops, nodeExit{n.name, n.gone})
 			d.journal.addEvent(n.name, "has left; undelivered data is on its disk")
 			return false
 		}
+
 		errs = append(errs, n.exitError())
 		d.journal.addEvent(n.name, "has left; its process has ended")
 		return true
@@ -229,6 +254,7 @@ func (d *demo) restartOrAddNode() error {
 			return n.start(d.cfg.Divvy, d.config, d.listPeerAddrs(), d.journal)
 		}
 	}
+
 	if len(d.nodes) == maxNodes {
 		d.journal.addEvent("", fmt.Sprintf("not added: a demo has at most %d nodes", maxNodes))
 		return nil
@@ -242,12 +268,14 @@ func (d *demo) addNode() error {
 	if err != nil {
 		return err
 	}
+
 	if err := d.lines.startWriter(n.name, n.inputLogPath()); err != nil {
 		return err
 	}
 	if err := n.start(d.cfg.Divvy, d.config, d.listPeerAddrs(), d.journal); err != nil {
 		return err
 	}
+
 	d.created++
 	d.nodes = append(d.nodes, n)
 	d.journal.addEvent(n.name, "is started")
@@ -272,6 +300,7 @@ func (d *demo) stopYoungest() {
 		d.journal.addEvent("", "not stopped: the last node stays")
 		return
 	}
+
 	n := active[len(active)-1]
 	d.journal.addEvent(n.name, "is asked to stop")
 	d.lines.stopWriter(n.name)
@@ -285,6 +314,7 @@ func (d *demo) killOldest() {
 		d.journal.addEvent("", "not killed: no other node serves that could take over")
 		return
 	}
+
 	n := serving[0]
 	n.kill()
 	d.kills = append(d.kills, nodeExit{n.name, n.gone})
@@ -301,10 +331,14 @@ func (d *demo) setReceiver(down bool) {
 	if down == d.down {
 		return
 	}
-	fault, text := testbed.Fault{}, "the receiver is back, and accepts the queued data"
+
+	var fault testbed.Fault
+	text := "the receiver is back, and accepts the queued data"
 	if down {
-		fault.Status, text = http.StatusServiceUnavailable, "the receiver is down; samples and lines wait on the nodes' disks"
+		fault.Status = http.StatusServiceUnavailable
+		text = "the receiver is down; samples and lines wait on the nodes' disks"
 	}
+
 	d.bed.Receiver.SetFault(fault)
 	d.lines.setDown(down)
 	d.down = down
@@ -321,16 +355,19 @@ func (d *demo) close(screen display, keys <-chan byte) error {
 	d.slotCutoff = time.Now()
 	d.setReceiver(false)
 	d.journal.addEvent("", "stopping: the nodes drain their queues; press q again to quit now")
+
 	if !d.finishLogs(keys) {
 		return errAborted
 	}
 	for _, n := range d.listActiveNodes() {
 		n.stop()
 	}
+
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	timeout := time.NewTimer(closeTimeout)
 	defer timeout.Stop()
+
 	for _, n := range d.nodes {
 		for n.isRunning() {
 			select {
@@ -346,6 +383,7 @@ func (d *demo) close(screen display, keys <-chan byte) error {
 			}
 		}
 	}
+
 	d.closed = true
 	err := d.reapNodes()
 	screen.show(d.collectState())
@@ -356,16 +394,15 @@ func (d *demo) close(screen display, keys <-chan byte) error {
 // stopping node leaves unread lines for its next start. It returns false if the user quits.
 func (d *demo) finishLogs(keys <-chan byte) bool {
 	d.lines.stopWriters()
+
 	ticker := time.NewTicker(lineInterval)
 	defer ticker.Stop()
-	for end := time.Now().Add(catchUpTimeout); time.Now().Before(end); {
-		unread := false
-		for i, s := range d.pollNodes() {
-			unread = unread || d.nodes[i].isActive() && s.read < d.lines.writtenBytes(s.name)
-		}
-		if !unread {
+	end := time.Now().Add(catchUpTimeout)
+	for time.Now().Before(end) {
+		if !d.hasUnreadLines() {
 			return true
 		}
+
 		select {
 		case <-ticker.C:
 		case key := <-keys:
@@ -377,6 +414,16 @@ func (d *demo) finishLogs(keys <-chan byte) bool {
 	return true
 }
 
+// hasUnreadLines reports whether an active node has not read its whole log.
+func (d *demo) hasUnreadLines() bool {
+	for i, s := range d.pollNodes() {
+		if d.nodes[i].isActive() && s.read < d.lines.writtenBytes(s.name) {
+			return true
+		}
+	}
+	return false
+}
+
 // abort kills the remaining nodes and releases all resources.
 func (d *demo) abort() {
 	for _, n := range d.nodes {
@@ -384,6 +431,7 @@ func (d *demo) abort() {
 			n.kill()
 		}
 	}
+
 	d.client.CloseIdleConnections()
 	d.lines.close()
 	// The demo is over, so an error does not matter.

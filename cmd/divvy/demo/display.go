@@ -53,17 +53,23 @@ const (
 func openDisplay(ctx context.Context, in io.Reader, out io.Writer, keys chan<- byte) display {
 	keyboard, inIsFile := in.(*os.File)
 	terminal, outIsFile := out.(*os.File)
-	if !inIsFile || !outIsFile || !term.IsTerminal(int(keyboard.Fd())) || !term.IsTerminal(int(terminal.Fd())) {
+	if !inIsFile || !outIsFile {
 		return &lineDisplay{w: out}
 	}
+	if !term.IsTerminal(int(keyboard.Fd())) || !term.IsTerminal(int(terminal.Fd())) {
+		return &lineDisplay{w: out}
+	}
+
 	before, err := term.MakeRaw(int(keyboard.Fd()))
 	if err != nil {
 		return &lineDisplay{w: out}
 	}
 	fmt.Fprint(terminal, enterScreen)
+
 	// A read of the terminal cannot be interrupted; this goroutine ends with
 	// the next key or with the process.
 	go readKeys(ctx, keyboard, keys)
+
 	return &screenDisplay{out: terminal, leave: sync.OnceFunc(func() {
 		fmt.Fprint(terminal, leaveScreen)
 		_ = term.Restore(int(keyboard.Fd()), before)
@@ -72,10 +78,12 @@ func openDisplay(ctx context.Context, in io.Reader, out io.Writer, keys chan<- b
 
 // readKeys sends each byte of in to keys until ctx ends.
 func readKeys(ctx context.Context, in io.Reader, keys chan<- byte) {
-	for key := make([]byte, 1); ; {
+	key := make([]byte, 1)
+	for {
 		if _, err := in.Read(key); err != nil {
 			return
 		}
+
 		select {
 		case keys <- key[0]:
 		case <-ctx.Done():
@@ -89,11 +97,13 @@ func (d *screenDisplay) show(s state) {
 	if err != nil {
 		columns, rows = 80, 24
 	}
+
 	lines := s.renderScreen(rows)
 	lines = lines[:min(rows, len(lines))]
 	for i, line := range lines {
 		lines[i] = truncateLine(line, columns)
 	}
+
 	fmt.Fprint(d.out, toTop+strings.Join(lines, clearLine+"\r\n")+clearLine+clearBelow)
 }
 

@@ -40,22 +40,27 @@ func (j *journal) addEvent(node, text string) {
 // reports the same death, so repeated reports are ignored for a short time.
 func (j *journal) recordDeath(node, by, after string) {
 	const dedupWindow = 10 * time.Second
+
 	j.mu.Lock()
 	defer j.mu.Unlock()
+
 	if time.Since(j.deaths[node]) < dedupWindow {
 		return
 	}
+
 	if j.deaths == nil {
 		j.deaths = map[string]time.Time{}
 	}
 	j.deaths[node] = time.Now()
+
 	text := "found dead by " + by + " after " + after + "; others serve its targets"
 	j.events = append(j.events, event{time.Since(j.started), node, text})
 }
 
 // recordStall records that the machine did not run the demo for a while.
 func (j *journal) recordStall(s stall.Stall) {
-	j.addEvent("", fmt.Sprintf("this machine stalled for %.1fs: it is overloaded, or was suspended", s.Duration.Seconds()))
+	text := fmt.Sprintf("this machine stalled for %.1fs: it is overloaded, or was suspended", s.Duration.Seconds())
+	j.addEvent("", text)
 
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -102,6 +107,7 @@ var stageEvents = map[string]string{
 // file.
 func (l *logTail) Write(text []byte) (int, error) {
 	_, _ = l.file.Write(text)
+
 	l.partial = append(l.partial, text...)
 	for {
 		end := bytes.IndexByte(l.partial, '\n')
@@ -117,12 +123,15 @@ func (l *logTail) Write(text []byte) (int, error) {
 func (l *logTail) parseLine(text []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	const kept = 5
 	l.last = append(l.last[max(0, len(l.last)-kept+1):], string(text))
+
 	var line struct{ Msg, Stage, Node, After string }
 	if json.Unmarshal(text, &line) != nil {
 		return
 	}
+
 	switch line.Msg {
 	case "cluster stage":
 		l.stage = line.Stage

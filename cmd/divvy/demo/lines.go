@@ -50,11 +50,13 @@ type lineLog struct {
 // startLineTracker starts the receiver and the write loop.
 func startLineTracker() (*lineTracker, error) {
 	l := &lineTracker{closing: make(chan struct{}), logs: map[string]*lineLog{}}
-	var err error
-	l.server, err = testbed.Serve("", 0, receive.New(receive.Config{Next: l, MaxBytes: 64 << 20, IncomingTime: true}))
+	receiver := receive.New(receive.Config{Next: l, MaxBytes: 64 << 20, IncomingTime: true})
+	server, err := testbed.Serve("", 0, receiver)
 	if err != nil {
 		return nil, err
 	}
+
+	l.server = server
 	l.done.Go(l.writeLoop)
 	return l, nil
 }
@@ -66,6 +68,7 @@ func (l *lineTracker) pushURL() string { return "http://" + l.server.Addr() + re
 func (l *lineTracker) startWriter(node, path string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	log := l.logs[node]
 	if log == nil {
 		log = &lineLog{}
@@ -74,11 +77,12 @@ func (l *lineTracker) startWriter(node, path string) error {
 	if log.file != nil {
 		return nil
 	}
-	var err error
-	if log.file, err = os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600); err != nil {
-		log.file = nil
+
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	if err != nil {
 		return fmt.Errorf("write a log for %s: %w", node, err)
 	}
+	log.file = file
 	return nil
 }
 
@@ -100,18 +104,24 @@ func (l *lineTracker) writeLoop() {
 func (l *lineTracker) writeOnce(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for node, log := range l.logs {
 		if log.file == nil {
 			continue
 		}
+
 		n := len(log.written)
-		size, err := fmt.Fprintf(log.file, "time=%s level=info msg=\"order shipped\" order=%d\n", now.UTC().Format(time.RFC3339Nano), n)
-		if log.bytes += int64(size); err != nil {
+		size, err := fmt.Fprintf(log.file, "time=%s level=info msg=\"order shipped\" order=%d\n",
+			now.UTC().Format(time.RFC3339Nano), n)
+		log.bytes += int64(size)
+		if err != nil {
 			l.err = fmt.Errorf("write the log of %s: %w", node, err)
 			log.closeFile()
 			continue
 		}
-		log.written, log.arrived = append(log.written, now.UnixNano()), append(log.arrived, 0)
+
+		log.written = append(log.written, now.UnixNano())
+		log.arrived = append(log.arrived, 0)
 	}
 }
 
@@ -141,6 +151,7 @@ func (l *lineTracker) close() {
 	close(l.closing)
 	l.done.Wait()
 	l.stopWriters()
+
 	// The demo is over, so an error does not matter.
 	_ = l.server.Close()
 }
@@ -162,10 +173,12 @@ func (l *lineTracker) Append(_ context.Context, list []logs.Entry) error {
 	if l.down {
 		return errDown
 	}
+
 	for i := range list {
 		_, number, _ := strings.Cut(string(list[i].Line), " order=")
 		n, err := strconv.Atoi(number)
 		log := l.logs[list[i].Stream.Labels.Get("node")]
+
 		switch {
 		case err != nil || log == nil || n >= len(log.arrived):
 			l.err = fmt.Errorf("received a line that was never written: %s %s", list[i].Stream.Labels, list[i].Line)
@@ -199,13 +212,16 @@ type readerState struct {
 func (l *lineTracker) countLines(readers map[string]readerState) (c lineCount) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	c.err = l.err
 	for node, log := range l.logs {
 		c.written += int64(len(log.written))
 		c.doubled += log.doubled
+
 		for log.firstMissing < len(log.arrived) && log.arrived[log.firstMissing] != 0 {
 			log.firstMissing++
 		}
+
 		r, reads := readers[node]
 		for n := log.firstMissing; n < len(log.arrived); n++ {
 			switch {

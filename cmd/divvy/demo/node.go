@@ -45,6 +45,7 @@ func newNode(name, dir string) (*node, error) {
 		return nil, fmt.Errorf("find a port for %s: %w", name, err)
 	}
 	defer free.Close()
+
 	n := &node{name: name, addr: free.Addr().String(), dir: filepath.Join(dir, name)}
 	if err := os.MkdirAll(n.dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create a directory for %s: %w", name, err)
@@ -59,6 +60,7 @@ func (n *node) start(divvy, config string, peers []string, journal *journal) err
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
 	n.log = &logTail{node: n.name, journal: journal, file: file}
+
 	n.process = exec.Command(divvy, "run",
 		"--server.http.listen-addr="+n.addr,
 		"--storage.path="+filepath.Join(n.dir, "data"),
@@ -69,14 +71,23 @@ func (n *node) start(divvy, config string, peers []string, journal *journal) err
 		"--cluster.join-addresses="+strings.Join(peers, ","),
 		config)
 	n.process.Env = append(os.Environ(), nodeVariable+"="+n.name, logVariable+"="+n.inputLogPath())
-	n.process.Stdout, n.process.Stderr = n.log, n.log
+	n.process.Stdout = n.log
+	n.process.Stderr = n.log
 	killWithParent(n.process)
+
 	if err := n.process.Start(); err != nil {
 		file.Close()
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
-	n.exited, n.err, n.leaving, n.started, n.gone = make(chan struct{}), nil, false, time.Now(), time.Time{}
-	n.cpu, n.samples = rateMeter{}, rateMeter{}
+
+	n.exited = make(chan struct{})
+	n.err = nil
+	n.leaving = false
+	n.started = time.Now()
+	n.gone = time.Time{}
+	n.cpu = rateMeter{}
+	n.samples = rateMeter{}
+
 	go n.wait(n.process, file, n.exited)
 	return nil
 }
@@ -121,9 +132,12 @@ func (n *node) kill() {
 // exitError returns nil if the process exited because of stop, and otherwise the cause. A process
 // that had no signal handler yet is terminated by SIGTERM itself.
 func (n *node) exitError() error {
-	if n.leaving && (n.err == nil || n.endedBy(syscall.SIGTERM)) {
-		return nil
+	if n.leaving {
+		if n.err == nil || n.endedBy(syscall.SIGTERM) {
+			return nil
+		}
 	}
+
 	why := "without an error"
 	if n.err != nil {
 		why = n.err.Error()
@@ -159,10 +173,12 @@ func (n *node) pollState(client *http.Client) nodeState {
 	if !n.isRunning() {
 		return s
 	}
+
 	sums, err := n.fetchMetrics(client)
 	if err != nil {
 		return s
 	}
+
 	now := time.Now()
 	s.responds = true
 	s.targets = int(sums["prometheus_scrape_targets_gauge"])
@@ -194,6 +210,7 @@ func sumMetrics(text io.Reader) (map[string]float64, error) {
 		if strings.HasPrefix(line, "#") {
 			continue
 		}
+
 		name := line[:max(0, strings.IndexAny(line, "{ "))]
 		value, err := strconv.ParseFloat(line[strings.LastIndexByte(line, ' ')+1:], 64)
 		if err == nil {
@@ -263,5 +280,6 @@ loki.write "demo" {
 		max_backoff_period = "1s"
 	}
 }
-`, bed.DiscoveryURL(), interval, interval, testbed.NodeHeader, nodeVariable, bed.WriteURL(), logVariable, nodeVariable, push)
+`, bed.DiscoveryURL(), interval, interval, testbed.NodeHeader, nodeVariable,
+		bed.WriteURL(), logVariable, nodeVariable, push)
 }

@@ -32,20 +32,31 @@ const deliveryDelay = 2 * time.Second
 // The nodes are polled first, so that all data that they report as delivered is at the receiver.
 func (d *demo) collectState() state {
 	s := state{
-		elapsed: time.Since(d.journal.started), interval: d.cfg.Interval,
-		targets: d.cfg.Targets, series: d.bed.Fleet.Series(),
-		nodes: d.pollNodes(), down: d.down, events: d.journal.listEvents(), stalls: d.journal.listStalls(),
+		elapsed:  time.Since(d.journal.started),
+		interval: d.cfg.Interval,
+		targets:  d.cfg.Targets,
+		series:   d.bed.Fleet.Series(),
+		nodes:    d.pollNodes(),
+		down:     d.down,
+		events:   d.journal.listEvents(),
+		stalls:   d.journal.listStalls(),
 	}
 	d.countSlots(&s)
+
 	now := time.Now()
 	settled := now.Add(-deliveryDelay)
 	if d.closed {
 		settled = now.Add(time.Hour)
 	}
+
 	verdict := testbed.Check(d.bed.Fleet, d.bed.Receiver, settled)
 	report := d.bed.Receiver.Report()
-	s.scraped, s.delivered, s.late = d.bed.Fleet.Answered(), report.Scrapes, report.Late
-	s.lag, s.rate = report.LagP50, d.rate.perSecond(now, float64(report.Samples))
+	s.scraped = d.bed.Fleet.Answered()
+	s.delivered = report.Scrapes
+	s.late = report.Late
+	s.lag = report.LagP50
+	s.rate = d.rate.perSecond(now, float64(report.Samples))
+
 	ends := slices.Concat(d.kills, d.stops)
 	missing := slices.DeleteFunc(verdict.Lost, func(scrape testbed.Scrape) bool {
 		killed := isHeldByExitedNode(ends, scrape)
@@ -54,13 +65,23 @@ func (d *demo) collectState() state {
 		}
 		return killed
 	})
-	waiting := d.down || slices.ContainsFunc(s.nodes, func(n nodeState) bool { return !n.gone && (!n.responds || n.backlog > 0) })
+
+	waiting := d.down || slices.ContainsFunc(s.nodes, nodeState.mayHaveBacklog)
 	if !waiting || d.closed {
 		s.lost = int64(len(missing))
 	}
 	s.waiting = max(0, s.scraped-s.delivered-s.killed-s.lost)
+
 	s.lines = d.lines.countLines(d.describeReaders(s.nodes, settled))
 	return s
+}
+
+// mayHaveBacklog reports whether a node that has not exited reports a backlog, or does not respond.
+func (n nodeState) mayHaveBacklog() bool {
+	if n.gone {
+		return false
+	}
+	return !n.responds || n.backlog > 0
 }
 
 // catchUpTimeout is how long a restarted node may take to read the lines written while it was down.
@@ -72,8 +93,11 @@ func (d *demo) describeReaders(states []nodeState, settled time.Time) map[string
 	all := map[string]readerState{}
 	for i, n := range d.nodes {
 		r := readerState{gone: !n.gone.IsZero(), due: settled}
+
 		slow := n.leaving || time.Since(n.started) < catchUpTimeout // it delivers the rest, or catches up
-		if s := states[i]; !d.closed && (slow || d.down || !s.responds || s.linesLate > deliveryDelay) {
+		mayLag := !states[i].responds || states[i].linesLate > deliveryDelay
+		mayBeDelayed := slow || d.down || mayLag
+		if mayBeDelayed && !d.closed {
 			r.due = time.Unix(0, 0)
 		}
 		all[n.name] = r
@@ -98,9 +122,12 @@ func (d *demo) countSlots(s *state) {
 	if before.IsZero() {
 		before = time.Now()
 	}
+
 	// A scrape counts only when its response is complete.
 	slots := testbed.CheckSlots(d.bed.Fleet, d.cfg.Interval, before.Add(-d.cfg.Interval/4))
-	s.served, s.maxGap = slots.Served, slots.LongestGap
+	s.served = slots.Served
+	s.maxGap = slots.LongestGap
+
 	for _, slip := range slots.Violations {
 		count := &s.planned
 		if isCausedByKill(d.kills, slip, d.cfg.Interval) {
@@ -161,10 +188,12 @@ func (r *rateMeter) perSecond(now time.Time, count float64) float64 {
 	if n := len(r.readings); n > 0 && count < r.readings[n-1].count {
 		r.readings = nil
 	}
+
 	for len(r.readings) > 1 && now.Sub(r.readings[1].at) >= rateWindow {
 		r.readings = r.readings[1:]
 	}
 	r.readings = append(r.readings, reading{now, count})
+
 	first := r.readings[0]
 	if seconds := now.Sub(first.at).Seconds(); seconds >= 0.5 {
 		return (count - first.count) / seconds

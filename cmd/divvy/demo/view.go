@@ -71,6 +71,7 @@ func (s state) formatLine() string {
 		s.scraped, s.delivered, s.waiting, s.late, s.killed, s.lost, s.receiverStatus(), s.rate)
 	fmt.Fprintf(&b, " lines=%d lines_waiting=%d lines_gone=%d lines_lost=%d lines_doubled=%d",
 		s.lines.written, s.lines.waiting, s.lines.gone, s.lines.lost, s.lines.doubled)
+
 	if len(s.stalls) > 0 {
 		fmt.Fprintf(&b, " stalled=%.1fs stall_missed=%d", s.sumStalls().Seconds(), s.missedInStall)
 	}
@@ -83,10 +84,12 @@ func (s state) formatLine() string {
 
 // formatSummary returns the last line of the demo.
 func (s state) formatSummary() string {
+	slots := s.served + s.planned.missed + s.crashed.missed
 	text := fmt.Sprintf("%s slots of %d targets in %s: %d missed, %d doubled. %s scrapes: %s delivered, %s late, %s lost.",
-		groupDigits(s.served+s.planned.missed+s.crashed.missed), s.targets, s.elapsed.Round(time.Second), s.planned.missed, s.planned.doubled,
+		groupDigits(slots), s.targets, s.elapsed.Round(time.Second), s.planned.missed, s.planned.doubled,
 		groupDigits(s.scraped), groupDigits(s.delivered), groupDigits(s.late), groupDigits(s.lost))
 	text += "\n" + s.lines.String() + "."
+
 	if s.killed > 0 || s.crashed != (slotErrors{}) {
 		text += fmt.Sprintf("\nBecause of killed nodes: %d slots missed, %d doubled, %s scrapes not delivered.",
 			s.crashed.missed, s.crashed.doubled, groupDigits(s.killed))
@@ -95,8 +98,8 @@ func (s state) formatSummary() string {
 		text += fmt.Sprintf("\n%s lines wait for nodes that have ended.", groupDigits(s.lines.gone))
 	}
 	if len(s.stalls) > 0 {
-		text += fmt.Sprintf("\nThis machine stalled for %.1fs, because it was overloaded or suspended. That explains %d missed slots.",
-			s.sumStalls().Seconds(), s.missedInStall)
+		text += fmt.Sprintf("\nThis machine stalled for %.1fs, because it was overloaded or suspended. "+
+			"That explains %d missed slots.", s.sumStalls().Seconds(), s.missedInStall)
 	}
 	return text
 }
@@ -110,7 +113,8 @@ func (s state) sumStalls() (total time.Duration) {
 
 // String returns the numbers of written, lost and duplicated lines.
 func (c lineCount) String() string {
-	return fmt.Sprintf("%s lines written, %s lost, %s doubled", groupDigits(c.written), groupDigits(c.lost), groupDigits(c.doubled))
+	return fmt.Sprintf("%s lines written, %s lost, %s doubled",
+		groupDigits(c.written), groupDigits(c.lost), groupDigits(c.doubled))
 }
 
 // checkGuarantees returns an error for each delivery or scheduling guarantee that was violated.
@@ -123,7 +127,8 @@ func (s state) checkGuarantees() error {
 		errs = append(errs, fmt.Errorf("%d lines of logs are lost and %d doubled", s.lines.lost, s.lines.doubled))
 	}
 	if missed := s.planned.missed - s.missedInStall; missed > 0 || s.planned.doubled > 0 {
-		errs = append(errs, fmt.Errorf("%d slots were missed and %d doubled although no node was killed", missed, s.planned.doubled))
+		errs = append(errs, fmt.Errorf("%d slots were missed and %d doubled although no node was killed",
+			missed, s.planned.doubled))
 	}
 	return errors.Join(errs...)
 }
@@ -138,12 +143,21 @@ func (s state) receiverStatus() string {
 // renderScreen returns the state as lines for a terminal with the given number of rows. If they do
 // not fit, it omits the blank lines first, then the oldest events.
 func (s state) renderScreen(rows int) []string {
-	parts := [][]string{s.headerLines(), s.nodeLines(), s.slotLines(), s.scrapeLines(), {s.logLine()}, {s.receiverLine()}}
+	parts := [][]string{
+		s.headerLines(),
+		s.nodeLines(),
+		s.slotLines(),
+		s.scrapeLines(),
+		{s.logLine()},
+		{s.receiverLine()},
+	}
 	const footer = "  a add a node   s stop the youngest   k kill the oldest   r receiver   q quit"
+
 	used := 2 // the title of the events, and the footer
 	for _, p := range parts {
 		used += len(p)
 	}
+
 	blanks := len(parts) + 1
 	const minEvents = 4 // events that matter more than blank lines
 	spaced := rows-used-blanks >= minEvents
@@ -151,6 +165,7 @@ func (s state) renderScreen(rows int) []string {
 		used += blanks
 	}
 	parts = append(parts, s.eventLines(max(2, rows-used)), []string{footer})
+
 	var lines []string
 	for i, p := range parts {
 		if i > 0 && spaced {
@@ -182,7 +197,8 @@ func (s state) nodeLines() []string {
 	for _, n := range s.nodes {
 		line := fmt.Sprintf("  %-6s %-9s", n.name, n.stage)
 		if n.responds {
-			line += fmt.Sprintf("%8d %9s %9s %5.1f MB %2.0f %%  ", n.targets, groupDigits(int64(n.samples)), groupDigits(n.backlog), megabytes(n.rss), 100*n.cpu)
+			line += fmt.Sprintf("%8d %9s %9s %5.1f MB %2.0f %%  ",
+				n.targets, groupDigits(int64(n.samples)), groupDigits(n.backlog), megabytes(n.rss), 100*n.cpu)
 		} else {
 			line += fmt.Sprintf("%8s %9s %9s %8s %4s  ", "-", "-", "-", "-", "-")
 		}
@@ -228,10 +244,13 @@ func (s state) slotLines() []string {
 	if s.missedInStall > 0 {
 		missed = fmt.Sprintf("%s of them because this machine stalled", groupDigits(s.missedInStall))
 	}
+
 	return []string{
 		fmt.Sprintf("  slots    served  %9s   scraped by one node", groupDigits(s.served)),
-		fmt.Sprintf("           missed  %9s   %s", groupDigits(s.planned.missed), describe(s.planned.missed-s.missedInStall, s.crashed.missed, missed)),
-		fmt.Sprintf("           doubled %9s   %s", groupDigits(s.planned.doubled), describe(s.planned.doubled, s.crashed.doubled, "scraped twice")),
+		fmt.Sprintf("           missed  %9s   %s", groupDigits(s.planned.missed),
+			describe(s.planned.missed-s.missedInStall, s.crashed.missed, missed)),
+		fmt.Sprintf("           doubled %9s   %s", groupDigits(s.planned.doubled),
+			describe(s.planned.doubled, s.crashed.doubled, "scraped twice")),
 		fmt.Sprintf("           hole    %8.1fs   longest time between two scrapes of a target", s.maxGap.Seconds()),
 	}
 }
@@ -242,9 +261,11 @@ func (s state) scrapeLines() []string {
 	if s.lost > 0 {
 		lost = "MISSING"
 	}
+
 	return []string{
 		fmt.Sprintf("  scrapes  made    %9s   answered by a target, which numbers them", groupDigits(s.scraped)),
-		fmt.Sprintf("           arrived %9s   half of them within %s; now %s samples/s", groupDigits(s.delivered), s.lag, groupDigits(int64(s.rate))),
+		fmt.Sprintf("           arrived %9s   half of them within %s; now %s samples/s",
+			groupDigits(s.delivered), s.lag, groupDigits(int64(s.rate))),
 		fmt.Sprintf("           waiting %9s   %s", groupDigits(s.waiting), s.describeWaiting()),
 		fmt.Sprintf("           late    %9s   arrived more than %s after they were made", groupDigits(s.late), lateAfter),
 		fmt.Sprintf("           killed  %9s   on a killed node's disk; its last 1/4 s is gone", groupDigits(s.killed)),
