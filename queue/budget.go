@@ -51,10 +51,16 @@ type sizeLimits struct {
 func (b *Budget) reserveBytes(r *retention, size int64) sizeLimits {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.used += size - b.sizes[r]
 	b.sizes[r] = size
+
 	// Open segments cannot be dropped, so together they get an eighth of the cap.
-	lim := sizeLimits{total: b.limit, segment: b.limit / 8 / int64(len(b.sizes)), tight: b.used > b.limit-b.limit/8}
+	lim := sizeLimits{
+		total:   b.limit,
+		segment: b.limit / 8 / int64(len(b.sizes)),
+		tight:   b.used > b.limit-b.limit/8,
+	}
 	if b.used > b.limit {
 		lim.total = computeFairShare(slices.Sorted(maps.Values(b.sizes)), b.limit)
 	}

@@ -29,10 +29,12 @@ func (c Config) withDefaults() Config {
 	default:
 		c.MaxBytes = defaultMaxBytes
 	}
+
 	if c.SegmentBytes == 0 {
 		c.SegmentBytes = 64 << 20
 	}
 	c.SegmentBytes = min(c.SegmentBytes, c.MaxBytes/8)
+
 	if c.SyncEvery == 0 {
 		c.SyncEvery = time.Second
 	}

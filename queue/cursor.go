@@ -22,8 +22,10 @@ type cursor struct {
 // zero cursor, which is the start of the queue.
 func decodeCursor(b []byte) (c cursor, ok bool) {
 	for _, off := range []int{0, slotStride} {
-		if s, good := decodeSlot(b, off); good && (!ok || s.generation > c.generation) {
-			c, ok = s, true
+		slot, valid := decodeSlot(b, off)
+		isNewest := !ok || slot.generation > c.generation
+		if valid && isNewest {
+			c, ok = slot, true
 		}
 	}
 	return c, ok
@@ -35,6 +37,7 @@ func decodeSlot(b []byte, off int) (cursor, bool) {
 		return cursor{}, false
 	}
 	b = b[off : off+slotBytes]
+
 	le := binary.LittleEndian
 	if string(b[:8]) != cursorMagic || le.Uint32(b[24:]) != crc32.Checksum(b[:24], castagnoli) {
 		return cursor{}, false

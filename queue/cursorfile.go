@@ -56,6 +56,7 @@ func (f *cursorFile) advanceWatermark() {
 			err = f.writeWatermarkLocked(watermark)
 		}
 		f.mu.Unlock()
+
 		if err != nil {
 			f.dir.reportResult(opCursor, err)
 		}
@@ -73,6 +74,7 @@ func (f *cursorFile) persistWatermark() {
 	if err == nil {
 		err = f.syncSlot()
 	}
+
 	f.index.setCursorLive(err == nil)
 	f.dir.reportResult(opCursor, err)
 	f.advanceWatermark() // for acks that found mu locked
@@ -82,11 +84,13 @@ func (f *cursorFile) persistWatermark() {
 func (f *cursorFile) writeIfDue() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if f.file == nil {
 		if err := f.openLocked(); err != nil {
 			return fmt.Errorf("open cursor: %w", err)
 		}
 	}
+
 	p, watermark := f.index.cursorState()
 	if p.live && watermark == p.written {
 		return nil
@@ -104,11 +108,13 @@ func (f *cursorFile) openLocked() error {
 		}
 		f.damaged = false
 	}
+
 	file, err := f.dir.fs.Create(name, false)
 	if err != nil {
 		return err
 	}
 	f.file = file
+
 	watermark := f.index.setCursorLive(false) // makes the second slot due
 	if err := f.writeSlotLocked(watermark); err != nil {
 		return err
@@ -137,10 +143,13 @@ func (f *cursorFile) writeSlotLocked(watermark uint64) error {
 	if !f.synced {
 		c.generation++ // the same slot again
 	}
+
 	if err := f.storeLocked(c); err != nil {
 		return fmt.Errorf("write cursor: %w", err)
 	}
-	f.cur, f.synced = c, false
+
+	f.cur = c
+	f.synced = false
 	return nil
 }
 
@@ -150,6 +159,7 @@ func (f *cursorFile) storeLocked(c cursor) error {
 		_, err := f.file.WriteAt(c.encode(), c.offset())
 		return err
 	}
+
 	err := f.mapping.Store(c.encode(), c.offset())
 	if err != nil {
 		f.unmapLocked()
@@ -161,14 +171,18 @@ func (f *cursorFile) storeLocked(c cursor) error {
 // not count as synced, and the next write goes to it again.
 func (f *cursorFile) syncSlot() error {
 	f.mu.Lock()
-	file, c, synced := f.file, f.cur, f.synced
+	file := f.file
+	c := f.cur
+	synced := f.synced
 	f.mu.Unlock()
 	if synced {
 		return nil
 	}
+
 	if err := f.dir.syncFile(file); err != nil {
 		return fmt.Errorf("sync cursor: %w", err)
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.synced = f.cur == c
@@ -183,6 +197,7 @@ func (f *cursorFile) mapLocked() {
 	if !ok || f.mapping != nil {
 		return
 	}
+
 	if size, err := f.file.Size(); err == nil && size >= slotStride+slotBytes {
 		f.mapping, _ = m.Map(slotStride + slotBytes)
 	}
@@ -202,11 +217,13 @@ func (f *cursorFile) isDeleted() bool { return f.file != nil && f.dir.isUnlinked
 func (f *cursorFile) close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.index.setCursorLive(false)
 	file := f.file
 	if file == nil {
 		return nil
 	}
+
 	f.unmapLocked()
 	f.file = nil
 	return file.Close()

@@ -20,7 +20,13 @@ type directory struct {
 }
 
 func newDirectory(cfg Config, setFault func(diskOp, error) bool) *directory {
-	return &directory{fs: cfg.FS, name: cfg.Dir, useFsync: cfg.SyncEvery >= 0, log: cfg.Log, setFault: setFault}
+	return &directory{
+		fs:       cfg.FS,
+		name:     cfg.Dir,
+		useFsync: cfg.SyncEvery >= 0,
+		log:      cfg.Log,
+		setFault: setFault,
+	}
 }
 
 func (d *directory) filePath(name string) string { return path.Join(d.name, name) }
@@ -43,7 +49,8 @@ func (d *directory) isUnlinked(f vfs.Handle, name string) bool {
 
 // reportResult records the result of op, and logs a change between success and failure.
 func (d *directory) reportResult(op diskOp, err error) {
-	switch changed := d.setFault(op, err); {
+	changed := d.setFault(op, err)
+	switch {
 	case changed && err != nil:
 		d.log.Warn("cannot write the queue to disk; new data is buffered in memory", "dir", d.name, "err", err)
 	case changed:
@@ -64,6 +71,7 @@ func (l *dirLock) acquire() error {
 	if l.disabled != nil || l.isHeld() {
 		return l.disabled
 	}
+
 	err := l.dir.fs.MkdirAll(l.dir.name)
 	if err == nil {
 		l.handle, err = l.dir.fs.Lock(l.dir.filePath("lock"))
@@ -89,10 +97,12 @@ func (l *dirLock) disable(err error) {
 func (l *dirLock) replaceFile() (takenOver bool) {
 	_ = l.handle.Close() // a lock on a deleted file has no effect
 	l.handle = nil
+
 	err := l.acquire()
 	if !errors.Is(err, ErrLocked) {
 		return false
 	}
+
 	l.disable(fmt.Errorf("lock file was deleted (using only memory until the queue is reopened): %w", err))
 	return true
 }

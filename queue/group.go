@@ -91,6 +91,7 @@ func roundUpCapacity(n int) int {
 	if n > bufferQuantum/2 {
 		return (n + bufferQuantum - 1) / bufferQuantum * bufferQuantum
 	}
+
 	size := minBufferBytes
 	for size < n {
 		size *= 2

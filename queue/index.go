@@ -26,7 +26,10 @@ type index struct {
 
 // loadRecovered initialises x. It must be called before x is shared.
 func (x *index) loadRecovered(r *recovery) {
-	x.segs, x.next, x.backlog, x.lost = r.segs, r.watermark, r.backlog, r.lost
+	x.segs = r.segs
+	x.next = r.watermark
+	x.backlog = r.backlog
+	x.lost = r.lost
 	x.updateCursorBlock()
 }
 
@@ -68,6 +71,7 @@ func (x *index) hasPending() bool {
 func (x *index) admitPending(g *recordGroup, maxBytes int64) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	if x.tail.pendingBytes+int64(len(g.buf)) <= maxBytes {
 		return nil
 	}
@@ -79,6 +83,7 @@ func (x *index) admitPending(g *recordGroup, maxBytes int64) error {
 func (x *index) pushGroup(g *recordGroup) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	x.backlog.addTotals(sumRecords(g.buf))
 	x.tail.pushGroup(g)
 	x.trimTailLocked()
@@ -88,6 +93,7 @@ func (x *index) pushGroup(g *recordGroup) {
 func (x *index) acquirePending() *recordGroup {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	for _, g := range x.tail.groups {
 		if g.seg == nil {
 			g.refs++
@@ -102,9 +108,12 @@ func (x *index) acquirePending() *recordGroup {
 func (x *index) commitGroup(g *recordGroup, s *segment) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	g.seg, g.off = s, s.size
+
+	g.seg = s
+	g.off = s.size
 	s.size += int64(len(g.buf))
 	s.last = g.last
+
 	for buf := g.buf; len(buf) > 0; {
 		h := parseHeader(buf)
 		if h.seq >= x.next || x.inflight.findUnacked(h.seq) != nil {
@@ -115,6 +124,7 @@ func (x *index) commitGroup(g *recordGroup, s *segment) {
 		}
 		buf = buf[h.size():]
 	}
+
 	if g.queued {
 		x.tail.markWritten(g)
 		x.trimTailLocked()
@@ -128,11 +138,16 @@ func (x *index) commitGroup(g *recordGroup, s *segment) {
 func (x *index) locateNext() (*recordGroup, *segment, int64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
+	// A group that starts after x.next is next only if no segment has unread records.
 	s := x.segs.findSegment(x.next)
-	if g := x.tail.findGroup(x.next); g != nil && (g.first <= x.next || s == nil) {
-		g.refs++
-		return g, nil, 0
+	if g := x.tail.findGroup(x.next); g != nil {
+		if g.first <= x.next || s == nil {
+			g.refs++
+			return g, nil, 0
+		}
 	}
+
 	if s == nil {
 		return nil, nil, 0
 	}
@@ -152,14 +167,17 @@ func (x *index) isUnread(seq uint64) bool {
 func (x *index) markInflight(h recordHeader, g *recordGroup, uncounted *segment, lanesChanged bool) (marked, blocked bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	switch {
 	case h.seq < x.next:
 		return false, false
 	case x.inflight.unacked > 0 && lanesChanged:
 		return false, true
 	}
+
 	x.countLateLocked(h, uncounted)
-	x.readTime, x.next = h.minTime, h.seq+1
+	x.readTime = h.minTime
+	x.next = h.seq + 1
 	x.inflight.add(h, g)
 	g.refs++
 	return true, false
@@ -178,6 +196,7 @@ func (x *index) countLateLocked(h recordHeader, uncounted *segment) {
 func (x *index) finishGroup(g *recordGroup) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	if g.seg != nil { // read from the tail, so the reader can skip it in the file
 		g.seg.readOffset = g.off + int64(len(g.buf))
 	}
@@ -191,11 +210,13 @@ func (x *index) finishGroup(g *recordGroup) {
 func (x *index) ackRecords(seqs []uint64) (acked, cursorBehind bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	for _, seq := range seqs {
 		r := x.inflight.findUnacked(seq)
 		if r == nil {
 			continue
 		}
+
 		x.backlog.removeRecord(r.h)
 		if s := x.segs.findSegment(seq); s != nil && s.first <= seq {
 			s.unacked.removeRecord(r.h)
@@ -204,6 +225,7 @@ func (x *index) ackRecords(seqs []uint64) (acked, cursorBehind bool) {
 		x.inflight.markAcked(r)
 		acked = true
 	}
+
 	if acked {
 		x.trimTailLocked()
 	}
@@ -281,6 +303,7 @@ func (x *index) removeSegment(s *segment) {
 func (x *index) filterSegments(match func(*segment) bool) (list []*segment) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	for _, s := range x.segs {
 		if match(s) {
 			list = append(list, s)
@@ -294,6 +317,7 @@ func (x *index) filterSegments(match func(*segment) bool) (list []*segment) {
 func (x *index) copyNewestSegments(maxBytes int64) (list []segment) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	for i := len(x.segs) - 1; i >= 0 && maxBytes > 0; i-- {
 		if s := *x.segs[i]; !s.deleted {
 			maxBytes -= s.size
@@ -301,6 +325,7 @@ func (x *index) copyNewestSegments(maxBytes int64) (list []segment) {
 			list = append(list, s)
 		}
 	}
+
 	slices.Reverse(list)
 	return list
 }
@@ -316,9 +341,11 @@ func (x *index) diskBytes() int64 {
 func (x *index) popAcked(active *segment) *segment {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	if len(x.segs) == 0 || x.segs[0] == active || x.segs[0].last >= x.watermarkLocked() {
 		return nil
 	}
+
 	s := x.segs[0]
 	x.segs = x.segs[1:]
 	if s.unacked.records > 0 {
@@ -333,14 +360,18 @@ func (x *index) popAcked(active *segment) *segment {
 func (x *index) popOverLimit(active *segment, n, maxBytes int64) *segment {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	if len(x.segs) == 0 || x.segs[0] == active || x.segs.totalBytes()+n <= maxBytes {
 		return nil
 	}
+
 	s := x.segs[0]
 	x.segs = slices.Delete(x.segs, 0, 1)
+
 	dropped := x.dropUnreadLocked(s)
 	x.lost.DroppedRecords += dropped.records
 	x.lost.DroppedItems += dropped.items
+
 	x.next = max(x.next, s.last+1)
 	x.trimTailLocked()
 	return s
@@ -360,15 +391,21 @@ func (x *index) dropUnreadLocked(s *segment) recordTotals {
 func (x *index) snapshotStats() Stats {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	s := x.lost
-	s.Records, s.Items, s.Bytes = x.backlog.records, x.backlog.items, x.backlog.bytes
+	s.Records = x.backlog.records
+	s.Items = x.backlog.items
+	s.Bytes = x.backlog.bytes
 	s.InFlight = x.inflight.unacked
 	s.OldestTime = x.oldestTimeLocked()
 	s.Watermark = x.watermarkLocked()
+
 	s.DiskBytes = x.segs.totalBytes()
 	s.MemoryBytes = x.tail.pendingBytes
 	s.Segments = len(x.segs)
-	if s.Degraded = x.faults.firstError(); s.Degraded != nil {
+
+	s.Degraded = x.faults.firstError()
+	if s.Degraded != nil {
 		s.DegradedSince = x.faults.since
 	}
 	return s
@@ -380,9 +417,11 @@ func (x *index) oldestTimeLocked() int64 {
 	if records := x.inflight.records(); len(records) > 0 {
 		return records[0].h.minTime
 	}
+
 	if x.backlog.records == 0 {
 		return 0
 	}
+
 	for _, s := range x.segs {
 		if s.unacked.records > 0 {
 			return max(s.oldest, x.readTime)

@@ -31,9 +31,11 @@ func (x *index) needsProbe() bool {
 func (x *index) markDamaged(s *segment, bytes int64) (name string, isFirst bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	x.lost.DamagedBytes += bytes
 	isFirst = !s.damaged
-	s.damaged, x.cursor.blocked = true, true
+	s.damaged = true
+	x.cursor.blocked = true
 	return s.fileName(), isFirst
 }
 
@@ -41,6 +43,7 @@ func (x *index) markDamaged(s *segment, bytes int64) (name string, isFirst bool)
 func (x *index) skipRecord(h recordHeader, s, uncounted *segment) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	x.countLateLocked(h, uncounted)
 	x.next = max(x.next, h.seq+1)
 	x.backlog.removeRecord(h)
@@ -53,10 +56,13 @@ func (x *index) skipRecord(h recordHeader, s, uncounted *segment) {
 func (x *index) skipSegment(s *segment, size int64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	if s.size > size { // the segment has grown, so the reader must retry
 		return
 	}
-	s.damaged, x.cursor.blocked = true, true
+
+	s.damaged = true
+	x.cursor.blocked = true
 	x.lost.DamagedRecords += x.dropUnreadLocked(s).records
 	x.next = max(x.next, s.last+1)
 }
@@ -73,6 +79,7 @@ func (x *index) markQuarantined(s *segment) {
 func (x *index) markDeleted(s *segment, f vfs.File) recordTotals {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	s.deleted = true
 	switch {
 	case f != nil:
@@ -81,11 +88,13 @@ func (x *index) markDeleted(s *segment, f vfs.File) recordTotals {
 	case s.open:
 		return recordTotals{}
 	}
+
 	lost := s.unacked
 	lost.subtractTotals(x.inflight.sumUnacked(s.first, s.last))
 	s.unacked = x.tail.salvageSegment(s, x.next) // may raise s.first
 	lost.subtractTotals(s.unacked)
 	s.unacked.addTotals(x.inflight.sumUnacked(s.first, s.last))
+
 	x.backlog.subtractTotals(lost)
 	x.lost.DamagedRecords += lost.records
 	if s.retained == nil {
@@ -99,7 +108,10 @@ func (x *index) markDeleted(s *segment, f vfs.File) recordTotals {
 func (x *index) borrowSource(s *segment) (f segmentSource, start int64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	f, s.retained, s.open = s.retained, nil, true
+
+	f = s.retained
+	s.retained = nil
+	s.open = true
 	return f, s.start
 }
 
@@ -108,10 +120,13 @@ func (x *index) borrowSource(s *segment) (f segmentSource, start int64) {
 func (x *index) returnSource(s *segment, f segmentSource) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	s.open = false
-	if f == nil || !s.deleted || s.retained != nil || !slices.Contains(x.segs, s) {
+	needsSource := s.deleted && s.retained == nil
+	if f == nil || !needsSource || !slices.Contains(x.segs, s) {
 		return false
 	}
+
 	s.retained = f
 	return true
 }
@@ -120,7 +135,9 @@ func (x *index) returnSource(s *segment, f segmentSource) bool {
 func (x *index) detachSource(s *segment) (f segmentSource) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	f, s.retained = s.retained, nil
+
+	f = s.retained
+	s.retained = nil
 	return f
 }
 
@@ -131,6 +148,7 @@ var errFileDeleted = errors.New("their file was deleted")
 func (x *index) checkAllOnDisk() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	lost := x.backlog
 	for _, s := range x.segs {
 		if !s.deleted {
@@ -140,5 +158,7 @@ func (x *index) checkAllOnDisk() error {
 	if lost.records == 0 {
 		return nil
 	}
-	return fmt.Errorf("%d records with %d items are lost: %w", lost.records, lost.items, cmp.Or(x.faults.firstError(), errFileDeleted))
+
+	cause := cmp.Or(x.faults.firstError(), errFileDeleted)
+	return fmt.Errorf("%d records with %d items are lost: %w", lost.records, lost.items, cause)
 }

@@ -47,10 +47,13 @@ func (l *inflightList) markAcked(x *inflightRecord) {
 	for l.head < len(l.list) && l.list[l.head].acked {
 		l.head++
 	}
+
+	// Compacting only when half of the list is unused keeps the cost per ack constant.
 	if l.head*2 >= len(l.list) {
 		n := copy(l.list, l.records())
 		clear(l.list[n:])
-		l.list, l.head = l.list[:n], 0
+		l.list = l.list[:n]
+		l.head = 0
 	}
 }
 

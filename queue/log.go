@@ -70,22 +70,30 @@ func Open(cfg Config) (*Log, error) {
 	cfg = cfg.withDefaults()
 	x := &index{}
 	dir := newDirectory(cfg, x.setFault)
+
 	lock := &dirLock{dir: dir}
 	if err := lock.acquire(); errors.Is(err, ErrLocked) {
 		return nil, fmt.Errorf("open queue in %s: %w", cfg.Dir, err)
 	}
+
 	found, err := recoverDirectory(dir)
 	if err != nil {
 		lock.disable(err)
 	}
 	x.loadRecovered(found)
+
 	w := newWriter(cfg, lock, x, found)
 	l := &Log{
-		cfg: cfg, dir: dir, wake: make(chan struct{}, 1), index: x, writer: w,
+		cfg:    cfg,
+		dir:    dir,
+		wake:   make(chan struct{}, 1),
+		index:  x,
+		writer: w,
 		syncer: &syncer{dir: dir, index: x, writer: w},
 		cursor: newCursorFile(dir, x, found),
 		reader: &reader{dir: dir, index: x},
 	}
+
 	if lock.acquire() == nil {
 		l.cursor.persistWatermark()
 	}
@@ -108,14 +116,17 @@ func (l *Log) appendRecords(recs []Record, mayBuffer bool) error {
 	if n == 0 || err != nil {
 		return err
 	}
+
 	g := l.index.acquireGroup(n)
 	for _, r := range recs {
 		g.buf = appendRecord(g.buf, r)
 	}
+
 	if err := l.writer.appendGroup(g, mayBuffer); err != nil {
 		l.index.releaseGroup(g)
 		return err
 	}
+
 	l.wakeReader()
 	return nil
 }
@@ -135,6 +146,7 @@ func (l *Log) Next(ctx context.Context) (Entry, error) {
 		if e, ok := l.TryNext(); ok {
 			return e, nil
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-l.wake:
@@ -199,12 +211,14 @@ func (l *Log) Run(ctx context.Context) {
 	}
 	tick := time.NewTicker(every)
 	defer tick.Stop()
+
 	for round := 1; ; round++ {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
+
 		if round%deletionCheckRounds == 0 {
 			l.repairAndMaintain()
 		} else {
@@ -227,6 +241,7 @@ func (l *Log) runMaintenance() {
 	if !l.syncer.trySync() {
 		return
 	}
+
 	l.cursor.persistWatermark()
 	l.writer.trimSegments()
 }

@@ -38,6 +38,7 @@ func (r *reader) tryNext() (Entry, bool) {
 		if r.group == nil && !r.loadGroup() {
 			return Entry{}, false
 		}
+
 		h, payload, ok := r.peekRecord()
 		switch {
 		case !ok:
@@ -65,14 +66,18 @@ func (r *reader) tryNext() (Entry, bool) {
 // and at a record that extends beyond the group.
 func (r *reader) peekRecord() (h recordHeader, payload []byte, ok bool) {
 	b := r.group.buf[r.pos:]
-	if !r.fromDisk {
+	if r.fromDisk {
+		h, ok = headerAt(b, r.seg.id, r.groupOffset+int64(r.pos))
+		if !ok || h.size() > int64(len(b)) {
+			return h, nil, false
+		}
+	} else {
 		if len(b) == 0 {
 			return h, nil, false
 		}
 		h = parseHeader(b)
-	} else if h, ok = headerAt(b, r.seg.id, r.groupOffset+int64(r.pos)); !ok || h.size() > int64(len(b)) {
-		return h, nil, false
 	}
+
 	return h, b[headerBytes:h.size():h.size()], true
 }
 
@@ -107,9 +112,12 @@ func (r *reader) loadGroup() bool {
 		if r.seg != nil && r.seg != s {
 			r.closeSegment()
 		}
+
 		switch {
 		case g != nil:
-			r.group, r.pos, r.fromDisk = g, 0, false
+			r.group = g
+			r.pos = 0
+			r.fromDisk = false
 			return true
 		case s == nil:
 			return false
@@ -127,11 +135,13 @@ func (r *reader) readAhead(s *segment, size int64) bool {
 		r.index.skipSegment(s, size)
 		return false
 	}
+
 	r.scanner.reset(r.file, s.id, size)
 	h, at, ok := r.scanner.findRecord(r.off)
 	if at > r.off && !s.inGap(r.off) {
 		r.reportDamage(at - r.off)
 	}
+
 	r.off = at
 	if !ok {
 		r.index.skipSegment(s, size)
@@ -142,6 +152,7 @@ func (r *reader) readAhead(s *segment, size int64) bool {
 	if n <= maxSmallRecord {
 		n = max(n, min(readAheadBytes, size-at))
 	}
+
 	g := r.index.acquireGroup(int(n))
 	g.buf = g.buf[:n]
 	readPages(r.file, g.buf, at)
@@ -150,7 +161,11 @@ func (r *reader) readAhead(s *segment, size int64) bool {
 		r.off = at + 1
 		return false
 	}
-	r.group, r.pos, r.groupOffset, r.fromDisk = g, 0, at, true
+
+	r.group = g
+	r.pos = 0
+	r.groupOffset = at
+	r.fromDisk = true
 	return true
 }
 
@@ -160,10 +175,12 @@ func (r *reader) openSegment(s *segment) error {
 	if r.seg == s {
 		return nil
 	}
+
 	f, start := r.index.borrowSource(s)
 	if f == nil {
 		var err, retryErr error
-		if f, err = r.dir.openFile(segmentName(s.id, false)); err != nil {
+		f, err = r.dir.openFile(segmentName(s.id, false))
+		if err != nil {
 			f, retryErr = r.dir.openFile(segmentName(s.id, true))
 		}
 		if retryErr != nil {
@@ -171,7 +188,10 @@ func (r *reader) openSegment(s *segment) error {
 			return err
 		}
 	}
-	r.seg, r.file, r.off = s, f, max(start, s.readOffset)
+
+	r.seg = s
+	r.file = f
+	r.off = max(start, s.readOffset)
 	return nil
 }
 
@@ -181,7 +201,9 @@ func (r *reader) closeSegment() {
 	if !r.index.returnSource(r.seg, r.file) {
 		_ = r.file.Close() // it was only read
 	}
-	r.seg, r.file = nil, nil
+
+	r.seg = nil
+	r.file = nil
 }
 
 // close closes the open segment and the deleted files that were retained for reading.
@@ -189,6 +211,7 @@ func (r *reader) close() error {
 	if r.seg != nil {
 		r.closeSegment()
 	}
+
 	var errs []error
 	for _, s := range r.index.filterSegments(func(s *segment) bool { return s.deleted }) {
 		if f := r.index.detachSource(s); f != nil {
@@ -205,6 +228,7 @@ func replaySegment(dir *directory, s segment, f func(Record)) {
 		return // Next reports the error
 	}
 	defer file.Close()
+
 	sc := &scanner{f: file, id: s.id, size: s.size}
 	var payload []byte
 	for off := s.start; ; {
@@ -212,11 +236,13 @@ func replaySegment(dir *directory, s segment, f func(Record)) {
 		if !ok {
 			return
 		}
+
 		if cap(payload) < int(h.length) {
 			payload = make([]byte, h.length)
 		}
 		payload = payload[:h.length]
 		readPages(file, payload, at+headerBytes)
+
 		if crc32.Checksum(payload, castagnoli) == h.crc {
 			f(h.toRecord(payload))
 		}

@@ -37,8 +37,15 @@ func (h recordHeader) size() int64 { return headerBytes + int64(h.length) }
 func (h recordHeader) toRecord(payload []byte) Record {
 	written, barrier := decodeOrder(h.order)
 	return Record{
-		Kind: h.kind, Lane: h.lane, Lanes: h.lanes, Items: h.items,
-		MinTime: h.minTime, MaxTime: h.maxTime, Payload: payload, Written: written, Barrier: barrier,
+		Kind:    h.kind,
+		Lane:    h.lane,
+		Lanes:   h.lanes,
+		Items:   h.items,
+		MinTime: h.minTime,
+		MaxTime: h.maxTime,
+		Payload: payload,
+		Written: written,
+		Barrier: barrier,
 	}
 }
 
@@ -52,9 +59,11 @@ func encodeOrder(written, barrier int64) uint64 {
 	if written <= 0 || written >= 1<<writtenBits {
 		return 0
 	}
+
 	order := uint64(written)
 	if barrier > 0 {
-		order |= uint64(min(max(written-barrier, 0), maxBarrierAge)+1) << writtenBits
+		age := min(max(written-barrier, 0), maxBarrierAge)
+		order |= uint64(age+1) << writtenBits
 	}
 	return order
 }
@@ -73,10 +82,10 @@ func decodeOrder(order uint64) (written, barrier int64) {
 func appendRecord(dst []byte, r Record) []byte {
 	le := binary.LittleEndian
 	dst = append(dst, recordMagic...)
-	dst = le.AppendUint32(dst, 0)
+	dst = le.AppendUint32(dst, 0) // header checksum
 	dst = le.AppendUint32(dst, crc32.Checksum(r.Payload, castagnoli))
 	dst = le.AppendUint32(dst, uint32(len(r.Payload)))
-	dst = le.AppendUint64(dst, 0)
+	dst = le.AppendUint64(dst, 0) // sequence number
 	dst = le.AppendUint64(dst, uint64(r.MinTime))
 	dst = le.AppendUint64(dst, uint64(r.MaxTime))
 	dst = le.AppendUint32(dst, r.Items)
@@ -90,10 +99,16 @@ func appendRecord(dst []byte, r Record) []byte {
 func parseHeader(b []byte) recordHeader {
 	le := binary.LittleEndian
 	return recordHeader{
-		crc: le.Uint32(b[8:]), length: le.Uint32(b[12:]), seq: le.Uint64(b[16:]),
-		minTime: int64(le.Uint64(b[24:])), maxTime: int64(le.Uint64(b[32:])),
-		items: le.Uint32(b[40:]), lane: le.Uint16(b[44:]), lanes: le.Uint16(b[46:]), kind: b[48],
-		order: le.Uint64(b[48:]) >> 8,
+		crc:     le.Uint32(b[8:]),
+		length:  le.Uint32(b[12:]),
+		seq:     le.Uint64(b[16:]),
+		minTime: int64(le.Uint64(b[24:])),
+		maxTime: int64(le.Uint64(b[32:])),
+		items:   le.Uint32(b[40:]),
+		lane:    le.Uint16(b[44:]),
+		lanes:   le.Uint16(b[46:]),
+		kind:    b[48],
+		order:   le.Uint64(b[48:]) >> 8,
 	}
 }
 
@@ -123,6 +138,7 @@ func findHeader(b []byte, id uint64, off int64) int {
 		if j < 0 {
 			return -1
 		}
+
 		i += j
 		if _, ok := headerAt(b[i:], id, off+int64(i)); ok {
 			return i
@@ -146,7 +162,8 @@ func writeChecksums(buf []byte, id uint64, off int64) {
 	for len(buf) > 0 {
 		binary.LittleEndian.PutUint32(buf[4:], headerChecksum(buf, id, off))
 		n := parseHeader(buf).size()
-		buf, off = buf[n:], off+n
+		buf = buf[n:]
+		off += n
 	}
 }
 

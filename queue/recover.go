@@ -47,11 +47,13 @@ func recoverDirectory(dir *directory) (*recovery, error) {
 	if err != nil {
 		return r, fmt.Errorf("list queue directory (using only memory until the queue is reopened): %w", err)
 	}
+
 	if slices.Contains(names, "cursor") {
 		r.readCursor()
 	}
 	r.watermark = max(r.cursor.watermark, 1)
 	r.loadSegments(r.findSegments(names))
+
 	r.nextSeq = r.watermark
 	if n := len(r.segs); n > 0 {
 		r.nextSeq = max(r.watermark, r.segs[n-1].last+1)
@@ -70,8 +72,10 @@ func (r *recovery) readCursor() {
 		readPages(f, b, 0)
 		_ = f.Close() // it was only read
 	}
+
 	var ok bool
-	if r.cursor, ok = decodeCursor(b); !ok {
+	r.cursor, ok = decodeCursor(b)
+	if !ok {
 		r.cursorDamaged = true
 		r.dir.log.Error("the queue cursor is damaged; delivery starts at the oldest record",
 			"dir", r.dir.name, "err", err)
@@ -89,12 +93,14 @@ func (r *recovery) findSegments(names []string) []foundSegment {
 		id, damaged, ok := parseSegmentName(name)
 		switch {
 		case ok:
-			list = append(list, r.readSegmentHeader(&segment{id: id, quarantined: damaged, damaged: damaged}))
+			s := &segment{id: id, quarantined: damaged, damaged: damaged}
+			list = append(list, r.readSegmentHeader(s))
 			r.nextID = max(r.nextID, id+1)
 		case !slices.Contains([]string{"cursor", "cursor.damaged", "lock"}, name) && !userFile.MatchString(name):
 			r.reportSkipped(name, errors.New("not a queue file"))
 		}
 	}
+
 	slices.SortStableFunc(list, func(a, b foundSegment) int { return cmp.Compare(a.seg.id, b.seg.id) })
 	return list
 }
@@ -105,14 +111,18 @@ func (r *recovery) readSegmentHeader(s *segment) foundSegment {
 		return foundSegment{seg: s, err: err}
 	}
 	defer f.Close()
-	if s.size, err = f.Size(); err != nil {
+
+	s.size, err = f.Size()
+	if err != nil {
 		return foundSegment{seg: s, err: err}
 	}
+
 	b := make([]byte, segmentHeaderBytes)
 	n, err := f.ReadAt(b, 0)
 	if err != nil && err != io.EOF {
 		return foundSegment{seg: s, err: err}
 	}
+
 	first, status := decodeSegmentHeader(b[:n], s.id)
 	if status == headerValid {
 		s.start = segmentHeaderBytes
@@ -124,12 +134,16 @@ func (r *recovery) readSegmentHeader(s *segment) foundSegment {
 func (r *recovery) loadSegments(list []foundSegment) {
 	last := uint64(0)
 	for i, f := range list {
-		f.seg.first, f.seg.last = last+1, last
-		allAcked := i+1 < len(list) && f.status == headerValid &&
-			list[i+1].status == headerValid && list[i+1].first <= r.watermark
+		f.seg.first = last + 1
+		f.seg.last = last
+
+		// A segment needs no scan if its successor starts at or below the watermark.
+		hasSuccessor := i+1 < len(list) && list[i+1].status == headerValid
+		allAcked := f.status == headerValid && hasSuccessor && list[i+1].first <= r.watermark
 		if allAcked {
 			f.seg.last = max(last, list[i+1].first-1)
 		}
+
 		if r.inspectSegment(f, allAcked) {
 			r.segs = append(r.segs, f.seg)
 			r.backlog.addTotals(f.seg.unacked)
@@ -152,6 +166,7 @@ func (r *recovery) inspectSegment(f foundSegment, allAcked bool) bool {
 	case allAcked || f.status == headerTruncated:
 		return !s.quarantined
 	}
+
 	before := s.last
 	err := r.scanSegment(s)
 	switch {
@@ -172,6 +187,7 @@ func (r *recovery) scanSegment(s *segment) error {
 		return err
 	}
 	defer f.Close()
+
 	s.scanHeaders(f, r.watermark)
 	return nil
 }
@@ -179,10 +195,12 @@ func (r *recovery) scanSegment(s *segment) error {
 // reportDamage marks s as damaged, and counts and logs its gaps.
 func (r *recovery) reportDamage(s *segment, err error) {
 	s.damaged = true
+
 	bytes := int64(0)
 	for _, g := range s.gaps {
 		bytes += g.to - g.from
 	}
+
 	r.lost.DamagedRecords += int64(len(s.gaps))
 	r.lost.DamagedBytes += bytes
 	r.dir.log.Error("the queue is damaged; the file is kept",

@@ -25,8 +25,13 @@ func (r *retention) reserveBytes(n int64) sizeLimits {
 	if r.budget == nil {
 		return r.limits
 	}
+
 	shared := r.budget.reserveBytes(r, r.index.diskBytes()+n)
-	return sizeLimits{min(r.limits.total, shared.total), min(r.limits.segment, shared.segment), shared.tight}
+	return sizeLimits{
+		total:   min(r.limits.total, shared.total),
+		segment: min(r.limits.segment, shared.segment),
+		tight:   shared.tight,
+	}
 }
 
 func (r *retention) leaveBudget() {
@@ -42,6 +47,7 @@ func (r *retention) dropOldest(active *segment, n, maxBytes int64) {
 		if s == nil {
 			return
 		}
+
 		r.discardSegment(s)
 		r.reserveBytes(n)
 	}
@@ -68,12 +74,15 @@ func (r *retention) discardSegment(s *segment) {
 func (r *retention) retryFailed() {
 	list := r.failed
 	r.failed = nil
+
 	var errs []error
 	for _, s := range list {
 		if err := r.tryDiscard(s); err != nil {
-			r.failed, errs = append(r.failed, s), append(errs, err)
+			r.failed = append(r.failed, s)
+			errs = append(errs, err)
 		}
 	}
+
 	if len(list) > 0 {
 		r.dirChanged = true
 		r.reportResult(errors.Join(errs...))
@@ -98,6 +107,7 @@ func (r *retention) tryDiscard(s *segment) error {
 	if s.damaged {
 		return r.tryQuarantine(s)
 	}
+
 	err := r.dir.fs.Remove(r.dir.filePath(s.fileName()))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -118,10 +128,12 @@ func (r *retention) tryQuarantine(s *segment) error {
 	if s.quarantined {
 		return nil
 	}
+
 	err := r.dir.fs.Rename(r.dir.filePath(s.fileName()), r.dir.filePath(segmentName(s.id, true)))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	r.dirChanged = true
 	r.index.markQuarantined(s)
 	return nil
@@ -129,6 +141,7 @@ func (r *retention) tryQuarantine(s *segment) error {
 
 // collectDirChange reports whether files were deleted or renamed since the last call.
 func (r *retention) collectDirChange() (changed bool) {
-	changed, r.dirChanged = r.dirChanged, false
+	changed = r.dirChanged
+	r.dirChanged = false
 	return changed
 }

@@ -26,7 +26,8 @@ type scanner struct {
 func (s *scanner) findRecord(off int64) (h recordHeader, end int64, ok bool) {
 	h, ok = headerAt(s.peekAt(off), s.id, off)
 	if !ok {
-		if off, ok = s.searchHeader(off); !ok {
+		off, ok = s.searchHeader(off)
+		if !ok {
 			return recordHeader{}, off, false
 		}
 		h, _ = headerAt(s.peekAt(off), s.id, off)
@@ -36,22 +37,25 @@ func (s *scanner) findRecord(off int64) (h recordHeader, end int64, ok bool) {
 
 // searchHeader finds the first valid header at or after off.
 func (s *scanner) searchHeader(off int64) (end int64, ok bool) {
-	zero := s.size-off >= headerBytes // false: less than a header remains
-	if !zero {
+	if s.size-off < headerBytes {
 		return off, false
 	}
+
+	onlyZeros := true
 	for at := off; at < s.size; {
 		b := s.peekAt(at)
 		if i := findHeader(b, s.id, at); i >= 0 {
 			return at + int64(i), true
 		}
-		zero = zero && len(bytes.TrimLeft(b, "\x00")) == 0
+
+		onlyZeros = onlyZeros && len(bytes.TrimLeft(b, "\x00")) == 0
 		if at+int64(len(b)) == s.size {
 			break
 		}
 		at += int64(len(b)) - headerBytes + 1 // a header may straddle the pages
 	}
-	if zero {
+
+	if onlyZeros {
 		return off, false
 	}
 	return s.size, false
@@ -64,6 +68,7 @@ func (s *scanner) peekAt(off int64) []byte {
 	if i := off - s.off; i >= 0 && i+want <= int64(len(s.buf)) {
 		return s.buf[i:]
 	}
+
 	if s.buf == nil {
 		s.buf = make([]byte, pageBytes)
 	}
@@ -75,7 +80,7 @@ func (s *scanner) peekAt(off int64) []byte {
 
 // reset points the scanner at another file, or at the same after it has grown.
 func (s *scanner) reset(f io.ReaderAt, id uint64, size int64) {
-	s.f, s.id, s.size, s.off, s.buf = f, id, size, 0, s.buf[:0]
+	*s = scanner{f: f, id: id, size: size, buf: s.buf[:0]}
 }
 
 // readPages fills buf from offset off. Unreadable pages become zeros, which callers detect as
@@ -89,11 +94,13 @@ func readPages(f io.ReaderAt, buf []byte, off int64) {
 		clear(buf[n:])
 		return
 	}
+
 	for len(buf) > 0 {
 		page := buf[:min(pageBytes-off%pageBytes, int64(len(buf)))]
 		if n, _ := f.ReadAt(page, off); n < len(page) {
 			clear(page[n:])
 		}
-		buf, off = buf[len(page):], off+int64(len(page))
+		buf = buf[len(page):]
+		off += int64(len(page))
 	}
 }

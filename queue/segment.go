@@ -32,16 +32,19 @@ func (t *recordTotals) addRecord(h recordHeader) {
 	t.items += int64(h.items)
 	t.bytes += int64(h.length)
 }
+
 func (t *recordTotals) removeRecord(h recordHeader) {
 	t.records--
 	t.items -= int64(h.items)
 	t.bytes -= int64(h.length)
 }
+
 func (t *recordTotals) subtractTotals(b recordTotals) {
 	t.records -= b.records
 	t.items -= b.items
 	t.bytes -= b.bytes
 }
+
 func (t *recordTotals) addTotals(b recordTotals) {
 	t.records += b.records
 	t.items += b.items
@@ -94,6 +97,7 @@ func encodeSegmentHeader(id, first uint64) []byte {
 	b = le.AppendUint32(b, 0)
 	b = le.AppendUint64(b, id)
 	b = le.AppendUint64(b, first)
+
 	le.PutUint32(b[12:], segmentChecksum(b))
 	return b
 }
@@ -122,9 +126,11 @@ func decodeSegmentHeader(b []byte, id uint64) (first uint64, status headerStatus
 		}
 		return 0, headerInvalid
 	}
+
 	le := binary.LittleEndian
+	isIntact := string(b[:8]) == segmentMagic && le.Uint32(b[12:]) == segmentChecksum(b)
 	switch {
-	case string(b[:8]) != segmentMagic || le.Uint32(b[12:]) != segmentChecksum(b) || le.Uint64(b[16:]) != id:
+	case !isIntact || le.Uint64(b[16:]) != id:
 		return 0, headerInvalid
 	case le.Uint32(b[8:]) != segmentVersion:
 		return 0, headerOtherVersion
@@ -152,6 +158,7 @@ func (s *segment) scanHeaders(f vfs.File, watermark uint64) {
 		if !ok {
 			return
 		}
+
 		if h.seq > s.last {
 			s.countRecord(h, watermark)
 		}
@@ -165,6 +172,7 @@ func (s *segment) countRecord(h recordHeader, watermark uint64) {
 	if h.seq < watermark {
 		return
 	}
+
 	if s.unacked.records == 0 {
 		s.oldest = h.minTime
 	}

@@ -39,18 +39,27 @@ func (w *segmentWriter) writeGroup(g *recordGroup, maxSegmentBytes int64) error 
 			return fmt.Errorf("create segment: %w", err)
 		}
 	}
+
 	writeChecksums(g.buf, w.active.id, w.active.size)
 	if _, err := w.file.WriteAt(g.buf, w.active.size); err != nil {
 		w.abandonSegment()
 		return fmt.Errorf("append to segment: %w", err)
 	}
+
 	w.unsynced = true
 	return nil
 }
 
 // startSegment creates a new active segment that starts at sequence number first.
 func (w *segmentWriter) startSegment(first uint64) error {
-	s := &segment{id: w.nextID, start: segmentHeaderBytes, size: segmentHeaderBytes, first: first, last: first - 1}
+	s := &segment{
+		id:    w.nextID,
+		start: segmentHeaderBytes,
+		size:  segmentHeaderBytes,
+		first: first,
+		last:  first - 1,
+	}
+
 	name := w.dir.filePath(s.fileName())
 	f, err := w.dir.fs.Create(name, true)
 	if errors.Is(err, fs.ErrExist) { // a foreign file; skip its id
@@ -59,13 +68,17 @@ func (w *segmentWriter) startSegment(first uint64) error {
 	if err != nil {
 		return err
 	}
+
 	if _, err := f.WriteAt(encodeSegmentHeader(s.id, first), 0); err != nil {
 		_ = f.Close() // it has no records
 		_ = w.dir.fs.Remove(name)
 		return err
 	}
+
 	w.finishSegment()
-	w.file, w.active, w.dirChanged = f, s, true
+	w.file = f
+	w.active = s
+	w.dirChanged = true
 	w.nextID++
 	w.index.addSegment(s)
 	return nil
@@ -76,7 +89,9 @@ func (w *segmentWriter) finishSegment() {
 	if w.file != nil {
 		w.finished = append(w.finished, finishedFile{w.file, w.active})
 	}
-	w.file, w.active = nil, nil
+
+	w.file = nil
+	w.active = nil
 }
 
 // abandonSegment finishes the active segment after a failed write, because the bytes after its
@@ -87,6 +102,7 @@ func (w *segmentWriter) abandonSegment() {
 	if s.size > s.start {
 		return
 	}
+
 	w.index.removeSegment(s)
 	_ = w.dir.fs.Remove(w.dir.filePath(s.fileName())) // retried after the next Open
 }
@@ -97,7 +113,10 @@ func (w *segmentWriter) collectUnsynced() syncBatch {
 	if w.unsynced {
 		b.active = w.file
 	}
-	w.finished, w.unsynced, w.dirChanged = nil, false, false
+
+	w.finished = nil
+	w.unsynced = false
+	w.dirChanged = false
 	return b
 }
 
@@ -105,8 +124,12 @@ func (w *segmentWriter) collectUnsynced() syncBatch {
 func (w *segmentWriter) findDeleted(names []string) []*segment {
 	list := w.index.filterSegments(func(s *segment) bool { return !s.deleted })
 	return slices.DeleteFunc(list, func(s *segment) bool {
-		_, exists := slices.BinarySearch(names, s.fileName())
-		return exists && !(s == w.active && w.dir.isUnlinked(w.file, s.fileName()))
+		if _, exists := slices.BinarySearch(names, s.fileName()); !exists {
+			return false
+		}
+
+		isReplaced := s == w.active && w.dir.isUnlinked(w.file, s.fileName())
+		return !isReplaced
 	})
 }
 
@@ -114,10 +137,15 @@ func (w *segmentWriter) findDeleted(names []string) []*segment {
 // and marks the others as deleted. It returns the lost records.
 func (w *segmentWriter) restoreDeleted(deleted []*segment, mayWrite bool) (lost recordTotals) {
 	for _, s := range deleted {
-		if f := w.detachFile(s); f == nil || !mayWrite || w.restoreFile(s, f) != nil {
-			lost.addTotals(w.index.markDeleted(s, f))
+		f := w.detachFile(s)
+		if f != nil && mayWrite {
+			if err := w.restoreFile(s, f); err == nil {
+				continue
+			}
 		}
+		lost.addTotals(w.index.markDeleted(s, f))
 	}
+
 	w.dirChanged = true
 	return lost
 }
@@ -126,9 +154,11 @@ func (w *segmentWriter) restoreDeleted(deleted []*segment, mayWrite bool) (lost 
 func (w *segmentWriter) detachFile(s *segment) vfs.File {
 	if s == w.active {
 		f := w.file
-		w.file, w.active = nil, nil
+		w.file = nil
+		w.active = nil
 		return f
 	}
+
 	for i, f := range w.finished {
 		if f.seg == s {
 			w.finished = slices.Delete(w.finished, i, i+1)
@@ -146,11 +176,13 @@ func (w *segmentWriter) restoreFile(s *segment, f vfs.File) error {
 	if err != nil {
 		return err
 	}
+
 	if _, err := io.Copy(io.NewOffsetWriter(dst, 0), io.NewSectionReader(f, 0, s.size)); err != nil {
 		_ = dst.Close() // the copy is discarded
 		_ = w.dir.fs.Remove(name)
 		return err
 	}
+
 	w.finished = append(w.finished, finishedFile{dst, s})
 	_ = f.Close() // its content is in the new file
 	return nil
@@ -163,6 +195,7 @@ func (w *segmentWriter) close() error {
 		errs = append(errs, f.Close())
 	}
 	w.finished = nil
+
 	if w.file != nil {
 		errs = append(errs, w.file.Close())
 	}

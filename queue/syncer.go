@@ -29,8 +29,10 @@ type syncer struct {
 func (s *syncer) ensureDurable() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	b, err := s.writer.flush()
-	switch err = errors.Join(err, s.syncLocked(b)); {
+
+	b, flushErr := s.writer.flush()
+	err := errors.Join(flushErr, s.syncLocked(b))
+	switch {
 	case err != nil:
 		return err
 	case s.index.hasPending():
@@ -44,6 +46,7 @@ func (s *syncer) ensureDurable() error {
 func (s *syncer) trySync() (dirLocked bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	b, err := s.writer.flush()
 	_ = s.syncLocked(b)
 	return err == nil
@@ -55,15 +58,18 @@ func (s *syncer) syncLocked(b syncBatch) error {
 	for _, f := range b.finished {
 		errs = append(errs, s.dir.syncFile(f.File), f.Close())
 	}
+
 	if b.active != nil {
 		if err := s.dir.syncFile(b.active); err != nil {
 			errs = append(errs, err)
 			s.writer.retireFile(b.active)
 		}
 	}
+
 	if b.dirChanged && s.dir.useFsync {
 		errs = append(errs, s.dir.fs.SyncDir(s.dir.name))
 	}
+
 	err := errors.Join(errs...)
 	s.dir.reportResult(opSync, err)
 	if err != nil {

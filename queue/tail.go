@@ -45,14 +45,19 @@ func (t *tailBuffer) markWritten(g *recordGroup) {
 func (t *tailBuffer) evictGroups(watermark, next uint64, pool *groupPool) {
 	n := 0
 	for _, g := range t.groups {
-		if g.last >= watermark && !(g.seg != nil && (g.last < next || t.cachedBytes > maxCachedBytes)) {
+		isAcked := g.last < watermark
+		isCached := g.seg != nil
+		isDispensable := isCached && (g.last < next || t.cachedBytes > maxCachedBytes)
+		if !isAcked && !isDispensable {
 			break
 		}
+
 		t.countBytes(g, -1)
 		g.queued = false
 		pool.release(g)
 		n++
 	}
+
 	if n > 0 {
 		t.groups = slices.Delete(t.groups, 0, n)
 	}
@@ -60,7 +65,8 @@ func (t *tailBuffer) evictGroups(watermark, next uint64, pool *groupPool) {
 
 // findGroup returns the first group that ends at or after seq, or nil.
 func (t *tailBuffer) findGroup(seq uint64) *recordGroup {
-	if i := sort.Search(len(t.groups), func(i int) bool { return t.groups[i].last >= seq }); i < len(t.groups) {
+	i := sort.Search(len(t.groups), func(i int) bool { return t.groups[i].last >= seq })
+	if i < len(t.groups) {
 		return t.groups[i]
 	}
 	return nil
@@ -74,11 +80,14 @@ func (t *tailBuffer) salvageSegment(s *segment, next uint64) (sum recordTotals) 
 		if g.seg != s || g.last < next {
 			continue
 		}
+
 		if r.data == nil {
 			r.off = g.off
-			s.start, s.first = g.off, g.first
+			s.start = g.off
+			s.first = g.first
 		}
 		r.data = append(r.data, g.buf...)
+
 		for buf := g.buf; len(buf) > 0; {
 			h := parseHeader(buf)
 			if h.seq >= next {
@@ -87,6 +96,7 @@ func (t *tailBuffer) salvageSegment(s *segment, next uint64) (sum recordTotals) 
 			buf = buf[h.size():]
 		}
 	}
+
 	if r.data != nil {
 		s.retained = r
 	}

@@ -29,11 +29,16 @@ type writer struct {
 }
 
 func newWriter(cfg Config, lock *dirLock, x *index, found *recovery) *writer {
-	dir, limits := lock.dir, sizeLimits{total: cfg.MaxBytes, segment: cfg.SegmentBytes}
+	dir := lock.dir
+	limits := sizeLimits{total: cfg.MaxBytes, segment: cfg.SegmentBytes}
 	return &writer{
-		dir: dir, index: x, maxPendingBytes: cfg.MaxMemoryBytes, lock: lock, nextSeq: found.nextSeq,
-		segments:  segmentWriter{dir: dir, index: x, nextID: found.nextID},
-		retention: retention{dir: dir, index: x, limits: limits, budget: cfg.Budget},
+		dir:             dir,
+		index:           x,
+		maxPendingBytes: cfg.MaxMemoryBytes,
+		lock:            lock,
+		segments:        segmentWriter{dir: dir, index: x, nextID: found.nextID},
+		retention:       retention{dir: dir, index: x, limits: limits, budget: cfg.Budget},
+		nextSeq:         found.nextSeq,
 	}
 }
 
@@ -49,16 +54,26 @@ func (w *writer) endSeq() uint64 {
 func (w *writer) appendGroup(g *recordGroup, mayBuffer bool) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if w.closed {
 		return ErrClosed
 	}
+
 	g.first = max(w.nextSeq, w.minSeq)
 	next := assignSeqs(g.buf, g.first)
 	g.last = next - 1
-	if hasPending := w.index.hasPending(); hasPending || w.writeGroupLocked(g) != nil {
-		if !hasPending {
+
+	// A group must not overtake the pending ones.
+	isWritten := false
+	if !w.index.hasPending() {
+		err := w.writeGroupLocked(g)
+		isWritten = err == nil
+		if err != nil {
 			w.minSeq = next // Open would skip later records with the same numbers as duplicates
 		}
+	}
+
+	if !isWritten {
 		if !mayBuffer {
 			return ErrDisk
 		}
@@ -66,6 +81,7 @@ func (w *writer) appendGroup(g *recordGroup, mayBuffer bool) error {
 			return err
 		}
 	}
+
 	w.nextSeq = next
 	w.index.pushGroup(g)
 	return nil
@@ -77,14 +93,17 @@ func (w *writer) writeGroupLocked(g *recordGroup) error {
 	if err := w.lock.acquire(); err != nil {
 		return err
 	}
+
 	n := int64(len(g.buf)) + segmentHeaderBytes
 	limits := w.retention.reserveBytes(n)
 	w.retention.dropOldest(w.segments.active, n, limits.total)
+
 	err := w.segments.writeGroup(g, limits.segment)
 	w.reportAttemptLocked(err)
 	if err != nil {
 		return err
 	}
+
 	w.index.commitGroup(g, w.segments.active)
 	return nil
 }
@@ -99,9 +118,11 @@ func (w *writer) reportAttemptLocked(err error) {
 func (w *writer) flush() (syncBatch, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if err := w.lock.acquire(); err != nil {
 		return syncBatch{}, err
 	}
+
 	for g := w.index.acquirePending(); g != nil; g = w.index.acquirePending() {
 		err := w.writeGroupLocked(g)
 		w.index.releaseGroup(g)
@@ -109,8 +130,10 @@ func (w *writer) flush() (syncBatch, error) {
 			break
 		}
 	}
+
 	w.probeDiskLocked()
 	w.retention.quarantineDamaged()
+
 	b := w.segments.collectUnsynced()
 	if w.retention.collectDirChange() {
 		b.dirChanged = true
@@ -143,10 +166,12 @@ func (w *writer) retireFile(f vfs.File) {
 func (w *writer) trimSegments() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	w.retention.discardAcked(w.segments.active)
 	if w.retention.budget == nil {
 		return
 	}
+
 	limits := w.retention.reserveBytes(0)
 	if s := w.segments.active; limits.tight && s != nil && s.size > limits.segment {
 		w.segments.finishSegment() // it was started when the budget had fewer Logs or a higher cap
@@ -167,18 +192,22 @@ func (w *writer) trimSegments() {
 func (w *writer) replaceDeleted(c *cursorFile) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if !w.lock.isHeld() {
 		return
 	}
+
 	names, err := w.dir.fs.List(w.dir.name)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return // the state of the files is unknown
 	}
+
 	deleted := w.segments.findDeleted(names)
 	files := len(deleted)
 	if w.lock.isDeleted() {
 		files++
-		if takenOver := w.lock.replaceFile(); takenOver {
+		takenOver := w.lock.replaceFile()
+		if takenOver {
 			_ = c.close()
 		}
 	}
@@ -189,6 +218,7 @@ func (w *writer) replaceDeleted(c *cursorFile) {
 	if files == 0 {
 		return
 	}
+
 	lost := w.segments.restoreDeleted(deleted, w.lock.isHeld())
 	w.dir.log.Error("queue files were deleted while in use",
 		"dir", w.dir.name, "files", files, "lost_records", lost.records, "lost_items", lost.items)
@@ -199,6 +229,7 @@ func (w *writer) replaceDeleted(c *cursorFile) {
 func (w *writer) close(closeOthers func() error) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	w.closed = true
 	w.retention.leaveBudget()
 	return errors.Join(w.index.checkAllOnDisk(), w.segments.close(), closeOthers(), w.lock.close())
