@@ -58,11 +58,14 @@ type Client struct {
 
 // New returns a client for u, which Supports must have accepted.
 func New(u *url.URL, dial Dial) *Client {
-	c, port := &Client{host: u.Host, secure: u.Scheme == "https", dial: dial}, "80"
+	c := &Client{host: u.Host, secure: u.Scheme == "https", dial: dial}
+
+	port := "80"
 	if c.secure {
 		port = "443"
 	}
-	c.addr, c.head = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)), c.formatHead(u.RequestURI())
+	c.addr = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port))
+	c.head = c.formatHead(u.RequestURI())
 	return c
 }
 
@@ -78,10 +81,18 @@ func Plain(u *url.URL) bool { return u.Scheme == "http" && Supports(u) }
 
 // Supports reports whether a Client can post to u, whose parts it writes without escaping.
 func Supports(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	if !isHTTP || u.User != nil || u.Opaque != "" {
+		return false
+	}
+
 	needsEscape := func(r rune) bool { return r <= ' ' || r >= 0x7F || strings.ContainsRune(`%"<>\^{|}`+"`", r) }
-	return (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" && u.User == nil && u.Opaque == "" &&
-		!strings.ContainsFunc(u.Host, needsEscape) && !strings.HasSuffix(u.Host, ":") &&
-		!strings.ContainsFunc(u.RequestURI(), func(r rune) bool { return r <= ' ' || r == 0x7F })
+	if u.Hostname() == "" || strings.ContainsFunc(u.Host, needsEscape) || strings.HasSuffix(u.Host, ":") {
+		return false
+	}
+
+	isSpaceOrControl := func(r rune) bool { return r <= ' ' || r == 0x7F }
+	return !strings.ContainsFunc(u.RequestURI(), isSpaceOrControl)
 }
 
 // Renew closes the idle connections, so that the next request makes a new one.
@@ -90,6 +101,7 @@ func (c *Client) Renew() {
 	idle := c.idle
 	c.idle = nil
 	c.mu.Unlock()
+
 	closeAll(idle)
 }
 
@@ -98,8 +110,10 @@ func (c *Client) Renew() {
 func (c *Client) Close() {
 	c.mu.Lock()
 	idle := c.idle
-	c.idle, c.closed = nil, true
+	c.idle = nil
+	c.closed = true
 	c.mu.Unlock()
+
 	closeAll(idle)
 }
 
@@ -109,19 +123,24 @@ func (c *Client) Close() {
 // then.
 func (c *Client) Post(ctx context.Context, r Request) (Answer, error) {
 	deadline := time.Now().Add(r.Timeout)
-	if r.TLS = cmp.Or(r.TLS, defaultTLS); !c.secure {
+	if c.secure {
+		r.TLS = cmp.Or(r.TLS, defaultTLS)
+	} else {
 		r.TLS = nil
 	}
+
 	k := c.getIdle()
 	if k != nil && k.config != r.TLS { // the certificates have changed
 		_ = k.Close()
 		c.Renew()
 		k = nil
 	}
+
 	a, err := c.postOnce(ctx, &r, deadline, k)
 	if errors.Is(err, errServerClosed) {
 		a, err = c.postOnce(ctx, &r, deadline, nil)
 	}
+
 	switch {
 	case err == nil:
 	case ctx.Err() != nil:
@@ -135,18 +154,24 @@ func (c *Client) Post(ctx context.Context, r Request) (Answer, error) {
 // postOnce makes one attempt, over k or a new connection.
 func (c *Client) postOnce(ctx context.Context, r *Request, deadline time.Time, k *conn) (a Answer, err error) {
 	if k == nil {
-		if k, err = c.connect(ctx, deadline, r.TLS); err != nil {
+		k, err = c.connect(ctx, deadline, r.TLS)
+		if err != nil {
 			return Answer{}, err
 		}
 	}
+
 	_ = k.SetDeadline(deadline) // only fails on a closed connection, as does the write
 	stop := context.AfterFunc(ctx, func() { _ = k.SetDeadline(time.Unix(1, 0)) })
+
 	head := c.head
 	if r.URI != "" {
 		head = c.formatHead(r.URI)
 	}
 	a, keep, err := k.roundTrip(ctx, head, r)
-	if stop() && keep {
+
+	// After a cancellation, the expired deadline could fail the next request on the connection.
+	isIntact := stop()
+	if isIntact && keep {
 		c.putIdle(k)
 	} else {
 		_ = k.Close() // err already has any relevant error
@@ -158,6 +183,7 @@ func (c *Client) postOnce(ctx context.Context, r *Request, deadline time.Time, k
 func (c *Client) connect(ctx context.Context, deadline time.Time, config *tls.Config) (*conn, error) {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
+
 	nc, err := c.dial(ctx, "tcp", c.addr)
 	if err != nil {
 		if ctx.Err() != nil {
@@ -165,6 +191,7 @@ func (c *Client) connect(ctx context.Context, deadline time.Time, config *tls.Co
 		}
 		return nil, err
 	}
+
 	k := newConn(nc)
 	if config != nil {
 		err = k.startTLS(ctx, c.addr, config)
@@ -176,10 +203,12 @@ func (c *Client) connect(ctx context.Context, deadline time.Time, config *tls.Co
 func (c *Client) getIdle() *conn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	n := len(c.idle)
 	if n == 0 || time.Since(c.idle[n-1].idleSince) >= idleTimeout {
 		return nil
 	}
+
 	k := c.idle[n-1]
 	c.idle[n-1] = nil
 	c.idle = c.idle[:n-1]
@@ -190,6 +219,7 @@ func (c *Client) getIdle() *conn {
 // putIdle keeps k for the next request, and closes connections that have exceeded idleTimeout.
 func (c *Client) putIdle(k *conn) {
 	k.idleSince = time.Now()
+
 	c.mu.Lock()
 	var old []*conn
 	if c.closed {
@@ -203,6 +233,7 @@ func (c *Client) putIdle(k *conn) {
 		c.idle = append(c.idle[n:], k)
 	}
 	c.mu.Unlock()
+
 	closeAll(old)
 }
 

@@ -47,12 +47,17 @@ var errServerClosed = errors.New("connection was closed by the server")
 
 // roundTrip sends r and reads the response. keep reports whether the connection can be reused.
 func (c *conn) roundTrip(ctx context.Context, first string, r *Request) (a Answer, keep bool, err error) {
-	if c.buf = c.buf[:0]; c.used && c.isReadable() {
+	c.buf = c.buf[:0]
+	if c.used && c.isReadable() {
 		return Answer{}, false, errServerClosed
 	}
+
+	// The response is read even after a failed write, because a server may reject a request without
+	// reading it.
 	c.head = appendHead(c.head[:0], first, r)
 	sendErr := c.sendRequest(ctx, r.Body)
 	a, keep, err = c.readResponse(r)
+
 	switch {
 	case c.tls != nil && tlsclient.IsVersionRejected(a.Code):
 		err = ErrUnusual
@@ -91,6 +96,7 @@ var errEarlyResponse = errors.New("server responded before it had read the reque
 // sendRequest sends the head and a body.
 func (c *conn) sendRequest(ctx context.Context, body []byte) error {
 	defer clear(c.out[:])
+
 	if c.tls != nil && c.socket != nil {
 		return c.sendEncrypted(ctx, body)
 	}
@@ -104,14 +110,17 @@ func (c *conn) writeOut(ctx context.Context) error {
 		_, err := (*net.Buffers)(&[][]byte{c.out[0], c.out[1]}).WriteTo(c.Conn)
 		return err
 	}
+
 	err := c.socket.write(&c.out, false)
 	if errors.Is(err, os.ErrDeadlineExceeded) && ctx.Err() == nil {
 		err = nil // the deadline of an earlier part; isReadable detects that of the request
 	}
+
 	for err == nil && len(c.out[0])+len(c.out[1]) > 0 {
 		if c.isReadable() {
 			return errEarlyResponse
 		}
+
 		_ = c.SetWriteDeadline(time.Now().Add(earlyResponseInterval))
 		err = c.socket.write(&c.out, true)
 		if errors.Is(err, os.ErrDeadlineExceeded) && ctx.Err() == nil {
@@ -136,16 +145,20 @@ func (c *conn) fillBuffer() error {
 		c.buf = append(c.buf, make([]byte, cap(c.buf))...)[:len(c.buf)]
 	}
 	free := c.buf[len(c.buf):cap(c.buf)]
-	n, err := 0, error(nil)
+
 	if c.socket != nil && len(c.buf) > 0 {
 		c.socket.sendQuickAck()
 	}
+
+	var n int
+	var err error
 	if c.socket != nil && c.tls == nil {
 		n, err = c.socket.read(free)
 	} else {
 		n, err = c.Read(free)
 	}
 	c.buf = c.buf[:len(c.buf)+n]
+
 	switch {
 	case n > 0:
 		return nil
@@ -168,11 +181,15 @@ func (c *conn) readResponse(r *Request) (a Answer, keep bool, err error) {
 	if err != nil {
 		return Answer{}, false, err
 	}
+
 	b := responseBody{length: h.Length, start: body, end: body}
 	for !b.consumeBuffer(c) && c.fillBuffer() == nil {
 	}
+
 	a = Answer{Code: h.Code, Body: bytes.Clone(c.buf[body:b.end])}
-	keep = b.complete && b.end == len(c.buf) && !h.Last
+	isConsumed := b.complete && b.end == len(c.buf)
+	keep = isConsumed && !h.Last
+
 	if cap(c.buf) > initialBufferSize {
 		c.buf = make([]byte, 0, initialBufferSize) // most responses are small
 	}
@@ -182,13 +199,19 @@ func (c *conn) readResponse(r *Request) (a Answer, keep bool, err error) {
 // readUnusual reads a response that plainhttp does not, such as one in HTTP/1.0. It returns the
 // zero Answer for a redirect or a rejection of HTTP/1.1.
 func (c *conn) readUnusual(r *Request) Answer {
-	resp, err := plainhttp.ReadFinalResponse(io.MultiReader(bytes.NewReader(c.buf), io.LimitReader(c.Conn, 2*maxBodyBytes)))
-	if err != nil || resp.StatusCode < 200 || resp.StatusCode/100 == 3 || c.tls != nil && tlsclient.RejectsHTTP1(c.tls, resp) {
+	received := io.MultiReader(bytes.NewReader(c.buf), io.LimitReader(c.Conn, 2*maxBodyBytes))
+	resp, err := plainhttp.ReadFinalResponse(received)
+	if err != nil || resp.StatusCode < 200 || resp.StatusCode/100 == 3 {
 		return Answer{}
 	}
+	if c.tls != nil && tlsclient.RejectsHTTP1(c.tls, resp) {
+		return Answer{}
+	}
+
 	for name, values := range resp.Header {
 		r.visitHeader([]byte(name), []byte(values[0]))
 	}
+
 	// A body without a length may never end, and the status counts without it. The connection is
 	// closed by the caller; Body.Close would read on.
 	_ = c.SetReadDeadline(time.Now().Add(time.Second))
@@ -227,12 +250,15 @@ func (b *responseBody) consumeBuffer(k *conn) (done bool) {
 		b.complete = int64(b.end-b.start) == b.length
 		return b.complete || b.end-b.start >= maxBodyBytes
 	}
+
 	end, from, err := b.chunks.Decode(k.buf, b.end, b.end)
 	if err != nil {
 		return true
 	}
+
 	rest := copy(k.buf[end:], k.buf[from:]) // the undecoded bytes must follow the body
-	b.end, k.buf = end, k.buf[:end+rest]
+	k.buf = k.buf[:end+rest]
+	b.end = end
 	b.complete = b.chunks.Done()
 	return b.complete || b.end-b.start >= maxBodyBytes
 }

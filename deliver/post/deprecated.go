@@ -12,15 +12,21 @@ import (
 //
 // Deprecated: divvy reads credentials for each request.
 func Authorization(h config.HTTPClientConfig) (value string, constant bool) {
-	if h.OAuth2 != nil || h.HTTPHeaders != nil || h.BearerTokenFile != "" || h.ProxyURL.URL != nil || h.ProxyFromEnvironment {
+	usesProxy := h.ProxyURL.URL != nil || h.ProxyFromEnvironment
+	needsMoreThanHeader := h.OAuth2 != nil || h.HTTPHeaders != nil || usesProxy
+	if needsMoreThanHeader || h.BearerTokenFile != "" {
 		return "", false
 	}
-	switch b, a := h.BasicAuth, h.Authorization; {
-	case b != nil:
+
+	switch {
+	case h.BasicAuth != nil:
+		b := h.BasicAuth
 		plain := string(b.Username) + ":" + string(b.Password)
-		return "Basic " + base64.StdEncoding.EncodeToString([]byte(plain)),
-			b.UsernameFile == "" && b.UsernameRef == "" && b.PasswordFile == "" && b.PasswordRef == ""
-	case a != nil:
+		hasConstantUser := b.UsernameFile == "" && b.UsernameRef == ""
+		hasConstantPassword := b.PasswordFile == "" && b.PasswordRef == ""
+		return "Basic " + base64.StdEncoding.EncodeToString([]byte(plain)), hasConstantUser && hasConstantPassword
+	case h.Authorization != nil:
+		a := h.Authorization
 		return authScheme(a) + " " + string(a.Credentials), a.CredentialsFile == "" && a.CredentialsRef == ""
 	case h.BearerToken != "":
 		return "Bearer " + string(h.BearerToken), true

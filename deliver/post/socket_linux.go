@@ -35,15 +35,21 @@ func newSocket(nc net.Conn) *socket {
 	if err != nil {
 		return nil
 	}
+
 	s := &socket{conn: nc, raw: raw}
-	s.tryWrite, s.tryRead, s.tryPeek = s.writeNow, s.readNow, s.peekNow
+	s.tryWrite = s.writeNow
+	s.tryRead = s.readNow
+	s.tryPeek = s.peekNow
 	return s
 }
 
 // write writes out and removes the written bytes from it. Unless wait is set, it returns once the
 // socket is full.
 func (s *socket) write(out *[2][]byte, wait bool) error {
-	s.out, s.wait, s.err = out, wait, nil
+	s.out = out
+	s.wait = wait
+	s.err = nil
+
 	err := s.raw.Write(s.tryWrite)
 	s.out = nil
 	return s.wrapError("write", err)
@@ -51,7 +57,10 @@ func (s *socket) write(out *[2][]byte, wait bool) error {
 
 // read reads at least a byte into in. n is 0 at the end of the connection.
 func (s *socket) read(in []byte) (n int, err error) {
-	s.in, s.n, s.err = in, 0, nil
+	s.in = in
+	s.n = 0
+	s.err = nil
+
 	err = s.raw.Read(s.tryRead)
 	s.in = nil
 	return s.n, s.wrapError("read", err)
@@ -59,7 +68,9 @@ func (s *socket) read(in []byte) (n int, err error) {
 
 // isReadable reports whether a read would return at once, with data, EOF or a timeout.
 func (s *socket) isReadable() bool {
-	s.n, s.err = 0, nil
+	s.n = 0
+	s.err = nil
+
 	err := s.raw.Read(s.tryPeek)
 	return err != nil || s.err != syscall.EAGAIN
 }
@@ -93,7 +104,8 @@ func (s *socket) writeNow(fd uintptr) bool {
 		case 0:
 			for i, b := range s.out {
 				cut := min(n, len(b))
-				s.out[i], n = b[cut:], n-cut
+				s.out[i] = b[cut:]
+				n -= cut
 			}
 		case syscall.EINTR:
 		case syscall.EAGAIN:
@@ -117,6 +129,7 @@ func writev(fd uintptr, out *[2][]byte) (n int, errno syscall.Errno) {
 			count++
 		}
 	}
+
 	r, _, errno := syscall.RawSyscall(unix.SYS_WRITEV, fd, uintptr(unsafe.Pointer(&list[0])), uintptr(count))
 	return int(r), errno
 }
@@ -128,6 +141,7 @@ func (s *socket) readNow(fd uintptr) bool {
 	if errno == syscall.EAGAIN {
 		return false
 	}
+
 	s.n = n
 	s.setError(errno)
 	return true

@@ -34,6 +34,7 @@ func (t *transport) Read(b []byte) (int, error) {
 	if t.polling && !t.socket.isReadable() {
 		return 0, tlsclient.ErrWouldBlock
 	}
+
 	n, err := t.socket.read(b)
 	if n == 0 && err == nil {
 		err = io.EOF
@@ -61,26 +62,39 @@ func (t *transport) Close() error {
 // startTLS completes the handshake, or closes the connection.
 func (c *conn) startTLS(ctx context.Context, addr string, config *tls.Config) (err error) {
 	c.transport = &transport{Conn: c.Conn}
-	if c.tls, err = tlsclient.Handshake(ctx, c.transport, addr, config); err == nil {
-		c.Conn, c.config, c.transport.socket = c.tls, config, c.socket
+	c.tls, err = tlsclient.Handshake(ctx, c.transport, addr, config)
+	if err != nil {
+		return err
 	}
-	return err
+
+	c.Conn = c.tls
+	c.config = config
+	c.transport.socket = c.socket
+	return nil
 }
 
 // sendEncrypted sends the head and a body.
 func (c *conn) sendEncrypted(ctx context.Context, body []byte) error {
 	buffer := recordBuffers.Get().(*[64 << 10]byte)
 	defer recordBuffers.Put(buffer)
-	for head, t := c.head, c.transport; len(head)+len(body) > 0; head = nil {
+
+	t := c.transport
+	for head := c.head; len(head)+len(body) > 0; head = nil {
 		part := body[:min(len(body), encryptBytes)]
-		t.records, body = append(buffer[:0], t.records...), body[len(part):] // a read may have confirmed a key update
+		body = body[len(part):]
+
+		t.records = append(buffer[:0], t.records...) // a read may have confirmed a key update
 		_, err := c.tls.Write(head)
 		if err == nil {
 			_, err = c.tls.Write(part)
 		}
-		if c.out, t.records = [2][]byte{t.records}, nil; err != nil {
+
+		c.out = [2][]byte{t.records}
+		t.records = nil
+		if err != nil {
 			return err
 		}
+
 		if err := c.writeOut(ctx); err != nil {
 			return err
 		}

@@ -23,9 +23,12 @@ const (
 
 // Encode returns the wire format of w.
 func Encode(w Word) []byte {
-	b := protowire.AppendString(protowire.AppendTag(nil, fieldLog, protowire.BytesType), w.Log)
+	b := protowire.AppendTag(nil, fieldLog, protowire.BytesType)
+	b = protowire.AppendString(b, w.Log)
+
 	if !w.Head.IsZero() {
-		b = protowire.AppendVarint(protowire.AppendTag(b, fieldHead, protowire.VarintType), uint64(w.Head.UnixMilli()))
+		b = protowire.AppendTag(b, fieldHead, protowire.VarintType)
+		b = protowire.AppendVarint(b, uint64(w.Head.UnixMilli()))
 	}
 	return b
 }
@@ -38,12 +41,14 @@ func Decode(data []byte) (w Word, err error) {
 			return Word{}, fmt.Errorf("decode a backlog message: %w", protowire.ParseError(n))
 		}
 		data = data[n:]
+
 		switch {
 		case number == fieldLog && kind == protowire.BytesType:
 			w.Log, n = protowire.ConsumeString(data)
 		case number == fieldHead && kind == protowire.VarintType:
 			var ms uint64
-			if ms, n = protowire.ConsumeVarint(data); n >= 0 {
+			ms, n = protowire.ConsumeVarint(data)
+			if n >= 0 {
 				w.Head = time.UnixMilli(int64(ms))
 			}
 		default:

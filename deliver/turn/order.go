@@ -88,6 +88,7 @@ func (o *Order) Hear(name string, head, now time.Time) {
 		delete(o.peers, name)
 		return
 	}
+
 	p := o.peers[name]
 	if p == nil {
 		if o.peers == nil {
@@ -96,10 +97,13 @@ func (o *Order) Hear(name string, head, now time.Time) {
 		p = &peer{}
 		o.peers[name] = p
 	}
-	p.head, p.receivedAt = head, now
+	p.head = head
+	p.receivedAt = now
+
 	lag := now.Sub(head)
 	if p.progressAt.IsZero() || lag < p.lag {
-		p.lag, p.progressAt = lag, now
+		p.lag = lag
+		p.progressAt = now
 	}
 	if lag < o.maxLead() {
 		p.skipped = false
@@ -130,20 +134,26 @@ func (o *Order) Look(head, now time.Time) (s Step) {
 	if o.Window <= 0 {
 		return s
 	}
-	if !head.IsZero() && head.Before(o.Begun.Add(-o.announceThreshold())) && now.Before(o.Begun.Add(startupDelay)) {
+
+	// An inherited backlog waits until the peers have had time to announce their heads.
+	isInherited := !head.IsZero() && head.Before(o.Begun.Add(-o.announceThreshold()))
+	if isInherited && now.Before(o.Begun.Add(startupDelay)) {
 		s.Until = head.Add(-time.Millisecond)
 		return s
 	}
+
 	for name, p := range o.peers {
 		if now.Sub(p.receivedAt) > peerTTL {
 			delete(o.peers, name)
 		}
 	}
+
 	first := o.findOldestPeer()
 	if p := o.peers[first]; p != nil && o.mustWait(head, p) && now.Sub(p.progressAt) >= o.Patience {
 		p.skipped = true
 		first = o.findOldestPeer()
 	}
+
 	if p := o.peers[first]; p != nil {
 		s.Until = p.head.Add(o.maxLead())
 		if o.mustWait(head, p) {
@@ -154,6 +164,7 @@ func (o *Order) Look(head, now time.Time) (s Step) {
 	if s.Ask {
 		o.probedAt = now
 	}
+
 	for name, p := range o.peers { // the other peers may be waiting themselves
 		if name != s.For {
 			p.resetProgress(now)
@@ -168,7 +179,8 @@ func (o *Order) mustWait(head time.Time, p *peer) bool { return head.After(p.hea
 // findOldestPeer returns the peer with the oldest head that is not skipped, or "".
 func (o *Order) findOldestPeer() (name string) {
 	for n, p := range o.peers {
-		if !p.skipped && (name == "" || p.head.Before(o.peers[name].head)) {
+		isOldest := name == "" || p.head.Before(o.peers[name].head)
+		if !p.skipped && isOldest {
 			name = n
 		}
 	}
@@ -179,15 +191,17 @@ func (o *Order) findOldestPeer() (name string) {
 // once when the head has moved far, and once when the node has caught up.
 func (o *Order) planAnnouncement(s *Step, head, now time.Time) {
 	s.Behind = o.Window > 0 && !head.IsZero() && now.Sub(head) > o.announceThreshold()
-	switch {
-	case !s.Behind:
+	if s.Behind {
+		hasMovedFar := head.Sub(o.announcedHead).Abs() > o.maxLead()/3
+		s.Tell = now.Sub(o.announcedAt) >= announceInterval || hasMovedFar
+	} else {
 		s.Tell = !o.announcedHead.IsZero()
 		head = time.Time{}
-	default:
-		s.Tell = now.Sub(o.announcedAt) >= announceInterval || head.Sub(o.announcedHead).Abs() > o.maxLead()/3
 	}
+
 	if s.Tell {
-		o.announcedAt, o.announcedHead = now, head
+		o.announcedAt = now
+		o.announcedHead = head
 	}
 }
 
@@ -203,4 +217,7 @@ func (o *Order) Answered(healthy bool, now time.Time) {
 }
 
 // resetProgress restarts the measurement of the peer's progress.
-func (p *peer) resetProgress(now time.Time) { p.lag, p.progressAt = p.receivedAt.Sub(p.head), now }
+func (p *peer) resetProgress(now time.Time) {
+	p.lag = p.receivedAt.Sub(p.head)
+	p.progressAt = now
+}
