@@ -20,39 +20,51 @@ const (
 
 // waitBackoff waits before the next attempt. Unless the receiver has requested the delay, it ends
 // early when the drain starts, after RetryNow, and when another lane reaches the receiver.
-func (e *Endpoint) waitBackoff(ctx context.Context, a Answer, attempt int) error {
-	e.load.retried.Add(1)
-	streak, elapsed, shouldLog := e.health.recordFailure(a)
+func (c *receiverClient) waitBackoff(ctx context.Context, a Answer, attempt int) error {
+	c.load.retried.Add(1)
+	streak, elapsed, shouldLog := c.health.recordFailure(a)
 	if shouldLog {
-		e.logFailure(a)
+		c.logFailure(a)
 	}
-	draining, recovered := e.drain.started, e.health.watchRecovery()
-	_, retry := e.control.retries.Get()
+
+	draining := c.drain.started
+	recovered := c.health.watchRecovery()
+	_, retry := c.retries.Get()
+
 	select {
 	case <-draining:
 		if streak >= maxDrainFailures && elapsed >= drainFailureTime {
-			notify(e.drain.abandoned)
+			notify(c.drain.abandoned)
 			return errDrainAbandoned
 		}
-		draining, attempt = nil, min(attempt, streak-1)
+		// The drain has reset the streak, so the backoff starts again at its minimum.
+		draining = nil
+		attempt = min(attempt, streak-1)
 	default:
 	}
+
 	if !a.Unheard {
 		recovered = nil // the response may be about this batch
 	}
 	if a.RetryAfter > 0 {
-		draining, retry = nil, nil
+		draining = nil
+		retry = nil
 	}
-	wait := computeBackoff(*e.settings.Load(), a, attempt)
-	e.health.recordBackoff(wait)
+
+	wait := computeBackoff(*c.settings.Load(), a, attempt)
+	c.health.recordBackoff(wait)
 	if a.Throttled {
 		// The other senders wait too, but not for a long backoff of one request that alone is limited.
-		defer e.gate.throttle(min(wait, computeBackoff(*e.settings.Load(), a, streak-1)))()
+		sharedWait := min(wait, computeBackoff(*c.settings.Load(), a, streak-1))
+		endThrottle := c.gate.throttle(sharedWait)
+		defer endThrottle()
 	}
 
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
-	defer func(start time.Time) { e.load.busy.Add(int64(time.Since(start))) }(time.Now())
+	start := time.Now()
+	defer func() { c.load.busy.Add(int64(time.Since(start))) }()
+
 	select {
 	case <-timer.C:
 	case <-recovered:
@@ -65,15 +77,16 @@ func (e *Endpoint) waitBackoff(ctx context.Context, a Answer, attempt int) error
 }
 
 // RetryNow ends the backoff of all lanes, except delays that the receiver has requested.
-func (e *Endpoint) RetryNow() { e.control.retries.Set(struct{}{}) }
+func (e *Endpoint) RetryNow() { e.client.retries.Set(struct{}{}) }
 
 // logFailure logs that the receiver fails.
-func (e *Endpoint) logFailure(a Answer) {
+func (c *receiverClient) logFailure(a Answer) {
 	if a.Outcome == Barred {
-		e.cfg.Log.Error("the receiver does not accept requests from here; "+e.cfg.Items+" wait on disk: check url, credentials and tenant", "reason", a.Text)
+		c.log.Error("the receiver does not accept requests from here; "+
+			c.items+" wait on disk: check url, credentials and tenant", "reason", a.Text)
 		return
 	}
-	e.cfg.Log.Warn("delivery failed; "+e.cfg.Items+" stay in the queue and will be retried", "reason", a.Text)
+	c.log.Warn("delivery failed; "+c.items+" stay in the queue and will be retried", "reason", a.Text)
 }
 
 const (
@@ -86,6 +99,7 @@ func computeBackoff(s Settings, a Answer, attempt int) time.Duration {
 	if a.RetryAfter > 0 {
 		return a.RetryAfter
 	}
+
 	longest := s.MaxBackoff
 	switch {
 	case a.Outcome == Barred:

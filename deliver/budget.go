@@ -24,10 +24,12 @@ const (
 func (b *budget) trySpend(now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	if !b.refilledAt.IsZero() {
 		b.addCreditLocked(creditPerMinute * now.Sub(b.refilledAt).Minutes())
 	}
 	b.refilledAt = now
+
 	if b.spent+1 > b.capacity {
 		return false
 	}
@@ -49,7 +51,8 @@ func (b *budget) refundRequest() { b.addCredit(1) }
 func (b *budget) reset(capacity float64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.capacity, b.spent = capacity, 0
+	b.capacity = capacity
+	b.spent = 0
 }
 
 // keepOnly reduces the remaining budget to at most the given number of requests.

@@ -41,11 +41,6 @@ func countSenders(requests float64, latency time.Duration, maxSenders int) int {
 	return max(1, int(min(math.Ceil(needed), float64(maxSenders))))
 }
 
-// estimateRequests returns how many requests the backlog needs, if each has that many bytes.
-func (e *Endpoint) estimateRequests(requestBytes float64) float64 {
-	return float64(e.queue.Stats().Bytes) / max(1, requestBytes)
-}
-
 // needsCatchUp reports whether the lanes are too slow. sent is the request that one of them has just
 // delivered.
 func (d *dispatcher) needsCatchUp(sent []queuedRecord) bool {
@@ -53,15 +48,15 @@ func (d *dispatcher) needsCatchUp(sent []queuedRecord) bool {
 		return false
 	}
 
-	latency := time.Duration(d.load.latency.Load())
+	latency := d.client.latency()
 	isBehind := time.Since(time.UnixMilli(sent[len(sent)-1].written)) > behindAge+2*latency
-	isHealthy := d.load.retrying.Load() == 0 && !d.gate.isThrottled()
+	isHealthy := d.client.load.retrying.Load() == 0 && !d.client.gate.isThrottled()
 	if !isBehind || !isHealthy || time.Now().Before(d.lanesUntil) {
 		return false
 	}
 
-	requests := d.estimateRequests(float64(sumBytes(sent)))
-	return countSenders(requests, latency, d.settings.Load().MaxSenders) > 1
+	requests := d.backlog.estimateRequests(float64(sumBytes(sent)))
+	return countSenders(requests, latency, d.client.settings.Load().MaxSenders) > 1
 }
 
 func sumBytes(list []queuedRecord) (bytes int) {
@@ -83,8 +78,9 @@ type flight struct {
 func (d *dispatcher) catchUp(ctx context.Context, repeats []savedWindow) {
 	senders := supervise.NewGroup(ctx)
 	defer senders.Wait()
-	slots := make(chan struct{}, max(1, d.settings.Load().MaxSenders))
-	d.load.catchUps.Add(1)
+
+	slots := make(chan struct{}, max(1, d.client.settings.Load().MaxSenders))
+	d.client.load.catchUps.Add(1)
 
 	previous := &flight{acked: make(chan struct{})}
 	close(previous.acked)
@@ -101,8 +97,9 @@ func (d *dispatcher) catchUp(ctx context.Context, repeats []savedWindow) {
 		}
 
 		d.flights = []*flight{previous, f}
-		d.saveWindows(previous.window, f.window)
+		d.windows.save(previous.window, f.window)
 		senders.Go(func() { d.ackWindow(ctx, f) })
+
 		// Data from before the start may have been sent beyond the windows that are repeated.
 		resent := count < 2 && f.records[0].Seq < d.resentBelow
 		d.startParts(ctx, senders, f, slots, resent)
@@ -140,27 +137,30 @@ func awaitClose(ctx context.Context, c <-chan struct{}) bool {
 // readWindow returns the next window, or nil if the queue is not behind.
 func (d *dispatcher) readWindow(previous *window) *window {
 	first, ok := d.peekRecord()
-	latency := time.Duration(d.load.latency.Load())
+	latency := d.client.latency()
 	if !ok || time.Since(time.UnixMilli(first.written)) < behindAge+latency {
 		return nil
 	}
 
-	maxItems := d.maxRequestItems()
-	requests := d.estimateRequests(float64(len(first.Payload)) * float64(maxItems) / float64(max(1, first.items)))
-	senders := countSenders(requests, latency, d.settings.Load().MaxSenders)
-	d.load.senders.Store(int64(senders))
+	maxItems := d.client.maxRequestItems()
+	requestBytes := float64(len(first.Payload)) * float64(maxItems) / float64(max(1, first.items))
+	senders := countSenders(d.backlog.estimateRequests(requestBytes), latency, d.client.settings.Load().MaxSenders)
+	d.client.load.senders.Store(int64(senders))
 
 	b := d.newWindowBuilder()
-	limit := d.gate.loadLimit()
+	limit := d.client.gate.loadLimit()
 	var items int
 	var bytes int64
 	for rec, ok := first, true; ok; rec, ok = d.peekRecord() {
 		items += max(1, rec.items)
 		bytes += int64(len(rec.Payload))
-		isTooLarge := items > senders*maxItems || (d.cfg.MaxFlight > 0 && bytes > d.cfg.MaxFlight/2)
+
+		exceedsMemory := d.cfg.MaxFlight > 0 && bytes > d.cfg.MaxFlight/2
+		isTooLarge := items > senders*maxItems || exceedsMemory
 		isFastEnough := bytes > smallWindowBytes && rec.written-first.written > minSpeedUp*latency.Milliseconds()
 		isLater := rec.barrier != first.barrier || rec.written > limit.written
-		if len(b.records) > 0 && (isTooLarge || isFastEnough || isLater) {
+		endsWindow := isTooLarge || isFastEnough || isLater
+		if len(b.records) > 0 && endsWindow {
 			break
 		}
 
@@ -175,17 +175,10 @@ func (d *dispatcher) readWindow(previous *window) *window {
 func (d *dispatcher) newWindowBuilder() *windowBuilder {
 	return &windowBuilder{
 		splitter: d.cfg.Splitter,
-		open:     d.signal.Open,
-		release:  d.releaseRecord,
+		open:     d.codec.signal.Open,
+		release:  d.backlog.releaseRecord,
 		indexOf:  map[uint64]int32{},
 	}
-}
-
-// releaseRecord frees the payload of a pending record, whose items the parts of a window have now.
-// keepRemainders restores it if the window is not delivered.
-func (d *dispatcher) releaseRecord(rec queuedRecord) {
-	d.pending.replace(rec)
-	d.queue.Release(rec.Seq)
 }
 
 // buildWindow returns the window of b, and puts back the records that are not in it. It returns nil
@@ -209,6 +202,7 @@ func (d *dispatcher) startParts(ctx context.Context, senders *supervise.Group, f
 				return
 			}
 		}
+
 		select {
 		case slots <- struct{}{}:
 		case <-ctx.Done():
@@ -227,7 +221,7 @@ func (d *dispatcher) startParts(ctx context.Context, senders *supervise.Group, f
 func (d *dispatcher) sendPart(ctx context.Context, p *part, maxItems int, j job) {
 	for len(p.records) > 0 {
 		n := p.countJoinable(maxItems)
-		if _, err := d.deliverBatch(ctx, batch{records: toRecords(p.records[:n])}, j); err != nil {
+		if _, err := d.sender.deliverBatch(ctx, batch{records: toRecords(p.records[:n])}, j); err != nil {
 			return
 		}
 		p.markDelivered(n)
@@ -236,7 +230,7 @@ func (d *dispatcher) sendPart(ctx context.Context, p *part, maxItems int, j job)
 }
 
 // leaveToLanes ends the catch-up.
-func (d *dispatcher) leaveToLanes() { notify(d.control.stuck) }
+func (d *dispatcher) leaveToLanes() { notify(d.stuck) }
 
 // ackWindow acknowledges the records of f when all its parts are delivered.
 func (d *dispatcher) ackWindow(ctx context.Context, f *flight) {
@@ -245,6 +239,7 @@ func (d *dispatcher) ackWindow(ctx context.Context, f *flight) {
 			return
 		}
 	}
-	d.ackRecords(f.records, false)
+
+	d.backlog.ackRecords(f.records, false)
 	close(f.acked)
 }

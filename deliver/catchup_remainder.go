@@ -9,7 +9,7 @@ func (d *dispatcher) keepRemainders() {
 		select {
 		case <-f.acked:
 		default:
-			d.removeSavedWindows()
+			d.windows.remove()
 			d.keepRemaindersOf(f.window)
 		}
 	}
@@ -34,17 +34,18 @@ func (d *dispatcher) keepRemaindersOf(w *window) {
 			d.keepRemainder(rec, pieces)
 		}
 	}
-	d.ackRecords(delivered, false)
+	d.backlog.ackRecords(delivered, false)
 }
 
 // keepRemainder replaces a pending record with some or all of its pieces.
 func (d *dispatcher) keepRemainder(rec queuedRecord, pieces []queue.Record) {
-	items := d.cutBatch(batch{records: pieces})
+	items := d.codec.cutBatch(batch{records: pieces})
 	if len(items) == 0 {
-		d.ackRecords([]queuedRecord{rec}, false)
+		d.backlog.ackRecords([]queuedRecord{rec}, false)
 		return
 	}
 
-	rest, _ := rec.withContent(d.signal.Join(items), d.signal.Open) // a Signal can open what it has joined
-	d.pending.replace(rest)
+	signal := d.codec.signal
+	rest, _ := rec.withContent(signal.Join(items), signal.Open) // a Signal can open what it has joined
+	d.backlog.pending.replace(rest)
 }

@@ -3,11 +3,10 @@ package deliver
 import (
 	"context"
 	"encoding/json"
-	"path"
 	"slices"
 
 	"github.com/divvy-collector/divvy/internal/base/atomicfile"
-	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/vfs"
 )
 
 // A restart repeats the windows that were in flight. If they were divided differently, each request
@@ -26,19 +25,24 @@ type savedWindow struct {
 	Parts    []partProgress `json:"parts"`
 }
 
-func (e *Endpoint) windowsPath() string { return path.Join(e.cfg.Dir(e.cfg.Root), windowsFile) }
+// A windowStore writes the file windowsFile of one queue.
+type windowStore struct {
+	fs   vfs.FS
+	path string
+}
 
-// saveWindows lists the windows in flight. previous may be nil.
-func (e *Endpoint) saveWindows(previous, current *window) {
+// save lists the windows in flight. previous may be nil.
+func (s windowStore) save(previous, current *window) {
 	var list []savedWindow
 	for _, w := range []*window{previous, current} {
 		if w == nil {
 			continue
 		}
+
 		saved := savedWindow{MaxItems: w.maxItems}
 		for _, rec := range w.records {
 			if rec.isRemainder { // the queue has other items
-				e.removeSavedWindows()
+				s.remove()
 				return
 			}
 			saved.Seqs = append(saved.Seqs, rec.Seq)
@@ -50,40 +54,41 @@ func (e *Endpoint) saveWindows(previous, current *window) {
 	}
 
 	text, _ := json.Marshal(list) // it has only numbers
-	if atomicfile.WriteUnsynced(e.cfg.FS, e.windowsPath(), text) != nil {
-		e.removeSavedWindows()
+	if atomicfile.WriteUnsynced(s.fs, s.path, text) != nil {
+		s.remove()
 	}
 }
 
-// saveProgress is saveWindows for a dispatcher that has returned.
+func (s windowStore) remove() { _ = s.fs.Remove(s.path) }
+
+// saveProgress saves the windows of a dispatcher that has returned.
 func (d *dispatcher) saveProgress() {
 	if len(d.flights) > 0 {
-		d.saveWindows(d.flights[0].window, d.flights[1].window)
+		d.windows.save(d.flights[0].window, d.flights[1].window)
 	}
 }
-
-func (e *Endpoint) removeSavedWindows() { _ = e.cfg.FS.Remove(e.windowsPath()) }
 
 // loadWindows returns the windows that an earlier process had in flight, if the queue still starts
 // with one of them.
 func (d *dispatcher) loadWindows() []savedWindow {
-	text, err := atomicfile.Read(d.cfg.FS, d.windowsPath())
+	text, err := atomicfile.Read(d.windows.fs, d.windows.path)
 	if err != nil {
 		return nil
 	}
 
 	var list []savedWindow
 	isInvalid := func(w savedWindow) bool {
-		return w.MaxItems <= 0 || len(w.Seqs) == 0 || slices.Max(w.Seqs) >= d.endAtOpen
+		return w.MaxItems <= 0 || len(w.Seqs) == 0 || slices.Max(w.Seqs) >= d.backlog.endAtOpen
 	}
 	first, ok := d.peekRecord()
 	if ok && json.Unmarshal(text, &list) == nil && !slices.ContainsFunc(list, isInvalid) {
-		if i := slices.IndexFunc(list, func(w savedWindow) bool { return w.Seqs[0] == first.Seq }); i >= 0 {
+		startsQueue := func(w savedWindow) bool { return w.Seqs[0] == first.Seq }
+		if i := slices.IndexFunc(list, startsQueue); i >= 0 {
 			return list[i:]
 		}
 	}
 
-	d.removeSavedWindows()
+	d.windows.remove()
 	return nil
 }
 
@@ -92,8 +97,9 @@ func (d *dispatcher) repeatWindow(saved savedWindow, previous *window) *window {
 	b := d.newWindowBuilder()
 	for _, seq := range saved.Seqs {
 		rec, ok := d.peekRecord()
-		for ; ok && rec.Seq < seq; rec, ok = d.peekRecord() {
-			d.ackRecords([]queuedRecord{d.popRecord()}, false) // a lane had delivered it
+		for ok && rec.Seq < seq {
+			d.backlog.ackRecords([]queuedRecord{d.popRecord()}, false) // a lane had delivered it
+			rec, ok = d.peekRecord()
 		}
 
 		if !ok || rec.Seq != seq || b.addRecord(rec) != nil {
@@ -126,8 +132,8 @@ const repeatProbes = 3
 
 // settleRepeat reports whether an earlier process has delivered b, a repeated request to which the
 // response a is "out of order". It then counts b as sent.
-func (e *Endpoint) settleRepeat(ctx context.Context, b batch, j job, a Answer) (bool, error) {
-	p := e.cutBatch(b)
+func (s *batchSender) settleRepeat(ctx context.Context, b batch, j job, a Answer) (bool, error) {
+	p := s.codec.cutBatch(b)
 	if !a.Partial {
 		// The newest piece of a series is accepted again, so the oldest of several is the better probe.
 		oldest, later := splitOldest(p)
@@ -136,7 +142,7 @@ func (e *Endpoint) settleRepeat(ctx context.Context, b batch, j job, a Answer) (
 		}
 
 		for _, probe := range sampleEvenly(oldest, repeatProbes) {
-			response, err := e.postUntilAnswered(ctx, []Piece{probe}, j)
+			response, err := s.client.postUntilAnswered(ctx, []Piece{probe}, j)
 			if err != nil || response.Blame != OutOfOrder {
 				return false, err
 			}
@@ -144,7 +150,7 @@ func (e *Endpoint) settleRepeat(ctx context.Context, b batch, j job, a Answer) (
 	}
 
 	if len(p) > 0 {
-		e.signal.Dropped([]queue.Record{e.signal.Join(p)}, KnownReason)
+		s.codec.dropPieces(p, KnownReason)
 	}
 	return true, nil
 }

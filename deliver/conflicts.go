@@ -31,8 +31,8 @@ type conflictSet struct {
 	canaryLimiter *rate.Limiter // of requests with canaries, which is about one per group
 }
 
-func (c *conflictSet) init() {
-	c.probeLimiter, c.canaryLimiter = rate.NewLimiter(10, 50), rate.NewLimiter(100, 5000)
+func newConflictSet() *conflictSet {
+	return &conflictSet{probeLimiter: rate.NewLimiter(10, 50), canaryLimiter: rate.NewLimiter(100, 5000)}
 }
 
 // A conflict is the state of one group.
@@ -47,6 +47,7 @@ type conflict struct {
 func (c *conflictSet) countOngoing() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if len(c.byGroup) > 0 && time.Since(c.swept) > conflictTTL/4 {
 		c.swept = time.Now()
 		maps.DeleteFunc(c.byGroup, func(_ uint64, x conflict) bool {
@@ -64,13 +65,16 @@ func (c *conflictSet) countOngoing() int {
 func (c *conflictSet) updateGroup(group uint64, change func(*conflict)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	x := c.byGroup[group]
 	if x.ongoing {
 		c.ongoing--
 	}
-	if change(&x); x.ongoing {
+	change(&x)
+	if x.ongoing {
 		c.ongoing++
 	}
+
 	if c.byGroup == nil {
 		c.byGroup = map[uint64]conflict{}
 	}
@@ -81,9 +85,22 @@ func (c *conflictSet) updateGroup(group uint64, change func(*conflict)) {
 func (c *conflictSet) confirmGroup(q Piece) (isNew bool) {
 	c.updateGroup(q.Group, func(x *conflict) {
 		isNew = x.confirmed.IsZero()
-		x.ongoing, x.until, x.confirmed = true, max(x.until, q.Time), time.Now()
+		x.ongoing = true
+		x.until = max(x.until, q.Time)
+		x.confirmed = time.Now()
 	})
 	return isNew
+}
+
+// extendGroup extends the conflict of a group to its rejected pieces. Only a canary among them
+// confirms the conflict.
+func (c *conflictSet) extendGroup(group []Piece) {
+	newest := findNewest(group)
+	if slices.ContainsFunc(group, isCanary) {
+		c.confirmGroup(newest)
+		return
+	}
+	c.updateGroup(newest.Group, func(x *conflict) { x.until = max(x.until, newest.Time) })
 }
 
 // endGroups records that the groups of p have one writer again.
@@ -112,7 +129,10 @@ func (c *conflictSet) partitionOngoing(p []Piece) (conflicting, others []Piece) 
 func (c *conflictSet) sortByProbe(groups [][]Piece) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	slices.SortStableFunc(groups, func(a, b []Piece) int { return c.byGroup[a[0].Group].probed.Compare(c.byGroup[b[0].Group].probed) })
+
+	slices.SortStableFunc(groups, func(a, b []Piece) int {
+		return c.byGroup[a[0].Group].probed.Compare(c.byGroup[b[0].Group].probed)
+	})
 }
 
 func partition(p []Piece, matches func(Piece) bool) (yes, no []Piece) {

@@ -2,7 +2,6 @@ package deliver
 
 import (
 	"context"
-	"slices"
 	"time"
 )
 
@@ -15,29 +14,35 @@ import (
 // probed one by one.
 
 // deliverBatch is like deliver, but sends the groups in conflict after the others.
-func (e *Endpoint) deliverBatch(ctx context.Context, b batch, j job) (whole bool, err error) {
-	if e.conflicts.countOngoing() == 0 {
-		return e.deliver(ctx, b, j)
+func (s *batchSender) deliverBatch(ctx context.Context, b batch, j job) (whole bool, err error) {
+	if s.conflicts.countOngoing() == 0 {
+		return s.deliver(ctx, b, j)
 	}
-	conflicting, others := e.conflicts.partitionOngoing(e.cutBatch(b))
+	conflicting, others := s.conflicts.partitionOngoing(s.codec.cutBatch(b))
 	if len(conflicting) == 0 {
-		return e.deliver(ctx, b, j)
+		return s.deliver(ctx, b, j)
 	}
-	if _, err := e.deliver(ctx, batch{pieces: others}, j.forPart()); err != nil {
+
+	if _, err := s.deliver(ctx, batch{pieces: others}, j.forPart()); err != nil {
 		return false, err
 	}
+
 	// The conflict may end between two samples of a series, so these are sent one at a time.
-	for p := e.cutBatch(e.filterBatch(batch{pieces: conflicting})); len(p) > 0; {
+	p := s.codec.cutBatch(s.filterBatch(batch{pieces: conflicting}))
+	for len(p) > 0 {
 		first, rest := splitOldest(p)
-		recovered, err := e.sendConflicting(ctx, first, j.forPart())
+		recovered, err := s.sendConflicting(ctx, first, j.forPart())
 		if err != nil {
 			return false, err
 		}
-		p, rest = e.conflicts.partitionOngoing(rest)
-		if rest = append(recovered, rest...); len(rest) > 0 {
-			if _, err := e.deliver(ctx, batch{pieces: rest}, j.forPart()); err != nil {
-				return false, err
-			}
+
+		p, rest = s.conflicts.partitionOngoing(rest)
+		recovered = append(recovered, rest...)
+		if len(recovered) == 0 {
+			continue
+		}
+		if _, err := s.deliver(ctx, batch{pieces: recovered}, j.forPart()); err != nil {
+			return false, err
 		}
 	}
 	return false, nil
@@ -45,65 +50,69 @@ func (e *Endpoint) deliverBatch(ctx context.Context, b batch, j job) (whole bool
 
 // sendConflicting sends p, which has one piece of each series, and drops the groups that are still
 // in conflict. It returns the unsettled pieces of the others.
-func (e *Endpoint) sendConflicting(ctx context.Context, p []Piece, j job) (recovered []Piece, err error) {
-	a, err := e.postUntilAnswered(ctx, p, j)
+func (s *batchSender) sendConflicting(ctx context.Context, p []Piece, j job) (recovered []Piece, err error) {
+	a, err := s.client.postUntilAnswered(ctx, p, j)
 	if err != nil {
 		return nil, err
 	}
 	if !a.Conflict {
-		e.conflicts.endGroups(p)
-		if a.Outcome == Taken || a.Outcome == Stored {
+		s.conflicts.endGroups(p)
+		if a.isAccepted() {
 			return nil, nil
 		}
 		return p, nil
 	}
-	groups, allowed := splitByGroup(p), false
-	e.conflicts.sortByProbe(groups)
-	var rejected []Piece
-	for _, group := range groups {
-		probe, rest := partition(group, isCanary)
-		if len(probe) == 0 {
-			probe, rest = group, nil
-		}
-		b := a
-		// A probe is free after one that has found a recovered group.
-		if len(probe) < len(p) && (allowed || e.conflicts.probeLimiter.Allow()) {
-			e.conflicts.updateGroup(group[0].Group, func(x *conflict) { x.probed = time.Now() })
-			if b, err = e.postUntilAnswered(ctx, probe, j); err != nil {
-				return nil, err
-			}
-		}
-		if allowed = !b.Conflict; allowed {
-			e.conflicts.endGroups(group)
-			if recovered = append(recovered, rest...); b.Outcome != Taken && b.Outcome != Stored {
-				recovered = append(recovered, probe...)
-			}
-			continue
-		}
-		if rejected = append(rejected, group...); slices.ContainsFunc(group, isCanary) {
-			e.conflicts.confirmGroup(findNewest(group))
-		} else {
-			e.conflicts.updateGroup(group[0].Group, func(x *conflict) { x.until = max(x.until, findNewest(group).Time) })
-		}
+
+	recovered, rejected, err := s.probeGroups(ctx, p, j, a)
+	if err != nil {
+		return nil, err
 	}
+
 	if len(rejected) > 0 {
-		e.signal.Dropped(e.joinBatch(batch{pieces: rejected}), a.Code)
-		if !e.health.hasAcceptedRecently() {
-			e.health.recordRejection(a)
+		s.codec.dropPieces(rejected, a.Code)
+		if !s.client.health.hasAcceptedRecently() {
+			s.client.health.recordRejection(a)
 		}
 	}
 	return recovered, nil
 }
 
-// postUntilAnswered sends p until the response may be about its content.
-func (e *Endpoint) postUntilAnswered(ctx context.Context, p []Piece, j job) (Answer, error) {
-	for try := (Try{Since: time.Now()}); ; try.Before++ {
-		a, err := e.postGated(ctx, batch{pieces: p}, j, try)
-		if err != nil || a.Outcome != Failed && a.Outcome != Barred {
-			return a, err
+// probeGroups probes the groups of p, which was rejected with the conflict a, within the rate limit.
+// It returns the unsettled pieces of the groups that have recovered, and the pieces of the others.
+func (s *batchSender) probeGroups(ctx context.Context, p []Piece, j job, a Answer) (recovered, rejected []Piece, err error) {
+	groups := splitByGroup(p)
+	s.conflicts.sortByProbe(groups)
+
+	isFree := false // a probe is free after one that has found a recovered group
+	for _, group := range groups {
+		probe, rest := partition(group, isCanary)
+		if len(probe) == 0 {
+			probe = group
+			rest = nil
 		}
-		if err := e.waitBackoff(ctx, a, try.Before); err != nil || (a.Broken || a.Throttled) && try.Before >= 2 {
-			return a, err
+
+		response := a
+		isWholeRequest := len(probe) == len(p)
+		if !isWholeRequest && (isFree || s.conflicts.probeLimiter.Allow()) {
+			s.conflicts.updateGroup(group[0].Group, func(x *conflict) { x.probed = time.Now() })
+			response, err = s.client.postUntilAnswered(ctx, probe, j)
+			if err != nil {
+				return nil, nil, err
+			}
+		}
+		isFree = !response.Conflict
+
+		if response.Conflict {
+			rejected = append(rejected, group...)
+			s.conflicts.extendGroup(group)
+			continue
+		}
+
+		s.conflicts.endGroups(group)
+		recovered = append(recovered, rest...)
+		if !response.isAccepted() {
+			recovered = append(recovered, probe...)
 		}
 	}
+	return recovered, rejected, nil
 }

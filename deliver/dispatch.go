@@ -12,21 +12,21 @@ import (
 // A dispatcher passes the records of the queue to senders. It lives until the senders are
 // interrupted; the next one starts with the records that are still pending.
 type dispatcher struct {
-	*Endpoint
+	cfg     *Config
+	backlog *backlog
+	codec   *batchCodec
+	client  *receiverClient
+	sender  *batchSender
+	windows windowStore
+	behind  chan struct{} // see senderControl
+	stuck   chan struct{}
+
+	resentBelow uint64    // earlier records may have been sent already
+	lanesUntil  time.Time // no catch-up begins before
+
 	replay  []queuedRecord // read from the queue, and not yet passed on
 	limiter byteLimiter
-
-	lanesUntil time.Time // no catch-up begins before
-	flights    []*flight // the last two windows of a catch-up
-}
-
-func (e *Endpoint) newDispatcher(lanesUntil time.Time) *dispatcher {
-	return &dispatcher{
-		Endpoint:   e,
-		replay:     e.pending.list(),
-		limiter:    newByteLimiter(e.cfg.MaxFlight),
-		lanesUntil: lanesUntil,
-	}
+	flights []*flight // the last two windows of a catch-up
 }
 
 // A dispatchStart is the first step of a dispatcher.
@@ -45,6 +45,7 @@ func (d *dispatcher) dispatch(ctx context.Context, start dispatchStart) {
 	if start == startRepeat && d.cfg.Splitter != nil {
 		repeats = d.loadWindows()
 	}
+
 	if start == startCatchUp || len(repeats) > 0 {
 		d.catchUp(ctx, repeats)
 		if !d.awaitFlights(ctx) {
@@ -66,8 +67,9 @@ func (d *dispatcher) awaitFlights(ctx context.Context) bool {
 			return false
 		}
 	}
+
 	d.flights = nil
-	d.removeSavedWindows()
+	d.windows.remove()
 	return ctx.Err() == nil
 }
 
@@ -77,7 +79,7 @@ func (r queuedRecord) countLanes() int { return max(1, int(r.Lanes)) }
 // peekRecord returns the next record without waiting, and leaves it in replay.
 func (d *dispatcher) peekRecord() (queuedRecord, bool) {
 	if len(d.replay) == 0 {
-		rec, ok := d.tryRead()
+		rec, ok := d.backlog.tryRead()
 		if !ok {
 			return queuedRecord{}, false
 		}
@@ -95,51 +97,14 @@ func (d *dispatcher) popRecord() queuedRecord {
 }
 
 // readRecord returns the next record for a lane, or false when ctx is done.
-func (d *dispatcher) readRecord(ctx context.Context) (p queuedRecord, ok bool) {
+func (d *dispatcher) readRecord(ctx context.Context) (queuedRecord, bool) {
 	if len(d.replay) > 0 {
-		p, ok = d.popRecord(), true
+		rec := d.popRecord()
+		return rec, d.limiter.acquire(ctx, len(rec.Payload))
 	}
-	for !ok {
-		entry, err := d.queue.Next(ctx)
-		if err != nil {
-			return queuedRecord{}, false
-		}
-		p, ok = d.admitRecord(entry)
-	}
-	return p, d.limiter.acquire(ctx, len(p.Payload))
-}
 
-// admitRecord makes a record pending. It drops an unreadable record and returns false.
-func (e *Endpoint) admitRecord(entry queue.Entry) (queuedRecord, bool) {
-	items, err := e.signal.Open(entry.Record)
-	if err != nil {
-		e.cfg.Log.Error("discard an unreadable record of the queue", "err", err, "kind", entry.Kind, "bytes", len(entry.Payload))
-		e.signal.Dropped([]queue.Record{entry.Record}, UnreadableReason)
-		e.queue.Ack(entry.Seq)
-		return queuedRecord{}, false
-	}
-	p, written := queuedRecord{Entry: entry, items: items}, int64(0)
-	if e.cfg.Came != nil {
-		written = e.cfg.Came(entry.Record)
-	}
-	if e.cfg.Tenant != nil {
-		p.tenant = e.cfg.Tenant(entry.Record)
-	}
-	if e.cfg.Wait != nil && entry.Seq >= e.firstSeq {
-		p.due = time.Now().Add(e.cfg.Wait(entry.Record))
-	}
-	return e.pending.add(p, written), true
-}
-
-// ackRecords removes records from the queue. With exported, they have moved to another node.
-func (e *Endpoint) ackRecords(list []queuedRecord, exported bool) {
-	seqs := make([]uint64, len(list))
-	for i, p := range list {
-		seqs[i] = p.Seq
-	}
-	e.pending.remove(list, exported)
-	e.queue.Ack(seqs...)
-	notify(e.drain.acked)
+	rec, ok := d.backlog.read(ctx)
+	return rec, ok && d.limiter.acquire(ctx, len(rec.Payload))
 }
 
 // runLanes delivers first and the following records with the same number of lanes.
@@ -147,6 +112,7 @@ func (e *Endpoint) ackRecords(list []queuedRecord, exported bool) {
 func (d *dispatcher) runLanes(ctx context.Context, first queuedRecord) (_ queuedRecord, ok bool) {
 	senders := supervise.NewGroup(ctx)
 	defer senders.Wait()
+
 	lanes := make([]*lane, first.countLanes())
 	defer func() {
 		for _, ln := range lanes {
@@ -155,9 +121,10 @@ func (d *dispatcher) runLanes(ctx context.Context, first queuedRecord) (_ queued
 			}
 		}
 	}()
-	d.load.senders.Store(int64(len(lanes)))
-	for p := first; ; {
-		i := int(p.Lane) % len(lanes)
+	d.client.load.senders.Store(int64(len(lanes)))
+
+	for rec := first; ; {
+		i := int(rec.Lane) % len(lanes)
 		if lanes[i] == nil {
 			lanes[i] = newLane()
 			senders.Go(func() {
@@ -166,11 +133,14 @@ func (d *dispatcher) runLanes(ctx context.Context, first queuedRecord) (_ queued
 				}
 			})
 		}
-		if !lanes[i].put(ctx, p, d.settings.Load().Capacity) {
+
+		if !lanes[i].put(ctx, rec, d.client.settings.Load().Capacity) {
 			return queuedRecord{}, false
 		}
-		if p, ok = d.readRecord(ctx); !ok || p.countLanes() != len(lanes) {
-			return p, ok
+
+		rec, ok = d.readRecord(ctx)
+		if !ok || rec.countLanes() != len(lanes) {
+			return rec, ok
 		}
 	}
 }
@@ -181,13 +151,14 @@ func (d *dispatcher) serveLane(ctx context.Context, ln *lane) error {
 	resent := true
 	for {
 		if d.cfg.Wait != nil {
-			ln.waitForBatch(ctx, d.maxRequestItems(), d.drain.started)
+			ln.waitForBatch(ctx, d.client.maxRequestItems(), d.client.drain.started)
 		}
 		list := ln.nextBatch(ctx, d.newMergeRule)
 		if len(list) == 0 {
 			return nil
 		}
 		resent = resent && list[0].Seq < d.resentBelow
+
 		readMore := func() []queue.Record {
 			more, _ := ln.tryNextBatch(d.newMergeRule(), &list[0])
 			list = slices.Concat(list, more)
@@ -195,33 +166,48 @@ func (d *dispatcher) serveLane(ctx context.Context, ln *lane) error {
 		}
 		isFull := func() bool {
 			items := 0
-			for _, p := range list {
-				items += p.items
+			for _, rec := range list {
+				items += rec.items
 			}
-			return items >= d.maxRequestItems()
+			return items >= d.client.maxRequestItems()
 		}
+
 		j := job{position: list[0].position, resent: resent, readMore: readMore, isFull: isFull}
-		whole, err := d.deliverBatch(ctx, batch{records: toRecords(list)}, j)
+		whole, err := d.sender.deliverBatch(ctx, batch{records: toRecords(list)}, j)
 		if err != nil {
 			return err
 		}
+
+		// A repeated request with several pieces of a series would have been out of order.
 		if resent && whole && len(list) > 1 {
-			resent = !hasRepeatedSeries(d.cutBatch(batch{records: toRecords(list)})) // a repeated request would have been out of order
+			resent = !hasRepeatedSeries(d.codec.cutBatch(batch{records: toRecords(list)}))
 		}
-		for _, p := range list {
-			d.limiter.release(len(p.Payload))
-		}
-		isTooSlow := whole && d.needsCatchUp(list)
-		d.ackRecords(list, false)
-		if isTooSlow {
-			d.gate.setClosed(true) // at once, or the catch-up would wait for this lane's next request
-			notify(d.control.behind)
-		}
-		clear(list) // the lane still has the array
+		d.finishBatch(list, whole)
 	}
 }
 
+// finishBatch acknowledges the settled records of a lane, and requests a catch-up if the lanes are
+// too slow. whole is the result of deliverBatch.
+func (d *dispatcher) finishBatch(list []queuedRecord, whole bool) {
+	for _, rec := range list {
+		d.limiter.release(len(rec.Payload))
+	}
+
+	isTooSlow := whole && d.needsCatchUp(list)
+	d.backlog.ackRecords(list, false)
+	if isTooSlow {
+		d.client.gate.setClosed(true) // at once, or the catch-up would wait for this lane's next request
+		notify(d.behind)
+	}
+
+	clear(list) // the lane still has the array
+}
+
 // newMergeRule returns the rule for the next request.
-func (e *Endpoint) newMergeRule() mergeRule {
-	return mergeRule{kind: e.cfg.Merges, items: e.maxRequestItems(), written: e.gate.loadLimit().written}
+func (d *dispatcher) newMergeRule() mergeRule {
+	return mergeRule{
+		kind:    d.cfg.Merges,
+		items:   d.client.maxRequestItems(),
+		written: d.client.gate.loadLimit().written,
+	}
 }

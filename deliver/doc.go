@@ -25,6 +25,22 @@
 // The life cycle of an endpoint is New ─► Open ─► Run … Drain ─► Close. Only dispatch, the senders
 // and the side queue have their own goroutines; all other code runs in the goroutine of its caller.
 //
+// # Structure
+//
+// An Endpoint coordinates these parts, none of which calls the Endpoint:
+//
+//	backlog           the queue, and the records that were read from it and are not acknowledged
+//	senderControl     replaces the dispatcher for a suspension, an interrupt or a catch-up
+//	  dispatcher      passes records to lanes, or to the parts of a window
+//	batchSender       retries, halves or divides one batch until it is settled
+//	searcher          runs searches within a budget
+//	  conflictFinder  finds the groups of series with a second writer, for a conflictSet
+//	sideQueue         stores and retries diverted series; a seriesTracker has their states
+//	rejectionHandler  drops, records and logs the pieces that a search has found
+//	receiverClient    makes all requests; has the settings, the gate, the size limit and the backoff
+//	batchCodec        converts between records and pieces
+//	health            the current errors of the receiver and the queue
+//
 // # The state of a series
 //
 // Each series has one state. Those from queued on are diverted to the side queue.

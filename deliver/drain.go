@@ -13,12 +13,11 @@ const logDrainAfter = time.Second
 type drainState struct {
 	once      sync.Once
 	started   chan struct{} // closed when the first drain starts
-	acked     chan struct{} // signal: more records are acknowledged
 	abandoned chan struct{} // signal: the receiver keeps failing
 }
 
-func (d *drainState) init() {
-	d.started, d.acked, d.abandoned = make(chan struct{}), make(chan struct{}, 1), make(chan struct{}, 1)
+func newDrainState() *drainState {
+	return &drainState{started: make(chan struct{}), abandoned: make(chan struct{}, 1)}
 }
 
 // Drain waits until all records are delivered, for Config.Drain at most. It returns early if the
@@ -32,31 +31,37 @@ func (e *Endpoint) DrainFor(ctx context.Context, limit time.Duration, flush func
 		e.health.resetStreak() // earlier failures do not count against the drain
 		close(e.drain.started)
 	})
+
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	deadline, slow := ctx.Done(), time.After(logDrainAfter)
+
+	slow := time.After(logDrainAfter)
 	for {
 		if err := flush(); err != nil {
 			return
 		}
-		if e.queue.Stats().Records == 0 {
+		if e.backlog.queue.Stats().Records == 0 {
 			break
 		}
+
 		select {
-		case <-e.drain.acked:
+		case <-e.backlog.acked:
 		case <-slow:
-			e.cfg.Log.Info("draining the queue before stopping; data that the receiver does not accept in time goes to a peer or stays on disk",
-				e.cfg.Items, e.queue.Stats().Items, "until", time.Now().Add(limit-logDrainAfter).Round(time.Second))
+			e.cfg.Log.Info("draining the queue before stopping; "+
+				"data that the receiver does not accept in time goes to a peer or stays on disk",
+				e.cfg.Items, e.backlog.queue.Stats().Items,
+				"until", time.Now().Add(limit-logDrainAfter).Round(time.Second))
 		case <-e.drain.abandoned:
 			notify(e.drain.abandoned) // for a further drain
 			return
-		case <-deadline:
+		case <-ctx.Done():
 			return
 		}
 	}
+
 	e.side.startLastRound()
 	select {
 	case <-e.side.done:
-	case <-deadline:
+	case <-ctx.Done():
 	}
 }

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
-	"sync/atomic"
 	"time"
 
+	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -69,31 +69,16 @@ type Settings struct {
 //
 // Settings may be replaced at any time, and any goroutine may query the status.
 type Endpoint struct {
-	cfg      Config
-	signal   Signal
-	settings atomic.Pointer[Settings]
+	cfg    Config
+	opened chan struct{} // closed once the backlog has its queue
 
-	opened    chan struct{} // closed once queue is set
-	queue     *queue.Log
-	firstSeq  uint64 // number of the first record that no other process has sent
-	endAtOpen uint64 // number of the first record that this process has written
-
-	health       health
-	budget       budget
-	tooOldStreak atomic.Int64 // see search
-	side         sideQueue
-	gate         gate
-	pending      pendingRecords
-	load         senderStats
-	size         sizeLimit
-	rejections   rejectionLogger
-	history      status.Hour
-
-	conflicts conflictSet
-	control   senderControl
-	drain     drainState
-
-	resentBelow uint64 // earlier records may have been sent already
+	backlog *backlog
+	control *senderControl
+	side    *sideQueue
+	client  *receiverClient
+	drain   *drainState
+	health  *health
+	history status.Hour
 }
 
 // openRetryInterval is the time between attempts to open a queue that another process has locked.
@@ -103,75 +88,99 @@ const openRetryInterval = time.Second
 func New(cfg Config, signal Signal, s Settings) *Endpoint {
 	e := &Endpoint{
 		cfg:    cfg,
-		signal: signal,
 		opened: make(chan struct{}),
-		budget: budget{capacity: 2000},
-		health: health{healthySince: time.Now(), recovered: make(chan struct{})},
+		drain:  newDrainState(),
+		health: &health{healthySince: time.Now(), recovered: make(chan struct{})},
 	}
-	e.conflicts.init()
-	e.control.init()
-	e.drain.init()
-	e.side.init(e)
-	e.gate.init()
-	e.pending.init()
-	e.Configure(s)
+	e.backlog = newBacklog(&e.cfg, signal)
+
+	codec := &batchCodec{signal: signal, isolate: cfg.Isolate, log: cfg.Log}
+	e.client = &receiverClient{
+		codec:        codec,
+		health:       e.health,
+		drain:        e.drain,
+		log:          cfg.Log,
+		items:        cfg.Items,
+		searchBudget: &budget{capacity: searchBudget},
+		sideBudget:   &budget{capacity: sideBudget},
+		retries:      cell.New(struct{}{}),
+		gate:         newGate(),
+	}
+	e.client.configure(s)
+
+	// The senders and the side queue share the state of series and groups.
+	tracker := &seriesTracker{series: map[uint64]*trackedSeries{}}
+	conflicts := newConflictSet()
+	logger := &rejectionLogger{log: cfg.Log, items: cfg.Items}
+	rejections := &rejectionHandler{
+		codec:      codec,
+		health:     e.health,
+		tracker:    tracker,
+		conflicts:  conflicts,
+		sideBudget: e.client.sideBudget,
+		logger:     logger,
+	}
+	e.side = newSideQueue(&e.cfg, e.client, rejections)
+
+	searches := &searcher{
+		client:     e.client,
+		codec:      codec,
+		side:       e.side,
+		rejections: rejections,
+		finder:     &conflictFinder{conflicts: conflicts, tracker: tracker, signal: signal, logger: logger},
+		budget:     e.client.searchBudget,
+	}
+	sender := &batchSender{
+		client:     e.client,
+		codec:      codec,
+		side:       e.side,
+		searcher:   searches,
+		rejections: rejections,
+		conflicts:  conflicts,
+		noSearch:   cfg.NoSearch,
+	}
+	e.control = newSenderControl(&e.cfg, e.backlog, e.client, sender)
 	return e
 }
 
 // Configure replaces the settings.
-func (e *Endpoint) Configure(s Settings) {
-	e.settings.Store(&s)
-	e.size.reset()
-}
+func (e *Endpoint) Configure(s Settings) { e.client.configure(s) }
 
 // Open opens the queue, and retries while another process has locked it. It returns nil if ctx is
 // done first.
 func (e *Endpoint) Open(ctx context.Context) *queue.Log {
 	for {
-		log, err := queue.Open(queue.Config{FS: e.cfg.FS, Dir: e.cfg.Dir(e.cfg.Root), MaxBytes: e.cfg.MaxBytes, Budget: e.cfg.Budget, Log: e.cfg.Log})
+		err := e.backlog.openQueue()
 		if err == nil {
-			e.queue, e.endAtOpen = log, log.End()
-			e.firstSeq = e.endAtOpen
-			if e.cfg.Resent {
-				e.firstSeq = math.MaxUint64
-			}
-			e.resentBelow = e.firstSeq
-
-			e.side.restoreState()
-			close(e.opened)
-			e.Disk(nil)
-			return log
+			break
 		}
+
 		e.Disk(fmt.Errorf("open the queue: %w", err))
-		select {
-		case <-time.After(openRetryInterval):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, openRetryInterval) {
 			return nil
 		}
 	}
+
+	e.side.restoreState()
+	close(e.opened)
+	e.Disk(nil)
+	return e.backlog.queue
 }
 
 // Append writes records to the queue, which must be open: see queue.Log.Append.
 func (e *Endpoint) Append(recs ...queue.Record) error {
-	e.noteAppend(recs)
-	return e.queue.Append(recs...)
+	e.backlog.noteAppend(recs)
+	return e.backlog.queue.Append(recs...)
 }
 
 // AppendToDisk is like Append, but never buffers in memory: see queue.Log.AppendToDisk.
 func (e *Endpoint) AppendToDisk(recs ...queue.Record) error {
-	e.noteAppend(recs)
-	return e.queue.AppendToDisk(recs...)
-}
-
-// noteAppend keeps Head accurate until the first of recs is read.
-func (e *Endpoint) noteAppend(recs []queue.Record) {
-	if e.cfg.Came != nil && len(recs) > 0 && e.queue.Stats().Records == 0 {
-		e.pending.noteAppend(recs[0])
-	}
+	e.backlog.noteAppend(recs)
+	return e.backlog.queue.AppendToDisk(recs...)
 }
 
 // Sync returns nil once the appended records survive a power cut.
-func (e *Endpoint) Sync() error { return e.queue.Sync() }
+func (e *Endpoint) Sync() error { return e.backlog.queue.Sync() }
 
 // Opened returns a channel that is closed once the queue is open.
 func (e *Endpoint) Opened() <-chan struct{} { return e.opened }
@@ -188,9 +197,11 @@ func (e *Endpoint) IsOpen() bool {
 
 // Disk records the result of a write to the queue. It logs when writes start or stop failing.
 func (e *Endpoint) Disk(err error) {
-	switch changed := e.health.setQueueError(err); {
+	changed := e.health.setQueueError(err)
+	switch {
 	case changed && err != nil:
-		e.cfg.Log.Error("cannot write to the queue on disk; "+e.cfg.Items+" wait in memory until the buffer is full", "err", err)
+		e.cfg.Log.Error("cannot write to the queue on disk; "+
+			e.cfg.Items+" wait in memory until the buffer is full", "err", err)
 	case changed:
 		e.cfg.Log.Info("the queue on disk accepts " + e.cfg.Items + " again")
 	}
@@ -201,7 +212,7 @@ func (e *Endpoint) Stats() queue.Stats {
 	if !e.IsOpen() {
 		return queue.Stats{}
 	}
-	return e.queue.Stats()
+	return e.backlog.queue.Stats()
 }
 
 // Apart returns the statistics of the side queue, which holds rejected series.
@@ -210,34 +221,37 @@ func (e *Endpoint) Apart() queue.Stats { return e.side.stats() }
 // Run maintains the queue and delivers its records until ctx is done.
 func (e *Endpoint) Run(ctx context.Context) {
 	wg := supervise.NewGroup(ctx)
-	wg.Go(func() { e.queue.Run(ctx) })
+	wg.Go(func() { e.backlog.queue.Run(ctx) })
 	wg.Go(func() { e.side.maintainQueue(ctx) })
 	wg.Go(func() { e.side.run(supervise.FromContext(ctx)) })
 	defer wg.Wait()
 	defer e.side.stop()
-	e.runSenders(ctx)
+
+	e.control.runSenders(ctx)
 }
 
 // Close closes the queue and the side queue. Run must have returned.
 func (e *Endpoint) Close() {
-	left := e.queue.Stats()
-	err := errors.Join(e.queue.Close(), e.side.close())
+	left := e.backlog.queue.Stats()
+	err := errors.Join(e.backlog.queue.Close(), e.side.close())
 	if err != nil {
 		e.cfg.Log.Error(e.cfg.Items+" may be lost: the queue could not be closed", "err", err)
 	}
+
 	if left.Records > 0 {
-		e.cfg.Log.Warn("stopped before everything was delivered; the rest stays on disk and is sent when the endpoint runs again",
+		e.cfg.Log.Warn("stopped before everything was delivered; "+
+			"the rest stays on disk and is sent when the endpoint runs again",
 			e.cfg.Items, left.Items, "bytes", left.Bytes)
 	}
 }
 
 // End returns the number that the next record will have.
-func (e *Endpoint) End() uint64 { return e.queue.End() }
+func (e *Endpoint) End() uint64 { return e.backlog.queue.End() }
 
 // Kept reports whether the records below end are on disk, delivered or dropped, so that a crash
 // cannot lose them. That takes long only while disk writes fail.
 func (e *Endpoint) Kept(end uint64) bool {
-	s := e.queue.Stats()
+	s := e.backlog.queue.Stats()
 	return s.MemoryBytes == 0 || s.Watermark >= end
 }
 
@@ -248,7 +262,9 @@ const settlePollInterval = 20 * time.Millisecond
 func (e *Endpoint) Settled(ctx context.Context) error {
 	ticker := time.NewTicker(settlePollInterval)
 	defer ticker.Stop()
-	for end := e.queue.End(); e.queue.Stats().Watermark < end; {
+
+	end := e.End()
+	for e.backlog.queue.Stats().Watermark < end {
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():

@@ -16,25 +16,19 @@ const exportBytes = 8 << 20
 // Records with the same write time are in one batch if possible, because the write time is all
 // that orders the exported records and the remaining ones.
 func (e *Endpoint) Export(store func([]queue.Record) error) error {
-	list := e.pending.list()
+	return e.backlog.exportRecords(store)
+}
+
+// exportRecords implements Endpoint.Export.
+func (b *backlog) exportRecords(store func([]queue.Record) error) error {
+	list := b.pending.list()
 	for {
-		n, size := 0, 0
-		for ; ; n++ {
-			if n == len(list) {
-				next, ok := e.tryRead()
-				if !ok {
-					break
-				}
-				list = append(list, next)
-			}
-			if size >= exportBytes && (list[n].written != list[n-1].written || size >= 4*exportBytes) {
-				break
-			}
-			size += len(list[n].Payload)
-		}
+		var n int
+		list, n = b.readExportBatch(list)
 		if n == 0 {
 			return nil
 		}
+
 		recs := toRecords(list[:n])
 		for i := range recs {
 			recs[i].Written = list[i].written
@@ -42,48 +36,60 @@ func (e *Endpoint) Export(store func([]queue.Record) error) error {
 		if err := store(recs); err != nil {
 			return err
 		}
-		e.ackRecords(list[:n], true)
+
+		b.ackRecords(list[:n], true)
 		list = list[n:]
 	}
 }
 
-// tryRead returns the next readable record of the queue, if there is one.
-func (e *Endpoint) tryRead() (queuedRecord, bool) {
-	for {
-		entry, ok := e.queue.TryNext()
-		if !ok {
-			return queuedRecord{}, false
+// readExportBatch appends records of the queue to list as far as the next batch needs them. That
+// batch is the first n records of the result.
+func (b *backlog) readExportBatch(list []queuedRecord) (_ []queuedRecord, n int) {
+	for size := 0; ; n++ {
+		if n == len(list) {
+			next, ok := b.tryRead()
+			if !ok {
+				return list, n
+			}
+			list = append(list, next)
 		}
-		if p, ok := e.admitRecord(entry); ok {
-			return p, true
+
+		mayEnd := size >= exportBytes && list[n].written != list[n-1].written
+		if mayEnd || size >= 4*exportBytes {
+			return list, n
 		}
+		size += len(list[n].Payload)
 	}
 }
 
 // ExportApart is like Export for the side queue. It stops the side queue permanently, so it is for
 // the shutdown only. The records get the given write time.
 func (e *Endpoint) ExportApart(written time.Time, store func([]queue.Record) error) error {
-	e.side.stop()
-	<-e.side.done
-	x := &e.side
+	return e.side.exportRecords(written, store)
+}
+
+// exportRecords implements Endpoint.ExportApart.
+func (sq *sideQueue) exportRecords(written time.Time, store func([]queue.Record) error) error {
+	sq.stop()
+	<-sq.done
+
 	for {
-		x.fillBuffer()
-		var all []Piece
-		for _, p := range x.buffer.series {
-			all = append(all, p...)
-		}
+		sq.fillBuffer()
+		all := sq.buffer.listAll()
 		if len(all) == 0 {
 			return nil
 		}
-		recs := x.joinBySeries(all, func(uint64) uint16 { return 0 })
+
+		recs := sq.joinBySeries(all, func(uint64) uint16 { return 0 })
 		for i := range recs {
 			recs[i].Written = written.UnixMilli()
 		}
 		if err := store(recs); err != nil {
 			return err
 		}
-		x.buffer = pieceBuffer{}
-		x.removeWaiting(all, time.Now())
-		x.queue.Load().Ack(listSettledRecords(all, nil)...)
+
+		sq.buffer = pieceBuffer{}
+		sq.removeWaiting(all, time.Now())
+		sq.queue.Load().Ack(listSettledRecords(all, nil)...)
 	}
 }

@@ -31,15 +31,17 @@ type gate struct {
 	pauses    int
 }
 
-func (g *gate) init() {
-	g.limit, g.changed = position{math.MaxInt64, math.MaxInt64}, make(chan struct{})
+func newGate() *gate {
+	return &gate{limit: position{math.MaxInt64, math.MaxInt64}, changed: make(chan struct{})}
 }
 
 // update applies a change and wakes the waiters.
 func (g *gate) update(change func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	limit, closed := g.limit, g.closed
+
+	limit := g.limit
+	closed := g.closed
 	change()
 	if g.limit != limit || g.closed != closed {
 		g.wakeLocked()
@@ -62,6 +64,7 @@ func (g *gate) loadLimit() position {
 func (g *gate) enter(ctx context.Context, p position) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	for g.closed || g.limit.holdsBack(p) || g.isFullLocked() {
 		changed := g.changed
 		g.mu.Unlock()
@@ -81,8 +84,10 @@ func (g *gate) enter(ctx context.Context, p position) error {
 func (g *gate) leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	g.active--
-	if g.maxActive > 0 || (g.active == 0 && g.closed) {
+	isDrained := g.active == 0 && g.closed
+	if g.maxActive > 0 || isDrained {
 		g.wakeLocked()
 	}
 }
@@ -93,6 +98,7 @@ func (g *gate) isFullLocked() bool { return g.maxActive > 0 && g.active+g.pauses
 func (g *gate) throttle(d time.Duration) (end func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	g.maxActive = 1
 	g.pauses++
 
@@ -116,6 +122,7 @@ const acceptsAfterThrottling = 100
 func (g *gate) recordAccept() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	if g.maxActive == 0 {
 		return
 	}
@@ -142,6 +149,7 @@ func (g *gate) setClosed(closed bool) { g.update(func() { g.closed = closed }) }
 func (g *gate) closeAndWait(grace time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	g.closed = true
 	ctx, cancel := context.WithDeadline(context.Background(), g.entered.Add(grace))
 	defer cancel()
@@ -155,6 +163,23 @@ func (g *gate) closeAndWait(grace time.Duration) bool {
 	return g.active == 0
 }
 
+// findAttemptStart returns the start of the latest attempt in progress, or the zero time.
+func (g *gate) findAttemptStart() time.Time {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	if g.active == 0 {
+		return time.Time{}
+	}
+	return g.entered
+}
+
+// limitWritten sets the latest write time that may be sent.
+func (g *gate) limitWritten(t time.Time) { g.update(func() { g.limit.written = toLimit(t) }) }
+
+// limitBarriers sets the latest barrier that may be passed.
+func (g *gate) limitBarriers(t time.Time) { g.update(func() { g.limit.barrier = toLimit(t) }) }
+
 // toLimit converts a time to a limit. The zero time is no limit.
 func toLimit(t time.Time) int64 {
 	if t.IsZero() {
@@ -164,26 +189,17 @@ func toLimit(t time.Time) int64 {
 }
 
 // Until holds back the records for which Config.Came is after t. The zero time holds back none.
-func (e *Endpoint) Until(t time.Time) { e.gate.update(func() { e.gate.limit.written = toLimit(t) }) }
+func (e *Endpoint) Until(t time.Time) { e.client.gate.limitWritten(t) }
 
 // OpenBarriers lets records pass their queue.Record.Barrier if it is not after t. The zero time
 // opens all barriers. Barriers have an effect only with Config.Came.
-func (e *Endpoint) OpenBarriers(t time.Time) {
-	e.gate.update(func() { e.gate.limit.barrier = toLimit(t) })
-}
+func (e *Endpoint) OpenBarriers(t time.Time) { e.client.gate.limitBarriers(t) }
 
 // FindAttemptStart returns the start of the latest request in progress, or the zero time.
-func (e *Endpoint) FindAttemptStart() time.Time {
-	e.gate.mu.Lock()
-	defer e.gate.mu.Unlock()
-	if e.gate.active == 0 {
-		return time.Time{}
-	}
-	return e.gate.entered
-}
+func (e *Endpoint) FindAttemptStart() time.Time { return e.client.gate.findAttemptStart() }
 
 // IsHeldBack reports whether records wait because of Until or OpenBarriers, and none is being sent.
 func (e *Endpoint) IsHeldBack() bool {
-	first, ok := e.pending.findFirst()
-	return ok && e.gate.loadLimit().holdsBack(first)
+	first, ok := e.backlog.pending.findFirst()
+	return ok && e.client.gate.loadLimit().holdsBack(first)
 }

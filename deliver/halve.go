@@ -25,11 +25,11 @@ const (
 
 // mayBeTooLarge reports whether the size of b may be the cause of the failure a. before is the
 // number of earlier attempts with the same size.
-func (e *Endpoint) mayBeTooLarge(b batch, a Answer, before int) bool {
+func (c *receiverClient) mayBeTooLarge(b batch, a Answer, before int) bool {
 	switch {
 	case a.Outcome != Failed || a.Broken:
 		return false
-	case e.size.wasAccepted(b.countItems(), a.Size):
+	case c.size.wasAccepted(b.countItems(), a.Size):
 		return false
 	case a.Throttled:
 		return before >= 2 || a.Size > largeRequest
@@ -39,36 +39,47 @@ func (e *Endpoint) mayBeTooLarge(b batch, a Answer, before int) bool {
 
 // deliverHalves sends b in two parts after the failure a. A single large item is isolated
 // instead. If done is false, b is unchanged and must be retried.
-func (e *Endpoint) deliverHalves(ctx context.Context, b batch, j job, a Answer, attempt int) (done bool, err error) {
-	p := e.cutBatch(b)
-	if len(p) < 2 {
-		return len(p) == 0 || a.Throttled && a.Size > largeItem && attempt-j.attempts >= 5 && e.isolatePiece(p[0]), nil
+func (s *batchSender) deliverHalves(ctx context.Context, b batch, j job, a Answer, attempt int) (done bool, err error) {
+	p := s.codec.cutBatch(b)
+	switch len(p) {
+	case 0:
+		return true, nil
+	case 1:
+		mayExceedBurst := a.Throttled && a.Size > largeItem && attempt-j.attempts >= 5
+		return mayExceedBurst && s.codec.isolatePiece(p[0]), nil
 	}
+
 	if a.RetryAfter > 0 || a.Size <= largeRequest {
-		if err := e.waitBackoff(ctx, a, attempt); err != nil {
+		if err := s.client.waitBackoff(ctx, a, attempt); err != nil {
 			return true, err
 		}
 	}
+
 	second := j.forPart()
 	second.depth++
 	second.resent = j.resent || !a.Throttled
 	first := second
 	first.attempts = attempt + 1
-	retried := e.load.retried.Load()
-	if _, err := e.deliver(ctx, e.newPart(p[:len(p)/2]), first); err != nil {
+
+	retried := s.client.load.retried.Load()
+	if _, err := s.deliver(ctx, s.newPart(p[:len(p)/2]), first); err != nil {
 		return true, err
 	}
-	if e.load.retried.Load() == retried && j.depth < maxLearnedDepth && !e.cfg.NoSearch {
-		e.size.shrinkToAccepted(len(p)+1, growAfterThrottling)
+
+	// A half that needs no retry suggests that the size was the cause.
+	neededNoRetry := s.client.load.retried.Load() == retried
+	if neededNoRetry && j.depth < maxLearnedDepth && !s.noSearch {
+		s.client.size.shrinkToAccepted(len(p)+1, growAfterThrottling)
 	}
-	_, err = e.deliver(ctx, e.newPart(p[len(p)/2:]), second)
+
+	_, err = s.deliver(ctx, s.newPart(p[len(p)/2:]), second)
 	return true, err
 }
 
 // newPart returns a batch of p. Without searches it is a record, which Signal.Cut can divide again.
-func (e *Endpoint) newPart(p []Piece) batch {
-	if e.cfg.NoSearch {
-		return batch{records: []queue.Record{e.signal.Join(p)}}
+func (s *batchSender) newPart(p []Piece) batch {
+	if s.noSearch {
+		return batch{records: []queue.Record{s.codec.signal.Join(p)}}
 	}
 	return batch{pieces: p[:len(p):len(p)]}
 }

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 const (
@@ -41,14 +44,20 @@ type health struct {
 func (h *health) recordFailure(a Answer) (streak int, elapsed time.Duration, shouldLog bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	now := time.Now()
-	if h.streak++; h.streak == 1 {
-		h.streakStart, h.logged = now, false
+	h.streak++
+	if h.streak == 1 {
+		h.streakStart = now
+		h.logged = false
 	}
 	h.recordErrorLocked(a, now)
 	h.rejecting = false
+
 	if !h.logged && now.Sub(h.loggedAt) >= quietPeriod {
-		h.logged, h.loggedAt, shouldLog = true, now, true
+		h.logged = true
+		h.loggedAt = now
+		shouldLog = true
 	}
 	return h.streak, now.Sub(h.streakStart), shouldLog
 }
@@ -63,6 +72,7 @@ func (h *health) recordBackoff(d time.Duration) {
 func (h *health) recordRejection(a Answer) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	h.recordErrorLocked(a, time.Now())
 	h.rejecting = true
 	h.endStreakLocked()
@@ -72,7 +82,8 @@ func (h *health) recordErrorLocked(a Answer, now time.Time) {
 	if h.failingSince.IsZero() {
 		h.failingSince = now
 	}
-	h.lastError, h.barred = a.Text, a.Outcome == Barred
+	h.lastError = a.Text
+	h.barred = a.Outcome == Barred
 }
 
 // endStreakLocked ends the streak and wakes the lanes that wait for its end.
@@ -89,17 +100,23 @@ func (h *health) endStreakLocked() {
 func (h *health) recordAccept() (wasLogged bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	now := time.Now()
 	h.acceptedAt = now
 	if h.failingSince.IsZero() {
 		return false
 	}
+
 	if h.isUnhealthyLocked(now) {
 		h.healthySince = now
 	}
+
 	wasLogged = h.logged
 	h.endStreakLocked()
-	h.failingSince, h.rejecting, h.barred, h.logged = time.Time{}, false, false, false
+	h.failingSince = time.Time{}
+	h.rejecting = false
+	h.barred = false
+	h.logged = false
 	return wasLogged
 }
 
@@ -113,7 +130,10 @@ func (h *health) hasAcceptedRecently() bool {
 // isUnhealthyLocked reports whether requests have been unsuccessful for longer than unhealthyAfter.
 // Denied access counts at once, because it does not end by itself.
 func (h *health) isUnhealthyLocked(now time.Time) bool {
-	return !h.failingSince.IsZero() && (h.barred || now.Sub(h.failingSince) > unhealthyAfter)
+	if h.failingSince.IsZero() {
+		return false
+	}
+	return h.barred || now.Sub(h.failingSince) > unhealthyAfter
 }
 
 // watchRecovery returns a channel that is closed when the streak ends.
@@ -145,40 +165,67 @@ func (h *health) countFailures() int {
 func (h *health) setQueueError(err error) (changed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	was, now := h.queueError != "", time.Now()
+
+	wasFailing := h.queueError != ""
 	h.queueError = ""
 	if err != nil {
 		h.queueError = err.Error()
 	}
+
 	switch {
-	case err != nil && !was:
-		h.queueErrorSince = now
-	case err == nil && was:
-		h.healthySince = now
+	case err != nil && !wasFailing:
+		h.queueErrorSince = time.Now()
+	case err == nil && wasFailing:
+		h.healthySince = time.Now()
 	}
-	return was != (err != nil)
+	return wasFailing != (err != nil)
 }
 
-// describeProblem returns the reason why e is unhealthy, or "" if it is healthy, and the start of
-// that state. h must belong to e.
-func (h *health) describeProblem(e *Endpoint, now time.Time) (reason string, since time.Time) {
-	stats := e.Stats()
+// describeProblem returns the reason why an endpoint with cfg and a queue with stats is unhealthy,
+// or "" if it is healthy, and the start of that state.
+func (h *health) describeProblem(cfg *Config, stats queue.Stats, now time.Time) (reason string, since time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	if h.degraded && stats.Degraded == nil {
 		h.healthySince = now
 	}
 	h.degraded = stats.Degraded != nil
-	at := h.failingSince.Format("15:04:05 MST")
+
 	switch {
 	case h.queueError != "":
 		return h.queueError, h.queueErrorSince
 	case stats.Degraded != nil:
-		return fmt.Sprintf("cannot write to %s: %v", e.cfg.Dir(e.cfg.Root), stats.Degraded), stats.DegradedSince
+		return fmt.Sprintf("cannot write to %s: %v", cfg.Dir(cfg.Root), stats.Degraded), stats.DegradedSince
 	case !h.isUnhealthyLocked(now):
 		return "", h.healthySince
-	case h.rejecting:
-		return fmt.Sprintf("the receiver rejects %s since %s: %s", e.cfg.Items, at, h.lastError), h.failingSince
 	}
-	return fmt.Sprintf("the receiver has accepted no %s since %s; they wait on disk: %s", e.cfg.Items, at, h.lastError), h.failingSince
+
+	at := h.failingSince.Format("15:04:05 MST")
+	if h.rejecting {
+		reason = fmt.Sprintf("the receiver rejects %s since %s: %s", cfg.Items, at, h.lastError)
+	} else {
+		reason = fmt.Sprintf("the receiver has accepted no %s since %s; they wait on disk: %s", cfg.Items, at, h.lastError)
+	}
+	return reason, h.failingSince
+}
+
+// addErrors adds the current errors to s. An error of the queue takes precedence.
+func (h *health) addErrors(s *Status, now time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	s.LastError = status.HidePasswords(h.lastError)
+	if !h.failingSince.IsZero() {
+		s.FailingSince = h.failingSince
+		s.Err = s.LastError
+		s.Refused = h.rejecting
+		if h.retryAt.After(now) {
+			s.NextAttempt = h.retryAt
+		}
+	}
+
+	if h.queueError != "" {
+		s.Err = h.queueError
+	}
 }

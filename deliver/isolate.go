@@ -18,35 +18,36 @@ const (
 	maxLookaheads     = 4 // of a full batch
 )
 
-// isolatePiece passes a piece to Config.Isolate and reports whether that has stored it.
-func (e *Endpoint) isolatePiece(p Piece) bool {
-	return e.cfg.Isolate != nil && e.cfg.Isolate(e.signal.Join([]Piece{p})) == nil
-}
-
-// newIsolator returns the value of search.isolate.
-func (e *Endpoint) newIsolator() func(Piece) bool {
-	if e.cfg.Isolate == nil {
-		return nil
-	}
-	return e.isolatePiece
-}
-
-// extendBatch adds the next records of the lane to b if they can help to isolate an item, and
-// reports whether it has.
-func (e *Endpoint) extendBatch(b *batch, j job, a Answer, v *responseStreak) bool {
-	if e.cfg.Isolate == nil || !a.Broken || j.readMore == nil || v.responses < failuresBeforeSearch ||
-		time.Since(v.extended) < lookaheadInterval || v.lookaheads >= maxLookaheads {
+// extendBatch adds the next records of the lane to the batch if they can help to isolate an item
+// after the response a, and reports whether it has.
+func (d *delivery) extendBatch(a Answer) bool {
+	codec := d.sender.codec
+	canIsolate := codec.isolate != nil && a.Broken
+	if !canIsolate || d.job.readMore == nil || !d.streak.isLookaheadDue() {
 		return false
 	}
-	more := j.readMore()
+
+	more := d.job.readMore()
 	if len(more) == 0 {
 		return false
 	}
-	*b = batch{pieces: slices.Concat(e.cutBatch(*b), e.cutBatch(e.filterBatch(batch{records: more})))}
-	if v.extended = time.Now(); j.isFull() {
-		v.lookaheads++
+
+	pieces := codec.cutBatch(d.batch)
+	added := codec.cutBatch(d.sender.filterBatch(batch{records: more}))
+	d.batch = batch{pieces: slices.Concat(pieces, added)}
+
+	d.streak.extended = time.Now()
+	if d.job.isFull() {
+		d.streak.lookaheads++
 	}
 	return true
+}
+
+// isLookaheadDue reports whether a failing batch may be extended now.
+func (s *responseStreak) isLookaheadDue() bool {
+	return s.responses >= failuresBeforeSearch &&
+		time.Since(s.extended) >= lookaheadInterval &&
+		s.lookaheads < maxLookaheads
 }
 
 // listWitnesses returns the indexes of the second and the last piece of a series in p.
@@ -57,6 +58,7 @@ func listWitnesses(p []Piece, series uint64) []int {
 			all = append(all, i)
 		}
 	}
+
 	if len(all) < 2 {
 		return nil
 	}
@@ -65,14 +67,15 @@ func listWitnesses(p []Piece, series uint64) []int {
 
 // probeLaterPieces sends later pieces of a series whose oldest piece fails. It removes an accepted
 // piece from p and returns true.
-func (e *Endpoint) probeLaterPieces(ctx context.Context, s *search, p *[]Piece, series uint64) bool {
+func (r *searcher) probeLaterPieces(ctx context.Context, s *search, p *[]Piece, series uint64) bool {
 	for _, i := range listWitnesses(*p, series) {
-		if s.shouldStop() || !s.trySpend() {
+		if !s.allowRequest() {
 			return false
 		}
-		one := []Piece{(*p)[i]}
-		if a := e.postBatch(ctx, batch{pieces: one}, Try{Since: time.Now()}); a.Outcome == Taken || a.Outcome == Stored {
-			s.acceptWitness(one)
+
+		witness := (*p)[i]
+		if r.client.postProbe(ctx, witness).isAccepted() {
+			s.acceptWitness([]Piece{witness})
 			*p = slices.Delete(slices.Clone(*p), i, i+1)
 			return true
 		}
@@ -111,15 +114,17 @@ func (s *search) settleFailure(p []Piece, a Answer) {
 // searched for the items to isolate.
 func (s *search) findWitness(p []Piece) {
 	for _, i := range append([]int{0}, listWitnesses(p, p[0].Series)...) {
-		if s.shouldStop() || !s.trySpend() {
+		if !s.allowRequest() {
 			break
 		}
+
 		one := []Piece{p[i]}
-		if a := s.send(one); a.Outcome == Taken || a.Outcome == Stored {
+		if s.send(one).isAccepted() {
 			s.acceptWitness(one)
 			s.tryPieces(slices.Delete(slices.Clone(p), i, i+1))
 			return
 		}
 	}
+
 	s.recordFailing(p)
 }

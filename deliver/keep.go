@@ -15,16 +15,19 @@ import (
 func Keep[E comparable](ctx context.Context, wanted *cell.Cell[[]E], run func(context.Context, E), changed func()) {
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
+
 	if changed == nil {
 		changed = func() {}
 	}
 	wg.Go(changed)
+
 	stops := map[E]context.CancelFunc{}
 	defer func() {
 		for _, stop := range stops {
 			stop()
 		}
 	}()
+
 	for {
 		want, updated := wanted.Get()
 		for _, e := range slices.Collect(maps.Keys(stops)) {
@@ -33,6 +36,7 @@ func Keep[E comparable](ctx context.Context, wanted *cell.Cell[[]E], run func(co
 				delete(stops, e)
 			}
 		}
+
 		for _, e := range want {
 			if stops[e] == nil {
 				runCtx, stop := context.WithCancel(ctx)
@@ -45,6 +49,7 @@ func Keep[E comparable](ctx context.Context, wanted *cell.Cell[[]E], run func(co
 				})
 			}
 		}
+
 		select {
 		case <-updated:
 		case <-ctx.Done():

@@ -54,6 +54,7 @@ func (ln *lane) put(ctx context.Context, p queuedRecord, capacity int) bool {
 			return false
 		}
 	}
+
 	notify(ln.filled)
 	return true
 }
@@ -62,9 +63,11 @@ func (ln *lane) put(ctx context.Context, p queuedRecord, capacity int) bool {
 func (ln *lane) tryPut(p queuedRecord, capacity int) bool {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
+
 	if ln.items >= capacity || len(ln.waiting) >= capacity {
 		return false
 	}
+
 	if len(ln.waiting) == 0 || p.due.Before(ln.due) {
 		ln.due = p.due
 	}
@@ -86,13 +89,18 @@ func (ln *lane) closeInput() {
 func (ln *lane) waitForBatch(ctx context.Context, limit int, draining <-chan struct{}) {
 	for {
 		ln.mu.Lock()
-		empty, done, wait := len(ln.waiting) == 0, ln.closed || ln.items >= limit, time.Until(ln.due)
+		isEmpty := len(ln.waiting) == 0
+		isComplete := ln.closed || ln.items >= limit
+		wait := time.Until(ln.due)
 		ln.mu.Unlock()
-		if done || !empty && wait <= 0 {
+
+		isDue := !isEmpty && wait <= 0
+		if isComplete || isDue {
 			return
 		}
+
 		var due <-chan time.Time
-		if !empty {
+		if !isEmpty {
 			due = time.After(wait)
 		}
 		select {
@@ -115,7 +123,8 @@ type mergeRule struct {
 
 // canMerge reports whether p may follow first in a request. A request never spans a barrier.
 func (r mergeRule) canMerge(first, p queuedRecord) bool {
-	return first.Kind == r.kind && p.Kind == r.kind && p.tenant == first.tenant && p.barrier == first.barrier && p.written <= r.written
+	isMergeable := first.Kind == r.kind && p.Kind == r.kind && p.tenant == first.tenant
+	return isMergeable && p.barrier == first.barrier && p.written <= r.written
 }
 
 // nextBatch removes and returns the records of the next request. It returns none when the lane is
@@ -126,6 +135,7 @@ func (ln *lane) nextBatch(ctx context.Context, rule func() mergeRule) []queuedRe
 		if len(list) > 0 || closed {
 			return list
 		}
+
 		select {
 		case <-ln.filled:
 		case <-ctx.Done():
@@ -139,13 +149,25 @@ func (ln *lane) nextBatch(ctx context.Context, rule func() mergeRule) []queuedRe
 func (ln *lane) tryNextBatch(rule mergeRule, behind *queuedRecord) (list []queuedRecord, closed bool) {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
-	if len(ln.waiting) == 0 || behind != nil && !rule.canMerge(*behind, ln.waiting[0]) {
+
+	if len(ln.waiting) == 0 {
 		return nil, ln.closed
 	}
-	n, items := 1, ln.waiting[0].items
-	for ; n < len(ln.waiting) && rule.canMerge(ln.waiting[0], ln.waiting[n]) && items+ln.waiting[n].items <= rule.items; n++ {
-		items += ln.waiting[n].items
+	if behind != nil && !rule.canMerge(*behind, ln.waiting[0]) {
+		return nil, ln.closed
 	}
+
+	n := 1
+	items := ln.waiting[0].items
+	for n < len(ln.waiting) {
+		next := &ln.waiting[n]
+		if !rule.canMerge(ln.waiting[0], *next) || items+next.items > rule.items {
+			break
+		}
+		items += next.items
+		n++
+	}
+
 	list = ln.waiting[:n:n]
 	ln.waiting = ln.waiting[n:]
 	ln.items -= items

@@ -34,6 +34,7 @@ func (l *byteLimiter) acquire(ctx context.Context, n int) bool {
 func (l *byteLimiter) tryAcquire(n int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.limit > 0 && l.used > 0 && l.used+n > l.limit {
 		return false
 	}

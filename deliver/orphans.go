@@ -26,6 +26,7 @@ func findOrphanedQueues(disk vfs.FS, root string, used []string) []orphanedQueue
 	if err != nil {
 		return nil
 	}
+
 	var list []orphanedQueue
 	for _, entry := range entries {
 		dir := path.Join(root, entry.Name())
@@ -33,6 +34,7 @@ func findOrphanedQueues(disk vfs.FS, root string, used []string) []orphanedQueue
 		if !entry.IsDir() || slices.Contains(used, name) || strings.Contains(path.Base(name), ".") {
 			continue
 		}
+
 		q, err := queue.Open(queue.Config{FS: disk, Dir: dir})
 		if err != nil {
 			continue
@@ -40,6 +42,7 @@ func findOrphanedQueues(disk vfs.FS, root string, used []string) []orphanedQueue
 		if n := q.Stats().Items; n > 0 {
 			list = append(list, orphanedQueue{dir: dir, items: n})
 		}
+
 		// The queue is unchanged, so a failed Close loses no data.
 		_ = q.Close()
 	}
@@ -53,6 +56,7 @@ func WarnOrphanedQueues(disk vfs.FS, root string, used []Place, log *slog.Logger
 	for i, p := range used {
 		dirs[i] = p.Dir(root)
 	}
+
 	for _, s := range findOrphanedQueues(disk, root, dirs) {
 		log.Warn(items+" wait on disk for an endpoint whose url or name was changed, or that was removed; "+
 			"set this name on the endpoint that should send them, or delete the directory",

@@ -22,20 +22,26 @@ type pendingRecords struct {
 	unread  int64                   // lower bound of the write times of unread records, Unix ms
 }
 
-func (p *pendingRecords) init() { p.records, p.gap, p.unread = map[uint64]queuedRecord{}, true, 1 }
+func newPendingRecords() *pendingRecords {
+	return &pendingRecords{records: map[uint64]queuedRecord{}, gap: true, unread: 1}
+}
 
 // add assigns a position to a record that was just read, and remembers the record. The first
 // record after a gap is a barrier. A record of unknown age takes the time of its predecessor.
 func (p *pendingRecords) add(rec queuedRecord, written int64) queuedRecord {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	rec.position = position{cmp.Or(written, p.last.written), max(rec.Barrier, p.last.barrier)}
 	if p.gap {
-		rec.barrier, p.gap = rec.written, false
+		rec.barrier = rec.written
+		p.gap = false
 	}
 	// A barrier after the record's own time could make two queues wait for each other.
 	rec.barrier = min(rec.barrier, rec.written)
-	p.last, p.unread = rec.position, max(1, rec.written)
+
+	p.last = rec.position
+	p.unread = max(1, rec.written)
 	p.records[rec.Seq] = rec
 	return rec
 }
@@ -51,16 +57,19 @@ func (p *pendingRecords) replace(rec queuedRecord) {
 func (p *pendingRecords) remove(list []queuedRecord, exported bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for _, rec := range list {
 		delete(p.records, rec.Seq)
 	}
 	if !exported {
 		return
 	}
+
 	p.gap = len(p.records) == 0
 	for seq, rec := range p.records {
 		rec.barrier = rec.written
-		p.records[seq], p.last.barrier = rec, max(p.last.barrier, rec.barrier)
+		p.records[seq] = rec
+		p.last.barrier = max(p.last.barrier, rec.barrier)
 	}
 }
 
@@ -68,19 +77,24 @@ func (p *pendingRecords) remove(list []queuedRecord, exported bool) {
 func (p *pendingRecords) list() []queuedRecord {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.SortedFunc(maps.Values(p.records), func(a, b queuedRecord) int { return cmp.Compare(a.Seq, b.Seq) })
+
+	return slices.SortedFunc(maps.Values(p.records), func(a, b queuedRecord) int {
+		return cmp.Compare(a.Seq, b.Seq)
+	})
 }
 
 // findFirst returns the position of the oldest record.
 func (p *pendingRecords) findFirst() (first position, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if _, ok := p.records[p.first]; !ok && len(p.records) > 0 {
 		p.first = math.MaxUint64
 		for seq := range p.records {
 			p.first = min(p.first, seq)
 		}
 	}
+
 	rec, ok := p.records[p.first]
 	return rec.position, ok
 }
@@ -92,19 +106,25 @@ func (p *pendingRecords) noteAppend(rec queue.Record) {
 	p.unread = max(1, rec.Written)
 }
 
+// loadUnreadBound returns a time that is not after the write time of any unread record.
+func (p *pendingRecords) loadUnreadBound() time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.UnixMilli(p.unread)
+}
+
 // Head returns Config.Came of the oldest undelivered record, or an earlier time while that record
 // is being read. It returns the zero time if the queue is empty, and without Config.Came.
 func (e *Endpoint) Head() time.Time {
 	if e.cfg.Came == nil {
 		return time.Time{}
 	}
-	if first, ok := e.pending.findFirst(); ok {
+
+	if first, ok := e.backlog.pending.findFirst(); ok {
 		return time.UnixMilli(max(1, first.written))
 	}
 	if e.Stats().Records == 0 {
 		return time.Time{}
 	}
-	e.pending.mu.Lock()
-	defer e.pending.mu.Unlock()
-	return time.UnixMilli(e.pending.unread)
+	return e.backlog.pending.loadUnreadBound()
 }

@@ -30,6 +30,7 @@ func (p Place) Key() string {
 	if p.Name != "" {
 		return p.Name
 	}
+
 	h := fnv.New64a()
 	h.Write([]byte(p.URL))
 	return fmt.Sprintf("%016x", h.Sum64())[:6]
@@ -55,7 +56,13 @@ func (p Place) Redacted() string { return status.HideURL(p.URL) }
 // HasUsableURL reports whether requests can be sent. Otherwise all data stays in the queue.
 func (p Place) HasUsableURL() bool {
 	u, err := url.Parse(p.URL)
-	return err == nil && u.Host != "" && u.Host != ":" && (u.Scheme == "http" || u.Scheme == "https")
+	if err != nil {
+		return false
+	}
+
+	hasHost := u.Host != "" && u.Host != ":"
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	return hasHost && isHTTP
 }
 
 // NamePlaceholder returns the name of an endpoint that has neither a name nor a usable URL, by its
@@ -72,6 +79,7 @@ func CheckPlaces(list []Place) (errs []error) {
 			errs = append(errs, fmt.Errorf("endpoint %q is there twice: remove one, or give each a name of its own", p.Title()))
 		}
 		seen[p.Key()] = true
+
 		if !p.AllowDefects && !p.HasUsableURL() {
 			errs = append(errs, fmt.Errorf("endpoint %q: url must be http://host/path or https://host/path", p.Title()))
 		}
@@ -84,7 +92,8 @@ func CheckHeaders(headers map[string]string, reserved ...string) error {
 	var errs []error
 	for name, value := range headers {
 		if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
-			errs = append(errs, fmt.Errorf("headers: %q or its value cannot be sent: names are letters, digits and hyphens, and values one line", name))
+			errs = append(errs, fmt.Errorf("headers: %q or its value cannot be sent: "+
+				"names are letters, digits and hyphens, and values one line", name))
 		}
 		if slices.Contains(reserved, http.CanonicalHeaderKey(name)) {
 			errs = append(errs, fmt.Errorf("headers must not set %s: divvy sets it itself", name))

@@ -160,6 +160,7 @@ func packSeries(sizes []seriesSize, maxItems int) (partOf []int32, parts int) {
 			open[*class] = current
 			parts++
 		}
+
 		current.items += s.items
 		partOf[i] = current.index
 	}
@@ -261,7 +262,8 @@ func (w *window) orderAfter(previous *window) {
 	isOrdered := map[[2]int32]bool{}
 	for series, index := range w.partOf {
 		earlier, shared := previous.partOf[series]
-		if pair := [2]int32{index, earlier}; shared && !isOrdered[pair] {
+		pair := [2]int32{index, earlier}
+		if shared && !isOrdered[pair] {
 			isOrdered[pair] = true
 			w.parts[index].after = append(w.parts[index].after, previous.parts[earlier].done)
 		}
@@ -274,8 +276,10 @@ func (p *part) countJoinable(maxItems int) int {
 	items := p.records[0].items
 	for n, rec := range p.records[1:] {
 		items += rec.items
+
+		isSameClass := rec.Kind == first.Kind && rec.tenant == first.tenant
 		// A record without items, such as metadata, has a size that the limit does not cover.
-		if rec.Kind != first.Kind || rec.tenant != first.tenant || rec.items == 0 || items > maxItems {
+		if !isSameClass || rec.items == 0 || items > maxItems {
 			return n + 1
 		}
 	}

@@ -30,17 +30,21 @@ func Post(client *http.Client, req *http.Request, onHeader func(http.Header)) Re
 		return Reply{Err: err}
 	}
 	defer resp.Body.Close()
+
 	if method := resp.Request.Method; method != http.MethodPost {
 		// The client has followed a redirect that turns POST into GET, so the server has not
 		// received the body even if it returns 200.
-		return Reply{Err: fmt.Errorf("redirected to %s as %s: set url to where the receiver is", resp.Request.URL.Redacted(), method)}
+		target := resp.Request.URL.Redacted()
+		return Reply{Err: fmt.Errorf("redirected to %s as %s: set url to where the receiver is", target, method)}
 	}
+
 	if onHeader != nil {
 		onHeader(resp.Header)
 	}
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, MaxText))
 	// A bounded remainder is read so that the connection can be reused.
 	_, _ = io.CopyN(io.Discard, resp.Body, 64<<10)
+
 	return Reply{
 		Status:     resp.StatusCode,
 		Text:       Text(text),
@@ -59,6 +63,7 @@ func (r Reply) Outcome() Outcome {
 	if r.IsMisdirected() {
 		return Barred
 	}
+
 	switch r.Status {
 	case http.StatusUnauthorized, http.StatusPaymentRequired, http.StatusForbidden, http.StatusNotFound,
 		http.StatusMethodNotAllowed, http.StatusProxyAuthRequired, http.StatusMisdirectedRequest:
@@ -68,6 +73,7 @@ func (r Reply) Outcome() Outcome {
 	case http.StatusRequestEntityTooLarge:
 		return TooLarge
 	}
+
 	switch r.Status / 100 {
 	case 2:
 		return Taken
@@ -87,9 +93,11 @@ var tlsPortTexts = []string{"client sent an http request to an https server", "t
 // settle its content: the response is a web page, or reports that the port needs TLS. The content
 // type does not decide, because some frameworks label a plain "OK" as HTML.
 func (r Reply) IsMisdirected() bool {
-	if r.Text == "" || r.Status/100 != 2 && r.Status != http.StatusBadRequest {
+	settlesContent := r.Status/100 == 2 || r.Status == http.StatusBadRequest
+	if r.Text == "" || !settlesContent {
 		return false
 	}
+
 	text := strings.ToLower(strings.TrimLeft(r.Text, "\ufeff \t\r\n"))
 	contains := func(s string) bool { return strings.Contains(text, s) }
 	if strings.HasPrefix(text, "<") {
@@ -100,11 +108,17 @@ func (r Reply) IsMisdirected() bool {
 
 // describeMisdirection returns the cause and the remedy for a reply that IsMisdirected.
 func (r Reply) describeMisdirection() string {
-	status, text := Reason(r.Status, "", nil), strings.ToLower(r.Text)
-	if r.Status == http.StatusBadRequest && (strings.Contains(text, "https") || strings.Contains(text, "tls") || strings.Contains(text, "ssl")) {
-		return status + ": plain HTTP was sent to a TLS port: use https:// in the URL"
+	statusLine := Reason(r.Status, "", nil)
+
+	text := strings.ToLower(r.Text)
+	mentionsTLS := strings.Contains(text, "https") || strings.Contains(text, "tls") || strings.Contains(text, "ssl")
+	if r.Status == http.StatusBadRequest && mentionsTLS {
+		return statusLine + ": plain HTTP was sent to a TLS port: use https:// in the URL"
 	}
-	return status + " with a web page instead of an acknowledgement: check the URL's path, and any proxy or login portal: " + Text([]byte(r.Text[:min(len(r.Text), 200)]))
+
+	excerpt := Text([]byte(r.Text[:min(len(r.Text), 200)]))
+	return statusLine + " with a web page instead of an acknowledgement: " +
+		"check the URL's path, and any proxy or login portal: " + excerpt
 }
 
 // Answer converts r to an Answer with the given outcome and blame.
@@ -113,12 +127,15 @@ func (r Reply) Answer(o Outcome, b Blame) Answer {
 	if o == Taken {
 		return a
 	}
-	a.Code, a.Text = "http_"+strconv.Itoa(r.Status), Reason(r.Status, r.Text, r.Err)
-	a.Throttled = o == Failed && r.Status == http.StatusTooManyRequests
+
+	a.Code = "http_" + strconv.Itoa(r.Status)
+	a.Text = Reason(r.Status, r.Text, r.Err)
 	if r.IsMisdirected() {
 		a.Text = r.describeMisdirection()
 	}
-	if o == Failed || o == Barred {
+
+	a.Throttled = o == Failed && r.Status == http.StatusTooManyRequests
+	if o.isFailure() {
 		a.RetryAfter = r.RetryAfter
 	}
 	return a
@@ -146,6 +163,7 @@ func Reason(code int, text string, err error) string {
 	if err != nil {
 		return status.HidePasswords(err.Error())
 	}
+
 	statusLine := strings.TrimSpace(fmt.Sprintf("%d %s", code, http.StatusText(code)))
 	if text == "" {
 		return statusLine

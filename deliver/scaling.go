@@ -26,14 +26,18 @@ const LookEvery = 10 * time.Second
 
 // Senders returns the number of lanes that are being delivered, or of concurrent requests while the
 // endpoint catches up.
-func (e *Endpoint) Senders() int { return int(e.load.senders.Load()) }
+func (e *Endpoint) Senders() int { return int(e.client.load.senders.Load()) }
 
 // Lanes returns the number of lanes for new records, between minLanes and maxLanes. lanes is the
 // current number, and before is the backlog that the last call returned.
 func (e *Endpoint) Lanes(lanes, minLanes, maxLanes int, before int64) (next int, backlog int64) {
-	backlog = e.queue.Stats().Items
-	senders, delivered := max(1, e.Senders()), e.load.delivered.Swap(0)
-	return nextLanes(scalingInput{
+	load := &e.client.load
+	backlog = e.backlog.queue.Stats().Items
+	senders := max(1, e.Senders())
+	delivered := load.delivered.Swap(0)
+	isStalled := delivered == 0 && e.health.countFailures() > 0
+
+	next = nextLanes(scalingInput{
 		Lanes:     lanes,
 		Min:       minLanes,
 		Max:       maxLanes,
@@ -41,11 +45,12 @@ func (e *Endpoint) Lanes(lanes, minLanes, maxLanes int, before int64) (next int,
 		Backlog:   backlog,
 		Before:    before,
 		Delivered: delivered,
-		Capacity:  int64(e.settings.Load().Capacity),
-		Busy:      float64(e.load.busy.Swap(0)) / float64(LookEvery) / float64(senders),
-		Failing:   (delivered == 0 && e.health.countFailures() > 0) || e.gate.isThrottled(),
-		TooSlow:   e.load.catchUps.Swap(0) > 0,
-	}), backlog
+		Capacity:  int64(e.client.settings.Load().Capacity),
+		Busy:      float64(load.busy.Swap(0)) / float64(LookEvery) / float64(senders),
+		Failing:   isStalled || e.client.gate.isThrottled(),
+		TooSlow:   load.catchUps.Swap(0) > 0,
+	})
+	return next, backlog
 }
 
 // A scalingInput holds the measurements that determine the number of lanes.

@@ -65,16 +65,18 @@ type rejection struct {
 // of the series is dropped on a single rejection.
 const maxLoneRejections = 3
 
+// allowRequest reports whether the search may send another request, and charges it to the budget.
+func (s *search) allowRequest() bool { return !s.shouldStop() && s.trySpend() }
+
 // handleResponse settles p, whose request got the response a. It may send further requests.
 func (s *search) handleResponse(p []Piece, a Answer) {
 	one := isOneSeries(p)
 	switch {
-	case a.Outcome == Taken, a.Outcome == Stored:
+	case a.isAccepted():
 		s.recordAccepted(p)
-	case (a.Outcome == Failed || a.Outcome == Barred) && one:
+	case a.isFailure() && one:
 		s.settleFailure(p, a)
-	case len(p) == 1, a.Outcome == Rejected,
-		one && a.Outcome == Refused && (a.Blame == OfSeries || a.Blame == Unnamed && s.loneRejections[p[0].Series] >= maxLoneRejections):
+	case len(p) == 1, a.Outcome == Rejected, one && s.rejectsSeries(a, p[0].Series):
 		s.recordRejected(p, a)
 	case a.Blame == TooOld:
 		s.settleTooOld(p, a)
@@ -85,15 +87,27 @@ func (s *search) handleResponse(p []Piece, a Answer) {
 	}
 }
 
+// rejectsSeries reports whether the response a, to pieces of one series, applies to each of them.
+func (s *search) rejectsSeries(a Answer, series uint64) bool {
+	if a.Outcome != Refused {
+		return false
+	}
+
+	keepsBeingRejected := a.Blame == Unnamed && s.loneRejections[series] >= maxLoneRejections
+	return a.Blame == OfSeries || keepsBeingRejected
+}
+
 // tryPieces sends p and settles it, unless the search has to stop.
 func (s *search) tryPieces(p []Piece) {
 	if len(s.failingSeries) > 0 {
 		p = s.skipFailing(p)
 	}
+
 	switch {
 	case len(p) == 0:
-	case s.shouldStop() || !s.trySpend():
-		s.unsettled, s.unsent = append(s.unsettled, p...), append(s.unsent, p...)
+	case !s.allowRequest():
+		s.unsettled = append(s.unsettled, p...)
+		s.unsent = append(s.unsent, p...)
 	default:
 		s.handleResponse(p, s.send(p))
 	}
@@ -115,11 +129,14 @@ func (s *search) skipFailing(p []Piece) (others []Piece) {
 func (s *search) tryParts(p []Piece) {
 	for len(p) > 1 {
 		head, tail := s.splitInTwo(p)
-		rejected, stuck := len(s.rejected), len(s.failing)
+		numRejected := len(s.rejected)
+		numFailing := len(s.failing)
 		s.tryPieces(head)
 		p = tail
-		good := len(s.rejected) == rejected && len(s.failing) == stuck
-		if !good && s.mayBeAccepted(p) {
+
+		// After a valid head the invalid pieces are in the rest, so a request for all of it would be wasted.
+		wasValid := len(s.rejected) == numRejected && len(s.failing) == numFailing
+		if !wasValid && s.mayBeAccepted(p) {
 			break
 		}
 	}
@@ -149,6 +166,7 @@ func (s *search) recordFailing(p []Piece) {
 		s.failingSeries = map[uint64]bool{}
 	}
 	s.failingSeries[p[0].Series] = true
+
 	s.failing = append(s.failing, p...)
 	s.settledSeries++
 	s.badSeries++
@@ -161,6 +179,7 @@ func (s *search) recordPossibleEnds(p []Piece) {
 	for _, q := range p {
 		newest[q.Series] = q.Time
 	}
+
 	if s.ends == nil {
 		s.ends = map[uint64][]int64{}
 	}
@@ -188,10 +207,16 @@ func (s *search) discardEnd(q Piece) {
 // clearEnds removes the possible ends of the series in p if the response a makes earlier lost
 // responses irrelevant. An out-of-order rejection does not.
 func (s *search) clearEnds(p []Piece, a Answer) {
-	if len(s.ends) > 0 && (a.Outcome == Taken || a.Blame != OutOfOrder && isOneSeries(p)) {
-		for _, q := range p {
-			delete(s.ends, q.Series)
-		}
+	if len(s.ends) == 0 {
+		return
+	}
+
+	isDefinite := a.Outcome == Taken || (a.Blame != OutOfOrder && isOneSeries(p))
+	if !isDefinite {
+		return
+	}
+	for _, q := range p {
+		delete(s.ends, q.Series)
 	}
 }
 
@@ -200,10 +225,12 @@ func (s *search) recordRejected(p []Piece, a Answer) {
 	if len(p) == 0 {
 		return
 	}
+
 	s.rejected = append(s.rejected, rejection{p, a})
 	s.settledSeries++
 	s.badSeries++
 	s.badStreak++
+
 	if len(p) == 1 {
 		if s.loneRejections == nil {
 			s.loneRejections = map[uint64]int{}
@@ -215,14 +242,18 @@ func (s *search) recordRejected(p []Piece, a Answer) {
 // settleTooOld settles p, in which some piece is too old for the receiver. It probes the oldest
 // pieces of some series. If all probes are too old, so is every piece that is not newer.
 func (s *search) settleTooOld(p []Piece, a Answer) {
+	// Future timestamps get the same error text, so they are no probes.
 	first, _ := splitOldest(p)
-	first = slices.DeleteFunc(first, func(q Piece) bool { return q.Time > s.now }) // future timestamps get the same error text
-	probes, newest := sampleEvenly(first, s.countAgeProbes()), int64(math.MinInt64)
+	first = slices.DeleteFunc(first, func(q Piece) bool { return q.Time > s.now })
+	probes := sampleEvenly(first, s.countAgeProbes())
+
+	newest := int64(math.MinInt64)
 	for _, probe := range probes {
 		if s.shouldStop() {
 			s.unsettled = append(s.unsettled, p...)
 			return
 		}
+
 		b := s.send([]Piece{probe})
 		if b.Outcome != Refused || b.Blame != TooOld {
 			s.tooOldStreak = 0
@@ -232,13 +263,16 @@ func (s *search) settleTooOld(p []Piece, a Answer) {
 		}
 		newest = max(newest, probe.Time)
 	}
+
 	if len(probes) == 0 {
 		s.tryParts(p)
 		return
 	}
+
 	s.tooOldStreak++
 	old, young := splitAt(p, newest)
 	s.recordRejected(old, a)
+
 	if hasRepeatedSeries(young) && !isOneSeries(young) {
 		s.settleTooOld(young, a) // most likely some of it is too old as well
 	} else {
@@ -276,16 +310,19 @@ func (s *search) probePartialWrite(all *[]Piece) bool {
 	if countSeries(p) < manySeries {
 		return false
 	}
-	_, rest := splitOldest(p)
+
+	first, rest := splitOldest(p)
 	repeated := seriesOf(rest)
-	first, _ := splitOldest(p)
 	first = slices.DeleteFunc(first, func(q Piece) bool { return !repeated[q.Series] })
+
 	behind := 0
 	for _, probe := range sampleEvenly(first, manySeries/3) {
-		if s.shouldStop() || !s.trySpend() {
+		if !s.allowRequest() {
 			return false
 		}
-		switch a := s.send([]Piece{probe}); {
+
+		a := s.send([]Piece{probe})
+		switch {
 		case a.Outcome == Taken:
 			s.recordAccepted([]Piece{probe})
 			*all = withoutPiece(p, probe)
@@ -305,15 +342,15 @@ func (s *search) settleByNewest(p []Piece) {
 	newest, older := splitOldest(older)
 	slices.Reverse(newest)
 	slices.Reverse(older)
-	rejected, left, failing := len(s.rejected), len(s.unsettled), len(s.failing)
-	s.tryParts(newest)
-	open := seriesOf(s.unsettled[left:], s.failing[failing:])
+
+	rejections, open := s.tryPartsAndList(newest)
 	bad := map[uint64]Answer{}
-	for _, r := range s.rejected[rejected:] {
+	for _, r := range rejections {
 		for _, q := range r.pieces {
 			bad[q.Series] = r.response
 		}
 	}
+
 	for _, q := range older {
 		a, rejected := bad[q.Series]
 		switch {
@@ -328,29 +365,48 @@ func (s *search) settleByNewest(p []Piece) {
 	sortByTime(s.unsettled)
 }
 
+// tryPartsAndList is like tryParts, and also returns the new rejections and the series that it has
+// left unsettled or found failing.
+func (s *search) tryPartsAndList(p []Piece) (rejections []rejection, open map[uint64]bool) {
+	numRejected := len(s.rejected)
+	numUnsettled := len(s.unsettled)
+	numFailing := len(s.failing)
+
+	s.tryParts(p)
+	return s.rejected[numRejected:], seriesOf(s.unsettled[numUnsettled:], s.failing[numFailing:])
+}
+
 // settleOutOfOrder settles p, which has several pieces of a series. It finds the affected series by
 // sending the oldest piece of each; the others continue at once. For an affected series, the
 // receiver has stored an earlier request whose response was lost, or that was rejected because of
 // other pieces.
 func (s *search) settleOutOfOrder(p []Piece) {
 	first, rest := splitOldest(p)
-	rejected, left, failing := len(s.rejected), len(s.unsettled), len(s.failing)
-	s.tryParts(first)
-	unsettled := seriesOf(s.unsettled[left:], s.failing[failing:])
+	rejections, unsettled := s.tryPartsAndList(first)
+
 	behind := map[uint64]bool{}
-	for _, r := range s.rejected[rejected:] {
+	for _, r := range rejections {
 		for _, q := range r.pieces {
 			behind[q.Series] = r.response.Blame == OutOfOrder
 			s.discardEnd(q)
 		}
 	}
+
 	last := map[uint64]int64{}
 	for _, q := range rest {
 		last[q.Series] = q.Time
 	}
-	var stored, all, young, late, others []Piece
+
+	var (
+		others []Piece // of series that are not out of order
+		late   []Piece // of series without a known end
+		all    []Piece // of series that the receiver may have completely
+		stored []Piece // up to the first possible end of their series
+		young  []Piece // after that end
+	)
 	for _, q := range rest {
-		switch ends := s.ends[q.Series]; {
+		ends := s.ends[q.Series]
+		switch {
 		case unsettled[q.Series]:
 			s.unsettled = append(s.unsettled, q)
 		case !behind[q.Series]:
@@ -365,6 +421,7 @@ func (s *search) settleOutOfOrder(p []Piece) {
 			young = append(young, q)
 		}
 	}
+
 	if len(stored) > 0 {
 		s.recordAccepted(stored)
 	}
@@ -374,6 +431,7 @@ func (s *search) settleOutOfOrder(p []Piece) {
 	if len(all) > 0 {
 		s.settleByNewest(all)
 	}
+
 	s.tryPieces(others)
 	s.tryPieces(young)
 	s.catchUp(late)
@@ -387,10 +445,12 @@ func (s *search) catchUp(p []Piece) {
 			s.unsettled = append(s.unsettled, p...)
 			return
 		}
+
 		if s.uneven {
 			s.settleOutOfOrder(p)
 			return
 		}
+
 		first, rest := splitOldest(p)
 		a := s.send(first)
 		if a.Outcome == Refused && a.Blame == OutOfOrder {
@@ -402,10 +462,12 @@ func (s *search) catchUp(p []Piece) {
 					return
 				}
 			}
+
 			s.recordRejected(first, a)
 			p = rest
 			continue
 		}
+
 		s.handleResponse(first, a)
 		s.tryPieces(rest)
 		return
@@ -419,6 +481,7 @@ func (s *search) splitInTwo(p []Piece) (head, tail []Piece) {
 	if n == 1 {
 		return p[:len(p)/2], p[len(p)/2:]
 	}
+
 	most := n / 2
 	if s.badSeries > 0 {
 		most = min(most, max(1, 7*s.settledSeries/(10*s.badSeries)))

@@ -8,10 +8,16 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// A batch is the content of one request: whole records, or pieces of records.
-type batch struct {
-	records []queue.Record // nil: pieces
-	pieces  []Piece
+// A batchSender delivers batches. It retries each one, and divides it or has it searched, until all
+// its pieces are settled. It is safe for concurrent use; the state of a call is in a delivery.
+type batchSender struct {
+	client     *receiverClient
+	codec      *batchCodec
+	side       *sideQueue
+	searcher   *searcher
+	rejections *rejectionHandler
+	conflicts  *conflictSet
+	noSearch   bool // see Config.NoSearch
 }
 
 // A job is the context in which a batch, or a part of it, is delivered.
@@ -35,81 +41,33 @@ func (j job) forPart() job {
 	return job{position: j.position, resent: j.resent, depth: j.depth, onStuck: j.onStuck}
 }
 
-// toRecords returns the records of a list.
-func toRecords(list []queuedRecord) []queue.Record {
-	recs := make([]queue.Record, len(list))
-	for i, p := range list {
-		recs[i] = p.Record
-	}
-	return recs
-}
-
-func (b batch) isEmpty() bool { return len(b.records)+len(b.pieces) == 0 }
-
-// countItems returns the number of pieces that b can be cut into, or less.
-func (b batch) countItems() int {
-	if b.records == nil {
-		return len(b.pieces)
-	}
-	return int(sumItems(b.records))
-}
-
-// sumItems returns the number of items in recs.
-func sumItems(recs []queue.Record) (n int64) {
-	for _, r := range recs {
-		n += int64(r.Items)
-	}
-	return n
-}
-
-// joinBatch returns b as records.
-func (e *Endpoint) joinBatch(b batch) []queue.Record {
-	if b.records != nil || len(b.pieces) == 0 {
-		return b.records
-	}
-	return []queue.Record{e.signal.Join(b.pieces)}
-}
-
-// cutBatch returns b in pieces. Unreadable records are dropped.
-func (e *Endpoint) cutBatch(b batch) []Piece {
-	if b.records == nil {
-		return b.pieces
-	}
-	p, err := e.signal.Cut(b.records)
-	if err != nil {
-		e.cfg.Log.Error("discard unreadable records of the queue", "err", err)
-		e.signal.Dropped(b.records, UnreadableReason)
-	}
-	return p
-}
-
 // deliver sends b until each of its pieces is accepted, rejected or diverted. whole reports that
 // the first request with a response was accepted. An error means that ctx is done or that the drain
 // has ended; b is then sent again later.
-func (e *Endpoint) deliver(ctx context.Context, b batch, j job) (whole bool, err error) {
-	d := delivery{Endpoint: e, job: j, batch: b, streak: responseStreak{resent: j.resent}, whole: true}
+func (s *batchSender) deliver(ctx context.Context, b batch, j job) (whole bool, err error) {
+	d := delivery{sender: s, job: j, batch: b, streak: responseStreak{resent: j.resent}, whole: true}
 	defer d.setRetrying(false)
 
 	start := time.Now()
 	for d.attempt = j.attempts; ; d.attempt++ {
-		d.batch = e.filterBatch(d.batch)
+		d.batch = s.filterBatch(d.batch)
 		if d.batch.isEmpty() {
-			e.side.budget.creditSkipped()
+			s.side.budget.creditSkipped()
 			return false, nil
 		}
-		if e.size.isExceeded(d.batch.countItems()) {
-			return false, e.deliverInParts(ctx, e.cutBatch(d.batch), j)
+		if s.client.size.isExceeded(d.batch.countItems()) {
+			return false, s.deliverInParts(ctx, s.codec.cutBatch(d.batch), j)
 		}
 
-		a, err := e.postGated(ctx, d.batch, j, Try{d.attempt, start})
+		a, err := s.client.postGated(ctx, d.batch, j, Try{d.attempt, start})
 		if err != nil {
 			return false, err
 		}
-		if a.Outcome == Taken || a.Outcome == Stored {
+		if a.isAccepted() {
 			return d.whole, nil
 		}
 		if n := d.batch.countItems(); a.Outcome == TooLarge && n > 1 {
-			e.size.shrink(n, growAfter)
+			s.client.size.shrink(n, growAfter)
 			continue
 		}
 
@@ -117,7 +75,7 @@ func (e *Endpoint) deliver(ctx context.Context, b batch, j job) (whole bool, err
 		if settled, err := d.handleFailure(ctx, a); settled || err != nil {
 			return false, err
 		}
-		if err := e.waitBackoff(ctx, a, d.attempt); err != nil {
+		if err := s.client.waitBackoff(ctx, a, d.attempt); err != nil {
 			return false, err
 		}
 	}
@@ -125,7 +83,7 @@ func (e *Endpoint) deliver(ctx context.Context, b batch, j job) (whole bool, err
 
 // A delivery is the state of one call of deliver.
 type delivery struct {
-	*Endpoint
+	sender     *batchSender
 	job        job
 	batch      batch // the unsettled pieces
 	streak     responseStreak
@@ -138,9 +96,9 @@ type delivery struct {
 func (d *delivery) setRetrying(isRetrying bool) {
 	switch {
 	case isRetrying && !d.isRetrying:
-		d.load.retrying.Add(1)
+		d.sender.client.load.retrying.Add(1)
 	case !isRetrying && d.isRetrying:
-		d.load.retrying.Add(-1)
+		d.sender.client.load.retrying.Add(-1)
 	}
 	d.isRetrying = isRetrying
 }
@@ -148,25 +106,31 @@ func (d *delivery) setRetrying(isRetrying bool) {
 // handleFailure handles a response that has not accepted the batch. Unless that settles the batch, it
 // must be retried after a backoff.
 func (d *delivery) handleFailure(ctx context.Context, a Answer) (settled bool, err error) {
+	s := d.sender
 	if a.Outcome == TooLarge {
-		d.attempt = max(d.attempt, d.health.countFailures())
+		d.attempt = max(d.attempt, s.client.health.countFailures())
 	}
 	isLast := d.streak.add(a)
 
+	if a.Outcome == TooLarge {
+		isItemAtFault := s.client.size.recordOversizeItem()
+		if isItemAtFault || d.streak.responses >= maxOversizeAttempts {
+			s.side.addSeries(s.codec.cutBatch(d.batch), &search{})
+			return true, nil
+		}
+	}
+
 	switch {
-	case a.Outcome == TooLarge && (d.size.recordOversizeItem() || d.streak.responses >= maxOversizeAttempts):
-		d.side.addSeries(d.cutBatch(d.batch), &search{})
-		return true, nil
 	case a.Outcome == Kept:
 		return true, nil
 	case a.Outcome == Divide:
-		return true, d.deliverEach(ctx, d.cutBatch(d.batch), d.job)
+		return true, s.deliverEach(ctx, s.codec.cutBatch(d.batch), d.job)
 	case a.Outcome == Rejected, isLast:
-		d.dropRejected(&search{rejected: []rejection{{d.cutBatch(d.batch), a}}})
+		s.rejections.dropRejected(&search{rejected: []rejection{{s.codec.cutBatch(d.batch), a}}})
 		return true, nil
-	case d.mayBeTooLarge(d.batch, a, d.attempt-d.job.attempts):
-		return d.deliverHalves(ctx, d.batch, d.job, a, d.attempt)
-	case a.Unheard, a.Throttled, d.cfg.NoSearch:
+	case s.client.mayBeTooLarge(d.batch, a, d.attempt-d.job.attempts):
+		return s.deliverHalves(ctx, d.batch, d.job, a, d.attempt)
+	case a.Unheard, a.Throttled, s.noSearch:
 		return false, nil
 	}
 	return d.searchIfDue(ctx, a)
@@ -176,19 +140,22 @@ func (d *delivery) handleFailure(ctx context.Context, a Answer) (settled bool, e
 func (d *delivery) searchIfDue(ctx context.Context, a Answer) (settled bool, err error) {
 	if d.job.isRepeat && a.Blame == OutOfOrder {
 		d.job.isRepeat = false
-		if settled, err := d.settleRepeat(ctx, d.batch, d.job, a); settled || err != nil {
+		if settled, err := d.sender.settleRepeat(ctx, d.batch, d.job, a); settled || err != nil {
 			return settled, err
 		}
 	}
+
 	if d.job.onStuck != nil && a.Broken && d.streak.searches > 0 {
 		d.job.onStuck()
 	}
-	if !d.extendBatch(&d.batch, d.job, a, &d.streak) && !d.streak.searchIsDue() {
+
+	isExtended := d.extendBatch(a)
+	if !isExtended && !d.streak.isSearchDue() {
 		return false, nil
 	}
 
 	d.whole = false
-	d.batch, err = d.searchGated(ctx, d.batch, d.job, a, &d.streak)
+	d.batch, err = d.sender.searcher.searchGated(ctx, d.batch, d.job, a, &d.streak)
 	return d.batch.isEmpty(), err
 }
 
@@ -198,10 +165,10 @@ func (d *delivery) searchIfDue(ctx context.Context, a Answer) (settled bool, err
 const maxOversizeAttempts = 3
 
 // deliverInParts sends p in requests of the size that the receiver accepts.
-func (e *Endpoint) deliverInParts(ctx context.Context, p []Piece, j job) error {
+func (s *batchSender) deliverInParts(ctx context.Context, p []Piece, j job) error {
 	for len(p) > 0 {
-		n := min(len(p), e.maxRequestItems())
-		if _, err := e.deliver(ctx, batch{pieces: p[:n:n]}, j.forPart()); err != nil {
+		n := min(len(p), s.client.maxRequestItems())
+		if _, err := s.deliver(ctx, batch{pieces: p[:n:n]}, j.forPart()); err != nil {
 			return err
 		}
 		p = p[n:]
@@ -210,13 +177,30 @@ func (e *Endpoint) deliverInParts(ctx context.Context, p []Piece, j job) error {
 }
 
 // deliverEach sends each piece as a record of its own, which may be cut again.
-func (e *Endpoint) deliverEach(ctx context.Context, p []Piece, j job) error {
+func (s *batchSender) deliverEach(ctx context.Context, p []Piece, j job) error {
 	for one := range slices.Chunk(p, 1) {
-		if _, err := e.deliver(ctx, batch{records: e.joinBatch(batch{pieces: one})}, job{position: j.position}); err != nil {
+		b := batch{records: s.codec.joinBatch(batch{pieces: one})}
+		if _, err := s.deliver(ctx, b, job{position: j.position}); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// filterBatch drops expired items, moves diverted series to the side queue, and returns the rest of
+// b.
+func (s *batchSender) filterBatch(b batch) batch {
+	b = s.codec.dropExpired(b, s.client.settings.Load().MaxAge)
+	if b.isEmpty() || !s.side.hasDiverted() {
+		return b
+	}
+
+	p := s.codec.cutBatch(b)
+	rest := s.side.divertPieces(p)
+	if len(rest) < len(p) {
+		return batch{pieces: rest}
+	}
+	return b
 }
 
 // A responseStreak counts the consecutive responses with the same outcome to one batch.
@@ -238,6 +222,7 @@ func (s *responseStreak) add(a Answer) (last bool) {
 	if a.Outcome != s.outcome {
 		*s = responseStreak{outcome: a.Outcome, resent: s.resent, lost: s.lost, ends: s.ends}
 	}
+
 	s.lost = s.lost || a.Outcome == Failed
 	if !a.Unheard {
 		s.responses++
@@ -247,75 +232,9 @@ func (s *responseStreak) add(a Answer) (last bool) {
 
 const failuresBeforeSearch = 5
 
-// searchIsDue reports whether to look for the pieces that the receiver does not accept: at the
+// isSearchDue reports whether to look for the pieces that the receiver does not accept: at the
 // first rejection, or after some failures, and then less and less often.
-func (s *responseStreak) searchIsDue() bool {
-	return s.outcome == Refused && s.searches == 0 || s.responses >= failuresBeforeSearch<<min(s.searches, 20)
-}
-
-// postGated waits at the gate and sends b once. The error is that of ctx.
-func (e *Endpoint) postGated(ctx context.Context, b batch, j job, try Try) (Answer, error) {
-	if err := e.gate.enter(ctx, j.position); err != nil {
-		return Answer{}, err
-	}
-	defer e.gate.leave()
-	a := e.postBatch(ctx, b, try)
-	if a.Unheard && ctx.Err() != nil {
-		return a, ctx.Err()
-	}
-	return a, nil
-}
-
-// postBatch sends b once and records the result.
-func (e *Endpoint) postBatch(ctx context.Context, b batch, try Try) Answer {
-	start := time.Now()
-	recs := e.joinBatch(b)
-	a := e.signal.Post(ctx, recs, try)
-	elapsed := time.Since(start)
-	e.load.busy.Add(int64(elapsed))
-
-	switch a.Outcome {
-	case Taken, Stored:
-		e.load.latency.Store(int64(elapsed))
-		e.gate.recordAccept()
-		e.size.recordAccept(b.countItems(), a.Size)
-		e.load.delivered.Add(sumItems(recs))
-		e.budget.creditAccepted()
-		e.side.budget.addCredit(sideCreditPerAccept)
-		if e.health.recordAccept() {
-			e.cfg.Log.Info("the receiver accepts " + e.cfg.Items + " again")
-		}
-	case Refused, TooLarge, Rejected, Divide, Kept:
-		e.load.rejected.Add(1)
-	}
-	return a
-}
-
-// filterBatch drops expired items, moves diverted series to the side queue, and returns the rest of
-// b.
-func (e *Endpoint) filterBatch(b batch) batch {
-	if b = e.dropExpired(b); !b.isEmpty() && e.side.hasDiverted() {
-		p := e.cutBatch(b)
-		if rest := e.side.divertPieces(p); len(rest) < len(p) {
-			b = batch{pieces: rest}
-		}
-	}
-	return b
-}
-
-// dropExpired returns b without the items that are older than Settings.MaxAge.
-func (e *Endpoint) dropExpired(b batch) batch {
-	age := e.settings.Load().MaxAge
-	if age <= 0 {
-		return b
-	}
-	cutoff := time.Now().Add(-age).UnixMilli()
-	if b.records != nil && !slices.ContainsFunc(b.records, func(r queue.Record) bool { return r.MinTime < cutoff }) {
-		return b
-	}
-	old, young := splitAt(e.cutBatch(b), cutoff-1)
-	if len(old) > 0 {
-		e.signal.Dropped([]queue.Record{e.signal.Join(old)}, TooOldReason)
-	}
-	return batch{pieces: young}
+func (s *responseStreak) isSearchDue() bool {
+	isFirstRejection := s.outcome == Refused && s.searches == 0
+	return isFirstRejection || s.responses >= failuresBeforeSearch<<min(s.searches, 20)
 }

@@ -2,10 +2,10 @@ package deliver
 
 import (
 	"context"
+	"path"
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
@@ -16,9 +16,17 @@ const (
 	maxCancelAge = 10 * time.Second
 )
 
-// A senderControl has the requests of other goroutines to the senders.
+// A senderControl runs one dispatcher at a time, and replaces it at the request of other goroutines.
 type senderControl struct {
-	retries     *cell.Cell[struct{}] // set by RetryNow
+	cfg     *Config
+	backlog *backlog
+	client  *receiverClient
+	sender  *batchSender
+
+	// These belong to runSenders, which passes them to each dispatcher.
+	resentBelow uint64
+	lanesUntil  time.Time
+
 	suspensions chan suspension
 	interrupts  chan struct{}
 	behind      chan struct{} // signal: the lanes are too slow
@@ -29,9 +37,13 @@ type senderControl struct {
 	keepRemainders func()
 }
 
-func (c *senderControl) init() {
-	*c = senderControl{
-		retries:     cell.New(struct{}{}),
+func newSenderControl(cfg *Config, backlog *backlog, client *receiverClient, sender *batchSender) *senderControl {
+	return &senderControl{
+		cfg:     cfg,
+		backlog: backlog,
+		client:  client,
+		sender:  sender,
+
 		suspensions: make(chan suspension),
 		interrupts:  make(chan struct{}, 1),
 		behind:      make(chan struct{}, 1),
@@ -44,13 +56,16 @@ func (c *senderControl) init() {
 
 // Suspend stops the delivery of the queue until resume is called. It returns when no request is
 // in progress. Run must have been started, and only one suspension may exist at a time.
-func (e *Endpoint) Suspend() (resume func()) {
+func (e *Endpoint) Suspend() (resume func()) { return e.control.suspend() }
+
+// suspend implements Endpoint.Suspend.
+func (c *senderControl) suspend() (resume func()) {
 	s := suspension{stopped: make(chan struct{}), resumed: make(chan struct{})}
 	select {
-	case e.control.suspensions <- s:
+	case c.suspensions <- s:
 		<-s.stopped
-	case <-e.control.finished:
-		e.control.keepRemainders()
+	case <-c.finished:
+		c.keepRemainders()
 	}
 	return func() { close(s.resumed) }
 }
@@ -61,34 +76,37 @@ type suspension struct{ stopped, resumed chan struct{} }
 // Interrupt cancels the requests in progress and sends their records again at once.
 func (e *Endpoint) Interrupt() { notify(e.control.interrupts) }
 
-// runSenders runs a dispatcher until ctx is done, and replaces it after each request of the
-// senderControl.
-func (e *Endpoint) runSenders(ctx context.Context) {
-	defer close(e.control.finished)
-	var lanesUntil time.Time
+// runSenders runs a dispatcher until ctx is done, and replaces it after each request on the channels
+// of c.
+func (c *senderControl) runSenders(ctx context.Context) {
+	defer close(c.finished)
+
+	c.resentBelow = c.backlog.firstSeq
 	for start := startRepeat; ctx.Err() == nil; {
-		d := e.newDispatcher(lanesUntil)
+		d := c.newDispatcher()
 		stop := d.start(ctx, start)
 
 		var s suspension
 		mayRepeat := true
 		start = startLanes
 		select {
-		case s = <-e.control.suspensions:
-			e.finishRequests()
-		case <-e.control.behind:
+		case s = <-c.suspensions:
+			c.finishRequests()
+		case <-c.behind:
 			start = startCatchUp
-			mayRepeat = !e.finishRequests() || e.load.retrying.Load() > 0
-		case <-e.control.stuck:
-			lanesUntil = time.Now().Add(laneTrialTime)
-			e.finishRequests()
-		case <-e.control.interrupts:
+			haveEnded := c.finishRequests()
+			mayRepeat = !haveEnded || c.client.load.retrying.Load() > 0
+		case <-c.stuck:
+			c.lanesUntil = time.Now().Add(laneTrialTime)
+			c.finishRequests()
+		case <-c.interrupts:
 		case <-ctx.Done():
 		}
 		stop()
+
 		if ctx.Err() != nil && s.stopped == nil {
 			d.saveProgress() // the next process continues the windows
-			e.control.keepRemainders = sync.OnceFunc(d.keepRemainders)
+			c.keepRemainders = sync.OnceFunc(d.keepRemainders)
 			return
 		}
 
@@ -97,10 +115,30 @@ func (e *Endpoint) runSenders(ctx context.Context) {
 			close(s.stopped)
 			awaitClose(ctx, s.resumed)
 		}
-		e.gate.setClosed(false)
-		if list := e.pending.list(); mayRepeat && len(list) > 0 {
-			e.resentBelow = max(e.resentBelow, list[len(list)-1].Seq+1)
+		c.client.gate.setClosed(false)
+
+		// The receiver may have stored the records of a request that was cancelled or has failed.
+		if list := c.backlog.pending.list(); mayRepeat && len(list) > 0 {
+			c.resentBelow = max(c.resentBelow, list[len(list)-1].Seq+1)
 		}
+	}
+}
+
+// newDispatcher returns a dispatcher that starts with the pending records.
+func (c *senderControl) newDispatcher() *dispatcher {
+	return &dispatcher{
+		cfg:         c.cfg,
+		backlog:     c.backlog,
+		codec:       c.client.codec,
+		client:      c.client,
+		sender:      c.sender,
+		windows:     windowStore{fs: c.cfg.FS, path: path.Join(c.cfg.Dir(c.cfg.Root), windowsFile)},
+		behind:      c.behind,
+		stuck:       c.stuck,
+		resentBelow: c.resentBelow,
+		lanesUntil:  c.lanesUntil,
+		replay:      c.backlog.pending.list(),
+		limiter:     newByteLimiter(c.cfg.MaxFlight),
 	}
 }
 
@@ -109,6 +147,7 @@ func (d *dispatcher) start(ctx context.Context, start dispatchStart) (stop func(
 	ctx, cancel := context.WithCancel(ctx)
 	running := supervise.NewGroup(ctx)
 	running.Go(func() { d.dispatch(ctx, start) })
+
 	return func() {
 		cancel()
 		running.Wait()
@@ -117,7 +156,7 @@ func (d *dispatcher) start(ctx context.Context, start dispatchStart) (stop func(
 
 // finishRequests closes the gate and waits for the requests in progress. It reports whether all
 // have ended in time.
-func (e *Endpoint) finishRequests() bool {
-	latency := time.Duration(e.load.latency.Load())
-	return e.gate.closeAndWait(min(max(2*latency, minCancelAge), maxCancelAge))
+func (c *senderControl) finishRequests() bool {
+	cancelAge := min(max(2*c.client.latency(), minCancelAge), maxCancelAge)
+	return c.client.gate.closeAndWait(cancelAge)
 }

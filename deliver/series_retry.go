@@ -16,6 +16,7 @@ import (
 func (t *seriesTracker) listDue(h pieceBuffer, maxSeries, limit int, now time.Time) (p []Piece) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	isLater := func(series uint64) bool {
 		m := t.series[series]
 		return len(h.series[series]) == 0 || m.state == contested || m.retryAt.After(now)
@@ -25,6 +26,7 @@ func (t *seriesTracker) listDue(h pieceBuffer, maxSeries, limit int, now time.Ti
 	if len(list) < maxSeries { // sorting all series for each request would cost more than the request
 		list = slices.DeleteFunc(slices.Collect(maps.Keys(h.series)), isLater)
 	}
+
 	slices.SortFunc(list, func(a, b uint64) int {
 		m, o := t.series[a], t.series[b]
 		return cmp.Or(cmp.Compare(m.state, o.state), m.retryAt.Compare(o.retryAt), cmp.Compare(a, b))
@@ -61,6 +63,7 @@ func (m *trackedSeries) selectSendable(p []Piece) []Piece {
 func (t *seriesTracker) listContested(h pieceBuffer) (list [][]Piece) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for series, p := range h.series {
 		if t.series[series].state == contested {
 			list = append(list, p)
@@ -128,6 +131,7 @@ func (s *search) listResults(p []Piece) map[uint64]*seriesResult {
 func (t *seriesTracker) applySearch(p []Piece, s *search, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	results := s.listResults(p)
 	for series, n := range countBySeries(p) {
 		m := t.series[series]
@@ -168,6 +172,6 @@ func (t *seriesTracker) applyFailureLocked(m *trackedSeries, r *seriesResult, ce
 		m.repeats = 0
 	}
 
-	m.backoff = min(2*m.backoff, maxSeriesBackoff)
-	m.retryAt = now.Add(m.backoff)
+	m.retries++
+	m.scheduleRetry(now)
 }

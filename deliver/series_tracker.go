@@ -3,6 +3,8 @@ package deliver
 import (
 	"sync"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 // A seriesTracker holds the series that are not healthy. It is safe for concurrent use.
@@ -19,11 +21,11 @@ type seriesTracker struct {
 // A trackedSeries is the state and the retry schedule of one series.
 type trackedSeries struct {
 	state      seriesState
-	waiting    int           // unsettled pieces in the side queue
-	rejectedAt time.Time     // when it was last rejected alone
-	retryAt    time.Time     // time of the next retry
-	backoff    time.Duration // delay before retryAt
-	repeats    int           // consecutive pieces that caused onRepeat
+	waiting    int       // unsettled pieces in the side queue
+	rejectedAt time.Time // when it was last rejected alone
+	retryAt    time.Time // time of the next retry
+	retries    int       // unsuccessful retries since it was diverted or a piece was accepted
+	repeats    int       // consecutive pieces that caused onRepeat
 
 	// ends is search.ends for this series. The next request stops at the last of them, which keeps
 	// the list short.
@@ -41,6 +43,11 @@ const (
 	// more likely cause than this node's own requests.
 	maxRepeats = 10
 )
+
+// scheduleRetry sets retryAt to the end of a backoff that starts now.
+func (m *trackedSeries) scheduleRetry(now time.Time) {
+	m.retryAt = now.Add(backoff.Delay(minSeriesBackoff, maxSeriesBackoff, m.retries))
+}
 
 // hasDiverted reports whether any series is diverted.
 func (t *seriesTracker) hasDiverted() bool {
@@ -69,8 +76,8 @@ func (t *seriesTracker) setStateLocked(m *trackedSeries, next seriesState, now t
 	switch {
 	case next.isDiverted() && !m.state.isDiverted():
 		t.numDiverted++
-		m.backoff = minSeriesBackoff
-		m.retryAt = now.Add(m.backoff)
+		m.retries = 0
+		m.scheduleRetry(now)
 	case !next.isDiverted() && m.state.isDiverted():
 		t.numDiverted--
 	}
@@ -103,6 +110,7 @@ func classifyRejection(a Answer, mayBeOwn bool) seriesEvent {
 func (t *seriesTracker) recordRejection(series uint64, a Answer, s *search, now time.Time) (isNew bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.series[series] == nil && len(t.series) >= maxTrackedSeries {
 		return false
 	}
@@ -111,6 +119,7 @@ func (t *seriesTracker) recordRejection(series uint64, a Answer, s *search, now 
 	if m.state == unsure && a.Blame == OutOfOrder {
 		return false // expected: the piece was sent before
 	}
+
 	isNew = now.Sub(m.rejectedAt) > seriesStateTTL
 	m.rejectedAt = now
 
@@ -134,6 +143,7 @@ func (t *seriesTracker) recordRejection(series uint64, a Answer, s *search, now 
 func (t *seriesTracker) deferPieces(p []Piece, s *search, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	event := onDeferral
 	if s.uneven {
 		event = onDoubt
@@ -151,6 +161,7 @@ func (t *seriesTracker) deferPieces(p []Piece, s *search, now time.Time) {
 func (t *seriesTracker) restorePiece(q Piece, state seriesState, ends []int64, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	m := t.trackLocked(q.Series)
 	m.waiting++
 	m.ends = ends
@@ -161,6 +172,7 @@ func (t *seriesTracker) restorePiece(q Piece, state seriesState, ends []int64, n
 	case m.state == unsure && state != contested:
 		state = unsure
 	}
+
 	if state >= rejected {
 		m.rejectedAt = now
 	}
@@ -175,6 +187,7 @@ func (t *seriesTracker) restorePiece(q Piece, state seriesState, ends []int64, n
 func (t *seriesTracker) partitionDiverted(p []Piece) (diverted, others []Piece) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	return partition(p, func(q Piece) bool {
 		m := t.series[q.Series]
 		if m == nil || !m.state.isDiverted() {
@@ -197,6 +210,7 @@ func (t *seriesTracker) laneOf(series uint64) uint16 {
 func (t *seriesTracker) advanceMarkers(p []Piece) (list []Piece) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for _, q := range p {
 		if m := t.series[q.Series]; m.markedEnd != q.Time {
 			m.markedEnd = q.Time
@@ -219,6 +233,7 @@ func countBySeries(p []Piece) map[uint64]int {
 func (t *seriesTracker) possibleEnds(p []Piece) map[uint64][]int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	ends := map[uint64][]int64{}
 	for _, q := range p {
 		if m := t.series[q.Series]; len(m.ends) > 0 {
@@ -233,6 +248,7 @@ func (t *seriesTracker) possibleEnds(p []Piece) map[uint64][]int64 {
 func (t *seriesTracker) releaseSeries(p []Piece, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for series, n := range countBySeries(p) {
 		m := t.series[series]
 		m.ends = nil
@@ -254,7 +270,7 @@ func (t *seriesTracker) requeueSeries(p []Piece, now time.Time) {
 func (t *seriesTracker) acceptLocked(m *trackedSeries, now time.Time) {
 	t.applyLocked(m, onAccept, now)
 	m.repeats = 0
-	m.backoff = minSeriesBackoff
+	m.retries = 0
 	m.retryAt = time.Time{}
 }
 
@@ -262,6 +278,7 @@ func (t *seriesTracker) acceptLocked(m *trackedSeries, now time.Time) {
 func (t *seriesTracker) recountWaiting(h pieceBuffer, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for series, m := range t.series {
 		t.removeWaitingLocked(m, m.waiting-len(h.series[series]), now)
 	}
@@ -280,6 +297,7 @@ func (t *seriesTracker) removeWaiting(p []Piece, now time.Time) {
 func (t *seriesTracker) expireSeries(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for series, m := range t.series {
 		isIdle := m.waiting == 0 && !m.retryAt.After(now)
 		if isIdle && now.Sub(m.rejectedAt) >= seriesStateTTL {

@@ -23,9 +23,14 @@ import (
 //
 // Invariant: while the side queue has pieces of a series, no lane sends that series.
 type sideQueue struct {
-	seriesTracker
-	e      *Endpoint
-	budget budget
+	*seriesTracker
+
+	cfg        *Config
+	client     *receiverClient
+	codec      *batchCodec
+	rejections *rejectionHandler
+	conflicts  *conflictSet
+	budget     *budget
 
 	dir     string
 	opening sync.Mutex
@@ -66,13 +71,25 @@ const (
 	sideQueueSuffix = ".apart"
 )
 
-func (sq *sideQueue) init(e *Endpoint) {
-	sq.e, sq.dir = e, e.cfg.Dir(e.cfg.Root)+sideQueueSuffix
-	sq.series = map[uint64]*trackedSeries{}
-	sq.lastRound, sq.done, sq.opened = make(chan struct{}), make(chan struct{}), make(chan struct{})
-	sq.budget.capacity = sideBudget
+// newSideQueue returns a side queue that shares the state of series and groups with rejections.
+func newSideQueue(cfg *Config, client *receiverClient, rejections *rejectionHandler) *sideQueue {
+	sq := &sideQueue{
+		seriesTracker: rejections.tracker,
+		cfg:           cfg,
+		client:        client,
+		codec:         client.codec,
+		rejections:    rejections,
+		conflicts:     rejections.conflicts,
+		budget:        client.sideBudget,
+		dir:           cfg.Dir(cfg.Root) + sideQueueSuffix,
+		opened:        make(chan struct{}),
+		lastRound:     make(chan struct{}),
+		done:          make(chan struct{}),
+	}
+
 	sq.ctx, sq.stop = context.WithCancel(context.Background())
 	sq.startLastRound = sync.OnceFunc(func() { close(sq.lastRound) })
+	return sq
 }
 
 // addSeries diverts the series of p and stores p, which s has not settled.
@@ -80,6 +97,7 @@ func (sq *sideQueue) addSeries(p []Piece, s *search) {
 	if len(p) == 0 {
 		return
 	}
+
 	sq.diverting.RLock()
 	defer sq.diverting.RUnlock()
 
@@ -102,6 +120,7 @@ func (sq *sideQueue) divertPieces(p []Piece) (others []Piece) {
 func (sq *sideQueue) run(s *supervise.Supervisor) {
 	ctx := supervise.NewContext(sq.ctx, s)
 	defer close(sq.done)
+
 	ticker := time.NewTicker(minSeriesBackoff)
 	defer ticker.Stop()
 
@@ -133,9 +152,10 @@ func (sq *sideQueue) runRound(ctx context.Context, now time.Time) {
 		sq.fillBuffer()
 	}
 
-	if sq.e.Failures() > 0 && now.Before(sq.retryAt) {
+	if sq.client.health.countFailures() > 0 && now.Before(sq.retryAt) {
 		return // the lanes notice first when the receiver is back
 	}
+
 	if now.Sub(sq.sweptAt) >= sweepInterval {
 		sq.sweptAt = time.Now()
 		sq.sweepContested(ctx)
@@ -156,9 +176,11 @@ func (sq *sideQueue) maintainQueue(ctx context.Context) {
 // series and doubles the number while they are accepted, because series that were rejected for the
 // same reason often recover together.
 func (sq *sideQueue) retryDue(ctx context.Context, now time.Time) {
-	sq.freeRequests, sq.candidates = freeRequestsPerRound, nil
+	sq.freeRequests = freeRequestsPerRound
+	sq.candidates = nil
+
 	for series := 1; ctx.Err() == nil; {
-		p := sq.listDue(sq.buffer, series, sq.e.maxRequestItems(), now)
+		p := sq.listDue(sq.buffer, series, sq.client.maxRequestItems(), now)
 		if len(p) == 0 || !sq.allowRequest(p) {
 			return
 		}
@@ -167,6 +189,7 @@ func (sq *sideQueue) retryDue(ctx context.Context, now time.Time) {
 		if err != nil {
 			return
 		}
+
 		open := len(s.unsettled) + len(s.failing)
 		if len(s.accepted) > 0 || len(p)-open >= minPiecesForRefund {
 			sq.budget.refundRequest()
@@ -213,11 +236,11 @@ func (sq *sideQueue) newSearch(ctx context.Context, p []Piece) *search {
 		now:     time.Now().UnixMilli(),
 		certain: true,
 		ends:    sq.possibleEnds(p),
-		isolate: sq.e.newIsolator(),
+		isolate: sq.codec.newIsolator(),
 	}
 	s.send = func(q []Piece) Answer {
 		sq.markSent(q)
-		return sq.e.postWithRetries(ctx, s, q)
+		return sq.client.postWithRetries(ctx, s, q)
 	}
 
 	spent := 0
@@ -240,15 +263,17 @@ func (sq *sideQueue) sendAndSearch(s *search, p []Piece) error {
 	// The failure of one series says nothing about it, unless other requests succeed.
 	isAmbiguous := a.Outcome == Failed || a.Outcome == TooLarge
 	canIsolate := a.Broken && s.isolate != nil
-	hasUnknownCause := isAmbiguous && !canIsolate && !sq.e.health.hasAcceptedRecently()
+	hasUnknownCause := isAmbiguous && !canIsolate && !sq.client.health.hasAcceptedRecently()
 
-	switch one := isOneSeries(p); {
+	one := isOneSeries(p)
+	switch {
 	case isDown, one && hasUnknownCause:
 		s.unsettled = p
 		sq.retryAt = time.Now().Add(maxUnreachableBackoff)
 		return errUnavailable
 	case a.Outcome != Taken && !one:
-		s.unsettled, s.unsent = p, p
+		s.unsettled = p
+		s.unsent = p
 	default:
 		if a.Outcome == Refused {
 			s.recordPossibleEnds(p) // the receiver may have stored the valid part
@@ -256,6 +281,6 @@ func (sq *sideQueue) sendAndSearch(s *search, p []Piece) error {
 		s.handleResponse(p, a)
 	}
 
-	sq.e.dropRejected(s)
+	sq.rejections.dropRejected(s)
 	return nil
 }

@@ -18,6 +18,7 @@ func (b *pieceBuffer) add(p []Piece) {
 	if b.series == nil {
 		b.series = map[uint64][]Piece{}
 	}
+
 	b.n += len(p)
 	for _, one := range splitBySeries(p) {
 		all := append(b.series[one[0].Series], one...)
@@ -36,6 +37,14 @@ func (b *pieceBuffer) removeOldest(p []Piece) {
 			delete(b.series, series)
 		}
 	}
+}
+
+// listAll returns the pieces of all series.
+func (b *pieceBuffer) listAll() (all []Piece) {
+	for _, p := range b.series {
+		all = append(all, p...)
+	}
+	return all
 }
 
 // sortByTime sorts pieces by time. The sort is stable.

@@ -10,14 +10,16 @@ import (
 // restoreState reads the whole side queue of an earlier process, because the lanes need the
 // complete set of diverted series.
 func (sq *sideQueue) restoreState() {
-	if names, err := sq.e.cfg.FS.List(sq.dir); err != nil || len(names) == 0 {
+	if names, err := sq.cfg.FS.List(sq.dir); err != nil || len(names) == 0 {
 		return
 	}
+
 	log, err := sq.openQueue()
 	if err != nil {
-		sq.e.cfg.Log.Error("cannot open the side queue of rejected series", "err", err)
+		sq.cfg.Log.Error("cannot open the side queue of rejected series", "err", err)
 		return
 	}
+
 	settled := map[uint64]Piece{} // the newest settled piece of each series
 	ends := map[uint64][]int64{}  // see search
 	lanes := map[uint64]uint16{}  // by sequence number of the record
@@ -30,6 +32,7 @@ func (sq *sideQueue) restoreState() {
 			all = append(all, p...)
 			continue
 		}
+
 		done = append(done, entry.Seq)
 		for _, q := range p {
 			if entry.Lane == sentMarker {
@@ -40,13 +43,16 @@ func (sq *sideQueue) restoreState() {
 			}
 		}
 	}
+
 	var unsettled []Piece
 	for _, q := range all {
-		if last, ok := settled[q.Series]; !ok || q.seq > last.seq || q.Time > last.Time {
+		last, hasSettled := settled[q.Series]
+		if !hasSettled || q.seq > last.seq || q.Time > last.Time {
 			unsettled = append(unsettled, q)
 			sq.restorePiece(q, decodeState(lanes[q.seq]), ends[q.Series], time.Now())
 		}
 	}
+
 	sq.buffer.add(unsettled)
 	log.Ack(append(done, listSettledRecords(all, unsettled)...)...)
 }
@@ -58,6 +64,7 @@ func listSettledRecords(settled, unsettled []Piece) (seqs []uint64) {
 	for _, q := range unsettled {
 		left[q.seq] = true
 	}
+
 	for _, q := range settled {
 		if !left[q.seq] {
 			left[q.seq] = true
@@ -78,7 +85,7 @@ func (sq *sideQueue) nextRecord() (queue.Entry, bool) {
 
 // cutRecord returns the pieces of a record, tagged with its sequence number.
 func (sq *sideQueue) cutRecord(entry queue.Entry) []Piece {
-	p := sq.e.cutBatch(batch{records: []queue.Record{entry.Record}})
+	p := sq.codec.cutBatch(batch{records: []queue.Record{entry.Record}})
 	for i := range p {
 		p[i].seq = entry.Seq
 	}
@@ -89,15 +96,25 @@ func (sq *sideQueue) cutRecord(entry queue.Entry) []Piece {
 func (sq *sideQueue) openQueue() (*queue.Log, error) {
 	sq.opening.Lock()
 	defer sq.opening.Unlock()
+
 	if log := sq.queue.Load(); log != nil {
 		return log, nil
 	}
-	log, err := queue.Open(queue.Config{FS: sq.e.cfg.FS, Dir: sq.dir, MaxBytes: sideQueueBytes, Budget: sq.e.cfg.Budget, Log: sq.e.cfg.Log})
-	if err == nil {
-		sq.queue.Store(log)
-		close(sq.opened)
+
+	log, err := queue.Open(queue.Config{
+		FS:       sq.cfg.FS,
+		Dir:      sq.dir,
+		MaxBytes: sideQueueBytes,
+		Budget:   sq.cfg.Budget,
+		Log:      sq.cfg.Log,
+	})
+	if err != nil {
+		return nil, err
 	}
-	return log, err
+
+	sq.queue.Store(log)
+	close(sq.opened)
+	return log, nil
 }
 
 // close closes the queue if it is open.
@@ -121,14 +138,15 @@ func (sq *sideQueue) appendPieces(p []Piece) {
 	if len(p) == 0 {
 		return
 	}
+
 	recs := sq.joinBySeries(p, sq.laneOf)
 	log, err := sq.openQueue()
 	if err == nil {
 		err = log.Append(recs...)
 	}
 	if err != nil {
-		sq.e.cfg.Log.Error("discard "+sq.e.cfg.Items+" of rejected series: cannot write to the side queue", "err", err)
-		sq.e.signal.Dropped(recs, FullReason)
+		sq.cfg.Log.Error("discard "+sq.cfg.Items+" of rejected series: cannot write to the side queue", "err", err)
+		sq.codec.signal.Dropped(recs, FullReason)
 		sq.removeWaiting(p, time.Now())
 	}
 }
@@ -137,8 +155,9 @@ func (sq *sideQueue) appendPieces(p []Piece) {
 // soon as its series is settled.
 func (sq *sideQueue) joinBySeries(p []Piece, lane func(series uint64) uint16) (recs []queue.Record) {
 	for _, one := range splitBySeries(p) {
-		rec := sq.e.signal.Join(one)
-		rec.Lane, rec.Lanes = lane(one[0].Series), 1
+		rec := sq.codec.signal.Join(one)
+		rec.Lane = lane(one[0].Series)
+		rec.Lanes = 1
 		recs = append(recs, rec)
 	}
 	return recs
@@ -167,8 +186,10 @@ func (sq *sideQueue) recountAfterDrops() {
 	if log == nil || log.Stats().DroppedRecords == sq.dropped {
 		return
 	}
+
 	sq.diverting.Lock()
 	defer sq.diverting.Unlock()
+
 	if s := log.Stats(); s.Records <= int64(s.InFlight) {
 		sq.dropped = s.DroppedRecords
 		sq.recountWaiting(sq.buffer, time.Now())
@@ -179,13 +200,15 @@ func (sq *sideQueue) recountAfterDrops() {
 // buffer.
 func (sq *sideQueue) ackSettled(p, unsettled []Piece) {
 	sq.buffer.add(unsettled)
-	until := map[uint64]int64{}
+
+	until := map[uint64]int64{} // time of the first unsettled piece of each series
 	for _, q := range unsettled {
 		if _, known := until[q.Series]; !known {
 			until[q.Series] = q.Time
 		}
 	}
-	var newest []Piece
+
+	var newest []Piece // the last settled piece of each series before that time
 	for _, one := range splitBySeries(p) {
 		first, waits := until[one[0].Series]
 		old := one
@@ -196,7 +219,9 @@ func (sq *sideQueue) ackSettled(p, unsettled []Piece) {
 			newest = append(newest, old[len(old)-1])
 		}
 	}
-	log, done := sq.queue.Load(), listSettledRecords(p, unsettled)
+
+	log := sq.queue.Load()
+	done := listSettledRecords(p, unsettled)
 	if log.Stats().Records > int64(len(done)) { // otherwise the cursor suffices
 		sq.appendMarkers(settledMarker, newest)
 	}
@@ -213,6 +238,7 @@ func (sq *sideQueue) markSent(p []Piece) {
 			newest = append(newest, one[len(one)-1])
 		}
 	}
+
 	sq.appendMarkers(sentMarker, sq.advanceMarkers(newest))
 }
 
@@ -224,6 +250,7 @@ func (sq *sideQueue) markEnds(p []Piece, ends map[uint64][]int64) {
 			list = append(list, q)
 		}
 	}
+
 	sq.appendMarkers(sentMarker, list)
 }
 
@@ -233,24 +260,26 @@ func (sq *sideQueue) appendMarkers(lane uint16, p []Piece) {
 	if len(p) == 0 || log == nil {
 		return
 	}
-	if err := log.Append(sq.joinBySeries(p, func(uint64) uint16 { return lane })...); err != nil {
-		sq.e.cfg.Log.Warn("cannot record the progress of the side queue; its data may be sent again", "err", err)
+
+	recs := sq.joinBySeries(p, func(uint64) uint16 { return lane })
+	if err := log.Append(recs...); err != nil {
+		sq.cfg.Log.Warn("cannot record the progress of the side queue; its data may be sent again", "err", err)
 	}
 }
 
 // compactQueue rewrites the buffered pieces at the end of a large queue, so that the space of
 // settled records is freed.
 func (sq *sideQueue) compactQueue(now time.Time) {
-	if log := sq.queue.Load(); log == nil || log.Stats().Bytes < sideQueueBytes/2 || now.Sub(sq.compactedAt) < time.Minute {
+	log := sq.queue.Load()
+	if log == nil || log.Stats().Bytes < sideQueueBytes/2 || now.Sub(sq.compactedAt) < time.Minute {
 		return
 	}
+
 	sq.compactedAt = now
-	var all []Piece
-	for _, p := range sq.buffer.series {
-		all = append(all, p...)
-	}
+	all := sq.buffer.listAll()
 	sq.buffer = pieceBuffer{}
+
 	sq.appendPieces(all)
 	sq.markEnds(all, sq.possibleEnds(all))
-	sq.queue.Load().Ack(listSettledRecords(all, nil)...)
+	log.Ack(listSettledRecords(all, nil)...)
 }

@@ -77,6 +77,12 @@ func (o Outcome) String() string {
 	return [...]string{"taken", "failed", "barred", "refused", "stored", "too large", "rejected", "divide", "kept"}[o]
 }
 
+// isAccepted reports whether the receiver has stored the request, or all its valid items.
+func (o Outcome) isAccepted() bool { return o == Taken || o == Stored }
+
+// isFailure reports whether the request has failed without a decision about its items.
+func (o Outcome) isFailure() bool { return o == Failed || o == Barred }
+
 // A Blame is the cause of a rejection, as reported by the receiver. It shortens a search, and never
 // affects items outside the request.
 type Blame uint8

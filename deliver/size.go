@@ -40,6 +40,7 @@ func (s *sizeLimit) loadAcceptedLocked() acceptedSize {
 func (s *sizeLimit) wasAccepted(items, bytes int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	accepted := s.loadAcceptedLocked()
 	return items <= accepted.items+accepted.items/10 && bytes <= accepted.bytes+accepted.bytes/10
 }
@@ -60,8 +61,11 @@ const growAfter = 30 * time.Minute
 func (s *sizeLimit) shrink(n int, ttl time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if half := max(1, n/2); s.maxItems == 0 || half < s.maxItems {
-		s.maxItems, s.changedAt, s.ttl = half, time.Now(), ttl
+		s.maxItems = half
+		s.changedAt = time.Now()
+		s.ttl = ttl
 	}
 }
 
@@ -79,13 +83,15 @@ func (s *sizeLimit) recordOversizeItem() bool {
 func (s *sizeLimit) recordAccept(items, bytes int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	largest := s.loadAcceptedLocked()
 	if items >= largest.items-largest.items/10 {
 		s.accepted = acceptedSize{max(items, largest.items), max(bytes, largest.bytes), time.Now()}
 	}
 
 	if s.oversizeStreak > 0 {
-		s.oversizeStreak, s.maxItems = 0, 0
+		s.oversizeStreak = 0
+		s.maxItems = 0
 	}
 }
 
@@ -93,8 +99,10 @@ func (s *sizeLimit) recordAccept(items, bytes int) {
 func (s *sizeLimit) limit() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.maxItems > 0 && time.Since(s.changedAt) > s.ttl {
-		s.maxItems, s.changedAt = min(2*s.maxItems, math.MaxInt32), time.Now()
+		s.maxItems = min(2*s.maxItems, math.MaxInt32)
+		s.changedAt = time.Now()
 	}
 	return s.maxItems
 }
@@ -111,13 +119,4 @@ func (s *sizeLimit) reset() {
 	defer s.mu.Unlock()
 	s.maxItems = 0
 	s.accepted = acceptedSize{}
-}
-
-// maxRequestItems returns how many items a request may have.
-func (e *Endpoint) maxRequestItems() int {
-	maxItems := e.settings.Load().MaxItems
-	if n := e.size.limit(); n > 0 {
-		return min(n, maxItems)
-	}
-	return maxItems
 }

@@ -27,47 +27,62 @@ type Status struct {
 
 // Status returns the state of the endpoint.
 func (e *Endpoint) Status(t Totals, now time.Time) Status {
-	stats, side := e.Stats(), e.side.stats()
-	s := Status{Endpoint: status.Endpoint{
-		Name: e.cfg.Key(), URL: e.cfg.Redacted(), Unit: e.cfg.Items,
-		Backlog: stats.Items, Bytes: stats.Bytes, Apart: side.Items,
-		Sent: t.Sent, SentBytes: t.SentBytes, Dropped: map[string]int64{}, Retried: e.load.retried.Load(),
-	}}
-	s.Rejected = e.load.rejected.Load()
+	stats := e.Stats()
+	side := e.side.stats()
+	s := Status{
+		Endpoint: status.Endpoint{
+			Name:      e.cfg.Key(),
+			URL:       e.cfg.Redacted(),
+			Unit:      e.cfg.Items,
+			Backlog:   stats.Items,
+			Bytes:     stats.Bytes,
+			Apart:     side.Items,
+			Sent:      t.Sent,
+			SentBytes: t.SentBytes,
+			Dropped:   map[string]int64{},
+			Retried:   e.client.load.retried.Load(),
+		},
+		Rejected: e.client.load.rejected.Load(),
+	}
+
 	maps.Copy(s.Dropped, t.Dropped)
 	s.Dropped[FullReason] += stats.DroppedItems + side.DroppedItems
 	maps.DeleteFunc(s.Dropped, func(_ string, n int64) bool { return n == 0 })
-	for _, t := range []int64{stats.OldestTime, side.OldestTime} {
-		if oldest := time.UnixMilli(t); t != 0 && (s.Oldest.IsZero() || oldest.Before(s.Oldest)) {
-			s.Oldest, s.Lag = oldest, max(0, now.Sub(oldest))
+
+	for _, ms := range []int64{stats.OldestTime, side.OldestTime} {
+		oldest := time.UnixMilli(ms)
+		if ms != 0 && s.isNewerThan(oldest) {
+			s.Oldest = oldest
+			s.Lag = max(0, now.Sub(oldest))
 		}
 	}
+
 	if stats.Degraded != nil {
 		s.Err = stats.Degraded.Error()
 	}
-	h := &e.health
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	s.LastError = status.HidePasswords(h.lastError)
-	if !h.failingSince.IsZero() {
-		s.FailingSince, s.Err, s.Refused = h.failingSince, s.LastError, h.rejecting
-		if h.retryAt.After(now) {
-			s.NextAttempt = h.retryAt
-		}
-	}
-	if h.queueError != "" {
-		s.Err = h.queueError
-	}
+	e.health.addErrors(&s, now)
 	return s
 }
 
+// isNewerThan reports whether s has no undelivered item from t or before.
+func (s Status) isNewerThan(t time.Time) bool { return s.Oldest.IsZero() || t.Before(s.Oldest) }
+
 // Plus merges the states of two endpoints that users see as one, under the name of s.
 func (s Status) Plus(o Status) Status {
-	s.Backlog, s.Bytes, s.Apart = s.Backlog+o.Backlog, s.Bytes+o.Bytes, s.Apart+o.Apart
-	s.Sent, s.SentBytes, s.Retried = s.Sent+o.Sent, s.SentBytes+o.SentBytes, s.Retried+o.Retried
-	s.Rejected, s.NextAttempt = s.Rejected+o.Rejected, cmp.Or(s.NextAttempt, o.NextAttempt)
-	s.Behind, s.HandedOver = max(s.Behind, o.Behind), s.HandedOver+o.HandedOver
-	s.WaitsFor, s.Via = cmp.Or(s.WaitsFor, o.WaitsFor), cmp.Or(s.Via, o.Via)
+	s.Backlog += o.Backlog
+	s.Bytes += o.Bytes
+	s.Apart += o.Apart
+	s.Sent += o.Sent
+	s.SentBytes += o.SentBytes
+	s.Retried += o.Retried
+	s.Rejected += o.Rejected
+	s.HandedOver += o.HandedOver
+
+	s.NextAttempt = cmp.Or(s.NextAttempt, o.NextAttempt)
+	s.Behind = max(s.Behind, o.Behind)
+	s.WaitsFor = cmp.Or(s.WaitsFor, o.WaitsFor)
+	s.Via = cmp.Or(s.Via, o.Via)
+
 	for _, b := range o.Held {
 		s.Held = status.AddBacklog(s.Held, b)
 	}
@@ -77,17 +92,24 @@ func (s Status) Plus(o Status) Status {
 	for _, b := range o.Stranded {
 		s.Stranded = status.AddBacklog(s.Stranded, b)
 	}
+
+	// The map is copied, because the caller's Status shares it.
 	dropped := map[string]int64{}
 	maps.Copy(dropped, s.Dropped)
 	s.Dropped = dropped
 	for reason, n := range o.Dropped {
 		s.Dropped[reason] += n
 	}
-	if !o.Oldest.IsZero() && (s.Oldest.IsZero() || o.Oldest.Before(s.Oldest)) {
-		s.Lag, s.Oldest = o.Lag, o.Oldest
+
+	if !o.Oldest.IsZero() && s.isNewerThan(o.Oldest) {
+		s.Lag = o.Lag
+		s.Oldest = o.Oldest
 	}
 	if s.Err == "" {
-		s.Err, s.FailingSince, s.Refused, s.LastError = o.Err, o.FailingSince, o.Refused, cmp.Or(o.LastError, s.LastError)
+		s.Err = o.Err
+		s.FailingSince = o.FailingSince
+		s.Refused = o.Refused
+		s.LastError = cmp.Or(o.LastError, s.LastError)
 	}
 	return s
 }
@@ -95,18 +117,25 @@ func (s Status) Plus(o Status) Status {
 // Remember adds s to the endpoint's history. It must be called every status.PointEvery.
 func (e *Endpoint) Remember(s Status, now time.Time) {
 	p := status.Point{
-		At: now.Round(0), Lag: s.Lag, Backlog: s.Backlog, Bytes: s.Bytes,
-		Sent: s.Sent, SentBytes: s.SentBytes, Failed: s.Retried + s.Rejected,
+		At:        now.Round(0),
+		Lag:       s.Lag,
+		Backlog:   s.Backlog,
+		Bytes:     s.Bytes,
+		Sent:      s.Sent,
+		SentBytes: s.SentBytes,
+		Failed:    s.Retried + s.Rejected,
 	}
 	for _, n := range s.Dropped {
 		p.Dropped += n
 	}
+
 	e.history.Add(p)
 }
 
 // Trouble returns the reason why the endpoint is unhealthy, or "", and the start of that state.
 func (e *Endpoint) Trouble() (reason string, since time.Time) {
-	return e.health.describeProblem(e, time.Now())
+	now := time.Now()
+	return e.health.describeProblem(&e.cfg, e.Stats(), now)
 }
 
 // Endpoints reports the combined state of the endpoints of one component.

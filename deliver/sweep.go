@@ -74,7 +74,7 @@ func (sq *sideQueue) sendSlices(ctx context.Context, p []Piece) bool {
 
 	for len(p) > 0 {
 		n := 1
-		for n < min(len(p), sq.e.maxRequestItems()) && p[n].Time-p[0].Time < width {
+		for n < min(len(p), sq.client.maxRequestItems()) && p[n].Time-p[0].Time < width {
 			n++
 		}
 
@@ -101,9 +101,9 @@ func (sq *sideQueue) sendSlice(ctx context.Context, p []Piece) (released map[uin
 	var unsettled []Piece
 	switch {
 	case a.Conflict:
-		sq.e.signal.Dropped(sq.e.joinBatch(batch{pieces: p}), a.Code)
+		sq.codec.dropPieces(p, a.Code)
 		sq.removeWaiting(p, time.Now())
-	case a.Outcome == Taken, a.Outcome == Stored:
+	case a.isAccepted():
 		released = seriesOf(p)
 		sq.releaseSeries(p, time.Now())
 	default: // the ordinary retries find the cause
