@@ -271,7 +271,16 @@ func (sq *sideQueue) appendMarkers(lane uint16, p []Piece) {
 // settled records is freed.
 func (sq *sideQueue) compactQueue(now time.Time) {
 	log := sq.queue.Load()
-	if log == nil || log.Stats().Bytes < sideQueueBytes/2 || now.Sub(sq.compactedAt) < time.Minute {
+	if log == nil || log.Stats().DiskBytes < sideQueueBytes/2 || now.Sub(sq.compactedAt) < time.Minute {
+		return
+	}
+
+	sq.fillBuffer()
+	sq.diverting.Lock()
+	defer sq.diverting.Unlock()
+
+	// The buffered pieces are the oldest, so they must not move behind unread ones.
+	if s := log.Stats(); s.Records > int64(s.InFlight) {
 		return
 	}
 
