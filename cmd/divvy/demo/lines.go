@@ -180,7 +180,7 @@ func (l *lineTracker) Append(_ context.Context, list []logs.Entry) error {
 		log := l.logs[list[i].Stream.Labels.Get("node")]
 
 		switch {
-		case err != nil || log == nil || n >= len(log.arrived):
+		case err != nil || log == nil || n < 0 || n >= len(log.arrived):
 			l.err = fmt.Errorf("received a line that was never written: %s %s", list[i].Stream.Labels, list[i].Line)
 		case log.arrived[n] == 0:
 			log.arrived[n] = list[i].Time
