@@ -14,6 +14,7 @@ func (v View) Dates(from, to time.Time) []time.Time {
 			effectiveTimes = append(effectiveTimes, t)
 		}
 	}
+
 	for _, m := range v.members {
 		add(m.From)
 		add(m.Until)
@@ -23,15 +24,18 @@ func (v View) Dates(from, to time.Time) []time.Time {
 			}
 		}
 	}
+
 	for _, l := range v.loans {
 		add(l.From)
 		add(l.Until)
 	}
+
 	for _, e := range v.sizeChanges {
 		if e.below && !e.since.IsZero() && v.quorum.Patience > 0 {
 			add(e.since.Add(v.quorum.Patience))
 		}
 	}
+
 	slices.SortFunc(effectiveTimes, time.Time.Compare)
 	return slices.CompactFunc(effectiveTimes, time.Time.Equal)
 }

@@ -14,12 +14,15 @@ func (v View) Digest(t time.Time) uint64 {
 	var sum xxhash.Digest
 	sum.Reset()
 	var b []byte
+
 	rules := v.Rules(t)
 	isLocal := rules.locality != LocalityOff
+
 	for _, m := range v.members {
 		if !m.Until.IsZero() && !t.Before(m.Until) {
 			continue
 		}
+
 		b = append(append(b[:0], m.Name...), 0xFF)
 		b = appendInstant(b, m.From, t)
 		b = appendInstant(b, m.Until, t)
@@ -27,26 +30,35 @@ func (v View) Digest(t time.Time) uint64 {
 			b = append(b, 0xFF)
 		}
 		if isLocal {
-			b = binary.BigEndian.AppendUint64(append(append(b, m.Zone...), 0xFF), uint64(m.Host))
+			b = append(append(b, m.Zone...), 0xFF)
+			b = binary.BigEndian.AppendUint64(b, uint64(m.Host))
 		}
 		sum.Write(b)
 	}
+
 	for _, l := range v.loans {
-		if l.nameIndex < 0 || l.Zone != "" && !isLocal || !l.Until.IsZero() && !t.Before(l.Until) {
+		hasEnded := !l.Until.IsZero() && !t.Before(l.Until)
+		isForIgnoredZone := l.Zone != "" && !isLocal
+		if l.nameIndex < 0 || isForIgnoredZone || hasEnded {
 			continue
 		}
+
 		b = binary.BigEndian.AppendUint64(b[:0], uint64(l.At))
 		b = append(append(b, l.Holder...), 0xFF)
 		b = appendInstant(b, l.From, t)
 		b = appendInstant(b, l.Until, t)
 		sum.Write(append(b, l.Zone...))
 	}
+
 	if isLocal {
-		sum.Write(binary.BigEndian.AppendUint64(append(b[:0], byte(rules.locality)), uint64(rules.topology)))
+		b = append(b[:0], byte(rules.locality))
+		b = binary.BigEndian.AppendUint64(b, uint64(rules.topology))
+		sum.Write(b)
 	}
 	if rules.sharing && v.hasServingMember(t, "") {
 		sum.WriteString("sharing")
 	}
+
 	if v.quorum.Size > 1 {
 		b = binary.BigEndian.AppendUint64(b[:0], uint64(v.quorum.Size))
 		b = binary.BigEndian.AppendUint64(b, uint64(v.quorum.Patience))
@@ -55,6 +67,7 @@ func (v View) Digest(t time.Time) uint64 {
 		}
 		sum.Write(b)
 	}
+
 	return sum.Sum64()
 }
 

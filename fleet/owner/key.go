@@ -1,17 +1,3 @@
-// Package owner computes which node scrapes which target, and when. It defines the keys of targets,
-// the slots of their schedules, and the View that names the owner of a key at a time. It does not
-// read a clock, start goroutines or perform I/O.
-//
-// A target is scraped at the instants
-//
-//	t = k·interval + phase
-//
-// on the wall clock, where phase depends only on the target's key. A target's schedule is therefore
-// the same on every machine, and a new owner continues where the previous one stopped.
-//
-// Invariant: keys equal Grafana Alloy's (XXH64 with seed 0), so that divvy and Alloy nodes agree on
-// every owner. The exceptions are FinalKey and FetchKey, which are used only while no Alloy node
-// participates (see Locate).
 package owner
 
 import (
@@ -40,6 +26,7 @@ func TargetKey(target labels.Labels) Key {
 		b = append(append(b, l.Name...), 0xFF)
 		b = append(append(b, l.Value...), 0xFF)
 	})
+
 	return Key(xxhash.Sum64(b))
 }
 
@@ -54,6 +41,7 @@ func PartKey(target labels.Labels, names []string) Key {
 			b = append(append(b, target.Get(name)...), 0xFF)
 		}
 	}
+
 	return Key(xxhash.Sum64(b))
 }
 
@@ -67,6 +55,7 @@ func FinalKey(url string, public labels.Labels) Key {
 		b = append(append(b, l.Name...), 0xFF)
 		b = append(append(b, l.Value...), 0xFF)
 	})
+
 	return Key(xxhash.Sum64(b))
 }
 
@@ -80,6 +69,7 @@ func DiscoveredKey(own labels.Labels) Key {
 			parts = append(parts, l.Name+"="+strconv.Quote(l.Value))
 		}
 	})
+
 	slices.Sort(parts)
 	return StringKey("{" + strings.Join(parts, ", ") + "}")
 }
@@ -90,6 +80,7 @@ func (v View) RingKey(key, foreign Key, t time.Time) Key {
 	if foreign == 0 {
 		return key
 	}
+
 	for _, i := range v.foreign {
 		if v.members[i].Serves(t) {
 			return foreign

@@ -12,8 +12,13 @@ type Loan struct {
 	At          Key
 	Holder      string    // the member's name
 	From, Until time.Time // the loan applies in [From, Until); a zero Until means no known end
-	Since       time.Time // when it was first granted; the newest of several active loans of a token wins
-	Zone        string    // it applies only to targets of this zone, wherever the holder is; "": to targets without a zone
+
+	// Since is when the loan was first granted. The newest of several active loans of a token wins.
+	Since time.Time
+
+	// Zone limits the loan to the targets of this zone, wherever the holder is. "" means the targets
+	// without a zone.
+	Zone string
 }
 
 // A Token is a point on the ring for the targets of one zone, or for targets without a zone.
@@ -41,14 +46,21 @@ func (v View) WithLoans(loans []Loan) View {
 	if len(loans) == 0 && len(v.loans) == 0 {
 		return v
 	}
+
 	list := make([]indexedLoan, len(loans))
 	for i, l := range loans {
 		list[i].Loan = l
 	}
 	slices.SortFunc(list, func(a, b indexedLoan) int {
-		return cmp.Or(cmp.Compare(a.At, b.At), b.Since.Compare(a.Since), cmp.Compare(a.Holder, b.Holder), a.From.Compare(b.From),
-			cmp.Compare(a.Zone, b.Zone))
+		return cmp.Or(
+			cmp.Compare(a.At, b.At),
+			b.Since.Compare(a.Since),
+			cmp.Compare(a.Holder, b.Holder),
+			a.From.Compare(b.From),
+			cmp.Compare(a.Zone, b.Zone),
+		)
 	})
+
 	if !slices.EqualFunc(list, v.loans, func(a, b indexedLoan) bool { return a.Loan == b.Loan }) {
 		v.applyLoans(list)
 	}
@@ -57,16 +69,19 @@ func (v View) WithLoans(loans []Loan) View {
 
 // applyLoans replaces v's ring by a copy with the tokens of loans, which must be sorted.
 func (v *View) applyLoans(loans []indexedLoan) {
-	if v.loans = nil; len(loans) > 0 {
+	v.loans = nil
+	if len(loans) > 0 {
 		names := v.names()
 		v.loans = slices.Clone(loans)
 		for i := range v.loans {
-			l, found := &v.loans[i], false
-			if l.nameIndex, found = slices.BinarySearch(names, l.Holder); !found {
-				l.nameIndex = -1
+			index, isMember := slices.BinarySearch(names, v.loans[i].Holder)
+			if !isMember {
+				index = -1
 			}
+			v.loans[i].nameIndex = index
 		}
 	}
+
 	if v.ring != nil {
 		v.ring = v.ring.withLoans(v.loans)
 	}

@@ -24,9 +24,11 @@ func (l Locality) MarshalText() ([]byte, error) { return []byte(l.String()), nil
 
 // UnmarshalText is the inverse of MarshalText. An empty text means LocalityOff.
 func (l *Locality) UnmarshalText(text []byte) error {
-	for *l = LocalityHost; *l > LocalityOff && l.String() != string(text); {
+	*l = LocalityHost
+	for *l > LocalityOff && l.String() != string(text) {
 		*l--
 	}
+
 	if len(text) > 0 && l.String() != string(text) {
 		return fmt.Errorf("%q is none of off, zone and host", text)
 	}
@@ -82,11 +84,13 @@ func newLocalityIndex(members []Member) *localityIndex {
 		} else {
 			p.inZone[m.Zone] = append(p.inZone[m.Zone], i)
 		}
+
 		if m.Locality == LocalityHost {
 			p.onHost[m.Host] = append(p.onHost[m.Host], i)
 		} else {
 			p.withoutHosts = p.withoutHosts.add(window)
 		}
+
 		p.withoutSharing = p.withoutSharing.addUnshared(&m)
 	}
 	return p
@@ -97,6 +101,7 @@ func (list periodSet) addUnshared(m *Member) periodSet {
 	if m.Sharing.From.IsZero() {
 		return list.add(Period{m.From, m.Until})
 	}
+
 	if m.Sharing.From.After(m.From) {
 		until := m.Sharing.From
 		if !m.Until.IsZero() && m.Until.Before(until) {
@@ -104,6 +109,7 @@ func (list periodSet) addUnshared(m *Member) periodSet {
 		}
 		list = list.add(Period{m.From, until})
 	}
+
 	if from := m.Sharing.Until; !from.IsZero() {
 		if from.Before(m.From) {
 			from = m.From
@@ -142,15 +148,18 @@ func (v View) resolveSpot(s Spot, t time.Time) ringPosition {
 	if s.Place == (Place{}) {
 		return p
 	}
+
 	locality := v.Locality(t)
 	if locality == LocalityOff {
 		return p
 	}
+
 	l := s.Place.Location()
 	if l.IsPod && v.SharesDiscovery(t) {
 		l.Zone = "" // all pods of a host need the same owner, regardless of their labels
 	}
-	if p.zone = v.topology.Zone(l); locality == LocalityHost {
+	p.zone = v.topology.Zone(l)
+	if locality == LocalityHost {
 		p.host = HostKey(l.Host)
 	}
 	return p
@@ -160,8 +169,13 @@ func (v View) resolveSpot(s Spot, t time.Time) ringPosition {
 // members on one host divide its keys by rendezvous hashing.
 func (v View) findOnHost(p ringPosition, t time.Time, except string) (best Member, ok bool) {
 	score := func(m Member) SetDigest { return SetDigest(0).Add(p.key ^ StringKey(m.Name)) }
+
 	for _, i := range v.places.onHost[p.host] {
-		if m := v.members[i]; m.Serves(t) && m.Name != except && (!ok || score(best) < score(m)) {
+		m := v.members[i]
+		if !m.Serves(t) || m.Name == except {
+			continue
+		}
+		if !ok || score(best) < score(m) {
 			best, ok = m, true
 		}
 	}

@@ -103,19 +103,26 @@ const MaxZone = 150
 // FindLocation returns the Location that the labels of a target state. each is the method Range
 // of these labels.
 func FindLocation(each func(func(labels.Label))) (found Location) {
-	zones, hosts := zoneLabels, hostLabels // the labels that could still change the result
+	// The labels that could still change the result.
+	zones := zoneLabels
+	hosts := hostLabels
+
 	each(func(l labels.Label) {
 		if l.Value == "" || !strings.HasPrefix(l.Name, model.MetaLabelPrefix) {
 			return
 		}
+
 		if i := slices.Index(hosts, l.Name); i >= 0 {
-			hosts, found.Host, found.IsPod = hosts[:i], l.Value, l.Name == PodHostLabel || l.Name == podNodeLabel
+			hosts = hosts[:i]
+			found.Host = l.Value
+			found.IsPod = l.Name == PodHostLabel || l.Name == podNodeLabel
 		} else if i := slices.Index(zones, l.Name); i >= 0 {
 			if l.Name == gceZoneLabel {
 				l.Value = l.Value[strings.LastIndexByte(l.Value, '/')+1:]
 			}
 			if len(l.Value) <= MaxZone {
-				zones, found.Zone = zones[:i], l.Value
+				zones = zones[:i]
+				found.Zone = l.Value
 			}
 		}
 	})
@@ -127,7 +134,8 @@ func PlaceOf(target labels.Labels) Place { return NewPlace(FindLocation(target.R
 
 // SetLabels sets the labels from which FindLocation gets l.
 func (l Location) SetLabels(b *labels.Builder) {
-	if b.Set(ZoneLabel, l.Zone); l.IsPod {
+	b.Set(ZoneLabel, l.Zone)
+	if l.IsPod {
 		b.Set(PodHostLabel, l.Host)
 	} else {
 		b.Set(HostLabel, l.Host)

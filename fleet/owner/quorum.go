@@ -46,6 +46,7 @@ func findSizeChanges(members []Member, size int) []sizeChange {
 		}
 	}
 	slices.SortStableFunc(changes, func(a, b sizeChange) int { return a.at.Compare(b.at) })
+
 	merged := changes[:0]
 	last := sizeChange{below: true}
 	for i, e := range changes {
@@ -54,11 +55,14 @@ func findSizeChanges(members []Member, size int) []sizeChange {
 		if i+1 < len(changes) && changes[i+1].at.Equal(e.at) {
 			continue // more changes at the same instant
 		}
-		switch enough := last.count >= size; {
-		case enough:
-			last.since, last.below = time.Time{}, false
+
+		switch {
+		case last.count >= size:
+			last.since = time.Time{}
+			last.below = false
 		case !last.below || last.since.IsZero():
-			last.since, last.below = e.at, true
+			last.since = e.at
+			last.below = true
 		}
 		merged = append(merged, last)
 	}
@@ -70,8 +74,12 @@ func (v View) Admits(t time.Time) bool {
 	if v.quorum.Size <= 1 {
 		return true
 	}
+
 	since, below := v.findBelowSince(t)
-	return !below || v.quorum.Patience > 0 && !since.IsZero() && t.Sub(since) >= v.quorum.Patience
+	if !below {
+		return true
+	}
+	return v.quorum.Patience > 0 && !since.IsZero() && t.Sub(since) >= v.quorum.Patience
 }
 
 // Below reports whether the cluster is below its quorum at t, and since when.

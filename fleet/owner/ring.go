@@ -46,7 +46,11 @@ func (r *ring) withLoans(loans []indexedLoan) *ring {
 		tokens: make([]uint64, 0, len(r.tokens)+len(loans)),
 		names:  make([]uint32, 0, len(r.tokens)+len(loans)),
 	}
-	add := func(token uint64, name uint32) { w.tokens, w.names = append(w.tokens, token), append(w.names, name) }
+	add := func(token uint64, name uint32) {
+		w.tokens = append(w.tokens, token)
+		w.names = append(w.names, name)
+	}
+
 	next := 0
 	addLoans := func(upTo uint64) {
 		for ; next < len(loans) && uint64(loans[next].At) <= upTo; next++ {
@@ -55,6 +59,7 @@ func (r *ring) withLoans(loans []indexedLoan) *ring {
 			}
 		}
 	}
+
 	for i, token := range r.tokens {
 		if r.names[i]&loanFlag == 0 {
 			addLoans(token)
@@ -62,6 +67,7 @@ func (r *ring) withLoans(loans []indexedLoan) *ring {
 		}
 	}
 	addLoans(1<<64 - 1)
+
 	w.indexBuckets(w.tokens)
 	return w
 }
@@ -69,7 +75,9 @@ func (r *ring) withLoans(loans []indexedLoan) *ring {
 // indexBuckets computes the index of the first token in each bucket of the ring.
 func (r *ring) indexBuckets(tokens []uint64) {
 	bucketBits := bits.Len(uint(len(tokens))) // more buckets than tokens: about two per token
-	r.first, r.shift = make([]uint32, 1<<bucketBits+1), uint(64-bucketBits)
+	r.first = make([]uint32, 1<<bucketBits+1)
+	r.shift = uint(64 - bucketBits)
+
 	for _, t := range tokens {
 		r.first[t>>r.shift+1]++
 	}
@@ -84,6 +92,7 @@ func tokensOf(names []string) []uint64 {
 	tokens := make([]uint64, 0, len(names)*tokensPerNode)
 	var digest xxhash.Digest
 	var step [1]byte
+
 	for _, name := range names {
 		digest.Reset()
 		digest.WriteString(name)
@@ -102,7 +111,8 @@ func (r *ring) fillBuckets(tokens []uint64) {
 	for i, t := range tokens {
 		at := next[t>>r.shift]
 		next[t>>r.shift]++
-		r.tokens[at], r.names[at] = t, uint32(i/tokensPerNode)
+		r.tokens[at] = t
+		r.names[at] = uint32(i / tokensPerNode)
 	}
 }
 
@@ -129,6 +139,7 @@ func (r *ring) findSuccessor(key Key) int {
 	for i < len(r.tokens) && r.tokens[i] < uint64(key) {
 		i++
 	}
+
 	if i == len(r.tokens) {
 		return 0
 	}

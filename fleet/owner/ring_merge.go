@@ -12,10 +12,12 @@ func (r *ring) replaceNames(oldNames, names []string, computeTokens func([]strin
 	for i, index := range addedIndexes {
 		addedNames[i] = names[index]
 	}
+
 	added := newRing(computeTokens(addedNames))
 	if len(addedNames) == len(names) {
 		return added
 	}
+
 	for i, name := range added.names {
 		added.names[i] = addedIndexes[name]
 	}
@@ -29,6 +31,7 @@ func matchNames(oldNames, names []string) (oldIndexes, addedIndexes []uint32) {
 	for i := range oldIndexes {
 		oldIndexes[i] = removed
 	}
+
 	old := 0
 	for i, name := range names {
 		for old < len(oldNames) && oldNames[old] < name {
@@ -46,23 +49,41 @@ func matchNames(oldNames, names []string) (oldIndexes, addedIndexes []uint32) {
 // mergeTokens returns a ring of size tokens: all tokens of added, and the tokens of r that are
 // neither lent nor removed. oldIndexes renumbers the names of r. Equal tokens are ordered by name.
 func (r *ring) mergeTokens(oldIndexes []uint32, added *ring, size int) *ring {
-	tokens, names := make([]uint64, size), make([]uint32, size)
-	n, next := 0, 0
+	tokens := make([]uint64, size)
+	names := make([]uint32, size)
+	n := 0    // tokens in the result
+	next := 0 // index in added
+
 	for i, token := range r.tokens {
 		if r.names[i]&loanFlag != 0 || oldIndexes[r.names[i]] == removed {
 			continue
 		}
+
 		name := oldIndexes[r.names[i]]
-		for next < len(added.tokens) && (added.tokens[next] < token || added.tokens[next] == token && added.names[next] < name) {
-			tokens[n], names[n] = added.tokens[next], added.names[next]
-			n, next = n+1, next+1
+		for next < len(added.tokens) && added.precedes(next, token, name) {
+			tokens[n] = added.tokens[next]
+			names[n] = added.names[next]
+			n++
+			next++
 		}
-		tokens[n], names[n] = token, name
+
+		tokens[n] = token
+		names[n] = name
 		n++
 	}
+
 	copy(tokens[n:], added.tokens[next:])
 	copy(names[n:], added.names[next:])
+
 	merged := &ring{tokens: tokens, names: names}
 	merged.indexBuckets(tokens)
 	return merged
+}
+
+// precedes reports whether the token at index i sorts before the given token of name.
+func (r *ring) precedes(i int, token uint64, name uint32) bool {
+	if r.tokens[i] != token {
+		return r.tokens[i] < token
+	}
+	return r.names[i] < name
 }

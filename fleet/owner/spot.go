@@ -31,12 +31,16 @@ func FetchKey(target labels.Labels) Key {
 			b = append(append(b, l.Value...), 0xFF)
 		}
 	})
+
 	return Key(xxhash.Sum64(b))
 }
 
 func isURLLabel(name string) bool {
-	return name == model.AddressLabel || name == model.SchemeLabel || name == model.MetricsPathLabel ||
-		strings.HasPrefix(name, model.ParamLabelPrefix) || strings.HasPrefix(name, "__profile_path")
+	switch name {
+	case model.AddressLabel, model.SchemeLabel, model.MetricsPathLabel:
+		return true
+	}
+	return strings.HasPrefix(name, model.ParamLabelPrefix) || strings.HasPrefix(name, "__profile_path")
 }
 
 // UsesFetchKeys reports whether all members that serve at t support Spot.Fetch.
@@ -56,6 +60,7 @@ func (v View) Locate(s Spot, t time.Time) Key {
 			return HostKey(l.Host)
 		}
 	}
+
 	if s.Fetch != 0 && v.UsesFetchKeys(t) {
 		return s.Fetch
 	}
@@ -92,6 +97,7 @@ type Assignment struct {
 func (v View) Assign(s Spot, t time.Time) (Assignment, bool) {
 	p := v.resolveSpot(s, t)
 	m, at := v.findOwner(p, t, "")
+
 	a := Assignment{Owner: m, Key: p.key, IsByHost: at == byHost, Token: Token{Zone: p.zone}}
 	if at >= 0 {
 		a.Token.At = Key(v.ring.tokens[at])
@@ -116,6 +122,7 @@ func ExcludeLabels(target labels.Labels, names []string) (key, fetch labels.Labe
 			b.Del(name)
 		}
 	}
+
 	key = b.Labels()
 	return key, b.Del(names...).Labels()
 }

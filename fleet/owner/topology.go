@@ -74,11 +74,16 @@ func (d Distance) String() string { return [...]string{"host", "zone", "across",
 
 // Distance returns how far a place is from the latest member with a name.
 func (v View) Distance(name string, p Place) Distance {
-	after, _ := slices.BinarySearchFunc(v.members, name, func(m Member, name string) int { return cmp.Or(cmp.Compare(m.Name, name), -1) })
+	// Equal names compare as smaller, so the search ends after the last member with the name.
+	after, _ := slices.BinarySearchFunc(v.members, name, func(m Member, name string) int {
+		return cmp.Or(cmp.Compare(m.Name, name), -1)
+	})
 	if after == 0 || v.members[after-1].Name != name {
 		return UnknownDistance
 	}
-	m, l := &v.members[after-1], p.Location()
+
+	m := &v.members[after-1]
+	l := p.Location()
 	switch zone := v.topology.Zone(l); {
 	case m.Host != 0 && m.Host == HostKey(l.Host):
 		return SameHost

@@ -57,6 +57,7 @@ func (v View) With(members ...Member) View {
 	slices.SortFunc(w.members, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), a.From.Compare(b.From))
 	})
+
 	var names []string
 	for i, m := range w.members {
 		if len(names) == 0 || names[len(names)-1] != m.Name {
@@ -71,15 +72,20 @@ func (v View) With(members ...Member) View {
 		}
 	}
 	w.firstMember = append(w.firstMember, len(w.members))
+
 	if len(members) > 0 {
 		w.places = newLocalityIndex(w.members)
 	}
-	if w.ring, w.loans = v.ring, v.loans; v.ring == nil || !slices.Equal(names, v.names()) {
+
+	w.ring = v.ring
+	w.loans = v.loans
+	if v.ring == nil || !slices.Equal(names, v.names()) {
 		w.ring = v.ring.replaceNames(v.names(), names, tokensOf)
 		if len(v.loans) > 0 {
 			w.applyLoans(v.loans)
 		}
 	}
+
 	return w.WithQuorum(v.quorum)
 }
 
@@ -119,21 +125,25 @@ func (v View) findOwner(p ringPosition, t time.Time, except string) (m Member, a
 	if len(v.members) == 0 || !v.Admits(t) {
 		return Member{}, noOwner
 	}
+
 	if p.host != 0 {
 		if m, ok := v.findOnHost(p, t, except); ok {
 			return m, byHost
 		}
 	}
+
 	isConfined := p.zone != "" && v.servesZone(p.zone, t, except)
 	first := v.ring.findSuccessor(p.key)
 	for i := range v.ring.tokens {
 		if i == longWalk && !isConfined && !v.hasServingMember(t, except) {
 			break
 		}
+
 		at := first + i
 		if at >= len(v.ring.tokens) {
 			at -= len(v.ring.tokens)
 		}
+
 		n := v.ring.names[at]
 		isLent := n&loanFlag != 0
 		if isLent {
@@ -143,8 +153,12 @@ func (v View) findOwner(p ringPosition, t time.Time, except string) (m Member, a
 			}
 			n = uint32(l.nameIndex)
 		}
+
 		for i := v.firstMember[n]; i < v.firstMember[n+1]; i++ {
-			if m := &v.members[i]; (isLent || !isConfined || m.Zone == p.zone) && m.Serves(t) && m.Name != except {
+			m := &v.members[i]
+			// The holder of a loan may be in any zone.
+			isEligible := isLent || !isConfined || m.Zone == p.zone
+			if isEligible && m.Serves(t) && m.Name != except {
 				return *m, at
 			}
 		}

@@ -64,12 +64,14 @@ func (a *Agenda) Set(now time.Time, entries []Entry) {
 	for _, e := range entries {
 		isKept[e.Key] = true
 	}
+
 	var deleted []owner.Key
 	for t := range a.queue.all {
 		if !isKept[t.Key] {
 			deleted = append(deleted, t.Key)
 		}
 	}
+
 	a.Update(now, entries, deleted)
 }
 
@@ -79,35 +81,49 @@ func (a *Agenda) Set(now time.Time, entries []Entry) {
 func (a *Agenda) Update(now time.Time, entries []Entry, deleted []owner.Key) {
 	var added, removed []*scheduledEntry
 	renumber := map[owner.Key]bool{} // fetch keys
+
 	for _, e := range entries {
 		t := a.entries[e.Key]
 		wasListed := t != nil && !t.Gone
 		if t == nil {
 			t = &scheduledEntry{}
-			a.entries[e.Key], a.queue = t, append(a.queue, heapItem{entry: t})
+			a.entries[e.Key] = t
+			a.queue = append(a.queue, heapItem{entry: t})
 		}
+
 		before := t.Entry
-		if t.Entry = e; e.Interval != before.Interval { // otherwise the slots stay, regardless of their owner
+		t.Entry = e
+		if e.Interval != before.Interval { // otherwise the slots stay, regardless of their owner
 			t.since = now.UnixNano()
 			t.planNextSlot(now)
 		}
+
 		if wasListed && e.Gone {
 			removed = append(removed, t)
 		} else if !wasListed && !e.Gone {
 			added = append(added, t)
 		}
+
 		if e != before {
-			renumber[before.Fetch], renumber[e.Fetch] = true, true
+			renumber[before.Fetch] = true
+			renumber[e.Fetch] = true
 		}
 	}
+
 	for _, key := range deleted {
-		if t := a.entries[key]; t != nil {
-			delete(a.entries, key)
-			if t.isDeleted = true; !t.Gone {
-				removed, renumber[t.Fetch] = append(removed, t), true
-			}
+		t := a.entries[key]
+		if t == nil {
+			continue
+		}
+
+		delete(a.entries, key)
+		t.isDeleted = true
+		if !t.Gone {
+			removed = append(removed, t)
+			renumber[t.Fetch] = true
 		}
 	}
+
 	a.numberEntries(renumber)
 	continueReplaced(added, removed)
 	a.queue.rebuild()
@@ -119,6 +135,7 @@ func (a *Agenda) Replan(now time.Time) {
 		t.since = now.UnixNano()
 		t.planNextSlot(now)
 	}
+
 	a.catchUps = nil
 	a.queue.rebuild()
 }
@@ -128,9 +145,11 @@ func (e *scheduledEntry) planNextSlot(now time.Time) {
 	if now.UnixNano() < e.passed {
 		now = time.Unix(0, e.passed)
 	}
+
 	wait := owner.NextSlot(e.Key, e.Interval, now).Sub(now)
 	e.next = now.UnixNano() + min(int64(wait), math.MaxInt64-max(now.UnixNano(), 0)) // Unix ns end in 2262
-	e.previous, e.isShifted = e.next-int64(e.Interval), false
+	e.previous = e.next - int64(e.Interval)
+	e.isShifted = false
 }
 
 // Next returns when Turn must be called next, or false if no slot is scheduled.
@@ -138,7 +157,9 @@ func (a *Agenda) Next() (at time.Time, ok bool) {
 	switch {
 	case len(a.queue) == 0 && len(a.catchUps) == 0:
 		return time.Time{}, false
-	case len(a.catchUps) == 0 || len(a.queue) > 0 && a.queue[0].next < a.catchUps[0].at:
+	case len(a.catchUps) == 0:
+		return time.Unix(0, a.queue[0].next), true
+	case len(a.queue) > 0 && a.queue[0].next < a.catchUps[0].at:
 		return time.Unix(0, a.queue[0].next), true
 	default:
 		return time.Unix(0, a.catchUps[0].at), true
@@ -151,11 +172,13 @@ func (a *Agenda) Turn(now time.Time, view owner.View, changed bool) Round {
 	a.round = Round{Due: a.round.Due[:0], Lost: a.round.Lost[:0], Moves: a.round.Moves[:0]}
 	before := a.view
 	a.view = view
+
 	for len(a.queue) > 0 && a.queue[0].next <= now.UnixNano() {
 		t := a.queue[0].entry
 		a.advanceEntry(t, now)
 		a.queue.siftDown(0, t)
 	}
+
 	if changed {
 		a.findCatchUps(now, before)
 	}
@@ -163,6 +186,7 @@ func (a *Agenda) Turn(now time.Time, view owner.View, changed bool) Round {
 		a.isRealigned = false
 		a.announceMoves(now)
 	}
+
 	a.serveCatchUps(now)
 	return a.round
 }
@@ -183,6 +207,7 @@ func (a *Agenda) advanceEntry(t *scheduledEntry, now time.Time) {
 		}
 		slot = latest
 	}
+
 	m, ok := a.findOwner(t, a.view, slot)
 	late := now.Sub(slot)
 	switch {
@@ -193,7 +218,9 @@ func (a *Agenda) advanceEntry(t *scheduledEntry, now time.Time) {
 	default:
 		a.addDue(t, Due{Key: t.Key, Slot: slot, Late: late, From: a.findPreviousOwner(t, slot)})
 	}
-	t.passed, t.previous = slot.UnixNano(), slot.UnixNano()
+
+	t.passed = slot.UnixNano()
+	t.previous = t.passed
 	t.next = t.findNextSlot(t.passed)
 }
 
@@ -208,16 +235,20 @@ func countSlots(first, end, until time.Time, interval time.Duration) int {
 
 // addDue adds a slot that this node owns to the round.
 func (a *Agenda) addDue(t *scheduledEntry, d Due) {
-	t.served, t.isOwned, t.lost = d.Slot.UnixNano(), true, 0
+	t.served = d.Slot.UnixNano()
+	t.isOwned = true
+	t.lost = 0
 	a.round.Due = append(a.round.Due, d)
 }
 
 // addLost adds a slot that this node does not own to the round, if it owned one of the MaxLost
 // slots before.
 func (a *Agenda) addLost(t *scheduledEntry, slot time.Time, newOwner string) {
-	if !t.isOwned && t.lost == 0 || t.lost == MaxLost {
+	wasOwned := t.isOwned || t.lost > 0
+	if !wasOwned || t.lost == MaxLost {
 		return
 	}
+
 	t.isOwned = false
 	t.lost++
 	a.round.Lost = append(a.round.Lost, Lost{Key: t.Key, Slot: slot, Owner: newOwner, Slots: int(t.lost)})
@@ -229,6 +260,7 @@ func (a *Agenda) findPreviousOwner(t *scheduledEntry, slot time.Time) string {
 	if t.isOwned {
 		return ""
 	}
+
 	m, ok := a.findOwner(t, a.view, slot.Add(-t.Interval))
 	if !ok || m.Name == a.self {
 		return ""

@@ -19,6 +19,7 @@ func newAlarm() *alarm {
 	if k, err := openKernelTimer(); err == nil {
 		return &alarm{C: k.fired, kernel: k}
 	}
+
 	t := time.NewTimer(time.Hour)
 	t.Stop()
 	return &alarm{C: t.C, timer: t}

@@ -32,11 +32,13 @@ func openKernelTimer() (*kernelTimer, error) {
 	if time.Since(time.Unix(now.Unix())).Abs() > time.Hour {
 		return nil, errFakeClock
 	}
+
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
 	if err != nil {
 		return nil, err
 	}
 	k := &kernelTimer{fd: fd, file: os.NewFile(uintptr(fd), "timer"), fired: make(chan time.Time, 1)}
+
 	raw, err := k.file.SyscallConn()
 	if err == nil {
 		err = k.file.SetReadDeadline(time.Time{}) // fails if the runtime does not poll the file
@@ -44,6 +46,7 @@ func openKernelTimer() (*kernelTimer, error) {
 	if err != nil {
 		return nil, errors.Join(err, k.file.Close())
 	}
+
 	k.done.Go(func() { k.forwardExpirations(raw) })
 	return k, nil
 }

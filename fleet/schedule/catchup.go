@@ -40,27 +40,32 @@ func (a *Agenda) findCatchUps(now time.Time, before owner.View) {
 		if slot < t.since || slot <= t.served || now.UnixNano()-slot > int64(maxAge) {
 			continue
 		}
+
 		at := time.Unix(0, slot)
 		m, ok := a.findOwner(t, a.view, at)
 		if !ok || !a.isSelf(m) {
 			continue
 		}
+
 		if former, owned := a.findOwner(t, before, at); owned {
 			end, known := findWindowEnd(a.view, former)
 			if !known || a.isSelf(former) { // a slot that this node already owned was skipped deliberately
 				continue
 			}
-			if end.After(at) && before.Rules(at) != a.view.Rules(at) { // the former owner has served it under the old rules
+			// The former owner has served such a slot under the old rules.
+			if end.After(at) && before.Rules(at) != a.view.Rules(at) {
 				continue
 			}
 			a.round.Missed += missedSince(t, end)
 		}
+
 		if hasEnded(m, now) { // another node may have served it meanwhile
 			a.round.Missed++
 			continue
 		}
 		a.scheduleCatchUp(t, now)
 	}
+
 	slices.SortStableFunc(a.catchUps, func(a, b catchUp) int { return cmp.Compare(a.at, b.at) })
 }
 
@@ -71,6 +76,7 @@ func (a *Agenda) scheduleCatchUp(t *scheduledEntry, now time.Time) {
 		a.round.Missed++
 		return
 	}
+
 	wait := time.Duration(uint64(t.Key)>>32%uint64(spread/spreadStep)) * spreadStep
 	at := now.Add(min(wait, left/2)).UnixNano()
 	a.catchUps = append(a.catchUps, catchUp{key: t.Key, slot: t.latestSlot(), at: at})
@@ -81,18 +87,23 @@ func (a *Agenda) serveCatchUps(now time.Time) {
 	n := 0
 	for ; n < len(a.catchUps) && a.catchUps[n].at <= now.UnixNano(); n++ {
 		l := a.catchUps[n]
-		t, slot := a.entries[l.key], time.Unix(0, l.slot)
+		t := a.entries[l.key]
 		if t == nil || t.latestSlot() != l.slot || t.served >= l.slot {
 			continue
 		}
-		switch m, ok := a.findOwner(t, a.view, slot); {
-		case !ok || !a.isSelf(m):
-		case hasEnded(m, now):
-			a.round.Missed++
-		default:
-			a.addDue(t, Due{Key: l.key, Slot: slot, Late: now.Sub(slot), CaughtUp: true})
+
+		slot := time.Unix(0, l.slot)
+		m, ok := a.findOwner(t, a.view, slot)
+		if !ok || !a.isSelf(m) {
+			continue
 		}
+		if hasEnded(m, now) {
+			a.round.Missed++
+			continue
+		}
+		a.addDue(t, Due{Key: l.key, Slot: slot, Late: now.Sub(slot), CaughtUp: true})
 	}
+
 	a.catchUps = append(a.catchUps[:0], a.catchUps[n:]...)
 }
 

@@ -13,6 +13,12 @@
 // so a move just means that the next slot has another owner. A past slot is caught up only if the
 // new View assigns it to this node because its owner's window ended before it.
 //
+// A changed label changes a target's key, and so its phase. The target then continues the slots of
+// the entry that it replaces, here or on its previous owner, and shifts them gradually (phase.go).
+//
+// A process that was paused, such as by SIGSTOP, may have lost its slots to other nodes. A Clock
+// therefore acts only while it holds the Lease, which the membership loop renews.
+//
 // The clock is independent of the work: metrics and profiles are scraped by the same rules. Agenda
 // makes the decisions without reading a clock, and Clock sleeps between them.
 //
@@ -103,9 +109,13 @@ func New(cfg Config) *Clock {
 	if cfg.Lock == nil {
 		cfg.Lock = new(sync.Mutex)
 	}
+
 	return &Clock{
-		cfg: cfg, wake: make(chan struct{}, 1),
-		view: cfg.View, lease: cfg.Lease, agenda: NewAgenda(cfg.Self),
+		cfg:    cfg,
+		wake:   make(chan struct{}, 1),
+		view:   cfg.View,
+		lease:  cfg.Lease,
+		agenda: NewAgenda(cfg.Self),
 	}
 }
 
@@ -113,6 +123,7 @@ func New(cfg Config) *Clock {
 func (c *Clock) Set(entries []Entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.agenda.Set(c.cfg.now(), entries)
 	c.wakeRun()
 }
@@ -121,6 +132,7 @@ func (c *Clock) Set(entries []Entry) {
 func (c *Clock) Update(entries []Entry, deleted []owner.Key) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.agenda.Update(c.cfg.now(), entries, deleted)
 	c.wakeRun()
 }
@@ -130,8 +142,10 @@ func (c *Clock) Align(firstSlots map[owner.Key]time.Time) {
 	if len(firstSlots) == 0 {
 		return
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.agenda.Align(c.cfg.now(), firstSlots)
 	c.wakeRun()
 }
@@ -140,7 +154,9 @@ func (c *Clock) Align(firstSlots map[owner.Key]time.Time) {
 func (c *Clock) Follow(view *cell.Cell[owner.View], lease *Lease) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.view, c.lease = view, lease
+
+	c.view = view
+	c.lease = lease
 	c.wakeRun()
 }
 
@@ -157,8 +173,10 @@ func (c *Clock) Run(ctx context.Context) {
 	timer := newAlarm()
 	defer timer.stop()
 	timer.set(0)
+
 	reading := clockReading{mono: time.Now(), wall: c.cfg.now()}
 	var lastUsed, changed <-chan struct{} // change channels of the View that was used last; nil at first
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -166,10 +184,14 @@ func (c *Clock) Run(ctx context.Context) {
 		case <-c.wake:
 		case <-changed:
 		}
+
 		wait := leasePoll
-		if changed = c.serveRound(&reading, lastUsed); changed != nil {
-			lastUsed, wait = changed, c.sleepDuration()
+		changed = c.serveRound(&reading, lastUsed)
+		if changed != nil {
+			lastUsed = changed
+			wait = c.sleepDuration()
 		}
+
 		if ctx.Err() != nil {
 			return
 		}
@@ -182,13 +204,17 @@ func (c *Clock) Run(ctx context.Context) {
 func (c *Clock) serveRound(reading *clockReading, lastUsed <-chan struct{}) <-chan struct{} {
 	c.cfg.Lock.Lock()
 	defer c.cfg.Lock.Unlock()
+
 	now := c.readClock(reading)
 	cell, lease := c.viewAndLease()
 	if !lease.Use(time.Now()) {
 		return nil
 	}
+
 	view, current := cell.Get() // load after the lease check, to see the View of the last renewal
-	if r := c.advanceAgenda(now, view, lastUsed != nil && current != lastUsed); !r.isEmpty() {
+	isNewView := lastUsed != nil && current != lastUsed
+	r := c.advanceAgenda(now, view, isNewView)
+	if !r.isEmpty() {
 		c.cfg.Serve(r)
 	}
 	return current
@@ -206,9 +232,12 @@ type clockReading struct{ mono, wall time.Time }
 
 // readClock returns the wall clock time. It replans the agenda if the wall clock has stepped.
 func (c *Clock) readClock(reading *clockReading) time.Time {
-	elapsed, now := time.Since(reading.mono), c.cfg.now()
+	elapsed := time.Since(reading.mono)
+	now := c.cfg.now()
 	step := now.Sub(reading.wall) - elapsed
-	reading.mono, reading.wall = reading.mono.Add(elapsed), now
+	reading.mono = reading.mono.Add(elapsed)
+	reading.wall = now
+
 	if step.Abs() > maxStep {
 		c.cfg.Log.Warn("wall clock stepped; continuing with the next slots", "step", step)
 		c.mu.Lock()
@@ -229,6 +258,7 @@ func (c *Clock) advanceAgenda(now time.Time, view owner.View, changed bool) Roun
 func (c *Clock) sleepDuration() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	at, ok := c.agenda.Next()
 	if !ok {
 		return maxSleep

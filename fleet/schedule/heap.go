@@ -21,14 +21,16 @@ func (h *slotHeap) rebuild() {
 
 // siftDown puts t at position i, or below it as far as its next slot requires.
 func (h slotHeap) siftDown(i int, t *scheduledEntry) {
-	for child := 2*i + 1; child < len(h); i, child = child, 2*child+1 {
+	for child := 2*i + 1; child < len(h); child = 2*i + 1 {
 		if child+1 < len(h) && h[child+1].next < h[child].next {
 			child++
 		}
 		if h[child].next >= t.next {
 			break
 		}
+
 		h[i] = h[child]
+		i = child
 	}
 	h[i] = heapItem{t.next, t}
 }

@@ -42,6 +42,7 @@ func (l *Lease) Lapsed(now time.Time) bool {
 	if l == nil {
 		return false
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.lapsedLocked(now)
@@ -63,12 +64,16 @@ func (l *Lease) Use(now time.Time) bool {
 	if l == nil {
 		return true
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.lapsedLocked(now) {
 		return false
 	}
-	if now = now.Round(0); now.After(l.used) {
+
+	now = now.Round(0)
+	if now.After(l.used) {
 		l.used = now
 	}
 	return true
@@ -80,6 +85,7 @@ func (l *Lease) Use(now time.Time) bool {
 func (l *Lease) Served() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if renewed := l.renewed.Round(0); renewed.After(l.used) {
 		return renewed
 	}

@@ -28,10 +28,13 @@ func (e *scheduledEntry) findNextSlot(slot int64) int64 {
 	if !e.isShifted || next <= e.holdUntil {
 		return next
 	}
+
 	shift := -time.Duration(next - owner.Slot(e.Key, e.Interval, time.Unix(0, next)).UnixNano())
-	if shift < -e.Interval/2 || e.Continuous && shift < 0 {
+	canShiftBack := shift >= -e.Interval/2 && !e.Continuous
+	if shift < 0 && !canShiftBack {
 		shift += e.Interval
 	}
+
 	tick := owner.Tick(e.Interval)
 	limit := max((e.Interval / 4).Truncate(tick), tick)
 	e.isShifted = shift.Abs() > limit
@@ -40,15 +43,18 @@ func (e *scheduledEntry) findNextSlot(slot int64) int64 {
 
 // numberEntries sets the ordinals of the listed entries that have one of the fetch keys.
 func (a *Agenda) numberEntries(fetchKeys map[owner.Key]bool) {
-	if delete(fetchKeys, 0); len(fetchKeys) == 0 {
+	delete(fetchKeys, 0)
+	if len(fetchKeys) == 0 {
 		return
 	}
+
 	byFetch := make(map[owner.Key][]*scheduledEntry, len(fetchKeys))
 	for t := range a.queue.all {
 		if fetchKeys[t.Fetch] && !t.Gone && !t.isDeleted {
 			byFetch[t.Fetch] = append(byFetch[t.Fetch], t)
 		}
 	}
+
 	for _, list := range byFetch {
 		if len(list) > 1 {
 			sortByLabels(list)
@@ -61,7 +67,8 @@ func (a *Agenda) numberEntries(fetchKeys map[owner.Key]bool) {
 
 // sortByLabels sorts entries by their labels, ignoring names that begin with two underscores.
 func sortByLabels(list []*scheduledEntry) {
-	public, b := make(map[*scheduledEntry]labels.Labels, len(list)), labels.NewScratchBuilder(8)
+	public := make(map[*scheduledEntry]labels.Labels, len(list))
+	b := labels.NewScratchBuilder(8)
 	for _, t := range list {
 		b.Reset()
 		t.Labels.Range(func(l labels.Label) {
@@ -71,6 +78,7 @@ func sortByLabels(list []*scheduledEntry) {
 		})
 		public[t] = b.Labels()
 	}
+
 	slices.SortFunc(list, func(a, b *scheduledEntry) int {
 		return cmp.Or(labels.Compare(public[a], public[b]), cmp.Compare(a.Key, b.Key))
 	})
@@ -84,22 +92,36 @@ func continueReplaced(added, removed []*scheduledEntry) {
 	if len(added) == 0 || len(removed) == 0 {
 		return
 	}
+
 	byOrdinal := func(a, b *scheduledEntry) int { return cmp.Compare(a.ordinal, b.ordinal) }
 	slices.SortFunc(added, byOrdinal)
 	slices.SortFunc(removed, byOrdinal)
+
 	byFetch := map[owner.Key][]*scheduledEntry{}
 	for _, old := range removed {
 		if old.Fetch != 0 {
 			byFetch[old.Fetch] = append(byFetch[old.Fetch], old)
 		}
 	}
+
 	for _, t := range added {
-		if list := byFetch[t.Fetch]; len(list) > 0 && list[0].Interval == t.Interval && list[0].next > t.passed {
-			old := list[0]
-			t.next, t.holdUntil, t.isShifted, byFetch[t.Fetch] = old.next, old.holdUntil, true, list[1:]
-			t.since, t.served, t.previous, t.aligned = old.since, max(t.served, old.served), old.previous, old.aligned
+		list := byFetch[t.Fetch]
+		if len(list) > 0 && list[0].Interval == t.Interval && list[0].next > t.passed {
+			t.continueSlots(list[0])
+			byFetch[t.Fetch] = list[1:]
 		}
 	}
+}
+
+// continueSlots makes e continue the schedule of old, the entry that it replaces.
+func (e *scheduledEntry) continueSlots(old *scheduledEntry) {
+	e.since = old.since
+	e.served = max(e.served, old.served)
+	e.previous = old.previous
+	e.next = old.next
+	e.aligned = old.aligned
+	e.holdUntil = old.holdUntil
+	e.isShifted = true
 }
 
 // announceMoves adds the targets that leave this node at an upcoming effective time to the round.
@@ -109,12 +131,17 @@ func (a *Agenda) announceMoves(now time.Time) {
 		if !a.view.UsesFetchKeys(effectiveTime) {
 			continue
 		}
+
 		for t := range a.queue.all {
-			if t.Fetch != 0 && !t.Gone && a.ownsSlot(t, effectiveTime.Add(-1)) && !a.ownsSlot(t, effectiveTime) {
+			if t.Fetch == 0 || t.Gone {
+				continue
+			}
+			if a.ownsSlot(t, effectiveTime.Add(-1)) && !a.ownsSlot(t, effectiveTime) {
 				a.announceMove(t, effectiveTimes[i:])
 			}
 		}
 	}
+
 	if len(a.round.Moves) > 0 {
 		a.queue.rebuild()
 	}
@@ -124,10 +151,12 @@ func (a *Agenda) announceMoves(now time.Time) {
 // after that. Only the owner of the previous slot, and the nodes that it has notified, have the
 // time of that slot. The slots do not shift until then.
 func (a *Agenda) announceMove(t *scheduledEntry, effectiveTimes []time.Time) {
-	next, effectiveTime := t.next, effectiveTimes[0].UnixNano()
+	next := t.next
+	effectiveTime := effectiveTimes[0].UnixNano()
 	if t.previous < effectiveTime && next-int64(t.Interval) >= effectiveTime {
 		next = t.previous + int64(t.Interval) // the new owner would infer another slot before a delayed one
 	}
+
 	first := time.Unix(0, findFirstSlot(next, t.Interval, effectiveTime))
 	before := first.Add(-t.Interval)
 	if first.UnixNano() == next {
@@ -136,11 +165,19 @@ func (a *Agenda) announceMove(t *scheduledEntry, effectiveTimes []time.Time) {
 	if t.aligned != first.UnixNano() && !a.ownsSlot(t, before) {
 		return
 	}
+
 	for _, effectiveTime := range effectiveTimes {
-		if m, ok := a.findOwner(t, a.view, effectiveTime); ok && m.Name != a.self && !effectiveTime.After(first) {
-			t.next, t.isShifted, t.holdUntil = next, t.isShifted || next != t.next, max(t.holdUntil, first.UnixNano())
-			a.round.Moves = append(a.round.Moves, Move{Key: t.moveKey(), Slot: first, Owner: m.Name})
+		m, ok := a.findOwner(t, a.view, effectiveTime)
+		if !ok || m.Name == a.self || effectiveTime.After(first) {
+			continue
 		}
+
+		if next != t.next {
+			t.next = next
+			t.isShifted = true
+		}
+		t.holdUntil = max(t.holdUntil, first.UnixNano())
+		a.round.Moves = append(a.round.Moves, Move{Key: t.moveKey(), Slot: first, Owner: m.Name})
 	}
 }
 
@@ -162,19 +199,29 @@ func findFirstSlot(slot int64, interval time.Duration, from int64) int64 {
 // has the Slot of each Move, by its Key.
 func (a *Agenda) Align(now time.Time, firstSlots map[owner.Key]time.Time) {
 	for t := range a.queue.all {
-		first := firstSlots[t.moveKey()]
-		if t.Fetch == 0 || t.Gone || !first.After(now) || first.Sub(now) > maxLead+t.Interval {
+		if t.Fetch == 0 || t.Gone {
 			continue
 		}
+		first := firstSlots[t.moveKey()]
+		if !first.After(now) || first.Sub(now) > maxLead+t.Interval {
+			continue
+		}
+
 		if t.isOwned { // the target moves away and back, so the message repeats the slots of this node
 			t.holdUntil = max(t.holdUntil, first.UnixNano())
 			continue
 		}
+
 		next := findFirstSlot(first.UnixNano(), t.Interval, max(now.UnixNano(), t.passed)+1)
 		a.isRealigned = a.isRealigned || next != t.next || first.UnixNano() > t.aligned
-		t.previous, t.next, t.aligned = next-int64(t.Interval), next, first.UnixNano()
-		t.holdUntil, t.isShifted = max(t.holdUntil, t.aligned), true
+
+		t.previous = next - int64(t.Interval)
+		t.next = next
+		t.aligned = first.UnixNano()
+		t.holdUntil = max(t.holdUntil, t.aligned)
+		t.isShifted = true
 	}
+
 	if a.isRealigned {
 		a.queue.rebuild()
 	}

@@ -24,11 +24,15 @@ func (r Round) isEmpty() bool {
 
 // Due is a slot that this node must serve now.
 type Due struct {
-	Key      owner.Key
-	Slot     time.Time // nominal; no monotonic reading
-	Late     time.Duration
-	From     string // the owner of the previous slot if the key has just moved here, else empty; it may have left or died
-	CaughtUp bool   // it became ours after it had passed
+	Key  owner.Key
+	Slot time.Time // nominal; no monotonic reading
+	Late time.Duration
+
+	// From is the owner of the previous slot if the key has just moved here, and otherwise empty.
+	// That node may have left or died.
+	From string
+
+	CaughtUp bool // it became ours after it had passed
 }
 
 // Lost is a slot of a key that this node no longer owns.
