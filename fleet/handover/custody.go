@@ -72,6 +72,7 @@ func (c *Custody[S]) Due(slot time.Time, previousOwner string) Step[S] {
 	if enters {
 		c.peer = previousOwner
 	}
+
 	switch {
 	case c.removedAt != 0 && c.peer != "":
 		peer := c.peer
@@ -82,6 +83,7 @@ func (c *Custody[S]) Due(slot time.Time, previousOwner string) Step[S] {
 	case enters:
 		c.startTerm(slot)
 	}
+
 	c.lastServed = slot.UnixNano()
 	if enters && c.stage == Waiting {
 		return Step[S]{Do: Wait, Peer: previousOwner}
@@ -97,6 +99,7 @@ func (c *Custody[S]) startTerm(slot time.Time) {
 	} else if c.freshness == stateGiven && slot.UnixNano() > c.stateTime {
 		c.markStateStale()
 	}
+
 	if c.peer != "" && c.freshness != stateGiven {
 		c.stage = Waiting
 		return
@@ -105,20 +108,30 @@ func (c *Custody[S]) startTerm(slot time.Time) {
 }
 
 // startServing resumes from the stored state.
-func (c *Custody[S]) startServing() { c.stage, c.freshness = Serving, stateOwned }
+func (c *Custody[S]) startServing() {
+	c.stage = Serving
+	c.freshness = stateOwned
+}
 
 // Receive handles the state that a previous owner hands over for a current or future slot. It
 // returns the zero Step if it ignores the state.
 func (c *Custody[S]) Receive(slot time.Time, state S) Step[S] {
-	late := slot.UnixNano() <= c.lastServed
-	waits := c.freshness < stateGiven && (c.stage == Leaving || c.stage == Passing)
-	switch {
-	case c.stage == Serving, late && !waits && c.stage != Waiting:
+	isLate := slot.UnixNano() <= c.lastServed
+	// The item has moved on before the state for this node's term has arrived.
+	owesState := c.freshness < stateGiven && (c.stage == Leaving || c.stage == Passing)
+	isAwaited := owesState || c.stage == Waiting
+	if c.stage == Serving || (isLate && !isAwaited) {
 		return Step[S]{} // a duplicate, or too late
-	case c.stage == Leaving && !waits, !late && waits:
-		c.endTerm(Left) // the state of a later owner supersedes ours
 	}
-	c.state, c.freshness, c.stateTime = state, stateGiven, slot.UnixNano()
+
+	// The state of a later owner supersedes ours.
+	isLeavingWithState := c.stage == Leaving && !owesState
+	isForLaterTerm := owesState && !isLate
+	if isLeavingWithState || isForLaterTerm {
+		c.endTerm(Left)
+	}
+
+	c.storeState(state, stateGiven, slot)
 	switch c.stage {
 	case Waiting:
 		c.startServing()
@@ -132,11 +145,20 @@ func (c *Custody[S]) Receive(slot time.Time, state S) Step[S] {
 // Copy records a checkpoint, received from the owner or stored by this node. The checkpoint is used
 // only with AtLeastOnce, and only if no fresher state arrives.
 func (c *Custody[S]) Copy(at time.Time, state S) {
-	older := c.freshness != stateNone && at.UnixNano() < c.stateTime
-	if !c.AtLeastOnce || older || c.stage == Serving || c.stage == Leaving && c.freshness >= stateGiven {
+	isOlder := c.freshness != stateNone && at.UnixNano() < c.stateTime
+	isLeavingWithState := c.stage == Leaving && c.freshness >= stateGiven
+	hasBetterState := isOlder || c.stage == Serving || isLeavingWithState
+	if !c.AtLeastOnce || hasBetterState {
 		return
 	}
-	c.state, c.freshness, c.stateTime = state, stateCopied, at.UnixNano()
+
+	c.storeState(state, stateCopied, at)
+}
+
+func (c *Custody[S]) storeState(state S, f freshness, at time.Time) {
+	c.state = state
+	c.freshness = f
+	c.stateTime = at.UnixNano()
 }
 
 // Expire ends Waiting after a timeout or the death of the previous owner.
@@ -153,6 +175,7 @@ func (c *Custody[S]) Take(term Term) (state S, ok bool) {
 	if term != c.term || !c.Ours() {
 		return state, false
 	}
+
 	c.startServing()
 	return c.state, true
 }
@@ -162,6 +185,7 @@ func (c *Custody[S]) Put(term Term, state S) bool {
 	if term != c.term || c.freshness != stateOwned {
 		return false
 	}
+
 	c.state = state
 	return true
 }
@@ -180,10 +204,14 @@ func (c *Custody[S]) Lose(slot time.Time, newOwner string, last bool) Step[S] {
 	case !c.Ours() && !unused:
 		return Step[S]{}
 	}
+
 	if c.removedAt != 0 && c.endSlot == 0 {
 		c.endSlot = slot.UnixNano()
 	}
-	c.stage, c.peer, c.firstLost = Leaving, newOwner, slot.UnixNano()
+
+	c.stage = Leaving
+	c.peer = newOwner
+	c.firstLost = slot.UnixNano()
 	return Step[S]{Do: Finish, Peer: newOwner, At: slot}
 }
 
@@ -197,6 +225,7 @@ func (c *Custody[S]) Finished() Step[S] {
 	case c.freshness >= stateGiven || c.peer == "":
 		return c.sendState()
 	}
+
 	c.stage = Passing
 	if c.freshness == stateNone {
 		return Step[S]{}
@@ -209,6 +238,7 @@ func (c *Custody[S]) sendState() Step[S] {
 	s := Step[S]{Do: Send, Peer: c.peer, At: time.Unix(0, c.firstLost), State: c.state}
 	c.freshness = stateOwned // so that endTerm marks the state stale
 	c.endTerm(Left)
+
 	if s.Peer == "" {
 		return Step[S]{}
 	}
@@ -221,6 +251,7 @@ func (c *Custody[S]) Answer(previousOwner string) bool {
 	if previousOwner == "" || c.Former() != previousOwner {
 		return false
 	}
+
 	c.peer = ""
 	return true
 }
@@ -235,7 +266,10 @@ func (c *Custody[S]) Former() string {
 
 // endTerm ends a term. A state that was received for a future slot stays valid.
 func (c *Custody[S]) endTerm(next Stage) {
-	c.stage, c.peer, c.term = next, "", c.term+1
+	c.stage = next
+	c.peer = ""
+	c.term++
+
 	if c.freshness == stateOwned {
 		c.stateTime = max(c.lastServed, c.firstLost)
 		c.markStateStale()
@@ -248,6 +282,8 @@ func (c *Custody[S]) markStateStale() {
 		c.freshness = min(c.freshness, stateCopied)
 		return
 	}
+
 	var zero S
-	c.state, c.freshness = zero, stateNone
+	c.state = zero
+	c.freshness = stateNone
 }

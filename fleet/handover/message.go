@@ -16,8 +16,11 @@ import (
 type Message struct {
 	Kind Kind
 	Key  owner.Key
-	Part string    // distinguishes items that share the key; empty if there is only one
-	Slot time.Time // Given: the new owner's first; Copied: the checkpoint time; Query, Unserved: the first in question; else the one served
+	Part string // distinguishes items that share the key; empty if there is only one
+
+	// Slot depends on Kind. For Given it is the new owner's first slot, for Copied the time of the
+	// checkpoint, for Query and Unserved the first slot in question, and otherwise the slot served.
+	Slot time.Time
 
 	// These fields are sent only for Given and Copied, and only with a Part or a State.
 	State  []byte // nil: there is none
@@ -82,12 +85,10 @@ func Encode(messages []Message) []byte {
 		}
 		return 0
 	})
+
 	var b []byte
 	for len(messages) > 0 {
-		n := 1
-		for n < len(messages) && messages[0].isGroupable() && messages[n].isGroupable() && messages[n].Kind == messages[0].Kind && messages[n].Slot.Equal(messages[0].Slot) {
-			n++
-		}
+		n := countGroup(messages)
 		b = protowire.AppendTag(b, 1, protowire.BytesType)
 		if messages[0].isGroupable() {
 			b = protowire.AppendBytes(b, encodeGroup(messages[:n]))
@@ -99,6 +100,22 @@ func Encode(messages []Message) []byte {
 	return b
 }
 
+// countGroup returns how many of the leading messages are encoded together. That is at least one.
+func countGroup(messages []Message) int {
+	first := &messages[0]
+	if !first.isGroupable() {
+		return 1
+	}
+
+	for i := 1; i < len(messages); i++ {
+		m := &messages[i]
+		if !m.isGroupable() || m.Kind != first.Kind || !m.Slot.Equal(first.Slot) {
+			return i
+		}
+	}
+	return len(messages)
+}
+
 // isGroupable reports whether the message can be encoded as part of a group.
 func (m *Message) isGroupable() bool { return m.Part == "" && m.State == nil }
 
@@ -106,6 +123,7 @@ func (m *Message) isGroupable() bool { return m.Part == "" && m.State == nil }
 func encodeGroup(messages []Message) []byte {
 	b := appendNumber(nil, 1, uint64(messages[0].Kind))
 	b = appendNumber(b, 2, uint64(messages[0].Slot.UnixMilli()))
+
 	b = protowire.AppendVarint(protowire.AppendTag(b, 3, protowire.BytesType), uint64(8*len(messages)))
 	for _, m := range messages {
 		b = protowire.AppendFixed64(b, uint64(m.Key))
@@ -117,10 +135,12 @@ func encodeMessage(m Message) []byte {
 	b := protowire.AppendFixed64(protowire.AppendTag(nil, 1, protowire.Fixed64Type), uint64(m.Key))
 	b = protowire.AppendString(protowire.AppendTag(b, 2, protowire.BytesType), m.Part)
 	b = appendNumber(b, 3, uint64(m.Slot.UnixNano()))
+
 	if len(m.State) > 0 && len(m.State) < MaxState {
 		b = protowire.AppendBytes(protowire.AppendTag(b, 4, protowire.BytesType), m.State)
 		b = protowire.AppendString(protowire.AppendTag(b, 5, protowire.BytesType), m.Remark)
 	}
+
 	b = appendNumber(b, 6, uint64(m.Hops))
 	if m.Kind != Given {
 		b = appendNumber(b, 7, uint64(m.Kind))
@@ -142,6 +162,7 @@ func Decode(payload []byte) (messages []Message, err error) {
 		if f.tag != (tag{1, protowire.BytesType}) {
 			return nil
 		}
+
 		list, err := decodeEntry(f.bytes)
 		messages = append(messages, list...)
 		return err
@@ -162,7 +183,8 @@ func decodeEntry(b []byte) (messages []Message, err error) {
 		case tag{3, protowire.BytesType}:
 			keys = append(keys, f.bytes...)
 		case tag{1, protowire.Fixed64Type}:
-			keys, m.Kind = protowire.AppendFixed64(nil, f.number), Given
+			keys = protowire.AppendFixed64(nil, f.number)
+			m.Kind = Given
 		case tag{2, protowire.BytesType}:
 			m.Part = string(f.bytes)
 		case tag{3, protowire.VarintType}:
@@ -176,9 +198,11 @@ func decodeEntry(b []byte) (messages []Message, err error) {
 		}
 		return nil
 	})
+
 	if err != nil || m.Kind == 0 || m.Kind > lastKind {
 		return nil, err
 	}
+
 	for ; len(keys) >= 8; keys = keys[8:] {
 		key, _ := protowire.ConsumeFixed64(keys)
 		m.Key = owner.Key(key)
@@ -210,6 +234,7 @@ func eachField(b []byte, f func(field) error) error {
 		if n < 0 {
 			return fmt.Errorf("read tag: %w", protowire.ParseError(n))
 		}
+
 		x := field{tag: tag{number, typ}}
 		b = b[n:]
 		switch typ {
@@ -222,10 +247,12 @@ func eachField(b []byte, f func(field) error) error {
 		default:
 			n = protowire.ConsumeFieldValue(number, typ, b)
 		}
+
 		if n < 0 {
 			return fmt.Errorf("read field %d: %w", number, protowire.ParseError(n))
 		}
 		b = b[n:]
+
 		if err := f(x); err != nil {
 			return err
 		}

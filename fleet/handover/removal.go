@@ -11,7 +11,10 @@ func (c *Custody[S]) Remove(now time.Time) {
 }
 
 // Return records that the item is on this node's list.
-func (c *Custody[S]) Return() { c.removedAt, c.endSlot = 0, 0 }
+func (c *Custody[S]) Return() {
+	c.removedAt = 0
+	c.endSlot = 0
+}
 
 // Gone returns when the item was removed from this node's list, or zero if it is listed.
 func (c *Custody[S]) Gone() time.Time {
@@ -26,6 +29,7 @@ func (c *Custody[S]) Answered(slot time.Time, kind Kind) Step[S] {
 	if c.stage == Away || slot.UnixNano() <= c.lastServed {
 		return Step[S]{}
 	}
+
 	s := Step[S]{At: slot}
 	switch {
 	case kind == Failed:
@@ -37,6 +41,7 @@ func (c *Custody[S]) Answered(slot time.Time, kind Kind) Step[S] {
 	default:
 		return Step[S]{} // the item may move back
 	}
+
 	c.endTerm(Away)
 	return s
 }
@@ -44,9 +49,11 @@ func (c *Custody[S]) Answered(slot time.Time, kind Kind) Step[S] {
 // Close handles the shutdown of this node. A removed item whose End is pending ends now. An item
 // that another node has served since is left to that node.
 func (c *Custody[S]) Close(now time.Time) Step[S] {
-	if c.removedAt == 0 || c.stage == Away || c.endSlot == 0 && !c.Ours() {
+	isLeftToPeer := c.endSlot == 0 && !c.Ours()
+	if c.removedAt == 0 || c.stage == Away || isLeftToPeer {
 		return Step[S]{}
 	}
+
 	if c.endSlot == 0 {
 		c.endSlot = now.UnixNano()
 	}
@@ -60,6 +67,7 @@ func (c *Custody[S]) advanceRemoval(slot time.Time) Step[S] {
 		c.endSlot = slot.UnixNano()
 		return Step[S]{}
 	}
+
 	c.endTerm(Away)
 	return Step[S]{Do: End, At: time.Unix(0, c.endSlot)}
 }

@@ -31,5 +31,7 @@ const (
 
 // String returns the name of the action.
 func (a Action) String() string {
-	return [...]string{"nothing", "serve", "wait", "start", "keep", "finish", "send", "spread", "mark", "end", "forget", "disown"}[a]
+	return [...]string{
+		"nothing", "serve", "wait", "start", "keep", "finish", "send", "spread", "mark", "end", "forget", "disown",
+	}[a]
 }

@@ -41,14 +41,17 @@ type Agenda struct {
 // whether messages to a node may arrive.
 func NewAgenda(self string, reaches func(node string) bool) *Agenda {
 	a := &Agenda{}
-	a.table = ownership.NewTable(ownership.Config[[]byte]{
-		Self: self, Reaches: reaches,
+	cfg := ownership.Config[[]byte]{
+		Self:    self,
+		Reaches: reaches,
 		Send: func(node string, m handover.Message) {
 			a.messages = append(a.messages, Act{Do: Send, Key: m.Key, Peer: node, Word: m})
 		},
 		Encode: func(state []byte) ([]byte, string) { return state, "" },
 		Decode: func(m handover.Message) ([]byte, error) { return bytes.Clone(m.State), nil },
-	}, ownership.Policy{Timeout: 5 * time.Second, CopyDelay: 2 * time.Second})
+	}
+
+	a.table = ownership.NewTable(cfg, ownership.Policy{Timeout: 5 * time.Second, CopyDelay: 2 * time.Second})
 	return a
 }
 
@@ -56,6 +59,7 @@ func NewAgenda(self string, reaches func(node string) bool) *Agenda {
 func (a *Agenda) takeActs() []Act {
 	acts := a.messages
 	a.messages = nil
+
 	for _, x := range a.table.TakeActions() {
 		act := Act{Do: End, Key: owner.Key(x.ID), Since: x.Since, State: x.State, Peer: x.Successor}
 		if !x.IsStop {
@@ -73,6 +77,7 @@ func (a *Agenda) Set(keys []owner.Key) []Act {
 	for i, key := range keys {
 		entries[i] = ownership.Entry{ID: uint64(key), Spot: owner.Spot{Key: key}}
 	}
+
 	a.table.Set(a.now, entries)
 	return a.takeActs()
 }

@@ -1,6 +1,6 @@
 // Package once runs each cluster-wide task on one node, for example watching the events of a
-// namespace or writing rules to a server. The owner.View determines the owner of a task at each
-// instant, as it does for a target. There is no lock and no election.
+// namespace or writing rules to a server. A task has a key, and the owner.View determines its owner
+// at each instant, as it does for a target. There is no lock and no election.
 //
 //	View, lease ─► Agenda ─► Begin: Do(ctx, Turn) … End: ctx is cancelled ─► its state
 //	                 ▲                                                         │

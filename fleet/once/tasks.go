@@ -60,7 +60,9 @@ func (t *Turn) Mine() bool {
 	if !lease.Use(time.Now()) {
 		return false
 	}
-	m, ok := view.Load().Owner(t.key, time.Now().Round(0)) // load after the lease check, to see the View of the last renewal
+
+	// Load after the lease check, to see the View of the last renewal.
+	m, ok := view.Load().Owner(t.key, time.Now().Round(0))
 	return ok && m.Name == t.tasks.cfg.Self && !m.Peer
 }
 
@@ -90,9 +92,14 @@ func New(cfg Config) *Tasks {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
+
 	return &Tasks{
-		cfg: cfg, outbox: post.New(cfg.SendMessage), wake: make(chan struct{}, 1),
-		view: cfg.View, lease: cfg.Lease, agenda: NewAgenda(cfg.Self, cfg.Reaches),
+		cfg:     cfg,
+		outbox:  post.New(cfg.SendMessage),
+		wake:    make(chan struct{}, 1),
+		view:    cfg.View,
+		lease:   cfg.Lease,
+		agenda:  NewAgenda(cfg.Self, cfg.Reaches),
 		cancels: map[owner.Key]context.CancelCauseFunc{},
 	}
 }
@@ -102,6 +109,7 @@ func New(cfg Config) *Tasks {
 func (t *Tasks) Set(do map[owner.Key]Do) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.do = maps.Clone(do)
 	t.performLocked(t.agenda.Set(slices.Collect(maps.Keys(do))))
 	t.wakeRun()
@@ -111,7 +119,9 @@ func (t *Tasks) Set(do map[owner.Key]Do) {
 func (t *Tasks) Follow(view *cell.Cell[owner.View], lease *schedule.Lease) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.view, t.lease = view, lease
+
+	t.view = view
+	t.lease = lease
 	t.wakeRun()
 }
 
@@ -148,9 +158,11 @@ func (t *Tasks) Run(ctx context.Context) {
 	t.mu.Lock()
 	t.ctx = context.WithoutCancel(ctx)
 	t.mu.Unlock()
+
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var lastUsed, changed <-chan struct{} // change channels of the View that was used last
+
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
@@ -158,15 +170,19 @@ func (t *Tasks) Run(ctx context.Context) {
 		case <-t.wake:
 		case <-changed:
 		}
+
 		wait := leasePoll
 		changed = nil
-		if cell, lease := t.viewAndLease(); lease.Use(time.Now()) {
+		cell, lease := t.viewAndLease()
+		if lease.Use(time.Now()) {
 			view, current := cell.Get() // load after the lease check, to see the View of the last renewal
 			wait = t.advanceAgenda(view, current != lastUsed)
-			lastUsed, changed = current, current
+			lastUsed = current
+			changed = current
 		}
 		timer.Reset(wait)
 	}
+
 	t.close()
 }
 
@@ -174,8 +190,10 @@ func (t *Tasks) Run(ctx context.Context) {
 func (t *Tasks) advanceAgenda(view owner.View, changed bool) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	now := time.Now().Round(0)
 	t.performLocked(t.agenda.Turn(now, view, changed))
+
 	if at, ok := t.agenda.Next(); ok {
 		return min(max(at.Sub(now), 0), maxSleep)
 	}
@@ -188,6 +206,7 @@ func (t *Tasks) close() {
 	t.performLocked(t.agenda.Close(time.Now().Round(0)))
 	t.ctx = nil
 	t.mu.Unlock()
+
 	t.wg.Wait()
 	t.outbox.Flush()
 }
@@ -211,12 +230,15 @@ func (t *Tasks) startTaskLocked(a Act) {
 	if t.ctx == nil {
 		return
 	}
+
 	do := t.do[a.Key]
 	ctx, cancel := context.WithCancelCause(t.ctx)
 	t.cancels[a.Key] = cancel
+
 	t.wg.Go(func() {
 		defer cancel(nil)
-		t.finishTask(a.Key, do(ctx, &Turn{Since: a.Since, State: a.State, tasks: t, key: a.Key}))
+		state := do(ctx, &Turn{Since: a.Since, State: a.State, tasks: t, key: a.Key})
+		t.finishTask(a.Key, state)
 	})
 }
 
@@ -224,6 +246,7 @@ func (t *Tasks) startTaskLocked(a Act) {
 func (t *Tasks) finishTask(key owner.Key, state []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.performLocked(t.agenda.Ended(key, state))
 	t.wakeRun()
 }
@@ -231,6 +254,7 @@ func (t *Tasks) finishTask(key owner.Key, state []byte) {
 func (t *Tasks) saveCheckpoint(key owner.Key, state []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.agenda.Copy(key, state) {
 		t.wakeRun()
 	}
@@ -239,8 +263,10 @@ func (t *Tasks) saveCheckpoint(key owner.Key, state []byte) {
 // ReceiveMessage handles a payload from the Tasks of another node. It does not block.
 func (t *Tasks) ReceiveMessage(from string, payload []byte) {
 	messages := post.Decode(t.cfg.Log, from, payload)
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for _, m := range messages {
 		t.performLocked(t.agenda.ReceiveMessage(m))
 	}

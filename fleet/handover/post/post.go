@@ -45,10 +45,13 @@ func (o *Outbox) Send(node string, m handover.Message) {
 	if o.send == nil {
 		return
 	}
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	if o.timer == nil {
-		o.pending, o.timer = map[string][]handover.Message{}, time.AfterFunc(batchDelay, func() {
+		o.pending = map[string][]handover.Message{}
+		o.timer = time.AfterFunc(batchDelay, func() {
 			defer o.supervisor.Load().Recover()
 			o.Flush()
 		})
@@ -60,15 +63,19 @@ func (o *Outbox) Send(node string, m handover.Message) {
 func (o *Outbox) Flush() {
 	o.sending.Lock()
 	defer o.sending.Unlock()
+
 	o.mu.Lock()
 	all := o.pending
 	if o.timer != nil {
 		o.timer.Stop()
 	}
-	o.pending, o.timer = nil, nil
+	o.pending = nil
+	o.timer = nil
 	o.mu.Unlock()
+
 	for node, messages := range all {
-		for messages = dropReplaced(messages); len(messages) > 0; {
+		messages = dropReplaced(messages)
+		for len(messages) > 0 {
 			n := countFitting(messages)
 			o.send(node, handover.Encode(messages[:n]))
 			messages = messages[n:]
@@ -83,6 +90,7 @@ func dropReplaced(messages []handover.Message) []handover.Message {
 		if m.Kind != handover.Scheduled {
 			return false
 		}
+
 		isLatest := m.Slot.Equal(latest[m.Key])
 		if isLatest {
 			delete(latest, m.Key)
@@ -121,6 +129,7 @@ func (p *Peers) Reached(node string) string {
 	if node == "" || p.Reaches == nil {
 		return ""
 	}
+
 	reached, isCached := p.cache[node]
 	if !isCached {
 		if p.cache == nil {
@@ -129,6 +138,7 @@ func (p *Peers) Reached(node string) string {
 		reached = p.Reaches(node)
 		p.cache[node] = reached
 	}
+
 	if !reached {
 		return ""
 	}

@@ -65,16 +65,20 @@ func (s *Selector) Select(now time.Time, in Input) Selection {
 	if now.Sub(s.unshared) <= in.Linger {
 		return Selection{}
 	}
-	selection, needed := Selection{IsShared: true}, map[string]time.Time{}
+
+	selection := Selection{IsShared: true}
+	needed := map[string]time.Time{}
 	for host := range in.Hosts {
 		last := s.needed[host]
 		if needsHost(in, host, instants) {
 			last = now
 		}
 		if now.Sub(last) <= in.Linger {
-			needed[host], selection.Hosts = last, append(selection.Hosts, host)
+			needed[host] = last
+			selection.Hosts = append(selection.Hosts, host)
 		}
 	}
+
 	s.needed = needed
 	return selection
 }
@@ -82,6 +86,7 @@ func (s *Selector) Select(now time.Time, in Input) Selection {
 func needsHost(in Input, host string, instants []time.Time) bool {
 	spot := owner.HostSpot(host)
 	isSelf := func(m owner.Member, ok bool) bool { return ok && m.Name == in.Self && !m.Peer }
+
 	for _, t := range instants {
 		if isSelf(in.View.OwnerOf(spot, t)) || isSelf(in.View.HeirOf(spot, t)) {
 			return true

@@ -8,7 +8,8 @@
 //	          └──────────────────────────────────────────► Driver ─► messages
 //
 // Engines with slots call the Driver for each slot that is due or lost. Engines that own items
-// continuously use a Table, which derives these calls from the View. The rules are the same:
+// continuously use a Table, which derives these calls from the View: it starts and stops work at
+// the View's effective times, and sends checkpoints to each item's successor. The rules are the same:
 //
 //   - A new owner waits for the state of the former owner, until a timeout or until that node
 //     is unreachable.

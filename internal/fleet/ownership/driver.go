@@ -61,7 +61,9 @@ func NewDriver[T, S any](cfg Config[S], describe func(T) Item[S], apply func(T, 
 
 // Observe sets the time and the View for the following calls.
 func (d *Driver[T, S]) Observe(now time.Time, view owner.View) {
-	d.now, d.view, d.peers = now, view, post.Peers{Reaches: d.cfg.Reaches}
+	d.now = now
+	d.view = view
+	d.peers = post.Peers{Reaches: d.cfg.Reaches}
 }
 
 // Reachable returns node, or "" if messages to it cannot arrive.
@@ -71,7 +73,8 @@ func (d *Driver[T, S]) Reachable(node string) string { return d.peers.Reached(no
 // process.
 func (d *Driver[T, S]) findOwner(it Item[S], at time.Time) (peer string, isSelf bool) {
 	m, ok := d.view.OwnerOf(it.Spot, at)
-	if it.IsLocal || ok && m.Name == d.cfg.Self && !m.Peer {
+	isThisProcess := ok && m.Name == d.cfg.Self && !m.Peer
+	if it.IsLocal || isThisProcess {
 		return "", true
 	}
 	return m.Name, false
@@ -80,14 +83,17 @@ func (d *Driver[T, S]) findOwner(it Item[S], at time.Time) (peer string, isSelf 
 // findSuccessor returns the peer that owns the slot at from, and that slot. For an item without
 // slots it returns the first peer that owns it at or after from, and the time of that move.
 func (d *Driver[T, S]) findSuccessor(it Item[S], from time.Time) (peer string, slot time.Time) {
-	if peer, _ = d.findOwner(it, from); it.Interval > 0 {
+	peer, _ = d.findOwner(it, from)
+	if it.Interval > 0 {
 		return peer, from
 	}
 	if peer != "" {
 		return peer, d.findMoveTime(it, from)
 	}
+
 	for _, effectiveTime := range d.view.Dates(from, from.Add(horizon)) {
-		if peer, _ = d.findOwner(it, effectiveTime); peer != "" {
+		peer, _ = d.findOwner(it, effectiveTime)
+		if peer != "" {
 			return peer, effectiveTime
 		}
 	}
@@ -112,8 +118,14 @@ func (d *Driver[T, S]) Acquire(x T, slot time.Time, former string) bool {
 	c := d.describe(x).Custody
 	s := c.Due(slot, d.Reachable(former))
 	if s.Do == handover.Wait {
-		d.waits = append(d.waits, pendingWait[T]{item: x, term: c.Term(), former: former, deadline: d.now.Add(d.cfg.Timeout)})
+		d.waits = append(d.waits, pendingWait[T]{
+			item:     x,
+			term:     c.Term(),
+			former:   former,
+			deadline: d.now.Add(d.cfg.Timeout),
+		})
 	}
+
 	d.Apply(x, s)
 	return s.Do == handover.Serve || s.Do == handover.Wait
 }
@@ -134,16 +146,22 @@ func (d *Driver[T, S]) Apply(x T, s handover.Step[S]) { d.performStep(x, s, 0) }
 func (d *Driver[T, S]) Advance() (expired int) {
 	waits := d.waits
 	d.waits = nil
+
 	for _, w := range waits {
-		switch c := d.describe(w.item).Custody; {
-		case c.Stage() != handover.Waiting || c.Term() != w.term:
-		case d.Reachable(w.former) == "" || d.cfg.Timeout > 0 && !d.now.Before(w.deadline):
+		c := d.describe(w.item).Custody
+		if c.Stage() != handover.Waiting || c.Term() != w.term {
+			continue
+		}
+
+		hasTimedOut := d.cfg.Timeout > 0 && !d.now.Before(w.deadline)
+		if d.Reachable(w.former) == "" || hasTimedOut {
 			expired++
 			d.Apply(w.item, c.Expire())
-		default:
+		} else {
 			d.waits = append(d.waits, w)
 		}
 	}
+
 	d.forwardArrivals()
 	return expired
 }
@@ -169,10 +187,12 @@ func (d *Driver[T, S]) Close() {
 // Leave releases an item to its next owner. It returns false, without effect, if no peer is known
 // to own the item next.
 func (d *Driver[T, S]) Leave(x T) bool {
-	it, from := d.describe(x), d.now
+	it := d.describe(x)
+	from := d.now
 	if it.Interval > 0 {
 		from = d.findHandoverSlot(it)
 	}
+
 	successor, slot := d.findSuccessor(it, from)
 	if successor != "" && it.Custody.Ours() {
 		d.Release(x, slot, successor, false)
@@ -185,6 +205,7 @@ func (d *Driver[T, S]) Leave(x T) bool {
 func (d *Driver[T, S]) findHandoverSlot(it Item[S]) time.Time {
 	slot := owner.NextSlot(it.Spot.Key, it.Interval, d.now)
 	next, _ := d.findOwner(it, slot)
+
 	for range schedule.MaxLost {
 		if peer, _ := d.findOwner(it, slot.Add(-it.Interval)); peer == "" || peer != next {
 			break
@@ -196,7 +217,10 @@ func (d *Driver[T, S]) findHandoverSlot(it Item[S]) time.Time {
 
 // earliest returns the earlier of two times, ignoring a zero time.
 func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
+	if a.IsZero() {
+		return b
+	}
+	if !b.IsZero() && b.Before(a) {
 		return b
 	}
 	return a

@@ -33,9 +33,14 @@ func (t *Table[S]) Receive(m handover.Message) {
 	} else if id, err := strconv.ParseUint(m.Part, 16, 64); err == nil {
 		x = t.ensureRow(id)
 	}
-	if k := (earlyKey{m.Key, m.Kind}); x != nil {
+
+	if x != nil {
 		_, _ = t.driver.Receive(x, m)
-	} else if len(t.early) < maxEarly && !m.Slot.Before(t.early[k].Slot) {
+		return
+	}
+
+	k := earlyKey{m.Key, m.Kind}
+	if len(t.early) < maxEarly && !m.Slot.Before(t.early[k].Slot) {
 		m.State = bytes.Clone(m.State)
 		t.early[k] = m
 	}
@@ -47,6 +52,7 @@ func (t *Table[S]) replayEarly() {
 		return cmp.Or(a.Slot.Compare(b.Slot), cmp.Compare(a.Key, b.Key), cmp.Compare(b.Kind, a.Kind))
 	})
 	clear(t.early)
+
 	for _, m := range messages {
 		t.Receive(m)
 	}
@@ -60,8 +66,11 @@ func (t *Table[S]) Checkpoint(id uint64, state S) bool {
 	if x == nil || !x.isRunning || bytes.Equal(encoded, x.checkpoint) {
 		return false
 	}
+
+	x.checkpoint = encoded
+	x.isCopied = false
+
 	before := t.copyAt
-	x.checkpoint, x.isCopied = encoded, false
 	t.copyAt = earliest(before, t.driver.now.Add(t.policy.CopyDelay))
 	return !t.copyAt.Equal(before)
 }
@@ -71,9 +80,19 @@ func (t *Table[S]) sendCheckpoint(x *row[S]) {
 	if x.isCopied || x.checkpoint == nil || x.custody.Stage() != handover.Serving {
 		return
 	}
+
 	d := t.driver
-	if successor, _ := d.view.HeirOf(x.Spot, d.now); d.Reachable(successor.Name) != "" {
-		x.isCopied = true
-		d.cfg.Send(successor.Name, handover.Message{Kind: handover.Copied, Key: x.Spot.Key, Part: x.part, Slot: d.now, State: x.checkpoint})
+	successor, _ := d.view.HeirOf(x.Spot, d.now)
+	if d.Reachable(successor.Name) == "" {
+		return
 	}
+
+	x.isCopied = true
+	d.cfg.Send(successor.Name, handover.Message{
+		Kind:  handover.Copied,
+		Key:   x.Spot.Key,
+		Part:  x.part,
+		Slot:  d.now,
+		State: x.checkpoint,
+	})
 }

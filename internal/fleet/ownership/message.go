@@ -43,6 +43,7 @@ func (d *Driver[T, S]) performStep(x T, s handover.Step[S], hops int) {
 	case handover.Disown:
 		d.cfg.Send(s.Peer, d.buildMessage(d.describe(x), handover.Vanished, s.At, s.State))
 	}
+
 	d.apply(x, s)
 }
 
@@ -60,10 +61,12 @@ func (d *Driver[T, S]) redirectState(it Item[S], s *handover.Step[S]) {
 	if it.Interval > 0 {
 		return
 	}
+
 	from := latest(d.now, s.At)
 	for _, at := range []time.Time{from, from.Add(moveMargin)} {
 		if peer, _ := d.findOwner(it, at); peer != s.Peer && d.Reachable(peer) != "" {
-			s.Peer, s.At = peer, d.findMoveTime(it, at)
+			s.Peer = peer
+			s.At = d.findMoveTime(it, at)
 		}
 	}
 }
@@ -72,16 +75,19 @@ func (d *Driver[T, S]) redirectState(it Item[S], s *handover.Step[S]) {
 // may send it. Without a state, Given is never forwarded, so it must come from the former owner.
 // Other kinds must come from the owner of their slot.
 func (d *Driver[T, S]) Validate(x T, from string, m handover.Message) bool {
-	it, slot := d.describe(x), m.Slot
+	it := d.describe(x)
+	slot := m.Slot
 	if d.now.Sub(slot).Abs() > schedule.MaxLost*it.Interval {
 		return false
 	}
+
 	if m.Kind == handover.Given {
 		if d.cfg.Decode != nil {
 			return true
 		}
 		slot = slot.Add(-it.Interval)
 	}
+
 	peer, _ := d.findOwner(it, slot)
 	return peer != "" && peer == from
 }
@@ -92,41 +98,58 @@ func (d *Driver[T, S]) Receive(x T, m handover.Message) (accepted bool, err erro
 	if m.Kind != handover.Given && m.Kind != handover.Copied {
 		return false, nil
 	}
-	it, hasState := d.describe(x), d.cfg.Decode != nil
+
+	it := d.describe(x)
+	hasState := d.cfg.Decode != nil
 	var state S
 	if hasState {
-		if state, err = d.cfg.Decode(m); err != nil {
+		state, err = d.cfg.Decode(m)
+		if err != nil {
 			return false, err
 		}
 	}
+
 	if m.Kind == handover.Copied {
 		it.Custody.Copy(m.Slot, state)
 		return false, nil
 	}
-	if peer, isSelf := d.findOwner(it, m.Slot); hasState && it.Interval > 0 && !isSelf {
-		if m.Hops++; m.Hops <= handover.MaxHops && d.Reachable(peer) != "" {
-			d.cfg.Send(peer, m) // the state is valid only for its slot
+
+	// The state of an item with slots is valid only for its slot, so it goes to that slot's owner.
+	peer, isSelf := d.findOwner(it, m.Slot)
+	if hasState && it.Interval > 0 && !isSelf {
+		m.Hops++
+		if m.Hops <= handover.MaxHops && d.Reachable(peer) != "" {
+			d.cfg.Send(peer, m)
 		}
 		return false, nil
 	}
+
 	s := it.Custody.Receive(m.Slot, state)
 	d.performStep(x, s, m.Hops)
 	if s.Do == handover.Keep && hasState && m.Hops < handover.MaxHops {
-		a := arrival[T]{item: x, slot: m.Slot, due: m.Slot.Add(slotMargin), hops: m.Hops + 1}
-		if it.Interval == 0 {
-			a.due = latest(d.now, m.Slot).Add(moveMargin)
-		}
-		if d.arrivals = append(d.arrivals, a); d.isClosed {
-			d.forwardArrivals()
-		}
+		d.addArrival(x, it, m)
 	}
 	return s.Do != handover.Nothing, nil
+}
+
+// addArrival schedules the forwarding of the state in m, in case this node does not acquire x.
+func (d *Driver[T, S]) addArrival(x T, it Item[S], m handover.Message) {
+	a := arrival[T]{item: x, slot: m.Slot, due: m.Slot.Add(slotMargin), hops: m.Hops + 1}
+	if it.Interval == 0 {
+		a.due = latest(d.now, m.Slot).Add(moveMargin)
+	}
+
+	d.arrivals = append(d.arrivals, a)
+	if d.isClosed {
+		d.forwardArrivals()
+	}
 }
 
 // forwardArrivals forwards the arrivals that are due.
 func (d *Driver[T, S]) forwardArrivals() {
 	arrivals := d.arrivals
 	d.arrivals = nil
+
 	for _, a := range arrivals {
 		if d.isClosed || !d.now.Before(a.due) {
 			d.forwardState(a)
@@ -138,19 +161,28 @@ func (d *Driver[T, S]) forwardArrivals() {
 
 // forwardState sends an unused state to the node that needs it.
 func (d *Driver[T, S]) forwardState(a arrival[T]) {
-	it, at := d.describe(a.item), a.slot
+	it := d.describe(a.item)
+	at := a.slot
 	if it.Interval == 0 {
 		at = latest(d.now, at)
 	}
+
 	_, isSelf := d.findOwner(it, at)
-	if it.Custody.Ours() || isSelf && !d.isClosed {
+	willAcquire := isSelf && !d.isClosed
+	if it.Custody.Ours() || willAcquire {
 		return
 	}
+
 	if isSelf {
 		at = at.Add(it.Interval) // this node will not serve the slot
 	}
 	successor, slot := d.findSuccessor(it, at)
-	if d.Reachable(successor) != "" && it.Custody.Lose(latest(slot, a.slot), successor, false).Do == handover.Finish {
+	if d.Reachable(successor) == "" {
+		return
+	}
+
+	step := it.Custody.Lose(latest(slot, a.slot), successor, false)
+	if step.Do == handover.Finish {
 		d.performStep(a.item, it.Custody.Finished(), a.hops)
 	}
 }

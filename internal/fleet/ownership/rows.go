@@ -28,7 +28,8 @@ type listingIndex struct {
 
 // reset returns an empty index for n entries that reuses the memory of l and byKey.
 func (l listingIndex) reset(n int, byKey keyindex.Index[owner.Key]) listingIndex {
-	l.all, l.byKey = targetlist.ResetBuffer(l.all, n), byKey
+	l.all = targetlist.ResetBuffer(l.all, n)
+	l.byKey = byKey
 	l.byID.Reset(n)
 	l.byKey.Reset(n)
 	return l
@@ -44,12 +45,15 @@ func (l listingIndex) find(id uint64) *listing {
 // findNext is like find. It looks at *position first, and advances that past the result, which saves
 // most lookups if the entries keep their order.
 func (l listingIndex) findNext(position *int, id uint64) *listing {
-	at, ok := *position, true
+	at := *position
 	if at >= len(l.all) || l.all[at].ID != id {
-		if at, ok = l.byID.Find(id); !ok {
+		var ok bool
+		at, ok = l.byID.Find(id)
+		if !ok {
 			return nil
 		}
 	}
+
 	*position = at + 1
 	return &l.all[at]
 }
@@ -84,7 +88,10 @@ func (t *Table[S]) Set(now time.Time, entries []Entry) {
 // SetEach is like Set for n entries, but the caller need not allocate a slice.
 func (t *Table[S]) SetEach(now time.Time, n int, entry func(i int) Entry) {
 	before := t.listings
-	t.listings, t.spare, t.isChanged = t.spare.reset(n, before.byKey), before, true
+	t.listings = t.spare.reset(n, before.byKey)
+	t.spare = before
+	t.isChanged = true
+
 	position := 0
 	for i := range n {
 		e := entry(i)
@@ -92,11 +99,14 @@ func (t *Table[S]) SetEach(now time.Time, n int, entry func(i int) Entry) {
 			continue
 		}
 		t.listings.byKey.Add(e.Spot.Key)
-		old, next := before.findNext(&position, e.ID), listing{Entry: e}
+
+		old := before.findNext(&position, e.ID)
+		next := listing{Entry: e}
 		if old != nil {
 			next.since = old.since
 		}
 		t.listings.all = append(t.listings.all, next)
+
 		isChanged := old != nil && old.Spot != e.Spot
 		if isChanged && t.rows[e.ID] == nil && t.isOwner(e.Spot) {
 			t.addRow(old) // the row finds the owner by the previous Spot
@@ -107,6 +117,7 @@ func (t *Table[S]) SetEach(now time.Time, n int, entry func(i int) Entry) {
 			t.added = append(t.added, e.ID)
 		}
 	}
+
 	t.dropRemoved(now)
 	t.replayEarly()
 }
@@ -119,12 +130,15 @@ func (t *Table[S]) isOwner(spot owner.Spot) bool {
 // addRow creates the row of a listed item.
 func (t *Table[S]) addRow(l *listing) *row[S] {
 	x := &row[S]{Entry: l.Entry, custody: handover.Custody[S]{AtLeastOnce: true}}
-	if t.rows[l.ID] = x; l.ID != uint64(l.Spot.Key) {
+	t.rows[l.ID] = x
+
+	if l.ID != uint64(l.Spot.Key) {
 		x.part = strconv.FormatUint(l.ID, 16)
 	}
 	if l.since != 0 {
 		x.listed = time.Unix(0, l.since)
 	}
+
 	if t.Load != nil {
 		if state, at, ok := t.Load(l.ID); ok {
 			x.custody.Copy(at, state)
@@ -149,23 +163,28 @@ func (t *Table[S]) updateRow(x *row[S], e Entry) {
 	case x.Spot != e.Spot && x.former == "":
 		x.former, _ = t.driver.findOwner(x.toItem(), t.driver.now)
 	}
-	x.Entry, x.graceEnd = e, time.Time{}
+
+	x.Entry = e
+	x.graceEnd = time.Time{}
 }
 
 // addOwnedRows creates the rows of the items that this node now owns. Only the added entries can be
 // among them, unless mayMove is set.
 func (t *Table[S]) addOwnedRows(now time.Time, mayMove bool) {
 	examine := func(l *listing) {
-		if l.since = cmp.Or(l.since, now.UnixNano()); t.isOwner(l.Spot) {
+		l.since = cmp.Or(l.since, now.UnixNano())
+		if t.isOwner(l.Spot) {
 			t.ensureRow(l.ID)
 		}
 	}
+
 	for _, id := range t.added {
 		if l := t.listings.find(id); l != nil {
 			examine(l)
 		}
 	}
 	t.added = nil
+
 	for i := 0; mayMove && i < len(t.listings.all); i++ {
 		examine(&t.listings.all[i])
 	}
@@ -179,9 +198,15 @@ func (t *Table[S]) dropRemoved(now time.Time) {
 		if t.isListed(x) {
 			continue
 		}
-		if x.graceEnd = earliest(x.graceEnd, now.Add(t.policy.Grace)); x.isOwned && now.Before(x.graceEnd) {
+
+		x.graceEnd = earliest(x.graceEnd, now.Add(t.policy.Grace))
+		if x.isOwned && now.Before(x.graceEnd) {
 			t.dropAt = earliest(t.dropAt, x.graceEnd)
-		} else if t.releaseItem(x, now, ""); !x.isRunning {
+			continue
+		}
+
+		t.releaseItem(x, now, "")
+		if !x.isRunning {
 			delete(t.rows, x.ID)
 		}
 	}

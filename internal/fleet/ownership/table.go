@@ -76,25 +76,32 @@ func (t *Table[S]) Turn(now time.Time, view owner.View, isNewView bool) {
 	effectiveTimes := view.Dates(d.now, now)
 	mayMove := isNewView || len(effectiveTimes) > 0 || now.Before(d.now)
 	d.Observe(now, view)
+
 	if mayMove || t.isChanged {
 		t.addOwnedRows(now, mayMove)
 		for _, x := range t.sortRows() {
 			t.updateOwner(x, effectiveTimes)
 			x.isCopied = x.isCopied && !mayMove // the successor may be another process
 		}
-		t.isChanged, t.copyAt = false, earliest(t.copyAt, now.Add(t.policy.CopyDelay))
+		t.isChanged = false
+		t.copyAt = earliest(t.copyAt, now.Add(t.policy.CopyDelay))
 	}
+
 	d.Advance()
 	if isDue(t.dropAt, now) {
 		t.dropRemoved(now)
 	}
+
 	if isDue(t.copyAt, now) {
 		t.copyAt = time.Time{}
 		for _, x := range t.sortRows() {
 			t.sendCheckpoint(x)
 		}
 	}
-	maps.DeleteFunc(t.early, func(_ earlyKey, m handover.Message) bool { return now.Sub(m.Slot).Abs() > maxEarlyAge })
+
+	maps.DeleteFunc(t.early, func(_ earlyKey, m handover.Message) bool {
+		return now.Sub(m.Slot).Abs() > maxEarlyAge
+	})
 }
 
 func isDue(at, now time.Time) bool { return !at.IsZero() && !now.Before(at) }
@@ -103,21 +110,26 @@ func isDue(at, now time.Time) bool { return !at.IsZero() && !now.Before(at) }
 // Turn. If a peer has owned x only between them, x is released and acquired again, because that
 // peer waits.
 func (t *Table[S]) updateOwner(x *row[S], effectiveTimes []time.Time) {
-	d, it := t.driver, x.toItem()
+	d := t.driver
+	it := x.toItem()
 	if x.listed.IsZero() {
 		x.listed = d.now
 	}
-	releaseAt := func(at time.Time) bool {
+
+	releaseIfMoved := func(at time.Time) (isSelf bool) {
 		successor, isSelf := d.findOwner(it, at)
 		if !isSelf && x.isOwned {
 			t.releaseItem(x, d.findMoveTime(it, at), successor)
 		}
-		return !isSelf
+		return isSelf
 	}
+
 	for i := 0; x.isOwned && i < len(effectiveTimes); i++ {
-		releaseAt(effectiveTimes[i].Add(-1))
+		releaseIfMoved(effectiveTimes[i].Add(-1))
 	}
-	if !releaseAt(d.now) && !x.isOwned && t.isListed(x) {
+
+	isSelf := releaseIfMoved(d.now)
+	if isSelf && !x.isOwned && t.isListed(x) {
 		x.isOwned = true
 		t.acquireItem(x)
 	}
@@ -129,14 +141,17 @@ func (t *Table[S]) acquireItem(x *row[S]) {
 	if x.isRunning {
 		return
 	}
+
 	since, before := t.driver.view.ReignOf(x.Spot, t.driver.now)
-	known, former := x.listed.Add(-discoveryLag), x.former
+	known := x.listed.Add(-discoveryLag)
+	former := x.former
 	if former == "" && known.Before(since) {
 		former = before.Name
 	}
 	if former == t.driver.cfg.Self { // an earlier process
 		former = ""
 	}
+
 	x.since = since
 	t.driver.Acquire(x, latest(since, known), former)
 }
@@ -161,7 +176,10 @@ func (t *Table[S]) applyStep(x *row[S], s handover.Step[S]) {
 }
 
 func (t *Table[S]) startItem(x *row[S]) {
-	x.isRunning, x.term, x.checkpoint = true, x.custody.Term(), nil
+	x.isRunning = true
+	x.term = x.custody.Term()
+	x.checkpoint = nil
+
 	state, _ := x.custody.Take(x.term)
 	t.actions = append(t.actions, Action[S]{ID: x.ID, Since: x.since, State: state})
 }
@@ -173,9 +191,11 @@ func (t *Table[S]) Stopped(id uint64, state S) {
 	if x == nil || !x.isRunning {
 		return
 	}
+
 	x.isRunning = false
 	x.custody.Put(x.term, state)
 	t.driver.Finish(x)
+
 	if !x.isOwned && !t.isListed(x) {
 		delete(t.rows, id)
 	} else if x.isOwned && !x.custody.Ours() {
@@ -196,6 +216,7 @@ func (t *Table[S]) Resume() {
 func (t *Table[S]) Close(now time.Time) {
 	t.driver.Observe(now, t.driver.view)
 	t.driver.Close()
+
 	for _, x := range t.sortRows() {
 		if x.isOwned && t.driver.Leave(x) {
 			x.isOwned = false
