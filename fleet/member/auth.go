@@ -37,6 +37,7 @@ func deriveKey(secret []byte, purpose string) []byte {
 	if len(secret) == 0 {
 		return nil
 	}
+
 	key, err := hkdf.Key(sha256.New, secret, nil, purpose, 32)
 	if err != nil {
 		panic("BUG: derive key: " + err.Error())
@@ -66,6 +67,7 @@ func (s signer) signRequest(r *http.Request, cluster string, body []byte) (nonce
 	if s.key == nil {
 		return ""
 	}
+
 	nonce = rand.Text()
 	r.Header.Set(signatureHeader, nonce+"."+s.computeMAC("request", cluster, r.URL.Path, nonce, string(body)))
 	return nonce
@@ -74,7 +76,8 @@ func (s signer) signRequest(r *http.Request, cluster string, body []byte) (nonce
 // verifyRequest checks the signature of a request and returns its nonce. Without a key it rejects
 // signed requests, because their sender would reject the response.
 func (s signer) verifyRequest(r *http.Request, cluster string, body []byte) (nonce string, err error) {
-	switch isSigned := r.Header.Get(signatureHeader) != ""; {
+	isSigned := r.Header.Get(signatureHeader) != ""
+	switch {
 	case s.key == nil && isSigned:
 		return "", errors.New("request is signed with a secret, and this node has none: see --cluster.secret-file")
 	case s.key == nil:
@@ -82,8 +85,10 @@ func (s signer) verifyRequest(r *http.Request, cluster string, body []byte) (non
 	case !isSigned:
 		return "", errors.New("request is not signed, and this cluster has a secret: see --cluster.secret-file")
 	}
+
 	nonce, mac, _ := strings.Cut(r.Header.Get(signatureHeader), ".")
-	if !hmac.Equal([]byte(mac), []byte(s.computeMAC("request", cluster, r.URL.Path, nonce, string(body)))) {
+	want := s.computeMAC("request", cluster, r.URL.Path, nonce, string(body))
+	if !hmac.Equal([]byte(mac), []byte(want)) {
 		return "", errors.New("request is signed with another secret than this cluster's")
 	}
 	return nonce, nil
@@ -101,6 +106,7 @@ func (s signer) verifyResponse(resp *http.Response, cluster, nonce string, body 
 	if s.key == nil {
 		return nil
 	}
+
 	want := s.computeMAC("reply", cluster, resp.Request.URL.Path, nonce, string(body))
 	if !hmac.Equal([]byte(resp.Header.Get(signatureHeader)), []byte(want)) {
 		return errors.New("response is not signed with this cluster's secret")
@@ -113,7 +119,9 @@ func (s signer) verifyResponse(resp *http.Response, cluster, nonce string, body 
 func forceClientCert(c *tls.Config) *tls.Config {
 	c = c.Clone()
 	if c.GetClientCertificate == nil && len(c.Certificates) > 0 {
-		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &c.Certificates[0], nil }
+		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return &c.Certificates[0], nil
+		}
 	}
 	return c
 }
@@ -127,12 +135,16 @@ func verifyClientCert(r *http.Request, authorities *x509.CertPool) error {
 	if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
 		return errors.New("cluster routes require a client certificate")
 	}
+
 	intermediates := x509.NewCertPool()
 	for _, c := range r.TLS.PeerCertificates[1:] {
 		intermediates.AddCert(c)
 	}
+
 	_, err := r.TLS.PeerCertificates[0].Verify(x509.VerifyOptions{
-		Roots: authorities, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+		Roots:         authorities,
+		Intermediates: intermediates,
+		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 	})
 	return err
 }

@@ -23,7 +23,13 @@ type peerClient struct {
 }
 
 func newPeerClient(cfg *Config, state *clusterState, live *liveness) *peerClient {
-	return &peerClient{cfg: cfg, state: state, liveness: live, http: newHTTPClient(cfg), signer: signer{deriveKey(cfg.Secret, routesKey)}}
+	return &peerClient{
+		cfg:      cfg,
+		state:    state,
+		liveness: live,
+		http:     newHTTPClient(cfg),
+		signer:   signer{deriveKey(cfg.Secret, routesKey)},
+	}
 }
 
 // newHTTPClient returns the client for requests to peers: HTTP/2, with pings that detect dead
@@ -39,7 +45,11 @@ func newHTTPClient(cfg *Config) *http.Client {
 	}
 	t.Protocols.SetHTTP2(true)
 	t.Protocols.SetUnencryptedHTTP2(cfg.TLS == nil)
-	return &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+
+	return &http.Client{
+		Transport:     t,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
 }
 
 // A rejectionError is the response of a peer that rejected a message.
@@ -49,16 +59,18 @@ type rejectionError struct{ status, text string }
 func (r rejectionError) Error() string { return "peer returned " + r.status + ": " + r.text }
 
 // newRequest returns a signed request to a route of a peer, and its nonce.
-func (c *peerClient) newRequest(ctx context.Context, addr, path string, body []byte) (r *http.Request, nonce string, err error) {
+func (c *peerClient) newRequest(ctx context.Context, addr, path string, body []byte) (*http.Request, string, error) {
 	scheme := "http://"
 	if c.cfg.TLS != nil {
 		scheme = "https://"
 	}
-	r, err = http.NewRequestWithContext(ctx, http.MethodPost, scheme+addr+path, bytes.NewReader(body))
+
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, scheme+addr+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, "", err
 	}
-	return r, c.signer.signRequest(r, c.cfg.Cluster, body), nil
+	nonce := c.signer.signRequest(r, c.cfg.Cluster, body)
+	return r, nonce, nil
 }
 
 // roundTrip sends a message and returns the response, after passing its entries and pulse to the
@@ -69,39 +81,52 @@ func (c *peerClient) roundTrip(ctx context.Context, addr string, msg roster.Mess
 	if c.liveness.isStalled() {
 		return roster.Message{}, errStalled
 	}
-	msg.Sender, msg.Instance = c.cfg.Name, c.state.self
+
+	msg.Sender = c.cfg.Name
+	msg.Instance = c.state.self
 	req, nonce, err := c.newRequest(ctx, addr, messagePath, roster.EncodeMessage(msg))
 	if err != nil {
 		return roster.Message{}, err
 	}
+
 	sent := time.Now()
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return roster.Message{}, err
 	}
 	defer resp.Body.Close()
+
+	reply, err := c.readReply(resp, nonce)
+	if err != nil {
+		return reply, err
+	}
+
+	rtt := time.Since(sent)
+	c.state.update(func(r *roster.Roster, now time.Time) {
+		r.Learn(now, reply.Entries...)
+		r.Compare(now, reply.Sender, reply.Pulse(), rtt)
+	})
+	return reply, nil
+}
+
+// readReply reads, verifies and decodes the response to the message with that nonce.
+func (c *peerClient) readReply(resp *http.Response, nonce string) (roster.Message, error) {
 	b, err := io.ReadAll(io.LimitReader(resp.Body, maxMessageBytes))
 	if err != nil {
 		return roster.Message{}, err
 	}
+
 	switch {
 	case resp.StatusCode == http.StatusNotFound:
 		return roster.Message{}, errNoRoute
 	case resp.StatusCode != http.StatusOK:
 		return roster.Message{}, rejectionError{resp.Status, firstLine(b)}
 	}
+
 	if err := c.signer.verifyResponse(resp, c.cfg.Cluster, nonce, b); err != nil {
 		return roster.Message{}, err
 	}
-	reply, err := roster.DecodeMessage(b)
-	if err == nil {
-		rtt := time.Since(sent)
-		c.state.update(func(r *roster.Roster, now time.Time) {
-			r.Learn(now, reply.Entries...)
-			r.Compare(now, reply.Sender, reply.Pulse(), rtt)
-		})
-	}
-	return reply, err
+	return roster.DecodeMessage(b)
 }
 
 // sendEntries performs a Send action and records the acknowledgement.
@@ -110,6 +135,7 @@ func (c *peerClient) sendEntries(ctx context.Context, a roster.Action) {
 	if err != nil {
 		return // the roster retries
 	}
+
 	c.state.update(func(r *roster.Roster, now time.Time) {
 		for _, e := range a.Entries {
 			if e.Instance == c.state.self {
@@ -127,11 +153,15 @@ func (c *peerClient) syncEntries(ctx context.Context, addr string) error {
 
 // requestProbe performs an Ask action and records the witness's result.
 func (c *peerClient) requestProbe(ctx context.Context, a roster.Action) {
-	reply, err := c.roundTrip(ctx, a.Addr, roster.Message{Kind: roster.Ask, Suspect: a.Suspect, SuspectInstance: a.Instance})
+	request := roster.Message{Kind: roster.Ask, Suspect: a.Suspect, SuspectInstance: a.Instance}
+	reply, err := c.roundTrip(ctx, a.Addr, request)
 	if err != nil {
 		return // the roster retries, also with other witnesses
 	}
-	c.state.update(func(r *roster.Roster, now time.Time) { r.Answered(now, a.Suspect, a.Instance, reply.Reachable) })
+
+	c.state.update(func(r *roster.Roster, now time.Time) {
+		r.Answered(now, a.Suspect, a.Instance, reply.Reachable)
+	})
 }
 
 // probePeer reports whether an incarnation is reachable from this node.
@@ -139,13 +169,17 @@ func (c *peerClient) probePeer(ctx context.Context, name string, instance roster
 	if name == c.cfg.Name && instance == c.state.self {
 		return true
 	}
-	addr, isIntact := "", false
+
+	var addr string
+	var isIntact bool
 	c.state.withRoster(func(r *roster.Roster, now time.Time) {
-		addr, isIntact = r.AddrOf(name, instance), r.Hears(now, name, instance)
+		addr = r.AddrOf(name, instance)
+		isIntact = r.Hears(now, name, instance)
 	})
 	if isIntact || addr == "" {
 		return isIntact
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
 	reply, err := c.roundTrip(ctx, addr, roster.Message{Kind: roster.Ask, Suspect: name, SuspectInstance: instance})
@@ -156,6 +190,7 @@ func (c *peerClient) probePeer(ctx context.Context, name string, instance roster
 func (c *peerClient) anyHas(ctx context.Context, components []string) []string {
 	peers := c.state.listLiving()
 	has := make([]atomic.Bool, len(components))
+
 	var wg sync.WaitGroup
 	for _, p := range peers {
 		wg.Go(func() {
@@ -171,6 +206,7 @@ func (c *peerClient) anyHas(ctx context.Context, components []string) []string {
 		})
 	}
 	wg.Wait()
+
 	var list []string
 	for i, id := range components {
 		if has[i].Load() {
@@ -190,11 +226,13 @@ func (c *peerClient) trySend(ctx context.Context, msg componentMessage) bool {
 	if addr == "" {
 		return false
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	_, err := c.roundTrip(ctx, addr, roster.Message{Kind: roster.Note, Component: msg.component, Note: msg.payload})
 	if err != nil {
-		c.cfg.Log.Debug("cannot send a message to a peer", "peer", msg.node, "component", msg.component, "tries", msg.failures+1, "err", err)
+		c.cfg.Log.Debug("cannot send a message to a peer",
+			"peer", msg.node, "component", msg.component, "tries", msg.failures+1, "err", err)
 	}
 	return err == nil
 }

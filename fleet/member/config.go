@@ -53,8 +53,11 @@ type Config struct {
 	Log      *slog.Logger
 	Registry prometheus.Registerer
 
-	Dial  func(ctx context.Context, network, addr string) (net.Conn, error) // nil: a net.Dialer
-	Stall time.Duration                                                     // delay of the loop that counts as a pause; 0: 1.5 s
+	// Dial opens connections to peers; nil: a net.Dialer.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+
+	// Stall is the delay of the loop that counts as a pause; 0: 1.5 s.
+	Stall time.Duration
 
 	// Deprecated: Use OnMessage.
 	Told func(component, from string, payload []byte)

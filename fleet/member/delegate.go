@@ -29,6 +29,7 @@ func (d delegate) NotifyMsg(b []byte) {
 		d.g.cfg.Log.Debug("cannot decode a gossip message", "err", err)
 		return
 	}
+
 	d.g.counters.countEvent(eventState)
 	var toForward ckit.Statement
 	var isNew bool
@@ -59,6 +60,7 @@ func (d delegate) MergeRemoteState(b []byte, _ bool) {
 		d.g.cfg.Log.Debug("cannot decode the states of a peer", "err", err)
 		return
 	}
+
 	var toForward []ckit.Statement
 	d.g.state.withStates(func(s *ckit.States) { toForward = s.Merge(snapshot) })
 	for _, st := range toForward {
@@ -70,12 +72,14 @@ func (d delegate) MergeRemoteState(b []byte, _ bool) {
 // NotifyJoin records a new member.
 func (d delegate) NotifyJoin(peer *memberlist.Node) {
 	d.g.counters.countEvent(eventJoin)
+
 	var ownState ckit.Statement
 	d.g.state.withStates(func(s *ckit.States) {
 		s.Join(peer.Name)
 		ownState = s.Repeat()
 	})
 	d.g.state.recordMember(peer)
+
 	// Only other software needs the state, and all nodes would gossip theirs at every join.
 	if member, _ := decodeMember(peer); peer.Name != d.g.cfg.Name && member.isForeign() {
 		d.g.broadcast(ownState)
@@ -113,12 +117,14 @@ func (d delegate) NotifyMerge(peers []*memberlist.Node) error {
 // NotifyConflict records that two addresses claim one name.
 func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
 	d.g.counters.countEvent(eventConflict)
+
 	a, _ := decodeMember(existing)
 	b, _ := decodeMember(other)
 	var isRestart bool
 	d.g.state.withRoster(func(r *roster.Roster, now time.Time) {
 		isRestart = r.Ended(now, existing.Name, a.instance) || r.Ended(now, other.Name, b.instance)
 	})
+
 	if !isRestart { // the gossip learns the new address of a restarted node later
 		d.g.cfg.Log.Error("two nodes have one name; give each its own with --cluster.node-name",
 			"name", existing.Name, "addr", a.addr, "other", b.addr)

@@ -17,6 +17,17 @@
 // timings while it runs. divvy nodes do not depend on them, because they detect each other's
 // failures through lifelines.
 //
+// A node detects its own pauses, such as SIGSTOP. It acts only while it holds a schedule.Lease,
+// which Run renews four times a second. After a pause it withdraws, announces until when it had
+// scraped, and joins again.
+//
+// The work is limited so that it cannot overload a cluster:
+//
+//   - A node does not repeat a message that is still in flight.
+//   - Pulses are aligned to the wall clock, so a node wakes once for all of them.
+//   - Beyond 16 nodes, a node builds one View for all events within 50 ms, and gossips the ckit
+//     states only while the cluster has a foreign node.
+//
 // The life cycle of a Node:
 //
 //	Open ─► Run … Ready … Leave ─► Run is cancelled ─► Close

@@ -12,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/ckit"
 	"github.com/divvy-collector/divvy/fleet/member/gossip"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 // A gossiper runs memberlist. It distributes this node's metadata and ckit state, and records the
@@ -33,10 +34,17 @@ type gossiper struct {
 func openGossiper(cfg *Config, state *clusterState, live *liveness, c *counters) (*gossiper, error) {
 	g := &gossiper{cfg: cfg, state: state, liveness: live, counters: c, renew: make(chan struct{}, 1)}
 	g.transport = gossip.New(gossip.Config{
-		Advertise: cfg.Advertise, TLS: cfg.TLS, Dial: cfg.Dial, Stale: live.isStalled, Log: cfg.Log, Registry: cfg.Registry,
+		Advertise: cfg.Advertise,
+		TLS:       cfg.TLS,
+		Dial:      cfg.Dial,
+		Stale:     live.isStalled,
+		Log:       cfg.Log,
+		Registry:  cfg.Registry,
 	})
+
 	var err error
-	if g.list, err = memberlist.Create(g.gossipConfig()); err != nil {
+	g.list, err = memberlist.Create(g.gossipConfig())
+	if err != nil {
 		g.transport.Shutdown()
 		return nil, fmt.Errorf("start gossip: %w", err)
 	}
@@ -58,15 +66,27 @@ func (g *gossiper) gossipConfig() *memberlist.Config {
 	c.Label = g.cfg.Cluster
 	c.SecretKey = deriveKey(g.cfg.Secret, gossipKey)
 	c.Transport = g.transport
-	c.AdvertiseAddr, c.AdvertisePort = g.cfg.Advertise.Addr().String(), int(g.cfg.Advertise.Port())
-	c.ProbeInterval, c.ProbeTimeout = probeInterval, probeTimeout
+	c.AdvertiseAddr = g.cfg.Advertise.Addr().String()
+	c.AdvertisePort = int(g.cfg.Advertise.Port())
+
+	c.ProbeInterval = probeInterval
+	c.ProbeTimeout = probeTimeout
 	c.GossipInterval = gossipInterval
 	c.TCPTimeout = 2 * time.Second
 	c.EnableCompression = false // it allocates 64 KiB for each packet
 	c.UDPBufferSize = 8 << 10
 	c.DeadNodeReclaimTime = time.Second
-	c.DelegateProtocolVersion, c.DelegateProtocolMin, c.DelegateProtocolMax = 0, 0, 0
-	c.Delegate, c.Events, c.Ping, c.Merge, c.Conflict = delegate{g}, delegate{g}, delegate{g}, delegate{g}, delegate{g}
+
+	c.DelegateProtocolVersion = 0
+	c.DelegateProtocolMin = 0
+	c.DelegateProtocolMax = 0
+
+	callbacks := delegate{g}
+	c.Delegate = callbacks
+	c.Events = callbacks
+	c.Ping = callbacks
+	c.Merge = callbacks
+	c.Conflict = callbacks
 	c.Logger = log.New(&logAdapter{log: g.cfg.Log}, "", 0)
 	return c
 }
@@ -81,11 +101,12 @@ func (g *gossiper) renewMetadata(ctx context.Context) {
 			return
 		case <-g.renew:
 		}
+
 		// There is no need to wait for peers: NotifyUpdate shows at once whether memberlist
 		// accepted the update.
 		_ = g.list.UpdateNode(time.Millisecond)
 		if !g.state.isMetadataGossiped() {
-			if !sleep(ctx, tickInterval) {
+			if !backoff.Sleep(ctx, tickInterval) {
 				return
 			}
 			signal(g.renew)
@@ -108,14 +129,17 @@ func (g *gossiper) announceState(to ckit.State) {
 		g.cfg.Log.Debug("state not announced", "err", err)
 		return
 	}
+
 	g.broadcast(st)
 }
 
 // broadcast gossips a statement for foreign nodes. A displaced node sends none about its own name.
 func (g *gossiper) broadcast(st ckit.Statement) {
-	if st.Node == g.cfg.Name && g.state.currentStage() == roster.Displaced || !g.state.needsStatements() {
+	isMuted := st.Node == g.cfg.Name && g.state.currentStage() == roster.Displaced
+	if isMuted || !g.state.needsStatements() {
 		return
 	}
+
 	g.counters.broadcasts.Inc()
 	g.outbox.put(st)
 }
@@ -124,14 +148,14 @@ func (g *gossiper) broadcast(st ckit.Statement) {
 // leaveTimeout for the announcement to be sent. It runs once; a second call waits for the first.
 func (g *gossiper) leaveGossip() {
 	g.leaving.Do(func() {
-		isMuted := g.state.currentStage() == roster.Displaced // leaving would remove the owner of the name
+		if g.state.currentStage() == roster.Displaced {
+			return // leaving would remove the owner of the name
+		}
+
 		alone := !g.state.hasPeers()
 		timeout := leaveTimeout
 		if alone {
 			timeout = time.Millisecond
-		}
-		if isMuted {
-			return
 		}
 		if err := g.list.Leave(timeout); err != nil && !alone {
 			g.cfg.Log.Debug("timed out leaving the gossip", "err", err)

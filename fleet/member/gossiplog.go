@@ -27,11 +27,13 @@ const (
 func (l *logAdapter) isRepeated(text string) bool {
 	kind, _, _ := strings.Cut(text, " from=")
 	now := time.Now()
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if last, ok := l.warned[kind]; ok && now.Sub(last) < warningInterval {
 		return true
 	}
+
 	if l.warned == nil || len(l.warned) >= maxWarned {
 		l.warned = map[string]time.Time{}
 	}
@@ -43,11 +45,19 @@ func (l *logAdapter) isRepeated(text string) bool {
 func (l *logAdapter) Write(line []byte) (int, error) {
 	text := strings.TrimSpace(string(line))
 	level := slog.LevelDebug
-	for prefix, at := range map[string]slog.Level{"[WARN]": slog.LevelWarn, "[ERR]": slog.LevelWarn, "[INFO]": slog.LevelDebug, "[DEBUG]": slog.LevelDebug} {
+	levels := map[string]slog.Level{
+		"[WARN]":  slog.LevelWarn,
+		"[ERR]":   slog.LevelWarn,
+		"[INFO]":  slog.LevelDebug,
+		"[DEBUG]": slog.LevelDebug,
+	}
+	for prefix, at := range levels {
 		if rest, ok := strings.CutPrefix(text, prefix); ok {
-			text, level = strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(rest), "memberlist:")), at
+			text = strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(rest), "memberlist:"))
+			level = at
 		}
 	}
+
 	if level == slog.LevelWarn && l.isRepeated(text) {
 		level = slog.LevelDebug
 	}

@@ -30,11 +30,13 @@ func deflate(b []byte) []byte {
 	if len(b) <= maxStored {
 		return encodeStored(b)
 	}
+
 	var out bytes.Buffer
 	w := gzipWriters.Get().(*gzip.Writer)
 	w.Reset(&out)
 	w.Write(b) // a Buffer never fails
 	w.Close()
+
 	w.Reset(nil)
 	gzipWriters.Put(w)
 	return out.Bytes()
@@ -55,9 +57,11 @@ func encodeStored(b []byte) []byte {
 func inflate(b []byte, limit int64) ([]byte, error) {
 	r := gzipReaders.Get().(*gzip.Reader)
 	defer gzipReaders.Put(r)
+
 	if err := r.Reset(bytes.NewReader(b)); err != nil {
 		return nil, fmt.Errorf("decompress response: %w", err)
 	}
+
 	out, err := readAtMost(r, limit)
 	if err != nil {
 		return nil, fmt.Errorf("decompress response: %w", err)

@@ -6,20 +6,25 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 // healPartitions contacts one missing former peer every healInterval, so that partitions merge
 // again without DNS.
 func (j *joiner) healPartitions(ctx context.Context) {
 	saved := j.file.loadPeers()
-	for round := 0; sleep(ctx, healInterval); round++ {
+	for round := 0; backoff.Sleep(ctx, healInterval); round++ {
 		living := j.state.listLiving()
-		if hasLost := addLostPeers(saved, j.state.listEntries(), time.Now()); addPeers(saved, living) || hasLost {
+		hasLost := addLostPeers(saved, j.state.listEntries(), time.Now())
+		hasNew := addPeers(saved, living)
+		if hasLost || hasNew {
 			j.file.savePeers(saved)
 		}
+
 		if addr := pickMissing(saved, living, round); addr != "" {
 			_ = j.client.syncEntries(ctx, addr)
 		}
+
 		if addr := j.state.pickUngossiped(living, round); addr != "" {
 			if _, err := j.joinGossip([]string{addr}); err != nil {
 				j.cfg.Log.Debug("peer responds but does not gossip", "peer", addr, "err", err)
@@ -44,9 +49,12 @@ func addPeers(saved map[string]string, living []roster.Entry) (isNew bool) {
 // peers. The first entry is that of this node.
 func addLostPeers(saved map[string]string, entries []roster.Entry, now time.Time) bool {
 	const maxAge = 30 * time.Second // of a death; a round with failing requests takes less
-	return addPeers(saved, slices.DeleteFunc(slices.Clone(entries), func(e roster.Entry) bool {
-		return !e.Down || e.Name == entries[0].Name || now.Sub(e.DownAt) > maxAge || saved[e.Name] != ""
-	}))
+	lost := slices.DeleteFunc(slices.Clone(entries), func(e roster.Entry) bool {
+		hasJustDied := e.Down && now.Sub(e.DownAt) <= maxAge
+		isUnknownPeer := e.Name != entries[0].Name && saved[e.Name] == ""
+		return !hasJustDied || !isUnknownPeer
+	})
+	return addPeers(saved, lost)
 }
 
 // pickMissing returns the address of a saved peer that is not alive, a different one each round, or
@@ -56,6 +64,7 @@ func pickMissing(saved map[string]string, living []roster.Entry, round int) stri
 	for _, e := range living {
 		isAlive[e.Name] = true
 	}
+
 	var list []string
 	for name, addr := range saved {
 		if !isAlive[name] {

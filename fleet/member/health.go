@@ -38,18 +38,37 @@ func (s *clusterState) listPeers() []Peer {
 	now := time.Now().Round(0)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	self := s.roster.Self()
-	skews, living := s.roster.Skews(now), s.roster.Living(now)
-	list := append(make([]Peer, 0, len(living)+1), Peer{Name: self.Name, Addr: self.Addr, State: stateOf(self, now).String(), Self: true, Entry: self})
+	skews := s.roster.Skews(now)
+	living := s.roster.Living(now)
+	list := make([]Peer, 0, len(living)+1)
+	list = append(list, Peer{
+		Name:  self.Name,
+		Addr:  self.Addr,
+		State: stateOf(self, now).String(),
+		Self:  true,
+		Entry: self,
+	})
+
 	for _, e := range living {
 		skew, timed := skews[e.Name]
-		list = append(list, Peer{Name: e.Name, Addr: e.Addr, State: stateOf(e, now).String(), Entry: e, Skew: skew, Timed: timed})
+		list = append(list, Peer{
+			Name:  e.Name,
+			Addr:  e.Addr,
+			State: stateOf(e, now).String(),
+			Entry: e,
+			Skew:  skew,
+			Timed: timed,
+		})
 	}
+
 	for name, member := range s.members {
 		if member.instance == 0 {
 			list = append(list, Peer{Name: name, Addr: member.addr, State: s.states.Of(name).String()})
 		}
 	}
+
 	slices.SortStableFunc(list, func(a, b Peer) int { return cmp.Compare(a.Name, b.Name) })
 	return list
 }
@@ -58,6 +77,7 @@ func (s *clusterState) listPeers() []Peer {
 func (s *clusterState) listPeerNames() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	names := s.roster.LivingNames(time.Now().Round(0))
 	for name, member := range s.members {
 		if member.instance == 0 {
@@ -78,15 +98,19 @@ func (s *clusterState) checkHealth() error {
 	skew := s.roster.Skew(now)
 	switch s.roster.Stage() {
 	case roster.Displaced:
-		errs = append(errs, fmt.Errorf("another node has the name %q: give each its own with --cluster.node-name (%s)", s.cfg.Name, cmp.Or(s.roster.Rival(), "address not known")))
+		errs = append(errs, fmt.Errorf("another node has the name %q: give each its own with --cluster.node-name (%s)",
+			s.cfg.Name, cmp.Or(s.roster.Rival(), "address not known")))
 	case roster.Fenced:
 		if skew.Abs() <= skewWarning {
 			errs = append(errs, errors.New("withdrawn after a pause; joining again"))
 		}
 	}
+
 	if a, b, found := s.roster.FindTwins(now); found && a.Name != s.cfg.Name {
-		errs = append(errs, fmt.Errorf("two nodes have the name %q: give each its own with --cluster.node-name (%s and %s)", a.Name, a.Addr, b.Addr))
+		errs = append(errs, fmt.Errorf("two nodes have the name %q: give each its own with --cluster.node-name (%s and %s)",
+			a.Name, a.Addr, b.Addr))
 	}
+
 	if skew.Abs() > skewWarning {
 		errs = append(errs, errWrongClock(skew))
 	}

@@ -58,12 +58,15 @@ func (j *joiner) keepJoining(ctx context.Context) {
 		j.rejoinSavedPeers(ctx)
 		return
 	}
-	begin, retry := time.Now(), backoff.Backoff{Min: time.Second, Max: maxBackoff}
+
+	begin := time.Now()
+	retry := backoff.Backoff{Min: time.Second, Max: maxBackoff}
 	for {
 		result := j.joinCluster(ctx, time.Since(begin) < joinGracePeriod)
 		if j.state.currentStage() == roster.Displaced {
 			j.counters.countEvent(eventConflict) // the name was still taken
 		}
+
 		var delay time.Duration
 		switch {
 		case result == joinSucceeded:
@@ -73,6 +76,7 @@ func (j *joiner) keepJoining(ctx context.Context) {
 		default:
 			delay = retry.Next()
 		}
+
 		if !j.awaitNextAttempt(ctx, delay, result) {
 			return
 		}
@@ -82,11 +86,14 @@ func (j *joiner) keepJoining(ctx context.Context) {
 // awaitNextAttempt waits until the next attempt to join is due. It returns false if ctx is done
 // first.
 func (j *joiner) awaitNextAttempt(ctx context.Context, delay time.Duration, result joinResult) bool {
-	for next := time.Now().Add(delay); ; {
-		if !sleep(ctx, min(nameRetry, max(delay, joinRetry))) {
+	next := time.Now().Add(delay)
+	for {
+		if !backoff.Sleep(ctx, min(nameRetry, max(delay, joinRetry))) {
 			return false
 		}
-		due := !time.Now().Before(next) && (result != joinSucceeded || j.cfg.Rejoin > 0)
+
+		wantsAttempt := result != joinSucceeded || j.cfg.Rejoin > 0
+		due := wantsAttempt && !time.Now().Before(next)
 		if due || j.state.currentStage() == roster.Displaced {
 			return true
 		}
@@ -101,8 +108,11 @@ func (j *joiner) joinCluster(ctx context.Context, mayWait bool) joinResult {
 	if result != joinStalled && j.searchCluster(ctx, spare) == joinStalled {
 		result = joinStalled
 	}
+
+	// Any known peer counts as a success, because the seed peers may have died.
+	hasOtherPeers := j.state.hasPeers() && ctx.Err() == nil && result != joinStalled
 	switch {
-	case result == joinSucceeded, j.state.hasPeers() && ctx.Err() == nil && result != joinStalled: // the seed peers may have died
+	case result == joinSucceeded, hasOtherPeers:
 		j.recordResult(joinSucceeded, nil)
 		return joinSucceeded
 	case ctx.Err() != nil, result == joinStalled:
@@ -114,8 +124,10 @@ func (j *joiner) joinCluster(ctx context.Context, mayWait bool) joinResult {
 	case reason == nil && mayWait:
 		return joinNoResponse // a peer that is stopping or paused rejects requests or drops the connection
 	case reason != nil:
-		result, reasons = joinFailed, append([]string{reason.Error()}, reasons...)
+		result = joinFailed
+		reasons = append([]string{reason.Error()}, reasons...)
 	}
+
 	text := strings.Join(reasons, "; ")
 	j.alone.logAlone(result, text)
 	j.recordResult(result, errors.New(text))
@@ -131,7 +143,9 @@ func joinAny(ctx context.Context, peers []string, join func(context.Context, str
 		wg.Go(func() { errs[i] = join(ctx, p) })
 	}
 	wg.Wait()
-	result, reasons := joinNoResponse, []string(nil)
+
+	result := joinNoResponse
+	var reasons []string
 	for i, err := range errs {
 		if err == nil {
 			return joinSucceeded, nil
@@ -139,12 +153,15 @@ func joinAny(ctx context.Context, peers []string, join func(context.Context, str
 		if errors.Is(err, errStalled) {
 			return joinStalled, nil
 		}
+
 		var op *net.OpError
-		if !errors.Is(err, context.DeadlineExceeded) && !(errors.As(err, &op) && op.Op == "dial") {
+		isDialError := errors.As(err, &op) && op.Op == "dial"
+		if !errors.Is(err, context.DeadlineExceeded) && !isDialError {
 			result = joinFailed
 		}
 		reasons = append(reasons, peers[i]+": "+formatJoinError(err))
 	}
+
 	slices.Sort(reasons)
 	return result, reasons
 }
@@ -157,12 +174,14 @@ func (j *joiner) joinPeer(ctx context.Context, addr string) error {
 	if errors.As(err, &rejection) {
 		return err
 	}
+
 	joined, joinErr := j.joinGossip([]string{addr})
 	switch {
 	case err == nil || joined > 0:
 		return nil
 	case errors.Is(err, errNoRoute):
-		return fmt.Errorf("it is not a node of a cluster, or it is a node of Grafana Alloy that rejects this one: %w", joinErr)
+		return fmt.Errorf("it is not a node of a cluster, or it is a node of Grafana Alloy that rejects this one: %w",
+			joinErr)
 	}
 	return err
 }
@@ -174,6 +193,7 @@ func formatJoinError(err error) string {
 	if errors.As(err, &urlErr) {
 		err = urlErr.Err
 	}
+
 	text := strings.Join(strings.Fields(err.Error()), " ")
 	switch {
 	case strings.Contains(text, "http2: client connection lost"):
@@ -199,8 +219,10 @@ func (j *joiner) lookUpPeers(ctx context.Context) (peers, spare []string, err er
 	peers, err = j.cfg.Peers(ctx)
 	limit := j.cfg.MaxPeers
 	if err != nil {
-		peers, limit = slices.Sorted(maps.Values(j.file.loadPeers())), maxSavedPeers
+		peers = slices.Sorted(maps.Values(j.file.loadPeers()))
+		limit = maxSavedPeers
 	}
+
 	joined := j.state.listJoinedAddrs()
 	peers = slices.DeleteFunc(slices.Clone(peers), func(p string) bool { return joined[p] })
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 // A lifeline is a response whose body stays open. It carries one frame every pulseInterval:
@@ -27,9 +28,11 @@ func (s *peerServer) serveLifeline(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.signer.signResponse(w, r, s.cfg.Cluster, nonce, nil)
+
 	rc := http.NewResponseController(w)
 	timer := time.NewTimer(pulseInterval)
 	defer timer.Stop()
+
 	var deadline time.Time
 	for !s.liveness.isStalled() {
 		b := roster.EncodePulse(s.state.currentPulse())
@@ -37,9 +40,14 @@ func (s *peerServer) serveLifeline(w http.ResponseWriter, r *http.Request) {
 			deadline = time.Now().Add(2 * messageTimeout)
 			_ = rc.SetWriteDeadline(deadline)
 		}
-		if _, err := w.Write(append([]byte{byte(len(b))}, b...)); err != nil || rc.Flush() != nil {
+
+		if _, err := w.Write(append([]byte{byte(len(b))}, b...)); err != nil {
 			return
 		}
+		if err := rc.Flush(); err != nil {
+			return
+		}
+
 		timer.Reset(untilTick(time.Now(), pulseInterval))
 		select {
 		case <-r.Context().Done():
@@ -57,6 +65,7 @@ func (s *peerServer) serveLifeline(w http.ResponseWriter, r *http.Request) {
 func (c *peerClient) keepLifelines(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
+
 	held := map[roster.Instance]context.CancelFunc{}
 	for ctx.Err() == nil {
 		watched, changed := c.state.watched.Get()
@@ -64,6 +73,7 @@ func (c *peerClient) keepLifelines(ctx context.Context) {
 		for _, e := range watched {
 			want[e.Instance] = e
 		}
+
 		for instance, cancel := range held {
 			if _, ok := want[instance]; !ok {
 				cancel()
@@ -77,11 +87,13 @@ func (c *peerClient) keepLifelines(ctx context.Context) {
 				wg.Go(func() { c.keepLifeline(hold, e) })
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-changed:
 		}
 	}
+
 	for _, cancel := range held {
 		cancel()
 	}
@@ -91,14 +103,12 @@ func (c *peerClient) keepLifelines(ctx context.Context) {
 // refused, the peer becomes suspect. If another incarnation responds, the nodes exchange their
 // entries.
 func (c *peerClient) keepLifeline(ctx context.Context, e roster.Entry) {
-	for wait := time.Duration(0); ctx.Err() == nil; wait = tickInterval {
-		if !sleep(ctx, wait) {
-			return
-		}
+	for wait := time.Duration(0); backoff.Sleep(ctx, wait); wait = tickInterval {
 		pulses, err := c.readPulses(ctx, e)
 		if pulses > 0 && ctx.Err() == nil {
 			_, err = c.readPulses(ctx, e) // redial at once, to detect a crash quickly
 		}
+
 		switch {
 		case ctx.Err() != nil:
 			return
@@ -110,16 +120,6 @@ func (c *peerClient) keepLifeline(ctx context.Context, e roster.Entry) {
 	}
 }
 
-// sleep waits for d. It returns false if ctx is done before.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
-
 // readPulses opens a lifeline and records its pulses until it ends. It returns their number.
 func (c *peerClient) readPulses(ctx context.Context, e roster.Entry) (pulses int, err error) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -128,17 +128,20 @@ func (c *peerClient) readPulses(ctx context.Context, e roster.Entry) (pulses int
 	if err != nil {
 		return 0, err
 	}
+
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return 0, err
 	}
 	defer resp.Body.Close()
+
 	if resp.StatusCode != http.StatusOK {
 		return 0, fmt.Errorf("peer %s returned %s", e.Addr, resp.Status)
 	}
 	if err := c.signer.verifyResponse(resp, c.cfg.Cluster, nonce, nil); err != nil {
 		return 0, fmt.Errorf("peer %s: %w", e.Addr, err)
 	}
+
 	var buf [1 << 8]byte
 	for ; ; pulses++ {
 		if _, err := io.ReadFull(resp.Body, buf[:1]); err != nil {
@@ -148,6 +151,7 @@ func (c *peerClient) readPulses(ctx context.Context, e roster.Entry) (pulses int
 		if _, err := io.ReadFull(resp.Body, b); err != nil {
 			return pulses, err
 		}
+
 		p, err := roster.DecodePulse(b)
 		switch {
 		case err != nil:

@@ -14,7 +14,11 @@ type liveness struct {
 }
 
 func newLiveness(stall time.Duration) *liveness {
-	return &liveness{lease: schedule.NewLease(stall, time.Now()), departed: make(chan struct{}), done: make(chan struct{})}
+	return &liveness{
+		lease:    schedule.NewLease(stall, time.Now()),
+		departed: make(chan struct{}),
+		done:     make(chan struct{}),
+	}
 }
 
 // markDeparted records that the last slot was served, and reports whether this is the first call.

@@ -19,15 +19,18 @@ func (l *stageLog) logTick(tick tickResult) {
 	switch tick.stage {
 	case l.stage:
 	case roster.Displaced:
-		l.cfg.Log.Error("another node has this node's name; this one serves nothing until that one is gone: give each its own with --cluster.node-name",
+		l.cfg.Log.Error("another node has this node's name; this one serves nothing until that one is gone: "+
+			"give each its own with --cluster.node-name",
 			"name", l.cfg.Name, "other", tick.rival)
 	default:
 		l.cfg.Log.Info("cluster stage", "stage", tick.stage, "before", l.stage)
 	}
 	l.stage = tick.stage
+
 	for _, d := range tick.deaths {
 		l.cfg.Log.Warn("a node is dead; the others scrape its targets", "node", d.Name, "after", d.Known.Sub(d.Proof))
 	}
+
 	if tick.stage != roster.Leaving || tick.until.Equal(l.until) {
 		return
 	}
@@ -48,7 +51,10 @@ type aloneLog struct {
 }
 
 // reset records a successful attempt.
-func (a *aloneLog) reset() { a.since, a.loggedAt = time.Time{}, time.Time{} }
+func (a *aloneLog) reset() {
+	a.since = time.Time{}
+	a.loggedAt = time.Time{}
+}
 
 // logAlone logs that this node continues without peers, at info level while it may simply be the
 // first node. It repeats the message only if the result changes or a failure persists.
@@ -57,14 +63,18 @@ func (a *aloneLog) logAlone(result joinResult, reason string) {
 	if a.since.IsZero() {
 		a.since = now
 	}
+
 	long := cmp.Or(a.cfg.Rejoin, time.Minute)
 	lasting := result != joinNoPeers && now.Sub(a.since) >= long
-	isNew := a.loggedAt.IsZero() || result != a.logged || lasting && now.Sub(a.loggedAt) >= long
-	if isNew {
-		a.loggedAt, a.logged = now, result
+	isNew := a.loggedAt.IsZero() || result != a.logged
+	isReminderDue := lasting && now.Sub(a.loggedAt) >= long
+	if !isNew && !isReminderDue {
+		return
 	}
+
+	a.loggedAt = now
+	a.logged = result
 	switch {
-	case !isNew:
 	case result == joinNoPeers:
 		a.cfg.Log.Info("no other node is known yet; this node starts the cluster")
 	case result == joinNoResponse && !lasting:

@@ -37,6 +37,7 @@ func (s *clusterState) recordMember(peer *memberlist.Node) {
 		s.mu.Unlock()
 		return
 	}
+
 	member, e := decodeMember(peer)
 	s.update(func(r *roster.Roster, now time.Time) {
 		s.members[peer.Name] = member
@@ -53,7 +54,9 @@ func (s *clusterState) removeMember(peer *memberlist.Node, isStalled func() bool
 	if peer.Name == s.cfg.Name {
 		return
 	}
-	name, left := peer.Name, peer.State == memberlist.StateLeft
+
+	name := peer.Name
+	left := peer.State == memberlist.StateLeft
 	member, _ := decodeMember(peer)
 	s.update(func(r *roster.Roster, now time.Time) {
 		delete(s.members, name)
@@ -70,14 +73,17 @@ func (s *clusterState) checkNames(peers []*memberlist.Node) error {
 	now := time.Now().Round(0)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	hasEnded := func(name string, member gossipMember) bool {
 		return member.instance != 0 && s.roster.Ended(now, name, member.instance)
 	}
+
 	for _, p := range peers {
 		theirs, _ := decodeMember(p)
 		if p.State != memberlist.StateAlive || hasEnded(p.Name, theirs) {
 			continue
 		}
+
 		if p.Name == s.cfg.Name && theirs.addr != s.cfg.Advertise.String() {
 			s.roster.Refused(now)
 			s.counters.countEvent(eventConflict)
@@ -109,6 +115,7 @@ func (s *clusterState) isMetadataGossiped() bool {
 // the addresses of the live peers in the gossip.
 func (s *clusterState) listJoinedAddrs() map[string]bool {
 	joined := map[string]bool{s.cfg.Advertise.String(): true}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.roster.Stage() == roster.Serving {
@@ -126,6 +133,7 @@ func (s *clusterState) listJoinedAddrs() map[string]bool {
 func (s *clusterState) pickUngossiped(living []roster.Entry, round int) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var list []string
 	for _, e := range living {
 		if s.members[e.Name].addr != e.Addr && e.Name != s.cfg.Name {

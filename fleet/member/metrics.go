@@ -38,22 +38,42 @@ type counters struct {
 func newCounters(clusterName string) *counters {
 	cluster := prometheus.Labels{"cluster_name": sanitizeLabel(clusterName)}
 	c := &counters{events: map[string]prometheus.Counter{}}
+
 	events := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "cluster_node_gossip_received_events_total", Help: "Gossip events handled, by kind.", ConstLabels: cluster}, []string{"event"})
-	for _, kind := range []string{eventState, eventUnknown, eventLocal, eventRemote, eventJoin, eventLeave, eventUpdate, eventConflict} {
+		Name:        "cluster_node_gossip_received_events_total",
+		Help:        "Gossip events handled, by kind.",
+		ConstLabels: cluster,
+	}, []string{"event"})
+	for _, kind := range []string{
+		eventState, eventUnknown, eventLocal, eventRemote, eventJoin, eventLeave, eventUpdate, eventConflict,
+	} {
 		c.events[kind] = events.WithLabelValues(kind)
 	}
+
 	broadcasts := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "cluster_node_gossip_broadcasts_total", Help: "Messages given to the gossip, by kind.", ConstLabels: cluster}, []string{"event"})
+		Name:        "cluster_node_gossip_broadcasts_total",
+		Help:        "Messages given to the gossip, by kind.",
+		ConstLabels: cluster,
+	}, []string{"event"})
 	c.broadcasts = broadcasts.WithLabelValues(eventState)
+
 	c.publishing = prometheus.NewHistogram(prometheus.HistogramOpts{
-		Name: "cluster_node_update_duration_seconds", Help: "Time to publish a new view.", ConstLabels: cluster})
+		Name:        "cluster_node_update_duration_seconds",
+		Help:        "Time to publish a new view.",
+		ConstLabels: cluster,
+	})
 	c.takeover = prometheus.NewHistogram(prometheus.HistogramOpts{
-		Name: "divvy_cluster_takeover_seconds", ConstLabels: cluster,
-		Help:    "From the last proof of life of a node to the first view without it.",
-		Buckets: []float64{0.25, 0.5, 1, 2, 3, 4, 5, 7.5, 10, 15, 30, 60}})
+		Name:        "divvy_cluster_takeover_seconds",
+		Help:        "From the last proof of life of a node to the first view without it.",
+		ConstLabels: cluster,
+		Buckets:     []float64{0.25, 0.5, 1, 2, 3, 4, 5, 7.5, 10, 15, 30, 60},
+	})
 	c.rejected = prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "divvy_cluster_refused_requests_total", Help: "Requests to the cluster routes that were rejected, by reason.", ConstLabels: cluster}, []string{"reason"})
+		Name:        "divvy_cluster_refused_requests_total",
+		Help:        "Requests to the cluster routes that were rejected, by reason.",
+		ConstLabels: cluster,
+	}, []string{"reason"})
+
 	c.all = []prometheus.Collector{events, broadcasts, c.publishing, c.takeover, c.rejected}
 	return c
 }
@@ -79,6 +99,7 @@ func newCollector(state *clusterState, list *memberlist.Memberlist, c *counters)
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc(name, help, labels, cluster)
 	}
+
 	m.info = desc("cluster_node_info", "1, with the state of this node.", "state")
 	m.peers = desc("cluster_node_peers", "Healthy nodes by state, this one included.", "state")
 	m.lamport = prometheus.NewDesc("cluster_node_lamport_time", "Lamport clock of the states.", nil, nil)
@@ -89,12 +110,16 @@ func newCollector(state *clusterState, list *memberlist.Memberlist, c *counters)
 	m.observers = desc("cluster_node_update_observers", "Observers of new views.")
 	m.minimum = desc("cluster_minimum_size", "Members that are needed before any of them owns anything.")
 	m.admits = desc("cluster_ready_for_traffic", "1 if there are enough members, or too few for long enough.")
+
 	m.transitions = desc("divvy_cluster_transitions_total", "Announced joins and leaves that took effect.")
 	m.deaths = desc("divvy_cluster_deaths_total", "Nodes found dead.")
 	m.falseDeaths = desc("divvy_cluster_false_deaths_total", "Times that this node refuted a false report of its death.")
-	m.postponed = desc("divvy_cluster_postponed_dates_total", "Changes of this node that were postponed because a peer had not acknowledged them.")
-	m.disagreements = desc("divvy_cluster_disagreements_total", "Times that a peer's view of the cluster differed for over a second.")
-	m.disagreed = desc("divvy_cluster_unconverged_seconds", "How long some peer's view of the cluster has differed; 0 if all agree.")
+	m.postponed = desc("divvy_cluster_postponed_dates_total",
+		"Changes of this node that were postponed because a peer had not acknowledged them.")
+	m.disagreements = desc("divvy_cluster_disagreements_total",
+		"Times that a peer's view of the cluster differed for over a second.")
+	m.disagreed = desc("divvy_cluster_unconverged_seconds",
+		"How long some peer's view of the cluster has differed; 0 if all agree.")
 	m.fenced = desc("divvy_cluster_fenced_seconds_total", "Time between withdrawing at once and serving again.")
 	m.skew = desc("divvy_cluster_clock_skew_seconds", "A peer's clock minus this node's.", "peer")
 	m.expected = desc("divvy_cluster_peers_missing", "1 if peers were expected and none was found.")
@@ -106,9 +131,12 @@ func (m *collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, c := range m.counted {
 		c.Describe(ch)
 	}
+
 	for _, d := range []*prometheus.Desc{
-		m.info, m.peers, m.lamport, m.protocol, m.health, m.members, m.updating, m.observers, m.minimum, m.admits, m.transitions, m.deaths,
-		m.falseDeaths, m.postponed, m.disagreements, m.disagreed, m.fenced, m.skew, m.expected,
+		m.info, m.peers, m.lamport, m.protocol, m.health, m.members,
+		m.updating, m.observers, m.minimum, m.admits,
+		m.transitions, m.deaths, m.falseDeaths, m.postponed,
+		m.disagreements, m.disagreed, m.fenced, m.skew, m.expected,
 	} {
 		ch <- d
 	}
@@ -119,17 +147,22 @@ func (m *collector) Collect(ch chan<- prometheus.Metric) {
 	for _, c := range m.counted {
 		c.Collect(ch)
 	}
+
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
 	counter := func(d *prometheus.Desc, v float64) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, v)
 	}
-	s, now := m.state, time.Now().Round(0)
-	members, health := m.list.NumMembers(), m.list.GetHealthScore()
+
+	now := time.Now().Round(0)
+	members := m.list.NumMembers()
+	health := m.list.GetHealthScore()
+
+	s := m.state
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := s.roster.Counts(now)
+
 	gauge(m.info, 1, s.states.Of(s.cfg.Name).String())
 	for _, state := range []ckit.State{ckit.Viewer, ckit.Participant, ckit.Terminating} {
 		gauge(m.peers, float64(s.states.Count(state)), state.String())
@@ -142,6 +175,8 @@ func (m *collector) Collect(ch chan<- prometheus.Metric) {
 	gauge(m.observers, 1)
 	gauge(m.minimum, float64(s.cfg.Quorum.Size))
 	gauge(m.admits, boolToFloat(s.view.Load().Admits(now)))
+
+	c := s.roster.Counts(now)
 	counter(m.transitions, float64(c.Transitions))
 	counter(m.deaths, float64(c.Deaths))
 	counter(m.falseDeaths, float64(c.FalseDeaths))

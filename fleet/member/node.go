@@ -41,22 +41,40 @@ func Open(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
-	n := &Node{cfg: &cfg, counters: newCounters(cfg.Cluster), liveness: newLiveness(cfg.Stall), sender: newSender(), stages: stageLog{cfg: &cfg}}
+
+	n := &Node{
+		cfg:      &cfg,
+		counters: newCounters(cfg.Cluster),
+		liveness: newLiveness(cfg.Stall),
+		sender:   newSender(),
+		stages:   stageLog{cfg: &cfg},
+	}
+
 	file := peerFile{dir: cfg.Dir, log: cfg.Log}
+	needsSearch := cfg.Peers != nil || len(file.loadPeers()) > 0
 	var initial ckit.Statement
-	n.state, initial = newClusterState(n.cfg, n.counters, cfg.Peers != nil || len(file.loadPeers()) > 0)
+	n.state, initial = newClusterState(n.cfg, n.counters, needsSearch)
 	n.client = newPeerClient(n.cfg, n.state, n.liveness)
 	n.server = newPeerServer(n.client, n.counters)
 	n.queue = newMessageQueue(cfg.Log, n.state.view, n.client.trySend)
+
 	var err error
-	if n.gossip, err = openGossiper(n.cfg, n.state, n.liveness, n.counters); err != nil {
+	n.gossip, err = openGossiper(n.cfg, n.state, n.liveness, n.counters)
+	if err != nil {
 		return nil, err
 	}
 	n.gossip.broadcast(initial)
+
 	n.joiner = &joiner{
-		cfg: n.cfg, state: n.state, client: n.client, counters: n.counters, joinGossip: n.gossip.list.Join,
-		file: file, alone: aloneLog{cfg: n.cfg},
+		cfg:        n.cfg,
+		state:      n.state,
+		client:     n.client,
+		counters:   n.counters,
+		joinGossip: n.gossip.list.Join,
+		file:       file,
+		alone:      aloneLog{cfg: n.cfg},
 	}
+
 	n.collector = newCollector(n.state, n.gossip.list, n.counters)
 	cfg.Registry.MustRegister(n.collector)
 	return n, nil

@@ -32,6 +32,7 @@ type pendingStatement struct {
 func (o *outbox) put(st ckit.Statement) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	at := slices.IndexFunc(o.waiting, func(w *pendingStatement) bool { return w.statement.Node == st.Node })
 	if at >= 0 {
 		if o.waiting[at].statement.Time > st.Time {
@@ -39,6 +40,7 @@ func (o *outbox) put(st ckit.Statement) {
 		}
 		o.waiting = slices.Delete(o.waiting, at, at+1)
 	}
+
 	o.waiting = append(o.waiting, &pendingStatement{statement: st, bytes: st.Encode()})
 }
 
@@ -47,6 +49,7 @@ func (o *outbox) put(st ckit.Statement) {
 func (o *outbox) nextBatch(overhead, limit, nodes int) [][]byte {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	slices.SortStableFunc(o.waiting, func(a, b *pendingStatement) int { return cmp.Compare(a.sent, b.sent) })
 	var messages [][]byte
 	for _, w := range o.waiting {
@@ -56,6 +59,7 @@ func (o *outbox) nextBatch(overhead, limit, nodes int) [][]byte {
 			w.sent++
 		}
 	}
+
 	maxSends := retransmits * int(math.Ceil(math.Log10(float64(nodes+1))))
 	o.waiting = slices.DeleteFunc(o.waiting, func(w *pendingStatement) bool { return w.sent >= maxSends })
 	return messages

@@ -24,11 +24,15 @@ func (f peerFile) loadPeers() map[string]string {
 	if f.dir == "" {
 		return peers
 	}
-	if b, err := os.ReadFile(filepath.Join(f.dir, peersFile)); err == nil {
-		if err := json.Unmarshal(b, &peers); err != nil || peers == nil {
-			f.log.Warn("cannot parse the saved peers; continuing without them", "err", err)
-			return map[string]string{}
-		}
+
+	b, err := os.ReadFile(filepath.Join(f.dir, peersFile))
+	if err != nil {
+		return peers
+	}
+
+	if err := json.Unmarshal(b, &peers); err != nil || peers == nil {
+		f.log.Warn("cannot parse the saved peers; continuing without them", "err", err)
+		return map[string]string{}
 	}
 	return peers
 }
@@ -38,6 +42,7 @@ func (f peerFile) savePeers(peers map[string]string) {
 	if f.dir == "" {
 		return
 	}
+
 	b, _ := json.Marshal(peers)
 	if err := atomicfile.Write(vfs.OS(), filepath.Join(f.dir, peersFile), b); err != nil {
 		f.log.Warn("cannot save the addresses of peers", "err", err)

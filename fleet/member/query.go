@@ -80,18 +80,21 @@ func (s *peerServer) serveQuery(w http.ResponseWriter, r *http.Request) {
 		s.rejectRequest(w, r, http.StatusMisdirectedRequest, fmt.Errorf("this is node %q", s.cfg.Name))
 		return
 	}
+
 	kind, from, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, queryPath), "/")
 	f := s.queries.lookUp(kind)
 	if f == nil {
 		http.Error(w, fmt.Sprintf("this version does not support queries of kind %.100q", kind), http.StatusNotFound)
 		return
 	}
+
 	select {
 	case s.querySlots <- struct{}{}:
 		defer func() { <-s.querySlots }()
 	case <-r.Context().Done():
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), queryTimeout)
 	defer cancel()
 	response, err := f(ctx, from, query)
@@ -99,6 +102,7 @@ func (s *peerServer) serveQuery(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusUnprocessableEntity)
 		return
 	}
+
 	body := deflate(response)
 	w.Header().Set("Content-Encoding", "gzip")
 	s.signer.signResponse(w, r, s.cfg.Cluster, nonce, body)
@@ -111,11 +115,13 @@ func (s *peerServer) admitQuery(w http.ResponseWriter, r *http.Request, query []
 		s.rejectRequest(w, r, http.StatusConflict, fmt.Errorf("this is cluster %q, not %.100q", s.cfg.Cluster, cluster))
 		return "", false
 	}
+
 	nonce, err := s.signer.verifyRequest(r, s.cfg.Cluster, query)
 	if err != nil {
 		s.rejectRequest(w, r, http.StatusUnauthorized, err)
 		return "", false
 	}
+
 	s.state.recordRequest()
 	return nonce, true
 }
@@ -126,22 +132,27 @@ func (c *peerClient) sendQuery(ctx context.Context, node, kind string, query []b
 	if addr == "" {
 		return nil, fmt.Errorf("ask %s: it is not a living node of this cluster", node)
 	}
+
 	path := queryPath + url.PathEscape(kind) + "/" + url.PathEscape(c.cfg.Name)
 	req, nonce, err := c.newRequest(ctx, addr, path, query)
 	if err != nil {
 		return nil, err
 	}
 	req.Header.Set(recipientHeader, url.PathEscape(node))
-	req.Header.Set("Accept-Encoding", "gzip") // disables transparent decompression: the signature covers the compressed body
+	// This disables transparent decompression: the signature covers the compressed body.
+	req.Header.Set("Accept-Encoding", "gzip")
+
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return nil, withoutURL(err)
 	}
 	defer resp.Body.Close()
+
 	b, err := readAtMost(resp.Body, maxResponseBytes)
 	if err != nil {
 		return nil, err
 	}
+
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("peer returned %s: %s", resp.Status, firstLine(b))
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 // A componentMessage is a message from a component to the component with the same ID on another
@@ -31,7 +32,9 @@ type messageQueue struct {
 	messages []componentMessage // oldest first
 }
 
-func newMessageQueue(log *slog.Logger, view *cell.Cell[owner.View], send func(context.Context, componentMessage) bool) *messageQueue {
+func newMessageQueue(
+	log *slog.Logger, view *cell.Cell[owner.View], send func(context.Context, componentMessage) bool,
+) *messageQueue {
 	return &messageQueue{log: log, view: view, send: send, wake: make(chan struct{}, 1)}
 }
 
@@ -50,6 +53,7 @@ func (q *messageQueue) pushMessage(msg componentMessage) {
 		q.messages = append(q.messages, msg)
 	}
 	q.mu.Unlock()
+
 	if !hasRoom {
 		q.log.Warn("dropped a message to a peer: too many are queued", "peer", msg.node, "component", msg.component)
 	}
@@ -60,11 +64,15 @@ func (q *messageQueue) pushMessage(msg componentMessage) {
 func (q *messageQueue) popMessage() (msg componentMessage, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	if len(q.messages) == 0 {
 		return componentMessage{}, false
 	}
-	msg, q.messages[0] = q.messages[0], componentMessage{}
-	if q.messages = q.messages[1:]; len(q.messages) > 0 {
+
+	msg = q.messages[0]
+	q.messages[0] = componentMessage{}
+	q.messages = q.messages[1:]
+	if len(q.messages) > 0 {
 		signal(q.wake)
 	}
 	return msg, true
@@ -77,16 +85,20 @@ func (q *messageQueue) run(ctx context.Context) {
 	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(drainTimeout, cancel) })()
+
 	var retries atomic.Int64 // messages that wait for a retry
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for range queueWorkers {
 		wg.Go(func() {
 			for msg, ok := q.awaitMessage(ctx); ok; msg, ok = q.awaitMessage(ctx) {
-				if q.send(sending, msg) || msg.failures == maxAttempts-1 || ctx.Err() != nil {
+				isSent := q.send(sending, msg)
+				if isSent || msg.failures == maxAttempts-1 || ctx.Err() != nil {
 					continue
 				}
-				if retries.Add(1) > int64(q.capacity()) {
+
+				waiting := retries.Add(1)
+				if waiting > int64(q.capacity()) {
 					retries.Add(-1)
 					continue
 				}
@@ -106,6 +118,7 @@ func (q *messageQueue) awaitMessage(ctx context.Context) (componentMessage, bool
 		if msg, ok := q.popMessage(); ok {
 			return msg, true
 		}
+
 		select {
 		case <-q.wake:
 		case <-ctx.Done():
@@ -116,7 +129,7 @@ func (q *messageQueue) awaitMessage(ctx context.Context) (componentMessage, bool
 
 // retryLater queues a message again after an exponential backoff.
 func (q *messageQueue) retryLater(ctx context.Context, msg componentMessage) {
-	if sleep(ctx, tickInterval<<msg.failures) {
+	if backoff.Sleep(ctx, tickInterval<<msg.failures) {
 		msg.failures++
 		q.pushMessage(msg)
 	}

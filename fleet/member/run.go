@@ -7,6 +7,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/member/ckit"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 // skewWarning is the distance to the peers' median clock above which the node warns.
@@ -17,6 +18,7 @@ func (n *Node) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer close(n.liveness.done)
+
 	n.liveness.lease.Renew(time.Now())
 	wg.Go(func() { n.gossip.renewMetadata(ctx) })
 	wg.Go(func() { n.joiner.keepJoining(ctx) })
@@ -24,6 +26,7 @@ func (n *Node) Run(ctx context.Context) {
 	wg.Go(func() { n.client.keepLifelines(ctx) })
 	wg.Go(func() { n.warnOfSkew(ctx) })
 	wg.Go(func() { n.queue.run(ctx) })
+
 	timer := time.NewTimer(untilTick(time.Now(), tickInterval))
 	defer timer.Stop()
 	for {
@@ -31,7 +34,7 @@ func (n *Node) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-n.state.updated:
-			if n.state.isLarge() && !sleep(ctx, batchDelay) {
+			if n.state.isLarge() && !backoff.Sleep(ctx, batchDelay) {
 				return
 			}
 		case <-timer.C:
@@ -55,11 +58,13 @@ func (n *Node) runTick(ctx context.Context, wg *sync.WaitGroup) {
 	if wasPaused {
 		n.gossip.transport.SetGate(true)
 	}
+
 	tick := n.state.tickRoster(n.liveness.lease, wasPaused)
 	n.stages.logTick(tick)
 	for _, d := range tick.deaths {
 		n.counters.takeover.Observe(d.Known.Sub(d.Proof).Seconds())
 	}
+
 	isMuted := tick.stage == roster.Displaced && tick.rival != ""
 	if wasPaused && !isMuted {
 		// The gossip needs the new metadata before the gate opens. Otherwise it would refute this
@@ -68,6 +73,7 @@ func (n *Node) runTick(ctx context.Context, wg *sync.WaitGroup) {
 	}
 	n.liveness.lease.Renew(begin)
 	n.gossip.transport.SetGate(isMuted)
+
 	for _, a := range tick.actions {
 		n.performAction(ctx, wg, a)
 	}
@@ -106,11 +112,13 @@ func signal(c chan struct{}) {
 
 // warnOfSkew logs when this node's clock starts or stops differing from the median clock.
 func (n *Node) warnOfSkew(ctx context.Context) {
-	for warned := false; sleep(ctx, 10*time.Second); {
+	warned := false
+	for backoff.Sleep(ctx, 10*time.Second) {
 		skew := n.Skew()
 		isSkewed := skew.Abs() > skewWarning
 		if isSkewed && !warned {
-			n.cfg.Log.Warn("this node's clock differs from those of its peers; above 1s the node stops scraping", "peers_ahead", skew)
+			n.cfg.Log.Warn("this node's clock differs from those of its peers; above 1s the node stops scraping",
+				"peers_ahead", skew)
 		} else if !isSkewed && warned {
 			n.cfg.Log.Info("this node's clock agrees with those of its peers again")
 		}

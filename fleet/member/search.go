@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 // searchCluster contacts further peers before this node first participates: the spare addresses,
@@ -21,9 +23,11 @@ func (j *joiner) searchCluster(ctx context.Context, spare []string) joinResult {
 	if !j.state.needsCluster() {
 		return joinSucceeded
 	}
+
 	saved := slices.Collect(maps.Values(j.file.loadPeers()))
 	saved = slices.DeleteFunc(saved, func(addr string) bool { return addr == j.cfg.Advertise.String() })
 	rand.Shuffle(len(saved), func(i, j int) { saved[i], saved[j] = saved[j], saved[i] })
+
 	if j.joinInBatches(ctx, spare, j.joinPeer) == joinStalled {
 		return joinStalled
 	}
@@ -45,20 +49,29 @@ func (j *joiner) resyncStartingPeers(ctx context.Context) joinResult {
 			addrs = append(addrs, e.Addr)
 		}
 	}
-	if len(addrs) == 0 || !j.state.needsCluster() || !sleep(ctx, resyncDelay) {
+
+	if len(addrs) == 0 || !j.state.needsCluster() {
+		return joinSucceeded
+	}
+
+	if !backoff.Sleep(ctx, resyncDelay) {
 		return joinSucceeded
 	}
 	return j.joinInBatches(ctx, addrs, j.client.syncEntries)
 }
 
 // joinInBatches calls join for MaxPeers addresses at a time, as searchCluster describes.
-func (j *joiner) joinInBatches(ctx context.Context, addrs []string, join func(context.Context, string) error) joinResult {
+func (j *joiner) joinInBatches(
+	ctx context.Context, addrs []string, join func(context.Context, string) error,
+) joinResult {
 	begin := time.Now()
 	for batch := range slices.Chunk(addrs, cmp.Or(j.cfg.MaxPeers, maxSavedPeers)) {
 		if !j.state.needsCluster() || ctx.Err() != nil || time.Since(begin) >= joinGracePeriod {
 			break
 		}
-		if m, _ := joinAny(ctx, batch, join); m == joinStalled {
+
+		result, _ := joinAny(ctx, batch, join)
+		if result == joinStalled {
 			return joinStalled
 		}
 	}
@@ -78,8 +91,12 @@ func (j *joiner) joinSavedPeer(ctx context.Context, addr string) error {
 // rejoinSavedPeers searches the cluster for a node without addresses of peers,
 // which is usually the node that all others join.
 func (j *joiner) rejoinSavedPeers(ctx context.Context) {
-	for j.searchCluster(ctx, nil) == joinStalled && sleep(ctx, joinRetry) {
+	for j.searchCluster(ctx, nil) == joinStalled {
+		if !backoff.Sleep(ctx, joinRetry) {
+			break
+		}
 	}
+
 	if ctx.Err() == nil {
 		j.recordResult(joinNoPeers, nil)
 	}

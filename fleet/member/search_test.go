@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
 // withPeers sets the addresses that a node looks up.
@@ -57,7 +59,7 @@ func TestNewNodeWaitsForAPeerThatIsStillSearching(t *testing.T) {
 		b.awaitConverged(time.Second, "the cluster", 1, serving)
 		slow := b.start("node-1", func(c *Config) {
 			c.Peers = func(ctx context.Context) ([]string, error) {
-				sleep(ctx, 300*time.Millisecond)
+				backoff.Sleep(ctx, 300*time.Millisecond)
 				return []string{serving.addr}, nil
 			}
 		})

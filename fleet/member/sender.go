@@ -31,10 +31,13 @@ func (s *sender) send(ctx context.Context, wg *sync.WaitGroup, a roster.Action, 
 		e := &a.Entries[i]
 		versions = fmt.Appendln(versions, uint64(e.Instance), e.Seq, e.Loans.Seq, e.Down)
 	}
+
 	id := messageID{addr: a.Addr, entries: string(versions)}
-	if _, isPending := s.inFlight.LoadOrStore(id, nil); isPending {
+	_, isPending := s.inFlight.LoadOrStore(id, nil)
+	if isPending {
 		return
 	}
+
 	wg.Go(func() {
 		defer s.inFlight.Delete(id)
 		select {

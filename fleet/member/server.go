@@ -45,8 +45,14 @@ type peerServer struct {
 // newPeerServer returns a server with the same configuration, state and key as client.
 func newPeerServer(client *peerClient, c *counters) *peerServer {
 	return &peerServer{
-		cfg: client.cfg, state: client.state, liveness: client.liveness, counters: c, client: client, signer: client.signer,
-		messageSlots: make(chan struct{}, maxActiveMessages), querySlots: make(chan struct{}, maxActiveQueries),
+		cfg:          client.cfg,
+		state:        client.state,
+		liveness:     client.liveness,
+		counters:     c,
+		client:       client,
+		signer:       client.signer,
+		messageSlots: make(chan struct{}, maxActiveMessages),
+		querySlots:   make(chan struct{}, maxActiveQueries),
 	}
 }
 
@@ -86,6 +92,7 @@ func (s *peerServer) admitRequest(w http.ResponseWriter, r *http.Request, body [
 		s.rejectRequest(w, r, http.StatusConflict, fmt.Errorf("this is cluster %q, not %.100q", s.cfg.Cluster, cluster))
 		return "", false
 	}
+
 	nonce, err := s.signer.verifyRequest(r, s.cfg.Cluster, body)
 	switch {
 	case err != nil:
@@ -123,6 +130,7 @@ func (s *peerServer) serveMessage(w http.ResponseWriter, r *http.Request) {
 		s.rejectRequest(w, r, http.StatusServiceUnavailable, errBusy)
 		return
 	}
+
 	b, ok := s.readBody(w, r, maxMessageBytes)
 	if !ok {
 		return
@@ -131,6 +139,7 @@ func (s *peerServer) serveMessage(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
+
 	msg, err := roster.DecodeMessage(b)
 	if err != nil {
 		s.rejectRequest(w, r, http.StatusBadRequest, err)
@@ -140,6 +149,7 @@ func (s *peerServer) serveMessage(w http.ResponseWriter, r *http.Request) {
 		s.rejectRequest(w, r, http.StatusServiceUnavailable, errEnded)
 		return
 	}
+
 	reply := roster.EncodeMessage(s.handleMessage(r.Context(), msg))
 	s.signer.signResponse(w, r, s.cfg.Cluster, nonce, reply)
 	w.Write(reply)
@@ -152,7 +162,8 @@ func (s *peerServer) handleMessage(ctx context.Context, msg roster.Message) rost
 	case roster.Send, roster.Sync:
 		reply.Entries = s.state.mergeEntries(msg)
 	case roster.Ask:
-		reply.Suspect, reply.SuspectInstance = msg.Suspect, msg.SuspectInstance
+		reply.Suspect = msg.Suspect
+		reply.SuspectInstance = msg.SuspectInstance
 		reply.Reachable = s.client.probePeer(ctx, msg.Suspect, msg.SuspectInstance)
 	case roster.Has:
 		reply.Reachable = s.cfg.Has != nil && s.cfg.Has(msg.Component)
@@ -161,7 +172,9 @@ func (s *peerServer) handleMessage(ctx context.Context, msg roster.Message) rost
 			s.cfg.OnMessage(msg.Component, msg.Sender, msg.Note)
 		}
 	}
+
 	p := s.state.currentPulse()
-	reply.Clock, reply.Digest = p.Clock, p.Digest
+	reply.Clock = p.Clock
+	reply.Digest = p.Digest
 	return reply
 }

@@ -51,11 +51,19 @@ func newClusterState(cfg *Config, c *counters, needsSearch bool) (s *clusterStat
 		members:     map[string]gossipMember{},
 		hasSearched: !needsSearch,
 	}
+
 	s.roster = roster.New(roster.Config{
-		Name: cfg.Name, Addr: cfg.Advertise.String(), Instance: s.self,
-		Version: cfg.Version, Zone: cfg.Zone, Host: cfg.Host, Quorum: cfg.Quorum, Features: roster.NewFeatures(cfg.Locality),
+		Name:     cfg.Name,
+		Addr:     cfg.Advertise.String(),
+		Instance: s.self,
+		Version:  cfg.Version,
+		Zone:     cfg.Zone,
+		Host:     cfg.Host,
+		Quorum:   cfg.Quorum,
+		Features: roster.NewFeatures(cfg.Locality),
 	})
 	s.states, initial = ckit.NewStates(cfg.Name)
+
 	s.publishLocked(time.Now().Round(0))
 	return s, initial
 }
@@ -100,8 +108,15 @@ func (s *clusterState) tickRoster(lease *schedule.Lease, wasPaused bool) (result
 			s.cfg.Log.Warn("this node did not run for a while, or its clock jumped; it leaves the cluster and joins again")
 			r.Fence(now, lease.Served())
 		}
+
 		r.Tick(now)
-		result = tickResult{actions: r.Take(), deaths: r.Deaths(), stage: r.Stage(), rival: r.Rival(), until: r.Self().Until}
+		result = tickResult{
+			actions: r.Take(),
+			deaths:  r.Deaths(),
+			stage:   r.Stage(),
+			rival:   r.Rival(),
+			until:   r.Self().Until,
+		}
 		s.publishLocked(now)
 	})
 	return result
@@ -112,11 +127,13 @@ func (s *clusterState) mergeEntries(msg roster.Message) (entries []roster.Entry)
 	s.update(func(r *roster.Roster, now time.Time) {
 		r.Heard(now, msg.Sender, msg.Instance)
 		r.Learn(now, msg.Entries...)
+
 		if msg.Kind == roster.Sync {
 			entries = r.Entries()
 		} else {
 			entries = []roster.Entry{r.Self()}
 		}
+
 		if r.IsLarge() { // the next tick builds one View for many messages
 			s.publishPulseLocked(now)
 		} else {
@@ -130,6 +147,7 @@ func (s *clusterState) mergeEntries(msg roster.Message) (entries []roster.Entry)
 // hold mu.
 func (s *clusterState) publishLocked(now time.Time) {
 	s.publishPulseLocked(now)
+
 	if c := s.roster.Changes(); c != s.changes || s.metadata.Load() == nil {
 		begin := time.Now()
 		s.changes = c
@@ -138,6 +156,7 @@ func (s *clusterState) publishLocked(now time.Time) {
 		s.view.Set(s.roster.View())
 		s.counters.publishing.Observe(time.Since(begin).Seconds())
 	}
+
 	if !s.roster.Watches(s.watched.Load()) {
 		s.watched.Set(s.roster.Watched())
 	}
@@ -255,9 +274,11 @@ func (s *clusterState) livingAddr(name string) string {
 // addrOf returns the address for messages to a node, or "". It prefers the incarnation that has not
 // left, and otherwise uses the latest one that has.
 func (s *clusterState) addrOf(name string) string {
-	now, addr := time.Now(), ""
+	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	var addr string
 	for _, e := range s.roster.Named(name) {
 		if e.Down {
 			continue

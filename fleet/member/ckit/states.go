@@ -161,6 +161,7 @@ func (s *States) Leave(node string) {
 // broadcast: st itself, or a refutation if st is about this node.
 func (s *States) Receive(st Statement) (Statement, bool) {
 	s.clock.Observe(st.Time)
+
 	known, ok := s.latest[st.Node]
 	switch {
 	case st.Node == s.self:
@@ -173,6 +174,7 @@ func (s *States) Receive(st Statement) (Statement, bool) {
 	case !ok && !s.members[st.Node] && len(s.latest) >= len(s.members)+maxNonMembers:
 		return Statement{}, false
 	}
+
 	s.latest[st.Node] = st
 	return st, true
 }
@@ -181,6 +183,7 @@ func (s *States) Receive(st Statement) (Statement, bool) {
 // about non-members: these have left, or their own message has yet to arrive.
 func (s *States) Merge(from Snapshot) []Statement {
 	s.clock.Observe(from.Time)
+
 	var broadcasts []Statement
 	for _, st := range from.Statements {
 		if !s.members[st.Node] {

@@ -1,6 +1,7 @@
 package ckit
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -16,9 +17,10 @@ import (
 // NodeStates}, the latter an array of such bodies. Strings are of msgpack's
 // old raw type, integers unsigned, unknown fields are ignored.
 const (
-	magic0, magic1 = 0x12, 0x01
-	typeState      = 0x01
-	headerLen      = 3
+	magic0    = 0x12
+	magic1    = 0x01
+	typeState = 0x01
+	headerLen = 3
 )
 
 // maxTime is a time that ticking cannot reach. Later times are rejected, so that one peer cannot
@@ -54,13 +56,15 @@ func (s Statement) Encode() []byte {
 
 // Decode decodes a user message. It fails with ErrForeign or ErrMalformed, and does not retain b.
 func Decode(b []byte) (Statement, error) {
-	if len(b) < headerLen || b[0] != magic0 || b[1] != magic1 || b[2] != typeState {
+	if !bytes.HasPrefix(b, []byte{magic0, magic1, typeState}) {
 		return Statement{}, ErrForeign
 	}
+
 	var w wireStatement
 	if err := unmarshal(b[headerLen:], &w); err != nil {
 		return Statement{}, err
 	}
+
 	s := w.toStatement()
 	if !s.isValid() {
 		return Statement{}, fmt.Errorf("%w: node %q in state %d at %d", ErrMalformed, w.NodeName, w.NewState, w.Time)
@@ -84,10 +88,12 @@ func DecodeSnapshot(b []byte) (Snapshot, error) {
 	if err := unmarshal(b, &w); err != nil {
 		return Snapshot{}, err
 	}
+
 	s := Snapshot{Time: Time(w.CurrentTime)}
 	if s.Time > maxTime {
 		return Snapshot{}, fmt.Errorf("%w: time %d", ErrMalformed, s.Time)
 	}
+
 	for _, ws := range w.NodeStates {
 		if st := ws.toStatement(); st.isValid() {
 			s.Statements = append(s.Statements, st)
@@ -97,7 +103,8 @@ func DecodeSnapshot(b []byte) (Snapshot, error) {
 }
 
 func (s Statement) isValid() bool {
-	return s.Node != "" && s.State >= Viewer && s.State <= Terminating && s.Time <= maxTime
+	isKnownState := s.State >= Viewer && s.State <= Terminating
+	return s.Node != "" && isKnownState && s.Time <= maxTime
 }
 
 func (s Statement) toWire() wireStatement {

@@ -19,8 +19,10 @@ import (
 // A node of a large cluster holds packet connections to many peers, so they are pinged rarely. A
 // probe whose packet is lost is repeated over a stream.
 const (
-	packetPing, packetIdle = 12 * time.Second, 22 * time.Second
-	streamPing, streamIdle = 2 * time.Second, 3 * time.Second
+	packetPing = 12 * time.Second
+	packetIdle = 22 * time.Second
+	streamPing = 2 * time.Second
+	streamIdle = 3 * time.Second
 )
 
 // newClient returns an HTTP/2-only client with its own connections. It closes a connection if a
@@ -30,6 +32,7 @@ func (t *Transport) newClient(ping, idle time.Duration) *http.Client {
 	var protocols http.Protocols
 	protocols.SetHTTP2(t.cfg.TLS != nil)
 	protocols.SetUnencryptedHTTP2(t.cfg.TLS == nil)
+
 	tr := &http.Transport{
 		DialContext:         t.dialTCP,
 		Protocols:           &protocols,
@@ -45,6 +48,7 @@ func (t *Transport) newClient(ping, idle time.Duration) *http.Client {
 	if t.cfg.TLS != nil {
 		tr.TLSClientConfig = t.cfg.TLS.Clone()
 	}
+
 	return &http.Client{
 		Transport:     tr,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -58,13 +62,16 @@ func (t *Transport) dialTCP(ctx context.Context, network, addr string) (net.Conn
 		return nil, errGate
 	}
 	defer ep.work.Done()
+
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	defer context.AfterFunc(ep.ctx, cancel)()
+
 	conn, err := t.cfg.Dial(ctx, network, addr)
 	if err != nil {
 		return nil, err
 	}
+
 	stop := context.AfterFunc(ep.ctx, func() { conn.Close() })
 	return &epochConn{conn, stop}, nil
 }
@@ -87,6 +94,7 @@ func (t *Transport) newRequest(ctx context.Context, addr, route string, body io.
 	if t.cfg.TLS != nil {
 		scheme = "https"
 	}
+
 	r := &http.Request{
 		Method:        http.MethodPost,
 		URL:           &url.URL{Scheme: scheme, Host: addr, Path: BasePath + route},
@@ -101,13 +109,15 @@ func (t *Transport) newRequest(ctx context.Context, addr, route string, body io.
 // than sendTimeout are dropped and count as failed.
 func (t *Transport) sendPackets(ctx context.Context, addr string, batch []packet) {
 	fresh := batch
-	for now := time.Now(); len(fresh) > 0 && now.Sub(fresh[0].at) > sendTimeout; {
+	now := time.Now()
+	for len(fresh) > 0 && now.Sub(fresh[0].at) > sendTimeout {
 		fresh = fresh[1:]
 	}
 	t.metrics.txFailed.Add(float64(len(batch) - len(fresh)))
 	if len(fresh) == 0 {
 		return
 	}
+
 	if err := t.postFrames(ctx, addr, fresh); err != nil {
 		t.metrics.txFailed.Add(float64(len(fresh)))
 		t.cfg.Log.Debug("packets not sent", "peer", addr, "packets", len(fresh), "err", err)
@@ -121,17 +131,22 @@ func (t *Transport) postFrames(ctx context.Context, addr string, batch []packet)
 	if t.isStale() {
 		return errGate
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
+
 	pieces := make([][]byte, len(batch))
 	for i, p := range batch {
 		pieces[i] = p.buf
 	}
 	frames := bytes.Join(pieces, nil)
+
 	body := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(frames)), nil }
 	first, _ := body()
 	r := t.newRequest(ctx, addr, "message", first)
-	r.ContentLength, r.GetBody = int64(len(frames)), body
+	r.ContentLength = int64(len(frames))
+	r.GetBody = body
+
 	resp, err := t.packetClient.Do(r)
 	if err != nil {
 		return err
@@ -164,6 +179,7 @@ func (t *Transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 		return nil, fmt.Errorf("open stream to %s: %w", a.Addr, errGate)
 	}
 	defer ep.work.Done()
+
 	ctx, cancel := context.WithTimeout(ep.ctx, timeout)
 	body, w := io.Pipe()
 	r := t.newRequest(ctx, a.Addr, "stream", body)
@@ -171,9 +187,11 @@ func (t *Transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 		body, w = io.Pipe()
 		return body, nil
 	}
+
 	resp, err := t.streamClient.Do(r)
 	if err == nil {
-		if err = checkResponse(resp); err != nil {
+		err = checkResponse(resp)
+		if err != nil {
 			resp.Body.Close()
 		}
 	}
@@ -182,9 +200,14 @@ func (t *Transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 		cancel()
 		return nil, fmt.Errorf("open stream to %s: %w", a.Addr, err)
 	}
-	out := func(frame []byte) error { _, err := w.Write(frame); return err }
+
+	out := func(frame []byte) error {
+		_, err := w.Write(frame)
+		return err
+	}
 	s := t.newStream(resp.Body, out, addrOf(a.Addr))
-	ep.work.Go(func() { (&outboundStream{stream: s, body: resp.Body, w: w, cancel: cancel}).releaseWhenDone(ctx) })
+	outbound := &outboundStream{stream: s, body: resp.Body, w: w, cancel: cancel}
+	ep.work.Go(func() { outbound.releaseWhenDone(ctx) })
 	return s, nil
 }
 
@@ -202,6 +225,7 @@ type outboundStream struct {
 func (s *outboundStream) releaseWhenDone(ctx context.Context) {
 	defer s.body.Close()
 	defer s.cancel()
+
 	select {
 	case <-s.done:
 	case <-ctx.Done():
@@ -210,9 +234,11 @@ func (s *outboundStream) releaseWhenDone(ctx context.Context) {
 		}
 		s.closeWithError(errGate)
 	}
+
 	if s.checkOpen() == net.ErrClosed && s.writing.TryLock() {
 		defer s.writing.Unlock()
 		s.w.Close()
+
 		if s.reading.TryLock() {
 			defer s.reading.Unlock()
 			_, _ = io.Copy(io.Discard, s.body)

@@ -65,6 +65,7 @@ func (f *frameReader) readHeader() (int, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	var b [longHeader - 1]byte
 	size := b[:shortHeader-1]
 	switch magic {
@@ -77,6 +78,7 @@ func (f *frameReader) readHeader() (int, error) {
 	if _, err := io.ReadFull(f.r, size); err != nil {
 		return 0, noEOF(err)
 	}
+
 	n := uint64(binary.BigEndian.Uint16(size))
 	if magic == magicLong {
 		n = uint64(binary.BigEndian.Uint32(size))
@@ -84,6 +86,7 @@ func (f *frameReader) readHeader() (int, error) {
 	if n > uint64(f.max) {
 		return 0, fmt.Errorf("%w: %d bytes, limit %d", errFrame, n, f.max)
 	}
+
 	f.frames++
 	return int(n), nil
 }
@@ -96,6 +99,7 @@ func (f *frameReader) readPacket() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var buf []byte
 	for len(buf) < n {
 		if len(buf) == cap(buf) {
@@ -105,6 +109,7 @@ func (f *frameReader) readPacket() ([]byte, error) {
 			}
 			buf = append(make([]byte, 0, size), buf...)
 		}
+
 		m, err := f.r.Read(buf[len(buf):cap(buf)])
 		buf = buf[:len(buf)+m]
 		if err != nil && len(buf) < n {
@@ -120,6 +125,7 @@ func (f *frameReader) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
+
 	for f.left == 0 {
 		n, err := f.readHeader()
 		if err != nil {
@@ -127,6 +133,7 @@ func (f *frameReader) Read(p []byte) (int, error) {
 		}
 		f.left = n
 	}
+
 	n, err := f.r.Read(p[:min(len(p), f.left)])
 	f.left -= n
 	if err != nil && f.left > 0 {

@@ -37,6 +37,7 @@ type lane struct {
 func (ls *laneSet) push(peer string, p packet) (dropped int, start bool) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
+
 	l := ls.byPeer[peer]
 	if l == nil {
 		if ls.bytes+len(p.buf) > ls.maxBytes {
@@ -48,6 +49,7 @@ func (ls *laneSet) push(peer string, p packet) (dropped int, start bool) {
 		}
 		ls.byPeer[peer] = l
 	}
+
 	for len(l.queue) > 0 && (len(l.queue) >= ls.maxPackets || ls.bytes+len(p.buf) > ls.maxBytes) {
 		ls.popLocked(l)
 		dropped++
@@ -55,10 +57,13 @@ func (ls *laneSet) push(peer string, p packet) (dropped int, start bool) {
 	if ls.bytes+len(p.buf) > ls.maxBytes {
 		return dropped + 1, false // its worker is busy with the last batch
 	}
+
 	l.queue = append(l.queue, p)
 	ls.packets++
 	ls.bytes += len(p.buf)
-	start, l.hasWorker = !l.hasWorker, true
+
+	start = !l.hasWorker
+	l.hasWorker = true
 	return dropped, start
 }
 
@@ -67,11 +72,13 @@ func (ls *laneSet) push(peer string, p packet) (dropped int, start bool) {
 func (ls *laneSet) popBatch(peer string) []packet {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
+
 	l := ls.byPeer[peer]
 	if l == nil || len(l.queue) == 0 {
 		delete(ls.byPeer, peer)
 		return nil
 	}
+
 	var batch []packet
 	for size := 0; len(l.queue) > 0; {
 		size += len(l.queue[0].buf)
@@ -88,11 +95,13 @@ func (ls *laneSet) popBatch(peer string) []packet {
 func (ls *laneSet) clear() int {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
+
 	n := ls.packets
 	for _, l := range ls.byPeer {
 		l.queue = nil
 	}
-	ls.packets, ls.bytes = 0, 0
+	ls.packets = 0
+	ls.bytes = 0
 	return n
 }
 
@@ -108,6 +117,7 @@ func (ls *laneSet) popLocked(l *lane) packet {
 	p := l.queue[0]
 	l.queue[0] = packet{}
 	l.queue = l.queue[1:]
+
 	ls.packets--
 	ls.bytes -= len(p.buf)
 	return p

@@ -41,9 +41,11 @@ const maxClients = 1024
 func (l *requestLimiter) acquire(from netip.Prefix, now time.Time) admissionResult {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.open >= l.maxOpen {
 		return overTotalLimit
 	}
+
 	v := l.byAddr[from]
 	if v == nil {
 		if len(l.byAddr) >= maxClients && !l.evictIdleLocked(now) {
@@ -55,10 +57,13 @@ func (l *requestLimiter) acquire(from netip.Prefix, now time.Time) admissionResu
 		}
 		l.byAddr[from] = v
 	}
+
 	v.refillTokens(l.rate, now)
-	if v.open >= l.maxByAddr || l.rate > 0 && v.tokens < 1 {
+	isOverRate := l.rate > 0 && v.tokens < 1
+	if v.open >= l.maxByAddr || isOverRate {
 		return overAddrLimit
 	}
+
 	v.tokens--
 	v.open++
 	l.open++
@@ -87,7 +92,8 @@ func (l *requestLimiter) evictIdleLocked(now time.Time) bool {
 	before := len(l.byAddr)
 	for from, v := range l.byAddr {
 		v.refillTokens(l.rate, now)
-		if v.open == 0 && v.tokens >= 2*l.rate-1 || v.open == 0 && l.rate == 0 {
+		isRefilled := l.rate == 0 || v.tokens >= 2*l.rate-1
+		if v.open == 0 && isRefilled {
 			delete(l.byAddr, from)
 		}
 	}
@@ -101,7 +107,9 @@ func clientPrefix(remoteAddr string) netip.Prefix {
 	if err != nil {
 		return netip.Prefix{}
 	}
-	addr, bits := ap.Addr().Unmap().WithZone(""), 32
+
+	addr := ap.Addr().Unmap().WithZone("")
+	bits := 32
 	if addr.Is6() {
 		bits = 64
 	}

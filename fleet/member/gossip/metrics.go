@@ -38,6 +38,7 @@ func newTransportMetrics(reg prometheus.Registerer, rxQueue, txQueue func() int)
 			prometheus.GaugeOpts{Name: "cluster_transport_" + name, Help: help},
 			func() float64 { return float64(of()) }))
 	}
+
 	m.rxPackets = counter("rx_packets_total", "Packets received and handed to the gossip.")
 	m.rxBytes = counter("rx_bytes_total", "Bytes of packets received and handed to the gossip.")
 	m.rxFailed = counter("rx_packets_failed_total", "Packets received and dropped: malformed, queue full or gate closed.")
@@ -46,20 +47,26 @@ func newTransportMetrics(reg prometheus.Registerer, rxQueue, txQueue func() int)
 	m.txFailed = counter("tx_packets_failed_total", "Packets not sent: peer unreachable, queue full or gate closed.")
 	length("rx_packet_queue_length", "Packets received that wait for the gossip.", rxQueue)
 	length("tx_packet_queue_length", "Packets that wait to be sent, to all peers.", txQueue)
+
 	m.streamRxPackets = counter("stream_rx_packets_total", "Frames received on streams.")
 	m.streamRxBytes = counter("stream_rx_bytes_total", "Payload bytes received on streams.")
 	m.streamRxFailed = counter("stream_rx_packets_failed_total", "Reads from streams that failed.")
 	m.streamTxPackets = counter("stream_tx_packets_total", "Frames sent on streams.")
 	m.streamTxBytes = counter("stream_tx_bytes_total", "Payload bytes sent on streams.")
 	m.streamTxFailed = counter("stream_tx_packets_failed_total", "Writes to streams that failed.")
+
 	m.streams = prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "cluster_transport_streams", Help: "Open streams, in both directions."})
+		Name: "cluster_transport_streams",
+		Help: "Open streams, in both directions.",
+	})
 	m.refused = prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "cluster_transport_refused_requests_total", Help: "Requests of peers that were refused, by reason."},
-		[]string{"reason"})
+		Name: "cluster_transport_refused_requests_total",
+		Help: "Requests of peers that were refused, by reason.",
+	}, []string{"reason"})
 	for _, reason := range []string{refusedBusy, refusedClosed, refusedMalformed} {
 		m.refused.WithLabelValues(reason)
 	}
+
 	m.all = append(m.all, m.streams, m.refused)
 	if reg != nil {
 		reg.MustRegister(m.all...)

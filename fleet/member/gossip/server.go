@@ -30,19 +30,23 @@ func (t *Transport) Handler() http.Handler {
 	return mux
 }
 
+// An epochHandler serves a request. Its context is done when the gate closes.
+type epochHandler func(context.Context, http.ResponseWriter, *http.Request)
+
 // admitRequest rejects the request, or passes it to next within the current epoch.
-func (t *Transport) admitRequest(w http.ResponseWriter, r *http.Request, limiter *requestLimiter, next func(context.Context, http.ResponseWriter, *http.Request)) {
+func (t *Transport) admitRequest(w http.ResponseWriter, r *http.Request, limiter *requestLimiter, next epochHandler) {
 	reject := func(status int, reason string) {
 		t.metrics.refused.WithLabelValues(reason).Inc()
 		w.WriteHeader(status)
 	}
+
 	ep := t.enterEpoch()
 	if ep == nil {
 		reject(http.StatusServiceUnavailable, refusedClosed)
 		return
 	}
 	defer ep.work.Done()
-	from := clientPrefix(r.RemoteAddr)
+
 	switch {
 	case r.ProtoMajor != 2:
 		reject(http.StatusHTTPVersionNotSupported, refusedMalformed)
@@ -51,6 +55,8 @@ func (t *Transport) admitRequest(w http.ResponseWriter, r *http.Request, limiter
 		reject(http.StatusBadRequest, refusedMalformed)
 		return
 	}
+
+	from := clientPrefix(r.RemoteAddr)
 	switch limiter.acquire(from, time.Now()) {
 	case overAddrLimit:
 		reject(http.StatusTooManyRequests, refusedBusy)
@@ -60,23 +66,29 @@ func (t *Transport) admitRequest(w http.ResponseWriter, r *http.Request, limiter
 		return
 	}
 	defer limiter.release(from)
+
 	next(ep.ctx, w, r)
 }
 
 // serveMessage queues the packets of one request.
 func (t *Transport) serveMessage(ctx context.Context, w http.ResponseWriter, r *http.Request) {
 	defer limitBodyReads(ctx, w)()
-	from, peer := addrOf(r.RemoteAddr), clientPrefix(r.RemoteAddr).String()
+
+	from := addrOf(r.RemoteAddr)
+	peer := clientPrefix(r.RemoteAddr).String()
+
 	frames := newFrameReader(r.Body, t.cfg.MaxFrame)
 	var held int64
 	frames.reserve = func(n int) bool {
 		held += int64(n)
 		return t.reading.Add(int64(n)) <= readingBytes
 	}
+
 	for {
 		payload, err := frames.readPacket()
 		t.reading.Add(-held)
 		held = 0
+
 		switch {
 		case err == io.EOF:
 			return // 200
@@ -111,6 +123,7 @@ func (t *Transport) serveStream(ctx context.Context, w http.ResponseWriter, r *h
 	if rc.Flush() != nil {
 		return // the peer has gone
 	}
+
 	out := func(frame []byte) error {
 		if _, err := w.Write(frame); err != nil {
 			return err
@@ -120,6 +133,7 @@ func (t *Transport) serveStream(ctx context.Context, w http.ResponseWriter, r *h
 	s := t.newStream(r.Body, out, addrOf(r.RemoteAddr))
 	_ = s.SetDeadline(time.Now().Add(bodyTimeout)) // memberlist sets its own
 	defer context.AfterFunc(ctx, func() { s.closeWithError(errGate) })()
+
 	select {
 	case t.streams <- s:
 	case <-s.done:
@@ -137,6 +151,7 @@ func (s *stream) abortIO(rc *http.ResponseController) {
 		s.writing.Lock()
 	}
 	defer s.writing.Unlock()
+
 	s.reading.Lock()
 	defer s.reading.Unlock()
 }
@@ -148,6 +163,7 @@ func limitBodyReads(ctx context.Context, w http.ResponseWriter) (release func())
 	isReleased := false
 	rc := http.NewResponseController(w)
 	_ = rc.SetReadDeadline(time.Now().Add(bodyTimeout))
+
 	stop := context.AfterFunc(ctx, func() {
 		mu.Lock()
 		defer mu.Unlock()
@@ -155,6 +171,7 @@ func limitBodyReads(ctx context.Context, w http.ResponseWriter) (release func())
 			_ = rc.SetReadDeadline(time.Unix(1, 0))
 		}
 	})
+
 	return func() {
 		stop()
 		mu.Lock()

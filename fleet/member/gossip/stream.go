@@ -33,9 +33,12 @@ type stream struct {
 func (t *Transport) newStream(in io.Reader, out func([]byte) error, remote net.Addr) *stream {
 	t.metrics.streams.Inc()
 	return &stream{
-		t: t, in: newFrameReader(in, t.cfg.MaxFrame), out: out,
-		local: net.TCPAddrFromAddrPort(t.cfg.Advertise), remote: remote,
-		done: make(chan struct{}),
+		t:      t,
+		in:     newFrameReader(in, t.cfg.MaxFrame),
+		out:    out,
+		local:  net.TCPAddrFromAddrPort(t.cfg.Advertise),
+		remote: remote,
+		done:   make(chan struct{}),
 	}
 }
 
@@ -44,9 +47,11 @@ func (t *Transport) newStream(in io.Reader, out func([]byte) error, remote net.A
 func (s *stream) closeWithError(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.err != nil {
 		return
 	}
+
 	s.err = err
 	stopTimer(s.readBy)
 	stopTimer(s.writeBy)
@@ -59,6 +64,7 @@ func (s *stream) checkOpen() error {
 	if s.t.isStale() {
 		s.closeWithError(errGate)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.err
@@ -71,16 +77,19 @@ func (s *stream) Read(p []byte) (int, error) {
 	if err := s.checkOpen(); err != nil {
 		return 0, err // do not wait for the lock during a graceful close
 	}
+
 	s.reading.Lock()
 	defer s.reading.Unlock()
 	if err := s.checkOpen(); err != nil {
 		return 0, err
 	}
+
 	before := s.in.frames
 	n, err := s.in.Read(p)
 	if ended := s.checkOpen(); ended != nil {
 		n, err = 0, ended
 	}
+
 	m := s.t.metrics
 	m.streamRxPackets.Add(float64(s.in.frames - before))
 	m.streamRxBytes.Add(float64(n))
@@ -95,6 +104,7 @@ func (s *stream) Read(p []byte) (int, error) {
 func (s *stream) Write(p []byte) (int, error) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
+
 	for n := 0; n < len(p); {
 		piece := p[n:min(len(p), n+s.t.cfg.MaxFrame)]
 		err := s.checkOpen()
@@ -108,6 +118,7 @@ func (s *stream) Write(p []byte) (int, error) {
 			}
 			return n, err
 		}
+
 		s.t.metrics.streamTxPackets.Inc()
 		s.t.metrics.streamTxBytes.Add(float64(len(piece)))
 		n += len(piece)
@@ -145,9 +156,11 @@ func (s *stream) SetWriteDeadline(at time.Time) error { return s.setDeadline(&s.
 func (s *stream) setDeadline(timer **time.Timer, at time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.err != nil {
 		return s.err
 	}
+
 	stopTimer(*timer)
 	*timer = nil
 	if !at.IsZero() {

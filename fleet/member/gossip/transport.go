@@ -124,11 +124,17 @@ func New(cfg Config) *Transport {
 		in:             laneSet{maxPackets: laneLen, maxBytes: laneBytes, maxBatch: 1},
 		out:            laneSet{maxPackets: laneLen, maxBytes: laneBytes, maxBatch: batchBytes},
 		messageLimiter: requestLimiter{maxOpen: maxMessages, maxByAddr: maxSenders},
-		streamLimiter:  requestLimiter{maxOpen: cfg.MaxStreams, maxByAddr: cfg.MaxPeerStreams, rate: cfg.PeerStreamRate},
-		open:           newEpoch(),
+		streamLimiter: requestLimiter{
+			maxOpen:   cfg.MaxStreams,
+			maxByAddr: cfg.MaxPeerStreams,
+			rate:      cfg.PeerStreamRate,
+		},
+		open: newEpoch(),
 	}
+
 	t.metrics = newTransportMetrics(cfg.Registry, t.in.countPackets, t.out.countPackets)
-	t.packetClient, t.streamClient = t.newClient(packetPing, packetIdle), t.newClient(streamPing, streamIdle)
+	t.packetClient = t.newClient(packetPing, packetIdle)
+	t.streamClient = t.newClient(streamPing, streamIdle)
 	return t
 }
 
@@ -138,6 +144,7 @@ func New(cfg Config) *Transport {
 func (t *Transport) SetGate(closed bool) {
 	t.gating.Lock()
 	defer t.gating.Unlock()
+
 	t.mu.Lock()
 	previous := t.open
 	switch {
@@ -147,9 +154,11 @@ func (t *Transport) SetGate(closed bool) {
 		t.open = newEpoch()
 	}
 	t.mu.Unlock()
+
 	if !closed || previous == nil {
 		return
 	}
+
 	previous.cancel()
 	t.metrics.rxFailed.Add(float64(t.in.clear()))
 	t.metrics.txFailed.Add(float64(t.out.clear()))
@@ -162,9 +171,11 @@ func (t *Transport) Shutdown() error {
 	t.mu.Lock()
 	t.shutDown = true
 	t.mu.Unlock()
+
 	t.SetGate(true)
 	t.packetClient.CloseIdleConnections()
 	t.streamClient.CloseIdleConnections()
+
 	if t.cfg.Registry != nil {
 		for _, c := range t.metrics.all {
 			t.cfg.Registry.Unregister(c)
@@ -182,6 +193,7 @@ func (t *Transport) enterEpoch() *epoch {
 	if t.isStale() {
 		return nil
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.open != nil {
@@ -199,10 +211,12 @@ func (t *Transport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error)
 		port = int(t.cfg.Advertise.Port())
 	case ip != "":
 		var err error
-		if addr, err = netip.ParseAddr(ip); err != nil {
+		addr, err = netip.ParseAddr(ip)
+		if err != nil {
 			return nil, 0, fmt.Errorf("read advertise address: %w", err)
 		}
 	}
+
 	if !addr.IsValid() || port == 0 {
 		return nil, 0, errors.New("advertise address is missing")
 	}
@@ -222,31 +236,38 @@ func (t *Transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, e
 		t.metrics.txFailed.Inc()
 		return now, nil
 	}
+
 	t.enqueuePacket(&t.out, a.Addr, packet{buf: appendFrame(nil, b), at: now})
 	return now, nil
 }
 
 // enqueuePacket adds p to the lane of peer, and starts the lane's worker if necessary.
 func (t *Transport) enqueuePacket(ls *laneSet, peer string, p packet) {
-	failed, deliver := t.metrics.txFailed, t.sendPackets
+	failed := t.metrics.txFailed
+	deliver := t.sendPackets
 	if ls == &t.in {
-		failed, deliver = t.metrics.rxFailed, t.deliverPackets
+		failed = t.metrics.rxFailed
+		deliver = t.deliverPackets
 	}
+
 	if t.isStale() {
 		failed.Inc()
 		return
 	}
+
 	t.mu.Lock() // held until the worker is started, so that a lane never lacks one
 	defer t.mu.Unlock()
 	if t.open == nil {
 		failed.Inc()
 		return
 	}
+
 	dropped, start := ls.push(peer, p)
 	failed.Add(float64(dropped))
 	if !start {
 		return
 	}
+
 	ctx := t.open.ctx
 	t.open.work.Go(func() {
 		for batch := ls.popBatch(peer); batch != nil; batch = ls.popBatch(peer) {
@@ -262,6 +283,7 @@ func (t *Transport) deliverPackets(ctx context.Context, _ string, batch []packet
 			t.metrics.rxFailed.Inc()
 			continue
 		}
+
 		select {
 		case t.packets <- &memberlist.Packet{Buf: p.buf, From: p.from, Timestamp: p.at}:
 			t.metrics.rxPackets.Inc()

@@ -70,8 +70,13 @@ func (r *Roster) Return(now time.Time) { r.lifecycle.startReturning(now) }
 // IsReady reports whether this node has begun to serve, and has since neither withdrawn nor begun
 // to leave. A node that stands aside or returns is ready.
 func (r *Roster) IsReady() bool {
-	stage := r.lifecycle.stage
-	return stage == Serving || stage == SteppingAside || stage == Aside || stage == Joining && r.lifecycle.isReturning
+	switch r.lifecycle.stage {
+	case Serving, SteppingAside, Aside:
+		return true
+	case Joining:
+		return r.lifecycle.isReturning
+	}
+	return false
 }
 
 // stepAside implements [Roster.StepAside].
@@ -79,13 +84,17 @@ func (lc *lifecycle) stepAside(now time.Time, fault Fault) error {
 	if lc.stage != Serving {
 		return ErrNotServing
 	}
+
 	effective := truncateMillis(now.Add(lc.cfg.Lead))
-	if err := lc.table.checkRoomAside(now, effective, lc.table.countNodes(lc.table.peers.listAlive(now))); err != nil {
+	nodes := lc.table.countNodes(lc.table.peers.listAlive(now))
+	if err := lc.table.checkRoomAside(now, effective, nodes); err != nil {
 		return err
 	}
+
 	lc.table.self.closeWindow(effective)
 	lc.table.self.Aside = fault
-	lc.stage, lc.isPostponed = SteppingAside, false
+	lc.stage = SteppingAside
+	lc.isPostponed = false
 	lc.outbox.announce(now)
 	return nil
 }
@@ -109,13 +118,17 @@ func (lc *lifecycle) returnIfNeeded(now time.Time) {
 	if lc.table.self.Aside == NoFault {
 		return
 	}
+
 	// An isolated node finds its peers dead one by one, and later learns one by one that they are alive.
 	isUnconfirmed := func(p *peerState) bool { return p.IsUnconfirmed }
-	isIsolated := now.Sub(lc.contact.isolatedAt) < isolationTimeout && slices.ContainsFunc(lc.table.peers, isUnconfirmed)
+	isIsolated := now.Sub(lc.contact.isolatedAt) < isolationTimeout &&
+		slices.ContainsFunc(lc.table.peers, isUnconfirmed)
 	if lc.table.self.Aside == Flapping && isIsolated {
 		return
 	}
-	if lc.table.checkRoomAside(now, lc.table.self.AsideAt(), lc.table.countNodes(lc.table.peers)) != nil {
+
+	nodes := lc.table.countNodes(lc.table.peers)
+	if lc.table.checkRoomAside(now, lc.table.self.AsideAt(), nodes) != nil {
 		lc.startReturning(now)
 	}
 }
@@ -124,13 +137,20 @@ func (lc *lifecycle) returnIfNeeded(now time.Time) {
 // cluster of that many nodes. A peer that steps aside later counts as serving, because that peer
 // has to yield.
 func (t *table) checkRoomAside(now, effective time.Time, nodes int) error {
-	aside, staying := 1, 0
+	aside := 1 // this node
+	staying := 0
 	for _, p := range t.peers {
+		if !p.claimsName() {
+			continue
+		}
+
+		isAside := p.Aside != NoFault
+		isEarlier := cmp.Or(p.AsideAt().Compare(effective), cmp.Compare(p.Name, t.cfg.Name)) < 0
+		isServing := !p.From.IsZero() && !now.Before(p.From)
 		switch {
-		case !p.claimsName():
-		case p.Aside != NoFault && cmp.Or(p.AsideAt().Compare(effective), cmp.Compare(p.Name, t.cfg.Name)) < 0:
+		case isAside && isEarlier:
 			aside++
-		case p.Aside != NoFault, !p.From.IsZero() && !now.Before(p.From):
+		case isAside, isServing:
 			staying++
 		}
 	}
@@ -139,6 +159,7 @@ func (t *table) checkRoomAside(now, effective time.Time, nodes int) error {
 			staying++
 		}
 	}
+
 	switch {
 	case 3*aside > nodes:
 		return errTooManyAside
@@ -169,5 +190,6 @@ func (t *table) limitReturn(now, from time.Time) time.Time {
 	if i < 0 {
 		return from
 	}
+
 	return maxTime(dates[i], truncateMillis(now.Add(t.cfg.Lead/5)))
 }

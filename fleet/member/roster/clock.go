@@ -32,7 +32,8 @@ func (o *clockOffset) recordSkew(now, clock time.Time, rtt, limit time.Duration)
 	isFirst := o.measuredAt.IsZero()
 	hasStepped = !isFirst && (skew-o.skew).Abs() > (rtt+o.rtt)/2+limit/2
 
-	if isFirst || hasStepped || rtt <= o.rtt || now.Sub(o.measuredAt) > skewMaxAge {
+	isBetter := rtt <= o.rtt || now.Sub(o.measuredAt) > skewMaxAge
+	if isFirst || hasStepped || isBetter {
 		o.skew = skew
 		o.rtt = rtt
 		o.measuredAt = now
@@ -84,6 +85,7 @@ func (ps peerList) isSkewed(now time.Time, limit time.Duration) bool {
 		}
 		return max(p.skew-p.rtt/2, 0)
 	}
+
 	isFar := func(p *peerState) bool { return p.skew.Abs() > limit } // avoids the median in most ticks
 	return slices.ContainsFunc(ps, isFar) && ps.medianSkew(now, lowerBound).Abs() > limit
 }

@@ -64,7 +64,8 @@ func (c *contactLog) recordAccusation(now time.Time) {
 func (c *contactLog) awaitsRequest() bool { return c.accusedAt.After(c.requestAt) }
 
 func (c *contactLog) summarize(now time.Time) Contact {
-	latest, previous := c.interruptions[0], c.interruptions[1]
+	latest := c.interruptions[0]
+	previous := c.interruptions[1]
 	return Contact{
 		IsUnreachable:  c.awaitsRequest() && now.Sub(c.accusedAt) >= unreachableAfter,
 		IsFlapping:     !previous.IsZero() && latest.Sub(previous) < flapWindow && now.Sub(latest) < flapDuration,
@@ -84,6 +85,7 @@ func (r *Roster) sendHeartbeats(now time.Time) {
 	if !r.contact.awaitsRequest() || r.lifecycle.stage == Left {
 		return
 	}
+
 	for _, p := range r.watch.listWatchers(now) {
 		if now.Sub(p.sentAt) >= r.cfg.Resend {
 			r.outbox.sendSelf(p, now)

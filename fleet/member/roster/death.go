@@ -31,9 +31,12 @@ type deathLog struct {
 // batch. The dead node receives the report too, so that it can refute it if it is alive.
 func (d *deathLog) markDown(now time.Time, peer *peerState) {
 	peers := d.table.peers.listAlive(now)
-	peer.Down, peer.DownAt = true, truncateMillis(peer.lastClock.Add(-storeLag))
+
+	peer.Down = true
+	peer.DownAt = truncateMillis(peer.lastClock.Add(-storeLag))
 	d.table.changes++
 	d.recordDeath(now, peer, truncateMillis(peer.lastClock))
+
 	if len(peers) > maxSmallPeers {
 		d.unreported = append(d.unreported, peer)
 		return
@@ -52,7 +55,8 @@ func (d *deathLog) markReplacedDown(now time.Time, name string) {
 		isRestarted := slices.ContainsFunc(namesakes, func(p *peerState) bool {
 			return !p.Down && p.Addr == old.Addr && p.Instance > old.Instance
 		})
-		if !old.hasDeparted(now) && (hasOwnAddr || isRestarted) && !d.table.peers.lacksProof(now, old) {
+		isReplaced := hasOwnAddr || isRestarted
+		if isReplaced && !old.hasDeparted(now) && !d.table.peers.lacksProof(now, old) {
 			d.markDown(now, old)
 		}
 	}
@@ -60,8 +64,10 @@ func (d *deathLog) markReplacedDown(now time.Time, name string) {
 
 // recordDeath records a death for metrics and for the choice of watched peers.
 func (d *deathLog) recordDeath(now time.Time, p *peerState, proof time.Time) {
-	p.diedAt, d.latestAt = now, now
+	p.diedAt = now
+	d.latestAt = now
 	d.total++
+
 	if !p.From.IsZero() && !now.Before(p.From) {
 		d.recent = append(d.recent, Death{Name: p.Name, Instance: p.Instance, Proof: proof, Known: now})
 	}
@@ -73,15 +79,19 @@ func (d *deathLog) reportDeaths(now time.Time) {
 	if len(d.unreported) == 0 || now.Sub(d.reportedAt).Abs() < reportInterval {
 		return
 	}
+
 	dead := slices.DeleteFunc(d.unreported, func(peer *peerState) bool { return !peer.Down })
-	if d.unreported = nil; len(dead) == 0 {
+	d.unreported = nil
+	if len(dead) == 0 {
 		return
 	}
 	d.reportedAt = now
+
 	entries := make([]Entry, len(dead))
 	for i, peer := range dead {
 		entries[i] = peer.Entry
 	}
+
 	// A message to a vanished host delays later messages until it times out. Each sender
 	// therefore starts after its own name, and the dead nodes come last.
 	for _, p := range orderByName(d.cfg.Name, d.table.peers.listAlive(now)) {

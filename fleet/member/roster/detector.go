@@ -36,9 +36,11 @@ func (d *detector) isStarved(now time.Time) bool {
 // the cause is local, so their timeouts restart instead.
 func (d *detector) suspectSilentPeers(now time.Time) {
 	isLate := !d.tickedAt.IsZero() && now.Sub(d.tickedAt) > lateTick
-	if d.tickedAt = now; isLate {
+	d.tickedAt = now
+	if isLate {
 		d.lateAt = now
 	}
+
 	for _, p := range d.watch.watched {
 		switch {
 		case p.hasDeparted(now):
@@ -48,6 +50,7 @@ func (d *detector) suspectSilentPeers(now time.Time) {
 			p.suspicion.since = now
 		}
 	}
+
 	d.watch.detectSilence(now)
 }
 
@@ -57,6 +60,7 @@ func (d *detector) suspectPeer(now time.Time, name string, instance Instance) {
 	if p == nil || p.hasDeparted(now) || !p.suspicion.since.IsZero() {
 		return
 	}
+
 	p.suspicion.since = now
 	d.checkSuspect(now, p)
 }
@@ -65,6 +69,7 @@ func (d *detector) suspectPeer(now time.Time, name string, instance Instance) {
 // The peer becomes suspect if the report is repeated after Config.Silence without a proof of life.
 func (d *detector) verifyDeath(now time.Time, p *peerState, report Entry) {
 	d.outbox.sendEntries(p, []Entry{report})
+
 	switch {
 	case p.suspicion.reportedAt.IsZero():
 		p.suspicion.reportedAt = now
@@ -80,13 +85,16 @@ func (d *detector) recordProbe(now time.Time, name string, instance Instance, re
 	if p == nil || p.Down || p.suspicion.since.IsZero() {
 		return
 	}
+
 	if reachable {
-		p.suspicion.reachedAt, p.suspicion.isRetry = now, false
+		p.suspicion.reachedAt = now
+		p.suspicion.isRetry = false
 		if p.watchedSince.IsZero() && len(d.table.peers.listAlive(now)) > maxSmallPeers {
 			p.suspicion = suspicion{} // no pulse will end the suspicion, and the peer has other watchers
 		}
 		return
 	}
+
 	p.suspicion.failures++
 	d.checkSuspect(now, p)
 }
@@ -105,8 +113,10 @@ func (d *detector) checkSuspects(now time.Time) {
 func (d *detector) checkSuspect(now time.Time, p *peerState) {
 	s := &p.suspicion
 	isReached := !s.reachedAt.IsZero() && !s.reachedAt.Before(s.probedAt)
-	isFailed := !isReached && s.failures > 0 && (s.failures >= s.witnesses || now.Sub(s.probedAt) >= probeTimeout)
+	isRoundOver := s.failures >= s.witnesses || now.Sub(s.probedAt) >= probeTimeout
+	isFailed := !isReached && s.failures > 0 && isRoundOver
 	isPartitioned := s.reachedAt.Sub(s.since) > probeInterval+probeTimeout
+
 	switch {
 	case s.probedAt.IsZero():
 	case isFailed && d.table.peers.lacksProof(now, p):
@@ -119,13 +129,18 @@ func (d *detector) checkSuspect(now time.Time, p *peerState) {
 	case now.Sub(s.probedAt) < probeInterval:
 		return
 	}
+
 	witnesses := d.selectWitnesses(now, p)
 	if len(witnesses) == 0 {
-		d.contact.isolatedAt, p.IsUnconfirmed = now, true
+		d.contact.isolatedAt = now
+		p.IsUnconfirmed = true
 		d.deaths.markDown(now, p)
 		return
 	}
-	s.probedAt, s.witnesses, s.failures = now, len(witnesses), 0
+
+	s.probedAt = now
+	s.witnesses = len(witnesses)
+	s.failures = 0
 	for _, w := range witnesses {
 		d.outbox.queueAction(Action{Do: Ask, Peer: w.Name, Addr: w.Addr, Suspect: p.Name, Instance: p.Instance})
 	}
@@ -137,16 +152,20 @@ func (d *detector) checkSuspect(now time.Time, p *peerState) {
 func (d *detector) selectWitnesses(now time.Time, p *peerState) []*peerState {
 	list := d.table.peers.listAlive(now)
 	isLarge := len(list) > maxSmallPeers
+
+	isThirdRound := !p.suspicion.probedAt.IsZero() && now.Sub(p.suspicion.since) > probeInterval+probeTimeout
 	list = slices.DeleteFunc(list, func(w *peerState) bool {
-		silent := !p.suspicion.probedAt.IsZero() && w.seenAt.Before(p.suspicion.since) && now.Sub(p.suspicion.since) > probeInterval+probeTimeout
-		return w == p || !w.suspicion.since.IsZero() || silent
+		isSilent := isThirdRound && w.seenAt.Before(p.suspicion.since)
+		return w == p || !w.suspicion.since.IsZero() || isSilent
 	})
 	slices.SortStableFunc(list, func(a, b *peerState) int { return b.seenAt.Compare(a.seenAt) })
+
 	if isLarge {
 		// An old message is weak evidence, and the watched peers may have failed together. Each
 		// suspect and round therefore gets a different sample of the other peers.
-		if i := slices.IndexFunc(list, func(w *peerState) bool { return now.Sub(w.seenAt) >= d.cfg.Silence/2 }); i >= 0 && i < maxWitnesses {
-			shufflePeers(list[i:], p.hash+uint64(now.UnixMilli()))
+		firstOld := slices.IndexFunc(list, func(w *peerState) bool { return now.Sub(w.seenAt) >= d.cfg.Silence/2 })
+		if firstOld >= 0 && firstOld < maxWitnesses {
+			shufflePeers(list[firstOld:], p.hash+uint64(now.UnixMilli()))
 		}
 	}
 	return list[:min(len(list), maxWitnesses)]
@@ -154,5 +173,6 @@ func (d *detector) selectWitnesses(now time.Time, p *peerState) []*peerState {
 
 // shufflePeers puts peers into a pseudo-random order that depends only on the seed.
 func shufflePeers(peers []*peerState, seed uint64) {
-	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
+	random := rand.New(rand.NewPCG(seed, 0))
+	random.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
 }

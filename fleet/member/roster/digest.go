@@ -18,7 +18,8 @@ type cachedDigest struct {
 // currentDigest implements [Roster.Digest].
 func (t *table) currentDigest(now time.Time) uint64 {
 	d := &t.digest
-	if d.sum == 0 || d.changes != t.changes || !d.until.IsZero() && !now.Before(d.until) {
+	hasExpired := !d.until.IsZero() && !now.Before(d.until)
+	if d.sum == 0 || d.changes != t.changes || hasExpired {
 		*d = t.makeDigest(now)
 	}
 	return d.sum
@@ -28,16 +29,21 @@ func (t *table) makeDigest(now time.Time) cachedDigest {
 	d := cachedDigest{changes: t.changes}
 	var sum xxhash.Digest
 	sum.Reset()
+
 	// Older builds hash Seq alone, so this node does the same while one is alive.
-	hasOlderBuild := slices.ContainsFunc(t.peers, func(p *peerState) bool { return !p.supportsLoans() && !p.hasDeparted(now) })
+	hasOlderBuild := slices.ContainsFunc(t.peers, func(p *peerState) bool {
+		return !p.supportsLoans() && !p.hasDeparted(now)
+	})
+
 	var buf [64]byte
 	add := func(e *Entry) {
 		if e.hasDeparted(now) {
 			return
 		}
-		if !e.Until.IsZero() && (d.until.IsZero() || e.Until.Before(d.until)) {
-			d.until = e.Until
+		if !e.Until.IsZero() {
+			d.until = minNonZeroTime(d.until, e.Until)
 		}
+
 		b := append(buf[:0], e.Name...)
 		b = append(b, 0xFF)
 		b = binary.BigEndian.AppendUint64(b, uint64(e.Instance))
@@ -47,6 +53,7 @@ func (t *table) makeDigest(now time.Time) cachedDigest {
 		}
 		sum.Write(b)
 	}
+
 	at, _ := t.peers.findIndex(t.cfg.Name, t.cfg.Instance)
 	for _, p := range t.peers[:at] {
 		add(&p.Entry)
@@ -55,6 +62,7 @@ func (t *table) makeDigest(now time.Time) cachedDigest {
 	for _, p := range t.peers[at:] {
 		add(&p.Entry)
 	}
+
 	d.sum = sum.Sum64() | 1 // never 0, which means none
 	return d
 }
@@ -77,10 +85,13 @@ type digestSync struct {
 // Digests differ all the time while many nodes change, and more exchanges would only slow them down.
 // The period is also halved just after one or more deaths, because their reports are sent only once.
 func (s *digestSync) compareDigests(now time.Time, isJoining, isLarge bool) {
-	timeout, allAgree := maxDigestMismatch, true
-	if isJoining || isLarge && s.haveDeathsJustEnded(now) {
+	timeout := maxDigestMismatch
+	mayLackReports := isLarge && s.haveDeathsJustEnded(now)
+	if isJoining || mayLackReports {
 		timeout /= 2
 	}
+
+	allAgree := true
 	var due []*peerState
 	var lastSync time.Time
 	for _, p := range s.table.peers {
@@ -88,22 +99,28 @@ func (s *digestSync) compareDigests(now time.Time, isJoining, isLarge bool) {
 		if p.watchedSince.IsZero() {
 			p.differsSince = time.Time{}
 		}
+
 		if p.differsSince.IsZero() || p.hasDeparted(now) {
 			continue
 		}
-		if allAgree = false; now.Sub(maxTime(p.differsSince, p.syncedAt)) > timeout {
+		allAgree = false
+		if now.Sub(maxTime(p.differsSince, p.syncedAt)) > timeout {
 			due = append(due, p)
 		}
 	}
+
 	if allAgree || s.agreedAt.IsZero() {
 		s.agreedAt = now
 	}
+
 	if isLarge && len(due) > 0 {
 		if now.Sub(lastSync) < timeout {
 			return
 		}
-		due = []*peerState{slices.MinFunc(due, func(a, b *peerState) int { return a.syncedAt.Compare(b.syncedAt) })}
+		next := slices.MinFunc(due, func(a, b *peerState) int { return a.syncedAt.Compare(b.syncedAt) })
+		due = []*peerState{next}
 	}
+
 	for _, p := range due {
 		p.syncedAt = now
 		s.exchanges++

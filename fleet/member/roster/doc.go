@@ -4,6 +4,8 @@
 // owner.View. It is deterministic, reads no clock and does no I/O, so a thousand histories can be
 // simulated in a second.
 //
+// # Entries
+//
 // Each incarnation of a node, that is each run of its process, has an Entry:
 //
 //	announced ──► From ──serves──► Until ──► departed, kept a minute
@@ -17,11 +19,37 @@
 // order converge. An incarnation that has ended leaves a tombstone for a day, so that a node which
 // was suspended meanwhile cannot revive it.
 //
+// # Planned changes
+//
 // Planned changes have an effective time in the future, at which all nodes switch. A node that is
-// ready announces From, and a node that is stopping announces Until. Both are Config.Lead ahead if
-// other nodes participate. The change is sent to each peer until the peer acknowledges it. If a
-// live peer has not done so shortly before the effective time, the change is postponed once by a
-// lead. If all serving nodes are leaving, a joining node starts when the last of them stops.
+// ready announces From, and a node that is stopping announces Until. Both are Config.Lead ahead,
+// 5 seconds by default, if other nodes participate. The change is sent to each peer until the peer
+// acknowledges it. If a live peer has not done so shortly before the effective time, the change is
+// postponed once by a lead. If all serving nodes are leaving, a joining node starts when the last
+// of them stops.
+//
+// A node may hold tokens in addition to the ones derived from its name: see Loans. They are part of
+// its entry, and their changes have effective times and are delivered like other changes. All loans
+// are void while a node without support for them serves, such as an Alloy node. The start and the
+// end of shared discovery are announced in the same way: see SetSharing.
+//
+// # Crashes
+//
+// A crash is not announced. A node keeps a lifeline, a stream of pulses, to each peer that it
+// watches. In a cluster of up to 16 nodes, it watches every peer. In a larger one it watches the
+// next 12 in the order of the names' hashes, and the next one by name, because older builds watch
+// only by name. If all 12 fall silent, it also watches a third of the cluster for 10 seconds.
+//
+// A node becomes suspect when its lifeline is silent, when its lifeline breaks and redialling is
+// refused, or when the gossip declares it dead. It is marked down once another peer, if there is
+// one, cannot reach it either. A death without such a witness is unconfirmed. Nodes that know the
+// peer as alive verify such a death before they accept it, because a node that is cut off finds all
+// peers dead.
+//
+// Each key of the dead node has one new owner, which starts as soon as it learns of the death. It
+// also serves the latest slot if that was missed: see fleet/schedule.
+//
+// # Pauses and faults
 //
 // A node that was paused is fenced: it withdraws at once, announces until when it served, and joins
 // again. Its entry keeps that window, and an empty window for a postponed join. So every node can
@@ -30,18 +58,15 @@
 // A node that cannot do its work steps aside at an announced time, and stays a member: see
 // StepAside. A node that no peer can connect to sends heartbeats in place of the lifelines.
 //
-// A node may hold tokens in addition to the ones derived from its name: see Loans. Changes of loans
-// have effective times and are delivered like other changes.
+// # Limits on load
 //
-// In a cluster of up to 16 nodes, each node keeps a lifeline to every peer. In a larger
-// one it keeps 13 at most, to peers that are chosen by a hash of their names.
+// Nodes repair lost updates by exchanging all entries when their digests differ. Beyond 16 nodes, a
+// node does so with at most one watched peer a second, or two while it joins or just after deaths,
+// so that the exchanges cannot overload the cluster. In such a cluster, a node that is starved of
+// CPU time also recovers before it joins.
 //
-// A crash is not announced. Each key of the dead node has one new owner, which starts as soon as it
-// learns of the death. A node becomes suspect when its lifeline is silent, when its lifeline breaks
-// and redialling is refused, or when the gossip declares it dead. It is marked down once another
-// peer, if there is one, cannot reach it either. A death without such a witness is unconfirmed.
-// Nodes that know the peer as alive verify such a death before they accept it, because a node that
-// is cut off finds all peers dead.
+// internal/testkit/sim checks these rules in random histories with delays, losses, partitions and
+// clock skew.
 //
 // Invariant: the owner of a past slot changes only for the keys of an incarnation that was found
 // dead, or when partitions of the cluster merge.

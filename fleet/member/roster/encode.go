@@ -45,7 +45,8 @@ const (
 // carries itself. It replaces the loans by the initial empty list, which only shows that the build
 // supports loans.
 func EncodeMetadata(e Entry) []byte {
-	e.Name, e.Addr = "", ""
+	e.Name = ""
+	e.Addr = ""
 	e.Loans = Loans{Seq: min(e.Loans.Seq, 1)}
 	return appendEntry(append([]byte(nil), magic[:]...), e)
 }
@@ -56,8 +57,10 @@ func DecodeMetadata(b []byte, name, addr string) (Entry, error) {
 	if len(b) < len(magic) || [2]byte(b) != magic {
 		return Entry{}, ErrStranger
 	}
+
 	e, err := decodeEntry(b[len(magic):])
-	e.Name, e.Addr = name, addr
+	e.Name = name
+	e.Addr = addr
 	return e, err
 }
 
@@ -73,6 +76,7 @@ func appendEntry(b []byte, e Entry) []byte {
 	b = appendText(b, 9, e.Version[:min(len(e.Version), MaxZone)])
 	b = appendText(b, 10, e.Zone[:min(len(e.Zone), MaxZone)])
 	b = appendFixed(b, 11, e.Config)
+
 	for _, w := range e.Former {
 		if !w.From.IsZero() {
 			span := protowire.AppendVarint(nil, uint64(w.From.UnixMilli()))
@@ -80,6 +84,7 @@ func appendEntry(b []byte, e Entry) []byte {
 			b = protowire.AppendBytes(protowire.AppendTag(b, 12, protowire.BytesType), span)
 		}
 	}
+
 	for _, l := range e.Loans.List {
 		number := protowire.Number(13)
 		if l.Zone != "" { // older builds would apply it to all targets
@@ -87,6 +92,7 @@ func appendEntry(b []byte, e Entry) []byte {
 		}
 		b = protowire.AppendBytes(protowire.AppendTag(b, number, protowire.BytesType), appendLoan(nil, l))
 	}
+
 	b = appendNumber(b, 14, uint64(e.Loans.Seq))
 	b = appendNumber(b, 15, uint64(e.Features))
 	b = appendNumber(b, 16, uint64(e.Aside))
@@ -122,6 +128,7 @@ func decodeLoan(b []byte) (l Loan, err error) {
 			l.Zone = v.text()
 		}
 	})
+
 	if l.Since.IsZero() {
 		l.Since = l.From
 	}
@@ -183,9 +190,12 @@ func decodeEntry(b []byte) (Entry, error) {
 			e.IsUnconfirmed = v.number != 0
 		}
 	})
-	if e.Loans.Seq = min(e.Loans.Seq, e.Seq); e.Loans.Seq == 0 {
+
+	e.Loans.Seq = min(e.Loans.Seq, e.Seq)
+	if e.Loans.Seq == 0 {
 		e.Loans.List = nil
 	}
+
 	err = errors.Join(err, nestedErr)
 	if err == nil && e.Instance == 0 {
 		err = errors.New("entry has no instance")
@@ -206,6 +216,7 @@ func DecodePulse(b []byte) (Pulse, error) {
 	if len(b) < len(magic) || [2]byte(b) != magic {
 		return Pulse{}, ErrStranger
 	}
+
 	var p Pulse
 	err := eachField(b[len(magic):], func(n protowire.Number, v fieldValue) {
 		switch n {
@@ -251,15 +262,18 @@ func EncodeMessage(m Message) []byte {
 	b := appendNumber(nil, 1, uint64(m.Kind))
 	b = appendText(b, 2, m.Sender)
 	b = appendFixed(b, 3, uint64(m.Instance))
+
 	for _, e := range m.Entries {
 		b = protowire.AppendTag(b, 4, protowire.BytesType)
 		b = protowire.AppendBytes(b, appendEntry(nil, e))
 	}
+
 	b = appendText(b, 5, m.Suspect)
 	b = appendFixed(b, 6, uint64(m.SuspectInstance))
 	b = appendFlag(b, 7, m.Reachable)
 	b = appendTime(b, 8, m.Clock)
 	b = appendFixed(b, 9, m.Digest)
+
 	if m.Kind == Note || m.Kind == Has {
 		b = protowire.AppendString(protowire.AppendTag(b, 10, protowire.BytesType), m.Component)
 		b = protowire.AppendBytes(protowire.AppendTag(b, 11, protowire.BytesType), m.Note)
@@ -321,6 +335,7 @@ func (f fieldValue) decodeWindow() (Window, bool) {
 	if size < 0 || from > maxMillis {
 		return Window{}, false
 	}
+
 	millis, size := protowire.ConsumeVarint(f.bytes[size:])
 	if size < 0 || millis > maxMillis {
 		return Window{}, false
@@ -340,6 +355,7 @@ func eachField(b []byte, f func(protowire.Number, fieldValue)) error {
 			return fmt.Errorf("read tag: %w", protowire.ParseError(size))
 		}
 		b = b[size:]
+
 		var v fieldValue
 		switch typ {
 		case protowire.VarintType:
@@ -355,6 +371,7 @@ func eachField(b []byte, f func(protowire.Number, fieldValue)) error {
 			return fmt.Errorf("read field %d: %w", n, protowire.ParseError(size))
 		}
 		b = b[size:]
+
 		f(n, v)
 	}
 	return nil

@@ -93,9 +93,17 @@ func (f Features) locality() owner.Locality {
 // mergeExtensions merges the fields that older builds omit from b, an entry of the same instance.
 // It reports whether the receiver has changed.
 func (e *Entry) mergeExtensions(b *Entry) bool {
-	loans, sharing := latestLoans(e.Loans, b.Loans), latestPeriod(e.Sharing, b.Sharing)
-	isChanged := loans.supersedes(e.Loans) || sharing != e.Sharing || b.Features&^e.Features != 0 || e.Host == 0 && b.Host != 0
-	e.Loans, e.Sharing, e.Features, e.Host = loans, sharing, e.Features|b.Features, cmp.Or(e.Host, b.Host)
+	loans := latestLoans(e.Loans, b.Loans)
+	sharing := latestPeriod(e.Sharing, b.Sharing)
+	features := e.Features | b.Features
+	host := cmp.Or(e.Host, b.Host)
+	hasNewTimes := loans.supersedes(e.Loans) || sharing != e.Sharing
+	isChanged := hasNewTimes || features != e.Features || host != e.Host
+
+	e.Loans = loans
+	e.Sharing = sharing
+	e.Features = features
+	e.Host = host
 	return isChanged
 }
 
@@ -130,6 +138,7 @@ func (e *Entry) appendWindows(list []owner.Member) []owner.Member {
 			list = append(list, e.toMember(w.From, w.Until))
 		}
 	}
+
 	if e.From.IsZero() {
 		return list
 	}
@@ -142,8 +151,14 @@ func (e *Entry) appendWindows(list []owner.Member) []owner.Member {
 
 func (e *Entry) toMember(from, until time.Time) owner.Member {
 	return owner.Member{
-		Name: e.Name, From: from, Until: until, KnowsFetchKeys: e.Features&FetchKeys != 0,
-		Zone: e.Zone, Host: e.Host, Locality: e.Features.locality(), Sharing: e.Sharing,
+		Name:           e.Name,
+		From:           from,
+		Until:          until,
+		KnowsFetchKeys: e.Features&FetchKeys != 0,
+		Zone:           e.Zone,
+		Host:           e.Host,
+		Locality:       e.Features.locality(),
+		Sharing:        e.Sharing,
 	}
 }
 
@@ -151,12 +166,16 @@ func (e *Entry) toMember(from, until time.Time) owner.Member {
 func (e *Entry) closeWindow(end time.Time) {
 	copy(e.Former[1:], e.Former[:])
 	e.Former[0] = Window{From: e.From, Until: maxTime(end, e.From)}
-	e.From, e.Until = time.Time{}, time.Time{}
+	e.From = time.Time{}
+	e.Until = time.Time{}
 }
 
 // hasDeparted reports whether the incarnation has died or left by now.
 func (e *Entry) hasDeparted(now time.Time) bool {
-	return e.Down || !e.Until.IsZero() && !now.Before(e.Until)
+	if e.Down {
+		return true
+	}
+	return !e.Until.IsZero() && !now.Before(e.Until)
 }
 
 // claimsName reports whether the incarnation is alive and has announced no end.
@@ -173,7 +192,8 @@ func (e *Entry) hasPriorityOver(b *Entry) bool {
 
 // reopenWindow undoes the changes of StepAside to the entry.
 func (e *Entry) reopenWindow() {
-	e.From, e.Aside = e.Former[0].From, NoFault
+	e.From = e.Former[0].From
+	e.Aside = NoFault
 	copy(e.Former[:], e.Former[1:])
 	e.Former[maxFormer-1] = Window{}
 }

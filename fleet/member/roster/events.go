@@ -7,8 +7,10 @@ func (r *Roster) Tick(now time.Time) {
 	r.transitions.countTransitions(r.table, r.detector.tickedAt, now)
 	r.watch.updateWatched(now)
 	r.detector.suspectSilentPeers(now)
+
 	r.outbox.resendUnacked(now)
 	r.sendHeartbeats(now)
+
 	r.lifecycle.postponeIfNeeded(now)
 	r.lifecycle.closeGap(now)
 	if r.lifecycle.stage != Joining {
@@ -17,14 +19,18 @@ func (r *Roster) Tick(now time.Time) {
 	r.lender.endVoidLoans(now)
 	r.lifecycle.updateSharing(now)
 	r.lifecycle.advanceStage(now)
+
 	r.detector.checkSuspects(now)
 	r.deaths.reportDeaths(now)
 	r.digests.compareDigests(now, r.lifecycle.stage == Joining, r.watch.isLarge())
 	r.table.expireDeparted(now)
+
 	r.lifecycle.returnIfNeeded(now)
 	r.lifecycle.reclaimName(now)
 	r.lifecycle.tryJoin(now)
-	if (r.lifecycle.stage == Serving || r.lifecycle.stage == Joining) && r.table.peers.isSkewed(now, r.cfg.MaxSkew) {
+
+	hasWindow := r.lifecycle.stage == Serving || r.lifecycle.stage == Joining
+	if hasWindow && r.table.peers.isSkewed(now, r.cfg.MaxSkew) {
 		r.Fence(now, now)
 	}
 }
@@ -71,6 +77,7 @@ func (r *Roster) SetConfig(now time.Time, hash uint64) {
 	if r.table.self.Config == hash {
 		return
 	}
+
 	r.table.self.Config = hash
 	r.lifecycle.announceChange(now)
 }

@@ -23,6 +23,7 @@ func (t *table) findServiceEnd(now time.Time) time.Time {
 			return time.Time{}
 		}
 	}
+
 	end := truncateMillis(now)
 	for _, p := range t.peers {
 		if p.From.IsZero() || p.From.After(now) || p.hasDeparted(now) {
@@ -45,6 +46,7 @@ func (t *table) limitFrom(now, from time.Time) time.Time {
 	if !end.After(now) || !end.Before(from) {
 		return from
 	}
+
 	startsInTime := func(p *peerState) bool { return p.claimsName() && !p.From.IsZero() && !p.From.After(end) }
 	if slices.ContainsFunc(t.peers, startsInTime) {
 		return from
@@ -57,7 +59,9 @@ func (lc *lifecycle) closeGap(now time.Time) {
 	if lc.stage != Joining {
 		return
 	}
-	if from := lc.table.limitFrom(now, lc.table.self.From); from.Before(lc.table.self.From) {
+
+	from := lc.table.limitFrom(now, lc.table.self.From)
+	if from.Before(lc.table.self.From) {
 		lc.table.self.closeWindow(lc.table.self.From)
 		lc.table.self.From = from
 		lc.outbox.announce(now)

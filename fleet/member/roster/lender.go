@@ -27,29 +27,40 @@ func (ln *lender) lendTokens(now, effective time.Time, acquire, release []owner.
 	case effective.Sub(truncateMillis(now)) < ln.cfg.Lead:
 		return Late
 	}
+
+	list := ln.planLoans(now, effective, acquire, release)
+	nodes := len(ln.table.peers.listAlive(now)) + 1
+	if len(list) > min(maxLoans, maxAllLoans/nodes) {
+		return Full
+	}
+
+	ln.outbox.announceLoans(now, list)
+	return Taken
+}
+
+// planLoans returns this node's loans after a change, without the ones that have expired.
+func (ln *lender) planLoans(now, effective time.Time, acquire, release []owner.Token) []Loan {
 	var list []Loan
 	held := map[owner.Token]bool{}
 	for _, l := range ln.table.self.Loans.List {
 		if !l.Until.IsZero() && now.Sub(l.Until) > ln.cfg.Retain {
 			continue
 		}
+
 		if l.Until.IsZero() && slices.Contains(release, l.token()) {
 			l.Until = effective
 		}
 		held[l.token()] = held[l.token()] || l.Until.IsZero()
 		list = append(list, l)
 	}
+
 	for _, token := range acquire {
 		if !held[token] {
 			held[token] = true
 			list = append(list, Loan{At: token.At, From: effective, Since: effective, Zone: token.Zone})
 		}
 	}
-	if len(list) > min(maxLoans, maxAllLoans/(len(ln.table.peers.listAlive(now))+1)) {
-		return Full
-	}
-	ln.outbox.announceLoans(now, list)
-	return Taken
+	return list
 }
 
 // cancelUnackedLoans cancels an imminent change of loans that a live peer has not acknowledged. The
@@ -59,12 +70,14 @@ func (ln *lender) cancelUnackedLoans(now time.Time) {
 	if effective.IsZero() || !ln.outbox.isImminent(effective, now) {
 		return
 	}
+
 	isOverdue := func(p *peerState) bool {
 		return ln.outbox.isAckOverdue(p, ln.table.self.Loans.Seq, now) && p.suspicion.since.IsZero()
 	}
 	if !slices.ContainsFunc(ln.table.peers, isOverdue) {
 		return
 	}
+
 	var list []Loan
 	for _, l := range ln.table.self.Loans.List {
 		if l.Until.Equal(effective) {
@@ -83,15 +96,21 @@ func (ln *lender) endVoidLoans(now time.Time) {
 	if len(ln.table.self.Loans.List) == 0 {
 		return
 	}
-	unaware, changed := ln.table.listLoanUnaware(), false
+
+	unaware := ln.table.listLoanUnaware()
+	changed := false
 	list := slices.Clone(ln.table.self.Loans.List)
 	for i := range list {
 		l := &list[i]
 		end := findVoidTime(*l, unaware)
-		if !end.IsZero() && !now.Before(end) && (l.Until.IsZero() || l.Until.After(end)) {
-			l.Until, changed = end, true
+		isVoid := !end.IsZero() && !now.Before(end)
+		endsLater := l.Until.IsZero() || l.Until.After(end)
+		if isVoid && endsLater {
+			l.Until = end
+			changed = true
 		}
 	}
+
 	if changed {
 		ln.outbox.announceLoans(now, list)
 	}

@@ -23,7 +23,9 @@ const (
 
 // String returns the name of the stage.
 func (s Stage) String() string {
-	return [...]string{"viewing", "joining", "serving", "leaving", "left", "fenced", "displaced", "stepping-aside", "aside"}[s]
+	return [...]string{
+		"viewing", "joining", "serving", "leaving", "left", "fenced", "displaced", "stepping-aside", "aside",
+	}[s]
 }
 
 // MarshalText returns the name: JSON would show the number.
@@ -63,14 +65,19 @@ func (lc *lifecycle) markReady(now time.Time) {
 
 // tryJoin announces From if all conditions for joining are met.
 func (lc *lifecycle) tryJoin(now time.Time) {
-	mayJoin := lc.stage == Viewing || lc.stage == Fenced || lc.stage == Aside && lc.isReturning
-	if lc.readyAt.IsZero() || !mayJoin || !lc.areClocksMeasured(now) || lc.table.peers.isSkewed(now, lc.cfg.MaxSkew) || lc.isOverloaded(now) {
+	isReturning := lc.stage == Aside && lc.isReturning
+	mayJoin := lc.stage == Viewing || lc.stage == Fenced || isReturning
+	if lc.readyAt.IsZero() || !mayJoin {
+		return
+	}
+	if !lc.areClocksMeasured(now) || lc.table.peers.isSkewed(now, lc.cfg.MaxSkew) || lc.isOverloaded(now) {
 		return
 	}
 	if lc.isNameTaken(now) {
 		lc.yieldName(now)
 		return
 	}
+
 	from := truncateMillis(now)
 	if lc.table.hasParticipants(now) {
 		from = lc.table.limitFrom(now, truncateMillis(now.Add(lc.chooseJoinLead(now))))
@@ -78,9 +85,14 @@ func (lc *lifecycle) tryJoin(now time.Time) {
 	if lc.isReturning {
 		from = lc.table.limitReturn(now, from)
 	}
-	lc.table.self.From, lc.table.self.Until, lc.table.self.Aside = from, time.Time{}, NoFault
-	lc.stage, lc.isPostponed = Joining, false
+
+	lc.table.self.From = from
+	lc.table.self.Until = time.Time{}
+	lc.table.self.Aside = NoFault
 	lc.table.inheritLoans()
+
+	lc.stage = Joining
+	lc.isPostponed = false
 	lc.outbox.announce(now)
 	lc.advanceStage(now)
 }
@@ -115,6 +127,7 @@ func (lc *lifecycle) hasJustStepped(now time.Time) bool {
 func (lc *lifecycle) startLeaving(now time.Time) {
 	lc.readyAt = time.Time{}
 	lc.advanceStage(now)
+
 	switch lc.stage {
 	case Left, Leaving:
 		return
@@ -132,13 +145,17 @@ func (lc *lifecycle) startLeaving(now time.Time) {
 		lc.table.self.Until = lc.table.self.AsideAt()
 		lc.table.self.reopenWindow()
 	case Aside:
-		lc.table.self.Until, lc.table.self.Aside = truncateMillis(now), NoFault
+		lc.table.self.Until = truncateMillis(now)
+		lc.table.self.Aside = NoFault
 	default:
-		lc.stage, lc.table.isDisplaced = Left, false
+		lc.stage = Left
+		lc.table.isDisplaced = false
 		lc.outbox.queueAction(Action{Do: Depart})
 		return
 	}
-	lc.stage, lc.isPostponed = Leaving, false
+
+	lc.stage = Leaving
+	lc.isPostponed = false
 	lc.outbox.announce(now)
 	lc.advanceStage(now)
 }
@@ -149,10 +166,14 @@ func (lc *lifecycle) withdrawNow(now, served time.Time) {
 	if end.After(now) {
 		end = truncateMillis(now) // the clock went back; peers serve the slots after now again
 	}
+
+	hasWindow := lc.stage == Joining || lc.stage == Serving
+	hasPeers := len(lc.table.peers.listAlive(now))+len(lc.table.foreign) > 0
 	switch {
 	case lc.stage == SteppingAside:
 		lc.stage = Aside
-		lc.table.self.Former[0].Until = minNonZeroTime(lc.table.self.AsideAt(), maxTime(end, lc.table.self.Former[0].From))
+		window := &lc.table.self.Former[0]
+		window.Until = minNonZeroTime(lc.table.self.AsideAt(), maxTime(end, window.From))
 		lc.outbox.queueAction(Action{Do: Withdraw})
 	case lc.stage == Leaving:
 		lc.stage = Left
@@ -161,8 +182,9 @@ func (lc *lifecycle) withdrawNow(now, served time.Time) {
 		}
 		lc.outbox.queueAction(Action{Do: Terminate})
 		lc.outbox.queueAction(Action{Do: Depart})
-	case (lc.stage == Joining || lc.stage == Serving) && len(lc.table.peers.listAlive(now))+len(lc.table.foreign) > 0:
-		lc.stage, lc.isReturning = Fenced, false
+	case hasWindow && hasPeers:
+		lc.stage = Fenced
+		lc.isReturning = false
 		lc.table.self.closeWindow(end)
 		if lc.fencedAt.IsZero() {
 			lc.fencedAt = now
@@ -171,6 +193,7 @@ func (lc *lifecycle) withdrawNow(now, served time.Time) {
 	default:
 		return
 	}
+
 	lc.outbox.announce(now)
 }
 
@@ -179,7 +202,8 @@ func (lc *lifecycle) announceChange(now time.Time) {
 	switch lc.stage {
 	case Left:
 	case Displaced:
-		lc.table.self.Seq++ // not gossiped: the gossip identifies nodes by name, and another process has this name
+		// This is not gossiped: the gossip identifies nodes by name, and another process has this name.
+		lc.table.self.Seq++
 		lc.table.changes++
 		lc.outbox.resendUnacked(now)
 	default:
@@ -199,26 +223,42 @@ func (lc *lifecycle) postponeIfNeeded(now time.Time) {
 	if effective == nil || lc.isPostponed || !lc.outbox.isImminent(*effective, now) {
 		return
 	}
-	late := slices.ContainsFunc(lc.table.peers, func(p *peerState) bool {
-		last := effective.Sub(now) <= lc.cfg.Lead/5
-		differs := lc.stage == Joining && !p.watchedSince.IsZero() && !p.differsSince.IsZero() && (last || now.Sub(p.differsSince) > maxDigestMismatch)
-		return (lc.outbox.isAckOverdue(p, lc.table.self.Seq, now) || differs) && p.suspicion.since.IsZero() && !p.hasDeparted(now)
-	})
-	if !late {
+	isLagging := func(p *peerState) bool { return lc.isLagging(now, *effective, p) }
+	if !slices.ContainsFunc(lc.table.peers, isLagging) {
 		return
 	}
+
 	next := effective.Add(lc.cfg.Lead)
 	if lc.stage == Joining {
 		isNeeded := lc.isReturning && lc.table.currentView().Size(*effective) <= lc.cfg.Quorum.Size
-		if next = minNonZeroTime(next, lc.table.findServiceEnd(now)); !next.After(*effective) || isNeeded {
+		next = minNonZeroTime(next, lc.table.findServiceEnd(now))
+		if !next.After(*effective) || isNeeded {
 			return
 		}
 		lc.table.self.closeWindow(*effective)
 	}
+
 	lc.isPostponed = true
 	lc.postponements++
 	*effective = next
 	lc.outbox.announce(now)
+}
+
+// isLagging reports whether p is a reason to postpone the change at the effective time.
+func (lc *lifecycle) isLagging(now, effective time.Time, p *peerState) bool {
+	if !p.suspicion.since.IsZero() || p.hasDeparted(now) {
+		return false
+	}
+	if lc.outbox.isAckOverdue(p, lc.table.self.Seq, now) {
+		return true
+	}
+
+	digestDiffers := !p.watchedSince.IsZero() && !p.differsSince.IsZero()
+	if lc.stage != Joining || !digestDiffers {
+		return false
+	}
+	isLastChance := effective.Sub(now) <= lc.cfg.Lead/5
+	return isLastChance || now.Sub(p.differsSince) > maxDigestMismatch
 }
 
 // pendingTime returns the field with the effective time of this node's pending change, or nil.
@@ -238,7 +278,9 @@ func (lc *lifecycle) pendingTime() *time.Time {
 func (lc *lifecycle) advanceStage(now time.Time) {
 	switch {
 	case lc.stage == Joining && !now.Before(lc.table.self.From):
-		lc.stage, lc.isReturning, lc.contact.hasServed = Serving, false, true
+		lc.stage = Serving
+		lc.isReturning = false
+		lc.contact.hasServed = true
 		if !lc.fencedAt.IsZero() {
 			lc.fencedFor += now.Sub(lc.fencedAt)
 			lc.fencedAt = time.Time{}

@@ -51,7 +51,10 @@ func latestLoans(a, b Loans) Loans {
 // supersedes reports whether l is later than other, or more complete: older builds pass a list on
 // without the loans that have a zone.
 func (l Loans) supersedes(other Loans) bool {
-	return l.Seq > other.Seq || l.Seq == other.Seq && len(l.List) > len(other.List)
+	if l.Seq != other.Seq {
+		return l.Seq > other.Seq
+	}
+	return len(l.List) > len(other.List)
 }
 
 // pendingTime returns the effective time of the announced change, or zero if there is none.
@@ -136,10 +139,13 @@ func (t *table) listInherited(from time.Time) (list []Loan) {
 	if len(namesakes) == 0 || t.self.Loans.Seq > 1 || len(t.listLoanUnaware()) > 0 {
 		return nil
 	}
+
 	former := namesakes[len(namesakes)-1]
-	if former.claimsName() || former.Down && former.DownAt.Sub(former.Instance.Started()) < minUptimeToInherit {
+	hasCrashedEarly := former.Down && former.DownAt.Sub(former.Instance.Started()) < minUptimeToInherit
+	if former.claimsName() || hasCrashedEarly {
 		return nil
 	}
+
 	for _, l := range former.Loans.List {
 		if l.Until.IsZero() {
 			list = append(list, Loan{At: l.At, From: from, Since: l.Since, Zone: l.Zone})

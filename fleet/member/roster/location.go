@@ -22,7 +22,9 @@ func (r *Roster) SetLocation(now time.Time, zone, host string) bool {
 	if r.table.self.hasJoined() && r.table.self.Features.locality() != owner.LocalityOff {
 		return false
 	}
-	r.table.self.Zone, r.table.self.Host = zone, hostKey
+
+	r.table.self.Zone = zone
+	r.table.self.Host = hostKey
 	r.lifecycle.announceChange(now)
 	return true
 }
@@ -40,27 +42,32 @@ func (r *Roster) SetSharing(now time.Time, shares bool) {
 // updateSharing announces the change that SetSharing has requested. An entry has room for one
 // period, so a new one waits until no slot of the last one can be served any more.
 func (lc *lifecycle) updateSharing(now time.Time) {
-	period, lead := lc.table.self.Sharing, lc.cfg.Lead
+	period := lc.table.self.Sharing
+	lead := lc.cfg.Lead
 	if !lc.table.self.hasJoined() {
 		lead = 0
 	}
+
 	isOpen := !period.From.IsZero() && period.Until.IsZero()
+	isLastPeriodOver := period.From.IsZero() || now.Sub(period.Until) > lc.cfg.Retain
+	mayReplaceAtOnce := lead == 0 && truncateMillis(now).After(period.From)
 	switch {
 	case lc.wantsSharing == isOpen:
 		return
 	case isOpen:
 		lc.table.self.Sharing.Until = truncateMillis(now.Add(unshareLeads * lead))
-	case period.From.IsZero() || now.Sub(period.Until) > lc.cfg.Retain || lead == 0 && truncateMillis(now).After(period.From):
+	case isLastPeriodOver, mayReplaceAtOnce:
 		lc.table.self.Sharing = owner.Period{From: truncateMillis(now.Add(lead))}
 	default:
 		return
 	}
+
 	lc.announceChange(now)
 }
 
 // latestPeriod returns the later of two announcements of sharing.
 func latestPeriod(a, b owner.Period) owner.Period {
-	if b.From.After(a.From) || b.From.Equal(a.From) && b.Until.After(a.Until) {
+	if cmp.Or(b.From.Compare(a.From), b.Until.Compare(a.Until)) > 0 {
 		return b
 	}
 	return a
@@ -68,7 +75,9 @@ func latestPeriod(a, b owner.Period) owner.Period {
 
 // chooseJoinLead returns the interval between the announcement of a join and its effective time.
 func (lc *lifecycle) chooseJoinLead(now time.Time) time.Duration {
-	if view := lc.table.currentView(); !lc.wantsSharing && view.Size(now) > 0 && view.SharesDiscovery(now) {
+	view := lc.table.currentView()
+	endsSharing := !lc.wantsSharing && view.Size(now) > 0 && view.SharesDiscovery(now)
+	if endsSharing {
 		return unshareLeads * lc.cfg.Lead
 	}
 	return lc.cfg.Lead
@@ -83,19 +92,29 @@ func (r *Roster) Preview(now time.Time) owner.View {
 	view := r.table.currentView()
 	var added []owner.Member
 	var inherited []owner.Loan
-	if r.lifecycle.stage == Viewing || r.lifecycle.stage == Fenced || r.lifecycle.stage == Aside || r.lifecycle.stage == SteppingAside {
+
+	switch r.lifecycle.stage {
+	case Viewing, Fenced, Aside, SteppingAside:
 		self := r.table.self.toMember(truncateMillis(now), time.Time{})
 		self.Sharing = owner.Period{From: self.From}
 		added = append(added, self)
 		for _, l := range r.table.listInherited(self.From) {
-			inherited = append(inherited, owner.Loan{At: l.At, Holder: r.cfg.Name, From: l.From, Since: l.Since, Zone: l.Zone})
+			inherited = append(inherited, owner.Loan{
+				At:     l.At,
+				Holder: r.cfg.Name,
+				From:   l.From,
+				Since:  l.Since,
+				Zone:   l.Zone,
+			})
 		}
 	}
+
 	for _, p := range r.table.peers {
 		if p.Features&Places == 0 && p.From.IsZero() && !p.hasDeparted(now) {
 			added = append(added, owner.Member{Name: p.Name, From: truncateMillis(now), Peer: true})
 		}
 	}
+
 	if len(added) == 0 {
 		return view
 	}

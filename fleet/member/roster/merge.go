@@ -15,6 +15,7 @@ func (r *Roster) Learn(now time.Time, entries ...Entry) (isChanged bool) {
 			r.deaths.markReplacedDown(now, e.Name)
 		}
 	}
+
 	if isChanged {
 		r.lifecycle.resolveNameConflict(now)
 	}
@@ -29,17 +30,22 @@ const maxSeqAhead = 1 << 16
 // loans that it never had. From and Until do not change: this node has continued to serve, and the
 // new owners of its keys stop when they receive the announcement.
 func (r *Roster) refuteIfWrong(now time.Time, e Entry) {
-	known := e.Seq < r.table.self.Seq || e.Seq == r.table.self.Seq && !e.Down
-	if known && e.Loans.Seq <= r.table.self.Loans.Seq || e.Seq > r.table.self.Seq && e.Seq-r.table.self.Seq > maxSeqAhead {
+	self := &r.table.self
+	isKnown := e.Seq < self.Seq || (e.Seq == self.Seq && !e.Down)
+	isCorrect := isKnown && e.Loans.Seq <= self.Loans.Seq
+	isImplausible := e.Seq > self.Seq && e.Seq-self.Seq > maxSeqAhead
+	if isCorrect || isImplausible {
 		return
 	}
+
 	if e.Down {
 		r.falseDeaths++
 		r.contact.recordAccusation(now)
 	}
-	r.table.self.Seq = max(r.table.self.Seq, e.Seq)
+
+	self.Seq = max(self.Seq, e.Seq)
 	if r.lifecycle.stage != Left {
-		r.outbox.announceLoans(now, r.table.self.Loans.List)
+		r.outbox.announceLoans(now, self.Loans.List)
 	}
 }
 
@@ -52,34 +58,51 @@ func (r *Roster) mergeEntry(now time.Time, e Entry) bool {
 		return r.table.insertPeer(now, i, e)
 	}
 	p := r.table.peers[i]
-	// Older builds leave some fields out, so these are merged separately.
-	isExtended := p.mergeExtensions(&e) || e.Seq == p.Seq && e.Aside > p.Aside
-	if e.Seq == p.Seq {
-		p.Aside = max(p.Aside, e.Aside)
-		e.Aside = p.Aside
-	}
-	if e.Seq == p.Seq && e.Down && p.Down { // one confirmation is enough
-		p.IsUnconfirmed = p.IsUnconfirmed && e.IsUnconfirmed
-		e.IsUnconfirmed = p.IsUnconfirmed
-	}
-	if e.mergeExtensions(&p.Entry); isExtended {
+
+	isExtended := mergeOmittedFields(&p.Entry, &e)
+	if isExtended {
 		r.table.changes++
 	}
+
+	isNewDeath := e.Down && !p.Down
 	switch {
 	case !e.supersedes(&p.Entry):
 		return isExtended
-	case e.Down && !p.Down && (e.IsUnconfirmed || r.watch.hasIntactLifeline(p, now)):
+	case isNewDeath && (e.IsUnconfirmed || r.watch.hasIntactLifeline(p, now)):
 		r.detector.verifyDeath(now, p, e)
 		return isExtended
-	case e.Down && !p.Down:
+	case isNewDeath:
 		r.deaths.recordDeath(now, p, e.DownAt.Add(storeLag))
 	case p.Down && !e.Down:
 		r.contact.recordRevival(now)
 	}
+
 	if e.Seq > p.Seq {
 		p.markSeen(now) // only a live node raises its Seq
 	}
 	p.Entry = e
 	r.table.changes++
 	return true
+}
+
+// mergeOmittedFields merges the fields that older builds leave out into both entries of one
+// incarnation. It reports whether stored has changed, apart from IsUnconfirmed.
+func mergeOmittedFields(stored, received *Entry) (isExtended bool) {
+	isExtended = stored.mergeExtensions(received)
+	received.mergeExtensions(stored)
+	if received.Seq != stored.Seq {
+		return isExtended
+	}
+
+	if received.Aside > stored.Aside {
+		stored.Aside = received.Aside
+		isExtended = true
+	}
+	received.Aside = stored.Aside
+
+	if received.Down && stored.Down { // one confirmation is enough
+		stored.IsUnconfirmed = stored.IsUnconfirmed && received.IsUnconfirmed
+		received.IsUnconfirmed = stored.IsUnconfirmed
+	}
+	return isExtended
 }

@@ -35,25 +35,33 @@ func (lc *lifecycle) resolveNameConflict(now time.Time) {
 
 // isNameTaken reports whether another process has this node's name.
 func (lc *lifecycle) isNameTaken(now time.Time) bool {
-	return lc.table.findRival() != nil || !lc.rejectedAt.IsZero() && now.Sub(lc.rejectedAt) < nameRejectionTimeout
+	isRejected := !lc.rejectedAt.IsZero() && now.Sub(lc.rejectedAt) < nameRejectionTimeout
+	return lc.table.findRival() != nil || isRejected
 }
 
 // yieldName withdraws this node in favour of another process with its name. Peers are notified
 // directly, because the gossip identifies nodes by name.
 func (lc *lifecycle) yieldName(now time.Time) {
-	lc.stage, lc.table.isDisplaced = Displaced, true
-	lc.table.changes++
-	lc.table.self.From, lc.table.self.Until, lc.table.self.Aside = time.Time{}, time.Time{}, NoFault
+	lc.stage = Displaced
 	lc.isReturning = false
-	lc.table.self.Seq++
-	lc.table.self.Loans = Loans{Seq: lc.table.self.Seq}
+	lc.table.isDisplaced = true
+	lc.table.changes++
+
+	self := &lc.table.self
+	self.From = time.Time{}
+	self.Until = time.Time{}
+	self.Aside = NoFault
+	self.Seq++
+	self.Loans = Loans{Seq: self.Seq}
+
 	lc.outbox.resendUnacked(now)
 }
 
 // reclaimName ends the Displaced stage once the name is free.
 func (lc *lifecycle) reclaimName(now time.Time) {
 	if lc.stage == Displaced && !lc.isNameTaken(now) {
-		lc.stage, lc.table.isDisplaced = Viewing, false
+		lc.stage = Viewing
+		lc.table.isDisplaced = false
 		lc.table.changes++
 	}
 }
@@ -67,9 +75,13 @@ func (r *Roster) FindTwins(now time.Time) (a, b Entry, found bool) {
 	alive := r.table.peers.listAlive(now)
 	for i := 1; i < len(alive); i++ {
 		p, q := alive[i-1], alive[i]
+		if p.Name != q.Name || p.Addr == q.Addr {
+			continue
+		}
+
 		bothKnown := maxTime(p.discoveredAt, q.discoveredAt).Add(twinProofTime)
 		areBothAlive := p.seenAt.After(bothKnown) && q.seenAt.After(bothKnown)
-		if p.Name == q.Name && p.Addr != q.Addr && areBothAlive && p.Until.IsZero() && q.Until.IsZero() {
+		if areBothAlive && p.Until.IsZero() && q.Until.IsZero() {
 			return p.Entry, q.Entry, true
 		}
 	}

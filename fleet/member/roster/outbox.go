@@ -36,6 +36,7 @@ func (o *outbox) sendSelf(p *peerState, now time.Time) {
 func (o *outbox) announce(now time.Time) {
 	o.table.self.Seq++
 	o.table.changes++
+
 	o.queueAction(Action{Do: Announce})
 	for _, p := range o.table.peers.listAlive(now) {
 		o.sendSelf(p, now)
@@ -75,5 +76,7 @@ func (o *outbox) isImminent(effective, now time.Time) bool {
 // isAckOverdue reports whether a live peer has had time to acknowledge seq and has not done so. A
 // node that stands aside because it is unreachable polls instead.
 func (o *outbox) isAckOverdue(p *peerState, seq uint32, now time.Time) bool {
-	return p.ackedSeq < seq && now.Sub(p.discoveredAt) > 2*o.cfg.Resend && !p.hasDeparted(now) && p.Aside != UnreachableNode
+	hasHadTime := now.Sub(p.discoveredAt) > 2*o.cfg.Resend
+	isExempt := p.hasDeparted(now) || p.Aside == UnreachableNode
+	return p.ackedSeq < seq && hasHadTime && !isExempt
 }

@@ -42,7 +42,10 @@ type suspicion struct {
 }
 
 // markSeen records a proof of life, which ends any suspicion.
-func (p *peerState) markSeen(now time.Time) { p.seenAt, p.suspicion = now, suspicion{} }
+func (p *peerState) markSeen(now time.Time) {
+	p.seenAt = now
+	p.suspicion = suspicion{}
+}
 
 // A peerList holds incarnations sorted by name, then by instance.
 type peerList []*peerState

@@ -42,12 +42,17 @@ func (r *Roster) Compare(now time.Time, name string, p Pulse, rtt time.Duration)
 	if peer == nil {
 		return
 	}
+
 	peer.markSeen(now)
 	peer.lastClock = maxTime(peer.lastClock, p.Clock)
 	if rtt < 0 {
-		peer.checksum, peer.pulsedAt = p.Checksum, now
-	} else if peer.recordSkew(now, p.Clock, rtt, r.cfg.MaxSkew) {
-		peer.lastClock = p.Clock
+		peer.checksum = p.Checksum
+		peer.pulsedAt = now
+	} else {
+		hasStepped := peer.recordSkew(now, p.Clock, rtt, r.cfg.MaxSkew)
+		if hasStepped {
+			peer.lastClock = p.Clock
+		}
 	}
 
 	switch {

@@ -76,8 +76,22 @@ func New(cfg Config) *Roster {
 	r.outbox = &outbox{cfg: r.cfg, table: r.table}
 	r.watch = &watchList{cfg: r.cfg, table: r.table, contact: r.contact}
 	r.deaths = &deathLog{cfg: r.cfg, table: r.table, outbox: r.outbox}
-	r.detector = &detector{cfg: r.cfg, table: r.table, outbox: r.outbox, watch: r.watch, deaths: r.deaths, contact: r.contact}
-	r.lifecycle = lifecycle{cfg: r.cfg, table: r.table, outbox: r.outbox, contact: r.contact, isStarved: r.detector.isStarved}
+
+	r.detector = &detector{
+		cfg:     r.cfg,
+		table:   r.table,
+		outbox:  r.outbox,
+		watch:   r.watch,
+		deaths:  r.deaths,
+		contact: r.contact,
+	}
+	r.lifecycle = lifecycle{
+		cfg:       r.cfg,
+		table:     r.table,
+		outbox:    r.outbox,
+		contact:   r.contact,
+		isStarved: r.detector.isStarved,
+	}
 	r.lender = lender{cfg: r.cfg, table: r.table, outbox: r.outbox}
 	r.digests = digestSync{table: r.table, outbox: r.outbox, deaths: r.deaths}
 	return r
@@ -202,6 +216,7 @@ func (r *Roster) Watches(entries []Entry) bool {
 	if len(entries) != len(r.watch.watched) {
 		return false
 	}
+
 	for i, p := range r.watch.watched {
 		if p.Instance != entries[i].Instance || p.Addr != entries[i].Addr {
 			return false

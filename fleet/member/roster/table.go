@@ -36,9 +36,16 @@ func newTable(cfg *Config) *table {
 	return &table{
 		cfg: cfg,
 		self: Entry{
-			Name: cfg.Name, Addr: cfg.Addr, Instance: cfg.Instance, Seq: 1,
-			Version: cfg.Version, Zone: cfg.Zone, Config: cfg.Config, Loans: Loans{Seq: 1}, Features: cfg.Features,
-			Host: owner.HostKey(cfg.Host),
+			Name:     cfg.Name,
+			Addr:     cfg.Addr,
+			Instance: cfg.Instance,
+			Seq:      1,
+			Version:  cfg.Version,
+			Zone:     cfg.Zone,
+			Config:   cfg.Config,
+			Loans:    Loans{Seq: 1},
+			Features: cfg.Features,
+			Host:     owner.HostKey(cfg.Host),
 		},
 		foreign:     map[string]owner.Member{},
 		viewChanges: -1,
@@ -48,11 +55,20 @@ func newTable(cfg *Config) *table {
 // insertPeer adds an unknown incarnation at index i of peers. It returns false if a limit is
 // reached or the entry has already expired.
 func (t *table) insertPeer(now time.Time, i int, e Entry) bool {
-	if len(t.peers) >= maxPeers || len(t.peers.listNamed(e.Name)) >= maxNamesakes || e.hasDeparted(now) && now.Sub(e.endTime()) > t.cfg.Retain {
+	isFull := len(t.peers) >= maxPeers || len(t.peers.listNamed(e.Name)) >= maxNamesakes
+	hasExpired := e.hasDeparted(now) && now.Sub(e.endTime()) > t.cfg.Retain
+	if isFull || hasExpired {
 		return false
 	}
+
 	e = t.applyTombstone(e)
-	t.peers = slices.Insert(t.peers, i, &peerState{Entry: e, hash: hashName(e.Name), discoveredAt: now, seenAt: now, lastClock: e.Instance.Started()})
+	t.peers = slices.Insert(t.peers, i, &peerState{
+		Entry:        e,
+		hash:         hashName(e.Name),
+		discoveredAt: now,
+		seenAt:       now,
+		lastClock:    e.Instance.Started(),
+	})
 	t.changes++
 	return true
 }
@@ -67,6 +83,7 @@ func (t *table) applyTombstone(e Entry) Entry {
 	if !ok {
 		return e
 	}
+
 	final.mergeExtensions(&e)
 	e.mergeExtensions(&final)
 	if final.supersedes(&e) && (!final.Until.IsZero() || t.hasSuccessor(&final)) {
@@ -78,7 +95,10 @@ func (t *table) applyTombstone(e Entry) Entry {
 // hasSuccessor reports whether a later incarnation claims the name of e.
 func (t *table) hasSuccessor(e *Entry) bool {
 	follows := func(o *Entry) bool { return o.Name == e.Name && o.Instance > e.Instance && o.claimsName() }
-	return follows(&t.self) || slices.ContainsFunc(t.peers.listNamed(e.Name), func(p *peerState) bool { return follows(&p.Entry) })
+	if follows(&t.self) {
+		return true
+	}
+	return slices.ContainsFunc(t.peers.listNamed(e.Name), func(p *peerState) bool { return follows(&p.Entry) })
 }
 
 // setForeign implements [Roster.SetForeign].
@@ -112,11 +132,13 @@ func (t *table) expireDeparted(now time.Time) {
 		return
 	}
 	t.expiredAt = now
+
 	if t.cfg.Quorum.Size > 1 {
 		if _, below := t.currentView().Below(now); below {
 			return
 		}
 	}
+
 	var ended []*peerState
 	t.peers = slices.DeleteFunc(t.peers, func(p *peerState) bool {
 		if !p.hasDeparted(now) || now.Sub(maxTime(p.endTime(), p.seenAt)) <= t.cfg.Retain {
@@ -129,6 +151,7 @@ func (t *table) expireDeparted(now time.Time) {
 	if len(ended) > 0 {
 		t.changes++
 	}
+
 	for name, m := range t.foreign {
 		if !m.Until.IsZero() && now.Sub(m.Until) > t.cfg.Retain {
 			delete(t.foreign, name)
@@ -140,7 +163,8 @@ func (t *table) expireDeparted(now time.Time) {
 // currentView implements [Roster.View].
 func (t *table) currentView() owner.View {
 	if t.viewChanges != t.changes {
-		t.view, t.viewChanges = t.view.With(t.listMembers()...).WithLoans(t.listLoans()).WithQuorum(t.cfg.Quorum), t.changes
+		t.view = t.view.With(t.listMembers()...).WithLoans(t.listLoans()).WithQuorum(t.cfg.Quorum)
+		t.viewChanges = t.changes
 	}
 	return t.view
 }
@@ -151,6 +175,7 @@ func (t *table) listMembers() []owner.Member {
 	if !t.isDisplaced && !t.isOutranked(&t.self) {
 		members = t.self.appendWindows(members)
 	}
+
 	own := len(members)
 	for _, p := range t.peers {
 		if !t.isOutranked(&p.Entry) {
@@ -160,6 +185,7 @@ func (t *table) listMembers() []owner.Member {
 	for i := range members[own:] {
 		members[own+i].Peer = true
 	}
+
 	for _, m := range t.foreign {
 		members = append(members, m)
 	}
@@ -174,10 +200,18 @@ func (t *table) listLoans() []owner.Loan {
 		for _, l := range e.Loans.List {
 			until := minNonZeroTime(minNonZeroTime(l.Until, e.endTime()), findVoidTime(l, unaware))
 			if until.IsZero() || until.After(l.From) {
-				list = append(list, owner.Loan{At: l.At, Holder: e.Name, From: l.From, Until: until, Since: l.Since, Zone: l.Zone})
+				list = append(list, owner.Loan{
+					At:     l.At,
+					Holder: e.Name,
+					From:   l.From,
+					Until:  until,
+					Since:  l.Since,
+					Zone:   l.Zone,
+				})
 			}
 		}
 	}
+
 	if !t.isDisplaced && !t.isOutranked(&t.self) {
 		add(&t.self)
 	}
@@ -195,10 +229,12 @@ func (t *table) listLoans() []owner.Loan {
 func (t *table) listLoanUnaware() (list []owner.Member) {
 	for _, p := range t.peers {
 		end := p.endTime()
-		if wasOver := !end.IsZero() && !p.discoveredAt.Before(end); !wasOver && !p.supportsLoans() && !t.isOutranked(&p.Entry) {
+		wasOver := !end.IsZero() && !p.discoveredAt.Before(end)
+		if !wasOver && !p.supportsLoans() && !t.isOutranked(&p.Entry) {
 			list = p.appendWindows(list)
 		}
 	}
+
 	for _, m := range t.foreign {
 		list = append(list, m)
 	}
@@ -210,9 +246,13 @@ func (t *table) isOutranked(e *Entry) bool {
 	if !e.claimsName() {
 		return false
 	}
-	if t.self.Name == e.Name && !t.isDisplaced && &t.self != e && t.self.claimsName() && t.self.hasPriorityOver(e) {
+
+	isNamesakeOfSelf := t.self.Name == e.Name && &t.self != e
+	selfClaimsName := !t.isDisplaced && t.self.claimsName()
+	if isNamesakeOfSelf && selfClaimsName && t.self.hasPriorityOver(e) {
 		return true
 	}
+
 	return slices.ContainsFunc(t.peers.listNamed(e.Name), func(o *peerState) bool {
 		return &o.Entry != e && o.claimsName() && o.hasPriorityOver(e)
 	})
@@ -235,7 +275,11 @@ func (t *table) hasParticipants(now time.Time) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(t.peers, func(p *peerState) bool { return (!p.From.IsZero() || p.Aside != NoFault) && !p.hasDeparted(now) })
+
+	return slices.ContainsFunc(t.peers, func(p *peerState) bool {
+		takesPart := !p.From.IsZero() || p.Aside != NoFault
+		return takesPart && !p.hasDeparted(now)
+	})
 }
 
 // A validity describes how long a result that was derived from the entries remains correct.

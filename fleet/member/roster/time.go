@@ -11,7 +11,10 @@ func maxTime(a, b time.Time) time.Time {
 
 // minNonZeroTime returns the earlier of two times, ignoring a zero time.
 func minNonZeroTime(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
+	if a.IsZero() {
+		return b
+	}
+	if !b.IsZero() && b.Before(a) {
 		return b
 	}
 	return a

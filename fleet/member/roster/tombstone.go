@@ -27,6 +27,7 @@ func (ts *tombstoneList) addAndExpire(now time.Time, ended []*peerState) {
 	for _, p := range ended {
 		list = append(list, tombstone{Entry: p.Entry, createdAt: now})
 	}
+
 	list = slices.Delete(list, 0, max(len(list)-maxTombstones, 0))
 	old := 0
 	for old < len(list) && now.Sub(list[old].createdAt) > tombstoneRetention {
@@ -41,6 +42,7 @@ func (ts *tombstoneList) popEntry(name string, instance Instance) (Entry, bool) 
 	if i < 0 {
 		return Entry{}, false
 	}
+
 	e := (*ts)[i].Entry
 	*ts = slices.Delete(*ts, i, i+1)
 	return e, true

@@ -13,6 +13,7 @@ func (c *transitionCounter) countTransitions(t *table, lastTick, now time.Time) 
 	if c.counted.isValid(t.changes, now) {
 		return
 	}
+
 	c.counted = validity{changes: t.changes}
 	visit := func(effective time.Time) {
 		switch {
@@ -22,6 +23,7 @@ func (c *transitionCounter) countTransitions(t *table, lastTick, now time.Time) 
 			c.total++
 		}
 	}
+
 	visit(t.self.From)
 	visit(t.self.Until)
 	visit(t.self.AsideAt())

@@ -60,22 +60,30 @@ func (w *watchList) updateWatched(now time.Time) {
 	if w.selection.isValid(w.table.changes, now) {
 		return
 	}
-	peers, wideUntil := w.table.peers.listAlive(now), w.findWideWatchEnd(now)
-	if w.successors = nil; len(peers) > maxSmallPeers {
+
+	peers := w.table.peers.listAlive(now)
+	wideUntil := w.findWideWatchEnd(now)
+	w.successors = nil
+	if len(peers) > maxSmallPeers {
 		w.successors = orderByHash(w.cfg.Name, peers)[:hashSuccessors]
 	}
-	w.selection, w.watched = validity{changes: w.table.changes, until: wideUntil}, nil
-	selected := w.selectWatched(peers, !wideUntil.IsZero())
+
+	w.selection = validity{changes: w.table.changes, until: wideUntil}
 	for _, p := range peers {
 		w.selection.until = minNonZeroTime(w.selection.until, p.Until)
 	}
+
+	selected := w.selectWatched(peers, !wideUntil.IsZero())
+	w.watched = nil
 	for _, p := range w.table.peers {
 		if !selected[p] {
 			p.watchedSince = time.Time{}
 			continue
 		}
+
 		if p.watchedSince.IsZero() {
-			p.watchedSince, p.isProbed = now, true
+			p.watchedSince = now
+			p.isProbed = true
 		}
 		p.isProbed = p.isProbed && !wideUntil.IsZero()
 		w.watched = append(w.watched, p)
@@ -84,16 +92,21 @@ func (w *watchList) updateWatched(now time.Time) {
 
 // selectWatched returns the set of peers to watch. A wide watch covers a third of the cluster.
 func (w *watchList) selectWatched(peers []*peerState, isWide bool) map[*peerState]bool {
-	count, nextName := hashSuccessors, ""
+	count := hashSuccessors
 	if isWide {
 		count += len(peers) / 3
 	}
+
+	var nextName string
 	if byName := orderByName(w.cfg.Name, peers); len(byName) > 0 {
 		nextName = byName[0].Name
 	}
+
 	selected := map[*peerState]bool{}
 	for i, p := range orderByHash(w.cfg.Name, peers) {
-		if len(peers) <= maxSmallPeers || i < count || p.Name == nextName || p.Name == w.cfg.Name {
+		isByHash := len(peers) <= maxSmallPeers || i < count
+		isByName := p.Name == nextName || p.Name == w.cfg.Name
+		if isByHash || isByName {
 			selected[p] = true
 		}
 	}
@@ -112,12 +125,14 @@ func (w *watchList) findWideWatchEnd(now time.Time) (end time.Time) {
 	if end := w.silencedAt.Add(wideWatchDuration); now.Before(end) {
 		return end
 	}
+
 	recent := orderByHash(w.cfg.Name, slices.DeleteFunc(slices.Clone(w.table.peers), func(p *peerState) bool {
 		return p.hasDeparted(now) && now.Sub(p.diedAt) >= wideWatchDuration
 	}))
 	if len(recent) < hashSuccessors {
 		return time.Time{}
 	}
+
 	for _, p := range recent[:hashSuccessors] {
 		if !p.Down {
 			return time.Time{}
@@ -130,11 +145,17 @@ func (w *watchList) findWideWatchEnd(now time.Time) (end time.Time) {
 // detectSilence starts a wide watch if all successors by hash are silent. Waiting for their deaths
 // would double the time until the nodes after them are found dead.
 func (w *watchList) detectSilence(now time.Time) {
-	isResponsive := func(p *peerState) bool { return now.Sub(maxTime(p.seenAt, p.watchedSince)) <= wideWatchSilence }
-	if len(w.successors) > 0 && now.Sub(w.silencedAt) >= wideWatchDuration && !slices.ContainsFunc(w.successors, isResponsive) {
-		w.silencedAt, w.selection = now, validity{changes: -1}
-		w.updateWatched(now)
+	if !w.isLarge() || now.Sub(w.silencedAt) < wideWatchDuration {
+		return
 	}
+	isResponsive := func(p *peerState) bool { return now.Sub(maxTime(p.seenAt, p.watchedSince)) <= wideWatchSilence }
+	if slices.ContainsFunc(w.successors, isResponsive) {
+		return
+	}
+
+	w.silencedAt = now
+	w.selection = validity{changes: -1}
+	w.updateWatched(now)
 }
 
 // isSilent reports whether a watched peer has been silent for too long. A peer that a wide watch
@@ -160,6 +181,7 @@ func (w *watchList) listWatchers(now time.Time) []*peerState {
 	if len(peers) <= legacyMaxPeers {
 		return peers
 	}
+
 	byHash := orderByHash(w.cfg.Name, peers)[len(peers)-hashSuccessors:]
 	byName := orderByName(w.cfg.Name, peers)[len(peers)-legacySuccessors:]
 	// The processes with this node's name watch it too.
@@ -169,7 +191,8 @@ func (w *watchList) listWatchers(now time.Time) []*peerState {
 
 // orderByHash returns a copy of peers in the cyclic order of hashes that starts after the name self.
 func orderByHash(self string, peers []*peerState) []*peerState {
-	list, first := slices.Clone(peers), hashName(self)+1
+	list := slices.Clone(peers)
+	first := hashName(self) + 1
 	slices.SortFunc(list, func(a, b *peerState) int {
 		if a.hash != b.hash {
 			return cmp.Compare(a.hash-first, b.hash-first) // the subtraction wraps around

@@ -96,17 +96,37 @@ func (d *Detector) Plan(now time.Time, s State) Check {
 	if len(s.Peers) == 0 {
 		return Check{}
 	}
+
 	var c Check
 	c.Probe, c.Probers = d.reach.planProbes(now, s.Targets)
-	count := c.Probers
-	isDue := now.Sub(d.polledAt) >= pollPeriod
-	isFlapCheckDue := d.contact.IsFlapping && !d.flapsAlone && now.Sub(d.polledAt) >= flapPollPeriod
+	count := d.planPoll(now, c.Probers)
+	c.Peers = d.selectPeers(s, c, count)
+	c.Probers = min(c.Probers, len(c.Peers))
+
+	d.lists.isComplete = len(c.Peers) == min(maxCompared, len(s.Peers))
+	return c
+}
+
+// planPoll returns the number of peers from which a Report is due, including the probers.
+func (d *Detector) planPoll(now time.Time, probers int) int {
+	elapsed := now.Sub(d.polledAt)
+	isDue := elapsed >= pollPeriod
+	isFlapCheckDue := d.contact.IsFlapping && !d.flapsAlone && elapsed >= flapPollPeriod
+	isSuspectCheckDue := isDue && len(d.lists.suspects) > 0
+
 	switch {
-	case d.lists.isUrgent, isFlapCheckDue, isDue && len(d.lists.suspects) > 0:
-		count, d.polledAt = maxCompared, now
+	case d.lists.isUrgent, isFlapCheckDue, isSuspectCheckDue:
+		d.polledAt = now
+		return maxCompared
 	case isDue:
-		count, d.polledAt = max(count, 1), now
+		d.polledAt = now
+		return max(probers, 1)
 	}
+	return probers
+}
+
+// selectPeers returns up to count peers for c, whose probes are already planned.
+func (d *Detector) selectPeers(s State, c Check, count int) []string {
 	first := d.reach.trials // the probers stay the same during a trial
 	if c.Probers == 0 && count > 0 {
 		d.polls++
@@ -114,16 +134,19 @@ func (d *Detector) Plan(now time.Time, s State) Check {
 	} else if c.Probers > 0 && len(c.Probe) > 0 && slices.Contains(s.Peers, c.Probe[0].Witness) {
 		first = slices.Index(s.Peers, c.Probe[0].Witness)
 	}
+
+	// A routine poll in a large cluster uses a connection that is open anyway.
 	candidates := s.Peers
-	if isRoutine := count == 1 && c.Probers == 0; isRoutine && len(s.Peers) > maxCompared && len(s.Connected) > 0 {
+	isRoutine := count == 1 && c.Probers == 0
+	if isRoutine && len(s.Peers) > maxCompared && len(s.Connected) > 0 {
 		candidates = s.Connected
 	}
+
+	var peers []string
 	for i := range min(count, len(candidates)) {
-		c.Peers = append(c.Peers, candidates[(first+i)%len(candidates)])
+		peers = append(peers, candidates[(first+i)%len(candidates)])
 	}
-	c.Probers = min(c.Probers, len(c.Peers))
-	d.lists.isComplete = len(c.Peers) == min(maxCompared, len(s.Peers))
-	return c
+	return peers
 }
 
 // Record evaluates a Check. The map has the reports of the peers that responded.
@@ -134,7 +157,9 @@ func (d *Detector) Record(now time.Time, c Check, own Report, peers map[string]R
 	if len(c.Peers) == 0 {
 		return
 	}
+
 	d.lists.recordReports(now, own, peers, len(c.Peers)+1)
+
 	if d.contact.IsFlapping && !d.flapsAlone {
 		steady := 0
 		for _, r := range peers {
@@ -159,7 +184,8 @@ func (d *Detector) Finding() Finding {
 
 // Decide returns the next action. isAside is true if the node has announced that it stands aside.
 func (d *Detector) Decide(now time.Time, isAside bool) Action {
-	switch wasAside := !d.returnAt.IsZero(); {
+	wasAside := !d.returnAt.IsZero()
+	switch {
 	case isAside && !wasAside:
 		if now.Sub(d.returnedAt) >= maxAsideTime {
 			d.steps = 0
@@ -167,9 +193,12 @@ func (d *Detector) Decide(now time.Time, isAside bool) Action {
 		d.returnAt = now.Add(backoff.Delay(minAsideTime, maxAsideTime, d.steps))
 		d.steps++
 	case !isAside && wasAside:
-		d.returnAt, d.returnedAt = time.Time{}, now
+		d.returnAt = time.Time{}
+		d.returnedAt = now
 	}
-	switch isHealthy := d.Finding().Fault == roster.NoFault; {
+
+	isHealthy := d.Finding().Fault == roster.NoFault
+	switch {
 	case !isAside && !isHealthy:
 		return StepAside
 	case isAside && isHealthy && !now.Before(d.returnAt):

@@ -1,5 +1,10 @@
 // Package aside decides when a faulty node leaves its shared work to its healthy peers.
 //
+// It detects the faults that leave a node running, by comparing the node with its peers: their
+// target lists (lists.go), their connections to the same targets (reach.go), and their
+// interruptions. The node then stops serving at an announced time and later joins again, so
+// ownership needs no additional mechanism.
+//
 //	every second:  Detector.Plan ─► Check ─► this node's and the peers' Reports ─► Detector.Record
 //	               Detector.Decide ─► member.Node.StepAside, member.Node.Return
 //

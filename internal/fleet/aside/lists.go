@@ -36,10 +36,15 @@ type suspectList struct {
 // empty list never is, since following it would stop all scrapes. Nor is the list of a peer on
 // which a discovery component fails that works here.
 func isAhead(peer, own Report, component string) bool {
-	l, mine := peer.Lists[component], own.Lists[component]
+	l := peer.Lists[component]
+	mine := own.Lists[component]
+	if peer.Config != own.Config || l.Count <= 0 || l.Digest == mine.Digest {
+		return false
+	}
+
+	isNewerOrLonger := l.Changed.After(mine.Changed) || l.Count > mine.Count
 	failsOnlyThere := func(id string) bool { return !slices.Contains(own.Failing, id) }
-	return peer.Config == own.Config && l.Count > 0 && l.Digest != mine.Digest &&
-		(l.Changed.After(mine.Changed) || l.Count > mine.Count) && !slices.ContainsFunc(peer.Failing, failsOnlyThere)
+	return isNewerOrLonger && !slices.ContainsFunc(peer.Failing, failsOnlyThere)
 }
 
 // recordReports evaluates the reports of a Check. nodes is the number of nodes that it covers,
@@ -48,6 +53,7 @@ func (c *listCheck) recordReports(now time.Time, own Report, peers map[string]Re
 	if c.suspects == nil {
 		c.suspects = map[string]*suspectList{}
 	}
+
 	components := map[string]bool{}
 	for _, r := range peers {
 		for id := range r.Lists {
@@ -56,9 +62,12 @@ func (c *listCheck) recordReports(now time.Time, own Report, peers map[string]Re
 			}
 		}
 	}
-	if c.isUrgent = !c.isComplete && len(components) > 0; !c.isComplete {
+
+	c.isUrgent = !c.isComplete && len(components) > 0
+	if !c.isComplete {
 		return
 	}
+
 	for id := range c.suspects {
 		components[id] = true
 	}
@@ -86,13 +95,17 @@ type listTally struct {
 }
 
 func countLists(component string, own Report, peers map[string]Report) listTally {
-	t, groups := listTally{own: own.Lists[component], level: 1}, map[owner.SetDigest]int{}
+	t := listTally{own: own.Lists[component], level: 1}
+	groups := map[owner.SetDigest]int{}
+
 	for _, r := range peers {
 		switch l := r.Lists[component]; {
 		case isAhead(r, own, component):
 			t.ahead++
-			if groups[l.Digest]++; groups[l.Digest] > t.agreeing {
-				t.agreeing, t.common = groups[l.Digest], l
+			groups[l.Digest]++
+			if groups[l.Digest] > t.agreeing {
+				t.agreeing = groups[l.Digest]
+				t.common = l
 			}
 		case r.Config == own.Config || l.Count == 0 || l.Digest == t.own.Digest:
 			t.level++
@@ -105,14 +118,20 @@ func countLists(component string, own Report, peers map[string]Report) listTally
 // level with this one, so silent peers or a reload do not end the fault.
 func (c *listCheck) updateSuspect(now time.Time, component string, t listTally, nodes int, patience time.Duration) {
 	s := c.suspects[component]
-	if s != nil && (2*t.level > nodes || !s.isStale && s.digest != t.own.Digest) {
-		delete(c.suspects, component)
-		s = nil
+	if s != nil {
+		isLevel := 2*t.level > nodes
+		hasChangedInTime := !s.isStale && s.digest != t.own.Digest
+		if isLevel || hasChangedInTime {
+			delete(c.suspects, component)
+			s = nil
+		}
 	}
+
 	if s == nil && 2*t.agreeing > nodes {
 		s = &suspectList{since: now, digest: t.own.Digest}
 		c.suspects[component] = s
 	}
+
 	if s != nil && 2*t.ahead > nodes {
 		s.isStale = s.isStale || now.Sub(s.since) >= patience
 		s.detail = fmt.Sprintf("%s has %s here, and most nodes have another list with %s",

@@ -69,14 +69,22 @@ func New(cfg Config) *Monitor {
 func (m *Monitor) Run(ctx context.Context) {
 	var d Detector
 	for m.cfg.Mode != Off && backoff.Sleep(ctx, Period) {
-		state := State{Contact: m.cfg.Node.Contact(), Targets: m.cfg.Targets, Peers: m.cfg.Node.PeerNames(), Connected: m.cfg.Node.Watched()}
-		if c := d.Plan(time.Now(), state); !c.IsEmpty() {
+		state := State{
+			Contact:   m.cfg.Node.Contact(),
+			Targets:   m.cfg.Targets,
+			Peers:     m.cfg.Node.PeerNames(),
+			Connected: m.cfg.Node.Watched(),
+		}
+
+		c := d.Plan(time.Now(), state)
+		if !c.IsEmpty() {
 			own, peers := m.runCheck(ctx, c)
 			if ctx.Err() != nil {
 				return
 			}
 			d.Record(time.Now(), c, own, peers)
 		}
+
 		m.applyDecision(&d)
 	}
 }
@@ -86,22 +94,26 @@ func (m *Monitor) runCheck(ctx context.Context, c Check) (own Report, peers map[
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	peers = map[string]Report{}
+
 	for i, name := range c.Peers {
 		var req Request
 		if i < c.Probers {
 			req.Probe = c.Probe
 		}
+
 		wg.Go(func() {
 			r, err := m.requestReport(ctx, name, req)
 			if err != nil {
 				m.cfg.Log.Debug("cannot compare this node with a peer", "peer", name, "err", err)
 				return
 			}
+
 			mu.Lock()
 			defer mu.Unlock()
 			peers[name] = r
 		})
 	}
+
 	own = m.buildReport(ctx, c.Probe)
 	wg.Wait()
 	return own, peers
@@ -110,14 +122,19 @@ func (m *Monitor) runCheck(ctx context.Context, c Check) (own Report, peers map[
 func (m *Monitor) requestReport(ctx context.Context, peer string, req Request) (r Report, err error) {
 	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout+time.Second)
 	defer cancel()
+
 	body, err := json.Marshal(req)
 	if err != nil {
 		return r, err
 	}
-	if body, err = m.cfg.Node.Ask(ctx, peer, RequestKind, body); err != nil {
+
+	body, err = m.cfg.Node.Ask(ctx, peer, RequestKind, body)
+	if err != nil {
 		return r, err
 	}
-	return r, json.Unmarshal(body, &r)
+
+	err = json.Unmarshal(body, &r)
+	return r, err
 }
 
 // Answer responds to the Request of a peer; see member.Node.Answer.
@@ -129,18 +146,21 @@ func (m *Monitor) Answer(ctx context.Context, _ string, body []byte) ([]byte, er
 	if len(req.Probe) > probesPerRound {
 		return nil, fmt.Errorf("request has %d targets; the limit is %d", len(req.Probe), probesPerRound)
 	}
+
 	return json.Marshal(m.buildReport(ctx, req.Probe))
 }
 
 func (m *Monitor) buildReport(ctx context.Context, probe []Target) Report {
 	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
 	defer cancel()
+
 	errs := make([]error, len(probe))
 	var wg sync.WaitGroup
 	for i, t := range probe {
 		wg.Go(func() { errs[i] = m.cfg.Connect(ctx, t) })
 	}
 	wg.Wait()
+
 	r := m.cfg.Discovery()
 	r.WasInterrupted = m.cfg.Node.Contact().WasInterrupted
 	for _, err := range errs {
@@ -156,9 +176,11 @@ func (m *Monitor) buildReport(ctx context.Context, probe []Target) Report {
 // applyDecision steps aside or returns, and publishes the result.
 func (m *Monitor) applyDecision(d *Detector) {
 	s := status{Finding: d.Finding()}
-	switch d.Decide(time.Now(), m.cfg.Node.Self().Aside != roster.NoFault) {
+	isAside := m.cfg.Node.Self().Aside != roster.NoFault
+	switch d.Decide(time.Now(), isAside) {
 	case StepAside:
-		if s.refusal = errAdviseOnly; m.cfg.Mode == On {
+		s.refusal = errAdviseOnly
+		if m.cfg.Mode == On {
 			s.refusal = m.cfg.Node.StepAside(s.Fault)
 		}
 		if s.refusal == nil {
@@ -167,8 +189,12 @@ func (m *Monitor) applyDecision(d *Detector) {
 	case Return:
 		m.cfg.Node.Return()
 	}
+
 	e := m.cfg.Node.Self()
-	s.cause, s.asideAt, s.returnAt = e.Aside, e.AsideAt(), d.returnAt
+	s.cause = e.Aside
+	s.asideAt = e.AsideAt()
+	s.returnAt = d.returnAt
+
 	s.logChange(m.cfg.Log, m.status.Load())
 	m.status.Set(s)
 }

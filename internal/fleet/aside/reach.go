@@ -42,12 +42,14 @@ func (c *reachCheck) planProbes(now time.Time, targets iter.Seq2[Target, Result]
 	if now.Before(c.next) {
 		return nil, 0
 	}
+
 	if c.sample == nil {
 		c.sample = c.pickSample(c.listCandidates(targets))
 	}
 	if c.sample == nil {
 		c.endTrial(now.Add(pollPeriod))
 	}
+
 	if c.rounds == 0 {
 		return c.sample, 0
 	}
@@ -59,7 +61,8 @@ func (c *reachCheck) planProbes(now time.Time, targets iter.Seq2[Target, Result]
 // scrapes, so all targets are candidates then.
 func (c *reachCheck) listCandidates(targets iter.Seq2[Target, Result]) []Target {
 	var failed []Target
-	scraped, excess := 0, map[string]int{} // failures less successes
+	scraped := 0
+	excess := map[string]int{} // failures less successes
 	for t, result := range targets {
 		switch {
 		case result == Failed || c.finding.Fault != roster.NoFault:
@@ -71,12 +74,14 @@ func (c *reachCheck) listCandidates(targets iter.Seq2[Target, Result]) []Target 
 			scraped++
 		}
 	}
+
 	candidates := failed[:0]
 	for _, t := range failed {
 		if excess[t.Component] >= 0 {
 			candidates = append(candidates, t)
 		}
 	}
+
 	if len(candidates) < probesPerRound && 2*len(candidates) < scraped {
 		return nil
 	}
@@ -89,35 +94,46 @@ func (c *reachCheck) pickSample(candidates []Target) []Target {
 	if len(candidates) == 0 {
 		return nil
 	}
+
 	witness := candidates[c.trials%len(candidates)].Witness
 	candidates = slices.DeleteFunc(candidates, func(t Target) bool { return t.Witness != witness })
-	sample, stride := make([]Target, probesPerRound), max(len(candidates)/probesPerRound, 1)
+
+	sample := make([]Target, probesPerRound)
+	stride := max(len(candidates)/probesPerRound, 1)
 	for i := range sample {
 		sample[i] = candidates[(c.trials+i*stride)%len(candidates)]
 	}
+
 	c.trials++
 	return sample
 }
 
 func (c *reachCheck) recordProbes(now time.Time, check Check, own Report, peers map[string]Report) {
-	best, witness := 0, ""
+	best := 0
+	witness := ""
 	for _, name := range check.Peers[:check.Probers] {
 		if n := peers[name].Connected; n > best {
-			best, witness = n, name
+			best = n
+			witness = name
 		}
 	}
-	isConfirmed, isPeerBetter := c.finding.Fault != roster.NoFault, 2*best >= probesPerRound
+
+	isConfirmed := c.finding.Fault != roster.NoFault
+	isPeerBetter := 2*best >= probesPerRound
+	isRefuted := c.rounds > 0 && !isPeerBetter && !isConfirmed
 	switch {
-	case own.Connected > 0, c.rounds > 0 && !isPeerBetter && !isConfirmed:
+	case own.Connected > 0, isRefuted:
 		c.endTrial(now.Add(trialPeriod))
 	case c.rounds < roundsPerTrial:
 		c.rounds++
 	case isPeerBetter:
 		c.next = now.Add(trialPeriod)
-		c.finding = Finding{Fault: roster.UnreachableTargets, Detail: fmt.Sprintf(
-			"%d attempts failed here and %d succeeded from %s; %s", probesPerRound, best, witness, own.ProbeErr)}
+		detail := fmt.Sprintf("%d attempts failed here and %d succeeded from %s; %s",
+			probesPerRound, best, witness, own.ProbeErr)
+		c.finding = Finding{Fault: roster.UnreachableTargets, Detail: detail}
 	default: // the targets may be gone, which is no evidence about this node
-		c.next, c.sample = now.Add(trialPeriod), nil
+		c.next = now.Add(trialPeriod)
+		c.sample = nil
 	}
 }
 

@@ -59,11 +59,13 @@ func (m *Monitor) Problem() string {
 	case s.cause == roster.NoFault:
 		return s.Finding.String()
 	case s.Fault == roster.NoFault:
-		return fmt.Sprintf("stands aside until %s after a fault that is over (%s)", words.Time(s.returnAt), Describe(s.cause))
+		return fmt.Sprintf("stands aside until %s after a fault that is over (%s)",
+			words.Time(s.returnAt), Describe(s.cause))
 	case time.Now().Before(s.asideAt):
 		return fmt.Sprintf("steps aside at %s because %s", words.Time(s.asideAt), s.Finding)
 	case time.Now().Before(s.returnAt):
-		return fmt.Sprintf("stands aside because %s; it returns when that is over, at %s at the earliest", s.Finding, words.Time(s.returnAt))
+		return fmt.Sprintf("stands aside because %s; it returns when that is over, at %s at the earliest",
+			s.Finding, words.Time(s.returnAt))
 	default:
 		return fmt.Sprintf("stands aside because %s; it returns when that is over", s.Finding)
 	}
@@ -75,14 +77,18 @@ func (s status) isRefused() bool {
 }
 
 func (s status) logChange(log *slog.Logger, before status) {
-	switch wasAside, isAside := before.cause != roster.NoFault, s.cause != roster.NoFault; {
+	wasAside := before.cause != roster.NoFault
+	isAside := s.cause != roster.NoFault
+	isNewRefusal := s.isRefused() && (!before.isRefused() || s.Fault != before.Fault)
+
+	switch {
 	case isAside && !wasAside:
 		log.Warn("this node steps aside; its peers take over its targets", "at", s.asideAt, "reason", s.Finding.String())
 	case wasAside && !isAside && s.Fault == roster.NoFault:
 		log.Info("this node no longer stands aside")
 	case wasAside && !isAside:
 		log.Warn("this node returns despite its fault, because the cluster cannot spare it", "fault", s.Finding.String())
-	case s.isRefused() && (!before.isRefused() || s.Fault != before.Fault):
+	case isNewRefusal:
 		log.Warn("this node has a fault and does not step aside", "fault", s.Finding.String(), "reason", s.refusal)
 	}
 }
@@ -96,17 +102,22 @@ func (m *Monitor) registerMetrics() {
 			return 0
 		}))
 	}
+
 	for f := roster.StaleDiscovery; f <= roster.Flapping; f++ {
 		addGauge(prometheus.GaugeOpts{
-			Name: "divvy_cluster_node_fault", ConstLabels: prometheus.Labels{"reason": f.String()},
-			Help: "1 while this node has a fault that most of its peers do not have.",
+			Name:        "divvy_cluster_node_fault",
+			ConstLabels: prometheus.Labels{"reason": f.String()},
+			Help:        "1 while this node has a fault that most of its peers do not have.",
 		}, func(s status) bool { return s.Fault == f })
 	}
 	addGauge(prometheus.GaugeOpts{
-		Name: "divvy_cluster_standing_aside", Help: "1 while this node leaves its shared work to its peers.",
+		Name: "divvy_cluster_standing_aside",
+		Help: "1 while this node leaves its shared work to its peers.",
 	}, func(s status) bool { return s.cause != roster.NoFault })
+
 	m.steps = prometheus.NewCounter(prometheus.CounterOpts{
-		Name: "divvy_cluster_steps_aside_total", Help: "Times that this node has announced to stand aside.",
+		Name: "divvy_cluster_steps_aside_total",
+		Help: "Times that this node has announced to stand aside.",
 	})
 	m.cfg.Registry.MustRegister(m.steps)
 }
