@@ -37,7 +37,9 @@ func readNode(item any) (name, zone string) {
 func (s *zoneStore) applyChange(f func() bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f() && len(s.changed) == 0 {
+
+	isChanged := f()
+	if isChanged && len(s.changed) == 0 {
 		s.changed <- struct{}{}
 	}
 	return nil
@@ -89,15 +91,18 @@ func findHost(ctx context.Context, client kubernetes.Interface, hostName string,
 	if _, ok := zones[hostName]; ok {
 		return hostName, nil
 	}
+
 	namespace, err := kube.OwnNamespace()
 	if err != nil {
 		return "", errUnknownHost
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	pod, err := client.CoreV1().Pods(namespace).Get(ctx, hostName, metav1.GetOptions{})
 	if err != nil {
-		return "", kube.Question{Verb: "get", Resource: "pods", Namespace: namespace, Name: hostName}.Wrap(err)
+		request := kube.Question{Verb: "get", Resource: "pods", Namespace: namespace, Name: hostName}
+		return "", request.Wrap(err)
 	}
 	return pod.Spec.NodeName, nil
 }

@@ -79,7 +79,8 @@ func (w *Watcher) IsSettled() bool {
 
 // Problem returns why the locality has no effect on this node, or nil.
 func (w *Watcher) Problem() error {
-	s, flag := w.status.Load(), ""
+	s := w.status.Load()
+	var flag string
 	switch {
 	case w.cfg.Locality == owner.LocalityHost && s.location.Host == "":
 		flag = "host"
@@ -88,7 +89,9 @@ func (w *Watcher) Problem() error {
 	default:
 		return nil
 	}
-	err := fmt.Errorf("--cluster.locality is %s, but this node does not know its %s: set --cluster.%[2]s", w.cfg.Locality, flag)
+
+	err := fmt.Errorf("--cluster.locality is %s, but this node does not know its %s: set --cluster.%[2]s",
+		w.cfg.Locality, flag)
 	if s.err != nil {
 		err = fmt.Errorf("%w, or correct this: %w", err, s.err)
 	}
@@ -98,26 +101,38 @@ func (w *Watcher) Problem() error {
 // Run watches the nodes until ctx is done.
 func (w *Watcher) Run(ctx context.Context) {
 	started := time.Now()
-	for delay := time.Duration(0); backoff.Sleep(ctx, delay); {
+	var delay time.Duration
+	for backoff.Sleep(ctx, delay) {
 		// Components that name a server usually appear soon after the start.
 		delay = min(max(time.Since(started)/8, startupCheck), regularCheck)
+
 		api, ok := w.cfg.FindAPI()
 		if !ok {
 			continue
 		}
-		err := w.watchNodes(ctx, api)
-		if err == nil {
-			continue
-		}
-		w.recordFailure(api, err)
-		retry := time.Now().Add(retryWithLocality)
-		if w.cfg.Locality == owner.LocalityOff {
-			retry = time.Now().Add(retryWithoutLocality)
-		}
-		for time.Now().Before(retry) && w.isCurrent(api) && backoff.Sleep(ctx, delay) {
-			delay = min(2*delay, regularCheck)
+
+		if err := w.watchNodes(ctx, api); err != nil {
+			w.recordFailure(api, err)
+			delay = w.waitForRetry(ctx, api, delay)
 		}
 	}
+}
+
+// waitForRetry waits until api may be tried again, another server replaces it, or ctx is done. Its
+// checks back off from firstDelay, and it returns the delay before the next check.
+func (w *Watcher) waitForRetry(ctx context.Context, api kube.Config, firstDelay time.Duration) time.Duration {
+	retryAt := time.Now().Add(retryWithLocality)
+	if w.cfg.Locality == owner.LocalityOff {
+		retryAt = time.Now().Add(retryWithoutLocality)
+	}
+
+	checks := backoff.Backoff{Min: firstDelay, Max: regularCheck}
+	for time.Now().Before(retryAt) && w.isCurrent(api) {
+		if !checks.Wait(ctx) {
+			break
+		}
+	}
+	return checks.Next()
 }
 
 func (w *Watcher) isCurrent(api kube.Config) bool {
@@ -126,10 +141,12 @@ func (w *Watcher) isCurrent(api kube.Config) bool {
 }
 
 func (w *Watcher) recordFailure(api kube.Config, err error) {
-	s, level := w.status.Load(), slog.LevelWarn
+	s := w.status.Load()
+	level := slog.LevelWarn
 	if w.cfg.Locality == owner.LocalityOff || s.err != nil {
 		level = slog.LevelDebug
 	}
+
 	w.cfg.Log.Log(context.Background(), level, "cannot find the zones of the Kubernetes nodes", "err", err)
 	w.status.Set(status{location: s.location, api: &api, err: err})
 }
@@ -146,10 +163,14 @@ func (w *Watcher) watchNodes(ctx context.Context, api kube.Config) error {
 		return err
 	}
 	defer watches.Close()
-	store, topology := newZoneStore(), owner.Topology{}
+
+	store := newZoneStore()
 	nodes, _ := watches.Reflect(watch.Key{Resource: "nodes", MetadataOnly: true, IsSmall: true}, store, func() {})
+
 	check := time.NewTicker(startupCheck)
 	defer check.Stop()
+
+	var topology owner.Topology
 	for w.isCurrent(api) {
 		select {
 		case <-ctx.Done():
@@ -178,16 +199,22 @@ func (w *Watcher) resolveLocation(ctx context.Context, watches *watch.Set, zones
 	if found.Host == "" {
 		found.Host, s.err = findHost(ctx, watches.Client(), w.cfg.HostName, zones)
 	}
-	if found.Zone = cmp.Or(found.Zone, zones[found.Host]); found.Zone == "" && s.err == nil {
+	found.Zone = cmp.Or(found.Zone, zones[found.Host])
+	if found.Zone == "" && s.err == nil {
 		s.err = fmt.Errorf("there is no node %q with the label %s in Kubernetes", found.Host, zoneLabel)
 	}
-	switch {
-	case found == s.location:
-	case w.cfg.Node.SetLocation(found.Zone, found.Host):
-		s.location = found
-		w.cfg.Log.Info("found this node in Kubernetes", "host", found.Host, "zone", found.Zone)
-	default:
-		s.err = errTooLate
+
+	if found == s.location {
+		return s
 	}
+
+	isAccepted := w.cfg.Node.SetLocation(found.Zone, found.Host)
+	if !isAccepted {
+		s.err = errTooLate
+		return s
+	}
+
+	s.location = found
+	w.cfg.Log.Info("found this node in Kubernetes", "host", found.Host, "zone", found.Zone)
 	return s
 }
