@@ -13,12 +13,15 @@ import (
 // ("1" becomes "1.0"). b is scratch space.
 func (l *Line) Labels(metric model.MetricType, b *labels.ScratchBuilder) labels.Labels {
 	text := string(l.Text) // one copy that all the strings share
+
 	b.Reset()
 	b.Add(model.MetricNameLabel, unescape(text[l.name.from:l.name.to]))
 	for _, p := range l.pairs {
 		name := unescape(text[p.name.from:p.name.to])
-		b.Add(name, normaliseBound(metric, name, unescape(text[p.value.from:p.value.to])))
+		value := unescape(text[p.value.from:p.value.to])
+		b.Add(name, normaliseBound(metric, name, value))
 	}
+
 	b.Sort()
 	return b.Labels()
 }
@@ -29,8 +32,10 @@ func (l *Line) Label(metric model.MetricType, name string) (val string, ok bool)
 	if name == model.MetricNameLabel {
 		return unescape(string(l.Text[l.name.from:l.name.to])), true
 	}
+
 	for _, p := range l.pairs {
-		if key := l.Text[p.name.from:p.name.to]; string(key) == name || unescape(string(key)) == name {
+		key := l.Text[p.name.from:p.name.to]
+		if string(key) == name || unescape(string(key)) == name {
 			return normaliseBound(metric, name, unescape(string(l.Text[p.value.from:p.value.to]))), true
 		}
 	}
@@ -55,6 +60,7 @@ func normaliseBound(metric model.MetricType, name, val string) string {
 	if !isBucket && !isQuantile {
 		return val
 	}
+
 	f, err := strconv.ParseFloat(val, 64)
 	if err != nil {
 		return val
@@ -78,6 +84,7 @@ func InFamily(name, family string, metric model.MetricType) bool {
 		// The text format has the suffix in the family's name too.
 		family = strings.TrimSuffix(family, suffixes[metric][0])
 	}
+
 	rest, ok := strings.CutPrefix(name, family)
 	if !ok {
 		return false
@@ -85,6 +92,7 @@ func InFamily(name, family string, metric model.MetricType) bool {
 	if rest == "" {
 		return true
 	}
+
 	for _, s := range suffixes[metric] {
 		if rest == s {
 			return true

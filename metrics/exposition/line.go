@@ -55,10 +55,12 @@ var errTruncated = errors.New("line ends early")
 // After an error, l is invalid.
 func (l *Line) Parse(b []byte) error {
 	*l = Line{pairs: l.pairs[:0]}
+
 	i := skipBlanks(b, 0)
 	if i >= len(b) {
 		return errTruncated
 	}
+
 	switch b[i] {
 	case '\n':
 		l.Size = i + 1
@@ -75,30 +77,36 @@ func (l *Line) Parse(b []byte) error {
 // to the name, as textparse has it, and make it invalid later.
 func (l *Line) parseSeries(b []byte, i int) error {
 	l.Kind = Series
+
 	named := false
 	if b[i] != '{' {
 		end := skipName(b, i, true)
 		if end == i {
 			return newSyntaxError("a metric name", b[i:])
 		}
-		l.name, named = span{0, end}, true
+		l.name = span{0, end}
+		named = true
 		l.Text = b[:end]
 		i = skipBlanks(b, end)
 	}
+
 	if i < len(b) && b[i] == '{' {
 		end, err := l.parseLabels(b, i+1, named)
 		if err != nil {
 			return err
 		}
-		i, l.Text = end, b[:end]
+		l.Text = b[:end]
 	}
+
 	v, t, n, err := Tail(b[len(l.Text):])
 	if err != nil {
 		return err
 	}
-	l.Value, l.Size = v, len(l.Text)+n
+	l.Value = v
+	l.Size = len(l.Text) + n
 	if t != NoTime {
-		l.T, l.HasT = t, true
+		l.T = t
+		l.HasT = true
 	}
 	return nil
 }
@@ -111,31 +119,40 @@ func (l *Line) parseLabels(b []byte, i int, named bool) (int, error) {
 		if i < len(b) && b[i] == '}' {
 			break
 		}
+
 		name, end, err := parseLabelName(b, i)
 		if err != nil {
 			return 0, err
 		}
+
 		next := skipBlanks(b, end)
-		if b[i] == '"' && next < len(b) && (b[next] == ',' || b[next] == '}') {
+		hasNoValue := next < len(b) && (b[next] == ',' || b[next] == '}')
+		if b[i] == '"' && hasNoValue {
 			if named {
 				return 0, errors.New("metric name is given twice")
 			}
-			l.name, named = name, true
+			l.name = name
+			named = true
+
 			i = next
 			if b[i] == ',' {
 				i++
 			}
 			continue
 		}
+
 		val, end, err := parseLabelValue(b, next)
 		if err != nil {
 			return 0, err
 		}
 		l.pairs = append(l.pairs, labelSpans{name, val})
-		if i = skipBlanks(b, end); i < len(b) && b[i] == ',' {
+
+		i = skipBlanks(b, end)
+		if i < len(b) && b[i] == ',' {
 			i++
 		}
 	}
+
 	if !named {
 		return 0, errors.New("metric name is missing")
 	}
@@ -148,7 +165,9 @@ func parseLabelName(b []byte, i int) (name span, end int, err error) {
 		end, err = skipQuoted(b, i)
 		return span{i + 1, end - 1}, end, err
 	}
-	if end = skipName(b, i, false); end == i {
+
+	end = skipName(b, i, false)
+	if end == i {
 		return span{}, 0, newSyntaxError("a label name", b[i:])
 	}
 	return span{i, end}, end, nil
@@ -159,11 +178,14 @@ func parseLabelValue(b []byte, i int) (val span, end int, err error) {
 	if i >= len(b) || b[i] != '=' {
 		return span{}, 0, newSyntaxError("an equals sign", b[min(i, len(b)):])
 	}
+
 	i = skipBlanks(b, i+1)
 	if i >= len(b) || b[i] != '"' {
 		return span{}, 0, newSyntaxError("a quoted label value", b[min(i, len(b)):])
 	}
-	if end, err = skipQuoted(b, i); err != nil {
+
+	end, err = skipQuoted(b, i)
+	if err != nil {
 		return span{}, 0, err
 	}
 	if !utf8.Valid(b[i:end]) {
@@ -180,7 +202,8 @@ func skipQuoted(b []byte, i int) (int, error) {
 		case '"':
 			return j + 1, nil
 		case '\\':
-			if j++; j < len(b) && b[j] == '\n' {
+			j++
+			if j < len(b) && b[j] == '\n' {
 				return 0, errors.New("a newline is escaped in a quoted string")
 			}
 		}
@@ -198,20 +221,26 @@ func Tail(b []byte) (v float64, t int64, n int, err error) {
 	v, size := parseDecimal(b[i:])
 	end := i + size
 	if size == 0 || end >= len(b) || b[end] > ' ' {
+		// The value is not a plain decimal number.
 		end = i
-		for end < len(b) && b[end] != ' ' && b[end] != '\t' && b[end] != '\n' && b[end] != '{' {
+		for end < len(b) && !isValueEnd(b[end]) {
 			end++
 		}
-		if v, err = Number(b[i:end]); err != nil {
+		v, err = Number(b[i:end])
+		if err != nil {
 			return 0, 0, 0, err
 		}
 	}
+
 	if end < len(b) && b[end] == '\n' {
 		return v, NoTime, end + 1, nil
 	}
 	t, n, err = parseTimestamp(b, end)
 	return v, t, n, err
 }
+
+// isValueEnd reports whether c ends the value of a sample.
+func isValueEnd(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '{' }
 
 // parseTimestamp reads the rest of a line from i, where the value ends.
 func parseTimestamp(b []byte, i int) (t int64, n int, err error) {
@@ -220,12 +249,15 @@ func parseTimestamp(b []byte, i int) (t int64, n int, err error) {
 	for i < len(b) && b[i]-'0' <= 9 {
 		i++
 	}
+
 	t = NoTime
 	if i > start {
-		if t, err = strconv.ParseInt(unsafeString(b[start:i]), 10, 64); err != nil {
+		t, err = strconv.ParseInt(unsafeString(b[start:i]), 10, 64)
+		if err != nil {
 			return 0, 0, fmt.Errorf("parse timestamp: %w", err)
 		}
 	}
+
 	i = skipBlanks(b, i)
 	if i >= len(b) || b[i] != '\n' {
 		return 0, 0, newSyntaxError("a timestamp or a newline", b[i:])
@@ -264,6 +296,7 @@ func newSyntaxError(expected string, rest []byte) error {
 	if end := bytes.IndexByte(rest, '\n'); end >= 0 {
 		rest = rest[:end+1]
 	}
+
 	switch {
 	case bytes.HasPrefix(rest, []byte("\xef\xbb\xbf")):
 		return fmt.Errorf("expected %s, got a byte-order mark: the page must be UTF-8 without one", expected)

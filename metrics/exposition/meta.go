@@ -22,10 +22,12 @@ func (l *Line) parseMeta(b []byte, i int) error {
 		return errTruncated
 	}
 	l.Size = i + end + 1
+
 	at := skipBlanks(b, i)
 	if at == i {
 		return nil
 	}
+
 	switch {
 	case hasKeyword(b[at:], "HELP"):
 		l.Kind = Help
@@ -50,13 +52,15 @@ func (l *Line) parseFamily(b []byte, i int) error {
 	l.Family = b[i:end]
 	if i < len(b) && b[i] == '"' {
 		var err error
-		if end, err = skipQuoted(b, i); err != nil {
+		end, err = skipQuoted(b, i)
+		if err != nil {
 			return err
 		}
 		l.Family = b[i+1 : end-1]
 	} else if end == i {
 		return newSyntaxError("a metric name after the keyword", b[i:])
 	}
+
 	stop := bytes.IndexByte(b[end:], '\n')
 	if stop < 0 {
 		return errTruncated
@@ -65,6 +69,7 @@ func (l *Line) parseFamily(b []byte, i int) error {
 	if skipBlanks(b, end) < end+stop { // blanks alone count as empty
 		l.Meaning = b[end+1 : end+stop]
 	}
+
 	if l.Kind == Type {
 		return l.parseType()
 	}

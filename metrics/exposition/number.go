@@ -50,10 +50,12 @@ func parseNumberSlow(b []byte) (float64, error) {
 	if bytes.ContainsAny(b, "pP_") {
 		return 0, newNumberError(b)
 	}
+
 	v, err := strconv.ParseFloat(unsafeString(b), 64)
 	if err != nil {
 		return 0, newNumberError(b)
 	}
+
 	if math.IsNaN(v) {
 		v = math.Float64frombits(value.NormalNaN)
 	}
@@ -70,16 +72,19 @@ func unsafeString(b []byte) string { return unsafe.String(unsafe.SliceData(b), l
 // of the one multiplication or division are exact, so its result is the nearest
 // float64 (Clinger's fast path).
 func parseDecimal(b []byte) (float64, int) {
-	i, negative := 0, false
+	i := 0
+	negative := false
 	if len(b) > 0 && (b[0] == '-' || b[0] == '+') {
 		negative = b[0] == '-'
 		i++
 	}
+
 	mantissa, exp, n := parseMantissa(b[i:])
 	if n == 0 {
 		return 0, 0
 	}
 	i += n
+
 	if i < len(b) && b[i]|0x20 == 'e' {
 		e, n := parseExponent(b[i+1:])
 		if n == 0 {
@@ -88,6 +93,7 @@ func parseDecimal(b []byte) (float64, int) {
 		exp += e
 		i += 1 + n
 	}
+
 	v, ok := scaleByPow10(float64(mantissa), exp)
 	if !ok {
 		return 0, 0
@@ -102,7 +108,8 @@ func parseDecimal(b []byte) (float64, int) {
 // and returns how many bytes they have. That is 0 if there is no digit, or too
 // many for the mantissa to be exact.
 func parseMantissa(b []byte) (mantissa uint64, exp, n int) {
-	i, point := 0, -1
+	i := 0
+	point := -1
 	for ; i < len(b); i++ {
 		c := b[i] - '0'
 		if c <= 9 {
@@ -113,11 +120,13 @@ func parseMantissa(b []byte) (mantissa uint64, exp, n int) {
 			break
 		}
 	}
+
 	count := i
 	if point >= 0 {
 		count--
 		exp = point + 1 - i
 	}
+
 	if count == 0 || count > maxDigits || mantissa > maxExact {
 		return 0, 0, 0
 	}
@@ -132,16 +141,19 @@ func parseExponent(b []byte) (exp, n int) {
 		negative = b[0] == '-'
 		n++
 	}
+
 	first := n
 	for n < len(b) && b[n]-'0' <= 9 {
 		exp = exp*10 + int(b[n]-'0')
-		if n++; n-first > 3 {
+		n++
+		if n-first > 3 {
 			return 0, 0
 		}
 	}
 	if n == first {
 		return 0, 0
 	}
+
 	if negative {
 		exp = -exp
 	}

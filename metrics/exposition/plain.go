@@ -16,6 +16,7 @@ func Plain(b []byte) (v float64, n int) {
 	if len(b) < plainBytes || b[0] != ' ' {
 		return 0, 0
 	}
+
 	mantissa, count := parseEightDigits(b[1:])
 	if count == 8 {
 		more, c := parseEightDigits(b[9:])
@@ -25,6 +26,7 @@ func Plain(b []byte) (v float64, n int) {
 	if count == 0 {
 		return 0, 0
 	}
+
 	n = 1 + count
 	if b[n] == '\n' {
 		return float64(mantissa), lengthIfExact(mantissa, n+1)
@@ -38,15 +40,20 @@ func parseFraction(b []byte, mantissa uint64, n int) (float64, int) {
 	if b[n] == '.' {
 		n++
 		part, c := parseEightDigits(b[n:])
-		mantissa, exp, n = mantissa*tens[c]+part, -c, n+c
+		mantissa = mantissa*tens[c] + part
+		exp = -c
+		n += c
 		if c == 8 {
 			part, c = parseEightDigits(b[n:])
-			mantissa, exp, n = mantissa*tens[c]+part, exp-c, n+c
+			mantissa = mantissa*tens[c] + part
+			exp -= c
+			n += c
 		}
 		if n-2 > maxDigits {
 			return 0, 0
 		}
 	}
+
 	if b[n] == 'e' && b[n+2]-'0' <= 9 && b[n+3]-'0' <= 9 {
 		e := int(b[n+2]-'0')*10 + int(b[n+3]-'0')
 		switch b[n+1] {
@@ -59,6 +66,7 @@ func parseFraction(b []byte, mantissa uint64, n int) (float64, int) {
 		}
 		n += 4
 	}
+
 	v, ok := scaleByPow10(float64(mantissa), exp)
 	if !ok || b[n] != '\n' {
 		return 0, 0
@@ -83,6 +91,7 @@ func parseEightDigits(b []byte) (v uint64, count int) {
 	v = binary.LittleEndian.Uint64(b) ^ 0x3030303030303030
 	other := (v + 0x7676767676767676 | v) & 0x8080808080808080
 	count = bits.TrailingZeros64(other) / 8
+
 	v <<= 64 - 8*uint(count)
 	v = v*10 + v>>8
 	return ((v&0x000000FF000000FF)*0x000F424000000064 + (v>>16&0x000000FF000000FF)*0x0000271000000001) >> 32, count

@@ -23,18 +23,25 @@ const (
 
 func (p *Parser) readHistogram(b []byte) bool {
 	h := &p.metric.histogram
-	if !decodeHistogram(h, b) || h.SampleCountFloat != 0 || h.ZeroCountFloat != 0 {
+	if !decodeHistogram(h, b) {
+		return false
+	}
+	isFloat := h.SampleCountFloat != 0 || h.ZeroCountFloat != 0
+	if isFloat {
 		return false
 	}
 	p.metric.start = convertTime(h.StartTimestamp.GetSeconds(), h.StartTimestamp.GetNanos())
+
 	l := classic
-	if p.options.Native && (len(h.PositiveSpan)+len(h.NegativeSpan) > 0 || h.ZeroThreshold > 0 || h.ZeroCount > 0) {
-		if l = native; p.options.Classic && len(h.Bucket) > 0 {
+	if p.options.Native && isNative(h) {
+		l = native
+		if p.options.Classic && len(h.Bucket) > 0 {
 			l |= classic
 		}
 	}
 	p.family.layout = cmp.Or(p.family.layout, l)
 	p.mixed = p.mixed || p.family.layout != l
+
 	if l&native != 0 && !p.addNative(h) {
 		return false
 	}
@@ -44,14 +51,25 @@ func (p *Parser) readHistogram(b []byte) bool {
 	return true
 }
 
+// isNative reports whether h has the buckets of a native histogram.
+func isNative(h *dto.Histogram) bool {
+	return len(h.PositiveSpan)+len(h.NegativeSpan) > 0 || h.ZeroThreshold > 0 || h.ZeroCount > 0
+}
+
 // decodeHistogram replaces the content of h, and reuses its memory.
 func decodeHistogram(h *dto.Histogram, b []byte) bool {
 	if h.StartTimestamp != nil {
 		h.StartTimestamp.Reset()
 	}
+
 	*h = dto.Histogram{
-		Bucket: h.Bucket[:0], Exemplars: h.Exemplars[:0], StartTimestamp: h.StartTimestamp,
-		PositiveSpan: h.PositiveSpan[:0], PositiveDelta: h.PositiveDelta[:0], NegativeSpan: h.NegativeSpan[:0], NegativeDelta: h.NegativeDelta[:0],
+		Bucket:         h.Bucket[:0],
+		Exemplars:      h.Exemplars[:0],
+		StartTimestamp: h.StartTimestamp,
+		PositiveSpan:   h.PositiveSpan[:0],
+		PositiveDelta:  h.PositiveDelta[:0],
+		NegativeSpan:   h.NegativeSpan[:0],
+		NegativeDelta:  h.NegativeDelta[:0],
 	}
 	return h.Unmarshal(decodeUsualFields(h, b)) == nil
 }
@@ -63,6 +81,7 @@ func decodeUsualFields(h *dto.Histogram, b []byte) (rest []byte) {
 		if b[0] == positiveDeltaTag {
 			h.PositiveDelta, b = appendDeltas(h.PositiveDelta, b)
 		}
+
 		var first, second uint64
 		tag, content, rest := protofield.Next(b)
 		switch {
@@ -95,25 +114,34 @@ const positiveDeltaTag = 13<<3 | protofield.Varint
 func appendDeltas(list []int64, b []byte) (_ []int64, rest []byte) {
 	for len(b) > 2 && b[0] == positiveDeltaTag {
 		more := uint64(b[1] >> 7)
-		v, n := uint64(b[1]&0x7F)|more*uint64(b[2])<<7, 1+int(more)
-		if b[1]&b[2] >= 0x80 {
-			if v, n = binary.Uvarint(b[1:]); n <= 0 {
+		v := uint64(b[1]&0x7F) | more*uint64(b[2])<<7
+		n := 1 + int(more)
+		if b[1]&b[2] >= 0x80 { // three bytes or more
+			v, n = binary.Uvarint(b[1:])
+			if n <= 0 {
 				break
 			}
 		}
-		list, b = append(list, protowire.DecodeZigZag(v)), b[1+n:]
+
+		list = append(list, protowire.DecodeZigZag(v))
+		b = b[1+n:]
 	}
 	return list, b
 }
 
 func (m *metric) addClassic(h *dto.Histogram) {
 	m.addTotals(h.SampleCount, h.SampleSum)
+
+	// The loop ends at the first bucket for +Inf, so this one counts only if the page has none.
 	h.Bucket = append(h.Bucket, dto.Bucket{UpperBound: math.Inf(1), CumulativeCount: h.SampleCount})
 	for i := range h.Bucket {
 		b := &h.Bucket[i]
 		m.samples = append(m.samples, sample{
-			suffix: "_bucket", kind: bucketBound, bound: b.UpperBound,
-			value: cmp.Or(b.CumulativeCountFloat, float64(b.CumulativeCount)), exemplars: m.listExemplar(b.Exemplar),
+			suffix:    "_bucket",
+			kind:      bucketBound,
+			bound:     b.UpperBound,
+			value:     cmp.Or(b.CumulativeCountFloat, float64(b.CumulativeCount)),
+			exemplars: m.listExemplar(b.Exemplar),
 		})
 		if math.IsInf(b.UpperBound, 1) {
 			break
@@ -122,18 +150,27 @@ func (m *metric) addClassic(h *dto.Histogram) {
 }
 
 func (p *Parser) addNative(from *dto.Histogram) bool {
-	if countBuckets(from.PositiveSpan) != len(from.PositiveDelta) || countBuckets(from.NegativeSpan) != len(from.NegativeDelta) {
+	if countBuckets(from.PositiveSpan) != len(from.PositiveDelta) ||
+		countBuckets(from.NegativeSpan) != len(from.NegativeDelta) {
 		return false
 	}
+
 	if p.used == len(p.histograms) {
 		p.histograms = append(p.histograms, new(histogram.Histogram))
 	}
 	h := p.histograms[p.used]
 	p.used++
+
 	*h = histogram.Histogram{
-		Schema: from.Schema, Count: from.SampleCount, Sum: from.SampleSum, ZeroThreshold: from.ZeroThreshold, ZeroCount: from.ZeroCount,
-		PositiveSpans: appendSpans(h.PositiveSpans[:0], from.PositiveSpan), PositiveBuckets: append(h.PositiveBuckets[:0], from.PositiveDelta...),
-		NegativeSpans: appendSpans(h.NegativeSpans[:0], from.NegativeSpan), NegativeBuckets: append(h.NegativeBuckets[:0], from.NegativeDelta...),
+		Schema:          from.Schema,
+		Count:           from.SampleCount,
+		Sum:             from.SampleSum,
+		ZeroThreshold:   from.ZeroThreshold,
+		ZeroCount:       from.ZeroCount,
+		PositiveSpans:   appendSpans(h.PositiveSpans[:0], from.PositiveSpan),
+		PositiveBuckets: append(h.PositiveBuckets[:0], from.PositiveDelta...),
+		NegativeSpans:   appendSpans(h.NegativeSpans[:0], from.NegativeSpan),
+		NegativeBuckets: append(h.NegativeBuckets[:0], from.NegativeDelta...),
 	}
 	if p.family.kind == dto.MetricType_GAUGE_HISTOGRAM {
 		h.CounterResetHint = histogram.GaugeType
@@ -141,6 +178,7 @@ func (p *Parser) addNative(from *dto.Histogram) bool {
 	if !isCompact(h.PositiveSpans, h.PositiveBuckets) || !isCompact(h.NegativeSpans, h.NegativeBuckets) {
 		h.Compact(0)
 	}
+
 	p.metric.samples = append(p.metric.samples, sample{kind: noBound, native: h, exemplars: listNativeExemplars(from)})
 	return true
 }
@@ -149,12 +187,15 @@ func (p *Parser) addNative(from *dto.Histogram) bool {
 func isCompact(spans []histogram.Span, deltas []int64) bool {
 	var count int64
 	for _, delta := range deltas {
-		if count += delta; count == 0 {
+		count += delta
+		if count == 0 {
 			return false
 		}
 	}
+
 	for i, s := range spans {
-		if s.Length == 0 || i > 0 && s.Offset <= 0 {
+		isAdjacent := i > 0 && s.Offset <= 0
+		if s.Length == 0 || isAdjacent {
 			return false
 		}
 	}

@@ -30,13 +30,23 @@ type sample struct {
 
 // valueFields are the numbers of the fields that have the value, by the type of the family.
 var valueFields = [...]uint64{
-	dto.MetricType_GAUGE: 2, dto.MetricType_COUNTER: 3, dto.MetricType_SUMMARY: 4,
-	dto.MetricType_UNTYPED: 5, dto.MetricType_HISTOGRAM: 7, dto.MetricType_GAUGE_HISTOGRAM: 7,
+	dto.MetricType_GAUGE:           2,
+	dto.MetricType_COUNTER:         3,
+	dto.MetricType_SUMMARY:         4,
+	dto.MetricType_UNTYPED:         5,
+	dto.MetricType_HISTOGRAM:       7,
+	dto.MetricType_GAUGE_HISTOGRAM: 7,
 }
 
 func (p *Parser) readMetric(b []byte) bool {
-	m, kind := &p.metric, p.family.kind
-	m.samples, m.exemplars, m.timestamp, m.start, p.next = m.samples[:0], m.exemplars[:0], 0, 0, 0
+	m := &p.metric
+	m.samples = m.samples[:0]
+	m.exemplars = m.exemplars[:0]
+	m.timestamp = 0
+	m.start = 0
+	p.next = 0
+
+	kind := p.family.kind
 	m.labels, b = cutLabels(b)
 	var value []byte
 	for tag, content := range protofield.All(b) {
@@ -49,6 +59,7 @@ func (p *Parser) readMetric(b []byte) bool {
 			return false
 		}
 	}
+
 	switch kind {
 	case dto.MetricType_SUMMARY:
 		return p.readSummary(value)
@@ -69,7 +80,8 @@ func (m *metric) readNumber(b []byte, isCounter bool) bool {
 			s.value = protofield.Float(content)
 		case tag == 2<<3|protofield.Bytes && isCounter && s.exemplars == nil:
 			e := new(dto.Exemplar)
-			if s.exemplars = m.listExemplar(e); e.Unmarshal(content) != nil {
+			s.exemplars = m.listExemplar(e)
+			if e.Unmarshal(content) != nil {
 				return false
 			}
 		case tag == 3<<3|protofield.Bytes && isCounter && readTwoVarints(content, &seconds, &nanos):
@@ -78,6 +90,7 @@ func (m *metric) readNumber(b []byte, isCounter bool) bool {
 			return false
 		}
 	}
+
 	m.samples = append(m.samples, s)
 	return true
 }
@@ -111,10 +124,13 @@ func readTwoVarints(b []byte, first, second *uint64) bool {
 func convertTime(seconds int64, nanos int32) int64 { return seconds*1000 + int64(nanos)/1e6 }
 
 func (p *Parser) readSummary(b []byte) bool {
-	m, s := &p.metric, &p.metric.summary
-	if *s = (dto.Summary{Quantile: s.Quantile[:0]}); s.Unmarshal(b) != nil {
+	m := &p.metric
+	s := &m.summary
+	*s = dto.Summary{Quantile: s.Quantile[:0]}
+	if s.Unmarshal(b) != nil {
 		return false
 	}
+
 	m.start = convertTime(s.StartTimestamp.GetSeconds(), s.StartTimestamp.GetNanos())
 	m.addTotals(s.SampleCount, s.SampleSum)
 	for _, q := range s.Quantile {
@@ -124,5 +140,7 @@ func (p *Parser) readSummary(b []byte) bool {
 }
 
 func (m *metric) addTotals(count uint64, sum float64) {
-	m.samples = append(m.samples, sample{suffix: "_count", kind: noBound, value: float64(count)}, sample{suffix: "_sum", kind: noBound, value: sum})
+	m.samples = append(m.samples,
+		sample{suffix: "_count", kind: noBound, value: float64(count)},
+		sample{suffix: "_sum", kind: noBound, value: sum})
 }

@@ -14,19 +14,32 @@ import (
 func (p *Parser) ReadNumbers(accept func(key []byte, value float64) bool) {
 	f := &p.family
 	isCounter := f.kind == dto.MetricType_COUNTER
-	if p.unusual || len(f.metadata) > 0 || !isCounter && f.kind != dto.MetricType_GAUGE && f.kind != dto.MetricType_UNTYPED {
+	isNumber := isCounter || f.kind == dto.MetricType_GAUGE || f.kind == dto.MetricType_UNTYPED
+	if p.unusual || len(f.metadata) > 0 || !isNumber {
 		return
 	}
+
 	const valueEnd = 11 // of tag, length, tag and double
-	valueTag, key := byte(valueFields[f.kind]<<3|protofield.Bytes), append(p.key[:len(f.name)], byte(noBound))
+	valueTag := byte(valueFields[f.kind]<<3 | protofield.Bytes)
+	key := append(p.key[:len(f.name)], byte(noBound))
 	for {
 		tag, metric, rest := protofield.Next(f.rest)
 		labels, b := cutLabels(metric)
-		if tag != metricTag || len(b) < valueEnd || b[0] != valueTag || int(b[1]) != len(b)-2 || b[2] != 1<<3|protofield.Fixed64 ||
-			len(b) > valueEnd && !(isCounter && isStartField(b[valueEnd:])) {
+		if tag != metricTag || len(b) < valueEnd {
 			break
 		}
-		if key = append(key[:len(f.name)+1], labels...); !accept(key, protofield.Float(b[3:])) {
+
+		// The only field after the labels is the value's message, which begins with the number.
+		if b[0] != valueTag || int(b[1]) != len(b)-2 || b[2] != 1<<3|protofield.Fixed64 {
+			break
+		}
+		// Only a counter's start timestamp may follow the number.
+		if len(b) > valueEnd && !(isCounter && isStartField(b[valueEnd:])) {
+			break
+		}
+
+		key = append(key[:len(f.name)+1], labels...)
+		if !accept(key, protofield.Float(b[3:])) {
 			break
 		}
 		f.rest = rest
@@ -46,6 +59,7 @@ func isStartField(b []byte) bool {
 	if len(b) == 8 {
 		return true
 	}
+
 	_, n := binary.Uvarint(b[9:])
 	return b[8] == 2<<3|protofield.Varint && n > 0 && 9+n == len(b)
 }

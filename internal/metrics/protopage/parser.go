@@ -63,17 +63,26 @@ var (
 	withUnit    = []textparse.Entry{textparse.EntryHelp, textparse.EntryUnit, textparse.EntryType}
 	withoutUnit = []textparse.Entry{textparse.EntryHelp, textparse.EntryType}
 	metricTypes = [...]model.MetricType{
-		dto.MetricType_COUNTER: model.MetricTypeCounter, dto.MetricType_GAUGE: model.MetricTypeGauge,
-		dto.MetricType_SUMMARY: model.MetricTypeSummary, dto.MetricType_UNTYPED: model.MetricTypeUnknown,
-		dto.MetricType_HISTOGRAM: model.MetricTypeHistogram, dto.MetricType_GAUGE_HISTOGRAM: model.MetricTypeGaugeHistogram,
+		dto.MetricType_COUNTER:         model.MetricTypeCounter,
+		dto.MetricType_GAUGE:           model.MetricTypeGauge,
+		dto.MetricType_SUMMARY:         model.MetricTypeSummary,
+		dto.MetricType_UNTYPED:         model.MetricTypeUnknown,
+		dto.MetricType_HISTOGRAM:       model.MetricTypeHistogram,
+		dto.MetricType_GAUGE_HISTOGRAM: model.MetricTypeGaugeHistogram,
 	}
 )
 
 // Reset begins a page. The histograms of the previous one become invalid.
 func (p *Parser) Reset(page []byte, o Options) {
-	p.options, p.page, p.unusual, p.family = o, page, false, family{}
-	p.metric.samples, p.next, p.used = p.metric.samples[:0], 0, 0
+	p.options = o
+	p.page = page
+	p.unusual = false
 	p.mixed = false
+
+	p.family = family{}
+	p.metric.samples = p.metric.samples[:0]
+	p.next = 0
+	p.used = 0
 }
 
 // IsUnusual reports whether the results are void, and the page needs Prometheus' parser.
@@ -81,12 +90,14 @@ func (p *Parser) IsUnusual() bool { return p.unusual }
 
 // Next advances to the next entry.
 func (p *Parser) Next() (textparse.Entry, error) {
-	for f := &p.family; !p.unusual; {
+	f := &p.family
+	for !p.unusual {
 		switch {
 		case p.next < len(p.metric.samples):
 			p.sample = &p.metric.samples[p.next]
 			p.next++
-			if p.key = appendKey(p.key[:len(f.name)], p.sample, p.metric.labels); p.sample.native != nil {
+			p.key = appendKey(p.key[:len(f.name)], p.sample, p.metric.labels)
+			if p.sample.native != nil {
 				return textparse.EntryHistogram, nil
 			}
 			return textparse.EntrySeries, nil
@@ -96,7 +107,10 @@ func (p *Parser) Next() (textparse.Entry, error) {
 			return entry, nil
 		case len(f.rest) > 0:
 			tag, content, rest := protofield.Next(f.rest)
-			f.rest, p.unusual = rest, tag == metricTag && !p.readMetric(content)
+			f.rest = rest
+			if tag == metricTag {
+				p.unusual = !p.readMetric(content)
+			}
 		case len(p.page) > 0:
 			p.unusual = !p.readFamily()
 		default:
@@ -114,9 +128,11 @@ func (p *Parser) readFamily() bool {
 	if n <= 0 || n > binary.MaxVarintLen32 || size > uint64(len(p.page)-n) {
 		return false
 	}
-	f := &p.family
 	fields := p.page[n:][:size]
-	*f, p.page = family{}, p.page[n:][size:]
+	p.page = p.page[n:][size:]
+
+	f := &p.family
+	*f = family{}
 	for len(fields) > 0 {
 		tag, content, rest := protofield.Next(fields)
 		switch tag {
@@ -128,7 +144,8 @@ func (p *Parser) readFamily() bool {
 			f.kind = dto.MetricType(protofield.Uint(content))
 		case metricTag:
 			if f.rest == nil {
-				f.rest, f.metadata = fields, withoutUnit
+				f.rest = fields
+				f.metadata = withoutUnit
 			}
 		case 5<<3 | protofield.Bytes:
 			f.unit = content
@@ -137,11 +154,15 @@ func (p *Parser) readFamily() bool {
 		}
 		fields = rest
 	}
+
 	p.key = append(p.key[:0], f.name...)
 	if f.metadata != nil && len(f.unit) > 0 {
 		f.metadata = withUnit
 	}
-	return len(f.name) > 0 && utf8.Valid(f.name) && utf8.Valid(f.help) && f.kind >= 0 && int(f.kind) < len(metricTypes)
+
+	hasValidName := len(f.name) > 0 && utf8.Valid(f.name)
+	hasKnownType := f.kind >= 0 && int(f.kind) < len(metricTypes)
+	return hasValidName && hasKnownType && utf8.Valid(f.help)
 }
 
 // Series returns the key of the series, the timestamp and the value of a sample.
@@ -170,15 +191,21 @@ func (p *Parser) Exemplar(e *exemplar.Exemplar) bool {
 	if len(s.exemplars) == 0 {
 		return false
 	}
-	from, b := s.exemplars[0], &p.builder
+	from := s.exemplars[0]
+	s.exemplars = s.exemplars[1:]
+
+	b := &p.builder
 	b.Reset()
 	for _, l := range from.Label {
 		b.Add(l.Name, l.Value)
 	}
 	b.Sort()
-	e.Labels, e.Value, s.exemplars = b.Labels(), from.Value, s.exemplars[1:]
+
+	e.Labels = b.Labels()
+	e.Value = from.Value
 	if t := from.Timestamp; t != nil {
-		e.Ts, e.HasTs = convertTime(t.Seconds, t.Nanos), true
+		e.Ts = convertTime(t.Seconds, t.Nanos)
+		e.HasTs = true
 	}
 	return true
 }

@@ -52,9 +52,11 @@ func cutLabels(metric []byte) (encoded, rest []byte) {
 
 // buildLabels returns the labels of the current sample, or none if one is invalid or repeated.
 func (p *Parser) buildLabels() labels.Labels {
-	b, s := &p.builder, p.sample
+	b := &p.builder
+	s := p.sample
 	b.Reset()
 	b.Add(model.MetricNameLabel, string(p.family.name)+s.suffix)
+
 	for _, pair := range protofield.All(p.metric.labels) {
 		name, value, ok := readLabel(pair)
 		if !ok {
@@ -62,12 +64,14 @@ func (p *Parser) buildLabels() labels.Labels {
 		}
 		b.Add(string(name), string(value))
 	}
+
 	switch s.kind {
 	case bucketBound:
 		b.Add(model.BucketLabel, labels.FormatOpenMetricsFloat(s.bound))
 	case quantileBound:
 		b.Add(model.QuantileLabel, labels.FormatOpenMetricsFloat(s.bound))
 	}
+
 	b.Sort()
 	if _, isRepeated := b.Labels().HasDuplicateLabelNames(); isRepeated {
 		return labels.EmptyLabels()
@@ -77,9 +81,15 @@ func (p *Parser) buildLabels() labels.Labels {
 
 func readLabel(b []byte) (name, value []byte, ok bool) {
 	tag, name, b := protofield.Next(b)
-	if ok = tag == 1<<3|protofield.Bytes && len(name) > 0; ok && len(b) > 0 {
-		tag, value, b = protofield.Next(b)
-		ok = tag == 2<<3|protofield.Bytes && len(b) == 0
+	if tag != 1<<3|protofield.Bytes || len(name) == 0 {
+		return nil, nil, false
 	}
-	return name, value, ok && utf8.Valid(name) && utf8.Valid(value)
+
+	if len(b) > 0 { // an empty value may be omitted
+		tag, value, b = protofield.Next(b)
+		if tag != 2<<3|protofield.Bytes || len(b) > 0 {
+			return nil, nil, false
+		}
+	}
+	return name, value, utf8.Valid(name) && utf8.Valid(value)
 }

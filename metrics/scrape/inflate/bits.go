@@ -30,8 +30,14 @@ const (
 
 // seek continues reading at src[at].
 func (r *bitReader) seek(src []byte, at int) {
-	r.src, r.in, r.p, r.off, r.inTail = src, src, at, 0, false
-	r.bits, r.n = 0, 0
+	r.src = src
+	r.in = src
+	r.p = at
+	r.off = 0
+	r.inTail = false
+
+	r.bits = 0
+	r.n = 0
 }
 
 // offset returns the position of the next bit in src, rounded up to a whole byte. It may exceed
@@ -50,12 +56,17 @@ func (r *bitReader) ensureInput() bool {
 	if r.inTail {
 		return false
 	}
-	r.p -= int(r.n >> 3)
+
+	// The whole bytes in bits are loaded again from the tail.
+	r.off = r.p - int(r.n>>3)
 	r.n &= 7
 	r.bits &= 1<<r.n - 1
-	rest := copy(r.tail[:], r.src[r.p:])
+
+	rest := copy(r.tail[:], r.src[r.off:])
 	clear(r.tail[rest:])
-	r.in, r.off, r.p, r.inTail = r.tail[:rest+padding], r.p, 0, true
+	r.in = r.tail[:rest+padding]
+	r.p = 0
+	r.inTail = true
 	return true
 }
 

@@ -16,6 +16,7 @@ func (d *Decoder) inflateStream() error {
 		}
 		d.fill()
 		last = d.readBits(1) == 1
+
 		err := d.inflateBlock(d.readBits(2))
 		switch {
 		case d.isPastEnd():
@@ -25,6 +26,7 @@ func (d *Decoder) inflateStream() error {
 		case d.w >= d.bounds.Bytes:
 			return ErrLimit
 		}
+
 		if err := d.checkDeadline(); err != nil {
 			return err
 		}
@@ -68,10 +70,12 @@ func (d *Decoder) copyStoredBlock() error {
 	if binary.LittleEndian.Uint16(d.src[at+2:]) != ^n {
 		return ErrCorrupt
 	}
+
 	at += 4
 	if len(d.src)-at < int(n) {
 		return io.ErrUnexpectedEOF
 	}
+
 	d.grow(int(n) + slack)
 	d.w += copy(d.out[d.w:], d.src[at:at+int(n)])
 	d.seek(d.src, at+int(n))
@@ -84,6 +88,7 @@ func (d *Decoder) buildFixedTables() {
 	if d.isFixed {
 		return
 	}
+
 	for i := range maxLit {
 		switch {
 		case i < 144:
@@ -99,6 +104,7 @@ func (d *Decoder) buildFixedTables() {
 	for i := range maxDist {
 		d.lengths[maxLit+i] = 5
 	}
+
 	if !d.buildTables(maxLit, maxDist) {
 		panic("BUG: the fixed codes are invalid")
 	}
@@ -109,11 +115,8 @@ func (d *Decoder) buildFixedTables() {
 // invalid.
 func (d *Decoder) buildTables(lits, dists int) bool {
 	b := &d.builder
-	if !b.build(d.lit[:], litBits, d.lengths[:lits], litMeaning[:]) ||
-		!b.build(d.dist[:], distBits, d.lengths[lits:lits+dists], distMeaning[:]) {
-		return false
-	}
-	return true
+	return b.build(d.lit[:], litBits, d.lengths[:lits], litMeaning[:]) &&
+		b.build(d.dist[:], distBits, d.lengths[lits:lits+dists], distMeaning[:])
 }
 
 // codeOrder is the order in which the lengths of the code length alphabet are stored.
@@ -123,10 +126,13 @@ var codeOrder = [maxCodes]uint8{16, 17, 18, 0, 8, 7, 9, 6, 10, 5, 11, 4, 12, 3, 
 //
 //	| lits-257 5 | dists-1 5 | codes-4 4 | lengths of codes 3 each | lengths |
 func (d *Decoder) readDynamicTables() error {
-	lits, dists, codes := 257+d.readBits(5), 1+d.readBits(5), 4+d.readBits(4)
+	lits := 257 + d.readBits(5)
+	dists := 1 + d.readBits(5)
+	codes := 4 + d.readBits(4)
 	if lits > 286 || dists > 30 {
 		return ErrCorrupt
 	}
+
 	var order [maxCodes]uint8
 	for i, s := range codeOrder[:codes] {
 		if i%16 == 0 {
@@ -137,12 +143,15 @@ func (d *Decoder) readDynamicTables() error {
 		}
 		order[s] = uint8(d.readBits(3))
 	}
+
 	if !d.builder.build(d.codes[:], codeBits, order[:], codeMeaning[:]) {
 		return ErrCorrupt
 	}
+
 	if err := d.readLengths(lits + dists); err != nil {
 		return err
 	}
+
 	d.isFixed = false
 	if !d.buildTables(lits, dists) {
 		return ErrCorrupt
@@ -158,27 +167,34 @@ func (d *Decoder) readLengths(count int) error {
 			return io.ErrUnexpectedEOF
 		}
 		d.fill()
+
 		e := d.codes[d.bits&(1<<codeBits-1)]
 		if e&special != 0 {
 			return ErrCorrupt
 		}
 		d.readBits(uint64(e & bitCountMask))
-		length, times := uint8(e>>16), 0
+
+		length := uint8(e >> 16)
+		var times int
 		switch length {
 		case 16:
 			if i == 0 {
 				return ErrCorrupt
 			}
-			length, times = d.lengths[i-1], 3+d.readBits(2)
+			length = d.lengths[i-1]
+			times = 3 + d.readBits(2)
 		case 17:
-			length, times = 0, 3+d.readBits(3)
+			length = 0
+			times = 3 + d.readBits(3)
 		case 18:
-			length, times = 0, 11+d.readBits(7)
+			length = 0
+			times = 11 + d.readBits(7)
 		default:
 			d.lengths[i] = length
 			i++
 			continue
 		}
+
 		if i+times > count {
 			return ErrCorrupt
 		}

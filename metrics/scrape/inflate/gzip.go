@@ -45,11 +45,17 @@ type Decoder struct {
 // Gzip inflates the gzip members in src into dst, or into a new slice if dst is too small. It
 // returns the output so far even on error.
 func (d *Decoder) Gzip(dst, src []byte, b Bounds) ([]byte, error) {
-	d.bounds, d.out, d.w = b, dst[:cap(dst)], 0
+	d.bounds = b
+	d.out = dst[:cap(dst)]
+	d.w = 0
 	d.presizeOutput(src)
+
 	err := d.inflateMembers(src)
 	out := d.out[:d.w]
-	d.out, d.bitReader = nil, bitReader{}
+
+	// The decoder is reused, and must not keep the caller's slices alive.
+	d.out = nil
+	d.bitReader = bitReader{}
 	return out, err
 }
 
@@ -63,6 +69,7 @@ func (d *Decoder) presizeOutput(src []byte) {
 	if len(src) < 4 {
 		return
 	}
+
 	want := int(binary.LittleEndian.Uint32(src[len(src)-4:]))
 	want = min(max(want, 4*len(src)), maxPresizeRatio*len(src), d.bounds.Bytes) + 2*slack
 	if len(d.out) < want {
@@ -77,16 +84,19 @@ func (d *Decoder) inflateMembers(src []byte) error {
 	if len(src) == 0 {
 		return io.ErrUnexpectedEOF
 	}
+
 	for at := 0; at < len(src); {
 		n, err := parseHeader(src[at:])
 		if err != nil {
 			return err
 		}
+
 		d.start = d.w
 		d.seek(src, at+n)
 		if err := d.inflateStream(); err != nil {
 			return err
 		}
+
 		at = d.offset()
 		if len(src)-at < 8 {
 			return io.ErrUnexpectedEOF
@@ -123,6 +133,7 @@ func parseHeader(b []byte) (n int, err error) {
 	if b[0] != 0x1f || b[1] != 0x8b || b[2] != 8 {
 		return 0, ErrHeader
 	}
+
 	flags := b[3]
 	n = 10
 	if flags&hasExtra != 0 {
@@ -131,6 +142,7 @@ func parseHeader(b []byte) (n int, err error) {
 		}
 		n += 2 + int(binary.LittleEndian.Uint16(b[n:]))
 	}
+
 	for _, text := range []byte{hasName, hasComment} {
 		if flags&text == 0 {
 			continue
@@ -144,6 +156,7 @@ func parseHeader(b []byte) (n int, err error) {
 		}
 		n += i + 1
 	}
+
 	if flags&hasChecksum != 0 {
 		if len(b) < n+2 {
 			return 0, io.ErrUnexpectedEOF
@@ -153,6 +166,7 @@ func parseHeader(b []byte) (n int, err error) {
 		}
 		n += 2
 	}
+
 	if n > len(b) {
 		return 0, io.ErrUnexpectedEOF
 	}

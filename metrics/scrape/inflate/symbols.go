@@ -35,6 +35,7 @@ func (d *Decoder) inflateHuffmanBlock() error {
 		case invalidSymbol:
 			return ErrCorrupt
 		}
+
 		if d.w >= d.bounds.Bytes {
 			return ErrLimit
 		}
@@ -64,8 +65,15 @@ const (
 // Two literals take at most 22 bits, a length 20 and a distance 28, so the 56 bits of a fill last
 // until the next one.
 func (d *Decoder) decodeSymbols(stop int) (end stopReason) {
-	in, out, lit, dist := d.in, d.out, &d.lit, &d.dist
-	p, w, bits, n := d.p, d.w, d.bits, d.n
+	in := d.in
+	out := d.out
+	lit := &d.lit
+	dist := &d.dist
+	p := d.p
+	w := d.w
+	bits := d.bits
+	n := d.n
+
 	for p <= len(in)-lookaheadBytes && w < stop {
 		bits |= binary.LittleEndian.Uint64(in[p:]) << (n & 63)
 		p += int((63 - n) >> 3)
@@ -87,6 +95,7 @@ func (d *Decoder) decodeSymbols(stop int) (end stopReason) {
 			n -= uint64(e & bitCountMask)
 			e = lit[uint64(e>>16)+bits&(1<<(e>>8&15)-1)]
 		}
+
 		taken := bits
 		bits >>= e & bitCountMask
 		n -= uint64(e & bitCountMask)
@@ -113,6 +122,7 @@ func (d *Decoder) decodeSymbols(stop int) (end stopReason) {
 			n -= uint64(e & bitCountMask)
 			e = dist[uint64(e>>16)+bits&(1<<(e>>8&15)-1)]
 		}
+
 		from := w - e.matchValue(bits)
 		bits >>= e & bitCountMask
 		n -= uint64(e & bitCountMask)
@@ -120,10 +130,15 @@ func (d *Decoder) decodeSymbols(stop int) (end stopReason) {
 			end = invalidSymbol
 			break
 		}
+
 		copyMatch(out, from, w, length)
 		w += length
 	}
-	d.p, d.w, d.bits, d.n = p, w, bits, n
+
+	d.p = p
+	d.w = w
+	d.bits = bits
+	d.n = n
 	return end
 }
 

@@ -59,6 +59,7 @@ func litSymbols() (m [maxLit]entry) {
 		m[i] = entry(i)<<16 | literal
 	}
 	m[256] = special | endOfBlock
+
 	length := 3
 	for i := range 28 {
 		extra := max(0, i/4-1)
@@ -66,7 +67,8 @@ func litSymbols() (m [maxLit]entry) {
 		length += 1 << extra
 	}
 	m[285] = newMatchEntry(258, 0)
-	m[286], m[287] = special, special
+	m[286] = special
+	m[287] = special
 	return m
 }
 
@@ -78,7 +80,8 @@ func distSymbols() (m [maxDist]entry) {
 		m[i] = newMatchEntry(dist, extra)
 		dist += 1 << extra
 	}
-	m[30], m[31] = special, special
+	m[30] = special
+	m[31] = special
 	return m
 }
 
@@ -121,6 +124,7 @@ func (b *tableBuilder) build(table []entry, size int, lengths []uint8, meaning [
 	case used > 1, used == 1 && b.count[1] == 0:
 		return false
 	}
+
 	for i := range table[:1<<size] {
 		table[i] = special
 		if used == 1 && i%2 == 0 {
@@ -138,14 +142,17 @@ func (b *tableBuilder) sortSymbols(lengths []uint8) (used, left int) {
 		b.count[n]++
 	}
 	b.count[0] = 0
+
 	left = 1
 	for n := 1; n <= maxLength; n++ {
 		b.next[n] = used
 		used += b.count[n]
-		if left = left<<1 - b.count[n]; left < 0 {
+		left = left<<1 - b.count[n]
+		if left < 0 {
 			return used, left
 		}
 	}
+
 	for s, n := range lengths {
 		if n > 0 {
 			b.sorted[b.next[n]] = uint16(s)
@@ -166,11 +173,13 @@ func (b *tableBuilder) fillTable(table []entry, size int, symbols []uint16, mean
 			table[code] = meaning[s].withCodeLength(n)
 			code = nextCode(code, n)
 		}
+
 		symbols = symbols[b.count[n]:]
 		if n < size {
 			copy(table[1<<n:2<<n], table[:1<<n])
 		}
 	}
+
 	b.fillLinkedTables(table, size, code, symbols, meaning)
 }
 
@@ -178,14 +187,19 @@ func (b *tableBuilder) fillTable(table []entry, size int, symbols []uint16, mean
 // is large enough for the longest code.
 func (b *tableBuilder) fillLinkedTables(table []entry, size, code int, symbols []uint16, meaning []entry) {
 	more := maxLength - size
-	free, prefix, linked := 1<<size, -1, table[:0]
+	free := 1 << size
+	prefix := -1
+	linked := table[:0]
+
 	for n := size + 1; n <= maxLength; n++ {
 		for _, s := range symbols[:b.count[n]] {
 			if f := code & (1<<size - 1); f != prefix {
-				prefix, linked = f, table[free:free+1<<more]
+				prefix = f
+				linked = table[free : free+1<<more]
 				table[prefix] = entry(free<<16|more<<8|size) | special | link
 				free += len(linked)
 			}
+
 			for i := code >> size; i < len(linked); i += 1 << (n - size) {
 				linked[i] = meaning[s].withCodeLength(n - size)
 			}
