@@ -12,6 +12,7 @@ func (p *Buffers) ReadAll(r io.Reader, b []byte, limit int64) ([]byte, error) {
 		if len(b) == cap(b) {
 			b = p.Grow(b, nextCapacity(b))
 		}
+
 		n, err := r.Read(b[len(b):cap(b)])
 		b = b[:len(b)+n]
 		switch {

@@ -31,10 +31,11 @@ func (p *Buffers) Get(size int) []byte { return p.get(size, true) }
 
 // get implements Get. If populate is set, the pages of a large buffer are faulted in at once.
 func (p *Buffers) get(size int, populate bool) []byte {
-	class := max(minClass, bits.Len(uint(size)))
 	if size >= 1<<maxClass {
 		return p.mapBuffer(size+size/16, populate) // the next body may have grown a little
 	}
+
+	class := max(minClass, bits.Len(uint(size)))
 	if b, ok := p.classes[class].Get().(*[]byte); ok {
 		return (*b)[:0]
 	}
@@ -47,6 +48,7 @@ func (p *Buffers) mapBuffer(size int, populate bool) []byte {
 	if err != nil {
 		return make([]byte, 0, size)
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.mapped == nil {
@@ -81,6 +83,7 @@ func (p *Buffers) unmapBuffer(first *byte) {
 	b := p.mapped[first]
 	delete(p.mapped, first)
 	p.mu.Unlock()
+
 	if b != nil {
 		unmapBytes(b)
 	}

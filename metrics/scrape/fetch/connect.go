@@ -25,6 +25,7 @@ func (l *Loop) connect(r *Request) {
 
 	ctx, cancel := context.WithDeadline(context.Background(), r.Deadline)
 	defer cancel()
+
 	c, err := l.openConn(ctx, destination{r.Addr, r.TLS})
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -59,14 +60,17 @@ func (l *Loop) openConn(ctx context.Context, to destination) (*conn, error) {
 		return nil, err
 	}
 	defer nc.Close()
+
 	fd, ok := duplicateSocket(nc)
 	if !ok {
 		return nil, ErrUnusual
 	}
+
 	c := &conn{socket: socket{fd: fd, to: to, connectedAt: time.Now().UnixNano()}}
 	if to.tls != nil {
 		c.transport = &transport{Conn: nc, fd: fd}
-		if c.tls, err = tlsclient.Handshake(ctx, c.transport, to.addr, to.tls); err != nil {
+		c.tls, err = tlsclient.Handshake(ctx, c.transport, to.addr, to.tls)
+		if err != nil {
 			closeDescriptor(fd)
 			return nil, err
 		}
@@ -81,11 +85,18 @@ func duplicateSocket(nc net.Conn) (fd int, ok bool) {
 	if !isSocket {
 		return 0, false
 	}
+
 	raw, err := sc.SyscallConn()
-	if err != nil || raw.Control(func(old uintptr) { fd, err = duplicateDescriptor(old) }) != nil {
+	if err != nil {
 		return 0, false
 	}
-	return fd, err == nil
+
+	var duplicateErr error
+	err = raw.Control(func(old uintptr) { fd, duplicateErr = duplicateDescriptor(old) })
+	if err != nil {
+		return 0, false
+	}
+	return fd, duplicateErr == nil
 }
 
 // tryAddConn passes a new connection to run, and reports whether it succeeded. The first connection
@@ -96,6 +107,7 @@ func (l *Loop) tryAddConn(c *conn, r *Request) bool {
 	if l.closed { // only after a panic, since Close waits for the dials
 		return false
 	}
+
 	if !l.started {
 		if err := l.poll.open(); err != nil {
 			return false
@@ -103,6 +115,7 @@ func (l *Loop) tryAddConn(c *conn, r *Request) bool {
 		l.started = true
 		l.running.Go(l.run)
 	}
+
 	l.enqueueLocked(queuedRequest{r: r, c: c})
 	return true
 }

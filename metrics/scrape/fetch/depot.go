@@ -48,11 +48,13 @@ func (d *Depot) growBuffer(b *buffer, size int, r *Request) error {
 	if size <= cap(b.buf) {
 		return nil
 	}
+
 	if size <= 2*min(r.Size+headroomBytes, 1<<maxClass) {
 		b.reserved.Force(size)
 	} else if err := b.reserved.Grow(size); err != nil {
 		return err
 	}
+
 	b.reserved.Shrink(cap(b.buf))
 	b.buf = d.Grow(b.buf, size)
 	return nil
@@ -73,15 +75,20 @@ func (b *buffer) chooseSize(end int64) int {
 // ReadPage reads a body with the announced length, which may be negative. Of r it uses Size, Limit
 // and Memory. The caller sets the Encoding and the ContentType.
 func (d *Depot) ReadPage(_ context.Context, body io.Reader, length int64, r *Request) (Page, error) {
-	b, end := d.newBuffer(r), min(length, r.Limit)+1
+	b := d.newBuffer(r)
+	end := min(length, r.Limit) + 1
+
 	var err error
 	for more := true; more; {
-		if err = d.growBuffer(&b, b.chooseSize(end), r); err != nil {
+		err = d.growBuffer(&b, b.chooseSize(end), r)
+		if err != nil {
 			break
 		}
+
 		b.buf, err = d.ReadAll(body, b.buf, min(r.Limit, int64(cap(b.buf))))
 		more = errors.Is(err, ErrBodyLimit) && int64(len(b.buf)) < r.Limit
 	}
+
 	if err != nil {
 		d.Discard(Page{buffer: b})
 		return Page{}, err
@@ -92,7 +99,13 @@ func (d *Depot) ReadPage(_ context.Context, body io.Reader, length int64, r *Req
 // NewPage returns a page for a body that the caller has read into buf, a buffer from the depot.
 // large indicates that it holds a permit from Depot.Large.
 func NewPage(buf []byte, large bool, encoding Encoding, contentType string) Page {
-	return Page{Body: buf, buffer: buffer{buf: buf}, hasPermit: large, Encoding: encoding, ContentType: contentType}
+	return Page{
+		Body:        buf,
+		Encoding:    encoding,
+		ContentType: contentType,
+		buffer:      buffer{buf: buf},
+		hasPermit:   large,
+	}
 }
 
 // Discard releases the memory of a page.

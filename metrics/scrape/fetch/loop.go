@@ -28,9 +28,6 @@ const minPollDelay = 3 * time.Millisecond
 // maxSlowScore bounds Loop.slowScore, so that about ten responses reverse hasFastTargets.
 const maxSlowScore = 16
 
-// maxIdle is how long a connection may be idle before it is closed.
-const maxIdle = 5 * time.Minute
-
 // maxEvents is the maximum number of connections returned by one poll.
 const maxEvents = 128
 
@@ -97,8 +94,12 @@ type conn struct {
 // and calls onIdle whenever it has delivered the last outstanding response.
 func New(depot *Depot, dial Dial, onIdle func()) *Loop {
 	return &Loop{
-		depot: depot, dial: dial, onIdle: onIdle,
-		idle: map[destination][]*conn{}, open: map[int32]*conn{}, lastSweep: time.Now(),
+		depot:     depot,
+		dial:      dial,
+		onIdle:    onIdle,
+		idle:      map[destination][]*conn{},
+		open:      map[int32]*conn{},
+		lastSweep: time.Now(),
 	}
 }
 
@@ -116,11 +117,10 @@ func (l *Loop) Get(r *Request) {
 		l.dials.Go(func() { r.Done(Page{}, net.ErrClosed) })
 		return
 	}
-	to := destination{r.Addr, r.TLS}
-	list := l.idle[to]
-	if n := len(list); n > 0 && !r.isRetry && (r.Since.IsZero() || list[n-1].connectedAt >= r.Since.UnixNano()) {
-		l.idle[to] = list[:n-1]
-		l.enqueueLocked(queuedRequest{r: r, c: list[n-1], reused: true})
+
+	c := l.popIdleConnLocked(r)
+	if c != nil {
+		l.enqueueLocked(queuedRequest{r: r, c: c, reused: true})
 		return
 	}
 	l.dials.Go(func() { l.connect(r) })
@@ -144,23 +144,28 @@ func (l *Loop) wakeLocked() {
 // not be called after it.
 func (l *Loop) Close() {
 	l.dials.Wait()
+
 	l.mu.Lock()
 	l.closed = true
 	l.wakeLocked()
 	l.mu.Unlock()
+
 	l.running.Wait()
 }
 
 // run is the goroutine of the loop.
 func (l *Loop) run() {
 	defer l.shutDown()
+
 	var queue []queuedRequest
 	for {
 		l.mu.Lock()
 		queue, l.queue = l.queue, queue[:0]
-		closed, retired := l.closed, l.retired
+		closed := l.closed
+		retired := l.retired
 		l.retired = nil
 		l.mu.Unlock()
+
 		for i := range queue {
 			l.startRequest(queue[i])
 			queue[i] = queuedRequest{}
@@ -168,12 +173,14 @@ func (l *Loop) run() {
 		if closed {
 			return
 		}
+
 		for _, config := range retired {
 			l.closeConnections(config)
 		}
 		if len(queue) > 0 {
 			l.pollAfterSend()
 		}
+
 		l.checkTimeouts(time.Now())
 		if l.responses > 0 && l.inFlight == 0 {
 			l.responses = 0
@@ -185,7 +192,8 @@ func (l *Loop) run() {
 
 // pollAfterSend reads the immediate responses to the requests just sent.
 func (l *Loop) pollAfterSend() {
-	if l.delayIndex = len(pollDelays) - 1; l.hasFastTargets() {
+	l.delayIndex = len(pollDelays) - 1
+	if l.hasFastTargets() {
 		l.lastPoll = time.Now() // no response has arrived earlier
 		l.poll.sleep(minPollDelay)
 		l.delayIndex = 1
@@ -200,13 +208,15 @@ func (l *Loop) hasFastTargets() bool { return l.slowScore <= maxSlowScore/2 }
 // only small responses are outstanding, and otherwise until data arrives.
 func (l *Loop) awaitResponses() {
 	now := time.Now()
-	sleeps, until := l.inFlight > 0 && l.bulky == 0, time.Time{}
+	sleeps := l.inFlight > 0 && l.bulky == 0
+	var until time.Time
 	switch {
 	case l.inFlight == 0:
 		until = now.Add(maxIdle)
 	case !sleeps:
 		until = l.deadline
 	}
+
 	l.mu.Lock()
 	if len(l.queue) > 0 || l.closed || len(l.retired) > 0 {
 		l.mu.Unlock()
@@ -215,10 +225,12 @@ func (l *Loop) awaitResponses() {
 	l.waiting = true
 	l.poll.setDeadline(until)
 	l.mu.Unlock()
+
 	if sleeps {
 		l.poll.waitForTimer(min(l.nextPollDelay(), l.deadline.Sub(now)))
 	}
 	l.readReadyConns(!sleeps)
+
 	l.mu.Lock()
 	l.waiting = false
 	l.mu.Unlock()
@@ -233,12 +245,14 @@ func (l *Loop) nextPollDelay() time.Duration {
 // readReadyConns reads from all readable connections. If wait is set, it first waits for one.
 func (l *Loop) readReadyConns(wait bool) {
 	for ; ; wait = false {
-		events, now := l.poll.listReady(wait), time.Now()
+		events := l.poll.listReady(wait)
+		now := time.Now()
 		for _, fd := range events {
 			if c := l.open[fd]; c != nil {
 				l.readConn(c)
 			}
 		}
+
 		l.lastPoll = now
 		if len(events) < maxEvents {
 			return
@@ -248,7 +262,8 @@ func (l *Loop) readReadyConns(wait bool) {
 
 // startRequest writes a request to its connection.
 func (l *Loop) startRequest(s queuedRequest) {
-	r, c := s.r, s.c
+	r := s.r
+	c := s.c
 	if l.open[int32(c.fd)] == nil {
 		if err := l.poll.addDescriptor(c.fd); err != nil {
 			closeDescriptor(c.fd)
@@ -257,7 +272,11 @@ func (l *Loop) startRequest(s queuedRequest) {
 		}
 		l.open[int32(c.fd)] = c
 	}
-	c.r, c.sent, c.reused = r, time.Now(), s.reused
+
+	c.r = r
+	c.sent = time.Now()
+	c.reused = s.reused
+
 	if l.inFlight == 0 || r.Deadline.Before(l.deadline) {
 		l.deadline = r.Deadline
 	}
@@ -265,8 +284,10 @@ func (l *Loop) startRequest(s queuedRequest) {
 	if r.isBulky() {
 		l.bulky++
 	}
+
 	l.scratch = r.appendHead(l.scratch[:0])
-	if err := c.writeRequest(l.scratch); errors.Is(err, errLongRequest) {
+	err := c.writeRequest(l.scratch)
+	if errors.Is(err, errLongRequest) {
 		l.failRequest(c, ErrUnusual)
 	} else if err != nil {
 		_, _, err = c.readResponse(l.scratch) // an alert may have the cause
@@ -286,7 +307,9 @@ func (l *Loop) decrementInFlight(r *Request) {
 
 // closeConn closes a connection and returns its request in flight, if any.
 func (l *Loop) closeConn(c *conn) *Request {
-	r, s := c.r, c.socket
+	// removeConn clears c.
+	r := c.r
+	s := c.socket
 	l.removeConn(c)
 	s.close()
 	return r
@@ -297,6 +320,7 @@ func (l *Loop) removeConn(c *conn) {
 	if c.r != nil {
 		l.decrementInFlight(c.r)
 	}
+
 	l.depot.Discard(Page{buffer: c.buffer})
 	l.poll.removeDescriptor(c.fd)
 	delete(l.open, int32(c.fd))
@@ -331,6 +355,7 @@ func (l *Loop) checkTimeouts(now time.Time) {
 		}
 		l.deadline = next
 	}
+
 	if now.Sub(l.lastSweep) >= maxIdle/2 {
 		l.lastSweep = now
 		l.closeExpiredConns(now)
@@ -341,76 +366,9 @@ func (l *Loop) checkTimeouts(now time.Time) {
 // busy.
 func (l *Loop) timeOutRequest(c *conn) {
 	r := c.r
-	if l.readConn(c); c.r == r {
+	l.readConn(c)
+	if c.r == r {
 		l.failRequest(c, context.DeadlineExceeded)
-	}
-}
-
-// closeExpiredConns closes connections that have been idle for maxIdle.
-func (l *Loop) closeExpiredConns(now time.Time) {
-	var old []*conn
-	l.mu.Lock()
-	for to, list := range l.idle {
-		n := 0
-		for n < len(list) && now.Sub(list[n].idleSince) >= maxIdle {
-			n++
-		}
-		old = append(old, list[:n]...)
-		if l.idle[to] = list[n:]; n == len(list) {
-			delete(l.idle, to)
-		}
-	}
-	l.mu.Unlock()
-	for _, c := range old {
-		l.closeConn(c)
-	}
-}
-
-// Retire closes the connections of a TLS configuration, each after its current request. It does not wait.
-func (l *Loop) Retire(config *tls.Config) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.started {
-		l.retired = append(l.retired, config)
-		l.wakeLocked()
-	}
-}
-
-func (l *Loop) closeConnections(config *tls.Config) {
-	for _, c := range l.open {
-		if c.to.tls != config {
-			continue
-		}
-		if c.closeAfter = true; c.r == nil {
-			l.closeIdleConn(c)
-		}
-	}
-}
-
-// putIdleConn makes c available for reuse.
-func (l *Loop) putIdleConn(c *conn) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	*c = conn{socket: c.socket, idleSince: time.Now()}
-	l.idle[c.to] = append(l.idle[c.to], c)
-}
-
-// closeIdleConn closes c, unless Get has just assigned a request to it.
-func (l *Loop) closeIdleConn(c *conn) {
-	l.mu.Lock()
-	list := l.idle[c.to]
-	at := -1
-	for i, other := range list {
-		if other == c {
-			at = i
-		}
-	}
-	if at >= 0 {
-		l.idle[c.to] = append(list[:at], list[at+1:]...)
-	}
-	l.mu.Unlock()
-	if at >= 0 {
-		l.closeConn(c)
 	}
 }
 
@@ -418,19 +376,24 @@ func (l *Loop) closeIdleConn(c *conn) {
 func (l *Loop) shutDown() {
 	l.mu.Lock()
 	queue := l.queue
-	l.queue, l.idle, l.closed = nil, map[destination][]*conn{}, true
+	l.queue = nil
+	l.idle = map[destination][]*conn{}
+	l.closed = true
 	l.mu.Unlock()
+
 	for _, s := range queue {
 		if l.open[int32(s.c.fd)] == nil {
 			closeDescriptor(s.c.fd)
 		}
 		s.r.Done(Page{}, net.ErrClosed)
 	}
+
 	for _, c := range l.open {
 		if r := l.closeConn(c); r != nil {
 			r.Done(Page{}, net.ErrClosed)
 		}
 	}
+
 	l.dials.Wait() // for requests that fail meanwhile
 	l.poll.close()
 }

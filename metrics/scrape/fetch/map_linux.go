@@ -13,6 +13,7 @@ func mapBytes(size int, populate bool) ([]byte, error) {
 	if populate {
 		flags |= unix.MAP_POPULATE
 	}
+
 	b, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, flags)
 	if err != nil {
 		return nil, fmt.Errorf("map %d bytes: %w", size, err)

@@ -33,13 +33,15 @@ type poller struct {
 
 // open creates the descriptors.
 func (p *poller) open() (err error) {
-	p.fd, p.timer = -1, -1
+	p.fd = -1
+	p.timer = -1
 	defer func() {
 		if err != nil {
 			p.close()
 			err = fmt.Errorf("watch connections: %w", err)
 		}
 	}()
+
 	outer, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		return err
@@ -48,36 +50,50 @@ func (p *poller) open() (err error) {
 		closeDescriptor(outer)
 		return err
 	}
+
 	p.outer = os.NewFile(uintptr(outer), "epoll")
 	if err := p.outer.SetReadDeadline(time.Time{}); err != nil {
 		return err // the runtime does not watch it
 	}
-	if p.raw, err = p.outer.SyscallConn(); err != nil {
+	p.raw, err = p.outer.SyscallConn()
+	if err != nil {
 		return err
 	}
-	if p.fd, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
+
+	p.fd, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	if err != nil {
 		return err
 	}
-	if p.timer, err = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC); err != nil {
+	p.timer, err = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
+	if err != nil {
 		return err
 	}
-	p.hasEvents = func(uintptr) bool { p.pollEvents(); return p.n > 0 }
+
+	p.hasEvents = func(uintptr) bool {
+		p.pollEvents()
+		return p.n > 0
+	}
 	var count [8]byte
 	p.hasTimerFired = func(uintptr) bool {
 		n, err := readRaw(p.timer, count[:])
 		return n > 0 || !errors.Is(err, errWouldBlock)
 	}
-	return errors.Join(p.controlOuter(unix.EPOLL_CTL_ADD, p.timer, unix.EPOLLIN), p.controlOuter(unix.EPOLL_CTL_ADD, p.fd, 0))
+
+	return errors.Join(
+		p.controlOuter(unix.EPOLL_CTL_ADD, p.timer, unix.EPOLLIN),
+		p.controlOuter(unix.EPOLL_CTL_ADD, p.fd, 0),
+	)
 }
 
 // controlOuter calls epoll_ctl on outer.
 func (p *poller) controlOuter(op, fd int, events uint32) error {
 	ev := unix.EpollEvent{Events: events, Fd: int32(fd)}
-	err := error(nil)
-	if e := p.raw.Control(func(outer uintptr) { err = unix.EpollCtl(int(outer), op, fd, &ev) }); e != nil {
-		return e
+	var ctlErr error
+	err := p.raw.Control(func(outer uintptr) { ctlErr = unix.EpollCtl(int(outer), op, fd, &ev) })
+	if err != nil {
+		return err
 	}
-	return err
+	return ctlErr
 }
 
 func (p *poller) close() {
@@ -113,6 +129,7 @@ func (p *poller) addDescriptor(fd int) error {
 	if err := syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_ADD, fd, &ev); err != nil {
 		return fmt.Errorf("watch connection: %w", err)
 	}
+
 	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1) // see readTimestamped
 	return nil
 }
@@ -126,7 +143,8 @@ func (p *poller) removeDescriptor(fd int) {
 func (p *poller) pollEvents() {
 	n, _, errno := syscall.RawSyscall6(syscall.SYS_EPOLL_PWAIT, uintptr(p.fd),
 		uintptr(unsafe.Pointer(&p.events[0])), uintptr(len(p.events)), 0, 0, 0)
-	if p.n = int(n); errno != 0 {
+	p.n = int(n)
+	if errno != 0 {
 		p.n = 0
 	}
 }
@@ -134,11 +152,13 @@ func (p *poller) pollEvents() {
 // listReady returns the readable descriptors. If wait is set, it waits for one until the deadline or an
 // interrupt. The result is valid until the next call.
 func (p *poller) listReady(wait bool) []int32 {
-	if p.n = 0; !wait {
+	p.n = 0
+	if !wait {
 		p.pollEvents()
 	} else if !p.waitForEvents() {
 		return nil
 	}
+
 	for i := range p.n {
 		p.list[i] = p.events[i].Fd
 	}
@@ -152,8 +172,9 @@ func (p *poller) waitForEvents() bool {
 	if err := p.controlOuter(unix.EPOLL_CTL_MOD, p.fd, unix.EPOLLIN); err != nil {
 		return false
 	}
-	err := p.raw.Read(p.hasEvents)
-	return p.controlOuter(unix.EPOLL_CTL_MOD, p.fd, 0) == nil && err == nil
+	readErr := p.raw.Read(p.hasEvents)
+	disarmErr := p.controlOuter(unix.EPOLL_CTL_MOD, p.fd, 0)
+	return readErr == nil && disarmErr == nil
 }
 
 // setDeadline sets the deadline of listReady. The zero time means no deadline.
@@ -191,10 +212,12 @@ func readTimestamped(fd int, b []byte) (n int, arrived int64, err error) {
 	}
 	part := unix.Iovec{Base: &b[0]}
 	part.SetLen(len(b))
+
 	for {
 		msg := unix.Msghdr{Iov: &part, Control: (*byte)(unsafe.Pointer(&stamp))}
 		msg.SetIovlen(1)
 		msg.SetControllen(int(unsafe.Sizeof(stamp)))
+
 		r, _, errno := syscall.RawSyscall(unix.SYS_RECVMSG, uintptr(fd), uintptr(unsafe.Pointer(&msg)), 0)
 		switch errno {
 		case 0:

@@ -23,11 +23,13 @@ func (l *Loop) readConn(c *conn) {
 		l.closeIdleConn(c) // an event on an idle connection means that it was closed
 		return
 	}
+
 	for {
 		if err := l.ensureBufferSpace(c); err != nil {
 			l.failRequest(c, err)
 			return
 		}
+
 		n, arrived, err := c.readResponse(c.buf[len(c.buf):cap(c.buf)])
 		if errors.Is(err, errWouldBlock) {
 			l.delayIndex = 0 // the rest will arrive soon
@@ -37,7 +39,9 @@ func (l *Loop) readConn(c *conn) {
 			l.failRequest(c, classifyConnError(c, err))
 			return
 		}
-		c.buf, c.arrived = c.buf[:len(c.buf)+n], arrived
+		c.buf = c.buf[:len(c.buf)+n]
+		c.arrived = arrived
+
 		done, err := c.parseResponse()
 		if c.bodyStart == 0 && errors.Is(err, ErrUnusual) {
 			l.detachConn(c)
@@ -57,12 +61,14 @@ func (l *Loop) readConn(c *conn) {
 // classifyConnError returns the error for a connection that ended prematurely.
 func classifyConnError(c *conn, err error) error {
 	isFirst := c.tls != nil && !c.reused && c.bodyStart == 0
+	isEOF := err == nil || errors.Is(err, io.EOF)
+
 	switch {
 	case isFirst && tlsclient.IsAlert(err):
 		return err
 	case isFirst && tlsclient.MayRequireHTTP2(c.tls):
 		return ErrUnusual
-	case len(c.buf) == 0 && (err == nil || errors.Is(err, io.EOF)):
+	case len(c.buf) == 0 && isEOF:
 		return errServerClosed
 	case len(c.buf) == 0:
 		return unansweredError{err}
@@ -84,6 +90,7 @@ func (l *Loop) ensureBufferSpace(c *conn) error {
 	if c.buf == nil {
 		c.buffer = l.depot.newBuffer(c.r)
 	}
+
 	var end int64
 	if c.bodyStart > 0 && c.head.Length > 0 {
 		end = int64(c.bodyStart) + min(c.head.Length, c.r.Limit)
@@ -94,7 +101,8 @@ func (l *Loop) ensureBufferSpace(c *conn) error {
 // parseResponse parses the data received so far, and reports whether the response is complete.
 func (c *conn) parseResponse() (done bool, err error) {
 	if c.bodyStart == 0 {
-		if c.head, c.bodyStart, err = parseHead(c.buf, c.r.Type); c.bodyStart == 0 {
+		c.head, c.bodyStart, err = parseHead(c.buf, c.r.Type)
+		if c.bodyStart == 0 {
 			return false, err
 		}
 		if c.tls != nil && tlsclient.IsVersionRejected(c.head.Code) {
@@ -102,21 +110,26 @@ func (c *conn) parseResponse() (done bool, err error) {
 		}
 		c.bodyEnd = c.bodyStart
 	}
+
 	limit := c.r.Limit
 	if !c.head.isOK() {
 		limit = maxErrorBodyBytes
 	}
+
 	if c.head.Length >= 0 {
 		c.bodyEnd = min(len(c.buf), c.bodyStart+int(min(c.head.Length, limit)))
 		done = int64(c.bodyEnd-c.bodyStart) == c.head.Length
 	} else {
-		from := 0
-		if c.bodyEnd, from, err = c.chunk.Decode(c.buf, c.bodyEnd, c.bodyEnd); err != nil {
+		var from int
+		c.bodyEnd, from, err = c.chunk.Decode(c.buf, c.bodyEnd, c.bodyEnd)
+		if err != nil {
 			return false, err
 		}
 		rest := copy(c.buf[c.bodyEnd:], c.buf[from:]) // undecoded data directly follows the body
-		c.buf, done = c.buf[:c.bodyEnd+rest], c.chunk.Done()
+		c.buf = c.buf[:c.bodyEnd+rest]
+		done = c.chunk.Done()
 	}
+
 	if int64(c.bodyEnd-c.bodyStart) >= limit {
 		if !c.head.isOK() {
 			return false, StatusError(c.head.Status)
@@ -150,22 +163,28 @@ func (l *Loop) observeLatency(c *conn, waited time.Duration) {
 
 // deliverResponse passes the response to Done, and keeps the connection if it is reusable.
 func (l *Loop) deliverResponse(c *conn) {
-	r, h := c.r, c.head
+	r := c.r
+	h := c.head
 	pg := Page{
-		Body: c.buf[c.bodyStart:c.bodyEnd:c.bodyEnd], Encoding: h.encoding, ContentType: h.contentType,
-		Waited: l.timeSinceArrival(c.arrived),
-		buffer: c.buffer,
+		Body:        c.buf[c.bodyStart:c.bodyEnd:c.bodyEnd],
+		Encoding:    h.encoding,
+		ContentType: h.contentType,
+		Waited:      l.timeSinceArrival(c.arrived),
+		buffer:      c.buffer,
 	}
+
 	l.responses++
 	l.observeLatency(c, pg.Waited)
+
 	exact := c.bodyEnd == len(c.buf) && c.isDrained()
-	c.buffer = buffer{}
+	c.buffer = buffer{} // pg owns it now
 	if exact && !h.Last && !c.closeAfter {
 		l.decrementInFlight(r)
 		l.putIdleConn(c)
 	} else {
 		l.closeConn(c)
 	}
+
 	var err error
 	switch {
 	case time.Now().Add(-pg.Waited).After(r.Deadline):

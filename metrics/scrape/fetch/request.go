@@ -76,8 +76,11 @@ type StatusError string
 // NewStatusError returns a StatusError, and adds the first line of a body in plain text, because
 // exporters give the cause there.
 func NewStatusError(status string, body []byte) error {
-	first, _, _ := bytes.Cut(bytes.TrimSpace(bytes.TrimPrefix(body, []byte("An error has occurred while serving metrics:"))), []byte("\n"))
+	body = bytes.TrimPrefix(body, []byte("An error has occurred while serving metrics:"))
+	first, _, _ := bytes.Cut(bytes.TrimSpace(body), []byte("\n"))
 	line := strings.TrimSpace(string(first))
+
+	// An empty line is part of every status, so line[0] exists where it is read.
 	if strings.Contains(status, line) || line[0] == '<' || !utf8.ValidString(line) {
 		return StatusError(status)
 	}

@@ -21,7 +21,8 @@ func parseHead(b []byte, expectedType string) (h responseHead, n int, err error)
 		case plainhttp.Is(name, "Content-Encoding"):
 			h.encoding = EncodingOf(string(val))
 		case plainhttp.Is(name, "Content-Type"):
-			if h.contentType = expectedType; expectedType != string(val) {
+			h.contentType = expectedType
+			if expectedType != string(val) {
 				h.contentType = string(val)
 			}
 		}

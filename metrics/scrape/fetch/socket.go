@@ -34,7 +34,8 @@ var errLongRequest = errors.New("request is too long for one write")
 
 func writeAll(fd int, b []byte) error {
 	n, err := writeRaw(fd, b)
-	if err == nil && n < len(b) || errors.Is(err, tlsclient.ErrWouldBlock) {
+	isShort := err == nil && n < len(b)
+	if isShort || errors.Is(err, tlsclient.ErrWouldBlock) {
 		return errLongRequest
 	}
 	return err
@@ -45,7 +46,9 @@ func (s *socket) readResponse(b []byte) (n int, arrived int64, err error) {
 	if s.tls == nil {
 		return readTimestamped(s.fd, b)
 	}
-	switch n, err = s.tls.Read(b); {
+
+	n, err = s.tls.Read(b)
+	switch {
 	case n > 0, errors.Is(err, io.EOF): // the next call repeats an error
 		err = nil
 	case errors.Is(err, tlsclient.ErrWouldBlock):
@@ -60,6 +63,7 @@ func (s *socket) isDrained() bool {
 	if s.tls == nil {
 		return true
 	}
+
 	s.transport.paused = true
 	_, err := s.tls.Read(s.transport.probe[:])
 	s.transport.paused = false
@@ -91,6 +95,7 @@ func (t *transport) Read(b []byte) (int, error) {
 	if t.paused {
 		return 0, tlsclient.ErrWouldBlock
 	}
+
 	n, arrived, err := readTimestamped(t.fd, b)
 	switch {
 	case n > 0:
@@ -108,6 +113,7 @@ func (t *transport) Write(b []byte) (int, error) {
 	if t.Conn != nil {
 		return t.Conn.Write(b)
 	}
+
 	if err := writeAll(t.fd, b); err != nil {
 		return 0, err
 	}

@@ -17,8 +17,12 @@ import (
 // detachConn removes a connection with an unusual head from the loop. A goroutine reads its response
 // with the parser of net/http, so that the target is not scraped twice.
 func (l *Loop) detachConn(c *conn) {
-	r, s, head := c.r, c.socket, bytes.Clone(c.buf)
+	// removeConn clears c and releases its buffer.
+	r := c.r
+	s := c.socket
+	head := bytes.Clone(c.buf)
 	l.removeConn(c)
+
 	l.dials.Go(func() {
 		pg, err := l.readUnusual(s, head, r)
 		if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -32,27 +36,38 @@ func (l *Loop) detachConn(c *conn) {
 func (l *Loop) readUnusual(s socket, head []byte, r *Request) (Page, error) {
 	file := os.NewFile(uintptr(s.fd), r.Addr)
 	nc, err := net.FileConn(file)
-	if _ = file.Close(); err != nil {
+	_ = file.Close()
+	if err != nil {
 		return Page{}, err
 	}
 	if s.tls != nil {
-		s.transport.Conn, nc = nc, s.tls
+		s.transport.Conn = nc
+		nc = s.tls
 	}
 	defer nc.Close()
 	_ = nc.SetDeadline(r.Deadline) // the connection is open
+
 	rest := &io.LimitedReader{R: nc, N: maxUnusualHead}
 	resp, err := plainhttp.ReadFinalResponse(io.MultiReader(bytes.NewReader(head), rest))
-	if err != nil || resp.StatusCode/100 == 3 || s.tls != nil && tlsclient.RejectsHTTP1(s.tls, resp) {
+	if err != nil || resp.StatusCode/100 == 3 {
 		return Page{}, ErrUnusual
 	}
-	if rest.N = math.MaxInt64; resp.StatusCode != http.StatusOK {
+	if s.tls != nil && tlsclient.RejectsHTTP1(s.tls, resp) {
+		return Page{}, ErrUnusual
+	}
+
+	rest.N = math.MaxInt64 // the body has its own limits
+	if resp.StatusCode != http.StatusOK {
 		body, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBodyBytes))
 		return Page{}, NewStatusError(resp.Status, body)
 	}
+
 	ctx, cancel := context.WithDeadline(context.Background(), r.Deadline)
 	defer cancel()
 	pg, err := l.depot.ReadPage(ctx, resp.Body, resp.ContentLength, r)
-	pg.Encoding, pg.ContentType, pg.Unusual = EncodingOf(resp.Header.Get("Content-Encoding")), resp.Header.Get("Content-Type"), true
+	pg.Encoding = EncodingOf(resp.Header.Get("Content-Encoding"))
+	pg.ContentType = resp.Header.Get("Content-Type")
+	pg.Unusual = true
 	return pg, err
 }
 
