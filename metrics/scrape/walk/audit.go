@@ -41,12 +41,17 @@ type auditor struct {
 
 // planAudits selects the audits of a scrape. key identifies the target.
 func (a *auditor) planAudits(m *Memory, key uint64) {
-	unaudited := int(m.unaudited) + len(m.entries)
-	if len(m.entries) == 0 {
-		unaudited = int(key % uint64(a.every)) // staggers the audits of different targets
+	a.lines = len(m.entries)
+	a.failed = false
+	a.damaged = 0
+
+	a.unaudited = int(m.unaudited) + a.lines
+	if a.lines == 0 {
+		a.unaudited = int(key % uint64(a.every)) // staggers the audits of different targets
 	}
-	a.remaining, a.unaudited = unaudited/a.every, unaudited%a.every
-	a.lines, a.failed, a.damaged = len(m.entries), false, 0
+	a.remaining = a.unaudited / a.every
+	a.unaudited %= a.every
+
 	a.scheduleLine(int(m.auditPos))
 }
 
@@ -55,7 +60,9 @@ func (a *auditor) scheduleLine(i int) {
 	if i >= a.lines {
 		i = 0
 	}
-	a.due, a.resumeAt = -1, i
+
+	a.resumeAt = i
+	a.due = -1
 	if a.remaining > 0 {
 		a.due = i
 	}
@@ -67,7 +74,8 @@ func (a *auditor) saveProgress(m *Memory) {
 	if a.due >= 0 {
 		a.resumeAt++
 	}
-	m.unaudited, m.auditPos = int32(a.unaudited), int32(a.resumeAt)
+	m.unaudited = int32(a.unaudited)
+	m.auditPos = int32(a.resumeAt)
 }
 
 // advanceAudit schedules the next line. A scrape stops auditing when the position wraps around.
@@ -90,26 +98,38 @@ func (a *auditor) recordMismatch() bool {
 // same handle.
 func (w *Walk) auditSeries(e *entry, lset telemetry.Labels) bool {
 	w.auditor.advanceAudit()
+
 	h := w.visit.Sink.Resolve(addTargetLabels(lset, w.visit.Target.Labels, w.visit.Rules.HonorLabels), nil)
 	w.matcher.releaseHandle(w.visit.Sink, h)
-	return h == e.handle || e.flags&limited != 0 || w.visit.Sink.Epoch() != w.epoch || w.auditor.recordMismatch()
+
+	// A limited entry has no handle, and handles of different epochs are not comparable.
+	if h == e.handle || e.flags&limited != 0 || w.visit.Sink.Epoch() != w.epoch {
+		return true
+	}
+	return w.auditor.recordMismatch()
 }
 
 // auditLine audits the line at the start of body, which matched e.
 func (w *Walk) auditLine(e *entry, body []byte) bool {
 	l := &w.line
 	err := l.Parse(body)
+
 	if e.flags&meta == 0 {
 		if err != nil || l.Kind != exposition.Series || len(l.Text) != int(e.size) {
 			return w.auditor.recordMismatch()
 		}
 		return w.auditSeries(e, l.Labels(w.family.metricType(), &w.builder))
 	}
+
 	w.auditor.advanceAudit()
 	if err != nil { // OpenMetrics-only metadata, or the end of the page
-		if l.Size = bytes.IndexByte(body, '\n') + 1; l.Size == 0 {
+		l.Size = bytes.IndexByte(body, '\n') + 1
+		if l.Size == 0 {
 			l.Size = len(body)
 		}
 	}
-	return l.Kind != exposition.Series && l.Size == int(e.size) || w.auditor.recordMismatch()
+	if l.Kind == exposition.Series || l.Size != int(e.size) {
+		return w.auditor.recordMismatch()
+	}
+	return true
 }

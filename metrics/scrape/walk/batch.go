@@ -14,7 +14,9 @@ type batchBuilder struct{ telemetry.Batch }
 
 // setTarget sets the fields that identify the source of the batch.
 func (b *batchBuilder) setTarget(t *Target) {
-	b.Key, b.Scope, b.Discovery = t.Key, t.Scope, t.Discovery
+	b.Key = t.Key
+	b.Scope = t.Scope
+	b.Discovery = t.Discovery
 }
 
 // appendStale appends a staleness marker.
@@ -29,6 +31,7 @@ func (b *batchBuilder) appendSample(h telemetry.Handle, t, st int64, d *parserSa
 		b.Histograms = append(b.Histograms, telemetry.HistogramSample{Handle: h, T: t, ST: st, H: d.h, FH: d.fh})
 		return
 	}
+
 	if st != 0 {
 		b.Starts = append(b.Starts, telemetry.Start{Index: len(b.Samples), T: st})
 	}
@@ -51,11 +54,12 @@ func (b *batchBuilder) appendWithStart(h telemetry.Handle, t, last int64, d *par
 // appendFinalMarkers appends staleness markers for the series of m that e selects.
 func (b *batchBuilder) appendFinalMarkers(m *Memory, e Ending) {
 	end := func(h telemetry.Handle) {
-		kept := e.GoesOn[h] || !e.Reports && slices.Contains(m.reports.handles, h)
-		if h != telemetry.Dropped && !kept {
+		isKeptReport := !e.Reports && slices.Contains(m.reports.handles, h)
+		if h != telemetry.Dropped && !e.GoesOn[h] && !isKeptReport {
 			b.appendStale(h, e.At)
 		}
 	}
+
 	m.forEachTracked(end)
 	for _, h := range m.reports.handles {
 		end(h)

@@ -18,8 +18,9 @@ import (
 const (
 	// A target has grown if it has minGrowth more series than within growthSpan before, and
 	// growthFactor times as many.
-	minGrowth, growthFactor = 5000, 3
-	growthSpan              = time.Hour
+	minGrowth    = 5000
+	growthFactor = 3
+	growthSpan   = time.Hour
 
 	maxExamples = 32 // of the new series of one metric
 )
@@ -42,17 +43,23 @@ func (c *cardinality) isOverLimit(l *Limits) bool { return int(c.series) > l.max
 
 // commitCardinality records the size of a successful scrape, and describes any excess in r.
 func (c *cardinality) commitCardinality(r *Result, now int64, byMetric map[string]*newSeries) {
-	if c.series = int32(r.Added); r.Total <= int(c.baseline) || now-c.baselineSince > growthSpan.Milliseconds() {
-		c.baseline, c.baselineSince = int32(r.Total), now
+	c.series = int32(r.Added)
+	isBaselineOld := now-c.baselineSince > growthSpan.Milliseconds()
+	if r.Total <= int(c.baseline) || isBaselineOld {
+		c.baseline = int32(r.Total)
+		c.baselineSince = now
 	}
+
 	if before := int(c.baseline); r.Added >= max(before+minGrowth, before*growthFactor) {
 		r.GrownFrom = max(before, 1)
 	} else if r.Limited == 0 {
 		c.cause = ""
 		return
 	}
+
 	if c.cause == "" {
-		c.cause, c.baselineSince = describeNewSeries(byMetric), now
+		c.cause = describeNewSeries(byMetric)
+		c.baselineSince = now
 	}
 	r.GrowthCause = c.cause
 }
@@ -63,6 +70,7 @@ func describeNewSeries(byMetric map[string]*newSeries) string {
 		return ""
 	}
 	metric := findLargest(byMetric, func(n *newSeries) int { return n.count })
+
 	values := map[string]map[string]bool{"": {"": true}} // a label must have more values than this one
 	for _, lset := range byMetric[metric].examples {
 		lset.Range(func(l labels.Label) {
@@ -74,6 +82,7 @@ func describeNewSeries(byMetric map[string]*newSeries) string {
 	}
 	delete(values, model.BucketLabel)
 	delete(values, model.QuantileLabel)
+
 	if label := findLargest(values, func(set map[string]bool) int { return len(set) }); label != "" {
 		return fmt.Sprintf("the label %.100s of %.200s", label, metric)
 	}

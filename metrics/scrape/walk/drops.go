@@ -24,12 +24,14 @@ func (t *dropTable) findRow(sink telemetry.Sink, lset telemetry.Labels) uint8 {
 	if drop == nil {
 		return 0
 	}
+
 	for _, wanted := range [...]accounting.Drop{drop, nil} {
 		if i := slices.IndexFunc(*t, func(r dropRow) bool { return r.drop == wanted }); i >= 0 {
 			(*t)[i].drop = drop
 			return uint8(i + 1)
 		}
 	}
+
 	if len(*t) == math.MaxUint8 {
 		return 0
 	}
@@ -43,8 +45,10 @@ func (t dropTable) countEntries(entries []entry) {
 	for i := range entries {
 		series[entries[i].drop]++
 	}
+
 	for i := range t {
-		if t[i].series = series[i+1]; t[i].series+t[i].reports == 0 {
+		t[i].series = series[i+1]
+		if t[i].series+t[i].reports == 0 {
 			t[i].drop = nil
 		}
 	}
@@ -55,11 +59,14 @@ func (t dropTable) countDrops(r *Result) {
 	if !r.Ended {
 		r.Dropped = r.Total - r.Added - r.Limited
 	}
+
 	for _, row := range t {
 		n := row.reports
 		if !r.Ended {
-			n, r.Dropped = n+row.series, r.Dropped-row.series
+			n += row.series
+			r.Dropped -= row.series
 		}
+
 		if n > 0 && row.drop != nil {
 			row.drop.Count(n)
 			r.DroppedLater += n

@@ -20,6 +20,7 @@ func annotateLineError(l *exposition.Line, body, rest []byte, err error) error {
 	if errors.Is(err, errCorruptCache) || errors.Is(err, errNULByte) {
 		return err
 	}
+
 	line := 1 + bytes.Count(body[:len(body)-len(rest)], []byte("\n"))
 	text := l.Text
 	if l.Kind != exposition.Series || len(text) == 0 {
@@ -37,6 +38,7 @@ func (v *Visit) annotateParserError(body, last []byte, err error) error {
 	if errors.Is(err, errCorruptCache) || v.isProtobuf() {
 		return err
 	}
+
 	part := last
 	if m := quotedPart.FindStringSubmatch(err.Error()); m != nil {
 		text, unquoteErr := strconv.Unquote(m[1])
@@ -45,6 +47,7 @@ func (v *Visit) annotateParserError(body, last []byte, err error) error {
 		}
 		part = []byte(strings.TrimSuffix(text, "\n"))
 	}
+
 	at := findLineNumber(body, part)
 	if at == 0 {
 		return err
@@ -57,9 +60,11 @@ func findLineNumber(body, part []byte) (found int) {
 	if len(part) == 0 {
 		return 0
 	}
+
 	n := 0
 	for line := range bytes.Lines(body) {
-		if n++; !bytes.HasPrefix(line, part) {
+		n++
+		if !bytes.HasPrefix(line, part) {
 			continue
 		}
 		if found != 0 {
@@ -75,7 +80,8 @@ func (l *Limits) bodyLimitError() error {
 	if l.BodyBytes > 0 {
 		return fmt.Errorf("body_size_limit exceeded (limit: %d bytes)", l.BodyBytes)
 	}
-	return fmt.Errorf("body is larger than %d MiB, the most that is read without a limit: set body_size_limit to allow more", l.MaxBody()>>20)
+	return fmt.Errorf("body is larger than %d MiB, the most that is read without a limit: "+
+		"set body_size_limit to allow more", l.MaxBody()>>20)
 }
 
 // recordRejected keeps the series text of the first rejected sample.

@@ -37,9 +37,11 @@ func (f *exemplarFilter) readExemplars(p textparse.Parser, t int64, ofHistogram 
 	e := &f.current
 	f.pending = f.pending[:0]
 	for {
-		if *e = (exemplar.Exemplar{}); !p.Exemplar(e) {
+		*e = exemplar.Exemplar{}
+		if !p.Exemplar(e) {
 			return len(f.pending) > 0
 		}
+
 		if !e.HasTs && ofHistogram {
 			continue // indistinguishable from a repetition
 		}
@@ -60,6 +62,7 @@ func (f *exemplarFilter) appendPending(b *batchBuilder, m *Memory, h telemetry.H
 		}
 	}
 	clear(f.pending)
+
 	if outOfOrder < len(f.pending) {
 		return 0
 	}
@@ -72,20 +75,23 @@ func (f *exemplarFilter) appendExemplar(b *batchBuilder, m *Memory, h telemetry.
 	if isExemplarTooLong(e.Labels) {
 		return true
 	}
+
 	id := exemplarID{t: e.Ts, hash: e.Labels.Hash(), v: e.Value}
 	last, ok := f.latest[h]
 	if !ok {
 		last, ok = m.exemplars[h]
 	}
+
 	if ok {
-		same := last.hash == id.hash && last.v == id.v && (last.t == id.t || !e.HasTs)
-		if same {
+		isSameTime := last.t == id.t || !e.HasTs
+		if last.hash == id.hash && last.v == id.v && isSameTime {
 			return true
 		}
 		if id.t < last.t {
 			return false
 		}
 	}
+
 	f.latest[h] = id
 	b.Exemplars = append(b.Exemplars, telemetry.ExemplarSample{Handle: h, Exemplar: e})
 	return true

@@ -26,12 +26,15 @@ type family struct {
 func (f *family) observeLine(kind entryFlags, line []byte) {
 	switch {
 	case kind&isType != 0:
-		f.typeLine, f.helpLast = line, false
+		f.typeLine = line
+		f.helpLast = false
 	case kind&isHelp != 0:
-		f.helpLine, f.helpLast = line, true
+		f.helpLine = line
+		f.helpLast = true
 	default:
 		return
 	}
+
 	if f.changed == "" {
 		return
 	}
@@ -46,6 +49,7 @@ func (f *family) metricType() model.MetricType {
 	if f.typeLine == nil {
 		return ""
 	}
+
 	var l exposition.Line
 	if l.Parse(f.typeLine) != nil {
 		return ""
@@ -59,6 +63,7 @@ func (f *family) findMetadata(name string) *telemetry.Metadata {
 	if md == nil {
 		md = f.parseLines()
 	}
+
 	if md.Family == "" || !exposition.InFamily(name, md.Family, md.Type) {
 		return nil
 	}
@@ -69,13 +74,18 @@ func (f *family) findMetadata(name string) *telemetry.Metadata {
 // if it has the same name.
 func (f *family) parseLines() *telemetry.Metadata {
 	var typ, help exposition.Line
-	if f.typeLine != nil && typ.Parse(f.typeLine) != nil || f.helpLine != nil && help.Parse(f.helpLine) != nil {
+	if f.typeLine != nil && typ.Parse(f.typeLine) != nil {
 		return &telemetry.Metadata{}
 	}
+	if f.helpLine != nil && help.Parse(f.helpLine) != nil {
+		return &telemetry.Metadata{}
+	}
+
 	md := &telemetry.Metadata{Family: string(typ.Family), Type: model.MetricTypeUnknown}
 	if f.helpLast {
 		md.Family = string(help.Family)
 	}
+
 	if string(typ.Family) == md.Family && typ.Metric != "" {
 		md.Type = typ.Metric
 	}
@@ -93,6 +103,7 @@ func (f *family) observeEntry(kind textparse.Entry, name, text []byte, metric mo
 		md = telemetry.Metadata{Family: string(name), Type: model.MetricTypeUnknown}
 		f.changed = ""
 	}
+
 	switch kind {
 	case textparse.EntryType:
 		md.Type = metric

@@ -34,8 +34,10 @@ func parseMediaType(contentType, fallback string) string {
 	if media, ok := commonContentTypes[contentType]; ok {
 		return media
 	}
+
 	media, _, err := mime.ParseMediaType(contentType)
-	if err == nil && (media == mediaText || media == mediaOpenMetrics || media == mediaProtobuf) {
+	isSupported := media == mediaText || media == mediaOpenMetrics || media == mediaProtobuf
+	if err == nil && isSupported {
 		return media
 	}
 	return fallback
@@ -53,6 +55,7 @@ func (w *Walk) readPage(body []byte, contentType string) error {
 	if len(body) == 0 {
 		return nil
 	}
+
 	err := w.readFormat(body, contentType)
 	if errors.Is(err, errCorruptCache) {
 		w.startPass()
@@ -64,12 +67,14 @@ func (w *Walk) readPage(body []byte, contentType string) error {
 	if err == nil {
 		err = w.chargeGrowth()
 	}
+
 	if budgetErr, ok := errors.AsType[*memory.Error](err); ok {
 		return budgetErr // not caused by a single line
 	}
 	if err != nil {
 		return fmt.Errorf("read exposition: %w", err)
 	}
+
 	if limit := int(w.visit.Rules.Limits.Samples); limit > 0 && w.Appended > limit {
 		w.SampleLimit = true
 		return fmt.Errorf("sample_limit exceeded (limit: %d)", limit)
@@ -77,6 +82,7 @@ func (w *Walk) readPage(body []byte, contentType string) error {
 	if w.BucketLimit {
 		return fmt.Errorf("native_histogram_bucket_limit exceeded (limit: %d)", w.visit.Rules.Limits.Buckets)
 	}
+
 	w.auditor.damaged += w.matcher.finishPage(&w.batch, w.now)
 	return nil
 }
@@ -90,11 +96,13 @@ func (w *Walk) readFormat(body []byte, contentType string) (err error) {
 			err = fmt.Errorf("the page has caused a panic: %v", cause)
 		}
 	}()
+
 	media := parseMediaType(contentType, w.visit.Rules.DefaultType)
 	byLine := !w.visit.Target.NHCB && !w.visit.Rules.TypeAndUnitLabels
 	switch {
 	case media == mediaText && byLine:
-		if err := w.readText(withFinalNewline(body)); !errors.Is(err, errNULByte) {
+		err := w.readText(withFinalNewline(body))
+		if !errors.Is(err, errNULByte) {
 			return err
 		}
 		w.restartUnfiltered()
@@ -110,6 +118,7 @@ func (w *Walk) readFormat(body []byte, contentType string) (err error) {
 	case w.filter.isActive():
 		w.restartUnfiltered()
 	}
+
 	return w.readWithParser(body, contentType)
 }
 
@@ -117,15 +126,18 @@ func (w *Walk) readFormat(body []byte, contentType string) (err error) {
 // their series, so a target keeps them even when a node with an empty cache takes it over.
 func (w *Walk) applySeriesQuota(body []byte, contentType string) error {
 	limit := w.visit.Rules.Limits.maxSeries()
-	if w.Limited == 0 || w.Added >= limit && w.limiter.admitted == 0 {
+	isFullOfKnownSeries := w.Added >= limit && w.limiter.admitted == 0
+	if w.Limited == 0 || isFullOfKnownSeries {
 		return nil
 	}
+
 	readAgain := func(l seriesLimiter) error {
 		w.limiter = l
 		w.matcher.invalidateHandles()
 		w.restartUnfiltered()
 		return w.readFormat(body, contentType)
 	}
+
 	if err := readAgain(seriesLimiter{}); err != nil { // it counts the known and the new series
 		return err
 	}

@@ -17,7 +17,8 @@ const (
 	// After forecastEvery new lines the rest of the page is estimated, since sinks keep the
 	// capacity for the series of a failed scrape. Rules may drop most of the rest, so the
 	// forecast is at most forecastFactor times the measured part.
-	forecastEvery, forecastFactor = 4096, 8
+	forecastEvery  = 4096
+	forecastFactor = 8
 )
 
 // A growthMeter measures the memory that one scrape adds to its target, and charges it to the
@@ -34,11 +35,15 @@ type growthMeter struct {
 
 // setBaseline makes the page cached in m the base of the measurement.
 func (g *growthMeter) setBaseline(m *Memory) {
-	g.oldLines, g.oldBytes = len(m.entries), int(m.pageBytes)
+	g.oldLines = len(m.entries)
+	g.oldBytes = int(m.pageBytes)
 }
 
 // discardPass resets the count of new lines. The next pass is not charged for them again.
-func (g *growthMeter) discardPass() { g.newLines, g.newBytes = 0, 0 }
+func (g *growthMeter) discardPass() {
+	g.newLines = 0
+	g.newBytes = 0
+}
 
 // hasPageGrown reports whether the page is clearly larger than the last one that was charged.
 func (g *growthMeter) hasPageGrown() bool {
@@ -47,7 +52,9 @@ func (g *growthMeter) hasPageGrown() bool {
 
 // addLine counts a line that was not cached. size is the length of its series text.
 func (g *growthMeter) addLine(size int, h telemetry.Handle) {
-	if g.newLines, g.newBytes = g.newLines+1, g.newBytes+lineBytes; h != telemetry.Dropped {
+	g.newLines++
+	g.newBytes += lineBytes
+	if h != telemetry.Dropped {
 		g.newBytes += seriesBytes + size
 	}
 }
@@ -62,13 +69,16 @@ func (g *growthMeter) chargeBudget(lines, samplesLeft int) error {
 	if due <= g.charged {
 		return nil
 	}
+
 	err := g.budget.ChargeTarget(due-g.charged, len(g.page))
 	if err == nil {
-		if g.charged = due; g.newLines%forecastEvery != 0 {
+		g.charged = due
+		if g.newLines%forecastEvery != 0 {
 			return nil
 		}
 		err = g.budget.Check(min(g.forecastRest(samplesLeft), forecastFactor*due))
 	}
+
 	if e, ok := errors.AsType[*memory.Error](err); ok {
 		g.rejected = true
 		return &memory.Error{Needed: int64(due + g.forecastRest(samplesLeft)), Free: e.Free + int64(g.charged)}

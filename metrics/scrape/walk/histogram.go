@@ -9,7 +9,9 @@ import (
 // reduceHistogram merges buckets until the histogram is within the limits, and reports whether it
 // succeeded.
 func (l *Limits) reduceHistogram(d *parserSample) bool {
-	limit, schema := int(l.Buckets), l.maxSchema()
+	limit := int(l.Buckets)
+	schema := l.maxSchema()
+
 	if d.h != nil {
 		return reduceSchema(d.h, &d.h.Schema, schema, func() bool {
 			return limit == 0 || len(d.h.PositiveBuckets)+len(d.h.NegativeBuckets) <= limit
@@ -25,9 +27,11 @@ func reduceSchema(h interface{ ReduceResolution(int32) error }, schema *int32, m
 	if !histogram.IsExponentialSchema(*schema) {
 		return fits()
 	}
+
 	if *schema > maxSchema && h.ReduceResolution(maxSchema) != nil {
 		return false
 	}
+
 	for !fits() {
 		if *schema <= histogram.ExponentialSchemaMin || h.ReduceResolution(*schema-1) != nil {
 			return false

@@ -21,7 +21,9 @@ type delayedCall struct {
 // delayAppend keeps a clone of b, and has the sink save a copy that survives the process.
 func (h *Hold) delayAppend(sink telemetry.Sink, b *telemetry.Batch) {
 	c := *b
-	c.Samples, c.Exemplars, c.Starts = slices.Clone(b.Samples), slices.Clone(b.Exemplars), slices.Clone(b.Starts)
+	c.Samples = slices.Clone(b.Samples)
+	c.Exemplars = slices.Clone(b.Exemplars)
+	c.Starts = slices.Clone(b.Starts)
 	c.Histograms = slices.Clone(b.Histograms)
 	for i, x := range c.Histograms {
 		if x.H != nil {
@@ -30,6 +32,7 @@ func (h *Hold) delayAppend(sink telemetry.Sink, b *telemetry.Batch) {
 			c.Histograms[i].FH = x.FH.Copy()
 		}
 	}
+
 	h.calls = append(h.calls, delayedCall{sink: sink, batch: &c, discardCopy: telemetry.SaveCopy(sink, &c)})
 }
 
@@ -46,11 +49,13 @@ func (h *Hold) LetGo() (err error) {
 			c.sink.Release(c.handles)
 			continue
 		}
+
 		if rejected := appendInCurrentEpoch(c.sink, c.batch); rejected != nil {
 			err = rejected
 		}
 		c.discardCopy()
 	}
+
 	h.calls = nil
 	return err
 }

@@ -42,10 +42,12 @@ func (i *inflater) decodeBody(v *Visit) ([]byte, error) {
 // inflateBody decompresses a gzip body. The size limit applies to the output, which bounds a
 // decompression bomb, and the scrape timeout bounds the time.
 func (i *inflater) inflateBody(v *Visit) ([]byte, error) {
-	body, deadline := v.Page.Body, v.Start.Add(v.Target.Timeout+v.Page.Waited)
+	body := v.Page.Body
+	deadline := v.Start.Add(v.Target.Timeout + v.Page.Waited)
 	if i.decoder == nil {
 		i.decoder = new(inflate.Decoder)
 	}
+
 	i.reserved = v.Budget.ReserveForScrape()
 	limit := int(min(v.Rules.Limits.MaxBody(), math.MaxInt))
 	last := int(v.Memory.pageBytes)
@@ -53,6 +55,7 @@ func (i *inflater) inflateBody(v *Visit) ([]byte, error) {
 	if last > smallPageBytes && size > cap(i.buf) {
 		i.reserved.Force(size)
 	}
+
 	b, err := i.decoder.Gzip(i.buf, body, inflate.Bounds{Bytes: size, Deadline: deadline})
 	for errors.Is(err, inflate.ErrLimit) && size < limit {
 		// The last four bytes have the size, unless the body has several members.
@@ -65,6 +68,7 @@ func (i *inflater) inflateBody(v *Visit) ([]byte, error) {
 		b, err = i.decoder.Gzip(b, body, inflate.Bounds{Bytes: size, Deadline: deadline})
 	}
 	i.buf = b
+
 	switch {
 	case errors.Is(err, inflate.ErrLimit):
 		return nil, fetch.ErrBodyLimit
@@ -81,6 +85,8 @@ func (i *inflater) release(freeBuffer bool) {
 	if freeBuffer || cap(i.buf) > maxRetainedBytes {
 		i.buf = nil
 	}
+
 	i.reserved.Release()
-	i.reserved, i.rejected = memory.Reservation{}, false
+	i.reserved = memory.Reservation{}
+	i.rejected = false
 }

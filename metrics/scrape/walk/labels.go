@@ -17,6 +17,7 @@ var errNoName = errors.New("metric name is missing")
 // whole scrape, because a partial result would hide that the target is faulty.
 func (r *Rules) completeLabels(lset, target telemetry.Labels) (telemetry.Labels, error) {
 	lset = addTargetLabels(lset, target, r.HonorLabels)
+
 	if !lset.Has(model.MetricNameLabel) {
 		return lset, errNoName
 	}
@@ -43,6 +44,7 @@ func addTargetLabels(lset, target telemetry.Labels, honor bool) telemetry.Labels
 		}
 		lb.Set(l.Name, l.Value)
 	})
+
 	// Shorter names first, so that a then exported_a end up as exported_a
 	// and exported_exported_a.
 	slices.SortStableFunc(renamed, func(a, b labels.Label) int { return len(a.Name) - len(b.Name) })
@@ -62,6 +64,7 @@ func (l *Limits) checkLabels(lset telemetry.Labels) error {
 	if n := lset.Len(); l.Labels > 0 && n > int(l.Labels) {
 		return fmt.Errorf("label_limit exceeded (metric: %.50s, number of labels: %d, limit: %d)", name, n, l.Labels)
 	}
+
 	if l.LabelNameLength == 0 && l.LabelValueLength == 0 {
 		return nil
 	}
@@ -71,7 +74,8 @@ func (l *Limits) checkLabels(lset telemetry.Labels) error {
 				name, lab.Name, n, l.LabelNameLength)
 		}
 		if n := len(lab.Value); l.LabelValueLength > 0 && n > int(l.LabelValueLength) {
-			return fmt.Errorf("label_value_length_limit exceeded (metric: %.50s, label name: %.50s, value: %.50q, length: %d, limit: %d)",
+			return fmt.Errorf("label_value_length_limit exceeded "+
+				"(metric: %.50s, label name: %.50s, value: %.50q, length: %d, limit: %d)",
 				name, lab.Name, lab.Value, n, l.LabelValueLength)
 		}
 		return nil

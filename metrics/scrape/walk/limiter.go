@@ -155,7 +155,9 @@ func (l *seriesLimiter) listDemands() []*familyDemand { return slices.Collect(ma
 
 // divideQuota returns a limiter that meets small demands and cuts the others equally, to whole units.
 func divideQuota(quota int, demands []*familyDemand) seriesLimiter {
-	slices.SortFunc(demands, func(a, b *familyDemand) int { return cmp.Or(a.series-b.series, cmp.Compare(a.name, b.name)) })
+	slices.SortFunc(demands, func(a, b *familyDemand) int {
+		return cmp.Or(a.series-b.series, cmp.Compare(a.name, b.name))
+	})
 
 	shares := map[string]share{}
 	rest := quota

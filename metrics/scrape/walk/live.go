@@ -15,6 +15,7 @@ func (v *Visit) publishLive(body []byte, r *Result) {
 	if !feed.Watched() {
 		return
 	}
+
 	feed.Publish(func() string {
 		line := fmt.Sprintf("scrape: target=%s, samples=%d, kept=%d, bytes=%d, took=%s",
 			v.Target.Shown, r.Total, r.Added, r.Bytes, r.Took)
@@ -23,6 +24,7 @@ func (v *Visit) publishLive(body []byte, r *Result) {
 		}
 		return line
 	})
+
 	if r.Err != nil || len(body) == 0 {
 		return
 	}
@@ -43,6 +45,7 @@ func (v *Visit) formatSample(p textparse.Parser, kind textparse.Entry) string {
 	var lset telemetry.Labels
 	p.Labels(&lset)
 	lset = addTargetLabels(lset, v.Target.Labels, v.Rules.HonorLabels)
+
 	var t *int64
 	var value any
 	switch kind {
@@ -50,10 +53,13 @@ func (v *Visit) formatSample(p textparse.Parser, kind textparse.Entry) string {
 		_, t, value = p.Series()
 	default:
 		_, at, h, fh := p.Histogram()
-		if t, value = at, h; h == nil {
+		t = at
+		value = h
+		if h == nil {
 			value = fh
 		}
 	}
+
 	if t == nil || !v.Rules.HonorTimestamps {
 		t = new(v.Time.UnixMilli())
 	}

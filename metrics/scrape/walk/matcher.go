@@ -57,7 +57,9 @@ func newMatcher(seed maphash.Seed) matcher {
 
 // load sets the cached entries for the following passes.
 func (m *matcher) load(old []entry, epochChanged, resolveAll bool) {
-	m.old, m.epochChanged, m.resolveAll = old, epochChanged, resolveAll
+	m.old = old
+	m.epochChanged = epochChanged
+	m.resolveAll = resolveAll
 }
 
 // unload drops the reference to the cached entries.
@@ -65,7 +67,9 @@ func (m *matcher) unload() { m.old = nil }
 
 // freeBuffers frees the buffers that grow with the new series of a page.
 func (m *matcher) freeBuffers() {
-	m.next, m.resolved, m.handles = nil, nil, map[telemetry.Handle]bool{}
+	m.next = nil
+	m.resolved = nil
+	m.handles = map[telemetry.Handle]bool{}
 }
 
 // invalidateHandles makes the following passes resolve all series again.
@@ -84,8 +88,11 @@ func (m *matcher) discardPass(sink telemetry.Sink) {
 	if len(m.resolved) > 0 {
 		sink.Release(m.resolved)
 	}
-	m.resolved, m.released = m.resolved[:0], m.released[:0]
-	m.pos, m.rebuilding = 0, false
+
+	m.resolved = m.resolved[:0]
+	m.released = m.released[:0]
+	m.pos = 0
+	m.rebuilding = false
 }
 
 // holdHandle takes ownership of a newly resolved handle until commit or discardPass.
@@ -120,6 +127,7 @@ func (m *matcher) startRebuild() {
 	m.continued = resetMap(m.continued, len(m.old))
 	m.index = resetMap(m.index, len(m.old))
 	m.handles = resetMap(m.handles, len(m.old))
+
 	for i := range m.seen {
 		m.seen[i] = i < m.pos
 	}
@@ -146,6 +154,7 @@ func (m *matcher) keepEntry(e *entry) *entry {
 		m.pos++
 		return m.addEntry(*e)
 	}
+
 	m.pos++
 	return e
 }
@@ -161,6 +170,7 @@ func (m *matcher) addEntry(e entry) *entry {
 		}
 		m.handles[e.handle] = on || e.flags&tracked != 0
 	}
+
 	e.checksum = e.computeChecksum()
 	m.next = append(m.next, e)
 	return &m.next[len(m.next)-1]
@@ -171,19 +181,25 @@ func (m *matcher) addEntry(e entry) *entry {
 // known reports whether the line is cached.
 func (m *matcher) findEntry(hash uint64, size int, mustResolve, hasNewMetadata bool) (e *entry, known bool) {
 	if !m.rebuilding {
-		if m.pos < len(m.old) && m.old[m.pos].hasText(hash, size) && m.old[m.pos].isIntact() && !mustResolve {
-			return m.keepEntry(&m.old[m.pos]), true
+		if !mustResolve && m.pos < len(m.old) {
+			expected := &m.old[m.pos]
+			if expected.hasText(hash, size) && expected.isIntact() {
+				return m.keepEntry(expected), true
+			}
 		}
 		m.startRebuild()
 	}
+
 	i := m.findIndex(hash, size)
 	m.replaced = i
 	if i < 0 {
 		return nil, false
 	}
-	if m.resolveAll || mustResolve || m.seen[i] || hasNewMetadata || !m.old[i].isIntact() {
+	isOutdated := m.resolveAll || mustResolve || hasNewMetadata
+	if isOutdated || m.seen[i] || !m.old[i].isIntact() {
 		return nil, true
 	}
+
 	m.pos = i
 	return m.keepEntry(&m.old[i]), true
 }
@@ -195,6 +211,7 @@ func (m *matcher) findIndex(hash uint64, size int) int {
 			return i
 		}
 	}
+
 	if len(m.index) == 0 {
 		for i, e := range m.old {
 			m.index[e.hash] = int32(i)
@@ -212,10 +229,12 @@ func (m *matcher) setTracked(e *entry, on bool) (ended bool) {
 	if on == (e.flags&tracked != 0) {
 		return false
 	}
+
 	if !m.rebuilding {
 		m.startRebuild()
 		e = &m.next[len(m.next)-1]
 	}
+
 	e.setFlags(e.flags ^ tracked)
 	m.handles[e.handle] = on
 	if on && m.epochChanged && m.replaced >= 0 {
@@ -235,6 +254,7 @@ func (m *matcher) finishPage(b *batchBuilder, now int64) (damaged int) {
 	if !m.rebuilding {
 		return 0
 	}
+
 	for i, e := range m.old {
 		if !m.seen[i] && !e.isIntact() {
 			damaged++
@@ -243,6 +263,7 @@ func (m *matcher) finishPage(b *batchBuilder, now int64) (damaged int) {
 		if m.seen[i] || e.handle == telemetry.Dropped {
 			continue
 		}
+
 		m.released = append(m.released, e.handle)
 		if e.flags&(tracked|alias) == tracked && !m.handles[e.handle] && !m.continued[e.handle] {
 			b.appendStale(e.handle, now)
@@ -269,11 +290,13 @@ func (m *matcher) commit(cache *Memory) []telemetry.Handle {
 	if m.rebuilding {
 		cache.replaceEntries(m.next)
 	}
+
 	for _, h := range m.released {
 		if _, isHeld := m.handles[h]; !isHeld {
 			cache.deleteLatest(h)
 		}
 	}
+
 	m.resolved = m.resolved[:0]
 	return m.released
 }

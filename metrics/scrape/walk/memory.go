@@ -101,6 +101,7 @@ func (m *Memory) storeLatest(timestamps map[telemetry.Handle]int64, exemplars ma
 	if m.exemplars == nil && len(exemplars) > 0 {
 		m.exemplars = map[telemetry.Handle]exemplarID{}
 	}
+
 	maps.Copy(m.timestamps, timestamps)
 	maps.Copy(m.exemplars, exemplars)
 }

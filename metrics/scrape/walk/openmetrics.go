@@ -13,17 +13,24 @@ func (w *Walk) tryReadUnchanged(body []byte) bool {
 	if w.matcher.resolveAll || len(w.matcher.old) == 0 {
 		return false
 	}
+
 	for len(body) > 0 {
-		if body = w.readKnownLines(body); len(body) == 0 || w.matcher.pos == len(w.matcher.old) {
+		body = w.readKnownLines(body)
+		if len(body) == 0 || w.matcher.pos == len(w.matcher.old) {
 			return false // a page must end with "# EOF"
 		}
+
 		e := &w.matcher.old[w.matcher.pos]
 		n := w.readExpectedLine(e, body)
-		if n == 0 || e.flags&meta == 0 && !isPlainTail(body[e.size:n]) {
+		if n == 0 {
+			return false
+		}
+		if e.flags&meta == 0 && !isPlainTail(body[e.size:n]) {
 			return false
 		}
 		body = body[n:]
 	}
+
 	return w.matcher.pos == len(w.matcher.old) && w.matcher.old[w.matcher.pos-1].flags&isEnd != 0
 }
 
@@ -49,8 +56,10 @@ func (w *Walk) cacheLinesBefore(text []byte) {
 			size = len(rest)
 		}
 		line := rest[:size]
+
 		isSample := line[0] != '#'
-		if isSample && (text == nil || !bytes.HasPrefix(line, text)) {
+		isParsedSample := text != nil && bytes.HasPrefix(line, text)
+		if isSample && !isParsedSample {
 			w.cursor.rest = nil // out of step with the parser; the next page is parsed in full too
 			return
 		}
@@ -58,7 +67,9 @@ func (w *Walk) cacheLinesBefore(text []byte) {
 		if isSample {
 			return
 		}
-		if known := w.cacheMetaLine(line, classifyMetaLine(line)); !known && w.visit.Rules.HonorMetadata {
+
+		known := w.cacheMetaLine(line, classifyMetaLine(line))
+		if !known && w.visit.Rules.HonorMetadata {
 			w.family.changed = w.family.parsed.Family
 		}
 	}

@@ -41,10 +41,12 @@ func (w *Walk) readWithParser(body []byte, contentType string) error {
 func (w *Walk) readEntries(p textparse.Parser, body []byte) error {
 	w.family.parsed = &telemetry.Metadata{}
 	protoParser, _ := p.(*protopage.Parser)
+
 	for {
 		if protoParser != nil {
 			w.readKnownNumbers(protoParser)
 		}
+
 		kind, err := p.Next()
 		if errors.Is(err, io.EOF) {
 			w.cacheLinesBefore(nil)
@@ -53,6 +55,7 @@ func (w *Walk) readEntries(p textparse.Parser, body []byte) error {
 		if err != nil {
 			return w.visit.annotateParserError(body, nil, err)
 		}
+
 		switch kind {
 		case textparse.EntryType, textparse.EntryHelp, textparse.EntryUnit:
 			w.readMetaEntry(p, kind)
@@ -69,6 +72,7 @@ func (w *Walk) readMetaEntry(p textparse.Parser, kind textparse.Entry) {
 	if !w.visit.Rules.HonorMetadata {
 		return
 	}
+
 	f := &w.family
 	var name, text []byte
 	var metric model.MetricType
@@ -81,12 +85,15 @@ func (w *Walk) readMetaEntry(p textparse.Parser, kind textparse.Entry) {
 	default:
 		name, text = p.Unit()
 	}
+
 	f.observeEntry(kind, name, text, metric)
 	if w.cursor.isActive() {
 		return // cacheLinesBefore caches the raw line
 	}
+
 	line := slices.Concat([]byte{byte(kind)}, name, []byte{0xFF}, text)
-	if !w.cacheMetaLine(line, meta) {
+	known := w.cacheMetaLine(line, meta)
+	if !known {
 		f.changed = f.parsed.Family
 	}
 }
@@ -101,6 +108,7 @@ func (w *Walk) readSampleEntry(p textparse.Parser, kind textparse.Entry) (text [
 	if kind == textparse.EntryHistogram && !d.isHistogram() {
 		return d.text, fmt.Errorf("parse histogram %q: it is empty", d.text)
 	}
+
 	e, isNew, err := w.findOrResolve(d.text, func() (lset telemetry.Labels) {
 		p.Labels(&lset)
 		return lset
@@ -108,11 +116,16 @@ func (w *Walk) readSampleEntry(p textparse.Parser, kind textparse.Entry) (text [
 	if e == nil {
 		return d.text, err
 	}
-	if d.isHistogram() && !w.visit.Rules.Limits.reduceHistogram(&d) && e.handle != telemetry.Dropped {
-		w.BucketLimit = true
-		w.Added++
-		return d.text, nil
+
+	if d.isHistogram() {
+		fits := w.visit.Rules.Limits.reduceHistogram(&d)
+		if !fits && e.handle != telemetry.Dropped {
+			w.BucketLimit = true
+			w.Added++
+			return d.text, nil
+		}
 	}
+
 	h := e.handle
 	last := w.visit.Memory.findLastWrite(h, w.now, w.visit)
 	at, ok := w.admitSample(e, d.t)
@@ -123,12 +136,14 @@ func (w *Walk) readSampleEntry(p textparse.Parser, kind textparse.Entry) (text [
 	if isNew {
 		w.SeriesAdded++
 	}
+
 	if w.visit.Rules.StartTimestamps {
 		d.start = p.StartTimestamp()
 		w.batch.appendWithStart(h, at, last, &d)
 	} else {
 		w.batch.appendSample(h, at, 0, &d)
 	}
+
 	if w.exemplars.readExemplars(p, at, d.isHistogram()) {
 		w.ExemplarsOutOfOrder += w.exemplars.appendPending(&w.batch, w.visit.Memory, h)
 	}
@@ -143,10 +158,12 @@ func currentSample(p textparse.Parser, kind textparse.Entry) parserSample {
 	} else {
 		d.text, t, d.v = p.Series()
 	}
+
 	d.t = exposition.NoTime
 	if t != nil {
 		// A timestamp in seconds that overflows arrives as math.MinInt64.
-		if d.t = *t; d.t == exposition.NoTime {
+		d.t = *t
+		if d.t == exposition.NoTime {
 			d.t = math.MaxInt64
 		}
 	}

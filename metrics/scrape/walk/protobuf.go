@@ -12,12 +12,15 @@ func (w *Walk) readProtobuf(body []byte, contentType string) error {
 		w.protobuf = new(protopage.Parser)
 	}
 	defer w.correctSeriesAdded()
+
 	w.protobuf.Reset(body, protopage.Options{Native: w.visit.Target.Native, Classic: w.visit.Target.Classic})
-	if err := w.readEntries(w.protobuf, body); !w.protobuf.IsUnusual() {
+	err := w.readEntries(w.protobuf, body)
+	if !w.protobuf.IsUnusual() {
 		return err
 	}
+
 	w.startPass()
-	err := w.readWithParser(body, contentType)
+	err = w.readWithParser(body, contentType)
 	w.visit.Memory.isUnusual = err == nil
 	return err
 }
@@ -33,14 +36,17 @@ func (w *Walk) correctSeriesAdded() {
 // readKnownNumbers reads samples as long as each belongs to the expected series, as readKnownLines
 // does for text.
 func (w *Walk) readKnownNumbers(p *protopage.Parser) {
-	if w.matcher.rebuilding || w.family.changed != "" || w.filter.isActive() || w.visit.Rules.StartTimestamps {
+	if !w.canUseFastPath() || w.visit.Rules.StartTimestamps {
 		return
 	}
+
 	p.ReadNumbers(func(key []byte, value float64) bool {
 		if w.matcher.pos >= len(w.matcher.old) || w.matcher.pos == w.auditor.due {
 			return false
 		}
-		switch e := &w.matcher.old[w.matcher.pos]; {
+
+		e := &w.matcher.old[w.matcher.pos]
+		switch {
 		case !e.hasText(w.matcher.hashText(key), len(key)) || !e.isIntact():
 			return false
 		case e.flags == tracked:
@@ -50,6 +56,7 @@ func (w *Walk) readKnownNumbers(p *protopage.Parser) {
 		case e.flags != 0 || e.handle != telemetry.Dropped:
 			return false
 		}
+
 		w.matcher.pos++
 		w.Total++
 		return true

@@ -32,13 +32,20 @@ var reportSeries = [...]struct{ name, unit, help string }{
 func (w *Walk) appendReports(up bool, took time.Duration, bytes int) {
 	m := w.visit.Memory
 	m.reports.resolveReports(w.visit, w.epoch, &m.drops)
+
 	health := 0.0
 	if up {
 		health = 1
 	}
 	values := [len(reportSeries)]float64{
-		health, took.Seconds(), float64(w.Total), float64(w.Added), float64(w.SeriesAdded),
-		w.visit.Target.Timeout.Seconds(), float64(w.visit.Rules.Limits.Samples), float64(bytes),
+		health,
+		took.Seconds(),
+		float64(w.Total),
+		float64(w.Added),
+		float64(w.SeriesAdded),
+		w.visit.Target.Timeout.Seconds(),
+		float64(w.visit.Rules.Limits.Samples),
+		float64(bytes),
 	}
 	m.reports.appendSamples(&w.batch, values[:], w.now, m.lastT != 0)
 }
@@ -64,15 +71,18 @@ func (c *reportCache) resolveReports(v *Visit, epoch telemetry.Epoch, drops *dro
 	if c.handles != nil && c.epoch == epoch && c.generation == v.Generation {
 		return
 	}
+
 	for i, h := range c.handles {
 		c.old = append(c.old, oldReport{handle: h, index: i, epoch: c.epoch})
 	}
 	drops.resetReports()
+
 	c.handles = make([]telemetry.Handle, 0, len(reportSeries))
 	for i, r := range reportSeries {
 		if i >= basicReports && !v.Rules.ExtraMetrics {
 			break
 		}
+
 		lb := labels.NewBuilder(v.Target.Labels)
 		lb.Set(model.MetricNameLabel, r.name)
 		c.handles = append(c.handles, v.Sink.Resolve(lb.Labels(), reportMetadata(v.Rules, i)))
@@ -80,7 +90,9 @@ func (c *reportCache) resolveReports(v *Visit, epoch telemetry.Epoch, drops *dro
 			drops.addReport(v.Sink, lb.Labels())
 		}
 	}
-	c.epoch, c.generation = epoch, v.Generation
+
+	c.epoch = epoch
+	c.generation = v.Generation
 }
 
 // reportMetadata returns the metadata of report series i, or nil if metadata is disabled.
@@ -100,6 +112,7 @@ func (c *reportCache) appendSamples(b *batchBuilder, values []float64, now int64
 			b.Samples = append(b.Samples, telemetry.Sample{Handle: h, T: now, V: values[i]})
 		}
 	}
+
 	for _, r := range c.old {
 		if wasScraped && c.hasEnded(r) {
 			b.appendStale(r.handle, now)
@@ -113,6 +126,7 @@ func (c *reportCache) hasEnded(r oldReport) bool {
 	if r.handle == telemetry.Dropped || slices.Contains(c.handles, r.handle) {
 		return false
 	}
+
 	continues := r.index < len(c.handles) && c.handles[r.index] != telemetry.Dropped
 	return !continues || r.epoch == c.epoch
 }

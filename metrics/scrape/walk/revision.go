@@ -33,25 +33,33 @@ func (r *revisionFilter) loadRevision(v *Visit, since telemetry.Epoch) bool {
 	if r.revision == nil {
 		return false
 	}
+
 	for _, name := range r.revision.Names {
 		if strings.HasPrefix(name, model.ExportedLabelPrefix) {
 			r.revision = nil // a line does not show which label will get that name
 			return false
 		}
 	}
-	r.target, r.honorLabels, r.hasResult = v.Target.Labels, v.Rules.HonorLabels, false
+
+	r.target = v.Target.Labels
+	r.honorLabels = v.Rules.HonorLabels
+	r.hasResult = false
 	r.byNameOnly = len(r.revision.Names) == 1 && r.revision.Names[0] == model.MetricNameLabel
 	return true
 }
 
 func (r *revisionFilter) isActive() bool { return r.revision != nil }
 
-func (r *revisionFilter) deactivate() { r.revision, r.target = nil, telemetry.Labels{} }
+func (r *revisionFilter) deactivate() {
+	r.revision = nil
+	r.target = telemetry.Labels{}
+}
 
 // affectsValues reports whether a series with r.values is affected.
 func (r *revisionFilter) affectsValues() bool {
 	if !r.hasResult || !bytes.Equal(r.values, r.last) {
-		r.hasResult, r.unchanged = true, r.revision.Same(r.values)
+		r.unchanged = r.revision.Same(r.values)
+		r.hasResult = true
 		r.last, r.values = r.values, r.last
 	}
 	return !r.unchanged
@@ -62,6 +70,7 @@ func (r *revisionFilter) affectsText(body []byte, size int, scratch *exposition.
 	if r.revision == nil {
 		return false
 	}
+
 	if r.byNameOnly {
 		end := bytes.IndexByte(body[:size], '{')
 		if end < 0 {
@@ -72,6 +81,7 @@ func (r *revisionFilter) affectsText(body []byte, size int, scratch *exposition.
 			return r.affectsValues()
 		}
 	}
+
 	return scratch.Parse(body) != nil || r.affectsLine(scratch, f)
 }
 
@@ -80,6 +90,7 @@ func (r *revisionFilter) affectsLine(l *exposition.Line, f *family) bool {
 	if r.revision == nil {
 		return false
 	}
+
 	r.values = r.values[:0]
 	for _, name := range r.revision.Names {
 		r.values = append(append(r.values, r.labelValue(l, f, name)...), telemetry.EndOfValue)
@@ -93,6 +104,7 @@ func (r *revisionFilter) labelValue(l *exposition.Line, f *family, name string) 
 	if targetValue != "" && !r.honorLabels {
 		return targetValue
 	}
+
 	metric := model.MetricType("")
 	if name == model.BucketLabel || name == model.QuantileLabel {
 		metric = f.metricType()

@@ -15,10 +15,13 @@ import (
 // e and err are nil.
 func (w *Walk) findOrResolve(text []byte, readLabels func() telemetry.Labels) (e *entry, isNew bool, err error) {
 	if len(text) > telemetry.MaxLabelBytes {
-		return nil, false, fmt.Errorf("the labels of a series have %d bytes; the limit is %d", len(text), telemetry.MaxLabelBytes)
+		return nil, false, fmt.Errorf("the labels of a series have %d bytes; the limit is %d",
+			len(text), telemetry.MaxLabelBytes)
 	}
+
 	hash := w.matcher.hashText(text)
-	e, known := w.matcher.findEntry(hash, len(text), w.filter.affectsLine(&w.line, &w.family), w.family.changed != "")
+	isAffected := w.filter.affectsLine(&w.line, &w.family)
+	e, known := w.matcher.findEntry(hash, len(text), isAffected, w.family.changed != "")
 	switch {
 	case e == nil:
 		e, err = w.resolveSeries(hash, len(text), readLabels())
@@ -36,6 +39,7 @@ func (w *Walk) resolveSeries(hash uint64, size int, lset telemetry.Labels) (*ent
 		w.Added++
 		return nil, nil
 	}
+
 	lset, err := v.Rules.completeLabels(lset, v.Target.Labels)
 	if err != nil {
 		return nil, err
@@ -44,12 +48,15 @@ func (w *Walk) resolveSeries(hash uint64, size int, lset telemetry.Labels) (*ent
 		w.LabelLimit = true
 		return nil, err
 	}
+
 	var md *telemetry.Metadata
 	if v.Rules.HonorMetadata {
 		md = w.family.findMetadata(lset.Get(model.MetricNameLabel))
 	}
+
 	added := entry{hash: hash, size: uint32(size)}
-	switch h := v.Sink.Resolve(lset, md); {
+	h := v.Sink.Resolve(lset, md)
+	switch {
 	case h == telemetry.Dropped:
 		added.drop = v.Memory.drops.findRow(v.Sink, lset)
 	case w.bypassesLimiter() || w.limiter.admitSeries(lset):
@@ -59,6 +66,7 @@ func (w *Walk) resolveSeries(hash uint64, size int, lset telemetry.Labels) (*ent
 		added.flags = limited
 		w.matcher.releaseHandle(v.Sink, h)
 	}
+
 	e := w.matcher.addEntry(added)
 	if w.matcher.replacedEntry() == nil {
 		w.growth.addLine(size, e.handle)
@@ -72,9 +80,12 @@ func (w *Walk) resolveSeries(hash uint64, size int, lset telemetry.Labels) (*ent
 // bypassesLimiter reports whether the series being resolved was already forwarded by the last
 // scrape, or belongs to the first page of a target without a series limit.
 func (w *Walk) bypassesLimiter() bool {
-	old, limits := w.matcher.replacedEntry(), &w.visit.Rules.Limits
+	old := w.matcher.replacedEntry()
+	limits := &w.visit.Rules.Limits
+
 	isKnown := old != nil && old.handle != telemetry.Dropped && !w.visit.Memory.isOverLimit(limits)
-	return isKnown || len(w.matcher.old) == 0 && limits.Series == 0
+	isFirstUnlimitedPage := len(w.matcher.old) == 0 && limits.Series == 0
+	return isKnown || isFirstUnlimitedPage
 }
 
 // chargeGrowth charges the lines read so far to the memory budget.
@@ -96,6 +107,7 @@ func (w *Walk) admitSample(e *entry, t int64) (int64, bool) {
 		}
 		return 0, false
 	}
+
 	w.Added++
 	explicit := t != exposition.NoTime && w.visit.Rules.HonorTimestamps
 	if !explicit {
@@ -105,6 +117,7 @@ func (w *Walk) admitSample(e *entry, t int64) (int64, bool) {
 			return 0, false
 		}
 	}
+
 	w.Appended++
 	ok := true
 	switch {
@@ -115,7 +128,10 @@ func (w *Walk) admitSample(e *entry, t int64) (int64, bool) {
 		w.OutOfOrder++
 		ok = false
 	}
-	if ended := w.matcher.setTracked(e, ok && (!explicit || w.visit.Rules.TrackTimestamps)); ended {
+
+	mayGoStale := !explicit || w.visit.Rules.TrackTimestamps
+	ended := w.matcher.setTracked(e, ok && mayGoStale)
+	if ended {
 		w.batch.appendStale(e.handle, w.now)
 	}
 	return t, ok

@@ -15,14 +15,17 @@ var errNULByte = errors.New("body has a NUL byte")
 
 // readText reads a body in the text format. The body must end in a newline.
 func (w *Walk) readText(body []byte) error {
-	whole, checked := body, false
+	whole := body
+	checked := false // for NUL bytes
 	for len(body) > 0 {
 		body = w.readKnownLines(body)
 		if len(body) == 0 {
 			break
 		}
+
 		if w.matcher.pos < len(w.matcher.old) {
-			if n := w.readExpectedLine(&w.matcher.old[w.matcher.pos], body); n > 0 {
+			n := w.readExpectedLine(&w.matcher.old[w.matcher.pos], body)
+			if n > 0 {
 				body = body[n:]
 				continue
 			}
@@ -30,10 +33,12 @@ func (w *Walk) readText(body []byte) error {
 				return errCorruptCache
 			}
 		}
+
 		if !checked && bytes.IndexByte(body, 0) >= 0 {
 			return errNULByte
 		}
 		checked = true
+
 		n, err := w.readUnexpectedLine(body)
 		if err != nil {
 			return annotateLineError(&w.line, whole, body, err)
@@ -43,20 +48,38 @@ func (w *Walk) readText(body []byte) error {
 	return nil
 }
 
+// canUseFastPath reports whether an expected line needs no work besides its sample.
+func (w *Walk) canUseFastPath() bool {
+	return !w.matcher.rebuilding && w.family.changed == "" && !w.filter.isActive()
+}
+
 // readKnownLines reads lines as long as each is the expected one and has a plain value, and returns
 // the rest of body. Nearly every line takes this path, so its state is in local variables.
 func (w *Walk) readKnownLines(body []byte) []byte {
-	if w.matcher.rebuilding || w.family.changed != "" || w.filter.isActive() {
+	if !w.canUseFastPath() {
 		return body
 	}
-	old, at, due, kept := w.matcher.old, w.matcher.pos, w.auditor.due, len(w.batch.Samples)
-	samples, seed, mask, now := w.batch.Samples, w.matcher.seed, w.matcher.mask, w.now
+
+	old := w.matcher.old
+	at := w.matcher.pos
+	due := w.auditor.due
+	samples := w.batch.Samples
+	kept := len(samples)
+	seed := w.matcher.seed
+	mask := w.matcher.mask
+	now := w.now
+
 	for at < len(old) && at != due {
+		// The entry must be an ordinary series, and the line must have a space after that text.
 		e := &old[at]
 		size := int(e.size)
-		if e.flags&^tracked != 0 || size >= len(body) || body[size] != ' ' || maphash.Bytes(seed, body[:size])&mask != e.hash || !e.isIntact() {
+		if e.flags&^tracked != 0 || size >= len(body) || body[size] != ' ' {
 			break
 		}
+		if maphash.Bytes(seed, body[:size])&mask != e.hash || !e.isIntact() {
+			break
+		}
+
 		v, n := exposition.Plain(body[size:])
 		if n == 0 {
 			break
@@ -66,9 +89,11 @@ func (w *Walk) readKnownLines(body []byte) []byte {
 		} else if e.handle != telemetry.Dropped {
 			break
 		}
+
 		body = body[size+n:]
 		at++
 	}
+
 	kept = len(samples) - kept
 	w.batch.Samples = samples
 	w.Total += at - w.matcher.pos
@@ -84,13 +109,17 @@ func (w *Walk) readExpectedLine(e *entry, body []byte) int {
 	if w.matcher.isExpectedEntryUsed() {
 		return 0
 	}
+
+	// A sample needs a value after its name. A comment may end the body.
 	n := int(e.size)
-	if n >= len(body) && (n > len(body) || e.flags&meta == 0) || w.matcher.hashText(body[:n]) != e.hash {
+	lacksValue := n == len(body) && e.flags&meta == 0
+	if n > len(body) || lacksValue {
 		return 0
 	}
-	if !e.isIntact() {
+	if w.matcher.hashText(body[:n]) != e.hash || !e.isIntact() {
 		return 0
 	}
+
 	if e.flags&meta != 0 {
 		if n < len(body) && body[n-1] != '\n' {
 			return 0 // the cached line ended the body, but this one continues
@@ -98,22 +127,31 @@ func (w *Walk) readExpectedLine(e *entry, body []byte) int {
 		if w.matcher.pos == w.auditor.due && !w.auditLine(e, body) {
 			return 0
 		}
+
 		w.family.observeLine(e.flags, body[:n])
 		w.matcher.keepEntry(e)
 		return n
 	}
+
 	// A name without braces must not be the prefix of a longer name. The series of a family with
 	// new metadata are resolved again.
-	if body[n-1] != '}' && body[n] != ' ' && body[n] != '\t' || w.family.changed != "" {
+	nameContinues := body[n-1] != '}' && body[n] != ' ' && body[n] != '\t'
+	if nameContinues || w.family.changed != "" {
 		return 0
 	}
+
 	v, t, tail, err := exposition.Tail(body[n:])
 	if err != nil {
 		return 0
 	}
-	if w.filter.affectsText(body, n, &w.line, &w.family) || w.matcher.pos == w.auditor.due && !w.auditLine(e, body) {
+
+	if w.filter.affectsText(body, n, &w.line, &w.family) {
 		return 0
 	}
+	if w.matcher.pos == w.auditor.due && !w.auditLine(e, body) {
+		return 0
+	}
+
 	w.Total++
 	if !w.tryAppendFloat(w.matcher.keepEntry(e), v, t) {
 		w.recordRejected(body[:n])
@@ -141,11 +179,15 @@ func (w *Walk) readUnexpectedLine(body []byte) (int, error) {
 		w.readMetaLine(body[:l.Size])
 		return l.Size, w.chargeGrowth()
 	}
+
 	w.Total++
-	e, isNew, err := w.findOrResolve(l.Text, func() telemetry.Labels { return l.Labels(w.family.metricType(), &w.builder) })
+	e, isNew, err := w.findOrResolve(l.Text, func() telemetry.Labels {
+		return l.Labels(w.family.metricType(), &w.builder)
+	})
 	if e == nil {
 		return l.Size, err
 	}
+
 	t := int64(exposition.NoTime)
 	if l.HasT {
 		t = l.T
@@ -168,8 +210,11 @@ func (w *Walk) readMetaLine(line []byte) {
 	case exposition.Help:
 		f |= isHelp
 	}
+
 	w.family.observeLine(f, line)
-	if known := w.cacheMetaLine(line, f); !known && f != meta && w.visit.Rules.HonorMetadata {
+
+	known := w.cacheMetaLine(line, f)
+	if !known && f != meta && w.visit.Rules.HonorMetadata {
 		w.family.changed = string(w.line.Family)
 	}
 }
@@ -181,6 +226,7 @@ func (w *Walk) cacheMetaLine(line []byte, f entryFlags) (known bool) {
 	if e == nil {
 		w.matcher.addEntry(entry{hash: hash, size: uint32(len(line)), flags: f})
 	}
+
 	if !known {
 		w.growth.addLine(0, telemetry.Dropped)
 	}

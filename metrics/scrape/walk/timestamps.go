@@ -30,8 +30,11 @@ func (c *timestampChecker) tryAdvance(m *Memory, e *entry, t int64) bool {
 		last, known = m.timestamps[e.handle]
 	}
 	if !known && e.flags&tracked != 0 {
-		last, known = m.lastT, true
+		// The last sample of a tracked series has the time of the last scrape.
+		last = m.lastT
+		known = true
 	}
+
 	if known && t <= last {
 		return false
 	}

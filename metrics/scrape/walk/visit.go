@@ -99,6 +99,7 @@ func (v *Visit) isProtobuf() bool {
 func (v *Visit) sendBatch(b *batchBuilder, epoch telemetry.Epoch, r *Result) error {
 	b.Epoch = epoch
 	b.setTarget(v.Target)
+
 	var err error
 	if hold := v.Hold; hold != nil {
 		hold.delayAppend(v.Sink, &b.Batch)
@@ -107,6 +108,7 @@ func (v *Visit) sendBatch(b *batchBuilder, epoch telemetry.Epoch, r *Result) err
 		err = v.Sink.Append(&b.Batch)
 		r.Latency = time.Since(start)
 	}
+
 	if err == nil {
 		r.Forwarded = len(b.Samples) + len(b.Histograms)
 	}
@@ -127,7 +129,8 @@ func (v *Visit) releaseHandles(handles []telemetry.Handle) {
 func appendInCurrentEpoch(sink telemetry.Sink, b *telemetry.Batch) (err error) {
 	for range maxAttempts {
 		b.Epoch = sink.Epoch()
-		if err = sink.Append(b); !errors.Is(err, telemetry.ErrEpoch) {
+		err = sink.Append(b)
+		if !errors.Is(err, telemetry.ErrEpoch) {
 			break
 		}
 	}

@@ -66,8 +66,10 @@ const maxAttempts = 5
 // Take converts a page, or a fetch error, into one batch that includes the report series, and
 // appends it. It retries if the sink's rules change meanwhile.
 func (w *Walk) Take(v *Visit) Result {
-	w.visit, w.now = v, v.Time.UnixMilli()
+	w.visit = v
+	w.now = v.Time.UnixMilli()
 	defer w.detachTarget()
+
 	r := Result{Err: v.Err}
 	body := v.Page.Body
 	if r.Err == nil {
@@ -77,13 +79,16 @@ func (w *Walk) Take(v *Visit) Result {
 	case r.Err == nil:
 		r.Bytes = len(body)
 	case errors.Is(r.Err, fetch.ErrBodyLimit):
-		r.Bytes, r.Err = -1, v.Rules.Limits.bodyLimitError()
+		r.Bytes = -1
+		r.Err = v.Rules.Limits.bodyLimitError()
 	}
+
 	w.growth = growthMeter{budget: v.Budget, page: body}
 	reason := r.Err
 	for range maxAttempts {
 		r.Err = reason
-		if retry := w.attemptScrape(body, &r); !retry {
+		retry := w.attemptScrape(body, &r)
+		if !retry {
 			return r
 		}
 	}
@@ -99,18 +104,24 @@ func (w *Walk) attemptScrape(body []byte, r *Result) (retry bool) {
 	if r.Err == nil {
 		r.Err = w.readPage(body, v.Page.ContentType)
 	}
+
 	// An empty body also ends every series, but is not a failure.
 	r.Ended = r.Err != nil || len(body) == 0
 	if r.Ended {
 		w.failScrape()
 	}
-	r.Took, r.Tally, r.Damaged = time.Since(v.Start)-v.Page.Waited, w.Tally, w.auditor.damaged
+
+	r.Took = time.Since(v.Start) - v.Page.Waited
+	r.Tally = w.Tally
+	r.Damaged = w.auditor.damaged
 	w.appendReports(r.Err == nil, r.Took, r.Bytes)
+
 	if err := v.Check(); err != nil {
 		w.discardPass()
 		r.Err = err
 		return false
 	}
+
 	err := v.sendBatch(&w.batch, w.epoch, r)
 	if err != nil {
 		w.discardPass()
@@ -120,11 +131,15 @@ func (w *Walk) attemptScrape(body []byte, r *Result) (retry bool) {
 		r.Lost = err
 		return false
 	}
+
 	w.commit(r.Ended)
-	if v.Memory.drops.countDrops(r); !r.Ended {
+	v.Memory.drops.countDrops(r)
+	if !r.Ended {
 		v.Memory.commitCardinality(r, w.now, w.limiter.byMetric)
 	}
-	r.Kept, r.Lost = true, w.lost
+
+	r.Kept = true
+	r.Lost = w.lost
 	v.publishLive(body, r)
 	return false
 }
@@ -132,7 +147,8 @@ func (w *Walk) attemptScrape(body []byte, r *Result) (retry bool) {
 // startScrape prepares for w.visit. wall is the current time in Unix ms. Handles from an earlier
 // epoch of the sink are resolved again, unless the revision filter finds them unaffected.
 func (w *Walk) startScrape(wall int64) {
-	v, m := w.visit, w.visit.Memory
+	v := w.visit
+	m := v.Memory
 	if m.sink != v.Sink {
 		if v.Hold != nil { // the delayed batches belong to the previous sink
 			w.lost = v.Hold.LetGo()
@@ -140,6 +156,7 @@ func (w *Walk) startScrape(wall int64) {
 		m.Forget()
 		m.sink = v.Sink
 	}
+
 	w.epoch = v.Sink.Epoch()
 	epochChanged := m.epoch != w.epoch
 	resolveAll := m.generation != v.Generation || m.isCorrupt || m.isOverLimit(&v.Rules.Limits)
@@ -147,6 +164,7 @@ func (w *Walk) startScrape(wall int64) {
 	if epochChanged && !resolveAll {
 		resolveAll = !w.filter.loadRevision(v, m.epoch)
 	}
+
 	w.matcher.load(m.entries, epochChanged, resolveAll)
 	w.auditor.planAudits(m, v.Target.Key)
 	w.limiter = seriesLimiter{quota: v.Rules.Limits.maxSeries() - int(m.series)}
@@ -181,8 +199,11 @@ func (w *Walk) discardPass() {
 	w.growth.discardPass()
 	w.timestamps.discardPass()
 	w.exemplars.discardPass()
+
 	w.batch.Reset()
-	w.Tally, w.family, w.cursor = Tally{}, family{}, lineCursor{}
+	w.Tally = Tally{}
+	w.family = family{}
+	w.cursor = lineCursor{}
 }
 
 // failScrape replaces the batch with staleness markers for all series.
@@ -198,15 +219,19 @@ func (w *Walk) commit(failed bool) {
 	m := w.visit.Memory
 	m.lastT = w.now
 	w.auditor.saveProgress(m)
+
 	if failed {
 		m.untrackAll()
 		m.isCorrupt = m.isCorrupt || w.auditor.failed
 	} else {
-		m.epoch, m.generation, m.isCorrupt = w.epoch, w.visit.Generation, false
+		m.epoch = w.epoch
+		m.generation = w.visit.Generation
+		m.isCorrupt = false
 		m.storeLatest(w.timestamps.latest, w.exemplars.latest)
 		w.visit.releaseHandles(w.matcher.commit(m))
 		w.growth.commit(m)
 	}
+
 	for _, r := range m.reports.old {
 		w.visit.releaseHandles([]telemetry.Handle{r.handle})
 	}
@@ -218,16 +243,22 @@ func (w *Walk) detachTarget() {
 	if cap(w.growth.page) >= smallPageBytes/2 { // the parser points into the page, whose buffer may be unmapped
 		w.protobuf = nil
 	}
+
 	overBudget := w.growth.rejected || w.inflater.rejected
 	w.inflater.release(overBudget)
 	if overBudget {
 		w.matcher.freeBuffers()
 		w.batch = batchBuilder{}
 	}
+
 	w.matcher.unload()
 	w.filter.deactivate()
-	w.visit, w.growth, w.limiter = nil, growthMeter{}, seriesLimiter{}
-	w.family, w.cursor, w.lost = family{}, lineCursor{}, nil
+	w.visit = nil
+	w.growth = growthMeter{}
+	w.limiter = seriesLimiter{}
+	w.family = family{}
+	w.cursor = lineCursor{}
+	w.lost = nil
 	w.batch.Reset()
 }
 
@@ -247,9 +278,11 @@ func (w *Walk) End(m *Memory, e Ending) (n int, err error) {
 	}
 	defer w.detachTarget()
 	defer m.Forget()
+
 	w.batch.Reset()
 	w.batch.appendFinalMarkers(m, e)
 	w.batch.setTarget(e.Target)
+
 	if err := appendInCurrentEpoch(m.sink, &w.batch.Batch); err != nil {
 		return 0, fmt.Errorf("append the markers: %w", err)
 	}
