@@ -60,11 +60,16 @@ func New(name string, env scrape.Config) (*Pools, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	applyDeprecated(&env)
 	commons.SetSender(env.SendMessage)
 	return &Pools{
-		commons: commons, jobs: cell.New[[]*Job](nil), env: env, sink: telemetry.Fanout(nil),
-		pools: map[string]*jobPool{}, errs: map[string]error{},
+		commons: commons,
+		jobs:    cell.New[[]*Job](nil),
+		env:     env,
+		sink:    telemetry.Fanout(nil),
+		pools:   map[string]*jobPool{},
+		errs:    map[string]error{},
 	}, nil
 }
 
@@ -80,9 +85,11 @@ func (p *Pools) SetJobs(list []*Job) {
 func (p *Pools) SetSink(s telemetry.Sink) {
 	p.updateMu.Lock()
 	defer p.updateMu.Unlock()
+
 	p.mu.Lock()
 	p.sink = s
 	p.mu.Unlock()
+
 	for _, pool := range p.listPools() {
 		pool.connectSink(s)
 	}
@@ -92,13 +99,16 @@ func (p *Pools) SetSink(s telemetry.Sink) {
 func (p *Pools) Follow(view *cell.Cell[owner.View], lease *schedule.Lease) {
 	p.updateMu.Lock()
 	defer p.updateMu.Unlock()
+
 	p.mu.Lock()
 	same := p.env.View == view && p.env.Lease == lease
-	p.env.View, p.env.Lease = view, lease
+	p.env.View = view
+	p.env.Lease = lease
 	p.mu.Unlock()
 	if same {
 		return
 	}
+
 	for name, pool := range p.listPools() {
 		p.setJobError(name, pool.Update(p.buildConfig(pool.set)))
 	}
@@ -110,11 +120,13 @@ func (p *Pools) Run(ctx context.Context) error {
 	defer wg.Wait()
 	running, stop := context.WithCancel(ctx)
 	defer stop()
+
 	start := func(pool *jobPool) {
 		var own context.Context
 		own, pool.stop = context.WithCancel(running)
 		wg.Go(func() { _ = pool.Run(own) })
 	}
+
 	sweep := time.NewTicker(sweepInterval)
 	defer sweep.Stop()
 	for ctx.Err() == nil {
@@ -122,6 +134,7 @@ func (p *Pools) Run(ctx context.Context) error {
 		if list != nil {
 			p.applyJobs(list, start)
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-changed:
@@ -135,11 +148,13 @@ func (p *Pools) Run(ctx context.Context) error {
 func (p *Pools) applyJobs(jobs []*Job, start func(*jobPool)) {
 	p.updateMu.Lock()
 	defer p.updateMu.Unlock()
+
 	wanted := make(map[string]bool, len(jobs))
 	for _, j := range jobs {
 		wanted[j.Name] = true
 		p.setJobError(j.Name, p.applyJob(j, start))
 	}
+
 	for name, pool := range p.listPools() {
 		if !wanted[name] && len(pool.job.Targets) > 0 {
 			pool.job = &Job{Name: name, Settings: pool.set}
@@ -150,42 +165,54 @@ func (p *Pools) applyJobs(jobs []*Job, start func(*jobPool)) {
 			p.setPool(name, nil)
 		}
 	}
+
 	p.updateCensus(wanted)
 }
 
 // applyJob creates or updates the pool of a job. An error means that the settings are invalid; the
 // previous ones then stay in effect.
 func (p *Pools) applyJob(j *Job, start func(*jobPool)) error {
-	pool, started := p.getPool(j.Name), true
-	if pool == nil {
+	pool := p.getPool(j.Name)
+	isNew := pool == nil
+	if isNew {
 		if len(j.Targets) == 0 {
 			return nil
 		}
+
 		made, err := scrape.New(p.buildConfig(j.Settings))
 		if err != nil {
 			return fmt.Errorf("start job %s: %w", j.Name, err)
 		}
-		pool, started = &jobPool{Pool: made, set: j.Settings, job: &Job{}}, false
+		pool = &jobPool{Pool: made, set: j.Settings, job: &Job{}}
 		pool.connectSink(p.currentSink())
 		p.setPool(j.Name, pool)
 	}
-	var err error
-	if pool.set != j.Settings {
-		if err = pool.Update(p.buildConfig(j.Settings)); err == nil {
-			pool.set = j.Settings
-			pool.rules.Update(relabel.Config{Rules: j.Settings.Rules, Next: p.currentSink()})
-		} else {
-			err = fmt.Errorf("update job %s: %w", j.Name, err)
-		}
-	}
+
+	// The targets are applied even if the settings are invalid.
+	err := p.applySettings(pool, j)
 	if pool.job != j {
 		pool.job = j
 		pool.SetMixed(j.Targets, j.Foreign)
 	}
-	if !started {
+
+	if isNew {
 		start(pool)
 	}
 	return err
+}
+
+// applySettings updates the pool of a job and its rules, if the settings have changed.
+func (p *Pools) applySettings(pool *jobPool, j *Job) error {
+	if pool.set == j.Settings {
+		return nil
+	}
+
+	if err := pool.Update(p.buildConfig(j.Settings)); err != nil {
+		return fmt.Errorf("update job %s: %w", j.Name, err)
+	}
+	pool.set = j.Settings
+	pool.rules.Update(relabel.Config{Rules: j.Settings.Rules, Next: p.currentSink()})
+	return nil
 }
 
 // buildConfig returns the pool configuration for s.
@@ -193,10 +220,22 @@ func (p *Pools) buildConfig(s *Settings) scrape.Config {
 	p.mu.Lock()
 	e := p.env
 	p.mu.Unlock()
+
 	c := s.Scrape
-	c.Self, c.View, c.Lease, c.Log, c.Dial = e.Self, e.View, e.Lease, e.Log, e.Dial
-	c.SendMessage, c.Reaches, c.Live, c.Flow, c.Memory = e.SendMessage, e.Reaches, e.Live, e.Flow, e.Memory
-	c.Registry, c.Commons, c.FinalKeys = nil, p.commons, true
+	c.Self = e.Self
+	c.View = e.View
+	c.Lease = e.Lease
+	c.Log = e.Log
+	c.Dial = e.Dial
+	c.SendMessage = e.SendMessage
+	c.Reaches = e.Reaches
+	c.Live = e.Live
+	c.Flow = e.Flow
+	c.Memory = e.Memory
+
+	c.Registry = nil
+	c.Commons = p.commons
+	c.FinalKeys = true
 	return c
 }
 
@@ -238,7 +277,10 @@ func (p *Pools) setJobError(job string, err error) {
 		delete(p.errs, job)
 		return
 	}
-	if before := p.errs[job]; (before == nil || before.Error() != err.Error()) && p.env.Log != nil {
+
+	before := p.errs[job]
+	isNew := before == nil || before.Error() != err.Error()
+	if isNew && p.env.Log != nil {
 		p.env.Log.Error("job cannot be scraped as configured", "job", job, "err", err)
 	}
 	p.errs[job] = err
@@ -251,17 +293,22 @@ func (p *Pools) updateCensus(wanted map[string]bool) {
 		one := pool.Census()
 		c.Count += one.Count
 		c.Digest += one.Digest
-		if one.Count > 0 && (c.Interval == 0 || one.Interval < c.Interval) {
+
+		isShortest := c.Interval == 0 || one.Interval < c.Interval
+		if one.Count > 0 && isShortest {
 			c.Interval = one.Interval
 		}
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c.Changed = p.census.Changed
 	if c.Digest != p.census.Digest || c.Changed.IsZero() {
 		c.Changed = time.Now()
 	}
-	p.census, p.applied = c, true
+	p.census = c
+	p.applied = true
+
 	maps.DeleteFunc(p.errs, func(job string, _ error) bool { return !wanted[job] })
 }
 

@@ -22,6 +22,7 @@ func (p *Pools) Errs() map[string]error {
 	p.mu.Lock()
 	errs := maps.Clone(p.errs)
 	p.mu.Unlock()
+
 	for name, pool := range p.listPools() {
 		if _, err := pool.Fault(); err != nil && errs[name] == nil {
 			errs[name] = err
@@ -36,6 +37,7 @@ func (p *Pools) ReceiveMessage(from string, payload []byte) {
 	p.mu.Lock()
 	log := p.env.Log
 	p.mu.Unlock()
+
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
@@ -76,6 +78,7 @@ func (p *Pools) Census() status.Census {
 	p.mu.Lock()
 	c := p.census
 	p.mu.Unlock()
+
 	c.SlotsServed, c.SlotsMissed = p.commons.Slots()
 	return c
 }
