@@ -13,33 +13,41 @@ import (
 func (s *settings) recordInLedger(id *identity, r *walk.Result) {
 	ledger := s.cfg.Flow.Ledger()
 	fail := func(samples int, format string, args ...any) {
-		ledger.AddFailed(accounting.Samples, samples, accounting.Failure{Error: fmt.Sprintf(format, args...), Example: id.Shown})
+		failure := accounting.Failure{Error: fmt.Sprintf(format, args...), Example: id.Shown}
+		ledger.AddFailed(accounting.Samples, samples, failure)
 	}
+
 	counts := accounting.Counts{Out: int64(r.Forwarded + r.DroppedLater), Dropped: int64(r.Dropped)}
 	if r.Err == nil && r.Kept {
 		counts.Dropped += int64(r.OutOfOrder) // targets with timestamps repeat their samples
 	}
 	ledger.Add(accounting.Entry{Unit: accounting.Samples, Counts: counts})
+
 	if r.Err != nil {
 		ledger.AddFailed(accounting.Scrapes, 1, accounting.Failure{Error: r.Err.Error(), Example: id.Shown})
 		return
 	}
 	ledger.AddForwarded(accounting.Scrapes, 1, nil)
+
 	if !r.Kept {
 		fail(r.Total, "the next component has rejected a scrape: %v", r.Lost)
 		return
 	}
+
 	if r.Duplicates > 0 {
-		fail(r.Duplicates, "%s has several series with the same labels, before or after relabeling: %.200s", id.Shown, r.Refused)
+		fail(r.Duplicates, "%s has several series with the same labels, before or after relabeling: %.200s",
+			id.Shown, r.Refused)
 	}
 	if r.OutOfBounds > 0 {
 		fail(r.OutOfBounds, "%s has timestamps over 10 minutes in the future: %.200s", id.Shown, r.Refused)
 	}
+
 	cause := cmp.Or(r.GrowthCause, "an unknown metric")
 	if r.Limited > 0 {
 		fail(r.Limited, "%s exceeds series_limit %d because of %s", id.Shown, s.cfg.Limits.Series, cause)
 	} else if r.GrownFrom > 0 {
 		text := fmt.Sprintf("%s has grown from %d to %d series because of %s", id.Shown, r.GrownFrom, r.Total, cause)
-		ledger.SetNotice(accounting.Finding{Kind: accounting.Grows, Count: int64(r.Total - r.GrownFrom), Reason: text}, 3*id.Interval)
+		finding := accounting.Finding{Kind: accounting.Grows, Count: int64(r.Total - r.GrownFrom), Reason: text}
+		ledger.SetNotice(finding, 3*id.Interval)
 	}
 }

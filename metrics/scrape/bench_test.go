@@ -78,7 +78,7 @@ func BenchmarkPool(b *testing.B) {
 		p.mu.Lock()
 		p.serveLocked(schedule.Round{Due: due})
 		p.mu.Unlock()
-		p.wg.Wait()
+		p.tasks.Wait()
 	}
 	b.ReportMetric(float64(processTime()-began)/float64(b.N*n*1000), "cpu-ns/sample")
 	p.set.client.CloseIdleConnections()

@@ -28,6 +28,7 @@ func machineMemory(read func(name string) ([]byte, error)) int64 {
 	if err != nil {
 		return math.MaxInt64
 	}
+
 	for line := range bytes.Lines(text) {
 		var kib int64
 		if n, _ := fmt.Sscanf(string(line), "MemTotal: %d kB", &kib); n == 1 {

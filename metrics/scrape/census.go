@@ -19,23 +19,27 @@ type census struct {
 	isPartial bool // some come from shared discovery
 }
 
-// updateCensusLocked recomputes the census. The caller must hold mu.
-func (p *Pool) updateCensusLocked(now time.Time) {
-	c := census{changed: p.census.changed}
-	for _, e := range p.list.entries {
+// update recomputes the census from a list.
+func (c *census) update(list *targetList, now time.Time) {
+	next := census{changed: c.changed}
+	for _, e := range list.entries {
 		if e.isLocal {
 			continue
 		}
-		c.count, c.digest, c.slotRate = c.count+1, c.digest.Add(e.key), c.slotRate+1/e.interval.Seconds()
-		c.isPartial = c.isPartial || e.isPartial
-		if c.interval == 0 || e.interval < c.interval {
-			c.interval = e.interval
+
+		next.count++
+		next.digest = next.digest.Add(e.key)
+		next.slotRate += 1 / e.interval.Seconds()
+		next.isPartial = next.isPartial || e.isPartial
+		if next.interval == 0 || e.interval < next.interval {
+			next.interval = e.interval
 		}
 	}
-	if c.digest != p.census.digest || c.changed.IsZero() {
-		c.changed = now
+
+	if next.digest != c.digest || next.changed.IsZero() {
+		next.changed = now
 	}
-	p.census = c
+	*c = next
 }
 
 // Census returns a cached summary of the targets that nodes can share. The caller sets Component
@@ -43,20 +47,63 @@ func (p *Pool) updateCensusLocked(now time.Time) {
 func (p *Pool) Census() status.Census {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	c := p.census
+
+	c := p.inventory.census
 	served, missed := p.commons.Slots()
 	return status.Census{
-		Count: c.count, Digest: c.digest, Interval: c.interval, Changed: c.changed,
-		SlotsServed: served, SlotsMissed: missed,
+		Count:       c.count,
+		Digest:      c.digest,
+		Interval:    c.interval,
+		Changed:     c.changed,
+		SlotsServed: served,
+		SlotsMissed: missed,
 	}
+}
+
+// countOwned counts the targets whose slots are ours now.
+func (p *Pool) countOwned() float64 {
+	p.mu.Lock()
+	l := p.inventory.list.pin()
+	view := p.set.cfg.View.Load()
+	self := p.set.cfg.Self
+	p.mu.Unlock()
+	defer l.unpin()
+
+	now := time.Now().Round(0)
+	n := 0
+	for _, e := range l.entries {
+		m, ok := view.OwnerOf(e.spot(), now)
+		isOwner := ok && isSelf(m, self)
+		if e.isLocal || isOwner {
+			n++
+		}
+	}
+	return float64(n)
+}
+
+// sharedSlotRate returns the slots per second of all targets, or 0 if no other node could serve
+// them or this node's list may be partial. Nodes with the same targets return the same number,
+// which can be compared with the sum of their served slots.
+func (p *Pool) sharedSlotRate() (perSecond float64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	view := p.set.cfg.View.Load()
+	now := time.Now().Round(0)
+	mayBePartial := p.inventory.census.isPartial && view.SharesDiscovery(now)
+	if view.Size(now) < 2 || mayBePartial {
+		return 0
+	}
+	return p.inventory.census.slotRate
 }
 
 // Origins returns the labels from SetTargets of the wanted targets, by key, with secrets redacted.
 func (p *Pool) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
 	p.mu.Lock()
-	l := p.list.pin()
+	l := p.inventory.list.pin()
 	p.mu.Unlock()
 	defer l.unpin()
+
 	origins := map[owner.Key]telemetry.Labels{}
 	for _, e := range l.entries {
 		if wanted(e.key) {

@@ -43,16 +43,25 @@ type Commons struct {
 // pools.
 func NewCommons(r prometheus.Registerer, name string) (*Commons, error) {
 	c := &Commons{
-		name: name, depot: fetch.NewDepot(), pools: map[*Pool]struct{}{},
-		walks: make(chan *walk.Walk, runtime.GOMAXPROCS(0)), defaultBodyLimit: defaultBodyLimit(), seed: maphash.MakeSeed(),
+		name:             name,
+		walks:            make(chan *walk.Walk, runtime.GOMAXPROCS(0)),
+		seed:             maphash.MakeSeed(),
+		depot:            fetch.NewDepot(),
+		defaultBodyLimit: defaultBodyLimit(),
+		pools:            map[*Pool]struct{}{},
 	}
 	for range cap(c.walks) {
 		c.walks <- walk.New(c.seed)
 	}
-	var err error
-	if c.metrics, err = newMetrics(r, c.sumOverPools((*Pool).countOwned), c.sumOverPools((*Pool).sharedSlotRate), c.sumOverPools((*Pool).countInvalid)); err != nil {
+
+	owned := c.sumOverPools((*Pool).countOwned)
+	shared := c.sumOverPools((*Pool).sharedSlotRate)
+	invalid := c.sumOverPools((*Pool).countInvalid)
+	m, err := newMetrics(r, owned, shared, invalid)
+	if err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
+	c.metrics = m
 	return c, nil
 }
 
@@ -77,18 +86,27 @@ func (c *Commons) SetSender(send func(node string, payload []byte)) {
 	c.outbox = post.New(send)
 }
 
+// ensureOutbox returns the outbox. If there is none yet, it makes one that uses send.
+func (c *Commons) ensureOutbox(send func(node string, payload []byte)) *post.Outbox {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.outbox == nil {
+		c.outbox = post.New(send)
+	}
+	return c.outbox
+}
+
+// addPool registers p and gives it the fetch.Loop, which exists as long as there are pools.
 func (c *Commons) addPool(p *Pool) {
 	c.metrics.pools.Inc()
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.pools[p] = struct{}{}
 	if c.loop == nil {
 		c.loop = fetch.New(c.depot, chooseDialer(&p.set.cfg), c.commitSoon)
 	}
-	if c.outbox == nil {
-		c.outbox = post.New(p.set.cfg.SendMessage)
-	}
-	p.loop, p.outbox = c.loop, c.outbox
+	p.scraper.loop = c.loop
 }
 
 func (c *Commons) removePool(p *Pool) {
@@ -96,9 +114,11 @@ func (c *Commons) removePool(p *Pool) {
 	delete(c.pools, p)
 	var loop *fetch.Loop
 	if len(c.pools) == 0 {
-		loop, c.loop = c.loop, nil
+		loop = c.loop
+		c.loop = nil
 	}
 	c.mu.Unlock()
+
 	if loop != nil {
 		loop.Close()
 	}
@@ -108,9 +128,7 @@ func (c *Commons) removePool(p *Pool) {
 func (c *Commons) commitSoon() {
 	var last telemetry.Sink
 	for _, p := range c.listPools() {
-		p.mu.Lock()
-		sink := p.sink
-		p.mu.Unlock()
+		sink := p.currentSink()
 		if sink != last {
 			telemetry.CommitSoon(sink)
 		}
@@ -140,10 +158,12 @@ func (c *Commons) sumOverPools(of func(*Pool) float64) func() float64 {
 func (c *Commons) ReceiveMessage(log *slog.Logger, from string, payload []byte) {
 	messages := post.Decode(log, from, payload)
 	scheduled := handover.FindScheduled(messages)
+
 	for _, p := range c.listPools() {
 		p.clock.Align(scheduled)
 		p.handleMessages(from, messages)
 	}
+
 	c.answerQueries(from, messages)
 }
 
@@ -153,8 +173,9 @@ func (c *Commons) findTwins(p *Pool, t *target, lset telemetry.Labels) (list []*
 		if other == p {
 			continue
 		}
+
 		other.mu.Lock()
-		list = append(list, other.findTwinsLocked(t, lset)...)
+		list = append(list, other.active.findTwins(t, lset)...)
 		other.mu.Unlock()
 	}
 	return list

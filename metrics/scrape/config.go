@@ -92,10 +92,22 @@ type Config struct {
 	Tell func(node string, payload []byte)
 }
 
+// keepFixedFields copies the fields that Pool.Update does not replace from the previous
+// configuration. settings.inheritFrom keeps Commons.
+func (c *Config) keepFixedFields(before *Config) {
+	c.Self = before.Self
+	c.Log = before.Log
+	c.Registry = before.Registry
+	c.Dial = before.Dial
+	c.SendMessage = before.SendMessage
+	c.Reaches = before.Reaches
+}
+
 // Validate returns all errors of c, joined. It does not modify c.
 func (c *Config) Validate() error {
 	var errs []error
 	fail := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+
 	if c.Interval < time.Millisecond {
 		fail("scrape interval %s is less than a millisecond", c.Interval)
 	}
@@ -105,6 +117,7 @@ func (c *Config) Validate() error {
 	if c.Timeout > c.Interval {
 		fail("scrape timeout %s is greater than the scrape interval %s", c.Timeout, c.Interval)
 	}
+
 	for _, p := range c.Protocols {
 		if p.contentType() == "" {
 			fail("unknown scrape protocol %q", p)
@@ -113,6 +126,7 @@ func (c *Config) Validate() error {
 	if c.Fallback != "" && c.Fallback.contentType() == "" {
 		fail("unknown fallback protocol %q", c.Fallback)
 	}
+
 	if c.ValidationScheme == model.UnsetValidation {
 		fail("name validation scheme is not set")
 	}

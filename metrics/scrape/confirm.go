@@ -5,8 +5,10 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/handover"
+	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/fleet/ownership"
 )
 
 // Nodes agree on the owner of a slot, but each node discovers targets by itself. The new owner of a
@@ -58,49 +60,9 @@ func (m *pendingMove) dropExpired(view owner.View, slot time.Time) bool {
 	return !slices.ContainsFunc(m.open, func(q openQuery) bool { return q.sent == maxQueries })
 }
 
-// checkMoveLocked advances the pending move of t by a slot that this node does not scrape. newOwner
-// is the owner of the slot, or "" if this node owns it. The caller must hold mu.
-func (p *Pool) checkMoveLocked(t *target, slot time.Time, newOwner string) {
-	m := t.move
-	if !slot.After(m.checked) {
-		return
-	}
-	responsive := m.dropExpired(p.set.cfg.View.Load(), slot)
-	if t.isGone() && len(m.open) == 0 && slot.After(m.first) {
-		if end := t.firstSlotGone(); slot.After(end) {
-			p.driver.Apply(t, t.custody.Answered(end, handover.Vanished))
-			return
-		}
-	}
-	if !responsive {
-		p.releaseLocked(t, slot)
-		return
-	}
-	m.checked = slot
-	if newOwner != "" && m.findQuery(newOwner) < 0 {
-		m.open = append(m.open, openQuery{node: newOwner})
-	}
-	for i := range m.open {
-		m.open[i].sent++
-		p.outbox.Send(m.open[i].node, handover.Message{Kind: handover.Query, Key: t.id.key, Slot: m.first})
-	}
-}
-
 // firstSlotGone returns the first slot after the removal of t. The caller must hold the pool's mu.
 func (t *target) firstSlotGone() time.Time {
 	return owner.NextSlot(t.id.key, t.id.Interval, t.custody.Gone())
-}
-
-// releaseLocked releases the series of a target that has moved. The caller must hold mu.
-func (p *Pool) releaseLocked(t *target, slot time.Time) {
-	p.clearMoveLocked(t)
-	p.driver.Release(t, slot, "", true)
-}
-
-// clearMoveLocked ends the pending move of t, if there is one. The caller must hold mu.
-func (p *Pool) clearMoveLocked(t *target) {
-	t.move = nil
-	delete(p.overdue, t)
 }
 
 // receiveUnserved closes the query that a node has responded to. The caller must hold the pool's
@@ -110,101 +72,143 @@ func (t *target) receiveUnserved(from string, first time.Time) {
 	if m == nil || m.first.UnixMilli() != first.UnixMilli() {
 		return
 	}
+
 	if i := m.findQuery(from); i >= 0 {
-		m.open, m.unserved = slices.Delete(m.open, i, i+1), true
+		m.open = slices.Delete(m.open, i, i+1)
+		m.unserved = true
 	}
 }
 
-// receiveResultLocked handles the result of a slot that another node owned. The caller must hold
-// mu.
-func (p *Pool) receiveResultLocked(t *target, from string, msg handover.Message) {
-	m := t.move
-	if msg.Kind == handover.Failed && (t.confirmed || m != nil && m.findQuery(from) > 0) {
-		return // an earlier owner has or may have scraped the target, and then marks the series
-	}
-	if s := t.custody.Answered(msg.Slot, msg.Kind); s.Do != handover.Nothing {
-		p.driver.Apply(t, s)
-		return
-	}
-	if m == nil || msg.Slot.UnixMilli() < m.first.UnixMilli() {
-		return
-	}
-	if _, overdue := p.overdue[t]; overdue {
-		p.releaseLocked(t, msg.Slot)
-		return
-	}
-	t.confirmed = true
-	p.clearMoveLocked(t) // the scrape cache stays until the last lost slot: the target may return
+// A moveTracker starts, advances and ends the pending moves of a pool's targets. It is guarded by
+// the pool's mu.
+type moveTracker struct {
+	driver   *ownership.Driver[*target, noState]
+	outbox   *post.Outbox
+	recheck  *recheckTimer
+	settings func() *settings // returns the current ones
+
+	overdue map[*target]struct{} // pending moves whose slots the clock no longer reports
 }
 
-// addOverdueLocked keeps checking the pending move of t after the clock has reported its last lost
-// slot. The caller must hold mu.
-func (p *Pool) addOverdueLocked(t *target) {
-	p.overdue[t] = struct{}{}
-	p.armRecheckLocked(t.move.checked.Add(t.id.Interval))
-}
-
-// armRecheckLocked schedules checkOverdue for a time, unless it runs earlier. The caller must hold
-// mu.
-func (p *Pool) armRecheckLocked(at time.Time) {
-	if !p.recheckAt.IsZero() && !at.Before(p.recheckAt) {
-		return
-	}
-	p.recheckAt = at
-	if p.recheck == nil {
-		p.recheck = time.AfterFunc(time.Until(at), p.checkOverdue)
-		return
-	}
-	p.recheck.Reset(time.Until(at))
-}
-
-// checkOverdue advances the driver, and the overdue moves by their latest slots.
-func (p *Pool) checkOverdue() {
-	defer p.wg.Supervisor().Recover()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.closing {
-		return
-	}
-	p.recheckAt = time.Time{}
-	p.driveLocked(func() {
-		view, now := p.set.cfg.View.Load(), time.Now().Round(0)
-		for t := range p.overdue {
-			slot := owner.Slot(t.id.key, t.id.Interval, now)
-			switch m, ok := t.id.findOwner(view, slot); {
-			case ok && m.Name == p.set.cfg.Self && !m.Peer: // the clock reports this slot
-			case p.driver.Reachable(m.Name) == "":
-				p.releaseLocked(t, slot)
-			default:
-				p.checkMoveLocked(t, slot, m.Name)
-			}
-			if t.move != nil {
-				p.armRecheckLocked(slot.Add(t.id.Interval))
-			}
-		}
-	})
-}
-
-// handleLostSlotLocked handles a slot of t that belongs to another node. The caller must hold mu.
-func (p *Pool) handleLostSlotLocked(t *target, l schedule.Lost) {
+// handleLostSlot handles a slot of t that belongs to another node.
+func (mt *moveTracker) handleLostSlot(t *target, l schedule.Lost) {
 	if l.Slots == 1 && l.Owner != "" && !t.isGone() {
-		p.set.metrics.moved.Inc()
+		mt.settings().metrics.moved.Inc()
 	}
-	newOwner := p.driver.Reachable(l.Owner)
+
+	newOwner := mt.driver.Reachable(l.Owner)
+	isLast := l.Slots == schedule.MaxLost
 	switch {
 	case t.move == nil:
 		served := t.custody.Ours()
-		p.driver.Release(t, l.Slot, newOwner, l.Slots == schedule.MaxLost)
+		mt.driver.Release(t, l.Slot, newOwner, isLast)
 		if !served || newOwner == "" {
 			return
 		}
 		t.move = &pendingMove{first: l.Slot}
 	case newOwner == "":
-		p.releaseLocked(t, l.Slot)
+		mt.releaseSeries(t, l.Slot)
 		return
 	}
-	p.checkMoveLocked(t, l.Slot, newOwner)
-	if t.move != nil && l.Slots == schedule.MaxLost {
-		p.addOverdueLocked(t)
+
+	mt.checkMove(t, l.Slot, newOwner)
+	if t.move != nil && isLast {
+		// The clock reports no further lost slots, so the timer continues the checks.
+		mt.overdue[t] = struct{}{}
+		mt.recheck.arm(t.move.checked.Add(t.id.Interval))
 	}
+}
+
+// checkMove advances the pending move of t by a slot that this node does not scrape. newOwner is
+// the owner of the slot, or "" if this node owns it.
+func (mt *moveTracker) checkMove(t *target, slot time.Time, newOwner string) {
+	m := t.move
+	if !slot.After(m.checked) {
+		return
+	}
+
+	responsive := m.dropExpired(mt.settings().cfg.View.Load(), slot)
+	if t.isGone() && len(m.open) == 0 && slot.After(m.first) {
+		if end := t.firstSlotGone(); slot.After(end) {
+			mt.driver.Apply(t, t.custody.Answered(end, handover.Vanished))
+			return
+		}
+	}
+	if !responsive {
+		mt.releaseSeries(t, slot)
+		return
+	}
+
+	m.checked = slot
+	if newOwner != "" && m.findQuery(newOwner) < 0 {
+		m.open = append(m.open, openQuery{node: newOwner})
+	}
+
+	for i := range m.open {
+		m.open[i].sent++
+		mt.outbox.Send(m.open[i].node, handover.Message{Kind: handover.Query, Key: t.id.key, Slot: m.first})
+	}
+}
+
+// checkOverdue advances the overdue moves by their latest slots.
+func (mt *moveTracker) checkOverdue() {
+	cfg := &mt.settings().cfg
+	view := cfg.View.Load()
+	now := time.Now().Round(0)
+
+	for t := range mt.overdue {
+		slot := owner.Slot(t.id.key, t.id.Interval, now)
+		m, ok := t.id.findOwner(view, slot)
+		switch {
+		case ok && isSelf(m, cfg.Self): // the clock reports this slot
+		case mt.driver.Reachable(m.Name) == "":
+			mt.releaseSeries(t, slot)
+		default:
+			mt.checkMove(t, slot, m.Name)
+		}
+
+		if t.move != nil {
+			mt.recheck.arm(slot.Add(t.id.Interval))
+		}
+	}
+}
+
+// receiveResult handles the result of a slot that another node owned.
+func (mt *moveTracker) receiveResult(t *target, from string, msg handover.Message) {
+	m := t.move
+	if msg.Kind == handover.Failed {
+		hasEarlierQuery := m != nil && m.findQuery(from) > 0
+		if t.confirmed || hasEarlierQuery {
+			return // an earlier owner has or may have scraped the target, and then marks the series
+		}
+	}
+
+	step := t.custody.Answered(msg.Slot, msg.Kind)
+	if step.Do != handover.Nothing {
+		mt.driver.Apply(t, step)
+		return
+	}
+
+	if m == nil || msg.Slot.UnixMilli() < m.first.UnixMilli() {
+		return
+	}
+	if _, overdue := mt.overdue[t]; overdue {
+		mt.releaseSeries(t, msg.Slot)
+		return
+	}
+
+	t.confirmed = true
+	mt.clearMove(t) // the scrape cache stays until the last lost slot: the target may return
+}
+
+// releaseSeries releases the series of a target that has moved.
+func (mt *moveTracker) releaseSeries(t *target, slot time.Time) {
+	mt.clearMove(t)
+	mt.driver.Release(t, slot, "", true)
+}
+
+// clearMove ends the pending move of t, if there is one.
+func (mt *moveTracker) clearMove(t *target) {
+	t.move = nil
+	delete(mt.overdue, t)
 }

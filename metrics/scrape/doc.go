@@ -6,6 +6,18 @@
 //	                   │       goroutine for all)
 //	                   └─► net/http (the rest: a goroutine per scrape in flight)
 //
+// A Pool coordinates four parts, which share its mutex:
+//
+//   - The inventory lists all discovered targets, whichever node scrapes them, with their census
+//     and their faults.
+//   - The activeTargets have the state of the targets that this node scrapes or has scraped recently.
+//   - The scraper fetches the pages and appends their samples.
+//   - The handovers move targets between nodes, hold samples and request staleness markers. Their
+//     moveTracker follows the moves that no other node has confirmed.
+//
+// The last two run their work in the pool's taskGroup, which orders the tasks of each target. The
+// pools of a component share a Commons.
+//
 // The semantics follow Prometheus' scrape loop, except for the differences that package walk
 // documents and these:
 //

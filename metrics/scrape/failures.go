@@ -33,14 +33,17 @@ func (f *failureLog) logFailure(job, target, reason string) {
 	if f == nil {
 		return
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if f.file == nil && !f.done {
 		if openErr := f.openLocked(); openErr != nil {
 			f.done = true
 			f.errorLog.Error("cannot write scrape_failure_log_file; failed scrapes are not logged there", "err", openErr)
 		}
 	}
+
 	if !f.done {
 		f.log.Error(reason, "job_name", job, "target", target)
 	}
@@ -52,7 +55,9 @@ func (f *failureLog) openLocked() error {
 	if err != nil {
 		return fmt.Errorf("open scrape failure log: %w", err)
 	}
-	f.file, f.log = file, slog.New(slog.NewJSONHandler(file, nil))
+
+	f.file = file
+	f.log = slog.New(slog.NewJSONHandler(file, nil))
 	return nil
 }
 
@@ -61,8 +66,10 @@ func (f *failureLog) close() {
 	if f == nil {
 		return
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.done = true
 	if f.file != nil {
 		_ = f.file.Close()

@@ -20,6 +20,7 @@ func (s *settings) fetchPage(ctx context.Context, j *job) (fetch.Page, error) {
 		// The parser's own error quotes parts of the URL, passwords among them.
 		return fetch.Page{}, fmt.Errorf("parse URL %q: it has an invalid address or scheme", id.Shown)
 	}
+
 	req.Header = http.Header{
 		"Accept":                              s.accept,
 		"Accept-Encoding":                     s.acceptEncoding,
@@ -28,17 +29,22 @@ func (s *settings) fetchPage(ctx context.Context, j *job) (fetch.Page, error) {
 	}
 	req.Host = cmp.Or(s.cfg.Host, req.Host)
 	req.Close = j.renew // the next request then reconnects and resolves the name again
+
 	resp, err := s.client.Do(req)
 	if err != nil {
 		return fetch.Page{}, err
 	}
 	defer resp.Body.Close()
+
 	if resp.StatusCode != http.StatusOK {
 		// Reading a short response to its end keeps the connection reusable.
 		body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 		return fetch.Page{}, fetch.NewStatusError(resp.Status, body)
 	}
-	pg, err := s.depot.ReadPage(ctx, resp.Body, resp.ContentLength, &fetch.Request{Size: j.size, Limit: s.cfg.Limits.MaxBody(), Memory: s.cfg.Memory})
-	pg.Encoding, pg.ContentType = fetch.EncodingOf(resp.Header.Get("Content-Encoding")), resp.Header.Get("Content-Type")
+
+	bounds := &fetch.Request{Size: j.size, Limit: s.cfg.Limits.MaxBody(), Memory: s.cfg.Memory}
+	pg, err := s.depot.ReadPage(ctx, resp.Body, resp.ContentLength, bounds)
+	pg.Encoding = fetch.EncodingOf(resp.Header.Get("Content-Encoding"))
+	pg.ContentType = resp.Header.Get("Content-Type")
 	return pg, err
 }

@@ -1,13 +1,16 @@
 package scrape
 
 import (
+	"sync"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/fleet/schedule"
 	"github.com/divvy-collector/divvy/internal/fleet/ownership"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // The node that owns a target when a series ends marks that series stale. A move alone causes no
@@ -26,168 +29,210 @@ import (
 // noState is the handover state of a target. It is empty, because the next page has all series.
 type noState struct{}
 
-// newDriver returns the driver of p, which is guarded by mu.
-func (p *Pool) newDriver(cfg Config) *ownership.Driver[*target, noState] {
-	return ownership.NewDriver(ownership.Config[noState]{
-		Self: cfg.Self, Reaches: cfg.Reaches, Timeout: holdTime,
-		Send: func(node string, m handover.Message) { p.outbox.Send(node, m) },
-	}, func(t *target) ownership.Item[noState] {
-		return ownership.Item[noState]{Custody: &t.custody, Spot: t.id.spot(), Interval: t.id.Interval, IsLocal: t.id.localNode != ""}
-	}, p.applyLocked)
+// A handoverConfig has the resources of a pool that its handovers use.
+type handoverConfig struct {
+	poolMu *sync.Mutex
+	tasks  *taskGroup
+	active *activeTargets
+	outbox *post.Outbox
+
+	settings  func() *settings      // returns the current ones; needs poolMu
+	sink      func() telemetry.Sink // returns the current one; locks poolMu
+	markStale func(staleRequest)    // blocks, and is called without poolMu
+}
+
+// handovers moves the targets of a pool to and from other nodes, and performs the steps of their
+// custodies. Its state is guarded by poolMu.
+type handovers struct {
+	handoverConfig
+
+	driver   *ownership.Driver[*target, noState]
+	moves    moveTracker
+	recheck  recheckTimer
+	released []*target // of the round that is being served
+}
+
+// newHandovers returns the handovers of a pool. recheck is the function of their recheckTimer.
+func newHandovers(cfg handoverConfig, recheck func()) *handovers {
+	h := &handovers{handoverConfig: cfg, recheck: recheckTimer{recheck: recheck}}
+
+	set := cfg.settings()
+	h.driver = ownership.NewDriver(ownership.Config[noState]{
+		Self:    set.cfg.Self,
+		Reaches: set.cfg.Reaches,
+		Timeout: holdTime,
+		Send:    cfg.outbox.Send,
+	}, describeTarget, h.applyLocked)
+
+	h.moves = moveTracker{
+		driver:   h.driver,
+		outbox:   cfg.outbox,
+		recheck:  &h.recheck,
+		settings: cfg.settings,
+		overdue:  map[*target]struct{}{},
+	}
+	return h
+}
+
+// describeTarget returns t as an item of the driver.
+func describeTarget(t *target) ownership.Item[noState] {
+	return ownership.Item[noState]{
+		Custody:  &t.custody,
+		Spot:     t.id.spot(),
+		Interval: t.id.Interval,
+		IsLocal:  t.id.localNode != "",
+	}
 }
 
 // driveLocked calls f, which uses the driver, and then starts the work that f has caused. The
-// caller must hold mu.
-func (p *Pool) driveLocked(f func()) {
-	p.driver.Observe(time.Now(), p.set.cfg.View.Load())
+// caller must hold poolMu.
+func (h *handovers) driveLocked(f func()) {
+	set := h.settings()
+	h.driver.Observe(time.Now(), set.cfg.View.Load())
 	f()
-	p.set.metrics.holdsExpired.Add(float64(p.driver.Advance()))
-	if at := p.driver.Next(); !at.IsZero() {
-		p.armRecheckLocked(at)
+
+	expired := h.driver.Advance()
+	set.metrics.holdsExpired.Add(float64(expired))
+	if at := h.driver.Next(); !at.IsZero() {
+		h.recheck.arm(at)
 	}
-	p.finishHandoversLocked()
-	p.scheduleLocked(nil)
+
+	h.finishReleasedLocked()
 }
 
-// ReceiveMessage handles messages from another node's pool of the same name. It returns at once.
-func (p *Pool) ReceiveMessage(from string, payload []byte) {
-	p.mu.Lock()
-	log, ended := p.set.log, p.closing
-	p.mu.Unlock()
-	if ended {
-		return
-	}
-	messages := post.Decode(log, from, payload)
-	p.clock.Align(handover.FindScheduled(messages))
-	p.handleMessages(from, messages)
-	p.commons.answerQueries(from, messages)
-}
-
-// handleMessages handles messages, some of which may be about the targets of other pools. A pool that is
-// stopping ignores them, because Run waits only for work that began before.
-func (p *Pool) handleMessages(from string, messages []handover.Message) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.closing {
-		return
-	}
-	p.driveLocked(func() {
-		for _, m := range messages {
-			if m.Kind == handover.Given { // it may come before the first slot here
-				p.activateLocked(m.Key)
-			}
-			switch t := p.targets[m.Key]; {
-			case t == nil || m.Kind == handover.Query || m.Kind == handover.Scheduled:
-			case m.Kind == handover.Unserved:
-				t.receiveUnserved(from, m.Slot)
-			case !p.driver.Validate(t, from, m):
-			case m.Kind == handover.Given:
-				_, _ = p.driver.Receive(t, m) // there is no state that could be invalid
-			default:
-				p.receiveResultLocked(t, from, m)
-			}
+// acquireLocked records that this node owns a slot of t, and reports whether the slot is to be
+// scraped. The caller must hold poolMu.
+func (h *handovers) acquireLocked(t *target, d schedule.Due) bool {
+	former := d.From
+	if t.move != nil {
+		if t.isGone() {
+			h.moves.checkMove(t, d.Slot, "")
+			return false
 		}
-	})
+
+		if len(t.move.open) == 0 {
+			former = "" // no other node has scraped the target, so no samples are on their way
+		}
+		h.moves.clearMove(t)
+	}
+
+	return h.driver.Acquire(t, d.Slot, former)
 }
 
-// applyLocked performs a step of the custody of t. The caller must hold mu.
-func (p *Pool) applyLocked(t *target, s handover.Step[noState]) {
+// receiveLocked handles a message about t. The caller must hold poolMu.
+func (h *handovers) receiveLocked(t *target, from string, m handover.Message) {
+	switch {
+	case m.Kind == handover.Query, m.Kind == handover.Scheduled: // for the Commons and the clock
+	case m.Kind == handover.Unserved:
+		t.receiveUnserved(from, m.Slot)
+	case !h.driver.Validate(t, from, m):
+	case m.Kind == handover.Given:
+		_, _ = h.driver.Receive(t, m) // there is no state that could be invalid
+	default:
+		h.moves.receiveResult(t, from, m)
+	}
+}
+
+// applyLocked performs a step of the custody of t. The caller must hold poolMu.
+func (h *handovers) applyLocked(t *target, s handover.Step[noState]) {
 	if s.Do == handover.Serve {
 		return
 	}
-	p.endHoldLocked(t)
-	e := staleRequest{set: p.set, t: t, id: t.id, at: s.At.UnixMilli()}
+	h.endHoldLocked(t)
+
+	req := staleRequest{set: h.settings(), t: t, id: t.id, at: s.At.UnixMilli()}
 	switch s.Do {
 	case handover.Wait:
 		t.hold = &walk.Hold{}
 	case handover.Finish:
 		t.returned = true
 		if s.Peer != "" {
-			p.released = append(p.released, t)
+			h.released = append(h.released, t)
 		}
 	case handover.Mark:
-		p.enqueueTaskLocked(t, func() { p.markStale(e) })
+		h.tasks.enqueueLocked(t, func() { h.markStale(req) })
 	case handover.End:
-		e.reports, e.twins = true, p.findTwinsLocked(t, t.id.Labels)
-		p.enqueueTaskLocked(t, func() { p.markStale(e) })
+		req.reports = true
+		req.twins = h.active.findTwins(t, t.id.Labels)
+		h.tasks.enqueueLocked(t, func() { h.markStale(req) })
 	case handover.Disown, handover.Forget:
-		p.enqueueTaskLocked(t, t.releaseCache)
+		h.tasks.enqueueLocked(t, t.releaseCache)
 	}
+
 	if t.custody.Stage() != handover.Away {
 		return
 	}
-	p.clearMoveLocked(t)
+	h.moves.clearMove(t)
 	if t.isGone() {
-		p.deleteLocked(t)
+		h.deleteLocked(t)
 	}
 }
 
-// deleteLocked removes t from the pool. The caller must hold mu.
-func (p *Pool) deleteLocked(t *target) {
-	p.clearMoveLocked(t)
-	delete(p.targets, t.id.key)
-	p.deleted = append(p.deleted, t.id.key)
-	p.commons.deleted.add(t.id.key, t.history, t.id.Interval)
+// deleteLocked removes t from the pool. The caller must hold poolMu.
+func (h *handovers) deleteLocked(t *target) {
+	h.moves.clearMove(t)
+	h.active.delete(t)
+}
+
+// reportScrapeLocked adds a scrape to the history of its target and responds to the queries that
+// waited for it. After a move it reports the first result to the previous owner. The caller must
+// hold poolMu.
+func (h *handovers) reportScrapeLocked(j *job, r *walk.Result) {
+	t := j.t
+	if r.Kept {
+		failed := r.Ended && !j.unconfirmed // the former owner has to mark the series
+		t.history.recordScrape(j.slot, j.returned, failed)
+
+		if t.custody.Answer(j.previousOwner) {
+			kind := handover.Answered
+			if failed {
+				kind = handover.Failed
+			}
+			h.outbox.Send(j.previousOwner, handover.Message{Kind: kind, Key: j.id.key, Slot: j.slot})
+		}
+	}
+
+	if len(t.queries) > 0 && h.active.byKey[t.id.key] == t {
+		t.answerDeferredQueries(h.outbox)
+	}
+	t.queries = nil
+}
+
+// stopLocked stops the timer and ends all holds. The caller must hold poolMu.
+func (h *handovers) stopLocked() {
+	h.recheck.stop()
+	h.expireHoldsLocked()
 }
 
 // markRemovedStale writes the outstanding staleness markers of removed targets at shutdown, because
 // no later owner has their series.
-func (p *Pool) markRemovedStale() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (h *handovers) markRemovedStale() {
+	h.poolMu.Lock()
+	defer h.poolMu.Unlock()
+
 	now := time.Now()
-	for _, t := range p.targets {
-		s := t.custody.Close(now)
-		if s.Do == handover.Nothing && t.isGone() && t.move != nil && t.move.unserved {
-			s = t.custody.Answered(now, handover.Vanished)
+	for _, t := range h.active.byKey {
+		step := t.custody.Close(now)
+		isUnserved := t.move != nil && t.move.unserved
+		if step.Do == handover.Nothing && t.isGone() && isUnserved {
+			step = t.custody.Answered(now, handover.Vanished)
 		}
-		p.driver.Apply(t, s)
+		h.driver.Apply(t, step)
 	}
 }
 
 // isNextOwner reports whether this node owns the next slot of a shared target and another node
 // owned the previous one. This node must then report the target's removal too.
-func (p *Pool) isNextOwner(spot owner.Spot, interval time.Duration, now time.Time) bool {
-	view := p.set.cfg.View.Load()
+func (s *settings) isNextOwner(spot owner.Spot, interval time.Duration, now time.Time) bool {
+	view := s.cfg.View.Load()
 	next := owner.NextSlot(spot.Key, interval, now)
-	newOwner, ok := view.OwnerOf(spot, next)
-	former, owned := view.OwnerOf(spot, next.Add(-interval))
-	self := p.set.cfg.Self
-	return ok && newOwner.Name == self && !newOwner.Peer && owned && former.Name != self
+	newOwner, hasOwner := view.OwnerOf(spot, next)
+	former, hadOwner := view.OwnerOf(spot, next.Add(-interval))
+
+	ownsNext := hasOwner && isSelf(newOwner, s.cfg.Self)
+	hadOtherOwner := hadOwner && former.Name != s.cfg.Self
+	return ownsNext && hadOtherOwner
 }
 
-// finishScrape records the result of a scrape and counts its slot. After a move it reports the
-// first result to the previous owner.
-func (p *Pool) finishScrape(j *job, r walk.Result) {
-	m := j.set.metrics
-	if r.Kept {
-		m.slotsServed.Inc()
-		if j.late > owner.Tick(j.id.Interval) {
-			m.slotsLate.Inc()
-		}
-		if j.caughtUp {
-			m.slotsCaughtUp.Inc()
-		}
-	} else {
-		m.slotsMissed.Inc()
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	j.t.pendingScrapes--
-	if r.Err != nil {
-		j.t.failed = time.Now().UnixNano()
-	}
-	j.t.size, j.t.contentType, j.t.backoff = j.size, j.contentType, j.t.backoff.nextState(r.Err)
-	failed := r.Ended && !j.unconfirmed // the former owner has to mark the series
-	if r.Kept {
-		j.t.history.recordScrape(j.slot, j.returned, failed)
-	}
-	if r.Kept && j.t.custody.Answer(j.previousOwner) {
-		kind := handover.Answered
-		if failed {
-			kind = handover.Failed
-		}
-		p.outbox.Send(j.previousOwner, handover.Message{Kind: kind, Key: j.id.key, Slot: j.slot})
-	}
-	p.answerDeferredLocked(j.t)
-}
+// isSelf reports whether m is this process, whose name in the View is self.
+func isSelf(m owner.Member, self string) bool { return m.Name == self && !m.Peer }

@@ -394,12 +394,12 @@ func TestOverdueScrapeIsDiscarded(t *testing.T) {
 			p := c.node(c.nextOwner("h0:80"))
 			before := len(c.points("h0:80", "up"))
 			var walks []*walk.Walk
-			for range cap(p.pool.walks) { // blocks the processing of all pages
-				walks = append(walks, <-p.pool.walks)
+			for range cap(p.pool.commons.walks) { // blocks the processing of all pages
+				walks = append(walks, <-p.pool.commons.walks)
 			}
 			time.Sleep(interval + 7*time.Second)
 			for _, w := range walks {
-				p.pool.walks <- w
+				p.pool.commons.walks <- w
 			}
 			synctest.Wait()
 			kept, discarded := len(c.points("h0:80", "up"))-before, c.sumMetric("divvy_scrape_slots_discarded_total")
@@ -454,19 +454,19 @@ func TestTwinsThatEndTogetherAreMarkedOnce(t *testing.T) {
 		r.nextInterval()
 		p := r.pool
 		var walks []*walk.Walk
-		for range cap(p.walks) { // so that all begin before one is done
-			walks = append(walks, <-p.walks)
+		for range cap(p.commons.walks) { // so that all begin before one is done
+			walks = append(walks, <-p.commons.walks)
 		}
 		p.mu.Lock()
-		for _, t := range p.targets {
-			p.driver.Apply(t, t.custody.Answered(time.Now().Add(time.Second), handover.Vanished))
+		for _, t := range p.active.byKey {
+			p.handovers.driver.Apply(t, t.custody.Answered(time.Now().Add(time.Second), handover.Vanished))
 		}
 		p.mu.Unlock()
 		for range 1000 {
 			runtime.Gosched()
 		}
 		for _, w := range walks {
-			p.walks <- w
+			p.commons.walks <- w
 		}
 		synctest.Wait()
 		marked := 0
@@ -487,13 +487,13 @@ func TestStoppedPoolIgnoresMessages(t *testing.T) {
 		remembered := 0
 		for _, h := range c.hosts {
 			key := owner.TargetKey(makeTargets(h)[0])
-			if x := pool.targets[key]; x == nil || x.custody.Stage() == handover.Away {
+			if x := pool.active.byKey[key]; x == nil || x.custody.Stage() == handover.Away {
 				continue
 			}
 			remembered++
 			slot := owner.NextSlot(key, interval, time.Now().Round(0))
 			pool.ReceiveMessage(c.nextOwner(h), encodeMessage(handover.Vanished, slot, key))
-			if pool.targets[key].custody.Stage() == handover.Away {
+			if pool.active.byKey[key].custody.Stage() == handover.Away {
 				t.Errorf("the stopped pool handled the removal of %s", h)
 			}
 		}

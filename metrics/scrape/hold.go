@@ -22,63 +22,68 @@ import (
 // holdTime is the longest time for which a target's first samples are held.
 const holdTime = 5 * time.Second
 
-// expireHoldsLocked ends all holds. The caller must hold mu.
-func (p *Pool) expireHoldsLocked() {
-	for _, t := range p.targets {
+// expireHoldsLocked ends all holds. The caller must hold poolMu.
+func (h *handovers) expireHoldsLocked() {
+	for _, t := range h.active.byKey {
 		if t.hold != nil {
-			p.set.metrics.holdsExpired.Inc()
-			p.driver.Apply(t, t.custody.Expire())
+			h.settings().metrics.holdsExpired.Inc()
+			h.driver.Apply(t, t.custody.Expire())
 		}
 	}
 }
 
 // endHoldLocked ends the hold of t, if there is one, after its scrapes in flight. The caller must
-// hold mu.
-func (p *Pool) endHoldLocked(t *target) {
-	h := t.hold
-	if h == nil {
+// hold poolMu.
+func (h *handovers) endHoldLocked(t *target) {
+	hold := t.hold
+	if hold == nil {
 		return
 	}
 	t.hold = nil
-	log, shown := p.set.log, t.id.Shown
-	p.enqueueTaskLocked(t, func() {
+
+	// The task runs without poolMu, which guards these two.
+	log := h.settings().log
+	shown := t.id.Shown
+	h.tasks.enqueueLocked(t, func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if err := h.LetGo(); err != nil {
+		if err := hold.LetGo(); err != nil {
 			log.Error("scrape lost: receivers did not accept its samples", "target", shown, "err", err)
 		}
 	})
 }
 
-// finishHandoversLocked arranges that the new owners of the targets released in this round are
+// finishReleasedLocked arranges that the new owners of the targets released in this round are
 // notified after the last scrapes here. Targets whose last scrape is done do not wait for the
-// others. The caller must hold mu.
-func (p *Pool) finishHandoversLocked() {
+// others. The caller must hold poolMu.
+func (h *handovers) finishReleasedLocked() {
 	var done []*target
-	for _, t := range p.released {
+	for _, t := range h.released {
 		if t.isDone() {
 			done = append(done, t)
 			continue
 		}
+
 		lastTask := t.lastTask
-		p.wg.Go(func() {
+		h.tasks.Go(func() {
 			<-lastTask
-			p.notifyNewOwners(t)
+			h.notifyNewOwners(t)
 		})
 	}
-	if p.released = nil; len(done) > 0 {
-		p.wg.Go(func() { p.notifyNewOwners(done...) })
+	h.released = nil
+
+	if len(done) > 0 {
+		h.tasks.Go(func() { h.notifyNewOwners(done...) })
 	}
 }
 
 // notifyNewOwners notifies the new owners once their samples cannot overtake this node's. It stops
 // after holdTime, when their holds have expired.
-func (p *Pool) notifyNewOwners(list ...*target) {
+func (h *handovers) notifyNewOwners(list ...*target) {
 	ctx, cancel := context.WithTimeout(context.Background(), holdTime)
 	defer cancel()
-	p.mu.Lock()
-	sink := p.sink
-	p.mu.Unlock()
+
+	sink := h.sink()
 	var appended int64
 	for _, t := range list {
 		appended = max(appended, t.taskEndedAt.Load())
@@ -86,23 +91,25 @@ func (p *Pool) notifyNewOwners(list ...*target) {
 	if err := telemetry.Delivered(telemetry.WithLastAppend(ctx, time.Unix(0, appended)), sink); err != nil {
 		return
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
+
+	h.poolMu.Lock()
+	defer h.poolMu.Unlock()
 	for _, t := range list {
-		p.driver.Finish(t)
+		h.driver.Finish(t)
 	}
 }
 
 // handOverAll notifies the new owners of all targets that this node served until it stopped. The
 // clock must have stopped, and no scrape may be in flight.
-func (p *Pool) handOverAll() {
-	p.mu.Lock()
-	p.driver.Observe(time.Now(), p.set.cfg.View.Load())
-	for _, t := range p.targets {
-		p.driver.Leave(t)
+func (h *handovers) handOverAll() {
+	h.poolMu.Lock()
+	h.driver.Observe(time.Now(), h.settings().cfg.View.Load())
+	for _, t := range h.active.byKey {
+		h.driver.Leave(t)
 	}
-	p.finishHandoversLocked()
-	p.mu.Unlock()
-	p.wg.Wait()
-	p.outbox.Flush()
+	h.finishReleasedLocked()
+	h.poolMu.Unlock()
+
+	h.tasks.Wait()
+	h.outbox.Flush()
 }

@@ -2,6 +2,7 @@ package scrape
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -32,51 +33,62 @@ const (
 	maxInvalidLogged = 10  // logged individually in one sync
 )
 
-// addInvalidLocked adds an invalid target to next, and logs it unless the previous sync had it too.
-// The caller must hold mu.
-func (p *Pool) addInvalidLocked(next *invalidTargets, found telemetry.Target, err error) {
+// update replaces the targets by the invalid ones of found, which has one summary each. It returns
+// their number, including duplicates.
+func (inv *invalidTargets) update(log *slog.Logger, found []telemetry.Target, summaries []*targetSummary) (failed int) {
+	next := invalidTargets{state: inv.state, since: inv.since}
+	for i, s := range summaries {
+		if s.err != nil {
+			failed++
+			next.add(log, inv, found[i], s.err)
+		}
+	}
+
+	if n := len(next.all); n > maxInvalidLogged && n != len(inv.all) {
+		log.Error("many targets are left out", "targets", n)
+	}
+	*inv = next
+	return failed
+}
+
+// add adds an invalid target, and logs it unless the previous sync had it too.
+func (inv *invalidTargets) add(log *slog.Logger, previous *invalidTargets, found telemetry.Target, err error) {
 	hash := found.Hash()
-	if _, twice := next.all[hash]; twice {
+	if _, twice := inv.all[hash]; twice {
 		return
 	}
-	if next.all == nil {
-		next.all = map[uint64]struct{}{}
+	if inv.all == nil {
+		inv.all = map[uint64]struct{}{}
 	}
-	next.all[hash] = struct{}{}
-	_, known := p.invalid.all[hash]
-	if known && len(next.list) == maxInvalidShown {
+	inv.all[hash] = struct{}{}
+
+	_, known := previous.all[hash]
+	if known && len(inv.list) == maxInvalidShown {
 		return
 	}
+
 	l := status.LeftOut{Labels: status.HideLabels(found), Reason: status.HidePasswords(err.Error())}
-	if len(next.list) < maxInvalidShown {
-		next.list = append(next.list, l)
+	if len(inv.list) < maxInvalidShown {
+		inv.list = append(inv.list, l)
 	}
-	if !known && len(next.all) <= maxInvalidLogged {
-		p.set.log.Error("target is left out", "target", l.Labels.String(), "err", l.Reason)
+	if !known && len(inv.all) <= maxInvalidLogged {
+		log.Error("target is left out", "target", l.Labels.String(), "err", l.Reason)
 	}
 }
 
-// setInvalidLocked replaces the targets that are left out. The caller must hold mu.
-func (p *Pool) setInvalidLocked(next invalidTargets) {
-	if n := len(next.all); n > maxInvalidLogged && n != len(p.invalid.all) {
-		p.set.log.Error("many targets are left out", "targets", n)
-	}
-	next.state, next.since = p.invalid.state, p.invalid.since
-	p.invalid = next
-}
-
-// updateFaultLocked updates the fault state and the time of its last change. The caller must hold
-// mu.
-func (p *Pool) updateFaultLocked(now time.Time) {
+// updateFault updates the fault state and the time of its last change.
+func (inv *invalidTargets) updateFault(isOverLimit bool, now time.Time) {
 	state := noFault
 	switch {
-	case p.targetLimitErr != nil:
+	case isOverLimit:
 		state = overLimit
-	case len(p.invalid.all) > 0:
+	case len(inv.all) > 0:
 		state = hasInvalidTargets
 	}
-	if invalid := &p.invalid; invalid.since.IsZero() || invalid.state != state {
-		invalid.state, invalid.since = state, now
+
+	if inv.since.IsZero() || inv.state != state {
+		inv.state = state
+		inv.since = now
 	}
 }
 
@@ -85,14 +97,15 @@ func (p *Pool) updateFaultLocked(now time.Time) {
 func (p *Pool) LeftOut() (list []status.LeftOut, n int, since time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.Clone(p.invalid.list), len(p.invalid.all), p.invalid.since
+	invalid := &p.inventory.invalid
+	return slices.Clone(invalid.list), len(invalid.all), invalid.since
 }
 
 // countInvalid returns how many targets are left out.
 func (p *Pool) countInvalid() float64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return float64(len(p.invalid.all))
+	return float64(len(p.inventory.invalid.all))
 }
 
 // Fault returns the reason why discovered targets are not scraped, or nil, and the start of that
@@ -100,10 +113,11 @@ func (p *Pool) countInvalid() float64 {
 func (p *Pool) Fault() (since time.Time, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	invalid := &p.invalid
+
+	invalid := &p.inventory.invalid
 	switch n := len(invalid.all); {
-	case p.targetLimitErr != nil:
-		return invalid.since, fmt.Errorf("nothing is scraped: %w", p.targetLimitErr)
+	case p.inventory.limitErr != nil:
+		return invalid.since, fmt.Errorf("nothing is scraped: %w", p.inventory.limitErr)
 	case n == 1:
 		return invalid.since, fmt.Errorf("1 target is left out: %s", invalid.list[0].Reason)
 	case n > 1:

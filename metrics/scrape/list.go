@@ -26,8 +26,13 @@ func newSummary(set *settings, found telemetry.Target) *targetSummary {
 	if err != nil {
 		return &targetSummary{err: err}
 	}
+
 	return &targetSummary{
-		key: id.key, fetch: id.fetch, place: id.place, interval: id.Interval, isLocal: id.localNode != "",
+		key:       id.key,
+		fetch:     id.fetch,
+		place:     id.place,
+		interval:  id.Interval,
+		isLocal:   id.localNode != "",
 		isPartial: found.Has(owner.PodHostLabel),
 	}
 }
@@ -44,7 +49,15 @@ func (e listEntry) spot() owner.Spot {
 }
 
 func (e listEntry) toSchedule() schedule.Entry {
-	return schedule.Entry{Key: e.key, Foreign: e.foreign, Fetch: e.fetch, Place: e.place, Labels: e.found, Interval: e.interval, Here: e.isLocal}
+	return schedule.Entry{
+		Key:      e.key,
+		Foreign:  e.foreign,
+		Fetch:    e.fetch,
+		Place:    e.place,
+		Labels:   e.found,
+		Interval: e.interval,
+		Here:     e.isLocal,
+	}
 }
 
 // buildIdentity returns the identity of a target under the settings of its summary.
@@ -84,12 +97,19 @@ func (l *targetList) recycle() *targetList {
 
 // fill makes l the list of found, which has one summary each. foreign is as in Pool.SetMixed.
 func (l *targetList) fill(set *settings, found []telemetry.Target, summaries []*targetSummary, foreign []owner.Key) {
-	l.set, l.entries = set, targetlist.ResetBuffer(l.entries, len(found))
+	l.set = set
+	l.entries = targetlist.ResetBuffer(l.entries, len(found))
 	l.positions.Reset(len(found))
+
 	for i, s := range summaries {
-		if s.err != nil || !l.positions.Add(s.key) {
+		if s.err != nil {
 			continue
 		}
+		isFirst := l.positions.Add(s.key)
+		if !isFirst {
+			continue
+		}
+
 		e := listEntry{targetSummary: s, found: found[i]}
 		if i < len(foreign) {
 			e.foreign = foreign[i]
@@ -108,19 +128,25 @@ func (l *targetList) find(key owner.Key) (listEntry, bool) {
 // compare returns the entries that were added or changed since before, and the removed entries.
 func (l *targetList) compare(before *targetList) (changed, removed []listEntry) {
 	isKept := make([]bool, len(before.entries))
-	at, ok := -1, false
+	at := -1
 	for _, e := range l.entries {
 		// Most entries follow their predecessor, which saves a lookup.
-		if at++; at >= len(before.entries) || before.entries[at] != e {
-			if at, ok = before.positions.Find(e.key); !ok {
+		at++
+		if at >= len(before.entries) || before.entries[at] != e {
+			var ok bool
+			at, ok = before.positions.Find(e.key)
+			if !ok {
 				changed = append(changed, e)
 				continue
 			}
 		}
-		if isKept[at] = true; before.entries[at] != e {
+
+		isKept[at] = true
+		if before.entries[at] != e {
 			changed = append(changed, e)
 		}
 	}
+
 	for i, e := range before.entries {
 		if !isKept[i] {
 			removed = append(removed, e)

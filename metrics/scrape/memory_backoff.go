@@ -1,6 +1,9 @@
 package scrape
 
-import "github.com/divvy-collector/divvy/internal/runtime/memory"
+import (
+	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
+)
 
 // maxBackoffSlots is the largest distance, in slots, between two requests to a target that does
 // not fit into the memory. Each request takes memory from the other targets for a moment.
@@ -9,9 +12,9 @@ const maxBackoffSlots = 10
 // A memoryBackoff is the state of a target whose last request failed for lack of memory. The slots
 // between two requests fail with the same error. It is nil if the target fits.
 type memoryBackoff struct {
-	err      error
-	distance int // slots from that request to the next
-	elapsed  int
+	err     error
+	retries int // failed requests before that one
+	elapsed int // slots since that request
 }
 
 // skipSlot returns the error for a slot without a request, or nil if a request is due.
@@ -19,7 +22,10 @@ func (b *memoryBackoff) skipSlot() error {
 	if b == nil {
 		return nil
 	}
-	if b.elapsed++; b.elapsed < b.distance {
+
+	b.elapsed++
+	distance := int(backoff.Delay(1, maxBackoffSlots, b.retries)) // in slots, not nanoseconds
+	if b.elapsed < distance {
 		return b.err
 	}
 	return nil
@@ -31,9 +37,9 @@ func (b *memoryBackoff) nextState(err error) *memoryBackoff {
 	case !memory.IsExhausted(err):
 		return nil
 	case b == nil:
-		return &memoryBackoff{err: err, distance: 1}
+		return &memoryBackoff{err: err}
 	case err == b.err: // the slot was skipped
 		return b
 	}
-	return &memoryBackoff{err: err, distance: min(2*b.distance, maxBackoffSlots)}
+	return &memoryBackoff{err: err, retries: b.retries + 1}
 }

@@ -3,21 +3,15 @@ package scrape
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"log/slog"
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/handover/post"
-	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
-	"github.com/divvy-collector/divvy/internal/fleet/ownership"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
-	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
-	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -28,41 +22,19 @@ import (
 // a job when it starts, and then needs only the target's mutex. No code waits for a sink or the
 // network while holding mu.
 type Pool struct {
-	createdAt time.Time
-	clock     *schedule.Clock
-	walks     chan *walk.Walk // as many as there are processors
-	loop      *fetch.Loop
-	tls       atomic.Pointer[tls.Config] // of its connections in loop
-	wg        supervise.Group
-	outbox    *post.Outbox
 	commons   *Commons
+	clock     *schedule.Clock
+	outbox    *post.Outbox
+	tasks     taskGroup
+	scraper   *scraper
+	handovers *handovers
 
-	mu             sync.Mutex
-	set            *settings
-	sink           telemetry.Sink
-	discovered     []telemetry.Target
-	foreign        []owner.Key                     // keys of discovered on nodes of other software; empty: the same keys
-	summaries      targetlist.Memo[*targetSummary] // of discovered, under set
-	list           *targetList                     // of discovered
-	spare          *targetList                     // becomes the next list
-	targets        map[owner.Key]*target           // active targets, including removed ones until their series are marked
-	swept          time.Time                       // when idle targets were last deactivated
-	byLabels       map[uint64][]*target            // the listed ones of targets, by the hash of their labels; nil: not made yet
-	targetLimitErr error                           // fails all scrapes while target_limit is exceeded
-	census         census                          // of list
-	invalid        invalidTargets                  // of discovered
-	counted        int                             // targets in the metrics
-	closing        bool                            // messages are ignored
-	renewed        time.Time                       // when Renew was called last
-	unsent         []*job                          // jobs that wait for their credentials
-
-	// Of handovers:
-	driver    *ownership.Driver[*target, noState]
-	overdue   map[*target]struct{} // pending moves whose slots the clock no longer reports
-	recheck   *time.Timer          // calls checkOverdue; nil: it was never needed
-	recheckAt time.Time            // zero: recheck is not armed
-	released  []*target            // of the round that is being served
-	deleted   []owner.Key          // of deleted targets that the clock still has
+	mu        sync.Mutex
+	set       *settings
+	sink      telemetry.Sink
+	inventory inventory
+	active    activeTargets
+	closing   bool // messages are ignored
 }
 
 // New returns a pool without targets and with a sink that drops everything.
@@ -72,54 +44,64 @@ func New(cfg Config) (*Pool, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
+
 	set, err := newSettings(cfg, nil)
 	if err != nil {
 		return nil, err
 	}
+
 	commons := cfg.Commons
 	if commons == nil {
-		if commons, err = NewCommons(cfg.Registry, ""); err != nil {
+		commons, err = NewCommons(cfg.Registry, "")
+		if err != nil {
 			return nil, err
 		}
 	}
 	set.useCommons(commons)
-	p := &Pool{
-		createdAt: time.Now(),
-		set:       set, sink: telemetry.Fanout(nil), targets: map[owner.Key]*target{}, overdue: map[*target]struct{}{},
-		commons: commons, walks: commons.walks, list: &targetList{}, spare: &targetList{},
-	}
-	p.driver = p.newDriver(cfg)
-	p.clock = schedule.New(schedule.Config{Self: cfg.Self, View: cfg.View, Lease: cfg.Lease, Log: cfg.Log, Serve: p.serveLocked, Lock: &p.mu})
+
+	p := assemblePool(set, commons)
 	commons.addPool(p)
 	return p, nil
 }
 
-// countOwned counts the targets whose slots are ours now.
-func (p *Pool) countOwned() float64 {
-	p.mu.Lock()
-	l, view, self := p.list.pin(), p.set.cfg.View.Load(), p.set.cfg.Self
-	p.mu.Unlock()
-	defer l.unpin()
-	n, now := 0, time.Now().Round(0)
-	for _, e := range l.entries {
-		if m, ok := view.OwnerOf(e.spot(), now); e.isLocal || ok && m.Name == self && !m.Peer {
-			n++
-		}
+// assemblePool returns a pool whose parts are connected.
+func assemblePool(set *settings, commons *Commons) *Pool {
+	p := &Pool{
+		commons:   commons,
+		outbox:    commons.ensureOutbox(set.cfg.SendMessage),
+		set:       set,
+		sink:      telemetry.Fanout(nil),
+		inventory: newInventory(),
+		active:    newActiveTargets(&commons.deleted),
 	}
-	return float64(n)
-}
 
-// sharedSlotRate returns the slots per second of all targets, or 0 if no other node could serve
-// them or this node's list may be partial. Nodes with the same targets return the same number,
-// which can be compared with the sum of their served slots.
-func (p *Pool) sharedSlotRate() (perSecond float64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	view, now := p.set.cfg.View.Load(), time.Now().Round(0)
-	if view.Size(now) < 2 || p.census.isPartial && view.SharesDiscovery(now) {
-		return 0
+	p.scraper = &scraper{
+		createdAt: time.Now(),
+		tasks:     &p.tasks,
+		commons:   commons,
+		finish:    p.finishScrape,
+		poolMu:    &p.mu,
 	}
-	return p.census.slotRate
+
+	p.handovers = newHandovers(handoverConfig{
+		poolMu:    &p.mu,
+		tasks:     &p.tasks,
+		active:    &p.active,
+		outbox:    p.outbox,
+		settings:  func() *settings { return p.set },
+		sink:      p.currentSink,
+		markStale: func(req staleRequest) { commons.markStale(p, req) },
+	}, p.checkOverdue)
+
+	p.clock = schedule.New(schedule.Config{
+		Self:  set.cfg.Self,
+		View:  set.cfg.View,
+		Lease: set.cfg.Lease,
+		Log:   set.cfg.Log,
+		Serve: p.serveLocked,
+		Lock:  &p.mu,
+	})
+	return p
 }
 
 // Update replaces the configuration, except for Self, Log, Registry, Commons, Dial, SendMessage and
@@ -129,28 +111,30 @@ func (p *Pool) Update(cfg Config) error {
 	defer func() { releaseTargets(removed) }() // once mu is free
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	before := p.set
-	m := before.metrics
-	cfg.Self, cfg.Log = before.cfg.Self, before.cfg.Log
-	cfg.Registry, cfg.Dial, cfg.SendMessage, cfg.Reaches = before.cfg.Registry, before.cfg.Dial, before.cfg.SendMessage, before.cfg.Reaches
+	cfg.keepFixedFields(&before.cfg)
 	set, err := newSettings(cfg, before)
 	if err != nil {
-		m.reloadsFailed.Inc()
+		before.metrics.reloadsFailed.Inc()
 		return err
 	}
-	m.reloads.Inc()
-	p.set, p.summaries = set, targetlist.Memo[*targetSummary]{}
+	before.metrics.reloads.Inc()
+
+	p.set = set
+	p.inventory.resetSummaries()
 	p.clock.Follow(cfg.View, cfg.Lease)
+
 	if set.client != before.client {
 		before.client.CloseIdleConnections()
 	}
 	if set.jobLabel != before.jobLabel {
-		m.deleteJob(before.jobLabel)
-		p.counted = 0
+		p.inventory.deleteMetrics(before)
 	}
 	if set.failures != before.failures {
 		before.failures.close()
 	}
+
 	removed = p.syncLocked()
 	return nil
 }
@@ -162,121 +146,164 @@ func (p *Pool) SetSink(s telemetry.Sink) {
 	p.sink = s
 }
 
+func (p *Pool) currentSink() telemetry.Sink {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.sink
+}
+
 // Run scrapes until ctx is done. It then finishes the scrapes in flight, within their timeout, and
 // waits up to holdTime for their delivery in order to notify the new owners. Finally it releases
 // all series, and marks only the series of removed targets stale. It returns nil.
 func (p *Pool) Run(ctx context.Context) error {
-	p.wg.Attach(ctx)
-	p.loop.Attach(ctx)
+	p.tasks.Attach(ctx)
+	p.scraper.loop.Attach(ctx)
 	p.outbox.Attach(ctx)
+
 	p.clock.Run(ctx)
+
 	p.mu.Lock()
-	p.closing = true // no new work may start after wg.Wait
-	if p.recheck != nil {
-		p.recheck.Stop()
-	}
-	p.expireHoldsLocked()
+	p.closing = true // no new work may start after tasks.Wait
+	p.handovers.stopLocked()
 	p.mu.Unlock()
-	p.wg.Wait()
-	p.markRemovedStale()
-	p.handOverAll()
+	p.tasks.Wait()
+
+	p.handovers.markRemovedStale()
+	p.handovers.handOverAll()
+
+	p.releaseResources()
+	return nil
+}
+
+// releaseResources releases the series, the connections and the failure log of a stopped pool.
+func (p *Pool) releaseResources() {
 	p.mu.Lock()
-	all, set := slices.Collect(maps.Values(p.targets)), p.set
-	set.metrics.poolTargets.WithLabelValues(set.jobLabel).Sub(float64(p.counted))
-	p.counted = 0
+	all := slices.Collect(maps.Values(p.active.byKey))
+	set := p.set
+	p.inventory.uncountTargets(set)
 	p.mu.Unlock()
-	p.replaceTLS(nil)
+
+	p.scraper.replaceTLS(nil)
 	p.commons.removePool(p)
+
 	releaseTargets(all)
 	set.client.CloseIdleConnections()
 	set.failures.close()
-	return nil
 }
 
 // serveLocked starts the scrapes of one tick. The clock calls it with mu held and waits for it, so
 // it must not block.
 func (p *Pool) serveLocked(r schedule.Round) {
 	p.set.metrics.slotsMissed.Add(float64(r.Missed))
+
 	p.driveLocked(func() {
 		for _, d := range r.Due {
 			if t := p.activateLocked(d.Key); t != nil {
 				p.serveSlotLocked(t, d)
 			}
 		}
+
 		for _, l := range r.Lost {
-			if t := p.targets[l.Key]; t != nil {
-				p.handleLostSlotLocked(t, l)
+			if t := p.active.byKey[l.Key]; t != nil {
+				p.handovers.moves.handleLostSlot(t, l)
 			}
 		}
-		p.driver.Announce(r.Moves)
-	})
-	p.deactivateLocked(time.Now())
-}
 
-// serveSlotLocked serves a slot of t. The caller must hold mu.
-func (p *Pool) serveSlotLocked(t *target, d schedule.Due) {
-	former, unconfirmed := d.From, t.move != nil
-	if unconfirmed {
-		if t.isGone() {
-			p.checkMoveLocked(t, d.Slot, "")
-			return
-		}
-		if len(t.move.open) == 0 {
-			former = "" // no other node has scraped the target, so no samples are on their way
-		}
-		p.clearMoveLocked(t)
-	}
-	if p.driver.Acquire(t, d.Slot, former) {
-		p.startScrapeLocked(t, d, unconfirmed)
-	}
+		p.handovers.driver.Announce(r.Moves)
+	})
+
+	p.active.deactivateIdle(time.Now())
 }
 
 // maxPendingScrapes is the number of running and waiting scrapes that a target may have. Further
 // slots are skipped.
 const maxPendingScrapes = 2
 
-// startScrapeLocked starts a scrape; see job for unconfirmed. The caller must hold mu.
-func (p *Pool) startScrapeLocked(t *target, d schedule.Due, unconfirmed bool) {
+// serveSlotLocked serves a slot of t. The caller must hold mu.
+func (p *Pool) serveSlotLocked(t *target, d schedule.Due) {
+	unconfirmed := t.move != nil // acquireLocked ends the move
+	if !p.handovers.acquireLocked(t, d) {
+		return
+	}
+
 	if t.pendingScrapes == maxPendingScrapes {
 		p.set.metrics.slotsMissed.Inc()
 		p.set.log.Warn("scrape skipped: the previous one of this target is still running", "target", t.id.Shown)
 		return
 	}
-	now := time.Now()
-	j := &job{
-		set: p.set, sink: p.sink, t: t, id: t.id, slot: d.Slot, late: d.Late, caughtUp: d.CaughtUp,
-		previousOwner: t.custody.Former(), returned: t.returned, scheduledAt: now, start: now, err: cmp.Or(p.targetLimitErr, t.backoff.skipSlot()), hold: t.hold,
-		size: t.size, contentType: t.contentType, connCutoff: p.connCutoffLocked(t, now), unconfirmed: unconfirmed,
-	}
-	j.isNew = t.served.IsZero() && d.From == "" && !d.CaughtUp
-	j.renew = !t.served.IsZero() && !j.connCutoff.Before(t.served)
-	idle := t.pendingScrapes == 0 && t.isDone()
-	t.pendingScrapes++
-	t.returned, t.confirmed, t.served = false, false, d.Slot
-	switch canFetch := j.err == nil && p.set.credentials != nil && t.id.addr != "" && t.unusual != t.id; {
-	case canFetch && idle:
-		p.requestLocked(j)
-	case canFetch && j.id.usesTLS():
-		p.requestLaterLocked(j)
-	default:
-		p.enqueueTaskLocked(t, func() {
-			j.start = time.Now()
-			p.finishScrape(j, p.scrapeWithNetHTTP(j))
-		})
-	}
+
+	backoffErr := t.backoff.skipSlot()
+	j := newJob(t, d)
+	j.set = p.set
+	j.sink = p.sink
+	j.err = cmp.Or(p.inventory.limitErr, backoffErr)
+	j.unconfirmed = unconfirmed
+	p.scraper.startLocked(j)
 }
 
-// enqueueTaskLocked runs work in a goroutine, after all earlier tasks of t. Two slots that are due
-// together after a delay are thus served in order, which a mutex would not guarantee. The caller
-// must hold mu.
-func (p *Pool) enqueueTaskLocked(t *target, work func()) {
-	before, done := t.lastTask, make(chan struct{})
-	t.lastTask = done
-	p.wg.Go(func() {
-		defer t.finishTask(done)
-		if before != nil {
-			<-before
+// finishScrape counts the slot of a scrape and records its result.
+func (p *Pool) finishScrape(j *job, r walk.Result) {
+	j.set.countSlot(j, &r)
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	j.t.endScrape(j, r.Err)
+	p.handovers.reportScrapeLocked(j, &r)
+}
+
+// ReceiveMessage handles messages from another node's pool of the same name. It returns at once.
+func (p *Pool) ReceiveMessage(from string, payload []byte) {
+	p.mu.Lock()
+	log := p.set.log
+	closing := p.closing
+	p.mu.Unlock()
+	if closing {
+		return
+	}
+
+	messages := post.Decode(log, from, payload)
+	p.clock.Align(handover.FindScheduled(messages))
+	p.handleMessages(from, messages)
+	p.commons.answerQueries(from, messages)
+}
+
+// handleMessages handles messages, some of which may be about the targets of other pools. A pool
+// that is stopping ignores them, because Run waits only for work that began before.
+func (p *Pool) handleMessages(from string, messages []handover.Message) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closing {
+		return
+	}
+
+	p.driveLocked(func() {
+		for _, m := range messages {
+			if m.Kind == handover.Given { // it may come before the first slot here
+				p.activateLocked(m.Key)
+			}
+			if t := p.active.byKey[m.Key]; t != nil {
+				p.handovers.receiveLocked(t, from, m)
+			}
 		}
-		work()
 	})
+}
+
+// checkOverdue advances the handovers when their recheckTimer fires.
+func (p *Pool) checkOverdue() {
+	defer p.tasks.Supervisor().Recover()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closing {
+		return
+	}
+
+	p.handovers.recheck.markFired()
+	p.driveLocked(p.handovers.moves.checkOverdue)
+}
+
+// driveLocked is like handovers.driveLocked, and then passes the deleted targets to the clock. The
+// caller must hold mu.
+func (p *Pool) driveLocked(f func()) {
+	p.handovers.driveLocked(f)
+	p.scheduleLocked(nil)
 }

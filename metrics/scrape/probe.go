@@ -12,14 +12,21 @@ import (
 func (p *Pool) NewProbe(key owner.Key) *probe.Target {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	e, ok := p.list.find(key)
+
+	e, ok := p.inventory.list.find(key)
 	if !ok || e.isLocal {
 		return nil
 	}
-	set, id := p.set, e.buildIdentity(p.set)
+
+	set := p.set
+	id := e.buildIdentity(set)
 	proxy := set.cfg.HTTP.ProxyConfig // a copy, because Proxy stores its result
 	return &probe.Target{
-		URL: id.url, Header: http.Header{"Accept": set.accept, "User-Agent": {userAgent}}, Timeout: id.Timeout,
-		Client: set.client, Dial: set.cfg.Dial, Proxy: proxy.Proxy(),
+		URL:     id.url,
+		Header:  http.Header{"Accept": set.accept, "User-Agent": {userAgent}},
+		Timeout: id.Timeout,
+		Client:  set.client,
+		Dial:    set.cfg.Dial,
+		Proxy:   proxy.Proxy(),
 	}
 }

@@ -50,6 +50,7 @@ func (p Protocol) mediaType() string {
 // last choice.
 func acceptHeader(protocols []Protocol, scheme model.EscapingScheme) string {
 	const maxWeight = 6 // one more than there are protocols
+
 	var b strings.Builder
 	for i, p := range protocols {
 		b.WriteString(p.contentType())
@@ -58,6 +59,7 @@ func acceptHeader(protocols []Protocol, scheme model.EscapingScheme) string {
 		}
 		fmt.Fprintf(&b, ";q=0.%d,", maxWeight-i)
 	}
+
 	fmt.Fprintf(&b, "*/*;q=0.%d", maxWeight-len(protocols))
 	return b.String()
 }

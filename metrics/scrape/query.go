@@ -7,10 +7,11 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/handover"
+	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A scrapeHistory summarizes the scrapes of a target on this node, for responses to the
+// A scrapeHistory summarises the scrapes of a target on this node, for responses to the
 // queries of former owners (confirm.go). Times are Unix ms.
 type scrapeHistory struct {
 	last   int64 // slot of the last scrape that the sink accepted; 0: none
@@ -48,16 +49,21 @@ type deferredQuery struct {
 // answerQueries responds to the queries among the messages of a node, including
 // queries for targets that no pool has.
 func (c *Commons) answerQueries(from string, messages []handover.Message) {
-	queries := slices.DeleteFunc(slices.Clone(messages), func(m handover.Message) bool { return m.Kind != handover.Query })
+	queries := slices.DeleteFunc(slices.Clone(messages), func(m handover.Message) bool {
+		return m.Kind != handover.Query
+	})
+
 	c.mu.Lock()
 	outbox := c.outbox
 	c.mu.Unlock()
 	if len(queries) == 0 || outbox == nil {
 		return
 	}
+
 	for _, p := range c.listPools() {
 		queries = p.answerQueries(from, queries)
 	}
+
 	for _, q := range queries {
 		outbox.Send(from, c.deleted.get(q.Key).buildResponse(q))
 	}
@@ -68,34 +74,39 @@ func (c *Commons) answerQueries(from string, messages []handover.Message) {
 func (p *Pool) answerQueries(from string, queries []handover.Message) []handover.Message {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	return slices.DeleteFunc(queries, func(q handover.Message) bool {
-		t := p.targets[q.Key]
+		t := p.active.byKey[q.Key]
 		if t == nil {
 			return false
 		}
-		if t.pendingScrapes > 0 {
-			t.queries = slices.DeleteFunc(t.queries, func(d deferredQuery) bool { return d.from == from })
-			t.queries = append(t.queries, deferredQuery{from: from, query: q})
-			return true
-		}
-		response := t.history.buildResponse(q)
-		if response.Kind == handover.Unserved {
-			return false // another pool may have the same target
-		}
-		p.outbox.Send(from, response)
-		return true
+		return t.tryAnswerQuery(p.outbox, from, q)
 	})
 }
 
-// answerDeferredLocked responds to the queries that waited for a scrape of t. The caller must hold
-// mu.
-func (p *Pool) answerDeferredLocked(t *target) {
-	if len(t.queries) > 0 && p.targets[t.id.key] == t {
-		for _, d := range t.queries {
-			p.outbox.Send(d.from, t.history.buildResponse(d.query))
-		}
+// tryAnswerQuery responds to a query, or defers it until the pending scrape of t ends. It returns
+// false if t was not scraped since the query's slot. The caller must hold the pool's mu.
+func (t *target) tryAnswerQuery(outbox *post.Outbox, from string, q handover.Message) bool {
+	if t.pendingScrapes > 0 {
+		t.queries = slices.DeleteFunc(t.queries, func(d deferredQuery) bool { return d.from == from })
+		t.queries = append(t.queries, deferredQuery{from: from, query: q})
+		return true
 	}
-	t.queries = nil
+
+	response := t.history.buildResponse(q)
+	if response.Kind == handover.Unserved {
+		return false // another pool may have the same target
+	}
+	outbox.Send(from, response)
+	return true
+}
+
+// answerDeferredQueries responds to the queries that waited for a scrape of t. The caller must hold
+// the pool's mu.
+func (t *target) answerDeferredQueries(outbox *post.Outbox) {
+	for _, d := range t.queries {
+		outbox.Send(d.from, t.history.buildResponse(d.query))
+	}
 }
 
 // pruneInterval is the minimum time between two passes over the deleted targets.
@@ -121,15 +132,18 @@ func (d *deletedTargets) add(key owner.Key, h scrapeHistory, interval time.Durat
 	if now.After(expires) {
 		return
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.entries == nil {
 		d.entries = map[owner.Key]deletedTarget{}
 	}
+
 	if now.Sub(d.pruned) >= pruneInterval {
 		maps.DeleteFunc(d.entries, func(_ owner.Key, e deletedTarget) bool { return now.After(e.expires) })
 		d.pruned = now
 	}
+
 	d.entries[key] = deletedTarget{history: h, expires: expires}
 }
 

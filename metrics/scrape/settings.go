@@ -7,10 +7,12 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/url"
 	"reflect"
 	"time"
 
 	"github.com/prometheus/common/config"
+	"github.com/prometheus/common/model"
 
 	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
@@ -39,6 +41,7 @@ func newSettings(cfg Config, before *settings) (*settings, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+
 	s := &settings{
 		cfg:            cfg,
 		accept:         []string{acceptHeader(cfg.Protocols, cfg.EscapingScheme)},
@@ -51,26 +54,33 @@ func newSettings(cfg Config, before *settings) (*settings, error) {
 	s.cfg.DefaultType = cfg.Fallback.mediaType()
 	s.header = "User-Agent: " + userAgent + "\r\nAccept: " + s.accept[0] +
 		"\r\nAccept-Encoding: " + s.acceptEncoding[0] + "\r\n"
+
 	if before != nil && reflect.DeepEqual(before.cfg.HTTP, cfg.HTTP) {
-		s.client, s.credentials = before.client, before.credentials
+		s.client = before.client
+		s.credentials = before.credentials
 	} else {
 		client, err := newClient(&cfg)
 		if err != nil {
 			return nil, err
 		}
-		s.client, s.credentials = client, httpauth.New(cfg.HTTP)
+		s.client = client
+		s.credentials = httpauth.New(cfg.HTTP)
 		if before != nil {
 			s.credentials.InheritTLS(before.credentials)
 		}
 	}
+
 	s.inheritFrom(before)
 	return s, nil
 }
 
 // useCommons makes s use the shared resources of c.
 func (s *settings) useCommons(c *Commons) {
-	s.cfg.Commons, s.metrics, s.depot = c, c.metrics, c.depot
-	s.jobLabel, s.cfg.Limits.Room = cmp.Or(c.name, s.cfg.JobName), c.defaultBodyLimit
+	s.cfg.Commons = c
+	s.cfg.Limits.Room = c.defaultBodyLimit
+	s.metrics = c.metrics
+	s.depot = c.depot
+	s.jobLabel = cmp.Or(c.name, s.cfg.JobName)
 }
 
 // inheritFrom takes over the state that outlives a configuration change.
@@ -80,10 +90,12 @@ func (s *settings) inheritFrom(before *settings) {
 		return
 	}
 	s.useCommons(before.cfg.Commons)
+
 	s.failures = before.failures
 	if s.cfg.FailureLog != before.cfg.FailureLog {
 		s.failures = newFailureLog(s.cfg.FailureLog, s.log)
 	}
+
 	s.generation = before.generation
 	if !sameSeries(s.cfg, before.cfg) {
 		s.generation++
@@ -98,24 +110,37 @@ const userAgent = "divvy"
 // pool that needs none of its features gets a plain transport instead.
 func newClient(cfg *Config) (*http.Client, error) {
 	client, err := buildClient(cfg)
-	if isPrivate := cfg.IsPrivate; err == nil && client.CheckRedirect == nil && isPrivate != nil {
-		client.CheckRedirect = func(next *http.Request, via []*http.Request) error {
-			if addr := net.JoinHostPort(next.URL.Hostname(), cmp.Or(next.URL.Port(), "80")); isPrivate(addr) && next.URL.Host != via[0].URL.Host {
-				return fmt.Errorf("the target redirects to %s, the collector's in-memory address", addr)
-			}
-			if len(via) >= 10 { // as without this function
-				return errors.New("stopped after 10 redirects")
-			}
-			return nil
-		}
+	if err != nil {
+		return nil, err
 	}
-	return client, err
+
+	if client.CheckRedirect == nil && cfg.IsPrivate != nil {
+		client.CheckRedirect = rejectPrivateRedirects(cfg.IsPrivate)
+	}
+	return client, nil
+}
+
+// rejectPrivateRedirects returns a redirect policy that rejects a private address, unless it is the
+// target's own.
+func rejectPrivateRedirects(isPrivate func(addr string) bool) func(*http.Request, []*http.Request) error {
+	return func(next *http.Request, via []*http.Request) error {
+		addr := net.JoinHostPort(next.URL.Hostname(), cmp.Or(next.URL.Port(), "80"))
+		if isPrivate(addr) && next.URL.Host != via[0].URL.Host {
+			return fmt.Errorf("the target redirects to %s, the collector's in-memory address", addr)
+		}
+
+		if len(via) >= 10 { // as without this function
+			return errors.New("stopped after 10 redirects")
+		}
+		return nil
+	}
 }
 
 func buildClient(cfg *Config) (*http.Client, error) {
 	if isPlainHTTPConfig(cfg) {
 		return newPlainClient(cfg), nil
 	}
+
 	var opts []config.HTTPClientOption
 	if cfg.Dial != nil {
 		opts = append(opts, config.WithDialContextFunc(config.DialContextFunc(cfg.Dial)))
@@ -152,22 +177,58 @@ func newPlainClient(cfg *Config) *http.Client {
 		WriteBufferSize:     1 << 10,
 		ReadBufferSize:      1 << 10,
 	}}
+
 	if !cfg.HTTP.FollowRedirects {
 		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
 	return client
 }
 
-// sameSeries reports whether a and b give series the same labels and meaning. It clears the
-// irrelevant fields before comparing. A new field that is missing here only causes series to be
-// resolved once too often, which is harmless.
-func sameSeries(a, b Config) bool {
-	for _, c := range []*Config{&a, &b} {
-		c.Interval, c.Timeout, c.HTTP = time.Second, time.Second, config.HTTPClientConfig{}
-		c.Limits, c.TargetLimit = walk.Limits{BucketFactor: c.Limits.BucketFactor}, 0
-		c.Compression, c.Protocols, c.FailureLog, c.IsPrivate, c.Here = false, nil, "", nil, nil
-		c.View, c.Lease, c.Log, c.Registry, c.Dial, c.Commons = nil, nil, nil, nil, nil, nil
-		c.SendMessage, c.Tell, c.Reaches, c.Live, c.Flow, c.Memory = nil, nil, nil, nil, nil, nil
+// A seriesConfig has the fields of a Config that may affect the labels or the meaning of series. A
+// field too many only causes series to be resolved once too often. A missing one would leave them
+// outdated, so a test requires a decision for each field of Config.
+type seriesConfig struct {
+	JobName        string
+	MetricsPath    string
+	Scheme         string
+	Params         url.Values
+	Host           string
+	ExcludedLabels []string
+	FinalKeys      bool
+	Self           string
+
+	Fallback       Protocol
+	EscapingScheme model.EscapingScheme
+	Rules          walk.Rules // of its limits, only BucketFactor
+
+	NativeHistograms  bool
+	ClassicHistograms bool
+	ConvertToNHCB     bool
+}
+
+func newSeriesConfig(cfg *Config) seriesConfig {
+	rules := cfg.Rules
+	rules.Limits = walk.Limits{BucketFactor: cfg.Limits.BucketFactor}
+
+	return seriesConfig{
+		JobName:           cfg.JobName,
+		MetricsPath:       cfg.MetricsPath,
+		Scheme:            cfg.Scheme,
+		Params:            cfg.Params,
+		Host:              cfg.Host,
+		ExcludedLabels:    cfg.ExcludedLabels,
+		FinalKeys:         cfg.FinalKeys,
+		Self:              cfg.Self,
+		Fallback:          cfg.Fallback,
+		EscapingScheme:    cfg.EscapingScheme,
+		Rules:             rules,
+		NativeHistograms:  cfg.NativeHistograms,
+		ClassicHistograms: cfg.ClassicHistograms,
+		ConvertToNHCB:     cfg.ConvertToNHCB,
 	}
-	return reflect.DeepEqual(a, b)
+}
+
+// sameSeries reports whether a and b give series the same labels and meaning.
+func sameSeries(a, b Config) bool {
+	return reflect.DeepEqual(newSeriesConfig(&a), newSeriesConfig(&b))
 }

@@ -55,7 +55,7 @@ func TestChangedPoolEqualsANewOne(t *testing.T) {
 			if diff := cmp.Diff(describePool(fresh), describePool(changed), cmp.Comparer(labels.Equal)); diff != "" {
 				t.Fatalf("seed %d, step %d: %s", seed, step, diff)
 			}
-			for _, e := range changed.list.entries {
+			for _, e := range changed.inventory.list.entries {
 				if random.IntN(6) == 0 {
 					changed.activateLocked(e.key)
 				}

@@ -35,7 +35,7 @@ func BenchmarkTargets(b *testing.B) {
 			var spent time.Duration
 			for b.Loop() {
 				p := poolOf(b, found)
-				for _, e := range p.list.entries {
+				for _, e := range p.inventory.list.entries {
 					p.activateLocked(e.key).custody.Due(time.Now(), "")
 				}
 				ctx, cancel := context.WithCancel(b.Context())

@@ -12,10 +12,10 @@ func TestTasksOfTargetRunInOrder(t *testing.T) {
 	var order []int
 	p.mu.Lock()
 	for i := range 200 {
-		p.enqueueTaskLocked(&tg, func() { order = append(order, i) })
+		p.tasks.enqueueLocked(&tg, func() { order = append(order, i) })
 	}
 	p.mu.Unlock()
-	p.wg.Wait()
+	p.tasks.Wait()
 	if len(order) != 200 || !slices.IsSorted(order) {
 		t.Errorf("done in the order %v", order)
 	}

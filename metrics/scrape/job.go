@@ -6,8 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
-	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
+	"github.com/divvy-collector/divvy/fleet/schedule"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -50,6 +49,27 @@ type job struct {
 	unconfirmed bool
 }
 
+// newJob returns the job for a slot of t, without its settings and its sink. The caller must hold
+// the pool's mu.
+func newJob(t *target, d schedule.Due) *job {
+	now := time.Now()
+	return &job{
+		t:             t,
+		id:            t.id,
+		slot:          d.Slot,
+		late:          d.Late,
+		scheduledAt:   now,
+		start:         now,
+		size:          t.size,
+		contentType:   t.contentType,
+		isNew:         t.served.IsZero() && d.From == "" && !d.CaughtUp,
+		caughtUp:      d.CaughtUp,
+		previousOwner: t.custody.Former(),
+		hold:          t.hold,
+		returned:      t.returned,
+	}
+}
+
 // timestamp returns the time of the samples of a scrape that begins at start.
 func (j *job) timestamp(start time.Time) time.Time {
 	late := j.late + start.Sub(j.scheduledAt)
@@ -80,52 +100,4 @@ func (j *job) checkOverdue() error {
 		return errOverdue
 	}
 	return nil
-}
-
-// scrapeWithNetHTTP scrapes the target and appends the samples in one batch. It occupies a
-// goroutine and a buffer while it waits for the target.
-func (p *Pool) scrapeWithNetHTTP(j *job) walk.Result {
-	var pg fetch.Page
-	if j.err == nil {
-		ctx, cancel := context.WithDeadline(context.Background(), j.start.Add(j.id.Timeout))
-		defer cancel()
-		pg, j.err = j.set.fetchPage(ctx, j)
-	}
-	return p.appendPage(j, pg)
-}
-
-// appendPage turns a page, or the error of its fetch, into a batch for the sink. It needs a walk,
-// of which there is one per processor, so its memory does not grow with the number of simultaneous
-// responses.
-func (p *Pool) appendPage(j *job, pg fetch.Page) walk.Result {
-	t := j.t
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	defer j.set.depot.Discard(pg)
-	w := <-p.walks // limits concurrency to the number of processors
-	defer func() { p.walks <- w }()
-	t.cache.Resume(j.returned, j.previousOwner != "" && !j.unconfirmed)
-	visit := walk.Visit{
-		Rules: &j.set.cfg.Rules, Generation: j.set.generation, Target: &j.id.Target, Memory: &t.cache,
-		Sink: j.sink, Hold: j.hold, Start: j.start, Time: j.timestamp(j.start), Page: pg, Err: j.annotateError(),
-		Check: j.checkOverdue, Live: j.set.cfg.Live, Budget: j.set.cfg.Memory,
-	}
-	if j.isNew {
-		visit.UnscrapedSince = p.createdAt
-	}
-
-	var r walk.Result
-	if err := p.wg.Supervisor().Call(func() error { r = w.Take(&visit); return nil }); err != nil {
-		// The page fails its own scrape. A restart would let it interrupt all targets in each interval.
-		w, visit.Page, visit.Err = walk.New(p.commons.seed), fetch.Page{}, err
-		r = w.Take(&visit)
-	}
-	if memory.IsExhausted(r.Err) {
-		j.set.cfg.Memory.NoteFailedScrape(j.id.Shown, r.Err)
-	} else if j.err == nil {
-		j.size, j.contentType = len(pg.Body), pg.ContentType
-		j.set.metrics.bytes[j.set.cfg.View.Load().Distance(j.set.cfg.Self, j.id.place)].Add(float64(j.size))
-	}
-	j.set.observeScrape(t, j, j.start, r)
-	return r
 }

@@ -1,0 +1,124 @@
+package scrape
+
+import (
+	"context"
+	"crypto/tls"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
+	"github.com/divvy-collector/divvy/metrics/scrape/walk"
+)
+
+// A scraper performs the jobs of a pool. It fetches each page with package fetch (request.go) or
+// with net/http, and appends its samples to the job's sink.
+type scraper struct {
+	createdAt time.Time
+	tasks     *taskGroup
+	commons   *Commons
+	finish    func(*job, walk.Result) // called once for each job, without poolMu
+
+	loop *fetch.Loop                // set by Commons.addPool
+	tls  atomic.Pointer[tls.Config] // of its connections in loop
+
+	poolMu  *sync.Mutex // also guards the fields below
+	renewed time.Time   // when Pool.Renew was called last
+	unsent  []*job      // jobs that wait for their credentials
+}
+
+// startLocked starts a job, after the earlier tasks of its target. The caller must hold poolMu.
+func (s *scraper) startLocked(j *job) {
+	t := j.t
+	j.connCutoff = s.connCutoffLocked(t, j.scheduledAt)
+	j.renew = !t.served.IsZero() && !j.connCutoff.Before(t.served)
+
+	wasIdle := t.isIdle()
+	t.beginScrape(j.slot)
+
+	needsNetHTTP := j.set.credentials == nil || t.id.addr == "" || t.unusual == t.id
+	canFetch := j.err == nil && !needsNetHTTP
+	switch {
+	case canFetch && wasIdle:
+		s.requestLocked(j)
+	case canFetch && j.id.usesTLS():
+		s.requestLaterLocked(j)
+	default:
+		s.tasks.enqueueLocked(t, func() {
+			j.start = time.Now()
+			s.finish(j, s.scrapeWithNetHTTP(j))
+		})
+	}
+}
+
+// scrapeWithNetHTTP scrapes the target and appends the samples in one batch. It occupies a
+// goroutine and a buffer while it waits for the target.
+func (s *scraper) scrapeWithNetHTTP(j *job) walk.Result {
+	var pg fetch.Page
+	if j.err == nil {
+		ctx, cancel := context.WithDeadline(context.Background(), j.start.Add(j.id.Timeout))
+		defer cancel()
+		pg, j.err = j.set.fetchPage(ctx, j)
+	}
+
+	return s.appendPage(j, pg)
+}
+
+// appendPage turns a page, or the error of its fetch, into a batch for the sink. It needs a walk,
+// of which there is one per processor, so its memory does not grow with the number of simultaneous
+// responses.
+func (s *scraper) appendPage(j *job, pg fetch.Page) walk.Result {
+	t := j.t
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	defer j.set.depot.Discard(pg)
+
+	w := <-s.commons.walks // limits concurrency to the number of processors
+	defer func() { s.commons.walks <- w }()
+
+	t.cache.Resume(j.returned, j.previousOwner != "" && !j.unconfirmed)
+	visit := walk.Visit{
+		Rules:      &j.set.cfg.Rules,
+		Generation: j.set.generation,
+		Target:     &j.id.Target,
+		Memory:     &t.cache,
+		Sink:       j.sink,
+		Hold:       j.hold,
+		Start:      j.start,
+		Time:       j.timestamp(j.start),
+		Page:       pg,
+		Err:        j.annotateError(),
+		Check:      j.checkOverdue,
+		Live:       j.set.cfg.Live,
+		Budget:     j.set.cfg.Memory,
+	}
+	if j.isNew {
+		visit.UnscrapedSince = s.createdAt
+	}
+
+	var r walk.Result
+	panicErr := s.tasks.Supervisor().Call(func() error {
+		r = w.Take(&visit)
+		return nil
+	})
+	if panicErr != nil {
+		// The page fails its own scrape. A restart would let it interrupt all targets in each interval.
+		w = walk.New(s.commons.seed)
+		visit.Page = fetch.Page{}
+		visit.Err = panicErr
+		r = w.Take(&visit)
+	}
+
+	if memory.IsExhausted(r.Err) {
+		j.set.cfg.Memory.NoteFailedScrape(j.id.Shown, r.Err)
+	} else if j.err == nil {
+		j.size = len(pg.Body)
+		j.contentType = pg.ContentType
+		distance := j.set.cfg.View.Load().Distance(j.set.cfg.Self, j.id.place)
+		j.set.metrics.bytes[distance].Add(float64(j.size))
+	}
+
+	j.set.observeScrape(t, j, j.start, r)
+	return r
+}
