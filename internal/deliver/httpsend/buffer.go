@@ -46,12 +46,14 @@ type bufferReader struct {
 func (r *bufferReader) Read(p []byte) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	switch {
 	case r.buffer == nil:
 		return 0, http.ErrBodyReadAfterClose
 	case len(r.rest) == 0:
 		return 0, io.EOF
 	}
+
 	n := copy(p, r.rest)
 	r.rest = r.rest[n:]
 	return n, nil
@@ -61,9 +63,11 @@ func (r *bufferReader) Read(p []byte) (int, error) {
 func (r *bufferReader) Close() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.buffer != nil {
 		r.buffer.Release()
-		r.buffer, r.rest = nil, nil
+		r.buffer = nil
+		r.rest = nil
 	}
 	return nil
 }

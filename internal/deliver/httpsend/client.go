@@ -84,25 +84,31 @@ func New(cfg Config, dial DialFunc) (*Client, error) {
 	if cfg.RoundRobinDNS {
 		dial = dialRandomAddress(dial)
 	}
+
 	if !(deliver.Place{URL: cfg.URL}).HasUsableURL() {
 		return &Client{cfg: cfg, pool: &http.Client{Transport: new(http.Transport)}}, nil
 	}
+
 	u, _ := url.Parse(cfg.URL)
 	pool, err := newLibraryClient(cfg, dial)
 	if err != nil {
 		return nil, err
 	}
+
 	library := *pool
 	if cfg.Signer != nil {
-		if library.Transport, err = cfg.Signer.WrapTransport(pool.Transport); err != nil {
+		library.Transport, err = cfg.Signer.WrapTransport(pool.Transport)
+		if err != nil {
 			return nil, err
 		}
 	}
+
 	c := &Client{cfg: cfg, url: u, header: http.Header{}, library: &library, pool: pool}
 	for name, value := range cfg.Headers {
 		c.header.Set(name, value)
 	}
 	c.header.Set("User-Agent", deliver.UserAgent())
+
 	c.plain = newPlainClient(c, dial)
 	return c, nil
 }
@@ -114,6 +120,7 @@ func dialRandomAddress(dial DialFunc) DialFunc {
 		if err != nil {
 			return dial(ctx, network, addr)
 		}
+
 		list, err := net.DefaultResolver.LookupHost(ctx, host)
 		if err != nil || len(list) == 0 {
 			return dial(ctx, network, addr)
@@ -127,12 +134,14 @@ func (c *Client) Post(ctx context.Context, r Request) deliver.Reply {
 	if c.url == nil {
 		return deliver.Reply{Err: errors.New("url must be http://host/path or https://host/path")}
 	}
+
 	if c.renewal.IsDue(r.Attempt) {
 		c.pool.CloseIdleConnections()
 		if c.plain != nil {
 			c.plain.Renew()
 		}
 	}
+
 	if reply, ok := c.postPlain(ctx, r); ok {
 		return reply
 	}
@@ -152,9 +161,11 @@ func (c *Client) resolveURL(r Request) *url.URL {
 	if r.Path == "" && r.Query == "" {
 		return c.url
 	}
+
 	base := *c.url
 	base.Path = cmp.Or(base.Path, "/")
 	u := base.JoinPath(r.Path)
+
 	if u.RawQuery != "" && r.Query != "" {
 		u.RawQuery += "&" + r.Query
 	}

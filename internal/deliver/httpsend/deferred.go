@@ -17,10 +17,16 @@ func newLibraryClient(cfg Config, dial DialFunc) (*http.Client, error) {
 	build := func() (*http.Client, error) {
 		return httpauth.NewClient(cfg.HTTP, cfg.Name, config.WithDialContextFunc(dial))
 	}
+
 	client, err := build()
-	if err == nil || !cfg.AllowDefects || !errors.Is(err, fs.ErrNotExist) && !hasInvalidPEM(cfg.HTTP.TLSConfig) {
+	if err == nil {
+		return client, nil
+	}
+	canDefer := cfg.AllowDefects && (errors.Is(err, fs.ErrNotExist) || hasInvalidPEM(cfg.HTTP.TLSConfig))
+	if !canDefer {
 		return client, err
 	}
+
 	client = &http.Client{Transport: &deferredTransport{build: build}}
 	if !cfg.HTTP.FollowRedirects {
 		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
@@ -32,8 +38,10 @@ func newLibraryClient(cfg Config, dial DialFunc) (*http.Client, error) {
 func hasInvalidPEM(c config.TLSConfig) bool {
 	inline := config.TLSConfig{CA: c.CA}
 	if c.Cert != "" && c.Key != "" {
-		inline.Cert, inline.Key = c.Cert, c.Key
+		inline.Cert = c.Cert
+		inline.Key = c.Key
 	}
+
 	_, err := config.NewTLSConfig(&inline)
 	return err != nil
 }
@@ -49,6 +57,7 @@ type deferredTransport struct {
 func (t *deferredTransport) loadClient() (_ *http.Client, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.client == nil {
 		t.client, err = t.build()
 	}
@@ -69,6 +78,7 @@ func (t *deferredTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 func (t *deferredTransport) CloseIdleConnections() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.client != nil {
 		t.client.CloseIdleConnections()
 	}

@@ -21,6 +21,7 @@ const (
 func (c *Client) postWithLibrary(ctx context.Context, r Request) deliver.Reply {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.resolveURL(r).String(), bytes.NewReader(r.body()))
 	if err != nil {
 		return deliver.Reply{Err: err}
@@ -31,23 +32,30 @@ func (c *Client) postWithLibrary(ctx context.Context, r Request) deliver.Reply {
 	}
 	req.Header = c.mergeHeader(r.Header)
 	req.Host = cmp.Or(c.header.Get("Host"), req.Host) // net/http ignores it in the header
+
 	resp, err := c.library.Do(req)
 	if err != nil {
 		return deliver.Reply{Err: err}
 	}
 	defer resp.Body.Close()
+
 	if method := resp.Request.Method; method != http.MethodPost {
 		// The redirect has dropped the body, so no status confirms it.
-		return deliver.Reply{Err: fmt.Errorf("redirected to %s as %s: set url to where the receiver is", resp.Request.URL.Redacted(), method)}
+		err := fmt.Errorf("redirected to %s as %s: set url to where the receiver is", resp.Request.URL.Redacted(), method)
+		return deliver.Reply{Err: err}
 	}
+
 	if r.OnHeader != nil {
 		for name, values := range resp.Header {
 			r.OnHeader([]byte(name), []byte(values[0]))
 		}
 	}
+
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponse)) // the status is valid even if the body cannot be read
 	return deliver.Reply{
-		Status: resp.StatusCode, Text: shortenBody(body), RetryAfter: deliver.RetryAfter(resp.Header.Get("Retry-After"), time.Now()),
+		Status:     resp.StatusCode,
+		Text:       shortenBody(body),
+		RetryAfter: deliver.RetryAfter(resp.Header.Get("Retry-After"), time.Now()),
 	}
 }
 
@@ -69,5 +77,7 @@ func shortenBody(body []byte) string {
 	if len(body) <= deliver.MaxText {
 		return deliver.Text(body)
 	}
-	return deliver.Text(body[:deliver.MaxText]) + " … " + deliver.Text(body[max(deliver.MaxText, len(body)-maxTail):])
+
+	tailStart := max(deliver.MaxText, len(body)-maxTail)
+	return deliver.Text(body[:deliver.MaxText]) + " … " + deliver.Text(body[tailStart:])
 }

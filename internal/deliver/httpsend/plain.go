@@ -29,9 +29,12 @@ type plainClient struct {
 // newPlainClient returns nil if the endpoint needs net/http.
 func newPlainClient(c *Client, dial DialFunc) *plainClient {
 	credentials := httpauth.New(c.cfg.HTTP)
-	if c.cfg.Signer != nil || c.cfg.PreferHTTP2 && c.url.Scheme == "https" || !post.Supports(c.url) || credentials == nil || !post.Sends(c.cfg.Headers) {
+	wantsHTTP2 := c.cfg.PreferHTTP2 && c.url.Scheme == "https"
+	isSupported := post.Supports(c.url) && credentials != nil && post.Sends(c.cfg.Headers)
+	if c.cfg.Signer != nil || wantsHTTP2 || !isSupported {
 		return nil
 	}
+
 	p := &plainClient{Client: post.New(c.url, post.Dial(dial)), credentials: credentials}
 	for name := range c.header {
 		p.fields = append(p.fields, Field{name, c.header.Get(name)})
@@ -48,6 +51,8 @@ func isInvalid(f Field) bool { return !httpguts.ValidHeaderFieldValue(f.Value) }
 func (p *plainClient) formatHeader(own []Field, c *httpauth.Credentials) string {
 	var b strings.Builder
 	b.Grow(256 + len(c.Header) + len(c.Authorization))
+
+	// An Authorization field with a value replaces the configured credentials.
 	authorization := c.Authorization
 	write := func(f Field) {
 		if f.Name == "Authorization" && authorization != "" {
@@ -56,11 +61,13 @@ func (p *plainClient) formatHeader(own []Field, c *httpauth.Credentials) string 
 			}
 			authorization = ""
 		}
+
 		b.WriteString(f.Name)
 		b.WriteString(": ")
 		b.WriteString(f.Value)
 		b.WriteString("\r\n")
 	}
+
 	for _, f := range p.fields {
 		if !slices.ContainsFunc(own, func(o Field) bool { return o.Name == f.Name }) {
 			write(f)
@@ -69,6 +76,7 @@ func (p *plainClient) formatHeader(own []Field, c *httpauth.Credentials) string 
 	for _, f := range own {
 		write(f)
 	}
+
 	b.WriteString(c.Header)
 	b.WriteString(authorization)
 	return b.String()
@@ -80,12 +88,19 @@ func (c *Client) postPlain(ctx context.Context, r Request) (reply deliver.Reply,
 	if p == nil || p.needsFallback.Load() || slices.ContainsFunc(r.Header, isInvalid) {
 		return reply, false
 	}
+
 	to := c.resolveURL(r)
 	credentials, err := p.credentials.Load()
 	if err != nil || !post.Supports(to) {
 		return reply, false // net/http reports the error
 	}
-	request := post.Request{Fields: p.formatHeader(r.Header, credentials), Body: r.body(), Timeout: c.cfg.Timeout, TLS: credentials.TLS}
+
+	request := post.Request{
+		Fields:  p.formatHeader(r.Header, credentials),
+		Body:    r.body(),
+		Timeout: c.cfg.Timeout,
+		TLS:     credentials.TLS,
+	}
 	if to != c.url {
 		request.URI = to.RequestURI()
 	}
@@ -96,6 +111,7 @@ func (c *Client) postPlain(ctx context.Context, r Request) (reply deliver.Reply,
 			r.OnHeader(name, value)
 		}
 	}
+
 	resp, err := p.Post(ctx, request)
 	switch {
 	case errors.Is(err, tlsclient.ErrHandshake):
@@ -109,6 +125,8 @@ func (c *Client) postPlain(ctx context.Context, r Request) (reply deliver.Reply,
 	case err != nil:
 		return deliver.Reply{Err: &url.Error{Op: "Post", URL: to.Redacted(), Err: err}}, true
 	}
-	reply.Status, reply.Text = resp.Code, shortenBody(resp.Body)
+
+	reply.Status = resp.Code
+	reply.Text = shortenBody(resp.Body)
 	return reply, true
 }

@@ -43,7 +43,8 @@ func (a *announcer) addReply(to string, query bool) {
 // time.
 func (t *Tracker) RecordHandover(successor string, oldest time.Time) {
 	if t.successor != successor {
-		t.successor, t.oldest = successor, oldest
+		t.successor = successor
+		t.oldest = oldest
 	}
 }
 
@@ -71,7 +72,8 @@ func (t *Tracker) composeMessage(l Local, waitsFor string, stalled bool, now tim
 	}
 
 	if l.Window > 0 && t.successor != "" && now.Sub(t.oldest) >= behindAfter {
-		m.Successor, m.SuccessorHead = t.successor, t.oldest
+		m.Successor = t.successor
+		m.SuccessorHead = t.oldest
 	}
 	t.successor = ""
 	return m
@@ -99,7 +101,9 @@ func (t *Tracker) askSilentMembers(plan *Plan, l Local, now time.Time) {
 }
 
 func (m *Message) setBacklog(l Local) {
-	m.Oldest, m.Items, m.Bytes = l.Head, l.Items, l.Bytes
+	m.Oldest = l.Head
+	m.Items = l.Items
+	m.Bytes = l.Bytes
 	if l.Window > 0 {
 		m.Head = l.Head
 		m.Active = l.Active
@@ -143,34 +147,41 @@ func (t *Tracker) listAudience(l Local, now time.Time) []string {
 			all = append(all, name)
 		}
 	}
+
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
 // listRecipients returns the nodes that need m.
 func (t *Tracker) listRecipients(m Message, l Local, now time.Time) []string {
-	audience, recipients := t.listAudience(l, now), map[string]bool{}
+	audience := t.listAudience(l, now)
 	broadcast := t.isBroadcastDue(m, l.Policy)
 	if broadcast {
 		t.last = m
 	}
 	t.wasBehind = t.wasBehind || m.isNotable()
 
+	recipients := map[string]bool{}
+	hasNews := m.isNotable() || m.Query
 	for _, name := range audience {
 		_, notified := slices.BinarySearch(t.notified, name)
-		if broadcast || !notified && (m.isNotable() || m.Query) {
+		if broadcast || (!notified && hasNews) {
 			recipients[name] = true
 		}
 	}
+
 	for name, query := range t.replies {
 		// A queue that is behind sends heartbeats anyway, and its replies would cause replies.
 		// It only corrects a peer that waits for it without need.
 		p := t.peers[name]
-		if query || !m.isNotable() || p != nil && p.isWaitingFor(t.self) && !m.Head.Before(p.Head) {
+		waitsNeedlessly := p != nil && p.isWaitingFor(t.self) && !m.Head.Before(p.Head)
+		if query || !m.isNotable() || waitsNeedlessly {
 			recipients[name] = true
 		}
 	}
-	if m.Failed.After(t.failed) { // the peers that wait need a fresh failure to time out
+
+	// The peers that wait need a fresh failure to time out.
+	if m.Failed.After(t.failed) {
 		t.failed = m.Failed
 		for name, p := range t.peers {
 			if p.mayBeWaitingFor(t.self) && !p.isSilent(now) {
@@ -178,28 +189,41 @@ func (t *Tracker) listRecipients(m Message, l Local, now time.Time) []string {
 			}
 		}
 	}
-	if m.WaitsFor != "" && (recipients[m.WaitsFor] || now.Sub(t.reminded) >= reminderInterval) {
-		recipients[m.WaitsFor], t.reminded = true, now
+
+	isReminderDue := now.Sub(t.reminded) >= reminderInterval
+	if m.WaitsFor != "" && (recipients[m.WaitsFor] || isReminderDue) {
+		recipients[m.WaitsFor] = true
+		t.reminded = now
 	}
-	t.notified, t.replies = audience, nil
+
+	t.notified = audience
+	t.replies = nil
 	return slices.Sorted(maps.Keys(recipients))
 }
 
 // isBroadcastDue reports whether all peers need m.
 func (t *Tracker) isBroadcastDue(m Message, p Policy) bool {
-	last, elapsed := t.last, m.Sent.Sub(t.last.Sent)
+	last := t.last
+	elapsed := m.Sent.Sub(last.Sent)
+	isHeartbeatDue := elapsed >= heartbeat || elapsed < 0
+	hasFailureChanged := m.Failing != last.Failing || (m.Failing && m.Probe != last.Probe)
+
 	switch {
 	case !m.isNotable():
 		return last.isNotable()
-	case !last.isNotable(), elapsed >= heartbeat, elapsed < 0, m.Successor != "", m.Head.Before(last.Head):
+	case !last.isNotable(), isHeartbeatDue, m.Successor != "":
 		return true
-	case m.Stalled != last.Stalled, m.Failing != last.Failing, m.Failing && m.Probe != last.Probe, m.Head.IsZero() != last.Head.IsZero():
+	case m.Stalled != last.Stalled, hasFailureChanged:
+		return true
+	case m.Head.Before(last.Head), m.Head.IsZero() != last.Head.IsZero():
 		return true
 	case m.Head.Equal(last.Head):
 		return false
 	case !p.Strict:
 		return m.Head.Sub(last.Head) > p.Window/12
 	}
+
 	// Peers may wait for the head to pass a barrier.
-	return elapsed >= time.Second || m.WaitsFor != "" || !m.Head.Truncate(barrierStep).Equal(last.Head.Truncate(barrierStep))
+	hasPassedBarrier := !m.Head.Truncate(barrierStep).Equal(last.Head.Truncate(barrierStep))
+	return elapsed >= time.Second || m.WaitsFor != "" || hasPassedBarrier
 }

@@ -47,12 +47,16 @@ type Barriers struct {
 // now, and nodes whose barriers differ deliver one after the other.
 func (b *Barriers) SetView(view owner.View, now time.Time) {
 	b.applyDueChanges(now)
+
 	// The change may have taken effect already, for example after a crash. A caller that has not
 	// checked the view recently may also have missed a change and its reversal.
 	if now.Sub(b.seen) > maxViewGap || !hasSameOwners(view, b.view, now) {
 		b.change = now
 	}
-	b.view, b.seen, b.scheduled = view, now, view.Dates(now, now.AddDate(1, 0, 0))
+
+	b.view = view
+	b.seen = now
+	b.scheduled = view.Dates(now, now.AddDate(1, 0, 0))
 }
 
 // Confirm records that the view is still current.
@@ -67,9 +71,15 @@ func hasSameOwners(a, b owner.View, now time.Time) bool {
 	listLoans := func(v owner.View) []owner.Loan {
 		return slices.DeleteFunc(v.Loans(), func(l owner.Loan) bool { return !l.Counts(now) })
 	}
-	return a.Rules(now) == b.Rules(now) && a.Admits(now) == b.Admits(now) &&
-		slices.EqualFunc(listServing(a), listServing(b), func(x, y owner.Member) bool { return x.Name == y.Name && x.From.Equal(y.From) }) &&
-		slices.EqualFunc(listLoans(a), listLoans(b), func(x, y owner.Loan) bool { return x.Token() == y.Token() && x.Holder == y.Holder })
+
+	isSameMember := func(x, y owner.Member) bool { return x.Name == y.Name && x.From.Equal(y.From) }
+	isSameLoan := func(x, y owner.Loan) bool { return x.Token() == y.Token() && x.Holder == y.Holder }
+
+	if a.Rules(now) != b.Rules(now) || a.Admits(now) != b.Admits(now) {
+		return false
+	}
+	return slices.EqualFunc(listServing(a), listServing(b), isSameMember) &&
+		slices.EqualFunc(listLoans(a), listLoans(b), isSameLoan)
 }
 
 // Next returns the barrier of a record that is written now, or the zero time if it needs none.
@@ -79,10 +89,12 @@ func (b *Barriers) Next(now time.Time) time.Time {
 		return time.Time{}
 	}
 	b.seen = now
+
 	barrier := latest(b.change, b.findGridPoint(now, barrierStep, barrierSpan))
 	if b.MinInterval < shortInterval {
 		barrier = latest(barrier, b.findGridPoint(now, fineStep, fineSpan))
 	}
+
 	if !barrier.After(b.last) {
 		return time.Time{}
 	}
@@ -102,8 +114,12 @@ func (b *Barriers) findGridPoint(now time.Time, step, span time.Duration) time.T
 // a record with the given write time, in a queue with the given head.
 func (b *Barriers) IsOrdered(written, head, now time.Time) bool {
 	b.applyDueChanges(now)
+
 	slowest := now.Add(-maxClockSkew)
-	separated := slowest.Truncate(barrierStep).After(written) || b.lastScheduled.After(written) && !b.lastScheduled.After(slowest)
+	hasGridBarrier := slowest.Truncate(barrierStep).After(written)
+	hasChangeBarrier := b.lastScheduled.After(written) && !b.lastScheduled.After(slowest)
+	separated := hasGridBarrier || hasChangeBarrier
+
 	// A queue that catches up stops announcing its head at the age of behindAfter.
 	announced := !head.IsZero() && now.Sub(head) >= knownAfter && now.Sub(written) >= behindAfter
 	return separated && announced
@@ -114,6 +130,8 @@ func (b *Barriers) Repeat() { b.last = time.Time{} }
 
 func (b *Barriers) applyDueChanges(now time.Time) {
 	for len(b.scheduled) > 0 && !b.scheduled[0].After(now) {
-		b.change, b.lastScheduled, b.scheduled = b.scheduled[0], b.scheduled[0], b.scheduled[1:]
+		b.change = b.scheduled[0]
+		b.lastScheduled = b.scheduled[0]
+		b.scheduled = b.scheduled[1:]
 	}
 }

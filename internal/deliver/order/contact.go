@@ -36,17 +36,26 @@ const (
 func (c *Contact) RecordProbe(result ProbeResult, start, now time.Time) {
 	switch result {
 	case ProbeUnknown:
-		c.ProbeFailed, c.ProbeFailures, c.ProbeRejections = start, c.ProbeFailures+1, 0
+		c.ProbeFailed = start
+		c.ProbeFailures++
+		c.ProbeRejections = 0
 	case ProbeAccepted:
-		c.ProbeOK, c.ProbeFailures, c.ProbeRejections = now, 0, 0
+		c.ProbeOK = now
+		c.ProbeFailures = 0
+		c.ProbeRejections = 0
 	case ProbeRejected:
-		c.ProbeOK, c.ProbeFailures = now, 0
-		c.ProbeRejected, c.ProbeRejections = start, c.ProbeRejections+1
+		c.ProbeOK = now
+		c.ProbeFailures = 0
+		c.ProbeRejected = start
+		c.ProbeRejections++
 	}
 }
 
 // RecordAccepted records that the receiver has accepted or permanently rejected data.
-func (c *Contact) RecordAccepted(now time.Time) { c.Accepted, c.ProbeFailures = now, 0 }
+func (c *Contact) RecordAccepted(now time.Time) {
+	c.Accepted = now
+	c.ProbeFailures = 0
+}
 
 // findProbeResult returns the result of the latest probe, if that is recent.
 func (c Contact) findProbeResult(now time.Time) ProbeResult {
@@ -62,7 +71,8 @@ func (c Contact) findProbeResult(now time.Time) ProbeResult {
 // hasFailedAfter reports whether probes keep failing, and did so after the given time.
 func (c Contact) hasFailedAfter(t time.Time) bool {
 	rejected := c.ProbeRejections >= 2 && c.ProbeRejected.After(latest(t, c.Accepted))
-	return rejected || c.ProbeFailures >= 2 && c.ProbeFailed.After(t)
+	failed := c.ProbeFailures >= 2 && c.ProbeFailed.After(t)
+	return rejected || failed
 }
 
 // lastSuccess returns the time of the latest contact if that was successful, or else the zero time.

@@ -84,18 +84,22 @@ func (m Message) Encode() (b []byte) {
 			putNumber(field, t.UnixMilli())
 		}
 	}
+
 	putText(fieldQueue, m.Queue)
 	putTime(fieldHead, m.Head)
 	if !m.Sent.IsZero() {
 		putNumber(fieldSent, m.Sent.UnixMicro())
 	}
+
 	putTime(fieldOldest, m.Oldest)
 	putNumber(fieldItems, m.Items)
 	putNumber(fieldBytes, m.Bytes)
+
 	putText(fieldWaitsFor, m.WaitsFor)
 	putNumber(fieldStalled, int64(protowire.EncodeBool(m.Stalled)))
 	putNumber(fieldQuery, int64(protowire.EncodeBool(m.Query)))
 	putNumber(fieldFailing, int64(protowire.EncodeBool(m.Failing)))
+
 	putTime(fieldReached, m.Reached)
 	putText(fieldSuccessor, m.Successor)
 	putTime(fieldSuccessorHead, m.SuccessorHead)
@@ -116,6 +120,7 @@ func Decode(b []byte) (m Message, err error) {
 			return Message{}, fmt.Errorf("decode a queue's state: %w", protowire.ParseError(n))
 		}
 		b = b[n:]
+
 		switch kind {
 		case protowire.BytesType:
 			var s string
@@ -151,6 +156,7 @@ func (m *Message) setNumber(field protowire.Number, n int64) {
 	if n <= 0 {
 		return
 	}
+
 	switch field {
 	case fieldHead:
 		m.Head = time.UnixMilli(n)

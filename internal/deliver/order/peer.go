@@ -29,7 +29,8 @@ func (p *peer) recordMessage(m Message, self string, now time.Time) {
 		p.restarted = false
 	}
 
-	hasRestarted := m.Query && (!p.Query || p.restored) && !p.restarted
+	isFirstQuery := m.Query && (!p.Query || p.restored)
+	hasRestarted := isFirstQuery && !p.restarted
 	p.restarted = p.restarted || hasRestarted
 
 	waitsForThird := m.WaitsFor != "" && m.WaitsFor != self

@@ -12,18 +12,47 @@ const probeInterval = 4 * time.Second
 
 // planRoute decides about probes, retries and relaying.
 func (t *Tracker) planRoute(plan *Plan, l Local, stalled bool, now time.Time) {
-	var informed, peerStalled, peerRejected, awaited bool
+	t.planRelay(plan, l, stalled, now)
+
+	peers := t.summarisePeers(now)
+	t.planProbe(plan, l, peers, stalled, now)
+	t.planRetry(plan, l, stalled, peers.waiting, now)
+}
+
+// A peerSummary holds the properties that at least one peer with a recent message has.
+type peerSummary struct {
+	known    bool
+	stalled  bool
+	rejected bool // it is stalled, and the receiver rejects its probes
+	waiting  bool // it may be waiting for this node
+}
+
+func (t *Tracker) summarisePeers(now time.Time) (s peerSummary) {
+	for _, p := range t.peers {
+		if !p.isFresh(now) {
+			continue
+		}
+
+		s.known = true
+		if p.Stalled {
+			s.stalled = true
+			s.rejected = s.rejected || p.Probe == ProbeRejected
+		}
+		s.waiting = s.waiting || p.mayBeWaitingFor(t.self)
+	}
+	return s
+}
+
+// isFresh reports whether the latest message of p is recent enough to choose a route.
+func (p *peer) isFresh(now time.Time) bool {
+	return now.Sub(p.lastSeen) < 3*heartbeat && !p.Sent.IsZero()
+}
+
+// planRelay lists the peers that reach the receiver while this node does not.
+func (t *Tracker) planRelay(plan *Plan, l Local, stalled bool, now time.Time) {
 	for name, p := range t.peers {
-		fresh := now.Sub(p.lastSeen) < 3*heartbeat && !p.Sent.IsZero()
-		informed, peerStalled = informed || fresh, peerStalled || fresh && p.Stalled
-		peerRejected = peerRejected || fresh && p.Stalled && p.Probe == ProbeRejected
-		awaited = awaited || fresh && p.mayBeWaitingFor(t.self)
-		// The peer's contact must be later than the stall, or both have just seen an outage begin.
-		reaches := stalled && fresh && !p.Reached.IsZero() && p.Sent.Sub(p.Reached) < 3*probeInterval &&
-			p.lastSeen.Add(p.Reached.Sub(p.Sent)).Sub(t.advanced) > stalledAfter/2 && !p.Failing &&
-			(l.ProbeRejections == 0 || p.Probe == ProbeAccepted)
 		switch {
-		case !reaches:
+		case !stalled || !p.reachesReceiver(l, t.advanced, now):
 			p.reached = time.Time{}
 		case p.reached.IsZero():
 			p.reached = now
@@ -32,19 +61,45 @@ func (t *Tracker) planRoute(plan *Plan, l Local, stalled bool, now time.Time) {
 			plan.Relay = append(plan.Relay, name)
 		}
 	}
+
 	plan.Relay = t.RankSuccessors(plan.Relay)
+}
+
+// reachesReceiver reports whether p has reached the receiver during the stall of this node, which
+// began at stalledSince.
+func (p *peer) reachesReceiver(l Local, stalledSince, now time.Time) bool {
+	if !p.isFresh(now) || p.Reached.IsZero() || p.Failing {
+		return false
+	}
+
+	isRecent := p.Sent.Sub(p.Reached) < 3*probeInterval
+	// The peer's contact must be later than the stall, or both have just seen an outage begin.
+	reached := p.lastSeen.Add(p.Reached.Sub(p.Sent))
+	isAfterStall := reached.Sub(stalledSince) > stalledAfter/2
+	hasBetterProbes := l.ProbeRejections == 0 || p.Probe == ProbeAccepted
+	return isRecent && isAfterStall && hasBetterProbes
+}
+
+// planProbe decides whether to send an empty request to the receiver.
+func (t *Tracker) planProbe(plan *Plan, l Local, peers peerSummary, stalled bool, now time.Time) {
+	waits := plan.WaitsFor != "" && now.Sub(t.peers[plan.WaitsFor].waited) >= behindAfter
+	mayRelay := stalled && peers.known
+	needsContact := mayRelay || peers.stalled || waits
 
 	// Accepted data replaces a probe, unless a peer needs to compare the results of probes.
-	waits := plan.WaitsFor != "" && now.Sub(t.peers[plan.WaitsFor].waited) >= behindAfter
-	needsContact := stalled && informed || peerStalled || waits
-	needsProbe := needsContact && now.Sub(l.Accepted) >= probeInterval || peerRejected
+	lacksContact := needsContact && now.Sub(l.Accepted) >= probeInterval
+	needsProbe := lacksContact || peers.rejected
 	if needsProbe && now.Sub(t.probed) >= probeInterval {
 		plan.Probe = true
 		t.probed = now
 	}
+}
 
+// planRetry decides whether to end the backoff. awaited is true if a peer may wait for this node.
+func (t *Tracker) planRetry(plan *Plan, l Local, stalled, awaited bool, now time.Time) {
 	isReachable := l.ProbeOK.After(latest(l.Failed, l.ProbeFailed, t.retried))
-	recovered := l.ProbeFailed.After(t.retried) || l.ProbeRejections == 0 && l.ProbeRejected.After(t.retried)
+	rejectionsEnded := l.ProbeRejections == 0 && l.ProbeRejected.After(t.retried)
+	recovered := l.ProbeFailed.After(t.retried) || rejectionsEnded
 	if stalled && isReachable && (recovered || awaited) {
 		plan.Retry = true
 		t.retried = now
@@ -78,6 +133,7 @@ func (t *Tracker) RankSuccessors(nodes []string) []string {
 		}
 		return 0
 	}
+
 	return slices.SortedFunc(slices.Values(nodes), func(a, b string) int {
 		return cmp.Or(unknown(a)-unknown(b), cmp.Compare(backlog(a), backlog(b)), cmp.Compare(hash(a), hash(b)))
 	})

@@ -119,8 +119,12 @@ type successorHead struct{ head, expires time.Time }
 // NewTracker returns the Tracker of the node self, whose queue was opened now.
 func NewTracker(self string, now time.Time) *Tracker {
 	return &Tracker{
-		self: self, started: now, clusterStarted: now, advanced: now,
-		peers: map[string]*peer{}, successors: map[string]successorHead{},
+		self:           self,
+		started:        now,
+		clusterStarted: now,
+		advanced:       now,
+		peers:          map[string]*peer{},
+		successors:     map[string]successorHead{},
 	}
 }
 
@@ -138,7 +142,9 @@ func (t *Tracker) Receive(from string, m Message, now time.Time) {
 	if m.Successor != "" && m.Successor != t.self && !m.SuccessorHead.IsZero() {
 		t.successors[m.Successor] = successorHead{m.SuccessorHead, now.Add(successorHeadTTL)}
 	}
-	if isOvertaken := !m.Sent.IsZero() && m.Sent.Before(p.Sent) && !p.isSilent(now); isOvertaken {
+
+	isOvertaken := !m.Sent.IsZero() && m.Sent.Before(p.Sent) && !p.isSilent(now)
+	if isOvertaken {
 		return
 	}
 
@@ -148,19 +154,23 @@ func (t *Tracker) Receive(from string, m Message, now time.Time) {
 		t.addReply(from, query)
 	}
 
-	if advanced := !p.Head.IsZero() && (m.Head.IsZero() || m.Head.After(p.Head)); advanced {
+	hasAdvanced := !p.Head.IsZero() && (m.Head.IsZero() || m.Head.After(p.Head))
+	if hasAdvanced {
 		t.resumed = t.resumed || now.Sub(p.moved) >= behindAfter
 	}
 	if p.hasLostBacklog(m) {
 		t.recordLoss(p.toBacklog(from), now)
 	}
+
 	p.recordMessage(m, t.self, now)
 	t.forgetOutdatedHeads(m)
 }
 
 // Update returns the plan for the state of the local queue.
 func (t *Tracker) Update(l Local, now time.Time) (plan Plan) {
-	if !l.Head.Equal(t.head) && !l.Relaying || l.HeldBack || l.Head.IsZero() && !l.Relaying {
+	// The head of a queue that relays changes without any progress towards the receiver.
+	isDelivering := !l.Relaying && (l.Head.IsZero() || !l.Head.Equal(t.head))
+	if isDelivering || l.HeldBack {
 		t.advanced = now
 	}
 	t.head = l.Head
@@ -181,7 +191,10 @@ func (t *Tracker) Update(l Local, now time.Time) (plan Plan) {
 	plan.SendTo = t.listRecipients(plan.Message, l, now)
 	t.askSilentMembers(&plan, l, now)
 
-	plan.Busy = plan.Listening || l.Strict && l.Window > 0 && (!plan.Message.Head.IsZero() && !stalled || len(t.successors) > 0)
+	isOrdered := l.Strict && l.Window > 0
+	isCatchingUp := !plan.Message.Head.IsZero() && !stalled
+	hasMovingHead := isCatchingUp || len(t.successors) > 0
+	plan.Busy = plan.Listening || (isOrdered && hasMovingHead)
 	return plan
 }
 
@@ -191,10 +204,13 @@ func (t *Tracker) isListening(l Local, now time.Time) bool {
 	if !l.Strict {
 		inherited = inherited.Add(-l.Window / 12)
 	}
+
 	if l.Head.IsZero() || !l.Head.Before(inherited) || now.Sub(t.started) >= startupWait {
 		return false
 	}
-	return len(l.Peers) == 0 || slices.ContainsFunc(l.Peers, func(name string) bool { return t.peers[name] == nil || t.peers[name].restored })
+
+	isUnknown := func(name string) bool { return t.peers[name] == nil || t.peers[name].restored }
+	return len(l.Peers) == 0 || slices.ContainsFunc(l.Peers, isUnknown)
 }
 
 // reviewPeers applies the rule for waiting to each peer. It returns a peer that has just timed out.
