@@ -36,6 +36,7 @@ func (a *Audit) nextShadow(kind uint8) *shadowEncoder {
 	if a == nil || a.Every == 0 {
 		return nil
 	}
+
 	a.pieces++
 	if !a.Plain && a.pieces%a.Every != 1%a.Every {
 		return nil
@@ -61,7 +62,8 @@ func (b *Block) WatchedBy(a *Audit) { b.audit = a }
 // startPiece starts a piece, if none is open, and decides whether it is verified.
 func (b *Block) startPiece() {
 	if !b.pieceOpen {
-		b.pieceOpen, b.shadow = true, b.audit.nextShadow(b.Kind)
+		b.pieceOpen = true
+		b.shadow = b.audit.nextShadow(b.Kind)
 	}
 }
 
@@ -70,9 +72,11 @@ func (b *Block) startPiece() {
 func (b *Block) verifyPiece(at int) (size int) {
 	b.Checked++
 	b.Torn += b.shadow.omitted.Items()
+
 	if !b.audit.Plain && b.matchesShadow(b.compressed[at:]) {
 		return len(b.series)
 	}
+
 	if !b.audit.Plain {
 		b.Damaged++
 		b.audit.Plain = true
@@ -81,6 +85,7 @@ func (b *Block) verifyPiece(at int) (size int) {
 		b.Counts = b.Counts.Minus(b.shadow.omitted)
 		b.shadow.table.corrupt.Store(true)
 	}
+
 	request := b.shadow.encodeRequest(b.sym.newAppendingLookup)
 	b.compressed = append(b.compressed[:at], b.compressFallback(request)...)
 	return len(request)
@@ -100,10 +105,12 @@ func (b *Block) appendVerifiedSymbols(dst []byte) []byte {
 	if b.Checked == 0 {
 		return dst
 	}
+
 	raw, err := b.decodeElements(dst[at:], len(b.sym.bytes))
 	if err == nil && bytes.Equal(raw, b.sym.bytes) {
 		return dst
 	}
+
 	b.Damaged++
 	return append(dst[:at], b.compressFallback(b.sym.bytes)...)
 }

@@ -79,12 +79,21 @@ func (c Counts) Items() int { return c.Samples + c.Histograms + c.Exemplars }
 // Reset empties b and keeps its memory.
 func (b *Block) Reset(kind uint8, lane, lanes uint16) {
 	*b = Block{
-		Kind: kind, Lane: lane, Lanes: lanes, series: b.series[:0], compressed: b.compressed[:0], scratch: b.scratch, sym: b.sym,
-		MinTime: math.MaxInt64, MaxTime: math.MinInt64, encode: s2.EncodeSnappy,
+		Kind:       kind,
+		Lane:       lane,
+		Lanes:      lanes,
+		series:     b.series[:0],
+		compressed: b.compressed[:0],
+		scratch:    b.scratch,
+		sym:        b.sym,
+		encode:     s2.EncodeSnappy,
+		MinTime:    math.MaxInt64,
+		MaxTime:    math.MinInt64,
 	}
 	if kind != KindWrite2 {
 		return
 	}
+
 	b.encode = snappy.Encode // a tenth faster for references, with the same output size
 	if b.sym == nil {
 		b.sym = newSymbolTable()
@@ -109,12 +118,14 @@ func (b *Block) beginSeries(l Line) (at int) {
 	if b.Kind == KindWrite2 {
 		return b.beginSeries2(l)
 	}
+
 	out, at := beginField(b.series, makeTag(1, wireBytes), 2)
 	for list := l.pairs; len(list) > 0; {
 		p, n := binary.Uvarint(list)
 		list = list[n:]
 		out = append(out, l.table.pairs.encodedLabel(pair(p))...)
 	}
+
 	b.series = out
 	return at
 }
@@ -124,12 +135,14 @@ func (b *Block) beginSeries(l Line) (at int) {
 func (b *Block) beginSeries2(l Line) (at int) {
 	out, at := beginField(b.series, makeTag(5, wireBytes), 2)
 	out, refs := beginField(out, makeTag(1, wireBytes), 1)
+
 	b.sym.setTable(l.table)
 	for list := l.pairs; len(list) > 0; {
 		p, n := binary.Uvarint(list)
 		list = list[n:]
 		out = b.sym.appendRefs(out, pair(p))
 	}
+
 	b.series = endField(out, refs, 1)
 	return at
 }
@@ -140,7 +153,9 @@ func (b *Block) endSeries(at int, l Line, t int64) {
 		b.series = b.sym.appendMetadata2(b.series, &l.table.families.list[l.family])
 	}
 	b.series = endField(b.series, at, 2)
-	b.MinTime, b.MaxTime = min(b.MinTime, t), max(b.MaxTime, t)
+
+	b.MinTime = min(b.MinTime, t)
+	b.MaxTime = max(b.MaxTime, t)
 	if len(b.series) > pieceBytes {
 		b.Pack()
 	}
@@ -157,14 +172,18 @@ func (b *Block) Pack() {
 	if len(b.series) == 0 {
 		return
 	}
-	at, size := len(b.compressed), len(b.series)
+
+	at := len(b.compressed)
+	size := len(b.series)
 	b.compressed = b.appendElements(b.compressed, b.series)
 	if b.shadow != nil {
 		size = b.verifyPiece(at)
 	}
+
 	b.rawSize += size
 	b.series = b.series[:0]
-	b.pieceOpen, b.shadow = false, nil
+	b.pieceOpen = false
+	b.shadow = nil
 }
 
 // appendElements appends the snappy encoding of raw without its length prefix.
@@ -186,6 +205,7 @@ func (b *Block) Follow(last *Block) {
 // exemplars are for 2.0 only.
 func (b *Block) AddSample(l Line, s telemetry.Sample, start int64, exemplars ...exemplar.Exemplar) {
 	at := b.beginSeries(l)
+
 	out, body := beginField(b.series, makeTag(2, wireBytes), 1)
 	out = append(out, makeTag(1, wireFixed), 0, 0, 0, 0, 0, 0, 0, 0, makeTag(2, wireVarint))
 	binary.LittleEndian.PutUint64(out[len(out)-9:], math.Float64bits(s.V))
@@ -195,6 +215,7 @@ func (b *Block) AddSample(l Line, s telemetry.Sample, start int64, exemplars ...
 	}
 	b.series = endField(out, body, 1)
 	b.Samples++
+
 	b.appendExemplars2(exemplars)
 	if b.shadow != nil {
 		b.shadow.addSample(l, s, start, exemplars...)
@@ -208,11 +229,13 @@ func (b *Block) AddHistogram(l Line, s telemetry.HistogramSample, exemplars ...e
 	if b.Kind == KindWrite2 {
 		field = 3
 	}
+
 	at := b.beginSeries(l)
 	out, body := beginField(b.series, makeTag(field, wireBytes), 2)
 	out = appendHistogram(out, s, b.Kind == KindWrite2)
 	b.series = endField(out, body, 2)
 	b.Histograms++
+
 	b.appendExemplars2(exemplars)
 	if b.shadow != nil {
 		b.shadow.addHistogram(l, s, exemplars...)
@@ -226,6 +249,7 @@ func (b *Block) AddExemplar(l Line, e exemplar.Exemplar) {
 	at := b.beginSeries(l)
 	b.appendExemplar1(e)
 	b.Exemplars++
+
 	if b.shadow != nil {
 		b.shadow.addExemplar(l, e)
 	}
@@ -242,6 +266,7 @@ func (b *Block) appendExemplar1(e exemplar.Exemplar) {
 		out = endField(out, at, 1)
 	})
 	b.series = endField(appendExemplarValue(out, e), body, 2)
+
 }
 
 // appendExemplars2 appends exemplars to the series that is open.
@@ -260,6 +285,7 @@ func (b *Block) appendExemplar2(e exemplar.Exemplar) {
 		out = appendVarint(out, uint64(b.sym.intern([]byte(l.Name))))
 		out = appendVarint(out, uint64(b.sym.intern([]byte(l.Value))))
 	})
+
 	out = endField(out, refs, 1)
 	b.series = endField(appendExemplarValue(out, e), body, 2)
 }
@@ -275,7 +301,8 @@ func appendExemplarValue(b []byte, e exemplar.Exemplar) []byte {
 func (b *Block) AddMetadata(md telemetry.Metadata, now int64) {
 	b.series = appendMetadata1(b.series, md)
 	b.Metadata++
-	b.MinTime, b.MaxTime = now, now
+	b.MinTime = now
+	b.MaxTime = now
 }
 
 // Size returns the bytes that the block's request currently occupies.
@@ -298,6 +325,7 @@ func (b *Block) Compress(dst []byte) (payload []byte) {
 	if b.Kind != KindWrite2 {
 		return append(appendVarint(dst, uint64(b.rawSize)), b.compressed...)
 	}
+
 	dst = appendVarint(dst, uint64(len(b.sym.bytes)+b.rawSize))
 	return append(b.appendVerifiedSymbols(dst), b.compressed...)
 }

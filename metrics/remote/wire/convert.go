@@ -14,11 +14,12 @@ func (r Record) As(kind uint8) (Record, error) {
 	if r.Kind == kind || r.Kind == KindMetadata1 {
 		return r, nil
 	}
+
 	list, err := Cut(r.Kind, r.Body)
 	if err != nil {
 		return r, err
 	}
-	out := Record{Kind: kind, Counts: r.Counts}
+
 	sym := newPlainSymbols()
 	var series []byte
 	for _, s := range list {
@@ -27,8 +28,8 @@ func (r Record) As(kind uint8) (Record, error) {
 	if kind == KindWrite2 {
 		series = append(sym.encoded, series...)
 	}
-	out.Body = s2.EncodeSnappy(nil, series)
-	return out, nil
+
+	return Record{Kind: kind, Counts: r.Counts, Body: s2.EncodeSnappy(nil, series)}, nil
 }
 
 // appendAs appends s encoded as the given kind. For 2.0, its symbols are added to the table.
@@ -49,12 +50,14 @@ func (p *plainSymbols) appendUpgraded(out []byte, s Series) []byte {
 	if c := s.Counts(); c.Samples+c.Histograms == 0 {
 		return out
 	}
+
 	var refs []byte
 	eachField(s.encoded, func(num protowire.Number, value []byte) {
 		if num == 1 {
 			refs = p.appendPair(refs, value)
 		}
 	})
+
 	out, at := beginField(out, makeTag(5, wireBytes), 2)
 	out = appendMessage(out, 1, refs)
 	eachField(s.encoded, func(num protowire.Number, value []byte) {
@@ -85,6 +88,7 @@ func (p *plainSymbols) upgradeExemplar(msg []byte) []byte {
 		if n < 0 {
 			break
 		}
+
 		if num == 1 {
 			_, _, head := protowire.ConsumeTag(msg)
 			label, _ := protowire.ConsumeBytes(msg[head:n])
@@ -126,6 +130,7 @@ func parseSymbols(sym []byte) (strs []string, err error) {
 		if n < 0 {
 			return nil, protowire.ParseError(n)
 		}
+
 		strs = append(strs, s)
 		sym = sym[head+n:]
 	}
@@ -141,7 +146,9 @@ func appendLabels1(out, refs []byte, strs []string) ([]byte, error) {
 			return out, fmt.Errorf("decode record: symbol %d of %d", ref, len(strs))
 		}
 		refs = refs[n:]
-		if pair[i%2] = strs[ref]; i%2 == 1 {
+
+		pair[i%2] = strs[ref]
+		if i%2 == 1 {
 			var at int
 			out, at = beginField(out, makeTag(1, wireBytes), 1)
 			out = appendString(appendString(out, 1, pair[0]), 2, pair[1])
@@ -165,6 +172,7 @@ func removeField(msg []byte, field protowire.Number) []byte {
 		if n < 0 {
 			return out
 		}
+
 		if num != field {
 			out = append(out, msg[:n]...)
 		}
@@ -181,6 +189,7 @@ func downgradeExemplar(msg []byte, strs []string) []byte {
 		if n < 0 {
 			break
 		}
+
 		if num == 1 {
 			_, _, head := protowire.ConsumeTag(rest)
 			refs, _ := protowire.ConsumeBytes(rest[head:n])

@@ -22,8 +22,11 @@ const (
 // copyLabels writes the labels of the first count pairs of list to out, which must have maxLabel
 // bytes per pair. It returns the number of bytes written, or -1 if a label is longer than maxLabel.
 func (t *pairTable) copyLabels(out, list []byte, count int) (n int) {
-	to, from, all := unsafe.Pointer(unsafe.SliceData(out)), unsafe.Pointer(unsafe.SliceData(list)), unsafe.Pointer(unsafe.SliceData(t.bytes))
+	to := unsafe.Pointer(unsafe.SliceData(out))
+	from := unsafe.Pointer(unsafe.SliceData(list))
+	all := unsafe.Pointer(unsafe.SliceData(t.bytes))
 	offsets := t.offsets
+
 	for i := 0; count > 0; count-- {
 		p := pair(*byteAt(from, i))
 		i++
@@ -38,10 +41,12 @@ func (t *pairTable) copyLabels(out, list []byte, count int) (n int) {
 				}
 			}
 		}
+
 		at := int(offsets[p])
 		if at >= len(t.bytes) {
 			return -1
 		}
+
 		size := int(*byteAt(all, at+1)) + 2
 		*wordsAt(to, n) = *wordsAt(all, at)
 		*wordsAt(to, n+16) = *wordsAt(all, at+16)
@@ -67,10 +72,12 @@ func (s *symbolTable) copyRefs(out, list []byte, count int) (n int) {
 		if count == 0 {
 			return n
 		}
+
 		p, _ := binary.Uvarint(list[i:])
 		if p >= 1<<21 {
 			return -1
 		}
+
 		refs := s.encodeShortRefs(pair(p))
 		if refs.size == 0 {
 			return -1
@@ -82,9 +89,13 @@ func (s *symbolTable) copyRefs(out, list []byte, count int) (n int) {
 // copyShort copies cached references from list[i:] to out[n:] until it reaches a pair that is not
 // in s.short. It returns the updated n, i and count.
 func (s *symbolTable) copyShort(out, list []byte, n, i, count int) (int, int, int) {
-	to, from, short := unsafe.Pointer(unsafe.SliceData(out)), unsafe.Pointer(unsafe.SliceData(list)), &s.short
+	to := unsafe.Pointer(unsafe.SliceData(out))
+	from := unsafe.Pointer(unsafe.SliceData(list))
+	short := &s.short
+
 	for ; count > 0; count-- {
-		p, next := pair(*byteAt(from, i)), i+1
+		p := pair(*byteAt(from, i))
+		next := i + 1
 		if p >= 0x80 {
 			p = p&0x7f | pair(*byteAt(from, next))<<7
 			next++
@@ -93,10 +104,12 @@ func (s *symbolTable) copyShort(out, list []byte, n, i, count int) (int, int, in
 				next++
 			}
 		}
+
 		refs := &short[p%pair(len(short))]
 		if refs.pair != p || refs.size == 0 {
 			break
 		}
+
 		*(*uint32)(unsafe.Add(to, n)) = refs.bytes
 		n += int(refs.size)
 		i = next

@@ -14,6 +14,7 @@ func appendHistogram(b []byte, s telemetry.HistogramSample, withStart bool) []by
 	} else {
 		b = appendFloatHistogram(b, s.FH)
 	}
+
 	b = appendVarint(append(b, makeTag(15, wireVarint)), uint64(s.T))
 	b = appendCustom(b, customValues(s))
 	if withStart && s.ST != 0 {
@@ -29,6 +30,7 @@ func appendIntHistogram(b []byte, h *histogram.Histogram) []byte {
 	b = appendSigned(append(b, makeTag(4, wireVarint)), int64(h.Schema))
 	b = appendDouble(append(b, makeTag(5, wireFixed)), h.ZeroThreshold)
 	b = appendVarint(append(b, makeTag(6, wireVarint)), h.ZeroCount)
+
 	b = appendDeltas(appendSpans(b, 8, h.NegativeSpans), 9, h.NegativeBuckets)
 	b = appendDeltas(appendSpans(b, 11, h.PositiveSpans), 12, h.PositiveBuckets)
 	return appendVarint(append(b, makeTag(14, wireVarint)), uint64(h.CounterResetHint))
@@ -41,6 +43,7 @@ func appendFloatHistogram(b []byte, h *histogram.FloatHistogram) []byte {
 	b = appendSigned(append(b, makeTag(4, wireVarint)), int64(h.Schema))
 	b = appendDouble(append(b, makeTag(5, wireFixed)), h.ZeroThreshold)
 	b = appendDouble(append(b, makeTag(7, wireFixed)), h.ZeroCount)
+
 	b = appendDoubles(appendSpans(b, 8, h.NegativeSpans), makeTag(10, wireBytes), h.NegativeBuckets)
 	b = appendDoubles(appendSpans(b, 11, h.PositiveSpans), makeTag(13, wireBytes), h.PositiveBuckets)
 	return appendVarint(append(b, makeTag(14, wireVarint)), uint64(h.CounterResetHint))
@@ -60,6 +63,7 @@ func appendCustom(b []byte, list []float64) []byte {
 	if len(list) == 0 {
 		return b
 	}
+
 	b = appendVarint(b, 16<<3|wireBytes)
 	b = appendVarint(b, uint64(8*len(list)))
 	for _, v := range list {
@@ -85,6 +89,7 @@ func appendDeltas(b []byte, field byte, list []int64) []byte {
 	if len(list) == 0 {
 		return b
 	}
+
 	b, at := beginField(b, makeTag(field, wireBytes), 1)
 	for _, v := range list {
 		b = appendSigned(b, v)
@@ -97,6 +102,7 @@ func appendDoubles(b []byte, tag byte, list []float64) []byte {
 	if len(list) == 0 {
 		return b
 	}
+
 	b = appendVarint(append(b, tag), uint64(8*len(list)))
 	for _, v := range list {
 		b = appendDouble(b, v)

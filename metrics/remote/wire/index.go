@@ -24,6 +24,7 @@ func (h *hashIndex) find(hash uint64, same func(n uint32) bool) (n uint32, ok bo
 	if len(h.slots) == 0 {
 		return 0, false
 	}
+
 	for i := h.firstSlot(hash); h.slots[i] != slotEmpty; i = h.nextSlot(i) {
 		if s := h.slots[i]; s >= slotFirst && same(s-slotFirst) {
 			return s - slotFirst, true
@@ -46,6 +47,7 @@ func (h *hashIndex) put(hash uint64, n uint32) {
 	for h.slots[i] >= slotFirst {
 		i = h.nextSlot(i)
 	}
+
 	if h.slots[i] == slotEmpty {
 		h.used++
 	}
@@ -58,6 +60,7 @@ func (h *hashIndex) remove(hash uint64, n uint32) {
 	if len(h.slots) == 0 {
 		return
 	}
+
 	for i := h.firstSlot(hash); h.slots[i] != slotEmpty; i = h.nextSlot(i) {
 		if h.slots[i] == n+slotFirst {
 			h.slots[i] = slotTombstone
@@ -76,7 +79,8 @@ func (h *hashIndex) firstSlot(hash uint64) int {
 
 // nextSlot returns the slot after i, wrapping around.
 func (h *hashIndex) nextSlot(i int) int {
-	if i++; i < len(h.slots) {
+	i++
+	if i < len(h.slots) {
 		return i
 	}
 	return 0
@@ -86,6 +90,7 @@ func (h *hashIndex) nextSlot(i int) int {
 func (h *hashIndex) rebuild(hashOf func(n uint32) uint64) {
 	old := h.slots
 	*h = hashIndex{slots: make([]uint32, max(16, 2*(h.live+1)))}
+
 	for _, s := range old {
 		if s >= slotFirst {
 			h.put(hashOf(s-slotFirst), s-slotFirst)
@@ -96,5 +101,6 @@ func (h *hashIndex) rebuild(hashOf func(n uint32) uint64) {
 // reset empties the table and keeps its memory.
 func (h *hashIndex) reset() {
 	clear(h.slots)
-	h.live, h.used = 0, 0
+	h.live = 0
+	h.used = 0
 }

@@ -24,6 +24,7 @@ func (t *metadataTable) replace(old uint32, md telemetry.Metadata) uint32 {
 	if known && n == old {
 		return n
 	}
+
 	if !known {
 		n = t.add(md)
 	}
@@ -37,20 +38,25 @@ func (t *metadataTable) replace(old uint32, md telemetry.Metadata) uint32 {
 func (t *metadataTable) add(md telemetry.Metadata) uint32 {
 	if t.byKey == nil {
 		t.byKey = map[telemetry.Metadata]uint32{}
-		t.list, t.refCounts = make([]telemetry.Metadata, 1), make([]int, 1)
+		t.list = make([]telemetry.Metadata, 1)
+		t.refCounts = make([]int, 1)
 	}
+
 	md = telemetry.Metadata{
 		Family: strings.Clone(md.Family),
 		Type:   md.Type,
 		Unit:   strings.Clone(md.Unit),
 		Help:   strings.Clone(md.Help),
 	}
+
 	n := uint32(len(t.list))
 	if k := len(t.free); k > 0 {
-		n, t.free = t.free[k-1], t.free[:k-1]
+		n = t.free[k-1]
+		t.free = t.free[:k-1]
 		t.list[n] = md
 	} else {
-		t.list, t.refCounts = append(t.list, md), append(t.refCounts, 0)
+		t.list = append(t.list, md)
+		t.refCounts = append(t.refCounts, 0)
 	}
 	t.byKey[md] = n
 	return n
@@ -61,7 +67,9 @@ func (t *metadataTable) release(n uint32) {
 	if n == 0 {
 		return
 	}
-	if t.refCounts[n]--; t.refCounts[n] == 0 {
+
+	t.refCounts[n]--
+	if t.refCounts[n] == 0 {
 		delete(t.byKey, t.list[n])
 		t.list[n] = telemetry.Metadata{}
 		t.free = append(t.free, n)
@@ -74,6 +82,7 @@ func (t *metadataTable) listSorted() []telemetry.Metadata {
 	for md := range t.byKey {
 		list = append(list, md)
 	}
+
 	slices.SortFunc(list, func(a, b telemetry.Metadata) int {
 		return strings.Compare(a.Family+"\xff"+a.Help, b.Family+"\xff"+b.Help)
 	})

@@ -38,6 +38,7 @@ func (t *pairTable) encodedLabel(p pair) []byte {
 	if size < 0x80 {
 		return t.bytes[at : at+2+size]
 	}
+
 	long, n := binary.Uvarint(t.bytes[at+1:])
 	return t.bytes[at : at+1+uint32(n)+uint32(long)]
 }
@@ -61,11 +62,13 @@ func cutString(b []byte) (s, rest []byte) {
 // intern returns the number of a label, adding the label if necessary. A new label has no
 // references.
 func (t *pairTable) intern(name, value string) pair {
+	// The label is encoded in place, and removed again if it is known.
 	start := len(t.bytes)
 	body := 2 + varintLen(uint64(len(name))) + len(name) + varintLen(uint64(len(value))) + len(value)
 	t.bytes = appendVarint(append(t.bytes, makeTag(1, wireBytes)), uint64(body))
 	t.bytes = appendString(t.bytes, 1, name)
 	t.bytes = appendString(t.bytes, 2, value)
+
 	fresh := t.bytes[start:]
 	hash := maphash.Bytes(t.seed, fresh)
 	p, known := t.index.find(hash, func(p pair) bool { return string(t.encodedLabel(p)) == string(fresh) })
@@ -73,9 +76,11 @@ func (t *pairTable) intern(name, value string) pair {
 		t.bytes = t.bytes[:start]
 		return p
 	}
+
 	t.bytes = slices.Grow(t.bytes, maxLabel) // fixed-size copies read past the last label
 	p = t.allocNumber()
-	t.offsets[p], t.refCounts[p] = uint32(start), 0
+	t.offsets[p] = uint32(start)
+	t.refCounts[p] = 0
 	t.index.add(hash, p, t.hashOf)
 	return p
 }
@@ -91,6 +96,7 @@ func (t *pairTable) allocNumber() pair {
 		t.reuseCount++
 		return p
 	}
+
 	t.offsets = append(t.offsets, 0)
 	t.refCounts = append(t.refCounts, 0)
 	return pair(len(t.offsets) - 1)
@@ -100,12 +106,15 @@ func (t *pairTable) addRef(p pair) { t.refCounts[p]++ }
 
 // release removes one reference to p, and frees p after the last.
 func (t *pairTable) release(p pair) {
-	if t.refCounts[p]--; t.refCounts[p] > 0 {
+	t.refCounts[p]--
+	if t.refCounts[p] > 0 {
 		return
 	}
+
 	t.index.remove(t.hashOf(p), p)
 	t.garbage += len(t.encodedLabel(p))
 	t.free = append(t.free, p)
+
 	if t.garbage > 64<<10 && 2*t.garbage > len(t.bytes) {
 		t.compact()
 	}
@@ -122,5 +131,7 @@ func (t *pairTable) compact() {
 			fresh = append(fresh, b...)
 		}
 	}
-	t.bytes, t.garbage = fresh, 0
+
+	t.bytes = fresh
+	t.garbage = 0
 }

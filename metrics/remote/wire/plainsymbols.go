@@ -51,6 +51,7 @@ func (p *plainSymbols) remapRefs(refs []byte, strs []string) (out []byte) {
 		if n < 0 {
 			break
 		}
+
 		str := ""
 		if ref < uint64(len(strs)) {
 			str = strs[ref]
@@ -69,6 +70,7 @@ func (p *plainSymbols) remapMessage(msg []byte, strs []string, packed protowire.
 		if n < 0 {
 			break
 		}
+
 		_, _, head := protowire.ConsumeTag(msg)
 		switch {
 		case num == packed:

@@ -65,6 +65,7 @@ func endField(b []byte, at, size int) []byte {
 		b[at], b[at+1] = byte(body)|0x80, byte(body>>7)
 		return b
 	}
+
 	want := varintLen(uint64(body))
 	if want > size {
 		b = append(b, "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"[:want-size]...)

@@ -28,11 +28,14 @@ func OpenRecord(q queue.Record) (Record, error) {
 		if n <= 0 || v > math.MaxInt32 {
 			return Record{}, errUnknownFormat
 		}
-		*field, b = int(v), b[n:]
+		*field = int(v)
+		b = b[n:]
 	}
+
 	if r.Kind < KindWrite1 || r.Kind > KindMetadata1 {
 		return Record{}, errUnknownFormat
 	}
+
 	r.Samples = max(0, int(q.Items)-r.Histograms)
 	r.Body = b
 	return r, nil
@@ -49,14 +52,17 @@ func MergeInto(buffer []byte, list []Record) Record {
 	if len(list) == 1 {
 		return list[0]
 	}
+
 	sum := Record{Kind: list[0].Kind}
-	total, size := uint64(0), binary.MaxVarintLen64
+	total := uint64(0)
+	size := binary.MaxVarintLen64
 	for _, r := range list {
 		n, _ := binary.Uvarint(r.Body)
 		total += n
 		size += len(r.Body)
 		sum.Counts = sum.Counts.Plus(r.Counts)
 	}
+
 	sum.Body = appendVarint(slices.Grow(buffer[:0], size), total)
 	for _, r := range list {
 		_, head := binary.Uvarint(r.Body)

@@ -25,6 +25,7 @@ func (b *Block) AddSamplesLocked(v View, list []telemetry.Sample, limit int) (n 
 		b.sym.setTable(v.Table)
 		b.sym.metadata = b.sym.metadata[:0]
 	}
+
 	for room := limit - b.Items(); room > 0 && n < len(list); room = limit - b.Items() {
 		k, ours := v.ID.Index(list[n].Handle)
 		if !ours {
@@ -35,12 +36,15 @@ func (b *Block) AddSamplesLocked(v View, list []telemetry.Sample, limit int) (n 
 			n++
 			continue
 		}
+
 		b.startPiece()
 		next := list[n:min(len(list), n+room)]
+		// The shadow encoder needs each sample by itself.
 		if b.shadow != nil {
 			next = next[:1]
 		}
 		consumed := b.addRun(&r, next)
+
 		switch {
 		case consumed == 0:
 			b.AddSample(v.Table.makeLine(k, v.Variant, pairs), list[n], 0)
@@ -49,6 +53,7 @@ func (b *Block) AddSamplesLocked(v View, list []telemetry.Sample, limit int) (n 
 			b.shadow.addSample(v.Table.makeLine(k, v.Variant, pairs), list[n], 0)
 		}
 		n += consumed
+
 		if len(b.series) > pieceBytes {
 			b.Pack()
 		}
@@ -85,6 +90,7 @@ func (b *Block) addRun(r *sampleRun, list []telemetry.Sample) (consumed int) {
 	if !r.setTime(list[0].T) {
 		return 0
 	}
+
 	b.series = slices.Grow(b.series, runHeadroom)
 	written := 0
 	if b.Kind == KindWrite1 {
@@ -92,9 +98,11 @@ func (b *Block) addRun(r *sampleRun, list []telemetry.Sample) (consumed int) {
 	} else {
 		consumed, written = b.addRun2(r, list)
 	}
+
 	if written > 0 {
 		b.Samples += written
-		b.MinTime, b.MaxTime = min(b.MinTime, r.time), max(b.MaxTime, r.time)
+		b.MinTime = min(b.MinTime, r.time)
+		b.MaxTime = max(b.MaxTime, r.time)
 	}
 	return consumed
 }
@@ -103,10 +111,12 @@ func (b *Block) addRun(r *sampleRun, list []telemetry.Sample) (consumed int) {
 // which holds from 1971 to 2109.
 func (r *sampleRun) setTime(t int64) bool {
 	if t != r.time || r.timeField == 0 {
-		r.time, r.timeField = t, 0
+		r.time = t
+		r.timeField = 0
 		if t < 1<<35 || t >= 1<<42 {
 			return false
 		}
+
 		field := [8]byte{makeTag(2, wireVarint)}
 		binary.PutUvarint(field[1:], uint64(t))
 		r.timeField = binary.LittleEndian.Uint64(field[:])
@@ -121,16 +131,19 @@ func (r *sampleRun) findPairs(s *telemetry.Sample) (i, count int, family uint32)
 	if !ours || s.T != r.time || k >= len(r.Table.entries) {
 		return 0, -1, 0
 	}
+
 	e := &r.Table.entries[k]
 	slab := r.Table.slab[e.offset:]
 	if e.refCount == 0 || slab[0]|slab[1] >= 0x80 {
 		return 0, -1, 0
 	}
+
 	i = 1
 	for range r.Variant {
 		i += len(firstVariant(slab[i:]))
 	}
-	if count = int(slab[i]); count >= 0x80 || i+1+maxPair*count > len(slab) {
+	count = int(slab[i])
+	if count >= 0x80 || i+1+maxPair*count > len(slab) {
 		return 0, -1, 0
 	}
 	return int(e.offset) + i + 1, count, r.Table.findFamily(k)
@@ -138,7 +151,8 @@ func (r *sampleRun) findPairs(s *telemetry.Sample) (i, count int, family uint32)
 
 // addRun1 is addRun for 1.0.
 func (b *Block) addRun1(r *sampleRun, list []telemetry.Sample) (consumed, written int) {
-	out, at := b.series[:cap(b.series)], len(b.series)
+	out := b.series[:cap(b.series)]
+	at := len(b.series)
 	for ; consumed < len(list) && at <= pieceBytes && at+runHeadroom <= len(out); consumed++ {
 		i, count, _ := r.findPairs(&list[consumed])
 		if count == 0 {
@@ -147,13 +161,17 @@ func (b *Block) addRun1(r *sampleRun, list []telemetry.Sample) (consumed, writte
 		if count < 0 {
 			break
 		}
+
 		n := r.Table.pairs.copyLabels(out[at+3:at+runHeadroom], r.Table.slab[i:], count)
 		if n < 0 {
 			break
 		}
-		at = putSeriesHeader(out, at, r.putSample(out, at+3+n, list[consumed].V))
+
+		end := r.putSample(out, at+3+n, list[consumed].V)
+		at = putSeriesHeader(out, at, end)
 		written++
 	}
+
 	b.series = out[:at]
 	return consumed, written
 }
@@ -168,7 +186,9 @@ func putSeriesHeader(out []byte, at, end int) int {
 		copy(out[at+2:], out[at+3:end])
 		return end - 1
 	}
-	out[at+1], out[at+2] = byte(size)|0x80, byte(size>>7)
+
+	out[at+1] = byte(size) | 0x80
+	out[at+2] = byte(size >> 7)
 	return end
 }
 
@@ -183,7 +203,8 @@ func (r *sampleRun) putSample(out []byte, n int, v float64) int {
 
 // addRun2 is addRun for 2.0.
 func (b *Block) addRun2(r *sampleRun, list []telemetry.Sample) (consumed, written int) {
-	out, at := b.series[:cap(b.series)], len(b.series)
+	out := b.series[:cap(b.series)]
+	at := len(b.series)
 	for ; consumed < len(list) && at <= pieceBytes && at+runHeadroom <= len(out); consumed++ {
 		i, count, family := r.findPairs(&list[consumed])
 		if count == 0 {
@@ -192,10 +213,12 @@ func (b *Block) addRun2(r *sampleRun, list []telemetry.Sample) (consumed, writte
 		if count < 0 {
 			break
 		}
+
 		n := b.sym.copyRefs(out[at+4:at+runHeadroom], r.Table.slab[i:], count)
 		if n < 0 {
 			break
 		}
+
 		end := r.putSample(out, at+4+n, list[consumed].V)
 		if family != r.family {
 			r.family = family
@@ -204,14 +227,19 @@ func (b *Block) addRun2(r *sampleRun, list []telemetry.Sample) (consumed, writte
 		if family != 0 {
 			end += copy(out[end:], b.sym.metadata)
 		}
+
+		// The fast path reserves only one byte for the length of the series.
 		if end-at-2 >= 1<<7 {
 			break
 		}
-		out[at], out[at+1] = makeTag(5, wireBytes), byte(end-at-2)
-		out[at+2], out[at+3] = makeTag(1, wireBytes), byte(n)
+		out[at] = makeTag(5, wireBytes)
+		out[at+1] = byte(end - at - 2)
+		out[at+2] = makeTag(1, wireBytes)
+		out[at+3] = byte(n)
 		at = end
 		written++
 	}
+
 	b.series = out[:at]
 	return consumed, written
 }

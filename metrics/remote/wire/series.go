@@ -28,6 +28,7 @@ func Cut(kind uint8, body []byte) ([]Series, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	strs, err := parseSymbols(sym)
 	list := make([]Series, len(series))
 	for i, encoded := range series {
@@ -43,11 +44,13 @@ func splitRequest(request []byte, kind uint8) (sym []byte, series [][]byte, err 
 	if kind == KindWrite2 {
 		field = 5
 	}
+
 	for len(request) > 0 {
 		num, _, n := protowire.ConsumeField(request)
 		if n < 0 {
 			return nil, nil, fmt.Errorf("decode record: %w", protowire.ParseError(n))
 		}
+
 		switch {
 		case num == field:
 			series = append(series, request[:n:n])
@@ -66,15 +69,18 @@ func Join(list []Series) queue.Record {
 	var sum Counts
 	var series []byte
 	sym := newPlainSymbols()
+
 	for _, s := range list {
 		series = sym.appendAs(r.Kind, series, s)
 		sum = sum.Plus(s.Counts())
 		t := s.Newest()
-		r.MinTime, r.MaxTime = min(r.MinTime, t), max(r.MaxTime, t)
+		r.MinTime = min(r.MinTime, t)
+		r.MaxTime = max(r.MaxTime, t)
 	}
 	if r.Kind == KindWrite2 {
 		series = append(sym.encoded, series...)
 	}
+
 	r.Items = uint32(sum.Samples + sum.Histograms)
 	r.Payload = append(appendCounts(nil, sum), s2.EncodeSnappy(nil, series)...)
 	return r
@@ -87,6 +93,7 @@ func eachField(b []byte, f func(num protowire.Number, value []byte)) {
 	if head < 0 {
 		return
 	}
+
 	msg, n := protowire.ConsumeBytes(b[head:])
 	for n >= 0 && len(msg) > 0 {
 		num, typ, head := protowire.ConsumeTag(msg)
@@ -97,6 +104,7 @@ func eachField(b []byte, f func(num protowire.Number, value []byte)) {
 		if size < 0 {
 			return
 		}
+
 		value := msg[head : head+size]
 		if typ == protowire.BytesType {
 			value, _ = protowire.ConsumeBytes(value)
@@ -158,6 +166,7 @@ func readVarintField(msg []byte, field protowire.Number) (t int64) {
 		if n < 0 {
 			return t
 		}
+
 		if num == field && typ == protowire.VarintType {
 			_, _, head := protowire.ConsumeTag(msg)
 			v, _ := protowire.ConsumeVarint(msg[head:])
@@ -190,6 +199,7 @@ func (s Series) Target() (target uint64, name []byte) {
 		}
 		label := list[:n]
 		list = list[n:]
+
 		var pair [2][]byte
 		eachField(label, func(num protowire.Number, text []byte) { pair[(num-1)&1] = text })
 		switch string(pair[0]) {
@@ -224,6 +234,7 @@ func (s Series) String() string {
 		if n < 0 {
 			break
 		}
+
 		var pair [2]string
 		eachField(list[:n], func(num protowire.Number, v []byte) { pair[(num-1)&1] = string(v) })
 		if len(b) > 0 {

@@ -35,6 +35,7 @@ func (se *shadowEncoder) addSample(l Line, s telemetry.Sample, start int64, exem
 		msg = protowire.AppendTag(msg, 3, protowire.VarintType)
 		msg = protowire.AppendVarint(msg, uint64(start))
 	}
+
 	se.value = msg
 	se.addSeries(l, 2, msg, Counts{Samples: 1}, exemplars...)
 }
@@ -63,9 +64,11 @@ func (se *shadowEncoder) addSeries(l Line, field protowire.Number, body []byte, 
 	counts.Exemplars += len(exemplars)
 	lset, ok := l.appendVerifiedLabels(se.fields[:0])
 	if !ok {
-		se.table, se.omitted = l.table, se.omitted.Plus(counts)
+		se.table = l.table
+		se.omitted = se.omitted.Plus(counts)
 		return
 	}
+
 	msg := protowire.AppendTag(lset, field, protowire.BytesType)
 	msg = protowire.AppendBytes(msg, body)
 	for _, e := range exemplars {
@@ -76,6 +79,7 @@ func (se *shadowEncoder) addSeries(l Line, field protowire.Number, body []byte, 
 		md := l.table.families.list[l.family]
 		msg = appendInlineMetadata(msg, metricType(md.Type), md.Help, md.Unit)
 	}
+
 	se.series = protowire.AppendTag(se.series, seriesField(se.kind), protowire.BytesType)
 	se.series = protowire.AppendBytes(se.series, msg)
 	se.fields = msg
@@ -95,16 +99,19 @@ func (l Line) appendVerifiedLabels(b []byte) (_ []byte, ok bool) {
 	want, known := l.table.labelHashes[l.labelHashKey()]
 	var h maphash.Hash
 	h.SetSeed(l.table.pairs.seed)
+
 	for list := l.pairs; len(list) > 0; {
 		p, n := binary.Uvarint(list)
 		if n <= 0 || p >= uint64(len(l.table.pairs.offsets)) {
 			return b, false
 		}
+
 		name, value := l.table.pairs.decodeLabel(pair(p))
 		if known {
 			hashLabel(&h, name, value)
 		}
-		b, list = appendLabel(b, name, value), list[n:]
+		b = appendLabel(b, name, value)
+		list = list[n:]
 	}
 	return b, !known || want == h.Sum64()
 }
@@ -113,8 +120,10 @@ func (l Line) appendVerifiedLabels(b []byte) (_ []byte, ok bool) {
 func appendLabel[S string | []byte](b []byte, name, value S) []byte {
 	b = protowire.AppendTag(b, 1, protowire.BytesType)
 	b = protowire.AppendVarint(b, uint64(1+protowire.SizeBytes(len(name))+1+protowire.SizeBytes(len(value))))
+
 	b = protowire.AppendTag(b, 1, protowire.BytesType)
 	b = append(protowire.AppendVarint(b, uint64(len(name))), name...)
+
 	b = protowire.AppendTag(b, 2, protowire.BytesType)
 	return append(protowire.AppendVarint(b, uint64(len(value))), value...)
 }
@@ -124,6 +133,7 @@ func appendInlineMetadata(b []byte, kind uint64, help, unit string) []byte {
 	size := 1 + protowire.SizeVarint(kind) + 1 + protowire.SizeBytes(len(help)) + 1 + protowire.SizeBytes(len(unit))
 	b = protowire.AppendTag(b, 5, protowire.BytesType)
 	b = protowire.AppendVarint(b, uint64(size))
+
 	b = protowire.AppendTag(b, 1, protowire.VarintType)
 	b = protowire.AppendVarint(b, kind)
 	b = protowire.AppendTag(b, 3, protowire.BytesType)
@@ -138,11 +148,13 @@ func (se *shadowEncoder) encodeRequest(lookup func() (ref func(str []byte) uint6
 	if se.kind != KindWrite2 {
 		return se.series
 	}
+
 	ref := lookup()
 	_, list, err := splitRequest(se.series, se.kind)
 	if err != nil {
 		panic("BUG: split a shadow encoding: " + err.Error())
 	}
+
 	var refs, rest []byte
 	for _, s := range list {
 		refs, rest = symbolizeSeries(refs[:0], rest[:0], s, ref)
@@ -186,6 +198,7 @@ func symbolizeExemplar(msg []byte, ref func([]byte) uint64) []byte {
 		if n < 0 {
 			break
 		}
+
 		if num == 1 {
 			_, _, head := protowire.ConsumeTag(msg)
 			lset, _ := protowire.ConsumeBytes(msg[head:n])
@@ -204,6 +217,7 @@ func symbolizeMetadata(msg []byte, ref func([]byte) uint64) (out []byte) {
 	_, _, head := protowire.ConsumeField(msg)
 	help, rest := cutString(msg[head:])
 	unit, _ := cutString(rest)
+
 	out = appendVarint(protowire.AppendTag(out, 1, protowire.VarintType), kind)
 	out = appendVarint(protowire.AppendTag(out, 3, protowire.VarintType), ref(help))
 	return appendVarint(protowire.AppendTag(out, 4, protowire.VarintType), ref(unit))

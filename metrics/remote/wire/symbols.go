@@ -31,7 +31,9 @@ func newSymbolTable() *symbolTable {
 
 // reset restores the initial state and keeps the memory.
 func (s *symbolTable) reset() {
-	s.bytes, s.offsets = append(s.bytes[:0], makeTag(4, wireBytes), 0), append(s.offsets[:0], 0)
+	s.bytes = append(s.bytes[:0], makeTag(4, wireBytes), 0)
+	s.offsets = append(s.offsets[:0], 0)
+
 	s.index.reset()
 	s.pairs.reset()
 	clear(s.short[:])
@@ -44,7 +46,8 @@ func (s *symbolTable) setTable(t *Table) {
 	if s.table != t || s.reuseCount != t.pairs.reuseCount {
 		s.pairs.reset()
 		clear(s.short[:])
-		s.table, s.reuseCount = t, t.pairs.reuseCount
+		s.table = t
+		s.reuseCount = t.pairs.reuseCount
 	}
 }
 
@@ -53,11 +56,13 @@ func (s *symbolTable) intern(str []byte) uint32 {
 	if len(str) == 0 {
 		return 0
 	}
+
 	hash := maphash.Bytes(s.seed, str)
 	n, known := s.index.find(hash, func(n uint32) bool { return string(s.symbolAt(n)) == string(str) })
 	if known {
 		return n
 	}
+
 	n = uint32(len(s.offsets))
 	s.offsets = append(s.offsets, uint32(len(s.bytes)))
 	s.bytes = appendVarint(append(s.bytes, makeTag(4, wireBytes)), uint64(len(str)))
@@ -74,6 +79,7 @@ func (s *symbolTable) newDecodedLookup() (ref func(str []byte) uint64) {
 	for i, str := range list {
 		numbers[str] = uint64(i)
 	}
+
 	return func(str []byte) uint64 {
 		if n, known := numbers[string(str)]; known {
 			return n
@@ -113,7 +119,9 @@ func (s *symbolTable) appendRefs(b []byte, p pair) []byte {
 		refs = uint64(s.intern(name))<<32 | uint64(s.intern(value))
 		s.pairs.add(uint64(p)+1, refs)
 	}
-	name, value := refs>>32, refs&(1<<32-1)
+
+	name := refs >> 32
+	value := refs & (1<<32 - 1)
 	if name < 0x80 && value < 0x80 {
 		return append(b, byte(name), byte(value))
 	}
@@ -168,6 +176,7 @@ func (c *pairCache) find(key uint64) (refs uint64, ok bool) {
 	if len(c.slots) == 0 {
 		return 0, false
 	}
+
 	mask := uint64(len(c.slots) - 1)
 	for i := hashKey(key) & mask; c.slots[i].key != 0; i = (i + 1) & mask {
 		if c.slots[i].key == key {
@@ -188,6 +197,7 @@ func (c *pairCache) add(key, refs uint64) {
 			}
 		}
 	}
+
 	mask := uint64(len(c.slots) - 1)
 	i := hashKey(key) & mask
 	for c.slots[i].key != 0 {

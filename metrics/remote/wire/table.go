@@ -63,20 +63,24 @@ func NewTable(variants int) *Table {
 func (t *Table) Resolve(variants []telemetry.Labels, md *telemetry.Metadata) (n int, created, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	record, empty := t.encodeLocked(variants)
 	if empty {
 		return 0, false, false
 	}
+
 	hash := maphash.Bytes(t.pairs.seed, record)
 	i, known := t.index.find(hash, func(n uint32) bool { return string(t.recordAt(n)) == string(record) })
 	if !known {
 		i = t.addLocked(record)
 		t.index.add(hash, i, t.hashOf)
 		t.countAddedLocked(i)
-		if i < 64 || hash>>58 == 0 {
+		isAudited := i < 64 || hash>>58 == 0
+		if isAudited {
 			t.storeLabelHashesLocked(i, variants)
 		}
 	}
+
 	t.entries[i].refCount++
 	if md != nil {
 		for len(t.familyOf) <= int(i) {
@@ -100,6 +104,7 @@ func (t *Table) encodeLocked(variants []telemetry.Labels) (record []byte, empty 
 			}
 		})
 		b = appendVarint(b, uint64(n))
+
 		lset.Range(func(l label) {
 			if l.Value != "" {
 				b = appendVarint(b, uint64(t.pairs.intern(l.Name, l.Value)))
@@ -107,6 +112,7 @@ func (t *Table) encodeLocked(variants []telemetry.Labels) (record []byte, empty 
 		})
 		empty = empty && n == 0
 	}
+
 	t.scratch = b
 	return b, empty
 }
@@ -114,10 +120,12 @@ func (t *Table) encodeLocked(variants []telemetry.Labels) (record []byte, empty 
 // addLocked creates an entry for record and adds a reference to each of its pairs.
 func (t *Table) addLocked(record []byte) uint32 {
 	eachPair(record, t.pairs.addRef)
+
 	at := uint32(len(t.slab))
 	t.slab = appendVarint(growSlowly(t.slab, len(record)+binary.MaxVarintLen32), uint64(len(record)))
 	t.slab = append(t.slab, record...)
 	t.live++
+
 	if n := len(t.free); n > 0 {
 		i := t.free[n-1]
 		t.free = t.free[:n-1]
@@ -150,6 +158,7 @@ func (t *Table) recordAt(i uint32) []byte {
 	if size := b[0]; size < 0x80 {
 		return b[1 : 1+size]
 	}
+
 	size, n := binary.Uvarint(b)
 	return b[n : n+int(size)]
 }
@@ -164,13 +173,16 @@ func (t *Table) Release(n int) (gone bool) { return t.ReleaseSeries(n, false) }
 func (t *Table) ReleaseSeries(n int, hasMoved bool) (gone bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if n >= len(t.entries) || t.entries[n].refCount == 0 {
 		return false
 	}
 	e := &t.entries[n]
-	if e.refCount--; e.refCount > 0 {
+	e.refCount--
+	if e.refCount > 0 {
 		return false
 	}
+
 	i := uint32(n)
 	record := t.recordAt(i)
 	t.countEndedLocked(i, hasMoved)
@@ -180,6 +192,7 @@ func (t *Table) ReleaseSeries(n int, hasMoved bool) (gone bool) {
 		t.families.release(family)
 		t.familyOf[n] = 0
 	}
+
 	t.garbage += len(record) + varintLen(uint64(len(record)))
 	*e = seriesEntry{}
 	for v := range t.variants {
@@ -187,6 +200,7 @@ func (t *Table) ReleaseSeries(n int, hasMoved bool) (gone bool) {
 	}
 	t.free = append(t.free, i)
 	t.live--
+
 	if t.garbage > 64<<10 && 2*t.garbage > len(t.slab) {
 		t.compactLocked()
 	}
@@ -201,12 +215,15 @@ func (t *Table) compactLocked() {
 		if e.refCount == 0 {
 			continue
 		}
+
 		record := t.recordAt(uint32(i))
 		e.offset = uint32(len(fresh))
 		fresh = appendVarint(fresh, uint64(len(record)))
 		fresh = append(fresh, record...)
 	}
-	t.slab, t.garbage = fresh, 0
+
+	t.slab = fresh
+	t.garbage = 0
 }
 
 // Size returns the number of series.
@@ -222,6 +239,7 @@ func (t *Table) pairsLocked(n, variant int) []byte {
 	if n >= len(t.entries) || t.entries[n].refCount == 0 {
 		return nil
 	}
+
 	b := t.recordAt(uint32(n))
 	for range variant {
 		b = b[len(firstVariant(b)):]
@@ -229,6 +247,7 @@ func (t *Table) pairsLocked(n, variant int) []byte {
 	if variant < t.variants-1 {
 		b = firstVariant(b)
 	}
+
 	if b[0] < 0x80 {
 		return b[1:]
 	}
@@ -297,6 +316,7 @@ func (l Line) LabelsLocked() telemetry.Labels {
 		name, value := l.table.pairs.decodeLabel(pair(p))
 		b.Add(string(name), string(value))
 	}
+
 	b.Sort()
 	return b.Labels()
 }

@@ -13,18 +13,34 @@ import (
 func (t *Table) TakeSnapshot() volume.Snapshot {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	frozen := &Table{variants: t.variants, slab: t.slab, entries: slices.Clone(t.entries), pairs: pairTable{bytes: t.pairs.bytes, offsets: slices.Clone(t.pairs.offsets)}}
-	return volume.Snapshot{Size: t.live, Labels: len(frozen.pairs.offsets), Label: frozen.pairs.decodeLabel, Series: func(yield func([]uint32) bool) {
-		var ids []pair
-		for i, e := range frozen.entries {
-			if e.refCount == 0 {
-				continue
-			}
-			if ids = appendFirstPairs(ids[:0], frozen.recordAt(uint32(i))); !yield(ids) {
-				return
-			}
+
+	frozen := &Table{
+		variants: t.variants,
+		slab:     t.slab,
+		entries:  slices.Clone(t.entries),
+		pairs:    pairTable{bytes: t.pairs.bytes, offsets: slices.Clone(t.pairs.offsets)},
+	}
+	return volume.Snapshot{
+		Size:   t.live,
+		Labels: len(frozen.pairs.offsets),
+		Label:  frozen.pairs.decodeLabel,
+		Series: frozen.yieldSeries,
+	}
+}
+
+// yieldSeries calls yield with the pairs of each series. It takes no lock, so t must not change.
+func (t *Table) yieldSeries(yield func([]uint32) bool) {
+	var ids []pair
+	for i, e := range t.entries {
+		if e.refCount == 0 {
+			continue
 		}
-	}}
+
+		ids = appendFirstPairs(ids[:0], t.recordAt(uint32(i)))
+		if !yield(ids) {
+			return
+		}
+	}
 }
 
 // appendFirstPairs appends the pairs of the first variant of a record that has any.
@@ -32,10 +48,12 @@ func appendFirstPairs(ids []pair, record []byte) []pair {
 	for record[0] == 0 {
 		record = record[1:]
 	}
+
 	count, at := binary.Uvarint(record)
 	for range count {
 		p, n := binary.Uvarint(record[at:])
-		ids, at = append(ids, pair(p)), at+n
+		ids = append(ids, pair(p))
+		at += n
 	}
 	return ids
 }
@@ -48,6 +66,11 @@ type churnCounter struct {
 	added  time.Time // of newest
 }
 
+// wasJustAdded reports whether series i is the newest one, and was added a moment ago.
+func (c *churnCounter) wasJustAdded(i uint32) bool {
+	return i == c.newest && time.Since(c.added) < 50*time.Millisecond
+}
+
 // CountChurn makes t count in c. It must be called before t is used.
 func (t *Table) CountChurn(c *volume.Churn) { t.churn.to = c }
 
@@ -57,16 +80,19 @@ func (t *Table) countChangeLocked(record []byte, change volume.Amount) {
 	if c.to == nil {
 		return
 	}
-	var origin volume.Origin
+
 	reuse := func(last string, value []byte) string {
 		if last == string(value) {
 			return last
 		}
 		return string(value)
 	}
+
+	var origin volume.Origin
 	var buffer [32]pair
 	for _, p := range appendFirstPairs(buffer[:0], record) {
-		switch name, value := t.pairs.decodeLabel(p); string(name) {
+		name, value := t.pairs.decodeLabel(p)
+		switch string(name) {
 		case "__name__":
 			origin.Metric = reuse(c.origin.Metric, value)
 		case "job":
@@ -75,13 +101,15 @@ func (t *Table) countChangeLocked(record []byte, change volume.Amount) {
 			origin.Instance = reuse(c.origin.Instance, value)
 		}
 	}
+
 	c.origin = origin
 	c.to.Add(origin, change)
 }
 
 // countAddedLocked counts a new series.
 func (t *Table) countAddedLocked(i uint32) {
-	t.churn.newest, t.churn.added = i, time.Now()
+	t.churn.newest = i
+	t.churn.added = time.Now()
 	t.countChangeLocked(t.recordAt(i), volume.Amount{Added: 1})
 }
 
@@ -89,7 +117,7 @@ func (t *Table) countAddedLocked(i uint32) {
 // it has resolved it; such a series has never been sent.
 func (t *Table) countEndedLocked(i uint32, hasMoved bool) {
 	change := volume.Amount{Ended: 1}
-	if hasMoved || i == t.churn.newest && time.Since(t.churn.added) < 50*time.Millisecond {
+	if hasMoved || t.churn.wasJustAdded(i) {
 		change = volume.Amount{Added: -1}
 	}
 	t.countChangeLocked(t.recordAt(i), change)
@@ -102,6 +130,7 @@ func (t *Table) HasName(n int, metric string) bool {
 	if n >= len(t.entries) || t.entries[n].refCount == 0 {
 		return false
 	}
+
 	var buffer [32]pair
 	for _, p := range appendFirstPairs(buffer[:0], t.recordAt(uint32(n))) {
 		if name, value := t.pairs.decodeLabel(p); string(name) == "__name__" {
