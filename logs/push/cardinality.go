@@ -24,9 +24,12 @@ func findHighestCardinality(list iter.Seq[*logs.Stream]) (name string, values in
 			seen[l.Name][l.Value] = true
 		})
 	}
+
 	for label, distinct := range seen {
-		if len(distinct) > values || len(distinct) == values && label < name {
-			name, values = label, len(distinct)
+		winsTie := len(distinct) == values && label < name
+		if len(distinct) > values || winsTie {
+			name = label
+			values = len(distinct)
 		}
 	}
 	return name, values
@@ -37,13 +40,17 @@ func (c *streamCache) checkCardinality() {
 	c.mu.Lock()
 	known := c.known.Keys()
 	c.mu.Unlock()
+
 	name, values := findHighestCardinality(slices.Values(known))
+
 	c.mu.Lock()
 	isNew := c.warnedLabel != name
 	c.warnedLabel = name
 	c.mu.Unlock()
+
 	if isNew {
-		c.log.Warn("a label has thousands of values, each of which counts towards the receiver's stream limit; if it identifies single lines or requests, send it as structured metadata",
+		c.log.Warn("a label has thousands of values, each of which counts towards the receiver's stream limit; "+
+			"if it identifies single lines or requests, send it as structured metadata",
 			"label", name, "values", values)
 	}
 }

@@ -60,6 +60,7 @@ type verdict struct {
 func classifyResponse(r deliver.Reply, lines int, retry429 bool) verdict {
 	v := verdict{Outcome: r.Outcome()}
 	text := strings.ToLower(r.Text)
+
 	switch {
 	case r.Err != nil:
 	case r.Status == statusBlocked, v.Outcome == deliver.Taken && strings.Contains(text, "ingestion blocked"):
@@ -74,9 +75,11 @@ func classifyResponse(r deliver.Reply, lines int, retry429 bool) verdict {
 	default:
 		for _, p := range lineErrorPhrases {
 			if n := strings.Count(text, p.text); n > 0 {
-				return verdict{Outcome: deliver.Stored, reason: p.reason, lost: min(lines, parseIgnoredCount(text, n))}
+				lost := min(lines, parseIgnoredCount(text, n))
+				return verdict{Outcome: deliver.Stored, reason: p.reason, lost: lost}
 			}
 		}
+
 		if slices.ContainsFunc(tenantErrorPhrases, func(w string) bool { return strings.Contains(text, w) }) {
 			v.Outcome = deliver.Barred
 		}

@@ -1,6 +1,7 @@
 package push
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,19 +67,10 @@ type Endpoint struct {
 
 // withDefaults returns e with every zero that stands for a default replaced.
 func (e Endpoint) withDefaults() Endpoint {
-	for _, d := range []struct {
-		field *time.Duration
-		value time.Duration
-	}{
-		{&e.Timeout, 10 * time.Second}, {&e.MinBackoff, 500 * time.Millisecond}, {&e.MaxBackoff, 5 * time.Minute},
-	} {
-		if *d.field == 0 {
-			*d.field = d.value
-		}
-	}
-	if e.BatchBytes == 0 {
-		e.BatchBytes = 1 << 20
-	}
+	e.Timeout = cmp.Or(e.Timeout, 10*time.Second)
+	e.MinBackoff = cmp.Or(e.MinBackoff, 500*time.Millisecond)
+	e.MaxBackoff = cmp.Or(e.MaxBackoff, 5*time.Minute)
+	e.BatchBytes = cmp.Or(e.BatchBytes, 1<<20)
 	return e
 }
 
@@ -93,15 +85,18 @@ func (c Config) Validate() error {
 	for _, e := range c.Endpoints {
 		places = append(places, e.toPlace())
 	}
+
 	errs := deliver.CheckPlaces(places)
 	for _, e := range c.Endpoints {
 		for _, err := range e.validate() {
 			errs = append(errs, fmt.Errorf("endpoint %q: %w", e.toPlace().Title(), err))
 		}
 	}
+
 	for name, value := range c.ExternalLabels {
 		if name == "" || !utf8.ValidString(name+value) {
-			errs = append(errs, fmt.Errorf("external_labels: change %q = %q: a label is a name and a value in UTF-8", name, value))
+			errs = append(errs, fmt.Errorf("external_labels: change %q = %q: a label is a name and a value in UTF-8",
+				name, value))
 		}
 	}
 	return errors.Join(errs...)
@@ -110,6 +105,7 @@ func (c Config) Validate() error {
 // validate returns the errors in e, using the attribute names of the configuration file.
 func (e Endpoint) validate() (errs []error) {
 	e = e.withDefaults()
+
 	if e.Timeout < 0 {
 		errs = append(errs, fmt.Errorf("remote_timeout is %s: it must not be negative", e.Timeout))
 	}
@@ -123,8 +119,11 @@ func (e Endpoint) validate() (errs []error) {
 		errs = append(errs, errors.New("batch_size must not be negative"))
 	}
 	if e.MinBackoff < 0 || e.MaxBackoff < e.MinBackoff {
-		errs = append(errs, fmt.Errorf("min_backoff_period is %s and max_backoff_period %s: use min_backoff_period ≤ max_backoff_period", e.MinBackoff, e.MaxBackoff))
+		errs = append(errs, fmt.Errorf(
+			"min_backoff_period is %s and max_backoff_period %s: use min_backoff_period ≤ max_backoff_period",
+			e.MinBackoff, e.MaxBackoff))
 	}
+
 	if err := deliver.CheckHeaders(e.Headers); err != nil {
 		errs = append(errs, err)
 	}

@@ -48,9 +48,11 @@ func loadDedupIndex(log *queue.Log) *dedupIndex {
 			})
 		}
 	})
+
 	for _, list := range d.byOrigin {
 		slices.SortStableFunc(list, func(a, b queuedLine) int { return cmp.Compare(a.at, b.at) })
 	}
+
 	if len(d.byOrigin) == 0 {
 		return nil
 	}
@@ -73,18 +75,22 @@ func (d *dedupIndex) filterDuplicates(list []logs.Entry) dedupResult {
 	if d == nil {
 		return dedupResult{fresh: list}
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	res := dedupResult{fresh: list}
 	var last *logs.Origin
 	var candidates []queuedLine
 	for i, e := range list {
 		if e.Origin != last {
-			candidates, last = nil, e.Origin
+			last = e.Origin
+			candidates = nil
 			if last != nil && last.ID != 0 {
 				candidates = d.byOrigin[last.ID]
 			}
 		}
+
 		k := findUnmatched(candidates, &list[i])
 		switch {
 		case k == nil && res.duplicates != nil:
@@ -98,8 +104,11 @@ func (d *dedupIndex) filterDuplicates(list []logs.Entry) dedupResult {
 			d.refs.add(&e)
 		}
 	}
-	if d.refs.endRun(); len(res.fresh) > 0 {
-		res.refs, d.refs = d.refs.buf, lineRefs{}
+
+	d.refs.endRun()
+	if len(res.fresh) > 0 {
+		res.refs = d.refs.buf
+		d.refs = lineRefs{}
 	}
 	return res
 }
@@ -110,6 +119,7 @@ func findUnmatched(list []queuedLine, e *logs.Entry) *queuedLine {
 	if n := len(list); n == 0 || list[n-1].at < at {
 		return nil
 	}
+
 	i, _ := slices.BinarySearchFunc(list, at, func(k queuedLine, at int64) int { return cmp.Compare(k.at, at) })
 	for ; i < len(list) && list[i].at == at; i++ {
 		if k := &list[i]; !k.matched && k.matches(e) {
@@ -124,8 +134,10 @@ func (d *dedupIndex) undoFilter(res dedupResult) {
 	if d == nil {
 		return
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	for _, k := range res.duplicates {
 		k.matched = false
 	}

@@ -74,6 +74,7 @@ type draftRecord struct {
 func (c *encoder) encode(list []logs.Entry, known *streamCache, maxBytes int, now int64) []queue.Record {
 	c.reset()
 	c.groupByStream(list, known)
+
 	for i, r := range c.runs {
 		if i == 0 || r.lane != c.draft.lane || r.tenant != c.draft.tenant {
 			c.sealRecord()
@@ -82,6 +83,8 @@ func (c *encoder) encode(list []logs.Entry, known *streamCache, maxBytes int, no
 		c.writeRun(list, r, maxBytes, now)
 	}
 	c.sealRecord()
+
+	// The payloads are sliced last, because out may move while it grows.
 	begin := 0
 	for i, end := range c.ends {
 		c.recs[i].Payload = c.out[begin:end:end]
@@ -93,15 +96,24 @@ func (c *encoder) encode(list []logs.Entry, known *streamCache, maxBytes int, no
 // reset discards the last batch.
 func (c *encoder) reset() {
 	if cap(c.out)+cap(c.raw) > maxRetainedBytes {
-		c.out, c.raw = nil, nil
+		c.out = nil
+		c.raw = nil
 	}
 	if c.runIndex == nil {
 		c.runIndex = map[*logs.Stream]int32{}
 	}
+
 	clear(c.runIndex)
 	clear(c.recs)
-	c.runs, c.next, c.raw, c.out, c.recs, c.ends = c.runs[:0], c.next[:0], c.raw[:0], c.out[:0], c.recs[:0], c.ends[:0]
-	c.draft, c.oversized = draftRecord{}, 0
+
+	c.runs = c.runs[:0]
+	c.next = c.next[:0]
+	c.raw = c.raw[:0]
+	c.out = c.out[:0]
+	c.recs = c.recs[:0]
+	c.ends = c.ends[:0]
+	c.draft = draftRecord{}
+	c.oversized = 0
 }
 
 // groupByStream builds the runs of list, and sorts them by lane and tenant.
@@ -110,8 +122,10 @@ func (c *encoder) groupByStream(list []logs.Entry, known *streamCache) {
 	at := int32(0)
 	for i := range list {
 		if s := list[i].Stream; s != last { // consecutive lines usually share a stream
-			last, at = s, c.runOf(s, known)
+			last = s
+			at = c.runOf(s, known)
 		}
+
 		r := &c.runs[at]
 		c.next = append(c.next, -1)
 		if r.last < 0 {
@@ -121,6 +135,7 @@ func (c *encoder) groupByStream(list []logs.Entry, known *streamCache) {
 		}
 		r.last = int32(i)
 	}
+
 	if len(c.runs) > 1 {
 		slices.SortStableFunc(c.runs, func(a, b streamRun) int {
 			return cmp.Or(cmp.Compare(a.lane, b.lane), cmp.Compare(a.tenant, b.tenant))
@@ -151,23 +166,28 @@ func (c *encoder) writeRun(list []logs.Entry, r streamRun, maxBytes int, now int
 			c.oversized++
 			continue
 		}
+
 		if open < 0 {
 			open = len(c.raw)
 			c.raw = append(c.raw, fieldStreams<<3|byte(protowire.BytesType), 0, 0, 0, 0, 0)
 			c.raw = append(c.raw, r.head...)
 		}
+
 		c.appendEntry(e, size)
 		c.draft.countLine(e.Time)
 		c.refs.add(e)
+
 		if len(c.raw) >= min(chunkBytes, maxBytes) {
 			closeStream(c.raw[open:])
 			open = -1
-			if c.compressChunk(); c.draft.bytes >= maxBytes {
+			c.compressChunk()
+			if c.draft.bytes >= maxBytes {
 				c.sealRecord()
 				c.startRecord(r.stream, now)
 			}
 		}
 	}
+
 	if open >= 0 {
 		closeStream(c.raw[open:])
 	}
@@ -177,13 +197,18 @@ func (c *encoder) writeRun(list []logs.Entry, r streamRun, maxBytes int, now int
 // for it.
 func closeStream(b []byte) {
 	n := len(b) - 6
-	b[1], b[2], b[3], b[4], b[5] = byte(n)|0x80, byte(n>>7)|0x80, byte(n>>14)|0x80, byte(n>>21)|0x80, byte(n>>28)
+	b[1] = byte(n) | 0x80
+	b[2] = byte(n>>7) | 0x80
+	b[3] = byte(n>>14) | 0x80
+	b[4] = byte(n>>21) | 0x80
+	b[5] = byte(n >> 28)
 }
 
 // countLine adds a line with the timestamp ns to the count and the time range.
 func (d *draftRecord) countLine(ns int64) {
 	d.lines++
-	d.oldest, d.newest = min(d.oldest, ns), max(d.newest, ns)
+	d.oldest = min(d.oldest, ns)
+	d.newest = max(d.newest, ns)
 }
 
 // startRecord starts a record for the tenant and lane of s.
@@ -199,10 +224,12 @@ func (c *encoder) compressChunk() {
 	if len(c.raw) == 0 {
 		return
 	}
+
 	c.out = slices.Grow(c.out, snappy.MaxEncodedLen(len(c.raw)))
 	block := snappy.Encode(c.out[len(c.out):cap(c.out)], c.raw)
 	_, n := binary.Uvarint(block)
 	c.out = append(c.out, block[n:]...)
+
 	c.draft.bytes += len(c.raw)
 	c.raw = c.raw[:0]
 }
@@ -214,17 +241,25 @@ func (c *encoder) sealRecord() {
 		c.out = c.out[:d.begin]
 		return
 	}
+
 	c.compressChunk()
 	putRawSize(c.out[d.begin:], d.bytes)
+
 	c.refs.endRun()
-	c.refs.buf, c.extraRefs = append(c.refs.buf, c.extraRefs...), nil
+	c.refs.buf = append(c.refs.buf, c.extraRefs...)
+	c.extraRefs = nil
 	if len(c.refs.buf) > 0 {
 		c.out = appendLineRefs(c.out, d.begin, c.refs.buf)
 	}
+
 	c.ends = append(c.ends, len(c.out))
 	c.recs = append(c.recs, queue.Record{
-		Kind: kindPush, Lane: d.lane, Lanes: lanes, Items: d.lines,
-		MinTime: floorDiv(d.oldest, 1e6), MaxTime: floorDiv(d.newest, 1e6),
+		Kind:    kindPush,
+		Lane:    d.lane,
+		Lanes:   lanes,
+		Items:   d.lines,
+		MinTime: floorDiv(d.oldest, 1e6),
+		MaxTime: floorDiv(d.newest, 1e6),
 	})
 	*d = draftRecord{begin: len(c.out)}
 }
@@ -254,8 +289,10 @@ func (t *timestampEncoder) set(ns int64) {
 		if sec != 0 {
 			b = protowire.AppendVarint(append(b, fieldSeconds<<3), uint64(sec))
 		}
-		t.sec, t.seconds = sec, len(b)
+		t.sec = sec
+		t.seconds = len(b)
 	}
+
 	b := t.text[:t.seconds]
 	if nsec := ns - sec*1e9; nsec != 0 {
 		b = binary.AppendUvarint(append(b, fieldNanos<<3), uint64(nsec))
@@ -273,6 +310,7 @@ func (c *encoder) appendEntry(e *logs.Entry, size int) {
 	if len(e.Line) > 0 {
 		head = binary.AppendUvarint(append(head, fieldLine<<3|byte(protowire.BytesType)), uint64(len(e.Line)))
 	}
+
 	c.raw = append(append(c.raw, head...), e.Line...)
 	if !e.Meta.IsEmpty() {
 		c.raw = appendMeta(c.raw, e.Meta)

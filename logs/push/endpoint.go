@@ -52,7 +52,13 @@ func buildSettings(c Endpoint) writer.Settings {
 			MinBackoff: c.MinBackoff,
 			MaxBackoff: c.MaxBackoff,
 		},
-		HTTP:        &httpsend.Config{Name: "loki_write", URL: c.URL, Timeout: c.Timeout, Headers: c.Headers, HTTP: c.HTTP},
+		HTTP: &httpsend.Config{
+			Name:    "loki_write",
+			URL:     c.URL,
+			Timeout: c.Timeout,
+			Headers: c.Headers,
+			HTTP:    c.HTTP,
+		},
 		Order:       order.Policy{Window: c.Window, PeerTimeout: order.DefaultTimeout},
 		Destination: writer.HashDestination(c.URL, c.Headers, c.Tenant, writer.FindUsername(c.HTTP)),
 		Tenant:      writer.HashTenant(c.Name, c.URL, c.Headers, c.Tenant, writer.FindUsername(c.HTTP)),
@@ -72,9 +78,15 @@ func (w *Writer) newEndpoint(shared *writer.Endpoint, c Endpoint) *endpoint {
 // Protocol implements writer.Handler.
 func (e *endpoint) Protocol() writer.Protocol {
 	return writer.Protocol{
-		Signal: e, Queue: deliver.Config{Merges: kindPush, MaxFlight: maxFlight, Came: readArrival, Splitter: splitter{}}, Isolates: true,
-		Probe: e.probe, Totals: e.counter.Totals, Tenant: readTenant, IsShared: e.moves.Load,
-		Load: func(log *queue.Log) { e.dedup.Store(loadDedupIndex(log)) }, Run: e.run,
+		Signal:   e,
+		Queue:    deliver.Config{Merges: kindPush, MaxFlight: maxFlight, Came: readArrival, Splitter: splitter{}},
+		Isolates: true,
+		Probe:    e.probe,
+		Totals:   e.counter.Totals,
+		Tenant:   readTenant,
+		IsShared: e.moves.Load,
+		Load:     func(log *queue.Log) { e.dedup.Store(loadDedupIndex(log)) },
+		Run:      e.run,
 	}
 }
 
@@ -126,10 +138,12 @@ type lanePacer struct {
 func (p *lanePacer) wait(ctx context.Context, lane uint16, batchWait time.Duration) {
 	sent := &p.sent[lane%lanes]
 	defer func() { sent.Store(time.Now()) }()
+
 	left := time.Until(sent.Load().Add(batchWait / 2))
 	if left <= 0 {
 		return
 	}
+
 	timer := time.NewTimer(left)
 	defer timer.Stop()
 	select {

@@ -23,13 +23,20 @@ type metrics struct {
 
 func newMetrics(w *Writer) *metrics {
 	histogram := func(name, help string, buckets []float64, labels ...string) *prometheus.HistogramVec {
-		return prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets}, append([]string{"host", "tenant"}, labels...))
+		opts := prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets}
+		return prometheus.NewHistogramVec(opts, append([]string{"host", "tenant"}, labels...))
 	}
+
 	return &metrics{
-		writer:   w,
-		size:     histogram("loki_write_request_size_bytes", "Bytes of requests, compressed.", prometheus.ExponentialBuckets(256, 4, 8)),
-		duration: histogram("loki_write_request_duration_seconds", "Duration of requests in seconds. The status is -1 if there was no response.", prometheus.DefBuckets, "status_code"),
-		latency: histogram("loki_write_entry_propagation_latency_seconds", "Seconds from the arrival of lines to their delivery; one observation per queue record.",
+		writer: w,
+		size: histogram("loki_write_request_size_bytes",
+			"Bytes of requests, compressed.",
+			prometheus.ExponentialBuckets(256, 4, 8)),
+		duration: histogram("loki_write_request_duration_seconds",
+			"Duration of requests in seconds. The status is -1 if there was no response.",
+			prometheus.DefBuckets, "status_code"),
+		latency: histogram("loki_write_entry_propagation_latency_seconds",
+			"Seconds from the arrival of lines to their delivery; one observation per queue record.",
 			prometheus.ExponentialBuckets(0.1, 3, 10)),
 	}
 }
@@ -55,17 +62,20 @@ func hostOf(address string) string {
 
 // observeRequest records the size, duration and status of a request.
 func (m *metrics) observeRequest(url, tenant string, r request, reply deliver.Reply, duration time.Duration) {
-	host, code := hostOf(url), "-1"
+	host := hostOf(url)
+	code := "-1"
 	if reply.Err == nil {
 		code = strconv.Itoa(reply.Status)
 	}
+
 	m.size.WithLabelValues(host, tenant).Observe(float64(len(r.body)))
 	m.duration.WithLabelValues(host, tenant, code).Observe(duration.Seconds())
 }
 
 // observeLatency records the propagation latency of the delivered request r.
 func (m *metrics) observeLatency(url, tenant string, r request) {
-	latency, now := m.latency.WithLabelValues(hostOf(url), tenant), time.Now()
+	latency := m.latency.WithLabelValues(hostOf(url), tenant)
+	now := time.Now()
 	for _, b := range r.blocks {
 		if b.arrival != 0 {
 			latency.Observe(now.Sub(time.UnixMilli(b.arrival)).Seconds())
@@ -78,8 +88,10 @@ var (
 	sentLines    = newDesc("loki_write_sent_entries_total", "Lines that the receiver accepted.", "host", "tenant")
 	sentBytes    = newDesc("loki_write_sent_bytes_total", "Compressed bytes of accepted lines.", "host", "tenant")
 	droppedLines = newDesc("loki_write_dropped_entries_total", "Lines that were dropped.", "host", "tenant", "reason")
-	droppedBytes = newDesc("loki_write_dropped_bytes_total", "Compressed bytes of dropped lines, excluding lines dropped because the queue was full.", "host", "tenant", "reason")
-	retries      = newDesc("loki_write_batch_retries_total", "Requests that failed and were scheduled for a retry.", "host", "tenant")
+	droppedBytes = newDesc("loki_write_dropped_bytes_total",
+		"Compressed bytes of dropped lines, excluding lines dropped because the queue was full.", "host", "tenant", "reason")
+	retries = newDesc("loki_write_batch_retries_total",
+		"Requests that failed and were scheduled for a retry.", "host", "tenant")
 
 	backlog = writer.NewBacklogMetrics("divvy_loki_write_", "lines")
 )
@@ -121,6 +133,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	for _, e := range m.writer.set.Handlers() {
 		s := e.Status(time.Now())
 		backlog.Collect(ch, e.Endpoint, s)
+
 		host := hostOf(s.URL)
 		if byHost[host] == nil {
 			byHost[host] = &writer.Counter{}
@@ -128,6 +141,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 		byHost[host].AddAll(&e.counter)
 		byHost[host].AddDropped(e.tenantLabel(""), deliver.FullReason, int(s.Dropped[deliver.FullReason]), 0)
 	}
+
 	for host, counter := range byHost {
 		for tenant, counts := range counter.ByTenant() {
 			collectTenant(ch, counts, host, tenant)
@@ -138,11 +152,14 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 // collectTenant sends the counters of one tenant.
 func collectTenant(ch chan<- prometheus.Metric, c writer.Counts, host, tenant string) {
 	counter := func(d *prometheus.Desc, n int64, labels ...string) {
-		ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(n), append([]string{host, tenant}, labels...)...)
+		labels = append([]string{host, tenant}, labels...)
+		ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(n), labels...)
 	}
+
 	counter(sentLines, c.Sent.Items)
 	counter(sentBytes, c.Sent.Bytes)
 	counter(retries, c.Retries)
+
 	dropped := map[string]writer.Amount{}
 	for _, reason := range alloyReasons {
 		dropped[reason] = writer.Amount{}
@@ -150,6 +167,7 @@ func collectTenant(ch chan<- prometheus.Metric, c writer.Counts, host, tenant st
 	for reason, amount := range c.Dropped {
 		dropped[toAlloyReason(reason)] = dropped[toAlloyReason(reason)].Plus(amount)
 	}
+
 	for reason, amount := range dropped {
 		counter(droppedLines, amount.Items, reason)
 		counter(droppedBytes, amount.Bytes, reason)

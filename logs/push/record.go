@@ -68,23 +68,29 @@ func readBlock(rec queue.Record) (b block, err error) {
 	if len(p) < 13 {
 		return b, fmt.Errorf("read a record: %w", errTruncated)
 	}
-	b.raw, b.arrival = int(binary.LittleEndian.Uint32(p)), int64(binary.LittleEndian.Uint64(p[4:]))
+
+	b.raw = int(binary.LittleEndian.Uint32(p))
+	b.arrival = int64(binary.LittleEndian.Uint64(p[4:]))
 	p = p[12:]
+
 	n, used := binary.Uvarint(p)
 	if used <= 0 || n > uint64(len(p)-used) {
 		return b, fmt.Errorf("read the tenant of a record: %w", errTruncated)
 	}
-	b.tenant, b.body = string(p[used:used+int(n)]), p[used+int(n):]
+	b.tenant = string(p[used : used+int(n)])
+	b.body = p[used+int(n):]
 	if b.raw&hasLineRefs == 0 {
 		return b, nil
 	}
+
 	b.raw &^= hasLineRefs
 	end := len(b.body) - 4
 	if end < 0 || int64(binary.LittleEndian.Uint32(b.body[end:])) > int64(end) {
 		return b, fmt.Errorf("read the line references of a record: %w", errTruncated)
 	}
 	begin := end - int(binary.LittleEndian.Uint32(b.body[end:]))
-	b.body, b.refs = b.body[:begin], b.body[begin:end]
+	b.refs = b.body[begin:end]
+	b.body = b.body[:begin]
 	return b, nil
 }
 
@@ -102,10 +108,12 @@ var errMixedTenants = errors.New("there are lines of several tenants")
 
 // mergeRecords combines recs into one request without decompressing them. The body reuses buf.
 func mergeRecords(recs []queue.Record, buf []byte) (r request, err error) {
-	if r, err = readRequest(recs); err == nil {
-		r.joinBlocks(buf)
+	r, err = readRequest(recs)
+	if err != nil {
+		return r, err
 	}
-	return r, err
+	r.joinBlocks(buf)
+	return r, nil
 }
 
 // readRequest is like mergeRecords, but leaves the body empty.
@@ -122,7 +130,10 @@ func readRequest(recs []queue.Record) (r request, err error) {
 		if i > 0 && b.tenant != r.tenant {
 			return r, errMixedTenants
 		}
-		r.tenant, r.raw, r.lines = b.tenant, r.raw+b.raw, r.lines+int(rec.Items)
+
+		r.tenant = b.tenant
+		r.raw += b.raw
+		r.lines += int(rec.Items)
 		r.blocks = append(r.blocks, b)
 	}
 	return r, nil
@@ -134,6 +145,7 @@ func (r *request) joinBlocks(buf []byte) {
 	for _, b := range r.blocks {
 		size += len(b.body)
 	}
+
 	r.body = binary.AppendUvarint(slices.Grow(buf[:0], size), uint64(r.raw))
 	for _, b := range r.blocks {
 		r.body = append(r.body, b.body...)
@@ -156,6 +168,7 @@ func cutRecord(rec queue.Record) (list []deliver.Piece, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("decompress a record: %w", err)
 	}
+
 	err = forEachField(raw, func(_ protowire.Number, stream []byte) error {
 		labels := ""
 		return forEachField(stream, func(field protowire.Number, b []byte) error {
@@ -163,6 +176,7 @@ func cutRecord(rec queue.Record) (list []deliver.Piece, err error) {
 				labels = string(b)
 				return nil
 			}
+
 			ms, err := timeOf(b)
 			one := decodedLine{tenant: r.tenant, labels: labels, entry: b}
 			list = append(list, deliver.Piece{Series: one.streamKey(), Time: ms, Of: one})
@@ -189,6 +203,7 @@ func forEachField(b []byte, f func(protowire.Number, []byte) error) error {
 		if m < 0 {
 			return errTruncated
 		}
+
 		if err := f(number, value); err != nil {
 			return err
 		}
@@ -209,6 +224,7 @@ func timeOf(entry []byte) (ms int64, err error) {
 			if m < 0 {
 				return errTruncated
 			}
+
 			if number == fieldSeconds {
 				ms += int64(v) * 1000
 			} else {
@@ -223,7 +239,8 @@ func timeOf(entry []byte) (ms int64, err error) {
 
 // joinPieces is the inverse of cutRecord.
 func joinPieces(pieces []deliver.Piece) queue.Record {
-	at, tenants := map[string]int{}, [][]deliver.Piece(nil)
+	at := map[string]int{}
+	var tenants [][]deliver.Piece
 	for _, p := range pieces {
 		tenant := p.Of.(decodedLine).tenant
 		i, known := at[tenant]
@@ -237,11 +254,13 @@ func joinPieces(pieces []deliver.Piece) queue.Record {
 	if len(tenants) == 1 {
 		return joinSingleTenant(pieces)
 	}
+
 	mixed := queue.Record{Kind: kindMixed, Lanes: 1, MinTime: pieces[0].Time, MaxTime: pieces[0].Time}
 	for _, list := range tenants {
 		one := joinSingleTenant(list)
 		mixed.Items += one.Items
-		mixed.MinTime, mixed.MaxTime = min(mixed.MinTime, one.MinTime), max(mixed.MaxTime, one.MaxTime)
+		mixed.MinTime = min(mixed.MinTime, one.MinTime)
+		mixed.MaxTime = max(mixed.MaxTime, one.MaxTime)
 		mixed.Payload = binary.AppendUvarint(mixed.Payload, uint64(one.Items))
 		mixed.Payload = protowire.AppendBytes(mixed.Payload, one.Payload)
 	}
@@ -253,11 +272,17 @@ func splitByTenant(rec queue.Record) (list []queue.Record) {
 	if rec.Kind != kindMixed {
 		return []queue.Record{rec}
 	}
+
 	for b := rec.Payload; len(b) > 0; {
 		items, n := binary.Uvarint(b)
 		payload, m := protowire.ConsumeBytes(b[n:])
 		list = append(list, queue.Record{
-			Kind: kindPush, Lanes: 1, Items: uint32(items), MinTime: rec.MinTime, MaxTime: rec.MaxTime, Payload: payload,
+			Kind:    kindPush,
+			Lanes:   1,
+			Items:   uint32(items),
+			MinTime: rec.MinTime,
+			MaxTime: rec.MaxTime,
+			Payload: payload,
 		})
 		b = b[n+m:]
 	}
@@ -266,10 +291,20 @@ func splitByTenant(rec queue.Record) (list []queue.Record) {
 
 // joinSingleTenant returns the record of lines of one tenant.
 func joinSingleTenant(pieces []deliver.Piece) queue.Record {
-	rec := queue.Record{Kind: kindPush, Lanes: 1, Items: uint32(len(pieces)), MinTime: pieces[0].Time, MaxTime: pieces[0].Time}
-	at, streams := map[uint64]int{}, [][]decodedLine(nil)
+	rec := queue.Record{
+		Kind:    kindPush,
+		Lanes:   1,
+		Items:   uint32(len(pieces)),
+		MinTime: pieces[0].Time,
+		MaxTime: pieces[0].Time,
+	}
+
+	at := map[uint64]int{}
+	var streams [][]decodedLine
 	for _, p := range pieces {
-		rec.MinTime, rec.MaxTime = min(rec.MinTime, p.Time), max(rec.MaxTime, p.Time)
+		rec.MinTime = min(rec.MinTime, p.Time)
+		rec.MaxTime = max(rec.MaxTime, p.Time)
+
 		i, known := at[p.Series]
 		if !known {
 			i = len(streams)
@@ -278,7 +313,9 @@ func joinSingleTenant(pieces []deliver.Piece) queue.Record {
 		}
 		streams[i] = append(streams[i], p.Of.(decodedLine))
 	}
-	rec.Payload = new(decodeBuffer).encodePayload(0, pieces[0].Of.(decodedLine).tenant, encodePlain(streams))
+
+	tenant := pieces[0].Of.(decodedLine).tenant
+	rec.Payload = new(decodeBuffer).encodePayload(0, tenant, encodePlain(streams))
 	return rec
 }
 

@@ -36,16 +36,20 @@ func (r *lineRefs) add(e *logs.Entry) {
 	if e.Origin == nil || e.Origin.ID == 0 {
 		return
 	}
+
 	if !r.hasBranch || e.Branch != r.branch {
 		r.startBranch(e.Branch)
 	}
 	if e.Origin != r.origin || e.At < r.at {
 		r.endRun()
 		r.buf = binary.LittleEndian.AppendUint64(r.buf, e.Origin.ID)
-		r.origin, r.at = e.Origin, 0
+		r.origin = e.Origin
+		r.at = 0
 	}
+
 	r.buf = binary.AppendUvarint(r.buf, uint64(e.At-r.at)+1)
-	r.at, r.length = e.At, len(e.Line)
+	r.at = e.At
+	r.length = len(e.Line)
 }
 
 // startBranch records the branch of the following runs.
@@ -53,7 +57,8 @@ func (r *lineRefs) startBranch(branch logs.Branch) {
 	r.endRun()
 	r.buf = binary.LittleEndian.AppendUint64(r.buf, 0)
 	r.buf = append(binary.AppendUvarint(r.buf, uint64(branch)+1), 0, 0)
-	r.branch, r.hasBranch = branch, true
+	r.branch = branch
+	r.hasBranch = true
 }
 
 // endRun terminates the open run.
@@ -79,7 +84,9 @@ type lineRef struct {
 
 // matches reports whether e, which has the position of r, is the same line.
 func (r lineRef) matches(e *logs.Entry) bool {
-	return (r.length == anyLength || r.length == len(e.Line)) && (r.branch == anyBranch || r.branch == int64(e.Branch))
+	hasSameLength := r.length == anyLength || r.length == len(e.Line)
+	hasSameBranch := r.branch == anyBranch || r.branch == int64(e.Branch)
+	return hasSameLength && hasSameBranch
 }
 
 // readLineRefs calls f for each line in the encoded lineRefs b.
@@ -92,18 +99,23 @@ func readLineRefs(b []byte, f func(origin uint64, ref lineRef)) error {
 		b = b[size:]
 		return n, nil
 	}
+
 	branch := int64(anyBranch)
 	for len(b) > 0 {
 		if len(b) < 8 {
 			return fmt.Errorf("read the line references of a record: %w", errTruncated)
 		}
-		origin, at := binary.LittleEndian.Uint64(b), int64(0)
+		origin := binary.LittleEndian.Uint64(b)
 		b = b[8:]
+
+		var at int64
 		for begun := false; ; begun = true {
 			step, err := readUvarint()
 			if err != nil {
 				return err
 			}
+
+			// The step 0 ends a run, and is followed by the length of its last line.
 			if step == 0 {
 				length, err := readUvarint()
 				if err != nil {
@@ -116,6 +128,7 @@ func readLineRefs(b []byte, f func(origin uint64, ref lineRef)) error {
 				}
 				break
 			}
+
 			if begun {
 				f(origin, lineRef{at, anyLength, branch})
 			}

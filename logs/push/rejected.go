@@ -22,10 +22,12 @@ func (e *endpoint) countRejected(recs []queue.Record, reason, text string, repor
 	if isRejected == nil {
 		return reported
 	}
+
 	pieces, err := e.Cut(recs)
 	if err != nil {
 		return reported
 	}
+
 	n := 0
 	for _, p := range pieces {
 		if isRejected(p) {
@@ -43,13 +45,7 @@ var timestampPattern = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ][\d:.]+Z?`)
 func parseRejectionRule(reason, text string) func(deliver.Piece) bool {
 	switch reason {
 	case "too_old", "too_new":
-		var limit int64
-		for _, match := range timestampPattern.FindAllString(text, -1) {
-			at, err := time.Parse(time.RFC3339, match)
-			if ms := at.UnixMilli(); err == nil && (limit == 0 || (ms > limit) == (reason == "too_old")) {
-				limit = ms
-			}
-		}
+		limit := findTimeLimit(text, reason == "too_old")
 		if limit == 0 {
 			return nil
 		}
@@ -71,6 +67,24 @@ func parseRejectionRule(reason, text string) func(deliver.Piece) bool {
 		return func(p deliver.Piece) bool { return strings.Contains(text, p.Of.(decodedLine).labels) }
 	}
 	return nil
+}
+
+// findTimeLimit returns the latest or else the earliest timestamp in text, in Unix ms, or 0 if text
+// has none.
+func findTimeLimit(text string, latest bool) (limit int64) {
+	for _, match := range timestampPattern.FindAllString(text, -1) {
+		at, err := time.Parse(time.RFC3339, match)
+		if err != nil {
+			continue
+		}
+
+		ms := at.UnixMilli()
+		isLater := ms > limit
+		if limit == 0 || isLater == latest {
+			limit = ms
+		}
+	}
+	return limit
 }
 
 // textLength returns the length of the line in an Entry message.

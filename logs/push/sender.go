@@ -28,22 +28,29 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 	case err != nil:
 		return deliver.Answer{Outcome: deliver.Rejected, Code: deliver.UnreadableReason, Text: err.Error()}
 	}
+
 	c := e.config.Load()
-	if try.Before == 0 && recs[0].Lanes == lanes && 2*r.raw < c.BatchBytes && e.awaited.Load() == 0 {
+	isUntried := try.Before == 0 && recs[0].Lanes == lanes
+	isSmall := 2*r.raw < c.BatchBytes
+	if isUntried && isSmall && e.awaited.Load() == 0 {
 		e.pacer.wait(ctx, recs[0].Lane, c.BatchWait)
 	}
+
 	buffer := httpsend.NewBuffer()
 	defer buffer.Release()
 	r.joinBlocks(buffer.Bytes)
 	buffer.Bytes = r.body
+
 	begin := time.Now()
 	reply := e.Client().Post(ctx, httpsend.Request{Header: c.buildHeader(r.tenant), Buffer: buffer, Attempt: try.Before})
 	e.metrics.observeRequest(c.URL, e.tenantLabel(r.tenant), r, reply, time.Since(begin))
+
 	v := classifyResponse(reply, r.lines, c.Retry429)
 	if v.Outcome == deliver.Stored {
 		v.lost = e.countRejected(recs, v.reason, reply.Text, v.lost)
 	}
 	e.countResult(r, reply, v)
+
 	a := reply.Answer(v.Outcome, v.Blame)
 	a.Size = r.raw
 	return a
@@ -64,6 +71,7 @@ func (e *endpoint) probe(ctx context.Context) deliver.Answer {
 	if tenant == nil {
 		tenant = new(e.tenants.pickAny())
 	}
+
 	emptySnappyBlock := []byte{0}
 	reply := e.Client().Post(ctx, httpsend.Request{Header: e.config.Load().buildHeader(*tenant), Body: emptySnappyBlock})
 	return reply.Answer(reply.Outcome(), deliver.Unnamed)
@@ -75,7 +83,8 @@ func (e *endpoint) probe(ctx context.Context) deliver.Answer {
 func (e *endpoint) postEach(ctx context.Context, recs []queue.Record, try deliver.Try) (a deliver.Answer) {
 	for _, mixed := range recs {
 		for _, rec := range splitByTenant(mixed) {
-			if a = e.Post(ctx, []queue.Record{rec}, try); a.Outcome != deliver.Taken && a.Outcome != deliver.Stored {
+			a = e.Post(ctx, []queue.Record{rec}, try)
+			if a.Outcome != deliver.Taken && a.Outcome != deliver.Stored {
 				return a
 			}
 		}
@@ -104,7 +113,8 @@ func (e *endpoint) countResult(r request, reply deliver.Reply, v verdict) {
 // logRejection warns of rejected lines once a minute, because the warning may be sent as well.
 func (e *endpoint) logRejection(lines int, reason string) {
 	if e.logged.StoreIfOlder(time.Minute) {
-		e.Logger().Warn("the receiver rejects lines; they are discarded, the others are stored", "lines", lines, "reason", reason)
+		e.Logger().Warn("the receiver rejects lines; they are discarded, the others are stored",
+			"lines", lines, "reason", reason)
 	}
 }
 

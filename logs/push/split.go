@@ -30,7 +30,8 @@ func (b *decodeBuffer) decodeRecord(rec queue.Record) (block, error) {
 	}
 	b.compressed = r.body
 
-	if b.raw, err = s2.Decode(b.raw[:cap(b.raw)], r.body); err != nil {
+	b.raw, err = s2.Decode(b.raw[:cap(b.raw)], r.body)
+	if err != nil {
 		return block{}, fmt.Errorf("decompress a record: %w", err)
 	}
 	return r.blocks[0], nil

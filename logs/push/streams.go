@@ -57,7 +57,10 @@ const (
 func (c *streamCache) setExternalLabels(external map[string]string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.external, c.known, c.added = maps.Clone(external), cache.New[*logs.Stream, *stream](maxStreams, maxStreamBytes), 0
+
+	c.external = maps.Clone(external)
+	c.known = cache.New[*logs.Stream, *stream](maxStreams, maxStreamBytes)
+	c.added = 0
 }
 
 // get returns the stream for s, computing it on a cache miss.
@@ -69,15 +72,18 @@ func (c *streamCache) get(s *logs.Stream) *stream {
 	if known != nil {
 		return known
 	}
+
 	lset, renamed := buildLabels(s.Labels, external)
 	known = newStream(lset, tenantOf(s.Labels, external))
 	c.tenants.add(known.tenant)
 	c.warnRenamed(renamed)
+
 	c.mu.Lock()
 	c.known.Put(s, known, len(known.head)+int(s.Labels.ByteSize()))
 	c.added++
 	many := c.added%(2*manyStreams) == manyStreams
 	c.mu.Unlock()
+
 	if many {
 		c.checkCardinality()
 	}
@@ -95,8 +101,10 @@ func (c *streamCache) warnRenamed(names []string) {
 		c.renamed[name] = true
 	}
 	c.mu.Unlock()
+
 	for _, name := range names {
-		c.log.Warn("a label is renamed: Loki cannot parse its name, and would reject the whole request", "label", name, "as", sanitizeName(name))
+		c.log.Warn("a label is renamed: Loki cannot parse its name, and would reject the whole request",
+			"label", name, "as", sanitizeName(name))
 	}
 }
 
@@ -105,6 +113,7 @@ func newStream(lset telemetry.Labels, tenant string) *stream {
 	text := lset.String()
 	s := &stream{head: protowire.AppendTag(nil, fieldLabels, protowire.BytesType), tenant: tenant}
 	s.head = protowire.AppendString(s.head, text)
+
 	slot := uint64(0)
 	if tenant != "" {
 		slot = 1 + xxhash.Sum64String(tenant)%(tenantSlots-1)
@@ -119,6 +128,7 @@ func tenantOf(lset telemetry.Labels, external map[string]string) string {
 	if tenant == "" {
 		tenant = external[logs.LabelTenant]
 	}
+
 	return strings.Map(func(r rune) rune {
 		if r < ' ' || r == 0x7f {
 			return '_'
@@ -136,6 +146,7 @@ func buildLabels(lset telemetry.Labels, external map[string]string) (out telemet
 			b.Set(name, strings.ToValidUTF8(value, "\uFFFD"))
 		}
 	}
+
 	var invalid []labels.Label
 	visit := func(l labels.Label) {
 		switch {
@@ -153,8 +164,10 @@ func buildLabels(lset telemetry.Labels, external map[string]string) (out telemet
 		}
 		invalid = nil
 	}
+
 	lset.Range(visit)
 	addInvalid()
+
 	for _, name := range slices.Sorted(maps.Keys(external)) {
 		visit(labels.Label{Name: name, Value: external[name]})
 	}
@@ -165,11 +178,15 @@ func buildLabels(lset telemetry.Labels, external map[string]string) (out telemet
 // sanitizeName returns name with underscores in place of characters that Loki cannot parse.
 func sanitizeName(name string) string {
 	clean := strings.Map(func(r rune) rune {
-		if r == '_' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' {
+		isDigit := r >= '0' && r <= '9'
+		isLower := r >= 'a' && r <= 'z'
+		isUpper := r >= 'A' && r <= 'Z'
+		if isDigit || isLower || isUpper {
 			return r
 		}
 		return '_'
 	}, name)
+
 	if clean != "" && clean[0] >= '0' && clean[0] <= '9' {
 		return "_" + clean
 	}
@@ -192,6 +209,7 @@ const (
 func (s *tenantSet) add(tenant string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.tenants == nil {
 		s.tenants = map[string]bool{}
 	}

@@ -23,22 +23,27 @@ var streamSumsPool = sync.Pool{New: func() any { return &streamSums{index: map[*
 
 // countTraffic counts lines by stream. The streams of a batch may alternate.
 func (w *Writer) countTraffic(list []logs.Entry) {
-	sums, at := streamSumsPool.Get().(*streamSums), 0
+	sums := streamSumsPool.Get().(*streamSums)
+	at := 0
 	for i := range list {
 		e := &list[i]
 		if i == 0 || e.Stream != list[i-1].Stream {
 			var known bool
-			if at, known = sums.index[e.Stream]; !known {
-				at, sums.list = len(sums.list), append(sums.list, streamSum{stream: e.Stream})
+			at, known = sums.index[e.Stream]
+			if !known {
+				at = len(sums.list)
+				sums.list = append(sums.list, streamSum{stream: e.Stream})
 				sums.index[e.Stream] = at
 			}
 		}
 		sums.list[at].lines++
 		sums.list[at].bytes += len(e.Line) + int(e.Meta.ByteSize())
 	}
+
 	for _, s := range sums.list {
 		w.traffic.Add(s.stream.Labels, s.lines, s.bytes)
 	}
+
 	clear(sums.index)
 	sums.list = slices.Delete(sums.list, 0, len(sums.list))
 	streamSumsPool.Put(sums)

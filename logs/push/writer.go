@@ -16,12 +16,16 @@ import (
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/queue"
-	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // A Writer sends lines to the endpoints of its Config. It is a logs.Sink. It is safe for concurrent
 // use, except as noted for Update and Run.
+//
+// Its methods Run, Status, History, Opened, Health, ReceiveMessage and ReceiveBacklog come from
+// [writer.Engine]. Run must be called once; it opens the queues and sends until its context is done.
 type Writer struct {
+	engine
+
 	traffic        *volume.Traffic
 	cfg            Config
 	metrics        *metrics
@@ -31,6 +35,9 @@ type Writer struct {
 	maxRecordBytes atomic.Int64 // before compression
 	set            *writer.Set[Endpoint, *endpoint]
 }
+
+// engine keeps the embedded field unexported.
+type engine = writer.Engine
 
 var _ logs.Sink = (*Writer)(nil)
 
@@ -44,16 +51,28 @@ func New(cfg Config) (*Writer, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
+
 	w := &Writer{cfg: cfg, traffic: new(volume.Traffic)}
-	w.streams.log, w.streams.tenants = cfg.Log, &w.tenants
+	w.streams.log = cfg.Log
+	w.streams.tenants = &w.tenants
 	w.encoders.New = func() any { return &encoder{} }
 	w.metrics = newMetrics(w)
-	if cfg.Cluster == nil && cfg.Peers != nil {
-		cfg.Cluster = &writer.Cluster{Peers: cfg.Peers, Send: cfg.SendMessage}
+
+	shared := writer.Config{
+		Dir:     cfg.Dir,
+		FS:      cfg.FS,
+		Log:     cfg.Log,
+		Items:   "lines",
+		Drain:   cfg.Drain,
+		Dial:    cfg.Dial,
+		Cluster: cfg.Cluster,
 	}
-	w.set = writer.NewSet(writer.Config{
-		Dir: cfg.Dir, FS: cfg.FS, Log: cfg.Log, Items: "lines", Drain: cfg.Drain, Dial: cfg.Dial, Cluster: cfg.Cluster,
-	}, buildSettings, w.newEndpoint)
+	if cfg.Cluster == nil && cfg.Peers != nil {
+		shared.Cluster = &writer.Cluster{Peers: cfg.Peers, Send: cfg.SendMessage}
+	}
+	w.set = writer.NewSet(shared, buildSettings, w.newEndpoint)
+	w.engine = w.set
+
 	if err := w.Update(cfg); err != nil {
 		return nil, err
 	}
@@ -68,6 +87,7 @@ func (w *Writer) Update(cfg Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
+
 	configs := make([]Endpoint, len(cfg.Endpoints))
 	for i, e := range cfg.Endpoints {
 		configs[i] = e.withDefaults()
@@ -75,6 +95,7 @@ func (w *Writer) Update(cfg Config) error {
 	if err := w.set.Update(configs); err != nil {
 		return err
 	}
+
 	maxBytes := maxRecord
 	for _, c := range configs {
 		maxBytes = min(maxBytes, c.BatchBytes)
@@ -84,35 +105,8 @@ func (w *Writer) Update(cfg Config) error {
 	return nil
 }
 
-// Run sends until ctx is done, then delivers the rest within Config.Drain or hands it to a peer.
-// It returns nil when every endpoint has stopped. It must be called once.
-func (w *Writer) Run(ctx context.Context) error {
-	w.set.Run(ctx)
-	return nil
-}
-
 // Status is the state of one endpoint, which counts lines.
 type Status = deliver.Status
-
-// Status returns the state of each endpoint, in the order of the Config.
-func (w *Writer) Status() []Status { return w.set.Status() }
-
-// History returns the last hour of an endpoint that Status names.
-func (w *Writer) History(name string) []status.Point { return w.set.History(name) }
-
-// Opened reports whether appended lines survive a crash. Run opens the queues.
-func (w *Writer) Opened() bool { return w.set.IsOpen() }
-
-// Health returns the Writer's current error, or nil, and the time at which that state began.
-func (w *Writer) Health() (since time.Time, err error) { return w.set.Health() }
-
-// ReceiveMessage receives a message from the Writer of another node. It does not block.
-func (w *Writer) ReceiveMessage(node string, message []byte) { w.set.ReceiveMessage(node, message) }
-
-// ReceiveBacklog stores a part of the backlog of another node, which must be a member of the cluster.
-func (w *Writer) ReceiveBacklog(ctx context.Context, request []byte) error {
-	return w.set.ReceiveBacklog(ctx, request)
-}
 
 // Delivered waits for each endpoint in turn: see logs.Deliverer.
 func (w *Writer) Delivered(ctx context.Context) error {
@@ -137,6 +131,7 @@ func (w *Writer) Append(ctx context.Context, list []logs.Entry) error {
 	if len(list) == 0 || len(endpoints) == 0 {
 		return nil
 	}
+
 	c := w.encoders.Get().(*encoder)
 	defer w.encoders.Put(c)
 	recs := c.encode(list, &w.streams, int(w.maxRecordBytes.Load()), time.Now().UnixMilli())
@@ -146,11 +141,13 @@ func (w *Writer) Append(ctx context.Context, list []logs.Entry) error {
 			return err
 		}
 	}
+
 	if c.oversized > 0 {
 		for _, e := range endpoints {
 			e.counter.AddDropped(e.tenantLabel(""), lineTooLong, c.oversized, 0)
 		}
 	}
+
 	w.cfg.Flow.Add(len(list))
 	w.countTraffic(list)
 	if w.cfg.Live.Watched() {
@@ -176,12 +173,16 @@ func (w *Writer) enqueueAll(ctx context.Context, endpoints []*endpoint, list []l
 		}
 		accepted = append(accepted, e)
 	}
+
 	if len(accepted) == 0 {
 		return errors.Join(errs...)
 	}
+
 	for _, e := range failed {
 		e.Dropped(recs, "refused")
 	}
+
+	// Only lines with an origin can be read again, so only their source waits.
 	if list[0].Origin == nil {
 		return nil
 	}
@@ -196,12 +197,14 @@ func awaitDurable(ctx context.Context, endpoints []*endpoint) error {
 			return nil
 		}
 	}
+
 	ends := make([]uint64, len(endpoints))
 	for i, e := range endpoints {
 		ends[i] = e.Main().End()
 		e.awaited.Add(1)
 		defer e.awaited.Add(-1)
 	}
+
 	ticker := time.NewTicker(durablePollInterval)
 	defer ticker.Stop()
 	for {
@@ -230,6 +233,7 @@ func (w *Writer) enqueueTo(ctx context.Context, e *endpoint, list []logs.Entry, 
 	if o := list[0].Origin; o != nil && o.Moves && !e.moves.Load() {
 		e.moves.Store(true)
 	}
+
 	dedup := e.dedup.Load()
 	s := dedup.filterDuplicates(list)
 	if s.needsReencoding() {
@@ -239,6 +243,7 @@ func (w *Writer) enqueueTo(ctx context.Context, e *endpoint, list []logs.Entry, 
 		recs = c.encode(s.fresh, &w.streams, int(w.maxRecordBytes.Load()), time.Now().UnixMilli())
 		c.extraRefs = nil // encode may have produced no record
 	}
+
 	err := e.Append(ctx, recs...)
 	if err != nil {
 		dedup.undoFilter(s)
@@ -250,7 +255,8 @@ func (w *Writer) enqueueTo(ctx context.Context, e *endpoint, list []logs.Entry, 
 func (w *Writer) publishLive(list []logs.Entry) {
 	for _, e := range list {
 		w.cfg.Live.Publish(func() string {
-			text := fmt.Sprintf("line: time=%s, labels=%s, text=%s", time.Unix(0, e.Time).UTC().Format(time.RFC3339Nano), e.Stream.Labels, e.Line)
+			at := time.Unix(0, e.Time).UTC().Format(time.RFC3339Nano)
+			text := fmt.Sprintf("line: time=%s, labels=%s, text=%s", at, e.Stream.Labels, e.Line)
 			if !e.Meta.IsEmpty() {
 				text += ", metadata=" + e.Meta.String()
 			}

@@ -41,17 +41,21 @@ func (s *blockSet) getOpenBlock(kind uint8, lane, maxItems int) *wire.Block {
 		return last
 	}
 	s.sealLane(lane)
+
 	var b *wire.Block
 	if n := len(s.free); n > 0 {
-		b, s.free = s.free[n-1], s.free[:n-1]
+		b = s.free[n-1]
+		s.free = s.free[:n-1]
 	} else {
 		b = new(wire.Block)
 	}
+
 	b.Reset(kind, uint16(lane), uint16(len(s.open)))
 	b.WatchedBy(&s.audit)
 	if last != nil {
 		b.Follow(last)
 	}
+
 	s.open[lane] = b
 	return b
 }
@@ -60,7 +64,8 @@ func (s *blockSet) getOpenBlock(kind uint8, lane, maxItems int) *wire.Block {
 func (s *blockSet) sealLane(lane int) {
 	if b := s.open[lane]; b != nil {
 		b.Pack()
-		s.sealed, s.open[lane] = append(s.sealed, b), nil
+		s.sealed = append(s.sealed, b)
+		s.open[lane] = nil
 	}
 }
 

@@ -67,6 +67,7 @@ var requestErrorTexts = []string{"bad request", "invalid request payload"}
 func classifyResponse(r response, kind uint8, q Queue) (deliver.Outcome, deliver.Blame) {
 	o := r.Outcome()
 	text := strings.ToLower(r.Text)
+
 	switch {
 	case o == deliver.Barred && q.DropBarred && !r.IsMisdirected():
 		return deliver.Rejected, 0
@@ -93,7 +94,10 @@ func classifyResponse(r response, kind uint8, q Queue) (deliver.Outcome, deliver
 
 // isConflict reports whether a rejection with the given text and blame suggests a second writer.
 func isConflict(text string, blame deliver.Blame) bool {
-	return blame == deliver.OutOfOrder || blame == deliver.OfValue && strings.Contains(matchErrorPattern(strings.ToLower(text)).text, "duplicate")
+	if blame != deliver.OfValue {
+		return blame == deliver.OutOfOrder
+	}
+	return strings.Contains(matchErrorPattern(strings.ToLower(text)).text, "duplicate")
 }
 
 // partialTexts occur in the conflict errors of receivers that store the rest of the request: Mimir,
@@ -114,6 +118,7 @@ func matchErrorPattern(text string) errorPattern {
 			return p
 		}
 	}
+
 	if slices.ContainsFunc(requestErrorTexts, func(w string) bool { return strings.Contains(text, w) }) {
 		return errorPattern{Outcome: deliver.Rejected}
 	}

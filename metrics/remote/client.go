@@ -19,8 +19,16 @@ import (
 
 // buildClientConfig returns the configuration of the endpoint's HTTP client.
 func (e Endpoint) buildClientConfig() *httpsend.Config {
-	c := &httpsend.Config{Name: "remote_write", URL: e.URL, Timeout: e.Timeout, Headers: e.Headers, HTTP: e.HTTP, RoundRobinDNS: e.RoundRobinDNS}
-	c.PreferHTTP2 = e.HTTP.EnableHTTP2 // off by default, so true is an explicit choice
+	c := &httpsend.Config{
+		Name:          "remote_write",
+		URL:           e.URL,
+		Timeout:       e.Timeout,
+		Headers:       e.Headers,
+		HTTP:          e.HTTP,
+		RoundRobinDNS: e.RoundRobinDNS,
+		PreferHTTP2:   e.HTTP.EnableHTTP2, // off by default, so true is an explicit choice
+	}
+
 	if signer := (cloudSigner{e.SigV4, e.AzureAD, e.GoogleIAM}); signer != (cloudSigner{}) {
 		c.Signer = signer
 	}
@@ -76,13 +84,20 @@ var (
 
 // postMessage sends one request. attempt is the number of earlier requests with the same samples.
 func postMessage(ctx context.Context, client *httpsend.Client, r message, attempt int) (out response) {
-	request := httpsend.Request{Header: header1, Body: r.Body, Buffer: r.buffer, Attempt: attempt, OnHeader: out.readHeader}
+	request := httpsend.Request{
+		Header:   header1,
+		Body:     r.Body,
+		Buffer:   r.buffer,
+		Attempt:  attempt,
+		OnHeader: out.readHeader,
+	}
 	if r.Kind == wire.KindWrite2 {
 		request.Header = header2
 	}
 	if attempt > 0 {
 		request.Header = append(request.Header, httpsend.Field{Name: "Retry-Attempt", Value: strconv.Itoa(attempt)})
 	}
+
 	start := time.Now()
 	out.Reply = client.Post(ctx, request)
 	out.duration = time.Since(start)
@@ -103,6 +118,8 @@ func (r *response) readHeader(name, value []byte) {
 	default:
 		return
 	}
+
 	n, _ := strconv.Atoi(string(value)) // an invalid count is 0
-	r.confirmed, *count = true, *count+n
+	*count += n
+	r.confirmed = true
 }

@@ -28,12 +28,14 @@ func (e *endpoint) commit(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	select {
 	case e.commitToken <- struct{}{}:
 		defer func() { <-e.commitToken }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	start := time.Now()
 	if err := e.commitBuf.commit(e); err != nil {
 		return err
@@ -50,6 +52,7 @@ func (c *commitBuffer) commit(e *endpoint) error {
 	copies := e.listCopiesLocked() // the batches of discarded copies are in the blocks
 	e.mu.Unlock()
 	defer c.saveCopies(e, copies)
+
 	var sum wire.Counts
 	var verdict wire.Verdict
 	for _, b := range c.blocks {
@@ -62,20 +65,24 @@ func (c *commitBuffer) commit(e *endpoint) error {
 	}
 	e.metrics.countCommitted(sum)
 	e.reportAudit(verdict)
+
 	e.mu.Lock()
 	e.blocks.recycle(c.blocks)
 	e.mu.Unlock()
+
 	if len(c.records) == 0 {
 		return nil
 	}
 	if err := e.Append(context.Background(), c.records...); err != nil {
-		c.arena = nil
+		c.arena = nil // the kept records refer to it
 		e.updatePendingBytes(c.records)
 		return err
 	}
+
 	e.metrics.committed.Add(float64(countItems(c.records)))
 	clear(c.records)
-	c.records, c.arena = c.records[:0], c.arena[:0]
+	c.records = c.records[:0]
+	c.arena = c.arena[:0]
 	e.updatePendingBytes(nil)
 	return nil
 }
@@ -120,10 +127,12 @@ func (c *commitBuffer) addBlock(b *wire.Block) {
 func (e *endpoint) updatePendingBytes(recs []queue.Record) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	e.blocks.pending = e.blocks.sumSizes()
 	for _, r := range recs {
 		e.blocks.pending += len(r.Payload)
 	}
+
 	if e.blocks.pending > 0 {
 		notify(e.dataPending)
 	}
@@ -147,12 +156,14 @@ func (e *endpoint) runCommitLoop(done <-chan struct{}) {
 		case <-done:
 			return
 		}
+
 		select {
 		case <-time.After(commitAfter):
 		case <-e.commitNow:
 		case <-done:
 			return
 		}
+
 		e.Main().Disk(e.commit(context.Background()))
 	}
 }
@@ -162,6 +173,7 @@ func (e *endpoint) waitDelivered(ctx context.Context) error {
 	if err := e.commit(ctx); err != nil {
 		return err
 	}
+
 	var written time.Time
 	if appended, ok := telemetry.FindLastAppend(ctx); ok {
 		written = e.commits.findWriteTime(appended)
@@ -171,9 +183,12 @@ func (e *endpoint) waitDelivered(ctx context.Context) error {
 
 // addMetadata encodes list into separate metadata blocks.
 func (e *endpoint) addMetadata(list []telemetry.Metadata) {
-	cfg, now := e.config.Load(), time.Now().UnixMilli()
+	cfg := e.config.Load()
+	now := time.Now().UnixMilli()
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	for len(list) > 0 {
 		n := min(len(list), cfg.Metadata.MaxEntries)
 		b := new(wire.Block)
@@ -181,9 +196,11 @@ func (e *endpoint) addMetadata(list []telemetry.Metadata) {
 		for _, md := range list[:n] {
 			b.AddMetadata(md, now)
 		}
+
 		e.blocks.pending += b.Size()
 		e.blocks.sealed = append(e.blocks.sealed, b)
 		list = list[n:]
 	}
+
 	notify(e.dataPending)
 }

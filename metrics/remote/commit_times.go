@@ -18,9 +18,11 @@ type commitTimes struct {
 func (c *commitTimes) add(begin, end time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if begin.Sub(c.ring[c.last].begin) >= commitAfter/2 {
 		c.last = (c.last + 1) % len(c.ring)
-		c.ring[c.last].begin, c.ring[c.last].end = begin, end
+		c.ring[c.last].begin = begin
+		c.ring[c.last].end = end
 	}
 }
 
@@ -29,6 +31,7 @@ func (c *commitTimes) add(begin, end time.Time) {
 func (c *commitTimes) findWriteTime(appended time.Time) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	written := time.Now()
 	for _, commit := range c.ring {
 		if commit.begin.After(appended) && commit.end.Before(written) {

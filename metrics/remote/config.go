@@ -99,12 +99,14 @@ type Metadata struct {
 func (e Endpoint) withDefaults() Endpoint {
 	setDefault(&e.Timeout, 30*time.Second)
 	setDefault(&e.Message, Message1)
+
 	setDefault(&e.Queue.Capacity, 10_000)
 	setDefault(&e.Queue.MinLanes, 1)
 	setDefault(&e.Queue.MaxLanes, 50)
 	setDefault(&e.Queue.MaxSamples, 2000)
 	setDefault(&e.Queue.MinBackoff, 30*time.Millisecond)
 	setDefault(&e.Queue.MaxBackoff, 5*time.Second)
+
 	setDefault(&e.Metadata.Interval, time.Minute)
 	setDefault(&e.Metadata.MaxEntries, 2000)
 	return e
@@ -131,6 +133,7 @@ func (c Config) Validate() error {
 	for _, e := range c.Endpoints {
 		places = append(places, e.toPlace())
 	}
+
 	errs := deliver.CheckPlaces(places)
 	for _, e := range c.Endpoints {
 		errs = append(errs, e.validate()...)
@@ -157,15 +160,18 @@ func (e Endpoint) validate() (errs []error) {
 	addError := func(format string, args ...any) {
 		errs = append(errs, fmt.Errorf("endpoint %q: %w", e.displayName(), fmt.Errorf(format, args...)))
 	}
+
 	if e.Message != Message1 && e.Message != Message2 {
 		addError("protobuf_message is %q: use %q or %q", e.Message, Message1, Message2)
 	}
 	if err := e.validateDurations(); err != nil {
 		addError("%w", err)
 	}
+
 	q := e.Queue
 	if q.MinLanes < 1 || q.MaxLanes < q.MinLanes || q.MaxLanes > maxLanes {
-		addError("min_shards is %d and max_shards %d: use 1 ≤ min_shards ≤ max_shards ≤ %d", q.MinLanes, q.MaxLanes, maxLanes)
+		addError("min_shards is %d and max_shards %d: use 1 ≤ min_shards ≤ max_shards ≤ %d",
+			q.MinLanes, q.MaxLanes, maxLanes)
 	}
 	if q.MaxSamples < 1 || q.Capacity < 1 || e.Metadata.MaxEntries < 1 {
 		addError("max_samples_per_send and capacity must be at least 1")
@@ -173,6 +179,7 @@ func (e Endpoint) validate() (errs []error) {
 	if q.MinBackoff < 0 || q.MaxBackoff < q.MinBackoff {
 		addError("min_backoff is %s and max_backoff %s: use min_backoff ≤ max_backoff", q.MinBackoff, q.MaxBackoff)
 	}
+
 	if err := deliver.CheckHeaders(e.Headers, reservedHeaders...); err != nil {
 		addError("%w", err)
 	}
@@ -184,12 +191,17 @@ func (e Endpoint) validate() (errs []error) {
 
 // validateDurations reports the first negative duration.
 func (e Endpoint) validateDurations() error {
-	for _, d := range []struct {
+	durations := []struct {
 		name  string
 		value time.Duration
 	}{
-		{"remote_timeout", e.Timeout}, {"order_window", e.Window}, {"send_interval", e.Metadata.Interval}, {"sample_age_limit", e.Queue.SampleMaxAge},
-	} {
+		{"remote_timeout", e.Timeout},
+		{"order_window", e.Window},
+		{"send_interval", e.Metadata.Interval},
+		{"sample_age_limit", e.Queue.SampleMaxAge},
+	}
+
+	for _, d := range durations {
 		if d.value < 0 {
 			return fmt.Errorf("%s is %s: it must not be negative", d.name, d.value)
 		}
@@ -219,9 +231,11 @@ func (e Endpoint) validateAuth() error {
 			methods++
 		}
 	}
+
 	switch {
 	case methods > 1:
-		return errors.New("at most one of basic_auth, authorization, oauth2, bearer_token, bearer_token_file, sigv4, azuread and google_iam may be set")
+		return errors.New("at most one of basic_auth, authorization, oauth2, bearer_token, bearer_token_file, " +
+			"sigv4, azuread and google_iam may be set")
 	case e.SigV4 != nil:
 		return e.SigV4.Validate()
 	case e.AzureAD != nil:
@@ -232,7 +246,8 @@ func (e Endpoint) validateAuth() error {
 
 // equalIgnoringRules reports whether a and b differ at most in their rules.
 func equalIgnoringRules(a, b Endpoint) bool {
-	a.Rules, b.Rules = nil, nil
+	a.Rules = nil
+	b.Rules = nil
 	return reflect.DeepEqual(a, b)
 }
 

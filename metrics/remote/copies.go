@@ -19,10 +19,12 @@ func (w *Writer) SaveCopy(b *telemetry.Batch) (discard func()) {
 	st := w.state.Load()
 	st.rlock()
 	defer st.runlock()
+
 	copies := make([]*batchCopy, len(st.endpoints))
 	for i, e := range st.endpoints {
 		copies[i] = e.addCopy(st, b)
 	}
+
 	return func() {
 		for i, e := range st.endpoints {
 			e.discardCopy(copies[i])
@@ -32,17 +34,22 @@ func (w *Writer) SaveCopy(b *telemetry.Batch) (discard func()) {
 
 // addCopy encodes b for the held file. The caller must hold the read locks of st.
 func (e *endpoint) addCopy(st *state, b *telemetry.Batch) *batchCopy {
-	blocks, enc := newBlockSet(1, 0), newEncoder(e, st, e.config.Load(), 0)
+	blocks := newBlockSet(1, 0)
 	if e.auditFailed.Load() {
 		blocks = newBlockSet(1, 1)
 	}
-	enc.blocks, enc.uncounted = &blocks, true
+
+	enc := newEncoder(e, st, e.config.Load(), 0)
+	enc.blocks = &blocks
+	enc.uncounted = true
 	enc.addLocked(b)
+
 	var w commitBuffer
 	for _, block := range blocks.removeAll(nil) {
 		w.addBlock(block)
 	}
 	c := &batchCopy{records: w.records}
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if !e.stopped && e.blocks.pending <= maxPending {
@@ -75,9 +82,13 @@ func (c *commitBuffer) saveCopies(e *endpoint, recs []queue.Record) {
 	if len(recs) == 0 && !c.hasCopies {
 		return
 	}
+
 	err := e.SaveHeld(recs)
 	if err != nil && !c.copiesFail {
-		e.Logger().Warn("cannot save the first samples of moved targets; a crash in the next seconds would lose them", "err", err)
+		e.Logger().Warn("cannot save the first samples of moved targets; a crash in the next seconds would lose them",
+			"err", err)
 	}
-	c.hasCopies, c.copiesFail = len(recs) > 0, err != nil
+
+	c.hasCopies = len(recs) > 0
+	c.copiesFail = err != nil
 }

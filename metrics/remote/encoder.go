@@ -41,7 +41,9 @@ func (e *encoder) addLocked(b *telemetry.Batch) {
 	}
 	exemplars := e.selectExemplars(b)
 	attached := groupExemplars(exemplars, e.kind)
+
 	for i := 0; i < len(b.Samples); {
+		// A run ends before the next sample that has a start timestamp or exemplars.
 		until := len(b.Samples)
 		if len(starts) > 0 {
 			until = min(until, max(i, starts[0].Index))
@@ -49,19 +51,24 @@ func (e *encoder) addLocked(b *telemetry.Batch) {
 		if n := attached.findFirstSample(b.Samples[i:until]); n >= 0 {
 			until = i + n
 		}
+
 		if i < until {
-			if n := e.addRunLocked(b.Samples[i:until]); n > 0 {
+			n := e.addRunLocked(b.Samples[i:until])
+			if n > 0 {
 				i += n
 				continue
 			}
 		}
+
 		start := int64(0)
 		if len(starts) > 0 && starts[0].Index <= i {
-			start, starts = starts[0].T, starts[1:]
+			start = starts[0].T
+			starts = starts[1:]
 		}
 		e.addSampleLocked(b.Samples[i], start, attached.pop(b.Samples[i].Handle))
 		i++
 	}
+
 	e.addHistogramsLocked(b.Histograms, attached)
 	e.addExemplarsLocked(exemplars, attached, e.findOmittedSeries(b, exemplars))
 	e.addPendingBytes()
@@ -117,6 +124,7 @@ func (e *encoder) addRunLocked(list []telemetry.Sample) (n int) {
 	if _, ok := e.lookupSeries(list[0].Handle); !ok || !e.known {
 		return 0 // avoid opening a block that stays empty
 	}
+
 	g := e.st.current
 	view := wire.View{Table: g.table, ID: g.id, Variant: e.variant}
 	return e.getOpenBlock().AddSamplesLocked(view, list, e.cfg.Queue.MaxSamples)
@@ -138,6 +146,7 @@ func (e *encoder) addHistogramsLocked(list []telemetry.HistogramSample, attached
 		if !ok {
 			continue
 		}
+
 		switch e.findOmitReason(s) {
 		case "":
 			e.getOpenBlock().AddHistogram(l, s, attached.pop(s.Handle)...)
@@ -147,6 +156,7 @@ func (e *encoder) addHistogramsLocked(list []telemetry.HistogramSample, attached
 			custom++
 		}
 	}
+
 	e.countOmitted(histogramsOff, off)
 	e.countOmitted(customBucketsIn1, custom)
 }
@@ -165,7 +175,8 @@ var omitWarnings = map[omitReason]string{
 	histogramsOff: "native histograms and their exemplars are not sent to this endpoint; " +
 		"to send them, set send_native_histograms = true in its block",
 	customBucketsIn1: "native histograms with custom buckets and their exemplars are not sent to this endpoint, " +
-		"because remote write 1.0 cannot carry them; if the receiver understands 2.0, set protobuf_message = \"" + Message2 + "\" in its block",
+		"because remote write 1.0 cannot carry them; " +
+		"if the receiver understands 2.0, set protobuf_message = \"" + Message2 + "\" in its block",
 }
 
 // findOmitReason returns why the endpoint omits s, or "" if s is sent.
@@ -185,6 +196,7 @@ func (e *encoder) countOmitted(reason omitReason, n int) {
 	if n == 0 || e.uncounted {
 		return
 	}
+
 	counter := e.e.metrics.droppedHistograms.WithLabelValues(string(reason))
 	if readCounter(counter) == 0 {
 		e.e.Logger().Warn(omitWarnings[reason])
@@ -193,7 +205,10 @@ func (e *encoder) countOmitted(reason omitReason, n int) {
 }
 
 func hasCustomBuckets(s telemetry.HistogramSample) bool {
-	return s.H != nil && s.H.UsesCustomBuckets() || s.FH != nil && s.FH.UsesCustomBuckets()
+	if s.H != nil && s.H.UsesCustomBuckets() {
+		return true
+	}
+	return s.FH != nil && s.FH.UsesCustomBuckets()
 }
 
 // findOmittedSeries returns the series of b for which no sample is sent because the endpoint omits
@@ -203,6 +218,7 @@ func (e *encoder) findOmittedSeries(b *telemetry.Batch, exemplars []telemetry.Ex
 	if len(exemplars) == 0 {
 		return nil
 	}
+
 	var omitted map[telemetry.Handle]omitReason
 	for _, s := range b.Histograms {
 		if reason := e.findOmitReason(s); reason != "" {
@@ -215,6 +231,8 @@ func (e *encoder) findOmittedSeries(b *telemetry.Batch, exemplars []telemetry.Ex
 	if omitted == nil {
 		return nil
 	}
+
+	// A series may also have items that are sent.
 	for _, s := range b.Histograms {
 		if e.findOmitReason(s) == "" {
 			delete(omitted, s.Handle)
@@ -228,11 +246,14 @@ func (e *encoder) findOmittedSeries(b *telemetry.Batch, exemplars []telemetry.Ex
 
 // addExemplarsLocked encodes the exemplars of list that were not attached to a sample, except for
 // omitted series. 2.0 cannot carry an exemplar without a sample, so there they are dropped.
-func (e *encoder) addExemplarsLocked(list []telemetry.ExemplarSample, attached seriesExemplars, omitted map[telemetry.Handle]omitReason) {
+func (e *encoder) addExemplarsLocked(
+	list []telemetry.ExemplarSample, attached seriesExemplars, omitted map[telemetry.Handle]omitReason,
+) {
 	for _, s := range list {
 		l, ok := e.lookupSeries(s.Handle)
+		wasAttached := attached != nil && attached[s.Handle] == nil
 		switch {
-		case !ok || attached != nil && attached[s.Handle] == nil:
+		case !ok || wasAttached:
 		case omitted[s.Handle] != "":
 			e.countDroppedExemplar(string(omitted[s.Handle]))
 		case e.kind == wire.KindWrite2:
@@ -269,14 +290,19 @@ func (e *encoder) addPendingBytes() {
 
 // lookupSeries returns the series of h for this endpoint, or false if it is unknown or dropped.
 func (e *encoder) lookupSeries(h telemetry.Handle) (wire.Line, bool) {
-	g, variant, known := e.st.current, e.variant, e.known
+	g := e.st.current
+	variant := e.variant
+	known := e.known
+
 	n, ours := g.id.Index(h)
 	if !ours {
-		if g, n = e.st.findGeneration(h); g == nil {
+		g, n = e.st.findGeneration(h)
+		if g == nil {
 			return wire.Line{}, false
 		}
 		variant, known = g.endpointVariant[e.e]
 	}
+
 	if !known {
 		return wire.Line{}, false
 	}

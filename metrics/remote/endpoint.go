@@ -97,16 +97,23 @@ func buildSettings(c Endpoint) writer.Settings {
 // Protocol implements writer.Handler.
 func (e *endpoint) Protocol() writer.Protocol {
 	return writer.Protocol{
-		Signal: e, Queue: deliver.Config{Merges: wire.KindWrite1, Splitter: splitter{}}, Probe: e.probe, Totals: e.metrics.readTotals,
-		Run: e.run, Flush: func() error { return e.commit(context.Background()) }, Stop: e.stop,
+		Signal: e,
+		Queue:  deliver.Config{Merges: wire.KindWrite1, Splitter: splitter{}},
+		Probe:  e.probe,
+		Totals: e.metrics.readTotals,
+		Run:    e.run,
+		Flush:  func() error { return e.commit(context.Background()) },
+		Stop:   e.stop,
 	}
 }
 
 // Configure implements writer.Handler.
 func (e *endpoint) Configure(c Endpoint) {
-	if old := e.config.Swap(&c); !equalIgnoringRules(*old, c) {
+	old := e.config.Swap(&c)
+	if !equalIgnoringRules(*old, c) {
 		e.version.reset()
 	}
+
 	e.setLanes(max(c.Queue.MinLanes, min(e.laneCount(), c.Queue.MaxLanes)))
 }
 
@@ -130,6 +137,7 @@ func (e *endpoint) appendBatch(st *state, b *telemetry.Batch) error {
 	cfg := e.config.Load()
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	switch {
 	case e.stopped:
 		return errStopped
@@ -137,9 +145,11 @@ func (e *endpoint) appendBatch(st *state, b *telemetry.Batch) error {
 		e.metrics.droppedSamples.WithLabelValues("full").Add(float64(len(b.Samples)))
 		return errBusy
 	}
+
 	before := e.blocks.pending
 	enc := newEncoder(e, st, cfg, int(b.Key%uint64(len(e.blocks.open))))
 	enc.addLocked(b)
+
 	if before == 0 && e.blocks.pending > 0 {
 		notify(e.dataPending)
 	}

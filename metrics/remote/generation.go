@@ -28,6 +28,7 @@ func newGeneration(external labels.Labels, endpoints []*endpoint) *generation {
 		variant:         map[string]int{},
 		endpointVariant: map[*endpoint]int{},
 	}
+
 	for _, e := range endpoints {
 		rules := e.config.Load().Rules
 		key := rulesKey(rules)
@@ -39,6 +40,7 @@ func newGeneration(external labels.Labels, endpoints []*endpoint) *generation {
 		}
 		g.endpointVariant[e] = v
 	}
+
 	g.table = wire.NewTable(len(g.variants))
 	return g
 }
@@ -49,6 +51,7 @@ func (g *generation) matchesConfig(external labels.Labels, endpoints []*endpoint
 	if !labels.Equal(g.external, external) || len(g.endpointVariant) != len(endpoints) {
 		return false
 	}
+
 	for _, e := range endpoints {
 		v, known := g.endpointVariant[e]
 		if !known || rulesKey(g.variants[v]) != rulesKey(e.config.Load().Rules) {
@@ -68,6 +71,7 @@ func (g *generation) applyRules(lset telemetry.Labels) []telemetry.Labels {
 		if len(rules) == 0 {
 			continue
 		}
+
 		b := labels.NewBuilder(base)
 		if !relabel.ProcessBuilder(b, rules...) {
 			out[i] = labels.EmptyLabels()
@@ -83,6 +87,7 @@ func addExternalLabels(lset, external labels.Labels) labels.Labels {
 	if external.IsEmpty() {
 		return lset
 	}
+
 	b := labels.NewBuilder(lset)
 	external.Range(func(l labels.Label) {
 		if lset.Get(l.Name) == "" {

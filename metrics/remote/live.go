@@ -13,6 +13,7 @@ func (w *Writer) publishLiveLocked(st *state, b *telemetry.Batch) {
 	if len(st.endpoints) == 0 {
 		return
 	}
+
 	enc := newEncoder(st.endpoints[0], st, st.endpoints[0].config.Load(), 0)
 	publish := func(h telemetry.Handle, t int64, value any) {
 		line, ok := enc.lookupSeries(h)
@@ -23,6 +24,7 @@ func (w *Writer) publishLiveLocked(st *state, b *telemetry.Batch) {
 			return fmt.Sprintf("sample: ts=%d, labels=%s, value=%v", t, line.LabelsLocked(), value)
 		})
 	}
+
 	for _, s := range b.Samples {
 		publish(s.Handle, s.T, s.V)
 	}

@@ -77,28 +77,39 @@ func (m *metrics) addThroughputMetrics() {
 	m.samplesIn = m.addCounter(storagePrefix+"samples_in_total", "Samples committed to the queue of the endpoint.")
 	m.exemplarsIn = m.addCounter(storagePrefix+"exemplars_in_total", "Exemplars committed to the queue of the endpoint.")
 	m.histogramsIn = m.addCounter(storagePrefix+"histograms_in_total", "Native histograms committed to the queue of the endpoint.")
+
 	m.samplesSent = m.addCounter(storagePrefix+"samples_total", "Samples that the receiver accepted.")
 	m.exemplarsSent = m.addCounter(storagePrefix+"exemplars_total", "Exemplars that the receiver accepted.")
 	m.histogramsSent = m.addCounter(storagePrefix+"histograms_total", "Native histograms that the receiver accepted.")
 	m.metadataSent = m.addCounter(storagePrefix+"metadata_total", "Metadata entries that the receiver accepted.")
+
 	m.samplesFailed = m.addCounter(storagePrefix+"samples_failed_total", "Samples that the receiver rejected permanently.")
 	m.exemplarsFailed = m.addCounter(storagePrefix+"exemplars_failed_total", "Exemplars that the receiver rejected permanently.")
 	m.histogramsFailed = m.addCounter(storagePrefix+"histograms_failed_total", "Native histograms that the receiver rejected permanently.")
 	m.metadataFailed = m.addCounter(storagePrefix+"metadata_failed_total", "Metadata entries that the receiver rejected permanently.")
+
 	m.samplesRetried = m.addCounter(storagePrefix+"samples_retried_total", "Samples in requests that failed and are sent again.")
-	m.all = append(m.all, prometheus.NewCounterFunc(prometheus.CounterOpts{
-		Name: storagePrefix + "samples_retries_total", Help: "The same as prometheus_remote_storage_samples_retried_total.",
-	}, func() float64 { return readCounter(m.samplesRetried) }))
-	m.exemplarsRetried = m.addCounter(storagePrefix+"exemplars_retried_total", "Exemplars in requests that failed and are sent again.")
-	m.histogramsRetried = m.addCounter(storagePrefix+"histograms_retried_total", "Native histograms in requests that failed and are sent again.")
-	m.metadataRetried = m.addCounter(storagePrefix+"metadata_retried_total", "Metadata entries in requests that failed and are sent again.")
-	m.droppedSamples = m.addCounterVec(storagePrefix+"samples_dropped_total", "Samples that were dropped before they were sent, by reason.")
-	m.droppedExemplars = m.addCounterVec(storagePrefix+"exemplars_dropped_total", "Exemplars that were dropped before they were sent, by reason.")
-	m.droppedHistograms = m.addCounterVec(storagePrefix+"histograms_dropped_total", "Native histograms that were dropped before they were sent, by reason.")
+	m.addCounterFunc(storagePrefix+"samples_retries_total",
+		"The same as prometheus_remote_storage_samples_retried_total.",
+		func() float64 { return readCounter(m.samplesRetried) })
+	m.exemplarsRetried = m.addCounter(storagePrefix+"exemplars_retried_total",
+		"Exemplars in requests that failed and are sent again.")
+	m.histogramsRetried = m.addCounter(storagePrefix+"histograms_retried_total",
+		"Native histograms in requests that failed and are sent again.")
+	m.metadataRetried = m.addCounter(storagePrefix+"metadata_retried_total",
+		"Metadata entries in requests that failed and are sent again.")
+
+	m.droppedSamples = m.addCounterVec(storagePrefix+"samples_dropped_total",
+		"Samples that were dropped before they were sent, by reason.")
+	m.droppedExemplars = m.addCounterVec(storagePrefix+"exemplars_dropped_total",
+		"Exemplars that were dropped before they were sent, by reason.")
+	m.droppedHistograms = m.addCounterVec(storagePrefix+"histograms_dropped_total",
+		"Native histograms that were dropped before they were sent, by reason.")
 	m.skippedExemplars = m.droppedExemplars.WithLabelValues("send_exemplars")
 	m.skippedHistograms = m.droppedHistograms.WithLabelValues("send_native_histograms")
 	m.droppedSamples.WithLabelValues("too_old")
 	m.droppedSamples.WithLabelValues("full")
+
 	m.bytes = m.addCounter(storagePrefix+"bytes_total", "Bytes of samples that the receiver accepted, compressed.")
 	m.metadataBytes = m.addCounter(storagePrefix+"metadata_bytes_total", "Bytes of metadata that the receiver accepted, compressed.")
 	m.addCounter(storagePrefix+"enqueue_retries_total", "Always 0: samples are queued on disk, so a shard is never full.")
@@ -112,47 +123,70 @@ func (m *metrics) addStateMetrics(e *endpoint) {
 		Buckets: append(prometheus.DefBuckets, 25, 60, 120, 300),
 	})
 	m.all = append(m.all, m.duration)
-	m.highest = newMaxTimestamp(m.addGauge(storagePrefix+"queue_highest_timestamp_seconds", "Highest timestamp committed to the queue, Unix seconds."))
-	m.highestSent = newMaxTimestamp(m.addGauge(storagePrefix+"queue_highest_sent_timestamp_seconds", "Highest timestamp that the receiver accepted, Unix seconds."))
-	m.addGaugeFunc(storagePrefix+"shards", "Active parallel senders.", func() float64 { return float64(e.Main().Senders()) })
+
+	m.highest = newMaxTimestamp(m.addGauge(storagePrefix+"queue_highest_timestamp_seconds",
+		"Highest timestamp committed to the queue, Unix seconds."))
+	m.highestSent = newMaxTimestamp(m.addGauge(storagePrefix+"queue_highest_sent_timestamp_seconds",
+		"Highest timestamp that the receiver accepted, Unix seconds."))
+
+	m.addGaugeFunc(storagePrefix+"shards", "Active parallel senders.",
+		func() float64 { return float64(e.Main().Senders()) })
 	m.desired = m.addGauge(storagePrefix+"shards_desired", "Parallel senders that new samples are written for.")
+
 	m.addGaugeFunc(storagePrefix+"samples_pending", "Samples and native histograms in the queue that the receiver has not accepted.",
 		func() float64 { return float64(e.Stats().Items) })
-	m.addGaugeFunc(storagePrefix+"exemplars_pending", "Exemplars in the queue that the receiver has not accepted; unknown after a restart, then 0.",
+	m.addGaugeFunc(storagePrefix+"exemplars_pending",
+		"Exemplars in the queue that the receiver has not accepted; unknown after a restart, then 0.",
 		func() float64 { return m.computePending(m.exemplarsIn, m.exemplarsSent, m.exemplarsFailed) })
-	m.addGaugeFunc(storagePrefix+"histograms_pending", "Native histograms in the queue that the receiver has not accepted; unknown after a restart, then 0.",
+	m.addGaugeFunc(storagePrefix+"histograms_pending",
+		"Native histograms in the queue that the receiver has not accepted; unknown after a restart, then 0.",
 		func() float64 { return m.computePending(m.histogramsIn, m.histogramsSent, m.histogramsFailed) })
+
 	m.addGaugeFunc(storagePrefix+"shard_capacity", "Samples that one sender reads ahead.",
 		func() float64 { return float64(e.config.Load().Queue.Capacity) })
-	m.addGaugeFunc(storagePrefix+"shards_max", "Maximum number of parallel senders.", func() float64 { return float64(e.config.Load().Queue.MaxLanes) })
-	m.addGaugeFunc(storagePrefix+"shards_min", "Minimum number of parallel senders.", func() float64 { return float64(e.config.Load().Queue.MinLanes) })
+	m.addGaugeFunc(storagePrefix+"shards_max", "Maximum number of parallel senders.",
+		func() float64 { return float64(e.config.Load().Queue.MaxLanes) })
+	m.addGaugeFunc(storagePrefix+"shards_min", "Minimum number of parallel senders.",
+		func() float64 { return float64(e.config.Load().Queue.MinLanes) })
 	m.addGaugeFunc(storagePrefix+"max_samples_per_send", "Maximum number of samples in one request.",
 		func() float64 { return float64(e.config.Load().Queue.MaxSamples) })
 }
 
 // addDivvyMetrics adds the metrics that have no equivalent in Prometheus.
 func (m *metrics) addDivvyMetrics(e *endpoint) {
-	m.committed = m.addCounter("divvy_remote_committed_samples_total", "Samples and native histograms committed to the queue, where they survive a crash.")
-	m.rejected = m.addCounterVec("divvy_remote_refused_samples_total", "Samples that were dropped as undeliverable, by reason: http_<status> of the receiver's response, log_full if the queue of rejected series was full, or unreadable.")
-	m.checked = m.addCounter("divvy_remote_checked_pieces_total", "Pieces of requests that were decoded again and compared with a second encoding.")
-	m.damaged = m.addCounter("divvy_remote_damaged_pieces_total", "Pieces of requests that failed verification and were re-encoded before they were sent.")
-	m.torn = m.addCounter("divvy_remote_torn_samples_total", "Samples that were dropped because the labels of their series had changed in memory.")
+	m.committed = m.addCounter("divvy_remote_committed_samples_total",
+		"Samples and native histograms committed to the queue, where they survive a crash.")
+	m.rejected = m.addCounterVec("divvy_remote_refused_samples_total",
+		"Samples that were dropped as undeliverable, by reason: http_<status> of the receiver's response, "+
+			"log_full if the queue of rejected series was full, or unreadable.")
+
+	m.checked = m.addCounter("divvy_remote_checked_pieces_total",
+		"Pieces of requests that were decoded again and compared with a second encoding.")
+	m.damaged = m.addCounter("divvy_remote_damaged_pieces_total",
+		"Pieces of requests that failed verification and were re-encoded before they were sent.")
+	m.torn = m.addCounter("divvy_remote_torn_samples_total",
+		"Samples that were dropped because the labels of their series had changed in memory.")
+
 	m.addGaugeFunc("divvy_remote_backlog_bytes", "Bytes in the queue that the receiver has not accepted.",
 		func() float64 { return float64(e.Stats().Bytes) })
-	m.addGaugeFunc("divvy_remote_backlog_seconds", "Age of the oldest undelivered sample, including those of rejected series.", func() float64 {
-		if t := e.Stats().OldestTime; t != 0 {
-			return max(0, time.Since(time.UnixMilli(t)).Seconds())
-		}
-		return 0
-	})
-	m.addGaugeFunc("divvy_remote_log_disk_bytes", "Bytes of the queue on disk.", func() float64 { return float64(e.Stats().DiskBytes) })
+	m.addGaugeFunc("divvy_remote_backlog_seconds", "Age of the oldest undelivered sample, including those of rejected series.",
+		func() float64 {
+			if t := e.Stats().OldestTime; t != 0 {
+				return max(0, time.Since(time.UnixMilli(t)).Seconds())
+			}
+			return 0
+		})
+	m.addGaugeFunc("divvy_remote_log_disk_bytes", "Bytes of the queue on disk.",
+		func() float64 { return float64(e.Stats().DiskBytes) })
 	m.addGaugeFunc("divvy_remote_log_degraded", "1 while disk writes fail and samples are in memory only.", func() float64 {
 		if e.Stats().Degraded != nil {
 			return 1
 		}
 		return 0
 	})
-	m.addGaugeFunc("divvy_remote_apart_samples", "Samples of series that the receiver rejects. They stay in the queue and will be retried about once a minute.",
+
+	m.addGaugeFunc("divvy_remote_apart_samples",
+		"Samples of series that the receiver rejects. They stay in the queue and will be retried about once a minute.",
 		func() float64 { return float64(e.Status(time.Now()).Apart) })
 	m.addCounterFunc("divvy_remote_log_dropped_samples_total", "Samples dropped because the queue reached its size limit.",
 		func() float64 { return float64(e.Stats().DroppedItems) })
@@ -180,6 +214,7 @@ func (m *metrics) observeRequest(c wire.Counts, r wire.Record, duration time.Dur
 		m.metadataBytes.Add(float64(len(r.Body)))
 		return
 	}
+
 	m.bytes.Add(float64(len(r.Body)))
 	m.duration.Observe(duration.Seconds())
 	for _, rec := range recs {
@@ -201,6 +236,7 @@ func (m *metrics) observePartialWrite(r wire.Record, resp response, recs []queue
 	accepted := wire.Counts{Exemplars: min(resp.exemplars, r.Exemplars)}
 	accepted.Samples = min(resp.written, r.Samples)
 	accepted.Histograms = min(resp.written-accepted.Samples, r.Histograms)
+
 	m.observeRequest(accepted, r, resp.duration, recs)
 	m.countFailed(r.Counts.Minus(accepted), "http_"+strconv.Itoa(resp.Status))
 }
@@ -234,9 +270,11 @@ func (m *metrics) countDropped(reason string, c wire.Counts) {
 // register adds the metrics to a registry, which may be nil, with the labels that Prometheus uses.
 // A further call updates the labels. Metrics of another Writer with the same labels stay.
 func (m *metrics) register(registry prometheus.Registerer, place deliver.Place) {
-	if registry == nil || m.registry != nil && m.url == place.Redacted() {
+	isRegistered := m.registry != nil && m.url == place.Redacted()
+	if registry == nil || isRegistered {
 		return
 	}
+
 	m.unregister()
 	m.url = place.Redacted()
 	m.registry = prometheus.WrapRegistererWith(prometheus.Labels{"remote_name": place.Key(), "url": m.url}, registry)

@@ -23,11 +23,15 @@ func (d *moveDetector) observeBatch(b *telemetry.Batch) {
 
 // detectMove must be called with each list of handles before it is released.
 func (d *moveDetector) detectMove(st *state, handles []telemetry.Handle) bool {
-	hasUp, hasMarker := false, false
+	var hasUp, hasMarker bool
 	for _, h := range handles {
 		_, isStale := d.stale.LoadAndDelete(h)
+		hasMarker = hasMarker || isStale
+
 		g, n := st.findGeneration(h)
-		hasUp, hasMarker = hasUp || g != nil && g.table.HasName(n, "up"), hasMarker || isStale
+		if !hasUp && g != nil {
+			hasUp = g.table.HasName(n, "up")
+		}
 	}
 	return hasUp && !hasMarker
 }

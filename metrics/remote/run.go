@@ -14,11 +14,14 @@ func (e *endpoint) run(ctx context.Context) {
 	committer := supervise.NewGroup(ctx)
 	defer committer.Wait()
 	committer.Go(func() { e.runCommitLoop(ctx.Done()) })
+
 	laneTicker := time.NewTicker(deliver.LookEvery)
 	defer laneTicker.Stop()
 	metadata := time.NewTimer(e.config.Load().Metadata.Interval)
 	defer metadata.Stop()
-	for backlog := int64(0); ; {
+
+	var backlog int64
+	for {
 		select {
 		case <-ctx.Done():
 			return
@@ -45,6 +48,7 @@ func (e *endpoint) stop() {
 func (e *endpoint) adaptLanes(before int64) (backlog int64) {
 	q := e.config.Load().Queue
 	desired, backlog := e.Main().Lanes(e.laneCount(), q.MinLanes, q.MaxLanes, before)
+
 	e.metrics.desired.Set(float64(desired))
 	e.setLanes(desired)
 	return backlog

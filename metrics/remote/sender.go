@@ -50,23 +50,25 @@ func (e *endpoint) Open(rec queue.Record) (items int, err error) {
 func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
 	buffer := httpsend.NewBuffer()
 	defer buffer.Release()
+
 	r, err := e.buildRequest(recs, buffer)
 	if err != nil {
 		return deliver.Answer{Outcome: deliver.Rejected, Code: "unreadable", Text: err.Error()}
 	}
+
 	resp := postMessage(ctx, e.Client(), r, try.Before)
 	if e.shouldTryOtherVersion(resp, r.Kind) {
 		if other, err := r.As(otherKind(r.Kind)); err == nil {
-			if second := postMessage(ctx, e.Client(), message{Record: other}, try.Before); e.recordFallback(resp, second, other.Kind) {
-				r.Record, resp = other, second
+			second := postMessage(ctx, e.Client(), message{Record: other}, try.Before)
+			switched := e.recordFallback(resp, second, other.Kind)
+			if switched {
+				r.Record = other
+				resp = second
 			}
 		}
 	}
+
 	outcome, blame := classifyResponse(resp, r.Kind, e.config.Load().Queue)
-	tries := 0
-	if r.Kind == wire.KindMetadata1 {
-		tries = 3 // metadata is resent periodically
-	}
 	switch outcome {
 	case deliver.Taken:
 		e.version.accepted.Store(true)
@@ -76,8 +78,12 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 	case deliver.Failed, deliver.Barred:
 		e.metrics.countRetried(r.Counts)
 	}
+
 	a := resp.Answer(outcome, blame)
-	a.Tries, a.Conflict = tries, outcome == deliver.Refused && isConflict(resp.Text, blame)
+	if r.Kind == wire.KindMetadata1 {
+		a.Tries = 3 // metadata is resent periodically
+	}
+	a.Conflict = outcome == deliver.Refused && isConflict(resp.Text, blame)
 	a.Partial = a.Conflict && storesValidPart(resp.Text)
 	a.Size, _ = s2.DecodedLen(r.Body) // 0 if it is unknown
 	return a
@@ -86,7 +92,8 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 // probe sends a request without samples.
 func (e *endpoint) probe(ctx context.Context) deliver.Answer {
 	emptySnappyBlock := []byte{0}
-	resp := postMessage(ctx, e.Client(), message{Record: wire.Record{Kind: wire.KindWrite1, Body: emptySnappyBlock}}, 0)
+	empty := message{Record: wire.Record{Kind: wire.KindWrite1, Body: emptySnappyBlock}}
+	resp := postMessage(ctx, e.Client(), empty, 0)
 	return resp.Answer(resp.Outcome(), deliver.Unnamed)
 }
 
@@ -94,10 +101,12 @@ func (e *endpoint) probe(ctx context.Context) deliver.Answer {
 func (e *endpoint) buildRequest(recs []queue.Record, buffer *httpsend.Buffer) (r message, err error) {
 	list := make([]wire.Record, len(recs))
 	for i, rec := range recs {
-		if list[i], err = wire.OpenRecord(rec); err != nil {
+		list[i], err = wire.OpenRecord(rec)
+		if err != nil {
 			return r, err
 		}
 	}
+
 	if len(list) > 1 && list[0].Kind == wire.KindWrite2 {
 		combined, err := wire.Combine(list)
 		if err != nil {
@@ -110,7 +119,8 @@ func (e *endpoint) buildRequest(recs []queue.Record, buffer *httpsend.Buffer) (r
 	if fallback := e.version.fallbackKind.Load(); fallback != 0 {
 		r.Record, err = r.As(uint8(fallback))
 	} else if len(list) > 1 {
-		r.buffer, buffer.Bytes = buffer, r.Body
+		r.buffer = buffer
+		buffer.Bytes = r.Body
 	}
 	return r, err
 }
@@ -118,14 +128,21 @@ func (e *endpoint) buildRequest(recs []queue.Record, buffer *httpsend.Buffer) (r
 // shouldTryOtherVersion reports whether r suggests that the receiver does not support the version.
 // A 1.0 receiver decodes a 2.0 request as an empty one.
 func (e *endpoint) shouldTryOtherVersion(r response, kind uint8) bool {
-	if kind == wire.KindMetadata1 || r.Err != nil || r.IsMisdirected() || e.version.fallbackKind.Load() != 0 {
+	isVersionFixed := kind == wire.KindMetadata1 || e.version.fallbackKind.Load() != 0
+	if isVersionFixed || r.Err != nil || r.IsMisdirected() {
 		return false
 	}
+
 	switch r.Status {
 	case 415:
 		return !e.version.fallbackRejected.Load()
 	case 400:
-		return kind == wire.KindWrite2 && !e.version.accepted.Load() && !e.version.fallbackRejected.Load() && matchErrorPattern(strings.ToLower(r.Text)).receivers == ""
+		isUntested := !e.version.accepted.Load() && !e.version.fallbackRejected.Load()
+		if kind != wire.KindWrite2 || !isUntested {
+			return false
+		}
+		isKnownError := matchErrorPattern(strings.ToLower(r.Text)).receivers != ""
+		return !isKnownError
 	}
 	return kind == wire.KindWrite2 && r.Status/100 == 2 && !r.confirmed
 }
@@ -139,6 +156,7 @@ func (e *endpoint) recordFallback(first, second response, kind uint8) bool {
 		}
 		return false
 	}
+
 	e.version.fallbackKind.Store(uint32(kind))
 	e.Logger().Warn("the receiver does not accept the configured version of remote write; switching to the other version",
 		"status", first.Status, "answer", first.Text, "remedy", "set protobuf_message to "+protobufMessageName(kind))
@@ -168,6 +186,7 @@ func (e *endpoint) Cut(recs []queue.Record) (list []deliver.Piece, err error) {
 			list = append(list, deliver.Piece{Time: rec.MaxTime, Of: rec})
 			continue
 		}
+
 		r, err := wire.OpenRecord(rec)
 		if err != nil {
 			return list, err
@@ -176,11 +195,16 @@ func (e *endpoint) Cut(recs []queue.Record) (list []deliver.Piece, err error) {
 		if err != nil {
 			return list, err
 		}
+
 		for _, one := range series {
 			target, name := one.Target()
 			list = append(list, deliver.Piece{
-				Series: one.Key(), Time: one.Newest(), Of: one, Group: target,
-				Report: string(name) == "up" || bytes.HasPrefix(name, []byte("scrape_")), Canary: string(name) == "scrape_duration_seconds",
+				Series: one.Key(),
+				Time:   one.Newest(),
+				Of:     one,
+				Group:  target,
+				Report: string(name) == "up" || bytes.HasPrefix(name, []byte("scrape_")),
+				Canary: string(name) == "scrape_duration_seconds",
 			})
 		}
 	}
@@ -192,6 +216,7 @@ func (e *endpoint) Join(pieces []deliver.Piece) queue.Record {
 	if rec, whole := pieces[0].Of.(queue.Record); whole {
 		return rec
 	}
+
 	list := make([]wire.Series, len(pieces))
 	for i, p := range pieces {
 		list[i] = p.Of.(wire.Series)

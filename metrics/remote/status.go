@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"context"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
-	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // Status is the state of one endpoint. Its counts are in samples.
@@ -20,33 +18,19 @@ func (w *Writer) Status() (list []Status) {
 	now := time.Now()
 	for _, e := range w.set.Handlers() {
 		s := e.Status(now)
-		s.Unit, s.Lanes = "", e.laneCount() // an empty unit means samples
+		s.Unit = "" // an empty unit means samples
+		s.Lanes = e.laneCount()
 		list = append(list, s)
 	}
 	return list
 }
 
-// History returns the last hour of statistics for an endpoint, named as in Status.
-func (w *Writer) History(name string) []status.Point { return w.set.History(name) }
-
-// Opened reports whether appended samples survive a crash. Run opens the queues.
-func (w *Writer) Opened() bool { return w.set.IsOpen() }
-
-// Health returns why the Writer is unhealthy, or nil, and when that state began.
-func (w *Writer) Health() (since time.Time, err error) { return w.set.Health() }
-
-// ReceiveMessage receives a message from the Writer of another node. It does not block.
-func (w *Writer) ReceiveMessage(node string, msg []byte) { w.set.ReceiveMessage(node, msg) }
-
-// ReceiveBacklog stores a part of the backlog of another node, which must be a member of the cluster.
-func (w *Writer) ReceiveBacklog(ctx context.Context, request []byte) error {
-	return w.set.ReceiveBacklog(ctx, request)
-}
-
 // readTotals returns the counts since the start.
 func (m *metrics) readTotals() deliver.Totals {
 	return deliver.Totals{
-		Sent: int64(readCounter(m.samplesSent) + readCounter(m.histogramsSent)), SentBytes: int64(readCounter(m.bytes)), Dropped: m.readDropped(),
+		Sent:      int64(readCounter(m.samplesSent) + readCounter(m.histogramsSent)),
+		SentBytes: int64(readCounter(m.bytes)),
+		Dropped:   m.readDropped(),
 	}
 }
 
@@ -58,6 +42,7 @@ func (m *metrics) readDropped() map[string]int64 {
 			lost[reason] += n
 		}
 	}
+
 	delete(lost, "send_native_histograms") // intended by the configuration
 	return lost
 }

@@ -20,7 +20,12 @@ import (
 
 // A Writer sends samples to the endpoints of its Config. It implements telemetry.Sink. It is safe
 // for concurrent use, except as documented for Update and Run.
+//
+// Its methods Run, History, Opened, Health, ReceiveMessage and ReceiveBacklog come from
+// [writer.Engine]. Run must be called once; it opens the queues and sends until its context is done.
 type Writer struct {
+	engine
+
 	moves   moveDetector
 	cfg     Config
 	metrics *writerMetrics
@@ -29,6 +34,9 @@ type Writer struct {
 	churn   volume.Churn
 	mu      sync.Mutex // serialises changes of state
 }
+
+// engine keeps the embedded field unexported.
+type engine = writer.Engine
 
 // A state is an immutable snapshot of the endpoints and generations, used by Resolve and Append.
 type state struct {
@@ -45,11 +53,21 @@ var errStopped = errors.New("remote write has stopped")
 // the Writer buffers a limited number of samples in memory.
 func New(cfg Config) (*Writer, error) {
 	w := &Writer{cfg: cfg}
-	w.set = writer.NewSet(writer.Config{
-		Dir: cfg.Dir, FS: cfg.FS, Log: cfg.Log, Items: "samples", Drain: cfg.Drain, Dial: cfg.Dial, Cluster: cfg.Cluster,
-	}, buildSettings, w.newEndpoint)
+	shared := writer.Config{
+		Dir:     cfg.Dir,
+		FS:      cfg.FS,
+		Log:     cfg.Log,
+		Items:   "samples",
+		Drain:   cfg.Drain,
+		Dial:    cfg.Dial,
+		Cluster: cfg.Cluster,
+	}
+	w.set = writer.NewSet(shared, buildSettings, w.newEndpoint)
+	w.engine = w.set
+
 	w.state.Store(&state{})
 	w.metrics = newWriterMetrics(w)
+
 	if err := w.Update(cfg); err != nil {
 		return nil, err
 	}
@@ -65,14 +83,17 @@ func (w *Writer) Update(cfg Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
+
 	configs := make([]Endpoint, len(cfg.Endpoints))
 	for i, e := range cfg.Endpoints {
 		configs[i] = e.withDefaults()
 	}
+
 	before := w.set.Handlers()
 	if err := w.set.Update(configs); err != nil {
 		return err
 	}
+
 	endpoints := w.set.Handlers()
 	for _, e := range before {
 		if !slices.Contains(endpoints, e) {
@@ -82,6 +103,7 @@ func (w *Writer) Update(cfg Config) error {
 	for _, e := range endpoints { // after the removed ones, whose labels they may have
 		e.metrics.register(w.cfg.Registry, e.config.Load().toPlace())
 	}
+
 	w.setEndpoints(cfg.ExternalLabels, endpoints)
 	return nil
 }
@@ -90,6 +112,7 @@ func (w *Writer) Update(cfg Config) error {
 func (w *Writer) setEndpoints(external labels.Labels, endpoints []*endpoint) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	old := w.state.Load()
 	next := &state{epoch: old.epoch, endpoints: endpoints, current: old.current, older: old.older}
 	if old.current == nil || !old.current.matchesConfig(external, endpoints) {
@@ -106,10 +129,12 @@ func (w *Writer) setEndpoints(external labels.Labels, endpoints []*endpoint) {
 func (w *Writer) replaceGeneration(st *state) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	next := *w.state.Load()
 	if next.current != st.current {
 		return
 	}
+
 	next.current = newGeneration(st.current.external, next.endpoints)
 	next.current.table.CountChurn(&w.churn)
 	next.epoch = telemetry.NextEpoch()
@@ -120,13 +145,6 @@ func (w *Writer) replaceGeneration(st *state) {
 // deleteEmptyGenerations removes nil generations and generations without series from list.
 func deleteEmptyGenerations(list []*generation) []*generation {
 	return slices.DeleteFunc(list, func(g *generation) bool { return g == nil || g.table.Size() == 0 })
-}
-
-// Run sends until ctx is done, then delivers the rest within Config.Drain or hands it to a peer.
-// It returns nil when every endpoint has stopped. It must be called once.
-func (w *Writer) Run(ctx context.Context) error {
-	w.set.Run(ctx)
-	return nil
 }
 
 // listMetadata returns the metadata of the active series.
@@ -165,8 +183,10 @@ func (w *Writer) Append(b *telemetry.Batch) error {
 	if b.Epoch != st.epoch {
 		return telemetry.ErrEpoch
 	}
+
 	st.rlock()
 	defer st.runlock()
+
 	var errs []error
 	accepted := len(st.endpoints) == 0
 	for _, e := range st.endpoints {
@@ -176,16 +196,19 @@ func (w *Writer) Append(b *telemetry.Batch) error {
 		}
 		accepted = true
 	}
+
 	n := len(b.Samples) + len(b.Histograms)
 	if !accepted {
 		err := errors.Join(errs...)
 		w.cfg.Flow.Ledger().AddReturned(accounting.Samples, n, err)
 		return err
 	}
+
 	w.moves.observeBatch(b)
 	w.cfg.Flow.Ledger().ExcludeMarkers(b.CountMarkers)
 	w.metrics.appended.Add(float64(n))
 	w.cfg.Flow.Add(n)
+
 	if w.cfg.Live.Watched() {
 		w.publishLiveLocked(st, b)
 	}
@@ -259,6 +282,7 @@ func (w *Writer) Delivered(ctx context.Context) error {
 			}
 		})
 	}
+
 	wg.Wait()
 	return errors.Join(errs...)
 }
@@ -266,15 +290,21 @@ func (w *Writer) Delivered(ctx context.Context) error {
 // Release releases handles: see telemetry.Sink.
 func (w *Writer) Release(handles []telemetry.Handle) {
 	st := w.state.Load()
-	ended, hasMoved := false, w.moves.detectMove(st, handles)
+
+	hasMoved := w.moves.detectMove(st, handles)
+	ended := false
 	for _, h := range handles {
 		g, n := st.findGeneration(h)
 		if g == nil || !g.table.ReleaseSeries(n, hasMoved) {
 			continue
 		}
+
 		w.metrics.removed.Inc()
-		ended = ended || g != st.current && g.table.Size() == 0
+		if !ended && g != st.current {
+			ended = g.table.Size() == 0
+		}
 	}
+
 	if ended {
 		w.pruneGenerations()
 	}

@@ -28,13 +28,16 @@ func newWriterMetrics(w *Writer) *writerMetrics {
 		m.all = append(m.all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: wal + name, Help: help},
 			func() float64 { return f(w.state.Load()) }))
 	}
+
 	m.created = counter("storage_created_series_total", "Series that were resolved for the first time.")
 	m.removed = counter("storage_removed_series_total", "Series that were released.")
 	m.appended = counter("samples_appended_total", "Samples and native histograms that were appended.")
 	m.exemplars = counter("exemplars_appended_total", "Exemplars that were appended.")
 	counter("metadata_updates_total", "Always 0: metadata is kept with the series.")
 	counter("out_of_order_samples_total", "Always 0: only the receiver detects out-of-order samples.")
-	gauge("storage_active_series", "Series that are held.", func(st *state) float64 { return float64(st.current.table.Size()) })
+
+	gauge("storage_active_series", "Series that are held.",
+		func(st *state) float64 { return float64(st.current.table.Size()) })
 	gauge("storage_deleted_series", "Series that are held under rules that have changed since.", func(st *state) float64 {
 		n := 0
 		for _, g := range st.older {
@@ -42,9 +45,11 @@ func newWriterMetrics(w *Writer) *writerMetrics {
 		}
 		return float64(n)
 	})
+
 	// Dashboards subtract the series of each endpoint from this one, so it has no url label.
 	m.all = append(m.all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: storagePrefix + "highest_timestamp_in_seconds", Help: "Highest timestamp committed to the queue of any endpoint, Unix seconds.",
+		Name: storagePrefix + "highest_timestamp_in_seconds",
+		Help: "Highest timestamp committed to the queue of any endpoint, Unix seconds.",
 	}, func() float64 {
 		var highest int64
 		for _, e := range w.state.Load().endpoints {

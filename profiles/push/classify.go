@@ -32,6 +32,7 @@ func classifyReply(r deliver.Reply, kind uint8, e Endpoint) (o deliver.Outcome, 
 	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		return deliver.Failed, 0
 	}
+
 	switch {
 	case r.Err != nil:
 		return o, 0

@@ -1,6 +1,7 @@
 package push
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,16 +54,9 @@ type Endpoint struct {
 
 // withDefaults returns e with defaults in place of zero durations.
 func (e Endpoint) withDefaults() Endpoint {
-	for _, d := range []struct {
-		field *time.Duration
-		value time.Duration
-	}{
-		{&e.Timeout, 10 * time.Second}, {&e.MinBackoff, 500 * time.Millisecond}, {&e.MaxBackoff, 5 * time.Minute},
-	} {
-		if *d.field == 0 {
-			*d.field = d.value
-		}
-	}
+	e.Timeout = cmp.Or(e.Timeout, 10*time.Second)
+	e.MinBackoff = cmp.Or(e.MinBackoff, 500*time.Millisecond)
+	e.MaxBackoff = cmp.Or(e.MaxBackoff, 5*time.Minute)
 	return e
 }
 
@@ -77,12 +71,14 @@ func (c Config) Validate() error {
 	for _, e := range c.Endpoints {
 		places = append(places, e.toPlace())
 	}
+
 	errs := deliver.CheckPlaces(places)
 	for _, e := range c.Endpoints {
 		for _, err := range e.validate() {
 			errs = append(errs, fmt.Errorf("endpoint %q: %w", e.toPlace().Title(), err))
 		}
 	}
+
 	for name, value := range c.ExternalLabels {
 		if err := checkLabel(name, value); err != nil {
 			errs = append(errs, fmt.Errorf("external_labels: %w", err))
@@ -94,11 +90,14 @@ func (c Config) Validate() error {
 // validate returns the errors in e, using the argument names of the configuration.
 func (e Endpoint) validate() (errs []error) {
 	e = e.withDefaults()
+
 	if e.Timeout < 0 {
 		errs = append(errs, fmt.Errorf("remote_timeout is %s: it must not be negative", e.Timeout))
 	}
 	if e.MinBackoff < 0 || e.MaxBackoff < e.MinBackoff {
-		errs = append(errs, fmt.Errorf("min_backoff_period is %s and max_backoff_period %s: use min_backoff_period ≤ max_backoff_period", e.MinBackoff, e.MaxBackoff))
+		errs = append(errs, fmt.Errorf(
+			"min_backoff_period is %s and max_backoff_period %s: use min_backoff_period ≤ max_backoff_period",
+			e.MinBackoff, e.MaxBackoff))
 	}
 	if e.MaxRetries < 0 {
 		errs = append(errs, errors.New("max_backoff_retries must not be negative; 0 means unlimited"))

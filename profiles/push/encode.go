@@ -44,18 +44,26 @@ func encodeRecord(p profiles.Profile, external map[string]string) (queue.Record,
 	if err := checkLabels(lset, p.Ingest != nil); err != nil {
 		return queue.Record{}, fmt.Errorf("encode profile %s: %w: %w", lset, profiles.ErrLabels, err)
 	}
+
 	at := p.At
 	if at.IsZero() {
 		at = time.Now()
 	}
 	r := queue.Record{
-		Kind: kindPush, Lane: laneOf(lset), Lanes: lanes, Items: 1,
-		MinTime: at.UnixMilli(), MaxTime: at.UnixMilli(),
+		Kind:    kindPush,
+		Lane:    laneOf(lset),
+		Lanes:   lanes,
+		Items:   1,
+		MinTime: at.UnixMilli(),
+		MaxTime: at.UnixMilli(),
 	}
+
 	if p.Ingest != nil {
-		r.Kind, r.Payload = kindIngest, encodeIngest(p, lset)
+		r.Kind = kindIngest
+		r.Payload = encodeIngest(p, lset)
 		return r, nil
 	}
+
 	if p.ID == "" {
 		p.ID = uuid.NewString()
 	}
@@ -81,6 +89,7 @@ func finaliseLabels(lset telemetry.Labels, external map[string]string) telemetry
 			}
 		}
 	})
+
 	for name, value := range external {
 		b.Set(name, value)
 	}
@@ -93,6 +102,7 @@ func checkLabels(lset telemetry.Labels, ingest bool) (err error) {
 	if lset.IsEmpty() {
 		return errors.New("it has no labels")
 	}
+
 	lset.Range(func(l labels.Label) {
 		switch {
 		case err != nil:
@@ -123,11 +133,13 @@ func checkLabel(name, value string) error {
 func encodePush(p profiles.Profile, lset telemetry.Labels) []byte {
 	var pairs []byte
 	lset.Range(func(l labels.Label) {
+		size := fieldSize(fieldLabelName, len(l.Name)) + fieldSize(fieldLabelValue, len(l.Value))
 		pairs = protowire.AppendTag(pairs, fieldLabels, protowire.BytesType)
-		pairs = protowire.AppendVarint(pairs, uint64(fieldSize(fieldLabelName, len(l.Name))+fieldSize(fieldLabelValue, len(l.Value))))
+		pairs = protowire.AppendVarint(pairs, uint64(size))
 		pairs = appendString(pairs, fieldLabelName, l.Name)
 		pairs = appendString(pairs, fieldLabelValue, l.Value)
 	})
+
 	sample := fieldSize(fieldRawProfile, len(p.Raw)) + fieldSize(fieldSampleIdent, len(p.ID))
 	series := len(pairs) + fieldSize(fieldSamples, sample)
 
@@ -135,6 +147,7 @@ func encodePush(p profiles.Profile, lset telemetry.Labels) []byte {
 	b = protowire.AppendTag(b, fieldSeries, protowire.BytesType)
 	b = protowire.AppendVarint(b, uint64(series))
 	b = append(b, pairs...)
+
 	b = protowire.AppendTag(b, fieldSamples, protowire.BytesType)
 	b = protowire.AppendVarint(b, uint64(sample))
 	b = protowire.AppendTag(b, fieldRawProfile, protowire.BytesType)
@@ -184,6 +197,7 @@ func ingestName(lset telemetry.Labels) string {
 	for name, value := range set {
 		set[name] = ingestDelimiters.Replace(value)
 	}
+
 	if service := set[profiles.LabelService]; service != "" {
 		set[profiles.LabelName] = service
 	}
@@ -204,14 +218,17 @@ func decodeIngest(b []byte) (in ingestRequest, err error) {
 	readString := func() string {
 		n, used := binary.Uvarint(b)
 		if used <= 0 || n > uint64(len(b)-used) {
-			err, b = errTruncated, nil
+			err = errTruncated
+			b = nil
 			return ""
 		}
 		s := string(b[used : used+int(n)])
 		b = b[used+int(n):]
 		return s
 	}
+
 	in.query = readString()
+
 	count, used := binary.Uvarint(b)
 	if used <= 0 || count > uint64(len(b)) {
 		return in, errTruncated
@@ -220,6 +237,7 @@ func decodeIngest(b []byte) (in ingestRequest, err error) {
 	for range count {
 		in.contentTypes = append(in.contentTypes, readString())
 	}
+
 	in.body = b
 	return in, err
 }

@@ -36,9 +36,20 @@ type endpoint struct {
 // buildSettings returns the settings of the shared writer for c.
 func buildSettings(c Endpoint) writer.Settings {
 	return writer.Settings{
-		Place:       c.toPlace(),
-		Delivery:    deliver.Settings{Capacity: laneDepth, MaxItems: 1, MinBackoff: c.MinBackoff, MaxBackoff: c.MaxBackoff},
-		HTTP:        &httpsend.Config{Name: "pyroscope_write", URL: c.URL, Timeout: c.Timeout, Headers: c.Headers, HTTP: c.HTTP},
+		Place: c.toPlace(),
+		Delivery: deliver.Settings{
+			Capacity:   laneDepth,
+			MaxItems:   1,
+			MinBackoff: c.MinBackoff,
+			MaxBackoff: c.MaxBackoff,
+		},
+		HTTP: &httpsend.Config{
+			Name:    "pyroscope_write",
+			URL:     c.URL,
+			Timeout: c.Timeout,
+			Headers: c.Headers,
+			HTTP:    c.HTTP,
+		},
 		Destination: writer.HashDestination(c.URL, c.Headers, writer.FindUsername(c.HTTP)),
 		Tenant:      writer.HashTenant(c.Name, c.URL, c.Headers, writer.FindUsername(c.HTTP)),
 	}
@@ -52,7 +63,12 @@ func (w *Writer) newEndpoint(shared *writer.Endpoint, c Endpoint) *endpoint {
 
 // Protocol implements writer.Handler.
 func (e *endpoint) Protocol() writer.Protocol {
-	return writer.Protocol{Signal: e, Queue: deliver.Config{MaxFlight: maxFlight}, Probe: e.sendProbe, Totals: e.counter.Totals}
+	return writer.Protocol{
+		Signal: e,
+		Queue:  deliver.Config{MaxFlight: maxFlight},
+		Probe:  e.sendProbe,
+		Totals: e.counter.Totals,
+	}
 }
 
 // Configure implements writer.Handler.
@@ -71,14 +87,17 @@ func (e *endpoint) Open(rec queue.Record) (items int, err error) {
 func newRequest(rec queue.Record) (httpsend.Request, error) {
 	switch rec.Kind {
 	case kindPush:
-		return httpsend.Request{Path: pathPush, Body: rec.Payload, Header: []httpsend.Field{
-			{Name: "Content-Type", Value: "application/proto"}, {Name: "Connect-Protocol-Version", Value: "1"},
-		}}, nil
+		header := []httpsend.Field{
+			{Name: "Content-Type", Value: "application/proto"},
+			{Name: "Connect-Protocol-Version", Value: "1"},
+		}
+		return httpsend.Request{Path: pathPush, Body: rec.Payload, Header: header}, nil
 	case kindIngest:
 		in, err := decodeIngest(rec.Payload)
 		if err != nil {
 			return httpsend.Request{}, fmt.Errorf("read a request to %s: %w", pathIngest, err)
 		}
+
 		r := httpsend.Request{Path: pathIngest, Query: in.query, Body: in.body}
 		for _, contentType := range in.contentTypes {
 			r.Header = append(r.Header, httpsend.Field{Name: "Content-Type", Value: contentType})
@@ -90,21 +109,28 @@ func newRequest(rec queue.Record) (httpsend.Request, error) {
 
 // Post sends one profile.
 func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
-	rec, latency, start := recs[0], e.latency.Load(), time.Now()
+	rec := recs[0]
+	latency := e.latency.Load()
+	start := time.Now()
+
 	request, err := newRequest(rec)
 	if err != nil {
 		return deliver.Answer{Outcome: deliver.Rejected, Code: deliver.UnreadableReason, Text: err.Error()}
 	}
+
 	request.Attempt = try.Before
 	reply := e.Client().Post(ctx, request)
 	latency.observeRequest(rec.Kind, time.Since(start))
+
 	outcome, tries := classifyReply(reply, rec.Kind, *e.config.Load())
 	if outcome == deliver.Taken {
 		e.counter.AddSent("", int(rec.Items), len(rec.Payload))
 		latency.observeDelivery(rec.Kind, time.Since(try.Since))
 	}
+
 	a := reply.Answer(outcome, deliver.Unnamed)
-	a.Tries, a.Size = tries, len(rec.Payload)
+	a.Tries = tries
+	a.Size = len(rec.Payload)
 	return a
 }
 
@@ -129,7 +155,8 @@ func (e *endpoint) Join(pieces []deliver.Piece) queue.Record { return pieces[0].
 
 // Name describes a profile without decoding it.
 func (e *endpoint) Name(p deliver.Piece) string {
-	return fmt.Sprintf("of %s, %d bytes", time.UnixMilli(p.Time).Format(time.RFC3339), len(p.Of.(queue.Record).Payload))
+	at := time.UnixMilli(p.Time).Format(time.RFC3339)
+	return fmt.Sprintf("of %s, %d bytes", at, len(p.Of.(queue.Record).Payload))
 }
 
 // Dropped counts dropped profiles.

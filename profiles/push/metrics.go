@@ -17,11 +17,13 @@ type metrics struct {
 }
 
 func newMetrics(w *Writer) *metrics {
-	return &metrics{writer: w, latency: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name:    "pyroscope_write_latency",
-		Help:    "Write latency in seconds: push_total until profiles are queued, push_endpoint until one is delivered, push_downstream for one request.",
+	opts := prometheus.HistogramOpts{
+		Name: "pyroscope_write_latency",
+		Help: "Write latency in seconds: push_total until profiles are queued, " +
+			"push_endpoint until one is delivered, push_downstream for one request.",
 		Buckets: prometheus.DefBuckets,
-	}, []string{"endpoint", "type"})}
+	}
+	return &metrics{writer: w, latency: prometheus.NewHistogramVec(opts, []string{"endpoint", "type"})}
 }
 
 // register registers the metrics, unless registry is nil.
@@ -64,6 +66,7 @@ func (m *metrics) observeAppend(kind uint8, d time.Duration) {
 func (l latencyObservers) observeDelivery(kind uint8, d time.Duration) {
 	l.delivery[kind].Observe(d.Seconds())
 }
+
 func (l latencyObservers) observeRequest(kind uint8, d time.Duration) {
 	l.request[kind].Observe(d.Seconds())
 }
@@ -97,10 +100,12 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 		sent, lost writer.Amount
 		retried    int64
 	}
+
 	byURL := map[string]sums{}
 	for _, e := range m.writer.set.Handlers() {
 		s := e.Status(time.Now())
 		backlog.Collect(ch, e.Endpoint, s)
+
 		t := byURL[s.URL]
 		t.sent = t.sent.Plus(writer.Amount{Items: s.Sent, Bytes: s.SentBytes})
 		t.retried += s.Retried
@@ -110,6 +115,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 		}
 		byURL[s.URL] = t
 	}
+
 	for url, t := range byURL {
 		counter := func(d *prometheus.Desc, n int64) {
 			ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(n), url)

@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/vfs"
 )
 
 // adoptBatchBytes is the amount of data that is synced at once, and that a crash can duplicate.
@@ -19,24 +21,30 @@ func (e *Endpoint) adoptBacklog(ctx context.Context) {
 	if e.placeholder == "" || e.placeholder == e.key {
 		return
 	}
+
 	dir := deliver.Place{Name: e.placeholder}.Dir(e.cfg.Dir)
 	if names, _ := e.cfg.FS.List(dir); len(names) == 0 {
 		return
 	}
+
 	config := queue.Config{FS: e.cfg.FS, Dir: dir, MaxBytes: e.settings.Load().Place.MaxBytes, Log: e.log}
 	source, err := queue.Open(config)
-	for ; err != nil; source, err = queue.Open(config) { // the predecessor is still stopping
-		if !sleep(ctx, pollInterval) {
+	for err != nil { // the predecessor is still stopping
+		if !backoff.Sleep(ctx, pollInterval) {
 			return
 		}
+		source, err = queue.Open(config)
 	}
+
 	items := source.Stats().Items
-	if err = errors.Join(e.moveRecords(ctx, source), source.Close()); err == nil {
+	err = errors.Join(e.moveRecords(ctx, source), source.Close())
+	if err == nil {
 		e.log.Info("delivering the "+e.cfg.Items+" that have waited for a usable url", e.cfg.Items, items)
-		err = e.removeQueueFiles(dir)
+		err = removeQueueFiles(e.cfg.FS, dir)
 	}
 	if err != nil && ctx.Err() == nil {
-		e.log.Error("cannot move the "+e.cfg.Items+" that have waited for a usable url; the next start retries", "dir", dir, "err", err)
+		e.log.Error("cannot move the "+e.cfg.Items+" that have waited for a usable url; the next start retries",
+			"dir", dir, "err", err)
 	}
 }
 
@@ -50,12 +58,16 @@ func (e *Endpoint) moveRecords(ctx context.Context, source *queue.Log) error {
 			if !ok {
 				break
 			}
-			e.observeTenant(entry.Record)
-			batch, seqs, bytes = append(batch, entry.Record), append(seqs, entry.Seq), bytes+len(entry.Payload)
+
+			e.tenants.observeTenant(entry.Record)
+			batch = append(batch, entry.Record)
+			seqs = append(seqs, entry.Seq)
+			bytes += len(entry.Payload)
 		}
 		if len(batch) == 0 {
 			return nil
 		}
+
 		if err := e.main.appendRecords(batch, true); err != nil {
 			return err
 		}
@@ -68,16 +80,17 @@ func (e *Endpoint) moveRecords(ctx context.Context, source *queue.Log) error {
 }
 
 // removeQueueFiles deletes the directory of a closed and empty queue, except for damaged files.
-func (e *Endpoint) removeQueueFiles(dir string) error {
-	names, _ := e.cfg.FS.List(dir)
+func removeQueueFiles(disk vfs.FS, dir string) error {
+	names, _ := disk.List(dir)
 	for _, name := range names { // the segments sort before the cursor
 		if strings.HasSuffix(name, ".damaged") {
 			continue
 		}
-		if err := e.cfg.FS.Remove(path.Join(dir, name)); err != nil {
+		if err := disk.Remove(path.Join(dir, name)); err != nil {
 			return err
 		}
 	}
-	_ = e.cfg.FS.Remove(dir) // it fails if damaged files remain
+
+	_ = disk.Remove(dir) // it fails if damaged files remain
 	return nil
 }

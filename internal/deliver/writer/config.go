@@ -75,6 +75,29 @@ type Cluster struct {
 	OrderTimeout time.Duration
 }
 
+// canHandOver reports whether there are peers that may accept a backlog. c may be nil.
+func (c *Cluster) canHandOver() bool {
+	return c != nil && c.Call != nil && len(c.Peers()) > 0
+}
+
+// isLeaving reports whether the node has begun to leave the cluster. c may be nil.
+func (c *Cluster) isLeaving() bool {
+	select {
+	case <-c.watchLeaving():
+		return true
+	default:
+		return false
+	}
+}
+
+// watchLeaving returns c.Leaving, or nil if c is nil.
+func (c *Cluster) watchLeaving() <-chan struct{} {
+	if c == nil {
+		return nil
+	}
+	return c.Leaving
+}
+
 // Settings are the parts of an endpoint that a reload may change, except for Place.Key.
 type Settings struct {
 	Place    deliver.Place
@@ -101,11 +124,13 @@ func HashDestination(url string, headers map[string]string, tenant ...string) st
 	if u, err := neturl.Parse(url); err == nil && u.User != nil {
 		parts = append(parts, u.User.Username()) // Redacted hides one without a password
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(headers)) {
 		if tenantHeader.MatchString(name) {
 			parts = append(parts, strings.ToLower(name), headers[name])
 		}
 	}
+
 	return fmt.Sprintf("%.16x", sha256.Sum256(fmt.Appendf(nil, "%q", parts)))
 }
 

@@ -47,10 +47,15 @@ func newCoordinator(e *Endpoint, r *queueRunner) *coordinator {
 	if e.cfg.Cluster == nil {
 		return nil
 	}
+
 	now := time.Now()
 	return &coordinator{
-		endpoint: e, queue: r, started: now, wake: make(chan struct{}, 1),
-		tracker: order.NewTracker(e.cfg.Cluster.Self, now), unsent: map[string]bool{},
+		endpoint: e,
+		queue:    r,
+		started:  now,
+		wake:     make(chan struct{}, 1),
+		tracker:  order.NewTracker(e.cfg.Cluster.Self, now),
+		unsent:   map[string]bool{},
 	}
 }
 
@@ -61,16 +66,18 @@ func ReceiveMessage(from string, data []byte, find func(key string, needed bool)
 	if err != nil {
 		return err
 	}
+
 	var r *queueRunner
 	key, _, ofTenant := strings.Cut(m.Queue, tenantInfix)
 	if e := find(m.Queue, !ofTenant && !m.Oldest.IsZero()); e != nil {
 		r = e.main
 	} else if e := find(key, false); e != nil {
-		r = e.findSideQueue(m.Queue)
+		r = e.side.findQueue(m.Queue)
 	}
 	if r == nil || r.coordinator == nil {
 		return nil
 	}
+
 	c := r.coordinator
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -91,37 +98,56 @@ func notifyWaiter(c chan struct{}) {
 func (c *coordinator) run(ctx context.Context) {
 	probes := supervise.NewGroup(ctx)
 	defer probes.Wait()
+
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+
 	for {
 		select {
 		case <-timer.C:
 		case <-c.wake:
-		case <-c.endpoint.followView():
+		case <-c.endpoint.stamper.followView():
 		case <-ctx.Done():
 			return
 		}
-		c.endpoint.followView()
+
+		c.endpoint.stamper.followView()
 		c.updatePlan()
-		c.mu.Lock()
-		plan, recipients, probe := c.plan, slices.Sorted(maps.Keys(c.unsent)), c.probe
-		clear(c.unsent)
-		c.plan.Message.Successor, c.probe = "", false
-		c.mu.Unlock()
+		plan, recipients, probe := c.takePendingWork()
+
 		c.sendMessage(plan.Message, recipients)
 		if time.Since(c.heads.savedAt) >= saveHeadsInterval {
 			c.saveHeads()
 		}
 		if probe {
 			probes.Go(func() {
-				c.endpoint.sendProbe(ctx)
+				c.endpoint.route.sendProbe(ctx, c.endpoint.protocol.Probe)
 				notifyWaiter(c.wake)
 			})
 		}
-		if timer.Reset(updateInterval); plan.Busy {
+
+		if plan.Busy {
 			timer.Reset(busyUpdateInterval)
+		} else {
+			timer.Reset(updateInterval)
 		}
 	}
+}
+
+// takePendingWork returns the latest plan, the recipients of its message, and whether a probe is due.
+// The caller must send the message and the probe.
+func (c *coordinator) takePendingWork() (plan order.Plan, recipients []string, probe bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	plan = c.plan
+	recipients = slices.Sorted(maps.Keys(c.unsent))
+	probe = c.probe
+
+	c.plan.Message.Successor = ""
+	clear(c.unsent)
+	c.probe = false
+	return plan, recipients, probe
 }
 
 // listQueues returns the open queues that the coordinator covers.
@@ -129,40 +155,59 @@ func (c *coordinator) listQueues() []*queueRunner {
 	if c.queue.role != mainRole {
 		return []*queueRunner{c.queue}
 	}
-	return slices.DeleteFunc(c.endpoint.listRunnersOf(mainRole, guestRole), func(r *queueRunner) bool { return !r.isReady() || r.unordered })
+
+	isExcluded := func(r *queueRunner) bool { return !r.isReady() || r.unordered }
+	return slices.DeleteFunc(c.endpoint.listRunnersOf(mainRole, guestRole), isExcluded)
 }
 
 // collectState returns the combined state of the queues and the head of each, which is zero for a
 // stuck queue. The caller must hold c.mu.
 func (c *coordinator) collectState(queues []*queueRunner) (l order.Local, heads []time.Time) {
 	e := c.endpoint
-	l = order.Local{Policy: e.settings.Load().Order, Peers: e.cfg.Cluster.Peers(), MayRelay: c.queue.role == mainRole}
+	l = order.Local{
+		Policy:   e.settings.Load().Order,
+		Peers:    e.cfg.Cluster.Peers(),
+		MayRelay: c.queue.role == mainRole,
+	}
 	if l.PeerTimeout > 0 {
 		l.PeerTimeout = cmp.Or(e.cfg.Cluster.OrderTimeout, l.PeerTimeout)
 	}
 
-	e.route.mu.Lock()
-	l.Contact, l.Relaying = e.route.contact, l.MayRelay && e.route.relaying
-	e.route.mu.Unlock()
+	contact, relaying := e.route.loadContact()
+	l.Contact = contact
+	l.Relaying = l.MayRelay && relaying
+
 	for _, r := range queues {
-		head, stats := r.Head(), r.Stats()
+		head := r.Head()
+		stats := r.Stats()
 		if updateBypass(r, head, queues, l, time.Now()) {
 			head = time.Time{}
 		}
-		heads, l.Items, l.Bytes = append(heads, head), l.Items+stats.Items, l.Bytes+stats.Bytes
-		if !head.IsZero() && (l.Head.IsZero() || head.Before(l.Head)) {
+
+		heads = append(heads, head)
+		l.Items += stats.Items
+		l.Bytes += stats.Bytes
+		if isOlderHead(head, l.Head) {
 			l.Head = head
 			l.HeldBack = r.IsHeldBack()
 			l.Active = r.progress.findActive(time.Now())
 		}
 	}
+
 	// The records of an earlier process or of another node may be of a source that has moved.
-	inherited := len(queues) > 1 || !l.Head.IsZero() && l.Head.Before(c.started)
+	predatesProcess := !l.Head.IsZero() && l.Head.Before(c.started)
+	inherited := len(queues) > 1 || predatesProcess
 	if isShared := e.protocol.IsShared; isShared != nil && !isShared() && !inherited {
 		l.Window = 0
 	}
+
 	l.HeldBack = l.HeldBack && !l.Relaying
 	return l, heads
+}
+
+// isOlderHead reports whether head is older than other. The zero time stands for an empty queue.
+func isOlderHead(head, other time.Time) bool {
+	return !head.IsZero() && (other.IsZero() || head.Before(other))
 }
 
 // updatePlan makes a plan and applies it to the queues. Messages and probes are left to run.
@@ -172,56 +217,76 @@ func (c *coordinator) updatePlan() {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	queues, now := c.listQueues(), time.Now()
+
+	queues := c.listQueues()
+	now := time.Now()
 	local, heads := c.collectState(queues)
 	plan := c.tracker.Update(local, now)
+	applyLimits(&plan, local, queues, heads)
+
+	// The successor in the last message may not have been sent yet.
+	if plan.Message.Successor == "" {
+		plan.Message.Successor = c.plan.Message.Successor
+		plan.Message.SuccessorHead = c.plan.Message.SuccessorHead
+	}
+	for _, node := range plan.SendTo {
+		c.unsent[node] = true
+	}
+	c.plan = plan
+	c.probe = c.probe || plan.Probe
+
+	c.logWait(now)
+	c.logLosses()
+
+	if c.queue.role == mainRole && c.endpoint.cfg.Cluster.Call != nil {
+		c.endpoint.route.setSuccessors(plan.Relay)
+	}
+}
+
+// applyLimits makes each queue wait for the oldest head among the peers and the other queues. It
+// sets plan.Busy if a queue waits for a local one. heads has the head of each queue.
+func applyLimits(plan *order.Plan, local order.Local, queues []*queueRunner, heads []time.Time) {
 	for i, r := range queues {
 		oldest := plan.Head
 		for k, head := range heads {
-			if k != i && !head.IsZero() && (oldest.IsZero() || head.Before(oldest)) {
+			if k != i && isOlderHead(head, oldest) {
 				oldest = head
 			}
 		}
+
 		barrier, written := local.ComputeLimits(oldest)
 		if plan.Listening {
 			written = time.UnixMilli(0)
 		}
 		r.OpenBarriers(barrier)
 		r.Until(written)
+
 		// Another local queue sends no message when it has advanced.
-		plan.Busy = plan.Busy || local.Strict && len(queues) > 1 && r.IsHeldBack() && !plan.Message.Stalled
+		mayWaitLocally := local.Strict && len(queues) > 1 && r.IsHeldBack()
+		if mayWaitLocally && !plan.Message.Stalled {
+			plan.Busy = true
+		}
+
 		if plan.Retry {
 			r.RetryNow()
-		}
-	}
-	if last := c.plan.Message; plan.Message.Successor == "" { // it may not have been sent yet
-		plan.Message.Successor, plan.Message.SuccessorHead = last.Successor, last.SuccessorHead
-	}
-	for _, node := range plan.SendTo {
-		c.unsent[node] = true
-	}
-	c.plan, c.probe = plan, c.probe || plan.Probe
-	c.logWait(now)
-	c.logLosses()
-	if e := c.endpoint; c.queue.role == mainRole && e.cfg.Cluster.Call != nil {
-		e.route.mu.Lock()
-		defer e.route.mu.Unlock()
-		if e.route.successors = plan.Relay; len(plan.Relay) > 0 {
-			notifyWaiter(e.relayWanted)
 		}
 	}
 }
 
 // logWait periodically logs that the queue waits for a peer. The caller must hold c.mu.
 func (c *coordinator) logWait(now time.Time) {
+	e := c.endpoint
 	if c.plan.Bypassed != "" {
-		c.endpoint.log.Warn("no longer waiting for a node that has delivered nothing within --cluster.order-timeout; the receiver may reject its older "+c.endpoint.cfg.Items, "node", c.plan.Bypassed)
+		e.log.Warn("no longer waiting for a node that has delivered nothing within --cluster.order-timeout; "+
+			"the receiver may reject its older "+e.cfg.Items, "node", c.plan.Bypassed)
 	}
+
 	if c.plan.WaitsFor == "" {
 		c.waitFrom = now
 	} else if now.Sub(c.waitFrom) >= logWaitAfter && now.Sub(c.logged) >= logWaitInterval {
 		c.logged = now
-		c.endpoint.log.Info(c.endpoint.cfg.Items+" wait on disk for older ones of another node, which have to arrive first", "node", c.plan.WaitsFor)
+		e.log.Info(e.cfg.Items+" wait on disk for older ones of another node, which have to arrive first",
+			"node", c.plan.WaitsFor)
 	}
 }
 
@@ -229,7 +294,8 @@ func (c *coordinator) logWait(now time.Time) {
 func (c *coordinator) logLosses() {
 	items := c.endpoint.cfg.Items
 	for _, b := range c.plan.Lost {
-		c.endpoint.log.Error(items+" are lost: a node has returned without its backlog; keep --storage.path on a persistent volume", "node", b.Node, items, b.Items)
+		c.endpoint.log.Error(items+" are lost: a node has returned without its backlog; keep --storage.path on a persistent volume",
+			"node", b.Node, items, b.Items)
 	}
 }
 
@@ -237,6 +303,7 @@ func (c *coordinator) sendMessage(m order.Message, nodes []string) {
 	if len(nodes) == 0 {
 		return
 	}
+
 	m.Queue = c.queue.name
 	data := m.Encode()
 	for i, node := range nodes {
@@ -266,6 +333,7 @@ func (c *coordinator) sendFinalMessage() {
 	if c == nil || !c.queue.isReady() {
 		return
 	}
+
 	c.mu.Lock()
 	local, _ := c.collectState(c.listQueues())
 	m, recipients := c.tracker.Finish(local, time.Now())

@@ -32,6 +32,7 @@ type Counter struct {
 func (c *Counter) updateTenant(tenant string, change func(*Counts)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.byTenant[tenant] == nil {
 		if c.byTenant == nil {
 			c.byTenant = map[string]*Counts{}
@@ -48,7 +49,9 @@ func (c *Counter) AddSent(tenant string, items, bytes int) {
 
 // AddDropped counts items that were dropped.
 func (c *Counter) AddDropped(tenant, reason string, items, bytes int) {
-	c.updateTenant(tenant, func(n *Counts) { n.Dropped[reason] = n.Dropped[reason].Plus(Amount{int64(items), int64(bytes)}) })
+	c.updateTenant(tenant, func(n *Counts) {
+		n.Dropped[reason] = n.Dropped[reason].Plus(Amount{int64(items), int64(bytes)})
+	})
 }
 
 // AddRetry counts a failed request.
@@ -58,7 +61,8 @@ func (c *Counter) AddRetry(tenant string) { c.updateTenant(tenant, func(n *Count
 func (c *Counter) AddAll(other *Counter) {
 	for tenant, o := range other.ByTenant() {
 		c.updateTenant(tenant, func(n *Counts) {
-			n.Sent, n.Retries = n.Sent.Plus(o.Sent), n.Retries+o.Retries
+			n.Sent = n.Sent.Plus(o.Sent)
+			n.Retries += o.Retries
 			for reason, amount := range o.Dropped {
 				n.Dropped[reason] = n.Dropped[reason].Plus(amount)
 			}
@@ -70,6 +74,7 @@ func (c *Counter) AddAll(other *Counter) {
 func (c *Counter) ByTenant() map[string]Counts {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	out := map[string]Counts{}
 	for tenant, n := range c.byTenant {
 		out[tenant] = Counts{n.Sent, maps.Clone(n.Dropped), n.Retries}
@@ -81,7 +86,8 @@ func (c *Counter) ByTenant() map[string]Counts {
 func (c *Counter) Totals() deliver.Totals {
 	sum := deliver.Totals{Dropped: map[string]int64{}}
 	for _, n := range c.ByTenant() {
-		sum.Sent, sum.SentBytes = sum.Sent+n.Sent.Items, sum.SentBytes+n.Sent.Bytes
+		sum.Sent += n.Sent.Items
+		sum.SentBytes += n.Sent.Bytes
 		for reason, amount := range n.Dropped {
 			sum.Dropped[reason] += amount.Items
 		}
@@ -99,8 +105,11 @@ func NewBacklogMetrics(prefix, items string) BacklogMetrics {
 	describe := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc(prefix+name, help, append([]string{"endpoint", "name"}, labels...), nil)
 	}
+
 	return BacklogMetrics{
-		dropped: describe("dropped_"+items+"_total", "Dropped "+items+" by reason: the receiver's error code, http_<status>, log_full, refused by the queue, or unreadable.", "reason"),
+		dropped: describe("dropped_"+items+"_total",
+			"Dropped "+items+" by reason: the receiver's error code, http_<status>, log_full, refused by the queue, or unreadable.",
+			"reason"),
 		items:   describe("backlog_"+items, "Undelivered "+items+" in the queues."),
 		bytes:   describe("backlog_bytes", "Bytes of the undelivered "+items+"."),
 		seconds: describe("backlog_seconds", "Age of the oldest of the undelivered "+items+", including side queues."),
@@ -120,9 +129,14 @@ func (m BacklogMetrics) Collect(ch chan<- prometheus.Metric, e *Endpoint, s deli
 	for reason, n := range s.Dropped {
 		ch <- prometheus.MustNewConstMetric(m.dropped, prometheus.CounterValue, float64(n), s.URL, s.Name, reason)
 	}
-	for d, v := range map[*prometheus.Desc]float64{
-		m.items: float64(s.Backlog), m.bytes: float64(s.Bytes), m.seconds: s.Lag.Seconds(), m.disk: float64(e.Stats().DiskBytes),
-	} {
+
+	gauges := map[*prometheus.Desc]float64{
+		m.items:   float64(s.Backlog),
+		m.bytes:   float64(s.Bytes),
+		m.seconds: s.Lag.Seconds(),
+		m.disk:    float64(e.Stats().DiskBytes),
+	}
+	for d, v := range gauges {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, s.URL, s.Name)
 	}
 }

@@ -15,6 +15,19 @@
 // At shutdown an Endpoint drains its queues and hands the rest to a peer. It does the same
 // continuously while only its peers reach the receiver.
 //
+// An Endpoint coordinates these parts, each of which owns its state:
+//
+//   - A queueRunner is one queue with its delivery, and a coordinator applies the plans of package
+//     order to it.
+//   - sideQueues creates, recovers and removes the queues other than the main one.
+//   - A tenantRouter moves the records of rejected tenants to side queues, and rotates the retry
+//     queue.
+//   - A stamper sets the write times and barriers of new records.
+//   - A route tracks the contact with the receiver, and the peers to relay through.
+//   - A handover sends records to the inbox of a peer, which assembles them for a guest queue.
+//
+// A Set holds the endpoints of one component. The writers of the signals export its Engine methods.
+//
 // Invariant: a record leaves a queue only when the receiver has accepted or rejected it, when
 // another queue has it on disk, or when the budget is exceeded. A peer must have synced it.
 //

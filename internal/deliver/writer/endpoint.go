@@ -5,13 +5,12 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/base/atomictime"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/internal/telemetry/retrying"
@@ -43,21 +42,14 @@ type Endpoint struct {
 	settings    atomic.Pointer[Settings]
 	client      atomic.Pointer[httpsend.Client]
 
-	main *queueRunner
-	side *cell.Cell[[]*queueRunner] // the other queues
+	main    *queueRunner
+	side    sideQueues
+	tenants tenantRouter
+	stamper stamper
+	route   route
+	inbox   inbox
 
-	// changing guards changes of side, and is held during disk I/O.
-	changing sync.Mutex
-	retired  atomic.Pointer[deliver.Status] // the totals of removed side queues
-	frozen   bool                           // no side queue may be added any more
-
-	tenants  tenantState
-	inbox    inbox
-	route    route
-	stopping atomic.Bool
-
-	rejection    atomic.Pointer[rejection]
-	relayWanted  chan struct{}
+	stopping     atomic.Bool
 	handedOver   atomic.Int64 // items
 	lastHandover atomictime.Time
 
@@ -68,15 +60,37 @@ type Endpoint struct {
 // NewEndpoint returns an Endpoint that does not run yet. newProtocol may keep its argument, but
 // can only call Logger on it.
 func NewEndpoint(cfg Config, s Settings, quota *Quota, newProtocol func(*Endpoint) Protocol) *Endpoint {
-	e := &Endpoint{cfg: cfg.withDefaults(), key: s.Place.Key(), quota: quota, side: cell.New[[]*queueRunner](nil)}
-	e.log, e.relayWanted = e.cfg.Log, make(chan struct{}, 1)
-	e.retired.Store(&deliver.Status{})
+	e := &Endpoint{cfg: cfg.withDefaults(), key: s.Place.Key(), quota: quota}
+	e.log = e.cfg.Log
 	e.drainCtx, e.abortDrain = context.WithCancel(context.Background())
 	e.settings.Store(&s)
 	quota.disk.SetLimit(s.Place.MaxBytes)
+
 	e.protocol = newProtocol(e)
 	e.main = e.newRunner(mainRole, e.key, e.cfg.Dir, e.log)
 	e.main.coordinator = newCoordinator(e, e.main)
+
+	e.side = sideQueues{
+		key:            e.key,
+		mainDir:        e.main.dir,
+		disk:           e.cfg.FS,
+		log:            e.log,
+		quota:          quota,
+		settings:       &e.settings,
+		newTenantQueue: e.newTenantQueue,
+		newGuestQueue:  e.newGuestQueue,
+	}
+	e.tenants = tenantRouter{
+		signal:     e.protocol.Signal,
+		readTenant: e.protocol.Tenant,
+		items:      e.cfg.Items,
+		side:       &e.side,
+		route:      &e.route,
+		retryMain:  e.main.RetryNow,
+	}
+	e.stamper = stamper{cluster: e.cfg.Cluster, settings: &e.settings}
+	e.route = route{relayWanted: make(chan struct{}, 1)}
+	e.inbox = inbox{store: e.storeGuestRecords}
 	return e
 }
 
@@ -93,6 +107,7 @@ func (e *Endpoint) Main() *deliver.Endpoint { return e.main.Endpoint }
 func (e *Endpoint) Configure(s Settings) {
 	old := e.settings.Swap(&s)
 	e.quota.disk.SetLimit(s.Place.MaxBytes)
+
 	for _, r := range e.listRunners() {
 		r.Configure(s.Delivery)
 		if old.Place.URL != s.Place.URL {
@@ -105,7 +120,7 @@ func (e *Endpoint) Configure(s Settings) {
 
 // listRunners returns all queues, the main one first.
 func (e *Endpoint) listRunners() []*queueRunner {
-	return slices.Concat([]*queueRunner{e.main}, e.side.Load())
+	return slices.Concat([]*queueRunner{e.main}, e.side.list())
 }
 
 // listRunnersOf returns the queues that have one of the roles.
@@ -130,17 +145,20 @@ func (e *Endpoint) Append(ctx context.Context, recs ...queue.Record) error {
 	if len(recs) == 0 {
 		return nil
 	}
+
 	if err := e.main.waitReady(ctx); err != nil {
 		return err
 	}
+
 	for _, rec := range recs {
-		e.observeTenant(rec)
+		e.tenants.observeTenant(rec)
 	}
-	e.stampRecords(recs)
+	e.stamper.stampRecords(recs)
+
 	diskOnly := retrying.HasSender(ctx)
 	err := e.main.appendRecords(recs, diskOnly)
 	if err != nil && recs[0].Barrier != 0 {
-		e.route.repeatBarrier()
+		e.stamper.repeatBarrier()
 	}
 	if diskOnly && errors.Is(err, queue.ErrDisk) {
 		return e.sendDirectly(ctx, recs)
@@ -153,11 +171,17 @@ var errRetryLater = errors.New("cannot write to the disk or deliver to the recei
 
 // sendDirectly delivers records that could not be written to disk.
 func (e *Endpoint) sendDirectly(ctx context.Context, recs []queue.Record) error {
-	if e.main.Failures() > 0 || e.settings.Load().Order.Strict && e.Stats().Records > 0 {
+	if e.main.Failures() > 0 {
 		return errRetryLater
 	}
+	// A strict receiver would reject the queued records after these newer ones.
+	if e.settings.Load().Order.Strict && e.Stats().Records > 0 {
+		return errRetryLater
+	}
+
 	for i := range recs {
-		switch a := e.protocol.Signal.Post(ctx, recs[i:i+1], deliver.Try{Since: time.Now()}); a.Outcome {
+		a := e.protocol.Signal.Post(ctx, recs[i:i+1], deliver.Try{Since: time.Now()})
+		switch a.Outcome {
 		case deliver.Taken, deliver.Stored:
 		case deliver.Rejected:
 			e.protocol.Signal.Dropped(recs[i:i+1], a.Code)
@@ -178,11 +202,13 @@ const pollInterval = 20 * time.Millisecond
 // records, except for records in side queues. If written is not zero, only the records up to that
 // write time matter, and it is enough that the peers' newer records will wait for them.
 func (e *Endpoint) WaitOrdered(ctx context.Context, written time.Time) error {
-	for end := e.main.End(); e.main.Stats().Watermark < end && !e.isOrdered(written); {
-		if !sleep(ctx, pollInterval) {
+	end := e.main.End()
+	for e.main.Stats().Watermark < end && !e.stamper.isOrdered(written, e.main) {
+		if !backoff.Sleep(ctx, pollInterval) {
 			return ctx.Err()
 		}
 	}
+
 	if time.Since(e.lastHandover.Load()) < 2*relayBackoff {
 		return errRelayed
 	}
@@ -198,10 +224,13 @@ func (e *Endpoint) WaitDurable(ctx context.Context) error {
 	if e.main.Stats().MemoryBytes == 0 {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, durableTimeout)
 	defer cancel()
-	for end := e.main.End(); !e.main.Kept(end); {
-		if !sleep(ctx, pollInterval) {
+
+	end := e.main.End()
+	for !e.main.Kept(end) {
+		if !backoff.Sleep(ctx, pollInterval) {
 			return errRetryLater
 		}
 	}
@@ -214,14 +243,17 @@ func (e *Endpoint) Run(ctx context.Context, handOver func() bool) {
 	defer e.closeClient()
 	e.supervisor.Store(supervise.FromContext(ctx))
 	e.main.attachContext(ctx)
+
 	if !e.main.open(ctx) {
 		e.stopIntake()
 		return
 	}
 	defer e.closeQueues() // after a panic too, since the next Endpoint needs their locks
-	e.recoverSideQueues()
+
+	e.side.recoverQueues()
 	close(e.main.ready)
 	e.main.startDelivery()
+
 	wg := supervise.NewGroup(ctx)
 	if e.protocol.Run != nil {
 		wg.Go(func() { e.protocol.Run(ctx) })
@@ -229,23 +261,31 @@ func (e *Endpoint) Run(ctx context.Context, handOver func() bool) {
 	var early *handover
 	wg.Go(func() {
 		e.runRelay(ctx)
-		if e.isLeaving() && ctx.Err() == nil {
+		if e.cfg.Cluster.isLeaving() && ctx.Err() == nil {
 			early = e.handOverEarly(ctx)
 		}
 	})
-	for tick := time.Tick(status.PointEvery); ctx.Err() == nil; {
-		select {
-		case <-ctx.Done():
-		case now := <-tick:
-			e.removeIdleQueues(now)
-			e.inbox.expireStreams(now)
-		}
-	}
+	e.removeIdleState(ctx)
+
 	e.inbox.mu.Lock() // a batch that is being stored must be handed over too
 	e.stopping.Store(true)
 	e.inbox.mu.Unlock()
+
 	wg.Wait()
 	e.emptyQueues(handOver(), early)
+}
+
+// removeIdleState periodically removes idle side queues and inactive streams until ctx is done.
+func (e *Endpoint) removeIdleState(ctx context.Context) {
+	tick := time.Tick(status.PointEvery)
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case now := <-tick:
+			e.side.removeIdleQueues(now)
+			e.inbox.expireStreams(now)
+		}
+	}
 }
 
 func (e *Endpoint) closeClient() {

@@ -19,6 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
 	"github.com/divvy-collector/divvy/internal/deliver/order"
 	"github.com/divvy-collector/divvy/queue"
@@ -308,10 +309,10 @@ func (s *testSignal) Post(ctx context.Context, recs []queue.Record, _ deliver.Tr
 		delay = time.Hour
 	}
 	if f.hangs.Load() {
-		sleep(ctx, 30*time.Second)
+		backoff.Sleep(ctx, 30*time.Second)
 		return unreachable
 	}
-	if !sleep(ctx, delay) {
+	if !backoff.Sleep(ctx, delay) {
 		return unreachable
 	}
 	f.mu.Lock()

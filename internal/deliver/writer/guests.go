@@ -21,6 +21,9 @@ const (
 
 // An inbox assembles the batches that peers send. It is safe for concurrent use.
 type inbox struct {
+	// store writes a complete batch to its guest queue.
+	store func(context.Context, header, []queue.Record) error
+
 	mu      sync.Mutex // held while a batch is stored
 	streams map[string]*incomingStream
 }
@@ -37,12 +40,15 @@ type incomingStream struct {
 func (in *inbox) expireStreams(now time.Time) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
+
 	for _, s := range in.streams {
 		if now.Sub(s.active) > callAttempts*callTimeout {
 			s.data = nil
 		}
 	}
-	maps.DeleteFunc(in.streams, func(_ string, s *incomingStream) bool { return now.Sub(s.active) > 2*maxRequestAge })
+	maps.DeleteFunc(in.streams, func(_ string, s *incomingStream) bool {
+		return now.Sub(s.active) > 2*maxRequestAge
+	})
 }
 
 // ReceiveBacklog stores a part of a peer's backlog for the endpoint that find returns for a key.
@@ -55,6 +61,7 @@ func ReceiveBacklog(ctx context.Context, request []byte, find func(key string, n
 	if age := time.Since(time.UnixMilli(h.Sent)); age.Abs() > maxRequestAge {
 		return fmt.Errorf("the request is %s old: check the clocks of the nodes", age.Round(time.Second))
 	}
+
 	e := find(h.Queue, true)
 	if e == nil {
 		return fmt.Errorf("there is no endpoint %.100q", h.Queue)
@@ -62,14 +69,17 @@ func ReceiveBacklog(ctx context.Context, request []byte, find func(key string, n
 	if err := e.WaitOpen(ctx); err != nil {
 		return err
 	}
+
 	e.inbox.mu.Lock()
 	defer e.inbox.mu.Unlock()
-	switch s := e.inbox.streams[h.Stream]; {
+
+	s := e.inbox.streams[h.Stream]
+	switch {
 	case s != nil && h.Batch > 0 && h.Batch <= s.stored:
 		return nil // the response was lost
 	case !e.settings.Load().accepts(h):
 		return fmt.Errorf("the endpoint %.100q has a different URL or tenant", h.Queue)
-	case e.stopping.Load(), e.isLeaving():
+	case e.stopping.Load(), e.cfg.Cluster.isLeaving():
 		return errors.New("this node is stopping too")
 	case e.quota.disk.Free() < int64(h.Total)+1 || e.main.Stats().Degraded != nil:
 		return errors.New("not enough disk space on this node")
@@ -78,7 +88,7 @@ func ReceiveBacklog(ctx context.Context, request []byte, find func(key string, n
 	case h.Batch == 0:
 		return nil
 	}
-	return e.addFragmentLocked(ctx, h, fragment)
+	return e.inbox.addFragmentLocked(ctx, h, fragment)
 }
 
 // accepts reports whether the records of a stream may be sent to the receiver of s.
@@ -88,60 +98,78 @@ func (s *Settings) accepts(h header) bool {
 }
 
 // addFragmentLocked adds a fragment to its batch, and stores a complete batch.
-// The caller holds e.inbox.mu.
-func (e *Endpoint) addFragmentLocked(ctx context.Context, h header, fragment []byte) error {
-	in, buffered := &e.inbox, len(fragment)
+// The caller holds in.mu.
+func (in *inbox) addFragmentLocked(ctx context.Context, h header, fragment []byte) error {
+	buffered := len(fragment)
 	for _, s := range in.streams {
 		buffered += len(s.data)
 	}
-	if in.streams[h.Stream] == nil {
-		if in.streams == nil {
-			in.streams = map[string]*incomingStream{}
-		}
-		in.streams[h.Stream] = &incomingStream{}
+
+	s := in.ensureStreamLocked(h.Stream)
+	s.active = time.Now()
+	if s.batch != h.Batch {
+		s.batch = h.Batch
+		s.data = nil
 	}
-	s := in.streams[h.Stream]
-	if s.active = time.Now(); s.batch != h.Batch {
-		s.batch, s.data = h.Batch, nil
-	}
+
 	switch {
 	case h.Offset > len(s.data):
 		return errors.New("an earlier fragment is missing")
 	case buffered > maxInboxBytes:
 		return errors.New("too many backlogs are arriving at once")
 	}
-	if s.data = append(s.data[:h.Offset], fragment...); len(s.data) < h.Total {
+
+	s.data = append(s.data[:h.Offset], fragment...)
+	if len(s.data) < h.Total {
 		return nil
 	}
+
 	recs, err := decodeRecords(s.data)
-	if s.data = nil; err == nil {
-		err = e.storeGuestRecords(ctx, h, recs)
+	s.data = nil
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		s.stored = h.Batch
+	if err := in.store(ctx, h, recs); err != nil {
+		return err
 	}
-	return err
+	s.stored = h.Batch
+	return nil
+}
+
+// ensureStreamLocked returns the stream with the given name. It creates a missing one. The caller
+// holds in.mu.
+func (in *inbox) ensureStreamLocked(name string) *incomingStream {
+	if in.streams == nil {
+		in.streams = map[string]*incomingStream{}
+	}
+	if in.streams[name] == nil {
+		in.streams[name] = &incomingStream{}
+	}
+	return in.streams[name]
 }
 
 // storeGuestRecords appends records to the guest queue of their stream and syncs it.
 func (e *Endpoint) storeGuestRecords(ctx context.Context, h header, recs []queue.Record) error {
-	r, err := e.ensureSideQueue(e.nameGuestQueue(h.Stream), func() *queueRunner {
+	r, err := e.side.ensureQueue(e.side.nameGuestQueue(h.Stream), func() *queueRunner {
 		e.log.Info("taking over undelivered "+e.cfg.Items+" of a peer", "node", h.Origin)
 		return e.newGuestQueue(h.Stream, h.Origin)
 	})
 	if err != nil {
 		return err
 	}
+
 	if err := r.waitReady(ctx); err != nil {
 		return err
 	}
 	if err := r.appendRecords(recs, true); err != nil {
 		return err
 	}
+
 	// The local queues must wait for these records before the sender stops announcing them.
 	if c := e.main.coordinator; c != nil {
 		c.updatePlan()
 		notifyWaiter(c.wake)
 	}
+
 	return errors.Join(r.Sync(), e.cfg.FS.SyncDir(e.cfg.Dir))
 }

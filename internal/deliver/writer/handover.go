@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/queue"
 )
@@ -40,31 +41,11 @@ type outgoingStream struct {
 }
 
 func newHandover(e *Endpoint) *handover {
-	return &handover{endpoint: e, streams: map[*queueRunner]*outgoingStream{}, resumes: map[*queueRunner]func(){}}
-}
-
-// canHandOver reports whether there are peers that may accept a backlog.
-func (e *Endpoint) canHandOver() bool {
-	c := e.cfg.Cluster
-	return c != nil && c.Call != nil && len(c.Peers()) > 0
-}
-
-// isLeaving reports whether the node has begun to leave the cluster.
-func (e *Endpoint) isLeaving() bool {
-	select {
-	case <-e.watchLeaving():
-		return true
-	default:
-		return false
+	return &handover{
+		endpoint: e,
+		streams:  map[*queueRunner]*outgoingStream{},
+		resumes:  map[*queueRunner]func(){},
 	}
-}
-
-// watchLeaving returns Cluster.Leaving, or nil without a cluster.
-func (e *Endpoint) watchLeaving() <-chan struct{} {
-	if e.cfg.Cluster == nil {
-		return nil
-	}
-	return e.cfg.Cluster.Leaving
 }
 
 // handOverEarly hands a backlog, and the records that follow it, to peers while the node still
@@ -74,7 +55,7 @@ func (e *Endpoint) handOverEarly(ctx context.Context) *handover {
 	hasBacklog := slices.ContainsFunc(e.listRunnersOf(mainRole, guestRole), func(r *queueRunner) bool {
 		return r.isReady() && !r.Head().IsZero() && time.Since(r.Head()) >= earlyHandoverLag
 	})
-	if !hasBacklog || !e.canHandOver() {
+	if !hasBacklog || !e.cfg.Cluster.canHandOver() {
 		return nil
 	}
 
@@ -84,7 +65,7 @@ func (e *Endpoint) handOverEarly(ctx context.Context) *handover {
 			h.resumeQueues()
 			return nil // handOverAll tries again, and reports the error
 		}
-		if !sleep(ctx, relayInterval) {
+		if !backoff.Sleep(ctx, relayInterval) {
 			return h
 		}
 	}
@@ -122,13 +103,16 @@ func (h *handover) exportToAny(queues []*queueRunner) error {
 
 // suspendQueues stops the delivery of queues until resumeQueues is called.
 func (h *handover) suspendQueues(queues []*queueRunner) {
-	queues = slices.DeleteFunc(slices.Clone(queues), func(r *queueRunner) bool { return h.resumes[r] != nil || !r.isReady() })
+	isSkipped := func(r *queueRunner) bool { return h.resumes[r] != nil || !r.isReady() }
+	queues = slices.DeleteFunc(slices.Clone(queues), isSkipped)
+
 	resumes := make([]func(), len(queues))
 	var wg supervise.Parallel
 	for i, r := range queues {
 		wg.Go(func() { resumes[i] = r.Suspend() })
 	}
 	wg.Wait()
+
 	for i, r := range queues {
 		h.resumes[r] = resumes[i]
 	}
@@ -150,6 +134,7 @@ func (h *handover) exportAll(ctx context.Context, queues []*queueRunner, success
 	if i := slices.Index(successors, h.successor); i > 0 {
 		successors = slices.Concat(successors[i:], successors[:i])
 	}
+
 	var errs []error
 	for _, r := range queues {
 		for ; len(successors) > 0; successors = successors[1:] {
@@ -157,7 +142,9 @@ func (h *handover) exportAll(ctx context.Context, queues []*queueRunner, success
 			if err == nil {
 				break
 			}
-			if delete(h.streams, r); len(errs) < 3 {
+
+			delete(h.streams, r)
+			if len(errs) < 3 {
 				errs = append(errs, fmt.Errorf("%s: %w", successors[0], err))
 			}
 		}
@@ -180,18 +167,22 @@ func (h *handover) exportQueue(ctx context.Context, r *queueRunner, successor st
 			return err
 		}
 	}
+
 	s := h.streams[r]
 	if s == nil || s.successor != successor {
 		prefix := orderedPrefix
 		if r.role == retryRole || r.unordered {
 			prefix = unorderedPrefix
 		}
+
 		var err error
-		if s, err = h.openStream(ctx, r, successor, prefix); err != nil {
+		s, err = h.openStream(ctx, r, successor, prefix)
+		if err != nil {
 			return err
 		}
 		h.streams[r] = s
 	}
+
 	return r.Export(func(recs []queue.Record) error { return h.sendBatch(ctx, s, recs) })
 }
 
@@ -205,6 +196,7 @@ func (h *handover) openStream(ctx context.Context, r *queueRunner, successor, pr
 		Stream:      (prefix + rand.Text())[:streamIDLength],
 		Origin:      e.cfg.Cluster.Self,
 	}}
+
 	if r.role == guestRole {
 		s.Origin = r.label
 	}
@@ -214,20 +206,21 @@ func (h *handover) openStream(ctx context.Context, r *queueRunner, successor, pr
 // sendBatch returns nil once the successor has synced recs.
 func (h *handover) sendBatch(ctx context.Context, s *outgoingStream, recs []queue.Record) error {
 	data := encodeRecords(recs)
-	s.Batch, s.Total = s.Batch+1, len(data)
+	s.Batch++
+	s.Total = len(data)
+
 	for s.Offset = 0; s.Offset < len(data); s.Offset += maxFragment {
-		var err error
-		for range callAttempts {
-			if err = h.sendFragment(ctx, s, data[s.Offset:min(len(data), s.Offset+maxFragment)], callTimeout); err == nil {
-				break
-			}
-		}
-		if err != nil {
+		fragment := data[s.Offset:min(len(data), s.Offset+maxFragment)]
+		if err := h.sendWithRetries(ctx, s, fragment); err != nil {
 			return err
 		}
 	}
-	e, items := h.endpoint, countItems(recs)
-	h.successor, h.items = s.successor, h.items+items
+
+	items := countItems(recs)
+	h.successor = s.successor
+	h.items += items
+
+	e := h.endpoint
 	e.handedOver.Add(items)
 	e.lastHandover.Store(time.Now())
 	if strings.HasPrefix(s.Stream, orderedPrefix) {
@@ -236,10 +229,22 @@ func (h *handover) sendBatch(ctx context.Context, s *outgoingStream, recs []queu
 	return nil
 }
 
+// sendWithRetries calls sendFragment until it succeeds, at most callAttempts times.
+func (h *handover) sendWithRetries(ctx context.Context, s *outgoingStream, fragment []byte) (err error) {
+	for range callAttempts {
+		err = h.sendFragment(ctx, s, fragment, callTimeout)
+		if err == nil {
+			return nil
+		}
+	}
+	return err
+}
+
 // sendFragment sends one fragment of the current batch.
 func (h *handover) sendFragment(ctx context.Context, s *outgoingStream, fragment []byte, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	s.Sent = time.Now().UnixMilli()
 	return h.endpoint.cfg.Cluster.Call(ctx, s.successor, encodeRequest(s.header, fragment))
 }

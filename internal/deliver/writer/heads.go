@@ -23,7 +23,7 @@ type savedHeads struct {
 	savedAt time.Time
 }
 
-// restoreState tells the tracker what an earlier process has left, before the queue is opened.
+// restoreState passes the state of an earlier process to the tracker, before the queue is opened.
 func (c *coordinator) restoreState() {
 	disk := c.endpoint.cfg.FS
 	names, _ := disk.List(c.queue.dir)

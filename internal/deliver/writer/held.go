@@ -28,11 +28,14 @@ func (e *Endpoint) SaveHeld(recs []queue.Record) error {
 	if len(recs) == 0 {
 		return removeFile(e.cfg.FS, name)
 	}
+
 	now := time.Now().UnixMilli()
 	for i := range recs {
 		recs[i].Written = now
 	}
-	if err := atomicfile.WriteUnsynced(e.cfg.FS, name, append([]byte{transferVersion}, encodeRecords(recs)...)); err != nil {
+
+	data := append([]byte{transferVersion}, encodeRecords(recs)...)
+	if err := atomicfile.WriteUnsynced(e.cfg.FS, name, data); err != nil {
 		// The old content may be in the queue by now.
 		return errors.Join(err, removeFile(e.cfg.FS, name))
 	}
@@ -46,6 +49,7 @@ func (e *Endpoint) recoverHeld(q *queue.Log) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
+
 	if len(recs) > 0 {
 		// A write time before a barrier of the same queue could make two nodes wait for each other.
 		written := recs[0].Written
@@ -54,8 +58,10 @@ func (e *Endpoint) recoverHeld(q *queue.Log) {
 			recs[i].Written = written
 		}
 		recs[0].Barrier = written
+
 		err = e.main.appendRecords(recs, false)
 	}
+
 	if err == nil {
 		err = removeFile(e.cfg.FS, name)
 	} else {
@@ -71,6 +77,7 @@ func readHeld(disk vfs.FS, name string) ([]queue.Record, error) {
 	if err != nil || len(data) == 0 { // a power cut may leave an empty file
 		return nil, err
 	}
+
 	data, known := bytes.CutPrefix(data, []byte{transferVersion})
 	if !known {
 		return nil, fmt.Errorf("decode held records: version %d is unknown", data[0])

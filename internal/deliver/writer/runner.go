@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"path"
+	"strings"
 	"sync"
 	"time"
 
@@ -50,29 +52,77 @@ type queueRunner struct {
 
 // newRunner returns a queue with the given name below root. It is not open yet.
 func (e *Endpoint) newRunner(role queueRole, name, root string, log *slog.Logger) *queueRunner {
-	s, cfg := e.settings.Load(), e.protocol.Queue
-	cfg.Place, cfg.Root = deliver.Place{Name: name, URL: s.Place.URL}, root
-	cfg.FS, cfg.Log, cfg.Items, cfg.Budget, cfg.Resent = e.cfg.FS, log, e.cfg.Items, e.quota.disk, role == guestRole
-	r := &queueRunner{role: role, name: name, dir: cfg.Dir(root), ready: make(chan struct{}), openTimeout: e.cfg.Drain + openGrace}
+	s := e.settings.Load()
+	cfg := e.protocol.Queue
+	cfg.Place = deliver.Place{Name: name, URL: s.Place.URL}
+	cfg.Root = root
+	cfg.FS = e.cfg.FS
+	cfg.Log = log
+	cfg.Items = e.cfg.Items
+	cfg.Budget = e.quota.disk
+	cfg.Resent = role == guestRole
+
+	r := &queueRunner{
+		role:        role,
+		name:        name,
+		dir:         cfg.Dir(root),
+		ready:       make(chan struct{}),
+		openTimeout: e.cfg.Drain + openGrace,
+	}
 	r.attachContext(supervise.NewContext(context.Background(), e.supervisor.Load()))
 	r.appended.Store(time.Now())
+
 	cfg.Came = e.findWriteTime
 	if e.protocol.Tenant != nil {
-		cfg.Tenant = e.observeTenant
+		cfg.Tenant = e.tenants.observeTenant
 	}
 	if e.protocol.Isolates {
-		cfg.Isolate = func(rec queue.Record) error { return e.appendToRetryQueue(r.ctx, []queue.Record{rec}) }
+		cfg.Isolate = func(rec queue.Record) error { return e.tenants.appendToRetryQueue(r.ctx, []queue.Record{rec}) }
 	}
+
 	switch role {
 	case mainRole:
 		r.load = e.loadMainQueue
 	case retryRole:
-		cfg.Merges, cfg.Wait = 0, nil
+		cfg.Merges = 0
+		cfg.Wait = nil
 		fallthrough
 	default:
 		cfg.MaxFlight /= 4 // there may be many side queues
 	}
+
 	r.Endpoint = deliver.New(cfg, queueSender{e.protocol.Signal, e, r}, s.Delivery)
+	return r
+}
+
+// newTenantQueue returns the queue of a tenant, or the retry queue. It is not open yet.
+func (e *Endpoint) newTenantQueue(tenant string) *queueRunner {
+	role := tenantRole
+	if tenant == retryTenant {
+		role = retryRole
+	}
+
+	root := e.main.dir + tenantsSuffix
+	r := e.newRunner(role, e.side.nameTenantQueue(tenant), root, e.log.With("tenant", tenant))
+	r.label = tenant
+	r.marker = path.Join(root, formatTenantMarker(tenant))
+	if role == tenantRole {
+		r.coordinator = newCoordinator(e, r)
+	}
+	return r
+}
+
+// newGuestQueue returns a queue for a backlog of the node origin. It is not open yet, and does not
+// send until the coordinator has included it in a plan.
+func (e *Endpoint) newGuestQueue(id, origin string) *queueRunner {
+	r := e.newRunner(guestRole, e.side.nameGuestQueue(id), e.cfg.Dir, e.log.With("backlog_of", origin))
+	r.label = origin
+	r.marker = path.Join(e.main.dir+guestsSuffix, formatGuestMarker(id, origin))
+	r.unordered = strings.HasPrefix(id, unorderedPrefix)
+
+	if e.cfg.Cluster != nil && !r.unordered {
+		r.Until(time.UnixMilli(0))
+	}
 	return r
 }
 
@@ -138,6 +188,7 @@ func (r *queueRunner) waitReady(ctx context.Context) error {
 	if r.isReady() {
 		return nil
 	}
+
 	select {
 	case <-r.ready:
 		return nil
@@ -156,6 +207,7 @@ func (r *queueRunner) appendRecords(recs []queue.Record, diskOnly bool) error {
 	if r.rejects {
 		return ErrStopped
 	}
+
 	if r.role != mainRole {
 		r.appended.Store(time.Now())
 	}

@@ -23,6 +23,34 @@ type Handler[C any] interface {
 	Configure(C)
 }
 
+// An Engine has the methods that the Writers of metrics, logs and profiles have in common. A Set
+// implements it. The Writers embed it, so its methods are part of their released API.
+type Engine interface {
+	// Run sends until ctx is done, then delivers the rest within Config.Drain or hands it to a peer.
+	// It returns nil when every endpoint has stopped. It must be called once.
+	Run(ctx context.Context) error
+
+	// Status returns the state of each endpoint, in the order of the configuration.
+	Status() []deliver.Status
+
+	// History returns the last hour of an endpoint that Status names.
+	History(name string) []status.Point
+
+	// Opened reports whether appended data survives a crash. Run opens the queues.
+	Opened() bool
+
+	// Health returns an error if an endpoint is unhealthy, and the time at which the current state
+	// began.
+	Health() (since time.Time, err error)
+
+	// ReceiveMessage receives a message from the Writer of another node. It does not block.
+	ReceiveMessage(node string, message []byte)
+
+	// ReceiveBacklog stores a part of the backlog of another node, which must be a member of the
+	// cluster.
+	ReceiveBacklog(ctx context.Context, request []byte) error
+}
+
 // A Set holds the endpoints of one component. It is safe for concurrent use, except that Update
 // must not be called concurrently with itself.
 type Set[C any, H Handler[C]] struct {
@@ -41,8 +69,12 @@ type Set[C any, H Handler[C]] struct {
 // NewSet returns a Set without endpoints. newHandler can only call Logger on its endpoint.
 func NewSet[C any, H Handler[C]](cfg Config, settingsOf func(C) Settings, newHandler func(*Endpoint, C) H) *Set[C, H] {
 	return &Set[C, H]{
-		cfg: cfg.withDefaults(), settingsOf: settingsOf, newHandler: newHandler,
-		endpoints: cell.New[[]*Endpoint](nil), handlers: cell.New[[]H](nil), removed: map[string]*Endpoint{},
+		cfg:        cfg.withDefaults(),
+		settingsOf: settingsOf,
+		newHandler: newHandler,
+		endpoints:  cell.New[[]*Endpoint](nil),
+		handlers:   cell.New[[]H](nil),
+		removed:    map[string]*Endpoint{},
 	}
 }
 
@@ -52,37 +84,29 @@ func (s *Set[C, H]) Handlers() []H { return s.handlers.Load() }
 // Update replaces the endpoints. An endpoint with a known key keeps running with its queues. A
 // removed endpoint is drained, and its remaining data stays on disk. On error, s is unchanged.
 func (s *Set[C, H]) Update(configs []C) error {
-	old, settings := s.endpoints.Load(), make([]Settings, len(configs))
-	previous, clients := make([]int, len(configs)), make([]*httpsend.Client, len(configs))
+	old := s.endpoints.Load()
+
+	// The steps that can fail precede all changes.
+	changes := make([]endpointChange, len(configs))
 	for i, c := range configs {
-		settings[i] = s.settingsOf(c)
-		previous[i] = slices.IndexFunc(old, func(e *Endpoint) bool { return e.key == settings[i].Place.Key() })
-		if k := previous[i]; k >= 0 && reflect.DeepEqual(old[k].settings.Load().HTTP, settings[i].HTTP) {
-			clients[i] = old[k].Client()
-			continue
-		}
-		config, err := *settings[i].HTTP, error(nil)
-		config.AllowDefects = settings[i].Place.AllowDefects
-		if clients[i], err = httpsend.New(config, s.cfg.Dial); err != nil {
-			return fmt.Errorf("configure endpoint %q: %w", settings[i].Place.Title(), err)
+		var err error
+		changes[i], err = s.prepareChange(c, old)
+		if err != nil {
+			return err
 		}
 	}
-	endpoints, handlers := make([]*Endpoint, len(configs)), make([]H, len(configs))
+
+	endpoints := make([]*Endpoint, len(configs))
+	handlers := make([]H, len(configs))
 	for i, c := range configs {
-		k := previous[i]
-		if k < 0 {
-			endpoints[i], handlers[i] = s.createEndpoint(c, settings[i], clients[i], deliver.NamePlaceholder(i, len(configs)))
-			continue
-		}
-		endpoints[i], handlers[i] = old[k], s.Handlers()[k]
-		if replaced := old[k].client.Swap(clients[i]); replaced != clients[i] {
-			replaced.Close()
-		}
-		if !reflect.DeepEqual(s.configs[k], c) {
-			handlers[i].Configure(c)
-			old[k].Configure(settings[i])
+		if changes[i].previous < 0 {
+			placeholder := deliver.NamePlaceholder(i, len(configs))
+			endpoints[i], handlers[i] = s.createEndpoint(c, changes[i].settings, changes[i].client, placeholder)
+		} else {
+			endpoints[i], handlers[i] = s.reconfigureEndpoint(c, changes[i])
 		}
 	}
+
 	s.mu.Lock()
 	for _, e := range old {
 		if !slices.Contains(endpoints, e) {
@@ -90,10 +114,53 @@ func (s *Set[C, H]) Update(configs []C) error {
 		}
 	}
 	s.mu.Unlock()
+
 	s.configs = slices.Clone(configs)
 	s.handlers.Set(handlers)
 	s.endpoints.Set(endpoints)
 	return nil
+}
+
+// An endpointChange holds the values that Update applies to one endpoint.
+type endpointChange struct {
+	settings Settings
+	client   *httpsend.Client
+	previous int // index of the running endpoint with the same key; -1: none
+}
+
+// prepareChange returns the change for c. It keeps the client of an endpoint in old whose HTTP
+// settings are the same.
+func (s *Set[C, H]) prepareChange(c C, old []*Endpoint) (endpointChange, error) {
+	settings := s.settingsOf(c)
+	k := slices.IndexFunc(old, func(e *Endpoint) bool { return e.key == settings.Place.Key() })
+	if k >= 0 && reflect.DeepEqual(old[k].settings.Load().HTTP, settings.HTTP) {
+		return endpointChange{settings: settings, client: old[k].Client(), previous: k}, nil
+	}
+
+	config := *settings.HTTP
+	config.AllowDefects = settings.Place.AllowDefects
+	client, err := httpsend.New(config, s.cfg.Dial)
+	if err != nil {
+		return endpointChange{}, fmt.Errorf("configure endpoint %q: %w", settings.Place.Title(), err)
+	}
+	return endpointChange{settings: settings, client: client, previous: k}, nil
+}
+
+// reconfigureEndpoint applies a change to a running endpoint, and returns that endpoint.
+func (s *Set[C, H]) reconfigureEndpoint(c C, change endpointChange) (*Endpoint, H) {
+	e := s.endpoints.Load()[change.previous]
+	h := s.Handlers()[change.previous]
+
+	replaced := e.client.Swap(change.client)
+	if replaced != change.client {
+		replaced.Close()
+	}
+
+	if !reflect.DeepEqual(s.configs[change.previous], c) {
+		h.Configure(c)
+		e.Configure(change.settings)
+	}
+	return e, h
 }
 
 // createEndpoint returns a new endpoint. A removed one that still has its queue stops draining.
@@ -103,6 +170,7 @@ func (s *Set[C, H]) createEndpoint(c C, settings Settings, client *httpsend.Clie
 		predecessor.abortDrain()
 	}
 	s.mu.Unlock()
+
 	cfg := s.cfg
 	cfg.Log = cfg.Log.With("endpoint", settings.Place.Title())
 	if settings.Place.Key() == placeholder && cfg.Cluster != nil {
@@ -110,6 +178,7 @@ func (s *Set[C, H]) createEndpoint(c C, settings Settings, client *httpsend.Clie
 		local.Call = nil // a peer that cannot deliver either must not receive the backlog
 		cfg.Cluster = &local
 	}
+
 	e = NewEndpoint(cfg, settings, NewQuota(), func(e *Endpoint) Protocol {
 		h = s.newHandler(e, c)
 		return h.Protocol()
@@ -119,24 +188,28 @@ func (s *Set[C, H]) createEndpoint(c C, settings Settings, client *httpsend.Clie
 	return e, h
 }
 
-// Run runs the endpoints until ctx is done and they have stopped. It must be called once.
-func (s *Set[C, H]) Run(ctx context.Context) {
+// Run runs the endpoints until ctx is done and they have stopped. It returns nil, and must be called
+// once.
+func (s *Set[C, H]) Run(ctx context.Context) error {
 	deliver.Keep(ctx, s.endpoints, func(endpointCtx context.Context, e *Endpoint) {
 		history := supervise.NewGroup(ctx)
 		history.Go(func() { RecordHistory(endpointCtx, e, e.Status) })
 		e.Run(endpointCtx, func() bool { return ctx.Err() != nil })
 		history.Wait()
+
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.removed[e.key] == e {
 			delete(s.removed, e.key)
 		}
 	}, s.reportOrphanedQueues)
+	return nil
 }
 
 // RecordHistory adds points to the history of e until ctx is done.
 func RecordHistory(ctx context.Context, e *Endpoint, statusAt func(time.Time) deliver.Status) {
-	for tick := time.Tick(status.PointEvery); ; {
+	tick := time.Tick(status.PointEvery)
+	for {
 		select {
 		case <-ctx.Done():
 			return
@@ -152,8 +225,10 @@ func RecordHistory(ctx context.Context, e *Endpoint, statusAt func(time.Time) de
 func (s *Set[C, H]) reportOrphanedQueues() {
 	var used []deliver.Place
 	for _, e := range s.endpoints.Load() {
-		used = append(append(used, e.settings.Load().Place, deliver.Place{Name: e.placeholder}), e.listGuestPlaces()...)
+		used = append(used, e.settings.Load().Place, deliver.Place{Name: e.placeholder})
+		used = append(used, e.side.listGuestPlaces()...)
 	}
+
 	deliver.WarnOrphanedQueues(s.cfg.FS, s.cfg.Dir, used, s.cfg.Log, s.cfg.Items)
 }
 
@@ -195,8 +270,8 @@ func (s *Set[C, H]) History(key string) []status.Point {
 	return nil
 }
 
-// IsOpen reports whether appended records survive a crash.
-func (s *Set[C, H]) IsOpen() bool {
+// Opened reports whether appended records survive a crash.
+func (s *Set[C, H]) Opened() bool {
 	return !slices.ContainsFunc(s.endpoints.Load(), func(e *Endpoint) bool { return !e.IsOpen() })
 }
 
@@ -204,7 +279,8 @@ func (s *Set[C, H]) IsOpen() bool {
 // began.
 func (s *Set[C, H]) Health() (since time.Time, err error) {
 	for _, e := range s.endpoints.Load() {
-		switch reason, at, side := e.Trouble(); {
+		reason, at, side := e.Trouble()
+		switch {
 		case side:
 			return at, fmt.Errorf("endpoint %s, %s", e.key, reason)
 		case reason != "":

@@ -15,12 +15,14 @@ const drainBeforeHandover = 3 * time.Second
 // of handOverEarly.
 func (e *Endpoint) emptyQueues(handOver bool, early *handover) {
 	deadline := time.Now().Add(e.cfg.Drain)
-	if s := e.settings.Load(); e.protocol.SkipsDrain || s.HTTP != nil && !s.Place.HasUsableURL() {
+	s := e.settings.Load()
+	hasUnusableURL := s.HTTP != nil && !s.Place.HasUsableURL()
+	if e.protocol.SkipsDrain || hasUnusableURL {
 		deadline = time.Now()
 	}
 
 	h := early
-	if h == nil && handOver && e.canHandOver() {
+	if h == nil && handOver && e.cfg.Cluster.canHandOver() {
 		e.drain(min(drainBeforeHandover, time.Until(deadline)))
 		h = newHandover(e)
 	}
@@ -42,9 +44,8 @@ func (e *Endpoint) closeQueues() {
 	for _, r := range e.listRunnersOf(mainRole, guestRole) {
 		r.stopDelivery()
 	}
-	e.changing.Lock()
-	e.frozen = true
-	e.changing.Unlock()
+	e.side.freeze()
+
 	all := e.listRunners()
 	for _, r := range all {
 		r.stopDelivery()
@@ -52,10 +53,11 @@ func (e *Endpoint) closeQueues() {
 	for _, r := range all {
 		r.coordinator.sendFinalMessage()
 	}
+
 	for _, r := range all {
 		r.close()
 	}
-	e.removeEmptyQueues()
+	e.side.removeEmptyQueues()
 }
 
 // flush appends the data that the signal holds in memory.
@@ -81,6 +83,7 @@ func (e *Endpoint) stopIntake() {
 func (e *Endpoint) drain(limit time.Duration) {
 	ctx, cancel := context.WithTimeout(e.drainCtx, limit)
 	defer cancel()
+
 	drainAll := func(list []*queueRunner) {
 		var wg supervise.Parallel
 		for _, r := range slices.DeleteFunc(list, func(r *queueRunner) bool { return !r.isReady() }) {
@@ -92,6 +95,7 @@ func (e *Endpoint) drain(limit time.Duration) {
 		}
 		wg.Wait()
 	}
+
 	drainAll(e.listRunnersOf(mainRole, guestRole, tenantRole))
 	drainAll(e.listRunnersOf(tenantRole)) // they may have received more records meanwhile
 }

@@ -4,14 +4,19 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"net/url"
 	"path"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/telemetry/status"
+	"github.com/divvy-collector/divvy/vfs"
 )
 
 const (
@@ -51,102 +56,13 @@ func parseGuestMarker(name string) (id, origin string, ok bool) {
 	return id, origin, hasSuffix && hasOrigin && err == nil
 }
 
-func (e *Endpoint) nameGuestQueue(id string) string { return e.key + "-from-" + id }
-
-// newTenantQueue returns the queue of a tenant, or the retry queue. It is not open yet.
-func (e *Endpoint) newTenantQueue(tenant string) *queueRunner {
-	root, role := e.main.dir+tenantsSuffix, tenantRole
-	if tenant == retryTenant {
-		role = retryRole
-	}
-	r := e.newRunner(role, e.key+tenantInfix+tenant, root, e.log.With("tenant", tenant))
-	r.label, r.marker = tenant, path.Join(root, formatTenantMarker(tenant))
-	if role == tenantRole {
-		r.coordinator = newCoordinator(e, r)
-	}
-	return r
-}
-
-// newGuestQueue returns a queue for a backlog of the node origin. It is not open yet, and does not
-// send until the coordinator has included it in a plan.
-func (e *Endpoint) newGuestQueue(id, origin string) *queueRunner {
-	r := e.newRunner(guestRole, e.nameGuestQueue(id), e.cfg.Dir, e.log.With("backlog_of", origin))
-	r.label, r.marker = origin, path.Join(e.main.dir+guestsSuffix, formatGuestMarker(id, origin))
-	if r.unordered = strings.HasPrefix(id, unorderedPrefix); e.cfg.Cluster != nil && !r.unordered {
-		r.Until(time.UnixMilli(0))
-	}
-	return r
-}
-
-// listGuestPlaces returns the guest queues on disk, so that they are not reported as orphaned.
-func (e *Endpoint) listGuestPlaces() (places []deliver.Place) {
-	names, _ := e.cfg.FS.List(e.main.dir + guestsSuffix) // without the directory there are none
-	for _, name := range names {
-		if id, _, ok := parseGuestMarker(name); ok {
-			places = append(places, deliver.Place{Name: e.nameGuestQueue(id)})
-		}
-	}
-	return places
-}
-
-// recoverSideQueues opens the side queues that an earlier process has left.
-func (e *Endpoint) recoverSideQueues() {
-	e.changing.Lock()
-	defer e.changing.Unlock()
-	tenants, _ := e.cfg.FS.List(e.main.dir + tenantsSuffix) // without the directory there are none
-	for _, name := range tenants {
-		if tenant, ok := parseTenantMarker(name); ok {
-			e.startSideQueueLocked(e.newTenantQueue(tenant))
-		}
-	}
-	guests, _ := e.cfg.FS.List(e.main.dir + guestsSuffix)
-	for _, name := range guests {
-		if id, origin, ok := parseGuestMarker(name); ok {
-			e.startSideQueueLocked(e.newGuestQueue(id, origin))
-		}
-	}
-}
-
-// findSideQueue returns the side queue with the given name, or nil.
-func (e *Endpoint) findSideQueue(name string) *queueRunner {
-	for _, r := range e.side.Load() {
-		if r.name == name {
-			return r
-		}
-	}
-	return nil
-}
-
-// errTooManyTenants means that the Quota allows no more tenant queues.
-var errTooManyTenants = errors.New("too many tenants have queues of their own")
-
-// ensureSideQueue returns the side queue with the given name. It creates a missing one.
-func (e *Endpoint) ensureSideQueue(name string, create func() *queueRunner) (*queueRunner, error) {
-	e.changing.Lock()
-	defer e.changing.Unlock()
-	if r := e.findSideQueue(name); r != nil {
-		return r, nil
-	}
-	if e.frozen {
-		return nil, ErrStopped
-	}
-	r := create()
-	if r.role == tenantRole && e.quota.tenantQueues.Load() >= maxTenantQueues {
-		return nil, errTooManyTenants
-	}
-	if err := e.createMarker(r.marker); err != nil {
-		return nil, err
-	}
-	e.startSideQueueLocked(r)
-	return r, nil
-}
-
 // createMarker creates an empty file that survives a power cut.
-func (e *Endpoint) createMarker(name string) error {
-	disk, dir := e.cfg.FS, path.Dir(name)
+func createMarker(disk vfs.FS, name string) error {
+	dir := path.Dir(name)
 	if err := disk.MkdirAll(dir); err != nil {
 		return err
 	}
+
 	f, err := disk.Create(name, false)
 	if err != nil {
 		return err
@@ -154,13 +70,149 @@ func (e *Endpoint) createMarker(name string) error {
 	return errors.Join(f.Sync(), f.Close(), disk.SyncDir(dir))
 }
 
-// startSideQueueLocked opens and starts a side queue. The caller holds e.changing.
-func (e *Endpoint) startSideQueueLocked(r *queueRunner) {
-	if r.role == tenantRole {
-		e.quota.tenantQueues.Add(1)
+// sideQueues holds the tenant, retry and guest queues of an endpoint. It creates, recovers and
+// removes them together with their markers. It is safe for concurrent use.
+type sideQueues struct {
+	key      string // of the endpoint
+	mainDir  string // of the main queue
+	disk     vfs.FS
+	log      *slog.Logger
+	quota    *Quota
+	settings *atomic.Pointer[Settings]
+
+	// These functions return a queue that is not open yet.
+	newTenantQueue func(tenant string) *queueRunner
+	newGuestQueue  func(id, origin string) *queueRunner
+
+	// mu guards changes of the fields below it, and is held during disk I/O.
+	mu      sync.Mutex
+	queues  atomic.Pointer[[]*queueRunner]
+	retired atomic.Pointer[deliver.Status] // the totals of removed queues
+	frozen  bool                           // no queue may be added any more
+}
+
+func (s *sideQueues) nameTenantQueue(tenant string) string { return s.key + tenantInfix + tenant }
+
+func (s *sideQueues) nameGuestQueue(id string) string { return s.key + "-from-" + id }
+
+// list returns the queues. The caller must not modify the result.
+func (s *sideQueues) list() []*queueRunner {
+	if queues := s.queues.Load(); queues != nil {
+		return *queues
 	}
-	e.side.Set(append(slices.Clone(e.side.Load()), r))
-	r.Configure(e.settings.Load().Delivery) // a reload may have missed it
+	return nil
+}
+
+// loadRetired returns the totals of the removed queues.
+func (s *sideQueues) loadRetired() deliver.Status {
+	if totals := s.retired.Load(); totals != nil {
+		return *totals
+	}
+	return deliver.Status{}
+}
+
+// listGuestPlaces returns the guest queues on disk, so that they are not reported as orphaned.
+func (s *sideQueues) listGuestPlaces() (places []deliver.Place) {
+	names, _ := s.disk.List(s.mainDir + guestsSuffix) // without the directory there are none
+	for _, name := range names {
+		if id, _, ok := parseGuestMarker(name); ok {
+			places = append(places, deliver.Place{Name: s.nameGuestQueue(id)})
+		}
+	}
+	return places
+}
+
+// recoverQueues opens the queues that an earlier process has left.
+func (s *sideQueues) recoverQueues() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	tenants, _ := s.disk.List(s.mainDir + tenantsSuffix) // without the directory there are none
+	for _, name := range tenants {
+		if tenant, ok := parseTenantMarker(name); ok {
+			s.startQueueLocked(s.newTenantQueue(tenant))
+		}
+	}
+
+	guests, _ := s.disk.List(s.mainDir + guestsSuffix)
+	for _, name := range guests {
+		if id, origin, ok := parseGuestMarker(name); ok {
+			s.startQueueLocked(s.newGuestQueue(id, origin))
+		}
+	}
+}
+
+// findQueue returns the queue with the given name, or nil.
+func (s *sideQueues) findQueue(name string) *queueRunner {
+	for _, r := range s.list() {
+		if r.name == name {
+			return r
+		}
+	}
+	return nil
+}
+
+// findTenantQueue returns the queue of a tenant, or nil.
+func (s *sideQueues) findTenantQueue(tenant string) *queueRunner {
+	return s.findQueue(s.nameTenantQueue(tenant))
+}
+
+// errTooManyTenants means that the Quota allows no more tenant queues.
+var errTooManyTenants = errors.New("too many tenants have queues of their own")
+
+// ensureQueue returns the queue with the given name. It creates a missing one.
+func (s *sideQueues) ensureQueue(name string, create func() *queueRunner) (*queueRunner, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if r := s.findQueue(name); r != nil {
+		return r, nil
+	}
+	if s.frozen {
+		return nil, ErrStopped
+	}
+
+	r := create()
+	if r.role == tenantRole && s.quota.tenantQueues.Load() >= maxTenantQueues {
+		return nil, errTooManyTenants
+	}
+	if err := createMarker(s.disk, r.marker); err != nil {
+		return nil, err
+	}
+
+	s.startQueueLocked(r)
+	return r, nil
+}
+
+// appendToTenantQueue writes records to a tenant's queue, which it creates if necessary. They must
+// reach the disk, because the source queue then deletes them.
+func (s *sideQueues) appendToTenantQueue(ctx context.Context, tenant string, recs []queue.Record) error {
+	tryAppend := func() error {
+		r, err := s.ensureQueue(s.nameTenantQueue(tenant), func() *queueRunner { return s.newTenantQueue(tenant) })
+		if err != nil {
+			return err
+		}
+		if err := r.waitReady(ctx); err != nil {
+			return err
+		}
+		return r.appendRecords(recs, true)
+	}
+
+	err := tryAppend()
+	if errors.Is(err, ErrStopped) { // an idle queue may just have been removed
+		return tryAppend()
+	}
+	return err
+}
+
+// startQueueLocked opens and starts a queue. The caller holds s.mu.
+func (s *sideQueues) startQueueLocked(r *queueRunner) {
+	if r.role == tenantRole {
+		s.quota.tenantQueues.Add(1)
+	}
+	s.queues.Store(new(append(slices.Clone(s.list()), r)))
+	r.Configure(s.settings.Load().Delivery) // a reload may have missed it
+
 	// The lock of the main queue covers the side queues, so the first attempt usually succeeds.
 	once, cancel := context.WithCancel(r.ctx)
 	cancel()
@@ -169,6 +221,7 @@ func (e *Endpoint) startSideQueueLocked(r *queueRunner) {
 		r.startDelivery()
 		return
 	}
+
 	r.running.Go(func() {
 		if r.open(r.ctx) {
 			close(r.ready)
@@ -177,43 +230,60 @@ func (e *Endpoint) startSideQueueLocked(r *queueRunner) {
 	})
 }
 
-// removeIdleQueues closes and deletes the side queues that are empty and unused.
-func (e *Endpoint) removeIdleQueues(now time.Time) {
-	e.changing.Lock()
-	defer e.changing.Unlock()
-	for _, r := range e.side.Load() {
+// freeze makes ensureQueue fail instead of creating a queue.
+func (s *sideQueues) freeze() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.frozen = true
+}
+
+// removeIdleQueues closes and deletes the queues that are empty and unused.
+func (s *sideQueues) removeIdleQueues(now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for _, r := range s.list() {
 		if now.Sub(r.appended.Load()) < idleQueueTTL || !r.rejectAppendsIfEmpty() {
 			continue
 		}
+
 		r.stopDelivery()
 		r.coordinator.sendFinalMessage()
 		r.close()
-		e.removeQueueLocked(r)
+		s.removeQueueLocked(r)
 	}
 }
 
-// removeEmptyQueues deletes the closed side queues that are empty.
-func (e *Endpoint) removeEmptyQueues() {
-	e.changing.Lock()
-	defer e.changing.Unlock()
-	for _, r := range e.side.Load() {
+// removeEmptyQueues deletes the closed queues that are empty.
+func (s *sideQueues) removeEmptyQueues() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for _, r := range s.list() {
 		if r.isEmpty() {
-			e.removeQueueLocked(r)
+			s.removeQueueLocked(r)
 		}
 	}
 }
 
-// removeQueueLocked deletes a closed and empty side queue, except for damaged files. Files that
-// remain after an error are acknowledged, so they do no harm. The caller holds e.changing.
-func (e *Endpoint) removeQueueLocked(r *queueRunner) {
-	totals := e.retired.Load().Plus(r.Status(deliver.Totals{}, time.Now()))
-	e.retired.Store(&deliver.Status{Endpoint: status.Endpoint{Retried: totals.Retried, Dropped: totals.Dropped}})
-	e.side.Set(slices.DeleteFunc(slices.Clone(e.side.Load()), func(other *queueRunner) bool { return other == r }))
+// removeQueueLocked deletes a closed and empty queue, except for damaged files. Files that remain
+// after an error are acknowledged, so they do no harm. The caller holds s.mu.
+func (s *sideQueues) removeQueueLocked(r *queueRunner) {
+	totals := s.loadRetired().Plus(r.Status(deliver.Totals{}, time.Now()))
+	s.retired.Store(&deliver.Status{Endpoint: status.Endpoint{Retried: totals.Retried, Dropped: totals.Dropped}})
+
+	others := slices.DeleteFunc(slices.Clone(s.list()), func(other *queueRunner) bool { return other == r })
+	s.queues.Store(&others)
 	if r.role == tenantRole {
-		e.quota.tenantQueues.Add(-1)
+		s.quota.tenantQueues.Add(-1)
 	}
-	err := errors.Join(e.removeQueueFiles(r.dir+".apart"), e.removeQueueFiles(r.dir), e.cfg.FS.Remove(r.marker))
+
+	err := errors.Join(
+		removeQueueFiles(s.disk, r.dir+".apart"),
+		removeQueueFiles(s.disk, r.dir),
+		s.disk.Remove(r.marker),
+	)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		e.log.Warn("cannot delete an empty queue", "dir", r.dir, "err", err)
+		s.log.Warn("cannot delete an empty queue", "dir", r.dir, "err", err)
 	}
 }

@@ -14,23 +14,32 @@ import (
 
 // Status returns the state of all queues of the endpoint together.
 func (e *Endpoint) Status(now time.Time) deliver.Status {
-	s := e.main.Status(e.protocol.Totals(), now).Plus(*e.retired.Load())
-	s.URL, s.HandedOver = e.settings.Load().Place.Redacted(), e.handedOver.Load()
-	for _, r := range e.side.Load() {
+	s := e.main.Status(e.protocol.Totals(), now).Plus(e.side.loadRetired())
+	s.URL = e.settings.Load().Place.Redacted()
+	s.HandedOver = e.handedOver.Load()
+
+	for _, r := range e.side.list() {
 		side := r.Status(deliver.Totals{}, now)
 		switch r.role {
 		case retryRole:
-			side.Apart, side.Backlog, side.Bytes = side.Apart+side.Backlog, 0, 0
+			side.Apart += side.Backlog
+			side.Backlog = 0
+			side.Bytes = 0
 		case guestRole:
-			s.Held = status.AddBacklog(s.Held, status.Backlog{Node: r.label, Items: side.Backlog + side.Apart, Bytes: side.Bytes, Lag: side.Lag})
+			held := status.Backlog{Node: r.label, Items: side.Backlog + side.Apart, Bytes: side.Bytes, Lag: side.Lag}
+			s.Held = status.AddBacklog(s.Held, held)
 		}
 		s = s.Plus(side)
 	}
+
 	for _, r := range e.listRunnersOf(mainRole, guestRole) {
-		if head := r.Head(); head.After(time.UnixMilli(1)) && !r.unordered { // an earlier time means that the head is unknown
+		head := r.Head()
+		isKnown := head.After(time.UnixMilli(1))
+		if isKnown && !r.unordered {
 			s.Behind = max(s.Behind, now.Sub(head))
 		}
 	}
+
 	if c := e.main.coordinator; c != nil {
 		e.route.addStatus(&s)
 		c.addStatus(&s.Endpoint, now)
@@ -41,6 +50,7 @@ func (e *Endpoint) Status(now time.Time) deliver.Status {
 // addStatus adds the awaited peer and the backlogs of silent peers to s.
 func (c *coordinator) addStatus(s *status.Endpoint, now time.Time) {
 	c.mu.Lock()
+
 	defer c.mu.Unlock()
 	s.WaitsFor = c.plan.WaitsFor
 	s.Stranded = convertBacklogs(c.tracker.ListSilent(now), now)
@@ -49,7 +59,13 @@ func (c *coordinator) addStatus(s *status.Endpoint, now time.Time) {
 
 func convertBacklogs(backlogs []order.Backlog, now time.Time) (list []status.Backlog) {
 	for _, b := range backlogs {
-		list = append(list, status.Backlog{Node: b.Node, Items: b.Items, Bytes: b.Bytes, Lag: now.Sub(b.Oldest), Seen: b.LastSeen})
+		list = append(list, status.Backlog{
+			Node:  b.Node,
+			Items: b.Items,
+			Bytes: b.Bytes,
+			Lag:   now.Sub(b.Oldest),
+			Seen:  b.LastSeen,
+		})
 	}
 	return list
 }
@@ -58,12 +74,15 @@ func convertBacklogs(backlogs []order.Backlog, now time.Time) (list []status.Bac
 // also cover quarantined data.
 func (e *Endpoint) Stats() queue.Stats {
 	sum := e.main.Stats()
-	sum.DroppedItems += e.retired.Load().Dropped[deliver.FullReason]
+	sum.DroppedItems += e.side.loadRetired().Dropped[deliver.FullReason]
 	mergeDiskStats(&sum, e.main.Apart())
-	for _, r := range e.side.Load() {
+
+	for _, r := range e.side.list() {
 		s := r.Stats()
 		if r.role != retryRole {
-			sum.Records, sum.Items, sum.Bytes = sum.Records+s.Records, sum.Items+s.Items, sum.Bytes+s.Bytes
+			sum.Records += s.Records
+			sum.Items += s.Items
+			sum.Bytes += s.Bytes
 		}
 		mergeDiskStats(&sum, s)
 		mergeDiskStats(&sum, r.Apart())
@@ -79,6 +98,7 @@ func mergeDiskStats(sum *queue.Stats, s queue.Stats) {
 	sum.DamagedRecords += s.DamagedRecords
 	sum.DamagedBytes += s.DamagedBytes
 	sum.Degraded = cmp.Or(sum.Degraded, s.Degraded)
+
 	if s.OldestTime != 0 && (sum.OldestTime == 0 || s.OldestTime < sum.OldestTime) {
 		sum.OldestTime = s.OldestTime
 	}
@@ -94,11 +114,15 @@ func (e *Endpoint) Trouble() (reason string, since time.Time, side bool) {
 	if reason != "" {
 		return reason, since, false
 	}
-	for _, r := range slices.DeleteFunc(slices.Clone(e.side.Load()), (*queueRunner).isEmpty) {
+
+	for _, r := range slices.DeleteFunc(slices.Clone(e.side.list()), (*queueRunner).isEmpty) {
 		reason, at := r.Trouble()
-		switch last := e.rejection.Load(); {
-		case r.role == retryRole && last != nil && time.Since(last.at) < 2*maxRound:
-			return fmt.Sprintf("the receiver rejects more than %d tenants; their %s wait on disk: %s", maxTenantQueues, e.cfg.Items, last.text), last.since, true
+		last := e.tenants.findRecentRejection()
+		switch {
+		case r.role == retryRole && last != nil:
+			reason = fmt.Sprintf("the receiver rejects more than %d tenants; their %s wait on disk: %s",
+				maxTenantQueues, e.cfg.Items, last.text)
+			return reason, last.since, true
 		case reason == "":
 		case r.role == guestRole:
 			return fmt.Sprintf("backlog of %s: %s", r.label, reason), at, true

@@ -53,6 +53,7 @@ func (p *queueProgress) recordResult(a deliver.Answer) (failed bool) {
 	if a.Outcome != deliver.Failed && a.Outcome != deliver.Barred && !unexplained {
 		return false
 	}
+
 	p.suspect.Store(a.Broken || unexplained)
 	p.failed.Store(time.Now())
 	return true
@@ -69,10 +70,13 @@ func updateBypass(r *queueRunner, head time.Time, all []*queueRunner, l order.Lo
 
 	switch {
 	case r.role != guestRole || !head.Equal(p.head) || r.IsHeldBack():
-		p.head, p.since, p.bypassed = head, now, time.Time{}
+		p.head = head
+		p.since = now
+		p.bypassed = time.Time{}
 	case !p.bypassed.IsZero():
 		if l.Accepted.Before(p.bypassed) && slices.ContainsFunc(all, failedInTrial) {
-			p.since, p.bypassed = now, time.Time{}
+			p.since = now
+			p.bypassed = time.Time{}
 		}
 	case now.Sub(p.since) >= l.PeerTimeout && hasFreshFailure:
 		p.bypassed = now

@@ -24,51 +24,127 @@ const (
 	maxRejections = 100_000
 )
 
-// tenantState tracks the tenants of an endpoint. It is safe for concurrent use.
-type tenantState struct {
-	first atomic.Pointer[string]
-	many  atomic.Bool // a second tenant was seen
+// A tenantRouter moves the records of rejected tenants to side queues, and rotates the retry queue.
+// It is safe for concurrent use.
+type tenantRouter struct {
+	signal     deliver.Signal
+	readTenant func(queue.Record) (tenant string, ok bool) // Protocol.Tenant; may be nil
+	items      string                                      // Config.Items
+	side       *sideQueues
+	route      *route
+	retryMain  func() // ends the backoff of the main queue
+
+	first         atomic.Pointer[string]
+	many          atomic.Bool // a second tenant was seen
+	lastRejection atomic.Pointer[rejection]
 
 	mu       sync.Mutex
 	rejected map[string]time.Time // tenants without a queue
 }
 
 // observeTenant returns the tenant of a record, and detects when a second tenant appears.
-func (e *Endpoint) observeTenant(rec queue.Record) string {
-	if e.protocol.Tenant == nil {
+func (t *tenantRouter) observeTenant(rec queue.Record) string {
+	if t.readTenant == nil {
 		return ""
 	}
-	tenant, _ := e.protocol.Tenant(rec)
-	t := &e.tenants
-	if first := t.first.Load(); first == nil {
-		name := tenant
-		if !t.first.CompareAndSwap(nil, &name) {
-			return e.observeTenant(rec)
-		}
-	} else if *first != tenant && t.many.CompareAndSwap(false, true) {
-		e.main.RetryNow() // the first tenant may be rejected, and must now move to a side queue
+
+	tenant, _ := t.readTenant(rec)
+	if t.first.Load() == nil {
+		t.first.CompareAndSwap(nil, new(tenant))
+	}
+
+	if *t.first.Load() != tenant && t.many.CompareAndSwap(false, true) {
+		t.retryMain() // the first tenant may be rejected, and must now move to a side queue
 	}
 	return tenant
 }
 
-func (t *tenantState) recordRejection(tenant string) {
+// A rejection is the latest response to a tenant in the retry queue.
+type rejection struct {
+	text      string
+	since, at time.Time
+}
+
+// recordRejection records the response to a tenant, if the tenant has no queue that would show it.
+func (t *tenantRouter) recordRejection(tenant string, a deliver.Answer) {
+	if t.side.findTenantQueue(tenant) != nil {
+		return
+	}
+	t.markRejected(tenant)
+
+	now := time.Now()
+	next := rejection{text: a.Text, since: now, at: now}
+	if last := t.findRecentRejection(); last != nil {
+		next.since = last.since
+	}
+	t.lastRejection.Store(&next)
+}
+
+// findRecentRejection returns the latest rejection, or nil if the last two rounds had none.
+func (t *tenantRouter) findRecentRejection() *rejection {
+	last := t.lastRejection.Load()
+	if last == nil || time.Since(last.at) >= 2*maxRound {
+		return nil
+	}
+	return last
+}
+
+// markRejected makes wasJustRejected return true for rejectionTTL.
+func (t *tenantRouter) markRejected(tenant string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.rejected == nil || len(t.rejected) >= maxRejections {
 		t.rejected = map[string]time.Time{} // each evicted tenant causes one extra request
 	}
 	t.rejected[tenant] = time.Now()
 }
 
-func (t *tenantState) wasJustRejected(tenant string) bool {
+func (t *tenantRouter) wasJustRejected(tenant string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	at, known := t.rejected[tenant]
 	if known && time.Since(at) >= rejectionTTL {
 		delete(t.rejected, tenant)
 		return false
 	}
 	return known
+}
+
+// hasWaitingRecords reports whether new records of a tenant must follow older ones to a side queue.
+func (t *tenantRouter) hasWaitingRecords(tenant string) bool {
+	if len(t.side.list()) == 0 {
+		return false
+	}
+	if r := t.side.findTenantQueue(tenant); r != nil && r.role == tenantRole {
+		return !r.isEmpty()
+	}
+	return t.wasJustRejected(tenant)
+}
+
+// divertRecords moves records to the queue of their tenant, or else to the retry queue.
+func (t *tenantRouter) divertRecords(ctx context.Context, tenant string, recs []queue.Record) deliver.Answer {
+	recs = slices.Clone(recs)
+	for i := range recs {
+		if recs[i].Written == 0 {
+			recs[i].Written = time.Now().UnixMilli()
+		}
+	}
+
+	err := t.side.appendToTenantQueue(ctx, tenant, recs)
+	if err != nil && !errors.Is(err, queue.ErrDisk) {
+		err = t.appendToRetryQueue(ctx, recs)
+	}
+	if err != nil {
+		return deliver.Answer{
+			Outcome: deliver.Failed,
+			Unheard: true,
+			Code:    "apart",
+			Text:    "move a tenant's " + t.items + " to a side queue: " + err.Error(),
+		}
+	}
+	return deliver.Answer{Outcome: deliver.Taken}
 }
 
 // A queueSender is the deliver.Signal of one queue. It adds the handling of tenants to the signal's own.
@@ -83,76 +159,49 @@ func isTenantRejection(a deliver.Answer) bool { return a.Outcome == deliver.Barr
 
 // Post sends recs, or moves them to a side queue if their tenant is rejected.
 func (s queueSender) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
-	e := s.endpoint
+	t := &s.endpoint.tenants
 	if s.queue.role == retryRole {
-		return e.postRetry(ctx, recs, try)
+		return t.postRetry(ctx, recs, try)
 	}
-	tenant, divertible := "", false
-	if e.protocol.Tenant != nil && s.queue.role != tenantRole {
-		tenant, divertible = e.protocol.Tenant(recs[0])
+
+	var tenant string
+	var divertible bool
+	if t.readTenant != nil && s.queue.role != tenantRole {
+		tenant, divertible = t.readTenant(recs[0])
 	}
-	if divertible && e.hasWaitingRecords(tenant) {
-		return e.divertRecords(ctx, tenant, recs)
+	if divertible && t.hasWaitingRecords(tenant) {
+		return t.divertRecords(ctx, tenant, recs)
 	}
+
 	a := s.Signal.Post(ctx, recs, try)
-	if divertible && isTenantRejection(a) && e.tenants.many.Load() && e.divertRecords(ctx, tenant, recs).Outcome == deliver.Taken {
-		e.recordRejection(tenant, a)
-		return deliver.Answer{Outcome: deliver.Taken}
-	}
-	if ctx.Err() == nil {
-		s.queue.progress.recordActivity(a)
-	}
-	if ctx.Err() == nil && (s.queue.role != tenantRole || !isTenantRejection(a)) {
-		e.route.recordResult(a)
-		if c := e.main.coordinator; s.queue.progress.recordResult(a) && c != nil {
-			notifyWaiter(c.wake)
+
+	// The only tenant of an endpoint blocks no other, so its records stay in their queue.
+	if divertible && isTenantRejection(a) && t.many.Load() {
+		diverted := t.divertRecords(ctx, tenant, recs)
+		if diverted.Outcome == deliver.Taken {
+			t.recordRejection(tenant, a)
+			return deliver.Answer{Outcome: deliver.Taken}
 		}
+	}
+
+	if ctx.Err() == nil {
+		s.recordResponse(a)
 	}
 	return a
 }
 
-// hasWaitingRecords reports whether new records of a tenant must follow older ones to a side queue.
-func (e *Endpoint) hasWaitingRecords(tenant string) bool {
-	if len(e.side.Load()) == 0 {
-		return false
-	}
-	if r := e.findSideQueue(e.key + tenantInfix + tenant); r != nil && r.role == tenantRole {
-		return !r.isEmpty()
-	}
-	return e.tenants.wasJustRejected(tenant)
-}
+// recordResponse passes a response to the progress of the queue and to the route.
+func (s queueSender) recordResponse(a deliver.Answer) {
+	s.queue.progress.recordActivity(a)
 
-// divertRecords moves records to the queue of their tenant, or else to the retry queue.
-func (e *Endpoint) divertRecords(ctx context.Context, tenant string, recs []queue.Record) deliver.Answer {
-	recs = slices.Clone(recs)
-	for i := range recs {
-		if recs[i].Written == 0 {
-			recs[i].Written = time.Now().UnixMilli()
-		}
+	// The rejection of one tenant does not indicate a failure of the receiver.
+	if s.queue.role == tenantRole && isTenantRejection(a) {
+		return
 	}
-	err := e.appendToSideQueue(ctx, tenant, recs)
-	if err != nil && !errors.Is(err, queue.ErrDisk) {
-		err = e.appendToRetryQueue(ctx, recs)
-	}
-	if err != nil {
-		return deliver.Answer{Outcome: deliver.Failed, Unheard: true, Code: "apart", Text: "move a tenant's " + e.cfg.Items + " to a side queue: " + err.Error()}
-	}
-	return deliver.Answer{Outcome: deliver.Taken}
-}
 
-// appendToSideQueue writes records to a tenant's queue, which it creates if necessary. They must
-// reach the disk, because the source queue then deletes them.
-func (e *Endpoint) appendToSideQueue(ctx context.Context, tenant string, recs []queue.Record) error {
-	for attempt := 0; ; attempt++ {
-		r, err := e.ensureSideQueue(e.key+tenantInfix+tenant, func() *queueRunner { return e.newTenantQueue(tenant) })
-		if err == nil {
-			err = r.waitReady(ctx)
-		}
-		if err == nil {
-			err = r.appendRecords(recs, true)
-		}
-		if !errors.Is(err, ErrStopped) || attempt > 0 { // an idle queue may just have been removed
-			return err
-		}
+	s.endpoint.route.recordResult(a)
+	failed := s.queue.progress.recordResult(a)
+	if c := s.endpoint.main.coordinator; failed && c != nil {
+		notifyWaiter(c.wake)
 	}
 }

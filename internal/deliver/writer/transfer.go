@@ -55,18 +55,24 @@ func decodeRequest(b []byte) (h header, fragment []byte, err error) {
 	if len(b) == 0 || b[0] != transferVersion {
 		return h, nil, errors.New("decode a backlog: its version is unknown")
 	}
+
 	size, n := binary.Uvarint(b[1:])
 	if n <= 0 || size > uint64(len(b)-1-n) {
 		return h, nil, fmt.Errorf("decode a backlog: %w", errTruncated)
 	}
-	text, fragment := b[1+n:][:size], b[1+n:][size:]
+
+	body := b[1+n:]
+	text, fragment := body[:size], body[size:]
 	if err := json.Unmarshal(text, &h); err != nil {
 		return h, nil, fmt.Errorf("decode a backlog: %w", err)
 	}
+
+	isValidName := len(h.Stream) == streamIDLength && strings.Trim(h.Stream, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567") == ""
+	hasNegative := h.Batch < 0 || h.Offset < 0 || h.Total < 0
 	switch {
-	case len(h.Stream) != streamIDLength || strings.Trim(h.Stream, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567") != "":
+	case !isValidName:
 		return h, nil, errors.New("decode a backlog: its stream has an invalid name")
-	case h.Batch < 0 || h.Offset < 0 || h.Total < 0 || h.Total > maxBatch || h.Offset > h.Total-len(fragment):
+	case hasNegative || h.Total > maxBatch || h.Offset > h.Total-len(fragment):
 		return h, nil, errors.New("decode a backlog: its fragment is out of bounds")
 	}
 	return h, fragment, nil
@@ -77,11 +83,15 @@ func encodeRecords(recs []queue.Record) []byte {
 	for _, r := range recs {
 		size += len(r.Payload) + 48
 	}
+
 	b := make([]byte, 0, size)
 	for _, r := range recs {
-		for _, n := range [...]int64{
-			int64(r.Kind), int64(r.Lane), int64(r.Lanes), int64(r.Items), r.MinTime, r.MaxTime, r.Written, r.Barrier, int64(len(r.Payload)),
-		} {
+		numbers := [...]int64{
+			int64(r.Kind), int64(r.Lane), int64(r.Lanes), int64(r.Items),
+			r.MinTime, r.MaxTime, r.Written, r.Barrier,
+			int64(len(r.Payload)),
+		}
+		for _, n := range numbers {
 			b = binary.AppendVarint(b, n)
 		}
 		b = append(b, r.Payload...)
@@ -94,20 +104,31 @@ func decodeRecords(b []byte) (recs []queue.Record, err error) {
 	for len(b) > 0 {
 		var f [9]int64
 		for i := range f {
-			var n int
-			if f[i], n = binary.Varint(b); n <= 0 {
+			number, n := binary.Varint(b)
+			if n <= 0 {
 				return nil, fmt.Errorf("decode a record: %w", errTruncated)
 			}
+			f[i] = number
 			b = b[n:]
 		}
-		if f[8] < 0 || f[8] > int64(len(b)) {
+
+		length := f[8]
+		if length < 0 || length > int64(len(b)) {
 			return nil, fmt.Errorf("decode a record: %w", errTruncated)
 		}
+
 		recs = append(recs, queue.Record{
-			Kind: uint8(f[0]), Lane: uint16(f[1]), Lanes: uint16(f[2]), Items: uint32(f[3]),
-			MinTime: f[4], MaxTime: f[5], Written: f[6], Barrier: f[7], Payload: b[:f[8]:f[8]],
+			Kind:    uint8(f[0]),
+			Lane:    uint16(f[1]),
+			Lanes:   uint16(f[2]),
+			Items:   uint32(f[3]),
+			MinTime: f[4],
+			MaxTime: f[5],
+			Written: f[6],
+			Barrier: f[7],
+			Payload: b[:length:length],
 		})
-		b = b[f[8]:]
+		b = b[length:]
 	}
 	return recs, nil
 }
