@@ -40,10 +40,17 @@ func NewCluster(env component.Env) *writer.Cluster {
 	if env.Reaches == nil {
 		return nil
 	}
+
 	return &writer.Cluster{
-		Self: env.Self, View: env.View, Peers: func() []string { return listPeers(env) },
-		Send: env.SendMessage, Call: env.HandOver, HandoverTimeout: env.HandOverTimeout, MinInterval: env.MinInterval,
-		Leaving: env.Leaving, OrderTimeout: env.OrderTimeout,
+		Self:            env.Self,
+		View:            env.View,
+		MinInterval:     env.MinInterval,
+		Peers:           func() []string { return listPeers(env) },
+		Send:            env.SendMessage,
+		Call:            env.HandOver,
+		HandoverTimeout: env.HandOverTimeout,
+		Leaving:         env.Leaving,
+		OrderTimeout:    env.OrderTimeout,
 	}
 }
 
@@ -51,10 +58,12 @@ func NewCluster(env component.Env) *writer.Cluster {
 func listPeers(env component.Env) (names []string) {
 	now := time.Now()
 	for _, m := range env.View.Load().Members() { // sorted by name
-		if m.Name != env.Self && !m.Foreign && (m.Until.IsZero() || m.Until.After(now)) {
+		hasLeft := !m.Until.IsZero() && !m.Until.After(now)
+		if m.Name != env.Self && !m.Foreign && !hasLeft {
 			names = append(names, m.Name)
 		}
 	}
+
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !env.Reaches(name) })
 }
 
@@ -97,14 +106,25 @@ func (c Component) Health() component.Health {
 	if err != nil {
 		return component.Health{State: component.Unhealthy, Message: err.Error(), Since: since}
 	}
+
+	// A short outage is not unhealthy.
+	return component.Health{State: component.Healthy, Message: c.describeDelivery(), Since: since}
+}
+
+// describeDelivery returns the health message of an engine without an error.
+func (c Component) describeDelivery() string {
 	endpoints := c.Status()
-	if i := slices.IndexFunc(endpoints, func(s deliver.Status) bool { return !s.FailingSince.IsZero() }); i >= 0 { // a short outage is not unhealthy
-		return component.Health{State: component.Healthy, Message: c.Items + " wait for a retry: " + endpoints[i].Err, Since: since}
+	for _, s := range endpoints {
+		if !s.FailingSince.IsZero() {
+			return c.Items + " wait for a retry: " + s.Err
+		}
 	}
-	if !slices.ContainsFunc(endpoints, func(s deliver.Status) bool { return s.Sent+s.HandedOver > 0 }) {
-		return component.Health{State: component.Healthy, Message: "no " + c.Items + " have been sent yet", Since: since}
+
+	hasSent := slices.ContainsFunc(endpoints, func(s deliver.Status) bool { return s.Sent+s.HandedOver > 0 })
+	if !hasSent {
+		return "no " + c.Items + " have been sent yet"
 	}
-	return component.Health{State: component.Healthy, Message: c.Items + " are delivered", Since: since}
+	return c.Items + " are delivered"
 }
 
 // Endpoints returns the state of each endpoint: see component.Deliverer.
@@ -123,19 +143,28 @@ func (c Component) ListCounts() []accounting.Entry {
 	var list []accounting.Entry
 	totals := map[accounting.Unit]accounting.Counts{}
 	for _, s := range c.Status() {
-		all, reason := status.SignalCounts{Unit: c.Items, Sent: s.Sent, Backlog: s.Backlog + s.Apart}, s.LastError
+		all := status.SignalCounts{Unit: c.Items, Sent: s.Sent, Backlog: s.Backlog + s.Apart}
+		reason := s.LastError
 		for _, code := range slices.Sorted(maps.Keys(s.Dropped)) {
-			all.Dropped, reason = all.Dropped+s.Dropped[code], cmp.Or(reason, s.DropReason(code))
+			all.Dropped += s.Dropped[code]
+			reason = cmp.Or(reason, s.DropReason(code))
 		}
 		if accounting.Unit(c.Items) != accounting.Items {
 			s.Signals = []status.SignalCounts{all}
 		}
+
 		for _, n := range s.Signals {
 			e := accounting.Entry{Step: fmt.Sprintf("%s to %s (%s)", n.Unit, s.URL, s.Name), Unit: accounting.Unit(n.Unit)}
-			e.Out, e.Held, e.Failed, e.Failure.Error = n.Sent, n.Backlog, n.Dropped, reason
-			list, totals[e.Unit] = append(list, e), totals[e.Unit].Plus(e.Counts)
+			e.Out = n.Sent
+			e.Held = n.Backlog
+			e.Failed = n.Dropped
+			e.Failure.Error = reason
+
+			list = append(list, e)
+			totals[e.Unit] = totals[e.Unit].Plus(e.Counts)
 		}
 	}
+
 	for unit, counts := range totals {
 		list = append(list, accounting.Entry{Unit: unit, Counts: counts})
 	}

@@ -88,8 +88,14 @@ func (q *writeQueue) Validate() error {
 // SetToDefault sets the documented defaults.
 func (e *writeEndpoint) SetToDefault() {
 	*e = writeEndpoint{
-		BatchWait: time.Second, BatchSize: units.MiB, Timeout: 10 * time.Second, Window: time.Hour,
-		MinBackoff: 500 * time.Millisecond, MaxBackoff: 5 * time.Minute, MaxRetries: 10, Retry429: true,
+		BatchWait:  time.Second,
+		BatchSize:  units.MiB,
+		Timeout:    10 * time.Second,
+		Window:     time.Hour,
+		MinBackoff: 500 * time.Millisecond,
+		MaxBackoff: 5 * time.Minute,
+		MaxRetries: 10,
+		Retry429:   true,
 	}
 	e.Queue.SetToDefault()
 	e.HTTP.SetToDefault()
@@ -102,19 +108,32 @@ func (e *writeEndpoint) Validate() error {
 	if errs[0] != nil {
 		rest.HTTP = args.HTTPClient{} // invalid settings cannot be converted
 	}
+
 	if e.MaxRetries < 0 {
 		errs = append(errs, errors.New("max_backoff_retries must not be negative"))
 	}
-	return errors.Join(append(errs, push.Config{Endpoints: []push.Endpoint{rest.toEndpoint(0)}}.Validate())...)
+
+	cfg := push.Config{Endpoints: []push.Endpoint{rest.toEndpoint(0)}}
+	return errors.Join(append(errs, cfg.Validate())...)
 }
 
 // toEndpoint converts e to the engine's type.
 func (e *writeEndpoint) toEndpoint(maxBytes int64) push.Endpoint {
 	return push.Endpoint{
-		Name: e.Name, URL: e.URL, Tenant: strings.TrimRight(e.TenantID, "\r\n"), Headers: args.TrimHeaders(e.Headers), Timeout: e.Timeout,
-		BatchBytes: int(e.BatchSize), BatchWait: e.BatchWait,
-		MinBackoff: e.MinBackoff, MaxBackoff: e.MaxBackoff, Retry429: e.Retry429,
-		Window: e.Window, MaxBytes: maxBytes, AllowDefects: true, HTTP: e.HTTP.Prometheus(),
+		Name:         e.Name,
+		URL:          e.URL,
+		Tenant:       strings.TrimRight(e.TenantID, "\r\n"),
+		Headers:      args.TrimHeaders(e.Headers),
+		Timeout:      e.Timeout,
+		BatchBytes:   int(e.BatchSize),
+		BatchWait:    e.BatchWait,
+		MinBackoff:   e.MinBackoff,
+		MaxBackoff:   e.MaxBackoff,
+		Retry429:     e.Retry429,
+		Window:       e.Window,
+		MaxBytes:     maxBytes,
+		HTTP:         e.HTTP.Prometheus(),
+		AllowDefects: true,
 	}
 }
 
@@ -134,14 +153,21 @@ type writeWAL struct {
 
 // SetToDefault sets the documented defaults.
 func (w *writeWAL) SetToDefault() {
-	*w = writeWAL{MaxSegmentAge: time.Hour, MinReadFrequency: 250 * time.Millisecond, MaxReadFrequency: time.Second, DrainTimeout: 30 * time.Second}
+	*w = writeWAL{
+		MaxSegmentAge:    time.Hour,
+		MinReadFrequency: 250 * time.Millisecond,
+		MaxReadFrequency: time.Second,
+		DrainTimeout:     30 * time.Second,
+	}
 }
 
 // Validate reports values that are out of range.
 func (w *writeWAL) Validate() error {
 	var errs []error
-	if w.MaxSegmentAge < 0 || w.DrainTimeout < 0 || w.MinReadFrequency < 0 || w.MaxReadFrequency < w.MinReadFrequency {
-		errs = append(errs, errors.New("max_segment_age and drain_timeout must not be negative; use 0 ≤ min_read_frequency ≤ max_read_frequency"))
+	isNegative := w.MaxSegmentAge < 0 || w.DrainTimeout < 0 || w.MinReadFrequency < 0
+	if isNegative || w.MaxReadFrequency < w.MinReadFrequency {
+		errs = append(errs, errors.New("max_segment_age and drain_timeout must not be negative; "+
+			"use 0 ≤ min_read_frequency ≤ max_read_frequency"))
 	}
 	if w.MaxBytes < 0 {
 		errs = append(errs, errors.New("max_bytes must not be negative"))
@@ -166,6 +192,7 @@ func (a *writeArguments) Validate() error {
 	if len(a.Endpoints) == 0 {
 		errs = append(errs, errors.New("add an endpoint block: there is nowhere to send lines to"))
 	}
+
 	if a.MaxStreams < 0 {
 		errs = append(errs, errors.New("max_streams must not be negative"))
 	}
@@ -184,11 +211,13 @@ func (a *writeArguments) buildConfig(env component.Env) push.Config {
 		Flow:           env.Flow,
 		Cluster:        delivery.NewCluster(env),
 	}
+
 	var list []args.Endpoint
 	for _, e := range a.Endpoints {
 		identity := fmt.Sprintf("%q %q %q", e.Headers, e.HTTP.Identity(), e.TenantID)
 		list = append(list, args.Endpoint{Name: e.Name, URL: e.URL, More: identity})
 	}
+
 	for i, name := range delivery.NameEndpoints(list) {
 		e := a.Endpoints[i].toEndpoint(a.WAL.MaxBytes)
 		e.Name = name
@@ -199,9 +228,7 @@ func (a *writeArguments) buildConfig(env component.Env) push.Config {
 
 // lokiWrite implements loki.write.
 type lokiWrite struct {
-	delivery.Component
-	env    component.Env
-	writer *push.Writer
+	delivery.Writer[writeArguments, push.Config]
 }
 
 func newWrite(env component.Env, a writeArguments) (component.Instance[writeArguments], error) {
@@ -209,23 +236,22 @@ func newWrite(env component.Env, a writeArguments) (component.Instance[writeArgu
 	if err != nil {
 		return nil, err
 	}
-	env.Export(writeExports{Receiver: Receiver{ID: env.ID, Sink: w}})
-	return &lokiWrite{Component: delivery.Component{Engine: w, ID: env.ID, Items: "lines"}, env: env, writer: w}, nil
-}
 
-// Update replaces the endpoints. Unchanged endpoints keep running.
-func (w *lokiWrite) Update(a writeArguments) error { return w.writer.Update(a.buildConfig(w.env)) }
+	env.Export(writeExports{Receiver: Receiver{ID: env.ID, Sink: w}})
+	return &lokiWrite{delivery.NewWriter(env, "lines", w, (*writeArguments).buildConfig)}, nil
+}
 
 // writeDebug is the debug information on the component's page.
 type writeDebug struct {
 	Endpoints []writeStatus `alloy:"endpoint,block,optional"`
 }
 
+// writeStatus is delivery.EndpointInfo with the attribute names of loki.write.
 type writeStatus struct {
 	Name          string           `alloy:"name,attr"`
 	URL           string           `alloy:"url,attr"`
-	SentLines     int64            `alloy:"sent_lines,attr"`
-	PendingLines  int64            `alloy:"pending_lines,attr"`
+	Sent          int64            `alloy:"sent_lines,attr"`
+	Pending       int64            `alloy:"pending_lines,attr"`
 	PendingBytes  int64            `alloy:"pending_bytes,attr"`
 	OldestPending time.Time        `alloy:"oldest_pending,attr,optional"`
 	Dropped       map[string]int64 `alloy:"dropped_lines,attr,optional"` // by reason
@@ -236,11 +262,8 @@ type writeStatus struct {
 // DebugInfo shows the backlog of each endpoint.
 func (w *lokiWrite) DebugInfo() any {
 	var out writeDebug
-	for _, s := range w.writer.Status() {
-		out.Endpoints = append(out.Endpoints, writeStatus{
-			Name: s.Name, URL: s.URL, SentLines: s.Sent, PendingLines: s.Backlog, PendingBytes: s.Bytes,
-			OldestPending: s.Oldest, Dropped: s.Dropped, FailingSince: s.FailingSince, LastError: s.LastError,
-		})
+	for _, info := range w.DescribeEndpoints() {
+		out.Endpoints = append(out.Endpoints, writeStatus(info))
 	}
 	return out
 }

@@ -143,7 +143,7 @@ rule {
 	if got := server.Pushes()[0].URL; got != "/ingest?from=1&name=shop%7Bcluster%3Deu%2Cservice_name%3Dshop%2Cvia%3Ddivvy%7D" {
 		t.Errorf("pushed to %s", got)
 	}
-	waitFor(t, "it is counted", func() bool { return out.DebugInfo().(writeDebug).Endpoints[0].SentProfiles == 1 })
+	waitFor(t, "it is counted", func() bool { return out.DebugInfo().(writeDebug).Endpoints[0].Sent == 1 })
 	expectMetric := func(c *testComponent, want string) {
 		t.Helper()
 		if text := c.gatherMetrics(t); !strings.Contains(text, want+"\n") {

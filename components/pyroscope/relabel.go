@@ -1,10 +1,8 @@
 package pyroscope
 
 import (
-	"context"
-	"errors"
-
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/components/adapter"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/profiles/relabel"
@@ -16,65 +14,24 @@ func Relabel() component.Kind {
 	return component.Of[relabelArguments, relabelExports]("pyroscope.relabel", newRelabel).Shows(live.Profiles)
 }
 
-// relabelArguments are the arguments of pyroscope.relabel.
-type relabelArguments struct {
-	ForwardTo []Receiver   `alloy:"forward_to,attr"`
-	Rules     []*args.Rule `alloy:"rule,block,optional"`
-
-	// MaxCacheSize is the approximate number of series whose labels are cached.
-	MaxCacheSize int `alloy:"max_cache_size,attr,optional"`
-}
-
-// SetToDefault sets the documented defaults.
-func (a *relabelArguments) SetToDefault() { *a = relabelArguments{MaxCacheSize: 10_000} }
-
-// Validate reports an invalid cache size.
-func (a *relabelArguments) Validate() error {
-	if a.MaxCacheSize <= 0 {
-		return errors.New("max_cache_size must be greater than 0")
-	}
-	return nil
-}
-
-// relabelExports are the exports of pyroscope.relabel.
-type relabelExports struct {
-	Receiver Receiver     `alloy:"receiver,attr"`
-	Rules    args.RuleSet `alloy:"rules,attr"`
-}
-
-// pyroscopeRelabel implements pyroscope.relabel.
-type pyroscopeRelabel struct {
-	env   component.Env
-	rules *relabel.Rules
-}
+type (
+	relabelArguments = adapter.RelabelArguments[Receiver]
+	relabelExports   = adapter.RelabelExports[Receiver]
+)
 
 func newRelabel(env component.Env, a relabelArguments) (component.Instance[relabelArguments], error) {
-	c := &pyroscopeRelabel{env: env}
-	c.rules = relabel.New(c.buildConfig(a))
-	c.updateExports(a)
-	return c, nil
+	rules := relabel.New(buildRelabelConfig(env, a))
+	update := func(a relabelArguments) { rules.Update(buildRelabelConfig(env, a)) }
+	return adapter.NewRelabel(env, a, Receiver{Sink: rules}, update), nil
 }
 
-func (r *pyroscopeRelabel) buildConfig(a relabelArguments) relabel.Config {
+func buildRelabelConfig(env component.Env, a relabelArguments) relabel.Config {
 	return relabel.Config{
-		Rules: args.Rules(a.Rules), Next: profiles.Fanout(Sinks(a.ForwardTo)),
-		CacheSize: a.MaxCacheSize, Registry: r.env.Registry, Live: r.env.Live, Flow: r.env.Flow,
+		Rules:     args.Rules(a.Rules),
+		Next:      profiles.Fanout(Sinks(a.ForwardTo)),
+		CacheSize: a.MaxCacheSize,
+		Registry:  env.Registry,
+		Live:      env.Live,
+		Flow:      env.Flow,
 	}
-}
-
-// Run only waits for ctx: profiles are forwarded during Append.
-func (r *pyroscopeRelabel) Run(ctx context.Context) error {
-	<-ctx.Done()
-	return nil
-}
-
-// Update replaces rules and receivers.
-func (r *pyroscopeRelabel) Update(a relabelArguments) error {
-	r.rules.Update(r.buildConfig(a))
-	r.updateExports(a)
-	return nil
-}
-
-func (r *pyroscopeRelabel) updateExports(a relabelArguments) {
-	r.env.Export(relabelExports{Receiver: Receiver{Sink: r.rules}, Rules: a.Rules})
 }

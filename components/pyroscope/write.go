@@ -52,8 +52,12 @@ type writeEndpoint struct {
 // SetToDefault sets the documented defaults.
 func (e *writeEndpoint) SetToDefault() {
 	*e = writeEndpoint{
-		Timeout: 10 * time.Second, DebugInfoTimeout: 2 * time.Minute,
-		MinBackoff: 500 * time.Millisecond, MaxBackoff: 5 * time.Minute, MaxRetries: 10, Retry429: true,
+		Timeout:          10 * time.Second,
+		DebugInfoTimeout: 2 * time.Minute,
+		MinBackoff:       500 * time.Millisecond,
+		MaxBackoff:       5 * time.Minute,
+		MaxRetries:       10,
+		Retry429:         true,
 	}
 	e.HTTP.SetToDefault()
 }
@@ -65,15 +69,25 @@ func (e *writeEndpoint) Validate() error {
 	if err != nil {
 		rest.HTTP = args.HTTPClient{} // invalid settings cannot be converted
 	}
-	return errors.Join(err, push.Config{Endpoints: []push.Endpoint{rest.toEndpoint(0)}}.Validate())
+
+	cfg := push.Config{Endpoints: []push.Endpoint{rest.toEndpoint(0)}}
+	return errors.Join(err, cfg.Validate())
 }
 
 // toEndpoint converts e to the engine's type.
 func (e *writeEndpoint) toEndpoint(maxBytes int64) push.Endpoint {
 	return push.Endpoint{
-		Name: e.Name, URL: e.URL, Timeout: e.Timeout, Headers: args.TrimHeaders(e.Headers),
-		MinBackoff: e.MinBackoff, MaxBackoff: e.MaxBackoff, MaxRetries: e.MaxRetries, Retry429: e.Retry429,
-		MaxBytes: maxBytes, AllowDefects: true, HTTP: e.HTTP.Prometheus(),
+		Name:         e.Name,
+		URL:          e.URL,
+		Timeout:      e.Timeout,
+		Headers:      args.TrimHeaders(e.Headers),
+		MinBackoff:   e.MinBackoff,
+		MaxBackoff:   e.MaxBackoff,
+		MaxRetries:   e.MaxRetries,
+		Retry429:     e.Retry429,
+		MaxBytes:     maxBytes,
+		HTTP:         e.HTTP.Prometheus(),
+		AllowDefects: true,
 	}
 }
 
@@ -127,11 +141,13 @@ func (a *writeArguments) buildConfig(env component.Env) push.Config {
 		Flow:           env.Flow,
 		Cluster:        delivery.NewCluster(env),
 	}
+
 	var list []args.Endpoint
 	for _, e := range a.Endpoints {
 		identity := fmt.Sprintf("%q %q", e.Headers, e.HTTP.Identity())
 		list = append(list, args.Endpoint{Name: e.Name, URL: e.URL, More: identity})
 	}
+
 	for i, name := range delivery.NameEndpoints(list) {
 		e := a.Endpoints[i].toEndpoint(a.WAL.MaxBytes)
 		e.Name = name
@@ -142,9 +158,7 @@ func (a *writeArguments) buildConfig(env component.Env) push.Config {
 
 // pyroscopeWrite implements pyroscope.write.
 type pyroscopeWrite struct {
-	delivery.Component
-	env    component.Env
-	writer *push.Writer
+	delivery.Writer[writeArguments, push.Config]
 }
 
 func newWrite(env component.Env, a writeArguments) (component.Instance[writeArguments], error) {
@@ -152,38 +166,34 @@ func newWrite(env component.Env, a writeArguments) (component.Instance[writeArgu
 	if err != nil {
 		return nil, err
 	}
-	env.Export(writeExports{Receiver: Receiver{Sink: w}})
-	return &pyroscopeWrite{Component: delivery.Component{Engine: w, ID: env.ID, Items: "profiles"}, env: env, writer: w}, nil
-}
 
-// Update replaces the endpoints. Unchanged endpoints keep running.
-func (w *pyroscopeWrite) Update(a writeArguments) error { return w.writer.Update(a.buildConfig(w.env)) }
+	env.Export(writeExports{Receiver: Receiver{Sink: w}})
+	return &pyroscopeWrite{delivery.NewWriter(env, "profiles", w, (*writeArguments).buildConfig)}, nil
+}
 
 // writeDebug is the debug information on the component's page.
 type writeDebug struct {
 	Endpoints []writeStatus `alloy:"endpoint,block,optional"`
 }
 
+// writeStatus is delivery.EndpointInfo with the attribute names of pyroscope.write.
 type writeStatus struct {
-	Name            string           `alloy:"name,attr"`
-	URL             string           `alloy:"url,attr"`
-	SentProfiles    int64            `alloy:"sent_profiles,attr"`
-	PendingProfiles int64            `alloy:"pending_profiles,attr"`
-	PendingBytes    int64            `alloy:"pending_bytes,attr"`
-	OldestPending   time.Time        `alloy:"oldest_pending,attr,optional"`
-	Dropped         map[string]int64 `alloy:"dropped_profiles,attr,optional"` // by reason
-	FailingSince    time.Time        `alloy:"failing_since,attr,optional"`
-	LastError       string           `alloy:"last_error,attr,optional"`
+	Name          string           `alloy:"name,attr"`
+	URL           string           `alloy:"url,attr"`
+	Sent          int64            `alloy:"sent_profiles,attr"`
+	Pending       int64            `alloy:"pending_profiles,attr"`
+	PendingBytes  int64            `alloy:"pending_bytes,attr"`
+	OldestPending time.Time        `alloy:"oldest_pending,attr,optional"`
+	Dropped       map[string]int64 `alloy:"dropped_profiles,attr,optional"` // by reason
+	FailingSince  time.Time        `alloy:"failing_since,attr,optional"`
+	LastError     string           `alloy:"last_error,attr,optional"`
 }
 
 // DebugInfo shows the backlog of each endpoint.
 func (w *pyroscopeWrite) DebugInfo() any {
 	var out writeDebug
-	for _, s := range w.writer.Status() {
-		out.Endpoints = append(out.Endpoints, writeStatus{
-			Name: s.Name, URL: s.URL, SentProfiles: s.Sent, PendingProfiles: s.Backlog, PendingBytes: s.Bytes,
-			OldestPending: s.Oldest, Dropped: s.Dropped, FailingSince: s.FailingSince, LastError: s.LastError,
-		})
+	for _, info := range w.DescribeEndpoints() {
+		out.Endpoints = append(out.Endpoints, writeStatus(info))
 	}
 	return out
 }

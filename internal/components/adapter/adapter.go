@@ -1,4 +1,4 @@
-// Package adapter holds the arguments, exports and live debugging code that the
+// Package adapter holds the arguments, exports, instances and live debugging code that the
 // adapters of several namespaces share.
 package adapter
 

@@ -25,6 +25,7 @@ func (o *Outlet[X]) Publish(next X, message string) {
 	changed := o.last == nil || !reflect.DeepEqual(next, *o.last)
 	o.last = &next
 	o.mu.Unlock()
+
 	o.Set(component.Healthy, message)
 	if changed {
 		o.Export(next)
@@ -36,6 +37,7 @@ func (o *Outlet[X]) Publish(next X, message string) {
 func (o *Outlet[X]) DescribeFailure(failure string) string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	if o.last == nil {
 		return failure + "; the components that use it wait"
 	}

@@ -19,6 +19,7 @@ func ShowTargets(env component.Env) func([]telemetry.Target) {
 			emitTargets(*list, func(line func() string) { emit(line()) })
 		}
 	})
+
 	return func(list []telemetry.Target) {
 		latest.Store(&list)
 		env.Flow.Add(len(list))
