@@ -16,14 +16,16 @@ import (
 
 // listLedgers yields the current ledgers by component ID, in the order of evaluation. With an ID it
 // yields only that one.
-func (p *Pipeline) listLedgers(only string) iter.Seq2[string, *accounting.Ledger] {
+func (st *store) listLedgers(only string) iter.Seq2[string, *accounting.Ledger] {
 	return func(yield func(string, *accounting.Ledger) bool) {
-		for _, n := range p.currentTree().listComponents() {
-			if n.inst == nil || only != "" && n.id != only {
+		for _, n := range st.currentTree().listComponents() {
+			isSelected := only == "" || n.id == only
+			if n.inst == nil || !isSelected {
 				continue
 			}
+
 			ledger := n.inst.flow.Ledger()
-			if a, ok := ComponentAs[component.Accountant](p, n.id); ok {
+			if a, ok := findComponentAs[component.Accountant](st, n.id); ok {
 				ledger.SetCopies(a.ListCounts())
 			}
 			if !yield(n.id, ledger) {
@@ -37,18 +39,17 @@ func (p *Pipeline) listLedgers(only string) iter.Seq2[string, *accounting.Ledger
 func (p *Pipeline) RecordBalances(ctx context.Context) {
 	for ctx.Err() == nil {
 		now := time.Now()
-		for _, ledger := range p.listLedgers("") {
+		for _, ledger := range p.store.listLedgers("") {
 			ledger.Record(now)
 		}
-		backoff.Sleep(ctx, time.Until(time.Now().Truncate(accounting.RecordEvery).Add(accounting.RecordEvery)))
+
+		next := time.Now().Truncate(accounting.RecordEvery).Add(accounting.RecordEvery)
+		backoff.Sleep(ctx, time.Until(next))
 	}
 }
 
 // recordReload marks the ledgers of a tree that is about to replace another one.
-func (p *Pipeline) recordReload(t *tree) {
-	if p.tree == nil {
-		return
-	}
+func (t *tree) recordReload() {
 	for _, n := range t.nodes {
 		if n.inst != nil {
 			n.inst.flow.Ledger().NoteReload(time.Now())
@@ -59,13 +60,16 @@ func (p *Pipeline) recordReload(t *tree) {
 // ListBalances returns the balances of the components that have any counts.
 func (p *Pipeline) ListBalances(q accounting.Query) (list []accounting.Balance) {
 	showsContent := p.LiveShown()
-	for id, ledger := range p.listLedgers(q.Component) {
+	for id, ledger := range p.store.listLedgers(q.Component) {
 		b := ledger.Report(id, q, time.Now())
 		b.EditFailures(func(f *accounting.Failure) {
-			if f.Error, f.Content = status.HidePasswords(f.Error), status.HidePasswords(f.Content); !showsContent {
+			f.Error = status.HidePasswords(f.Error)
+			f.Content = status.HidePasswords(f.Content)
+			if !showsContent {
 				f.Content = ""
 			}
 		})
+
 		if len(b.Totals) > 0 {
 			list = append(list, b)
 		}
@@ -74,8 +78,11 @@ func (p *Pipeline) ListBalances(q accounting.Query) (list []accounting.Balance) 
 }
 
 // Diagnose returns the faults that the ledgers show, one for each cause.
-func (p *Pipeline) Diagnose() (list []accounting.Finding) {
-	for id, ledger := range p.listLedgers("") {
+func (p *Pipeline) Diagnose() (list []accounting.Finding) { return p.store.diagnoseLedgers() }
+
+// diagnoseLedgers implements Pipeline.Diagnose.
+func (st *store) diagnoseLedgers() (list []accounting.Finding) {
+	for id, ledger := range st.listLedgers("") {
 		for _, f := range ledger.Diagnose(id, time.Now()) {
 			f.Reason = status.HidePasswords(f.Reason)
 			list = append(list, f)
@@ -86,15 +93,18 @@ func (p *Pipeline) Diagnose() (list []accounting.Finding) {
 
 var (
 	failedItems = prometheus.NewDesc("divvy_component_failed_items_total",
-		"Items that a component has lost or rejected, without those that the next component has rejected.", []string{"component_path", "component_id", "unit"}, nil)
+		"Items that a component has lost or rejected, without those that the next component has rejected.",
+		[]string{"component_path", "component_id", "unit"}, nil)
 	stepErrors = prometheus.NewDesc("divvy_component_step_errors_total",
-		"Errors of a stage or statement after which the item has continued.", []string{"component_path", "component_id", "step"}, nil)
+		"Errors of a stage or statement after which the item has continued.",
+		[]string{"component_path", "component_id", "step"}, nil)
 	dataFaults = prometheus.NewDesc("divvy_component_data_faults",
-		"Faults in a component's data that the overview lists as problems.", []string{"component_path", "component_id", "kind"}, nil)
+		"Faults in a component's data that the overview lists as problems.",
+		[]string{"component_path", "component_id", "kind"}, nil)
 )
 
 // An accountCollector reports the failures in the ledgers.
-type accountCollector struct{ p *Pipeline }
+type accountCollector struct{ store *store }
 
 // Describe implements prometheus.Collector.
 func (accountCollector) Describe(ch chan<- *prometheus.Desc) {
@@ -110,27 +120,31 @@ func (c accountCollector) Collect(ch chan<- prometheus.Metric) {
 		id, label string
 	}
 	values := map[series]int64{}
-	for id, ledger := range c.p.listLedgers("") {
+
+	for id, ledger := range c.store.listLedgers("") {
 		for _, e := range ledger.ListFailing() {
-			if e.Step == "" {
+			switch {
+			case e.Step == "":
 				values[series{failedItems, id, string(e.Unit)}] += e.Failed - e.Returned
-			} else if name := e.Step; strings.HasPrefix(name, "stage ") {
-				values[series{stepErrors, id, name}] += e.Errors
-			} else { // the text of a statement may hold a secret
+			case strings.HasPrefix(e.Step, "stage "):
+				values[series{stepErrors, id, e.Step}] += e.Errors
+			default: // the text of a statement may hold a secret
 				values[series{stepErrors, id, "statements"}] += e.Errors
 			}
 		}
 	}
-	for _, f := range c.p.Diagnose() {
+	for _, f := range c.store.diagnoseLedgers() {
 		values[series{dataFaults, f.Component, string(f.Kind)}]++
 	}
+
 	for s, value := range values {
 		valueType := prometheus.CounterValue
 		if s.desc == dataFaults {
 			valueType = prometheus.GaugeValue
 		}
 		if value > 0 {
-			ch <- prometheus.MustNewConstMetric(s.desc, valueType, float64(value), componentPath(s.id), localID(s.id), s.label)
+			ch <- prometheus.MustNewConstMetric(s.desc, valueType, float64(value),
+				componentPath(s.id), localID(s.id), s.label)
 		}
 	}
 }

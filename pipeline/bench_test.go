@@ -58,7 +58,7 @@ func loadMetered(tb testing.TB, n int) (*Pipeline, *prometheus.Registry) {
 	if err := p.Load(generatePairs(n)); err != nil {
 		tb.Fatal(err)
 	}
-	for _, n := range p.tree.listComponents() {
+	for _, n := range p.store.tree.listComponents() {
 		for i := 0; i < 30 && n.Name == "test.source"; i++ {
 			n.inst.generation.registry.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{Name: fmt.Sprintf("test_%d_total", i)}))
 		}

@@ -34,9 +34,11 @@ func newComponentCollector(parent prometheus.Registerer) *componentCollector {
 // addRegistry includes the metrics of r.
 func (c *componentCollector) addRegistry(r *registry) {
 	c.register.Do(func() { c.parent.MustRegister(c) }) // a collector without descriptors has no conflicts
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.members[r], c.sorted = true, nil
+	c.members[r] = true
+	c.sorted = nil
 }
 
 // removeRegistry excludes the metrics of r.
@@ -51,6 +53,7 @@ func (c *componentCollector) removeRegistry(r *registry) {
 func (c *componentCollector) listRegistries() []*registry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.sorted == nil {
 		c.sorted = slices.SortedFunc(maps.Keys(c.members), func(a, b *registry) int {
 			return cmp.Or(strings.Compare(a.id, b.id), strings.Compare(a.path, b.path))

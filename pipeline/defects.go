@@ -27,6 +27,7 @@ func findDefects(n *node, args any) []component.Defect {
 	if n.Role == graph.Import {
 		return nil
 	}
+
 	defects := n.Kind.FindDefects(args)
 	for i, d := range defects {
 		located := n.Locate(d)
@@ -41,9 +42,11 @@ func findDefects(n *node, args any) []component.Defect {
 // which are rarely on the machine that validates.
 func (s *stage) examineDefects(n *node, args any) {
 	for _, d := range findDefects(n, args) {
-		switch source := s.p.findMissingExport(n, s.dryRun); {
+		source := s.store.findMissingExport(n, s.dryRun)
+		switch {
 		case source != "" && n.Depends(n.Locate(d)):
-			n.pending, n.evalError = cmp.Or(n.pending, source), d.Text
+			n.pending = cmp.Or(n.pending, source)
+			n.evalError = d.Text
 		case s.dryRun && !d.MayPass:
 			d.Text = n.ID() + " will be unhealthy: " + d.Text
 			s.addWarning(n.Locate(d))
@@ -51,6 +54,7 @@ func (s *stage) examineDefects(n *node, args any) {
 			n.defects = append(n.defects, d)
 		}
 	}
+
 	if n.pending != "" {
 		n.defects = nil
 	}
@@ -66,11 +70,13 @@ func isDeferred(n *node) bool { return len(n.defects) > 0 && !n.inst.built && !e
 
 // exportsHandle reports whether other components send data to a kind, which an empty export would lose.
 func exportsHandle(k component.Kind) bool {
-	if k.Exports != nil {
-		for f := range k.Exports.Fields() {
-			if isHandle(f.Type) {
-				return true
-			}
+	if k.Exports == nil {
+		return false
+	}
+
+	for f := range k.Exports.Fields() {
+		if isHandle(f.Type) {
+			return true
 		}
 	}
 	return false
@@ -86,18 +92,22 @@ func listTransientDefect(text string) []component.Defect {
 
 const schemeHint = "; it must begin with http:// or https://"
 
-// lacksScheme recognizes the error of package url for an address such as 10.0.0.1:80.
+// lacksScheme recognises the error of package url for an address such as 10.0.0.1:80.
 func lacksScheme(message string) bool {
 	return strings.Contains(message, "first path segment in URL cannot contain colon")
 }
+
+// isDeferrable reports whether the dependants of n may run while n is not built.
+func isDeferrable(n *node) bool { return n.Role != graph.Import && !exportsHandle(n.Kind) }
 
 // deferForAddress defers a new component whose arguments are invalid only because an address is
 // unset or lacks its scheme, and reports whether it has. This covers the components that check their
 // addresses together with the other arguments.
 func (s *stage) deferForAddress(n *node, ds diag.Diagnostics) bool {
-	if len(ds) == 0 || n.Role == graph.Import || n.Kind.IsMissing || exportsHandle(n.Kind) {
+	if len(ds) == 0 || n.Kind.IsMissing || !isDeferrable(n) {
 		return false
 	}
+
 	var found diag.Diagnostics
 	for _, d := range ds {
 		switch {
@@ -108,9 +118,11 @@ func (s *stage) deferForAddress(n *node, ds diag.Diagnostics) bool {
 		}
 		found = append(found, d)
 	}
+
 	for _, d := range found {
 		n.defects = append(n.defects, component.Defect{Mistake: component.Mistake{Text: d.Message}})
-		if d.Message = n.ID() + " will be unhealthy: " + d.Message; s.dryRun {
+		if s.dryRun {
+			d.Message = n.ID() + " will be unhealthy: " + d.Message
 			s.addWarning(d)
 		}
 	}
@@ -125,38 +137,24 @@ func describeDefects(defects []component.Defect) string {
 	return strings.Join(texts, "; ")
 }
 
-// setDefects records the defects of a node in the running tree. The caller must hold loadLock.
-func (p *Pipeline) setDefects(n *node, defects []component.Defect) {
+// setDefects records the defects of a node in the running tree.
+func (pr *propagator) setDefects(n *node, defects []component.Defect) {
 	if hasTransientDefect(defects) {
-		p.scheduleRecheck(n)
+		pr.changes.scheduleRecheck(n)
 	}
 	text := describeDefects(defects)
-	p.mu.Lock()
-	defer p.mu.Unlock()
+
+	pr.store.mu.Lock()
+	defer pr.store.mu.Unlock()
+
 	n.defects = defects
 	if text == n.inst.defect.Message {
 		return
 	}
-	if n.inst.defect = (component.Health{}); text != "" {
-		n.inst.defect = component.Health{State: component.Unhealthy, Message: text, Since: time.Now()}
-		p.log.Warn("component cannot work with its arguments", "component", n.id, "err", text)
-	}
-}
 
-// scheduleRecheck schedules an evaluation of n after recheckInterval. The caller must hold
-// loadLock.
-func (p *Pipeline) scheduleRecheck(n *node) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.rechecks[n] {
-		return
+	n.inst.defect = component.Health{}
+	if text != "" {
+		n.inst.defect = component.Health{State: component.Unhealthy, Message: text, Since: time.Now()}
+		pr.log.Warn("component cannot work with its arguments", "component", n.id, "err", text)
 	}
-	p.rechecks[n] = true
-	time.AfterFunc(recheckInterval, func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		delete(p.rechecks, n)
-		p.dueRechecks = append(p.dueRechecks, n)
-		p.wakeUp()
-	})
 }

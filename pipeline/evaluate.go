@@ -28,9 +28,11 @@ func (s *stage) exportEvaluated(n *node, args any, ds diag.Diagnostics) {
 	if s.export == nil || n.Role != graph.Component {
 		return
 	}
+
 	e := Evaluated{ID: n.id, Kind: n.Kind, Fingerprint: computeFingerprint(n), Arguments: args}
 	if len(ds) > 0 {
-		e.Arguments, e.Missing = nil, ds[0].Message
+		e.Arguments = nil
+		e.Missing = ds[0].Message
 	}
 	n.inst.exports = s.export(e)
 }

@@ -3,11 +3,9 @@ package pipeline
 import (
 	"fmt"
 	"hash/fnv"
-	"reflect"
 	"strings"
 
 	"github.com/grafana/alloy/syntax"
-	"github.com/grafana/alloy/syntax/diag"
 
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
@@ -18,15 +16,19 @@ func (s *stage) stageForeach(n *node) {
 	if n.pending != "" {
 		return
 	}
-	v, ds := s.p.evaluateForeach(n)
-	if s.reportOrWait(n, ds); len(ds) > 0 {
+
+	v, ds := s.evaluator.evaluateForeach(n)
+	s.reportOrWait(n, ds)
+	if len(ds) > 0 {
 		return
 	}
 	n.value = v
+
 	seen := map[string]int{}
 	for _, item := range v.Collection {
 		id := itemID(v, item)
 		seen[id]++
+
 		f := &frame{
 			plan:   n.Template,
 			id:     joinID(n.id, fmt.Sprintf("foreach_%s_%d", id, seen[id])),
@@ -47,11 +49,13 @@ func itemID(v graph.ForeachArguments, item any) string {
 	if v.ID != "" {
 		key = lookupField(item, v.ID)
 	}
+
 	switch key.(type) {
 	case string, bool, int, int64, uint64, float64:
 	default:
 		return "0"
 	}
+
 	text := fmt.Sprint(key)
 	if _, isText := key.(string); isText && v.HashStringID {
 		h := fnv.New64a()
@@ -85,15 +89,4 @@ func sanitizeIDRune(r rune) rune {
 		return r
 	}
 	return '_'
-}
-
-var foreachArguments = reflect.TypeFor[graph.ForeachArguments]()
-
-// evaluateForeach evaluates the arguments of a foreach.
-func (p *Pipeline) evaluateForeach(n *node) (graph.ForeachArguments, diag.Diagnostics) {
-	v, ds := graph.Decode(graph.Without(n.Block, "template"), foreachArguments, p.buildScope(n))
-	if len(ds) > 0 {
-		return graph.ForeachArguments{}, ds
-	}
-	return v.(graph.ForeachArguments), nil
 }

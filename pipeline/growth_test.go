@@ -40,7 +40,7 @@ func TestAllocationsGrowLinearlyWithComponents(t *testing.T) {
 		load(p)
 		cost["reload"] = testing.AllocsPerRun(1, func() { load(p) })
 		cost["propagate"] = testing.AllocsPerRun(1, func() {
-			for _, n := range p.tree.listComponents() {
+			for _, n := range p.store.tree.listComponents() {
 				if n.Name == "test.pass" {
 					n.inst.setExports(n.inst.generation, textValue{"y"})
 				}
@@ -48,7 +48,7 @@ func TestAllocationsGrowLinearlyWithComponents(t *testing.T) {
 			p.propagateExports()
 		})
 		cost["list"] = testing.AllocsPerRun(1, func() {
-			computeLinks(p.tree)
+			computeLinks(p.store.tree)
 			p.Components()
 		})
 		cost["metrics"] = testing.AllocsPerRun(1, func() {

@@ -56,6 +56,7 @@ func convertHTTPExports(exports any) any {
 		if name, _, _ := strings.Cut(f.Tag.Get("alloy"), ","); name != "content" {
 			continue
 		}
+
 		switch content := v.FieldByIndex(f.Index).Interface().(type) {
 		case alloytypes.OptionalSecret:
 			return newImportContent(content.Value)
@@ -128,17 +129,21 @@ func readLibrary(name string) (importContent, error) {
 	if err != nil {
 		return importContent{}, err
 	}
+
 	content := importContent{files: map[string][]byte{}, path: name}
 	list := []string{name}
 	if stat.IsDir() {
-		if list, err = filepath.Glob(filepath.Join(name, "*.alloy")); err != nil || len(list) == 0 {
+		list, err = filepath.Glob(filepath.Join(name, "*.alloy"))
+		if err != nil || len(list) == 0 {
 			return importContent{}, errors.Join(err, fmt.Errorf("directory %s has no *.alloy file", name))
 		}
 	} else {
 		content.path = filepath.Dir(name)
 	}
+
 	for _, name := range list {
-		if content.files[name], err = textfile.ReadFile(name); err != nil {
+		content.files[name], err = textfile.ReadFile(name)
+		if err != nil {
 			return importContent{}, textfile.NameFile(name, err)
 		}
 	}
@@ -171,6 +176,7 @@ func newImport[A importSource](env component.Env, args A) (component.Instance[A]
 	if err != nil {
 		return nil, err
 	}
+
 	i.last = content
 	env.Export(content)
 	return i, nil
@@ -183,6 +189,8 @@ func (i *importer[A]) Update(args A) error {
 		return err
 	}
 	i.env.Export(content)
+
+	// Run needs only the newest arguments. Calls of Update are not concurrent, so the send cannot block.
 	select {
 	case <-i.changed:
 	default:
@@ -203,15 +211,18 @@ func (i *importer[A]) Run(ctx context.Context) error {
 // watchFile watches the file of args until ctx is done or the arguments change.
 func (i *importer[A]) watchFile(ctx context.Context, args *A) {
 	file, interval, events := (*args).watch()
+
 	var tick <-chan time.Time
 	if file != "" {
 		t := time.NewTicker(interval)
 		defer t.Stop()
 		tick = t.C
 	}
+
 	var fileEvents chan fsnotify.Event
 	if events {
-		if w, err := fsnotify.NewWatcher(); err != nil {
+		w, err := fsnotify.NewWatcher()
+		if err != nil {
 			i.env.Log.Warn("cannot watch the file; it is polled", "file", file, "err", err)
 		} else {
 			defer w.Close()
@@ -219,6 +230,7 @@ func (i *importer[A]) watchFile(ctx context.Context, args *A) {
 			i.addWatches(w, file)
 		}
 	}
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -249,6 +261,7 @@ func (i *importer[A]) exportIfChanged(args A) {
 		i.env.Log.Warn("cannot read the import; its last content is kept", "err", err)
 		return
 	}
+
 	if !reflect.DeepEqual(content, i.last) {
 		i.last = content
 		i.env.Export(content)

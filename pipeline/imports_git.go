@@ -84,16 +84,24 @@ func (a *gitArguments) Validate() error {
 	if a.BasicAuth != nil && a.SSHKey != nil {
 		errs = append(errs, errors.New("set one of basic_auth and ssh_key"))
 	}
-	if a.ProxyEnv && a.ProxyURL != "" || a.NoProxy != "" && a.ProxyURL == "" {
+
+	hasBothProxies := a.ProxyEnv && a.ProxyURL != ""
+	lacksProxyURL := a.NoProxy != "" && a.ProxyURL == ""
+	if hasBothProxies || lacksProxyURL {
 		errs = append(errs, errors.New("set proxy_url, with or without no_proxy, or proxy_from_environment"))
 	}
-	for name, both := range map[string]bool{
-		"ca": a.TLS.CA != "" && a.TLS.CAFile != "", "cert": a.TLS.Cert != "" && a.TLS.CertFile != "", "key": a.TLS.Key != "" && a.TLS.KeyFile != "",
-	} {
+
+	hasBothForms := map[string]bool{
+		"ca":   a.TLS.CA != "" && a.TLS.CAFile != "",
+		"cert": a.TLS.Cert != "" && a.TLS.CertFile != "",
+		"key":  a.TLS.Key != "" && a.TLS.KeyFile != "",
+	}
+	for name, both := range hasBothForms {
 		if both {
 			errs = append(errs, fmt.Errorf("tls_config: set one of %s_pem and %[1]s_file", name))
 		}
 	}
+
 	return errors.Join(errs...)
 }
 
@@ -109,7 +117,11 @@ func (a gitArguments) buildSource() (clone.Source, error) {
 		errs = append(errs, err)
 		return content
 	}
-	s.CA, s.ClientCert, s.Key = read(a.TLS.CA, a.TLS.CAFile), read(a.TLS.Cert, a.TLS.CertFile), read(string(a.TLS.Key), a.TLS.KeyFile)
+
+	s.CA = read(a.TLS.CA, a.TLS.CAFile)
+	s.ClientCert = read(a.TLS.Cert, a.TLS.CertFile)
+	s.Key = read(string(a.TLS.Key), a.TLS.KeyFile)
+
 	if a.BasicAuth != nil {
 		s.Auth = &githttp.BasicAuth{Username: a.BasicAuth.Username, Password: string(a.BasicAuth.Password)}
 	}
@@ -123,6 +135,7 @@ func (a gitArguments) buildSource() (clone.Source, error) {
 			s.Auth = auth
 		}
 	}
+
 	if a.ProxyURL != "" {
 		proxies := httpproxy.Config{HTTPProxy: a.ProxyURL, HTTPSProxy: a.ProxyURL, NoProxy: a.NoProxy}
 		if to, err := url.Parse(a.Repository); err == nil {
@@ -133,6 +146,7 @@ func (a gitArguments) buildSource() (clone.Source, error) {
 			}
 		}
 	}
+
 	return s, errors.Join(errs...)
 }
 
@@ -160,6 +174,7 @@ func newGitImport(env component.Env, args gitArguments) (component.Instance[gitA
 	if err != nil {
 		return nil, err
 	}
+
 	g.checkout = cell.New(c)
 	if err := g.exportCached(c); err != nil {
 		return g, c.files.Forget() // so that they are fetched again
@@ -174,10 +189,14 @@ func (g *gitImport) newCheckout(args gitArguments) (*checkout, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	id := sha256.Sum256([]byte(args.Repository + "\n" + args.Revision))
-	return &checkout{args: args, files: clone.Copy{
-		Dir: filepath.Join(g.env.Dir, fmt.Sprintf("%x", id[:8])), Source: source, Check: args.validateLibrary,
-	}}, nil
+	files := clone.Copy{
+		Dir:    filepath.Join(g.env.Dir, fmt.Sprintf("%x", id[:8])),
+		Source: source,
+		Check:  args.validateLibrary,
+	}
+	return &checkout{args: args, files: files}, nil
 }
 
 // validateLibrary returns an error if the library below root cannot be read or parsed.
@@ -186,10 +205,12 @@ func (a gitArguments) validateLibrary(root string) error {
 	if err != nil {
 		return errors.New(strings.ReplaceAll(err.Error(), root+string(filepath.Separator), ""))
 	}
+
 	short := map[string][]byte{}
 	for name, text := range content.files {
 		short[strings.TrimPrefix(name, root+string(filepath.Separator))] = text
 	}
+
 	if _, ds := graph.Parse(sortedNames(short), short); len(ds) > 0 {
 		return ds[0]
 	}
@@ -203,6 +224,7 @@ func (g *gitImport) exportCached(c *checkout) error {
 		g.setHealth(component.Unhealthy, "waiting for the first pull")
 		return nil
 	}
+
 	err := c.args.validateLibrary(c.files.Root())
 	if err == nil {
 		err = g.exportIfChanged(c)
@@ -211,7 +233,9 @@ func (g *gitImport) exportCached(c *checkout) error {
 		g.setHealth(component.Unhealthy, "the files on disk cannot be used: "+err.Error())
 		return err
 	}
-	g.setHealth(component.Healthy, fmt.Sprintf("uses the last good checkout, version %.7s, until the server responds", version))
+
+	message := fmt.Sprintf("uses the last good checkout, version %.7s, until the server responds", version)
+	g.setHealth(component.Healthy, message)
 	return nil
 }
 
@@ -221,10 +245,12 @@ func (g *gitImport) exportIfChanged(c *checkout) error {
 	if err != nil {
 		return err
 	}
+
 	g.mu.Lock()
 	changed := !reflect.DeepEqual(content, g.last)
 	g.last = content
 	g.mu.Unlock()
+
 	if changed {
 		g.env.Export(content)
 	}
@@ -235,6 +261,7 @@ func (g *gitImport) exportIfChanged(c *checkout) error {
 func (g *gitImport) setHealth(state component.HealthState, message string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	changed := state != g.health.State || message != g.health.Message
 	g.health = component.Health{State: state, Message: message, Since: time.Now()}
 	return changed
@@ -254,6 +281,7 @@ func (g *gitImport) Update(args gitArguments) error {
 	if err != nil {
 		return err
 	}
+
 	_ = g.exportCached(c) // Health reports the error, and the next pull may fix it
 	g.checkout.Set(c)
 	return nil
@@ -278,6 +306,7 @@ func (g *gitImport) pullLoop(ctx context.Context, c *checkout, changed <-chan st
 		if err := g.pullOnce(ctx, c); err != nil {
 			wait = min(cmp.Or(wait, maxPullBackoff), maxPullBackoff)
 		}
+
 		var due <-chan time.Time
 		if wait > 0 {
 			due = time.After(wait)
@@ -298,6 +327,7 @@ func (g *gitImport) pullOnce(ctx context.Context, c *checkout) error {
 	if err == nil {
 		err = g.exportIfChanged(c)
 	}
+
 	version := c.files.Version()
 	switch {
 	case ctx.Err() != nil:
@@ -308,7 +338,8 @@ func (g *gitImport) pullOnce(ctx context.Context, c *checkout) error {
 		if version != "" {
 			effect = fmt.Sprintf("version %.7s is still used", version)
 		}
-		if g.setHealth(component.Unhealthy, fmt.Sprintf("cannot pull: %v; %s", err, effect)) {
+		isNew := g.setHealth(component.Unhealthy, fmt.Sprintf("cannot pull: %v; %s", err, effect))
+		if isNew {
 			g.env.Log.Error("cannot pull the repository; "+effect, "err", err)
 		}
 	}

@@ -16,12 +16,9 @@ import (
 // in evaluation order.
 func ComponentsAs[T any](p *Pipeline) iter.Seq2[string, T] {
 	return func(yield func(string, T) bool) {
-		for _, n := range p.currentTree().listComponents() {
-			r, ok := p.runningOf(n.id)
-			if !ok {
-				continue
-			}
-			if typed, ok := component.As[T](r); ok && !yield(n.id, typed) {
+		for _, n := range p.store.currentTree().listComponents() {
+			typed, ok := findComponentAs[T](p.store, n.id)
+			if ok && !yield(n.id, typed) {
 				return
 			}
 		}
@@ -29,8 +26,11 @@ func ComponentsAs[T any](p *Pipeline) iter.Seq2[string, T] {
 }
 
 // ComponentAs returns the component with the given ID as a T, if it implements T.
-func ComponentAs[T any](p *Pipeline, id string) (T, bool) {
-	r, ok := p.runningOf(id)
+func ComponentAs[T any](p *Pipeline, id string) (T, bool) { return findComponentAs[T](p.store, id) }
+
+// findComponentAs implements ComponentAs.
+func findComponentAs[T any](st *store, id string) (T, bool) {
+	r, _, ok := st.findRunning(id)
 	if !ok {
 		var none T
 		return none, false
@@ -40,10 +40,12 @@ func ComponentAs[T any](p *Pipeline, id string) (T, bool) {
 
 // listAddedLabels maps each label that running components add to all data of the given type to the
 // ID of the first such component: see component.Stamper.
-func (p *Pipeline) listAddedLabels(data string) map[string]string {
-	nodes := p.currentTree().listComponents()
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (st *store) listAddedLabels(data string) map[string]string {
+	nodes := st.currentTree().listComponents()
+
+	st.mu.Lock()
+	defer st.mu.Unlock()
+
 	added := map[string]string{}
 	for _, n := range nodes {
 		if n.inst == nil || n.inst.kind.Data != data {
@@ -61,7 +63,7 @@ func (p *Pipeline) listAddedLabels(data string) map[string]string {
 // Fingerprints returns a short hash of each component's source text, by ID. Formatting and comments
 // are ignored. The map is shared and must not be modified.
 func (p *Pipeline) Fingerprints() map[string]string {
-	t := p.currentTree()
+	t := p.store.currentTree()
 	if t == nil {
 		return map[string]string{}
 	}
@@ -86,6 +88,7 @@ func computeFingerprint(n *node) string {
 	if n.Block == nil || printer.Fprint(&text, n.Block) != nil {
 		return ""
 	}
+
 	sum := sha256.Sum256([]byte(text.String()))
 	return hex.EncodeToString(sum[:8])
 }

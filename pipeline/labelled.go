@@ -20,6 +20,7 @@ func makeLabelPairs(path, id string) []*dto.LabelPair {
 		pairs    [2]dto.LabelPair
 		id, path string
 	}{id: id, path: path}
+
 	l.pairs[0].Name, l.pairs[0].Value = &idLabel, &l.id
 	l.pairs[1].Name, l.pairs[1].Value = &pathLabel, &l.path
 	l.list = [2]*dto.LabelPair{&l.pairs[0], &l.pairs[1]}
@@ -56,10 +57,12 @@ func (m *labelledMetric) Write(out *dto.Metric) error {
 	if err := m.Metric.Write(out); err != nil {
 		return err
 	}
+
 	if len(out.Label) == 0 {
 		out.Label = m.pairs
 		return nil
 	}
+
 	// The metric may own the slice that it wrote, so the slice must not be modified.
 	out.Label = slices.Concat(m.pairs, out.Label)
 	slices.SortFunc(out.Label, byName)

@@ -21,16 +21,19 @@ func computeLinks(t *tree) map[*node]*links {
 	for _, n := range t.nodes {
 		all[n] = &links{}
 	}
+
 	for _, n := range t.nodes {
 		id := n.Node.ID()
 		for _, ref := range listRefs(n.Node) {
 			to := n.frame.nodes[ref.To]
-			from, other := all[n], all[to]
+			from := all[n]
 			from.referencesTo = append(from.referencesTo, ref.To.ID())
 			flows := n.frame.flowsTo(ref)
 			if flows {
 				from.dataFlowTo = append(from.dataFlowTo, ref.To.ID())
 			}
+
+			other := all[to]
 			if other == nil || to == n {
 				continue // the target is in an enclosing module, or is n itself
 			}
@@ -40,6 +43,7 @@ func computeLinks(t *tree) map[*node]*links {
 			}
 		}
 	}
+
 	for _, l := range all {
 		for _, list := range []*[]string{&l.referencesTo, &l.referencedBy, &l.dataFlowTo} {
 			slices.Sort(*list)
@@ -55,6 +59,7 @@ func listRefs(n *graph.Node) []graph.Ref {
 	if n.Template == nil {
 		return n.Refs
 	}
+
 	list := slices.Clone(n.Refs)
 	for _, inner := range n.Template.Nodes {
 		for _, ref := range listRefs(inner) {
@@ -73,6 +78,7 @@ func (f *frame) flowsTo(r graph.Ref) bool {
 	if len(r.Path) == 0 {
 		return false
 	}
+
 	if to := f.findNode(r.To); to != nil && to.Role == graph.Custom {
 		export := to.exportNodes()[r.Path[0]]
 		return export != nil && slices.ContainsFunc(export.Refs, export.frame.flowsTo)

@@ -19,11 +19,12 @@ func (s *stage) lint(n *node, args any) {
 	if n.Kind.Lint != nil {
 		found = append(found, n.Kind.Lint(args)...)
 	}
+
 	for _, m := range found {
 		if s.dryRun {
 			s.addWarning(n.Locate(component.Defect{Mistake: m}))
 		} else {
-			s.p.log.Warn("the configuration is probably wrong", "component", n.id, "reason", m.Text)
+			s.log.Warn("the configuration is probably wrong", "component", n.id, "reason", m.Text)
 		}
 	}
 }
@@ -44,7 +45,11 @@ func findLostSignals(n *node) (found []component.Mistake) {
 			default:
 				continue
 			}
-			found = append(found, component.Mistake{Path: []string{"output", signal}, Text: fmt.Sprintf("%s will reject %s, because %s", to.ID(), signal, reason)})
+
+			found = append(found, component.Mistake{
+				Path: []string{"output", signal},
+				Text: fmt.Sprintf("%s will reject %s, because %s", to.ID(), signal, reason),
+			})
 		}
 	}
 	return found
@@ -58,9 +63,15 @@ func readOutputs(block *ast.BlockStmt) map[string]string {
 		if !ok || output.GetBlockName() != "output" {
 			continue
 		}
+
 		for _, inner := range output.Body {
+			list, ok := inner.(*ast.AttributeStmt)
+			if !ok {
+				continue
+			}
+
 			var text strings.Builder
-			if list, ok := inner.(*ast.AttributeStmt); ok && printer.Fprint(&text, list.Value) == nil && text.String() != "[]" {
+			if err := printer.Fprint(&text, list.Value); err == nil && text.String() != "[]" {
 				lists[list.Name.Name] = text.String()
 			}
 		}

@@ -15,18 +15,10 @@ var ErrLiveOff = errors.New(`live debugging is off: add "livedebugging { enabled
 var ErrNoLive = errors.New("no live data")
 
 // ShowLive enables or disables live debugging. It is disabled initially.
-func (p *Pipeline) ShowLive(on bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.liveEnabled = on
-}
+func (p *Pipeline) ShowLive(on bool) { p.liveEnabled.Store(on) }
 
 // LiveShown reports whether live debugging is enabled.
-func (p *Pipeline) LiveShown() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.liveEnabled
-}
+func (p *Pipeline) LiveShown() bool { return p.liveEnabled.Load() }
 
 // Watch returns a watcher that samples the data of a component with the given probability, from 0
 // to 1. The caller must close it: it stays open when the component stops or live debugging is
@@ -51,11 +43,9 @@ func (p *Pipeline) FindFeed(id string) (*live.Feed, error) {
 // findWatchableInstance returns the instance with the given ID if live debugging is available for
 // it.
 func (p *Pipeline) findWatchableInstance(id string) (*instance, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	n := p.tree.byID(id)
+	n := p.store.currentTree().byID(id)
 	switch {
-	case !p.liveEnabled:
+	case !p.LiveShown():
 		return nil, ErrLiveOff
 	case n == nil:
 		return nil, fmt.Errorf("%w: there is no component %q", ErrNoLive, id)

@@ -12,11 +12,15 @@ var (
 	memoryFree  = prometheus.NewDesc("divvy_memory_free_bytes", "Memory that is left for new series.", nil, nil)
 
 	memoryRejections = prometheus.NewDesc("divvy_memory_rejections_total",
-		"Requests, scrapes and new series that were rejected for lack of memory.", []string{"component_path", "component_id", "kind"}, nil)
+		"Requests, scrapes and new series that were rejected for lack of memory.",
+		[]string{"component_path", "component_id", "kind"}, nil)
 )
 
 // A memoryCollector reports the memory budget, and the rejections of the components that use it.
-type memoryCollector struct{ p *Pipeline }
+type memoryCollector struct {
+	store  *store
+	budget *memory.Budget // may be nil
+}
 
 // Describe implements prometheus.Collector.
 func (memoryCollector) Describe(ch chan<- *prometheus.Desc) {
@@ -27,16 +31,18 @@ func (memoryCollector) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c memoryCollector) Collect(ch chan<- prometheus.Metric) {
-	if b := c.p.cfg.Memory; b != nil && b.Limit() < memory.Unlimited {
+	if b := c.budget; b != nil && b.Limit() < memory.Unlimited {
 		ch <- prometheus.MustNewConstMetric(memoryLimit, prometheus.GaugeValue, float64(b.Limit()))
 		ch <- prometheus.MustNewConstMetric(memoryFree, prometheus.GaugeValue, float64(b.CountFree()))
 	}
-	for _, n := range c.p.currentTree().listComponents() {
+
+	for _, n := range c.store.currentTree().listComponents() {
 		if n.inst == nil {
 			continue
 		}
 		for kind, count := range n.inst.memory.CountRejections {
-			ch <- prometheus.MustNewConstMetric(memoryRejections, prometheus.CounterValue, float64(count), componentPath(n.id), localID(n.id), kind)
+			ch <- prometheus.MustNewConstMetric(memoryRejections, prometheus.CounterValue, float64(count),
+				componentPath(n.id), localID(n.id), kind)
 		}
 	}
 }

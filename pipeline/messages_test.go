@@ -71,7 +71,7 @@ func TestAddedLabelsAreListed(t *testing.T) {
 		if err := p.Load(mainSource(config)); err != nil {
 			t.Fatal(err)
 		}
-		if got := p.listAddedLabels(data); !maps.Equal(got, want) {
+		if got := p.store.listAddedLabels(data); !maps.Equal(got, want) {
 			t.Errorf("%s: %v", config, got)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -29,41 +30,50 @@ type metrics struct {
 	loadFailures prometheus.Counter
 }
 
-// newMetrics registers the metrics of p. It skips metrics that are already registered, for example
-// by another pipeline with the same registry.
-func newMetrics(p *Pipeline) *metrics {
+// newMetrics registers the metrics of a pipeline. It skips metrics that are already registered, for
+// example by another pipeline with the same registry.
+func newMetrics(registry prometheus.Registerer, st *store, budget *memory.Budget) *metrics {
 	root := prometheus.Labels{"controller_path": "/", "controller_id": ""}
 	gauge := func(name, help string, l prometheus.Labels) prometheus.Gauge {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: l})
 	}
 	histogram := func(name, help string) prometheus.Histogram {
 		return prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: name, Help: help, ConstLabels: root,
-			Buckets: []float64{.005, .025, .1, .5, 1, 5, 10, 30, 60, 120, 300},
+			Name:        name,
+			Help:        help,
+			ConstLabels: root,
+			Buckets:     []float64{.005, .025, .1, .5, 1, 5, 10, 30, 60, 120, 300},
 		})
 	}
+
 	m := &metrics{
-		registry:   p.cfg.Env.Registry,
+		registry:   registry,
 		evaluating: gauge("divvy_component_controller_evaluating", "Whether components are being evaluated.", root),
 		queue:      gauge("divvy_component_evaluation_queue_size", "Nodes that wait to be evaluated.", root),
 		wait: histogram("divvy_component_dependencies_wait_seconds",
 			"Time from a change of exports to the evaluation of dependent components."),
 		evaluation: histogram("divvy_component_evaluation_seconds", "Time that the evaluation of a node took."),
 		slowSeconds: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "divvy_component_evaluation_slow_seconds",
-			Help: "Time spent in evaluations that took over a minute.", ConstLabels: root,
+			Name:        "divvy_component_evaluation_slow_seconds",
+			Help:        "Time spent in evaluations that took over a minute.",
+			ConstLabels: root,
 		}, []string{"component_id"}),
 		configHash: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "divvy_config_hash", Help: "Hash of the configuration that runs.",
+			Name: "divvy_config_hash",
+			Help: "Hash of the configuration that runs.",
 		}, []string{"sha256", "cluster_name"}),
-		successful:  gauge("divvy_config_last_load_successful", "Whether the last load succeeded.", nil),
-		lastSuccess: gauge("divvy_config_last_load_success_timestamp_seconds", "Time of the last load that succeeded.", nil),
+		successful: gauge("divvy_config_last_load_successful", "Whether the last load succeeded.", nil),
+		lastSuccess: gauge("divvy_config_last_load_success_timestamp_seconds",
+			"Time of the last load that succeeded.", nil),
 		loadFailures: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "divvy_config_load_failures_total", Help: "Loads that failed.",
+			Name: "divvy_config_load_failures_total",
+			Help: "Loads that failed.",
 		}),
 	}
-	m.register(healthCollector{p}, memoryCollector{p}, accountCollector{p}, panicCollector{p}, m.evaluating, m.queue, m.wait, m.evaluation, m.slowSeconds,
-		m.configHash, m.successful, m.lastSuccess, m.loadFailures)
+
+	m.register(healthCollector{st}, memoryCollector{st, budget}, accountCollector{st}, panicCollector{st})
+	m.register(m.evaluating, m.queue, m.wait, m.evaluation, m.slowSeconds)
+	m.register(m.configHash, m.successful, m.lastSuccess, m.loadFailures)
 	return m
 }
 
@@ -88,6 +98,7 @@ func (m *metrics) recordLoad(err error) {
 		m.loadFailures.Inc()
 		return
 	}
+
 	m.successful.Set(1)
 	m.lastSuccess.SetToCurrentTime()
 }
@@ -117,7 +128,7 @@ func (m *metrics) recordEvaluation(id string, took time.Duration) {
 }
 
 // A healthCollector counts the components by health at collection time.
-type healthCollector struct{ p *Pipeline }
+type healthCollector struct{ store *store }
 
 var runningComponents = prometheus.NewDesc("divvy_component_controller_running_components",
 	"Components by their health.", []string{"controller_path", "controller_id", "health_type"}, nil)
@@ -129,13 +140,18 @@ func (c healthCollector) Describe(ch chan<- *prometheus.Desc) { ch <- runningCom
 func (c healthCollector) Collect(ch chan<- prometheus.Metric) {
 	type key struct{ module, health string }
 	counts := map[key]int{}
-	for _, s := range c.p.Components() {
+	for _, s := range c.store.listStates() {
 		counts[key{s.ModuleID, s.Health.State.String()}]++
 	}
-	for _, h := range []component.HealthState{component.Unknown, component.Healthy, component.Unhealthy, component.Exited} {
+
+	// The root module has a series for every state, even if no component is in it.
+	states := []component.HealthState{component.Unknown, component.Healthy, component.Unhealthy, component.Exited}
+	for _, h := range states {
 		counts[key{"", h.String()}] += 0
 	}
+
 	for k, n := range counts {
-		ch <- prometheus.MustNewConstMetric(runningComponents, prometheus.GaugeValue, float64(n), "/", k.module, k.health)
+		ch <- prometheus.MustNewConstMetric(runningComponents, prometheus.GaugeValue, float64(n),
+			"/", k.module, k.health)
 	}
 }

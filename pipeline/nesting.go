@@ -31,7 +31,8 @@ func (s *stage) stageModule(n *node, f *frame) {
 		s.markFailed(n)
 	case s.nesting.depth == maxModuleDepth:
 		s.nesting.endless = true
-		s.reportErrors(graph.At(n.Block, "%s: modules are nested more than %d levels deep; a module must not use itself", n.ID(), maxModuleDepth))
+		s.reportErrors(graph.At(n.Block, "%s: modules are nested more than %d levels deep; a module must not use itself",
+			n.ID(), maxModuleDepth))
 	default:
 		n.children = []*frame{f}
 		s.nesting.depth++
@@ -44,14 +45,18 @@ func (s *stage) stageModule(n *node, f *frame) {
 func (s *stage) stageLibrary(n *node, f *frame, content importContent) {
 	this := openImport{strings.Join(sortedNames(content.files), ", "), Hash(content.files)}
 	open := s.nesting.imports
+
 	if first := slices.Index(open, this); first >= 0 && !s.nesting.endless {
 		var cycle []string
 		for _, i := range open[first:] {
 			cycle = append(cycle, i.name)
 		}
+
 		s.nesting.endless = true
-		s.reportErrors(graph.At(n.Block, "%s: the imports form a cycle: %s -> %s; remove one of them", n.ID(), strings.Join(cycle, " -> "), this.name))
+		s.reportErrors(graph.At(n.Block, "%s: the imports form a cycle: %s -> %s; remove one of them",
+			n.ID(), strings.Join(cycle, " -> "), this.name))
 	}
+
 	s.nesting.imports = append(open, this)
 	s.stageModule(n, f)
 	s.nesting.imports = open

@@ -56,13 +56,16 @@ func tracePartialLists(n *node, args any) partialTrace {
 	if sharesDiscovery(args) {
 		t.markPartial(targetsName, partialSource{id: n.id})
 	}
+
 	if !slices.ContainsFunc(n.dependencies, func(r *node) bool { return len(r.partial) > 0 }) {
 		return t
 	}
+
 	if n.Role == graph.Argument && n.frame.caller.HasStatement(n.Label) { // the default is not used
 		t.markPartial("value", n.frame.caller.partial[n.Label])
 		return t
 	}
+
 	for _, use := range n.ListUses() {
 		if source := findPartialSource(n.frame, use.Ref); source.id != "" {
 			t.addUse(n, args, use, source)
@@ -82,10 +85,13 @@ func (t *partialTrace) addUse(n *node, args any, use graph.Use, source partialSo
 	sharer, isSharer := args.(component.TargetSharer)
 	isList := use.IsDirect && len(use.Path) == 1 // neither all exports nor a field of the list
 	isTargets := isList && use.Statement == targetsName
+	isDefault := n.Role == graph.Argument && use.Statement == "default"
+	isValue := n.Role == graph.Export || isDefault
+
 	switch {
 	case isList && n.Role == graph.Custom:
 		t.markPartial(use.Statement, source)
-	case isList && (n.Role == graph.Export || n.Role == graph.Argument && use.Statement == "default"):
+	case isList && isValue:
 		t.markPartial("value", source)
 	case isTargets && isMapper:
 		t.markPartial(mapper.MappedExport(), source)
@@ -99,9 +105,12 @@ func (t *partialTrace) addUse(n *node, args any, use graph.Use, source partialSo
 
 // markPartial marks a value as partial. Of several sources it keeps the first that is certain.
 func (t *partialTrace) markPartial(name string, source partialSource) {
-	if known, ok := t.provided[name]; source.id == "" || ok && known.awaited == "" {
+	known, ok := t.provided[name]
+	hasCertainSource := ok && known.awaited == ""
+	if source.id == "" || hasCertainSource {
 		return
 	}
+
 	if t.provided == nil {
 		t.provided = partialLists{}
 	}
@@ -133,6 +142,7 @@ func selectExports(module *node, path []string) []*node {
 	if len(path) == 0 {
 		return slices.SortedFunc(maps.Values(exports), func(a, b *node) int { return a.order - b.order })
 	}
+
 	if export := exports[path[0]]; export != nil {
 		return []*node{export}
 	}
@@ -145,6 +155,7 @@ func (m partialMisuse) toDiagnostic(n *node) diag.Diagnostic {
 	if m.needsClustering {
 		remedy = "add clustering { enabled = true } to " + n.id
 	}
+
 	return m.use.Errorf("%s has only a part of the targets on each node, because %s has clustering enabled; "+
 		"%s, or use a second discovery component without clustering", m.use, m.source.id, remedy)
 }

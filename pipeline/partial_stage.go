@@ -14,14 +14,17 @@ import (
 func (s *stage) checkPartialLists(n *node, args any) {
 	isClusteringUnknown := false
 	if args == nil && n.Role == graph.Component {
-		args, isClusteringUnknown = reflect.Zero(n.Kind.Arguments()).Interface(), n.HasStatement(clusteringName)
+		args = reflect.Zero(n.Kind.Arguments()).Interface()
+		isClusteringUnknown = n.HasStatement(clusteringName)
 	}
+
 	t := tracePartialLists(n, args)
 	if sharesDiscovery(args) {
 		t.provided[targetsName] = partialSource{n.id, s.findAwaitedInput(n, clusteringName, visitedSet{})}
 	}
 	n.partial = t.provided
 	n.sharing = sharingState{sharesDiscovery: sharesDiscovery(args), hasPartialTargets: t.isReader}
+
 	for _, m := range t.misuses {
 		if !m.needsClustering || !isClusteringUnknown {
 			s.reportMisuse(n, m)
@@ -32,10 +35,12 @@ func (s *stage) checkPartialLists(n *node, args any) {
 // reportMisuse fails the load, unless a clustering block depends on an input that is still
 // missing. In that case n waits for the input, and a dry run warns.
 func (s *stage) reportMisuse(n *node, m partialMisuse) {
-	d, awaited := m.toDiagnostic(n), m.source.awaited
+	d := m.toDiagnostic(n)
+	awaited := m.source.awaited
 	if awaited == "" && m.needsClustering {
 		awaited = s.findAwaitedInput(n, clusteringName, visitedSet{})
 	}
+
 	switch {
 	case awaited == "":
 		s.reportErrors(diag.Diagnostics{d})
@@ -44,7 +49,8 @@ func (s *stage) reportMisuse(n *node, m partialMisuse) {
 		d.Message = "depending on " + awaited + ", " + d.Message
 		s.addWarning(d)
 	default:
-		n.pending, n.evalError = cmp.Or(n.pending, awaited), d.Message
+		n.pending = cmp.Or(n.pending, awaited)
+		n.evalError = d.Message
 	}
 }
 
@@ -52,20 +58,23 @@ func (s *stage) reportMisuse(n *node, m partialMisuse) {
 type visitedSet map[*node]bool
 
 // findAwaitedInput names a missing input of one top-level statement of n, or returns "". Unlike
-// Pipeline.findMissingExport, it follows each argument of a module separately.
+// store.findMissingExport, it follows each argument of a module separately.
 func (s *stage) findAwaitedInput(n *node, statement string, seen visitedSet) string {
 	if s.dryRun && n.HasUnsetVariable(statement) {
 		return "the environment"
 	}
+
 	for _, use := range n.ListUses() {
 		if use.Statement != statement {
 			continue
 		}
+
 		to := n.frame.findNode(use.To)
 		inputs := []*node{to}
 		if to.exportNodes() != nil {
 			inputs = selectExports(to, use.Path)
 		}
+
 		for _, input := range inputs {
 			if awaited := s.findAwaitedValue(input, seen); awaited != "" {
 				return awaited
@@ -81,6 +90,7 @@ func (s *stage) findAwaitedValue(n *node, seen visitedSet) string {
 		return ""
 	}
 	seen[n] = true
+
 	switch {
 	case n.Role == graph.Argument && n.frame.caller.HasStatement(n.Label):
 		return s.findAwaitedInput(n.frame.caller, n.Label, seen)
@@ -88,7 +98,7 @@ func (s *stage) findAwaitedValue(n *node, seen visitedSet) string {
 		return s.findAwaitedInput(n, "default", seen)
 	case n.Role == graph.Export:
 		return s.findAwaitedInput(n, "value", seen)
-	case n.inst == nil || !s.p.hasExported(n.inst):
+	case n.inst == nil || !s.store.hasExported(n.inst):
 		return n.id
 	}
 	return ""
@@ -102,7 +112,10 @@ func (s *stage) recordSharing(n *node) {
 	if n.inst == nil || !n.inst.built {
 		return
 	}
-	if old := s.p.tree.byID(n.id); n.pending != "" && old != nil && old.inst == n.inst {
+
+	old := s.store.currentTree().byID(n.id)
+	keepsArguments := n.pending != "" && old != nil && old.inst == n.inst
+	if keepsArguments {
 		next = old.sharing
 		t := partialTrace{provided: n.partial}
 		for name, source := range old.partial {
@@ -110,5 +123,6 @@ func (s *stage) recordSharing(n *node) {
 		}
 		n.partial = t.provided
 	}
+
 	s.tree.setSharing(n, next)
 }

@@ -10,14 +10,12 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/internal/telemetry/redact"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
@@ -62,32 +60,22 @@ type Pipeline struct {
 	lang    *graph.Language
 	log     *slog.Logger
 	metrics *metrics
-	wake    chan struct{} // signals new entries in dirty or dueRechecks
 
-	collector *componentCollector
+	store     *store
+	evaluator evaluator
+	host      *instanceHost
+	changes   *changeQueue
+	starts    *startTracker
 
-	// loadLock serialises all changes to the running components. It is held across calls into
-	// components, which must not block.
-	loadLock chanMutex
-	phase    phase
-	sources  map[string][]byte    // of the running configuration
-	applied  map[string]any       // arguments of the global configuration blocks
-	stopping map[string]*instance // removed components that may not have exited yet
-	runs     sync.WaitGroup       // goroutines that run instances
+	liveEnabled atomic.Bool // live debugging is enabled
 
-	// mu guards the fields below, and the values in nodes and instances. It is held briefly, and
-	// never across a call into a component.
-	mu          sync.Mutex
-	liveEnabled bool  // live debugging is enabled
-	tree        *tree // the running configuration; nil before the first load
-	ready       bool  // a load has succeeded
-
-	startedAt  atomic.Pointer[time.Time] // of the first components; nil before
-	hasStarted atomic.Bool
-	dirty      map[*instance]time.Time
-
-	rechecks    map[*node]bool // nodes whose defects will be checked again
-	dueRechecks []*node        // nodes whose recheck timer has fired
+	// loadLock serialises all changes to the running components, and guards the fields below. It is
+	// held across calls into components, which must not block.
+	loadLock   chanMutex
+	sources    map[string][]byte // of the running configuration
+	blocks     *blockSet
+	runner     *runner
+	propagator *propagator
 }
 
 // A chanMutex is a lock that may be held for seconds while components stop. Unlike a sync.Mutex, it
@@ -100,15 +88,6 @@ func (m chanMutex) Lock() { m <- struct{}{} }
 // Unlock releases the lock.
 func (m chanMutex) Unlock() { <-m }
 
-// A phase is the lifecycle state of a Pipeline.
-type phase uint8
-
-const (
-	idle phase = iota // Run has not been called
-	running
-	stopped
-)
-
 // New returns a Pipeline without a configuration.
 func New(cfg Config) *Pipeline {
 	cfg.applyDeprecated()
@@ -118,18 +97,40 @@ func New(cfg Config) *Pipeline {
 	if cfg.Env.Registry == nil {
 		cfg.Env.Registry = prometheus.NewRegistry()
 	}
+
 	p := &Pipeline{
 		cfg:      cfg,
 		lang:     newLanguage(cfg),
 		log:      cfg.Env.Log,
-		wake:     make(chan struct{}, 1),
-		rechecks: map[*node]bool{},
+		store:    &store{},
+		changes:  newChangeQueue(),
 		loadLock: make(chanMutex, 1),
-		applied:  map[string]any{},
-		stopping: map[string]*instance{},
-		dirty:    map[*instance]time.Time{},
+		blocks:   newBlockSet(cfg.Blocks, cfg.Env.Log),
 	}
-	p.metrics, p.collector = newMetrics(p), newComponentCollector(cfg.Env.Registry)
+	p.metrics = newMetrics(cfg.Env.Registry, p.store, cfg.Memory)
+	p.evaluator = evaluator{store: p.store, secrets: cfg.Secrets}
+	p.starts = &startTracker{store: p.store}
+	p.runner = newRunner(p.starts)
+
+	p.host = &instanceHost{
+		env:         cfg.Env,
+		sendMessage: cfg.SendMessage,
+		handOver:    cfg.HandOver,
+		memory:      cfg.Memory,
+		collector:   newComponentCollector(cfg.Env.Registry),
+		store:       p.store,
+		changes:     p.changes,
+		loadLock:    p.loadLock,
+	}
+	p.propagator = &propagator{
+		store:     p.store,
+		changes:   p.changes,
+		evaluator: p.evaluator,
+		blocks:    p.blocks,
+		runner:    p.runner,
+		metrics:   p.metrics,
+		log:       p.log,
+	}
 	return p
 }
 
@@ -139,8 +140,12 @@ func newLanguage(cfg Config) *graph.Language {
 	for i, b := range cfg.Blocks {
 		blocks[i] = component.Kind{Name: b.Name, Arguments: func() reflect.Type { return b.Arguments }}
 	}
+
 	return graph.NewLanguage(graph.Words{
-		Kinds: cfg.Kinds, Imports: Imports(cfg.Kinds), Blocks: blocks, Level: cfg.Level,
+		Kinds:   cfg.Kinds,
+		Imports: Imports(cfg.Kinds),
+		Blocks:  blocks,
+		Level:   cfg.Level,
 	})
 }
 
@@ -153,83 +158,78 @@ var errStopped = errors.New("the collector is shutting down")
 func (p *Pipeline) Load(sources map[string][]byte) error {
 	p.loadLock.Lock()
 	defer p.loadLock.Unlock()
+
 	err := p.loadLocked(sources)
 	p.metrics.recordLoad(err)
 	if err != nil {
 		return err
 	}
+
 	p.metrics.recordConfigHash(sources, p.cfg.ClusterName)
 	return nil
 }
 
 // loadLocked stages and commits sources. The caller must hold loadLock.
 func (p *Pipeline) loadLocked(sources map[string][]byte) error {
-	if p.phase == stopped {
+	if p.runner.phase == stopped {
 		return errStopped
 	}
+
 	p.metrics.evaluating.Set(1)
 	defer p.metrics.evaluating.Set(0)
+
 	s := p.newStage(sources)
-	if s.stageRoot(); len(s.ds) == 0 {
+	s.stageRoot()
+	if len(s.ds) == 0 {
 		p.commit(s)
 	}
-	if len(s.ds) > 0 {
+	if len(s.ds) > 0 { // from the stage or from the commit
 		s.discard()
 		return &Problems{Diagnostics: graph.Summary(s.ds), Sources: s.allSources}
 	}
+
 	p.sources = maps.Clone(sources)
 	return nil
 }
 
 // Ready reports whether a configuration has been loaded.
-func (p *Pipeline) Ready() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.ready
-}
+func (p *Pipeline) Ready() bool { return p.store.currentTree() != nil }
 
 // ReceiveMessage passes a message from another node to the component with the given ID. The message
 // is dropped if the component does not exist or does not receive messages.
 func (p *Pipeline) ReceiveMessage(component, from string, message []byte) {
-	if r, s, ok := p.findRunning(component); ok {
-		_ = s.Call(func() error { r.ReceiveMessage(from, message); return nil })
+	r, supervisor, ok := p.store.findRunning(component)
+	if !ok {
+		return
 	}
+
+	_ = supervisor.Call(func() error {
+		r.ReceiveMessage(from, message)
+		return nil
+	})
 }
 
 // ReceiveBacklog passes a request from another node to the component with the given ID.
 func (p *Pipeline) ReceiveBacklog(ctx context.Context, component string, request []byte) error {
-	r, s, ok := p.findRunning(component)
+	r, supervisor, ok := p.store.findRunning(component)
 	if !ok {
 		return fmt.Errorf("there is no component %.100q", component)
 	}
-	return s.Call(func() error { return r.ReceiveBacklog(ctx, request) })
+	return supervisor.Call(func() error { return r.ReceiveBacklog(ctx, request) })
 }
 
 // Handler returns the HTTP handler of the component with the given ID, or nil.
 func (p *Pipeline) Handler(id string) http.Handler {
-	if r, s, ok := p.findRunning(id); ok {
-		if h := r.Handler(); h != nil {
-			return s.Handle(h)
-		}
+	r, supervisor, ok := p.store.findRunning(id)
+	if !ok {
+		return nil
 	}
-	return nil
-}
 
-// runningOf returns the instance with the given ID, if it is built.
-func (p *Pipeline) runningOf(id string) (component.Running, bool) {
-	r, _, ok := p.findRunning(id)
-	return r, ok
-}
-
-// findRunning is like runningOf, and also returns the supervisor.
-func (p *Pipeline) findRunning(id string) (component.Running, *supervise.Supervisor, bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	n := p.tree.byID(id)
-	if n == nil || n.inst == nil || !n.inst.built {
-		return component.Running{}, nil, false
+	h := r.Handler()
+	if h == nil {
+		return nil
 	}
-	return n.inst.running, n.inst.generation.supervisor, true
+	return supervisor.Handle(h)
 }
 
 // sortedNames returns the names of sources in the order in which they are read.

@@ -6,7 +6,7 @@ import "slices"
 // cluster's work. A built component with partial targets is always ready, because this node's part
 // may be empty.
 func (p *Pipeline) Primed(id string) bool {
-	r, built := p.runningOf(id)
+	r, _, built := p.store.findRunning(id)
 	return built && (r.Primed() || p.HasPartialTargets(id))
 }
 
@@ -16,17 +16,26 @@ func (p *Pipeline) Primed(id string) bool {
 // which must not delay the others.
 func (p *Pipeline) Unprimed() []string {
 	var ids []string
-	for _, n := range p.currentTree().listComponents() {
-		if n.inst == nil {
-			continue
-		}
-		p.mu.Lock()
-		r, built, defective := n.inst.running, n.inst.built, len(n.defects) > 0
-		p.mu.Unlock()
-		if !built && !defective || built && !r.Primed() && !p.HasPartialTargets(n.id) {
+	for _, n := range p.store.currentTree().listComponents() {
+		if n.inst != nil && p.store.isUnprimed(n) {
 			ids = append(ids, n.id)
 		}
 	}
+
 	slices.Sort(ids)
 	return ids
+}
+
+// isUnprimed reports whether Unprimed lists n, which must have an instance.
+func (st *store) isUnprimed(n *node) bool {
+	st.mu.Lock()
+	r := n.inst.running
+	built := n.inst.built
+	defective := len(n.defects) > 0
+	st.mu.Unlock()
+
+	if !built {
+		return !defective
+	}
+	return !r.Primed() && !st.hasPartialTargets(n.id)
 }

@@ -36,6 +36,7 @@ func Render(w io.Writer, err error) error {
 	if errors.As(err, &p) {
 		return graph.Render(w, p.Sources, p.Diagnostics)
 	}
+
 	_, werr := fmt.Fprintf(w, "Error: %v\n", err)
 	return werr
 }

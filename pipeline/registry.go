@@ -36,10 +36,14 @@ type registry struct {
 }
 
 func newRegistry(collector *componentCollector, path, id string, log *slog.Logger) *registry {
-	labels := prometheus.Labels{pathLabel: path, idLabel: id}
 	r := &registry{
-		collector: collector, path: path, id: id, labels: labels, pairs: makeLabelPairs(path, id),
-		log: log, all: map[string]*safeCollector{},
+		collector: collector,
+		path:      path,
+		id:        id,
+		labels:    prometheus.Labels{pathLabel: path, idLabel: id},
+		pairs:     makeLabelPairs(path, id),
+		log:       log,
+		all:       map[string]*safeCollector{},
 	}
 	collector.addRegistry(r)
 	return r
@@ -47,9 +51,12 @@ func newRegistry(collector *componentCollector, path, id string, log *slog.Logge
 
 // Register registers c and remembers it for clear.
 func (r *registry) Register(c prometheus.Collector) error {
-	key, s := descriptorKey(c), &safeCollector{Collector: c, log: r.log}
+	key := descriptorKey(c)
+	s := &safeCollector{Collector: c, log: r.log}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	switch {
 	case r.all == nil:
 		return nil
@@ -61,6 +68,7 @@ func (r *registry) Register(c prometheus.Collector) error {
 		}
 		r.all[key] = s
 	}
+
 	r.list = nil
 	return nil
 }
@@ -68,11 +76,14 @@ func (r *registry) Register(c prometheus.Collector) error {
 // Unregister removes the collector that has the same descriptors as c.
 func (r *registry) Unregister(c prometheus.Collector) bool {
 	key := descriptorKey(c)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.all[key] == nil {
 		return false
 	}
+
 	delete(r.all, key)
 	r.list = nil
 	return r.collector.parent.Unregister(&placeholder{c, r.labels})
@@ -85,6 +96,7 @@ func descriptorKey(c prometheus.Collector) string {
 	for d := range supervise.Iterate(c.Describe) {
 		descriptors = append(descriptors, d.String())
 	}
+
 	slices.Sort(descriptors)
 	return strings.Join(slices.Compact(descriptors), "")
 }
@@ -102,6 +114,7 @@ func (r *registry) MustRegister(cs ...prometheus.Collector) {
 func (r *registry) listCollectors() []*safeCollector {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.list == nil {
 		r.list = slices.AppendSeq(slices.Clone(r.unchecked), maps.Values(r.all))
 	}
@@ -112,10 +125,14 @@ func (r *registry) listCollectors() []*safeCollector {
 // the next generation of the component has the same metrics.
 func (r *registry) clear() {
 	r.collector.removeRegistry(r)
+
 	r.mu.Lock()
 	all := r.all
-	r.all, r.unchecked, r.list = nil, nil, nil
+	r.all = nil
+	r.unchecked = nil
+	r.list = nil
 	r.mu.Unlock()
+
 	for _, s := range all {
 		r.collector.parent.Unregister(&placeholder{s.Collector, r.labels})
 	}

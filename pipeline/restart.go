@@ -39,7 +39,7 @@ type panicRecord struct {
 }
 
 func (i *instance) newGeneration() *generation {
-	log := i.p.log.With("component", i.id)
+	log := i.host.env.Log.With("component", i.id)
 	ctx, cancel := context.WithCancel(accounting.NewContext(context.Background(), i.flow.Ledger()))
 	s := supervise.New(log, func(p *supervise.Panic, restart bool) {
 		i.recordPanic(p)
@@ -47,13 +47,15 @@ func (i *instance) newGeneration() *generation {
 			cancel()
 		}
 	})
+
 	return &generation{
-		registry:   newRegistry(i.p.collector, componentPath(i.id), localID(i.id), log),
-		supervisor: s, ctx: supervise.NewContext(ctx, s),
+		registry:   newRegistry(i.host.collector, componentPath(i.id), localID(i.id), log),
+		supervisor: s,
+		ctx:        supervise.NewContext(ctx, s),
 	}
 }
 
-// recordPanic does not use Pipeline.mu, which the goroutine that has panicked may hold.
+// recordPanic does not use store.mu, which the goroutine that has panicked may hold.
 func (i *instance) recordPanic(p *supervise.Panic) {
 	i.panicsMu.Lock()
 	defer i.panicsMu.Unlock()
@@ -69,7 +71,8 @@ func (i *instance) loadPanics() panicRecord {
 // run runs the component until ctx is done or it exits, and restarts it after a panic.
 func (i *instance) run(ctx context.Context) {
 	var err error
-	for retry := (backoff.Backoff{Min: minRestartBackoff, Max: maxRestartBackoff}); ; {
+	retry := backoff.Backoff{Min: minRestartBackoff, Max: maxRestartBackoff}
+	for {
 		g, running := i.loadGeneration()
 		started := time.Now()
 		done := g.start(ctx, running)
@@ -77,32 +80,39 @@ func (i *instance) run(ctx context.Context) {
 		case err = <-done:
 		case <-g.ctx.Done():
 		}
-		if g.ctx.Err() == nil {
+
+		if g.ctx.Err() == nil { // no panic needs a restart
 			break
 		}
+
 		if time.Since(started) >= reportPanicFor {
 			retry.Reset()
 		}
-		if err = nil; !i.restart(ctx, done, &retry) {
+		err = nil
+		restarted := i.restart(ctx, done, &retry)
+		if !restarted {
 			break
 		}
 	}
+
 	g, _ := i.loadGeneration()
 	g.registry.clear()
+
+	isCleanExit := err == nil || errors.Is(err, context.Canceled)
 	switch {
-	case ctx.Err() != nil && (err == nil || errors.Is(err, context.Canceled)):
+	case ctx.Err() != nil && isCleanExit:
 		i.setHealth(component.Exited, Stopped)
 	case err != nil:
 		i.setHealth(component.Exited, "exited: "+err.Error())
-		i.p.log.Error("component exited", "component", i.id, "err", err)
+		i.host.env.Log.Error("component exited", "component", i.id, "err", err)
 	default:
 		i.setHealth(component.Exited, "exited")
 	}
 }
 
 func (i *instance) loadGeneration() (*generation, component.Running) {
-	i.p.mu.Lock()
-	defer i.p.mu.Unlock()
+	i.host.store.mu.Lock()
+	defer i.host.store.mu.Unlock()
 	return i.generation, i.running
 }
 
@@ -112,9 +122,11 @@ func (g *generation) start(ctx context.Context, running component.Running) <-cha
 	done := make(chan error, 1)
 	go func() {
 		defer close(done)
+
 		runCtx, cancel := context.WithCancel(g.ctx)
 		defer cancel()
 		defer context.AfterFunc(ctx, cancel)()
+
 		defer g.supervisor.Recover()
 		done <- running.Run(runCtx)
 	}()
@@ -127,17 +139,21 @@ func (i *instance) restart(ctx context.Context, done <-chan error, retry *backof
 	due := time.After(retry.Next())
 	built := i.rebuild(ctx, true)
 	i.setHealth(component.Unhealthy, "restarting after a "+i.loadPanics().message)
+
 	select {
 	case <-done:
-	case <-time.After(i.p.cfg.Env.Drain + stopGracePeriod):
-		i.p.log.Error("the component has not stopped after its panic; restart divvy if it stays unhealthy", "component", i.id)
+	case <-time.After(i.host.env.Drain + stopGracePeriod):
+		i.host.env.Log.Error("the component has not stopped after its panic; restart divvy if it stays unhealthy",
+			"component", i.id)
 	}
+
 	for {
 		select {
 		case <-due:
 		case <-ctx.Done():
 			return false
 		}
+
 		if built || i.rebuild(ctx, false) {
 			i.setHealth(component.Healthy, "started")
 			return true
@@ -150,17 +166,21 @@ func (i *instance) restart(ctx context.Context, done <-chan error, retry *backof
 // discard it replaces one that is built.
 func (i *instance) rebuild(ctx context.Context, discard bool) bool {
 	select {
-	case i.p.loadLock <- struct{}{}:
-		defer i.p.loadLock.Unlock()
+	case i.host.loadLock <- struct{}{}:
+		defer i.host.loadLock.Unlock()
 	case <-ctx.Done(): // the holder of loadLock may be waiting for this instance
 		return false
 	}
-	if ctx.Err() != nil || i.built && !discard {
+
+	isAlreadyRebuilt := i.built && !discard
+	if ctx.Err() != nil || isAlreadyRebuilt {
 		return ctx.Err() == nil
 	}
-	i.p.mu.Lock()
+
+	i.host.store.mu.Lock()
 	i.built = false
-	i.p.mu.Unlock()
+	i.host.store.mu.Unlock()
+
 	err := i.build(i.args)
 	if err != nil {
 		i.setEvalError(fmt.Sprintf("cannot restart after a %s: %v", i.loadPanics().message, err))
@@ -176,22 +196,24 @@ func addPanics(h component.Health, r panicRecord) component.Health {
 	return component.Health{State: component.Unhealthy, Message: "recovered from a " + r.message, Since: r.last}
 }
 
-var panicsDesc = prometheus.NewDesc("divvy_component_panics_total", "Panics that were recovered.", []string{"component_path", "component_id"}, nil)
+var panicsDesc = prometheus.NewDesc("divvy_component_panics_total", "Panics that were recovered.",
+	[]string{"component_path", "component_id"}, nil)
 
 // A panicCollector reports the components that have panicked.
-type panicCollector struct{ p *Pipeline }
+type panicCollector struct{ store *store }
 
 // Describe implements prometheus.Collector.
 func (panicCollector) Describe(ch chan<- *prometheus.Desc) { ch <- panicsDesc }
 
 // Collect implements prometheus.Collector.
 func (c panicCollector) Collect(ch chan<- prometheus.Metric) {
-	for _, n := range c.p.currentTree().listComponents() {
+	for _, n := range c.store.currentTree().listComponents() {
 		if n.inst == nil {
 			continue
 		}
 		if count := n.inst.loadPanics().count; count > 0 {
-			ch <- prometheus.MustNewConstMetric(panicsDesc, prometheus.CounterValue, float64(count), componentPath(n.id), localID(n.id))
+			ch <- prometheus.MustNewConstMetric(panicsDesc, prometheus.CounterValue, float64(count),
+				componentPath(n.id), localID(n.id))
 		}
 	}
 }

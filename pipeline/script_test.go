@@ -177,7 +177,7 @@ func (s *scriptRunner) run() {
 func (s *scriptRunner) phase() phase {
 	s.p.loadLock.Lock()
 	defer s.p.loadLock.Unlock()
-	return s.p.phase
+	return s.p.runner.phase
 }
 
 func (s *scriptRunner) stop() string {
@@ -193,9 +193,9 @@ func (s *scriptRunner) stop() string {
 func (s *scriptRunner) waitUntilIdle() {
 	for s.cancel != nil {
 		s.p.loadLock.Lock()
-		s.p.mu.Lock()
-		isIdle := len(s.p.dirty) == 0
-		s.p.mu.Unlock()
+		s.p.changes.mu.Lock()
+		isIdle := len(s.p.changes.dirty) == 0
+		s.p.changes.mu.Unlock()
 		s.p.loadLock.Unlock()
 		if isIdle {
 			return

@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/pipeline/graph"
@@ -16,48 +17,65 @@ const moduleTimeout = 20 * time.Second
 // HasStarted reports whether the components of the first configuration have tried to open their
 // ports. That includes those that still wait for a value, however long that takes. Once it is true,
 // it stays true.
-func (p *Pipeline) HasStarted() bool {
-	if p.hasStarted.Load() {
+func (p *Pipeline) HasStarted() bool { return p.starts.hasStarted() }
+
+// A startTracker decides when the first components have started. It is safe for concurrent use.
+type startTracker struct {
+	store *store
+
+	since atomic.Pointer[time.Time] // the start of the timeouts; nil before the first components start
+	done  atomic.Bool
+}
+
+// recordStart starts the timeouts. Only the first call has an effect.
+func (t *startTracker) recordStart() { t.since.CompareAndSwap(nil, new(time.Now())) }
+
+// hasStarted implements Pipeline.HasStarted.
+func (t *startTracker) hasStarted() bool {
+	if t.done.Load() {
 		return true
 	}
-	since := p.startedAt.Load()
+	since := t.since.Load()
 	if since == nil {
 		return false
 	}
 
-	components := p.currentTree().listComponents()
-	if slices.ContainsFunc(components, p.isWaitingListener) {
-		p.startedAt.Store(new(time.Now())) // its own start has not begun
+	components := t.store.currentTree().listComponents()
+	if slices.ContainsFunc(components, t.isWaitingListener) {
+		t.since.Store(new(time.Now())) // its own start has not begun
 		return false
 	}
-	if time.Since(*since) < moduleTimeout && slices.ContainsFunc(p.currentTree().nodes, p.isWaitingModule) {
+	if time.Since(*since) < moduleTimeout && slices.ContainsFunc(t.store.currentTree().nodes, t.isWaitingModule) {
 		return false
 	}
-	if time.Since(*since) < startTimeout && slices.ContainsFunc(components, p.isStarting) {
+	if time.Since(*since) < startTimeout && slices.ContainsFunc(components, t.isStarting) {
 		return false
 	}
 
-	p.hasStarted.Store(true)
+	t.done.Store(true)
 	return true
 }
 
 // isWaitingListener reports whether n will open ports once it has its arguments.
-func (p *Pipeline) isWaitingListener(n *node) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return n.inst != nil && n.Kind.OpensPorts && !n.inst.built && len(n.defects) == 0
+func (t *startTracker) isWaitingListener(n *node) bool {
+	t.store.mu.Lock()
+	defer t.store.mu.Unlock()
+
+	isListener := n.inst != nil && n.Kind.OpensPorts
+	return isListener && !n.inst.built && len(n.defects) == 0
 }
 
 // isWaitingModule reports whether n is a module or a foreach whose content is still being fetched.
-func (p *Pipeline) isWaitingModule(n *node) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (t *startTracker) isWaitingModule(n *node) bool {
+	t.store.mu.Lock()
+	defer t.store.mu.Unlock()
+
 	isModule := n.From != nil || n.Role == graph.Foreach
 	return isModule && n.pending != "" && len(n.children) == 0
 }
 
 // isStarting reports whether n is about to open its ports.
-func (p *Pipeline) isStarting(n *node) bool {
-	r, built := p.runningOf(n.id)
+func (t *startTracker) isStarting(n *node) bool {
+	r, _, built := t.store.findRunning(n.id)
 	return built && !r.HasStarted()
 }

@@ -40,47 +40,55 @@ func (s ComponentState) DebugInfo() any {
 }
 
 // Components returns the components of all modules, in evaluation order. It takes linear time.
-func (p *Pipeline) Components() []ComponentState {
-	t := p.currentTree()
+func (p *Pipeline) Components() []ComponentState { return p.store.listStates() }
+
+// listStates implements Pipeline.Components.
+func (st *store) listStates() []ComponentState {
+	t := st.currentTree()
 	nodes := t.listComponents()
 	out := make([]ComponentState, len(nodes))
 	for i, n := range nodes {
-		out[i] = p.snapshotNode(t, n)
+		out[i] = st.snapshotNode(t, n)
 	}
 	return out
 }
 
 // Component returns the component with the given ID, or false.
 func (p *Pipeline) Component(id string) (ComponentState, bool) {
-	t := p.currentTree()
+	t := p.store.currentTree()
 	if n := t.byID(id); n != nil && n.isComponent() {
-		return p.snapshotNode(t, n), true
+		return p.store.snapshotNode(t, n), true
 	}
 	return ComponentState{}, false
 }
 
-// currentTree returns the running tree, or nil.
-func (p *Pipeline) currentTree() *tree {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.tree
-}
-
 // snapshotNode returns a snapshot of n, which is in t.
-func (p *Pipeline) snapshotNode(t *tree, n *node) ComponentState {
-	s := ComponentState{ID: n.id, Name: n.Name, Label: n.Label, LocalID: n.Node.ID(), ModuleID: n.frame.id}
+func (st *store) snapshotNode(t *tree, n *node) ComponentState {
+	l := t.links()[n]
+	s := ComponentState{
+		ID:           n.id,
+		Name:         n.Name,
+		Label:        n.Label,
+		LocalID:      n.Node.ID(),
+		ModuleID:     n.frame.id,
+		ReferencesTo: l.referencesTo,
+		ReferencedBy: l.referencedBy,
+		DataFlowTo:   l.dataFlowTo,
+	}
 	for _, f := range n.children {
 		s.ModuleIDs = append(s.ModuleIDs, f.id)
 	}
-	l := t.links()[n]
-	s.ReferencesTo, s.ReferencedBy, s.DataFlowTo = l.referencesTo, l.referencedBy, l.dataFlowTo
+
 	if n.inst != nil {
-		p.fillInstanceState(n, &s)
+		st.fillInstanceState(n.inst, &s)
 		return s
 	}
-	s.Exports = p.loadExports(n)
-	p.mu.Lock()
-	defer p.mu.Unlock()
+
+	s.Exports = st.loadExports(n)
+
+	st.mu.Lock()
+	defer st.mu.Unlock()
+
 	s.Arguments = n.value
 	switch misuse := findBoundaryMisuse(n); {
 	case misuse != "":
@@ -96,15 +104,28 @@ func (p *Pipeline) snapshotNode(t *tree, n *node) ComponentState {
 	return s
 }
 
-// fillInstanceState copies the state of n's instance to s.
-func (p *Pipeline) fillInstanceState(n *node, s *ComponentState) {
-	p.mu.Lock()
-	i := n.inst
-	evalError, defect := i.evalError, i.defect
-	s.Health, s.Arguments, s.Exports = i.health, i.args, i.exports
-	s.debug, s.instanceBuilt = i.running, i.built
-	s.Data, s.Passed = i.kind.Data, i.flow.Count()
-	p.mu.Unlock()
+// formatWaitMessage returns the health message of a pending node.
+func formatWaitMessage(n *node) string {
+	if n.evalError != "" {
+		return "waiting for " + n.pending + ": " + n.evalError
+	}
+	return "waiting for " + n.pending
+}
+
+// fillInstanceState copies the state of i to s.
+func (st *store) fillInstanceState(i *instance, s *ComponentState) {
+	st.mu.Lock()
+	evalError := i.evalError
+	defect := i.defect
+	s.Health = i.health
+	s.Arguments = i.args
+	s.Exports = i.exports
+	s.debug = i.running
+	s.instanceBuilt = i.built
+	s.Data = i.kind.Data
+	s.Passed = i.flow.Count()
+	st.mu.Unlock()
+
 	if _, isImport := s.Exports.(importContent); isImport {
 		s.Exports = nil
 	}
@@ -112,6 +133,8 @@ func (p *Pipeline) fillInstanceState(n *node, s *ComponentState) {
 		s.Health = cmp.Or(defect, evalError, s.Health)
 		return
 	}
+
+	// These calls enter the component, so they are made without the lock.
 	s.HasHandler = s.debug.Handler() != nil
 	if own, ok := s.debug.Health(); ok && s.Health.State == component.Healthy {
 		s.Health = own
@@ -119,7 +142,9 @@ func (p *Pipeline) fillInstanceState(n *node, s *ComponentState) {
 			s.Health.Since = time.Now()
 		}
 	}
-	s.Health = addRejections(addPanics(s.Health, i.loadPanics()), i.memory.LoadRejections())
+
+	s.Health = addPanics(s.Health, i.loadPanics())
+	s.Health = addRejections(s.Health, i.memory.LoadRejections())
 	if !evalError.Since.IsZero() && s.Health.State < component.Unhealthy {
 		s.Health = evalError
 	}

@@ -20,7 +20,7 @@ type tree struct {
 	ids        map[string]*node  // by full ID
 	dependants map[*node][]*node // inverse of node.dependencies
 
-	discoverySharers int // running components that share discovery; Pipeline.mu guards it
+	discoverySharers int // running components that share discovery; store.mu guards it
 
 	// The following results are computed on first use, after the tree is complete.
 	links        func() map[*node]*links  // see computeLinks
@@ -30,8 +30,8 @@ type tree struct {
 // A node is a block with its value. If a declare block is instantiated twice, each block in it has
 // two nodes that share one *graph.Node.
 //
-// Writing a field that Pipeline.mu guards also requires Pipeline.loadLock. Either lock is enough
-// for reading.
+// Writing a field that store.mu guards also requires Pipeline.loadLock. Either lock is enough for
+// reading.
 type node struct {
 	*graph.Node
 	id           string // unique in the tree: <module>/<local ID>
@@ -43,7 +43,7 @@ type node struct {
 
 	partial partialLists // Pipeline.loadLock guards it
 
-	// Pipeline.mu guards the following fields.
+	// store.mu guards the following fields.
 	pending   string             // ID of the node that it waits for; "" if it does not wait
 	value     any                // Custom: arguments by name; Argument, Export, Config, Foreach: the value
 	evalError string             // "" if the last evaluation succeeded
@@ -88,6 +88,7 @@ func (t *tree) listComponents() []*node {
 	if t == nil {
 		return nil
 	}
+
 	var out []*node
 	for _, n := range t.nodes {
 		if n.isComponent() {
@@ -111,6 +112,7 @@ func (t *tree) add(n *node) {
 	n.order = len(t.nodes)
 	t.nodes = append(t.nodes, n)
 	t.ids[n.id] = n
+
 	for _, r := range n.dependencies {
 		t.dependants[r] = append(t.dependants[r], n)
 	}
@@ -169,6 +171,7 @@ func setVariable(vars graph.Vars, name string, value any) {
 		}
 		at = next
 	}
+
 	at[parts[len(parts)-1]] = value
 }
 

@@ -19,12 +19,17 @@ func Check(cfg Config, sources map[string][]byte) (warnings *Problems, err error
 }
 
 func checkSources(cfg Config, sources map[string][]byte, export func(Evaluated) any) (warnings *Problems, err error) {
-	cfg.Env.Registry, cfg.Env.Log = nil, nil
+	cfg.Env.Registry = nil
+	cfg.Env.Log = nil
 	s := New(cfg).newStage(sources)
-	s.dryRun, s.export = true, export
-	if s.stageRoot(); len(s.ds) > 0 {
+	s.dryRun = true
+	s.export = export
+
+	s.stageRoot()
+	if len(s.ds) > 0 {
 		return nil, &Problems{Diagnostics: graph.Summary(s.ds), Sources: s.allSources}
 	}
+
 	s.warnOfMissingImports()
 	if len(s.warnings) == 0 {
 		return nil, nil
@@ -37,6 +42,7 @@ func checkSources(cfg Config, sources map[string][]byte, export func(Evaluated) 
 func (s *stage) warnOfMissingImports() {
 	known := graph.Places{}
 	known.Add(s.warnings)
+
 	for _, n := range s.tree.nodes {
 		if n.Role == graph.Import && len(n.children) == 0 && !known.In(n.Block) {
 			d := graph.At(n.Block, "cannot check the declarations of %s: divvy fetches it when it runs", n.ID())[0]

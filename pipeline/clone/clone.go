@@ -73,6 +73,7 @@ func (c *Copy) Fetch(ctx context.Context) error {
 	if isCommit(c.Source.Revision) && c.Version() == c.Source.Revision {
 		return nil // a commit does not change
 	}
+
 	ref, version, err := c.Source.resolveRevision(ctx)
 	switch {
 	case err != nil:
@@ -82,19 +83,23 @@ func (c *Copy) Fetch(ctx context.Context) error {
 	case version == c.rejected:
 		return c.rejectedErr
 	}
+
 	fresh := filepath.Join(c.Dir, "new")
 	defer os.RemoveAll(fresh)
 	if err := errors.Join(os.RemoveAll(fresh), os.MkdirAll(c.Dir, 0o750)); err != nil {
 		return err
 	}
+
 	if err := c.Source.clone(ctx, ref, fresh); err != nil {
 		return fmt.Errorf("clone %s: %w", c.Source.Revision, err)
 	}
 	if err := os.RemoveAll(filepath.Join(fresh, git.GitDirName)); err != nil {
 		return err
 	}
+
 	if err := c.Check(fresh); err != nil {
-		c.rejected, c.rejectedErr = version, fmt.Errorf("version %.7s: %w", version, err)
+		c.rejected = version
+		c.rejectedErr = fmt.Errorf("version %.7s: %w", version, err)
 		return c.rejectedErr
 	}
 	return c.activateVersion(fresh, version)
@@ -102,19 +107,25 @@ func (c *Copy) Fetch(ctx context.Context) error {
 
 // activateVersion atomically makes the files in fresh current.
 func (c *Copy) activateVersion(fresh, version string) error {
-	old, files, link := c.Version(), filepath.Join(c.Dir, version), filepath.Join(c.Dir, "next")
+	old := c.Version()
+	files := filepath.Join(c.Dir, version)
+	link := filepath.Join(c.Dir, "next")
+
 	if err := errors.Join(os.RemoveAll(files), os.RemoveAll(link)); err != nil {
 		return err
 	}
 	if err := os.Rename(fresh, files); err != nil {
 		return err
 	}
+
+	// Renaming a new link over the old one replaces it in one step.
 	if err := os.Symlink(version, link); err != nil {
 		return err
 	}
 	if err := os.Rename(link, c.Root()); err != nil {
 		return err
 	}
+
 	if old != "" {
 		return os.RemoveAll(filepath.Join(c.Dir, old))
 	}
@@ -132,19 +143,34 @@ var hashPrefixPattern = regexp.MustCompile(`^[0-9a-f]{7,40}$`)
 func (s Source) resolveRevision(ctx context.Context) (plumbing.ReferenceName, string, error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	remote := git.NewRemote(memory.NewStorage(), &config.RemoteConfig{Name: git.DefaultRemoteName, URLs: []string{s.URL}})
+
+	remote := git.NewRemote(memory.NewStorage(), &config.RemoteConfig{
+		Name: git.DefaultRemoteName,
+		URLs: []string{s.URL},
+	})
 	list, err := remote.ListContext(ctx, &git.ListOptions{
-		Auth: s.Auth, InsecureSkipTLS: s.Insecure, CABundle: s.CA, ClientCert: s.ClientCert, ClientKey: s.Key,
-		ProxyOptions: s.buildProxyOptions(ctx),
+		Auth:            s.Auth,
+		InsecureSkipTLS: s.Insecure,
+		CABundle:        s.CA,
+		ClientCert:      s.ClientCert,
+		ClientKey:       s.Key,
+		ProxyOptions:    s.buildProxyOptions(ctx),
 	})
 	if err != nil {
 		return "", "", fmt.Errorf("list revisions: %w", err)
 	}
+
 	refs := map[plumbing.ReferenceName]*plumbing.Reference{}
 	for _, ref := range list {
 		refs[ref.Name()] = ref
 	}
-	for _, name := range []plumbing.ReferenceName{plumbing.NewTagReferenceName(s.Revision), plumbing.NewBranchReferenceName(s.Revision), plumbing.ReferenceName(s.Revision)} {
+
+	candidates := []plumbing.ReferenceName{
+		plumbing.NewTagReferenceName(s.Revision),
+		plumbing.NewBranchReferenceName(s.Revision),
+		plumbing.ReferenceName(s.Revision),
+	}
+	for _, name := range candidates {
 		ref := refs[name]
 		if ref != nil && ref.Type() == plumbing.SymbolicReference {
 			ref = refs[ref.Target()]
@@ -153,6 +179,7 @@ func (s Source) resolveRevision(ctx context.Context) (plumbing.ReferenceName, st
 			return ref.Name(), ref.Hash().String(), nil
 		}
 	}
+
 	if hashPrefixPattern.MatchString(s.Revision) {
 		return "", s.Revision, nil
 	}
@@ -163,25 +190,42 @@ func (s Source) resolveRevision(ctx context.Context) (plumbing.ReferenceName, st
 func (s Source) clone(ctx context.Context, ref plumbing.ReferenceName, dir string) error {
 	ctx, cancel := context.WithTimeout(ctx, cloneTimeout)
 	defer cancel()
+
 	o := &git.CloneOptions{
-		URL: s.URL, Auth: s.Auth, ReferenceName: ref, SingleBranch: true, Depth: 1, Tags: git.NoTags,
+		URL:               s.URL,
+		Auth:              s.Auth,
+		ReferenceName:     ref,
+		SingleBranch:      true,
+		Depth:             1,
+		Tags:              git.NoTags,
 		RecurseSubmodules: git.DefaultSubmoduleRecursionDepth,
-		InsecureSkipTLS:   s.Insecure, CABundle: s.CA, ClientCert: s.ClientCert, ClientKey: s.Key,
-		ProxyOptions: s.buildProxyOptions(ctx),
+		InsecureSkipTLS:   s.Insecure,
+		CABundle:          s.CA,
+		ClientCert:        s.ClientCert,
+		ClientKey:         s.Key,
+		ProxyOptions:      s.buildProxyOptions(ctx),
 	}
+
 	if ref != "" {
 		_, err := cloneChecked(ctx, dir, o)
 		return err
 	}
-	o.SingleBranch, o.Depth, o.Tags, o.NoCheckout = false, 0, git.AllTags, true // the commit may be anywhere
+
+	// The commit may be anywhere, so the whole history is needed.
+	o.SingleBranch = false
+	o.Depth = 0
+	o.Tags = git.AllTags
+	o.NoCheckout = true
 	repo, err := cloneChecked(ctx, dir, o)
 	if err != nil {
 		return err
 	}
+
 	hash, err := repo.ResolveRevision(plumbing.Revision(s.Revision))
 	if err != nil {
 		return err
 	}
+
 	tree, err := repo.Worktree()
 	if err != nil {
 		return err

@@ -74,6 +74,7 @@ func (p incomingPack) store() error {
 		return err
 	}
 	limit := baseBytes + bytesPerPackByte*size
+
 	scanner := packfile.NewScanner(io.NewSectionReader(p, 0, size))
 	deltas, err := scanObjects(scanner, limit)
 	if err != nil {
@@ -83,9 +84,11 @@ func (p incomingPack) store() error {
 	if err != nil {
 		return err
 	}
+
 	if err := packfile.WritePackfileToObjectStorage(p.storage, io.NewSectionReader(p, 0, size)); err != nil {
 		return err
 	}
+
 	if err := checkDeltaChains(p.storage.Filesystem(), checksum, deltas); err != nil {
 		return err
 	}
@@ -99,6 +102,7 @@ func scanObjects(scanner *packfile.Scanner, limit int64) (map[int64]*packfile.Ob
 	if err != nil {
 		return nil, err
 	}
+
 	deltas := map[int64]*packfile.ObjectHeader{}
 	for i := range count {
 		header, err := scanObject(scanner, limit)
@@ -117,6 +121,7 @@ func scanObject(scanner *packfile.Scanner, limit int64) (*packfile.ObjectHeader,
 	if err != nil {
 		return nil, err
 	}
+
 	var start prefixWriter
 	length, _, err := scanner.NextObject(&start)
 	if err != nil {
@@ -125,9 +130,11 @@ func scanObject(scanner *packfile.Scanner, limit int64) (*packfile.ObjectHeader,
 	if length != header.Length {
 		return nil, fmt.Errorf("the header declares %d bytes, but the content has %d", header.Length, length)
 	}
+
 	if header.Type.IsDelta() { // it starts with the sizes of its base and of its result
 		_, n := binary.Uvarint(start.bytes[:])
-		if size, m := binary.Uvarint(start.bytes[max(n, 0):]); n <= 0 || m <= 0 || size > uint64(limit) {
+		size, m := binary.Uvarint(start.bytes[max(n, 0):])
+		if n <= 0 || m <= 0 || size > uint64(limit) {
 			return nil, fmt.Errorf("the delta declares %d bytes; the limit for this pack file is %d", size, limit)
 		}
 	}
@@ -151,23 +158,28 @@ func checkDeltaChains(fs billy.Filesystem, checksum plumbing.Hash, deltas map[in
 	if len(deltas) == 0 {
 		return nil
 	}
+
 	file, err := fs.Open(fs.Join("objects", "pack", "pack-"+checksum.String()+".idx"))
 	if err != nil {
 		return err
 	}
 	defer file.Close()
+
 	index := idxfile.NewMemoryIndex()
 	if err := idxfile.NewDecoder(file).Decode(index); err != nil {
 		return err
 	}
+
 	for start, delta := range deltas {
 		for depth := 0; delta != nil; depth++ {
 			if depth > maxDeltaDepth {
 				return fmt.Errorf("the chain of deltas at offset %d has a cycle", start)
 			}
+
 			base := delta.OffsetReference
 			if delta.Type == plumbing.REFDeltaObject {
-				if base, err = index.FindOffset(delta.Reference); err != nil {
+				base, err = index.FindOffset(delta.Reference)
+				if err != nil {
 					return err
 				}
 			}
@@ -187,10 +199,13 @@ func checkTrees(s *filesystem.Storage, limit int64) error {
 	if err != nil {
 		return err
 	}
+
 	known := map[plumbing.Hash]treeSize{}
 	return trees.ForEach(func(tree plumbing.EncodedObject) error {
-		if size := measureTree(s, tree.Hash(), known); size.entries*bytesPerEntry+size.pathBytes > float64(limit) {
-			return fmt.Errorf("tree %s has %.6g files and directories, which is too many for this pack file", tree.Hash(), size.entries)
+		size := measureTree(s, tree.Hash(), known)
+		if size.entries*bytesPerEntry+size.pathBytes > float64(limit) {
+			return fmt.Errorf("tree %s has %.6g files and directories, which is too many for this pack file",
+				tree.Hash(), size.entries)
 		}
 		return nil
 	})
@@ -201,6 +216,7 @@ func measureTree(s *filesystem.Storage, hash plumbing.Hash, known map[plumbing.H
 	if ok {
 		return size
 	}
+
 	if tree, err := object.GetTree(s, hash); err == nil { // the checkout reports an invalid tree that it needs
 		for _, entry := range tree.Entries {
 			var below treeSize
@@ -211,6 +227,7 @@ func measureTree(s *filesystem.Storage, hash plumbing.Hash, known map[plumbing.H
 			size.pathBytes += float64(len(entry.Name)+1)*(1+below.entries) + below.pathBytes
 		}
 	}
+
 	known[hash] = size
 	return size
 }

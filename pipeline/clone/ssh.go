@@ -33,6 +33,7 @@ func (s Source) buildProxyOptions(ctx context.Context) transport.ProxyOptions {
 	if endpoint, err := transport.NewEndpoint(s.URL); err != nil || endpoint.Protocol != "ssh" {
 		return transport.ProxyOptions{URL: s.ProxyURL}
 	}
+
 	key := rand.Text()
 	sshDialers.Store(key, sshDialer{ctx, s.ProxyURL})
 	context.AfterFunc(ctx, func() { sshDialers.Delete(key) })
@@ -61,12 +62,14 @@ func (d sshDialer) Dial(network, address string) (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		withContext, ok := through.(proxy.ContextDialer)
 		if !ok {
 			return nil, errors.New("dial SSH server: the proxy must use SOCKS5")
 		}
 		dial = withContext.DialContext
 	}
+
 	c, err := dial(d.ctx, network, address)
 	if err == nil {
 		context.AfterFunc(d.ctx, func() { _ = c.Close() })

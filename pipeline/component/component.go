@@ -243,6 +243,7 @@ func Of[A, X any](name string, build func(Env, A) (Instance[A], error)) Kind {
 		build:     func(env Env, args any) (any, error) { return build(env, args.(A)) },
 		update:    func(instance, args any) error { return instance.(Instance[A]).Update(args.(A)) },
 	}
+
 	if k.Exports == reflect.TypeFor[None]() {
 		k.Exports = nil
 	}
@@ -278,6 +279,7 @@ func (k Kind) Listens() Kind {
 func (k Kind) Translate(name string, f func(exports any) any) Kind {
 	build := k.build
 	k.Name = name
+
 	k.build = func(env Env, args any) (any, error) {
 		export := env.Export
 		env.Export = func(exports any) { export(f(exports)) }

@@ -73,35 +73,44 @@ func listFields(t reflect.Type) []taggedField {
 	if cached, ok := taggedFields.Load(t); ok {
 		return cached.([]taggedField)
 	}
+
 	var fields []taggedField
 	for f := range t.Fields() {
 		name, flags, _ := strings.Cut(f.Tag.Get("alloy"), ",")
 		fields = append(fields, taggedField{f.Index[0], name, flags, f.Tag.Get("check")})
 	}
+
 	taggedFields.Store(t, fields)
 	return fields
 }
 
 // findBlockDefects visits nested blocks. It does not enter the values of arguments, such as targets.
 func findBlockDefects(block reflect.Value, path []string, indexes []int) (defects []Defect) {
-	if block = reflect.Indirect(block); block.Kind() != reflect.Struct {
+	block = reflect.Indirect(block)
+	if block.Kind() != reflect.Struct {
 		return nil
 	}
+
 	if finder, ok := reflect.TypeAssert[DefectFinder](block); ok {
 		for _, d := range finder.FindDefects() {
 			d.Text = strings.Join(append(slices.Clip(path), d.Text), " > ")
-			d.Path, d.Blocks = slices.Concat(path, d.Path), indexes
+			d.Path = slices.Concat(path, d.Path)
+			d.Blocks = indexes
 			defects = append(defects, d)
 		}
 	}
+
 	for _, field := range listFields(block.Type()) {
-		name, flags, value := field.name, field.flags, block.Field(field.index)
+		value := reflect.Indirect(block.Field(field.index))
 		visit := func(inner reflect.Value, index int) {
-			defects = append(defects, findBlockDefects(inner, append(slices.Clip(path), name), append(slices.Clip(indexes), index))...)
+			innerPath := append(slices.Clip(path), field.name)
+			innerIndexes := append(slices.Clip(indexes), index)
+			defects = append(defects, findBlockDefects(inner, innerPath, innerIndexes)...)
 		}
-		isBlock := strings.HasPrefix(flags, "block")
-		switch value = reflect.Indirect(value); {
-		case flags == "squash":
+
+		isBlock := strings.HasPrefix(field.flags, "block")
+		switch {
+		case field.flags == "squash":
 			defects = append(defects, findBlockDefects(value, path, indexes)...)
 		case isBlock && value.Kind() == reflect.Slice:
 			for i := range value.Len() {
@@ -110,9 +119,10 @@ func findBlockDefects(block reflect.Value, path []string, indexes []int) (defect
 		case isBlock:
 			visit(value, 0)
 		case value.Kind() == reflect.String:
-			if err := checkText(name, field.check, value.String()); err != nil {
-				d := NewDefect(err, append(slices.Clip(path), name)...)
-				d.Blocks, d.MayPass = indexes, errors.Is(err, errMissingFile)
+			if err := checkText(field.name, field.check, value.String()); err != nil {
+				d := NewDefect(err, append(slices.Clip(path), field.name)...)
+				d.Blocks = indexes
+				d.MayPass = errors.Is(err, errMissingFile)
 				defects = append(defects, d)
 			}
 		}
@@ -122,15 +132,18 @@ func findBlockDefects(block reflect.Value, path []string, indexes []int) (defect
 
 var errMissingFile = errors.New("does not exist yet")
 
+// checkText applies the check that a tag selects to the value of the argument name.
 func checkText(name, check, text string) error {
 	switch {
-	case check == "url or socket" && !strings.HasPrefix(text, "unix://"), check == "url", check == "optional url" && text != "":
+	case check == "url",
+		check == "optional url" && text != "",
+		check == "url or socket" && !strings.HasPrefix(text, "unix://"):
 		return CheckURL(text)
 	case check == "host":
 		return checkHost(text)
 	case check == "host and port" && text != "":
 		return CheckHostAndPort(text)
-	case text != "" && (check == "file" || strings.HasSuffix(name, "_file") && certificateFile.MatchString(name)):
+	case text != "" && isFileArgument(name, check):
 		if _, err := os.Stat(text); errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("the file %s %w", text, errMissingFile)
 		}
@@ -138,13 +151,24 @@ func checkText(name, check, text string) error {
 	return nil
 }
 
+// isFileArgument reports whether the value of an argument is the path of a file that must exist.
+func isFileArgument(name, check string) bool {
+	if check == "file" {
+		return true
+	}
+	return strings.HasSuffix(name, "_file") && certificateFile.MatchString(name)
+}
+
 // CheckURL requires an absolute URL for HTTP. The error does not quote it, because a password
-// cannot be recognized in an invalid URL.
+// cannot be recognised in an invalid URL.
 func CheckURL(text string) error {
-	switch u, err := url.Parse(text); {
+	u, err := url.Parse(text)
+	lower := strings.ToLower(text)
+
+	switch {
 	case text == "":
 		return errors.New("it is empty; write a URL that begins with http:// or https://")
-	case !strings.HasPrefix(strings.ToLower(text), "http://") && !strings.HasPrefix(strings.ToLower(text), "https://"):
+	case !strings.HasPrefix(lower, "http://") && !strings.HasPrefix(lower, "https://"):
 		return errors.New("it must begin with http:// or https://")
 	case err != nil:
 		return errors.New("it is not a valid URL; remove spaces and line breaks, and escape special characters")

@@ -21,7 +21,11 @@ type Derived struct {
 // Kind returns the component type that d describes.
 func (d Derived) Kind() Kind {
 	return Kind{
-		Name: d.Name, Stability: GenerallyAvailable, Arguments: d.Arguments, Exports: d.Exports, Check: d.Check,
+		Name:        d.Name,
+		Stability:   GenerallyAvailable,
+		Arguments:   d.Arguments,
+		Exports:     d.Exports,
+		Check:       d.Check,
 		findDefects: d.FindDefects,
 		build:       func(env Env, args any) (any, error) { return d.Build(env, args) },
 		update:      func(instance, args any) error { return instance.(Instance[any]).Update(args) },

@@ -11,9 +11,18 @@ import (
 // once.Tasks.
 func (e Env) Once(clustered bool) once.Config {
 	e.applyDeprecated()
-	c := once.Config{Self: e.Self, View: e.View, Lease: e.Lease, SendMessage: e.SendMessage, Reaches: e.Reaches, Log: e.Log}
+	c := once.Config{
+		Self:        e.Self,
+		View:        e.View,
+		Lease:       e.Lease,
+		SendMessage: e.SendMessage,
+		Reaches:     e.Reaches,
+		Log:         e.Log,
+	}
+
 	if !clustered {
-		c.View, c.Lease = cell.New(owner.Alone(e.Self)), nil
+		c.View = cell.New(owner.Alone(e.Self))
+		c.Lease = nil
 	}
 	return c
 }

@@ -9,7 +9,11 @@ import (
 	"github.com/grafana/alloy/syntax/token"
 )
 
-var closingBrackets = map[token.Token]token.Token{token.LCURLY: token.RCURLY, token.LBRACK: token.RBRACK, token.LPAREN: token.RPAREN}
+var closingBrackets = map[token.Token]token.Token{
+	token.LCURLY: token.RCURLY,
+	token.LBRACK: token.RBRACK,
+	token.LPAREN: token.RPAREN,
+}
 
 // findUnmatchedBracket returns an error for the first unmatched bracket. If several brackets could
 // be unclosed, the indentation decides.
@@ -17,11 +21,15 @@ func (t tokenizedSource) findUnmatchedBracket() (syntaxError, bool) {
 	var open []lexeme
 	var guess syntaxError
 	guessed := false
+
 	for i, w := range t.tokens {
 		last := len(open) - 1
-		if last >= 0 && !guessed && t.startsLine(w) && t.isOutsideBracket(i, open[last]) {
-			guess, guessed = t.describeUnclosed(open[last], w), true
+		canGuess := last >= 0 && !guessed
+		if canGuess && t.startsLine(w) && t.isOutsideBracket(i, open[last]) {
+			guess = t.describeUnclosed(open[last], w)
+			guessed = true
 		}
+
 		switch w.tok {
 		case token.LCURLY, token.LBRACK, token.LPAREN:
 			open = append(open, w)
@@ -35,10 +43,12 @@ func (t tokenizedSource) findUnmatchedBracket() (syntaxError, bool) {
 			case slices.ContainsFunc(open, matches):
 				return t.describeUnclosed(open[last], w), true
 			default:
-				return syntaxError{from: w.offset, to: w.offset + 1, message: fmt.Sprintf("this %s is unmatched; remove it, or add the opening bracket", w.tok)}, true
+				message := fmt.Sprintf("this %s is unmatched; remove it, or add the opening bracket", w.tok)
+				return syntaxError{from: w.offset, to: w.offset + 1, message: message}, true
 			}
 		}
 	}
+
 	switch {
 	case len(open) == 0:
 		return syntaxError{}, false
@@ -61,6 +71,7 @@ func (t tokenizedSource) isOutsideBracket(i int, o lexeme) bool {
 	if o.tok != token.LCURLY && w.tok == token.IDENT && t.tokens[i+1].tok == token.ASSIGN {
 		return true // the next argument
 	}
+
 	line, _ := t.lineRange(o.offset)
 	here, _ := t.lineRange(w.offset)
 	indent := len(t.source[line:]) - len(bytes.TrimLeft(t.source[line:], " \t"))
@@ -76,12 +87,15 @@ var blockTitlePattern = regexp.MustCompile(`([A-Za-z_][\w.]*(?:[ \t]*"[^"\n]*")?
 // describeUnclosed returns the error for the bracket o, which must be closed before w.
 func (t tokenizedSource) describeUnclosed(o, w lexeme) syntaxError {
 	s := syntaxError{from: o.offset, to: o.offset + 1, skipBlock: true}
+
 	line, _ := t.lineRange(o.offset)
 	subject := fmt.Sprintf("this %s", o.tok)
-	if title := blockTitlePattern.FindSubmatchIndex(t.source[line:o.offset]); title != nil && o.tok == token.LCURLY {
+	title := blockTitlePattern.FindSubmatchIndex(t.source[line:o.offset])
+	if title != nil && o.tok == token.LCURLY {
 		s.from = line + title[2]
 		subject = "the block " + string(t.source[s.from:line+title[3]])
 	}
+
 	s.message = fmt.Sprintf("%s is not closed; write %s", subject, closingBrackets[o.tok])
 	switch here, _ := t.lineRange(w.offset); {
 	case w.tok == token.EOF:

@@ -18,6 +18,7 @@ func (c checker) checkBody(b *ast.BlockStmt, t reflect.Type) {
 	if !known {
 		return
 	}
+
 	seen := map[string]bool{}
 	for _, stmt := range b.Body {
 		switch stmt := stmt.(type) {
@@ -27,6 +28,7 @@ func (c checker) checkBody(b *ast.BlockStmt, t reflect.Type) {
 			c.checkBlock(s, stmt, seen)
 		}
 	}
+
 	c.reportMissing(b, s, seen)
 }
 
@@ -34,6 +36,7 @@ func (c checker) checkAttribute(s schema, a *ast.AttributeStmt, seen map[string]
 	name := a.Name.Name
 	e, known := s.attrs[name]
 	_, isBlock := s.blocks[name]
+
 	switch {
 	case !known && isBlock:
 		c.errorAtNode(a.Name, `%q is a block; write %s { … } without "="`, name, name)
@@ -53,6 +56,7 @@ func (c checker) checkBlock(s schema, b *ast.BlockStmt, seen map[string]bool) {
 	name := b.GetBlockName()
 	e, known := s.blocks[name]
 	_, isAttr := s.attrs[name]
+
 	switch {
 	case !known && isAttr:
 		c.errorAtHeader(b, "%q is an argument; write %s = …", name, name)
@@ -110,7 +114,8 @@ func (c checker) validateLabel(b *ast.BlockStmt) bool {
 		c.errorAtHeader(b, `%s needs a label; write %s "default" { … }`, name, name)
 		return false
 	case !scanner.IsValidIdentifier(b.Label):
-		c.errorAtHeader(b, "label %q is not valid; use letters, digits and underscores, and do not start with a digit", b.Label)
+		c.errorAtHeader(b,
+			"label %q is not valid; use letters, digits and underscores, and do not start with a digit", b.Label)
 		return false
 	}
 	return true

@@ -70,15 +70,18 @@ func toDiagnostics(err error, start, end token.Pos) diag.Diagnostics {
 		p.errorAt(start, end, "%s", rewriteMessage(err.Error()))
 		return p.list
 	}
+
 	var out diag.Diagnostics
 	for _, d := range ds {
 		if strings.HasSuffix(d.Message, ", got ILLEGAL") && len(ds) > 1 {
 			continue // the character has its own diagnostic
 		}
+
 		if !d.StartPos.Valid() {
 			d.StartPos, d.EndPos = resolvePosition(start), resolvePosition(end)
 		}
-		d.Message, d.Value = rewriteMessage(strings.TrimSpace(d.Message)), ""
+		d.Message = rewriteMessage(strings.TrimSpace(d.Message))
+		d.Value = ""
 		out = append(out, d)
 	}
 	return out
@@ -91,10 +94,13 @@ var messageRewrites = []struct{ text, message string }{
 		"label %s is not valid; use letters, digits and underscores, and do not start with a digit"},
 	{"illegal character U+0023 '#'", "# does not start a comment; write // or /* … */"},
 	{"illegal character U+003A ':'", "unexpected colon; write name = value"},
-	{"expected block label, got IDENT", `the label must be in double quotes; write for example prometheus.scrape "default" { … }`},
+	{"expected block label, got IDENT",
+		`the label must be in double quotes; write for example prometheus.scrape "default" { … }`},
 	{"expected TERMINATOR, got ", "a new line is missing before this"},
-	{"missing ',' in expression list", "a comma is missing after the last item; write one, or close the list on the same line"},
-	{"missing ',' in field list", "a comma is missing after the last field; write one, or close the object on the same line"},
+	{"missing ',' in expression list",
+		"a comma is missing after the last item; write one, or close the list on the same line"},
+	{"missing ',' in field list",
+		"a comma is missing after the last field; write one, or close the object on the same line"},
 	{"time: missing unit in duration", `is a duration without a unit; write for example "15s" or "1m"`},
 	{"time: unknown unit", `is a duration with an unknown unit; the units are ns, us, ms, s, m and h`},
 	{"time: invalid duration", `is not a duration; write for example "15s" or "1h30m"`},
@@ -118,10 +124,12 @@ func trimRepeatedLiteral(message string) string {
 	if !strings.HasPrefix(message, `"`) {
 		return message
 	}
+
 	literal, err := strconv.QuotedPrefix(message)
 	if err != nil {
 		return message
 	}
+
 	rest := strings.TrimSpace(message[len(literal):])
 	if strings.Contains(rest, literal) {
 		return rest
@@ -142,49 +150,62 @@ var typeNames = strings.NewReplacer(
 // describeCapsules replaces the library's term "capsule" in a message with a description of the
 // expected type t.
 func describeCapsules(message string, t reflect.Type) string {
-	for t = derefType(t); t.Kind() == reflect.Slice || t.Kind() == reflect.Map; {
-		t = derefType(t.Elem())
-	}
-	expected := "an export of another component"
-	switch t {
-	case reflect.TypeFor[alloytypes.Secret](), reflect.TypeFor[alloytypes.OptionalSecret]():
-		expected = "a string or a secret"
-	}
-	switch strings.ToLower(t.Name()) {
-	case "receiver":
+	t = elementType(t)
+	if strings.ToLower(t.Name()) == "receiver" {
 		if single, found := strings.CutSuffix(message, " should be array, got capsule"); found {
 			return single + " should be in a list; write [" + single + "]"
 		}
-		expected = map[string]string{
-			"pyroscope": "a receiver of profiles, such as pyroscope.write.default.receiver",
-			"loki":      "a receiver of logs, such as loki.write.default.receiver",
-		}[path.Base(t.PkgPath())]
-		expected = cmp.Or(expected, "a receiver, such as prometheus.remote_write.default.receiver")
-	case "consumer":
-		expected = "an input, such as otelcol.exporter.otlp.default.input"
-	case "handler":
-		expected = "a handler, such as otelcol.auth.basic.default.handler or otelcol.storage.file.default.handler"
-	case "target":
-		expected = `a target, such as {"__address__" = "localhost:9090"}`
 	}
-	if export := map[string]string{"Receiver": ".receiver", "Consumer": ".input"}[t.Name()]; export != "" && strings.HasSuffix(message, "got object") {
+
+	export := map[string]string{"Receiver": ".receiver", "Consumer": ".input"}[t.Name()]
+	if export != "" && strings.HasSuffix(message, "got object") {
 		message += "; if it is a component, add " + export
 	}
+
+	expected := describeCapsuleType(t)
 	message = strings.Replace(message, "should be capsule", "should be "+expected, 1)
-	if before, after, found := strings.Cut(message, "expected capsule("); found {
-		_, got, _ := strings.Cut(after, "), got ")
-		got = strings.TrimSuffix(strings.TrimPrefix(got, `capsule("`), `")`)
-		converter := converterComponents[[2]string{t.String(), got}]
-		got = got[strings.LastIndexByte(got, '.')+1:]
-		if got == t.Name() {
-			got = "a receiver of other data"
-		}
-		message = before + "should be " + expected + ", got " + got
-		if converter != "" {
-			message += "; connect them with " + converter
-		}
+	before, after, isWrongCapsule := strings.Cut(message, "expected capsule(")
+	if !isWrongCapsule {
+		return message
+	}
+
+	_, got, _ := strings.Cut(after, "), got ")
+	got = strings.TrimSuffix(strings.TrimPrefix(got, `capsule("`), `")`)
+	converter := converterComponents[[2]string{t.String(), got}]
+	got = got[strings.LastIndexByte(got, '.')+1:]
+	if got == t.Name() {
+		got = "a receiver of other data"
+	}
+
+	message = before + "should be " + expected + ", got " + got
+	if converter != "" {
+		message += "; connect them with " + converter
 	}
 	return message
+}
+
+// describeCapsuleType describes the values of type t for users.
+func describeCapsuleType(t reflect.Type) string {
+	switch t {
+	case reflect.TypeFor[alloytypes.Secret](), reflect.TypeFor[alloytypes.OptionalSecret]():
+		return "a string or a secret"
+	}
+
+	switch strings.ToLower(t.Name()) {
+	case "receiver":
+		byPackage := map[string]string{
+			"pyroscope": "a receiver of profiles, such as pyroscope.write.default.receiver",
+			"loki":      "a receiver of logs, such as loki.write.default.receiver",
+		}
+		return cmp.Or(byPackage[path.Base(t.PkgPath())], "a receiver, such as prometheus.remote_write.default.receiver")
+	case "consumer":
+		return "an input, such as otelcol.exporter.otlp.default.input"
+	case "handler":
+		return "a handler, such as otelcol.auth.basic.default.handler or otelcol.storage.file.default.handler"
+	case "target":
+		return `a target, such as {"__address__" = "localhost:9090"}`
+	}
+	return "an export of another component"
 }
 
 // converterComponents names the component that converts data, by the expected and the given type.

@@ -17,6 +17,7 @@ func equal(a, b reflect.Value) bool {
 	if a.Type() != b.Type() {
 		return false
 	}
+
 	switch a.Kind() {
 	case reflect.Pointer:
 		return equalPointers(a, b)
@@ -69,6 +70,7 @@ func equalMaps(a, b reflect.Value) bool {
 	if a.IsNil() != b.IsNil() || a.Len() != b.Len() {
 		return false
 	}
+
 	for it := a.MapRange(); it.Next(); {
 		other := b.MapIndex(it.Key())
 		if !other.IsValid() || !equal(it.Value(), other) {
@@ -88,6 +90,7 @@ func isPlainData(t reflect.Type) bool {
 	if known, ok := plainDataTypes.Load(t); ok {
 		return known.(bool)
 	}
+
 	p := isPlainType(t, map[reflect.Type]bool{})
 	plainDataTypes.Store(t, p)
 	return p
@@ -98,6 +101,7 @@ func isPlainType(t reflect.Type, seen map[reflect.Type]bool) bool {
 		return true
 	}
 	seen[t] = true
+
 	switch t.Kind() {
 	case reflect.Chan, reflect.Func, reflect.Interface, reflect.UnsafePointer, reflect.Uintptr:
 		return false
@@ -116,11 +120,13 @@ func isPlainStruct(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if t.PkgPath() == "sync" || t.PkgPath() == "sync/atomic" {
 		return false
 	}
+
 	for f := range t.Fields() {
 		if _, tagged := f.Tag.Lookup("alloy"); tagged {
 			return true
 		}
 	}
+
 	for f := range t.Fields() {
 		if !isPlainType(f.Type, seen) {
 			return false

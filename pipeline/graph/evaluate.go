@@ -31,6 +31,7 @@ func Decode(b *ast.BlockStmt, t reflect.Type, vars Vars) (any, diag.Diagnostics)
 		}
 		return v.Elem().Interface(), nil
 	}
+
 	if ds := Examine(b, t, vars, nil); len(ds) > 0 {
 		return nil, ds
 	}
@@ -43,10 +44,13 @@ func (n *Node) Arguments(vars Vars) (any, diag.Diagnostics) {
 	if len(ds) > 0 {
 		return args, ds
 	}
+
 	var p reporter
-	if p.checkRanges(n.Block, n.Kind.Arguments(), vars); len(p.list) > 0 || n.Kind.Check == nil {
+	p.checkRanges(n.Block, n.Kind.Arguments(), vars)
+	if len(p.list) > 0 || n.Kind.Check == nil {
 		return args, p.list
 	}
+
 	for _, err := range flattenErrors(n.Kind.Check(args)) {
 		start, end := locateError(n.Block, err)
 		ds.Merge(toDiagnostics(err, start, end))
@@ -84,6 +88,7 @@ func checkExpression(expr ast.Expr, t reflect.Type, vars Vars) diag.Diagnostics 
 	if err == nil {
 		return nil
 	}
+
 	ds := toDiagnostics(err, ast.StartPos(expr), ast.EndPos(expr))
 	for i := range ds {
 		ds[i].Message = typeNames.Replace(describeCapsules(ds[i].Message, t))
@@ -98,14 +103,22 @@ func checkExpression(expr ast.Expr, t reflect.Type, vars Vars) diag.Diagnostics 
 // fraction would be truncated, and a negative value would wrap around.
 func checkInteger(expr ast.Expr, t reflect.Type, vars Vars) error {
 	t = derefType(t)
-	if lit, ok := expr.(*ast.LiteralExpr); ok && lit.Kind == token.STRING && t == reflect.TypeFor[time.Duration]() {
+	lit, isLiteral := expr.(*ast.LiteralExpr)
+	if isLiteral && lit.Kind == token.STRING && t == reflect.TypeFor[time.Duration]() {
 		return nil // the text has a unit, and the library's error about that is expensive
 	}
-	signed, unsigned := reflect.Zero(t).CanInt(), reflect.Zero(t).CanUint()
-	var number float64
-	if !signed && !unsigned || evaluateInto(expr, &number, vars) != nil {
+
+	signed := reflect.Zero(t).CanInt()
+	unsigned := reflect.Zero(t).CanUint()
+	if !signed && !unsigned {
 		return nil
 	}
+
+	var number float64
+	if evaluateInto(expr, &number, vars) != nil {
+		return nil
+	}
+
 	switch {
 	case number != math.Trunc(number):
 		return fmt.Errorf("%v is not a whole number", number)
@@ -117,9 +130,7 @@ func checkInteger(expr ast.Expr, t reflect.Type, vars Vars) error {
 
 // isSecretType reports whether values of type t are secrets, or lists or maps of them.
 func isSecretType(t reflect.Type) bool {
-	for t = derefType(t); t.Kind() == reflect.Slice || t.Kind() == reflect.Map; {
-		t = derefType(t.Elem())
-	}
+	t = elementType(t)
 	return t == reflect.TypeFor[alloytypes.Secret]() || t == reflect.TypeFor[alloytypes.OptionalSecret]()
 }
 
@@ -140,6 +151,7 @@ func Attempt(b *ast.BlockStmt, t reflect.Type, vars Vars) diag.Diagnostics {
 	if !known {
 		return nil
 	}
+
 	for _, stmt := range b.Body {
 		switch stmt := stmt.(type) {
 		case *ast.AttributeStmt:

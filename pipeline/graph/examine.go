@@ -43,6 +43,7 @@ func (n *Node) Depends(d diag.Diagnostic) bool {
 	if len(n.Refs) == 0 {
 		return false
 	}
+
 	inner := findInnermost(n.Block, d)
 	return slices.ContainsFunc(findSelectors(inner), func(c selector) bool {
 		return slices.ContainsFunc(n.Refs, func(r Ref) bool {
@@ -54,7 +55,8 @@ func (n *Node) Depends(d diag.Diagnostic) bool {
 // Unset reports whether n's block reads an environment variable that is not set.
 func (n *Node) Unset() bool { return len(findUnsetVariables(n.Block)) > 0 }
 
-var addressArgument = regexp.MustCompile(`(^|_)(url|uris?|server|host|address|addr|endpoint|connection_string|data_source_names?)$`)
+var addressArgument = regexp.MustCompile(
+	`(^|_)(url|uris?|server|host|address|addr|endpoint|connection_string|data_source_names?)$`)
 
 // HasUnsetAddress reports whether a server address argument reads an environment variable that is
 // not set.
@@ -94,6 +96,7 @@ func findInnermost(b *ast.BlockStmt, d diag.Diagnostic) ast.Node {
 	if i == len(b.Body) || !containsPosition(b.Body[i], d.StartPos) {
 		return b.Body
 	}
+
 	if inner, ok := b.Body[i].(*ast.BlockStmt); ok {
 		return findInnermost(inner, d)
 	}
@@ -121,10 +124,14 @@ func (x *examiner) examineBody(b *ast.BlockStmt, t reflect.Type) {
 			}
 		}
 	}
+
 	t = derefType(t)
-	if len(x.found) > before || t == nil || t.Kind() != reflect.Struct || x.known.In(b) {
+	hasErrors := len(x.found) > before
+	isStruct := t != nil && t.Kind() == reflect.Struct
+	if hasErrors || !isStruct || x.known.In(b) {
 		return
 	}
+
 	for _, err := range flattenErrors(evaluateInto(b.Body, reflect.New(t).Interface(), x.vars)) {
 		start, end := guessErrorRange(b, err.Error())
 		x.found.Merge(toDiagnostics(err, start, end))
@@ -153,6 +160,7 @@ func flattenErrors(err error) []error {
 	case !ok:
 		return []error{err}
 	}
+
 	var all []error
 	for _, e := range joined.Unwrap() {
 		all = append(all, flattenErrors(e)...)
@@ -171,10 +179,17 @@ func (n *Node) Locate(d component.Defect) diag.Diagnostic {
 		if index >= len(same) {
 			break
 		}
-		b, d.Path = same[index].(*ast.BlockStmt), d.Path[1:]
+		b = same[index].(*ast.BlockStmt)
+		d.Path = d.Path[1:]
 	}
+
 	start, end := locateError(b, d.Mistake)
-	return diag.Diagnostic{Severity: diag.SeverityLevelError, StartPos: start.Position(), EndPos: end.Position(), Message: d.Text}
+	return diag.Diagnostic{
+		Severity: diag.SeverityLevelError,
+		StartPos: start.Position(),
+		EndPos:   end.Position(),
+		Message:  d.Text,
+	}
 }
 
 // locateError returns the range in b that err refers to. It follows the path of a component.Mistake
@@ -182,6 +197,7 @@ func (n *Node) Locate(d component.Defect) diag.Diagnostic {
 func locateError(b *ast.BlockStmt, err error) (start, end token.Pos) {
 	var m component.Mistake
 	errors.As(err, &m)
+
 	for _, name := range m.Path {
 		for _, stmt := range b.Body {
 			switch stmt := stmt.(type) {
@@ -205,6 +221,7 @@ func locateError(b *ast.BlockStmt, err error) (start, end token.Pos) {
 func guessErrorRange(b *ast.BlockStmt, message string) (start, end token.Pos) {
 	c := candidate{start: b.NamePos, end: headerEnd(b)}
 	words := strings.FieldsFunc(message, func(r rune) bool { return strings.ContainsRune(" \t\n\"'`,:;().=>", r) })
+
 	for level := []*ast.BlockStmt{b}; len(level) > 0; {
 		var next []*ast.BlockStmt
 		for _, outer := range level {
@@ -247,6 +264,7 @@ func (c *candidate) considerStatement(stmt ast.Stmt, words []string, message str
 		named := slices.Contains(words, stmt.Name.Name)
 		quoted := findQuotedLiteral(stmt.Value, message)
 		start, end := ast.StartPos(stmt.Value), ast.EndPos(stmt.Value)
+
 		switch {
 		case named && !isConstant(stmt.Value):
 			c.keepIfBetter(namedAndReferring, start, end)
@@ -263,7 +281,7 @@ func (c *candidate) considerStatement(stmt ast.Stmt, words []string, message str
 // keepIfBetter makes the text from start to end the candidate if its score is higher.
 func (c *candidate) keepIfBetter(score int, start, end token.Pos) {
 	if score > c.score {
-		c.score, c.start, c.end = score, start, end
+		*c = candidate{start: start, end: end, score: score}
 	}
 }
 
@@ -274,6 +292,7 @@ func findQuotedLiteral(expr ast.Expr, message string) ast.Node {
 		if len(lit.Value) <= 2 {
 			continue
 		}
+
 		text := lit.Value[1 : len(lit.Value)-1]
 		if strings.Contains(message, `"`+text+`"`) || strings.Contains(message, "`"+text+"`") {
 			return lit

@@ -20,8 +20,11 @@ var ownFunctions = func() Vars {
 	encoding["from_yaml"] = explainErrors(encoding["from_yaml"].(decodeFunc), true)
 
 	return Vars{
-		"string": strings, "format": formatValues,
-		"encoding": encoding, "json_decode": encoding["from_json"], "yaml_decode": encoding["from_yaml"],
+		"string":      strings,
+		"format":      formatValues,
+		"encoding":    encoding,
+		"json_decode": encoding["from_json"],
+		"yaml_decode": encoding["from_yaml"],
 	}
 }()
 

@@ -36,6 +36,7 @@ func NewLanguage(w Words) *Language {
 		}
 		return byName
 	}
+
 	return &Language{kinds: index(w.Kinds), imports: index(w.Imports), blocks: index(w.Blocks), level: w.Level}
 }
 

@@ -17,8 +17,11 @@ const (
 
 // findExceededLimit returns an error for the first position at which source exceeds a limit.
 func findExceededLimit(source []byte) (f syntaxError, found bool) {
-	operators, illegal, total := []int{0}, 0, 0 // operators has a count for each open bracket
+	operators := []int{0} // a count for each open bracket
+	total := 0
+	illegal := 0
 	s := scanner.New(token.NewFile(""), source, func(token.Pos, string) { illegal++ }, 0)
+
 	for {
 		pos, tok, _ := s.Scan()
 		last := len(operators) - 1
@@ -26,23 +29,28 @@ func findExceededLimit(source []byte) (f syntaxError, found bool) {
 		case token.EOF:
 			return syntaxError{}, false
 		case token.COMMA, token.TERMINATOR:
-			total, operators[last] = total-operators[last], 0
+			total -= operators[last]
+			operators[last] = 0
 		case token.RCURLY, token.RBRACK, token.RPAREN:
 			if last > 0 {
-				total, operators = total-operators[last], operators[:last]
+				total -= operators[last]
+				operators = operators[:last]
 			}
 		case token.LCURLY:
 			operators = append(operators, 0)
 		case token.LBRACK, token.LPAREN: // they may index or call the value before them
 			operators[last]++
-			total, operators = total+1, append(operators, 0)
+			total++
+			operators = append(operators, 0)
 		default:
 			if tok.IsOperator() {
 				operators[last]++
 				total++
 			}
 		}
-		switch f.from = min(pos.Offset(), len(source)); {
+
+		f.from = min(pos.Offset(), len(source))
+		switch {
 		case len(operators) > maxBrackets:
 			f.message = fmt.Sprintf("more than %d brackets are open here; close some, or split the expression", maxBrackets)
 		case total > maxOperators:

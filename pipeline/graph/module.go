@@ -125,34 +125,34 @@ func Parse(names []string, sources map[string][]byte) (ast.Body, diag.Diagnostic
 func ParseFile(name string, source []byte) (file *ast.File, ds diag.Diagnostics) {
 	defer func() {
 		if r := recover(); r != nil {
-			file, ds = nil, diag.Diagnostics{{Severity: diag.SeverityLevelError, Message: name + ": cannot be parsed"}}
+			file = nil
+			ds = diag.Diagnostics{{Severity: diag.SeverityLevelError, Message: name + ": cannot be parsed"}}
 		}
 	}()
+
+	errorAt := func(offset int, message string) diag.Diagnostics {
+		pos := positionIn(name, source, offset)
+		return diag.Diagnostics{{Severity: diag.SeverityLevelError, StartPos: pos, EndPos: pos, Message: message}}
+	}
 	if at := findInvalidByte(source); at >= 0 {
-		pos := positionIn(name, source, at)
-		return nil, diag.Diagnostics{{
-			Severity: diag.SeverityLevelError, StartPos: pos, EndPos: pos,
-			Message: "the file is not UTF-8 text; save it as UTF-8",
-		}}
+		return nil, errorAt(at, "the file is not UTF-8 text; save it as UTF-8")
 	}
 	if at := findBareCarriageReturn(source); at >= 0 {
-		pos := positionIn(name, source, at)
-		return nil, diag.Diagnostics{{
-			Severity: diag.SeverityLevelError, StartPos: pos, EndPos: pos,
-			Message: "the lines of the file end in a carriage return (CR) alone; save it with LF or CR LF",
-		}}
+		return nil, errorAt(at, "the lines of the file end in a carriage return (CR) alone; save it with LF or CR LF")
 	}
 	if f, found := findExceededLimit(source); found {
 		if ds := diagnoseYAML(name, source); len(ds) > 0 {
 			return nil, ds
 		}
-		pos := positionIn(name, source, f.from)
-		return nil, diag.Diagnostics{{Severity: diag.SeverityLevelError, StartPos: pos, EndPos: pos, Message: f.message}}
+		return nil, errorAt(f.from, f.message)
 	}
+
 	file, err := parser.ParseFile(name, source)
 	if err == nil {
 		return file, nil
 	}
+
+	// The parser's own errors are used only if there is no more specific diagnosis.
 	if ds := diagnoseYAML(name, source); len(ds) > 0 {
 		return nil, ds
 	}
@@ -185,7 +185,8 @@ func findBareCarriageReturn(source []byte) int {
 func findInvalidByte(source []byte) int {
 	for at := 0; at < len(source); {
 		r, size := utf8.DecodeRune(source[at:])
-		if r == 0 || r == utf8.RuneError && size == 1 {
+		isInvalid := r == utf8.RuneError && size == 1
+		if r == 0 || isInvalid {
 			return at
 		}
 		at += size

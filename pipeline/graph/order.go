@@ -42,6 +42,7 @@ func (w *dependencyWalk) visit(n *Node) {
 		w.reportCycle(w.path[slices.Index(w.path, n):])
 		return
 	}
+
 	w.state[n] = active
 	w.path = append(w.path, n)
 	for _, o := range n.After {
@@ -49,6 +50,7 @@ func (w *dependencyWalk) visit(n *Node) {
 			w.visit(o)
 		}
 	}
+
 	w.path = w.path[:len(w.path)-1]
 	w.state[n] = done
 	w.done = append(w.done, n)
@@ -61,6 +63,7 @@ func (w *dependencyWalk) reportCycle(path []*Node) {
 		n.Unsound = true
 		ids = append(ids, n.ID())
 	}
+
 	start, end := path[0].Block.NamePos, headerEnd(path[0].Block)
 	next := path[1%len(path)]
 	for _, c := range findSelectors(path[0].Block.Body) {
@@ -69,5 +72,6 @@ func (w *dependencyWalk) reportCycle(path []*Node) {
 			break
 		}
 	}
+
 	w.errorAt(start, end, "cycle: %s; remove one of these references", strings.Join(ids, " → "))
 }

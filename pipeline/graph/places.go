@@ -30,11 +30,11 @@ func (p Places) In(n ast.Node) bool {
 	if len(p) == 0 {
 		return false
 	}
+
 	from, to := resolvePosition(ast.StartPos(n)), resolvePosition(ast.EndPos(n))
+	isInside := func(offset int) bool { return offset >= from.Offset && offset <= to.Offset }
 	for line := from.Line; line <= to.Line; line++ {
-		if slices.ContainsFunc(p[fileLine{from.Filename, line}], func(offset int) bool {
-			return offset >= from.Offset && offset <= to.Offset
-		}) {
+		if slices.ContainsFunc(p[fileLine{from.Filename, line}], isInside) {
 			return true
 		}
 	}

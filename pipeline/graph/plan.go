@@ -23,30 +23,38 @@ type planner struct {
 // references and sorts them.
 func (p *planner) planModule(body ast.Body, parent *Module, s scope, vars ...string) *Module {
 	m := &Module{
-		scope: s, parent: parent, vars: append(vars, "module_path"),
-		byID: map[string]*Node{}, declares: map[string]*Declare{}, imports: map[string]*Node{},
-		unknown: map[string]bool{},
+		scope:    s,
+		parent:   parent,
+		vars:     append(vars, "module_path"),
+		byID:     map[string]*Node{},
+		declares: map[string]*Declare{},
+		imports:  map[string]*Node{},
+		unknown:  map[string]bool{},
 	}
 	if parent != nil && s == templateScope {
 		m.vars = append(m.vars, parent.vars...)
 	}
+
 	var blocks []*ast.BlockStmt
 	for _, stmt := range body {
 		switch stmt := stmt.(type) {
 		case *ast.AttributeStmt:
-			p.errorAtNode(stmt.Name, "argument %q is outside of any block; move it into the block that it belongs to", stmt.Name.Name)
+			p.errorAtNode(stmt.Name, "argument %q is outside of any block; move it into the block that it belongs to",
+				stmt.Name.Name)
 		case *ast.BlockStmt:
 			if !p.addDefinition(m, stmt) {
 				blocks = append(blocks, stmt)
 			}
 		}
 	}
+
 	for _, d := range slices.SortedFunc(maps.Values(m.declares), bySource) {
 		p.planDeclare(d)
 	}
 	for _, b := range blocks {
 		p.addNode(m, b)
 	}
+
 	nodes := slices.SortedFunc(maps.Values(m.byID), func(a, b *Node) int { return compareBlocks(a.Block, b.Block) })
 	for _, n := range nodes {
 		p.resolveReferences(n)
@@ -73,6 +81,7 @@ func (p *planner) addDefinition(m *Module, b *ast.BlockStmt) bool {
 	if name != "declare" && !isImport {
 		return false
 	}
+
 	c := checker{p.reporter}
 	switch {
 	case m.scope == templateScope:
@@ -87,7 +96,8 @@ func (p *planner) addDefinition(m *Module, b *ast.BlockStmt) bool {
 	case isImport:
 		n := &Node{Role: Import, Name: name, Label: b.Label, Block: b, Kind: kind, Module: m}
 		c.checkBody(b, kind.Arguments())
-		m.byID[n.ID()], m.imports[b.Label] = n, n
+		m.byID[n.ID()] = n
+		m.imports[b.Label] = n
 	default:
 		m.declares[b.Label] = &Declare{Name: b.Label, Block: b, Scope: m}
 	}
@@ -104,14 +114,17 @@ func (p *planner) planDeclare(d *Declare) {
 	if d.Body != nil || d.planning {
 		return
 	}
+
 	d.planning = true
 	p.stack = append(p.stack, d)
+
 	before := len(p.list)
 	d.Body = p.planModule(d.Block.Body, d.Scope, declareScope)
 	if d.Scope.scope == libraryScope {
 		d.Faults = slices.Clone(p.list[before:])
 		p.list = p.list[:before]
 	}
+
 	p.stack = p.stack[:len(p.stack)-1]
 	d.planning = false
 }
@@ -127,10 +140,12 @@ func (p *planner) addNode(m *Module, b *ast.BlockStmt) {
 		p.reportDuplicate(b, other.Block)
 		return
 	}
+
 	if t := typeOf(n); t != nil {
 		checker{p.reporter}.checkBody(b, t)
 	}
 	m.byID[n.ID()] = n
+
 	switch n.Role {
 	case Custom:
 		p.planCustom(n)
@@ -147,6 +162,7 @@ func (p *planner) classifyBlock(m *Module, b *ast.BlockStmt) *Node {
 	n := &Node{Name: name, Label: b.Label, Block: b, Module: m}
 	kind, isKind := p.kinds[name]
 	config, isConfig := p.blocks[name]
+
 	switch {
 	case m.scope == libraryScope:
 		p.errorAtHeader(b, "%s is not allowed in an imported file; only declare and import blocks are", formatTitle(b))
@@ -156,22 +172,25 @@ func (p *planner) classifyBlock(m *Module, b *ast.BlockStmt) *Node {
 	case isConfig:
 		return p.classifyConfig(n, config)
 	case name == "foreach":
-		n.Role, n.Kind = Foreach, component.Kind{Name: name}
-		isKind, kind = true, n.Kind
+		n.Role = Foreach
+		n.Kind = component.Kind{Name: name}
 	case p.findCustom(n):
-		n.Role, isKind = Custom, false
+		n.Role = Custom
 	case !isKind:
 		p.reportUnknown(m, b)
 		return nil
 	default:
 		if other := m.findShadowingBlock(name); other != nil {
-			p.errorAtHeader(b, "%s is hidden by %s at %s; give that another label", name, formatTitle(other), resolvePosition(other.NamePos))
+			p.errorAtHeader(b, "%s is hidden by %s at %s; give that another label",
+				name, formatTitle(other), resolvePosition(other.NamePos))
 			return nil
 		}
-		n.Role, n.Kind = Component, kind
+		n.Role = Component
+		n.Kind = kind
 	}
-	if isKind && kind.Stability < p.level {
-		p.errorAtHeader(b, "%s is %s; to use it, start with --stability.level=%s", name, kind.Stability, kind.Stability)
+
+	if level := n.Kind.Stability; n.Role != Custom && level < p.level {
+		p.errorAtHeader(b, "%s is %s; to use it, start with --stability.level=%s", name, level, level)
 		return nil
 	}
 	if !(checker{p.reporter}).validateLabel(b) {
@@ -189,6 +208,7 @@ func (p *planner) classifyArgumentOrExport(n *Node) *Node {
 	if !(checker{p.reporter}).validateLabel(n.Block) {
 		return nil
 	}
+
 	n.Role = Argument
 	if n.Name == "export" {
 		n.Role = Export
@@ -200,13 +220,16 @@ func (p *planner) classifyArgumentOrExport(n *Node) *Node {
 func (p *planner) classifyConfig(n *Node, kind component.Kind) *Node {
 	switch {
 	case n.Module.scope != rootScope:
-		p.errorAtHeader(n.Block, "%s configures the whole collector and is not allowed in a module; move it to the top level", formatTitle(n.Block))
+		p.errorAtHeader(n.Block, "%s configures the whole collector and is not allowed in a module; move it to the top level",
+			formatTitle(n.Block))
 		return nil
 	case n.Label != "":
 		p.errorAtHeader(n.Block, "%s takes no label; remove %q", n.Name, n.Label)
 		return nil
 	}
-	n.Role, n.Kind = Config, kind
+
+	n.Role = Config
+	n.Kind = kind
 	return n
 }
 
@@ -221,13 +244,16 @@ func (p *planner) reportUnknown(m *Module, b *ast.BlockStmt) {
 		}
 		return names
 	})
+
 	switch {
 	case hint != "":
 		p.errorAtHeader(b, "unknown component %q%s", name, hint)
 	case !strings.Contains(name, "."):
 		p.errorAtHeader(b, "unknown block %q; the name of a component has a dot, as in prometheus.scrape", name)
 	case namespace == "module":
-		p.errorAtHeader(b, "%s was a component of Grafana Agent; write import.%s, and use the components that the module declares", name, rest)
+		p.errorAtHeader(b,
+			"%s was a component of Grafana Agent; write import.%s, and use the components that the module declares",
+			name, rest)
 	case !slices.Contains(alloyNamespaces, namespace):
 		p.errorAtHeader(b, "unknown component %q; if a module declares it, import that with the label %q", name, namespace)
 	default:
@@ -241,7 +267,8 @@ const maxSuggestions = 100
 
 // suggestName is like didYouMean, but limited by maxSuggestions.
 func (p *planner) suggestName(name string, candidates func() []string) string {
-	if p.suggested++; p.suggested > maxSuggestions {
+	p.suggested++
+	if p.suggested > maxSuggestions {
 		return ""
 	}
 	return didYouMean(name, candidates())
@@ -292,6 +319,7 @@ func (p *planner) planCustom(n *Node) {
 		p.reportRecursion(n)
 		return
 	}
+
 	p.planDeclare(n.Declare)
 	for _, o := range n.Declare.Body.Outer {
 		n.addDependency(o)
@@ -306,7 +334,9 @@ func (p *planner) reportRecursion(n *Node) {
 		path = append(path, d.Name)
 	}
 	path = append(path, n.Declare.Name)
-	p.errorAtHeader(n.Block, "declare %q contains itself: %s; remove this block", n.Declare.Name, strings.Join(path, " → "))
+
+	p.errorAtHeader(n.Block, "declare %q contains itself: %s; remove this block",
+		n.Declare.Name, strings.Join(path, " → "))
 }
 
 // planForeach plans the template of n.
@@ -321,12 +351,14 @@ func (p *planner) planForeach(n *Node) {
 	if template == nil || expr == nil {
 		return // reported by the checker
 	}
+
 	name, _ := Value(expr, nil)
 	v, ok := name.(string)
 	if !ok || !isConstant(expr) {
 		p.errorAtNode(expr, "var is the name by which the template refers to an item; write it as a string")
 		return
 	}
+
 	n.Template = p.planModule(template.Body, n.Module, templateScope, v)
 	for _, o := range n.Template.Outer {
 		n.addDependency(o)
@@ -344,6 +376,7 @@ func (n *Node) addDependency(o *Node) {
 			m.Outer = append(m.Outer, o)
 		}
 	}
+
 	if !slices.Contains(n.After, o) {
 		n.After = append(n.After, o)
 	}

@@ -54,6 +54,7 @@ func (r *reporter) checkRanges(b *ast.BlockStmt, t reflect.Type, vars Vars) {
 			if name == "queue_size" && b.GetBlockName() == "sending_queue" {
 				continue // that queue is on disk
 			}
+
 			evaluate := func(to any) bool { return evaluateInto(stmt.Value, to, vars) == nil }
 			if want := findRange(name, derefType(s.attrs[name].typ), evaluate); want != "" {
 				r.errorAtNode(stmt.Value, "%s must be %s", name, want)
@@ -66,36 +67,63 @@ func (r *reporter) checkRanges(b *ast.BlockStmt, t reflect.Type, vars Vars) {
 
 // findRange returns the range of an argument if its value is outside, or else "".
 func findRange(name string, t reflect.Type, evaluate func(to any) bool) string {
-	var (
-		duration time.Duration
-		count    float64
-		size     string
-	)
-	if t == reflect.TypeFor[time.Duration]() && !toleranceName.MatchString(name) && evaluate(&duration) {
-		if duration != 0 && duration < minDuration && (duration > 0 || periodName.MatchString(name)) {
-			return "at least " + minDuration.String()
-		}
-		if name == "max_connection_age" && duration < 0 { // gRPC panics at the first connection
-			return "at least 0s"
-		}
-		if name == "decision_wait" && duration > maxDecisionWait {
-			return "at most " + maxDecisionWait.String()
+	if t == reflect.TypeFor[time.Duration]() && !toleranceName.MatchString(name) {
+		if want := findDurationRange(name, evaluate); want != "" {
+			return want
 		}
 	}
-	if limit, limited := maxCounts[name]; limited && evaluate(&count) && (count < 0 || count > limit) {
-		return fmt.Sprintf("between 0 and %.0f", limit)
+
+	var count float64
+	if limit, limited := maxCounts[name]; limited && evaluate(&count) {
+		if count < 0 || count > limit {
+			return fmt.Sprintf("between 0 and %.0f", limit)
+		}
 	}
 	if limit, limited := maxOptionalCounts[name]; limited && evaluate(&count) && count > limit {
 		return fmt.Sprintf("at most %.0f", limit)
 	}
-	if minimum, limited := minBufferBytes[name]; limited && evaluate(&size) {
-		n, err := units.ParseBase2Bytes(size)
-		if evaluate(&count) { // a number without a unit
-			n, err = units.Base2Bytes(min(count, 2*float64(maxBufferBytes))), nil
-		}
-		if err == nil && (n < minimum || n > maxBufferBytes) {
-			return fmt.Sprintf("between %s and %s", minimum, maxBufferBytes)
-		}
+
+	if minimum, limited := minBufferBytes[name]; limited {
+		return findSizeRange(minimum, evaluate)
+	}
+	return ""
+}
+
+// findDurationRange is findRange for a duration.
+func findDurationRange(name string, evaluate func(to any) bool) string {
+	var duration time.Duration
+	if !evaluate(&duration) {
+		return ""
+	}
+
+	switch {
+	case duration > 0 && duration < minDuration, duration < 0 && periodName.MatchString(name):
+		return "at least " + minDuration.String()
+	case name == "max_connection_age" && duration < 0: // gRPC panics at the first connection
+		return "at least 0s"
+	case name == "decision_wait" && duration > maxDecisionWait:
+		return "at most " + maxDecisionWait.String()
+	}
+	return ""
+}
+
+// findSizeRange is findRange for the size of a buffer.
+func findSizeRange(minimum units.Base2Bytes, evaluate func(to any) bool) string {
+	var text string
+	if !evaluate(&text) {
+		return ""
+	}
+
+	size, err := units.ParseBase2Bytes(text)
+	var count float64
+	if evaluate(&count) { // a number without a unit
+		size = units.Base2Bytes(min(count, 2*float64(maxBufferBytes)))
+	} else if err != nil {
+		return ""
+	}
+
+	if size < minimum || size > maxBufferBytes {
+		return fmt.Sprintf("between %s and %s", minimum, maxBufferBytes)
 	}
 	return ""
 }

@@ -43,6 +43,7 @@ func (f *selectorFinder) Visit(n ast.Node) ast.Visitor {
 	if !ok {
 		return f
 	}
+
 	f.list = append(f.list, selector{names: names, start: ast.StartPos(expr), end: ast.EndPos(expr)})
 	return nil
 }
@@ -112,6 +113,7 @@ func (f *unsetFinder) Visit(n ast.Node) ast.Visitor {
 	if name := strings.Join(names, "."); name != "sys.env" && name != "env" {
 		return f
 	}
+
 	for _, arg := range call.Args {
 		name, _ := Value(arg, nil)
 		text, _ := name.(string)

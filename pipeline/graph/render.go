@@ -26,21 +26,25 @@ func Render(w io.Writer, sources map[string][]byte, ds diag.Diagnostics) error {
 	for name, source := range sources {
 		lines[name] = strings.Split(string(source), "\n")
 	}
+
 	for i, d := range ds {
 		if i > 0 && d.Value == "" {
 			b.WriteByte('\n')
 		}
+
 		kind := "Error"
 		if d.Severity == diag.SeverityLevelWarn {
 			kind = "Warning"
 		}
 		fmt.Fprintf(&b, "%s: %s: %s\n", kind, d.StartPos, d.Message)
+
 		if d.Value == "" {
 			renderLine(&b, lines[d.StartPos.Filename], d)
 		} else if i+1 == len(ds) || ds[i+1].Value == "" {
 			renderUnsupportedHint(&b, ds)
 		}
 	}
+
 	_, err := w.Write(b.Bytes())
 	return err
 }
@@ -51,6 +55,7 @@ func renderLine(b *bytes.Buffer, lines []string, d diag.Diagnostic) {
 	if n < 1 || n > len(lines) {
 		return
 	}
+
 	line := strings.TrimSuffix(lines[n-1], "\r")
 	from := min(max(d.StartPos.Column-1, 0), len(line))
 	to := from + 1

@@ -18,12 +18,14 @@ func (p *planner) resolveReferences(n *Node) {
 	if n.Role == Foreach {
 		b = Without(b, "template")
 	}
+
 	seen := map[string]bool{}
 	for _, c := range findSelectors(b.Body) {
 		ref, ok := p.resolveSelector(n, c)
 		if !ok || ref.To == nil {
 			continue
 		}
+
 		n.addDependency(ref.To)
 		if !seen[c.String()] {
 			n.Refs = append(n.Refs, ref)
@@ -39,6 +41,7 @@ func (p *planner) resolveSelector(from *Node, c selector) (Ref, bool) {
 	if slices.Contains(m.vars, c.names[0]) {
 		return Ref{}, true
 	}
+
 	for s := m; s != nil; s = s.parent {
 		for i := 1; i <= len(c.names); i++ {
 			if n := s.byID[strings.Join(c.names[:i], ".")]; n != nil {
@@ -50,9 +53,11 @@ func (p *planner) resolveSelector(from *Node, c selector) (Ref, bool) {
 			break
 		}
 	}
+
 	if c.isStdlib() {
 		return Ref{}, p.checkStability(c)
 	}
+
 	if m.refersToUnknownBlock(c) {
 		p.errorAt(c.start, c.end, "%q does not exist, since the component is unknown", c)
 		p.list[len(p.list)-1].Value = secondaryError
@@ -93,9 +98,12 @@ func (p *planner) suggestReference(from *Node, c selector) string {
 	if literal, known := literalSpellings[strings.ToLower(c.String())]; known {
 		return "; write " + literal
 	}
-	if p.suggested++; p.suggested > maxSuggestions {
+
+	p.suggested++
+	if p.suggested > maxSuggestions {
 		return ""
 	}
+
 	ids := from.listReferableIDs()
 	for i := len(c.names); i > 0; i-- {
 		name := strings.Join(c.names[:i], ".")
@@ -111,7 +119,9 @@ func (p *planner) suggestReference(from *Node, c selector) string {
 
 // literalSpellings maps the spellings of other languages to true, false and null.
 var literalSpellings = map[string]string{
-	"true": "true", "yes": "true", "on": "true", "false": "false", "no": "false", "off": "false", "nil": "null", "none": "null",
+	"true": "true", "yes": "true", "on": "true",
+	"false": "false", "no": "false", "off": "false",
+	"nil": "null", "none": "null",
 }
 
 // suggestLabels returns a hint for an unknown label that lists the components of that type in ids.
@@ -123,7 +133,9 @@ func (p *planner) suggestLabels(kind, label string, ids []string) string {
 		}
 	}
 	slices.Sort(labels)
-	switch maxListed := 5; {
+
+	const maxListed = 5
+	switch {
 	case len(labels) == 0:
 		return fmt.Sprintf("; add %s %q { … }", kind, label)
 	case len(labels) > maxListed:
@@ -136,7 +148,9 @@ func (p *planner) suggestLabels(kind, label string, ids []string) string {
 func (n *Node) listReferableIDs() (ids []string) {
 	for s := n.Module; s != nil; s = s.parent {
 		for id, o := range s.byID {
-			if exports := o.Role == Custom || o.Role == Argument || o.Role == Component && o.Kind.Exports != nil; exports && o != n {
+			hasExports := o.Role == Component && o.Kind.Exports != nil
+			isReferable := hasExports || o.Role == Custom || o.Role == Argument
+			if isReferable && o != n {
 				ids = append(ids, id)
 			}
 		}
@@ -169,9 +183,11 @@ func (p *planner) checkExport(ref Ref, c selector) bool {
 		p.errorAt(c.start, c.end, "%s exports nothing that can be referred to", n.ID())
 		return false
 	}
+
 	if len(ref.Path) == 0 || slices.Contains(names, ref.Path[0]) {
 		return true
 	}
+
 	slices.Sort(names)
 	hint := didYouMean(ref.Path[0], names)
 	if hint == "" {
@@ -180,6 +196,7 @@ func (p *planner) checkExport(ref Ref, c selector) bool {
 	if len(names) == 0 {
 		hint = ""
 	}
+
 	p.errorAt(c.start, c.end, "%s has no export %q%s", ref.To.ID(), ref.Path[0], hint)
 	return false
 }
@@ -194,6 +211,7 @@ func CheckCall(b *ast.BlockStmt, body *Module) diag.Diagnostics {
 			required[n.Label] = optional != true
 		}
 	}
+
 	seen := map[string]bool{}
 	for _, stmt := range b.Body {
 		switch stmt := stmt.(type) {
@@ -211,6 +229,7 @@ func CheckCall(b *ast.BlockStmt, body *Module) diag.Diagnostics {
 			seen[name] = true
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(required)) {
 		if required[name] && !seen[name] {
 			p.errorAtHeader(b, "%s needs the argument %q; add %s = …", formatTitle(b), name, name)

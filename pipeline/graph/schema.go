@@ -45,6 +45,7 @@ func schemaOf(t reflect.Type) (schema, bool) {
 	if t == nil || t.Kind() != reflect.Struct {
 		return schema{}, false
 	}
+
 	cached, ok := schemas.Load(t)
 	if !ok {
 		cached, _ = schemas.LoadOrStore(t, buildSchema(t))
@@ -61,9 +62,11 @@ func buildSchema(t reflect.Type) schema {
 	if reflect.PointerTo(t).Implements(unmarshaler) {
 		return schema{}
 	}
+
 	s := schema{attrs: map[string]schemaEntry{}, blocks: map[string]schemaEntry{}}
 	s.addFields(t)
-	s.requiredAttrs, s.requiredBlocks = listRequired(s.attrs), listRequired(s.blocks)
+	s.requiredAttrs = listRequired(s.attrs)
+	s.requiredBlocks = listRequired(s.blocks)
 	return s
 }
 
@@ -81,6 +84,7 @@ func (s *schema) addFields(t reflect.Type) {
 		if !tagged {
 			continue
 		}
+
 		name, flags, _ := strings.Cut(tag, ",")
 		e := schemaEntry{typ: derefType(f.Type), optional: strings.Contains(flags, "optional")}
 		switch kind, _, _ := strings.Cut(flags, ","); kind {
@@ -102,7 +106,8 @@ func (s *schema) addFields(t reflect.Type) {
 // addBlock adds a block. A slice of blocks may occur any number of times, including zero.
 func (s *schema) addBlock(name string, e schemaEntry) {
 	if e.typ.Kind() == reflect.Slice || e.typ.Kind() == reflect.Array {
-		e.repeatable, e.typ = true, derefType(e.typ.Elem())
+		e.repeatable = true
+		e.typ = derefType(e.typ.Elem())
 	}
 	s.blocks[name] = e
 }
@@ -117,6 +122,7 @@ func (s *schema) addEnum(name string, e schemaEntry) {
 	if !ok {
 		return
 	}
+
 	for block, b := range inner.blocks {
 		s.blocks[name+"."+block] = schemaEntry{typ: b.typ, optional: true, repeatable: true}
 	}
@@ -131,6 +137,15 @@ func (s schema) names() []string {
 func derefType(t reflect.Type) reflect.Type {
 	for t != nil && t.Kind() == reflect.Pointer {
 		t = t.Elem()
+	}
+	return t
+}
+
+// elementType returns the type of the innermost elements of lists and maps, or else t, without pointers.
+func elementType(t reflect.Type) reflect.Type {
+	t = derefType(t)
+	for t.Kind() == reflect.Slice || t.Kind() == reflect.Map {
+		t = derefType(t.Elem())
 	}
 	return t
 }

@@ -44,10 +44,14 @@ func DidYouMean(name string, candidates []string) string { return didYouMean(nam
 // findNearest returns the closest candidate that name may be a misspelling of, or "". Ties are
 // broken alphabetically.
 func findNearest(name string, candidates []string) string {
-	best, minDistance := "", 0
+	best := ""
+	minDistance := 0
 	for _, c := range slices.Sorted(slices.Values(candidates)) {
-		if d := editDistance(name, c); isMisspelling(name, c, d) && (best == "" || d < minDistance) {
-			best, minDistance = c, d
+		d := editDistance(name, c)
+		isNearer := best == "" || d < minDistance
+		if isNearer && isMisspelling(name, c, d) {
+			best = c
+			minDistance = d
 		}
 	}
 	return best
@@ -60,10 +64,12 @@ func isMisspelling(name, c string, d int) bool {
 	if d > len(name)/3+1 {
 		return false
 	}
+
 	x, y := splitWords(name), splitWords(c)
 	if len(x) != len(y) {
 		return d <= 3 && !slices.ContainsFunc(x, matchExtraNegation(y)) && !slices.ContainsFunc(y, matchExtraNegation(x))
 	}
+
 	for i := range x {
 		if !isWordTypo(x[i], y[i]) {
 			return false
@@ -83,6 +89,7 @@ func isWordTypo(a, b string) bool {
 	if len(a) > len(b) {
 		short, long = b, a
 	}
+
 	switch {
 	case a == b:
 		return true
@@ -91,6 +98,7 @@ func isWordTypo(a, b string) bool {
 	case slices.Contains(negations, strings.TrimSuffix(long, short)):
 		return false
 	}
+
 	for _, pair := range opposites {
 		if slices.Contains(pair[:], a) && slices.Contains(pair[:], b) {
 			return false
@@ -120,10 +128,14 @@ func matchExtraNegation(others []string) func(string) bool {
 // editDistance returns the number of byte insertions, deletions, substitutions and adjacent
 // transpositions that turn a into b (optimal string alignment).
 func editDistance(a, b string) int {
-	before, last, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
+	// Only three rows of the matrix are needed: the current one, and the two above it.
+	before := make([]int, len(b)+1)
+	last := make([]int, len(b)+1)
+	row := make([]int, len(b)+1)
 	for j := range last {
 		last[j] = j
 	}
+
 	for i := 1; i <= len(a); i++ {
 		row[0] = i
 		for j := 1; j <= len(b); j++ {
@@ -132,11 +144,17 @@ func editDistance(a, b string) int {
 				cost = 0
 			}
 			row[j] = min(last[j]+1, row[j-1]+1, last[j-1]+cost)
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
+
+			isTransposition := i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1]
+			if isTransposition {
 				row[j] = min(row[j], before[j-2]+1)
 			}
 		}
-		before, last, row = last, row, before
+
+		free := before
+		before = last
+		last = row
+		row = free
 	}
 	return last[len(b)]
 }

@@ -35,11 +35,14 @@ func findSyntaxErrors(name string, source []byte) diag.Diagnostics {
 		if !errors.As(err, &ds) || len(ds) == 0 {
 			break
 		}
+
 		t := lex(source)
 		s := t.findFirstError(ds)
 		found.Add(diag.Diagnostic{
-			Severity: diag.SeverityLevelError, Message: s.message,
-			StartPos: positionIn(name, source, s.from), EndPos: positionIn(name, source, max(s.from, s.to-1)),
+			Severity: diag.SeverityLevelError,
+			StartPos: positionIn(name, source, s.from),
+			EndPos:   positionIn(name, source, max(s.from, s.to-1)),
+			Message:  s.message,
 		})
 		t.blankOut(s)
 	}
@@ -81,18 +84,24 @@ func lex(source []byte) tokenizedSource {
 
 // findFirstError returns the first syntax error, given all diagnostics of the parser.
 func (t tokenizedSource) findFirstError(ds diag.Diagnostics) syntaxError {
-	d := slices.MinFunc(ds, func(a, b diag.Diagnostic) int { return cmp.Compare(a.StartPos.Offset, b.StartPos.Offset) })
 	for _, open := range ds {
 		at := min(open.StartPos.Offset, len(t.source)-1)
 		switch {
 		case open.Message == "block comment not terminated":
-			return syntaxError{from: at, to: at + 2, message: "the comment is not terminated; write */ after it", skipRest: true}
+			const message = "the comment is not terminated; write */ after it"
+			return syntaxError{from: at, to: at + 2, message: message, skipRest: true}
 		case open.Message == "string literal not terminated" && t.source[at] == '`':
-			return syntaxError{from: at, to: at + 1, message: "the string is not terminated; write a backtick after it", skipRest: true}
+			const message = "the string is not terminated; write a backtick after it"
+			return syntaxError{from: at, to: at + 1, message: message, skipRest: true}
 		}
 	}
-	if s, found := t.findUnmatchedBracket(); found && (s.from <= d.StartPos.Offset || strings.HasSuffix(d.Message, "got EOF")) {
-		return s
+
+	d := slices.MinFunc(ds, func(a, b diag.Diagnostic) int { return cmp.Compare(a.StartPos.Offset, b.StartPos.Offset) })
+	if s, found := t.findUnmatchedBracket(); found {
+		isCause := s.from <= d.StartPos.Offset || strings.HasSuffix(d.Message, "got EOF")
+		if isCause {
+			return s
+		}
 	}
 	return t.explainError(d)
 }
@@ -100,17 +109,23 @@ func (t tokenizedSource) findFirstError(ds diag.Diagnostics) syntaxError {
 // explainError converts a diagnostic of the parser to an error with a suggested fix.
 func (t tokenizedSource) explainError(d diag.Diagnostic) syntaxError {
 	at := min(d.StartPos.Offset, len(t.source))
-	i := slices.IndexFunc(t.tokens, func(w lexeme) bool { return w.offset+max(len(w.lit), 1) > at || w.tok == token.EOF })
-	current, before := t.tokens[i], t.previousToken(i)
+	i := slices.IndexFunc(t.tokens, func(w lexeme) bool {
+		return w.offset+max(len(w.lit), 1) > at || w.tok == token.EOF
+	})
+	current := t.tokens[i]
+	before := t.previousToken(i)
+	expectation, got, _ := strings.Cut(d.Message, ", got ")
+
 	s := syntaxError{from: at, to: max(d.EndPos.Offset+1, at+1), message: rewriteMessage(strings.TrimSpace(d.Message))}
-	switch expectation, got, _ := strings.Cut(d.Message, ", got "); {
+	switch {
 	case strings.HasPrefix(d.Message, "unknown escape sequence"):
 		return t.explainEscape(at, current)
 	case d.Message == "string literal not terminated":
 		s.message = `the string is not terminated on this line; write " after it`
 	case strings.HasPrefix(d.Message, "illegal character"):
 		r, size := utf8.DecodeRune(t.source[at:])
-		if s.to = at + size; strings.ContainsRune("“”„‟«»‘’‚", r) {
+		s.to = at + size
+		if strings.ContainsRune("“”„‟«»‘’‚", r) {
 			s.message = fmt.Sprintf(`%c is not a valid quote; write straight quotes: "…"`, r)
 		} else if r == ';' {
 			s.message = "remove the semicolon; an argument ends with its line"
@@ -120,14 +135,16 @@ func (t tokenizedSource) explainError(d diag.Diagnostic) syntaxError {
 	case t.findQuantity(at) != "":
 		number := t.findQuantity(at)
 		s.from = at - strings.Index(number, string(t.source[at]))
-		s.to, s.message = s.from+len(number), fmt.Sprintf("%s must be in quotes; write %q", number, number)
+		s.to = s.from + len(number)
+		s.message = fmt.Sprintf("%s must be in quotes; write %q", number, number)
 	case expectation == "expected TERMINATOR" && current.tok == token.COMMA:
 		s.message = "remove this comma; arguments in a block are separated by line breaks"
 	case expectation == "expected expression" && before.tok != token.COMMA:
 		s.from, s.to = before.offset, before.offset+max(1, len(before.lit))
 		s.message = fmt.Sprintf("a value is missing after %s", t.source[s.from:s.to])
 	case expectation == "expected block body" || expectation == "expected attribute assignment or block body":
-		s.from, s.to, s.message = before.offset, before.offset+max(1, len(before.lit)), "a { is missing after this, in the same line"
+		s.from, s.to = before.offset, before.offset+max(1, len(before.lit))
+		s.message = "a { is missing after this, in the same line"
 		s.skipBlock = true
 	case expectation == "expected block label" && got != "IDENT":
 		s.from, s.to = before.offset, before.offset+len(before.lit)
@@ -137,14 +154,16 @@ func (t tokenizedSource) explainError(d diag.Diagnostic) syntaxError {
 	case d.Message == "expected identifier, got }":
 		s.message = "this } is unmatched; remove it, or add the opening {"
 	case d.Message == "expected identifier, got STRING":
-		s.to, s.message = at+len(current.lit), "the name of an argument or block must not be in quotes"
+		s.to = at + len(current.lit)
+		s.message = "the name of an argument or block must not be in quotes"
 	}
 	return s
 }
 
 // previousToken returns the token before token i, skipping line terminators.
 func (t tokenizedSource) previousToken(i int) lexeme {
-	for i--; i > 0 && t.tokens[i].tok == token.TERMINATOR; {
+	i--
+	for i > 0 && t.tokens[i].tok == token.TERMINATOR {
 		i--
 	}
 	return t.tokens[max(i, 0)]
@@ -158,7 +177,10 @@ func (t tokenizedSource) explainEscape(at int, current lexeme) syntaxError {
 	s := syntaxError{from: from, to: at + size}
 	sequence := t.source[s.from:s.to]
 	s.message = fmt.Sprintf(`%s is not a valid escape sequence; write \%s`, sequence, sequence)
-	if inner := strings.Trim(current.lit, `"`); current.tok == token.STRING && !strings.ContainsAny(inner, "`\"") && !strings.Contains(inner, `\\`) {
+
+	inner := strings.Trim(current.lit, `"`)
+	suitsBackticks := !strings.ContainsAny(inner, "`\"") && !strings.Contains(inner, `\\`)
+	if current.tok == token.STRING && suitsBackticks {
 		s.message += ", or put the whole text between backticks: `" + inner + "`"
 	}
 	return s
@@ -170,12 +192,13 @@ var quantityPattern = regexp.MustCompile(`^\d[\d.]*[A-Za-zµ%][\w.µ%]*`)
 // offset, or "" if there is none.
 func (t tokenizedSource) findQuantity(at int) string {
 	from := at
-	for from > 0 && (t.source[from-1] == '.' || '0' <= t.source[from-1] && t.source[from-1] <= '9') {
+	for from > 0 && strings.IndexByte(digits+".", t.source[from-1]) >= 0 {
 		from--
 	}
 	if from == at {
 		return ""
 	}
+
 	return string(quantityPattern.Find(t.source[from:]))
 }
 
@@ -190,6 +213,7 @@ func (t tokenizedSource) blankOut(s syntaxError) {
 	if s.skipRest {
 		to = len(t.source)
 	}
+
 	for i := from; i < to; i++ {
 		if t.source[i] != '\n' {
 			t.source[i] = ' '
@@ -201,10 +225,12 @@ func (t tokenizedSource) blankOut(s syntaxError) {
 func (t tokenizedSource) lineRange(at int) (from, to int) {
 	at = min(at, len(t.source))
 	from = bytes.LastIndexByte(t.source[:at], '\n') + 1
-	if to = bytes.IndexByte(t.source[at:], '\n'); to < 0 {
+
+	length := bytes.IndexByte(t.source[at:], '\n')
+	if length < 0 {
 		return from, len(t.source)
 	}
-	return from, at + to
+	return from, at + length
 }
 
 // blockHeaderPattern matches the first line of an unindented block.

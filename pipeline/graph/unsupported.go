@@ -44,7 +44,9 @@ func (r *reporter) reportUnsupported(b *ast.BlockStmt) {
 // without secondary errors.
 func Summary(ds diag.Diagnostics) diag.Diagnostics {
 	ds = Sort(ds)
-	first, count := map[string]diag.Diagnostic{}, map[string]int{}
+
+	first := map[string]diag.Diagnostic{}
+	count := map[string]int{}
 	var rest diag.Diagnostics
 	for _, d := range ds {
 		switch d.Value {
@@ -52,15 +54,19 @@ func Summary(ds diag.Diagnostics) diag.Diagnostics {
 			rest = append(rest, d)
 		case secondaryError:
 		default:
-			if count[d.Value]++; count[d.Value] == 1 {
+			count[d.Value]++
+			if count[d.Value] == 1 {
 				first[d.Value] = d
 			}
 		}
 	}
-	var out diag.Diagnostics
-	for _, kind := range slices.SortedFunc(maps.Keys(count), func(a, b string) int {
+
+	kinds := slices.SortedFunc(maps.Keys(count), func(a, b string) int {
 		return cmp.Or(count[b]-count[a], cmp.Compare(a, b))
-	}) {
+	})
+
+	var out diag.Diagnostics
+	for _, kind := range kinds {
 		d := first[kind]
 		blocks := "1 block"
 		if count[kind] > 1 {
@@ -82,6 +88,7 @@ func renderUnsupportedHint(b *bytes.Buffer, ds diag.Diagnostics) {
 		}
 		exporters = exporters || strings.HasPrefix(d.Value, "prometheus.exporter.")
 	}
+
 	b.WriteString("Remove these blocks and the references to them.")
 	if exporters {
 		b.WriteString(" Run exporters as separate programs, and scrape them with prometheus.scrape.")

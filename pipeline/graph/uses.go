@@ -38,6 +38,7 @@ func (n *Node) ListUses() []Use {
 	for _, ref := range n.Refs {
 		f.refs[strings.Join(append([]string{ref.To.ID()}, ref.Path...), ".")] = ref
 	}
+
 	for _, stmt := range n.Block.Body {
 		name := statementName(stmt)
 		if a, ok := stmt.(*ast.AttributeStmt); ok {
@@ -60,12 +61,14 @@ func (f *useFinder) addOperands(statement string, expr ast.Expr) {
 		f.addOperands(statement, paren.Inner)
 		return
 	}
+
 	if call, ok := expr.(*ast.CallExpr); ok && isConcat(call) {
 		for _, arg := range call.Args {
 			f.addOperands(statement, arg)
 		}
 		return
 	}
+
 	_, isDirect := splitSelector(expr)
 	f.addAll(statement, expr, isDirect)
 }

@@ -24,8 +24,9 @@ var yamlFormats = []struct{ key, description, name string }{
 
 var (
 	// yamlStart matches text that starts like YAML: optional comments, then a key.
-	yamlStart = regexp.MustCompile(`\A\x{FEFF}?(?:[ \t]*(?:#[^\n]*)?\r?\n|---[^\n]*\n)*(["']?[A-Za-z_][\w.-]*["']?:(?:[ \t\r][^\n]*)?)(?:\n|\z)`)
-	yamlKeys  = regexp.MustCompile(`(?m)^(\w+):`)
+	yamlStart = regexp.MustCompile(`\A\x{FEFF}?(?:[ \t]*(?:#[^\n]*)?\r?\n|---[^\n]*\n)*` +
+		`(["']?[A-Za-z_][\w.-]*["']?:(?:[ \t\r][^\n]*)?)(?:\n|\z)`)
+	yamlKeys = regexp.MustCompile(`(?m)^(\w+):`)
 )
 
 // diagnoseYAML returns an error if source is YAML, and nil otherwise. The parser's own errors for
@@ -35,10 +36,12 @@ func diagnoseYAML(name string, source []byte) diag.Diagnostics {
 	if found == nil {
 		return nil
 	}
+
 	var keys []string
 	for _, key := range yamlKeys.FindAllSubmatch(source, -1) {
 		keys = append(keys, string(key[1]))
 	}
+
 	message := "this is YAML; divvy reads configurations in the language of Alloy"
 	for _, f := range yamlFormats {
 		if slices.Contains(keys, f.key) {
@@ -51,6 +54,8 @@ func diagnoseYAML(name string, source []byte) diag.Diagnostics {
 			break
 		}
 	}
-	from, to := positionIn(name, source, found[2]), positionIn(name, source, max(found[2], found[3]-1))
+
+	from := positionIn(name, source, found[2])
+	to := positionIn(name, source, max(found[2], found[3]-1))
 	return diag.Diagnostics{{Severity: diag.SeverityLevelError, StartPos: from, EndPos: to, Message: message}}
 }

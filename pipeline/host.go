@@ -1,0 +1,70 @@
+package pipeline
+
+import (
+	"context"
+	"path/filepath"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/live"
+)
+
+// An instanceHost creates the instances of a Pipeline, and holds the dependencies that they share.
+// Its fields are immutable.
+type instanceHost struct {
+	// These fields come from Config.
+	env         component.Env
+	sendMessage func(node, component string, message []byte)
+	handOver    func(ctx context.Context, node, component string, request []byte) error
+	memory      *memory.Budget
+
+	collector *componentCollector
+	store     *store
+	changes   *changeQueue
+	loadLock  chanMutex // Pipeline.loadLock, for the rebuild after a panic
+}
+
+// newInstance returns an instance for n that is not built.
+func (h *instanceHost) newInstance(n *node) *instance {
+	return &instance{
+		host:   h,
+		id:     n.id,
+		kind:   n.Kind,
+		memory: h.memory.NewAccount(),
+		flow:   live.NewFlow(),
+		done:   make(chan struct{}),
+		health: component.Health{State: component.Unknown, Message: "not evaluated yet", Since: time.Now()},
+	}
+}
+
+// newEnv returns the environment of one generation of i.
+func (h *instanceHost) newEnv(i *instance, g *generation) component.Env {
+	env := h.env
+	env.ID = i.id
+	env.Log = env.Log.With("component", i.id)
+	env.Dir = filepath.Join(env.Dir, filepath.FromSlash(i.id))
+	env.HTTPPath = "/api/v0/component/" + i.id + "/"
+	env.Memory = i.memory
+	env.Live = &i.live
+	env.Flow = i.flow
+	env.Stamps = h.store.listAddedLabels
+
+	// These belong to the generation, so that a component that has panicked cannot affect its
+	// replacement.
+	env.Registry = g.registry
+	env.Supervisor = g.supervisor
+	env.Export = func(exports any) { i.setExports(g, exports) }
+
+	env.SendMessage = func(node string, message []byte) {
+		if h.sendMessage != nil {
+			h.sendMessage(node, i.id, message)
+		}
+	}
+	if h.handOver != nil {
+		env.HandOver = func(ctx context.Context, node string, request []byte) error {
+			return h.handOver(ctx, node, i.id, request)
+		}
+	}
+	return env
+}
