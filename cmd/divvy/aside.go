@@ -3,11 +3,13 @@ package main
 import (
 	"context"
 	"errors"
+	"iter"
 	"path"
 	"strings"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/clients/probe"
 	"github.com/divvy-collector/divvy/internal/fleet/aside"
 	"github.com/divvy-collector/divvy/pipeline"
@@ -18,70 +20,67 @@ import (
 var errUnknownTarget = errors.New("the node does not list this target")
 
 // newMonitor returns the monitor that makes this node stand aside, or nil without a cluster.
-func (c *Collector) newMonitor() *aside.Monitor {
-	if c.node == nil {
+func (m *clusterMember) newMonitor(reporter *report.Reporter, configHash func() string) *aside.Monitor {
+	if m.node == nil {
 		return nil
 	}
-	m := aside.New(aside.Config{
-		Mode:      c.cfg.Cluster.StandAside,
-		Node:      c.node,
-		Discovery: c.describeDiscovery,
-		Targets:   c.yieldSharedTargets,
-		Connect:   c.connectToTarget,
-		Log:       c.log,
-		Registry:  c.registry,
-	})
-	c.node.Answer(aside.RequestKind, m.Answer)
-	return m
-}
 
-// listSharedCensuses returns the censuses of the components that share targets or logs,
-// except where the lists differ by design.
-func (c *Collector) listSharedCensuses() (list []status.Census) {
-	for id, l := range pipeline.ComponentsAs[component.Lister](c.pipeline) {
-		if census := l.Census(); census.Clustered && !c.hasPartialTargets(id) {
-			census.Component = id
-			list = append(list, census)
-		}
-	}
-	return list
+	monitor := aside.New(aside.Config{
+		Mode:      m.cfg.StandAside,
+		Node:      m.node,
+		Discovery: func() aside.Report { return m.inventory.describeDiscovery(configHash()) },
+		Targets:   m.listSharedTargets(reporter),
+		Connect:   m.inventory.connectToTarget,
+		Log:       m.log,
+		Registry:  m.registry,
+	})
+	m.node.Answer(aside.RequestKind, monitor.Answer)
+	return monitor
 }
 
 // describeDiscovery returns the parts of this node's report that are about its targets.
-func (c *Collector) describeDiscovery() aside.Report {
-	r := aside.Report{Config: c.configHash(), Lists: map[string]aside.List{}}
-	for _, census := range c.listSharedCensuses() {
+func (inv *inventory) describeDiscovery(configHash string) aside.Report {
+	r := aside.Report{Config: configHash, Lists: map[string]aside.List{}}
+	for _, census := range inv.listSharedCensuses() {
 		r.Lists[census.Component] = aside.List{Digest: census.Digest, Count: census.Count, Changed: census.Changed}
 	}
-	for id, h := range pipeline.ComponentsAs[interface{ Health() component.Health }](c.pipeline) {
+
+	for id, h := range pipeline.ComponentsAs[interface{ Health() component.Health }](inv.pipeline) {
 		name := path.Base(id) // without its module
 		discovers := strings.HasPrefix(name, "discovery.") || strings.HasPrefix(name, "prometheus.operator.")
 		if discovers && h.Health().State == component.Unhealthy {
 			r.Failing = append(r.Failing, id)
 		}
 	}
-	for _, d := range pipeline.ComponentsAs[interface{ RefreshInterval() time.Duration }](c.pipeline) {
+
+	for _, d := range pipeline.ComponentsAs[interface{ RefreshInterval() time.Duration }](inv.pipeline) {
 		r.Refresh = max(r.Refresh, d.RefreshInterval())
 	}
 	return r
 }
 
-func (c *Collector) yieldSharedTargets(yield func(aside.Target, aside.Result) bool) {
-	now, view := time.Now().Round(0), c.node.View().Load()
-	oldest := now.Add(-aside.RecentScrapes)
-	for t := range c.reporter.SharedTargets() {
-		result := aside.Succeeded
-		if t.At.Before(oldest) {
-			result = aside.NotScraped
-		} else if t.Health == status.Down {
-			result = aside.Failed
-		}
-		target := aside.Target{Component: t.Component, Key: t.Key}
-		if view.SharesDiscovery(now) {
-			target.Witness = findWitness(view, t.Spot(), c.cfg.Cluster.Node.Name, now)
-		}
-		if !yield(target, result) {
-			return
+// listSharedTargets returns an iterator over the shared targets, with the result of their last scrape.
+func (m *clusterMember) listSharedTargets(reporter *report.Reporter) iter.Seq2[aside.Target, aside.Result] {
+	return func(yield func(aside.Target, aside.Result) bool) {
+		now := time.Now().Round(0)
+		view := m.node.View().Load()
+		oldest := now.Add(-aside.RecentScrapes)
+
+		for t := range reporter.SharedTargets() {
+			result := aside.Succeeded
+			if t.At.Before(oldest) {
+				result = aside.NotScraped
+			} else if t.Health == status.Down {
+				result = aside.Failed
+			}
+
+			target := aside.Target{Component: t.Component, Key: t.Key}
+			if view.SharesDiscovery(now) {
+				target.Witness = findWitness(view, t.Spot(), m.cfg.Node.Name, now)
+			}
+			if !yield(target, result) {
+				return
+			}
 		}
 	}
 }
@@ -95,8 +94,8 @@ func findWitness(view owner.View, spot owner.Spot, self string, now time.Time) s
 	return m.Name
 }
 
-func (c *Collector) connectToTarget(ctx context.Context, t aside.Target) error {
-	p, err := c.newProbe(t.Component, t.Key)
+func (inv *inventory) connectToTarget(ctx context.Context, t aside.Target) error {
+	p, err := inv.newProbe(t.Component, t.Key)
 	if err != nil {
 		return err
 	}
@@ -104,16 +103,16 @@ func (c *Collector) connectToTarget(ctx context.Context, t aside.Target) error {
 }
 
 // tryTarget fetches a target once, for a user.
-func (c *Collector) tryTarget(ctx context.Context, id string, key owner.Key) status.Scrape {
-	p, err := c.newProbe(id, key)
+func (inv *inventory) tryTarget(ctx context.Context, id string, key owner.Key) status.Scrape {
+	p, err := inv.newProbe(id, key)
 	if err != nil {
 		return status.Scrape{Err: err.Error()}
 	}
 	return p.Fetch(ctx)
 }
 
-func (c *Collector) newProbe(id string, key owner.Key) (*probe.Target, error) {
-	if prober, ok := pipeline.ComponentAs[component.Prober](c.pipeline, id); ok {
+func (inv *inventory) newProbe(id string, key owner.Key) (*probe.Target, error) {
+	if prober, ok := pipeline.ComponentAs[component.Prober](inv.pipeline, id); ok {
 		if p := prober.NewProbe(key); p != nil {
 			return p, nil
 		}

@@ -16,46 +16,47 @@ import (
 const balanceKind = "balance"
 
 // newAdviser returns the adviser that balances the load of the cluster, or nil without a cluster.
-func (c *Collector) newAdviser() *advice.Adviser {
-	if c.node == nil {
+func (m *clusterMember) newAdviser(configHash func() string) *advice.Adviser {
+	if m.node == nil {
 		return nil
 	}
+
 	a := advice.New(advice.Config{
-		Self:       c.cfg.Cluster.Node.Name,
-		Mode:       c.cfg.Cluster.Balance,
-		Interval:   c.cfg.Cluster.balanceInterval,
-		View:       c.node.View(),
-		Costs:      c.listCosts,
-		Behind:     c.measureBacklog,
-		Fault:      c.describeFault,
-		Census:     c.listSharedCensuses,
+		Self:       m.cfg.Node.Name,
+		Mode:       m.cfg.Balance,
+		Interval:   m.cfg.balanceInterval,
+		View:       m.node.View(),
+		Costs:      m.inventory.listCosts,
+		Behind:     m.inventory.measureBacklog,
+		Fault:      m.describeFault,
+		Census:     m.inventory.listSharedCensuses,
 		Capacity:   containerMemory,
-		ConfigHash: c.configHash,
+		ConfigHash: configHash,
 		Used:       usedMemory,
-		Name:       c.describeKey,
-		Peers:      c.listBalancePeers,
+		Name:       m.inventory.describeKey,
+		Peers:      m.listBalancePeers,
 		Ask: func(ctx context.Context, node string, request []byte) ([]byte, error) {
-			return c.node.Ask(ctx, node, balanceKind, request)
+			return m.node.Ask(ctx, node, balanceKind, request)
 		},
-		LendTokens: c.node.LendTokens,
-		Log:        c.log,
-		Registry:   c.registry,
+		LendTokens: m.node.LendTokens,
+		Log:        m.log,
+		Registry:   m.registry,
 	})
-	c.node.Answer(balanceKind, a.Answer)
+	m.node.Answer(balanceKind, a.Answer)
 	return a
 }
 
 // measureBacklog returns how long the oldest undelivered item of this node has been queued.
-func (c *Collector) measureBacklog() (behind time.Duration) {
-	for _, e := range c.listEndpoints() {
+func (inv *inventory) measureBacklog() (behind time.Duration) {
+	for _, e := range inv.listEndpoints() {
 		behind = max(behind, e.Behind)
 	}
 	return behind
 }
 
 // listBalancePeers returns the live nodes, and whether each supports loans.
-func (c *Collector) listBalancePeers() (list []advice.Peer) {
-	for _, p := range c.node.Peers() {
+func (m *clusterMember) listBalancePeers() (list []advice.Peer) {
+	for _, p := range m.node.Peers() {
 		list = append(list, advice.Peer{Name: p.Name, Lends: p.Entry.Loans.Seq > 0})
 	}
 	return list
@@ -63,13 +64,14 @@ func (c *Collector) listBalancePeers() (list []advice.Peer) {
 
 // describeKey returns a display name for the target, log or host with the given key, and the unit
 // of its data.
-func (c *Collector) describeKey(key owner.Key) (name, unit string) {
-	for _, n := range pipeline.ComponentsAs[component.Namer](c.pipeline) {
+func (inv *inventory) describeKey(key owner.Key) (name, unit string) {
+	for _, n := range pipeline.ComponentsAs[component.Namer](inv.pipeline) {
 		if name := n.NameOf(key); name != "" {
 			return "the log of " + name, status.Lines
 		}
 	}
-	for _, t := range c.listTargets() {
+
+	for _, t := range inv.listTargets() {
 		switch {
 		case owner.HostKey(t.Place.Location().Host) == key:
 			return "the set of pods on " + t.Place.Location().Host, ""

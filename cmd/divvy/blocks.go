@@ -49,7 +49,9 @@ type LiveDebuggingArguments struct {
 // by name. They determine which parts of a configuration are masked: arguments of a secret type,
 // and the whole content of any block that is not in the map.
 func secretTypes() map[string]reflect.Type {
-	kinds, blocks := components.All(), newNopBlocks()
+	kinds := components.All()
+	blocks := newNopBlocks()
+
 	types := make(map[string]reflect.Type, len(kinds)+len(blocks))
 	for _, k := range slices.Concat(kinds, pipeline.Imports(kinds)) {
 		types[k.Name] = k.Arguments()

@@ -84,33 +84,47 @@ func (c *ClusterConfig) registerFlags(fs *pflag.FlagSet) {
 		"`host[:port]` by which peers reach this node")
 	fs.StringSliceVar(&c.Self.Interfaces, "cluster.advertise-interfaces", c.Self.Interfaces,
 		"`interfaces` to take the advertised address from, or \"all\"")
+
 	fs.StringSliceVar(&c.Peers.Join, "cluster.join-addresses", c.Peers.Join, "`addresses` of peers to join")
 	fs.StringVar(&c.Peers.Provider, "cluster.discover-peers", c.Peers.Provider,
 		"how to look up peers, as `key=value pairs`; not together with --cluster.join-addresses")
 	fs.DurationVar(&c.Node.Rejoin, "cluster.rejoin-interval", c.Node.Rejoin,
 		"how often to look for peers again; 0 means never")
-	fs.IntVar(&c.Node.MaxPeers, "cluster.max-join-peers", c.Node.MaxPeers, "`number` of peers to contact when joining; 0 means all")
-	fs.StringVar(&c.Node.Cluster, "cluster.name", c.Node.Cluster, "`name` of the cluster; nodes with another name are rejected")
-	fs.IntVar(&c.Node.Quorum.Size, "cluster.wait-for-size", c.Node.Quorum.Size, "scrape no shared targets until the cluster has `n` nodes")
+	fs.IntVar(&c.Node.MaxPeers, "cluster.max-join-peers", c.Node.MaxPeers,
+		"`number` of peers to contact when joining; 0 means all")
+	fs.StringVar(&c.Node.Cluster, "cluster.name", c.Node.Cluster,
+		"`name` of the cluster; nodes with another name are rejected")
+	fs.IntVar(&c.Node.Quorum.Size, "cluster.wait-for-size", c.Node.Quorum.Size,
+		"scrape no shared targets until the cluster has `n` nodes")
 	fs.DurationVar(&c.Node.Quorum.Patience, "cluster.wait-timeout", c.Node.Quorum.Patience,
 		"scrape shared targets after this long even if the cluster is smaller; 0 waits forever")
-	fs.StringVar(&c.Node.Zone, "cluster.zone", c.Node.Zone, "`name` of the zone that this node is in; in Kubernetes, by default that of its host")
-	fs.StringVar(&c.Node.Host, "cluster.host", c.Node.Host, "`name` of the Kubernetes node or machine that this node runs on; by default $K8S_NODE_NAME")
+
+	fs.StringVar(&c.Node.Zone, "cluster.zone", c.Node.Zone,
+		"`name` of the zone that this node is in; in Kubernetes, by default that of its host")
+	fs.StringVar(&c.Node.Host, "cluster.host", c.Node.Host,
+		"`name` of the Kubernetes node or machine that this node runs on; by default $K8S_NODE_NAME")
 	fs.TextVar(&c.Node.Locality, "cluster.locality", c.Node.Locality,
 		"`scope` from which a target is scraped whenever a node serves there: off (anywhere), zone or host")
+
 	fs.StringVar((*string)(&c.Balance), "cluster.balance", string(c.Balance),
-		"whether nodes balance their load by lending each other targets: off, advise (only report the proposed moves) or on")
+		"whether nodes balance their load by lending each other targets: "+
+			"off, advise (only report the proposed moves) or on")
 	fs.StringVar((*string)(&c.StandAside), "cluster.stand-aside", string(c.StandAside),
-		"whether this node leaves its targets to its peers while it has a fault that they do not have: off, advise (only report the fault) or on")
+		"whether this node leaves its targets to its peers while it has a fault that they do not have: "+
+			"off, advise (only report the fault) or on")
 	fs.StringVar(&c.ShareBacklog, "cluster.share-backlog", c.ShareBacklog,
-		"whether undelivered data moves to a peer when this node stops or cannot reach a receiver, and from peers to this node: on or off")
+		"whether undelivered data moves to a peer when this node stops or cannot reach a receiver, "+
+			"and from peers to this node: on or off")
 	fs.DurationVar(&c.OrderTimeout, "cluster.order-timeout", c.OrderTimeout,
-		"how long new data waits for the older data of a peer that is down or delivers nothing, while the receiver is reachable")
+		"how long new data waits for the older data of a peer that is down or delivers nothing, "+
+			"while the receiver is reachable")
+
 	fs.StringVar(&c.SecretFile, "cluster.secret-file", c.SecretFile,
 		"`file` with a secret that all nodes share; nodes without it are rejected, and so is other software")
 	c.TLS.registerFlags(fs)
 
-	fs.DurationVar(&c.balanceInterval, "cluster.balance-interval", c.balanceInterval, "for tests: the time between two plans of the balancer")
+	fs.DurationVar(&c.balanceInterval, "cluster.balance-interval", c.balanceInterval,
+		"for tests: the time between two plans of the balancer")
 	fs.Lookup("cluster.balance-interval").Hidden = true
 }
 
@@ -127,10 +141,13 @@ func (c *ClusterTLS) registerFlags(fs *pflag.FlagSet) {
 func (c *ClusterConfig) applyDefaults() {
 	c.Node.Name = cmp.Or(c.Node.Name, hostName())
 	c.Node.Host = cmp.Or(c.Node.Host, os.Getenv("K8S_NODE_NAME"))
-	c.Balance, c.ShareBacklog = cmp.Or(c.Balance, advice.On), cmp.Or(c.ShareBacklog, "on")
+	c.Balance = cmp.Or(c.Balance, advice.On)
+	c.ShareBacklog = cmp.Or(c.ShareBacklog, "on")
 	c.StandAside = cmp.Or(c.StandAside, aside.On)
+
 	c.Peers.Join = trimItems(c.Peers.Join)
-	if c.Self.Interfaces = trimItems(c.Self.Interfaces); len(c.Self.Interfaces) == 0 {
+	c.Self.Interfaces = trimItems(c.Self.Interfaces)
+	if len(c.Self.Interfaces) == 0 {
 		c.Self.Interfaces = defaultInterfaces()
 	}
 }
@@ -142,8 +159,8 @@ func defaultInterfaces() []string { return []string{"eth0", "en0"} }
 func trimItems(list []string) []string {
 	var out []string
 	for _, item := range list {
-		if item = strings.TrimSpace(item); item != "" {
-			out = append(out, item)
+		if trimmed := strings.TrimSpace(item); trimmed != "" {
+			out = append(out, trimmed)
 		}
 	}
 	return out
@@ -158,22 +175,28 @@ func (c *ClusterConfig) Validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
+
 	rejectIf(len(c.Peers.Join) > 0 && c.Peers.Provider != "",
 		"--cluster.join-addresses and --cluster.discover-peers cannot be used together; leave one out")
 	errs = append(errs, c.validateNames()...)
+
 	rejectIf(c.Node.Rejoin < 0, "--cluster.rejoin-interval %s is negative", c.Node.Rejoin)
 	rejectIf(c.OrderTimeout < 0, "--cluster.order-timeout %s is negative", c.OrderTimeout)
 	rejectIf(c.Node.MaxPeers < 0, "--cluster.max-join-peers %d is negative", c.Node.MaxPeers)
 	rejectIf(c.Node.Quorum.Size < 0, "--cluster.wait-for-size %d is negative", c.Node.Quorum.Size)
 	rejectIf(c.Node.Quorum.Patience < 0, "--cluster.wait-timeout %s is negative", c.Node.Quorum.Patience)
+
 	rejectIf(!slices.Contains([]advice.Mode{advice.Off, advice.Advise, advice.On}, c.Balance),
 		"--cluster.balance %q is none of off, advise and on", c.Balance)
 	rejectIf(!slices.Contains([]aside.Mode{"", aside.Off, aside.Advise, aside.On}, c.StandAside),
 		"--cluster.stand-aside %q is none of off, advise and on", c.StandAside)
-	rejectIf(!slices.Contains([]string{"", "on", "off"}, c.ShareBacklog), "--cluster.share-backlog %q is neither on nor off", c.ShareBacklog)
+	rejectIf(!slices.Contains([]string{"", "on", "off"}, c.ShareBacklog),
+		"--cluster.share-backlog %q is neither on nor off", c.ShareBacklog)
+
 	rejectIf(!isValidAdvertiseAddr(c.Self.Address),
 		"--cluster.advertise-address %q is not host or host:port", c.Self.Address)
 	errs = append(errs, c.validatePeers()...)
+
 	if c.Enabled && c.TLS.Enabled {
 		errs = append(errs, c.TLS.validate())
 	}
@@ -201,7 +224,8 @@ func (c *ClusterConfig) validateNames() (errs []error) {
 			errs = append(errs, fmt.Errorf("--cluster.%s has %d bytes; at most %d are allowed", f.flag, n, f.maxBytes))
 		}
 		if !isPrintable(f.text) {
-			errs = append(errs, fmt.Errorf("--cluster.%s %q has spaces around it or characters that cannot be printed", f.flag, f.text))
+			errs = append(errs,
+				fmt.Errorf("--cluster.%s %q has spaces around it or characters that cannot be printed", f.flag, f.text))
 		}
 	}
 	return errs
@@ -227,6 +251,7 @@ func (c *ClusterConfig) validatePeers() []error {
 	} else if c.Peers.Provider != "" {
 		return nil // Validate reports this conflict
 	}
+
 	var errs []error
 	if err := c.Peers.Validate(); err != nil {
 		for _, e := range flattenErrors(err) {
@@ -245,13 +270,16 @@ func (c *ClusterConfig) readSecret() ([]byte, error) {
 	if c.SecretFile == "" {
 		return nil, nil
 	}
+
 	text, err := os.ReadFile(c.SecretFile)
 	if err != nil {
 		return nil, fmt.Errorf("read --cluster.secret-file: %w", err)
 	}
+
 	secret := bytes.TrimSpace(text)
 	if len(secret) < minSecretBytes {
-		return nil, fmt.Errorf("--cluster.secret-file %s holds %d bytes; a secret needs %d, such as: head -c 32 /dev/urandom | base64",
+		return nil, fmt.Errorf(
+			"--cluster.secret-file %s holds %d bytes; a secret needs %d, such as: head -c 32 /dev/urandom | base64",
 			c.SecretFile, len(secret), minSecretBytes)
 	}
 	return secret, nil
@@ -263,10 +291,12 @@ func isValidAdvertiseAddr(addr string) bool {
 	if addr == "" || net.ParseIP(addr) != nil {
 		return true
 	}
+
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return !strings.ContainsAny(addr, ":/ ")
 	}
+
 	n, err := strconv.ParseUint(port, 10, 16)
 	return err == nil && n > 0 && host != ""
 }
@@ -288,6 +318,7 @@ func (c *ClusterTLS) validate() error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
+
 	if _, err := tls.LoadX509KeyPair(c.CertPath, c.KeyPath); err != nil {
 		errs = append(errs, fmt.Errorf("load --cluster.tls-cert-path and --cluster.tls-key-path: %w", err))
 	}
@@ -305,6 +336,7 @@ func (c *ClusterTLS) loadClientConfig() (*tls.Config, []byte, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("read --cluster.tls-ca-path: %w", err)
 	}
+
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(authorities)
 	return &tls.Config{

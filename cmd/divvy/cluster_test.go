@@ -294,7 +294,7 @@ func TestNodesJoinBehindAuthentication(t *testing.T) {
 		one := startCollector(t, text, asNode("one"), set)
 		two := startCollector(t, text, asNode("two", one.Addr()), set)
 		waitFor(t, waitTimeout, what+": both serve", func() bool {
-			return one.node.View().Load().Size(time.Now()) == 2 && two.node.View().Load().Size(time.Now()) == 2
+			return one.cluster.node.View().Load().Size(time.Now()) == 2 && two.cluster.node.View().Load().Size(time.Now()) == 2
 		})
 	}
 	cert, key := a.issueCert(dir, "node")

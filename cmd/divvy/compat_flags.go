@@ -23,8 +23,11 @@ type compatFlags struct {
 func (f *compatFlags) registerFlags(fs *pflag.FlagSet) {
 	const only = "accepted at its default only: "
 	fs.StringVar(&f.format, "config.format", "alloy", "format of PATH: alloy, prometheus, promtail or otelcol")
-	fs.BoolVar(&f.bypass, "config.bypass-conversion-errors", false, "run a converted configuration despite errors, omitting the invalid parts")
-	fs.StringVar(&f.extraArgs, "config.extra-args", "", "ignored for the format alloy; promtail accepts -config.expand-env, which always applies")
+	fs.BoolVar(&f.bypass, "config.bypass-conversion-errors", false,
+		"run a converted configuration despite errors, omitting the invalid parts")
+	fs.StringVar(&f.extraArgs, "config.extra-args", "",
+		"ignored for the format alloy; promtail accepts -config.expand-env, which always applies")
+
 	fs.BoolVar(&f.graphQL, "server.http.enable-graphql", false, only+"there is no GraphQL API")
 	fs.BoolVar(&f.graphQLPlayground, "server.http.enable-graphql-playground", false, only+"there is no GraphQL API")
 	fs.StringVar(&f.priority, "windows.priority", "normal", only+"priority is set by the system that starts divvy")
@@ -44,9 +47,12 @@ func (f *compatFlags) validate() error {
 			errs = append(errs, fmt.Errorf("--%s cannot work: %s", flag, remedy))
 		}
 	}
+
 	rejectIf(f.format != "alloy" && f.format != "" && !f.needsConversion(), "config.format="+f.format,
 		"divvy reads the formats alloy, prometheus, promtail and otelcol; convert the file first")
-	rejectIf(f.needsConversion() && !expandEnv.MatchString(f.extraArgs), "config.extra-args="+f.extraArgs, "only -config.expand-env is supported; put other settings into the file")
+	rejectIf(f.needsConversion() && !expandEnv.MatchString(f.extraArgs), "config.extra-args="+f.extraArgs,
+		"only -config.expand-env is supported; put other settings into the file")
+
 	rejectIf(f.graphQL, "server.http.enable-graphql", "divvy has no GraphQL API; use /api/v0/web")
 	rejectIf(f.graphQLPlayground, "server.http.enable-graphql-playground", "divvy has no GraphQL API; use /api/v0/web")
 	rejectIf(f.priority != "normal" && f.priority != "", "windows.priority="+f.priority,
@@ -63,6 +69,7 @@ func acceptWithoutEffect(fs *pflag.FlagSet) {
 	fs.Bool("feature.community-components.enabled", false, "accepted; divvy has no community components")
 	fs.Bool("cluster.use-discovery-v1", false, "accepted; without effect")
 	fs.String("feature.prometheus.metric-validation-scheme", "", "accepted; without effect")
+
 	for _, name := range []string{"cluster.use-discovery-v1", "feature.prometheus.metric-validation-scheme"} {
 		if err := fs.MarkDeprecated(name, "it has no effect"); err != nil {
 			panic("BUG: " + err.Error())

@@ -58,6 +58,7 @@ func DefaultConfig() Config {
 func (c *Config) RegisterFlags(fs *pflag.FlagSet) {
 	c.HTTP.registerFlags(fs)
 	c.Cluster.registerFlags(fs)
+
 	fs.StringVar(&c.StoragePath, "storage.path", c.StoragePath, "`directory` where queues are kept")
 	fs.BoolVar(&c.StorageRequired, "storage.required", c.StorageRequired,
 		"do not start if the storage path cannot be written; a full or read-only disk only causes a warning")
@@ -65,6 +66,7 @@ func (c *Config) RegisterFlags(fs *pflag.FlagSet) {
 		"least stable components to allow: experimental, public-preview or generally-available")
 	fs.DurationVar(&c.ShutdownDeadline, "feature.component-shutdown-deadline", c.ShutdownDeadline,
 		"how long components may take to stop; for up to 30s of that time they send queued data")
+
 	c.compat.registerFlags(fs)
 	acceptWithoutEffect(fs)
 }
@@ -103,6 +105,7 @@ func (c *HTTPConfig) validate() error {
 			errs = append(errs, fmt.Errorf("--%s %q is not host:port", f.flag, f.addr))
 		}
 	}
+
 	if !strings.HasPrefix(c.PathPrefix, "/") {
 		errs = append(errs, fmt.Errorf("--server.http.ui-path-prefix %q does not begin with /", c.PathPrefix))
 	}

@@ -22,6 +22,7 @@ func renderErrors(sources map[string][]byte, err error) string {
 	var out strings.Builder
 	var problems *pipeline.Problems
 	renderErr := errors.New("nothing to render")
+
 	switch diags := extractDiagnostics(err); {
 	case errors.As(err, &problems):
 		shown := *problems
@@ -30,6 +31,7 @@ func renderErrors(sources map[string][]byte, err error) string {
 	case len(diags) > 0:
 		renderErr = graph.Render(&out, redactSources(sources), diags)
 	}
+
 	if renderErr != nil {
 		return fmt.Sprintf("Error: %s\n", err)
 	}
@@ -44,6 +46,7 @@ func redactSources(sources map[string][]byte) map[string][]byte {
 		if redacted[name] != nil {
 			continue
 		}
+
 		text = bytes.Clone(text)
 		for _, at := range status.FindPasswords(text) {
 			copy(text[at[0]+1:at[1]-1], strings.Repeat("*", at[1]-at[0]))
@@ -67,7 +70,8 @@ func reportErrors(con console, path string, sources map[string][]byte, err error
 	if len(extractDiagnostics(err)) == 0 {
 		return err
 	}
-	fmt.Fprintf(con.err, "%s\n%s%s has %s.\n", renderErrors(sources, err), formatDocHints(sources, err), path, formatErrorCount(err))
+	fmt.Fprintf(con.err, "%s\n%s%s has %s.\n",
+		renderErrors(sources, err), formatDocHints(sources, err), path, formatErrorCount(err))
 	return errReported
 }
 
@@ -77,6 +81,7 @@ func extractDiagnostics(err error) diag.Diagnostics {
 	if errors.As(err, &all) {
 		return all
 	}
+
 	var one diag.Diagnostic
 	if errors.As(err, &one) {
 		return diag.Diagnostics{one}
@@ -97,10 +102,36 @@ func formatOneLine(err error) string {
 	diags := extractDiagnostics(err)
 	if len(diags) == 0 {
 		return err.Error()
+
 	}
 	texts := make([]string, len(diags))
 	for i, d := range diags {
 		texts[i] = d.Error()
 	}
 	return strings.Join(texts, "; ")
+}
+
+// A renderedError is a configuration error whose text quotes the offending lines.
+type renderedError struct {
+	err  error
+	text string
+}
+
+// Error returns the text.
+func (e renderedError) Error() string { return e.text }
+
+// Unwrap returns the original error.
+func (e renderedError) Unwrap() error { return e.err }
+
+// redactLoadError masks the secrets in the configuration lines that err quotes, so that it can be
+// returned to any client that requests a reload.
+func redactLoadError(err error) error {
+	var problems *pipeline.Problems
+	if !errors.As(err, &problems) {
+		return err
+	}
+
+	shown := *problems
+	shown.Sources = web.Veil(secretTypes(), problems.Sources)
+	return renderedError{err: &shown, text: string(web.HidePasswords([]byte(renderErrors(nil, &shown))))}
 }

@@ -43,14 +43,19 @@ func newConvertCommand(con console) *cobra.Command {
 			if !cmd.Flags().Changed("source-format") {
 				format = "" // detect it from the file
 			}
-			return convertFile(sourceFile{format: format, name: append(args, "-")[0], bypass: bypass}, output, report, con)
+
+			from := sourceFile{format: format, name: append(args, "-")[0], bypass: bypass}
+			return convertFile(from, output, report, con)
 		},
 	}
-	cmd.Flags().StringVarP(&format, "source-format", "f", "prometheus", "format of the file: prometheus, promtail or otelcol; without the flag it is detected")
-	cmd.Flags().Lookup("source-format").DefValue = "" // the help would contradict the detection
-	cmd.Flags().StringVarP(&output, "output", "o", "", "write the result into this file")
-	cmd.Flags().StringVarP(&report, "report", "r", "", "also write the list of differences into this file")
-	cmd.Flags().BoolVarP(&bypass, "bypass-errors", "b", false, "convert despite errors, omitting the invalid rules and blocks")
+
+	fs := cmd.Flags()
+	fs.StringVarP(&format, "source-format", "f", "prometheus",
+		"format of the file: prometheus, promtail or otelcol; without the flag it is detected")
+	fs.Lookup("source-format").DefValue = "" // the help would contradict the detection
+	fs.StringVarP(&output, "output", "o", "", "write the result into this file")
+	fs.StringVarP(&report, "report", "r", "", "also write the list of differences into this file")
+	fs.BoolVarP(&bypass, "bypass-errors", "b", false, "convert despite errors, omitting the invalid rules and blocks")
 	return cmd
 }
 
@@ -64,7 +69,8 @@ var converters = map[string]func(convert.Source, []component.Kind) (convert.Resu
 // checkFormat rejects formats that have no converter.
 func checkFormat(format string) error {
 	if converters[format] == nil {
-		return fmt.Errorf("divvy converts configurations in the formats prometheus, promtail and otelcol, not %q: use alloy convert for others", format)
+		return fmt.Errorf("divvy converts configurations in the formats prometheus, promtail and otelcol, not %q: "+
+			"use alloy convert for others", format)
 	}
 	return nil
 }
@@ -96,6 +102,7 @@ func convertFile(from sourceFile, output, report string, con console) error {
 	if isSameFile(from.name, output) || isSameFile(from.name, report) {
 		return fmt.Errorf("the output would replace the input %s; write to another file", from.name)
 	}
+
 	from.format = cmp.Or(from.format, convert.Format(text))
 	f, err := from.convert(text)
 	if err != nil {
@@ -104,6 +111,7 @@ func convertFile(from sourceFile, output, report string, con console) error {
 		}
 		return reportErrors(con, from.name, nil, err)
 	}
+
 	f.writeNotes(con.err)
 	if report != "" {
 		var notes bytes.Buffer
@@ -112,6 +120,7 @@ func convertFile(from sourceFile, output, report string, con console) error {
 			return err
 		}
 	}
+
 	if output == "" {
 		_, err = con.out.Write(f.Text)
 		return err
@@ -126,9 +135,13 @@ func isSameFile(a, b string) bool {
 	if a == "-" {
 		a = os.Stdin.Name()
 	}
+
 	first, err1 := os.Stat(a)
 	second, err2 := os.Stat(b)
-	return err1 == nil && err2 == nil && first.Mode().IsRegular() && os.SameFile(first, second)
+	if err1 != nil || err2 != nil {
+		return false
+	}
+	return first.Mode().IsRegular() && os.SameFile(first, second)
 }
 
 // writeNotes lists the differences between the original and the converted configuration.
@@ -149,8 +162,10 @@ func (s sourceFile) convert(encoded []byte) (*convertedConfig, error) {
 	if err != nil {
 		return nil, fmt.Errorf("find the base directory for relative paths in %s: %w", s.name, err)
 	}
+
 	f := &convertedConfig{name: s.name, texts: map[string][]byte{s.name: plain}}
 	from := convert.Source{Text: plain, Name: s.name, Dir: dir, Files: f.readGlob}
+
 	var original diag.Diagnostics
 	for tries := 0; ; tries++ { // omitting one part can invalidate another
 		f.Result, err = converters[s.format](from, components.All())
@@ -164,6 +179,7 @@ func (s sourceFile) convert(encoded []byte) (*convertedConfig, error) {
 		if len(diags) == 0 {
 			return f, nil
 		}
+
 		if tries == 0 {
 			original = diags
 		}
@@ -180,6 +196,7 @@ func (c *convertedConfig) findErrors() diag.Diagnostics {
 	if len(c.Mistakes) > 0 {
 		return c.Mistakes
 	}
+
 	cfg := pipeline.Config{Kinds: components.All(), Blocks: newNopBlocks(), Level: component.Experimental}
 	_, err := pipeline.Check(cfg, map[string][]byte{c.name: c.Text})
 	return c.Locate(extractDiagnostics(err))
@@ -191,18 +208,28 @@ func (c *convertedConfig) readGlob(pattern string) (all []convert.File) {
 	if err != nil {
 		return []convert.File{{Name: pattern, Err: fmt.Errorf("read %s: %w", pattern, err)}}
 	}
+
 	for _, name := range names {
-		file := convert.File{Name: name}
-		var encoded []byte
-		if encoded, file.Err = os.ReadFile(name); file.Err == nil {
-			if file.Text, err = text.Decode(encoded); err != nil {
-				file.Err = fmt.Errorf("read %s: %w", name, err)
-			}
-		}
+		file := readIncludedFile(name)
+
 		c.texts[name] = file.Text
 		all = append(all, file)
 	}
 	return all
+}
+
+// readIncludedFile reads and decodes a file that a configuration includes.
+func readIncludedFile(name string) convert.File {
+	encoded, err := os.ReadFile(name)
+	if err != nil {
+		return convert.File{Name: name, Err: err}
+	}
+
+	plain, err := text.Decode(encoded)
+	if err != nil {
+		err = fmt.Errorf("read %s: %w", name, err)
+	}
+	return convert.File{Name: name, Text: plain, Err: err}
 }
 
 // readConfig returns the files of the configuration at path, and the conversion result if it is in
@@ -216,15 +243,19 @@ func (c *Config) readConfig(path string) (map[string][]byte, *convertedConfig, e
 }
 
 func (s sourceFile) readAndConvert() (map[string][]byte, *convertedConfig, error) {
-	if stat, err := statSource(s.name); err != nil {
+	stat, err := statSource(s.name)
+	if err != nil {
 		return nil, nil, err
-	} else if stat.IsDir() {
+	}
+	if stat.IsDir() {
 		return nil, nil, fmt.Errorf("--config.format=%s needs a file, not a directory: %s", s.format, filepath.Clean(s.name))
 	}
+
 	sources, err := readFiles([]string{s.name})
 	if err != nil {
 		return nil, nil, err
 	}
+
 	f, err := s.convert(sources[s.name])
 	if err != nil {
 		return nil, nil, err

@@ -26,21 +26,26 @@ func newDemoCommand(con console) *cobra.Command {
 			if err := cfg.Validate(); err != nil {
 				return err
 			}
-			if cfg.Divvy, err = os.Executable(); err != nil {
+
+			cfg.Divvy, err = os.Executable()
+			if err != nil {
 				return fmt.Errorf("find the divvy executable: %w", err)
 			}
+
 			ctx, stop := cancelOnSignal(cmd.Context())
 			defer stop()
 			return demo.Run(ctx, cfg, con.in, con.out)
 		},
 	}
+
 	fs := cmd.Flags()
 	fs.IntVar(&cfg.Nodes, "nodes", cfg.Nodes, "`number` of nodes to start with")
 	fs.IntVar(&cfg.Targets, "targets", cfg.Targets, "`number` of targets")
 	fs.IntVar(&cfg.Series, "series", cfg.Series, "`number` of series of each target")
 	fs.DurationVar(&cfg.Interval, "interval", cfg.Interval, "time between two scrapes of a target")
 	fs.DurationVar(&cfg.Duration, "duration", cfg.Duration,
-		"end after this long; exit code 1 if a scrape or a line is lost, a line doubled, or a slot missed or doubled without a kill or a stall of the machine; 0: until q is pressed")
+		"end after this long; exit code 1 if a scrape or a line is lost, a line doubled, "+
+			"or a slot missed or doubled without a kill or a stall of the machine; 0: until q is pressed")
 	fs.Var(&cfg.Script, "script", "`steps` to take, such as 5s:add,12s:stop,20s:kill,30s:receiver")
 	return cmd
 }

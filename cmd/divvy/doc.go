@@ -12,6 +12,14 @@
 // create it in the same way, and one process can hold several. The nodes of the demo are separate
 // processes.
 //
+// The Collector connects the pipeline and the HTTP server with these parts:
+//
+//	configLoader   the running configuration, from files and from the remotecfg server
+//	clusterMember  the cluster node with its adviser, monitor and zone watcher; joins and leaves
+//	inventory      queries over the running components, such as their targets and endpoints
+//	nodeDescriber  the status report of this node, for the fleet API
+//	logOutput      the destination of all loggers
+//
 // Lifecycle of a Collector:
 //
 //	Open ─► Run: load ─► join ─► serve … reload … ─► context ends

@@ -48,18 +48,28 @@ func readTopic(name string) (string, error) {
 	}
 	name = strings.TrimPrefix(name, "docs/")
 	local := path.Base(name)
-	for _, page := range []string{"reference/" + name, name, name + "/README", "reference/" + strings.TrimSuffix(local, path.Ext(local))} {
+
+	pages := []string{
+		"reference/" + name,
+		name,
+		name + "/README",
+		"reference/" + strings.TrimSuffix(local, path.Ext(local)),
+	}
+	for _, page := range pages {
 		if text, ok := docs.ReadPage(page); ok {
 			return text, nil
 		}
 	}
+
 	runbooks, _ := docs.ReadPage("runbooks")
 	for section := range strings.SplitSeq(runbooks, "\n##") {
 		if title, _, _ := strings.Cut(section, "\n"); strings.EqualFold(strings.TrimLeft(title, "# "), name) {
 			return "##" + section, nil
 		}
 	}
-	if similar := slices.DeleteFunc(listTopics(), func(topic string) bool { return !strings.Contains(topic, name) }); len(similar) > 0 {
+
+	similar := slices.DeleteFunc(listTopics(), func(topic string) bool { return !strings.Contains(topic, name) })
+	if len(similar) > 0 {
 		return "", fmt.Errorf("the manual has no page %q; did you mean %s?", name, strings.Join(similar, ", "))
 	}
 	return "", fmt.Errorf("the manual has no page %q; divvy doc lists all pages", name)

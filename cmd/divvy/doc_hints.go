@@ -17,10 +17,12 @@ func formatDocHints(sources map[string][]byte, err error) string {
 	if len(diags) == 0 {
 		return ""
 	}
+
 	needsHint := map[string]bool{} // component types without a line so far
 	for _, k := range components.All() {
 		needsHint[k.Name] = true
 	}
+
 	files := map[string]ast.Body{}
 	var out strings.Builder
 	for _, d := range diags {
@@ -32,6 +34,7 @@ func formatDocHints(sources map[string][]byte, err error) string {
 			}
 			files[name] = body
 		}
+
 		kind := blockAt(body, d.StartPos.Line)
 		if needsHint[kind] {
 			needsHint[kind] = false

@@ -14,9 +14,16 @@ import (
 func newFleetCommand(con console) *cobra.Command {
 	cfg := DefaultConfig()
 	cfg.Stability = component.Experimental // the flags of the nodes are not known
-	cmd := fleet.New(fleet.Config{Out: con.out, Err: con.err, Getenv: os.Getenv, Evaluate: func(path string, running plan.State) (plan.Model, error) {
-		return evaluateForPlan(con, cfg, path, running)
-	}})
+
+	cmd := fleet.New(fleet.Config{
+		Out:    con.out,
+		Err:    con.err,
+		Getenv: os.Getenv,
+		Evaluate: func(path string, running plan.State) (plan.Model, error) {
+			return evaluateForPlan(con, cfg, path, running)
+		},
+	})
+
 	planCommand, _, _ := cmd.Find([]string{"plan"})
 	addLanguageFlags(planCommand, &cfg)
 	return cmd

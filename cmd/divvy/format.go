@@ -37,6 +37,7 @@ func newFormatCommand(con console) *cobra.Command {
 			return formatFile(append(args, "-")[0], write, test, con)
 		},
 	}
+
 	cmd.Flags().BoolVarP(&write, "write", "w", false, "write the result into the file")
 	cmd.Flags().BoolVarP(&test, "test", "t", false, "only check; fail if the file is not in its canonical form")
 	return cmd
@@ -49,10 +50,12 @@ func formatFile(name string, write, test bool, con console) error {
 	if name == "-" && write {
 		return errors.New("-w cannot write into standard input; leave it out, or name a file")
 	}
+
 	text, err := readFormatInput(name, con.in)
 	if err != nil {
 		return err
 	}
+
 	formatted, err := format(name, text)
 	if err != nil {
 		title := name
@@ -61,6 +64,7 @@ func formatFile(name string, write, test bool, con console) error {
 		}
 		return reportErrors(con, title, map[string][]byte{name: text}, err)
 	}
+
 	switch {
 	case test && bytes.Equal(text, formatted):
 		return nil
@@ -83,6 +87,7 @@ func readFormatInput(name string, stdin io.Reader) ([]byte, error) {
 	if name == "-" {
 		return io.ReadAll(stdin)
 	}
+
 	stat, err := statSource(name)
 	if err != nil {
 		return nil, err
@@ -113,6 +118,7 @@ func formatOnce(name string, text []byte) ([]byte, error) {
 	if len(ds) > 0 {
 		return nil, graph.Sort(ds)
 	}
+
 	var out bytes.Buffer
 	if err := printer.Fprint(&out, file); err != nil {
 		return nil, fmt.Errorf("format %s: %w", name, err)

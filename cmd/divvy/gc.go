@@ -83,16 +83,28 @@ func tuneGC(ctx context.Context, env func(string) string, watchPeers func() (int
 	if env("GOGC") != "" {
 		return
 	}
+
 	check := time.NewTicker(allocCheckInterval)
 	defer check.Stop()
-	t := gcTuner{started: time.Now(), cpuChecked: time.Now(), byTime: lowMemoryPercent, byHeap: lowMemoryPercent, applied: lowMemoryPercent, busy: quietCores}
+
+	t := gcTuner{
+		started:    time.Now(),
+		cpuChecked: time.Now(),
+		busy:       quietCores,
+		byTime:     lowMemoryPercent,
+		byHeap:     lowMemoryPercent,
+		applied:    lowMemoryPercent,
+	}
 	t.userSeconds, t.gcSeconds = readCPUSeconds()
-	for counted := 0; ; {
+
+	counted := 0
+	for {
 		peers, changed := watchPeers()
 		if peers > counted*3/2 { // most messages come with the join
 			counted = peers
 			t.applyPercent(peers)
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -124,17 +136,26 @@ func (t *gcTuner) choosePercent(now time.Time) {
 		spent := user - t.userSeconds + gc - t.gcSeconds
 		t.busy = spent / elapsed.Seconds()
 		t.byTime = nextPercent(t.byTime, t.busy, (gc-t.gcSeconds)/max(spent, 1e-9))
-		t.cpuChecked, t.userSeconds, t.gcSeconds = now, user, gc
+		t.cpuChecked = now
+		t.userSeconds = user
+		t.gcSeconds = gc
 	}
-	live, allocated := readLiveHeap(), readRuntimeBytes("/gc/heap/allocs:bytes")
+
+	live := readLiveHeap()
+	allocated := readRuntimeBytes("/gc/heap/allocs:bytes")
 	if now.Sub(t.started) < startPeriod {
 		t.excess = 0
 	}
-	t.byHeap, t.excess = limitPercent(t.byTime, t.busy, live), addExcess(t.excess, allocated-t.allocated, live)
+	t.excess = addExcess(t.excess, allocated-t.allocated, live)
+	t.allocated = allocated
+
+	t.byHeap = limitPercent(t.byTime, t.busy, live)
 	if t.excess == 0 {
 		t.byHeap = idlePercent
 	}
-	t.allocated, t.hadBurst = allocated, t.hadBurst || t.byHeap != idlePercent
+	if t.byHeap != idlePercent {
+		t.hadBurst = true
+	}
 }
 
 func (t *gcTuner) applyPercent(peers int) {
@@ -147,11 +168,19 @@ func (t *gcTuner) applyPercent(peers int) {
 // releaseMemory returns the garbage of a burst to the system; the runtime would keep it for minutes.
 func (t *gcTuner) releaseMemory(now time.Time) {
 	isDue := now.Sub(t.released) >= releaseInterval || readLiveHeap() > t.kept+t.kept/4 // as during the start
-	if isDue && t.hadBurst && t.byHeap == idlePercent && t.applied < lowMemoryPercent {
-		debug.FreeOSMemory()
-		t.userSeconds, t.gcSeconds = readCPUSeconds()
-		t.hadBurst, t.released, t.cpuChecked, t.kept = false, now, now, readLiveHeap()
+	isIdle := t.byHeap == idlePercent && t.applied < lowMemoryPercent
+	if !isDue || !isIdle || !t.hadBurst {
+		return
 	}
+
+	debug.FreeOSMemory()
+	t.hadBurst = false
+	t.released = now
+	t.kept = readLiveHeap()
+
+	// The release is a collection itself, and must not count in the next CPU check.
+	t.userSeconds, t.gcSeconds = readCPUSeconds()
+	t.cpuChecked = now
 }
 
 // readCPUSeconds returns the CPU time of user code and of the garbage collector. The latter

@@ -20,7 +20,8 @@ func (i *intervalCache) run(ctx context.Context, listCensuses func() []status.Ce
 	for backoff.Sleep(ctx, 5*time.Second) {
 		var shortest time.Duration
 		for _, c := range listCensuses() {
-			if c.Clustered && c.Interval > 0 && (shortest == 0 || c.Interval < shortest) {
+			isShorter := shortest == 0 || c.Interval < shortest
+			if c.Clustered && c.Interval > 0 && isShorter {
 				shortest = c.Interval
 			}
 		}

@@ -20,24 +20,31 @@ import (
 type zoneWatcher = topology.Watcher
 
 // newTopology returns the watcher of zones, or nil without a cluster.
-func (c *Collector) newTopology() *zoneWatcher {
-	if c.node == nil {
+func (m *clusterMember) newTopology() *zoneWatcher {
+	if m.node == nil {
 		return nil
 	}
-	node := &c.cfg.Cluster.Node
+
+	node := &m.cfg.Node
 	return topology.New(topology.Config{
-		Node: c.node, Location: owner.Location{Zone: node.Zone, Host: node.Host}, Locality: node.Locality,
-		HostName: hostName(), FindAPI: c.findKubernetes, Log: c.log,
+		Node:     m.node,
+		Location: owner.Location{Zone: node.Zone, Host: node.Host},
+		Locality: node.Locality,
+		HostName: hostName(),
+		FindAPI:  m.inventory.findKubernetes,
+		Log:      m.log,
 	})
 }
 
 // findKubernetes returns the API server that has the hosts of the targets. That is the server of
 // this pod, unless all Kubernetes components use other ones; then it is that of the first.
-func (c *Collector) findKubernetes() (api kube.Config, ok bool) {
-	for _, client := range pipeline.ComponentsAs[interface{ KubernetesAPI() kube.Config }](c.pipeline) {
-		if next := client.KubernetesAPI(); next.File == "" && next.Server == "" {
+func (inv *inventory) findKubernetes() (api kube.Config, ok bool) {
+	for _, client := range pipeline.ComponentsAs[interface{ KubernetesAPI() kube.Config }](inv.pipeline) {
+		next := client.KubernetesAPI()
+		if next.File == "" && next.Server == "" {
 			return kube.Config{}, true
-		} else if !ok {
+		}
+		if !ok {
 			api = next
 			ok = true
 		}

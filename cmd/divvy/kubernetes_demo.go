@@ -13,8 +13,8 @@ import (
 // A zoneWatcher of the demo build, which has no client for Kubernetes, knows only the flags.
 type zoneWatcher struct{ location owner.Location }
 
-func (c *Collector) newTopology() *zoneWatcher {
-	node := &c.cfg.Cluster.Node
+func (m *clusterMember) newTopology() *zoneWatcher {
+	node := &m.cfg.Node
 	return &zoneWatcher{owner.Location{Zone: node.Zone, Host: node.Host}}
 }
 

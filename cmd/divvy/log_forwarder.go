@@ -62,14 +62,17 @@ func (f *logForwarder) shouldForward(ctx context.Context) bool {
 // add buffers a line without its trailing line feed.
 func (f *logForwarder) add(line []byte) {
 	line = bytes.TrimSuffix(line, []byte("\n"))
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if f.bytes+len(line) > maxForwardBytes {
 		f.dropped++
 		return
 	}
 	f.lines = append(f.lines, logs.Entry{Stream: ownStream, Time: time.Now().UnixNano(), Line: bytes.Clone(line)})
 	f.bytes += len(line)
+
 	select {
 	case f.wake <- struct{}{}:
 	default:
@@ -80,12 +83,17 @@ func (f *logForwarder) add(line []byte) {
 func (f *logForwarder) drainLines() []logs.Entry {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	out := f.lines
 	if f.dropped > 0 {
-		text := fmt.Appendf(nil, "level=%s msg=%q lines=%d", "warn", "log lines were not forwarded to write_to because the buffer was full", f.dropped)
+		text := fmt.Appendf(nil, "level=%s msg=%q lines=%d",
+			"warn", "log lines were not forwarded to write_to because the buffer was full", f.dropped)
 		out = append(out, logs.Entry{Stream: ownStream, Time: time.Now().UnixNano(), Line: text})
 	}
-	f.lines, f.bytes, f.dropped = nil, 0, 0
+
+	f.lines = nil
+	f.bytes = 0
+	f.dropped = 0
 	return out
 }
 
@@ -98,10 +106,12 @@ func (f *logForwarder) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+
 		if to := f.sink.Load(); to != nil {
 			// A receiver that rejects the lines reports that itself. They are not retried.
 			_ = (*to).Append(forwardCtx, f.drainLines())
 		}
+
 		select {
 		case <-time.After(forwardInterval):
 		case <-ctx.Done():

@@ -36,6 +36,7 @@ func (l *logLimiter) admitRecord(r *slog.Record) bool {
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	m := l.byMessage[r.Message]
 	if m == nil {
 		if l.byMessage == nil || len(l.byMessage) >= maxLimitedMessages {

@@ -95,7 +95,13 @@ func (o *logOutput) Logger() *slog.Logger {
 		masked := maskingWriter{w, o.secrets}
 		return formatHandlers{slog.NewTextHandler(masked, opts), slog.NewJSONHandler(masked, opts)}
 	}
-	return slog.New(&logHandler{out: o, plain: to(o), forwarding: to(forwardingWriter{o}), tee: to(teeWriter{o}).logfmt})
+
+	return slog.New(&logHandler{
+		out:        o,
+		plain:      to(o),
+		forwarding: to(forwardingWriter{o}),
+		tee:        to(teeWriter{o}).logfmt,
+	})
 }
 
 // A maskingWriter removes secrets from the lines of the log. Each call has one whole line.
@@ -115,6 +121,7 @@ func (o *logOutput) Apply(args LoggingArguments) error {
 	if err != nil {
 		return err
 	}
+
 	o.level.Set(level)
 	o.json.Store(args.Format == "json")
 	o.forwarder.setSinks(loki.Sinks(args.WriteTo))
@@ -129,6 +136,7 @@ func (o *logOutput) stopBuffering() {
 	o.pending = nil
 	o.unbuffered.Store(true)
 	o.mu.Unlock()
+
 	for _, write := range pending {
 		write()
 	}
@@ -148,8 +156,10 @@ func (o *logOutput) bufferRecord(write func()) bool {
 	if o.unbuffered.Load() {
 		return false
 	}
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	if o.unbuffered.Load() {
 		return false
 	}
@@ -204,7 +214,9 @@ func (h *logHandler) Handle(ctx context.Context, r slog.Record) error {
 			return err
 		}
 	}
-	if h.out.bufferRecord(func() { _ = h.write(context.WithoutCancel(ctx), r) }) {
+
+	buffered := h.out.bufferRecord(func() { _ = h.write(context.WithoutCancel(ctx), r) })
+	if buffered {
 		return nil
 	}
 	return h.write(ctx, r)
@@ -214,6 +226,7 @@ func (h *logHandler) write(ctx context.Context, r slog.Record) error {
 	if r.Level < h.out.level.Level() || !h.out.limiter.admitRecord(&r) {
 		return nil
 	}
+
 	to := h.plain
 	if h.out.forwarder.shouldForward(ctx) {
 		to = h.forwarding
@@ -244,12 +257,14 @@ func formatAttr(groups []string, a slog.Attr) slog.Attr {
 	if len(groups) > 0 {
 		return a
 	}
+
 	switch a.Key {
 	case slog.TimeKey:
 		return slog.String("ts", a.Value.Time().UTC().Format("2006-01-02T15:04:05.000Z07:00"))
 	case slog.LevelKey:
 		return slog.String(slog.LevelKey, strings.ToLower(a.Value.String()))
 	}
+
 	if d, ok := a.Value.Any().(time.Duration); ok {
 		return slog.String(a.Key, d.String())
 	}

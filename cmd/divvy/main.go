@@ -29,16 +29,19 @@ func execute(args []string, con console) int {
 	root.SetArgs(args)
 	command, err := root.ExecuteC()
 	if isDemoBuild && err != nil && command.Name() != "demo" {
-		defer fmt.Fprintln(con.err, "This small build is for the demo, and lacks most components. make build builds the complete ./divvy.")
+		defer fmt.Fprintln(con.err,
+			"This small build is for the demo, and lacks most components. make build builds the complete ./divvy.")
 	}
 
 	code := 1
 	var exit *fleet.Exit
 	if errors.As(err, &exit) {
-		code, err = exit.Code, exit.Err
+		code = exit.Code
+		err = exit.Err
 	} else if err == nil {
 		code = 0
 	}
+
 	if err == nil || errors.Is(err, errReported) {
 		return code
 	}
@@ -54,6 +57,7 @@ func flattenErrors(err error) []error {
 	if !ok {
 		return []error{err}
 	}
+
 	var all []error
 	for _, e := range joined.Unwrap() {
 		all = append(all, flattenErrors(e)...)
@@ -78,6 +82,7 @@ func newRoot(con console) *cobra.Command {
 	root.SetIn(con.in)
 	root.SetOut(con.out)
 	root.SetErr(con.err)
+
 	root.AddCommand(
 		newRunCommand(con),
 		newValidateCommand(con),
@@ -100,14 +105,21 @@ func explainFlagError(_ *cobra.Command, err error) error {
 	if !strings.Contains(err.Error(), "config.file") {
 		return err
 	}
-	return fmt.Errorf("%w; the configuration is an argument: divvy run FILE, with --config.format=prometheus, promtail or otelcol for their YAML", err)
+	return fmt.Errorf("%w; the configuration is an argument: divvy run FILE, "+
+		"with --config.format=prometheus, promtail or otelcol for their YAML", err)
 }
 
 // newToolsCommand names the replacement of alloy tools, which reads a format that divvy does not write.
 func newToolsCommand() *cobra.Command {
-	return &cobra.Command{Use: "tools", Hidden: true, DisableFlagParsing: true, RunE: func(*cobra.Command, []string) error {
-		return errors.New("divvy has no WAL to inspect; divvy fleet volume shows series by metric, job and target, and divvy fleet status shows backlogs")
-	}}
+	return &cobra.Command{
+		Use:                "tools",
+		Hidden:             true,
+		DisableFlagParsing: true,
+		RunE: func(*cobra.Command, []string) error {
+			return errors.New("divvy has no WAL to inspect; divvy fleet volume shows series by metric, job and target, " +
+				"and divvy fleet status shows backlogs")
+		},
+	}
 }
 
 // completeConfig completes the names of configuration files and directories.

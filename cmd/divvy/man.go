@@ -29,6 +29,7 @@ func writeManPages(cmd *cobra.Command, dir string) error {
 	if err := os.WriteFile(filepath.Join(dir, manName(cmd)+".1"), []byte(manPage(cmd)), 0o644); err != nil {
 		return err
 	}
+
 	for _, sub := range cmd.Commands() {
 		if !sub.IsAvailableCommand() {
 			continue
@@ -48,10 +49,12 @@ func manName(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandP
 func manPage(cmd *cobra.Command) string {
 	var b strings.Builder
 	section := func(name, text string) {
-		if text = strings.Trim(text, "\n"); text != "" {
+		text = strings.Trim(text, "\n")
+		if text != "" {
 			fmt.Fprintf(&b, ".SH %s\n%s\n", name, text)
 		}
 	}
+
 	cmd.InitDefaultHelpFlag()
 	name := manName(cmd)
 	fmt.Fprintf(&b, ".TH %s 1 \"\" \"divvy %s\" \"divvy\"\n", strings.ToUpper(name), escapeRoff(currentBuild().Version))
@@ -63,6 +66,7 @@ func manPage(cmd *cobra.Command) string {
 	if cmd.Example != "" {
 		section("EXAMPLES", ".nf\n"+escapeRoff(cmd.Example)+"\n.fi")
 	}
+
 	var others []string
 	if cmd.HasParent() {
 		others = append(others, fmt.Sprintf(".BR %s (1)", escapeRoff(manName(cmd.Parent()))))
@@ -83,6 +87,7 @@ func manOptions(flags *pflag.FlagSet) string {
 		if f.Hidden || f.Deprecated != "" {
 			return
 		}
+
 		value, usage := pflag.UnquoteUsage(f)
 		b.WriteString(".TP\n")
 		if f.Shorthand != "" {
@@ -92,6 +97,7 @@ func manOptions(flags *pflag.FlagSet) string {
 		if value != "" {
 			fmt.Fprintf(&b, `=\fI%s\fR`, escapeRoff(value))
 		}
+
 		fmt.Fprintf(&b, "\n%s", escapeRoff(usage))
 		switch f.DefValue {
 		case "", "false", "0", "0s", "[]":

@@ -29,6 +29,7 @@ func memoryShare(env func(string) string) float64 {
 	if env("GOMEMLIMIT") != "" {
 		return 0
 	}
+
 	switch text := env("AUTOMEMLIMIT"); text {
 	case "":
 		return 0.9
@@ -56,6 +57,7 @@ func cgroupLimit(read func(name string) ([]byte, error)) int64 {
 			limit = min(limit, n)
 		}
 	}
+
 	membership, err := read("/proc/self/cgroup")
 	if err != nil {
 		return 0
@@ -71,6 +73,7 @@ func cgroupLimit(read func(name string) ([]byte, error)) int64 {
 			walkAncestors("/sys/fs/cgroup/memory", part[2], func(dir string) { consider(dir + "/memory.limit_in_bytes") })
 		}
 	}
+
 	// Version 1 represents "no limit" as a number close to MaxInt64.
 	if limit > math.MaxInt64/2 {
 		return 0

@@ -4,17 +4,24 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/fleet/balance/advice"
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/fleet/aside"
 	"github.com/divvy-collector/divvy/pipeline"
+	"github.com/divvy-collector/divvy/web"
 )
 
 const (
@@ -32,144 +39,195 @@ const (
 	leaveTimeout = 15 * time.Second
 )
 
-// openNode creates the cluster node. Without --cluster.enabled it is a no-op, and c is a
-// single-node cluster. No peer is contacted before Run.
-func (c *Collector) openNode() error {
-	cfg := &c.cfg.Cluster
-	if !cfg.Enabled {
+// A clusterMember is this collector's part in the cluster. It joins once the components are primed,
+// leaves before they stop, and connects them to their peers. Without a cluster it has no node, and
+// behaves as a cluster of one.
+type clusterMember struct {
+	cfg              *ClusterConfig
+	log              *slog.Logger
+	registry         prometheus.Registerer
+	inventory        *inventory
+	shutdownDeadline time.Duration
+
+	node      *member.Node // nil without a cluster
+	closeOnce sync.Once
+	leaving   chan struct{} // closed when the node begins to leave
+	intervals intervalCache
+
+	topology *zoneWatcher    // finds zones; nil without a cluster
+	adviser  *advice.Adviser // balances the load; nil without a cluster
+	monitor  *aside.Monitor  // makes the node stand aside; nil without a cluster
+}
+
+// openNode creates the cluster node. Without --cluster.enabled it is a no-op. No peer is contacted
+// before the node runs.
+func (m *clusterMember) openNode(listener *web.Listener, storagePath string) error {
+	if !m.cfg.Enabled {
 		return nil
 	}
-	listen, err := netip.ParseAddrPort(c.listener.Addr())
+
+	listen, err := netip.ParseAddrPort(listener.Addr())
 	if err != nil {
 		return fmt.Errorf("open node: %w", err)
 	}
-	self := cfg.Self
+
+	node := m.cfg.Node
+	self := m.cfg.Self
 	self.Listen = listen
-	node := cfg.Node
-	if node.Advertise, err = self.Find(context.Background()); err != nil {
+	node.Advertise, err = self.Find(context.Background())
+	if err != nil {
 		return err
 	}
-	if node.Secret, err = cfg.readSecret(); err != nil {
+
+	node.Secret, err = m.cfg.readSecret()
+	if err != nil {
 		return err
 	}
-	if cfg.TLS.Enabled {
-		var authorities []byte
-		if node.TLS, authorities, err = cfg.TLS.loadClientConfig(); err != nil {
+	if m.cfg.TLS.Enabled {
+		client, authorities, err := m.cfg.TLS.loadClientConfig()
+		if err != nil {
 			return err
 		}
-		node.PeerCAs = node.TLS.RootCAs
-		c.listener.AdmitPeers(authorities)
+		node.TLS = client
+		node.PeerCAs = client.RootCAs
+		listener.AdmitPeers(authorities)
 	}
-	if peers := cfg.Peers; len(peers.Join) > 0 || peers.Provider != "" {
-		peers.Port, peers.Log = listen.Port(), c.log
+
+	if peers := m.cfg.Peers; len(peers.Join) > 0 || peers.Provider != "" {
+		peers.Port = listen.Port()
+		peers.Log = m.log
 		node.Peers = peers.Peers
 	}
-	node.Version, node.Dir = currentBuild().Version, filepath.Join(c.cfg.StoragePath, "cluster")
-	node.Log, node.Registry = c.log, c.registry
+
+	node.Version = currentBuild().Version
+	node.Dir = filepath.Join(storagePath, "cluster")
+	node.Log = m.log
+	node.Registry = m.registry
+	node.Has = m.isPrimed
 	// The node receives no messages before the pipeline exists.
-	node.OnMessage = func(component, from string, message []byte) { c.pipeline.ReceiveMessage(component, from, message) }
-	node.Has = c.isPrimed
-	if c.node, err = member.Open(node); err != nil {
+	node.OnMessage = func(component, from string, message []byte) {
+		m.inventory.pipeline.ReceiveMessage(component, from, message)
+	}
+
+	m.node, err = member.Open(node)
+	if err != nil {
 		return fmt.Errorf("open node: %w", err)
 	}
-	c.log.Info("clustering is enabled", "node", node.Name, "cluster", node.Cluster, "advertised", node.Advertise)
-	if node.Advertise.Addr().IsLoopback() && c.cfg.Cluster.Self.Address == "" {
-		c.log.Warn("only nodes on this machine can reach this one; "+
+
+	m.log.Info("clustering is enabled", "node", node.Name, "cluster", node.Cluster, "advertised", node.Advertise)
+	if node.Advertise.Addr().IsLoopback() && m.cfg.Self.Address == "" {
+		m.log.Warn("only nodes on this machine can reach this one; "+
 			"listen on other addresses with --server.http.listen-addr, or name the right one with --cluster.advertise-address",
 			"listening", listen, "advertised", node.Advertise)
 	}
 	return nil
 }
 
+// closeNode closes the cluster node, if there is one. It is idempotent.
+func (m *clusterMember) closeNode() (err error) {
+	m.closeOnce.Do(func() {
+		if m.node != nil {
+			err = m.node.Close()
+		}
+	})
+	if err != nil {
+		return fmt.Errorf("close node: %w", err)
+	}
+	return nil
+}
+
 // publishConfigHash announces the hash of the loaded configuration to the cluster, if there is one.
-func (c *Collector) publishConfigHash(sources map[string][]byte) {
-	if c.node != nil {
+func (m *clusterMember) publishConfigHash(sources map[string][]byte) {
+	if m.node != nil {
 		sum := pipeline.Hash(sources)
-		c.node.SetConfig(binary.BigEndian.Uint64(sum[:]))
+		m.node.SetConfig(binary.BigEndian.Uint64(sum[:]))
 	}
 }
 
 // view returns the View of the cluster, or that of a single node.
-func (c *Collector) view() *cell.Cell[owner.View] {
-	if c.node == nil {
-		return cell.New(owner.Alone(c.cfg.Cluster.Node.Name))
+func (m *clusterMember) view() *cell.Cell[owner.View] {
+	if m.node == nil {
+		return cell.New(owner.Alone(m.cfg.Node.Name))
 	}
-	return c.node.View()
+	return m.node.View()
 }
 
 // lease returns the lease that limits how long the View is valid; nil means no limit.
-func (c *Collector) lease() *schedule.Lease {
-	if c.node == nil {
+func (m *clusterMember) lease() *schedule.Lease {
+	if m.node == nil {
 		return nil
 	}
-	return c.node.Lease()
+	return m.node.Lease()
 }
 
 // sendMessageFunc returns the function that sends a component's message to a peer, or nil without a
 // cluster.
-func (c *Collector) sendMessageFunc() func(node, component string, message []byte) {
-	if c.node == nil {
+func (m *clusterMember) sendMessageFunc() func(node, component string, message []byte) {
+	if m.node == nil {
 		return nil
 	}
-	return c.node.SendMessage
+	return m.node.SendMessage
 }
 
 // reachesFunc returns the function that reports whether a peer is reachable, or nil without a
 // cluster.
-func (c *Collector) reachesFunc() func(node string) bool {
-	if c.node == nil {
+func (m *clusterMember) reachesFunc() func(node string) bool {
+	if m.node == nil {
 		return nil
 	}
-	return c.node.Reaches
+	return m.node.Reaches
 }
 
 // hostFunc returns the function that looks up the host of a peer, or nil without a cluster.
-func (c *Collector) hostFunc() func(node string) string {
-	if c.node == nil {
+func (m *clusterMember) hostFunc() func(node string) string {
+	if m.node == nil {
 		return nil
 	}
-	return c.node.Host
+	return m.node.Host
 }
 
 // joinAndLeave makes the node a participant once its components are primed. When ctx is done, it
 // leaves the cluster and waits for peers to take over. Without a cluster it only waits for ctx.
-func (c *Collector) joinAndLeave(ctx context.Context) {
-	if c.node == nil {
+func (m *clusterMember) joinAndLeave(ctx context.Context) {
+	if m.node == nil {
 		<-ctx.Done()
 		return
 	}
-	c.awaitReadyToJoin(ctx)
+
+	m.awaitReadyToJoin(ctx)
 	if ctx.Err() == nil {
-		c.node.SetSharing(c.pipeline.SharesDiscovery())
-		c.node.Ready()
+		m.node.SetSharing(m.inventory.pipeline.SharesDiscovery())
+		m.node.Ready()
 	}
 
 	<-ctx.Done()
-	close(c.leaving)
+	close(m.leaving)
 
-	leaveCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(leaveTimeout, c.cfg.ShutdownDeadline))
+	leaveCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(leaveTimeout, m.shutdownDeadline))
 	defer cancel()
-	if err := c.node.Leave(leaveCtx); err != nil {
-		c.log.Warn("left the cluster before the peers confirmed that they take over; they will detect the departure", "err", err)
+	if err := m.node.Leave(leaveCtx); err != nil {
+		m.log.Warn("left the cluster before the peers confirmed that they take over; they will detect the departure",
+			"err", err)
 	}
 }
 
 // awaitReadyToJoin returns when all components are primed, when the remaining ones are not primed
 // on any peer after primeTimeout, or when ctx is done. Joining with fewer components than the peers
 // would leave targets unscraped.
-func (c *Collector) awaitReadyToJoin(ctx context.Context) {
+func (m *clusterMember) awaitReadyToJoin(ctx context.Context) {
 	for {
-		missing := awaitPrimed(ctx, c.listUnprimed)
+		missing := awaitPrimed(ctx, m.listUnprimed)
 		if len(missing) == 0 {
 			return
 		}
-		elsewhere := c.node.AnyHas(ctx, missing)
+
+		elsewhere := m.node.AnyHas(ctx, missing)
 		if len(elsewhere) == 0 {
-			c.log.Warn("joining the cluster although some components are not ready: no other node has them either",
+			m.log.Warn("joining the cluster although some components are not ready: no other node has them either",
 				"waited", primeTimeout, "components", strings.Join(missing, ", "))
 			return
 		}
-		c.log.Warn("waiting to join the cluster: some components are not ready here, but run on other nodes",
+		m.log.Warn("waiting to join the cluster: some components are not ready here, but run on other nodes",
 			"waited", primeTimeout, "components", strings.Join(elsewhere, ", "))
 	}
 }
@@ -181,11 +239,13 @@ func awaitPrimed(ctx context.Context, unprimed func() []string) []string {
 	defer ticker.Stop()
 	timeout := time.NewTimer(primeTimeout)
 	defer timeout.Stop()
+
 	for {
 		missing := unprimed()
 		if len(missing) == 0 {
 			return nil
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -197,10 +257,11 @@ func awaitPrimed(ctx context.Context, unprimed func() []string) []string {
 }
 
 // watchPeers returns the number of live peers, and a channel that is closed with the next View.
-func (c *Collector) watchPeers() (int, <-chan struct{}) {
-	if c.node == nil {
+func (m *clusterMember) watchPeers() (int, <-chan struct{}) {
+	if m.node == nil {
 		return 0, nil
 	}
-	_, changed := c.node.View().Get()
-	return len(c.node.PeerNames()), changed
+
+	_, changed := m.node.View().Get()
+	return len(m.node.PeerNames()), changed
 }

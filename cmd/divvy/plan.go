@@ -12,10 +12,7 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/base/configdiff"
 	"github.com/divvy-collector/divvy/internal/telemetry/redact"
-	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/internal/try/plan"
-	"github.com/divvy-collector/divvy/pipeline"
-	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/web"
 )
 
@@ -26,40 +23,36 @@ func parseMasked(sources map[string][]byte, secrets *redact.Set) (text configdif
 	return text
 }
 
-func (c *Collector) readConfigText() configdiff.Block {
-	return parseMasked(c.loadedSources(), c.output.secrets)
-}
-
-// sampleSeries returns about limit series of each component that sends some.
-func (c *Collector) sampleSeries(limit int) (samples []volume.Sample) {
-	for id, source := range pipeline.ComponentsAs[component.SeriesSource](c.pipeline) {
-		for _, snapshot := range source.TakeSnapshots() {
-			sample := snapshot.DrawSample(limit)
-			sample.Component = id
-			samples = append(samples, sample)
-		}
-	}
-	return samples
-}
-
 // describeState returns the running fleet for divvy fleet plan.
 func (c *Collector) describeState(ctx context.Context) plan.State {
 	var instances []plan.Instance
 	for _, s := range c.pipeline.Components() {
-		if _, isModule := s.Exports.(map[string]any); !isModule && len(s.ModuleIDs) == 0 && !strings.HasPrefix(s.Name, "import.") {
-			instances = append(instances, plan.Instance{ID: s.ID, Kind: s.Name, Fingerprint: c.pipeline.Fingerprints()[s.ID], Arguments: s.Arguments, Exports: s.Exports})
+		_, isModule := s.Exports.(map[string]any)
+		if isModule || len(s.ModuleIDs) > 0 || strings.HasPrefix(s.Name, "import.") {
+			continue
 		}
+
+		instances = append(instances, plan.Instance{
+			ID:          s.ID,
+			Kind:        s.Name,
+			Fingerprint: c.pipeline.Fingerprints()[s.ID],
+			Arguments:   s.Arguments,
+			Exports:     s.Exports,
+		})
 	}
-	state := plan.State{Model: plan.NewModel(c.readConfigText(), instances), Node: c.cfg.Cluster.Node.Name}
+	state := plan.State{Model: plan.NewModel(c.loader.readConfigText(), instances), Node: c.cfg.Cluster.Node.Name}
+
 	fleet := c.reporter.Fleet(ctx)
 	for _, n := range fleet.Nodes {
-		if state.Queues = append(state.Queues, n.Queues...); n.Config.Hash != c.configHash() {
+		state.Queues = append(state.Queues, n.Queues...)
+		if n.Config.Hash != c.loader.configHash() {
 			state.Notes = append(state.Notes, fmt.Sprintf("Node %s runs another configuration than %s.", n.Name, state.Node))
 		}
 	}
 	if fleet.SharesDiscovery {
 		state.Notes = append(state.Notes, "Discovery is shared, so the plan has only the targets that "+state.Node+" knows.")
 	}
+
 	series, silent := c.reporter.SampleSeries(ctx)
 	for _, n := range silent {
 		state.Notes = append(state.Notes, fmt.Sprintf("The series of node %s are missing: %s.", n.Name, n.Reason))
@@ -73,16 +66,26 @@ func evaluateForPlan(con console, cfg Config, path string, running plan.State) (
 	config, err := loadOffline(con, cfg, path, running.ListFetched())
 	if errors.Is(err, errReported) {
 		return plan.Model{}, errors.New("the new configuration is invalid")
-	} else if err != nil {
+	}
+	if err != nil {
 		return plan.Model{}, err
 	}
+
 	var instances []plan.Instance
 	for _, c := range config.Components {
-		instances = append(instances, plan.Instance{ID: c.ID, Kind: c.Kind.Name, Fingerprint: c.Fingerprint, Arguments: c.Arguments, Exports: c.Exports})
+		instances = append(instances, plan.Instance{
+			ID:          c.ID,
+			Kind:        c.Kind.Name,
+			Fingerprint: c.Fingerprint,
+			Arguments:   c.Arguments,
+			Exports:     c.Exports,
+		})
 	}
+
 	model := plan.NewModel(parseMasked(config.sources, config.secrets), instances)
 	if values := listMissingValues(model.Text.String()); len(values) > 0 {
-		model.Notes = []string{"The node's values of these are not known here, so differences that come from them may not be real: " + strings.Join(values, ", ") + "."}
+		model.Notes = []string{"The node's values of these are not known here, " +
+			"so differences that come from them may not be real: " + strings.Join(values, ", ") + "."}
 	}
 	return model, nil
 }

@@ -31,12 +31,15 @@ func (p *procsPolicy) chooseCount(busy float64) int {
 	want := max(1, min(int(math.Ceil(busy/targetUtilisation)), p.limit))
 	switch {
 	case busy > maxUtilisation*float64(p.current):
-		p.current, p.lowChecks = p.limit, 0
+		p.current = p.limit
+		p.lowChecks = 0
 	case want >= p.current:
 		p.lowChecks = 0
 	default:
-		if p.lowChecks++; p.lowChecks == lowLoadChecks {
-			p.current, p.lowChecks = want, 0
+		p.lowChecks++
+		if p.lowChecks == lowLoadChecks {
+			p.current = want
+			p.lowChecks = 0
 		}
 	}
 	return p.current
@@ -54,22 +57,29 @@ func (t *procsTuner) run(ctx context.Context, env func(string) string) {
 	if runtime.GOMAXPROCS(0) == 1 || env("GOMAXPROCS") != "" {
 		return
 	}
+
 	t.mu.Lock()
 	t.limit = runtime.GOMAXPROCS(0)
 	t.current = t.limit
 	t.mu.Unlock()
+
 	ticker := time.NewTicker(loadCheckInterval)
 	defer ticker.Stop()
-	used, at := processorTime(), time.Now()
+
+	lastUsed := processorTime()
+	lastCheck := time.Now()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
 		}
-		u, now := processorTime(), time.Now()
-		t.adaptToLoad(float64(u-used) / float64(now.Sub(at)))
-		used, at = u, now
+
+		used := processorTime()
+		now := time.Now()
+		t.adaptToLoad(float64(used-lastUsed) / float64(now.Sub(lastCheck)))
+		lastUsed = used
+		lastCheck = now
 	}
 }
 
@@ -77,10 +87,13 @@ func (t *procsTuner) run(ctx context.Context, env func(string) string) {
 func (t *procsTuner) adaptToLoad(busy float64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	switch before := t.current; {
-	case t.chooseCount(busy) == before:
-	case t.current < t.limit:
-		runtime.GOMAXPROCS(t.current)
+
+	before := t.current
+	count := t.chooseCount(busy)
+	switch {
+	case count == before:
+	case count < t.limit:
+		runtime.GOMAXPROCS(count)
 	default:
 		t.useAllLocked()
 	}
@@ -91,6 +104,7 @@ func (t *procsTuner) adaptToLoad(busy float64) {
 func (t *procsTuner) useAll() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.lowChecks = 0
 	if t.current < t.limit {
 		t.useAllLocked()

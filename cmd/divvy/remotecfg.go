@@ -38,7 +38,7 @@ func (a *RemoteConfigArguments) SetToDefault() {
 // Validate returns all errors in a, joined.
 func (a *RemoteConfigArguments) Validate() error {
 	errs := []error{a.HTTP.Validate()}
-	if u, err := url.Parse(a.URL); a.URL != "" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
+	if a.URL != "" && !isHTTPURL(a.URL) {
 		errs = append(errs, errors.New("url must begin with http:// or https:// and name a host"))
 	}
 	if a.Every < minPollInterval {
@@ -46,30 +46,49 @@ func (a *RemoteConfigArguments) Validate() error {
 	}
 	for name := range a.Attributes {
 		if strings.HasPrefix(name, "collector.") {
-			errs = append(errs, fmt.Errorf("attributes > %q: names that begin with \"collector.\" are reserved for divvy; choose another one", name))
+			errs = append(errs, fmt.Errorf(
+				"attributes > %q: names that begin with \"collector.\" are reserved for divvy; choose another one", name))
 		}
 	}
 	return errors.Join(errs...)
 }
 
+// isHTTPURL reports whether text is a URL with the scheme http or https and a host.
+func isHTTPURL(text string) bool {
+	u, err := url.Parse(text)
+	if err != nil || u.Host == "" {
+		return false
+	}
+	return u.Scheme == "http" || u.Scheme == "https"
+}
+
 // applyRemote sets the server to poll, or stops polling if the block has no URL.
-func (c *Collector) applyRemote(a RemoteConfigArguments) error {
+func (l *configLoader) applyRemote(a RemoteConfigArguments) error {
 	if a.URL == "" {
-		c.remote.Set(nil)
+		l.remote.Set(nil)
 		return nil
 	}
+
 	client, err := httpauth.NewClient(a.HTTP.Prometheus(), "remotecfg")
 	if err != nil {
 		return fmt.Errorf("set up HTTP client: %w", err)
 	}
+
 	if a.ID == "" {
-		if a.ID, err = remotecfg.ID(c.cfg.StoragePath); err != nil {
-			c.log.Warn("the remotecfg server will see this collector under a new ID after a restart", "err", err)
+		a.ID, err = remotecfg.ID(l.cfg.StoragePath)
+		if err != nil {
+			l.log.Warn("the remotecfg server will see this collector under a new ID after a restart", "err", err)
 		}
 	}
-	c.remote.Set(&remotecfg.Server{
-		URL: a.URL, ID: a.ID, Name: a.Name, Attributes: a.Attributes,
-		Version: currentBuild().Version, Every: a.Every, Client: client,
+
+	l.remote.Set(&remotecfg.Server{
+		URL:        a.URL,
+		ID:         a.ID,
+		Name:       a.Name,
+		Attributes: a.Attributes,
+		Version:    currentBuild().Version,
+		Every:      a.Every,
+		Client:     client,
 	})
 	return nil
 }
@@ -89,6 +108,7 @@ func withRemote(sources map[string][]byte, text string) map[string][]byte {
 	if text == "" {
 		return sources
 	}
+
 	all := maps.Clone(sources)
 	all[remoteName] = []byte("declare \"loaded_by\" { " + text + "\n}\nloaded_by \"remotecfg\" { }\n")
 	return all
@@ -96,34 +116,41 @@ func withRemote(sources map[string][]byte, text string) map[string][]byte {
 
 // loadRemote runs a remote configuration alongside the local one. On error, the running
 // configuration is unchanged.
-func (c *Collector) loadRemote(text string) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if text == c.remoteText {
+func (l *configLoader) loadRemote(text string) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	if text == l.remoteText {
 		return nil
 	}
+
+	// The text must parse on its own, because an unbalanced brace could close the module.
 	sources := map[string][]byte{remoteName: []byte(text)}
-	if _, ds := graph.ParseFile(remoteName, sources[remoteName]); len(ds) > 0 { // an unbalanced brace could close the module
-		return c.redactLoadError(&pipeline.Problems{Diagnostics: ds, Sources: sources})
+	if _, ds := graph.ParseFile(remoteName, sources[remoteName]); len(ds) > 0 {
+		return redactLoadError(&pipeline.Problems{Diagnostics: ds, Sources: sources})
 	}
-	if err := c.pipeline.Load(withRemote(c.sources, text)); err != nil {
-		return c.redactLoadError(err)
+
+	if err := l.pipeline.Load(withRemote(l.sources, text)); err != nil {
+		return redactLoadError(err)
 	}
-	c.remoteText = text
+	l.remoteText = text
 	return nil
 }
 
 // loadWithRemote loads the local configuration together with the remote one. If they conflict, it
 // loads only the local one.
-func (c *Collector) loadWithRemote(sources map[string][]byte) error {
-	err := c.pipeline.Load(withRemote(sources, c.remoteText))
-	if err == nil || c.remoteText == "" {
+func (l *configLoader) loadWithRemote(sources map[string][]byte) error {
+	err := l.pipeline.Load(withRemote(sources, l.remoteText))
+	if err == nil || l.remoteText == "" {
 		return err
 	}
-	if localErr := c.pipeline.Load(sources); localErr != nil {
+
+	if localErr := l.pipeline.Load(sources); localErr != nil {
 		return localErr
 	}
-	c.remoteText = ""
-	c.log.Error("the configuration from the remotecfg server conflicts with the new local one and was stopped", "err", c.redactLoadError(err))
+
+	l.remoteText = ""
+	l.log.Error("the configuration from the remotecfg server conflicts with the new local one and was stopped",
+		"err", redactLoadError(err))
 	return nil
 }

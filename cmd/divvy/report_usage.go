@@ -45,8 +45,10 @@ func (u *usageMeter) read(now time.Time) (cores float64, rss int64) {
 	if err != nil {
 		return 0, 0
 	}
+
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	if u.at.IsZero() {
 		if start, err := stat.StartTime(); err == nil {
 			u.at = time.Unix(0, int64(start*1e9))
@@ -54,7 +56,8 @@ func (u *usageMeter) read(now time.Time) (cores float64, rss int64) {
 	}
 	if elapsed := now.Sub(u.at); elapsed >= minUsageWindow {
 		u.rate = (stat.CPUTime() - u.total) / elapsed.Seconds()
-		u.at, u.total = now, stat.CPUTime()
+		u.at = now
+		u.total = stat.CPUTime()
 	}
 	return u.rate, int64(stat.ResidentMemory())
 }

@@ -35,21 +35,25 @@ func newRunCommand(con console) *cobra.Command {
 // run runs the configuration at path until a signal stops it.
 func run(ctx context.Context, cfg Config, path string, con console) error {
 	profileContention(os.Getenv)
+
 	// From here on a signal causes a graceful shutdown, even while the first load waits for a slow
 	// disk.
 	ctx, stop := cancelOnSignal(ctx)
 	defer stop()
+
 	// An unhandled SIGHUP during the first load would kill the process. Buffer it and reload
 	// afterwards.
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
+
 	memoryLimit := limitMemory()
 	c, err := Open(cfg, path, con.err)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+
 	redirectKubernetesLog(c.log)
 	if con.err == os.Stderr {
 		restore, err := captureStderr(c.log.With("component", "library"))
@@ -58,8 +62,10 @@ func run(ctx context.Context, cfg Config, path string, con console) error {
 		}
 		defer restore()
 	}
+
 	setInitialGCPercent(os.Getenv)
 	c.logStartup(memoryLimit)
+
 	if err := c.Load(); err != nil {
 		// A read failure is a plain error; errors in the configuration are shown with their lines.
 		if len(extractDiagnostics(err)) == 0 {
@@ -68,12 +74,14 @@ func run(ctx context.Context, cfg Config, path string, con console) error {
 		fmt.Fprintf(con.err, "%s\ndivvy has not started: %s has %s.\n", err, path, formatErrorCount(err))
 		return errReported
 	}
+
 	var background sync.WaitGroup
 	defer background.Wait()
 	defer stop()
 	background.Go(func() { c.reloadOnHangup(ctx, hangups) })
 	background.Go(func() { c.procs.run(ctx, os.Getenv) })
-	background.Go(func() { tuneGC(ctx, os.Getenv, c.watchPeers) })
+	background.Go(func() { tuneGC(ctx, os.Getenv, c.cluster.watchPeers) })
+
 	return c.Run(ctx)
 }
 
@@ -107,11 +115,13 @@ func cancelOnSignal(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
+
 	go func() {
 		select {
 		case <-signals:
 		case <-ctx.Done():
 		}
+
 		// Restore the default action for the next signal.
 		signal.Stop(signals)
 		cancel()
@@ -137,6 +147,7 @@ func (c *Config) flagValues() []string {
 	// The flags' defaults are the values that c holds: the set is bound to a copy.
 	bound := *c
 	bound.RegisterFlags(fs)
+
 	fs.VisitAll(func(f *pflag.Flag) { lines = append(lines, f.Name+"="+f.Value.String()) })
 	return lines
 }

@@ -21,12 +21,14 @@ func readSources(path string) (map[string][]byte, error) {
 	if !stat.IsDir() {
 		return readFiles([]string{path})
 	}
+
 	names, err := filepath.Glob(filepath.Join(escapeGlob(path), "*.alloy"))
 	if err != nil {
 		return nil, fmt.Errorf("list %s: %w", path, err)
 	}
 	if len(names) == 0 {
-		return nil, fmt.Errorf("no configuration in %s: the directory has no *.alloy file (sub-directories are not searched)", path)
+		return nil, fmt.Errorf(
+			"no configuration in %s: the directory has no *.alloy file (sub-directories are not searched)", path)
 	}
 	return readFiles(names)
 }
@@ -52,6 +54,7 @@ func readFiles(names []string) (map[string][]byte, error) {
 		if stat, err := os.Stat(name); err == nil && stat.IsDir() {
 			continue
 		}
+
 		content, err := text.ReadStream(name)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("read configuration: %w", text.NameFile(name, err)))

@@ -19,14 +19,19 @@ func captureStderr(logger *slog.Logger) (restore func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("capture standard error: %w", err)
 	}
-	stderr, output := os.Stderr, log.Writer()
+
+	stderr := os.Stderr
+	output := log.Writer()
 	os.Stderr = w
 	log.SetOutput(slog.NewLogLogger(logger.Handler(), slog.LevelWarn).Writer()) // at once, since log.Fatal exits
+
 	var copying sync.WaitGroup
 	copying.Go(func() {
-		for lines := bufio.NewReader(r); ; {
+		lines := bufio.NewReader(r)
+		for {
 			line, err := lines.ReadString('\n')
-			if line = strings.TrimSpace(line); line != "" {
+			line = strings.TrimSpace(line)
+			if line != "" {
 				logger.Warn(line)
 			}
 			if err != nil {
@@ -34,9 +39,11 @@ func captureStderr(logger *slog.Logger) (restore func(), err error) {
 			}
 		}
 	})
+
 	return func() {
 		os.Stderr = stderr
 		log.SetOutput(output)
+
 		_ = r.SetReadDeadline(time.Now().Add(time.Second)) // a child process may have inherited w
 		_ = w.Close()
 		copying.Wait()

@@ -34,10 +34,12 @@ func (c *Config) resolveStoragePath() {
 	if c.StoragePath == "" {
 		return // Validate rejects it
 	}
+
 	wd, err := os.Getwd()
 	if err != nil {
 		return // opening the storage reports the error
 	}
+
 	c.StoragePath = storageDir(c.StoragePath, wd, func(dir string) bool {
 		_, err := os.Stat(filepath.Join(dir, lockName))
 		return err == nil
@@ -63,9 +65,11 @@ func lockStorage(dir string, required bool, log *slog.Logger) (*storageLock, err
 			"path", dir, "err", err)
 		return &storageLock{}, nil
 	}
+
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return degraded(err)
 	}
+
 	// The lock is advisory and belongs to the open file. It is released when the process exits,
 	// even after kill -9, and needs no cleanup.
 	name := filepath.Join(dir, lockName)
@@ -82,9 +86,11 @@ func lockStorage(dir string, required bool, log *slog.Logger) (*storageLock, err
 			return &storageLock{file}, nil
 		}
 	}
+
 	if err != nil {
 		return degraded(err)
 	}
+
 	if err := flock(file, dir); err != nil {
 		return nil, err
 	}
@@ -107,6 +113,7 @@ func flock(file *os.File, dir string) error {
 	if err == nil {
 		return nil
 	}
+
 	closeErr := file.Close()
 	if errors.Is(err, syscall.EWOULDBLOCK) {
 		return fmt.Errorf("lock storage path %s: %w; stop it, or give this one its own --storage.path", dir, errStorageInUse)

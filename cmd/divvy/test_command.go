@@ -44,6 +44,7 @@ func newTestCommand(con console) *cobra.Command {
 			return t.runAll(cmd.Context(), paths)
 		},
 	}
+
 	cmd.Flags().BoolVar(&t.update, "update", false, "write the actual output to the test files")
 	addLanguageFlags(cmd, &t.cfg)
 	return cmd
@@ -62,11 +63,14 @@ func (t *testRunner) runAll(ctx context.Context, paths []string) error {
 			}
 		}
 	}
+
 	summary := fmt.Sprintf("%d passed, %d failed", t.passed, t.failed)
 	if t.update {
 		summary += fmt.Sprintf(", %d updated", t.updated)
 	}
-	if t.print("%s", summary); t.failed > 0 {
+
+	t.print("%s", summary)
+	if t.failed > 0 {
 		return errReported
 	}
 	return nil
@@ -78,14 +82,17 @@ func (t *testRunner) print(format string, args ...any) {
 
 // findSuites returns the test files that a path stands for. It skips hidden directories.
 func findSuites(root string) (files []string, err error) {
-	if info, err := os.Stat(root); err != nil {
+	info, err := os.Stat(root)
+	if err != nil {
 		return nil, err
-	} else if !info.IsDir() {
+	}
+	if !info.IsDir() {
 		if name, ok := strings.CutSuffix(root, ".alloy"); ok {
 			root = name + sandbox.SuiteSuffix
 		}
 		return []string{root}, nil
 	}
+
 	err = fs.WalkDir(os.DirFS(root), ".", func(path string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil || path == ".":
@@ -96,6 +103,7 @@ func findSuites(root string) (files []string, err error) {
 		}
 		return err
 	})
+
 	if err == nil && len(files) == 0 {
 		err = fmt.Errorf("%s has no file *%s; see divvy test --help", root, sandbox.SuiteSuffix)
 	}
@@ -109,6 +117,7 @@ func findConfig(file string, suite *sandbox.Suite) string {
 	if _, err := os.Stat(beside); err == nil && suite.Config == "" {
 		return beside
 	}
+
 	if filepath.IsAbs(suite.Config) {
 		return suite.Config
 	}
@@ -120,16 +129,20 @@ func (t *testRunner) runFile(ctx context.Context, file string) error {
 	if err != nil {
 		return err
 	}
+
 	suite, err := sandbox.ParseSuite(content)
 	if err != nil {
 		return err
 	}
+
 	config, err := loadOffline(t.con, t.cfg, findConfig(file, suite), nil)
 	if errors.Is(err, errReported) {
 		return errors.New("its configuration is invalid")
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
+
 	updatedBefore := t.updated
 	for i := range suite.Tests {
 		t.runTest(ctx, file, config, &suite.Tests[i])
@@ -137,7 +150,9 @@ func (t *testRunner) runFile(ctx context.Context, file string) error {
 	if t.updated == updatedBefore {
 		return nil
 	}
-	if content, err = suite.Encode(); err != nil {
+
+	content, err = suite.Encode()
+	if err != nil {
 		return err
 	}
 	return atomicfile.Edit(file, content)
@@ -149,6 +164,7 @@ func (t *testRunner) runTest(ctx context.Context, file string, config offlineCon
 	for i, line := range got {
 		got[i] = string(config.secrets.Mask([]byte(line)))
 	}
+
 	switch diff := test.Compare(got); {
 	case err != nil:
 		t.failed++

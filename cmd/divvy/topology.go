@@ -19,34 +19,37 @@ const topologyID = "the zones of the Kubernetes nodes"
 
 // listUnprimed returns the IDs of the components that are not ready for their share of the work,
 // and topologyID until the zones are known.
-func (c *Collector) listUnprimed() []string {
-	ids := c.pipeline.Unprimed()
-	if !c.topology.IsSettled() {
+func (m *clusterMember) listUnprimed() []string {
+	ids := m.inventory.pipeline.Unprimed()
+	if !m.topology.IsSettled() {
 		ids = append(ids, topologyID)
 	}
 	return ids
 }
 
 // isPrimed reports whether an ID from a peer's listUnprimed is primed on this node.
-func (c *Collector) isPrimed(id string) bool {
+func (m *clusterMember) isPrimed(id string) bool {
 	if id == topologyID {
-		return c.cfg.Cluster.Node.Locality != owner.LocalityOff && c.topology.IsSettled()
+		return m.cfg.Node.Locality != owner.LocalityOff && m.topology.IsSettled()
 	}
-	return c.pipeline.Primed(id)
+	return m.inventory.pipeline.Primed(id)
 }
 
 // newSharing returns the node for which shared discovery works, or nil without a cluster.
-func (c *Collector) newSharing() *hostshare.Node {
-	if c.node == nil {
+func (m *clusterMember) newSharing() *hostshare.Node {
+	if m.node == nil {
 		return nil
 	}
+
 	return &hostshare.Node{
-		Name: c.cfg.Cluster.Node.Name, View: c.node.View(), Linger: c.computeLinger,
+		Name:   m.cfg.Node.Name,
+		View:   m.node.View(),
+		Linger: m.inventory.computeLinger,
 		Preview: func() (owner.View, bool) {
-			if c.node.Stage() == roster.Viewing && !c.topology.IsSettled() {
+			if m.node.Stage() == roster.Viewing && !m.topology.IsSettled() {
 				return owner.View{}, false
 			}
-			return c.node.Preview()
+			return m.node.Preview()
 		},
 	}
 }
@@ -54,46 +57,43 @@ func (c *Collector) newSharing() *hostshare.Node {
 // minLinger is the time that a handover may take beyond the two slots in which it begins.
 const minLinger = 15 * time.Second
 
-func (c *Collector) computeLinger() time.Duration {
+func (inv *inventory) computeLinger() time.Duration {
 	var longest time.Duration
-	for _, census := range c.listCensuses() {
-		if c.hasPartialTargets(census.Component) {
+	for _, census := range inv.listCensuses() {
+		if inv.hasPartialTargets(census.Component) {
 			longest = max(longest, census.Interval)
 		}
 	}
 	return minLinger + 2*longest
 }
 
-// hasPartialTargets reports whether a component is configured to list only a part of the targets.
-func (c *Collector) hasPartialTargets(id string) bool {
-	sharer, ok := pipeline.ComponentAs[component.DiscoverySharer](c.pipeline, id)
-	return ok && sharer.SharesDiscovery() || c.pipeline.HasPartialTargets(id)
-}
-
 // publishSharing announces to the cluster whether discovery is shared, until ctx is done. Exports
 // and modules can change that without a reload.
-func (c *Collector) publishSharing(ctx context.Context) {
+func (m *clusterMember) publishSharing(ctx context.Context) {
 	for backoff.Sleep(ctx, time.Second) {
-		c.node.SetSharing(c.pipeline.SharesDiscovery())
+		m.node.SetSharing(m.inventory.pipeline.SharesDiscovery())
 	}
 }
 
 // describeFault returns why this node must not get loans, or "".
-func (c *Collector) describeFault() string {
-	for id, d := range pipeline.ComponentsAs[component.SharedDiscoverer](c.pipeline) {
+func (m *clusterMember) describeFault() string {
+	for id, d := range pipeline.ComponentsAs[component.SharedDiscoverer](m.inventory.pipeline) {
 		if s := d.SharingStatus(); s.IsUnfit {
 			return fmt.Sprintf("%s cannot list the pods of further hosts: %v", id, s.Err)
 		}
 	}
-	return c.monitor.DescribeFault()
+	return m.monitor.DescribeFault()
 }
 
 // listUnlistedHosts returns the hosts that this node owns and whose pods it has not listed.
-func (c *Collector) listUnlistedHosts() (hosts []string) {
-	view, now := c.node.View().Load(), time.Now().Round(0)
-	for _, d := range pipeline.ComponentsAs[component.SharedDiscoverer](c.pipeline) {
+func (m *clusterMember) listUnlistedHosts() (hosts []string) {
+	view := m.node.View().Load()
+	now := time.Now().Round(0)
+
+	for _, d := range pipeline.ComponentsAs[component.SharedDiscoverer](m.inventory.pipeline) {
 		for _, host := range d.SharingStatus().Unlisted {
-			if m, ok := view.OwnerOf(owner.HostSpot(host), now); ok && m.Name == c.cfg.Cluster.Node.Name && !m.Peer {
+			hostOwner, ok := view.OwnerOf(owner.HostSpot(host), now)
+			if ok && hostOwner.Name == m.cfg.Node.Name && !hostOwner.Peer {
 				hosts = append(hosts, host)
 			}
 		}

@@ -16,7 +16,8 @@ import (
 
 // newTryCommand returns divvy try.
 func newTryCommand(con console) *cobra.Command {
-	cfg, in := DefaultConfig(), sandbox.Input{}
+	cfg := DefaultConfig()
+	var in sandbox.Input
 	var labelText string
 	var isQuiet bool
 	cmd := &cobra.Command{
@@ -32,9 +33,12 @@ func newTryCommand(con console) *cobra.Command {
 			if len(args) != 2 {
 				return errors.New("divvy try takes a CONFIG and the ID of a COMPONENT; see divvy try --help")
 			}
-			if in.Labels, err = rules.Labels(labelText); err != nil {
+
+			in.Labels, err = rules.Labels(labelText)
+			if err != nil {
 				return fmt.Errorf("read --labels: %w", err)
 			}
+
 			c, err := loadOffline(con, cfg, args[0], nil)
 			if err != nil {
 				return err
@@ -43,17 +47,23 @@ func newTryCommand(con console) *cobra.Command {
 			if _, err := c.Run(cmd.Context(), in); err != nil { // before the user types the input
 				return err
 			}
-			if in.Text, err = readInput(con.in); err != nil {
+
+			in.Text, err = readInput(con.in)
+			if err != nil {
 				return err
 			}
+
 			text, err := tryInput(cmd.Context(), c.Config, in, !isQuiet)
 			_, _ = con.out.Write(c.secrets.Mask([]byte(text)))
 			return err
 		},
 	}
+
 	fs := cmd.Flags()
-	fs.StringVar(&labelText, "labels", "", "`labels` of the lines, or to add to each series or target, such as job=app,env=prod")
-	fs.StringVar(&in.Until, "until", "", "follow the configuration, and print what the component with this `ID` receives")
+	fs.StringVar(&labelText, "labels", "",
+		"`labels` of the lines, or to add to each series or target, such as job=app,env=prod")
+	fs.StringVar(&in.Until, "until", "",
+		"follow the configuration, and print what the component with this `ID` receives")
 	fs.BoolVarP(&isQuiet, "quiet", "q", false, "print only the output")
 	addLanguageFlags(cmd, &cfg)
 	return cmd
@@ -75,6 +85,7 @@ func tryInput(ctx context.Context, c *sandbox.Config, in sandbox.Input, withStep
 	if err != nil {
 		return "", err
 	}
+
 	if withSteps {
 		heading := "Output:"
 		if len(lines) == 0 {
@@ -99,16 +110,19 @@ func loadOffline(con console, cfg Config, path string, fetched map[string]sandbo
 	if err := cfg.compat.validate(); err != nil {
 		return c, err
 	}
+
 	sources, from, err := cfg.readConfig(path)
 	if err != nil {
 		return c, reportErrors(con, path, nil, err)
 	}
+
 	language := describeLanguage(path, cfg)
 	language.Secrets = redact.NewSet()
 	config, err := sandbox.Load(language, sources, fetched)
 	if err != nil {
 		return c, reportErrors(con, path, sources, from.mapErrorPositions(err))
 	}
+
 	for _, found := range config.Components {
 		if fetched == nil && strings.HasPrefix(found.Kind.Name, "remote.") {
 			fmt.Fprintf(con.err, "Warning: %s does not run here, so its exports are empty.\n", found.ID)

@@ -45,9 +45,11 @@ type snippetResult struct {
 func (s *snippetRunner) run(ctx context.Context, r snippet.Request) (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if result, ok := s.results[r]; ok {
 		return result.text, result.err
 	}
+
 	text, err := startSnippet(ctx, r)
 	if s.results == nil || len(s.results) >= 8 {
 		s.results = map[snippet.Request]snippetResult{}
@@ -63,11 +65,15 @@ func startSnippet(ctx context.Context, r snippet.Request) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, snippetTimeout)
 	defer cancel()
+
 	request, _ := json.Marshal(r)
 	cmd := exec.CommandContext(ctx, program, snippetCommand)
-	cmd.Env, cmd.Stdin = []string{"GOMAXPROCS=1", "GOTRACEBACK=none"}, bytes.NewReader(request)
+	cmd.Env = []string{"GOMAXPROCS=1", "GOTRACEBACK=none"}
+	cmd.Stdin = bytes.NewReader(request)
+
 	out, err := cmd.Output()
 	switch exit, hasExited := errors.AsType[*exec.ExitError](err); {
 	case !hasExited:
@@ -75,20 +81,28 @@ func startSnippet(ctx context.Context, r snippet.Request) (string, error) {
 	case exit.ExitCode() == 1:
 		return "", errors.New(strings.TrimSpace(strings.TrimPrefix(string(exit.Stderr), "Error: ")))
 	}
-	return "", fmt.Errorf("they need more than %s or %d MiB; use divvy try on the command line", snippetTimeout, snippetMemory>>20)
+	return "", fmt.Errorf("they need more than %s or %d MiB; use divvy try on the command line",
+		snippetTimeout, snippetMemory>>20)
 }
 
 // newSnippetCommand returns the command of the child process.
 func newSnippetCommand(con console) *cobra.Command {
-	return &cobra.Command{Use: snippetCommand, Hidden: true, RunE: func(cmd *cobra.Command, _ []string) error {
-		var r snippet.Request
-		if err := errors.Join(limitOwnResources(), json.NewDecoder(con.in).Decode(&r)); err != nil {
+	return &cobra.Command{
+		Use:    snippetCommand,
+		Hidden: true,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var r snippet.Request
+			limitErr := limitOwnResources()
+			decodeErr := json.NewDecoder(con.in).Decode(&r)
+			if err := errors.Join(limitErr, decodeErr); err != nil {
+				return err
+			}
+
+			text, err := trySnippet(cmd.Context(), r)
+			fmt.Fprint(con.out, strings.ToValidUTF8(text[:min(len(text), snippetOutput)], ""))
 			return err
-		}
-		text, err := trySnippet(cmd.Context(), r)
-		fmt.Fprint(con.out, strings.ToValidUTF8(text[:min(len(text), snippetOutput)], ""))
-		return err
-	}}
+		},
+	}
 }
 
 // limitOwnResources also limits the CPU time, in case the parent is killed.
@@ -97,6 +111,7 @@ func limitOwnResources() error {
 	if err := syscall.Setrlimit(syscall.RLIMIT_CPU, &syscall.Rlimit{Cur: seconds, Max: seconds}); err != nil {
 		return err
 	}
+
 	self, err := procfs.Self()
 	if err != nil {
 		return nil // not Linux
@@ -105,8 +120,10 @@ func limitOwnResources() error {
 	if err != nil {
 		return err
 	}
+
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
-	return syscall.Setrlimit(syscall.RLIMIT_DATA, &syscall.Rlimit{Cur: status.VmData + snippetMemory, Max: status.VmData + snippetMemory})
+	limit := status.VmData + snippetMemory
+	return syscall.Setrlimit(syscall.RLIMIT_DATA, &syscall.Rlimit{Cur: limit, Max: limit})
 }
 
 func trySnippet(ctx context.Context, r snippet.Request) (string, error) {
@@ -114,10 +131,12 @@ func trySnippet(ctx context.Context, r snippet.Request) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	config, err := sandbox.Load(describeLanguage(".", DefaultConfig()), map[string][]byte{"rules": []byte(text)}, nil)
 	if found := extractDiagnostics(err); len(found) > 0 {
 		return "", fmt.Errorf("line %d: %s", found[0].StartPos.Line, found[0].Message)
 	}
+
 	lset, _ := rules.Labels(r.Labels) // the page reports the error
 	return tryInput(ctx, config, sandbox.Input{Component: id, Labels: lset, Text: r.Input}, true)
 }

@@ -59,15 +59,19 @@ func validate(path string, cfg Config, con console) error {
 	if from != nil {
 		from.writeNotes(con.err)
 	}
+
 	warnings, err := pipeline.Check(describeLanguage(path, cfg), sources)
 	if err != nil {
 		return reportErrors(con, path, sources, from.mapErrorPositions(err))
 	}
+
 	if warnings != nil {
 		fmt.Fprintln(con.err, renderErrors(sources, from.mapErrorPositions(warnings)))
-		fmt.Fprintf(con.out, "%s is valid. The warnings above say what cannot be checked here, or is probably wrong.\n", path)
+		fmt.Fprintf(con.out, "%s is valid. The warnings above say what cannot be checked here, or is probably wrong.\n",
+			path)
 		return nil
 	}
+
 	fmt.Fprintf(con.out, "%s is valid.\n", path)
 	return nil
 }

@@ -60,6 +60,7 @@ var pseudoVersion = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{12})(\+|$)`)
 // fillFrom returns b with its empty fields filled from info.
 func (b buildInfo) fillFrom(info *debug.BuildInfo) buildInfo {
 	fill := func(s *string, values ...string) { *s = cmp.Or(append([]string{*s}, values...)...) }
+
 	if info.Main.Version != "(devel)" {
 		fill(&b.Version, info.Main.Version)
 	}
@@ -71,16 +72,20 @@ func (b buildInfo) fillFrom(info *debug.BuildInfo) buildInfo {
 			fill(&b.Date, s.Value)
 		}
 	}
+
 	if part := pseudoVersion.FindStringSubmatch(info.Main.Version); part != nil {
 		fill(&b.Commit, part[2])
 		if t, err := time.Parse("20060102150405", part[1]); err == nil {
 			fill(&b.Date, t.Format(time.RFC3339))
 		}
 	}
+
 	fill(&b.Version, "v0.0.0-dev")
 	fill(&b.Commit, "unknown")
 	fill(&b.Date, "unknown")
-	b.Go, b.Platform = runtime.Version(), runtime.GOOS+"/"+runtime.GOARCH
+
+	b.Go = runtime.Version()
+	b.Platform = runtime.GOOS + "/" + runtime.GOARCH
 	return b
 }
 
