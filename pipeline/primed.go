@@ -7,7 +7,10 @@ import "slices"
 // may be empty.
 func (p *Pipeline) Primed(id string) bool {
 	r, _, built := p.store.findRunning(id)
-	return built && (r.Primed() || p.HasPartialTargets(id))
+	if !built {
+		return false
+	}
+	return r.Primed() || p.HasPartialTargets(id)
 }
 
 // Unprimed returns the IDs of the components that are not ready for their share of the cluster's

@@ -55,7 +55,9 @@ func (r *Repo) Commit(name, text string) string {
 	if _, err := r.tree.Add(name); err != nil {
 		r.t.Fatal(err)
 	}
-	hash, err := r.tree.Commit("change "+name, &git.CommitOptions{Author: &object.Signature{Name: "test", When: time.Now()}})
+
+	author := &object.Signature{Name: "test", When: time.Now()}
+	hash, err := r.tree.Commit("change "+name, &git.CommitOptions{Author: author})
 	if err != nil {
 		r.t.Fatal(err)
 	}
