@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -133,9 +134,13 @@ func readLibrary(name string) (importContent, error) {
 	content := importContent{files: map[string][]byte{}, path: name}
 	list := []string{name}
 	if stat.IsDir() {
-		list, err = filepath.Glob(filepath.Join(name, "*.alloy"))
+		list, err = fs.Glob(os.DirFS(name), "*.alloy") // the directory's name is no pattern
 		if err != nil || len(list) == 0 {
 			return importContent{}, errors.Join(err, fmt.Errorf("directory %s has no *.alloy file", name))
+		}
+
+		for i, base := range list {
+			list[i] = filepath.Join(name, base)
 		}
 	} else {
 		content.path = filepath.Dir(name)

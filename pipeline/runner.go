@@ -120,6 +120,7 @@ func (r *runner) waitForRemoved(id string, timeout time.Duration) bool {
 func (r *runner) shutdown(t *tree, timeout time.Duration) error {
 	r.phase = stopped
 
+	end := time.Now().Add(timeout)
 	deadline := time.NewTimer(timeout)
 	defer deadline.Stop()
 
@@ -128,7 +129,7 @@ func (r *runner) shutdown(t *tree, timeout time.Duration) error {
 		remaining = stopAll(t, func(n *node) bool { return n.inst != nil }, deadline.C)
 	}
 	for id, inst := range r.stopping {
-		if !inst.waitForExit(timeout) {
+		if !inst.waitForExit(time.Until(end)) {
 			remaining = append(remaining, id)
 		}
 	}
