@@ -42,7 +42,9 @@ const (
 )
 
 // backlogOrder is the order of the states in Fleet.Backlogs.
-var backlogOrder = [...]BacklogState{BacklogLost, BacklogStranded, BacklogHeld, BacklogRelayed, BacklogWaiting, BacklogRejected}
+var backlogOrder = [...]BacklogState{
+	BacklogLost, BacklogStranded, BacklogHeld, BacklogRelayed, BacklogWaiting, BacklogRejected,
+}
 
 // DescribeState returns the state in a few words, such as "held by b".
 func (b Backlog) DescribeState() string {
@@ -74,15 +76,23 @@ func (b Backlog) FormatItems() string {
 // waiting or rejected, or empty if the endpoint sends to the receiver in the ordinary way.
 func ExplainLag(node string, e status.Endpoint) Backlog {
 	b := newBacklog(e, status.Backlog{Node: node, Items: e.Backlog, Bytes: e.Bytes, Lag: e.Lag})
+
 	// Behind is 0 for a backlog whose age a node does not report.
-	current := e.Backlog == 0 || e.Behind > 0 && e.Behind <= maxLag
+	isSlightlyBehind := e.Behind > 0 && e.Behind <= maxLag
+	isCurrent := e.Backlog == 0 || isSlightlyBehind
+	lagsWithSideQueue := e.Apart > 0 && e.Lag > maxLag
+
 	switch {
 	case e.Via != "":
-		b.State, b.Peer = BacklogRelayed, e.Via
+		b.State = BacklogRelayed
+		b.Peer = e.Via
 	case e.WaitsFor != "":
-		b.State, b.Peer = BacklogWaiting, e.WaitsFor
-	case e.Apart > 0 && e.Lag > maxLag && e.Err == "" && current:
-		b.State, b.Items, b.Bytes = BacklogRejected, e.Apart, 0
+		b.State = BacklogWaiting
+		b.Peer = e.WaitsFor
+	case lagsWithSideQueue && e.Err == "" && isCurrent:
+		b.State = BacklogRejected
+		b.Items = e.Apart
+		b.Bytes = 0
 	}
 	return b
 }
@@ -98,8 +108,15 @@ func NameRejected(e status.Endpoint) string {
 // newBacklog returns a backlog of an endpoint, without a state.
 func newBacklog(e status.Endpoint, b status.Backlog) Backlog {
 	return Backlog{
-		Node: b.Node, Component: e.Component, Endpoint: e.Name, URL: e.URL, Unit: e.Units(),
-		Items: b.Items, Bytes: b.Bytes, Lag: b.Lag, Seen: b.Seen,
+		Node:      b.Node,
+		Component: e.Component,
+		Endpoint:  e.Name,
+		URL:       e.URL,
+		Unit:      e.Units(),
+		Items:     b.Items,
+		Bytes:     b.Bytes,
+		Lag:       b.Lag,
+		Seen:      b.Seen,
 	}
 }
 
@@ -110,7 +127,8 @@ func mergeBacklogs(nodes []Node) []Backlog {
 		for _, e := range nodes[i].Queues {
 			for _, held := range e.Held {
 				b := newBacklog(e, held)
-				b.State, b.Peer = BacklogHeld, nodes[i].Name
+				b.State = BacklogHeld
+				b.Peer = nodes[i].Name
 				list = append(list, b)
 			}
 			if b := ExplainLag(nodes[i].Name, e); b.State != "" {
@@ -118,10 +136,14 @@ func mergeBacklogs(nodes []Node) []Backlog {
 			}
 		}
 	}
+
 	slices.SortFunc(list, func(a, b Backlog) int {
 		return cmp.Or(
-			slices.Index(backlogOrder[:], a.State)-slices.Index(backlogOrder[:], b.State), cmp.Compare(a.Node, b.Node),
-			cmp.Compare(a.Component, b.Component), cmp.Compare(a.Endpoint, b.Endpoint), cmp.Compare(a.Peer, b.Peer),
+			slices.Index(backlogOrder[:], a.State)-slices.Index(backlogOrder[:], b.State),
+			cmp.Compare(a.Node, b.Node),
+			cmp.Compare(a.Component, b.Component),
+			cmp.Compare(a.Endpoint, b.Endpoint),
+			cmp.Compare(a.Peer, b.Peer),
 		)
 	})
 	return nonNil(list)
@@ -208,14 +230,18 @@ const areDiscarded = "; they are discarded"
 func describeDelivery(e status.Endpoint, now time.Time) string {
 	failing := !e.FailingSince.IsZero() && now.Sub(e.FailingSince) >= maxFailing
 	behind := fmt.Sprintf("%s is %s behind in sending", e.Component, e.Lag.Round(time.Second))
-	text, beforeErr := "", ": "
+
+	text := ""
+	beforeErr := ": "
 	switch b := ExplainLag("", e); {
 	case b.State == BacklogRelayed && e.Lag > maxLag:
 		text = fmt.Sprintf("%s to %s through node %s, and cannot reach the receiver directly", behind, e.URL, b.Peer)
 	case b.State == BacklogRelayed:
-		text = fmt.Sprintf("%s delivers to %s through node %s, and cannot reach the receiver directly", e.Component, e.URL, b.Peer)
+		text = fmt.Sprintf("%s delivers to %s through node %s, and cannot reach the receiver directly",
+			e.Component, e.URL, b.Peer)
 	case failing && e.Refused:
-		text = fmt.Sprintf("%s: receiver %s rejects %s since %s", e.Component, e.URL, e.Units(), words.Time(e.FailingSince)) + areDiscarded
+		text = fmt.Sprintf("%s: receiver %s rejects %s since %s%s",
+			e.Component, e.URL, e.Units(), words.Time(e.FailingSince), areDiscarded)
 	case !failing && e.Lag <= maxLag:
 		return ""
 	case b.State == BacklogWaiting:
@@ -232,6 +258,7 @@ func describeDelivery(e status.Endpoint, now time.Time) string {
 	default:
 		text = fmt.Sprintf("%s to %s", behind, e.URL)
 	}
+
 	if e.Err != "" {
 		text += beforeErr + e.Err
 	}

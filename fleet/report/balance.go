@@ -19,14 +19,22 @@ type Balances struct {
 // Balances returns the balances that q selects.
 func (r *Reporter) Balances(ctx context.Context, q accounting.Query) Balances {
 	q = q.Normalize(r.cfg.Now())
-	polled := pollAll(ctx, r, request{Want: wantBalance, Balance: q}, func() []accounting.Balance { return r.listBalances(q) })
-	return Balances{Nodes: len(polled.responses), Window: q.Window, Components: accounting.Merge(polled.values()), Silent: nonNil(polled.silent)}
+	req := request{Want: wantBalance, Balance: q}
+	polled := pollAll(ctx, r.poller, req, func() []accounting.Balance { return r.listBalances(q) })
+
+	return Balances{
+		Nodes:      len(polled.responses),
+		Window:     q.Window,
+		Components: accounting.Merge(polled.values()),
+		Silent:     nonNil(polled.silent),
+	}
 }
 
 func (r *Reporter) listBalances(q accounting.Query) []accounting.Balance {
 	if r.cfg.Balances == nil {
 		return nil
 	}
+
 	list := r.cfg.Balances(q)
 	for _, b := range list {
 		b.EditFailures(func(f *accounting.Failure) { f.Node = r.cfg.Self })

@@ -50,10 +50,10 @@ func BenchmarkPageCold(b *testing.B) {
 	a := w.nodes["a"]
 	for b.Loop() {
 		for _, h := range w.nodes {
-			h.inventory = cachedValue[inventory]{}
-			h.rows = cachedValue[targetTable]{}
-			h.pages.entries = nil
-			h.parts.entries = nil
+			h.local.inventory = cachedValue[inventory]{}
+			h.table.rows = cachedValue[targetTable]{}
+			h.pager.pages.entries = nil
+			h.pager.parts.entries = nil
 		}
 		p, err := a.Targets(context.Background(), Query{Text: "pod-99", Sort: "-samples"})
 		if err != nil || p.Total != 10_000 || len(p.Targets) != 50 {
@@ -69,11 +69,11 @@ func BenchmarkOpenPage(b *testing.B) {
 			w := newBenchCluster(b, n, "a")
 			a := w.nodes["a"]
 			for b.Loop() {
-				a.inventory = cachedValue[inventory]{}
-				a.summary = cachedValue[inventory]{}
+				a.local.inventory = cachedValue[inventory]{}
+				a.local.summary = cachedValue[inventory]{}
 				a.nodes = cachedValue[pollResult[Node]]{}
-				a.pages.entries = nil
-				a.parts.entries = nil
+				a.pager.pages.entries = nil
+				a.pager.parts.entries = nil
 				a.Fleet(b.Context())
 				p, err := a.Targets(b.Context(), Query{Sort: "health"})
 				if err != nil || p.Total != n || len(p.Targets) != 50 {
@@ -91,7 +91,7 @@ func BenchmarkPageWarm(b *testing.B) {
 	now := time.Now()
 	a.cfg.Now = func() time.Time { return now }
 	for b.Loop() {
-		a.pages.entries, a.parts.entries = nil, nil
+		a.pager.pages.entries, a.pager.parts.entries = nil, nil
 		if _, err := a.Targets(context.Background(), Query{Matchers: `{app=~"app-1.*"}`, Sort: "-duration"}); err != nil {
 			b.Fatal(err)
 		}
@@ -104,7 +104,7 @@ func BenchmarkServed(b *testing.B) {
 	a := w.nodes["a"]
 	var size int
 	for b.Loop() {
-		text, err := json.Marshal(a.listServed())
+		text, err := json.Marshal(a.local.listServed())
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -117,9 +117,9 @@ func BenchmarkServed(b *testing.B) {
 func BenchmarkCheckFleet(b *testing.B) {
 	w := newBenchCluster(b, 10_000)
 	a := w.nodes["a"]
-	state := checkState{components: map[string]*disagreement{}}
+	check := newChecker(&a.cfg, a.poller, a.local, a.briefs)
 	for b.Loop() {
-		a.checkFleet(context.Background(), &state)
+		check.checkFleet(context.Background())
 	}
 }
 
@@ -136,10 +136,11 @@ func BenchmarkCompareTargets(b *testing.B) {
 		}
 	}
 	a := w.nodes["a"]
-	brief := pollAll(context.Background(), a.Reporter, request{Want: wantBrief}, a.buildBrief)
+	brief := pollAll(context.Background(), a.poller, request{Want: wantBrief}, a.briefs.buildBrief)
 	c := groupDigests(brief.responses, a.view.Load(), time.Now())[component]
+	comparer := targetComparer{cfg: &a.cfg, poller: a.poller, local: a.local}
 	for b.Loop() {
-		if j, ok := a.compareTargets(context.Background(), c); !ok || j.Targets != 10_000 || len(j.Places) != 10_000 {
+		if j, ok := comparer.compareTargets(context.Background(), c); !ok || j.Targets != 10_000 || len(j.Places) != 10_000 {
 			b.Fatalf("%d targets, %d places", j.Targets, len(j.Places))
 		}
 	}

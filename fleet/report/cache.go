@@ -36,8 +36,10 @@ func (c briefCache) isCurrent(peers []Peer, lookUp func(node string) uint64) boo
 	if len(c.briefs) != len(peers)+1 {
 		return false
 	}
+
 	for i := range peers {
-		if name := peers[i].Name; c.briefs[i+1].node != name || c.checksums[i+1] != lookUp(name) {
+		name := peers[i].Name
+		if c.briefs[i+1].node != name || c.checksums[i+1] != lookUp(name) {
 			return false
 		}
 	}
@@ -45,31 +47,37 @@ func (c briefCache) isCurrent(peers []Peer, lookUp func(node string) uint64) boo
 }
 
 // pollWatched returns the briefs of this node and of the watched peers.
-func (r *Reporter) pollWatched(ctx context.Context, peers []Peer) pollResult[brief] {
-	if c := r.briefs; c.isCurrent(peers, r.cfg.LookUpChecksum) && c.checksums[0] == r.buildBrief().computeChecksum() {
+func (e *briefExchange) pollWatched(ctx context.Context, peers []Peer) pollResult[brief] {
+	c := e.cache
+	if c.isCurrent(peers, e.cfg.LookUpChecksum) && c.checksums[0] == e.buildBrief().computeChecksum() {
 		return pollResult[brief]{responses: slices.Clone(c.briefs)}
 	}
-	briefs := pollPeers(ctx, r, peers, request{Want: wantBrief}, r.buildBrief)
+
+	briefs := pollPeers(ctx, e.poller, peers, request{Want: wantBrief}, e.buildBrief)
+
 	var next briefCache
-	if r.cfg.LookUpChecksum != nil && len(peers) >= minCachedPeers {
+	if e.cfg.LookUpChecksum != nil && len(peers) >= minCachedPeers {
 		next.briefs = slices.Clone(briefs.responses)
 		for _, s := range briefs.responses {
 			next.checksums = append(next.checksums, s.value.computeChecksum())
 		}
 	}
-	r.briefs = next
+	e.cache = next
 	return briefs
 }
 
 // publishOverview makes o part of this node's brief, whose other fields come from own.
-func (r *Reporter) publishOverview(own brief, o overview) {
-	r.overview.Set(o)
-	if own.Overview = &o; r.cfg.PublishChecksum != nil {
-		r.cfg.PublishChecksum(own.computeChecksum())
+func (e *briefExchange) publishOverview(own brief, o overview) {
+	e.overview.Set(o)
+
+	own.Overview = &o
+	if e.cfg.PublishChecksum != nil {
+		e.cfg.PublishChecksum(own.computeChecksum())
 	}
 }
 
 // rulesOutOutages reports whether the briefs of peers replace a poll of their failing targets.
 func rulesOutOutages(peers []nodeResponse[brief]) bool {
-	return len(peers) >= minCachedPeers && !slices.ContainsFunc(peers, func(s nodeResponse[brief]) bool { return s.value.HasOutages || s.value.Overview == nil })
+	mayHaveOutages := func(s nodeResponse[brief]) bool { return s.value.HasOutages || s.value.Overview == nil }
+	return len(peers) >= minCachedPeers && !slices.ContainsFunc(peers, mayHaveOutages)
 }

@@ -65,7 +65,7 @@ func TestSharedDiscoveryAtRestOnlyRechecksPairs(t *testing.T) {
 			t.Errorf("a node sends %d requests in two recheck intervals", requests)
 		}
 		// The node that loses all its targets must itself start the comparisons.
-		owned := w.nodes["n003"].pairTargets().owned
+		owned := w.nodes["n003"].local.pairTargets().owned
 		w.nodes["n003"].listPods(func(int) bool { return false })
 		waitFor(t, 2*interval, "all targets of n003 are unowned", func() bool {
 			c := w.nodes["n000"].Fleet(t.Context()).Coverage[0]

@@ -29,14 +29,18 @@ const slowComputation = 100 * time.Millisecond
 func (v *cachedValue[T]) getThrottled(now time.Time, ttl time.Duration, compute func() T) T {
 	v.mu.Lock()
 	ttl = max(ttl, throttleFactor*v.took)
-	if v.inFlight != nil && v.took >= slowComputation && !v.at.IsZero() && now.Sub(v.at) < 2*ttl {
+	isSlowRunning := v.inFlight != nil && v.took >= slowComputation
+	isUsable := !v.at.IsZero() && now.Sub(v.at) < 2*ttl
+	if isSlowRunning && isUsable {
 		defer v.mu.Unlock()
 		return v.value
 	}
 	v.mu.Unlock()
+
 	return v.get(now, ttl, func() T {
 		start := time.Now()
 		value := compute()
+
 		v.mu.Lock()
 		defer v.mu.Unlock()
 		v.took = time.Since(start)
@@ -53,17 +57,23 @@ func (v *cachedValue[T]) get(now time.Time, ttl time.Duration, compute func() T)
 		<-inFlight
 		v.mu.Lock()
 	}
+
 	if age := now.Sub(v.at); !v.at.IsZero() && age < ttl && age > -ttl {
 		defer v.mu.Unlock()
 		return v.value
 	}
+
 	done := make(chan struct{})
 	v.inFlight = done
 	v.mu.Unlock()
+
 	value := compute()
+
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.value, v.at, v.inFlight = value, now, nil
+	v.value = value
+	v.at = now
+	v.inFlight = nil
 	close(done)
 	return value
 }
@@ -72,10 +82,14 @@ func (v *cachedValue[T]) get(now time.Time, ttl time.Duration, compute func() T)
 func (v *cachedValue[T]) expire(now time.Time) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
 	if v.at.IsZero() || v.inFlight != nil || now.Sub(v.at) < max(maxStaleAge, 2*throttleFactor*v.took) {
 		return false
 	}
-	v.value, v.at = *new(T), time.Time{}
+
+	var zero T
+	v.value = zero
+	v.at = time.Time{}
 	return true
 }
 
@@ -90,3 +104,26 @@ func (v *cachedValue[T]) peek(now time.Time) (value T, age time.Duration) {
 }
 
 const forever = time.Duration(math.MaxInt64)
+
+// A queryCache caches results by query, so that concurrent identical queries share the work.
+type queryCache[T any] struct {
+	mu      sync.Mutex
+	entries map[Query]*cachedValue[T]
+}
+
+// maxCachedQueries is the size above which a queryCache is cleared.
+const maxCachedQueries = 64
+
+// entryFor returns the cache entry of q, and creates it if necessary.
+func (c *queryCache[T]) entryFor(q Query) *cachedValue[T] {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.entries == nil || len(c.entries) > maxCachedQueries {
+		c.entries = map[Query]*cachedValue[T]{}
+	}
+	if c.entries[q] == nil {
+		c.entries[q] = new(cachedValue[T])
+	}
+	return c.entries[q]
+}

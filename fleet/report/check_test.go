@@ -346,7 +346,7 @@ func TestRolloutOfALabelIsReportedWithoutUnownedTargets(t *testing.T) {
 			if c.Targets != 30 || c.Unowned+c.Multiple > 0 || len(c.Faults) == 0 || !strings.Contains(c.Faults[0].Text, "expected while a change is rolled out") {
 				t.Fatalf("after the reload of %s: %+v", node, c)
 			}
-			rows := w.nodes["c"].loadTable(t.Context()).rows
+			rows := w.nodes["c"].table.loadTable(t.Context()).rows
 			if len(rows) != 30 || slices.ContainsFunc(rows, func(r targetRow) bool { return len(r.owners) != 1 }) {
 				t.Errorf("after the reload of %s, %d targets are listed; want 30 with one owner each", node, len(rows))
 			}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
@@ -25,14 +24,22 @@ const (
 	maxOddKeys = 50_000
 )
 
+// buildLatestBook returns the Book of a component's current targets. With a partner, it has only the
+// targets of that pair.
+func (l *localTargets) buildLatestBook(component, partner string) coverage.Book {
+	return l.buildBook(l.restrictToPair(l.loadLatestSet(component), partner))
+}
+
 // buildBook returns the keys of s with their owners in this node's View. Each owner is looked up at
 // the target's next slot. A nil set is empty.
-func (r *Reporter) buildBook(s *targetSet) coverage.Book {
+func (l *localTargets) buildBook(s *targetSet) coverage.Book {
 	if s == nil {
-		return coverage.NewBook(r.cfg.Self, false)
+		return coverage.NewBook(l.cfg.Self, false)
 	}
-	view, now := r.cfg.View.Load(), r.cfg.Now()
-	b := coverage.NewBook(r.cfg.Self, s.clustered)
+
+	view := l.cfg.View.Load()
+	now := l.cfg.Now()
+	b := coverage.NewBook(l.cfg.Self, s.clustered)
 	for i := range s.targets {
 		t := &s.targets[i]
 		m, _ := t.Owner(view, nextSlot(t, now))
@@ -41,27 +48,31 @@ func (r *Reporter) buildBook(s *targetSet) coverage.Book {
 	return b
 }
 
-// listMarks returns the Marks of the targets in s whose keys are in wanted, sorted by URL. It omits
-// targets that no longer exist.
-func (r *Reporter) listMarks(s *targetSet, wanted []owner.Key) []coverage.Mark {
+// listMarks returns the Marks of a component's current targets whose keys are in wanted, sorted by
+// URL. It omits targets that no longer exist.
+func (l *localTargets) listMarks(component string, wanted []owner.Key) []coverage.Mark {
 	list := []coverage.Mark{}
+	s := l.loadLatestSet(component)
 	if s == nil {
 		return list
 	}
+
 	isWanted := func(key owner.Key) bool {
 		_, ok := slices.BinarySearch(wanted, key)
 		return ok
 	}
 	origins := map[owner.Key]telemetry.Labels{}
-	if r.cfg.Origins != nil {
-		origins = r.cfg.Origins(s.component, isWanted)
+	if l.cfg.Origins != nil {
+		origins = l.cfg.Origins(s.component, isWanted)
 	}
+
 	for i := range s.targets {
 		t := &s.targets[i]
 		if discovered, ok := origins[t.Key]; ok && isWanted(t.Key) {
 			list = append(list, coverage.Mark{Key: t.Key, URL: t.URL, Labels: dropMetaLabels(discovered)})
 		}
 	}
+
 	slices.SortStableFunc(list, func(a, b coverage.Mark) int { return cmp.Compare(a.URL, b.URL) })
 	return list[:min(len(list), maxMarks)]
 }
@@ -77,27 +88,27 @@ func dropMetaLabels(discovered telemetry.Labels) telemetry.Labels {
 	return b.Labels()
 }
 
-// loadLatestSet returns the current targets of a component. The regular inventory can be a second
-// old, which is too stale to explain a difference in the latest census.
-func (r *Reporter) loadLatestSet(component string) *targetSet {
-	return r.latestInventory.get(r.cfg.Now(), latestSetTTL, r.buildInventory).findSet(component)
+// A targetComparer compares the targets of nodes whose digests differ, by requesting their Books
+// and Marks.
+type targetComparer struct {
+	cfg    *Config
+	poller *poller
+	local  *localTargets
 }
-
-// latestSetTTL is how long the targets are cached for Books and Marks, which all nodes may request
-// at the same time.
-const latestSetTTL = 50 * time.Millisecond
 
 // compareTargets fetches a Book from each group of agreeing nodes and computes the coverage. It
 // returns false if it gets fewer than two Books.
-func (r *Reporter) compareTargets(ctx context.Context, c *componentDigests) (comparison, bool) {
+func (t *targetComparer) compareTargets(ctx context.Context, c *componentDigests) (comparison, bool) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	books := r.fetchBooks(ctx, c)
+
+	books := t.fetchBooks(ctx, c)
 	if len(books) < 2 {
 		return comparison{}, false
 	}
+
 	odd, consistent := coverage.Compare(books)
-	marks, isOutdated := r.fetchMarks(ctx, c.component, books, odd)
+	marks, isOutdated := t.fetchMarks(ctx, c.component, books, odd)
 	return comparison{coverage.Judge(books, odd, consistent, marks), isOutdated}, true
 }
 
@@ -114,7 +125,7 @@ type bookKey struct {
 }
 
 // fetchBooks returns a Book for each bookKey. It omits Books whose request fails.
-func (r *Reporter) fetchBooks(ctx context.Context, c *componentDigests) []coverage.Book {
+func (t *targetComparer) fetchBooks(ctx context.Context, c *componentDigests) []coverage.Book {
 	var order []bookKey
 	nodes := map[bookKey][]string{}
 	for _, n := range c.nodes {
@@ -125,26 +136,29 @@ func (r *Reporter) fetchBooks(ctx context.Context, c *componentDigests) []covera
 		nodes[o] = append(nodes[o], n.node)
 	}
 	order = order[:min(len(order), coverage.MaxBooks)]
-	books, errs := make([]coverage.Book, len(order)), make([]error, len(order))
+
+	books := make([]coverage.Book, len(order))
+	errs := make([]error, len(order))
 	var wg sync.WaitGroup
 	for i, o := range order {
 		wg.Go(func() {
 			switch {
-			case slices.Contains(nodes[o], r.cfg.Self):
-				books[i] = r.buildBook(r.restrictToPair(r.loadLatestSet(c.component), c.partner))
-			case o.hash == "":
-				books[i] = r.buildBook(nil)
+			case slices.Contains(nodes[o], t.cfg.Self):
+				books[i] = t.local.buildLatestBook(c.component, c.partner)
+			case o.hash == "": // these nodes have no targets
+				books[i] = t.local.buildBook(nil)
 			default:
 				req := request{Want: wantBook, Component: c.component}
 				if c.partner != "" {
-					req.Partner = r.cfg.Self
+					req.Partner = t.cfg.Self
 				}
-				books[i], errs[i] = sendRequest[coverage.Book](ctx, r, Peer{Name: nodes[o][0]}, req)
+				books[i], errs[i] = sendRequest[coverage.Book](ctx, t.poller, Peer{Name: nodes[o][0]}, req)
 			}
 			books[i].Nodes = nodes[o]
 		})
 	}
 	wg.Wait()
+
 	var fetched []coverage.Book
 	for i := range books {
 		if errs[i] == nil {
@@ -156,7 +170,9 @@ func (r *Reporter) fetchBooks(ctx context.Context, c *componentDigests) []covera
 
 // fetchMarks returns the Marks of the odd keys of each Book. isOutdated is true if a node no longer
 // has most of these keys.
-func (r *Reporter) fetchMarks(ctx context.Context, component string, books []coverage.Book, odd coverage.Odd) (marks [][]coverage.Mark, isOutdated bool) {
+func (t *targetComparer) fetchMarks(
+	ctx context.Context, component string, books []coverage.Book, odd coverage.Odd,
+) (marks [][]coverage.Mark, isOutdated bool) {
 	marks = make([][]coverage.Mark, len(books))
 	outdated := make([]bool, len(books))
 	var wg sync.WaitGroup
@@ -170,18 +186,20 @@ func (r *Reporter) fetchMarks(ctx context.Context, component string, books []cov
 		if len(keys) == 0 {
 			continue
 		}
+
 		wg.Go(func() {
 			var err error // without marks, the keys are still counted
-			if slices.Contains(books[n].Nodes, r.cfg.Self) {
-				marks[n] = r.listMarks(r.loadLatestSet(component), keys)
+			if slices.Contains(books[n].Nodes, t.cfg.Self) {
+				marks[n] = t.local.listMarks(component, keys)
 			} else {
-				marks[n], err = sendRequest[[]coverage.Mark](ctx, r, Peer{Name: books[n].Nodes[0]},
-					request{Want: wantMarks, Component: component, Keys: coverage.AppendKeys(nil, keys)})
+				req := request{Want: wantMarks, Component: component, Keys: coverage.AppendKeys(nil, keys)}
+				marks[n], err = sendRequest[[]coverage.Mark](ctx, t.poller, Peer{Name: books[n].Nodes[0]}, req)
 			}
 			outdated[n] = err == nil && 2*len(marks[n]) < min(len(keys), maxMarks)
 		})
 	}
 	wg.Wait()
+
 	return marks, slices.Contains(outdated, true)
 }
 
@@ -190,7 +208,8 @@ func (r *Reporter) fetchMarks(ctx context.Context, component string, books []cov
 func newFault(p *coverage.Place, isVolatile bool) Fault {
 	f := Fault{URL: p.URL, Owners: nonNil(p.Servers), Text: p.Text(isVolatile)}
 	if len(p.Labels) > 0 {
-		f.Label, f.Values = p.Labels[0], map[string]string{}
+		f.Label = p.Labels[0]
+		f.Values = map[string]string{}
 		for node, values := range p.Values {
 			f.Values[node] = strings.Join(values, ", ")
 		}

@@ -38,6 +38,7 @@ func (r *Reporter) Detail(ctx context.Context, component string, key owner.Key) 
 	if err != nil || len(page.Targets) == 0 || key == 0 {
 		return Detail{}, &UnknownTarget{component, key}
 	}
+
 	// A component without clustering has a row for each node.
 	d := Detail{Placement: page.Targets[0]}
 	for _, p := range page.Targets {
@@ -45,6 +46,7 @@ func (r *Reporter) Detail(ctx context.Context, component string, key owner.Key) 
 			d.Placement = p
 		}
 	}
+
 	r.addTargetHistory(ctx, &d)
 	return d, nil
 }
@@ -53,35 +55,47 @@ func (r *Reporter) Detail(ctx context.Context, component string, key owner.Key) 
 func (r *Reporter) addTargetHistory(ctx context.Context, d *Detail) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	req := request{Want: wantPast, Component: d.Component, Key: d.Key}
 	histories := []targetHistory{r.readTargetHistory(req)}
-	nodes := []string{d.Owner}
-	if d.Clustered {
-		nodes = append(nodes, d.Previous)
-	}
-	if !histories[0].Known && len(d.Known) > 0 {
-		nodes = append(nodes, d.Known[0])
-	}
-	slices.Sort(nodes)
-	for _, node := range slices.Compact(nodes) {
+	for _, node := range listHistoryNodes(d, histories[0].Known) {
 		if node == "" || node == r.cfg.Self {
 			continue
 		}
-		if p, err := sendRequest[targetHistory](ctx, r, Peer{Name: node}, req); err == nil {
+		if p, err := sendRequest[targetHistory](ctx, r.poller, Peer{Name: node}, req); err == nil {
 			histories = append(histories, p)
 		}
 	}
+
 	if !d.Clustered && d.Owner != r.cfg.Self {
 		histories = histories[1:] // the local target with the same key is unrelated
 	}
 	for _, p := range histories {
 		if p.Known && len(d.Relabellings) == 0 {
-			d.Discovered, d.Relabellings = p.Discovered, p.Relabellings
+			d.Discovered = p.Discovered
+			d.Relabellings = p.Relabellings
 		}
 		d.Scrapes = append(d.Scrapes, p.Scrapes...)
 	}
+
 	slices.SortStableFunc(d.Scrapes, func(a, b status.Scrape) int { return a.At.Compare(b.At) })
-	d.Scrapes, d.Relabellings = nonNil(d.Scrapes), nonNil(d.Relabellings)
+	d.Scrapes = nonNil(d.Scrapes)
+	d.Relabellings = nonNil(d.Relabellings)
+}
+
+// listHistoryNodes returns the nodes that may have a history of d. The list may contain "" and this
+// node.
+func listHistoryNodes(d *Detail, isKnownHere bool) []string {
+	nodes := []string{d.Owner}
+	if d.Clustered {
+		nodes = append(nodes, d.Previous)
+	}
+	if !isKnownHere && len(d.Known) > 0 {
+		nodes = append(nodes, d.Known[0])
+	}
+
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
 }
 
 // readTargetHistory returns this node's history of the target in req.
@@ -93,6 +107,7 @@ func (r *Reporter) readTargetHistory(req request) targetHistory {
 	if r.cfg.Scrapes != nil {
 		p.Scrapes = nonNil(r.cfg.Scrapes(req.Component, req.Key))
 	}
+
 	if p.Known && r.cfg.Explain != nil {
 		p.Relabellings = traceRelabelling(p.Discovered, r.cfg.Explain)
 	}
@@ -105,7 +120,9 @@ const maxRelabellings = 16
 
 // traceRelabelling traces a target back through the components that relabelled it. It returns their
 // steps in pipeline order.
-func traceRelabelling(found telemetry.Labels, explain func(func(before, after telemetry.Labels) bool) []status.Relabelling) []status.Relabelling {
+func traceRelabelling(
+	found telemetry.Labels, explain func(func(before, after telemetry.Labels) bool) []status.Relabelling,
+) []status.Relabelling {
 	var path []status.Relabelling
 	for range maxRelabellings {
 		steps := explain(func(_, after telemetry.Labels) bool {
@@ -114,9 +131,11 @@ func traceRelabelling(found telemetry.Labels, explain func(func(before, after te
 		if len(steps) == 0 || labels.Equal(steps[0].Before, found) {
 			break
 		}
+
 		path = append(path, steps[0])
 		found = steps[0].Before
 	}
+
 	slices.Reverse(path)
 	return path
 }

@@ -11,11 +11,15 @@ import (
 // maxChanges is the number of differences that a Drift lists.
 const maxChanges = 20
 
-// A configDiffCache holds the differences between pairs of configurations, by their two hashes.
+// A configDiffCache fetches and holds the differences between pairs of configurations.
 type configDiffCache struct {
-	known atomic.Pointer[map[[2]string][]configdiff.Change]
+	cfg    *Config
+	poller *poller
+
+	known atomic.Pointer[map[[2]string][]configdiff.Change] // by the two hashes
 }
 
+// findHashes returns the configuration hashes of the usual node and of the first drifting one.
 func findHashes(d Drift, nodes []Node) (hashes [2]string) {
 	for i := range nodes {
 		if at := slices.Index([]string{d.ComparedWith, d.Nodes[0]}, nodes[i].Name); at >= 0 {
@@ -32,6 +36,7 @@ func (c *configDiffCache) find(hashes [2]string) (changes []configdiff.Change, o
 	return changes, ok
 }
 
+// addTo sets the known changes in each Drift of f.
 func (c *configDiffCache) addTo(f *Fleet) {
 	for i, d := range f.Drift {
 		f.Drift[i].Changes, _ = c.find(findHashes(d, f.Nodes))
@@ -39,27 +44,32 @@ func (c *configDiffCache) addTo(f *Fleet) {
 }
 
 // fetchDifferences requests the configurations of nodes that differ, once for each pair of them.
-func (r *Reporter) fetchDifferences(ctx context.Context, nodes []Node) {
+func (c *configDiffCache) fetchDifferences(ctx context.Context, drift []Drift, nodes []Node) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	known := map[[2]string][]configdiff.Change{}
-	for _, d := range describeDrift(r.lastCheck.Load().drift, nodes) {
+	for _, d := range describeDrift(drift, nodes) {
 		hashes := findHashes(d, nodes)
-		changes, ok := r.configDiffs.find(hashes)
+		changes, ok := c.find(hashes)
 		if !ok && d.ComparedWith != "" {
-			changes, ok = r.compareNodes(ctx, d.ComparedWith, d.Nodes[0])
+			changes, ok = c.compareNodes(ctx, d.ComparedWith, d.Nodes[0])
 		}
 		if ok {
 			known[hashes] = changes[:min(len(changes), maxChanges)]
 		}
 	}
-	r.configDiffs.known.Store(&known)
+	c.known.Store(&known)
 }
 
-func (r *Reporter) compareNodes(ctx context.Context, a, b string) (_ []configdiff.Change, ok bool) {
-	peers := slices.DeleteFunc(r.listLivePeers(), func(p Peer) bool { return p.Name != a && p.Name != b })
+// compareNodes returns the changes from the configuration of a to that of b, or false if one of them
+// does not respond.
+func (c *configDiffCache) compareNodes(ctx context.Context, a, b string) (_ []configdiff.Change, ok bool) {
+	peers := slices.DeleteFunc(c.poller.listLivePeers(), func(p Peer) bool { return p.Name != a && p.Name != b })
+	polled := pollPeers(ctx, c.poller, peers, request{Want: wantConfig}, c.readConfigText)
+
 	texts := map[string]*configdiff.Block{}
-	for _, s := range pollPeers(ctx, r, peers, request{Want: wantConfig}, r.readConfigText).responses {
+	for _, s := range polled.responses {
 		texts[s.node] = &s.value
 	}
 	if texts[a] == nil || texts[b] == nil {
@@ -68,9 +78,9 @@ func (r *Reporter) compareNodes(ctx context.Context, a, b string) (_ []configdif
 	return configdiff.Compare(*texts[a], *texts[b]), true
 }
 
-func (r *Reporter) readConfigText() configdiff.Block {
-	if r.cfg.ConfigText == nil {
+func (c *configDiffCache) readConfigText() configdiff.Block {
+	if c.cfg.ConfigText == nil {
 		return configdiff.Block{}
 	}
-	return r.cfg.ConfigText()
+	return c.cfg.ConfigText()
 }

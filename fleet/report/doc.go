@@ -1,6 +1,6 @@
 // Package report lets any node report on the whole fleet. Each node describes itself. The node that
-// receives a query polls its peers, waits for them up to a deadline, merges their responses, and
-// lists the peers that did not respond, which are called silent.
+// receives a query polls its peers over the cluster port, waits for them for up to two seconds,
+// merges their responses, and lists the peers that did not respond, which are called silent.
 //
 //	Config's functions ─► this node ─┐
 //	                                 ├─► merge ─► Fleet, Page, Detail, Event …
@@ -13,6 +13,47 @@
 // scraped by exactly one node (package coverage); drift, whether all nodes run the same
 // configuration; and the verdict, a list of all problems as sentences. Run updates the first two in
 // the background, and records a timeline of cluster events. The protocol is in wire.go.
+//
+// # Coverage
+//
+// Every few seconds, a node polls its peers for their briefs, which hold digests of their targets,
+// View and configuration (brief.go). With six or more nodes, it reuses the last briefs while the
+// checksums in its peers' pulses are unchanged (cache.go). If the digests of a component differ for
+// half a scrape interval, the nodes exchange the keys, and the labels of the targets that some nodes
+// lack (compare.go). Package coverage then finds the label that differs.
+//
+// With shared discovery, only the owner of a target and its successor list it. So each node makes
+// that comparison with these partners, when its own list changes (pairs.go).
+//
+// # Beyond 16 nodes
+//
+// A node in a stable cluster polls only the peers that it watches. A node that finds a difference
+// polls all peers and sets a flag in its own brief, so its watchers do the same until the nodes
+// agree again. While the View keeps changing, only targets and configurations count as differences
+// (scope.go). The lists of failing targets also come from the watched peers; a node with failing
+// targets requests the lists of all peers after a change of the View (handover.go).
+//
+// # Parts
+//
+// A Reporter passes queries and the requests of peers to parts that own their state. They read the
+// same Config, and none of them calls the Reporter's methods.
+//
+//	poller           selects peers and sends requests to them
+//	localTargets     caches this node's targets, and derives digests and load from them
+//	briefExchange    builds this node's brief, and collects and caches the briefs of peers
+//	checker          derives coverage and drift from briefs, with a targetComparer and a pairChecker
+//	configDiffCache  fetches and keeps the differences between configurations
+//	outageTracker    records since when targets fail
+//	outageExchange   shares these outages with peers
+//	targetPager      builds pages of targets from the parts that the nodes send
+//	tableLoader      builds the table of all targets, if the nodes disagree
+//	trialRunner      fetches a target from several nodes on request
+//	logReporter      lists log sources, and the logs that dead nodes leave unread
+//	volumeMeter      measures and samples the data that this node sends
+//	lossTracker      samples the counters of skipped scrapes and dropped items
+//	timeline         records cluster events and past owners
+//
+// # Invariants
 //
 // Invariant: a silent node is reported, and delays no query beyond the deadline.
 //

@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -26,22 +25,26 @@ func (d *driftTracker) checkConfigs(now time.Time, polled []nodeResponse[brief])
 		}
 	}
 	usual := findMostCommonConfig(nodes)
+
 	since := map[string]time.Time{}
 	list := []Drift{}
 	for _, config := range slices.Sorted(maps.Keys(nodes)) {
 		if config == usual {
 			continue
 		}
+
 		start, known := d.since[config]
 		if !known {
 			start = now
 		}
 		since[config] = start
+
 		if now.Sub(start) > driftGracePeriod {
 			slices.Sort(nodes[config])
 			list = append(list, Drift{Since: start, Nodes: nodes[config], Files: []string{}, Components: []string{}})
 		}
 	}
+
 	d.since = since
 	return list
 }
@@ -50,8 +53,14 @@ func (d *driftTracker) checkConfigs(now time.Time, polled []nodeResponse[brief])
 // breaks a tie.
 func findMostCommonConfig(nodes map[string][]string) (usual string) {
 	for config, list := range nodes {
+		if usual == "" {
+			usual = config
+			continue
+		}
+
 		others := nodes[usual]
-		if usual == "" || cmp.Or(cmp.Compare(len(others), len(list)), cmp.Compare(slices.Min(list), slices.Min(others))) < 0 {
+		winsTie := len(list) == len(others) && slices.Min(list) < slices.Min(others)
+		if len(list) > len(others) || winsTie {
 			usual = config
 		}
 	}
@@ -62,21 +71,25 @@ func findMostCommonConfig(nodes map[string][]string) (usual string) {
 // most common configuration.
 func describeDrift(list []Drift, nodes []Node) []Drift {
 	byName := map[string]*Configuration{}
-	drifts := map[string]bool{}
 	for i := range nodes {
 		byName[nodes[i].Name] = &nodes[i].Config
 	}
+
+	drifts := map[string]bool{}
 	for _, d := range list {
 		for _, n := range d.Nodes {
 			drifts[n] = true
 		}
 	}
+
 	var usual *Node
 	for i := range nodes {
-		if !drifts[nodes[i].Name] && (usual == nil || nodes[i].Name < usual.Name) {
+		isFirst := usual == nil || nodes[i].Name < usual.Name
+		if isFirst && !drifts[nodes[i].Name] {
 			usual = &nodes[i]
 		}
 	}
+
 	out := make([]Drift, len(list))
 	for i, d := range list {
 		if other := byName[d.Nodes[0]]; other != nil && usual != nil {
@@ -102,6 +115,7 @@ func listDifferingNames(a, b map[string]string) []string {
 			names = append(names, name)
 		}
 	}
+
 	slices.Sort(names)
 	return names
 }

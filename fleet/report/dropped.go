@@ -33,9 +33,11 @@ func (r *Reporter) FindDroppedByPeers(ctx context.Context, q DroppedQuery) (all 
 	if !r.cfg.View.Load().SharesDiscovery(r.cfg.Now()) {
 		return all
 	}
-	polled := pollAll(ctx, r, request{Want: wantDropped, Dropped: &q}, func() Dropped { return Dropped{} })
+
+	polled := pollAll(ctx, r.poller, request{Want: wantDropped, Dropped: &q}, func() Dropped { return Dropped{} })
 	for _, d := range polled.values() {
-		all.Count, all.Targets = all.Count+d.Count, append(all.Targets, d.Targets...)
+		all.Count += d.Count
+		all.Targets = append(all.Targets, d.Targets...)
 	}
 	all.Silent = polled.silent
 	return all
@@ -50,7 +52,8 @@ func (r *Reporter) IsReportedByPeer(before telemetry.Labels) bool {
 // findHostOwner returns the owner of the host of a target that shared discovery has found.
 func (r *Reporter) findHostOwner(target telemetry.Labels) (owner.Member, bool) {
 	host := target.Get(owner.PodHostLabel)
-	view, now := r.cfg.View.Load(), r.cfg.Now()
+	view := r.cfg.View.Load()
+	now := r.cfg.Now()
 	if host == "" || !view.SharesDiscovery(now) {
 		return owner.Member{}, false
 	}
@@ -63,6 +66,7 @@ func (r *Reporter) findDropped(q DroppedQuery) (d Dropped) {
 	if matches == nil || r.cfg.Explain == nil {
 		return d
 	}
+
 	d.Targets = r.cfg.Explain(func(before, after telemetry.Labels) bool {
 		if !after.IsEmpty() || !matches(status.HideLabels(before)) {
 			return false
@@ -70,6 +74,7 @@ func (r *Reporter) findDropped(q DroppedQuery) (d Dropped) {
 		if m, ok := r.findHostOwner(before); !ok || m.Name != r.cfg.Self {
 			return false
 		}
+
 		d.Count++
 		return d.Count <= min(q.Limit, maxDropped)
 	})

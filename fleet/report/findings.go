@@ -12,12 +12,17 @@ import (
 
 // describeFinding returns a finding as a sentence.
 func describeFinding(f accounting.Finding) string {
-	subject, item := f.Component, strings.TrimSuffix(string(f.Unit), "s")
+	subject := f.Component
 	if f.Step != "" {
 		subject = fmt.Sprintf("%s, %.120s,", f.Component, f.Step)
 	}
-	span, reason := f.Span.Round(time.Second), fmt.Sprintf("%.400s", strings.Join(strings.Fields(f.Reason), " "))
-	counted := fmt.Sprintf("%s of %s in the last %s: %s", words.Number(int(f.Count)), words.Count(int(f.Total), item), span, reason)
+
+	item := strings.TrimSuffix(string(f.Unit), "s")
+	span := f.Span.Round(time.Second)
+	reason := fmt.Sprintf("%.400s", strings.Join(strings.Fields(f.Reason), " "))
+	counted := fmt.Sprintf("%s of %s in the last %s: %s",
+		words.Number(int(f.Count)), words.Count(int(f.Total), item), span, reason)
+
 	switch {
 	case f.Kind == accounting.Discards:
 		return fmt.Sprintf("%s dropped by %s in the last %s: %s", words.Count(int(f.Count), item), f.Component, span, reason)
@@ -53,10 +58,24 @@ type fleetFinding struct {
 
 // hasCause ignores the text of an error, which differs between items.
 func (ff fleetFinding) hasCause(f accounting.Finding) bool {
-	return ff.Kind == f.Kind && ff.Component == f.Component && ff.Step == f.Step && ff.Unit == f.Unit &&
-		(f.Kind != accounting.Discards || ff.Reason == f.Reason)
+	isSameSource := ff.Component == f.Component && ff.Step == f.Step
+	isSameKind := ff.Kind == f.Kind && ff.Unit == f.Unit
+	isSameReason := f.Kind != accounting.Discards || ff.Reason == f.Reason
+	return isSameSource && isSameKind && isSameReason
 }
 
+// isLoss reports whether the finding means that data is lost, and not only late.
+func (ff fleetFinding) isLoss() bool {
+	switch ff.Kind {
+	case accounting.HasErrors:
+		return ff.Unit == accounting.Scrapes // the metrics of a failed query are missing
+	case accounting.Returns, accounting.Grows:
+		return false
+	}
+	return true
+}
+
+// sumFindings adds up the findings of all nodes by cause.
 func sumFindings(nodes []Node) (sums []fleetFinding) {
 	for i := range nodes {
 		for _, f := range nodes[i].Findings {
@@ -65,8 +84,11 @@ func sumFindings(nodes []Node) (sums []fleetFinding) {
 				sums = append(sums, fleetFinding{f, []string{nodes[i].Name}})
 				continue
 			}
+
 			s := &sums[at]
-			s.Count, s.Total, s.Span = s.Count+f.Count, s.Total+f.Total, max(s.Span, f.Span)
+			s.Count += f.Count
+			s.Total += f.Total
+			s.Span = max(s.Span, f.Span)
 			s.nodes = slices.Compact(append(s.nodes, nodes[i].Name))
 		}
 	}
@@ -77,14 +99,21 @@ func sumFindings(nodes []Node) (sums []fleetFinding) {
 // keeps rejecting extend the problem about that receiver.
 func addFindings(list []Problem, nodes []Node) []Problem {
 	for _, s := range sumFindings(nodes) {
-		p := Problem{Text: words.List(s.nodes) + ": " + describeFinding(s.Finding), About: AboutComponent, Component: s.Component}
-		p.IsLoss = !slices.Contains([]accounting.Kind{accounting.HasErrors, accounting.Returns, accounting.Grows}, s.Kind) ||
-			s.Kind == accounting.HasErrors && s.Unit == accounting.Scrapes // the metrics of a failed query are missing
+		p := Problem{
+			Text:      words.List(s.nodes) + ": " + describeFinding(s.Finding),
+			About:     AboutComponent,
+			Component: s.Component,
+			IsLoss:    s.isLoss(),
+		}
+
 		if s.Kind == accounting.Discards {
 			p.About = AboutDelivery
-			i := slices.IndexFunc(list, func(p Problem) bool { return p.Component == s.Component && strings.Contains(p.Text, areDiscarded) })
+			i := slices.IndexFunc(list, func(p Problem) bool {
+				return p.Component == s.Component && strings.Contains(p.Text, areDiscarded)
+			})
 			if i >= 0 {
-				list[i].Text += fmt.Sprintf(" (%s in the last %s: %s)", words.Number(int(s.Count)), s.Span.Round(time.Second), s.Reason)
+				list[i].Text += fmt.Sprintf(" (%s in the last %s: %s)",
+					words.Number(int(s.Count)), s.Span.Round(time.Second), s.Reason)
 				continue
 			}
 		}

@@ -29,6 +29,48 @@ const (
 	handoverPause = 150 * time.Millisecond
 )
 
+// An outageExchange shares outages with peers, so that they survive a change of owner.
+type outageExchange struct {
+	cfg        *Config
+	poller     *poller
+	outages    *outageTracker
+	arePeersUp func() bool // whether the last briefs have ruled out failing targets
+
+	history outageHistory
+}
+
+// shareOutages updates this node's outages by calling scanTargets, and polls its peers for theirs,
+// until ctx is done.
+func (e *outageExchange) shareOutages(ctx context.Context, scanTargets func()) {
+	var handover handoverState
+	period := outagePollInterval
+	due := time.After(untilNext(e.cfg.Now(), period))
+
+	for {
+		_, changed := e.cfg.View.Get()
+		e.maybeRequestHandover(ctx, &handover, period)
+
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+			continue
+		case <-due:
+		}
+
+		start := time.Now()
+		scanTargets()
+		// Run shortly before the cached summary expires: see getThrottled.
+		period = max(outagePollInterval, (throttleFactor-10)*time.Since(start).Round(time.Second))
+
+		peers, _ := e.poller.listWatched()
+		if len(peers) > 0 {
+			e.pollOutages(ctx, peers)
+		}
+		due = time.After(untilNext(e.cfg.Now(), period))
+	}
+}
+
 // An incarnation identifies one run of a node. The zero value stands for this process.
 type incarnation struct{ name, instance string }
 
@@ -38,11 +80,14 @@ type outageHistory struct {
 	rounds []map[incarnation][]Outage // oldest first
 }
 
+// addRound adds the lists of one round, and drops the lists that are no longer needed.
 func (h *outageHistory) addRound(lists map[incarnation][]Outage) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	h.rounds = append(h.rounds, lists)
 	h.rounds = slices.Delete(h.rounds, 0, max(len(h.rounds)-handoverRounds, 0))
+
 	if old := len(h.rounds) - 1 - recentRounds; old >= 0 {
 		maps.DeleteFunc(h.rounds[old], func(p incarnation, _ []Outage) bool {
 			_, responds := lists[p]
@@ -51,49 +96,63 @@ func (h *outageHistory) addRound(lists map[incarnation][]Outage) {
 	}
 }
 
+// visitLists calls visit with each list that is not empty, the oldest first, while it holds the lock.
+func (h *outageHistory) visitLists(visit func(incarnation, []Outage)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	for _, lists := range h.rounds {
+		for p, list := range lists {
+			if len(list) > 0 {
+				visit(p, list)
+			}
+		}
+	}
+}
+
 // listHandover returns this node's outages and the recent ones that may have a new owner.
-func (r *Reporter) listHandover() []Outage {
+func (e *outageExchange) listHandover() []Outage {
 	listLiving := sync.OnceValue(func() map[incarnation]bool {
 		living := map[incarnation]bool{}
-		for _, p := range r.listLivePeers() {
+		for _, p := range e.poller.listLivePeers() {
 			living[incarnation{p.Name, p.Instance}] = true
 		}
 		return living
 	})
+
 	latest := map[rowKey]Outage{}
 	add := func(list []Outage) {
 		for _, out := range list {
-			if key := (rowKey{component: out.Component, key: out.Key}); !latest[key].At.After(out.At) {
+			key := rowKey{component: out.Component, key: out.Key}
+			if !latest[key].At.After(out.At) {
 				latest[key] = out
 			}
 		}
 	}
-	add(r.outages.listOwned())
-	r.history.mu.Lock()
-	defer r.history.mu.Unlock()
-	for _, lists := range r.history.rounds {
-		for p, list := range lists {
-			if len(list) > 0 && !listLiving()[p] {
-				add(list)
-			}
+
+	add(e.outages.listOwned())
+	e.history.visitLists(func(p incarnation, list []Outage) {
+		if !listLiving()[p] {
+			add(list)
 		}
-	}
+	})
 	return nonNil(slices.Collect(maps.Values(latest)))
 }
 
 // pollOutages requests the outages of peers, and keeps the lists for a handover.
-func (r *Reporter) pollOutages(ctx context.Context, peers []Peer) {
-	if r.peersAreUp.Load() {
+func (e *outageExchange) pollOutages(ctx context.Context, peers []Peer) {
+	if e.arePeersUp() {
 		peers = nil
 	}
-	responses := pollPeers(ctx, r, peers, request{Want: wantOutages}, r.outages.listOwned)
-	r.outages.mergePeerOutages(responses.values()[1:], r.cfg.Now())
-	lists := map[incarnation][]Outage{{}: responses.responses[0].value}
-	for _, s := range responses.responses[1:] {
+	polled := pollPeers(ctx, e.poller, peers, request{Want: wantOutages}, e.outages.listOwned)
+	e.outages.mergePeerOutages(polled.values()[1:], e.cfg.Now())
+
+	lists := map[incarnation][]Outage{{}: polled.responses[0].value}
+	for _, s := range polled.responses[1:] {
 		i := slices.IndexFunc(peers, func(p Peer) bool { return p.Name == s.node })
 		lists[incarnation{s.node, peers[i].Instance}] = s.value
 	}
-	r.history.addRound(lists)
+	e.history.addRound(lists)
 }
 
 // handoverState records the last request for a handover. It belongs to shareOutages.
@@ -104,42 +163,30 @@ type handoverState struct {
 
 // maybeRequestHandover requests a handover if this node has failing targets, the cluster is large,
 // its View has changed, and the last request is at least one period old.
-func (r *Reporter) maybeRequestHandover(ctx context.Context, last *handoverState, period time.Duration) {
-	if time.Since(last.at) < period || len(r.outages.listOwned()) == 0 {
+func (e *outageExchange) maybeRequestHandover(ctx context.Context, last *handoverState, period time.Duration) {
+	if time.Since(last.at) < period || len(e.outages.listOwned()) == 0 {
 		return
 	}
-	view := r.cfg.View.Load().Digest(r.cfg.Now())
-	if _, isLarge := r.listWatched(); !isLarge || view == last.view {
+	view := e.cfg.View.Load().Digest(e.cfg.Now())
+	if _, isLarge := e.poller.listWatched(); !isLarge || view == last.view {
 		return
 	}
 	*last = handoverState{at: time.Now(), view: view}
-	peers := r.listLivePeers()
+
+	peers := e.poller.listLivePeers()
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
+
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for batch := range slices.Chunk(peers, len(peers)/handoverSteps+1) {
 		wg.Go(func() {
-			lists := pollPeers(ctx, r, batch, request{Want: wantOutages, Handover: true}, func() []Outage { return nil }).values()
-			r.outages.mergePeerOutages(lists, r.cfg.Now())
-			r.outages.correctStartTimes(lists)
+			req := request{Want: wantOutages, Handover: true}
+			lists := pollPeers(ctx, e.poller, batch, req, func() []Outage { return nil }).values()
+			e.outages.mergePeerOutages(lists, e.cfg.Now())
+			e.outages.correctStartTimes(lists)
 		})
 		if !backoff.Sleep(ctx, handoverPause) {
 			return
-		}
-	}
-}
-
-// correctStartTimes corrects the start of outages that this node found before the handover arrived.
-func (o *outageTracker) correctStartTimes(lists [][]Outage) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	for _, list := range lists {
-		for _, out := range list {
-			key := rowKey{component: out.Component, key: out.Key}
-			if known, ok := o.known[key]; ok && out.Since.Before(known.Since) {
-				known.Since = out.Since
-				o.known[key] = known
-			}
 		}
 	}
 }

@@ -20,11 +20,12 @@ func (r *Reporter) Histories(ctx context.Context, node string) ([]History, error
 	if node == r.cfg.Self {
 		return r.listLocalHistories(), nil
 	}
-	for _, p := range r.listLivePeers() {
+
+	for _, p := range r.poller.listLivePeers() {
 		if p.Name == node {
 			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 			defer cancel()
-			return sendRequest[[]History](ctx, r, p, request{Want: wantHistory})
+			return sendRequest[[]History](ctx, r.poller, p, request{Want: wantHistory})
 		}
 	}
 	return nil, fmt.Errorf("no node %q is in the cluster", node)

@@ -46,15 +46,21 @@ func (inv inventory) withChangeTimes(before inventory, now time.Time) inventory 
 // newInventory groups targets into sets. It sorts the slice in place and retains it.
 func newInventory(targets []status.Target) inventory {
 	slices.SortFunc(targets, func(a, b status.Target) int {
-		return cmp.Or(cmp.Compare(a.Component, b.Component), compareBool(a.Clustered, b.Clustered), cmp.Compare(a.Key, b.Key))
+		return cmp.Or(
+			cmp.Compare(a.Component, b.Component),
+			compareBool(a.Clustered, b.Clustered),
+			cmp.Compare(a.Key, b.Key),
+		)
 	})
 	targets = slices.CompactFunc(targets, func(a, b status.Target) bool {
 		return a.Component == b.Component && a.Key == b.Key
 	})
+
 	var inv inventory
 	for from := 0; from < len(targets); {
+		first := &targets[from]
 		to := from + 1
-		for to < len(targets) && targets[to].Component == targets[from].Component && targets[to].Clustered == targets[from].Clustered {
+		for to < len(targets) && targets[to].Component == first.Component && targets[to].Clustered == first.Clustered {
 			to++
 		}
 		inv.sets = append(inv.sets, newTargetSet(targets[from:to:to]))
@@ -86,7 +92,8 @@ func newTargetSet(targets []status.Target) targetSet {
 
 // add includes a target in the totals of s.
 func (s *targetSet) add(t *status.Target) {
-	s.count, s.hash = s.count+1, uint64(owner.SetDigest(s.hash).Add(t.Key))
+	s.count++
+	s.hash = uint64(owner.SetDigest(s.hash).Add(t.Key))
 	if s.interval == 0 || t.Interval < s.interval {
 		s.interval = t.Interval
 	}
@@ -95,16 +102,24 @@ func (s *targetSet) add(t *status.Target) {
 // digest returns the Digest of s.
 func (s *targetSet) digest() Digest {
 	return Digest{
-		Component: s.component, Count: s.count, Hash: formatHash(s.hash), Clustered: s.clustered,
-		Interval: s.interval, Changed: s.changed,
+		Component: s.component,
+		Count:     s.count,
+		Hash:      formatHash(s.hash),
+		Clustered: s.clustered,
+		Interval:  s.interval,
+		Changed:   s.changed,
 	}
 }
 
 // censusDigest converts a census to a Digest.
 func censusDigest(c status.Census) Digest {
 	return Digest{
-		Component: c.Component, Count: c.Count, Hash: formatHash(uint64(c.Digest)), Clustered: c.Clustered,
-		Interval: c.Interval, Changed: c.Changed,
+		Component: c.Component,
+		Count:     c.Count,
+		Hash:      formatHash(uint64(c.Digest)),
+		Clustered: c.Clustered,
+		Interval:  c.Interval,
+		Changed:   c.Changed,
 	}
 }
 
@@ -115,10 +130,13 @@ func formatHash(sum uint64) string {
 
 // findSet returns the set of a component, or nil. If there are two, it returns the clustered one.
 func (inv inventory) findSet(component string) *targetSet {
-	i, found := slices.BinarySearchFunc(inv.sets, component, func(s targetSet, id string) int { return cmp.Compare(s.component, id) })
+	i, found := slices.BinarySearchFunc(inv.sets, component, func(s targetSet, id string) int {
+		return cmp.Compare(s.component, id)
+	})
 	if !found {
 		return nil
 	}
+
 	if i+1 < len(inv.sets) && inv.sets[i+1].component == component {
 		i++
 	}
@@ -168,44 +186,64 @@ func wasScrapedRecently(t *status.Target, now time.Time) bool {
 }
 
 // measureLoad adds up the load that targets put on this node, and updates their outages.
-func (r *Reporter) measureLoad(targets iter.Seq[*status.Target]) (l Load) {
-	view, now, outages := r.cfg.View.Load(), r.cfg.Now(), r.outages.snapshot()
+func (l *localTargets) measureLoad(targets iter.Seq[*status.Target]) (load Load) {
+	view := l.cfg.View.Load()
+	now := l.cfg.Now()
+	outages := l.outages.snapshot()
+
 	var suspects []*status.Target // the owned targets that are or were down
 	for t := range targets {
-		l.Known++
-		isOwned := isOwnedBy(t, view, r.cfg.Self, now)
+		load.Known++
+		isOwned := isOwnedBy(t, view, l.cfg.Self, now)
 		if isOwned {
-			l.Owned++
-			if _, wasDown := outages[rowKey{component: t.Component, key: t.Key}]; wasDown || t.Health == status.Down {
+			load.Owned++
+			_, wasDown := outages[rowKey{component: t.Component, key: t.Key}]
+			if wasDown || t.Health == status.Down {
+				// The iterator may reuse t, so it is copied.
 				suspects = append(suspects, dropFormerFailure(new(*t), view, now))
 			}
 		}
+
 		if !wasScrapedRecently(t, now) || t.Interval <= 0 {
 			continue
 		}
-		l.Served++
-		if t.Health == status.Down {
-			l.Down++
-		}
-		l.Series += t.Samples
-		l.SamplesPerSecond += float64(t.Samples) / t.Interval.Seconds()
-		l.BytesPerSecond += float64(t.Bytes) / t.Interval.Seconds()
+		load.addServed(t)
 		if t.Clustered && isOwned {
-			l.Traffic.add(view.Distance(r.cfg.Self, t.Place), float64(t.WireBytes)/t.Interval.Seconds())
+			load.Traffic.add(view.Distance(l.cfg.Self, t.Place), float64(t.WireBytes)/t.Interval.Seconds())
 		}
 	}
-	l.Failing = r.outages.updateOwned(suspects, now)
-	if r.cfg.Scrapes != nil {
-		r.outages.resolveStartTimes(r.cfg.Scrapes)
+
+	load.Failing = l.outages.updateOwned(suspects, now)
+	if l.cfg.Scrapes != nil {
+		l.outages.resolveStartTimes(l.cfg.Scrapes)
 	}
-	return l
+	return load
+}
+
+// addServed adds a target that the node scrapes. Its interval must be positive.
+func (l *Load) addServed(t *status.Target) {
+	l.Served++
+	if t.Health == status.Down {
+		l.Down++
+	}
+
+	l.Series += t.Samples
+	l.SamplesPerSecond += float64(t.Samples) / t.Interval.Seconds()
+	l.BytesPerSecond += float64(t.Bytes) / t.Interval.Seconds()
 }
 
 // copyLoadTo sets the fields of l that are derived from targets.
 func (inv *inventory) copyLoadTo(l *Load) {
-	w := &inv.load
-	l.Known, l.Owned, l.Served, l.Down, l.Failing = w.Known, w.Owned, w.Served, w.Down, w.Failing
-	l.Series, l.SamplesPerSecond, l.BytesPerSecond, l.Traffic = w.Series, w.SamplesPerSecond, w.BytesPerSecond, w.Traffic
+	l.Known = inv.load.Known
+	l.Owned = inv.load.Owned
+	l.Served = inv.load.Served
+	l.Down = inv.load.Down
+	l.Failing = inv.load.Failing
+
+	l.Series = inv.load.Series
+	l.SamplesPerSecond = inv.load.SamplesPerSecond
+	l.BytesPerSecond = inv.load.BytesPerSecond
+	l.Traffic = inv.load.Traffic
 }
 
 // dropFormerFailure returns t without a failure from an earlier time as its owner.
@@ -216,6 +254,7 @@ func dropFormerFailure(t *status.Target, view owner.View, now time.Time) *status
 	if since, _ := view.ReignOf(t.Spot(), nextSlot(t, now)); !since.After(t.At) {
 		return t
 	}
+
 	unknown := *t
 	unknown.Health = status.Unknown
 	return &unknown

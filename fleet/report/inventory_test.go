@@ -59,7 +59,7 @@ func TestSummaryHasTheTotalsOfTheInventory(t *testing.T) {
 		Self: "a", View: cell.New(owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"})), Now: func() time.Time { return at(1) },
 		Targets: func() []status.Target { return slices.Clone(targets) }, Summaries: slices.Values(targets),
 	})
-	got, want := r.loadSummary(), r.loadInventory()
+	got, want := r.local.loadSummary(), r.local.loadInventory()
 	if !slices.Equal(got.digests(), want.digests()) || got.load != want.load || got.load.Failing == 0 {
 		t.Errorf("got %v and %+v, want %v and %+v", got.digests(), got.load, want.digests(), want.load)
 	}
@@ -67,7 +67,7 @@ func TestSummaryHasTheTotalsOfTheInventory(t *testing.T) {
 		t.Errorf("the summary keeps %d targets, want %d", n, len(scraped))
 	}
 	r.dropInventories(at(3600))
-	if inv, _ := r.inventory.peek(at(3600)); inv.sets != nil {
+	if inv, _ := r.local.inventory.peek(at(3600)); inv.sets != nil {
 		t.Error("an unused inventory is kept")
 	}
 }

@@ -10,9 +10,11 @@ import (
 func (t *timeline) retractDeaths(self string, events []Event, peers []Peer, now time.Time) []Event {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if isAlone(peers) {
 		t.aloneAt = now
 	}
+
 	var kept []Event
 	for _, e := range events {
 		i := t.findDeathInIsolation(e)
@@ -20,8 +22,17 @@ func (t *timeline) retractDeaths(self string, events []Event, peers []Peer, now 
 			kept = append(kept, e)
 			continue
 		}
-		isolated := Event{At: t.events[i].At, Seen: self, Node: self, Kind: eventIsolated, Moved: -1, Text: self + " lost contact with all its peers"}
+
+		isolated := Event{
+			At:    t.events[i].At,
+			Seen:  self,
+			Node:  self,
+			Kind:  eventIsolated,
+			Moved: -1,
+			Text:  self + " lost contact with all its peers",
+		}
 		t.events = slices.Delete(t.events, i, i+1)
+
 		isSame := func(o Event) bool { return o.Kind == eventIsolated && o.At.Sub(isolated.At).Abs() < isolationWindow }
 		if !slices.ContainsFunc(t.events, isSame) && !slices.ContainsFunc(kept, isSame) {
 			kept = append(kept, isolated)
@@ -53,12 +64,15 @@ func (t *timeline) findDeathInIsolation(e Event) int {
 	if e.Kind != eventReturned {
 		return -1
 	}
+
 	for i, o := range slices.Backward(t.events) {
-		if o.Kind == eventDied && o.Node == e.Node && !t.aloneAt.Before(o.At) {
-			return i
-		} else if o.Node == e.Node {
-			break
+		if o.Node != e.Node {
+			continue
 		}
+		if o.Kind == eventDied && !t.aloneAt.Before(o.At) {
+			return i
+		}
+		break // only the node's latest event counts
 	}
 	return -1
 }

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -15,6 +16,27 @@ type targetListCache struct {
 	byKey map[listKey][]status.Target
 }
 
+// snapshot returns a copy of the cached lists.
+func (c *targetListCache) snapshot() map[listKey][]status.Target {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	lists := map[listKey][]status.Target{}
+	for key, list := range c.byKey {
+		if list != nil {
+			lists[key] = list
+		}
+	}
+	return lists
+}
+
+// replace replaces all cached lists.
+func (c *targetListCache) replace(lists map[listKey][]status.Target) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.byKey = lists
+}
+
 // A listKey identifies a target list. Nodes with equal hashes have equal lists.
 type listKey struct{ component, hash string }
 
@@ -27,17 +49,21 @@ type listRequest struct {
 
 // fetchLists adds the target lists to the nodes' responses. A node whose list cannot be fetched
 // counts as silent.
-func (r *Reporter) fetchLists(ctx context.Context, polled []nodeResponse[servedTargets]) (reports []nodeTargets, silent []Silent) {
-	cached := r.cachedLists()
+func (l *tableLoader) fetchLists(
+	ctx context.Context, polled []nodeResponse[servedTargets],
+) (reports []nodeTargets, silent []Silent) {
+	cached := l.cachedLists()
 	fetched := map[listKey]*listRequest{}
 	for _, s := range polled {
 		for _, d := range s.value.Digests {
-			if key := (listKey{d.Component, d.Hash}); cached[key] == nil && d.Count > 0 && fetched[key] == nil {
+			key := listKey{d.Component, d.Hash}
+			if cached[key] == nil && d.Count > 0 && fetched[key] == nil {
 				fetched[key] = &listRequest{node: s.node}
 			}
 		}
 	}
-	r.fetchAll(ctx, fetched)
+	l.fetchAll(ctx, fetched)
+
 	used := map[listKey][]status.Target{}
 	for _, s := range polled {
 		a := nodeTargets{node: s.node, servedTargets: s.value}
@@ -46,55 +72,43 @@ func (r *Reporter) fetchLists(ctx context.Context, polled []nodeResponse[servedT
 			key := listKey{d.Component, d.Hash}
 			list := cached[key]
 			if f := fetched[key]; f != nil {
-				list, failed = f.list, firstError(failed, f.err)
+				list = f.list
+				failed = cmp.Or(failed, f.err)
 			}
 			used[key] = list
 			a.lists = append(a.lists, list)
 		}
+
 		if failed != nil {
-			silent = append(silent, r.newSilent(s.node, fmt.Errorf("list targets: %w", failed)))
+			silent = append(silent, l.poller.newSilent(s.node, fmt.Errorf("list targets: %w", failed)))
 			continue
 		}
 		reports = append(reports, a)
 	}
-	r.lists.mu.Lock()
-	defer r.lists.mu.Unlock()
-	r.lists.byKey = used
+
+	l.lists.replace(used)
 	return reports, silent
 }
 
-// firstError returns a unless it is nil, and otherwise b.
-func firstError(a, b error) error {
-	if a != nil {
-		return a
-	}
-	return b
-}
-
 // fetchAll sends the requests concurrently.
-func (r *Reporter) fetchAll(ctx context.Context, fetched map[listKey]*listRequest) {
+func (l *tableLoader) fetchAll(ctx context.Context, fetched map[listKey]*listRequest) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	var wg sync.WaitGroup
 	for key, f := range fetched {
 		wg.Go(func() {
-			f.list, f.err = sendRequest[[]status.Target](ctx, r, Peer{Name: f.node}, request{Want: wantList, Component: key.component})
+			req := request{Want: wantList, Component: key.component}
+			f.list, f.err = sendRequest[[]status.Target](ctx, l.poller, Peer{Name: f.node}, req)
 		})
 	}
 	wg.Wait()
 }
 
 // cachedLists returns this node's target lists and the cached lists of peers.
-func (r *Reporter) cachedLists() map[listKey][]status.Target {
-	cached := map[listKey][]status.Target{}
-	r.lists.mu.Lock()
-	for key, list := range r.lists.byKey {
-		if list != nil {
-			cached[key] = list
-		}
-	}
-	r.lists.mu.Unlock()
-	inv := r.loadInventory()
+func (l *tableLoader) cachedLists() map[listKey][]status.Target {
+	cached := l.lists.snapshot()
+	inv := l.local.loadInventory()
 	for i := range inv.sets {
 		s := &inv.sets[i]
 		cached[listKey{s.component, formatHash(s.hash)}] = s.targets
@@ -102,13 +116,5 @@ func (r *Reporter) cachedLists() map[listKey][]status.Target {
 	return cached
 }
 
-// newSilent describes a node whose request failed with err.
-func (r *Reporter) newSilent(node string, err error) Silent {
-	s := Silent{Name: node, Reason: describeRequestError(err)}
-	for _, p := range r.listLivePeers() {
-		if p.Name == node {
-			s.Addr, s.State = p.Addr, p.State
-		}
-	}
-	return s
-}
+// dropLists frees the cached lists.
+func (l *tableLoader) dropLists() { l.lists.replace(nil) }

@@ -7,13 +7,13 @@ import (
 // A loadCollector exports this node's load. It uses the costs that components already track,
 // because listing all targets would be more expensive than scraping them.
 type loadCollector struct {
-	r               *Reporter
+	cfg             *Config
 	series, samples *prometheus.Desc
 }
 
-func newLoadCollector(r *Reporter) *loadCollector {
+func newLoadCollector(cfg *Config) *loadCollector {
 	return &loadCollector{
-		r: r,
+		cfg: cfg,
 		series: prometheus.NewDesc("divvy_balance_series",
 			"Series of the targets that this node scrapes.", nil, nil),
 		samples: prometheus.NewDesc("divvy_balance_samples_per_second",
@@ -29,22 +29,28 @@ func (c *loadCollector) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c *loadCollector) Collect(ch chan<- prometheus.Metric) {
-	series, samples := c.r.sumOwnedCosts()
+	series, samples := c.sumOwnedCosts()
 	ch <- prometheus.MustNewConstMetric(c.series, prometheus.GaugeValue, float64(series))
 	ch <- prometheus.MustNewConstMetric(c.samples, prometheus.GaugeValue, samples)
 }
 
 // sumOwnedCosts adds up the costs of this node's targets.
-func (r *Reporter) sumOwnedCosts() (series int, samples float64) {
-	if r.cfg.Costs == nil {
+func (c *loadCollector) sumOwnedCosts() (series int, samples float64) {
+	if c.cfg.Costs == nil {
 		return 0, 0
 	}
-	view, now := r.cfg.View.Load(), r.cfg.Now()
-	for _, c := range r.cfg.Costs() {
-		if m, _ := view.OwnerOf(c.Spot(), now); c.Shared && (m.Name != r.cfg.Self || m.Peer) {
+
+	view := c.cfg.View.Load()
+	now := c.cfg.Now()
+	for _, cost := range c.cfg.Costs() {
+		m, _ := view.OwnerOf(cost.Spot(), now)
+		isOwned := m.Name == c.cfg.Self && !m.Peer
+		if cost.Shared && !isOwned {
 			continue
 		}
-		series, samples = series+c.Series, samples+c.SamplesPerSecond
+
+		series += cost.Series
+		samples += cost.SamplesPerSecond
 	}
 	return series, samples
 }

@@ -29,6 +29,7 @@ func (t *timeline) recordLoans(view owner.View, now time.Time) (list []owner.Loa
 			past[key] = l
 		}
 	}
+
 	for _, l := range view.Loans() {
 		past[loanKey{l.Token(), l.Holder, l.From.UnixNano()}] = l
 	}
@@ -45,22 +46,14 @@ func (t *timeline) listBalanceEvents(view owner.View, from, to time.Time, keys f
 		dates = append(dates, l.From, l.Until)
 	}
 	slices.SortFunc(dates, time.Time.Compare)
+
 	for _, date := range slices.CompactFunc(dates, time.Time.Equal) {
-		if !date.After(from) || date.After(to) || slices.ContainsFunc(view.Members(), func(m owner.Member) bool {
-			return m.From.Equal(date) || m.Until.Equal(date)
-		}) {
+		if !date.After(from) || date.After(to) || hasMemberChange(view, date) {
 			continue
 		}
-		given := map[string]map[string]int{}
-		for _, spot := range keys() {
-			a, _ := view.OwnerOf(spot, date.Add(-time.Millisecond))
-			if b, _ := view.OwnerOf(spot, date); a.Name != b.Name {
-				if given[a.Name] == nil {
-					given[a.Name] = map[string]int{}
-				}
-				given[a.Name][b.Name]++
-			}
-		}
+
+		given := countGiven(view, date, keys())
+
 		var busy []string
 		if t.busy != nil {
 			busy = t.busy(date)
@@ -72,6 +65,31 @@ func (t *timeline) listBalanceEvents(view owner.View, from, to time.Time, keys f
 	return events
 }
 
+// hasMemberChange reports whether a member starts or stops serving at date.
+func hasMemberChange(view owner.View, date time.Time) bool {
+	return slices.ContainsFunc(view.Members(), func(m owner.Member) bool {
+		return m.From.Equal(date) || m.Until.Equal(date)
+	})
+}
+
+// countGiven counts the targets that move at date, by previous and new owner.
+func countGiven(view owner.View, date time.Time, spots []owner.Spot) map[string]map[string]int {
+	given := map[string]map[string]int{}
+	for _, spot := range spots {
+		a, _ := view.OwnerOf(spot, date.Add(-time.Millisecond))
+		b, _ := view.OwnerOf(spot, date)
+		if a.Name == b.Name {
+			continue
+		}
+
+		if given[a.Name] == nil {
+			given[a.Name] = map[string]int{}
+		}
+		given[a.Name][b.Name]++
+	}
+	return given
+}
+
 // newBalanceEvent returns the event for a node that gave up targets; given counts them by new
 // owner. If the node was not busy itself, it made room for the targets of a busy one.
 func newBalanceEvent(node string, given map[string]int, date time.Time, busy []string) Event {
@@ -79,12 +97,15 @@ func newBalanceEvent(node string, given map[string]int, date time.Time, busy []s
 	for _, n := range given {
 		e.Moved += n
 	}
+
 	gave := fmt.Sprintf("gave %s to %s", words.Count(e.Moved, "target"), words.List(slices.Sorted(maps.Keys(given))))
 	switch {
 	case slices.Contains(busy, node):
-		e.Busy, e.Text = node, fmt.Sprintf("%s was busy and %s", node, gave)
+		e.Busy = node
+		e.Text = fmt.Sprintf("%s was busy and %s", node, gave)
 	case len(busy) > 0:
-		e.Busy, e.Text = busy[0], fmt.Sprintf("%s %s to make room, because %s was busy", node, gave, busy[0])
+		e.Busy = busy[0]
+		e.Text = fmt.Sprintf("%s %s to make room, because %s was busy", node, gave, busy[0])
 	default:
 		e.Text = node + " " + gave
 	}
@@ -105,10 +126,12 @@ func (h *ownerHistory) explainLoan(spot owner.Spot, p *Placement, now time.Time)
 	if i < 0 {
 		return fmt.Sprintf("lent since %s, so that the load is even", words.Time(lent))
 	}
+
 	cause := h.events[i].Busy + " was busy"
 	if h.events[i].Busy != p.Previous {
 		cause += " and " + p.Previous + " made room"
 	}
+
 	if lent.IsZero() {
 		return fmt.Sprintf("here again since %s, because %s", words.Time(p.Since), cause)
 	}

@@ -43,7 +43,10 @@ type LogSum struct {
 }
 
 func (s *LogSum) add(o LogSum) {
-	s.Sources, s.Lines, s.Bytes, s.Lag = s.Sources+o.Sources, s.Lines+o.Lines, s.Bytes+o.Bytes, max(s.Lag, o.Lag)
+	s.Sources += o.Sources
+	s.Lines += o.Lines
+	s.Bytes += o.Bytes
+	s.Lag = max(s.Lag, o.Lag)
 }
 
 // newLogSum returns the totals of a single source.
@@ -72,23 +75,42 @@ func (r *Reporter) Logs(ctx context.Context, q LogQuery) (LogPage, error) {
 	if q.Offset, q.Limit, err = normalizeRange(q.Offset, q.Limit); err != nil {
 		return LogPage{}, err
 	}
+
+	// Any node may have all sources of the page, so each one sends its first Offset+Limit.
 	part := q
-	part.Offset, part.Limit = 0, q.Offset+q.Limit
-	polled := pollAll(ctx, r, request{Want: wantLogs, Logs: &part}, func() LogPage { return r.buildLocalLogPage(part) })
+	part.Offset = 0
+	part.Limit = q.Offset + q.Limit
+	req := request{Want: wantLogs, Logs: &part}
+	polled := pollAll(ctx, r.poller, req, func() LogPage { return r.logs.buildLocalPage(part) })
+
 	page := mergeLogs(polled.values())
-	page.Silent, page.Offset = nonNil(polled.silent), q.Offset
+	page.Silent = nonNil(polled.silent)
+	page.Offset = q.Offset
 	page.Sources = page.Sources[min(q.Offset, len(page.Sources)):min(q.Offset+q.Limit, len(page.Sources))]
 	return page, nil
 }
 
-// listLogSources returns this node's sources, the worst first. The result is cached for a second,
-// or longer if there are very many.
-func (r *Reporter) listLogSources() []status.Source {
-	return r.logSources.getThrottled(r.cfg.Now(), cacheTTL, func() []status.Source {
-		if r.cfg.Sources == nil {
+// A logReporter lists this node's log sources, and the logs that dead peers leave unread. It is safe
+// for concurrent use.
+type logReporter struct {
+	cfg      *Config
+	poller   *poller
+	timeline *timeline
+
+	sources   cachedValue[[]status.Source]
+	localLogs cachedValue[Unread] // see unread.go
+	peerLogs  peerLogs
+}
+
+// listSources returns this node's sources, the worst first. The result is cached for a second, or
+// longer if there are very many.
+func (l *logReporter) listSources() []status.Source {
+	return l.sources.getThrottled(l.cfg.Now(), cacheTTL, func() []status.Source {
+		if l.cfg.Sources == nil {
 			return nil
 		}
-		list := r.cfg.Sources()
+
+		list := l.cfg.Sources()
 		slices.SortFunc(list, compareSources)
 		return list
 	})
@@ -101,8 +123,10 @@ func compareSources(a, b status.Source) int {
 	if c := cmp.Compare(rank, slices.Index(status.SourceStates[:], b.State())); c != 0 {
 		return c
 	}
+
 	if a.State() == status.SourceBehind {
-		if c := cmp.Or(cmp.Compare(b.Lag.Round(time.Second), a.Lag.Round(time.Second)), cmp.Compare(b.Bytes, a.Bytes)); c != 0 {
+		byLag := cmp.Compare(b.Lag.Round(time.Second), a.Lag.Round(time.Second))
+		if c := cmp.Or(byLag, cmp.Compare(b.Bytes, a.Bytes)); c != 0 {
 			return c
 		}
 	}
@@ -116,18 +140,22 @@ const maxReadLag = time.Minute
 // listReadLagProblems describes the components that are behind in reading logs. sources must be
 // sorted with the worst first.
 func listReadLagProblems(sources []status.Source) (list []string) {
-	worst, late := map[string]*status.Source{}, map[string]int{}
+	worst := map[string]*status.Source{}
+	late := map[string]int{}
 	var order []string
 	for i := range sources {
 		s := &sources[i]
 		if s.Lag < maxReadLag || s.Err != "" { // the component's health reports the error
 			continue
 		}
-		if late[s.Component]++; worst[s.Component] == nil {
+
+		late[s.Component]++
+		if worst[s.Component] == nil {
 			worst[s.Component] = s
 			order = append(order, s.Component)
 		}
 	}
+
 	for _, id := range order {
 		text := fmt.Sprintf("%s is %s behind in reading %s", id, worst[id].Lag.Round(time.Second), worst[id].Name)
 		if n := late[id] - 1; n > 0 {
@@ -138,22 +166,26 @@ func listReadLagProblems(sources []status.Source) (list []string) {
 	return list
 }
 
-// buildLocalLogPage returns this node's part of a page.
-func (r *Reporter) buildLocalLogPage(q LogQuery) LogPage {
+// buildLocalPage returns this node's part of a page.
+func (l *logReporter) buildLocalPage(q LogQuery) LogPage {
 	var losses []status.Loss
-	if r.cfg.Losses != nil {
-		losses = r.cfg.Losses()
+	if l.cfg.Losses != nil {
+		losses = l.cfg.Losses()
 	}
-	page := selectLogs(r.cfg.Self, r.listLogSources(), losses, q)
-	page.Unread = r.peerLogs.listUnread(listUnresolvedDeaths(r.timeline.listEvents(), r.cfg.Now()))
+
+	page := selectLogs(l.cfg.Self, l.listSources(), losses, q)
+	page.Unread = l.peerLogs.listUnread(listUnresolvedDeaths(l.timeline.listEvents(), l.cfg.Now()))
 	return page
 }
 
 // selectLogs returns the sources and losses of a node that match q. sources must be sorted.
 func selectLogs(node string, sources []status.Source, losses []status.Loss, q LogQuery) LogPage {
-	p := LogPage{Total: len(sources), Counts: map[string]int{}}
-	ours := q.Node == "" || q.Node == node
+	wantsNode := q.Node == "" || q.Node == node
+	wantsComponent := func(id string) bool { return q.Component == "" || q.Component == id }
 	text := strings.ToLower(strings.TrimSpace(q.Text))
+	wantsName := func(name string) bool { return text == "" || containsFold(name, text) }
+
+	p := LogPage{Total: len(sources), Counts: map[string]int{}}
 	components := map[string]bool{}
 	for i := range sources {
 		s := &sources[i]
@@ -161,21 +193,24 @@ func selectLogs(node string, sources []status.Source, losses []status.Loss, q Lo
 			components[s.Component] = true
 			p.Components = append(p.Components, s.Component)
 		}
-		if !ours || q.Component != "" && q.Component != s.Component || text != "" && !containsFold(s.Name, text) {
+		if !wantsNode || !wantsComponent(s.Component) || !wantsName(s.Name) {
 			continue
 		}
+
 		state := s.State()
 		p.Counts[state]++
 		if q.State != "" && q.State != state {
 			continue
 		}
+
 		p.Sum.add(newLogSum(s))
 		if len(p.Sources) < q.Limit {
 			p.Sources = append(p.Sources, LogSource{*s, node, state})
 		}
 	}
+
 	for _, l := range losses {
-		if ours && (q.Component == "" || q.Component == l.Component) {
+		if wantsNode && wantsComponent(l.Component) {
 			p.Losses = append(p.Losses, LogLoss{l, []string{node}})
 		}
 	}
@@ -196,10 +231,13 @@ func mergeLogs(parts []LogPage) LogPage {
 		page.Losses = append(page.Losses, p.Losses...)
 		page.Unread = append(page.Unread, p.Unread...)
 	}
+
 	slices.SortStableFunc(page.Unread, func(a, b Unread) int { return cmp.Compare(a.Node, b.Node) })
 	page.Unread = slices.CompactFunc(page.Unread, func(a, b Unread) bool { return a.Node == b.Node })
+
 	slices.Sort(page.Components)
 	page.Components = slices.Compact(page.Components)
+
 	slices.SortStableFunc(page.Sources, func(a, b LogSource) int {
 		return cmp.Or(compareSources(a.Source, b.Source), strings.Compare(a.Node, b.Node))
 	})
@@ -210,15 +248,14 @@ func mergeLogs(parts []LogPage) LogPage {
 // sumLosses adds up losses by component and reason. Unintended losses come first.
 func sumLosses(list []LogLoss) []LogLoss {
 	compareLosses := func(a, b LogLoss) int {
-		if a.Wanted != b.Wanted {
-			if b.Wanted {
-				return -1
-			}
-			return 1
-		}
-		return cmp.Or(strings.Compare(a.Component, b.Component), strings.Compare(a.Reason, b.Reason))
+		return cmp.Or(
+			compareBool(a.Wanted, b.Wanted),
+			strings.Compare(a.Component, b.Component),
+			strings.Compare(a.Reason, b.Reason),
+		)
 	}
 	slices.SortStableFunc(list, compareLosses)
+
 	sums := list[:0]
 	for _, l := range list {
 		if n := len(sums); n > 0 && compareLosses(sums[n-1], l) == 0 {

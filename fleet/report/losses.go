@@ -62,15 +62,21 @@ func (l *lossTracker) sampleCounters(now time.Time, describe func() Node) (skipp
 	if !due {
 		return 0, now
 	}
+
 	n := describe()
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	latest := readLossCounters(&n, now)
 	if len(l.samples) > 0 {
 		before := l.samples[len(l.samples)-1]
-		skipped, since = int(latest.missed-before.missed), before.at
+		skipped = int(latest.missed - before.missed)
+		since = before.at
 	}
-	l.samples = slices.DeleteFunc(append(l.samples, latest), func(t lossCounters) bool { return now.Sub(t.at) > lossWindow })
+
+	l.samples = append(l.samples, latest)
+	l.samples = slices.DeleteFunc(l.samples, func(t lossCounters) bool { return now.Sub(t.at) > lossWindow })
 	return skipped, since
 }
 
@@ -78,16 +84,19 @@ func (l *lossTracker) sampleCounters(now time.Time, describe func() Node) (skipp
 func (l *lossTracker) setSkippedTargets(urls []string, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.skipped, l.skippedAt = urls, now
+	l.skipped = urls
+	l.skippedAt = now
 }
 
 // listSkipProblems reports the scrapes that a node has skipped in the last minutes.
 func (l *lossTracker) listSkipProblems(n *Node, now time.Time) (list []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if len(l.samples) == 0 {
 		return nil
 	}
+
 	before := l.samples[0]
 	span := now.Sub(before.at).Round(time.Second)
 	// One skipped scrape is a gap of an interval; the timeline names its target.
@@ -105,18 +114,26 @@ func (l *lossTracker) listSkipProblems(n *Node, now time.Time) (list []string) {
 func (l *lossTracker) listDiscarded(n *Node, now time.Time) (list []accounting.Finding) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if len(l.samples) == 0 {
 		return nil
 	}
+
 	before := l.samples[0]
 	queues := slices.SortedFunc(slices.Values(n.Queues), func(a, b status.Endpoint) int {
 		return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Name, b.Name))
 	})
+
 	for _, q := range queues {
 		for _, reason := range slices.Sorted(maps.Keys(q.Dropped)) {
 			if d := q.Dropped[reason] - before.dropped[dropKey{q.Component, q.Name, reason}]; d > 0 {
 				list = append(list, accounting.Finding{
-					Kind: accounting.Discards, Component: q.Component, Unit: accounting.Unit(q.Units()), Count: d, Span: now.Sub(before.at), Reason: q.DropReason(reason),
+					Kind:      accounting.Discards,
+					Component: q.Component,
+					Unit:      accounting.Unit(q.Units()),
+					Count:     d,
+					Span:      now.Sub(before.at),
+					Reason:    q.DropReason(reason),
 				})
 			}
 		}
@@ -129,7 +146,10 @@ func (l *lossTracker) listDiscarded(n *Node, now time.Time) (list []accounting.F
 func dropRedundantProblems(problems, deliveryProblems []string) []string {
 	return slices.DeleteFunc(slices.Clone(problems), func(text string) bool {
 		id, why, unhealthy := strings.Cut(text, " is unhealthy: ")
-		return unhealthy && strings.Contains(why, ": the receiver ") && slices.ContainsFunc(deliveryProblems, func(s string) bool {
+		if !unhealthy || !strings.Contains(why, ": the receiver ") {
+			return false
+		}
+		return slices.ContainsFunc(deliveryProblems, func(s string) bool {
 			return strings.HasPrefix(s, id+" ") || strings.HasPrefix(s, id+": ")
 		})
 	})

@@ -46,6 +46,7 @@ func (f *fleetCollector) Collect(ch chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, v int, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(v), labels...)
 	}
+
 	for i := range result.coverage {
 		c := &result.coverage[i]
 		gauge(f.targets, c.Targets, c.Component)
@@ -53,6 +54,7 @@ func (f *fleetCollector) Collect(ch chan<- prometheus.Metric) {
 		gauge(f.multiple, c.Multiple, c.Component)
 		gauge(f.disagreeing, len(c.Disagree), c.Component)
 	}
+
 	drift := 0
 	for i := range result.drift {
 		drift += len(result.drift[i].Nodes)

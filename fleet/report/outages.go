@@ -2,7 +2,7 @@ package report
 
 import (
 	"cmp"
-	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -67,7 +67,11 @@ func (o *outageTracker) updateTargetLocked(t *status.Target, now time.Time) (Out
 			o.unresolved = append(o.unresolved, key)
 		}
 	}
-	known.At, known.Err, known.updatedAt = t.At, t.Err, now
+
+	known.At = t.At
+	known.Err = t.Err
+	known.updatedAt = now
+
 	if o.known == nil {
 		o.known = map[rowKey]Outage{}
 	}
@@ -80,6 +84,7 @@ func (o *outageTracker) updateTargetLocked(t *status.Target, now time.Time) (Out
 func (o *outageTracker) updateOwned(owned []*status.Target, now time.Time) (down int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	o.own = nil
 	for _, t := range owned {
 		if t.Health != status.Down && len(o.known) == 0 {
@@ -92,8 +97,11 @@ func (o *outageTracker) updateOwned(owned []*status.Target, now time.Time) (down
 			}
 		}
 	}
+
 	if len(o.own) > maxOutages {
-		slices.SortFunc(o.own, func(a, b Outage) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Key, b.Key)) })
+		slices.SortFunc(o.own, func(a, b Outage) int {
+			return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Key, b.Key))
+		})
 		o.own = o.own[:maxOutages]
 	}
 	return down
@@ -106,8 +114,10 @@ func (o *outageTracker) resolveStartTimes(scrapes func(component string, key own
 	unresolved := o.unresolved
 	o.unresolved = nil
 	o.mu.Unlock()
+
 	for _, key := range unresolved {
 		since := firstFailure(scrapes(key.component, key.key))
+
 		o.mu.Lock()
 		if known, ok := o.known[key]; ok && !since.IsZero() && since.Before(known.Since) {
 			known.Since = since
@@ -133,6 +143,7 @@ func firstFailure(scrapes []status.Scrape) (since time.Time) {
 func (o *outageTracker) mergePeerOutages(lists [][]Outage, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	if o.known == nil {
 		o.known = map[rowKey]Outage{}
 	}
@@ -145,6 +156,7 @@ func (o *outageTracker) mergePeerOutages(lists [][]Outage, now time.Time) {
 			}
 		}
 	}
+
 	for key, out := range o.known {
 		if now.Sub(out.updatedAt) > outageRetention {
 			delete(o.known, key)
@@ -166,30 +178,25 @@ func (o *outageTracker) isEmpty() bool {
 	return len(o.own) == 0
 }
 
-// shareOutages updates this node's outages and polls its peers for theirs, until ctx is done.
-func (r *Reporter) shareOutages(ctx context.Context) {
-	var handover handoverState
-	period := outagePollInterval
-	due := time.After(untilNext(r.cfg.Now(), period))
-	for {
-		_, changed := r.cfg.View.Get()
-		r.maybeRequestHandover(ctx, &handover, period)
-		select {
-		case <-ctx.Done():
-			return
-		case <-changed:
-			continue
-		case <-due:
+// snapshot returns a copy of all known outages.
+func (o *outageTracker) snapshot() map[rowKey]Outage {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return maps.Clone(o.known)
+}
+
+// correctStartTimes corrects the start of outages that this node found before the handover arrived.
+func (o *outageTracker) correctStartTimes(lists [][]Outage) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	for _, list := range lists {
+		for _, out := range list {
+			key := rowKey{component: out.Component, key: out.Key}
+			if known, ok := o.known[key]; ok && out.Since.Before(known.Since) {
+				known.Since = out.Since
+				o.known[key] = known
+			}
 		}
-		start := time.Now()
-		r.dropInventories(r.cfg.Now())
-		r.loadSummary()
-		// Run shortly before the cached summary expires: see getThrottled.
-		period = max(outagePollInterval, (throttleFactor-10)*time.Since(start).Round(time.Second))
-		peers, _ := r.listWatched()
-		if len(peers) > 0 {
-			r.pollOutages(ctx, peers)
-		}
-		due = time.After(untilNext(r.cfg.Now(), period))
 	}
 }

@@ -3,9 +3,7 @@ package report
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -65,138 +63,106 @@ func (c Counts) forHealth(health string) int {
 	return c.Unknown
 }
 
-// loadPagePart returns this node's part of a page, at most a second old unless there are
-// very many targets.
-func (r *Reporter) loadPagePart(m matcher) pagePart {
-	return r.parts.entryFor(m.Query).getThrottled(r.cfg.Now(), cacheTTL, func() pagePart { return r.buildPagePart(m) })
+// A targetPager builds pages of the fleet's targets, and this node's parts of them. It is safe for
+// concurrent use.
+type targetPager struct {
+	cfg      *Config
+	poller   *poller
+	local    *localTargets
+	outages  *outageTracker
+	timeline *timeline
+	table    *tableLoader
+
+	pages queryCache[Page]     // for users' queries
+	parts queryCache[pagePart] // for peers' queries
+}
+
+// loadPage returns the page for m, at most a second old.
+func (p *targetPager) loadPage(ctx context.Context, m matcher) Page {
+	build := func() Page { return p.buildPage(detachContext(ctx), m) }
+	return p.pages.entryFor(m.Query).get(p.cfg.Now(), cacheTTL, build)
+}
+
+// loadPagePart returns this node's part of a page, at most a second old unless there are very many
+// targets.
+func (p *targetPager) loadPagePart(m matcher) pagePart {
+	build := func() pagePart { return p.buildPagePart(m) }
+	return p.parts.entryFor(m.Query).getThrottled(p.cfg.Now(), cacheTTL, build)
 }
 
 // buildPagePart computes this node's part of a page.
-func (r *Reporter) buildPagePart(m matcher) pagePart {
-	inv, now, view := r.loadInventory(), r.cfg.Now(), r.cfg.View.Load()
-	b := r.buildBrief()
-	p := pagePart{Digests: r.markPartial(inv.digests()), View: b.View}
-	down, first := r.outages.snapshot(), topK{size: m.Offset + m.Limit, compare: m.compareFunc()}
-	one := new(targetRow) // reused until first retains it
+func (p *targetPager) buildPagePart(m matcher) pagePart {
+	inv := p.local.loadInventory()
+	now := p.cfg.Now()
+	view := p.cfg.View.Load()
+	part := pagePart{Digests: p.local.markPartial(inv.digests()), View: hashView(view, now)}
+
+	down := p.outages.snapshot()
+	first := topK{size: m.Offset + m.Limit, compare: m.compareFunc()}
+	row := new(targetRow) // reused until first retains it
 	absent := m.requiredLabels()
+	wantsOtherOwner := m.Owner != "" && m.Owner != p.cfg.Self
+
 	for i := range inv.sets {
 		for j := range inv.sets[i].targets {
 			t := &inv.sets[i].targets[j]
-			if !isOwnedBy(t, view, r.cfg.Self, now) {
+			if !isOwnedBy(t, view, p.cfg.Self, now) {
 				continue
 			}
-			p.Total++
-			if t.Clustered && !p.Digests[i].IsPartial {
-				p.Shared++
+
+			part.Total++
+			if t.Clustered && !part.Digests[i].IsPartial {
+				part.Shared++
 			}
 			absent = removePresentLabels(absent, t)
-			if !m.matchesTarget(t) || m.Owner != "" && m.Owner != r.cfg.Self {
+			if wantsOtherOwner || !m.matchesTarget(t) {
 				continue
 			}
-			*one = targetRow{Target: *t}
+
+			*row = targetRow{Target: *t}
 			if out, ok := down[rowKey{component: t.Component, key: t.Key}]; ok {
-				one.applyOutage(out)
+				row.applyOutage(out)
 			}
-			p.Counts.add(one.Health, 1)
-			if l := (rowWithOwner{one, r.cfg.Self}); (m.Health == "" || m.Health == one.Health) && first.isCandidate(l) {
+			part.Counts.add(row.Health, 1)
+
+			l := rowWithOwner{row, p.cfg.Self}
+			if m.matchesHealth(row.Health) && first.isCandidate(l) {
 				first.add(l)
-				one = new(targetRow)
+				row = new(targetRow)
 			}
 		}
 	}
-	p.Rows, p.NoLabel = []wireRow{}, absent
+
+	part.NoLabel = absent
+	part.Rows = []wireRow{}
 	for _, l := range first.sortedRows() {
-		p.Rows = append(p.Rows, wireRow{l.Target, l.downSince})
+		part.Rows = append(part.Rows, wireRow{l.Target, l.downSince})
 	}
-	return p
+	return part
 }
 
 // applyOutage updates r from an outage that the current or previous owner observed.
 func (r *targetRow) applyOutage(out Outage) {
 	if out.At.After(r.At) {
-		r.Health, r.Scrape = status.Down, status.Scrape{Slot: out.At, At: out.At, Err: out.Err}
+		r.Health = status.Down
+		r.Scrape = status.Scrape{Slot: out.At, At: out.At, Err: out.Err}
 	}
 	if r.Health == status.Down {
 		r.downSince = out.Since
 	}
 }
 
-// snapshot returns a copy of all known outages.
-func (o *outageTracker) snapshot() map[rowKey]Outage {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return maps.Clone(o.known)
-}
-
-// A topK keeps the first size rows in the order of compare.
-type topK struct {
-	size    int
-	compare func(a, b rowWithOwner) int
-	kept    []rowWithOwner
-	cutoff  *rowWithOwner // the last row that is still a candidate; nil: all rows are
-}
-
-// isCandidate reports whether l can be among the first size rows.
-func (t *topK) isCandidate(l rowWithOwner) bool {
-	return t.size > 0 && (t.cutoff == nil || t.compare(l, *t.cutoff) < 0)
-}
-
-// add adds a candidate.
-func (t *topK) add(l rowWithOwner) {
-	t.kept = append(t.kept, l)
-	if len(t.kept) >= 2*t.size+100 {
-		t.truncate()
-	}
-}
-
-// truncate sorts the rows and keeps the first size of them.
-func (t *topK) truncate() {
-	slices.SortStableFunc(t.kept, t.compare)
-	if len(t.kept) > t.size {
-		clear(t.kept[t.size:])
-		t.kept = t.kept[:t.size]
-		last := t.kept[t.size-1]
-		t.cutoff = &last
-	}
-}
-
-// sortedRows returns the first size rows in order.
-func (t *topK) sortedRows() []rowWithOwner {
-	t.truncate()
-	return t.kept
-}
-
-// A queryCache caches results by query, so that concurrent identical queries share the work.
-type queryCache[T any] struct {
-	mu      sync.Mutex
-	entries map[Query]*cachedValue[T]
-}
-
-// maxCachedQueries is the size above which a queryCache is cleared.
-const maxCachedQueries = 64
-
-// entryFor returns the cache entry of q, and creates it if necessary.
-func (c *queryCache[T]) entryFor(q Query) *cachedValue[T] {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.entries == nil || len(c.entries) > maxCachedQueries {
-		c.entries = map[Query]*cachedValue[T]{}
-	}
-	if c.entries[q] == nil {
-		c.entries[q] = new(cachedValue[T])
-	}
-	return c.entries[q]
-}
-
 // buildPage returns the page for m. It merges the nodes' parts if they are consistent, and
 // otherwise uses the table of all targets.
-func (r *Reporter) buildPage(ctx context.Context, m matcher) Page {
-	polled := pollAll(ctx, r, request{Want: wantPart, Query: &m.Query}, func() pagePart { return r.loadPagePart(m) })
-	if needsTable(polled, m.Query) {
-		t := r.loadTable(ctx, polled.silent...)
-		return t.selectPage(m)
+func (p *targetPager) buildPage(ctx context.Context, m matcher) Page {
+	req := request{Want: wantPart, Query: &m.Query}
+	polled := pollAll(ctx, p.poller, req, func() pagePart { return p.loadPagePart(m) })
+	if !needsTable(polled, m.Query) {
+		return p.mergePageParts(polled, m)
 	}
-	return r.mergePageParts(polled, m)
+
+	t := p.table.loadTable(ctx, polled.silent...)
+	return t.selectPage(m)
 }
 
 // maxTableTargets is the number of targets up to which a node with shared discovery fetches the lists
@@ -205,55 +171,88 @@ const maxTableTargets = 50_000
 
 // needsTable reports whether the parts may lack targets that a table of all would show.
 func needsTable(polled pollResult[pagePart], q Query) bool {
-	isPartial, total, matched := false, 0, 0
+	isPartial := false
+	var total, matched int
 	for i := range polled.responses {
 		p := &polled.responses[i].value
 		isPartial = isPartial || slices.ContainsFunc(p.Digests, func(d Digest) bool { return d.IsPartial })
-		total, matched = total+p.Total, matched+p.Counts.forHealth("")
+		total += p.Total
+		matched += p.Counts.forHealth("")
 	}
+
 	if isPartial && total > maxTableTargets {
 		return false
 	}
-	mayBeUnowned := isPartial && matched == 0 && (q.Key != 0 || q.URL != "" || q.Text != "")
+
+	isSearch := q.Key != 0 || q.URL != "" || q.Text != ""
+	mayBeUnowned := isPartial && matched == 0 && isSearch
 	return len(polled.silent) > 0 || !arePartsConsistent(polled.responses) || mayBeUnowned
 }
 
 // mergePageParts merges the parts of all nodes into a page.
-func (r *Reporter) mergePageParts(polled pollResult[pagePart], m matcher) Page {
-	t := targetTable{at: r.cfg.Now(), view: r.cfg.View.Load(), silent: nonNil(polled.silent), history: newOwnerHistory(&r.timeline)}
+func (p *targetPager) mergePageParts(polled pollResult[pagePart], m matcher) Page {
+	t := targetTable{
+		at:      p.cfg.Now(),
+		view:    p.cfg.View.Load(),
+		silent:  nonNil(polled.silent),
+		history: newOwnerHistory(p.timeline),
+	}
+
 	var nodes []string
 	for _, s := range polled.responses {
 		nodes = append(nodes, s.node)
 	}
 	slices.Sort(nodes)
-	p := Page{Offset: m.Offset, Targets: []Placement{}, Silent: t.silent}
-	p.NoLabel = polled.responses[0].value.NoLabel
+
+	page := Page{Offset: m.Offset, Targets: []Placement{}, Silent: t.silent}
+	page.NoLabel = polled.responses[0].value.NoLabel
 	var found []rowWithOwner
-	for _, s := range polled.responses {
-		p.NoLabel = slices.DeleteFunc(slices.Clone(p.NoLabel), func(name string) bool { return !slices.Contains(s.value.NoLabel, name) })
-		p.Total += s.value.Total
-		p.Counts.Up += s.value.Counts.Up
-		p.Counts.Down += s.value.Counts.Down
-		p.Counts.Unknown += s.value.Counts.Unknown
-		for _, one := range s.value.Rows {
-			known := nodes
-			if !one.Clustered {
-				known = []string{s.node}
-			} else if slices.ContainsFunc(s.value.Digests, func(d Digest) bool { return d.IsPartial && d.Component == one.Component }) {
-				known = []string{s.node}
-				if successor, ok := t.view.HeirOf(one.Spot(), t.at); ok && successor.Name != s.node {
-					known = []string{min(s.node, successor.Name), max(s.node, successor.Name)}
-				}
-			}
-			found = append(found, rowWithOwner{&targetRow{Target: one.Target, owners: []string{s.node}, known: known, downSince: one.DownSince}, s.node})
+	for i := range polled.responses {
+		s := &polled.responses[i]
+		page.addTotals(&s.value)
+		for _, r := range s.value.Rows {
+			row := &targetRow{Target: r.Target, owners: []string{s.node}, downSince: r.DownSince}
+			row.known = t.inferKnownBy(&row.Target, s, nodes)
+			found = append(found, rowWithOwner{row, s.node})
 		}
 	}
-	p.Matched = p.Counts.forHealth(m.Health)
+	page.Matched = page.Counts.forHealth(m.Health)
+
 	slices.SortStableFunc(found, m.compareFunc())
 	for _, l := range found[min(m.Offset, len(found)):min(m.Offset+m.Limit, len(found))] {
-		p.Targets = append(p.Targets, t.buildPlacement(l.targetRow))
+		page.Targets = append(page.Targets, t.buildPlacement(l.targetRow))
 	}
-	return p
+	return page
+}
+
+// addTotals adds the counts of a part, and keeps only the absent labels that the part lacks too.
+func (p *Page) addTotals(part *pagePart) {
+	isPresent := func(name string) bool { return !slices.Contains(part.NoLabel, name) }
+	p.NoLabel = slices.DeleteFunc(slices.Clone(p.NoLabel), isPresent)
+
+	p.Total += part.Total
+	p.Counts.Up += part.Counts.Up
+	p.Counts.Down += part.Counts.Down
+	p.Counts.Unknown += part.Counts.Unknown
+}
+
+// inferKnownBy returns the sorted names of the nodes that list a target from the part of its owner.
+// all has the names of all nodes.
+func (t *targetTable) inferKnownBy(target *status.Target, part *nodeResponse[pagePart], all []string) []string {
+	if !target.Clustered {
+		return []string{part.node}
+	}
+
+	isPartial := func(d Digest) bool { return d.IsPartial && d.Component == target.Component }
+	if !slices.ContainsFunc(part.value.Digests, isPartial) {
+		return all
+	}
+
+	successor, ok := t.view.HeirOf(target.Spot(), t.at)
+	if !ok || successor.Name == part.node {
+		return []string{part.node}
+	}
+	return []string{min(part.node, successor.Name), max(part.node, successor.Name)}
 }
 
 // arePartsConsistent reports whether all nodes have the same clustered targets and the same View,
@@ -269,7 +268,9 @@ func arePartsConsistent(polled []nodeResponse[pagePart]) bool {
 		slices.SortFunc(list, func(a, b Digest) int { return cmp.Compare(a.Component, b.Component) })
 		return list
 	}
-	first, owned, known := shared(&polled[0].value), 0, 0
+
+	first := shared(&polled[0].value)
+	owned := 0
 	for i := range polled {
 		p := &polled[i].value
 		owned += p.Shared
@@ -277,6 +278,8 @@ func arePartsConsistent(polled []nodeResponse[pagePart]) bool {
 			return false
 		}
 	}
+
+	known := 0
 	for _, d := range polled[0].value.Digests {
 		if d.Clustered && !d.IsPartial {
 			known += d.Count

@@ -30,12 +30,12 @@ func TestMergedPartsEqualPageFromTable(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			before := a.rows.at
-			got := a.buildPage(t.Context(), m)
-			if !a.rows.at.Equal(before) {
+			before := a.table.rows.at
+			got := a.pager.buildPage(t.Context(), m)
+			if !a.table.rows.at.Equal(before) {
 				t.Errorf("%+v: the parts were inconsistent", q)
 			}
-			tab := a.loadTable(t.Context())
+			tab := a.table.loadTable(t.Context())
 			want := tab.selectPage(m)
 			text := func(p Page) string {
 				for i := range p.Targets { // the two pages were built a moment apart

@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -41,6 +40,7 @@ type pairIndex struct {
 func findPartner(t *status.Target, view owner.View, self string, now time.Time) (partner string, isOwner bool) {
 	first, _ := view.OwnerOf(t.Spot(), now)
 	second, _ := view.HeirOf(t.Spot(), now)
+
 	switch self {
 	case first.Name:
 		return second.Name, true
@@ -51,18 +51,21 @@ func findPartner(t *status.Target, view owner.View, self string, now time.Time) 
 }
 
 // pairTargets returns the pairIndex, at most a second old unless there are very many targets.
-func (r *Reporter) pairTargets() pairIndex {
-	return r.paired.getThrottled(r.cfg.Now(), cacheTTL, func() pairIndex {
+func (l *localTargets) pairTargets() pairIndex {
+	return l.paired.getThrottled(l.cfg.Now(), cacheTTL, func() pairIndex {
+		view := l.cfg.View.Load()
+		now := l.cfg.Now()
+
 		p := pairIndex{owned: map[string]int{}, sets: map[string]map[string]*targetSet{}}
-		view, now := r.cfg.View.Load(), r.cfg.Now()
-		for t := range r.SharedTargets() {
-			partner, isOwner := findPartner(t, view, r.cfg.Self, now)
+		for t := range l.listShared() {
+			partner, isOwner := findPartner(t, view, l.cfg.Self, now)
 			if isOwner {
 				p.owned[t.Component]++
 			}
 			if partner == "" {
 				continue
 			}
+
 			if p.sets[partner] == nil {
 				p.sets[partner] = map[string]*targetSet{}
 			}
@@ -76,24 +79,28 @@ func (r *Reporter) pairTargets() pairIndex {
 }
 
 // isPartial reports whether a component may list only a part of the targets now.
-func (r *Reporter) isPartial(component string) bool {
-	return r.cfg.HasPartialTargets != nil && r.cfg.View.Load().SharesDiscovery(r.cfg.Now()) && r.cfg.HasPartialTargets(component)
+func (l *localTargets) isPartial(component string) bool {
+	if l.cfg.HasPartialTargets == nil {
+		return false
+	}
+	return l.cfg.View.Load().SharesDiscovery(l.cfg.Now()) && l.cfg.HasPartialTargets(component)
 }
 
 // markPartial completes the digests of partial lists in place, and returns its argument.
-func (r *Reporter) markPartial(digests []Digest) []Digest {
+func (l *localTargets) markPartial(digests []Digest) []Digest {
 	for i := range digests {
-		if d := &digests[i]; d.Clustered && r.isPartial(d.Component) {
-			d.IsPartial, d.Owned = true, r.pairTargets().owned[d.Component]
+		if d := &digests[i]; d.Clustered && l.isPartial(d.Component) {
+			d.IsPartial = true
+			d.Owned = l.pairTargets().owned[d.Component]
 		}
 	}
 	return digests
 }
 
 // describePair returns the brief of the targets of this node's pair with a partner.
-func (r *Reporter) describePair(partner string) brief {
-	b := brief{View: formatHash(r.cfg.View.Load().Digest(r.cfg.Now()))}
-	for _, s := range r.pairTargets().sets[partner] {
+func (l *localTargets) describePair(partner string) brief {
+	b := brief{View: hashView(l.cfg.View.Load(), l.cfg.Now())}
+	for _, s := range l.pairTargets().sets[partner] {
 		b.Digests = append(b.Digests, s.digest())
 	}
 	slices.SortFunc(b.Digests, func(x, y Digest) int { return cmp.Compare(x.Component, y.Component) })
@@ -101,26 +108,35 @@ func (r *Reporter) describePair(partner string) brief {
 }
 
 // restrictToPair returns the targets of s in this node's pair with a partner, or s if that is "".
-func (r *Reporter) restrictToPair(s *targetSet, partner string) *targetSet {
+func (l *localTargets) restrictToPair(s *targetSet, partner string) *targetSet {
 	if s == nil || partner == "" {
 		return s
 	}
-	view, now := r.cfg.View.Load(), r.cfg.Now()
-	return &targetSet{component: s.component, clustered: s.clustered, targets: slices.DeleteFunc(slices.Clone(s.targets), func(t status.Target) bool {
-		found, _ := findPartner(&t, view, r.cfg.Self, now)
+
+	view := l.cfg.View.Load()
+	now := l.cfg.Now()
+	targets := slices.DeleteFunc(slices.Clone(s.targets), func(t status.Target) bool {
+		found, _ := findPartner(&t, view, l.cfg.Self, now)
 		return found != partner
-	})}
+	})
+	return &targetSet{component: s.component, clustered: s.clustered, targets: targets}
 }
 
-// pairChecks is the state of the comparisons with partners. It belongs to Run.
-type pairChecks struct {
+// A pairChecker compares this node's shared targets with those of its partners. It belongs to Run.
+type pairChecker struct {
+	cfg      *Config
+	poller   *poller
+	local    *localTargets
+	comparer *targetComparer
+
 	byPartner   map[string]*pairCheck
 	view        uint64 // the digest of the View at the last comparison
 	recheckedAt time.Time
 }
 
+// A pairCheck is the state of the comparisons with one partner.
 type pairCheck struct {
-	checkState
+	coverageTracker
 	faults   []PairCoverage // of the last comparison
 	agreed   uint64         // the checksum of this node's brief when both agreed; 0: they did not
 	polledAt time.Time
@@ -128,37 +144,46 @@ type pairCheck struct {
 
 // updatePartners adds the current partners, and forgets the others after a change of the View. Until
 // then, a pair without targets on this node may be a fault.
-func (checks *pairChecks) updatePartners(sets map[string]map[string]*targetSet, view uint64) {
-	if checks.byPartner == nil {
-		checks.byPartner = map[string]*pairCheck{}
+func (c *pairChecker) updatePartners(sets map[string]map[string]*targetSet, view uint64) {
+	if c.byPartner == nil {
+		c.byPartner = map[string]*pairCheck{}
 	}
-	if view != checks.view {
-		maps.DeleteFunc(checks.byPartner, func(partner string, _ *pairCheck) bool { return sets[partner] == nil })
+
+	if view != c.view {
+		maps.DeleteFunc(c.byPartner, func(partner string, _ *pairCheck) bool { return sets[partner] == nil })
 	}
+	c.view = view
+
 	for partner := range sets {
-		if checks.byPartner[partner] == nil {
-			checks.byPartner[partner] = &pairCheck{checkState: checkState{components: map[string]*disagreement{}}}
+		if c.byPartner[partner] == nil {
+			c.byPartner[partner] = &pairCheck{coverageTracker: newCoverageTracker(c.comparer)}
 		}
 	}
-	checks.view = view
 }
 
 // choosePartners returns the partners to poll: first the ones with a disagreement, then the ones
 // that were polled longest ago.
-func (checks *pairChecks) choosePartners(now time.Time, describe func(partner string) brief) (chosen []string) {
-	for _, partner := range slices.SortedFunc(maps.Keys(checks.byPartner), func(a, b string) int {
-		x, y := checks.byPartner[a], checks.byPartner[b]
-		return cmp.Or(compareBool(len(x.components) == 0, len(y.components) == 0), x.polledAt.Compare(y.polledAt), cmp.Compare(a, b))
-	}) {
+func (c *pairChecker) choosePartners(now time.Time) (chosen []string) {
+	partners := slices.SortedFunc(maps.Keys(c.byPartner), func(a, b string) int {
+		x, y := c.byPartner[a], c.byPartner[b]
+		return cmp.Or(
+			compareBool(len(x.components) == 0, len(y.components) == 0),
+			x.polledAt.Compare(y.polledAt),
+			cmp.Compare(a, b),
+		)
+	})
+
+	for _, partner := range partners {
 		switch {
 		case len(chosen) == maxPartners:
 			return chosen
-		case checks.byPartner[partner].agreed != describe(partner).computeChecksum():
+		case c.byPartner[partner].agreed != c.local.describePair(partner).computeChecksum():
 			chosen = append(chosen, partner)
-		case now.Sub(checks.recheckedAt) >= recheckInterval:
-			chosen, checks.recheckedAt = append(chosen, partner), now
+		case now.Sub(c.recheckedAt) >= recheckInterval:
+			chosen = append(chosen, partner)
+			c.recheckedAt = now
 		default:
-			checks.byPartner[partner].last = now // a later disagreement cannot have started earlier
+			c.byPartner[partner].last = now // a later disagreement cannot have started earlier
 		}
 	}
 	return chosen
@@ -166,41 +191,63 @@ func (checks *pairChecks) choosePartners(now time.Time, describe func(partner st
 
 // checkPairs compares the partial components among all with some partners. It returns the
 // disagreements with any partner.
-func (r *Reporter) checkPairs(ctx context.Context, checks *pairChecks, all map[string]*componentDigests) (faults []PairCoverage) {
-	if !slices.ContainsFunc(slices.Collect(maps.Values(all)), func(c *componentDigests) bool { return c.isPartial }) {
-		*checks = pairChecks{}
+func (c *pairChecker) checkPairs(ctx context.Context, all map[string]*componentDigests) (faults []PairCoverage) {
+	isPartial := func(d *componentDigests) bool { return d.isPartial }
+	if !slices.ContainsFunc(slices.Collect(maps.Values(all)), isPartial) {
+		c.reset()
 		return nil
 	}
+
+	now := c.cfg.Now()
+	c.updatePartners(c.local.pairTargets().sets, c.cfg.View.Load().Digest(now))
+
 	var peers []Peer
-	now := r.cfg.Now()
-	checks.updatePartners(r.pairTargets().sets, r.cfg.View.Load().Digest(now))
-	for _, partner := range checks.choosePartners(now, r.describePair) {
+	for _, partner := range c.choosePartners(now) {
 		peers = append(peers, Peer{Name: partner})
-		check := checks.byPartner[partner]
-		check.faults, check.agreed, check.polledAt = nil, 0, now
+		check := c.byPartner[partner]
+		check.faults = nil
+		check.agreed = 0
+		check.polledAt = now
 	}
-	polled := pollPeers(ctx, r, peers, request{Want: wantPair, Partner: r.cfg.Self}, func() brief { return brief{} })
+
+	req := request{Want: wantPair, Partner: c.cfg.Self}
+	polled := pollPeers(ctx, c.poller, peers, req, func() brief { return brief{} })
 	for _, theirs := range polled.responses[1:] {
-		r.checkPair(ctx, checks.byPartner[theirs.node], theirs, all)
+		c.checkPair(ctx, theirs, all)
 	}
-	for _, partner := range slices.Sorted(maps.Keys(checks.byPartner)) {
-		faults = append(faults, checks.byPartner[partner].faults...)
+
+	for _, partner := range slices.Sorted(maps.Keys(c.byPartner)) {
+		faults = append(faults, c.byPartner[partner].faults...)
 	}
 	return faults
 }
 
-func (r *Reporter) checkPair(ctx context.Context, check *pairCheck, theirs nodeResponse[brief], all map[string]*componentDigests) {
-	now, ours := r.cfg.Now(), nodeResponse[brief]{node: r.cfg.Self, value: r.describePair(theirs.node)}
-	pair := groupDigests([]nodeResponse[brief]{ours, theirs}, r.cfg.View.Load(), now)
+// reset discards the state of all comparisons.
+func (c *pairChecker) reset() {
+	c.byPartner = nil
+	c.view = 0
+	c.recheckedAt = time.Time{}
+}
+
+// checkPair compares the brief of a partner with this node's, and updates the partner's pairCheck.
+func (c *pairChecker) checkPair(ctx context.Context, theirs nodeResponse[brief], all map[string]*componentDigests) {
+	now := c.cfg.Now()
+	ours := nodeResponse[brief]{node: c.cfg.Self, value: c.local.describePair(theirs.node)}
+	pair := groupDigests([]nodeResponse[brief]{ours, theirs}, c.cfg.View.Load(), now)
 	maps.DeleteFunc(pair, func(id string, _ *componentDigests) bool { return all[id] == nil || !all[id].isPartial })
-	maps.DeleteFunc(check.components, func(id string, _ *disagreement) bool { return pair[id] == nil })
+
+	check := c.byPartner[theirs.node]
+	check.dropVanished(pair)
 	for _, id := range slices.Sorted(maps.Keys(pair)) {
 		pair[id].partner = theirs.node
-		if c, _ := r.checkCoverage(ctx, &check.checkState, pair[id], now); c.Unowned+c.Multiple+len(c.Disagree) > 0 {
-			check.faults = append(check.faults, PairCoverage{theirs.node, c})
+		covered, _ := check.checkCoverage(ctx, pair[id], now)
+		if covered.hasProblem() {
+			check.faults = append(check.faults, PairCoverage{theirs.node, covered})
 		}
 	}
-	if check.last = now; len(check.components)+len(check.faults) == 0 {
+
+	check.last = now
+	if len(check.components)+len(check.faults) == 0 {
 		check.agreed = ours.value.computeChecksum()
 	}
 }
@@ -211,8 +258,16 @@ func (c *Coverage) addPairs(pairs []PairCoverage) {
 		if p.Component != c.Component {
 			continue
 		}
-		c.Targets, c.Unowned, c.Multiple = c.Targets+p.Unowned-p.Multiple, c.Unowned+p.Unowned, c.Multiple+p.Multiple
-		c.Disagree = nonNil(slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Disagree, p.Disagree)))))
+
+		// The sum of the owned targets omits the unowned ones, and has the multiple ones twice.
+		c.Targets += p.Unowned - p.Multiple
+		c.Unowned += p.Unowned
+		c.Multiple += p.Multiple
+
+		disagree := slices.Concat(c.Disagree, p.Disagree)
+		slices.Sort(disagree)
+		c.Disagree = nonNil(slices.Compact(disagree))
+
 		c.Faults = append(c.Faults, p.Faults[:min(len(p.Faults), maxFaults-len(c.Faults))]...)
 		if c.Since.IsZero() || p.Since.Before(c.Since) {
 			c.Since = p.Since
@@ -227,9 +282,11 @@ func (c *Coverage) addUnlisted(nodes []Node) {
 		if len(n.UnlistedHosts) > 0 {
 			c.Disagree = append(c.Disagree, n.Name)
 		}
+
 		for _, host := range n.UnlistedHosts {
-			if c.UnlistedHosts++; len(c.Faults) < maxFaults {
-				text := fmt.Sprintf("%s has not listed the pods of this host, so nobody scrapes them; see the health of its discovery", n.Name)
+			c.UnlistedHosts++
+			if len(c.Faults) < maxFaults {
+				text := n.Name + " has not listed the pods of this host, so nobody scrapes them; see the health of its discovery"
 				c.Faults = append(c.Faults, Fault{URL: "host " + host, Owners: []string{}, Text: text})
 			}
 		}
@@ -242,18 +299,23 @@ func mergePartial(found []Coverage, nodes []Node) []Coverage {
 	owned := map[string]int{}
 	var pairs []PairCoverage
 	isCounted := map[[3]string]bool{} // both nodes of a pair report its faults
+
 	for i := range nodes {
 		for _, d := range nodes[i].Targets {
 			if d.IsPartial {
 				owned[d.Component] += d.Owned
 			}
 		}
+
 		for _, p := range nodes[i].Pairs {
-			if key := [3]string{p.Component, min(nodes[i].Name, p.Partner), max(nodes[i].Name, p.Partner)}; !isCounted[key] {
-				isCounted[key], pairs = true, append(pairs, p)
+			key := [3]string{p.Component, min(nodes[i].Name, p.Partner), max(nodes[i].Name, p.Partner)}
+			if !isCounted[key] {
+				isCounted[key] = true
+				pairs = append(pairs, p)
 			}
 		}
 	}
+
 	merged := slices.DeleteFunc(slices.Clone(found), func(c Coverage) bool { return owned[c.Component] > 0 })
 	for id, n := range owned {
 		if n > 0 { // otherwise no node serves, which this node has found by itself
@@ -263,6 +325,7 @@ func mergePartial(found []Coverage, nodes []Node) []Coverage {
 			merged = append(merged, c)
 		}
 	}
+
 	slices.SortFunc(merged, func(a, b Coverage) int { return cmp.Compare(a.Component, b.Component) })
 	return merged
 }

@@ -16,6 +16,7 @@ func (t *targetTable) findOwner(r *targetRow) string {
 	if len(r.owners) > 0 {
 		return r.owners[0]
 	}
+
 	m, ok := r.Target.Owner(t.view, nextSlot(&r.Target, t.at))
 	if ok && r.Clustered && slices.ContainsFunc(t.silent, func(s Silent) bool { return s.Name == m.Name }) {
 		return m.Name
@@ -25,16 +26,26 @@ func (t *targetTable) findOwner(r *targetRow) string {
 
 // buildPlacement converts r to a Placement.
 func (t *targetTable) buildPlacement(r *targetRow) Placement {
-	p := Placement{Target: r.Target, Owner: t.findOwner(r), Known: nonNil(r.known), Next: nextSlot(&r.Target, t.at), DownSince: r.downSince}
+	p := Placement{
+		Target:    r.Target,
+		Owner:     t.findOwner(r),
+		Known:     nonNil(r.known),
+		Next:      nextSlot(&r.Target, t.at),
+		DownSince: r.downSince,
+	}
 	if len(r.owners) > 1 {
 		p.Owners = r.owners
 	}
+
 	if r.Clustered {
 		p.Since, p.Previous = t.history.findLastMove(r.Spot(), p.Owner, t.at)
 	}
+
 	location := r.Place.Location()
 	location.Zone = t.view.Topology().Zone(location)
-	p.Place, p.ByHostName = owner.NewPlace(location), r.Clustered && location.IsPod && t.view.SharesDiscovery(p.Next)
+	p.Place = owner.NewPlace(location)
+	p.ByHostName = r.Clustered && location.IsPod && t.view.SharesDiscovery(p.Next)
+
 	p.Why = t.explainOwner(r, &p)
 	return p
 }
@@ -47,6 +58,7 @@ func (t *targetTable) explainOwner(r *targetRow, p *Placement) string {
 	case !r.Clustered:
 		return "not clustered: every node scrapes it"
 	}
+
 	size := t.view.Size(t.at)
 	a, ok := t.view.Assign(r.Spot(), p.Next)
 	switch {
@@ -59,11 +71,18 @@ func (t *targetTable) explainOwner(r *targetRow, p *Placement) string {
 	case p.Owner == "":
 		return fmt.Sprintf("%s should scrape it but does not know it", a.Owner.Name)
 	}
+
 	if a.IsByHost {
 		return fmt.Sprintf("%s runs on its host, %s", a.Owner.Name, r.Place.Location().Host) + t.describeNextOwner(r, p)
 	}
+
 	inZone := countInZone(t.view, a.Token.Zone, p.Next)
-	why := cmp.Or(t.history.explainMove(p.Since, p.Previous, p.Owner, t.at), t.history.explainLoan(r.Spot(), p, t.at), describeRing(p, size, inZone))
+	why := cmp.Or(
+		t.history.explainMove(p.Since, p.Previous, p.Owner, t.at),
+		t.history.explainLoan(r.Spot(), p, t.at),
+		describeRing(p, size, inZone),
+	)
+
 	switch {
 	case a.Token.Zone == "" || a.Token.Zone == a.Owner.Zone:
 	case inZone == 0:
@@ -71,6 +90,7 @@ func (t *targetTable) explainOwner(r *targetRow, p *Placement) string {
 	default:
 		why += "; the nodes in its zone, " + a.Token.Zone + ", are overloaded"
 	}
+
 	return why + t.describeNextOwner(r, p)
 }
 
@@ -81,6 +101,7 @@ func describeRing(p *Placement, size, inZone int) string {
 	if p.ByHostName {
 		key = "its host, " + p.Place.Location().Host + ","
 	}
+
 	switch zone := p.Place.Location().Zone; {
 	case size == 1:
 		return "the only node that serves"
@@ -141,6 +162,7 @@ func (h *ownerHistory) findLastMove(spot owner.Spot, current string, now time.Ti
 		if m, ok := h.view.OwnerOf(spot, date); !ok || m.Name != current {
 			return since, previous // the View was different at that time
 		}
+
 		since = date
 		if m, ok := h.view.OwnerOf(spot, date.Add(-time.Millisecond)); ok && m.Name != current {
 			return since, m.Name
@@ -158,10 +180,12 @@ func (h *ownerHistory) explainMove(since time.Time, previous, current string, no
 	if since.IsZero() || previous == "" || now.Sub(since) > maxCauseAge {
 		return ""
 	}
+
 	for _, e := range slices.Backward(h.events) {
 		if !e.Date.Equal(since) && e.At.Sub(since).Abs() > time.Second {
 			continue
 		}
+
 		at := words.Time(since)
 		switch {
 		case e.Node == current && normalizeKind(e.Kind) == eventJoined:

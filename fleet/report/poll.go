@@ -12,6 +12,12 @@ import (
 // maxConcurrentRequests limits the requests of one poll that are in flight.
 const maxConcurrentRequests = 64
 
+// A poller selects peers and sends requests to them. The functions pollAll, pollPeers and
+// sendRequest take it as an argument, because they have type parameters.
+type poller struct {
+	cfg *Config
+}
+
 // A pollResult holds the responses of all polled nodes to one request.
 type pollResult[T any] struct {
 	responses []nodeResponse[T] // the first is this node's
@@ -35,47 +41,87 @@ func (r pollResult[T]) values() []T {
 
 // pollAll sends req to all live peers, and returns when each has responded or timed out. self
 // produces this node's own response.
-func pollAll[T any](ctx context.Context, r *Reporter, req request, self func() T) pollResult[T] {
-	return pollPeers(ctx, r, r.listLivePeers(), req, self)
+func pollAll[T any](ctx context.Context, p *poller, req request, self func() T) pollResult[T] {
+	return pollPeers(ctx, p, p.listLivePeers(), req, self)
 }
 
 // pollPeers is like pollAll, but polls only the given peers.
-func pollPeers[T any](ctx context.Context, r *Reporter, peers []Peer, req request, self func() T) pollResult[T] {
+func pollPeers[T any](ctx context.Context, p *poller, peers []Peer, req request, self func() T) pollResult[T] {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	values, errs := make([]T, len(peers)), make([]error, len(peers))
+
+	values := make([]T, len(peers))
+	errs := make([]error, len(peers))
 	var wg sync.WaitGroup
 	semaphore := make(chan struct{}, maxConcurrentRequests)
-	for i, p := range peers {
+	for i, peer := range peers {
 		wg.Go(func() {
 			semaphore <- struct{}{}
 			defer func() { <-semaphore }()
-			values[i], errs[i] = sendRequest[T](ctx, r, p, req)
+			values[i], errs[i] = sendRequest[T](ctx, p, peer, req)
 		})
 	}
-	result := pollResult[T]{responses: []nodeResponse[T]{{r.cfg.Self, self()}}}
+
+	// This node computes its own response while the requests are in flight.
+	result := pollResult[T]{responses: []nodeResponse[T]{{p.cfg.Self, self()}}}
 	wg.Wait()
-	for i, p := range peers {
+
+	for i, peer := range peers {
 		if err := errs[i]; err != nil {
-			result.silent = append(result.silent, Silent{Name: p.Name, Addr: p.Addr, State: p.State, Reason: describeRequestError(err), Aside: p.Aside})
+			result.silent = append(result.silent, Silent{
+				Name:   peer.Name,
+				Addr:   peer.Addr,
+				State:  peer.State,
+				Reason: describeRequestError(err),
+				Aside:  peer.Aside,
+			})
 			continue
 		}
-		result.responses = append(result.responses, nodeResponse[T]{p.Name, values[i]})
+		result.responses = append(result.responses, nodeResponse[T]{peer.Name, values[i]})
 	}
 	return result
 }
 
 // listPeers returns all known nodes, including this one and departed ones.
-func (r *Reporter) listPeers() []Peer {
-	if r.cfg.Peers == nil {
+func (p *poller) listPeers() []Peer {
+	if p.cfg.Peers == nil {
 		return nil
 	}
-	return r.cfg.Peers()
+	return p.cfg.Peers()
 }
 
 // listLivePeers returns the other nodes that have not departed.
-func (r *Reporter) listLivePeers() []Peer {
-	return slices.DeleteFunc(r.listPeers(), func(p Peer) bool { return p.Self || p.Gone })
+func (p *poller) listLivePeers() []Peer {
+	return slices.DeleteFunc(p.listPeers(), func(peer Peer) bool { return peer.Self || peer.Gone })
+}
+
+// listWatched returns the peers to poll at rest. In a small cluster, these are all peers.
+func (p *poller) listWatched() (peers []Peer, isLarge bool) {
+	peers = p.listLivePeers()
+	reporting := 0
+	for i := range peers {
+		if !peers[i].Foreign {
+			reporting++
+		}
+	}
+	if p.cfg.Watched == nil || reporting <= maxSmallPeers {
+		return peers, false
+	}
+
+	names := p.cfg.Watched()
+	return slices.DeleteFunc(peers, func(peer Peer) bool { return !slices.Contains(names, peer.Name) }), true
+}
+
+// newSilent describes a node whose request failed with err.
+func (p *poller) newSilent(node string, err error) Silent {
+	s := Silent{Name: node, Reason: describeRequestError(err)}
+	for _, peer := range p.listLivePeers() {
+		if peer.Name == node {
+			s.Addr = peer.Addr
+			s.State = peer.State
+		}
+	}
+	return s
 }
 
 // detachContext returns the context for a shared computation. Other callers still wait for the
@@ -86,21 +132,23 @@ func detachContext(ctx context.Context) context.Context { return context.Without
 var errForeign = errors.New("it is a node of Grafana Alloy, which does not report")
 
 // sendRequest sends req to one peer and decodes the response.
-func sendRequest[T any](ctx context.Context, r *Reporter, p Peer, req request) (response T, err error) {
-	if p.Foreign {
+func sendRequest[T any](ctx context.Context, p *poller, peer Peer, req request) (response T, err error) {
+	if peer.Foreign {
 		return response, errForeign
 	}
 	if err := ctx.Err(); err != nil {
 		return response, err
 	}
+
 	body, err := json.Marshal(req)
 	if err != nil {
 		panic("BUG: encode request: " + err.Error())
 	}
-	b, err := r.cfg.Ask(ctx, p.Name, body)
+	b, err := p.cfg.Ask(ctx, peer.Name, body)
 	if err != nil {
 		return response, err
 	}
+
 	if err := json.Unmarshal(b, &response); err != nil {
 		return response, fmt.Errorf("decode response: %w", err)
 	}

@@ -28,10 +28,12 @@ type matcher struct {
 func (q Query) compile() (matcher, error) {
 	m := matcher{Query: q, text: strings.ToLower(strings.TrimSpace(q.Text))}
 	m.URL = status.HidePasswords(q.URL) // the URLs of targets are redacted too
+
 	var err error
 	if m.labels, err = selector.Parse(q.Matchers); err != nil {
 		return matcher{}, err
 	}
+
 	switch q.Health {
 	case "", status.Unknown, status.Up, status.Down:
 	default:
@@ -40,6 +42,7 @@ func (q Query) compile() (matcher, error) {
 	if sortOrders[strings.TrimPrefix(q.Sort, "-")] == nil {
 		return matcher{}, fmt.Errorf("sort %q is not one of url, owner, health, duration, samples", q.Sort)
 	}
+
 	m.Offset, m.Limit, err = normalizeRange(q.Offset, q.Limit)
 	return m, err
 }
@@ -63,11 +66,17 @@ func (m *matcher) matchesRow(r *targetRow, owner string) bool {
 
 // matchesTarget reports whether the query selects t, ignoring its owner and health.
 func (m *matcher) matchesTarget(t *status.Target) bool {
-	if m.Component != "" && m.Component != t.Component || m.URL != "" && m.URL != t.URL || m.Key != 0 && m.Key != t.Key {
+	isOtherComponent := m.Component != "" && m.Component != t.Component
+	isOtherURL := m.URL != "" && m.URL != t.URL
+	isOtherKey := m.Key != 0 && m.Key != t.Key
+	if isOtherComponent || isOtherURL || isOtherKey {
 		return false
 	}
 	return m.labels.Matches(t.Labels) && (m.text == "" || m.matchesText(t))
 }
+
+// matchesHealth reports whether the query selects targets with the given health.
+func (m *matcher) matchesHealth(health string) bool { return m.Health == "" || m.Health == health }
 
 // requiredLabels returns the labels that a target must have to be selected.
 func (m *matcher) requiredLabels() (names []string) {
@@ -105,6 +114,7 @@ func (m *matcher) matchesText(t *status.Target) bool {
 	if containsFold(t.URL, m.text) || containsFold(t.Job, m.text) {
 		return true
 	}
+
 	found := false
 	t.Labels.Range(func(l labels.Label) { found = found || containsFold(l.Value, m.text) })
 	return found
@@ -142,6 +152,7 @@ func (t *targetTable) selectPage(m matcher) Page {
 	p := Page{Total: len(t.rows), Offset: m.Offset, Targets: []Placement{}, Silent: t.silent}
 	first := topK{size: m.Offset + m.Limit, compare: m.compareFunc()}
 	p.NoLabel = m.requiredLabels()
+
 	for i := range t.rows {
 		r := &t.rows[i]
 		p.NoLabel = removePresentLabels(p.NoLabel, &r.Target)
@@ -149,12 +160,15 @@ func (t *targetTable) selectPage(m matcher) Page {
 		if !m.matchesRow(r, owner) {
 			continue
 		}
+
 		p.Counts.add(r.Health, 1)
-		if l := (rowWithOwner{r, owner}); (m.Health == "" || m.Health == r.Health) && first.isCandidate(l) {
+		l := rowWithOwner{r, owner}
+		if m.matchesHealth(r.Health) && first.isCandidate(l) {
 			first.add(l)
 		}
 	}
 	p.Matched = p.Counts.forHealth(m.Health)
+
 	found := first.sortedRows()
 	for _, l := range found[min(m.Offset, len(found)):] {
 		p.Targets = append(p.Targets, t.buildPlacement(l.targetRow))

@@ -19,6 +19,7 @@ type Quorum struct {
 func quorumOf(view owner.View, now time.Time) Quorum {
 	required := view.Quorum()
 	q := Quorum{Needed: required.Size, Serving: view.Size(now), Admits: view.Admits(now)}
+
 	if since, below := view.Below(now); below && !since.IsZero() {
 		q.Since = since
 		if required.Patience > 0 {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -31,9 +30,13 @@ type Config struct {
 	Describe   func() Node   // this node; Targets and Events are filled in by the Reporter
 	ConfigHash func() string // of the running configuration
 	Targets    func() []status.Target
-	Summaries  iter.Seq[status.Target] // like Targets, but without job, URL and labels if a peer scrapes the target; nil: derived from Targets
-	Census     func() []status.Census  // of the components that have targets; nil: derived from Targets
-	Costs      func() []status.Cost    // of the targets that this node has scraped
+
+	// Summaries is like Targets, but omits job, URL and labels if a peer scrapes the target. If it
+	// is nil, it is derived from Targets.
+	Summaries iter.Seq[status.Target]
+
+	Census     func() []status.Census // of the components that have targets; nil: derived from Targets
+	Costs      func() []status.Cost   // of the targets that this node has scraped
 	Scrapes    func(component string, key owner.Key) []status.Scrape
 	Discovered func(component string, key owner.Key) (telemetry.Labels, bool)
 	Origins    func(component string, wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels
@@ -68,7 +71,8 @@ type Config struct {
 	PublishChecksum func(sum uint64)
 	LookUpChecksum  func(node string) uint64
 
-	Busy func(date time.Time) []string // the nodes that the loans with this effective time relieve, busiest first; may be nil
+	// Busy returns the nodes that the loans with the given effective time relieve, busiest first.
+	Busy func(date time.Time) []string
 
 	Registry prometheus.Registerer // of divvy_fleet_…; nil: there are no metrics
 	Now      func() time.Time      // wall clock; nil: time.Now
@@ -112,34 +116,27 @@ const (
 
 // A Reporter reports on the whole fleet from this node. It is safe for concurrent use.
 type Reporter struct {
-	cfg       Config
-	lastCheck *cell.Cell[checkResult] // set by Run
-	timeline  timeline
-	losses    lossTracker
-	outages   outageTracker
-	lists     targetListCache
+	cfg Config
 
-	overview    *cell.Cell[overview] // set by Run
-	briefs      briefCache           // belongs to Run
-	peersAreUp  atomic.Bool          // the last briefs have ruled out failing targets
-	history     outageHistory
-	volume      volumeCache
-	peerLogs    peerLogs
-	localLogs   cachedValue[Unread]
-	configDiffs configDiffCache
+	// The package comment describes the parts.
+	poller         *poller
+	local          *localTargets
+	briefs         *briefExchange
+	configDiffs    *configDiffCache
+	outages        *outageTracker
+	outageExchange *outageExchange
+	pager          *targetPager
+	table          *tableLoader
+	trials         *trialRunner
+	logs           *logReporter
+	volume         *volumeMeter
+	losses         *lossTracker
+	timeline       *timeline
 
-	summary         cachedValue[inventory] // see loadSummary
-	inventory       cachedValue[inventory] // this node's targets
-	latestInventory cachedValue[inventory] // see loadLatestSet
-	paired          cachedValue[pairIndex] // see pairs.go
-	nodes           cachedValue[pollResult[Node]]
-	rows            cachedValue[targetTable]
-	pages           queryCache[Page]             // for users' queries
-	parts           queryCache[pagePart]         // for peers' queries
-	trials          queryCache[[]Trial]          // by target
-	eventLists      cachedValue[[][]Event]       // events of each node
-	logSources      cachedValue[[]status.Source] // of this node
-	refresh         chan struct{}                // signals Run to poll the nodes again
+	lastCheck  *cell.Cell[checkResult] // set by Run
+	nodes      cachedValue[pollResult[Node]]
+	eventLists cachedValue[[][]Event] // events of each node
+	refresh    chan struct{}          // signals Run to poll the nodes again
 }
 
 // New returns a Reporter. It sends no request until a method is called.
@@ -147,32 +144,53 @@ func New(cfg Config) *Reporter {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	r := &Reporter{cfg: cfg, timeline: timeline{busy: cfg.Busy}, lastCheck: cell.New(checkResult{}), refresh: make(chan struct{}, 1)}
-	r.overview = cell.New(overview{})
+
+	r := &Reporter{cfg: cfg, lastCheck: cell.New(checkResult{}), refresh: make(chan struct{}, 1)}
+	r.createParts()
+
 	if cfg.Registry != nil {
-		cfg.Registry.MustRegister(newFleetCollector(r.lastCheck), newLoadCollector(r))
+		cfg.Registry.MustRegister(newFleetCollector(r.lastCheck), newLoadCollector(&r.cfg))
 	}
 	return r
 }
 
-// loadInventory returns this node's targets, at most a second old unless there are
-// very many.
-func (r *Reporter) loadInventory() inventory {
-	now := r.cfg.Now()
-	return r.inventory.getThrottled(now, cacheTTL, func() inventory {
-		before, _ := r.inventory.peek(now)
-		inv := r.buildInventory().withChangeTimes(before, now)
-		inv.load = r.measureLoad(inv.allTargets)
-		return inv
-	})
-}
+// createParts creates each part after the parts that it uses.
+func (r *Reporter) createParts() {
+	cfg := &r.cfg
+	r.poller = &poller{cfg: cfg}
+	r.timeline = &timeline{busy: cfg.Busy}
+	r.outages = &outageTracker{}
+	r.losses = &lossTracker{}
+	r.volume = &volumeMeter{cfg: cfg}
 
-// buildInventory returns this node's targets, bypassing the cache.
-func (r *Reporter) buildInventory() inventory {
-	if r.cfg.Targets == nil {
-		return inventory{}
+	r.local = &localTargets{cfg: cfg, outages: r.outages}
+	r.configDiffs = &configDiffCache{cfg: cfg, poller: r.poller}
+	r.trials = &trialRunner{cfg: cfg, poller: r.poller}
+	r.logs = &logReporter{cfg: cfg, poller: r.poller, timeline: r.timeline}
+
+	r.briefs = &briefExchange{
+		cfg:      cfg,
+		poller:   r.poller,
+		local:    r.local,
+		outages:  r.outages,
+		overview: cell.New(overview{}),
 	}
-	return newInventory(r.cfg.Targets())
+	r.outageExchange = &outageExchange{
+		cfg:        cfg,
+		poller:     r.poller,
+		outages:    r.outages,
+		arePeersUp: r.briefs.peersAreUp.Load,
+	}
+
+	r.table = &tableLoader{cfg: cfg, poller: r.poller, local: r.local, timeline: r.timeline}
+	r.pager = &targetPager{
+		cfg:      cfg,
+		poller:   r.poller,
+		local:    r.local,
+		outages:  r.outages,
+		timeline: r.timeline,
+		table:    r.table,
+	}
 }
 
 // Node returns the status of this node.
@@ -181,13 +199,25 @@ func (r *Reporter) Node() Node {
 	if r.cfg.Describe != nil {
 		n = r.cfg.Describe()
 	}
-	inv := r.loadSummary()
-	n.Targets, n.Pairs = r.markPartial(inv.digests()), r.lastCheck.Load().pairs
+
+	inv := r.local.loadSummary()
+	n.Targets = r.local.markPartial(inv.digests())
+	n.Pairs = r.lastCheck.Load().pairs
 	inv.copyLoadTo(&n.Load)
-	n.Events = r.listRecentEvents()
+	n.Events = r.timeline.listRecentEvents(r.cfg.Now())
+
+	// The findings come first, because mergeNodeProblems skips them by their number.
 	deliveryProblems := listDeliveryProblems(&n, r.cfg.Now())
 	n.Findings = slices.Concat(n.Findings, r.losses.listDiscarded(&n, r.cfg.Now()))
-	n.Problems = nonNil(slices.Concat(describeFindings(n.Findings), dropRedundantProblems(n.Problems, deliveryProblems), r.losses.listSkipProblems(&n, r.cfg.Now()), deliveryProblems, listReadLagProblems(r.listLogSources()), listConfigProblems(&n)))
+	n.Problems = nonNil(slices.Concat(
+		describeFindings(n.Findings),
+		dropRedundantProblems(n.Problems, deliveryProblems),
+		r.losses.listSkipProblems(&n, r.cfg.Now()),
+		deliveryProblems,
+		listReadLagProblems(r.logs.listSources()),
+		listConfigProblems(&n),
+	))
+
 	n.Queues = nonNil(n.Queues)
 	if n.Skew == nil {
 		n.Skew = map[string]float64{}
@@ -206,11 +236,13 @@ func listConfigProblems(n *Node) []string {
 // Fleet returns the status of all nodes and the results derived from it. It takes as long as the
 // slowest node, at most two seconds.
 func (r *Reporter) Fleet(ctx context.Context) Fleet {
-	return r.buildFleet(r.nodes.get(r.cfg.Now(), cacheTTL, func() pollResult[Node] {
-		polled := pollAll(detachContext(ctx), r, request{Want: wantNode}, r.Node)
-		r.fetchDifferences(detachContext(ctx), polled.values())
+	polled := r.nodes.get(r.cfg.Now(), cacheTTL, func() pollResult[Node] {
+		ctx := detachContext(ctx)
+		polled := pollAll(ctx, r.poller, request{Want: wantNode}, r.Node)
+		r.configDiffs.fetchDifferences(ctx, r.lastCheck.Load().drift, polled.values())
 		return polled
-	}))
+	})
+	return r.buildFleet(polled)
 }
 
 // Problems returns the problems of the fleet from the last poll. It waits for a new poll only if
@@ -220,6 +252,7 @@ func (r *Reporter) Problems(ctx context.Context) []Problem {
 	if age >= maxStaleAge {
 		return r.Fleet(ctx).Problems
 	}
+
 	if age >= cacheTTL {
 		select {
 		case r.refresh <- struct{}{}:
@@ -233,16 +266,28 @@ func (r *Reporter) Problems(ctx context.Context) []Problem {
 func (r *Reporter) buildFleet(polled pollResult[Node]) Fleet {
 	found := r.lastCheck.Load()
 	f := Fleet{
-		At: r.cfg.Now(), Asked: r.cfg.Self, Cluster: r.cfg.Cluster, Loans: listActiveLoans(r.cfg.View.Load(), r.cfg.Now()),
-		Nodes: polled.values(), Silent: nonNil(polled.silent), Quorum: quorumOf(r.cfg.View.Load(), r.cfg.Now()),
-		Coverage: nonNil(found.coverage), Drift: describeDrift(found.drift, polled.values()), Verdict: []string{},
+		At:       r.cfg.Now(),
+		Asked:    r.cfg.Self,
+		Cluster:  r.cfg.Cluster,
+		Loans:    listActiveLoans(r.cfg.View.Load(), r.cfg.Now()),
+		Nodes:    polled.values(),
+		Silent:   nonNil(polled.silent),
+		Quorum:   quorumOf(r.cfg.View.Load(), r.cfg.Now()),
+		Coverage: nonNil(found.coverage),
+		Drift:    describeDrift(found.drift, polled.values()),
+		Verdict:  []string{},
 	}
 	slices.SortFunc(f.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
+
 	if view := r.cfg.View.Load(); view.Size(f.At) > 0 {
-		f.Locality, f.SharesDiscovery = view.Locality(f.At), view.SharesDiscovery(f.At)
+		f.Locality = view.Locality(f.At)
+		f.SharesDiscovery = view.SharesDiscovery(f.At)
 	}
-	f.Coverage, f.Backlogs = mergePartial(f.Coverage, f.Nodes), mergeBacklogs(f.Nodes)
+
+	f.Coverage = mergePartial(f.Coverage, f.Nodes)
+	f.Backlogs = mergeBacklogs(f.Nodes)
 	r.configDiffs.addTo(&f)
+
 	f.Problems = listProblems(&f)
 	for _, p := range f.Problems {
 		f.Verdict = append(f.Verdict, p.Text)
@@ -257,24 +302,13 @@ func (r *Reporter) Targets(ctx context.Context, q Query) (Page, error) {
 	if err != nil {
 		return Page{}, err
 	}
-	return r.pages.entryFor(match.Query).get(r.cfg.Now(), cacheTTL, func() Page { return r.buildPage(detachContext(ctx), match) }), nil
-}
-
-// maxNodeEvents is the number of recent events in Node.Events.
-const maxNodeEvents = 50
-
-// listRecentEvents returns the latest events, preceded by earlier deaths that are still reported as
-// problems.
-func (r *Reporter) listRecentEvents() []Event {
-	list := r.timeline.listEvents()
-	earlier := list[:max(len(list)-maxNodeEvents, 0)]
-	return nonNil(append(listUnresolvedDeaths(earlier, r.cfg.Now()), list[len(earlier):]...))
+	return r.pager.loadPage(ctx, match), nil
 }
 
 // Events returns the merged events of all nodes, oldest first.
 func (r *Reporter) Events(ctx context.Context) []Event {
 	lists := r.eventLists.get(r.cfg.Now(), cacheTTL, func() [][]Event {
-		return pollAll(detachContext(ctx), r, request{Want: wantEvents}, r.timeline.listEvents).values()
+		return pollAll(detachContext(ctx), r.poller, request{Want: wantEvents}, r.timeline.listEvents).values()
 	})
 	return mergeEvents(lists...)
 }
@@ -285,7 +319,8 @@ func (r *Reporter) Reloaded(err error) {
 	e := Event{At: r.cfg.Now(), Seen: r.cfg.Self, Node: r.cfg.Self, Moved: -1, Kind: eventReloaded}
 	e.Text = e.Node + " runs a new configuration"
 	if err != nil {
-		e.Kind, e.Text = eventRefused, fmt.Sprintf("%s rejected a new configuration and keeps the previous one: %s", e.Node, err)
+		e.Kind = eventRefused
+		e.Text = fmt.Sprintf("%s rejected a new configuration and keeps the previous one: %s", e.Node, err)
 	}
 	r.timeline.addEvents(e)
 }

@@ -43,53 +43,59 @@ type peakCount struct {
 	Hops  int `json:"hops"` // the distance to a node that has so many
 }
 
-// listWatched returns the peers to poll at rest. In a small cluster, these are all peers.
-func (r *Reporter) listWatched() (peers []Peer, isLarge bool) {
-	peers = r.listLivePeers()
-	reporting := 0
-	for i := range peers {
-		if !peers[i].Foreign {
-			reporting++
-		}
-	}
-	if r.cfg.Watched == nil || reporting <= maxSmallPeers {
-		return peers, false
-	}
-	names := r.cfg.Watched()
-	return slices.DeleteFunc(peers, func(p Peer) bool { return !slices.Contains(names, p.Name) }), true
-}
-
 // collectBriefs requests the briefs that one comparison needs, and updates this node's overview.
 // It also returns the least time until the next comparison.
-func (r *Reporter) collectBriefs(ctx context.Context, isChurning bool) (briefs pollResult[brief], pause time.Duration) {
-	peers, isLarge := r.listWatched()
-	if !isLarge {
-		briefs = r.pollWatched(ctx, peers)
-		r.publishOverview(briefs.responses[0].value, overview{})
-		return briefs, 0
+func (e *briefExchange) collectBriefs(ctx context.Context, isChurning bool) (briefs pollResult[brief], minDelay time.Duration) {
+	peers, isLarge := e.poller.listWatched()
+	var found overview
+	if isLarge {
+		briefs, minDelay = e.pollLargeCluster(ctx, peers, isChurning)
+		found.Differs = hasDifference(briefs.responses, e.cfg.View.Load(), e.cfg.Now())
+		found.Peaks = mergePeaks(briefs.responses)
+	} else {
+		briefs = e.pollWatched(ctx, peers)
 	}
-	accept := func(polled pollResult[brief]) {
-		briefs = polled
-		for i := 1; isChurning && i < len(briefs.responses); i++ {
-			briefs.responses[i].value.View = briefs.responses[0].value.View
+
+	e.publishOverview(briefs.responses[0].value, found)
+	e.peersAreUp.Store(rulesOutOutages(briefs.responses[1:]))
+	return briefs, minDelay
+}
+
+// pollLargeCluster returns the briefs of the watched peers if they stand for all nodes, and
+// otherwise the briefs of all peers. It also returns the least time until the next comparison.
+func (e *briefExchange) pollLargeCluster(ctx context.Context, watched []Peer, isChurning bool) (pollResult[brief], time.Duration) {
+	if !e.overview.Load().Differs {
+		briefs := e.pollWatched(ctx, watched)
+		var minDelay time.Duration
+		if isChurning {
+			ignoreViews(briefs.responses)
+			minDelay = churnCheckInterval
+		}
+		if !needsAllBriefs(briefs, e.cfg.View.Load(), e.cfg.Now(), isChurning) {
+			return briefs, minDelay
 		}
 	}
-	needsAll := r.overview.Load().Differs
-	if !needsAll {
-		accept(r.pollWatched(ctx, peers))
-		view, now := r.cfg.View.Load(), r.cfg.Now()
-		needsAll = mayHideDifference(briefs.responses[1:]) || hasDifference(briefs.responses, view, now) || !isChurning && !mostServe(briefs, view, now)
+
+	briefs := pollAll(ctx, e.poller, request{Want: wantBrief}, e.buildBrief)
+	if isChurning {
+		ignoreViews(briefs.responses)
 	}
-	if needsAll {
-		accept(pollPeers(ctx, r, r.listLivePeers(), request{Want: wantBrief}, r.buildBrief))
-	} else if isChurning {
-		pause = churnCheckInterval
+	return briefs, 0
+}
+
+// ignoreViews gives all briefs the View of the first, so that no comparison finds a difference in it.
+func ignoreViews(briefs []nodeResponse[brief]) {
+	for i := 1; i < len(briefs); i++ {
+		briefs[i].value.View = briefs[0].value.View
 	}
-	r.publishOverview(briefs.responses[0].value, overview{
-		Differs: hasDifference(briefs.responses, r.cfg.View.Load(), r.cfg.Now()),
-		Peaks:   mergePeaks(briefs.responses),
-	})
-	return briefs, pause
+}
+
+// needsAllBriefs reports whether the briefs of the watched peers fail to show that all nodes agree.
+func needsAllBriefs(briefs pollResult[brief], view owner.View, now time.Time, isChurning bool) bool {
+	if mayHideDifference(briefs.responses[1:]) || hasDifference(briefs.responses, view, now) {
+		return true
+	}
+	return !isChurning && !mostServe(briefs, view, now)
 }
 
 // hasChangeNearby reports whether a planned change takes effect within settleTime of now. Briefs from
@@ -101,13 +107,16 @@ func hasChangeNearby(view owner.View, now time.Time) bool {
 // mayHideDifference reports whether a peer has found a difference, or runs a build that would not
 // report one.
 func mayHideDifference(peers []nodeResponse[brief]) bool {
-	return slices.ContainsFunc(peers, func(s nodeResponse[brief]) bool { return s.value.Overview == nil || s.value.Overview.Differs })
+	return slices.ContainsFunc(peers, func(s nodeResponse[brief]) bool {
+		return s.value.Overview == nil || s.value.Overview.Differs
+	})
 }
 
 // mostServe reports whether most of the polled peers have responded and serve. Otherwise their
 // briefs do not stand for all nodes.
 func mostServe(briefs pollResult[brief], view owner.View, now time.Time) bool {
-	peers, serving := briefs.responses[1:], 0
+	peers := briefs.responses[1:]
+	serving := 0
 	for _, s := range peers {
 		if slices.ContainsFunc(view.Members(), func(m owner.Member) bool { return m.Name == s.node && m.Serves(now) }) {
 			serving++
@@ -118,15 +127,16 @@ func mostServe(briefs pollResult[brief], view owner.View, now time.Time) bool {
 
 // hasDifference reports whether nodes differ in their configuration, shared targets or View.
 func hasDifference(briefs []nodeResponse[brief], view owner.View, now time.Time) bool {
+	for _, c := range groupDigests(briefs, view, now) {
+		if c.clustered && !c.isConsistent() {
+			return true
+		}
+	}
+
 	configs := map[string]bool{}
 	for _, s := range briefs {
 		if s.value.Config != "" {
 			configs[s.value.Config] = true
-		}
-	}
-	for _, c := range groupDigests(briefs, view, now) {
-		if c.clustered && !c.isConsistent() {
-			return true
 		}
 	}
 	return len(configs) > 1
@@ -137,16 +147,20 @@ func mergePeaks(briefs []nodeResponse[brief]) map[string]peakCount {
 	peaks := map[string]peakCount{}
 	add := func(component string, p peakCount) {
 		old := peaks[component]
-		if p.Hops <= maxHops && (p.Count > old.Count || p.Count == old.Count && p.Hops < old.Hops) {
+		isCloser := p.Count == old.Count && p.Hops < old.Hops
+		isBetter := p.Count > old.Count || isCloser
+		if isBetter && p.Hops <= maxHops {
 			peaks[component] = p
 		}
 	}
+
 	for i, s := range briefs {
 		for _, d := range s.value.Digests {
 			if !d.Clustered {
 				add(d.Component, peakCount{Count: d.Count, Hops: min(i, 1)})
 			}
 		}
+
 		if i > 0 && s.value.Overview != nil {
 			for component, p := range s.value.Overview.Peaks {
 				add(component, peakCount{Count: p.Count, Hops: p.Hops + 1})

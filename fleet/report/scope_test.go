@@ -171,7 +171,7 @@ func TestWatcherOfAnOlderBuildPollsAllPeers(t *testing.T) {
 			}
 			return response, err
 		}
-		if briefs, _ := h.collectBriefs(t.Context(), false); len(briefs.responses) != 20 {
+		if briefs, _ := h.briefs.collectBriefs(t.Context(), false); len(briefs.responses) != 20 {
 			t.Errorf("%d briefs were collected", len(briefs.responses))
 		}
 	})
@@ -205,7 +205,7 @@ func TestOutagesSurviveTheirOwnersInALargeCluster(t *testing.T) {
 		failAll := func() {
 			for _, h := range w.nodes {
 				h.scrape(200)
-				h.loadSummary()
+				h.local.loadSummary()
 			}
 		}
 		time.Sleep(time.Second)

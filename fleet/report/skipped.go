@@ -13,10 +13,11 @@ import (
 // The event names their targets.
 func (r *Reporter) recordSkippedScrapes(n int, since time.Time) {
 	now := r.cfg.Now()
+	names := r.local.findSkippedTargets(since)
+	r.losses.setSkippedTargets(names, now)
+
 	e := Event{At: now, Seen: r.cfg.Self, Node: r.cfg.Self, Kind: eventSkipped, Moved: -1}
 	e.Text = fmt.Sprintf("%s skipped %s", e.Node, words.Count(n, "scrape"))
-	names := r.findSkippedTargets(since)
-	r.losses.setSkippedTargets(names, now)
 	if len(names) > 0 {
 		e.Text += " of " + words.List(names)
 	}
@@ -25,21 +26,28 @@ func (r *Reporter) recordSkippedScrapes(n int, since time.Time) {
 
 // findSkippedTargets returns the URLs of the targets for which this node has missed an owned slot
 // since the given time.
-func (r *Reporter) findSkippedTargets(since time.Time) (urls []string) {
-	if r.cfg.Scrapes == nil {
+func (l *localTargets) findSkippedTargets(since time.Time) (urls []string) {
+	if l.cfg.Scrapes == nil {
 		return nil
 	}
-	inv, view := r.loadSummary(), r.cfg.View.Load()
+
+	inv := l.loadSummary()
+	view := l.cfg.View.Load()
 	for i := range inv.sets {
 		for j := range inv.sets[i].targets {
 			t := &inv.sets[i].targets[j]
 			if t.Interval <= 0 || t.At.Before(since) {
 				continue
 			}
-			if hasGap(t, r.cfg.Scrapes(t.Component, t.Key), since, func(slot time.Time) bool {
+
+			isOwned := func(slot time.Time) bool {
+				if !t.Clustered {
+					return true
+				}
 				m, ok := t.Owner(view, slot)
-				return !t.Clustered || ok && m.Name == r.cfg.Self
-			}) {
+				return ok && m.Name == l.cfg.Self
+			}
+			if hasGap(t, l.cfg.Scrapes(t.Component, t.Key), since, isOwned) {
 				urls = append(urls, t.URL)
 			}
 		}

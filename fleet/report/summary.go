@@ -14,24 +14,26 @@ import (
 // an inventory whose sets keep only the targets that it has scraped, in any order. The complete
 // inventory is built when a user or a peer requests targets, and is dropped soon after.
 
-// loadSummary returns the summary of this node's targets, at most a second old unless there are very many.
-func (r *Reporter) loadSummary() inventory {
-	now := r.cfg.Now()
-	return r.summary.getThrottled(now, cacheTTL, func() inventory {
-		before, _ := r.summary.peek(now)
-		return r.buildSummary().withChangeTimes(before, now)
+// loadSummary returns the summary of this node's targets, at most a second old unless there are
+// very many.
+func (l *localTargets) loadSummary() inventory {
+	now := l.cfg.Now()
+	return l.summary.getThrottled(now, cacheTTL, func() inventory {
+		before, _ := l.summary.peek(now)
+		return l.buildSummary().withChangeTimes(before, now)
 	})
 }
 
 // listSummaries returns the targets as Config.Summaries yields them. A pointer is valid until the
 // next one is yielded.
-func (r *Reporter) listSummaries() iter.Seq[*status.Target] {
-	if r.cfg.Summaries == nil {
-		return r.buildInventory().allTargets
+func (l *localTargets) listSummaries() iter.Seq[*status.Target] {
+	if l.cfg.Summaries == nil {
+		return l.buildInventory().allTargets
 	}
+
 	return func(yield func(*status.Target) bool) {
 		var t status.Target
-		for t = range r.cfg.Summaries {
+		for t = range l.cfg.Summaries {
 			if !yield(&t) {
 				return
 			}
@@ -39,19 +41,25 @@ func (r *Reporter) listSummaries() iter.Seq[*status.Target] {
 	}
 }
 
-func (r *Reporter) buildSummary() (inv inventory) {
+// buildSummary builds the sets and measures the load in one pass over the targets.
+func (l *localTargets) buildSummary() (inv inventory) {
 	type setKey struct {
 		component string
 		clustered bool
 	}
-	sets, s := map[setKey]*targetSet{}, (*targetSet)(nil)
-	inv.load = r.measureLoad(func(yield func(*status.Target) bool) {
-		for t := range r.listSummaries() {
-			if key := (setKey{t.Component, t.Clustered}); s == nil || key != (setKey{s.component, s.clustered}) {
+	sets := map[setKey]*targetSet{}
+	var s *targetSet // of the previous target
+
+	inv.load = l.measureLoad(func(yield func(*status.Target) bool) {
+		for t := range l.listSummaries() {
+			key := setKey{t.Component, t.Clustered}
+			if s == nil || key != (setKey{s.component, s.clustered}) {
 				s = cmp.Or(sets[key], &targetSet{component: t.Component, clustered: t.Clustered})
 				sets[key] = s
 			}
-			if s.add(t); !t.At.IsZero() {
+
+			s.add(t)
+			if !t.At.IsZero() {
 				s.targets = append(s.targets, *t)
 			}
 			if !yield(t) {
@@ -59,6 +67,7 @@ func (r *Reporter) buildSummary() (inv inventory) {
 			}
 		}
 	})
+
 	for _, s := range sets {
 		inv.sets = append(inv.sets, *s)
 	}
@@ -70,9 +79,12 @@ func (r *Reporter) buildSummary() (inv inventory) {
 
 // SharedTargets returns the targets that nodes share, as Config.Summaries describes them. A pointer
 // is valid until the next one is yielded.
-func (r *Reporter) SharedTargets() iter.Seq[*status.Target] {
+func (r *Reporter) SharedTargets() iter.Seq[*status.Target] { return r.local.listShared() }
+
+// listShared implements Reporter.SharedTargets.
+func (l *localTargets) listShared() iter.Seq[*status.Target] {
 	return func(yield func(*status.Target) bool) {
-		for t := range r.listSummaries() {
+		for t := range l.listSummaries() {
 			if t.Clustered && !yield(t) {
 				return
 			}
@@ -82,20 +94,9 @@ func (r *Reporter) SharedTargets() iter.Seq[*status.Target] {
 
 // locateShared returns the spots of the shared targets, each with the key that now determines its
 // owner.
-func (r *Reporter) locateShared(view owner.View, now time.Time) (spots []owner.Spot) {
-	for t := range r.SharedTargets() {
+func (l *localTargets) locateShared(view owner.View, now time.Time) (spots []owner.Spot) {
+	for t := range l.listShared() {
 		spots = append(spots, owner.Spot{Key: view.Locate(t.Spot(), now), Place: t.Place})
 	}
 	return spots
-}
-
-// dropInventories frees the complete lists of targets that have not been used recently.
-func (r *Reporter) dropInventories(now time.Time) {
-	r.latestInventory.expire(now)
-	r.rows.expire(now)
-	if r.inventory.expire(now) {
-		r.lists.mu.Lock()
-		defer r.lists.mu.Unlock()
-		r.lists.byKey = nil
-	}
 }

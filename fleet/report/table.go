@@ -34,24 +34,43 @@ type nodeTargets struct {
 	lists [][]status.Target // one for each element of Digests, sorted by key
 }
 
+// A tableLoader builds the table of all targets from the lists of the nodes, and caches both. It is
+// safe for concurrent use.
+type tableLoader struct {
+	cfg      *Config
+	poller   *poller
+	local    *localTargets
+	timeline *timeline
+
+	rows  cachedValue[targetTable]
+	lists targetListCache
+}
+
 // loadTable returns the targets of the fleet, at most a second old. It does not poll the given
 // silent nodes.
-func (r *Reporter) loadTable(ctx context.Context, silent ...Silent) targetTable {
-	return r.rows.get(r.cfg.Now(), cacheTTL, func() targetTable {
+func (l *tableLoader) loadTable(ctx context.Context, silent ...Silent) targetTable {
+	return l.rows.get(l.cfg.Now(), cacheTTL, func() targetTable {
 		ctx := detachContext(ctx)
-		peers := slices.DeleteFunc(r.listLivePeers(), func(p Peer) bool {
+		peers := slices.DeleteFunc(l.poller.listLivePeers(), func(p Peer) bool {
 			return slices.ContainsFunc(silent, func(s Silent) bool { return s.Name == p.Name })
 		})
-		polled := pollPeers(ctx, r, peers, request{Want: wantServed}, r.listServed)
+
+		polled := pollPeers(ctx, l.poller, peers, request{Want: wantServed}, l.local.listServed)
 		polled.silent = append(polled.silent, silent...)
-		reports, failed := r.fetchLists(ctx, polled.responses)
+		reports, failed := l.fetchLists(ctx, polled.responses)
+
 		return targetTable{
-			at: r.cfg.Now(), view: r.cfg.View.Load(),
-			rows: buildRows(reports), silent: nonNil(append(polled.silent, failed...)),
-			history: newOwnerHistory(&r.timeline),
+			at:      l.cfg.Now(),
+			view:    l.cfg.View.Load(),
+			rows:    buildRows(reports),
+			silent:  nonNil(append(polled.silent, failed...)),
+			history: newOwnerHistory(l.timeline),
 		}
 	})
 }
+
+// expire frees the table if it has not been used recently.
+func (l *tableLoader) expire(now time.Time) { l.rows.expire(now) }
 
 // buildRows merges the targets of all nodes into rows.
 func buildRows(reports []nodeTargets) []targetRow {
@@ -71,6 +90,7 @@ func dropVariants(rows []targetRow) []targetRow {
 	if !slices.ContainsFunc(rows, isUnowned) {
 		return rows
 	}
+
 	knownBy := map[rowKey][][]string{} // of owned rows, by fetch key
 	for i := range rows {
 		if r := &rows[i]; r.Clustered && len(r.owners) > 0 {
@@ -78,10 +98,13 @@ func dropVariants(rows []targetRow) []targetRow {
 			knownBy[key] = append(knownBy[key], r.known)
 		}
 	}
+
 	return slices.DeleteFunc(rows, func(r targetRow) bool {
-		return isUnowned(r) && slices.ContainsFunc(knownBy[rowKey{component: r.Component, key: r.Fetch}], func(nodes []string) bool {
-			return !slices.Contains(nodes, r.known[0])
-		})
+		if !isUnowned(r) {
+			return false
+		}
+		owned := knownBy[rowKey{component: r.Component, key: r.Fetch}]
+		return slices.ContainsFunc(owned, func(nodes []string) bool { return !slices.Contains(nodes, r.known[0]) })
 	})
 }
 
@@ -126,6 +149,7 @@ func (b *rowBuilder) groupNodes(reports []nodeTargets) (groups []nodeGroup) {
 			groups[g].nodes = append(groups[g].nodes, a.node)
 		}
 	}
+
 	for _, g := range groups {
 		slices.Sort(g.nodes)
 	}
@@ -160,9 +184,11 @@ func (b *rowBuilder) addRows(g nodeGroup, nodes []string, owner string) {
 			b.rows[at].known = merged[&known[0]]
 			continue
 		}
+
 		b.index[key] = len(b.rows)
 		r := targetRow{Target: *t, known: nodes}
-		r.Health, r.Scrape = status.Unknown, status.Scrape{}
+		r.Health = status.Unknown
+		r.Scrape = status.Scrape{}
 		b.rows = append(b.rows, r)
 	}
 }
@@ -174,6 +200,7 @@ func (b *rowBuilder) applyServed(a nodeTargets) {
 		if s.Set < 0 || s.Set >= len(a.Digests) {
 			continue // invalid response
 		}
+
 		key := rowKey{component: a.Digests[s.Set].Component, key: s.Key}
 		if !a.Digests[s.Set].Clustered {
 			key.node = a.node
@@ -182,12 +209,15 @@ func (b *rowBuilder) applyServed(a nodeTargets) {
 		if !ok {
 			continue // the target appeared between two responses
 		}
+
 		r := &b.rows[at]
 		if s.Owned {
 			r.owners = append(r.owners, a.node)
 		}
 		if scrape := s.lastScrape(); scrape.At.After(r.At) || r.At.IsZero() {
-			r.Health, r.Scrape, r.downSince = s.Health, scrape, time.Time{}
+			r.Health = s.Health
+			r.Scrape = scrape
+			r.downSince = time.Time{}
 			if s.Since != 0 && s.Health == status.Down {
 				r.downSince = time.Unix(0, s.Since)
 			}

@@ -15,7 +15,8 @@ func (r *Reporter) PollTap(ctx context.Context, req tap.Request) ([]tap.Item, []
 	if err != nil {
 		return nil, nil, err
 	}
-	polled := pollAll(ctx, r, request{Want: wantTap, Tap: req}, func() []tap.Item { return own })
+
+	polled := pollAll(ctx, r.poller, request{Want: wantTap, Tap: req}, func() []tap.Item { return own })
 	return slices.Concat(polled.values()...), polled.silent, nil
 }
 

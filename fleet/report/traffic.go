@@ -11,7 +11,8 @@ type Traffic struct {
 }
 
 func (t *Traffic) add(d owner.Distance, bytes float64) {
-	*[...]*float64{&t.Host, &t.Zone, &t.Across, &t.Unknown}[d] += bytes
+	byDistance := [...]*float64{&t.Host, &t.Zone, &t.Across, &t.Unknown}
+	*byDistance[d] += bytes
 }
 
 // Total returns the bytes per second over all distances.
@@ -21,7 +22,10 @@ func (t Traffic) Total() float64 { return t.Host + t.Zone + t.Across + t.Unknown
 func SumTraffic(nodes []Node) (sum Traffic) {
 	for i := range nodes {
 		t := nodes[i].Load.Traffic
-		sum = Traffic{sum.Host + t.Host, sum.Zone + t.Zone, sum.Across + t.Across, sum.Unknown + t.Unknown}
+		sum.Host += t.Host
+		sum.Zone += t.Zone
+		sum.Across += t.Across
+		sum.Unknown += t.Unknown
 	}
 	return sum
 }

@@ -32,25 +32,41 @@ type Trial struct {
 func (r *Reporter) Try(ctx context.Context, component string, key owner.Key) ([]Trial, error) {
 	q := Query{Component: component, Key: key}
 	page, err := r.Targets(ctx, q)
-	if err != nil || len(page.Targets) == 0 || key == 0 || component == "" {
+	isSpecific := key != 0 && component != ""
+	if err != nil || len(page.Targets) == 0 || !isSpecific {
 		return nil, &UnknownTarget{component, key}
 	}
-	return r.trials.entryFor(q).get(r.cfg.Now(), trialTTL, func() []Trial {
-		trials := planTrials(&page.Targets[0])
+	return r.trials.loadTrials(ctx, q, &page.Targets[0]), nil
+}
+
+// A trialRunner fetches targets on request, from this node and from peers. It is safe for concurrent
+// use.
+type trialRunner struct {
+	cfg    *Config
+	poller *poller
+
+	results queryCache[[]Trial] // by target
+}
+
+// loadTrials returns the trials of the target that q selects, at most trialTTL old.
+func (r *trialRunner) loadTrials(ctx context.Context, q Query, p *Placement) []Trial {
+	return r.results.entryFor(q).get(r.cfg.Now(), trialTTL, func() []Trial {
+		trials := planTrials(p)
+		req := request{Want: wantTrial, Component: q.Component, Key: q.Key}
+
 		var wg sync.WaitGroup
 		for i := range trials {
-			wg.Go(func() {
-				r.runTrial(detachContext(ctx), &trials[i], request{Want: wantTrial, Component: component, Key: key})
-			})
+			wg.Go(func() { r.runTrial(detachContext(ctx), &trials[i], req) })
 		}
 		wg.Wait()
 		return trials
-	}), nil
+	})
 }
 
 // planTrials selects the owner and the nodes that follow it by name.
 func planTrials(p *Placement) []Trial {
-	trials, first := []Trial{}, max(slices.Index(p.Known, p.Owner), 0)
+	trials := []Trial{}
+	first := max(slices.Index(p.Known, p.Owner), 0)
 	for i := range min(len(p.Known), maxTrials) {
 		node := p.Known[(first+i)%len(p.Known)]
 		trials = append(trials, Trial{Node: node, IsOwner: node == p.Owner})
@@ -58,23 +74,34 @@ func planTrials(p *Placement) []Trial {
 	return trials
 }
 
-func (r *Reporter) runTrial(ctx context.Context, t *Trial, req request) {
+// runTrial fetches the target from t.Node, and stores the result in t.
+func (r *trialRunner) runTrial(ctx context.Context, t *Trial, req request) {
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout+requestTimeout)
 	defer cancel()
+
 	var s status.Scrape
 	var err error
 	if t.Node == r.cfg.Self {
 		s = r.tryHere(ctx, req)
-	} else if s, err = sendRequest[status.Scrape](ctx, r, Peer{Name: t.Node}, req); err != nil {
+	} else {
+		s, err = sendRequest[status.Scrape](ctx, r.poller, Peer{Name: t.Node}, req)
+	}
+	if err != nil {
 		s.Err = "the node could not be asked: " + cmp.Or(context.Cause(ctx), err).Error()
 	}
-	t.At, t.Duration, t.Bytes, t.Err = s.At, s.Duration, s.Bytes, s.Err
+
+	t.At = s.At
+	t.Duration = s.Duration
+	t.Bytes = s.Bytes
+	t.Err = s.Err
 }
 
-func (r *Reporter) tryHere(ctx context.Context, req request) status.Scrape {
+// tryHere fetches the target from this node.
+func (r *trialRunner) tryHere(ctx context.Context, req request) status.Scrape {
 	if r.cfg.Try == nil {
 		return status.Scrape{Err: "the node cannot fetch targets on request"}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
 	defer cancel()
 	return r.cfg.Try(ctx, req.Component, req.Key)

@@ -26,7 +26,8 @@ const (
 
 	// A node requests the local logs of each peer that it watches once a minute, starting within
 	// noticePeersEvery after the peer has joined.
-	noticePeersEvery, refreshLogsEvery = 10 * time.Second, time.Minute
+	noticePeersEvery = 10 * time.Second
+	refreshLogsEvery = time.Minute
 )
 
 // peerLogs has the last known local logs of peers. It is safe for concurrent use.
@@ -41,14 +42,16 @@ type knownLogs struct {
 }
 
 // listLocalLogs returns the logs that no other node would take over from this one.
-func (r *Reporter) listLocalLogs() Unread {
-	return r.localLogs.get(r.cfg.Now(), refreshLogsEvery/2, func() Unread {
-		u := Unread{Node: r.cfg.Self}
-		for _, s := range r.listLogSources() {
+func (l *logReporter) listLocalLogs() Unread {
+	return l.localLogs.get(l.cfg.Now(), refreshLogsEvery/2, func() Unread {
+		u := Unread{Node: l.cfg.Self}
+		for _, s := range l.listSources() {
 			if !s.Since.IsZero() || !s.Open {
 				continue
 			}
-			if u.Count++; u.Count <= maxUnreadNames {
+
+			u.Count++
+			if u.Count <= maxUnreadNames {
 				u.Names = append(u.Names, s.Name)
 			}
 		}
@@ -57,17 +60,26 @@ func (r *Reporter) listLocalLogs() Unread {
 }
 
 // followPeerLogs remembers the local logs of peers until ctx is done, if this node reads logs too.
-func (r *Reporter) followPeerLogs(ctx context.Context) {
-	for r.cfg.ReadsLogs != nil && r.cfg.Watched != nil {
-		if backoff.Sleep(ctx, noticePeersEvery); ctx.Err() != nil {
+func (l *logReporter) followPeerLogs(ctx context.Context) {
+	for l.cfg.ReadsLogs != nil && l.cfg.Watched != nil {
+		backoff.Sleep(ctx, noticePeersEvery)
+		if ctx.Err() != nil {
 			return
 		}
-		if r.cfg.ReadsLogs() {
-			due := r.peerLogs.takeDue(r.cfg.Watched(), r.cfg.Now())
-			peers := slices.DeleteFunc(r.listLivePeers(), func(p Peer) bool { return !slices.Contains(due, p.Name) })
-			r.peerLogs.store(pollPeers(ctx, r, peers, request{Want: wantLocalLogs}, func() Unread { return Unread{} }).responses[1:])
+
+		if l.cfg.ReadsLogs() {
+			l.pollPeerLogs(ctx)
 		}
 	}
+}
+
+// pollPeerLogs requests the local logs of the watched peers that are due.
+func (l *logReporter) pollPeerLogs(ctx context.Context) {
+	due := l.peerLogs.takeDue(l.cfg.Watched(), l.cfg.Now())
+	peers := slices.DeleteFunc(l.poller.listLivePeers(), func(p Peer) bool { return !slices.Contains(due, p.Name) })
+
+	polled := pollPeers(ctx, l.poller, peers, request{Want: wantLocalLogs}, func() Unread { return Unread{} })
+	l.peerLogs.store(polled.responses[1:])
 }
 
 // takeDue returns the peers that are due for a request, and removes the entries of peers that
@@ -75,13 +87,16 @@ func (r *Reporter) followPeerLogs(ctx context.Context) {
 func (p *peerLogs) takeDue(watched []string, now time.Time) (due []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if p.known == nil {
 		p.known = map[string]knownLogs{}
 	}
 	maps.DeleteFunc(p.known, func(_ string, k knownLogs) bool { return now.Sub(k.requested) > deathReportPeriod })
+
 	for _, name := range watched {
 		if k := p.known[name]; now.Sub(k.requested) >= refreshLogsEvery {
-			p.known[name], due = knownLogs{k.Unread, now}, append(due, name)
+			p.known[name] = knownLogs{k.Unread, now}
+			due = append(due, name)
 		}
 	}
 	return due
@@ -99,6 +114,7 @@ func (p *peerLogs) store(responses []nodeResponse[Unread]) {
 func (p *peerLogs) listUnread(deaths []Event) (list []Unread) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for _, death := range deaths {
 		if u := p.known[death.Node].Unread; u.Count > 0 {
 			u.Died = death.At
@@ -110,7 +126,8 @@ func (p *peerLogs) listUnread(deaths []Event) (list []Unread) {
 
 // Describe returns u as a sentence.
 func (u Unread) Describe() string {
-	text := fmt.Sprintf("Node %s died at %s, and no node reads its %s: %s", u.Node, words.Time(u.Died), words.Count(u.Count, "log"), strings.Join(u.Names, ", "))
+	text := fmt.Sprintf("Node %s died at %s, and no node reads its %s: %s",
+		u.Node, words.Time(u.Died), words.Count(u.Count, "log"), strings.Join(u.Names, ", "))
 	if u.Count > len(u.Names) {
 		text += ", …"
 	}

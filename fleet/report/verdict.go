@@ -17,13 +17,16 @@ import (
 func listProblems(f *Fleet) []Problem {
 	all := []Problem{}
 	add := func(about, text string) { all = append(all, Problem{Text: text, About: about}) }
+
 	for i := range f.Coverage {
-		if c := &f.Coverage[i]; c.Unowned+c.Multiple+len(c.Disagree) > 0 {
+		if c := &f.Coverage[i]; c.hasProblem() {
 			add(AboutCluster, c.describeProblem())
 		}
 	}
+
 	ofNodes := addFindings(mergeNodeProblems(f.Nodes), f.Nodes)
 	all = append(all, slices.DeleteFunc(slices.Clone(ofNodes), func(p Problem) bool { return !p.IsLoss })...)
+
 	died := findMissingNodes(f)
 	for _, e := range died {
 		add(AboutCluster, fmt.Sprintf("node %s died at %s and has not come back", e.Node, words.Time(e.At)))
@@ -36,10 +39,12 @@ func listProblems(f *Fleet) []Problem {
 			add(AboutCluster, fmt.Sprintf("node %s does not answer: %s", s.Name, s.Reason))
 		}
 	}
+
 	all = append(all, listBacklogProblems(f.Backlogs)...)
-	if down, all := countFailingTargets(f.Nodes); down > 0 {
-		add(AboutTargets, fmt.Sprintf("%s of %s down", words.Number(down), words.Count(all, "target")))
+	if down, total := countFailingTargets(f.Nodes); down > 0 {
+		add(AboutTargets, fmt.Sprintf("%s of %s down", words.Number(down), words.Count(total, "target")))
 	}
+
 	all = append(all, slices.DeleteFunc(ofNodes, func(p Problem) bool { return p.IsLoss })...)
 	for i := range f.Drift {
 		add(AboutCluster, f.Drift[i].describeProblem())
@@ -50,7 +55,8 @@ func listProblems(f *Fleet) []Problem {
 // countFailingTargets returns the number of targets that are down, and the total.
 func countFailingTargets(nodes []Node) (down, all int) {
 	for i := range nodes {
-		down, all = down+nodes[i].Load.Failing, all+nodes[i].Load.Owned
+		down += nodes[i].Load.Failing
+		all += nodes[i].Load.Owned
 	}
 	return down, all
 }
@@ -64,7 +70,9 @@ func findMissingNodes(f *Fleet) (deaths []Event) {
 	for i := range f.Nodes {
 		lists[i] = f.Nodes[i].Events
 	}
-	return slices.DeleteFunc(listUnresolvedDeaths(mergeEvents(lists...), f.At), func(d Event) bool {
+
+	deaths = listUnresolvedDeaths(mergeEvents(lists...), f.At)
+	return slices.DeleteFunc(deaths, func(d Event) bool {
 		return slices.ContainsFunc(f.Nodes, func(n Node) bool { return n.Name == d.Node })
 	})
 }
@@ -82,21 +90,30 @@ func listUnresolvedDeaths(events []Event, now time.Time) (deaths []Event) {
 	return deaths
 }
 
+// hasProblem reports whether targets are not scraped exactly once, or nodes disagree about them.
+func (c *Coverage) hasProblem() bool { return c.Unowned+c.Multiple+len(c.Disagree) > 0 }
+
 // describeProblem returns the verdict's sentence about the coverage of a component.
 func (c *Coverage) describeProblem() string {
+	describeShare := func(n int) string {
+		return fmt.Sprintf("%d of %s %s", n, words.Count(c.Targets, "target"), words.Verb(n, "is", "are"))
+	}
+
 	var parts []string
 	if c.Unowned > 0 {
-		parts = append(parts, fmt.Sprintf("%d of %s %s scraped by nobody", c.Unowned, words.Count(c.Targets, "target"), words.Verb(c.Unowned, "is", "are")))
+		parts = append(parts, describeShare(c.Unowned)+" scraped by nobody")
 	}
 	if c.UnlistedHosts > 0 {
 		parts = append(parts, fmt.Sprintf("the pods of %s are scraped by nobody", words.Count(c.UnlistedHosts, "host")))
 	}
 	if c.Multiple > 0 {
-		parts = append(parts, fmt.Sprintf("%d of %s %s scraped more than once", c.Multiple, words.Count(c.Targets, "target"), words.Verb(c.Multiple, "is", "are")))
+		parts = append(parts, describeShare(c.Multiple)+" scraped more than once")
 	}
 	if len(parts) == 0 {
-		parts = append(parts, words.List(c.Disagree)+words.Verb(len(c.Disagree), " knows other targets than the others", " disagree about which targets there are"))
+		verb := words.Verb(len(c.Disagree), " knows other targets than the others", " disagree about which targets there are")
+		parts = append(parts, words.List(c.Disagree)+verb)
 	}
+
 	text := c.Component + ": " + strings.Join(parts, ", ")
 	if len(c.Faults) > 0 {
 		text += ": at " + c.Faults[0].URL + ", " + c.Faults[0].Text
@@ -108,10 +125,12 @@ func (c *Coverage) describeProblem() string {
 func (d *Drift) describeProblem() string {
 	text := fmt.Sprintf("node %s %s another configuration than %s since %s", words.List(d.Nodes),
 		words.Verb(len(d.Nodes), "runs", "run"), cmp.Or(d.ComparedWith, "most"), words.Time(d.Since))
+
 	if len(d.Changes) > 0 {
 		c := d.Changes[0]
-		text += fmt.Sprintf(": %s is %.100s on %s and %.100s on %s", strings.TrimSuffix(c.Component+" > "+c.Argument, " > "),
-			cmp.Or(c.After, "not set"), d.Nodes[0], cmp.Or(c.Before, "not set"), d.ComparedWith)
+		setting := strings.TrimSuffix(c.Component+" > "+c.Argument, " > ")
+		text += fmt.Sprintf(": %s is %.100s on %s and %.100s on %s",
+			setting, cmp.Or(c.After, "not set"), d.Nodes[0], cmp.Or(c.Before, "not set"), d.ComparedWith)
 		if len(d.Changes) > 1 {
 			text += ", with more differences in " + words.List(slices.Concat(d.Components, d.Files))
 		}
@@ -127,18 +146,22 @@ func (d *Drift) describeProblem() string {
 // the local port and the backoff.
 var nodeSpecificText = regexp.MustCompile(`\bsince \d\d:\d\d:\d\d \w+|\bis \S+ behind\b|\S+:\d+->|; next attempt in \d+ s$`)
 
-// mergeNodeProblems returns the problems of all nodes, without their findings. A problem of several nodes
-// is listed once, in the words of the first.
-// Nodes that wait for a peer come last, after the cause of their wait.
+// mergeNodeProblems returns the problems of all nodes, without their findings. A problem of several
+// nodes is listed once, in the words of the first. Nodes that wait for a peer come last, after the
+// cause of their wait.
 func mergeNodeProblems(nodes []Node) (all []Problem) {
-	nodesByKey, problemByKey := map[string][]string{}, map[string]Problem{}
+	nodesByKey := map[string][]string{}
+	problemByKey := map[string]Problem{}
 	var order []string
+
 	for i := range nodes {
 		delivers := make(map[string]bool, len(nodes[i].Queues))
 		for _, q := range nodes[i].Queues {
 			delivers[q.Component] = true
 		}
-		for _, text := range nodes[i].Problems[min(len(nodes[i].Findings), len(nodes[i].Problems)):] {
+
+		findings := min(len(nodes[i].Findings), len(nodes[i].Problems))
+		for _, text := range nodes[i].Problems[findings:] {
 			key := nodeSpecificText.ReplaceAllString(text, "")
 			if nodesByKey[key] == nil {
 				order = append(order, key)
@@ -149,6 +172,7 @@ func mergeNodeProblems(nodes []Node) (all []Problem) {
 			}
 		}
 	}
+
 	rank := func(key string) int {
 		if strings.Contains(key, waitsForNode) {
 			return 0
@@ -156,6 +180,7 @@ func mergeNodeProblems(nodes []Node) (all []Problem) {
 		return len(nodesByKey[key])
 	}
 	slices.SortStableFunc(order, func(a, b string) int { return rank(b) - rank(a) })
+
 	for _, key := range order {
 		p := problemByKey[key]
 		p.Text = fmt.Sprintf("%s: %s", words.List(nodesByKey[key]), p.Text)
@@ -173,9 +198,11 @@ func newProblem(text string, delivers map[string]bool) Problem {
 		id, _, _ = strings.Cut(after, " ")
 	}
 	id = strings.TrimSuffix(id, ":")
+
 	switch {
 	case delivers[id], strings.Contains(rest, " behind in reading "):
-		return Problem{Text: text, About: AboutDelivery, Component: id, IsLoss: isDrop || strings.Contains(text, areDiscarded)}
+		isLoss := isDrop || strings.Contains(text, areDiscarded)
+		return Problem{Text: text, About: AboutDelivery, Component: id, IsLoss: isLoss}
 	case strings.HasPrefix(rest, "is unhealthy:"), strings.HasPrefix(rest, "is exited:"):
 		return Problem{Text: text, About: AboutComponent, Component: id}
 	}

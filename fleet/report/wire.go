@@ -111,33 +111,49 @@ type servedTarget struct {
 func (s *servedTarget) lastScrape() status.Scrape {
 	out := status.Scrape{Duration: s.Took, Bytes: s.Counts[0], Samples: s.Counts[1], Kept: s.Counts[2], Err: s.Err}
 	if s.At != 0 {
-		out.Slot, out.At = time.Unix(0, s.Slot), time.Unix(0, s.At)
+		out.Slot = time.Unix(0, s.Slot)
+		out.At = time.Unix(0, s.At)
 	}
 	return out
 }
 
+// setLastScrape encodes the health and the last scrape of row.
+func (s *servedTarget) setLastScrape(row *targetRow) {
+	s.Health = row.Health
+	s.Took = row.Duration
+	s.Counts = [3]int{row.Bytes, row.Samples, row.Kept}
+	s.Err = row.Err
+
+	if !row.At.IsZero() {
+		s.Slot = row.Slot.UnixNano()
+		s.At = row.At.UnixNano()
+	}
+	if !row.downSince.IsZero() {
+		s.Since = row.downSince.UnixNano()
+	}
+}
+
 // listServed returns the targets that this node owns or has scraped recently.
-func (r *Reporter) listServed() servedTargets {
-	inv, view, now, down := r.loadInventory(), r.cfg.View.Load(), r.cfg.Now(), r.outages.snapshot()
+func (l *localTargets) listServed() servedTargets {
+	inv := l.loadInventory()
+	view := l.cfg.View.Load()
+	now := l.cfg.Now()
+	down := l.outages.snapshot()
+
 	out := servedTargets{Digests: inv.digests(), Targets: []servedTarget{}}
 	for i := range inv.sets {
 		for j := range inv.sets[i].targets {
 			t := &inv.sets[i].targets[j]
-			s := servedTarget{Set: i, Key: t.Key, Owned: isOwnedBy(t, view, r.cfg.Self, now)}
+			s := servedTarget{Set: i, Key: t.Key, Owned: isOwnedBy(t, view, l.cfg.Self, now)}
 			if !s.Owned && !wasScrapedRecently(t, now) {
 				continue
 			}
-			one := targetRow{Target: *t}
-			if out, ok := down[rowKey{component: t.Component, key: t.Key}]; ok {
-				one.applyOutage(out)
+
+			row := targetRow{Target: *t}
+			if outage, ok := down[rowKey{component: t.Component, key: t.Key}]; ok {
+				row.applyOutage(outage)
 			}
-			s.Health, s.Took, s.Counts, s.Err = one.Health, one.Duration, [3]int{one.Bytes, one.Samples, one.Kept}, one.Err
-			if !one.At.IsZero() {
-				s.Slot, s.At = one.Slot.UnixNano(), one.At.UnixNano()
-			}
-			if !one.downSince.IsZero() {
-				s.Since = one.downSince.UnixNano()
-			}
+			s.setLastScrape(&row)
 			out.Targets = append(out.Targets, s)
 		}
 	}
@@ -150,6 +166,7 @@ func (r *Reporter) Answer(ctx context.Context, _ string, body []byte) ([]byte, e
 	if err := json.Unmarshal(body, &req); err != nil {
 		return nil, fmt.Errorf("decode request: %w", err)
 	}
+
 	response, err := r.handleRequest(ctx, req)
 	if err != nil {
 		return nil, err
@@ -163,7 +180,7 @@ func (r *Reporter) handleRequest(ctx context.Context, req request) (any, error) 
 	case wantNode:
 		return r.Node(), nil
 	case wantServed:
-		return r.listServed(), nil
+		return r.local.listServed(), nil
 	case wantPart:
 		if req.Query == nil {
 			return nil, errors.New("a part needs a query")
@@ -172,9 +189,9 @@ func (r *Reporter) handleRequest(ctx context.Context, req request) (any, error) 
 		if err != nil {
 			return nil, err
 		}
-		return r.loadPagePart(m), nil
+		return r.pager.loadPagePart(m), nil
 	case wantList:
-		if s := r.loadInventory().findSet(req.Component); s != nil {
+		if s := r.local.loadInventory().findSet(req.Component); s != nil {
 			return s.targets, nil
 		}
 		return []status.Target{}, nil
@@ -186,42 +203,42 @@ func (r *Reporter) handleRequest(ctx context.Context, req request) (any, error) 
 		return r.listLocalHistories(), nil
 	case wantOutages:
 		if req.Handover {
-			return r.listHandover(), nil
+			return r.outageExchange.listHandover(), nil
 		}
 		return r.outages.listOwned(), nil
 	case wantLogs:
 		if req.Logs == nil {
 			return nil, errors.New("a list of logs needs a query")
 		}
-		return r.buildLocalLogPage(*req.Logs), nil
+		return r.logs.buildLocalPage(*req.Logs), nil
 	case wantTrial:
-		return r.tryHere(ctx, req), nil
+		return r.trials.tryHere(ctx, req), nil
 	case wantBrief:
-		return r.buildBrief(), nil
+		return r.briefs.buildBrief(), nil
 	case wantBook:
-		return r.buildBook(r.restrictToPair(r.loadLatestSet(req.Component), req.Partner)), nil
+		return r.local.buildLatestBook(req.Component, req.Partner), nil
 	case wantPair:
-		return r.describePair(req.Partner), nil
+		return r.local.describePair(req.Partner), nil
 	case wantDropped:
 		return r.findDropped(*cmp.Or(req.Dropped, &DroppedQuery{})), nil
 	case wantBalance:
 		return r.listBalances(req.Balance), nil
 	case wantVolume:
-		return r.measureVolume(req.Volume), nil
+		return r.volume.measureVolume(req.Volume), nil
 	case wantTap:
 		return r.pollTapHere(req.Tap)
 	case wantSeries:
-		return r.sampleSeriesHere(req.Limit), nil
+		return r.volume.sampleSeries(req.Limit), nil
 	case wantConfig:
-		return r.readConfigText(), nil
+		return r.configDiffs.readConfigText(), nil
 	case wantLocalLogs:
-		return r.listLocalLogs(), nil
+		return r.logs.listLocalLogs(), nil
 	case wantMarks:
 		wanted, err := coverage.DecodeKeys(req.Keys)
 		if err != nil {
 			return nil, err
 		}
-		return r.listMarks(r.loadLatestSet(req.Component), wanted), nil
+		return r.local.listMarks(req.Component, wanted), nil
 	}
 	return nil, fmt.Errorf("%q is not known to this version", req.Want)
 }

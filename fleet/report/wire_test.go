@@ -47,9 +47,9 @@ func FuzzServed(f *testing.F) {
 		w := newTestCluster(t, "a")
 		w.setTargets(func(string) []string { return newAddresses(3) })
 		a := w.nodes["a"]
-		reports := []nodeTargets{{node: "b", servedTargets: s, lists: make([][]status.Target, len(s.Digests))}, {node: "a", servedTargets: a.listServed()}}
-		reports[1].lists = [][]status.Target{a.loadInventory().sets[0].targets}
-		tab := targetTable{at: time.Now(), view: a.view.Load(), rows: buildRows(reports), history: newOwnerHistory(&a.timeline)}
+		reports := []nodeTargets{{node: "b", servedTargets: s, lists: make([][]status.Target, len(s.Digests))}, {node: "a", servedTargets: a.local.listServed()}}
+		reports[1].lists = [][]status.Target{a.local.loadInventory().sets[0].targets}
+		tab := targetTable{at: time.Now(), view: a.view.Load(), rows: buildRows(reports), history: newOwnerHistory(a.timeline)}
 		if p := tab.selectPage(matcher{}); p.Total != 3 {
 			t.Errorf("%d targets", p.Total)
 		}

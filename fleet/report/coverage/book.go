@@ -39,7 +39,9 @@ func (b *Book) Add(key owner.Key, owner string) {
 		n = len(b.names)
 		b.names = append(b.names, owner)
 	}
-	b.keys, b.owners = append(b.keys, key), append(b.owners, uint16(n))
+
+	b.keys = append(b.keys, key)
+	b.owners = append(b.owners, uint16(n))
 }
 
 // Keys returns the keys, ascending.
@@ -68,6 +70,7 @@ func (b *Book) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &in); err != nil {
 		return err
 	}
+
 	keys, err := DecodeKeys(in.Keys)
 	if err != nil {
 		return err
@@ -78,6 +81,7 @@ func (b *Book) UnmarshalJSON(text []byte) error {
 	if len(in.Names) == 0 || in.Names[0] != "" {
 		return errors.New("the list of owners does not start with the empty name")
 	}
+
 	owners := make([]uint16, len(keys))
 	for i := range owners {
 		owners[i] = binary.BigEndian.Uint16(in.Owners[2*i:])
@@ -85,6 +89,7 @@ func (b *Book) UnmarshalJSON(text []byte) error {
 			return fmt.Errorf("owner index %d is out of range", owners[i])
 		}
 	}
+
 	*b = Book{clustered: in.Clustered, keys: keys, owners: owners, names: in.Names}
 	return nil
 }
@@ -102,6 +107,7 @@ func DecodeKeys(b []byte) ([]owner.Key, error) {
 	if len(b)%8 != 0 {
 		return nil, errors.New("keys are truncated")
 	}
+
 	keys := make([]owner.Key, len(b)/8)
 	for i := range keys {
 		keys[i] = owner.Key(binary.BigEndian.Uint64(b[8*i:]))

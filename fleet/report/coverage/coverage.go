@@ -2,6 +2,7 @@ package coverage
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -30,6 +31,7 @@ func Compare(books []Book) (odd Odd, consistent int) {
 			responded[n] = true
 		}
 	}
+
 	all := Odd{}
 	for n := range books {
 		b := &books[n]
@@ -43,6 +45,7 @@ func Compare(books []Book) (odd Odd, consistent int) {
 			s.addServers(b, i, responded)
 		}
 	}
+
 	allBooks := uint64(1)<<len(books) - 1
 	for key, s := range all {
 		if s.books == allBooks && len(s.servers) == 1 {
@@ -61,13 +64,19 @@ func (s *keyState) addServers(b *Book, i int, responded map[string]bool) {
 			s.servers = append(s.servers, name)
 		}
 	}
+
 	if !b.clustered {
 		for _, n := range b.Nodes {
 			add(n)
 		}
 		return
 	}
-	if name := b.ownerAt(i); name != "" && (slices.Contains(b.Nodes, name) || !responded[name]) {
+
+	name := b.ownerAt(i)
+	if name == "" {
+		return
+	}
+	if slices.Contains(b.Nodes, name) || !responded[name] {
 		add(name)
 	}
 }
@@ -97,6 +106,7 @@ type Place struct {
 // each book.
 func Judge(books []Book, odd Odd, consistent int, marks [][]Mark) Judgement {
 	j := Judgement{Targets: consistent}
+
 	byURL := map[string][]oddTarget{}
 	seen := map[owner.Key]bool{}
 	for _, list := range marks {
@@ -108,6 +118,7 @@ func Judge(books []Book, odd Odd, consistent int, marks [][]Mark) Judgement {
 			}
 		}
 	}
+
 	for url, list := range byURL {
 		slices.SortFunc(list, func(a, b oddTarget) int { return cmp.Compare(a.Key, b.Key) })
 		p, targets := checkPlace(books, list)
@@ -118,6 +129,8 @@ func Judge(books []Book, odd Odd, consistent int, marks [][]Mark) Judgement {
 		j.Places = append(j.Places, p)
 	}
 	slices.SortFunc(j.Places, func(a, b Place) int { return cmp.Compare(a.URL, b.URL) })
+
+	// A key without a Mark has no known URL, so it is only counted.
 	for key, s := range odd {
 		if seen[key] {
 			continue
@@ -147,6 +160,7 @@ func (o *oddTarget) isPartial(books []Book) bool { return o.books != uint64(1)<<
 // the largest number of its targets on any one node.
 func checkPlace(books []Book, list []oddTarget) (p Place, targets int) {
 	p.Labels, p.Values = findDifferingLabels(books, list)
+
 	type count struct {
 		servings int
 		byBook   [MaxBooks]int
@@ -160,6 +174,7 @@ func checkPlace(books []Book, list []oddTarget) (p Place, targets int) {
 			c = &count{}
 			counts[id] = c
 		}
+
 		c.servings += len(o.servers)
 		for n := range books {
 			if o.books&(1<<n) != 0 {
@@ -168,15 +183,18 @@ func checkPlace(books []Book, list []oddTarget) (p Place, targets int) {
 		}
 		p.Servers = append(p.Servers, o.servers...)
 	}
+
 	for _, c := range counts {
 		want := slices.Max(c.byBook[:])
 		targets += want
 		p.Unowned += max(want-c.servings, 0)
 		p.Multiple += min(max(c.servings-want, 0), want)
 	}
+
 	slices.Sort(p.Servers)
 	p.Servers = slices.Compact(p.Servers)
-	p.missingOn, p.unclusteredOn = findNodesMissingTargets(books, list), findUnclusteredNodes(books)
+	p.missingOn = findNodesMissingTargets(books, list)
+	p.unclusteredOn = findUnclusteredNodes(books)
 	return p, targets
 }
 
@@ -186,6 +204,7 @@ func (o *oddTarget) groupingKey(without []string, partial bool) string {
 	if !partial || len(without) == 0 {
 		return string(AppendKeys(nil, []owner.Key{o.Key}))
 	}
+
 	b := labels.NewBuilder(o.Labels)
 	b.Del(without...)
 	return b.Labels().String()
@@ -206,6 +225,7 @@ func findDifferingLabels(books []Book, list []oddTarget) (names []string, values
 	if len(own) < 2 {
 		return nil, nil
 	}
+
 	for _, name := range listLabelNames(own) {
 		byBook := map[int][]string{}
 		for n, sets := range own {
@@ -214,6 +234,7 @@ func findDifferingLabels(books []Book, list []oddTarget) (names []string, values
 		if !hasDifferentLists(byBook) {
 			continue
 		}
+
 		names = append(names, name)
 		if values == nil {
 			values = map[string][]string{}
@@ -235,12 +256,7 @@ func listLabelNames(sets map[int][]labels.Labels) []string {
 			l.Range(func(l labels.Label) { seen[l.Name] = true })
 		}
 	}
-	names := make([]string, 0, len(seen))
-	for name := range seen {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
+	return slices.Sorted(maps.Keys(seen))
 }
 
 // listLabelValues returns the values of a label, sorted.
@@ -270,12 +286,13 @@ func hasDifferentLists(lists map[int][]string) bool {
 // that are common to all nodes.
 func findNodesMissingTargets(books []Book, list []oddTarget) (nodes []string) {
 	for n := range books {
-		misses, hasExtra := false, false
+		var misses, hasExtra bool
 		for i := range list {
 			o := &list[i]
 			hasKey := o.books&(1<<n) != 0
+			isExtra := hasKey && o.isPartial(books)
 			misses = misses || !hasKey
-			hasExtra = hasExtra || hasKey && o.isPartial(books)
+			hasExtra = hasExtra || isExtra
 		}
 		if misses && !hasExtra {
 			nodes = append(nodes, books[n].Nodes...)

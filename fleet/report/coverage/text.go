@@ -2,6 +2,7 @@ package coverage
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -15,7 +16,8 @@ import (
 func (p *Place) Text(isVolatile bool) string {
 	switch {
 	case len(p.unclusteredOn) > 0:
-		return fmt.Sprintf("%s %s all targets of this component, which other nodes share out: give it the same clustering block on every node",
+		return fmt.Sprintf("%s %s all targets of this component, which other nodes share out: "+
+			"give it the same clustering block on every node",
 			words.List(p.unclusteredOn), words.Verb(len(p.unclusteredOn), "scrapes", "scrape"))
 	case len(p.Labels) > 0 && isVolatile:
 		return fmt.Sprintf("%s has a fresh value each time: %s; %s", describeLabel(p.Labels[0]), p.describeEffect(),
@@ -24,7 +26,8 @@ func (p *Place) Text(isVolatile bool) string {
 		return fmt.Sprintf("%s differs: %s; %s; this is expected while a change is rolled out; if it lasts, %s",
 			describeLabel(p.Labels[0]), formatValues(p.Values), p.describeEffect(), suggestFix(p.Labels))
 	case len(p.Labels) > 0:
-		return fmt.Sprintf("%s differs: %s; %s; if a change is being rolled out, this ends when the last node has it; otherwise %s",
+		return fmt.Sprintf("%s differs: %s; %s; "+
+			"if a change is being rolled out, this ends when the last node has it; otherwise %s",
 			describeLabel(p.Labels[0]), formatValues(p.Values), p.describeEffect(), suggestFix(p.Labels))
 	case len(p.missingOn) > 0:
 		return fmt.Sprintf("%s %s not find it: %s; compare the discovered targets of these nodes", words.List(p.missingOn),
@@ -43,12 +46,9 @@ func describeLabel(label string) string {
 
 // formatValues lists the values by node, for the first few nodes.
 func formatValues(values map[string][]string) string {
-	nodes := make([]string, 0, len(values))
-	for node := range values {
-		nodes = append(nodes, node)
-	}
-	slices.Sort(nodes)
 	const maxListed = 4
+	nodes := slices.Sorted(maps.Keys(values))
+
 	var parts []string
 	for _, node := range nodes[:min(len(nodes), maxListed)] {
 		parts = append(parts, fmt.Sprintf("%q on node %s", strings.Join(values[node], ", "), node))
@@ -61,13 +61,15 @@ func formatValues(values map[string][]string) string {
 
 // hasAgreedOwner reports whether the nodes agree on one owner although their labels differ.
 func (p *Place) hasAgreedOwner() bool {
-	return p.ByURL && p.Unowned+p.Multiple == 0 && len(p.Servers) > 0 && !slices.ContainsFunc(p.Labels, isParameter)
+	isScrapedOnce := p.Unowned+p.Multiple == 0 && len(p.Servers) > 0
+	return p.ByURL && isScrapedOnce && !slices.ContainsFunc(p.Labels, isParameter)
 }
 
 // describeEffect describes the effect of labels that differ between nodes.
 func (p *Place) describeEffect() string {
 	if p.hasAgreedOwner() {
-		return fmt.Sprintf("%s %s it in every interval, but its series change when it moves", words.List(p.Servers), words.Verb(len(p.Servers), "scrapes", "scrape"))
+		return fmt.Sprintf("%s %s it in every interval, but its series change when it moves",
+			words.List(p.Servers), words.Verb(len(p.Servers), "scrapes", "scrape"))
 	}
 	return "each node takes it for a target of its own, and " + p.describeServers()
 }
@@ -78,7 +80,8 @@ func (p *Place) describeServers() string {
 	case len(p.Servers) == 0:
 		return "nobody scrapes it"
 	case p.Multiple > 0:
-		return fmt.Sprintf("%s %s it, more than once in all", words.List(p.Servers), words.Verb(len(p.Servers), "scrapes", "scrape"))
+		return fmt.Sprintf("%s %s it, more than once in all",
+			words.List(p.Servers), words.Verb(len(p.Servers), "scrapes", "scrape"))
 	case p.Unowned > 0:
 		return fmt.Sprintf("some of its series are scraped by no node, the others by %s", words.List(p.Servers))
 	}
@@ -95,7 +98,8 @@ func suggestFix(labels []string) string {
 	if len(labels) > 1 {
 		others = fmt.Sprintf(" (%s, too)", words.List(labels[1:]))
 	}
-	return "remove node-specific values, such as constants.hostname or sys.env, from the rule or the target that sets it" + others
+	return "remove node-specific values, such as constants.hostname or sys.env, " +
+		"from the rule or the target that sets it" + others
 }
 
 // suggestFixForVolatile describes what to do about a label that always has a new value.

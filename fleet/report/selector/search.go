@@ -9,12 +9,14 @@ import (
 // ParseSearch returns the predicate for a search, which is a selector or a list of words. It
 // returns nil for an empty or invalid search.
 func ParseSearch(text string) func(labels.Labels) bool {
-	if text = strings.TrimSpace(text); text == "" {
+	text = strings.TrimSpace(text)
+	if text == "" {
 		return nil
 	}
 	if !Like(text) {
 		return func(set labels.Labels) bool { return Mentions(set, text) }
 	}
+
 	list, err := Parse(text)
 	if err != nil || len(list) == 0 {
 		return nil

@@ -57,6 +57,7 @@ func Like(text string) bool {
 	if strings.HasPrefix(text, "{") {
 		return true
 	}
+
 	name, rest, err := parseName(text)
 	if err != nil || name == "" {
 		return false
@@ -87,12 +88,14 @@ func parse(rest string) (list Selector, err error) {
 		}
 		rest = strings.TrimSpace(inner)
 	}
+
 	for rest != "" {
 		m, after, err := parseMatcher(rest)
 		if err != nil {
 			return nil, err
 		}
 		list = append(list, m)
+
 		if rest, err = parseSeparator(after); err != nil {
 			return nil, err
 		}
@@ -107,11 +110,13 @@ func parseSeparator(text string) (rest string, err error) {
 	if rest, ok := strings.CutPrefix(trimmed, ","); ok {
 		return strings.TrimSpace(rest), nil
 	}
+
 	for _, word := range []string{"&&", "and ", "AND "} {
 		if rest, ok := strings.CutPrefix(trimmed, word); ok && strings.TrimSpace(rest) != "" {
 			return strings.TrimSpace(rest), nil
 		}
 	}
+
 	if trimmed != "" && trimmed == text {
 		return "", fmt.Errorf("there is no comma before %s", text)
 	}
@@ -124,6 +129,7 @@ func parseMatcher(text string) (m *labels.Matcher, rest string, err error) {
 	if err != nil {
 		return nil, "", err
 	}
+
 	kind, afterOperator, ok := parseOperator(after)
 	switch {
 	case !ok && strings.HasPrefix(strings.TrimSpace(after), "!"):
@@ -133,6 +139,7 @@ func parseMatcher(text string) (m *labels.Matcher, rest string, err error) {
 	case name == "":
 		return nil, "", fmt.Errorf("%q does not begin with the name of a label", text)
 	}
+
 	value, rest, err := parseValue(afterOperator, kind)
 	if err != nil {
 		return nil, "", fmt.Errorf("condition on %s: %w", name, err)
@@ -148,6 +155,7 @@ func parseName(text string) (name, rest string, err error) {
 	if first, _ := utf8.DecodeRuneInString(text); toASCIIQuote(first) != 0 {
 		return parseQuoted(text)
 	}
+
 	end := strings.IndexFunc(text, func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_.-/:", r)
 	})
@@ -174,22 +182,33 @@ func parseValue(text string, kind labels.MatchType) (value, rest string, err err
 	if first, _ := utf8.DecodeRuneInString(text); toASCIIQuote(first) != 0 {
 		return parseQuoted(text)
 	}
+
 	end := strings.IndexAny(text, ", ")
 	if end < 0 {
 		end = len(text)
 	}
 	value, rest = text[:end], text[end:]
+
 	exact := kind == labels.MatchEqual || kind == labels.MatchNotEqual
 	switch {
-	case strings.ContainsFunc(value, func(r rune) bool { return toASCIIQuote(r) != 0 }),
-		strings.ContainsAny(value[:min(1, len(value))], "=!~"), strings.HasSuffix(value, ";"), strings.Contains(value, "&&"):
+	case needsQuotes(value):
 		return "", "", fmt.Errorf(`value %s needs quotes around it: "…"`, value)
 	case strings.ContainsAny(value, "‐‑‒–—−"):
-		return "", "", fmt.Errorf(`value %s has a dash that is not the plain one, -: type that, or put the value in quotes`, value)
+		return "", "", fmt.Errorf(
+			`value %s has a dash that is not the plain one, -: type that, or put the value in quotes`, value)
 	case exact && strings.ContainsAny(value, "*|{}"):
-		return "", "", fmt.Errorf(`value %s looks like a pattern: write =~ for one, such as =~"a.*|b", or put it in quotes`, value)
+		return "", "", fmt.Errorf(
+			`value %s looks like a pattern: write =~ for one, such as =~"a.*|b", or put it in quotes`, value)
 	}
 	return value, rest, nil
+}
+
+// needsQuotes reports whether an unquoted value contains a quote or part of the selector's syntax.
+func needsQuotes(value string) bool {
+	hasQuote := strings.ContainsFunc(value, func(r rune) bool { return toASCIIQuote(r) != 0 })
+	startsWithOperator := strings.ContainsAny(value[:min(1, len(value))], "=!~")
+	hasSeparator := strings.HasSuffix(value, ";") || strings.Contains(value, "&&")
+	return hasQuote || startsWithOperator || hasSeparator
 }
 
 // Kinds of quotes. The opening and closing quotes must be of the same kind.
@@ -218,12 +237,14 @@ func parseQuoted(text string) (value, rest string, err error) {
 		return "", "", fmt.Errorf("value %s has no closing quote", text)
 	}
 	inner, rest := text[size:end], text[after:]
+
 	switch toASCIIQuote(first) {
 	case '`':
 		return inner, rest, nil
 	case '\'':
 		inner = strings.ReplaceAll(inner, `\'`, `'`)
 	}
+
 	// Escape the double quotes, at which strconv.Unquote would end the string.
 	plain := strings.ReplaceAll(strings.ReplaceAll(inner, `\"`, `"`), `"`, `\"`)
 	if value, err = strconv.Unquote(`"` + plain + `"`); err != nil {

@@ -19,6 +19,7 @@ func List(names []string) string {
 	case n > 5:
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:4], ", "), n-4)
 	}
+
 	last := len(names) - 1
 	return strings.Join(names[:last], ", ") + " and " + names[last]
 }

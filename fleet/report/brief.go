@@ -1,0 +1,49 @@
+package report
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/fleet/owner"
+)
+
+// A brief holds the hashes of a node's targets, View and configuration. Peers poll it periodically
+// to detect differences.
+type brief struct {
+	Digests []Digest `json:"digests"`
+	View    string   `json:"view"`   // hash of the current and announced ownership
+	Config  string   `json:"config"` // hash of the configuration
+
+	Overview   *overview `json:"overview,omitempty"` // nil: the node runs an older build
+	HasOutages bool      `json:"has_outages,omitempty"`
+}
+
+// A briefExchange builds this node's brief and collects the briefs of its peers. Only Run collects.
+type briefExchange struct {
+	cfg     *Config
+	poller  *poller
+	local   *localTargets
+	outages *outageTracker
+
+	overview   *cell.Cell[overview] // from the last collection
+	cache      briefCache           // belongs to Run
+	peersAreUp atomic.Bool          // the last briefs have ruled out failing targets
+}
+
+// buildBrief returns this node's brief.
+func (e *briefExchange) buildBrief() brief {
+	b := brief{
+		View:       hashView(e.cfg.View.Load(), e.cfg.Now()),
+		Overview:   new(e.overview.Load()),
+		HasOutages: !e.outages.isEmpty(),
+		Digests:    e.local.listDigests(),
+	}
+	if e.cfg.ConfigHash != nil {
+		b.Config = e.cfg.ConfigHash()
+	}
+	return b
+}
+
+// hashView returns the value of brief.View.
+func hashView(view owner.View, now time.Time) string { return formatHash(view.Digest(now)) }

@@ -1,0 +1,66 @@
+package report
+
+import "time"
+
+// localTargets caches this node's targets in the forms that reports and peers need. Loading the
+// summary or the inventory also updates the outages. It is safe for concurrent use.
+type localTargets struct {
+	cfg     *Config
+	outages *outageTracker
+
+	summary         cachedValue[inventory] // see summary.go
+	inventory       cachedValue[inventory]
+	latestInventory cachedValue[inventory] // see loadLatestSet
+	paired          cachedValue[pairIndex] // see pairs.go
+}
+
+// loadInventory returns this node's targets, at most a second old unless there are very many.
+func (l *localTargets) loadInventory() inventory {
+	now := l.cfg.Now()
+	return l.inventory.getThrottled(now, cacheTTL, func() inventory {
+		before, _ := l.inventory.peek(now)
+		inv := l.buildInventory().withChangeTimes(before, now)
+		inv.load = l.measureLoad(inv.allTargets)
+		return inv
+	})
+}
+
+// buildInventory returns this node's targets, bypassing the cache.
+func (l *localTargets) buildInventory() inventory {
+	if l.cfg.Targets == nil {
+		return inventory{}
+	}
+	return newInventory(l.cfg.Targets())
+}
+
+// latestSetTTL is how long the targets are cached for Books and Marks, which all nodes may request
+// at the same time.
+const latestSetTTL = 50 * time.Millisecond
+
+// loadLatestSet returns the current targets of a component. The regular inventory can be a second
+// old, which is too stale to explain a difference in the latest census.
+func (l *localTargets) loadLatestSet(component string) *targetSet {
+	return l.latestInventory.get(l.cfg.Now(), latestSetTTL, l.buildInventory).findSet(component)
+}
+
+// listDigests returns the digests of the components that have targets.
+func (l *localTargets) listDigests() []Digest {
+	if l.cfg.Census == nil {
+		return l.markPartial(l.loadSummary().digests())
+	}
+
+	var digests []Digest
+	for _, c := range l.cfg.Census() {
+		if c.Count > 0 {
+			digests = append(digests, censusDigest(c))
+		}
+	}
+	return l.markPartial(digests)
+}
+
+// expire frees the inventories that have not been used recently, and reports whether the regular one
+// was among them.
+func (l *localTargets) expire(now time.Time) bool {
+	l.latestInventory.expire(now)
+	return l.inventory.expire(now)
+}

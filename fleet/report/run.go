@@ -1,0 +1,105 @@
+package report
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+)
+
+// Run periodically checks whether each target has one owner and whether all nodes run the same
+// configuration, and records cluster events. It returns when ctx is done.
+func (r *Reporter) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	wg.Go(func() { r.runRefreshLoop(ctx) })
+	wg.Go(func() { r.outageExchange.shareOutages(ctx, r.scanTargets) })
+	wg.Go(func() { r.logs.followPeerLogs(ctx) })
+	defer wg.Wait()
+
+	check := newChecker(&r.cfg, r.poller, r.local, r.briefs)
+	var nextCheck time.Time
+	for ctx.Err() == nil {
+		view, changed := r.cfg.View.Get()
+		nextChange := r.updateTimeline(view)
+
+		if !time.Now().Before(nextCheck) {
+			r.sampleLosses()
+			result, delay := check.checkFleet(ctx)
+			r.lastCheck.Set(result)
+			nextCheck = time.Now().Add(delay)
+		}
+
+		// An announced change takes effect without a new View, so it needs a timer.
+		wait := time.Until(nextCheck)
+		if !nextChange.IsZero() {
+			wait = min(wait, nextChange.Sub(r.cfg.Now())+time.Millisecond)
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+			check.viewChangedAt = time.Now()
+		case <-time.After(wait):
+		}
+	}
+}
+
+// runRefreshLoop polls the nodes whenever Problems has returned a stale result, until ctx is done.
+func (r *Reporter) runRefreshLoop(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.refresh:
+			r.Fleet(ctx)
+		}
+	}
+}
+
+// scanTargets frees the unused lists of targets, and updates this node's outages.
+func (r *Reporter) scanTargets() {
+	r.dropInventories(r.cfg.Now())
+	r.local.loadSummary()
+}
+
+// dropInventories frees the complete lists of targets that have not been used recently.
+func (r *Reporter) dropInventories(now time.Time) {
+	r.table.expire(now)
+	isInventoryDropped := r.local.expire(now)
+	if isInventoryDropped {
+		r.table.dropLists()
+	}
+}
+
+// sampleLosses samples this node's loss counters if that is due, and records skipped scrapes.
+func (r *Reporter) sampleLosses() {
+	if r.cfg.Describe == nil {
+		return
+	}
+
+	n, since := r.losses.sampleCounters(r.cfg.Now(), r.cfg.Describe)
+	if n > 0 {
+		r.recordSkippedScrapes(n, since)
+	}
+}
+
+// updateTimeline records new cluster events. It returns the effective time of the next announced
+// change, or zero if there is none.
+func (r *Reporter) updateTimeline(view owner.View) (nextChange time.Time) {
+	peers := r.poller.listPeers()
+	now := r.cfg.Now()
+	r.timeline.update(r.cfg.Self, peers, view, now, func() []owner.Spot { return r.local.locateShared(view, now) })
+
+	isEarlier := func(t time.Time) bool { return nextChange.IsZero() || t.Before(nextChange) }
+	for i := range peers {
+		for _, t := range []time.Time{peers[i].From, peers[i].Until} {
+			if t.After(now) && isEarlier(t) {
+				nextChange = t
+			}
+		}
+	}
+	if next := view.Dates(now, now.Add(time.Minute)); len(next) > 0 && isEarlier(next[0]) {
+		nextChange = next[0]
+	}
+	return nextChange
+}
