@@ -8,6 +8,10 @@
 //	token ├──── run ────┼ heavy target ┼── run ──┤ token
 //	                    ▲ a loan here moves the first run, and no other
 //
+// A loan is a token that a node holds in addition to its own, between two effective times, so that
+// load can move in small amounts. This package only computes plans. Package advice polls the nodes
+// for their loads, and has the holders announce the loans.
+//
 // Load has two dimensions: series in memory, and samples per second. The limit on series is
 // stricter, because a node that runs out of memory is killed. Logs and profiles have neither, so
 // they count as the metrics that would use the same memory and CPU time: see Others.
@@ -70,7 +74,8 @@ const (
 func Others(memory, cpu float64) Load { return Load{memory / seriesMemory, cpu / sampleCPU} }
 
 // Plus returns the sum of two loads.
-func (l Load) Plus(o Load) Load  { return Load{l[0] + o[0], l[1] + o[1]} }
+func (l Load) Plus(o Load) Load { return Load{l[0] + o[0], l[1] + o[1]} }
+
 func (l Load) minus(o Load) Load { return Load{l[0] - o[0], l[1] - o[1]} }
 
 // ratioTo returns l as a multiple of a fair share, in the dimension where that is greater.
@@ -153,18 +158,28 @@ func planGroup(nodes []Node) Advice {
 	if len(nodes) <= 1 || advice.Worst <= Trigger {
 		return advice
 	}
+
 	advice.Busy = p.listBusyNodes()
 	before := p.excessLoad()
+
 	p.assignHeavyTargets()
 	p.shedLoad()
-	if p.moveHeavyTargets(0.1); p.moved == 0 {
+
+	p.moveHeavyTargets(0.1)
+	if p.moved == 0 {
 		p.moveHeavyTargets(0.02) // the destination can shed only to the donor, once the heavy target has left it
 	}
-	after := p.findBusiest(func(n *node) Load { return n.load })
+
+	// The moves must be worth their cost, for the whole cluster or for its busiest node.
+	busiest := p.findBusiest(func(n *node) Load { return n.load })
+	after := busiest.load.ratioTo(busiest.fair)
 	fraction := float64(p.moved) / float64(p.targets)
-	relieves := before-p.excessLoad() >= minBenefit*fraction || advice.Worst-after.load.ratioTo(after.fair) >= fraction/2
-	if p.moved > 0 && relieves {
-		advice.After, advice.Moves = after.load.ratioTo(after.fair), p.moves
+	reducesExcess := before-p.excessLoad() >= minBenefit*fraction
+	relievesBusiest := advice.Worst-after >= fraction/2
+	isWorthwhile := reducesExcess || relievesBusiest
+	if p.moved > 0 && isWorthwhile {
+		advice.After = after
+		advice.Moves = p.moves
 	}
 	return advice
 }
@@ -174,7 +189,8 @@ func (p *plan) newAdvice() Advice {
 	advice := Advice{Giants: p.giants, Loads: p.loads, Full: p.listFullNodes()}
 	if len(p.nodes) > 0 {
 		busiest := p.findBusiest(func(n *node) Load { return n.load })
-		advice.Busiest, advice.Worst = busiest.Name, busiest.load.ratioTo(busiest.fair)
+		advice.Busiest = busiest.Name
+		advice.Worst = busiest.load.ratioTo(busiest.fair)
 		advice.After = advice.Worst
 	}
 	return advice
@@ -218,7 +234,8 @@ type arc struct {
 // sumRuns returns the totals of a.runs[a.first:end].
 func (a *arc) sumRuns(end int) (load Load, targets int) {
 	for _, r := range a.runs[a.first:end] {
-		load, targets = load.Plus(r.Load), targets+r.Targets
+		load = load.Plus(r.Load)
+		targets += r.Targets
 	}
 	return load, targets
 }
@@ -226,22 +243,27 @@ func (a *arc) sumRuns(end int) (load Load, targets int) {
 // newPlan returns a plan without moves.
 func newPlan(nodes []Node) *plan {
 	p := &plan{}
-	total, capacity, greatest := Load{}, 0.0, 0.0
+	var total Load
+	var capacity, greatest float64
 	for i := range nodes {
 		n := &node{Node: &nodes[i]}
 		for _, a := range n.Arcs {
 			n.arcs = append(n.arcs, &arc{runs: slices.Clone(a.Runs), zone: a.Zone, held: a.Held, last: len(a.Runs)})
 			for _, r := range a.Runs {
-				total, p.targets = total.Plus(r.Load), p.targets+r.Targets
+				total = total.Plus(r.Load)
+				p.targets += r.Targets
 			}
 		}
 		capacity += cmp.Or(n.Capacity, 1)
 		greatest = max(greatest, cmp.Or(n.Capacity, 1))
 		p.nodes = append(p.nodes, n)
 	}
+
 	if len(nodes) == 0 {
 		return p
 	}
+
+	// The reported loads include the whole load of Giants, so they are computed before the capping.
 	for _, n := range p.nodes {
 		load := Load{}
 		for _, a := range n.arcs {
@@ -250,24 +272,35 @@ func newPlan(nodes []Node) *plan {
 		}
 		p.loads = append(p.loads, Share{n.Name, load.ratioTo(fairShare(total, cmp.Or(n.Capacity, 1)/capacity))})
 	}
+
 	total = p.capGiants(total, greatest/capacity)
 	mean := fairShare(total, 1/float64(len(nodes)))
+
 	for _, n := range p.nodes {
 		n.fair = fairShare(total, cmp.Or(n.Capacity, 1)/capacity)
+		n.measureArcs(mean)
 		for _, a := range n.arcs {
-			for i, r := range a.runs {
-				n.load = n.load.Plus(r.Load)
-				if r.Targets == 1 && r.Load.ratioTo(mean) > heavyThreshold {
-					a.heavy = append(a.heavy, &heavyTarget{arc: a, run: i, load: r.Load, owner: n, dest: n})
-				}
-			}
 			p.heavy = append(p.heavy, a.heavy...)
 		}
+
 		n.projected = n.load
 		p.worst = max(p.worst, n.load.ratioTo(n.fair))
 		n.reduceShareIfFull()
 	}
 	return p
+}
+
+// measureArcs adds up the load of n, and finds the heavy targets of its arcs. mean is the fair share
+// of an average node.
+func (n *node) measureArcs(mean Load) {
+	for _, a := range n.arcs {
+		for i, r := range a.runs {
+			n.load = n.load.Plus(r.Load)
+			if r.Targets == 1 && r.Load.ratioTo(mean) > heavyThreshold {
+				a.heavy = append(a.heavy, &heavyTarget{arc: a, run: i, load: r.Load, owner: n, dest: n})
+			}
+		}
+	}
 }
 
 // fairShare returns a fraction of the total load, with the tolerance for samples applied.
@@ -279,7 +312,8 @@ func fairShare(total Load, fraction float64) Load {
 // the total. So the remaining load is balanced among the other nodes. It returns the new total.
 func (p *plan) capGiants(total Load, fraction float64) Load {
 	for range 20 { // capping reduces the total, and so the shares
-		fair, capped := fairShare(total, fraction), false
+		fair := fairShare(total, fraction)
+		capped := false
 		for _, n := range p.nodes {
 			for _, a := range n.arcs {
 				for i := range a.runs {
@@ -287,12 +321,16 @@ func (p *plan) capGiants(total Load, fraction float64) Load {
 					if r.Targets != 1 || r.Load.ratioTo(fair) <= 1.001 {
 						continue
 					}
+
 					p.recordGiant(n.Name, *r, r.Load.ratioTo(fair))
 					limited := Load{min(r.Load[0], fair[0]), min(r.Load[1], fair[1])}
-					total, r.Load, capped = total.minus(r.Load.minus(limited)), limited, true
+					total = total.minus(r.Load.minus(limited))
+					r.Load = limited
+					capped = true
 				}
 			}
 		}
+
 		if !capped {
 			break
 		}
@@ -309,7 +347,9 @@ func (p *plan) recordGiant(name string, r Run, share float64) {
 
 // findBusiest returns the node with the greatest load, as a multiple of its share.
 func (p *plan) findBusiest(load func(*node) Load) *node {
-	return slices.MaxFunc(p.nodes, func(a, b *node) int { return cmp.Compare(load(a).ratioTo(a.fair), load(b).ratioTo(b.fair)) })
+	return slices.MaxFunc(p.nodes, func(a, b *node) int {
+		return cmp.Compare(load(a).ratioTo(a.fair), load(b).ratioTo(b.fair))
+	})
 }
 
 // listBusyNodes returns the names of the nodes above shedAbove, the busiest first.
@@ -338,15 +378,28 @@ func (p *plan) moveRuns(from *node, a *arc, end int, to *node) {
 		switch {
 		case r.run < a.first || r.run >= end:
 		case r.isMovePending(): // projected already counts it at its destination
-			from.projected, to.projected = from.projected.Plus(r.load), to.projected.minus(r.load)
+			from.projected = from.projected.Plus(r.load)
+			to.projected = to.projected.minus(r.load)
 			r.owner = to
 		default:
-			r.owner, r.dest = to, to
+			r.owner = to
+			r.dest = to
 		}
 	}
-	p.moves = append(p.moves, Move{At: a.runs[end-1].End, From: from.Name, To: to.Name, Targets: targets, Load: load, Zone: a.zone})
+
+	p.moves = append(p.moves, Move{
+		At:      a.runs[end-1].End,
+		From:    from.Name,
+		To:      to.Name,
+		Targets: targets,
+		Load:    load,
+		Zone:    a.zone,
+	})
 	p.moved += targets
 	a.first = end
-	from.load, to.load = from.load.minus(load), to.load.Plus(load)
-	from.projected, to.projected = from.projected.minus(load), to.projected.Plus(load)
+
+	from.load = from.load.minus(load)
+	from.projected = from.projected.minus(load)
+	to.load = to.load.Plus(load)
+	to.projected = to.projected.Plus(load)
 }

@@ -16,36 +16,51 @@ type Death struct {
 
 // Deaths returns the load of each node at t, as a multiple of its fair share, and the effect of
 // each node's failure. names lists all nodes, and capacities has their Node.Capacity.
-func Deaths(view owner.View, t time.Time, costs []Cost, names []string, capacities map[string]float64) ([]Share, []Death) {
-	index, total, capacity := map[string]int{}, Load{}, 0.0
+func Deaths(
+	view owner.View, t time.Time, costs []Cost, names []string, capacities map[string]float64,
+) ([]Share, []Death) {
+	index := map[string]int{}
+	capacity := 0.0
 	for i, name := range names {
 		index[name] = i
 		capacity += cmp.Or(capacities[name], 1)
 	}
-	loads, inherited := make([]Load, len(names)), make([][]Load, len(names)) // inherited[a][b] is the load that b gets if a dies
+
+	var total Load
+	loads := make([]Load, len(names))
+	inherited := make([][]Load, len(names)) // inherited[a][b] is the load that b gets if a dies
 	for i := range inherited {
 		inherited[i] = make([]Load, len(names))
 	}
+
 	for _, c := range costs {
 		m, ok := view.OwnerOf(c.spot(), t)
 		from, known := index[m.Name]
 		if !ok || !known {
 			continue
 		}
-		total, loads[from] = total.Plus(c.Load), loads[from].Plus(c.Load)
+
+		total = total.Plus(c.Load)
+		loads[from] = loads[from].Plus(c.Load)
 		if successor, ok := view.HeirOf(c.spot(), t); ok {
 			to := index[successor.Name]
 			inherited[from][to] = inherited[from][to].Plus(c.Load)
 		}
 	}
-	shares, deaths := make([]Share, len(names)), make([]Death, len(names))
+
+	shares := make([]Share, len(names))
+	deaths := make([]Death, len(names))
 	for i, name := range names {
 		own := cmp.Or(capacities[name], 1)
-		shares[i], deaths[i].Node = Share{name, loads[i].ratioTo(fairShare(total, own/capacity))}, name
+		shares[i] = Share{name, loads[i].ratioTo(fairShare(total, own/capacity))}
+
+		deaths[i].Node = name
 		for j, survivor := range names {
 			fair := fairShare(total, cmp.Or(capacities[survivor], 1)/(capacity-own))
-			if load := loads[j].Plus(inherited[i][j]).ratioTo(fair); j != i && load >= deaths[i].Load {
-				deaths[i].Busiest, deaths[i].Load = survivor, load
+			load := loads[j].Plus(inherited[i][j]).ratioTo(fair)
+			if j != i && load >= deaths[i].Load {
+				deaths[i].Busiest = survivor
+				deaths[i].Load = load
 			}
 		}
 	}

@@ -29,26 +29,35 @@ func (p *plan) assignHeavyTargets() {
 	for _, r := range p.heavy {
 		r.owner.heavy = r.owner.heavy.Plus(r.load)
 	}
+
 	for range 4 * len(p.heavy) {
 		worst := p.pickDonor(func(n *node) Load { return n.heavy })
 		if worst == nil {
 			break
 		}
+
 		r, to, back := p.findBestSwap(worst, worst.heavy.ratioTo(worst.fair)-0.002)
 		if r == nil {
 			worst.exhausted = true
 			continue
 		}
-		if r.setDestination(to); back != nil {
+
+		r.setDestination(to)
+		if back != nil {
 			back.setDestination(worst)
 		}
 	}
+
+	// shedLoad picks its donors by another load, so it starts afresh.
 	for _, n := range p.nodes {
-		n.shedding, n.exhausted = false, false
+		n.shedding = false
+		n.exhausted = false
 	}
+
 	for _, r := range p.heavy {
 		if r.isMovePending() {
-			r.owner.projected, r.dest.projected = r.owner.projected.minus(r.load), r.dest.projected.Plus(r.load)
+			r.owner.projected = r.owner.projected.minus(r.load)
+			r.dest.projected = r.dest.projected.Plus(r.load)
 			r.arc.last = min(r.arc.last, r.run)
 		}
 	}
@@ -56,7 +65,8 @@ func (p *plan) assignHeavyTargets() {
 
 // setDestination changes the destination, and updates the heavy load of both nodes.
 func (t *heavyTarget) setDestination(to *node) {
-	t.dest.heavy, to.heavy = t.dest.heavy.minus(t.load), to.heavy.Plus(t.load)
+	t.dest.heavy = t.dest.heavy.minus(t.load)
+	to.heavy = to.heavy.Plus(t.load)
 	t.dest = to
 }
 
@@ -68,25 +78,35 @@ func (p *plan) findBestSwap(from *node, limit float64) (best *heavyTarget, to *n
 		if r.dest != from || !r.isMovable() {
 			continue
 		}
+
 		rest := from.heavy.minus(r.load)
 		for _, n := range p.nodes {
 			if n == from || n.full {
 				continue
 			}
 			if over := max(rest.ratioTo(from.fair), n.heavy.Plus(r.load).ratioTo(n.fair)); over < limit {
-				best, to, back, limit = r, n, nil, over
+				best, to = r, n
+				back = nil
+				limit = over
 			}
 		}
+
 		if len(p.heavy) > maxSwapCandidates {
 			continue
 		}
 		for _, o := range p.heavy {
-			if o.dest == from || o.dest.full || !o.isMovable() || o.load[0]+o.load[1] >= r.load[0]+r.load[1] {
+			isSmaller := o.load[0]+o.load[1] < r.load[0]+r.load[1]
+			canReceive := o.dest != from && !o.dest.full
+			if !isSmaller || !canReceive || !o.isMovable() {
 				continue
 			}
-			over := max(rest.Plus(o.load).ratioTo(from.fair), o.dest.heavy.Plus(r.load).minus(o.load).ratioTo(o.dest.fair))
+
+			destLoad := o.dest.heavy.Plus(r.load).minus(o.load)
+			over := max(rest.Plus(o.load).ratioTo(from.fair), destLoad.ratioTo(o.dest.fair))
 			if over < limit-0.01 { // one move is better than two
-				best, to, back, limit = r, o.dest, o, over
+				best, to = r, o.dest
+				back = o
+				limit = over
 			}
 		}
 	}
@@ -100,19 +120,23 @@ func (p *plan) moveHeavyTargets(margin float64) {
 	slices.SortStableFunc(p.heavy, func(a, b *heavyTarget) int {
 		return cmp.Compare(b.owner.load.ratioTo(b.owner.fair), a.owner.load.ratioTo(a.owner.fair))
 	})
+
 	for again := true; again; {
 		again = false
 		for _, r := range p.heavy {
 			if !r.isMovePending() || !r.isMovable() || p.remainingBudget() <= 0 {
 				continue
 			}
+
 			if p.canMove(r, nil, margin) {
 				p.moveRuns(r.owner, r.arc, r.run+1, r.dest)
 				again = true
 				continue
 			}
+
 			i := slices.IndexFunc(p.heavy, func(o *heavyTarget) bool {
-				return o.owner == r.dest && o.dest == r.owner && o.isMovable() && p.canMove(r, o, margin)
+				isOpposite := o.owner == r.dest && o.dest == r.owner
+				return isOpposite && o.isMovable() && p.canMove(r, o, margin)
 			})
 			if i >= 0 {
 				back := p.heavy[i]
@@ -127,13 +151,17 @@ func (p *plan) moveHeavyTargets(margin float64) {
 // canMove reports whether r can move now, in exchange for back unless that is nil.
 func (p *plan) canMove(r, back *heavyTarget, margin float64) bool {
 	load, targets := r.arc.sumRuns(r.run + 1)
-	returned, more := Load{}, 0
+	var returned Load
+	var more int
 	if back != nil {
 		returned, more = back.arc.sumRuns(back.run + 1)
 	}
+
 	before := r.owner.load.ratioTo(r.owner.fair)
 	limit := max(shedTo+0.015, min(before, p.worst)-margin)
-	return targets+more <= max(p.remainingBudget(), 2) &&
-		r.dest.load.Plus(load).minus(returned).ratioTo(r.dest.fair) <= limit &&
-		r.owner.load.minus(load).Plus(returned).ratioTo(r.owner.fair) <= max(limit, before)
+
+	isInBudget := targets+more <= max(p.remainingBudget(), 2)
+	destHasRoom := r.dest.load.Plus(load).minus(returned).ratioTo(r.dest.fair) <= limit
+	ownerHasRoom := r.owner.load.minus(load).Plus(returned).ratioTo(r.owner.fair) <= max(limit, before)
+	return isInBudget && destHasRoom && ownerHasRoom
 }

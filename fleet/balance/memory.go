@@ -13,7 +13,8 @@ const (
 
 // reduceShareIfFull lowers the fair share of a full node, to bring its memory use down to FullAt.
 func (n *node) reduceShareIfFull() {
-	if n.full = n.Memory > FullAt; n.full {
+	n.full = n.Memory > FullAt
+	if n.full {
 		n.fair[0] = max(min(n.fair[0], n.load[0]*FullAt/n.Memory), n.fair[0]*(1-maxShareReduction))
 	}
 }
@@ -38,24 +39,29 @@ type Room struct {
 // RoomOf computes whether the nodes have enough memory for their load. limits has their memory
 // limits in bytes. The result is zero unless the limit and usage of every node are known.
 func RoomOf(nodes []Node, limits []int64) Room {
-	total, used, series := 0.0, 0.0, 0.0
+	if len(nodes) == 0 {
+		return Room{}
+	}
+
+	var total, used, series float64
 	for i, n := range nodes {
 		if limits[i] <= 0 || n.Memory <= 0 {
 			return Room{}
 		}
-		total, used = total+float64(limits[i]), used+n.Memory*float64(limits[i])
+
+		total += float64(limits[i])
+		used += n.Memory * float64(limits[i])
 		for _, a := range n.Arcs {
 			for _, r := range a.Runs {
 				series += r.Load[0]
 			}
 		}
 	}
-	if len(nodes) == 0 {
-		return Room{}
-	}
+
 	nodesFull := used / (FullAt * total / float64(len(nodes)))
 	r := Room{Needed: int(min(math.Ceil(nodesFull), math.MaxInt32))}
-	if r.Missing = max(0, r.Needed-len(nodes)); r.Missing > 0 {
+	r.Missing = max(0, r.Needed-len(nodes))
+	if r.Missing > 0 {
 		r.Series = int(min(max(series*(1-float64(len(nodes))/nodesFull), 0), math.MaxInt64/2))
 	}
 	return r

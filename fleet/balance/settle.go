@@ -23,27 +23,35 @@ const maxPlans = 60
 // Settle simulates one plan per minute after a membership change at t, until a plan has no moves.
 // capacities has the Node.Capacity of each node.
 func Settle(view owner.View, t time.Time, costs []Cost, capacities map[string]float64) Outcome {
-	o, changed := Outcome{View: view}, t
+	o := Outcome{View: view}
+	changed := t
 	for {
 		nodes := Survey(o.View, t, changed, costs)
 		for i := range nodes {
 			nodes[i].Capacity = capacities[nodes[i].Name]
 		}
+
 		advice := Plan(nodes)
-		if o.Worst = advice.Worst; o.Plans == 0 {
+		o.Worst = advice.Worst
+		if o.Plans == 0 {
 			o.Before = o.Worst
 		}
 		if len(advice.Moves) == 0 || o.Plans == maxPlans {
 			return o
 		}
+
 		t = t.Add(time.Minute)
-		moved, loans := 0, o.View.Loans()
+		loans := o.View.Loans()
+		moved := 0
 		for _, m := range advice.Moves {
 			loans = slices.DeleteFunc(loans, func(l owner.Loan) bool { return l.Token() == m.Token() })
 			loans = append(loans, owner.Loan{At: m.At, Holder: m.To, From: t, Since: t, Zone: m.Zone})
 			moved += m.Targets
 		}
+
 		o.View = o.View.WithLoans(loans)
-		o.Plans, o.Moved, o.Most = o.Plans+1, o.Moved+moved, max(o.Most, moved)
+		o.Plans++
+		o.Moved += moved
+		o.Most = max(o.Most, moved)
 	}
 }

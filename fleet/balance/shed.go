@@ -32,6 +32,7 @@ func (p *plan) shedLoad() {
 		if from == nil {
 			return
 		}
+
 		if o := p.findBestMove(from); o.to != nil {
 			p.moveRuns(from, o.arc, o.end, o.to)
 		} else {
@@ -50,9 +51,11 @@ func (p *plan) pickDonor(load func(*node) Load) (from *node) {
 			threshold = shedTo
 		}
 		if over := load(n).ratioTo(n.fair); !n.exhausted && over > threshold && over > most {
-			from, most = n, over
+			from = n
+			most = over
 		}
 	}
+
 	if from != nil {
 		from.shedding = true
 	}
@@ -70,28 +73,38 @@ func (p *plan) findBestMove(from *node) (best candidateMove) {
 	recipients := p.listRecipients(from)
 	maxLoad := 2 * (from.projected.ratioTo(from.fair) - shedTo)
 	loanCost := 0.002 * float64(p.targets) / float64(len(p.nodes)) // the overhead of a loan, in moved targets
-	penalty, most := loadPenalty(from.projected, from.fair), 0.0
+	penalty := loadPenalty(from.projected, from.fair)
+	most := 0.0 // the gain of best
+
 	for _, a := range from.arcs {
 		if a.held {
 			continue
 		}
-		load, targets := Load{}, 0
+
+		var load Load
+		targets := 0
 		for i := a.first; i < a.last; i++ {
-			load, targets = load.Plus(a.runs[i].Load), targets+a.runs[i].Targets
-			if targets > p.remainingBudget() || targets > 1 && load.ratioTo(from.fair) > maxLoad {
+			load = load.Plus(a.runs[i].Load)
+			targets += a.runs[i].Targets
+			shedsTooMuch := targets > 1 && load.ratioTo(from.fair) > maxLoad
+			if targets > p.remainingBudget() || shedsTooMuch {
 				break
 			}
+
 			relief := penalty - loadPenalty(from.projected.minus(load), from.fair)
 			if relief/(float64(targets)+loanCost) <= most {
 				continue // no better even without a penalty for the recipient
 			}
+
 			for _, to := range recipients {
 				if to.load.Plus(load).ratioTo(to.fair) > max(receiveLimit, p.worst-0.02) {
 					continue
 				}
+
 				burden := loadPenalty(to.projected.Plus(load), to.fair) - to.penalty
 				if gain := (relief - burden) / (float64(targets) + loanCost); gain > most {
-					best, most = candidateMove{a, i + 1, to.node}, gain
+					best = candidateMove{a, i + 1, to.node}
+					most = gain
 				}
 			}
 		}
@@ -113,6 +126,7 @@ func (p *plan) listRecipients(donor *node) []recipient {
 			list = append(list, recipient{n, loadPenalty(n.projected, n.fair)})
 		}
 	}
+
 	slices.SortStableFunc(list, func(a, b recipient) int { return cmp.Compare(a.penalty, b.penalty) })
 	return list[:min(len(list), maxRecipients)]
 }

@@ -50,9 +50,16 @@ type Share struct {
 // unit of its data, which is "" for samples.
 func (a Advice) State(at time.Time, nameOf func(owner.Key) (name, unit string)) State {
 	s := State{
-		At: at, Busiest: a.Busiest, Worst: a.Worst, After: a.After,
-		Moves: []Pair{}, Giants: []Heavy{}, Loads: a.Loads, Full: a.Full,
+		At:      at,
+		Busiest: a.Busiest,
+		Worst:   a.Worst,
+		After:   a.After,
+		Moves:   []Pair{},
+		Giants:  []Heavy{},
+		Loads:   a.Loads,
+		Full:    a.Full,
 	}
+
 	for _, m := range a.Moves {
 		s.Targets += m.Targets
 		i := slices.IndexFunc(s.Moves, func(p Pair) bool { return p.From == m.From && p.To == m.To })
@@ -63,9 +70,11 @@ func (a Advice) State(at time.Time, nameOf func(owner.Key) (name, unit string)) 
 		s.Moves[i].Targets += m.Targets
 	}
 	slices.SortStableFunc(s.Moves, func(a, b Pair) int { return cmp.Compare(b.Targets, a.Targets) })
+
 	for _, g := range a.Giants {
 		h := Heavy{Node: g.Node, Share: g.Share}
-		if h.URL, h.Unit = nameOf(g.Key); h.Unit == "" {
+		h.URL, h.Unit = nameOf(g.Key)
+		if h.Unit == "" {
 			h.Series = int(g.Load[0])
 		}
 		s.Giants = append(s.Giants, h)

@@ -44,31 +44,48 @@ func (c *assignedCost) arcPosition() uint64 { return uint64(c.Key - c.token.At -
 // owner cannot move. Targets with the same key, such as the pods of a host with shared discovery,
 // count as one.
 func Survey(view owner.View, t, changed time.Time, costs []Cost) []Node {
-	var nodes []Node
+	nodes := listServingNodes(view, t)
+	compareName := func(n Node, name string) int { return cmp.Compare(n.Name, name) }
+
+	owned := make([][]assignedCost, len(nodes))
+	onHost := make([]Load, len(nodes))
+	for _, c := range costs {
+		a, ok := view.Assign(c.spot(), t)
+		i, found := slices.BinarySearchFunc(nodes, a.Owner.Name, compareName)
+		if !ok || !found {
+			continue
+		}
+		if a.IsByHost {
+			onHost[i] = onHost[i].Plus(c.Load)
+			continue
+		}
+
+		c.Key = a.Key
+		isHeld := a.LentSince.After(changed) && t.Sub(a.LentSince) < holdPeriod
+		owned[i] = append(owned[i], assignedCost{c, a.Token, isHeld})
+	}
+
+	for i := range nodes {
+		nodes[i].Arcs = buildArcs(mergeKeys(owned[i]))
+		if onHost[i] != (Load{}) {
+			nodes[i].Arcs = append(nodes[i].Arcs, Fixed(onHost[i]))
+		}
+	}
+	return nodes
+}
+
+// listServingNodes returns the members that serve at t, without arcs.
+func listServingNodes(view owner.View, t time.Time) (nodes []Node) {
 	for _, m := range view.Members() {
 		if !m.Serves(t) {
 			continue
 		}
-		if nodes = append(nodes, Node{Name: m.Name}); view.Locality(t) != owner.LocalityOff {
-			nodes[len(nodes)-1].Zone = m.Zone
+
+		n := Node{Name: m.Name}
+		if view.Locality(t) != owner.LocalityOff {
+			n.Zone = m.Zone
 		}
-	}
-	owned, onHost := make([][]assignedCost, len(nodes)), make([]Load, len(nodes))
-	for _, c := range costs {
-		a, ok := view.Assign(c.spot(), t)
-		i, found := slices.BinarySearchFunc(nodes, a.Owner.Name, func(n Node, name string) int { return cmp.Compare(n.Name, name) })
-		switch c.Key = a.Key; {
-		case !ok || !found:
-		case a.IsByHost:
-			onHost[i] = onHost[i].Plus(c.Load)
-		default:
-			owned[i] = append(owned[i], assignedCost{c, a.Token, a.LentSince.After(changed) && t.Sub(a.LentSince) < holdPeriod})
-		}
-	}
-	for i := range nodes {
-		if nodes[i].Arcs = buildArcs(mergeKeys(owned[i])); onHost[i] != (Load{}) {
-			nodes[i].Arcs = append(nodes[i].Arcs, Fixed(onHost[i]))
-		}
+		nodes = append(nodes, n)
 	}
 	return nodes
 }
@@ -76,9 +93,14 @@ func Survey(view owner.View, t, changed time.Time, costs []Cost) []Node {
 // mergeKeys sorts targets by arc and key, and adds up the ones that can move only together.
 func mergeKeys(list []assignedCost) (merged []assignedCost) {
 	compare := func(a, b assignedCost) int {
-		return cmp.Or(cmp.Compare(a.token.At, b.token.At), cmp.Compare(a.token.Zone, b.token.Zone), cmp.Compare(a.arcPosition(), b.arcPosition()))
+		return cmp.Or(
+			cmp.Compare(a.token.At, b.token.At),
+			cmp.Compare(a.token.Zone, b.token.Zone),
+			cmp.Compare(a.arcPosition(), b.arcPosition()),
+		)
 	}
 	slices.SortFunc(list, compare)
+
 	merged = list[:0]
 	for _, p := range list {
 		if last := len(merged) - 1; last >= 0 && compare(merged[last], p) == 0 {
@@ -96,19 +118,24 @@ func buildArcs(list []assignedCost) (arcs []Arc) {
 	for i := range list {
 		total = total.Plus(list[i].Load)
 	}
+
 	needsNewRun := false // the arc is empty, or the previous target has its own run
 	for i, p := range list {
 		if i == 0 || p.token != list[i-1].token {
 			arcs = append(arcs, Arc{Held: p.held, Zone: p.token.Zone})
 			needsNewRun = true
 		}
+
 		a := &arcs[len(arcs)-1]
 		if alone := p.Load.ratioTo(total) > ownRunThreshold; alone || needsNewRun {
 			a.Runs = append(a.Runs, Run{})
 			needsNewRun = alone
 		}
+
 		r := &a.Runs[len(a.Runs)-1]
-		r.End, r.Targets, r.Load = p.Key, r.Targets+1, r.Load.Plus(p.Load)
+		r.End = p.Key
+		r.Targets++
+		r.Load = r.Load.Plus(p.Load)
 	}
 	return arcs
 }

@@ -19,11 +19,13 @@ const (
 // crossZoneBudget is the largest fraction of all targets that one plan moves between zones.
 const crossZoneBudget = 0.05
 
+// hasLocalArcs reports whether a node serves in the zone of any arc.
 func hasLocalArcs(nodes []Node) bool {
 	isServed := map[string]bool{}
 	for _, n := range nodes {
 		isServed[n.Zone] = n.Zone != ""
 	}
+
 	return slices.ContainsFunc(nodes, func(n Node) bool {
 		return slices.ContainsFunc(n.Arcs, func(a Arc) bool { return isServed[a.Zone] })
 	})
@@ -32,8 +34,10 @@ func hasLocalArcs(nodes []Node) bool {
 // planZones moves arcs between zones if that is needed, and otherwise within each zone.
 func planZones(nodes []Node) Advice {
 	p := newPlan(nodes)
-	advice, c := p.newAdvice(), crossZonePlan{p, groupZones(p.nodes)}
+	advice := p.newAdvice()
 	busy := p.listBusyNodes()
+
+	c := crossZonePlan{p, groupZones(p.nodes)}
 	c.returnArcs()
 	for _, z := range c.zones {
 		if z.loadWith(Load{}) > Trigger {
@@ -43,6 +47,7 @@ func planZones(nodes []Node) Advice {
 			c.relieveZone(z, overflowTo, z.isHomeOf)
 		}
 	}
+
 	if p.moved > 0 {
 		advice.Busy = slices.DeleteFunc(busy, func(name string) bool {
 			return !slices.ContainsFunc(p.moves, func(m Move) bool { return m.From == name })
@@ -52,7 +57,9 @@ func planZones(nodes []Node) Advice {
 			advice.Busy = append(advice.Busy, z.planWithin(p)...)
 		}
 	}
-	advice.Moves, advice.After = p.moves, p.newAdvice().Worst
+
+	advice.Moves = p.moves
+	advice.After = p.newAdvice().Worst
 	return advice
 }
 
@@ -81,7 +88,8 @@ func (z *zone) isHomeOf(a *arc) bool { return a.zone != "" && a.zone == z.name }
 func (z *zone) loadWith(added Load) float64 {
 	fair := Load{}
 	for _, n := range z.nodes {
-		added, fair = added.Plus(n.load), fair.Plus(n.fair)
+		added = added.Plus(n.load)
+		fair = fair.Plus(n.fair)
 	}
 	return added.ratioTo(fair)
 }
@@ -89,7 +97,10 @@ func (z *zone) loadWith(added Load) float64 {
 // findRecipient returns the least loaded node that is not short of memory, or nil.
 func (z *zone) findRecipient() (best *node) {
 	for _, n := range z.nodes {
-		if !n.full && (best == nil || n.load.ratioTo(n.fair) < best.load.ratioTo(best.fair)) {
+		if n.full {
+			continue
+		}
+		if best == nil || n.load.ratioTo(n.fair) < best.load.ratioTo(best.fair) {
 			best = n
 		}
 	}
@@ -98,15 +109,21 @@ func (z *zone) findRecipient() (best *node) {
 
 // planWithin adds the moves within z to p, and returns the nodes that they relieve.
 func (z *zone) planWithin(p *plan) (busy []string) {
-	nodes, byName := make([]Node, len(z.nodes)), map[string]*node{}
+	nodes := make([]Node, len(z.nodes))
+	byName := map[string]*node{}
 	for i, n := range z.nodes {
-		nodes[i], byName[n.Name] = *n.Node, n
+		nodes[i] = *n.Node
+		byName[n.Name] = n
 	}
+
 	advice := planGroup(nodes)
 	for _, m := range advice.Moves {
 		from, to := byName[m.From], byName[m.To]
-		from.load, to.load, p.moves = from.load.minus(m.Load), to.load.Plus(m.Load), append(p.moves, m)
+		from.load = from.load.minus(m.Load)
+		to.load = to.load.Plus(m.Load)
+		p.moves = append(p.moves, m)
 	}
+
 	if len(advice.Moves) == 0 {
 		return nil
 	}
@@ -127,8 +144,10 @@ func (c crossZonePlan) returnArcs() {
 				if from.Zone == home.name || !home.isHomeOf(a) {
 					continue
 				}
+
 				to := home.findRecipient()
-				if end, _ := c.findPiece(a, to, func(l Load) bool { return home.loadWith(l) <= returnLimit }); end > 0 {
+				fits := func(l Load) bool { return home.loadWith(l) <= returnLimit }
+				if end, _ := c.findPiece(a, to, fits); end > 0 {
 					c.moveRuns(from, a, end, to)
 				}
 			}
@@ -138,19 +157,31 @@ func (c crossZonePlan) returnArcs() {
 
 // relieveZone moves the eligible arcs of z to the least loaded zone, until z is down to a limit.
 func (c crossZonePlan) relieveZone(z *zone, limit float64, isEligible func(*arc) bool) {
-	for donors := slices.Clone(z.nodes); len(donors) > 0 && z.loadWith(Load{}) > limit; {
-		from := slices.MaxFunc(donors, func(a, b *node) int { return cmp.Compare(a.load.ratioTo(a.fair), b.load.ratioTo(b.fair)) })
-		other := slices.MinFunc(c.zones, func(a, b *zone) int { return cmp.Compare(a.loadWith(Load{}), b.loadWith(Load{})) })
+	compareNodes := func(a, b *node) int { return cmp.Compare(a.load.ratioTo(a.fair), b.load.ratioTo(b.fair)) }
+	compareZones := func(a, b *zone) int { return cmp.Compare(a.loadWith(Load{}), b.loadWith(Load{})) }
+
+	donors := slices.Clone(z.nodes)
+	for len(donors) > 0 && z.loadWith(Load{}) > limit {
+		from := slices.MaxFunc(donors, compareNodes)
+		other := slices.MinFunc(c.zones, compareZones)
 		helps := func(l Load) bool { return other.loadWith(l) <= z.loadWith(Load{}.minus(l)) }
-		best, most := candidateMove{to: other.findRecipient()}, 0.0
+
+		// Choose the largest piece, because large pieces need few loans.
+		best := candidateMove{to: other.findRecipient()}
+		most := 0.0
 		for _, a := range from.arcs {
 			if !isEligible(a) {
 				continue
 			}
-			if end, load := c.findPiece(a, best.to, helps); load.ratioTo(from.fair) > most { // large pieces need few loans
-				best.arc, best.end, most = a, end, load.ratioTo(from.fair)
+
+			end, load := c.findPiece(a, best.to, helps)
+			if share := load.ratioTo(from.fair); share > most {
+				best.arc = a
+				best.end = end
+				most = share
 			}
 		}
+
 		if best.arc == nil {
 			donors = slices.DeleteFunc(donors, func(n *node) bool { return n == from })
 			continue
@@ -165,13 +196,18 @@ func (c crossZonePlan) findPiece(a *arc, to *node, fits func(Load) bool) (end in
 	if a.held || to == nil {
 		return 0, Load{}
 	}
+
 	left := max(minMoveBudget, int(crossZoneBudget*float64(c.targets))) - c.moved
 	for i := a.first; i < len(a.runs); i++ {
 		more := load.Plus(a.runs[i].Load)
-		if left -= a.runs[i].Targets; left < 0 || to.load.Plus(more).ratioTo(to.fair) > max(c.worst, overflowAt) || !fits(more) {
+		left -= a.runs[i].Targets
+		overloads := to.load.Plus(more).ratioTo(to.fair) > max(c.worst, overflowAt)
+		if left < 0 || overloads || !fits(more) {
 			break
 		}
-		end, load = i+1, more
+
+		end = i + 1
+		load = more
 	}
 	return end, load
 }

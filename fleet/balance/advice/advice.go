@@ -1,7 +1,8 @@
 // Package advice balances the load between the nodes of a cluster. One node is the adviser: the
-// first by name that serves and supports loans. Each minute it polls all nodes for their load,
-// computes a plan, and reports it to users. In mode On, it also sends the plan to the nodes, each
-// of which announces its own part. The requests and their responses are:
+// first by name that serves and supports loans. Each minute it polls all nodes for the cost of their
+// keys, computes a plan with package balance, and reports it to users. In mode On, it also sends the
+// plan to the nodes, each of which announces its own part as loans in its roster entry. The requests
+// and their responses are:
 //
 //	{"want":"load"}                              a loadReport
 //	{"want":"arcs","date":…}                     the same with arcs; only if a node is overloaded
@@ -10,6 +11,9 @@
 //
 // The adviser is not a coordinator: it keeps no essential state, a partly applied plan is valid,
 // and two concurrent advisers cause extra moves but no missed slot.
+//
+// All loans are ignored while a node without support for them serves, such as an Alloy node. The
+// adviser applies no plan while it has such a peer.
 //
 // Invariant: no target moves during another change or before it has settled, which takes at least
 // 30 seconds, or while nodes have different Views or configurations. Beyond 16 nodes, a tenth of
@@ -99,6 +103,7 @@ func New(cfg Config) *Adviser {
 	cfg.Interval = cmp.Or(cfg.Interval, planInterval)
 	a := &Adviser{cfg: cfg}
 	a.metrics = newMetrics(a)
+
 	if cfg.Registry != nil {
 		cfg.Registry.MustRegister(a.metrics)
 	}
@@ -115,12 +120,14 @@ func (a *Adviser) State() *balance.State {
 // Run makes a plan at each interval while this node is the adviser, until ctx is done.
 func (a *Adviser) Run(ctx context.Context) {
 	var history roundHistory
-	for wait := a.cfg.Interval; ; {
+	wait := a.cfg.Interval
+	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(wait):
 		}
+
 		var state *balance.State
 		wait = a.cfg.Interval
 		switch {
@@ -132,6 +139,7 @@ func (a *Adviser) Run(ctx context.Context) {
 		default:
 			history = roundHistory{}
 		}
+
 		a.mu.Lock()
 		a.state = state
 		a.mu.Unlock()
@@ -150,6 +158,7 @@ func (a *Adviser) changeLoans(date time.Time, take, giveUp []owner.Token) roster
 	if a.cfg.LendTokens != nil {
 		return a.cfg.LendTokens(date, take, giveUp)
 	}
+
 	takeKeys, takeZoned := splitTokens(take)
 	giveUpKeys, giveUpZoned := splitTokens(giveUp)
 	if len(takeZoned)+len(giveUpZoned) > 0 {
@@ -177,6 +186,7 @@ func (a *Adviser) logNewWarnings(before, now *balance.State) {
 				"target", g.URL, "node", g.Node, "series", g.Series, "shares", fmt.Sprintf("%.1f", g.Share))
 		}
 	}
+
 	if now.Room.Missing > before.Room.Missing {
 		a.cfg.Log.Warn("the cluster is short of memory; add nodes, or give each more memory",
 			"series_without_room", now.Room.Series, "missing_nodes", now.Room.Missing)
@@ -185,11 +195,12 @@ func (a *Adviser) logNewWarnings(before, now *balance.State) {
 
 // isAdviser reports whether this node is the adviser.
 func (a *Adviser) isAdviser() bool {
-	now := time.Now().Round(0)
 	lends := map[string]bool{}
 	for _, p := range a.cfg.Peers() {
 		lends[p.Name] = p.Lends
 	}
+
+	now := time.Now().Round(0)
 	for _, m := range a.cfg.View.Load().Members() {
 		if lends[m.Name] && m.Serves(now) {
 			return m.Name == a.cfg.Self && !m.Peer

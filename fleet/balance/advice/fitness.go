@@ -23,6 +23,7 @@ func (a *Adviser) addFitness(h *loadReport) {
 	if a.cfg.Fault != nil {
 		h.Fault = a.cfg.Fault()
 	}
+
 	if a.cfg.Census != nil {
 		h.Lists = map[string]listDigest{}
 		for _, c := range a.cfg.Census() {
@@ -42,6 +43,7 @@ func describeUnfit(reports []loadReport, now time.Time) string {
 		if h.Lists == nil || first.Lists == nil {
 			continue
 		}
+
 		all := maps.Clone(first.Lists)
 		maps.Copy(all, h.Lists)
 		for _, id := range slices.Sorted(maps.Keys(all)) {

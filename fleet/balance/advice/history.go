@@ -35,6 +35,7 @@ func (h *roundHistory) updateNodes(view owner.View, now time.Time) {
 			nodes = append(nodes, member.Name)
 		}
 	}
+
 	if countChanges(nodes, h.initial) > maxExcluded(len(nodes)) {
 		*h = roundHistory{initial: nodes, changed: now}
 	}
@@ -50,11 +51,17 @@ type lastPlan struct {
 
 // isValidFor reports whether a new plan for these loads would have the same result.
 func (p lastPlan) isValidFor(loads []loadReport, now time.Time) bool {
-	near := func(a, b float64) bool { return math.Abs(a-b) <= loadTolerance*a }
-	return now.Sub(p.at) < planBackoff && slices.EqualFunc(p.loads, loads, func(a, b loadReport) bool {
-		return a.Name == b.Name && a.View == b.View && a.Config == b.Config && a.Capacity == b.Capacity && a.isFull() == b.isFull() &&
-			near(a.Load[0], b.Load[0]) && near(a.Load[1], b.Load[1])
-	})
+	return now.Sub(p.at) < planBackoff && slices.EqualFunc(p.loads, loads, areEquivalent)
+}
+
+// areEquivalent reports whether two reports of a node lead to the same plan.
+func areEquivalent(a, b loadReport) bool {
+	isNear := func(x, y float64) bool { return math.Abs(x-y) <= loadTolerance*x }
+
+	hasSameSetup := a.Name == b.Name && a.View == b.View && a.Config == b.Config
+	hasSameMemory := a.Capacity == b.Capacity && a.isFull() == b.isFull()
+	hasSameLoad := isNear(a.Load[0], b.Load[0]) && isNear(a.Load[1], b.Load[1])
+	return hasSameSetup && hasSameMemory && hasSameLoad
 }
 
 // A progressTracker counts consecutive plans without progress.
@@ -69,11 +76,16 @@ func (t *progressTracker) allowPlan(now time.Time, worst float64) bool {
 	if now.Before(t.until) {
 		return false
 	}
+
 	if t.count == 0 || worst < t.baseline-minGain {
-		t.baseline, t.count = worst, 0
+		t.baseline = worst
+		t.count = 0
 	}
-	if t.count++; t.count > maxIneffectivePlans {
-		t.count, t.until = 0, now.Add(planBackoff)
+
+	t.count++
+	if t.count > maxIneffectivePlans {
+		t.count = 0
+		t.until = now.Add(planBackoff)
 		return false
 	}
 	return true

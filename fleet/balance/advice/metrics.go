@@ -20,11 +20,17 @@ func newMetrics(a *Adviser) *metrics {
 	return &metrics{
 		a: a,
 		parts: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "divvy_balance_parts_total", Help: "Requests that this node sent to apply load balancing plans, by reply."}, []string{"reply"}),
+			Name: "divvy_balance_parts_total",
+			Help: "Requests that this node sent to apply load balancing plans, by reply.",
+		}, []string{"reply"}),
 		plans: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "divvy_balance_plans_total", Help: "Plans that this node made for the cluster, by result: even, moved, advised, paused or stuck."}, []string{"result"}),
+			Name: "divvy_balance_plans_total",
+			Help: "Plans that this node made for the cluster, by result: even, moved, advised, paused or stuck.",
+		}, []string{"result"}),
 		moved: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "divvy_balance_moved_targets_total", Help: "Targets and logs that the plans of this node moved."}),
+			Name: "divvy_balance_moved_targets_total",
+			Help: "Targets and logs that the plans of this node moved.",
+		}),
 		load: prometheus.NewDesc("divvy_balance_load_ratio",
 			"Load of a node; 1 is its fair share. One node exports it for the cluster.", []string{"node"}, nil),
 		paused: prometheus.NewDesc("divvy_balance_paused",
@@ -34,7 +40,8 @@ func newMetrics(a *Adviser) *metrics {
 		full: prometheus.NewDesc("divvy_balance_full_nodes",
 			"Nodes that use more than 80 % of their memory. One node exports it for the cluster.", nil, nil),
 		needed: prometheus.NewDesc("divvy_balance_needed_nodes",
-			"Nodes like the present ones that would hold all series in 80 % of their memory. One node exports it for the cluster, if all nodes have a memory limit.", nil, nil),
+			"Nodes like the present ones that would hold all series in 80 % of their memory. "+
+				"One node exports it for the cluster, if all nodes have a memory limit.", nil, nil),
 		loans: prometheus.NewDesc("divvy_balance_loans",
 			"Tokens that were lent to this node.", nil, nil),
 	}
@@ -80,22 +87,27 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	m.parts.Collect(ch)
 	m.plans.Collect(ch)
 	m.moved.Collect(ch)
+
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
 	gauge(m.loans, float64(len(m.a.listHeldTokens(m.a.cfg.View.Load()))))
+
 	s := m.a.State()
 	if s == nil {
 		return
 	}
+
 	for _, l := range s.Loads {
 		gauge(m.load, l.Load, l.Node)
 	}
+
 	paused := 0.0
 	if s.Paused != "" {
 		paused = 1
 	}
 	gauge(m.paused, paused)
+
 	gauge(m.giants, float64(len(s.Giants)))
 	gauge(m.full, float64(len(s.Full)))
 	if s.Room.Needed > 0 {

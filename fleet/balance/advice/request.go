@@ -60,23 +60,28 @@ func sendRequest[T any](ctx context.Context, a *Adviser, node string, req peerRe
 	if err != nil {
 		return response, err
 	}
+
 	if node == a.cfg.Self {
 		text, err = a.Answer(ctx, node, text)
 	} else {
 		text, err = a.cfg.Ask(ctx, node, text)
 	}
-	if err == nil {
-		err = json.Unmarshal(text, &response)
+	if err != nil {
+		return response, err
 	}
+
+	err = json.Unmarshal(text, &response)
 	return response, err
 }
 
 // pollLoads returns the reports of the nodes that respond, in the detail that req selects. It fails
 // if the silent and the unsettled nodes together are more than a plan may leave out.
 func (a *Adviser) pollLoads(ctx context.Context, nodes, unsettled []string, req peerRequest) ([]loadReport, error) {
-	reports, errs := make([]loadReport, len(nodes)), make([]error, len(nodes))
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
+	reports := make([]loadReport, len(nodes))
+	errs := make([]error, len(nodes))
 	var wg sync.WaitGroup
 	for i, node := range nodes {
 		wg.Go(func() {
@@ -85,13 +90,16 @@ func (a *Adviser) pollLoads(ctx context.Context, nodes, unsettled []string, req 
 		})
 	}
 	wg.Wait()
+
 	var silent []string
 	excluded := len(unsettled)
 	for i, err := range errs {
 		if err == nil {
 			continue
 		}
-		if silent = append(silent, nodes[i]); !slices.Contains(unsettled, nodes[i]) {
+
+		silent = append(silent, nodes[i])
+		if !slices.Contains(unsettled, nodes[i]) {
 			excluded++
 		}
 		if excluded > maxExcluded(len(nodes)) {
@@ -103,17 +111,22 @@ func (a *Adviser) pollLoads(ctx context.Context, nodes, unsettled []string, req 
 
 // applyPlan sends each node its part of a plan, and the cause of the moves.
 func (a *Adviser) applyPlan(ctx context.Context, nodes []string, advice balance.Advice, date time.Time) {
-	take, leave := map[string][]owner.Token{}, map[string][]owner.Token{}
+	take := map[string][]owner.Token{}
+	leave := map[string][]owner.Token{}
 	for _, m := range advice.Moves {
-		take[m.To], leave[m.From] = append(take[m.To], m.Token()), append(leave[m.From], m.Token())
+		take[m.To] = append(take[m.To], m.Token())
+		leave[m.From] = append(leave[m.From], m.Token())
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	var wg sync.WaitGroup
 	for _, node := range nodes {
 		wg.Go(func() { // if this request fails, the node reports the moves without a cause
 			_, _ = sendRequest[string](ctx, a, node, peerRequest{Want: wantNote, Date: date, Busy: advice.Busy})
 		})
+
 		if len(take[node])+len(leave[node]) == 0 {
 			continue
 		}
@@ -121,9 +134,11 @@ func (a *Adviser) applyPlan(ctx context.Context, nodes []string, advice balance.
 			req := peerRequest{Want: wantLend, Date: date}
 			req.Take, req.TakeZoned = splitTokens(take[node])
 			req.Leave, req.LeaveZoned = splitTokens(leave[node])
+
 			reply, err := sendRequest[string](ctx, a, node, req)
 			if err != nil || reply != roster.Taken.String() {
-				a.cfg.Log.Warn("a node did not apply its part of the load balancing plan", "node", node, "reply", reply, "err", err)
+				a.cfg.Log.Warn("a node did not apply its part of the load balancing plan",
+					"node", node, "reply", reply, "err", err)
 			}
 			a.metrics.countReply(reply, err)
 		})

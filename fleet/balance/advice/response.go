@@ -55,6 +55,7 @@ func (a *Adviser) Answer(_ context.Context, _ string, text []byte) ([]byte, erro
 	if err := json.Unmarshal(text, &req); err != nil {
 		return nil, fmt.Errorf("decode request: %w", err)
 	}
+
 	switch req.Want {
 	case wantLoad, wantArcs:
 		return json.Marshal(a.buildLoadReport(req))
@@ -67,23 +68,36 @@ func (a *Adviser) Answer(_ context.Context, _ string, text []byte) ([]byte, erro
 		if a.cfg.Mode != On {
 			return nil, fmt.Errorf("--cluster.balance is %s here", a.cfg.Mode)
 		}
-		take, leave := joinTokens(req.Take, req.TakeZoned), joinTokens(req.Leave, req.LeaveZoned)
+
+		take := joinTokens(req.Take, req.TakeZoned)
+		leave := joinTokens(req.Leave, req.LeaveZoned)
 		if len(take) > 0 && memoryUsage(a.cfg.Used(), a.cfg.Capacity()) > balance.FullAt {
 			return json.Marshal(roster.Full.String())
 		}
-		return json.Marshal(a.changeLoans(req.Date, take, a.listLoansToEnd(leave)).String())
+
+		reply := a.changeLoans(req.Date, take, a.listLoansToEnd(leave))
+		return json.Marshal(reply.String())
 	}
 	return nil, fmt.Errorf("%q is not known to this version", req.Want)
 }
 
 // buildLoadReport returns this node's load, with its arcs if they are requested.
 func (a *Adviser) buildLoadReport(req peerRequest) loadReport {
-	now, view := time.Now().Round(0), a.cfg.View.Load()
-	h := loadReport{Mode: a.cfg.Mode, View: view.Digest(now), Config: a.cfg.ConfigHash(), Capacity: a.cfg.Capacity(), Used: a.cfg.Used()}
+	now := time.Now().Round(0)
+	view := a.cfg.View.Load()
+
+	h := loadReport{
+		Mode:     a.cfg.Mode,
+		View:     view.Digest(now),
+		Config:   a.cfg.ConfigHash(),
+		Capacity: a.cfg.Capacity(),
+		Used:     a.cfg.Used(),
+	}
 	if a.cfg.Behind != nil {
 		h.Behind = a.cfg.Behind()
 	}
 	a.addFitness(&h)
+
 	var costs []balance.Cost
 	fixed := balance.Load{}
 	for _, c := range a.cfg.Costs() {
@@ -94,16 +108,20 @@ func (a *Adviser) buildLoadReport(req peerRequest) loadReport {
 			fixed = fixed.Plus(load)
 		}
 	}
+
 	for _, n := range balance.Survey(view, now, req.Date, costs) {
 		if n.Name == a.cfg.Self {
-			h.Zone, h.Arcs = n.Zone, append(n.Arcs, balance.Fixed(fixed))
+			h.Zone = n.Zone
+			h.Arcs = append(n.Arcs, balance.Fixed(fixed))
 		}
 	}
+
 	for _, arc := range h.Arcs {
 		for _, r := range arc.Runs {
 			h.Load = h.Load.Plus(r.Load)
 		}
 	}
+
 	if req.Want != wantArcs {
 		h.Arcs = nil
 	}
@@ -114,15 +132,18 @@ func (a *Adviser) buildLoadReport(req peerRequest) loadReport {
 // are the loans that other nodes take over, and the loans that are redundant because this node also
 // keeps the whole next arc. Loans with a zone also end if the cluster no longer has a locality.
 func (a *Adviser) listLoansToEnd(leave []owner.Token) []owner.Token {
-	now, view := time.Now().Round(0), a.cfg.View.Load()
+	now := time.Now().Round(0)
+	view := a.cfg.View.Load()
 	assign := func(key owner.Key, zone string) owner.Assignment {
 		found, _ := view.Assign(owner.Spot{Key: key, Place: owner.NewPlace(owner.Location{Zone: zone})}, now)
 		return found
 	}
+
 	isSplit := map[owner.Token]bool{} // arcs by their tokens
 	for _, t := range leave {
 		isSplit[assign(t.At, t.Zone).Token] = true
 	}
+
 	return slices.DeleteFunc(a.listHeldTokens(view), func(t owner.Token) bool {
 		next := assign(t.At+1, t.Zone)
 		if slices.Contains(leave, t) || next.Token.Zone != t.Zone {
@@ -155,9 +176,11 @@ func toPlanNodes(reports []loadReport) []balance.Node {
 	limited := !slices.ContainsFunc(reports, func(h loadReport) bool { return h.Capacity <= 0 })
 	nodes := make([]balance.Node, len(reports))
 	for i, h := range reports {
-		if nodes[i] = (balance.Node{Name: h.Name, Memory: memoryUsage(h.Used, h.Capacity), Zone: h.Zone, Arcs: h.Arcs}); h.Arcs == nil {
+		nodes[i] = balance.Node{Name: h.Name, Memory: memoryUsage(h.Used, h.Capacity), Zone: h.Zone, Arcs: h.Arcs}
+		if h.Arcs == nil {
 			nodes[i].Arcs = []balance.Arc{balance.Fixed(h.Load)}
 		}
+
 		if limited {
 			nodes[i].Capacity = float64(h.Capacity) / float64(reports[0].Capacity)
 		}

@@ -3,7 +3,6 @@ package advice
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -21,17 +20,21 @@ func (a *Adviser) runRound(ctx context.Context, history *roundHistory) (*balance
 	view := a.cfg.View.Load()
 	history.updateNodes(view, now)
 	obstacle, unsettled, wait := a.findObstacle(view, now)
+
 	reports, advice, err := a.computePlan(ctx, history, unsettled, now)
 	state := advice.State(now, a.cfg.Name)
 	defer a.metrics.countPlan(&state)
 	if err != nil {
-		state.Loads, state.Paused = []balance.Share{}, cmp.Or(obstacle, err.Error())
+		state.Loads = []balance.Share{}
+		state.Paused = cmp.Or(obstacle, err.Error())
 		return &state, wait
 	}
+
 	if len(reports) == len(history.nodes) { // a partial total would mislead an autoscaler
 		state.Room = computeRoom(reports)
 	}
 	state.Paused = cmp.Or(obstacle, describeDisagreement(reports), describeUnfit(reports, now), describeBacklog(reports))
+
 	switch {
 	case a.cfg.Mode != On || state.Paused != "":
 	case advice.Worst <= balance.Trigger && len(advice.Moves) == 0:
@@ -42,7 +45,8 @@ func (a *Adviser) runRound(ctx context.Context, history *roundHistory) (*balance
 	default:
 		state.Acts = true
 		date := time.Now().Add(planLead).Truncate(time.Millisecond) // the precision of times on the wire
-		a.cfg.Log.Info("moving targets to balance the load", "targets", state.Targets, "loans", len(advice.Moves), "busy", advice.Busy, "date", date)
+		a.cfg.Log.Info("moving targets to balance the load",
+			"targets", state.Targets, "loans", len(advice.Moves), "busy", advice.Busy, "date", date)
 		a.applyPlan(ctx, history.nodes, advice, date)
 	}
 	return &state, wait
@@ -51,18 +55,26 @@ func (a *Adviser) runRound(ctx context.Context, history *roundHistory) (*balance
 // computePlan polls the nodes for their loads and computes a plan. It requests their arcs, which
 // are a hundred times larger, only if a node is overloaded or a zone overflows, and the last plan
 // is out of date. The advice leaves the unsettled nodes out, and the reports include them.
-func (a *Adviser) computePlan(ctx context.Context, history *roundHistory, unsettled []string, now time.Time) ([]loadReport, balance.Advice, error) {
+func (a *Adviser) computePlan(
+	ctx context.Context, history *roundHistory, unsettled []string, now time.Time,
+) ([]loadReport, balance.Advice, error) {
 	loads, err := a.pollLoads(ctx, history.nodes, unsettled, peerRequest{Want: wantLoad})
 	settled := excludeNodes(loads, unsettled)
 	advice := balance.Plan(toPlanNodes(settled))
-	if err != nil || advice.Worst <= balance.Trigger && !hasOverflow(a.cfg.View.Load(), now) {
+	if err != nil {
 		return loads, advice, err
+	}
+
+	if advice.Worst <= balance.Trigger && !hasOverflow(a.cfg.View.Load(), now) {
+		return loads, advice, nil
 	}
 	if history.last.isValidFor(settled, now) {
 		return loads, history.last.advice, nil
 	}
+
 	arcs, err := a.pollLoads(ctx, history.nodes, unsettled, peerRequest{Want: wantArcs, Date: history.changed})
-	if advice = balance.Plan(toPlanNodes(excludeNodes(arcs, unsettled))); err == nil && len(arcs) == len(loads) {
+	advice = balance.Plan(toPlanNodes(excludeNodes(arcs, unsettled)))
+	if err == nil && len(arcs) == len(loads) {
 		history.last = lastPlan{now, settled, advice}
 	}
 	return arcs, advice, err
@@ -70,13 +82,20 @@ func (a *Adviser) computePlan(ctx context.Context, history *roundHistory, unsett
 
 // hasOverflow reports whether a node holds a loan of another zone in which a node serves.
 func hasOverflow(view owner.View, now time.Time) bool {
-	zones, isServed := map[string]string{}, map[string]bool{}
+	if view.Locality(now) == owner.LocalityOff {
+		return false
+	}
+
+	zones := map[string]string{}  // by node
+	isServed := map[string]bool{} // by zone
 	for _, m := range view.Members() {
 		if m.Serves(now) {
-			zones[m.Name], isServed[m.Zone] = m.Zone, m.Zone != ""
+			zones[m.Name] = m.Zone
+			isServed[m.Zone] = m.Zone != ""
 		}
 	}
-	return view.Locality(now) != owner.LocalityOff && slices.ContainsFunc(view.Loans(), func(l owner.Loan) bool {
+
+	return slices.ContainsFunc(view.Loans(), func(l owner.Loan) bool {
 		return l.Counts(now) && isServed[l.Zone] && zones[l.Holder] != l.Zone
 	})
 }
@@ -86,16 +105,20 @@ func hasOverflow(view owner.View, now time.Time) bool {
 func (a *Adviser) findObstacle(view owner.View, now time.Time) (reason string, unsettled []string, wait time.Duration) {
 	for _, p := range a.cfg.Peers() {
 		if !p.Lends {
-			return fmt.Sprintf("%s does not support loans: it runs an older version, or other software", p.Name), nil, a.cfg.Interval
+			reason = p.Name + " does not support loans: it runs an older version, or other software"
+			return reason, nil, a.cfg.Interval
 		}
 	}
+
 	if !view.Admits(now) {
 		return "too few nodes serve", nil, a.cfg.Interval
 	}
+
 	since := now.Add(-computeSettleTime(a.cfg.Costs(), a.cfg.Interval/2))
 	unsettled, isTolerable := findUnsettled(view, now, since, now.Add(horizon))
 	if dates := view.Dates(since, now.Add(horizon)); len(dates) > 0 && !isTolerable {
-		return "nodes or targets have just moved, or are about to", nil, min(a.cfg.Interval, dates[len(dates)-1].Sub(since)+time.Second)
+		untilSettled := dates[len(dates)-1].Sub(since) + time.Second
+		return "nodes or targets have just moved, or are about to", nil, min(a.cfg.Interval, untilSettled)
 	}
 	return "", unsettled, a.cfg.Interval
 }
@@ -104,16 +127,20 @@ func (a *Adviser) findObstacle(view owner.View, now time.Time) (reason string, u
 // the new owners have scraped 99 % of the series. So a small target with an interval of hours
 // causes no delay.
 func computeSettleTime(costs []status.Cost, minSettleTime time.Duration) time.Duration {
-	series, left := map[time.Duration]int{}, 0 // by interval
+	series := map[time.Duration]int{} // by interval
+	left := 0
 	for _, c := range costs {
 		if c.Shared && c.SamplesPerSecond > 0 {
-			series[time.Duration(math.Round(float64(c.Series)/c.SamplesPerSecond))*time.Second] += c.Series
+			interval := time.Duration(math.Round(float64(c.Series)/c.SamplesPerSecond)) * time.Second
+			series[interval] += c.Series
 			left += c.Series
 		}
 	}
+
 	negligible := left / 100
 	for _, interval := range slices.Sorted(maps.Keys(series)) {
-		if left -= series[interval]; left <= negligible {
+		left -= series[interval]
+		if left <= negligible {
 			return max(minSettleTime, interval+5*time.Second)
 		}
 	}

@@ -35,7 +35,10 @@ func findUnsettled(view owner.View, now, from, to time.Time) (names []string, is
 		}
 	}
 	names = slices.Compact(names)
-	movesLoans := slices.ContainsFunc(view.Loans(), func(l owner.Loan) bool { return isInPeriod(l.From) || isInPeriod(l.Until) })
+
+	movesLoans := slices.ContainsFunc(view.Loans(), func(l owner.Loan) bool {
+		return isInPeriod(l.From) || isInPeriod(l.Until)
+	})
 	if len(dates) > 0 || movesLoans || len(names) > maxExcluded(view.Size(now)) {
 		return nil, false
 	}
@@ -44,7 +47,8 @@ func findUnsettled(view owner.View, now, from, to time.Time) (names []string, is
 
 // excludeNodes returns a copy of reports without the named nodes.
 func excludeNodes(reports []loadReport, names []string) []loadReport {
-	return slices.DeleteFunc(slices.Clone(reports), func(h loadReport) bool { return slices.Contains(names, h.Name) })
+	isExcluded := func(h loadReport) bool { return slices.Contains(names, h.Name) }
+	return slices.DeleteFunc(slices.Clone(reports), isExcluded)
 }
 
 // countChanges returns the number of names that only one of two sorted lists has.
