@@ -1,6 +1,7 @@
 package lookup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,13 +31,16 @@ func parseAddress(text string) (address, error) {
 	rest := a.text
 	for _, prefix := range []string{prefixDNS, prefixSRV, prefixSRVNoA} {
 		if after, ok := strings.CutPrefix(rest, prefix); ok {
-			a.prefix, rest = prefix, after
+			a.prefix = prefix
+			rest = after
 		}
 	}
+
 	if ip, err := netip.ParseAddr(strings.Trim(rest, "[]")); err == nil {
 		a.host = ip.String() // an IPv6 address has colons, and maybe no port
 		return a, nil
 	}
+
 	a.host = rest
 	if strings.Contains(rest, ":") {
 		host, port, err := net.SplitHostPort(rest)
@@ -44,8 +48,10 @@ func parseAddress(text string) (address, error) {
 		if err != nil || numErr != nil || n == 0 {
 			return a, fmt.Errorf("address %q is not host or host:port", text)
 		}
-		a.host, a.port = host, uint16(n)
+		a.host = host
+		a.port = uint16(n)
 	}
+
 	if a.host == "" || strings.ContainsAny(a.host, "/ ") {
 		return a, fmt.Errorf("address %q has no host", text)
 	}
@@ -65,12 +71,14 @@ func (c *Config) resolveOne(ctx context.Context, text string) ([]string, error) 
 	if err != nil {
 		return nil, err
 	}
+
 	var tried []string
 	for _, step := range c.planSteps(a) {
 		list, err := step.resolve(ctx, a.host)
 		if len(list) > 0 {
 			return c.formatAddresses(a, list), nil
 		}
+
 		if err == nil {
 			err = errors.New("no record")
 		}
@@ -87,11 +95,14 @@ type lookupStep struct {
 
 // planSteps returns the lookups to try for a, in order.
 func (c *Config) planSteps(a address) []lookupStep {
-	hosts, srv := lookupStep{"A/AAAA", c.lookupHost}, lookupStep{"SRV", c.resolveSRV}
-	_, notIP := netip.ParseAddr(a.host)
+	if _, err := netip.ParseAddr(a.host); err == nil {
+		useIP := func(context.Context, string) ([]hostPort, error) { return []hostPort{{host: a.host}}, nil }
+		return []lookupStep{{"IP", useIP}}
+	}
+
+	hosts := lookupStep{"A/AAAA", c.lookupHost}
+	srv := lookupStep{"SRV", c.resolveSRV}
 	switch {
-	case notIP == nil:
-		return []lookupStep{{"IP", func(context.Context, string) ([]hostPort, error) { return []hostPort{{host: a.host}}, nil }}}
 	case a.prefix == prefixDNS:
 		return []lookupStep{hosts}
 	case a.prefix == prefixSRV:
@@ -106,13 +117,7 @@ func (c *Config) planSteps(a address) []lookupStep {
 func (c *Config) formatAddresses(a address, list []hostPort) []string {
 	var out []string
 	for _, f := range list {
-		port := c.Port
-		if f.port != 0 {
-			port = f.port
-		}
-		if a.port != 0 {
-			port = a.port
-		}
+		port := cmp.Or(a.port, f.port, c.Port)
 		out = append(out, net.JoinHostPort(f.host, strconv.Itoa(int(port))))
 	}
 	return out
@@ -152,6 +157,7 @@ func (c *Config) resolveSRV(ctx context.Context, host string) ([]hostPort, error
 	if err != nil {
 		return nil, err
 	}
+
 	var all []hostPort
 	var errs []error
 	for _, t := range targets {
@@ -163,6 +169,7 @@ func (c *Config) resolveSRV(ctx context.Context, host string) ([]hostPort, error
 			all = append(all, hostPort{f.host, t.port})
 		}
 	}
+
 	if len(errs) > 0 {
 		err = joinErrors(errs)
 	}

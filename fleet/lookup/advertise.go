@@ -45,14 +45,17 @@ func (s *Self) resolveAddress(ctx context.Context, port uint16) (netip.AddrPort,
 	if err != nil || a.prefix != "" {
 		return netip.AddrPort{}, fmt.Errorf("advertise address %q is not host or host:port", s.Address)
 	}
+
 	if a.port != 0 {
 		port = a.port
 	}
 	if ip, err := netip.ParseAddr(a.host); err == nil {
 		return netip.AddrPortFrom(ip.Unmap(), port), nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	c := Config{Resolver: s.Resolver}
 	ips, err := c.resolver().LookupNetIP(ctx, "ip", a.host)
 	if err != nil || len(ips) == 0 {
@@ -68,6 +71,7 @@ func (s *Self) findInterfaceAddr() (netip.Addr, bool) {
 	if addrs == nil {
 		addrs = listInterfaceAddrs
 	}
+
 	var all []netip.Addr
 	for _, name := range s.Interfaces {
 		list, err := addrs(name)
@@ -75,6 +79,7 @@ func (s *Self) findInterfaceAddr() (netip.Addr, bool) {
 			all = append(all, list...)
 		}
 	}
+
 	for i := range all {
 		all[i] = all[i].Unmap()
 	}
@@ -98,6 +103,7 @@ func rankAddr(a netip.Addr) int {
 	case a.IsLinkLocalUnicast():
 		rank = 2
 	}
+
 	if rank < unusableRank && a.Is6() {
 		rank++
 	}
@@ -119,6 +125,7 @@ func listInterfaceAddrs(name string) ([]netip.Addr, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var addrs []netip.Addr
 	for _, a := range list {
 		if p, err := netip.ParsePrefix(a.String()); err == nil {

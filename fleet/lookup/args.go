@@ -18,6 +18,7 @@ func parseProviderArgs(text string) (map[string]string, error) {
 		if key, rest, err = cutToken(rest, "= \t"); err != nil {
 			return nil, err
 		}
+
 		after, ok := strings.CutPrefix(rest, "=")
 		if !ok {
 			return nil, fmt.Errorf("argument %d: missing '='", len(args)+1) // key may be the rest of a password
@@ -25,11 +26,13 @@ func parseProviderArgs(text string) (map[string]string, error) {
 		if value, rest, err = cutToken(after, " \t"); err != nil {
 			return nil, fmt.Errorf("%s: %w", key, err)
 		}
+
 		if _, twice := args[key]; twice {
 			return nil, fmt.Errorf("%s: duplicate key", key)
 		}
 		args[key] = value
 	}
+
 	if args["provider"] == "" {
 		return nil, errors.New("no provider")
 	}
@@ -52,6 +55,7 @@ func cutToken(text, end string) (token, rest string, err error) {
 		}
 		return text[:i], text[i:], nil
 	}
+
 	quoted, err := strconv.QuotedPrefix(text)
 	if err != nil {
 		return "", "", errors.New("unbalanced quotes")

@@ -18,6 +18,7 @@
 //
 // Invariant: an address that does not resolve does not affect the others. Peers fails only if none
 // resolves, and the error lists the attempts for each.
+//
 // Invariant: results are not cached, because the peers behind a name change.
 //
 // The package does not connect to the addresses, so it does not verify that they are peers.

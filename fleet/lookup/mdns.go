@@ -30,9 +30,16 @@ func (mdnsProvider) Addrs(keys map[string]string, _ *log.Logger) (addresses []st
 	if keys["service"] == "" {
 		return nil, errors.New("the key service is missing: write for example service=_divvy._tcp")
 	}
+
 	instances := make(chan *mdns.ServiceEntry, maxMDNSInstances)
-	err = mdns.Query(&mdns.QueryParam{Service: keys["service"], Domain: keys["domain"], Timeout: timeout, Entries: instances})
+	err = mdns.Query(&mdns.QueryParam{
+		Service: keys["service"],
+		Domain:  keys["domain"],
+		Timeout: timeout,
+		Entries: instances,
+	})
 	close(instances)
+
 	for instance := range instances {
 		switch port := strconv.Itoa(instance.Port); {
 		case useV6 && instance.AddrV6 != nil:

@@ -44,6 +44,7 @@ func (c *Config) Validate() error {
 		_, err := parseAddress(text)
 		errs = append(errs, err)
 	}
+
 	if c.Provider != "" {
 		_, _, err := c.selectProvider()
 		errs = append(errs, err)
@@ -57,6 +58,7 @@ func (c *Config) Validate() error {
 func (c *Config) Peers(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	switch {
 	case c.Provider != "":
 		return c.queryProvider(ctx)
@@ -68,12 +70,14 @@ func (c *Config) Peers(ctx context.Context) ([]string, error) {
 
 // resolveAll resolves the addresses of Join concurrently.
 func (c *Config) resolveAll(ctx context.Context) ([]string, error) {
-	found, errs := make([][]string, len(c.Join)), make([]error, len(c.Join))
+	found := make([][]string, len(c.Join))
+	errs := make([]error, len(c.Join))
 	var wg sync.WaitGroup
 	for i, text := range c.Join {
 		wg.Go(func() { found[i], errs[i] = c.resolveOne(ctx, text) })
 	}
 	wg.Wait()
+
 	peers := removeDuplicates(slices.Concat(found...))
 	failures := slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	if len(peers) == 0 {

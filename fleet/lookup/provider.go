@@ -31,12 +31,14 @@ func (c *Config) selectProvider() (map[string]string, Provider, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("parse provider arguments: %w", err)
 	}
+
 	known := builtinProviders()
 	maps.Copy(known, c.Providers)
 	name := args["provider"]
 	if p := known[name]; p != nil {
 		return args, p, nil
 	}
+
 	reason := "is unknown"
 	if slices.Contains(omittedProviders, name) {
 		reason = "is not part of this build"
@@ -53,6 +55,7 @@ func (c *Config) queryProvider(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	type result struct {
 		addrs []string
 		err   error
@@ -66,6 +69,7 @@ func (c *Config) queryProvider(ctx context.Context) ([]string, error) {
 		})
 		results <- a
 	}()
+
 	select {
 	case <-ctx.Done():
 		return nil, fmt.Errorf("query provider %s for peers: %w", args["provider"], ctx.Err())

@@ -49,17 +49,23 @@ type Death struct {
 // simulateBalancing sets d.Balanced and the Outlook of each share. d.Shares and nodes must both be
 // sorted by name.
 func (d *Division) simulateBalancing(view owner.View, nodes []Node, targets []Target) {
-	names, capacities := make([]string, len(nodes)), map[string]float64{}
+	names := make([]string, len(nodes))
+	capacities := map[string]float64{}
 	for i, n := range nodes {
-		names[i], capacities[n.Name] = n.Name, n.Capacity
+		names[i] = n.Name
+		capacities[n.Name] = n.Capacity
 	}
+
 	costs := make([]balance.Cost, len(targets))
 	for i, t := range targets {
 		samples := cmp.Or(t.Samples, 1)
-		costs[i] = balance.Cost{Key: t.spot().Key, Place: t.Place, Load: balance.Load{samples, samples / t.Interval.Seconds()}}
+		load := balance.Load{samples, samples / t.Interval.Seconds()}
+		costs[i] = balance.Cost{Key: t.spot().Key, Place: t.Place, Load: load}
 	}
+
 	o := balance.Settle(view, start, costs, capacities)
 	d.Balanced = Balanced{OfMean: o.Worst, Plans: o.Plans, Moved: o.Moved}
+
 	_, deaths := balance.Deaths(view, start, costs, names, capacities)
 	shares, later := balance.Deaths(o.View, start.Add(24*time.Hour), costs, names, capacities)
 	for i := range d.Shares {
@@ -94,17 +100,20 @@ func newDivision(view owner.View, nodes []Node, targets []Target, owners []strin
 		d.Shares[i].Node = n
 		index[n.Name] = i
 	}
+
 	for i, t := range targets {
 		at, ok := index[owners[i]]
 		if !ok {
 			d.Unowned++
 			continue
 		}
+
 		s := &d.Shares[at]
 		s.Targets++
 		s.SlotsPerSecond += 1 / t.Interval.Seconds()
 		s.SamplesPerSecond += t.Samples / t.Interval.Seconds()
 	}
+
 	if len(nodes) > 0 {
 		d.computeStatistics()
 		d.simulateBalancing(view, nodes, targets)
@@ -120,10 +129,13 @@ func (d *Division) computeStatistics() {
 		samples += s.SamplesPerSecond
 		capacity += s.capacity()
 	}
+
 	d.Min = d.Shares[0].Targets
 	for i := range d.Shares {
 		s := &d.Shares[i]
-		d.Min, d.Max = min(d.Min, s.Targets), max(d.Max, s.Targets)
+		d.Min = min(d.Min, s.Targets)
+		d.Max = max(d.Max, s.Targets)
+
 		fair := s.capacity() / capacity
 		switch {
 		case samples > 0:
@@ -131,8 +143,10 @@ func (d *Division) computeStatistics() {
 		case slots > 0:
 			s.OfMean = s.SlotsPerSecond / (slots * fair)
 		}
+
 		if i == 0 || s.OfMean > d.OfMean {
-			d.Busiest, d.OfMean = s.Name, s.OfMean
+			d.Busiest = s.Name
+			d.OfMean = s.OfMean
 		}
 	}
 	d.Mean = float64(d.Targets-d.Unowned) / float64(len(d.Shares))

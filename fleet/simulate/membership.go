@@ -62,6 +62,7 @@ func newSimulation(cfg *Config) (*simulation, error) {
 		sim.incarnations = append(sim.incarnations, inc)
 		updates = append(updates, memberUpdate{start, inc, inc.Member})
 	}
+
 	var errs []error
 	for i, e := range cfg.Events {
 		update, err := sim.applyEvent(i, e)
@@ -74,6 +75,7 @@ func newSimulation(cfg *Config) (*simulation, error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
+
 	sim.buildViews(updates)
 	return sim, nil
 }
@@ -94,14 +96,17 @@ func (sim *simulation) applyEvent(i int, e Event) (memberUpdate, error) {
 	case e.Do == Leave && !inc.Until.IsZero():
 		return memberUpdate{}, fmt.Errorf("%s is leaving already", e.Node)
 	}
+
 	t := sim.cfg.Timings
 	switch e.Do {
 	case Join:
-		inc = &incarnation{Member: sim.cfg.newMember(sim.cfg.findNode(e.Node), at.Add(sim.leadTime(nil, at)))}
+		from := at.Add(sim.leadTime(nil, at))
+		inc = &incarnation{Member: sim.cfg.newMember(sim.cfg.findNode(e.Node), from)}
 		sim.incarnations = append(sim.incarnations, inc)
 		return sim.recordSettled(inc.From, memberUpdate{at, inc, inc.Member}), nil
 	case Leave:
-		if inc.Until = at.Add(sim.leadTime(inc, at)); inc.From.After(at) {
+		inc.Until = at.Add(sim.leadTime(inc, at))
+		if inc.From.After(at) {
 			inc.Until = inc.From // it leaves before it starts to serve
 		}
 		return sim.recordSettled(inc.Until, memberUpdate{at, inc, inc.Member}), nil
@@ -116,12 +121,16 @@ func (sim *simulation) applyEvent(i int, e Event) (memberUpdate, error) {
 // applyDeath ends an incarnation immediately. Its peers detect the death after delay, and then use
 // its last proof of life as its end time.
 func (sim *simulation) applyDeath(inc *incarnation, event int, at time.Time, delay time.Duration) memberUpdate {
-	inc.diedAt, inc.cause = at, event
+	inc.diedAt = at
+	inc.cause = event
+
 	window := inc.Member
 	if end := at.Add(-sim.cfg.Timings.Proof); window.Until.IsZero() || end.Before(window.Until) {
 		window.Until = end
 	}
-	return sim.recordSettled(at.Add(delay), memberUpdate{at.Add(delay), inc, window})
+
+	detectedAt := at.Add(delay)
+	return sim.recordSettled(detectedAt, memberUpdate{detectedAt, inc, window})
 }
 
 // recordSettled records when the current event is complete, and returns update.
@@ -155,25 +164,32 @@ func (sim *simulation) findLiveNode(name string, at time.Time) *incarnation {
 
 // isAlive reports whether the process has neither died nor left by the given time.
 func (i *incarnation) isAlive(at time.Time) bool {
-	return (i.diedAt.IsZero() || at.Before(i.diedAt)) && (i.Until.IsZero() || at.Before(i.Until))
+	hasDied := !i.diedAt.IsZero() && !at.Before(i.diedAt)
+	hasLeft := !i.Until.IsZero() && !at.Before(i.Until)
+	return !hasDied && !hasLeft
 }
 
 // buildViews builds the sequence of Views from the updates.
 func (sim *simulation) buildViews(updates []memberUpdate) {
 	slices.SortStableFunc(updates, func(a, b memberUpdate) int { return a.at.Compare(b.at) })
+
 	var view owner.View
 	known := map[*incarnation]owner.Member{}
 	for i, update := range updates {
 		known[update.incarnation] = update.window
 		if i+1 < len(updates) && updates[i+1].at.Equal(update.at) {
-			continue
+			continue // simultaneous updates make one View
 		}
+
 		var members []owner.Member
 		for _, inc := range sim.incarnations {
-			if m, ok := known[inc]; ok && (m.Until.IsZero() || m.From.Before(m.Until)) {
+			m, ok := known[inc]
+			everServes := m.Until.IsZero() || m.From.Before(m.Until)
+			if ok && everServes {
 				members = append(members, m)
 			}
 		}
+
 		view = view.With(members...).WithLoans(sim.cfg.Loans)
 		sim.views = append(sim.views, viewVersion{update.at, view})
 	}
@@ -181,7 +197,9 @@ func (sim *simulation) buildViews(updates []memberUpdate) {
 
 // findIncarnation returns the incarnation of a member of a View.
 func (sim *simulation) findIncarnation(m owner.Member) *incarnation {
-	i := slices.IndexFunc(sim.incarnations, func(inc *incarnation) bool { return inc.Name == m.Name && inc.From.Equal(m.From) })
+	i := slices.IndexFunc(sim.incarnations, func(inc *incarnation) bool {
+		return inc.Name == m.Name && inc.From.Equal(m.From)
+	})
 	if i < 0 {
 		panic("BUG: a View has a member without an incarnation")
 	}
@@ -209,6 +227,7 @@ func (sim *simulation) listAffectedRanges() []timeRange {
 		list = append(list, timeRange{from, sim.nextServedTime(sim.settled[i])})
 	}
 	slices.SortFunc(list, func(a, b timeRange) int { return a.from.Compare(b.from) })
+
 	merged := list[:0]
 	for _, s := range list {
 		if n := len(merged); n > 0 && !s.from.After(merged[n-1].to) {
@@ -227,13 +246,18 @@ func (sim *simulation) listAffectedRanges() []timeRange {
 func (sim *simulation) nextServedTime(at time.Time) time.Time {
 	var next time.Time
 	for _, inc := range sim.incarnations {
-		switch {
-		case inc.From.After(at) && (next.IsZero() || inc.From.Before(next)):
+		if !inc.From.After(at) {
+			if inc.isAlive(at) {
+				return at
+			}
+			continue
+		}
+
+		if next.IsZero() || inc.From.Before(next) {
 			next = inc.From
-		case !inc.From.After(at) && inc.isAlive(at):
-			return at
 		}
 	}
+
 	if next.IsZero() {
 		return at
 	}

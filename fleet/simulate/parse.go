@@ -35,12 +35,14 @@ func ParseNodes(text string) ([]Node, error) {
 		if n < 1 || n > maxNodes {
 			return nil, fmt.Errorf("number of nodes %d is not between 1 and %d", n, maxNodes)
 		}
+
 		nodes := make([]Node, n)
 		for i := range nodes {
 			nodes[i].Name = nodeName(i)
 		}
 		return nodes, nil
 	}
+
 	var nodes []Node
 	for part := range strings.SplitSeq(text, ",") {
 		n, err := parseNode(strings.TrimSpace(part))
@@ -68,6 +70,7 @@ func parseNode(text string) (Node, error) {
 	if name == "" {
 		return Node{}, fmt.Errorf("node %q has no name", text)
 	}
+
 	n := Node{Name: name, Zone: zone}
 	if limited {
 		c, err := strconv.ParseFloat(capacity, 64)
@@ -82,10 +85,11 @@ func parseNode(text string) (Node, error) {
 // ParseEvents reads a list such as 60s:join d,120s:leave a. A colon may stand in
 // place of the space.
 func ParseEvents(text string) ([]Event, error) {
-	var events []Event
 	if strings.TrimSpace(text) == "" {
 		return nil, nil
 	}
+
+	var events []Event
 	for part := range strings.SplitSeq(text, ",") {
 		list, err := parseEvent(strings.TrimSpace(part))
 		if err != nil {
@@ -106,6 +110,7 @@ func parseEvent(text string) ([]Event, error) {
 	if err != nil || at < 0 {
 		return nil, fmt.Errorf("has the time %q, which is not a duration since the start", when)
 	}
+
 	action, node, ok := strings.Cut(strings.Replace(rest, ":", " ", 1), " ")
 	if !ok {
 		return nil, errors.New("names no node")
@@ -114,13 +119,15 @@ func parseEvent(text string) ([]Event, error) {
 	if err != nil {
 		return nil, fmt.Errorf("is invalid: %w", err)
 	}
+
 	e := Event{At: at, Do: Action(action), Node: n.Name, Capacity: n.Capacity, Zone: n.Zone}
 	switch e.Do {
 	case Join, Leave, Kill, Vanish:
 		return []Event{e}, nil
 	case "restart":
 		e.Do = Leave
-		return []Event{e, {At: at + restartAfter, Do: Join, Node: n.Name, Capacity: n.Capacity, Zone: n.Zone}}, nil
+		join := Event{At: at + restartAfter, Do: Join, Node: n.Name, Capacity: n.Capacity, Zone: n.Zone}
+		return []Event{e, join}, nil
 	}
 	return nil, fmt.Errorf("has the action %q, which is not one of join, leave, kill, vanish, restart", action)
 }
@@ -130,6 +137,7 @@ func Targets(n int, defaults Target) ([]Target, error) {
 	if n < 0 || n > maxTargets {
 		return nil, fmt.Errorf("number of targets %d is not between 0 and %d", n, maxTargets)
 	}
+
 	list := make([]Target, n)
 	for i := range list {
 		address := fmt.Sprintf("target-%05d:9100", i+1)
@@ -151,9 +159,12 @@ var ipv6Prefix = regexp.MustCompile(`^\[[[:xdigit:]]*:`)
 // The keys assume that there is no relabelling between discovery and the scrape. Relabelling
 // changes keys, and so the owners of individual targets, but not the number of targets per node.
 func ParseTargets(text []byte, defaults Target) ([]Target, error) {
+	trimmed := bytes.TrimSpace(text)
+	isJSON := bytes.HasPrefix(trimmed, []byte("[")) && !ipv6Prefix.Match(trimmed)
+
 	var found []labels.Labels
 	var err error
-	if trimmed := bytes.TrimSpace(text); len(trimmed) > 0 && trimmed[0] == '[' && !ipv6Prefix.Match(trimmed) {
+	if isJSON {
 		found, err = parseGroups(trimmed)
 	} else {
 		found, err = parseLines(string(text))
@@ -164,6 +175,7 @@ func ParseTargets(text []byte, defaults Target) ([]Target, error) {
 	if len(found) == 0 {
 		return nil, errors.New("there are no targets")
 	}
+
 	seen := map[owner.Key]bool{}
 	var list []Target
 	for _, lb := range found {
@@ -188,6 +200,7 @@ func parseGroups(text []byte) ([]labels.Labels, error) {
 	if err := json.Unmarshal(text, &groups); err != nil {
 		return nil, fmt.Errorf("read target groups: %w", err)
 	}
+
 	var found []labels.Labels
 	for _, g := range groups {
 		for _, address := range g.Targets {
@@ -205,9 +218,11 @@ func parseLines(text string) ([]labels.Labels, error) {
 	for line := range strings.SplitSeq(text, "\n") {
 		number++
 		line, _, _ = strings.Cut(line, "#")
-		if line = strings.TrimSpace(line); line == "" {
+		line = strings.TrimSpace(line)
+		if line == "" {
 			continue
 		}
+
 		lb, err := parseTarget(line)
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", number, err)
@@ -227,6 +242,7 @@ func parseTarget(text string) (labels.Labels, error) {
 	if err != nil || u.Host == "" {
 		return labels.EmptyLabels(), fmt.Errorf("%q is neither a URL nor host:port", text)
 	}
+
 	lb := labels.NewBuilder(labels.FromStrings(model.AddressLabel, u.Host))
 	if u.Scheme != "http" {
 		lb.Set(model.SchemeLabel, u.Scheme)
@@ -243,7 +259,9 @@ func parseTarget(text string) (labels.Labels, error) {
 // newTarget returns the target that labels describe.
 func newTarget(lb labels.Labels, defaults Target) (Target, error) {
 	t := defaults
-	t.Key, t.Fetch = owner.TargetKey(lb), owner.FetchKey(lb)
+	t.Key = owner.TargetKey(lb)
+	t.Fetch = owner.FetchKey(lb)
+
 	u := url.URL{Scheme: "http", Host: lb.Get(model.AddressLabel), Path: "/metrics"}
 	if scheme := lb.Get(model.SchemeLabel); scheme != "" {
 		u.Scheme = scheme
@@ -252,6 +270,7 @@ func newTarget(lb labels.Labels, defaults Target) (Target, error) {
 		u.Path = path
 	}
 	t.Name = u.String()
+
 	if interval := lb.Get(model.ScrapeIntervalLabel); interval != "" {
 		d, err := model.ParseDuration(interval)
 		if err != nil || d <= 0 {

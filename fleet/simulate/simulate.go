@@ -89,6 +89,7 @@ func (c *Config) findNode(name string) Node {
 	if i := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.Name == name }); i >= 0 {
 		return c.Nodes[i]
 	}
+
 	n := Node{Name: name}
 	for _, e := range c.Events {
 		if e.Node == name {
@@ -136,31 +137,42 @@ func Run(cfg Config) (Result, error) {
 	if err := cfg.validate(); err != nil {
 		return Result{}, err
 	}
+
 	sim, err := newSimulation(&cfg)
 	if err != nil {
 		return Result{}, err
 	}
+
 	nodes := slices.Clone(cfg.Nodes)
 	capacity := map[string]float64{}
 	for _, n := range nodes {
 		capacity[n.Name] = n.Capacity
 	}
+
 	view := cfg.newStableView(nodes)
 	owners := listOwners(view, cfg.Targets)
 	result := Result{Start: newDivision(view, nodes, cfg.Targets, owners)}
+
 	for i, e := range cfg.Events {
 		capacity[e.Node] = cmp.Or(e.Capacity, capacity[e.Node])
 		nodes = cfg.listNodesAfter(nodes, e, capacity)
+
 		before := owners
 		view = cfg.newStableView(nodes)
 		owners = listOwners(view, cfg.Targets)
-		step := Step{Event: e, Settled: sim.settled[i].Sub(start), After: newDivision(view, nodes, cfg.Targets, owners)}
+
+		step := Step{
+			Event:   e,
+			Settled: sim.settled[i].Sub(start),
+			After:   newDivision(view, nodes, cfg.Targets, owners),
+		}
 		step.Moves = countMoves(before, owners)
 		for _, m := range step.Moves {
 			step.Moved += m.Targets
 		}
 		result.Steps = append(result.Steps, step)
 	}
+
 	sim.countSlots(result.Steps)
 	return result, nil
 }
@@ -184,11 +196,13 @@ func (c *Config) validate() error {
 	if len(c.Nodes) == 0 {
 		errs = append(errs, errors.New("there are no nodes"))
 	}
+
 	for _, e := range c.Events {
 		if e.Capacity < 0 {
 			errs = append(errs, fmt.Errorf("capacity of node %s is negative", e.Node))
 		}
 	}
+
 	for _, t := range c.Targets {
 		if t.Interval <= 0 {
 			errs = append(errs, fmt.Errorf("interval of target %s is not positive", t.Name))
@@ -235,6 +249,7 @@ func countMoves(before, after []string) []Move {
 			counts[[2]string{before[i], after[i]}]++
 		}
 	}
+
 	moves := make([]Move, 0, len(counts))
 	for pair, n := range counts {
 		moves = append(moves, Move{From: pair[0], To: pair[1], Targets: n})

@@ -18,11 +18,13 @@ func (sim *simulation) countSlots(steps []Step) {
 	for _, s := range sim.listAffectedRanges() {
 		for i := range sim.cfg.Targets {
 			t := &sim.cfg.Targets[i]
-			for slot := owner.NextSlot(t.Key, t.Interval, s.from.Add(-1)); !slot.After(s.to); slot = slot.Add(t.Interval) {
+			first := owner.NextSlot(t.Key, t.Interval, s.from.Add(-1))
+			for slot := first; !slot.After(s.to); slot = slot.Add(t.Interval) {
 				o := sim.simulateSlot(t, slot)
 				if o.cause < 0 {
 					continue
 				}
+
 				switch step := &steps[o.cause]; {
 				case o.served == 0:
 					step.Missed++
@@ -51,12 +53,16 @@ func (sim *simulation) simulateSlot(t *Target, slot time.Time) slotOutcome {
 			o.cause = inc.cause
 		}
 	}
+
 	// Only the latest slot is caught up, so only deaths detected before the next slot matter.
 	next := slot.Add(t.Interval)
 	for i++; i < len(sim.views) && sim.views[i].at.Before(next); i++ {
 		e := sim.views[i]
 		successor, ok := e.view.OwnerOf(t.spot(), slot)
-		if inherits := ok && !isSameOwner(successor, former, owned); inherits && sim.findIncarnation(successor).isAlive(e.at) && next.Sub(e.at) >= minGap {
+
+		inherits := ok && !isSameOwner(successor, former, owned)
+		hasTime := next.Sub(e.at) >= minGap
+		if inherits && sim.findIncarnation(successor).isAlive(e.at) && hasTime {
 			o.served++
 			o.late = true
 		}

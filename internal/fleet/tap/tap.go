@@ -78,6 +78,7 @@ func (h *Hub) Poll(r Request) ([]Item, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	texts, lost := watcher.Take()
 	var items []Item
 	for _, text := range texts {
@@ -85,18 +86,27 @@ func (h *Hub) Poll(r Request) ([]Item, error) {
 		_, after := parseLabels(text)
 		items = append(items, Item{Node: h.node, Outcome: findOutcome(text), Labels: after.Map(), Text: text})
 	}
+
 	if lost > 0 {
-		items = append(items, Item{Node: h.node, Outcome: Notice, Text: fmt.Sprintf("%d items came too fast to be shown; use a selector or --sample", lost)})
+		text := fmt.Sprintf("%d items came too fast to be shown; use a selector or --sample", lost)
+		items = append(items, Item{Node: h.node, Outcome: Notice, Text: text})
 	}
 	return items, nil
 }
 
+// subscribe returns the watcher of r's subscription, which it extends or creates.
 func (h *Hub) subscribe(r Request, feed *live.Feed) (*live.Watcher, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if s := h.open[r]; s != nil && s.feed == feed && s.expiry.Reset(idleTimeout) {
-		return s.watcher, nil
+
+	if s := h.open[r]; s != nil && s.feed == feed {
+		// Reset returns false if the subscription has just expired, and its watcher is being closed.
+		isExtended := s.expiry.Reset(idleTimeout)
+		if isExtended {
+			return s.watcher, nil
+		}
 	}
+
 	matchers, err := selector.Parse(r.Selector)
 	if err != nil {
 		return nil, fmt.Errorf("read the selector: %w", err)
@@ -104,15 +114,19 @@ func (h *Hub) subscribe(r Request, feed *live.Feed) (*live.Watcher, error) {
 	if len(h.open) >= maxSubscriptions {
 		return nil, errors.New("too many taps are open; close one")
 	}
-	s := &subscription{feed: feed, watcher: feed.WatchSelected(r.Sample, func(text string) bool { return matchesText(matchers, text) })}
+
+	watcher := feed.WatchSelected(r.Sample, func(text string) bool { return matchesText(matchers, text) })
+	s := &subscription{feed: feed, watcher: watcher}
 	s.expiry = time.AfterFunc(idleTimeout, func() {
 		s.watcher.Close()
+
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		if h.open[r] == s {
 			delete(h.open, r)
 		}
 	})
+
 	h.open[r] = s
 	return s.watcher, nil
 }

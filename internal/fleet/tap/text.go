@@ -18,16 +18,20 @@ const (
 
 var (
 	pair     = regexp.MustCompile(pairPattern)
-	labelSet = regexp.MustCompile(`\{` + pairPattern + `(?:, ` + pairPattern + `)*\}|^(?:\w+: )?(?:span|metric|log): ` + pairPattern)
+	labelSet = regexp.MustCompile(
+		`\{` + pairPattern + `(?:, ` + pairPattern + `)*\}|^(?:\w+: )?(?:span|metric|log): ` + pairPattern)
 
 	// The alternatives match OpenTelemetry components, rules and stages.
-	dropMarker = regexp.MustCompile(`^dropped: |^(?:entry: .*, labels: |target: )?\{.*\} => dropped$|\n +[\d.]+ stage\.\w+: dropped \([^\n]*$`)
+	dropMarker = regexp.MustCompile(`^dropped: ` +
+		`|^(?:entry: .*, labels: |target: )?\{.*\} => dropped$` +
+		`|\n +[\d.]+ stage\.\w+: dropped \([^\n]*$`)
 )
 
 // parseLabels returns the first and the last value of each label in a text, which may show an item
 // before and after a component.
 func parseLabels(text string) (before, after labels.Labels) {
-	first, last := map[string]string{}, map[string]string{}
+	first := map[string]string{}
+	last := map[string]string{}
 	for _, set := range labelSet.FindAllString(text, -1) {
 		for _, m := range pair.FindAllStringSubmatch(set, -1) {
 			name := strings.Trim(m[1], `"`)
@@ -44,11 +48,13 @@ func matchesText(s selector.Selector, text string) bool {
 	if len(s) == 0 {
 		return true
 	}
+
 	for _, m := range s { // most texts fail this cheap test
 		if m.Type == labels.MatchEqual && m.Value != "" && !strings.Contains(text, strconv.Quote(m.Value)) {
 			return false
 		}
 	}
+
 	before, after := parseLabels(text)
 	return s.Matches(before) || s.Matches(after)
 }
