@@ -12,12 +12,19 @@ func showBacklogs(p printer, now time.Time, backlogs []report.Backlog) {
 	if len(backlogs) == 0 {
 		return
 	}
+
 	t := table{columns: []column{
-		{title: "BACKLOG OF", minWidth: 10}, {title: "STATE"}, {title: "ITEMS", right: true}, {title: "SIZE", right: true},
-		{title: "LAG", right: true}, {title: "COMPONENT", minWidth: 12, keepTail: true}, {title: "URL", minWidth: 16},
+		{title: "BACKLOG OF", minWidth: 10},
+		{title: "STATE"},
+		{title: "ITEMS", right: true},
+		{title: "SIZE", right: true},
+		{title: "LAG", right: true},
+		{title: "COMPONENT", minWidth: 12, keepTail: true},
+		{title: "URL", minWidth: 16},
 	}}
 	for _, b := range backlogs {
-		row := newRow(b.Node, b.DescribeState(), b.FormatItems(), human.Bytes(b.Bytes), formatDuration(b.Lag), b.Component, b.URL)
+		row := newRow(b.Node, b.DescribeState(), b.FormatItems(), human.Bytes(b.Bytes), formatDuration(b.Lag),
+			b.Component, b.URL)
 		switch b.State {
 		case report.BacklogLost, report.BacklogStranded:
 			row[1] = cell{row[1].text + ", seen " + formatAgo(now, b.Seen), bad}
@@ -26,6 +33,7 @@ func showBacklogs(p printer, now time.Time, backlogs []report.Backlog) {
 		}
 		t.addRow(row...)
 	}
+
 	p.printLine("")
 	t.write(p)
 }

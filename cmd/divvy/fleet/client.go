@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -42,15 +43,22 @@ type apiClient struct {
 // registerFlags binds the fields to fs. There is no password flag, because all users of a machine
 // can see the arguments of its processes.
 func (c *apiClient) registerFlags(fs *pflag.FlagSet) {
-	fs.StringVar(&c.Addr, "addr", c.Addr, "`host:port` or URL of the node to query; default: the environment variable DIVVY_ADDR, else "+defaultAddr)
+	fs.StringVar(&c.Addr, "addr", c.Addr,
+		"`host:port` or URL of the node to query; default: the environment variable DIVVY_ADDR, else "+defaultAddr)
+
 	fs.StringVar(&c.Username, "username", c.Username, "user `name` for basic authentication")
 	fs.StringVar(&c.PasswordFile, "password-file", c.PasswordFile, "`file` with the password for --username")
-	fs.StringVar(&c.BearerTokenFile, "bearer-token-file", c.BearerTokenFile, "`file` with a token, for a proxy that requires one")
-	fs.StringVar(&c.CA, "tls-ca", c.CA, "PEM `file` with the authorities that sign the node's certificate; empty: the system's")
+	fs.StringVar(&c.BearerTokenFile, "bearer-token-file", c.BearerTokenFile,
+		"`file` with a token, for a proxy that requires one")
+
+	fs.StringVar(&c.CA, "tls-ca", c.CA,
+		"PEM `file` with the authorities that sign the node's certificate; empty: the system's")
 	fs.StringVar(&c.Cert, "tls-cert", c.Cert, "PEM `file` with the client certificate")
 	fs.StringVar(&c.Key, "tls-key", c.Key, "PEM `file` with its key")
-	fs.StringVar(&c.ServerName, "tls-server-name", c.ServerName, "`name` expected in the node's certificate; empty: its address")
+	fs.StringVar(&c.ServerName, "tls-server-name", c.ServerName,
+		"`name` expected in the node's certificate; empty: its address")
 	fs.BoolVar(&c.Insecure, "tls-insecure-skip-verify", c.Insecure, "accept any certificate of the node")
+
 	fs.DurationVar(&c.Timeout, "timeout", 10*time.Second, "how long to wait for the response")
 }
 
@@ -71,6 +79,7 @@ type apiResponse struct {
 func (c *apiClient) getJSON(ctx context.Context, q apiRequest, v any) (result apiResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
+
 	err = c.doRequest(ctx, q, func(resp *http.Response) (err error) {
 		result, err = readResponse(resp, v)
 		return err
@@ -84,16 +93,20 @@ func (c *apiClient) doRequest(ctx context.Context, q apiRequest, read func(*http
 	if err != nil {
 		return exitFailed(err)
 	}
+
 	client, err := c.newHTTPClient()
 	if err != nil {
 		return exitFailed(err)
 	}
 	defer client.CloseIdleConnections()
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	timeout := time.AfterFunc(c.Timeout, func() { cancel(context.DeadlineExceeded) })
 	resp, err := sendRequest(ctx, client, base, q)
-	if timeout.Stop(); err == nil {
+	timeout.Stop()
+
+	if err == nil {
 		defer resp.Body.Close()
 		err = read(resp)
 	}
@@ -110,17 +123,23 @@ func parseAddr(addr string) (*url.URL, error) {
 	if !strings.Contains(text, "://") {
 		text = "http://" + text
 	}
+
 	u, err := url.Parse(text)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, fmt.Errorf("address %q is neither host:port nor the URL of a node, such as %s or https://divvy.example:12345/ui",
-			addr[strings.LastIndex(addr, "@")+1:], defaultAddr)
+	isValid := err == nil && u.Host != "" && slices.Contains([]string{"http", "https"}, u.Scheme)
+	if !isValid {
+		withoutCredentials := addr[strings.LastIndex(addr, "@")+1:]
+		return nil, fmt.Errorf(
+			"address %q is neither host:port nor the URL of a node, such as %s or https://divvy.example:12345/ui",
+			withoutCredentials, defaultAddr)
 	}
+
 	if text != addr && u.Port() == "" {
 		_, port, _ := net.SplitHostPort(defaultAddr)
 		u.Host = net.JoinHostPort(u.Hostname(), port)
 	}
 	u.Path = strings.TrimSuffix(u.Path, "/")
-	u.RawQuery, u.Fragment = "", ""
+	u.RawQuery = ""
+	u.Fragment = ""
 	return u, nil
 }
 
@@ -129,6 +148,7 @@ func (c *apiClient) newHTTPClient() (*http.Client, error) {
 	if (c.PasswordFile == "") != (c.Username == "") {
 		return nil, errors.New("--username and --password-file go together; give both or none")
 	}
+
 	cfg := promconfig.DefaultHTTPClientConfig
 	if c.Username != "" {
 		cfg.BasicAuth = &promconfig.BasicAuth{Username: c.Username, PasswordFile: c.PasswordFile}
@@ -137,8 +157,13 @@ func (c *apiClient) newHTTPClient() (*http.Client, error) {
 		cfg.Authorization = &promconfig.Authorization{Type: "Bearer", CredentialsFile: c.BearerTokenFile}
 	}
 	cfg.TLSConfig = promconfig.TLSConfig{
-		CAFile: c.CA, CertFile: c.Cert, KeyFile: c.Key, ServerName: c.ServerName, InsecureSkipVerify: c.Insecure,
+		CAFile:             c.CA,
+		CertFile:           c.Cert,
+		KeyFile:            c.Key,
+		ServerName:         c.ServerName,
+		InsecureSkipVerify: c.Insecure,
 	}
+
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("use the flags for credentials: %w", err)
 	}
@@ -168,14 +193,17 @@ func sendRequest(ctx context.Context, client *http.Client, base *url.URL, q apiR
 	u := *base
 	u.Path += "/api/v0/fleet/" + q.path
 	u.RawQuery = q.params.Encode()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
 		return nil, err
 	}
+
 	resp, err := client.Do(req)
 	if err != nil || resp.StatusCode == http.StatusOK {
 		return resp, err
 	}
+
 	defer resp.Body.Close()
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	text, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
@@ -191,6 +219,7 @@ func readResponse(resp *http.Response, v any) (apiResponse, error) {
 	if err := json.Unmarshal(body, v); err != nil {
 		return apiResponse{}, fmt.Errorf("the response is not from a divvy node (%w); name another address with --addr", err)
 	}
+
 	result := apiResponse{body: body, at: time.Now()}
 	if at, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
 		result.at = at
@@ -217,6 +246,7 @@ func (c *apiClient) suggestRemedy(err error) string {
 	var authority x509.UnknownAuthorityError
 	var hostname x509.HostnameError
 	var record tls.RecordHeaderError
+
 	switch {
 	case errors.As(err, &statusErr):
 		return statusErr.suggestRemedy()
@@ -246,7 +276,8 @@ func (e *statusError) suggestRemedy() string {
 	case e.status == http.StatusUnauthorized, e.status == http.StatusForbidden:
 		return "give --username and --password-file, or --bearer-token-file"
 	case e.status == http.StatusNotFound:
-		return "it is not a divvy node, or is an older one; if it is behind a proxy, add the prefix: --addr http://host:port/prefix"
+		return "it is not a divvy node, or is an older one; " +
+			"if it is behind a proxy, add the prefix: --addr http://host:port/prefix"
 	case strings.Contains(e.text, "HTTP request to an HTTPS server"):
 		return "use https:// in --addr"
 	}

@@ -26,6 +26,7 @@ type Config struct {
 func New(cfg Config) *cobra.Command {
 	client := &apiClient{Default: cmp.Or(cfg.Getenv("DIVVY_ADDR"), defaultAddr)}
 	s := &session{Config: cfg, client: client}
+
 	cmd := &cobra.Command{
 		Use:   "fleet",
 		Short: "Inspect all nodes of a cluster through any one of them",
@@ -38,13 +39,16 @@ func New(cfg Config) *cobra.Command {
 		Args: func(cmd *cobra.Command, args []string) error { return rejectUnknownCommand(cmd, args) },
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
+
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return exitFailed(fmt.Errorf("%w; see %s --help", err, cmd.CommandPath()))
 	})
+
 	client.registerFlags(cmd.PersistentFlags())
 	cmd.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
 	completeFiles(cmd, "password-file", "bearer-token-file", "tls-ca", "tls-cert", "tls-key")
 	cmd.PersistentFlags().BoolVar(&s.json, "json", false, "print the JSON response of the node unchanged")
+
 	cmd.AddCommand(
 		newStatus(s), newTargets(s), newOwner(s), newCoverage(s), newLogs(s), newEvents(s), newSimulate(s),
 		newTop(s), newVolume(s), newTap(s), newPlan(s),
@@ -57,6 +61,7 @@ func rejectUnknownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
+
 	text := fmt.Sprintf("%s has no command %q", cmd.CommandPath(), args[0])
 	if suggestions := cmd.SuggestionsFor(args[0]); len(suggestions) > 0 {
 		text += fmt.Sprintf("; did you mean %s?", strings.Join(suggestions, " or "))
@@ -77,12 +82,15 @@ func (s *session) newPrinter() printer { return newPrinter(s.Out, s.Getenv) }
 // fetchAndShow sends q and prints the response, unchanged with --json and otherwise through show.
 // show also reports whether the fleet is healthy. It is called in both cases, so that the exit code
 // does not depend on the output format.
-func fetchAndShow[T any](ctx context.Context, s *session, q apiRequest, show func(p printer, resp apiResponse, v T) (healthy bool)) error {
+func fetchAndShow[T any](
+	ctx context.Context, s *session, q apiRequest, show func(p printer, resp apiResponse, v T) (healthy bool),
+) error {
 	var v T
 	resp, err := s.client.getJSON(ctx, q, &v)
 	if err != nil {
 		return err
 	}
+
 	p := s.newPrinter()
 	if s.json {
 		p = printer{w: io.Discard}
@@ -90,7 +98,9 @@ func fetchAndShow[T any](ctx context.Context, s *session, q apiRequest, show fun
 			return err
 		}
 	}
-	if !show(p, resp, v) {
+
+	healthy := show(p, resp, v)
+	if !healthy {
 		return exitUnhealthy()
 	}
 	return nil

@@ -31,10 +31,12 @@ func (s *session) completeFromFleet(cmd *cobra.Command, flag string, valuesOf fu
 	registerCompletion(cmd, flag, func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(cmd.Context(), completeTimeout)
 		defer cancel()
+
 		var f report.Fleet
 		if _, err := s.client.getJSON(ctx, apiRequest{path: "status"}, &f); err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
+
 		values := map[string]bool{}
 		for _, n := range f.Nodes {
 			for _, v := range valuesOf(n) {

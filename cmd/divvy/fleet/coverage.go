@@ -25,10 +25,12 @@ func newCoverage(s *session) *cobra.Command {
 		Args:    requireArgs(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if s.json {
-				return fetchAndShow(cmd.Context(), s, apiRequest{path: "coverage"}, func(_ printer, _ apiResponse, list []report.Coverage) bool {
+				isHealthy := func(_ printer, _ apiResponse, list []report.Coverage) bool {
 					return !slices.ContainsFunc(list, isFaulty)
-				})
+				}
+				return fetchAndShow(cmd.Context(), s, apiRequest{path: "coverage"}, isHealthy)
 			}
+
 			// The status includes the coverage, and also lists unresponsive nodes.
 			return fetchAndShow(cmd.Context(), s, apiRequest{path: "status"}, showCoverage)
 		},
@@ -48,18 +50,22 @@ func isFaulty(c report.Coverage) bool {
 // showCoverage shows the coverage of each component and its faults.
 func showCoverage(p printer, resp apiResponse, f report.Fleet) (healthy bool) {
 	p.warnSilent(f.Silent)
+
 	faulty := slices.ContainsFunc(f.Coverage, isFaulty)
 	belowQuorum := f.Quorum.Needed > 1 && !f.Quorum.Admits
 	switch {
 	case belowQuorum:
-		p.printStyled(bad, "shared targets are not scraped: the cluster has %d of the required %s", f.Quorum.Serving, formatCount(f.Quorum.Needed, "member"))
+		p.printStyled(bad, "shared targets are not scraped: the cluster has %d of the required %s",
+			f.Quorum.Serving, formatCount(f.Quorum.Needed, "member"))
 	case slices.ContainsFunc(f.Coverage, isUncovered):
 		p.printStyled(bad, "not every target has exactly one owner")
 	case faulty:
 		p.printStyled(bad, "each target has one owner, but nodes do not know the same targets")
 	case len(f.Silent) == 0:
-		p.printStyled(good, "all is well: %s, %s", formatCount(len(f.Nodes), "node"), cmp.Or(describeCoverage(f), "no targets to share out"))
+		summary := cmp.Or(describeCoverage(f), "no targets to share out")
+		p.printStyled(good, "all is well: %s, %s", formatCount(len(f.Nodes), "node"), summary)
 	}
+
 	if len(f.Coverage) > 0 {
 		p.printLine("")
 		coverageTable(resp.at, f.Coverage).write(p)
@@ -73,21 +79,29 @@ func showCoverage(p printer, resp apiResponse, f report.Fleet) (healthy bool) {
 // coverageTable returns a row for each component.
 func coverageTable(now time.Time, coverage []report.Coverage) *table {
 	t := &table{columns: []column{
-		{title: "COMPONENT", minWidth: 12, keepTail: true}, {title: "TARGETS", right: true}, {title: "UNOWNED", right: true},
-		{title: "SEVERAL", right: true}, {title: "DISAGREE", minWidth: 12}, {title: "SINCE"},
+		{title: "COMPONENT", minWidth: 12, keepTail: true},
+		{title: "TARGETS", right: true},
+		{title: "UNOWNED", right: true},
+		{title: "SEVERAL", right: true},
+		{title: "DISAGREE", minWidth: 12},
+		{title: "SINCE"},
 	}}
+
 	for _, c := range coverage {
-		row := newRow(c.Component, formatNumber(c.Targets), formatNumber(c.Unowned), formatNumber(c.Multiple), strings.Join(c.Disagree, ", "), "")
-		if !c.Clustered {
-			row[2].text, row[3].text = "-", "-" // each node scrapes its own
+		row := []cell{
+			{text: c.Component},
+			{text: formatNumber(c.Targets)},
+			{formatNumber(c.Unowned), badIf(c.Unowned > 0)},
+			{formatNumber(c.Multiple), badIf(c.Multiple > 0)},
+			{strings.Join(c.Disagree, ", "), bad},
+			{},
+		}
+		if !c.Clustered { // each node scrapes its own
+			row[2].text = "-"
+			row[3].text = "-"
 		}
 		if !c.Since.IsZero() {
 			row[5].text = formatAgo(now, c.Since)
-		}
-		for i, wrong := range map[int]bool{2: c.Unowned > 0, 3: c.Multiple > 0, 4: true} {
-			if wrong {
-				row[i].style = bad
-			}
 		}
 		t.addRow(row...)
 	}
@@ -99,6 +113,7 @@ func (p printer) showFaults(c report.Coverage) {
 	if len(c.Faults) == 0 {
 		return
 	}
+
 	p.printLine("\n%s:", c.Component)
 	explained := map[string]bool{} // a rollout has the same explanation for many targets
 	for _, f := range c.Faults {
@@ -107,6 +122,7 @@ func (p printer) showFaults(c report.Coverage) {
 			continue
 		}
 		explained[f.Text] = true
+
 		if f.Text != "" {
 			p.printLine("      %s", f.Text)
 		}
@@ -114,6 +130,7 @@ func (p printer) showFaults(c report.Coverage) {
 			p.printLine("      %s on %s: %q", f.Label, node, f.Values[node])
 		}
 	}
+
 	if more := c.Unowned + c.Multiple - len(c.Faults); more > 0 {
 		p.printLine("  and %s more", formatNumber(more))
 	}

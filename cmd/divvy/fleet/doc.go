@@ -5,8 +5,13 @@
 //	divvy fleet targets     the targets and their owners
 //	divvy fleet owner       the owner of one target, and the reason
 //	divvy fleet coverage    whether each target has exactly one owner
+//	divvy fleet logs        the logs, the nodes that read them, and their lag
 //	divvy fleet events      the nodes that joined, left or died
 //	divvy fleet simulate    the effect of adding or removing nodes
+//	divvy fleet top         the throughput, drops and failures of each component
+//	divvy fleet volume      the origins of series and bytes
+//	divvy fleet tap         the data that passes a component
+//	divvy fleet plan        the effect of a new configuration
 //
 // The queried node collects the data from its peers. Commands read the JSON of /api/v0/fleet/…, and
 // with --json print it unchanged.

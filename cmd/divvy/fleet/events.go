@@ -44,6 +44,7 @@ func newEvents(s *session) *cobra.Command {
 			return e.run(cmd.Context())
 		},
 	}
+
 	cmd.Flags().DurationVar(&e.since, "since", e.since, "list only events newer than this `duration`; 0 lists all")
 	cmd.Flags().BoolVarP(&e.follow, "follow", "f", e.follow, "keep listing new events until interrupted")
 	return cmd
@@ -59,6 +60,7 @@ func (e *eventsCommand) run(ctx context.Context) error {
 	if e.json && !e.follow && e.since == 0 {
 		return e.writeRawBody(resp)
 	}
+
 	selected := got.filterRecent(resp.at, e.since)
 	switch {
 	case e.json && e.follow:
@@ -71,6 +73,7 @@ func (e *eventsCommand) run(ctx context.Context) error {
 	if !e.follow {
 		return nil
 	}
+
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	e.poll(ctx, got)
@@ -83,6 +86,7 @@ func (e *eventsCommand) showTable(now time.Time, selected eventList) {
 		p.printLine("nothing has happened%s", describeWindow(e.since))
 		return
 	}
+
 	t := table{columns: eventColumns()}
 	for _, n := range selected {
 		t.addRow(eventRow(now, n.Event)...)
@@ -101,7 +105,12 @@ func describeWindow(since time.Duration) string {
 // eventColumns returns the columns for eventRow.
 func eventColumns() []column {
 	return []column{
-		{title: "TIME"}, {title: "AGO"}, {title: "NODE", minWidth: 8}, {title: "EVENT"}, {title: "MOVED", right: true}, {title: "", minWidth: 20},
+		{title: "TIME"},
+		{title: "AGO"},
+		{title: "NODE", minWidth: 8},
+		{title: "EVENT"},
+		{title: "MOVED", right: true},
+		{title: "", minWidth: 20},
 	}
 }
 
@@ -130,6 +139,7 @@ func (e *eventsCommand) poll(ctx context.Context, seen eventList) {
 	for _, s := range seen {
 		known[s.key()] = true
 	}
+
 	failing := false
 	ticker := time.NewTicker(e.interval)
 	defer ticker.Stop()
@@ -139,17 +149,21 @@ func (e *eventsCommand) poll(ctx context.Context, seen eventList) {
 			return
 		case <-ticker.C:
 		}
+
 		var got eventList
 		resp, err := e.client.getJSON(ctx, apiRequest{path: "events"}, &got)
 		if ctx.Err() != nil {
 			return
 		}
+
 		if err != nil && !failing {
 			fmt.Fprintln(e.Err, err)
 		}
-		if failing = err != nil; failing {
+		failing = err != nil
+		if failing {
 			continue
 		}
+
 		e.showRows(resp.at, got.filterNew(known))
 	}
 }
@@ -160,11 +174,13 @@ func (e *eventsCommand) showRows(now time.Time, selected eventList) {
 		writeJSONLines(e.Out, selected)
 		return
 	}
+
 	p := e.newPrinter()
 	for _, n := range selected {
 		row := eventRow(now, n.Event)
 		kind := p.applyStyle(row[3].style, sanitiseLine(fmt.Sprintf("%-9s", row[3].text)))
-		p.printRaw(fmt.Sprintf("%s  %-12s  %s  %6s  %s", row[0].text, sanitiseLine(row[2].text), kind, row[4].text, sanitiseLine(row[5].text)))
+		p.printRaw(fmt.Sprintf("%s  %-12s  %s  %6s  %s",
+			row[0].text, sanitiseLine(row[2].text), kind, row[4].text, sanitiseLine(row[5].text)))
 	}
 }
 

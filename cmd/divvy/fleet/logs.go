@@ -2,10 +2,8 @@ package fleet
 
 import (
 	"fmt"
-	"math"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -32,19 +30,22 @@ func newLogs(s *session) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case q.State != "" && !slices.Contains(status.SourceStates[:], q.State):
-				return exitFailed(fmt.Errorf("--state %q is none of %s", q.State, strings.Join(status.SourceStates[:], ", ")))
+				states := strings.Join(status.SourceStates[:], ", ")
+				return exitFailed(fmt.Errorf("--state %q is none of %s", q.State, states))
 			case q.Limit < 0:
 				return exitFailed(fmt.Errorf("--limit %d is negative; 0 lists all", q.Limit))
 			}
 			return fetchAndShow(cmd.Context(), s, apiRequest{"logs", logParams(q)}, showLogs)
 		},
 	}
+
 	fs := cmd.Flags()
 	fs.StringVarP(&q.Text, "query", "q", q.Text, "`text` that must be in the name of the file, container or address")
 	fs.StringVar(&q.Component, "component", q.Component, "`ID` of the component that reads them")
 	fs.StringVar(&q.Node, "node", q.Node, "`node` that reads them")
 	fs.StringVar(&q.State, "state", q.State, "`state`: failing, behind, current or closed")
 	fs.IntVar(&q.Limit, "limit", q.Limit, "`number` of logs to list; 0 means all")
+
 	completeValues(cmd, "state", status.SourceStates[:])
 	s.completeFromFleet(cmd, "node", nameOf)
 	return cmd
@@ -52,39 +53,43 @@ func newLogs(s *session) *cobra.Command {
 
 // logParams encodes q as URL parameters.
 func logParams(q report.LogQuery) url.Values {
-	v := url.Values{}
-	for name, text := range map[string]string{"q": q.Text, "component": q.Component, "node": q.Node, "state": q.State} {
-		if text != "" {
-			v.Set(name, text)
-		}
-	}
-	if q.Limit == 0 {
-		q.Limit = math.MaxInt32
-	}
-	v.Set("limit", strconv.Itoa(q.Limit))
-	return v
+	return encodeParams(q.Limit, map[string]string{
+		"q":         q.Text,
+		"component": q.Component,
+		"node":      q.Node,
+		"state":     q.State,
+	})
 }
 
 // showLogs shows the logs as a table, and any lost lines.
 func showLogs(p printer, resp apiResponse, page report.LogPage) (healthy bool) {
 	p.printLine("%s", formatLogCounts(page))
 	p.warnSilent(page.Silent)
+
 	for _, u := range page.Unread {
 		p.printStyled(bad, "%s", u.Describe())
 	}
 	for _, l := range page.Losses {
 		if !l.Wanted {
-			p.printLine("%s on %s: %s %s %s", l.Component, strings.Join(l.Nodes, ", "), human.Count(l.Count), l.Units(), l.Text())
+			p.printLine("%s on %s: %s %s %s",
+				l.Component, strings.Join(l.Nodes, ", "), human.Count(l.Count), l.Units(), l.Text())
 		}
 	}
 	if len(page.Sources) == 0 {
 		return true
 	}
+
 	p.printLine("")
 	t := table{columns: []column{
-		{title: "NODE", minWidth: 8}, {title: "STATE"}, {title: "SINCE"}, {title: "BEHIND", right: true},
-		{title: "WAITING", right: true}, {title: "LINES", right: true}, {title: "LOG", minWidth: 24, keepTail: true},
-		{title: "COMPONENT", minWidth: 12, keepTail: true}, {title: "REASON", minWidth: 20},
+		{title: "NODE", minWidth: 8},
+		{title: "STATE"},
+		{title: "SINCE"},
+		{title: "BEHIND", right: true},
+		{title: "WAITING", right: true},
+		{title: "LINES", right: true},
+		{title: "LOG", minWidth: 24, keepTail: true},
+		{title: "COMPONENT", minWidth: 12, keepTail: true},
+		{title: "REASON", minWidth: 20},
 	}}
 	for _, s := range page.Sources {
 		t.addRow(logRow(resp.at, s)...)
@@ -99,6 +104,7 @@ func formatLogCounts(page report.LogPage) string {
 	if page.Sum.Sources != page.Total {
 		text += " of " + formatNumber(page.Total)
 	}
+
 	var states []string
 	for _, state := range status.SourceStates {
 		if n := page.Counts[state]; n > 0 {
@@ -108,6 +114,7 @@ func formatLogCounts(page report.LogPage) string {
 	if len(states) > 1 && page.Sum.Sources == page.Total {
 		text += ": " + strings.Join(states, ", ")
 	}
+
 	if shown := len(page.Sources); shown < page.Sum.Sources {
 		text += fmt.Sprintf("; the first %s are shown, --limit 0 shows all", formatNumber(shown))
 	}
@@ -117,6 +124,7 @@ func formatLogCounts(page report.LogPage) string {
 // logRow returns the row of a log. SINCE is empty for logs that nodes do not share.
 func logRow(now time.Time, s report.LogSource) []cell {
 	row := newRow(s.Node, s.State, "", "", "", human.Count(s.Lines), s.Name, s.Component, s.Err)
+
 	if !s.Since.IsZero() {
 		row[2].text = formatAgo(now, s.Since)
 	}
@@ -129,8 +137,10 @@ func logRow(now time.Time, s report.LogSource) []cell {
 	if s.Err == "" {
 		row[8].text = s.Skipped
 	}
+
 	if s.State == status.SourceFailing {
-		row[1].style, row[8].style = bad, bad
+		row[1].style = bad
+		row[8].style = bad
 	}
 	return row
 }

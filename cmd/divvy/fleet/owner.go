@@ -34,11 +34,14 @@ func newOwner(s *session) *cobra.Command {
 			if err := parseTargetArg(&q, args[0]); err != nil {
 				return exitFailed(err)
 			}
-			return fetchAndShow(cmd.Context(), s, apiRequest{"owner", targetParams(q)}, func(p printer, resp apiResponse, page report.Page) bool {
+
+			show := func(p printer, resp apiResponse, page report.Page) bool {
 				return showOwners(p, resp, status.HidePasswords(args[0]), page)
-			})
+			}
+			return fetchAndShow(cmd.Context(), s, apiRequest{"owner", targetParams(q)}, show)
 		},
 	}
+
 	cmd.Flags().StringVar(&q.Component, "component", q.Component, "`ID` of the component that has the target")
 	cmd.Flags().IntVar(&q.Limit, "limit", q.Limit, "`number` of targets to show; 0 means all")
 	s.completeFromFleet(cmd, "component", componentsOf)
@@ -66,18 +69,22 @@ func parseTargetArg(q *report.Query, text string) error {
 func showOwners(p printer, resp apiResponse, arg string, page report.Page) (healthy bool) {
 	p.warnSilent(page.Silent)
 	if page.Matched == 0 {
-		p.printStyled(bad, "no node knows a target %s; there are %s, see divvy fleet targets", arg, formatNumber(page.Total))
+		p.printStyled(bad, "no node knows a target %s; there are %s, see divvy fleet targets",
+			arg, formatNumber(page.Total))
 		return false
 	}
+
 	healthy = true
 	owners := groupOwners(page.Targets)
 	for i, pl := range page.Targets {
 		if i > 0 {
 			p.printLine("")
 		}
-		healthy = p.showHeadline(pl, owners[placementKey(pl)]) && healthy
+		hasOneOwner := p.showHeadline(pl, owners[placementKey(pl)])
+		healthy = healthy && hasOneOwner
 		p.showPlacement(resp.at, pl)
 	}
+
 	if left := page.Matched - len(page.Targets); left > 0 {
 		p.printLine("\n%s more; --limit 0 shows all", formatNumber(left))
 	}
@@ -96,9 +103,11 @@ func groupOwners(placements []report.Placement) map[string][]string {
 		if !pl.Clustered {
 			continue
 		}
+
+		key := placementKey(pl)
 		for _, node := range append([]string{pl.Owner}, pl.Owners...) {
-			if node != "" && !slices.Contains(owners[placementKey(pl)], node) {
-				owners[placementKey(pl)] = append(owners[placementKey(pl)], node)
+			if node != "" && !slices.Contains(owners[key], node) {
+				owners[key] = append(owners[key], node)
 			}
 		}
 	}
@@ -126,6 +135,7 @@ func (p printer) showPlacement(now time.Time, pl report.Placement) {
 			p.printLine("  %-10s %s", name, text)
 		}
 	}
+
 	row("labels", pl.Labels.String())
 	row("component", pl.Component)
 	row("zone", pl.Place.Location().Zone)
@@ -134,13 +144,16 @@ func (p printer) showPlacement(now time.Time, pl report.Placement) {
 	row("why", pl.Why)
 	row("known on", words.List(pl.Known))
 	if !pl.Next.IsZero() {
-		row("next slot", fmt.Sprintf("%s, %s, every %s", human.Stamp(pl.Next), formatAgo(now, pl.Next), formatDuration(pl.Interval)))
+		row("next slot", fmt.Sprintf("%s, %s, every %s",
+			human.Stamp(pl.Next), formatAgo(now, pl.Next), formatDuration(pl.Interval)))
 	}
+
 	if pl.At.IsZero() {
 		row("scraped", "not yet")
 		return
 	}
-	row("scraped", fmt.Sprintf("%s, %s, in %s: %s of %s, %s kept", human.Stamp(pl.At), formatAgo(now, pl.At), formatDuration(pl.Duration),
+	row("scraped", fmt.Sprintf("%s, %s, in %s: %s of %s, %s kept",
+		human.Stamp(pl.At), formatAgo(now, pl.At), formatDuration(pl.Duration),
 		formatCount(pl.Samples, "sample"), human.Bytes(int64(pl.Bytes)), formatNumber(pl.Kept)))
 	row("health", pl.Health)
 	row("error", pl.Err)

@@ -26,14 +26,16 @@ func newPlan(s *session) *cobra.Command {
 			"arguments, targets gained, lost and relabeled, series dropped, and queues left behind.\n" +
 			"NEW is evaluated here, with this environment. It is not sent to the node, and no server in it is contacted.\n\n" +
 			"The exit code is 1 if queued data would be left behind, and 2 if NEW is invalid.",
-		Example:           "  divvy fleet plan config.alloy\n  divvy fleet plan config.alloy --json | jq '.targetsLost | length'",
+		Example: "  divvy fleet plan config.alloy\n" +
+			"  divvy fleet plan config.alloy --json | jq '.targetsLost | length'",
 		Args:              requireArgs(1, "the path of the new configuration"),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var running plan.State
 			if s.Evaluate == nil {
 				return exitFailed(errors.New("this program cannot evaluate configurations"))
 			}
+
+			var running plan.State
 			if _, err := s.client.getJSON(cmd.Context(), apiRequest{path: "plan-state"}, &running); err != nil {
 				return err
 			}
@@ -41,12 +43,14 @@ func newPlan(s *session) *cobra.Command {
 			if err != nil {
 				return exitFailed(err)
 			}
+
 			result := plan.Compare(running, next)
 			if s.json {
 				_ = json.NewEncoder(s.Out).Encode(result)
 			} else {
 				showPlan(s.newPrinter(), result)
 			}
+
 			if slices.ContainsFunc(result.Orphans, func(o plan.Orphan) bool { return o.Items > 0 }) {
 				return exitUnhealthy()
 			}
@@ -59,17 +63,23 @@ func newPlan(s *session) *cobra.Command {
 const shownExamples = 10
 
 func showPlan(p printer, result plan.Plan) {
-	p.printLine("Compared with node %s: %s in the text, apart from secrets and modules. Nothing is applied.", result.Node, formatCount(len(result.Changes), "change"))
+	p.printLine("Compared with node %s: %s in the text, apart from secrets and modules. Nothing is applied.",
+		result.Node, formatCount(len(result.Changes), "change"))
 	showChanges(p, result.Changes)
-	p.printLine("\nTargets: %s gained, %s lost, %s relabeled", formatNumber(len(result.Gained)), formatNumber(len(result.Lost)), formatNumber(len(result.Relabeled)))
+
+	p.printLine("\nTargets: %s gained, %s lost, %s relabeled",
+		formatNumber(len(result.Gained)), formatNumber(len(result.Lost)), formatNumber(len(result.Relabeled)))
 	showTargetChanges(p, "+", result.Gained)
 	showTargetChanges(p, "-", result.Lost)
 	showTargetChanges(p, "~", result.Relabeled)
+
 	showDroppedSeries(p, result)
+
 	p.printLine("\nQueues left behind: %d", len(result.Orphans))
 	for _, o := range result.Orphans {
 		p.printStyled(bad, "  ! %s has %s %s for %s; %s", o.Component, human.Count(o.Items), o.Unit, o.URL, o.Remedy)
 	}
+
 	if len(result.Notes) > 0 {
 		p.printLine("\nNotes:")
 	}
@@ -80,7 +90,10 @@ func showPlan(p printer, result plan.Plan) {
 
 func showChanges(p printer, changes []configdiff.Change) {
 	for _, c := range changes {
-		name, before, after := strings.TrimSuffix(c.Component+" > "+c.Argument, " > "), truncateText(c.Before, 300, false), truncateText(c.After, 300, false)
+		name := strings.TrimSuffix(c.Component+" > "+c.Argument, " > ")
+		before := truncateText(c.Before, 300, false)
+		after := truncateText(c.After, 300, false)
+
 		switch {
 		case before == "":
 			p.printStyled(good, "  + %s: %s", name, after)
@@ -94,9 +107,14 @@ func showChanges(p printer, changes []configdiff.Change) {
 
 func showTargetChanges(p printer, sign string, list []plan.TargetChange) {
 	for _, t := range list[:min(len(list), shownExamples)] {
-		labels := map[string]string{"+": t.After.String(), "-": t.Before.String(), "~": t.Before.String() + " => " + t.After.String()}[sign]
+		labels := map[string]string{
+			"+": t.After.String(),
+			"-": t.Before.String(),
+			"~": t.Before.String() + " => " + t.After.String(),
+		}[sign]
 		p.printLine("  %s %s in %s: %s", sign, t.Target, t.Component, labels)
 	}
+
 	if more := len(list) - shownExamples; more > 0 {
 		p.printLine("  %s and %s more; --json lists all", sign, formatNumber(more))
 	}
@@ -108,8 +126,11 @@ func showDroppedSeries(p printer, result plan.Plan) {
 		dropped += d.Series
 	}
 	p.printLine("\nSeries: %s of %s dropped", human.Count(dropped), human.Count(result.Series))
+
 	for _, d := range result.Dropped {
-		names := slices.SortedFunc(maps.Keys(d.Metrics), func(a, b string) int { return cmp.Or(cmp.Compare(d.Metrics[b], d.Metrics[a]), cmp.Compare(a, b)) })
+		names := slices.SortedFunc(maps.Keys(d.Metrics), func(a, b string) int {
+			return cmp.Or(cmp.Compare(d.Metrics[b], d.Metrics[a]), cmp.Compare(a, b))
+		})
 		for i, name := range names {
 			names[i] = fmt.Sprintf("%s (%s)", name, human.Count(d.Metrics[name]))
 		}

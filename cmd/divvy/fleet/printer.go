@@ -22,6 +22,14 @@ const (
 	faint
 )
 
+// badIf returns the style bad if isBad is set, and otherwise plain.
+func badIf(isBad bool) textStyle {
+	if isBad {
+		return bad
+	}
+	return plain
+}
+
 // styleCodes are the escape sequences of the styles.
 var styleCodes = map[textStyle]string{good: "\x1b[32m", bad: "\x1b[1;31m", faint: "\x1b[2m"}
 
@@ -39,6 +47,7 @@ func newPrinter(out io.Writer, getenv func(string) string) printer {
 	if !ok || !term.IsTerminal(int(file.Fd())) {
 		return p
 	}
+
 	p.colours = getenv("NO_COLOR") == "" && getenv("TERM") != "dumb"
 	if columns, _, err := term.GetSize(int(file.Fd())); err == nil {
 		p.columns = max(columns, 60)
@@ -68,7 +77,8 @@ func (p printer) printRaw(text string) { fmt.Fprintln(p.w, text) }
 // from targets and servers must not control the terminal.
 func sanitiseText(text string) string {
 	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) && r != '\n' || unicode.Is(unicode.Bidi_Control, r) {
+		isControl := unicode.IsControl(r) && r != '\n'
+		if isControl || unicode.Is(unicode.Bidi_Control, r) {
 			return utf8.RuneError
 		}
 		return r
@@ -129,10 +139,12 @@ const columnGap = "  "
 func (t *table) write(p printer) {
 	t.dropEmpty()
 	widths := t.computeWidths(p.columns)
+
 	titles := make([]cell, len(t.columns))
 	for i, c := range t.columns {
 		titles[i] = cell{c.title, faint}
 	}
+
 	for _, row := range append([][]cell{titles}, t.rows...) {
 		p.printRaw(t.formatRow(p, row, widths))
 	}
@@ -144,6 +156,7 @@ func (t *table) dropEmpty() {
 		if slices.ContainsFunc(t.rows, func(row []cell) bool { return row[i].text != "" }) {
 			continue
 		}
+
 		t.columns = slices.Delete(slices.Clone(t.columns), i, i+1)
 		for r := range t.rows {
 			t.rows[r] = slices.Delete(t.rows[r], i, i+1)
@@ -163,10 +176,13 @@ func (t *table) computeWidths(limit int) []int {
 		}
 		sum += widths[i]
 	}
+
 	for ; limit > 0 && sum > limit; sum-- {
 		widest := -1
 		for i, c := range t.columns {
-			if c.minWidth > 0 && widths[i] > c.minWidth && (widest < 0 || widths[i] > widths[widest]) {
+			canShrink := c.minWidth > 0 && widths[i] > c.minWidth
+			isWidest := widest < 0 || widths[i] > widths[widest]
+			if canShrink && isWidest {
 				widest = i
 			}
 		}
@@ -184,6 +200,7 @@ func (t *table) formatRow(p printer, row []cell, widths []int) string {
 	for i, c := range row {
 		text := truncateText(c.text, widths[i], t.columns[i].keepTail)
 		pad := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(text))
+
 		switch {
 		case t.columns[i].right:
 			b.WriteString(pad + p.applyStyle(c.style, text))
@@ -192,6 +209,7 @@ func (t *table) formatRow(p printer, row []cell, widths []int) string {
 		default:
 			b.WriteString(p.applyStyle(c.style, text) + pad)
 		}
+
 		if i < len(row)-1 {
 			b.WriteString(columnGap)
 		}

@@ -58,6 +58,7 @@ func newSimulate(s *session) *cobra.Command {
 			if err != nil {
 				return exitFailed(err)
 			}
+
 			result, err := simulate.Run(cfg)
 			if err != nil {
 				return exitFailed(err)
@@ -65,11 +66,15 @@ func newSimulate(s *session) *cobra.Command {
 			return exitFailed(sc.showResult(result))
 		},
 	}
+
 	fs := cmd.Flags()
-	fs.StringVar(&sc.nodes, "nodes", sc.nodes, "`number` of nodes, called a, b, c, …, or their names; empty: those of the running fleet")
-	fs.StringVar(&sc.targets, "targets", sc.targets, "`number` of targets, or a file of them; empty: those of the running fleet")
+	fs.StringVar(&sc.nodes, "nodes", sc.nodes,
+		"`number` of nodes, called a, b, c, …, or their names; empty: those of the running fleet")
+	fs.StringVar(&sc.targets, "targets", sc.targets,
+		"`number` of targets, or a file of them; empty: those of the running fleet")
 	fs.DurationVar(&sc.interval, "interval", sc.interval, "scrape interval of targets that do not specify one")
-	fs.IntVar(&sc.series, "series", sc.series, "`number` of samples in one scrape of a target; 0: load is counted in scrapes")
+	fs.IntVar(&sc.series, "series", sc.series,
+		"`number` of samples in one scrape of a target; 0: load is counted in scrapes")
 	fs.StringVar(&sc.events, "events", sc.events, "`list` of events, such as 60s:join d,120s:leave a")
 	completeFiles(cmd, "targets")
 	return cmd
@@ -83,6 +88,7 @@ func (sc *simulateCommand) buildConfig(ctx context.Context) (cfg simulate.Config
 	if cfg.Events, err = simulate.ParseEvents(sc.events); err != nil {
 		return cfg, fmt.Errorf("read --events: %w", err)
 	}
+
 	if sc.nodes == "" {
 		err = sc.fetchNodes(ctx, &cfg)
 	} else if cfg.Nodes, err = simulate.ParseNodes(sc.nodes); err != nil {
@@ -91,6 +97,7 @@ func (sc *simulateCommand) buildConfig(ctx context.Context) (cfg simulate.Config
 	if err != nil {
 		return cfg, err
 	}
+
 	if sc.targets == "" {
 		cfg.Targets, err = sc.fetchTargets(ctx)
 	} else if cfg.Targets, err = sc.readTargets(); err != nil {
@@ -105,6 +112,7 @@ func (sc *simulateCommand) readTargets() ([]simulate.Target, error) {
 	if n, err := strconv.Atoi(sc.targets); err == nil {
 		return simulate.Targets(n, each)
 	}
+
 	text, err := os.ReadFile(sc.targets)
 	if err != nil {
 		return nil, err
@@ -123,14 +131,18 @@ func (sc *simulateCommand) fetchNodes(ctx context.Context, cfg *simulate.Config)
 	if _, err := sc.client.getJSON(ctx, apiRequest{path: "status"}, &f); err != nil {
 		return fmt.Errorf("%w; or give --nodes", err)
 	}
-	for _, s := range f.Silent {
+	if len(f.Silent) > 0 {
+		s := f.Silent[0]
 		return fmt.Errorf("%s gives no answer (%s): the list of nodes is incomplete; give --nodes", s.Name, s.Reason)
 	}
+
 	serving := slices.DeleteFunc(f.Nodes, func(n report.Node) bool { return n.State != "participant" })
 	if len(serving) == 0 {
 		return errors.New("no node of the running fleet takes part; give --nodes")
 	}
-	smallest := slices.MinFunc(serving, func(a, b report.Node) int { return cmp.Compare(a.Load.Capacity, b.Load.Capacity) }).Load.Capacity
+
+	compareCapacities := func(a, b report.Node) int { return cmp.Compare(a.Load.Capacity, b.Load.Capacity) }
+	smallest := slices.MinFunc(serving, compareCapacities).Load.Capacity
 	for _, n := range serving {
 		node := simulate.Node{Name: n.Name, Zone: n.Zone, Host: n.Host}
 		if smallest > 0 { // all have a memory limit
@@ -138,6 +150,7 @@ func (sc *simulateCommand) fetchNodes(ctx context.Context, cfg *simulate.Config)
 		}
 		cfg.Nodes = append(cfg.Nodes, node)
 	}
+
 	for _, l := range f.Loans {
 		cfg.Loans = append(cfg.Loans, owner.Loan{At: l.Token, Holder: l.Holder, Zone: l.Zone})
 	}
@@ -151,20 +164,30 @@ func (sc *simulateCommand) fetchTargets(ctx context.Context) ([]simulate.Target,
 	if _, err := sc.client.getJSON(ctx, apiRequest{"targets", targetParams(report.Query{})}, &page); err != nil {
 		return nil, fmt.Errorf("%w; or give --targets", err)
 	}
+
 	var targets []simulate.Target
 	for _, t := range page.Targets {
-		if t.Clustered && t.Interval > 0 {
-			if t.ByHostName {
-				t.Fetch = owner.HostKey(t.Place.Location().Host)
-			}
-			targets = append(targets, simulate.Target{
-				Name: t.URL, Key: t.Key, Fetch: t.Fetch, Interval: t.Interval, Samples: float64(t.Samples), Place: t.Place,
-			})
+		if !t.Clustered || t.Interval <= 0 {
+			continue
 		}
+
+		if t.ByHostName {
+			t.Fetch = owner.HostKey(t.Place.Location().Host)
+		}
+		targets = append(targets, simulate.Target{
+			Name:     t.URL,
+			Key:      t.Key,
+			Fetch:    t.Fetch,
+			Interval: t.Interval,
+			Samples:  float64(t.Samples),
+			Place:    t.Place,
+		})
 	}
+
 	if len(targets) == 0 {
 		return nil, errors.New("the running fleet has no clustered targets; give --targets")
 	}
+
 	fillSamples(targets)
 	return targets, nil
 }
@@ -175,9 +198,11 @@ func fillSamples(targets []simulate.Target) {
 	var sum, known float64
 	for _, t := range targets {
 		if t.Samples > 0 {
-			sum, known = sum+t.Samples, known+1
+			sum += t.Samples
+			known++
 		}
 	}
+
 	for i := range targets {
 		if t := &targets[i]; t.Samples == 0 && known > 0 {
 			t.Samples = sum / known
@@ -189,9 +214,11 @@ func (sc *simulateCommand) showResult(r simulate.Result) error {
 	if sc.json {
 		return json.NewEncoder(sc.Out).Encode(r)
 	}
+
 	p := sc.newPrinter()
 	p.printLine("start: %s, %s", formatCount(len(r.Start.Shares), "node"), formatCount(r.Start.Targets, "target"))
 	p.showDivision(r.Start)
+
 	for _, s := range r.Steps {
 		p.printLine("\n%s: %s", formatOffset(s.At), describeStep(s))
 		p.printLine("  %s", describeMoves(s))
@@ -234,6 +261,7 @@ func describeMoves(s simulate.Step) string {
 	if s.Moved == 0 {
 		return "no target moves"
 	}
+
 	var parts []string
 	for i, m := range s.Moves {
 		if i == maxMoves {
@@ -242,6 +270,7 @@ func describeMoves(s simulate.Step) string {
 		}
 		parts = append(parts, fmt.Sprintf("%s %s→%s", formatNumber(m.Targets), formatOwner(m.From), formatOwner(m.To)))
 	}
+
 	share := 100 * float64(s.Moved) / float64(s.After.Targets)
 	verb := words.Verb(s.Moved, "moves", "move")
 	return fmt.Sprintf("%s (%.1f %%) %s: %s", formatCount(s.Moved, "target"), share, verb, strings.Join(parts, ", "))
@@ -261,7 +290,8 @@ func (p printer) showSlots(s simulate.Step) {
 		p.printStyled(good, "  no slot is late, missed or doubled")
 		return
 	}
-	p.printStyled(bad, "  slots: at most %s late, %s missed, %s doubled", formatNumber(s.Late), formatNumber(s.Missed), formatNumber(s.Doubled))
+	p.printStyled(bad, "  slots: at most %s late, %s missed, %s doubled",
+		formatNumber(s.Late), formatNumber(s.Missed), formatNumber(s.Doubled))
 }
 
 // formatMean formats a mean, with one decimal if it is below 100.
@@ -283,13 +313,20 @@ func formatBusiest(d simulate.Death) string {
 // describeWorstDeath describes the effect of the worst single node failure, before and after
 // balancing. It returns "" for fewer than three nodes.
 func describeWorstDeath(d simulate.Division) string {
-	worst := slices.MaxFunc(d.Shares, func(a, b simulate.Share) int { return cmp.Compare(a.Death.OfMean, b.Death.OfMean) })
 	if len(d.Shares) < 3 {
 		return ""
 	}
-	text := fmt.Sprintf("if %s dies, %s is the busiest with %.2fx its new fair share", worst.Name, worst.Death.Busiest, worst.Death.OfMean)
+
+	worst := slices.MaxFunc(d.Shares, func(a, b simulate.Share) int {
+		return cmp.Compare(a.Death.OfMean, b.Death.OfMean)
+	})
+	text := fmt.Sprintf("if %s dies, %s is the busiest with %.2fx its new fair share",
+		worst.Name, worst.Death.Busiest, worst.Death.OfMean)
+
 	if d.Balanced.Plans > 0 {
-		then := slices.MaxFunc(d.Shares, func(a, b simulate.Share) int { return cmp.Compare(a.BalancedDeath.OfMean, b.BalancedDeath.OfMean) })
+		then := slices.MaxFunc(d.Shares, func(a, b simulate.Share) int {
+			return cmp.Compare(a.BalancedDeath.OfMean, b.BalancedDeath.OfMean)
+		})
 		text += fmt.Sprintf("; balanced, no death leaves more than %.2fx", then.BalancedDeath.OfMean)
 	}
 	return text
@@ -304,29 +341,45 @@ func (p printer) showDivision(d simulate.Division) {
 	if len(d.Shares) == 0 {
 		return
 	}
+
 	p.printLine("  %s to %s targets a node, %s on average; the busiest is %s with %.2fx its fair share",
 		formatNumber(d.Min), formatNumber(d.Max), formatMean(d.Mean), d.Busiest, d.OfMean)
 	if b := d.Balanced; b.Plans > 0 {
-		p.printLine("  balanced: %.2fx after %s, by moving %s", b.OfMean, formatCount(b.Plans, "minute"), formatCount(b.Moved, "target"))
+		p.printLine("  balanced: %.2fx after %s, by moving %s",
+			b.OfMean, formatCount(b.Plans, "minute"), formatCount(b.Moved, "target"))
 	}
 	if text := describeWorstDeath(d); text != "" {
 		p.printLine("  %s", text)
 	}
-	if len(d.Shares) > maxTableNodes {
-		return
+
+	if len(d.Shares) <= maxTableNodes {
+		p.showShares(d)
 	}
+}
+
+// showShares shows a table with the work of each node.
+func (p printer) showShares(d simulate.Division) {
 	t := table{columns: []column{
-		{title: "  NODE", minWidth: 8}, {title: "CAPACITY", right: true}, {title: "TARGETS", right: true}, {title: "SHARE", right: true},
-		{title: "SCRAPES/S", right: true}, {title: "SAMPLES/S", right: true}, {title: "LOAD", right: true}, {title: "IF IT DIES", right: true},
+		{title: "  NODE", minWidth: 8},
+		{title: "CAPACITY", right: true},
+		{title: "TARGETS", right: true},
+		{title: "SHARE", right: true},
+		{title: "SCRAPES/S", right: true},
+		{title: "SAMPLES/S", right: true},
+		{title: "LOAD", right: true},
+		{title: "IF IT DIES", right: true},
 	}}
 	if d.Balanced.Plans > 0 {
 		t.columns = append(t.columns, column{title: "BALANCED", right: true}, column{title: "IF IT DIES", right: true})
 	}
+
 	for _, s := range d.Shares {
-		row := newRow("  "+s.Name, "", formatNumber(s.Targets), "", fmt.Sprintf("%.1f", s.SlotsPerSecond), "", fmt.Sprintf("%.2fx", s.OfMean), formatBusiest(s.Death))
+		row := newRow("  "+s.Name, "", formatNumber(s.Targets), "", fmt.Sprintf("%.1f", s.SlotsPerSecond), "",
+			fmt.Sprintf("%.2fx", s.OfMean), formatBusiest(s.Death))
 		if d.Balanced.Plans > 0 {
 			row = append(row, newRow(fmt.Sprintf("%.2fx", s.Balanced), formatBusiest(s.BalancedDeath))...)
 		}
+
 		if s.Capacity > 0 {
 			row[1].text = fmt.Sprintf("%.3g", s.Capacity)
 		}

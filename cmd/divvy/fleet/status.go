@@ -38,20 +38,31 @@ func newStatus(s *session) *cobra.Command {
 func showStatus(p printer, resp apiResponse, f report.Fleet) (healthy bool) {
 	healthy = p.showVerdict(f)
 	p.printLine("")
+
 	nodes := table{columns: []column{
-		{title: "NODE", minWidth: 8}, {title: "STATE"}, {title: "SINCE"}, {title: "TARGETS", right: true},
-		{title: "SAMPLES/S", right: true}, {title: "CPU", right: true}, {title: "MEMORY", right: true},
-		{title: "LAG", right: true}, {title: "SKEW", right: true}, {title: "VERSION", minWidth: 7}, {title: "CONFIG"},
+		{title: "NODE", minWidth: 8},
+		{title: "STATE"},
+		{title: "SINCE"},
+		{title: "TARGETS", right: true},
+		{title: "SAMPLES/S", right: true},
+		{title: "CPU", right: true},
+		{title: "MEMORY", right: true},
+		{title: "LAG", right: true},
+		{title: "SKEW", right: true},
+		{title: "VERSION", minWidth: 7},
+		{title: "CONFIG"},
 	}}
 	for _, n := range f.Nodes {
 		nodes.addRow(nodeRow(resp.at, n, hasDrifted(f.Drift, n.Name))...)
 	}
 	for _, s := range f.Silent {
 		row := make([]cell, len(nodes.columns))
-		row[0], row[1] = cell{text: s.Name}, cell{"silent", bad}
+		row[0] = cell{text: s.Name}
+		row[1] = cell{"silent", bad}
 		nodes.addRow(row...)
 	}
 	nodes.write(p)
+
 	showBacklogs(p, resp.at, f.Backlogs)
 	showZones(p, f)
 	return healthy
@@ -60,9 +71,11 @@ func showStatus(p printer, resp apiResponse, f report.Fleet) (healthy bool) {
 // showVerdict prints the problems of the fleet, or a summary if there are none.
 func (p printer) showVerdict(f report.Fleet) (healthy bool) {
 	if len(f.Verdict) == 0 {
-		p.printStyled(good, "all is well: %s", strings.TrimSuffix(formatCount(len(f.Nodes), "node")+", "+describeCoverage(f), ", "))
+		summary := formatCount(len(f.Nodes), "node") + ", " + describeCoverage(f)
+		p.printStyled(good, "all is well: %s", strings.TrimSuffix(summary, ", "))
 		return true
 	}
+
 	p.printStyled(bad, "%s %s wrong:", formatCount(len(f.Verdict), "thing"), words.Verb(len(f.Verdict), "is", "are"))
 	for _, text := range f.Verdict {
 		p.printStyled(bad, "- %s", text)
@@ -78,16 +91,16 @@ func describeCoverage(f report.Fleet) string {
 			targets += c.Targets
 		}
 	}
+
 	switch {
 	case targets > 0:
+		return formatCount(targets, "target") + ", each scraped once"
 	case slices.ContainsFunc(f.Nodes, hasClusteredTargets):
 		return "whose targets are not compared yet"
 	case !slices.ContainsFunc(f.Nodes, func(n report.Node) bool { return len(n.Targets) > 0 }):
 		return "" // the fleet has no targets
-	default:
-		return "no targets to share out"
 	}
-	return formatCount(targets, "target") + ", each scraped once"
+	return "no targets to share out"
 }
 
 func hasClusteredTargets(n report.Node) bool {
@@ -97,26 +110,33 @@ func hasClusteredTargets(n report.Node) bool {
 // nodeRow returns the row of a node. Unusual values are highlighted, even if the verdict does not
 // list them.
 func nodeRow(now time.Time, n report.Node, drifts bool) []cell {
-	lag, ahead := maxLag(n), computeSkew(n.Skew)
+	lag := maxLag(n)
+	ahead := computeSkew(n.Skew)
 	if n.ClockAhead != nil { // of two nodes, only they know which one is wrong
 		ahead = time.Duration(math.Round(*n.ClockAhead*1000)) * time.Millisecond
 	}
-	row := newRow(
-		n.Name, n.Stage, formatAgo(now, stageTime(n)), formatNumber(n.Load.Owned), formatNumber(int(n.Load.SamplesPerSecond+0.5)),
-		fmt.Sprintf("%.2f", n.Load.CPU), human.Bytes(cmp.Or(n.Load.Anonymous, n.Load.RSS)), "-", "-", n.Version, shortHash(n.Config.Hash),
-	)
+
+	lagText, skewText := "-", "-"
 	if len(n.Queues) > 0 {
-		row[7].text = formatDuration(lag)
+		lagText = formatDuration(lag)
 	}
 	if len(n.Skew) > 0 {
-		row[8].text = fmt.Sprintf("%+dms", ahead.Milliseconds())
+		skewText = fmt.Sprintf("%+dms", ahead.Milliseconds())
 	}
-	for i, isUnusual := range map[int]bool{1: n.Stage != "serving", 7: lag > longLag, 8: ahead.Abs() > longSkew, 10: drifts} {
-		if isUnusual {
-			row[i].style = bad
-		}
+
+	return []cell{
+		{text: n.Name},
+		{n.Stage, badIf(n.Stage != "serving")},
+		{text: formatAgo(now, stageTime(n))},
+		{text: formatNumber(n.Load.Owned)},
+		{text: formatNumber(int(n.Load.SamplesPerSecond + 0.5))},
+		{text: fmt.Sprintf("%.2f", n.Load.CPU)},
+		{text: human.Bytes(cmp.Or(n.Load.Anonymous, n.Load.RSS))},
+		{lagText, badIf(lag > longLag)},
+		{skewText, badIf(ahead.Abs() > longSkew)},
+		{text: n.Version},
+		{shortHash(n.Config.Hash), badIf(drifts)},
 	}
-	return row
 }
 
 // stageTime returns the effective time of the node's current stage.
@@ -154,6 +174,7 @@ func computeSkew(others map[string]float64) time.Duration {
 	for _, s := range others {
 		clocks = append(clocks, s)
 	}
+
 	slices.Sort(clocks)
 	ahead := -clocks[(len(clocks)-1)/2]
 	return time.Duration(math.Round(ahead*1000)) * time.Millisecond

@@ -37,10 +37,13 @@ func newTap(s *session) *cobra.Command {
 			if !(o.sample > 0 && o.sample <= 1) {
 				return exitFailed(errors.New("--sample must be above 0 and at most 1"))
 			}
-			q := apiRequest{"tap", url.Values{"component": args[:1], "l": args[1:], "sampleProb": {fmt.Sprint(o.sample)}}}
-			return s.client.doRequest(cmd.Context(), q, func(resp *http.Response) error { return s.printItems(resp.Body, o) })
+
+			params := url.Values{"component": args[:1], "l": args[1:], "sampleProb": {fmt.Sprint(o.sample)}}
+			read := func(resp *http.Response) error { return s.printItems(resp.Body, o) }
+			return s.client.doRequest(cmd.Context(), apiRequest{"tap", params}, read)
 		},
 	}
+
 	fs := cmd.Flags()
 	fs.Float64Var(&o.sample, "sample", 1, "`share` of the items to show")
 	fs.IntVar(&o.limit, "limit", 0, "exit after this `number` of items; 0: never")
@@ -50,12 +53,15 @@ func newTap(s *session) *cobra.Command {
 
 // printItems prints a stream. Notices go to standard error.
 func (s *session) printItems(stream io.Reader, o tapOptions) error {
-	decoder, p := json.NewDecoder(stream), s.newPrinter()
+	decoder := json.NewDecoder(stream)
+	p := s.newPrinter()
+
 	for shown := 0; o.limit <= 0 || shown < o.limit; {
 		var item tap.Item
 		if err := decoder.Decode(&item); err != nil {
 			return fmt.Errorf("the node has ended the stream: %w", err)
 		}
+
 		if item.Outcome == tap.Notice {
 			printer{w: s.Err}.printLine("node %s: %s", item.Node, item.Text)
 			continue
@@ -63,15 +69,24 @@ func (s *session) printItems(stream io.Reader, o tapOptions) error {
 		if o.onlyDropped && item.Outcome == tap.Passed {
 			continue
 		}
-		if shown++; s.json {
-			encoder := json.NewEncoder(s.Out)
-			encoder.SetEscapeHTML(false)
-			_ = encoder.Encode(item)
-			continue
-		}
-		for row := range strings.SplitSeq(strings.ReplaceAll(item.Text, "\t", `\t`), "\n") {
-			p.printStyled(map[string]textStyle{tap.Dropped: faint, tap.Failed: bad}[item.Outcome], "%s  %s", item.Node, row)
-		}
+
+		s.printItem(p, item)
+		shown++
 	}
 	return nil
+}
+
+// printItem prints an item as JSON, or each of its lines after the name of its node.
+func (s *session) printItem(p printer, item tap.Item) {
+	if s.json {
+		encoder := json.NewEncoder(s.Out)
+		encoder.SetEscapeHTML(false)
+		_ = encoder.Encode(item)
+		return
+	}
+
+	style := map[string]textStyle{tap.Dropped: faint, tap.Failed: bad}[item.Outcome]
+	for row := range strings.SplitSeq(strings.ReplaceAll(item.Text, "\t", `\t`), "\n") {
+		p.printStyled(style, "%s  %s", item.Node, row)
+	}
 }

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"net/url"
@@ -41,6 +42,7 @@ func newTargets(s *session) *cobra.Command {
 			return fetchAndShow(cmd.Context(), s, apiRequest{"targets", targetParams(q)}, showTargets)
 		},
 	}
+
 	fs := cmd.Flags()
 	fs.StringVarP(&q.Matchers, "selector", "l", q.Matchers, "`labels` that targets must have, such as job=api,env=~p.*")
 	fs.StringVarP(&q.Text, "query", "q", q.Text, "`text` that must be in the URL or in a label's value")
@@ -49,6 +51,7 @@ func newTargets(s *session) *cobra.Command {
 	fs.StringVar(&q.Health, "health", q.Health, "`state`: up, down or unknown")
 	fs.StringVar(&q.Sort, "sort", q.Sort, "`order`: url, owner, health, duration or samples; a leading - reverses it")
 	fs.IntVar(&q.Limit, "limit", q.Limit, "`number` of targets to list; 0 means all")
+
 	completeValues(cmd, "health", healthStates)
 	completeValues(cmd, "sort", sortOrders)
 	s.completeFromFleet(cmd, "owner", nameOf)
@@ -71,18 +74,27 @@ func checkQuery(q report.Query) error {
 
 // targetParams encodes q as URL parameters.
 func targetParams(q report.Query) url.Values {
+	return encodeParams(q.Limit, map[string]string{
+		"q":         q.Text,
+		"l":         q.Matchers,
+		"component": q.Component,
+		"owner":     q.Owner,
+		"health":    q.Health,
+		"sort":      q.Sort,
+		"url":       q.URL,
+	})
+}
+
+// encodeParams returns the parameters that are not empty, and a limit for which 0 means all.
+func encodeParams(limit int, params map[string]string) url.Values {
 	v := url.Values{}
-	for name, text := range map[string]string{
-		"q": q.Text, "l": q.Matchers, "component": q.Component, "owner": q.Owner, "health": q.Health, "sort": q.Sort, "url": q.URL,
-	} {
+	for name, text := range params {
 		if text != "" {
 			v.Set(name, text)
 		}
 	}
-	if q.Limit == 0 {
-		q.Limit = math.MaxInt32
-	}
-	v.Set("limit", strconv.Itoa(q.Limit))
+
+	v.Set("limit", strconv.Itoa(cmp.Or(limit, math.MaxInt32)))
 	return v
 }
 
@@ -93,10 +105,17 @@ func showTargets(p printer, resp apiResponse, page report.Page) (healthy bool) {
 	if len(page.Targets) == 0 {
 		return true
 	}
+
 	p.printLine("")
 	t := table{columns: []column{
-		{title: "OWNER", minWidth: 8}, {title: "HEALTH"}, {title: "SCRAPED"}, {title: "TOOK", right: true},
-		{title: "SAMPLES", right: true}, {title: "TARGET", minWidth: 24}, {title: "COMPONENT", minWidth: 12, keepTail: true}, {title: "ERROR", minWidth: 20},
+		{title: "OWNER", minWidth: 8},
+		{title: "HEALTH"},
+		{title: "SCRAPED"},
+		{title: "TOOK", right: true},
+		{title: "SAMPLES", right: true},
+		{title: "TARGET", minWidth: 24},
+		{title: "COMPONENT", minWidth: 12, keepTail: true},
+		{title: "ERROR", minWidth: 20},
 	}}
 	for _, pl := range page.Targets {
 		t.addRow(placementRow(resp.at, pl)...)
@@ -123,17 +142,20 @@ func formatTargetCounts(page report.Page) string {
 // placementRow returns the row of a target.
 func placementRow(now time.Time, pl report.Placement) []cell {
 	row := newRow(pl.Owner, pl.Health, formatAgo(now, pl.At), "", "", pl.URL, pl.Component, formatScrapeError(pl.Scrape))
+
 	if pl.Owner == "" {
 		row[0] = cell{"nobody", bad}
 	}
 	if !pl.At.IsZero() {
-		row[3].text, row[4].text = formatDuration(pl.Duration), formatNumber(pl.Samples)
+		row[3].text = formatDuration(pl.Duration)
+		row[4].text = formatNumber(pl.Samples)
 	}
 	if !pl.DownSince.IsZero() {
 		row[1].text += " " + formatDuration(now.Sub(pl.DownSince).Truncate(time.Second))
 	}
 	if pl.Health == status.Down {
-		row[1].style, row[7].style = bad, bad
+		row[1].style = bad
+		row[7].style = bad
 	}
 	return row
 }

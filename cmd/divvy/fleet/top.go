@@ -40,6 +40,7 @@ func newTop(s *session) *cobra.Command {
 			return s.followBalances(cmd.Context(), q)
 		},
 	}
+
 	cmd.Flags().BoolVar(&once, "once", false, "print the table once, as when the output is not a terminal")
 	cmd.Flags().DurationVar(&window, "window", time.Minute, "time over which rates are computed, from 5s to 5m")
 	return cmd
@@ -60,7 +61,9 @@ func (s *session) followBalances(ctx context.Context, q apiRequest) error {
 		var screen bytes.Buffer
 		p := s.newPrinter()
 		p.w = &screen
-		switch resp, err := s.client.getJSON(ctx, q, &balances); {
+
+		resp, err := s.client.getJSON(ctx, q, &balances)
+		switch {
 		case err == nil:
 			showBalances(p, resp, balances)
 		case isFirst:
@@ -68,39 +71,60 @@ func (s *session) followBalances(ctx context.Context, q apiRequest) error {
 		default:
 			p.printStyled(bad, "%v", err)
 		}
-		lines := slices.Collect(strings.Lines(screen.String()))
-		if _, height, err := term.GetSize(int(s.Out.(*os.File).Fd())); err == nil && height > 2 && len(lines) >= height {
-			lines = append(lines[:height-2], fmt.Sprintf("%d more rows; --once prints all\n", len(lines)-height+2))
-		}
-		fmt.Fprint(s.Out, clearScreen, strings.Join(lines, ""))
+
+		fmt.Fprint(s.Out, clearScreen, fitToTerminal(s.Out.(*os.File), screen.String()))
 		backoff.Sleep(ctx, 2*time.Second)
 	}
 	return nil
 }
 
+// fitToTerminal replaces the lines of text that exceed the height of a terminal with their number.
+func fitToTerminal(terminal *os.File, text string) string {
+	lines := slices.Collect(strings.Lines(text))
+	_, height, err := term.GetSize(int(terminal.Fd()))
+	if err != nil || height <= 2 || len(lines) < height {
+		return text
+	}
+
+	more := fmt.Sprintf("%d more rows; --once prints all\n", len(lines)-height+2)
+	return strings.Join(lines[:height-2], "") + more
+}
+
 func showBalances(p printer, a apiResponse, balances report.Balances) (healthy bool) {
-	p.printLine("Items per second on %s, over the last %s", formatCount(balances.Nodes, "node"), formatDuration(balances.Window))
+	p.printLine("Items per second on %s, over the last %s",
+		formatCount(balances.Nodes, "node"), formatDuration(balances.Window))
 	p.warnSilent(balances.Silent)
 	if len(balances.Components) == 0 {
 		p.printLine("Nothing has been counted yet.")
 		return true
 	}
+
 	slices.SortFunc(balances.Components, func(a, b accounting.Balance) int {
 		return cmp.Or(rankFailures(a)-rankFailures(b), cmp.Compare(a.Component, b.Component))
 	})
+
 	t := table{columns: []column{
-		{title: "COMPONENT", minWidth: 14, keepTail: true}, {title: "UNIT"}, {title: "IN", right: true}, {title: "OUT", right: true},
-		{title: "MERGED", right: true}, {title: "DROPPED", right: true}, {title: "FAILED", right: true}, {title: "ERRORS", right: true}, {title: "HELD", right: true},
+		{title: "COMPONENT", minWidth: 14, keepTail: true},
+		{title: "UNIT"},
+		{title: "IN", right: true},
+		{title: "OUT", right: true},
+		{title: "MERGED", right: true},
+		{title: "DROPPED", right: true},
+		{title: "FAILED", right: true},
+		{title: "ERRORS", right: true},
+		{title: "HELD", right: true},
 		{title: "LAST ERROR", minWidth: 12},
 	}}
 	if p.columns > 0 && p.columns < 120 { // too narrow for errors
 		t.columns = t.columns[:len(t.columns)-1]
 	}
+
 	for _, b := range balances.Components {
 		for _, account := range slices.Concat(b.Totals, b.Steps) {
 			t.addRow(formatAccount(b.Component, account)[:len(t.columns)]...)
 		}
 	}
+
 	p.printLine("")
 	t.write(p)
 	if len(balances.Components) == 1 {
@@ -121,28 +145,39 @@ func formatAccount(name string, a accounting.Account) []cell {
 	if a.Step != "" {
 		name = "  " + a.Step
 	}
-	r, unit := a.Rates, string(a.Unit)
+
+	r := a.Rates
+	unit := string(a.Unit)
 	if a.Unit == accounting.Targets {
-		r, unit = accounting.Rates{Out: float64(a.Counts.Out), Dropped: float64(a.Counts.Dropped)}, "targets now"
+		r = accounting.Rates{Out: float64(a.Counts.Out), Dropped: float64(a.Counts.Dropped)}
+		unit = "targets now"
 	}
+
 	row := newRow(name, unit)
-	for _, value := range []float64{r.In(), r.Forwarded(), r.Merged, r.Dropped, r.Failed, r.Errors, float64(a.Counts.Held)} {
+	values := []float64{r.In(), r.Forwarded(), r.Merged, r.Dropped, r.Failed, r.Errors, float64(a.Counts.Held)}
+	for _, value := range values {
 		row = append(row, cell{text: human.Short(value)})
 	}
+
 	if r.Failed+r.Errors == 0 {
 		return append(row, cell{})
 	}
+
 	row[0].style = bad
 	return append(row, cell{cmp.Or(a.Last.Error, "in a step; see divvy fleet top "+name), bad})
 }
 
 func showFailures(p printer, now time.Time, b accounting.Balance) {
 	for _, a := range slices.Concat(b.Totals, b.Steps) {
-		if f := a.Last; f.Error != "" {
-			p.printLine("\nLast error of %s, %s on %s: %s", cmp.Or(a.Step, string(a.Unit)), formatAgo(now, f.At), f.Node, f.Error)
-			if example := strings.TrimSpace(f.Example + " " + f.Content); example != "" {
-				p.printLine("Example: %s", example)
-			}
+		f := a.Last
+		if f.Error == "" {
+			continue
+		}
+
+		p.printLine("\nLast error of %s, %s on %s: %s",
+			cmp.Or(a.Step, string(a.Unit)), formatAgo(now, f.At), f.Node, f.Error)
+		if example := strings.TrimSpace(f.Example + " " + f.Content); example != "" {
+			p.printLine("Example: %s", example)
 		}
 	}
 }

@@ -28,16 +28,19 @@ func newVolume(s *session) *cobra.Command {
 			if q.Limit < 1 || q.Limit > volume.MaxRows {
 				return exitFailed(fmt.Errorf("--limit must be from 1 to %d", volume.MaxRows))
 			}
-			params := url.Values{"l": args, "by": {q.By}, "component": {q.Component}, "limit": {strconv.Itoa(q.Limit)}}
-			return fetchAndShow(cmd.Context(), s, apiRequest{"volume", params}, func(p printer, _ apiResponse, v report.Volume) bool {
+
+			show := func(p printer, _ apiResponse, v report.Volume) bool {
 				if q.By != "" {
 					v.Labels = nil
 				}
 				showVolume(p, v, withRules)
 				return true
-			})
+			}
+			params := url.Values{"l": args, "by": {q.By}, "component": {q.Component}, "limit": {strconv.Itoa(q.Limit)}}
+			return fetchAndShow(cmd.Context(), s, apiRequest{"volume", params}, show)
 		},
 	}
+
 	fs := cmd.Flags()
 	fs.StringVar(&q.By, "by", "", "group by this `label`, or by metric, target or service")
 	fs.StringVar(&q.Component, "component", "", "`ID` of the component that sends the data")
@@ -52,7 +55,9 @@ func showVolume(p printer, v report.Volume, withRules bool) {
 		p.printLine("No series, lines or OTLP data that the fleet sends match this query.")
 		return
 	}
-	p.printLine("Sent by %s. Growth, churn and traffic cover the last %s.", formatCount(v.Nodes, "node"), formatDuration(v.Span))
+
+	p.printLine("Sent by %s. Growth, churn and traffic cover the last %s.",
+		formatCount(v.Nodes, "node"), formatDuration(v.Span))
 	for _, t := range v.Tables {
 		p.printLine("\n%s %s by %s", human.Count(t.Total.Count), t.Signal, t.By)
 		formatVolume(t).write(p)
@@ -65,12 +70,18 @@ func showVolume(p printer, v report.Volume, withRules bool) {
 	if len(v.Labels) == 0 {
 		return
 	}
+
 	p.printLine("\nLabels with most values")
-	t := table{columns: []column{{title: "VALUES", right: true}, {title: "USED BY", right: true}, {title: "LABEL", minWidth: 20}}}
+	t := table{columns: []column{
+		{title: "VALUES", right: true},
+		{title: "USED BY", right: true},
+		{title: "LABEL", minWidth: 20},
+	}}
 	for _, l := range v.Labels {
 		t.addRow(newRow(human.Count(l.Values), human.Count(l.Count)+" "+l.Signal, l.Name)...)
 	}
 	t.write(p)
+
 	for _, l := range v.Labels {
 		if withRules {
 			showSaving(p, l.Signal, l.Count, l.Saving)
@@ -80,16 +91,22 @@ func showVolume(p printer, v report.Volume, withRules bool) {
 
 func formatVolume(v volume.Table) *table {
 	t := &table{columns: []column{
-		{title: strings.ToUpper(v.Signal), right: true}, {title: "BYTES", right: true}, {title: "SHARE", right: true},
-		{title: "GROWTH", right: true}, {title: "CHURN", right: true}, {title: sanitiseLine(strings.ToUpper(v.By)), minWidth: 20},
+		{title: strings.ToUpper(v.Signal), right: true},
+		{title: "BYTES", right: true},
+		{title: "SHARE", right: true},
+		{title: "GROWTH", right: true},
+		{title: "CHURN", right: true},
+		{title: sanitiseLine(strings.ToUpper(v.By)), minWidth: 20},
 	}}
+
 	for _, r := range v.Rows {
 		row := newRow(human.Count(r.Count), "", fmt.Sprintf("%.1f %%", 100*r.Share), "", "", r.Name(v.By))
 		if v.Total.Bytes > 0 {
 			row[1].text = human.Bytes(r.Bytes)
 		}
 		if v.HasChanges {
-			row[3].text, row[4].text = human.Count(r.Growth()), human.Count(r.Ended)
+			row[3].text = human.Count(r.Growth())
+			row[4].text = human.Count(r.Ended)
 		}
 		t.addRow(row...)
 	}
@@ -101,6 +118,8 @@ func showSaving(p printer, signal string, items int64, s volume.Saving) {
 		p.printLine("// One rule cannot express this selector.")
 		return
 	}
-	p.printLine("\n// In %s, this saves %s %s (%.1f %% of all %s).", volume.NameComponent(signal), human.Count(items), signal, 100*s.Share, s.ShareOf)
+
+	p.printLine("\n// In %s, this saves %s %s (%.1f %% of all %s).",
+		volume.NameComponent(signal), human.Count(items), signal, 100*s.Share, s.ShareOf)
 	p.printRaw(sanitiseText(strings.TrimSpace(strings.ReplaceAll(s.Rule, "\t", "  "))))
 }
