@@ -45,7 +45,11 @@ func (l *line) countError(step int, describe func() string) {
 	t := &l.w.counts.steps[step]
 	t.errors++
 	if t.errors == 1 || l.w.trace != nil {
-		t.failure = accounting.Failure{Error: describe(), Example: l.set.stream.Labels.String(), Content: abbreviateText(l.entry.Line, maxShownLine)}
+		t.failure = accounting.Failure{
+			Error:   describe(),
+			Example: l.set.stream.Labels.String(),
+			Content: abbreviateText(l.entry.Line, maxShownLine),
+		}
 	}
 }
 
@@ -61,7 +65,8 @@ func (w *workspace) countHeld(b *block, lines int) {
 // commitCounts adds the counts to the ledger and resets them. After an error it only resets them,
 // because the lines will be retried.
 func (w *workspace) commitCounts() {
-	t, accounts := &w.counts, w.prog.main.accounts
+	t := &w.counts
+	accounts := w.prog.main.accounts
 	if w.err == nil && accounts != nil {
 		total := t.computeCounts(w.prog.steps)
 		accounts.Add(total, t.results)
@@ -71,22 +76,26 @@ func (w *workspace) commitCounts() {
 			}
 		}
 	}
+
 	clear(t.steps)
 	*t = lineCounts{steps: t.steps, results: t.results[:0]}
 }
 
 // computeCounts fills l.results, and returns the total.
 func (l *lineCounts) computeCounts(steps []step) accounting.Counts {
-	total, lines := l.outside, int64(0)
+	total := l.outside
+	lines := int64(0)
 	for i := range steps {
 		s := &l.steps[i]
 		in := lines + s.entered + s.rejoined
 		lines = in - s.consumed - s.dropped
+
 		c := accounting.Counts{Dropped: s.dropped, Held: s.held, Errors: s.errors}
 		total = total.Plus(c)
 		c = completeCounts(c, in, lines+l.steps[i+1].entered)
 		c.Held += s.adopted
 		l.results = append(l.results, c)
+
 		if after := steps[i].after; after > i+1 {
 			l.steps[after].rejoined += lines - s.matched
 			lines = s.matched
@@ -98,7 +107,8 @@ func (l *lineCounts) computeCounts(steps []step) accounting.Counts {
 // completeCounts attributes the lines that c does not explain to joining or splitting.
 func completeCounts(c accounting.Counts, received, emitted int64) accounting.Counts {
 	missing := received - c.Dropped - c.Held - emitted
-	c.Merged, c.Created = max(missing, 0), max(-missing, 0)
+	c.Merged = max(missing, 0)
+	c.Created = max(-missing, 0)
 	c.Out = emitted + c.Merged
 	return c
 }

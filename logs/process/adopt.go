@@ -26,6 +26,7 @@ func (w *workspace) adoptBlocks() {
 				old = append(old, b)
 			}
 		}
+
 		for _, b := range old {
 			if _, ok := w.prog.findJoiner(b.prog.joiners[b.joiner].name); !ok {
 				w.emitAnyBlock(b)
@@ -40,17 +41,22 @@ func (w *workspace) adoptBlocks() {
 
 // convertBlock returns a copy of b that uses the slots and label sets of the current program.
 func (w *workspace) convertBlock(b *block) *block {
+	old := b.prog
+	prog := w.prog.main
+
 	c := *b
-	old, prog := b.prog, w.prog.main
-	c.prog, c.adopted = prog, true
+	c.prog = prog
+	c.adopted = true
 	c.joiner, _ = prog.findJoiner(old.joiners[b.joiner].name)
 	c.first = line{entry: b.first.entry, vals: make([]value, len(prog.values))}
 	c.first.set = prog.sources.get(b.first.entry.Stream).internLabels(b.first.set.stream.Labels)
+
 	for slot, v := range b.first.vals {
 		if newSlot, ok := prog.slots[old.values[slot]]; ok {
 			c.first.vals[newSlot] = v
 		}
 	}
+
 	for _, e := range b.first.extra {
 		if newSlot, ok := prog.slots[e.name]; ok {
 			c.first.vals[newSlot] = e.value
@@ -68,14 +74,17 @@ func (w *workspace) emitAnyBlock(b *block) {
 		w.emitBlock(b)
 		return
 	}
+
 	w.detachBlock(b)
 	if b.lines == 0 {
 		return
 	}
+
 	old := &workspace{p: w.p, prog: b.prog, ctx: w.ctx, next: w.next, counts: newLineCounts(b.prog)}
 	l := b.first.restoreInto(old)
 	l.entry.Line = b.text
 	old.runSteps(l, b.prog.joiners[b.joiner].step+1)
+
 	w.out = append(w.out, old.out...)
 	w.counts.outside.Dropped += old.counts.computeCounts(b.prog.steps).Dropped
 	if w.err == nil {

@@ -70,12 +70,15 @@ func (bb *blockBuffer) isEmpty() bool {
 
 // lockPartitions locks the partitions for all keys of want and stores them in want. It never holds
 // some of them while it waits for others.
-func (bb *blockBuffer) lockPartitions(ctx context.Context, want map[partitionKey]*partition, busy chan struct{}) error {
+func (bb *blockBuffer) lockPartitions(
+	ctx context.Context, want map[partitionKey]*partition, busy chan struct{},
+) error {
 	for {
 		wait := bb.tryLockPartitions(want, busy)
 		if wait == nil {
 			return nil
 		}
+
 		select {
 		case <-wait:
 		case <-ctx.Done():
@@ -89,11 +92,13 @@ func (bb *blockBuffer) lockPartitions(ctx context.Context, want map[partitionKey
 func (bb *blockBuffer) tryLockPartitions(want map[partitionKey]*partition, busy chan struct{}) chan struct{} {
 	bb.mu.Lock()
 	defer bb.mu.Unlock()
+
 	for p := range want {
 		if part := bb.partitions[p]; part != nil && part.busy != nil {
 			return part.busy
 		}
 	}
+
 	for p := range want {
 		if bb.partitions[p] == nil {
 			bb.partitions[p] = &partition{}
@@ -114,6 +119,7 @@ func (bb *blockBuffer) unlockPartitions(partitions map[partitionKey]*partition, 
 		}
 	}
 	bb.mu.Unlock()
+
 	close(busy)
 }
 
@@ -147,7 +153,9 @@ func (bb *blockBuffer) isExpired(b *block, now time.Time) bool {
 	case b.first.entry.Origin.Lags():
 		return waited >= 10*b.wait+maxReaderLag
 	}
-	return time.Duration(bb.idleClock.Load()-b.idleClock) >= b.wait || waited >= 10*b.wait+time.Second
+
+	idle := time.Duration(bb.idleClock.Load() - b.idleClock)
+	return idle >= b.wait || waited >= 10*b.wait+time.Second
 }
 
 // maxReaderLag is how long a block waits for a lagging reader. It exceeds the time of one pass over
@@ -160,10 +168,12 @@ func (bb *blockBuffer) putBlock(part *partition, key blockKey, b *block) {
 		part.blocks = map[blockKey]*block{}
 	}
 	part.blocks[key] = b
+
 	bb.bytes.Add(int64(len(b.text)))
 	if b.partial && b.seq > bb.flushSeq.Load() {
 		bb.numPartial.Add(1)
 	}
+
 	if !bb.awake.Load() {
 		select {
 		case bb.wake <- struct{}{}:
@@ -179,6 +189,7 @@ func (bb *blockBuffer) removeBlock(part *partition, b *block) {
 	if !part.hasBlock(b) {
 		return
 	}
+
 	delete(part.blocks, blockKeyOf(b.joiner, &b.first))
 	bb.bytes.Add(-int64(len(b.text)))
 	if b.partial && b.seq > bb.flushSeq.Load() {

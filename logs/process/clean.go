@@ -56,6 +56,7 @@ func escapeSequenceLen(text []byte) int {
 	if len(text) < 2 {
 		return len(text)
 	}
+
 	i := 1
 	switch text[1] {
 	case ']':
@@ -72,6 +73,7 @@ func escapeSequenceLen(text []byte) int {
 		for i++; i < len(text) && text[i]-0x30 < 0x10; i++ {
 		}
 	}
+
 	for ; i < len(text) && text[i]-0x20 < 0x10; i++ {
 	}
 	if i < len(text) && text[i] < 0x7f && text[i] >= 0x30 {
@@ -97,7 +99,12 @@ func (l Luhn) declareValues(n *valueUsage) {
 }
 
 func (l Luhn) compile(b *builder) error {
-	d := &luhnStage{source: b.findSourceSlot(l.Source), replacement: l.Replacement, minLength: l.MinLength, delimiters: l.Delimiters}
+	d := &luhnStage{
+		source:      b.findSourceSlot(l.Source),
+		replacement: l.Replacement,
+		minLength:   l.MinLength,
+		delimiters:  l.Delimiters,
+	}
 	if l.SkipRegex != "" {
 		re, err := regex.Compile(l.SkipRegex)
 		if err != nil {
@@ -108,6 +115,7 @@ func (l Luhn) compile(b *builder) error {
 	if d.minLength < 2 {
 		return errors.New("min_length must be at least 2: a single digit has no checksum")
 	}
+
 	b.addStep(d)
 	return nil
 }
@@ -125,6 +133,7 @@ func (s *luhnStage) processLine(l *line) verdict {
 	if !ok {
 		return nextStep
 	}
+
 	out := l.w.scratch[:0]
 	rest := t
 	if s.skip != nil {
@@ -136,6 +145,7 @@ func (s *luhnStage) processLine(l *line) verdict {
 	}
 	out = s.redactCards(out, rest)
 	l.w.scratch = out
+
 	if bytes.Equal(out, t) && s.source == lineSlot {
 		return nextStep
 	}
@@ -155,6 +165,7 @@ func (s *luhnStage) redactCards(dst, text []byte) []byte {
 			i++
 			continue
 		}
+
 		end := s.findDigitsEnd(text, i)
 		for i < end {
 			card := s.cardNumberLen(text[i:end])
@@ -163,6 +174,7 @@ func (s *luhnStage) redactCards(dst, text []byte) []byte {
 				i += card
 				continue
 			}
+
 			// A card number may start after the next delimiter.
 			for digit := true; digit && i < end; i++ {
 				digit = text[i]-'0' < 10
@@ -195,13 +207,16 @@ func (s *luhnStage) cardNumberLen(run []byte) (length int) {
 		if c-'0' >= 10 {
 			continue
 		}
+
 		d := int(c - '0')
 		double := d * 2 % 10
 		double += d / 5
 		odd, even = even+d, odd+double
 		digits++
+
 		last := i+1 == len(run) || run[i+1]-'0' >= 10
-		if last && digits >= s.minLength && digits <= max(maxCardDigits, s.minLength) && odd%10 == 0 {
+		hasCardLength := digits >= s.minLength && digits <= max(maxCardDigits, s.minLength)
+		if last && hasCardLength && odd%10 == 0 {
 			length = i + 1
 		}
 	}
@@ -232,11 +247,15 @@ func truncateText(text []byte, limit int, suffix string) ([]byte, bool) {
 	if len(text) <= limit {
 		return text, false
 	}
+
 	for back := 0; back < utf8.UTFMax && limit > back; back++ {
 		if utf8.RuneStart(text[limit-back]) {
 			limit -= back
 			break
 		}
 	}
-	return append(append(make([]byte, 0, limit+len(suffix)), text[:limit]...), suffix...), true
+
+	out := make([]byte, 0, limit+len(suffix))
+	out = append(out, text[:limit]...)
+	return append(out, suffix...), true
 }

@@ -54,6 +54,7 @@ func (s Metrics) compile(b *builder) error {
 	if len(s.List) == 0 {
 		return errors.New("there is no metric: write a metric.counter, metric.gauge or metric.histogram")
 	}
+
 	var err error
 	d := getSharedState(b, func() (d *metricsStage) {
 		d, err = s.newStage(b)
@@ -70,12 +71,20 @@ func (s Metrics) newStage(b *builder) (*metricsStage, error) {
 		if err := m.validate(); err != nil {
 			return nil, fmt.Errorf("metric.%s %q: %w", m.Kind, m.Name, err)
 		}
-		f := &metricFamily{Metric: m, slot: b.findSlot(orDefault(m.Source, m.Name)), fullName: orDefault(m.Prefix, defaultPrefix) + m.Name, store: newSeriesStore()}
+
+		f := &metricFamily{
+			Metric:   m,
+			slot:     b.findSlot(orDefault(m.Source, m.Name)),
+			fullName: orDefault(m.Prefix, defaultPrefix) + m.Name,
+			store:    newSeriesStore(),
+		}
 		for _, other := range b.families {
 			if other.fullName == f.fullName && !other.isCompatible(f) {
-				return nil, fmt.Errorf("metric.%s %q: there is a metric with this name and a different type or different buckets; give it a name of its own", m.Kind, m.Name)
+				return nil, fmt.Errorf("metric.%s %q: there is a metric with this name and a different type or "+
+					"different buckets; give it a name of its own", m.Kind, m.Name)
 			}
 		}
+
 		if b.p != nil {
 			f.rejected = b.p.metrics.rejected.WithLabelValues(f.fullName)
 		}
@@ -88,7 +97,12 @@ func (s Metrics) newStage(b *builder) (*metricsStage, error) {
 const defaultPrefix = "loki_process_custom_"
 
 func (m *Metric) validate() error {
-	actions := map[string][]string{Counter: {"inc", "add"}, Gauge: {"inc", "dec", "set", "add", "sub"}, Histogram: {""}}[m.Kind]
+	actions := map[string][]string{
+		Counter:   {"inc", "add"},
+		Gauge:     {"inc", "dec", "set", "add", "sub"},
+		Histogram: {""},
+	}[m.Kind]
+
 	switch {
 	case m.Name == "":
 		return errors.New("name is empty")
@@ -144,6 +158,7 @@ func (f *metricFamily) extractAmount(l *line) (float64, bool) {
 		}
 		return float64(len(l.entry.Line)), f.CountEntryBytes
 	}
+
 	v := l.getValue(f.slot)
 	isOtherValue := f.Value != "" && f.Value != string(v.text)
 	if v.kind <= kindNull || isOtherValue {
@@ -152,6 +167,7 @@ func (f *metricFamily) extractAmount(l *line) (float64, bool) {
 	if f.Action == "inc" || f.Action == "dec" {
 		return 1, true
 	}
+
 	n, ok := parseAmount(v)
 	decreasesCounter := f.Kind == Counter && n < 0
 	if !ok || decreasesCounter {
@@ -169,6 +185,7 @@ func parseAmount(v *value) (float64, bool) {
 		}
 		return 0, true
 	}
+
 	if n, err := strconv.ParseFloat(string(v.text), 64); err == nil {
 		return n, n-n == 0 // neither Inf nor NaN
 	}
@@ -211,9 +228,11 @@ const idleRetention = 24 * time.Hour
 func (s *seriesStore) getOrCreate(f *metricFamily, set *labelSet) *series {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if ser, ok := s.bySet.Get(set); ok && !ser.removed.Load() {
 		return ser
 	}
+
 	lset := toMetricLabels(set.stream.Labels)
 	key := lset.String()
 	ser := s.all[key]
@@ -222,12 +241,15 @@ func (s *seriesStore) getOrCreate(f *metricFamily, set *labelSet) *series {
 			s.hasIdle = false
 			s.deleteSeries(func(ser *series) bool { return ser.idle })
 		}
-		if ser = new(series); s.admitSeries(ser, len(key), len(f.Buckets)) != nil {
+
+		ser = new(series)
+		if s.admitSeries(ser, len(key), len(f.Buckets)) != nil {
 			return ser
 		}
 		ser.metric = f.newMetric(lset)
 		s.all[key] = ser
 	}
+
 	s.bySet.Put(set, ser, 2*len(set.key))
 	return ser
 }
@@ -240,6 +262,7 @@ func (s *seriesStore) admitSeries(ser *series, keyBytes, buckets int) error {
 		s.memory.NoteRejectedSeries(errTooManySeries)
 		return errTooManySeries
 	}
+
 	served := s.memory.ReserveForFlush()
 	err := served.AdmitSeries(seriesBytes+4*keyBytes+8*buckets, seriesBytes+(buckets+1)*(768+4*keyBytes))
 	if err == nil {
@@ -252,7 +275,8 @@ func (s *seriesStore) admitSeries(ser *series, keyBytes, buckets int) error {
 func toMetricLabels(lset telemetry.Labels) telemetry.Labels {
 	b := labels.NewBuilder(lset)
 	lset.Range(func(l labels.Label) {
-		if strings.HasPrefix(l.Name, "__") || !isValidLabelName(l.Name) || l.Name == "le" || l.Name == "component_id" || l.Name == "component_path" {
+		isReserved := l.Name == "le" || l.Name == "component_id" || l.Name == "component_path"
+		if isReserved || strings.HasPrefix(l.Name, "__") || !isValidLabelName(l.Name) {
 			b.Del(l.Name)
 		} else {
 			b.Set(l.Name, telemetry.Text(l.Value))
@@ -262,14 +286,21 @@ func toMetricLabels(lset telemetry.Labels) telemetry.Labels {
 }
 
 func (f *metricFamily) newMetric(lset telemetry.Labels) prometheus.Metric {
-	constLabels, help := prometheus.Labels(lset.Map()), telemetry.Text(f.Description)
+	constLabels := prometheus.Labels(lset.Map())
+	help := telemetry.Text(f.Description)
+
 	switch f.Kind {
 	case Counter:
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: f.fullName, Help: help, ConstLabels: constLabels})
 	case Gauge:
 		return prometheus.NewGauge(prometheus.GaugeOpts{Name: f.fullName, Help: help, ConstLabels: constLabels})
 	}
-	return prometheus.NewHistogram(prometheus.HistogramOpts{Name: f.fullName, Help: help, ConstLabels: constLabels, Buckets: f.Buckets})
+	return prometheus.NewHistogram(prometheus.HistogramOpts{
+		Name:        f.fullName,
+		Help:        help,
+		ConstLabels: constLabels,
+		Buckets:     f.Buckets,
+	})
 }
 
 // epoch is the origin of series.changed. It makes that a reading of the monotonic clock.
@@ -310,6 +341,7 @@ type customCollector struct {
 func (c *customCollector) setFamilies(list []*metricFamily) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	var out []*metricFamily
 	for _, f := range list {
 		same := func(g *metricFamily) bool { return g.isCompatible(f) }
@@ -317,6 +349,7 @@ func (c *customCollector) setFamilies(list []*metricFamily) {
 			f.store = out[i].store
 			continue
 		}
+
 		if i := slices.IndexFunc(c.families, same); i >= 0 {
 			f.store = c.families[i].store
 		} else {
@@ -339,13 +372,17 @@ func (c *customCollector) Collect(ch chan<- prometheus.Metric) {
 	c.mu.Lock()
 	families := c.families
 	c.mu.Unlock()
+
 	now := int64(time.Since(epoch))
 	for _, f := range families {
 		for _, m := range f.store.collect(now - int64(f.MaxIdleDuration)) {
 			ch <- m
 		}
+
 		f.store.mu.Lock()
-		f.store.deleteSeries(func(ser *series) bool { return ser.idle && ser.changed.Load() < now-int64(idleRetention) })
+		f.store.deleteSeries(func(ser *series) bool {
+			return ser.idle && ser.changed.Load() < now-int64(idleRetention)
+		})
 		f.store.mu.Unlock()
 	}
 }
@@ -355,12 +392,14 @@ func (c *customCollector) Collect(ch chan<- prometheus.Metric) {
 func (s *seriesStore) collect(since int64) (out []prometheus.Metric) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, ser := range s.all {
 		idle := ser.changed.Load() < since
 		if !idle || !ser.idle {
 			out = append(out, ser.metric)
 		}
-		ser.idle, s.hasIdle = idle, s.hasIdle || idle
+		ser.idle = idle
+		s.hasIdle = s.hasIdle || idle
 	}
 	return out
 }

@@ -32,6 +32,7 @@ func Name(s Stage) string {
 	case "EventLogMessage", "GeoIP", "WindowsEvent":
 		return strings.ToLower(name)
 	}
+
 	var out strings.Builder
 	for i, c := range name {
 		if i > 0 && isUpper(name[i]) && !isUpper(name[i-1]) {
@@ -83,6 +84,7 @@ func (s Drop) describeConditions() string {
 			out = append(out, fmt.Sprintf(format, v))
 		}
 	}
+
 	add(s.Source != "", "source = %q", s.Source)
 	add(s.Value != "", "value = %q", s.Value)
 	add(s.Expression != "", "expression = %q", s.Expression)

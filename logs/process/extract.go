@@ -36,6 +36,7 @@ func (r Regex) compile(b *builder) error {
 	if err != nil {
 		return fmt.Errorf("expression: %w", err)
 	}
+
 	d := &regexStage{source: b.findSourceSlot(r.Source), expr: re}
 	groups := captureGroups{}
 	for i, name := range re.Names() {
@@ -44,15 +45,19 @@ func (r Regex) compile(b *builder) error {
 		}
 	}
 	if len(groups.list) == 0 {
-		b.warn("stage.regex has no named group, so it extracts no values; name one, such as (?P<level>\\w+)", "expression", r.Expression)
+		b.warn("stage.regex has no named group, so it extracts no values; name one, such as (?P<level>\\w+)",
+			"expression", r.Expression)
 		return nil
 	}
+
 	if r.Labels {
 		if err := checkLabels(groups.labelNames()); err != nil {
 			return err
 		}
-		groups.relabeler, groups.setsLabels = b.registerRelabeler(), true
+		groups.relabeler = b.registerRelabeler()
+		groups.setsLabels = true
 	}
+
 	d.groups = groups
 	b.addStep(d)
 	return nil
@@ -88,6 +93,7 @@ func (g *captureGroups) applyCaptures(l *line, captures [][]byte) {
 	for _, group := range g.list {
 		l.setValue(group.slot, value{kind: kindString, text: captures[group.index]})
 	}
+
 	if !g.setsLabels {
 		return
 	}
@@ -99,7 +105,7 @@ func (g *captureGroups) applyCaptures(l *line, captures [][]byte) {
 	l.applyTransition(g.relabeler, key, g)
 }
 
-// relabel sets labels from the captures that were passed to applyCaptures.
+// changeLabels sets labels from the captures that were passed to applyCaptures.
 func (g *captureGroups) changeLabels(b *labels.Builder, l *line) {
 	for _, group := range g.list {
 		b.Set(group.name, telemetry.Text(string(l.w.captures[group.index])))
@@ -121,6 +127,7 @@ func (s *regexStage) processLine(l *line) verdict {
 	if at == nil {
 		return nextStep
 	}
+
 	captures := l.w.captures[:0]
 	for i := 0; i < len(at); i += 2 {
 		var capture []byte // empty if the group did not match
@@ -130,6 +137,7 @@ func (s *regexStage) processLine(l *line) verdict {
 		captures = append(captures, capture)
 	}
 	l.w.captures = captures
+
 	s.groups.applyCaptures(l, captures)
 	return nextStep
 }
@@ -155,6 +163,7 @@ func (s Pattern) compile(b *builder) error {
 	if err != nil {
 		return fmt.Errorf("pattern: %w", err)
 	}
+
 	d := &patternStage{source: b.findSourceSlot(s.Source), pattern: p}
 	for n := 1; n <= len(p.Names()); n++ {
 		found := captureGroups{}
@@ -162,10 +171,12 @@ func (s Pattern) compile(b *builder) error {
 			found.addGroup(b, name, i)
 		}
 		if s.Labels {
-			found.relabeler, found.setsLabels = b.registerRelabeler(), true
+			found.relabeler = b.registerRelabeler()
+			found.setsLabels = true
 		}
 		d.found = append(d.found, found)
 	}
+
 	b.addStep(d)
 	return nil
 }
@@ -181,6 +192,7 @@ func (s *patternStage) processLine(l *line) verdict {
 	if !ok {
 		return nextStep
 	}
+
 	for len(l.w.captures) < len(s.found) {
 		l.w.captures = append(l.w.captures, nil)
 	}
@@ -208,12 +220,14 @@ func (l Logfmt) compile(b *builder) error {
 	if len(l.Mapping) == 0 && l.Regex == "" {
 		return errors.New(`mapping is empty: name the fields to find, such as {level = ""}, or set regex`)
 	}
+
 	d := &logfmtStage{source: b.findSourceSlot(l.Source)}
 	for _, name := range sortedKeys(l.Mapping) {
 		if slot := b.findSlot(name); slot != noSlot {
 			d.fields = append(d.fields, logfmtField{[]byte(orDefault(l.Mapping[name], name)), slot})
 		}
 	}
+
 	if l.Regex != "" {
 		re, err := regex.Compile(l.Regex)
 		if err != nil {
@@ -229,6 +243,7 @@ func (l Logfmt) compile(b *builder) error {
 			}
 		}
 	}
+
 	b.addStep(d)
 	return nil
 }
@@ -251,11 +266,13 @@ func (ls *logfmtStage) processLine(l *line) verdict {
 	if !ok || extractsNothing {
 		return nextStep
 	}
+
 	for s := logfmt.Scan(t); ; {
 		p, ok := s.Next()
 		if !ok {
 			return nextStep
 		}
+
 		for i := range ls.fields {
 			if string(ls.fields[i].key) == string(p.Key) {
 				l.vals[ls.fields[i].slot] = l.w.decodeLogfmtValue(p)
@@ -271,6 +288,7 @@ func (w *workspace) decodeLogfmtValue(p logfmt.Pair) value {
 	if !p.Escaped {
 		return value{kind: kindString, text: p.Value}
 	}
+
 	from := len(w.mem)
 	w.mem = logfmt.Unescape(w.mem, p.Value)
 	return value{kind: kindString, text: w.textSince(from)}

@@ -29,15 +29,26 @@ func (s Drop) declareValues(n *valueUsage) {
 }
 
 func (s Drop) compile(b *builder) error {
+	hasTextCondition := s.Source != "" || s.Value != "" || s.Expression != ""
+	hasThreshold := s.OlderThan != 0 || s.LongerThan != 0
 	switch {
-	case s.Source == "" && s.Value == "" && s.Expression == "" && s.OlderThan == 0 && s.LongerThan == 0:
-		return errors.New("there is no condition, which would drop every line: set expression, source, older_than or longer_than")
+	case !hasTextCondition && !hasThreshold:
+		return errors.New("there is no condition, which would drop every line: " +
+			"set expression, source, older_than or longer_than")
 	case s.Value != "" && s.Source == "":
-		return errors.New("value needs source, the name of the value to compare; to look for text in the line use expression")
+		return errors.New("value needs source, the name of the value to compare; " +
+			"to look for text in the line use expression")
 	case s.Value != "" && s.Expression != "":
 		return errors.New("value and expression exclude each other: set one of them")
 	}
-	d := &dropStage{dropCounter: b.newDropCounter(s.Reason), value: s.Value, separator: s.Separator, olderThan: s.OlderThan, longerThan: int(s.LongerThan)}
+
+	d := &dropStage{
+		dropCounter: b.newDropCounter(s.Reason),
+		value:       s.Value,
+		separator:   s.Separator,
+		olderThan:   s.OlderThan,
+		longerThan:  int(s.LongerThan),
+	}
 	if s.Source != "" {
 		for name := range strings.SplitSeq(s.Source, ",") {
 			d.slots = append(d.slots, b.findSlot(name))
@@ -50,7 +61,8 @@ func (s Drop) compile(b *builder) error {
 		}
 		d.expr = re
 	}
-	d.simple = len(d.slots) == 1 && s.Value != "" && s.OlderThan == 0 && s.LongerThan == 0
+
+	d.simple = len(d.slots) == 1 && s.Value != "" && !hasThreshold
 	b.addStep(d)
 	return nil
 }
@@ -99,6 +111,7 @@ func (d *dropStage) matchesText(l *line) bool {
 		}
 		return true
 	}
+
 	t, ok := d.joinValues(l)
 	if d.expr != nil {
 		return ok && d.expr.Match(t)
@@ -112,6 +125,7 @@ func (d *dropStage) joinValues(l *line) ([]byte, bool) {
 		v := l.getValue(d.slots[0])
 		return v.text, v.kind != kindNull
 	}
+
 	out := l.w.scratch[:0]
 	first := true
 	for _, slot := range d.slots {
@@ -122,11 +136,14 @@ func (d *dropStage) joinValues(l *line) ([]byte, bool) {
 		if v.kind == kindMissing {
 			continue
 		}
+
 		if !first {
 			out = append(out, d.separator...)
 		}
-		out, first = append(out, v.text...), false
+		out = append(out, v.text...)
+		first = false
 	}
+
 	l.w.scratch = out
 	return out, true
 }
@@ -154,7 +171,14 @@ func (m Match) compile(b *builder) error {
 	if err != nil {
 		return fmt.Errorf("selector: %w", err)
 	}
-	d := &matchStage{dropCounter: b.newDropCounter(m.Reason), sel: sel, step: len(b.steps), index: b.numSelectors, drops: m.Action == "drop"}
+
+	d := &matchStage{
+		dropCounter: b.newDropCounter(m.Reason),
+		sel:         sel,
+		step:        len(b.steps),
+		index:       b.numSelectors,
+		drops:       m.Action == "drop",
+	}
 	switch {
 	case m.Action != "keep" && m.Action != "drop":
 		return fmt.Errorf("action %q is unknown: use keep or drop", m.Action)
@@ -163,6 +187,7 @@ func (m Match) compile(b *builder) error {
 	case !d.drops && len(m.Stages) == 0:
 		return errors.New(`there are no stages for the lines that match: write some, or set action = "drop"`)
 	}
+
 	b.numSelectors++
 	at := b.addStep(d)
 	if err := b.compileStages(m.Stages); err != nil {
@@ -191,17 +216,20 @@ func (m *matchStage) processLine(l *line) verdict {
 	cached := &l.set.selectorResults[m.index]
 	result := cached.Load()
 	if result == selectorUnknown {
-		if result = selectorUnmatched; m.sel.Labels(l.set.stream.Labels) {
+		result = selectorUnmatched
+		if m.sel.Labels(l.set.stream.Labels) {
 			result = selectorMatched
 		}
 		cached.Store(result)
 	}
+
 	switch {
 	case result == selectorUnmatched || !m.sel.Line(l.entry.Line):
 		return skipNested
 	case m.drops:
 		return m.dropLine()
 	}
+
 	l.w.counts.steps[m.step].matched++
 	return nextStep
 }
@@ -218,6 +246,7 @@ func (s Sampling) compile(b *builder) error {
 	if !(s.Rate >= 0 && s.Rate <= 1) {
 		return fmt.Errorf("rate is %v: it is the share of lines to keep, from 0 to 1", s.Rate)
 	}
+
 	b.addStep(&samplingStage{b.newDropCounter(s.Reason), s.Rate})
 	return nil
 }

@@ -68,12 +68,14 @@ func (p GeoIP) declareValues(n *valueUsage) {
 
 func (p GeoIP) compile(b *builder) error {
 	if p.DB == "" || p.Source == "" {
-		return errors.New("db and source must not be empty: name the file of the database, and the value that has the address")
+		return errors.New("db and source must not be empty: " +
+			"name the file of the database, and the value that has the address")
 	}
 	paths, err := recordPaths(p.DBType)
 	if err != nil {
 		return err
 	}
+
 	d := &geoIPStage{source: b.findSlot(p.Source)}
 	for _, byName := range paths {
 		for _, name := range sortedKeys(byName) {
@@ -82,15 +84,18 @@ func (p GeoIP) compile(b *builder) error {
 			}
 		}
 	}
+
 	for _, name := range sortedKeys(p.CustomLookups) {
 		expr, err := api.Compile(orDefault(p.CustomLookups[name], name))
 		if err != nil {
-			return fmt.Errorf("custom_lookups: expression %q for %s is not JMESPath: %w", p.CustomLookups[name], name, err)
+			return fmt.Errorf("custom_lookups: expression %q for %s is not JMESPath: %w",
+				p.CustomLookups[name], name, err)
 		}
 		if slot := b.findSlot(name); slot != noSlot {
 			d.custom = append(d.custom, computedField{slot, expr})
 		}
 	}
+
 	if b.p != nil {
 		d.db = getSharedState(b, func() (db *maxminddb.Reader) {
 			db, err = maxminddb.Open(p.DB)
@@ -100,6 +105,7 @@ func (p GeoIP) compile(b *builder) error {
 			return fmt.Errorf("stage.geoip: open db: %w", err)
 		}
 	}
+
 	b.addStep(d)
 	return nil
 }
@@ -126,27 +132,32 @@ func (g *geoIPStage) processLine(l *line) verdict {
 	if err != nil {
 		return nextStep
 	}
+
 	found := g.db.Lookup(addr.Unmap())
 	if !found.Found() {
 		return nextStep
 	}
+
 	for _, f := range g.fields {
 		var v any
 		if found.DecodePath(&v, f.path...) == nil {
 			l.setGeoValue(f.slot, v)
 		}
 	}
+
 	if len(g.custom) == 0 {
 		return nextStep
 	}
 	var all any
-	if raw := (&all); found.Decode(raw) != nil {
+	if found.Decode(&all) != nil {
 		return nextStep
 	}
 	// Convert through JSON, because JMESPath does not support integer types.
-	if text, err := json.Marshal(all); err != nil || json.Unmarshal(text, &all) != nil {
+	text, err := json.Marshal(all)
+	if err != nil || json.Unmarshal(text, &all) != nil {
 		return nextStep
 	}
+
 	for _, e := range g.custom {
 		l.evalExpression(e, all)
 	}

@@ -33,7 +33,14 @@ func (s JSON) compile(b *builder) error {
 	if len(s.Expressions) == 0 && s.Regex == "" {
 		return errors.New(`expressions is empty: name the fields to find, such as {level = ""}, or set regex`)
 	}
-	d := &jsonStage{step: len(b.steps), source: b.findSourceSlot(s.Source), textIndex: len(b.readers), dropMalformed: s.DropMalformed, dropped: b.newDropCounter("json_malformed")}
+
+	d := &jsonStage{
+		step:          len(b.steps),
+		source:        b.findSourceSlot(s.Source),
+		textIndex:     len(b.readers),
+		dropMalformed: s.DropMalformed,
+		dropped:       b.newDropCounter("json_malformed"),
+	}
 	for _, name := range sortedKeys(s.Expressions) {
 		if err := d.addExpression(b, name, s.Expressions[name]); err != nil {
 			return err
@@ -42,6 +49,7 @@ func (s JSON) compile(b *builder) error {
 	if err := d.addMatchingFields(b, s.Regex); err != nil {
 		return err
 	}
+
 	b.readers = append(b.readers, d)
 	b.addStep(d)
 	return nil
@@ -75,14 +83,17 @@ func (s *jsonStage) addExpression(b *builder, name, expr string) error {
 	slot := b.findSlot(name)
 	tree, err := parsing.NewParser().Parse(orDefault(expr, name))
 	path, simple := toFieldPath(tree)
-	if expr == "" && (err != nil || !simple) {
+	isPlainPath := err == nil && simple
+	if expr == "" && !isPlainPath {
 		path = []string{name}
 		simple = true
 		err = nil // such as user-id, which parses as a subtraction
 	}
 	if err != nil {
-		return fmt.Errorf("expression %q for %s is not JMESPath: %w; put names with other characters than letters, digits and underscores in double quotes", expr, name, err)
+		return fmt.Errorf("expression %q for %s is not JMESPath: %w; "+
+			"put names with other characters than letters, digits and underscores in double quotes", expr, name, err)
 	}
+
 	if slot == noSlot {
 		return nil
 	}
@@ -95,6 +106,7 @@ func (s *jsonStage) addExpression(b *builder, name, expr string) error {
 		s.simple = append(s.simple, f)
 		return nil
 	}
+
 	compiled, err := api.Compile(expr)
 	if err != nil {
 		return fmt.Errorf("expression %q for %s: %w", expr, name, err)
@@ -112,10 +124,12 @@ func (s *jsonStage) addMatchingFields(b *builder, expr string) error {
 	if err != nil {
 		return fmt.Errorf("regex %q: %w", expr, err)
 	}
+
 	if b.readsAll {
 		s.nameRegex = re
 		return nil
 	}
+
 	for slot, name := range b.values {
 		if re.MatchString(name) && !slices.ContainsFunc(s.simple, func(f jsonField) bool { return f.slot == slot }) {
 			at := s.paths.Add(name)
@@ -147,12 +161,14 @@ func (s *jsonStage) processLine(l *line) verdict {
 	if !ok {
 		return nextStep
 	}
+
 	if s.dropMalformed || s.nameRegex != nil || !s.canDefer(l) {
 		if !s.extractFields(l, t, false) && s.dropMalformed {
 			return s.dropped.dropLine()
 		}
 		return nextStep
 	}
+
 	l.texts[s.textIndex] = t
 	for _, f := range s.simple {
 		l.vals[f.slot] = value{kind: kindDeferred, from: s.textIndex}
@@ -206,8 +222,12 @@ func (s *jsonStage) extractFields(l *line, t []byte, deferred bool) bool {
 		}
 		return false
 	}
+
 	shouldSet := func(slot int) bool {
-		return !deferred || (l.vals[slot].kind == kindDeferred && l.vals[slot].from == s.textIndex)
+		if !deferred {
+			return true
+		}
+		return l.vals[slot].kind == kindDeferred && l.vals[slot].from == s.textIndex
 	}
 	for _, f := range s.simple {
 		if shouldSet(f.slot) {
@@ -218,6 +238,7 @@ func (s *jsonStage) extractFields(l *line, t []byte, deferred bool) bool {
 			l.vals[f.slot] = w.decodeJSONValue(v)
 		}
 	}
+
 	if len(s.computed) > 0 {
 		var decoded any
 		_ = json.Unmarshal(t, &decoded)
@@ -230,6 +251,7 @@ func (s *jsonStage) extractFields(l *line, t []byte, deferred bool) bool {
 			}
 		}
 	}
+
 	if s.nameRegex != nil {
 		s.extractMatchingFields(l, t)
 	}
@@ -243,10 +265,12 @@ func (l *line) evalExpression(e computedField, decoded any) {
 	if err != nil {
 		return
 	}
+
 	if s, ok := result.(string); ok {
 		l.vals[e.slot] = value{kind: kindString, text: []byte(s)}
 		return
 	}
+
 	raw, err := json.Marshal(result)
 	if err != nil {
 		return

@@ -18,7 +18,8 @@ import (
 func checkLabels(names []string) error {
 	for _, name := range names {
 		if !isValidLabelName(name) {
-			return fmt.Errorf("label %q cannot be stored: use letters, digits and underscores, and do not start with a digit", name)
+			return fmt.Errorf("label %q cannot be stored: "+
+				"use letters, digits and underscores, and do not start with a digit", name)
 		}
 	}
 	return nil
@@ -37,11 +38,18 @@ func checkLabelsUTF8(names []string) error {
 
 func isValidLabelName(name string) bool {
 	for i, c := range []byte(name) {
-		if c != '_' && c|0x20-'a' >= 26 && (i == 0 || c-'0' >= 10) {
+		if !isLabelNameByte(c, i) {
 			return false
 		}
 	}
 	return name != ""
+}
+
+// isLabelNameByte reports whether c is valid at index i of a label name.
+func isLabelNameByte(c byte, i int) bool {
+	isLetter := c|0x20-'a' < 26
+	isLaterDigit := i > 0 && c-'0' < 10
+	return c == '_' || isLetter || isLaterDigit
 }
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
@@ -55,6 +63,7 @@ func (s StaticLabels) compile(b *builder) error {
 	if err := checkLabelsUTF8(sortedKeys(s.Values)); err != nil {
 		return err
 	}
+
 	b.addStep(&staticRelabeler{b.registerRelabeler(), func(lb *labels.Builder) {
 		for name, value := range s.Values {
 			if value != "" {
@@ -101,6 +110,7 @@ func (k LabelKeep) compile(b *builder) error {
 	if len(k.Values) == 0 {
 		return errors.New("values is empty: name the labels to keep")
 	}
+
 	keep := append([]string{logs.LabelTenant}, k.Values...)
 	b.addStep(&staticRelabeler{b.registerRelabeler(), func(lb *labels.Builder) { lb.Keep(keep...) }})
 	return nil
@@ -141,6 +151,7 @@ func (l Labels) compile(b *builder) error {
 	if err := checkLabelsUTF8(sortedKeys(l.Values)); err != nil {
 		return err
 	}
+
 	d := &labelsStage{stage: b.registerRelabeler()}
 	for _, name := range sortedKeys(l.Values) {
 		from := orDefault(l.Values[name], name)
@@ -150,6 +161,7 @@ func (l Labels) compile(b *builder) error {
 			d.list = append(d.list, labelMapping{name: name, slot: b.findSlot(from)})
 		}
 	}
+
 	b.addStep(d)
 	return nil
 }
@@ -177,6 +189,7 @@ func (s *labelsStage) processLine(l *line) verdict {
 		v, ok := l.getText(s.list[i].slot)
 		key = appendValue(key, v, ok)
 	}
+
 	l.applyTransition(s.stage, key, s)
 	return nextStep
 }
@@ -210,6 +223,7 @@ func (t Tenant) compile(b *builder) error {
 			given++
 		}
 	}
+
 	switch {
 	case given != 1:
 		return errors.New("a tenant comes from one of label, source and value: set exactly one")

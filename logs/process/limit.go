@@ -33,12 +33,22 @@ func (l Limit) compile(b *builder) error {
 		return fmt.Errorf("by_label_name needs drop = true: lines with another %s would wait as well", l.ByLabelName)
 	case l.ByLabelName == "":
 		b.addStep(getSharedState(b, func() *limitStage {
-			return &limitStage{b.newDropCounter(reasonRateLimit), l.Drop, rate.NewLimiter(rate.Limit(l.Rate), l.Burst)}
+			return &limitStage{
+				dropCounter: b.newDropCounter(reasonRateLimit),
+				drops:       l.Drop,
+				rate:        rate.NewLimiter(rate.Limit(l.Rate), l.Burst),
+			}
 		}))
 		return nil
 	}
+
 	b.addStep(getSharedState(b, func() *labelLimitStage {
-		d := &labelLimitStage{dropCounter: b.newDropCounter(reasonRateLimit), cfg: l, limiters: cache.New[string, *rate.Limiter](2*max(minDistinctLabels, l.MaxDistinctLabels), maxSourceBytes)}
+		capacity := 2 * max(minDistinctLabels, l.MaxDistinctLabels)
+		d := &labelLimitStage{
+			dropCounter: b.newDropCounter(reasonRateLimit),
+			cfg:         l,
+			limiters:    cache.New[string, *rate.Limiter](capacity, maxSourceBytes),
+		}
 		d.limiters.OnEvict = d.deleteCounter
 		if b.p != nil {
 			d.metrics = b.p.metrics
@@ -67,6 +77,7 @@ func (s *limitStage) processLine(l *line) verdict {
 	if s.drops {
 		return s.dropLine()
 	}
+
 	// Lines that have passed the limit need not wait for this one.
 	l.w.flush()
 	if err := s.rate.Wait(l.w.ctx); err != nil {
@@ -91,6 +102,7 @@ func (s *labelLimitStage) processLine(l *line) verdict {
 	if v == "" || s.getLimiter(v).Allow() {
 		return nextStep
 	}
+
 	s.metrics.byLabel.WithLabelValues(s.cfg.ByLabelName, v).Inc()
 	return s.dropLine()
 }
@@ -104,9 +116,11 @@ func (s *labelLimitStage) deleteCounter(v string) {
 func (s *labelLimitStage) getLimiter(v string) *rate.Limiter {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if r, ok := s.limiters.Get(v); ok {
 		return r
 	}
+
 	r := rate.NewLimiter(rate.Limit(s.cfg.Rate), s.cfg.Burst)
 	s.limiters.Put(v, r, len(v))
 	return r

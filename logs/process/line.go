@@ -81,6 +81,7 @@ func (l *line) findValue(name []byte) (v value, slot int) {
 	if slot, ok := l.w.prog.slots[string(name)]; ok {
 		return *l.getValue(slot), slot
 	}
+
 	for _, e := range l.extra {
 		if e.name == string(name) {
 			return e.value, noSlot
@@ -95,9 +96,11 @@ func (l *line) setNamed(name []byte, v value) {
 		l.vals[slot] = v
 		return
 	}
+
 	if !l.w.prog.readsAll {
 		return
 	}
+
 	for i := range l.extra {
 		if l.extra[i].name == string(name) {
 			l.extra[i].value = v
@@ -129,6 +132,7 @@ func (w *workspace) decodeJSONValue(v fields.Value) value {
 		w.mem = fields.Decimal(w.mem, v.Text)
 		return value{kind: kindNumber, text: w.textSince(from)}
 	}
+
 	w.mem = fields.Compact(w.mem, v.Text)
 	return value{kind: kindString, text: w.textSince(from)}
 }
@@ -136,7 +140,8 @@ func (w *workspace) decodeJSONValue(v fields.Value) value {
 // openCopy opens a new line as a copy of l. The caller must call closeLine.
 func (l *line) openCopy() *line {
 	c := l.w.openLine()
-	c.entry, c.set = l.entry, l.set
+	c.entry = l.entry
+	c.set = l.set
 	copy(c.vals, l.vals)
 	copy(c.texts, l.texts)
 	c.extra = append(c.extra, l.extra...)

@@ -35,9 +35,11 @@ func (l *linter) checkStages(outer stageRef, stages []Stage) {
 			l.checkLabels(ref, s)
 		case Timestamp:
 			if f, err := times.New(s.Format, s.Location); err == nil && f.Coarse() {
-				l.warn(ref, "the format %q names neither day nor hour; write a layout such as 2006-01-02T15:04:05", s.Format)
+				l.warn(ref, "the format %q names neither day nor hour; write a layout such as 2006-01-02T15:04:05",
+					s.Format)
 			}
 		}
+
 		stage.declareValues(&l.valueUsage)
 	}
 }
@@ -47,12 +49,16 @@ func (l *linter) checkStages(outer stageRef, stages []Stage) {
 func (l *linter) checkLabels(ref stageRef, s Labels) {
 	for _, name := range sortedKeys(s.Values) {
 		source := orDefault(s.Values[name], name)
-		if s.SourceType == sourceExtracted && !l.writesAny && !l.written[source] && (source == name || len(l.written) > 0) {
-			l.warn(ref, "no earlier stage extracts %q, so the label %s is set only for lines that come with a label %[1]s", source, name)
+		isMissing := s.SourceType == sourceExtracted && !l.writesAny && !l.written[source]
+		copiesLabel := source != name && len(l.written) == 0
+		if isMissing && !copiesLabel {
+			l.warn(ref, "no earlier stage extracts %q, "+
+				"so the label %s is set only for lines that come with a label %[1]s", source, name)
 		}
 	}
 }
 
 func (l *linter) warn(ref stageRef, format string, args ...any) {
-	l.warnings = append(l.warnings, fmt.Sprintf("stage %s (%s): ", ref.path, Name(ref.stage))+fmt.Sprintf(format, args...))
+	prefix := fmt.Sprintf("stage %s (%s): ", ref.path, Name(ref.stage))
+	l.warnings = append(l.warnings, prefix+fmt.Sprintf(format, args...))
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -34,6 +35,7 @@ func (s StructuredMetadata) compile(b *builder) error {
 		from := orDefault(s.Values[name], name)
 		d.list = append(d.list, metadataMapping{name, from, b.findSlot(from)})
 	}
+
 	if s.Regex != "" {
 		re, err := regex.Compile(s.Regex)
 		if err != nil {
@@ -41,6 +43,7 @@ func (s StructuredMetadata) compile(b *builder) error {
 		}
 		d.nameRegex = re
 	}
+
 	d.drop = staticRelabeler{b.registerRelabeler(), func(lb *labels.Builder) {
 		for _, m := range d.list {
 			lb.Del(m.from)
@@ -51,6 +54,7 @@ func (s StructuredMetadata) compile(b *builder) error {
 			}
 		})
 	}}
+
 	b.addStep(d)
 	return nil
 }
@@ -70,13 +74,17 @@ type metadataMapping struct {
 // matchesName reports whether nameRegex selects a value or label. Names with the prefix "__"
 // control processing and are never selected.
 func (s *metadataStage) matchesName(name string) bool {
-	return s.nameRegex != nil && s.nameRegex.MatchString(name) && name != "" && !(len(name) > 1 && name[:2] == "__")
+	if s.nameRegex == nil || !s.nameRegex.MatchString(name) {
+		return false
+	}
+	return name != "" && !strings.HasPrefix(name, "__")
 }
 
 func (s *metadataStage) processLine(l *line) verdict {
 	w := l.w
 	w.meta = w.meta[:0]
 	l.entry.Meta.Range(func(m labels.Label) { w.meta = append(w.meta, m) })
+
 	oldLen := len(w.meta)
 	set := func(name, v string) {
 		i := slices.IndexFunc(w.meta, func(m labels.Label) bool { return m.Name == name })
@@ -84,9 +92,11 @@ func (s *metadataStage) processLine(l *line) verdict {
 			w.meta = append(w.meta, labels.Label{Name: name, Value: v})
 			return
 		}
+		// The length does not show this change, so oldLen must differ from every length.
 		oldLen = -1
 		w.meta[i].Value = v
 	}
+
 	for i := range s.list {
 		if v, ok := l.getText(s.list[i].slot); ok {
 			set(s.list[i].name, telemetry.Text(string(v)))
@@ -99,6 +109,7 @@ func (s *metadataStage) processLine(l *line) verdict {
 			}
 		})
 	}
+
 	lset := l.set.stream.Labels
 	for i := range s.list {
 		if v := lset.Get(s.list[i].from); v != "" {
@@ -112,6 +123,7 @@ func (s *metadataStage) processLine(l *line) verdict {
 			}
 		})
 	}
+
 	if len(w.meta) != oldLen {
 		l.entry.Meta = labels.New(w.meta...)
 	}

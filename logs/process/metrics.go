@@ -30,12 +30,16 @@ func newMetrics() *metrics {
 		m.all = append(m.all, c)
 		return c
 	}
+
 	m.dropped = vec("dropped_lines_total", "Lines that a stage dropped, by reason.", "reason")
-	m.byLabel = vec("dropped_lines_by_label_total", "Lines that stage.limit dropped, by the label that it limits.", "label_name", "label_value")
+	m.byLabel = vec("dropped_lines_by_label_total",
+		"Lines that stage.limit dropped, by the label that it limits.", "label_name", "label_value")
 	m.truncated = vec("truncated_fields_total", "Lines, labels and values truncated by stage.truncate.", "field")
-	m.flushed = counter("cri_partial_lines_flushed_total", "Partial lines that stage.cri flushed before they were complete.")
+	m.flushed = counter("cri_partial_lines_flushed_total",
+		"Partial lines that stage.cri flushed before they were complete.")
 	m.criTruncated = counter("cri_lines_truncated_total", "Lines that stage.cri truncated at max_partial_line_size.")
-	m.rejected = vec("metric_values_refused_total", "Values that stage.metrics rejected, such as a negative value for a counter.", "metric")
+	m.rejected = vec("metric_values_refused_total",
+		"Values that stage.metrics rejected, such as a negative value for a counter.", "metric")
 	return m
 }
 
@@ -47,6 +51,7 @@ func (m *metrics) register(registry prometheus.Registerer) {
 	if registry == nil {
 		return
 	}
+
 	for _, c := range m.all {
 		// If another instance has registered the metric, that registration stays.
 		_ = registry.Register(c)

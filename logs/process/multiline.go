@@ -33,6 +33,7 @@ func (m Multiline) compile(b *builder) error {
 	if m.MaxWaitTime < 0 {
 		return errors.New("max_wait_time must not be negative")
 	}
+
 	b.addStep(&multilineStage{cfg: m, first: re, joiner: b.registerJoiner("multiline")})
 	return nil
 }
@@ -48,6 +49,7 @@ func (m *multilineStage) processLine(l *line) verdict {
 	if w.partition == nil {
 		return nextStep
 	}
+
 	b := w.findBlock(m.joiner, l)
 	if m.first.Match(l.entry.Line) {
 		if b != nil {
@@ -57,11 +59,13 @@ func (m *multilineStage) processLine(l *line) verdict {
 	} else if b == nil {
 		return nextStep
 	}
+
 	t := l.entry.Line
 	if m.cfg.TrimNewlines {
 		t = bytes.TrimRight(t, "\r\n")
 	}
 	w.appendToBlock(b, l, "\n", t)
+
 	hasMaxLines := m.cfg.MaxLines > 0 && uint64(b.lines) >= m.cfg.MaxLines
 	if hasMaxLines || w.isBlockFull(b) {
 		w.emitBlock(b)
@@ -80,7 +84,11 @@ func (s SplitJSON) declareValues(n *valueUsage) {
 }
 
 func (s SplitJSON) compile(b *builder) error {
-	b.addStep(&splitJSONStage{b.newDropCounter("split_json_empty"), b.findSourceSlot(s.Source), len(b.steps) + 1})
+	b.addStep(&splitJSONStage{
+		dropCounter: b.newDropCounter("split_json_empty"),
+		source:      b.findSourceSlot(s.Source),
+		after:       len(b.steps) + 1,
+	})
 	return nil
 }
 
@@ -95,6 +103,7 @@ func (s *splitJSONStage) processLine(l *line) verdict {
 	if !ok {
 		return nextStep
 	}
+
 	list, ok := fields.Elements(nil, t)
 	if !ok {
 		return nextStep
@@ -102,6 +111,7 @@ func (s *splitJSONStage) processLine(l *line) verdict {
 	if len(list) == 0 {
 		return s.dropLine()
 	}
+
 	for _, element := range list {
 		c := l.openCopy()
 		c.entry.Line = element

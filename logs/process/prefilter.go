@@ -52,21 +52,26 @@ func assignPrefilters(steps []step, from int) {
 			for i, at := range list {
 				steps[at].prefilter = prefilter{screen: shared, bit: 1 << i, skipTo: steps[at].after}
 			}
+
 			for i := len(list) - 2; i >= 0; i-- {
 				if s := &steps[list[i]]; s.after == list[i+1] {
 					s.skipTo = steps[list[i+1]].skipTo
 				}
 			}
 		}
-		list, exprs = nil, nil
+		list = nil
+		exprs = nil
 	}
+
 	for i := from; i < len(steps); i = steps[i].after {
 		w, ok := steps[i].compiledStage.(skippableStage)
 		if !ok {
 			continue
 		}
+
 		if expr := w.requiredRegexp(); expr != nil && expr.CanScreen() {
-			list, exprs = append(list, i), append(exprs, expr)
+			list = append(list, i)
+			exprs = append(exprs, expr)
 		}
 		if len(list) == maxPrefilterSteps {
 			finish()
@@ -88,6 +93,7 @@ func (r *prefilterResult) findSkipTarget(s *step, line []byte) int {
 	if text := unsafe.SliceData(line); r.screen != s.screen || r.text != text || r.size != len(line) {
 		*r = prefilterResult{s.screen, text, len(line), s.screen.Find(line)}
 	}
+
 	switch {
 	case r.hits == 0:
 		return s.skipTo

@@ -77,13 +77,23 @@ type pipelineState struct {
 
 // New returns the sink that cfg describes.
 func New(cfg Config) (*Pipeline, error) {
-	p := &Pipeline{log: cfg.Log, live: cfg.Live, flow: cfg.Flow, drain: cfg.Drain, metrics: newMetrics(), custom: &customCollector{memory: cfg.Memory}, buffer: newBlockBuffer()}
+	p := &Pipeline{
+		log:     cfg.Log,
+		live:    cfg.Live,
+		flow:    cfg.Flow,
+		drain:   cfg.Drain,
+		metrics: newMetrics(),
+		custom:  &customCollector{memory: cfg.Memory},
+		buffer:  newBlockBuffer(),
+	}
 	if p.log == nil {
 		p.log = slog.New(slog.DiscardHandler)
 	}
+
 	if err := p.Update(cfg); err != nil {
 		return nil, err
 	}
+
 	p.metrics.register(cfg.Registry)
 	if cfg.Registry != nil {
 		_ = cfg.Registry.Register(p.custom)
@@ -98,15 +108,18 @@ func (p *Pipeline) Update(cfg Config) error {
 	if next == nil {
 		next = logs.Fanout(nil)
 	}
+
 	old := p.state.Load()
 	if old != nil && reflect.DeepEqual(old.stages, cfg.Stages) {
 		p.state.Store(&pipelineState{stages: old.stages, prog: old.prog, next: next})
 		return nil
 	}
+
 	prog, err := compile(cfg.Stages, p)
 	if err != nil {
 		return err
 	}
+
 	prog.accounts = p.flow.Ledger().SetSteps(accounting.Lines, prog.nameSteps())
 	p.custom.setFamilies(prog.families)
 	p.state.Store(&pipelineState{stages: cfg.Stages, prog: prog, next: next})
@@ -132,6 +145,7 @@ func (p *Pipeline) Append(ctx context.Context, list []logs.Entry) error {
 		p.flow.AddForwarded(accounting.Lines, len(list), err)
 		return err
 	}
+
 	w := st.prog.acquireWorkspace(ctx, st.next)
 	defer w.release()
 	if len(st.prog.joiners) > 0 || !p.buffer.isEmpty() {
@@ -140,6 +154,7 @@ func (p *Pipeline) Append(ctx context.Context, list []logs.Entry) error {
 		}
 		w.adoptBlocks()
 	}
+
 	committed := 0
 	for i := 0; i < len(list) && w.err == nil; i++ {
 		w.processEntry(&list[i])
@@ -152,6 +167,7 @@ func (p *Pipeline) Append(ctx context.Context, list []logs.Entry) error {
 			}
 		}
 	}
+
 	w.flush()
 	w.commitOrRollback()
 	if w.err != nil {
@@ -170,18 +186,23 @@ const (
 func (w *workspace) processEntry(e *logs.Entry) {
 	l := w.openLine()
 	defer w.closeLine()
+
 	l.entry = *e
 	if e.Stream != w.stream {
-		w.stream, w.source = e.Stream, w.prog.sources.get(e.Stream)
+		w.stream = e.Stream
+		w.source = w.prog.sources.get(e.Stream)
 	}
 	l.set = w.source.initial
 	copy(l.vals, w.source.vals)
 	l.extra = append(l.extra, w.source.extra...)
+
 	if w.busy != nil {
 		if p := partitionKeyOf(e); p != w.partitionKey {
-			w.partitionKey, w.partition = p, w.partitions[p]
+			w.partitionKey = p
+			w.partition = w.partitions[p]
 		}
 	}
+
 	w.runSteps(l, 0)
 }
 
@@ -191,6 +212,7 @@ func (w *workspace) runSteps(l *line, from int) {
 		w.runTraced(l, from)
 		return
 	}
+
 	w.counts.steps[from].entered++
 	steps := w.prog.steps
 	var filtered prefilterResult
@@ -202,6 +224,7 @@ func (w *workspace) runSteps(l *line, from int) {
 				continue
 			}
 		}
+
 		switch s.processLine(l) {
 		case nextStep:
 			i++
@@ -235,11 +258,13 @@ func (w *workspace) flush() {
 	if w.err != nil || len(w.out) == 0 {
 		return
 	}
+
 	w.err = w.next.Append(w.ctx, w.out)
 	if w.err == nil {
 		w.p.flow.Add(len(w.out))
 		w.counts.forwarded += int64(len(w.out))
 	}
+
 	clear(w.out)
 	w.out = w.out[:0]
 }

@@ -110,6 +110,7 @@ func compile(stages []Stage, p *Pipeline) (*program, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	prog.tracingProgram = sync.OnceValue(func() *program {
 		if out, err := compileFor(prog, stages, p); err == nil {
 			return out
@@ -128,36 +129,50 @@ func compileFor(main *program, stages []Stage, p *Pipeline) (*program, error) {
 	if n.readsAll {
 		maps.Copy(n.read, n.written)
 	}
-	prog := &program{p: p, main: main, slots: map[string]int{}, readsAll: n.readsAll, values: slices.Sorted(maps.Keys(n.read))}
+
+	prog := &program{
+		p:        p,
+		main:     main,
+		slots:    map[string]int{},
+		readsAll: n.readsAll,
+		values:   slices.Sorted(maps.Keys(n.read)),
+	}
 	prog.numRead = len(prog.values)
 	if main == nil {
-		prog.main, prog.sources = prog, newSourceCache(prog)
+		prog.main = prog
+		prog.sources = newSourceCache(prog)
 	} else {
 		maps.DeleteFunc(n.written, func(name string, _ bool) bool { return n.read[name] })
-		prog.sources, prog.readsAll = main.sources, true
+		prog.sources = main.sources
+		prog.readsAll = true
 		prog.values = append(prog.values, slices.Sorted(maps.Keys(n.written))...)
 	}
 	for i, name := range prog.values {
 		prog.slots[name] = i
 	}
+
 	b := &builder{program: prog}
 	if err := b.compileStages(stages); err != nil {
 		return nil, err
 	}
+
 	prog.pool.New = func() any { return &workspace{prog: prog, p: p, counts: newLineCounts(prog)} }
 	return prog, nil
 }
 
 // compileStages compiles a list of stages, at the top level or nested in the current stage.
 func (b *builder) compileStages(list []Stage) error {
-	outer, from := b.current, len(b.steps)
+	outer := b.current
 	defer func() { b.current = outer }()
+
+	from := len(b.steps)
 	for i, s := range list {
 		b.current = stageRef{s, outer.childPath(i + 1)}
 		if err := s.compile(b); err != nil {
 			return err
 		}
 	}
+
 	assignPrefilters(b.steps, from)
 	return nil
 }
@@ -191,6 +206,7 @@ func getSharedState[T any](b *builder, create func() T) T {
 		b.stageStates = append(b.stageStates, known)
 		return known
 	}
+
 	out := create()
 	b.stageStates = append(b.stageStates, out)
 	return out
@@ -226,6 +242,7 @@ func (b *builder) registerJoiner(kind string) int {
 			n++
 		}
 	}
+
 	b.joiners = append(b.joiners, joiner{name: fmt.Sprintf("%s %d", kind, n), step: len(b.steps)})
 	return len(b.joiners) - 1
 }
@@ -277,6 +294,7 @@ func (p *program) acquireWorkspace(ctx context.Context, next logs.Sink) *workspa
 	if watched {
 		p = p.tracingProgram()
 	}
+
 	w := p.pool.Get().(*workspace)
 	w.ctx = ctx
 	w.next = next
@@ -289,6 +307,7 @@ func (p *program) acquireWorkspace(ctx context.Context, next logs.Sink) *workspa
 // large.
 func (w *workspace) release() {
 	w.endTxn()
+
 	clear(w.out)
 	w.ctx = nil
 	w.next = nil
@@ -296,7 +315,9 @@ func (w *workspace) release() {
 	w.source = nil
 	w.cachedNow = time.Time{}
 	w.ticks = 0
-	w.out, w.mem = w.out[:0], w.mem[:0]
+	w.out = w.out[:0]
+	w.mem = w.mem[:0]
+
 	if cap(w.mem) <= maxMemory && cap(w.out) <= 2*maxBatch {
 		w.prog.pool.Put(w)
 	}
@@ -313,10 +334,16 @@ func (w *workspace) now() time.Time {
 // openLine returns a new line. The caller must call closeLine.
 func (w *workspace) openLine() *line {
 	if w.depth == len(w.lines) {
-		w.lines = append(w.lines, &line{w: w, vals: make([]value, len(w.prog.values)), texts: make([][]byte, len(w.prog.readers))})
+		w.lines = append(w.lines, &line{
+			w:     w,
+			vals:  make([]value, len(w.prog.values)),
+			texts: make([][]byte, len(w.prog.readers)),
+		})
 	}
+
 	l := w.lines[w.depth]
-	l.extra, l.undated = l.extra[:0], nil
+	l.extra = l.extra[:0]
+	l.undated = nil
 	clear(l.vals[w.prog.numRead:])
 	w.depth++
 	return l

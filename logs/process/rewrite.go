@@ -49,6 +49,7 @@ func (s Template) declareValues(n *valueUsage) {
 func (u *valueUsage) markTemplateReads(t *templates.Template, source string) {
 	list, all := t.Names()
 	u.readsAll = u.readsAll || all
+
 	for _, name := range list {
 		switch name {
 		case "Value":
@@ -70,6 +71,7 @@ func (s Template) compile(b *builder) error {
 	if err != nil {
 		return fmt.Errorf("template: %w", err)
 	}
+
 	b.addStep(&templateStage{len(b.steps), b.findSlot(s.Source), t})
 	return nil
 }
@@ -84,6 +86,7 @@ func (s *templateStage) processLine(l *line) verdict {
 	if s.slot == noSlot {
 		return nextStep
 	}
+
 	t, ok := l.executeTemplate(s.step, s.tmpl, *l.getValue(s.slot))
 	switch {
 	case !ok:
@@ -103,6 +106,7 @@ func (l *line) executeTemplate(step int, t *templates.Template, v value) ([]byte
 		l.countError(step, err.Error)
 		return nil, false
 	}
+
 	l.w.scratch = out
 	return l.w.copyText(out), true
 }
@@ -115,6 +119,7 @@ func (l *line) Value(name string) ([]byte, bool) {
 	case "Entry":
 		return l.entry.Line, true
 	}
+
 	if slot, ok := l.w.prog.slots[name]; ok {
 		return l.getText(slot)
 	}
@@ -159,9 +164,11 @@ func (r Replace) declareValues(n *valueUsage) {
 		n.markRead(r.Source)
 		n.markWritten(r.Source)
 	}
+
 	if re, err := regex.Compile(r.Expression); err == nil {
 		n.markWritten(re.Names()...)
 	}
+
 	if t, err := templates.Parse(r.Replace); err == nil {
 		n.markTemplateReads(t, "")
 	}
@@ -169,16 +176,19 @@ func (r Replace) declareValues(n *valueUsage) {
 
 func (r Replace) compile(b *builder) error {
 	if r.Expression == "" {
-		return errors.New(`expression is empty: write one with a group around the text to replace, such as "password=(\\S+)"`)
+		return errors.New(`expression is empty: write one with a group around the text to replace, ` +
+			`such as "password=(\\S+)"`)
 	}
 	re, err := regex.Compile(r.Expression)
 	if err != nil {
 		return fmt.Errorf("expression: %w", err)
 	}
+
 	t, err := templates.Parse(r.Replace)
 	if err != nil {
 		return fmt.Errorf("replace: %w", err)
 	}
+
 	d := &replaceStage{step: len(b.steps), source: b.findSourceSlot(r.Source), expr: re, replacement: t}
 	for _, name := range re.Names() {
 		slot := noSlot
@@ -187,6 +197,7 @@ func (r Replace) compile(b *builder) error {
 		}
 		d.slots = append(d.slots, slot)
 	}
+
 	b.addStep(d)
 	return nil
 }
@@ -208,6 +219,7 @@ func (r *replaceStage) processLine(l *line) verdict {
 	if len(matches) == 0 {
 		return nextStep
 	}
+
 	var out []byte
 	done := 0
 	for _, at := range matches {
@@ -215,15 +227,19 @@ func (r *replaceStage) processLine(l *line) verdict {
 			if at[i] < done { // an unmatched or nested group
 				continue
 			}
+
 			replacement, ok := l.executeTemplate(r.step, r.replacement, value{kind: kindString, text: t[at[i]:at[i+1]]})
 			if !ok {
 				return nextStep
 			}
-			out = append(append(out, t[done:at[i]]...), replacement...)
+
+			out = append(out, t[done:at[i]]...)
+			out = append(out, replacement...)
 			done = at[i+1]
 			l.setValue(r.slots[i/2], value{kind: kindString, text: replacement})
 		}
 	}
+
 	l.setText(r.source, append(out, t[done:]...))
 	return nextStep
 }
@@ -238,11 +254,16 @@ type Pack struct {
 func (p Pack) declareValues(n *valueUsage) { n.markRead(p.Labels...) }
 
 func (p Pack) compile(b *builder) error {
-	d := &packStage{labels: slices.Compact(slices.Sorted(slices.Values(p.Labels))), ingestTimestamp: p.IngestTimestamp}
+	d := &packStage{
+		labels:          slices.Compact(slices.Sorted(slices.Values(p.Labels))),
+		ingestTimestamp: p.IngestTimestamp,
+	}
 	d.drop = staticRelabeler{b.registerRelabeler(), func(lb *labels.Builder) { lb.Del(d.labels...) }}
+
 	for _, name := range d.labels {
 		d.slots = append(d.slots, b.findSlot(name))
 	}
+
 	b.addStep(d)
 	return nil
 }
@@ -264,12 +285,16 @@ func (p *packStage) processLine(l *line) verdict {
 		if !ok {
 			continue
 		}
+
 		out = append(fields.Quote(out, []byte(name)), ':')
 		out = append(fields.Quote(out, t), ',')
 	}
-	out = append(fields.Quote(append(out, `"_entry":`...), l.entry.Line), '}')
+	out = append(out, `"_entry":`...)
+	out = append(fields.Quote(out, l.entry.Line), '}')
+
 	l.w.scratch = out
 	l.entry.Line = l.w.copyText(out)
+
 	if p.ingestTimestamp {
 		l.entry.Time = l.w.nextTimestamp()
 	}

@@ -13,6 +13,7 @@ const flushInterval = 100 * time.Millisecond
 func (p *Pipeline) Run(ctx context.Context) error {
 	t := time.NewTicker(flushInterval)
 	defer t.Stop()
+
 	for {
 		t.Stop()
 		p.buffer.awake.Store(false)
@@ -23,6 +24,7 @@ func (p *Pipeline) Run(ctx context.Context) error {
 			case <-p.buffer.wake:
 			}
 		}
+
 		p.buffer.awake.Store(true)
 		t.Reset(flushInterval)
 		for !p.buffer.isEmpty() {
@@ -41,6 +43,7 @@ func (p *Pipeline) Run(ctx context.Context) error {
 func (p *Pipeline) drainBuffer(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.drain)
 	defer cancel()
+
 	p.flushBlocks(ctx, func(b *block) bool { return !b.first.entry.Origin.Closed() })
 	p.custom.close()
 	return nil
@@ -52,6 +55,7 @@ func (p *Pipeline) flushExpired(ctx context.Context) {
 	if p.buffer.isIdle() {
 		p.buffer.idleClock.Add(int64(flushInterval))
 	}
+
 	prog := p.state.Load().prog
 	p.flushBlocks(ctx, func(b *block) bool {
 		if b.prog != prog {
@@ -67,6 +71,7 @@ func (p *Pipeline) flushExpired(ctx context.Context) {
 func (bb *blockBuffer) isIdle() bool {
 	bb.mu.Lock()
 	defer bb.mu.Unlock()
+
 	for _, part := range bb.partitions {
 		if part.busy != nil {
 			return false
@@ -83,9 +88,11 @@ func (p *Pipeline) flushBlocks(ctx context.Context, shouldFlush func(*block) boo
 	if len(partitions) == 0 {
 		return
 	}
+
 	st := p.state.Load()
 	w := st.prog.acquireWorkspace(ctx, st.next)
 	defer w.release()
+
 	w.beginTxn(partitions, busy)
 	for _, w.partition = range partitions {
 		for more := true; more; { // a later stage may buffer an emitted block
@@ -98,6 +105,7 @@ func (p *Pipeline) flushBlocks(ctx context.Context, shouldFlush func(*block) boo
 			}
 		}
 	}
+
 	w.flush()
 	w.commitOrRollback()
 	if w.err != nil {
@@ -109,6 +117,7 @@ func (p *Pipeline) flushBlocks(ctx context.Context, shouldFlush func(*block) boo
 func (bb *blockBuffer) lockMatching(shouldFlush func(*block) bool, busy chan struct{}) map[partitionKey]*partition {
 	bb.mu.Lock()
 	defer bb.mu.Unlock()
+
 	out := map[partitionKey]*partition{}
 	for p, part := range bb.partitions {
 		if part.busy != nil {

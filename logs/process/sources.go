@@ -44,9 +44,11 @@ func newSourceCache(prog *program) *sourceCache {
 func (s *sourceCache) get(stream *logs.Stream) *source {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if src, ok := s.all.Get(stream); ok {
 		return src
 	}
+
 	src := &source{table: s, vals: make([]value, len(s.prog.values))}
 	stream.Labels.Range(func(l labels.Label) {
 		if slot, ok := s.prog.slots[l.Name]; ok {
@@ -55,9 +57,12 @@ func (s *sourceCache) get(stream *logs.Stream) *source {
 			src.extra = append(src.extra, namedValue{l.Name, value{kind: kindString, text: []byte(l.Value)}})
 		}
 	})
+
 	size := min(maxSets, max(minSets, maxTotalSets/(s.all.Len()+1)))
-	src.transitions, src.sets = cache.New[string, *transition](size, size*setBytes), cache.New[string, *labelSet](size, size*setBytes)
+	src.transitions = cache.New[string, *transition](size, size*setBytes)
+	src.sets = cache.New[string, *labelSet](size, size*setBytes)
 	src.initial = src.newSet(stream, string(stream.Labels.Bytes(nil)))
+
 	s.all.Put(stream, src, 2*len(src.initial.key))
 	return src
 }
@@ -105,8 +110,13 @@ func (s *source) newSet(stream *logs.Stream, key string) *labelSet {
 	p := s.table.prog
 	s.count++
 	return &labelSet{
-		source: s, stream: stream, id: s.count, key: key,
-		last: make([]atomic.Pointer[transition], p.numRelabelers), selectorResults: make([]atomic.Int32, p.numSelectors), timestamps: make([]timestampHistory, p.numTimestamps),
+		source:          s,
+		stream:          stream,
+		id:              s.count,
+		key:             key,
+		last:            make([]atomic.Pointer[transition], p.numRelabelers),
+		selectorResults: make([]atomic.Int32, p.numSelectors),
+		timestamps:      make([]timestampHistory, p.numTimestamps),
 	}
 }
 
@@ -132,6 +142,7 @@ func (l *line) applyTransition(stage int, key []byte, r relabeler) {
 		l.set = last.to
 		return
 	}
+
 	next := l.set.source.getTransition(key, r, l)
 	l.set.last[stage].Store(next)
 	l.set = next.to
@@ -141,12 +152,15 @@ func (l *line) applyTransition(stage int, key []byte, r relabeler) {
 func (s *source) getTransition(key []byte, r relabeler, l *line) *transition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if known, ok := cache.GetBytes(s.transitions, key); ok {
 		return known
 	}
+
 	b := labels.NewBuilder(l.set.stream.Labels)
 	r.changeLabels(b, l)
 	t := &transition{key: string(key), to: s.internLabelsLocked(b.Labels())}
+
 	if len(key) <= maxKey && s.transitions.Put(t.key, t, len(t.key)+len(t.to.key)) {
 		s.table.warnHighCardinality(s)
 	}
@@ -164,10 +178,12 @@ func (s *source) internLabelsLocked(lset telemetry.Labels) *labelSet {
 	if labels.Equal(lset, s.initial.stream.Labels) {
 		return s.initial
 	}
+
 	key := lset.Bytes(nil)
 	if set, ok := cache.GetBytes(s.sets, key); ok {
 		return set
 	}
+
 	set := s.newSet(&logs.Stream{Labels: lset}, string(key))
 	if len(key) <= maxKey {
 		s.sets.Put(set.key, set, 2*len(key))
@@ -182,6 +198,7 @@ func (s *sourceCache) warnHighCardinality(src *source) {
 	if s.prog.p == nil || !s.lastWarning.StoreIfOlder(time.Minute) {
 		return
 	}
+
 	values := map[string]map[string]bool{}
 	for set := range src.sets.Values {
 		set.stream.Labels.Range(func(l labels.Label) {
@@ -191,6 +208,7 @@ func (s *sourceCache) warnHighCardinality(src *source) {
 			values[l.Name][l.Value] = true
 		})
 	}
+
 	worst := ""
 	for name, all := range values {
 		if len(all) > len(values[worst]) {
@@ -198,7 +216,10 @@ func (s *sourceCache) warnHighCardinality(src *source) {
 		}
 	}
 	if worst != "" {
-		s.prog.p.log.Warn("a label has very many values, and each creates a separate stream; use stage.structured_metadata for it",
-			slog.String("label", worst), slog.Int("values", len(values[worst])), slog.String("stream", src.initial.stream.Labels.String()))
+		s.prog.p.log.Warn(
+			"a label has very many values, and each creates a separate stream; use stage.structured_metadata for it",
+			slog.String("label", worst),
+			slog.Int("values", len(values[worst])),
+			slog.String("stream", src.initial.stream.Labels.String()))
 	}
 }

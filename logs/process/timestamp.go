@@ -30,17 +30,27 @@ func (t Timestamp) compile(b *builder) error {
 	case t.OnDuplicate != "fudge" && t.OnDuplicate != "keep":
 		return fmt.Errorf("action_on_duplicate_timestamp %q is unknown: use fudge or keep", t.OnDuplicate)
 	}
-	d := &timestampStage{cfg: t, step: len(b.steps), slot: b.findSlot(t.Source), index: b.numTimestamps, fudge: t.OnFailure == "fudge", keep: t.OnDuplicate == "keep"}
+
+	d := &timestampStage{
+		cfg:   t,
+		step:  len(b.steps),
+		slot:  b.findSlot(t.Source),
+		index: b.numTimestamps,
+		fudge: t.OnFailure == "fudge",
+		keep:  t.OnDuplicate == "keep",
+	}
 	for _, format := range append([]string{t.Format}, t.Fallbacks...) {
 		f, err := times.New(format, t.Location)
 		if err != nil {
 			return err
 		}
 		if f.Coarse() {
-			b.warn("stage.timestamp has a format that names neither day nor hour, so it reads no time; write a layout such as 2006-01-02T15:04:05", "format", format)
+			b.warn("stage.timestamp has a format that names neither day nor hour, so it reads no time; "+
+				"write a layout such as 2006-01-02T15:04:05", "format", format)
 		}
 		d.formats = append(d.formats, f)
 	}
+
 	b.numTimestamps++
 	b.addStep(d)
 	return nil
@@ -65,6 +75,7 @@ func (t *timestampStage) processLine(l *line) verdict {
 	if !ok && !t.fudge {
 		return nextStep
 	}
+
 	last.mu.Lock()
 	first := last.history.Empty()
 	switch {
@@ -76,6 +87,7 @@ func (t *timestampStage) processLine(l *line) verdict {
 		ns = last.history.Advance()
 	}
 	last.mu.Unlock()
+
 	if first {
 		if !ok {
 			l.undated = last
@@ -110,9 +122,12 @@ func (w *workspace) backdateLines(last *timestampHistory, ns int64) {
 func (t *timestampStage) parseTime(l *line) (int64, bool) {
 	v, ok := l.getText(t.slot)
 	if !ok {
-		l.countError(t.step, func() string { return fmt.Sprintf("no earlier stage has extracted the value %q", t.cfg.Source) })
+		l.countError(t.step, func() string {
+			return fmt.Sprintf("no earlier stage has extracted the value %q", t.cfg.Source)
+		})
 		return 0, false
 	}
+
 	now := l.w.now()
 	for _, f := range t.formats {
 		if ns, ok := f.Parse(v, now); ok {
@@ -122,6 +137,9 @@ func (t *timestampStage) parseTime(l *line) (int64, bool) {
 			return ns, true
 		}
 	}
-	l.countError(t.step, func() string { return fmt.Sprintf("cannot parse the time %.40q with the format %q", v, t.cfg.Format) })
+
+	l.countError(t.step, func() string {
+		return fmt.Sprintf("cannot parse the time %.40q with the format %q", v, t.cfg.Format)
+	})
 	return 0, false
 }

@@ -32,6 +32,11 @@ type traceRow struct {
 	text  string // the stage's changes; "": none
 }
 
+// isUnchangedStage reports whether r is about a stage at the given depth that changed nothing.
+func (r traceRow) isUnchangedStage(depth int) bool {
+	return r.stage != "" && r.text == "" && r.depth == depth
+}
+
 // runTraced replaces runSteps during live debugging. A line that is not sampled takes the normal
 // path.
 func (w *workspace) runTraced(l *line, from int) {
@@ -40,6 +45,7 @@ func (w *workspace) runTraced(l *line, from int) {
 		w.trace = nil
 		defer func() { w.trace = outer }()
 	}
+
 	to := w.p.live.SelectAudience()
 	if to == nil {
 		w.tracing = false
@@ -47,6 +53,7 @@ func (w *workspace) runTraced(l *line, from int) {
 		w.tracing = true
 		return
 	}
+
 	w.trace = &trace{}
 	w.trace.addNote(2*w.depth, "%s %s", l.set.stream.Labels, l.entry.Line)
 	w.traceSteps(l, from)
@@ -59,11 +66,15 @@ func (w *workspace) traceSteps(l *line, from int) {
 	s := w.trace
 	depth := 2 * w.depth
 	first := l.snapshot()
+
 	w.counts.steps[from].entered++
 	for i := from; i < len(w.prog.steps); {
-		step, ref := &w.prog.steps[i], w.prog.stageRefs[i]
-		before, at := l.snapshot(), len(s.rows)
+		step := &w.prog.steps[i]
+		ref := w.prog.stageRefs[i]
+		before := l.snapshot()
+		at := len(s.rows)
 		s.rows = append(s.rows, traceRow{depth: depth + 1, stage: ref.String()})
+
 		counts := &w.counts.steps[i]
 		errors := counts.errors
 		verdict := step.processLine(l)
@@ -90,6 +101,7 @@ func (w *workspace) traceSteps(l *line, from int) {
 			return
 		}
 	}
+
 	w.addOutput(l)
 	if l.set == first.set && l.describeChanges(&first) == "" {
 		s.addNote(depth, "=> unchanged")
@@ -113,7 +125,7 @@ func (t *trace) formatRows() (out []string) {
 			out = append(out, indent+r.text)
 		case r.text != "":
 			out = append(out, indent+r.stage+": "+r.text)
-		case i+1 < len(t.rows) && t.rows[i+1].stage != "" && t.rows[i+1].text == "" && t.rows[i+1].depth == r.depth:
+		case i+1 < len(t.rows) && t.rows[i+1].isUnchangedStage(r.depth):
 			unchanged += r.stage + ", "
 		default:
 			out = append(out, indent+unchanged+r.stage+": no change")
@@ -159,10 +171,12 @@ func (l *line) describeChanges(before *line) string {
 		}
 		out = appendValueChange(out, e.name, old, e.value)
 	}
+
 	out = appendLabelChanges(out, before.entry.Meta, l.entry.Meta, "metadata ")
 	out = appendLabelChanges(out, before.set.stream.Labels, l.set.stream.Labels, "")
-	if a, b := before.entry.Time, l.entry.Time; a != b {
-		out = append(out, "time: "+time.Unix(0, b).UTC().Format(time.RFC3339Nano))
+
+	if before.entry.Time != l.entry.Time {
+		out = append(out, "time: "+time.Unix(0, l.entry.Time).UTC().Format(time.RFC3339Nano))
 	}
 	if string(before.entry.Line) != string(l.entry.Line) {
 		out = append(out, "line: "+abbreviateText(l.entry.Line, maxShownLine))

@@ -14,11 +14,14 @@ func (t Truncate) compile(b *builder) error {
 	if len(t.Rules) == 0 {
 		return errors.New("there is no rule: write one with a limit")
 	}
+
 	d := &truncateStage{slot: b.findSlot(truncatedValue)}
 	for _, r := range t.Rules {
 		if r.Limit <= int64(len(r.Suffix)) {
-			return fmt.Errorf("limit is %d bytes, which leaves no room for anything but the suffix %q", r.Limit, r.Suffix)
+			return fmt.Errorf("limit is %d bytes, which leaves no room for anything but the suffix %q",
+				r.Limit, r.Suffix)
 		}
+
 		c := compiledRule{limit: int(r.Limit), suffix: r.Suffix, sourceType: r.SourceType, sources: r.Sources}
 		switch r.SourceType {
 		case "line", sourceMetadata:
@@ -31,13 +34,16 @@ func (t Truncate) compile(b *builder) error {
 				}
 			}
 		default:
-			return fmt.Errorf("source_type %q is unknown: use line, label, structured_metadata or extracted", r.SourceType)
+			return fmt.Errorf("source_type %q is unknown: use line, label, structured_metadata or extracted",
+				r.SourceType)
 		}
+
 		if b.p != nil {
 			c.count = b.p.metrics.truncated.WithLabelValues(r.SourceType)
 		}
 		d.rules = append(d.rules, c)
 	}
+
 	b.addStep(d)
 	return nil
 }
@@ -69,10 +75,12 @@ func (c *compiledRule) appliesTo(name string) bool {
 func (t *truncateStage) processLine(l *line) verdict {
 	var sourceTypes []string
 	for i := range t.rules {
-		if c := &t.rules[i]; c.apply(l) && !slices.Contains(sourceTypes, c.sourceType) {
+		c := &t.rules[i]
+		if c.apply(l) && !slices.Contains(sourceTypes, c.sourceType) {
 			sourceTypes = append(sourceTypes, c.sourceType)
 		}
 	}
+
 	if sourceTypes != nil {
 		slices.Sort(sourceTypes)
 		l.setValue(t.slot, value{kind: kindString, text: []byte(strings.Join(sourceTypes, ","))})
@@ -90,13 +98,15 @@ func (c *compiledRule) apply(l *line) (truncated bool) {
 		}
 		return short
 	}
+
 	switch c.sourceType {
 	case "line":
 		l.entry.Line = cutText(l.entry.Line)
 	case "label":
 		before := l.set
 		c.labels.processLine(l)
-		if truncated = l.set != before; truncated {
+		truncated = l.set != before
+		if truncated {
 			c.count.Inc()
 		}
 	case sourceMetadata:

@@ -41,18 +41,21 @@ func (w *workspace) lockPartitions(list []logs.Entry) error {
 			want[partitionKeyOf(&list[i])] = nil
 		}
 	}
+
 	busy := make(chan struct{})
 	if err := w.p.buffer.lockPartitions(w.ctx, want, busy); err != nil {
 		clear(want)
 		return err
 	}
+
 	w.beginTxn(want, busy)
 	return nil
 }
 
 // beginTxn begins a transaction on partitions that are already locked.
 func (w *workspace) beginTxn(partitions map[partitionKey]*partition, busy chan struct{}) {
-	w.partitions, w.busy = partitions, busy
+	w.partitions = partitions
+	w.busy = busy
 	w.snapshotBlocks()
 }
 
@@ -61,7 +64,15 @@ func (w *workspace) snapshotBlocks() {
 	w.before = w.before[:0]
 	for _, part := range w.partitions {
 		for key, b := range part.blocks {
-			w.before = append(w.before, blockSnapshot{part, key, b, len(b.text), b.lines, b.first.set, b.adopted})
+			w.before = append(w.before, blockSnapshot{
+				part:    part,
+				key:     key,
+				b:       b,
+				bytes:   len(b.text),
+				lines:   b.lines,
+				set:     b.first.set,
+				adopted: b.adopted,
+			})
 		}
 	}
 }
@@ -71,6 +82,7 @@ func (w *workspace) endTxn() {
 	if w.busy != nil {
 		w.p.buffer.unlockPartitions(w.partitions, w.busy)
 	}
+
 	clear(w.partitions)
 	clear(w.before)
 	w.txn = txn{partitions: w.partitions, before: w.before[:0], created: w.created[:0], removed: w.removed[:0]}
@@ -83,6 +95,7 @@ func (w *workspace) commitOrRollback() {
 	if w.busy == nil {
 		return
 	}
+
 	if w.err != nil {
 		w.rollback()
 	} else {
@@ -90,9 +103,11 @@ func (w *workspace) commitOrRollback() {
 			b.releasePosition()
 		}
 	}
+
 	clear(w.created)
 	clear(w.removed)
-	w.created, w.removed = w.created[:0], w.removed[:0]
+	w.created = w.created[:0]
+	w.removed = w.removed[:0]
 	w.snapshotBlocks()
 }
 
@@ -102,17 +117,21 @@ func (w *workspace) rollback() {
 	for _, b := range w.created {
 		b.releasePosition()
 	}
+
 	for _, part := range w.partitions {
 		for _, b := range part.blocks {
 			s.removeBlock(part, b)
 		}
 	}
+
 	for _, old := range w.before {
 		if old.lines == 0 {
 			old.b.releasePosition()
 		}
-		old.b.text, old.b.lines = old.b.text[:old.bytes], old.lines
-		old.b.first.set, old.b.adopted = old.set, old.adopted
+		old.b.text = old.b.text[:old.bytes]
+		old.b.lines = old.lines
+		old.b.first.set = old.set
+		old.b.adopted = old.adopted
 		s.putBlock(old.part, old.key, old.b)
 	}
 }
@@ -127,10 +146,12 @@ func (w *workspace) findBlock(joiner int, l *line) *block {
 	if b := w.partition.blocks[blockKeyOf(joiner, l)]; b != nil {
 		return b
 	}
+
 	for _, b := range w.partition.blocks {
 		if b.adopted && b.joiner == joiner && b.isContinuedBy(l) {
 			w.p.buffer.removeBlock(w.partition, b)
-			b.adopted, b.first.set = false, l.set
+			b.adopted = false
+			b.first.set = l.set
 			w.p.buffer.putBlock(w.partition, blockKeyOf(joiner, l), b)
 			return b
 		}
@@ -142,13 +163,22 @@ func (w *workspace) findBlock(joiner int, l *line) *block {
 // stages set.
 func (b *block) isContinuedBy(l *line) bool {
 	const stdio = "stream"
-	return b.first.entry.Stream == l.entry.Stream && b.first.set.stream.Labels.Get(stdio) == l.set.stream.Labels.Get(stdio)
+	return b.first.entry.Stream == l.entry.Stream &&
+		b.first.set.stream.Labels.Get(stdio) == l.set.stream.Labels.Get(stdio)
 }
 
 // startBlock starts a block with the labels, values and time of l, but without its text.
 func (w *workspace) startBlock(joiner int, l *line, wait time.Duration) *block {
-	b := &block{prog: w.prog.main, joiner: joiner, seq: w.p.buffer.seq.Add(1), wait: wait, idleClock: w.p.buffer.idleClock.Load(), updated: w.now()}
+	b := &block{
+		prog:      w.prog.main,
+		joiner:    joiner,
+		seq:       w.p.buffer.seq.Add(1),
+		wait:      wait,
+		idleClock: w.p.buffer.idleClock.Load(),
+		updated:   w.now(),
+	}
 	b.first = l.cloneForBlock(w.prog.main)
+
 	w.created = append(w.created, b)
 	w.p.buffer.putBlock(w.partition, blockKeyOf(joiner, l), b)
 	return b
@@ -175,9 +205,11 @@ func (w *workspace) appendToBlock(b *block, l *line, separator string, text []by
 	}
 	b.text = append(b.text, text...)
 	w.p.buffer.bytes.Add(int64(len(b.text) - before))
+
 	b.lines++
 	w.countHeld(b, 1)
-	b.idleClock, b.updated = w.p.buffer.idleClock.Load(), w.now()
+	b.idleClock = w.p.buffer.idleClock.Load()
+	b.updated = w.now()
 }
 
 // isBlockFull reports whether b or the whole buffer has reached its limit.
@@ -198,6 +230,7 @@ func (w *workspace) emitBlock(b *block) {
 	if b.lines == 0 {
 		return
 	}
+
 	l := b.first.restoreInto(w)
 	l.entry.Line = b.text
 	w.runSteps(l, w.prog.joiners[b.joiner].step+1)
@@ -211,6 +244,7 @@ func (l *line) cloneForBlock(p *program) line {
 	for i := range c.vals {
 		c.vals[i] = l.getValue(i).clone()
 	}
+
 	if p.readsAll {
 		for _, e := range l.extra {
 			c.extra = append(c.extra, namedValue{e.name, e.value.clone()})
@@ -227,7 +261,8 @@ func (v value) clone() value {
 // restoreInto opens a line of w as a copy of l. The caller must call closeLine.
 func (l *line) restoreInto(w *workspace) *line {
 	c := w.openLine()
-	c.entry, c.set = l.entry, l.set
+	c.entry = l.entry
+	c.set = l.set
 	copy(c.vals, l.vals)
 	c.extra = append(c.extra, l.extra...)
 	return c

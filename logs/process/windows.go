@@ -58,6 +58,7 @@ func (e *eventStage) processLine(l *line) verdict {
 	if !ok {
 		return nextStep
 	}
+
 	for _, f := range e.parse(string(message)) {
 		name := f.name
 		if v, _ := l.findValue([]byte(name)); v.kind != kindMissing && !e.overwrite {
@@ -77,7 +78,10 @@ func splitEventLines(text string) []string {
 func parseMessageFields(message string, strict bool) (out []eventField) {
 	for _, line := range splitEventLines(message) {
 		key, v, found := strings.Cut(line, ":")
-		if !found || key == "" || (strict && !isValidLabelName(key)) {
+		if !found || key == "" {
+			continue
+		}
+		if strict && !isValidLabelName(key) {
 			continue
 		}
 		out = append(out, eventField{sanitizeLabelName(key), strings.TrimSpace(v)})
@@ -89,8 +93,10 @@ func parseMessageFields(message string, strict bool) (out []eventField) {
 func parseSectionFields(message string, strict bool) []eventField {
 	sections := strings.Split(strings.ReplaceAll(message, "\r\n", "\n"), "\n\n")
 	out := []eventField{{"Description", strings.TrimSpace(sections[0])}}
+
 	for _, section := range sections[1:] {
-		heading, open := "", false // open: the previous field may continue
+		heading := ""
+		open := false // the previous field may continue
 		for i, line := range strings.Split(strings.Trim(section, "\n"), "\n") {
 			key, v, found := strings.Cut(line, ":")
 			v = strings.TrimSpace(v)
@@ -100,13 +106,17 @@ func parseSectionFields(message string, strict bool) []eventField {
 				}
 				continue
 			}
+
 			key = strings.ReplaceAll(strings.TrimSpace(key), " ", "")
 			if i == 0 && v == "" {
 				heading = key + "_"
 				continue
 			}
+
 			name := heading + key
-			if open = key != "" && (!strict || isValidLabelName(name)); open {
+			isAllowed := !strict || isValidLabelName(name)
+			open = key != "" && isAllowed
+			if open {
 				out = append(out, eventField{sanitizeLabelName(name), v})
 			}
 		}
@@ -118,7 +128,7 @@ func parseSectionFields(message string, strict bool) []eventField {
 func sanitizeLabelName(name string) string {
 	b := []byte(name)
 	for i, c := range b {
-		if c != '_' && c|0x20-'a' >= 26 && (i == 0 || c-'0' >= 10) {
+		if !isLabelNameByte(c, i) {
 			b[i] = '_'
 		}
 	}

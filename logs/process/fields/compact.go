@@ -8,21 +8,27 @@ func (r *reader) readCompactMembers(n *pathNode) (ended bool) {
 	if r.fold {
 		return false
 	}
+
 	var lengths uint64
 	if n != nil {
 		lengths = n.lengths
 	}
+
 	for text := r.text; ; {
 		name := r.pos + 1
 		nameEnd := indexSpecial(text, name)
 		if nameEnd+3 >= len(text) || text[nameEnd] != '"' || text[nameEnd+1] != ':' {
 			return false
 		}
-		kind, begin := Number, nameEnd+2
+
+		kind := Number
+		begin := nameEnd + 2
 		var end, next int
 		if text[begin] == '"' {
-			kind, begin = String, begin+1
-			if end = indexSpecial(text, begin); end == len(text) || text[end] != '"' {
+			kind = String
+			begin++
+			end = indexSpecial(text, begin)
+			if end == len(text) || text[end] != '"' {
 				return false
 			}
 			next = end + 1
@@ -30,12 +36,18 @@ func (r *reader) readCompactMembers(n *pathNode) (ended bool) {
 			end = skipDecimal(text, begin)
 			next = end
 		}
+
 		if next == len(text) {
 			return false
 		}
-		if ended = text[next] == '}'; !ended && (text[next] != ',' || next+1 == len(text) || text[next+1] != '"') {
-			return false
+		ended = text[next] == '}'
+		if !ended {
+			// The next name must follow the comma directly.
+			if text[next] != ',' || next+1 == len(text) || text[next+1] != '"' {
+				return false
+			}
 		}
+
 		if lengths>>(uint(nameEnd-name)%64)&1 != 0 {
 			r.storeScalar(n, text[name:nameEnd], kind, text[begin:end])
 		}
@@ -53,6 +65,7 @@ func (r *reader) storeScalar(n *pathNode, name []byte, kind Kind, text []byte) {
 		if k.name != string(name) {
 			continue
 		}
+
 		if k.sub != nil {
 			k.clearValues(r.out)
 		}
@@ -69,9 +82,13 @@ func (r *reader) storeScalar(n *pathNode, name []byte, kind Kind, text []byte) {
 // skipDecimal returns the end of a number without sign and exponent, or len(text) if there is none.
 func skipDecimal(text []byte, begin int) int {
 	end := skipDigits(text, begin)
-	if end == begin || (text[begin] == '0' && end > begin+1) {
+	if end == begin {
 		return len(text)
 	}
+	if text[begin] == '0' && end > begin+1 {
+		return len(text) // a leading zero
+	}
+
 	if end+1 < len(text) && text[end] == '.' && text[end+1]-'0' < 10 {
 		return skipDigits(text, end+2)
 	}

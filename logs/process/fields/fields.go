@@ -75,6 +75,7 @@ func (p *Paths) Add(path ...string) int {
 			n.keys = append(n.keys, pathKey{name: name, out: -1})
 			n.lengths |= 1 << (len(name) % 64)
 		}
+
 		k := &n.keys[at]
 		if i == len(path)-1 {
 			if k.out < 0 {
@@ -83,6 +84,7 @@ func (p *Paths) Add(path ...string) int {
 			}
 			return k.out
 		}
+
 		if k.sub == nil {
 			k.sub = &pathNode{}
 		}
@@ -96,6 +98,7 @@ func (p *Paths) Add(path ...string) int {
 func (p *Paths) Find(text []byte, out []Value) bool {
 	clear(out)
 	r := reader{text: text, out: out, fold: p.Fold}
+
 	ok := false
 	switch r.skipSpace() {
 	case '{':
@@ -103,6 +106,7 @@ func (p *Paths) Find(text []byte, out []Value) bool {
 	case 'n':
 		ok = r.readLiteral("null")
 	}
+
 	r.skipSpace()
 	if !ok || r.pos != len(text) {
 		clear(out)
@@ -137,20 +141,24 @@ func (r *reader) readObject(n *pathNode, depth int) bool {
 	if depth > maxDepth {
 		return false
 	}
+
 	r.pos++
 	if r.skipSpace() == '}' {
 		r.pos++
 		return true
 	}
+
 	for r.skipSpace() == '"' {
 		if r.readCompactMembers(n) {
 			return true
 		}
+
 		name, ok := r.readString()
 		if !ok || r.skipSpace() != ':' {
 			return false
 		}
 		r.pos++
+
 		if k := n.findKey(name, r.fold); k == nil {
 			_, ok = r.readValue(nil, depth)
 		} else {
@@ -159,6 +167,7 @@ func (r *reader) readObject(n *pathNode, depth int) bool {
 		if !ok {
 			return false
 		}
+
 		switch c := r.skipSpace(); c {
 		case ',', '}':
 			r.pos++
@@ -200,12 +209,18 @@ func (n *pathNode) findKey(name Value, fold bool) *pathKey {
 	if n == nil || len(n.keys) == 0 {
 		return nil
 	}
+
 	text := name.Text
 	if name.Escaped {
 		text = Unescape(nil, text)
 	}
+
 	for i := range n.keys {
-		if k := &n.keys[i]; k.name == string(text) || (fold && bytes.EqualFold([]byte(k.name), text)) {
+		k := &n.keys[i]
+		if k.name == string(text) {
+			return k
+		}
+		if fold && bytes.EqualFold([]byte(k.name), text) {
 			return k
 		}
 	}
@@ -214,9 +229,11 @@ func (n *pathNode) findKey(name Value, fold bool) *pathKey {
 
 // readValue reads a value at the given depth. n holds the keys to find if it is an object.
 func (r *reader) readValue(n *pathNode, depth int) (Value, bool) {
-	kind, ok := Number, false
+	kind := Number
+	ok := false
 	c := r.skipSpace()
 	begin := r.pos
+
 	switch c {
 	case '"':
 		return r.readString()
@@ -240,11 +257,13 @@ func (r *reader) readArray(depth int) bool {
 	if depth > maxDepth {
 		return false
 	}
+
 	r.pos++
 	if r.skipSpace() == ']' {
 		r.pos++
 		return true
 	}
+
 	for {
 		if _, ok := r.readValue(nil, depth); !ok {
 			return false
@@ -276,15 +295,20 @@ func (r *reader) readNumber() bool {
 	}
 
 	first := r.pos
-	if r.readDigits() == 0 || (r.text[first] == '0' && r.pos > first+1) {
+	if r.readDigits() == 0 {
 		return false
 	}
+	if r.text[first] == '0' && r.pos > first+1 {
+		return false // a leading zero
+	}
+
 	if r.pos < len(r.text) && r.text[r.pos] == '.' {
 		r.pos++
 		if r.readDigits() == 0 {
 			return false
 		}
 	}
+
 	if r.pos < len(r.text) && r.text[r.pos]|0x20 == 'e' {
 		r.pos++
 		if r.pos < len(r.text) && (r.text[r.pos] == '+' || r.text[r.pos] == '-') {
@@ -310,6 +334,7 @@ func (r *reader) readString() (Value, bool) {
 		if r.pos == len(r.text) {
 			return v, false
 		}
+
 		switch r.text[r.pos] {
 		case '"':
 			v.Text = r.text[begin:r.pos]
@@ -331,6 +356,7 @@ func (r *reader) readEscape() bool {
 	if r.pos+1 >= len(r.text) {
 		return false
 	}
+
 	r.pos += 2
 	switch r.text[r.pos-1] {
 	case '"', '\\', '/', 'b', 'f', 'n', 'r', 't':

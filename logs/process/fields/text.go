@@ -14,9 +14,11 @@ func Unescape(dst, text []byte) []byte {
 		if i < 0 || i+1 >= len(text) {
 			return append(dst, text...)
 		}
+
 		dst = append(dst, text[:i]...)
 		c := text[i+1]
 		text = text[i+2:]
+
 		switch c {
 		case 'b':
 			c = '\b'
@@ -45,6 +47,7 @@ func decodeUnicodeEscape(text []byte) (rune, []byte) {
 	if !utf16.IsSurrogate(r) {
 		return r, text
 	}
+
 	if len(text) >= 6 && text[0] == '\\' && text[1] == 'u' {
 		if low, ok := parseHex4(text[2:]); ok {
 			if both := utf16.DecodeRune(r, low); both != utf8.RuneError {
@@ -60,6 +63,7 @@ func parseHex4(text []byte) (rune, bool) {
 	if len(text) < 4 {
 		return utf8.RuneError, false
 	}
+
 	var r rune
 	for _, c := range text[:4] {
 		switch {
@@ -79,6 +83,7 @@ func parseHex4(text []byte) (rune, bool) {
 func Quote(dst, text []byte) []byte {
 	const digits = "0123456789abcdef"
 	dst = append(dst, '"')
+
 	for i := 0; i < len(text); {
 		c := text[i]
 		if c >= utf8.RuneSelf {
@@ -95,6 +100,7 @@ func Quote(dst, text []byte) []byte {
 			i += n
 			continue
 		}
+
 		i++
 		switch {
 		case c == '"' || c == '\\':
@@ -109,7 +115,7 @@ func Quote(dst, text []byte) []byte {
 			dst = append(dst, `\b`...)
 		case c == '\f':
 			dst = append(dst, `\f`...)
-		case c < ' ' || c == '<' || c == '>' || c == '&':
+		case c < ' ', c == '<', c == '>', c == '&':
 			dst = append(dst, `\u00`...)
 			dst = append(dst, digits[c>>4], digits[c&0xf])
 		default:
@@ -161,10 +167,12 @@ func Members(dst []Member, text []byte) ([]Member, bool) {
 	if !all.Find(text, nil) {
 		return dst, false
 	}
+
 	r := reader{text: text}
 	if r.skipSpace() != '{' {
 		return dst, true // null
 	}
+
 	for r.pos++; r.skipSpace() == '"'; {
 		name, _ := r.readString()
 		r.skipSpace()
@@ -184,6 +192,7 @@ func Elements(dst [][]byte, text []byte) ([][]byte, bool) {
 	if r.skipSpace() != '[' {
 		return dst, false
 	}
+
 	begin := r.pos
 	if !r.readArray(1) {
 		return dst, false
@@ -192,6 +201,7 @@ func Elements(dst [][]byte, text []byte) ([][]byte, bool) {
 	if r.pos != len(text) {
 		return dst, false
 	}
+
 	for r.pos = begin + 1; r.skipSpace() != ']'; {
 		from := r.pos
 		_, _ = r.readValue(nil, 1)

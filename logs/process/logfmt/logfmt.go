@@ -33,6 +33,7 @@ func (s *Scanner) Next() (Pair, bool) {
 	for len(line) > 0 && line[0] <= ' ' {
 		line = line[1:]
 	}
+
 	n := bareTokenLen(line)
 	p := Pair{Key: line[:n]}
 	line = line[n:]
@@ -43,11 +44,14 @@ func (s *Scanner) Next() (Pair, bool) {
 		s.rest = line
 		return p, true
 	}
+
 	line = line[1:]
 	if len(line) > 0 && line[0] == '"' {
 		return s.readQuotedValue(p, line[1:])
 	}
-	if n = bareTokenLen(line); n > 0 {
+
+	n = bareTokenLen(line)
+	if n > 0 {
 		p.Value = line[:n]
 	}
 	if n < len(line) && line[n] > ' ' {
@@ -75,6 +79,7 @@ func (s *Scanner) readQuotedValue(p Pair, line []byte) (Pair, bool) {
 			return Pair{}, false
 		}
 		i += n
+
 		if line[i] == '"' {
 			if i > 0 {
 				p.Value = line[:i]
@@ -82,6 +87,7 @@ func (s *Scanner) readQuotedValue(p Pair, line []byte) (Pair, bool) {
 			s.rest = line[i+1:]
 			return p, true
 		}
+
 		p.Escaped = true
 		i++
 		if !isValidEscape(line[i:]) {
@@ -98,6 +104,7 @@ func isValidEscape(text []byte) bool {
 	if text[0] != 'u' {
 		return bytes.IndexByte([]byte(`"\/'bfnrt`), text[0]) >= 0
 	}
+
 	if len(text) < 5 {
 		return false
 	}

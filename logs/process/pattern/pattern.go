@@ -34,15 +34,18 @@ func Parse(text string) (*Pattern, error) {
 	if len(matches) == 0 {
 		return nil, errors.New("there is no capture such as <name> in the pattern")
 	}
+
 	p := &Pattern{prefix: []byte(text[:matches[0][0]])}
 	for i, at := range matches {
 		end := len(text)
 		if i+1 < len(matches) {
 			end = matches[i+1][0]
 			if end == at[1] {
-				return nil, fmt.Errorf("there is no text between %s and the capture after it: their boundary is ambiguous", text[at[0]:at[1]])
+				return nil, fmt.Errorf("there is no text between %s and the capture after it: "+
+					"their boundary is ambiguous", text[at[0]:at[1]])
 			}
 		}
+
 		c := capture{name: -1, after: []byte(text[at[1]:end])}
 		if name := text[at[2]:at[3]]; name != "_" {
 			if slices.Contains(p.names, name) {
@@ -53,6 +56,7 @@ func Parse(text string) (*Pattern, error) {
 		}
 		p.captures = append(p.captures, c)
 	}
+
 	if len(p.names) == 0 {
 		return nil, errors.New("at least one capture needs a name: <_> extracts no value")
 	}
@@ -75,6 +79,7 @@ func (p *Pattern) Find(line []byte, out [][]byte) int {
 		} else {
 			value, line, found = bytes.Cut(line, c.after)
 		}
+
 		if c.name >= 0 {
 			out[c.name] = value
 			n++

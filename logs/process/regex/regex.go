@@ -34,12 +34,14 @@ func Compile(expr string) (*Regexp, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	out := &Regexp{re: re}
 	if tree, err := syntax.Parse(expr, syntax.Perl); err == nil {
 		out.literals, out.exact = extractLiterals(tree.Simplify())
 	}
 	if len(out.literals) > maxLiterals {
-		out.literals, out.exact = nil, false
+		out.literals = nil
+		out.exact = false
 	}
 	return out, nil
 }
@@ -114,10 +116,15 @@ func extractFromConcat(parts []*syntax.Regexp) (literals []literal, exact bool) 
 	for len(parts) > 0 && isOptional(parts[len(parts)-1]) {
 		parts = parts[:len(parts)-1]
 	}
+
 	for _, part := range parts {
 		found, all := extractLiterals(part)
-		if len(found) > 0 && (literals == nil || minLiteralLen(found) > minLiteralLen(literals)) {
-			literals, exact = found, all
+		if len(found) == 0 {
+			continue
+		}
+		if literals == nil || minLiteralLen(found) > minLiteralLen(literals) {
+			literals = found
+			exact = all
 		}
 	}
 	return literals, exact && len(parts) == 1
@@ -164,14 +171,15 @@ func newLiterals(runes []rune, fold bool) (literals []literal, exact bool) {
 	if slices.Contains(runes, utf8.RuneError) { // it also stands for bytes that are not UTF-8
 		return nil, false
 	}
+
 	text := string(runes)
 	if !fold {
 		return []literal{newLiteral(text, false)}, true
 	}
+
 	best := ""
-	for _, piece := range strings.FieldsFunc(text, func(r rune) bool {
-		return r >= utf8.RuneSelf || strings.ContainsRune("kKsS", r)
-	}) {
+	isUnsupported := func(r rune) bool { return r >= utf8.RuneSelf || strings.ContainsRune("kKsS", r) }
+	for _, piece := range strings.FieldsFunc(text, isUnsupported) {
 		if len(piece) > len(best) {
 			best = piece
 		}
@@ -205,13 +213,17 @@ func (lit *literal) occursIn(text []byte) bool {
 	if lit.fold {
 		capital = toUpper(lower)
 	}
+
 	for from := 0; from < len(text); {
 		i := indexEither(text[from:], lower, capital)
 		if i < 0 {
 			return false
 		}
+
 		from += i + 1
-		if begin := from - 1 - lit.rare; begin >= 0 && begin+len(lit.text) <= len(text) && lit.equals(text[begin:begin+len(lit.text)]) {
+		begin := from - 1 - lit.rare
+		end := begin + len(lit.text)
+		if begin >= 0 && end <= len(text) && lit.equals(text[begin:end]) {
 			return true
 		}
 	}
@@ -224,6 +236,7 @@ func indexEither(text []byte, a, b byte) int {
 	if a == b {
 		return i
 	}
+
 	if i >= 0 {
 		text = text[:i]
 	}
@@ -238,6 +251,7 @@ func (lit *literal) equals(text []byte) bool {
 	if !lit.fold {
 		return bytes.Equal(text, lit.text)
 	}
+
 	for i, c := range lit.text {
 		if text[i] != c && text[i] != toUpper(c) {
 			return false

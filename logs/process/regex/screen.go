@@ -3,6 +3,7 @@ package regex
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 )
 
 // A Screen is a prefilter that rules out many expressions in one pass over a text. It suits lines
@@ -41,6 +42,7 @@ func NewScreen(list []*Regexp) *Screen {
 	for _, r := range list {
 		minLen = min(minLen, minLiteralLen(r.literals))
 	}
+
 	s := &Screen{stride: minLen - trigramLen + 1, byTrigram: map[uint32]uint64{}}
 	for i, r := range list {
 		for _, lit := range r.literals {
@@ -68,6 +70,8 @@ func (s *Screen) Find(text []byte) (hits uint64) {
 			hits |= s.byTrigram[p]
 		}
 	}
+
+	// The loop loads four bytes at a time, so it omits a trigram at the very end.
 	if at+trigramLen == len(text) {
 		hits |= s.byTrigram[uint32(text[at])|uint32(text[at+1])<<8|uint32(text[at+2])<<16|lowerCaseMask]
 	}
@@ -83,14 +87,16 @@ func hashTrigram(trigram uint32) uint32 { return trigram * 0x9e3779b1 >> 16 }
 
 // findRarestWindow returns the substring of the given size that has the rarest bytes.
 func (lit *literal) findRarestWindow(size int) []byte {
-	best, least := 0, int(^uint(0)>>1)
+	best := 0
+	least := math.MaxInt
 	for from := 0; from+size <= len(lit.text); from++ {
 		sum := 0
 		for _, c := range bytes.ToLower(lit.text[from : from+size]) {
 			sum += frequencyRank(c)
 		}
 		if sum < least {
-			best, least = from, sum
+			best = from
+			least = sum
 		}
 	}
 	return lit.text[best : best+size]

@@ -82,6 +82,7 @@ func Parse(text string) (*Selector, error) {
 	if !ok {
 		return nil, errors.New(`a selector begins with labels in braces, such as {job="shop"}`)
 	}
+
 	rest, err := s.parseMatchers(rest)
 	for rest = strings.TrimSpace(rest); err == nil && rest != ""; rest = strings.TrimSpace(rest) {
 		rest, err = s.parseLineFilter(rest)
@@ -98,20 +99,24 @@ func (s *Selector) parseMatchers(rest string) (string, error) {
 			if strings.HasPrefix(rest, "}") && len(s.labels) == 0 {
 				return "", errors.New(`{} has no matcher: name a label, such as {job="shop"} or {job=~".+"}`)
 			}
-			return "", fmt.Errorf("%s is not a label: a name has letters, digits and underscores, and no digit at its beginning", quoteExcerpt(rest))
+			return "", fmt.Errorf("%s is not a label: "+
+				"a name has letters, digits and underscores, and no digit at its beginning", quoteExcerpt(rest))
 		}
+
 		m, after, err := parseMatcher(rest[:end], strings.TrimSpace(rest[end:]))
 		if err != nil {
 			return "", err
 		}
 		s.labels = append(s.labels, m)
+
 		rest = strings.TrimSpace(after)
 		if after, closed := strings.CutPrefix(rest, "}"); closed {
 			return after, nil
 		}
 		after, more := strings.CutPrefix(rest, ",")
 		if !more {
-			return "", fmt.Errorf("after the value of %s there is %s: write a comma or close the brace", m.Name, quoteExcerpt(rest))
+			return "", fmt.Errorf("after the value of %s there is %s: write a comma or close the brace",
+				m.Name, quoteExcerpt(rest))
 		}
 		rest = after
 	}
@@ -121,11 +126,13 @@ const labelNameChars = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ_abcdefghijklmnopqrs
 
 // parseMatcher parses the operator and the value that follow a label name.
 func parseMatcher(name, rest string) (*labels.Matcher, string, error) {
-	for _, op := range []labels.MatchType{labels.MatchRegexp, labels.MatchNotRegexp, labels.MatchNotEqual, labels.MatchEqual} {
+	ops := []labels.MatchType{labels.MatchRegexp, labels.MatchNotRegexp, labels.MatchNotEqual, labels.MatchEqual}
+	for _, op := range ops {
 		after, found := strings.CutPrefix(rest, op.String())
 		if !found {
 			continue
 		}
+
 		value, after, err := parseString(after)
 		if err != nil {
 			return nil, "", fmt.Errorf("%s%s: %w", name, op, err)
@@ -146,10 +153,12 @@ func (s *Selector) parseLineFilter(rest string) (string, error) {
 	default:
 		return "", fmt.Errorf("%s does not filter lines: use |=, !=, |~ or !~", quoteExcerpt(rest))
 	}
+
 	value, rest, err := parseString(rest[2:])
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", op, err)
 	}
+
 	f := lineFilter{text: []byte(value), negated: op[0] == '!'}
 	if op[1] == '~' {
 		if f.expr, err = regex.Compile(value); err != nil {
@@ -167,6 +176,7 @@ func parseString(rest string) (value, after string, err error) {
 	if err != nil || quoted[0] == '\'' {
 		return "", "", fmt.Errorf("%s is not a string in double quotes", quoteExcerpt(rest))
 	}
+
 	if quoted[0] == '`' { // Unquote would remove carriage returns
 		return quoted[1 : len(quoted)-1], rest[len(quoted):], nil
 	}

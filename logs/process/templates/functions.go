@@ -15,7 +15,8 @@ import (
 // newFuncMap returns the functions available to templates.
 func newFuncMap() template.FuncMap {
 	all := sprig.TxtFuncMap()
-	all["ToLower"], all["ToUpper"] = strings.ToLower, strings.ToUpper
+	all["ToLower"] = strings.ToLower
+	all["ToUpper"] = strings.ToUpper
 	all["Replace"] = strings.Replace
 	all["Trim"] = strings.Trim
 	all["TrimLeft"] = strings.TrimLeft
@@ -23,6 +24,7 @@ func newFuncMap() template.FuncMap {
 	all["TrimPrefix"] = strings.TrimPrefix
 	all["TrimSuffix"] = strings.TrimSuffix
 	all["TrimSpace"] = strings.TrimSpace
+
 	all["Hash"] = func(salt, text string) string {
 		sum := sha3.Sum256([]byte(salt + text))
 		return hex.EncodeToString(sum[:])
@@ -31,6 +33,7 @@ func newFuncMap() template.FuncMap {
 		sum := sha256.Sum256([]byte(salt + text))
 		return hex.EncodeToString(sum[:])
 	}
+
 	cache := &regexpCache{}
 	all["regexReplaceAll"] = func(expr, text, replacement string) (string, error) {
 		re, err := cache.get(expr)
@@ -62,13 +65,16 @@ const maxExpressions = 100
 func (c *regexpCache) get(expr string) (*regexp.Regexp, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if re := c.all[expr]; re != nil {
 		return re, nil
 	}
+
 	re, err := regexp.Compile(expr)
 	if err != nil {
 		return nil, err
 	}
+
 	if c.all == nil || len(c.all) == maxExpressions {
 		c.all = map[string]*regexp.Regexp{}
 	}

@@ -15,6 +15,7 @@ func collectNames(t *template.Template) (names []string, all bool) {
 			r.visitList(t.Root, true)
 		}
 	}
+
 	slices.Sort(r.names)
 	return slices.Compact(r.names), r.all
 }

@@ -47,6 +47,7 @@ func Parse(text string) (*Template, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	t := &Template{full: full}
 	t.pool.New = func() any { return &scratch{values: map[string]any{}} }
 	t.names, t.all = collectNames(full)
@@ -65,10 +66,12 @@ func (t *Template) Execute(dst []byte, v Values) ([]byte, error) {
 	if t.parts != nil {
 		return t.appendParts(dst, v), nil
 	}
+
 	s := t.pool.Get().(*scratch)
 	defer t.pool.Put(s)
 	clear(s.values)
 	s.out.Reset()
+
 	if t.all {
 		v.Each(func(name string, value []byte) { s.values[name] = string(value) })
 	}
@@ -77,6 +80,7 @@ func (t *Template) Execute(dst []byte, v Values) ([]byte, error) {
 			s.values[name] = string(value)
 		}
 	}
+
 	if err := t.full.Execute(&s.out, s.values); err != nil {
 		return dst, err
 	}

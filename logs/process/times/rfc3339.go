@@ -8,6 +8,7 @@ func RFC3339(text []byte) (ns int64, ok bool) {
 	if ns, ok := parseRFC3339Fast(text); ok {
 		return ns, true
 	}
+
 	t, err := time.Parse(time.RFC3339Nano, string(text))
 	if err != nil {
 		return 0, false
@@ -20,17 +21,34 @@ var fractionUnits = [10]int64{1e9, 1e8, 1e7, 1e6, 1e5, 1e4, 1e3, 100, 10, 1}
 
 // parseRFC3339Fast reads 2006-01-02T15:04:05Z, with or without a fraction or an offset in place of Z.
 func parseRFC3339Fast(b []byte) (int64, bool) {
-	if len(b) < 20 || b[4] != '-' || b[7] != '-' || b[10] != 'T' || b[13] != ':' || b[16] != ':' {
+	if len(b) < 20 {
 		return 0, false
 	}
+	if b[4] != '-' || b[7] != '-' || b[10] != 'T' {
+		return 0, false
+	}
+	if b[13] != ':' || b[16] != ':' {
+		return 0, false
+	}
+
 	year := parseTwoDigits(b)*100 + parseTwoDigits(b[2:])
-	month, day := parseTwoDigits(b[5:]), parseTwoDigits(b[8:])
+	month := parseTwoDigits(b[5:])
+	day := parseTwoDigits(b[8:])
+	if year < 1700 || year > 2200 {
+		return 0, false
+	}
+	// The numbers are unsigned, so a month or day of 0 wraps around and is rejected too.
+	if month-1 > 11 || day-1 >= daysIn(year, month) {
+		return 0, false
+	}
+
 	hour := parseTwoDigits(b[11:])
 	minute := parseTwoDigits(b[14:])
 	second := parseTwoDigits(b[17:])
-	if year < 1700 || year > 2200 || month-1 > 11 || day-1 >= daysIn(year, month) || hour > 23 || minute > 59 || second > 59 {
+	if hour > 23 || minute > 59 || second > 59 {
 		return 0, false
 	}
+
 	b = b[19:]
 	fraction := int64(0)
 	if b[0] == '.' {
@@ -44,6 +62,7 @@ func parseRFC3339Fast(b []byte) (int64, bool) {
 		fraction *= fractionUnits[n-1]
 		b = b[n:]
 	}
+
 	offsetSec, ok := parseZoneOffset(b)
 	sec := int64(daysSinceEpoch(year, month, day))*86400 + int64(hour*3600+minute*60+second) - offsetSec
 	return sec*int64(time.Second) + fraction, ok
@@ -63,13 +82,19 @@ func parseZoneOffset(b []byte) (int64, bool) {
 	if len(b) == 1 && b[0] == 'Z' {
 		return 0, true
 	}
-	if len(b) != 6 || b[3] != ':' || (b[0] != '+' && b[0] != '-') {
+	if len(b) != 6 || b[3] != ':' {
 		return 0, false
 	}
-	hours, minutes := parseTwoDigits(b[1:]), parseTwoDigits(b[4:])
+	if b[0] != '+' && b[0] != '-' {
+		return 0, false
+	}
+
+	hours := parseTwoDigits(b[1:])
+	minutes := parseTwoDigits(b[4:])
 	if hours > 23 || minutes > 59 {
 		return 0, false
 	}
+
 	offsetSec := int64(hours*3600 + minutes*60)
 	if b[0] == '-' {
 		offsetSec = -offsetSec
@@ -79,10 +104,12 @@ func parseZoneOffset(b []byte) (int64, bool) {
 
 // daysIn returns how many days a month has.
 func daysIn(year, month uint) uint {
-	switch {
-	case month != 2:
+	if month != 2 {
 		return 30 + (month+month>>3)&1
-	case year%4 == 0 && (year%100 != 0 || year%400 == 0):
+	}
+
+	skipsLeapDay := year%100 == 0 && year%400 != 0
+	if year%4 == 0 && !skipsLeapDay {
 		return 29
 	}
 	return 28

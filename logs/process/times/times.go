@@ -29,17 +29,25 @@ type Format struct {
 
 // layouts holds the named layouts. They ignore the configured location.
 var layouts = map[string]string{
-	"ANSIC": time.ANSIC, "UnixDate": time.UnixDate, "RubyDate": time.RubyDate,
-	"RFC822": time.RFC822, "RFC822Z": time.RFC822Z, "RFC850": time.RFC850,
-	"RFC1123": time.RFC1123, "RFC1123Z": time.RFC1123Z,
-	"RFC3339": time.RFC3339Nano, "RFC3339Nano": time.RFC3339Nano,
+	"ANSIC":       time.ANSIC,
+	"UnixDate":    time.UnixDate,
+	"RubyDate":    time.RubyDate,
+	"RFC822":      time.RFC822,
+	"RFC822Z":     time.RFC822Z,
+	"RFC850":      time.RFC850,
+	"RFC1123":     time.RFC1123,
+	"RFC1123Z":    time.RFC1123Z,
+	"RFC3339":     time.RFC3339Nano,
+	"RFC3339Nano": time.RFC3339Nano,
 }
 
 // New returns the format with a name or layout. location names a time zone; "" is none.
 func New(format, location string) (*Format, error) {
 	if format == "" {
-		return nil, errors.New("format is empty: use a name such as RFC3339 or Unix, or a layout such as 2006-01-02 15:04:05")
+		return nil, errors.New("format is empty: " +
+			"use a name such as RFC3339 or Unix, or a layout such as 2006-01-02 15:04:05")
 	}
+
 	f := &Format{}
 	if location != "" {
 		zone, err := time.LoadLocation(location)
@@ -48,6 +56,7 @@ func New(format, location string) (*Format, error) {
 		}
 		f.location = zone
 	}
+
 	switch format {
 	case "Unix":
 		f.parse = parseSeconds
@@ -62,9 +71,11 @@ func New(format, location string) (*Format, error) {
 		f.parse = newIntegerParser(1)
 		return f, nil
 	}
+
 	f.layout = format
 	if layout, named := layouts[format]; named {
-		f.layout, f.location = layout, nil
+		f.layout = layout
+		f.location = nil
 	}
 	if f.layout == time.RFC3339Nano {
 		f.parse = RFC3339
@@ -84,7 +95,13 @@ func findMissingFields(layout string) (year, date bool) {
 // Coarse reports whether the format has neither a day nor an hour. This detects an unknown name
 // such as ISO8601, which is treated as a layout.
 func (f *Format) Coarse() bool {
-	return f.parse == nil && time.Date(2001, 1, 1, 15, 4, 5, 0, time.UTC).Format(f.layout) == time.Date(2001, 1, 8, 3, 14, 25, 1, time.UTC).Format(f.layout)
+	if f.parse != nil {
+		return false
+	}
+
+	first := time.Date(2001, 1, 1, 15, 4, 5, 0, time.UTC)
+	second := time.Date(2001, 1, 8, 3, 14, 25, 1, time.UTC)
+	return first.Format(f.layout) == second.Format(f.layout)
 }
 
 // Parse returns the time in text, in ns since 1970. It returns now for a date without a year
@@ -93,6 +110,7 @@ func (f *Format) Parse(text []byte, now time.Time) (ns int64, ok bool) {
 	if f.parse != nil {
 		return f.parse(text)
 	}
+
 	location := f.location
 	if location == nil {
 		location = time.UTC
@@ -101,6 +119,7 @@ func (f *Format) Parse(text []byte, now time.Time) (ns int64, ok bool) {
 	if err != nil {
 		return 0, false
 	}
+
 	if f.dateless {
 		y, m, d := now.In(t.Location()).Date()
 		t = findClosest(now, 1, func(i int) time.Time {
@@ -109,7 +128,8 @@ func (f *Format) Parse(text []byte, now time.Time) (ns int64, ok bool) {
 	} else if f.yearless {
 		// A date some hours ahead comes from a wrong clock or zone. Receivers would reject
 		// it both in the future and in the previous year.
-		if t = yearless.Complete(t, t.Location(), now); t.Sub(now) > yearless.MaxSkew {
+		t = yearless.Complete(t, t.Location(), now)
+		if t.Sub(now) > yearless.MaxSkew {
 			t = now
 		}
 	}
@@ -155,6 +175,7 @@ func parseSeconds(text []byte) (int64, bool) {
 	if !ok {
 		return 0, false
 	}
+
 	ns := int64(0)
 	for i := range 9 {
 		ns *= 10
@@ -165,6 +186,7 @@ func parseSeconds(text []byte) (int64, bool) {
 	if strings.Trim(fraction, "0123456789") != "" {
 		return 0, false
 	}
+
 	if strings.HasPrefix(sec, "-") {
 		ns = -ns
 	}
