@@ -35,11 +35,13 @@ var entryPool = sync.Pool{New: func() any { return new([]Entry) }}
 func (s branchSink) Append(ctx context.Context, list []Entry) error {
 	buf := entryPool.Get().(*[]Entry)
 	defer entryPool.Put(buf)
+
 	*buf = append((*buf)[:0], list...)
 	defer clear(*buf)
 	for i := range list {
 		(*buf)[i].Branch = list[i].Branch.appendBranch(s.branch)
 	}
+
 	return s.next.Append(ctx, *buf)
 }
 

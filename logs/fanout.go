@@ -46,6 +46,7 @@ func (f *fanout) Append(ctx context.Context, list []Entry) error {
 	if len(left) == len(f.sinks) {
 		return err
 	}
+
 	timeout := time.NewTimer(retryTimeout)
 	defer timeout.Stop()
 	for retry := (backoff.Backoff{Min: minBackoff, Max: maxBackoff}); err != nil; {
@@ -53,6 +54,7 @@ func (f *fanout) Append(ctx context.Context, list []Entry) error {
 		if len(left) == 0 {
 			return nil
 		}
+
 		select {
 		case <-time.After(retry.Next()):
 		case <-timeout.C:
@@ -60,6 +62,7 @@ func (f *fanout) Append(ctx context.Context, list []Entry) error {
 		case <-ctx.Done():
 			return err
 		}
+
 		again := make([]Sink, len(left))
 		for i, r := range left {
 			again[i] = r.Sink

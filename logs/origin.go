@@ -44,8 +44,10 @@ func (o *Origin) Hold(at int64) {
 	if o == nil {
 		return
 	}
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	i, found := o.findHeld(at)
 	if !found {
 		o.held = slices.Insert(o.held, i, heldLine{at: at})
@@ -58,12 +60,15 @@ func (o *Origin) Release(at int64) {
 	if o == nil {
 		return
 	}
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	i, found := o.findHeld(at)
 	if !found {
 		return
 	}
+
 	o.held[i].count--
 	if o.held[i].count == 0 {
 		o.held = slices.Delete(o.held, i, i+1)
@@ -84,6 +89,7 @@ func (o *Origin) Closed() bool {
 	if o == nil {
 		return false
 	}
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.closed
@@ -105,6 +111,7 @@ func (o *Origin) Lags() bool { return o != nil && o.behind.Load() }
 func (o *Origin) Position(end int64) int64 {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	if len(o.held) == 0 {
 		return end
 	}

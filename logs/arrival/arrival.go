@@ -31,6 +31,7 @@ func Labels(rules []*promrelabel.Config, lset telemetry.Labels) (telemetry.Label
 	if !keep {
 		return after, false
 	}
+
 	b := labels.NewBuilder(after)
 	after.Range(func(l labels.Label) {
 		if strings.HasPrefix(l.Name, "__") {
@@ -62,9 +63,11 @@ func (t *Table) Find(key []byte, compute func() Found) Found {
 	if t.known == nil {
 		t.known = cache.New[string, Found](tableSize, tableBytes)
 	}
+
 	f, known := cache.GetBytes(t.known, key)
 	if !known {
-		if f = compute(); len(key) <= maxKey {
+		f = compute()
+		if len(key) <= maxKey {
 			t.known.Put(string(key), f, 2*len(key))
 		}
 	}
@@ -95,6 +98,7 @@ const maxFree = 16
 func (t *Tables) Take() *Table {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	n := len(t.free)
 	if n == 0 {
 		return &Table{}

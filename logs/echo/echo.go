@@ -29,6 +29,7 @@ func (s *Sink) Append(ctx context.Context, list []logs.Entry) error {
 	if !s.log.Enabled(ctx, slog.LevelInfo) {
 		return nil
 	}
+
 	for i := range list {
 		e := &list[i]
 		s.log.LogAttrs(ctx, slog.LevelInfo, "log entry",

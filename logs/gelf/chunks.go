@@ -45,6 +45,7 @@ func (c *chunkAssembler) addChunk(b []byte, now time.Time) (whole []byte, lost i
 	if len(b) < chunkHeader || b[10] >= b[11] || b[11] > maxChunks {
 		return nil, lost + 1
 	}
+
 	id := [8]byte(b[2:10])
 	number := int(b[10])
 	count := int(b[11])
@@ -53,17 +54,25 @@ func (c *chunkAssembler) addChunk(b []byte, now time.Time) (whole []byte, lost i
 		if c.partial == nil {
 			c.partial = map[[8]byte]*partialMessage{}
 		}
-		p = &partialMessage{since: now, parts: make([][]byte, count), missing: count, bytes: partialBytes + sliceBytes*count}
-		c.partial[id], c.held = p, c.held+p.bytes
+		p = &partialMessage{
+			since:   now,
+			parts:   make([][]byte, count),
+			missing: count,
+			bytes:   partialBytes + sliceBytes*count,
+		}
+		c.partial[id] = p
+		c.held += p.bytes
 	}
 	if count != len(p.parts) || p.parts[number] != nil {
 		return nil, lost // a chunk of another message, or a duplicate
 	}
+
 	part := append([]byte{}, b[chunkHeader:]...)
 	p.parts[number] = part
 	p.missing--
 	p.bytes += len(part)
 	c.held += len(part)
+
 	switch {
 	case p.missing == 0:
 		c.deleteMessage(id)
@@ -81,6 +90,7 @@ func (c *chunkAssembler) dropExpired(now time.Time) (lost int) {
 		return 0
 	}
 	c.swept = now
+
 	for id, p := range c.partial {
 		if now.Sub(p.since) > chunkTimeout {
 			c.deleteMessage(id)

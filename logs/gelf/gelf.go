@@ -77,7 +77,11 @@ func New(cfg Config, route Route) *Listener {
 	cfg.Sockets = cmp.Or(cfg.Sockets, new(listener.Sockets))
 	l := &Listener{cfg: cfg, problem: "not started yet"}
 	l.forwarder = logsource.NewForwarder(logsource.Config{
-		Sink: func() logs.Sink { return l.route.Load().Next }, Log: cfg.Log, Live: cfg.Live, Flow: cfg.Flow, Lines: cfg.Metrics.entries,
+		Sink:  func() logs.Sink { return l.route.Load().Next },
+		Log:   cfg.Log,
+		Live:  cfg.Live,
+		Flow:  cfg.Flow,
+		Lines: cfg.Metrics.entries,
 	})
 	l.Update(route)
 	return l
@@ -97,8 +101,10 @@ func (l *Listener) Status() (address, problem string, lines int64) {
 func (l *Listener) setStatus(address, problem string) {
 	l.mu.Lock()
 	before := l.problem
-	l.address, l.problem = address, problem
+	l.address = address
+	l.problem = problem
 	l.mu.Unlock()
+
 	if problem != "" && problem != before {
 		l.cfg.Log.Error("cannot receive GELF messages, trying again", "address", l.cfg.Address, "err", problem)
 	}
@@ -122,20 +128,26 @@ func (l *Listener) Run(ctx context.Context) {
 	graceCtx, cancel := listener.WithGrace(ctx, l.cfg.Grace)
 	defer cancel()
 	defer l.setStatus("", "")
-	queue, forwarder := make(chan []byte, queueSize), supervise.NewGroup(ctx)
+
+	queue := make(chan []byte, queueSize)
+	forwarder := supervise.NewGroup(ctx)
 	defer forwarder.Wait()
 	defer close(queue)
 	forwarder.Go(func() { l.forwardMessages(graceCtx, queue) })
-	listener.Retry(ctx, func() error { return l.receiveMessages(ctx, queue) }, func(err error) { l.setStatus("", err.Error()) })
+
+	receive := func() error { return l.receiveMessages(ctx, queue) }
+	listener.Retry(ctx, receive, func(err error) { l.setStatus("", err.Error()) })
 }
 
 // receiveMessages puts messages into the queue until ctx is done or there is an error.
 func (l *Listener) receiveMessages(ctx context.Context, queue chan<- []byte) error {
-	socket, err := l.cfg.Sockets.ListenPacket(ctx, listener.PacketConfig{Address: l.Address(), ReadBuffer: kernelBuffer, Queue: queueSize})
+	cfg := listener.PacketConfig{Address: l.Address(), ReadBuffer: kernelBuffer, Queue: queueSize}
+	socket, err := l.cfg.Sockets.ListenPacket(ctx, cfg)
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
 	l.setStatus(socket.Conn.LocalAddr().String(), "")
+
 	var parts chunkAssembler
 	return listener.ServePackets(ctx, socket, func(whole []byte, _ net.Addr) {
 		if isChunk(whole) {
@@ -157,6 +169,7 @@ func enqueueMessage(ctx context.Context, queue chan<- []byte, m []byte) bool {
 		return true
 	default:
 	}
+
 	select {
 	case queue <- m:
 		return true
@@ -171,16 +184,19 @@ func (l *Listener) forwardMessages(ctx context.Context, queue <-chan []byte) {
 	for first := range queue {
 		batch.startBatch()
 		batch.addMessage(first)
+
 		for more := true; more && len(batch.list) < maxBatchLines && batch.bytes < maxBatchBytes; {
 			select {
 			case m, open := <-queue:
-				if more = open; open {
+				more = open
+				if open {
 					batch.addMessage(m)
 				}
 			default:
 				more = false
 			}
 		}
+
 		batch.flush(ctx)
 	}
 }
@@ -197,7 +213,8 @@ type batchBuilder struct {
 // startBatch loads the current route. A new route invalidates the cached streams.
 func (in *batchBuilder) startBatch() {
 	if route := in.listener.route.Load(); route != in.route {
-		in.route, in.table = route, arrival.Table{}
+		in.route = route
+		in.table = arrival.Table{}
 	}
 }
 
@@ -214,6 +231,7 @@ func (in *batchBuilder) addMessage(b []byte) {
 		metrics.errors.Inc()
 		return
 	}
+
 	stream := in.table.Find([]byte(strings.Join(m.headers[:], "\x00")), func() arrival.Found {
 		return arrival.Found{Stream: in.buildStream(m)}
 	}).Stream
@@ -221,11 +239,13 @@ func (in *batchBuilder) addMessage(b []byte) {
 		metrics.dropped.Inc()
 		return
 	}
+
 	e := logs.Entry{Stream: stream, Line: text, Time: m.time}
 	if !in.route.IncomingTime || m.time == 0 {
 		e.Time = in.listener.clock.Take(time.Now().UnixNano(), 1)
 	}
-	in.list, in.bytes = append(in.list, e), in.bytes+len(text)
+	in.list = append(in.list, e)
+	in.bytes += len(text)
 }
 
 // buildStream returns the stream of a message, or nil if the rules drop it.
@@ -234,6 +254,7 @@ func (in *batchBuilder) buildStream(m message) *logs.Stream {
 	for i, value := range m.headers {
 		b.Set(headerLabels[i], telemetry.Text(value))
 	}
+
 	after, keep := arrival.Labels(in.route.Rules, b.Labels())
 	if !keep {
 		return nil
@@ -244,10 +265,17 @@ func (in *batchBuilder) buildStream(m message) *logs.Stream {
 // flush forwards the batch. It retries until the sink accepts it, and counts the lines as lost if
 // ctx is done first.
 func (in *batchBuilder) flush(ctx context.Context) {
-	l, n := in.listener, len(in.list)
-	defer func() { clear(in.list); in.list, in.bytes = in.list[:0], 0 }()
+	l := in.listener
+	n := len(in.list)
+	defer func() {
+		clear(in.list)
+		in.list = in.list[:0]
+		in.bytes = 0
+	}()
+
 	if err := l.forwarder.Forward(ctx, in.list); err != nil {
 		l.cfg.Metrics.lost.Add(float64(n))
-		l.cfg.Log.Error("GELF messages are lost: no receiver accepted them before the shutdown", "lines", n, "err", err)
+		l.cfg.Log.Error("GELF messages are lost: no receiver accepted them before the shutdown",
+			"lines", n, "err", err)
 	}
 }

@@ -34,6 +34,7 @@ func decompress(b []byte, account *memory.Account) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	reserved := account.ReserveForRequest()
 	defer reserved.Release()
 	text, err := reserved.ReadAll(io.LimitReader(r, maxMessage+1), 4*int64(len(b)))
@@ -69,13 +70,16 @@ func parse(text []byte) (message, error) {
 	if err := json.Unmarshal(text, &fields); err != nil {
 		return message{}, err
 	}
+
 	m := message{headers: [...]string{
 		unquoteJSON(fields.Level), unquoteJSON(fields.Host), unquoteJSON(fields.Version), unquoteJSON(fields.Facility),
 	}}
 	if n, err := strconv.Atoi(m.headers[0]); err == nil && n >= 0 && n < len(levels) {
 		m.headers[0] = levels[n]
 	}
-	if s, err := strconv.ParseFloat(unquoteJSON(fields.Timestamp), 64); err == nil && s > 0 && s < math.MaxInt64/1e9 {
+
+	s, err := strconv.ParseFloat(unquoteJSON(fields.Timestamp), 64)
+	if err == nil && s > 0 && s < math.MaxInt64/1e9 {
 		whole, part := math.Modf(s)
 		m.time = int64(whole)*1e9 + int64(math.Round(part*1e6))*1e3 // a float has no more digits
 	}

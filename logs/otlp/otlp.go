@@ -70,10 +70,12 @@ func convertRecord(r record, table *arrival.Table, now int64) (logs.Entry, error
 	if !known {
 		return logs.Entry{}, fmt.Errorf("%s is %q; use json, logfmt or raw", formatHint, r.format())
 	}
+
 	text := write(r, func(name string) bool {
 		_, label := found[name]
 		return label || slices.Contains(hints, name)
 	})
+
 	for _, t := range []pcommon.Timestamp{r.ObservedTimestamp(), r.Timestamp()} {
 		if t != 0 {
 			now = int64(t)
@@ -107,9 +109,11 @@ func (r record) collectLabels() map[string]string {
 	if instance, ok := r.resource.Get("service.instance.id"); ok {
 		found["instance"] = instance.AsString()
 	}
+
 	promoteAttributes(found, r.resource, r.resource, resourceHint)
 	promoteAttributes(found, r.resource, r.Attributes(), resourceHint)
 	promoteAttributes(found, r.Attributes(), r.Attributes(), recordHint)
+
 	if n := r.SeverityNumber(); n != plog.SeverityNumberUnspecified {
 		found["level"] = strings.ToUpper(n.String())
 		if level, ok := r.Attributes().Get("level"); ok {
@@ -125,6 +129,7 @@ func promoteAttributes(found map[string]string, from, hinted pcommon.Map, hint s
 	if !ok {
 		return
 	}
+
 	names := strings.Split(value.AsString(), ",")
 	if value.Type() == pcommon.ValueTypeSlice {
 		names = nil
@@ -132,6 +137,7 @@ func promoteAttributes(found map[string]string, from, hinted pcommon.Map, hint s
 			names = append(names, element.AsString())
 		}
 	}
+
 	for _, name := range names {
 		name = strings.TrimSpace(name)
 		if v, ok := findAttribute(from, name); ok {
@@ -145,6 +151,7 @@ func findAttribute(m pcommon.Map, name string) (pcommon.Value, bool) {
 	if v, ok := m.Get(name); ok {
 		return v, true
 	}
+
 	for i := len(name) - 1; i > 0; i-- {
 		if name[i] != '.' {
 			continue

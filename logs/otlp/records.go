@@ -18,11 +18,13 @@ func Records(list []logs.Entry, now int64) plog.Logs {
 	data := plog.NewLogs()
 	records := data.ResourceLogs().AppendEmpty().ScopeLogs().AppendEmpty().LogRecords()
 	records.EnsureCapacity(len(list))
+
 	for _, e := range list {
 		r := records.AppendEmpty()
 		r.SetTimestamp(pcommon.Timestamp(e.Time))
 		r.SetObservedTimestamp(pcommon.Timestamp(now))
 		r.Body().SetStr(string(e.Line))
+
 		var names []string
 		e.Stream.Labels.Range(func(l labels.Label) {
 			if strings.HasPrefix(l.Name, "__") {
@@ -35,6 +37,7 @@ func Records(list []logs.Entry, now int64) plog.Logs {
 				r.Attributes().PutStr("log.file.name", path.Base(l.Value))
 			}
 		})
+
 		e.Meta.Range(func(l labels.Label) { r.Attributes().PutStr(l.Name, l.Value) })
 		if len(names) > 0 {
 			r.Attributes().PutStr(recordHint, strings.Join(names, ","))

@@ -38,8 +38,12 @@ type jsonScope struct {
 
 func encodeJSON(r record, omit func(string) bool) []byte {
 	o := jsonRecord{
-		TraceID: traceID(r), SpanID: spanID(r), Severity: r.SeverityText(), Flags: uint32(r.Flags()),
-		Attributes: filterAttributes(r.Attributes(), omit), Resources: filterAttributes(r.resource, omit),
+		TraceID:    traceID(r),
+		SpanID:     spanID(r),
+		Severity:   r.SeverityText(),
+		Flags:      uint32(r.Flags()),
+		Attributes: filterAttributes(r.Attributes(), omit),
+		Resources:  filterAttributes(r.resource, omit),
 	}
 	if r.Body().Type() != pcommon.ValueTypeEmpty {
 		o.Body = r.Body().AsRaw()
@@ -47,6 +51,7 @@ func encodeJSON(r record, omit func(string) bool) []byte {
 	if name := r.scope.Name(); name != "" {
 		o.Scope = &jsonScope{name, r.scope.Version(), r.scope.Attributes().AsRaw()}
 	}
+
 	text, err := json.Marshal(o)
 	if err != nil { // a number that JSON cannot represent, such as NaN
 		return encodeLogfmt(r, omit)
@@ -96,6 +101,7 @@ func encodeLogfmt(r record, omit func(string) bool) []byte {
 	if r.Flags() != 0 {
 		list = setPair(list, logfmtPair{"flags", uint32(r.Flags())})
 	}
+
 	for name, value := range r.Attributes().All() {
 		if !omit(name) {
 			list = appendFlattened(list, "attribute_"+name, value)
@@ -106,6 +112,7 @@ func encodeLogfmt(r record, omit func(string) bool) []byte {
 			list = appendFlattened(list, "resource_"+name, value)
 		}
 	}
+
 	if name := r.scope.Name(); name != "" {
 		list = append(list, logfmtPair{"instrumentation_scope_name", name})
 		if version := r.scope.Version(); version != "" {
@@ -115,6 +122,7 @@ func encodeLogfmt(r record, omit func(string) bool) []byte {
 			list = appendFlattened(list, "instrumentation_scope_attribute_"+name, value)
 		}
 	}
+
 	var out bytes.Buffer
 	e := logfmt.NewEncoder(&out)
 	for _, p := range list {
@@ -162,6 +170,7 @@ func appendFlattened(list []logfmtPair, key string, v pcommon.Value) []logfmtPai
 	if prefix != "" {
 		prefix += "_"
 	}
+
 	switch v.Type() {
 	case pcommon.ValueTypeEmpty:
 		return list

@@ -71,11 +71,13 @@ func (b *bodyBuffer) grow(n int) (err error) {
 	if n <= cap(b.bytes) {
 		return nil
 	}
+
 	more := int64(n - cap(b.bytes))
 	if b.pool.used.Add(more) > maxPoolBodies*int64(max(b.max, maxReusedBytes)) {
 		b.pool.used.Add(-more)
 		return errBusy
 	}
+
 	b.held += more
 	b.bytes, err = b.reserved.Enlarge(b.bytes, n)
 	return err
@@ -86,6 +88,7 @@ func (b *bodyBuffer) readRequest(req *http.Request) error {
 	if req.ContentLength > int64(b.max) {
 		return errTooLarge
 	}
+
 	// The extra byte detects a body that is too large.
 	in := io.LimitReader(req.Body, int64(b.max)+1)
 	var err error
@@ -101,12 +104,15 @@ func (b *bodyBuffer) readRequest(req *http.Request) error {
 	if err != nil {
 		return fmt.Errorf("decompress body: %w", err)
 	}
+
 	for {
 		if len(b.bytes) == cap(b.bytes) {
-			if err := b.grow(min(max(initialBodyBytes, 2*cap(b.bytes)), max(initialBodyBytes, b.max+1))); err != nil {
+			size := min(max(initialBodyBytes, 2*cap(b.bytes)), max(initialBodyBytes, b.max+1))
+			if err := b.grow(size); err != nil {
 				return err
 			}
 		}
+
 		n, err := in.Read(b.bytes[len(b.bytes):cap(b.bytes)])
 		b.bytes = b.bytes[:len(b.bytes)+n]
 		switch {
@@ -128,6 +134,7 @@ func newDeflateReader(in io.Reader) (io.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	whole := io.MultiReader(bytes.NewReader(head[:n]), in)
 	if head[0]&0x0f == 8 && (int(head[0])<<8|int(head[1]))%31 == 0 {
 		return zlib.NewReader(whole)
@@ -150,10 +157,13 @@ func (b *bodyBuffer) decodeSnappy(block []byte) error {
 	case n > maxSnappyRatio*len(block):
 		return fmt.Errorf("decompress Snappy: %d bytes cannot hold %d", len(block), n)
 	}
+
 	if err := b.grow(n); err != nil {
 		return err
 	}
-	if b.bytes, err = snappy.Decode(b.bytes[:cap(b.bytes)], block); err != nil {
+
+	b.bytes, err = snappy.Decode(b.bytes[:cap(b.bytes)], block)
+	if err != nil {
 		return fmt.Errorf("decompress Snappy: %w", err)
 	}
 	return nil

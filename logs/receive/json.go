@@ -43,7 +43,8 @@ func parseJSON(in *request, b []byte) error {
 
 // parseJSONStream reads a stream. Lines that precede the labels are parsed afterwards.
 func parseJSONStream(in *request, sc *jsonScanner) error {
-	hasLabels, deferred := false, []int(nil)
+	hasLabels := false
+	var deferred []int
 	err := sc.readObject(func(key []byte) error {
 		switch string(key) {
 		case "stream":
@@ -66,6 +67,7 @@ func parseJSONStream(in *request, sc *jsonScanner) error {
 	if err != nil {
 		return err
 	}
+
 	if !hasLabels {
 		in.startStream(jsonLabels, []byte("{}"), parseJSONLabels)
 	}
@@ -80,7 +82,8 @@ func parseJSONStream(in *request, sc *jsonScanner) error {
 // parseJSONValues reads the lines of a stream.
 func parseJSONValues(in *request, sc *jsonScanner) error {
 	return sc.readArray(func() error {
-		e, n := logs.Entry{Time: noTimestamp}, 0
+		e := logs.Entry{Time: noTimestamp}
+		n := 0
 		var at []byte
 		err := sc.readArray(func() (err error) {
 			n++
@@ -99,12 +102,15 @@ func parseJSONValues(in *request, sc *jsonScanner) error {
 		if err != nil {
 			return err
 		}
+
 		if n < 2 {
 			in.rejectLine(errors.New(`a line is not ["NANOSECONDS", "text"]`))
 			return nil
 		}
+
 		if in.config.IncomingTime && len(at) > 0 {
-			if e.Time, err = strconv.ParseInt(unsafeString(at), 10, 64); err != nil {
+			e.Time, err = strconv.ParseInt(unsafeString(at), 10, 64)
+			if err != nil {
 				in.rejectLine(fmt.Errorf("the time %q is not in nanoseconds", truncateText(at)))
 				return nil
 			}
@@ -118,6 +124,7 @@ func parseJSONMeta(in *request, sc *jsonScanner) (telemetry.Labels, error) {
 	if sc.peek() != '{' {
 		return labels.EmptyLabels(), sc.skipValue()
 	}
+
 	err := sc.readObject(func(key []byte) error {
 		value, err := sc.readValue()
 		in.addMeta(key, value)
@@ -137,14 +144,17 @@ func parseJSONLabels(text []byte) (telemetry.Labels, error) {
 		if count > maxLabels {
 			return errManyLabels
 		}
+
 		kind := sc.peek()
 		value, err := sc.readValue()
-		if err == nil && (kind == '{' || kind == '[') {
+		isNested := kind == '{' || kind == '['
+		if err == nil && isNested {
 			err = fmt.Errorf("the value of %q is not a string", truncateText(key))
 		}
 		if kind == 'n' {
 			value = nil // null
 		}
+
 		b.Set(telemetry.Text(string(key)), telemetry.Text(string(value)))
 		return err
 	})
@@ -157,6 +167,7 @@ func looksLikeJSON(b []byte) bool {
 	if sc.peek() != '{' {
 		return false
 	}
+
 	sc.i++
 	next := sc.peek()
 	return next == '"' || next == '}'
@@ -212,6 +223,7 @@ func (sc *jsonScanner) readObject(f func(key []byte) error) error {
 		if err != nil {
 			return err
 		}
+
 		if err := sc.expectByte(':'); err != nil {
 			return err
 		}
@@ -232,14 +244,17 @@ func (sc *jsonScanner) readList(opening, closing byte, f func() error) error {
 	if err := sc.expectByte(opening); err != nil {
 		return err
 	}
+
 	if sc.peek() == closing {
 		sc.i++
 		return nil
 	}
+
 	for {
 		if err := f(); err != nil {
 			return err
 		}
+
 		if sc.peek() == closing {
 			sc.i++
 			return nil
@@ -255,6 +270,7 @@ func (sc *jsonScanner) readValue() ([]byte, error) {
 	if sc.peek() == '"' {
 		return sc.readString()
 	}
+
 	from := sc.i
 	err := sc.skipValue()
 	return sc.b[from:sc.i], err
@@ -285,6 +301,7 @@ func (sc *jsonScanner) skipValue() error {
 		default:
 			sc.skipLiteral()
 		}
+
 		if depth < 0 {
 			return errSyntax
 		}
@@ -313,6 +330,8 @@ func (sc *jsonScanner) skipString() error {
 			return errUnexpectedEnd
 		}
 		i += n
+
+		// The quote is escaped if an odd number of backslashes precedes it.
 		back := i
 		for sc.b[back-1] == '\\' {
 			back--
@@ -331,11 +350,13 @@ func (sc *jsonScanner) readString() ([]byte, error) {
 	if err := sc.skipString(); err != nil {
 		return nil, err
 	}
+
 	s := sc.b[from : sc.i-1]
 	to := bytes.IndexByte(s, '\\')
 	if to < 0 {
 		return s, nil
 	}
+
 	for at := to; at < len(s); {
 		if s[at] != '\\' {
 			n := bytes.IndexByte(s[at:], '\\')
@@ -346,6 +367,7 @@ func (sc *jsonScanner) readString() ([]byte, error) {
 			at += n
 			continue
 		}
+
 		r, n := decodeEscape(s[at:])
 		if n == 0 {
 			return nil, errSyntax
@@ -368,6 +390,7 @@ func decodeEscape(s []byte) (rune, int) {
 	if ch := escapes[s[1]]; ch != 0 {
 		return rune(ch), 2
 	}
+
 	r, ok := decodeUnicodeEscape(s)
 	if !ok {
 		return 0, 0
@@ -375,6 +398,7 @@ func decodeEscape(s []byte) (rune, int) {
 	if !utf16.IsSurrogate(r) {
 		return r, 6
 	}
+
 	if second, ok := decodeUnicodeEscape(s[6:]); ok {
 		if both := utf16.DecodeRune(r, second); both != utf8.RuneError {
 			return both, 12

@@ -8,9 +8,11 @@ import (
 
 // routes are the values of the label route, by path.
 var routes = map[string]string{
-	PathPush: "loki_api_v1_push", "/api/v1/push": "api_v1_push",
-	PathRaw: "loki_api_v1_raw", "/api/v1/raw": "api_v1_raw",
-	PathReady: "ready",
+	PathPush:       "loki_api_v1_push",
+	"/api/v1/push": "api_v1_push",
+	PathRaw:        "loki_api_v1_raw",
+	"/api/v1/raw":  "api_v1_raw",
+	PathReady:      "ready",
 }
 
 // Routes returns the value of the label route for each path, for the server's metrics.
@@ -34,19 +36,24 @@ const (
 func newMetrics(reg prometheus.Registerer) *metrics {
 	m := &metrics{
 		written: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "loki_source_api_entries_written", Help: "Total number of log entries forwarded.",
+			Name: "loki_source_api_entries_written",
+			Help: "Total number of log entries forwarded.",
 		}),
 		dropped: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "loki_source_api_entries_dropped_total",
-			Help: "Total number of log entries not forwarded: dropped by relabeling rules, or rejected for invalid labels or content.",
+			Help: "Total number of log entries not forwarded: " +
+				"dropped by relabeling rules, or rejected for invalid labels or content.",
 		}, []string{"reason"}),
 		inflight: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "loki_source_api_inflight_requests", Help: "Current number of inflight requests.",
+			Name: "loki_source_api_inflight_requests",
+			Help: "Current number of inflight requests.",
 		}, []string{"method", "route"}),
 	}
+
 	for _, reason := range []string{byRules, byLabels, byContent} {
 		m.dropped.WithLabelValues(reason)
 	}
+
 	if reg != nil {
 		for _, c := range []prometheus.Collector{m.written, m.dropped, m.inflight} {
 			// Metrics that another instance has already registered are kept.

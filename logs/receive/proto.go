@@ -26,7 +26,9 @@ func parseProto(in *request, b []byte) error {
 		if err != nil {
 			return fmt.Errorf("read streams: %w", err)
 		}
-		if b = rest; f.tag != bytes1 {
+		b = rest
+
+		if f.tag != bytes1 {
 			continue
 		}
 		if err := parseProtoStream(in, f.bytes); err != nil {
@@ -45,20 +47,25 @@ func parseProtoStream(in *request, b []byte) error {
 		if err != nil {
 			return fmt.Errorf("read a stream: %w", err)
 		}
-		if rest = after; f.tag == bytes1 {
+		rest = after
+
+		if f.tag == bytes1 {
 			text = f.bytes
 			break
 		}
 	}
 	in.startStream(textLabels, text, parseLabels)
+
 	for len(b) > 0 {
 		f, rest, err := nextField(b)
 		if err != nil {
 			return fmt.Errorf("read a stream: %w", err)
 		}
-		if b = rest; f.tag != bytes2 {
+		b = rest
+		if f.tag != bytes2 {
 			continue
 		}
+
 		e, err := in.parseEntry(f.bytes)
 		if err != nil {
 			return fmt.Errorf("read a line: %w", err)
@@ -80,6 +87,7 @@ func (in *request) parseEntry(b []byte) (e logs.Entry, err error) {
 			return e, err
 		}
 		b = rest
+
 		switch f.tag {
 		case bytes1:
 			if err := at.merge(f.bytes); err != nil {
@@ -96,6 +104,7 @@ func (in *request) parseEntry(b []byte) (e logs.Entry, err error) {
 			in.addMeta(name, value)
 		}
 	}
+
 	if hasMeta {
 		e.Meta = in.finishMeta()
 	}
@@ -113,7 +122,9 @@ func (t *protoTimestamp) merge(b []byte) error {
 		if err != nil {
 			return err
 		}
-		switch b = rest; f.tag {
+		b = rest
+
+		switch f.tag {
 		case varint1:
 			t.sec = int64(f.value)
 		case varint2:
@@ -138,7 +149,9 @@ func parseLabelPair(b []byte) (name, value []byte, err error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		switch b = rest; f.tag {
+		b = rest
+
+		switch f.tag {
 		case bytes1:
 			name = f.bytes
 		case bytes2:
@@ -170,7 +183,9 @@ func nextField(b []byte) (f protoField, rest []byte, err error) {
 	if n < 0 {
 		return f, nil, protowire.ParseError(n)
 	}
-	f.tag, b = protowire.EncodeTag(number, kind), b[n:]
+	f.tag = protowire.EncodeTag(number, kind)
+	b = b[n:]
+
 	switch kind {
 	case protowire.BytesType:
 		f.bytes, n = protowire.ConsumeBytes(b)
@@ -197,18 +212,22 @@ func parseLabels(text []byte) (telemetry.Labels, error) {
 	if s == "" || s[0] != '{' {
 		return none, errLabelSyntax
 	}
+
 	var b labels.ScratchBuilder
 	for s = skipSpace(s[1:]); ; s = skipSpace(s[1:]) {
 		if s != "" && s[0] == '}' && skipSpace(s[1:]) == "" {
 			break // {} or {a="b",}
 		}
+
 		name, rest, err := cutLabelName(s)
 		if err != nil {
 			return none, err
 		}
-		if rest = skipSpace(rest); rest == "" || rest[0] != '=' {
+		rest = skipSpace(rest)
+		if rest == "" || rest[0] != '=' {
 			return none, errLabelSyntax
 		}
+
 		value, rest, err := cutQuoted(skipSpace(rest[1:]))
 		if err != nil {
 			return none, err
@@ -216,7 +235,9 @@ func parseLabels(text []byte) (telemetry.Labels, error) {
 		if value != "" {
 			b.Add(telemetry.Text(name), telemetry.Text(value))
 		}
-		if s = skipSpace(rest); s != "" && s[0] == '}' {
+
+		s = skipSpace(rest)
+		if s != "" && s[0] == '}' {
 			if skipSpace(s[1:]) != "" {
 				return none, errLabelSyntax
 			}
@@ -226,6 +247,7 @@ func parseLabels(text []byte) (telemetry.Labels, error) {
 			return none, errLabelSyntax
 		}
 	}
+
 	b.Sort()
 	lset := b.Labels()
 	if lset.Len() > maxLabels {
@@ -238,18 +260,29 @@ func parseLabels(text []byte) (telemetry.Labels, error) {
 }
 
 func skipSpace(s string) string {
-	for s != "" && (s[0] == ' ' || s[0] == '\t' || s[0] == '\n' || s[0] == '\r') {
+	for s != "" && isSpace(s[0]) {
 		s = s[1:]
 	}
 	return s
 }
 
+func isSpace(c byte) bool {
+	switch c {
+	case ' ', '\t', '\n', '\r':
+		return true
+	}
+	return false
+}
+
+func isQuote(c byte) bool { return c == '"' || c == '`' || c == '\'' }
+
 // cutLabelName cuts a name off the start of s. An unquoted name ends at the next syntax character.
 // Names are validated later, after relabelling.
 func cutLabelName(s string) (name, rest string, err error) {
-	if s != "" && (s[0] == '"' || s[0] == '`' || s[0] == '\'') {
+	if s != "" && isQuote(s[0]) {
 		return cutQuoted(s)
 	}
+
 	for i := range len(s) {
 		switch s[i] {
 		case ' ', '\t', '\n', '\r', '=', ',', '{', '}', '"', '`', '\'', '!', '~':
@@ -265,10 +298,12 @@ func cutLabelName(s string) (name, rest string, err error) {
 // cutQuoted cuts a quoted string off the start of s. It allows raw newlines, which some senders do
 // not escape.
 func cutQuoted(s string) (text, rest string, err error) {
-	if s == "" || (s[0] != '"' && s[0] != '`' && s[0] != '\'') {
+	if s == "" || !isQuote(s[0]) {
 		return "", "", errLabelSyntax
 	}
-	quote, escaped := s[0], false
+
+	quote := s[0]
+	escaped := false
 	for i := 1; i < len(s); i++ {
 		switch {
 		case s[i] == quote && !escaped:
@@ -293,11 +328,13 @@ func unescape(s string, quote byte) (string, error) {
 			s = s[1:]
 			continue
 		}
+
 		r, multibyte, tail, err := strconv.UnquoteChar(s, quote)
 		if err != nil {
 			return "", fmt.Errorf("decode escape sequence in %q: %w", truncateText([]byte(s)), err)
 		}
-		if s = tail; multibyte {
+		s = tail
+		if multibyte {
 			out = append(out, string(r)...)
 		} else {
 			out = append(out, byte(r))

@@ -96,11 +96,22 @@ func New(cfg Config) *Receiver {
 	if r.log == nil {
 		r.log = slog.New(slog.DiscardHandler)
 	}
+
 	r.forwarder = logsource.NewForwarder(logsource.Config{
-		Sink: func() logs.Sink { return r.config.Load().Next }, Live: cfg.Live, Flow: cfg.Flow, Lines: r.metrics.written,
+		Sink:  func() logs.Sink { return r.config.Load().Next },
+		Live:  cfg.Live,
+		Flow:  cfg.Flow,
+		Lines: r.metrics.written,
 	})
 	r.Update(cfg)
-	for path, parse := range map[string]bodyParser{PathPush: parsePush, "/api/v1/push": parsePush, PathRaw: parseRaw, "/api/v1/raw": parseRaw} {
+
+	parsers := map[string]bodyParser{
+		PathPush:       parsePush,
+		"/api/v1/push": parsePush,
+		PathRaw:        parseRaw,
+		"/api/v1/raw":  parseRaw,
+	}
+	for path, parse := range parsers {
 		r.mux.Handle("POST "+path, r.metrics.trackInFlight(routes[path], r.newHandler(parse)))
 	}
 	r.mux.HandleFunc("GET "+PathReady, func(w http.ResponseWriter, _ *http.Request) {
@@ -135,11 +146,13 @@ type bodyParser func(*request, http.Header, []byte) error
 // newHandler returns a handler that decodes bodies with parse.
 func (r *Receiver) newHandler(parse bodyParser) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
-		st, tenant := r.config.Load(), req.Header.Get("X-Scope-OrgID")
+		st := r.config.Load()
+		tenant := req.Header.Get("X-Scope-OrgID")
 		if len(tenant) > maxTenantBytes {
 			r.writeError(w, fmt.Errorf("X-Scope-OrgID has %d bytes; the limit is %d", len(tenant), maxTenantBytes))
 			return
 		}
+
 		reserved := r.memory.ReserveForRequest()
 		defer reserved.Release()
 		body := r.bodies.newBuffer(st.MaxBytes, &reserved)
@@ -148,14 +161,22 @@ func (r *Receiver) newHandler(parse bodyParser) http.HandlerFunc {
 			r.writeError(w, err)
 			return
 		}
+
 		in := &request{
-			receiver: r, config: st, ctx: req.Context(), table: st.tables.Take(),
-			tenant: telemetry.Text(tenant), list: batchPool.Get().(*[]logs.Entry), reserved: &reserved,
+			receiver: r,
+			config:   st,
+			ctx:      req.Context(),
+			table:    st.tables.Take(),
+			tenant:   telemetry.Text(tenant),
+			list:     batchPool.Get().(*[]logs.Entry),
+			reserved: &reserved,
 		}
 		defer in.releaseBuffers()
+
 		err := parse(in, req.Header, body.bytes)
 		err = errors.Join(err, in.flush())
-		if err = in.rejections.toError(in.accepted, err); err != nil {
+		err = in.rejections.toError(in.accepted, err)
+		if err != nil {
 			r.writeError(w, err)
 			return
 		}
@@ -175,9 +196,11 @@ func (r *Receiver) writeError(w http.ResponseWriter, err error) {
 		code = http.StatusServiceUnavailable
 		w.Header().Set("Retry-After", "1")
 	}
+
 	// Log once a minute, to avoid a loop if this log is itself pushed here.
 	if r.logged.StoreIfOlder(time.Minute) {
-		r.log.Warn("rejected all or part of a push request; this is logged at most once a minute", "status", code, "err", err)
+		r.log.Warn("rejected all or part of a push request; this is logged at most once a minute",
+			"status", code, "err", err)
 	}
 	http.Error(w, err.Error(), code)
 }
@@ -187,15 +210,20 @@ func (r *Receiver) writeError(w http.ResponseWriter, err error) {
 func parsePush(in *request, header http.Header, body []byte) error {
 	mediaType, _, _ := strings.Cut(header.Get("Content-Type"), ";")
 	mediaType = strings.TrimSpace(strings.ToLower(mediaType))
-	asJSON := mediaType == "application/json" || (mediaType != "application/x-protobuf" && looksLikeJSON(body))
+	asJSON := mediaType == "application/json"
+	if !asJSON && mediaType != "application/x-protobuf" {
+		asJSON = looksLikeJSON(body)
+	}
 	if asJSON && header.Get("Content-Encoding") != "snappy" {
 		return parseJSON(in, body)
 	}
+
 	plain := in.receiver.bodies.newBuffer(in.config.MaxBytes, in.reserved)
 	defer plain.free()
 	if err := plain.decodeSnappy(body); err != nil {
 		return err
 	}
+
 	var err error
 	if asJSON {
 		err = parseJSON(in, plain.bytes)
@@ -214,6 +242,7 @@ func parseRaw(in *request, _ http.Header, body []byte) error {
 		if len(line) == 0 {
 			continue
 		}
+
 		if err := in.addLine(logs.Entry{Line: line, Time: noTimestamp}); err != nil {
 			return err
 		}
@@ -232,9 +261,11 @@ func (r *Receiver) forwardLines(ctx context.Context, list []logs.Entry) error {
 	if len(list) == 0 {
 		return nil
 	}
+
 	now := time.Now().UnixNano()
 	r.waiting.Hold(now)
 	defer r.waiting.Release(now)
+
 	if err := r.forwarder.TryForward(ctx, list); err != nil { // the sender retries
 		return sinkError{err}
 	}

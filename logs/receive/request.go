@@ -78,8 +78,12 @@ func (in *request) startStream(format byte, text []byte, parse func([]byte) (tel
 		in.rejections.add(errLongLabels)
 		return
 	}
-	in.key = append(append(append(in.key[:0], format), in.tenant...), 0)
+
+	in.key = append(in.key[:0], format)
+	in.key = append(in.key, in.tenant...)
+	in.key = append(in.key, 0)
 	in.key = append(in.key, text...)
+
 	in.found = in.table.Find(in.key, func() arrival.Found {
 		lset, err := parse(text)
 		if err == nil {
@@ -94,7 +98,9 @@ func (in *request) startStream(format byte, text []byte, parse func([]byte) (tel
 
 // startFixedStream selects the stream that has only the fixed labels.
 func (in *request) startFixedStream() {
-	in.key = append(append(in.key[:0], fixedLabels), in.tenant...)
+	in.key = append(in.key[:0], fixedLabels)
+	in.key = append(in.key, in.tenant...)
+
 	in.found = in.table.Find(in.key, func() arrival.Found {
 		b := labels.NewBuilder(labels.FromMap(in.config.Labels))
 		return arrival.Found{Stream: in.table.Stream(b.Set(logs.LabelTenant, in.tenant).Labels())}
@@ -111,6 +117,7 @@ func (in *request) resolveStream(lset telemetry.Labels) arrival.Found {
 	if lset.IsEmpty() {
 		return arrival.Found{Err: errors.New("labels {}: a stream needs one label at least")}
 	}
+
 	after, keep := arrival.Labels(in.config.Rules, lset)
 	if !keep || after.IsEmpty() {
 		return arrival.Found{}
@@ -118,6 +125,7 @@ func (in *request) resolveStream(lset telemetry.Labels) arrival.Found {
 	if err := checkNames(after); err != nil {
 		return arrival.Found{Err: fmt.Errorf("labels %s: %w", truncateText([]byte(lset.String())), err)}
 	}
+
 	b.Reset(after)
 	return arrival.Found{Stream: in.table.Stream(b.Set(logs.LabelTenant, in.tenant).Labels())}
 }
@@ -146,10 +154,12 @@ func (in *request) addLine(e logs.Entry) error {
 		in.receiver.metrics.dropped.WithLabelValues(reason).Inc()
 		return nil
 	}
+
 	e.Stream = in.found.Stream
 	if n := len(e.Line); n > 0 && e.Line[n-1] == '\n' {
 		e.Line = e.Line[:n-1]
 	}
+
 	*in.list = append(*in.list, e)
 	if len(*in.list) < maxBatchLines {
 		return nil
@@ -173,6 +183,7 @@ func (in *request) flush() error {
 	if len(list) == 0 {
 		return nil
 	}
+
 	in.receiver.memory.Throttle(len(list) * streamBytes)
 	at := in.receiver.clock.Take(time.Now().UnixNano(), len(list))
 	for i := range list {
@@ -180,10 +191,12 @@ func (in *request) flush() error {
 			list[i].Time = at + int64(i)
 		}
 	}
+
 	err := in.receiver.forwardLines(in.ctx, list)
 	if err == nil {
 		in.accepted += len(list)
 	}
+
 	clear(list) // the lines alias a body
 	*in.list = list[:0]
 	return err
@@ -233,6 +246,7 @@ func (l *rejectionList) toError(accepted int, fatal error) error {
 	if len(l.first) == 0 {
 		return nil
 	}
+
 	more := ""
 	if l.more > 0 {
 		more = fmt.Sprintf("; and %d more", l.more)

@@ -40,6 +40,7 @@ func (c *resultCache) get(from *logs.Stream) (result, bool) {
 func (c *resultCache) put(from *logs.Stream, to result) result {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if first, known := c.results.Get(from); known {
 		return first
 	}

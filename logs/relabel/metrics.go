@@ -17,13 +17,15 @@ func newMetrics(size func() float64) *metrics {
 		m.all = append(m.all, c)
 		return c
 	}
+
 	m.processed = counter("entries_processed", "Total number of log entries processed.")
 	m.written = counter("entries_written", "Total number of log entries forwarded.")
 	m.dropped = counter("entries_dropped", "Total number of log entries dropped by relabeling rules, or without labels.")
 	m.hits = counter("cache_hits", "Total number of cache hits.")
 	m.misses = counter("cache_misses", "Total number of cache misses.")
 	m.all = append(m.all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "loki_relabel_cache_size", Help: "Total size of relabel cache.",
+		Name: "loki_relabel_cache_size",
+		Help: "Total size of relabel cache.",
 	}, size))
 	return m
 }
@@ -36,6 +38,7 @@ func (m *metrics) register(registry prometheus.Registerer) {
 	if registry == nil {
 		return
 	}
+
 	for _, c := range m.all {
 		// If another instance has registered the metric, that registration stays.
 		_ = registry.Register(c)

@@ -70,6 +70,7 @@ func New(cfg Config) *Rules {
 	r := &Rules{live: cfg.Live, flow: cfg.Flow}
 	r.lists.New = func() any { return new([]logs.Entry) }
 	r.metrics = newMetrics(func() float64 { return float64(r.state.Load().cache.size()) })
+
 	r.Update(cfg)
 	r.metrics.register(cfg.Registry)
 	return r
@@ -81,8 +82,15 @@ func (r *Rules) Update(cfg Config) {
 	if next == nil {
 		next = logs.Fanout(nil)
 	}
+
 	steps := r.flow.Ledger().SetSteps(accounting.Lines, accounting.NameRules(cfg.Rules))
-	r.state.Store(&rulesState{rules: cfg.Rules, change: cfg.Change, steps: steps, next: next, cache: newResultCache(cfg.CacheSize)})
+	r.state.Store(&rulesState{
+		rules:  cfg.Rules,
+		change: cfg.Change,
+		steps:  steps,
+		next:   next,
+		cache:  newResultCache(cfg.CacheSize),
+	})
 }
 
 // Delivered waits for the next sink.
@@ -98,16 +106,19 @@ func (r *Rules) Append(ctx context.Context, list []logs.Entry) error {
 		*pooled = kept
 		r.lists.Put(pooled)
 	}()
+
 	r.metrics.processed.Add(float64(len(list)))
 	r.metrics.dropped.Add(float64(len(list) - len(kept)))
 	if len(kept) == 0 {
 		return nil
 	}
+
 	err := st.next.Append(ctx, kept)
 	st.steps.AddForwarded(len(kept), err)
 	if err != nil {
 		return err
 	}
+
 	r.metrics.written.Add(float64(len(kept)))
 	r.flow.Add(len(kept))
 	return nil
@@ -116,23 +127,30 @@ func (r *Rules) Append(ctx context.Context, list []logs.Entry) error {
 // relabelEntries appends the entries that the rules keep to kept. Consecutive entries usually share
 // a stream, which is looked up once.
 func (r *Rules) relabelEntries(st *rulesState, kept, list []logs.Entry) []logs.Entry {
-	watched, misses := r.live.Watched(), 0
+	watched := r.live.Watched()
+	misses := 0
 	var from *logs.Stream
 	var to result
 	dropped := 0
+
 	for i := range list {
 		e := &list[i]
 		if e.Stream != from || i == 0 {
 			st.steps.AddDropped(to.rule, dropped)
-			from, dropped = e.Stream, 0
+			from = e.Stream
+			dropped = 0
+
 			var known bool
-			if to, known = st.findResult(from); !known {
+			to, known = st.findResult(from)
+			if !known {
 				misses++
 			}
 		}
+
 		if watched {
 			r.live.Publish(func() string { return describeResult(e, to.stream) })
 		}
+
 		if to.stream == nil {
 			dropped++
 			continue
@@ -140,6 +158,7 @@ func (r *Rules) relabelEntries(st *rulesState, kept, list []logs.Entry) []logs.E
 		kept = append(kept, *e)
 		kept[len(kept)-1].Stream = to.stream
 	}
+
 	st.steps.AddDropped(to.rule, dropped)
 	r.metrics.misses.Add(float64(misses))
 	r.metrics.hits.Add(float64(len(list) - misses))
@@ -160,6 +179,7 @@ func (st *rulesState) findResult(from *logs.Stream) (result, bool) {
 	if to, known := st.cache.get(from); known {
 		return to, true
 	}
+
 	after, rule, keep := st.applyRules(from.Labels)
 	to := result{rule: rule}
 	switch {
@@ -177,6 +197,7 @@ func (st *rulesState) applyRules(lset telemetry.Labels) (after telemetry.Labels,
 		after, keep = st.change(lset)
 		return after, -1, keep
 	}
+
 	b := labels.NewBuilder(lset)
 	lastRule, keep = accounting.ApplyRules(b, st.rules)
 	after = b.Labels()
@@ -189,6 +210,7 @@ func Apply(rules []*relabel.Config, lset telemetry.Labels) (telemetry.Labels, bo
 	if len(rules) == 0 {
 		return lset, true
 	}
+
 	b := labels.NewBuilder(lset)
 	if !relabel.ProcessBuilder(b, rules...) {
 		return labels.EmptyLabels(), false

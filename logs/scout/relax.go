@@ -11,6 +11,7 @@ func relaxRepeats(re *syntax.Regexp) *syntax.Regexp {
 	for i, sub := range re.Sub {
 		re.Sub[i] = relaxRepeats(sub)
 	}
+
 	if re.Op == syntax.OpRepeat && re.Max > re.Min+maxRepeatRange {
 		re.Max = -1
 	}
@@ -27,6 +28,7 @@ func trimOptionalPrefix(re *syntax.Regexp) (*syntax.Regexp, int) {
 	if re.Op != syntax.OpConcat {
 		return re, 0
 	}
+
 	bytes := 0
 	for len(re.Sub) > 1 {
 		first := re.Sub[0]
@@ -35,6 +37,7 @@ func trimOptionalPrefix(re *syntax.Regexp) (*syntax.Regexp, int) {
 		if !isOptional || !isSingleChar(first.Sub[0]) {
 			break
 		}
+
 		bytes += utf8.UTFMax * max(first.Max, 1)
 		re.Sub = re.Sub[1:]
 	}

@@ -76,12 +76,14 @@ func New(expr string) (*Scout, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Scout{}
 	tree, s.prefixBytes = trimOptionalPrefix(tree)
 	prog, err := syntax.Compile(relaxRepeats(tree).Simplify())
 	if err != nil {
 		return nil, err
 	}
+
 	if len(prog.Inst) > maxSteps || !s.compileSteps(prog) {
 		return &Scout{always: true}, nil
 	}
@@ -97,23 +99,27 @@ func (s *Scout) compileSteps(prog *syntax.Prog) bool {
 	s.classes = len(classes)
 	s.steps = make([]nfaStep, len(prog.Inst))
 	s.seen = make([]uint32, len(prog.Inst))
+
 	for pc := range prog.Inst {
 		in := &prog.Inst[pc]
 		if !consumesChar(in) {
 			continue
 		}
+
 		st := &s.steps[pc]
 		for c, b := range classes {
 			if acceptsByte(in, b) {
 				st.accepts[c/64] |= 1 << (c % 64)
 			}
 		}
+
 		st.to, st.ends = s.findSuccessors(prog, in.Out)
 		paths += len(st.to)
 		if paths > maxPaths {
 			return false
 		}
 	}
+
 	s.start, s.always = s.findSuccessors(prog, uint32(prog.Start))
 	return true
 }
@@ -124,11 +130,13 @@ func (s *Scout) findSuccessors(prog *syntax.Prog, pc uint32) (to []uint16, ends 
 	s.generation++
 	todo := []uint32{pc}
 	for len(todo) > 0 {
-		pc, todo = todo[len(todo)-1], todo[:len(todo)-1]
+		pc = todo[len(todo)-1]
+		todo = todo[:len(todo)-1]
 		if s.seen[pc] == s.generation {
 			continue
 		}
 		s.seen[pc] = s.generation
+
 		switch in := &prog.Inst[pc]; in.Op {
 		case syntax.InstAlt, syntax.InstAltMatch:
 			todo = append(todo, in.Out, in.Arg)
@@ -175,11 +183,13 @@ func (s *Scout) classifyBytes(prog *syntax.Prog) (examples []int) {
 	known := map[string]bool{}
 	for pc := range prog.Inst {
 		in := &prog.Inst[pc]
-		if key := string(in.Rune) + string(rune(in.Op)) + string(rune(in.Arg)); consumesChar(in) && !known[key] {
+		key := string(in.Rune) + string(rune(in.Op)) + string(rune(in.Arg))
+		if consumesChar(in) && !known[key] {
 			known[key] = true
 			ins = append(ins, in)
 		}
 	}
+
 	examples = []int{nonASCII}
 	for b := range nonASCII {
 		var kind []byte
@@ -190,6 +200,7 @@ func (s *Scout) classifyBytes(prog *syntax.Prog) (examples []int) {
 				kind = append(kind, 0)
 			}
 		}
+
 		c, ok := kinds[string(kind)]
 		if !ok {
 			c = uint8(len(examples))
@@ -217,6 +228,7 @@ func (s *Scout) internState(steps []uint16, ends bool) *dfaState {
 	if ends {
 		key = append(key, 1)
 	}
+
 	if st := s.states[string(key)]; st != nil {
 		return st
 	}
@@ -229,9 +241,11 @@ func (s *Scout) internState(steps []uint16, ends bool) *dfaState {
 func (s *Scout) addTransition(from *dfaState, class uint8) *dfaState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if len(s.states) >= maxStates {
 		s.resetStates()
 	}
+
 	s.generation++
 	var to []uint16
 	ends := false
@@ -241,12 +255,14 @@ func (s *Scout) addTransition(from *dfaState, class uint8) *dfaState {
 			to = append(to, pc)
 		}
 	}
+
 	for _, list := range [][]uint16{from.steps, s.start} {
 		for _, pc := range list {
 			st := &s.steps[pc]
 			if st.accepts[class/64]&(1<<(class%64)) == 0 {
 				continue
 			}
+
 			ends = ends || st.ends
 			for _, next := range st.to {
 				add(next)
@@ -256,6 +272,7 @@ func (s *Scout) addTransition(from *dfaState, class uint8) *dfaState {
 			}
 		}
 	}
+
 	next := s.internState(to, ends)
 	from.next[class].Store(next)
 	return next
@@ -270,11 +287,13 @@ func (s *Scout) Spans(dst []Span, text []byte) []Span {
 	if s.always {
 		return append(dst, Span{0, len(text)})
 	}
+
 	idle := s.idle.Load()
 	st := idle
 	begin := 0
 	found := false
 	first := len(dst)
+
 	add := func(to int) {
 		span := Span{max(begin-s.prefixBytes-1, 0), to}
 		for span.From > 0 && !utf8.RuneStart(text[span.From]) {
@@ -283,12 +302,14 @@ func (s *Scout) Spans(dst []Span, text []byte) []Span {
 		for span.To < len(text) && !utf8.RuneStart(text[span.To]) {
 			span.To++
 		}
+
 		if n := len(dst); n > first && dst[n-1].To >= span.From {
 			dst[n-1].To = span.To
 		} else {
 			dst = append(dst, span)
 		}
 	}
+
 	for i, b := range text {
 		class := s.class[b]
 		next := st.next[class].Load()
@@ -296,6 +317,7 @@ func (s *Scout) Spans(dst []Span, text []byte) []Span {
 			next = s.addTransition(st, class)
 		}
 		st = next
+
 		switch {
 		case st == idle, !st.ends && len(st.steps) == 0:
 			if found {
@@ -307,6 +329,7 @@ func (s *Scout) Spans(dst []Span, text []byte) []Span {
 			found = true
 		}
 	}
+
 	if found {
 		add(len(text))
 	}

@@ -27,6 +27,7 @@ func (w *workspace) redactLine(cfg *Config, line []byte) []byte {
 			continue
 		}
 		seen[secret] = true
+
 		replacement := maskSecret(cfg, f.Rule, secret)
 		for at := 0; ; at += len(secret) {
 			i := bytes.Index(line[at:], []byte(secret))
@@ -37,13 +38,19 @@ func (w *workspace) redactLine(cfg *Config, line []byte) []byte {
 			w.redactions = append(w.redactions, redaction{at, at + len(secret), replacement})
 		}
 	}
+
 	// Among ranges with the same start, the longest wins. A range that overlaps an earlier one is
 	// removed without a second replacement.
-	slices.SortFunc(w.redactions, func(a, b redaction) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(b.to, a.to)) })
-	start, done := len(w.mem), 0
+	slices.SortFunc(w.redactions, func(a, b redaction) int {
+		return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(b.to, a.to))
+	})
+
+	start := len(w.mem)
+	done := 0
 	for _, c := range w.redactions {
 		if c.from >= done {
-			w.mem = append(append(w.mem, line[done:c.from]...), c.replacement...)
+			w.mem = append(w.mem, line[done:c.from]...)
+			w.mem = append(w.mem, c.replacement...)
 		}
 		done = max(done, c.to)
 	}
@@ -68,6 +75,7 @@ func maskSecret(cfg *Config, rule, secret string) string {
 	case cfg.Percent >= 100:
 		return "REDACTED"
 	}
+
 	shown := int(math.RoundToEven(float64(len(secret)*(100-cfg.Percent)) / 100))
 	for shown > 0 && shown < len(secret) && !utf8.RuneStart(secret[shown]) {
 		shown--

@@ -28,16 +28,21 @@ func newMetrics() *metrics {
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: "loki_secretfilter_" + name, Help: help})
 	}
+
 	return &metrics{
 		series:   map[[2]string]bool{},
 		redacted: counter("secrets_redacted_total", "Secrets that were replaced."),
 		bypassed: counter("entries_bypassed_total", "Lines that were not searched, by rate."),
-		timedOut: counter("lines_timed_out_total", "Lines that took longer than processing_timeout, and were dropped or may have been forwarded with secrets."),
-		dropped:  counter("lines_dropped_total", "Lines that were dropped because they took longer than processing_timeout."),
+		timedOut: counter("lines_timed_out_total",
+			"Lines that took longer than processing_timeout, and were dropped or may have been forwarded with secrets."),
+		dropped: counter("lines_dropped_total",
+			"Lines that were dropped because they took longer than processing_timeout."),
 		byCategory: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "loki_secretfilter_secrets_redacted_by_category_total", Help: "Secrets that were replaced, by the rule that found them and the label origin_label.",
+			Name: "loki_secretfilter_secrets_redacted_by_category_total",
+			Help: "Secrets that were replaced, by the rule that found them and the label origin_label.",
 		}, []string{"rule", "origin"}),
-		duration: &durationSummary{desc: prometheus.NewDesc("loki_secretfilter_processing_duration_seconds", "Time that the search took, for each line.", nil, nil)},
+		duration: &durationSummary{desc: prometheus.NewDesc("loki_secretfilter_processing_duration_seconds",
+			"Time that the search took, for each line.", nil, nil)},
 	}
 }
 
@@ -46,6 +51,7 @@ func (m *metrics) register(registry prometheus.Registerer) {
 	if registry == nil {
 		return
 	}
+
 	for _, c := range []prometheus.Collector{m.redacted, m.bypassed, m.timedOut, m.dropped, m.byCategory, m.duration} {
 		// If another instance has registered the metric, that registration stays.
 		_ = registry.Register(c)
@@ -53,8 +59,10 @@ func (m *metrics) register(registry prometheus.Registerer) {
 }
 
 func (m *metrics) countSecret(rule, origin string) {
-	rule, origin = telemetry.Text(rule), telemetry.Text(origin)
+	rule = telemetry.Text(rule)
+	origin = telemetry.Text(origin)
 	m.redacted.Inc()
+
 	m.mu.Lock()
 	if key := [2]string{rule, origin}; origin != "" && !m.series[key] {
 		if len(m.series) < maxSeries {
@@ -64,6 +72,7 @@ func (m *metrics) countSecret(rule, origin string) {
 		}
 	}
 	m.mu.Unlock()
+
 	m.byCategory.WithLabelValues(rule, origin).Inc()
 }
 

@@ -74,11 +74,18 @@ type Filter struct {
 
 // New returns the filter that cfg describes.
 func New(cfg Config) *Filter {
-	f := &Filter{log: cfg.Log, live: cfg.Live, flow: cfg.Flow, metrics: newMetrics(), timedOutStreams: map[*logs.Stream]*logs.Stream{}}
+	f := &Filter{
+		log:             cfg.Log,
+		live:            cfg.Live,
+		flow:            cfg.Flow,
+		metrics:         newMetrics(),
+		timedOutStreams: map[*logs.Stream]*logs.Stream{},
+	}
 	if f.log == nil {
 		f.log = slog.New(slog.DiscardHandler)
 	}
 	f.pool.New = func() any { return &workspace{} }
+
 	f.Update(cfg)
 	f.metrics.register(cfg.Registry)
 	return f
@@ -112,20 +119,25 @@ const maxMemory = 4 << 20
 func (f *Filter) Append(ctx context.Context, list []logs.Entry) error {
 	cfg := f.state.Load()
 	w := f.pool.Get().(*workspace)
+
 	began := time.Now()
 	for i := range list {
 		w.out = append(w.out, list[i])
 		f.redactLastEntry(cfg, w)
 	}
 	f.metrics.duration.add(len(list), time.Since(began))
+
 	var err error
 	if len(w.out) > 0 {
 		err = cfg.Next.Append(ctx, w.out)
 		f.flow.AddForwarded(accounting.Lines, len(w.out), err)
 	}
-	f.flow.Ledger().AddFailed(accounting.Lines, len(list)-len(w.out), accounting.Failure{Error: "the search for secrets took longer than processing_timeout"})
+	f.flow.Ledger().AddFailed(accounting.Lines, len(list)-len(w.out),
+		accounting.Failure{Error: "the search for secrets took longer than processing_timeout"})
+
 	clear(w.out)
-	w.out, w.mem = w.out[:0], w.mem[:0]
+	w.out = w.out[:0]
+	w.mem = w.mem[:0]
 	if cap(w.mem) <= maxMemory {
 		f.pool.Put(w)
 	}
@@ -140,17 +152,20 @@ func (f *Filter) redactLastEntry(cfg *Config, w *workspace) {
 		f.publishLive(e, nil)
 		return
 	}
+
 	isExpired := func() bool { return false }
 	if cfg.Timeout > 0 {
 		deadline := time.Now().Add(cfg.Timeout)
 		isExpired = func() bool { return time.Now().After(deadline) }
 	}
+
 	var inTime bool
 	w.found, inTime = cfg.Rules.Find(w.found[:0], e.Line, isExpired)
 	if !inTime && f.handleTimeout(cfg, e) {
 		w.out = w.out[:len(w.out)-1]
 		return
 	}
+
 	if len(w.found) > 0 {
 		origin := e.Stream.Labels.Get(cfg.OriginLabel)
 		for _, finding := range w.found {
@@ -168,8 +183,10 @@ func (f *Filter) handleTimeout(cfg *Config, e *logs.Entry) bool {
 		f.metrics.dropped.Inc()
 		return true
 	}
+
 	if f.lastWarning.StoreIfOlder(time.Minute) {
-		f.log.Warn("a line took longer than processing_timeout and is forwarded although it may contain secrets; drop_on_timeout = true drops such lines",
+		f.log.Warn("a line took longer than processing_timeout and is forwarded although it may contain secrets; "+
+			"drop_on_timeout = true drops such lines",
 			"bytes", len(e.Line), "labels", e.Stream.Labels.String())
 	}
 	if cfg.LabelLate {
@@ -185,9 +202,11 @@ const maxStreams = 10_000
 func (f *Filter) getTimedOutStream(s *logs.Stream) *logs.Stream {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if known := f.timedOutStreams[s]; known != nil {
 		return known
 	}
+
 	if len(f.timedOutStreams) >= maxStreams {
 		clear(f.timedOutStreams)
 	}

@@ -27,7 +27,8 @@ func (m *Message) parseFirewallMessage(b []byte, now time.Time) bool {
 		return false
 	}
 
-	if stamp = bytes.TrimLeft(stamp, " "); len(stamp) > 0 {
+	stamp = bytes.TrimLeft(stamp, " ")
+	if len(stamp) > 0 {
 		wall, zone, ok := parseWallClock(stamp)
 		if !ok {
 			return false

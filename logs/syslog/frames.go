@@ -44,6 +44,7 @@ func (f *framer) findTrailer(b []byte) int {
 	case f.trailer == trailerZero:
 		return bytes.IndexByte(b, 0)
 	}
+
 	i := indexNewlineOrZero(b)
 	if i >= 0 && f.trailer == trailerUnknown {
 		f.trailer = trailerAny
@@ -64,6 +65,7 @@ func indexNewlineOrZero(b []byte) int {
 		if newline >= 0 {
 			window = window[:newline]
 		}
+
 		if zero := bytes.IndexByte(window, 0); zero >= 0 {
 			return start + zero
 		}
@@ -90,6 +92,7 @@ func (f *framer) nextFrame(b []byte, atEOF bool) frame {
 			f.trailer = trailerZero
 		}
 	}
+
 	switch {
 	case len(b) == 0:
 		return frame{}
@@ -107,6 +110,7 @@ func (f *framer) nextFrame(b []byte, atEOF bool) frame {
 	case b[0] == '\n' || b[0] == '\r' || b[0] == 0:
 		return frame{advance: 1} // some senders give both a length and a newline
 	}
+
 	if !f.delimited {
 		head, n, more := f.parseLength(b, atEOF)
 		if more {
@@ -126,14 +130,15 @@ func (f *framer) nextFrame(b []byte, atEOF bool) frame {
 func (f *framer) parseLength(b []byte, atEOF bool) (head, n int, more bool) {
 	const maxDigits = 7
 	i := 0
-	for i < len(b) && i < maxDigits && b[i] >= '0' && b[i] <= '9' {
+	for i < len(b) && i < maxDigits && isDigit(b[i]) {
 		n = 10*n + int(b[i]-'0')
 		i++
 	}
+
 	switch {
 	case i == 0 || b[0] == '0':
 		return 0, 0, false
-	case i+1 >= len(b) && (i == len(b) || b[i] == ' '):
+	case i == len(b), i+1 == len(b) && b[i] == ' ':
 		return 0, 0, !atEOF
 	case b[i] != ' ':
 		return 0, 0, false
@@ -142,6 +147,7 @@ func (f *framer) parseLength(b []byte, atEOF bool) (head, n int, more bool) {
 	case !f.raw || n > f.max:
 		return 0, 0, false
 	}
+
 	// "404 not found" has no length prefix: counted messages rarely contain the delimiter.
 	rest := b[i+1:]
 	if bytes.IndexByte(rest[:min(n, len(rest))], f.delimiter) >= 0 {
@@ -163,6 +169,7 @@ func (f *framer) readCounted(b []byte, head, n int, atEOF bool) frame {
 		}
 		return frame{message: b, found: true, truncated: true, advance: head + len(b)}
 	}
+
 	f.skip = n - want
 	return frame{message: b[:want], found: true, truncated: n > want, advance: head + want}
 }
@@ -201,6 +208,7 @@ func splitDatagram(b []byte, format Format, maxLen int, f func(message []byte, t
 		}
 		return
 	}
+
 	for len(b) > 0 {
 		i := 0
 		for {
@@ -215,6 +223,7 @@ func splitDatagram(b []byte, format Format, maxLen int, f func(message []byte, t
 			}
 			i++
 		}
+
 		f(b[:min(i, maxLen)], i > maxLen)
 		b = b[min(i+1, len(b)):]
 	}

@@ -29,8 +29,14 @@ const (
 
 // headerLabels are the labels for the message header, in the order of headerValues.
 var headerLabels = [...]string{
-	"__syslog_message_severity", "__syslog_message_facility", "__syslog_message_hostname", "__syslog_message_app_name",
-	"__syslog_message_proc_id", "__syslog_message_msg_id", "__syslog_message_msg_counter", "__syslog_message_sequence",
+	"__syslog_message_severity",
+	"__syslog_message_facility",
+	"__syslog_message_hostname",
+	"__syslog_message_app_name",
+	"__syslog_message_proc_id",
+	"__syslog_message_msg_id",
+	"__syslog_message_msg_counter",
+	"__syslog_message_sequence",
 }
 
 // headerValues returns the values for headerLabels, except for severity and facility.
@@ -53,7 +59,8 @@ func findLabelUsage(rules []*relabel.Config, data bool) (n labelUsage) {
 			if r.Action == relabel.LabelMap && r.Regex.MatchString(name) {
 				return true
 			}
-			if (r.Action == relabel.KeepEqual || r.Action == relabel.DropEqual) && r.TargetLabel == name {
+			readsTarget := r.Action == relabel.KeepEqual || r.Action == relabel.DropEqual
+			if readsTarget && r.TargetLabel == name {
 				return true
 			}
 			for _, source := range r.SourceLabels {
@@ -64,15 +71,21 @@ func findLabelUsage(rules []*relabel.Config, data bool) (n labelUsage) {
 		}
 		return false
 	}
-	n.addr, n.name = isUsed(labelAddr), isUsed(labelName)
+
+	n.addr = isUsed(labelAddr)
+	n.name = isUsed(labelName)
 	for i, name := range headerLabels {
 		n.headers[i] = isUsed(name)
 	}
 	n.priority = n.headers[0] || n.headers[1]
+
+	if !data {
+		return n
+	}
 	for _, r := range rules { // the names in structured data are not known in advance
-		n.data = n.data || (data && r.Action == relabel.LabelMap)
+		n.data = n.data || r.Action == relabel.LabelMap
 		for _, source := range r.SourceLabels {
-			n.data = n.data || (data && strings.HasPrefix(string(source), labelData))
+			n.data = n.data || strings.HasPrefix(string(source), labelData)
 		}
 	}
 	return n
@@ -101,6 +114,7 @@ func (in *batchBuilder) findStream(m *Message, problem string) *logs.Stream {
 		key = appendKeyPart(key, m.Data)
 	}
 	in.key = key
+
 	return in.table.Find(key, func() arrival.Found {
 		after, keep := arrival.Labels(in.state.Rules, in.buildLabels(m, problem))
 		if !keep {
@@ -120,6 +134,7 @@ func (in *batchBuilder) buildLabels(m *Message, problem string) telemetry.Labels
 	n := &in.state.usage
 	b := labels.NewBuilder(labels.FromMap(in.listener.cfg.Labels))
 	b.Set(LabelError, problem)
+
 	if n.addr {
 		b.Set(labelAddr, in.peer.addr.String())
 	}
@@ -161,11 +176,15 @@ func sanitizeLabelNames(lset telemetry.Labels) telemetry.Labels {
 func sanitizeLabelName(name string) string {
 	good := []byte(name)
 	for i, ch := range good {
-		if ch != '_' && (ch < '0' || ch > '9') && (ch < 'a' || ch > 'z') && (ch < 'A' || ch > 'Z') {
+		isLower := ch >= 'a' && ch <= 'z'
+		isUpper := ch >= 'A' && ch <= 'Z'
+		isLetter := isLower || isUpper
+		if ch != '_' && !isDigit(ch) && !isLetter {
 			good[i] = '_'
 		}
 	}
-	if len(good) == 0 || (good[0] >= '0' && good[0] <= '9') {
+
+	if len(good) == 0 || isDigit(good[0]) {
 		return "_" + string(good)
 	}
 	return string(good)

@@ -30,7 +30,8 @@ var (
 	severities = [8]string{"emergency", "alert", "critical", "error", "warning", "notice", "informational", "debug"}
 	facilities = [24]string{
 		"kern", "user", "mail", "daemon", "auth", "syslog", "lpr", "news", "uucp", "cron", "authpriv", "ftp",
-		"ntp", "security", "console", "cron2", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7",
+		"ntp", "security", "console", "cron2",
+		"local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7",
 	}
 )
 
@@ -77,6 +78,7 @@ func (f Format) Parse(b []byte, now time.Time, m *Message) bool {
 		m.Text = rest
 		return true
 	}
+
 	ok := false
 	if found && f.Kind == RFC5424 {
 		ok = m.parse5424(rest)
@@ -94,6 +96,7 @@ func (m *Message) parsePriority(b []byte) ([]byte, bool) {
 	if len(b) < 3 || b[0] != '<' {
 		return b, false
 	}
+
 	n := 0
 	for i := 1; i < min(len(b), 5); i++ {
 		switch ch := b[i]; {
@@ -112,21 +115,28 @@ func (m *Message) parsePriority(b []byte) ([]byte, bool) {
 // parse5424 parses the part of a message after the priority.
 func (m *Message) parse5424(b []byte) bool {
 	version, b, ok := cutField(b)
-	if !ok || len(version) > 3 || version[0] == '0' || !isDigits(version) {
+	if !ok || !isDigits(version) {
 		return false
 	}
+	if len(version) > 3 || version[0] == '0' {
+		return false
+	}
+
 	at, b, ok := cutField(b)
 	if !ok {
 		return false
 	}
 	if string(at) != "-" {
-		if m.Time, ok = parseRFC3339(at); !ok {
+		m.Time, ok = parseRFC3339(at)
+		if !ok {
 			return false
 		}
 	}
+
 	for _, to := range []*[]byte{&m.Host, &m.App, &m.Proc, &m.ID} {
 		var value []byte
-		if value, b, ok = cutField(b); !ok {
+		value, b, ok = cutField(b)
+		if !ok {
 			return false
 		}
 		if string(value) != "-" {
@@ -135,12 +145,17 @@ func (m *Message) parse5424(b []byte) bool {
 	}
 
 	m.Data, b, ok = cutData(b)
-	if !ok || (len(b) > 0 && b[0] != ' ') {
+	if !ok {
 		return false
 	}
-	if len(b) > 0 {
-		m.Text = bytes.TrimPrefix(b[1:], []byte("\xef\xbb\xbf"))
+	if len(b) == 0 {
+		return true
 	}
+	if b[0] != ' ' {
+		return false
+	}
+
+	m.Text = bytes.TrimPrefix(b[1:], []byte("\xef\xbb\xbf"))
 	return true
 }
 
@@ -152,6 +167,8 @@ func cutField(b []byte) (value, rest []byte, ok bool) {
 	}
 	return b[:i], b[i+1:], true
 }
+
+func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 
 func isDigits(b []byte) bool {
 	for _, ch := range b {
@@ -178,6 +195,7 @@ func cutData(b []byte) (data, rest []byte, ok bool) {
 	if len(b) > 0 && b[0] == '-' {
 		return nil, b[1:], true
 	}
+
 	i := 0
 	for i < len(b) && b[i] == '[' {
 		n := elementLen(b[i:])
@@ -214,6 +232,7 @@ func isStructured(data []byte) bool {
 		if n == 0 {
 			return false
 		}
+
 		id, params, _ := bytes.Cut(data[1:n-1], []byte{' '})
 		if bytes.IndexByte(id, '"') >= 0 || !areParams(params) {
 			return false
@@ -230,6 +249,7 @@ func areParams(b []byte) bool {
 		if quote < 2 || b[quote-1] != '=' || bytes.IndexByte(bytes.TrimSpace(b[:quote-1]), ' ') >= 0 {
 			return false
 		}
+
 		i := quote + 1
 		for ; i < len(b) && b[i] != '"'; i++ {
 			if b[i] == '\\' {
@@ -251,12 +271,14 @@ func forEachParam(data []byte, f func(id, name string, value string)) {
 		if n == 0 {
 			return
 		}
+
 		id, rest, _ := bytes.Cut(data[1:n-1], []byte{' '})
 		for data = data[n:]; ; {
 			name, after, found := bytes.Cut(rest, []byte(`="`))
 			if !found {
 				break
 			}
+
 			var value []byte
 			for i := 0; ; i++ {
 				if i == len(after) || after[i] == '"' {

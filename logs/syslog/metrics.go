@@ -20,14 +20,18 @@ func NewMetrics(reg prometheus.Registerer, kernel func() float64) *Metrics {
 		}
 		return c
 	}
+
 	m := &Metrics{
-		entries:   counter("entries_total", "Total number of successful entries sent to the syslog target"),
-		errors:    counter("parsing_errors_total", "Total number of parsing errors while receiving syslog messages"),
-		empty:     counter("empty_messages_total", "Total number of empty messages received from syslog"),
-		truncated: counter("cut_messages_total", "Total number of messages that were longer than max_message_length, or incomplete"),
-		dropped:   counter("entries_dropped_total", "Total number of messages dropped by relabeling rules"),
-		lost:      counter("entries_lost_total", "Total number of messages that no receiver accepted before the component stopped"),
+		entries: counter("entries_total", "Total number of successful entries sent to the syslog target"),
+		errors:  counter("parsing_errors_total", "Total number of parsing errors while receiving syslog messages"),
+		empty:   counter("empty_messages_total", "Total number of empty messages received from syslog"),
+		truncated: counter("cut_messages_total",
+			"Total number of messages that were longer than max_message_length, or incomplete"),
+		dropped: counter("entries_dropped_total", "Total number of messages dropped by relabeling rules"),
+		lost: counter("entries_lost_total",
+			"Total number of messages that no receiver accepted before the component stopped"),
 	}
+
 	if kernel == nil {
 		kernel = func() float64 { return 0 }
 	}
@@ -43,5 +47,10 @@ func NewMetrics(reg prometheus.Registerer, kernel func() float64) *Metrics {
 
 // Losses returns the counters of dropped and truncated messages, by reason.
 func (m *Metrics) Losses() map[string]prometheus.Collector {
-	return map[string]prometheus.Collector{"rules": m.dropped, "not_taken": m.lost, "too_long": m.truncated, "kernel": m.kernel}
+	return map[string]prometheus.Collector{
+		"rules":     m.dropped,
+		"not_taken": m.lost,
+		"too_long":  m.truncated,
+		"kernel":    m.kernel,
+	}
 }

@@ -50,6 +50,7 @@ func (n *Names) resolveSenders(ctx context.Context, parts []datagramPart) map[ne
 			list = append(list, p.from)
 		}
 	}
+
 	for i, text := range n.resolveAddrs(ctx, list...) {
 		out[list[i]] = text
 	}
@@ -63,10 +64,12 @@ func (n *Names) resolveAddrs(ctx context.Context, list ...netip.Addr) []string {
 	if n == nil {
 		return out
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	var wg supervise.Parallel
 	defer wg.Wait()
+
 	for i, addr := range list {
 		n.mu.Lock()
 		cached, known := n.cache[addr]
@@ -75,6 +78,7 @@ func (n *Names) resolveAddrs(ctx context.Context, list ...netip.Addr) []string {
 			out[i] = cached.text
 			continue
 		}
+
 		wg.Go(func() {
 			found, _ := n.lookup(ctx, addr.String())
 			out[i] = strings.Join(found, ",")
@@ -89,8 +93,10 @@ func (n *Names) storeName(addr netip.Addr, text string) {
 	if text == "" {
 		ttl = negativeTTL
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	if _, known := n.cache[addr]; !known && len(n.cache) >= n.size {
 		for other := range n.cache { // evict an arbitrary entry
 			delete(n.cache, other)

@@ -40,15 +40,19 @@ func (m *Message) parseFromTime(b []byte, now time.Time, cisco Cisco) bool {
 		if !spaced {
 			return false
 		}
+
 		stamp := bytes.TrimSuffix(value, []byte{':'}) // as Cisco FTD writes it
-		if m.Time, ok = parseRFC3339(stamp); !ok {
+		m.Time, ok = parseRFC3339(stamp)
+		if !ok {
 			return false
 		}
+
 		rest = b[len(b)-len(after)-1-(len(value)-len(stamp)):]
 		if cisco != (Cisco{}) {
 			_, rest = cutZone(rest, true)
 		}
 	}
+
 	if len(rest) > 0 && rest[0] == ':' { // no host and no program, as Cisco writes
 		m.Text = bytes.TrimPrefix(rest[1:], []byte{' '})
 		return true
@@ -57,10 +61,13 @@ func (m *Message) parseFromTime(b []byte, now time.Time, cisco Cisco) bool {
 		return len(rest) == 0
 	}
 	rest = rest[1:]
+
 	// A word that ends with a colon, or is the last one, is not a host.
 	if host, after, more := cutField(rest); more && host[len(host)-1] != ':' {
-		m.Host, rest = host, after
+		m.Host = host
+		rest = after
 	}
+
 	if text, found := bytes.CutPrefix(rest, []byte(": ")); found { // no program, as Cisco ASA writes
 		m.Text = text
 		return true
@@ -79,12 +86,13 @@ func (m *Message) parseTag(b []byte) {
 
 	m.Text = b
 	i := 0
-	for i < len(b) && b[i] != ' ' && b[i] != ':' && b[i] != '[' {
+	for i < len(b) && !endsAppName(b[i]) {
 		i++
 	}
 	if i == 0 || i == len(b) || b[i] == ' ' {
 		return
 	}
+
 	app := b[:i]
 	var proc []byte
 	rest := b[i:]
@@ -93,16 +101,21 @@ func (m *Message) parseTag(b []byte) {
 		if end < 0 {
 			return
 		}
-		proc, rest = rest[1:end], rest[end+1:]
+		proc = rest[1:end]
+		rest = rest[end+1:]
 	}
+
 	rest = bytes.TrimPrefix(rest, []byte{':'})
 	if len(rest) > 0 && rest[0] != ' ' {
 		return // as in http://shop or a[1]=2
 	}
+
 	m.App = app
 	m.Proc = proc
 	m.Text = bytes.TrimPrefix(rest, []byte{' '})
 }
+
+func endsAppName(c byte) bool { return c == ' ' || c == ':' || c == '[' }
 
 // parseCiscoHeader reads the fields before the time, and returns the remaining bytes.
 func (m *Message) parseCiscoHeader(b []byte, cisco Cisco) []byte {
@@ -118,8 +131,9 @@ func (m *Message) parseCiscoHeader(b []byte, cisco Cisco) []byte {
 			m.Sequence, b = cutCiscoField(b, true)
 		}
 	}
+
 	// An asterisk or a period marks a clock that is not synchronized.
-	if len(b) > 0 && (b[0] == '*' || b[0] == '.') {
+	if bytes.HasPrefix(b, []byte("*")) || bytes.HasPrefix(b, []byte(".")) {
 		b = b[1:]
 	}
 	return b
@@ -145,19 +159,29 @@ func parseWallClock(b []byte) (wall wallClock, rest []byte, ok bool) {
 	if len(b) < 14 || b[3] != ' ' {
 		return wallClock{}, nil, false
 	}
+
 	month := strings.Index(months, unsafeString(b[:3]))
 	if month < 0 || month%3 != 0 {
 		return wallClock{}, nil, false
 	}
+
 	day, b, ok := cutNumber(bytes.TrimPrefix(b[4:], []byte{' '}), 2)
-	if !ok || day < 1 || day > 31 || len(b) == 0 || b[0] != ' ' {
+	if !ok || day < 1 || day > 31 {
+		return wallClock{}, nil, false
+	}
+	if len(b) == 0 || b[0] != ' ' {
 		return wallClock{}, nil, false
 	}
 	b = b[1:]
+
 	year := 0
-	if value, after, found := cutNumber(b, 4); found && value >= 1970 && value < 2262 && len(after) > 0 && after[0] == ' ' {
-		year, b = value, after[1:]
+	value, after, found := cutNumber(b, 4)
+	isYear := found && value >= 1970 && value < 2262
+	if isYear && len(after) > 0 && after[0] == ' ' {
+		year = value
+		b = after[1:]
 	}
+
 	var clock [3]int
 	for i, limit := range [3]int{23, 59, 60} {
 		if i > 0 {
@@ -166,18 +190,21 @@ func parseWallClock(b []byte) (wall wallClock, rest []byte, ok bool) {
 			}
 			b = b[1:]
 		}
-		if clock[i], b, ok = cutNumber(b, 2); !ok || clock[i] > limit {
+		clock[i], b, ok = cutNumber(b, 2)
+		if !ok || clock[i] > limit {
 			return wallClock{}, nil, false
 		}
 	}
+
 	nano, b := cutFraction(b)
-	return wallClock{time.Date(year, time.Month(month/3+1), day, clock[0], clock[1], clock[2], nano, time.UTC)}, b, true
+	t := time.Date(year, time.Month(month/3+1), day, clock[0], clock[1], clock[2], nano, time.UTC)
+	return wallClock{t}, b, true
 }
 
 // cutNumber parses up to maxDigits leading digits.
 func cutNumber(b []byte, maxDigits int) (n int, rest []byte, ok bool) {
 	i := 0
-	for ; i < len(b) && i < maxDigits && b[i] >= '0' && b[i] <= '9'; i++ {
+	for ; i < len(b) && i < maxDigits && isDigit(b[i]); i++ {
 		n = 10*n + int(b[i]-'0')
 	}
 	return n, b[i:], i > 0
@@ -185,11 +212,12 @@ func cutNumber(b []byte, maxDigits int) (n int, rest []byte, ok bool) {
 
 // cutFraction parses optional fractional seconds, and returns nanoseconds.
 func cutFraction(b []byte) (nano int, rest []byte) {
-	if len(b) < 2 || b[0] != '.' || b[1] < '0' || b[1] > '9' {
+	if len(b) < 2 || b[0] != '.' || !isDigit(b[1]) {
 		return 0, b
 	}
+
 	unit := int(time.Second)
-	for b = b[1:]; len(b) > 0 && b[0] >= '0' && b[0] <= '9'; b = b[1:] {
+	for b = b[1:]; len(b) > 0 && isDigit(b[0]); b = b[1:] {
 		unit /= 10
 		nano += int(b[0]-'0') * unit
 	}

@@ -121,7 +121,11 @@ func New(cfg Config, route Route) *Listener {
 	cfg.Sockets = cmp.Or(cfg.Sockets, new(listener.Sockets))
 	l := &Listener{cfg: cfg, status: Status{Address: cfg.Address, Problem: "not started yet"}}
 	l.forwarder = logsource.NewForwarder(logsource.Config{
-		Sink: func() logs.Sink { return l.state.Load().Next }, Log: cfg.Log, Live: cfg.Live, Flow: cfg.Flow, Lines: cfg.Metrics.entries,
+		Sink:  func() logs.Sink { return l.state.Load().Next },
+		Log:   cfg.Log,
+		Live:  cfg.Live,
+		Flow:  cfg.Flow,
+		Lines: cfg.Metrics.entries,
 	})
 	l.Update(route)
 	return l
@@ -140,7 +144,9 @@ func (l *Listener) Status() Status {
 	l.mu.Lock()
 	s := l.status
 	l.mu.Unlock()
-	s.Lines, s.Problem = l.forwarder.Lines(), cmp.Or(s.Problem, l.forwarder.Problem())
+
+	s.Lines = l.forwarder.Lines()
+	s.Problem = cmp.Or(s.Problem, l.forwarder.Problem())
 	if first := l.waiting.Position(math.MaxInt64); first != math.MaxInt64 {
 		s.Waiting = time.Unix(0, first)
 	}
@@ -154,6 +160,7 @@ func (l *Listener) updateStatus(change func(*Status)) {
 	change(&l.status)
 	after := l.status
 	l.mu.Unlock()
+
 	if after.Problem != "" && after.Problem != before.Problem {
 		l.cfg.Log.Error("cannot receive syslog messages, trying again", "address", after.Address, "err", after.Problem)
 	}
@@ -173,14 +180,24 @@ func (l *Listener) Address() listener.Address {
 func (l *Listener) Run(ctx context.Context) {
 	graceCtx, cancel := listener.WithGrace(ctx, l.cfg.Grace)
 	defer cancel()
+
 	serve := l.serveTCP
 	if l.cfg.UDP {
 		serve = l.serveUDP
 	}
+
 	listener.Retry(ctx, func() error { return serve(ctx, graceCtx) }, func(err error) {
-		l.updateStatus(func(s *Status) { s.Ready, s.Problem = false, err.Error() })
+		l.setNotReady(err.Error())
 	})
-	l.updateStatus(func(s *Status) { s.Ready, s.Problem = false, "" })
+	l.setNotReady("")
+}
+
+// setNotReady records that the socket is closed. problem is the reason, or empty after a shutdown.
+func (l *Listener) setNotReady(problem string) {
+	l.updateStatus(func(s *Status) {
+		s.Ready = false
+		s.Problem = problem
+	})
 }
 
 // A batchBuilder converts the messages of one connection or UDP socket to batches of lines. It is
@@ -204,7 +221,8 @@ func (in *batchBuilder) startBatch() {
 	in.now = time.Now()
 	if st := in.listener.state.Load(); st != in.state {
 		in.releaseTable()
-		in.state, in.table = st, st.tables.Take()
+		in.state = st
+		in.table = st.tables.Take()
 	}
 }
 
@@ -218,21 +236,26 @@ func (in *batchBuilder) releaseTable() {
 
 // addMessage parses a message and adds its line, which is a slice of b, to the batch.
 func (in *batchBuilder) addMessage(b []byte, truncated bool) {
-	l, m := in.listener, &in.message
+	l := in.listener
+	m := &in.message
+
 	b = trimEnd(b)
 	if len(b) == 0 {
 		l.cfg.Metrics.empty.Inc()
 		return
 	}
+
 	problem := ""
 	if !l.cfg.Format.Parse(b, in.now, m) || !isStructured(m.Data) {
-		problem, m.Text = problemNotParsed, b
+		problem = problemNotParsed
+		m.Text = b
 		l.cfg.Metrics.errors.Inc()
 	}
 	if truncated {
 		problem = problemTruncated
 		l.cfg.Metrics.truncated.Inc()
 	}
+
 	line := m.Text
 	if len(line) == 0 && !l.cfg.AllowEmpty {
 		line = m.Data // Junos and Check Point put the whole event into structured data.
@@ -246,6 +269,7 @@ func (in *batchBuilder) addMessage(b []byte, truncated bool) {
 	if l.cfg.Whole && l.cfg.Format.Kind == RFC5424 {
 		line = b
 	}
+
 	stream := in.findStream(m, problem)
 	if stream == nil {
 		l.cfg.Metrics.dropped.Inc()
@@ -265,11 +289,13 @@ func (in *batchBuilder) assignTime(m *Message) int64 {
 
 // trimEnd removes trailing line breaks and zero bytes.
 func trimEnd(b []byte) []byte {
-	for len(b) > 0 && (b[len(b)-1] == '\n' || b[len(b)-1] == '\r' || b[len(b)-1] == 0) {
+	for len(b) > 0 && isLineEnd(b[len(b)-1]) {
 		b = b[:len(b)-1]
 	}
 	return b
 }
+
+func isLineEnd(c byte) bool { return c == '\n' || c == '\r' || c == 0 }
 
 // flush forwards the batch, and retries until the sink accepts it. If ctx is done first, it counts
 // the lines as lost and returns an error.
@@ -278,22 +304,26 @@ func (in *batchBuilder) flush(ctx context.Context) error {
 	if len(in.list) == 0 {
 		return nil
 	}
+
 	defer func() {
 		clear(in.list)
 		in.list = in.list[:0]
 	}()
+
 	at := l.clock.Take(in.now.UnixNano(), len(in.list))
 	for i := range in.list {
 		if in.list[i].Time == noTime {
 			in.list[i].Time = at + int64(i)
 		}
 	}
+
 	l.waiting.Hold(in.now.UnixNano())
 	defer l.waiting.Release(in.now.UnixNano())
 	err := l.forwarder.Forward(ctx, in.list)
 	if err != nil {
 		l.cfg.Metrics.lost.Add(float64(len(in.list)))
-		l.cfg.Log.Error("syslog messages are lost: no receiver accepted them before the shutdown", "lines", len(in.list), "err", err)
+		l.cfg.Log.Error("syslog messages are lost: no receiver accepted them before the shutdown",
+			"lines", len(in.list), "err", err)
 	}
 	return err
 }

@@ -33,6 +33,7 @@ func (l *Listener) serveTCP(ctx, graceCtx context.Context) error {
 		return fmt.Errorf("listen: %w", err)
 	}
 	l.updateStatus(func(s *Status) { *s = Status{Address: socket.Addr().String(), Ready: true} })
+
 	listener.ServeConnections(ctx, socket, l.cfg.Grace, func(conn net.Conn) {
 		if l.finishHandshake(ctx, conn) {
 			l.readConnection(graceCtx, conn)
@@ -56,8 +57,10 @@ func (l *Listener) finishHandshake(ctx context.Context, conn net.Conn) bool {
 	if !ok {
 		return true
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
+
 	err := secure.HandshakeContext(ctx)
 	if err != nil {
 		level := slog.LevelWarn
@@ -73,20 +76,25 @@ func (l *Listener) finishHandshake(ctx context.Context, conn net.Conn) bool {
 func (l *Listener) readConnection(graceCtx context.Context, conn net.Conn) {
 	reserved := l.cfg.Memory.ReserveForConnection()
 	defer reserved.Release()
+
 	batch := l.newBatchBuilder()
 	defer batch.releaseTable()
 	batch.startBatch()
 	if from, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
 		batch.peer.addr = toAddr(from.IP)
 	}
+
 	fr := framer{max: l.cfg.MaxMessage, raw: l.cfg.Format.Kind == Raw, delimiter: l.cfg.Format.delimiter()}
-	buf, n := make([]byte, initialBuffer), 0
+	buf := make([]byte, initialBuffer)
+	n := 0
 	for atEOF := false; !atEOF; {
 		if l.cfg.Idle > 0 {
 			_ = conn.SetReadDeadline(time.Now().Add(l.cfg.Idle))
 		}
 		got, err := conn.Read(buf[n:])
-		n, atEOF = n+got, err != nil
+		n += got
+		atEOF = err != nil
+
 		batch.startBatch()
 		if batch.state.usage.name && batch.peer.name == "" {
 			batch.peer.name = l.cfg.Names.resolveAddrs(graceCtx, batch.peer.addr)[0]
@@ -95,7 +103,9 @@ func (l *Listener) readConnection(graceCtx context.Context, conn net.Conn) {
 		if batch.flush(graceCtx) != nil {
 			return
 		}
-		if buf, n = l.resizeBuffer(graceCtx, buf, rest, n == len(buf), &reserved); buf == nil {
+
+		buf, n = l.resizeBuffer(graceCtx, buf, rest, n == len(buf), &reserved)
+		if buf == nil {
 			l.cfg.Metrics.lost.Inc()
 			return
 		}
@@ -119,7 +129,9 @@ func (in *batchBuilder) addFrames(fr *framer, b []byte, atEOF bool) []byte {
 // resizeBuffer returns a buffer that begins with rest, a part of buf, and the length of rest. The
 // buffer grows while reads fill it and memory is free, and shrinks when little arrives. It is nil
 // if one message needs more memory than is free.
-func (l *Listener) resizeBuffer(ctx context.Context, buf, rest []byte, full bool, reserved *memory.Reservation) ([]byte, int) {
+func (l *Listener) resizeBuffer(
+	ctx context.Context, buf, rest []byte, full bool, reserved *memory.Reservation,
+) ([]byte, int) {
 	size := len(buf)
 	// Leave room for a length prefix, and for one more byte to detect an oversized message.
 	if limit := max(largeBuffer, l.cfg.MaxMessage+16); full && size < limit {
@@ -127,6 +139,7 @@ func (l *Listener) resizeBuffer(ctx context.Context, buf, rest []byte, full bool
 	} else if !full && len(rest) < initialBuffer/2 {
 		size = initialBuffer
 	}
+
 	growth := size - len(buf)
 	switch {
 	case growth < 0:
@@ -138,6 +151,7 @@ func (l *Listener) resizeBuffer(ctx context.Context, buf, rest []byte, full bool
 	case growth == 0 || reserved.Grow(growth) != nil:
 		return buf, copy(buf, rest)
 	}
+
 	next := make([]byte, size)
 	return next, copy(next, rest)
 }

@@ -68,13 +68,18 @@ func (buf *datagramBuffer) addDatagrams(list []ipv4.Message) {
 	if len(list) == 0 {
 		return
 	}
+
 	buf.mu.Lock()
 	for _, d := range list {
 		buf.block.bytes = append(buf.block.bytes, d.Buffers[0][:d.N]...)
-		buf.block.parts = append(buf.block.parts, datagramPart{end: len(buf.block.bytes), from: toAddr(d.Addr.(*net.UDPAddr).IP)})
+		buf.block.parts = append(buf.block.parts, datagramPart{
+			end:  len(buf.block.bytes),
+			from: toAddr(d.Addr.(*net.UDPAddr).IP),
+		})
 	}
 	full := buf.block.isFull()
 	buf.mu.Unlock()
+
 	trySignal(buf.filled)
 	for full {
 		if _, open := <-buf.emptied; !open {
@@ -97,15 +102,19 @@ func trySignal(c chan struct{}) {
 // serveUDP reads datagrams until ctx is done or there is an error. graceCtx bounds the forwarding
 // of their lines.
 func (l *Listener) serveUDP(ctx, graceCtx context.Context) error {
-	socket, err := l.cfg.Sockets.ListenPacket(ctx, listener.PacketConfig{Address: l.Address(), ReadBuffer: kernelBuffer})
+	cfg := listener.PacketConfig{Address: l.Address(), ReadBuffer: kernelBuffer}
+	socket, err := l.cfg.Sockets.ListenPacket(ctx, cfg)
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
 	l.updateStatus(func(s *Status) { *s = Status{Address: socket.Conn.LocalAddr().String(), Ready: true} })
-	buf, forwarder := newDatagramBuffer(), supervise.NewGroup(ctx)
+
+	buf := newDatagramBuffer()
+	forwarder := supervise.NewGroup(ctx)
 	defer forwarder.Wait()
 	defer socket.Close()
 	defer close(buf.filled)
+
 	forwarder.Go(func() {
 		defer close(buf.emptied) // the reader must not wait after a panic
 		l.forwardDatagrams(graceCtx, buf)
@@ -120,6 +129,7 @@ func (l *Listener) readDatagrams(conn net.PacketConn, buf *datagramBuffer) error
 		// One extra byte detects an oversized datagram.
 		list[i].Buffers = [][]byte{make([]byte, min(l.cfg.MaxMessage+1, 64<<10))}
 	}
+
 	for reader := ipv4.NewPacketConn(conn); ; {
 		n, err := reader.ReadBatch(list, 0)
 		buf.addDatagrams(list[:max(n, 0)])
@@ -134,23 +144,29 @@ func (l *Listener) readDatagrams(conn net.PacketConn, buf *datagramBuffer) error
 
 // forwardDatagrams sends buffered datagrams to the sink, until reading stops.
 func (l *Listener) forwardDatagrams(graceCtx context.Context, buf *datagramBuffer) {
-	batch, spare := l.newBatchBuilder(), &datagramBlock{}
+	spare := &datagramBlock{}
+	batch := l.newBatchBuilder()
 	defer batch.releaseTable()
+
 	for range buf.filled {
 		b := buf.swapBlock(spare)
 		batch.startBatch()
+
 		var names map[netip.Addr]string
 		if batch.state.usage.name {
 			names = l.cfg.Names.resolveSenders(graceCtx, b.parts)
 		}
+
 		from := 0
 		for _, d := range b.parts {
 			batch.peer = peer{addr: d.from, name: names[d.from]}
 			splitDatagram(b.bytes[from:d.end], l.cfg.Format, l.cfg.MaxMessage, batch.addMessage)
 			from = d.end
 		}
+
 		_ = batch.flush(graceCtx) // flush counts lost lines
-		b.bytes, b.parts = b.bytes[:0], b.parts[:0]
+		b.bytes = b.bytes[:0]
+		b.parts = b.parts[:0]
 		spare = b
 	}
 }
@@ -163,15 +179,18 @@ func (l *Listener) Dropped() float64 {
 	if !l.cfg.UDP || !s.Ready || err != nil {
 		return 0
 	}
+
 	fs, err := procfs.NewDefaultFS()
 	if err != nil {
 		return 0
 	}
 	sockets, _ := fs.NetUDP()
 	more, _ := fs.NetUDP6()
+
 	dropped := 0.0
 	for _, socket := range append(sockets, more...) {
-		if socket.Drops != nil && socket.LocalPort == uint64(at.Port()) && toAddr(socket.LocalAddr) == at.Addr().Unmap() {
+		isOwn := socket.LocalPort == uint64(at.Port()) && toAddr(socket.LocalAddr) == at.Addr().Unmap()
+		if isOwn && socket.Drops != nil {
 			dropped += float64(*socket.Drops)
 		}
 	}

@@ -30,17 +30,21 @@ func (w wallClock) resolve(offsets []time.Duration, now time.Time) int64 {
 	distance := func(t time.Time) time.Duration { return t.Sub(now).Abs() }
 	var best time.Time
 	for i, offset := range offsets {
-		if t := w.inLocation(time.UTC, now.Add(offset)).Add(-offset); i == 0 || distance(t) < distance(best) {
+		t := w.inLocation(time.UTC, now.Add(offset)).Add(-offset)
+		if i == 0 || distance(t) < distance(best) {
 			best = t
 		}
 	}
+
 	if len(offsets) == 0 {
-		if best = w.inLocation(now.Location(), now); distance(best) > maxSkew {
+		best = w.inLocation(now.Location(), now)
+		if distance(best) > maxSkew {
 			if utc := w.inLocation(time.UTC, now); distance(utc) <= maxSkew {
 				best = utc
 			}
 		}
 	}
+
 	if best.Sub(now) > maxSkew {
 		return noTime
 	}
@@ -52,12 +56,14 @@ func (w wallClock) resolve(offsets []time.Duration, now time.Time) int64 {
 // unknown name before a colon is removed, too. A numeric name is always a zone, because a
 // host name cannot start with a sign.
 func cutZone(b []byte, cisco bool) (offsets []time.Duration, rest []byte) {
-	if len(b) > 1 && b[0] == ' ' && (b[1] == '+' || b[1] == '-') {
+	isNumeric := bytes.HasPrefix(b, []byte(" +")) || bytes.HasPrefix(b, []byte(" -"))
+	if isNumeric {
 		if offset, rest, ok := cutOffset(b[1:]); ok {
 			return []time.Duration{offset}, rest
 		}
 		return nil, b
 	}
+
 	i := 1
 	for i < len(b) && b[i] >= 'A' && b[i] <= 'Z' {
 		i++
@@ -65,8 +71,10 @@ func cutZone(b []byte, cisco bool) (offsets []time.Duration, rest []byte) {
 	if i == 1 || i >= len(b) || b[0] != ' ' {
 		return nil, b
 	}
+
 	offsets, known := zoneOffsets[string(b[1:i])]
-	if b[i] == ':' && (known || cisco) {
+	isZone := known || cisco
+	if b[i] == ':' && isZone {
 		return offsets, b[i:]
 	}
 	if b[i] == ' ' && known {
@@ -85,16 +93,23 @@ func cutOffset(b []byte) (offset time.Duration, rest []byte, ok bool) {
 		return 0, b, false
 	}
 	offset = time.Duration(hours) * time.Hour
+
 	tail := bytes.TrimPrefix(rest, []byte{':'})
 	if minutes, after, found := cutNumber(tail, 2); found {
 		if len(tail)-len(after) != 2 || minutes > 59 {
 			return 0, b, false
 		}
-		offset, rest = offset+time.Duration(minutes)*time.Minute, after
+		offset += time.Duration(minutes) * time.Minute
+		rest = after
 	}
-	if len(rest) == 0 || (rest[0] != ' ' && rest[0] != ':') {
+
+	if len(rest) == 0 {
 		return 0, b, false
 	}
+	if rest[0] != ' ' && rest[0] != ':' {
+		return 0, b, false
+	}
+
 	if b[0] == '-' {
 		offset = -offset
 	}

@@ -72,12 +72,21 @@ type handlerState struct {
 func NewHandler(cfg Config) *Handler {
 	factory := promauto.With(cfg.Registry)
 	newCounter := func(items string) prometheus.Counter {
-		return factory.NewCounter(prometheus.CounterOpts{Name: "faro_receiver_" + items + "_total", Help: "Accepted " + items + "."})
+		return factory.NewCounter(prometheus.CounterOpts{
+			Name: "faro_receiver_" + items + "_total",
+			Help: "Accepted " + items + ".",
+		})
 	}
+
 	return &Handler{
-		cfg: cfg, logs: newCounter("logs"), exceptions: newCounter("exceptions"), measurements: newCounter("measurements"), events: newCounter("events"),
+		cfg:          cfg,
+		logs:         newCounter("logs"),
+		exceptions:   newCounter("exceptions"),
+		measurements: newCounter("measurements"),
+		events:       newCounter("events"),
 		outputErrors: factory.NewCounterVec(prometheus.CounterOpts{
-			Name: "faro_receiver_exporter_errors_total", Help: "Requests that an output did not accept.",
+			Name: "faro_receiver_exporter_errors_total",
+			Help: "Requests that an output did not accept.",
 		}, []string{"exporter"}),
 	}
 }
@@ -89,26 +98,32 @@ func (h *Handler) Update(s Settings) {
 		next.limiter = last.limiter
 	}
 	if len(s.Origins) > 0 { // versions of the SDK differ in their headers
-		next.cors = cors.New(cors.Options{AllowedOrigins: s.Origins, AllowedHeaders: []string{"*"}, ExposedHeaders: []string{"Retry-After"}})
+		next.cors = cors.New(cors.Options{
+			AllowedOrigins: s.Origins,
+			AllowedHeaders: []string{"*"},
+			ExposedHeaders: []string{"Retry-After"},
+		})
 	}
 	h.current.Store(next)
 }
 
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s := h.current.Load()
-	if r.Method == http.MethodOptions && (s.cors == nil || !s.cors.OriginAllowed(r)) {
+	if r.Method == http.MethodOptions && !s.isOriginAllowed(r) {
 		// The browser sends no data after this response, so the loss is visible only here.
 		message := fmt.Sprintf("the origin %.100q is not in cors_allowed_origins", r.Header.Get("Origin"))
 		h.cfg.Ledger.AddFailed(accounting.Requests, 1, accounting.Failure{Error: message})
 		http.Error(w, message, http.StatusForbidden)
 		return
 	}
+
 	if s.cors != nil {
 		s.cors.HandlerFunc(w, r)
 	}
 	if r.Method == http.MethodOptions {
 		return
 	}
+
 	if err := h.acceptRequest(r, s); err != nil {
 		httpbody.Reject(w, err)
 		return
@@ -117,13 +132,19 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, "ok")
 }
 
+func (s *handlerState) isOriginAllowed(r *http.Request) bool {
+	return s.cors != nil && s.cors.OriginAllowed(r)
+}
+
 func (h *Handler) acceptRequest(r *http.Request, s *handlerState) error {
 	reserved := h.cfg.Memory.ReserveForRequest()
 	defer reserved.Release()
+
 	p, err := s.readPayload(r, &reserved)
 	if err != nil {
 		return err
 	}
+
 	if err := h.forwardTraces(r.WithContext(reserved.AllowCopies(r.Context())), s, p.Traces); err != nil {
 		return err
 	}
@@ -132,7 +153,8 @@ func (h *Handler) acceptRequest(r *http.Request, s *handlerState) error {
 		return err
 	}
 
-	h.cfg.Ledger.AddFailed(accounting.Lines, p.countInvalid(), accounting.Failure{Error: "a field of the item has the wrong type"})
+	h.cfg.Ledger.AddFailed(accounting.Lines, p.countInvalid(),
+		accounting.Failure{Error: "a field of the item has the wrong type"})
 	h.logs.Add(float64(len(p.Logs.valid)))
 	h.exceptions.Add(float64(len(p.Exceptions.valid)))
 	h.measurements.Add(float64(len(p.Measurements.valid)))
@@ -152,6 +174,7 @@ func (s *handlerState) readPayload(r *http.Request, reserved *memory.Reservation
 	if err != nil {
 		return nil, err
 	}
+
 	body, err := httpbody.Read(r, s.MaxBodyBytes, reserved)
 	if err != nil {
 		return nil, err
@@ -160,10 +183,13 @@ func (s *handlerState) readPayload(r *http.Request, reserved *memory.Reservation
 	if err := httpbody.DecodeJSON(body, &p, reserved); err != nil {
 		return nil, err
 	}
+
 	items := len(p.Logs.valid) + len(p.Exceptions.valid) + len(p.Measurements.valid) + len(p.Events.valid)
 	if items*len(p.Meta.buildLine().encodeLogfmt()) > maxRepeatedBytes {
-		return nil, httpbody.Errorf(http.StatusRequestEntityTooLarge, "the lines would have more than %d MiB; send smaller batches", maxRepeatedBytes>>20)
+		return nil, httpbody.Errorf(http.StatusRequestEntityTooLarge,
+			"the lines would have more than %d MiB; send smaller batches", maxRepeatedBytes>>20)
 	}
+
 	if s.RateLimit.PerApp {
 		err = s.limiter.admitRequest(string(p.Meta.App.Name + "\x00" + p.Meta.App.Environment))
 	}
@@ -182,7 +208,8 @@ func (h *Handler) forwardTraces(r *http.Request, s *handlerState, encoded []byte
 		partial.CountAsFailed(h.cfg.Ledger, accounting.Spans)
 	} else if err != nil {
 		spans := max(bytes.Count(encoded, []byte(`"spanId"`)), 1)
-		h.cfg.Ledger.AddFailed(accounting.Spans, spans, accounting.Failure{Error: "the traces are not valid OTLP", Content: err.Error()})
+		h.cfg.Ledger.AddFailed(accounting.Spans, spans,
+			accounting.Failure{Error: "the traces are not valid OTLP", Content: err.Error()})
 		return nil
 	}
 
@@ -190,9 +217,11 @@ func (h *Handler) forwardTraces(r *http.Request, s *handlerState, encoded []byte
 	if s.IncludeMetadata {
 		ctx = client.NewContext(ctx, client.Info{Metadata: client.NewMetadata(r.Header)})
 	}
-	if err = s.ConsumeTraces(ctx, traces); err == nil {
+	err = s.ConsumeTraces(ctx, traces)
+	if err == nil {
 		return nil
 	}
+
 	h.outputErrors.WithLabelValues("traces exporter").Inc()
 	if consumererror.IsPermanent(err) {
 		return nil
@@ -207,10 +236,13 @@ func (h *Handler) forwardLines(ctx context.Context, s *handlerState, p *payload)
 	}
 	ctx = context.WithoutCancel(ctx) // a page that closes does not wait for the response
 	s.SourceMaps.ResolveStacks(ctx, string(p.Meta.App.Release), stacks)
-	encode, sender := logLine.encodeLogfmt, p.Meta.buildLine()
+
+	sender := p.Meta.buildLine()
+	encode := logLine.encodeLogfmt
 	if s.JSON {
 		encode = logLine.encodeJSON
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
 	defer cancel()
 	return h.cfg.Source.Collect(ctx, func(b *logbatch.Batch) error {

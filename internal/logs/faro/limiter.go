@@ -38,16 +38,20 @@ func (l *limiter) admitRequest(key string) error {
 	if !l.Enabled {
 		return nil
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	hash := xxh3.HashString(key)
 	bucket, ok := l.buckets.Get(hash)
 	if !ok {
 		bucket = rate.NewLimiter(rate.Limit(l.PerSecond), l.Burst)
 		l.buckets.Put(hash, bucket, 0)
 	}
+
 	if !bucket.Allow() {
-		return httpbody.Errorf(http.StatusTooManyRequests, "more than %g requests per second; send fewer, or raise the rate in rate_limiting", l.PerSecond)
+		return httpbody.Errorf(http.StatusTooManyRequests,
+			"more than %g requests per second; send fewer, or raise the rate in rate_limiting", l.PerSecond)
 	}
 	return nil
 }

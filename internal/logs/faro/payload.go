@@ -143,8 +143,10 @@ func (e exception) buildLine() logLine {
 		}
 		stack = fmt.Appendf(stack, "\n  at %s (%s:%d:%d)", f.Function, f.Filename, f.Line, f.Column)
 	}
+
 	l := e.startLine("exception")
-	l.addPairs("", "type", e.Type, "value", e.Value, "stacktrace", lenientString(stack), "hash", lenientString(fmt.Sprint(xxh3.HashString(string(e.Value)))))
+	hash := lenientString(fmt.Sprint(xxh3.HashString(string(e.Value))))
+	l.addPairs("", "type", e.Type, "value", e.Value, "stacktrace", lenientString(stack), "hash", hash)
 	l.addMap("context_", e.Context)
 	e.addTrace(&l)
 	return l
@@ -152,13 +154,16 @@ func (e exception) buildLine() logLine {
 
 func (m measurement) buildLine() logLine {
 	maps.DeleteFunc(m.Values, func(_ string, v *float64) bool { return v == nil })
-	l, names := m.startLine("measurement"), slices.Sorted(maps.Keys(m.Values))
+	names := slices.Sorted(maps.Keys(m.Values))
+
+	l := m.startLine("measurement")
 	l.addPairs("", "type", m.Type)
 	for _, name := range names {
 		if name != "timestamp" && name != "kind" && name != "type" {
 			l = append(l, field{name, fmt.Sprintf("%f", *m.Values[name])})
 		}
 	}
+
 	m.addTrace(&l)
 	l.addMap("context_", m.Context)
 	for _, name := range names {
@@ -180,9 +185,13 @@ func (m *meta) buildLine() (l logLine) {
 	for _, i := range m.SDK.Integrations {
 		integrations = append(integrations, string(i.Name+":"+i.Version))
 	}
-	a, b := m.App, m.Browser
-	l.addPairs("sdk_", "name", m.SDK.Name, "version", m.SDK.Version, "integrations", lenientString(strings.Join(integrations, ",")))
-	l.addPairs("app_", "name", a.Name, "namespace", a.Namespace, "release", a.Release, "version", a.Version, "environment", a.Environment)
+
+	a := m.App
+	b := m.Browser
+	l.addPairs("sdk_", "name", m.SDK.Name, "version", m.SDK.Version,
+		"integrations", lenientString(strings.Join(integrations, ",")))
+	l.addPairs("app_", "name", a.Name, "namespace", a.Namespace, "release", a.Release,
+		"version", a.Version, "environment", a.Environment)
 	l.addPairs("user_", "email", m.User.Email, "id", m.User.ID, "username", m.User.Username)
 	l.addMap("user_attr_", m.User.Attributes)
 	l.addPairs("session_", "id", m.Session.ID)
@@ -190,7 +199,8 @@ func (m *meta) buildLine() (l logLine) {
 	l.addPairs("page_", "id", m.Page.ID, "url", m.Page.URL)
 	l.addMap("page_attr_", m.Page.Attributes)
 	l.addPairs("browser_", "name", b.Name, "version", b.Version, "os", b.OS, "mobile", cmp.Or(b.Mobile, "false"),
-		"userAgent", b.UserAgent, "language", b.Language, "viewportWidth", b.ViewportWidth, "viewportHeight", b.ViewportHeight)
+		"userAgent", b.UserAgent, "language", b.Language,
+		"viewportWidth", b.ViewportWidth, "viewportHeight", b.ViewportHeight)
 	l.addPairs("view_", "name", m.View.Name)
 	return l
 }

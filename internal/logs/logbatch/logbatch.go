@@ -85,6 +85,7 @@ type Batch struct {
 func (s *Source) Collect(ctx context.Context, fill func(*Batch) error) error {
 	b := &Batch{ctx: retrying.WithSender(ctx), source: s, route: s.route.Load(), table: s.tables.Take()}
 	defer s.tables.Give(b.table)
+
 	if err := fill(b); err != nil {
 		return err
 	}
@@ -92,6 +93,7 @@ func (s *Source) Collect(ctx context.Context, fill func(*Batch) error) error {
 	if b.err != nil {
 		return httpbody.Errorf(http.StatusServiceUnavailable, "forward lines: %w", b.err)
 	}
+
 	b.skipped.Unit = accounting.Lines
 	s.ledger.Add(b.skipped)
 	return nil
@@ -107,6 +109,7 @@ func (b *Batch) SelectStream(pairs ...string) {
 	for name, value := range b.route.Labels {
 		builder.Set(name, value)
 	}
+
 	b.stream = nil
 	if !relabel.ProcessBuilder(builder, b.route.Rules...) {
 		return
@@ -114,12 +117,14 @@ func (b *Batch) SelectStream(pairs ...string) {
 	if b.route.RulesSetTenant {
 		tenant = builder.Get(logs.LabelTenant)
 	}
+
 	builder.Range(func(l labels.Label) {
 		if strings.HasPrefix(l.Name, "__") {
 			builder.Del(l.Name)
 		}
 	})
 	lset := builder.Set(logs.LabelTenant, tenant).Labels()
+
 	// Each origin has its own streams, so that stage.multiline does not join lines of two partitions.
 	key := fmt.Appendf(nil, "%p %s", b.Origin, lset.Bytes(nil))
 	b.stream = b.table.Find(key, func() arrival.Found {
@@ -138,11 +143,20 @@ func (b *Batch) Add(line []byte, sent time.Time) {
 		b.skipped.Dropped++
 		return
 	}
-	e := logs.Entry{Stream: b.stream, Line: bytes.TrimSuffix(line, []byte("\n")), Time: sent.UnixNano(), Origin: b.Origin, At: b.Position}
+
+	e := logs.Entry{
+		Stream: b.stream,
+		Line:   bytes.TrimSuffix(line, []byte("\n")),
+		Time:   sent.UnixNano(),
+		Origin: b.Origin,
+		At:     b.Position,
+	}
 	if !b.route.IncomingTime || e.Time <= 0 || !time.Unix(0, e.Time).Equal(sent) {
 		e.Time = b.source.clock.Take(time.Now().UnixNano(), 1)
 	}
-	b.entries, b.bytes = append(b.entries, e), b.bytes+len(line)
+
+	b.entries = append(b.entries, e)
+	b.bytes += len(line)
 	if len(b.entries) >= maxLines || b.bytes >= maxBytes {
 		b.flush()
 	}
@@ -158,6 +172,8 @@ func (b *Batch) flush() {
 	if b.err == nil {
 		b.err = b.source.TryForward(b.ctx, b.entries)
 	}
+
 	clear(b.entries)
-	b.entries, b.bytes = b.entries[:0], 0
+	b.entries = b.entries[:0]
+	b.bytes = 0
 }

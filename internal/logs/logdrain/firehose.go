@@ -40,14 +40,19 @@ func NewFirehose(cfg Config) *Firehose {
 	newCounter := func(name, label, help string) *prometheus.CounterVec {
 		return factory.NewCounterVec(prometheus.CounterOpts{Name: prefix + name, Help: help}, []string{label})
 	}
+
 	return &Firehose{
-		cfg: cfg, accessKey: cell.New(""),
+		cfg:           cfg,
+		accessKey:     cell.New(""),
 		requestErrors: newCounter("request_errors", "reason", "Requests that could not be read or decoded."),
 		recordErrors:  newCounter("record_errors", "reason", "Records that could not be decoded."),
-		labelErrors:   newCounter("invalid_static_labels_errors", "reason", "Common attributes that could not become labels."),
-		records:       newCounter("records_received", "type", "Records that were decoded."),
+		labelErrors: newCounter("invalid_static_labels_errors", "reason",
+			"Common attributes that could not become labels."),
+		records: newCounter("records_received", "type", "Records that were decoded."),
 		batchSize: factory.NewHistogram(prometheus.HistogramOpts{
-			Name: prefix + "batch_size", Help: "Records per request.", Buckets: prometheus.ExponentialBuckets(1, 10, 5),
+			Name:    prefix + "batch_size",
+			Help:    "Records per request.",
+			Buckets: prometheus.ExponentialBuckets(1, 10, 5),
 		}),
 	}
 }
@@ -63,9 +68,12 @@ func (f *Firehose) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		err = f.cfg.forwardRequest(r, f.decodeRequest)
 	}
-	code, response := http.StatusOK, map[string]any{"requestId": r.Header.Get(requestIDHeader), "timestamp": time.Now().UnixMilli()}
+
+	code := http.StatusOK
+	response := map[string]any{"requestId": r.Header.Get(requestIDHeader), "timestamp": time.Now().UnixMilli()}
 	if err != nil {
-		code, response["errorMessage"] = httpbody.ChooseStatus(err), fmt.Sprintf("%.1000s", err)
+		code = httpbody.ChooseStatus(err)
+		response["errorMessage"] = fmt.Sprintf("%.1000s", err)
 	}
 	switch code {
 	case http.StatusBadRequest:
@@ -73,6 +81,7 @@ func (f *Firehose) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case http.StatusRequestEntityTooLarge: // Firehose would discard the batch without a backup in S3
 		code = http.StatusBadRequest
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
 	_ = json.NewEncoder(w).Encode(response)
@@ -90,17 +99,23 @@ func (f *Firehose) decodeRequest(b *logbatch.Batch, r *http.Request, body []byte
 		return errors.New(`the request has no field "records"`)
 	}
 	f.batchSize.Observe(float64(len(request.Records)))
+
 	common := append(f.parseAttributes(r.Header.Get("X-Amz-Firehose-Common-Attributes")),
-		"__aws_firehose_request_id", r.Header.Get(requestIDHeader), "__aws_firehose_source_arn", r.Header.Get("X-Amz-Firehose-Source-Arn"))
+		"__aws_firehose_request_id", r.Header.Get(requestIDHeader),
+		"__aws_firehose_source_arn", r.Header.Get("X-Amz-Firehose-Source-Arn"))
+
 	for i, record := range request.Records {
 		reason := "base64-decode"
 		data, err := base64.StdEncoding.DecodeString(record.Data)
 		if err == nil {
-			reason, err = "gzip-deflate", f.addRecord(b, data, common, time.UnixMilli(request.Timestamp))
+			reason = "gzip-deflate"
+			err = f.addRecord(b, data, common, time.UnixMilli(request.Timestamp))
 		}
+
 		if isMemoryError(err) {
 			return err
-		} else if err != nil {
+		}
+		if err != nil {
 			f.recordErrors.WithLabelValues(reason).Inc()
 			b.Reject(fmt.Errorf("decode record %d: %w", i+1, err))
 		}
@@ -129,24 +144,33 @@ const (
 func (f *Firehose) addRecord(b *logbatch.Batch, data []byte, common []string, sent time.Time) (err error) {
 	reserved := f.cfg.Memory.ReserveForRequest()
 	defer reserved.Release()
+
 	var s subscriptionRecord
 	if bytes.HasPrefix(data, []byte(gzipMagic)) {
-		if data, err = httpbody.Gunzip(bytes.NewReader(data), maxRecordBytes, &reserved); err != nil {
+		data, err = httpbody.Gunzip(bytes.NewReader(data), maxRecordBytes, &reserved)
+		if err != nil {
 			return err
 		}
-		if err = httpbody.DecodeJSON(data, &s, &reserved); isMemoryError(err) {
+		err = httpbody.DecodeJSON(data, &s, &reserved)
+		if isMemoryError(err) {
 			return err
 		}
 	}
+
 	if err != nil || s.LogEvents == nil {
 		f.records.WithLabelValues("direct-put").Inc()
 		b.SelectStream(common...)
 		b.Add(data, sent)
 		return nil
 	}
+
 	f.records.WithLabelValues("cloudwatch-logs").Inc()
-	b.SelectStream(append(common, "__aws_owner", s.Owner, "__aws_cw_log_group", s.LogGroup, "__aws_cw_log_stream", s.LogStream,
-		"__aws_cw_matched_filters", strings.Join(s.SubscriptionFilters, ","), "__aws_cw_msg_type", s.MessageType)...)
+	b.SelectStream(append(common,
+		"__aws_owner", s.Owner,
+		"__aws_cw_log_group", s.LogGroup,
+		"__aws_cw_log_stream", s.LogStream,
+		"__aws_cw_matched_filters", strings.Join(s.SubscriptionFilters, ","),
+		"__aws_cw_msg_type", s.MessageType)...)
 	for _, e := range s.LogEvents {
 		b.Add([]byte(e.Message), time.UnixMilli(e.Timestamp))
 	}
@@ -155,16 +179,23 @@ func (f *Firehose) addRecord(b *logbatch.Batch, data []byte, common []string, se
 
 // parseAttributes returns the attributes with the prefix lbl_ as pairs of label name and value.
 func (f *Firehose) parseAttributes(header string) (pairs []string) {
+	if header == "" {
+		return nil
+	}
+
 	var parsed struct{ CommonAttributes map[string]string }
-	if header != "" && (json.Unmarshal([]byte(header), &parsed) != nil || len(parsed.CommonAttributes) > maxLabels) {
+	err := json.Unmarshal([]byte(header), &parsed)
+	if err != nil || len(parsed.CommonAttributes) > maxLabels {
 		f.labelErrors.WithLabelValues("invalid_json_format").Inc()
 		return nil
 	}
+
 	for _, attribute := range slices.Sorted(maps.Keys(parsed.CommonAttributes)) {
 		name, ok := strings.CutPrefix(attribute, "lbl_")
 		if !ok {
 			continue
 		}
+
 		if !model.LegacyValidation.IsValidLabelName(name) {
 			name = convertToSnakeCase(name)
 		}
@@ -182,10 +213,12 @@ func convertToSnakeCase(name string) string {
 	var out []rune
 	var last rune
 	for _, r := range strutil.SanitizeLabelName(name) {
-		if unicode.IsUpper(r) && (unicode.IsLower(last) || unicode.IsDigit(last)) {
+		continuesWord := unicode.IsLower(last) || unicode.IsDigit(last)
+		if unicode.IsUpper(r) && continuesWord {
 			out = append(out, '_')
 		}
-		out, last = append(out, unicode.ToLower(r)), r
+		out = append(out, unicode.ToLower(r))
+		last = r
 	}
 	return string(out)
 }

@@ -26,7 +26,8 @@ type Heroku struct {
 // NewHeroku returns a handler, and registers its metrics.
 func NewHeroku(cfg Config) *Heroku {
 	return &Heroku{cfg, promauto.With(cfg.Registry).NewCounter(prometheus.CounterOpts{
-		Name: "loki_source_heroku_drain_parsing_errors_total", Help: "Requests and messages that could not be parsed.",
+		Name: "loki_source_heroku_drain_parsing_errors_total",
+		Help: "Requests and messages that could not be parsed.",
 	})}
 }
 
@@ -45,23 +46,29 @@ func (h *Heroku) decodeRequest(b *logbatch.Batch, r *http.Request, body []byte, 
 	if len(query) > maxLabels || len(r.URL.RawQuery) > maxQueryBytes {
 		return fmt.Errorf("the query has more than %d parameters or %d bytes", maxLabels, maxQueryBytes)
 	}
+
 	var parameters []string
 	for name, values := range query {
 		parameters = append(parameters, "__heroku_drain_param_"+name, strings.Join(values, ","))
 	}
+
 	var lastErr error
 	isAnyValid := false
 	for body = skipNewlines(body); len(body) > 0; body = skipNewlines(body) {
 		frame, rest, err := cutFrame(body)
-		if body = rest; err == nil {
+		body = rest
+		if err == nil {
 			err = addMessage(b, frame, parameters)
 		}
-		if isAnyValid = isAnyValid || err == nil; err != nil {
+
+		isAnyValid = isAnyValid || err == nil
+		if err != nil {
 			h.parseErrors.Inc()
 			b.Reject(err)
 			lastErr = err
 		}
 	}
+
 	if isAnyValid { // a retry would duplicate the valid messages
 		return nil
 	}
@@ -91,10 +98,13 @@ func addMessage(b *logbatch.Batch, frame []byte, parameters []string) error {
 	if len(fields) < 7 || !bytes.HasPrefix(frame, []byte("<")) {
 		return errHeader
 	}
+
 	sent, _ := time.Parse(time.RFC3339Nano, string(fields[1])) // the arrival time replaces an invalid timestamp
 	b.SelectStream(append(parameters,
-		"__heroku_drain_host", string(fields[2]), "__heroku_drain_app", string(fields[3]),
-		"__heroku_drain_proc", string(fields[4]), "__heroku_drain_log_id", string(bytes.TrimSpace(fields[5])))...)
+		"__heroku_drain_host", string(fields[2]),
+		"__heroku_drain_app", string(fields[3]),
+		"__heroku_drain_proc", string(fields[4]),
+		"__heroku_drain_log_id", string(bytes.TrimSpace(fields[5])))...)
 	b.Add(fields[6], sent)
 	return nil
 }

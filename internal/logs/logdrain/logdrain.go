@@ -38,12 +38,14 @@ func (c Config) forwardRequest(r *http.Request, decode decoder) error {
 	if len(tenant) > maxTenantBytes {
 		return fmt.Errorf("X-Scope-OrgID has %d bytes; the limit is %d", len(tenant), maxTenantBytes)
 	}
+
 	reserved := c.Memory.ReserveForRequest()
 	defer reserved.Release()
 	body, err := httpbody.Read(r, maxBodyBytes, &reserved)
 	if err != nil {
 		return err
 	}
+
 	return c.Source.Collect(r.Context(), func(b *logbatch.Batch) error {
 		b.Tenant = tenant
 		return decode(b, r, body, &reserved)

@@ -35,6 +35,7 @@ func (l loader) loadMap(ctx context.Context, script, release string) (content []
 			if name == "" || isHTTP(name) != isRemote {
 				continue
 			}
+
 			if isRemote {
 				content, err = l.download(ctx, name, []string{"*"})
 			} else {
@@ -45,6 +46,7 @@ func (l loader) loadMap(ctx context.Context, script, release string) (content []
 			}
 		}
 	}
+
 	if u, invalid := url.Parse(script); invalid == nil && checkOrigin(u, l.Origins) == nil {
 		return l.followScript(ctx, u)
 	}
@@ -72,16 +74,21 @@ func (l loader) readLimited(in io.Reader) ([]byte, error) {
 // followScript returns the map that the last comment of a script contains or names.
 func (l loader) followScript(ctx context.Context, script *url.URL) (content []byte, base string, err error) {
 	code, err := l.download(ctx, script.String(), l.Origins)
-	start := max(bytes.LastIndex(code, []byte("//# sourceMappingURL=")), bytes.LastIndex(code, []byte("//@ sourceMappingURL=")))
+	start := max(
+		bytes.LastIndex(code, []byte("//# sourceMappingURL=")),
+		bytes.LastIndex(code, []byte("//@ sourceMappingURL=")))
 	if err != nil || start < 0 {
 		return nil, "", err
 	}
+
 	comment, _, _ := strings.Cut(string(code[start:]), "\n")
 	_, reference, _ := strings.Cut(comment, "=")
-	if reference = strings.TrimSpace(reference); strings.HasPrefix(reference, "data:") {
+	reference = strings.TrimSpace(reference)
+	if strings.HasPrefix(reference, "data:") {
 		content, err = decodeDataURL(reference)
 		return content, script.String(), err
 	}
+
 	u, err := script.Parse(reference)
 	if err != nil {
 		return nil, "", errors.New("the script has an invalid sourceMappingURL")
@@ -100,7 +107,8 @@ func decodeDataURL(address string) ([]byte, error) {
 }
 
 func checkOrigin(u *url.URL, origins []string) error {
-	if !isHTTP(u.String()) || !slices.ContainsFunc(origins, func(pattern string) bool { return matchOrigin(pattern, u) }) {
+	matches := func(pattern string) bool { return matchOrigin(pattern, u) }
+	if !isHTTP(u.String()) || !slices.ContainsFunc(origins, matches) {
 		return fmt.Errorf("%s://%.100s is not in download_from_origins", u.Scheme, u.Host)
 	}
 	return checkHost(u.Hostname()) // a proxy would bypass the check of the dialer
@@ -120,12 +128,14 @@ func newTransport(origins []string) *http.Transport {
 		host, _, _ := net.SplitHostPort(address)
 		return checkHost(host)
 	}}
-	return &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true, Proxy: func(r *http.Request) (*url.URL, error) {
+
+	proxy := func(r *http.Request) (*url.URL, error) {
 		if err := checkOrigin(r.URL, origins); err != nil {
 			return nil, err
 		}
 		return http.ProxyFromEnvironment(r)
-	}}
+	}
+	return &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true, Proxy: proxy}
 }
 
 func (l loader) download(ctx context.Context, address string, origins []string) ([]byte, error) {
@@ -133,12 +143,15 @@ func (l loader) download(ctx context.Context, address string, origins []string) 
 	if err != nil {
 		return nil, err
 	}
-	response, err := (&http.Client{Transport: newTransport(origins), Timeout: l.Timeout}).Do(request)
+
+	client := &http.Client{Transport: newTransport(origins), Timeout: l.Timeout}
+	response, err := client.Do(request)
 	if err != nil {
 		l.Metrics.downloads.WithLabelValues("?").Inc()
 		return nil, err
 	}
 	defer response.Body.Close()
+
 	l.Metrics.downloads.WithLabelValues(strconv.Itoa(response.StatusCode)).Inc()
 	if response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("download %s: HTTP %d", trimQuery(request.URL.Redacted()), response.StatusCode)

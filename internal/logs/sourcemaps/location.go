@@ -28,6 +28,7 @@ func (l Location) expandPath(release string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	var out strings.Builder
 	err = t.Execute(&out, struct{ Release string }{release})
 	return out.String(), err
@@ -37,13 +38,17 @@ func (l Location) expandPath(release string) (string, error) {
 func (l Location) locateMap(script, release string) string {
 	rest, ok := strings.CutPrefix(trimQuery(script), l.Prefix)
 	rest, err := url.PathUnescape(rest)
-	if rest = path.Clean("/" + rest); !ok || err != nil || rest == "/" {
+	rest = path.Clean("/" + rest)
+	if !ok || err != nil || rest == "/" {
 		return ""
 	}
+
 	release = strings.TrimLeft(strings.NewReplacer("/", "", `\`, "").Replace(release), ".")
 	if isHTTP(l.Path) {
-		release, rest = url.PathEscape(release), (&url.URL{Path: rest}).EscapedPath()
+		release = url.PathEscape(release)
+		rest = (&url.URL{Path: rest}).EscapedPath()
 	}
+
 	root, err := l.expandPath(release)
 	if err != nil {
 		return ""
@@ -62,8 +67,10 @@ func isHTTP(address string) bool {
 func matchOrigin(pattern string, u *url.URL) bool {
 	scheme, rest, hasScheme := strings.Cut(pattern, "://")
 	if !hasScheme {
-		scheme, rest = "*", pattern
+		scheme = "*"
+		rest = pattern
 	}
+
 	host, prefix, _ := strings.Cut(rest, "/")
 	return matchWildcards(scheme, u.Scheme) && matchWildcards(strings.ToLower(host), strings.ToLower(u.Host)) &&
 		matchWildcards("/"+prefix+"*", path.Clean("/"+u.Path))
@@ -77,5 +84,6 @@ func matchWildcards(pattern, text string) bool {
 // isMetadataAddress reports whether a cloud may serve the credentials of this machine at ip.
 func isMetadataAddress(ip netip.Addr) bool {
 	ip = ip.Unmap().WithZone("")
-	return ip.IsLinkLocalUnicast() || slices.Contains([]string{"100.100.100.200", "168.63.129.16", "fd00:ec2::254", "fd20:ce::254"}, ip.String())
+	known := []string{"100.100.100.200", "168.63.129.16", "fd00:ec2::254", "fd20:ce::254"}
+	return ip.IsLinkLocalUnicast() || slices.Contains(known, ip.String())
 }

@@ -19,9 +19,18 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	const prefix = "faro_receiver_sourcemap_"
 	f := promauto.With(reg)
 	return &Metrics{
-		cached:    f.NewGauge(prometheus.GaugeOpts{Name: prefix + "cache_size", Help: "Scripts in the cache of source maps."}),
-		downloads: f.NewCounterVec(prometheus.CounterOpts{Name: prefix + "downloads_total", Help: "Downloads of scripts and source maps."}, []string{"http_status"}),
-		reads:     f.NewCounterVec(prometheus.CounterOpts{Name: prefix + "file_reads_total", Help: "Reads of source maps on disk."}, []string{"status"}),
+		cached: f.NewGauge(prometheus.GaugeOpts{
+			Name: prefix + "cache_size",
+			Help: "Scripts in the cache of source maps.",
+		}),
+		downloads: f.NewCounterVec(prometheus.CounterOpts{
+			Name: prefix + "downloads_total",
+			Help: "Downloads of scripts and source maps.",
+		}, []string{"http_status"}),
+		reads: f.NewCounterVec(prometheus.CounterOpts{
+			Name: prefix + "file_reads_total",
+			Help: "Reads of source maps on disk.",
+		}, []string{"status"}),
 	}
 }
 

@@ -74,9 +74,12 @@ type cacheEntry struct {
 	ttl      time.Duration
 }
 
+func (e *cacheEntry) isExpired() bool { return e.ttl > 0 && time.Since(e.since) > e.ttl }
+
 // NewStore returns an empty Store.
 func NewStore(cfg Config) *Store {
-	return &Store{cfg: cfg, maps: cache.New[string, *cacheEntry](maxCacheMaps, int(min(maxCacheBytes, cfg.Memory.Limit()/4)))}
+	cacheBytes := int(min(maxCacheBytes, cfg.Memory.Limit()/4))
+	return &Store{cfg: cfg, maps: cache.New[string, *cacheEntry](maxCacheMaps, cacheBytes)}
 }
 
 // ResolveStacks replaces frames in minified scripts with their positions in the sources. A frame
@@ -84,7 +87,9 @@ func NewStore(cfg Config) *Store {
 func (s *Store) ResolveStacks(ctx context.Context, release string, stacks [][]Frame) {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
-	found, frames := map[string]*sourcemap.Consumer{}, 0
+
+	found := map[string]*sourcemap.Consumer{}
+	frames := 0
 	for _, stack := range stacks {
 		for i, f := range stack {
 			consumer, ok := found[f.Filename]
@@ -92,6 +97,7 @@ func (s *Store) ResolveStacks(ctx context.Context, release string, stacks [][]Fr
 				consumer = s.findMap(ctx, f.Filename, release)
 				found[f.Filename] = consumer
 			}
+
 			frames++
 			if consumer != nil && frames <= maxFrames {
 				stack[i] = resolveFrame(consumer, f)
@@ -102,7 +108,8 @@ func (s *Store) ResolveStacks(ctx context.Context, release string, stacks [][]Fr
 
 func resolveFrame(consumer *sourcemap.Consumer, f Frame) Frame {
 	_ = supervise.Catch(func() error { // the library does not check the indexes in a map
-		if file, name, line, column, ok := consumer.Source(f.Line, f.Column); ok && len(file)+len(name) <= maxNameBytes {
+		file, name, line, column, ok := consumer.Source(f.Line, f.Column)
+		if ok && len(file)+len(name) <= maxNameBytes {
 			f = Frame{Function: cmp.Or(name, "?"), Filename: file, Line: line, Column: column}
 		}
 		return nil
@@ -117,6 +124,7 @@ func (s *Store) findMap(ctx context.Context, script, release string) *sourcemap.
 		if consumer, ok := s.findCached(key); ok {
 			return consumer, nil
 		}
+
 		e, size := s.loadEntry(ctx, script, release)
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -130,10 +138,12 @@ func (s *Store) findMap(ctx context.Context, script, release string) *sourcemap.
 func (s *Store) findCached(key string) (*sourcemap.Consumer, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	e, ok := s.maps.Get(key)
-	if !ok || (e.ttl > 0 && time.Since(e.since) > e.ttl) {
+	if !ok || e.isExpired() {
 		return nil, false
 	}
+
 	if e.consumer != nil {
 		e.since = time.Now()
 	}
@@ -144,17 +154,22 @@ func (s *Store) findCached(key string) (*sourcemap.Consumer, bool) {
 func (s *Store) loadEntry(ctx context.Context, script, release string) (e *cacheEntry, size int) {
 	reserved := s.cfg.Memory.ReserveForScrape() // a failure does not reject the request
 	defer reserved.Release()
+
 	e = &cacheEntry{since: time.Now(), ttl: s.cfg.TTL}
 	content, base, err := loader{&s.cfg, &reserved}.loadMap(ctx, script, release)
 	if err == nil && content != nil {
 		e.consumer, size, err = parseMap(content, base, &reserved)
 	}
+
 	if err != nil {
 		s.cfg.Ledger.Add(accounting.Entry{
-			Step: "source maps", Unit: accounting.Items, Counts: accounting.Counts{Errors: 1},
+			Step:    "source maps",
+			Unit:    accounting.Items,
+			Counts:  accounting.Counts{Errors: 1},
 			Failure: accounting.Failure{Error: err.Error(), Example: trimQuery(script)},
 		})
 	}
+
 	if _, isNetwork := errors.AsType[net.Error](err); isNetwork || memory.IsExhausted(err) {
 		e.ttl = transientTTL
 	} else if e.consumer == nil {
@@ -164,8 +179,11 @@ func (s *Store) loadEntry(ctx context.Context, script, release string) (e *cache
 }
 
 // parseMap returns a map whose sources are resolved against the URL base, and its size in memory.
-func parseMap(content []byte, base string, reserved *memory.Reservation) (consumer *sourcemap.Consumer, size int, err error) {
-	if size, err = estimateMap(content, len(base)); err == nil {
+func parseMap(
+	content []byte, base string, reserved *memory.Reservation,
+) (consumer *sourcemap.Consumer, size int, err error) {
+	size, err = estimateMap(content, len(base))
+	if err == nil {
 		err = reserved.Grow(size)
 	}
 	if err == nil {
@@ -190,12 +208,14 @@ func estimateMap(content []byte, baseBytes int) (int, error) {
 		sources
 		Sections []struct{ Map sources }
 	}
+
 	size := len(content) + mappingBytes*(bytes.Count(content, []byte(","))+bytes.Count(content, []byte(";")))
 	if size <= maxCacheBytes/2 {
 		if err := json.Unmarshal(content, &m); err != nil {
 			return 0, err
 		}
 	}
+
 	for _, s := range append(m.Sections, struct{ Map sources }{m.sources}) {
 		size += len(s.Map.Sources) * (len(s.Map.SourceRoot) + baseBytes)
 	}

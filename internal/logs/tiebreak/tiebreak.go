@@ -29,7 +29,8 @@ func (h *History) Empty() bool { return h.used == 0 }
 // Record adds ns without checking for duplicates.
 func (h *History) Record(ns int64) {
 	h.spans[h.next] = span{ns, ns}
-	h.current, h.next = h.next, (h.next+1)%size
+	h.current = h.next
+	h.next = (h.next + 1) % size
 	h.used = min(h.used+1, size)
 	h.highest = max(h.highest, ns)
 }
@@ -47,6 +48,7 @@ func (h *History) Assign(ns int64) int64 {
 			i++
 		}
 	}
+
 	if free == ns {
 		h.Record(ns)
 		return ns

@@ -17,6 +17,7 @@ const MaxSkew = 10 * time.Minute
 func Complete(date time.Time, loc *time.Location, now time.Time) time.Time {
 	_, month, day := date.Date()
 	hour, minute, second := date.Clock()
+
 	limit := now.Add(tolerance)
 	for year := limit.In(loc).Year(); ; year-- {
 		if month == time.February && day == 29 && !isLeap(year) {
@@ -28,4 +29,7 @@ func Complete(date time.Time, loc *time.Location, now time.Time) time.Time {
 	}
 }
 
-func isLeap(year int) bool { return year%4 == 0 && (year%100 != 0 || year%400 == 0) }
+func isLeap(year int) bool {
+	skipsLeapDay := year%100 == 0 && year%400 != 0
+	return year%4 == 0 && !skipsLeapDay
+}

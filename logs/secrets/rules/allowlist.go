@@ -18,8 +18,13 @@ type allowlist struct {
 
 func newAllowlist(b allowBlock) *allowlist {
 	condition := strings.ToUpper(b.Condition)
-	a := &allowlist{requireAll: condition == "AND" || condition == "&&", target: b.RegexTarget, hasRegexes: len(b.Regexes) > 0}
+	a := &allowlist{
+		requireAll: condition == "AND" || condition == "&&",
+		target:     b.RegexTarget,
+		hasRegexes: len(b.Regexes) > 0,
+	}
 	a.never = a.requireAll && len(b.Commits)+len(b.Paths) > 0
+
 	a.regexes = sync.OnceValue(func() (out []*regexp.Regexp) {
 		for _, expr := range b.Regexes {
 			out = append(out, regexp.MustCompile(expr))
@@ -27,7 +32,9 @@ func newAllowlist(b allowBlock) *allowlist {
 		return out
 	})
 	if len(b.StopWords) > 0 {
-		a.stopWords = sync.OnceValue(func() *wordMatcher { return newWordMatcher(b.StopWords, make([]int, len(b.StopWords))) })
+		a.stopWords = sync.OnceValue(func() *wordMatcher {
+			return newWordMatcher(b.StopWords, make([]int, len(b.StopWords)))
+		})
 	}
 	return a
 }
@@ -43,13 +50,21 @@ func anyAllows(list []*allowlist, m *match) bool {
 }
 
 func (a *allowlist) allowsMatch(m *match) bool {
-	switch {
-	case a.never:
+	if a.never {
 		return false
-	case a.requireAll:
-		return (!a.hasRegexes || a.matchesRegex(m)) && (a.stopWords == nil || a.hasStopWord(m))
 	}
-	return (a.stopWords != nil && a.hasStopWord(m)) || (a.hasRegexes && a.matchesRegex(m))
+
+	if a.requireAll {
+		if a.hasRegexes && !a.matchesRegex(m) {
+			return false
+		}
+		return a.stopWords == nil || a.hasStopWord(m)
+	}
+
+	if a.stopWords != nil && a.hasStopWord(m) {
+		return true
+	}
+	return a.hasRegexes && a.matchesRegex(m)
 }
 
 func (a *allowlist) hasStopWord(m *match) bool {
@@ -66,6 +81,7 @@ func (a *allowlist) matchesRegex(m *match) bool {
 	case "line":
 		text = m.enclosingLines()
 	}
+
 	for _, re := range a.regexes() {
 		if re.Match(text) {
 			return true

@@ -86,6 +86,7 @@ func readConfig(name string, depth int) (*configFile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
+
 	var base *configFile
 	switch {
 	case f.Extend.UseDefault && f.Extend.Path != "":
@@ -102,6 +103,7 @@ func readConfig(name string, depth int) (*configFile, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	f.mergeBase(base)
 	return f, nil
 }
@@ -112,6 +114,7 @@ func parse(text string) (*configFile, error) {
 	if _, err := toml.Decode(text, f); err != nil {
 		return nil, err
 	}
+
 	if f.AllowList != nil {
 		f.Allowlists = append(f.Allowlists, *f.AllowList)
 	}
@@ -130,17 +133,22 @@ func (f *configFile) mergeBase(base *configFile) {
 		if slices.Contains(f.Extend.DisabledRules, r.ID) {
 			continue
 		}
+
 		i := slices.IndexFunc(f.Rules, func(own ruleBlock) bool { return own.ID == r.ID })
 		if i < 0 {
 			f.Rules = append(f.Rules, r)
 			continue
 		}
+
 		own := &f.Rules[i]
-		own.Regex, own.Path = orDefault(own.Regex, r.Regex), orDefault(own.Path, r.Path)
-		own.Entropy, own.SecretGroup = orDefault(own.Entropy, r.Entropy), orDefault(own.SecretGroup, r.SecretGroup)
+		own.Regex = orDefault(own.Regex, r.Regex)
+		own.Path = orDefault(own.Path, r.Path)
+		own.Entropy = orDefault(own.Entropy, r.Entropy)
+		own.SecretGroup = orDefault(own.SecretGroup, r.SecretGroup)
 		own.Keywords = slices.Concat(r.Keywords, own.Keywords)
 		own.Allowlists = slices.Concat(r.Allowlists, own.Allowlists)
 	}
+
 	f.Allowlists = slices.Concat(f.Allowlists, base.Allowlists)
 }
 
@@ -157,7 +165,9 @@ func (f *configFile) validate() error {
 	if len(f.Rules) == 0 {
 		return errors.New("there are no rules; add some, or [extend] with useDefault = true")
 	}
-	known, letters := map[string]bool{}, 0
+
+	known := map[string]bool{}
+	letters := 0
 	for _, r := range f.Rules {
 		known[r.ID] = true
 		for _, word := range r.Keywords {
@@ -170,6 +180,7 @@ func (f *configFile) validate() error {
 			return fmt.Errorf("rule %q: %w", r.ID, err)
 		}
 	}
+
 	for _, a := range f.Allowlists {
 		if err := a.validate(); err != nil {
 			return fmt.Errorf("allowlists: %w", err)
@@ -190,6 +201,7 @@ func (r *ruleBlock) validate() error {
 	if r.Regex == "" && r.Path == "" {
 		return errors.New("regex is empty")
 	}
+
 	tree, err := syntax.Parse(r.Regex, syntax.Perl)
 	if err != nil {
 		return err
@@ -197,6 +209,7 @@ func (r *ruleBlock) validate() error {
 	if r.SecretGroup < 0 || r.SecretGroup > tree.MaxCap() {
 		return fmt.Errorf("secretGroup is %d, but regex has %d groups", r.SecretGroup, tree.MaxCap())
 	}
+
 	for _, a := range r.Allowlists {
 		if err := a.validate(); err != nil {
 			return fmt.Errorf("allowlists: %w", err)
@@ -221,6 +234,7 @@ func (a *allowBlock) validate() error {
 	if !slices.Contains([]string{"", "secret", "match", "line"}, a.RegexTarget) {
 		return fmt.Errorf("regexTarget %q is unknown: use secret, match or line", a.RegexTarget)
 	}
+
 	for _, expr := range a.Regexes {
 		if _, err := syntax.Parse(expr, syntax.Perl); err != nil {
 			return err

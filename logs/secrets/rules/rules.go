@@ -54,6 +54,7 @@ func newSet(f *configFile) (*Set, error) {
 		if b.Path != "" || b.SkipReport {
 			continue
 		}
+
 		r := &rule{id: b.ID, group: b.SecretGroup, entropy: b.Entropy, expr: compileLazily(b.Regex)}
 		for _, a := range b.Allowlists {
 			r.allow = append(r.allow, newAllowlist(a))
@@ -63,6 +64,7 @@ func newSet(f *configFile) (*Set, error) {
 				r.allow = append(r.allow, newAllowlist(a))
 			}
 		}
+
 		n := len(s.rules)
 		if n%64 == 0 {
 			s.always = append(s.always, 0)
@@ -71,10 +73,12 @@ func newSet(f *configFile) (*Set, error) {
 			s.always[n/64] |= 1 << (n % 64)
 		}
 		for _, word := range b.Keywords {
-			list, ids = append(list, word), append(ids, n)
+			list = append(list, word)
+			ids = append(ids, n)
 		}
 		s.rules = append(s.rules, r)
 	}
+
 	for _, a := range f.Allowlists {
 		if len(a.TargetRules) == 0 {
 			s.allow = append(s.allow, newAllowlist(a))
@@ -107,6 +111,7 @@ func (s *Set) Find(dst []Finding, text []byte, isExpired func() bool) ([]Finding
 	first := len(dst)
 	found := slices.Clone(s.always)
 	s.keywords.findMatches(text, found)
+
 	for i, set := range found {
 		for ; set != 0; set &= set - 1 {
 			r := s.rules[i*64+bits.TrailingZeros64(set)]
@@ -126,6 +131,7 @@ func (s *Set) applyRule(r *rule, dst []Finding, text []byte, isExpired func() bo
 		if isExpired() {
 			return dst, false
 		}
+
 		for _, at := range expr.re.FindAllSubmatchIndex(text[span.From:span.To], -1) {
 			m := match{text: text}
 			m.from, m.to = trimNewlines(text, span.From+at[0], span.From+at[1])
@@ -184,7 +190,12 @@ func (m *match) enclosingLines() []byte {
 // isSecret reports whether a match is a secret.
 func (r *rule) isSecret(m *match) bool {
 	secret := m.secret()
-	return len(secret) > 0 && (r.entropy == 0 || shannonEntropy(secret) > r.entropy) && !anyAllows(r.allow, m)
+	if len(secret) == 0 {
+		return false
+	}
+
+	hasEntropy := r.entropy == 0 || shannonEntropy(secret) > r.entropy
+	return hasEntropy && !anyAllows(r.allow, m)
 }
 
 // shannonEntropy returns the entropy of text in bits per byte.
@@ -193,6 +204,7 @@ func shannonEntropy(text []byte) (sum float64) {
 	for _, c := range text {
 		counts[c]++
 	}
+
 	for _, n := range counts {
 		if n > 0 {
 			share := float64(n) / float64(len(text))
@@ -206,12 +218,14 @@ func shannonEntropy(text []byte) (sum float64) {
 // secret found by a specific rule.
 func dropGenericDuplicates(list []Finding, first int, text []byte) []Finding {
 	generic := func(f Finding) bool { return strings.Contains(strings.ToLower(f.Rule), "generic") }
+
 	out := list[:first]
 	all := slices.Clone(list[first:])
 	for _, f := range all {
-		if generic(f) && slices.ContainsFunc(all, func(g Finding) bool {
+		covers := func(g Finding) bool {
 			return !generic(g) && bytes.Contains(text[g.From:g.To], text[f.From:f.To])
-		}) {
+		}
+		if generic(f) && slices.ContainsFunc(all, covers) {
 			continue
 		}
 		out = append(out, f)

@@ -36,10 +36,12 @@ func newWordMatcher(list []string, ids []int) *wordMatcher {
 	for c := 'A'; c <= 'Z'; c++ {
 		w.class[c] = w.class[c-'A'+'a']
 	}
+
 	size := 1
 	if len(ids) > 0 {
 		size += slices.Max(ids) / 64
 	}
+
 	nodes := []trieNode{w.newNode(size)}
 	for i, word := range list {
 		at := 0
@@ -53,6 +55,7 @@ func newWordMatcher(list []string, ids []int) *wordMatcher {
 		}
 		nodes[at].ids[ids[i]/64] |= 1 << (ids[i] % 64)
 	}
+
 	w.buildTable(nodes, w.linkFailures(nodes))
 	return w
 }
@@ -71,6 +74,7 @@ func (w *wordMatcher) linkFailures(nodes []trieNode) []int {
 		for bit := range nodes[at].ids {
 			nodes[at].ids[bit] |= nodes[failure].ids[bit]
 		}
+
 		for class, to := range nodes[at].next {
 			switch {
 			case to == 0 && at != 0:
@@ -101,6 +105,7 @@ func (w *wordMatcher) buildTable(nodes []trieNode, order []int) {
 		}
 		return -1
 	})
+
 	numbers := make([]uint16, len(nodes))
 	for i, n := range order {
 		numbers[n] = uint16(i)
@@ -108,6 +113,7 @@ func (w *wordMatcher) buildTable(nodes []trieNode, order []int) {
 			w.firstAccepting = uint16(i + 1)
 		}
 	}
+
 	for _, n := range order {
 		for _, to := range nodes[n].next {
 			w.next = append(w.next, numbers[to])

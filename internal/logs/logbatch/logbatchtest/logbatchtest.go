@@ -29,8 +29,11 @@ type Sink struct {
 // NewSource returns a Source whose route leads to a new Sink. Its rules turn each label __NAME into NAME.
 func NewSource(flow *live.Flow) (*logbatch.Source, *Sink) {
 	rule := relabel.DefaultRelabelConfig
-	rule.Action, rule.Regex = relabel.LabelMap, relabel.MustNewRegexp("__(.*[^_])")
-	source, sink := logbatch.NewSource(logsource.Config{Flow: flow}), &Sink{}
+	rule.Action = relabel.LabelMap
+	rule.Regex = relabel.MustNewRegexp("__(.*[^_])")
+
+	sink := &Sink{}
+	source := logbatch.NewSource(logsource.Config{Flow: flow})
 	source.SetRoute(logbatch.Route{Next: sink, Rules: []*relabel.Config{&rule}, IncomingTime: true})
 	return source, sink
 }
@@ -40,6 +43,7 @@ func (s *Sink) Append(_ context.Context, entries []logs.Entry) error {
 	if s.Fails.Load() {
 		return errors.New("the disk is full")
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range entries {
