@@ -213,10 +213,12 @@ func (s *luhnStage) cardNumberLen(run []byte) (length int) {
 		double += d / 5
 		odd, even = even+d, odd+double
 		digits++
+		if digits > max(maxCardDigits, s.minLength) {
+			break
+		}
 
 		last := i+1 == len(run) || run[i+1]-'0' >= 10
-		hasCardLength := digits >= s.minLength && digits <= max(maxCardDigits, s.minLength)
-		if last && hasCardLength && odd%10 == 0 {
+		if last && digits >= s.minLength && odd%10 == 0 {
 			length = i + 1
 		}
 	}
