@@ -58,48 +58,38 @@ func (s scenario) limitsAgainst(collector string) limits {
 // target, twice if the interval is short. The measurement covers three intervals of 5 s, two of 15
 // s or one of a minute.
 func metricScenarios() []scenario {
-	app := scenario{
-		targets: 200, series: 1000, interval: 5 * time.Second, peer: "vmagent",
-		warmup: 12 * time.Second, measure: 15 * time.Second,
-	}
-	newScenario := func(name, description string, change func(*scenario)) scenario {
-		s := app
-		s.name, s.description = name, description
-		change(&s)
-		return s
-	}
 	return []scenario{
-		newScenario("rw1", "remote write 1.0, no compression of scrapes", func(s *scenario) {
+		newScrapeScenario("rw1", "remote write 1.0, no compression of scrapes", func(s *scenario) {
 			s.limits = limits{cpu: 0.2, memory: 0.8}
 		}),
-		newScenario("gzip", "the same, targets respond with gzip", func(s *scenario) {
+		newScrapeScenario("gzip", "the same, targets respond with gzip", func(s *scenario) {
 			s.gzip, s.limits = true, limits{cpu: 0.3}
 		}),
-		newScenario("rw2", "the same by remote write 2.0, which vmagent does not support", func(s *scenario) {
+		newScrapeScenario("rw2", "the same by remote write 2.0, which vmagent does not support", func(s *scenario) {
 			s.v2 = true
 			s.peer = "prometheus"
 			s.limits = limits{cpu: 0.1, wire: 1}
 		}),
-		newScenario("https", "HTTPS, a bearer token and gzip, to targets and receiver", func(s *scenario) {
+		newScrapeScenario("https", "HTTPS, a bearer token and gzip, to targets and receiver", func(s *scenario) {
 			s.https = true
 			s.gzip = true
 			s.limits = limits{cpu: 0.3, memory: 0.9}
 		}),
-		newScenario("https-small", "the same with many small targets", func(s *scenario) {
+		newScrapeScenario("https-small", "the same with many small targets", func(s *scenario) {
 			s.targets, s.series = 2000, 100
 			s.https = true
 			s.gzip = true
 			s.limits = limits{cpu: 0.35, memory: 0.7}
 		}),
-		newScenario("protobuf", "protobuf pages; one series in nine is a native histogram", func(s *scenario) {
+		newScrapeScenario("protobuf", "protobuf pages; one series in nine is a native histogram", func(s *scenario) {
 			s.protobuf = true
 			s.peer = "prometheus"
 			s.limits = limits{cpu: 0.15, memory: 0.25}
 		}),
-		newScenario("rules", "ten relabelling rules, which drop three series in ten", func(s *scenario) {
+		newScrapeScenario("rules", "ten relabelling rules, which drop three series in ten", func(s *scenario) {
 			s.rules, s.limits = true, limits{cpu: 0.15}
 		}),
-		newScenario("ksm", "like kube-state-metrics: few large targets, 2 % of the pods replaced each minute", func(s *scenario) {
+		newScrapeScenario("ksm", "like kube-state-metrics: few large targets, 2 % of the pods replaced each minute", func(s *scenario) {
 			s.targets = 10
 			s.series = 100_000
 			s.interval = 15 * time.Second
@@ -107,29 +97,29 @@ func metricScenarios() []scenario {
 			s.testbedFlags = []string{"-kube", "-renew=200"}
 			s.limits = limits{cpu: 0.35, memory: 1}
 		}),
-		newScenario("tiny", "many small targets, each at an address of its own", func(s *scenario) {
+		newScrapeScenario("tiny", "many small targets, each at an address of its own", func(s *scenario) {
 			s.targets = 10_000
 			s.series = 50
 			s.interval = time.Minute
 			s.warmup, s.measure = 62*time.Second, time.Minute
 			s.limits = limits{memory: 0.4}
 		}),
-		newScenario("shuffled", "every scrape in another order, a tenth of the series new every three scrapes", func(s *scenario) {
+		newScrapeScenario("shuffled", "every scrape in another order, a tenth of the series new every three scrapes", func(s *scenario) {
 			s.mode, s.limits = "kind=unsteady", limits{cpu: 0.4}
 		}),
-		newScenario("million", "a million series", func(s *scenario) {
+		newScrapeScenario("million", "a million series", func(s *scenario) {
 			s.targets, s.interval = 1000, 15*time.Second
 			s.warmup, s.measure = 30*time.Second, 30*time.Second
 		}),
-		newScenario("reload", "ten rules, of which one changes every three intervals", func(s *scenario) {
+		newScrapeScenario("reload", "ten rules, of which one changes every three intervals", func(s *scenario) {
 			s.rules = true
 			s.reload = true
 			s.limits = limits{peak: 2}
 		}),
-		newScenario("delay", "targets respond after 5 to 500 ms", func(s *scenario) {
+		newScrapeScenario("delay", "targets respond after 5 to 500 ms", func(s *scenario) {
 			s.mode, s.limits = "kind=ok&delay=5ms&until=500ms", limits{cpu: 0.25, memory: 1}
 		}),
-		newScenario("idle", "the quickstart: the collector scrapes only itself", func(s *scenario) {
+		newScrapeScenario("idle", "the quickstart: the collector scrapes only itself", func(s *scenario) {
 			s.targets = 1
 			s.series = 1
 			s.interval = 10 * time.Second
@@ -137,6 +127,17 @@ func metricScenarios() []scenario {
 			s.warmup, s.measure = 70*time.Second, 10*time.Second
 		}),
 	}
+}
+
+// newScrapeScenario returns the targets of a typical application, after a change.
+func newScrapeScenario(name, description string, change func(*scenario)) scenario {
+	s := scenario{
+		name: name, description: description,
+		targets: 200, series: 1000, interval: 5 * time.Second, peer: "vmagent",
+		warmup: 12 * time.Second, measure: 15 * time.Second,
+	}
+	change(&s)
+	return s
 }
 
 // allScenarios returns the scenarios for metrics, logs, OTLP and catching up, in that order.
