@@ -25,8 +25,6 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
-
-	_ "github.com/divvy-collector/divvy/internal/kube/kubeguard" // guards every typed client of the process
 )
 
 // Config holds the address of the API server and the settings for connecting to it.

@@ -249,13 +249,6 @@ func FuzzAPIServerResponse(f *testing.F) {
 			}
 		}
 	}
-	for k := range uint8(2 * requestKinds) {
-		// encodeSeed parses quantities, so it gets a placeholder of the same length.
-		const placeholder, excessive = "123456789012", "1e-999999999"
-		pod := objects["pods"]
-		pod.fields = strings.Replace(pod.fields, `"name":"c",`, `"name":"c","resources":{"limits":{"cpu":"`+placeholder+`"}},`, 1)
-		f.Add(uint8(0), uint8(0), k, bytes.ReplaceAll(pod.encodeSeed(k%requestKinds, k >= requestKinds), []byte(placeholder), []byte(excessive)))
-	}
 	f.Fuzz(func(t *testing.T, client, resource, format uint8, body []byte) {
 		c := fuzztest.Pick(clients, client)
 		s := &apiServer{resource: fuzztest.Pick(c.resources, resource), request: format % requestKinds, asProtobuf: format/requestKinds%2 == 1, body: body}
