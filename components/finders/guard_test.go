@@ -128,16 +128,3 @@ func TestElastiCacheTypesAreRefreshedInTurn(t *testing.T) {
 		t.Errorf("got %d groups and the types %v", len(r.groups), found)
 	}
 }
-
-// The SDK reads the response in a goroutine of its own, where a panic ends the test.
-func TestEmptyResponseOfSTSFailsRefresh(t *testing.T) {
-	server := fuzztest.StartSTS(t)
-	for _, role := range []string{"ec2", "ecs", "elasticache", "lightsail", "msk", "rds"} {
-		for route := range uint8(2) {
-			r := buildRegistry(t, server, parseConfig[AWS](t, server, `region = "eu-west-1"; endpoint = "URL"; role = "`+role+`"; role_arn = "`+fuzztest.RoleARN+`"`))
-			if _, failure := r.refreshWith(t, route, nil); !strings.Contains(failure, "no complete credentials") {
-				t.Errorf("%s, route %d: got %q", role, route, failure)
-			}
-		}
-	}
-}

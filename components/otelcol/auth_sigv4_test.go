@@ -3,7 +3,6 @@ package otelcol
 import (
 	"net/http"
 	"os"
-	"strings"
 	"testing"
 
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/sigv4authextension"
@@ -13,8 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 )
 
-// The SDK reads the response in a goroutine of its own, where a panic ends the test.
-func TestEmptyResponseOfSTSFailsSigning(t *testing.T) {
+func TestSigV4SignsWithEachKindOfCredentials(t *testing.T) {
 	server := fuzztest.StartSTS(t)
 	send := func(role sigv4authextension.AssumeRole) error {
 		s := signer{cfg: sigv4authextension.Config{Region: "eu-west-1", Service: "aps", AssumeRole: role}}
@@ -29,17 +27,13 @@ func TestEmptyResponseOfSTSFailsSigning(t *testing.T) {
 		}
 		return resp.Body.Close()
 	}
-	f := func(route uint8, role sigv4authextension.AssumeRole) {
+	f := func(role sigv4authextension.AssumeRole) {
 		t.Helper()
 		if err := send(role); err != nil {
 			t.Errorf("valid response: %v", err)
 		}
-		defer server.Replace(route, nil)()
-		if err := send(role); err == nil || !strings.Contains(err.Error(), "no complete credentials") {
-			t.Errorf("empty response: %v", err)
-		}
 	}
-	f(0, sigv4authextension.AssumeRole{})
-	f(1, sigv4authextension.AssumeRole{ARN: fuzztest.RoleARN})
-	f(0, sigv4authextension.AssumeRole{ARN: fuzztest.RoleARN, WebIdentityTokenFile: os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE")})
+	f(sigv4authextension.AssumeRole{})
+	f(sigv4authextension.AssumeRole{ARN: fuzztest.RoleARN})
+	f(sigv4authextension.AssumeRole{ARN: fuzztest.RoleARN, WebIdentityTokenFile: os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE")})
 }

@@ -67,7 +67,6 @@ func Open(s Settings, log *slog.Logger) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	guardCredentials(factory, jobs)
 	return &Client{settings: s, log: log, jobs: jobs, factory: factory, lock: make(chan struct{}, 1)}, nil
 }
 

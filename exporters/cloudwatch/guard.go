@@ -13,29 +13,8 @@ import (
 	"github.com/prometheus-community/yet-another-cloudwatch-exporter/pkg/clients/tagging"
 	"github.com/prometheus-community/yet-another-cloudwatch-exporter/pkg/model"
 
-	"github.com/divvy-collector/divvy/internal/clients/cloudguard"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
-
-// guardCredentials guards the credentials of each region and role of the jobs.
-func guardCredentials(factory *clients.CachingFactory, jobs model.JobsConfig) {
-	guard := func(regions []string, roles []model.Role) {
-		for _, region := range regions {
-			for _, role := range roles {
-				cloudguard.GuardCredentials(factory.GetAWSRegionalConfig(region, role).Credentials)
-			}
-		}
-	}
-	for _, j := range jobs.DiscoveryJobs {
-		guard(j.Regions, j.Roles)
-	}
-	for _, j := range jobs.StaticJobs {
-		guard(j.Regions, j.Roles)
-	}
-	for _, j := range jobs.CustomNamespaceJobs {
-		guard(j.Regions, j.Roles)
-	}
-}
 
 // A guardedFactory returns clients for which an incomplete response fails only its request. YACE's
 // clients dereference optional fields without a check, and run in goroutines that YACE starts.

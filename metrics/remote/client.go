@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/sigv4"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/internal/clients/cloudguard"
 	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 	"github.com/divvy-collector/divvy/plainhttp"
@@ -46,7 +45,7 @@ type cloudSigner struct {
 func (s cloudSigner) WrapTransport(next http.RoundTripper) (http.RoundTripper, error) {
 	switch {
 	case s.aws != nil:
-		return cloudguard.NewSigV4RoundTripper(s.aws, next)
+		return sigv4.NewSigV4RoundTripper(s.aws, next)
 	case s.azure != nil:
 		return azuread.NewAzureADRoundTripper(s.azure, next)
 	}

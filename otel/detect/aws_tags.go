@@ -18,8 +18,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	"go.uber.org/zap"
-
-	"github.com/divvy-collector/divvy/internal/clients/cloudguard"
 )
 
 // An instance identifies an EC2 instance.
@@ -31,7 +29,7 @@ type instance struct {
 // openEC2Client returns a client of the EC2 API. Callers must not store the client in an
 // interface, such as that of a paginator: the linker would then keep all its operations.
 func openEC2Client(ctx context.Context, region string) (*ec2.Client, error) {
-	cfg, err := cloudguard.LoadAWSConfig(ctx, config.WithRegion(region))
+	cfg, err := config.LoadDefaultConfig(ctx, config.WithRegion(region))
 	if err != nil {
 		return nil, fmt.Errorf("read AWS settings: %w", err)
 	}

@@ -16,8 +16,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	signer "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
-
-	"github.com/divvy-collector/divvy/internal/clients/cloudguard"
+	awsconfig "github.com/aws/aws-sdk-go-v2/config"
 )
 
 // CloudMap finds members by the instances of a service in AWS Cloud Map. It needs only one
@@ -42,7 +41,7 @@ type discoverResponse struct {
 }
 
 func (c CloudMap) discoverAddresses(ctx context.Context) ([]string, error) {
-	settings, err := cloudguard.LoadAWSConfig(ctx)
+	settings, err := awsconfig.LoadDefaultConfig(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read AWS settings: %w", err)
 	}

@@ -64,7 +64,9 @@ func guardAWS(client reflect.Value, next refreshFunc) refreshFunc {
 // wrapOperations adds repairOutput to each operation of a client, which is an interface that
 // holds a struct of functions with the signature (ctx, *Input, ...options) (*Output, error).
 func wrapOperations(client reflect.Value) {
-	operations := copyOperations(client)
+	operations := reflect.New(client.Elem().Type()).Elem() // an addressable copy
+	operations.Set(client.Elem())
+
 	for field := range operations.Fields() {
 		operation := getField(operations, field.Name)
 		original := reflect.ValueOf(operation.Interface())
@@ -80,13 +82,6 @@ func wrapOperations(client reflect.Value) {
 		}))
 	}
 	client.Set(operations)
-}
-
-// copyOperations returns an addressable copy of the struct in a client.
-func copyOperations(client reflect.Value) reflect.Value {
-	operations := reflect.New(client.Elem().Type()).Elem()
-	operations.Set(client.Elem())
-	return operations
 }
 
 func repairOutput(input, output reflect.Value) {

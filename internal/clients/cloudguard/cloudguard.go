@@ -4,9 +4,6 @@
 // of their own, so a missing field would end the process. Valid responses omit some of those
 // fields, so the package repairs a response instead of rejecting it. No discoverer accepts a
 // client, so Install works by reflection. Its tests are in components/finders.
-//
-// The AWS SDK has the same defect for credentials. Code that retrieves them uses LoadAWSConfig,
-// or passes the cache of a library to GuardCredentials.
 package cloudguard
 
 import (
@@ -18,16 +15,11 @@ import (
 
 type refreshFunc = func(context.Context) ([]*targetgroup.Group, error)
 
-// awsClientFields names the field with the client in each discoverer for AWS.
-var awsClientFields = map[string]string{
-	"aws.EC2Discovery": "ec2", "aws.ECSDiscovery": "ecs", "aws.ElasticacheDiscovery": "elasticacheClient",
-	"aws.LightsailDiscovery": "lightsail", "aws.MSKDiscovery": "msk", "aws.RDSDiscovery": "rds",
-}
-
 // Install adds the repairs to one of these discoverers. Other values stay unchanged. It must be
 // called before the discoverer runs.
 func Install(discoverer any) {
 	d := reflect.Indirect(reflect.ValueOf(discoverer))
+
 	var wrap func(refreshFunc) refreshFunc
 	switch d.Type().String() {
 	case "aws.ECSDiscovery":
@@ -38,19 +30,15 @@ func Install(discoverer any) {
 		}
 	case "aws.MSKDiscovery":
 		wrap = func(next refreshFunc) refreshFunc { return guardAWS(getField(d, "msk"), next) }
-	case "aws.EC2Discovery", "aws.LightsailDiscovery", "aws.RDSDiscovery":
-		wrap = func(next refreshFunc) refreshFunc { return next }
 	case "azure.Discovery":
 		raiseCacheInterval(getField(d, "cfg"))
 		wrap = func(next refreshFunc) refreshFunc { return replaceJanitor(getField(d, "cache"), guardAzure(next)) }
 	default:
 		return
 	}
+
 	refresh := getField(d.FieldByName("Discovery").Elem(), "refreshf").Addr().Interface().(*refreshFunc)
 	*refresh = wrap(*refresh)
-	if name, ok := awsClientFields[d.Type().String()]; ok {
-		*refresh = guardClientCredentials(getField(d, name), *refresh)
-	}
 }
 
 // getField returns a field of an addressable struct. It can be set even if it is not exported.

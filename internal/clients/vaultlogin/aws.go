@@ -18,15 +18,13 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
-
-	"github.com/divvy-collector/divvy/internal/clients/cloudguard"
 )
 
 // ProveAWSPrincipal returns a signed GetCallerIdentity request, which Vault forwards to STS.
 // A serverID that is not empty becomes a signed header.
 func ProveAWSPrincipal(ctx context.Context, region, serverID string) (map[string]string, error) {
 	const body = "Action=GetCallerIdentity&Version=2011-06-15"
-	cfg, err := cloudguard.LoadAWSConfig(ctx, config.WithRegion(region))
+	cfg, err := config.LoadDefaultConfig(ctx, config.WithRegion(region))
 	if err != nil {
 		return nil, fmt.Errorf("load the AWS configuration: %w", err)
 	}
@@ -66,7 +64,7 @@ var instanceNonce = sync.OnceValue(rand.Text)
 // ProveEC2Instance returns the signed identity document of the instance. The signature type
 // is pkcs7 or identity.
 func ProveEC2Instance(ctx context.Context, signatureType string) (map[string]string, error) {
-	cfg, err := cloudguard.LoadAWSConfig(ctx)
+	cfg, err := config.LoadDefaultConfig(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("load the AWS configuration: %w", err)
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awsconfig "github.com/aws/aws-sdk-go-v2/config"
 
-	"github.com/divvy-collector/divvy/internal/clients/cloudguard"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -25,7 +24,7 @@ type s3Settings struct {
 // loadS3Settings reads the settings with the precedence of the SDK: the environment comes before
 // the files, and in each of them the endpoint for S3 comes before that for all services.
 func loadS3Settings(ctx context.Context) (*s3Settings, error) {
-	cfg, err := cloudguard.LoadAWSConfig(ctx)
+	cfg, err := awsconfig.LoadDefaultConfig(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -4,72 +4,14 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
-	"github.com/prometheus/sigv4"
 
 	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 )
-
-// A signatureRecorder is a transport that keeps the last Authorization header.
-type signatureRecorder struct{ header string }
-
-func (r *signatureRecorder) RoundTrip(req *http.Request) (*http.Response, error) {
-	r.header = req.Header.Get("Authorization")
-	return fuzztest.Response{Status: http.StatusOK}.RoundTrip(req)
-}
-
-// signRequest returns the signature of a new SigV4 transport, or an empty string after an error.
-func signRequest(c sigv4.SigV4Config) string {
-	var recorder signatureRecorder
-	if signer, err := NewSigV4RoundTripper(&c, &recorder); err == nil {
-		_, _ = signer.RoundTrip(httptest.NewRequest(http.MethodGet, "http://127.0.0.1/", nil))
-	}
-	return recorder.header
-}
-
-func TestSigV4UsesConfiguredCredentials(t *testing.T) {
-	fuzztest.StartSTS(t)
-	f := func(c sigv4.SigV4Config, want string) {
-		t.Helper()
-		c.Region = "eu-north-1"
-		if got := signRequest(c); !strings.Contains(got, "Credential="+want+"/") || !strings.Contains(got, "/eu-north-1/aps/") {
-			t.Errorf("got %q, want the key %s", got, want)
-		}
-	}
-	f(sigv4.SigV4Config{}, "AssumeRoleWithWebIdentity")
-	f(sigv4.SigV4Config{RoleARN: fuzztest.RoleARN}, "AssumeRole")
-	f(sigv4.SigV4Config{AccessKey: "static", SecretKey: "s"}, "static")
-
-	profiles := filepath.Join(t.TempDir(), "credentials")
-	if err := os.WriteFile(profiles, []byte("[p]\naws_access_key_id=profile\naws_secret_access_key=s\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", profiles)
-	f(sigv4.SigV4Config{Profile: "p"}, "profile")
-}
-
-// The client assumes a role with credentials from a web identity, so it reads both responses.
-func FuzzSTSResponse(f *testing.F) {
-	server := fuzztest.StartSTS(f)
-	config := sigv4.SigV4Config{Region: "eu-west-1", RoleARN: fuzztest.RoleARN}
-	for i, route := range server.Routes {
-		f.Add(uint8(i), []byte(route.Body))
-	}
-	if signRequest(config) == "" {
-		f.Fatal("the valid responses give no signature")
-	}
-	f.Fuzz(func(t *testing.T, route uint8, body []byte) {
-		defer server.Replace(route, body)()
-		fuzztest.CheckAllocation(t, len(body), func() { signRequest(config) })
-	})
-}
 
 // A handlerTransport passes the requests for every host to a handler, without a network.
 type handlerTransport struct{ http.Handler }
