@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/divvy-collector/divvy/internal/logs/kafka"
+	"github.com/divvy-collector/divvy/internal/clients/kafkalogin"
 	"github.com/divvy-collector/divvy/internal/logs/kafka/kafkatest"
 	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
 	"github.com/divvy-collector/divvy/internal/testkit/testbed"
@@ -135,7 +135,7 @@ func TestEventHubsAndDrainsReachLoki(t *testing.T) {
 	t.Parallel()
 	l, cert := newLogFixture(t, loki.Config{}), testcert.New("hubs")
 	b := kafkatest.StartBroker(t, kfake.SeedTopics(1, "hub"), kfake.TLS(cert.NewServerConfig()), kfake.EnableSASL(), kfake.Superuser("PLAIN", "$ConnectionString", "Endpoint=sb"))
-	login, _ := kafka.NewPasswordLogin("PLAIN", "$ConnectionString", "Endpoint=sb")
+	login, _ := kafkalogin.NewPassword("PLAIN", "$ConnectionString", "Endpoint=sb")
 	b.Connect(kgo.SASL(login), kgo.DialTLSConfig(cert.NewClientConfig())).ProduceValues("hub", `{"records": [{"from":"azure"}]}`)
 	l.appendToFile("ca.pem", string(cert.CertPEM))
 	l.env = []string{"SSL_CERT_FILE=" + l.path("ca.pem")}

@@ -22,9 +22,11 @@ var (
 	date    string
 )
 
-// constants holds constants.version and the other constants of the configuration language. Its
-// package is internal and offers no other way to set the version. If the variable were renamed
-// upstream, it would be nil here and every test would fail.
+// constants holds constants.version and the other constants of the configuration language. If the
+// variable were renamed upstream, it would be nil here and every test would fail.
+//
+// No public API serves: its package is internal, and offers no other way to set the version.
+// It can go when the syntax module lets a program set constants.version.
 //
 //go:linkname constants github.com/grafana/alloy/syntax/internal/stdlib.constants
 var constants map[string]string

@@ -48,7 +48,9 @@ func openApache(env component.Env, a apacheArguments) (*source, error) {
 // newKitLogger adapts logger to the go-kit interface that older exporters use.
 func newKitLogger(logger *slog.Logger) log.Logger {
 	return log.LoggerFunc(func(pairs ...any) error {
-		level, message, rest := slog.LevelError, "exporter failed", []any{}
+		level := slog.LevelError
+		message := "exporter failed"
+		var rest []any
 		for i := 0; i+1 < len(pairs); i += 2 {
 			switch name := fmt.Sprint(pairs[i]); name {
 			case "msg":

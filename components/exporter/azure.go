@@ -84,7 +84,8 @@ func (a *azureArguments) Validate() error {
 func parseISODuration(text string) (time.Duration, error) {
 	rest, ok := strings.CutPrefix(text, "P")
 	date, clock, hasClock := strings.Cut(rest, "T")
-	if !ok || rest == "" || hasClock && clock == "" {
+	hasEmptyClock := hasClock && clock == ""
+	if !ok || rest == "" || hasEmptyClock {
 		return 0, fmt.Errorf("%q is not a duration", text)
 	}
 	var d time.Duration

@@ -3,9 +3,6 @@ package exporter
 import (
 	"fmt"
 	"log/slog"
-	"net"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -43,35 +40,11 @@ func startScriptedProbe(t testing.TB, server *fuzztest.ScriptedServer, module st
 	return startScriptedExporter(t, server, Blackbox(), fmt.Sprintf("config = %q", "{modules: {m: "+module+"}}"), "?module=m&target=ADDRESS", "probe_success 1")
 }
 
-// A fixedDialer connects to one address, because a response can name any other server.
-type fixedDialer string
-
-func (d fixedDialer) Dial(_, _ string) (net.Conn, error) { return net.Dial("tcp", string(d)) }
-
-func readPage(h http.Handler) string {
-	w := httptest.NewRecorder()
-	h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
-	return w.Body.String()
-}
-
 // The first argument of an input selects the exporter, so a new one belongs at the end of a list.
 func startStreamExporters(t testing.TB) []scriptedExporter {
 	serve := func(s fuzztest.Script) *fuzztest.ScriptedServer { return fuzztest.StartStreamServer(t, s) }
-	redis := startScriptedExporter(t, serve(newRedisScript()), Redis(),
-		`redis_addr = "ADDRESS"; export_client_list = true; count_keys = ["k*"]`, "", `redis_db_keys{db="db0"} 1`)
-	memcached := startScriptedExporter(t, serve(newMemcachedScript()), Memcached(), `address = "ADDRESS"; timeout = "1m"`, "", "memcached_up 1")
 	const ip4 = "preferred_ip_protocol: ip4"
 	return []scriptedExporter{
-		redis,
-		memcached,
-		startScriptedExporter(t, serve(newPostgresScript()), Postgres(),
-			`data_source_names = ["postgresql://me@ADDRESS/shop?sslmode=disable"]; enabled_collectors = ["database", "locks", "postmaster"]`,
-			"", `pg_database_size_bytes{datname="shop"} 7`),
-		startScriptedExporter(t, serve(newMySQLScript()), MySQL(),
-			`data_source_name = "me:hush@tcp(ADDRESS)/"; set_collectors = ["global_status", "global_variables", "slave_status", "perf_schema.file_instances"]`,
-			"", `mysql_perf_schema_file_instances_bytes{`),
-		startScriptedMSSQL(t),
-		startScriptedKafka(t),
 		startScriptedProbe(t, serve(newScript(nil, "GET ", "HTTP/1.1 200 OK\r\nLast-Modified: Fri, 02 Jan 2026 03:04:05 GMT\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n")),
 			`{prober: http, http: {follow_redirects: false, fail_if_body_not_matches_regexp: [ok], `+ip4+`}}`),
 		startScriptedProbe(t, serve(addGreeting(newScript(nil, "", "220 mail ESMTP\r\n", "EHLO", "250 ok\r\n"))),

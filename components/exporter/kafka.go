@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/clients/kafkalogin"
 	"github.com/divvy-collector/divvy/internal/exporters/kafkastats"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -103,22 +104,36 @@ func (a *kafkaArguments) Validate() error {
 // loadConfig returns the configuration of the collector. It reads the files for TLS.
 func (a *kafkaArguments) loadConfig(log *slog.Logger) (c kafkastats.Config, err error) {
 	c = kafkastats.Config{
-		Brokers: a.Brokers, Version: a.Version, Log: log,
-		Topics:       kafkastats.Filter{Include: regexp.MustCompile(a.Topics), Exclude: regexp.MustCompile(a.ExcludeTopics)},
-		Groups:       kafkastats.Filter{Include: regexp.MustCompile(a.Groups), Exclude: regexp.MustCompile(a.ExcludeGroups)},
-		AssignedOnly: !a.OffsetShowAll, RefreshInterval: a.RefreshInterval, TopicWorkers: a.TopicWorkers,
-		ShareResults: !a.Concurrent, CreateTopics: a.CreateTopics, MaxOffsets: a.MaxOffsets,
+		Brokers:         a.Brokers,
+		Version:         a.Version,
+		Log:             log,
+		Topics:          kafkastats.Filter{Include: regexp.MustCompile(a.Topics), Exclude: regexp.MustCompile(a.ExcludeTopics)},
+		Groups:          kafkastats.Filter{Include: regexp.MustCompile(a.Groups), Exclude: regexp.MustCompile(a.ExcludeGroups)},
+		AssignedOnly:    !a.OffsetShowAll,
+		RefreshInterval: a.RefreshInterval,
+		Workers:         a.TopicWorkers,
+		ShareResults:    !a.Concurrent,
+		CreateTopics:    a.CreateTopics,
+		MaxOffsets:      a.MaxOffsets,
 	}
 	if a.ZookeeperLag {
 		c.ZooKeepers = a.Zookeepers
 	}
+
 	if a.UseSASL {
-		c.SASL = &kafkastats.SASL{
-			Mechanism: a.SASLMechanism, User: a.SASLUsername, Password: string(a.SASLPassword), NoHandshake: !a.SASLHandshake,
-			Service: a.GSSAPIService, Realm: a.GSSAPIRealm, KerberosConfig: a.GSSAPIConfigPath,
-			UseKeytab: a.GSSAPIAuthType == "keytabAuth", Keytab: a.GSSAPIKeyTabPath, NoFAST: a.SASLNoFast,
+		credentials := kafkalogin.Kerberos{
+			User:       a.SASLUsername,
+			Realm:      a.GSSAPIRealm,
+			Password:   string(a.SASLPassword),
+			UseKeytab:  a.GSSAPIAuthType == "keytabAuth",
+			KeytabPath: a.GSSAPIKeyTabPath,
+			ConfigPath: a.GSSAPIConfigPath,
+			Service:    a.GSSAPIService,
+			NoFAST:     a.SASLNoFast,
 		}
+		c.SASL = &kafkastats.SASL{Mechanism: a.SASLMechanism, NoHandshake: !a.SASLHandshake, Credentials: credentials}
 	}
+
 	if a.UseTLS {
 		c.TLS, err = a.loadTLS(log)
 	}

@@ -6,9 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,17 +16,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
+	"github.com/divvy-collector/divvy/internal/exporters/sqlguard"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 func TestMain(m *testing.M) {
-	var whileFuzzing []goleak.Option
-	if slices.Contains(os.Args, "-test.fuzzworker") {
-		// The MySQL driver leaves this goroutine behind if it panics during the login.
-		whileFuzzing = append(whileFuzzing, goleak.IgnoreAnyFunction("github.com/go-sql-driver/mysql.(*mysqlConn).startWatcher.func1"))
-	}
-	goleak.VerifyTestMain(m, append(whileFuzzing,
-		goleak.IgnoreAnyFunction("github.com/rcrowley/go-metrics.(*meterArbiter).tick"),
+	sqlguard.ReplaceDrivers() // as cmd/divvy does
+
+	goleak.VerifyTestMain(m,
 		// Third-party exporters leave connections open until their idle timeout.
 		goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"),
 		goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop"),
@@ -37,7 +32,7 @@ func TestMain(m *testing.M) {
 		goleak.IgnoreAnyFunction("github.com/google/cadvisor/manager.(*manager).watchForNewOoms.func1"),
 		goleak.IgnoreAnyFunction("github.com/euank/go-kmsg-parser/kmsgparser.(*parser).Parse.func1"),
 		goleak.IgnoreAnyFunction("k8s.io/utils/inotify.(*Watcher).readEvents"),
-	)...)
+	)
 }
 
 // testTimeout bounds every wait; a passing test never reaches it.

@@ -2,18 +2,14 @@ package exporter
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
 	"net"
-	"strings"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/config"
 	"github.com/prometheus/memcached_exporter/pkg/exporter"
 
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/exporters/relay"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -42,20 +38,7 @@ func openMemcached(env component.Env, a memcachedArguments) (*source, error) {
 			return nil, err
 		}
 	}
-	dial := func(ctx context.Context) (net.Conn, error) {
-		network := "tcp"
-		if strings.Contains(a.Address, "/") {
-			network = "unix"
-		}
-		return relay.Dial(ctx, network, a.Address, tlsConfig)
-	}
-	timeout := cmp.Or(a.Timeout, 100*time.Millisecond) // the default of the client
-	// The exporter connects for each scrape and never closes, so a relay lasts for one scrape.
-	return &source{instance: a.Address, metrics: newFetchHandler(func(ctx context.Context) (prometheus.Gatherer, error) {
-		address, err := relay.StartMemcached(ctx, dial, timeout)
-		if err != nil {
-			return nil, err
-		}
-		return newRegistry("memcached_exporter", exporter.New(address, timeout+relay.Margin, env.Log, nil)), nil
-	})}, nil
+
+	collector := exporter.New(a.Address, a.Timeout, env.Log, tlsConfig)
+	return &source{instance: a.Address, metrics: newMetricsHandler("memcached_exporter", collector)}, nil
 }

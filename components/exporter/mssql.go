@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
-	"github.com/microsoft/go-mssqldb/msdsn"
+	mssql "github.com/microsoft/go-mssqldb"
 
 	"github.com/divvy-collector/divvy/exporters/queries"
-	"github.com/divvy-collector/divvy/internal/exporters/tdsguard"
+	"github.com/divvy-collector/divvy/internal/exporters/sqlguard"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -79,17 +79,19 @@ func openMSSQL(env component.Env, a mssqlArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	config, err := msdsn.Parse(string(a.Connection))
+	connector, err := mssql.NewConnector(string(a.Connection))
 	if err != nil {
 		return nil, errors.New("connection_string has a parameter that is not valid for SQL Server")
 	}
+
 	handler := newLazyHandler()
 	return &source{instance: host, metrics: handler, run: func(ctx context.Context) {
-		db := sql.OpenDB(tdsguard.NewConnector(config, nil)) // connects at the first scrape
+		db := sql.OpenDB(sqlguard.CatchLoginPanics(connector)) // connects at the first scrape
 		defer db.Close()
 		db.SetMaxIdleConns(a.MaxIdle)
 		db.SetMaxOpenConns(a.MaxOpen)
 		db.SetConnMaxLifetime(a.Lifetime)
+
 		handler.setHandler(newMetricsHandler("mssql", &queries.Collector{DB: db, Set: set, Timeout: a.Timeout, Target: a.Name, Log: env.Log}))
 		<-ctx.Done()
 	}}, nil

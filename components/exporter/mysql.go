@@ -71,7 +71,9 @@ func (a *mysqlArguments) SetToDefault() {
 	a.Heartbeat.Database, a.Heartbeat.Table = "heartbeat", "heartbeat"
 	a.ProcessList.ByHost, a.ProcessList.ByUser = true, true
 	a.Tables.Databases = "*"
-	a.Statements.Limit, a.Statements.TimeLimit, a.Statements.TextLimit = 250, 86400, 120
+	a.Statements.Limit = 250
+	a.Statements.TimeLimit = 86400
+	a.Statements.TextLimit = 120
 	a.FileInstances.Filter, a.FileInstances.RemovePrefix = ".*", "/var/lib/mysql"
 	a.MemoryEvents.RemovePrefix = "memory/"
 }

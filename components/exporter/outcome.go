@@ -62,10 +62,13 @@ func (o *outcome) commit(ledger *accounting.Ledger) {
 	if symptom != "" {
 		cause = cmp.Or(logged, o.cause, symptom)
 	}
-	o.symptom, o.logged, o.cause = "", "", cause
+	o.symptom = ""
+	o.logged = ""
+	o.cause = cause
 	o.mu.Unlock()
 
-	e, span := accounting.Entry{Unit: accounting.Scrapes, Failure: accounting.Failure{Error: cmp.Or(cause, logged), Example: symptom}}, time.Duration(0)
+	e := accounting.Entry{Unit: accounting.Scrapes, Failure: accounting.Failure{Error: cmp.Or(cause, logged), Example: symptom}}
+	var span time.Duration
 	switch {
 	case cause != "":
 		e.Failed, span = 1, noticeDuration

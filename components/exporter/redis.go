@@ -3,7 +3,6 @@ package exporter
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/csv"
 	"encoding/json"
 	"errors"
@@ -11,6 +10,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"regexp"
 	"strings"
 	"time"
 
@@ -20,7 +20,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 
-	"github.com/divvy-collector/divvy/internal/exporters/relay"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -159,38 +158,46 @@ func openRedis(env component.Env, a redisArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
+	options.User, options.Password = server.selectLogin(options)
+	options.PasswordMap = nil
+
 	disableLogrus() // the errors also appear in the metrics
-	// This exporter validates the options and loads the certificates. It never connects.
-	unconnected, err := exporter.NewRedisExporter("", options)
+	e, err := exporter.NewRedisExporter(server.formatURL(), options)
 	if err != nil {
 		return nil, err
 	}
-	config := relay.RedisConfig{
-		Address: server.address, Dial: server.newDialer(unconnected.CreateClientTLSConfig), Login: server.listLoginCommands(options),
-		Timeout: a.ConnectionTimeout, Cluster: a.IsCluster, Memory: env.Memory,
+	collector := redisErrorCollector{
+		Collector: e,
+		name:      a.Namespace + "_exporter_last_scrape_error",
+		ping:      func() error { return server.ping(options, e.CreateClientTLSConfig) },
+		log:       env.Log,
 	}
-	instance := a.Address
-	if at := strings.LastIndexByte(a.Address, '@'); at >= 0 && !strings.HasPrefix(a.Address, "unix://") {
-		scheme, _, hasScheme := strings.Cut(a.Address[:at], "://")
-		if instance = a.Address[at+1:]; hasScheme { // the password must not become a label
-			instance = scheme + "://" + instance
-		}
+
+	name := "redis_exporter"
+	if a.RedisMetricsOnly {
+		name = ""
 	}
 	a.Password = alloytypes.Secret(options.Password) // may be from a file
-	handler := newLazyHandler()
-	return &source{instance: instance, metrics: handler, run: func(ctx context.Context) {
-		r, err := relay.StartRedis(ctx, config)
-		defer r.Wait()
-		var g prometheus.Gatherer
-		if err == nil {
-			g, err = a.newGatherer(r, options, env.Log)
-		}
-		if err == nil && a.ExporterMetrics {
-			handler.setHandler(countScrapes(g))
-			return
-		}
-		handler.setHandler(newFetchHandler(func(context.Context) (prometheus.Gatherer, error) { return g, err }))
-	}}, nil
+	g := maskLabel(newRegistry(name, collector), "err", a)
+
+	s := &source{instance: removeRedisCredentials(a.Address), metrics: newGathererHandler(g)}
+	if a.ExporterMetrics {
+		s.metrics = countScrapes(g)
+	}
+	return s, nil
+}
+
+// removeRedisCredentials returns an address that may become a label.
+func removeRedisCredentials(address string) string {
+	at := strings.LastIndexByte(address, '@')
+	if at < 0 || strings.HasPrefix(address, "unix://") {
+		return address
+	}
+
+	if scheme, _, hasScheme := strings.Cut(address[:at], "://"); hasScheme {
+		return scheme + "://" + address[at+1:]
+	}
+	return address[at+1:]
 }
 
 // countScrapes serves the metrics of g and the number of scrapes.
@@ -199,36 +206,44 @@ func countScrapes(g prometheus.Gatherer) http.Handler {
 	return promhttp.InstrumentMetricHandler(own, newGathererHandler(prometheus.Gatherers{g, own}))
 }
 
-// newGatherer returns an exporter that connects to the relay.
-func (a *redisArguments) newGatherer(r *relay.Redis, o exporter.Options, log *slog.Logger) (prometheus.Gatherer, error) {
-	o.User, o.Password, o.PasswordMap = "", r.Password, nil
-	if o.ConnectionTimeouts > 0 {
-		o.ConnectionTimeouts += relay.Margin
-	}
-	e, err := exporter.NewRedisExporter(r.Address, o)
-	if err != nil {
-		return nil, err
-	}
-	name := "redis_exporter"
-	if a.RedisMetricsOnly {
-		name = ""
-	}
-	return maskLabel(newRegistry(name, redisErrorLogger{e, log, a.Namespace + "_exporter_last_scrape_error"}), "err", *a), nil
-}
-
-// A redisErrorLogger logs the error that redis_exporter reports in a label.
-type redisErrorLogger struct {
+// A redisErrorCollector logs the error that redis_exporter reports in a label, and replaces it if it
+// hides the cause.
+type redisErrorCollector struct {
 	prometheus.Collector
+	name string // of the metric with the error
+	ping func() error
 	log  *slog.Logger
-	name string
 }
 
-func (l redisErrorLogger) Collect(ch chan<- prometheus.Metric) {
-	for m := range supervise.Iterate(l.Collector.Collect) {
+func (c redisErrorCollector) Collect(ch chan<- prometheus.Metric) {
+	for m := range supervise.Iterate(c.Collector.Collect) {
 		var sample dto.Metric
-		if strings.Contains(m.Desc().String(), `"`+l.name+`"`) && m.Write(&sample) == nil && sample.GetGauge().GetValue() != 0 {
-			l.log.Error("scrape failed", "err", cmp.Or(sample.GetLabel()[0].GetValue(), "unknown"))
+		isErrorMetric := strings.Contains(m.Desc().String(), `"`+c.name+`"`) && m.Write(&sample) == nil
+		if isErrorMetric && sample.GetGauge().GetValue() != 0 {
+			cause := c.findCause(sample.GetLabel()[0].GetValue())
+			c.log.Error("scrape failed", "err", cmp.Or(cause, "unknown"))
+			m = prometheus.MustNewConstMetric(m.Desc(), prometheus.GaugeValue, 1, cause)
 		}
 		ch <- m
 	}
+}
+
+var (
+	// secondaryRedisError matches the errors of the exporter's second attempts. After a failed login
+	// it dials the scheme of the URL as a network, and after a failed command it uses the closed
+	// connection again.
+	secondaryRedisError = regexp.MustCompile(`unknown network rediss?$|use of closed network connection$`)
+
+	// localAddress matches the part of a network error that would start a new series in each scrape.
+	localAddress = regexp.MustCompile(`\S+->`)
+)
+
+// findCause returns the label for an error that the exporter has reported.
+func (c redisErrorCollector) findCause(reported string) string {
+	if secondaryRedisError.MatchString(reported) {
+		if err := c.ping(); err != nil {
+			reported = strings.ToValidUTF8(err.Error(), "?")
+		}
+	}
+	return localAddress.ReplaceAllString(reported, "")
 }

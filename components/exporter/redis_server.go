@@ -10,9 +10,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gomodule/redigo/redis"
 	"github.com/oliver006/redis_exporter/exporter"
 
-	"github.com/divvy-collector/divvy/internal/exporters/relay"
+	"github.com/divvy-collector/divvy/internal/exporters/connguard"
 )
 
 // A redisServer is a parsed redis_addr.
@@ -31,6 +32,7 @@ func parseRedisAddress(text string) (redisServer, error) {
 		scheme, rest = "redis", text
 	}
 	scheme = strings.Replace(strings.ToLower(scheme), "valkey", "redis", 1)
+
 	u, err := url.Parse(scheme + "://" + rest)
 	if err != nil || text == "" {
 		return redisServer{}, errRedisAddress
@@ -38,50 +40,68 @@ func parseRedisAddress(text string) (redisServer, error) {
 	if scheme != "redis" && scheme != "rediss" {
 		return redisServer{network: scheme, address: rest, url: u}, nil
 	}
+
 	s := redisServer{
-		network: "tcp", address: net.JoinHostPort(cmp.Or(u.Hostname(), "localhost"), cmp.Or(u.Port(), "6379")),
-		useTLS: scheme == "rediss", url: u,
+		network: "tcp",
+		address: net.JoinHostPort(cmp.Or(u.Hostname(), "localhost"), cmp.Or(u.Port(), "6379")),
+		useTLS:  scheme == "rediss",
+		url:     u,
 	}
 	s.database, _ = strconv.Atoi(strings.TrimPrefix(u.Path, "/"))
 	return s, nil
 }
 
-// listLoginCommands returns AUTH and SELECT, where needed. Credentials in the URL override the
-// password map, which overrides the arguments.
-func (s redisServer) listLoginCommands(o exporter.Options) (commands [][]string) {
+// formatURL returns the address for redis_exporter. It has no credentials, because the exporter
+// quotes it in errors, and logs in to the other nodes of a cluster only with those of its options.
+func (s redisServer) formatURL() string {
+	if s.url.Scheme != "redis" && s.url.Scheme != "rediss" {
+		return s.network + "://" + s.address
+	}
+
+	u := url.URL{Scheme: s.url.Scheme, Host: s.address, Path: strconv.Itoa(s.database)}
+	return u.String()
+}
+
+// selectLogin returns the user and the password. Credentials in the URL override the password map,
+// which overrides the arguments.
+func (s redisServer) selectLogin(o exporter.Options) (user, password string) {
+	if inURL, ok := s.url.User.Password(); ok {
+		return cmp.Or(s.url.User.Username(), o.User), inURL
+	}
+	if name := s.url.User.Username(); name != "" {
+		return o.User, name // as in redis-cli
+	}
+
 	key := *s.url
 	if o.User != "" {
 		key.User = url.User(o.User)
 	}
-	user := o.User
-	password := cmp.Or(o.PasswordMap[strings.Replace(key.String(), ":@"+key.Host, "@"+key.Host, 1)], o.Password)
-	if inURL, ok := s.url.User.Password(); ok {
-		user, password = cmp.Or(s.url.User.Username(), user), inURL
-	} else if name := s.url.User.Username(); name != "" {
-		password = name // as in redis-cli
-	}
-	switch {
-	case password != "" && user != "":
-		commands = append(commands, []string{"AUTH", user, password})
-	case password != "":
-		commands = append(commands, []string{"AUTH", password})
-	}
-	if s.database != 0 {
-		commands = append(commands, []string{"SELECT", strconv.Itoa(s.database)})
-	}
-	return commands
+	return o.User, cmp.Or(o.PasswordMap[key.String()], o.Password)
 }
 
-// newDialer returns a function that connects to the server or to another node of its cluster.
-// It calls loadTLS each time, so that renewed certificates take effect.
-func (s redisServer) newDialer(loadTLS func() (*tls.Config, error)) func(context.Context, string) (net.Conn, error) {
-	return func(ctx context.Context, address string) (_ net.Conn, err error) {
-		var config *tls.Config
-		if s.useTLS {
-			if config, err = loadTLS(); err != nil {
-				return nil, err
-			}
-		}
-		return relay.Dial(ctx, s.network, address, config)
+// ping logs in over a new connection, and returns the first error.
+func (s redisServer) ping(o exporter.Options, loadTLS func() (*tls.Config, error)) error {
+	config, err := loadTLS()
+	if err != nil {
+		return err
 	}
+
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := (&net.Dialer{Timeout: o.ConnectionTimeouts}).DialContext(ctx, network, address)
+		if err != nil || s.useTLS {
+			return conn, err
+		}
+		return connguard.New(conn, connguard.Redis), nil
+	}
+	conn, err := redis.Dial(s.network, s.address,
+		redis.DialContextFunc(dial), redis.DialReadTimeout(o.ConnectionTimeouts),
+		redis.DialUseTLS(s.useTLS), redis.DialTLSConfig(config),
+		redis.DialUsername(o.User), redis.DialPassword(o.Password), redis.DialDatabase(s.database))
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+
+	_, err = conn.Do("PING")
+	return err
 }

@@ -72,10 +72,7 @@ func parseTargets(list []args.Target, params ...string) ([]target, error) {
 			return value
 		}
 		t := target{name: popLabel("name"), labels: rest, params: map[string]string{}}
-		discoveredAddress := popLabel("__address__")
-		if t.params["target"] = popLabel("address"); t.params["target"] == "" {
-			t.params["target"] = discoveredAddress
-		}
+		t.params["target"] = cmp.Or(popLabel("address"), popLabel("__address__")) // removes both
 		if t.name == "" || t.params["target"] == "" {
 			return nil, fmt.Errorf("targets[%d] needs the labels name and address", i)
 		}

@@ -4,24 +4,19 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/tls"
 	"crypto/x509"
 	"database/sql"
 	"encoding/pem"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 	"github.com/divvy-collector/divvy/internal/testkit/testport"
 )
 
@@ -47,50 +42,6 @@ func writeCertificate(t *testing.T) (path string) {
 	}
 	dropPrivileges(t, new(exec.Cmd), path)
 	return path
-}
-
-// startTLSProxy terminates TLS for a scripted server. The function negotiate precedes the handshake.
-func startTLSProxy(t *testing.T, server *fuzztest.ScriptedServer, negotiate func(client, server net.Conn)) (address string) {
-	path := writeCertificate(t)
-	certificate, err := tls.LoadX509KeyPair(path, path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var running sync.WaitGroup
-	t.Cleanup(func() { listener.Close(); running.Wait() })
-	running.Go(func() {
-		for client, err := listener.Accept(); err == nil; client, err = listener.Accept() {
-			running.Go(func() {
-				defer client.Close()
-				plain, err := net.Dial("tcp", server.Address)
-				if err != nil {
-					return
-				}
-				negotiate(client, plain)
-				secure := tls.Server(client, &tls.Config{Certificates: []tls.Certificate{certificate}})
-				running.Go(func() { io.Copy(plain, secure); plain.Close() })
-				io.Copy(secure, plain)
-			})
-		}
-	})
-	return listener.Addr().String()
-}
-
-func TestPostgresRejectsAFalseLengthAboveTLS(t *testing.T) {
-	server := fuzztest.StartStreamServer(t, newPostgresScript())
-	address := startTLSProxy(t, server, func(client, _ net.Conn) {
-		io.CopyN(io.Discard, client, 8)
-		io.WriteString(client, "S")
-	})
-	e := startScriptedExporter(t, server, Postgres(), `data_source_names = ["postgresql://me@`+address+`/shop?sslmode=require"]; enabled_collectors = ["database"]`,
-		"", `pg_database_size_bytes{datname="shop"} 7`)
-	if _, requested := e.scrapeWith(t, fuzztest.Replacement{Unframed: true, Response: []byte("R\x30\x00\x00\x00")}); !requested {
-		t.Error("the response is not requested")
-	}
 }
 
 func TestPostgresFollowsItsTLSMode(t *testing.T) {
@@ -126,24 +77,6 @@ func TestPostgresFollowsItsTLSMode(t *testing.T) {
 	}
 }
 
-func TestMySQLRejectsAFalseColumnCountAboveTLS(t *testing.T) {
-	script := newMySQLScript()
-	greeting, login := &script.Exchanges[0], &script.Exchanges[1]
-	greeting.Response = strings.Replace(greeting.Response, "\xff\xf7", "\xff\xff", 1) // the capability TLS
-	login.Response = encodeMySQLPackets(3, login.Response[4:])
-	server := fuzztest.StartStreamServer(t, script)
-	address := startTLSProxy(t, server, func(client, server net.Conn) {
-		io.CopyN(client, server, int64(len(greeting.Response)))
-		io.CopyN(io.Discard, client, 36)
-	})
-	e := startScriptedExporter(t, server, MySQL(), `data_source_name = "me:hush@tcp(`+address+`)/?tls=skip-verify"; set_collectors = ["global_status"]`,
-		"", `mysql_global_status_commands_total{command="select"} 7`)
-	status := slices.IndexFunc(script.Exchanges, func(e fuzztest.Exchange) bool { return e.Pattern == "GLOBAL STATUS" })
-	if _, requested := e.scrapeWith(t, fuzztest.Replacement{Exchange: uint8(status), Response: []byte(encodeMySQLPackets(1, "\xfd\xff\xff\xff"))}); !requested {
-		t.Error("the response is not requested")
-	}
-}
-
 func TestMySQLWorksWithTLSAndCompression(t *testing.T) {
 	t.Parallel()
 	certificate := writeCertificate(t)
@@ -155,6 +88,11 @@ func TestMySQLWorksWithTLSAndCompression(t *testing.T) {
 		if got := queryText(t, "mysql", fmt.Sprintf("root@tcp(%s)/?%s", address, parameters), query); !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", parameters, got, want)
 		}
+	}
+
+	const compression = "SELECT VARIABLE_VALUE FROM information_schema.SESSION_STATUS WHERE VARIABLE_NAME = 'Compression'"
+	if got := queryText(t, "mysql", "root@tcp("+address+")/?compress=true", compression); got != "ON" {
+		t.Errorf("compression is %q", got)
 	}
 }
 

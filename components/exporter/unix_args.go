@@ -139,7 +139,9 @@ func (a *unixArguments) SetToDefault() {
 	a.Filesystem.MountsExclude = "^/(dev|proc|run/credentials/.+|sys|var/lib/docker/.+)($|/)"
 	a.Filesystem.MountTimeout = 5 * time.Second
 	a.IPVS.BackendLabels = []string{"local_address", "local_port", "remote_address", "remote_port", "proto", "local_mark"}
-	a.NTP.IPTTL, a.NTP.ProtocolVersion, a.NTP.Server = 1, 4, "127.0.0.1"
+	a.NTP.IPTTL = 1
+	a.NTP.ProtocolVersion = 4
+	a.NTP.Server = "127.0.0.1"
 	a.NTP.LocalOffsetTolerance, a.NTP.MaxDistance = time.Millisecond, 3466080*time.Microsecond
 	a.NetClass.IgnoredDevices = "^$"
 	a.NetStat.Fields = "^(.*_(InErrors|InErrs)|Ip_Forwarding|Ip(6|Ext)_(InOctets|OutOctets)|Icmp6?_(InMsgs|OutMsgs)" +
@@ -158,7 +160,8 @@ func (a *unixArguments) SetToDefault() {
 func (a *unixArguments) Validate() error {
 	var errs []error
 	a.forEachFlag(func(block, name string, v reflect.Value) {
-		if v.Kind() != reflect.String || !strings.HasSuffix(name, "clude") && !strings.HasPrefix(name, "ignored_") && name != "fields" {
+		isPattern := strings.HasSuffix(name, "clude") || strings.HasPrefix(name, "ignored_") || name == "fields"
+		if v.Kind() != reflect.String || !isPattern {
 			return
 		}
 		if _, err := regexp.Compile(v.String()); err != nil {

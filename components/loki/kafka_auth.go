@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/divvy-collector/divvy/components/args"
-	"github.com/divvy-collector/divvy/internal/logs/kafka"
+	"github.com/divvy-collector/divvy/internal/clients/kafkalogin"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -84,9 +84,9 @@ func (s *kafkaSASL) Validate() error {
 
 func (s *kafkaSASL) newLogin() (sasl.Mechanism, error) {
 	if s.Mechanism == oauthBearer {
-		return kafka.NewAzureLogin(s.OAuth.Scopes)
+		return kafkalogin.NewAzure(s.OAuth.Scopes)
 	}
-	return kafka.NewPasswordLogin(cmp.Or(s.Mechanism, "PLAIN"), s.User, string(s.Password))
+	return kafkalogin.NewPassword(cmp.Or(s.Mechanism, "PLAIN"), s.User, string(s.Password))
 }
 
 // loadOptions returns the options of a client for TLS and SASL.

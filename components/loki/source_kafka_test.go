@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/divvy-collector/divvy/internal/logs/kafka"
+	"github.com/divvy-collector/divvy/internal/clients/kafkalogin"
 	"github.com/divvy-collector/divvy/internal/logs/kafka/kafkatest"
 	"github.com/divvy-collector/divvy/internal/testkit/testcert"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -18,7 +18,7 @@ func TestKafkaLogsInOverTLSAfterThePasswordIsCorrected(t *testing.T) {
 	for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
 		t.Run(mechanism, func(t *testing.T) {
 			b := kafkatest.StartBroker(t, kfake.SeedTopics(1, "logs"), kfake.TLS(cert.NewServerConfig()), kfake.EnableSASL(), kfake.Superuser(mechanism, "u", "right"))
-			login, _ := kafka.NewPasswordLogin(mechanism, "u", "right")
+			login, _ := kafkalogin.NewPassword(mechanism, "u", "right")
 			b.Connect(kgo.SASL(login), kgo.DialTLSConfig(cert.NewClientConfig())).ProduceValues("logs", "a line")
 			const body = `
 				brokers    = [broker]

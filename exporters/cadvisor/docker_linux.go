@@ -102,6 +102,10 @@ func (h *storagelessHandler) GetStats() (*v1.ContainerStats, error) { return h.s
 
 func (h *storagelessHandler) GetSpec() (v1.ContainerSpec, error) {
 	spec, err := h.ContainerHandler.GetSpec()
-	spec.Image, spec.Labels, spec.Envs, spec.CreationTime, spec.HasNetwork = h.image, h.labels, h.envs, h.created, h.hasNetwork
+	spec.Image = h.image
+	spec.Labels = h.labels
+	spec.Envs = h.envs
+	spec.CreationTime = h.created
+	spec.HasNetwork = h.hasNetwork
 	return spec, err
 }

@@ -54,7 +54,9 @@ func (s *Set) Use(want map[string][]string) (done func()) {
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.users--; s.users == 0 {
+
+		s.users--
+		if s.users == 0 {
 			s.idle.Broadcast()
 		}
 	}
@@ -66,7 +68,9 @@ func (s *Set) applyLocked(want map[string][]string) {
 	for name, x := range loadFlags() {
 		values, wanted := want[name]
 		before, changed := s.current[name]
-		if !wanted && !changed || wanted && changed && reflect.DeepEqual(values, before) {
+		staysDefault := !wanted && !changed
+		staysChanged := wanted && changed && reflect.DeepEqual(values, before)
+		if staysDefault || staysChanged {
 			continue
 		}
 		if !wanted {

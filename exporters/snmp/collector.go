@@ -20,6 +20,10 @@ import (
 // collectModule requests the variables of one module and converts them. Its signature must be
 // that of the version in go.mod.
 //
+// No public API serves: Collect creates its own client, which cannot be limited, and runs this
+// method in goroutines where a device, which may be any discovered target, can cause a panic.
+// It can go when snmp_exporter accepts a client and recovers from panics in its workers.
+//
 //go:linkname collectModule github.com/prometheus/snmp_exporter/collector.Collector.collect
 func collectModule(collector.Collector, chan<- prometheus.Metric, *slog.Logger, scraper.SNMPScraper, *collector.NamedModule)
 

@@ -140,7 +140,9 @@ func (e *Exporter) resolveModules(lists []string, walk string) (out []namedModul
 		}
 		if w, ok := e.Walks[walk]; ok {
 			changed := *m
-			changed.WalkParams.MaxRepetitions, changed.WalkParams.Retries, changed.WalkParams.Timeout = w.MaxRepetitions, &w.Retries, w.Timeout
+			changed.WalkParams.MaxRepetitions = w.MaxRepetitions
+			changed.WalkParams.Retries = &w.Retries
+			changed.WalkParams.Timeout = w.Timeout
 			changed.WalkParams.UseUnconnectedUDPSocket = m.WalkParams.UseUnconnectedUDPSocket || w.Unconnected
 			m = &changed
 		}

@@ -126,7 +126,8 @@ func (r *Receiver) readConnection(ctx context.Context, c net.Conn) {
 func (r *Receiver) setProblem(s Socket, err error) {
 	r.mu.Lock()
 	changed := fmt.Sprint(err) != fmt.Sprint(r.problems[s])
-	if r.problems[s] = err; err == nil {
+	r.problems[s] = err
+	if err == nil {
 		delete(r.problems, s)
 	}
 	if changed {

@@ -181,7 +181,10 @@ func (r *Receiver) Set(s Settings) error {
 		r.registry.served.Release()
 		r.registry.memory, r.registry.served = s.Memory, s.Memory.ReserveForFlush()
 	}
-	r.settings, r.parser, r.cache = s, parser, cached
+	r.settings = s
+	r.parser = parser
+	r.cache = cached
+
 	servers := make([]socketServer, len(s.Sockets))
 	for i, socket := range s.Sockets {
 		servers[i] = socketServer{r, socket}
@@ -271,7 +274,12 @@ func (r *Receiver) decrementsCounterLocked(e event.Event) bool {
 		return false
 	}
 	m, _, _ := r.mapper.GetMapping(e.MetricName(), e.MetricType())
-	return m == nil || m.Action != mapper.ActionTypeDrop && (!m.Scale.Set || m.Scale.Val > 0)
+	if m == nil {
+		return true
+	}
+
+	keepsSign := !m.Scale.Set || m.Scale.Val > 0
+	return m.Action != mapper.ActionTypeDrop && keepsSign
 }
 
 // Run receives lines until ctx is done.

@@ -9,12 +9,12 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 	"google.golang.org/grpc/encoding"
-	_ "google.golang.org/grpc/encoding/gzip" // registers itself before, and is replaced
+	_ "google.golang.org/grpc/encoding/gzip" // applies unless RegisterGzip is called
 )
 
-// gRPC has one compressor for each name, which must be registered during initialisation. This gzip
-// is faster than gRPC's own, and receivers use it too.
-func init() { encoding.RegisterCompressor(fastGzip{}) }
+// RegisterGzip replaces the gzip of gRPC by a faster one in the whole process, also for receivers.
+// Only an init function of the program may call it.
+func RegisterGzip() { encoding.RegisterCompressor(fastGzip{}) }
 
 type fastGzip struct{}
 

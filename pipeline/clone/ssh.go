@@ -19,14 +19,15 @@ const sshDialerScheme = "divvy-ssh"
 
 var sshDialers sync.Map
 
-func init() {
+// registerSSHDialer adds the scheme to the registry of package proxy, at the first fetch over SSH.
+var registerSSHDialer = sync.OnceFunc(func() {
 	proxy.RegisterDialerType(sshDialerScheme, func(u *url.URL, _ proxy.Dialer) (proxy.Dialer, error) {
 		if d, ok := sshDialers.Load(u.Host); ok {
 			return d.(sshDialer), nil
 		}
 		return nil, errors.New("dial SSH server: the fetch has ended")
 	})
-}
+})
 
 // buildProxyOptions returns the options for requests that end with ctx. The caller must cancel ctx.
 func (s Source) buildProxyOptions(ctx context.Context) transport.ProxyOptions {
@@ -34,6 +35,7 @@ func (s Source) buildProxyOptions(ctx context.Context) transport.ProxyOptions {
 		return transport.ProxyOptions{URL: s.ProxyURL}
 	}
 
+	registerSSHDialer()
 	key := rand.Text()
 	sshDialers.Store(key, sshDialer{ctx, s.ProxyURL})
 	context.AfterFunc(ctx, func() { sshDialers.Delete(key) })

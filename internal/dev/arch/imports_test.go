@@ -32,10 +32,10 @@ var subjects = []subject{
 	{"deliver", "queue telemetry/answer", shared},
 	{"fleet", "", shared},
 	{"discovery", "kube internal/kube", shared + "fleet"},
-	{"exporters", "", shared + "discovery"},
+	{"exporters", "", shared},
 	{"metrics", "", shared + "deliver fleet"},
 	{"profiles", "", shared + "deliver fleet"},
-	{"logs", "", shared + "deliver fleet discovery exporters"},
+	{"logs", "", shared + "deliver fleet discovery"},
 	{"otel", "", shared + "deliver discovery logs"},
 	{"rules", "", shared + "discovery"},
 

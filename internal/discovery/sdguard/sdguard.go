@@ -1,5 +1,5 @@
-// Package sdguard builds Prometheus' discoverers so that a faulty server can neither crash the
-// process nor delay its shutdown.
+// Package sdguard builds Prometheus' discoverers so that absent fields in a response do not crash
+// the process, and a slow server does not delay its shutdown.
 package sdguard
 
 import (
@@ -7,19 +7,20 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/clients/cloudguard"
 	"github.com/divvy-collector/divvy/internal/clients/consulguard"
-	"github.com/divvy-collector/divvy/internal/discovery/zookeeper"
 	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
 )
 
 // NewDiscoverer replaces config.NewDiscoverer.
 func NewDiscoverer(config sd.Config, options sd.DiscovererOptions) (sd.Discoverer, error) {
-	if d := zookeeper.NewDiscoverer(config, options.Logger); d != nil {
-		return d, nil
+	if d := newLazyZooKeeper(config, options.Logger); d != nil {
+		return Detach(d), nil
 	}
+
 	d, err := config.NewDiscoverer(options)
 	if err != nil {
 		return nil, err
 	}
+
 	cloudguard.Install(d)
 	consulguard.Install(d)
 	return Detach(d), nil

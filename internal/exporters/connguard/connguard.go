@@ -1,87 +1,97 @@
-// Package connguard validates the responses of a server before a client library reads them.
+// Package connguard turns the first response of another kind of server into a clear error.
 //
-// The libraries allocate by the lengths and counts that a response declares, so a few bytes from
-// another kind of server can cost gigabytes. A guarded connection returns a frame only after all
-// of its bytes have arrived and its counts are plausible. An invalid frame fails the connection.
+// A client library that is given a wrong port reads an SSH banner or an HTTP status line as a
+// length. It then allocates up to gigabytes, or waits for them, and reports an unrelated error.
+//
+// Limitation: only the start of the first response is checked, below TLS. Configured servers are
+// trusted; see SECURITY.md.
 package connguard
 
 import (
-	"bufio"
-	"io"
+	"fmt"
 	"net"
-	"sync/atomic"
-
-	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"strings"
 )
 
-// A protocol is the state of one connection. Its methods may be called concurrently.
-type protocol interface {
-	// readFrame reads and validates one frame. A frame returned with an error is the last one.
-	readFrame(r *bufio.Reader) ([]byte, error)
+// A Protocol describes the first response of one kind of server.
+type Protocol struct {
+	server  string
+	isValid func(start []byte) bool // start has at least minStartBytes
 }
 
-// A requestObserver is a protocol whose responses depend on the requests.
-type requestObserver interface {
-	// observeRequest receives each write of the client. It returns false if the rest of the
-	// stream is encrypted.
-	observeRequest(request []byte) (readable bool)
-}
+const (
+	// A shorter first read is accepted. PostgreSQL responds to a request for TLS with one byte.
+	minStartBytes = 4
+	maxStartBytes = 16
+)
 
-type guardedConn struct {
+var (
+	// Postgres begins with a type and a length of 4 bytes. An error may be plain text instead, such
+	// as "Ecould not fork new process".
+	Postgres = Protocol{"PostgreSQL", func(start []byte) bool {
+		isMessage := strings.IndexByte("RSNv", start[0]) >= 0 && start[1] == 0
+		return isMessage || start[0] == 'E'
+	}}
+
+	// MySQL begins with a small length of 3 bytes, in little-endian order, and the sequence number 0.
+	// Some servers give an error the sequence number 1.
+	MySQL = Protocol{"MySQL", func(start []byte) bool { return start[2] == 0 && start[3] <= 1 }}
+
+	// Redis begins with the type of a reply.
+	Redis = Protocol{"Redis", func(start []byte) bool { return strings.IndexByte("+-:$*", start[0]) >= 0 }}
+
+	// ZooKeeper begins with a length of 4 bytes that is below 256.
+	ZooKeeper = Protocol{"ZooKeeper", func(start []byte) bool { return string(start[:3]) == "\x00\x00\x00" }}
+)
+
+// A Conn is a connection whose reads fail if the first response is not of its protocol.
+type Conn struct {
 	net.Conn
-	protocol protocol
-	opaque   atomic.Bool // the stream cannot be validated
+	protocol Protocol
 
-	reader  *bufio.Reader
-	pending []byte // the unread part of a valid frame
-	err     error  // follows pending
+	isChecked bool
+	start     []byte // the unread part of the checked bytes
+	rejection error
 }
 
-func newConn(c net.Conn, p protocol) net.Conn {
-	return &guardedConn{Conn: c, protocol: p, reader: bufio.NewReader(c)}
-}
+// New guards a connection from which nothing has been read.
+func New(c net.Conn, p Protocol) *Conn { return &Conn{Conn: c, protocol: p} }
 
-func (c *guardedConn) Write(request []byte) (int, error) {
-	if o, ok := c.protocol.(requestObserver); ok && !c.opaque.Load() && !o.observeRequest(request) {
-		c.opaque.Store(true)
-	}
-	return c.Conn.Write(request)
-}
+// Rejection returns the error for a first response of another protocol, or nil. It must not be
+// called concurrently with Read.
+func (c *Conn) Rejection() error { return c.rejection }
 
-func (c *guardedConn) Read(p []byte) (int, error) {
-	if len(c.pending) == 0 && c.err == nil {
-		if c.opaque.Load() {
-			return c.reader.Read(p)
+func (c *Conn) Read(p []byte) (int, error) {
+	if !c.isChecked {
+		if err := c.checkStart(); err != nil {
+			return 0, err
 		}
-		c.pending, c.err = c.protocol.readFrame(c.reader)
 	}
-	if len(c.pending) == 0 {
-		return 0, c.err
+
+	if c.rejection != nil {
+		return 0, c.rejection
 	}
-	n := copy(p, c.pending)
-	if c.pending = c.pending[n:]; len(c.pending) == 0 {
-		c.pending = nil // an idle connection must not keep a large frame
+	if len(c.start) == 0 {
+		return c.Conn.Read(p)
 	}
+
+	n := copy(p, c.start)
+	c.start = c.start[n:]
 	return n, nil
 }
 
-// newReadError returns err as a network error, after which the drivers discard the connection.
-func newReadError(err error) error { return &net.OpError{Op: "read", Err: err} }
+// checkStart reads only once, because the server may wait for the client after a short response.
+func (c *Conn) checkStart() error {
+	start := make([]byte, maxStartBytes)
+	n, err := c.Conn.Read(start)
+	if n == 0 {
+		return err
+	}
 
-// readBytes reads n bytes. It allocates in proportion to the bytes that have arrived.
-func readBytes(r io.Reader, n int) ([]byte, error) {
-	if err := memory.CheckMessage(n); err != nil {
-		return nil, newReadError(err)
+	c.isChecked = true
+	c.start = start[:n]
+	if n >= minStartBytes && !c.protocol.isValid(c.start) {
+		c.rejection = fmt.Errorf("a response that begins with %q is not from %s", c.start, c.protocol.server)
 	}
-	b := make([]byte, min(n, 64<<10))
-	_, err := io.ReadFull(r, b)
-	for err == nil && len(b) < n {
-		start := len(b)
-		b = append(b, make([]byte, min(start, n-start))...)
-		_, err = io.ReadFull(r, b[start:])
-	}
-	if err != nil {
-		return nil, err
-	}
-	return b, nil
+	return nil
 }

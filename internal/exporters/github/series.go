@@ -76,7 +76,8 @@ func (s *seriesSet) add(desc *prometheus.Desc, value float64, labels []string, p
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// The key and the metric each hold the label values.
-	if s.usedBytes += bytesPerSeries + 2*len(key.labels); s.usedBytes > maxSeriesBytes {
+	s.usedBytes += bytesPerSeries + 2*len(key.labels)
+	if s.usedBytes > maxSeriesBytes {
 		return fmt.Errorf("the series need more than %d MiB", maxSeriesBytes>>20)
 	}
 	if policy == replaceDuplicate || s.metrics[key] == nil {

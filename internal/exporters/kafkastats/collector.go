@@ -1,59 +1,79 @@
 // Package kafkastats collects the metrics of a Kafka cluster: brokers, topics and consumer groups.
 //
-// It produces the series of grafana/kafka_exporter, which cannot be given a connection that
-// validates responses. A Collector sends requests only in Open and Collect. A failed request is
-// logged, and its series are missing from that collection.
-//
-// Invariant: every connection to a broker or to ZooKeeper is guarded from its first byte on.
-// Invariant: the library gokrb5 opens no connection to a KDC and starts no goroutine.
+// It produces the series of grafana/kafka_exporter with franz-go, the client of divvy's other Kafka
+// components. A Collector sends requests only in Open and Collect. A failed request is logged, and
+// its series are missing from that collection.
 package kafkastats
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/Shopify/sarama"
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
 // A Collector is a prometheus.Collector for one cluster.
 type Collector struct {
-	config  Config
-	client  sarama.Client
+	config             Config
+	client             *kgo.Client
+	admin              *kadm.Client
+	canFetchAllOffsets bool // the version of the protocol has a request for all offsets of a group
+
+	latest  atomic.Pointer[metadata]
 	lags    *lagTable
-	ctx     context.Context // ends all connections
+	ctx     context.Context // ends all requests
 	cancel  context.CancelFunc
 	running supervise.Group // counts collections
 
-	mu          sync.Mutex
-	nextRefresh time.Time
-	shared      func() []prometheus.Metric // returns the result of the running collection; may be nil
+	mu     sync.Mutex
+	shared func() []prometheus.Metric // returns the result of the running collection; may be nil
 }
 
 // Open connects to a broker and reads the metadata. All requests fail when ctx is done.
 func Open(ctx context.Context, config Config) (*Collector, error) {
-	if config.Dial == nil {
-		config.Dial = new(net.Dialer).DialContext
-	}
 	c := &Collector{config: config, lags: newLagTable(config.MaxOffsets)}
 	c.ctx, c.cancel = context.WithCancel(ctx)
-	saramaConfig, err := c.config.newSaramaConfig(c.ctx)
-	if err == nil {
-		c.client, err = sarama.NewClient(config.Brokers, saramaConfig)
-	}
-	if err != nil {
+	if err := c.createClient(); err != nil {
 		c.cancel()
 		return nil, fmt.Errorf("connect to Kafka: %w", err)
 	}
+
+	m, err := c.fetchMetadata()
+	if err != nil {
+		c.Close()
+		return nil, fmt.Errorf("connect to Kafka: %w", err)
+	}
+	c.latest.Store(m)
 	return c, nil
+}
+
+func (c *Collector) createClient() error {
+	versions, err := c.config.selectVersions()
+	if err != nil {
+		return err
+	}
+	offsetFetchVersion, _ := versions.LookupMaxKeyVersion(kmsg.OffsetFetch.Int16())
+	c.canFetchAllOffsets = offsetFetchVersion >= 2
+
+	options, err := c.config.buildOptions(versions)
+	if err != nil {
+		return err
+	}
+	c.client, err = kgo.NewClient(append(options, kgo.WithContext(c.ctx))...)
+	if err != nil {
+		return err
+	}
+	c.admin = kadm.NewClient(c.client)
+	return nil
 }
 
 // Close interrupts the running collections, waits for them and closes all connections.
@@ -61,8 +81,9 @@ func (c *Collector) Close() {
 	c.mu.Lock()
 	c.cancel()
 	c.mu.Unlock()
+
 	c.running.Wait()
-	_ = c.client.Close()
+	c.client.Close()
 }
 
 // Collect implements prometheus.Collector.
@@ -93,38 +114,33 @@ func (c *Collector) joinCollection() func() []prometheus.Metric {
 	return c.shared
 }
 
-// tryStart counts a collection unless c is closed, and reports whether the metadata is too old.
-func (c *Collector) tryStart() (refresh, ok bool) {
+// tryStart counts a collection unless c is closed.
+func (c *Collector) tryStart() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ctx.Err() != nil {
-		return false, false
+		return false
 	}
+
 	c.running.Add(1)
-	now := time.Now()
-	if refresh = !now.Before(c.nextRefresh); refresh {
-		c.nextRefresh = now.Add(c.config.RefreshInterval)
-	}
-	return refresh, true
+	return true
 }
 
 func (c *Collector) collect(ch chan<- prometheus.Metric) {
-	refresh, ok := c.tryStart()
-	if !ok {
+	if !c.tryStart() {
 		return
 	}
 	defer c.running.Done()
-	s := &scrape{Collector: c, out: ch}
-	if refresh {
-		s.checkRequest(c.client.RefreshMetadata(), "cannot refresh the metadata of Kafka")
+
+	s := &scrape{Collector: c, out: ch, metadata: c.latest.Load()}
+	if !time.Now().Before(s.metadata.expiry) {
+		s.refreshMetadata()
 	}
-	brokers := c.client.Brokers()
-	s.emit(brokerCount, float64(len(brokers)))
-	for _, b := range brokers {
-		s.emit(brokerInfo, 1, strconv.Itoa(int(b.ID())), b.Addr())
-	}
+
 	s.collectTopics()
-	s.collectGroups()
+	if len(s.metadata.brokers) > 0 {
+		s.collectGroups()
+	}
 	if len(c.config.ZooKeepers) > 0 {
 		s.checkRequest(s.collectZooKeeper(), "cannot read the offsets in ZooKeeper")
 	}
@@ -133,8 +149,10 @@ func (c *Collector) collect(ch chan<- prometheus.Metric) {
 // A scrape is the state of one collection.
 type scrape struct {
 	*Collector
-	out    chan<- prometheus.Metric
-	newest map[string]map[int32]int64 // by selected topic and partition; collectTopics sets it
+	out         chan<- prometheus.Metric
+	metadata    *metadata
+	isRefreshed bool                       // this scrape has requested the metadata
+	newest      map[string]map[int32]int64 // by selected topic and partition; collectTopics sets it
 }
 
 func (s *scrape) emit(f metricFamily, value float64, labels ...string) {
@@ -143,11 +161,30 @@ func (s *scrape) emit(f metricFamily, value float64, labels ...string) {
 
 // checkRequest reports whether a request has succeeded. It logs a failure unless Close has caused it.
 func (s *scrape) checkRequest(err error, message string, attributes ...any) bool {
-	if err == nil || errors.Is(err, sarama.ErrNoError) {
+	if err == nil {
 		return true
 	}
 	if s.ctx.Err() == nil {
 		s.config.Log.With(attributes...).Error(message, "err", err)
 	}
 	return false
+}
+
+// runWorkers calls f for all items, in at most n goroutines, and waits for them.
+func runWorkers[T any](n int, items []T, f func(T)) {
+	queue := make(chan T, len(items))
+	for _, item := range items {
+		queue <- item
+	}
+	close(queue)
+
+	var workers supervise.Parallel
+	for range min(len(items), max(1, n)) {
+		workers.Go(func() {
+			for item := range queue {
+				f(item)
+			}
+		})
+	}
+	workers.Wait()
 }

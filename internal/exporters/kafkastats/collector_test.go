@@ -2,79 +2,24 @@ package kafkastats
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"io"
-	"log/slog"
 	"net"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/Shopify/sarama"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/expfmt"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/divvy-collector/divvy/internal/clients/kafkalogin"
 )
 
 var update = flag.Bool("update", false, "rewrite the files in testdata")
-
-// A cluster has one broker. The group shop has committed offsets in partition 0 of orders and logs.
-type cluster struct {
-	*sarama.MockBroker
-	t        *testing.T
-	newest   int64 // of all partitions
-	groups   []string
-	assigned []byte // the assignment of the only member
-}
-
-// assignOrders assigns partition 0 of orders.
-const assignOrders = "\x00\x00" + "\x00\x00\x00\x01\x00\x06orders" + "\x00\x00\x00\x01\x00\x00\x00\x00" + "\x00\x00\x00\x00"
-
-func startCluster(t *testing.T) *cluster {
-	c := &cluster{MockBroker: sarama.NewMockBroker(t, 1), t: t, newest: 42, groups: []string{"shop"}, assigned: []byte(assignOrders)}
-	t.Cleanup(c.Close)
-	c.apply()
-	return c
-}
-
-// apply makes the broker respond with the current fields.
-func (c *cluster) apply() {
-	metadata := &sarama.MetadataResponse{Version: 6}
-	metadata.AddBroker(c.Addr(), 1)
-	metadata.AddTopicPartition("orders", 0, 1, []int32{1}, []int32{1}, nil, sarama.ErrNoError)
-	metadata.AddTopicPartition("orders", 1, 1, []int32{2, 1}, []int32{1}, nil, sarama.ErrNoError)
-	metadata.AddTopicPartition("orders", 2, -1, []int32{2}, nil, nil, sarama.ErrLeaderNotAvailable)
-	metadata.AddTopicPartition("logs", 0, 1, []int32{1}, []int32{1}, nil, sarama.ErrNoError)
-	offsets := sarama.NewMockOffsetResponse(c.t)
-	for _, p := range []partition{{"orders", 0}, {"orders", 1}, {"logs", 0}} {
-		offsets.SetOffset(p.topic, p.id, sarama.OffsetNewest, c.newest).SetOffset(p.topic, p.id, sarama.OffsetOldest, 7)
-	}
-	list := sarama.NewMockListGroupsResponse(c.t)
-	for _, group := range c.groups {
-		list.AddGroup(group, "consumer")
-	}
-	c.SetHandlerByMap(map[string]sarama.MockResponse{
-		"MetadataRequest": sarama.NewMockWrapper(metadata), "OffsetRequest": offsets, "ListGroupsRequest": list,
-		"DescribeGroupsRequest": sarama.NewMockDescribeGroupsResponse(c.t).AddGroupDescription("shop",
-			&sarama.GroupDescription{GroupId: "shop", Members: map[string]*sarama.GroupMemberDescription{"m": {MemberAssignment: c.assigned}}}),
-		"OffsetFetchRequest": sarama.NewMockOffsetFetchResponse(c.t).SetOffset("shop", "orders", 0, 40, "", sarama.ErrNoError).
-			SetOffset("shop", "orders", 1, noOffset, "", sarama.ErrNoError).SetOffset("shop", "logs", 0, 42, "", sarama.ErrNoError),
-	})
-}
-
-func (c *cluster) open(config Config) *Collector {
-	config.Brokers = []string{c.Addr()}
-	config.Version = "2.0.0"
-	config.Log = slog.New(slog.DiscardHandler)
-	collector, err := Open(c.t.Context(), config)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.t.Cleanup(collector.Close)
-	return collector
-}
 
 func readPage(t *testing.T, c *Collector) string {
 	t.Helper()
@@ -105,7 +50,7 @@ func TestSeriesMatchKafkaExporter(t *testing.T) {
 	readPage(t, c)
 	cl.newest = 50
 	cl.apply()
-	got := strings.ReplaceAll(readPage(t, c), cl.Addr(), "ADDRESS")
+	got := strings.ReplaceAll(readPage(t, c), cl.address, "ADDRESS")
 	got = regexp.MustCompile(`(lag_millis\{.*\}) .*`).ReplaceAllString(got, "$1 MILLIS")
 	if *update {
 		os.WriteFile("testdata/page.txt", []byte(got), 0o644)
@@ -156,12 +101,9 @@ func TestMetadataIsRefreshedAfterItsInterval(t *testing.T) {
 		cl := startCluster(t)
 		c := cl.open(Config{RefreshInterval: interval, Topics: Filter{Include: regexp.MustCompile("logs")}})
 		readPage(t, c)
-		before := len(cl.History())
+		before := cl.refreshes.Load()
 		readPage(t, c)
-		refreshed := slices.ContainsFunc(cl.History()[before:], func(r sarama.RequestResponse) bool {
-			_, ok := r.Request.(*sarama.MetadataRequest)
-			return ok
-		})
+		refreshed := cl.refreshes.Load() > before
 		if refreshed != want {
 			t.Errorf("interval %v: refreshed = %t", interval, refreshed)
 		}
@@ -175,8 +117,8 @@ func TestConcurrentCollectionsShareOneResult(t *testing.T) {
 	c := cl.open(Config{ShareResults: true})
 	first, second := c.joinCollection(), c.joinCollection()
 	first()
-	requests := len(cl.History())
-	if len(second()) == 0 || len(cl.History()) != requests {
+	requests := cl.requests.Load()
+	if len(second()) == 0 || cl.requests.Load() != requests {
 		t.Error("the second collection has no result, or has sent requests")
 	}
 	cl.newest = 50
@@ -185,32 +127,64 @@ func TestConcurrentCollectionsShareOneResult(t *testing.T) {
 }
 
 func TestScrapeReplacesClosedConnections(t *testing.T) {
-	conns := make(chan net.Conn, 100)
-	c := startCluster(t).open(Config{Topics: Filter{Include: regexp.MustCompile("^$")}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, network, address)
-		conns <- conn
-		return conn, err
-	}})
+	cl := startCluster(t)
+	c := cl.open(Config{Topics: Filter{Include: regexp.MustCompile("^$")}})
 	readPage(t, c)
-	for len(conns) > 0 {
-		(<-conns).Close()
+	for len(cl.conns) > 0 {
+		(<-cl.conns).Close()
 	}
 	checkPage(t, c, `members{consumergroup="shop"} 1`, "orders")
 }
 
+func TestEachVersionOfTheProtocolHasOffsets(t *testing.T) {
+	cl := startCluster(t)
+	for _, version := range []string{"0.9.0.0", "0.10.0.0", "0.10.2.0", "1.0.0", "2.0.0", "3.3.1", "99.0.0"} {
+		c := cl.open(Config{Version: version})
+		checkPage(t, c, `kafka_topic_partition_current_offset{partition="0",topic="orders"} 42`, "lag_millis")
+		checkPage(t, c, `kafka_consumergroup_current_offset{consumergroup="shop",partition="0",topic="orders"} 40`, "lag_millis")
+	}
+}
+
+func TestFailedOffsetRefreshesTheMetadata(t *testing.T) {
+	cl := startCluster(t)
+	c := cl.open(Config{RefreshInterval: time.Hour, Topics: Filter{Include: regexp.MustCompile("logs")}})
+
+	cl.movedLeader.Store(true)
+	checkPage(t, c, `partition_current_offset{partition="0",topic="logs"} 42`, "orders")
+}
+
+func TestUnreachableClusterHasNoBrokers(t *testing.T) {
+	cl := startCluster(t)
+	c := cl.open(Config{RefreshInterval: time.Hour})
+
+	cl.Close()
+	checkPage(t, c, "\nkafka_brokers 0\n", "current_offset")
+}
+
 func TestCancelInterruptsALogin(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+
 	ctx, cancel := context.WithCancel(t.Context())
-	_, err := Open(ctx, Config{Brokers: []string{"broker.invalid:1"}, Version: "2.0.0", SASL: &SASL{User: "me", Password: "hush"},
-		Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			client, server := net.Pipe()
-			go func() {
-				server.Read(make([]byte, 1024))
-				cancel()
-				io.Copy(io.Discard, server)
-			}()
-			return client, nil
-		}})
-	if err == nil || !strings.Contains(err.Error(), "closed pipe") {
+	go func() {
+		defer cancel()
+		server, err := listener.Accept()
+		if err != nil {
+			return
+		}
+		defer server.Close()
+
+		server.Read(make([]byte, 1024))
+		cancel()
+		io.Copy(io.Discard, server)
+	}()
+
+	login := &SASL{NoHandshake: true, Credentials: kafkalogin.Kerberos{User: "me", Password: "hush"}}
+	_, err = Open(ctx, Config{Brokers: []string{listener.Addr().String()}, Version: "2.0.0", SASL: login})
+	if !errors.Is(err, context.Canceled) && !errors.Is(err, kgo.ErrClientClosed) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -1,34 +1,31 @@
 package kafkastats
 
 import (
-	"context"
 	"crypto/tls"
 	"fmt"
 	"log/slog"
-	"net"
 	"regexp"
 	"time"
 
-	"github.com/Shopify/sarama"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 // Config describes a cluster and selects its metrics. Brokers, Version and Log are required.
 type Config struct {
 	Brokers    []string     // HOST:PORT; the other brokers are found through them
-	Version    string       // of the protocol, such as "2.0.0"
+	Version    string       // the newest version of the protocol to use, such as "2.0.0"
 	TLS        *tls.Config  // nil: no TLS
 	SASL       *SASL        // nil: no login
 	ZooKeepers []string     // HOST:PORT; empty: no offsets are read from ZooKeeper
 	Log        *slog.Logger // receives the failures of a collection
 
-	// Dial opens the connections to Kafka, ZooKeeper and the KDCs of Kerberos. Nil uses a net.Dialer.
-	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-
 	Topics          Filter        // selects topics
 	Groups          Filter        // selects consumer groups; it does not apply to groups in ZooKeeper
 	AssignedOnly    bool          // of a group with members, only the partitions that they read are exported
 	RefreshInterval time.Duration // the maximum age of the metadata in a collection
-	TopicWorkers    int           // topics that are read concurrently; at least 1
+	Workers         int           // brokers or groups that are read concurrently; at least 1
 	ShareResults    bool          // concurrent collections share one result
 	CreateTopics    bool          // a request for the metadata of a missing topic may create it
 	MaxOffsets      int           // samples for each group and partition in the lag estimate; at least 2
@@ -41,26 +38,55 @@ func (f Filter) matches(name string) bool {
 	return (f.Include == nil || f.Include.MatchString(name)) && (f.Exclude == nil || !f.Exclude.MatchString(name))
 }
 
-// newSaramaConfig returns the configuration of a client whose connections end with ctx.
-func (c *Config) newSaramaConfig(ctx context.Context) (*sarama.Config, error) {
-	s := sarama.NewConfig()
-	var err error
-	if s.Version, err = sarama.ParseKafkaVersion(c.Version); err != nil {
-		return nil, fmt.Errorf("parse the version of Kafka: %w", err)
-	}
-	s.ClientID = "kafka_exporter" // quotas of brokers can depend on it
-	s.Net.Proxy.Enable, s.Net.Proxy.Dialer = true, &dialer{ctx, c}
+// retryBackoff is short because a scrape waits. A retry replaces a stale connection, or goes to the
+// next broker.
+const retryBackoff = 10 * time.Millisecond
 
-	// sarama would parse these two responses in goroutines of its own.
-	s.ApiVersionsRequest = false
-	s.Metadata.RefreshFrequency = 0
-
-	// One retry replaces a stale connection. A backoff would delay the scrape for each partition
-	// that has no leader.
-	s.Metadata.Retry.Max, s.Metadata.Retry.Backoff = 1, 0
-	s.Metadata.AllowAutoTopicCreation = c.CreateTopics
-	if c.SASL != nil {
-		err = c.SASL.configure(s)
+// buildOptions returns the options of the client.
+func (c *Config) buildOptions(versions *kversion.Versions) ([]kgo.Opt, error) {
+	options := []kgo.Opt{
+		kgo.SeedBrokers(c.Brokers...),
+		kgo.ClientID("kafka_exporter"), // quotas of brokers can depend on it
+		kgo.MaxVersions(versions),
+		kgo.RetryBackoffFn(func(int) time.Duration { return retryBackoff }),
+		kgo.DisableClientMetrics(),
 	}
-	return s, err
+	if c.TLS != nil {
+		options = append(options, kgo.DialTLSConfig(c.TLS))
+	}
+	if c.SASL == nil {
+		return options, nil
+	}
+
+	mechanism, err := c.SASL.newMechanism()
+	if err != nil {
+		return nil, err
+	}
+	return append(options, kgo.SASL(mechanism)), nil
+}
+
+var versionPattern = regexp.MustCompile(`^(0\.\d+|[1-9]\d*)\.\d+\.\d+$`)
+
+// maxOffsetFetchVersion is the last version in which a request is for one group, and names topics.
+const maxOffsetFetchVersion = 7
+
+// selectVersions returns the newest version of each request that the client may send.
+func (c *Config) selectVersions() (*kversion.Versions, error) {
+	if !versionPattern.MatchString(c.Version) {
+		return nil, fmt.Errorf("parse the version of Kafka: %q is not a version such as 2.0.0 or 0.10.2.0", c.Version)
+	}
+
+	versions := kversion.FromString(c.Version)
+	if versions == nil { // a release that is newer than the client
+		versions = kversion.Stable()
+	}
+	if v, _ := versions.LookupMaxKeyVersion(kmsg.OffsetFetch.Int16()); v > maxOffsetFetchVersion {
+		versions.SetMaxKeyVersion(kmsg.OffsetFetch.Int16(), maxOffsetFetchVersion)
+	}
+
+	// The client sends the handshake only if it finds it in the broker's response to ApiVersions.
+	if c.SASL.omitsHandshake() {
+		versions.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), -1)
+	}
+	return versions, nil
 }

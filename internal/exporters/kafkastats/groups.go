@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/Shopify/sarama"
-
-	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // noOffset is the offset of a group that has committed none, and also its lag.
@@ -20,157 +20,142 @@ type partition struct {
 	id    int32
 }
 
-// collectGroups emits the series of all selected groups. Each broker lists the groups that it
-// coordinates.
+// collectGroups emits the series of all selected groups.
 func (s *scrape) collectGroups() {
-	brokers := s.client.Brokers()
-	lists := make([]map[string]string, len(brokers))
-	var requests supervise.Parallel
-	for i, broker := range brokers {
-		requests.Go(func() {
-			if lists[i] = s.listGroups(broker); len(lists[i]) > 0 {
-				s.collectBrokerGroups(broker, slices.Collect(maps.Keys(lists[i])))
-			}
-		})
+	groups, err := s.admin.ListGroups(s.ctx) // after an error, those of the other brokers
+	isComplete := s.checkRequest(err, "cannot list consumer groups")
+	maps.DeleteFunc(groups, func(name string, _ kadm.ListedGroup) bool { return !s.config.Groups.matches(name) })
+
+	runWorkers(s.config.Workers, slices.Collect(maps.Values(groups)), s.collectGroup)
+
+	mayHaveGroup := func(group string) bool {
+		_, isListed := groups[group]
+		return isListed || !isComplete
 	}
-	requests.Wait()
-	if len(brokers) > 0 { // sarama removes brokers that it cannot reach
-		s.lags.prune(func(group string) bool {
-			return slices.ContainsFunc(lists, func(list map[string]string) bool {
-				_, listed := list[group]
-				return listed || list == nil
-			})
-		}, func(topic string) bool { return s.newest[topic] != nil })
-	}
+	s.lags.prune(mayHaveGroup, func(topic string) bool { return s.newest[topic] != nil })
 }
 
-// listGroups returns the selected groups of a broker as keys, or nil after a failure.
-func (s *scrape) listGroups(broker *sarama.Broker) map[string]string {
-	var response *sarama.ListGroupsResponse
-	var err error
-	for range 2 { // the broker may have closed an idle connection
-		_ = broker.Open(s.client.Config()) // the request reports a failure
-		if response, err = broker.ListGroups(&sarama.ListGroupsRequest{}); err == nil {
-			break
-		}
-		_ = broker.Close()
-	}
-	if !s.checkRequest(err, "cannot list consumer groups", "broker", broker.Addr()) {
-		return nil
-	}
-	groups := map[string]string{}
-	for name, protocol := range response.Groups {
-		if s.config.Groups.matches(name) {
-			groups[name] = protocol
-		}
-	}
-	return groups
-}
-
-func (s *scrape) collectBrokerGroups(broker *sarama.Broker, names []string) {
-	response, err := broker.DescribeGroups(&sarama.DescribeGroupsRequest{Groups: names})
-	if !s.checkRequest(err, "cannot describe consumer groups", "broker", broker.Addr()) {
+// collectGroup describes one group at a time, because kadm drops the result of a request if the user
+// may not describe one of its groups.
+func (s *scrape) collectGroup(group kadm.ListedGroup) {
+	name := group.Group
+	described, err := s.admin.DescribeGroups(s.ctx, name)
+	if !s.checkRequest(err, "cannot describe a consumer group", "group", name) {
 		return
 	}
-	for _, group := range response.Groups {
-		s.emit(memberCount, float64(len(group.Members)), group.GroupId)
-		s.collectGroup(broker, group.GroupId, s.selectPartitions(group))
+	s.emit(memberCount, float64(len(described[name].Members)), name)
+
+	// If no partition is selected, as in a group without members, all offsets are exported.
+	selected := s.selectPartitions(described[name])
+	selectsAll := len(selected) == 0 && s.canFetchAllOffsets
+
+	// The lag estimate also continues for partitions that are no longer selected.
+	var requested []partition
+	if !selectsAll {
+		wanted := maps.Clone(selected)
+		for _, p := range s.lags.listPartitions(name) {
+			wanted[p] = true
+		}
+		requested = slices.Collect(maps.Keys(wanted))
+	}
+	committed, err := s.fetchCommitted(group, requested)
+	if !s.checkRequest(err, "cannot read committed offsets", "group", name) {
+		return
+	}
+
+	exported := slices.DeleteFunc(slices.Collect(maps.Keys(committed)), func(p partition) bool {
+		isSelected := selectsAll || selected[p]
+		return !isSelected || !s.config.Topics.matches(p.topic)
+	})
+	for topic, ids := range groupByTopic(exported) {
+		s.emitOffsets(name, topic, ids, committed)
+	}
+
+	for _, p := range s.lags.listPartitions(name) {
+		if r, ok := committed[p]; ok && r.err == nil {
+			s.emitEstimate(name, p, r.offset)
+		} else if !ok && selectsAll {
+			s.emitEstimate(name, p, noOffset)
+		}
 	}
 }
 
 // selectPartitions returns the partitions for which the offsets of a group are exported.
-func (s *scrape) selectPartitions(group *sarama.GroupDescription) map[partition]bool {
+func (s *scrape) selectPartitions(group kadm.DescribedGroup) map[partition]bool {
 	selected := map[partition]bool{}
-	if !s.config.AssignedOnly {
-		for topic, offsets := range s.newest {
-			for id := range offsets {
+	if s.config.AssignedOnly {
+		for topic, ids := range group.AssignedPartitions() {
+			for id := range ids {
 				selected[partition{topic, id}] = true
 			}
 		}
 		return selected
 	}
-	for _, member := range group.Members {
-		assignment, err := member.GetMemberAssignment() // nil during a rebalance
-		if !s.checkRequest(err, "cannot parse the assignment of a member", "group", group.GroupId) || assignment == nil {
-			continue
-		}
-		for topic, ids := range assignment.Topics {
-			for _, id := range ids {
-				selected[partition{topic, id}] = true
-			}
+
+	for topic, offsets := range s.newest {
+		for id := range offsets {
+			selected[partition{topic, id}] = true
 		}
 	}
 	return selected
 }
 
-// collectGroup emits the offsets of the selected partitions. If none is selected, as in a group
-// without members, Kafka 0.10.2 and later return all offsets. The lag estimate also continues for
-// partitions that are no longer selected.
-func (s *scrape) collectGroup(broker *sarama.Broker, group string, selected map[partition]bool) {
-	request := &sarama.OffsetFetchRequest{ConsumerGroup: group, Version: selectOffsetFetchVersion(s.client.Config().Version)}
-	all := len(selected) == 0 && request.Version >= 2
-	if !all {
-		for p := range selected {
-			request.AddPartition(p.topic, p.id)
-		}
-		for _, p := range s.lags.listPartitions(group) {
-			if !selected[p] {
-				request.AddPartition(p.topic, p.id)
-			}
-		}
+// fetchCommitted returns the offsets of a group in the partitions, or all its offsets if there are
+// none. kadm can only request all offsets, which Kafka before 0.10.2 does not support.
+func (s *scrape) fetchCommitted(group kadm.ListedGroup, partitions []partition) (map[partition]offsetResult, error) {
+	request := kmsg.NewPtrOffsetFetchRequest()
+	request.Group = group.Group
+	for topic, ids := range groupByTopic(partitions) {
+		request.Topics = append(request.Topics, kmsg.OffsetFetchRequestTopic{Topic: topic, Partitions: ids})
 	}
-	response, err := broker.FetchOffset(request)
-	if !s.checkRequest(err, "cannot read committed offsets", "group", group) {
-		return
+
+	untyped, err := s.client.Broker(int(group.Coordinator)).RetriableRequest(s.ctx, request)
+	if err != nil {
+		return nil, err
 	}
-	for topic, blocks := range response.Blocks {
-		if !s.config.Topics.matches(topic) {
-			continue
-		}
-		exported := maps.Clone(blocks)
-		maps.DeleteFunc(exported, func(id int32, _ *sarama.OffsetFetchResponseBlock) bool {
-			return !all && !selected[partition{topic, id}]
-		})
-		s.emitOffsets(group, topic, exported)
-	}
-	for _, p := range s.lags.listPartitions(group) {
-		if block := response.GetBlock(p.topic, p.id); block != nil && block.Err == sarama.ErrNoError {
-			s.emitEstimate(group, p, block.Offset)
-		} else if block == nil && all && response.Err == sarama.ErrNoError {
-			s.emitEstimate(group, p, noOffset)
+	response := untyped.(*kmsg.OffsetFetchResponse)
+
+	results := map[partition]offsetResult{}
+	for _, t := range response.Topics {
+		for _, p := range t.Partitions {
+			results[partition{t.Topic, p.Partition}] = offsetResult{p.Offset, kerr.ErrorForCode(p.ErrorCode)}
 		}
 	}
+	return results, kerr.ErrorForCode(response.ErrorCode)
 }
 
-// emitOffsets emits the offsets of a group in one topic, unless it has committed none.
-func (s *scrape) emitOffsets(group, topic string, blocks map[int32]*sarama.OffsetFetchResponseBlock) {
-	consumed := false
-	for _, block := range blocks {
-		consumed = consumed || block.Offset != noOffset
-	}
-	if !consumed {
+// emitOffsets emits the offsets of a group in some partitions of a topic, unless it has committed none.
+func (s *scrape) emitOffsets(group, topic string, ids []int32, committed map[partition]offsetResult) {
+	isConsumed := func(id int32) bool { return committed[partition{topic, id}].offset != noOffset }
+	if !slices.ContainsFunc(ids, isConsumed) {
 		return
 	}
+
 	var offsetSum, lagSum int64
-	for id, block := range blocks {
-		if !s.checkRequest(block.Err, "cannot read a committed offset", "group", group, "topic", topic, "partition", id) {
+	for _, id := range ids {
+		r := committed[partition{topic, id}]
+		if !s.checkRequest(r.err, "cannot read a committed offset", "group", group, "topic", topic, "partition", id) {
 			continue
 		}
+
 		labels := []string{group, topic, strconv.Itoa(int(id))}
-		offsetSum += block.Offset
-		s.emit(groupOffset, float64(block.Offset), labels...)
+		offsetSum += r.offset
+		s.emit(groupOffset, float64(r.offset), labels...)
+
 		newest, ok := s.newest[topic][id]
 		if !ok {
 			continue
 		}
 		s.lags.recordSample(group, partition{topic, id}, sample{newest, time.Now().UnixMilli()})
+
 		lag := int64(noOffset)
-		if block.Offset != noOffset {
-			lag = newest - block.Offset
+		if r.offset != noOffset {
+			lag = newest - r.offset
 			lagSum += lag
 		}
 		s.emit(groupLag, float64(lag), labels...)
 	}
+
 	s.emit(groupOffsetSum, float64(offsetSum), group, topic)
 	s.emit(groupLagSum, float64(lagSum), group, topic)
 }
@@ -182,16 +167,4 @@ func (s *scrape) emitEstimate(group string, p partition, committed int64) {
 		s.emit(lagMillis, float64(time.Now().UnixMilli())-producedMillis, labels...)
 		s.emit(method, 1, labels...)
 	}
-}
-
-func selectOffsetFetchVersion(v sarama.KafkaVersion) int16 {
-	switch {
-	case v.IsAtLeast(sarama.V2_0_0_0):
-		return 4
-	case v.IsAtLeast(sarama.V0_10_2_0):
-		return 2
-	case v.IsAtLeast(sarama.V0_8_2_2):
-		return 1
-	}
-	return 0
 }

@@ -1,9 +1,9 @@
-// Package sqlguard turns the panics of an SQL driver into errors.
+// Package sqlguard turns the panics of an SQL driver into errors, and explains a wrong port.
 //
 // lib/pq and go-sql-driver/mysql index a message without checking its size. The exporters and
 // database/sql call them in goroutines of their own, where a panic ends the process. The
-// exporters open their databases by the name of the driver, so Replace changes the registry of
-// database/sql.
+// exporters open their databases by the name of the driver, so ReplaceDrivers changes the registry
+// of database/sql. Importing the package does not.
 //
 // A guarded connection offers queries and statements, but no column types and only the first
 // result set.
@@ -14,26 +14,16 @@ import (
 	"database/sql/driver"
 	"errors"
 	"sync/atomic"
-	_ "unsafe" // for go:linkname
 
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
-// drivers is the registry of database/sql. Go keeps its name and type: see go.dev/issue/67401.
-//
-//go:linkname drivers database/sql.drivers
-var drivers map[string]driver.Driver
-
-// A ConnectFunc opens a connection of the original driver.
-type ConnectFunc func(ctx context.Context, source string) (driver.Conn, error)
-
-// Replace makes sql.Open use guarded connections for the driver with this name. It takes no
-// lock, so only an init function may call it.
-func Replace(name string, connect ConnectFunc) { drivers[name] = connector{connect: connect} }
+// A connectFunc opens a connection of the original driver.
+type connectFunc func(ctx context.Context, source string) (driver.Conn, error)
 
 // A connector is both the driver and, with a source, its connector.
 type connector struct {
-	connect ConnectFunc
+	connect connectFunc
 	source  string
 }
 

@@ -12,7 +12,7 @@ import (
 	"go.opentelemetry.io/collector/component"
 	"golang.org/x/oauth2"
 
-	"github.com/divvy-collector/divvy/internal/exporters/kafkastats"
+	"github.com/divvy-collector/divvy/internal/clients/kafkalogin"
 )
 
 // LoadClientOptions returns the brokers, TLS and the login of an OpenTelemetry component.
@@ -36,23 +36,29 @@ func LoadClientOptions(ctx context.Context, c configkafka.ClientConfig, host com
 func newCollectorLogin(a configkafka.AuthenticationConfig, host component.Host) (sasl.Mechanism, error) {
 	switch k, plain := a.Kerberos, a.PlainText; {
 	case k != nil:
-		return kafkastats.NewGSSAPI(kafkastats.SASL{
-			User: k.Username, Password: k.Password, Service: cmp.Or(k.ServiceName, "kafka"), Realm: k.Realm, NoFAST: k.DisablePAFXFAST,
-			KerberosConfig: cmp.Or(k.ConfigPath, "/etc/krb5.conf"), UseKeytab: k.KeyTabPath != "", Keytab: k.KeyTabPath,
-		}), nil
+		return kafkalogin.Kerberos{
+			User:       k.Username,
+			Realm:      k.Realm,
+			Password:   k.Password,
+			UseKeytab:  k.KeyTabPath != "",
+			KeytabPath: k.KeyTabPath,
+			ConfigPath: cmp.Or(k.ConfigPath, "/etc/krb5.conf"),
+			Service:    cmp.Or(k.ServiceName, "kafka"),
+			NoFAST:     k.DisablePAFXFAST,
+		}, nil
 	case plain != nil:
-		return NewPasswordLogin("PLAIN", plain.Username, plain.Password)
+		return kafkalogin.NewPassword("PLAIN", plain.Username, plain.Password)
 	case a.SASL == nil:
 		return nil, nil
 	case a.SASL.Mechanism == "AWS_MSK_IAM_OAUTHBEARER":
-		return NewTokenLogin(func(ctx context.Context) (string, error) {
+		return kafkalogin.NewToken(func(ctx context.Context) (string, error) {
 			token, _, err := signer.GenerateAuthToken(ctx, a.SASL.AWSMSK.Region)
 			return token, err
 		}), nil
 	case a.SASL.Mechanism == "OAUTHBEARER":
 		return newOAuth2Login(host.GetExtensions()[a.SASL.OAuthBearerTokenSource])
 	}
-	return NewPasswordLogin(a.SASL.Mechanism, a.SASL.Username, a.SASL.Password)
+	return kafkalogin.NewPassword(a.SASL.Mechanism, a.SASL.Username, a.SASL.Password)
 }
 
 // newOAuth2Login returns a mechanism with the tokens of an extension of the Collector.
@@ -63,7 +69,7 @@ func newOAuth2Login(extension any) (sasl.Mechanism, error) {
 	if !ok {
 		return nil, errors.New("oauthbearer_token_source must be the handler of an otelcol.auth.oauth2")
 	}
-	return NewTokenLogin(func(ctx context.Context) (string, error) {
+	return kafkalogin.NewToken(func(ctx context.Context) (string, error) {
 		token, err := source.Token(ctx)
 		if err != nil {
 			return "", err

@@ -98,7 +98,8 @@ func CheckTopics(ctx context.Context, client *kgo.Client, topics []string, creat
 	for _, name := range topics {
 		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	if request.AllowAutoTopicCreation = create; request.Topics == nil {
+	request.AllowAutoTopicCreation = create
+	if request.Topics == nil {
 		return nil
 	}
 	response, err := request.RequestWith(ctx, client)

@@ -107,8 +107,9 @@ const maxZstdWindow = 8 << 20
 
 var limitedZstd = &zstdCompressor{Compressor: encoding.GetCompressor("zstd")}
 
-// The gRPC registry is global and may only be changed during initialisation.
-func init() { encoding.RegisterCompressor(limitedZstd) }
+// LimitZstdWindow applies maxZstdWindow to gRPC, whose compressors belong to the whole process. Only
+// an init function of the program may call it.
+func LimitZstdWindow() { encoding.RegisterCompressor(limitedZstd) }
 
 // A zstdCompressor is the library's compressor with a limit on the window of its decoders.
 type zstdCompressor struct {
