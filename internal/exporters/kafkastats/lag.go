@@ -39,15 +39,19 @@ func (h history) add(s sample, limit int) history {
 // the first sample, these are the first and the last one. Otherwise they are the second sample on
 // each side where there is one, as in kafka_exporter. h needs two samples.
 func (h history) estimateTime(offset int64) (unixMillis float64, method metricFamily) {
-	low, high, method := h[0], h[len(h)-1], lagExtrapolated
+	low, high := h[0], h[len(h)-1]
+	method = lagExtrapolated
 	if offset >= low.offset {
 		above, found := h.searchOffset(offset)
 		below := above - 1
 		if found {
 			below = above
 		}
-		low, high, method = h[max(0, below-1)], h[min(len(h)-1, above+1)], lagInterpolated
+		low = h[max(0, below-1)]
+		high = h[min(len(h)-1, above+1)]
+		method = lagInterpolated
 	}
+
 	millisPerOffset := float64(high.unixMillis-low.unixMillis) / float64(high.offset-low.offset)
 	return float64(high.unixMillis) - float64(high.offset-offset)*millisPerOffset, method
 }
