@@ -42,7 +42,11 @@ type lineBuffer struct {
 }
 
 func newLineBuffer() *lineBuffer {
-	return &lineBuffer{ready: make(chan struct{}, 1), flushNow: make(chan struct{}, 1), emptied: make(chan struct{}, 1)}
+	return &lineBuffer{
+		ready:    make(chan struct{}, 1),
+		flushNow: make(chan struct{}, 1),
+		emptied:  make(chan struct{}, 1),
+	}
 }
 
 // addLine waits for space and adds a line. It copies the text.
@@ -54,6 +58,7 @@ func (lb *lineBuffer) addLine(ctx context.Context, l logLine, oldestPartial int6
 			return ctx.Err()
 		}
 	}
+
 	signal(lb.ready)
 	return nil
 }
@@ -62,13 +67,16 @@ func (lb *lineBuffer) addLine(ctx context.Context, l logLine, oldestPartial int6
 func (lb *lineBuffer) tryAddLine(l logLine, oldestPartial int64) bool {
 	lb.mu.Lock()
 	defer lb.mu.Unlock()
+
 	b := &lb.filling
 	if len(b.text) >= maxBatchBytes || len(b.lines) >= maxBatchBytes/32 {
 		return false
 	}
+
 	b.text = append(b.text, l.text...)
 	b.lines = append(b.lines, batchLine{time: l.time, end: len(b.text), ending: l.ending, stream: uint8(l.stream)})
 	b.oldestPartial = oldestPartial
+
 	if len(b.text) >= maxBatchBytes/2 {
 		signal(lb.flushNow)
 	}
@@ -87,6 +95,7 @@ func (lb *lineBuffer) close() {
 	lb.mu.Lock()
 	lb.closed = true
 	lb.mu.Unlock()
+
 	signal(lb.ready)
 	signal(lb.flushNow)
 }
@@ -96,19 +105,23 @@ func (lb *lineBuffer) close() {
 func (lb *lineBuffer) nextBatch(ctx context.Context, b *batch) bool {
 	for lb.awaitLines(ctx, b) {
 		lb.mu.Lock()
-		taken, closed := lb.filling, lb.closed
+		closed := lb.closed
+		taken := lb.filling
 		taken.entries = b.entries
-		*b, lb.filling = taken, batch{lines: b.lines[:0], text: b.text[:0]}
+		lb.filling = batch{lines: b.lines[:0], text: b.text[:0]}
+		*b = taken
 		select {
 		case <-lb.flushNow:
 		default:
 		}
 		lb.mu.Unlock()
+
 		signal(lb.emptied)
 		if closed { // for the next call
 			signal(lb.ready)
 			signal(lb.flushNow)
 		}
+
 		if len(b.lines) > 0 || closed {
 			return len(b.lines) > 0
 		}
@@ -121,6 +134,7 @@ func (lb *lineBuffer) nextBatch(ctx context.Context, b *batch) bool {
 func (lb *lineBuffer) awaitLines(ctx context.Context, b *batch) bool {
 	idle := time.NewTimer(time.Second)
 	defer idle.Stop()
+
 	for {
 		select {
 		case <-lb.ready:

@@ -67,24 +67,29 @@ var errFormat = errors.New("the daemon's response is not in the format of a log"
 func (f *frameDecoder) next() (fragment, error) {
 	_, _ = f.in.Discard(f.used) // they are in the buffer
 	f.used = 0
+
 	begins := f.left == 0
 	for f.left == 0 {
 		if err := f.readHeader(); err != nil {
 			return fragment{}, err
 		}
 	}
+
 	text, err := f.in.Peek(min(f.left, bufferBytes))
 	if err != nil {
 		return fragment{}, toUnexpectedEOF(err)
 	}
 	f.used = len(text)
 	f.left -= len(text)
+
 	if begins {
 		f.current.time, text = cutTime(text)
 		f.current.stray = f.current.time == 0
 	}
+
 	p := f.current
-	p.text, p.size = text, f.used
+	p.text = text
+	p.size = f.used
 	if f.left == 0 {
 		p.text, p.ends = bytes.CutSuffix(text, []byte("\n"))
 	}
@@ -102,16 +107,23 @@ func (f *frameDecoder) readHeader() error {
 		return err
 	case err != nil:
 		return toUnexpectedEOF(err)
-	case head[0] > 3 || head[1] != 0 || head[2] != 0 || head[3] != 0:
+	}
+
+	kind := head[0]
+	hasZeroPadding := head[1] == 0 && head[2] == 0 && head[3] == 0
+	if kind > 3 || !hasZeroPadding {
 		return errFormat
 	}
-	kind, size := head[0], binary.BigEndian.Uint32(head[4:])
+
+	size := binary.BigEndian.Uint32(head[4:])
 	_, _ = f.in.Discard(len(head))
 	if kind == 3 {
 		text, _ := io.ReadAll(io.LimitReader(f.in, int64(min(size, 1024))))
 		return fmt.Errorf("daemon cannot read the log: %s", bytes.TrimSpace(text))
 	}
-	f.left, f.current = int(size), fragment{stream: stdout}
+
+	f.left = int(size)
+	f.current = fragment{stream: stdout}
 	if kind == 2 {
 		f.current.stream = stderr
 	}
@@ -148,7 +160,9 @@ type ttyDecoder struct {
 
 func (d *ttyDecoder) next() (fragment, error) {
 	_, _ = d.in.Discard(d.used) // they are in the buffer
-	d.used, d.current.size = 0, 0
+	d.used = 0
+	d.current.size = 0
+
 	switch {
 	case !d.inLine:
 		if err := d.readTimestamp(); err != nil {
@@ -157,9 +171,11 @@ func (d *ttyDecoder) next() (fragment, error) {
 	case d.untilSplit == 0:
 		d.skipRepeatedTimestamp()
 	}
+
 	if _, err := d.in.Peek(1); err != nil {
 		return fragment{}, err // the last line may be unterminated
 	}
+
 	text, _ := d.in.Peek(min(d.in.Buffered(), d.untilSplit))
 	out := d.current
 	if end := bytes.IndexByte(text, '\n'); end >= 0 {
@@ -167,11 +183,14 @@ func (d *ttyDecoder) next() (fragment, error) {
 		out.text = text[:end]
 		out.ends = true
 	} else {
-		d.used, out.text = len(text), text
+		d.used = len(text)
+		out.text = text
 		d.untilSplit -= len(text)
 	}
+
 	out.size += d.used
-	d.inLine, d.afterBreak = !out.ends, false
+	d.inLine = !out.ends
+	d.afterBreak = false
 	return out, nil
 }
 
@@ -192,14 +211,18 @@ func (d *ttyDecoder) readTimestamp() error {
 		if err != nil && n == 1 {
 			return err
 		}
-		if err == nil && text[n-1] != ' ' && text[n-1] != '\n' && n < maxTimestampLen {
+
+		isComplete := err != nil || text[n-1] == ' ' || text[n-1] == '\n'
+		if !isComplete && n < maxTimestampLen {
 			continue
 		}
+
 		at, rest := cutTime(text)
 		d.untilSplit = fragmentBytes
 		if at == 0 && d.afterBreak { // the break was within a line, whose rest keeps its time
 			return nil
 		}
+
 		d.current = fragment{stream: stdout, time: at, stray: at == 0}
 		d.stamp = append(d.stamp[:0], text[:len(text)-len(rest)]...)
 		d.discardTimestamp()
@@ -225,6 +248,7 @@ func cutTime(text []byte) (int64, []byte) {
 	if end < 0 {
 		return 0, text
 	}
+
 	var t time.Time
 	if t.UnmarshalText(text[:end]) != nil || t.Year() < 1970 || t.Year() > 2261 { // the range of int64 nanoseconds
 		return 0, text

@@ -54,10 +54,24 @@ type follower struct {
 }
 
 func (s *Source) newFollower(id string, c *client.Client, p *progress) *follower {
-	return &follower{id: id, source: s, client: c, progress: p, wake: make(chan struct{}, 1), targeted: true, forwarder: logsource.NewForwarder(logsource.Config{
-		Sink: func() logs.Sink { return s.settings.Load().Next }, Log: s.log.With("container", id), Live: s.conf.Live, Flow: s.conf.Flow, Lines: s.metrics.entries,
+	forwarder := logsource.NewForwarder(logsource.Config{
+		Sink:   func() logs.Sink { return s.settings.Load().Next },
+		Log:    s.log.With("container", id),
+		Live:   s.conf.Live,
+		Flow:   s.conf.Flow,
+		Lines:  s.metrics.entries,
 		Branch: logs.NewBranch(s.conf.ID),
-	})}
+	})
+
+	return &follower{
+		id:        id,
+		source:    s,
+		client:    c,
+		progress:  p,
+		forwarder: forwarder,
+		wake:      make(chan struct{}, 1),
+		targeted:  true,
+	}
 }
 
 // A pollResult is the result of pollContainer.
@@ -82,14 +96,17 @@ const (
 // nextAction returns the step after a poll. A removed target is read to its end before the follower
 // stops.
 func nextAction(res pollResult, targeted bool) followAction {
+	nothingLeft := res.err != nil || !res.followed
+	mayHaveMore := res.progressed || !targeted
+
 	switch {
-	case !targeted && (res.err != nil || !res.followed):
+	case !targeted && nothingLeft:
 		return stopFollowing
 	case res.gone || res.unreadable:
 		return awaitStart
 	case res.err != nil:
 		return pollAfterBackoff
-	case res.followed && (res.progressed || !targeted):
+	case res.followed && mayHaveMore:
 		return pollNow
 	case res.followed:
 		return pollAfterBackoff
@@ -106,10 +123,12 @@ func (f *follower) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
+
 		f.reportResult(res)
 		if res.progressed {
 			retry.Reset()
 		}
+
 		switch nextAction(res, f.isTargeted()) {
 		case stopFollowing:
 			if f.source.removeFollower(f) {
@@ -141,11 +160,14 @@ func (f *follower) pollContainer(ctx context.Context) (res pollResult) {
 	if err != nil {
 		return f.handleRequestError(err)
 	}
-	state, settings := info.Container.State, info.Container.Config
+
+	state := info.Container.State
+	settings := info.Container.Config
 	if state == nil || settings == nil {
 		return pollResult{err: errors.New("the daemon's response lacks the container state")}
 	}
 	isRunning := state.Running && !state.Restarting
+
 	readCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	follow := f.startRead(isRunning, cancel)
@@ -154,8 +176,11 @@ func (f *follower) pollContainer(ctx context.Context) (res pollResult) {
 	begin := time.Now()
 	at := f.progress.acceptedPosition().startTime()
 	body, err := f.client.ContainerLogs(readCtx, f.id, client.ContainerLogsOptions{
-		ShowStdout: true, ShowStderr: true, Timestamps: true, Follow: follow,
-		Since: fmt.Sprintf("%d.%09d", at/int64(time.Second), at%int64(time.Second)),
+		ShowStdout: true,
+		ShowStderr: true,
+		Timestamps: true,
+		Follow:     follow,
+		Since:      fmt.Sprintf("%d.%09d", at/int64(time.Second), at%int64(time.Second)),
 	})
 	if err != nil && readCtx.Err() != nil { // the target was removed; the next poll reads the rest
 		return pollResult{followed: follow}
@@ -164,12 +189,15 @@ func (f *follower) pollContainer(ctx context.Context) (res pollResult) {
 		return f.handleRequestError(err)
 	}
 	defer body.Close()
+
 	f.reportResult(pollResult{}) // clear the problem now, because the response may last for days
 	n, err := f.readLog(ctx, readCtx, body, readOptions{terminal: settings.Tty, ended: !isRunning})
 	if readCtx.Err() != nil && ctx.Err() == nil { // the target was removed
 		err = nil
 	}
-	return pollResult{followed: follow, progressed: n > 0 || time.Since(begin) > minHealthyDuration, err: err}
+
+	progressed := n > 0 || time.Since(begin) > minHealthyDuration
+	return pollResult{followed: follow, progressed: progressed, err: err}
 }
 
 // handleRequestError classifies a failed request, and deletes the position if the container no
@@ -179,6 +207,7 @@ func (f *follower) handleRequestError(err error) pollResult {
 	res := pollResult{err: err}
 	res.gone = strings.Contains(text, "no such container")
 	res.unreadable = strings.Contains(text, "does not support reading")
+
 	if res.gone {
 		f.source.deletePosition(f)
 	}
@@ -201,6 +230,7 @@ func (f *follower) readLog(ctx, readCtx context.Context, body io.Reader, opts re
 		defer s.close()
 		err = f.decodeLines(readCtx, body, opts, s)
 	})
+
 	n := f.forwardBatches(ctx, s)
 	wg.Wait()
 	return n, err
@@ -212,6 +242,7 @@ func (f *follower) decodeLines(ctx context.Context, body io.Reader, opts readOpt
 	var lines lineJoiner
 	var err error
 	filter := newDuplicateFilter(f.progress.acceptedPosition())
+
 	emit := func(l logLine) {
 		l.ending.tty = opts.terminal
 		switch {
@@ -226,6 +257,7 @@ func (f *follower) decodeLines(ctx context.Context, body io.Reader, opts readOpt
 			f.savePosition()
 		}
 	}
+
 	for err == nil {
 		p, readErr := in.next()
 		switch {
@@ -250,16 +282,19 @@ func (f *follower) decodeLines(ctx context.Context, body io.Reader, opts readOpt
 func (f *follower) forwardBatches(ctx context.Context, s *lineBuffer) (n int) {
 	var b batch
 	defer f.waiting.Store(0)
+
 	for s.nextBatch(ctx, &b) {
 		f.waiting.Store(b.lines[0].time)
 		b.entries = f.appendEntries(&b, b.entries[:0])
 		if f.forwarder.Forward(ctx, b.entries) != nil {
 			return n
 		}
+
 		f.progress.markAccepted(&b)
 		f.savePosition()
 		n += len(b.lines)
 		clear(b.entries) // do not keep unused streams alive
+
 		select {
 		case <-time.After(batchWait):
 		case <-s.flushNow:
@@ -280,6 +315,7 @@ func (f *follower) appendEntries(b *batch, list []logs.Entry) []logs.Entry {
 	at := f.progress.acceptedPosition()
 	begin := 0
 	merged := target.mergesStreams()
+
 	for _, l := range b.lines {
 		if s := target.Streams[l.stream]; s != nil {
 			number := at.lineNumber(int(l.stream), l.time)
@@ -290,11 +326,16 @@ func (f *follower) appendEntries(b *batch, list []logs.Entry) []logs.Entry {
 					distinct = l.time + (number-l.time)*numStreams + int64(l.stream)
 				}
 			}
+
 			list = append(list, logs.Entry{
-				Stream: s, Time: distinct, Line: b.text[begin:l.end:l.end],
-				Origin: f.progress.streams[l.stream].origin, At: number,
+				Stream: s,
+				Time:   distinct,
+				Line:   b.text[begin:l.end:l.end],
+				Origin: f.progress.streams[l.stream].origin,
+				At:     number,
 			})
 		}
+
 		at.countLine(int(l.stream), l.time)
 		begin = l.end
 	}

@@ -45,19 +45,25 @@ func (j *lineJoiner) addFragment(p fragment, emit func(logLine)) {
 	if o.begun && o.time != p.time && o.bytes%fragmentBytes != 0 {
 		o.flush(emit)
 	}
+
 	if !o.begun && o.time != p.time {
-		o.time, o.ending.offset = p.time, 0
+		o.time = p.time
+		o.ending.offset = 0
 	}
 	o.ending.offset += uint32(p.size)
+
 	if !o.begun && p.ends {
 		emit(logLine{stream: p.stream, time: p.time, text: bytes.TrimSuffix(p.text, carriageReturn), ending: o.ending})
 		return
 	}
-	o.begun, o.stream = true, p.stream
+
+	o.begun = true
+	o.stream = p.stream
 	room := maxLineBytes - len(o.text)
 	o.truncated = o.truncated || len(p.text) > room
 	o.text = append(o.text, p.text[:min(len(p.text), room)]...)
 	o.bytes += len(p.text)
+
 	if p.ends {
 		o.flush(emit)
 	}
@@ -71,6 +77,7 @@ func (l *partialLine) flush(emit func(logLine)) {
 	if !l.begun {
 		return
 	}
+
 	whole := l.logLine
 	l.discardText(l.ending.offset)
 	if !whole.truncated {

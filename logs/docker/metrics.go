@@ -20,9 +20,13 @@ func newMetrics(registry prometheus.Registerer) metrics {
 		}
 		return c
 	}
+
 	return metrics{
-		entries:     counter("loki_source_docker_target_entries_total", "Total number of successful entries sent to the Docker target."),
-		parseErrors: counter("loki_source_docker_target_parsing_errors_total", "Total number of parsing errors while receiving Docker messages."),
-		truncated:   counter("divvy_source_docker_cut_lines_total", "Lines that were longer than 1 MiB, of which only the beginning was sent."),
+		entries: counter("loki_source_docker_target_entries_total",
+			"Total number of successful entries sent to the Docker target."),
+		parseErrors: counter("loki_source_docker_target_parsing_errors_total",
+			"Total number of parsing errors while receiving Docker messages."),
+		truncated: counter("divvy_source_docker_cut_lines_total",
+			"Lines that were longer than 1 MiB, of which only the beginning was sent."),
 	}
 }

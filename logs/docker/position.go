@@ -45,6 +45,7 @@ func (p *position) advancePast(stream int, at int64, ending lineEnding) {
 	m := &p.Streams[stream]
 	previous := *m
 	p.countLine(stream, at)
+
 	if at != previous.Time {
 		m.AfterOffset = previous.Offset > 0
 	}
@@ -54,6 +55,7 @@ func (p *position) advancePast(stream int, at int64, ending lineEnding) {
 			p.TTYFrom = at
 		}
 	}
+
 	if ending.unterminated || m.Offset > 0 {
 		p.setOffset(stream, ending)
 	}
@@ -84,6 +86,7 @@ func (p *position) countLine(stream int, at int64) {
 			}
 		}
 	}
+
 	*m = streamPosition{Time: at, Lines: 1}
 }
 
@@ -105,6 +108,7 @@ func (p *position) advanceFrom(oldestPending int64) {
 			newest = max(newest, m.Time)
 		}
 	}
+
 	if newest != math.MinInt64 {
 		p.From = max(p.From, min(newest-maxSkew, oldestPending))
 	}
@@ -136,12 +140,16 @@ func (f *duplicateFilter) skipsFragment(p fragment) bool {
 // fragment has reached the stream's Offset, it starts a new line there.
 func (f *duplicateFilter) breakAtOffset(stream int, l *partialLine, in decoder) {
 	m := &f.read[stream]
-	if m.Offset == 0 || f.caughtUp[stream] || l.time != m.Time || l.ending.offset < m.Offset {
+	hasPendingOffset := m.Offset != 0 && !f.caughtUp[stream]
+	reachedOffset := l.time == m.Time && l.ending.offset >= m.Offset
+	if !hasPendingOffset || !reachedOffset {
 		return
 	}
+
 	in.breakLine(int(l.ending.offset - m.Offset))
 	l.discardText(m.Offset)
-	m.Lines, m.Offset = 0, 0
+	m.Lines = 0
+	m.Offset = 0
 }
 
 // isNew reports whether the next line is new. It updates the filter, so call it once per line.
@@ -156,6 +164,7 @@ func (f *duplicateFilter) isNew(stream int, at int64) bool {
 		m.Lines--
 		return false
 	}
+
 	f.caughtUp[stream] = true
 	return true
 }

@@ -19,9 +19,13 @@ type positionFile = positions.Slots[string, position]
 // openPositions opens the file in dir. If there is none yet, it imports Alloy's positions.
 func openPositions(disk vfs.FS, dir string) (*positionFile, error) {
 	format := positions.SlotFormat[string, position]{
-		Encode: encodeSlot, Decode: decodeSlot, Most: 50_000, Age: func(p position) int64 { return p.From },
+		Encode: encodeSlot,
+		Decode: decodeSlot,
+		Most:   50_000,
+		Age:    func(p position) int64 { return p.From },
 	}
-	return positions.OpenSlots(disk, dir, format, func() (map[string]position, error) { return readAlloyPositions(disk, dir) })
+	importAlloy := func() (map[string]position, error) { return readAlloyPositions(disk, dir) }
+	return positions.OpenSlots(disk, dir, format, importAlloy)
 }
 
 // A slot of the file is
@@ -47,6 +51,7 @@ func encodeSlot(id string, p position) []byte {
 		binary.LittleEndian.PutUint32(b[20+12*i:], m.Lines)
 	}
 	b = append(b, id...)
+
 	if len(b)+slotTrailerSize <= positions.SlotCapacity {
 		b = binary.LittleEndian.AppendUint64(b, uint64(p.TTYFrom))
 		for _, m := range p.Streams {
@@ -63,11 +68,13 @@ func decodeSlot(b []byte) (id string, p position, ok bool) {
 	if size == 0 || size > maxIDBytes {
 		return "", position{}, false
 	}
+
 	p.From = int64(binary.LittleEndian.Uint64(b[4:]))
 	for i := range p.Streams {
 		p.Streams[i].Time = int64(binary.LittleEndian.Uint64(b[12+12*i:]))
 		p.Streams[i].Lines = binary.LittleEndian.Uint32(b[20+12*i:])
 	}
+
 	if trailer := b[slotHeaderSize+size:]; len(trailer) >= slotTrailerSize {
 		p.TTYFrom = int64(binary.LittleEndian.Uint64(trailer))
 		for i := range p.Streams {
@@ -75,6 +82,7 @@ func decodeSlot(b []byte) (id string, p position, ok bool) {
 			p.Streams[i].AfterOffset = trailer[12+5*i] != 0
 		}
 	}
+
 	return string(b[slotHeaderSize : slotHeaderSize+size]), p, true
 }
 
@@ -89,10 +97,12 @@ func readAlloyPositions(disk vfs.FS, dir string) (map[string]position, error) {
 		if !ok || id == "" || len(id) > maxIDBytes {
 			return nil
 		}
+
 		seconds, err := strconv.ParseInt(value, 10, 64)
 		if err != nil || seconds < 0 || seconds > maxSeconds {
 			return fmt.Errorf("position %q of %s is not a time in seconds", value, path)
 		}
+
 		out[id] = position{From: max(out[id].From, seconds*int64(time.Second))}
 		return nil
 	})

@@ -62,13 +62,16 @@ func (p *progress) acceptedPosition() position {
 // markAccepted records that the sink has accepted b.
 func (p *progress) markAccepted(b *batch) {
 	p.lines.Add(int64(len(b.lines)))
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, l := range b.lines {
 		t := &p.streams[l.stream]
-		t.pending = append(t.pending, pendingLine{p.accepted.lineNumber(int(l.stream), l.time), l.time, l.ending})
+		number := p.accepted.lineNumber(int(l.stream), l.time)
+		t.pending = append(t.pending, pendingLine{number: number, time: l.time, ending: l.ending})
 		p.accepted.advancePast(int(l.stream), l.time, l.ending)
 	}
+
 	p.oldestPartial = b.oldestPartial
 	p.accepted.advanceFrom(p.oldestPartial)
 }
@@ -77,8 +80,11 @@ func (p *progress) markAccepted(b *batch) {
 func (p *progress) addMissingOffset(l logLine) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for _, pos := range []*position{&p.accepted, &p.released} {
-		if m := pos.Streams[l.stream]; m.Time == l.time && m.Offset == 0 && len(p.streams[l.stream].pending) == 0 {
+		m := pos.Streams[l.stream]
+		lacksOffset := m.Time == l.time && m.Offset == 0
+		if lacksOffset && len(p.streams[l.stream].pending) == 0 {
 			pos.setOffset(l.stream, l.ending)
 		}
 	}
@@ -89,13 +95,16 @@ func (p *progress) addMissingOffset(l logLine) {
 func (p *progress) safePosition() position {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	first := p.oldestPartial
 	for i := range p.streams {
 		t := &p.streams[i]
 		done := len(t.pending)
 		if held := t.origin.Position(math.MaxInt64); held != math.MaxInt64 {
-			done = max(done-maxHeld, slices.IndexFunc(t.pending, func(w pendingLine) bool { return w.number == held }), 0)
+			firstHeld := slices.IndexFunc(t.pending, func(w pendingLine) bool { return w.number == held })
+			done = max(done-maxHeld, firstHeld, 0)
 		}
+
 		for _, w := range t.pending[:done] {
 			p.released.advancePast(i, w.time, w.ending)
 		}
@@ -104,6 +113,7 @@ func (p *progress) safePosition() position {
 			first = min(first, t.pending[0].time)
 		}
 	}
+
 	p.released.advanceFrom(first)
 	return p.released
 }
@@ -119,6 +129,7 @@ func (p *progress) closeOrigins() {
 func (p *progress) hasPendingLines() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for i := range p.streams {
 		if len(p.streams[i].pending) > 0 {
 			return true

@@ -18,10 +18,12 @@ func (s *Source) reportSaveError(err error) {
 	if err != nil {
 		text = err.Error()
 	}
+
 	s.mu.Lock()
 	isNew := text != s.saveError
 	s.saveError = text
 	s.mu.Unlock()
+
 	if isNew && text != "" {
 		s.log.Error("cannot save positions: lines will be sent again after a restart", "err", text)
 	}
@@ -33,11 +35,13 @@ func (s *Source) saveHeldPositions() {
 	s.mu.Lock()
 	all := maps.Clone(s.progress)
 	s.mu.Unlock()
+
 	for id, p := range all {
 		if p.hasPendingLines() {
 			s.savePosition(id, p)
 			continue
 		}
+
 		s.mu.Lock()
 		if s.followers[id] == nil {
 			delete(s.progress, id)

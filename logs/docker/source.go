@@ -69,8 +69,12 @@ type Source struct {
 // New returns a source, which starts reading in Run.
 func New(cfg Config) *Source {
 	return &Source{
-		conf: cfg, log: cfg.Log, metrics: newMetrics(cfg.Registry), settings: cell.New(cfg.Settings),
-		followers: map[string]*follower{}, progress: map[string]*progress{},
+		conf:      cfg,
+		log:       cfg.Log,
+		metrics:   newMetrics(cfg.Registry),
+		settings:  cell.New(cfg.Settings),
+		followers: map[string]*follower{},
+		progress:  map[string]*progress{},
 	}
 }
 
@@ -87,18 +91,22 @@ func (s *Source) Run(ctx context.Context) error {
 	if p == nil {
 		return nil
 	}
+
 	s.mu.Lock()
 	s.positions = p
 	s.mu.Unlock()
+
 	for ctx.Err() == nil {
 		s.runSession(ctx)
 	}
+
 	s.saveHeldPositions()
 	s.mu.Lock()
 	for _, held := range s.progress {
 		held.closeOrigins()
 	}
 	s.mu.Unlock()
+
 	if err := p.Close(); err != nil {
 		return fmt.Errorf("close positions: %w", err)
 	}
@@ -108,15 +116,18 @@ func (s *Source) Run(ctx context.Context) error {
 // retryWithBackoff calls f until it returns nil, ctx is done or changed is closed. It reports
 // whether f succeeded.
 func (s *Source) retryWithBackoff(ctx context.Context, changed <-chan struct{}, f func() error) bool {
-	for retry := (backoff.Backoff{Min: minBackoff, Max: maxBackoff}); ; {
+	retry := backoff.Backoff{Min: minBackoff, Max: maxBackoff}
+	for {
 		err := f()
 		if ctx.Err() != nil {
 			return false
 		}
+
 		s.setProblem(err)
 		if err == nil {
 			return true
 		}
+
 		select {
 		case <-time.After(retry.Next()):
 		case <-changed:
@@ -133,10 +144,12 @@ func (s *Source) setProblem(err error) {
 	if err != nil {
 		text = dockerd.Explain(err.Error())
 	}
+
 	s.mu.Lock()
 	isNew := text != s.problem
 	s.problem = text
 	s.mu.Unlock()
+
 	if isNew && text != "" {
 		s.log.Error("cannot read the logs of containers; trying again", "err", text)
 	}
@@ -154,18 +167,22 @@ func (s *Source) runSession(ctx context.Context) {
 	if !reached {
 		return
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	wg := supervise.NewGroup(ctx)
 	defer set.Client.Close() // its idle connections
 	defer s.clearFollowers()
 	defer wg.Wait()
 	defer cancel()
+
 	wg.Go(func() {
 		dockerd.Watch(ctx, set.Client, dockerd.Watcher{
-			Listening: s.setListening, Happened: s.handleEvent,
-			Actions: []events.Action{events.ActionStart, events.ActionDestroy},
+			Listening: s.setListening,
+			Happened:  s.handleEvent,
+			Actions:   []events.Action{events.ActionStart, events.ActionDestroy},
 		})
 	})
+
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for {
@@ -173,6 +190,7 @@ func (s *Source) runSession(ctx context.Context) {
 		if latest.Client != set.Client {
 			return
 		}
+
 		s.syncFollowers(ctx, wg, latest)
 		if !s.runPeriodicTasks(ctx, changed, tick.C) {
 			return
@@ -200,6 +218,7 @@ func (s *Source) runPeriodicTasks(ctx context.Context, changed <-chan struct{}, 
 func (s *Source) syncFollowers(ctx context.Context, wg *supervise.Group, set Settings) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	removed := maps.Clone(s.followers)
 	for _, t := range set.Targets {
 		f := s.followers[t.ID]
@@ -210,6 +229,7 @@ func (s *Source) syncFollowers(ctx context.Context, wg *supervise.Group, set Set
 			f.setTargeted(true)
 			continue
 		}
+
 		if s.progress[t.ID] == nil {
 			at, _ := s.positions.Get(t.ID)
 			s.progress[t.ID] = newProgress(t.ID, at)
@@ -219,6 +239,7 @@ func (s *Source) syncFollowers(ctx context.Context, wg *supervise.Group, set Set
 		s.followers[t.ID] = f
 		wg.Go(func() { f.run(ctx) })
 	}
+
 	for _, f := range removed {
 		f.setTargeted(false)
 	}
@@ -228,6 +249,7 @@ func (s *Source) syncFollowers(ctx context.Context, wg *supervise.Group, set Set
 func (s *Source) removeFollower(f *follower) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if f.isTargeted() {
 		return false
 	}
@@ -246,8 +268,10 @@ func (s *Source) clearFollowers() {
 // opened, so all followers poll again.
 func (s *Source) setListening(listening bool) {
 	s.mu.Lock()
-	s.listening, s.polled = listening, time.Now()
+	s.listening = listening
+	s.polled = time.Now()
 	s.mu.Unlock()
+
 	if listening {
 		s.wakeAll()
 	}
@@ -256,12 +280,14 @@ func (s *Source) setListening(listening bool) {
 // pollIfDue periodically wakes the followers while the event stream is unavailable.
 func (s *Source) pollIfDue() {
 	every := s.settings.Load().Every
+
 	s.mu.Lock()
 	due := !s.listening && time.Since(s.polled) >= every
 	if due {
 		s.polled = time.Now()
 	}
 	s.mu.Unlock()
+
 	if due {
 		s.wakeAll()
 	}
@@ -279,8 +305,10 @@ func (s *Source) wakeAll() {
 // handleEvent wakes the follower of a container that has started or was removed.
 func (s *Source) handleEvent(id string, action events.Action) {
 	s.mu.Lock()
-	f, p := s.followers[id], s.positions
+	f := s.followers[id]
+	p := s.positions
 	s.mu.Unlock()
+
 	if f != nil {
 		signal(f.wake)
 	} else if action == events.ActionDestroy {
@@ -293,10 +321,12 @@ func (s *Source) Statuses() []Status {
 	s.mu.Lock()
 	list := slices.Collect(maps.Values(s.followers))
 	s.mu.Unlock()
+
 	out := make([]Status, len(list))
 	for i, f := range list {
 		out[i] = f.status()
 	}
+
 	slices.SortFunc(out, func(a, b Status) int { return strings.Compare(a.ID, b.ID) })
 	return out
 }

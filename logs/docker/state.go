@@ -26,7 +26,13 @@ type Status struct {
 
 func (f *follower) status() Status {
 	target := f.target.Load()
-	out := Status{ID: f.id, Labels: target.Labels.String(), Name: strings.TrimPrefix(target.Labels.Get(labelName), "/"), Lines: f.progress.lines.Load()}
+	out := Status{
+		ID:     f.id,
+		Labels: target.Labels.String(),
+		Name:   strings.TrimPrefix(target.Labels.Get(labelName), "/"),
+		Lines:  f.progress.lines.Load(),
+	}
+
 	if at := f.waiting.Load(); at != 0 {
 		out.Waiting = time.Unix(0, at)
 	}
@@ -35,6 +41,7 @@ func (f *follower) status() Status {
 			out.Read = t.UTC()
 		}
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	out.Running = f.running
@@ -55,9 +62,11 @@ func (f *follower) isTargeted() bool {
 // end of its log.
 func (f *follower) setTargeted(targeted bool) {
 	f.mu.Lock()
-	changed, interrupt := f.targeted != targeted, f.interrupt
+	changed := f.targeted != targeted
+	interrupt := f.interrupt
 	f.targeted = targeted
 	f.mu.Unlock()
+
 	if changed && !targeted && interrupt != nil {
 		interrupt()
 	}
@@ -72,6 +81,7 @@ func (f *follower) setTargeted(targeted bool) {
 func (f *follower) startRead(isRunning bool, interrupt context.CancelFunc) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.running = f.targeted && isRunning
 	if f.running {
 		f.interrupt = interrupt
@@ -83,7 +93,8 @@ func (f *follower) startRead(isRunning bool, interrupt context.CancelFunc) bool 
 func (f *follower) finishRead() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.running, f.interrupt = false, nil
+	f.running = false
+	f.interrupt = nil
 }
 
 // reportResult records the result of a poll, and logs a new problem.
@@ -92,10 +103,13 @@ func (f *follower) reportResult(res pollResult) {
 	if res.err != nil && !res.gone {
 		problem = dockerd.Explain(res.err.Error())
 	}
+
 	f.mu.Lock()
 	isNew := problem != f.problem
-	f.problem, f.unreadable = problem, res.unreadable
+	f.problem = problem
+	f.unreadable = res.unreadable
 	f.mu.Unlock()
+
 	if isNew && problem != "" {
 		f.source.log.Warn("cannot read the log of a container", "container", f.id, "err", problem)
 	}

@@ -36,6 +36,7 @@ func Targets(list []telemetry.Target, common map[string]string, rules []*relabel
 		if id == "" || len(id) > maxIDBytes {
 			continue
 		}
+
 		known, ok := first[id]
 		if !ok {
 			order = append(order, id)
@@ -44,12 +45,14 @@ func Targets(list []telemetry.Target, common map[string]string, rules []*relabel
 			first[id] = t
 		}
 	}
+
 	out := make([]Target, 0, len(order))
 	for _, id := range order {
 		b := labels.NewBuilder(first[id])
 		for name, value := range common {
 			b.Set(name, telemetry.Text(value))
 		}
+
 		t := Target{ID: id, Labels: b.Labels()}
 		for i, name := range []string{"stdout", "stderr"} {
 			t.Streams[i] = relabelStream(t.Labels, name, rules)
@@ -66,6 +69,7 @@ func relabelStream(target telemetry.Labels, name string, rules []*relabel.Config
 	if !relabel.ProcessBuilder(b, rules...) {
 		return nil
 	}
+
 	b.Range(func(l labels.Label) {
 		if strings.HasPrefix(l.Name, "__") && l.Name != logs.LabelTenant {
 			b.Del(l.Name)

@@ -25,9 +25,11 @@ func (c *dataCache) get(offset uint64) *dataObject {
 	if c.sets == nil {
 		return nil
 	}
+
 	set := c.findSet(offset)
 	for i := range set {
-		if set[i].offset == offset && set[i].field != nil { // a damaged entry may point to 0, the offset of unused elements
+		// A damaged entry may point to 0, the offset of unused elements.
+		if set[i].offset == offset && set[i].field != nil {
 			return &set[i]
 		}
 	}
@@ -42,6 +44,7 @@ func (c *dataCache) put(d dataObject, withValue bool) {
 	if c.sets == nil {
 		c.sets = make([][4]dataObject, 1<<setBits)
 	}
+
 	set := c.findSet(d.offset)
 	value := set[len(set)-1].value[:0]
 	if withValue {

@@ -48,6 +48,7 @@ func (c *checkpoint) addEnd(e batchEnd) {
 		c.ends[n-1].at = max(c.ends[n-1].at, e.at)
 		return
 	}
+
 	i := slices.IndexFunc(c.ends, func(o batchEnd) bool { return o.origin == e.origin })
 	if i < 0 {
 		c.ends = append(c.ends, e)
@@ -65,12 +66,14 @@ func (c *checkpoint) isHeld() bool {
 // merges them in pairs, so that a restart reads more lines again.
 func pruneCheckpoints(checkpoints []checkpoint) []checkpoint {
 	const maxCheckpoints = 256
+
 	for len(checkpoints) > 0 && !checkpoints[0].isHeld() {
 		checkpoints = checkpoints[1:]
 	}
 	if len(checkpoints) < maxCheckpoints {
 		return checkpoints
 	}
+
 	kept := checkpoints[:0:0]
 	for i, m := range checkpoints {
 		if i%2 == 0 {

@@ -89,6 +89,7 @@ func (c *converter) convertEntry(f *file, cache *dataCache, buf []byte) ([]byte,
 	c.values = c.values[:0]
 	c.parts = c.parts[:0]
 	c.line = c.line[:0]
+
 	for _, offset := range f.fields {
 		d := cache.get(offset)
 		if d == nil {
@@ -98,27 +99,32 @@ func (c *converter) convertEntry(f *file, cache *dataCache, buf []byte) ([]byte,
 				c.damaged++
 				continue
 			}
+
 			fresh := dataObject{offset: offset, field: c.lookUpField(name), value: value}
 			needed := c.needsValue(fresh.field)
 			if cut && needed {
 				c.truncated++
 			}
-			if d = &fresh; offset < f.prevOffset {
+			d = &fresh
+			if offset < f.prevOffset {
 				cache.put(fresh, needed)
 			}
 		}
 		c.addField(d)
 	}
+
 	if c.found != 1<<len(c.matches)-1 {
 		return buf, nil, filtered
 	}
 	if !c.json && len(c.line) == 0 {
 		return buf, nil, noMessage
 	}
+
 	s := c.lookUpStream()
 	if out := slices.Index(sentinelStreams[:], s); out > 0 {
 		return buf, nil, outcome(out)
 	}
+
 	if c.json {
 		return c.appendJSON(buf), s, converted
 	}
@@ -126,7 +132,9 @@ func (c *converter) convertEntry(f *file, cache *dataCache, buf []byte) ([]byte,
 }
 
 func (c *converter) needsValue(f *field) bool {
-	return c.json || f.message || f.label != "" || f.match >= 0
+	isMatched := f.match >= 0
+	hasLabel := f.label != ""
+	return c.json || f.message || hasLabel || isMatched
 }
 
 // addField adds a field to the state of the current entry.
@@ -135,10 +143,12 @@ func (c *converter) addField(d *dataObject) {
 	if f.match >= 0 && c.matches[f.match].hasValue(d.value) {
 		c.found |= 1 << f.match
 	}
+
 	if f.label != "" {
 		c.key = append(binary.AppendUvarint(c.key, uint64(len(f.label))), f.label...)
 		c.key = append(binary.AppendUvarint(c.key, uint64(len(d.value))), d.value...)
 	}
+
 	if c.json {
 		n := min(len(d.value), maxLine-len(c.values))
 		if n < len(d.value) {
@@ -157,13 +167,17 @@ func (c *converter) lookUpField(name []byte) *field {
 	if f := c.fields[string(name)]; f != nil {
 		return f
 	}
+
 	f := &field{name: string(name), quoted: string(appendQuoted(nil, name)), message: string(name) == "MESSAGE"}
 	f.match = slices.IndexFunc(c.matches, func(m fieldMatch) bool { return m.name == f.name })
 
 	label := telemetry.Text(labelOf(f.name))
-	if c.reads(label) || (f.name == "PRIORITY" && c.reads(label+"_keyword")) {
+	if c.reads(label) {
+		f.label = label
+	} else if f.name == "PRIORITY" && c.reads(label+"_keyword") {
 		f.label = label
 	}
+
 	if len(c.fields) < maxNames {
 		c.fields[f.name] = f
 	}
@@ -175,6 +189,7 @@ func (c *converter) lookUpStream() *logs.Stream {
 	if s := c.streams[string(c.key)]; s != nil {
 		return s
 	}
+
 	if len(c.streams) >= maxStreams || c.keyBytes > maxKeys {
 		c.resetStreams()
 	}
@@ -194,16 +209,20 @@ func (c *converter) applyRules() *logs.Stream {
 		key = key[n+int(size):]
 		return text
 	}
+
 	for len(key) > 0 {
-		label, value := readString(), telemetry.Text(readString())
+		label := readString()
+		value := telemetry.Text(readString())
 		b.Set(label, value)
 		if label == labelPrefix+"priority" {
 			b.Set(label+"_keyword", priorityKeyword(value))
 		}
 	}
+
 	if !relabel.ProcessBuilder(b, c.rules...) {
 		return sentinelStreams[filtered]
 	}
+
 	b.Range(func(l labels.Label) {
 		if strings.HasPrefix(l.Name, "__") {
 			b.Del(l.Name)
@@ -213,6 +232,7 @@ func (c *converter) applyRules() *logs.Stream {
 	if lset.IsEmpty() {
 		return sentinelStreams[emptyLabels]
 	}
+
 	id := string(lset.Bytes(nil))
 	if s := c.byLabels[id]; s != nil {
 		return s
@@ -227,15 +247,19 @@ func (c *converter) applyRules() *logs.Stream {
 // the last value wins.
 func (c *converter) appendJSON(buf []byte) []byte {
 	slices.SortStableFunc(c.parts, func(a, b jsonField) int { return cmp.Compare(a.name, b.name) })
+
 	sep := byte('{')
 	for i, p := range c.parts {
 		if i+1 < len(c.parts) && c.parts[i+1].name == p.name {
 			continue
 		}
-		buf = append(append(append(buf, sep), p.quoted...), ':')
+		buf = append(buf, sep)
+		buf = append(buf, p.quoted...)
+		buf = append(buf, ':')
 		buf = appendQuoted(buf, c.values[p.from:p.to])
 		sep = ','
 	}
+
 	if sep == '{' {
 		buf = append(buf, sep)
 	}

@@ -67,6 +67,7 @@ func parseCursor(text string) (entryCursor, error) {
 		}
 		delete(missing, key)
 	}
+
 	if len(missing) > 0 {
 		return entryCursor{}, fmt.Errorf("read cursor %q: it is not complete", text)
 	}

@@ -61,6 +61,7 @@ func (i *decompressor) decodeXZ(src []byte, limit int) ([]byte, bool, error) {
 	if !ok || dictionary > maxDictionary {
 		return nil, false, errors.New("decompress xz: unsupported stream header")
 	}
+
 	r, err := xz.ReaderConfig{SingleStream: true}.NewReader(bytes.NewReader(src))
 	if err != nil {
 		return nil, false, fmt.Errorf("decompress xz: %w", err)
@@ -81,15 +82,22 @@ func parseXZBlock(src []byte) (size, dictionary uint64, ok bool) {
 	if len(src) < 14 || src[13] != 0xc0 {
 		return 0, 0, false
 	}
+
 	rest := src[14:]
 	for range 2 {
 		v, n := binary.Uvarint(rest)
 		if n <= 0 {
 			return 0, 0, false
 		}
-		size, rest = v, rest[n:]
+		size = v
+		rest = rest[n:]
 	}
-	if len(rest) < 3 || rest[0] != 0x21 || rest[1] != 1 || rest[2] > 40 {
+
+	if len(rest) < 3 {
+		return 0, 0, false
+	}
+	isLZMA2 := rest[0] == 0x21 && rest[1] == 1
+	if !isLZMA2 || rest[2] > 40 {
 		return 0, 0, false
 	}
 	bits := uint64(rest[2])
@@ -107,6 +115,7 @@ func (i *decompressor) decodeZstd(src []byte, limit int) ([]byte, bool, error) {
 		}
 		i.zstd = d
 	}
+
 	var h zstd.Header
 	if h.Decode(src) == nil && h.HasFCS && h.FrameContentSize <= uint64(limit) {
 		out, err := i.zstd.DecodeAll(src, i.out[:0])
@@ -116,6 +125,7 @@ func (i *decompressor) decodeZstd(src []byte, limit int) ([]byte, bool, error) {
 		i.out = out
 		return out[:min(limit, len(out))], len(out) > limit, nil
 	}
+
 	if err := i.zstd.Reset(bytes.NewReader(src)); err != nil {
 		return nil, false, fmt.Errorf("decompress zstd: %w", err)
 	}
@@ -127,10 +137,12 @@ func (i *decompressor) decodeLZ4(src []byte, limit int) ([]byte, bool, error) {
 	if len(src) < 8 {
 		return nil, false, errors.New("decompress lz4: the size prefix is truncated")
 	}
+
 	size := binary.LittleEndian.Uint64(src)
 	if size > maxLZ4 {
 		return nil, false, fmt.Errorf("decompress lz4: the size of %d bytes exceeds the limit", size)
 	}
+
 	if uint64(cap(i.out)) < size {
 		i.out = make([]byte, size)
 	}

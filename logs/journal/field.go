@@ -42,6 +42,7 @@ func newLabelFilter(rules []*relabel.Config) labelFilter {
 			maps = append(maps, r)
 		}
 	}
+
 	return func(name string) bool {
 		for _, r := range maps {
 			if r.Regex.MatchString(name) {
@@ -64,12 +65,22 @@ func priorityKeyword(priority string) string {
 // appendQuoted appends text as a string in JSON, as encoding/json writes it.
 func appendQuoted(dst, text []byte) []byte {
 	for _, c := range text {
-		if c < ' ' || c >= utf8.RuneSelf || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
+		if mayNeedEscaping(c) {
 			quoted, _ := json.Marshal(string(text)) // a string cannot fail
 			return append(dst, quoted...)
 		}
 	}
+
 	dst = append(dst, '"')
 	dst = append(dst, text...)
 	return append(dst, '"')
+}
+
+// mayNeedEscaping reports whether encoding/json may write a byte differently inside a string.
+func mayNeedEscaping(c byte) bool {
+	switch c {
+	case '"', '\\', '<', '>', '&':
+		return true
+	}
+	return c < ' ' || c >= utf8.RuneSelf
 }

@@ -59,10 +59,12 @@ func (f *file) readHeader() error {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
+
 	h, err := parseHeader(b[:n])
 	if err != nil {
 		return err
 	}
+
 	f.header = h
 	f.near.reset()
 	f.far.reset()
@@ -80,6 +82,7 @@ func (f *file) nextEntry() bool {
 			}
 			return false
 		}
+
 		if offset <= f.offset || !f.loadEntry(offset) {
 			f.damaged++
 			continue
@@ -87,6 +90,7 @@ func (f *file) nextEntry() bool {
 		if f.after != nil && !f.after(f.cursor) {
 			continue
 		}
+
 		f.after = nil
 		return true
 	}
@@ -101,6 +105,7 @@ func (f *file) seek(after func(entryCursor) bool) {
 	f.seen = 0
 	f.offset = 0
 	f.after = after
+
 	cursorAt := func(i uint64) (entryCursor, bool) {
 		offset, ok := f.readSlot(i)
 		if !ok {
@@ -109,19 +114,23 @@ func (f *file) seek(after func(entryCursor) bool) {
 		_, ok = f.readEntryHeader(offset)
 		return f.cursor, ok
 	}
+
 	for f.seen < f.header.entries && f.nextArray() {
 		n := min(f.slots, f.header.entries-f.seen)
 		if n > 0 {
 			if last, ok := cursorAt(n - 1); ok && !after(last) {
-				f.index, f.seen = n, f.seen+n
+				f.index = n
+				f.seen += n
 				continue
 			}
 		}
+
 		i := uint64(sort.Search(int(n), func(i int) bool {
 			p, ok := cursorAt(uint64(i))
 			return !ok || after(p)
 		}))
-		f.index, f.seen = i, f.seen+i
+		f.index = i
+		f.seen += i
 		return
 	}
 }
@@ -135,10 +144,12 @@ func (f *file) nextOffset() uint64 {
 			}
 			continue
 		}
+
 		offset, ok := f.readSlot(f.index)
 		if !ok || offset == 0 {
 			return 0
 		}
+
 		f.index++
 		f.seen++
 		return offset
@@ -159,6 +170,7 @@ func (f *file) nextArray() bool {
 	if next <= f.arrayOffset {
 		return false
 	}
+
 	b, size := f.readObject(&f.arrays, next, typeEntryArray, arrayItems)
 	if b == nil {
 		return false
@@ -202,15 +214,18 @@ func (f *file) loadEntry(offset uint64) bool {
 	if !ok {
 		return false
 	}
+
 	b := f.readBytes(&f.near, offset, int(size), nearBytes)
 	if b == nil {
 		return false
 	}
+
 	w := int(f.itemSize(16))
 	f.fields = f.fields[:0]
 	for b = b[entryFields:]; len(b) >= w; b = b[w:] {
 		f.fields = append(f.fields, f.decodeOffset(b))
 	}
+
 	f.prevOffset = f.offset
 	f.offset = offset
 	f.fieldBytes = 0
@@ -223,10 +238,15 @@ func (f *file) readEntryHeader(offset uint64) (uint64, bool) {
 	if b == nil || size > maxEntry {
 		return 0, false
 	}
+
 	u64 := func(at int) uint64 { return binary.LittleEndian.Uint64(b[at:]) }
 	f.cursor = entryCursor{
-		source: f.header.source, number: u64(16), time: u64(24),
-		monotonic: u64(32), boot: id(b[40:56]), hash: u64(56),
+		source:    f.header.source,
+		number:    u64(16),
+		time:      u64(24),
+		monotonic: u64(32),
+		boot:      id(b[40:56]),
+		hash:      u64(56),
 	}
 	return size, true
 }
@@ -245,6 +265,7 @@ func (f *file) readObject(w *readWindow, offset uint64, kind byte, n int) ([]byt
 	if offset%8 != 0 || offset < f.header.objects {
 		return nil, 0
 	}
+
 	fill := farBytes
 	if w == &f.near {
 		fill = nearBytes
@@ -253,6 +274,7 @@ func (f *file) readObject(w *readWindow, offset uint64, kind byte, n int) ([]byt
 	if b == nil || b[0] != kind {
 		return nil, 0
 	}
+
 	size := binary.LittleEndian.Uint64(b[8:])
 	if size < uint64(n) || size > f.header.end-offset {
 		return nil, 0
@@ -269,6 +291,7 @@ func (f *file) readBytes(w *readWindow, offset uint64, n, fill int) []byte {
 	if offset > f.header.end || uint64(n) > f.header.end-offset {
 		return nil
 	}
+
 	from := offset
 	if w == &f.near && offset > f.offset && offset-f.offset < nearBytes/2 {
 		from = max(f.offset, f.header.objects) // the data of an entry precedes it
@@ -287,11 +310,13 @@ func (f *file) readField(offset uint64) (text []byte, cut bool, err error) {
 	if f.header.compact {
 		head = compactText
 	}
+
 	w := f.pickWindow(offset, head)
 	b, size := f.readObject(w, offset, typeData, head)
 	if b == nil {
 		return nil, false, fmt.Errorf("read field at %d: no data object", offset)
 	}
+
 	flags := b[1] & (objectXZ | objectLZ4 | objectZstd)
 	n := size - uint64(head)
 	switch limit := uint64(maxField); flags {
@@ -303,16 +328,19 @@ func (f *file) readField(offset uint64) (text []byte, cut bool, err error) {
 	default:
 		n = min(n, 2*limit) // more than enough for the beginning
 	}
+
 	f.fieldBytes += int(n)
 	if f.fieldBytes > maxTexts {
 		return nil, false, fmt.Errorf("read field at %d: its entry is too long", offset)
 	}
+
 	text = w.get(offset+uint64(head), int(n))
 	if text == nil {
 		if text, err = f.readUnbuffered(offset+uint64(head), int(n)); err != nil {
 			return nil, false, err
 		}
 	}
+
 	if flags != 0 {
 		text, cut, err = f.decompressor.decompress(flags, text, maxField)
 		f.fieldBytes += len(text)
@@ -326,6 +354,7 @@ func (f *file) readUnbuffered(offset uint64, n int) ([]byte, error) {
 		f.longBuf = make([]byte, n)
 	}
 	f.longBuf = f.longBuf[:n]
+
 	if _, err := f.src.ReadAt(f.longBuf, int64(offset)); err != nil {
 		return nil, fmt.Errorf("read field at %d: %w", offset, err)
 	}

@@ -30,6 +30,7 @@ func (m *fileMerger) classifyFile(f *inputFile) {
 	if m.scanner.runtime == "" {
 		return
 	}
+
 	dir, name := filepath.Split(f.name)
 	f.runtime = strings.HasPrefix(dir, m.scanner.runtime+"/")
 	f.flushTarget = !f.runtime && strings.HasPrefix(name, "system")
@@ -54,9 +55,11 @@ func (m *fileMerger) listRuntimeSources() []*source {
 func (m *fileMerger) skipFlushedCopy(f *inputFile) bool {
 	if !f.flushTarget {
 		return false
+
 	}
 	for _, s := range m.runtimeSources {
-		if (s.machine == "" || s.machine == f.source.machine) && s.skipCopy(f.cursor) {
+		mayBeSameMachine := s.machine == "" || s.machine == f.source.machine
+		if mayBeSameMachine && s.skipCopy(f.cursor) {
 			return true
 		}
 	}
@@ -68,17 +71,21 @@ func (s *source) skipCopy(p entryCursor) bool {
 	if !s.read || p.boot != s.last.boot || p.monotonic > s.last.monotonic {
 		return false
 	}
+
 	state := &s.flush
 	if p.monotonic < s.last.monotonic {
 		state.started = true
 		return true
 	}
+
 	// Entries that journald receives together have the same time, and the cursor can be in the
 	// middle of them. They are skipped only if the copy of the cursor's entry is still ahead.
-	ahead := state.started || (state.ties > 0 && p.source != s.last.source)
+	followsTies := state.ties > 0 && p.source != s.last.source
+	ahead := state.started || followsTies
 	if !ahead || state.finished {
 		return false
 	}
+
 	state.skipped++
 	state.finished = p.hash == s.last.hash && state.skipped >= state.ties
 	return true
@@ -90,6 +97,7 @@ func (s *source) moveCursor(p entryCursor) {
 	if p.boot == s.last.boot && p.monotonic == s.last.monotonic {
 		ties += s.flush.ties
 	}
+
 	s.last = p
 	s.read = true
 	s.flush = flushState{ties: ties}
@@ -100,8 +108,10 @@ func (s *source) moveCursor(p entryCursor) {
 func (f *inputFile) precedes(g *inputFile) bool {
 	a, b := &f.cursor, &g.cursor
 	if f.runtime != g.runtime && a.source != b.source && a.boot == b.boot {
-		order := cmp.Compare(a.monotonic, b.monotonic)
-		return order < 0 || (order == 0 && f.runtime)
+		if order := cmp.Compare(a.monotonic, b.monotonic); order != 0 {
+			return order < 0
+		}
+		return f.runtime
 	}
 	return compareCursors(*a, *b) < 0
 }

@@ -76,11 +76,13 @@ func parseHeader(b []byte) (header, error) {
 	if len(b) < headerSize || string(b[:8]) != "LPKSHHRH" {
 		return header{}, errNotJournal
 	}
-	u64 := func(at int) uint64 { return binary.LittleEndian.Uint64(b[at:]) }
+
 	flags := binary.LittleEndian.Uint32(b[12:])
 	if unknown := flags &^ flagsKnown; unknown != 0 {
 		return header{}, fmt.Errorf("its format is newer than this version of divvy (flags %#x)", unknown)
 	}
+
+	u64 := func(at int) uint64 { return binary.LittleEndian.Uint64(b[at:]) }
 	h := header{
 		compact:  flags&flagCompact != 0,
 		archived: b[16] == stateArchived,
@@ -91,6 +93,7 @@ func parseHeader(b []byte) (header, error) {
 		last:     u64(160),
 		array:    u64(176),
 	}
+
 	rest := u64(96)
 	if h.objects < headerSize || h.objects > math.MaxInt32 || rest > math.MaxInt64/2 {
 		return header{}, errNotJournal

@@ -96,10 +96,22 @@ func New(cfg Config) *Journal {
 	if cfg.FS == nil {
 		cfg.FS = vfs.OS()
 	}
-	j := &Journal{fixed: cfg, metrics: newMetrics(cfg.Registry), config: cfg, changed: make(chan struct{}), origins: originMap{}}
+
+	j := &Journal{
+		fixed:   cfg,
+		metrics: newMetrics(cfg.Registry),
+		config:  cfg,
+		changed: make(chan struct{}),
+		origins: originMap{},
+	}
 	j.positions = newPositionFile(cfg.FS, filepath.ToSlash(cfg.Dir))
 	j.forwarder = logsource.NewForwarder(logsource.Config{
-		Sink: j.loadSink, Log: cfg.Log, Live: cfg.Live, Flow: cfg.Flow, Lines: j.metrics.lines, Branch: logs.NewBranch(cfg.ID),
+		Sink:   j.loadSink,
+		Log:    cfg.Log,
+		Live:   cfg.Live,
+		Flow:   cfg.Flow,
+		Lines:  j.metrics.lines,
+		Branch: logs.NewBranch(cfg.ID),
 	})
 	j.status.Since = time.Now()
 	return j
@@ -109,6 +121,7 @@ func New(cfg Config) *Journal {
 func (j *Journal) Update(cfg Config) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+
 	j.config = cfg
 	close(j.changed)
 	j.changed = make(chan struct{})
@@ -118,6 +131,7 @@ func (j *Journal) Update(cfg Config) {
 func (j *Journal) Status() Status {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+
 	s := j.status
 	if problem := j.forwarder.Problem(); problem != "" {
 		s.Err = errors.New(problem)
@@ -133,10 +147,12 @@ func (j *Journal) Run(ctx context.Context) error {
 		return err
 	}
 	j.pos = pos
+
 	for ctx.Err() == nil {
 		cfg, changed := j.loadConfig()
 		newReadSession(j, cfg, changed).run(ctx)
 	}
+
 	if err := j.savePosition(); err != nil {
 		j.updateStatus(err, 0)
 	}
@@ -169,6 +185,7 @@ func (j *Journal) loadPosition() (position, error) {
 			pos, err = importPosition(j.fixed.Legacy.File, j.fixed.Legacy.Job)
 		}
 	}
+
 	if err == nil && cfg.MaxAge > 0 {
 		pos = pos.dropBefore(time.Now().Add(-cfg.MaxAge))
 	}
@@ -192,6 +209,7 @@ func (j *Journal) savePosition() error {
 	if len(j.checkpoints) > 0 {
 		pos = j.checkpoints[0].pos
 	}
+
 	j.lastSave = time.Now()
 	return j.positions.save(pos)
 }
@@ -200,21 +218,25 @@ func (j *Journal) savePosition() error {
 func (j *Journal) updateStatus(err error, files int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+
 	text := func(err error) string {
 		if err == nil {
 			return ""
 		}
 		return err.Error()
 	}
-	if now, was := text(err), text(j.status.Err); now != was {
+	if text(err) != text(j.status.Err) {
 		j.status.Since = time.Now()
 		if err != nil && j.fixed.Log != nil {
 			j.fixed.Log.Warn("cannot read the journal or save its position", "err", err)
 		}
 	}
-	j.status.Err, j.status.Files = err, files
+
+	j.status.Err = err
+	j.status.Files = files
 	if n := len(j.pos.read); n > 0 {
 		last := j.pos.read[n-1]
-		j.status.Cursor, j.status.Time = last.String(), time.Unix(0, timeOf(last))
+		j.status.Cursor = last.String()
+		j.status.Time = time.Unix(0, timeOf(last))
 	}
 }

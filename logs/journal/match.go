@@ -33,6 +33,7 @@ func parseMatches(text string) ([]fieldMatch, error) {
 		if !ok || !isFieldName(name) {
 			return nil, fmt.Errorf("matches has %q: write FIELD=value, as in _SYSTEMD_UNIT=ssh.service", part)
 		}
+
 		i := slices.IndexFunc(list, func(m fieldMatch) bool { return m.name == name })
 		if i < 0 {
 			i = len(list)
@@ -40,6 +41,7 @@ func parseMatches(text string) ([]fieldMatch, error) {
 		}
 		list[i].values = append(list[i].values, value)
 	}
+
 	if len(list) > maxMatches {
 		return nil, fmt.Errorf("matches name %d fields: at most %d", len(list), maxMatches)
 	}
@@ -49,9 +51,14 @@ func parseMatches(text string) ([]fieldMatch, error) {
 // isFieldName reports whether a field can have that name.
 func isFieldName(name string) bool {
 	for _, c := range []byte(name) {
-		if c != '_' && (c < '0' || c > '9') && (c < 'A' || c > 'Z') {
+		isUpper := 'A' <= c && c <= 'Z'
+		if c != '_' && !isDigit(c) && !isUpper {
 			return false
 		}
 	}
-	return name != "" && (name[0] < '0' || name[0] > '9')
+	return name != "" && !isDigit(name[0])
+}
+
+func isDigit(c byte) bool {
+	return '0' <= c && c <= '9'
 }

@@ -80,6 +80,7 @@ func (m *fileMerger) refresh(now time.Time) bool {
 	for _, s := range m.sources {
 		s.limit = 0
 	}
+
 	changed := false
 	for _, f := range m.files {
 		if f.ready {
@@ -89,8 +90,10 @@ func (m *fileMerger) refresh(now time.Time) bool {
 			continue
 		}
 		f.source.limit = max(f.source.limit, f.header.last)
-		changed = changed || f.ready || f.seen < f.header.entries || f.isFinished(now)
+		hasUnread := f.ready || f.seen < f.header.entries
+		changed = changed || hasUnread || f.isFinished(now)
 	}
+
 	if m.scanner.isScanDue(now) {
 		m.scanFiles(now)
 		changed = true
@@ -98,6 +101,7 @@ func (m *fileMerger) refresh(now time.Time) bool {
 	if !changed {
 		return false
 	}
+
 	m.current = nil
 	for _, f := range m.files {
 		// Reload the header even if an entry is loaded: its successor may precede the entries of
@@ -110,6 +114,7 @@ func (m *fileMerger) refresh(now time.Time) bool {
 			}
 		}
 	}
+
 	m.pruneDeleted(now)
 	return slices.ContainsFunc(m.files, func(f *inputFile) bool { return f.ready })
 }
@@ -123,8 +128,11 @@ func (m *fileMerger) nextEntry() *inputFile {
 		if f == nil {
 			return nil
 		}
+
 		f.ready = false
-		if s := f.source; (!s.read || s.last != f.cursor) && !m.skipFlushedCopy(f) {
+		s := f.source
+		isRepeated := s.read && s.last == f.cursor
+		if !isRepeated && !m.skipFlushedCopy(f) {
 			s.moveCursor(f.cursor)
 			return f
 		}
@@ -135,23 +143,32 @@ func (m *fileMerger) nextEntry() *inputFile {
 func (m *fileMerger) loadNext() *inputFile {
 	if c := m.current; c != nil {
 		m.advanceFile(c)
-		if c.hasEntry() && (m.runnerUp == nil || c.precedes(m.runnerUp)) {
+		if c.hasEntry() && m.precedesRunnerUp(c) {
 			return c
 		}
 	}
+
 	m.selectEarliest()
 	return m.current
 }
 
+// precedesRunnerUp reports whether the loaded entry of f comes before that of the runner-up, if any.
+func (m *fileMerger) precedesRunnerUp(f *inputFile) bool {
+	return m.runnerUp == nil || f.precedes(m.runnerUp)
+}
+
 // selectEarliest finds the two files with the earliest entries.
 func (m *fileMerger) selectEarliest() {
-	m.current, m.runnerUp = nil, nil
+	m.current = nil
+	m.runnerUp = nil
+
 	for _, f := range m.files {
 		switch {
 		case !f.hasEntry():
 		case m.current == nil || f.precedes(m.current):
-			m.current, m.runnerUp = f, m.current
-		case m.runnerUp == nil || f.precedes(m.runnerUp):
+			m.runnerUp = m.current
+			m.current = f
+		case m.precedesRunnerUp(f):
 			m.runnerUp = f
 		}
 	}
@@ -195,9 +212,11 @@ func (m *fileMerger) pruneDeleted(now time.Time) {
 	if len(m.files) == n {
 		return
 	}
+
 	for _, s := range m.sources {
 		if s.read && !slices.ContainsFunc(m.files, func(f *inputFile) bool { return f.source == s }) {
-			s.start, s.started = s.last, true
+			s.start = s.last
+			s.started = true
 		}
 	}
 }
@@ -229,6 +248,7 @@ func (m *fileMerger) scanFiles(now time.Time) {
 		}
 		present[f] = true
 	}
+
 	for _, f := range m.files {
 		if present[f] {
 			f.missing = time.Time{}
@@ -236,11 +256,14 @@ func (m *fileMerger) scanFiles(now time.Time) {
 			f.missing = now
 		}
 	}
+
 	if len(names) == 0 && len(errs) == 0 {
-		errs = append(errs, fmt.Errorf("there are no journal files in %s: divvy needs that directory of the machine whose journal it reads",
+		errs = append(errs, fmt.Errorf(
+			"there are no journal files in %s: divvy needs that directory of the machine whose journal it reads",
 			strings.Join(m.scanner.roots, " or ")))
 	}
-	m.errs, m.runtimeSources = errs, m.listRuntimeSources()
+	m.errs = errs
+	m.runtimeSources = m.listRuntimeSources()
 }
 
 // stripPath removes the file name from an error.
@@ -261,11 +284,13 @@ func (m *fileMerger) findOrOpenFile(name string, now time.Time) (*inputFile, err
 	if !info.Mode().IsRegular() {
 		return nil, errNotJournal
 	}
+
 	for _, f := range m.files {
 		if f.name == name && os.SameFile(f.info, info) {
 			return f, nil
 		}
 	}
+
 	fd, err := os.Open(name)
 	if err != nil {
 		return nil, err
@@ -275,18 +300,22 @@ func (m *fileMerger) findOrOpenFile(name string, now time.Time) (*inputFile, err
 		_ = fd.Close()
 		return nil, err
 	}
+
 	for _, f := range m.files {
 		if f.header.file == content.header.file {
 			_ = fd.Close()
-			f.name, f.info = name, info
+			f.name = name
+			f.info = info
 			return f, nil
 		}
 	}
+
 	f := &inputFile{file: content, name: name, info: info, fd: fd, source: m.sources[content.header.source]}
 	if f.source == nil {
 		f.source = &source{}
 		m.sources[content.header.source] = f.source
 	}
+
 	m.classifyFile(f)
 	f.seek(m.newStartFilter(f.source, now))
 	m.files = append(m.files, f)
@@ -299,12 +328,16 @@ func (m *fileMerger) newStartFilter(s *source, now time.Time) func(entryCursor) 
 	if s.started {
 		return func(p entryCursor) bool { return p.isAfter(s.start) }
 	}
+
 	var oldest uint64
 	if m.maxAge > 0 {
 		oldest = uint64(max(0, now.Add(-m.maxAge).UnixMicro()))
 	}
 	return func(p entryCursor) bool {
-		return p.time >= oldest && (m.base == nil || compareCursors(p, *m.base) > 0)
+		if p.time < oldest {
+			return false
+		}
+		return m.base == nil || compareCursors(p, *m.base) > 0
 	}
 }
 
@@ -316,6 +349,7 @@ func (m *fileMerger) position() position {
 			p.read = append(p.read, s.last)
 		}
 	}
+
 	slices.SortFunc(p.read, func(a, b entryCursor) int {
 		return cmp.Or(cmp.Compare(a.time, b.time), bytes.Compare(a.source[:], b.source[:]))
 	})

@@ -28,9 +28,11 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 			Help: "Total number of parsing errors while reading journal messages",
 		}, []string{"error"}),
 	}
+
 	for _, reason := range []string{errorNoMessage, errorEmptyLabels, errorDamaged, errorTooLong} {
 		m.errors.WithLabelValues(reason) // so that the first one is an increase
 	}
+
 	if registry != nil {
 		// If another instance has registered these metrics, its collectors stay.
 		_ = registry.Register(m.lines)

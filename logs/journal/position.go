@@ -17,9 +17,11 @@ type position struct {
 
 // equal reports whether p and q are the same.
 func (p position) equal(q position) bool {
-	hasBases := p.base != nil && q.base != nil
-	same := p.base == q.base || (hasBases && *p.base == *q.base)
-	return same && slices.Equal(p.read, q.read)
+	sameBase := p.base == q.base
+	if p.base != nil && q.base != nil {
+		sameBase = *p.base == *q.base
+	}
+	return sameBase && slices.Equal(p.read, q.read)
 }
 
 // dropBefore returns p without the cursors before a time. Sources without a cursor start at that
@@ -53,6 +55,7 @@ func decodePosition(text string) (position, error) {
 		if i == 0 && part == "-" {
 			continue
 		}
+
 		l, err := parseCursor(part)
 		if err != nil {
 			return position{}, err
@@ -92,6 +95,7 @@ func (f *positionFile) save(p position) error {
 	if f.log.IsOpen() && p.equal(f.saved) {
 		return nil
 	}
+
 	write := f.log.Append
 	if !f.log.IsOpen() || f.log.IsLarge() {
 		write = f.log.Rewrite
@@ -111,6 +115,7 @@ func importPosition(name, key string) (p position, err error) {
 		if path != "cursor-"+key || value == "" {
 			return nil
 		}
+
 		last, err := parseCursor(value)
 		if err == nil {
 			p = position{base: &last, read: []entryCursor{last}}

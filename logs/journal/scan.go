@@ -32,6 +32,7 @@ func (s *dirScanner) isScanDue(now time.Time) bool {
 	if now.Sub(s.scanned) >= rescanInterval || now.Before(s.scanned) {
 		return true
 	}
+
 	for dir, modTime := range s.times {
 		if !readModTime(dir).Equal(modTime) {
 			return true
@@ -51,7 +52,9 @@ func readModTime(dir string) time.Time {
 
 // listFiles returns the paths of the journal files, and an error for each unreadable directory.
 func (s *dirScanner) listFiles(now time.Time) (files []string, errs []error) {
-	s.scanned, s.times = now, map[string]time.Time{}
+	s.scanned = now
+	s.times = map[string]time.Time{}
+
 	var machineDirs []string
 	for _, root := range s.roots {
 		names, err := s.readDir(root, &files)
@@ -60,10 +63,12 @@ func (s *dirScanner) listFiles(now time.Time) (files []string, errs []error) {
 		}
 		machineDirs = append(machineDirs, names...)
 	}
+
 	own := func(dir string) bool { return filepath.Base(dir) == s.machine }
 	if s.machine != "" && slices.ContainsFunc(machineDirs, own) {
 		machineDirs = slices.DeleteFunc(machineDirs, func(dir string) bool { return !own(dir) })
 	}
+
 	for _, dir := range machineDirs {
 		if _, err := s.readDir(dir, &files); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, err)
@@ -79,10 +84,12 @@ func (s *dirScanner) readDir(dir string, files *[]string) ([]string, error) {
 		modTime = time.Unix(0, 1) // the next change may not show
 	}
 	s.times[dir] = modTime
+
 	list, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, fmt.Errorf("list journal files: %w", err)
 	}
+
 	var machineDirs []string
 	for _, e := range list {
 		name := filepath.Join(dir, e.Name())
@@ -111,5 +118,9 @@ func newDefaultScanner() dirScanner {
 // newSystemScanner returns a scanner for the persistent and the runtime journal below root.
 func newSystemScanner(root, machine string) dirScanner {
 	runtime := filepath.Join(root, "run/log/journal")
-	return dirScanner{roots: []string{filepath.Join(root, "var/log/journal"), runtime}, runtime: runtime, machine: machine}
+	return dirScanner{
+		roots:   []string{filepath.Join(root, "var/log/journal"), runtime},
+		runtime: runtime,
+		machine: machine,
+	}
 }

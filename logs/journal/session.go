@@ -39,9 +39,12 @@ func newReadSession(j *Journal, cfg Config, changed <-chan struct{}) *readSessio
 	if cfg.Path == "" {
 		scanner = newDefaultScanner()
 	}
+
 	matches, _ := parseMatches(cfg.Matches) // it is valid
 	return &readSession{
-		Journal: j, cfg: cfg, changed: changed,
+		Journal:   j,
+		cfg:       cfg,
+		changed:   changed,
 		merger:    newFileMerger(scanner, cfg.MaxAge, j.pos),
 		converter: newConverter(cfg.Labels, cfg.Rules, matches, cfg.JSON),
 	}
@@ -52,6 +55,7 @@ func (r *readSession) run(ctx context.Context) {
 	defer r.merger.close()
 	ctx, stop := r.newSinkContext(ctx)
 	defer stop()
+
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -62,11 +66,13 @@ func (r *readSession) run(ctx context.Context) {
 			return
 		case <-timer.C:
 		}
+
 		for r.merger.refresh(time.Now()) {
 			if !r.forwardAvailable(ctx) {
 				return
 			}
 		}
+
 		r.updateLag(time.Time{})
 		r.updateStatus(r.findProblem(r.savePosition()), r.merger.countOpenFiles())
 		timer.Reset(pollInterval)
@@ -80,10 +86,12 @@ func (r *readSession) forwardAvailable(ctx context.Context) bool {
 		if len(r.list) > 0 && !r.forwardBatch(ctx) {
 			return false
 		}
+
 		r.commitBatch(r.list, r.merger.position())
 		if len(r.list) > 0 || time.Since(r.lastSave) > saveInterval {
 			r.updateStatus(r.findProblem(r.savePosition()), r.merger.countOpenFiles())
 		}
+
 		select {
 		case <-ctx.Done():
 			return false
@@ -103,6 +111,7 @@ func (r *readSession) readBatch() bool {
 	if cap(r.buf) > 4*batchBytes {
 		r.buf = nil
 	}
+
 	var count [numOutcomes]int
 	for r.seen < 10*batchLines && len(r.list) < batchLines && len(r.buf) < batchBytes {
 		f := r.merger.nextEntry()
@@ -110,18 +119,24 @@ func (r *readSession) readBatch() bool {
 			break
 		}
 		r.seen++
+
 		from := len(r.buf)
 		buf, stream, out := r.converter.convertEntry(f.file, &f.cache, r.buf)
 		count[out]++
 		if out != converted {
 			continue
 		}
+
 		r.buf = buf
 		r.list = append(r.list, logs.Entry{
-			Stream: stream, Time: timeOf(f.cursor), Line: buf[from:len(buf):len(buf)],
-			Origin: r.origins.getOrCreate(f.cursor), At: int64(f.cursor.number),
+			Stream: stream,
+			Time:   timeOf(f.cursor),
+			Line:   buf[from:len(buf):len(buf)],
+			Origin: r.origins.getOrCreate(f.cursor),
+			At:     int64(f.cursor.number),
 		})
 	}
+
 	r.metrics.countErrors(errorNoMessage, count[noMessage])
 	r.metrics.countErrors(errorEmptyLabels, count[emptyLabels])
 	r.metrics.countErrors(errorDamaged, r.merger.damaged+r.converter.damaged)
@@ -129,6 +144,7 @@ func (r *readSession) readBatch() bool {
 	r.merger.damaged = 0
 	r.converter.damaged = 0
 	r.converter.truncated = 0
+
 	return r.seen > 0
 }
 
@@ -156,13 +172,19 @@ func (r *readSession) newSinkContext(ctx context.Context) (context.Context, func
 			cfg, changed = r.loadConfig()
 			next = cfg.Next
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-time.After(sinkGracePeriod):
 			cancel()
 		}
 	})
-	return ctx, func() { cancel(); watcher.Wait() }
+
+	stop := func() {
+		cancel()
+		watcher.Wait()
+	}
+	return ctx, stop
 }
 
 // updateLag updates the lag in the status. waiting is the time of the first entry not yet
@@ -172,6 +194,7 @@ func (r *readSession) updateLag(waiting time.Time) {
 	for _, f := range r.merger.files {
 		unread += f.estimateUnread()
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.status.Waiting = waiting
@@ -184,6 +207,7 @@ func (r *readSession) findProblem(err error) error {
 	if err != nil {
 		return err
 	}
+
 	err = errors.Join(r.merger.errs...)
 	if errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("%w: add the user that divvy runs as to the group systemd-journal", err)

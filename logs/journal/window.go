@@ -24,6 +24,7 @@ func (w *readWindow) fillFrom(src io.ReaderAt, at uint64, size int) error {
 	if cap(w.buf) < size {
 		w.buf = make([]byte, size)
 	}
+
 	w.at = at
 	n, err := src.ReadAt(w.buf[:size], int64(at))
 	w.buf = w.buf[:n]

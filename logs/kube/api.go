@@ -35,9 +35,11 @@ const (
 // newAPIClient returns a client for cfg. It makes no request.
 func newAPIClient(cfg *rest.Config) (*apiClient, error) {
 	cfg = rest.CopyConfig(cfg)
-	cfg.UserAgent, cfg.QPS = "divvy", -1
+	cfg.UserAgent = "divvy"
+	cfg.QPS = -1
 	cfg.ContentType = "application/vnd.kubernetes.protobuf"
 	cfg.AcceptContentTypes = cfg.ContentType + ",application/json"
+
 	client, err := kubernetes.NewForConfig(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("set up Kubernetes client: %w", err)
@@ -55,8 +57,10 @@ func (a *apiClient) getPod(ctx context.Context, c container) (*corev1.Pod, error
 	if err := a.limiter.Wait(ctx); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	pod, err := a.client.CoreV1().Pods(c.namespace).Get(ctx, c.pod, metav1.GetOptions{})
 	isReplaced := err == nil && !hasUID(pod, c.uid)
 	if apierrors.IsNotFound(err) || isReplaced {
@@ -90,13 +94,16 @@ func (a *apiClient) openLog(ctx context.Context, c container, r logRequest) (io.
 	if err := a.limiter.Wait(ctx); err != nil {
 		return nil, err
 	}
+
 	o := &corev1.PodLogOptions{Container: c.name, Previous: r.previous, Follow: r.follow, Timestamps: true}
 	if r.since > 0 {
 		o.SinceTime = &metav1.Time{Time: time.Unix(r.since, 0)}
 	}
-	if one := int64(1); r.last {
+	if r.last {
+		one := int64(1)
 		o.TailLines = &one
 	}
+
 	body, err := a.client.CoreV1().Pods(c.namespace).GetLogs(c.pod, o).Stream(ctx)
 	return body, kube.Question{Verb: "get", Resource: "pods/log", Namespace: c.namespace, Name: c.pod}.Wrap(err)
 }

@@ -36,7 +36,11 @@ type lineBuffer struct {
 }
 
 func newLineBuffer() *lineBuffer {
-	return &lineBuffer{ready: make(chan struct{}, 1), halfFull: make(chan struct{}, 1), emptied: make(chan struct{})}
+	return &lineBuffer{
+		ready:    make(chan struct{}, 1),
+		halfFull: make(chan struct{}, 1),
+		emptied:  make(chan struct{}),
+	}
 }
 
 // addLine waits for space and adds a line. It copies the text.
@@ -47,6 +51,7 @@ func (lb *lineBuffer) addLine(ctx context.Context, l *containerLog, x logLine, n
 		if emptied == nil {
 			return nil
 		}
+
 		select {
 		case <-emptied:
 		case <-ctx.Done():
@@ -61,13 +66,16 @@ func (lb *lineBuffer) addLine(ctx context.Context, l *containerLog, x logLine, n
 func (lb *lineBuffer) tryAddLine(l *containerLog, x logLine, number int64) (emptied <-chan struct{}) {
 	lb.mu.Lock()
 	defer lb.mu.Unlock()
+
 	b := &lb.filling
 	if len(b.text) >= maxBufferBytes || len(b.lines) >= maxBufferBytes/32 {
 		return lb.emptied
 	}
+
 	b.text = append(b.text, x.text...)
 	b.lines = append(b.lines, bufferedLine{lineID: x.lineID, log: l, number: number, end: len(b.text)})
 	l.countBuffered()
+
 	signal(lb.ready)
 	if len(b.text) >= maxBufferBytes/2 {
 		signal(lb.halfFull)
@@ -80,6 +88,7 @@ func (lb *lineBuffer) tryAddLine(l *containerLog, x logLine, number int64) (empt
 func (lb *lineBuffer) nextBatch(ctx context.Context, b *batch) bool {
 	idle := time.NewTimer(time.Second)
 	defer idle.Stop()
+
 	for {
 		select {
 		case <-lb.ready:
@@ -93,13 +102,16 @@ func (lb *lineBuffer) nextBatch(ctx context.Context, b *batch) bool {
 			continue
 		case <-ctx.Done():
 		}
+
 		lb.mu.Lock()
 		taken := lb.filling
 		clear(b.lines) // do not keep removed logs alive
-		*b, lb.filling = taken, batch{lines: b.lines[:0], text: b.text[:0]}
+		lb.filling = batch{lines: b.lines[:0], text: b.text[:0]}
+		*b = taken
 		close(lb.emptied)
 		lb.emptied = make(chan struct{})
 		lb.mu.Unlock()
+
 		if len(b.lines) > 0 || ctx.Err() != nil {
 			return len(b.lines) > 0
 		}

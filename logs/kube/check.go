@@ -30,11 +30,19 @@ type followedStream struct {
 func (l *containerLog) setFollowedStream(cancel context.CancelFunc) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	s := &l.stream
 	s.cancel = cancel
-	if cancel != nil && (s.interval > 0 || s.nextCheck.IsZero()) {
-		s.nextCheck, s.interval = time.Now().Add(firstCheckDelay), 0
+	continuesSchedule := s.interval <= 0 && !s.nextCheck.IsZero()
+	if cancel != nil && !continuesSchedule {
+		s.restartSchedule()
 	}
+}
+
+// restartSchedule schedules the next check as for a new stream.
+func (s *followedStream) restartSchedule() {
+	s.nextCheck = time.Now().Add(firstCheckDelay)
+	s.interval = 0
 }
 
 // isBlockedLocked reports whether the stream is waiting for the sink. Such a stream cannot deliver
@@ -46,10 +54,12 @@ func (l *containerLog) isBlockedLocked() bool { return l.buffered > 0 || l.block
 func (l *containerLog) isCheckDue(now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	s := &l.stream
 	if s.cancel == nil || now.Before(s.nextCheck) || l.isBlockedLocked() {
 		return false
 	}
+
 	s.interval = min(max(6*s.interval, 6*firstCheckDelay), maxCheckInterval)
 	s.nextCheck = now.Add(s.interval)
 	return true
@@ -70,6 +80,7 @@ func (g *readerGroup) checkStream(l *containerLog) {
 	if err != nil || last == (lineID{}) || last == before.Last {
 		return
 	}
+
 	select {
 	case <-time.After(idleTimeout): // the line may be in flight
 	case <-g.ctx.Done():
@@ -84,20 +95,24 @@ func (g *readerGroup) checkStream(l *containerLog) {
 // checked again soon.
 func (l *containerLog) cancelStaleStream(last, before lineID) {
 	now := l.cursor()
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	switch {
 	case l.stream.cancel == nil || l.stream.last == last:
 		return
 	case now.Last != before || l.isBlockedLocked():
 		if l.isBlockedLocked() || now.Last.unixSecond() < last.unixSecond()-maxSkewSeconds {
-			l.stream.nextCheck, l.stream.interval = time.Now().Add(firstCheckDelay), 0
+			l.stream.restartSchedule()
 		}
 		return
 	}
+
 	l.stream.last = last
 	if last.unixSecond() < now.Since { // the clock was set back by an unknown amount
-		l.tracker, l.held = newCursorTracker(Cursor{Last: now.Last, Run: now.Run}), nil
+		l.tracker = newCursorTracker(Cursor{Last: now.Last, Run: now.Run})
+		l.held = nil
 	}
 	l.stream.cancel()
 }

@@ -14,12 +14,14 @@ import (
 func (s *Source) runCheckpoints(ctx context.Context) {
 	tick := time.NewTicker(ownership.LogCheckpointInterval)
 	defer tick.Stop()
+
 	for {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			return
 		}
+
 		set := s.settings.Load()
 		if len(set.View.Load().Members()) < 2 {
 			continue
@@ -28,6 +30,7 @@ func (s *Source) runCheckpoints(ctx context.Context) {
 		if len(cursors) == 0 || !awaitDelivery(ctx, set.Next) {
 			continue
 		}
+
 		s.mu.Lock()
 		for x, at := range cursors {
 			x.checkpoint = at
@@ -50,6 +53,7 @@ func awaitDelivery(ctx context.Context, next logs.Sink) bool {
 func (s *Source) collectCursors() map[*sharedLog]Cursor {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	cursors := map[*sharedLog]Cursor{}
 	for _, x := range s.sharedLogs {
 		if x.stop == nil {

@@ -31,13 +31,16 @@ func (r *lineRate) add(at, now time.Time) {
 	if r.first.IsZero() || at.Before(r.first) {
 		r.first = at
 	}
+
 	minute := at.Unix() / 60
 	if minute > r.latest+rateWindowMinutes {
-		r.minutes, r.latest = [rateWindowMinutes]uint32{}, minute
+		r.minutes = [rateWindowMinutes]uint32{}
+		r.latest = minute
 	}
 	for ; r.latest < minute; r.latest++ {
 		r.minutes[(r.latest+1)%rateWindowMinutes] = 0
 	}
+
 	if minute > r.latest-rateWindowMinutes {
 		r.minutes[minute%rateWindowMinutes]++
 	}
@@ -50,6 +53,7 @@ func (r *lineRate) perSecond(since, now time.Time) float64 {
 	for minute := max(from, r.latest-rateWindowMinutes+1); minute <= r.latest; minute++ {
 		lines += float64(r.minutes[minute%rateWindowMinutes])
 	}
+
 	if !r.first.IsZero() && r.first.Before(since) {
 		since = r.first
 	}
@@ -79,11 +83,13 @@ func (l *containerLog) estimateCost(now time.Time) Cost {
 func (s *Source) Costs() []Cost {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var costs []Cost
 	now := time.Now()
 	for id, x := range s.sharedLogs {
 		if x.stop != nil && s.table.Owns(id) {
-			c, spot := x.log.estimateCost(now), x.log.target.Load().spot()
+			c := x.log.estimateCost(now)
+			spot := x.log.target.Load().spot()
 			c.Key = spot.Key
 			c.Fetch = spot.Fetch
 			c.Place = spot.Place
@@ -97,11 +103,13 @@ func (s *Source) Costs() []Cost {
 func (s *Source) NameOf(key owner.Key) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for i, e := range s.list.entries {
 		if e.key == key || e.fetch == key {
 			return s.list.build(i).String()
 		}
 	}
+
 	if x := s.sharedLogs[uint64(key)]; x != nil { // a removed log is read to its end
 		return x.log.String()
 	}

@@ -88,14 +88,17 @@ func (t *cursorTracker) add(id lineID) {
 	}
 	t.run++
 	t.last = id
+
 	at := id.unixSecond()
 	if len(t.seconds) > 0 && at < t.seconds[0].at { // the clock was set back
 		t.beforeRewind = max(t.beforeRewind, t.newest)
 		t.seconds = t.seconds[:0]
 	}
 	if len(t.seconds) == 0 {
-		t.seconds, t.newest = append(t.seconds, secondBucket{at: at - maxSkewSeconds}), at
+		t.seconds = append(t.seconds, secondBucket{at: at - maxSkewSeconds})
+		t.newest = at
 	}
+
 	if at > t.newest {
 		t.newest = at
 		t.seconds = append(t.seconds, secondBucket{at: at})
@@ -103,6 +106,7 @@ func (t *cursorTracker) add(id lineID) {
 			t.seconds = slices.Delete(t.seconds, 0, 1)
 		}
 	}
+
 	i := len(t.seconds) - 1
 	for t.seconds[i].at > at {
 		i--
@@ -119,10 +123,12 @@ func (t *cursorTracker) cursor() Cursor {
 	if len(t.seconds) == 0 {
 		return c
 	}
+
 	c.Since = t.seconds[0].at
 	if t.beforeRewind > 0 && c.Since <= t.beforeRewind {
 		return c
 	}
+
 	c.First = t.seconds[0].first
 	for _, s := range t.seconds {
 		c.Taken += s.lines
@@ -161,6 +167,7 @@ func (f *duplicateFilter) isNew(id lineID) (bool, error) {
 	if f.seen == f.cursor.Taken {
 		return true, nil
 	}
+
 	f.seen++
 	firstDiffers := f.seen == 1 && id != f.cursor.First
 	lastDiffers := f.seen == f.cursor.Taken && id != f.cursor.Last
@@ -190,17 +197,22 @@ func (s *cursorSearch) add(id lineID) {
 		s.first = id
 	}
 	s.seen++
-	want, isMatch := s.cursor.Last, false
+
+	want := s.cursor.Last
+	var isMatch bool
 	if want.Hash == 0 {
 		s.newer = s.newer || id.Time > want.Time
 		equal := id.Time/int64(time.Microsecond) == want.Time/int64(time.Microsecond)
 		s.exact = s.exact || equal
-		isMatch = equal || (!s.newer && !s.exact)
+		isBeforeCursor := !s.newer && !s.exact
+		isMatch = equal || isBeforeCursor
 	} else {
 		isMatch = id == want && s.found == 0
 	}
+
 	if isMatch {
-		s.found, s.last = s.seen, id
+		s.found = s.seen
+		s.last = id
 	}
 }
 
@@ -216,7 +228,8 @@ func (s *cursorSearch) result() (c Cursor, found bool) {
 	}
 
 	c.Taken = s.found
-	c.First, c.Last = s.first, s.last
+	c.First = s.first
+	c.Last = s.last
 	c.Run = max(c.Run, 1)
 	return c, true
 }
@@ -247,14 +260,17 @@ func decodeCursor(b []byte) (c Cursor, ok bool) {
 	}
 	c.Instance = binary.LittleEndian.Uint64(b[1:])
 	b = b[9:]
+
 	var list [8]uint64
 	for i := range list {
 		n, size := binary.Uvarint(b)
 		if size <= 0 {
 			return Cursor{}, false
 		}
-		list[i], b = n, b[size:]
+		list[i] = n
+		b = b[size:]
 	}
+
 	c.Restarts = int32(list[0])
 	c.Since = int64(list[1])
 	c.Taken = uint32(list[2])

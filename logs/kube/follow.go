@@ -46,6 +46,7 @@ func (s *Source) followLog(ctx context.Context, api *apiClient, l *containerLog)
 			f.awaitChange(ctx, nil)
 			continue
 		}
+
 		maxDelay := maxBackoff
 		if wait == waitErrorBackoff {
 			maxDelay = maxErrorBackoff
@@ -99,6 +100,7 @@ func (f *follower) pollContainer(ctx context.Context) (waitMode, bool) {
 		f.interrupted = false
 		return f.readInstance(ctx, readCurrent, containerState{running: true})
 	}
+
 	pod, err := f.api.getPod(ctx, f.log.container)
 	switch {
 	case ctx.Err() != nil:
@@ -115,11 +117,13 @@ func (f *follower) pollContainer(ctx context.Context) (waitMode, bool) {
 	case pod == nil:
 		return stopFollowing, false
 	}
+
 	st, ok := stateOf(pod, f.log.name, time.Now())
 	if !ok {
 		f.log.setProblem(fmt.Errorf("pod %s/%s has no container %s", f.log.namespace, f.log.pod, f.log.name))
 		return waitErrorBackoff, false
 	}
+
 	action, instance := st.nextAction(f.log.cursor(), f.log.finishedInstance())
 	switch action {
 	case awaitStart:
@@ -129,9 +133,11 @@ func (f *follower) pollContainer(ctx context.Context) (waitMode, bool) {
 		f.log.setProblem(nil)
 		return waitForDiscovery, false
 	}
+
 	if err := f.log.switchInstance(ctx, instance); err != nil {
 		return waitBackoff, false
 	}
+
 	if f.needsSeek {
 		err := f.seekCursor(ctx, action == readPrevious)
 		if action == readPrevious && isPermanentError(err) {
@@ -142,16 +148,19 @@ func (f *follower) pollContainer(ctx context.Context) (waitMode, bool) {
 			return waitErrorBackoff, false
 		}
 	}
+
 	return f.readInstance(ctx, action, st)
 }
 
 // readInstance reads the log of an instance, starting at the cursor.
 func (f *follower) readInstance(ctx context.Context, action followAction, st containerState) (waitMode, bool) {
-	c, sought := f.log.cursor(), f.needsSeek
+	c := f.log.cursor()
+	sought := f.needsSeek
 	f.needsSeek = c.hasLastLine() && c.Taken == 0
 	if f.needsSeek {
 		return waitBackoff, !sought
 	}
+
 	r := logRequest{previous: action == readPrevious, since: c.Since}
 	r.follow = st.running && !r.previous
 	start := time.Now()
@@ -161,10 +170,12 @@ func (f *follower) readInstance(ctx context.Context, action followAction, st con
 		f.log.setFollowedStream(cancel)
 		defer f.log.setFollowedStream(nil)
 	}
+
 	clearProblem := time.AfterFunc(rejectionTimeout, func() {
 		defer supervise.FromContext(ctx).Recover()
 		f.log.setProblem(nil)
 	})
+
 	confirmed := c.hasLastLine() || !st.mayRestart
 	res := f.bufferNewLines(requestCtx, r, c, func() error {
 		if confirmed {
@@ -174,12 +185,10 @@ func (f *follower) readInstance(ctx context.Context, action followAction, st con
 		return f.confirmInstance(ctx, r.previous)
 	})
 	clearProblem.Stop()
+
 	progressed := res.lines > 0
-	if progressed || !r.previous || !errors.Is(res.err, errKubelet) {
-		f.failingSince = time.Time{}
-	} else if f.failingSince.IsZero() {
-		f.failingSince = start
-	}
+	f.trackKubeletErrors(!progressed && r.previous && errors.Is(res.err, errKubelet), start)
+
 	switch {
 	case ctx.Err() != nil:
 		return waitBackoff, false
@@ -198,18 +207,37 @@ func (f *follower) readInstance(ctx context.Context, action followAction, st con
 		f.interrupted = r.follow && errors.Is(res.err, errBroken) && f.log.hasReadLines()
 		return waitErrorBackoff, progressed || time.Since(start) > time.Second
 	}
+
 	f.log.setProblem(nil)
-	switch {
-	case r.follow:
+	if r.follow {
 		return waitBackoff, progressed
-	case res.partial != nil && *res.partial != f.partial: // the line may be truncated: accept it once two responses agree
-		f.partial = *res.partial
-		return waitBackoff, true
-	case res.partial != nil:
+	}
+	return f.finishInstance(ctx, res, c)
+}
+
+// trackKubeletErrors updates failingSince after a request that began at start.
+func (f *follower) trackKubeletErrors(isFailing bool, start time.Time) {
+	if !isFailing {
+		f.failingSince = time.Time{}
+	} else if f.failingSince.IsZero() {
+		f.failingSince = start
+	}
+}
+
+// finishInstance handles a complete response for an instance that has stopped. It marks the instance
+// as read, unless its unterminated last line has yet to be confirmed.
+func (f *follower) finishInstance(ctx context.Context, res readResult, c Cursor) (waitMode, bool) {
+	if res.partial != nil {
+		// The line may be truncated, so it is accepted only once two responses agree.
+		if *res.partial != f.partial {
+			f.partial = *res.partial
+			return waitBackoff, true
+		}
 		if err := f.appendPartialLine(ctx, logLine{lineID: *res.partial, text: res.text}, c); err != nil {
 			return waitBackoff, false
 		}
 	}
+
 	f.partial = lineID{}
 	f.log.finishInstance()
 	return waitBackoff, true
@@ -225,8 +253,10 @@ func (f *follower) isPreviousLost(err error) bool {
 	if !errors.Is(err, errKubelet) {
 		return isPermanentError(err)
 	}
+
 	text := strings.ToLower(err.Error())
-	removed := strings.Contains(text, "unable to retrieve container logs") || strings.Contains(text, "no such file or directory")
+	removed := strings.Contains(text, "unable to retrieve container logs") ||
+		strings.Contains(text, "no such file or directory")
 	hasTimedOut := !f.failingSince.IsZero() && time.Since(f.failingSince) >= previousTimeout
 	return removed || hasTimedOut
 }
@@ -234,7 +264,8 @@ func (f *follower) isPreviousLost(err error) bool {
 // skipPrevious counts the log of the previous instance as lost, so that the next poll reads the
 // current instance.
 func (f *follower) skipPrevious() (waitMode, bool) {
-	f.needsSeek, f.failingSince = false, time.Time{}
+	f.needsSeek = false
+	f.failingSince = time.Time{}
 	f.source.metrics.lost.Inc()
 	f.log.finishInstance()
 	return waitBackoff, true
@@ -258,6 +289,7 @@ func (f *follower) confirmInstance(ctx context.Context, previous bool) error {
 	if err != nil || pod == nil {
 		return err
 	}
+
 	st, _ := stateOf(pod, f.log.name, time.Now())
 	instance := st.current
 	if previous {
@@ -275,11 +307,13 @@ func (f *follower) bufferNewLines(ctx context.Context, r logRequest, c Cursor, c
 	filter := duplicateFilter{cursor: c}
 	number := lineSequence{time: c.Last.Time, run: c.Run}
 	strayText := ""
+
 	rest, err := f.scanLines(ctx, r, func(l logLine) error {
 		if l.stray {
 			strayText = string(l.text)
 			return nil
 		}
+
 		strayText = ""
 		fresh, err := filter.isNew(l.lineID)
 		if err == nil && fresh {
@@ -288,12 +322,14 @@ func (f *follower) bufferNewLines(ctx context.Context, r logRequest, c Cursor, c
 		if !fresh || err != nil {
 			return err
 		}
+
 		res.lines++
 		if l.truncated {
 			f.source.metrics.truncated.Inc()
 		}
 		return f.source.buffer.addLine(ctx, f.log, l, number.next(l.Time))
 	})
+
 	switch {
 	case err != nil:
 		res.err = err
@@ -305,7 +341,8 @@ func (f *follower) bufferNewLines(ctx context.Context, r logRequest, c Cursor, c
 		if fresh, err := filter.isNew(rest.lineID); err != nil {
 			res.err = err
 		} else if fresh {
-			res.partial, res.text = &rest.lineID, rest.text
+			res.partial = &rest.lineID
+			res.text = rest.text
 		}
 	}
 	return res
@@ -316,6 +353,7 @@ func (f *follower) appendPartialLine(ctx context.Context, l logLine, c Cursor) e
 	if err := f.log.awaitSink(ctx); err != nil {
 		return err
 	}
+
 	c = f.log.cursor()
 	number := lineSequence{time: c.Last.Time, run: c.Run}
 	if err := f.source.buffer.addLine(ctx, f.log, l, number.next(l.Time)); err != nil {
@@ -325,7 +363,10 @@ func (f *follower) appendPartialLine(ctx context.Context, l logLine, c Cursor) e
 }
 
 // largeBuffers holds read buffers for busy logs.
-var largeBuffers = sync.Pool{New: func() any { b := make([]byte, 64<<10); return &b }}
+var largeBuffers = sync.Pool{New: func() any {
+	b := make([]byte, 64<<10)
+	return &b
+}}
 
 // scanLines requests the log, calls emit for each line, and returns the text after the last
 // newline.
@@ -335,19 +376,23 @@ func (f *follower) scanLines(ctx context.Context, r logRequest, emit func(logLin
 		return logLine{}, err
 	}
 	defer body.Close()
+
 	var lines lineSplitter
 	small := make([]byte, 1<<10) // most logs are quiet
-	buf, large := small, (*[]byte)(nil)
+	buf := small
+	var large *[]byte
 	defer func() {
 		if large != nil {
 			largeBuffers.Put(large)
 		}
 	}()
+
 	for {
 		n, readErr := body.Read(buf)
 		if err := lines.splitChunk(buf[:n], emit); err != nil {
 			return logLine{}, err
 		}
+
 		switch {
 		case errors.Is(readErr, io.EOF):
 			rest, _ := lines.partialLine()
@@ -361,7 +406,8 @@ func (f *follower) scanLines(ctx context.Context, r logRequest, emit func(logLin
 			buf = *large
 		case n < len(small) && large != nil:
 			largeBuffers.Put(large)
-			buf, large = small, nil
+			buf = small
+			large = nil
 		}
 	}
 }
@@ -372,6 +418,7 @@ func (f *follower) seekCursor(ctx context.Context, previous bool) error {
 	if !c.hasLastLine() {
 		return nil
 	}
+
 	s := cursorSearch{cursor: c}
 	_, err := f.scanLines(ctx, logRequest{previous: previous, since: c.Since}, func(l logLine) error {
 		if !l.stray {
@@ -382,6 +429,7 @@ func (f *follower) seekCursor(ctx context.Context, previous bool) error {
 	if err != nil {
 		return err
 	}
+
 	c, found := s.result()
 	if !found {
 		f.source.metrics.jumps.Inc()

@@ -19,10 +19,12 @@ func (s *Source) forwardBatches(ctx context.Context) {
 		if s.forwarder.Forward(ctx, entries) != nil {
 			return
 		}
+
 		for _, l := range b.markAccepted() {
 			s.savePosition(l)
 		}
 		clear(entries) // do not keep unused streams alive
+
 		select {
 		case <-time.After(batchWait):
 		case <-s.buffer.halfFull:
@@ -36,8 +38,11 @@ func (b *batch) appendEntries(list []logs.Entry) []logs.Entry {
 	begin := 0
 	for _, x := range b.lines {
 		list = append(list, logs.Entry{
-			Stream: x.log.target.Load().Stream, Time: x.Time, Line: b.text[begin:x.end:x.end],
-			Origin: x.log.origin, At: x.number,
+			Stream: x.log.target.Load().Stream,
+			Time:   x.Time,
+			Line:   b.text[begin:x.end:x.end],
+			Origin: x.log.origin,
+			At:     x.number,
 		})
 		begin = x.end
 	}
@@ -51,6 +56,7 @@ func (b *batch) markAccepted() (list []*containerLog) {
 		for end < len(b.lines) && b.lines[end].log == b.lines[begin].log {
 			end++
 		}
+
 		b.lines[begin].log.markAccepted(b.lines[begin:end])
 		list = append(list, b.lines[begin].log)
 		begin = end

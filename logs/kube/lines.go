@@ -38,13 +38,16 @@ func (s *lineSplitter) splitChunk(chunk []byte, emit func(logLine) error) error 
 			s.appendPartial(chunk)
 			return nil
 		}
+
 		text := chunk[:end]
 		if len(s.partial) > 0 {
 			s.appendPartial(text)
 			text = s.partial
 		}
 		l := s.parseLine(text)
-		s.partial, s.truncated = s.partial[:0], false
+		s.partial = s.partial[:0]
+		s.truncated = false
+
 		chunk = chunk[end+1:]
 		if err := emit(l); err != nil {
 			return err
@@ -69,11 +72,13 @@ func (s *lineSplitter) parseLine(text []byte) logLine {
 	at, size := s.timestamps.parse(text)
 	l := logLine{text: text[size:], stray: size == 0, truncated: s.truncated}
 	if len(l.text) > maxLineBytes {
-		l.text, l.truncated = l.text[:maxLineBytes], true
+		l.text = l.text[:maxLineBytes]
+		l.truncated = true
 	}
 	if !l.truncated {
 		l.text = bytes.TrimSuffix(l.text, carriageReturn)
 	}
+
 	l.lineID = lineID{Time: at, Hash: uint32(xxhash.Sum64(l.text))}
 	return l
 }
@@ -95,7 +100,11 @@ type timestampParser struct {
 // parse returns the timestamp at the start of text in Unix ns, and its length including the
 // trailing space. It returns 0, 0 if there is none.
 func (p *timestampParser) parse(text []byte) (at int64, size int) {
-	const date, fraction = len(p.text), len("2006-01-02T15:04:05.123456789")
+	const (
+		date     = len(p.text)
+		fraction = len("2006-01-02T15:04:05.123456789")
+	)
+
 	size = fraction + 2
 	if len(text) > fraction && text[fraction] != 'Z' {
 		size = maxTimestampLen
@@ -103,6 +112,7 @@ func (p *timestampParser) parse(text []byte) (at int64, size int) {
 	if len(text) < size || text[date] != '.' || text[size-1] != ' ' {
 		return 0, 0
 	}
+
 	ns := int64(0)
 	for _, c := range text[date+1 : fraction] {
 		if c < '0' || c > '9' {
@@ -110,6 +120,7 @@ func (p *timestampParser) parse(text []byte) (at int64, size int) {
 		}
 		ns = ns*10 + int64(c-'0')
 	}
+
 	zone := text[fraction : size-1]
 	if string(p.text[:]) != string(text[:date]) || string(p.zone[:len(zone)]) != string(zone) {
 		t, err := time.Parse(time.RFC3339, string(text[:date])+string(zone))
@@ -120,6 +131,7 @@ func (p *timestampParser) parse(text []byte) (at int64, size int) {
 		copy(p.zone[:], zone)
 		p.second = t.UnixNano()
 	}
+
 	if p.second == 0 && ns == 0 {
 		ns = 1 // a lineID needs a non-zero timestamp
 	}

@@ -54,6 +54,7 @@ func (m *Lister) List(found []telemetry.Target, job string, keepMeta bool) (l *L
 	l = &List{entries: targetlist.ResetBuffer(spare.entries, len(found)), positions: spare.positions, lister: m}
 	l.positions.Reset(len(found))
 	m.seen.Reset(len(found))
+
 	for i, keys := range m.keys.Map(found, computeKeys) {
 		if keys == (containerKeys{}) {
 			leftOut++
@@ -61,12 +62,18 @@ func (m *Lister) List(found []telemetry.Target, job string, keepMeta bool) (l *L
 			l.addEntry(listEntry{keys, uint64(keys.fetch), found[i]})
 		}
 	}
+
 	l.build = func(position int) Target {
 		e := l.entries[position]
 		c, _ := containerOf(e.found)
 		t := []Target{{
-			container: c, Key: e.key, Discovered: e.found, Stream: streamOf(e.found, c, job),
-			instance: e.found.Get("__meta_kubernetes_pod_container_id"), id: e.id, host: e.host,
+			container:  c,
+			Key:        e.key,
+			Discovered: e.found,
+			Stream:     streamOf(e.found, c, job),
+			instance:   e.found.Get("__meta_kubernetes_pod_container_id"),
+			id:         e.id,
+			host:       e.host,
 		}}
 		if keepMeta {
 			KeepMeta(t)
@@ -100,9 +107,11 @@ func wrapTargets(targets []Target) *List {
 	for _, t := range targets {
 		if l.positions.Add(t.id) {
 			distinct = append(distinct, t)
-			l.entries = append(l.entries, listEntry{containerKeys{t.Key, t.spot().Fetch, t.host}, t.id, t.Discovered})
+			keys := containerKeys{key: t.Key, fetch: t.spot().Fetch, host: t.host}
+			l.entries = append(l.entries, listEntry{keys, t.id, t.Discovered})
 		}
 	}
+
 	l.build = func(position int) Target { return distinct[position] }
 	return l
 }

@@ -42,8 +42,9 @@ type containerLog struct {
 // newLog returns the initial state for a target.
 func newLog(t Target) *containerLog {
 	l := &containerLog{
-		container: t.container, wake: make(chan struct{}, 1),
-		origin: &logs.Origin{ID: xxhash.Sum64String(t.uid + "/" + t.name), Moves: true},
+		container: t.container,
+		wake:      make(chan struct{}, 1),
+		origin:    &logs.Origin{ID: xxhash.Sum64String(t.uid + "/" + t.name), Moves: true},
 	}
 	l.target.Store(&t)
 	return l
@@ -57,6 +58,7 @@ func (l *containerLog) setTarget(t Target) {
 		t.Stream = before.Stream
 	}
 	l.target.Store(&t)
+
 	if before.instance != t.instance {
 		signal(l.wake)
 	}
@@ -74,9 +76,11 @@ func (l *containerLog) setCursor(c Cursor) {
 // markStarted records that this node reads the log, starting at c.
 func (l *containerLog) markStarted(c Cursor) {
 	l.setCursor(c)
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.done, l.state = 0, readStats{since: time.Now()}
+	l.done = 0
+	l.state = readStats{since: time.Now()}
 }
 
 // markStopped records that this node no longer reads the log.
@@ -90,6 +94,7 @@ func (l *containerLog) markStopped() {
 func (l *containerLog) countBuffered() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.buffered == 0 {
 		l.drained = make(chan struct{})
 	}
@@ -100,13 +105,17 @@ func (l *containerLog) countBuffered() {
 func (l *containerLog) markAccepted(list []bufferedLine) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.held = append(l.held, list...)
 	l.buffered -= len(list)
+
 	now := time.Now()
-	l.state.lines, l.state.lastAccepted = l.state.lines+int64(len(list)), now
+	l.state.lines += int64(len(list))
+	l.state.lastAccepted = now
 	for i := range list {
 		l.state.rate.add(time.Unix(0, list[i].Time), now)
 	}
+
 	if l.buffered == 0 {
 		close(l.drained)
 	}
@@ -120,6 +129,7 @@ func (l *containerLog) awaitSink(ctx context.Context) error {
 		drained = nil
 	}
 	l.mu.Unlock()
+
 	if drained == nil {
 		return nil
 	}
@@ -135,6 +145,7 @@ func (l *containerLog) awaitSink(ctx context.Context) error {
 func (l *containerLog) cursor() Cursor {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.releaseLocked()
 	t := l.tracker
 	if len(l.held) > 0 {
@@ -157,7 +168,8 @@ func (l *containerLog) safeCursor() Cursor {
 
 // withInstanceLocked returns c with the instance set. The caller must hold l.mu.
 func (l *containerLog) withInstanceLocked(c Cursor) Cursor {
-	c.Instance, c.Restarts = l.instance.id, l.instance.restarts
+	c.Instance = l.instance.id
+	c.Restarts = l.instance.restarts
 	return c
 }
 
@@ -170,6 +182,7 @@ func (l *containerLog) releaseLocked() {
 		done = slices.IndexFunc(l.held, func(x bufferedLine) bool { return x.number >= first })
 		done = max(done, len(l.held)-maxHeld, 0)
 	}
+
 	for _, x := range l.held[:done] {
 		l.tracker.add(x.lineID)
 	}
@@ -198,6 +211,7 @@ func (l *containerLog) switchInstance(ctx context.Context, instance containerIns
 	if before.id == 0 || before.id == instance.id {
 		return nil
 	}
+
 	if err := l.awaitRelease(ctx); err != nil {
 		return err
 	}

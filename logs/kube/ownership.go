@@ -32,8 +32,10 @@ type readerGroup struct {
 // newTable returns the table that decides which logs s reads. Its keys are Target.id.
 func (s *Source) newTable() *ownership.Table[Cursor] {
 	table := ownership.NewTable(ownership.Config[Cursor]{
-		Self: s.conf.Self, Reaches: s.conf.Reaches, Send: s.outbox.Send,
-		Encode: func(c Cursor) ([]byte, string) { return c.encode(), "" },
+		Self:    s.conf.Self,
+		Reaches: s.conf.Reaches,
+		Send:    s.outbox.Send,
+		Encode:  func(c Cursor) ([]byte, string) { return c.encode(), "" },
 		Decode: func(m handover.Message) (Cursor, error) {
 			if c, ok := decodeCursor(m.State); ok {
 				return c, nil
@@ -41,6 +43,7 @@ func (s *Source) newTable() *ownership.Table[Cursor] {
 			return Cursor{}, errors.New("decode cursor: unknown format")
 		},
 	}, ownership.LogPolicy())
+
 	table.Load = func(id uint64) (Cursor, time.Time, bool) {
 		p, ok := s.positions.Get(id)
 		return p.cursor, time.Unix(0, p.saved), ok
@@ -52,6 +55,7 @@ func (s *Source) newTable() *ownership.Table[Cursor] {
 func (s *Source) setTargets(set Settings) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.list != set.List {
 		s.list.release()
 	}
@@ -59,11 +63,13 @@ func (s *Source) setTargets(set Settings) {
 	if s.list == nil {
 		s.list = wrapTargets(set.Targets)
 	}
+
 	for id, x := range s.sharedLogs {
 		if position, ok := s.list.positions.Find(id); ok {
 			x.log.setTarget(s.list.build(position))
 		}
 	}
+
 	s.table.SetEach(time.Now().Round(0), s.list.Len(), func(i int) ownership.Entry {
 		e := &s.list.entries[i]
 		return ownership.Entry{ID: e.id, Spot: owner.Spot{Key: e.key, Fetch: e.fetch, Place: e.host}}
@@ -76,12 +82,15 @@ func (g *readerGroup) assignReaders(set Settings) (next time.Duration, viewChang
 	if !set.Lease.Use(time.Now()) { // this process was suspended, and its View is out of date
 		return 20 * time.Millisecond, nil
 	}
+
 	view, viewChanged := set.View.Get()
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	now := time.Now().Round(0)
 	g.table.Turn(now, view, viewChanged != g.viewChanged)
 	g.viewChanged = viewChanged
+
 	owned := 0
 	for id := range g.table.Owned {
 		x := g.sharedLogs[id]
@@ -95,9 +104,12 @@ func (g *readerGroup) assignReaders(set Settings) (next time.Duration, viewChang
 			g.wg.Go(func() { g.checkStream(x.log) })
 		}
 	}
-	g.api.scaleRateLimit(owned) // first, because a request keeps the rate limit under which it began to wait
+
+	// The limit is set first, because a request keeps the rate limit under which it began to wait.
+	g.api.scaleRateLimit(owned)
 	g.applyActionsLocked(set)
 	maps.DeleteFunc(g.sharedLogs, func(id uint64, _ *sharedLog) bool { return !g.table.Contains(id) })
+
 	if at := g.table.Next(); !at.IsZero() {
 		return min(at.Sub(now), time.Second), viewChanged
 	}
@@ -129,9 +141,12 @@ func (g *readerGroup) startReaderLocked(x *sharedLog, at Cursor, set Settings) {
 	if (at == Cursor{}) && set.FromEnd {
 		at.Since = g.created.Unix()
 	}
+
 	x.log.markStarted(at)
 	ctx, cancel := context.WithCancel(g.ctx)
-	x.stop, x.checkpoint = cancel, Cursor{}
+	x.stop = cancel
+	x.checkpoint = Cursor{}
+
 	g.wg.Go(func() {
 		gone := g.followLog(ctx, g.api, x.log)
 		cancel()
@@ -142,20 +157,25 @@ func (g *readerGroup) startReaderLocked(x *sharedLog, at Cursor, set Settings) {
 // finishReader saves the last cursor of a reader and passes it to the table. It first waits for
 // the sink, but not for as long as a new owner waits for the cursor.
 func (g *readerGroup) finishReader(x *sharedLog, gone bool) {
-	limit, cancel := context.WithTimeout(context.WithoutCancel(g.ctx), ownership.LogPolicy().Timeout-2*time.Second)
+	timeout := ownership.LogPolicy().Timeout - 2*time.Second
+	limit, cancel := context.WithTimeout(context.WithoutCancel(g.ctx), timeout)
 	defer cancel()
+
 	_ = x.log.awaitSink(limit)
 	if g.ctx.Err() == nil {
 		_ = x.log.awaitRelease(limit)
 	} else { // later stages are stopping too, and leave their held lines to the next owner
 		x.log.origin.Close()
 	}
-	id, at := x.log.target.Load().id, x.log.safeCursor()
+
+	id := x.log.target.Load().id
+	at := x.log.safeCursor()
 	if gone {
 		g.reportSaveError(g.positions.Drop(id))
 	} else {
 		g.savePosition(x.log)
 	}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	x.stop = nil
@@ -167,6 +187,7 @@ func (g *readerGroup) finishReader(x *sharedLog, gone bool) {
 // ReceiveMessage handles messages from another node's source of the same name. It returns at once.
 func (s *Source) ReceiveMessage(from string, message []byte) {
 	messages := post.Decode(s.log, from, message)
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, m := range messages {

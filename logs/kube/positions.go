@@ -27,9 +27,13 @@ type positionFile = positions.Slots[uint64, savedPosition]
 // openPositions opens the file in dir. If there is none yet, it imports Alloy's positions.
 func openPositions(disk vfs.FS, dir string) (*positionFile, error) {
 	format := positions.SlotFormat[uint64, savedPosition]{
-		Encode: encodeSlot, Decode: decodeSlot, Most: 100_000, Age: func(p savedPosition) int64 { return p.saved },
+		Encode: encodeSlot,
+		Decode: decodeSlot,
+		Most:   100_000,
+		Age:    func(p savedPosition) int64 { return p.saved },
 	}
-	return positions.OpenSlots(disk, dir, format, func() (map[uint64]savedPosition, error) { return readAlloyPositions(disk, dir) })
+	importAlloy := func() (map[uint64]savedPosition, error) { return readAlloyPositions(disk, dir) }
+	return positions.OpenSlots(disk, dir, format, importAlloy)
 }
 
 // slotHeaderSize is the length of the header that precedes the cursor in a slot of the file:
@@ -65,6 +69,7 @@ func readAlloyPositions(disk vfs.FS, dir string) (map[uint64]savedPosition, erro
 		if !strings.HasPrefix(path, "cursor-") || !isLog || len(parts) != 3 {
 			return nil
 		}
+
 		micros, err := strconv.ParseInt(value, 10, 64)
 		if micros == 0 && err == nil {
 			return nil // Alloy has not read a line
@@ -72,14 +77,17 @@ func readAlloyPositions(disk vfs.FS, dir string) (map[uint64]savedPosition, erro
 		if err != nil || micros < 0 || micros > math.MaxInt64/1000 {
 			return fmt.Errorf("position %q of %s is not a time in microseconds", value, path)
 		}
-		id, at := logID(parts[2], parts[1]), micros*int64(time.Microsecond)
-		found[id] = append(found[id], at)
+
+		id := logID(parts[2], parts[1])
+		found[id] = append(found[id], micros*int64(time.Microsecond))
 		return nil
 	})
+
 	out := map[uint64]savedPosition{}
 	for id, list := range found {
 		at := slices.Max(list)
-		for range list { // a container that is listed with several label sets has consecutive IDs: see List.addEntry
+		// A container that is listed with several label sets has consecutive IDs: see List.addEntry.
+		for range list {
 			out[id] = savedPosition{cursor: cursorAfter(at), saved: at}
 			id++
 		}

@@ -89,14 +89,26 @@ func New(cfg Config) (*Source, error) {
 	if _, err := newAPIClient(cfg.API); err != nil {
 		return nil, err
 	}
+
 	s := &Source{
-		conf: cfg, log: cfg.Log, metrics: newMetrics(cfg.Registry), settings: cell.New(cfg.Settings),
-		buffer: newLineBuffer(), outbox: post.New(cfg.SendMessage), created: time.Now(), wake: make(chan struct{}, 1),
-		sharedLogs: map[uint64]*sharedLog{}, list: &List{},
+		conf:       cfg,
+		log:        cfg.Log,
+		metrics:    newMetrics(cfg.Registry),
+		settings:   cell.New(cfg.Settings),
+		buffer:     newLineBuffer(),
+		outbox:     post.New(cfg.SendMessage),
+		created:    time.Now(),
+		wake:       make(chan struct{}, 1),
+		sharedLogs: map[uint64]*sharedLog{},
+		list:       &List{},
 	}
 	s.table = s.newTable()
 	s.forwarder = logsource.NewForwarder(logsource.Config{
-		Sink: func() logs.Sink { return s.settings.Load().Next }, Log: cfg.Log, Live: cfg.Live, Flow: cfg.Flow, Lines: s.metrics.lines,
+		Sink:   func() logs.Sink { return s.settings.Load().Next },
+		Log:    cfg.Log,
+		Live:   cfg.Live,
+		Flow:   cfg.Flow,
+		Lines:  s.metrics.lines,
 		Branch: logs.NewBranch(cfg.ID),
 	})
 	return s, nil
@@ -119,16 +131,19 @@ func (s *Source) Run(ctx context.Context) error {
 	if s.positions == nil {
 		return nil
 	}
+
 	forwardCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	forwarding := supervise.NewGroup(ctx)
 	forwarding.Go(func() { s.forwardBatches(forwardCtx) })
+
 	for isLast := false; !isLast; {
 		var err error
 		if isLast, err = s.runSession(ctx); err != nil {
 			return err
 		}
 	}
+
 	s.outbox.Flush()
 	stop()
 	forwarding.Wait()
@@ -147,6 +162,7 @@ func (s *Source) loadPositions(ctx context.Context) {
 			s.positions = p
 			return
 		}
+
 		select {
 		case <-time.After(maxBackoff):
 		case <-ctx.Done():
@@ -162,10 +178,12 @@ func (s *Source) reportSaveError(err error) {
 	if err != nil {
 		text = err.Error()
 	}
+
 	s.mu.Lock()
 	isNew := text != s.saveError
 	s.saveError = text
 	s.mu.Unlock()
+
 	if isNew && text != "" {
 		s.log.Error("cannot save positions: lines will be sent again after a restart", "err", text)
 	}
@@ -173,7 +191,8 @@ func (s *Source) reportSaveError(err error) {
 
 // savePosition stores the position from which a log resumes after a restart.
 func (s *Source) savePosition(l *containerLog) {
-	id, at := l.target.Load().id, l.safeCursor()
+	id := l.target.Load().id
+	at := l.safeCursor()
 	if before, ok := s.positions.Get(id); ok && before.cursor == at {
 		return
 	}
@@ -188,31 +207,38 @@ func (s *Source) runSession(ctx context.Context) (isLast bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("connect to the API server: %w", err)
 	}
+
 	readCtx, cancel := context.WithCancel(ctx)
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
 	c := &readerGroup{Source: s, ctx: readCtx, api: api, wg: wg}
 	wg.Go(func() { s.runCheckpoints(readCtx) })
+
 	s.mu.Lock()
 	s.table.Resume() // the readers of the previous session
 	s.mu.Unlock()
+
 	var changed <-chan struct{}
-	for set := first; ; {
+	set := first
+	for {
 		latest, latestChanged := s.settings.Get()
 		if latest.API != first.API {
 			return false, nil
 		}
 		if latestChanged != changed {
-			set, changed = latest, latestChanged
+			set = latest
+			changed = latestChanged
 			s.setTargets(set)
 		}
+
 		next, viewChanged := c.assignReaders(set)
 		s.saveHeldPositions()
 		if ctx.Err() != nil {
 			c.handOver(set)
 			return true, nil
 		}
+
 		timer := time.NewTimer(next)
 		select {
 		case <-ctx.Done():
@@ -235,6 +261,7 @@ func (s *Source) saveHeldPositions() {
 		}
 	}
 	s.mu.Unlock()
+
 	for _, l := range held {
 		s.savePosition(l)
 	}
@@ -250,10 +277,12 @@ func (s *Source) Statuses() []Status {
 		}
 	}
 	s.mu.Unlock()
+
 	out := make([]Status, len(list))
 	for i, l := range list {
 		out[i] = l.status()
 	}
+
 	slices.SortFunc(out, func(a, b Status) int {
 		return cmp.Or(cmp.Compare(a.String(), b.String()), cmp.Compare(a.Key, b.Key))
 	})

@@ -41,6 +41,7 @@ const newPodAge = 10 * time.Minute
 // no such container.
 func stateOf(pod *corev1.Pod, container string, now time.Time) (s containerState, ok bool) {
 	s.isNewPod = now.Sub(pod.CreationTimestamp.Time) < newPodAge
+
 	for kind, list := range [][]corev1.ContainerStatus{
 		pod.Status.ContainerStatuses, pod.Status.InitContainerStatuses, pod.Status.EphemeralContainerStatuses,
 	} {
@@ -48,7 +49,8 @@ func stateOf(pod *corev1.Pod, container string, now time.Time) (s containerState
 			if c.Name == container {
 				s.readStatus(&c)
 				s.completed = !s.running && s.current != containerInstance{} && !willRestart(pod, &c, kind)
-				s.mayRestart = !s.completed && (!s.running || now.Sub(c.State.Running.StartedAt.Time) < time.Minute)
+				isStable := s.running && now.Sub(c.State.Running.StartedAt.Time) >= time.Minute
+				s.mayRestart = !s.completed && !isStable
 				return s, true
 			}
 		}
@@ -66,6 +68,7 @@ func hasContainer(pod *corev1.Pod, container string) bool {
 			}
 		}
 	}
+
 	for _, c := range pod.Spec.EphemeralContainers {
 		if c.Name == container {
 			return true
@@ -81,6 +84,7 @@ func (s *containerState) readStatus(c *corev1.ContainerStatus) {
 	if t := c.LastTerminationState.Terminated; t != nil {
 		last = newInstance(t.ContainerID, c.RestartCount-1)
 	}
+
 	switch {
 	case c.State.Running != nil:
 		s.current = newInstance(c.ContainerID, c.RestartCount)
@@ -88,7 +92,8 @@ func (s *containerState) readStatus(c *corev1.ContainerStatus) {
 		s.running = true
 		s.startedAt = unixNanoOrZero(c.State.Running.StartedAt)
 	case c.State.Terminated != nil && c.State.Terminated.ContainerID != "":
-		s.current, s.previous = newInstance(c.State.Terminated.ContainerID, c.RestartCount), last
+		s.current = newInstance(c.State.Terminated.ContainerID, c.RestartCount)
+		s.previous = last
 		s.startedAt = unixNanoOrZero(c.State.Terminated.StartedAt)
 	case last != containerInstance{}: // waiting to restart
 		s.current = containerInstance{id: last.id, restarts: c.RestartCount}
@@ -141,16 +146,22 @@ const (
 // instance that was read to its end.
 func (s containerState) nextAction(c Cursor, done uint64) (followAction, containerInstance) {
 	isReading := func(r containerInstance) bool { return c.Instance == r.id && r.id != 0 }
+	finishedCurrent := isReading(s.current) && done == s.current.id
+	finishedPrevious := isReading(s.previous) && done == s.previous.id
+	isUnreadNewPod := s.isNewPod && c == Cursor{}
+	// An imported cursor has no instance, so only its time shows where it belongs.
+	predatesCurrent := c.Instance == 0 && c.hasLastLine() && c.Last.Time < s.startedAt
+
 	switch {
 	case s.current == containerInstance{}:
 		return awaitStart, containerInstance{}
-	case isReading(s.current) && done == s.current.id && s.completed:
+	case finishedCurrent && s.completed:
 		return stayIdle, s.current
-	case isReading(s.current) && done == s.current.id && !s.running:
+	case finishedCurrent && !s.running:
 		return awaitStart, s.current
-	case isReading(s.current), s.previous == containerInstance{}, isReading(s.previous) && done == s.previous.id:
+	case isReading(s.current), s.previous == containerInstance{}, finishedPrevious:
 		return readCurrent, s.current
-	case isReading(s.previous), c.Instance != 0, s.isNewPod && c == Cursor{}, c.Instance == 0 && c.hasLastLine() && c.Last.Time < s.startedAt:
+	case isReading(s.previous), c.Instance != 0, isUnreadNewPod, predatesCurrent:
 		return readPrevious, s.previous
 	}
 	return readCurrent, s.current

@@ -37,10 +37,12 @@ func (l *containerLog) setProblem(err error) {
 	if err != nil {
 		text = telemetry.Text(err.Error())
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if text != l.state.problem {
-		l.state.problem, l.state.changed = text, time.Now()
+		l.state.problem = text
+		l.state.changed = time.Now()
 	}
 }
 
@@ -48,20 +50,31 @@ func (l *containerLog) status() Status {
 	t := l.target.Load()
 	c := l.cursor()
 	now := time.Now()
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := Status{Target: *t, Since: l.state.since, Lines: l.state.lines, Problem: l.state.problem, Updated: l.state.changed}
+
+	s := Status{
+		Target:  *t,
+		Since:   l.state.since,
+		Lines:   l.state.lines,
+		Problem: l.state.problem,
+		Updated: l.state.changed,
+	}
 	if l.state.lastAccepted.After(s.Updated) {
 		s.Updated = l.state.lastAccepted
 	}
 	if c.hasLastLine() {
 		s.Read = time.Unix(0, c.Last.Time).UTC()
 	}
-	switch busy := l.buffered > 0 || now.Sub(l.state.lastAccepted) < normalLatency; {
+
+	busy := l.buffered > 0 || now.Sub(l.state.lastAccepted) < normalLatency
+	switch {
 	case s.Problem != "":
 		s.Lag = now.Sub(l.state.changed)
 	case busy && c.hasLastLine() && now.Sub(s.Read) > 2*normalLatency:
 		s.Lag = now.Sub(s.Read)
 	}
+
 	return s
 }

@@ -43,7 +43,8 @@ var identityLabels = [4][2]string{
 // keyLabels are the labels that form the key of a target. They match Grafana Alloy's, so that Alloy
 // and divvy nodes agree on every owner.
 var keyLabels = []string{
-	"__meta_kubernetes_namespace", "__meta_kubernetes_pod_container_name", "__meta_kubernetes_pod_name", "__meta_kubernetes_pod_uid",
+	"__meta_kubernetes_namespace", "__meta_kubernetes_pod_container_name",
+	"__meta_kubernetes_pod_name", "__meta_kubernetes_pod_uid",
 	"__pod_container_name__", "__pod_name__", "__pod_namespace__", "__pod_uid__",
 	"container", "job", "namespace", "pod",
 }
@@ -94,11 +95,13 @@ func streamOf(t telemetry.Target, c container, job string) *logs.Stream {
 			b.Del(l.Name)
 		}
 	})
+
 	if t.Get("job") == "" {
 		b.Set("job", job)
 	}
 	if t.Get("instance") == "" {
 		b.Set("instance", c.String())
 	}
+
 	return &logs.Stream{Labels: b.Labels().Copy()} // the builder leaves room for the deleted labels
 }

@@ -39,7 +39,8 @@ func isEncodable(t time.Time) bool {
 
 // maxCursor returns the more advanced of two cursors.
 func maxCursor(a, b cursor) cursor {
-	if b.Version > a.Version || (b.Version == a.Version && b.Time.After(a.Time)) {
+	winsTie := b.Version == a.Version && b.Time.After(a.Time)
+	if b.Version > a.Version || winsTie {
 		return b
 	}
 	return a

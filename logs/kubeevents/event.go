@@ -21,13 +21,20 @@ type event struct {
 func convertEvent(e *corev1.Event, asJSON bool) (event, error) {
 	version, err := strconv.ParseUint(e.ResourceVersion, 10, 64)
 	if err != nil {
-		return event{}, fmt.Errorf("read event %s/%s: its version %q is not a number", e.Namespace, e.Name, e.ResourceVersion)
+		return event{}, fmt.Errorf("read event %s/%s: its version %q is not a number",
+			e.Namespace, e.Name, e.ResourceVersion)
 	}
+
 	format := appendLogfmt
 	if asJSON {
 		format = appendJSON
 	}
-	return event{version: version, time: timeOf(e).UTC(), namespace: e.InvolvedObject.Namespace, line: format(nil, e)}, nil
+	return event{
+		version:   version,
+		time:      timeOf(e).UTC(),
+		namespace: e.InvolvedObject.Namespace,
+		line:      format(nil, e),
+	}, nil
 }
 
 // timeOf returns when an event last occurred. Newer reporters, such as the scheduler, record
@@ -37,6 +44,7 @@ func timeOf(e *corev1.Event) time.Time {
 	if e.Series != nil && e.Series.LastObservedTime.After(last) {
 		last = e.Series.LastObservedTime.Time
 	}
+
 	for _, t := range []time.Time{e.EventTime.Time, e.FirstTimestamp.Time, e.CreationTimestamp.Time} {
 		if last.IsZero() {
 			last = t
@@ -75,13 +83,22 @@ func eventFields(e *corev1.Event) []field {
 func appendLogfmt(b []byte, e *corev1.Event) []byte {
 	for _, f := range eventFields(e) {
 		if f.value != "" || f.always {
-			b = append(append(append(append(b, f.name...), '='), f.value...), ' ')
+			b = append(b, f.name...)
+			b = append(b, '=')
+			b = append(b, f.value...)
+			b = append(b, ' ')
 		}
 	}
+
 	if e.Count != 0 {
-		b = append(strconv.AppendInt(append(b, "count="...), int64(e.Count), 10), ' ')
+		b = append(b, "count="...)
+		b = strconv.AppendInt(b, int64(e.Count), 10)
+		b = append(b, ' ')
 	}
-	return append(strconv.AppendQuote(append(b, "msg="...), e.Message), ' ')
+
+	b = append(b, "msg="...)
+	b = strconv.AppendQuote(b, e.Message)
+	return append(b, ' ')
 }
 
 // appendJSON appends an event as an object with sorted names.
@@ -95,6 +112,7 @@ func appendJSON(b []byte, e *corev1.Event) []byte {
 	if e.Count != 0 {
 		all["count"] = e.Count
 	}
+
 	text, err := json.Marshal(all)
 	if err != nil {
 		panic(fmt.Sprintf("BUG: cannot encode an event as JSON: %v", err))

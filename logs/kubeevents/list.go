@@ -32,17 +32,21 @@ const (
 // listAndWatch watches for events. It first lists them if the cursor has no version that the API
 // server still serves.
 func (r *namespaceReader) listAndWatch(ctx context.Context) error {
-	listed := false
-	if latest, err := r.fetchLatestVersion(ctx); err != nil {
+	latest, err := r.fetchLatestVersion(ctx)
+	if err != nil {
 		return err
-	} else if r.at.Version == 0 || latest < r.at.Version { // no version, or the versions were reset
+	}
+
+	listed := false
+	if r.at.Version == 0 || latest < r.at.Version { // no version, or the versions were reset
 		r.at.Version = 0
 		if err := r.listEvents(ctx); err != nil {
 			return err
 		}
 		listed = true
 	}
-	err := r.watchEvents(ctx)
+
+	err = r.watchEvents(ctx)
 	if apierrors.IsResourceExpired(err) || apierrors.IsGone(err) {
 		if listed {
 			return r.wrapError("watch", err)
@@ -93,12 +97,14 @@ func (r *namespaceReader) listEvents(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		hasMore := len(held) > r.maxHeld
 		for batch := range slices.Chunk(held[:min(len(held), r.maxHeld)], maxBatch) {
 			if err := r.sendEvents(ctx, batch); err != nil {
 				return err
 			}
 		}
+
 		if !hasMore {
 			r.at.Version = max(r.at.Version, version)
 			r.storeCursor()
@@ -119,6 +125,7 @@ func (r *namespaceReader) collectNewEvents(ctx context.Context) (held []event, v
 		if version, err = parseVersion(list.ResourceVersion); err != nil {
 			return nil, 0, err
 		}
+
 		for i := range list.Items {
 			e, err := convertEvent(&list.Items[i], r.set.JSON)
 			if err != nil {
@@ -128,6 +135,7 @@ func (r *namespaceReader) collectNewEvents(ctx context.Context) (held []event, v
 				held = append(held, e)
 			}
 		}
+
 		o.Continue = list.Continue
 		if len(held) > 2*r.maxHeld || o.Continue == "" {
 			slices.SortFunc(held, func(a, b event) int { return cmp.Compare(a.version, b.version) })
@@ -143,15 +151,19 @@ func (r *namespaceReader) collectNewEvents(ctx context.Context) (held []event, v
 func (r *namespaceReader) watchEvents(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	seconds := int64((watchTimeout + rand.N(watchTimeout)) / time.Second)
 	w, err := r.set.Client.CoreV1().Events(r.namespace).Watch(ctx, metav1.ListOptions{
-		ResourceVersion: strconv.FormatUint(r.at.Version, 10), AllowWatchBookmarks: true, TimeoutSeconds: &seconds,
+		ResourceVersion:     strconv.FormatUint(r.at.Version, 10),
+		AllowWatchBookmarks: true,
+		TimeoutSeconds:      &seconds,
 	})
 	if err != nil {
 		return r.wrapError("watch", err)
 	}
 	defer w.Stop()
 	r.reportError(r.namespace, nil)
+
 	ticker := time.NewTicker(checkpointInterval)
 	defer ticker.Stop()
 	for {
@@ -183,6 +195,7 @@ func (r *namespaceReader) watchEvents(ctx context.Context) error {
 // returns false at the end of the stream.
 func (r *namespaceReader) sendChanges(ctx context.Context, first watch.Event, next <-chan watch.Event) (more bool, err error) {
 	changes, more := drainChanges(first, next)
+
 	var batch []event
 	var version uint64
 	for _, c := range changes {
@@ -190,13 +203,16 @@ func (r *namespaceReader) sendChanges(ctx context.Context, first watch.Event, ne
 		if e, err = r.convertChange(c); err != nil {
 			break
 		}
-		if version = e.version; e.line != nil {
+		version = e.version
+		if e.line != nil {
 			batch = append(batch, e)
 		}
 	}
+
 	if err := r.sendEvents(ctx, batch); err != nil {
 		return false, err
 	}
+
 	if version > r.at.Version { // a bookmark or a deletion
 		r.at.Version = version
 		r.storeCursor()
@@ -207,7 +223,8 @@ func (r *namespaceReader) sendChanges(ctx context.Context, first watch.Event, ne
 // drainChanges returns first and the changes that can be received without blocking. more is false
 // at the end of the stream.
 func drainChanges(first watch.Event, next <-chan watch.Event) (list []watch.Event, more bool) {
-	for list = []watch.Event{first}; len(list) < maxBatch; {
+	list = []watch.Event{first}
+	for len(list) < maxBatch {
 		select {
 		case c, ok := <-next:
 			if !ok {
@@ -232,6 +249,7 @@ func (r *namespaceReader) convertChange(c watch.Event) (event, error) {
 	case c.Type == watch.Added || c.Type == watch.Modified:
 		return convertEvent(e, r.set.JSON)
 	}
+
 	version, err := parseVersion(e.ResourceVersion)
 	return event{version: version}, err
 }

@@ -22,9 +22,11 @@ func openPositions(disk vfs.FS, dir string) (*positions.Table[cursor], error) {
 		cursors := map[string]cursor{}
 		return cursors, positions.ImportAlloy(disk, dir, func(path, value string) error {
 			namespace, ok := strings.CutPrefix(path, "cursor-events")
-			if !ok || (namespace != "" && namespace[0] != '-') {
+			isEventsPath := namespace == "" || namespace[0] == '-'
+			if !ok || !isEventsPath {
 				return nil
 			}
+
 			micros, err := strconv.ParseInt(value, 10, 64)
 			if err != nil {
 				return fmt.Errorf("position %q of %s is not a number", value, path)

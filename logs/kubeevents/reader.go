@@ -49,11 +49,15 @@ type namespaceReader struct {
 // followNamespace reads a namespace until ctx is done, and returns the cursor for the next owner.
 func (s *Source) followNamespace(ctx context.Context, turn *once.Turn, namespace string) []byte {
 	r := &namespaceReader{
-		Source: s, namespace: namespace, turn: turn, at: maxCursor(findCursor(s.cursors, namespace), decodeCursor(turn.State)),
-		origin: &logs.Origin{ID: xxhash.Sum64String("events of Kubernetes in " + namespace), Moves: true},
+		Source:    s,
+		namespace: namespace,
+		turn:      turn,
+		at:        maxCursor(findCursor(s.cursors, namespace), decodeCursor(turn.State)),
+		origin:    &logs.Origin{ID: xxhash.Sum64String("events of Kubernetes in " + namespace), Moves: true},
 	}
 	s.conf.Log.Info("reading events", "namespace", namespace, "behind", r.at.Version)
 	defer s.removeState(namespace)
+
 	retry := backoff.Backoff{Min: minBackoff, Max: maxBackoff}
 	for ctx.Err() == nil {
 		start := time.Now()
@@ -61,6 +65,7 @@ func (s *Source) followNamespace(ctx context.Context, turn *once.Turn, namespace
 		if ctx.Err() != nil {
 			break
 		}
+
 		if err != errSettingsChanged && err != errNotOwner {
 			s.reportError(namespace, err)
 		}
@@ -69,6 +74,7 @@ func (s *Source) followNamespace(ctx context.Context, turn *once.Turn, namespace
 		}
 		backoff.Sleep(ctx, backoff.AddJitter(retry.Next()))
 	}
+
 	return r.finishTurn(ctx)
 }
 
@@ -83,6 +89,7 @@ func (r *namespaceReader) finishTurn(ctx context.Context) []byte {
 		at = r.safeCursor()
 		r.origin.Close()
 	}
+
 	r.cursors.Put(r.namespace, at)
 	return at.encode()
 }
@@ -107,6 +114,7 @@ func (r *namespaceReader) runSession(ctx context.Context) error {
 	r.streams = map[string]*logs.Stream{}
 	r.checkpoint = cursor{}
 	r.delivered = nil
+
 	r.wg.Attach(ctx)
 	defer r.wg.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -118,6 +126,7 @@ func (r *namespaceReader) runSession(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	})
+
 	err := r.listAndWatch(ctx)
 	if context.Cause(ctx) == errSettingsChanged {
 		return errSettingsChanged
@@ -130,7 +139,9 @@ func (r *namespaceReader) streamFor(namespace string) *logs.Stream {
 	s := r.streams[namespace]
 	if s == nil {
 		s = &logs.Stream{Labels: labels.FromMap(map[string]string{
-			"namespace": namespace, "job": telemetry.Text(r.set.Job), "instance": r.conf.ID,
+			"namespace": namespace,
+			"job":       telemetry.Text(r.set.Job),
+			"instance":  r.conf.ID,
 		})}
 		if namespace == "" {
 			s.Labels = labels.FromStrings("job", telemetry.Text(r.set.Job), "instance", r.conf.ID)
@@ -151,19 +162,29 @@ func (r *namespaceReader) sendEvents(ctx context.Context, list []event) error {
 	if !r.turn.Mine() {
 		return errNotOwner
 	}
+
 	entries := make([]logs.Entry, len(list))
 	for i, e := range list {
 		entries[i] = logs.Entry{
-			Stream: r.streamFor(e.namespace), Time: e.time.UnixNano(), Line: e.line, Origin: r.origin, At: int64(e.version),
+			Stream: r.streamFor(e.namespace),
+			Time:   e.time.UnixNano(),
+			Line:   e.line,
+			Origin: r.origin,
+			At:     int64(e.version),
 		}
 	}
+
 	r.markWaiting(r.namespace)
 	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(gracePeriod, cancel) })()
-	if err := r.forwarder.TryForward(sending, entries); err != nil { // a retry must first check that this node is still the owner
+	stopAfterFunc := context.AfterFunc(ctx, func() { time.AfterFunc(gracePeriod, cancel) })
+	defer stopAfterFunc()
+
+	// There is only one attempt, because a retry must first check that this node is still the owner.
+	if err := r.forwarder.TryForward(sending, entries); err != nil {
 		return fmt.Errorf("send events: %w", err)
 	}
+
 	for _, e := range list {
 		r.at.advancePast(e)
 	}
@@ -182,7 +203,10 @@ func (r *namespaceReader) startCheckpoint(ctx context.Context) {
 	if r.delivered != nil || at == r.checkpoint {
 		return
 	}
-	done, next := make(chan bool, 1), r.set.Next
-	r.checkpoint, r.delivered = at, done
+
+	done := make(chan bool, 1)
+	next := r.set.Next
+	r.checkpoint = at
+	r.delivered = done
 	r.wg.Go(func() { done <- logs.Delivered(ctx, next) == nil })
 }

@@ -75,13 +75,21 @@ func New(conf Config) *Source {
 	if conf.Log == nil {
 		conf.Log = slog.New(slog.DiscardHandler)
 	}
+
 	s := &Source{
-		conf: conf, maxHeld: maxHeld, settings: cell.New(conf.Settings),
-		tasks: once.New(conf.Settings.Share), states: map[string]*namespaceState{},
+		conf:     conf,
+		maxHeld:  maxHeld,
+		settings: cell.New(conf.Settings),
+		tasks:    once.New(conf.Settings.Share),
+		states:   map[string]*namespaceState{},
 	}
 	s.forwarder = logsource.NewForwarder(logsource.Config{
-		Sink: func() logs.Sink { return s.settings.Load().Next }, Live: conf.Live, Flow: conf.Flow, Branch: logs.NewBranch(conf.ID),
+		Sink:   func() logs.Sink { return s.settings.Load().Next },
+		Live:   conf.Live,
+		Flow:   conf.Flow,
+		Branch: logs.NewBranch(conf.ID),
 	})
+
 	s.tasks.Set(s.buildTasks(conf.Settings))
 	return s
 }
@@ -126,9 +134,11 @@ func (s *Source) Run(ctx context.Context) error {
 		return err
 	}
 	s.cursors = cursors
+
 	saving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	wg := supervise.NewGroup(ctx)
 	wg.Go(func() { s.runSaveLoop(saving) })
+
 	s.tasks.Run(ctx)
 	stop()
 	wg.Wait()
@@ -139,16 +149,19 @@ func (s *Source) Run(ctx context.Context) error {
 func (s *Source) runSaveLoop(ctx context.Context) {
 	ticker := time.NewTicker(saveInterval)
 	defer ticker.Stop()
+
 	for ctx.Err() == nil {
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
 		}
+
 		err := s.cursors.Save()
 		s.mu.Lock()
 		changed := (err == nil) != (s.saveErr == nil)
 		s.saveErr = err
 		s.mu.Unlock()
+
 		if changed && err != nil {
 			s.conf.Log.Error("cannot save positions: events will be sent again after a restart", "err", err)
 		}
@@ -160,15 +173,19 @@ func (s *Source) reportError(namespace string, err error) {
 	s.mu.Lock()
 	st := s.stateLocked(namespace)
 	before := st.err
+	hasFailed := err != nil && before == nil
 	hasNewText := err != nil && before != nil && err.Error() != before.Error()
-	if (err == nil) != (before == nil) || hasNewText {
-		st.err, st.since = err, time.Now()
+	hasRecovered := err == nil && before != nil
+	if hasFailed || hasNewText || hasRecovered {
+		st.err = err
+		st.since = time.Now()
 	}
 	s.mu.Unlock()
+
 	switch {
-	case err != nil && (before == nil || err.Error() != before.Error()):
+	case hasFailed, hasNewText:
 		s.conf.Log.Warn("cannot read events; retrying", "err", err)
-	case err == nil && before != nil:
+	case hasRecovered:
 		s.conf.Log.Info("resumed reading events", "namespace", namespace)
 	}
 }
@@ -186,8 +203,10 @@ func (s *Source) markWaiting(namespace string) {
 func (s *Source) markSent(namespace string, lines int, last time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	st := s.stateLocked(namespace)
-	st.last, st.waiting = last, time.Time{}
+	st.last = last
+	st.waiting = time.Time{}
 	st.lines += int64(lines)
 }
 
@@ -227,6 +246,7 @@ func (s *Source) Status() []Status {
 	for _, namespace := range s.settings.Load().taskNamespaces() {
 		list = append(list, Status{Namespace: namespace, Reader: s.tasks.Owner(keyOf(namespace))})
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range list {
@@ -238,6 +258,7 @@ func (s *Source) Status() []Status {
 			list[i].Err = st.err
 		}
 	}
+
 	slices.SortFunc(list, func(a, b Status) int { return strings.Compare(a.Namespace, b.Namespace) })
 	return list
 }
@@ -247,10 +268,12 @@ func (s *Source) Status() []Status {
 func (s *Source) Err() (since time.Time, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	errs := []error{s.saveErr}
 	for _, namespace := range slices.Sorted(maps.Keys(s.states)) {
 		st := s.states[namespace]
-		if st.err != nil && (since.IsZero() || st.since.Before(since)) {
+		isOldest := since.IsZero() || st.since.Before(since)
+		if st.err != nil && isOldest {
 			since = st.since
 		}
 		errs = append(errs, st.err)

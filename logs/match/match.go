@@ -76,10 +76,12 @@ func searchFiles(c Config, now time.Time) (Found, snapshot) {
 	var out Found
 	search := &searchLog{dirs: map[string]bool{}, denied: map[string]bool{}}
 	for _, t := range c.Targets {
-		pattern, exclude := t.Get(Path), t.Get(Exclude)
+		pattern := t.Get(Path)
 		if pattern == "" {
 			continue
 		}
+
+		exclude := t.Get(Exclude)
 		b := labels.NewBuilder(t)
 		for _, path := range search.findFiles(pattern) {
 			isExcluded := exclude != "" && doublestar.PathMatchUnvalidated(exclude, path)
@@ -89,7 +91,9 @@ func searchFiles(c Config, now time.Time) (Found, snapshot) {
 			out.Targets = append(out.Targets, b.Set(Path, path).Labels())
 		}
 	}
-	out.Dirs, out.Denied = slices.Sorted(maps.Keys(search.dirs)), slices.Sorted(maps.Keys(search.denied))
+
+	out.Dirs = slices.Sorted(maps.Keys(search.dirs))
+	out.Denied = slices.Sorted(maps.Keys(search.denied))
 	return out, search.snapshot
 }
 
@@ -113,9 +117,11 @@ func (l *searchLog) findFiles(pattern string) []string {
 	if abs, err := filepath.Abs(pattern); err == nil {
 		pattern = abs
 	}
+
 	base, rest := doublestar.SplitPattern(filepath.ToSlash(pattern))
 	l.dirs[base] = true
 	names := l.glob(os.DirFS(base), base, rest)
+
 	paths := make([]string, len(names))
 	for i, name := range names {
 		paths[i] = filepath.Join(base, name)
@@ -126,7 +132,8 @@ func (l *searchLog) findFiles(pattern string) []string {
 
 // glob returns the files in f, the tree below base, that match.
 func (l *searchLog) glob(f fs.FS, base, pattern string) []string {
-	names, _ := doublestar.Glob(recordingFS{f, base, l, strings.Contains(pattern, "**")}, pattern, doublestar.WithFilesOnly()) // an unreadable directory has no matches
+	recording := recordingFS{FS: f, base: base, search: l, isRecursive: strings.Contains(pattern, "**")}
+	names, _ := doublestar.Glob(recording, pattern, doublestar.WithFilesOnly()) // an unreadable directory has no matches
 	return names
 }
 
@@ -142,11 +149,13 @@ type recordingFS struct {
 func (s recordingFS) ReadDir(name string) ([]fs.DirEntry, error) {
 	dir := filepath.Join(s.base, name)
 	s.search.dirs[dir] = true
+
 	digest := digestDirectory(dir) // first, so that a change in between is noticed later
 	entries, err := fs.ReadDir(s.FS, name)
 	if err != nil {
 		digest = digestType(nil, err)
 	}
+
 	s.search.snapshot = append(s.search.snapshot, pathDigest{dir, true, digest})
 	if errors.Is(err, fs.ErrPermission) {
 		s.search.denied[dir] = true
@@ -181,6 +190,7 @@ func isLinkToAncestor(dir string, e fs.DirEntry) bool {
 // Stat follows links.
 func (s recordingFS) Stat(name string) (fs.FileInfo, error) {
 	info, err := fs.Stat(s.FS, name)
+
 	path := filepath.Join(s.base, name)
 	s.search.snapshot = append(s.search.snapshot, pathDigest{path, false, digestType(info, err)})
 	if errors.Is(err, fs.ErrPermission) {
@@ -229,6 +239,7 @@ func (f *Finder) storeResult(found Found) {
 	before := f.last.Denied
 	f.last = found
 	f.mu.Unlock()
+
 	if len(found.Denied) > 0 && !slices.Equal(found.Denied, before) {
 		f.log.Warn("no permission to read directories; files in them are missed", "folders", found.Denied)
 	}
@@ -257,6 +268,7 @@ func (p *scanPacer) chooseDelay(took, period time.Duration) time.Duration {
 func (f *Finder) Run(ctx context.Context) {
 	watcher, _ := notice.Open() // without notifications, periodic scans remain
 	defer watcher.Close()
+
 	f.mu.Lock()
 	f.watcher = watcher
 	f.mu.Unlock()
@@ -266,29 +278,35 @@ func (f *Finder) Run(ctx context.Context) {
 		f.watcher = nil
 	}()
 	defer context.AfterFunc(ctx, watcher.Wake)()
+
 	watched := watchSet{watcher: watcher, ids: map[string]notice.Dir{}}
 	var last []telemetry.Target
 	var searched Config
 	var found Found
 	var observed snapshot
 	var pacer scanPacer
+
 	for first := true; ctx.Err() == nil; first = false {
 		f.mu.Lock()
 		c := f.config
 		f.mu.Unlock()
+
 		began := time.Now()
-		if max(c.OlderThan, searched.OlderThan) > 0 || !slices.EqualFunc(c.Targets, searched.Targets, labels.Equal) || !observed.isCurrent() {
+		dependsOnAge := max(c.OlderThan, searched.OlderThan) > 0 // the snapshot does not cover the age of files
+		if dependsOnAge || !slices.EqualFunc(c.Targets, searched.Targets, labels.Equal) || !observed.isCurrent() {
 			found, observed = searchFiles(c, began)
 		}
 		if watched.setDirs(found.Dirs) {
 			found, observed = searchFiles(c, began) // a file may have appeared before its directory was watched
 		}
 		searched = c
+
 		f.storeResult(found)
 		if first || !slices.EqualFunc(found.Targets, last, labels.Equal) {
 			f.publish(found.Targets)
 			last = found.Targets
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -312,6 +330,7 @@ func (w *watchSet) setDirs(dirs []string) (isNew bool) {
 			delete(w.ids, dir)
 		}
 	}
+
 	for _, dir := range dirs {
 		if _, ok := w.ids[dir]; ok {
 			continue

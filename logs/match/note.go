@@ -31,10 +31,12 @@ func (n *Note) Set(list []telemetry.Target) (isNew bool) {
 			}
 		}
 	}
+
 	*n = Note{}
 	if missing > 0 {
 		n.All = missing == len(list)
-		n.Text = fmt.Sprintf("%d of %d targets have no label %s, so no file is read for them%s", missing, len(list), Path, hint)
+		n.Text = fmt.Sprintf("%d of %d targets have no label %s, so no file is read for them%s",
+			missing, len(list), Path, hint)
 	}
 	return before.Text == "" && missing > 0
 }

@@ -61,6 +61,7 @@ func digestDirectory(path string) uint64 {
 		return digestType(nil, err)
 	}
 	defer syscall.Close(fd)
+
 	var hash maphash.Hash
 	hash.SetSeed(directorySeed)
 	var entries [8 << 10]byte

@@ -70,6 +70,7 @@ func (w *Watcher) Wait(until time.Time, handle func(Event)) {
 		}
 		return
 	}
+
 	if soon := time.Now().Add(time.Millisecond); until.Before(soon) {
 		until = soon // an expired deadline would leave pending events unread
 	}
@@ -79,10 +80,13 @@ func (w *Watcher) Wait(until time.Time, handle func(Event)) {
 	}
 	w.source.setDeadline(until)
 	w.mu.Unlock()
+
 	err := w.source.wait()
+
 	w.mu.Lock()
 	w.woken = false
 	w.mu.Unlock()
+
 	if err == nil {
 		w.source.readEvents(w.buf, handle)
 	}
@@ -99,6 +103,7 @@ func (w *Watcher) Wake() {
 		}
 		return
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.woken = true

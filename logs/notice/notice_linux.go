@@ -25,20 +25,27 @@ func openSource() (*eventSource, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open inotify: %w", err)
 	}
+
 	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		_ = unix.Close(fd)
 		return nil, fmt.Errorf("open epoll for inotify: %w", err)
 	}
-	err = errors.Join(unix.SetNonblock(epoll, true), unix.EpollCtl(epoll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLONESHOT}))
+
+	disarmed := unix.EpollEvent{Events: unix.EPOLLONESHOT}
+	err = errors.Join(unix.SetNonblock(epoll, true), unix.EpollCtl(epoll, unix.EPOLL_CTL_ADD, fd, &disarmed))
 	if err != nil {
-		_, _ = unix.Close(fd), unix.Close(epoll)
+		_ = unix.Close(fd)
+		_ = unix.Close(epoll)
 		return nil, fmt.Errorf("wait for inotify: %w", err)
 	}
 	return &eventSource{fd: fd, epoll: os.NewFile(uintptr(epoll), "inotify")}, nil
 }
 
-func (s *eventSource) close() { _, _ = s.epoll.Close(), unix.Close(s.fd) }
+func (s *eventSource) close() {
+	_ = s.epoll.Close()
+	_ = unix.Close(s.fd)
+}
 
 // setDeadline sets the deadline of the current or next wait.
 func (s *eventSource) setDeadline(t time.Time) { _ = s.epoll.SetReadDeadline(t) } // see openSource
@@ -49,12 +56,14 @@ func (s *eventSource) wait() error {
 	if err != nil {
 		return err
 	}
+
 	on := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLONESHOT}
 	var inner error
 	outer := conn.Control(func(epoll uintptr) { inner = unix.EpollCtl(int(epoll), unix.EPOLL_CTL_MOD, s.fd, &on) })
 	if err := errors.Join(outer, inner); err != nil {
 		return err
 	}
+
 	return conn.Read(func(epoll uintptr) bool {
 		var events [1]unix.EpollEvent
 		n, _ := unix.EpollWait(int(epoll), events[:], 0) // an error counts as no event
@@ -86,8 +95,14 @@ const (
 
 // networkFileSystems can be changed by other hosts without a notification.
 var networkFileSystems = map[int64]bool{
-	unix.NFS_SUPER_MAGIC: true, unix.SMB_SUPER_MAGIC: true, unix.SMB2_SUPER_MAGIC: true, unix.CIFS_SUPER_MAGIC: true,
-	unix.V9FS_MAGIC: true, unix.FUSE_SUPER_MAGIC: true, unix.AFS_SUPER_MAGIC: true, unix.CEPH_SUPER_MAGIC: true,
+	unix.NFS_SUPER_MAGIC:  true,
+	unix.SMB_SUPER_MAGIC:  true,
+	unix.SMB2_SUPER_MAGIC: true,
+	unix.CIFS_SUPER_MAGIC: true,
+	unix.V9FS_MAGIC:       true,
+	unix.FUSE_SUPER_MAGIC: true,
+	unix.AFS_SUPER_MAGIC:  true,
+	unix.CEPH_SUPER_MAGIC: true,
 }
 
 // Add watches a directory for changed names and, if writes is true, for writes to its files. Adding
@@ -96,6 +111,7 @@ func (w *Watcher) Add(dir string, writes bool) (Dir, error) {
 	if w.source == nil {
 		return 0, unix.ENOSYS
 	}
+
 	var stat unix.Statfs_t
 	if err := unix.Statfs(dir, &stat); err != nil {
 		return 0, fmt.Errorf("watch %s: %w", dir, err)
@@ -103,6 +119,7 @@ func (w *Watcher) Add(dir string, writes bool) (Dir, error) {
 	if networkFileSystems[int64(stat.Type)] {
 		return 0, fmt.Errorf("watch %s: a network file system does not report all changes", dir)
 	}
+
 	mask := uint32(namedMask | unix.IN_DELETE_SELF | unix.IN_MOVE_SELF | unix.IN_ONLYDIR)
 	if writes {
 		mask |= unix.IN_MODIFY | unix.IN_ATTRIB
@@ -134,8 +151,10 @@ func parseEvents(b []byte, handle func(Event)) {
 		if end > len(b) {
 			return
 		}
+
 		e.Name, _, _ = bytes.Cut(b[unix.SizeofInotifyEvent:end], []byte{0})
 		b = b[end:]
+
 		switch {
 		case mask&unix.IN_Q_OVERFLOW != 0:
 			e.Kind = Lost

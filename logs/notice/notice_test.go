@@ -70,6 +70,10 @@ func TestWakeIsNotLost(t *testing.T) {
 			w.Wait(time.Now().Add(waitTimeout), func(Event) {})
 		}()
 		w.Wake()
-		<-done
+		select {
+		case <-done:
+		case <-time.After(waitTimeout / 2):
+			t.Fatal("Wait did not return after Wake")
+		}
 	}
 }

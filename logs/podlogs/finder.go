@@ -50,6 +50,7 @@ type Finder struct {
 func (f *Finder) Problem() (missing string, invalid []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	for name, reason := range f.invalid {
 		invalid = append(invalid, name+": "+reason)
 	}
@@ -68,6 +69,7 @@ func (f *Finder) Run(ctx context.Context, cfg Config) error {
 	}
 	defer set.Close()
 	set.Attach(ctx)
+
 	changed := make(chan struct{}, 1)
 	notify := func() {
 		select {
@@ -75,6 +77,7 @@ func (f *Finder) Run(ctx context.Context, cfg Config) error {
 		default:
 		}
 	}
+
 	var leases [3]*watch.Lease
 	list := &containerList{}
 	pods := watch.Key{Resource: "pods"}
@@ -84,23 +87,29 @@ func (f *Finder) Run(ctx context.Context, cfg Config) error {
 	for i, k := range []watch.Key{{Resource: "podlogs", Label: cfg.Objects}, pods, {Resource: "namespaces"}} {
 		leases[i] = set.Lease(k)
 		defer leases[i].Close()
+
 		onChange := func(obj any) {
 			if name, err := cache.DeletionHandlingObjectToName(obj); err == nil && k == pods {
 				list.markChanged(name.String())
 			}
 			notify()
 		}
-		if _, err := leases[i].AddEventHandler(cache.ResourceEventHandlerFuncs{
-			AddFunc: onChange, UpdateFunc: func(_, obj any) { onChange(obj) }, DeleteFunc: onChange,
-		}); err != nil {
+		handler := cache.ResourceEventHandlerFuncs{
+			AddFunc:    onChange,
+			UpdateFunc: func(_, obj any) { onChange(obj) },
+			DeleteFunc: onChange,
+		}
+		if _, err := leases[i].AddEventHandler(handler); err != nil {
 			return fmt.Errorf("watch %s: %w", k.Resource, err)
 		}
 	}
+
 	for {
 		wait := time.Hour
 		if !f.publishContainers(cfg, leases, list) {
 			wait = debounceDelay
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -108,6 +117,7 @@ func (f *Finder) Run(ctx context.Context, cfg Config) error {
 			continue
 		case <-changed:
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -122,24 +132,30 @@ func (f *Finder) publishContainers(cfg Config, leases [3]*watch.Lease, list *con
 	var errs []error
 	synced := true
 	for _, l := range leases {
-		errs, synced = append(errs, l.Err()), synced && l.Seen()
+		errs = append(errs, l.Err())
+		synced = synced && l.Seen()
 	}
+
 	f.mu.Lock()
 	f.problem = ""
 	if err := errors.Join(errs...); err != nil {
 		f.problem = err.Error()
 	}
 	f.mu.Unlock()
+
 	if !synced {
 		return false
 	}
+
 	namespaces := map[string]kube.Set{}
 	for _, item := range leases[2].GetStore().List() {
 		if n, ok := item.(*corev1.Namespace); ok {
 			namespaces[n.Name] = n.Labels
 		}
 	}
-	cfg.Publish(list.update(f.loadSelections(cfg, leases[0], namespaces), namespaces, leases[1].GetIndexer()))
+
+	selections := f.loadSelections(cfg, leases[0], namespaces)
+	cfg.Publish(list.update(selections, namespaces, leases[1].GetIndexer()))
 	return true
 }
 
@@ -152,6 +168,7 @@ func (f *Finder) loadSelections(cfg Config, objects *watch.Lease, namespaces map
 		if !ok || !cfg.Namespaces.Matches(namespaces[c.Namespace]) {
 			continue
 		}
+
 		var sel podSelection
 		err := c.Err
 		if err == nil {
@@ -161,10 +178,12 @@ func (f *Finder) loadSelections(cfg Config, objects *watch.Lease, namespaces map
 			invalid[c.Namespace+"/"+c.Name] = err.Error()
 			continue
 		}
+
 		sel.object = c
 		list = append(list, sel)
 	}
 	slices.SortFunc(list, func(a, b podSelection) int { return strings.Compare(a.job, b.job) })
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for name, reason := range invalid {

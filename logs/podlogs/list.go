@@ -36,21 +36,27 @@ func (l *containerList) takeChanged() []string {
 	keys := l.changed
 	l.changed = nil
 	l.mu.Unlock()
+
 	slices.Sort(keys)
 	return slices.Compact(keys)
 }
 
 // update returns the labels of all selected containers, ordered by pod and then by selection.
 func (l *containerList) update(selections []podSelection, namespaces map[string]kube.Set, pods cache.Indexer) []telemetry.Labels {
-	isSameSelection := slices.EqualFunc(selections, l.selections, func(a, b podSelection) bool { return a.object == b.object })
+	isSameSelection := slices.EqualFunc(selections, l.selections, func(a, b podSelection) bool {
+		return a.object == b.object
+	})
 	for _, name := range pods.ListIndexFuncValues(cache.NamespaceIndex) {
 		before, existed := l.namespaces[name]
-		if now, exists := namespaces[name]; !isSameSelection || exists != existed || !maps.Equal(now, before) {
+		now, exists := namespaces[name]
+		if !isSameSelection || exists != existed || !maps.Equal(now, before) {
 			keys, _ := pods.IndexKeys(cache.NamespaceIndex, name) // the index exists
 			l.markChanged(keys...)
 		}
 	}
-	l.selections, l.namespaces = selections, namespaces
+	l.selections = selections
+	l.namespaces = namespaces
+
 	for _, key := range l.takeChanged() {
 		var containers []telemetry.Labels
 		item, _, _ := pods.GetByKey(key) // a cache does not fail
@@ -59,5 +65,6 @@ func (l *containerList) update(selections []podSelection, namespaces map[string]
 		}
 		l.groups.Set(key, containers)
 	}
+
 	return l.groups.List()
 }

@@ -30,6 +30,7 @@ func parsePodLogs(p *watch.PodLogs) (c podSelection, err error) {
 	if err := errors.Join(errs[:]...); err != nil {
 		return c, err
 	}
+
 	for i, r := range p.Spec.Relabelings {
 		rule, err := convertRule(r)
 		if err != nil {
@@ -47,7 +48,9 @@ func convertRule(r monitoringv1.RelabelConfig) (*relabel.Config, error) {
 	for _, name := range r.SourceLabels {
 		out.SourceLabels = append(out.SourceLabels, model.LabelName(name))
 	}
-	out.TargetLabel, out.Modulus = r.TargetLabel, uint64(max(r.Modulus, 0))
+	out.TargetLabel = r.TargetLabel
+	out.Modulus = uint64(max(r.Modulus, 0))
+
 	if r.Separator != nil {
 		out.Separator = *r.Separator
 	}
@@ -64,5 +67,6 @@ func convertRule(r monitoringv1.RelabelConfig) (*relabel.Config, error) {
 		}
 		out.Regex = regex
 	}
+
 	return &out, out.Validate(model.UTF8Validation)
 }

@@ -24,16 +24,24 @@ func selectContainers(selections []podSelection, pods []*corev1.Pod, namespaces 
 			if !exists || !c.namespaces.Matches(namespaceLabels) || !c.pods.Matches(kube.Set(p.Labels)) {
 				continue
 			}
+
 			pod := podLabels(p)
 			for _, x := range listContainers(p) {
 				b.Reset(pod)
 				for name, value := range map[string]string{
-					"__pod_namespace__": p.Namespace, "__pod_name__": p.Name, "__pod_uid__": string(p.UID), "__pod_container_name__": x.Name,
-					prefix + "container_name": x.Name, prefix + "container_image": x.Image, prefix + "container_init": strconv.FormatBool(x.init),
-					prefix + "container_id": x.id, prefix + "container_ephemeral": x.ephemeral,
+					"__pod_namespace__":            p.Namespace,
+					"__pod_name__":                 p.Name,
+					"__pod_uid__":                  string(p.UID),
+					"__pod_container_name__":       x.Name,
+					prefix + "container_name":      x.Name,
+					prefix + "container_image":     x.Image,
+					prefix + "container_init":      strconv.FormatBool(x.init),
+					prefix + "container_id":        x.id,
+					prefix + "container_ephemeral": x.ephemeral,
 				} {
 					b.Set(name, telemetry.Text(value))
 				}
+
 				if !relabel.ProcessBuilder(b, c.rules...) {
 					continue
 				}
@@ -60,16 +68,19 @@ func podLabels(p *corev1.Pod) telemetry.Labels {
 	put(prefix+"host_ip", p.Status.HostIP)
 	put(prefix+"node_name", p.Spec.NodeName)
 	put(prefix+"phase", string(p.Status.Phase))
+
 	put(prefix+"ready", "unknown")
 	for _, c := range p.Status.Conditions {
 		if c.Type == corev1.PodReady {
 			put(prefix+"ready", strings.ToLower(string(c.Status)))
 		}
 	}
+
 	if owner := metav1.GetControllerOf(p); owner != nil {
 		put(prefix+"controller_kind", owner.Kind)
 		put(prefix+"controller_name", owner.Name)
 	}
+
 	for kind, set := range map[string]map[string]string{"label": p.Labels, "annotation": p.Annotations} {
 		for name, value := range set {
 			name = strutil.SanitizeLabelName(name)
@@ -101,11 +112,14 @@ func listContainers(p *corev1.Pod) (list []container) {
 			list = append(list, x)
 		}
 	}
+
 	add(p.Spec.InitContainers, p.Status.InitContainerStatuses, true)
 	add(p.Spec.Containers, p.Status.ContainerStatuses, false)
+
 	known := len(list)
 	for _, c := range p.Spec.EphemeralContainers {
-		add([]corev1.Container{corev1.Container(c.EphemeralContainerCommon)}, p.Status.EphemeralContainerStatuses, false)
+		spec := corev1.Container(c.EphemeralContainerCommon)
+		add([]corev1.Container{spec}, p.Status.EphemeralContainerStatuses, false)
 	}
 	for i := range list[known:] {
 		list[known+i].ephemeral = "true"
