@@ -172,9 +172,8 @@ func (c *converter) lookUpField(name []byte) *field {
 	f.match = slices.IndexFunc(c.matches, func(m fieldMatch) bool { return m.name == f.name })
 
 	label := telemetry.Text(labelOf(f.name))
-	if c.reads(label) {
-		f.label = label
-	} else if f.name == "PRIORITY" && c.reads(label+"_keyword") {
+	readsKeyword := f.name == "PRIORITY" && c.reads(label+"_keyword")
+	if c.reads(label) || readsKeyword {
 		f.label = label
 	}
 

@@ -55,8 +55,8 @@ func (m *fileMerger) listRuntimeSources() []*source {
 func (m *fileMerger) skipFlushedCopy(f *inputFile) bool {
 	if !f.flushTarget {
 		return false
-
 	}
+
 	for _, s := range m.runtimeSources {
 		mayBeSameMachine := s.machine == "" || s.machine == f.source.machine
 		if mayBeSameMachine && s.skipCopy(f.cursor) {
@@ -80,8 +80,8 @@ func (s *source) skipCopy(p entryCursor) bool {
 
 	// Entries that journald receives together have the same time, and the cursor can be in the
 	// middle of them. They are skipped only if the copy of the cursor's entry is still ahead.
-	followsTies := state.ties > 0 && p.source != s.last.source
-	ahead := state.started || followsTies
+	mayBeTiedCopy := state.ties > 0 && p.source != s.last.source
+	ahead := state.started || mayBeTiedCopy
 	if !ahead || state.finished {
 		return false
 	}

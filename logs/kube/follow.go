@@ -212,7 +212,7 @@ func (f *follower) readInstance(ctx context.Context, action followAction, st con
 	if r.follow {
 		return waitBackoff, progressed
 	}
-	return f.finishInstance(ctx, res, c)
+	return f.handleFinalResponse(ctx, res)
 }
 
 // trackKubeletErrors updates failingSince after a request that began at start.
@@ -224,16 +224,16 @@ func (f *follower) trackKubeletErrors(isFailing bool, start time.Time) {
 	}
 }
 
-// finishInstance handles a complete response for an instance that has stopped. It marks the instance
-// as read, unless its unterminated last line has yet to be confirmed.
-func (f *follower) finishInstance(ctx context.Context, res readResult, c Cursor) (waitMode, bool) {
+// handleFinalResponse handles a complete response for an instance that has stopped. It marks the
+// instance as read, unless its unterminated last line has yet to be confirmed.
+func (f *follower) handleFinalResponse(ctx context.Context, res readResult) (waitMode, bool) {
 	if res.partial != nil {
 		// The line may be truncated, so it is accepted only once two responses agree.
 		if *res.partial != f.partial {
 			f.partial = *res.partial
 			return waitBackoff, true
 		}
-		if err := f.appendPartialLine(ctx, logLine{lineID: *res.partial, text: res.text}, c); err != nil {
+		if err := f.appendPartialLine(ctx, logLine{lineID: *res.partial, text: res.text}); err != nil {
 			return waitBackoff, false
 		}
 	}
@@ -349,12 +349,12 @@ func (f *follower) bufferNewLines(ctx context.Context, r logRequest, c Cursor, c
 }
 
 // appendPartialLine buffers an unterminated line after all earlier lines, and waits for the sink.
-func (f *follower) appendPartialLine(ctx context.Context, l logLine, c Cursor) error {
+func (f *follower) appendPartialLine(ctx context.Context, l logLine) error {
 	if err := f.log.awaitSink(ctx); err != nil {
 		return err
 	}
 
-	c = f.log.cursor()
+	c := f.log.cursor()
 	number := lineSequence{time: c.Last.Time, run: c.Run}
 	if err := f.source.buffer.addLine(ctx, f.log, l, number.next(l.Time)); err != nil {
 		return err
