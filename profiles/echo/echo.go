@@ -46,6 +46,7 @@ func (s *Sink) Append(_ context.Context, list []profiles.Profile) error {
 		text.WriteString(live.Visible(strings.ReplaceAll(formatProfile(p), "\n", `\n`)))
 		text.WriteByte('\n')
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, err := io.WriteString(s.w, text.String()); err != nil {
@@ -64,6 +65,7 @@ func formatProfile(p profiles.Profile) string {
 	if p.Ingest != nil {
 		return head + ", pushed to /ingest: format " + ingestFormat(p.Ingest)
 	}
+
 	totals, err := summariseProfile(p.Raw)
 	if err != nil {
 		return fmt.Sprintf("%s, not a profile: %q", head, err)
@@ -94,17 +96,20 @@ func summariseProfile(raw []byte) (string, error) {
 	if err := p.CheckValid(); err != nil {
 		return "", err
 	}
+
 	sums := make([]int64, len(p.SampleType))
 	for _, s := range p.Sample {
 		for i := range sums {
 			sums[i] += s.Value[i]
 		}
 	}
+
 	var values []string
 	for i, t := range p.SampleType {
 		values = append(values, fmt.Sprintf("%s=%d %s", t.Type, sums[i], t.Unit))
 	}
-	return fmt.Sprintf("%s, %d samples: %s", time.Duration(p.DurationNanos), len(p.Sample), strings.Join(values, ", ")), nil
+	duration := time.Duration(p.DurationNanos)
+	return fmt.Sprintf("%s, %d samples: %s", duration, len(p.Sample), strings.Join(values, ", ")), nil
 }
 
 // maybeGunzip decompresses raw if it has a gzip header.
@@ -112,6 +117,7 @@ func maybeGunzip(raw []byte) ([]byte, error) {
 	if !bytes.HasPrefix(raw, []byte{0x1f, 0x8b}) {
 		return raw, nil
 	}
+
 	z, err := gzip.NewReader(bytes.NewReader(raw))
 	if err != nil {
 		return nil, err

@@ -26,6 +26,7 @@ func readBody(w http.ResponseWriter, req *http.Request, reserved *memory.Reserva
 		in = http.MaxBytesReader(w, z, maxBody)
 		req.Header.Del("Content-Encoding")
 	}
+
 	body, err := reserved.ReadAll(in, req.ContentLength)
 	if err != nil {
 		return nil, fmt.Errorf("read body: %w", err)
@@ -35,7 +36,8 @@ func readBody(w http.ResponseWriter, req *http.Request, reserved *memory.Reserva
 
 // chooseCodes returns the HTTP status and the Connect code for a request that cannot be read.
 func chooseCodes(err error) (int, connect.Code) {
-	switch _, tooLarge := errors.AsType[*http.MaxBytesError](err); {
+	_, tooLarge := errors.AsType[*http.MaxBytesError](err)
+	switch {
 	case tooLarge || memory.IsTooLarge(err):
 		return http.StatusRequestEntityTooLarge, connect.CodeResourceExhausted
 	case memory.IsExhausted(err):
@@ -61,9 +63,11 @@ func (r *Receiver) reserveBody(next http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
 		reserved := r.memory.ReserveForRequest()
 		defer reserved.Release()
+
 		body, err := readBody(w, req, &reserved)
 		size := len(body)
-		if req.Header.Get("Grpc-Encoding") == "gzip" && size > 0 && body[0] == 1 { // the flag of a compressed message
+		// The first byte of a gRPC message is 1 if the message is compressed.
+		if req.Header.Get("Grpc-Encoding") == "gzip" && size > 0 && body[0] == 1 {
 			size = min(maxBody, maxGzipRatio*size)
 		}
 		if err == nil {
@@ -73,8 +77,10 @@ func (r *Receiver) reserveBody(next http.Handler) http.HandlerFunc {
 			_ = errorWriter.Write(w, req, convertError(err))
 			return
 		}
+
 		req = req.WithContext(context.WithValue(req.Context(), reservationKey{}, &reserved))
-		req.Body, req.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+		req.Body = io.NopCloser(bytes.NewReader(body))
+		req.ContentLength = int64(len(body))
 		next.ServeHTTP(w, req)
 	}
 }
@@ -94,7 +100,8 @@ type rawRequest struct {
 // Unmarshal implements connect.Codec.
 func (c rawCodec) Unmarshal(b []byte, message any) error {
 	if req, ok := message.(*rawRequest); ok {
-		req.body, req.codec = bytes.Clone(b), c // connect reuses b
+		req.body = bytes.Clone(b) // connect reuses b
+		req.codec = c
 	}
 	return nil
 }
@@ -110,6 +117,7 @@ func (r *rawRequest) decode(ctx context.Context) (req pushRequest, err error) {
 	if len(r.body) == 0 {
 		return req, nil
 	}
+
 	elements, err := r.codec.estimate(r.body)
 	if err != nil {
 		return req, err
@@ -117,9 +125,11 @@ func (r *rawRequest) decode(ctx context.Context) (req pushRequest, err error) {
 	if elements > maxElementBytes {
 		return req, &memory.Error{Needed: int64(elements), Free: maxElementBytes, TooLarge: true}
 	}
+
 	if err := ctx.Value(reservationKey{}).(*memory.Reservation).Grow(elements + len(r.body)); err != nil {
 		return req, err
 	}
+
 	err = r.codec.Codec.Unmarshal(r.body, &req)
 	return req, err
 }

@@ -30,6 +30,7 @@ func (jsonCodec) Unmarshal(b []byte, message any) error {
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(b, m); err != nil {
 		return fmt.Errorf("read JSON: %w", err)
 	}
+
 	raw, err := proto.Marshal(m)
 	if err != nil {
 		return fmt.Errorf("convert JSON to protobuf: %w", err)
@@ -41,12 +42,19 @@ func (jsonCodec) Unmarshal(b []byte, message any) error {
 // the code generated from push.proto, which would add module dependencies.
 var pushDescriptor = sync.OnceValue(func() protoreflect.MessageDescriptor {
 	file, err := protodesc.NewFile(&descriptorpb.FileDescriptorProto{
-		Name: proto.String("push.proto"), Package: proto.String("push.v1"), Syntax: proto.String("proto3"),
+		Name:    proto.String("push.proto"),
+		Package: proto.String("push.v1"),
+		Syntax:  proto.String("proto3"),
 		MessageType: []*descriptorpb.DescriptorProto{
 			describeMessage("PushRequest", repeatedField("series", "RawProfileSeries")),
-			describeMessage("RawProfileSeries", repeatedField("labels", "LabelPair"), repeatedField("samples", "RawSample"), repeatedField("annotations", "ProfileAnnotation")),
+			describeMessage("RawProfileSeries",
+				repeatedField("labels", "LabelPair"),
+				repeatedField("samples", "RawSample"),
+				repeatedField("annotations", "ProfileAnnotation")),
 			describeMessage("LabelPair", stringField("name"), stringField("value")),
-			describeMessage("RawSample", singularField("raw_profile", descriptorpb.FieldDescriptorProto_TYPE_BYTES), stringField("ID")),
+			describeMessage("RawSample",
+				singularField("raw_profile", descriptorpb.FieldDescriptorProto_TYPE_BYTES),
+				stringField("ID")),
 			describeMessage("ProfileAnnotation", stringField("key"), stringField("value")),
 		},
 	}, nil)
@@ -65,7 +73,11 @@ func describeMessage(name string, fields ...*descriptorpb.FieldDescriptorProto) 
 }
 
 func singularField(name string, kind descriptorpb.FieldDescriptorProto_Type) *descriptorpb.FieldDescriptorProto {
-	return &descriptorpb.FieldDescriptorProto{Name: &name, Type: &kind, Label: descriptorpb.FieldDescriptorProto_LABEL_OPTIONAL.Enum()}
+	return &descriptorpb.FieldDescriptorProto{
+		Name:  &name,
+		Type:  &kind,
+		Label: descriptorpb.FieldDescriptorProto_LABEL_OPTIONAL.Enum(),
+	}
 }
 
 func stringField(name string) *descriptorpb.FieldDescriptorProto {
@@ -75,6 +87,7 @@ func stringField(name string) *descriptorpb.FieldDescriptorProto {
 // repeatedField returns the descriptor of a repeated message field.
 func repeatedField(name, message string) *descriptorpb.FieldDescriptorProto {
 	f := singularField(name, descriptorpb.FieldDescriptorProto_TYPE_MESSAGE)
-	f.Label, f.TypeName = descriptorpb.FieldDescriptorProto_LABEL_REPEATED.Enum(), proto.String(".push.v1."+message)
+	f.Label = descriptorpb.FieldDescriptorProto_LABEL_REPEATED.Enum()
+	f.TypeName = proto.String(".push.v1." + message)
 	return f
 }

@@ -38,6 +38,7 @@ func (r *pushRequest) toProfiles(at time.Time) (list []profiles.Profile, err err
 		if err := s.checkLabels(); err != nil {
 			return nil, fmt.Errorf("series %d: %w", i, err)
 		}
+
 		lset := withService(s.buildLabels())
 		for j, smp := range s.Samples {
 			if len(smp.RawProfile) == 0 {
@@ -46,6 +47,7 @@ func (r *pushRequest) toProfiles(at time.Time) (list []profiles.Profile, err err
 			list = append(list, profiles.Profile{Labels: lset, Raw: smp.RawProfile, ID: smp.ID, At: at})
 		}
 	}
+
 	if len(list) == 0 {
 		return nil, errors.New("the request has no profile: give at least one series with one sample")
 	}
@@ -53,7 +55,10 @@ func (r *pushRequest) toProfiles(at time.Time) (list []profiles.Profile, err err
 }
 
 // The limits of the labels of a series. Building them takes quadratic time.
-const maxLabels, maxLabelsBytes = 500, 1 << 20
+const (
+	maxLabels      = 500
+	maxLabelsBytes = 1 << 20
+)
 
 func (s series) checkLabels() error {
 	size := 0
@@ -61,8 +66,10 @@ func (s series) checkLabels() error {
 		size += len(l.Name) + len(l.Value)
 	}
 	if len(s.Labels) > maxLabels || size > maxLabelsBytes {
-		return fmt.Errorf("it has %d labels of %d bytes; the limits are %d and %d", len(s.Labels), size, maxLabels, maxLabelsBytes)
+		return fmt.Errorf("it has %d labels of %d bytes; the limits are %d and %d",
+			len(s.Labels), size, maxLabels, maxLabelsBytes)
 	}
+
 	for _, l := range s.Labels {
 		if l.Name == "" && l.Value != "" { // a label without a value is dropped
 			return errors.New("a label has no name")
@@ -96,6 +103,7 @@ func (protoCodec) Unmarshal(b []byte, message any) error {
 	if !ok {
 		return nil // an empty message
 	}
+
 	return forEachBytesField(b, func(n protowire.Number, v []byte) error {
 		if n != 1 {
 			return nil
@@ -153,13 +161,16 @@ func forEachBytesField(b []byte, f func(protowire.Number, []byte) error) error {
 			return fmt.Errorf("read a field: %w", protowire.ParseError(n))
 		}
 		b = b[n:]
+
 		if kind != protowire.BytesType {
-			if n = protowire.ConsumeFieldValue(number, kind, b); n < 0 {
+			n = protowire.ConsumeFieldValue(number, kind, b)
+			if n < 0 {
 				return fmt.Errorf("read field %d: %w", number, protowire.ParseError(n))
 			}
 			b = b[n:]
 			continue
 		}
+
 		v, n := protowire.ConsumeBytes(b)
 		if n < 0 {
 			return fmt.Errorf("read field %d: %w", number, protowire.ParseError(n))

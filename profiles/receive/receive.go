@@ -74,8 +74,12 @@ func New(cfg Config) *Receiver {
 		r.log = slog.New(slog.DiscardHandler)
 	}
 	r.Update(cfg)
-	r.mux.Handle(PathPush, r.reserveBody(connect.NewUnaryHandler(PathPush, r.handlePush, connect.WithReadMaxBytes(maxBody),
-		connect.WithCodec(rawCodec{protoCodec{}, pushSizes.Estimate}), connect.WithCodec(rawCodec{jsonCodec{}, decodesize.EstimateJSON}))))
+
+	push := connect.NewUnaryHandler(PathPush, r.handlePush,
+		connect.WithReadMaxBytes(maxBody),
+		connect.WithCodec(rawCodec{protoCodec{}, pushSizes.Estimate}),
+		connect.WithCodec(rawCodec{jsonCodec{}, decodesize.EstimateJSON}))
+	r.mux.Handle(PathPush, r.reserveBody(push))
 	r.mux.HandleFunc("POST "+PathIngest, r.handleIngest)
 	return r
 }
@@ -100,6 +104,7 @@ func (r *Receiver) forwardProfiles(ctx context.Context, list []profiles.Profile)
 		r.log.Warn("cannot forward pushed profiles", "profiles", len(list), "err", err)
 		return err
 	}
+
 	for _, p := range list {
 		r.live.Publish(func() string { return fmt.Sprintf("profile: labels=%s, bytes=%d", p.Labels, len(p.Raw)) })
 	}
@@ -112,10 +117,12 @@ func (r *Receiver) handlePush(ctx context.Context, req *connect.Request[rawReque
 	if err != nil {
 		return nil, convertError(err)
 	}
+
 	list, err := decoded.toProfiles(time.Now())
 	if err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
+
 	if err := r.forwardProfiles(ctx, list); err != nil {
 		code := connect.CodeInternal
 		if errors.Is(err, profiles.ErrLabels) {
@@ -130,6 +137,7 @@ func (r *Receiver) handlePush(ctx context.Context, req *connect.Request[rawReque
 func (r *Receiver) handleIngest(w http.ResponseWriter, req *http.Request) {
 	reserved := r.memory.ReserveForRequest()
 	defer reserved.Release()
+
 	body, err := readBody(w, req, &reserved)
 	if err == nil {
 		err = reserved.Grow(len(body)) // the record for the queue
@@ -139,14 +147,18 @@ func (r *Receiver) handleIngest(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, err.Error(), code)
 		return
 	}
+
 	query := req.URL.Query()
 	lset, err := parseName(query.Get("name"))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+
 	err = r.forwardProfiles(req.Context(), []profiles.Profile{{
-		Labels: withService(lset), Raw: body, At: time.Now(),
+		Labels: withService(lset),
+		Raw:    body,
+		At:     time.Now(),
 		Ingest: &profiles.Ingest{Query: query, ContentType: req.Header.Values("Content-Type")},
 	}})
 	switch {
@@ -169,18 +181,22 @@ func parseName(name string) (telemetry.Labels, error) {
 	case !utf8.ValidString(name):
 		return none, fmt.Errorf("parse parameter name: %q is not valid UTF-8", name)
 	}
+
 	for _, c := range app {
 		if c < utf8.RuneSelf && !labelset.IsServiceNameRuneAllowed(c) {
 			return none, fmt.Errorf("parse parameter name: the application %q must not have %q in its name", app, c)
 		}
 	}
+
 	set := map[string]string{profiles.LabelName: app}
 	for {
 		equals := strings.IndexAny(rest, "=}")
 		if equals < 0 || rest[equals] == '}' {
 			return labels.FromMap(set), nil
 		}
-		label, after := strings.TrimSpace(rest[:equals]), rest[equals+1:]
+
+		label := strings.TrimSpace(rest[:equals])
+		after := rest[equals+1:]
 		end := strings.IndexAny(after, ",}")
 		if end < 0 {
 			return labels.FromMap(set), nil // truncated: the last label is omitted
@@ -188,7 +204,9 @@ func parseName(name string) (telemetry.Labels, error) {
 		if label == "" {
 			return none, fmt.Errorf("parse parameter name: a label of %q has no name", name)
 		}
-		set[label], rest = strings.TrimSpace(after[:end]), after[end+1:]
+
+		set[label] = strings.TrimSpace(after[:end])
+		rest = after[end+1:]
 	}
 }
 

@@ -18,19 +18,23 @@ func newMetrics(size func() float64) *metrics {
 		m.all = append(m.all, c)
 		return c
 	}
+
 	m.processed = counter("profiles_processed", "Total number of profiles processed.")
 	m.written = counter("profiles_written", "Total number of profiles forwarded.")
 	m.dropped = counter("profiles_dropped", "Total number of profiles dropped by relabeling rules.")
 	m.hits = counter("cache_hits", "Total number of cache hits.")
 	m.misses = counter("cache_misses", "Total number of cache misses.")
+
 	m.latency = prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    "pyroscope_fanout_latency",
 		Help:    "Write latency for sending to direct and indirect components.",
 		Buckets: prometheus.DefBuckets,
 	})
-	m.all = append(m.all, m.latency, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "pyroscope_relabel_cache_size", Help: "Total size of relabel cache.",
-	}, size))
+	cacheSize := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "pyroscope_relabel_cache_size",
+		Help: "Total size of relabel cache.",
+	}, size)
+	m.all = append(m.all, m.latency, cacheSize)
 	return m
 }
 

@@ -76,7 +76,8 @@ func (r *Rules) Append(ctx context.Context, list []profiles.Profile) error {
 	kept := make([]profiles.Profile, 0, len(list))
 	for _, p := range list {
 		result := r.applyRules(active, p.Labels)
-		lset, keep := result.after, !result.after.IsEmpty() || p.Labels.IsEmpty()
+		lset := result.after
+		keep := !lset.IsEmpty() || p.Labels.IsEmpty()
 		r.live.Publish(func() string { return formatResult(p.Labels, lset, keep) })
 		if !keep {
 			active.steps.AddDropped(result.rule, 1)
@@ -85,11 +86,13 @@ func (r *Rules) Append(ctx context.Context, list []profiles.Profile) error {
 		p.Labels = lset
 		kept = append(kept, p)
 	}
+
 	r.metrics.processed.Add(float64(len(list)))
 	r.metrics.dropped.Add(float64(len(list) - len(kept)))
 	if len(kept) == 0 {
 		return nil
 	}
+
 	start := time.Now()
 	err := active.next.Append(ctx, kept)
 	r.metrics.latency.Observe(time.Since(start).Seconds())
@@ -114,17 +117,20 @@ func (r *Rules) applyRules(active *activeConfig, lset telemetry.Labels) cacheEnt
 	if len(active.rules) == 0 || lset.IsEmpty() {
 		return cacheEntry{before: lset, after: lset}
 	}
+
 	if cached, ok := active.cache.get(lset); ok {
 		r.metrics.hits.Inc()
 		return cached
 	}
 	r.metrics.misses.Inc()
+
 	b := labels.NewBuilder(lset)
 	rule, keep := accounting.ApplyRules(b, active.rules)
 	result := cacheEntry{before: lset, rule: rule}
 	if keep {
 		result.after = b.Labels()
 	}
+
 	active.cache.put(result)
 	return result
 }

@@ -89,6 +89,7 @@ const (
 func (c *Config) Validate() error {
 	var errs []error
 	fail := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+
 	if c.Interval < time.Millisecond {
 		fail("scrape interval %s is less than a millisecond", c.Interval)
 	}
@@ -98,6 +99,7 @@ func (c *Config) Validate() error {
 	if c.View == nil {
 		fail("view is not set")
 	}
+
 	seen := map[string]bool{}
 	for _, t := range c.Types {
 		if seen[t.Name] || t.Name == "" {
@@ -105,7 +107,8 @@ func (c *Config) Validate() error {
 		}
 		seen[t.Name] = true
 		if t.Lasts && c.profileSeconds() < 1 {
-			fail("profile %s cannot last %s: it needs at least one second, and must end before the next profile", t.Name, c.profileDuration())
+			fail("profile %s cannot last %s: it needs at least one second, and must end before the next profile",
+				t.Name, c.profileDuration())
 		}
 	}
 	return errors.Join(errs...)

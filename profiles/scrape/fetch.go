@@ -25,6 +25,7 @@ func (s *poolSettings) fetchProfile(ctx context.Context, address, redactedURL st
 	}
 	req.Header = http.Header{"Accept-Encoding": {"identity"}, "User-Agent": {userAgent}}
 	req.Host = cmp.Or(s.cfg.Host, req.Host)
+
 	resp, err := s.client.Do(req)
 	if outer, ok := errors.AsType[*url.Error](err); ok {
 		return nil, outer.Err // the URL is displayed next to the error
@@ -36,6 +37,7 @@ func (s *poolSettings) fetchProfile(ctx context.Context, address, redactedURL st
 	if resp.StatusCode/100 != 2 {
 		return nil, newStatusError(resp)
 	}
+
 	b := s.bodies.get(s.cfg.Memory)
 	if err := b.readAll(resp.Body, s.cfg.Limits.maxBodyBytes()); err != nil {
 		s.bodies.put(b)

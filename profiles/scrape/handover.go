@@ -19,12 +19,22 @@ type handoverItem struct {
 // newDriver returns the driver of p, which is guarded by mu. It has no timeout because a job limits
 // its own wait, which begins when the profile has been fetched.
 func (p *Pool) newDriver(cfg Config) *ownership.Driver[handoverItem, deltaState] {
-	return ownership.NewDriver(ownership.Config[deltaState]{
-		Self: cfg.Self, Reaches: cfg.Reaches, Send: p.outbox.Send,
-		Encode: func(x deltaState) ([]byte, string) { return x.base, x.gapComment }, Decode: decodeDeltaState,
-	}, func(x handoverItem) ownership.Item[deltaState] {
-		return ownership.Item[deltaState]{Custody: &x.s.custody, Spot: x.t.id.spot(), Part: x.s.req.name, Interval: p.set.cfg.Interval}
-	}, p.applyStepLocked)
+	settings := ownership.Config[deltaState]{
+		Self:    cfg.Self,
+		Reaches: cfg.Reaches,
+		Send:    p.outbox.Send,
+		Encode:  func(x deltaState) ([]byte, string) { return x.base, x.gapComment },
+		Decode:  decodeDeltaState,
+	}
+	describe := func(x handoverItem) ownership.Item[deltaState] {
+		return ownership.Item[deltaState]{
+			Custody:  &x.s.custody,
+			Spot:     x.t.id.spot(),
+			Part:     x.s.req.name,
+			Interval: p.set.cfg.Interval,
+		}
+	}
+	return ownership.NewDriver(settings, describe, p.applyStepLocked)
 }
 
 func decodeDeltaState(m handover.Message) (deltaState, error) {
@@ -59,6 +69,7 @@ func (p *Pool) driveLocked(f func()) {
 	p.driver.Observe(time.Now(), p.set.cfg.View.Load())
 	f()
 	p.driver.Advance()
+
 	if p.timer != nil {
 		p.timer.Stop()
 	}
@@ -94,6 +105,7 @@ func (p *Pool) handOverAll() {
 		}
 	})
 	p.mu.Unlock()
+
 	p.outbox.Flush()
 }
 
@@ -104,6 +116,7 @@ func (p *Pool) ReceiveMessage(from string, message []byte) {
 	if p.closed {
 		return
 	}
+
 	messages := post.Decode(p.set.log, from, message)
 	p.clock.Align(handover.FindScheduled(messages))
 	p.driveLocked(func() {
@@ -119,10 +132,12 @@ func (p *Pool) receiveLocked(from string, m handover.Message) {
 	if t == nil {
 		return
 	}
+
 	for _, s := range t.sources {
 		if s.req.name != m.Part || s.req.counters == nil || !p.driver.Validate(handoverItem{t, s}, from, m) {
 			continue
 		}
+
 		if accepted, err := p.driver.Receive(handoverItem{t, s}, m); err != nil {
 			p.set.log.Warn("cannot decode baseline from peer", "peer", from, "err", err)
 		} else if accepted && len(m.State) > 0 {

@@ -76,19 +76,27 @@ func newIdentity(cfg *Config, discovered telemetry.Target) (*targetIdentity, err
 			setDefault(lb, model.ParamLabelPrefix+name, values[0])
 		}
 	}
+
 	if err := completeAddress(lb); err != nil {
 		return nil, err
 	}
 	setDefault(lb, model.InstanceLabel, lb.Get(model.AddressLabel))
 	setDefault(lb, profiles.LabelService, inferService(discovered))
+
 	all := lb.Labels()
 	if err := all.Validate(checkLabelValue); err != nil {
 		return nil, err
 	}
+
 	keyLabels, fetchLabels := owner.ExcludeLabels(discovered, cfg.ExcludedLabels)
-	id := &targetIdentity{key: owner.TargetKey(keyLabels), fetch: owner.FetchKey(fetchLabels), job: all.Get(model.JobLabel), displayLabels: status.HideLabels(publicLabels(all))}
-	id.place = owner.PlaceOf(discovered)
-	id.url = status.HidePasswords(targetURL(cfg, all, "", 0))
+	id := &targetIdentity{
+		key:           owner.TargetKey(keyLabels),
+		fetch:         owner.FetchKey(fetchLabels),
+		place:         owner.PlaceOf(discovered),
+		url:           status.HidePasswords(targetURL(cfg, all, "", 0)),
+		job:           all.Get(model.JobLabel),
+		displayLabels: status.HideLabels(publicLabels(all)),
+	}
 	id.addRequests(cfg, all)
 	return id, nil
 }
@@ -109,17 +117,20 @@ func setDefault(lb *labels.Builder, name, val string) {
 
 // completeAddress validates the address and adds the scheme's default port if it has no port.
 func completeAddress(lb *labels.Builder) error {
-	addr, scheme := lb.Get(model.AddressLabel), lb.Get(model.SchemeLabel)
+	addr := lb.Get(model.AddressLabel)
+	scheme := lb.Get(model.SchemeLabel)
 	port, known := map[string]string{"": "80", "http": "80", "https": "443"}[scheme]
 	switch {
 	case addr == "":
 		return errors.New("no address")
 	case strings.Contains(addr, "/"):
-		return fmt.Errorf("%q is not a valid hostname: write host:port, and put the other parts of the URL into __scheme__ and __profile_path__",
+		return fmt.Errorf("%q is not a valid hostname: write host:port, "+
+			"and put the other parts of the URL into __scheme__ and __profile_path__",
 			status.HideLabels(labels.FromStrings(model.AddressLabel, addr)).Get(model.AddressLabel))
 	case !known:
 		return fmt.Errorf("scheme %q is not http or https", scheme)
 	}
+
 	if _, _, err := net.SplitHostPort(addr); err == nil {
 		return nil
 	}
@@ -135,11 +146,17 @@ func inferService(discovered telemetry.Target) string {
 	if name := discovered.Get(meta + "kubernetes_pod_annotation_pyroscope_io_service_name"); name != "" {
 		return name
 	}
-	namespace, container := discovered.Get(meta+"kubernetes_namespace"), discovered.Get(meta+"kubernetes_pod_container_name")
+
+	namespace := discovered.Get(meta + "kubernetes_namespace")
+	container := discovered.Get(meta + "kubernetes_pod_container_name")
 	if namespace != "" && container != "" {
 		return namespace + "/" + container
 	}
-	for _, label := range []string{"docker_container_name", "dockerswarm_container_label_service_name", "dockerswarm_service_name"} {
+
+	nameLabels := []string{
+		"docker_container_name", "dockerswarm_container_label_service_name", "dockerswarm_service_name",
+	}
+	for _, label := range nameLabels {
 		if name := discovered.Get(meta + label); name != "" {
 			return name
 		}
@@ -177,17 +194,22 @@ func newRequest(cfg *Config, all telemetry.Labels, t Type) *profileRequest {
 	lb := labels.NewBuilder(all)
 	setDefault(lb, profiles.LabelName, t.Name)
 	setDefault(lb, pathLabel, t.Path)
+
 	name := lb.Get(profiles.LabelName)
 	kind, isDelta := strings.CutPrefix(name, "godeltaprof_")
 	lb.Set(profiles.LabelName, kind)
+
 	seconds := 0
 	for _, other := range cfg.Types {
 		if other.Name == name && other.Lasts {
 			seconds = cfg.profileSeconds()
 		}
 	}
+
 	r := &profileRequest{name: t.Name, url: targetURL(cfg, all, lb.Get(pathLabel), seconds)}
-	r.redactedURL, r.seconds = status.HidePasswords(r.url), secondsOf(r.url)
+	r.redactedURL = status.HidePasswords(r.url)
+	r.seconds = secondsOf(r.url)
+
 	if counters := countersOf(kind); counters != nil {
 		lb.Set(profiles.LabelDelta, "false")
 		if !isDelta && r.seconds == 0 {
@@ -218,6 +240,7 @@ func targetURL(cfg *Config, all telemetry.Labels, path string, seconds int) stri
 	if seconds > 0 && !params.Has(secondsParam) {
 		params.Set(secondsParam, strconv.Itoa(seconds))
 	}
+
 	u := url.URL{Scheme: all.Get(model.SchemeLabel), Host: all.Get(model.AddressLabel), RawQuery: params.Encode()}
 	return u.JoinPath(all.Get(prefixLabel), path).String()
 }
@@ -241,6 +264,7 @@ func (r *profileRequest) urlWithSeconds(seconds int) string {
 	if err != nil || seconds == r.seconds {
 		return r.url
 	}
+
 	q := u.Query()
 	q.Set(secondsParam, strconv.Itoa(seconds))
 	u.RawQuery = q.Encode()

@@ -95,6 +95,7 @@ type jobResult struct {
 func (p *Pool) runJob(j *job) (r jobResult) {
 	start := time.Now()
 	defer func() { r.duration = time.Since(start) }()
+
 	ctx, cancel := context.WithTimeout(p.requestCtx, j.timeout())
 	defer cancel()
 	url := j.req.url
@@ -103,23 +104,30 @@ func (p *Pool) runJob(j *job) (r jobResult) {
 	}
 	b, err := j.set.fetchProfile(ctx, url, j.req.redactedURL)
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("not done within %s, which is scrape_timeout plus the duration of the profile: %w", j.timeout(), err)
+		err = fmt.Errorf("not done within %s, which is scrape_timeout plus the duration of the profile: %w",
+			j.timeout(), err)
 	}
 	if err != nil {
 		return jobResult{err: err, missed: p.requestCtx.Err() != nil}
 	}
 	defer j.set.bodies.put(b)
+
 	p.markFetched(j)
 	p.awaitBaseline(j)
+
 	w := <-p.workspaces
-	defer func() { w.trimBuffers(); p.workspaces <- w }()
+	defer func() {
+		w.trimBuffers()
+		p.workspaces <- w
+	}()
 	if j.isOverdue() {
 		j.set.metrics.discarded.Inc()
 		return jobResult{err: errOverdue, missed: true}
 	}
-	limit, raw := j.set.cfg.Limits.maxProfileBytes(), b.bytes
+
+	raw := b.bytes
 	if j.req.counters == nil {
-		r.samples, r.bytes, r.err = w.checkProfile(raw, limit)
+		r.samples, r.bytes, r.err = w.checkProfile(raw, j.set.cfg.Limits.maxProfileBytes())
 		r.kept = r.samples
 	} else {
 		raw = p.computeDelta(j, w, raw, &r)
@@ -127,6 +135,7 @@ func (p *Pool) runJob(j *job) (r jobResult) {
 	if r.err != nil || raw == nil {
 		return r
 	}
+
 	if err := p.appendProfile(j, raw); err != nil {
 		r.err = fmt.Errorf("%w: %w", errSink, err)
 		r.kept = 0
@@ -141,6 +150,7 @@ func (p *Pool) awaitBaseline(j *job) {
 	if j.baselineReady == nil {
 		return
 	}
+
 	timer := time.NewTimer(min(baselineTimeout, j.set.cfg.Interval/3))
 	defer timer.Stop()
 	select {
@@ -160,6 +170,7 @@ func (p *Pool) computeDelta(j *job, w *workspace, raw []byte, r *jobResult) []by
 	if !ok || !j.isStillOwned() {
 		return nil
 	}
+
 	d := diffOptions{counters: j.req.counters, comment: from.gapComment}
 	delta, size, err := w.diffProfile(raw, j.set.cfg.Limits.maxProfileBytes(), from.base, d)
 	r.samples = delta.Samples
@@ -172,17 +183,21 @@ func (p *Pool) computeDelta(j *job, w *workspace, raw []byte, r *jobResult) []by
 	case !delta.Counts:
 		return raw
 	}
+
 	to := deltaState{base: delta.Baseline}
 	if delta.Profile == nil {
 		r.kept = 0
-		to.gapComment = "no delta before this one: its counters were first read by this node at " + time.Now().UTC().Format(time.RFC3339)
+		to.gapComment = "no delta before this one: its counters were first read by this node at " +
+			time.Now().UTC().Format(time.RFC3339)
 	}
+
 	p.mu.Lock()
 	ok = j.s.custody.Put(j.term, to)
 	p.mu.Unlock()
 	if !ok {
 		return nil
 	}
+
 	if delta.Profile == nil {
 		j.set.metrics.deltasBegun.Inc()
 	}
@@ -197,14 +212,20 @@ func (p *Pool) computeDelta(j *job, w *workspace, raw []byte, r *jobResult) []by
 func (p *Pool) appendProfile(j *job, raw []byte) error {
 	start := time.Now()
 	err := j.sink.Append(context.WithoutCancel(p.requestCtx), []profiles.Profile{{
-		Labels: j.req.labels, Raw: raw, ID: profileID(j.key, j.req.name, j.slot), At: start.Round(0),
+		Labels: j.req.labels,
+		Raw:    raw,
+		ID:     profileID(j.key, j.req.name, j.slot),
+		At:     start.Round(0),
 	}})
+
 	m := j.set.metrics
 	m.latency.Observe(time.Since(start).Seconds())
 	if err != nil {
-		j.set.cfg.Flow.Ledger().AddFailed(accounting.Profiles, 1, accounting.Failure{Error: err.Error(), Example: j.req.redactedURL})
+		failure := accounting.Failure{Error: err.Error(), Example: j.req.redactedURL}
+		j.set.cfg.Flow.Ledger().AddFailed(accounting.Profiles, 1, failure)
 		return err
 	}
+
 	m.forwarded.Inc()
 	j.set.cfg.Flow.AddForwarded(accounting.Profiles, 1, nil)
 	return nil
@@ -217,8 +238,10 @@ func profileID(key owner.Key, name string, slot time.Time) string {
 	binary.BigEndian.PutUint64(b, uint64(key))
 	binary.BigEndian.PutUint64(b[8:], uint64(slot.UnixNano()))
 	b = append(b, name...)
+
 	binary.BigEndian.PutUint64(b, xxhash.Sum64(b))
 	binary.BigEndian.PutUint64(b[8:], xxhash.Sum64(b[8:]))
-	b[6], b[8] = b[6]&0x0f|0x80, b[8]&0x3f|0x80
+	b[6] = b[6]&0x0f | 0x80 // version 8
+	b[8] = b[8]&0x3f | 0x80 // the variant of RFC 9562
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:16])
 }

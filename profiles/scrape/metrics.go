@@ -37,24 +37,41 @@ func newMetrics(r prometheus.Registerer, owned func() float64) (*poolMetrics, er
 		add(c)
 		return c
 	}
+
 	add(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "divvy_profile_targets", Help: "Targets whose profiles this node scrapes.",
+		Name: "divvy_profile_targets",
+		Help: "Targets whose profiles this node scrapes.",
 	}, owned))
+
 	m := &poolMetrics{
 		latency: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "pyroscope_fanout_latency", Help: "Write latency for sending to direct and indirect components.",
+			Name: "pyroscope_fanout_latency",
+			Help: "Write latency for sending to direct and indirect components.",
 		}),
-		forwarded:   counter("pyroscope_forwarded_entries_total", "Profiles that were sent to downstream components."),
-		served:      counter("divvy_profile_slots_served_total", "Profile slots at which the target was scraped, successfully or not."),
-		failed:      counter("divvy_profiles_failed_total", "Profile requests that failed or returned an invalid profile."),
-		late:        counter("divvy_profile_slots_late_total", "Profile slots that were served more than a tick late."),
-		missed:      counter("divvy_profile_slots_missed_total", "Profile slots that this node owned but did not serve, including slots at which the previous profile was still running."),
-		caughtUp:    counter("divvy_profile_slots_caught_up_total", "Profile slots that were served in place of a failed node."),
-		discarded:   counter("divvy_profile_slots_discarded_total", "Profiles that were discarded because this process was paused during the scrape."),
-		moved:       counter("divvy_profile_targets_moved_total", "Profile targets that have moved from this node to another one."),
-		sent:        counter("divvy_profile_baselines_sent_total", "Delta baselines sent to the new owner of their target."),
-		received:    counter("divvy_profile_baselines_received_total", "Delta baselines received from the previous owner of their target."),
-		deltasBegun: counter("divvy_profile_deltas_begun_total", "Profiles that yielded no delta for lack of a baseline: the first of a target, or the first after its node failed."),
+		forwarded: counter("pyroscope_forwarded_entries_total",
+			"Profiles that were sent to downstream components."),
+		served: counter("divvy_profile_slots_served_total",
+			"Profile slots at which the target was scraped, successfully or not."),
+		failed: counter("divvy_profiles_failed_total",
+			"Profile requests that failed or returned an invalid profile."),
+		late: counter("divvy_profile_slots_late_total",
+			"Profile slots that were served more than a tick late."),
+		missed: counter("divvy_profile_slots_missed_total",
+			"Profile slots that this node owned but did not serve, "+
+				"including slots at which the previous profile was still running."),
+		caughtUp: counter("divvy_profile_slots_caught_up_total",
+			"Profile slots that were served in place of a failed node."),
+		discarded: counter("divvy_profile_slots_discarded_total",
+			"Profiles that were discarded because this process was paused during the scrape."),
+		moved: counter("divvy_profile_targets_moved_total",
+			"Profile targets that have moved from this node to another one."),
+		sent: counter("divvy_profile_baselines_sent_total",
+			"Delta baselines sent to the new owner of their target."),
+		received: counter("divvy_profile_baselines_received_total",
+			"Delta baselines received from the previous owner of their target."),
+		deltasBegun: counter("divvy_profile_deltas_begun_total",
+			"Profiles that yielded no delta for lack of a baseline: "+
+				"the first of a target, or the first after its node failed."),
 	}
 	add(m.latency)
 	return m, err

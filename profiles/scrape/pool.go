@@ -66,16 +66,29 @@ func New(cfg Config) (*Pool, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	p := &Pool{
-		set: set, sink: profiles.Fanout(nil), targets: map[owner.Key]*target{},
-		outbox: post.New(cfg.SendMessage), stopping: make(chan struct{}),
+		set:      set,
+		sink:     profiles.Fanout(nil),
+		targets:  map[owner.Key]*target{},
+		outbox:   post.New(cfg.SendMessage),
+		stopping: make(chan struct{}),
 	}
 	p.driver = p.newDriver(cfg)
 	if set.metrics, err = newMetrics(cfg.Registry, p.countOwned); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
+
 	p.requestCtx, p.cancelRequests = context.WithCancel(context.Background())
-	p.clock = schedule.New(schedule.Config{Self: cfg.Self, View: cfg.View, Lease: cfg.Lease, Log: cfg.Log, Serve: p.serveLocked, Lock: &p.mu})
+	p.clock = schedule.New(schedule.Config{
+		Self:  cfg.Self,
+		View:  cfg.View,
+		Lease: cfg.Lease,
+		Log:   cfg.Log,
+		Serve: p.serveLocked,
+		Lock:  &p.mu,
+	})
+
 	p.workspaces = make(chan *workspace, runtime.GOMAXPROCS(0))
 	for range cap(p.workspaces) {
 		p.workspaces <- newWorkspace()
@@ -93,7 +106,9 @@ func (p *Pool) countOwned() float64 {
 		spots[i] = p.targets[key].id.spot()
 	}
 	p.mu.Unlock()
-	n, now := 0, time.Now().Round(0)
+
+	n := 0
+	now := time.Now().Round(0)
 	for _, spot := range spots {
 		if m, ok := view.OwnerOf(spot, now); ok && m.Name == self && !m.Peer {
 			n++
@@ -107,8 +122,10 @@ func (p *Pool) countOwned() float64 {
 func (p *Pool) Update(cfg Config) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	before := p.set
-	cfg.Self, cfg.Log = before.cfg.Self, before.cfg.Log
+	cfg.Self = before.cfg.Self
+	cfg.Log = before.cfg.Log
 	cfg.Registry = before.cfg.Registry
 	cfg.Dial = before.cfg.Dial
 	cfg.SendMessage = before.cfg.SendMessage
@@ -117,6 +134,7 @@ func (p *Pool) Update(cfg Config) error {
 	if err != nil {
 		return err
 	}
+
 	p.set = set
 	p.clock.Follow(cfg.View, cfg.Lease)
 	if set.client != before.client {
@@ -149,6 +167,7 @@ func (p *Pool) syncTargetsLocked() {
 	p.targets = make(map[owner.Key]*target, len(p.discovered))
 	p.order = p.order[:0]
 	entries := make([]schedule.Entry, 0, len(p.discovered))
+
 	for _, f := range p.discovered {
 		key := owner.TargetKey(f)
 		if p.targets[key] != nil {
@@ -159,6 +178,7 @@ func (p *Pool) syncTargetsLocked() {
 			p.set.log.Error("target is left out", "target", status.HideLabels(f).String(), "err", err)
 			continue
 		}
+
 		t := before[key]
 		if t == nil {
 			t = &target{}
@@ -166,8 +186,16 @@ func (p *Pool) syncTargetsLocked() {
 		t.setIdentity(id)
 		p.targets[key] = t
 		p.order = append(p.order, key)
-		entries = append(entries, schedule.Entry{Key: key, Fetch: id.fetch, Place: id.place, Labels: id.displayLabels, Interval: p.set.cfg.Interval, Continuous: true})
+		entries = append(entries, schedule.Entry{
+			Key:        key,
+			Fetch:      id.fetch,
+			Place:      id.place,
+			Labels:     id.displayLabels,
+			Interval:   p.set.cfg.Interval,
+			Continuous: true,
+		})
 	}
+
 	p.clock.Set(entries)
 	p.updateDigestLocked(time.Now())
 }
@@ -176,7 +204,9 @@ func (p *Pool) syncTargetsLocked() {
 func (t *target) setIdentity(id *targetIdentity) {
 	sources := make([]*profileSource, len(id.requests))
 	for i, r := range id.requests {
-		at := slices.IndexFunc(t.sources, func(s *profileSource) bool { return s.req.name == r.name && s.req.url == r.url })
+		at := slices.IndexFunc(t.sources, func(s *profileSource) bool {
+			return s.req.name == r.name && s.req.url == r.url
+		})
 		if at >= 0 {
 			sources[i] = t.sources[at]
 		} else {
@@ -184,7 +214,9 @@ func (t *target) setIdentity(id *targetIdentity) {
 		}
 		sources[i].req = r
 	}
-	t.id, t.sources = id, sources
+
+	t.id = id
+	t.sources = sources
 }
 
 // Run scrapes profiles until ctx is done. Then it hands the baselines over to the new owners, waits
@@ -193,9 +225,11 @@ func (t *target) setIdentity(id *targetIdentity) {
 func (p *Pool) Run(ctx context.Context) error {
 	p.wg.Attach(ctx)
 	p.outbox.Attach(ctx)
+
 	p.clock.Run(ctx)
 	close(p.stopping)
 	p.handOverAll()
+
 	p.mu.Lock()
 	set := p.set
 	p.mu.Unlock()
@@ -204,6 +238,7 @@ func (p *Pool) Run(ctx context.Context) error {
 	}
 	p.wg.Wait()
 	p.cancelRequests()
+
 	p.mu.Lock()
 	p.closed = true
 	p.mu.Unlock()
@@ -216,12 +251,14 @@ func (p *Pool) Run(ctx context.Context) error {
 // it must not block.
 func (p *Pool) serveLocked(r schedule.Round) {
 	p.set.metrics.missed.Add(float64(r.Missed))
+
 	p.driveLocked(func() {
 		for _, d := range r.Due {
 			if t := p.targets[d.Key]; t != nil {
 				p.startSlotLocked(t, d)
 			}
 		}
+
 		for _, l := range r.Lost {
 			if t := p.targets[l.Key]; t != nil && l.Slots == 1 {
 				p.markLostLocked(t, l.Owner != "")
@@ -230,6 +267,7 @@ func (p *Pool) serveLocked(r schedule.Round) {
 				}
 			}
 		}
+
 		p.driver.Announce(r.Moves)
 	})
 }
@@ -238,18 +276,36 @@ func (p *Pool) serveLocked(r schedule.Round) {
 func (p *Pool) startSlotLocked(t *target, d schedule.Due) {
 	t.isOwned = true
 	scrape := &slotScrape{
-		slot: d.Slot, started: time.Now(), requests: t.id.requests,
-		results: make([]jobResult, len(t.sources)), remaining: len(t.sources),
+		slot:      d.Slot,
+		started:   time.Now(),
+		requests:  t.id.requests,
+		results:   make([]jobResult, len(t.sources)),
+		remaining: len(t.sources),
 	}
+
 	for i, s := range t.sources {
 		if s.req.counters != nil {
 			p.driver.Acquire(handoverItem{t, s}, d.Slot, d.From)
 		}
+
 		j := &job{
-			set: p.set, sink: p.sink, t: t, s: s, req: s.req, scrape: scrape, index: i,
-			key: d.Key, spot: t.id.spot(), slot: d.Slot, late: d.Late, caughtUp: d.CaughtUp, started: scrape.started,
-			term: s.custody.Term(), baselineReady: s.baselineReady,
+			set:           p.set,
+			sink:          p.sink,
+			t:             t,
+			s:             s,
+			req:           s.req,
+			scrape:        scrape,
+			index:         i,
+			key:           d.Key,
+			spot:          t.id.spot(),
+			slot:          d.Slot,
+			late:          d.Late,
+			caughtUp:      d.CaughtUp,
+			started:       scrape.started,
+			term:          s.custody.Term(),
+			baselineReady: s.baselineReady,
 		}
+
 		switch {
 		case s.pending >= maxPending:
 			p.finishJobLocked(j, jobResult{err: errSinkBlocked, missed: true})
@@ -269,13 +325,16 @@ const maxPending = 2
 // startJobLocked starts a job, unless it would overlap the next slot. The caller must hold mu.
 func (p *Pool) startJobLocked(j *job) {
 	var fits bool
-	if j.seconds, fits = j.req.fitDuration(j.late, j.set.cfg.Interval); !fits {
+	j.seconds, fits = j.req.fitDuration(j.late, j.set.cfg.Interval)
+	if !fits {
 		p.finishJobLocked(j, jobResult{err: errTooLate, missed: true})
 		return
 	}
+
 	j.s.busy = true
 	p.wg.Go(func() {
 		r := p.runJob(j)
+
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.finishJobLocked(j, r)
@@ -294,6 +353,7 @@ func (p *Pool) markFetched(j *job) {
 	if j.req.counters != nil {
 		return
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	j.isFetched = true

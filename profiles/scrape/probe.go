@@ -15,14 +15,22 @@ import (
 func (p *Pool) NewProbe(key owner.Key) *probe.Target {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	t, set := p.targets[key], p.set
+
+	t := p.targets[key]
 	if t == nil || len(t.id.requests) == 0 {
 		return nil
 	}
+
+	cfg := &p.set.cfg
 	r := slices.MinFunc(t.id.requests, func(a, b *profileRequest) int { return cmp.Compare(a.seconds, b.seconds) })
-	proxy := set.cfg.HTTP.ProxyConfig // a copy, because Proxy stores its result
+	proxy := cfg.HTTP.ProxyConfig // a copy, because Proxy stores its result
 	return &probe.Target{
-		URL: r.urlWithSeconds(min(r.seconds, 1)), Header: http.Header{"User-Agent": {userAgent}}, Timeout: set.cfg.Timeout + time.Second,
-		Client: set.client, Dial: set.cfg.Dial, Proxy: proxy.Proxy(), Accepts2xx: true,
+		URL:        r.urlWithSeconds(min(r.seconds, 1)),
+		Header:     http.Header{"User-Agent": {userAgent}},
+		Timeout:    cfg.Timeout + time.Second,
+		Client:     p.set.client,
+		Dial:       cfg.Dial,
+		Proxy:      proxy.Proxy(),
+		Accepts2xx: true,
 	}
 }

@@ -27,12 +27,15 @@ func newSettings(cfg Config, before *poolSettings) (*poolSettings, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+
 	s := &poolSettings{cfg: cfg, log: cfg.Log}
 	if before != nil {
-		s.metrics, s.bodies = before.metrics, before.bodies
+		s.metrics = before.metrics
+		s.bodies = before.bodies
 	} else {
 		s.bodies = &bodyPool{}
 	}
+
 	if before != nil && reflect.DeepEqual(before.cfg.HTTP, cfg.HTTP) {
 		s.client = before.client
 		return s, nil
@@ -59,6 +62,7 @@ func newClient(cfg *Config) (*http.Client, error) {
 		}
 		return httpauth.NewClient(cfg.HTTP, cfg.JobName, opts...)
 	}
+
 	dial := cfg.Dial
 	if dial == nil {
 		dial = (&net.Dialer{}).DialContext
@@ -74,6 +78,7 @@ func newClient(cfg *Config) (*http.Client, error) {
 		WriteBufferSize:     1 << 10,
 		ReadBufferSize:      1 << 10,
 	}}
+
 	if !cfg.HTTP.FollowRedirects {
 		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}

@@ -35,6 +35,7 @@ type slotScrape struct {
 func (p *Pool) finishJobLocked(j *job, r jobResult) {
 	j.updateMetrics(r)
 	j.s.recordResult(j, r)
+
 	j.scrape.results[j.index] = r
 	j.scrape.remaining--
 	if j.scrape.remaining == 0 {
@@ -42,6 +43,7 @@ func (p *Pool) finishJobLocked(j *job, r jobResult) {
 		j.t.history.Add(j.scrape.summariseResults())
 		j.t.historyMu.Unlock()
 	}
+
 	if feed := j.set.cfg.Live; feed.Watched() {
 		feed.Publish(func() string {
 			line := fmt.Sprintf("profile: type=%s, target=%s, samples=%d, kept=%d, bytes=%d, took=%s",
@@ -71,6 +73,7 @@ func (j *job) updateMetrics(r jobResult) {
 			m.failed.Inc()
 		}
 	}
+
 	if r.err != nil {
 		j.set.log.Debug("profile scrape failed", "target", j.req.redactedURL, "err", r.err)
 	}
@@ -80,7 +83,8 @@ func (j *job) updateMetrics(r jobResult) {
 func (s *profileSource) recordResult(j *job, r jobResult) {
 	last := Profile{At: j.started.Round(0), Duration: r.duration, Health: status.Up}
 	if r.err != nil {
-		last.Health, last.Err = status.Down, status.HidePasswords(r.err.Error())
+		last.Health = status.Down
+		last.Err = status.HidePasswords(r.err.Error())
 	}
 	s.last = last
 }
@@ -99,12 +103,14 @@ func (tn *slotScrape) summariseResults() status.Scrape {
 		if r.err == nil {
 			continue
 		}
+
 		reason := status.HidePasswords(r.err.Error())
 		if failed[reason] == nil {
 			reasons = append(reasons, reason)
 		}
 		failed[reason] = append(failed[reason], tn.requests[i].name)
 	}
+
 	for i, reason := range reasons {
 		reasons[i] = strings.Join(failed[reason], ", ") + ": " + reason
 	}
@@ -118,13 +124,21 @@ func (tn *slotScrape) summariseResults() status.Scrape {
 func (p *Pool) Targets() []status.Target {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	out := make([]status.Target, 0, len(p.order))
 	for _, key := range p.order {
 		t := p.targets[key]
 		s := status.Target{
-			Key: key, Fetch: t.id.fetch, Place: t.id.place, Job: t.id.job, URL: t.id.url, Labels: t.id.displayLabels, Interval: p.set.cfg.Interval,
-			Health: status.Unknown,
+			Key:      key,
+			Fetch:    t.id.fetch,
+			Place:    t.id.place,
+			Job:      t.id.job,
+			URL:      t.id.url,
+			Labels:   t.id.displayLabels,
+			Interval: p.set.cfg.Interval,
+			Health:   status.Unknown,
 		}
+
 		t.historyMu.Lock()
 		s.Scrape = t.history.Last()
 		t.historyMu.Unlock()
@@ -154,15 +168,24 @@ const (
 func (p *Pool) Costs() []status.Cost {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	var costs []status.Cost
 	for _, key := range p.order {
 		t := p.targets[key]
 		t.historyMu.Lock()
 		bytes := float64(t.history.Weight())
 		t.historyMu.Unlock()
-		if bytes > 0 {
-			costs = append(costs, status.Cost{Key: key, Fetch: t.id.fetch, Place: t.id.place, Memory: memoryPerByte * bytes, CPU: cpuPerByte * bytes / p.set.cfg.Interval.Seconds()})
+		if bytes <= 0 {
+			continue
 		}
+
+		costs = append(costs, status.Cost{
+			Key:    key,
+			Fetch:  t.id.fetch,
+			Place:  t.id.place,
+			Memory: memoryPerByte * bytes,
+			CPU:    cpuPerByte * bytes / p.set.cfg.Interval.Seconds(),
+		})
 	}
 	return costs
 }
@@ -171,6 +194,7 @@ func (p *Pool) Costs() []status.Cost {
 func (p *Pool) Profiles() []Profile {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	var out []Profile
 	for _, key := range p.order {
 		t := p.targets[key]
@@ -201,6 +225,7 @@ func (p *Pool) Scrapes(key owner.Key) []status.Scrape {
 	if t == nil {
 		return nil
 	}
+
 	t.historyMu.Lock()
 	defer t.historyMu.Unlock()
 	return t.history.List()

@@ -31,7 +31,10 @@ func (p *Pool) Census() status.Census {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return status.Census{
-		Count: len(p.order), Digest: p.targetSet.digest, Interval: p.set.cfg.Interval, Changed: p.targetSet.changed,
+		Count:    len(p.order),
+		Digest:   p.targetSet.digest,
+		Interval: p.set.cfg.Interval,
+		Changed:  p.targetSet.changed,
 	}
 }
 
@@ -47,6 +50,7 @@ func (p *Pool) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labe
 	p.mu.Lock()
 	discovered := p.discovered
 	p.mu.Unlock()
+
 	origins := map[owner.Key]telemetry.Labels{}
 	for _, f := range discovered {
 		if key := owner.TargetKey(f); wanted(key) {

@@ -52,6 +52,7 @@ func (w *workspace) openProfile(raw []byte, limit int64) (io.Reader, error) {
 	if len(raw) < 2 || raw[0] != 0x1f || raw[1] != 0x8b {
 		return &limitedReader{r: &w.source, remaining: limit}, nil
 	}
+
 	if w.gzip == nil {
 		w.gzip = new(gzip.Reader)
 	}
@@ -78,15 +79,18 @@ func (w *workspace) diffProfile(raw []byte, limit int64, base wire.Baseline, opt
 	if err != nil {
 		return delta, 0, err
 	}
+
 	w.decompressed.Reset()
 	if _, err := w.decompressed.ReadFrom(r); err != nil {
 		return delta, 0, err
 	}
 	size = w.decompressed.Len()
+
 	delta, err = w.differ.Diff(w.decompressed.Bytes(), base, opts.counters, opts.comment)
 	if err != nil || delta.Profile == nil {
 		return delta, size, err
 	}
+
 	w.compressed.Reset()
 	w.compressor.Reset(&w.compressed)
 	w.compressor.Write(delta.Profile) // writes to a Buffer cannot fail
@@ -114,6 +118,7 @@ func (r *limitedReader) Read(p []byte) (int, error) {
 	if r.remaining <= 0 {
 		return 0, errProfileLimit
 	}
+
 	n, err := r.r.Read(p[:min(int64(len(p)), r.remaining)])
 	r.remaining -= int64(n)
 	switch {

@@ -31,8 +31,15 @@ var prepareMemlock = sync.OnceValue(func() error {
 //
 //	seccomp_data: | number: 4 | architecture: 4 | address: 8 | pid: 8 | resource: 8 | new limit: 8 |
 func skipMemlockChanges() error {
-	architecture := map[string]uint32{"amd64": unix.AUDIT_ARCH_X86_64, "arm64": unix.AUDIT_ARCH_AARCH64}[runtime.GOARCH]
-	const load, ifEqual = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, unix.BPF_JMP | unix.BPF_JEQ
+	architecture := map[string]uint32{
+		"amd64": unix.AUDIT_ARCH_X86_64,
+		"arm64": unix.AUDIT_ARCH_AARCH64,
+	}[runtime.GOARCH]
+
+	const (
+		load    = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS
+		ifEqual = unix.BPF_JMP | unix.BPF_JEQ
+	)
 	filter := []unix.SockFilter{
 		{Code: load, K: 4}, {Code: ifEqual, K: architecture, Jf: 9},
 		{Code: load, K: 0}, {Code: ifEqual, K: unix.SYS_PRLIMIT64, Jf: 7},
@@ -42,9 +49,11 @@ func skipMemlockChanges() error {
 		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ERRNO}, // with the error number 0
 		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ALLOW},
 	}
+
 	const flags = unix.SECCOMP_FILTER_FLAG_TSYNC | unix.SECCOMP_FILTER_FLAG_TSYNC_ESRCH
 	program := &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
-	if _, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags, uintptr(unsafe.Pointer(program))); errno != 0 {
+	_, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags, uintptr(unsafe.Pointer(program)))
+	if errno != 0 {
 		return errno
 	}
 	return nil

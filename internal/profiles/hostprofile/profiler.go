@@ -78,9 +78,15 @@ func NewProfiler(cfg Config) *Profiler {
 	newCounter := func(name, help string) prometheus.Counter {
 		return factory.NewCounter(prometheus.CounterOpts{Name: "pyroscope_ebpf_" + name, Help: help})
 	}
+
 	return &Profiler{
-		cfg: cfg, settings: cell.New[*Settings](nil), tracer: cell.New(TracerSettings{}),
-		targets:   factory.NewGauge(prometheus.GaugeOpts{Name: "pyroscope_ebpf_active_targets", Help: "Targets with a process or container ID."}),
+		cfg:      cfg,
+		settings: cell.New[*Settings](nil),
+		tracer:   cell.New(TracerSettings{}),
+		targets: factory.NewGauge(prometheus.GaugeOpts{
+			Name: "pyroscope_ebpf_active_targets",
+			Help: "Targets with a process or container ID.",
+		}),
 		sessions:  newCounter("profiling_sessions_total", "Attempts to start the profiler."),
 		failures:  newCounter("profiling_sessions_failing_total", "Failures of the profiler."),
 		forwarded: newCounter("pprofs_total", "Profiles that were forwarded."),
@@ -103,12 +109,15 @@ func (p *Profiler) Run(ctx context.Context) {
 			p.cfg.Report(nil)
 			return
 		}
-		for retry := (backoff.Backoff{Min: 30 * time.Second, Max: 10 * time.Minute}); ctx.Err() == nil; retry.Wait(ctx) {
+
+		retry := backoff.Backoff{Min: 30 * time.Second, Max: 10 * time.Minute}
+		for ctx.Err() == nil {
 			p.sessions.Inc()
 			if err := p.runTracer(ctx, s); err != nil {
 				p.failures.Inc()
 				p.cfg.Report(err)
 			}
+			retry.Wait(ctx)
 		}
 	})
 }
@@ -121,6 +130,7 @@ func (p *Profiler) forwardProfiles(ctx context.Context, w *window) {
 	if len(list) == 0 {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), forwardTimeout)
 	defer cancel()
 	err := p.settings.Load().Next.Append(ctx, list)
@@ -129,6 +139,7 @@ func (p *Profiler) forwardProfiles(ctx context.Context, w *window) {
 		p.cfg.Log.Warn("cannot forward profiles", "profiles", len(list), "err", err)
 		return
 	}
+
 	p.forwarded.Add(float64(len(list)))
 	for _, profile := range list {
 		p.cfg.Live.Publish(func() string { return fmt.Sprintf("%s %d bytes", profile.Labels, len(profile.Raw)) })

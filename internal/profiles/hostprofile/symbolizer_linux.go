@@ -23,7 +23,10 @@ import (
 
 const unknownFunction = "[unknown]"
 
-const maxCachedFiles, maxCachedBytes = 4096, 256 << 20
+const (
+	maxCachedFiles = 4096
+	maxCachedBytes = 256 << 20
+)
 
 // A symbolizer names native frames. It reads the symbols of a file at its first sample.
 type symbolizer struct {
@@ -43,6 +46,7 @@ func (s *symbolizer) nameFrame(pid int, f libpf.Frame) string {
 	if name := f.FunctionName.String(); name != "" || !f.Mapping.Valid() {
 		return cmp.Or(name, unknownFunction)
 	}
+
 	file := f.Mapping.Value().File.Value()
 	table, ok := s.tables.Get(file.FileID)
 	if !ok && f.Type != libpf.KernelFrame && !s.failed[file.FileID] {
@@ -57,6 +61,7 @@ func (s *symbolizer) nameFrame(pid int, f libpf.Frame) string {
 			s.tables.Put(file.FileID, table, table.countBytes())
 		}
 	}
+
 	return cmp.Or(table.findName(uint64(f.AddressOrLineno)), file.FileName.String())
 }
 
@@ -70,6 +75,7 @@ func (s *symbolizer) loadTable(pid int, file libpf.FrameMappingFileData) (symbol
 	if err != nil {
 		return nil, err
 	}
+
 	if parsed.SectionByType(elf.SHT_SYMTAB) == nil {
 		for _, candidate := range listDebugFiles(parsed, name, file.GnuBuildID) {
 			if table, err := s.readDebugFile(pid, candidate); err == nil && len(table) > 0 {
@@ -86,9 +92,11 @@ func openMappedFile(pid int, file libpf.FrameMappingFileData) (f *os.File, name 
 	links, _ := filepath.Glob(fmt.Sprintf("/proc/%d/map_files/*", pid))
 	for _, link := range links {
 		name, _ = os.Readlink(link)
-		if name = strings.TrimSuffix(name, " (deleted)"); path.Base(name) != file.FileName.String() {
+		name = strings.TrimSuffix(name, " (deleted)")
+		if path.Base(name) != file.FileName.String() {
 			continue
 		}
+
 		if f, err = os.Open(link); err != nil {
 			continue
 		}
@@ -107,6 +115,7 @@ func (s *symbolizer) readDebugFile(pid int, name string) (symbolTable, error) {
 		return nil, err
 	}
 	defer root.Close()
+
 	if info, err := root.Stat("." + name); err != nil || !info.Mode().IsRegular() {
 		return nil, err
 	}
@@ -115,6 +124,7 @@ func (s *symbolizer) readDebugFile(pid int, name string) (symbolTable, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	parsed, err := elf.NewFile(f)
 	if err != nil {
 		return nil, err

@@ -24,7 +24,8 @@ type symbol struct {
 
 // findName returns the function at an address of the file, or "".
 func (t symbolTable) findName(address uint64) string {
-	if i := sort.Search(len(t), func(i int) bool { return t[i].start > address }); i > 0 && address < t[i-1].end {
+	i := sort.Search(len(t), func(i int) bool { return t[i].start > address })
+	if i > 0 && address < t[i-1].end {
 		return t[i-1].name
 	}
 	return ""
@@ -47,6 +48,7 @@ func readSymbols(f *elf.File, account *memory.Account) (table symbolTable, err e
 	if section == nil || f.Class != elf.ELFCLASS64 || int(section.Link) >= len(f.Sections) {
 		return nil, nil
 	}
+
 	nameSection := f.Sections[section.Link]
 	if max(section.Size, nameSection.Size) > maxSectionBytes {
 		return nil, fmt.Errorf("the symbol table has more than %d MiB", maxSectionBytes>>20)
@@ -54,11 +56,13 @@ func readSymbols(f *elf.File, account *memory.Account) (table symbolTable, err e
 	if err := account.Charge(int(3*section.Size + 2*nameSection.Size)); err != nil {
 		return nil, err
 	}
+
 	entries, err := section.Data()
 	if err != nil {
 		return nil, err
 	}
 	nameBytes, err := nameSection.Data()
+
 	// File.Symbols would copy each name, and entries can share one.
 	// | name: 4 | type and binding: 1 | visibility: 1 | section: 2 | address: 8 | size: 8 |
 	for names := string(nameBytes); len(entries) >= elf.Sym64Size; entries = entries[elf.Sym64Size:] {
@@ -70,8 +74,11 @@ func readSymbols(f *elf.File, account *memory.Account) (table symbolTable, err e
 			table = append(table, symbol{start, start + size, name})
 		}
 	}
+
 	// The shortest alias comes last and wins: malloc, not __libc_malloc.
-	slices.SortFunc(table, func(a, b symbol) int { return cmp.Or(cmp.Compare(a.start, b.start), len(b.name)-len(a.name)) })
+	slices.SortFunc(table, func(a, b symbol) int {
+		return cmp.Or(cmp.Compare(a.start, b.start), len(b.name)-len(a.name))
+	})
 	return table, err
 }
 
@@ -82,11 +89,15 @@ func listDebugFiles(f *elf.File, name, buildID string) (paths []string) {
 	if len(buildID) > 2 {
 		paths = append(paths, "/usr/lib/debug/.build-id/"+buildID[:2]+"/"+buildID[2:]+".debug")
 	}
+
 	if s := f.Section(".gnu_debuglink"); s != nil && s.Size <= maxNameBytes {
 		content, _ := s.Data()
 		link, _, _ := strings.Cut(string(content), "\x00")
 		dir := path.Dir(name)
-		paths = append(paths, path.Join(dir, link), path.Join(dir, ".debug", link), path.Join("/usr/lib/debug", dir, link))
+		paths = append(paths,
+			path.Join(dir, link),
+			path.Join(dir, ".debug", link),
+			path.Join("/usr/lib/debug", dir, link))
 	}
 	return slices.DeleteFunc(paths, func(p string) bool { return p == name })
 }

@@ -33,6 +33,7 @@ func NewTargets(list []labels.Labels, includesAll bool) Targets {
 				b.Del(l.Name)
 			}
 		})
+
 		if pid, err := strconv.ParseUint(target.Get(labelPID), 10, 32); err == nil && pid > 0 {
 			t.byPID[uint32(pid)] = b.Set(labelPID, target.Get(labelPID)).Labels()
 		} else if id := findContainerID(target); id != "" {
@@ -66,10 +67,19 @@ func findContainerID(target labels.Labels) string {
 
 func chooseService(target labels.Labels) string {
 	var ofPod string
-	if namespace, container := target.Get("__meta_kubernetes_namespace"), target.Get("__meta_kubernetes_pod_container_name"); namespace != "" && container != "" {
+	namespace := target.Get("__meta_kubernetes_namespace")
+	container := target.Get("__meta_kubernetes_pod_container_name")
+	if namespace != "" && container != "" {
 		ofPod = "ebpf/" + namespace + "/" + container
 	}
-	return cmp.Or(target.Get(profiles.LabelService), target.Get("__meta_kubernetes_pod_annotation_pyroscope_io_service_name"), ofPod,
-		target.Get("__meta_docker_container_name"), target.Get("__meta_dockerswarm_container_label_service_name"),
-		target.Get("__meta_dockerswarm_service_name"), "unspecified")
+
+	return cmp.Or(
+		target.Get(profiles.LabelService),
+		target.Get("__meta_kubernetes_pod_annotation_pyroscope_io_service_name"),
+		ofPod,
+		target.Get("__meta_docker_container_name"),
+		target.Get("__meta_dockerswarm_container_label_service_name"),
+		target.Get("__meta_dockerswarm_service_name"),
+		"unspecified",
+	)
 }

@@ -46,15 +46,22 @@ func (p *Profiler) runTracer(ctx context.Context, settings TracerSettings) error
 	}
 	log.SetLogger(*p.cfg.Log)
 	disableLibraryMetrics()
+
 	tracing, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	s := &session{profiler: p, period: time.Second / time.Duration(settings.SampleRate), symbols: newSymbolizer(p.cfg)}
+	s := &session{
+		profiler: p,
+		period:   time.Second / time.Duration(settings.SampleRate),
+		symbols:  newSymbolizer(p.cfg),
+	}
 	t, err := s.loadTracer(tracing, settings)
 	if err != nil {
-		return fmt.Errorf("%.500s; the profiler needs Linux 5.10 with BPF, BTF and perf events, and kernel.kptr_restrict below 2", err)
+		return fmt.Errorf("%.500s; the profiler needs Linux 5.10 with BPF, BTF and perf events, "+
+			"and kernel.kptr_restrict below 2", err)
 	}
 	defer t.Close()
 	defer cancel() // the goroutines of the library stop first
+
 	if err := s.attachTracer(tracing, t, settings); err != nil {
 		return err
 	}
@@ -62,6 +69,7 @@ func (p *Profiler) runTracer(ctx context.Context, settings TracerSettings) error
 	if err := t.StartMapMonitors(tracing, traces); err != nil {
 		return fmt.Errorf("read samples: %w", err)
 	}
+
 	p.cfg.Report(nil)
 	for ctx.Err() == nil && err == nil {
 		err = s.sampleInterval(ctx, t, traces)
@@ -75,23 +83,34 @@ func (s *session) loadTracer(ctx context.Context, settings TracerSettings) (*tra
 	if err != nil {
 		return nil, err
 	}
+
 	return tracer.NewTracer(ctx, &tracer.Config{
-		TraceReporter: s, Intervals: times.New(time.Minute, 5*time.Second, time.Minute), IncludeTracers: interpreters,
-		SamplesPerSecond: settings.SampleRate, OffCPUThreshold: uint32(settings.OffCPUShare * math.MaxUint32),
-		ProbeLinks: settings.Probes, LoadProbe: settings.LoadsProbe, KernelVersionCheck: !settings.SkipsKernelCheck,
-		VerboseMode: settings.Verbose, FilterIdleFrames: true,
+		TraceReporter:      s,
+		Intervals:          times.New(time.Minute, 5*time.Second, time.Minute),
+		IncludeTracers:     interpreters,
+		SamplesPerSecond:   settings.SampleRate,
+		OffCPUThreshold:    uint32(settings.OffCPUShare * math.MaxUint32),
+		ProbeLinks:         settings.Probes,
+		LoadProbe:          settings.LoadsProbe,
+		KernelVersionCheck: !settings.SkipsKernelCheck,
+		VerboseMode:        settings.Verbose,
+		FilterIdleFrames:   true,
 	})
 }
 
 func (s *session) attachTracer(ctx context.Context, t *tracer.Tracer, settings TracerSettings) error {
 	t.StartPIDEventProcessor(ctx)
 	if err := t.AttachTracer(); err != nil {
-		return fmt.Errorf("%w; check that perf_event_open is allowed, and sample_rate is below kernel.perf_event_max_sample_rate", err)
+		return fmt.Errorf("%w; check that perf_event_open is allowed, "+
+			"and sample_rate is below kernel.perf_event_max_sample_rate", err)
 	}
+
 	exitErr := t.AttachSchedMonitor()
 	if exitErr != nil {
-		s.profiler.cfg.Log.Warn("the end of a process is noticed only after minutes; mount tracefs at /sys/kernel/tracing", "err", exitErr)
+		s.profiler.cfg.Log.Warn(
+			"the end of a process is noticed only after minutes; mount tracefs at /sys/kernel/tracing", "err", exitErr)
 	}
+
 	if settings.OffCPUShare > 0 {
 		if err := cmp.Or(exitErr, t.StartOffCPUProfiling()); err != nil {
 			return fmt.Errorf("%w; off_cpu_threshold needs kprobes, and tracefs at /sys/kernel/tracing", err)
@@ -102,6 +121,7 @@ func (s *session) attachTracer(ctx context.Context, t *tracer.Tracer, settings T
 			return fmt.Errorf("attach probe_links: %w", err)
 		}
 	}
+
 	return t.EnableProfiling()
 }
 
@@ -109,7 +129,9 @@ func (s *session) attachTracer(ctx context.Context, t *tracer.Tracer, settings T
 func (s *session) sampleInterval(ctx context.Context, t *tracer.Tracer, traces <-chan *libpf.EbpfTrace) error {
 	s.window = newWindow(time.Now(), s.profiler.cfg.Memory)
 	clear(s.symbols.failed)
-	for end := time.After(s.profiler.settings.Load().Interval); ; {
+
+	end := time.After(s.profiler.settings.Load().Interval)
+	for {
 		select {
 		case trace := <-traces:
 			if trace != nil {
@@ -132,15 +154,25 @@ func (s *session) ReportTraceEvent(trace *libpf.Trace, meta *samples.TraceEventM
 	if !ok {
 		return nil
 	}
-	out := sample{target: target, kind: profileType{"process_cpu", "cpu", "nanoseconds", int64(s.period)}, value: int64(s.period)}
+
+	out := sample{
+		target: target,
+		kind:   profileType{"process_cpu", "cpu", "nanoseconds", int64(s.period)},
+		value:  int64(s.period),
+	}
 	switch meta.Origin {
 	case support.TraceOriginOffCPU:
-		out.kind, out.value = profileType{"offcpu", "offcpu", "nanoseconds", 1}, meta.Value
+		out.kind = profileType{"offcpu", "offcpu", "nanoseconds", 1}
+		out.value = meta.Value
 	case support.TraceOriginProbe:
-		out.kind, out.value = profileType{"uprobe", "uprobe", "count", 1}, 1
+		out.kind = profileType{"uprobe", "uprobe", "count", 1}
+		out.value = 1
 	}
+
 	for _, handle := range trace.Frames {
-		if f := handle.Value(); !f.Type.IsError() && (f.Type != libpf.KernelFrame || settings.KernelFrames) {
+		f := handle.Value()
+		isHidden := f.Type == libpf.KernelFrame && !settings.KernelFrames
+		if !f.Type.IsError() && !isHidden {
 			name := demangleName(s.symbols.nameFrame(int(meta.PID), f), settings.Demangle)
 			out.stack = append(out.stack, frame{name, f.SourceFile.String(), int64(f.SourceLine)})
 		}
@@ -148,6 +180,7 @@ func (s *session) ReportTraceEvent(trace *libpf.Trace, meta *samples.TraceEventM
 	if len(out.stack) == 0 { // the time still counts for the target
 		out.stack = []frame{{function: unknownFunction}}
 	}
+
 	if settings.CommFrame {
 		out.stack = append(out.stack, frame{function: meta.Comm.String()})
 	}
@@ -157,6 +190,7 @@ func (s *session) ReportTraceEvent(trace *libpf.Trace, meta *samples.TraceEventM
 	if settings.PIDLabel {
 		out.pid = fmt.Sprint(meta.PID)
 	}
+
 	s.window.addSample(out)
 	return nil
 }

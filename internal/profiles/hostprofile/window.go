@@ -56,7 +56,10 @@ type profileBuilder struct {
 }
 
 // The memory of the parts of a profile.
-const locationBytes, sampleBytes = 400, 300
+const (
+	locationBytes = 400
+	sampleBytes   = 300
+)
 
 func newWindow(start time.Time, account *memory.Account) *window {
 	return &window{start, account, map[seriesKey]*profileBuilder{}}
@@ -77,33 +80,52 @@ func (w *window) addSample(s sample) {
 		}
 		key = binary.AppendUvarint(key, stack[i].ID)
 	}
+
 	if known := b.samples[string(key)]; known != nil {
 		known.Value[0] += s.value
-	} else if w.memory.AdmitSeries(sampleBytes+10*len(stack)) == nil {
-		added := &profile.Sample{Location: stack, Value: []int64{s.value}, Label: map[string][]string{"pid": {s.pid}, "comm": {s.comm}}}
-		maps.DeleteFunc(added.Label, func(_ string, values []string) bool { return values[0] == "" })
-		b.samples[string(key)], b.profile.Sample = added, append(b.profile.Sample, added)
+		return
 	}
+	if w.memory.AdmitSeries(sampleBytes+10*len(stack)) != nil {
+		return
+	}
+
+	added := &profile.Sample{
+		Location: stack,
+		Value:    []int64{s.value},
+		Label:    map[string][]string{"pid": {s.pid}, "comm": {s.comm}},
+	}
+	maps.DeleteFunc(added.Label, func(_ string, values []string) bool { return values[0] == "" })
+	b.samples[string(key)] = added
+	b.profile.Sample = append(b.profile.Sample, added)
 }
 
 func (w *window) getOrCreateBuilder(s sample) *profileBuilder {
 	key := seriesKey{string(s.target.Bytes(nil)), s.kind}
-	if w.builders[key] == nil {
-		name, valueType := cmp.Or(s.target.Get(profiles.LabelName), s.kind.name), &profile.ValueType{Type: s.kind.sampleType, Unit: s.kind.unit}
-		w.builders[key] = &profileBuilder{
-			labels: labels.NewBuilder(s.target).Set(profiles.LabelName, name).Labels(),
-			profile: profile.Profile{
-				SampleType: []*profile.ValueType{valueType}, PeriodType: valueType, Period: s.kind.period,
-				Mapping: []*profile.Mapping{{ID: 1, HasFunctions: true}}, TimeNanos: w.start.UnixNano(),
-			},
-			locations: map[frame]*profile.Location{}, samples: map[string]*profile.Sample{},
-		}
+	if b := w.builders[key]; b != nil {
+		return b
 	}
-	return w.builders[key]
+
+	name := cmp.Or(s.target.Get(profiles.LabelName), s.kind.name)
+	valueType := &profile.ValueType{Type: s.kind.sampleType, Unit: s.kind.unit}
+	b := &profileBuilder{
+		labels: labels.NewBuilder(s.target).Set(profiles.LabelName, name).Labels(),
+		profile: profile.Profile{
+			SampleType: []*profile.ValueType{valueType},
+			PeriodType: valueType,
+			Period:     s.kind.period,
+			Mapping:    []*profile.Mapping{{ID: 1, HasFunctions: true}},
+			TimeNanos:  w.start.UnixNano(),
+		},
+		locations: map[frame]*profile.Location{},
+		samples:   map[string]*profile.Sample{},
+	}
+	w.builders[key] = b
+	return b
 }
 
 func (b *profileBuilder) addLocation(f frame) *profile.Location {
-	p, id := &b.profile, uint64(len(b.locations)+1)
+	p := &b.profile
+	id := uint64(len(b.locations) + 1)
 	function := &profile.Function{ID: id, Name: telemetry.Text(f.function), Filename: telemetry.Text(f.file)}
 	location := &profile.Location{ID: id, Mapping: p.Mapping[0], Line: []profile.Line{{Function: function, Line: f.line}}}
 

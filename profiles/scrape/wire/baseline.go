@@ -25,7 +25,9 @@ func ParseBaseline(b []byte) (Baseline, error) {
 	if len(b) == 0 {
 		return nil, nil
 	}
-	if len(b) < baselineHeaderSize || b[0] != baselineVersion || b[1] == 0 || b[1] > maxTypes {
+
+	hasHeader := len(b) >= baselineHeaderSize && b[0] == baselineVersion
+	if !hasHeader || b[1] == 0 || b[1] > maxTypes {
 		return nil, errors.New("baseline has an unknown version")
 	}
 	if err := Baseline(b).forEachStack(func(uint64, []int64) {}); err != nil {
@@ -73,18 +75,21 @@ func (b Baseline) forEachStack(visit func(hash uint64, counters []int64)) error 
 	if n == 0 || n > maxTypes {
 		return nil
 	}
+
 	for rest := b[baselineHeaderSize:]; len(rest) > 0; {
 		if len(rest) < 8 {
 			return errors.New("it ends in the middle of a stack")
 		}
 		hash := binary.LittleEndian.Uint64(rest)
 		rest = rest[8:]
+
 		for i := range n {
 			v, size := binary.Uvarint(rest)
 			if size <= 0 {
 				return errors.New("it ends in the middle of a counter")
 			}
-			counters[i], rest = int64(v), rest[size:]
+			counters[i] = int64(v)
+			rest = rest[size:]
 		}
 		visit(hash, counters[:n])
 	}

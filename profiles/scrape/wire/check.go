@@ -24,6 +24,7 @@ func Check(r *bufio.Reader) (samples, bytes int, err error) {
 	if err := rejectText(head); err != nil {
 		return 0, 0, err
 	}
+
 	c := checker{r: r}
 	for {
 		switch err := c.readField(); {
@@ -46,10 +47,12 @@ func rejectText(head []byte) error {
 	if len(head) == 0 {
 		return errors.New("profile is empty")
 	}
+
 	for rest := head; len(rest) > 0; {
 		c, n := utf8.DecodeRune(rest)
 		cut := c == utf8.RuneError && len(rest) < utf8.UTFMax && len(head) == headBytes
-		isText := c != utf8.RuneError && (unicode.IsPrint(c) || unicode.IsSpace(c))
+		isPrintable := unicode.IsPrint(c) || unicode.IsSpace(c)
+		isText := c != utf8.RuneError && isPrintable
 		if !cut && !isText {
 			return nil
 		}
@@ -75,6 +78,7 @@ func (c *checker) readField() error {
 	if number < 1 {
 		return errNotProfile
 	}
+
 	skip := uint64(0)
 	switch typ {
 	case protowire.VarintType:
@@ -92,6 +96,7 @@ func (c *checker) readField() error {
 	if err == nil {
 		err = c.skipBytes(skip)
 	}
+
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}

@@ -67,16 +67,19 @@ func (d *Differ) Diff(profile []byte, base Baseline, counters []string, comment 
 	if err := rejectText(profile[:min(len(profile), headBytes)]); err != nil {
 		return Delta{}, err
 	}
+
 	d.reset(profile)
 	defer d.trimBuffers()
 	if err := d.indexProfile(counters); err != nil {
 		return Delta{}, err
 	}
+
 	out := Delta{Samples: len(d.samples), Counts: len(d.counters) > 0}
 	if !out.Counts {
 		out.Kept = out.Samples
 		return out, nil
 	}
+
 	if err := d.sumCounters(); err != nil {
 		return Delta{}, err
 	}
@@ -84,9 +87,11 @@ func (d *Differ) Diff(profile []byte, base Baseline, counters []string, comment 
 	for i, hash := range d.order {
 		out.Baseline = out.Baseline.appendStack(hash, d.sums[i*len(d.counters):][:len(d.counters)])
 	}
+
 	if base.numCounters() != len(d.counters) {
 		return out, nil
 	}
+
 	var err error
 	if out.Restart, err = d.subtractBaseline(base); err != nil {
 		return Delta{}, err
@@ -100,17 +105,23 @@ func (d *Differ) Diff(profile []byte, base Baseline, counters []string, comment 
 
 // reset prepares d for a new profile.
 func (d *Differ) reset(profile []byte) {
-	d.body, d.time = profile, 0
-	d.types, d.counters = d.types[:0], d.counters[:0]
-	d.strings, d.functions = d.strings[:0], d.functions[:0]
-	d.locations, d.samples = d.locations[:0], d.samples[:0]
+	d.body = profile
+	d.time = 0
+	d.types = d.types[:0]
+	d.counters = d.counters[:0]
+	d.strings = d.strings[:0]
+	d.functions = d.functions[:0]
+	d.locations = d.locations[:0]
+	d.samples = d.samples[:0]
 	d.functionIDs.reset()
 	d.locationIDs.reset()
+
 	if d.stacks == nil {
 		d.stacks = map[uint64]int{}
 	}
 	clear(d.stacks)
-	d.order, d.sums = d.order[:0], d.sums[:0]
+	d.order = d.order[:0]
+	d.sums = d.sums[:0]
 	d.out = d.out[:0]
 }
 
@@ -125,6 +136,7 @@ func (d *Differ) trimBuffers() {
 		*d = Differ{out: d.out}
 		return
 	}
+
 	clear(d.strings)
 	clear(d.functions)
 	clear(d.locations)
@@ -139,6 +151,7 @@ func (d *Differ) indexProfile(counters []string) error {
 	if len(d.types) == 0 || len(d.strings) == 0 {
 		return errNotProfile
 	}
+
 	for i, t := range d.types {
 		if i == maxTypes {
 			return fmt.Errorf("profile has more than %d values per sample", maxTypes)
@@ -155,6 +168,7 @@ func (d *Differ) indexField(f field) error {
 	if max(len(d.strings), len(d.samples), len(d.locations), len(d.functions)) >= maxItems {
 		return errTooManyItems
 	}
+
 	switch f.number {
 	case fieldSampleType:
 		t, err := readPair(f.bytes)
@@ -254,12 +268,14 @@ func (d *Differ) sumCounters() error {
 			return err
 		}
 	}
+
 	for i := range d.samples {
 		s := &d.samples[i]
 		hash, err := d.readSample(s)
 		if err != nil {
 			return err
 		}
+
 		at, known := d.stacks[hash]
 		if !known {
 			at = len(d.order)
@@ -269,6 +285,7 @@ func (d *Differ) sumCounters() error {
 				d.sums = append(d.sums, 0)
 			}
 		}
+
 		s.stack = at
 		for j, value := range d.counters {
 			d.sums[at*len(d.counters)+j] += s.values[value]
@@ -284,8 +301,8 @@ func (d *Differ) readSample(s *sample) (hash uint64, err error) {
 		switch f.number {
 		case 1:
 			return forEachVarint(f, func(v uint64) {
-				at, h := d.locationIDs.find(v), v
-				if at >= 0 {
+				h := v
+				if at := d.locationIDs.find(v); at >= 0 {
 					h = d.locations[at].hash
 				}
 				hash = mixHash(hash, h)
@@ -304,6 +321,7 @@ func (d *Differ) readSample(s *sample) (hash uint64, err error) {
 		}
 		return nil
 	})
+
 	if err == nil && n != len(d.types) {
 		err = fmt.Errorf("profile has a sample with %d values instead of %d", n, len(d.types))
 	}
@@ -328,6 +346,7 @@ func (d *Differ) subtractBaseline(base Baseline) (restart bool, err error) {
 	if err != nil || restart {
 		return restart, err
 	}
+
 	for i, v := range d.previous {
 		d.sums[i] -= v
 	}

@@ -68,6 +68,7 @@ func consumeField(b []byte) (f field, rest []byte, err error) {
 	if n < 0 {
 		return f, nil, errTruncated
 	}
+
 	m := 0
 	f.number = number
 	switch typ {
@@ -83,6 +84,7 @@ func consumeField(b []byte) (f field, rest []byte, err error) {
 	if m < 0 {
 		return f, nil, errTruncated
 	}
+
 	f.raw = b[:n+m]
 	return f, b[n+m:], nil
 }
@@ -108,6 +110,7 @@ func forEachVarint(f field, visit func(v uint64)) error {
 		visit(f.value)
 		return nil
 	}
+
 	for b := f.bytes; len(b) > 0; {
 		v, n := protowire.ConsumeVarint(b)
 		if n < 0 {

@@ -10,6 +10,7 @@ func (d *Differ) emitDelta(base Baseline, comment string) (kept int, err error) 
 	if err := d.markUsed(); err != nil {
 		return 0, err
 	}
+
 	at := struct{ sample, location, function, text int }{}
 	err = forEachField(d.body, func(f field) error {
 		keep := true
@@ -31,17 +32,20 @@ func (d *Differ) emitDelta(base Baseline, comment string) (kept int, err error) 
 		case fieldString:
 			if !d.usedString[at.text] {
 				d.out = protowire.AppendTag(d.out, fieldString, protowire.BytesType)
-				d.out, keep = append(d.out, 0), false // an empty string preserves the indexes of the others
+				d.out = append(d.out, 0) // an empty string preserves the indexes of the others
+				keep = false
 			}
 			at.text++
 		case fieldDuration:
 			keep = false
 		}
+
 		if keep {
 			d.out = append(d.out, f.raw...)
 		}
 		return nil
 	})
+
 	d.emitTrailer(base, comment)
 	return kept, err
 }
@@ -52,6 +56,7 @@ func (d *Differ) emitTrailer(base Baseline, comment string) {
 		d.out = protowire.AppendTag(d.out, fieldDuration, protowire.VarintType)
 		d.out = protowire.AppendVarint(d.out, uint64(took))
 	}
+
 	if comment != "" {
 		d.out = protowire.AppendTag(d.out, fieldString, protowire.BytesType)
 		d.out = protowire.AppendString(d.out, comment)
@@ -67,6 +72,7 @@ func (d *Differ) markUsed() error {
 	d.usedLocation = resetFlags(d.usedLocation, len(d.locations))
 	d.usedFunction = resetFlags(d.usedFunction, len(d.functions))
 	d.usedString = resetFlags(d.usedString, len(d.strings))
+
 	for i := range d.samples {
 		d.applyDelta(&d.samples[i])
 		if !d.isKept(&d.samples[i]) {
@@ -76,6 +82,7 @@ func (d *Differ) markUsed() error {
 			return err
 		}
 	}
+
 	for i, used := range d.usedLocation {
 		if !used {
 			continue
@@ -84,6 +91,7 @@ func (d *Differ) markUsed() error {
 			return err
 		}
 	}
+
 	for i, used := range d.usedFunction {
 		if !used {
 			continue
@@ -92,6 +100,7 @@ func (d *Differ) markUsed() error {
 			return err
 		}
 	}
+
 	return forEachField(d.body, d.markTopLevel)
 }
 
@@ -198,6 +207,7 @@ func (d *Differ) emitSample(s *sample) error {
 	for _, v := range s.values[:len(d.types)] {
 		d.packed = protowire.AppendVarint(d.packed, uint64(v))
 	}
+
 	d.scratch = d.scratch[:0]
 	err := forEachField(s.bytes, func(f field) error {
 		if f.number != 2 {
@@ -207,6 +217,7 @@ func (d *Differ) emitSample(s *sample) error {
 	})
 	d.scratch = protowire.AppendTag(d.scratch, 2, protowire.BytesType)
 	d.scratch = protowire.AppendBytes(d.scratch, d.packed)
+
 	d.out = protowire.AppendTag(d.out, fieldSample, protowire.BytesType)
 	d.out = protowire.AppendBytes(d.out, d.scratch)
 	return err

@@ -24,6 +24,7 @@ func (i *idIndex) set(id uint64, index int) {
 		i.sparse[id] = uint32(index) + 1
 		return
 	}
+
 	for uint64(len(i.dense)) <= id {
 		i.dense = append(i.dense, 0)
 	}
