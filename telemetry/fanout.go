@@ -61,9 +61,11 @@ func (f *fanout) Resolve(lset Labels, md *Metadata) Handle {
 	if !accepted {
 		return Dropped
 	}
+
 	drop := f.joinDrops(lset, list)
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	key := keyOf(list)
 	i, known := f.byKey[key]
 	if !known {
@@ -94,16 +96,21 @@ func (f *fanout) joinDrops(lset Labels, handles []Handle) (drop accounting.Drop)
 func (f *fanout) tallyDrops(b *Batch) (tally accounting.DropTally) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	last, run := accounting.Drop(nil), 0 // adjacent samples usually have the same Drop
+
+	// Adjacent samples usually have the same Drop.
+	var last accounting.Drop
+	run := 0
 	add := func(h Handle) {
 		if i, ours := f.id.Index(h); ours && i < len(f.drops) && f.drops[i] != nil {
 			if f.drops[i] != last {
 				tally.Add(last, run)
-				last, run = f.drops[i], 0
+				last = f.drops[i]
+				run = 0
 			}
 			run++
 		}
 	}
+
 	for _, s := range b.Samples {
 		add(s.Handle)
 	}
@@ -122,8 +129,10 @@ func (f *fanout) addLocked(list []Handle) int {
 		f.series[i] = list
 		return i
 	}
+
 	f.series = append(f.series, list)
-	f.holds, f.drops = append(f.holds, 0), append(f.drops, nil)
+	f.holds = append(f.holds, 0)
+	f.drops = append(f.drops, nil)
 	return len(f.series) - 1
 }
 
@@ -142,17 +151,20 @@ func (f *fanout) Release(handles []Handle) {
 		if !ours || i >= len(f.series) || f.holds[i] == 0 {
 			continue
 		}
+
 		for k, next := range f.series[i] {
 			perSink[k] = append(perSink[k], next)
 		}
 		f.holds[i]--
 		if f.holds[i] == 0 {
 			delete(f.byKey, keyOf(f.series[i]))
-			f.series[i], f.drops[i] = nil, nil
+			f.series[i] = nil
+			f.drops[i] = nil
 			f.free = append(f.free, i)
 		}
 	}
 	f.mu.Unlock()
+
 	for k, s := range f.sinks {
 		s.Release(perSink[k])
 	}
@@ -172,11 +184,13 @@ func (f *fanout) Append(b *Batch) error {
 	if b.Epoch != newest {
 		return ErrEpoch
 	}
+
 	var errs []error
 	hasDrops := false
 	for k, s := range f.sinks {
 		part := f.translateBatch(b, k)
 		hasDrops = hasDrops || len(part.Samples)+len(part.Histograms) < len(b.Samples)+len(b.Histograms)
+
 		part.Epoch = epochs[k]
 		err := s.Append(part)
 		for errors.Is(err, ErrEpoch) {
@@ -187,6 +201,7 @@ func (f *fanout) Append(b *Batch) error {
 			errs = append(errs, err)
 		}
 	}
+
 	if hasDrops {
 		f.tallyDrops(b).Commit()
 	}
@@ -198,6 +213,7 @@ func (f *fanout) Append(b *Batch) error {
 func (f *fanout) translateBatch(b *Batch, k int) *Batch {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
+
 	next := func(h Handle) Handle {
 		i, ours := f.id.Index(h)
 		if !ours || i >= len(f.series) || f.series[i] == nil {
@@ -205,13 +221,16 @@ func (f *fanout) translateBatch(b *Batch, k int) *Batch {
 		}
 		return f.series[i][k]
 	}
+
 	out := &Batch{Key: b.Key, Scope: b.Scope, Discovery: b.Discovery, Samples: make([]Sample, 0, len(b.Samples))}
 	starts := b.Starts
 	for i, s := range b.Samples {
 		var start int64
 		if len(starts) > 0 && starts[0].Index == i {
-			start, starts = starts[0].T, starts[1:]
+			start = starts[0].T
+			starts = starts[1:]
 		}
+
 		s.Handle = next(s.Handle)
 		if s.Handle == Dropped {
 			continue
@@ -221,12 +240,14 @@ func (f *fanout) translateBatch(b *Batch, k int) *Batch {
 		}
 		out.Samples = append(out.Samples, s)
 	}
+
 	for _, h := range b.Histograms {
 		h.Handle = next(h.Handle)
 		if h.Handle != Dropped {
 			out.Histograms = append(out.Histograms, h)
 		}
 	}
+
 	for _, e := range b.Exemplars {
 		e.Handle = next(e.Handle)
 		if e.Handle != Dropped {

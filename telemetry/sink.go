@@ -133,7 +133,11 @@ func ZeroHistogram(h *histogram.Histogram, fh *histogram.FloatHistogram) (*histo
 	case h != nil:
 		return &histogram.Histogram{Schema: h.Schema, ZeroThreshold: h.ZeroThreshold, CustomValues: h.CustomValues}, nil
 	case fh != nil:
-		return nil, &histogram.FloatHistogram{Schema: fh.Schema, ZeroThreshold: fh.ZeroThreshold, CustomValues: fh.CustomValues}
+		return nil, &histogram.FloatHistogram{
+			Schema:        fh.Schema,
+			ZeroThreshold: fh.ZeroThreshold,
+			CustomValues:  fh.CustomValues,
+		}
 	}
 	return nil, nil
 }

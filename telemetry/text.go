@@ -10,7 +10,8 @@ const MaxLabelBytes = 8 << 20
 // receivers reject the series and the metrics library panic. So all external text must pass through
 // Text before it becomes a label of a target or a metric.
 func Text(s string) string {
-	if s = strings.ToValidUTF8(s, "\uFFFD"); len(s) > MaxLabelBytes {
+	s = strings.ToValidUTF8(s, "\uFFFD")
+	if len(s) > MaxLabelBytes {
 		return strings.ToValidUTF8(s[:MaxLabelBytes], "")
 	}
 	return s

@@ -35,11 +35,17 @@ type Index struct {
 
 // New returns the index for cfg. If several targets have equal values, the last one wins.
 func New(cfg Config) *Index {
-	x := &Index{copyNames: cfg.Copy, publicOnly: cfg.Visible, byKeys: make(map[string]telemetry.Target, len(cfg.Targets))}
+	x := &Index{
+		copyNames:  cfg.Copy,
+		publicOnly: cfg.Visible,
+		byKeys:     make(map[string]telemetry.Target, len(cfg.Targets)),
+	}
+
 	names := slices.Sorted(maps.Keys(cfg.Match))
 	for _, name := range names {
 		x.match = append(x.match, cfg.Match[name])
 	}
+
 	for _, t := range cfg.Targets {
 		if k, ok := buildKey(t, names); ok {
 			x.byKeys[k] = t
@@ -72,9 +78,11 @@ func (i *Index) Labels(lset telemetry.Labels) (telemetry.Labels, bool) {
 	if !found {
 		return lset, true
 	}
+
 	b := labels.NewBuilder(lset)
 	target.Range(func(l labels.Label) {
-		isCopiedByDefault := len(i.copyNames) == 0 && !(i.publicOnly && strings.HasPrefix(l.Name, "__"))
+		isHidden := i.publicOnly && strings.HasPrefix(l.Name, "__")
+		isCopiedByDefault := len(i.copyNames) == 0 && !isHidden
 		if isCopiedByDefault || slices.Contains(i.copyNames, l.Name) {
 			b.Set(l.Name, l.Value)
 		}

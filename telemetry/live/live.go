@@ -111,6 +111,7 @@ func (f *Feed) SelectAudience() (to Audience) {
 	if list == nil {
 		return nil
 	}
+
 	for _, w := range *list {
 		if w.shouldSample() && w.hasRoom() {
 			to = append(to, w)
@@ -143,6 +144,7 @@ func (f *Feed) Watch(probability float64) *Watcher { return f.WatchSelected(prob
 // keeps all lines.
 func (f *Feed) WatchSelected(probability float64, selects func(line string) bool) *Watcher {
 	w := &Watcher{feed: f, probability: probability, selects: selects}
+
 	f.mu.Lock()
 	list := []*Watcher{w}
 	if old := f.watchers.Load(); old != nil {
@@ -150,6 +152,7 @@ func (f *Feed) WatchSelected(probability float64, selects func(line string) bool
 	}
 	f.watchers.Store(&list)
 	f.mu.Unlock()
+
 	if initialState := f.initialState.Load(); initialState != nil {
 		(*initialState)(func(line string) {
 			if w.shouldSample() {
@@ -163,10 +166,12 @@ func (f *Feed) WatchSelected(probability float64, selects func(line string) bool
 func (f *Feed) removeWatcher(w *Watcher) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	old := f.watchers.Load()
 	if old == nil {
 		return
 	}
+
 	list := slices.DeleteFunc(slices.Clone(*old), func(other *Watcher) bool { return other == w })
 	if len(list) == 0 {
 		f.watchers.Store(nil)
@@ -199,7 +204,9 @@ type Watcher struct {
 func (w *Watcher) Take() (lines []string, lost int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	lines, lost = w.lines, w.lost
+
+	lines = w.lines
+	lost = w.lost
 	w.lines = nil
 	w.bytes = 0
 	w.lost = 0
@@ -228,6 +235,7 @@ func (w *Watcher) addLine(line string) {
 	if w.selects != nil && !w.selects(line) {
 		return
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.lines) == maxLines || w.bytes+len(line) > maxBytes {
@@ -243,6 +251,7 @@ func joinRows(rows []string) string {
 	if len(rows) == 1 {
 		return sanitiseLine(rows[0])
 	}
+
 	var b strings.Builder
 	for i, row := range rows {
 		if i > 0 {
@@ -260,7 +269,8 @@ func joinRows(rows []string) string {
 // sanitiseLine truncates text and escapes its line breaks and control characters.
 func sanitiseLine(text string) string {
 	if len(text) > maxLineBytes {
-		text = fmt.Sprintf("%s … and %d more bytes", strings.ToValidUTF8(text[:maxLineBytes], ""), len(text)-maxLineBytes)
+		head := strings.ToValidUTF8(text[:maxLineBytes], "")
+		text = fmt.Sprintf("%s … and %d more bytes", head, len(text)-maxLineBytes)
 	}
 	return Visible(lineBreaks.Replace(text))
 }

@@ -76,6 +76,7 @@ func (r *Recorder) Points() []Point {
 func (r *Recorder) Held() map[string]int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	held := map[string]int{}
 	for _, s := range r.series {
 		if s.holds > 0 {
@@ -97,8 +98,10 @@ func (r *Recorder) Resolve(lset telemetry.Labels, md *telemetry.Metadata) teleme
 	if lset.IsEmpty() {
 		return telemetry.Dropped
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	text := lset.String()
 	i, known := r.byText[text]
 	if !known {
@@ -106,6 +109,7 @@ func (r *Recorder) Resolve(lset telemetry.Labels, md *telemetry.Metadata) teleme
 		r.series = append(r.series, recordedSeries{lset: lset.Copy()})
 		r.byText[text] = i
 	}
+
 	r.series[i].holds++
 	if md != nil {
 		r.series[i].md = *md
@@ -124,12 +128,14 @@ func (r *Recorder) Epoch() telemetry.Epoch {
 func (r *Recorder) Append(b *telemetry.Batch) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.fail != nil {
 		return r.fail
 	}
 	if b.Epoch != r.epoch {
 		return telemetry.ErrEpoch
 	}
+
 	starts := map[int]int64{}
 	for _, s := range b.Starts {
 		starts[s.Index] = s.T
@@ -137,6 +143,7 @@ func (r *Recorder) Append(b *telemetry.Batch) error {
 	for i, s := range b.Samples {
 		r.addLocked(s.Handle, Point{Key: b.Key, T: s.T, V: s.V, ST: starts[i]})
 	}
+
 	for _, s := range b.Histograms {
 		p := Point{Key: b.Key, T: s.T, ST: s.ST}
 		if s.H != nil {
@@ -146,8 +153,10 @@ func (r *Recorder) Append(b *telemetry.Batch) error {
 		}
 		r.addLocked(s.Handle, p)
 	}
+
 	for _, s := range b.Exemplars {
-		r.addLocked(s.Handle, Point{Key: b.Key, T: s.Exemplar.Ts, V: s.Exemplar.Value, Exemplar: s.Exemplar.Labels.String()})
+		e := s.Exemplar
+		r.addLocked(s.Handle, Point{Key: b.Key, T: e.Ts, V: e.Value, Exemplar: e.Labels.String()})
 	}
 	return nil
 }
@@ -173,11 +182,13 @@ func (r *Recorder) Flush(context.Context) error {
 func (r *Recorder) Release(handles []telemetry.Handle) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, h := range handles {
 		i, ours := r.id.Index(h)
 		if !ours || i >= len(r.series) || r.series[i].holds == 0 {
 			continue
 		}
+
 		s := &r.series[i]
 		s.holds--
 		if s.holds == 0 && r.byText[s.lset.String()] == i {

@@ -14,12 +14,14 @@ func Decode1(raw []byte) (points []Point, md []prompb.MetricMetadata, err error)
 	if err := req.Unmarshal(raw); err != nil {
 		return nil, nil, fmt.Errorf("decode 1.0: %w", err)
 	}
+
 	b := labels.NewScratchBuilder(0)
 	for _, ts := range req.Timeseries {
 		name := ts.ToLabels(&b, nil).String()
 		for _, s := range ts.Samples {
 			points = append(points, Point{Series: name, T: s.Timestamp, V: s.Value})
 		}
+
 		for _, h := range ts.Histograms {
 			p := Point{Series: name, T: h.Timestamp}
 			if h.IsFloatHistogram() {
@@ -29,8 +31,10 @@ func Decode1(raw []byte) (points []Point, md []prompb.MetricMetadata, err error)
 			}
 			points = append(points, p)
 		}
+
 		for _, e := range ts.Exemplars {
-			points = append(points, Point{Series: name, T: e.Timestamp, V: e.Value, Exemplar: e.ToExemplar(&b, nil).Labels.String()})
+			text := e.ToExemplar(&b, nil).Labels.String()
+			points = append(points, Point{Series: name, T: e.Timestamp, V: e.Value, Exemplar: text})
 		}
 	}
 	return points, req.Metadata, nil
@@ -42,6 +46,7 @@ func Decode2(raw []byte) (points []Point, err error) {
 	if err := req.Unmarshal(raw); err != nil {
 		return nil, fmt.Errorf("decode 2.0: %w", err)
 	}
+
 	b := labels.NewScratchBuilder(0)
 	for _, ts := range req.Timeseries {
 		lset, err := ts.ToLabels(&b, req.Symbols)
@@ -52,9 +57,11 @@ func Decode2(raw []byte) (points []Point, err error) {
 		if len(ts.Samples)+len(ts.Histograms) == 0 {
 			return nil, fmt.Errorf("decode 2.0: %s has neither a sample nor a histogram, but the specification requires one", name)
 		}
+
 		for _, s := range ts.Samples {
 			points = append(points, Point{Series: name, T: s.Timestamp, V: s.Value, ST: s.StartTimestamp})
 		}
+
 		for _, h := range ts.Histograms {
 			p := Point{Series: name, T: h.Timestamp, ST: h.StartTimestamp}
 			if h.IsFloatHistogram() {
@@ -64,6 +71,7 @@ func Decode2(raw []byte) (points []Point, err error) {
 			}
 			points = append(points, p)
 		}
+
 		for _, e := range ts.Exemplars {
 			ex, err := e.ToExemplar(&b, req.Symbols)
 			if err != nil {

@@ -21,11 +21,15 @@ func AddBacklog(list []Backlog, b Backlog) []Backlog {
 	if b.Items == 0 {
 		return list
 	}
-	i, found := slices.BinarySearchFunc(list, b.Node, func(x Backlog, node string) int { return cmp.Compare(x.Node, node) })
+
+	i, found := slices.BinarySearchFunc(list, b.Node, func(x Backlog, node string) int {
+		return cmp.Compare(x.Node, node)
+	})
 	list = slices.Clone(list)
 	if !found {
 		return slices.Insert(list, i, b)
 	}
+
 	x := &list[i]
 	x.Items += b.Items
 	x.Bytes += b.Bytes

@@ -8,7 +8,8 @@ import (
 )
 
 // secretName matches names whose values are secret regardless of their type.
-var secretName = regexp.MustCompile(`(?i)passw|secret|assertion$|token|credential|bearer|authorization|cookie|key_pem|api[-_]?key|access[-_]?key|private[-_]?key|account[-_]?key|[-_]key$|connection_string|dsn|^body$`)
+var secretName = regexp.MustCompile(`(?i)passw|secret|assertion$|token|credential|bearer|authorization|cookie|` +
+	`key_pem|api[-_]?key|access[-_]?key|private[-_]?key|account[-_]?key|[-_]key$|connection_string|dsn|^body$`)
 
 // SecretName reports whether the name of an argument, a header or the like indicates a secret
 // value.
@@ -35,12 +36,14 @@ func hideInBody(text []byte, h hideOptions) ([]byte, error) {
 	if len(text) == 0 {
 		return text, nil
 	}
+
 	in := json.NewDecoder(bytes.NewReader(text))
 	in.UseNumber()
 	var body any
 	if err := in.Decode(&body); err != nil {
 		return nil, err
 	}
+
 	if !hideFields(body, h) {
 		return text, nil
 	}
@@ -57,12 +60,20 @@ func hideFields(v any, h hideOptions) (found bool) {
 	case map[string]any:
 		key, _ := v["key"].(string)
 		h.all = h.all || SecretName(key)
-		switch text, isText := v["value"].(string); {
+
+		text, isText := v["value"].(string)
+		// An OptionalSecret prints its string.
+		isOptionalSecret := v["type"] == "capsule" && strings.HasPrefix(text, `"`)
+		hidesOptional := h.all || h.optional
+		switch {
 		case isText && h.all && v["type"] == "string":
-			v["value"], found = hidden, true
-		case (h.all || h.optional) && v["type"] == "capsule" && strings.HasPrefix(text, `"`): // an OptionalSecret prints its string
-			v["value"], found = "(secret)", true
+			v["value"] = hidden
+			found = true
+		case hidesOptional && isOptionalSecret:
+			v["value"] = "(secret)"
+			found = true
 		}
+
 		found = hideFields(v["value"], h) || found
 		found = hideFields(v["body"], h) || found
 	}

@@ -64,7 +64,9 @@ func (p packedScrape) toScrape(err string) Scrape {
 		Slot:     slot,
 		At:       slot.Add(time.Duration(p.when&maxLate) * time.Millisecond),
 		Duration: time.Duration(p.took&maxDuration) * time.Microsecond,
-		Bytes:    int(p.bytes), Samples: int(p.samples), Kept: int(p.kept),
+		Bytes:    int(p.bytes),
+		Samples:  int(p.samples),
+		Kept:     int(p.kept),
 	}
 	if p.took&failedBit != 0 {
 		s.Err = err
@@ -75,8 +77,10 @@ func (p packedScrape) toScrape(err string) Scrape {
 // Add records s as the latest scrape.
 func (p *Past) Add(s Scrape) {
 	if s.Err != "" && s.Err != p.err {
-		p.err, p.errFrom = s.Err, p.count
+		p.err = s.Err
+		p.errFrom = p.count
 	}
+
 	if o := packScrape(s); len(p.ring) < maxScrapes {
 		p.ring = append(p.ring, o)
 	} else {

@@ -21,12 +21,14 @@ type Hour struct {
 func (h *Hour) Add(p Point) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	before := h.totals
 	h.totals = p
 	p.Sent -= before.Sent
 	p.SentBytes -= before.SentBytes
 	p.Failed -= before.Failed
 	p.Dropped -= before.Dropped
+
 	if len(h.points) == maxPoints {
 		h.points = slices.Delete(h.points, 0, 1)
 	}

@@ -7,6 +7,7 @@ func (e Endpoint) DropReason(reason string) string {
 	if code, isHTTP := strings.CutPrefix(reason, "http_"); isHTTP {
 		return "the receiver answered HTTP " + code
 	}
+
 	descriptions := dropDescriptions
 	if e.Unit == Lines {
 		descriptions = lineDropDescriptions

@@ -50,6 +50,7 @@ func HidePasswords(text string) string {
 		text = password.ReplaceAllString(text, "${1}:"+hidden+"@")
 		text = token.ReplaceAllString(text, "${1}"+hidden+"@")
 	}
+
 	if strings.Contains(text, "%3D") {
 		text = encodedParameter.ReplaceAllString(text, "${1}"+hidden)
 	}
@@ -65,6 +66,7 @@ func HideURL(text string) string {
 	if _, err := netip.ParseAddrPort(text); err == nil {
 		return text
 	}
+
 	u, err := url.Parse(text)
 	if err != nil {
 		return "(not a URL)"
@@ -72,6 +74,7 @@ func HideURL(text string) string {
 	if u.Host == "" && u.User == nil { // a placeholder, shown as it was typed
 		return HidePasswords(text)
 	}
+
 	u.RawQuery = strings.TrimPrefix(HidePasswords("?"+u.RawQuery), "?")
 	return token.ReplaceAllString(u.Redacted(), "${1}"+hidden+"@")
 }
@@ -100,6 +103,7 @@ func HideLabels(lset telemetry.Labels) telemetry.Labels {
 		}
 		b.Set(l.Name, v)
 	})
+
 	if b == nil {
 		return lset
 	}
@@ -108,8 +112,9 @@ func HideLabels(lset telemetry.Labels) telemetry.Labels {
 
 // hideValue returns the value of l with secrets redacted.
 func hideValue(l labels.Label) string {
+	isAddress := l.Name == model.AddressLabel || l.Name == model.InstanceLabel
 	switch {
-	case (l.Name == model.AddressLabel || l.Name == model.InstanceLabel) && strings.IndexByte(l.Value, '@') >= 0:
+	case isAddress && strings.IndexByte(l.Value, '@') >= 0:
 		return addressPassword.ReplaceAllString(HidePasswords(l.Value), "${1}:"+hidden+"@")
 	case strings.HasPrefix(l.Name, model.ParamLabelPrefix) && secretParameter.MatchString(l.Name):
 		return fmt.Sprintf("(redacted %04x)", xxhash.Sum64String(l.Value)&0xffff)

@@ -60,8 +60,11 @@ type schema map[string]schema
 var (
 	pointFields  = schema{"datapoints": nil}
 	metricFields = schema{
-		"gauge": pointFields, "sum": pointFields, "summary": pointFields,
-		"histogram": pointFields, "exponentialhistogram": pointFields,
+		"gauge":                pointFields,
+		"sum":                  pointFields,
+		"summary":              pointFields,
+		"histogram":            pointFields,
+		"exponentialhistogram": pointFields,
 	}
 	requestFields = schema{
 		"resourcespans":   {"scopespans": {"spans": nil}},

@@ -24,14 +24,16 @@ var (
 	nonLetter = regexp.MustCompile(`[^a-z]+`)
 
 	// harmlessHeader matches the names of headers that are known to carry no credentials.
-	harmlessHeader = regexp.MustCompile(`(?i)^(accept.*|content-.*|cache-control|connection|host|origin|referer|user-agent|x-forwarded-.*|` +
+	harmlessHeader = regexp.MustCompile(`(?i)^(accept.*|content-.*|cache-control|connection|host|origin|` +
+		`referer|user-agent|x-forwarded-.*|` +
 		`.*(orgid|org-id|tenant|tenant-id|accountid|projectid|dataset|cluster|version))$`)
 
 	// credentialPath matches the names of arguments that hold the path of a credential.
 	credentialPath = regexp.MustCompile(`(?:password|password_map|credentials|token|secret|secret_key)_file(?:_path)?$`)
 
 	// assignment matches a credential in a connection string, in YAML or in JSON.
-	assignment = regexp.MustCompile(`(?i)(?:passw\w*|pwd|secret|token|credentials|community|authorization|[-_]key|apikey)["']?[ \t]*[=:][ \t]*` +
+	assignment = regexp.MustCompile(`(?i)(?:passw\w*|pwd|secret|token|credentials|community|authorization|` +
+		`[-_]key|apikey)["']?[ \t]*[=:][ \t]*` +
 		`(?:"((?:[^"\\]|\\.)*)"|'([^']*)'|((?:(?:bearer|basic) )?[^\s;,&}]+))`)
 
 	// keywordPassword matches a password of PostgreSQL's keyword form, which only a space ends.
@@ -58,6 +60,7 @@ func HasCredentials(headers map[string]string) bool {
 func collectFindings(id string, arguments any) (f findings) {
 	f.addWords(id)
 	f.visitValue(reflect.ValueOf(arguments), "")
+
 	slices.Sort(f.secrets)
 	slices.Sort(f.words)
 	return findings{secrets: slices.Compact(f.secrets), files: f.files, words: slices.Compact(f.words)}
@@ -113,6 +116,7 @@ func isOpaque(t reflect.Type) bool {
 	if t.Kind() != reflect.Struct || t == reflect.TypeFor[alloytypes.OptionalSecret]() {
 		return false
 	}
+
 	for field := range t.Fields() {
 		if field.Tag.Get("alloy") != "" {
 			return false
@@ -124,8 +128,11 @@ func isOpaque(t reflect.Type) bool {
 // visitEntry examines one entry of a map. Headers and parameters are secret by their names.
 func (f *findings) visitEntry(name, key string, value reflect.Value) {
 	isHeader := strings.Contains(name, "header")
+	isSecretHeader := isHeader && !harmlessHeader.MatchString(key)
+	isSecretParameter := strings.Contains(name, "param") && status.SecretName(key)
+
 	switch {
-	case isHeader && !harmlessHeader.MatchString(key), strings.Contains(name, "param") && status.SecretName(key):
+	case isSecretHeader, isSecretParameter:
 		f.addAll(value)
 	case isHeader:
 		f.addURL(value.String()) // as in Referer
@@ -163,6 +170,7 @@ func (f *findings) addPlain(text string) {
 func (f *findings) addSecret(text string) {
 	f.addLiteral(text)
 	f.addURL(text)
+
 	for _, m := range assignment.FindAllStringSubmatch(text, -1) {
 		f.addLiteral(m[1] + m[2] + m[3])
 	}
@@ -173,9 +181,11 @@ func (f *findings) addSecret(text string) {
 
 // addURL adds the credentials of a URL, or of an address like user:password@host.
 func (f *findings) addURL(text string) {
-	if m := userinfo.FindStringSubmatch(text); m != nil && !portPath.MatchString(m[1]) { // url.Parse rejects many passwords
+	// url.Parse rejects many passwords.
+	if m := userinfo.FindStringSubmatch(text); m != nil && !portPath.MatchString(m[1]) {
 		f.addLiteral(m[1])
 	}
+
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" {
 		return
@@ -185,6 +195,7 @@ func (f *findings) addURL(text string) {
 	} else if strings.HasPrefix(u.Scheme, "http") {
 		f.addLiteral(u.User.Username()) // a token
 	}
+
 	for parameter := range strings.SplitSeq(u.RawQuery, "&") {
 		if name, raw, _ := strings.Cut(parameter, "="); status.SecretName("__param_" + name) {
 			value, _ := url.QueryUnescape(raw) // "" if it is invalid
@@ -195,7 +206,8 @@ func (f *findings) addURL(text string) {
 }
 
 func (f *findings) addLiteral(secret string) {
-	if secret = strings.TrimSpace(secret); len(secret) >= minLength {
+	secret = strings.TrimSpace(secret)
+	if len(secret) >= minLength {
 		f.secrets = append(f.secrets, secret)
 	}
 	if m := scheme.FindStringSubmatch(secret); m != nil {

@@ -24,13 +24,16 @@ func (f *credentialFile) reload(path string) bool {
 	if os.SameFile(info, f.info) && info.Size() == f.info.Size() && info.ModTime().Equal(f.info.ModTime()) {
 		return false
 	}
+
 	content, err := os.ReadFile(path)
 	if err != nil {
 		return false
 	}
+
 	var found findings
 	found.addSecret(string(content))
-	f.info, f.versions = info, append(f.versions[max(0, len(f.versions)-maxVersions+1):], found.secrets)
+	f.info = info
+	f.versions = append(f.versions[max(0, len(f.versions)-maxVersions+1):], found.secrets)
 	return true
 }
 

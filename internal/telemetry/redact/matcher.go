@@ -36,6 +36,7 @@ func newMatcher(secrets iter.Seq[string]) *matcher {
 			m.isWord[form] = false
 		}
 	}
+
 	m.patterns = slices.Sorted(maps.Keys(m.isWord))
 	for _, pattern := range m.patterns {
 		h := hashStart([]byte(pattern[:4]))
@@ -50,7 +51,10 @@ func hashStart(text []byte) uint32 { return binary.LittleEndian.Uint32(text) * 2
 func listSpellings(secret string) []string {
 	userinfo := strings.TrimPrefix(url.UserPassword("", secret).String(), ":")
 	path := (&url.URL{Path: secret}).EscapedPath()
-	return []string{secret, quote(secret), quoteJSON(secret), quote(quoteJSON(secret)), url.QueryEscape(secret), url.PathEscape(secret), path, userinfo}
+	return []string{
+		secret, quote(secret), quoteJSON(secret), quote(quoteJSON(secret)),
+		url.QueryEscape(secret), url.PathEscape(secret), path, userinfo,
+	}
 }
 
 // listBase64 returns the characters that a secret determines in base64, for each of the three
@@ -59,8 +63,10 @@ func listBase64(secret string) (forms []string) {
 	if len(secret) > maxEncodedLength {
 		return nil
 	}
+
 	for offset := range 3 {
-		first, end := (offset*8+5)/6, (offset+len(secret))*8/6
+		first := (offset*8 + 5) / 6
+		end := (offset + len(secret)) * 8 / 6
 		for _, encoding := range []*base64.Encoding{base64.RawStdEncoding, base64.RawURLEncoding} {
 			forms = append(forms, encoding.EncodeToString(append(make([]byte, offset), secret...))[first:end])
 		}
@@ -78,6 +84,7 @@ func listParts(secret string) (parts []string) {
 	if len(secret) > maxFileBytes || !longToken.MatchString(secret) {
 		return nil
 	}
+
 	for i := 0; i+size < len(secret); i += size / 2 {
 		parts = append(parts, secret[i:i+size])
 	}
@@ -110,6 +117,7 @@ func (m *matcher) maskPatterns(text []byte) []byte {
 	if len(m.patterns) == 0 {
 		return text
 	}
+
 	var out []byte
 	done := 0 // text[:done] is in out
 	for i := 0; i+minLength <= len(text); i++ {
@@ -118,11 +126,13 @@ func (m *matcher) maskPatterns(text []byte) []byte {
 		}
 		if n := m.matchLongest(text[i:]); n > 0 {
 			if i >= done {
-				out = append(append(out, text[done:i]...), mask...)
+				out = append(out, text[done:i]...)
+				out = append(out, mask...)
 			}
 			done = max(done, i+n)
 		}
 	}
+
 	if out == nil {
 		return text
 	}
@@ -137,10 +147,13 @@ func (m *matcher) matchLongest(text []byte) int {
 		if i == 0 {
 			break
 		}
-		pattern, n := m.patterns[i-1], 0
+
+		pattern := m.patterns[i-1]
+		n := 0
 		for n < min(len(pattern), len(rest)) && pattern[n] == rest[n] {
 			n++
 		}
+
 		if n == len(pattern) {
 			if !m.isWord[pattern] || n == len(text) || !isLetter(text[n]) {
 				return n
@@ -152,4 +165,8 @@ func (m *matcher) matchLongest(text []byte) int {
 	return 0
 }
 
-func isLetter(c byte) bool { return ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') }
+func isLetter(c byte) bool {
+	isLower := 'a' <= c && c <= 'z'
+	isUpper := 'A' <= c && c <= 'Z'
+	return isLower || isUpper
+}

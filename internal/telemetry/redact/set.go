@@ -58,9 +58,11 @@ func (s *Set) SetNodeName(name string) {
 	if s == nil {
 		return
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.nodeName, s.matcher = name, nil
+	s.nodeName = name
+	s.matcher = nil
 }
 
 // Add records the secrets in the arguments of the component with the given ID.
@@ -68,9 +70,11 @@ func (s *Set) Add(id string, arguments any) {
 	if s == nil {
 		return
 	}
+
 	found := collectFindings(id, arguments)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	c := s.components[id]
 	if c == nil {
 		c = &componentSecrets{}
@@ -78,10 +82,12 @@ func (s *Set) Add(id string, arguments any) {
 	}
 	c.files = found.files
 	s.addFilesLocked(found.files)
+
 	isSame := func(v []string) bool { return slices.Equal(v, found.secrets) }
 	if slices.Equal(c.words, found.words) && len(c.versions) > 0 && isSame(c.versions[len(c.versions)-1]) {
 		return
 	}
+
 	c.versions = append(slices.DeleteFunc(c.versions, isSame), found.secrets)
 	c.versions = c.versions[max(0, len(c.versions)-maxVersions):]
 	c.words = found.words
@@ -93,6 +99,7 @@ func (s *Set) Retain(keep func(id string) bool) {
 	if s == nil {
 		return
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.components, func(id string, _ *componentSecrets) bool { return !keep(id) })
@@ -111,6 +118,7 @@ func (s *Set) Mask(text []byte) []byte {
 func (s *Set) loadMatcher() *matcher {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for path, f := range s.files {
 		if f.reload(path) {
 			s.matcher = nil
@@ -119,6 +127,7 @@ func (s *Set) loadMatcher() *matcher {
 	if s.matcher != nil {
 		return s.matcher
 	}
+
 	secrets := map[string]bool{}
 	for _, c := range s.components {
 		for _, secret := range slices.Concat(c.versions...) {
@@ -130,6 +139,7 @@ func (s *Set) loadMatcher() *matcher {
 			secrets[secret] = true
 		}
 	}
+
 	maps.DeleteFunc(secrets, func(secret string, _ bool) bool { return strings.Contains(s.nodeName, secret) })
 	for _, word := range commonWords {
 		delete(secrets, word)
@@ -139,6 +149,7 @@ func (s *Set) loadMatcher() *matcher {
 			delete(secrets, word)
 		}
 	}
+
 	s.matcher = newMatcher(maps.Keys(secrets))
 	return s.matcher
 }

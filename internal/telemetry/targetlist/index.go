@@ -32,17 +32,21 @@ func (x *Index) Len() int { return len(x.entries) }
 // not follow their predecessor in x. The result is valid until the next call.
 func (x *Index) Match(targets []telemetry.Target) []int32 {
 	x.positions = ResetBuffer(x.positions, len(targets))[:len(targets)]
-	positions, finder := x.positions, hashFinder{entries: x.entries}
+	positions := x.positions
+	finder := hashFinder{entries: x.entries}
+
 	var expected int32
 	for i, t := range targets {
 		at := expected
 		if int(at) >= x.Len() || x.entries[at].target != t {
-			if at = finder.find(t); at < 0 {
+			at = finder.find(t)
+			if at < 0 {
 				positions[i] = -1
 				continue
 			}
 		}
-		positions[i], expected = at, at+1
+		positions[i] = at
+		expected = at + 1
 	}
 	return positions
 }
@@ -58,7 +62,8 @@ func (x *Index) Replace(targets []telemetry.Target, positions []int32) {
 // rearrange returns the items of list at the positions, and the results of create for positions of
 // -1. It reuses the memory of list if the items keep their order, as they do in a sorted list.
 func rearrange[T any](list []T, positions []int32, create func(i int) T) []T {
-	source, last := list, int32(-1)
+	source := list
+	last := int32(-1)
 	for _, at := range positions {
 		if at >= 0 && at <= last {
 			list = make([]T, len(positions))
@@ -66,6 +71,8 @@ func rearrange[T any](list []T, positions []int32, create func(i int) T) []T {
 		}
 		last = max(last, at)
 	}
+
+	// Move the kept items to the front.
 	kept := 0
 	for _, at := range positions {
 		if at >= 0 {
@@ -74,6 +81,8 @@ func rearrange[T any](list []T, positions []int32, create func(i int) T) []T {
 		}
 	}
 	clear(list[kept:])
+
+	// Spread them out from the back, so that none is overwritten before it has moved.
 	list = slices.Grow(list[:kept], len(positions)-kept)[:len(positions)]
 	for i, at := range slices.Backward(positions) {
 		if at >= 0 {
@@ -101,11 +110,13 @@ func (f *hashFinder) find(t telemetry.Target) int32 {
 	if len(f.entries) == 0 {
 		return -1
 	}
+
 	wanted := entry{t, t.Hash()}
 	f.scans++
 	if f.scans <= maxScans {
 		return int32(slices.IndexFunc(f.entries, func(e entry) bool { return e.hash == wanted.hash && e == wanted }))
 	}
+
 	if f.byHash == nil {
 		f.byHash = make(map[uint64]int32, len(f.entries))
 		for i, e := range f.entries {

@@ -30,6 +30,7 @@ func Pack(shared model.LabelSet, targets []model.LabelSet) []telemetry.Target {
 	if len(targets) == 0 {
 		return nil
 	}
+
 	packed := make([]telemetry.Target, len(targets))
 	b := labels.NewBuilder(labels.EmptyLabels())
 	for i, own := range targets {

@@ -30,6 +30,7 @@ func (t *Table[T]) Set(source string, items []T) bool {
 	if slices.Equal(current, items) {
 		return false
 	}
+
 	if t.pending == nil {
 		t.pending = map[string][]T{}
 	}
@@ -39,7 +40,9 @@ func (t *Table[T]) Set(source string, items []T) bool {
 
 // findSection returns the position that a source has or would have, and its items.
 func findSection[T any](sorted []section[T], source string) (int, []T) {
-	at, found := slices.BinarySearchFunc(sorted, source, func(s section[T], source string) int { return strings.Compare(s.source, source) })
+	at, found := slices.BinarySearchFunc(sorted, source, func(s section[T], source string) int {
+		return strings.Compare(s.source, source)
+	})
 	if !found {
 		return at, nil
 	}
@@ -75,13 +78,16 @@ func (t *Table[T]) applyPending() {
 		return
 	}
 	t.reuseMovedItems()
+
 	positions := make([]int32, 0, len(t.sorted)+len(t.pending))
-	added, next := map[int]section[T]{}, 0
+	added := map[int]section[T]{}
+	next := 0
 	keepUntil := func(end int) {
 		for ; next < end; next++ {
 			positions = append(positions, int32(next))
 		}
 	}
+
 	for _, source := range slices.Sorted(maps.Keys(t.pending)) {
 		at, replaced := findSection(t.sorted, source)
 		keepUntil(at)
@@ -94,7 +100,9 @@ func (t *Table[T]) applyPending() {
 		}
 	}
 	keepUntil(len(t.sorted))
-	t.sorted, t.pending = rearrange(t.sorted, positions, func(i int) section[T] { return added[i] }), nil
+
+	t.sorted = rearrange(t.sorted, positions, func(i int) section[T] { return added[i] })
+	t.pending = nil
 }
 
 // reuseMovedItems replaces pending items by their equals in the replaced sections. The sources in a
@@ -110,6 +118,7 @@ func (t *Table[T]) reuseMovedItems() {
 	if len(replaced) == 0 {
 		return
 	}
+
 	for source, items := range t.pending {
 		items = slices.Clone(items) // the caller may keep its slice
 		for i, item := range items {

@@ -147,7 +147,9 @@ func (b *Builder) addLabel(l Label) {
 		b.labels[key] = &l
 		return
 	}
-	sum.Count, sum.Sketch = sum.Count+l.Count, newSketch(slices.Concat(sum.Sketch, l.Sketch))
+
+	sum.Count += l.Count
+	sum.Sketch = newSketch(slices.Concat(sum.Sketch, l.Sketch))
 	sum.Values = min(max(sum.Sketch.estimate(), sum.Values, l.Values), sum.Values+l.Values)
 }
 
@@ -156,11 +158,13 @@ func (b *Builder) AddReport(r Report) {
 	b.span = max(b.span, r.Span)
 	for _, t := range r.Tables {
 		sum := b.openTable(t.Signal, t.By)
-		sum.total, sum.hasChanges = sum.total.plus(t.Total), t.HasChanges
+		sum.total = sum.total.plus(t.Total)
+		sum.hasChanges = t.HasChanges
 		for _, row := range t.Rows {
 			sum.addRow(row.Labels, row.Amount)
 		}
 	}
+
 	for _, l := range r.Labels {
 		b.addLabel(l)
 	}
@@ -176,6 +180,7 @@ func (b *Builder) BuildPart() Report { return b.buildReport(MaxRows, maxLabels) 
 func (b *Builder) Build() Report {
 	limit := cmp.Or(max(b.query.Limit, 0), 10)
 	r := b.buildReport(limit, limit)
+
 	totals := map[string]int64{}
 	for _, t := range r.Tables {
 		totals[t.Signal] = t.Total.Count
@@ -189,11 +194,15 @@ func (b *Builder) Build() Report {
 			}
 		}
 	}
+
 	for i := range r.Labels {
 		l := &r.Labels[i]
-		l.Sketch, l.Saving = nil, b.suggestRule(labels.MustNewMatcher(labels.MatchRegexp, l.Name, ".+"))
-		l.Share, l.ShareOf = float64(l.Count)/float64(max(totals[l.Signal], 1)), l.Signal
+		l.Sketch = nil
+		l.Saving = b.suggestRule(labels.MustNewMatcher(labels.MatchRegexp, l.Name, ".+"))
+		l.Share = float64(l.Count) / float64(max(totals[l.Signal], 1))
+		l.ShareOf = l.Signal
 	}
+
 	r.Tables = slices.DeleteFunc(r.Tables, func(t Table) bool { return len(t.Rows) == 0 })
 	return r
 }
@@ -206,15 +215,22 @@ func (b *Builder) buildReport(rows, names int) Report {
 			out.Rows = append(out.Rows, Row{Labels: lset, Amount: a})
 		}
 		slices.SortFunc(out.Rows, func(a, b Row) int {
-			return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(b.Count, a.Count), cmp.Compare(b.Ended, a.Ended), labels.Compare(a.Labels, b.Labels))
+			return cmp.Or(
+				cmp.Compare(b.Bytes, a.Bytes),
+				cmp.Compare(b.Count, a.Count),
+				cmp.Compare(b.Ended, a.Ended),
+				labels.Compare(a.Labels, b.Labels),
+			)
 		})
 		out.Rows = out.Rows[:min(len(out.Rows), rows)]
 		r.Tables = append(r.Tables, out)
 	}
+
 	rank := func(name string) int { return -slices.Index([]string{ByTarget, "job", ByMetric, Lines, Series}, name) }
 	slices.SortFunc(r.Tables, func(a, b Table) int {
 		return cmp.Or(rank(a.Signal)-rank(b.Signal), cmp.Compare(b.Signal, a.Signal), rank(a.By)-rank(b.By))
 	})
+
 	for _, l := range b.labels {
 		r.Labels = append(r.Labels, *l)
 	}

@@ -15,6 +15,7 @@ func (b *Builder) suggestForRow(signal string, lset labels.Labels) Saving {
 	if form, ok := otlpForms[signal]; ok {
 		return form.suggestFilter(lset.Get(ByService))
 	}
+
 	var matchers []*labels.Matcher
 	lset.Range(func(l labels.Label) {
 		matchers = append(matchers, labels.MustNewMatcher(labels.MatchEqual, l.Name, l.Value))
@@ -41,8 +42,10 @@ func (b *Builder) suggestRule(matchers ...*labels.Matcher) Saving {
 		}
 		names = append(names, strconv.Quote(m.Name))
 	}
-	return Saving{Example: example.Labels().String(), Rule: fmt.Sprintf("rule {\n\tsource_labels = [%s]\n\tregex         = %q\n\taction        = \"drop\"\n}\n",
-		strings.Join(names, ", "), strings.Join(patterns, ";"))}
+
+	rule := fmt.Sprintf("rule {\n\tsource_labels = [%s]\n\tregex         = %q\n\taction        = \"drop\"\n}\n",
+		strings.Join(names, ", "), strings.Join(patterns, ";"))
+	return Saving{Example: example.Labels().String(), Rule: rule}
 }
 
 // anyValue stands in an example for the value of a label that a regular expression selects.
@@ -52,19 +55,37 @@ const anyValue = "example"
 type otlpForm struct{ block, list, example string }
 
 var otlpForms = map[string]otlpForm{
-	"spans":       {"traces", "span", `{"resourceSpans": [{"resource": %s, "scopeSpans": [{"spans": [{"name": "example"}]}]}]}`},
-	"log records": {"logs", "log_record", `{"resourceLogs": [{"resource": %s, "scopeLogs": [{"logRecords": [{"body": {"stringValue": "example"}}]}]}]}`},
-	"data points": {"metrics", "metric", `{"resourceMetrics": [{"resource": %s, "scopeMetrics": [{"metrics": [{"name": "example", "gauge": {"dataPoints": [{"asInt": "1"}]}}]}]}]}`},
+	"spans": {
+		block:   "traces",
+		list:    "span",
+		example: `{"resourceSpans": [{"resource": %s, "scopeSpans": [{"spans": [{"name": "example"}]}]}]}`,
+	},
+	"log records": {
+		block: "logs",
+		list:  "log_record",
+		example: `{"resourceLogs": [{"resource": %s, "scopeLogs": [{"logRecords": ` +
+			`[{"body": {"stringValue": "example"}}]}]}]}`,
+	},
+	"data points": {
+		block: "metrics",
+		list:  "metric",
+		example: `{"resourceMetrics": [{"resource": %s, "scopeMetrics": [{"metrics": ` +
+			`[{"name": "example", "gauge": {"dataPoints": [{"asInt": "1"}]}}]}]}]}`,
+	},
 }
 
 func (f otlpForm) suggestFilter(service string) Saving {
-	value, resource := "nil", "{}"
+	value := "nil"
+	resource := "{}"
 	if service != "" {
 		quoted, _ := json.Marshal(service)
-		value, resource = strconv.Quote(service), fmt.Sprintf(`{"attributes": [{"key": "service.name", "value": {"stringValue": %s}}]}`, quoted)
+		value = strconv.Quote(service)
+		resource = fmt.Sprintf(`{"attributes": [{"key": "service.name", "value": {"stringValue": %s}}]}`, quoted)
 	}
+
+	condition := `resource.attributes["service.name"] == ` + value
 	return Saving{
-		Rule:        fmt.Sprintf("%s {\n\t%s = [%q]\n}\n", f.block, f.list, `resource.attributes["service.name"] == `+value),
+		Rule:        fmt.Sprintf("%s {\n\t%s = [%q]\n}\n", f.block, f.list, condition),
 		ExampleOTLP: fmt.Sprintf(f.example, resource),
 	}
 }

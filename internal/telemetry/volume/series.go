@@ -39,7 +39,8 @@ type Sample struct {
 
 // DrawSample returns about n of the series, or all if there are fewer.
 func (s Snapshot) DrawSample(n int) Sample {
-	sample, random := Sample{Total: s.Size}, rand.New(rand.NewPCG(1, 2))
+	sample := Sample{Total: s.Size}
+	random := rand.New(rand.NewPCG(1, 2))
 	for ids := range s.Series {
 		if random.IntN(s.Size) < n {
 			sample.Series = append(sample.Series, s.ReadLabels(ids...))
@@ -76,8 +77,10 @@ func (s *seriesScan) examineLabel(id uint32) *scannedLabel {
 	if l.role != 0 {
 		return l
 	}
+
 	name, value := s.Label(id)
 	l.role = cmp.Or(uint8(1+slices.Index([]string{model.JobLabel, model.InstanceLabel}, string(name))), otherRole)
+
 	for _, m := range s.matchers {
 		if m.Name != string(name) {
 			continue
@@ -94,7 +97,8 @@ func (s *seriesScan) countSeries() {
 	required := len(slices.DeleteFunc(slices.Clone(s.matchers), func(m *labels.Matcher) bool { return m.Matches("") }))
 	for ids := range s.Series {
 		var byRole [otherRole + 1]uint32 // the number of a label plus one
-		found, rejects := 0, false
+		found := 0
+		rejects := false
 		for _, id := range ids {
 			l := s.examineLabel(id)
 			byRole[l.role] = id + 1
@@ -104,6 +108,7 @@ func (s *seriesScan) countSeries() {
 		if rejects || found < required {
 			continue
 		}
+
 		for _, id := range ids {
 			s.labels[id].series++
 		}
@@ -124,8 +129,14 @@ func (b *Builder) listGroupings() []string {
 
 // AddSeries adds the selected series of a snapshot.
 func (b *Builder) AddSeries(snapshot Snapshot) {
-	s := seriesScan{Snapshot: snapshot, matchers: b.selector, labels: make([]scannedLabel, snapshot.Labels), targets: map[[2]uint32]int64{}}
+	s := seriesScan{
+		Snapshot: snapshot,
+		matchers: b.selector,
+		labels:   make([]scannedLabel, snapshot.Labels),
+		targets:  map[[2]uint32]int64{},
+	}
 	s.countSeries()
+
 	names := labelTally{}
 	for id, l := range s.labels {
 		if l.series > 0 {
@@ -135,6 +146,7 @@ func (b *Builder) AddSeries(snapshot Snapshot) {
 	}
 	delete(names, model.MetricNameLabel)
 	names.addToBuilder(b, Series)
+
 	for _, by := range b.listGroupings() {
 		t := b.openTable(Series, by)
 		t.total.Count += s.total
@@ -163,6 +175,7 @@ func (s *seriesScan) addLargest(t *table, label string) {
 			ids = append(ids, uint32(id))
 		}
 	}
+
 	slices.SortFunc(ids, func(a, b uint32) int { return cmp.Compare(s.labels[b].series, s.labels[a].series) })
 	for _, id := range ids[:min(len(ids), 20*MaxRows)] {
 		t.addRow(s.ReadLabels(id), Amount{Count: int64(s.labels[id].series)})
@@ -190,26 +203,33 @@ func (c *Churn) Add(o Origin, a Amount) {
 func (b *Builder) AddChurn(c *Churn) {
 	metrics, total := c.metrics.readSums(b)
 	targets, _ := c.targets.readSums(b)
+
 	for _, by := range b.listGroupings() {
 		switch t := b.openTable(Series, by); {
 		case len(b.selector) > 0:
 		case by == ByMetric:
-			t.total, t.hasChanges = t.total.plus(total), true
+			t.addTotalChange(total)
 			for name, a := range metrics {
 				t.addChange(a, model.MetricNameLabel, name)
 			}
 		case by == model.JobLabel:
-			t.total, t.hasChanges = t.total.plus(total), true
+			t.addTotalChange(total)
 			for key, a := range targets {
 				t.addChange(a, model.JobLabel, key[0])
 			}
 		case by == ByTarget:
-			t.total, t.hasChanges = t.total.plus(total), true
+			t.addTotalChange(total)
 			for key, a := range targets {
 				t.addChange(a, model.JobLabel, key[0], model.InstanceLabel, key[1])
 			}
 		}
 	}
+}
+
+// addTotalChange adds the changes of all series, and marks the changes of t as known.
+func (t *table) addTotalChange(a Amount) {
+	t.total = t.total.plus(a)
+	t.hasChanges = true
 }
 
 func (t *table) addChange(a Amount, namesAndValues ...string) {

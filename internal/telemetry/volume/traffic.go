@@ -25,10 +25,12 @@ func (b *Builder) AddTraffic(signal string, traffic *Traffic) {
 		by = ByStream
 	}
 	t := b.openTable(signal, cmp.Or(b.query.By, by))
+
 	sums, total := traffic.window.readSums(b)
 	if len(b.selector) == 0 {
 		t.total = t.total.plus(total)
 	}
+
 	byLabel := map[labels.Label]Amount{}
 	for lset, a := range sums {
 		if !b.selector.Matches(lset) {
@@ -43,6 +45,7 @@ func (b *Builder) AddTraffic(signal string, traffic *Traffic) {
 			}
 		})
 	}
+
 	names := labelTally{}
 	for l, a := range byLabel {
 		if b.query.By == "" || b.query.By == l.Name {
@@ -76,7 +79,8 @@ func (t labelTally) addValue(name, value []byte, items int64) {
 
 func (t labelTally) addToBuilder(b *Builder, signal string) {
 	for _, l := range t {
-		l.Signal, l.Sketch = signal, newSketch(l.Sketch)
+		l.Signal = signal
+		l.Sketch = newSketch(l.Sketch)
 		b.addLabel(*l)
 	}
 }

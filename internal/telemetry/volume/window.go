@@ -11,7 +11,8 @@ const (
 	windowSpan = time.Hour
 
 	// Further keys of a bucket count only for the total.
-	maxBucketBytes, entryBytes = 2 << 20, 100
+	maxBucketBytes = 2 << 20
+	entryBytes     = 100
 )
 
 // A slidingWindow sums amounts by key over the last 50 to 60 minutes. The zero value is ready, and is safe
@@ -31,12 +32,15 @@ type bucket[K comparable] struct {
 func (w *slidingWindow[K]) add(now time.Time, key K, keyBytes int, a Amount) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if n := len(w.buckets); n == 0 || now.Sub(w.buckets[n-1].start) >= bucketSpan {
 		w.expireLocked(now)
 		w.buckets = append(w.buckets, bucket[K]{start: now, sums: map[K]Amount{}})
 	}
+
 	b := &w.buckets[len(w.buckets)-1]
 	b.total = b.total.plus(a)
+
 	sum, isKnown := b.sums[key]
 	if !isKnown {
 		b.bytes += keyBytes + entryBytes
@@ -55,10 +59,12 @@ func (w *slidingWindow[K]) expireLocked(now time.Time) {
 func (w *slidingWindow[K]) readSums(b *Builder) (sums map[K]Amount, total Amount) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	w.expireLocked(time.Now())
 	sums = map[K]Amount{}
 	for _, bucket := range w.buckets {
-		total, b.span = total.plus(bucket.total), max(b.span, time.Since(bucket.start).Round(time.Second))
+		total = total.plus(bucket.total)
+		b.span = max(b.span, time.Since(bucket.start).Round(time.Second))
 		for key, a := range bucket.sums {
 			sums[key] = sums[key].plus(a)
 		}
