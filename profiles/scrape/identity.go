@@ -88,9 +88,9 @@ func newIdentity(cfg *Config, discovered telemetry.Target) (*targetIdentity, err
 		return nil, err
 	}
 
-	keyLabels, fetchLabels := owner.ExcludeLabels(discovered, cfg.ExcludedLabels)
+	_, fetchLabels := owner.ExcludeLabels(discovered, cfg.ExcludedLabels)
 	id := &targetIdentity{
-		key:           owner.TargetKey(keyLabels),
+		key:           targetKey(cfg, discovered),
 		fetch:         owner.FetchKey(fetchLabels),
 		place:         owner.PlaceOf(discovered),
 		url:           status.HidePasswords(targetURL(cfg, all, "", 0)),
@@ -99,6 +99,12 @@ func newIdentity(cfg *Config, discovered telemetry.Target) (*targetIdentity, err
 	}
 	id.addRequests(cfg, all)
 	return id, nil
+}
+
+// targetKey returns the key of a discovered target.
+func targetKey(cfg *Config, discovered telemetry.Target) owner.Key {
+	keyLabels, _ := owner.ExcludeLabels(discovered, cfg.ExcludedLabels)
+	return owner.TargetKey(keyLabels)
 }
 
 func checkLabelValue(l labels.Label) error {

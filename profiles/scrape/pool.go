@@ -169,7 +169,7 @@ func (p *Pool) syncTargetsLocked() {
 	entries := make([]schedule.Entry, 0, len(p.discovered))
 
 	for _, f := range p.discovered {
-		key := owner.TargetKey(f)
+		key := targetKey(&p.set.cfg, f)
 		if p.targets[key] != nil {
 			continue // a duplicate
 		}

@@ -49,11 +49,12 @@ func (p *Pool) Discovered(key owner.Key) (telemetry.Labels, bool) {
 func (p *Pool) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
 	p.mu.Lock()
 	discovered := p.discovered
+	cfg := &p.set.cfg
 	p.mu.Unlock()
 
 	origins := map[owner.Key]telemetry.Labels{}
 	for _, f := range discovered {
-		if key := owner.TargetKey(f); wanted(key) {
+		if key := targetKey(cfg, f); wanted(key) {
 			origins[key] = status.HideLabels(f)
 		}
 	}
