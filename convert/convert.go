@@ -89,10 +89,12 @@ func parseYAML(name string, text []byte) (*yaml.Node, error) {
 	if err := yaml.Unmarshal(text, &root); err != nil {
 		return nil, convertYAMLError(name, text, err)
 	}
+
 	// Decoding detects duplicate keys, and aliases whose expansion would exhaust memory.
 	if err := root.Decode(new(any)); err != nil {
 		return nil, convertYAMLError(name, text, err)
 	}
+
 	if len(root.Content) == 0 {
 		return nil, errEmpty
 	}
@@ -131,10 +133,12 @@ func resolveAliases(n *yaml.Node, done map[*yaml.Node]bool) {
 		return
 	}
 	done[n] = true
+
 	n.Anchor = ""
 	n.HeadComment = ""
 	n.LineComment = ""
 	n.FootComment = ""
+
 	for i, inner := range n.Content {
 		if inner.Kind == yaml.AliasNode {
 			inner = inner.Alias
@@ -142,6 +146,7 @@ func resolveAliases(n *yaml.Node, done map[*yaml.Node]bool) {
 		}
 		resolveAliases(inner, done)
 	}
+
 	if n.Kind == yaml.MappingNode {
 		expandMergeKeys(n)
 	}
@@ -157,6 +162,7 @@ func expandMergeKeys(n *yaml.Node) {
 			own = append(own, key, value)
 		}
 	}
+
 	n.Content = own
 	for _, from := range merged {
 		for key, value := range mappingPairs(from) {
@@ -173,7 +179,10 @@ func Format(text []byte) string {
 	if get(root, "service") != nil || get(root, "exporters") != nil {
 		return "otelcol"
 	}
-	if err == nil && (get(root, "clients") != nil || get(root, "client") != nil || get(root, "positions") != nil) {
+
+	hasClients := get(root, "clients") != nil || get(root, "client") != nil
+	hasPositions := get(root, "positions") != nil
+	if err == nil && (hasClients || hasPositions) {
 		return "promtail"
 	}
 	return "prometheus"
@@ -218,7 +227,10 @@ func (w *writer) addNote(n *yaml.Node, format string, args ...any) {
 }
 
 // unsupportedSettings are valid settings whose names resemble those of supported ones.
-var unsupportedSettings = []string{"max_version", "username_file", "username_ref", "password_ref", "credentials_ref", "client_secret_ref", "ca_ref", "cert_ref", "key_ref"}
+var unsupportedSettings = []string{
+	"max_version", "username_file", "username_ref", "password_ref", "credentials_ref", "client_secret_ref",
+	"ca_ref", "cert_ref", "key_ref",
+}
 
 // reportUnknown adds a note for an unsupported setting, or an error if it is a misspelling of a
 // known one.
@@ -270,16 +282,19 @@ func (w *writer) finish() (Result, error) {
 	if err != nil {
 		return Result{}, fmt.Errorf("BUG: the converted file cannot be read: %w\n%s", err, text)
 	}
+
 	var out bytes.Buffer
 	if err := printer.Fprint(&out, file); err != nil {
 		return Result{}, err
 	}
+
 	slices.SortStableFunc(w.notes, func(a, b Note) int { return cmp.Compare(a.Line, b.Line) })
 	for i, n := range w.notes {
 		if f, line := w.lines.findFile(n.Line); f.includeLine > 0 {
 			w.notes[i] = Note{Line: f.includeLine, Text: fmt.Sprintf("%s, line %d: %s", f.name, line, n.Text)}
 		}
 	}
+
 	return Result{
 		name:     w.lines.files[0].name,
 		Text:     append(bytes.TrimRight(out.Bytes(), "\n"), '\n'),
@@ -298,12 +313,13 @@ func (w *writer) allocateLabel(kind, preferred string) string {
 	if name == "" || startsWithDigit || slices.Contains([]string{"null", "true", "false"}, name) {
 		name = "_" + name
 	}
-	for i, try := 2, name; ; i, try = i+1, fmt.Sprintf("%s_%d", name, i) {
-		if !w.labels[kind+" "+try] {
-			w.labels[kind+" "+try] = true
-			return try
-		}
+
+	label := name
+	for i := 2; w.labels[kind+" "+label]; i++ {
+		label = fmt.Sprintf("%s_%d", name, i)
 	}
+	w.labels[kind+" "+label] = true
+	return label
 }
 
 // A field is an argument or a block of a type.
@@ -319,10 +335,12 @@ func fieldsOf(t reflect.Type) map[string]field {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		t = t.Elem()
 	}
+
 	out := map[string]field{}
 	for f := range t.Fields() {
 		name, kind, _ := strings.Cut(f.Tag.Get("alloy"), ",")
 		kind, _, optional := strings.Cut(kind, ",")
+
 		switch kind {
 		case "squash":
 			for name, inner := range fieldsOf(f.Type) {
@@ -377,15 +395,18 @@ func (w *writer) writeBody(n *yaml.Node, t reflect.Type, done ...string) {
 		if slices.Contains(done, key.Value) || value.Tag == "!!null" {
 			continue
 		}
+
 		w.out.WriteString(w.markOrigin(key))
 		name := cmp.Or(renamedSettings[key.Value], key.Value)
 		f, known := fields[name]
 		if !known {
 			f, known = fields[strings.TrimSuffix(name, "s")] // write_relabel_configs becomes one block per item
 		}
+
 		switch {
 		case !known:
-			w.reportUnknown(key, slices.AppendSeq(slices.Clone(done), maps.Keys(fields)), "%s has no counterpart and is left out", key.Value)
+			names := slices.AppendSeq(slices.Clone(done), maps.Keys(fields))
+			w.reportUnknown(key, names, "%s has no counterpart and is left out", key.Value)
 		case f.block:
 			w.writeFieldBlocks(f, value)
 		case f.name == "http_headers":
@@ -395,6 +416,7 @@ func (w *writer) writeBody(n *yaml.Node, t reflect.Type, done ...string) {
 		default:
 			fmt.Fprintf(&w.out, "%s = %s\n", f.name, w.formatValue(value, f.t))
 		}
+
 		w.out.WriteString(w.markOrigin(n))
 	}
 }
@@ -405,6 +427,7 @@ func (w *writer) writeFieldBlocks(f field, n *yaml.Node) {
 	if n.Kind == yaml.SequenceNode {
 		items = n.Content
 	}
+
 	for _, item := range items {
 		w.out.WriteString(w.markOrigin(item) + f.name + " {\n")
 		w.writeBody(withoutZero(item, "token_file_path"), f.t)
@@ -417,13 +440,15 @@ func (w *writer) writeFieldBlocks(f field, n *yaml.Node) {
 func (w *writer) writeHeaders(n *yaml.Node) {
 	w.out.WriteString("http_headers = {\n")
 	for name, header := range mappingPairs(n) {
-		var values []string
 		if files := get(header, "files"); len(listOf(files)) > 0 {
 			w.addNote(files, "http_headers > %s > files has no counterpart: use local.file", name.Value)
 		}
+
+		var values []string
 		for _, v := range listOf(get(header, "values"), get(header, "secrets")) { // in the order of the request
 			values = append(values, w.formatString(v))
 		}
+
 		w.checkKeys(header, "values", "secrets", "files")
 		fmt.Fprintf(&w.out, "%q = [%s],\n", name.Value, strings.Join(values, ", "))
 	}
@@ -443,8 +468,9 @@ func (w *writer) formatValue(n *yaml.Node, t reflect.Type) string {
 // formatPaths is like formatValue, but makes paths absolute, so that they do not depend on the
 // working directory.
 func (w *writer) formatPaths(n *yaml.Node, t reflect.Type) string {
-	quote := w.quote
 	f, _ := w.lines.findFile(n.Line)
+
+	quote := w.quote
 	defer func() { w.quote = quote }()
 	w.quote = func(path string) string {
 		if f.dir != "" && path != "" && !filepath.IsAbs(path) {
@@ -452,6 +478,7 @@ func (w *writer) formatPaths(n *yaml.Node, t reflect.Type) string {
 		}
 		return quote(path)
 	}
+
 	return w.formatValue(n, t)
 }
 
@@ -459,18 +486,21 @@ func (w *writer) formatUnmarked(n *yaml.Node, t reflect.Type) string {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
+
 	switch {
 	case t == reflect.TypeFor[time.Duration]():
 		return w.quote(formatDuration(n.Value))
 	case reflect.PointerTo(t).Implements(textUnmarshaler):
 		return w.quote(n.Value)
 	}
+
 	switch t.Kind() {
 	case reflect.Slice:
 		items := n.Content
 		if n.Kind == yaml.ScalarNode && n.Tag != "!!null" {
 			items = []*yaml.Node{n}
 		}
+
 		var list []string
 		for _, item := range items {
 			list = append(list, w.formatValue(item, t.Elem()))
@@ -499,6 +529,7 @@ func (w *writer) formatUnmarked(n *yaml.Node, t reflect.Type) string {
 			return strconv.FormatFloat(number, 'f', -1, 64)
 		}
 	}
+
 	if n.Tag == "!!null" {
 		return `""`
 	}
@@ -511,6 +542,7 @@ func formatDuration(text string) string {
 	if err != nil {
 		return text
 	}
+
 	out := time.Duration(d).String()
 	for _, zero := range []string{"m0s", "h0m"} {
 		if strings.HasSuffix(out, zero) {

@@ -38,6 +38,7 @@ func (w *writer) writeDiscovery(name, job string, item *yaml.Node) string {
 	kind := getDiscoveryKind(name)
 	label := w.allocateLabel(kind, job)
 	fmt.Fprintf(&w.out, "%s%s %q {\n", w.markOrigin(item), kind, label)
+
 	item = w.dropZero(item, "refresh_interval")
 	switch {
 	case name == "azure":
@@ -47,11 +48,13 @@ func (w *writer) writeDiscovery(name, job string, item *yaml.Node) string {
 	case slices.Contains(awsRoles, name):
 		item = withSetting(w.dropZero(item, "port", "request_concurrency"), "role", newScalar(name, item))
 	}
+
 	for _, d := range discoveryDefaults[name] {
 		if get(item, d.name) == nil {
 			item = withSetting(item, d.name, newScalar(d.value, item))
 		}
 	}
+
 	w.writeBody(item, w.kinds[kind])
 	w.out.WriteString("}\n\n")
 	return kind + "." + label + ".targets"
@@ -62,12 +65,17 @@ func groupAzureCredentials(n *yaml.Node) *yaml.Node {
 	credentials := &yaml.Node{Kind: yaml.MappingNode, Line: n.Line, Column: n.Column}
 	out := &yaml.Node{Kind: yaml.MappingNode, Line: n.Line, Column: n.Column}
 	block := "oauth"
+
 	for key, value := range mappingPairs(n) {
 		switch key.Value {
 		case "tenant_id", "client_id", "client_secret":
 			credentials.Content = append(credentials.Content, key, value)
 		case "authentication_method":
-			block = map[string]string{"ManagedIdentity": "managed_identity", "SDK": "sdk_auth", "WorkloadIdentity": "workload_identity"}[value.Value]
+			block = map[string]string{
+				"ManagedIdentity":  "managed_identity",
+				"SDK":              "sdk_auth",
+				"WorkloadIdentity": "workload_identity",
+			}[value.Value]
 			if block == "" {
 				block = "oauth"
 			}
@@ -75,6 +83,7 @@ func groupAzureCredentials(n *yaml.Node) *yaml.Node {
 			out.Content = append(out.Content, key, value)
 		}
 	}
+
 	out.Content = append(out.Content, newScalar(block, n), credentials)
 	return out
 }
@@ -86,18 +95,21 @@ func fillRegions(n *yaml.Node, t reflect.Type) {
 	fill := func(list *yaml.Node) {
 		for _, item := range listOf(list) {
 			region := get(item, "region")
-			isUnset := region == nil || region.Tag == "!!null" || (region.Kind == yaml.ScalarNode && region.Value == "")
+			isEmpty := region != nil && region.Kind == yaml.ScalarNode && region.Value == ""
+			isUnset := region == nil || region.Tag == "!!null" || isEmpty
 			if item.Kind == yaml.MappingNode && isUnset {
 				item.Content = withSetting(item, "region", newScalar("placeholder", item)).Content
 			}
 		}
 	}
+
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		t = t.Elem()
 	}
 	if strings.HasSuffix(t.PkgPath(), "/discovery/aws") && strings.HasSuffix(t.Name(), "SDConfig") {
 		fill(n)
 	}
+
 	walkNodes(n, map[*yaml.Node]bool{}, func(n *yaml.Node) {
 		for key, value := range mappingPairs(n) {
 			if name, ok := strings.CutSuffix(key.Value, "_sd_configs"); ok && slices.Contains(awsTypes, name) {

@@ -46,6 +46,7 @@ func (w *writer) writeMissingArguments(block field, n *yaml.Node) {
 	if !slices.Contains(blocksWithOptionalSettings, block.name) {
 		return
 	}
+
 	fields := fieldsOf(block.t)
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		switch f := fields[name]; {

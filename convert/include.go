@@ -27,10 +27,12 @@ func (p *prometheusConverter) includeFiles(from Source) error {
 		if !filepath.IsAbs(path) {
 			path = filepath.Join(filepath.Dir(from.Name), path)
 		}
+
 		files := from.Files(path)
 		if len(files) == 0 {
 			p.addNote(pattern, "scrape_config_files: there is no file %s", path)
 		}
+
 		for _, f := range files {
 			if f.Err != nil {
 				p.addError(pattern, "cannot %v", f.Err)
@@ -46,6 +48,7 @@ func (p *prometheusConverter) includeFiles(from Source) error {
 	if len(jobs) == 0 {
 		return nil
 	}
+
 	list := get(p.root, "scrape_configs")
 	if list == nil {
 		list = &yaml.Node{Kind: yaml.SequenceNode}
@@ -58,7 +61,9 @@ func (p *prometheusConverter) includeFiles(from Source) error {
 }
 
 // parseIncludedJobs returns the jobs of a file that matches pattern.
-func (p *prometheusConverter) parseIncludedJobs(f File, from Source, pattern *yaml.Node) (jobs []*yaml.Node, err error) {
+func (p *prometheusConverter) parseIncludedJobs(
+	f File, from Source, pattern *yaml.Node,
+) (jobs []*yaml.Node, err error) {
 	root, err := parseYAML(f.Name, f.Text)
 	var syntaxErrors diag.Diagnostics
 	switch {
@@ -70,9 +75,11 @@ func (p *prometheusConverter) parseIncludedJobs(f File, from Source, pattern *ya
 		p.addError(pattern, "%s: %v", f.Name, err)
 		return nil, nil
 	}
+
 	shiftLines(root, len(p.lines.text), map[*yaml.Node]bool{})
 	p.lines.addFile(sourceFile{name: f.Name, dir: from.resolveDir(f.Name), includeLine: pattern.Line}, f.Text)
 	p.applyOmissions(root, from.omitted)
+
 	for key, value := range mappingPairs(root) {
 		switch {
 		case key.Value != "scrape_configs":
@@ -92,6 +99,7 @@ func shiftLines(n *yaml.Node, lines int, done map[*yaml.Node]bool) {
 		return
 	}
 	done[n] = true
+
 	n.Line += lines
 	for _, inner := range n.Content {
 		shiftLines(inner, lines, done)

@@ -11,17 +11,28 @@ import (
 var (
 	// zeroValues are written in place of a null.
 	zeroValues = map[string]string{
-		"regex": "", "replacement": "", "separator": "", "tag_separator": "",
-		"honor_timestamps": "false", "enable_compression": "false", "follow_redirects": "false", "enable_http2": "false",
-		"allow_stale": "false", "match_first_network": "false", "send": "false", "max_retries": "0", "retry_on_http_429": "false",
+		"regex":               "",
+		"replacement":         "",
+		"separator":           "",
+		"tag_separator":       "",
+		"honor_timestamps":    "false",
+		"enable_compression":  "false",
+		"follow_redirects":    "false",
+		"enable_http2":        "false",
+		"allow_stale":         "false",
+		"match_first_network": "false",
+		"send":                "false",
+		"max_retries":         "0",
+		"retry_on_http_429":   "false",
 	}
 	// defaultedSettings have no useful zero value. They get their default and a note.
 	defaultedSettings = []string{
 		"metrics_path", "scheme", "port", "refresh_interval", "host_networking_host", "namespace", "region", "environment",
 		"server", "fetch_timeout", "version", "entitlement", "request_concurrency",
 		"remote_timeout", "protobuf_message",
-		"queue_config", "capacity", "min_shards", "max_shards", "max_samples_per_send", "batch_send_deadline", "min_backoff", "max_backoff",
-		"metadata_config", "send_interval", "batchwait", "batchsize", "timeout", "backoff_config", "min_period", "max_period",
+		"queue_config", "capacity", "min_shards", "max_shards", "max_samples_per_send", "batch_send_deadline",
+		"min_backoff", "max_backoff", "metadata_config", "send_interval",
+		"batchwait", "batchsize", "timeout", "backoff_config", "min_period", "max_period",
 	}
 )
 
@@ -49,7 +60,7 @@ func (r nullResolver) resolveSetting(n *yaml.Node, name string, inStage bool) {
 		return
 	}
 	r.seen[n] = true
-	isStage := name == "pipeline_stages" || name == "stages"
+
 	var kept []*yaml.Node
 	if n.Kind == yaml.SequenceNode {
 		for _, item := range n.Content {
@@ -61,6 +72,8 @@ func (r nullResolver) resolveSetting(n *yaml.Node, name string, inStage bool) {
 			}
 		}
 	}
+
+	isStage := name == "pipeline_stages" || name == "stages"
 	for key, value := range mappingPairs(n) {
 		zero, hasZero := zeroValues[key.Value]
 		switch {
@@ -75,8 +88,11 @@ func (r nullResolver) resolveSetting(n *yaml.Node, name string, inStage bool) {
 		case hasZero:
 			kept = append(kept, key, newScalar(zero, value))
 		case slices.Contains(defaultedSettings, key.Value):
-			r.addNote(key, "%s has no value: the result uses the default, where the original uses zero or an empty value", key.Value)
+			r.addNote(key,
+				"%s has no value: the result uses the default, where the original uses zero or an empty value",
+				key.Value)
 		}
 	}
+
 	n.Content = kept
 }

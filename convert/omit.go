@@ -27,6 +27,7 @@ func (s *Source) Omit(errs diag.Diagnostics) {
 			continue
 		}
 		seen[d.StartPos] = true
+
 		i := slices.IndexFunc(s.omitted, func(o omission) bool { return o.pos == d.StartPos })
 		if i < 0 {
 			s.omitted = append(s.omitted, omission{pos: d.StartPos, message: d.Message, levels: 1})
@@ -43,6 +44,7 @@ func (w *writer) applyOmissions(root *yaml.Node, all []omission) {
 		if o.pos.Filename != file.name {
 			continue
 		}
+
 		c := pruner{omission: o, lines: w.lines, results: map[*yaml.Node]int{}}
 		c.pruneNode(root, "", 0)
 		if c.removed != "" {
@@ -73,20 +75,27 @@ func (p *pruner) pruneNode(n *yaml.Node, name string, depth int) (outerLevels in
 	if outerLevels, done := p.results[n]; done {
 		return outerLevels
 	}
+
 	size := 1
 	if n.Kind == yaml.MappingNode {
-		size, depth = 2, depth+1
+		size = 2
+		depth++
 	}
+
 	var rest []*yaml.Node
 	for part := range slices.Chunk(n.Content, size) {
-		key, value := part[0], part[len(part)-1]
-		description, below := fmt.Sprintf("an item of %s", name), depth
+		key := part[0]
+		value := part[len(part)-1]
+		description := fmt.Sprintf("an item of %s", name)
+		below := depth
 		if size == 2 {
-			description, name = key.Value, key.Value
+			description = key.Value
+			name = key.Value
 		}
 		if slices.Contains(freeFormSettings, name) {
 			below = 0
 		}
+
 		levels := p.pruneNode(value, name, below)
 		if levels == 0 && (p.isErrorNode(key) || p.isErrorNode(value)) {
 			levels = p.levels + countLevelsToBlock(n, key, depth)
@@ -95,9 +104,11 @@ func (p *pruner) pruneNode(n *yaml.Node, name string, depth int) (outerLevels in
 			p.removed = description
 			continue
 		}
+
 		rest = append(rest, part...)
 		outerLevels = max(outerLevels, levels-1)
 	}
+
 	n.Content = rest
 	p.results[n] = outerLevels
 	return outerLevels
@@ -112,7 +123,8 @@ func (p *pruner) isErrorNode(n *yaml.Node) bool {
 // countLevelsToBlock returns the number of levels from the element of n that starts with first to
 // its enclosing rule or block.
 func countLevelsToBlock(n, first *yaml.Node, depth int) int {
-	isInBlock := depth > 2 || (depth == 2 && slices.Contains(essentialSettings, first.Value))
+	isEssential := depth == 2 && slices.Contains(essentialSettings, first.Value)
+	isInBlock := depth > 2 || isEssential
 	switch {
 	case n.Kind == yaml.MappingNode && isInBlock:
 		return 1

@@ -46,6 +46,7 @@ func (w *writer) extractOrigins() (text []byte, origins []origin) {
 			origins = append(origins, origin{kept, from, to})
 			continue
 		}
+
 		kept += countKept(part)
 		text = append(text, part...)
 	}
@@ -68,20 +69,27 @@ func (r Result) Locate(ds diag.Diagnostics) diag.Diagnostics {
 	for _, line := range text {
 		before = append(before, before[len(before)-1]+countKept(line))
 	}
+
 	out := slices.Clone(ds)
 	for i, d := range ds {
-		out[i].StartPos.Filename, out[i].EndPos.Filename = r.name, r.name
+		out[i].StartPos.Filename = r.name
+		out[i].EndPos.Filename = r.name
 		line := d.StartPos.Line - 1
 		if line < 0 || line >= len(text) {
 			continue
 		}
+
 		column := min(max(d.StartPos.Column-1, 0), len(text[line]))
 		kept := before[line] + countKept(text[line][:column])
-		next, _ := slices.BinarySearchFunc(r.origins, kept+1, func(o origin, kept int) int { return cmp.Compare(o.kept, kept) })
+		next, _ := slices.BinarySearchFunc(r.origins, kept+1, func(o origin, kept int) int {
+			return cmp.Compare(o.kept, kept)
+		})
 		if next > 0 {
-			out[i].StartPos, out[i].EndPos = r.origins[next-1].from, r.origins[next-1].to
+			out[i].StartPos = r.origins[next-1].from
+			out[i].EndPos = r.origins[next-1].to
 		} else {
-			out[i].StartPos, out[i].EndPos = token.Position{Filename: r.name}, token.Position{Filename: r.name}
+			out[i].StartPos = token.Position{Filename: r.name}
+			out[i].EndPos = token.Position{Filename: r.name}
 		}
 	}
 	return out
@@ -134,10 +142,12 @@ func (l sourceLines) locateNode(n *yaml.Node) (from, to token.Position) {
 	for n.Kind != yaml.ScalarNode && len(n.Content) > 0 && n.Content[0].Line == n.Line {
 		n = n.Content[0]
 	}
+
 	f, number := l.findFile(n.Line)
 	if n.Line < 1 || n.Line > len(l.text) {
 		return token.Position{Filename: f.name}, token.Position{Filename: f.name}
 	}
+
 	line := l.text[n.Line-1]
 	runes := []rune(line)
 	start := len(string(runes[:min(max(n.Column-1, 0), len(runes))]))
@@ -145,6 +155,7 @@ func (l sourceLines) locateNode(n *yaml.Node) (from, to token.Position) {
 	if n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0 {
 		length += 2
 	}
+
 	from = token.Position{Filename: f.name, Line: number, Column: start + 1}
 	to = token.Position{Filename: f.name, Line: number, Column: max(start+1, min(start+length, len(line)))}
 	return from, to
@@ -153,7 +164,12 @@ func (l sourceLines) locateNode(n *yaml.Node) (from, to token.Position) {
 // newError returns a diagnostic at n.
 func (l sourceLines) newError(n *yaml.Node, format string, args ...any) diag.Diagnostic {
 	from, to := l.locateNode(n)
-	return diag.Diagnostic{Severity: diag.SeverityLevelError, StartPos: from, EndPos: to, Message: fmt.Sprintf(format, args...)}
+	return diag.Diagnostic{
+		Severity: diag.SeverityLevelError,
+		StartPos: from,
+		EndPos:   to,
+		Message:  fmt.Sprintf(format, args...),
+	}
 }
 
 // yamlErrorLine matches the line number and message in an error of the YAML library.
@@ -169,6 +185,7 @@ func convertYAMLError(name string, text []byte, err error) error {
 			line = strings.TrimRight(l[number-1], " \r")
 		}
 		start := len(line) - len(strings.TrimLeft(line, " \t-"))
+
 		ds.Add(diag.Diagnostic{
 			Severity: diag.SeverityLevelError,
 			StartPos: token.Position{Filename: name, Line: number, Column: start + 1},

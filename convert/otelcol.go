@@ -21,22 +21,32 @@ func Collector(from Source, kinds []component.Kind) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	c := &otelcolConverter{writer: newWriter(from, kinds), root: root, available: kinds, byKey: map[string]*instance{}}
+
+	c := &otelcolConverter{
+		writer:    newWriter(from, kinds),
+		root:      root,
+		available: kinds,
+		byKey:     map[string]*instance{},
+	}
 	c.quote = c.quoteText
 	c.applyOmissions(root, from.omitted)
 	c.checkProviders(root)
 	expandKeys(root)
+
 	service := cmp.Or(get(root, "service"), root)
 	c.checkKeys(root, "receivers", "processors", "exporters", "connectors", "extensions", "service")
 	c.checkKeys(get(root, "service"), "pipelines", "extensions", "telemetry")
 	c.checkKind(root, yaml.MappingNode, "receivers", "processors", "exporters", "connectors", "extensions")
 	c.checkKind(get(root, "service"), yaml.MappingNode, "telemetry")
-	if pipelines := get(service, "pipelines"); pipelines == nil || pipelines.Kind != yaml.MappingNode || len(pipelines.Content) == 0 {
+	pipelines := get(service, "pipelines")
+	if pipelines == nil || pipelines.Kind != yaml.MappingNode || len(pipelines.Content) == 0 {
 		c.addError(service, "service has no pipelines, so nothing would run")
 	}
+
 	for name, pipeline := range mappingPairs(get(service, "pipelines")) {
 		c.connectPipeline(name, pipeline)
 	}
+
 	c.writeLogging(get(service, "telemetry"))
 	for i := 0; i < len(c.instances); i++ { // a reference to an extension appends it
 		c.writeInstance(c.instances[i])
@@ -107,6 +117,7 @@ func (c *otelcolConverter) findKind(section, typ string) string {
 	if kind, ok := collectorKinds[name]; ok {
 		return kind
 	}
+
 	for kind := range c.kinds {
 		if strings.ReplaceAll(kind, "_", "") == "otelcol."+name {
 			return kind
@@ -118,30 +129,39 @@ func (c *otelcolConverter) findKind(section, typ string) string {
 // findInstance returns the component that a reference names, or nil after reporting an error. The
 // scope of a processor is its pipeline.
 func (c *otelcolConverter) findInstance(section string, reference *yaml.Node, scope string) *instance {
-	if (section == "receivers" || section == "exporters") && get(get(c.root, "connectors"), reference.Value) != nil {
+	mayBeConnector := section == "receivers" || section == "exporters"
+	if mayBeConnector && get(get(c.root, "connectors"), reference.Value) != nil {
 		section = "connectors"
 	}
+
 	key := section + " " + reference.Value + " " + scope
 	if in := c.byKey[key]; in != nil {
 		return in
 	}
+
 	typ, name, _ := strings.Cut(reference.Value, "/")
 	in := &instance{kind: c.findKind(section, typ), outputs: map[string][]*instance{}}
 	var defined []string
 	for id, settings := range mappingPairs(get(c.root, section)) {
-		if defined = append(defined, id.Value); id.Value == reference.Value {
-			in.id, in.settings = id, settings
+		defined = append(defined, id.Value)
+		if id.Value == reference.Value {
+			in.id = id
+			in.settings = settings
 		}
 	}
+
 	switch {
 	case in.id == nil:
-		c.addError(reference, "%q is not defined in %s%s", reference.Value, section, graph.DidYouMean(reference.Value, defined))
+		suggestion := graph.DidYouMean(reference.Value, defined)
+		c.addError(reference, "%q is not defined in %s%s", reference.Value, section, suggestion)
 	case in.kind == "":
-		c.addError(reference, "divvy has no %s %s; %s", strings.TrimSuffix(section, "s"), typ,
-			cmp.Or(replacements[section+" "+strings.ReplaceAll(typ, "_", "")], "remove it, or keep it in a Collector that exchanges OTLP with divvy"))
+		remedy := cmp.Or(replacements[section+" "+strings.ReplaceAll(typ, "_", "")],
+			"remove it, or keep it in a Collector that exchanges OTLP with divvy")
+		c.addError(reference, "divvy has no %s %s; %s", strings.TrimSuffix(section, "s"), typ, remedy)
 	default:
 		in.label = c.allocateLabel(in.kind, cmp.Or(strings.Trim(scope+"_"+name, "_"), "default"))
-		c.byKey[key], c.instances = in, append(c.instances, in)
+		c.byKey[key] = in
+		c.instances = append(c.instances, in)
 		return in
 	}
 	return nil
@@ -157,11 +177,13 @@ func (c *otelcolConverter) connectPipeline(name, pipeline *yaml.Node) {
 		return
 	}
 	c.checkKeys(pipeline, "receivers", "processors", "exporters")
+
 	listInstances := func(section, scope string) (list []*instance) {
 		references := listOf(get(pipeline, section))
 		if len(references) == 0 && section != "processors" {
 			c.addError(name, "the pipeline %s has no %s", name.Value, section)
 		}
+
 		for _, reference := range references {
 			if in := c.findInstance(section, reference, scope); slices.Contains(list, in) {
 				c.addError(reference, "the pipeline %s lists %s twice", name.Value, reference.Value)
@@ -173,11 +195,14 @@ func (c *otelcolConverter) connectPipeline(name, pipeline *yaml.Node) {
 		}
 		return list
 	}
+
 	receivers := listInstances("receivers", "")
 	processors := listInstances("processors", name.Value)
 	next := listInstances("exporters", "")
+
 	for _, p := range slices.Backward(processors) {
-		p.outputs[signal], next = next, []*instance{p}
+		p.outputs[signal] = next
+		next = []*instance{p}
 	}
 	for _, r := range receivers {
 		r.outputs[signal] = append(r.outputs[signal], next...)
@@ -190,6 +215,7 @@ func (c *otelcolConverter) supportsSignal(kind, section, signal string) bool {
 		i := slices.IndexFunc(c.available, func(k component.Kind) bool { return k.Name == kind })
 		return i < 0 || c.available[i].Signals == nil || slices.Contains(c.available[i].Signals, signal)
 	}
+
 	switch kind[strings.LastIndex(kind, ".")+1:] {
 	case "jaeger", "zipkin":
 		return signal == "traces"
@@ -209,7 +235,8 @@ func (c *otelcolConverter) listInputs(signal string, path ...*instance) (inputs 
 		case to.kind != forwardKind:
 			inputs = append(inputs, to.kind+"."+to.label+".input")
 		case slices.Contains(path, to) || len(to.outputs[signal]) == 0:
-			c.addError(to.id, "the connector %s must be the receiver of a pipeline for %s that does not lead back to it", to.id.Value, signal)
+			c.addError(to.id, "the connector %s must be the receiver of a pipeline for %s that does not lead back to it",
+				to.id.Value, signal)
 		default:
 			inputs = append(inputs, c.listInputs(signal, append(path, to)...)...)
 		}
@@ -229,15 +256,18 @@ func (c *otelcolConverter) writeInstance(in *instance) {
 		c.writeScrapes(in)
 		settings = withoutKeys(settings, "config")
 	}
+
 	if strings.HasPrefix(in.kind, "otelcol.connector.") && len(in.outputs) == 0 {
 		c.addError(in.id, "the connector %s is the receiver of no pipeline", in.id.Value)
 	}
+
 	fmt.Fprintf(&c.out, "%s%s %q {\n", c.markOrigin(in.id), in.kind, in.label)
 	if in.kind == transformKind && strings.HasPrefix(in.id.Value, "resource") {
 		c.writeResourceActions(in)
 	} else {
 		c.writeSettings(settings, c.kinds[in.kind], strings.TrimPrefix(in.kind, "otelcol."))
 	}
+
 	if fieldsOf(c.kinds[in.kind])["output"].block {
 		c.out.WriteString(c.markOrigin(in.id) + "output {\n")
 		for _, signal := range signals {
@@ -252,10 +282,15 @@ func (c *otelcolConverter) writeInstance(in *instance) {
 
 // noteExtensions reports the enabled extensions to which no component refers.
 func (c *otelcolConverter) noteExtensions(enabled *yaml.Node) {
-	routes := map[string]string{"health_check": "/-/ready and /-/healthy", "pprof": "/debug/pprof", "zpages": "its own pages"}
+	routes := map[string]string{
+		"health_check": "/-/ready and /-/healthy",
+		"pprof":        "/debug/pprof",
+		"zpages":       "its own pages",
+	}
 	for _, id := range listOf(enabled) {
 		if typ, _, _ := strings.Cut(id.Value, "/"); routes[typ] != "" {
-			c.addNote(id, "the extension %s is left out: divvy serves %s at --server.http.listen-addr", id.Value, routes[typ])
+			c.addNote(id, "the extension %s is left out: divvy serves %s at --server.http.listen-addr",
+				id.Value, routes[typ])
 		} else if c.byKey["extensions "+id.Value+" "] == nil {
 			c.addNote(id, "the extension %s is left out: no component uses it", id.Value)
 		}
@@ -266,9 +301,11 @@ func (c *otelcolConverter) noteExtensions(enabled *yaml.Node) {
 func (c *otelcolConverter) writeLogging(telemetry *yaml.Node) {
 	for key := range mappingPairs(telemetry) {
 		if key.Value != "logs" {
-			c.addNote(key, "telemetry > %s is left out: divvy serves its own metrics at /metrics of --server.http.listen-addr, not on port 8888", key.Value)
+			c.addNote(key, "telemetry > %s is left out: divvy serves its own metrics at /metrics of "+
+				"--server.http.listen-addr, not on port 8888", key.Value)
 		}
 	}
+
 	c.checkKeys(get(telemetry, "logs"), "level")
 	if level := get(get(telemetry, "logs"), "level"); level != nil {
 		value := strconv.Quote(strings.ToLower(level.Value))

@@ -34,14 +34,19 @@ var collectorKeys = map[string]map[string]string{
 	"processor.k8sattributes exclude": {"pods": "pod"},
 	"processor.k8sattributes extract": {"labels": "label", "annotations": "annotation"},
 	"processor.k8sattributes filter":  {"labels": "label", "fields": "field"},
-	"processor.resourcedetection":     {"k8snode": "kubernetes_node", "k8s_api": "kubernetes_node", "elastic_beanstalk": "elasticbeanstalk"},
+	"processor.resourcedetection": {
+		"k8snode":           "kubernetes_node",
+		"k8s_api":           "kubernetes_node",
+		"elastic_beanstalk": "elasticbeanstalk",
+	},
 
 	"processor.k8sattributes pod_association": {"sources": "source"},
 }
 
 // adaptSettings returns a copy of a mapping with the keys, values and defaults that the block at path needs.
 func adaptSettings(n *yaml.Node, path string) *yaml.Node {
-	out, keys := &yaml.Node{Kind: yaml.MappingNode}, collectorKeys[path]
+	out := &yaml.Node{Kind: yaml.MappingNode}
+	keys := collectorKeys[path]
 	for key, value := range mappingPairs(n) {
 		name := cmp.Or(keys[key.Value], key.Value)
 		switch path + " " + name {
@@ -51,7 +56,8 @@ func adaptSettings(n *yaml.Node, path string) *yaml.Node {
 			}
 			continue
 		case "processor.k8sattributes filter node_from_env_var":
-			name, value = "node", newScalar("${env:"+value.Value+"}", value)
+			name = "node"
+			value = newScalar("${env:"+value.Value+"}", value)
 		case "processor.resourcedetection detectors":
 			for _, item := range value.Content {
 				item.Value = cmp.Or(keys[item.Value], item.Value)
@@ -63,6 +69,7 @@ func adaptSettings(n *yaml.Node, path string) *yaml.Node {
 		}
 		out.Content = append(out.Content, newScalar(name, key), value)
 	}
+
 	defaults, _ := parseYAML("", []byte(collectorDefaults[path])) // nil if there are none
 	for key, value := range mappingPairs(defaults) {
 		if given := get(out, key.Value); given == nil || given.Tag == "!!null" {
@@ -76,7 +83,8 @@ func adaptSettings(n *yaml.Node, path string) *yaml.Node {
 // isEnabledByNull reports whether a key without a value enables its block, as "grpc:" does.
 func isEnabledByNull(path string) bool {
 	name := path[strings.LastIndex(path, " ")+1:]
-	return slices.Contains([]string{"grpc", "http", "rotation", "exponential"}, name) || strings.HasPrefix(name, "thrift_")
+	isListed := slices.Contains([]string{"grpc", "http", "rotation", "exponential"}, name)
+	return isListed || strings.HasPrefix(name, "thrift_")
 }
 
 // listBlockItems returns a mapping for each of the blocks at path.
@@ -87,9 +95,12 @@ func listBlockItems(n *yaml.Node, path string) (items []*yaml.Node) {
 		}
 		return items
 	}
+
 	// OTTL statements and conditions may appear without a group.
-	if group := path[strings.LastIndex(path, "_")+1:]; (group == "statements" || group == "conditions") &&
-		n.Kind == yaml.SequenceNode && len(n.Content) > 0 && n.Content[0].Kind == yaml.ScalarNode {
+	group := path[strings.LastIndex(path, "_")+1:]
+	isOTTL := group == "statements" || group == "conditions"
+	isScalarList := n.Kind == yaml.SequenceNode && len(n.Content) > 0 && n.Content[0].Kind == yaml.ScalarNode
+	if isOTTL && isScalarList {
 		return []*yaml.Node{withSetting(&yaml.Node{}, group, n)}
 	}
 	return listOf(n)
@@ -104,6 +115,7 @@ func expandKeys(n *yaml.Node) {
 			n.Content = withSetting(withoutKeys(n, key.Value), outer, parent).Content
 		}
 	}
+
 	for _, value := range mappingPairs(n) {
 		expandKeys(value)
 	}

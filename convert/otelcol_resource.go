@@ -13,12 +13,15 @@ import (
 // writeResourceActions writes the processor resource as the body of otelcol.processor.transform.
 func (c *otelcolConverter) writeResourceActions(in *instance) {
 	c.checkKeys(in.settings, "attributes")
+
 	var statements []string
 	for _, action := range listOf(get(in.settings, "attributes")) {
 		statements = append(statements, c.markOrigin(action)+c.convertAction(action))
 	}
+
 	for signal := range in.outputs { // a processor has one
-		fmt.Fprintf(&c.out, "%s_statements {\ncontext = \"resource\"\nstatements = [%s]\n}\n", strings.TrimSuffix(signal, "s"), joinElements(statements))
+		fmt.Fprintf(&c.out, "%s_statements {\ncontext = \"resource\"\nstatements = [%s]\n}\n",
+			strings.TrimSuffix(signal, "s"), joinElements(statements))
 	}
 }
 
@@ -29,8 +32,11 @@ func (c *otelcolConverter) convertAction(n *yaml.Node) string {
 	source := get(n, "from_attribute")
 	action := strings.ToLower(getText(n, "action", ""))
 	condition, sets := map[string]string{
-		"insert": " where resource.attributes[%[1]q] == nil", "update": " where resource.attributes[%[1]q] != nil", "upsert": "",
+		"insert": " where resource.attributes[%[1]q] == nil",
+		"update": " where resource.attributes[%[1]q] != nil",
+		"upsert": "",
 	}[action]
+
 	switch pattern := get(n, "pattern"); {
 	case action == "delete" && key == nil && pattern != nil:
 		return c.formatStatement("delete_matching_keys(resource.attributes, %q)", pattern)
@@ -41,17 +47,21 @@ func (c *otelcolConverter) convertAction(n *yaml.Node) string {
 		condition = " where resource.attributes[%[2]q] != nil" + strings.Replace(condition, "where", "and", 1)
 		return c.formatStatement("set(resource.attributes[%[1]q], resource.attributes[%[2]q])"+condition, key, source)
 	case sets && value != nil && slices.Contains([]string{"!!int", "!!float", "!!bool"}, value.Tag):
-		return c.formatStatement("set(resource.attributes[%[1]q], "+c.convertScalar(value, reflect.TypeFor[any]())+")"+condition, key)
+		literal := c.convertScalar(value, reflect.TypeFor[any]())
+		return c.formatStatement("set(resource.attributes[%[1]q], "+literal+")"+condition, key)
 	case sets && value != nil && value.Kind == yaml.ScalarNode:
 		return c.formatStatement("set(resource.attributes[%[1]q], %[2]q)"+condition, key, value)
 	}
-	c.addError(n, "divvy converts the actions delete, and insert, update and upsert with value or from_attribute; use the processor transform for others")
+
+	c.addError(n, "divvy converts the actions delete, and insert, update and upsert with value or from_attribute; "+
+		"use the processor transform for others")
 	return `""`
 }
 
 // formatStatement returns an expression for fmt.Sprintf with texts that may refer to variables.
 func (c *otelcolConverter) formatStatement(format string, texts ...*yaml.Node) string {
-	expressions, literals := []string{strconv.Quote(format)}, []any{}
+	expressions := []string{strconv.Quote(format)}
+	literals := []any{}
 	for _, n := range texts {
 		expression := c.quote(n.Value)
 		if literal, err := strconv.Unquote(expression); err == nil {
@@ -59,6 +69,7 @@ func (c *otelcolConverter) formatStatement(format string, texts ...*yaml.Node) s
 		}
 		expressions = append(expressions, expression)
 	}
+
 	if len(literals) == len(texts) {
 		return strconv.Quote(fmt.Sprintf(format, literals...))
 	}

@@ -25,13 +25,17 @@ func listArguments(t reflect.Type) (list []argument) {
 	for t.Kind() != reflect.Struct {
 		t = t.Elem()
 	}
+
 	for f := range t.Fields() {
 		name, _, _ := strings.Cut(f.Tag.Get("alloy"), ",")
 		key, ok := f.Tag.Lookup("collector")
 		if !ok {
 			key = name
 		}
-		if name != "output" && name != "debug_metrics" && (name != "statements" || key != "") { // only the language has these
+
+		isBareStatements := name == "statements" && key == ""
+		isOnlyInLanguage := name == "output" || name == "debug_metrics" || isBareStatements
+		if !isOnlyInLanguage {
 			list = append(list, argument{fields[name], key})
 		}
 	}
@@ -45,6 +49,7 @@ func (c *otelcolConverter) writeSettings(n *yaml.Node, t reflect.Type, path stri
 		c.addError(n, "the settings of %s must be a mapping", strings.ReplaceAll(path, " ", " > "))
 		return
 	}
+
 	rest, known := c.writeArguments(adaptSettings(n, path), t, path)
 	kind, _, _ := strings.Cut(path, " ")
 	for key := range mappingPairs(rest) {
@@ -53,23 +58,30 @@ func (c *otelcolConverter) writeSettings(n *yaml.Node, t reflect.Type, path stri
 			c.addError(key, "%s belongs to another level of this component; check its indentation", key.Value)
 			continue
 		}
-		c.reportUnknown(key, known, "%s has no counterpart in otelcol.%s and is left out", key.Value, strings.ReplaceAll(path, " ", " > "))
+		c.reportUnknown(key, known, "%s has no counterpart in otelcol.%s and is left out",
+			key.Value, strings.ReplaceAll(path, " ", " > "))
 	}
 }
 
 // hasKey reports whether a block or one inside it has a key.
 func hasKey(t reflect.Type, key string) bool {
 	return slices.ContainsFunc(listArguments(t), func(a argument) bool {
-		return strings.HasSuffix("::"+a.key, "::"+key) || (a.block && hasKey(a.t, key))
+		if strings.HasSuffix("::"+a.key, "::"+key) {
+			return true
+		}
+		return a.block && hasKey(a.t, key)
 	})
 }
 
 // writeArguments returns the settings that t does not have, and the keys that it has.
-func (c *otelcolConverter) writeArguments(n *yaml.Node, t reflect.Type, path string) (rest *yaml.Node, known []string) {
+func (c *otelcolConverter) writeArguments(
+	n *yaml.Node, t reflect.Type, path string,
+) (rest *yaml.Node, known []string) {
 	arguments := listArguments(t)
 	findArgument := func(key string) int {
 		return slices.IndexFunc(arguments, func(a argument) bool { return a.key == key })
 	}
+
 	rest = &yaml.Node{Kind: yaml.MappingNode}
 	for key, value := range mappingPairs(n) {
 		i := findArgument(key.Value)
@@ -77,6 +89,7 @@ func (c *otelcolConverter) writeArguments(n *yaml.Node, t reflect.Type, path str
 			rest.Content = append(rest.Content, key, value)
 			continue
 		}
+
 		switch a := arguments[i]; {
 		case a.block:
 			c.writeBlocks(a, key, value, path+" "+a.name)
@@ -84,11 +97,13 @@ func (c *otelcolConverter) writeArguments(n *yaml.Node, t reflect.Type, path str
 			fmt.Fprintf(&c.out, "%s%s = %s\n", c.markOrigin(key), a.name, c.convertArgument(a, value))
 		}
 	}
+
 	if i := findArgument(""); i >= 0 {
 		c.out.WriteString(arguments[i].name + " {\n")
 		rest, known = c.writeArguments(rest, arguments[i].t, path+" "+arguments[i].name)
 		c.out.WriteString("}\n")
 	}
+
 	for _, a := range arguments {
 		known = append(known, a.key)
 	}
@@ -103,6 +118,7 @@ func (c *otelcolConverter) writeBlocks(a argument, key, value *yaml.Node, path s
 	} else if value.Tag == "!!null" && !isEnabledByNull(path) {
 		return
 	}
+
 	for _, item := range items {
 		c.out.WriteString(c.markOrigin(key) + a.name + " {\n")
 		c.writeSettings(item, a.t, path)
@@ -116,7 +132,10 @@ func (c *otelcolConverter) convertArgument(a argument, n *yaml.Node) string {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	switch isText := t.Kind() == reflect.String && n.Kind == yaml.ScalarNode; {
+
+	isText := t.Kind() == reflect.String && n.Kind == yaml.ScalarNode
+	mayBeNumber := n.Tag == "!!int" || strings.HasSuffix(n.Value, "}")
+	switch {
 	case t.Name() == "Handler":
 		c.checkKeys(n, "authenticator")
 		if in := c.findInstance("extensions", cmp.Or(get(n, "authenticator"), n), ""); in != nil {
@@ -127,7 +146,7 @@ func (c *otelcolConverter) convertArgument(a argument, n *yaml.Node) string {
 		c.addNote(n, "%s is always text here; for a number or a boolean, wrap it in encoding.from_yaml", a.key)
 	case isText && strings.HasSuffix(a.key, "_mib"):
 		return c.quote(n.Value + "MiB")
-	case isText && strings.HasSuffix(a.key, "_size") && (n.Tag == "!!int" || strings.HasSuffix(n.Value, "}")):
+	case isText && strings.HasSuffix(a.key, "_size") && mayBeNumber:
 		return c.quote(n.Value + "B")
 	}
 	return c.convertValue(n, t)
@@ -139,6 +158,7 @@ func (c *otelcolConverter) convertValue(n *yaml.Node, t reflect.Type) string {
 	if t.Kind() == reflect.Slice || t.Kind() == reflect.Map {
 		element = t.Elem()
 	}
+
 	var parts []string
 	switch {
 	case n.Kind == yaml.ScalarNode:
@@ -149,7 +169,9 @@ func (c *otelcolConverter) convertValue(n *yaml.Node, t reflect.Type) string {
 		}
 	case t.Kind() == reflect.Map: // headers may be a list
 		for _, item := range n.Content {
-			parts = append(parts, fmt.Sprintf("%q = %s", getText(item, "name", ""), c.quote(getText(item, "value", ""))))
+			name := getText(item, "name", "")
+			value := getText(item, "value", "")
+			parts = append(parts, fmt.Sprintf("%q = %s", name, c.quote(value)))
 		}
 	default:
 		for _, item := range n.Content {
@@ -172,13 +194,15 @@ func (c *otelcolConverter) convertScalar(n *yaml.Node, t reflect.Type) string {
 	isDuration := t == reflect.TypeFor[time.Duration]()
 	var value any
 	_ = n.Decode(&value) // an invalid scalar stays text
+
 	switch {
 	case isDuration && n.Tag == "!!int":
 		return strconv.Quote(n.Value + "ns")
 	case isDuration, t.Kind() == reflect.String, t.Kind() == reflect.Struct: // a struct is a secret
 		return c.quote(n.Value)
 	case t.Kind() == reflect.Slice && strings.HasPrefix(n.Value, "${"): // the variable may have a list such as [a, b]
-		return fmt.Sprintf(`string.split(string.replace(string.trim(string.replace(%s, "\"", ""), "[] "), ", ", ","), ",")`, c.quote(n.Value))
+		return fmt.Sprintf(`string.split(string.replace(string.trim(string.replace(%s, "\"", ""), "[] "), ", ", ","), ",")`,
+			c.quote(n.Value))
 	case t.Kind() == reflect.Slice: // the Collector splits text at commas
 		return "string.split(" + c.quote(n.Value) + `, ",")`
 	case t.Kind() != reflect.Interface && strings.HasPrefix(n.Value, "${"):
@@ -186,6 +210,7 @@ func (c *otelcolConverter) convertScalar(n *yaml.Node, t reflect.Type) string {
 	case n.Tag == "!!null":
 		return "null"
 	}
+
 	switch v := value.(type) {
 	case bool, int, uint64:
 		return fmt.Sprint(v)

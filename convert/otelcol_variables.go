@@ -17,7 +17,9 @@ func (c *otelcolConverter) quoteText(text string) string {
 	var out concatenation
 	for _, m := range collectorReference.FindAllStringSubmatch(text, -1) {
 		before, after, _ := strings.Cut(text, m[0])
-		out.literal, text = out.literal+before, after
+		out.literal += before
+		text = after
+
 		switch name, fallback, _ := strings.Cut(m[2]+m[3], ":-"); {
 		case m[0] == "$$":
 			out.literal += "$"
@@ -25,13 +27,15 @@ func (c *otelcolConverter) quoteText(text string) string {
 			if !slices.Contains(c.files, m[2]) {
 				c.files = append(c.files, m[2])
 			}
-			out.addExpression(fmt.Sprintf("string.trim_space(local.file.value_%d.content)", slices.Index(c.files, m[2])+1))
+			number := slices.Index(c.files, m[2]) + 1
+			out.addExpression(fmt.Sprintf("string.trim_space(local.file.value_%d.content)", number))
 		case fallback != "":
 			out.addExpression(fmt.Sprintf("coalesce(sys.env(%q), %q)", name, fallback))
 		default:
 			out.addExpression(fmt.Sprintf("sys.env(%q)", name))
 		}
 	}
+
 	out.literal += text
 	return out.String()
 }
@@ -52,6 +56,7 @@ func (c *otelcolConverter) checkProviders(n *yaml.Node) {
 			c.addError(n, "divvy expands only ${env:NAME}, ${env:NAME:-default} and ${file:PATH}, without nesting")
 		}
 	}
+
 	for _, child := range n.Content {
 		c.checkProviders(child)
 	}

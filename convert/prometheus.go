@@ -36,13 +36,16 @@ func Prometheus(from Source, kinds []component.Kind) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+
 	p := prometheusConverter{writer: newWriter(from, kinds), root: root}
 	p.validated = true
 	p.applyOmissions(root, from.omitted)
 	if err := p.includeFiles(from); err != nil {
 		return Result{}, err
 	}
+
 	errs := graph.Sort(append(p.errs, validatePrometheus(root, p.lines)...)) // before root is modified
+
 	p.resolveNulls(root)
 	for _, n := range listOf(get(root, "global"), get(root, "scrape_configs")) {
 		removeUnset(n)
@@ -51,12 +54,14 @@ func Prometheus(from Source, kinds []component.Kind) (Result, error) {
 	if p.global == nil {
 		p.global = &yaml.Node{Kind: yaml.MappingNode}
 	}
+
 	writes := get(p.root, "remote_write")
 	if writes == nil || len(writes.Content) == 0 {
 		p.addNote(p.root, "there is no remote_write: nothing receives the samples")
 	} else {
 		p.sink = "prometheus.remote_write.default.receiver"
 	}
+
 	for key, value := range mappingPairs(p.root) {
 		switch key.Value {
 		case "global", "remote_write", "scrape_config_files":
@@ -72,10 +77,12 @@ func Prometheus(from Source, kinds []component.Kind) (Result, error) {
 			}
 		}
 	}
+
 	p.noteUnsupportedGlobals()
 	if p.sink != "" {
 		p.writeRemoteWrite(writes)
 	}
+
 	r, err := p.finish()
 	r.Mistakes = errs
 	return r, err
@@ -105,17 +112,23 @@ func (p *prometheusConverter) noteUnsupportedGlobals() {
 	known := fieldsOf(p.kinds["prometheus.scrape"])
 	for key := range mappingPairs(p.global) {
 		name := key.Value
-		if name == "external_labels" || known[name].name != "" || known[renamedSettings[name]].name != "" {
+		if name == "external_labels" || hasArgumentFor(known, name) {
 			continue
 		}
 		p.addNote(key, "global > %s has no counterpart and is left out", name)
 	}
 }
 
+// hasArgumentFor reports whether fields has an argument for a setting, possibly under another name.
+func hasArgumentFor(fields map[string]field, setting string) bool {
+	return fields[setting].name != "" || fields[renamedSettings[setting]].name != ""
+}
+
 // writeRemoteWrite writes one component with all remote write endpoints.
 func (p *prometheusConverter) writeRemoteWrite(list *yaml.Node) {
 	kind := "prometheus.remote_write"
 	p.out.WriteString(p.markOrigin(list) + kind + " \"default\" {\n")
+
 	if labels := get(p.global, "external_labels"); labels != nil && len(labels.Content) > 0 {
 		p.out.WriteString("external_labels = {\n")
 		for key, value := range mappingPairs(labels) {
@@ -123,6 +136,7 @@ func (p *prometheusConverter) writeRemoteWrite(list *yaml.Node) {
 		}
 		p.out.WriteString("}\n")
 	}
+
 	endpoint := fieldsOf(p.kinds[kind])["endpoint"]
 	for _, e := range list.Content {
 		p.out.WriteString(p.markOrigin(e) + "endpoint {\n")
@@ -144,8 +158,10 @@ func (p *prometheusConverter) writeJob(s *yaml.Node) {
 	if n := get(s, "job_name"); n != nil {
 		job = n.Value
 	}
+
 	s = p.dropZero(s, "scheme")
 	p.out.WriteString(p.markOrigin(s))
+
 	kind := "prometheus.scrape"
 	label := p.allocateLabel(kind, job)
 	targets := p.writeTargets(s, label)
@@ -153,6 +169,7 @@ func (p *prometheusConverter) writeJob(s *yaml.Node) {
 		p.noteManualSharding(rules)
 		targets = p.writeTargetRules(s, rules, label, job, targets)
 	}
+
 	forward := p.sink
 	if rules := get(s, "metric_relabel_configs"); rules != nil && len(rules.Content) > 0 {
 		fmt.Fprintf(&p.out, "%sprometheus.relabel %q {\nforward_to = [%s]\n", p.markOrigin(rules), label, forward)
@@ -160,22 +177,28 @@ func (p *prometheusConverter) writeJob(s *yaml.Node) {
 		p.out.WriteString("}\n\n")
 		forward = "prometheus.relabel." + label + ".receiver"
 	}
-	fmt.Fprintf(&p.out, "%s%s %q {\ntargets = %s\n%[1]sforward_to = [%[5]s]\n", p.markOrigin(s), kind, label, targets, forward)
+
+	fmt.Fprintf(&p.out, "%s%s %q {\ntargets = %s\n%[1]sforward_to = [%[5]s]\n",
+		p.markOrigin(s), kind, label, targets, forward)
 	done := []string{"static_configs", "relabel_configs", "metric_relabel_configs", "scrape_interval", "scrape_timeout"}
 	for key := range mappingPairs(s) {
 		if strings.HasSuffix(key.Value, "_sd_configs") {
 			done = append(done, key.Value)
 		}
 	}
+
 	interval, timeout := p.getIntervalAndTimeout(s)
 	fmt.Fprintf(&p.out, "%sscrape_interval = %s\n%sscrape_timeout = %s\n%s",
-		p.markSetting(s, "scrape_interval"), p.quote(formatDuration(interval)), p.markSetting(s, "scrape_timeout"), p.quote(formatDuration(timeout)), p.markOrigin(s))
+		p.markSetting(s, "scrape_interval"), p.quote(formatDuration(interval)),
+		p.markSetting(s, "scrape_timeout"), p.quote(formatDuration(timeout)),
+		p.markOrigin(s))
 	if p.getSetting(s, "metric_name_validation_scheme") == "" {
 		p.out.WriteString("metric_name_validation_scheme = \"utf8\"\n")
 	}
 	if p.getSetting(s, "fallback_scrape_protocol") == "" {
 		p.out.WriteString("scrape_fallback_protocol = \"\"\n")
 	}
+
 	p.writeBody(s, p.kinds[kind], done...)
 	p.writeInheritedSettings(s, done)
 	p.out.WriteString("clustering {\nenabled = true\n}\n}\n\n")
@@ -187,13 +210,14 @@ func (p *prometheusConverter) writeInheritedSettings(s *yaml.Node, done []string
 	if get(s, "metric_name_validation_scheme") != nil { // the job's scheme determines the escaping
 		done = append(slices.Clone(done), "metric_name_escaping_scheme")
 	}
+
 	rest := &yaml.Node{Kind: yaml.MappingNode}
 	for key, value := range mappingPairs(p.global) {
-		_, has := known[key.Value]
-		if has = has || known[renamedSettings[key.Value]].name != ""; has && get(s, key.Value) == nil {
+		if hasArgumentFor(known, key.Value) && get(s, key.Value) == nil {
 			rest.Content = append(rest.Content, key, value)
 		}
 	}
+
 	p.writeBody(rest, p.kinds["prometheus.scrape"], done...)
 }
 
@@ -213,18 +237,24 @@ func (p *prometheusConverter) markSetting(s *yaml.Node, name string) string {
 // getIntervalAndTimeout returns a job's effective values. An inherited timeout is capped at the
 // interval.
 func (p *prometheusConverter) getIntervalAndTimeout(s *yaml.Node) (interval, timeout string) {
-	if interval = p.getSetting(s, "scrape_interval"); interval == "" {
+	interval = p.getSetting(s, "scrape_interval")
+	if interval == "" {
 		interval = "1m"
 	}
-	if timeout = p.getSetting(s, "scrape_timeout"); timeout == "" {
+
+	timeout = p.getSetting(s, "scrape_timeout")
+	if timeout == "" {
 		timeout = "10s" // or the global interval, if that is shorter
-		if d, err := model.ParseDuration(getText(p.global, "scrape_interval", "1m")); err == nil && time.Duration(d) < 10*time.Second {
+		d, err := model.ParseDuration(getText(p.global, "scrape_interval", "1m"))
+		if err == nil && time.Duration(d) < 10*time.Second {
 			timeout = d.String()
 		}
 	}
+
 	i, err1 := model.ParseDuration(interval)
 	t, err2 := model.ParseDuration(timeout)
-	if err1 == nil && err2 == nil && t > i && get(s, "scrape_timeout") == nil {
+	exceedsInterval := err1 == nil && err2 == nil && t > i
+	if exceedsInterval && get(s, "scrape_timeout") == nil {
 		timeout = i.String()
 	}
 	return interval, timeout
@@ -235,10 +265,14 @@ func (p *prometheusConverter) getIntervalAndTimeout(s *yaml.Node) (interval, tim
 // afterwards, so extra rules first set the labels that the job's rules read.
 func (p *prometheusConverter) writeTargetRules(s, rules *yaml.Node, label, job, targets string) string {
 	fmt.Fprintf(&p.out, "%sdiscovery.relabel %q {\ntargets = %s\n", p.markOrigin(rules), label, targets)
+
 	interval, timeout := p.getIntervalAndTimeout(s)
 	given := map[string]string{
-		"job": job, "__scheme__": getText(s, "scheme", "http"), "__metrics_path__": getText(s, "metrics_path", "/metrics"),
-		"__scrape_interval__": interval, "__scrape_timeout__": timeout,
+		"job":                 job,
+		"__scheme__":          getText(s, "scheme", "http"),
+		"__metrics_path__":    getText(s, "metrics_path", "/metrics"),
+		"__scrape_interval__": interval,
+		"__scrape_timeout__":  timeout,
 	}
 	if params := get(s, "params"); params != nil {
 		for key, value := range mappingPairs(params) {
@@ -247,11 +281,14 @@ func (p *prometheusConverter) writeTargetRules(s, rules *yaml.Node, label, job, 
 			}
 		}
 	}
+
 	for _, name := range listReadLabels(rules, slices.Sorted(maps.Keys(given))) {
 		if value, ok := given[name]; ok {
-			fmt.Fprintf(&p.out, "rule {\nsource_labels = [%q]\nregex = \"\"\ntarget_label = %[1]q\nreplacement = %s\n}\n", name, p.quoteReplacement(value))
+			fmt.Fprintf(&p.out, "rule {\nsource_labels = [%q]\nregex = \"\"\ntarget_label = %[1]q\nreplacement = %s\n}\n",
+				name, p.quoteReplacement(value))
 		}
 	}
+
 	p.writeRules(rules)
 	p.out.WriteString("}\n\n")
 	return "discovery.relabel." + label + ".output"
@@ -276,7 +313,9 @@ func (p *prometheusConverter) noteManualSharding(rules *yaml.Node) {
 		case "keep", "drop", "keepequal", "dropequal":
 			for _, label := range listOf(get(r, "source_labels")) {
 				if line := hashes[label.Value]; line > 0 {
-					p.addNote(r, "this %s and the hashmod in %s leave targets to other servers: remove both rules, since the nodes of a cluster share all targets", action, p.lines.formatLocation(line, r.Line))
+					p.addNote(r, "this %s and the hashmod in %s leave targets to other servers: "+
+						"remove both rules, since the nodes of a cluster share all targets",
+						action, p.lines.formatLocation(line, r.Line))
 				}
 			}
 		}
@@ -298,10 +337,12 @@ func listReadLabels(rules *yaml.Node, candidates []string) (names []string) {
 			names = append(names, name)
 		}
 	}
+
 	for _, r := range rules.Content {
 		for _, n := range listOf(get(r, "source_labels")) {
 			add(n.Value)
 		}
+
 		switch strings.ToLower(getText(r, "action", "replace")) {
 		case "keepequal", "dropequal":
 			add(getText(r, "target_label", ""))

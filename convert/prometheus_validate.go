@@ -28,10 +28,12 @@ func validatePrometheus(root *yaml.Node, l sourceLines) diag.Diagnostics {
 	if tryDecode(root, whole) == nil {
 		return nil
 	}
+
 	found := append(c.checkChildren("", root, whole), c.checkUniqueNames(root, "scrape_configs", "job_name")...)
 	found = append(found, c.checkUniqueNames(root, "remote_write", "name")...)
 	found = append(found, c.checkWithGlobals(root, "scrape_configs", reflect.TypeFor[config.ScrapeConfig]())...)
 	found = append(found, c.checkWithGlobals(root, "remote_write", reflect.TypeFor[config.RemoteWriteConfig]())...)
+
 	if found == nil {
 		found = diag.Diagnostics{c.locateError("", root, func() error { return tryDecode(root, whole) })}
 	}
@@ -47,13 +49,17 @@ func withoutUnsupportedDiscovery(root *yaml.Node) *yaml.Node {
 		if key.Value != "scrape_configs" {
 			continue
 		}
+
 		jobs := *value
 		jobs.Content = nil
 		for _, job := range value.Content {
 			var unsupported []string
 			for key := range mappingPairs(job) {
-				_, has := known[key.Value]
-				if !has && strings.HasSuffix(key.Value, "_sd_configs") && graph.DidYouMean(key.Value, slices.Collect(maps.Keys(known))) == "" {
+				_, isKnown := known[key.Value]
+				if isKnown || !strings.HasSuffix(key.Value, "_sd_configs") {
+					continue
+				}
+				if graph.DidYouMean(key.Value, slices.Collect(maps.Keys(known))) == "" {
 					unsupported = append(unsupported, key.Value)
 				}
 			}
@@ -75,11 +81,14 @@ func tryDecode(n *yaml.Node, t reflect.Type) error {
 	if err != nil {
 		return err
 	}
+
 	err = yamlv2.UnmarshalStrict(text, reflect.New(t).Interface())
 	if err == nil || t.Name() == "" {
 		return err
 	}
-	return errors.New(strings.ReplaceAll(err.Error(), "into "+t.String(), "into "+t.Kind().String())) // see simplifyError
+
+	// See simplifyError.
+	return errors.New(strings.ReplaceAll(err.Error(), "into "+t.String(), "into "+t.Kind().String()))
 }
 
 // withExplicitNulls returns a copy of n in which nulls are spelled out, because the encoder
@@ -89,6 +98,7 @@ func withExplicitNulls(n *yaml.Node) *yaml.Node {
 	if n.Kind == yaml.ScalarNode && n.Tag == "!!null" {
 		out.Value = "null"
 	}
+
 	out.Content = make([]*yaml.Node, len(n.Content))
 	for i, child := range n.Content {
 		out.Content[i] = withExplicitNulls(child)
@@ -106,6 +116,7 @@ func settingsOf(t reflect.Type) map[string]reflect.Type {
 			return errors.New("stop before decoding")
 		})
 	}
+
 	out := map[string]reflect.Type{}
 	for f := range t.Fields() {
 		name, option, _ := strings.Cut(f.Tag.Get("yaml"), ",")
@@ -143,6 +154,7 @@ func (c checker) checkChildren(name string, n *yaml.Node, t reflect.Type) (found
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
+
 	switch {
 	case n.Kind == yaml.SequenceNode && t.Kind() == reflect.Slice:
 		for _, item := range n.Content {
@@ -176,6 +188,7 @@ func (c checker) checkWithGlobals(root *yaml.Node, list string, t reflect.Type) 
 	if n := get(root, "global"); n != nil && tryDecode(n, reflect.TypeFor[config.GlobalConfig]()) == nil {
 		global = []*yaml.Node{newScalar("global", n), n}
 	}
+
 	for _, item := range listOf(get(root, list)) {
 		one := &yaml.Node{Kind: yaml.MappingNode, Content: slices.Concat(global, []*yaml.Node{
 			newScalar(list, item), {Kind: yaml.SequenceNode, Content: []*yaml.Node{item}},
@@ -195,7 +208,9 @@ func (c checker) checkUniqueNames(root *yaml.Node, list, name string) (found dia
 		switch n := get(item, name); {
 		case n == nil || n.Value == "":
 		case first[n.Value] > 0:
-			found = append(found, c.lines.newError(n, "%s %q is already used in %s; choose a unique name", name, n.Value, c.lines.formatLocation(first[n.Value], n.Line)))
+			where := c.lines.formatLocation(first[n.Value], n.Line)
+			found = append(found,
+				c.lines.newError(n, "%s %q is already used in %s; choose a unique name", name, n.Value, where))
 		default:
 			first[n.Value] = n.Line
 		}
@@ -207,13 +222,16 @@ func (c checker) checkUniqueNames(root *yaml.Node, list, name string) (found dia
 // else at n.
 func (c checker) locateError(name string, n *yaml.Node, validate func() error) diag.Diagnostic {
 	message := simplifyError(name, validate())
+
 	at := n
 	for next := n; next != nil; {
-		at, next = next, nil
+		at = next
+		next = nil
 		step := 1
 		if at.Kind == yaml.MappingNode {
 			step = 2
 		}
+
 		for i := len(at.Content) - step; i >= 0; i -= step {
 			all := at.Content
 			at.Content = slices.Concat(all[:i], all[i+step:])
@@ -222,7 +240,9 @@ func (c checker) locateError(name string, n *yaml.Node, validate func() error) d
 			if stillFails {
 				continue
 			}
-			if next = all[i+step-1]; next.Kind == yaml.ScalarNode {
+
+			next = all[i+step-1]
+			if next.Kind == yaml.ScalarNode {
 				return c.lines.newError(all[i], "%s", message)
 			}
 			break
@@ -235,8 +255,13 @@ func (c checker) locateError(name string, n *yaml.Node, validate func() error) d
 var (
 	wrongType        = regexp.MustCompile("^cannot unmarshal !!\\w+(?: `(.*)`)? into (.+)$")
 	typeDescriptions = []struct{ prefix, word string }{
-		{"[]", "a list"}, {"slice", "a list"}, {"int", "a whole number"}, {"uint", "a whole number that is not negative"},
-		{"float", "a number"}, {"bool", "true or false"}, {"string", "text"},
+		{"[]", "a list"},
+		{"slice", "a list"},
+		{"int", "a whole number"},
+		{"uint", "a whole number that is not negative"},
+		{"float", "a number"},
+		{"bool", "true or false"},
+		{"string", "text"},
 	}
 )
 
@@ -247,10 +272,12 @@ func simplifyError(name string, err error) string {
 	if m := yamlErrorLine.FindStringSubmatch(text); m != nil {
 		text = m[2]
 	}
+
 	m := wrongType.FindStringSubmatch(text)
 	if m == nil {
 		return text
 	}
+
 	expected := "a mapping, with a name and a colon before each value"
 	for _, t := range typeDescriptions {
 		if strings.HasPrefix(m[2], t.prefix) {

@@ -22,14 +22,23 @@ var promtailOmissionReasons = map[string]string{
 
 // Promtail settings that are handled individually. The lists follow Promtail's documentation.
 var (
-	promtailSettings = []string{"global", "server", "client", "clients", "positions", "scrape_configs", "limits_config", "target_config", "options", "tracing"}
-	promtailJob      = []string{
-		"job_name", "pipeline_stages", "relabel_configs", "encoding", "decompression", "static_configs", "journal", "syslog", "loki_push_api",
-		"windows_events", "gcplog", "azure_event_hub", "azure_event_hubs", "kafka", "gelf", "cloudflare", "heroku_drain",
+	promtailSettings = []string{
+		"global", "server", "client", "clients", "positions", "scrape_configs", "limits_config", "target_config",
+		"options", "tracing",
+	}
+	promtailJob = []string{
+		"job_name", "pipeline_stages", "relabel_configs", "encoding", "decompression", "static_configs",
+		"journal", "syslog", "loki_push_api", "windows_events", "gcplog", "azure_event_hub", "azure_event_hubs",
+		"kafka", "gelf", "cloudflare", "heroku_drain",
 	}
 	promtailLimits = map[string]string{
-		"readline_rate": "stage.limit", "readline_burst": "stage.limit", "readline_rate_enabled": "stage.limit", "readline_rate_drop": "stage.limit",
-		"max_line_size": "stage.drop with longer_than", "max_line_size_truncate": "stage.truncate", "max_streams": "the receiver's own limit",
+		"readline_rate":          "stage.limit",
+		"readline_burst":         "stage.limit",
+		"readline_rate_enabled":  "stage.limit",
+		"readline_rate_drop":     "stage.limit",
+		"max_line_size":          "stage.drop with longer_than",
+		"max_line_size_truncate": "stage.truncate",
+		"max_streams":            "the receiver's own limit",
 	}
 )
 
@@ -44,16 +53,19 @@ func Promtail(from Source, kinds []component.Kind) (Result, error) {
 	if get(root, "scrape_configs") == nil && get(root, "clients") == nil {
 		return Result{}, errors.New("this is not a Promtail configuration: it has neither scrape_configs nor clients")
 	}
+
 	from.Dir = ""
 	p := promtailConverter{writer: newWriter(from, kinds), root: root, positions: "/var/log/positions.yaml"}
 	p.applyOmissions(root, from.omitted)
 	p.resolveNulls(root)
 	p.configureExpansion()
+
 	p.checkKind(root, yaml.SequenceNode, "scrape_configs")
 	p.checkKind(root, yaml.MappingNode, "positions", "target_config", "limits_config")
 	if saved := get(get(root, "positions"), "filename"); saved != nil {
 		p.positions = saved.Value
 	}
+
 	clients := listOf(get(root, "clients"))
 	if client := get(root, "client"); client != nil && len(client.Content) > 0 {
 		clients = append(listOf(client), clients...)
@@ -64,6 +76,7 @@ func Promtail(from Source, kinds []component.Kind) (Result, error) {
 	for range clients {
 		p.sinks = append(p.sinks, "loki.write."+p.allocateLabel("loki.write", "default")+".receiver")
 	}
+
 	for key, value := range mappingPairs(root) {
 		switch key.Value {
 		case "client", "clients", "positions", "target_config", "global":
@@ -83,10 +96,12 @@ func Promtail(from Source, kinds []component.Kind) (Result, error) {
 			}
 		}
 	}
+
 	p.checkKeys(get(root, "positions"), "filename", "sync_period", "ignore_invalid_yaml")
 	p.checkKeys(get(root, "target_config"), "sync_period", "stdin")
 	p.noteIgnoredSettings()
 	p.checkKeys(get(root, "global"), "file_watch_config")
+
 	for i, c := range clients {
 		p.writeClient(c, strings.Split(p.sinks[i], ".")[2])
 	}
@@ -122,6 +137,7 @@ func (p *promtailConverter) noteIgnoredSettings() {
 			p.addNote(key, "positions > %s is left out: divvy saves positions in its own storage", key.Value)
 		}
 	}
+
 	if stdin := get(get(p.root, "target_config"), "stdin"); !isFalse(stdin) {
 		p.addNote(stdin, "target_config > stdin is left out: divvy does not read logs from standard input")
 	}
@@ -139,7 +155,8 @@ func (p *promtailConverter) noteLimits(n *yaml.Node) {
 		if use := promtailLimits[key.Value]; use != "" {
 			p.addNote(key, "limits_config > %s is left out: use %s", key.Value, use)
 		} else {
-			p.reportUnknown(key, slices.Collect(maps.Keys(promtailLimits)), "limits_config > %s is unknown and left out", key.Value)
+			known := slices.Collect(maps.Keys(promtailLimits))
+			p.reportUnknown(key, known, "limits_config > %s is unknown and left out", key.Value)
 		}
 	}
 }
@@ -147,14 +164,22 @@ func (p *promtailConverter) noteLimits(n *yaml.Node) {
 // writeClient writes a separate loki.write for a client, because each has its own external labels.
 func (p *promtailConverter) writeClient(n *yaml.Node, label string) {
 	n = p.dropZero(n, "batchwait", "batchsize", "timeout")
+
 	kind := p.kinds["loki.write"]
 	fmt.Fprintf(&p.out, "%sloki.write %q {\nendpoint {\n", p.markOrigin(n), label)
 	endpoint := fieldsOf(kind)["endpoint"].t
-	p.writeBody(n, endpoint, "external_labels", "batchwait", "batchsize", "timeout", "backoff_config", "drop_rate_limited_batches")
+	p.writeBody(n, endpoint,
+		"external_labels", "batchwait", "batchsize", "timeout", "backoff_config", "drop_rate_limited_batches")
 	p.writeRenamed(n, endpoint, map[string]string{"batchwait": "batch_wait", "timeout": "remote_timeout"})
+
 	backoff := p.dropZero(get(n, "backoff_config"), "min_period", "max_period")
-	p.writeRenamed(backoff, endpoint, map[string]string{"min_period": "min_backoff_period", "max_period": "max_backoff_period", "max_retries": "max_backoff_retries"})
+	p.writeRenamed(backoff, endpoint, map[string]string{
+		"min_period":  "min_backoff_period",
+		"max_period":  "max_backoff_period",
+		"max_retries": "max_backoff_retries",
+	})
 	p.checkKeys(backoff, "min_period", "max_period", "max_retries")
+
 	if size := get(n, "batchsize"); size != nil {
 		fmt.Fprintf(&p.out, "%sbatch_size = %s\n", p.markOrigin(size), p.quote(size.Value+"B"))
 	}
@@ -166,6 +191,7 @@ func (p *promtailConverter) writeClient(n *yaml.Node, label string) {
 		fmt.Fprintf(&p.out, "%sretry_on_http_429 = %s\n", p.markOrigin(drop), retry)
 	}
 	p.out.WriteString("}\n")
+
 	if labels := get(n, "external_labels"); labels != nil {
 		fmt.Fprintf(&p.out, "external_labels = %s\n", p.formatValue(labels, fieldsOf(kind)["external_labels"].t))
 	}

@@ -17,6 +17,7 @@ func (p *promtailConverter) writeJob(s *yaml.Node) {
 	if n := get(s, "job_name"); n != nil {
 		job = n.Value
 	}
+
 	forward := "[" + strings.Join(p.sinks, ", ") + "]"
 	if stages := get(s, "pipeline_stages"); stages != nil && len(stages.Content) > 0 {
 		label := p.allocateLabel("loki.process", job)
@@ -25,12 +26,15 @@ func (p *promtailConverter) writeJob(s *yaml.Node) {
 		p.out.WriteString("}\n\n")
 		forward = "[loki.process." + label + ".receiver]"
 	}
+
 	p.out.WriteString(p.markOrigin(s))
 	p.noteExtraSources(s)
+
 	files := false
 	for key, value := range mappingPairs(s) {
 		switch name := key.Value; {
-		case name == "job_name", name == "pipeline_stages", name == "relabel_configs", name == "encoding", name == "decompression":
+		case name == "job_name", name == "pipeline_stages", name == "relabel_configs",
+			name == "encoding", name == "decompression":
 		case name == "docker_sd_configs":
 			for _, item := range value.Content {
 				p.writeDocker(s, item, job, forward)
@@ -50,9 +54,11 @@ func (p *promtailConverter) writeJob(s *yaml.Node) {
 		case name == "gelf":
 			p.writeGELF(s, value, job, forward)
 		default:
-			p.reportUnknown(key, append(p.listDiscoverySettings(), promtailJob...), "%s has no counterpart and is left out", name)
+			known := append(p.listDiscoverySettings(), promtailJob...)
+			p.reportUnknown(key, known, "%s has no counterpart and is left out", name)
 		}
 	}
+
 	if files {
 		p.writeFileSource(s, job, forward)
 	}
@@ -72,13 +78,15 @@ func (p *promtailConverter) noteExtraSources(s *yaml.Node) {
 			first = cmp.Or(first, key.Value)
 		}
 	}
+
 	for _, name := range sourcePrecedence {
 		switch source := get(s, name); {
 		case len(listOf(source)) == 0:
 		case first == "":
 			first = name
 		default:
-			p.addNote(source, "%s is read here, but Promtail reads only %s in this job: remove it unless you want its lines", name, first)
+			p.addNote(source, "%s is read here, but Promtail reads only %s in this job: "+
+				"remove it unless you want its lines", name, first)
 		}
 	}
 }
@@ -92,14 +100,18 @@ func (p *promtailConverter) writeFileSource(s *yaml.Node, job, forward string) {
 		}
 	}
 	targets := p.relabelTargets(s, job, p.writeTargets(discovery, job))
+
 	match := p.allocateLabel("local.file_match", job)
 	fmt.Fprintf(&p.out, "local.file_match %q {\npath_targets = %s\n", match, targets)
 	if period := get(p.dropZero(get(p.root, "target_config"), "sync_period"), "sync_period"); period != nil {
 		fmt.Fprintf(&p.out, "%ssync_period = %s\n", p.markOrigin(period), p.quote(formatDuration(period.Value)))
 	}
 	p.out.WriteString("}\n\n")
+
 	p.openSource("loki.source.file", job, forward)
-	fmt.Fprintf(&p.out, "targets = local.file_match.%s.targets\nlegacy_positions_file = %s\n", match, p.quote(p.positions))
+	fmt.Fprintf(&p.out, "targets = local.file_match.%s.targets\nlegacy_positions_file = %s\n",
+		match, p.quote(p.positions))
+
 	own := &yaml.Node{Kind: yaml.MappingNode}
 	for key, value := range mappingPairs(s) {
 		decompresses := key.Value == "decompression" && !isFalse(get(value, "enabled"))
@@ -108,8 +120,10 @@ func (p *promtailConverter) writeFileSource(s *yaml.Node, job, forward string) {
 		}
 	}
 	p.writeBody(own, p.kinds["loki.source.file"])
+
 	if watch := get(get(p.root, "global"), "file_watch_config"); watch != nil {
-		p.writeFieldBlocks(fieldsOf(p.kinds["loki.source.file"])["file_watch"], p.dropZero(watch, "min_poll_frequency", "max_poll_frequency"))
+		block := fieldsOf(p.kinds["loki.source.file"])["file_watch"]
+		p.writeFieldBlocks(block, p.dropZero(watch, "min_poll_frequency", "max_poll_frequency"))
 	}
 	p.out.WriteString("}\n\n")
 }
@@ -119,6 +133,7 @@ func (p *promtailConverter) writeFileSource(s *yaml.Node, job, forward string) {
 func (p *promtailConverter) writeDocker(s, discovery *yaml.Node, job, forward string) {
 	targets := p.writeDiscovery("docker", job, discovery)
 	rules := p.writeRuleSet(s, job, "")
+
 	p.openSource("loki.source.docker", job, forward)
 	fmt.Fprintf(&p.out, "targets = %s\n", targets)
 	if rules != "" {
@@ -127,13 +142,16 @@ func (p *promtailConverter) writeDocker(s, discovery *yaml.Node, job, forward st
 	if host := get(discovery, "host"); host != nil {
 		fmt.Fprintf(&p.out, "host = %s\n", p.formatString(host))
 	}
+
 	block := fieldsOf(p.kinds["loki.source.docker"])["http_client_config"]
-	client, known := &yaml.Node{Kind: yaml.MappingNode}, fieldsOf(block.t)
+	client := &yaml.Node{Kind: yaml.MappingNode}
+	known := fieldsOf(block.t)
 	for key, value := range mappingPairs(discovery) {
 		if _, ok := known[key.Value]; ok {
 			client.Content = append(client.Content, key, value)
 		}
 	}
+
 	if len(client.Content) > 0 {
 		notes := p.notes // discovery.docker has reported the same settings
 		p.writeFieldBlocks(block, client)
@@ -150,10 +168,18 @@ func (p *promtailConverter) writeJournal(s, n *yaml.Node, job, forward string) {
 		name.Content = []*yaml.Node{newScalar("job", label), label}
 	}
 	rules := p.writeRuleSet(s, job, p.formatLabelRules(name))
+
 	p.openSource("loki.source.journal", job, forward)
 	fmt.Fprintf(&p.out, "relabel_rules = %s\n", rules)
+
 	n = withoutZero(n, "max_age")
-	p.writeRenamed(n, p.kinds["loki.source.journal"], map[string]string{"json": "format_as_json", "max_age": "max_age", "path": "path", "matches": "matches", "labels": "labels"})
+	p.writeRenamed(n, p.kinds["loki.source.journal"], map[string]string{
+		"json":    "format_as_json",
+		"max_age": "max_age",
+		"path":    "path",
+		"matches": "matches",
+		"labels":  "labels",
+	})
 	p.checkKeys(n, "json", "max_age", "path", "matches", "labels")
 	fmt.Fprintf(&p.out, "legacy_position {\nfile = %s\nname = %s\n}\n}\n\n", p.quote(p.positions), p.quote(job))
 }
@@ -164,6 +190,7 @@ func (p *promtailConverter) formatLabelRules(list *yaml.Node) string {
 	if get(list, "job") == nil {
 		out.WriteString("rule {\naction = \"labeldrop\"\nregex = \"job\"\n}\n")
 	}
+
 	for name, value := range mappingPairs(list) {
 		replacement := p.quote(value.Value)
 		if _, err := strconv.Unquote(replacement); err == nil {
@@ -189,6 +216,7 @@ func (p *promtailConverter) writeGELF(s, n *yaml.Node, job, forward string) {
 func (p *promtailConverter) writeSyslog(s, n *yaml.Node, job, forward string) {
 	p.openWithRules(s, "loki.source.syslog", job, forward)
 	n = withoutUnusedTLS(withoutZero(n, "listen_protocol", "idle_timeout", "syslog_format"), "tls_config")
+
 	listener := fieldsOf(p.kinds["loki.source.syslog"])["listener"].t
 	p.out.WriteString("listener {\n")
 	p.writeRenamed(n, listener, map[string]string{"listen_address": "address", "listen_protocol": "protocol"})
@@ -223,9 +251,11 @@ func (p *promtailConverter) writePushAPI(s, n *yaml.Node, job, forward string) {
 
 // writeServer writes the setting server of the source with the given name, and ends the source.
 func (p *promtailConverter) writeServer(n *yaml.Node, kind reflect.Type, source string) {
-	server := withoutZero(withoutUnusedTLS(cmp.Or(get(n, "server"), &yaml.Node{}), "http_tls_config"),
-		"graceful_shutdown_timeout", "http_server_read_timeout", "http_server_write_timeout", "http_server_idle_timeout")
+	server := withoutUnusedTLS(cmp.Or(get(n, "server"), &yaml.Node{}), "http_tls_config")
+	server = withoutZero(server, "graceful_shutdown_timeout",
+		"http_server_read_timeout", "http_server_write_timeout", "http_server_idle_timeout")
 	p.writeRenamed(server, kind, map[string]string{"graceful_shutdown_timeout": "graceful_shutdown_timeout"})
+
 	http := &yaml.Node{Kind: yaml.MappingNode}
 	for key, value := range mappingPairs(withoutKeys(server, "graceful_shutdown_timeout")) {
 		if key.Value == "http_path_prefix" {
@@ -239,6 +269,7 @@ func (p *promtailConverter) writeServer(n *yaml.Node, kind reflect.Type, source 
 	if get(http, "listen_port") == nil {
 		p.addNote(n, "%s has no http_listen_port: divvy listens on port 8080, which is not Promtail's default", source)
 	}
+
 	p.out.WriteString("http {\n")
 	p.writeBody(http, fieldsOf(kind)["http"].t)
 	p.out.WriteString("}\n}\n\n")
@@ -277,11 +308,13 @@ func (p *promtailConverter) needsHostRule(s *yaml.Node) bool {
 			mention = cmp.Or(mention, n)
 		}
 	}
+
 	if len(listOf(get(s, "kubernetes_sd_configs"))) == 0 {
 		return mention != nil || len(listOf(get(s, "file_sd_configs"), get(s, "http_sd_configs"))) > 0
 	}
 	if mention != nil {
-		p.addNote(mention, "__host__ has no effect in a Kubernetes job: divvy reads the files that exist on its node; to watch only that node's pods, add a selector for spec.nodeName")
+		p.addNote(mention, "__host__ has no effect in a Kubernetes job: divvy reads the files that exist on its node; "+
+			"to watch only that node's pods, add a selector for spec.nodeName")
 	}
 	return false
 }
@@ -289,10 +322,12 @@ func (p *promtailConverter) needsHostRule(s *yaml.Node) bool {
 // relabelTargets writes the rules of a job, and returns the expression for the file targets that
 // they keep.
 func (p *promtailConverter) relabelTargets(s *yaml.Node, job, targets string) string {
-	rules, byHost := listOf(get(s, "relabel_configs")), p.needsHostRule(s)
+	rules := listOf(get(s, "relabel_configs"))
+	byHost := p.needsHostRule(s)
 	if len(rules) == 0 && !byHost {
 		return targets
 	}
+
 	label := p.allocateLabel("discovery.relabel", job)
 	fmt.Fprintf(&p.out, "discovery.relabel %q {\ntargets = %s\n", label, targets)
 	for _, rule := range rules {
@@ -312,6 +347,7 @@ func (p *promtailConverter) writeRuleSet(s *yaml.Node, job, first string) string
 	if rules == nil && first == "" {
 		return ""
 	}
+
 	label := p.allocateLabel("loki.relabel", job)
 	fmt.Fprintf(&p.out, "loki.relabel %q {\nforward_to = []\n%s", label, first)
 	if rules != nil {
@@ -330,6 +366,17 @@ func newScalar(text string, at *yaml.Node) *yaml.Node {
 func withSetting(n *yaml.Node, name string, value *yaml.Node) *yaml.Node {
 	out := withoutKeys(n, name)
 	out.Content = append(out.Content, newScalar(name, value), value)
+	return out
+}
+
+// onlyKeys returns a copy of a mapping with only the named keys.
+func onlyKeys(n *yaml.Node, names ...string) *yaml.Node {
+	out := &yaml.Node{Kind: yaml.MappingNode, Line: n.Line, Column: n.Column}
+	for key, value := range mappingPairs(n) {
+		if slices.Contains(names, key.Value) {
+			out.Content = append(out.Content, key, value)
+		}
+	}
 	return out
 }
 

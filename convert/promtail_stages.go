@@ -16,7 +16,13 @@ import (
 var stageNames = map[string]string{"labeldrop": "label_drop", "labelallow": "label_keep"}
 
 // valuesOnlyStages lists the stages whose whole configuration becomes the values argument.
-var valuesOnlyStages = map[string]bool{"labels": true, "label_drop": true, "label_keep": true, "static_labels": true, "structured_metadata": true}
+var valuesOnlyStages = map[string]bool{
+	"labels":              true,
+	"label_drop":          true,
+	"label_keep":          true,
+	"static_labels":       true,
+	"structured_metadata": true,
+}
 
 // writeStages writes a block for each stage of a list.
 func (p *promtailConverter) writeStages(list *yaml.Node) {
@@ -27,11 +33,14 @@ func (p *promtailConverter) writeStages(list *yaml.Node) {
 			if other := stageNames[name]; other != "" {
 				name = other
 			}
+
 			f, ok := known[name]
 			if !ok {
-				p.reportUnknown(key, slices.Concat(slices.Collect(maps.Keys(known)), slices.Collect(maps.Keys(stageNames))), "stage %s has no counterpart and is left out", key.Value)
+				names := slices.Concat(slices.Collect(maps.Keys(known)), slices.Collect(maps.Keys(stageNames)))
+				p.reportUnknown(key, names, "stage %s has no counterpart and is left out", key.Value)
 				continue
 			}
+
 			fmt.Fprintf(&p.out, "%sstage.%s {\n", p.markOrigin(key), name)
 			switch {
 			case valuesOnlyStages[name]:
@@ -57,7 +66,8 @@ func (p *promtailConverter) writeStages(list *yaml.Node) {
 			case name == "sampling" && get(value, "rate") == nil:
 				p.writeBody(withSetting(value, "rate", newScalar("0", key)), f.t)
 			case name == "timestamp" && get(value, "action_on_duplicate_timestamp") == nil:
-				p.out.WriteString("action_on_duplicate_timestamp = \"keep\"\n") // Promtail does not change equal timestamps
+				// Promtail does not change equal timestamps.
+				p.out.WriteString("action_on_duplicate_timestamp = \"keep\"\n")
 				p.writeBody(value, f.t)
 			default:
 				p.writeBody(value, f.t)
@@ -77,6 +87,7 @@ func (p *promtailConverter) writeDropStage(n *yaml.Node, f field) {
 		fmt.Fprintf(&p.out, "source = %s\n", p.quote(strings.Join(names, ",")))
 		n = withoutKeys(n, "source")
 	}
+
 	if value := get(n, "value"); value != nil && value.Value == "" && get(n, "expression") == nil {
 		// An empty argument is unset, and the stage would drop the lines with any value.
 		n = withSetting(withoutKeys(n, "value"), "expression", newScalar("^$", value))
@@ -93,6 +104,7 @@ func withByteCount(n *yaml.Node, name, suffix string) *yaml.Node {
 	if m == nil {
 		return n
 	}
+
 	count, _ := strconv.ParseInt(m[1], 10, 64)
 	count <<= map[string]int{"k": 10, "m": 20, "g": 30}[m[2]]
 	return withSetting(n, name, newScalar(strconv.FormatInt(count, 10)+suffix, get(n, name)))
@@ -109,16 +121,20 @@ func (p *promtailConverter) writeMetricsStage(n *yaml.Node) {
 		if t := get(metric, "type"); t != nil {
 			kind = "metric." + strings.ToLower(t.Value)
 		}
+
 		f, ok := blocks[kind]
 		if !ok {
-			p.addError(cmp.Or(get(metric, "type"), name), "the type of metric %s must be Counter, Gauge or Histogram", name.Value)
+			p.addError(cmp.Or(get(metric, "type"), name),
+				"the type of metric %s must be Counter, Gauge or Histogram", name.Value)
 			continue
 		}
+
 		fmt.Fprintf(&p.out, "%s%s {\nname = %s\n", p.markOrigin(name), kind, p.quote(name.Value))
 		if getText(metric, "prefix", "") == "" {
 			metric = withoutKeys(metric, "prefix")
 			p.out.WriteString("prefix = \"promtail_custom_\"\n")
 		}
+
 		t := f.t
 		p.writeBody(withoutKeys(metric, "type", "config"), t)
 		if kind == "metric.histogram" && len(listOf(get(get(metric, "config"), "buckets"))) == 0 {
@@ -127,6 +143,7 @@ func (p *promtailConverter) writeMetricsStage(n *yaml.Node) {
 				metric = withSetting(metric, "config", withoutKeys(config, "buckets"))
 			}
 		}
+
 		if config := get(metric, "config"); config != nil {
 			if action := get(config, "action"); action != nil && !hasVariable(action.Value) {
 				action.Value = strings.ToLower(action.Value)

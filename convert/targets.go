@@ -14,6 +14,7 @@ func (w *writer) writeTargets(s *yaml.Node, label string) string {
 	if static := get(s, "static_configs"); static != nil {
 		lists = append(lists, w.formatStaticTargets(static))
 	}
+
 	for key, value := range mappingPairs(s) {
 		name, ok := strings.CutSuffix(key.Value, "_sd_configs")
 		if !ok {
@@ -23,10 +24,12 @@ func (w *writer) writeTargets(s *yaml.Node, label string) string {
 			w.reportUnknown(key, w.listDiscoverySettings(), "%s is left out: divvy has no %s", key.Value, kind)
 			continue
 		}
+
 		for _, item := range value.Content {
 			lists = append(lists, w.writeDiscovery(name, label, item))
 		}
 	}
+
 	switch len(lists) {
 	case 0:
 		return "[]"

@@ -21,7 +21,8 @@ func (c *concatenation) addExpression(expr string) {
 	if c.literal != "" {
 		c.terms = append(c.terms, strconv.Quote(c.literal))
 	}
-	c.terms, c.literal = append(c.terms, expr), ""
+	c.terms = append(c.terms, expr)
+	c.literal = ""
 }
 
 func (c *concatenation) String() string {
@@ -35,8 +36,10 @@ func (c *concatenation) String() string {
 // environment variables with the syntax of os.Expand, and $$ is a dollar sign.
 func quoteExternalLabel(text string) string {
 	const separator = "\xff" // not valid UTF-8, so no label value contains it
+	separated := os.Expand(text, func(name string) string { return separator + name + separator })
+
 	var c concatenation
-	for i, part := range strings.Split(os.Expand(text, func(name string) string { return separator + name + separator }), separator) {
+	for i, part := range strings.Split(separated, separator) {
 		if i%2 == 0 || part == "$" {
 			c.literal += part
 		} else {
@@ -62,9 +65,11 @@ func quotePromtailText(text string) (expr string, unsupported []string) {
 		length := measureReference(text)
 		switch {
 		case strings.HasPrefix(text, "$$"):
-			c.literal, length = c.literal+"$", 2
+			c.literal += "$"
+			length = 2
 		case length == 0:
-			c.literal, length = c.literal+text[:1], 1
+			c.literal += text[:1]
+			length = 1
 		default:
 			if value, ok := convertReference(text[:length]); ok {
 				c.addExpression(value)
@@ -83,6 +88,7 @@ func measureReference(text string) int {
 	if !variableStart.MatchString(text) {
 		return 0
 	}
+
 	depth := 0
 	for i := range len(text) {
 		if strings.HasPrefix(text[i:], "${") {
@@ -100,7 +106,9 @@ func measureReference(text string) int {
 // convertReference returns the expression for a reference such as ${NAME:-default}.
 func convertReference(reference string) (expr string, ok bool) {
 	start := variableStart.FindStringSubmatch(reference)
-	value, operation := fmt.Sprintf("sys.env(%q)", start[1]), reference[len(start[0]):len(reference)-1]
+	value := fmt.Sprintf("sys.env(%q)", start[1])
+	operation := reference[len(start[0]) : len(reference)-1]
+
 	switch {
 	case start[1][0] == '#':
 		return "", false
@@ -111,6 +119,7 @@ func convertReference(reference string) (expr string, ok bool) {
 	case operation == ",,":
 		return "string.to_lower(" + value + ")", true
 	}
+
 	if m := defaultValue.FindStringSubmatch(operation); m != nil {
 		if m[1]+m[2] == "" {
 			return value, true
@@ -118,10 +127,12 @@ func convertReference(reference string) (expr string, ok bool) {
 		fallback, unsupported := quotePromtailText(m[1] + m[2])
 		return fmt.Sprintf("coalesce(%s, %s)", value, fallback), unsupported == nil
 	}
+
 	if m := trimPattern.FindStringSubmatch(operation); m != nil {
 		function := map[byte]string{'#': "trim_prefix", '%': "trim_suffix"}[m[1][0]]
 		return fmt.Sprintf("string.%s(%s, %q)", function, value, m[2]), true
 	}
+
 	if m := replacePattern.FindStringSubmatch(operation); m != nil {
 		return fmt.Sprintf("string.replace(%s, %q, %q)", value, m[1], m[2]), true
 	}
@@ -145,32 +156,39 @@ func (p *promtailConverter) configureExpansion() {
 			}
 		}
 	})
-	if !slices.ContainsFunc(scalars, func(n *yaml.Node) bool {
+
+	needsExpansion := func(n *yaml.Node) bool {
 		text, ok := escaped[n]
 		if !ok {
 			text = n.Value
 		}
 		return hasVariable(text) || strings.Contains(n.Value, "$${")
-	}) {
+	}
+	if !slices.ContainsFunc(scalars, needsExpansion) {
 		return
 	}
+
 	p.quote = func(text string) string {
 		expr, _ := quotePromtailText(text)
 		return expr
 	}
+
 	for _, n := range scalars {
 		if text, ok := escaped[n]; ok && text != n.Value {
-			p.addNote(n, "%s refers to a capture group here; Promtail with -config.expand-env reads an environment variable instead", n.Value)
+			p.addNote(n, "%s refers to a capture group here; "+
+				"Promtail with -config.expand-env reads an environment variable instead", n.Value)
 			n.Value = text
 		}
 		if strings.Contains(n.Value, `\\`) {
 			p.addNote(n, "double backslashes become single ones, as in Promtail with -config.expand-env")
 			n.Value = strings.ReplaceAll(n.Value, `\\`, `\`)
 		}
+
 		if keys[n] && hasVariable(n.Value) {
 			p.addNote(n, "%s is not expanded: a name cannot contain a variable", n.Value)
 			continue
 		}
+
 		_, unsupported := quotePromtailText(n.Value)
 		for _, reference := range unsupported {
 			p.addNote(n, "%s is not expanded: this form of variable has no equivalent", reference)
@@ -209,6 +227,7 @@ func walkNodes(n *yaml.Node, seen map[*yaml.Node]bool, visit func(*yaml.Node)) {
 		return
 	}
 	seen[n] = true
+
 	visit(n)
 	for _, child := range n.Content {
 		walkNodes(child, seen, visit)
