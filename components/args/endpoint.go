@@ -18,13 +18,15 @@ type Endpoint struct {
 // and More. A change of More thus makes a new endpoint, so that queued data never reaches the wrong
 // tenant. Identical endpoints get empty names, and the caller must reject them.
 func Names(list []Endpoint) []string {
-	shared, same := map[string]int{}, map[Endpoint]int{}
+	shared := map[string]int{}
+	same := map[Endpoint]int{}
 	for _, e := range list {
 		if e.Name == "" {
 			shared[e.URL]++
 			same[e]++
 		}
 	}
+
 	names := make([]string, len(list))
 	for i, e := range list {
 		names[i] = e.Name

@@ -100,10 +100,12 @@ func (c *HTTPClient) Validate() error {
 	if c.Authorization != nil {
 		errs = append(errs, CheckHeader("authorization > credentials", c.Authorization.Credentials))
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(c.Headers)) {
 		errs = append(errs, CheckHeader(fmt.Sprintf("http_headers > %q", name), c.Headers[name]...))
 		if isHostHeader(name) {
-			errs = append(errs, fmt.Errorf("http_headers must not set %q here; use the argument headers, if the component has one", name))
+			errs = append(errs, fmt.Errorf(
+				"http_headers must not set %q here; use the argument headers, if the component has one", name))
 		} else if _, reserved := config.ReservedHeaders[http.CanonicalHeaderKey(name)]; reserved {
 			errs = append(errs, fmt.Errorf("http_headers must not set %q: the collector sets it itself", name))
 		}
@@ -111,6 +113,7 @@ func (c *HTTPClient) Validate() error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
+
 	// Any remaining errors are reported with the library's messages.
 	out := c.buildConfig()
 	return out.Validate()
@@ -129,10 +132,12 @@ func (c *HTTPClient) validateAuth() error {
 	use("oauth2", c.OAuth2 != nil)
 	use("bearer_token", c.BearerToken != "")
 	use("bearer_token_file", c.BearerTokenFile != "")
+
 	if len(used) > 1 {
-		return fmt.Errorf("at most one of basic_auth, authorization, oauth2, bearer_token and bearer_token_file may be set: remove all but one of %s",
-			strings.Join(used, ", "))
+		return fmt.Errorf("at most one of basic_auth, authorization, oauth2, bearer_token and bearer_token_file "+
+			"may be set: remove all but one of %s", strings.Join(used, ", "))
 	}
+
 	switch {
 	case c.BasicAuth != nil:
 		return checkValueOrFile("basic_auth", "password", c.BasicAuth.Password != "", c.BasicAuth.PasswordFile != "")

@@ -34,6 +34,7 @@ func (c *HTTPClient) buildConfig() config.HTTPClientConfig {
 		Authorization:   c.Authorization.toPrometheus(),
 		OAuth2:          c.OAuth2.toPrometheus(),
 	}
+
 	if len(c.Headers) > 0 {
 		out.HTTPHeaders = &config.Headers{Headers: map[string]config.Header{}}
 		for name, values := range c.Headers {
@@ -72,6 +73,7 @@ func (o *oauth2) toPrometheus() *config.OAuth2 {
 	if o == nil {
 		return nil
 	}
+
 	out := &config.OAuth2{
 		ClientID:         o.ClientID,
 		ClientSecret:     trimLineBreaks(o.ClientSecret),
@@ -91,8 +93,10 @@ func (o *oauth2) toPrometheus() *config.OAuth2 {
 func (p *Proxy) toPrometheus() config.ProxyConfig {
 	out := config.ProxyConfig{ProxyFromEnvironment: p.FromEnvironment}
 	if p.URL != nil && *p.URL != "" {
-		out.ProxyURL, out.NoProxy = p.URL.toPrometheus(), p.NoProxy
+		out.ProxyURL = p.URL.toPrometheus()
+		out.NoProxy = p.NoProxy
 	}
+
 	if len(p.ConnectHeader) > 0 {
 		out.ProxyConnectHeader = config.ProxyHeader{}
 		for name, values := range p.ConnectHeader {
@@ -124,12 +128,18 @@ func trimLineBreaks(s alloytypes.Secret) config.Secret {
 // breaks are allowed, because they are trimmed. Without this check every request would fail, with
 // an error that does not name the argument.
 func CheckHeader(name string, list ...alloytypes.Secret) error {
-	control := func(r rune) bool { return (r < ' ' && r != '\t') || r == 0x7f }
+	isControl := func(r rune) bool {
+		if r < ' ' {
+			return r != '\t'
+		}
+		return r == 0x7f
+	}
+
 	for _, s := range list {
 		switch text := string(trimLineBreaks(s)); {
 		case strings.ContainsAny(text, lineBreaks):
 			return fmt.Errorf("%s has a line break in the middle; HTTP headers have one line", name)
-		case strings.ContainsFunc(text, control):
+		case strings.ContainsFunc(text, isControl):
 			return fmt.Errorf("%s has a control character, which HTTP headers cannot have", name)
 		}
 	}

@@ -41,6 +41,7 @@ func (r *Rule) Validate() error {
 	if r.Modulus > math.MaxInt64 { // the language lets a negative number wrap around
 		return errors.New("modulus must not be negative")
 	}
+
 	c, err := r.toPrometheus()
 	if err != nil {
 		return err
@@ -53,10 +54,13 @@ func (r *Rule) Validate() error {
 
 // suggestFix returns a remedy to append to the error of an invalid rule.
 func (r *Rule) suggestFix() string {
-	switch a := relabel.Action(r.Action); {
+	a := relabel.Action(r.Action)
+	needsTarget := a != relabel.LabelDrop && a != relabel.LabelKeep && a != relabel.LabelMap
+
+	switch {
 	case a == relabel.HashMod && r.Modulus == 0:
 		return ": set modulus to the number of shards"
-	case r.TargetLabel == "" && a != relabel.LabelDrop && a != relabel.LabelKeep && a != relabel.LabelMap:
+	case r.TargetLabel == "" && needsTarget:
 		return ": set target_label to the label that is written or compared"
 	}
 	return ": remove the arguments that the action does not use"
@@ -72,10 +76,12 @@ func (r *Rule) toPrometheus() (*relabel.Config, error) {
 			return nil, fmt.Errorf("compile regex of a rule: %w", err)
 		}
 	}
+
 	var sources model.LabelNames
 	for _, name := range r.SourceLabels {
 		sources = append(sources, model.LabelName(name))
 	}
+
 	return &relabel.Config{
 		SourceLabels:         sources,
 		Separator:            telemetry.Text(r.Separator),

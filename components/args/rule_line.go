@@ -19,12 +19,14 @@ import (
 func (r *Rule) Line() string {
 	var parts []string
 	add := func(format string, a ...any) { parts = append(parts, fmt.Sprintf(format, a...)) }
+
 	switch relabel.Action(r.Action) {
 	case relabel.LabelMap, relabel.LabelDrop, relabel.LabelKeep:
 		add("names =~ %s", quote(string(r.Regex)))
 	default:
 		r.describeSource(add)
 	}
+
 	switch relabel.Action(r.Action) {
 	case relabel.LabelMap:
 		if r.Replacement != "$1" {
@@ -42,6 +44,7 @@ func (r *Rule) Line() string {
 			add("= %s", quote(r.redactReplacement()))
 		}
 	}
+
 	return fmt.Sprintf("%s: %s", r.Action, strings.Join(parts, " "))
 }
 

@@ -31,10 +31,12 @@ func CheckSecretFile(name, path string, inHeader bool) error {
 	if path == "" {
 		return nil
 	}
+
 	content, err := text.ReadFile(path)
 	if err != nil {
 		return nil
 	}
+
 	if err := checkSecret(content, inHeader); err != nil {
 		return fmt.Errorf("%s %s %w", name, path, err)
 	}

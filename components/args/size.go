@@ -18,9 +18,12 @@ func (s *Size) UnmarshalText(text []byte) error {
 	shift, known := map[string]int{
 		"": 0, "B": 0, "KB": 10, "KIB": 10, "MB": 20, "MIB": 20, "GB": 30, "GIB": 30, "TB": 40, "TIB": 40,
 	}[upper[len(digits):]]
-	if err != nil || !known || n < 0 || n<<shift>>shift != n {
+
+	isInRange := n >= 0 && n<<shift>>shift == n
+	if err != nil || !known || !isInRange {
 		return fmt.Errorf(`%q is not a size: use a number of bytes or a unit, such as "10MiB"`, text)
 	}
+
 	*s = Size(n << shift)
 	return nil
 }

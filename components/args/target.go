@@ -65,6 +65,7 @@ func toValidUTF8(t telemetry.Target) telemetry.Target {
 	if isValid {
 		return t
 	}
+
 	b := labels.NewScratchBuilder(t.Len())
 	t.Range(func(l labels.Label) { b.Add(telemetry.Text(l.Name), telemetry.Text(l.Value)) })
 	b.Sort()
@@ -81,6 +82,7 @@ func (t *Target) ConvertFrom(src any) error {
 	if v.Kind() != reflect.Map || v.Type().Key().Kind() != reflect.String {
 		return syntax.ErrNoConversion
 	}
+
 	b := labels.NewScratchBuilder(v.Len())
 	for _, key := range slices.SortedFunc(slices.Values(v.MapKeys()), compareKeys) {
 		text, err := labelValue(v.MapIndex(key).Interface())
@@ -91,6 +93,7 @@ func (t *Target) ConvertFrom(src any) error {
 			b.Add(telemetry.Text(key.String()), telemetry.Text(text))
 		}
 	}
+
 	b.Sort() // replacing invalid UTF-8 may change the order
 	t.Target = b.Labels()
 	return nil
@@ -115,6 +118,7 @@ func labelValue(src any) (string, error) {
 	if src == nil {
 		return "", nil
 	}
+
 	if c, ok := src.(syntax.ConvertibleIntoCapsule); ok {
 		var text string
 		if err := c.ConvertInto(&text); err != nil {
@@ -122,6 +126,7 @@ func labelValue(src any) (string, error) {
 		}
 		return text, nil
 	}
+
 	switch v := reflect.ValueOf(src); v.Kind() {
 	case reflect.String:
 		return v.String(), nil

@@ -71,6 +71,7 @@ func (t TLS) FindDefects() []component.Defect {
 	c := t.Prometheus()
 	_, err := config.NewTLSConfig(&config.TLSConfig{CA: c.CA})
 	defects := component.ListDefect(err, "ca_pem")
+
 	if c.Cert != "" && c.Key != "" {
 		_, err := tls.X509KeyPair([]byte(c.Cert), []byte(c.Key))
 		defects = append(defects, component.ListDefect(err, "cert_pem")...)
@@ -83,6 +84,7 @@ func normalisePEM(content string) string {
 	if content == "" || text.CheckPEM([]byte(content)) == nil {
 		return content
 	}
+
 	b, err := text.PEM([]byte(content))
 	if err != nil || !bytes.Contains(b, []byte("-----BEGIN ")) {
 		return content // the library reports the error
@@ -96,10 +98,12 @@ func checkPEMFile(name, path string) error {
 	if path == "" {
 		return nil
 	}
+
 	content, err := os.ReadFile(path)
 	if err != nil {
 		return nil
 	}
+
 	if err := text.CheckPEM(content); err != nil {
 		return fmt.Errorf("%s %s: %w", name, path, err)
 	}
@@ -121,9 +125,12 @@ func (t *TLS) validate(block string) error {
 	checkExclusive("ca", t.CA != "", t.CAFile != "")
 	checkExclusive("cert", t.Cert != "", t.CertFile != "")
 	checkExclusive("key", t.Key != "", t.KeyFile != "")
+
 	errs = append(errs, checkPEMFile(block+" > ca_file", t.CAFile),
 		checkPEMFile(block+" > cert_file", t.CertFile), checkPEMFile(block+" > key_file", t.KeyFile))
-	cert, key := t.Cert != "" || t.CertFile != "", t.Key != "" || t.KeyFile != ""
+
+	cert := t.Cert != "" || t.CertFile != ""
+	key := t.Key != "" || t.KeyFile != ""
 	if cert && !key {
 		errs = append(errs, fmt.Errorf("%s has a certificate but no key: set key_pem or key_file", block))
 	}

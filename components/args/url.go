@@ -22,6 +22,7 @@ func (u *URL) UnmarshalText(text []byte) error {
 	if _, err := URL(text).Parse(); err != nil {
 		return fmt.Errorf("parse URL: %w", err)
 	}
+
 	*u = URL(text)
 	return nil
 }
@@ -58,10 +59,12 @@ func (u URL) toPrometheus() config.URL {
 	if u == "" {
 		return config.URL{}
 	}
+
 	parsed, err := u.Parse()
 	if err != nil {
 		panic(fmt.Sprintf("BUG: use a URL that was not decoded: %v", err))
 	}
+
 	parsed.Scheme = cmp.Or(parsed.Scheme, "http") // of a proxy, as in curl
 	return config.URL{URL: parsed}
 }

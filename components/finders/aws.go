@@ -28,7 +28,8 @@ type awsCommon struct {
 
 // defaultAWSCommon returns the documented defaults.
 func defaultAWSCommon() (a awsCommon) {
-	a.RefreshInterval, a.Port = time.Minute, 80
+	a.RefreshInterval = time.Minute
+	a.Port = 80
 	a.HTTP.SetToDefault()
 	return a
 }
@@ -39,7 +40,9 @@ func (a awsCommon) loadConfig(more any, c discovery.Config) (discovery.Config, e
 	for name, v := range collectFields(reflect.ValueOf(more)) {
 		settings[name] = v
 	}
-	settings["region"] = cmp.Or(a.Region, region.Unknown) // an empty region would trigger a lookup during unmarshalling
+
+	// An empty region would trigger a lookup during unmarshalling.
+	settings["region"] = cmp.Or(a.Region, region.Unknown)
 	return loadSettings(settings, c, &a.HTTP)
 }
 
@@ -99,24 +102,29 @@ func (a *AWS) SetToDefault() { *a = AWS{Common: defaultAWSCommon()} }
 func (a *AWS) Validate() error { return validateArguments(*a, &a.Common.HTTP) }
 
 func (a AWS) buildConfig() (discovery.Config, error) {
-	c := new(aws.SDConfig)
-	if _, err := a.Common.loadConfig(struct {
+	own := struct {
 		Role       string   `alloy:"role,attr"`
 		ExternalID string   `alloy:"external_id,attr"`
 		Filters    []filter `alloy:"filters,attr"`
 		Clusters   []string `alloy:"clusters,attr"`
-	}{a.Role, a.ExternalID, a.Filters, a.Clusters}, c); err != nil {
+	}{a.Role, a.ExternalID, a.Filters, a.Clusters}
+
+	c := new(aws.SDConfig)
+	if _, err := a.Common.loadConfig(own, c); err != nil {
 		return nil, err
 	}
+
 	// Unmarshalling has copied all settings to the service's configuration, except these two.
 	for _, service := range reflect.ValueOf(c).Elem().Fields() {
 		if service.Kind() != reflect.Pointer || service.IsNil() {
 			continue
 		}
+
 		service.Elem().FieldByName("HTTPClientConfig").Set(reflect.ValueOf(a.Common.HTTP.Prometheus()))
 		if n := service.Elem().FieldByName("RequestConcurrency"); n.IsValid() && a.Concurrency > 0 {
 			n.SetInt(int64(a.Concurrency))
 		}
 	}
+
 	return region.Late(c), nil
 }

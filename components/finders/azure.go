@@ -46,7 +46,12 @@ type azureSDK struct {
 
 // SetToDefault sets the documented defaults.
 func (a *Azure) SetToDefault() {
-	*a = Azure{Environment: "AzurePublicCloud", Port: 80, RefreshInterval: 5 * time.Minute, HTTP: defaultTransportArguments()}
+	*a = Azure{
+		Environment:     "AzurePublicCloud",
+		Port:            80,
+		RefreshInterval: 5 * time.Minute,
+		HTTP:            defaultTransportArguments(),
+	}
 }
 
 // Validate checks the arguments.
@@ -62,6 +67,7 @@ func (a Azure) buildConfig() (discovery.Config, error) {
 			settings["authentication_method"] = method
 		}
 	}
+
 	use("OAuth", a.OAuth)
 	use("ManagedIdentity", a.ManagedIdentity)
 	use("SDK", a.SDK)
@@ -69,8 +75,11 @@ func (a Azure) buildConfig() (discovery.Config, error) {
 	if methods != 1 {
 		return nil, errors.New("set one of the blocks oauth, managed_identity, sdk_auth and workload_identity")
 	}
-	settings["environment"], settings["port"] = a.Environment, a.Port
-	settings["subscription_id"], settings["resource_group"] = a.SubscriptionID, a.ResourceGroup
+
+	settings["environment"] = a.Environment
+	settings["port"] = a.Port
+	settings["subscription_id"] = a.SubscriptionID
+	settings["resource_group"] = a.ResourceGroup
 	settings["refresh_interval"] = a.RefreshInterval.String()
 	return loadSettings(settings, new(azure.SDConfig), a.HTTP.withTLS(a.TLS))
 }

@@ -35,7 +35,8 @@ func (o *DigitalOcean) SetToDefault() {
 // httpClient returns the client settings, including the bearer token.
 func (o DigitalOcean) httpClient() *args.HTTPClient {
 	c := o.HTTP.withTLS(args.TLS{})
-	c.BearerToken, c.BearerTokenFile = o.BearerToken, o.BearerTokenFile
+	c.BearerToken = o.BearerToken
+	c.BearerTokenFile = o.BearerTokenFile
 	return c
 }
 
@@ -207,7 +208,13 @@ type Scaleway struct {
 
 // SetToDefault sets the documented defaults.
 func (s *Scaleway) SetToDefault() {
-	*s = Scaleway{APIURL: "https://api.scaleway.com", Zone: "fr-par-1", RefreshInterval: time.Minute, Port: 80, HTTP: defaultTransportArguments()}
+	*s = Scaleway{
+		APIURL:          "https://api.scaleway.com",
+		Zone:            "fr-par-1",
+		RefreshInterval: time.Minute,
+		Port:            80,
+		HTTP:            defaultTransportArguments(),
+	}
 }
 
 // Validate checks the arguments.

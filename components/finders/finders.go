@@ -56,6 +56,7 @@ func checkRefreshInterval(a Arguments) error {
 	if _, hasDefault := a.(AWS); hasDefault {
 		return nil
 	}
+
 	v := reflect.ValueOf(a)
 	if common := v.FieldByName("Common"); common.IsValid() {
 		v = common
@@ -80,9 +81,11 @@ func loadSettings(settings map[string]any, c discovery.Config, client *args.HTTP
 	if err := yaml.UnmarshalStrict(text, c); err != nil {
 		return nil, errors.New(strings.TrimPrefix(err.Error(), "yaml: "))
 	}
+
 	v := reflect.ValueOf(c).Elem()
 	if to := v.FieldByName("HTTPClientConfig"); client != nil && to.IsValid() {
-		read, own := client.Prometheus(), to.Interface().(config.HTTPClientConfig)
+		read := client.Prometheus()
+		own := to.Interface().(config.HTTPClientConfig)
 		if own.BasicAuth != nil && read.BasicAuth == nil { // Consul's username and password
 			read.BasicAuth = own.BasicAuth
 			if err := read.Validate(); err != nil {
@@ -91,6 +94,7 @@ func loadSettings(settings map[string]any, c discovery.Config, client *args.HTTP
 		}
 		to.Set(reflect.ValueOf(read))
 	}
+
 	if to := v.FieldByName("TLSConfig"); client != nil && to.IsValid() {
 		to.Set(reflect.ValueOf(client.TLS.Prometheus()))
 	}
@@ -149,5 +153,11 @@ func defaultTransportArguments() transportArguments {
 
 // withTLS combines a and tls into complete client settings.
 func (a transportArguments) withTLS(tls args.TLS) *args.HTTPClient {
-	return &args.HTTPClient{Proxy: a.Proxy, FollowRedirects: a.FollowRedirects, EnableHTTP2: a.EnableHTTP2, Headers: a.Headers, TLS: tls}
+	return &args.HTTPClient{
+		Proxy:           a.Proxy,
+		FollowRedirects: a.FollowRedirects,
+		EnableHTTP2:     a.EnableHTTP2,
+		Headers:         a.Headers,
+		TLS:             tls,
+	}
 }

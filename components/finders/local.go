@@ -47,8 +47,15 @@ func (p *Process) Validate() error {
 
 func (p Process) buildConfig() (sd.Config, error) {
 	return &process.Config{
-		Every: p.RefreshInterval, Join: args.Targets(p.Join), Dir: p.Tell.Dir, Executable: p.Tell.Executable,
-		CommandLine: p.Tell.CommandLine, User: p.Tell.User, UID: p.Tell.UID, Container: p.Tell.Container, CGroup: p.Tell.CGroup,
+		Every:       p.RefreshInterval,
+		Join:        args.Targets(p.Join),
+		Dir:         p.Tell.Dir,
+		Executable:  p.Tell.Executable,
+		CommandLine: p.Tell.CommandLine,
+		User:        p.Tell.User,
+		UID:         p.Tell.UID,
+		Container:   p.Tell.Container,
+		CGroup:      p.Tell.CGroup,
 	}, nil
 }
 
@@ -69,7 +76,12 @@ type ConsulAgent struct {
 
 // SetToDefault sets the documented defaults.
 func (a *ConsulAgent) SetToDefault() {
-	*a = ConsulAgent{Server: "localhost:8500", Scheme: "http", TagSeparator: ",", RefreshInterval: 30 * time.Second}
+	*a = ConsulAgent{
+		Server:          "localhost:8500",
+		Scheme:          "http",
+		TagSeparator:    ",",
+		RefreshInterval: 30 * time.Second,
+	}
 }
 
 // Validate checks the arguments.
@@ -92,8 +104,15 @@ func (a ConsulAgent) buildConfig() (sd.Config, error) {
 	if a.Username != "" {
 		client.BasicAuth = &config.BasicAuth{Username: a.Username, Password: config.Secret(a.Password)}
 	}
+
 	return &consulagent.Config{
-		URL: a.Scheme + "://" + a.Server, Datacenter: a.Datacenter, Token: string(a.Token), Separator: a.TagSeparator,
-		Services: a.Services, Tags: a.Tags, Every: a.RefreshInterval, HTTP: client,
+		URL:        a.Scheme + "://" + a.Server,
+		Datacenter: a.Datacenter,
+		Token:      string(a.Token),
+		Separator:  a.TagSeparator,
+		Services:   a.Services,
+		Tags:       a.Tags,
+		Every:      a.RefreshInterval,
+		HTTP:       client,
 	}, nil
 }

@@ -38,7 +38,13 @@ type Consul struct {
 
 // SetToDefault sets the documented defaults.
 func (c *Consul) SetToDefault() {
-	*c = Consul{Server: "localhost:8500", TagSeparator: ",", Scheme: "http", AllowStale: true, RefreshInterval: 30 * time.Second}
+	*c = Consul{
+		Server:          "localhost:8500",
+		TagSeparator:    ",",
+		Scheme:          "http",
+		AllowStale:      true,
+		RefreshInterval: 30 * time.Second,
+	}
 	c.HTTP.SetToDefault()
 }
 
@@ -144,7 +150,14 @@ type Nomad struct {
 
 // SetToDefault sets the documented defaults.
 func (n *Nomad) SetToDefault() {
-	*n = Nomad{AllowStale: true, Namespace: "default", RefreshInterval: 30 * time.Second, Region: "global", Server: "http://localhost:4646", TagSeparator: ","}
+	*n = Nomad{
+		AllowStale:      true,
+		Namespace:       "default",
+		RefreshInterval: 30 * time.Second,
+		Region:          "global",
+		Server:          "http://localhost:4646",
+		TagSeparator:    ",",
+	}
 	n.HTTP.SetToDefault()
 }
 
@@ -211,7 +224,12 @@ type Uyuni struct {
 
 // SetToDefault sets the documented defaults.
 func (u *Uyuni) SetToDefault() {
-	*u = Uyuni{Entitlement: "monitoring_entitled", Separator: ",", RefreshInterval: time.Minute, HTTP: defaultTransportArguments()}
+	*u = Uyuni{
+		Entitlement:     "monitoring_entitled",
+		Separator:       ",",
+		RefreshInterval: time.Minute,
+		HTTP:            defaultTransportArguments(),
+	}
 }
 
 // Validate checks the arguments.

@@ -17,7 +17,8 @@ import (
 
 // MimirAlerts returns the component type mimir.alerts.kubernetes.
 func MimirAlerts() component.Kind {
-	return component.Of[mimirAlerts, component.None]("mimir.alerts.kubernetes", newObjectWriter[mimirAlerts]).At(component.Experimental)
+	return component.Of[mimirAlerts, component.None]("mimir.alerts.kubernetes", newObjectWriter[mimirAlerts]).
+		At(component.Experimental)
 }
 
 // mimirAlerts are the arguments of mimir.alerts.kubernetes.
@@ -55,13 +56,22 @@ func (a *mimirAlerts) Validate() error {
 	if err := a.buildBase().Validate(); err != nil {
 		errs = append(errs, fmt.Errorf("global_config is not a valid Alertmanager configuration: %w", err))
 	}
+
 	switch s := a.Matcher; {
 	case s.Strategy != "OnNamespace" && s.Strategy != "None" && s.Strategy != exceptOwnNamespace:
-		errs = append(errs, fmt.Errorf("alertmanagerconfig_matcher > strategy %q is unknown: use OnNamespace, %s or None", s.Strategy, exceptOwnNamespace))
+		errs = append(errs, fmt.Errorf("alertmanagerconfig_matcher > strategy %q is unknown: use OnNamespace, %s or None",
+			s.Strategy, exceptOwnNamespace))
 	case (s.Strategy == exceptOwnNamespace) != (s.Namespace != ""):
-		errs = append(errs, fmt.Errorf("alertmanagerconfig_matcher: alertmanager_namespace and the strategy %s must be used together", exceptOwnNamespace))
+		errs = append(errs, fmt.Errorf(
+			"alertmanagerconfig_matcher: alertmanager_namespace and the strategy %s must be used together",
+			exceptOwnNamespace))
 	}
-	for name, s := range map[string]Selector{"alertmanagerconfig_selector": a.Objects, "alertmanagerconfig_namespace_selector": a.Namespaces} {
+
+	selectors := map[string]Selector{
+		"alertmanagerconfig_selector":           a.Objects,
+		"alertmanagerconfig_namespace_selector": a.Namespaces,
+	}
+	for name, s := range selectors {
 		if _, err := s.Labels(); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", name, err))
 		}
@@ -70,7 +80,12 @@ func (a *mimirAlerts) Validate() error {
 }
 
 func (a mimirAlerts) buildBase() rules.Base {
-	return rules.Base{Config: string(a.Global), Templates: a.Templates, Strategy: a.Matcher.Strategy, Home: a.Matcher.Namespace}
+	return rules.Base{
+		Config:    string(a.Global),
+		Templates: a.Templates,
+		Strategy:  a.Matcher.Strategy,
+		Home:      a.Matcher.Namespace,
+	}
 }
 
 func (mimirAlerts) itemName() string { return "alert routes" }
@@ -80,10 +95,12 @@ func (a mimirAlerts) newWriter(env component.Env) (writer, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	client, err := httpauth.NewClient(a.HTTP.Prometheus(), env.ID)
 	if err != nil {
 		return nil, fmt.Errorf("set up HTTP client: %w", err)
 	}
+
 	objects, err := a.Objects.Labels()
 	if err != nil {
 		return nil, err
@@ -92,8 +109,14 @@ func (a mimirAlerts) newWriter(env component.Env) (writer, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return rules.NewAlerts(rules.AlertsConfig{
-		API: api, Objects: objects.String(), Namespaces: namespaces.String(), Base: a.buildBase(), Every: a.Interval, Log: env.Log,
-		Server: rules.Alertmanager{URL: strings.TrimRight(a.Address, "/") + "/api/v1/alerts", Client: client},
+		API:        api,
+		Objects:    objects.String(),
+		Namespaces: namespaces.String(),
+		Base:       a.buildBase(),
+		Every:      a.Interval,
+		Log:        env.Log,
+		Server:     rules.Alertmanager{URL: strings.TrimRight(a.Address, "/") + "/api/v1/alerts", Client: client},
 	}), nil
 }

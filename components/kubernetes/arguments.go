@@ -159,10 +159,13 @@ func (s *Selector) Labels() (labels.Selector, error) {
 	if s == nil {
 		return labels.Everything(), nil
 	}
+
 	l := metav1.LabelSelector{MatchLabels: s.MatchLabels}
 	for _, e := range s.Expressions {
 		l.MatchExpressions = append(l.MatchExpressions, metav1.LabelSelectorRequirement{
-			Key: e.Key, Operator: metav1.LabelSelectorOperator(e.Operator), Values: e.Values,
+			Key:      e.Key,
+			Operator: metav1.LabelSelectorOperator(e.Operator),
+			Values:   e.Values,
 		})
 	}
 	return metav1.LabelSelectorAsSelector(&l)
@@ -174,8 +177,13 @@ func (a *operatorArgs) isClustered() bool { return a.Clustering != nil && a.Clus
 // toDefaults converts s to the engine's type.
 func (s *scrapeOptions) toDefaults() operator.Defaults {
 	return operator.Defaults{
-		Interval: s.Interval, Timeout: min(s.Timeout, s.Interval), SampleLimit: s.SampleLimit,
-		NativeHistograms: s.NativeHistograms, ClassicHistograms: s.ClassicHistograms, ConvertToNHCB: s.ConvertToNHCB,
-		BucketLimit: s.BucketLimit, BucketFactor: s.BucketFactor,
+		Interval:          s.Interval,
+		Timeout:           min(s.Timeout, s.Interval),
+		SampleLimit:       s.SampleLimit,
+		NativeHistograms:  s.NativeHistograms,
+		ClassicHistograms: s.ClassicHistograms,
+		ConvertToNHCB:     s.ConvertToNHCB,
+		BucketLimit:       s.BucketLimit,
+		BucketFactor:      s.BucketFactor,
 	}
 }

@@ -31,6 +31,7 @@ func (c *Client) SetToDefault() {
 func (c *Client) Validate() error {
 	var unset args.HTTPClient
 	unset.SetToDefault()
+
 	var unusedErr error
 	switch custom := !reflect.DeepEqual(c.HTTP, unset); {
 	case c.KubeConfig != "" && custom:
@@ -38,6 +39,7 @@ func (c *Client) Validate() error {
 	case c.APIServer == "" && custom:
 		unusedErr = errors.New("the HTTP client's arguments need api_server: without it the pod's service account is used")
 	}
+
 	return errors.Join(c.ValidateServer(), unusedErr)
 }
 
@@ -58,6 +60,7 @@ func (c *Client) Server() config.URL {
 	if c.APIServer == "" {
 		return config.URL{}
 	}
+
 	u, err := c.APIServer.Parse()
 	if err != nil {
 		panic(fmt.Sprintf("BUG: the URL of an API server that was not validated: %v", err))

@@ -17,12 +17,15 @@ const maxListedInvalid = 3
 func (s *operatorScraper) Health() component.Health {
 	h := component.Health{State: component.Healthy, Message: "reading " + string(s.kind)}
 	if err := s.engine.Health(); err != nil {
-		h.State, h.Message = component.Unhealthy, err.Error()
+		h.State = component.Unhealthy
+		h.Message = err.Error()
 	} else if s.engine.Synced() {
 		h.Message = summariseObjects(string(s.kind), s.listObjects())
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if h.State != s.health.State || h.Message != s.health.Message {
 		h.Since = time.Now()
 		s.health = h
@@ -38,12 +41,14 @@ func summariseObjects(kind string, objects []operator.ObjectStatus) string {
 			invalid = append(invalid, o.Namespace+"/"+o.Name)
 		}
 	}
+
 	text := fmt.Sprintf("following %d %s", len(objects), kind)
 	switch n := len(invalid); {
 	case n == 0:
 		return text
 	case n > maxListedInvalid:
-		return fmt.Sprintf("%s, %d of them invalid: %s and %d more", text, n, strings.Join(invalid[:maxListedInvalid], ", "), n-maxListedInvalid)
+		return fmt.Sprintf("%s, %d of them invalid: %s and %d more",
+			text, n, strings.Join(invalid[:maxListedInvalid], ", "), n-maxListedInvalid)
 	default:
 		return fmt.Sprintf("%s, %d of them invalid: %s", text, n, strings.Join(invalid, ", "))
 	}

@@ -38,6 +38,7 @@ type translatedJob struct {
 func (t *jobTranslator) setJobs(list []*operator.Job) []*jobs.Job {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.list = list
 	return t.translateLocked()
 }
@@ -47,10 +48,13 @@ func (t *jobTranslator) setJobs(list []*operator.Job) []*jobs.Job {
 func (t *jobTranslator) setOptions(options scrapeOptions) ([]*jobs.Job, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if options == t.options {
 		return nil, false
 	}
-	t.options, t.cache = options, nil
+
+	t.options = options
+	t.cache = nil
 	if t.list == nil {
 		return nil, false
 	}
@@ -61,6 +65,7 @@ func (t *jobTranslator) setOptions(options scrapeOptions) ([]*jobs.Job, bool) {
 func (t *jobTranslator) copyLatest() []operator.Job {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	list := make([]operator.Job, len(t.list))
 	for i, j := range t.list {
 		list[i] = *j
@@ -89,6 +94,7 @@ func (t *jobTranslator) translateLocked() []*jobs.Job {
 		cache[j.Name] = previous
 		out = append(out, previous.to)
 	}
+
 	t.cache = cache
 	return out
 }
@@ -104,9 +110,11 @@ func translateJob(j *operator.Job, previous *translatedJob, o scrapeOptions) *jo
 	} else {
 		out.Settings = &jobs.Settings{Scrape: buildScrapeConfig(j.Scrape, o), Rules: j.Scrape.MetricRelabelConfigs}
 	}
+
 	own := targetlist.ResetBuffer(previous.own, len(j.Targets))[:len(j.Targets)]
 	for i, t := range j.Targets {
-		out.Targets[i], own[i] = t.Labels, t.Own
+		out.Targets[i] = t.Labels
+		own[i] = t.Own
 	}
 	out.Foreign = slices.Clone(previous.foreign.Map(own, owner.DiscoveredKey))
 	clear(own)
@@ -117,19 +125,32 @@ func translateJob(j *operator.Job, previous *translatedJob, o scrapeOptions) *jo
 // buildScrapeConfig converts c, and adds the options that only the component can set.
 func buildScrapeConfig(c *config.ScrapeConfig, o scrapeOptions) scrape.Config {
 	out := scrape.Config{
-		JobName: c.JobName, Scheme: c.Scheme, MetricsPath: c.MetricsPath, Params: c.Params,
-		Interval: time.Duration(c.ScrapeInterval), Timeout: time.Duration(c.ScrapeTimeout),
-		HTTP: c.HTTPClientConfig, Compression: c.EnableCompression,
-		Fallback: scrape.Protocol(c.ScrapeFallbackProtocol),
+		JobName:     c.JobName,
+		Scheme:      c.Scheme,
+		MetricsPath: c.MetricsPath,
+		Params:      c.Params,
+		Interval:    time.Duration(c.ScrapeInterval),
+		Timeout:     time.Duration(c.ScrapeTimeout),
+		HTTP:        c.HTTPClientConfig,
+		Compression: c.EnableCompression,
+		Fallback:    scrape.Protocol(c.ScrapeFallbackProtocol),
 		Rules: walk.Rules{
-			ValidationScheme: c.MetricNameValidationScheme,
-			HonorLabels:      c.HonorLabels, HonorTimestamps: c.HonorTimestamps, TrackTimestamps: c.TrackTimestampsStaleness,
-			HonorMetadata: o.HonorMetadata, TypeAndUnitLabels: o.TypeAndUnitLabels, StartTimestamps: o.StartTimestamps,
-			ExtraMetrics: c.ExtraScrapeMetricsEnabled(),
+			ValidationScheme:  c.MetricNameValidationScheme,
+			HonorLabels:       c.HonorLabels,
+			HonorTimestamps:   c.HonorTimestamps,
+			TrackTimestamps:   c.TrackTimestampsStaleness,
+			HonorMetadata:     o.HonorMetadata,
+			TypeAndUnitLabels: o.TypeAndUnitLabels,
+			StartTimestamps:   o.StartTimestamps,
+			ExtraMetrics:      c.ExtraScrapeMetricsEnabled(),
 			Limits: walk.Limits{
-				BodyBytes: int64(c.BodySizeLimit), Samples: c.SampleLimit,
-				Labels: c.LabelLimit, LabelNameLength: c.LabelNameLengthLimit, LabelValueLength: c.LabelValueLengthLimit,
-				Buckets: c.NativeHistogramBucketLimit, BucketFactor: c.NativeHistogramMinBucketFactor,
+				BodyBytes:        int64(c.BodySizeLimit),
+				Samples:          c.SampleLimit,
+				Labels:           c.LabelLimit,
+				LabelNameLength:  c.LabelNameLengthLimit,
+				LabelValueLength: c.LabelValueLengthLimit,
+				Buckets:          c.NativeHistogramBucketLimit,
+				BucketFactor:     c.NativeHistogramMinBucketFactor,
 			},
 		},
 		TargetLimit:       c.TargetLimit,
@@ -137,9 +158,11 @@ func buildScrapeConfig(c *config.ScrapeConfig, o scrapeOptions) scrape.Config {
 		ClassicHistograms: c.AlwaysScrapeClassicHistogramsEnabled(),
 		ConvertToNHCB:     c.ConvertClassicHistogramsToNHCBEnabled(),
 	}
+
 	for _, p := range c.ScrapeProtocols {
 		out.Protocols = append(out.Protocols, scrape.Protocol(p))
 	}
+
 	// Prometheus has already validated the name, so the conversion cannot fail.
 	out.EscapingScheme, _ = model.ToEscapingScheme(c.MetricNameEscapingScheme)
 	return out

@@ -49,10 +49,16 @@ func (s *operatorScraper) DebugInfo() any {
 		d.Objects = append(d.Objects, object)
 	}
 	slices.SortStableFunc(d.Objects, func(a, b objectDebug) int { return compareErrorsFirst(a.Err, b.Err) })
+
 	for _, t := range s.pools.Targets() {
 		d.Targets = append(d.Targets, targetDebug{
-			Job: t.Job, URL: t.URL, Health: t.Health, Labels: t.Labels.Map(),
-			LastErr: t.Err, Last: t.At, Duration: t.Duration,
+			Job:      t.Job,
+			URL:      t.URL,
+			Health:   t.Health,
+			Labels:   t.Labels.Map(),
+			LastErr:  t.Err,
+			Last:     t.At,
+			Duration: t.Duration,
 		})
 	}
 	return d
@@ -71,10 +77,12 @@ func compareErrorsFirst(a, b string) int {
 
 // listObjects returns the status of every object, including the errors of its scrape pools.
 func (s *operatorScraper) listObjects() []operator.ObjectStatus {
-	objects, errs := s.engine.Objects(), s.pools.Errs()
+	objects := s.engine.Objects()
+	errs := s.pools.Errs()
 	if len(errs) == 0 {
 		return objects
 	}
+
 	type name struct{ namespace, name string }
 	invalid := map[name][]error{}
 	for _, j := range s.jobs.latestJobs() {
@@ -83,6 +91,7 @@ func (s *operatorScraper) listObjects() []operator.ObjectStatus {
 			invalid[n] = append(invalid[n], err)
 		}
 	}
+
 	for i, o := range objects {
 		objects[i].Err = errors.Join(append([]error{o.Err}, invalid[name{o.Namespace, o.Name}]...)...)
 	}
@@ -102,6 +111,7 @@ func (s *operatorScraper) Handler() http.Handler {
 			http.Error(w, err.Error(), http.StatusNotFound)
 			return
 		}
+
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		_, _ = w.Write(text)
 	})

@@ -58,7 +58,8 @@ func (p podMonitorScraper) Primed() bool {
 
 // Probes returns the component type prometheus.operator.probes.
 func Probes() component.Kind {
-	return component.Of[operatorArgs, component.None]("prometheus.operator.probes", newBuildFunc(operator.Probes)).Shows(live.Metrics)
+	return component.Of[operatorArgs, component.None]("prometheus.operator.probes", newBuildFunc(operator.Probes)).
+		Shows(live.Metrics)
 }
 
 // ScrapeConfigs returns the component type prometheus.operator.scrapeconfigs.
@@ -117,18 +118,31 @@ type operatorScraper struct {
 // newOperatorScraper builds the component. It sends no requests until Run.
 func newOperatorScraper(env component.Env, kind operator.Kind, a serviceArgs) (*operatorScraper, error) {
 	f := &operatorScraper{
-		env: env, kind: kind, standaloneView: cell.New(owner.Alone(env.Self)),
-		jobs: jobTranslator{options: a.Operator.Scrape},
+		env:            env,
+		kind:           kind,
+		standaloneView: cell.New(owner.Alone(env.Self)),
+		jobs:           jobTranslator{options: a.Operator.Scrape},
 	}
+
 	view, lease := f.selectOwnership(&a.Operator)
 	var err error
 	f.pools, err = jobs.New(env.ID, scrape.Config{
-		Self: env.Self, View: view, Lease: lease, Log: env.Log, Registry: env.Registry, Dial: dialNetwork(env),
-		SendMessage: env.SendMessage, Reaches: env.Reaches, Live: env.Live, Flow: env.Flow, Memory: env.Memory,
+		Self:        env.Self,
+		View:        view,
+		Lease:       lease,
+		Log:         env.Log,
+		Registry:    env.Registry,
+		Dial:        dialNetwork(env),
+		SendMessage: env.SendMessage,
+		Reaches:     env.Reaches,
+		Live:        env.Live,
+		Flow:        env.Flow,
+		Memory:      env.Memory,
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	cfg, err := f.buildConfig(a)
 	if err != nil {
 		return nil, err
@@ -136,6 +150,7 @@ func newOperatorScraper(env component.Env, kind operator.Kind, a serviceArgs) (*
 	if f.engine, err = operator.New(cfg); err != nil {
 		return nil, err
 	}
+
 	f.applyArguments(a)
 	return f, nil
 }
@@ -146,19 +161,32 @@ func (s *operatorScraper) buildConfig(a serviceArgs) (operator.Config, error) {
 	if err != nil {
 		return operator.Config{}, err
 	}
+
 	selector, err := o.Selector.Labels()
 	if err != nil {
 		return operator.Config{}, fmt.Errorf("read selector: %w", err)
 	}
+
 	var sharing *hostshare.Node
 	if a.sharesDiscovery {
 		sharing = s.env.Sharing
 	}
+
 	return operator.Config{
-		Kind: s.kind, API: api, Namespaces: o.Namespaces, Selector: selector, Rules: args.Rules(o.Rules),
-		Scrape: o.Scrape.toDefaults(), Role: o.KubernetesRole, FileAccess: a.AllowFiles,
-		SyncTimeout: o.InformerSyncTimeout, Log: s.env.Log, Registry: s.env.Registry, Sharing: sharing,
-		Publish: func(list []*operator.Job) { s.pools.SetJobs(s.jobs.setJobs(list)) }, ReusesTargets: true,
+		Kind:          s.kind,
+		API:           api,
+		Namespaces:    o.Namespaces,
+		Selector:      selector,
+		Rules:         args.Rules(o.Rules),
+		Scrape:        o.Scrape.toDefaults(),
+		Role:          o.KubernetesRole,
+		FileAccess:    a.AllowFiles,
+		SyncTimeout:   o.InformerSyncTimeout,
+		Log:           s.env.Log,
+		Registry:      s.env.Registry,
+		Sharing:       sharing,
+		Publish:       func(list []*operator.Job) { s.pools.SetJobs(s.jobs.setJobs(list)) },
+		ReusesTargets: true,
 	}, nil
 }
 
@@ -190,8 +218,10 @@ func (s *operatorScraper) Update(a serviceArgs) error {
 			return err
 		}
 	}
+
 	s.pools.Follow(s.selectOwnership(&a.Operator))
 	s.applyArguments(a)
+
 	if list, changed := s.jobs.setOptions(a.Operator.Scrape); changed {
 		s.pools.SetJobs(list)
 	}
@@ -204,8 +234,10 @@ func (s *operatorScraper) needsRelist(a serviceArgs) bool {
 	s.mu.Lock()
 	before := s.args
 	s.mu.Unlock()
+
 	for _, o := range []*operatorArgs{&before.Operator, &a.Operator} {
-		o.ForwardTo, o.Clustering = nil, nil
+		o.ForwardTo = nil
+		o.Clustering = nil
 		o.Scrape.HonorMetadata = false
 		o.Scrape.TypeAndUnitLabels = false
 		o.Scrape.StartTimestamps = false
@@ -218,7 +250,10 @@ func (s *operatorScraper) needsRelist(a serviceArgs) bool {
 func (s *operatorScraper) applyArguments(a serviceArgs) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.args, s.clustered = a, a.Operator.isClustered()
+
+	s.args = a
+	s.clustered = a.Operator.isClustered()
+
 	sinks := args.Sinks(a.Operator.ForwardTo)
 	if s.forwardTo == nil || !slices.Equal(sinks, s.forwardTo) {
 		s.forwardTo = append([]telemetry.Sink{}, sinks...)
@@ -257,6 +292,7 @@ func dialNetwork(env component.Env) func(ctx context.Context, network, addr stri
 	if dial == nil {
 		dial = new(net.Dialer).DialContext
 	}
+
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if env.IsMemoryAddr(addr) {
 			return nil, fmt.Errorf("objects may not name %s, the collector's in-memory address", addr)

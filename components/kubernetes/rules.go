@@ -87,7 +87,12 @@ type lokiMatcher struct {
 
 // SetToDefault sets the documented defaults.
 func (r *mimirRules) SetToDefault() {
-	*r = mimirRules{Prefix: "alloy", Separator: "/", HTTPPath: "/prometheus", Common: ruleArguments{Interval: 5 * time.Minute}}
+	*r = mimirRules{
+		Prefix:    "alloy",
+		Separator: "/",
+		HTTPPath:  "/prometheus",
+		Common:    ruleArguments{Interval: 5 * time.Minute},
+	}
 	r.Common.HTTP.SetToDefault()
 }
 
@@ -113,7 +118,8 @@ func (r *lokiRules) Validate() error {
 // component owns.
 func checkNaming(server, prefix, separator string) error {
 	if prefix == "" || separator == "" {
-		return fmt.Errorf("%s_namespace_prefix and %[1]s_namespace_separator must not be empty: they identify the rules that this component owns", server)
+		return fmt.Errorf("%s_namespace_prefix and %[1]s_namespace_separator must not be empty: "+
+			"they identify the rules that this component owns", server)
 	}
 	return nil
 }
@@ -138,6 +144,7 @@ func (r mimirRules) buildSettings() (rules.Settings, error) {
 	if s.Template, err = rules.ParseTemplate(r.Template); err != nil {
 		return s, fmt.Errorf("mimir_namespace_template: %w", err)
 	}
+
 	if r.Matchers == nil {
 		return s, nil
 	}
@@ -149,7 +156,12 @@ func (r mimirRules) buildSettings() (rules.Settings, error) {
 		if err != nil {
 			return s, err
 		}
-		s.Matchers = append(s.Matchers, rules.Matcher{Name: m.Name, Type: kind, Value: m.Value, FromLabel: m.FromLabel})
+		s.Matchers = append(s.Matchers, rules.Matcher{
+			Name:      m.Name,
+			Type:      kind,
+			Value:     m.Value,
+			FromLabel: m.FromLabel,
+		})
 	}
 	return s, nil
 }
@@ -161,6 +173,7 @@ func (r lokiRules) buildSettings() (rules.Settings, error) {
 	if s.Template, err = rules.ParseTemplate(r.Template); err != nil {
 		return s, fmt.Errorf("loki_namespace_template: %w", err)
 	}
+
 	if r.Matchers == nil {
 		return s, nil
 	}
@@ -175,7 +188,8 @@ func (r lokiRules) buildSettings() (rules.Settings, error) {
 }
 
 func parseMatchType(text string) (labels.MatchType, error) {
-	for _, t := range []labels.MatchType{labels.MatchEqual, labels.MatchNotEqual, labels.MatchRegexp, labels.MatchNotRegexp} {
+	types := []labels.MatchType{labels.MatchEqual, labels.MatchNotEqual, labels.MatchRegexp, labels.MatchNotRegexp}
+	for _, t := range types {
 		if t.String() == text {
 			return t, nil
 		}
@@ -220,9 +234,11 @@ type writerArguments interface {
 func (r mimirRules) newWriter(env component.Env) (writer, error) {
 	return newRulesWriter(env, r, live.Metrics)
 }
+
 func (r lokiRules) newWriter(env component.Env) (writer, error) {
 	return newRulesWriter(env, r, live.Logs)
 }
+
 func (mimirRules) itemName() string { return "rules" }
 func (lokiRules) itemName() string  { return "rules" }
 
@@ -232,6 +248,7 @@ func newRulesWriter(env component.Env, a rulerArguments, signal string) (writer,
 	if err != nil {
 		return nil, err
 	}
+
 	if env.Stamps != nil {
 		cfg.Added = func() map[string]string { return env.Stamps(signal) }
 	}
@@ -254,6 +271,7 @@ func newObjectWriter[A writerArguments](env component.Env, a A) (component.Insta
 	if err := w.Update(a); err != nil {
 		return nil, err
 	}
+
 	w.tasks.Set(map[owner.Key]once.Do{owner.StringKey(env.ID): w.runWriter})
 	return w, nil
 }
@@ -264,8 +282,10 @@ func (w *objectWriter[A]) Update(a A) error {
 	if err != nil {
 		return err
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	w.writer = next
 	if w.cancelWrite != nil {
 		w.cancelWrite()
@@ -282,6 +302,7 @@ func (w *objectWriter[A]) runWriter(ctx context.Context, turn *once.Turn) []byte
 		writer := w.writer
 		w.cancelWrite = cancel
 		w.mu.Unlock()
+
 		if err := writer.Write(writeCtx, turn.Mine); err != nil {
 			w.env.Log.Error("cannot sync objects to the server", "err", err)
 			<-writeCtx.Done()
@@ -297,14 +318,17 @@ func buildRulesConfig(env component.Env, a rulerArguments) (rules.Config, error)
 	if err != nil {
 		return rules.Config{}, err
 	}
+
 	api, err := kube.Config{File: findKubeconfig()}.REST()
 	if err != nil {
 		return rules.Config{}, err
 	}
+
 	client, err := httpauth.NewClient(common.HTTP.Prometheus(), env.ID)
 	if err != nil {
 		return rules.Config{}, fmt.Errorf("set up HTTP client: %w", err)
 	}
+
 	objects, err := common.Rules.Labels()
 	if err != nil {
 		return rules.Config{}, err
@@ -313,9 +337,19 @@ func buildRulesConfig(env component.Env, a rulerArguments) (rules.Config, error)
 	if err != nil {
 		return rules.Config{}, err
 	}
+
 	return rules.Config{
-		API: api, Objects: objects.String(), Namespaces: namespaces.String(), Settings: settings, Every: common.Interval, Log: env.Log,
-		Ruler: rules.Ruler{URL: strings.TrimRight(common.Address, "/") + path, Tenant: common.Tenant, Client: client},
+		API:        api,
+		Objects:    objects.String(),
+		Namespaces: namespaces.String(),
+		Settings:   settings,
+		Every:      common.Interval,
+		Log:        env.Log,
+		Ruler: rules.Ruler{
+			URL:    strings.TrimRight(common.Address, "/") + path,
+			Tenant: common.Tenant,
+			Client: client,
+		},
 	}, nil
 }
 
@@ -325,6 +359,7 @@ func findKubeconfig() string {
 	if file := os.Getenv("KUBECONFIG"); file != "" || os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
 		return file
 	}
+
 	home, _ := os.UserHomeDir()
 	file := filepath.Join(home, ".kube", "config")
 	if _, err := os.Stat(file); err != nil {
@@ -353,6 +388,7 @@ func (w *objectWriter[A]) itemName() string {
 func (w *objectWriter[A]) status() (status rules.Status, isOwner bool, ownerName string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	ownerName = w.tasks.Owner(owner.StringKey(w.env.ID))
 	return w.writer.Status(), ownerName == w.env.Self, ownerName
 }
@@ -363,16 +399,19 @@ func (w *objectWriter[A]) Health() component.Health {
 	s, isOwner, ownerName := w.status()
 	switch {
 	case !isOwner:
-		return component.Health{State: component.Healthy, Message: w.itemName() + " are written by " + cmp.Or(ownerName, "another node"), Since: s.Since}
+		text := w.itemName() + " are written by " + cmp.Or(ownerName, "another node")
+		return component.Health{State: component.Healthy, Message: text, Since: s.Since}
 	case s.Err != "":
 		return component.Health{State: component.Unhealthy, Message: s.Err, Since: s.Since}
 	}
+
 	invalid := 0
 	for _, o := range s.Objects {
 		if o.Err != "" {
 			invalid++
 		}
 	}
+
 	text := fmt.Sprintf("the server has the %s of %d objects", w.itemName(), len(s.Objects)-invalid)
 	if invalid > 0 {
 		text += fmt.Sprintf("; %d are rejected", invalid)
@@ -412,8 +451,15 @@ func (w *objectWriter[A]) DebugInfo() any {
 	} else {
 		out.Replaced = s.Others
 	}
+
 	for _, o := range s.Objects {
-		out.Objects = append(out.Objects, rulesObject{Namespace: o.Namespace, Name: o.Name, Ruler: o.Ruler, Groups: o.Groups, Error: o.Err})
+		out.Objects = append(out.Objects, rulesObject{
+			Namespace: o.Namespace,
+			Name:      o.Name,
+			Ruler:     o.Ruler,
+			Groups:    o.Groups,
+			Error:     o.Err,
+		})
 	}
 	return out
 }

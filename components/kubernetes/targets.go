@@ -14,9 +14,11 @@ import (
 
 // Targets returns the targets of all jobs: see component.Scraper.
 func (s *operatorScraper) Targets() []status.Target {
-	list, clustered := s.pools.Targets(), s.isClustered()
+	list := s.pools.Targets()
+	clustered := s.isClustered()
 	for i := range list {
-		list[i].Component, list[i].Clustered = s.env.ID, clustered
+		list[i].Component = s.env.ID
+		list[i].Clustered = clustered
 	}
 	return list
 }
@@ -25,7 +27,8 @@ func (s *operatorScraper) Targets() []status.Target {
 func (s *operatorScraper) Summaries(yield func(status.Target) bool) {
 	clustered := s.isClustered()
 	for t := range s.pools.Summaries {
-		t.Component, t.Clustered = s.env.ID, clustered
+		t.Component = s.env.ID
+		t.Clustered = clustered
 		if !yield(t) {
 			return
 		}
@@ -35,13 +38,15 @@ func (s *operatorScraper) Summaries(yield func(status.Target) bool) {
 // Census summarises the target list: see component.Scraper.
 func (s *operatorScraper) Census() status.Census {
 	c := s.pools.Census()
-	c.Component, c.Clustered = s.env.ID, s.isClustered()
+	c.Component = s.env.ID
+	c.Clustered = s.isClustered()
 	return c
 }
 
 // Costs returns the cost of each target: see component.Weigher.
 func (s *operatorScraper) Costs() []status.Cost {
-	costs, shared := s.pools.Costs(), s.isClustered()
+	costs := s.pools.Costs()
+	shared := s.isClustered()
 	for i := range costs {
 		costs[i].Shared = shared
 	}
@@ -76,18 +81,28 @@ func (s *operatorScraper) Explain(wanted func(before, after telemetry.Labels) bo
 			t := &j.Targets[i]
 			before := beforeOf(t)
 			if shown := status.HideLabels(before); wanted(shown, status.HideLabels(t.Labels)) {
-				out = append(out, status.Relabelling{Component: s.env.ID, Before: shown, Steps: traceRules(before, j.Scrape.RelabelConfigs)})
+				out = append(out, status.Relabelling{
+					Component: s.env.ID,
+					Before:    shown,
+					Steps:     traceRules(before, j.Scrape.RelabelConfigs),
+				})
 			}
 		}
 	}
+
 	none := labels.EmptyLabels()
 	if !wanted(none, none) {
 		return out
 	}
+
 	remaining := maxDropped
 	s.engine.Dropped(func(c *config.ScrapeConfig, before telemetry.Labels) bool {
 		if shown := status.HideLabels(before); wanted(shown, none) {
-			out = append(out, status.Relabelling{Component: s.env.ID, Before: shown, Steps: traceRules(before, c.RelabelConfigs)})
+			out = append(out, status.Relabelling{
+				Component: s.env.ID,
+				Before:    shown,
+				Steps:     traceRules(before, c.RelabelConfigs),
+			})
 			remaining--
 		}
 		return remaining > 0
@@ -102,12 +117,14 @@ const maxDropped = 2000
 // result of a rule such as labelmap depends on the order in which earlier rules added labels.
 func traceRules(before telemetry.Labels, rules []*relabel.Config) []status.Rule {
 	out := make([]status.Rule, 0, len(rules))
-	b, read := labels.NewBuilder(before), labels.NewScratchBuilder(16)
+	b := labels.NewBuilder(before)
+	read := labels.NewScratchBuilder(16)
 	for _, c := range rules {
 		kept := relabel.ProcessBuilder(b, c)
 		read.Reset()
 		b.Range(func(l labels.Label) { read.Add(l.Name, l.Value) })
 		read.Sort()
+
 		out = append(out, status.Rule{Rule: formatRule(c), Labels: status.HideLabels(read.Labels()), Kept: kept})
 		if !kept {
 			break
@@ -119,8 +136,12 @@ func traceRules(before telemetry.Labels, rules []*relabel.Config) []status.Rule 
 // formatRule returns a rule as one readable line.
 func formatRule(c *relabel.Config) string {
 	r := args.Rule{
-		Separator: c.Separator, Regex: args.Regex(c.Regex.String()), Modulus: c.Modulus,
-		TargetLabel: c.TargetLabel, Replacement: c.Replacement, Action: args.Action(c.Action),
+		Separator:   c.Separator,
+		Regex:       args.Regex(c.Regex.String()),
+		Modulus:     c.Modulus,
+		TargetLabel: c.TargetLabel,
+		Replacement: c.Replacement,
+		Action:      args.Action(c.Action),
 	}
 	for _, name := range c.SourceLabels {
 		r.SourceLabels = append(r.SourceLabels, string(name))

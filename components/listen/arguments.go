@@ -49,6 +49,7 @@ func (h *HTTP) Validate() error {
 	if h.ConnLimit < 0 {
 		errs = append(errs, errors.New("conn_limit must not be negative; 0 selects the default of 10,000"))
 	}
+
 	for name, d := range map[string]time.Duration{
 		"server_read_timeout":  h.ReadTimeout,
 		"server_write_timeout": h.WriteTimeout,
@@ -98,6 +99,7 @@ func (h *HTTP2) Validate() error {
 			errs = append(errs, fmt.Errorf("%s must be 0 or from %d to %d", name, least, most))
 		}
 	}
+
 	checkRange("max_decoder_header_table_size", int64(h.MaxDecoderTable), 1, 4*mb-1)
 	checkRange("max_encoder_header_table_size", int64(h.MaxEncoderTable), 1, 4*mb-1)
 	checkRange("max_read_frame_size", int64(h.MaxReadFrame), 16<<10, 16*mb-1)
@@ -163,12 +165,15 @@ func (t *TLS) Validate() error {
 	if hasFileAndText || hasTwoTexts {
 		errs = append(errs, errors.New("at most one of client_ca_pem, client_ca and client_ca_file may be set"))
 	}
+
 	if _, known := clientAuthTypes[t.ClientAuthType]; !known {
-		errs = append(errs, fmt.Errorf("unknown client_auth_type %q: use RequireAndVerifyClientCert, VerifyClientCertIfGiven, RequireAnyClientCert, RequestClientCert or NoClientCert", t.ClientAuthType))
+		errs = append(errs, fmt.Errorf("unknown client_auth_type %q: use RequireAndVerifyClientCert, "+
+			"VerifyClientCertIfGiven, RequireAnyClientCert, RequestClientCert or NoClientCert", t.ClientAuthType))
 	}
 	if _, known := tlsVersions[t.MinVersion]; !known {
 		errs = append(errs, fmt.Errorf("unknown min_version %q: use VersionTLS12 or VersionTLS13", t.MinVersion))
 	}
+
 	_, err := t.parseCipherSuites()
 	return errors.Join(append(errs, err)...)
 }
@@ -178,6 +183,7 @@ func (t TLS) FindDefects() []component.Defect {
 	if t.Cert == "" && t.Key == "" && t.clientCA() == "" {
 		return nil
 	}
+
 	_, err := t.loadConfig()
 	if errors.Is(err, fs.ErrNotExist) { // a missing file is a defect of its own
 		return nil
@@ -193,6 +199,7 @@ func (t *TLS) parseCipherSuites() ([]uint16, error) {
 	if t.CipherSuites == "" {
 		return nil, nil
 	}
+
 	var out []uint16
 	known := append(tls.CipherSuites(), tls.InsecureCipherSuites()...)
 next:
@@ -223,10 +230,12 @@ func (t *TLS) loadConfig() (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("use certificate and key: %w", err)
 	}
+
 	suites, err := t.parseCipherSuites()
 	if err != nil {
 		return nil, err
 	}
+
 	out := &tls.Config{
 		Certificates: []tls.Certificate{pair},
 		ClientAuth:   clientAuthTypes[t.ClientAuthType],
@@ -234,6 +243,7 @@ func (t *TLS) loadConfig() (*tls.Config, error) {
 		CipherSuites: suites,
 		NextProtos:   []string{"h2", "http/1.1"},
 	}
+
 	if t.clientCA() == "" && t.ClientCAFile == "" {
 		return out, nil
 	}
@@ -241,6 +251,7 @@ func (t *TLS) loadConfig() (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read client CA: %w", err)
 	}
+
 	out.ClientCAs = x509.NewCertPool()
 	if !out.ClientCAs.AppendCertsFromPEM(ca) {
 		return nil, errors.New("use client CA: no certificate in it")

@@ -54,6 +54,7 @@ func NewMetrics(reg prometheus.Registerer, prefix string, routes map[string]stri
 			ConstLabels: prometheus.Labels{"protocol": "http"},
 		}),
 	}
+
 	for _, c := range []prometheus.Collector{m.duration, m.received, m.sent, m.open, m.limit} {
 		if err := reg.Register(c); err != nil {
 			return nil, err
@@ -79,12 +80,17 @@ func (m *Metrics) instrumentHandler(next http.Handler) http.Handler {
 		body := &countingBody{ReadCloser: req.Body}
 		req.Body = body
 		out := &countingWriter{ResponseWriter: w, status: http.StatusOK}
+
 		next.ServeHTTP(out, req)
-		method, route := methodLabel(req.Method), m.routes[req.URL.Path]
+
+		method := methodLabel(req.Method)
+		route := m.routes[req.URL.Path]
 		if route == "" {
 			route = "other"
 		}
-		m.duration.WithLabelValues(method, route, strconv.Itoa(out.status), "false").Observe(time.Since(begin).Seconds())
+
+		m.duration.WithLabelValues(method, route, strconv.Itoa(out.status), "false").
+			Observe(time.Since(begin).Seconds())
 		m.received.WithLabelValues(method, route).Observe(float64(body.bytes))
 		m.sent.WithLabelValues(method, route).Observe(float64(out.bytes))
 	})
@@ -93,7 +99,8 @@ func (m *Metrics) instrumentHandler(next http.Handler) http.Handler {
 // methodLabel keeps clients from making up label values.
 func methodLabel(method string) string {
 	switch method {
-	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodDelete, http.MethodOptions, http.MethodPatch:
+	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut,
+		http.MethodDelete, http.MethodOptions, http.MethodPatch:
 		return method
 	}
 	return "other"

@@ -18,18 +18,23 @@ import (
 // its metrics begin with prefix.
 func NewForRoutes(env component.Env, prefix string, s Settings, handlers map[string]http.Handler) (*Server, error) {
 	inflight := promauto.With(env.Registry).NewGaugeVec(prometheus.GaugeOpts{
-		Name: prefix + "_inflight_requests", Help: "Requests that are being served.",
+		Name: prefix + "_inflight_requests",
+		Help: "Requests that are being served.",
 	}, []string{"method", "route"})
-	mux, routes := http.NewServeMux(), map[string]string{}
+
+	mux := http.NewServeMux()
+	routes := map[string]string{}
 	for pattern, h := range handlers {
 		method, path, _ := strings.Cut(pattern, " ")
 		routes[path] = strings.ReplaceAll(strings.Trim(path, "/-"), "/", "_")
 		mux.Handle(pattern, promhttp.InstrumentHandlerInFlight(inflight.WithLabelValues(method, routes[path]), h))
 	}
+
 	m, err := NewMetrics(env.Registry, prefix, routes)
 	if err != nil {
 		return nil, fmt.Errorf("register server metrics: %w", err)
 	}
+
 	server, err := New(env.Log, s, m, mux)
 	if err != nil {
 		return nil, err

@@ -57,6 +57,7 @@ func New(log *slog.Logger, s Settings, m *Metrics, h http.Handler) (*Server, err
 	if err := s.checkTLSFiles(); err != nil {
 		return nil, err
 	}
+
 	v := &Server{log: log, handler: m.instrumentHandler(h), metrics: m, sockets: new(listener.Sockets)}
 	v.desired = cell.New([]*serverVersion{{v, s}})
 	return v, nil
@@ -77,6 +78,7 @@ func (v *Server) Update(s Settings) error {
 	if err := s.checkTLSFiles(); err != nil {
 		return err
 	}
+
 	if !reflect.DeepEqual(s, v.desired.Load()[0].settings) {
 		v.desired.Set([]*serverVersion{{v, s}})
 	}
@@ -92,7 +94,8 @@ func (v *Server) HasStarted() bool { return v.sockets.HasStarted() }
 // Address implements listener.Server.
 func (sv *serverVersion) Address() listener.Address {
 	h := sv.settings.HTTP
-	return listener.Address{Network: "tcp", Address: net.JoinHostPort(strings.Trim(h.ListenAddress, "[]"), strconv.Itoa(h.ListenPort))}
+	hostPort := net.JoinHostPort(strings.Trim(h.ListenAddress, "[]"), strconv.Itoa(h.ListenPort))
+	return listener.Address{Network: "tcp", Address: hostPort}
 }
 
 // Run implements listener.Server.
@@ -105,15 +108,18 @@ func (sv *serverVersion) Run(ctx context.Context) {
 }
 
 func (sv *serverVersion) serve(ctx context.Context) error {
-	v, s := sv.server, sv.settings
+	v := sv.server
+	s := sv.settings
 	cfg := listener.Config{Address: sv.Address(), MaxConnections: s.HTTP.ConnLimit, Memory: v.Memory}
 	if s.HTTP.TLS != nil {
 		cfg.TLS = listener.ReloadTLS(sv.loadTLS)
 	}
+
 	l, err := v.sockets.Listen(ctx, cfg)
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
+
 	v.state.Set(component.Healthy, "listening on "+l.Addr().String())
 	v.metrics.limit.Set(float64(s.HTTP.ConnLimit))
 	return listener.ServeHTTP(ctx, l, s.Graceful, v.newHTTPServer(s))
@@ -151,10 +157,12 @@ func (v *Server) newHTTPServer(s Settings) *http.Server {
 			PermitProhibitedCipherSuites:  h2.PermitProhibited,
 		},
 	}
+
 	// Unencrypted HTTP/2 requires prior knowledge; there is no upgrade from HTTP/1.
 	srv.Protocols.SetHTTP1(true)
 	srv.Protocols.SetHTTP2(s.HTTP.TLS != nil)
 	srv.Protocols.SetUnencryptedHTTP2(h2.Enabled)
+
 	if h2.Enabled && h2.IdleTimeout > 0 && s.HTTP.TLS == nil {
 		// net/http has one idle timeout for both protocols. The only possible error is about
 		// cipher suites, which srv does not have.

@@ -19,16 +19,20 @@ func (s *sourceGELF) ListCounts() []accounting.Entry    { return convertLosses(s
 // convertLosses returns an entry for each unit, with all its reasons.
 func convertLosses(losses []status.Loss) []accounting.Entry {
 	list := []accounting.Entry{{Unit: accounting.Lines}}
+
 	slices.SortFunc(losses, func(a, b status.Loss) int { return strings.Compare(a.Reason, b.Reason) })
 	for _, l := range losses {
 		unit := accounting.Unit(l.Units())
 		i := slices.IndexFunc(list, func(e accounting.Entry) bool { return e.Unit == unit })
 		if i < 0 {
-			i, list = len(list), append(list, accounting.Entry{Unit: unit})
+			i = len(list)
+			list = append(list, accounting.Entry{Unit: unit})
 		}
+
 		e := &list[i]
 		switch {
-		case l.Wanted, l.Reason == "empty_labels", l.Reason == "no_message": // the journal's rules drop by removing all labels
+		// The journal's rules drop by removing all labels.
+		case l.Wanted, l.Reason == "empty_labels", l.Reason == "no_message":
 			e.Dropped += l.Count
 			continue
 		case l.Reason == "too_long":

@@ -53,7 +53,10 @@ type drain struct {
 
 // newDrainConfig returns the dependencies of a handler. The named metric counts its lines.
 func newDrainConfig(env component.Env, metric string) logdrain.Config {
-	lines := promauto.With(env.Registry).NewCounter(prometheus.CounterOpts{Name: metric, Help: "Lines that were forwarded."})
+	lines := promauto.With(env.Registry).NewCounter(prometheus.CounterOpts{
+		Name: metric,
+		Help: "Lines that were forwarded.",
+	})
 	source := logbatch.NewSource(logsource.Config{Live: env.Live, Flow: env.Flow, Lines: lines})
 	return logdrain.Config{Source: source, Memory: env.Memory, Registry: env.Registry}
 }
@@ -63,6 +66,7 @@ func (d drain) applyArguments(a drainArguments, route logbatch.Route) error {
 	if err := d.Server.Update(a.buildSettings()); err != nil {
 		return err
 	}
+
 	route.Next = logs.Fanout(Sinks(a.ForwardTo))
 	route.Rules = args.Rules(a.RelabelRules)
 	route.IncomingTime = a.IncomingTime

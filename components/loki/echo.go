@@ -27,7 +27,8 @@ type lokiEcho struct{}
 
 // newEcho exports a receiver that never changes.
 func newEcho(env component.Env, _ echoArguments) (component.Instance[echoArguments], error) {
-	env.Export(echoExports{Receiver: Receiver{ID: env.ID, Sink: countedEcho{echo.New(env.Log, env.ID), env.Flow.Ledger()}}})
+	sink := countedEcho{echo.New(env.Log, env.ID), env.Flow.Ledger()}
+	env.Export(echoExports{Receiver: Receiver{ID: env.ID, Sink: sink}})
 	return lokiEcho{}, nil
 }
 

@@ -13,7 +13,8 @@ import (
 
 // Enrich returns the component type loki.enrich.
 func Enrich() component.Kind {
-	return component.Of[enrichArguments, enrichExports]("loki.enrich", newEnrich).At(component.Experimental).Shows(live.Logs)
+	return component.Of[enrichArguments, enrichExports]("loki.enrich", newEnrich).
+		At(component.Experimental).Shows(live.Logs)
 }
 
 // enrichArguments are the arguments of loki.enrich.
@@ -61,7 +62,11 @@ func (e *lokiEnrich) buildConfig(a enrichArguments) relabel.Config {
 	match, _ := args.MatchLabels(a.Match, a.TargetLabel, a.LogsLabel) // already validated
 	index := enrich.New(enrich.Config{Targets: args.Targets(a.Targets), Match: match, Copy: a.Copy})
 	return relabel.Config{
-		Change: index.Labels, Next: logs.Fanout(Sinks(a.ForwardTo)), CacheSize: enrichCacheSize, Live: e.env.Live, Flow: e.env.Flow,
+		Change:    index.Labels,
+		Next:      logs.Fanout(Sinks(a.ForwardTo)),
+		CacheSize: enrichCacheSize,
+		Live:      e.env.Live,
+		Flow:      e.env.Flow,
 	}
 }
 

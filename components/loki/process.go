@@ -43,10 +43,12 @@ func newProcess(env component.Env, a processArguments) (component.Instance[proce
 	cfg.Flow = env.Flow
 	cfg.Drain = env.Drain
 	cfg.Memory = env.Memory
+
 	pipeline, err := process.New(cfg)
 	if err != nil {
 		return nil, err
 	}
+
 	env.Export(processExports{Receiver{ID: env.ID, Sink: pipeline}})
 	return &lokiProcess{pipeline}, nil
 }

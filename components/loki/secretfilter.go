@@ -17,7 +17,8 @@ import (
 
 // SecretFilter returns the component type loki.secretfilter.
 func SecretFilter() component.Kind {
-	return component.Of[secretFilterArguments, secretFilterExports]("loki.secretfilter", newSecretFilter).At(component.PublicPreview).Shows(live.Logs)
+	return component.Of[secretFilterArguments, secretFilterExports]("loki.secretfilter", newSecretFilter).
+		At(component.PublicPreview).Shows(live.Logs)
 }
 
 // secretFilterArguments are the arguments of loki.secretfilter.
@@ -70,11 +71,13 @@ func newSecretFilter(env component.Env, a secretFilterArguments) (component.Inst
 	if err != nil {
 		return nil, err
 	}
+
 	cfg.Registry = env.Registry
 	cfg.Log = env.Log
 	cfg.Live = env.Live
 	cfg.Flow = env.Flow
 	c.filter = secrets.New(cfg)
+
 	env.Export(secretFilterExports{Receiver{ID: env.ID, Sink: c.filter}})
 	return c, nil
 }
@@ -84,13 +87,22 @@ func (f *lokiSecretFilter) buildConfig(a secretFilterArguments) (secrets.Config,
 	if err != nil {
 		return secrets.Config{}, fmt.Errorf("gitleaks_config: %w", err)
 	}
+
 	percent := int(a.RedactPercent)
 	if percent == 0 {
 		percent = defaultRedactPercent
 	}
+
 	return secrets.Config{
-		Rules: set, With: a.RedactWith, Percent: percent, Rate: a.Rate, OriginLabel: a.OriginLabel,
-		Timeout: a.ProcessingTimeout, DropLate: a.DropOnTimeout, LabelLate: a.LabelTimedOut, Next: logs.Fanout(Sinks(a.ForwardTo)),
+		Rules:       set,
+		With:        a.RedactWith,
+		Percent:     percent,
+		Rate:        a.Rate,
+		OriginLabel: a.OriginLabel,
+		Timeout:     a.ProcessingTimeout,
+		DropLate:    a.DropOnTimeout,
+		LabelLate:   a.LabelTimedOut,
+		Next:        logs.Fanout(Sinks(a.ForwardTo)),
 	}, nil
 }
 
@@ -99,6 +111,7 @@ func (f *lokiSecretFilter) loadRules(name string) (set *rules.Set, err error) {
 	if name != "" {
 		return rules.Read(name)
 	}
+
 	if f.defaultRules == nil {
 		f.defaultRules, err = rules.Default()
 	}

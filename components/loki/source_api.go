@@ -92,14 +92,17 @@ type sourceAPI struct {
 func newSourceAPI(env component.Env, a apiArguments) (component.Instance[apiArguments], error) {
 	s := &sourceAPI{env: env}
 	s.receiver = receive.New(s.buildConfig(a))
+
 	m, err := listen.NewMetrics(env.Registry, "loki_source_api", receive.Routes())
 	if err != nil {
 		return nil, fmt.Errorf("register server metrics: %w", err)
 	}
+
 	if s.server, err = listen.New(env.Log, a.buildServerSettings(), m, s.receiver); err != nil {
 		return nil, err
 	}
 	s.server.Memory = env.Memory
+
 	s.warnIgnoredGRPC(a)
 	return s, nil
 }
@@ -110,9 +113,16 @@ func (a *apiArguments) buildServerSettings() listen.Settings {
 
 func (s *sourceAPI) buildConfig(a apiArguments) receive.Config {
 	return receive.Config{
-		Next: logs.Fanout(Sinks(a.ForwardTo)), Labels: a.Labels, Rules: args.Rules(a.RelabelRules),
-		MaxBytes: int(a.MaxMessage), IncomingTime: a.IncomingTime,
-		Log: s.env.Log, Registry: s.env.Registry, Live: s.env.Live, Flow: s.env.Flow, Memory: s.env.Memory,
+		Next:         logs.Fanout(Sinks(a.ForwardTo)),
+		Labels:       a.Labels,
+		Rules:        args.Rules(a.RelabelRules),
+		MaxBytes:     int(a.MaxMessage),
+		IncomingTime: a.IncomingTime,
+		Log:          s.env.Log,
+		Registry:     s.env.Registry,
+		Live:         s.env.Live,
+		Flow:         s.env.Flow,
+		Memory:       s.env.Memory,
 	}
 }
 
@@ -128,6 +138,7 @@ func (s *sourceAPI) Update(a apiArguments) error {
 	if err := s.server.Update(a.buildServerSettings()); err != nil {
 		return err
 	}
+
 	s.warnIgnoredGRPC(a)
 	s.receiver.Update(s.buildConfig(a))
 	return nil

@@ -36,12 +36,12 @@ type sourceFirehose struct {
 func newSourceFirehose(env component.Env, a firehoseArguments) (component.Instance[firehoseArguments], error) {
 	cfg := newDrainConfig(env, "loki_source_awsfirehose_entries_written")
 	handler := logdrain.NewFirehose(cfg)
-	server, err := listen.NewForRoutes(env, "loki_source_awsfirehose", a.Drain.buildSettings(), map[string]http.Handler{
-		"POST /awsfirehose/api/v1/push": handler,
-	})
+	routes := map[string]http.Handler{"POST /awsfirehose/api/v1/push": handler}
+	server, err := listen.NewForRoutes(env, "loki_source_awsfirehose", a.Drain.buildSettings(), routes)
 	if err != nil {
 		return nil, err
 	}
+
 	s := &sourceFirehose{drain{server, cfg.Source}, handler}
 	return s, s.Update(a)
 }

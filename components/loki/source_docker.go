@@ -97,8 +97,16 @@ func newSourceDocker(env component.Env, a dockerArguments) (component.Instance[d
 	if err != nil {
 		return nil, err
 	}
+
 	c.source = docker.New(docker.Config{
-		Settings: settings, ID: env.ID, Disk: vfs.OS(), Dir: env.Dir, Log: env.Log, Registry: env.Registry, Live: env.Live, Flow: env.Flow,
+		Settings: settings,
+		ID:       env.ID,
+		Disk:     vfs.OS(),
+		Dir:      env.Dir,
+		Log:      env.Log,
+		Registry: env.Registry,
+		Live:     env.Live,
+		Flow:     env.Flow,
 	})
 	return c, nil
 }
@@ -114,19 +122,25 @@ func (d *sourceDocker) buildSettings(a dockerArguments) (docker.Settings, error)
 		d.client = fresh
 	}
 	d.args = a
+
 	var rules []*relabel.Config
 	if len(a.RelabelRules) > 0 {
 		rules = args.Rules(a.RelabelRules)
 	}
+
 	settings := docker.Settings{
-		Client: d.client, Targets: docker.Targets(args.Targets(a.Targets), a.Labels, rules),
-		Next: logs.Fanout(Sinks(a.ForwardTo)), Every: a.RefreshInterval,
+		Client:  d.client,
+		Targets: docker.Targets(args.Targets(a.Targets), a.Labels, rules),
+		Next:    logs.Fanout(Sinks(a.ForwardTo)),
+		Every:   a.RefreshInterval,
 	}
+
 	d.warnUnlabelled(settings.Targets)
 	if noContainers := len(a.Targets) > 0 && len(settings.Targets) == 0; noContainers != d.noContainers {
 		d.noContainers = noContainers
 		if noContainers {
-			d.env.Log.Warn("no target names a container, so no log is read: use targets of discovery.docker", "targets", len(a.Targets))
+			d.env.Log.Warn("no target names a container, so no log is read: use targets of discovery.docker",
+				"targets", len(a.Targets))
 		}
 	}
 	return settings, nil
@@ -136,7 +150,8 @@ func (d *sourceDocker) buildSettings(a dockerArguments) (docker.Settings, error)
 func (d *sourceDocker) warnUnlabelled(list []docker.Target) {
 	hasUnlabelled := slices.ContainsFunc(list, docker.Target.IsBare)
 	if hasUnlabelled && !d.hasUnlabelled {
-		d.env.Log.Warn("lines have no labels, so receivers will reject them: set labels, or use relabel_rules to derive labels from the targets")
+		d.env.Log.Warn("lines have no labels, so receivers will reject them: " +
+			"set labels, or use relabel_rules to derive labels from the targets")
 	}
 	d.hasUnlabelled = hasUnlabelled
 }
@@ -168,6 +183,7 @@ func (d *sourceDocker) Health() component.Health {
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	if h.State != d.health.State || h.Message != d.health.Message {
 		h.Since = time.Now()
 		d.health = h
@@ -193,6 +209,7 @@ func summariseContainers(list []docker.Status) string {
 			running++
 		}
 	}
+
 	if failing > 0 {
 		return fmt.Sprintf("cannot read %d of %d containers, such as %s", failing, len(list), first)
 	}
@@ -235,12 +252,19 @@ func (d *sourceDocker) Sources() []status.Source {
 	all := d.source.Statuses()
 	list := make([]status.Source, len(all))
 	for i, s := range all {
-		list[i] = status.Source{Name: s.Name, Open: s.Running, Lines: s.Lines, Lag: computeLag(s.Waiting), Err: s.Problem}
+		list[i] = status.Source{
+			Name:  s.Name,
+			Open:  s.Running,
+			Lines: s.Lines,
+			Lag:   computeLag(s.Waiting),
+			Err:   s.Problem,
+		}
 		if s.Name == "" {
 			list[i].Name = s.ID
 		}
 		if s.Unreadable {
-			list[i].Err, list[i].Skipped = "", "its logging driver does not support reading"
+			list[i].Err = ""
+			list[i].Skipped = "its logging driver does not support reading"
 		}
 	}
 	return list

@@ -26,6 +26,7 @@ func SourceFile() component.Kind {
 	build := func(env component.Env, a fileArguments) (component.Instance[fileArguments], error) {
 		return newSourceFile(env, a, tailers)
 	}
+
 	kind := component.Of[fileArguments, component.None]("loki.source.file", build).Shows(live.Logs)
 	kind.Lint = func(args any) []component.Mistake { return lintPatterns(args.(fileArguments)) }
 	return kind
@@ -35,7 +36,8 @@ func SourceFile() component.Kind {
 func lintPatterns(a fileArguments) []component.Mistake {
 	for _, t := range a.Targets {
 		if path := t.Target.Get("__path__"); !a.Match.Enabled && strings.Contains(path, "*") {
-			return []component.Mistake{{Path: []string{"targets"}, Text: path + " is read as the name of one file; for a pattern, add file_match { enabled = true }"}}
+			text := path + " is read as the name of one file; for a pattern, add file_match { enabled = true }"
+			return []component.Mistake{{Path: []string{"targets"}, Text: text}}
 		}
 	}
 	return nil
@@ -114,11 +116,16 @@ func (a *fileArguments) Validate() error {
 
 func (a *fileArguments) buildSettings() tail.Settings {
 	s := tail.Settings{
-		Encoding: a.Encoding, FromEnd: a.TailFromEnd, MinPoll: a.Watch.MinPoll, MaxPoll: max(a.Watch.MinPoll, a.Watch.MaxPoll),
-		Legacy: a.LegacyPositions, BadPosition: a.OnPositionError,
+		Encoding:    a.Encoding,
+		FromEnd:     a.TailFromEnd,
+		MinPoll:     a.Watch.MinPoll,
+		MaxPoll:     max(a.Watch.MinPoll, a.Watch.MaxPoll),
+		Legacy:      a.LegacyPositions,
+		BadPosition: a.OnPositionError,
 	}
 	if a.Decompression.Enabled {
-		s.Format, s.Delay = a.Decompression.Format, a.Decompression.InitialDelay
+		s.Format = a.Decompression.Format
+		s.Delay = a.Decompression.InitialDelay
 	}
 	return s
 }
@@ -147,12 +154,18 @@ type sourceFile struct {
 
 func newSourceFile(env component.Env, a fileArguments, tailers *tail.Circle) (component.Instance[fileArguments], error) {
 	tailer, err := tail.New(tail.Config{
-		Dir: env.Dir, Log: env.Log, Registry: env.Registry, Drain: env.Drain, Live: env.Live, Flow: env.Flow,
-		Circle: tailers,
+		Dir:      env.Dir,
+		Log:      env.Log,
+		Registry: env.Registry,
+		Drain:    env.Drain,
+		Live:     env.Live,
+		Flow:     env.Flow,
+		Circle:   tailers,
 	}, a.buildSettings())
 	if err != nil {
 		return nil, err
 	}
+
 	c := &sourceFile{log: env.Log, tailer: tailer}
 	c.finder = match.NewFinder(env.Log, a.buildMatchConfig(), c.setMatchedFiles)
 	c.applyArguments(a)
@@ -163,6 +176,7 @@ func newSourceFile(env component.Env, a fileArguments, tailers *tail.Circle) (co
 func (f *sourceFile) setMatchedFiles(list []telemetry.Target) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if f.matchEnabled {
 		f.tailer.SetTargets(list)
 	}
@@ -189,13 +203,16 @@ func (f *sourceFile) Update(a fileArguments) error {
 func (f *sourceFile) applyArguments(a fileArguments) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if sinks := Sinks(a.ForwardTo); f.forwardTo == nil || !slices.Equal(sinks, f.forwardTo) {
 		f.forwardTo = append([]logs.Sink{}, sinks...)
 		f.tailer.SetSink(logs.Fanout(f.forwardTo))
 	}
+
 	if f.missingPath.Set(args.Targets(a.Targets)) {
 		f.log.Warn(f.missingPath.Text)
 	}
+
 	f.matchEnabled = a.Match.Enabled
 	f.finder.Update(a.buildMatchConfig())
 	if !f.matchEnabled {
@@ -208,12 +225,14 @@ func (f *sourceFile) Health() component.Health {
 	if problem := f.tailer.Trouble(); problem != "" {
 		return component.Health{State: component.Unhealthy, Message: problem}
 	}
+
 	f.mu.Lock()
 	missingPath := f.missingPath
 	f.mu.Unlock()
 	if missingPath.All {
 		return component.Health{State: component.Unhealthy, Message: missingPath.Text}
 	}
+
 	const maxListed = 5 // files in the message
 	problems, files := f.tailer.ListProblems()
 	if len(problems) == 0 {
@@ -223,7 +242,9 @@ func (f *sourceFile) Health() component.Health {
 		}
 		return component.Health{State: component.Healthy, Message: text}
 	}
-	text := fmt.Sprintf("cannot read %d of %d files: %s", len(problems), files, strings.Join(problems[:min(maxListed, len(problems))], "; "))
+
+	listed := strings.Join(problems[:min(maxListed, len(problems))], "; ")
+	text := fmt.Sprintf("cannot read %d of %d files: %s", len(problems), files, listed)
 	if len(problems) > maxListed {
 		text += "; …"
 	}
@@ -251,8 +272,14 @@ func (f *sourceFile) DebugInfo() any {
 	var d fileDebug
 	for _, s := range f.tailer.Status() {
 		d.Targets = append(d.Targets, fileTarget{
-			Path: telemetry.Text(s.Path), Labels: s.Labels.String(), IsRunning: s.Running, ReadOffset: s.Offset, Size: s.Size,
-			Behind: s.Behind, BehindFor: s.BehindFor.Round(time.Second), LastError: s.Problem,
+			Path:       telemetry.Text(s.Path),
+			Labels:     s.Labels.String(),
+			IsRunning:  s.Running,
+			ReadOffset: s.Offset,
+			Size:       s.Size,
+			Behind:     s.Behind,
+			BehindFor:  s.BehindFor.Round(time.Second),
+			LastError:  s.Problem,
 		})
 	}
 	return d

@@ -49,20 +49,36 @@ type sourceGELF struct {
 
 // newSourceGELF builds the component. It does not listen until Run.
 func newSourceGELF(env component.Env, a gelfArguments) (component.Instance[gelfArguments], error) {
-	s := &sourceGELF{env: env, metrics: gelf.NewMetrics(env.Registry), listeners: cell.New[[]*gelf.Listener](nil)}
+	s := &sourceGELF{
+		env:       env,
+		metrics:   gelf.NewMetrics(env.Registry),
+		listeners: cell.New[[]*gelf.Listener](nil),
+	}
 	return s, s.Update(a)
 }
 
 // Update replaces the route, and also the listener if its address has changed.
 func (s *sourceGELF) Update(a gelfArguments) error {
-	route := gelf.Route{Rules: args.Rules(a.RelabelRules), Next: logs.Fanout(Sinks(a.ForwardTo)), IncomingTime: a.IncomingTime}
+	route := gelf.Route{
+		Rules:        args.Rules(a.RelabelRules),
+		Next:         logs.Fanout(Sinks(a.ForwardTo)),
+		IncomingTime: a.IncomingTime,
+	}
 	if l := s.listeners.Load(); l != nil && l[0].Address().Address == a.Address {
 		l[0].Update(route)
 		return nil
 	}
+
 	s.listeners.Set([]*gelf.Listener{gelf.New(gelf.Config{
-		Address: a.Address, Job: s.env.ID, Grace: s.env.Drain, Metrics: s.metrics, Sockets: &s.sockets, Memory: s.env.Memory,
-		Log: s.env.Log, Live: s.env.Live, Flow: s.env.Flow,
+		Address: a.Address,
+		Job:     s.env.ID,
+		Grace:   s.env.Drain,
+		Metrics: s.metrics,
+		Sockets: &s.sockets,
+		Memory:  s.env.Memory,
+		Log:     s.env.Log,
+		Live:    s.env.Live,
+		Flow:    s.env.Flow,
 	}, route)})
 	return nil
 }

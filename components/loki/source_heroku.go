@@ -33,13 +33,15 @@ type sourceHeroku struct{ drain }
 
 func newSourceHeroku(env component.Env, a herokuArguments) (component.Instance[herokuArguments], error) {
 	cfg := newDrainConfig(env, "loki_source_heroku_drain_entries_total")
-	server, err := listen.NewForRoutes(env, "loki_source_heroku_drain_target", a.Drain.buildSettings(), map[string]http.Handler{
+	routes := map[string]http.Handler{
 		"POST /heroku/api/v1/drain": logdrain.NewHeroku(cfg),
 		"GET /healthy":              http.HandlerFunc(listen.ServeReady),
-	})
+	}
+	server, err := listen.NewForRoutes(env, "loki_source_heroku_drain_target", a.Drain.buildSettings(), routes)
 	if err != nil {
 		return nil, err
 	}
+
 	s := &sourceHeroku{drain{server, cfg.Source}}
 	return s, s.Update(a)
 }

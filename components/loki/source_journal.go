@@ -80,10 +80,21 @@ func (j *sourceJournal) buildConfig(a journalArguments) journal.Config {
 	for _, r := range rules {
 		r.NameValidationScheme = model.LegacyValidation // as in Loki
 	}
+
 	cfg := journal.Config{
-		Path: a.Path, Matches: a.Matches, MaxAge: a.MaxAge, JSON: a.FormatAsJSON,
-		Labels: a.buildLabels(j.env.ID), Rules: rules, Next: Sinks(a.ForwardTo),
-		ID: j.env.ID, Dir: j.env.Dir, Log: j.env.Log, Registry: j.env.Registry, Live: j.env.Live, Flow: j.env.Flow,
+		Path:     a.Path,
+		Matches:  a.Matches,
+		MaxAge:   a.MaxAge,
+		JSON:     a.FormatAsJSON,
+		Labels:   a.buildLabels(j.env.ID),
+		Rules:    rules,
+		Next:     Sinks(a.ForwardTo),
+		ID:       j.env.ID,
+		Dir:      j.env.Dir,
+		Log:      j.env.Log,
+		Registry: j.env.Registry,
+		Live:     j.env.Live,
+		Flow:     j.env.Flow,
 	}
 	if l := a.LegacyPosition; l != nil {
 		cfg.Legacy = journal.Legacy{File: l.File, Job: l.Name}

@@ -74,10 +74,13 @@ func newSourceKubernetes(env component.Env, a podsArguments) (component.Instance
 func (k *sourceKubernetes) Update(a podsArguments) error {
 	list, ignored := k.lister.List(args.ViewTargets(a.Targets), k.env.ID, false)
 	if ignored > 0 && k.ignored == 0 {
-		k.env.Log.Warn("ignoring targets that name no container: use targets from discovery.kubernetes with role = \"pod\"", "targets", ignored)
+		k.env.Log.Warn("ignoring targets that name no container: use targets from discovery.kubernetes with role = \"pod\"",
+			"targets", ignored)
 	}
 	k.ignored = ignored
-	return k.applySettings(a.Client, a.Clustering.isEnabled(), kube.Settings{List: list, Next: logs.Fanout(Sinks(a.ForwardTo))})
+
+	settings := kube.Settings{List: list, Next: logs.Fanout(Sinks(a.ForwardTo))}
+	return k.applySettings(a.Client, a.Clustering.isEnabled(), settings)
 }
 
 // podLogs is the common part of the components that read logs through the Kubernetes API.
@@ -106,35 +109,54 @@ func (p *podLogs) applySettings(client kubernetes.Client, clustered bool, settin
 		if err != nil {
 			return err
 		}
-		p.client, p.api = client, api
+		p.client = client
+		p.api = api
 	}
 	if p.standaloneView == nil {
 		p.standaloneView = cell.New(owner.Alone(p.env.Self))
 	}
+
 	p.clustered.Store(clustered)
 	p.updateCensus(settings.List)
-	settings.API, settings.View = p.api, p.standaloneView
+
+	settings.API = p.api
+	settings.View = p.standaloneView
 	if clustered {
-		settings.View, settings.Lease = p.env.View, p.env.Lease
+		settings.View = p.env.View
+		settings.Lease = p.env.Lease
 	}
+
 	if settings.List.Len() > 0 || !clustered {
 		p.primed.Store(true)
 	}
+
 	if p.source != nil {
 		return p.source.Update(settings)
 	}
+
 	var err error
 	p.source, err = kube.New(kube.Config{
-		Settings: settings, ID: p.env.ID, Self: p.env.Self, Disk: vfs.OS(), Dir: p.env.Dir, Log: p.env.Log, Registry: p.env.Registry,
-		SendMessage: p.env.SendMessage, Reaches: p.env.Reaches, Live: p.env.Live, Flow: p.env.Flow,
+		Settings:    settings,
+		ID:          p.env.ID,
+		Self:        p.env.Self,
+		Disk:        vfs.OS(),
+		Dir:         p.env.Dir,
+		Log:         p.env.Log,
+		Registry:    p.env.Registry,
+		SendMessage: p.env.SendMessage,
+		Reaches:     p.env.Reaches,
+		Live:        p.env.Live,
+		Flow:        p.env.Flow,
 	})
 	return err
 }
 
 func (p *podLogs) updateCensus(list *kube.List) {
 	digest := list.Digest()
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if digest != p.census.Digest || p.census.Changed.IsZero() {
 		p.census = status.Census{Component: p.env.ID, Count: list.Len(), Digest: digest, Changed: time.Now()}
 	}
@@ -144,6 +166,7 @@ func (p *podLogs) updateCensus(list *kube.List) {
 func (p *podLogs) Census() status.Census {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	census := p.census
 	census.Clustered = p.clustered.Load()
 	return census
@@ -158,7 +181,14 @@ func (p *podLogs) Primed() bool { return p.primed.Load() }
 // Costs returns the cost of each log that this node reads: see component.Weigher.
 func (p *podLogs) Costs() (costs []status.Cost) {
 	for _, l := range p.source.Costs() {
-		costs = append(costs, status.Cost{Key: l.Key, Fetch: l.Fetch, Place: l.Place, Shared: p.clustered.Load(), Memory: l.Memory, CPU: l.CPU})
+		costs = append(costs, status.Cost{
+			Key:    l.Key,
+			Fetch:  l.Fetch,
+			Place:  l.Place,
+			Shared: p.clustered.Load(),
+			Memory: l.Memory,
+			CPU:    l.CPU,
+		})
 	}
 	return costs
 }
@@ -173,8 +203,10 @@ func (p *podLogs) ReceiveMessage(from string, message []byte) { p.source.Receive
 func (p *podLogs) Health() component.Health {
 	var h component.Health
 	h.Message, h.State = summarisePodLogs(p.source.Statuses())
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if h.State != p.health.State || h.Message != p.health.Message {
 		h.Since = time.Now()
 		p.health = h
@@ -185,7 +217,8 @@ func (p *podLogs) Health() component.Health {
 // summarisePodLogs returns the health of this node's logs. If any log fails, the message starts
 // with the first problem, verbatim.
 func summarisePodLogs(list []kube.Status) (string, component.HealthState) {
-	failing, first := 0, ""
+	failing := 0
+	first := ""
 	for _, s := range list {
 		if s.Problem == "" {
 			continue
@@ -195,6 +228,7 @@ func summarisePodLogs(list []kube.Status) (string, component.HealthState) {
 			first = s.Problem
 		}
 	}
+
 	if failing > 0 {
 		return fmt.Sprintf("%s\n%d of %d logs cannot be read", first, failing, len(list)), component.Unhealthy
 	}
@@ -221,8 +255,12 @@ func (p *podLogs) DebugInfo() any {
 	var out podsDebug
 	for _, s := range p.source.Statuses() {
 		out.Targets = append(out.Targets, podsTarget{
-			Labels: s.Stream.Labels.Map(), DiscoveryLabels: s.Discovered.Map(),
-			LastError: s.Problem, UpdateTime: s.Updated, ReadSince: s.Since, LastLineTime: s.Read,
+			Labels:          s.Stream.Labels.Map(),
+			DiscoveryLabels: s.Discovered.Map(),
+			LastError:       s.Problem,
+			UpdateTime:      s.Updated,
+			ReadSince:       s.Since,
+			LastLineTime:    s.Read,
 		})
 	}
 	return out
@@ -234,7 +272,12 @@ func (p *podLogs) Sources() []status.Source {
 	list := make([]status.Source, len(all))
 	for i, s := range all {
 		list[i] = status.Source{
-			Name: s.String(), Open: s.Problem == "", Since: s.Since, Lines: s.Lines, Lag: s.Lag, Err: s.Problem,
+			Name:  s.String(),
+			Open:  s.Problem == "",
+			Since: s.Since,
+			Lines: s.Lines,
+			Lag:   s.Lag,
+			Err:   s.Problem,
 		}
 	}
 	return list

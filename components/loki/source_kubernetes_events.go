@@ -23,7 +23,8 @@ import (
 
 // SourceKubernetesEvents returns the component type loki.source.kubernetes_events.
 func SourceKubernetesEvents() component.Kind {
-	return component.Of[eventsArguments, component.None]("loki.source.kubernetes_events", newSourceEvents).Shows(live.Logs)
+	return component.Of[eventsArguments, component.None]("loki.source.kubernetes_events", newSourceEvents).
+		Shows(live.Logs)
 }
 
 // eventsArguments are the arguments of loki.source.kubernetes_events.
@@ -71,10 +72,14 @@ func (a *eventsArguments) buildSettings(env component.Env) (kubeevents.Settings,
 	if err != nil {
 		return kubeevents.Settings{}, err
 	}
+
 	return kubeevents.Settings{
-		Client: client, Namespaces: slices.Compact(slices.Sorted(slices.Values(a.Namespaces))),
-		JSON: a.LogFormat == formatJSON, Job: a.JobName, Next: logs.Fanout(Sinks(a.ForwardTo)),
-		Share: env.Once(a.Clustering != nil && a.Clustering.Enabled),
+		Client:     client,
+		Namespaces: slices.Compact(slices.Sorted(slices.Values(a.Namespaces))),
+		JSON:       a.LogFormat == formatJSON,
+		Job:        a.JobName,
+		Next:       logs.Fanout(Sinks(a.ForwardTo)),
+		Share:      env.Once(a.Clustering != nil && a.Clustering.Enabled),
 	}, nil
 }
 
@@ -93,9 +98,17 @@ func newSourceEvents(env component.Env, a eventsArguments) (component.Instance[e
 	if err != nil {
 		return nil, err
 	}
-	return &sourceEvents{env: env, source: kubeevents.New(kubeevents.Config{
-		Settings: settings, ID: env.ID, Disk: vfs.OS(), Dir: env.Dir, Log: env.Log, Live: env.Live, Flow: env.Flow,
-	})}, nil
+
+	source := kubeevents.New(kubeevents.Config{
+		Settings: settings,
+		ID:       env.ID,
+		Disk:     vfs.OS(),
+		Dir:      env.Dir,
+		Log:      env.Log,
+		Live:     env.Live,
+		Flow:     env.Flow,
+	})
+	return &sourceEvents{env: env, source: source}, nil
 }
 
 // Run reads events until ctx is done.
@@ -121,10 +134,13 @@ func (e *sourceEvents) Health() component.Health {
 	h := component.Health{State: component.Healthy, Message: describeReaders(e.source.Status(), e.env.Self)}
 	since, err := e.source.Err()
 	if err != nil {
-		h.State, h.Message = component.Unhealthy, err.Error()
+		h.State = component.Unhealthy
+		h.Message = err.Error()
 	}
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	if h.State != e.health.State || h.Message != e.health.Message {
 		h.Since = since
 		if since.IsZero() {
@@ -146,13 +162,16 @@ func describeReaders(list []kubeevents.Status, self string) string {
 			others = append(others, s.Reader)
 		}
 	}
-	switch others = slices.Compact(slices.Sorted(slices.Values(others))); {
+	others = slices.Compact(slices.Sorted(slices.Values(others)))
+
+	switch {
 	case len(others) == 0:
 		return "reading events"
 	case local == 0:
 		return "events are read by " + strings.Join(others, ", ")
 	}
-	return fmt.Sprintf("reading events of %d of %d namespaces; the others are read by %s", local, len(list), strings.Join(others, ", "))
+	return fmt.Sprintf("reading events of %d of %d namespaces; the others are read by %s",
+		local, len(list), strings.Join(others, ", "))
 }
 
 // Sources returns the namespaces that this node reads.
@@ -161,6 +180,7 @@ func (e *sourceEvents) Sources() (list []status.Source) {
 		if !s.Here {
 			continue
 		}
+
 		source := status.Source{Name: "events", Open: s.Err == nil, Lines: s.Lines, Lag: computeLag(s.Waiting)}
 		if s.Namespace != "" {
 			source.Name += " of " + s.Namespace

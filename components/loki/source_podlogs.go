@@ -96,12 +96,14 @@ func newSourcePodLogs(env component.Env, a podLogsArguments) (component.Instance
 func (l *sourcePodLogs) Update(a podLogsArguments) error {
 	l.updateMu.Lock()
 	defer l.updateMu.Unlock()
+
 	before := l.args
 	l.args = a
 	if err := l.applyLocked(); err != nil {
 		l.args = before
 		return err
 	}
+
 	if l.restart != nil {
 		l.restart()
 	}
@@ -113,7 +115,9 @@ func (l *sourcePodLogs) Update(a podLogsArguments) error {
 func (l *sourcePodLogs) applyLocked() error {
 	list, _ := l.lister.List(l.targets, l.env.ID, l.args.KeepMeta)
 	return l.applySettings(l.args.Client, l.args.Clustering.isEnabled(), kube.Settings{
-		List: list, Next: logs.Fanout(Sinks(l.args.ForwardTo)), FromEnd: l.args.FromEnd,
+		List:    list,
+		Next:    logs.Fanout(Sinks(l.args.ForwardTo)),
+		FromEnd: l.args.FromEnd,
 	})
 }
 
@@ -134,16 +138,23 @@ func (l *sourcePodLogs) discoverContainers(ctx context.Context) {
 	l.updateMu.Lock()
 	ctx, l.restart = context.WithCancel(ctx)
 	defer l.restart()
+
 	objects, _ := l.args.Objects.Labels() // both were validated
 	namespaces, _ := l.args.Namespaces.Labels()
 	cfg := podlogs.Config{
-		API: l.api, Objects: objects.String(), Namespaces: namespaces, Node: l.args.Node.nodeName(), Log: l.env.Log,
+		API:        l.api,
+		Objects:    objects.String(),
+		Namespaces: namespaces,
+		Node:       l.args.Node.nodeName(),
+		Log:        l.env.Log,
 		Publish: func(list []telemetry.Labels) {
 			l.updateMu.Lock()
 			defer l.updateMu.Unlock()
+
 			if ctx.Err() != nil {
 				return // the arguments have changed
 			}
+
 			l.targets = list
 			if err := l.applyLocked(); err != nil {
 				l.env.Log.Error("cannot follow containers", "err", err)
@@ -152,6 +163,7 @@ func (l *sourcePodLogs) discoverContainers(ctx context.Context) {
 		},
 	}
 	l.updateMu.Unlock()
+
 	if err := l.finder.Run(ctx, cfg); err != nil {
 		l.env.Log.Error("cannot discover containers", "err", err)
 		<-ctx.Done()
@@ -162,6 +174,7 @@ func (l *sourcePodLogs) discoverContainers(ctx context.Context) {
 func (l *sourcePodLogs) Primed() bool {
 	l.updateMu.Lock()
 	defer l.updateMu.Unlock()
+
 	return l.discovered.Load() || !l.args.Clustering.isEnabled()
 }
 
@@ -171,7 +184,8 @@ func (l *sourcePodLogs) Health() component.Health {
 	h := l.podLogs.Health()
 	missing, invalid := l.finder.Problem()
 	if missing != "" {
-		h.State, h.Message = component.Unhealthy, missing
+		h.State = component.Unhealthy
+		h.Message = missing
 	} else if len(invalid) > 0 {
 		h.Message += "; wrong PodLogs: " + strings.Join(invalid[:min(len(invalid), 3)], "; ")
 	}

@@ -20,7 +20,8 @@ import (
 
 // SourceSyslog returns the component type loki.source.syslog.
 func SourceSyslog() component.Kind {
-	return component.Of[syslogArguments, component.None]("loki.source.syslog", newSourceSyslog).Shows(live.Logs).Listens()
+	return component.Of[syslogArguments, component.None]("loki.source.syslog", newSourceSyslog).
+		Shows(live.Logs).Listens()
 }
 
 // syslogArguments are the arguments of loki.source.syslog.
@@ -67,6 +68,7 @@ func (s *sourceSyslog) Update(a syslogArguments) error {
 			return err
 		}
 	}
+
 	route := syslog.Route{Rules: args.Rules(a.RelabelRules), Next: logs.Fanout(Sinks(a.ForwardTo))}
 	old := s.listeners.Load()
 	next := make([]*configuredListener, 0, len(a.Listeners))
@@ -75,18 +77,22 @@ func (s *sourceSyslog) Update(a syslogArguments) error {
 		next = append(next, s.findOrCreate(l, uses[l.Protocol+l.Address], route, old))
 		uses[l.Protocol+l.Address]++
 	}
+
 	s.listeners.Set(next)
 	return nil
 }
 
 // findOrCreate returns the listener of old that has these arguments, or a new one.
-func (s *sourceSyslog) findOrCreate(a syslogListener, index int, route syslog.Route, old []*configuredListener) *configuredListener {
+func (s *sourceSyslog) findOrCreate(
+	a syslogListener, index int, route syslog.Route, old []*configuredListener,
+) *configuredListener {
 	for _, l := range old {
 		if reflect.DeepEqual(l.args, a) {
 			l.Update(route)
 			return l
 		}
 	}
+
 	cfg := a.buildConfig(s.env, s.metrics)
 	cfg.Sockets = &s.sockets
 	cfg.Index = index
@@ -115,15 +121,19 @@ func (s *sourceSyslog) Health() component.Health {
 			problems = append(problems, address+": "+st.Problem)
 		}
 	}
+
 	health.Message = "listening on " + strings.Join(addresses, ", ")
 	if len(addresses) == 0 {
 		health.Message = "there is no listener block"
 	}
 	if len(problems) > 0 {
-		health.State, health.Message = component.Unhealthy, strings.Join(problems, "; ")
+		health.State = component.Unhealthy
+		health.Message = strings.Join(problems, "; ")
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.health.State != health.State || s.health.Message != health.Message {
 		health.Since = time.Now()
 		s.health = health
@@ -150,7 +160,11 @@ func (s *sourceSyslog) DebugInfo() any {
 	for _, l := range s.listeners.Load() {
 		st := l.Status()
 		out.Listeners = append(out.Listeners, listenerDebug{
-			Type: "syslog", Ready: st.Ready, Address: st.Address, Labels: labels.FromMap(l.args.Labels).String(), Problem: st.Problem,
+			Type:    "syslog",
+			Ready:   st.Ready,
+			Address: st.Address,
+			Labels:  labels.FromMap(l.args.Labels).String(),
+			Problem: st.Problem,
 		})
 	}
 	return out

@@ -9,10 +9,11 @@ import (
 // SourceWindowsEvent returns the component type loki.source.windowsevent. The component is
 // inactive. It exists so that one file can serve divvy on Linux and Alloy on Windows.
 func SourceWindowsEvent() component.Kind {
-	return component.Of[windowsEventArguments, component.None]("loki.source.windowsevent",
-		func(component.Env, windowsEventArguments) (component.Instance[windowsEventArguments], error) {
-			return component.Inactive[windowsEventArguments]("reads no events: this component works only in Alloy on Windows"), nil
-		})
+	build := func(component.Env, windowsEventArguments) (component.Instance[windowsEventArguments], error) {
+		const reason = "reads no events: this component works only in Alloy on Windows"
+		return component.Inactive[windowsEventArguments](reason), nil
+	}
+	return component.Of[windowsEventArguments, component.None]("loki.source.windowsevent", build)
 }
 
 type windowsEventArguments struct {

@@ -23,8 +23,13 @@ func (s *dropStage) SetToDefault()   { *s = dropStage{Reason: "drop_stage", Sepa
 func (s *dropStage) Validate() error { return process.Check(s.toStage()) }
 func (s *dropStage) toStage() process.Stage {
 	return process.Drop{
-		Reason: s.Reason, Source: s.Source, Value: s.Value, Separator: s.Separator, Expression: s.Expression,
-		OlderThan: s.OlderThan, LongerThan: int64(s.LongerThan),
+		Reason:     s.Reason,
+		Source:     s.Source,
+		Value:      s.Value,
+		Separator:  s.Separator,
+		Expression: s.Expression,
+		OlderThan:  s.OlderThan,
+		LongerThan: int64(s.LongerThan),
 	}
 }
 
@@ -107,8 +112,13 @@ func defaultMetric() metricBlock {
 
 func (m *metricBlock) toMetric(kind string) process.Metric {
 	return process.Metric{
-		Kind: kind, Name: m.Name, Description: m.Description, Source: m.Source, Prefix: m.Prefix,
-		MaxIdleDuration: m.MaxIdleDuration, Value: m.Value,
+		Kind:            kind,
+		Name:            m.Name,
+		Description:     m.Description,
+		Source:          m.Source,
+		Prefix:          m.Prefix,
+		MaxIdleDuration: m.MaxIdleDuration,
+		Value:           m.Value,
 	}
 }
 

@@ -143,7 +143,12 @@ func (r *truncateRule) Validate() error {
 func (s *truncateStage) toStage() process.Stage {
 	var out process.Truncate
 	for _, r := range s.Rules {
-		out.Rules = append(out.Rules, process.TruncateRule{Limit: int64(r.Limit), Suffix: r.Suffix, Sources: r.Sources, SourceType: r.SourceType})
+		out.Rules = append(out.Rules, process.TruncateRule{
+			Limit:      int64(r.Limit),
+			Suffix:     r.Suffix,
+			Sources:    r.Sources,
+			SourceType: r.SourceType,
+		})
 	}
 	return out
 }

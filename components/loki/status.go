@@ -20,7 +20,13 @@ func (f *sourceFile) Sources() []status.Source {
 	all := f.tailer.Status()
 	list := make([]status.Source, len(all))
 	for i, s := range all {
-		list[i] = status.Source{Name: telemetry.Text(s.Path), Open: s.Running, Lines: s.Lines, Lag: s.BehindFor, Bytes: s.Behind}
+		list[i] = status.Source{
+			Name:  telemetry.Text(s.Path),
+			Open:  s.Running,
+			Lines: s.Lines,
+			Lag:   s.BehindFor,
+			Bytes: s.Behind,
+		}
 		if s.OnPurpose {
 			list[i].Skipped = s.Problem
 		} else {
@@ -36,7 +42,13 @@ func (f *sourceFile) Losses() []status.Loss { return collectLosses(f.tailer.Loss
 // Sources returns the journal.
 func (j *sourceJournal) Sources() []status.Source {
 	s := j.journal.Status()
-	source := status.Source{Name: "journal", Open: s.Files > 0, Lines: s.Lines, Lag: computeLag(s.Waiting), Bytes: s.Unread}
+	source := status.Source{
+		Name:  "journal",
+		Open:  s.Files > 0,
+		Lines: s.Lines,
+		Lag:   computeLag(s.Waiting),
+		Bytes: s.Unread,
+	}
 	if s.Err != nil {
 		source.Err = s.Err.Error()
 	}
@@ -51,7 +63,11 @@ func (s *sourceSyslog) Sources() (list []status.Source) {
 	for _, l := range s.listeners.Load() {
 		st := l.Status()
 		list = append(list, status.Source{
-			Name: l.args.Protocol + " " + st.Address, Open: st.Ready, Lines: st.Lines, Lag: computeLag(st.Waiting), Err: st.Problem,
+			Name:  l.args.Protocol + " " + st.Address,
+			Open:  st.Ready,
+			Lines: st.Lines,
+			Lag:   computeLag(st.Waiting),
+			Err:   st.Problem,
 		})
 	}
 	return list
@@ -102,6 +118,7 @@ func collectLosses(counters map[string]prometheus.Collector) (list []status.Loss
 			if c.Write(&m) != nil || m.GetCounter().GetValue() < 1 {
 				continue
 			}
+
 			if len(m.GetLabel()) > 0 {
 				reason = m.GetLabel()[0].GetValue()
 			}

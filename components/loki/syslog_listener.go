@@ -60,7 +60,14 @@ type syslogCisco struct {
 
 // SetToDefault sets the documented defaults.
 func (l *syslogListener) SetToDefault() {
-	*l = syslogListener{Protocol: "tcp", Idle: 2 * time.Minute, Format: string(syslog.RFC5424), MaxMessage: defaultMessageLength, UDPQueue: 10, UDPHostCache: 128}
+	*l = syslogListener{
+		Protocol:     "tcp",
+		Idle:         2 * time.Minute,
+		Format:       string(syslog.RFC5424),
+		MaxMessage:   defaultMessageLength,
+		UDPQueue:     10,
+		UDPHostCache: 128,
+	}
 }
 
 // The default and the upper limit of max_message_length, in bytes.
@@ -74,33 +81,43 @@ func (l *syslogListener) Validate() error {
 	if l.MaxMessage == 0 { // "alloy convert" writes 0 for Promtail configurations
 		l.MaxMessage = defaultMessageLength
 	}
+
 	errs := []error{checkLabels(l.Labels)}
 	failIf := func(failed bool, format string, a ...any) {
 		if failed {
 			errs = append(errs, fmt.Errorf(format, a...))
 		}
 	}
+
 	_, _, err := net.SplitHostPort(l.Address)
 	failIf(err != nil, `address %q must be host:port, as in "0.0.0.0:514"`, l.Address)
 	failIf(l.Protocol != "tcp" && l.Protocol != "udp", "unknown protocol %q: use tcp or udp", l.Protocol)
 	failIf(l.Idle < 0, `idle_timeout must not be negative; "0s" is no timeout`)
-	failIf(l.MaxMessage < 1 || l.MaxMessage > maxMessageLength, "max_message_length must be from 1 to %d", maxMessageLength)
+	failIf(l.MaxMessage < 1 || l.MaxMessage > maxMessageLength,
+		"max_message_length must be from 1 to %d", maxMessageLength)
 	failIf(l.UDPQueue < 0 || l.UDPHostCache < 0, "udp_queue_size and udp_host_cache_size must not be negative")
+
 	switch syslog.Kind(l.Format) {
 	case syslog.Raw:
-		failIf(l.Whole || l.CurrentYear || l.IncomingTime, "use_rfc5424_message, rfc3164_default_to_current_year and use_incoming_timestamp have no effect with syslog_format raw: remove them")
+		failIf(l.Whole || l.CurrentYear || l.IncomingTime,
+			"use_rfc5424_message, rfc3164_default_to_current_year and use_incoming_timestamp "+
+				"have no effect with syslog_format raw: remove them")
 	case syslog.RFC3164, syslog.RFC5424:
 		failIf(l.Raw != nil, "raw_format_options has no effect with syslog_format %s: remove it", l.Format)
 	default:
 		failIf(true, "unknown syslog_format %q: use rfc5424, rfc3164 or raw", l.Format)
 	}
+
 	if c := l.Cisco; c != nil {
-		failIf(syslog.Kind(l.Format) != syslog.RFC3164, "rfc3164_cisco_components has no effect with syslog_format %s: remove it", l.Format)
+		failIf(syslog.Kind(l.Format) != syslog.RFC3164,
+			"rfc3164_cisco_components has no effect with syslog_format %s: remove it", l.Format)
 		failIf(*c == syslogCisco{}, "at least one option in rfc3164_cisco_components must be true")
 	}
+
 	if l.usesTLS() {
 		failIf(l.Protocol == "udp", "tls_config has no effect with protocol udp: remove it")
-		failIf(l.TLS.Cert == "" && l.TLS.CertFile == "", "tls_config needs a certificate and its key: set cert_pem or cert_file, and key_pem or key_file")
+		failIf(l.TLS.Cert == "" && l.TLS.CertFile == "",
+			"tls_config needs a certificate and its key: set cert_pem or cert_file, and key_pem or key_file")
 	}
 	return errors.Join(errs...)
 }
@@ -113,19 +130,38 @@ func (l *syslogListener) checkFiles() error {
 	if !l.usesTLS() {
 		return nil
 	}
+
 	_, err := loadServerTLS(l.TLS)
 	return err
 }
 
 func (l *syslogListener) buildConfig(env component.Env, m *syslog.Metrics) syslog.Config {
 	cfg := syslog.Config{
-		Address: l.Address, UDP: l.Protocol == "udp", Idle: l.Idle,
-		Format: syslog.Format{Kind: syslog.Kind(l.Format), Null: l.Raw != nil && l.Raw.Null}, MaxMessage: l.MaxMessage, Labels: l.Labels,
-		LabelData: l.LabelData, IncomingTime: l.IncomingTime, Whole: l.Whole, AllowEmpty: l.AllowEmpty,
-		Names: syslog.NewNames(l.UDPHostCache, nil), Grace: env.Drain, Metrics: m, Log: env.Log, Live: env.Live, Flow: env.Flow,
+		Address:      l.Address,
+		UDP:          l.Protocol == "udp",
+		Idle:         l.Idle,
+		Format:       syslog.Format{Kind: syslog.Kind(l.Format), Null: l.Raw != nil && l.Raw.Null},
+		MaxMessage:   l.MaxMessage,
+		Labels:       l.Labels,
+		LabelData:    l.LabelData,
+		IncomingTime: l.IncomingTime,
+		Whole:        l.Whole,
+		AllowEmpty:   l.AllowEmpty,
+		Names:        syslog.NewNames(l.UDPHostCache, nil),
+		Grace:        env.Drain,
+		Metrics:      m,
+		Log:          env.Log,
+		Live:         env.Live,
+		Flow:         env.Flow,
 	}
+
 	if c := l.Cisco; c != nil {
-		cfg.Format.Cisco = syslog.Cisco{Counter: c.All || c.Counter, Host: c.All || c.Host, Sequence: c.All || c.Sequence, Fraction: c.All || c.Fraction}
+		cfg.Format.Cisco = syslog.Cisco{
+			Counter:  c.All || c.Counter,
+			Host:     c.All || c.Host,
+			Sequence: c.All || c.Sequence,
+			Fraction: c.All || c.Fraction,
+		}
 	}
 	if l.usesTLS() {
 		cfg.TLS = func() (*tls.Config, error) { return loadServerTLS(l.TLS) }
@@ -149,15 +185,22 @@ func loadServerTLS(t *args.TLS) (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("use certificate and key: %w", err)
 	}
-	out := &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: uint16(config.TLSVersions[string(t.MinVersion)])}
+
+	out := &tls.Config{
+		Certificates: []tls.Certificate{pair},
+		MinVersion:   uint16(config.TLSVersions[string(t.MinVersion)]),
+	}
 	if t.CA == "" && t.CAFile == "" {
 		return out, nil
 	}
+
 	ca, err := loadPEM(t.CA, t.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("read CA: %w", err)
 	}
-	out.ClientAuth, out.ClientCAs = tls.RequireAndVerifyClientCert, x509.NewCertPool()
+
+	out.ClientAuth = tls.RequireAndVerifyClientCert
+	out.ClientCAs = x509.NewCertPool()
 	if !out.ClientCAs.AppendCertsFromPEM(ca) {
 		return nil, errors.New("use CA: no certificate in it")
 	}

@@ -28,7 +28,11 @@ type ebpfProfiler struct {
 func newEBPF(env component.Env, a ebpfArguments) (component.Instance[ebpfArguments], error) {
 	e := &ebpfProfiler{}
 	e.profiler = hostprofile.NewProfiler(hostprofile.Config{
-		Log: env.Log, Registry: env.Registry, Memory: env.Memory, Live: env.Live, Flow: env.Flow,
+		Log:      env.Log,
+		Registry: env.Registry,
+		Memory:   env.Memory,
+		Live:     env.Live,
+		Flow:     env.Flow,
 		Report: func(err error) {
 			if err == nil {
 				e.tracer.Set(component.Healthy, "")
@@ -44,18 +48,27 @@ func newEBPF(env component.Env, a ebpfArguments) (component.Instance[ebpfArgumen
 func (e *ebpfProfiler) Update(a ebpfArguments) error {
 	list := args.Targets(a.Targets)
 	targets := hostprofile.NewTargets(list, !a.TargetsOnly)
+
 	switch {
 	case !a.TargetsOnly:
 		e.targets.Set(component.Healthy, "profiling all processes")
 	case len(list) > 0 && targets.Len() == 0:
-		e.targets.Fail(errors.New("no target has the label __process_pid__ or __container_id__; use discovery.process, discovery.docker or the pods of discovery.kubernetes"))
+		e.targets.Fail(errors.New("no target has the label __process_pid__ or __container_id__; " +
+			"use discovery.process, discovery.docker or the pods of discovery.kubernetes"))
 	default:
 		e.targets.Set(component.Healthy, fmt.Sprintf("profiled targets: %d", targets.Len()))
 	}
+
 	e.profiler.Update(hostprofile.Settings{
-		Tracer: a.buildTracerSettings(), Targets: targets, Next: profiles.Fanout(Sinks(a.ForwardTo)), Interval: a.Interval,
-		Demangle: a.Demangle, KernelFrames: a.KernelFrames, PIDLabel: a.PIDLabel,
-		CommLabel: a.Comm == "label" || a.Comm == "both", CommFrame: a.Comm == "stackframe" || a.Comm == "both",
+		Tracer:       a.buildTracerSettings(),
+		Targets:      targets,
+		Next:         profiles.Fanout(Sinks(a.ForwardTo)),
+		Interval:     a.Interval,
+		Demangle:     a.Demangle,
+		KernelFrames: a.KernelFrames,
+		PIDLabel:     a.PIDLabel,
+		CommLabel:    a.Comm == "label" || a.Comm == "both",
+		CommFrame:    a.Comm == "stackframe" || a.Comm == "both",
 	})
 	return nil
 }

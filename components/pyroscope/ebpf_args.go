@@ -79,8 +79,20 @@ type ignoredEBPFArguments struct {
 // SetToDefault sets the documented defaults.
 func (a *ebpfArguments) SetToDefault() {
 	*a = ebpfArguments{
-		TargetsOnly: true, Interval: 15 * time.Second, SampleRate: 19, Demangle: "none", Comm: "none", KernelFrames: true,
-		DotNet: true, Go: true, HotSpot: true, Perl: true, PHP: true, Python: true, Ruby: true, V8: true,
+		TargetsOnly:  true,
+		Interval:     15 * time.Second,
+		SampleRate:   19,
+		Demangle:     "none",
+		Comm:         "none",
+		KernelFrames: true,
+		DotNet:       true,
+		Go:           true,
+		HotSpot:      true,
+		Perl:         true,
+		PHP:          true,
+		Python:       true,
+		Ruby:         true,
+		V8:           true,
 	}
 }
 
@@ -96,6 +108,7 @@ func (a *ebpfArguments) Validate() error {
 	if a.OffCPUShare < 0 || a.OffCPUShare > 1 {
 		errs = append(errs, errors.New("off_cpu_threshold must be from 0 to 1"))
 	}
+
 	if !slices.Contains([]string{"", "none", "simplified", "templates", "full"}, a.Demangle) {
 		errs = append(errs, fmt.Errorf("demangle %q is not known; use none, simplified, templates or full", a.Demangle))
 	}
@@ -106,14 +119,31 @@ func (a *ebpfArguments) Validate() error {
 }
 
 func (a *ebpfArguments) buildTracerSettings() hostprofile.TracerSettings {
-	enabled := map[string]bool{"dotnet": a.DotNet, "go": a.Go, "hotspot": a.HotSpot, "perl": a.Perl, "php": a.PHP, "python": a.Python, "ruby": a.Ruby, "v8": a.V8}
+	enabled := map[string]bool{
+		"dotnet":  a.DotNet,
+		"go":      a.Go,
+		"hotspot": a.HotSpot,
+		"perl":    a.Perl,
+		"php":     a.PHP,
+		"python":  a.Python,
+		"ruby":    a.Ruby,
+		"v8":      a.V8,
+	}
 	maps.DeleteFunc(enabled, func(_ string, isEnabled bool) bool { return !isEnabled })
+
 	probes := slices.Clone(a.Probes)
 	for _, p := range a.UserProbes {
 		probes = append(probes, "uprobe:"+strings.TrimPrefix(p, "uprobe:"))
 	}
+
 	return hostprofile.TracerSettings{
-		SampleRate: a.SampleRate, Interpreters: slices.Sorted(maps.Keys(enabled)), OffCPUShare: a.OffCPUShare, Probes: probes,
-		LoadsProbe: a.LoadsProbe, SkipsKernelCheck: a.SkipsKernelCheck, Verbose: a.Verbose, IsPaused: a.Lazy && len(a.Targets) == 0,
+		SampleRate:       a.SampleRate,
+		Interpreters:     slices.Sorted(maps.Keys(enabled)),
+		OffCPUShare:      a.OffCPUShare,
+		Probes:           probes,
+		LoadsProbe:       a.LoadsProbe,
+		SkipsKernelCheck: a.SkipsKernelCheck,
+		Verbose:          a.Verbose,
+		IsPaused:         a.Lazy && len(a.Targets) == 0,
 	}
 }

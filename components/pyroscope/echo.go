@@ -29,7 +29,8 @@ type pyroscopeEcho struct{}
 
 // newEcho exports a receiver that never changes.
 func newEcho(env component.Env, _ echoArguments) (component.Instance[echoArguments], error) {
-	env.Export(echoExports{Receiver: Receiver{Sink: countedEcho{echo.New(os.Stdout), env.Flow.Ledger()}}})
+	sink := countedEcho{echo.New(os.Stdout), env.Flow.Ledger()}
+	env.Export(echoExports{Receiver: Receiver{Sink: sink}})
 	return pyroscopeEcho{}, nil
 }
 

@@ -17,7 +17,8 @@ import (
 
 // Enrich returns the component type pyroscope.enrich.
 func Enrich() component.Kind {
-	return component.Of[enrichArguments, enrichExports]("pyroscope.enrich", newEnrich).At(component.Experimental).Shows(live.Profiles)
+	return component.Of[enrichArguments, enrichExports]("pyroscope.enrich", newEnrich).
+		At(component.Experimental).Shows(live.Profiles)
 }
 
 type enrichArguments struct {
@@ -61,7 +62,8 @@ func newEnrich(env component.Env, a enrichArguments) (component.Instance[enrichA
 // Update implements component.Instance.
 func (e *enricher) Update(a enrichArguments) error {
 	match := map[string]string{a.TargetLabel: cmp.Or(a.ProfileLabel, a.TargetLabel)}
-	e.state.Store(&enrichState{enrich.New(enrich.Config{Targets: args.Targets(a.Targets), Match: match, Copy: a.Copy}), profiles.Fanout(Sinks(a.ForwardTo))})
+	index := enrich.New(enrich.Config{Targets: args.Targets(a.Targets), Match: match, Copy: a.Copy})
+	e.state.Store(&enrichState{index: index, next: profiles.Fanout(Sinks(a.ForwardTo))})
 	return nil
 }
 
@@ -73,11 +75,13 @@ func (*enricher) Run(ctx context.Context) error {
 
 // Append implements profiles.Sink.
 func (e *enricher) Append(ctx context.Context, list []profiles.Profile) error {
-	state, enriched := e.state.Load(), slices.Clone(list)
+	state := e.state.Load()
+	enriched := slices.Clone(list)
 	for i, p := range list {
 		enriched[i].Labels, _ = state.index.Labels(p.Labels)
 		e.env.Live.Publish(func() string { return p.Labels.String() + " => " + enriched[i].Labels.String() })
 	}
+
 	err := state.next.Append(ctx, enriched)
 	e.env.Flow.AddForwarded(accounting.Profiles, len(list), err)
 	return err

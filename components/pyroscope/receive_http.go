@@ -15,7 +15,8 @@ import (
 
 // ReceiveHTTP returns the component type pyroscope.receive_http.
 func ReceiveHTTP() component.Kind {
-	return component.Of[receiveArguments, component.None]("pyroscope.receive_http", newReceiveHTTP).Shows(live.Profiles).Listens()
+	return component.Of[receiveArguments, component.None]("pyroscope.receive_http", newReceiveHTTP).
+		Shows(live.Profiles).Listens()
 }
 
 // receiveArguments are the arguments of pyroscope.receive_http.
@@ -68,22 +69,32 @@ type receiveHTTP struct {
 func newReceiveHTTP(env component.Env, a receiveArguments) (component.Instance[receiveArguments], error) {
 	r := &receiveHTTP{env: env}
 	r.receiver = receive.New(r.buildConfig(a))
+
 	m, err := listen.NewMetrics(env.Registry, "pyroscope_receive_http", map[string]string{
-		receive.PathIngest: "ingest", receive.PathPush: "push_v1_pusherservice_push",
+		receive.PathIngest: "ingest",
+		receive.PathPush:   "push_v1_pusherservice_push",
 	})
 	if err != nil {
 		return nil, fmt.Errorf("register server metrics: %w", err)
 	}
+
 	if r.server, err = listen.New(env.Log, a.buildServerSettings(), m, r.receiver); err != nil {
 		return nil, err
 	}
 	r.server.Memory = env.Memory
+
 	r.warnIgnoredGRPC(a)
 	return r, nil
 }
 
 func (r *receiveHTTP) buildConfig(a receiveArguments) receive.Config {
-	return receive.Config{Next: profiles.Fanout(Sinks(a.ForwardTo)), Log: r.env.Log, Live: r.env.Live, Flow: r.env.Flow, Memory: r.env.Memory}
+	return receive.Config{
+		Next:   profiles.Fanout(Sinks(a.ForwardTo)),
+		Log:    r.env.Log,
+		Live:   r.env.Live,
+		Flow:   r.env.Flow,
+		Memory: r.env.Memory,
+	}
 }
 
 func (r *receiveHTTP) warnIgnoredGRPC(a receiveArguments) {
@@ -98,6 +109,7 @@ func (r *receiveHTTP) Update(a receiveArguments) error {
 	if err := r.server.Update(a.buildServerSettings()); err != nil {
 		return err
 	}
+
 	r.warnIgnoredGRPC(a)
 	r.receiver.Update(r.buildConfig(a))
 	return nil

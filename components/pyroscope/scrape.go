@@ -71,6 +71,7 @@ func (a *scrapeArguments) Validate() error {
 	if a.Scheme != "http" && a.Scheme != "https" {
 		errs = append(errs, fmt.Errorf(`scheme must be "http" or "https", not %q`, a.Scheme))
 	}
+
 	seen := map[string]bool{}
 	for _, c := range a.Profiling.Custom {
 		if seen[c.Name] {
@@ -89,9 +90,11 @@ func (a *scrapeArguments) validateTimes() error {
 	case a.ScrapeInterval < time.Millisecond:
 		return fmt.Errorf("scrape_interval must be at least 1ms, not %s", a.ScrapeInterval)
 	}
+
 	if !slices.ContainsFunc(a.Profiling.listTypes(), func(t scrape.Type) bool { return t.Lasts }) {
 		return nil
 	}
+
 	switch {
 	case a.ScrapeInterval < 2*time.Second:
 		return fmt.Errorf("scrape_interval must be at least 2s where a profile has delta = true, not %s", a.ScrapeInterval)
@@ -100,7 +103,8 @@ func (a *scrapeArguments) validateTimes() error {
 	case a.DeltaDuration <= time.Second:
 		return fmt.Errorf("delta_profiling_duration must be longer than 1s, not %s", a.DeltaDuration)
 	case a.DeltaDuration > a.ScrapeInterval-time.Second:
-		return fmt.Errorf("delta_profiling_duration (%s) must be at least 1s shorter than scrape_interval (%s)", a.DeltaDuration, a.ScrapeInterval)
+		return fmt.Errorf("delta_profiling_duration (%s) must be at least 1s shorter than scrape_interval (%s)",
+			a.DeltaDuration, a.ScrapeInterval)
 	}
 	return nil
 }
@@ -110,22 +114,41 @@ func (a *scrapeArguments) isClustered() bool { return a.Clustering != nil && a.C
 
 func (a *scrapeArguments) buildConfig(env component.Env) scrape.Config {
 	c := scrape.Config{
-		JobName: telemetry.Text(a.JobName), Interval: a.ScrapeInterval, Timeout: a.ScrapeTimeout, Scheme: a.Scheme,
-		PathPrefix: a.Profiling.PathPrefix, Params: a.Params, Types: a.Profiling.listTypes(),
-		HTTP: a.HTTP.WithoutHost().Prometheus(), Host: a.HTTP.Host(), Memory: env.Memory,
-		Drain: env.Drain, Self: env.Self, View: env.View, Lease: env.Lease, Log: env.Log, Registry: env.Registry,
-		Live: env.Live, Flow: env.Flow, Dial: env.Dial, SendMessage: env.SendMessage, Reaches: env.Reaches,
+		JobName:     telemetry.Text(a.JobName),
+		Interval:    a.ScrapeInterval,
+		Timeout:     a.ScrapeTimeout,
+		Scheme:      a.Scheme,
+		PathPrefix:  a.Profiling.PathPrefix,
+		Params:      a.Params,
+		Types:       a.Profiling.listTypes(),
+		HTTP:        a.HTTP.WithoutHost().Prometheus(),
+		Host:        a.HTTP.Host(),
+		Memory:      env.Memory,
+		Drain:       env.Drain,
+		Self:        env.Self,
+		View:        env.View,
+		Lease:       env.Lease,
+		Log:         env.Log,
+		Registry:    env.Registry,
+		Live:        env.Live,
+		Flow:        env.Flow,
+		Dial:        env.Dial,
+		SendMessage: env.SendMessage,
+		Reaches:     env.Reaches,
 	}
+
 	if a.DeltaDuration != defaultDeltaDuration {
 		c.Lasting = a.DeltaDuration
 	}
 	if c.JobName == "" {
 		c.JobName = env.ID
 	}
+
 	if a.isClustered() {
 		c.ExcludedLabels = a.Clustering.ExcludedLabels
 	} else {
-		c.View, c.Lease = cell.New(owner.Alone(env.Self)), nil
+		c.View = cell.New(owner.Alone(env.Self))
+		c.Lease = nil
 	}
 	return c
 }
@@ -147,6 +170,7 @@ func newScrape(env component.Env, a scrapeArguments) (component.Instance[scrapeA
 	if err != nil {
 		return nil, err
 	}
+
 	c := &pyroscopeScrape{env: env, pool: pool}
 	c.applyArguments(a)
 	return c, nil
@@ -174,6 +198,7 @@ func (s *pyroscopeScrape) applyArguments(a scrapeArguments) {
 		s.pool.SetSink(profiles.Fanout(s.forwardTo))
 	}
 	s.mu.Unlock()
+
 	s.pool.SetTargets(args.Targets(a.Targets))
 	if len(a.Targets) > 0 || !a.isClustered() {
 		s.primed.Store(true)
@@ -197,9 +222,11 @@ func (s *pyroscopeScrape) isClustered() bool {
 
 // Targets returns the targets: see component.Scraper.
 func (s *pyroscopeScrape) Targets() []status.Target {
-	clustered, list := s.isClustered(), s.pool.Targets()
+	clustered := s.isClustered()
+	list := s.pool.Targets()
 	for i := range list {
-		list[i].Component, list[i].Clustered = s.env.ID, clustered
+		list[i].Component = s.env.ID
+		list[i].Clustered = clustered
 	}
 	return list
 }
@@ -207,13 +234,15 @@ func (s *pyroscopeScrape) Targets() []status.Target {
 // Census summarises the target list: see component.Scraper.
 func (s *pyroscopeScrape) Census() status.Census {
 	census := s.pool.Census()
-	census.Component, census.Clustered = s.env.ID, s.isClustered()
+	census.Component = s.env.ID
+	census.Clustered = s.isClustered()
 	return census
 }
 
 // Costs returns the cost of each target: see component.Weigher.
 func (s *pyroscopeScrape) Costs() []status.Cost {
-	clustered, costs := s.isClustered(), s.pool.Costs()
+	clustered := s.isClustered()
+	costs := s.pool.Costs()
 	for i := range costs {
 		costs[i].Shared = clustered
 	}
@@ -256,8 +285,13 @@ func (s *pyroscopeScrape) DebugInfo() any {
 	var d scrapeDebug
 	for _, t := range s.pool.Profiles() {
 		d.Targets = append(d.Targets, scrapeTarget{
-			Job: t.Job, URL: t.URL, Health: t.Health, Labels: t.Labels.Map(),
-			LastError: t.Err, LastScrape: t.At, LastScrapeDuration: t.Duration,
+			Job:                t.Job,
+			URL:                t.URL,
+			Health:             t.Health,
+			Labels:             t.Labels.Map(),
+			LastError:          t.Err,
+			LastScrape:         t.At,
+			LastScrapeDuration: t.Duration,
 		})
 	}
 	return d

@@ -25,7 +25,10 @@ type APIServer struct {
 
 // kinds maps each listable resource to its API version and kind.
 var kinds = map[string][2]string{
-	"pods": {"v1", "Pod"}, "services": {"v1", "Service"}, "nodes": {"v1", "Node"}, "namespaces": {"v1", "Namespace"},
+	"pods":           {"v1", "Pod"},
+	"services":       {"v1", "Service"},
+	"nodes":          {"v1", "Node"},
+	"namespaces":     {"v1", "Namespace"},
 	"endpointslices": {"discovery.k8s.io/v1", "EndpointSlice"},
 }
 
@@ -51,6 +54,7 @@ func (s *APIServer) SetDenied(path string, denied bool) { s.change(func() { s.de
 func (s *APIServer) change(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	f()
 	close(s.changed)
 	s.changed = make(chan struct{})
@@ -60,6 +64,7 @@ func (s *APIServer) change(f func()) {
 func (s *APIServer) lookUpPath(path string) (objects []string, exists, denied bool, changed <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	objects, exists = s.objects[path]
 	return objects, exists, s.denied[path], s.changed
 }
@@ -68,6 +73,7 @@ func (s *APIServer) lookUpPath(path string) (objects []string, exists, denied bo
 func (s *APIServer) HasReceived(path string, want url.Values) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	return slices.ContainsFunc(s.requests, func(u url.URL) bool {
 		for name := range want {
 			if u.Query().Get(name) != want.Get(name) {
@@ -83,9 +89,11 @@ func (s *APIServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	s.mu.Lock()
 	s.requests = append(s.requests, *req.URL)
 	s.mu.Unlock()
+
 	parts := strings.Split(req.URL.Path, "/")
 	last := parts[len(parts)-1]
 	w.Header().Set("Content-Type", "application/json")
+
 	objects, exists, denied, _ := s.lookUpPath(req.URL.Path)
 	kind, list := kinds[last]
 	switch {
@@ -98,7 +106,8 @@ func (s *APIServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	case req.URL.Query().Get("watch") != "":
 		s.serveWatch(w, req, kind)
 	default:
-		fmt.Fprintf(w, `{"apiVersion": %q, "kind": "%sList", "metadata": {"resourceVersion": "1"}, "items": [%s]}`, kind[0], kind[1], strings.Join(objects, ","))
+		fmt.Fprintf(w, `{"apiVersion": %q, "kind": "%sList", "metadata": {"resourceVersion": "1"}, "items": [%s]}`,
+			kind[0], kind[1], strings.Join(objects, ","))
 	}
 }
 
@@ -106,7 +115,12 @@ func (s *APIServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 func writeFailure(w http.ResponseWriter, code int, reason, message string) {
 	w.WriteHeader(code)
 	_ = json.NewEncoder(w).Encode(map[string]any{
-		"apiVersion": "v1", "kind": "Status", "status": "Failure", "reason": reason, "message": message, "code": code,
+		"apiVersion": "v1",
+		"kind":       "Status",
+		"status":     "Failure",
+		"reason":     reason,
+		"message":    message,
+		"code":       code,
 	})
 }
 
@@ -117,11 +131,13 @@ func (s *APIServer) serveWatch(w http.ResponseWriter, req *http.Request, kind [2
 		object = strings.Replace(object, "{", fmt.Sprintf(`{"apiVersion": %q, "kind": %q,`, kind[0], kind[1]), 1)
 		fmt.Fprintf(w, "{\"type\": %q, \"object\": %s}\n", event, object)
 	}
+
 	objects, _, _, changed := s.lookUpPath(req.URL.Path)
 	initial := req.URL.Query().Get("sendInitialEvents") == "true"
 	if !initial {
 		known = objects
 	}
+
 	for {
 		for _, o := range objects {
 			if !slices.Contains(known, o) {
@@ -134,11 +150,14 @@ func (s *APIServer) serveWatch(w http.ResponseWriter, req *http.Request, kind [2
 			}
 		}
 		if initial {
-			sendEvent("BOOKMARK", `{"metadata": {"resourceVersion": "1", "annotations": {"k8s.io/initial-events-end": "true"}}}`)
+			sendEvent("BOOKMARK",
+				`{"metadata": {"resourceVersion": "1", "annotations": {"k8s.io/initial-events-end": "true"}}}`)
 			initial = false
 		}
+
 		w.(http.Flusher).Flush()
 		known = objects
+
 		select {
 		case <-req.Context().Done():
 			return

@@ -31,6 +31,7 @@ func Evaluate(t *testing.T, body string, v any, vars map[string]any) error {
 	if err != nil {
 		t.Fatalf("parse %q: %v", body, err)
 	}
+
 	scope := map[string]any{"sink": args.Receiver{Sink: telemetry.Fanout(nil)}}
 	for name, value := range vars {
 		scope[name] = value
@@ -49,7 +50,8 @@ type Fixture[A any] struct {
 
 // NewEnv returns a component environment, its registry and the channel that receives its exports.
 func NewEnv(t *testing.T) (component.Env, *prometheus.Registry, chan any) {
-	reg, exports := prometheus.NewRegistry(), make(chan any, 1024)
+	reg := prometheus.NewRegistry()
+	exports := make(chan any, 1024)
 	return component.Env{
 		ID:         "kind.test.default",
 		Log:        slog.New(slog.DiscardHandler),
@@ -65,14 +67,18 @@ func NewEnv(t *testing.T) (component.Env, *prometheus.Registry, chan any) {
 
 // Start builds a component and runs it until the test ends. The test fails if it does not stop
 // then.
-func Start[A any](t *testing.T, build func(component.Env, A) (component.Instance[A], error), body string, vars map[string]any) *Fixture[A] {
+func Start[A any](
+	t *testing.T, build func(component.Env, A) (component.Instance[A], error), body string, vars map[string]any,
+) *Fixture[A] {
 	t.Helper()
+
 	e, reg, exports := NewEnv(t)
 	f := &Fixture[A]{T: t, Registry: reg, Exports: exports, vars: vars}
 	var err error
 	if f.Instance, err = build(e, f.decode(body)); err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- f.Instance.Run(ctx) }()
@@ -126,6 +132,7 @@ func AwaitHealth[A any](f *Fixture[A], state component.HealthState, message stri
 	f.T.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
+
 	deadline := time.Now().Add(Timeout)
 	for range tick.C {
 		h := f.Instance.(component.Healther).Health()
@@ -145,6 +152,7 @@ func (f *Fixture[A]) ReadGauge(name string) float64 {
 	if err != nil {
 		f.T.Fatal(err)
 	}
+
 	for _, family := range families {
 		if family.GetName() == name {
 			return family.GetMetric()[0].GetGauge().GetValue()

@@ -80,6 +80,7 @@ func (d *dnsDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group)
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	wg.Go(func() { d.Discoverer.Run(ctx, found) })
+
 	for {
 		var list []*targetgroup.Group
 		select {
@@ -87,11 +88,13 @@ func (d *dnsDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group)
 		case <-ctx.Done():
 			return
 		}
+
 		for _, g := range list {
 			if len(g.Targets) == 0 {
 				d.log.Error("DNS name has no records", "err", fmt.Errorf("%s has no %s records", g.Source, d.recordType))
 			}
 		}
+
 		select {
 		case up <- list:
 		case <-ctx.Done():

@@ -45,13 +45,22 @@ type dockerFilter struct {
 
 // SetToDefault sets the documented defaults.
 func (a *dockerSDArguments) SetToDefault() {
-	*a = dockerSDArguments{Port: 80, HostNetworkingHost: "localhost", MatchFirstNetwork: true, RefreshInterval: time.Minute}
+	*a = dockerSDArguments{
+		Port:               80,
+		HostNetworkingHost: "localhost",
+		MatchFirstNetwork:  true,
+		RefreshInterval:    time.Minute,
+	}
 	a.HTTP.SetToDefault()
 }
 
 // Validate returns all argument errors, joined.
 func (a *dockerSDArguments) Validate() error {
-	errs := []error{dockerd.CheckHost(a.Host), adapter.CheckPositive("refresh_interval", a.RefreshInterval), a.HTTP.Validate()}
+	errs := []error{
+		dockerd.CheckHost(a.Host),
+		adapter.CheckPositive("refresh_interval", a.RefreshInterval),
+		a.HTTP.Validate(),
+	}
 	if a.Port <= 0 || a.Port > 65535 {
 		errs = append(errs, fmt.Errorf("port must be from 1 to 65535, not %d", a.Port))
 	}
@@ -60,8 +69,12 @@ func (a *dockerSDArguments) Validate() error {
 
 func (a dockerSDArguments) buildConfig() sd.Config {
 	c := &moby.DockerSDConfig{
-		HTTPClientConfig: a.HTTP.Prometheus(), Host: a.Host, Port: a.Port, HostNetworkingHost: a.HostNetworkingHost,
-		RefreshInterval: model.Duration(a.RefreshInterval), MatchFirstNetwork: a.MatchFirstNetwork,
+		HTTPClientConfig:   a.HTTP.Prometheus(),
+		Host:               a.Host,
+		Port:               a.Port,
+		HostNetworkingHost: a.HostNetworkingHost,
+		RefreshInterval:    model.Duration(a.RefreshInterval),
+		MatchFirstNetwork:  a.MatchFirstNetwork,
 	}
 	for _, f := range a.Filters {
 		c.Filters = append(c.Filters, moby.Filter{Name: f.Name, Values: f.Values})

@@ -16,7 +16,8 @@ import (
 
 // File returns the component type discovery.file.
 func File() component.Kind {
-	return component.Of[fileSDArguments, adapter.TargetsExport]("discovery.file", newFinder(fileSDArguments.buildConfig)).Shows(live.Targets)
+	build := newFinder(fileSDArguments.buildConfig)
+	return component.Of[fileSDArguments, adapter.TargetsExport]("discovery.file", build).Shows(live.Targets)
 }
 
 // fileSDArguments are the arguments of discovery.file: target groups in JSON
@@ -52,6 +53,7 @@ func validateFileSDPath(path string) error {
 	default:
 		return fmt.Errorf("file %q must end in .json, .yml or .yaml", path)
 	}
+
 	if _, after, has := strings.Cut(path, "*"); has && strings.Contains(after, "/") {
 		return fmt.Errorf("file %q may have a * in its last element only", path)
 	}

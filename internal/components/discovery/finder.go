@@ -46,6 +46,7 @@ func buildFinder[A any](env component.Env, a A, source func(A) sd.Config, access
 		Access:   access,
 		Publish: func(list []telemetry.Target) {
 			show(list)
+
 			targets := make([]args.Target, len(list)) // the provider has validated the labels
 			for i, t := range list {
 				targets[i].Target = t
@@ -99,7 +100,11 @@ func findRefreshInterval(arguments reflect.Value) (interval time.Duration) {
 func (f *finder[A]) Health() component.Health {
 	p := f.provider.Problems()
 	if len(p.List) > 0 {
-		return component.Health{State: component.Unhealthy, Message: "cannot find all targets: " + p.String(), Since: p.Since}
+		return component.Health{
+			State:   component.Unhealthy,
+			Message: "cannot find all targets: " + p.String(),
+			Since:   p.Since,
+		}
 	}
 	return component.Health{State: component.Healthy, Message: "discovery works", Since: p.Since}
 }

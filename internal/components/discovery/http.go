@@ -15,7 +15,8 @@ import (
 
 // HTTP returns the component type discovery.http.
 func HTTP() component.Kind {
-	return component.Of[httpSDArguments, adapter.TargetsExport]("discovery.http", newFinder(httpSDArguments.buildConfig)).Shows(live.Targets)
+	build := newFinder(httpSDArguments.buildConfig)
+	return component.Of[httpSDArguments, adapter.TargetsExport]("discovery.http", build).Shows(live.Targets)
 }
 
 // httpSDArguments are the arguments of discovery.http: target groups in JSON from a URL. A request

@@ -17,8 +17,8 @@ func Kinds() []component.Kind {
 		newRegistryKind[finders.Consul]("discovery.consul"),
 		newRegistryKind[finders.ConsulAgent]("discovery.consulagent"),
 		newRegistryKind[finders.DigitalOcean]("discovery.digitalocean"),
-		component.Of[dnsSDArguments, adapter.TargetsExport]("discovery.dns", newFinder(dnsSDArguments.buildConfig)).Shows(live.Targets),
-		component.Of[dockerSDArguments, adapter.TargetsExport]("discovery.docker", newDiscoveryDocker).Shows(live.Targets),
+		newTargetsKind("discovery.dns", newFinder(dnsSDArguments.buildConfig)),
+		newTargetsKind("discovery.docker", newDiscoveryDocker),
 		newRegistryKind[finders.Swarm]("discovery.dockerswarm"),
 		newRegistryKind[finders.EC2]("discovery.ec2"),
 		newRegistryKind[finders.Eureka]("discovery.eureka"),
@@ -27,8 +27,8 @@ func Kinds() []component.Kind {
 		newRegistryKind[finders.Hetzner]("discovery.hetzner"),
 		HTTP(),
 		newRegistryKind[finders.IONOS]("discovery.ionos"),
-		component.Of[kubeletSDArguments, adapter.TargetsExport]("discovery.kubelet", newFinder(kubeletSDArguments.buildConfig)).Shows(live.Targets),
-		component.Of[kubernetesSDArguments, adapter.TargetsExport]("discovery.kubernetes", newDiscoveryKubernetes).Shows(live.Targets),
+		newTargetsKind("discovery.kubelet", newFinder(kubeletSDArguments.buildConfig)),
+		newTargetsKind("discovery.kubernetes", newDiscoveryKubernetes),
 		newRegistryKind[finders.Kuma]("discovery.kuma"),
 		newRegistryKind[finders.Lightsail]("discovery.lightsail"),
 		newRegistryKind[finders.Linode]("discovery.linode"),
@@ -49,5 +49,10 @@ func Kinds() []component.Kind {
 
 // newRegistryKind returns a component type whose arguments are declared in package finders.
 func newRegistryKind[A finders.Arguments](name string) component.Kind {
-	return component.Of[A, adapter.TargetsExport](name, newFinder(finders.Source[A])).Shows(live.Targets)
+	return newTargetsKind(name, newFinder(finders.Source[A]))
+}
+
+// newTargetsKind returns a component type that exports targets.
+func newTargetsKind[A any](name string, build func(component.Env, A) (component.Instance[A], error)) component.Kind {
+	return component.Of[A, adapter.TargetsExport](name, build).Shows(live.Targets)
 }

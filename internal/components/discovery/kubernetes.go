@@ -66,13 +66,16 @@ func (a *kubernetesSDArguments) SetToDefault() {
 // client arguments are ignored without api_server.
 func (a *kubernetesSDArguments) Validate() error {
 	errs := []error{a.Client.ValidateServer(), a.validateOwnNamespace()}
+
 	roles := []string{"pod", "service", "endpoints", "endpointslice", "node", "ingress"}
 	if !slices.Contains(roles, a.Role) {
 		errs = append(errs, fmt.Errorf("unknown role %q: use one of %s", a.Role, strings.Join(roles, ", ")))
 	}
 	if a.SharesDiscovery() && a.Role != "pod" {
-		errs = append(errs, fmt.Errorf("clustering needs role = \"pod\": Kubernetes cannot select the objects of role %q by host, so remove the block", a.Role))
+		errs = append(errs, fmt.Errorf("clustering needs role = \"pod\": "+
+			"Kubernetes cannot select the objects of role %q by host, so remove the block", a.Role))
 	}
+
 	for _, s := range a.Selectors {
 		if !slices.Contains(roles, s.Role) {
 			errs = append(errs, fmt.Errorf("selectors > unknown role %q: use one of %s", s.Role, strings.Join(roles, ", ")))
@@ -85,7 +88,8 @@ func (a *kubernetesSDArguments) Validate() error {
 // validateOwnNamespace rejects own_namespace unless the client uses the in-cluster configuration.
 func (a *kubernetesSDArguments) validateOwnNamespace() error {
 	if a.Namespaces.Own && !a.Client.InPod() {
-		return errors.New("namespaces > own_namespace is for collectors in a pod, without api_server and kubeconfig_file: give the names")
+		return errors.New("namespaces > own_namespace is for collectors in a pod, " +
+			"without api_server and kubeconfig_file: give the names")
 	}
 	return nil
 }
@@ -109,13 +113,20 @@ func (a kubernetesSDArguments) buildConfig(sharing *podtargets.Sharing) sd.Confi
 		KubeConfig:       a.Client.KubeConfig,
 		HTTPClientConfig: a.Client.HTTP.Prometheus(),
 		NamespaceDiscovery: kubernetes.NamespaceDiscovery{
-			IncludeOwnNamespace: a.Namespaces.Own, Names: a.Namespaces.Names,
+			IncludeOwnNamespace: a.Namespaces.Own,
+			Names:               a.Namespaces.Names,
 		},
 		AttachMetadata: kubernetes.AttachMetadataConfig{Node: a.Attach.Node, Namespace: a.Attach.Namespace},
 	}
+
 	for _, s := range a.Selectors {
-		out.Selectors = append(out.Selectors, kubernetes.SelectorConfig{Role: kubernetes.Role(s.Role), Label: s.Label, Field: s.Field})
+		out.Selectors = append(out.Selectors, kubernetes.SelectorConfig{
+			Role:  kubernetes.Role(s.Role),
+			Label: s.Label,
+			Field: s.Field,
+		})
 	}
+
 	if !a.SharesDiscovery() {
 		sharing = nil
 	}

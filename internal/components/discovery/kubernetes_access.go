@@ -66,8 +66,10 @@ func newDiscoveryKubernetes(env component.Env, a kubernetesSDArguments) (compone
 	if err != nil {
 		return nil, err
 	}
+
 	k := &kubernetesFinder{log: env.Log, access: cell.New(access), sharing: cell.New(hostshare.Status{})}
 	k.state.Set(component.Healthy, "not connected yet")
+
 	sharing := &podtargets.Sharing{Node: env.Sharing, Report: k.sharing.Set}
 	source := func(a kubernetesSDArguments) sd.Config { return a.buildConfig(sharing) }
 	if k.finder, err = buildFinder(env, a, source, k.accessError); err != nil {
@@ -82,6 +84,7 @@ func newKubernetesAccess(a kubernetesSDArguments) (kubernetesAccess, error) {
 	if err != nil {
 		return kubernetesAccess{}, err
 	}
+
 	namespaces := a.Namespaces.Names
 	if a.Namespaces.Own {
 		own, err := kube.OwnNamespace()
@@ -90,7 +93,13 @@ func newKubernetesAccess(a kubernetesSDArguments) (kubernetesAccess, error) {
 		}
 		namespaces = append(namespaces[:len(namespaces):len(namespaces)], own)
 	}
-	return kubernetesAccess{client: c, lists: a.buildListRequests(namespaces), api: a.Client.Kube(), isShared: a.SharesDiscovery()}, nil
+
+	return kubernetesAccess{
+		client:   c,
+		lists:    a.buildListRequests(namespaces),
+		api:      a.Client.Kube(),
+		isShared: a.SharesDiscovery(),
+	}, nil
 }
 
 // buildListRequests returns a request for each resource that the discoverer watches in each
@@ -101,15 +110,18 @@ func (a kubernetesSDArguments) buildListRequests(namespaces []string) []kube.Que
 		q := kube.Question{Verb: "list", Resource: resource, Namespace: namespace}
 		for _, s := range a.Selectors {
 			if s.Role == role {
-				q.Label, q.Field = s.Label, s.Field
+				q.Label = s.Label
+				q.Field = s.Field
 			}
 		}
 		out = append(out, q)
 	}
+
 	if a.Role == "node" {
 		add("node", "nodes", "")
 		return out
 	}
+
 	if len(namespaces) == 0 {
 		namespaces = []string{""}
 	}
@@ -118,6 +130,7 @@ func (a kubernetesSDArguments) buildListRequests(namespaces []string) []kube.Que
 			add(role, role+pluralSuffix(role), namespace)
 		}
 	}
+
 	if roles := watchedRoles(a.Role); a.Attach.Node && roles[len(roles)-1] == "pod" {
 		add("node", "nodes", "")
 	}
@@ -161,6 +174,7 @@ func (k *kubernetesFinder) Update(a kubernetesSDArguments) error {
 	if err != nil {
 		return err
 	}
+
 	if err := k.finder.Update(a); err != nil {
 		return err
 	}
@@ -176,11 +190,13 @@ func (k *kubernetesFinder) watchAccess(ctx context.Context) {
 		if k.checkAccess(ctx, access) != nil {
 			next.Reset(accessRetryInterval)
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-changed:
 		case <-next.C:
 		}
+
 		next.Stop()
 		if ctx.Err() != nil {
 			return
@@ -197,6 +213,7 @@ func (k *kubernetesFinder) checkAccess(ctx context.Context, access kubernetesAcc
 		cancel()
 	}
 	err := errors.Join(errs...)
+
 	switch {
 	case ctx.Err() != nil:
 	case err == nil:

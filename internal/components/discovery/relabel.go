@@ -64,18 +64,23 @@ func (d *discoveryRelabel) Update(a targetRules) error {
 		d.memo = targetlist.Memo[relabelResult]{}
 		d.env.Flow.Ledger().RemoveSteps()
 	}
-	rules, b := args.Rules(a.Rules), labels.NewBuilder(labels.EmptyLabels())
+
+	rules := args.Rules(a.Rules)
+	b := labels.NewBuilder(labels.EmptyLabels())
 	results := d.memo.Map(args.ViewTargets(a.Targets), func(t telemetry.Target) relabelResult {
 		if rule, keep := applyRules(b, t, rules); !keep {
 			return relabelResult{rule: int32(rule)}
 		}
+
 		result := b.Labels()
 		if result.ByteSize() < t.ByteSize() { // the builder leaves room for the deleted labels
 			result = result.Copy()
 		}
 		return relabelResult{target: result, isKept: true}
 	})
-	kept, dropped := make([]args.Target, 0, len(results)), make([]int64, len(rules))
+
+	kept := make([]args.Target, 0, len(results))
+	dropped := make([]int64, len(rules))
 	for _, r := range results {
 		if r.isKept {
 			kept = append(kept, args.Target{Target: r.target})
@@ -83,12 +88,15 @@ func (d *discoveryRelabel) Update(a targetRules) error {
 			dropped[r.rule]++
 		}
 	}
+
 	d.env.Flow.Ledger().SetCopies(listRuleCounts(rules, int64(len(results)), dropped))
+
 	d.args.Store(&a)
 	d.env.Flow.Add(len(kept))
 	if d.env.Live.Watched() {
 		d.emitResults(d.env.Live.Publish)
 	}
+
 	d.env.Export(targetRulesExport{Output: kept, Rules: a.Rules})
 	return nil
 }
@@ -110,9 +118,16 @@ func listRuleCounts(rules []*relabel.Config, targets int64, dropped []int64) (li
 	kept := targets
 	for i, name := range accounting.NameRules(rules) {
 		kept -= dropped[i]
-		list = append(list, accounting.Entry{Step: name, Unit: accounting.Targets, Counts: accounting.Counts{Out: kept, Dropped: dropped[i]}})
+		list = append(list, accounting.Entry{
+			Step:   name,
+			Unit:   accounting.Targets,
+			Counts: accounting.Counts{Out: kept, Dropped: dropped[i]},
+		})
 	}
-	return append(list, accounting.Entry{Unit: accounting.Targets, Counts: accounting.Counts{Out: kept, Dropped: targets - kept}})
+	return append(list, accounting.Entry{
+		Unit:   accounting.Targets,
+		Counts: accounting.Counts{Out: kept, Dropped: targets - kept},
+	})
 }
 
 // emitResults emits a live debugging line with the result for each target.
@@ -121,7 +136,8 @@ func (d *discoveryRelabel) emitResults(emit func(line func() string)) {
 	tracer := newRuleTracer(a.Rules)
 	for _, t := range a.Targets {
 		emit(func() string {
-			before, after := status.HideLabels(t.Target).String(), "dropped"
+			before := status.HideLabels(t.Target).String()
+			after := "dropped"
 			if end := tracer.relabelTarget(t.Target); !end.IsEmpty() {
 				after = status.HideLabels(end).String()
 			}
@@ -134,11 +150,16 @@ func (d *discoveryRelabel) emitResults(emit func(line func() string)) {
 func (d *discoveryRelabel) Explain(wanted func(before, after telemetry.Labels) bool) []status.Relabelling {
 	a := d.args.Load()
 	tracer := newRuleTracer(a.Rules)
+
 	var out []status.Relabelling
 	for _, t := range a.Targets {
 		before := status.HideLabels(t.Target)
 		if wanted(before, status.HideLabels(tracer.relabelTarget(t.Target))) {
-			out = append(out, status.Relabelling{Component: d.env.ID, Before: before, Steps: tracer.traceSteps(t.Target)})
+			out = append(out, status.Relabelling{
+				Component: d.env.ID,
+				Before:    before,
+				Steps:     tracer.traceSteps(t.Target),
+			})
 		}
 	}
 	return out
@@ -184,7 +205,12 @@ func (tracer *ruleTracer) traceSteps(t telemetry.Target) []status.Rule {
 		tracer.scratch.Reset()
 		tracer.b.Range(func(l labels.Label) { tracer.scratch.Add(l.Name, l.Value) })
 		tracer.scratch.Sort()
-		steps = append(steps, status.Rule{Rule: tracer.lines[i], Labels: status.HideLabels(tracer.scratch.Labels()), Kept: kept})
+
+		steps = append(steps, status.Rule{
+			Rule:   tracer.lines[i],
+			Labels: status.HideLabels(tracer.scratch.Labels()),
+			Kept:   kept,
+		})
 		if !kept {
 			break
 		}

@@ -41,13 +41,24 @@ type receiver struct {
 
 func newReceiver(env component.Env, a receiverArguments) (_ component.Instance[receiverArguments], err error) {
 	r := &receiver{
-		env: env, source: logbatch.NewSource(logsource.Config{Live: env.Live, Flow: env.Flow}),
-		traces: otel.Outlet{Live: env.Live, Flow: env.Flow}, mapMetrics: sourcemaps.NewMetrics(env.Registry),
+		env:        env,
+		source:     logbatch.NewSource(logsource.Config{Live: env.Live, Flow: env.Flow}),
+		traces:     otel.Outlet{Live: env.Live, Flow: env.Flow},
+		mapMetrics: sourcemaps.NewMetrics(env.Registry),
 	}
-	r.handler = faro.NewHandler(faro.Config{Source: r.source, Memory: env.Memory, Ledger: env.Flow.Ledger(), Registry: env.Registry})
-	r.Server, err = listen.NewForRoutes(env, "faro_receiver", a.Server.buildSettings(), map[string]http.Handler{
-		"POST /collect": r.handler, "OPTIONS /collect": r.handler, "GET /-/ready": http.HandlerFunc(listen.ServeReady),
+	r.handler = faro.NewHandler(faro.Config{
+		Source:   r.source,
+		Memory:   env.Memory,
+		Ledger:   env.Flow.Ledger(),
+		Registry: env.Registry,
 	})
+
+	routes := map[string]http.Handler{
+		"POST /collect":    r.handler,
+		"OPTIONS /collect": r.handler,
+		"GET /-/ready":     http.HandlerFunc(listen.ServeReady),
+	}
+	r.Server, err = listen.NewForRoutes(env, "faro_receiver", a.Server.buildSettings(), routes)
 	if err != nil {
 		return nil, err
 	}
@@ -62,21 +73,37 @@ func (r *receiver) Update(a receiverArguments) error {
 	if err := r.Server.Update(a.Server.buildSettings()); err != nil {
 		return err
 	}
+
 	if r.maps == nil || !reflect.DeepEqual(a.SourceMaps, r.mapArguments) {
-		r.maps, r.mapArguments = r.newMapStore(a.SourceMaps), a.SourceMaps
+		r.maps = r.newMapStore(a.SourceMaps)
+		r.mapArguments = a.SourceMaps
 	}
+
 	limit := a.Server.RateLimit
 	settings := faro.Settings{
-		Labels: a.Labels, JSON: a.Format == "json", APIKey: string(a.Server.APIKey), Origins: a.Server.Origins, SourceMaps: r.maps,
-		MaxBodyBytes: cmp.Or(int64(a.Server.MaxPayload), fallbackMaxPayload), IncludeMetadata: a.Server.IncludeMetadata,
-		RateLimit: faro.RateLimit{Enabled: limit.Enabled, PerApp: limit.Strategy == "per_app", PerSecond: limit.Rate, Burst: int(min(limit.Burst, math.MaxInt32))},
+		Labels:          a.Labels,
+		JSON:            a.Format == "json",
+		APIKey:          string(a.Server.APIKey),
+		Origins:         a.Server.Origins,
+		SourceMaps:      r.maps,
+		MaxBodyBytes:    cmp.Or(int64(a.Server.MaxPayload), fallbackMaxPayload),
+		IncludeMetadata: a.Server.IncludeMetadata,
+		RateLimit: faro.RateLimit{
+			Enabled:   limit.Enabled,
+			PerApp:    limit.Strategy == "per_app",
+			PerSecond: limit.Rate,
+			Burst:     int(min(limit.Burst, math.MaxInt32)),
+		},
 	}
+
 	var targets otel.Targets
 	for _, c := range a.Output.Traces {
 		if c.Door != nil {
-			targets.Traces, settings.ConsumeTraces = append(targets.Traces, c.Door), r.traces.Traces
+			targets.Traces = append(targets.Traces, c.Door)
+			settings.ConsumeTraces = r.traces.Traces
 		}
 	}
+
 	r.traces.Set(targets)
 	r.source.SetRoute(logbatch.Route{Next: logs.Fanout(loki.Sinks(a.Output.Logs)), RulesSetTenant: true})
 	r.handler.Update(settings)
@@ -85,8 +112,14 @@ func (r *receiver) Update(a receiverArguments) error {
 
 func (r *receiver) newMapStore(a sourceMapsBlock) *sourcemaps.Store {
 	cfg := sourcemaps.Config{
-		Timeout: a.Timeout, TTL: a.Cache.TTL, ErrorTTL: a.Cache.ErrorTTL, Metrics: r.mapMetrics, Memory: r.env.Memory, Ledger: r.env.Flow.Ledger(),
+		Timeout:  a.Timeout,
+		TTL:      a.Cache.TTL,
+		ErrorTTL: a.Cache.ErrorTTL,
+		Metrics:  r.mapMetrics,
+		Memory:   r.env.Memory,
+		Ledger:   r.env.Flow.Ledger(),
 	}
+
 	if a.Download {
 		cfg.Origins = a.Origins
 	}

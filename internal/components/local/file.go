@@ -105,6 +105,7 @@ func (f *localFile) Run(ctx context.Context) error {
 func (f *localFile) watchFile(ctx context.Context, a localFileArguments, changed <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	wg.Go(func() {
@@ -114,6 +115,7 @@ func (f *localFile) watchFile(ctx context.Context, a localFileArguments, changed
 		case <-ctx.Done():
 		}
 	})
+
 	conf := local.Config{Path: a.Filename, Every: a.PollFrequency, Poll: a.Detector == "poll", Log: f.log}
 	local.Watch(ctx, conf, func() {
 		if err := f.exportContent(a); err != nil && f.out.Fail(err) {
@@ -128,8 +130,10 @@ func (f *localFile) exportContent(a localFileArguments) error {
 	if err != nil {
 		return fmt.Errorf("read file: %w", textfile.NameFile(a.Filename, err))
 	}
+
 	f.accessed.SetToCurrentTime()
-	f.out.Publish(adapter.ContentExport{Content: alloytypes.OptionalSecret{IsSecret: a.IsSecret, Value: local.Text(content)}}, "read file")
+	value := alloytypes.OptionalSecret{IsSecret: a.IsSecret, Value: local.Text(content)}
+	f.out.Publish(adapter.ContentExport{Content: value}, "read file")
 	return nil
 }
 

@@ -69,6 +69,7 @@ func newFileMatch(env component.Env, a fileMatchArguments) (component.Instance[f
 		env.Export(adapter.TargetsExport{Targets: args.FromTargets(list)})
 	}
 	publish(match.Expand(a.buildConfig(), time.Now()).Targets)
+
 	f := &fileMatch{log: env.Log, finder: match.NewFinder(env.Log, a.buildConfig(), publish)}
 	f.warnOfMissingPaths(a)
 	return f, nil
@@ -78,6 +79,7 @@ func newFileMatch(env component.Env, a fileMatchArguments) (component.Instance[f
 func (f *fileMatch) warnOfMissingPaths(a fileMatchArguments) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if f.missingPaths.Set(args.Targets(a.PathTargets)) {
 		f.log.Warn(f.missingPaths.Text)
 	}
@@ -102,9 +104,11 @@ func (f *fileMatch) Health() component.Health {
 	f.mu.Lock()
 	missingPaths := f.missingPaths
 	f.mu.Unlock()
+
 	if missingPaths.All {
 		return component.Health{State: component.Unhealthy, Message: missingPaths.Text}
 	}
+
 	found := f.finder.Found()
 	h := component.Health{State: component.Healthy, Message: fmt.Sprintf("files that match: %d", len(found.Targets))}
 	if len(found.Denied) > 0 {

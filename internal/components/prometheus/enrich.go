@@ -16,7 +16,8 @@ import (
 
 // Enrich returns the component type prometheus.enrich.
 func Enrich() component.Kind {
-	return component.Of[enrichArguments, enrichExports]("prometheus.enrich", newEnrich).At(component.Experimental).Shows(live.Metrics)
+	return component.Of[enrichArguments, enrichExports]("prometheus.enrich", newEnrich).
+		At(component.Experimental).Shows(live.Metrics)
 }
 
 // enrichArguments are the arguments of prometheus.enrich.
@@ -63,6 +64,7 @@ func newEnrich(env component.Env, a enrichArguments) (component.Instance[enrichA
 	cfg.Live = env.Live
 	cfg.Flow = env.Flow
 	c.rules = relabel.New(cfg)
+
 	env.Export(enrichExports{Receiver: args.Receiver{Sink: c.rules}})
 	return c, nil
 }
@@ -72,12 +74,17 @@ func newEnrich(env component.Env, a enrichArguments) (component.Instance[enrichA
 func (e *prometheusEnrich) updateConfig(a enrichArguments) relabel.Config {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	if sinks := args.Sinks(a.ForwardTo); e.next == nil || !slices.Equal(sinks, e.forwardTo) {
-		e.forwardTo, e.next = sinks, telemetry.Fanout(sinks)
+		e.forwardTo = sinks
+		e.next = telemetry.Fanout(sinks)
 	}
+
 	match, _ := args.MatchLabels(a.Match, a.TargetLabel, a.MetricsLabel) // was validated
-	if cfg := (enrich.Config{Targets: args.Targets(a.Targets), Match: match, Copy: a.Copy, Visible: true}); e.index == nil || !reflect.DeepEqual(cfg, e.config) {
-		e.config, e.index = cfg, enrich.New(cfg)
+	cfg := enrich.Config{Targets: args.Targets(a.Targets), Match: match, Copy: a.Copy, Visible: true}
+	if e.index == nil || !reflect.DeepEqual(cfg, e.config) {
+		e.config = cfg
+		e.index = enrich.New(cfg)
 	}
 	return relabel.Config{Labels: e.index, Next: e.next}
 }

@@ -18,7 +18,8 @@ import (
 
 // ReceiveHTTP returns the component type prometheus.receive_http.
 func ReceiveHTTP() component.Kind {
-	return component.Of[receiveArguments, component.None]("prometheus.receive_http", newReceiveHTTP).Shows(live.Metrics).Listens()
+	return component.Of[receiveArguments, component.None]("prometheus.receive_http", newReceiveHTTP).
+		Shows(live.Metrics).Listens()
 }
 
 // receiveArguments are the arguments of prometheus.receive_http.
@@ -86,16 +87,20 @@ func newReceiveHTTP(env component.Env, a receiveArguments) (component.Instance[r
 	if r.receiver, err = receive.New(r.receiverConfig(a), telemetry.Fanout(args.Sinks(a.ForwardTo))); err != nil {
 		return nil, err
 	}
-	m, err := listen.NewMetrics(env.Registry, "prometheus_receive_http", map[string]string{receive.Path: "api_v1_metrics_write"})
+
+	routes := map[string]string{receive.Path: "api_v1_metrics_write"}
+	m, err := listen.NewMetrics(env.Registry, "prometheus_receive_http", routes)
 	if err != nil {
 		return nil, fmt.Errorf("register server metrics: %w", err)
 	}
+
 	mux := http.NewServeMux()
 	mux.Handle(receive.Path, r.receiver)
 	if r.server, err = listen.New(env.Log, a.serverSettings(), m, mux); err != nil {
 		return nil, err
 	}
 	r.server.Memory = env.Memory
+
 	r.warnOfIgnoredArguments(a)
 	return r, nil
 }
@@ -126,6 +131,7 @@ func (r *receiveHTTP) Update(a receiveArguments) error {
 	if err := r.server.Update(a.serverSettings()); err != nil {
 		return err
 	}
+
 	r.warnOfIgnoredArguments(a)
 	return r.receiver.Update(r.receiverConfig(a), telemetry.Fanout(args.Sinks(a.ForwardTo)))
 }
@@ -139,6 +145,7 @@ func (r *receiveHTTP) Run(ctx context.Context) error {
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
+
 	wg.Go(func() { r.receiver.Run(receiverCtx) })
 	r.server.Run(ctx)
 	return nil

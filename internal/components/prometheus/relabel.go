@@ -79,8 +79,13 @@ func newPrometheusRelabel(env component.Env, a relabelArguments) (component.Inst
 	sinks := args.Sinks(a.ForwardTo)
 	c := &prometheusRelabel{env: env, forwardTo: sinks, next: telemetry.Fanout(sinks)}
 	c.rules = relabel.New(relabel.Config{
-		Rules: seriesRules(a.Rules), Next: c.next, Registry: env.Registry, Live: env.Live, Flow: env.Flow,
+		Rules:    seriesRules(a.Rules),
+		Next:     c.next,
+		Registry: env.Registry,
+		Live:     env.Live,
+		Flow:     env.Flow,
 	})
+
 	c.export(a)
 	return c, nil
 }
@@ -95,10 +100,12 @@ func (r *prometheusRelabel) Run(ctx context.Context) error {
 func (r *prometheusRelabel) Update(a relabelArguments) error {
 	r.mu.Lock()
 	if sinks := args.Sinks(a.ForwardTo); !slices.Equal(sinks, r.forwardTo) {
-		r.forwardTo, r.next = sinks, telemetry.Fanout(sinks)
+		r.forwardTo = sinks
+		r.next = telemetry.Fanout(sinks)
 	}
 	next := r.next
 	r.mu.Unlock()
+
 	r.rules.Update(relabel.Config{Rules: seriesRules(a.Rules), Next: next})
 	r.export(a)
 	return nil

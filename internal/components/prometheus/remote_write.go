@@ -23,7 +23,8 @@ import (
 
 // RemoteWrite returns the component type prometheus.remote_write.
 func RemoteWrite() component.Kind {
-	return component.Of[remoteWriteArguments, remoteWriteExports]("prometheus.remote_write", newRemoteWrite).Shows(live.Metrics)
+	return component.Of[remoteWriteArguments, remoteWriteExports]("prometheus.remote_write", newRemoteWrite).
+		Shows(live.Metrics)
 }
 
 // remoteWriteArguments are the arguments of prometheus.remote_write.
@@ -100,8 +101,15 @@ type remoteWriteQueue struct {
 // SetToDefault sets the documented defaults.
 func (q *remoteWriteQueue) SetToDefault() {
 	*q = remoteWriteQueue{
-		Capacity: 10_000, MaxShards: 50, MinShards: 1, MaxSamples: 2000, BatchDeadline: 5 * time.Second,
-		MinBackoff: 30 * time.Millisecond, MaxBackoff: 5 * time.Second, Retry429: true, Retry4xx: true,
+		Capacity:      10_000,
+		MaxShards:     50,
+		MinShards:     1,
+		MaxSamples:    2000,
+		BatchDeadline: 5 * time.Second,
+		MinBackoff:    30 * time.Millisecond,
+		MaxBackoff:    5 * time.Second,
+		Retry429:      true,
+		Retry4xx:      true,
 	}
 }
 
@@ -133,7 +141,11 @@ type remoteWriteWAL struct {
 
 // SetToDefault sets the documented defaults.
 func (w *remoteWriteWAL) SetToDefault() {
-	*w = remoteWriteWAL{TruncateFrequency: 2 * time.Hour, MinKeepaliveTime: 5 * time.Minute, MaxKeepaliveTime: 8 * time.Hour}
+	*w = remoteWriteWAL{
+		TruncateFrequency: 2 * time.Hour,
+		MinKeepaliveTime:  5 * time.Minute,
+		MaxKeepaliveTime:  8 * time.Hour,
+	}
 }
 
 // Validate reports inconsistent durations and a negative size limit.
@@ -245,6 +257,7 @@ func (a *remoteWriteArguments) buildConfig(env component.Env) remote.Config {
 		Flow:           env.Flow,
 		Cluster:        delivery.NewCluster(env),
 	}
+
 	var list []args.Endpoint
 	for _, e := range a.Endpoints {
 		more := fmt.Sprintf("%q %q", e.Headers, e.HTTP.Identity())
@@ -253,6 +266,7 @@ func (a *remoteWriteArguments) buildConfig(env component.Env) remote.Config {
 		}
 		list = append(list, args.Endpoint{Name: e.Name, URL: e.URL, More: more})
 	}
+
 	for i, name := range delivery.NameEndpoints(list) {
 		e := a.Endpoints[i].buildEndpoint(a.WAL.MaxBytes)
 		e.Name = name
@@ -263,14 +277,30 @@ func (a *remoteWriteArguments) buildConfig(env component.Env) remote.Config {
 
 // buildEndpoint converts e for the engine.
 func (e *remoteWriteEndpoint) buildEndpoint(maxBytes int64) remote.Endpoint {
-	q, m := e.Queue, e.Metadata
+	q := e.Queue
+	m := e.Metadata
 	out := remote.Endpoint{
-		Name: e.Name, URL: e.URL, Timeout: e.Timeout, Headers: args.TrimHeaders(e.Headers), Message: e.Message,
-		Exemplars: e.Exemplars, NativeHistograms: e.NativeHistograms, RoundRobinDNS: e.RoundRobinDNS,
-		MaxBytes: maxBytes, AllowDefects: true, Window: e.Window,
+		Name:             e.Name,
+		URL:              e.URL,
+		Timeout:          e.Timeout,
+		Headers:          args.TrimHeaders(e.Headers),
+		Message:          e.Message,
+		Exemplars:        e.Exemplars,
+		NativeHistograms: e.NativeHistograms,
+		RoundRobinDNS:    e.RoundRobinDNS,
+		MaxBytes:         maxBytes,
+		AllowDefects:     true,
+		Window:           e.Window,
 		Queue: remote.Queue{
-			Capacity: q.Capacity, MinLanes: q.MinShards, MaxLanes: max(q.MinShards, q.MaxShards), MaxSamples: q.MaxSamples,
-			MinBackoff: q.MinBackoff, MaxBackoff: q.MaxBackoff, Retry429: q.Retry429, DropBarred: !q.Retry4xx, SampleMaxAge: q.SampleMaxAge,
+			Capacity:     q.Capacity,
+			MinLanes:     q.MinShards,
+			MaxLanes:     max(q.MinShards, q.MaxShards),
+			MaxSamples:   q.MaxSamples,
+			MinBackoff:   q.MinBackoff,
+			MaxBackoff:   q.MaxBackoff,
+			Retry429:     q.Retry429,
+			DropBarred:   !q.Retry4xx,
+			SampleMaxAge: q.SampleMaxAge,
 		},
 		Metadata: remote.Metadata{Send: m.Send, Interval: m.Interval, MaxEntries: m.MaxSamples},
 		Rules:    seriesRules(e.Rules),
@@ -289,8 +319,14 @@ func (s *remoteWriteSigV4) toPrometheus() *sigv4.SigV4Config {
 		return nil
 	}
 	return &sigv4.SigV4Config{
-		Region: s.Region, AccessKey: s.AccessKey, SecretKey: config.Secret(s.SecretKey), Profile: s.Profile,
-		RoleARN: s.RoleARN, ExternalID: s.ExternalID, UseFIPSSTSEndpoint: s.FIPS, ServiceName: s.ServiceName,
+		Region:             s.Region,
+		AccessKey:          s.AccessKey,
+		SecretKey:          config.Secret(s.SecretKey),
+		Profile:            s.Profile,
+		RoleARN:            s.RoleARN,
+		ExternalID:         s.ExternalID,
+		UseFIPSSTSEndpoint: s.FIPS,
+		ServiceName:        s.ServiceName,
 	}
 }
 
@@ -298,17 +334,24 @@ func (a *remoteWriteAzureAD) toPrometheus() *azuread.AzureADConfig {
 	if a == nil {
 		return nil
 	}
+
 	out := &azuread.AzureADConfig{Cloud: a.Cloud, Scope: a.Scope}
 	if m := a.ManagedIdentity; m != nil {
 		out.ManagedIdentity = &azuread.ManagedIdentityConfig{ClientID: m.ClientID}
 	}
 	if w := a.WorkloadIdentity; w != nil {
 		out.WorkloadIdentity = &azuread.WorkloadIdentityConfig{
-			ClientID: w.ClientID, TenantID: w.TenantID, TokenFilePath: w.TokenFilePath,
+			ClientID:      w.ClientID,
+			TenantID:      w.TenantID,
+			TokenFilePath: w.TokenFilePath,
 		}
 	}
 	if o := a.OAuth; o != nil {
-		out.OAuth = &azuread.OAuthConfig{ClientID: o.ClientID, ClientSecret: config.Secret(o.ClientSecret), TenantID: o.TenantID}
+		out.OAuth = &azuread.OAuthConfig{
+			ClientID:     o.ClientID,
+			ClientSecret: config.Secret(o.ClientSecret),
+			TenantID:     o.TenantID,
+		}
 	}
 	if s := a.SDK; s != nil {
 		out.SDK = &azuread.SDKConfig{TenantID: s.TenantID}
@@ -328,12 +371,18 @@ func newRemoteWrite(env component.Env, a remoteWriteArguments) (component.Instan
 	if err := resolveRegions(&cfg); err != nil {
 		return nil, err
 	}
+
 	w, err := remote.New(cfg)
 	if err != nil {
 		return nil, err
 	}
+
 	env.Export(remoteWriteExports{Receiver: args.Receiver{Sink: w}})
-	return &remoteWrite{Component: delivery.Component{Engine: w, ID: env.ID, Items: "samples"}, env: env, writer: w}, nil
+	return &remoteWrite{
+		Component: delivery.Component{Engine: w, ID: env.ID, Items: "samples"},
+		env:       env,
+		writer:    w,
+	}, nil
 }
 
 // Update replaces the endpoints. Unchanged endpoints keep running.
@@ -366,8 +415,14 @@ func (w *remoteWrite) DebugInfo() any {
 	var out remoteWriteDebug
 	for _, s := range w.writer.Status() {
 		out.Endpoints = append(out.Endpoints, remoteWriteStatus{
-			Name: s.Name, URL: s.URL, Shards: s.Lanes, PendingSamples: s.Backlog, PendingBytes: s.Bytes,
-			OldestPending: s.Oldest, FailingSince: s.FailingSince, LastError: s.LastError,
+			Name:           s.Name,
+			URL:            s.URL,
+			Shards:         s.Lanes,
+			PendingSamples: s.Backlog,
+			PendingBytes:   s.Bytes,
+			OldestPending:  s.Oldest,
+			FailingSince:   s.FailingSince,
+			LastError:      s.LastError,
 		})
 	}
 	return out

@@ -23,15 +23,18 @@ const metadataTimeout = 2 * time.Second
 func resolveRegions(c *remote.Config) error {
 	ctx, cancel := context.WithTimeout(context.Background(), metadataTimeout)
 	defer cancel()
+
 	var errs []error
 	for _, e := range c.Endpoints {
 		if e.SigV4 == nil || e.SigV4.Region != "" {
 			continue
 		}
+
 		found, err := region.Find(ctx, e.SigV4.Profile)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("endpoint %q: find the AWS region for sigv4: %w; "+
-				"set region in the block sigv4, or AWS_REGION in the environment", cmp.Or(e.Name, status.HideURL(e.URL)), err))
+				"set region in the block sigv4, or AWS_REGION in the environment",
+				cmp.Or(e.Name, status.HideURL(e.URL)), err))
 			continue
 		}
 		e.SigV4.Region = found

@@ -100,7 +100,13 @@ func (a *scrapeArgs) SetToDefault() {
 // Validate returns all argument errors, joined. It fills in the defaults that depend on other
 // arguments.
 func (a *scrapeArgs) Validate() error {
-	errs := []error{a.validateTimes(), a.validateProtocols(), a.validateNames(), a.HTTP.WithoutHost().Validate(), a.HTTP.ValidateHost()}
+	errs := []error{
+		a.validateTimes(),
+		a.validateProtocols(),
+		a.validateNames(),
+		a.HTTP.WithoutHost().Validate(),
+		a.HTTP.ValidateHost(),
+	}
 	if a.Scheme != "http" && a.Scheme != "https" {
 		errs = append(errs, fmt.Errorf(`scheme must be "http" or "https", not %q`, a.Scheme))
 	}
@@ -115,7 +121,8 @@ func (a *scrapeArgs) validateTimes() error {
 	case a.ScrapeTimeout <= 0:
 		return fmt.Errorf("scrape_timeout must be greater than 0, not %s", a.ScrapeTimeout)
 	case a.ScrapeTimeout > a.ScrapeInterval:
-		return fmt.Errorf("scrape_timeout (%s) must not be greater than scrape_interval (%s); set scrape_timeout to %[2]s or less", a.ScrapeTimeout, a.ScrapeInterval)
+		return fmt.Errorf("scrape_timeout (%s) must not be greater than scrape_interval (%s); "+
+			"set scrape_timeout to %[2]s or less", a.ScrapeTimeout, a.ScrapeInterval)
 	}
 	return nil
 }
@@ -126,16 +133,19 @@ func (a *scrapeArgs) validateProtocols() error {
 	isDefault := slices.Equal(a.ScrapeProtocols, textProtocols())
 	if a.EnableProtobufNegotiation {
 		if !isDefault {
-			return errors.New("enable_protobuf_negotiation and scrape_protocols must not both be set: remove the former, which is deprecated")
+			return errors.New("enable_protobuf_negotiation and scrape_protocols must not both be set: " +
+				"remove the former, which is deprecated")
 		}
 		a.ScrapeNativeHistograms = true
 	}
+
 	if a.ScrapeNativeHistograms && isDefault {
 		a.ScrapeProtocols = append([]string{string(scrape.PrometheusProto)}, textProtocols()...)
 	}
 	if a.ScrapeNativeHistograms && !slices.Contains(a.ScrapeProtocols, string(scrape.PrometheusProto)) {
 		return errors.New(`scrape_native_histograms needs "PrometheusProto" in scrape_protocols`)
 	}
+
 	known := append([]string{string(scrape.PrometheusProto)}, textProtocols()...)
 	for i, p := range a.ScrapeProtocols {
 		if !slices.Contains(known, p) {
@@ -161,12 +171,14 @@ func (a *scrapeArgs) validateNames() error {
 		return fmt.Errorf("metric_name_validation_scheme must be %q or %q, not %q",
 			utf8, model.LegacyValidation, a.MetricNameValidationScheme)
 	}
+
 	if a.MetricNameEscapingScheme == "" {
 		a.MetricNameEscapingScheme = model.EscapeUnderscores
 		if a.MetricNameValidationScheme == utf8 {
 			a.MetricNameEscapingScheme = model.AllowUTF8
 		}
 	}
+
 	known := []string{model.AllowUTF8, model.EscapeUnderscores, model.EscapeDots, model.EscapeValues}
 	if !slices.Contains(known, a.MetricNameEscapingScheme) {
 		return fmt.Errorf("metric_name_escaping_scheme %q is unknown: use one of %s",
@@ -184,41 +196,69 @@ func (a *scrapeArgs) isClustered() bool { return a.Clustering != nil && a.Cluste
 // buildConfig translates the arguments for the engine.
 func (a *scrapeArgs) buildConfig(env component.Env) scrape.Config {
 	c := scrape.Config{
-		JobName: telemetry.Text(a.JobName), Interval: a.ScrapeInterval, Timeout: a.ScrapeTimeout,
-		MetricsPath: a.MetricsPath, Scheme: a.Scheme, Params: a.Params,
-		HTTP: a.HTTP.WithoutHost().Prometheus(), Host: a.HTTP.Host(), Compression: a.EnableCompression,
-		Fallback: scrape.Protocol(a.ScrapeFallbackProtocol),
+		JobName:     telemetry.Text(a.JobName),
+		Interval:    a.ScrapeInterval,
+		Timeout:     a.ScrapeTimeout,
+		MetricsPath: a.MetricsPath,
+		Scheme:      a.Scheme,
+		Params:      a.Params,
+		HTTP:        a.HTTP.WithoutHost().Prometheus(),
+		Host:        a.HTTP.Host(),
+		Compression: a.EnableCompression,
+		Fallback:    scrape.Protocol(a.ScrapeFallbackProtocol),
 		Rules: walk.Rules{
-			HonorLabels: a.HonorLabels, HonorTimestamps: a.HonorTimestamps,
-			TrackTimestamps: a.TrackTimestampsStaleness, HonorMetadata: a.HonorMetadata,
-			TypeAndUnitLabels: a.EnableTypeAndUnitLabels, StartTimestamps: a.StartTimestampZeroIngestion,
-			ExtraMetrics: a.ExtraMetrics,
+			HonorLabels:       a.HonorLabels,
+			HonorTimestamps:   a.HonorTimestamps,
+			TrackTimestamps:   a.TrackTimestampsStaleness,
+			HonorMetadata:     a.HonorMetadata,
+			TypeAndUnitLabels: a.EnableTypeAndUnitLabels,
+			StartTimestamps:   a.StartTimestampZeroIngestion,
+			ExtraMetrics:      a.ExtraMetrics,
 			Limits: walk.Limits{
-				BodyBytes: int64(a.BodySizeLimit), Samples: a.SampleLimit, Series: a.SeriesLimit,
-				Labels: a.LabelLimit, LabelNameLength: a.LabelNameLengthLimit, LabelValueLength: a.LabelValueLengthLimit,
-				Buckets: a.NativeHistogramBucketLimit, BucketFactor: a.NativeHistogramMinBucketFactor,
+				BodyBytes:        int64(a.BodySizeLimit),
+				Samples:          a.SampleLimit,
+				Series:           a.SeriesLimit,
+				Labels:           a.LabelLimit,
+				LabelNameLength:  a.LabelNameLengthLimit,
+				LabelValueLength: a.LabelValueLengthLimit,
+				Buckets:          a.NativeHistogramBucketLimit,
+				BucketFactor:     a.NativeHistogramMinBucketFactor,
 			},
 		},
-		TargetLimit:      a.TargetLimit,
-		NativeHistograms: a.ScrapeNativeHistograms, ClassicHistograms: a.ScrapeClassicHistograms,
-		ConvertToNHCB: a.ConvertClassicHistogramsToNHCB,
-		FailureLog:    a.ScrapeFailureLogFile,
-		Self:          env.Self, View: env.View, Lease: env.Lease, Log: env.Log, Registry: env.Registry, Dial: env.Dial,
-		SendMessage: env.SendMessage, Reaches: env.Reaches,
-		Live: env.Live, Flow: env.Flow, Memory: env.Memory, IsPrivate: env.IsMemoryAddr,
+		TargetLimit:       a.TargetLimit,
+		NativeHistograms:  a.ScrapeNativeHistograms,
+		ClassicHistograms: a.ScrapeClassicHistograms,
+		ConvertToNHCB:     a.ConvertClassicHistogramsToNHCB,
+		FailureLog:        a.ScrapeFailureLogFile,
+		Self:              env.Self,
+		View:              env.View,
+		Lease:             env.Lease,
+		Log:               env.Log,
+		Registry:          env.Registry,
+		Dial:              env.Dial,
+		SendMessage:       env.SendMessage,
+		Reaches:           env.Reaches,
+		Live:              env.Live,
+		Flow:              env.Flow,
+		Memory:            env.Memory,
+		IsPrivate:         env.IsMemoryAddr,
 	}
 	if c.JobName == "" {
 		c.JobName = env.ID
 	}
+
 	if a.isClustered() {
 		c.Here = isHostExporter
 		c.ExcludedLabels = a.Clustering.ExcludedLabels
 	} else {
-		c.View, c.Lease = cell.New(owner.Alone(env.Self)), nil
+		c.View = cell.New(owner.Alone(env.Self))
+		c.Lease = nil
 	}
+
 	for _, p := range a.ScrapeProtocols {
 		c.Protocols = append(c.Protocols, scrape.Protocol(p))
 	}
+
 	c.ValidationScheme = model.LegacyValidation
 	if a.MetricNameValidationScheme == model.UTF8Validation.String() {
 		c.ValidationScheme = model.UTF8Validation
@@ -248,6 +288,7 @@ func newScrape(env component.Env, a scrapeArgs) (component.Instance[scrapeArgs],
 	if err != nil {
 		return nil, err
 	}
+
 	c := &prometheusScrape{env: env, pool: pool}
 	c.applyArguments(a)
 	return c, nil
@@ -269,7 +310,8 @@ func (s *prometheusScrape) Update(a scrapeArgs) error {
 
 // poolSettings returns the arguments that the configuration of the pool depends on.
 func (a scrapeArgs) poolSettings() scrapeArgs {
-	a.Targets, a.ForwardTo = nil, nil
+	a.Targets = nil
+	a.ForwardTo = nil
 	return a
 }
 
@@ -279,15 +321,19 @@ func (s *prometheusScrape) applyArguments(a scrapeArgs) {
 	s.mu.Lock()
 	if strings.Contains(a.MetricsPath, "?") && a.MetricsPath != s.warnedPath {
 		s.warnedPath = a.MetricsPath
-		s.env.Log.Warn("metrics_path contains a query, which belongs in params; it is sent anyway", "metrics_path", status.HidePasswords(a.MetricsPath))
+		s.env.Log.Warn("metrics_path contains a query, which belongs in params; it is sent anyway",
+			"metrics_path", status.HidePasswords(a.MetricsPath))
 	}
-	s.clustered, s.settings = a.isClustered(), a.poolSettings()
+
+	s.clustered = a.isClustered()
+	s.settings = a.poolSettings()
 	sinks := args.Sinks(a.ForwardTo)
 	if s.forwardTo == nil || !slices.Equal(sinks, s.forwardTo) {
 		s.forwardTo = append([]telemetry.Sink{}, sinks...)
 		s.pool.SetSink(telemetry.Fanout(s.forwardTo))
 	}
 	s.mu.Unlock()
+
 	s.pool.SetTargets(args.ViewTargets(a.Targets))
 	if len(a.Targets) > 0 || !a.isClustered() {
 		s.primed.Store(true)
@@ -320,7 +366,11 @@ func (s *prometheusScrape) Health() component.Health {
 	if err != nil {
 		return component.Health{State: component.Unhealthy, Message: err.Error(), Since: since}
 	}
-	return component.Health{State: component.Healthy, Message: "all targets are valid; the page Targets shows which are up", Since: since}
+	return component.Health{
+		State:   component.Healthy,
+		Message: "all targets are valid; the page Targets shows which are up",
+		Since:   since,
+	}
 }
 
 // scrapeDebug is the debug information on the component's page.
@@ -353,18 +403,28 @@ func (s *prometheusScrape) DebugInfo() any {
 	for _, l := range left {
 		d.LeftOut = append(d.LeftOut, scrapeLeftOut{Labels: l.Labels.Map(), Reason: l.Reason})
 	}
+
 	now := time.Now()
 	for _, t := range s.Targets() {
 		by := ""
 		if t.Clustered {
 			m, _ := t.Owner(s.env.View.Load(), now)
-			if by = m.Name; by != s.env.Self { // this node's last result is out of date
-				t.Health, t.Scrape = status.Unknown, status.Scrape{}
+			by = m.Name
+			if by != s.env.Self { // this node's last result is out of date
+				t.Health = status.Unknown
+				t.Scrape = status.Scrape{}
 			}
 		}
+
 		d.Targets = append(d.Targets, scrapeTarget{
-			Job: t.Job, URL: t.URL, Health: t.Health, ScrapedBy: by, Labels: t.Labels.Map(),
-			LastError: t.Err, LastScrape: t.At, LastScrapeDuration: t.Duration,
+			Job:                t.Job,
+			URL:                t.URL,
+			Health:             t.Health,
+			ScrapedBy:          by,
+			Labels:             t.Labels.Map(),
+			LastError:          t.Err,
+			LastScrape:         t.At,
+			LastScrapeDuration: t.Duration,
 		})
 	}
 	return d
@@ -375,6 +435,7 @@ func (s *prometheusScrape) Targets() []status.Target {
 	s.mu.Lock()
 	clustered := s.clustered
 	s.mu.Unlock()
+
 	list := s.pool.Targets()
 	for i := range list {
 		list[i].Component = s.env.ID
@@ -388,8 +449,10 @@ func (s *prometheusScrape) Summaries(yield func(status.Target) bool) {
 	s.mu.Lock()
 	clustered := s.clustered
 	s.mu.Unlock()
+
 	for t := range s.pool.Summaries {
-		t.Component, t.Clustered = s.env.ID, t.Clustered && clustered
+		t.Component = s.env.ID
+		t.Clustered = t.Clustered && clustered
 		if !yield(t) {
 			return
 		}
@@ -408,7 +471,8 @@ func (s *prometheusScrape) Discovered(key owner.Key) (telemetry.Labels, bool) {
 // Every node has its own, at the same address.
 func isHostExporter(t telemetry.Target) bool {
 	switch t.Get("__meta_component_name") {
-	case "prometheus.exporter.cadvisor", "prometheus.exporter.unix", "prometheus.exporter.self", "prometheus.exporter.process", "prometheus.exporter.statsd":
+	case "prometheus.exporter.cadvisor", "prometheus.exporter.unix", "prometheus.exporter.self",
+		"prometheus.exporter.process", "prometheus.exporter.statsd":
 		return true
 	}
 	return false

@@ -10,9 +10,12 @@ import (
 // Census returns a summary of the target set: see component.Scraper.
 func (s *prometheusScrape) Census() status.Census {
 	census := s.pool.Census()
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	census.Component, census.Clustered = s.env.ID, s.clustered
+
+	census.Component = s.env.ID
+	census.Clustered = s.clustered
 	return census
 }
 
@@ -21,6 +24,7 @@ func (s *prometheusScrape) Costs() []status.Cost {
 	s.mu.Lock()
 	clustered := s.clustered
 	s.mu.Unlock()
+
 	costs := s.pool.Costs()
 	for i := range costs {
 		costs[i].Shared = costs[i].Shared && clustered

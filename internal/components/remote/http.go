@@ -76,6 +76,7 @@ func (a *remoteHTTPArguments) Validate() error {
 	if a.PollTimeout >= a.PollFrequency {
 		errs = append(errs, fmt.Errorf("poll_timeout %s must be less than poll_frequency %s", a.PollTimeout, a.PollFrequency))
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(a.Headers)) {
 		errs = append(errs, args.CheckHeader(fmt.Sprintf("headers > %q", name), alloytypes.Secret(a.Headers[name])))
 	}
@@ -105,6 +106,7 @@ func newRemoteHTTP(env component.Env, a remoteHTTPArguments) (component.Instance
 	if err != nil {
 		return nil, err
 	}
+
 	r := &remoteHTTP{log: env.Log, poll: cell.New(p), out: adapter.Outlet[adapter.ContentExport]{Export: env.Export}}
 	r.out.Fail(errors.New("no response yet"))
 	return r, nil
@@ -154,6 +156,7 @@ func (r *remoteHTTP) pollUntilChanged(ctx context.Context, p httpPoll, changed <
 func (r *remoteHTTP) pollOnce(ctx context.Context, p httpPoll) error {
 	ctx, cancel := context.WithTimeout(ctx, p.args.PollTimeout)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, p.args.Method, p.args.URL, strings.NewReader(p.args.Body))
 	if err != nil {
 		return fmt.Errorf("make request: %w", err)
@@ -167,7 +170,9 @@ func (r *remoteHTTP) pollOnce(ctx context.Context, p httpPoll) error {
 	if err != nil {
 		return fmt.Errorf("poll: %w", err)
 	}
-	r.out.Publish(adapter.ContentExport{Content: alloytypes.OptionalSecret{IsSecret: p.args.IsSecret, Value: text}}, "polled")
+
+	content := alloytypes.OptionalSecret{IsSecret: p.args.IsSecret, Value: text}
+	r.out.Publish(adapter.ContentExport{Content: content}, "polled")
 	return nil
 }
 
@@ -180,6 +185,7 @@ func fetchBody(client *http.Client, req *http.Request) (string, error) {
 		return "", err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxRemoteBytes+1))
 	switch {
 	case resp.StatusCode != http.StatusOK:

@@ -20,12 +20,14 @@ import (
 
 // KubernetesConfigMap returns the component type remote.kubernetes.configmap.
 func KubernetesConfigMap() component.Kind {
-	return component.Of[remoteKubernetesArguments, kubernetesExport]("remote.kubernetes.configmap", newRemoteKubernetes(kubernetesConfigMap())).Fetches()
+	build := newRemoteKubernetes(kubernetesConfigMap())
+	return component.Of[remoteKubernetesArguments, kubernetesExport]("remote.kubernetes.configmap", build).Fetches()
 }
 
 // KubernetesSecret returns the component type remote.kubernetes.secret.
 func KubernetesSecret() component.Kind {
-	return component.Of[remoteKubernetesArguments, kubernetesExport]("remote.kubernetes.secret", newRemoteKubernetes(kubernetesSecret())).Fetches()
+	build := newRemoteKubernetes(kubernetesSecret())
+	return component.Of[remoteKubernetesArguments, kubernetesExport]("remote.kubernetes.secret", build).Fetches()
 }
 
 // remoteKubernetesArguments are the arguments of remote.kubernetes.secret and
@@ -72,33 +74,41 @@ type kubernetesObject struct {
 
 // kubernetesSecret reads a Secret. Its entries are exported as secrets.
 func kubernetesSecret() kubernetesObject {
-	return kubernetesObject{"secrets", func(ctx context.Context, c kubernetes.Interface, a remoteKubernetesArguments) (map[string]alloytypes.OptionalSecret, error) {
+	get := func(
+		ctx context.Context, c kubernetes.Interface, a remoteKubernetesArguments,
+	) (map[string]alloytypes.OptionalSecret, error) {
 		s, err := c.CoreV1().Secrets(a.Namespace).Get(ctx, a.Name, metav1.GetOptions{})
 		if err != nil {
 			return nil, err
 		}
+
 		out := make(map[string]alloytypes.OptionalSecret, len(s.Data))
 		for name, value := range s.Data {
 			out[name] = alloytypes.OptionalSecret{IsSecret: true, Value: string(value)}
 		}
 		return out, nil
-	}}
+	}
+	return kubernetesObject{resource: "secrets", get: get}
 }
 
 // kubernetesConfigMap reads a ConfigMap. Its entries are not secret, and binary entries are
 // omitted.
 func kubernetesConfigMap() kubernetesObject {
-	return kubernetesObject{"configmaps", func(ctx context.Context, c kubernetes.Interface, a remoteKubernetesArguments) (map[string]alloytypes.OptionalSecret, error) {
+	get := func(
+		ctx context.Context, c kubernetes.Interface, a remoteKubernetesArguments,
+	) (map[string]alloytypes.OptionalSecret, error) {
 		m, err := c.CoreV1().ConfigMaps(a.Namespace).Get(ctx, a.Name, metav1.GetOptions{})
 		if err != nil {
 			return nil, err
 		}
+
 		out := make(map[string]alloytypes.OptionalSecret, len(m.Data))
 		for name, value := range m.Data {
 			out[name] = alloytypes.OptionalSecret{Value: value}
 		}
 		return out, nil
-	}}
+	}
+	return kubernetesObject{resource: "configmaps", get: get}
 }
 
 // A remoteKubernetes polls an object and exports its entries whenever they change. Dependent
@@ -117,12 +127,15 @@ type kubernetesPoll struct {
 }
 
 // newRemoteKubernetes returns the build function for a kind of object. Polling starts with Run.
-func newRemoteKubernetes(object kubernetesObject) func(component.Env, remoteKubernetesArguments) (component.Instance[remoteKubernetesArguments], error) {
+func newRemoteKubernetes(
+	object kubernetesObject,
+) func(component.Env, remoteKubernetesArguments) (component.Instance[remoteKubernetesArguments], error) {
 	return func(env component.Env, a remoteKubernetesArguments) (component.Instance[remoteKubernetesArguments], error) {
 		c, err := kube.New(a.Client.Kube())
 		if err != nil {
 			return nil, err
 		}
+
 		r := &remoteKubernetes{
 			log:    env.Log,
 			object: object,
@@ -168,11 +181,13 @@ func (r *remoteKubernetes) pollUntilChanged(ctx context.Context, p kubernetesPol
 func (r *remoteKubernetes) pollOnce(ctx context.Context, p kubernetesPoll) error {
 	ctx, cancel := context.WithTimeout(ctx, p.args.PollTimeout)
 	defer cancel()
+
 	entries, err := r.object.get(ctx, p.client, p.args)
 	if err != nil {
 		q := kube.Question{Verb: "get", Resource: r.object.resource, Namespace: p.args.Namespace, Name: p.args.Name}
 		return q.Wrap(err)
 	}
+
 	r.out.Publish(kubernetesExport{Data: entries}, fmt.Sprintf("polled %d entries", len(entries)))
 	return nil
 }

@@ -84,12 +84,15 @@ func (a *s3Arguments) objectURL(endpoint string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	_, notIP := netip.ParseAddr(u.Hostname())
-	if a.Client.PathStyle || notIP == nil || strings.Contains(bucket, ".") { // a wildcard certificate does not match a bucket name with dots
+	// A wildcard certificate does not match a bucket name with dots.
+	if a.Client.PathStyle || notIP == nil || strings.Contains(bucket, ".") {
 		u.Path += "/" + bucket
 	} else {
 		u.Host = bucket + "." + u.Host
 	}
+
 	u.Path += "/" + key
 	u.RawPath = s3Escape(u.Path)
 	return u.String(), nil
@@ -139,8 +142,10 @@ func newS3Poll(a s3Arguments) (*s3Poll, error) {
 // if caFile is empty.
 func newS3HTTPClient(c s3Client, caFile string) (*http.Client, error) {
 	client, err := config.NewClientFromConfig(config.HTTPClientConfig{
-		FollowRedirects: true, EnableHTTP2: true, ProxyConfig: config.ProxyConfig{ProxyFromEnvironment: true},
-		TLSConfig: config.TLSConfig{InsecureSkipVerify: c.DisableSSL, CAFile: caFile},
+		FollowRedirects: true,
+		EnableHTTP2:     true,
+		ProxyConfig:     config.ProxyConfig{ProxyFromEnvironment: true},
+		TLSConfig:       config.TLSConfig{InsecureSkipVerify: c.DisableSSL, CAFile: caFile},
 	}, "remote.s3")
 	if err != nil {
 		return nil, fmt.Errorf("set up HTTP client: %w", err)
@@ -155,6 +160,7 @@ func newRemoteS3(env component.Env, a s3Arguments) (component.Instance[s3Argumen
 	if err != nil {
 		return nil, err
 	}
+
 	r := &remoteS3{log: env.Log, poll: cell.New(p), out: adapter.Outlet[adapter.ContentExport]{Export: env.Export}}
 	r.out.Fail(errors.New("no response yet"))
 	return r, nil
@@ -197,11 +203,13 @@ func (r *remoteS3) pollOnce(ctx context.Context, p *s3Poll) error {
 	if err != nil {
 		return err
 	}
+
 	resp, err := p.client.Do(req)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxRemoteBytes+1))
 	switch {
 	case resp.StatusCode == http.StatusNotModified:
@@ -214,8 +222,10 @@ func (r *remoteS3) pollOnce(ctx context.Context, p *s3Poll) error {
 	case len(body) > maxRemoteBytes:
 		return fmt.Errorf("object is longer than %d bytes", maxRemoteBytes)
 	}
+
 	p.etag = resp.Header.Get("ETag")
-	r.out.Publish(adapter.ContentExport{Content: alloytypes.OptionalSecret{IsSecret: p.args.IsSecret, Value: local.Text(body)}}, "polled")
+	content := alloytypes.OptionalSecret{IsSecret: p.args.IsSecret, Value: local.Text(body)}
+	r.out.Publish(adapter.ContentExport{Content: content}, "polled")
 	return nil
 }
 
@@ -240,8 +250,10 @@ func (p *s3Poll) newRequest(ctx context.Context) (*http.Request, error) {
 		if err != nil {
 			return nil, err
 		}
-		p.aws, p.client = settings, client
+		p.aws = settings
+		p.client = client
 	}
+
 	region := cmp.Or(c.Region, p.aws.Region, c.SigningRegion)
 	endpoint, err := p.aws.resolveEndpoint(c.Endpoint, region)
 	if err != nil {
@@ -251,6 +263,7 @@ func (p *s3Poll) newRequest(ctx context.Context) (*http.Request, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, to, nil)
 	if err != nil {
 		return nil, err
@@ -258,12 +271,14 @@ func (p *s3Poll) newRequest(ctx context.Context) (*http.Request, error) {
 	if p.etag != "" {
 		req.Header.Set("If-None-Match", p.etag)
 	}
+
 	credentials := aws.Credentials{AccessKeyID: c.Key, SecretAccessKey: string(c.Secret)}
 	if c.Key == "" {
 		if credentials, err = p.aws.Credentials.Retrieve(ctx); err != nil {
 			return nil, fmt.Errorf("find AWS credentials: %w", err)
 		}
 	}
+
 	emptySum := sha256.Sum256(nil)
 	hash := hex.EncodeToString(emptySum[:])
 	req.Header.Set("X-Amz-Content-Sha256", hash)

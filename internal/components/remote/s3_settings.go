@@ -28,6 +28,7 @@ func loadS3Settings(ctx context.Context) (*s3Settings, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var env awsconfig.EnvConfig
 	var file awsconfig.SharedConfig
 	for _, source := range cfg.ConfigSources {
@@ -38,6 +39,7 @@ func loadS3Settings(ctx context.Context) (*s3Settings, error) {
 			file = source
 		}
 	}
+
 	s := &s3Settings{
 		Config:    cfg,
 		fips:      cmp.Or(env.UseFIPSEndpoint, file.UseFIPSEndpoint) == aws.FIPSEndpointStateEnabled,
@@ -47,6 +49,7 @@ func loadS3Settings(ctx context.Context) (*s3Settings, error) {
 	if aws.ToBool(cmp.Or(env.IgnoreConfiguredEndpoints, file.IgnoreConfiguredEndpoints)) {
 		return s, nil
 	}
+
 	fromEnv, _, envErr := env.GetServiceBaseEndpoint(ctx, "S3")
 	fromFile, _, fileErr := file.GetServiceBaseEndpoint(ctx, "S3")
 	s.endpoint = cmp.Or(fromEnv, env.BaseEndpoint, fromFile, file.BaseEndpoint)
@@ -72,7 +75,9 @@ func (s *s3Settings) resolveEndpoint(argument, region string) (string, error) {
 	case s.fips && china:
 		return "", fmt.Errorf("region %s has no FIPS endpoint", region)
 	}
-	service, domain := "s3", "amazonaws.com"
+
+	service := "s3"
+	domain := "amazonaws.com"
 	if s.fips {
 		service += "-fips"
 	}

@@ -51,18 +51,25 @@ func newRemoteVault(env component.Env, a vaultArguments) (component.Instance[vau
 	if err != nil {
 		return nil, err
 	}
+
 	counter := func(name, help string) prometheus.Counter {
 		c := prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 		env.Registry.MustRegister(c)
 		return c
 	}
 	v := &remoteVault{
-		log: env.Log, poll: cell.New(vaultPoll{a, c}), out: adapter.Outlet[vaultExport]{Export: env.Export},
-		logins:   counter("remote_vault_auth_total", "Total number of times the component authenticated to Vault."),
-		reads:    counter("remote_vault_secret_reads_total", "Total number of times the secret was read from Vault."),
-		renewals: counter("remote_vault_auth_lease_renewal_total", "Total number of times the component renewed its authentication token lease."),
+		log:    env.Log,
+		poll:   cell.New(vaultPoll{a, c}),
+		out:    adapter.Outlet[vaultExport]{Export: env.Export},
+		logins: counter("remote_vault_auth_total", "Total number of times the component authenticated to Vault."),
+		reads:  counter("remote_vault_secret_reads_total", "Total number of times the secret was read from Vault."),
+		renewals: counter("remote_vault_auth_lease_renewal_total",
+			"Total number of times the component renewed its authentication token lease."),
 	}
-	counter("remote_vault_secret_lease_renewal_total", "Total number of times the component renewed its secret token lease.") // KV secrets have no lease
+	// KV secrets have no lease.
+	counter("remote_vault_secret_lease_renewal_total",
+		"Total number of times the component renewed its secret token lease.")
+
 	v.out.Fail(errors.New("no response yet"))
 	return v, nil
 }
@@ -95,7 +102,9 @@ const (
 // pollUntilChanged reads until ctx is done or the arguments have changed.
 func (v *remoteVault) pollUntilChanged(ctx context.Context, p vaultPoll, changed <-chan struct{}) {
 	defer p.client.http.CloseIdleConnections()
-	s, retry := vaultSession{vaultPoll: p}, backoff.Backoff{Min: minVaultBackoff, Max: maxVaultBackoff}
+
+	s := vaultSession{vaultPoll: p}
+	retry := backoff.Backoff{Min: minVaultBackoff, Max: maxVaultBackoff}
 	for {
 		var due <-chan time.Time
 		if err := v.refreshSession(ctx, &s); err != nil {
@@ -113,6 +122,7 @@ func (v *remoteVault) pollUntilChanged(ctx context.Context, p vaultPoll, changed
 				due = time.After(time.Until(next))
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -153,7 +163,9 @@ func (s *vaultSession) setToken(t vaultToken) {
 	s.renewAt = time.Time{}
 	s.expiry = time.Now().Add(t.TTL)
 	s.renewal = backoff.Backoff{Min: minVaultBackoff, Max: maxVaultBackoff}
-	if t.TTL > 0 && (t.Renewable || !s.args.hasStaticToken()) {
+
+	canExtend := t.Renewable || !s.args.hasStaticToken()
+	if t.TTL > 0 && canExtend {
 		s.renewAt = time.Now().Add(max(t.TTL*2/3, time.Second))
 	}
 }
@@ -170,12 +182,15 @@ func (v *remoteVault) refreshSession(ctx context.Context, s *vaultSession) error
 				return err
 			}
 		}
+
 		if s.read && !isDue(s.rereadAt) {
 			return nil
 		}
+
 		err := v.readSecret(ctx, s)
 		var rejection *vaultError
-		if err != nil && !fresh && errors.As(err, &rejection) && rejection.status == 403 {
+		isForbidden := errors.As(err, &rejection) && rejection.status == http.StatusForbidden
+		if isForbidden && !fresh {
 			s.token = vaultToken{} // the token may have been revoked
 			continue
 		}
@@ -189,6 +204,7 @@ func (v *remoteVault) logIn(ctx context.Context, s *vaultSession) error {
 	if err != nil {
 		return fmt.Errorf("log in: %w", err)
 	}
+
 	v.logins.Inc()
 	s.setToken(t)
 	s.read = false
@@ -204,15 +220,19 @@ func (v *remoteVault) renewToken(ctx context.Context, s *vaultSession) {
 		s.setToken(renewed)
 		return
 	}
+
 	if isDue(s.expiry) {
 		s.token = vaultToken{}
 		return
 	}
+
 	if !s.token.Renewable || isVaultRejection(err) {
-		if err = v.logIn(ctx, s); err == nil {
+		err = v.logIn(ctx, s)
+		if err == nil {
 			return
 		}
 	}
+
 	if ctx.Err() == nil {
 		v.log.Warn("cannot renew the token; it stays in use until its lease ends", "expiry", s.expiry, "err", err)
 	}
@@ -222,7 +242,7 @@ func (v *remoteVault) renewToken(ctx context.Context, s *vaultSession) {
 // isVaultRejection reports whether Vault rejected a request, so that a retry would fail too.
 func isVaultRejection(err error) bool {
 	e, ok := errors.AsType[*vaultError](err)
-	return ok && e.status < 500 && e.status != http.StatusTooManyRequests && e.status != http.StatusPreconditionFailed
+	return ok && e.isFinal()
 }
 
 // readSecret reads and exports the secret.
@@ -233,7 +253,9 @@ func (v *remoteVault) readSecret(ctx context.Context, s *vaultSession) error {
 		return fmt.Errorf("read secret: %w", err)
 	}
 	v.reads.Inc()
-	out, skipped := vaultExport{Data: map[string]alloytypes.Secret{}}, []string(nil)
+
+	out := vaultExport{Data: map[string]alloytypes.Secret{}}
+	var skipped []string
 	for _, name := range slices.Sorted(maps.Keys(data)) {
 		switch value := data[name].(type) {
 		case string:
@@ -247,10 +269,13 @@ func (v *remoteVault) readSecret(ctx context.Context, s *vaultSession) error {
 	if len(skipped) > 0 {
 		v.log.Warn("skipped entries of the secret that are not strings, numbers or booleans", "entries", skipped)
 	}
-	s.read, s.rereadAt = true, time.Time{}
+
+	s.read = true
+	s.rereadAt = time.Time{}
 	if s.args.Reread > 0 {
 		s.rereadAt = time.Now().Add(s.args.Reread)
 	}
+
 	v.out.Publish(out, fmt.Sprintf("read %d entries", len(out.Data)))
 	return nil
 }

@@ -137,6 +137,7 @@ func (a *vaultArguments) Validate() error {
 	if a.Reread < 0 {
 		errs = append(errs, errors.New("reread_frequency must not be negative"))
 	}
+
 	given := 0
 	for _, isSet := range []bool{
 		a.Token != nil, a.AppRole != nil, a.AWS != nil, a.Azure != nil, a.GCP != nil,

@@ -62,7 +62,10 @@ func newVaultClient(a vaultArguments) (*vaultClient, error) {
 	client.Timeout = a.Client.Timeout
 
 	return &vaultClient{
-		http: client, server: server, options: a.Client, cloud: vaultlogin.DefaultEndpoints(),
+		http:      client,
+		server:    server,
+		options:   a.Client,
+		cloud:     vaultlogin.DefaultEndpoints(),
 		namespace: cmp.Or(a.Namespace, os.Getenv("VAULT_NAMESPACE")),
 	}, nil
 }
@@ -75,7 +78,8 @@ const vaultSocketHost = "localhost"
 func newSocketDialer(socket string) config.DialContextFunc {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if addr == vaultSocketHost+":80" {
-			network, addr = "unix", socket
+			network = "unix"
+			addr = socket
 		}
 		return new(net.Dialer).DialContext(ctx, network, addr)
 	}
@@ -155,7 +159,11 @@ func (r vaultResponse) token() (vaultToken, error) {
 	if r.Auth == nil || r.Auth.Token == "" {
 		return vaultToken{}, errors.New("the response has no token")
 	}
-	return vaultToken{Text: r.Auth.Token, TTL: time.Duration(r.Auth.TTL) * time.Second, Renewable: r.Auth.Renewable}, nil
+	return vaultToken{
+		Text:      r.Auth.Token,
+		TTL:       time.Duration(r.Auth.TTL) * time.Second,
+		Renewable: r.Auth.Renewable,
+	}, nil
 }
 
 // A vaultError is an unsuccessful response.
@@ -195,7 +203,8 @@ func (c *vaultClient) sendWithRetries(ctx context.Context, r vaultRequest) (vaul
 
 // sendRequest makes a single attempt.
 func (c *vaultClient) sendRequest(ctx context.Context, r vaultRequest) (vaultResponse, error) {
-	method, body := http.MethodGet, []byte(nil)
+	method := http.MethodGet
+	var body []byte
 	if r.body != nil {
 		method = http.MethodPost
 		var err error
@@ -203,11 +212,13 @@ func (c *vaultClient) sendRequest(ctx context.Context, r vaultRequest) (vaultRes
 			return vaultResponse{}, err
 		}
 	}
+
 	path := url.URL{Path: "/v1/" + strings.Trim(r.path, "/")}
 	req, err := http.NewRequestWithContext(ctx, method, c.server+path.EscapedPath(), bytes.NewReader(body))
 	if err != nil {
 		return vaultResponse{}, err
 	}
+
 	req.Header.Set("X-Vault-Request", "true") // Vault Agent may require this header
 	if r.token != "" {
 		req.Header.Set("X-Vault-Token", r.token)
@@ -215,11 +226,13 @@ func (c *vaultClient) sendRequest(ctx context.Context, r vaultRequest) (vaultRes
 	if namespace := cmp.Or(r.namespace, c.namespace); namespace != "" {
 		req.Header.Set("X-Vault-Namespace", namespace)
 	}
+
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return vaultResponse{}, err
 	}
 	defer resp.Body.Close()
+
 	var response vaultResponse
 	d := json.NewDecoder(io.LimitReader(resp.Body, maxRemoteBytes))
 	d.UseNumber()
@@ -244,7 +257,10 @@ func (c *vaultClient) login(ctx context.Context, a vaultArguments) (vaultToken, 
 		if err != nil {
 			return vaultToken{}, err
 		}
-		r = vaultRequest{path: "auth/" + cmp.Or(a.AppRole.Mount, "approle") + "/login", body: map[string]string{"role_id": a.AppRole.Role, "secret_id": secret}}
+		r = vaultRequest{
+			path: "auth/" + cmp.Or(a.AppRole.Mount, "approle") + "/login",
+			body: map[string]string{"role_id": a.AppRole.Role, "secret_id": secret},
+		}
 	case a.AWS != nil || a.Azure != nil || a.GCP != nil:
 		var err error
 		if r, err = c.newCloudLogin(ctx, a); err != nil {
@@ -255,11 +271,20 @@ func (c *vaultClient) login(ctx context.Context, a vaultArguments) (vaultToken, 
 		if err != nil {
 			return vaultToken{}, err
 		}
-		r = vaultRequest{path: "auth/" + cmp.Or(a.Kubernetes.Mount, "kubernetes") + "/login", body: map[string]string{"role": a.Kubernetes.Role, "jwt": strings.TrimSpace(string(jwt))}}
+		r = vaultRequest{
+			path: "auth/" + cmp.Or(a.Kubernetes.Mount, "kubernetes") + "/login",
+			body: map[string]string{"role": a.Kubernetes.Role, "jwt": strings.TrimSpace(string(jwt))},
+		}
 	case a.LDAP != nil:
-		r = vaultRequest{path: "auth/" + cmp.Or(a.LDAP.Mount, "ldap") + "/login/" + a.LDAP.Username, body: map[string]string{"password": string(a.LDAP.Password)}}
+		r = vaultRequest{
+			path: "auth/" + cmp.Or(a.LDAP.Mount, "ldap") + "/login/" + a.LDAP.Username,
+			body: map[string]string{"password": string(a.LDAP.Password)},
+		}
 	case a.UserPass != nil:
-		r = vaultRequest{path: "auth/" + cmp.Or(a.UserPass.Mount, "userpass") + "/login/" + a.UserPass.Username, body: map[string]string{"password": string(a.UserPass.Password)}}
+		r = vaultRequest{
+			path: "auth/" + cmp.Or(a.UserPass.Mount, "userpass") + "/login/" + a.UserPass.Username,
+			body: map[string]string{"password": string(a.UserPass.Password)},
+		}
 	case a.Custom != nil:
 		data := map[string]string{}
 		for name, value := range a.Custom.Data {
@@ -267,6 +292,7 @@ func (c *vaultClient) login(ctx context.Context, a vaultArguments) (vaultToken, 
 		}
 		r = vaultRequest{path: a.Custom.Path, namespace: a.Custom.Namespace, body: data}
 	}
+
 	response, err := c.sendWithRetries(ctx, r)
 	if err != nil {
 		return vaultToken{}, err
@@ -285,6 +311,7 @@ func (c *vaultClient) lookUpToken(ctx context.Context, text string) (vaultToken,
 	if err != nil {
 		return vaultToken{}, err
 	}
+
 	t := vaultToken{Text: text}
 	t.Renewable, _ = response.Data["renewable"].(bool)
 	if ttl, ok := response.Data["ttl"].(json.Number); ok {
@@ -302,10 +329,13 @@ func (c *vaultClient) appRoleSecret(ctx context.Context, a vaultAppRole) (string
 	if c.unwrapped != "" {
 		return c.unwrapped, nil
 	}
-	response, err := c.sendWithRetries(ctx, vaultRequest{path: "sys/wrapping/unwrap", token: string(a.Secret), body: struct{}{}})
+
+	r := vaultRequest{path: "sys/wrapping/unwrap", token: string(a.Secret), body: struct{}{}}
+	response, err := c.sendWithRetries(ctx, r)
 	if err != nil {
 		return "", fmt.Errorf("unwrap the secret ID: %w", err)
 	}
+
 	secret, ok := response.Data["secret_id"].(string)
 	if !ok {
 		return "", errors.New("the wrapping token has no secret_id")
@@ -319,10 +349,12 @@ func (c *vaultClient) renewToken(ctx context.Context, t vaultToken) (vaultToken,
 	if !t.Renewable {
 		return t, errors.New("the token cannot be renewed")
 	}
+
 	response, err := c.sendWithRetries(ctx, vaultRequest{path: "auth/token/renew-self", token: t.Text, body: struct{}{}})
 	if err != nil {
 		return t, err
 	}
+
 	renewed, err := response.token()
 	if err == nil && renewed.TTL < t.TTL/2 { // the token is near its maximum TTL
 		renewed.Renewable = false
@@ -337,6 +369,7 @@ func (c *vaultClient) readSecret(ctx context.Context, t vaultToken, a vaultArgum
 	if err != nil {
 		return nil, err
 	}
+
 	entries, ok := response.Data["data"].(map[string]any)
 	if !ok {
 		return nil, fmt.Errorf("%s/%s has no data: it is deleted, or %s is not a KV version 2 engine", mount, name, mount)

@@ -36,22 +36,26 @@ func (p *vaultGCP) Validate() error {
 func (c *vaultClient) newCloudLogin(ctx context.Context, a vaultArguments) (vaultRequest, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.options.Timeout)
 	defer cancel()
+
 	var mount, role string
 	var fields map[string]string
 	var err error
 	switch {
 	case a.AWS != nil:
-		mount, role = cmp.Or(a.AWS.Mount, "aws"), a.AWS.Role
+		mount = cmp.Or(a.AWS.Mount, "aws")
+		role = a.AWS.Role
 		if a.AWS.Type == "ec2" {
 			fields, err = vaultlogin.ProveEC2Instance(ctx, a.AWS.Signature)
 		} else {
 			fields, err = vaultlogin.ProveAWSPrincipal(ctx, cmp.Or(a.AWS.Region, "us-east-1"), a.AWS.Header)
 		}
 	case a.Azure != nil:
-		mount, role = cmp.Or(a.Azure.Mount, "azure"), a.Azure.Role
+		mount = cmp.Or(a.Azure.Mount, "azure")
+		role = a.Azure.Role
 		fields, err = c.cloud.ProveAzureIdentity(ctx, cmp.Or(a.Azure.Resource, "https://management.azure.com/"))
 	default:
-		mount, role = cmp.Or(a.GCP.Mount, "gcp"), a.GCP.Role
+		mount = cmp.Or(a.GCP.Mount, "gcp")
+		role = a.GCP.Role
 		if a.GCP.Type == "gce" {
 			fields, err = c.cloud.ProveGCEInstance(ctx, c.server, role)
 		} else {
@@ -61,6 +65,7 @@ func (c *vaultClient) newCloudLogin(ctx context.Context, a vaultArguments) (vaul
 	if err != nil {
 		return vaultRequest{}, err
 	}
+
 	if role != "" { // Vault can infer the role of an AWS login
 		fields["role"] = role
 	}
