@@ -41,6 +41,7 @@ func New(c Config) (kubernetes.Interface, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	restConfig.QPS = -1 // callers limit their own request rate
 	client, err := kubernetes.NewForConfig(restConfig)
 	if err != nil {
@@ -75,6 +76,7 @@ func (c Config) loadRESTConfig() (*rest.Config, error) {
 		}
 		return &rest.Config{Host: c.Server, Transport: transport}, nil
 	}
+
 	restConfig, err := rest.InClusterConfig()
 	if err != nil {
 		return nil, fmt.Errorf("use the pod's service account (set api_server or kubeconfig_file where there is none): %w", err)

@@ -40,6 +40,7 @@ func (q Question) Wrap(err error) error {
 	if failed := (*url.Error)(nil); errors.As(err, &failed) {
 		err = failed.Err
 	}
+
 	switch {
 	case err == nil:
 		return nil
@@ -74,5 +75,6 @@ func May(ctx context.Context, c kubernetes.Interface, q Question) error {
 	if q.Field != "" {
 		req = req.Param("fieldSelector", q.Field)
 	}
+
 	return q.Wrap(req.Do(ctx).Error())
 }

@@ -51,7 +51,12 @@ type Source struct {
 
 // DefaultRules returns the rules that apply if none are configured.
 func DefaultRules() []Rule {
-	return []Rule{{{Name: podIP}}, {{Name: "ip", IsIP: true}}, {{Connection: true}}, {{Name: "host.name", IsIP: true}}}
+	return []Rule{
+		{{Name: podIP}},
+		{{Name: "ip", IsIP: true}},
+		{{Connection: true}},
+		{{Name: "host.name", IsIP: true}},
+	}
 }
 
 // Attribute names that are used in several places.
@@ -75,9 +80,11 @@ const (
 // Names returns the names of all supported attributes.
 func Names() []string {
 	return []string{
-		clusterUID, namespaceName, nodeName, nodeUID, podName, podUID, podIP, "k8s.pod.hostname", "k8s.pod.start_time",
-		deploymentName, deploymentUID, "k8s.replicaset.name", "k8s.replicaset.uid", "k8s.statefulset.name", "k8s.statefulset.uid",
-		"k8s.daemonset.name", "k8s.daemonset.uid", "k8s.job.name", "k8s.job.uid", "k8s.cronjob.name",
+		clusterUID, namespaceName, nodeName, nodeUID,
+		podName, podUID, podIP, "k8s.pod.hostname", "k8s.pod.start_time",
+		deploymentName, deploymentUID, "k8s.replicaset.name", "k8s.replicaset.uid",
+		"k8s.statefulset.name", "k8s.statefulset.uid", "k8s.daemonset.name", "k8s.daemonset.uid",
+		"k8s.job.name", "k8s.job.uid", "k8s.cronjob.name",
 		containerName, containerID, imageName, imageTag, imageDigests,
 		"service.namespace", "service.name", "service.version", "service.instance.id",
 	}
@@ -104,19 +111,22 @@ func (n Note) attributeName(key string) string {
 // extractInto adds the labels or annotations that n selects to the map to. from is the kind of
 // their object.
 func (n Note) extractInto(to map[string]string, from string, labels, annotations map[string]string) {
+	if n.From != from {
+		return
+	}
+
 	list := labels
 	if n.Annotation {
 		list = annotations
 	}
-	if n.From != from {
-		return
-	}
+
 	if n.Pattern == nil {
 		if value, ok := list[n.Key]; ok {
 			to[n.attributeName(n.Key)] = value
 		}
 		return
 	}
+
 	for key, value := range list {
 		if n.Pattern.MatchString(key) {
 			to[n.attributeName(key)] = value

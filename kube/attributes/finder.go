@@ -44,16 +44,19 @@ func (f *Finder) Run(ctx context.Context, from Pods, log *slog.Logger) error {
 	}
 	defer set.Close()
 	set.Attach(ctx)
+
 	for _, k := range f.Table.wanted.listWatchKeys(from) {
 		lease := set.Lease(k)
 		defer lease.Close()
 		if _, err := lease.AddEventHandler(f.newEventHandler()); err != nil {
 			return fmt.Errorf("watch %s: %w", k.Resource, err)
 		}
+
 		f.mu.Lock()
 		f.leases = append(f.leases, lease)
 		f.mu.Unlock()
 	}
+
 	tick := time.NewTicker(expiryInterval)
 	defer tick.Stop()
 	for {
@@ -76,14 +79,17 @@ func (w *Wanted) listWatchKeys(from Pods) []watch.Key {
 		}
 		pods.Field += "spec.nodeName=" + from.Node
 	}
+
 	list := []watch.Key{pods}
 	needs := func(from string, names ...string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(w.Metadata, name) }) ||
 			slices.ContainsFunc(w.Notes, func(n Note) bool { return n.From == from })
 	}
+
 	if needs("namespace", clusterUID) {
 		list = append(list, watch.Key{Resource: "namespaces"})
 	}
+
 	if needs("node", nodeUID) {
 		nodes := watch.Key{Resource: "nodes"}
 		if from.Node != "" {
@@ -136,6 +142,7 @@ func (w *Wanted) describeOwner(owner *metav1.OwnerReference) map[string]string {
 	if owner == nil {
 		return nil
 	}
+
 	out := map[string]string{}
 	if slices.Contains(w.Metadata, deploymentUID) {
 		out[deploymentUID] = string(owner.UID)
@@ -159,6 +166,7 @@ func (f *Finder) removeObject(obj any) {
 	if last, ok := obj.(cache.DeletedFinalStateUnknown); ok {
 		obj = last.Obj
 	}
+
 	switch o := obj.(type) {
 	case *corev1.Pod:
 		f.Table.Remove(o.UID, time.Now())
@@ -176,6 +184,7 @@ func (f *Finder) removeObject(obj any) {
 func (f *Finder) State() (complete bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	complete = len(f.leases) > 0
 	var errs []error
 	for _, l := range f.leases {

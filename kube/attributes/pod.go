@@ -46,10 +46,14 @@ func (w *Wanted) includesPod(p *corev1.Pod) bool {
 
 func (w *Wanted) newPodInfo(p *corev1.Pod) *podInfo {
 	out := &podInfo{
-		attributes: map[string]string{}, all: describePod(p), namespace: p.Namespace, node: p.Spec.NodeName,
+		attributes: map[string]string{},
+		all:        describePod(p),
+		namespace:  p.Namespace,
+		node:       p.Spec.NodeName,
 		usesHostIP: p.Status.PodIP == p.Status.HostIP,
 	}
 	out.replicaSet = out.all["k8s.replicaset.name"]
+
 	for _, name := range w.Metadata {
 		if value := out.all[name]; value != "" {
 			out.attributes[name] = value
@@ -58,6 +62,7 @@ func (w *Wanted) newPodInfo(p *corev1.Pod) *podInfo {
 	if w.DeploymentFromOwner {
 		delete(out.attributes, deploymentName)
 	}
+
 	for _, n := range w.Notes {
 		n.extractInto(out.attributes, "pod", p.Labels, p.Annotations)
 	}
@@ -68,9 +73,12 @@ func (w *Wanted) newPodInfo(p *corev1.Pod) *podInfo {
 			}
 		}
 	}
+
+	// Rules can also match the extracted attributes.
 	for name, value := range out.attributes {
 		out.all[name] = value
 	}
+
 	for _, c := range p.Spec.Containers {
 		out.containers = append(out.containers, w.newContainerInfo(p, c))
 	}
@@ -87,12 +95,17 @@ func (w *Wanted) newContainerInfo(p *corev1.Pod, c corev1.Container) containerIn
 			}
 		}
 	}
+
 	image, tag := parseImage(c.Image)
 	all := map[string]string{
-		containerName: c.Name, containerID: out.id, imageName: image, imageTag: tag,
+		containerName:         c.Name,
+		containerID:           out.id,
+		imageName:             image,
+		imageTag:              tag,
 		"service.version":     cmp.Or(p.Annotations[otelPrefix+"service.version"], p.Labels["app.kubernetes.io/version"], tag),
 		"service.instance.id": cmp.Or(p.Annotations[otelPrefix+"service.instance.id"], p.Namespace+"."+p.Name+"."+c.Name),
 	}
+
 	for _, name := range w.Metadata {
 		if all[name] != "" {
 			out.attributes[name] = all[name]
@@ -123,28 +136,43 @@ var cronJobPattern = regexp.MustCompile(`^(.+)-\d+$`)
 // describePod returns all attributes of p itself.
 func describePod(p *corev1.Pod) map[string]string {
 	all := map[string]string{
-		namespaceName: p.Namespace, podName: p.Name, podUID: string(p.UID), podIP: p.Status.PodIP,
-		nodeName: p.Spec.NodeName, "k8s.pod.hostname": p.Name,
+		namespaceName:        p.Namespace,
+		podName:              p.Name,
+		podUID:               string(p.UID),
+		podIP:                p.Status.PodIP,
+		nodeName:             p.Spec.NodeName,
+		"k8s.pod.hostname":   p.Name,
 		"k8s.pod.start_time": p.CreationTimestamp.UTC().Format(time.RFC3339),
 		"service.namespace":  cmp.Or(p.Annotations[otelPrefix+"service.namespace"], p.Namespace),
 	}
+
 	workload := p.Name
 	if owner := metav1.GetControllerOf(p); owner != nil {
 		workload = owner.Name
 		kind := "k8s." + strings.ToLower(owner.Kind) + "."
-		all[kind+"name"], all[kind+"uid"] = owner.Name, string(owner.UID)
+		all[kind+"name"] = owner.Name
+		all[kind+"uid"] = string(owner.UID)
+
 		switch owner.Kind {
 		case "ReplicaSet":
 			if name := inferDeploymentName(owner.Name, p.Labels["pod-template-hash"]); name != "" {
-				all[deploymentName], workload = name, name
+				all[deploymentName] = name
+				workload = name
 			}
 		case "Job":
 			if m := cronJobPattern.FindStringSubmatch(owner.Name); m != nil {
-				all["k8s.cronjob.name"], workload = m[1], m[1]
+				all["k8s.cronjob.name"] = m[1]
+				workload = m[1]
 			}
 		}
 	}
-	all["service.name"] = cmp.Or(p.Annotations[otelPrefix+"service.name"], p.Labels["app.kubernetes.io/instance"], p.Labels["app.kubernetes.io/name"], workload)
+
+	all["service.name"] = cmp.Or(
+		p.Annotations[otelPrefix+"service.name"],
+		p.Labels["app.kubernetes.io/instance"],
+		p.Labels["app.kubernetes.io/name"],
+		workload,
+	)
 	return all
 }
 
@@ -157,6 +185,7 @@ func inferDeploymentName(replicaSet, hash string) string {
 		}
 		return ""
 	}
+
 	name, _ := strings.CutSuffix(replicaSet, "-"+hash)
 	if name == replicaSet {
 		return "" // not created from a deployment's template

@@ -37,7 +37,13 @@ func NewTable(w Wanted) *Table {
 	if len(w.Rules) == 0 {
 		w.Rules = DefaultRules()
 	}
-	t := &Table{wanted: w, pods: map[types.UID]*podInfo{}, byKey: map[string]*podInfo{}, related: map[string]map[string]string{}}
+
+	t := &Table{
+		wanted:  w,
+		pods:    map[types.UID]*podInfo{},
+		byKey:   map[string]*podInfo{},
+		related: map[string]map[string]string{},
+	}
 	for _, r := range w.Rules {
 		t.rules = append(t.rules, Usage{Rule: r.String()})
 	}
@@ -75,6 +81,7 @@ func (t *Table) listLookupKeys(p *podInfo) (list []string) {
 			}
 			combined = next
 		}
+
 		for _, values := range combined {
 			list = append(list, makeLookupKey(i, values))
 		}
@@ -109,12 +116,18 @@ func (t *Table) Put(from *corev1.Pod) {
 		return
 	}
 	p := t.wanted.newPodInfo(from)
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.dropLocked(from.UID)
 	t.pods[from.UID] = p
+
 	for _, k := range t.listLookupKeys(p) {
-		if last := t.byKey[k]; last == nil || !last.deletedAt.IsZero() || from.DeletionTimestamp == nil {
+		// A terminating pod does not take a key from a pod that still exists.
+		last := t.byKey[k]
+		isFree := last == nil || !last.deletedAt.IsZero()
+		if isFree || from.DeletionTimestamp == nil {
 			t.byKey[k] = p
 		}
 	}
@@ -146,6 +159,7 @@ func (t *Table) dropLocked(uid types.UID) {
 	if p == nil {
 		return
 	}
+
 	delete(t.pods, uid)
 	for _, k := range t.listLookupKeys(p) {
 		if t.byKey[k] == p {
@@ -162,6 +176,7 @@ func objectKey(kind, name string) string { return kind + "/" + name }
 func (t *Table) PutAround(kind, name string, attributes map[string]string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if len(attributes) == 0 {
 		delete(t.related, objectKey(kind, name))
 		return
@@ -181,12 +196,14 @@ func (t *Table) Annotate(resource pcommon.Map, sender netip.Addr) {
 	putAllIfAbsent(resource, t.related[objectKey("namespace", getAttribute(resource, namespaceName))])
 	putAllIfAbsent(resource, t.related[objectKey("node", getAttribute(resource, nodeName))])
 	t.mu.RUnlock()
+
 	if rule >= 0 && t.wanted.Rules[rule].usesConnection() {
 		NoteSender(resource, sender)
 	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	usage := &t.unmatched
 	if rule >= 0 {
 		usage = &t.rules[rule]
@@ -227,40 +244,54 @@ func getAttribute(resource pcommon.Map, name string) string {
 func (t *Table) findLocked(resource pcommon.Map, sender netip.Addr) (p *podInfo, ruleIndex int, example string) {
 	ruleIndex = -1
 	for i, rule := range t.wanted.Rules {
-		values := make([]string, 0, len(rule))
-		for _, s := range rule {
-			value := ""
-			if s.Connection && sender.IsValid() {
-				value = sender.String()
-			} else if !s.Connection {
-				value = getAttribute(resource, s.Name)
-			}
-			if value == "" {
-				break
-			}
-			values = append(values, value)
-		}
+		values := rule.appendValues(make([]string, 0, len(rule)), resource, sender)
 		if len(values) < len(rule) {
 			continue
 		}
+
 		if p := t.byKey[makeLookupKey(i, values)]; p != nil {
 			return p, i, ""
 		}
 		if ruleIndex < 0 {
-			ruleIndex, example = i, strings.Join(values, " and ")
+			ruleIndex = i
+			example = strings.Join(values, " and ")
 		}
 	}
+
 	if ruleIndex < 0 {
-		var names []string
-		for name := range resource.All() {
-			names = append(names, name)
-		}
-		example = "a resource with " + strings.Join(names, ", ")
-		if len(names) == 0 {
-			example = "a resource without attributes"
-		}
+		example = describeResource(resource)
 	}
 	return nil, ruleIndex, example
+}
+
+// appendValues appends the values of the sources of r, up to the first that is missing.
+func (r Rule) appendValues(values []string, resource pcommon.Map, sender netip.Addr) []string {
+	for _, s := range r {
+		value := ""
+		if s.Connection && sender.IsValid() {
+			value = sender.String()
+		} else if !s.Connection {
+			value = getAttribute(resource, s.Name)
+		}
+		if value == "" {
+			break
+		}
+		values = append(values, value)
+	}
+	return values
+}
+
+// describeResource names the attributes of a resource, for Usage.Example.
+func describeResource(resource pcommon.Map) string {
+	var names []string
+	for name := range resource.All() {
+		names = append(names, name)
+	}
+
+	if len(names) == 0 {
+		return "a resource without attributes"
+	}
+	return "a resource with " + strings.Join(names, ", ")
 }
 
 // addLocked adds the attributes of p and of the container that the resource names.
@@ -269,7 +300,9 @@ func (t *Table) addLocked(resource pcommon.Map, p *podInfo) {
 	putAllIfAbsent(resource, t.related[objectKey("replicaset", p.namespace+"/"+p.replicaSet)])
 	putAllIfAbsent(resource, t.related[objectKey("namespace", p.namespace)])
 	putAllIfAbsent(resource, t.related[objectKey("node", p.node)])
-	name, id := getAttribute(resource, containerName), getAttribute(resource, containerID)
+
+	name := getAttribute(resource, containerName)
+	id := getAttribute(resource, containerID)
 	for _, c := range p.containers {
 		hasID := c.id != "" && id == c.id
 		if len(p.containers) == 1 || name == c.name || hasID {

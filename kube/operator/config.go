@@ -87,11 +87,13 @@ func (c *Config) Validate() error {
 	default:
 		errs = append(errs, fmt.Errorf("unknown kind of custom resource %q", c.Kind))
 	}
+
 	switch c.Role {
 	case "", "endpoints", "endpointslice":
 	default:
 		errs = append(errs, fmt.Errorf("unknown Kubernetes role %q: use endpoints or endpointslice", c.Role))
 	}
+
 	if c.API == nil {
 		errs = append(errs, errors.New("API server is not set"))
 	}

@@ -20,6 +20,7 @@ func (e *Engine) Dropped(yield func(c *config.ScrapeConfig, before telemetry.Lab
 	if s == nil {
 		return
 	}
+
 	for _, o := range e.Objects() {
 		r, _ := s.statuses.get(objectKey{o.Namespace, o.Name})
 		for i, c := range r.scrapes {
@@ -35,8 +36,10 @@ func (e *Engine) Dropped(yield func(c *config.ScrapeConfig, before telemetry.Lab
 func yieldDropped(c *config.ScrapeConfig, from []*sources.Source, yield func(*config.ScrapeConfig, telemetry.Labels) bool) bool {
 	r := newRelabeller(c)
 	for _, src := range from {
-		groups, isWanted := maps.Collect(src.All()), src.NewFilter(c.ServiceDiscoveryConfigs)
+		groups := maps.Collect(src.All())
+		isWanted := src.NewFilter(c.ServiceDiscoveryConfigs)
 		maps.DeleteFunc(groups, func(name string, _ *sources.Group) bool { return !isWanted(name) })
+
 		for _, name := range slices.Sorted(maps.Keys(groups)) {
 			g := groups[name]
 			missing := r.missingDefaults(g.Shared)

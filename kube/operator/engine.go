@@ -40,8 +40,10 @@ func New(cfg Config) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	e := &Engine{conf: cell.New(cfg), timing: defaultTiming(), published: map[string]*Job{}}
-	if e.discovery, err = sources.NewMetrics(cfg.Registry); err != nil {
+	e.discovery, err = sources.NewMetrics(cfg.Registry)
+	if err != nil {
 		return nil, err
 	}
 	e.metrics, err = newMetrics(cfg.Registry, e.Objects)
@@ -53,14 +55,17 @@ func applyDefaults(cfg Config) (Config, error) {
 	if err := cfg.Validate(); err != nil {
 		return cfg, err
 	}
+
 	cfg.Scrape.Interval = cmp.Or(cfg.Scrape.Interval, defaultInterval)
 	cfg.Scrape.Timeout = cmp.Or(cfg.Scrape.Timeout, min(defaultTimeout, cfg.Scrape.Interval))
 	cfg.SyncTimeout = cmp.Or(cfg.SyncTimeout, defaultSyncTimeout)
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
+
 	if cfg.Scrape.Timeout > cfg.Scrape.Interval {
-		return cfg, fmt.Errorf("default scrape timeout %s is greater than the default scrape interval %s", cfg.Scrape.Timeout, cfg.Scrape.Interval)
+		return cfg, fmt.Errorf("default scrape timeout %s is greater than the default scrape interval %s",
+			cfg.Scrape.Timeout, cfg.Scrape.Interval)
 	}
 	return cfg, nil
 }
@@ -99,6 +104,7 @@ func (e *Engine) runSession(ctx context.Context, cfg Config, replaced <-chan str
 		return
 	}
 	defer s.close()
+
 	e.setSession(s, nil)
 	defer e.setSession(nil, nil)
 	s.run(ctx, replaced)
@@ -140,9 +146,11 @@ func (e *Engine) Health() error {
 	startedAt := e.startedAt
 	err := e.err
 	e.mu.Unlock()
+
 	if s == nil {
 		return err
 	}
+
 	err = s.watchError()
 	elapsed := time.Since(startedAt)
 	switch {
@@ -169,10 +177,12 @@ func (e *Engine) Objects() []ObjectStatus {
 	if s == nil {
 		return nil
 	}
+
 	var out []ObjectStatus
 	for _, r := range s.statuses.listRecords() {
 		out = append(out, r.currentStatus())
 	}
+
 	slices.SortFunc(out, func(a, b ObjectStatus) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 	})
@@ -186,6 +196,7 @@ func (e *Engine) ScrapeConfig(namespace, name string) ([]byte, error) {
 	if s == nil {
 		return nil, errors.New("nothing was read from Kubernetes yet")
 	}
+
 	r, ok := s.statuses.get(objectKey{namespace, name})
 	switch {
 	case !ok:

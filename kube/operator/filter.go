@@ -22,12 +22,15 @@ type earlyFilter []*relabel.Config
 func newEarlyFilter(rules []*relabel.Config) earlyFilter {
 	var out earlyFilter
 	written := map[string]bool{}
+
+	isUnknownEarly := func(n model.LabelName) bool {
+		return written[string(n)] || !strings.HasPrefix(string(n), model.MetaLabelPrefix)
+	}
+
 	for _, r := range rules {
 		switch r.Action {
 		case relabel.Keep, relabel.Drop:
-			if len(r.SourceLabels) > 0 && !slices.ContainsFunc(r.SourceLabels, func(n model.LabelName) bool {
-				return written[string(n)] || !strings.HasPrefix(string(n), model.MetaLabelPrefix)
-			}) {
+			if len(r.SourceLabels) > 0 && !slices.ContainsFunc(r.SourceLabels, isUnknownEarly) {
 				out = append(out, r)
 			}
 		case relabel.KeepEqual, relabel.DropEqual:
@@ -55,7 +58,8 @@ var objectLabelsPattern = regexp.MustCompile(`^__meta_kubernetes_(endpoints|endp
 // copiesObjectLabels reports whether r is the usual rule that gives targets the labels of
 // their pods, services or nodes. It writes no discovered label.
 func copiesObjectLabels(r *relabel.Config) bool {
-	return (r.Replacement == "$1" || r.Replacement == "${1}") && objectLabelsPattern.MatchString(r.Regex.String())
+	usesFirstGroup := r.Replacement == "$1" || r.Replacement == "${1}"
+	return usesFirstGroup && objectLabelsPattern.MatchString(r.Regex.String())
 }
 
 // applyToGroup evaluates the rules that read only the group's shared labels. It returns the
@@ -101,5 +105,6 @@ func isDroppedByRule(r *relabel.Config, shared, own labels.Labels) bool {
 		}
 		values = append(values, value)
 	}
+
 	return r.Regex.MatchString(strings.Join(values, r.Separator)) == (r.Action == relabel.Drop)
 }

@@ -20,9 +20,10 @@ type invalidObjectCollector struct {
 }
 
 func newInvalidObjectCollector(objects func() []ObjectStatus) *invalidObjectCollector {
-	return &invalidObjectCollector{objects, prometheus.NewDesc("divvy_operator_invalid_object_info",
+	desc := prometheus.NewDesc("divvy_operator_invalid_object_info",
 		"Custom resources that are not in force, or have targets that cannot be scraped, and why; 100 at most.",
-		[]string{"namespace", "name", "reason"}, nil)}
+		[]string{"namespace", "name", "reason"}, nil)
+	return &invalidObjectCollector{objects: objects, desc: desc}
 }
 
 // Describe implements prometheus.Collector.
@@ -35,10 +36,12 @@ func (c *invalidObjectCollector) Collect(out chan<- prometheus.Metric) {
 		if o.Err == nil {
 			continue
 		}
+
 		n++
 		if n > maxInvalid {
 			return
 		}
+
 		reason := o.Err.Error()
 		reason = strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "")
 		out <- prometheus.MustNewConstMetric(c.desc, prometheus.GaugeValue, 1, o.Namespace, o.Name, reason)

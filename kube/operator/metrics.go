@@ -48,7 +48,11 @@ func newMetrics(reg prometheus.Registerer, objects func() []ObjectStatus) (*metr
 	if reg == nil {
 		return m, nil
 	}
-	for _, c := range []prometheus.Collector{m.objects, m.jobs, m.targets, m.duplicates, m.watches, m.seconds, newInvalidObjectCollector(objects)} {
+
+	collectors := []prometheus.Collector{
+		m.objects, m.jobs, m.targets, m.duplicates, m.watches, m.seconds, newInvalidObjectCollector(objects),
+	}
+	for _, c := range collectors {
 		if err := reg.Register(c); err != nil {
 			return nil, fmt.Errorf("register metrics of custom resources: %w", err)
 		}

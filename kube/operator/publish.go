@@ -12,6 +12,7 @@ import (
 
 // applyGroupChanges updates the tasks with the groups that have changed.
 func (s *session) applyGroupChanges() {
+	// Tasks share sources, and a source reports each change only once.
 	changed := map[*sources.Source][]string{}
 	for _, t := range s.tasks {
 		for _, src := range t.sources {
@@ -20,6 +21,7 @@ func (s *session) applyGroupChanges() {
 			}
 		}
 	}
+
 	for _, t := range s.tasks {
 		before := t.firstTargetError()
 		for i, src := range t.sources {
@@ -40,12 +42,14 @@ func (s *session) isSynced() bool {
 			return false
 		}
 	}
+
 	s.mu.Lock()
 	waiting := len(s.dirty)
 	s.mu.Unlock()
 	if waiting > 0 {
 		return false
 	}
+
 	for _, o := range s.objects {
 		if o.pending {
 			return false
@@ -75,16 +79,19 @@ func (s *session) publishJobs() {
 	if !s.synced {
 		s.applyGroupChanges() // include the groups of the last source to sync
 	}
+
 	e := s.engine
 	for name, t := range s.tasks {
 		if t.last == nil {
 			t.adoptJob(e.published[name])
 		}
 	}
+
 	jobs, targets, duplicates := buildJobs(s.tasks, &s.seen)
 	e.metrics.jobs.Set(float64(len(jobs)))
 	e.metrics.targets.Set(float64(targets))
 	e.metrics.duplicates.Set(float64(duplicates))
+
 	first := !s.synced
 	s.synced = true
 	if first || !sameJobs(jobs, e.published) {
@@ -94,12 +101,15 @@ func (s *session) publishJobs() {
 		}
 		s.conf.Publish(jobs)
 	}
+
+	// The replaced lists have no readers once Publish has returned.
 	for _, t := range s.tasks {
 		if t.replaced != nil && s.conf.ReusesTargets {
 			t.recycleTargets(t.replaced)
 		}
 		t.replaced = nil
 	}
+
 	if first {
 		e.mu.Lock()
 		e.synced = true
@@ -129,8 +139,13 @@ func (s *session) recordStatus(k objectKey, o *objectState) {
 	if o == nil {
 		return
 	}
+
 	r := statusRecord{status: ObjectStatus{
-		Namespace: k.namespace, Name: k.name, LastReconcile: o.translatedAt, Jobs: len(o.tasks), Err: o.err,
+		Namespace:     k.namespace,
+		Name:          k.name,
+		LastReconcile: o.translatedAt,
+		Jobs:          len(o.tasks),
+		Err:           o.err,
 	}}
 	for _, t := range o.tasks {
 		r.scrapes = append(r.scrapes, t.scrape)
@@ -139,6 +154,7 @@ func (s *session) recordStatus(k objectKey, o *objectState) {
 			r.status.Err = t.firstTargetError()
 		}
 	}
+
 	s.statuses.set(k, r)
 }
 
@@ -157,6 +173,7 @@ func (s *session) updateObjectMetrics() {
 			n[stateInvalid]++
 		}
 	}
+
 	for state, count := range n {
 		s.engine.metrics.objects.WithLabelValues(state).Set(float64(count))
 	}
@@ -172,6 +189,7 @@ func (s *session) watchError() error {
 			errs = append(errs, err)
 		}
 	}
+
 	if more := len(errs) - maxShown; more > 0 {
 		errs = append(errs[:maxShown], fmt.Errorf("and %d more", more))
 	}

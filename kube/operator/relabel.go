@@ -41,9 +41,13 @@ type relabeller struct {
 // newRelabeller returns the relabeller of a scrape configuration.
 func newRelabeller(c *config.ScrapeConfig) *relabeller {
 	r := &relabeller{
-		builder: labels.NewBuilder(labels.EmptyLabels()), rules: c.RelabelConfigs, filter: newEarlyFilter(c.RelabelConfigs),
-		interval: c.ScrapeInterval.String(), timeout: c.ScrapeTimeout.String(),
+		builder:  labels.NewBuilder(labels.EmptyLabels()),
+		rules:    c.RelabelConfigs,
+		filter:   newEarlyFilter(c.RelabelConfigs),
+		interval: c.ScrapeInterval.String(),
+		timeout:  c.ScrapeTimeout.String(),
 	}
+
 	add := func(name, value string) { r.defaults = append(r.defaults, labels.Label{Name: name, Value: value}) }
 	add(model.JobLabel, c.JobName)
 	add(model.ScrapeIntervalLabel, r.interval)
@@ -53,6 +57,7 @@ func newRelabeller(c *config.ScrapeConfig) *relabeller {
 	add(nhcbLabel, strconv.FormatBool(c.ConvertClassicHistogramsToNHCBEnabled()))
 	add(classicLabel, strconv.FormatBool(c.AlwaysScrapeClassicHistogramsEnabled()))
 	add(nativeLabel, strconv.FormatBool(c.ScrapeNativeHistogramsEnabled()))
+
 	for name, values := range c.Params {
 		if len(values) > 0 {
 			add(model.ParamLabelPrefix+name, values[0])
@@ -68,11 +73,13 @@ func (r *relabeller) relabelGroup(g *sources.Group) (out []Target, firstErr erro
 	if !kept {
 		return nil, nil
 	}
+
 	missing := r.missingDefaults(g.Shared)
 	for _, own := range g.Targets {
 		if targetFilter.dropsTarget(g.Shared, own) {
 			continue
 		}
+
 		final, err := r.relabelTarget(g.Shared, own, missing)
 		switch {
 		case err == nil:
@@ -104,16 +111,20 @@ func (r *relabeller) relabelTarget(shared, own labels.Labels, defaults []labels.
 		b.Set(l.Name, l.Value)
 	}
 	own.Range(func(l labels.Label) { b.Set(l.Name, l.Value) })
+
 	if !relabel.ProcessBuilder(b, r.rules...) {
 		return telemetry.Labels{}, errDropped
 	}
 	if err := r.validateTarget(b); err != nil {
 		return telemetry.Labels{}, err
 	}
+
 	location := owner.FindLocation(b.Range)
 	if host := own.Get(owner.PodHostLabel); host != "" { // rules cannot change it
-		location.Host, location.IsPod = host, true
+		location.Host = host
+		location.IsPod = true
 	}
+
 	b.Range(func(l labels.Label) {
 		if strings.HasPrefix(l.Name, model.ReservedLabelPrefix) && !isScrapeSetting(l.Name) {
 			b.Del(l.Name)
@@ -123,14 +134,15 @@ func (r *relabeller) relabelTarget(shared, own labels.Labels, defaults []labels.
 	if b.Get(model.InstanceLabel) == "" {
 		b.Set(model.InstanceLabel, b.Get(model.AddressLabel))
 	}
+
 	return b.Labels().Copy(), nil // the builder leaves room for the deleted labels
 }
 
 // isScrapeSetting reports whether a label with the prefix __ controls scraping.
 func isScrapeSetting(name string) bool {
 	switch name {
-	case model.AddressLabel, model.SchemeLabel, model.MetricsPathLabel, model.ScrapeIntervalLabel, model.ScrapeTimeoutLabel,
-		nhcbLabel, classicLabel, nativeLabel:
+	case model.AddressLabel, model.SchemeLabel, model.MetricsPathLabel,
+		model.ScrapeIntervalLabel, model.ScrapeTimeoutLabel, nhcbLabel, classicLabel, nativeLabel:
 		return true
 	}
 	return strings.HasPrefix(name, model.ParamLabelPrefix)
@@ -145,10 +157,13 @@ func (r *relabeller) validateTarget(b *labels.Builder) error {
 	if err := config.CheckTargetAddress(model.LabelValue(addr)); err != nil {
 		return err
 	}
-	intervalText, timeoutText := b.Get(model.ScrapeIntervalLabel), b.Get(model.ScrapeTimeoutLabel)
+
+	intervalText := b.Get(model.ScrapeIntervalLabel)
+	timeoutText := b.Get(model.ScrapeTimeoutLabel)
 	if intervalText == r.interval && timeoutText == r.timeout {
 		return nil
 	}
+
 	interval, err := model.ParseDuration(intervalText)
 	if err != nil {
 		return fmt.Errorf("read scrape interval of target %s: %w", addr, err)
@@ -157,6 +172,7 @@ func (r *relabeller) validateTarget(b *labels.Builder) error {
 	if err != nil {
 		return fmt.Errorf("read scrape timeout of target %s: %w", addr, err)
 	}
+
 	if interval == 0 || timeout == 0 || timeout > interval {
 		return fmt.Errorf("target %s: scrape interval %s and timeout %s do not fit", addr, interval, timeout)
 	}

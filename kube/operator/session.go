@@ -31,7 +31,11 @@ type reconcileTiming struct {
 // defaultTiming limits the load on the consumers of the lists, and is fast enough for a pod to be
 // scraped in its first interval.
 func defaultTiming() reconcileTiming {
-	return reconcileTiming{debounce: 250 * time.Millisecond, minInterval: time.Second, syncCheck: 250 * time.Millisecond}
+	return reconcileTiming{
+		debounce:    250 * time.Millisecond,
+		minInterval: time.Second,
+		syncCheck:   250 * time.Millisecond,
+	}
 }
 
 // An objectKey names an object.
@@ -74,18 +78,31 @@ func openSession(e *Engine, cfg Config) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := &session{
-		engine: e, conf: cfg, set: set, wake: make(chan struct{}, 1),
+		engine:   e,
+		conf:     cfg,
+		set:      set,
+		wake:     make(chan struct{}, 1),
 		statuses: &statusStore{records: map[objectKey]statusRecord{}},
-		objects:  map[objectKey]*objectState{}, tasks: map[string]*task{}, dirty: map[objectKey]bool{},
+		objects:  map[objectKey]*objectState{},
+		tasks:    map[string]*task{},
+		dirty:    map[objectKey]bool{},
 		translator: translate.New(translate.Config{
-			Role: cfg.Role, Rules: cfg.Rules, FileAccess: cfg.FileAccess,
-			Interval: cfg.Scrape.Interval, Timeout: cfg.Scrape.Timeout, SampleLimit: cfg.Scrape.SampleLimit,
-			NativeHistograms: cfg.Scrape.NativeHistograms, ClassicHistograms: cfg.Scrape.ClassicHistograms,
-			ConvertToNHCB: cfg.Scrape.ConvertToNHCB,
-			BucketLimit:   cfg.Scrape.BucketLimit, BucketFactor: cfg.Scrape.BucketFactor,
+			Role:              cfg.Role,
+			Rules:             cfg.Rules,
+			FileAccess:        cfg.FileAccess,
+			Interval:          cfg.Scrape.Interval,
+			Timeout:           cfg.Scrape.Timeout,
+			SampleLimit:       cfg.Scrape.SampleLimit,
+			NativeHistograms:  cfg.Scrape.NativeHistograms,
+			ClassicHistograms: cfg.Scrape.ClassicHistograms,
+			ConvertToNHCB:     cfg.Scrape.ConvertToNHCB,
+			BucketLimit:       cfg.Scrape.BucketLimit,
+			BucketFactor:      cfg.Scrape.BucketFactor,
 		}),
 	}
+
 	s.pool = sources.Open(set, e.discovery, cfg.Log, s.requestReconcile)
 	if cfg.Sharing != nil {
 		s.pool.ShareDiscovery(cfg.API, cfg.Sharing)
@@ -113,17 +130,21 @@ func (s *session) run(ctx context.Context, replaced <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
 	s.set.Attach(ctx)
 	s.pool.Attach(ctx)
+
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
 	wg.Go(func() { s.refCache.Run(ctx) })
 	s.watchObjects()
+
 	timing := s.engine.timing
 	due := time.NewTimer(timing.debounce)
 	defer due.Stop()
 	tick := time.NewTicker(timing.syncCheck)
 	defer tick.Stop()
-	armed, lastReconcile := true, time.Time{}
+
+	armed := true // due is running
+	var lastReconcile time.Time
 	for {
 		select {
 		case <-ctx.Done():
@@ -137,14 +158,24 @@ func (s *session) run(ctx context.Context, replaced <-chan struct{}) {
 			}
 		case <-due.C:
 			s.reconcile(ctx)
-			armed, lastReconcile = false, time.Now()
+			armed = false
+			lastReconcile = time.Now()
 		case <-tick.C:
 			s.engine.metrics.watches.Set(float64(len(s.set.Watches())))
-			if !armed && ((!s.synced && s.isSynced()) || (s.synced && s.hasExpiredStaleTargets())) {
+			if !armed && s.hasSyncAdvanced() {
 				s.publishJobs()
 			}
 		}
 	}
+}
+
+// hasSyncAdvanced reports whether a sync has completed that the published jobs do not reflect: the
+// initial one, or that of a task which still has its predecessor's targets.
+func (s *session) hasSyncAdvanced() bool {
+	if !s.synced {
+		return s.isSynced()
+	}
+	return s.hasExpiredStaleTargets()
 }
 
 // watchObjects starts a watch of the objects in each namespace.
@@ -157,9 +188,11 @@ func (s *session) watchObjects() {
 	if s.conf.Selector != nil {
 		label = s.conf.Selector.String()
 	}
+
 	for _, namespace := range slices.Compact(slices.Sorted(slices.Values(namespaces))) {
 		l := s.set.Lease(watch.Key{Resource: string(s.conf.Kind), Namespace: namespace, Label: label})
 		s.leases = append(s.leases, l)
+
 		_, err := l.AddEventHandler(cache.ResourceEventHandlerFuncs{
 			AddFunc: s.markDirty,
 			UpdateFunc: func(before, obj any) {
@@ -178,9 +211,12 @@ func (s *session) watchObjects() {
 
 // sameVersion reports whether an object is unchanged.
 func sameVersion(before, after any) bool {
-	a, ok := before.(*watch.Custom)
-	b, same := after.(*watch.Custom)
-	return ok && same && a.UID == b.UID && a.ResourceVersion == b.ResourceVersion
+	a, isBeforeCustom := before.(*watch.Custom)
+	b, isAfterCustom := after.(*watch.Custom)
+	if !isBeforeCustom || !isAfterCustom {
+		return false
+	}
+	return a.UID == b.UID && a.ResourceVersion == b.ResourceVersion
 }
 
 // markDirty queues an object for reconciliation.
@@ -189,6 +225,7 @@ func (s *session) markDirty(obj any) {
 	if err != nil {
 		return // not a Kubernetes object
 	}
+
 	s.mu.Lock()
 	s.dirty[objectKey{name.Namespace, name.Name}] = true
 	s.mu.Unlock()
@@ -206,9 +243,11 @@ func (s *session) reconcile(ctx context.Context) {
 	}
 	s.applyGroupChanges()
 	s.refCache.Keep(s.newRefFilter())
+
 	if s.synced || s.isSynced() {
 		s.publishJobs()
 	}
+
 	s.updateObjectMetrics()
 	s.engine.metrics.seconds.Observe(time.Since(start).Seconds())
 }
@@ -220,6 +259,7 @@ func (s *session) takeChangedObjects() []objectKey {
 	keys := maps.Clone(s.dirty)
 	clear(s.dirty)
 	s.mu.Unlock()
+
 	if changedRefs := s.refCache.Changed(); len(changedRefs) > 0 {
 		for k, o := range s.objects {
 			if slices.ContainsFunc(o.refs, func(r translate.Ref) bool { return slices.Contains(changedRefs, r) }) {
@@ -248,17 +288,20 @@ func (s *session) reconcileObject(k objectKey) {
 	if before == nil {
 		before = &objectState{}
 	}
+
 	if c == nil {
 		s.replaceTasks(before, nil)
 		delete(s.objects, k)
 		s.statuses.remove(k)
 		return
 	}
+
 	o := &objectState{translatedAt: time.Now(), err: c.Err}
 	var scrapes []*config.ScrapeConfig
 	if c.Err == nil {
 		scrapes = s.translateObject(c, o)
 	}
+
 	if o.pending && len(before.tasks) > 0 {
 		// Keep the old tasks until the references have been read.
 		o.tasks = before.tasks
@@ -266,6 +309,7 @@ func (s *session) reconcileObject(k objectKey) {
 		o.tasks = s.buildTasks(k, o, scrapes, before)
 		s.replaceTasks(before, o.tasks)
 	}
+
 	s.objects[k] = o
 	s.recordStatus(k, o)
 }
@@ -278,7 +322,9 @@ func (s *session) translateObject(c *watch.Custom, o *objectState) []*config.Scr
 		o.pending = o.pending || errors.Is(err, refs.ErrPending)
 		return content, err
 	})
-	o.refs, o.err = res.Refs, err
+
+	o.refs = res.Refs
+	o.err = err
 	return res.Scrapes
 }
 
@@ -291,6 +337,7 @@ func (s *session) buildTasks(k objectKey, o *objectState, scrapes []*config.Scra
 			out = append(out, before.tasks[i])
 			continue
 		}
+
 		t, err := s.createTask(k, c, before, i)
 		if err != nil {
 			o.err = err
@@ -309,10 +356,12 @@ func (s *session) createTask(k objectKey, c *config.ScrapeConfig, before *object
 		before.tasks[i].sources = nil
 		return t, nil
 	}
+
 	from, err := s.pool.Want(c.JobName, c.ServiceDiscoveryConfigs)
 	if err != nil {
 		return nil, err
 	}
+
 	t := newTask(k, c, from)
 	if i >= 0 && before.tasks[i].last != nil {
 		t.stale = slices.Clone(before.tasks[i].last.Targets)
@@ -328,6 +377,7 @@ func (s *session) replaceTasks(before *objectState, next []*task) {
 			s.pool.Release(t.sources)
 		}
 	}
+
 	for _, t := range next {
 		s.tasks[t.scrape.JobName] = t
 	}

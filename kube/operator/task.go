@@ -47,9 +47,15 @@ type hashedTarget struct {
 // sources have found already.
 func newTask(object objectKey, c *config.ScrapeConfig, from []*sources.Source) *task {
 	t := &task{
-		object: object, scrape: c, rules: newRelabeller(c), sources: from,
-		found: make([]targetlist.Table[hashedTarget], len(from)), targetErrs: map[string]error{}, extraParams: encodeExtraParams(c.Params),
+		object:      object,
+		scrape:      c,
+		rules:       newRelabeller(c),
+		sources:     from,
+		found:       make([]targetlist.Table[hashedTarget], len(from)),
+		targetErrs:  map[string]error{},
+		extraParams: encodeExtraParams(c.Params),
 	}
+
 	for i, s := range from {
 		t.filters = append(t.filters, s.NewFilter(c.ServiceDiscoveryConfigs))
 		for name, g := range s.All() {
@@ -64,14 +70,17 @@ func (t *task) updateGroup(source int, name string, g *sources.Group) {
 	if !t.filters[source](name) {
 		return
 	}
+
 	delete(t.targetErrs, name)
 	var targets []Target
 	if g != nil {
 		var err error
-		if targets, err = t.rules.relabelGroup(g); err != nil {
+		targets, err = t.rules.relabelGroup(g)
+		if err != nil {
 			t.targetErrs[name] = err
 		}
 	}
+
 	t.found[source].Set(name, t.appendHashed(nil, targets))
 }
 
@@ -99,6 +108,7 @@ func (t *task) listTargets() (all iter.Seq[hashedTarget], n int) {
 	if t.stale != nil && !t.isSynced() {
 		return slices.Values(t.appendHashed(nil, t.stale)), len(t.stale)
 	}
+
 	t.stale = nil
 	for i := range t.found {
 		n += t.found[i].Len()
@@ -120,7 +130,8 @@ func (t *task) appendHashed(out []hashedTarget, list []Target) []hashedTarget {
 	var buf []byte
 	for _, target := range list {
 		var h uint64
-		h, buf = target.Labels.HashWithoutLabels(buf, classicLabel, nhcbLabel, owner.HostLabel, owner.PodHostLabel, owner.ZoneLabel,
+		h, buf = target.Labels.HashWithoutLabels(buf,
+			classicLabel, nhcbLabel, owner.HostLabel, owner.PodHostLabel, owner.ZoneLabel,
 			model.ScrapeIntervalLabel, nativeLabel, model.ScrapeTimeoutLabel)
 		if t.extraParams != "" {
 			h ^= xxhash.Sum64String(t.extraParams)
@@ -136,11 +147,19 @@ func (t *task) updateJob(targets []Target) *Job {
 		t.recycleTargets(targets)
 		return t.last
 	}
+
 	t.spare = nil
 	if t.last != nil {
 		t.replaced = t.last.Targets
 	}
-	t.last = &Job{Name: t.scrape.JobName, Namespace: t.object.namespace, Object: t.object.name, Scrape: t.scrape, Targets: targets}
+
+	t.last = &Job{
+		Name:      t.scrape.JobName,
+		Namespace: t.object.namespace,
+		Object:    t.object.name,
+		Scrape:    t.scrape,
+		Targets:   targets,
+	}
 	return t.last
 }
 
@@ -190,6 +209,7 @@ func (t *task) hasSameDiscovery(c *config.ScrapeConfig) bool {
 func buildJobs(tasks map[string]*task, seen *keyindex.Index[uint64]) (jobs []*Job, targets, duplicates int) {
 	names := slices.Collect(maps.Keys(tasks))
 	sort.Strings(names)
+
 	lists := make([]iter.Seq[hashedTarget], len(names))
 	lengths := make([]int, len(names))
 	total := 0
@@ -197,6 +217,7 @@ func buildJobs(tasks map[string]*task, seen *keyindex.Index[uint64]) (jobs []*Jo
 		lists[i], lengths[i] = tasks[name].listTargets()
 		total += lengths[i]
 	}
+
 	seen.Reset(total)
 	for i, name := range names {
 		t := tasks[name]
@@ -208,6 +229,7 @@ func buildJobs(tasks map[string]*task, seen *keyindex.Index[uint64]) (jobs []*Jo
 			}
 			unique = append(unique, target.Target)
 		}
+
 		targets += len(unique)
 		jobs = append(jobs, t.updateJob(unique))
 	}

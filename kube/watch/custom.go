@@ -27,17 +27,23 @@ func newCustomTransform(newObject func() runtime.Object) cache.TransformFunc {
 		if !ok {
 			return obj, nil // already decoded, or a tombstone
 		}
+
 		out := &Custom{ObjectMeta: metav1.ObjectMeta{
-			Namespace: u.GetNamespace(), Name: u.GetName(), UID: u.GetUID(),
-			ResourceVersion: u.GetResourceVersion(), Generation: u.GetGeneration(),
+			Namespace:         u.GetNamespace(),
+			Name:              u.GetName(),
+			UID:               u.GetUID(),
+			ResourceVersion:   u.GetResourceVersion(),
+			Generation:        u.GetGeneration(),
 			CreationTimestamp: u.GetCreationTimestamp(),
 		}}
 		unstructured.RemoveNestedField(u.Object, "status")
 		unstructured.RemoveNestedField(u.Object, "metadata", "managedFields")
+
 		out.Err = checkQuantity(u)
 		if out.Err != nil {
 			return out, nil
 		}
+
 		decoded := newObject()
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, decoded); err != nil {
 			out.Err = fmt.Errorf("read object: %w", err)
@@ -46,8 +52,10 @@ func newCustomTransform(newObject func() runtime.Object) cache.TransformFunc {
 		if _, err := trimMeta(decoded); err != nil {
 			return nil, err
 		}
+
 		if m, ok := decoded.(metav1.Object); ok { // the maps are shared, not copied
-			out.Labels, out.Annotations = m.GetLabels(), m.GetAnnotations()
+			out.Labels = m.GetLabels()
+			out.Annotations = m.GetAnnotations()
 		}
 		out.Object = decoded
 		return out, nil

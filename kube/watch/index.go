@@ -46,12 +46,14 @@ func endpointsIndexes() cache.Indexers {
 		}
 		return pods, nil
 	}
+
 	out[nodeIndex] = func(obj any) (nodes []string, err error) {
 		for _, a := range slices.Concat(listAddresses(obj)) {
 			nodes = appendNode(nodes, a.TargetRef, a.NodeName)
 		}
 		return nodes, nil
 	}
+
 	out[TargetIndex] = func(obj any) (pods []string, err error) {
 		for _, a := range slices.Concat(listAddresses(obj)) {
 			pods = appendPod(pods, a.TargetRef)
@@ -74,7 +76,8 @@ func listAddresses(obj any) (ready, notReady []corev1.EndpointAddress) {
 	//lint:ignore SA1019 clusters whose configuration says endpoints still have them
 	if e, ok := obj.(*corev1.Endpoints); ok {
 		for _, subset := range e.Subsets {
-			ready, notReady = append(ready, subset.Addresses...), append(notReady, subset.NotReadyAddresses...)
+			ready = append(ready, subset.Addresses...)
+			notReady = append(notReady, subset.NotReadyAddresses...)
 		}
 	}
 	return ready, notReady
@@ -90,6 +93,7 @@ func sliceIndexes() cache.Indexers {
 		}
 		return []string{e.Namespace + "/" + e.Labels[discoveryv1.LabelServiceName]}, nil
 	}
+
 	out[nodeIndex] = func(obj any) ([]string, error) {
 		e, ok := obj.(*discoveryv1.EndpointSlice)
 		if !ok {
@@ -101,6 +105,7 @@ func sliceIndexes() cache.Indexers {
 		}
 		return nodes, nil
 	}
+
 	out[TargetIndex] = func(obj any) ([]string, error) {
 		e, ok := obj.(*discoveryv1.EndpointSlice)
 		if !ok {

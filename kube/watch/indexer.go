@@ -16,7 +16,8 @@ const podBuckets = 4096
 
 // isBucketed reports whether an index is one of builtIn, and has a value for each pod.
 func isBucketed(name string, builtIn cache.Indexers) bool {
-	return builtIn[name] != nil && (name == podIndex || name == TargetIndex)
+	isByPod := name == podIndex || name == TargetIndex
+	return isByPod && builtIn[name] != nil
 }
 
 func findBucket(pod string) string { return strconv.FormatUint(xxhash.Sum64String(pod)%podBuckets, 36) }
@@ -29,6 +30,7 @@ func adaptIndexes(indexes, builtIn cache.Indexers) cache.Indexers {
 			adapted[name] = index
 			continue
 		}
+
 		adapted[name] = func(obj any) ([]string, error) {
 			values, err := index(unpackObject(obj))
 			if isBucketed(name, builtIn) {
@@ -79,6 +81,7 @@ func (i packedIndexer) ByIndex(name, value string) ([]any, error) {
 		items, err := i.Indexer.ByIndex(name, value)
 		return unpackObjects(items), err
 	}
+
 	items, err := i.Indexer.ByIndex(name, findBucket(value))
 	items = slices.DeleteFunc(items, func(item any) bool {
 		p, ok := item.(packedObject)
@@ -91,6 +94,7 @@ func (i packedIndexer) IndexKeys(name, value string) (keys []string, err error) 
 	if !isBucketed(name, i.builtIn) {
 		return i.Indexer.IndexKeys(name, value)
 	}
+
 	items, err := i.ByIndex(name, value)
 	for _, item := range items {
 		key, _ := cache.MetaNamespaceKeyFunc(item) // the cache has computed it before
@@ -104,6 +108,7 @@ func (i packedIndexer) ListIndexFuncValues(name string) (values []string) {
 	if !isBucketed(name, i.builtIn) {
 		return i.Indexer.ListIndexFuncValues(name)
 	}
+
 	for _, item := range i.List() {
 		values = append(values, i.listPods(name, item)...)
 	}

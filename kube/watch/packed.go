@@ -34,10 +34,13 @@ func packObject[T any, P message[T]](obj any) (any, error) {
 	if !ok || strings.ContainsRune(m.GetNamespace()+m.GetName()+m.GetResourceVersion(), 0) {
 		return obj, nil
 	}
+
 	rest := P(new(*m))
 	setIdentity(rest, "", "", "")
 	encoded, err := rest.Marshal()
-	return packed[T, P](m.GetNamespace() + "\x00" + m.GetName() + "\x00" + m.GetResourceVersion() + "\x00" + string(encoded)), err
+
+	text := m.GetNamespace() + "\x00" + m.GetName() + "\x00" + m.GetResourceVersion() + "\x00" + string(encoded)
+	return packed[T, P](text), err
 }
 
 // setIdentity sets the fields that precede the protobuf. It copies them, because a reader that kept
@@ -57,7 +60,8 @@ func (p packed[T, P]) GetObjectMeta() metav1.Object {
 }
 
 func (p packed[T, P]) decode() any {
-	m, fields := P(new(T)), p.splitFields()
+	fields := p.splitFields()
+	m := P(new(T))
 	if err := m.Unmarshal([]byte(fields[3])); err != nil {
 		panic("BUG: decode a packed object: " + err.Error())
 	}
@@ -96,11 +100,15 @@ func (i packedInformer) AddEventHandler(h cache.ResourceEventHandler) (cache.Res
 	return i.SharedIndexInformer.AddEventHandler(unpackingHandler{h})
 }
 
-func (i packedInformer) AddEventHandlerWithResyncPeriod(h cache.ResourceEventHandler, period time.Duration) (cache.ResourceEventHandlerRegistration, error) {
+func (i packedInformer) AddEventHandlerWithResyncPeriod(
+	h cache.ResourceEventHandler, period time.Duration,
+) (cache.ResourceEventHandlerRegistration, error) {
 	return i.SharedIndexInformer.AddEventHandlerWithResyncPeriod(unpackingHandler{h}, period)
 }
 
-func (i packedInformer) AddEventHandlerWithOptions(h cache.ResourceEventHandler, o cache.HandlerOptions) (cache.ResourceEventHandlerRegistration, error) {
+func (i packedInformer) AddEventHandlerWithOptions(
+	h cache.ResourceEventHandler, o cache.HandlerOptions,
+) (cache.ResourceEventHandlerRegistration, error) {
 	return i.SharedIndexInformer.AddEventHandlerWithOptions(unpackingHandler{h}, o)
 }
 
@@ -111,7 +119,9 @@ func (i packedInformer) AddIndexers(indexers cache.Indexers) error {
 type unpackingHandler struct{ next cache.ResourceEventHandler }
 
 func (h unpackingHandler) OnAdd(obj any, isInitial bool) { h.next.OnAdd(unpackObject(obj), isInitial) }
+
 func (h unpackingHandler) OnUpdate(old, obj any) {
 	h.next.OnUpdate(unpackObject(old), unpackObject(obj))
 }
+
 func (h unpackingHandler) OnDelete(obj any) { h.next.OnDelete(unpackObject(obj)) }

@@ -34,28 +34,56 @@ type resourceType struct {
 // listResourceTypes returns the supported resources by API name.
 func listResourceTypes() map[string]resourceType {
 	core := func(c kubernetes.Interface) rest.Interface { return c.CoreV1().RESTClient() }
+	apps := func(c kubernetes.Interface) rest.Interface { return c.AppsV1().RESTClient() }
+	discovery := func(c kubernetes.Interface) rest.Interface { return c.DiscoveryV1().RESTClient() }
+	networking := func(c kubernetes.Interface) rest.Interface { return c.NetworkingV1().RESTClient() }
+
 	v1 := schema.GroupVersion{Group: "monitoring.coreos.com", Version: "v1"}
 	v1alpha1 := schema.GroupVersion{Group: "monitoring.coreos.com", Version: "v1alpha1"}
-	custom := &unstructured.Unstructured{}
+	grafana := schema.GroupVersion{Group: "monitoring.grafana.com", Version: "v1alpha2"}
+	custom := func(group schema.GroupVersion, newObject func() runtime.Object) resourceType {
+		return resourceType{object: &unstructured.Unstructured{}, trim: newCustomTransform(newObject), group: group}
+	}
+
 	//lint:ignore SA1019 clusters whose configuration says endpoints still have them
 	type endpoints = corev1.Endpoints
-	return map[string]resourceType{
-		"pods":           {object: &corev1.Pod{}, trim: trimPod, pack: packObject[corev1.Pod], indexes: podIndexes(), client: core},
-		"services":       {object: &corev1.Service{}, trim: trimService, indexes: byNamespace(), client: core},
-		"endpoints":      {object: &endpoints{}, trim: trimMeta, pack: packObject[endpoints], indexes: endpointsIndexes(), client: core},
-		"nodes":          {object: &corev1.Node{}, trim: trimNode, client: core},
-		"namespaces":     {object: &corev1.Namespace{}, trim: trimMeta, client: core},
-		"replicasets":    {object: &appsv1.ReplicaSet{}, trim: trimReplicaSet, indexes: byNamespace(), client: func(c kubernetes.Interface) rest.Interface { return c.AppsV1().RESTClient() }},
-		"endpointslices": {object: &discoveryv1.EndpointSlice{}, trim: trimMeta, pack: packObject[discoveryv1.EndpointSlice], indexes: sliceIndexes(), client: func(c kubernetes.Interface) rest.Interface { return c.DiscoveryV1().RESTClient() }},
-		"ingresses":      {object: &networkingv1.Ingress{}, trim: trimMeta, indexes: byNamespace(), client: func(c kubernetes.Interface) rest.Interface { return c.NetworkingV1().RESTClient() }},
 
-		"alertmanagerconfigs": {object: custom, trim: newCustomTransform(func() runtime.Object { return &monitoringv1alpha1.AlertmanagerConfig{} }), group: v1alpha1},
-		"podlogs":             {object: custom, trim: newCustomTransform(func() runtime.Object { return new(PodLogs) }), group: schema.GroupVersion{Group: "monitoring.grafana.com", Version: "v1alpha2"}},
-		"podmonitors":         {object: custom, trim: newCustomTransform(func() runtime.Object { return &monitoringv1.PodMonitor{} }), group: v1},
-		"servicemonitors":     {object: custom, trim: newCustomTransform(func() runtime.Object { return &monitoringv1.ServiceMonitor{} }), group: v1},
-		"probes":              {object: custom, trim: newCustomTransform(func() runtime.Object { return &monitoringv1.Probe{} }), group: v1},
-		"prometheusrules":     {object: custom, trim: newCustomTransform(func() runtime.Object { return &monitoringv1.PrometheusRule{} }), group: v1},
-		"scrapeconfigs":       {object: custom, trim: newCustomTransform(func() runtime.Object { return &monitoringv1alpha1.ScrapeConfig{} }), group: v1alpha1},
+	return map[string]resourceType{
+		"pods": {
+			object:  &corev1.Pod{},
+			trim:    trimPod,
+			pack:    packObject[corev1.Pod],
+			indexes: podIndexes(),
+			client:  core,
+		},
+		"endpoints": {
+			object:  &endpoints{},
+			trim:    trimMeta,
+			pack:    packObject[endpoints],
+			indexes: endpointsIndexes(),
+			client:  core,
+		},
+		"endpointslices": {
+			object:  &discoveryv1.EndpointSlice{},
+			trim:    trimMeta,
+			pack:    packObject[discoveryv1.EndpointSlice],
+			indexes: sliceIndexes(),
+			client:  discovery,
+		},
+
+		"services":    {object: &corev1.Service{}, trim: trimService, indexes: byNamespace(), client: core},
+		"nodes":       {object: &corev1.Node{}, trim: trimNode, client: core},
+		"namespaces":  {object: &corev1.Namespace{}, trim: trimMeta, client: core},
+		"replicasets": {object: &appsv1.ReplicaSet{}, trim: trimReplicaSet, indexes: byNamespace(), client: apps},
+		"ingresses":   {object: &networkingv1.Ingress{}, trim: trimMeta, indexes: byNamespace(), client: networking},
+
+		"alertmanagerconfigs": custom(v1alpha1, func() runtime.Object { return &monitoringv1alpha1.AlertmanagerConfig{} }),
+		"podlogs":             custom(grafana, func() runtime.Object { return new(PodLogs) }),
+		"podmonitors":         custom(v1, func() runtime.Object { return &monitoringv1.PodMonitor{} }),
+		"servicemonitors":     custom(v1, func() runtime.Object { return &monitoringv1.ServiceMonitor{} }),
+		"probes":              custom(v1, func() runtime.Object { return &monitoringv1.Probe{} }),
+		"prometheusrules":     custom(v1, func() runtime.Object { return &monitoringv1.PrometheusRule{} }),
+		"scrapeconfigs":       custom(v1alpha1, func() runtime.Object { return &monitoringv1alpha1.ScrapeConfig{} }),
 	}
 }
 
@@ -65,6 +93,7 @@ func (r resourceType) newTransform(o Options) cache.TransformFunc {
 	if o.KeepsAnnotations {
 		trim = keepLastApplied(trim)
 	}
+
 	return func(obj any) (any, error) {
 		obj, err := trim(obj)
 		if err != nil || r.pack == nil {
@@ -83,6 +112,7 @@ func (s *Set) newListWatch(w *Watch) (resourceType, *cache.ListWatch) {
 	if w.Key.MetadataOnly {
 		r.object = &metav1.PartialObjectMetadata{}
 	}
+
 	source := s.newResourceClient(w.Key, r)
 	return r, &cache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
@@ -112,12 +142,18 @@ func (s *Set) newListWatch(w *Watch) (resourceType, *cache.ListWatch) {
 func (s *Set) newInformer(w *Watch) cache.SharedIndexInformer {
 	r, lw := s.newListWatch(w)
 	inf := cache.NewSharedIndexInformer(lw, r.object, 0, adaptIndexes(r.indexes, r.indexes))
+
 	ignoreError := func(context.Context, *cache.Reflector, error) {} // recordResult has logged it
-	for _, err := range []error{inf.SetTransform(r.newTransform(s.options)), inf.SetWatchErrorHandlerWithContext(ignoreError)} {
+	errs := []error{
+		inf.SetTransform(r.newTransform(s.options)),
+		inf.SetWatchErrorHandlerWithContext(ignoreError),
+	}
+	for _, err := range errs {
 		if err != nil {
 			panic(fmt.Sprintf("BUG: cannot configure an informer that has not started: %v", err))
 		}
 	}
+
 	if r.pack != nil {
 		return packedInformer{inf, r.indexes}
 	}
@@ -133,13 +169,15 @@ type resourceClient struct {
 
 // List requests the objects.
 func (c resourceClient) List(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
-	o.LabelSelector, o.FieldSelector = c.key.Label, c.key.Field
+	o.LabelSelector = c.key.Label
+	o.FieldSelector = c.key.Field
 	return c.listFunc(ctx, o)
 }
 
 // Watch requests a stream of changes to the objects.
 func (c resourceClient) Watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
-	o.LabelSelector, o.FieldSelector = c.key.Label, c.key.Field
+	o.LabelSelector = c.key.Label
+	o.FieldSelector = c.key.Field
 	return c.watchFunc(ctx, o)
 }
 
@@ -152,6 +190,7 @@ func (s *Set) newResourceClient(k Key, r resourceType) resourceClient {
 			watchFunc: c.Watch,
 		}
 	}
+
 	if r.client == nil {
 		c := s.dynamic.Resource(r.group.WithResource(k.Resource)).Namespace(k.Namespace)
 		return resourceClient{
@@ -160,6 +199,7 @@ func (s *Set) newResourceClient(k Key, r resourceType) resourceClient {
 			watchFunc: c.Watch,
 		}
 	}
+
 	client := r.client(s.typed)
 	lw := cache.NewFilteredListWatchFromClient(client, k.Resource, k.Namespace, func(*metav1.ListOptions) {})
 	return resourceClient{key: k, listFunc: lw.ListWithContext, watchFunc: lw.WatchWithContext}

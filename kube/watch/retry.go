@@ -22,9 +22,14 @@ const (
 // recovers. Error responses are left to client-go, because rejected requests should not be repeated
 // often.
 func retryUntilResponse(ctx context.Context, request func() error) error {
-	for retry := (backoff.Backoff{Min: minBackoff, Max: maxBackoff}); ; {
+	retry := backoff.Backoff{Min: minBackoff, Max: maxBackoff}
+	for {
 		err := request()
-		if !isTransportError(err) || !backoff.Sleep(ctx, backoff.AddJitter(retry.Next())) {
+		if !isTransportError(err) {
+			return err
+		}
+
+		if !backoff.Sleep(ctx, backoff.AddJitter(retry.Next())) {
 			return err
 		}
 	}

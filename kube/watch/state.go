@@ -58,18 +58,21 @@ func (w *Watch) recordResult(verb string, err error) {
 		w.onFailure()
 	}
 	err = kube.Question{Verb: verb, Resource: w.Key.Resource, Namespace: w.Key.Namespace}.Wrap(err)
+
 	w.mu.Lock()
 	before := w.errLocked()
 	switch {
 	case verb == "list":
 		w.listErr = err
 	case err == nil:
-		w.listErr, w.watchErr = nil, nil
+		w.listErr = nil
+		w.watchErr = nil
 	default:
 		w.watchErr = err
 	}
 	after := w.errLocked()
 	w.mu.Unlock()
+
 	switch {
 	case after == nil && before != nil:
 		w.log.Info("Kubernetes API requests succeed again", "resource", w.Key.Resource, "namespace", w.Key.Namespace)

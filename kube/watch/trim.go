@@ -20,6 +20,7 @@ func trimMeta(obj any) (any, error) {
 	if err != nil {
 		return obj, nil // it is not an object, but a tombstone
 	}
+
 	m.SetManagedFields(nil)
 	m.SetFinalizers(nil)
 	m.SetSelfLink("")
@@ -37,6 +38,7 @@ func keepLastApplied(trim cache.TransformFunc) cache.TransformFunc {
 		if m, ok := obj.(metav1.Object); ok {
 			text = m.GetAnnotations()[lastApplied]
 		}
+
 		obj, err := trim(obj)
 		if m, ok := obj.(metav1.ObjectMetaAccessor); ok && text != "" {
 			m.GetObjectMeta().GetAnnotations()[lastApplied] = text
@@ -54,6 +56,7 @@ func trimPod(obj any) (any, error) {
 	if _, err := trimMeta(p); err != nil {
 		return nil, err
 	}
+
 	return &corev1.Pod{
 		ObjectMeta: p.ObjectMeta,
 		Spec: corev1.PodSpec{
@@ -89,7 +92,8 @@ func trimContainers(list []corev1.Container) []corev1.Container {
 func trimEphemeral(list []corev1.EphemeralContainer) []corev1.EphemeralContainer {
 	var out []corev1.EphemeralContainer
 	for _, c := range list {
-		out = append(out, corev1.EphemeralContainer{EphemeralContainerCommon: corev1.EphemeralContainerCommon{Name: c.Name, Image: c.Image}})
+		common := corev1.EphemeralContainerCommon{Name: c.Name, Image: c.Image}
+		out = append(out, corev1.EphemeralContainer{EphemeralContainerCommon: common})
 	}
 	return out
 }
@@ -123,10 +127,15 @@ func trimService(obj any) (any, error) {
 	if _, err := trimMeta(s); err != nil {
 		return nil, err
 	}
+
 	return &corev1.Service{ObjectMeta: s.ObjectMeta, Spec: corev1.ServiceSpec{
-		Ports: s.Spec.Ports, Type: s.Spec.Type, ClusterIP: s.Spec.ClusterIP,
-		ExternalName: s.Spec.ExternalName, LoadBalancerIP: s.Spec.LoadBalancerIP,
-		IPFamilies: s.Spec.IPFamilies, IPFamilyPolicy: s.Spec.IPFamilyPolicy,
+		Ports:          s.Spec.Ports,
+		Type:           s.Spec.Type,
+		ClusterIP:      s.Spec.ClusterIP,
+		ExternalName:   s.Spec.ExternalName,
+		LoadBalancerIP: s.Spec.LoadBalancerIP,
+		IPFamilies:     s.Spec.IPFamilies,
+		IPFamilyPolicy: s.Spec.IPFamilyPolicy,
 	}}, nil
 }
 
@@ -139,6 +148,7 @@ func trimNode(obj any) (any, error) {
 	if _, err := trimMeta(n); err != nil {
 		return nil, err
 	}
+
 	out := &corev1.Node{
 		ObjectMeta: n.ObjectMeta,
 		Spec:       corev1.NodeSpec{ProviderID: n.Spec.ProviderID},
@@ -156,7 +166,12 @@ func trimReplicaSet(obj any) (any, error) {
 	if !ok {
 		return obj, nil
 	}
+
 	return &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{
-		Namespace: r.Namespace, Name: r.Name, UID: r.UID, ResourceVersion: r.ResourceVersion, OwnerReferences: r.OwnerReferences,
+		Namespace:       r.Namespace,
+		Name:            r.Name,
+		UID:             r.UID,
+		ResourceVersion: r.ResourceVersion,
+		OwnerReferences: r.OwnerReferences,
 	}}, nil
 }

@@ -78,8 +78,10 @@ type Set struct {
 func Open(cfg *rest.Config, log *slog.Logger) (*Set, error) {
 	cfg = rest.CopyConfig(cfg)
 	cfg.UserAgent = "divvy"
-	cfg.QPS, cfg.Burst = max(cfg.QPS, requestsPerSecond), max(cfg.Burst, burst)
+	cfg.QPS = max(cfg.QPS, requestsPerSecond)
+	cfg.Burst = max(cfg.Burst, burst)
 	cfg.WarningHandler = rest.NoWarnings{} // each list of a deprecated resource would log a warning
+
 	custom, err := dynamic.NewForConfig(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("set up Kubernetes client: %w", err)
@@ -88,12 +90,14 @@ func Open(cfg *rest.Config, log *slog.Logger) (*Set, error) {
 	if err != nil {
 		return nil, fmt.Errorf("set up Kubernetes client: %w", err)
 	}
+
 	cfg.ContentType = "application/vnd.kubernetes.protobuf"
 	cfg.AcceptContentTypes = cfg.ContentType + ",application/json"
 	typed, err := kubernetes.NewForConfig(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("set up Kubernetes client: %w", err)
 	}
+
 	s := &Set{typed: typed, dynamic: custom, meta: meta, log: log, watches: map[Key]*Watch{}}
 	ctx := klog.NewContext(context.Background(), logr.FromSlogHandler(log.Handler()))
 	s.ctx, s.stop = context.WithCancel(ctx)
@@ -119,11 +123,13 @@ func (s *Set) Client() kubernetes.Interface { return s.typed }
 func (s *Set) Lease(k Key) *Lease {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	w := s.watches[k]
 	if w == nil {
 		w = s.startWatch(k)
 		s.watches[k] = w
 	}
+
 	w.leases++
 	return &Lease{SharedIndexInformer: w.informer, Watch: w, set: s}
 }
@@ -142,7 +148,10 @@ func (s *Set) Reflect(k Key, store cache.ReflectorStore, failed func()) (w *Watc
 	ctx, cancel := context.WithCancel(s.ctx)
 	w = &Watch{Key: k, log: s.log, onFailure: failed}
 	r, lw := s.newListWatch(w)
-	s.running.Go(func() { cache.NewReflector(listWatcher{lw, k.IsSmall}, r.object, store, 0).RunWithContext(ctx) })
+
+	s.running.Go(func() {
+		cache.NewReflector(listWatcher{lw, k.IsSmall}, r.object, store, 0).RunWithContext(ctx)
+	})
 	return w, cancel
 }
 
@@ -158,6 +167,7 @@ func (l listWatcher) IsWatchListSemanticsUnSupported() bool { return l.isSmall }
 func (s *Set) releaseWatch(w *Watch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	w.leases--
 	if w.leases == 0 {
 		delete(s.watches, w.Key)
@@ -169,6 +179,7 @@ func (s *Set) releaseWatch(w *Watch) {
 func (s *Set) Watches() []*Watch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	list := slices.Collect(maps.Values(s.watches))
 	slices.SortFunc(list, func(a, b *Watch) int { return strings.Compare(fmt.Sprint(a.Key), fmt.Sprint(b.Key)) })
 	return list
@@ -198,6 +209,7 @@ func (l *Lease) AddEventHandler(h cache.ResourceEventHandler) (cache.ResourceEve
 	if err != nil {
 		return nil, err
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.handlers = append(l.handlers, r)
@@ -208,9 +220,11 @@ func (l *Lease) AddEventHandler(h cache.ResourceEventHandler) (cache.ResourceEve
 func (l *Lease) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.closed {
 		return
 	}
+
 	l.closed = true
 	for _, r := range l.handlers {
 		// This fails for handlers that were already removed.

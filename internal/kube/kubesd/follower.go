@@ -22,6 +22,7 @@ func (f podFollower) AddEventHandler(h cache.ResourceEventHandler) (cache.Resour
 	if err != nil {
 		return nil, err
 	}
+
 	update := func(pod any) {
 		key, _ := cache.DeletionHandlingMetaNamespaceKeyFunc(pod) // the cache has computed it before
 		list, _ := f.GetIndexer().ByIndex(watch.TargetIndex, key) // the index exists

@@ -35,11 +35,14 @@ func NewProgress(leases []*watch.Lease) *Progress {
 
 // Record notes a batch. The source of a group is its role, a slash and the key of its object.
 func (p *Progress) Record(batch []*targetgroup.Group) {
-	p.lastGroup, p.isComplete = time.Now(), p.isComplete || len(p.leases) == 0
+	p.lastGroup = time.Now()
+	p.isComplete = p.isComplete || len(p.leases) == 0
+
 	for _, g := range batch {
 		if g == nil || p.isComplete {
 			continue
 		}
+
 		_, key, _ := strings.Cut(g.Source, "/")
 		delete(p.missing, key)
 		if p.missing == nil {
@@ -53,8 +56,10 @@ func (p *Progress) IsComplete() bool {
 	if p.isComplete || slices.ContainsFunc(p.leases, func(l *watch.Lease) bool { return !l.Seen() }) {
 		return p.isComplete
 	}
+
 	if p.missing == nil && len(p.leases) > 0 {
-		p.missing, p.lastGroup = map[string]bool{}, time.Now()
+		p.missing = map[string]bool{}
+		p.lastGroup = time.Now()
 		for _, key := range p.leases[0].GetStore().ListKeys() {
 			if !p.received[key] {
 				p.missing[key] = true

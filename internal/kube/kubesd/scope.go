@@ -41,6 +41,7 @@ func ListNamespaces(c *kubernetes.SDConfig) ([]string, error) {
 		}
 		names = append(names, own)
 	}
+
 	if len(names) == 0 || slices.Contains(names, "") {
 		return []string{""}, nil
 	}
@@ -67,9 +68,11 @@ func (s Scope) BuildKey(role kubernetes.Role) watch.Key {
 	case kubernetes.RoleNode:
 		key.Namespace = ""
 	}
+
 	for _, selector := range s.selectors {
 		if selector.Role == role {
-			key.Label, key.Field = selector.Label, selector.Field
+			key.Label = selector.Label
+			key.Field = selector.Field
 		}
 	}
 	return key
@@ -79,8 +82,10 @@ func (s Scope) BuildKey(role kubernetes.Role) watch.Key {
 func (s Scope) LeaseWatches(set *watch.Set) []*watch.Lease {
 	leases := []*watch.Lease{set.Lease(s.BuildKey(s.role))}
 	if HasEndpoints(s.role) {
-		leases = append(leases, set.Lease(s.BuildKey(kubernetes.RoleService)), set.Lease(s.BuildKey(kubernetes.RolePod)))
+		leases = append(leases, set.Lease(s.BuildKey(kubernetes.RoleService)))
+		leases = append(leases, set.Lease(s.BuildKey(kubernetes.RolePod)))
 	}
+
 	if s.attach.Node && s.role != kubernetes.RoleNode {
 		leases = append(leases, set.Lease(s.BuildKey(kubernetes.RoleNode)))
 	}
@@ -102,6 +107,7 @@ func (s Scope) NewDiscoverer(leases []*watch.Lease, log *slog.Logger, events *pr
 			namespaces = l
 		}
 	}
+
 	log = log.With("role", s.role, "namespace", s.namespace)
 	switch s.role {
 	case kubernetes.RolePod:
@@ -114,9 +120,11 @@ func (s Scope) NewDiscoverer(leases []*watch.Lease, log *slog.Logger, events *pr
 		return kubernetes.NewNode(log, leases[0], events)
 	case kubernetes.RoleEndpoint:
 		//lint:ignore SA1019 configurations may still select the role endpoints
-		return kubernetes.NewEndpoints(log, podFollower{leases[0], leases[2]}, leases[1], leases[2], nodes, namespaces, nil, nil, false, false, false, events)
+		return kubernetes.NewEndpoints(log, podFollower{leases[0], leases[2]}, leases[1], leases[2],
+			nodes, namespaces, nil, nil, false, false, false, events)
 	case kubernetes.RoleEndpointSlice:
-		return kubernetes.NewEndpointSlice(log, podFollower{leases[0], leases[2]}, leases[1], leases[2], nodes, namespaces, nil, nil, false, false, false, events)
+		return kubernetes.NewEndpointSlice(log, podFollower{leases[0], leases[2]}, leases[1], leases[2],
+			nodes, namespaces, nil, nil, false, false, false, events)
 	}
 	panic(fmt.Sprintf("BUG: role %q was not checked", s.role))
 }

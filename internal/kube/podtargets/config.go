@@ -72,6 +72,7 @@ func (c Config) NewDiscoverer(options sd.DiscovererOptions) (sd.Discoverer, erro
 		options.Metrics = m.DiscovererMetrics
 		return c.SDConfig.NewDiscoverer(options)
 	}
+
 	api, err := c.API.REST()
 	if err != nil {
 		return nil, err
@@ -87,20 +88,30 @@ func (c Config) NewDiscoverer(options sd.DiscovererOptions) (sd.Discoverer, erro
 func (c Config) Open(api *rest.Config, events *prometheus.CounterVec, failures prometheus.Counter) (sd.Discoverer, error) {
 	if c.Sharing != nil {
 		api = rest.CopyConfig(api)
-		api.QPS, api.Burst = listsPerSecond, listsPerSecond
+		api.QPS = listsPerSecond
+		api.Burst = listsPerSecond
 	}
 	watches, err := openWatches(api)
 	if err != nil {
 		return nil, err
 	}
+
 	namespaces, err := kubesd.ListNamespaces(c.SDConfig)
 	if err != nil {
 		return nil, err
 	}
-	d := &discoverer{watches: watches, events: events, failures: failures, sharing: c.Sharing, attached: map[watch.Key]*attachment{}}
+
+	d := &discoverer{
+		watches:  watches,
+		events:   events,
+		failures: failures,
+		sharing:  c.Sharing,
+		attached: map[watch.Key]*attachment{},
+	}
 	for _, namespace := range namespaces {
 		d.pods = append(d.pods, kubesd.NewScope(c.SDConfig, namespace).BuildKey(kubernetes.RolePod))
 	}
+
 	if c.AttachMetadata.Node {
 		d.attached[kubesd.NewScope(c.SDConfig, "").BuildKey(kubernetes.RoleNode)] = attachNodes()
 	}
@@ -116,11 +127,13 @@ func (c Config) openEndpoints(api *rest.Config, log *slog.Logger, m *metrics) (s
 	if err != nil {
 		return nil, err
 	}
+
 	watches, err := openWatches(api)
 	if err != nil {
 		return nil, err
 	}
 	watches.Configure(watch.Options{KeepsAnnotations: true, OnFailure: m.failures.Inc})
+
 	d := &endpointsDiscoverer{watches: watches, log: log, events: m.events}
 	for _, namespace := range namespaces {
 		d.scopes = append(d.scopes, kubesd.NewScope(c.SDConfig, namespace))

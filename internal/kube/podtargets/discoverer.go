@@ -35,12 +35,15 @@ const (
 func (d *discoverer) RunPacked(ctx context.Context, out chan<- []targetlist.Group) {
 	defer d.watches.Close()
 	d.watches.Attach(ctx)
+
 	updates := make(chan watchUpdate)
 	s := newSession(d, func(u watchUpdate) { send(ctx, updates, u) })
 	check := time.NewTicker(startupCheck)
 	defer check.Stop()
+
 	viewChanged := s.planWatches(time.Now())
-	for isFirst := true; ; {
+	isFirst := true // no batch has been sent yet
+	for {
 		wasComplete := s.isComplete
 		select {
 		case <-ctx.Done():
@@ -55,7 +58,9 @@ func (d *discoverer) RunPacked(ctx context.Context, out chan<- []targetlist.Grou
 			viewChanged = s.planWatches(time.Now())
 			s.reportStatus()
 		}
-		if s.isComplete && (isFirst || !wasComplete) {
+
+		isNewlyComplete := isFirst || !wasComplete
+		if s.isComplete && isNewlyComplete {
 			s.reportStatus()
 		}
 		if isFirst && s.isComplete {
@@ -63,8 +68,10 @@ func (d *discoverer) RunPacked(ctx context.Context, out chan<- []targetlist.Grou
 		} else if isFirst || len(s.groups) == 0 {
 			continue
 		}
+
 		send(ctx, out, s.groups)
-		s.groups, isFirst = nil, false
+		s.groups = nil
+		isFirst = false
 	}
 }
 
@@ -75,9 +82,11 @@ func (d *discoverer) Run(ctx context.Context, out chan<- []*targetgroup.Group) {
 
 // runUnpacked runs d, and sends its groups in the form of Prometheus.
 func runUnpacked(ctx context.Context, d targetlist.Discoverer, out chan<- []*targetgroup.Group) {
-	packed, wg := make(chan []targetlist.Group), supervise.NewGroup(ctx)
+	packed := make(chan []targetlist.Group)
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	wg.Go(func() { d.RunPacked(ctx, packed) })
+
 	for {
 		select {
 		case <-ctx.Done():

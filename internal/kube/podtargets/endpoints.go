@@ -37,21 +37,27 @@ func (d *endpointsDiscoverer) Run(ctx context.Context, out chan<- []*targetgroup
 func (d *endpointsDiscoverer) RunPacked(ctx context.Context, out chan<- []targetlist.Group) {
 	defer d.watches.Close()
 	d.watches.Attach(ctx)
-	updates, wg := make(chan scopeUpdate), supervise.NewGroup(ctx)
+
+	updates := make(chan scopeUpdate)
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	for _, scope := range d.scopes {
 		wg.Go(func() { d.runScope(ctx, scope, updates) })
 	}
+
 	var batch []targetlist.Group
-	for unsettled := len(d.scopes); ; {
+	unsettled := len(d.scopes)
+	for {
 		select {
 		case <-ctx.Done():
 			return
 		case u := <-updates:
-			if batch = append(batch, u.groups...); u.isSettled {
+			batch = append(batch, u.groups...)
+			if u.isSettled {
 				unsettled--
 			}
 		}
+
 		if unsettled == 0 {
 			send(ctx, out, batch)
 			batch = nil
@@ -61,10 +67,13 @@ func (d *endpointsDiscoverer) RunPacked(ctx context.Context, out chan<- []target
 
 func (d *endpointsDiscoverer) runScope(ctx context.Context, scope kubesd.Scope, out chan<- scopeUpdate) {
 	leases := scope.LeaseWatches(d.watches)
-	batches, wg := make(chan []*targetgroup.Group), supervise.NewGroup(ctx)
+	batches := make(chan []*targetgroup.Group)
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	wg.Go(func() { scope.NewDiscoverer(leases, d.log, d.events).Run(ctx, batches) })
-	progress, check := kubesd.NewProgress(leases), time.NewTicker(kubesd.ProgressInterval)
+
+	progress := kubesd.NewProgress(leases)
+	check := time.NewTicker(kubesd.ProgressInterval)
 	defer check.Stop()
 	for {
 		select {

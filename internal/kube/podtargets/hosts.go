@@ -18,6 +18,7 @@ func restrictToHost(key watch.Key, host string) watch.Key {
 	if host == "" {
 		return key
 	}
+
 	if key.Field != "" {
 		key.Field += ","
 	}
@@ -51,6 +52,7 @@ func (h *hostChooser) applyChange(c change) bool {
 		h.names = listed
 		return true
 	}
+
 	for _, o := range c.objects {
 		if c.event == "delete" {
 			delete(h.names, o.key)
@@ -70,12 +72,22 @@ func (h *hostChooser) chooseHosts(now time.Time, watched map[string]bool) (hosts
 	if !ok {
 		return nil, false
 	}
+
 	names := maps.Clone(h.names)
-	maps.DeleteFunc(h.deleted, func(host string, at time.Time) bool { return now.Sub(at) > deletedHostTTL && !watched[host] })
+	maps.DeleteFunc(h.deleted, func(host string, at time.Time) bool {
+		return now.Sub(at) > deletedHostTTL && !watched[host]
+	})
 	for host := range h.deleted {
 		names[host] = true
 	}
-	selection := h.selector.Select(now, hostshare.Input{Self: h.node.Name, View: view, Hosts: maps.Keys(names), Linger: h.node.Linger()})
+
+	selection := h.selector.Select(now, hostshare.Input{
+		Self:   h.node.Name,
+		View:   view,
+		Hosts:  maps.Keys(names),
+		Linger: h.node.Linger(),
+	})
+
 	_, watchesAll := watched[""]
 	switch {
 	case !selection.IsShared:

@@ -17,7 +17,8 @@ const metaPrefix = model.MetaLabelPrefix + "kubernetes_"
 // Build returns the targets of a pod's containers, followed by the targets of its init containers.
 // A pod without an IP address has none.
 func Build(pod *corev1.Pod) []model.LabelSet {
-	targets, shared := listPorts(pod), podLabels(pod)
+	targets := listPorts(pod)
+	shared := podLabels(pod)
 	for i, own := range targets {
 		targets[i] = shared.Merge(own)
 	}
@@ -29,6 +30,7 @@ func listPorts(pod *corev1.Pod) (out []model.LabelSet) {
 	if pod.Status.PodIP == "" {
 		return nil
 	}
+
 	add := func(list []corev1.Container, states []corev1.ContainerStatus, isInit bool) {
 		for i := range list {
 			own := containerLabels(&list[i], states, isInit)
@@ -54,6 +56,7 @@ func podLabels(pod *corev1.Pod) model.LabelSet {
 		metaPrefix + "pod_host_ip":   model.LabelValue(pod.Status.HostIP),
 		metaPrefix + "pod_uid":       model.LabelValue(pod.UID),
 	}
+
 	addMapLabels(out, "pod_label", pod.Labels)
 	addMapLabels(out, "pod_annotation", pod.Annotations)
 	if owner := metav1.GetControllerOfNoCopy(pod); owner != nil {
@@ -97,6 +100,7 @@ func containerLabels(c *corev1.Container, states []corev1.ContainerStatus, isIni
 		metaPrefix + "pod_container_id":    "",
 		metaPrefix + "pod_container_init":  model.LabelValue(strconv.FormatBool(isInit)),
 	}
+
 	for i := range states {
 		if states[i].Name == c.Name {
 			out[metaPrefix+"pod_container_id"] = model.LabelValue(states[i].ContainerID)
@@ -112,6 +116,7 @@ func portLabels(c *corev1.Container, ip string) []model.LabelSet {
 	if len(c.Ports) == 0 {
 		return []model.LabelSet{{model.AddressLabel: model.LabelValue(ip)}}
 	}
+
 	var out []model.LabelSet
 	for _, p := range c.Ports {
 		port := strconv.FormatInt(int64(p.ContainerPort), 10)

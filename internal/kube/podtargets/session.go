@@ -49,15 +49,22 @@ type session struct {
 
 func newSession(d *discoverer, deliver func(watchUpdate)) *session {
 	s := &session{
-		discoverer: d, deliver: deliver, podWatches: map[watch.Key]*activeWatch{},
-		table: targetTable{pods: map[watch.Key]podSet{}, attachments: slices.Collect(maps.Values(d.attached))},
+		discoverer: d,
+		deliver:    deliver,
+		podWatches: map[watch.Key]*activeWatch{},
+		table:      targetTable{pods: map[watch.Key]podSet{}, attachments: slices.Collect(maps.Values(d.attached))},
 	}
+
 	for key := range d.attached {
 		s.metadata = append(s.metadata, s.startWatch(key, ""))
 	}
+
 	if d.sharing != nil && d.sharing.Node != nil {
 		s.hosts = &hostChooser{
-			node: d.sharing.Node, nodes: s.startWatch(hostsKey, ""), names: map[string]bool{}, deleted: map[string]time.Time{},
+			node:    d.sharing.Node,
+			nodes:   s.startWatch(hostsKey, ""),
+			names:   map[string]bool{},
+			deleted: map[string]time.Time{},
 		}
 	}
 	return s
@@ -65,8 +72,11 @@ func newSession(d *discoverer, deliver func(watchUpdate)) *session {
 
 func (s *session) startWatch(key watch.Key, host string) *activeWatch {
 	f := &activeWatch{host: host}
-	receive := func(c change) { s.deliver(watchUpdate{f, c}) }
-	f.Watch, f.stop = s.watches.Reflect(key, forwardingStore{receive, converter{host: host, marksHost: s.sharing != nil}}, s.failures.Inc)
+	store := forwardingStore{
+		receive:   func(c change) { s.deliver(watchUpdate{f, c}) },
+		converter: converter{host: host, marksHost: s.sharing != nil},
+	}
+	f.Watch, f.stop = s.watches.Reflect(key, store, s.failures.Inc)
 	return f
 }
 
@@ -75,6 +85,7 @@ func (s *session) applyUpdate(u watchUpdate) (needsPlan bool) {
 	f := u.source
 	isFirst := u.isComplete && !f.isListed
 	f.isListed = f.isListed || isFirst
+
 	switch a := s.attached[f.Key]; {
 	case f.Key == hostsKey:
 		return s.hosts.applyChange(u.change) || isFirst
@@ -84,9 +95,11 @@ func (s *session) applyUpdate(u watchUpdate) (needsPlan bool) {
 	case s.podWatches[f.Key] != f: // it has been stopped
 		return false
 	}
+
 	s.events.WithLabelValues("pod", u.event).Add(float64(len(u.objects)))
 	groups := s.table.applyPods(f.Key, u.change)
 	s.groups = append(s.groups, groups...)
+
 	if isFirst {
 		if len(groups) > 0 {
 			s.groups[len(s.groups)-1].IsUrgent = true
@@ -103,10 +116,12 @@ func (s *session) planWatches(now time.Time) (viewChanged <-chan struct{}) {
 		_, viewChanged = s.hosts.node.View.Get()
 		hosts, isKnown = s.hosts.chooseHosts(now, s.listWatchedHosts())
 	}
+
 	// The pods are listed last, so that no target appears without its attached labels.
 	if !isKnown || slices.ContainsFunc(s.metadata, func(f *activeWatch) bool { return !f.isListed }) {
 		return viewChanged
 	}
+
 	s.desired = make(map[watch.Key]string, len(hosts)*len(s.pods))
 	for _, key := range s.pods {
 		for _, host := range hosts {
@@ -135,15 +150,19 @@ func (s *session) reconcile() {
 			listing++
 		}
 	}
+
 	for key, host := range s.desired {
 		if listing < maxListing && s.podWatches[key] == nil {
 			s.podWatches[key] = s.startWatch(key, host)
 			listing++
 		}
 	}
+
 	s.isComplete = listing == 0
 	for key, f := range s.podWatches {
-		if _, isDesired := s.desired[key]; !isDesired && (s.isComplete || !f.isListed) {
+		_, isDesired := s.desired[key]
+		mayStop := s.isComplete || !f.isListed
+		if !isDesired && mayStop {
 			f.stop()
 			delete(s.podWatches, key)
 			s.groups = append(s.groups, s.table.applyPods(key, change{isComplete: true})...)
@@ -165,6 +184,7 @@ func (s *session) buildStatus() (status hostshare.Status) {
 	if s.hosts != nil {
 		all = append(all, s.hosts.nodes)
 	}
+
 	for _, f := range all {
 		status.Err = cmp.Or(status.Err, f.Err())
 		if f.Err() != nil && !f.Denied() {
@@ -172,18 +192,24 @@ func (s *session) buildStatus() (status hostshare.Status) {
 		}
 	}
 	if s.hosts != nil && s.hosts.nodes.Denied() {
-		status.Err = fmt.Errorf("shared discovery watches all pods, because it needs the names of the Kubernetes nodes: %w", s.hosts.nodes.Err())
+		status.Err = fmt.Errorf(
+			"shared discovery watches all pods, because it needs the names of the Kubernetes nodes: %w",
+			s.hosts.nodes.Err())
 	}
+
 	isCovered := map[string]bool{} // namespaces whose watch of all hosts has not been replaced yet
 	for _, key := range s.pods {
 		isCovered[key.Namespace] = s.podWatches[key] != nil && s.podWatches[key].isListed
 	}
+
 	denied := 0
 	for key, host := range s.desired {
-		switch f := s.podWatches[key]; {
+		f := s.podWatches[key]
+		isListed := f != nil && f.isListed
+		switch {
 		case f != nil && f.Denied():
 			denied++
-		case host != "" && (f == nil || !f.isListed) && !isCovered[key.Namespace]:
+		case host != "" && !isListed && !isCovered[key.Namespace]:
 			status.Unlisted = append(status.Unlisted, host)
 		}
 	}

@@ -32,7 +32,8 @@ func (c converter) convertItem(item any) *object {
 	set := model.LabelSet{}
 	switch x := item.(type) {
 	case *corev1.Pod:
-		if set = podLabels(x); c.marksHost {
+		set = podLabels(x)
+		if c.marksHost {
 			set[owner.PodHostLabel] = model.LabelValue(x.Spec.NodeName)
 		}
 		return &object{path.Join("pod", x.Namespace, x.Name, c.host), targetlist.Pack(set, listPorts(x))}

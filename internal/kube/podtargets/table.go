@@ -20,11 +20,20 @@ type attachment struct {
 }
 
 func attachNodes() *attachment {
-	return &attachment{prefix: metaPrefix + "node_", nameLabel: metaPrefix + "pod_node_name", isRequired: true, objects: map[string]telemetry.Labels{}}
+	return &attachment{
+		prefix:     metaPrefix + "node_",
+		nameLabel:  metaPrefix + "pod_node_name",
+		isRequired: true,
+		objects:    map[string]telemetry.Labels{},
+	}
 }
 
 func attachNamespaces() *attachment {
-	return &attachment{prefix: metaPrefix + "namespace_", nameLabel: metaPrefix + "namespace", objects: map[string]telemetry.Labels{}}
+	return &attachment{
+		prefix:    metaPrefix + "namespace_",
+		nameLabel: metaPrefix + "namespace",
+		objects:   map[string]telemetry.Labels{},
+	}
 }
 
 // A targetTable has the targets of all pods. It does no I/O.
@@ -43,6 +52,7 @@ func (t *targetTable) applyPods(key watch.Key, c change) (groups []targetlist.Gr
 		pods = podSet{}
 		t.pods[key] = pods
 	}
+
 	if c.isComplete {
 		listed := c.listKeys()
 		for source := range pods {
@@ -54,6 +64,7 @@ func (t *targetTable) applyPods(key watch.Key, c change) (groups []targetlist.Gr
 	for _, o := range c.objects {
 		groups = append(groups, t.setPod(pods, o.key, o.labels))
 	}
+
 	if len(pods) == 0 {
 		delete(t.pods, key)
 	}
@@ -72,17 +83,20 @@ func (t *targetTable) applyAttached(a *attachment, c change) (groups []targetlis
 			}
 		}
 	}
+
 	for _, o := range c.objects {
 		if old, exists := a.objects[o.key]; len(o.labels) == 0 {
 			delete(a.objects, o.key)
 			isChanged[o.key] = true
 		} else if !exists || old != o.labels[0] {
-			a.objects[o.key], isChanged[o.key] = o.labels[0], true
+			a.objects[o.key] = o.labels[0]
+			isChanged[o.key] = true
 		}
 	}
 	if len(isChanged) == 0 { // most updates of nodes are about their status
 		return nil
 	}
+
 	for _, pods := range t.pods {
 		for source, targets := range pods {
 			if isChanged[targets[0].Get(a.nameLabel)] {
@@ -99,15 +113,21 @@ func (t *targetTable) setPod(pods podSet, source string, targets []telemetry.Tar
 		delete(pods, source)
 		return targetlist.Group{Source: source}
 	}
+
 	isVisible := true
 	for _, a := range t.attachments {
 		attached, exists := a.objects[targets[0].Get(a.nameLabel)]
-		targets, isVisible = replaceLabels(targets, a.prefix, attached), isVisible && (exists || !a.isRequired)
+		targets = replaceLabels(targets, a.prefix, attached)
+		if a.isRequired && !exists {
+			isVisible = false
+		}
 	}
+
 	if old := pods[source]; slices.Equal(old, targets) {
 		targets = old // the consumers hold this copy
 	}
 	pods[source] = targets
+
 	if !isVisible {
 		targets = nil
 	}
@@ -116,7 +136,8 @@ func (t *targetTable) setPod(pods podSet, source string, targets []telemetry.Tar
 
 // replaceLabels returns targets in which attached replaces the labels with a prefix.
 func replaceLabels(targets []telemetry.Target, prefix string, attached telemetry.Labels) []telemetry.Target {
-	replaced, b := make([]telemetry.Target, len(targets)), labels.NewBuilder(labels.EmptyLabels())
+	replaced := make([]telemetry.Target, len(targets))
+	b := labels.NewBuilder(labels.EmptyLabels())
 	for i, target := range targets {
 		b.Reset(target)
 		target.Range(func(l labels.Label) {

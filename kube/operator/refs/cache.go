@@ -70,8 +70,11 @@ type cacheEntry struct {
 // New returns an empty Book, which calls changed whenever an entry changes.
 func New(fetch Ask, changed func()) *Book {
 	return &Book{
-		fetch: fetch, onChange: changed, wake: make(chan struct{}, 1),
-		entries: map[translate.Ref]*cacheEntry{}, dirty: map[translate.Ref]bool{},
+		fetch:    fetch,
+		onChange: changed,
+		wake:     make(chan struct{}, 1),
+		entries:  map[translate.Ref]*cacheEntry{},
+		dirty:    map[translate.Ref]bool{},
 	}
 }
 
@@ -80,6 +83,7 @@ func New(fetch Ask, changed func()) *Book {
 func (b *Book) Lookup(r translate.Ref) (translate.Content, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	e := b.entries[r]
 	if e == nil {
 		b.entries[r] = &cacheEntry{}
@@ -121,6 +125,7 @@ func (b *Book) wakeRun() {
 func (b *Book) Run(ctx context.Context) {
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
+
 	semaphore := make(chan struct{}, maxConcurrentRequests)
 	for ctx.Err() == nil {
 		r, wait := b.claimNextDue(time.Now())
@@ -132,13 +137,17 @@ func (b *Book) Run(ctx context.Context) {
 			}
 			continue
 		}
+
 		select {
 		case <-ctx.Done():
 			return
 		case semaphore <- struct{}{}:
 		}
 		wg.Go(func() {
-			defer func() { <-semaphore; b.wakeRun() }()
+			defer func() {
+				<-semaphore
+				b.wakeRun()
+			}()
 			b.refreshEntry(ctx, r)
 		})
 	}
@@ -149,6 +158,7 @@ func (b *Book) Run(ctx context.Context) {
 func (b *Book) claimNextDue(now time.Time) (translate.Ref, time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	wait := minRefreshInterval
 	for r, e := range b.entries {
 		switch left := e.due.Sub(now); {
@@ -168,20 +178,25 @@ func (b *Book) refreshEntry(ctx context.Context, r translate.Ref) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	content, err := b.fetch(ctx, r)
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	e := b.entries[r]
 	if e == nil {
 		return // evicted during the request
 	}
+
 	final := err == nil || apierrors.IsNotFound(err) || apierrors.IsForbidden(err)
-	e.inFlight, e.due = false, time.Now().Add(b.refreshDelayLocked(final))
+	e.inFlight = false
+	e.due = time.Now().Add(b.refreshDelayLocked(final))
 	if e.resolved && !final {
-		return
+		return // a transient error leaves the last result in place
 	}
 	if e.resolved == final && sameError(e.err, err) && reflect.DeepEqual(e.content, content) {
 		return
 	}
+
 	e.content = content
 	e.err = err
 	e.resolved = final

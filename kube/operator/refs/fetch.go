@@ -21,6 +21,7 @@ func From(client kubernetes.Interface) Ask {
 			}
 			return translate.Content{Text: m.Data}, nil
 		}
+
 		q.Resource = "secrets"
 		s, err := client.CoreV1().Secrets(r.Namespace).Get(ctx, r.Name, metav1.GetOptions{})
 		if err != nil {

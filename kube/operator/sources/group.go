@@ -21,6 +21,7 @@ func newGroup(g *targetgroup.Group) *Group {
 	for i, t := range g.Targets {
 		out.Targets[i] = convertLabels(t)
 	}
+
 	// Some discoverers send targets in the order of a map.
 	slices.SortFunc(out.Targets, labels.Compare)
 	return out
@@ -42,6 +43,7 @@ func convertLabels(set model.LabelSet) labels.Labels {
 			b.Add(string(name), string(value))
 		}
 	}
+
 	b.Sort()
 	return b.Labels()
 }

@@ -25,10 +25,16 @@ func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	if reg == nil {
 		reg = prometheus.NewRegistry()
 	}
-	m := &Metrics{registry: reg, refresh: sd.NewRefreshMetrics(reg), byMechanism: map[string]sd.DiscovererMetrics{}}
+
+	m := &Metrics{
+		registry:    reg,
+		refresh:     sd.NewRefreshMetrics(reg),
+		byMechanism: map[string]sd.DiscovererMetrics{},
+	}
 	if err := m.refresh.Register(); err != nil {
 		return nil, fmt.Errorf("register refresh metrics: %w", err)
 	}
+
 	m.events = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "prometheus_sd_kubernetes_events_total",
 		Help: "The number of Kubernetes events handled.", // must match the library's text, because both are in one registry
@@ -44,9 +50,11 @@ func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 func (m *Metrics) forMechanism(c sd.Config) (sd.DiscovererMetrics, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if known := m.byMechanism[c.Name()]; known != nil {
 		return known, nil
 	}
+
 	reg := m.registry
 	if _, ok := c.(*kubernetes.SDConfig); ok {
 		reg = prometheus.NewRegistry()
@@ -55,6 +63,7 @@ func (m *Metrics) forMechanism(c sd.Config) (sd.DiscovererMetrics, error) {
 	if err := out.Register(); err != nil {
 		return nil, fmt.Errorf("register discovery metrics: %w", err)
 	}
+
 	m.byMechanism[c.Name()] = out
 	return out, nil
 }

@@ -52,11 +52,13 @@ func (p *Pool) Close() {
 func (p *Pool) Release(list []*Source) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for _, s := range list {
 		s.users--
 		if s.users > 0 {
 			continue
 		}
+
 		delete(p.sources, s.key)
 		s.stop()
 		for _, l := range s.leases {
@@ -84,6 +86,7 @@ func (p *Pool) Want(job string, list sd.Configs) ([]*Source, error) {
 func (p *Pool) acquireSources(job string, c sd.Config) ([]*Source, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	k, ok := c.(*kubernetes.SDConfig)
 	if !ok || k.APIServer.URL != nil {
 		s, err := p.startDedicatedLocked(job, c)
@@ -92,9 +95,11 @@ func (p *Pool) acquireSources(job string, c sd.Config) ([]*Source, error) {
 		}
 		return []*Source{s}, nil
 	}
+
 	if p.sharing != nil && k.Role == kubernetes.RolePod {
 		return p.acquirePartialLocked(k)
 	}
+
 	namespaces, err := kubesd.ListNamespaces(k)
 	if err != nil {
 		return nil, err
@@ -112,9 +117,11 @@ func (p *Pool) startDedicatedLocked(job string, c sd.Config) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	p.dedicatedCount++
 	key := fmt.Sprintf("%s %d", c.Name(), p.dedicatedCount)
-	d, err := sdguard.NewDiscoverer(region.Late(c), sd.DiscovererOptions{Logger: p.log.With("job", job), Metrics: m, SetName: key})
+	opts := sd.DiscovererOptions{Logger: p.log.With("job", job), Metrics: m, SetName: key}
+	d, err := sdguard.NewDiscoverer(region.Late(c), opts)
 	if err != nil {
 		return nil, err
 	}
@@ -129,8 +136,10 @@ func (p *Pool) acquireSharedLocked(scope kubesd.Scope) *Source {
 		s.users++
 		return s
 	}
+
 	leases := scope.LeaseWatches(p.set)
-	return p.startLocked(&Source{key: key, leases: leases, discoverer: scope.NewDiscoverer(leases, p.log, p.metrics.events)})
+	d := scope.NewDiscoverer(leases, p.log, p.metrics.events)
+	return p.startLocked(&Source{key: key, leases: leases, discoverer: d})
 }
 
 // startLocked starts s for its first user. The caller must hold mu.
@@ -139,7 +148,9 @@ func (p *Pool) startLocked(s *Source) *Source {
 	s.stop = stop
 	s.users = 1
 	s.onChange = p.onChange
-	s.groups, s.dirty = map[string]*Group{}, map[string]bool{}
+	s.groups = map[string]*Group{}
+	s.dirty = map[string]bool{}
+
 	p.sources[s.key] = s
 	p.running.Go(func() { s.runDiscoverer(ctx) })
 	return s

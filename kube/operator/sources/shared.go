@@ -40,6 +40,7 @@ func (p *Pool) acquirePartialLocked(k *kubernetes.SDConfig) ([]*Source, error) {
 		s.users++
 		return []*Source{s}, nil
 	}
+
 	s := &Source{key: key, sharing: cell.New(hostshare.Status{})}
 	cfg := podtargets.Config{
 		SDConfig: &kubernetes.SDConfig{Role: k.Role, Selectors: k.Selectors, AttachMetadata: k.AttachMetadata},
@@ -49,6 +50,7 @@ func (p *Pool) acquirePartialLocked(k *kubernetes.SDConfig) ([]*Source, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s.discoverer = sdguard.Detach(d)
 	return []*Source{p.startLocked(s)}, nil
 }
@@ -57,6 +59,7 @@ func (p *Pool) acquirePartialLocked(k *kubernetes.SDConfig) ([]*Source, error) {
 func (p *Pool) SharingStatus() (all hostshare.Status) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for _, s := range p.sources {
 		if s.isPartial() {
 			one := s.sharing.Load()
@@ -65,6 +68,7 @@ func (p *Pool) SharingStatus() (all hostshare.Status) {
 			all.Unlisted = append(all.Unlisted, one.Unlisted...)
 		}
 	}
+
 	all.Unlisted = slices.Compact(slices.Sorted(slices.Values(all.Unlisted)))
 	return all
 }
@@ -80,6 +84,7 @@ func (s *Source) NewFilter(configs sd.Configs) func(group string) bool {
 			namespaces = append(namespaces, k.NamespaceDiscovery.Names...)
 		}
 	}
+
 	return func(group string) bool {
 		namespace, _, _ := strings.Cut(strings.TrimPrefix(group, "pod/"), "/")
 		return len(namespaces) == 0 || slices.Contains(namespaces, namespace) || slices.Contains(namespaces, "")

@@ -64,6 +64,7 @@ func (s *Source) Err() error {
 	if s.isPartial() {
 		return s.sharing.Load().Err
 	}
+
 	var errs []error
 	for _, l := range s.leases {
 		errs = append(errs, l.Err())
@@ -76,9 +77,11 @@ func (s *Source) Err() error {
 func (s *Source) Changed() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if len(s.dirty) == 0 {
 		return nil
 	}
+
 	names := make([]string, 0, len(s.dirty))
 	for name := range s.dirty {
 		names = append(names, name)
@@ -108,9 +111,11 @@ func (s *Source) runDiscoverer(ctx context.Context) {
 	defer wg.Wait()
 	wg.Go(func() { s.discoverer.Run(ctx, updates) })
 
-	progress, hasBatch := kubesd.NewProgress(s.leases), false
+	progress := kubesd.NewProgress(s.leases)
+	hasBatch := false
 	tick := time.NewTicker(kubesd.ProgressInterval)
 	defer tick.Stop()
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -125,7 +130,10 @@ func (s *Source) runDiscoverer(ctx context.Context) {
 			s.mergeGroups(list)
 		case <-tick.C:
 		}
-		if (hasBatch || !s.isPartial()) && progress.IsComplete() { // shared discovery always sends a first batch
+
+		// Shared discovery always sends a first batch.
+		awaitsBatch := s.isPartial() && !hasBatch
+		if !awaitsBatch && progress.IsComplete() {
 			tick.Stop()
 			s.markSynced()
 		}
@@ -140,6 +148,7 @@ func (s *Source) mergeGroups(list []*targetgroup.Group) {
 		if g == nil {
 			continue
 		}
+
 		var next *Group
 		if len(g.Targets) > 0 {
 			next = newGroup(g)
@@ -147,6 +156,7 @@ func (s *Source) mergeGroups(list []*targetgroup.Group) {
 		if next.equal(s.groups[g.Source]) {
 			continue
 		}
+
 		hasChanged = true
 		s.dirty[g.Source] = true
 		if next == nil {
@@ -156,6 +166,7 @@ func (s *Source) mergeGroups(list []*targetgroup.Group) {
 		}
 	}
 	s.mu.Unlock()
+
 	if hasChanged {
 		s.onChange()
 	}
@@ -167,6 +178,7 @@ func (s *Source) markSynced() {
 	wasSynced := s.synced
 	s.synced = true
 	s.mu.Unlock()
+
 	if !wasSynced {
 		s.onChange()
 	}

@@ -52,6 +52,7 @@ func newConfigParser(cfg Config) configParser {
 	g.ConvertClassicHistogramsToNHCB = cfg.ConvertToNHCB
 	g.MetricNameValidationScheme = model.LegacyValidation
 	g.MetricNameEscapingScheme = model.EscapeUnderscores
+
 	return configParser{conf: cfg, global: g, rules: newRuleInterner()}
 }
 
@@ -64,6 +65,7 @@ func (p configParser) parse(text []byte) ([]*config.ScrapeConfig, error) {
 	if err := yaml.UnmarshalStrict(text, &file); err != nil {
 		return nil, fmt.Errorf("read scrape configuration: %w", err)
 	}
+
 	out := make([]*config.ScrapeConfig, 0, len(file.Scrapes))
 	for _, s := range file.Scrapes {
 		c := &s.ScrapeConfig
@@ -73,6 +75,7 @@ func (p configParser) parse(text []byte) ([]*config.ScrapeConfig, error) {
 		if err := c.Validate(p.global); err != nil {
 			return nil, fmt.Errorf("check scrape configuration: %w", err)
 		}
+
 		p.applyComponentSettings(c)
 		out = append(out, c)
 	}
@@ -88,6 +91,7 @@ func (p configParser) applyComponentSettings(c *config.ScrapeConfig) {
 	if c.NativeHistogramMinBucketFactor == 0 {
 		c.NativeHistogramMinBucketFactor = p.conf.BucketFactor
 	}
+
 	c.RelabelConfigs = slices.Concat(p.conf.Rules, withoutShards(c.RelabelConfigs))
 	c.RelabelConfigs = p.rules.internRules(c.RelabelConfigs)
 	c.MetricRelabelConfigs = p.rules.internRules(c.MetricRelabelConfigs)
@@ -116,11 +120,13 @@ func (s *checkedScrapeConfig) UnmarshalYAML(unmarshal func(any) error) error {
 	if err := unmarshal(&keys); err != nil {
 		return err
 	}
+
 	lacksRegion := false // decoding would look up a missing AWS region
 	for key, value := range keys {
 		name, ok := strings.CutSuffix(key, "_sd_configs")
 		if ok && !slices.Contains(supportedMechanisms(), name) {
-			return fmt.Errorf("discovery by %s is not supported: use one of static, %s", name, strings.Join(supportedMechanisms(), ", "))
+			return fmt.Errorf("discovery by %s is not supported: use one of static, %s",
+				name, strings.Join(supportedMechanisms(), ", "))
 		}
 		if socket := findSocket(value); ok && socket != "" {
 			return fmt.Errorf("discovery by %s: objects may not name the socket %q of the collector's machine", name, socket)
@@ -129,9 +135,11 @@ func (s *checkedScrapeConfig) UnmarshalYAML(unmarshal func(any) error) error {
 			lacksRegion = addRegions(value) || lacksRegion
 		}
 	}
+
 	if !lacksRegion {
 		return s.ScrapeConfig.UnmarshalYAML(unmarshal)
 	}
+
 	text, err := yaml.Marshal(keys)
 	if err != nil {
 		return err
@@ -158,8 +166,11 @@ func findSocket(list any) string {
 func addRegions(list any) (added bool) {
 	items, _ := list.([]any)
 	for _, item := range items {
-		if c, ok := item.(map[any]any); ok && (c["region"] == nil || c["region"] == "") {
-			c["region"], added = region.Unknown, true
+		c, ok := item.(map[any]any)
+		lacksRegion := c["region"] == nil || c["region"] == ""
+		if ok && lacksRegion {
+			c["region"] = region.Unknown
+			added = true
 		}
 	}
 	return added

@@ -22,6 +22,7 @@ func splitByDiscovery(c *config.ScrapeConfig) []*config.ScrapeConfig {
 		numbers[d.Name()]++
 		out = append(out, &part)
 	}
+
 	for _, d := range c.ServiceDiscoveryConfigs {
 		list, ok := d.(discovery.StaticConfig)
 		if !ok {
@@ -32,6 +33,7 @@ func splitByDiscovery(c *config.ScrapeConfig) []*config.ScrapeConfig {
 			addJob(discovery.StaticConfig{&targetgroup.Group{Targets: group.Targets, Labels: group.Labels, Source: "0"}})
 		}
 	}
+
 	if out == nil {
 		return []*config.ScrapeConfig{c}
 	}

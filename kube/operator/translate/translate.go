@@ -81,15 +81,18 @@ func (t *Translator) Translate(obj runtime.Object, lookup Lookup) (res Result, e
 		// The generator panics on input that the operator would have rejected earlier. That must
 		// not affect other objects.
 		if r := recover(); r != nil {
-			res.Scrapes, err = nil, fmt.Errorf("translate object: the generator panicked: %v", r)
+			res.Scrapes = nil
+			err = fmt.Errorf("translate object: the generator panicked: %v", r)
 		}
 	}()
+
 	s := newRefStore(lookup)
 	text, err := t.generateConfig(obj, s)
 	res.Refs = s.requested
 	if err != nil {
 		return res, err
 	}
+
 	res.Scrapes, err = t.parser.parse(text)
 	if _, ok := obj.(*monitoringv1alpha1.ScrapeConfig); ok && len(res.Scrapes) == 1 {
 		res.Scrapes = splitByDiscovery(res.Scrapes[0])
@@ -103,12 +106,15 @@ func (t *Translator) generateConfig(obj runtime.Object, s *refStore) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
+
 	g, err := prometheus.NewConfigGenerator(slog.New(slog.DiscardHandler), in.server,
 		prometheus.WithInlineTLSConfig(), prometheus.WithEndpointSliceSupport(), prometheus.WithoutVersionCheck())
 	if err != nil {
 		return nil, fmt.Errorf("set up generator: %w", err)
 	}
-	return g.GenerateServerConfiguration(in.server, in.services, in.pods, in.probes, in.scrapes, s.builder, nil, nil, nil, nil)
+
+	return g.GenerateServerConfiguration(in.server, in.services, in.pods, in.probes, in.scrapes,
+		s.builder, nil, nil, nil, nil)
 }
 
 // A generatorInput holds the arguments of the generator. One of the maps holds one object.
@@ -123,17 +129,20 @@ type generatorInput struct {
 // validateObject runs the operator's validation, which also loads the references of obj.
 func (t *Translator) validateObject(obj runtime.Object, s *refStore) (generatorInput, error) {
 	in := generatorInput{server: t.newPrometheus(obj)}
+
 	// The recorder has room for the one event of the one object.
 	events := operator.NewFakeRecorder(1, in.server)
 	sel, err := prometheus.NewResourceSelector(slog.New(slog.DiscardHandler), in.server, s.builder, nil, t.metrics, events)
 	if err != nil {
 		return in, fmt.Errorf("set up checks: %w", err)
 	}
+
 	ctx := context.Background()
 	list := func(_ string, _ labels.Selector, add cache.AppendFunc) error {
 		add(obj)
 		return nil
 	}
+
 	switch v := obj.(type) {
 	case *monitoringv1.PodMonitor:
 		found, err := sel.SelectPodMonitors(ctx, list)
@@ -166,16 +175,21 @@ func (t *Translator) newPrometheus(obj runtime.Object) *monitoringv1.Prometheus 
 	if t.conf.Role == "endpointslice" {
 		role = monitoringv1.EndpointSliceRole
 	}
+
 	p := &monitoringv1.Prometheus{}
-	p.Namespace, p.Name = namespaceOf(obj), "divvy"
+	p.Namespace = namespaceOf(obj)
+	p.Name = "divvy"
 	p.Spec.ServiceDiscoveryRole = &role
 	p.Spec.ScrapeInterval = toOperatorDuration(t.conf.Interval)
 	p.Spec.ScrapeTimeout = toOperatorDuration(t.conf.Timeout)
 	p.Spec.ArbitraryFSAccessThroughSMs.Deny = !t.conf.FileAccess
+
 	plain := monitoringv1.PrometheusText0_0_4
 	p.Spec.ScrapeClasses = []monitoringv1.ScrapeClass{{
-		Name: cmp.Or(scrapeClassOf(obj), "default"), Default: new(true),
-		FallbackScrapeProtocol: &plain, Relabelings: buildOriginRules(obj),
+		Name:                   cmp.Or(scrapeClassOf(obj), "default"),
+		Default:                new(true),
+		FallbackScrapeProtocol: &plain,
+		Relabelings:            buildOriginRules(obj),
 	}}
 	return p
 }

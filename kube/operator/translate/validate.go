@@ -24,6 +24,7 @@ func selectionError[T operator.ConfigurationResource](found operator.TypedResour
 	if err != nil {
 		return err
 	}
+
 	for _, r := range found {
 		for _, c := range r.Conditions() {
 			if c.Status != monitoringv1.ConditionTrue {
@@ -64,6 +65,7 @@ func scrapeClassOf(obj runtime.Object) string {
 	case *monitoringv1alpha1.ScrapeConfig:
 		name = v.Spec.ScrapeClassName
 	}
+
 	if name == nil {
 		return ""
 	}
