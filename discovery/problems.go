@@ -71,8 +71,10 @@ func (tracker *problemTracker) addRecord(r *slog.Record) bool {
 		return a.Key != "err"
 	})
 	key := localPortPattern.ReplaceAllString(r.Message+text, ":->")
+
 	tracker.mu.Lock()
 	defer tracker.mu.Unlock()
+
 	isNew := !slices.Contains(tracker.last, key) && !slices.Contains(tracker.current, key)
 	if !slices.Contains(tracker.current, key) {
 		tracker.current = append(tracker.current, key)
@@ -80,6 +82,7 @@ func (tracker *problemTracker) addRecord(r *slog.Record) bool {
 			tracker.errors = append(tracker.errors, text)
 		}
 	}
+
 	if r.Message == refreshFailed {
 		tracker.endAttemptLocked(r.Time)
 	}
@@ -91,6 +94,7 @@ func (tracker *problemTracker) addRecord(r *slog.Record) bool {
 func (tracker *problemTracker) endAttempt(now time.Time) (recovered bool) {
 	tracker.mu.Lock()
 	defer tracker.mu.Unlock()
+
 	had := len(tracker.state.List) > 0 && !tracker.awaitingResponse
 	tracker.endAttemptLocked(now)
 	return had && len(tracker.state.List) == 0
@@ -99,10 +103,14 @@ func (tracker *problemTracker) endAttempt(now time.Time) (recovered bool) {
 // endAttemptLocked replaces the problems with the errors of the current attempt. The caller must
 // hold mu.
 func (tracker *problemTracker) endAttemptLocked(now time.Time) {
-	if had, has := len(tracker.state.List) > 0, len(tracker.errors) > 0; had == has && !tracker.state.Since.IsZero() {
+	had := len(tracker.state.List) > 0
+	has := len(tracker.errors) > 0
+	if had == has && !tracker.state.Since.IsZero() {
 		now = tracker.state.Since
 	}
-	tracker.state, tracker.awaitingResponse = Problems{List: tracker.errors, Since: now}, false
+	tracker.state = Problems{List: tracker.errors, Since: now}
+	tracker.awaitingResponse = false
+
 	tracker.last = tracker.current
 	tracker.current = nil
 	tracker.errors = nil
@@ -114,7 +122,8 @@ func (tracker *problemTracker) markNoResponse(now time.Time) {
 	tracker.mu.Lock()
 	defer tracker.mu.Unlock()
 	if len(tracker.state.List) == 0 {
-		tracker.state, tracker.awaitingResponse = Problems{List: []string{"no answer yet"}, Since: now}, true
+		tracker.state = Problems{List: []string{"no answer yet"}, Since: now}
+		tracker.awaitingResponse = true
 	}
 }
 
@@ -122,6 +131,7 @@ func (tracker *problemTracker) markNoResponse(now time.Time) {
 func (tracker *problemTracker) problems() Problems {
 	tracker.mu.Lock()
 	defer tracker.mu.Unlock()
+
 	if tracker.awaitingResponse && len(tracker.errors) > 0 { // Consul and Kuma retry within one attempt
 		return Problems{List: slices.Clone(tracker.errors), Since: tracker.state.Since}
 	}

@@ -86,6 +86,7 @@ func New(cfg Config) (*Provider, error) {
 	if cfg.Every == 0 {
 		cfg.Every = defaultEvery
 	}
+
 	refresh := sd.NewRefreshMetrics(cfg.Registry)
 	if err := refresh.Register(); err != nil {
 		return nil, fmt.Errorf("register refresh metrics: %w", err)
@@ -94,11 +95,18 @@ func New(cfg Config) (*Provider, error) {
 	if err := metrics.Register(); err != nil {
 		return nil, fmt.Errorf("register discovery metrics: %w", err)
 	}
+
 	tracker := &problemTracker{}
-	p := &Provider{conf: cfg, metrics: metrics, tracker: tracker, log: slog.New(problemHandler{cfg.Log.Handler(), tracker})}
+	p := &Provider{
+		conf:    cfg,
+		metrics: metrics,
+		tracker: tracker,
+		log:     slog.New(problemHandler{cfg.Log.Handler(), tracker}),
+	}
 	if err := cfg.Registry.Register(p.newProblemsGauge()); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
+
 	d, err := p.newDiscoverer(cfg.Source)
 	if err != nil {
 		return nil, err
@@ -134,6 +142,7 @@ func (p *Provider) Problems() Problems {
 	if p.conf.Access == nil {
 		return all
 	}
+
 	if err := p.conf.Access(); err != nil {
 		if len(all.List) == 0 {
 			all.Since = time.Time{} // it was the start of the healthy period
@@ -171,7 +180,9 @@ func (p *Provider) runDiscoverer(ctx context.Context, d sd.Discoverer, replaced 
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
-	updates, packed := make(chan []*targetgroup.Group), make(chan []targetlist.Group)
+
+	updates := make(chan []*targetgroup.Group)
+	packed := make(chan []targetlist.Group)
 	packer, isPacker := d.(targetlist.Discoverer)
 	if isPacker {
 		wg.Go(func() { packer.RunPacked(ctx, packed) })
@@ -179,10 +190,13 @@ func (p *Provider) runDiscoverer(ctx context.Context, d sd.Discoverer, replaced 
 		wg.Go(func() { d.Run(ctx, updates) })
 	}
 
-	found, changes := targetlist.Groups{}, pendingChanges{graceDeadline: time.Now().Add(p.firstResponseTimeout())}
+	found := targetlist.Groups{}
+	changes := pendingChanges{graceDeadline: time.Now().Add(p.firstResponseTimeout())}
 	due := time.NewTimer(p.firstResponseTimeout())
 	defer due.Stop()
-	first, armed := true, true
+	first := true // d has not sent any groups yet
+	armed := true // due is running
+
 	receive := func(list []targetlist.Group) {
 		if p.tracker.endAttempt(time.Now()) {
 			p.conf.Log.Info("discovery works again")
@@ -190,6 +204,7 @@ func (p *Provider) runDiscoverer(ctx context.Context, d sd.Discoverer, replaced 
 		if found.Merge(list) {
 			changes.add(time.Now())
 		}
+
 		switch {
 		case changes.isUrgent:
 		case first:
@@ -200,8 +215,10 @@ func (p *Provider) runDiscoverer(ctx context.Context, d sd.Discoverer, replaced 
 		case !armed:
 			due.Reset(max(settleDelay, p.conf.Every-time.Since(p.publishedAt)))
 		}
-		first, armed = false, true
+		first = false
+		armed = true
 	}
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -223,10 +240,12 @@ func (p *Provider) runDiscoverer(ctx context.Context, d sd.Discoverer, replaced 
 			if first && p.conf.Access == nil {
 				p.tracker.markNoResponse(time.Now())
 			}
+
 			if delay := p.publishTargets(&found, changes); delay > 0 {
 				due.Reset(delay)
 				continue
 			}
+
 			armed = false
 			changes.first = time.Time{}
 			changes.graceDeadline = time.Time{}
@@ -256,13 +275,15 @@ func (c *pendingChanges) add(now time.Time) {
 // Config.Every. The total wait is at most twice Config.Every.
 func (p *Provider) remainingRemovalDelay(c pendingChanges) time.Duration {
 	now := time.Now()
-	isFirst, hasProblems := !c.graceDeadline.IsZero(), len(p.Problems().List) > 0
+	isFirst := !c.graceDeadline.IsZero()
+	hasProblems := len(p.Problems().List) > 0
 	switch {
 	case c.isUrgent, isFirst && !hasProblems:
 		return 0
 	case isFirst:
 		return c.graceDeadline.Sub(now)
 	}
+
 	quietPeriod := min(removalDelay, p.conf.Every/2)
 	switch age := now.Sub(c.first); {
 	case age >= 2*p.conf.Every:
@@ -276,9 +297,11 @@ func (p *Provider) remainingRemovalDelay(c pendingChanges) time.Duration {
 // compareLists reports whether a list lacks targets of its predecessor, which has the given length,
 // and whether it equals it. positions is the result of targetlist.Index.Match.
 func compareLists(length int, positions []int32) (hasRemovals, isEqual bool) {
-	isKept, isEqual := make([]bool, length), len(positions) == length
+	isKept := make([]bool, length)
+	isEqual = len(positions) == length
 	for i, at := range positions {
-		if isEqual = isEqual && int(at) == i; at >= 0 {
+		isEqual = isEqual && int(at) == i
+		if at >= 0 {
 			isKept[at] = true
 		}
 	}
@@ -301,12 +324,14 @@ func (p *Provider) publishTargets(found *targetlist.Groups, c pendingChanges) (d
 		p.publishedAt = time.Now()
 		return 0
 	}
+
 	list := found.List()
 	positions := p.last.Match(list)
 	hasRemovals, isEqual := compareLists(p.last.Len(), positions)
 	if delay := p.remainingRemovalDelay(c); hasRemovals && delay > 0 {
 		return delay
 	}
+
 	if p.publishedAt.IsZero() || !isEqual {
 		p.conf.Publish(list)
 	}

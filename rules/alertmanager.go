@@ -37,21 +37,25 @@ func (b Base) Validate() error {
 // newBuilder returns the Prometheus Operator's configuration generator. It allows the newest fields
 // and leaves it to the server to reject unsupported ones.
 func (b Base) newBuilder(lookup translate.Lookup) *alertmanager.ConfigBuilder {
-	return alertmanager.NewConfigBuilder(slog.New(slog.DiscardHandler),
-		semver.MustParse(strings.TrimPrefix(operator.DefaultAlertmanagerVersion, "v")), translate.Assets(lookup),
-		&monitoringv1.Alertmanager{
-			ObjectMeta: metav1.ObjectMeta{Namespace: b.Home},
-			Spec: monitoringv1.AlertmanagerSpec{AlertmanagerConfigMatcherStrategy: monitoringv1.AlertmanagerConfigMatcherStrategy{
-				Type: monitoringv1.AlertmanagerConfigMatcherStrategyType(b.Strategy),
-			}},
-		})
+	version := semver.MustParse(strings.TrimPrefix(operator.DefaultAlertmanagerVersion, "v"))
+	strategy := monitoringv1.AlertmanagerConfigMatcherStrategy{
+		Type: monitoringv1.AlertmanagerConfigMatcherStrategyType(b.Strategy),
+	}
+	server := &monitoringv1.Alertmanager{
+		ObjectMeta: metav1.ObjectMeta{Namespace: b.Home},
+		Spec:       monitoringv1.AlertmanagerSpec{AlertmanagerConfigMatcherStrategy: strategy},
+	}
+	return alertmanager.NewConfigBuilder(slog.New(slog.DiscardHandler), version, translate.Assets(lookup), server)
 }
 
 // renderObject validates an object in isolation and returns its current version.
-func (b Base) renderObject(ctx context.Context, o *monitoringv1alpha1.AlertmanagerConfig, lookup translate.Lookup) (*objectVersion, error) {
+func (b Base) renderObject(
+	ctx context.Context, o *monitoringv1alpha1.AlertmanagerConfig, lookup translate.Lookup,
+) (*objectVersion, error) {
 	if err := v1alpha1.ValidateAlertmanagerConfig(o); err != nil {
 		return nil, err
 	}
+
 	v := &objectVersion{id: o.Namespace + "/" + o.Name, object: o}
 	doc, err := b.buildDocument(ctx, map[string]*objectVersion{v.id: v}, lookup)
 	if err != nil {
@@ -62,11 +66,14 @@ func (b Base) renderObject(ctx context.Context, o *monitoringv1alpha1.Alertmanag
 }
 
 // buildDocument merges objects into the base configuration. It does not modify the objects.
-func (b Base) buildDocument(ctx context.Context, list map[string]*objectVersion, lookup translate.Lookup) (Document, error) {
+func (b Base) buildDocument(
+	ctx context.Context, list map[string]*objectVersion, lookup translate.Lookup,
+) (Document, error) {
 	builder := b.newBuilder(lookup)
 	if err := builder.InitializeFromRawConfiguration([]byte(b.Config)); err != nil {
 		return Document{}, fmt.Errorf("read global_config: %w", err)
 	}
+
 	objects := map[string]*monitoringv1alpha1.AlertmanagerConfig{}
 	for id, v := range list {
 		objects[id] = v.object.DeepCopy()
@@ -74,6 +81,7 @@ func (b Base) buildDocument(ctx context.Context, list map[string]*objectVersion,
 	if err := builder.AddAlertmanagerConfigs(ctx, objects); err != nil {
 		return Document{}, err
 	}
+
 	text, err := builder.MarshalJSON() // returns YAML, despite its name
 	return Document{Templates: b.Templates, Config: string(text)}, err
 }
@@ -90,8 +98,12 @@ func (d Document) equal(other Document) bool {
 	if hasTemplates && !reflect.DeepEqual(d.Templates, other.Templates) {
 		return false
 	}
+
 	var x, y any
-	return yaml.Unmarshal([]byte(d.Config), &x) == nil && yaml.Unmarshal([]byte(other.Config), &y) == nil && reflect.DeepEqual(x, y)
+	if yaml.Unmarshal([]byte(d.Config), &x) != nil || yaml.Unmarshal([]byte(other.Config), &y) != nil {
+		return false
+	}
+	return reflect.DeepEqual(x, y)
 }
 
 // summary describes a document well enough to identify its writer, without revealing secrets.
@@ -105,6 +117,7 @@ func (d Document) summary() string {
 	if yaml.Unmarshal([]byte(d.Config), &c) != nil || c.Route.Receiver == "" {
 		return "a configuration without a route"
 	}
+
 	return fmt.Sprintf("a configuration with the receiver %q and %d routes", c.Route.Receiver, len(c.Route.Routes))
 }
 
@@ -120,6 +133,7 @@ func (a Alertmanager) readConfig(ctx context.Context) (Document, error) {
 	if errors.As(err, &rejected) && rejected.Status == http.StatusNotFound {
 		return d, nil
 	}
+
 	if err == nil {
 		err = yaml.Unmarshal(body, &d)
 	}

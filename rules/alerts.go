@@ -68,16 +68,23 @@ type rejectedVersion struct {
 
 // NewAlerts returns an Alerts. It makes no requests until Write is called.
 func NewAlerts(cfg AlertsConfig) *Alerts {
-	return &Alerts{statusTracker: statusTracker{log: cfg.Log}, cfg: cfg, accepted: map[string]*objectVersion{}, rejected: map[string]rejectedVersion{}}
+	return &Alerts{
+		statusTracker: statusTracker{log: cfg.Log},
+		cfg:           cfg,
+		accepted:      map[string]*objectVersion{},
+		rejected:      map[string]rejectedVersion{},
+	}
 }
 
 // Write keeps the Alertmanager up to date until ctx is done. It checks isOwner before each change.
 func (a *Alerts) Write(ctx context.Context, isOwner func() bool) error {
-	s, err := openSession(ctx, a.cfg.API, a.cfg.Log, watch.Key{Resource: "alertmanagerconfigs", Label: a.cfg.Objects}, a.cfg.Namespaces)
+	key := watch.Key{Resource: "alertmanagerconfigs", Label: a.cfg.Objects}
+	s, err := openSession(ctx, a.cfg.API, a.cfg.Log, key, a.cfg.Namespaces)
 	if err != nil {
 		return err
 	}
 	defer s.close()
+
 	updated := make(chan struct{}, 1)
 	cache := refs.New(refs.From(s.set.Client()), func() {
 		s.notifyChange()
@@ -86,15 +93,18 @@ func (a *Alerts) Write(ctx context.Context, isOwner func() bool) error {
 		default:
 		}
 	})
+
 	ctx, cancel := context.WithCancel(ctx)
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
 	wg.Go(func() { cache.Run(ctx) })
+
 	recorder := newEventRecorder(s.set.Client(), a.cfg.Log, alertmanagerConfig)
 	s.reconcileLoop(ctx, a.cfg.Every, func() error {
 		cache.Changed() // discard the changes: every reference is looked up again anyway
-		err := a.reconcile(ctx, isOwner, s, &secretResolver{ctx: ctx, cache: cache, updated: updated, used: map[translate.Ref]bool{}})
+		secrets := &secretResolver{ctx: ctx, cache: cache, updated: updated, used: map[translate.Ref]bool{}}
+		err := a.reconcile(ctx, isOwner, s, secrets)
 		recorder.recordErrors(ctx, a.Status().Objects)
 		return err
 	})
@@ -108,17 +118,21 @@ func (a *Alerts) reconcile(ctx context.Context, isOwner func() bool, s *watchSes
 	if err != nil {
 		return a.recordError(err)
 	}
+
 	list, want := a.renderObjects(ctx, objects, secrets)
 	if secrets.pending != nil {
-		return a.recordError(notSyncedError{fmt.Errorf("waiting for referenced Secrets and ConfigMaps: %w", secrets.pending)})
+		err := fmt.Errorf("waiting for referenced Secrets and ConfigMaps: %w", secrets.pending)
+		return a.recordError(notSyncedError{err})
 	}
 	secrets.cache.Keep(func(r translate.Ref) bool { return secrets.used[r] })
+
 	others, err := a.updateServer(ctx, isOwner, want, secrets.lookup)
 	for i, o := range list {
 		if r, ok := a.rejected[o.Namespace+"/"+o.Name]; ok && o.Err == "" {
 			list[i].Err = r.err.Error()
 		}
 	}
+
 	a.recordResult(list, others, err)
 	return err
 }
@@ -140,6 +154,7 @@ func (s *secretResolver) lookup(r translate.Ref) (translate.Content, error) {
 	s.used[r] = true
 	timeout := time.NewTimer(lookupTimeout)
 	defer timeout.Stop()
+
 	for {
 		c, err := s.cache.Lookup(r)
 		if !errors.Is(err, refs.ErrPending) {
@@ -148,6 +163,7 @@ func (s *secretResolver) lookup(r translate.Ref) (translate.Content, error) {
 		if s.pending != nil { // an earlier lookup timed out
 			return c, err
 		}
+
 		select {
 		case <-s.updated:
 		case <-timeout.C:
@@ -160,28 +176,36 @@ func (s *secretResolver) lookup(r translate.Ref) (translate.Content, error) {
 
 // renderObjects returns the validation result and the desired version of each object. An invalid or
 // rejected object falls back to its last accepted version, if that can still be rendered.
-func (a *Alerts) renderObjects(ctx context.Context, objects []*watch.Custom, secrets *secretResolver) (list []Object, want map[string]*objectVersion) {
-	want = map[string]*objectVersion{}
-	exists := map[string]bool{}
+func (a *Alerts) renderObjects(
+	ctx context.Context, objects []*watch.Custom, secrets *secretResolver,
+) (list []Object, want map[string]*objectVersion) {
 	slices.SortFunc(objects, func(x, y *watch.Custom) int {
 		return cmp.Or(cmp.Compare(x.Namespace, y.Namespace), cmp.Compare(x.Name, y.Name))
 	})
+
+	want = map[string]*objectVersion{}
+	exists := map[string]bool{}
 	for _, c := range objects {
 		id := c.Namespace + "/" + c.Name
 		exists[id] = true
-		current, err := (*objectVersion)(nil), c.Err
+
+		var current *objectVersion
+		err := c.Err
 		if err == nil {
 			current, err = a.cfg.Base.renderObject(ctx, c.Object.(*monitoringv1alpha1.AlertmanagerConfig), secrets.lookup)
 		}
 		o := Object{Namespace: c.Namespace, Name: c.Name, UID: string(c.UID)}
-		r, rejected := a.rejected[id]
-		rejected = rejected && err == nil && r.text == current.text && time.Now().Before(r.retryAt)
 		if err != nil {
 			o.Err = err.Error()
 		}
+
+		r, wasRejected := a.rejected[id]
+		isSameVersion := wasRejected && err == nil && r.text == current.text
+		rejected := isSameVersion && time.Now().Before(r.retryAt)
 		if !rejected {
 			delete(a.rejected, id)
 		}
+
 		if err != nil || rejected {
 			current = nil
 			if previous := a.accepted[id]; previous != nil {
@@ -193,13 +217,16 @@ func (a *Alerts) renderObjects(ctx context.Context, objects []*watch.Custom, sec
 		}
 		list = append(list, o)
 	}
+
 	maps.DeleteFunc(a.rejected, func(id string, _ rejectedVersion) bool { return !exists[id] })
 	return list, want
 }
 
 // updateServer writes the desired versions to the server. others describes the configuration of a
 // competing writer, if there is one.
-func (a *Alerts) updateServer(ctx context.Context, isOwner func() bool, want map[string]*objectVersion, lookup translate.Lookup) (others []string, err error) {
+func (a *Alerts) updateServer(
+	ctx context.Context, isOwner func() bool, want map[string]*objectVersion, lookup translate.Lookup,
+) (others []string, err error) {
 	doc, err := a.cfg.Base.buildDocument(ctx, want, lookup)
 	if err != nil {
 		return nil, err
@@ -217,12 +244,14 @@ func (a *Alerts) updateServer(ctx context.Context, isOwner func() bool, want map
 		a.baseAccepted = true
 		return nil, nil
 	}
+
 	if reflect.DeepEqual(doc, a.sent) { // another writer has replaced the configuration
 		if time.Since(a.restored) < rejectionRetryInterval {
 			return []string{have.summary()}, nil
 		}
 		a.restored = time.Now()
 	}
+
 	var changes []*objectVersion
 	kept := map[string]*objectVersion{}
 	for _, id := range slices.Sorted(maps.Keys(want)) {
@@ -235,20 +264,26 @@ func (a *Alerts) updateServer(ctx context.Context, isOwner func() bool, want map
 		changes = append(changes, want[id])
 	}
 	a.accepted = kept
+
 	if err := a.sendChanges(ctx, isOwner, changes, lookup); err != nil {
 		return nil, err
 	}
-	if have, err = a.cfg.Server.readConfig(ctx); err == nil && have.summary() == a.sent.summary() {
+
+	have, err = a.cfg.Server.readConfig(ctx)
+	if err == nil && have.summary() == a.sent.summary() {
 		a.listed = have // otherwise another writer has already replaced it
 	}
 	return nil, err
 }
 
 // sendChanges writes as many of the changes as the server accepts, and records the rejected ones.
-func (a *Alerts) sendChanges(ctx context.Context, isOwner func() bool, changes []*objectVersion, lookup translate.Lookup) error {
+func (a *Alerts) sendChanges(
+	ctx context.Context, isOwner func() bool, changes []*objectVersion, lookup translate.Lookup,
+) error {
 	if !isOwner() {
 		return errors.New("another node writes the configuration now")
 	}
+
 	all := maps.Clone(a.accepted)
 	for _, v := range changes {
 		all[v.id] = v
@@ -257,6 +292,7 @@ func (a *Alerts) sendChanges(ctx context.Context, isOwner func() bool, changes [
 	if err != nil {
 		return err
 	}
+
 	err = a.cfg.Server.writeConfig(ctx, doc)
 	switch rejected := errors.As(err, new(Refused)); {
 	case err == nil:
@@ -271,13 +307,21 @@ func (a *Alerts) sendChanges(ctx context.Context, isOwner func() bool, changes [
 		return fmt.Errorf("write configuration, global_config by itself: %w", err)
 	case len(changes) > 1:
 		half := len(changes) / 2
-		return cmp.Or(a.sendChanges(ctx, isOwner, changes[:half], lookup), a.sendChanges(ctx, isOwner, changes[half:], lookup))
+		firstErr := a.sendChanges(ctx, isOwner, changes[:half], lookup)
+		secondErr := a.sendChanges(ctx, isOwner, changes[half:], lookup)
+		return cmp.Or(firstErr, secondErr)
 	}
+
 	if !a.baseAccepted { // Base may be the cause
 		if err := a.sendChanges(ctx, isOwner, nil, lookup); err != nil {
 			return err
 		}
 	}
-	a.rejected[changes[0].id] = rejectedVersion{text: changes[0].text, err: err, retryAt: time.Now().Add(rejectionRetryInterval)}
+
+	a.rejected[changes[0].id] = rejectedVersion{
+		text:    changes[0].text,
+		err:     err,
+		retryAt: time.Now().Add(rejectionRetryInterval),
+	}
 	return nil
 }

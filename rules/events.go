@@ -37,24 +37,48 @@ func (r *eventRecorder) recordErrors(ctx context.Context, list []Object) {
 		if o.Err == "" {
 			continue
 		}
+
 		r.log.Warn("an object was rejected", "kind", r.kind, "object", o.Namespace+"/"+o.Name, "err", o.Err)
 		if r.forbidden {
 			continue
 		}
-		reason, version := "RulesRefused", "monitoring.coreos.com/v1"
-		if r.kind == alertmanagerConfig {
-			reason, version = "ConfigurationRefused", "monitoring.coreos.com/v1alpha1"
-		}
-		now := metav1.NewTime(time.Now())
-		_, err := r.client.CoreV1().Events(o.Namespace).Create(ctx, &corev1.Event{
-			ObjectMeta:     metav1.ObjectMeta{GenerateName: o.Name + ".", Namespace: o.Namespace},
-			InvolvedObject: corev1.ObjectReference{APIVersion: version, Kind: r.kind, Namespace: o.Namespace, Name: o.Name, UID: types.UID(o.UID)},
-			Type:           corev1.EventTypeWarning, Reason: reason, Message: o.Err[:min(len(o.Err), 1000)],
-			Source: corev1.EventSource{Component: "divvy"}, FirstTimestamp: now, LastTimestamp: now, Count: 1,
-		}, metav1.CreateOptions{})
+
+		err := r.createEvent(ctx, o)
 		if apierrors.IsForbidden(err) {
 			r.forbidden = true
 			r.log.Info("cannot create events for rejected objects: the service account lacks permission", "err", err)
 		}
 	}
+}
+
+// createEvent creates a warning Event with the error of o.
+func (r *eventRecorder) createEvent(ctx context.Context, o Object) error {
+	reason := "RulesRefused"
+	version := "monitoring.coreos.com/v1"
+	if r.kind == alertmanagerConfig {
+		reason = "ConfigurationRefused"
+		version = "monitoring.coreos.com/v1alpha1"
+	}
+
+	now := metav1.NewTime(time.Now())
+	event := &corev1.Event{
+		ObjectMeta: metav1.ObjectMeta{GenerateName: o.Name + ".", Namespace: o.Namespace},
+		InvolvedObject: corev1.ObjectReference{
+			APIVersion: version,
+			Kind:       r.kind,
+			Namespace:  o.Namespace,
+			Name:       o.Name,
+			UID:        types.UID(o.UID),
+		},
+		Type:           corev1.EventTypeWarning,
+		Reason:         reason,
+		Message:        o.Err[:min(len(o.Err), 1000)],
+		Source:         corev1.EventSource{Component: "divvy"},
+		FirstTimestamp: now,
+		LastTimestamp:  now,
+		Count:          1,
+	}
+
+	_, err := r.client.CoreV1().Events(o.Namespace).Create(ctx, event, metav1.CreateOptions{})
+	return err
 }

@@ -29,8 +29,10 @@ type Matcher struct {
 // promql enables all experimental syntax, and leaves it to the ruler to reject unsupported
 // features.
 var promql = parser.NewParser(parser.Options{
-	EnableExperimentalFunctions: true, ExperimentalDurationExpr: true,
-	EnableExtendedRangeSelectors: true, EnableBinopFillModifiers: true,
+	EnableExperimentalFunctions:  true,
+	ExperimentalDurationExpr:     true,
+	EnableExtendedRangeSelectors: true,
+	EnableBinopFillModifiers:     true,
 })
 
 // injectMatchers sets the matchers in each selector of expr. objectLabels supplies the values for
@@ -43,20 +45,24 @@ func (l Language) injectMatchers(expr string, matchers []Matcher, objectLabels m
 			value, known = objectLabels[m.FromLabel]
 		}
 		if !known {
-			return "", fmt.Errorf("the object has no label %q, from which extra_query_matchers take the value of %s", m.FromLabel, m.Name)
+			return "", fmt.Errorf("the object has no label %q, from which extra_query_matchers take the value of %s",
+				m.FromLabel, m.Name)
 		}
+
 		matcher, err := labels.NewMatcher(m.Type, m.Name, value)
 		if err != nil {
 			return "", fmt.Errorf("matcher %s: %w", m.Name, err)
 		}
 		add = append(add, matcher)
 	}
+
 	if len(add) == 0 {
 		return expr, nil
 	}
 	if l == LogQL {
 		return injectLogQLMatchers(expr, add)
 	}
+
 	parsed, err := promql.ParseExpr(expr)
 	if err != nil {
 		return "", err
@@ -88,6 +94,7 @@ func (l Language) equal(a, b string) bool {
 	if l == LogQL {
 		return strings.Join(strings.Fields(a), " ") == strings.Join(strings.Fields(b), " ")
 	}
+
 	x, errX := promql.ParseExpr(a)
 	y, errY := promql.ParseExpr(b)
 	return errX == nil && errY == nil && x.String() == y.String()
@@ -108,6 +115,7 @@ func injectLogQLMatchers(expr string, add []*labels.Matcher) (string, error) {
 		if end < 0 {
 			return "", fmt.Errorf("a stream selector does not end: %s", expr)
 		}
+
 		var kept []string
 		for m := range splitMatchers(rest[open+1 : open+1+end]) {
 			name := strings.TrimSpace(m)
@@ -121,6 +129,7 @@ func injectLogQLMatchers(expr string, add []*labels.Matcher) (string, error) {
 		for _, m := range add {
 			kept = append(kept, m.String())
 		}
+
 		out.WriteString(rest[:open] + "{" + strings.Join(kept, ", ") + "}")
 		rest = rest[open+1+end+1:]
 	}

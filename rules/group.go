@@ -67,8 +67,11 @@ func (s Settings) scopeWarning(added map[string]string) string {
 	if len(s.Matchers) > 0 || len(added) == 0 {
 		return ""
 	}
+
 	name := slices.Min(slices.Collect(maps.Keys(added)))
-	return fmt.Sprintf("the rules read the data of all clusters that write to this tenant: %s adds the label %s to its data, but no rule selects on it; add it with extra_query_matchers", added[name], name)
+	return fmt.Sprintf("the rules read the data of all clusters that write to this tenant: "+
+		"%s adds the label %s to its data, but no rule selects on it; add it with extra_query_matchers",
+		added[name], name)
 }
 
 // Groups converts an object to rule groups. It omits the partial response strategy, which only
@@ -78,12 +81,15 @@ func (s Settings) Groups(r *monitoringv1.PrometheusRule) ([]Group, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var tenants []string
 	for name := range strings.SplitSeq(r.Annotations[sourceTenants], ",") {
-		if name = strings.TrimSpace(name); name != "" {
+		name = strings.TrimSpace(name)
+		if name != "" {
 			tenants = append(tenants, name)
 		}
 	}
+
 	var list []Group
 	seen := map[string]bool{}
 	for _, g := range r.Spec.Groups {
@@ -91,6 +97,7 @@ func (s Settings) Groups(r *monitoringv1.PrometheusRule) ([]Group, error) {
 			return nil, fmt.Errorf("two groups are called %q", g.Name)
 		}
 		seen[g.Name] = true
+
 		out := groupSpec{Name: g.Name, Labels: g.Labels, SourceTenants: tenants}
 		if g.Interval != nil {
 			out.Interval = string(*g.Interval)
@@ -101,6 +108,7 @@ func (s Settings) Groups(r *monitoringv1.PrometheusRule) ([]Group, error) {
 		if g.Limit != nil {
 			out.Limit = *g.Limit
 		}
+
 		for i, from := range g.Rules {
 			to, err := s.convertRule(from, r.Labels)
 			if err != nil {
@@ -118,10 +126,12 @@ func (s Settings) convertRule(r monitoringv1.Rule, objectLabels map[string]strin
 	if (r.Record == "") == (r.Alert == "") {
 		return ruleSpec{}, errors.New("set one of record and alert")
 	}
+
 	expr, err := s.Language.injectMatchers(r.Expr.String(), s.Matchers, objectLabels)
 	if err != nil {
 		return ruleSpec{}, fmt.Errorf("%s%s: %w", r.Record, r.Alert, err)
 	}
+
 	out := ruleSpec{Record: r.Record, Alert: r.Alert, Expr: expr, Labels: r.Labels, Annotations: r.Annotations}
 	if len(s.Labels) > 0 {
 		out.Labels = maps.Clone(r.Labels)
@@ -130,6 +140,7 @@ func (s Settings) convertRule(r monitoringv1.Rule, objectLabels map[string]strin
 		}
 		maps.Copy(out.Labels, s.Labels)
 	}
+
 	if r.For != nil {
 		out.For = string(*r.For)
 	}

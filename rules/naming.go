@@ -42,12 +42,14 @@ func ParseTemplate(text string) (Template, error) {
 	if text == "" {
 		return Template{}, nil
 	}
+
 	t, err := template.New("name").Parse(text)
 	if err == nil {
 		err = t.Execute(new(strings.Builder), templateData{}) // detects unknown fields; label names vary by object
 	}
 	if err != nil {
-		return Template{}, fmt.Errorf("%s; a template may use .Namespace, .Name, .Labels and .Annotations of the object, such as {{ .Namespace }}/{{ .Name }}", strings.TrimPrefix(err.Error(), "template: "))
+		return Template{}, fmt.Errorf("%s; a template may use .Namespace, .Name, .Labels and .Annotations "+
+			"of the object, such as {{ .Namespace }}/{{ .Name }}", strings.TrimPrefix(err.Error(), "template: "))
 	}
 	return Template{t.Option("missingkey=error")}, nil
 }
@@ -57,14 +59,18 @@ func (s Settings) Namespace(r *monitoringv1.PrometheusRule) (string, error) {
 	if s.Template.t == nil {
 		return strings.Join([]string{s.Prefix, r.Namespace, r.Name, string(r.UID)}, s.Separator), nil
 	}
+
 	var out strings.Builder
 	if err := s.Template.t.Execute(&out, templateData{r.Namespace, r.Name, r.Labels, r.Annotations}); err != nil {
-		return "", fmt.Errorf("the template for its ruler namespace failed: %s", strings.TrimPrefix(err.Error(), "template: "))
+		return "", fmt.Errorf("the template for its ruler namespace failed: %s",
+			strings.TrimPrefix(err.Error(), "template: "))
 	}
+
 	text := strings.Join(strings.Fields(out.String()), " ")
 	if text == "" {
 		return "", errors.New("the template for its ruler namespace produced an empty name")
 	}
+
 	text += "-" + shortHash(string(r.UID))
 	return text + s.checksum(text), nil
 }
@@ -88,6 +94,7 @@ func (s Settings) objectHash(namespace string) string {
 	if uid := uidSuffix.FindString(namespace); uid != "" && strings.HasPrefix(namespace, s.Prefix+s.Separator) {
 		return shortHash(uid)
 	}
+
 	suffix := hashSuffix.FindStringSubmatch(namespace)
 	if suffix == nil {
 		return ""

@@ -50,11 +50,16 @@ type desiredState struct {
 
 // planChanges returns the changes that bring the ruler to the desired state, and the namespaces
 // with this prefix that another writer has restored.
-func (ss *syncState) planChanges(s Settings, want desiredState, have map[Place]string, now time.Time) (list []groupChange, others []string) {
-	desired, namespaceOf := map[Place]bool{}, map[string]string{}
+func (ss *syncState) planChanges(
+	s Settings, want desiredState, have map[Place]string, now time.Time,
+) (list []groupChange, others []string) {
+	desired := map[Place]bool{}
+	namespaceOf := map[string]string{}
 	for _, g := range want.groups {
-		desired[g.Place], namespaceOf[s.objectHash(g.Namespace)] = true, g.Namespace
+		desired[g.Place] = true
+		namespaceOf[s.objectHash(g.Namespace)] = g.Namespace
 		delete(ss.deleted, g.Place)
+
 		if r := ss.rejected[g.Place]; r.text == g.Text && now.Before(r.retryAt) {
 			continue
 		}
@@ -62,6 +67,7 @@ func (ss *syncState) planChanges(s Settings, want desiredState, have map[Place]s
 			list = append(list, groupChange{Place: g.Place, text: g.Text})
 		}
 	}
+
 	for p := range have {
 		switch object := s.objectHash(p.Namespace); {
 		case desired[p] || want.keep[object] || object == "":
@@ -73,9 +79,14 @@ func (ss *syncState) planChanges(s Settings, want desiredState, have map[Place]s
 			list = append(list, groupChange{Place: p, newNamespace: namespaceOf[object]})
 		}
 	}
+
 	maps.DeleteFunc(ss.rejected, func(p Place, _ rejectedGroup) bool { return !desired[p] })
 	slices.SortFunc(list, func(a, b groupChange) int { // writes before deletions
-		return cmp.Or(-cmp.Compare(min(len(a.text), 1), min(len(b.text), 1)), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(
+			-cmp.Compare(min(len(a.text), 1), min(len(b.text), 1)),
+			cmp.Compare(a.Namespace, b.Namespace),
+			cmp.Compare(a.Name, b.Name),
+		)
 	})
 	slices.Sort(others)
 	return list, slices.Compact(others)
@@ -93,6 +104,7 @@ func (ss *syncState) isInSync(s Settings, g Group, listed string) bool {
 			return true
 		}
 	}
+
 	var a, b groupSpec
 	if yaml.Unmarshal([]byte(g.Text), &a) != nil || yaml.Unmarshal([]byte(listed), &b) != nil {
 		return false
@@ -100,6 +112,7 @@ func (ss *syncState) isInSync(s Settings, g Group, listed string) bool {
 	if len(a.Rules) != len(b.Rules) {
 		return false
 	}
+
 	for i := range a.Rules {
 		if !s.Language.equal(a.Rules[i].Expr, b.Rules[i].Expr) {
 			return false
@@ -111,11 +124,14 @@ func (ss *syncState) isInSync(s Settings, g Group, listed string) bool {
 
 // normalise returns g with canonical durations and without empty maps. Rulers rewrite 60s as 1m.
 func (g groupSpec) normalise() groupSpec {
-	g.Interval, g.QueryOffset = normaliseDuration(g.Interval), normaliseDuration(g.QueryOffset)
+	g.Interval = normaliseDuration(g.Interval)
+	g.QueryOffset = normaliseDuration(g.QueryOffset)
+
 	g.Rules = slices.Clone(g.Rules)
 	for i := range g.Rules {
 		r := &g.Rules[i]
-		r.For, r.KeepFiringFor = normaliseDuration(r.For), normaliseDuration(r.KeepFiringFor)
+		r.For = normaliseDuration(r.For)
+		r.KeepFiringFor = normaliseDuration(r.KeepFiringFor)
 		if len(r.Labels) == 0 {
 			r.Labels = nil
 		}
@@ -123,6 +139,7 @@ func (g groupSpec) normalise() groupSpec {
 			r.Annotations = nil
 		}
 	}
+
 	if len(g.Labels) == 0 {
 		g.Labels = nil
 	}

@@ -47,16 +47,19 @@ func (r Refused) isParseError() bool { return r.Text == "" || strings.Contains(r
 func (r Ruler) listGroups(ctx context.Context) (map[Place]string, error) {
 	body, err := r.sendRequest(ctx, http.MethodGet, "", "")
 	var rejected Refused
-	if errors.As(err, &rejected) && rejected.Status == http.StatusNotFound && strings.Contains(rejected.Text, "no rule groups found") {
+	isNotFound := errors.As(err, &rejected) && rejected.Status == http.StatusNotFound
+	if isNotFound && strings.Contains(rejected.Text, "no rule groups found") {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("list rules: %w", err)
 	}
+
 	var all map[string][]yaml.MapSlice
 	if err := yaml.Unmarshal(body, &all); err != nil {
 		return nil, fmt.Errorf("read list of rules: %w", err)
 	}
+
 	have := map[Place]string{}
 	for namespace, groups := range all {
 		for _, g := range groups {
@@ -64,6 +67,7 @@ func (r Ruler) listGroups(ctx context.Context) (map[Place]string, error) {
 			if err != nil {
 				return nil, fmt.Errorf("read group of %s: %w", namespace, err)
 			}
+
 			var name struct {
 				Name string `yaml:"name"`
 			}
@@ -78,20 +82,25 @@ func (r Ruler) listGroups(ctx context.Context) (map[Place]string, error) {
 
 // applyChange writes or deletes one group. Deleting a missing group is not an error.
 func (r Ruler) applyChange(ctx context.Context, c groupChange) error {
-	method, path := http.MethodPost, "/"+url.PathEscape(c.Namespace)
+	method := http.MethodPost
+	path := "/" + url.PathEscape(c.Namespace)
 	if c.text == "" {
-		method, path = http.MethodDelete, path+"/"+url.PathEscape(c.Name)
+		method = http.MethodDelete
+		path += "/" + url.PathEscape(c.Name)
 	}
+
 	_, err := r.sendRequest(ctx, method, path, c.text)
 	var rejected Refused
 	if !errors.As(err, &rejected) || rejected.Status != http.StatusNotFound {
 		return err
 	}
+
 	if c.text == "" {
 		return nil
 	}
 	if strings.Contains(path, "%2F") {
-		return fmt.Errorf("%w; if a proxy in front of the ruler does not preserve %%2F, use a namespace separator other than a slash, or remove slashes from the namespace template", err)
+		return fmt.Errorf("%w; if a proxy in front of the ruler does not preserve %%2F, "+
+			"use a namespace separator other than a slash, or remove slashes from the namespace template", err)
 	}
 	return err
 }
@@ -101,6 +110,7 @@ func (r Ruler) applyChange(ctx context.Context, c groupChange) error {
 func (r Ruler) sendRequest(ctx context.Context, method, path, body string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, method, r.URL+path, strings.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -108,11 +118,13 @@ func (r Ruler) sendRequest(ctx context.Context, method, path, body string) ([]by
 	if r.Tenant != "" {
 		req.Header.Set("X-Scope-OrgID", r.Tenant)
 	}
+
 	resp, err := r.Client.Do(req)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	response, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseSize))
 	if err != nil {
 		return nil, err
@@ -120,12 +132,22 @@ func (r Ruler) sendRequest(ctx context.Context, method, path, body string) ([]by
 	if resp.StatusCode/100 == 2 {
 		return response, nil
 	}
-	rejected := Refused{Status: resp.StatusCode, Text: strings.Join(strings.Fields(string(response[:min(len(response), 2000)])), " ")}
-	switch {
-	case rejected.Status/100 == 5, rejected.Status == http.StatusTooManyRequests, rejected.Status == http.StatusUnauthorized, rejected.Status == http.StatusForbidden:
+
+	text := string(response[:min(len(response), 2000)])
+	rejected := Refused{Status: resp.StatusCode, Text: strings.Join(strings.Fields(text), " ")}
+	if isRetryableStatus(rejected.Status) {
 		return nil, errors.New(rejected.Error())
 	}
 	return nil, rejected
+}
+
+// isRetryableStatus reports whether a request that got this status may succeed later unchanged.
+func isRetryableStatus(status int) bool {
+	switch status {
+	case http.StatusTooManyRequests, http.StatusUnauthorized, http.StatusForbidden:
+		return true
+	}
+	return status/100 == 5
 }
 
 // normaliseDuration formats a duration as Prometheus does. It returns "" for zero.

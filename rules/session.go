@@ -23,14 +23,18 @@ type watchSession struct {
 }
 
 // openSession starts watching the objects for k in the namespaces that match a label selector.
-func openSession(ctx context.Context, api *rest.Config, log *slog.Logger, k watch.Key, namespaces string) (*watchSession, error) {
+func openSession(
+	ctx context.Context, api *rest.Config, log *slog.Logger, k watch.Key, namespaces string,
+) (*watchSession, error) {
 	set, err := watch.Open(api, log)
 	if err != nil {
 		return nil, fmt.Errorf("connect to Kubernetes: %w", err)
 	}
 	set.Attach(ctx)
+
 	s := &watchSession{set: set, changed: make(chan struct{}, 1)}
-	if s.objectLease, err = s.watchResource(k); err == nil && namespaces != "" {
+	s.objectLease, err = s.watchResource(k)
+	if err == nil && namespaces != "" {
 		s.namespaceLease, err = s.watchResource(watch.Key{Resource: "namespaces", Label: namespaces})
 	}
 	if err != nil {
@@ -86,6 +90,7 @@ func (s *watchSession) listObjects() ([]*watch.Custom, error) {
 			return nil, notSyncedError{err}
 		}
 	}
+
 	var list []*watch.Custom
 	for _, item := range s.objectLease.GetStore().List() {
 		c, ok := item.(*watch.Custom)
@@ -123,6 +128,7 @@ func (s *watchSession) reconcileLoop(ctx context.Context, interval time.Duration
 		default:
 			delay = retry.Next()
 		}
+
 		if !waitForChange(ctx, s.changed, delay, max(debounceDelay, 5*time.Since(start))) {
 			return
 		}
@@ -134,6 +140,7 @@ func (s *watchSession) reconcileLoop(ctx context.Context, interval time.Duration
 func waitForChange(ctx context.Context, changed <-chan struct{}, delay, debounce time.Duration) bool {
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
+
 	select {
 	case <-ctx.Done():
 		return false
@@ -141,6 +148,7 @@ func waitForChange(ctx context.Context, changed <-chan struct{}, delay, debounce
 		return true
 	case <-changed:
 	}
+
 	timer.Reset(debounce)
 	select {
 	case <-ctx.Done():

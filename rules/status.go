@@ -50,6 +50,7 @@ func (t *statusTracker) recordError(err error) error {
 func (t *statusTracker) setWarning(text string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.status.Warning != text && text != "" {
 		t.log.Warn(text)
 	}
@@ -60,7 +61,9 @@ func (t *statusTracker) setWarning(text string) {
 func (t *statusTracker) recordResult(list []Object, others []string, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.status.Objects, t.status.Others = list, others
+
+	t.status.Objects = list
+	t.status.Others = others
 	t.setErrorLocked(err)
 }
 
@@ -74,7 +77,9 @@ func (t *statusTracker) setErrorLocked(err error) {
 	if t.status.Err == text && !t.status.Since.IsZero() {
 		return
 	}
-	t.status.Err, t.status.Since = text, time.Now()
+
+	t.status.Err = text
+	t.status.Since = time.Now()
 	if err != nil {
 		t.log.Warn("the server is not up to date", "err", err)
 	}

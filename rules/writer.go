@@ -45,11 +45,13 @@ func New(cfg Config) *Writer {
 
 // Write keeps the ruler up to date until ctx is done. It checks isOwner before each change.
 func (w *Writer) Write(ctx context.Context, isOwner func() bool) error {
-	s, err := openSession(ctx, w.cfg.API, w.cfg.Log, watch.Key{Resource: "prometheusrules", Label: w.cfg.Objects}, w.cfg.Namespaces)
+	key := watch.Key{Resource: "prometheusrules", Label: w.cfg.Objects}
+	s, err := openSession(ctx, w.cfg.API, w.cfg.Log, key, w.cfg.Namespaces)
 	if err != nil {
 		return err
 	}
 	defer s.close()
+
 	recorder := newEventRecorder(s.set.Client(), w.cfg.Log, "PrometheusRule")
 	s.reconcileLoop(ctx, w.cfg.Every, func() error {
 		err := w.reconcile(ctx, isOwner, s)
@@ -65,17 +67,21 @@ func (w *Writer) reconcile(ctx context.Context, isOwner func() bool, s *watchSes
 	if w.cfg.Added != nil {
 		w.setWarning(w.cfg.Settings.scopeWarning(w.cfg.Added()))
 	}
+
 	objects, err := s.listObjects()
 	if err != nil {
 		return w.recordError(err)
 	}
 	list, want := w.convertObjects(objects)
+
 	have, err := w.cfg.Ruler.listGroups(ctx)
 	if err != nil {
 		return w.recordError(err)
 	}
+
 	changes, others := w.state.planChanges(w.cfg.Settings, want, have, time.Now())
 	rejections, err := w.applyChanges(ctx, isOwner, changes)
+
 	for p, r := range w.state.rejected {
 		if rejections[p.Namespace] == nil && time.Now().Before(r.retryAt) {
 			rejections[p.Namespace] = r.err
@@ -86,6 +92,7 @@ func (w *Writer) reconcile(ctx context.Context, isOwner func() bool, s *watchSes
 			list[i].Err = e.Error()
 		}
 	}
+
 	if len(others) > len(w.Status().Others) {
 		w.cfg.Log.Warn("another writer uses the same prefix; its rules are not deleted", "namespaces", others)
 	}
@@ -99,6 +106,7 @@ func (w *Writer) convertObjects(objects []*watch.Custom) (list []Object, want de
 	slices.SortFunc(objects, func(a, b *watch.Custom) int {
 		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.UID, b.UID))
 	})
+
 	want.keep = map[string]bool{}
 	owners := map[string]string{}
 	for _, c := range objects {
@@ -107,22 +115,27 @@ func (w *Writer) convertObjects(objects []*watch.Custom) (list []Object, want de
 		if c.Err != nil {
 			err = c.Err
 		}
+
 		id := c.Namespace + "/" + c.Name
 		if other := owners[name]; err == nil && other != "" {
-			err = fmt.Errorf("the ruler namespace %s is already used by %s: change the template so that their names differ", name, other)
+			err = fmt.Errorf("the ruler namespace %s is already used by %s: "+
+				"change the template so that their names differ", name, other)
 			name = ""
 		}
+
 		var groups []Group
 		if err == nil {
 			owners[name] = id
 			groups, err = w.cfg.Settings.Groups(c.Object.(*monitoringv1.PrometheusRule))
 		}
+
 		o := Object{Namespace: c.Namespace, Name: c.Name, UID: string(c.UID), Groups: len(groups), Ruler: name}
 		if err != nil {
 			o.Err = err.Error()
 			want.keep[shortHash(o.UID)] = true
 		}
-		list, want.groups = append(list, o), append(want.groups, groups...)
+		list = append(list, o)
+		want.groups = append(want.groups, groups...)
 	}
 	return list, want
 }
@@ -133,17 +146,23 @@ const maxConsecutiveFailures = 3
 
 // applyChanges sends changes to the ruler. rejections holds permanent errors by namespace; err is a
 // retryable error.
-func (w *Writer) applyChanges(ctx context.Context, isOwner func() bool, list []groupChange) (rejections map[string]error, err error) {
+func (w *Writer) applyChanges(
+	ctx context.Context, isOwner func() bool, list []groupChange,
+) (rejections map[string]error, err error) {
 	rejections = map[string]error{}
-	failures, failed := 0, map[string]bool{}
+	failures := 0
+	failed := map[string]bool{}
+	isIncomplete := func(namespace string) bool { return failed[namespace] || w.state.hasRejectedGroup(namespace) }
+
 	var rejected Refused
 	for _, c := range list {
-		if c.newNamespace != "" && (failed[c.newNamespace] || w.state.hasRejectedGroup(c.newNamespace)) {
+		if c.newNamespace != "" && isIncomplete(c.newNamespace) {
 			continue // keep the old namespace until the new one is complete
 		}
 		if !isOwner() {
 			return rejections, errors.New("another node writes the rules now")
 		}
+
 		switch e := w.cfg.Ruler.applyChange(ctx, c); {
 		case e == nil:
 			failures = 0

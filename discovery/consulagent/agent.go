@@ -53,11 +53,13 @@ func (*Config) NewDiscovererMetrics(reg prometheus.Registerer, _ sd.RefreshMetri
 	return &rpcMetrics{
 		reg: reg,
 		duration: prometheus.NewSummaryVec(prometheus.SummaryOpts{
-			Name: "discovery_consulagent_rpc_duration_seconds", Help: "The duration of a Consul Agent RPC call in seconds.",
+			Name:       "discovery_consulagent_rpc_duration_seconds",
+			Help:       "The duration of a Consul Agent RPC call in seconds.",
 			Objectives: map[float64]float64{0.5: 0.05, 0.9: 0.01, 0.99: 0.001},
 		}, []string{"endpoint", "call"}),
 		failures: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "discovery_consulagent_rpc_failures_total", Help: "The number of Consul Agent RPC call failures.",
+			Name: "discovery_consulagent_rpc_failures_total",
+			Help: "The number of Consul Agent RPC call failures.",
 		}),
 	}
 }
@@ -121,6 +123,7 @@ type healthEntry struct {
 func (d *agentDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	tick := time.NewTicker(d.conf.Every)
 	defer tick.Stop()
+
 	for {
 		list, err := d.listTargets(ctx)
 		if err != nil {
@@ -132,6 +135,7 @@ func (d *agentDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Grou
 				return
 			}
 		}
+
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -147,6 +151,7 @@ func (d *agentDiscoverer) listTargets(ctx context.Context) (list []model.LabelSe
 			return nil, err
 		}
 	}
+
 	var all map[string]struct{ Service string }
 	if err := d.getJSON(ctx, "/v1/agent/services", &all); err != nil {
 		return nil, err
@@ -155,16 +160,20 @@ func (d *agentDiscoverer) listTargets(ctx context.Context) (list []model.LabelSe
 	for _, s := range all {
 		names[s.Service] = len(d.conf.Services) == 0 || slices.Contains(d.conf.Services, s.Service)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		if !names[name] {
 			continue
 		}
+
 		var found []healthEntry
 		if err := d.getJSON(ctx, "/v1/agent/health/service/name/"+name, &found); err != nil {
 			return nil, err
 		}
+
 		for _, s := range found {
-			if !slices.ContainsFunc(d.conf.Tags, func(tag string) bool { return !slices.Contains(s.Service.Tags, tag) }) {
+			lacksTag := func(tag string) bool { return !slices.Contains(s.Service.Tags, tag) }
+			if !slices.ContainsFunc(d.conf.Tags, lacksTag) {
 				list = append(list, d.buildLabels(s))
 			}
 		}
@@ -182,6 +191,7 @@ func (d *agentDiscoverer) getJSON(ctx context.Context, path string, to any) (err
 			d.metrics.failures.Inc()
 		}
 	}()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.conf.URL+path, nil)
 	if err != nil {
 		return err
@@ -192,15 +202,18 @@ func (d *agentDiscoverer) getJSON(ctx context.Context, path string, to any) (err
 	if d.conf.Datacenter != "" {
 		req.URL.RawQuery = "dc=" + d.conf.Datacenter
 	}
+
 	resp, err := d.client.Do(req)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(io.LimitReader(resp.Body, 64<<20))
 	if err != nil {
 		return err
 	}
+
 	if strings.Contains(path, "/health/") {
 		switch resp.StatusCode {
 		case http.StatusNotFound: // the service was removed after it was listed
@@ -212,6 +225,7 @@ func (d *agentDiscoverer) getJSON(ctx context.Context, path string, to any) (err
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s returned status %d: %.200s", path, resp.StatusCode, body)
 	}
+
 	if err := json.Unmarshal(body, to); err != nil {
 		return fmt.Errorf("decode response of %s: %w", path, err)
 	}
@@ -227,6 +241,7 @@ func (d *agentDiscoverer) buildLabels(s healthEntry) model.LabelSet {
 		address = d.node.Member.Addr
 	}
 	port := strconv.Itoa(s.Service.Port)
+
 	set := model.LabelSet{
 		model.AddressLabel:         model.LabelValue(net.JoinHostPort(address, port)),
 		prefix + "address":         model.LabelValue(d.node.Member.Addr),
@@ -240,6 +255,7 @@ func (d *agentDiscoverer) buildLabels(s healthEntry) model.LabelSet {
 		// Separators at both ends too, so that a rule needs one pattern.
 		prefix + "tags": model.LabelValue(sep + strings.Join(s.Service.Tags, sep) + sep),
 	}
+
 	put := func(kind, key, value string) {
 		set[model.LabelName(prefix+kind+"_"+strutil.SanitizeLabelName(key))] = model.LabelValue(value)
 	}

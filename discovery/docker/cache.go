@@ -34,23 +34,28 @@ func (cc containerCache) retainShortLived(list []*targetgroup.Group, now time.Ti
 			listed[t[labelID]] = append(listed[t[labelID]], t)
 		}
 	}
+
 	for id, targets := range listed {
 		if cc[id] == nil {
 			cc[id] = &cachedContainer{firstSeen: now}
 		}
 		cc[id].targets = targets
 	}
-	gone, wait := &targetgroup.Group{Source: "gone"}, time.Duration(0)
+
+	gone := &targetgroup.Group{Source: "gone"}
+	var wait time.Duration
 	for _, id := range slices.Sorted(maps.Keys(cc)) {
 		c := cc[id]
 		if listed[id] != nil {
 			continue
 		}
+
 		left := minTargetLifetime - now.Sub(c.firstSeen)
 		if left <= 0 {
 			delete(cc, id)
 			continue
 		}
+
 		gone.Targets = append(gone.Targets, c.targets...)
 		if wait == 0 || left < wait {
 			wait = left

@@ -34,6 +34,7 @@ func (c Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) 
 	if err != nil {
 		return nil, err
 	}
+
 	d, err := c.DockerSDConfig.NewDiscoverer(opts)
 	if err != nil {
 		return nil, err
@@ -65,6 +66,7 @@ func (d *eventDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Grou
 		default:
 		}
 	}
+
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	wg.Go(func() {
@@ -78,6 +80,7 @@ func (d *eventDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Grou
 			},
 		})
 	})
+
 	cache := containerCache{}
 	for ctx.Err() == nil {
 		d.runUntilEvent(ctx, changes, cache, up)
@@ -91,11 +94,14 @@ func (d *eventDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Grou
 
 // runUntilEvent runs the discoverer until ctx is done, or a container has started or stopped since
 // the last list.
-func (d *eventDiscoverer) runUntilEvent(ctx context.Context, changes <-chan struct{}, cache containerCache, up chan<- []*targetgroup.Group) {
+func (d *eventDiscoverer) runUntilEvent(
+	ctx context.Context, changes <-chan struct{}, cache containerCache, up chan<- []*targetgroup.Group,
+) {
 	ctx, cancel := context.WithCancel(ctx)
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
+
 	found := make(chan []*targetgroup.Group)
 	wg.Go(func() { d.lister.Run(ctx, found) })
 
@@ -116,11 +122,13 @@ func (d *eventDiscoverer) runUntilEvent(ctx context.Context, changes <-chan stru
 			outdated = changes
 		case <-due:
 		}
+
 		out, wait := cache.retainShortLived(list, time.Now())
 		due = nil
 		if wait > 0 {
 			due = time.After(wait)
 		}
+
 		select {
 		case up <- out:
 		case <-ctx.Done():

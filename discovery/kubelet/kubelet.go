@@ -62,6 +62,7 @@ func (c *Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error)
 	if !ok {
 		panic(fmt.Sprintf("BUG: metrics of %T are not those of a kubelet", opts.Metrics))
 	}
+
 	pods, err := url.JoinPath(c.URL, "pods")
 	if err != nil {
 		return nil, fmt.Errorf("parse URL: %w", err)
@@ -71,6 +72,7 @@ func (c *Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error)
 		return nil, fmt.Errorf("set up HTTP client: %w", err)
 	}
 	client.Timeout = c.requestTimeout()
+
 	s := podSource{client: client, podsURL: pods, namespaces: c.Namespaces}
 	return refresh.NewDiscovery(refresh.Options{
 		Logger:              opts.Logger,
@@ -101,6 +103,7 @@ func (s podSource) refresh(ctx context.Context) ([]*targetgroup.Group, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list pods from the kubelet: %w", err)
 	}
+
 	g := &targetgroup.Group{Source: s.podsURL}
 	for i := range list {
 		if pod := &list[i]; len(s.namespaces) == 0 || slices.Contains(s.namespaces, pod.Namespace) {
@@ -120,15 +123,18 @@ func (s podSource) fetchPods(ctx context.Context) ([]corev1.Pod, error) {
 		return nil, fmt.Errorf("make request: %w", err)
 	}
 	req.Header.Set("Accept", "application/json")
+
 	resp, err := s.client.Do(req)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxBytes+1))
 	switch {
 	case resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden:
-		return nil, fmt.Errorf("server answered %s: the account of the client needs the verb get on nodes/proxy, or nodes/pods", resp.Status)
+		return nil, fmt.Errorf(
+			"server answered %s: the account of the client needs the verb get on nodes/proxy, or nodes/pods", resp.Status)
 	case resp.StatusCode != http.StatusOK:
 		return nil, fmt.Errorf("server answered %s", resp.Status)
 	case err != nil:
@@ -136,6 +142,7 @@ func (s podSource) fetchPods(ctx context.Context) ([]corev1.Pod, error) {
 	case len(body) > maxBytes:
 		return nil, fmt.Errorf("response is longer than %d bytes", maxBytes)
 	}
+
 	return decodePods(body)
 }
 
@@ -145,6 +152,7 @@ func decodePods(body []byte) ([]corev1.Pod, error) {
 	if err := json.Unmarshal(body, &list); err != nil {
 		return nil, fmt.Errorf("decode list of pods: %w", err)
 	}
+
 	slices.SortFunc(list.Items, compareByName)
 	return list.Items, nil
 }

@@ -71,11 +71,14 @@ type fileState struct {
 // Run sends the groups of all files, then those of changed files, until ctx is done.
 func (d *fileDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	defer d.metrics.resetModTimes()
+
 	scan := func() { d.scanFiles(ctx, up) }
 	scan()
 	local.Watch(ctx, local.Config{
-		Patterns: d.conf.Paths, Every: min(d.conf.Every, pollInterval), Log: d.log,
-		Fault: func(error) { d.metrics.watchErrors.Inc() },
+		Patterns: d.conf.Paths,
+		Every:    min(d.conf.Every, pollInterval),
+		Log:      d.log,
+		Fault:    func(error) { d.metrics.watchErrors.Inc() },
 	}, scan)
 }
 
@@ -87,6 +90,7 @@ func (d *fileDiscoverer) scanFiles(ctx context.Context, up chan<- []*targetgroup
 	if force {
 		d.lastFullRead = start
 	}
+
 	groups := []*targetgroup.Group{}
 	present := map[string]bool{}
 	var empty []string // patterns without a match
@@ -105,11 +109,14 @@ func (d *fileDiscoverer) scanFiles(ctx context.Context, up chan<- []*targetgroup
 			}
 		}
 	}
+
 	for _, pattern := range empty {
-		if len(present) == 0 || !strings.ContainsAny(pattern, `*?[`) { // otherwise the lists may all have another extension
+		// A wildcard may match nothing because the lists all have another extension.
+		if len(present) == 0 || !strings.ContainsAny(pattern, `*?[`) {
 			d.log.Error("cannot find target list", "err", fmt.Errorf("no file matches %s", pattern))
 		}
 	}
+
 	for _, path := range slices.Sorted(maps.Keys(d.files)) {
 		if !present[path] {
 			groups = append(groups, makeEmptyGroups(path, 0, d.files[path].groups)...)
@@ -117,6 +124,7 @@ func (d *fileDiscoverer) scanFiles(ctx context.Context, up chan<- []*targetgroup
 			d.metrics.setModTime(path, time.Time{})
 		}
 	}
+
 	d.metrics.scans.Observe(time.Since(start).Seconds())
 	select {
 	case up <- groups:
@@ -132,46 +140,58 @@ func (d *fileDiscoverer) readFile(path string, force bool) []*targetgroup.Group 
 		f = &fileState{}
 		d.files[path] = f
 	}
+
 	info, err := os.Stat(path)
-	if err == nil && !force && f.size == info.Size() && f.modified.Equal(info.ModTime()) {
+	isUnchanged := err == nil && f.size == info.Size() && f.modified.Equal(info.ModTime())
+	if isUnchanged && !force {
 		d.logReadError(path, f.err)
 		return nil
 	}
+
 	var groups []*targetgroup.Group
 	var content []byte
 	if err == nil {
-		f.size, f.modified = info.Size(), info.ModTime()
+		f.size = info.Size()
+		f.modified = info.ModTime()
 		content, err = text.ReadFile(path)
 	}
+
 	digest := xxhash.Sum64(content)
 	if err == nil && digest != f.digest {
 		isYAML := !strings.EqualFold(filepath.Ext(path), ".json")
 		groups, err = parseGroups(content, isYAML, model.MetaLabelPrefix+"filepath", text.Printable(path))
 	}
+
 	f.err = err
 	if err != nil {
 		d.metrics.readErrors.Inc()
 		d.logReadError(path, err)
 		return nil
 	}
+
 	d.metrics.setModTime(path, info.ModTime())
 	if digest == f.digest {
 		return nil
 	}
+
 	before := f.groups
-	f.groups, f.digest = len(groups), digest
+	f.groups = len(groups)
+	f.digest = digest
 	return append(groups, makeEmptyGroups(path, len(groups), before)...)
 }
 
 // logReadError logs err unless it is nil.
 func (d *fileDiscoverer) logReadError(path string, err error) {
-	if err != nil {
-		var pathErr *os.PathError
-		if errors.As(err, &pathErr) {
-			err = pathErr.Err // the message already includes the path
-		}
-		d.log.Error("cannot read target list; its last targets are kept", "err", fmt.Errorf("read %s: %w", text.Printable(path), err))
+	if err == nil {
+		return
 	}
+
+	var pathErr *os.PathError
+	if errors.As(err, &pathErr) {
+		err = pathErr.Err // the message already includes the path
+	}
+	err = fmt.Errorf("read %s: %w", text.Printable(path), err)
+	d.log.Error("cannot read target list; its last targets are kept", "err", err)
 }
 
 // makeEmptyGroups returns empty groups that remove the file's groups with indexes in [from, to).
@@ -192,17 +212,27 @@ type fileMetrics struct {
 
 func newFileMetrics(r prometheus.Registerer) *fileMetrics {
 	m := &fileMetrics{
-		readErrors:  prometheus.NewCounter(prometheus.CounterOpts{Name: "prometheus_sd_file_read_errors_total", Help: "The number of File-SD read errors."}),
-		watchErrors: prometheus.NewCounter(prometheus.CounterOpts{Name: "prometheus_sd_file_watcher_errors_total", Help: "The number of File-SD errors caused by filesystem watch failures."}),
+		readErrors: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "prometheus_sd_file_read_errors_total",
+			Help: "The number of File-SD read errors.",
+		}),
+		watchErrors: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "prometheus_sd_file_watcher_errors_total",
+			Help: "The number of File-SD errors caused by filesystem watch failures.",
+		}),
 		scans: prometheus.NewSummary(prometheus.SummaryOpts{
-			Name: "prometheus_sd_file_scan_duration_seconds", Help: "The duration of the File-SD scan in seconds.",
+			Name:       "prometheus_sd_file_scan_duration_seconds",
+			Help:       "The duration of the File-SD scan in seconds.",
 			Objectives: map[float64]float64{0.5: 0.05, 0.9: 0.01, 0.99: 0.001},
 		}),
 		modTimes: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "prometheus_sd_file_mtime_seconds", Help: "Timestamp (mtime) of files read by FileSD. Timestamp is set at read time.",
+			Name: "prometheus_sd_file_mtime_seconds",
+			Help: "Timestamp (mtime) of files read by FileSD. Timestamp is set at read time.",
 		}, []string{"filename"}),
 	}
-	m.MetricRegisterer = sd.NewMetricRegisterer(r, []prometheus.Collector{m.readErrors, m.watchErrors, m.scans, m.modTimes})
+
+	collectors := []prometheus.Collector{m.readErrors, m.watchErrors, m.scans, m.modTimes}
+	m.MetricRegisterer = sd.NewMetricRegisterer(r, collectors)
 	return m
 }
 
@@ -214,7 +244,8 @@ func (m *fileMetrics) Unregister() { m.UnregisterMetrics() }
 
 // setModTime exports the modification time of a file. A zero time deletes the series.
 func (m *fileMetrics) setModTime(path string, at time.Time) {
-	if path = text.Printable(path); at.IsZero() {
+	path = text.Printable(path)
+	if at.IsZero() {
 		m.modTimes.DeleteLabelValues(path)
 		return
 	}

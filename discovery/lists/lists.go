@@ -29,6 +29,7 @@ func parseGroups(list []byte, isYAML bool, label model.LabelName, from string) (
 	if err != nil {
 		return nil, err
 	}
+
 	var groups []*targetgroup.Group
 	switch {
 	case len(bytes.TrimSpace(list)) == 0: // typically left by a failed script
@@ -41,10 +42,12 @@ func parseGroups(list []byte, isYAML bool, label model.LabelName, from string) (
 	if err != nil {
 		return nil, text.ExplainError(list, isYAML, err)
 	}
+
 	for i, g := range groups {
 		if g == nil {
 			return nil, fmt.Errorf("group %d is null: remove it", i+1)
 		}
+
 		g.Source = formatSource(from, i)
 		if g.Labels == nil {
 			g.Labels = model.LabelSet{}

@@ -42,9 +42,12 @@ func (*Server) Name() string { return "http" }
 
 // NewDiscovererMetrics returns the metrics of Prometheus' HTTP discovery.
 func (*Server) NewDiscovererMetrics(r prometheus.Registerer, m sd.RefreshMetricsInstantiator) sd.DiscovererMetrics {
-	s := &serverMetrics{RefreshMetricsInstantiator: m, failures: prometheus.NewCounter(prometheus.CounterOpts{
-		Name: "prometheus_sd_http_failures_total", Help: "Number of HTTP service discovery refresh failures.",
-	})}
+	failures := prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "prometheus_sd_http_failures_total",
+		Help: "Number of HTTP service discovery refresh failures.",
+	})
+
+	s := &serverMetrics{RefreshMetricsInstantiator: m, failures: failures}
 	s.MetricRegisterer = sd.NewMetricRegisterer(r, []prometheus.Collector{s.failures})
 	return s
 }
@@ -69,14 +72,20 @@ func (s *Server) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error)
 	if !ok {
 		panic(fmt.Sprintf("BUG: metrics of %T are not those of an HTTP server", opts.Metrics))
 	}
+
 	client, err := httpauth.NewClient(s.HTTP, "http", opts.HTTPClientOptions...)
 	if err != nil {
 		return nil, fmt.Errorf("set up HTTP client: %w", err)
 	}
 	client.Timeout = s.requestTimeout()
+
 	src := &httpSource{conf: *s, client: client}
 	return refresh.NewDiscovery(refresh.Options{
-		Logger: opts.Logger, Mech: s.Name(), SetName: opts.SetName, Interval: s.Every, MetricsInstantiator: m,
+		Logger:              opts.Logger,
+		Mech:                s.Name(),
+		SetName:             opts.SetName,
+		Interval:            s.Every,
+		MetricsInstantiator: m,
 		RefreshF: func(ctx context.Context) ([]*targetgroup.Group, error) {
 			groups, err := src.refresh(ctx)
 			if err != nil {
@@ -106,6 +115,7 @@ func (src *httpSource) refresh(ctx context.Context) ([]*targetgroup.Group, error
 	if err != nil {
 		return nil, fmt.Errorf("parse the response of the server: %w", err)
 	}
+
 	before := src.groups
 	src.groups = len(groups)
 	for i := src.groups; i < before; i++ {
@@ -123,11 +133,13 @@ func (src *httpSource) fetchList(ctx context.Context) ([]byte, error) {
 	req.Header.Set("Accept", "application/json")
 	req.Header.Set("User-Agent", version.PrometheusUserAgent())
 	req.Header.Set("X-Prometheus-Refresh-Interval-Seconds", strconv.FormatFloat(src.conf.Every.Seconds(), 'f', -1, 64))
+
 	resp, err := src.client.Do(req)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	contentType := resp.Header.Get("Content-Type")
 	switch {
 	case resp.StatusCode != http.StatusOK:
@@ -137,6 +149,7 @@ func (src *httpSource) fetchList(ctx context.Context) ([]byte, error) {
 	case resp.ContentLength > maxBytes:
 		return nil, errTooLong
 	}
+
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxBytes+1))
 	if err == nil && len(body) > maxBytes {
 		err = errTooLong
@@ -150,5 +163,6 @@ var errTooLong = errors.New("response is longer than the limit of 64 MiB: check 
 func isJSON(contentType string) bool {
 	media, params, err := mime.ParseMediaType(contentType)
 	charset := params["charset"]
-	return err == nil && media == "application/json" && (charset == "" || strings.EqualFold(charset, "utf-8"))
+	isUTF8 := charset == "" || strings.EqualFold(charset, "utf-8")
+	return err == nil && media == "application/json" && isUTF8
 }

@@ -71,6 +71,7 @@ type procDiscoverer struct {
 func (d *procDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	tick := time.NewTicker(d.conf.Every)
 	defer tick.Stop()
+
 	for {
 		list, err := d.listTargets()
 		if err != nil {
@@ -82,6 +83,7 @@ func (d *procDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group
 				return
 			}
 		}
+
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -96,6 +98,7 @@ func (d *procDiscoverer) listTargets() (list []model.LabelSet, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	containers := map[string][]model.LabelSet{}
 	for _, t := range d.conf.Join {
 		set := toLabelSet(t)
@@ -103,11 +106,13 @@ func (d *procDiscoverer) listTargets() (list []model.LabelSet, err error) {
 			containers[id] = append(containers[id], set)
 		}
 	}
+
 	denied := 0
 	for _, e := range entries {
 		if _, err := strconv.Atoi(e.Name()); err != nil {
 			continue
 		}
+
 		p, err := d.readProcess(e.Name())
 		switch {
 		case errors.Is(err, fs.ErrPermission):
@@ -116,6 +121,7 @@ func (d *procDiscoverer) listTargets() (list []model.LabelSet, err error) {
 		case err != nil:
 			continue
 		}
+
 		joined := containers[string(p[labelContainer])]
 		if len(joined) == 0 {
 			list = append(list, p)
@@ -124,10 +130,12 @@ func (d *procDiscoverer) listTargets() (list []model.LabelSet, err error) {
 			list = append(list, c.Merge(p))
 		}
 	}
+
 	if denied != d.denied && denied > 0 {
 		d.log.Warn("some processes are left out: this user may not read them", "processes", denied)
 	}
 	d.denied = denied
+
 	for _, t := range d.conf.Join {
 		list = append(list, toLabelSet(t))
 	}
@@ -166,16 +174,19 @@ func (d *procDiscoverer) readProcess(pid string) (model.LabelSet, error) {
 	if err != nil {
 		return nil, err
 	}
-	if isKernelThread := len(line) == 0 && !d.conf.Executable; isKernelThread { // it has no exe either
+	isKernelThread := len(line) == 0 && !d.conf.Executable // it has no exe either
+	if isKernelThread {
 		return nil, fs.ErrNotExist
 	}
 	put(d.conf.CommandLine, labelPrefix+"commandline", strings.TrimSpace(strings.ReplaceAll(string(line), "\x00", " ")))
+
 	if info, err := os.Stat(dir); err == nil {
 		if st, ok := info.Sys().(*syscall.Stat_t); ok {
 			put(d.conf.UID, labelPrefix+"uid", strconv.Itoa(int(st.Uid)))
 			put(d.conf.User, labelPrefix+"username", d.lookupUsername(st.Uid))
 		}
 	}
+
 	cgroup, err := os.ReadFile(path.Join(dir, "cgroup"))
 	if err != nil {
 		return nil, err
@@ -208,6 +219,7 @@ func parseCgroup(file string) (id, cgroupPath string) {
 		if len(parts) < 3 {
 			continue
 		}
+
 		cgroupPath = parts[2]
 		if m := containerIDPattern.FindStringSubmatch(cgroupPath); m != nil {
 			return m[1], cgroupPath
@@ -218,7 +230,8 @@ func parseCgroup(file string) (id, cgroupPath string) {
 
 // findContainerID returns the container ID of a target from another discovery mechanism, or "".
 func findContainerID(set model.LabelSet) string {
-	for _, name := range []model.LabelName{labelContainer, "__meta_kubernetes_pod_container_id", "__meta_docker_container_id"} {
+	names := []model.LabelName{labelContainer, "__meta_kubernetes_pod_container_id", "__meta_docker_container_id"}
+	for _, name := range names {
 		if id := string(set[name]); id != "" {
 			return id[strings.LastIndexByte(id, '/')+1:] // containerd://ID
 		}

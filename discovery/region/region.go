@@ -29,13 +29,16 @@ const Unknown = "looked up when discovery runs"
 // empty profile means the default. The instance metadata is queried last, because outside AWS the
 // query may block until ctx is done.
 func Find(ctx context.Context, profile string) (string, error) {
-	settings, err := awsconfig.LoadDefaultConfig(ctx, awsconfig.WithSharedConfigProfile(profile))
+	withProfile := awsconfig.WithSharedConfigProfile(profile)
+	settings, err := awsconfig.LoadDefaultConfig(ctx, withProfile)
 	if err != nil || settings.Region != "" {
 		return settings.Region, err
 	}
-	settings, err = awsconfig.LoadDefaultConfig(ctx, awsconfig.WithSharedConfigProfile(profile), awsconfig.WithEC2IMDSRegion())
+
+	settings, err = awsconfig.LoadDefaultConfig(ctx, withProfile, awsconfig.WithEC2IMDSRegion())
 	if err != nil {
-		return "", fmt.Errorf("neither the environment nor the shared configuration file has one, and the metadata of this machine cannot be read: %w", err)
+		return "", fmt.Errorf("neither the environment nor the shared configuration file has one, "+
+			"and the metadata of this machine cannot be read: %w", err)
 	}
 	if settings.Region == "" {
 		return "", errors.New("neither the environment, the shared configuration file nor the metadata of this machine has one")
@@ -72,23 +75,32 @@ const (
 // Run finds the region, then targets, until ctx is done.
 func (l *lazyDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	for ctx.Err() == nil {
-		region, err := l.findRegion(ctx)
+		d, err := l.openDiscoverer(ctx)
 		if err == nil {
-			var d sd.Discoverer
-			if d, err = withRegion(l.config, region).NewDiscoverer(l.options); err == nil {
-				cloudguard.Install(d)
-				d.Run(ctx, up)
-				return
-			}
+			cloudguard.Install(d)
+			d.Run(ctx, up)
+			return
 		}
+
 		// All discoverers log this message, and package discovery recognises a failed attempt by
 		// it.
-		l.options.Logger.Error("Unable to refresh target groups", "err", fmt.Errorf("find the AWS region: %w; set region, or AWS_REGION in the environment", err))
+		err = fmt.Errorf("find the AWS region: %w; set region, or AWS_REGION in the environment", err)
+		l.options.Logger.Error("Unable to refresh target groups", "err", err)
+
 		select {
 		case <-ctx.Done():
 		case <-time.After(retryInterval):
 		}
 	}
+}
+
+// openDiscoverer looks up the region, and returns the discoverer for it.
+func (l *lazyDiscoverer) openDiscoverer(ctx context.Context) (sd.Discoverer, error) {
+	region, err := l.findRegion(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return withRegion(l.config, region).NewDiscoverer(l.options)
 }
 
 func (l *lazyDiscoverer) findRegion(ctx context.Context) (string, error) {
@@ -118,6 +130,7 @@ func withRegion(c sd.Config, region string) sd.Config {
 func copyWithRegion(from reflect.Value, region string) reflect.Value {
 	to := reflect.New(from.Type().Elem())
 	to.Elem().Set(from.Elem())
+
 	for i := range to.Elem().NumField() {
 		f := to.Elem().Field(i)
 		switch {

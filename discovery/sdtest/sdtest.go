@@ -34,6 +34,7 @@ func TestProvider(t *testing.T, open func(t *testing.T) Source) {
 		r := startProvider(t, s)
 		r.awaitAddresses("b:1", "a:1")
 	})
+
 	t.Run("FollowsChanges", func(t *testing.T) {
 		s := open(t)
 		s.Set(t, "a:1")
@@ -42,6 +43,7 @@ func TestProvider(t *testing.T, open func(t *testing.T) Source) {
 		s.Set(t, "a:1", "c:3")
 		r.awaitAddresses("a:1", "c:3")
 	})
+
 	t.Run("RemovesDeletedTargets", func(t *testing.T) {
 		s := open(t)
 		s.Set(t, "a:1", "b:1")
@@ -50,22 +52,26 @@ func TestProvider(t *testing.T, open func(t *testing.T) Source) {
 		s.Set(t)
 		r.awaitAddresses()
 	})
+
 	t.Run("PublishesEmptyList", func(t *testing.T) {
 		s := open(t)
 		s.Set(t)
 		startProvider(t, s).awaitAddresses()
 	})
+
 	t.Run("FollowsAnUpdate", func(t *testing.T) {
 		s := open(t)
 		s.Set(t, "a:1")
 		r := startProvider(t, s)
 		r.awaitAddresses("a:1")
+
 		if err := r.provider.Update(s.Config); err != nil {
 			t.Fatal(err)
 		}
 		s.Set(t, "a:1", "b:1")
 		r.awaitAddresses("a:1", "b:1")
 	})
+
 	t.Run("EmptiesItsRegistry", func(t *testing.T) {
 		reg := prometheus.NewRegistry()
 		for range 2 { // a name registered twice is an error
@@ -94,15 +100,20 @@ type runningProvider struct {
 // startProvider runs a provider for s until the test ends; then Run must return.
 func startProvider(t *testing.T, s Source) *runningProvider {
 	t.Helper()
+
 	r := &runningProvider{t: t, lists: make(chan []telemetry.Target, 1024)}
 	p, err := discovery.New(newConfig(s, prometheus.NewRegistry(), func(list []telemetry.Target) { r.lists <- list }))
 	if err != nil {
 		t.Fatal(err)
 	}
 	r.provider = p
+
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
-	go func() { p.Run(ctx); close(done) }()
+	go func() {
+		p.Run(ctx)
+		close(done)
+	}()
 	t.Cleanup(func() {
 		cancel()
 		select {
