@@ -23,11 +23,13 @@ func FindAffected(packages map[string]Package, files []string) (changed, importe
 	if slices.Contains(files, "go.mod") || slices.Contains(files, "go.sum") {
 		return all, nil
 	}
+
 	distance := map[string]int{} // of packages whose code is affected, and not only their tests
 	for _, file := range files {
 		if dir := path.Dir(file); strings.HasSuffix(file, ".go") && !slices.Contains(all, dir) {
 			distance[dir] = 0 // a deleted package can still have importers
 		}
+
 		dir := findPackage(packages, file)
 		if dir == "" {
 			continue
@@ -37,6 +39,7 @@ func FindAffected(packages map[string]Package, files []string) (changed, importe
 			distance[dir] = 0
 		}
 	}
+
 	slices.Sort(changed)
 	changed = slices.Compact(changed)
 
@@ -48,15 +51,19 @@ func FindAffected(packages map[string]Package, files []string) (changed, importe
 			}
 		}
 	}
+
 	nearest := map[string]int{} // the distance of the nearest import, of code or tests
 	for _, dir := range all {
 		for _, imported := range slices.Concat(packages[dir].Imports, packages[dir].TestImports) {
 			d, affected := distance[imported]
-			if old, seen := nearest[dir]; affected && !slices.Contains(changed, dir) && (!seen || d < old) {
+			old, seen := nearest[dir]
+			isNearer := !seen || d < old
+			if affected && isNearer && !slices.Contains(changed, dir) {
 				nearest[dir] = d
 			}
 		}
 	}
+
 	return changed, slices.SortedFunc(maps.Keys(nearest), func(a, b string) int {
 		return cmp.Or(cmp.Compare(nearest[a], nearest[b]), cmp.Compare(a, b))
 	})

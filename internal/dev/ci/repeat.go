@@ -29,6 +29,7 @@ func (run *Run) SelectRepeats(stalls []stall.Stall) []Repeat {
 		if r.Test == "" || r.Outcome != Failed {
 			continue
 		}
+
 		i := slices.IndexFunc(stalls, func(s stall.Stall) bool { return s.Overlaps(r.start, r.end) })
 		if i < 0 || r.neverRepeat {
 			return nil

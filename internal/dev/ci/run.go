@@ -83,6 +83,7 @@ func ReadRun(events io.Reader, log io.Writer, verbose bool) (*Run, error) {
 	run := &Run{byName: map[[2]string]*Result{}}
 	lines := bufio.NewScanner(events)
 	lines.Buffer(nil, 16<<20)
+
 	for lines.Scan() {
 		var e event
 		if err := json.Unmarshal(lines.Bytes(), &e); err != nil {
@@ -93,10 +94,12 @@ func ReadRun(events io.Reader, log io.Writer, verbose bool) (*Run, error) {
 			io.WriteString(log, e.Output)
 			continue
 		}
+
 		if r := run.applyEvent(e); r.Outcome == Outcome(e.Action) {
 			run.printResult(log, r, verbose)
 		}
 	}
+
 	if err := lines.Err(); err != nil {
 		return nil, fmt.Errorf("read the output of go test: %w", err)
 	}
@@ -112,6 +115,7 @@ func (run *Run) applyEvent(e event) *Result {
 		run.byName[key] = r
 		run.results = append(run.results, r)
 	}
+
 	switch e.Action {
 	case "start", "run", "cont":
 		r.start = e.Time
@@ -127,7 +131,8 @@ func (run *Run) applyEvent(e event) *Result {
 			r.isShortened = true
 		}
 	case "pass", "fail", "skip":
-		r.Outcome, r.end = Outcome(e.Action), e.Time
+		r.Outcome = Outcome(e.Action)
+		r.end = e.Time
 		r.Elapsed = time.Duration(e.Elapsed * float64(time.Second))
 	}
 	return r
@@ -151,6 +156,7 @@ func (run *Run) printResult(log io.Writer, r *Result, verbose bool) {
 			}
 		}
 	}
+
 	io.WriteString(log, strings.Join(output, ""))
 }
 
@@ -165,7 +171,8 @@ func (run *Run) Failures() []string {
 	for _, r := range run.results {
 		switch {
 		case r.Test == "" && run.wasAborted(r):
-			failures = append(failures, r.Name()+": failed outside its tests (build error, panic, timeout or leaked goroutine)")
+			failures = append(failures,
+				r.Name()+": failed outside its tests (build error, panic, timeout or leaked goroutine)")
 		case r.Test == "" && run.exitedEarly(r):
 			failures = append(failures, r.Name()+": exited before it ran its tests")
 		case r.Test != "" && r.Outcome == Failed:
@@ -180,6 +187,7 @@ func (run *Run) Failures() []string {
 func (run *Run) DropUnfinished() (finished []string) {
 	ended := func(pkg string) bool { return run.byName[[2]string{pkg, ""}].Outcome != "" }
 	run.results = slices.DeleteFunc(run.results, func(r *Result) bool { return r.Outcome == "" && !ended(r.Package) })
+
 	for _, r := range run.results {
 		if r.Test == "" {
 			finished = append(finished, r.Name())
@@ -201,6 +209,7 @@ func (run *Run) wasAborted(pkg *Result) bool {
 	if pkg.Outcome != Failed {
 		return pkg.Outcome == ""
 	}
+
 	failed := false
 	for _, t := range run.results {
 		if t.Package == pkg.Package && t.Test != "" {
@@ -210,6 +219,7 @@ func (run *Run) wasAborted(pkg *Result) bool {
 			failed = failed || t.Outcome == Failed
 		}
 	}
+
 	// The testing package writes a bare FAIL after the last test. Any other
 	// line outside the tests comes from a crash or from TestMain.
 	unexpected := func(line string) bool {

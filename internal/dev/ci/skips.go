@@ -26,6 +26,7 @@ func ParseSkipList(text string) (SkipList, error) {
 		if line == "" || line[0] == '#' {
 			continue
 		}
+
 		tests := strings.Fields(line)[0]
 		reason := strings.TrimSpace(line[len(tests):])
 		if reason == "" {
@@ -34,6 +35,7 @@ func ParseSkipList(text string) (SkipList, error) {
 		if _, err := path.Match(tests, ""); err != nil {
 			return nil, fmt.Errorf("line %d: %s: %w", i+1, tests, err)
 		}
+
 		list = append(list, skipRule{tests, reason})
 	}
 	return list, nil
@@ -62,6 +64,7 @@ func (l SkipList) allows(t *Result) bool {
 
 // skipMessage returns the output of a skipped test as one line.
 func skipMessage(t *Result) string {
-	lines := slices.DeleteFunc(slices.Clone(t.output), func(line string) bool { return strings.Contains(line, "--- SKIP") })
+	isSkipLine := func(line string) bool { return strings.Contains(line, "--- SKIP") }
+	lines := slices.DeleteFunc(slices.Clone(t.output), isSkipLine)
 	return strings.Join(strings.Fields(strings.Join(lines, "")), " ")
 }

@@ -33,6 +33,7 @@ func WriteSummary(w io.Writer, steps []Step) {
 	var all Report
 	var total time.Duration
 	failedSteps := 0
+
 	fmt.Fprintln(w, "\nSteps:")
 	for _, s := range steps {
 		status := "ok"
@@ -41,6 +42,7 @@ func WriteSummary(w io.Writer, steps []Step) {
 			failedSteps++
 		}
 		fmt.Fprintf(w, "  %7s  %-6s  %s\n", s.Elapsed.Round(time.Second), status, s.Name)
+
 		total += s.Elapsed
 		for _, r := range s.Reports {
 			all.Tests = append(all.Tests, r.Tests...)
@@ -50,6 +52,7 @@ func WriteSummary(w io.Writer, steps []Step) {
 		}
 	}
 	fmt.Fprintf(w, "  %7s  in all\n", total.Round(time.Second))
+
 	writeList(w, "Slowest tests", listSlowest(all.Tests))
 	writeList(w, "Repeated after a stall of the machine", all.Repeated)
 	writeList(w, "Skips that would fail in CI", all.Skips)
@@ -68,6 +71,7 @@ func writeList(w io.Writer, title string, lines []string) {
 		fmt.Fprintf(w, "\n%s: none\n", title)
 		return
 	}
+
 	fmt.Fprintf(w, "\n%s:\n", title)
 	for _, line := range lines {
 		fmt.Fprintln(w, "  "+line)
@@ -80,6 +84,7 @@ func writeList(w io.Writer, title string, lines []string) {
 func listSlowest(tests []*Result) []string {
 	tests = slices.Clone(tests)
 	slices.SortStableFunc(tests, func(a, b *Result) int { return cmp.Compare(b.Elapsed, a.Elapsed) })
+
 	var lines []string
 	listed := map[[2]string]bool{}
 	for _, t := range tests {

@@ -60,13 +60,19 @@ const maxCycle = time.Minute
 func Script(seed uint64, length time.Duration) (steps []Step) {
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	half := min(length/4, maxCycle) / 2
+
 	var first, second []int
 	for left := length; left > 0; {
 		if len(first) == 0 {
-			first, second = rnd.Perm(len(outages)), rnd.Perm(len(recoveryFaults))
+			first = rnd.Perm(len(outages))
+			second = rnd.Perm(len(recoveryFaults))
 		}
+
 		d := min(left, half+time.Duration(rnd.Int64N(int64(half)+1)))
-		steps = append(steps, Step{outages[first[0]](rnd), d / 2}, Step{recoveryFaults[second[0]](rnd), d / 4}, Step{For: d - d/2 - d/4})
+		outage := outages[first[0]](rnd)
+		recovery := recoveryFaults[second[0]](rnd)
+		steps = append(steps, Step{outage, d / 2}, Step{recovery, d / 4}, Step{For: d - d/2 - d/4})
+
 		first = first[1:]
 		second = second[1:]
 		left -= d

@@ -30,7 +30,12 @@ type head struct {
 }
 
 func newHead(window time.Duration) *head {
-	return &head{window: window.Milliseconds(), empty: true, samples: map[string]Point{}, exemplars: map[string]Point{}}
+	return &head{
+		window:    window.Milliseconds(),
+		empty:     true,
+		samples:   map[string]Point{},
+		exemplars: map[string]Point{},
+	}
 }
 
 // Append implements Store.
@@ -42,8 +47,10 @@ func (h *head) Append(p Point) error {
 		h.pending = append(h.pending, p)
 		return nil
 	}
+
 	if h.empty { // the first sample initialises the window
-		h.empty, h.newest = false, p.T
+		h.empty = false
+		h.newest = p.T
 	}
 	if p.T < h.newest-h.window {
 		return OutOfBounds
@@ -51,6 +58,7 @@ func (h *head) Append(p Point) error {
 	if err := h.checkOrder(p); err != nil {
 		return err
 	}
+
 	h.pending = append(h.pending, p)
 	return nil
 }
@@ -81,6 +89,7 @@ func (h *head) Commit() error {
 			h.newest = max(h.newest, p.T)
 		}
 	}
+
 	h.Rollback()
 	return nil
 }
@@ -90,7 +99,10 @@ func (h *head) Rollback() { h.pending = h.pending[:0] }
 
 // isExemplarBefore reports whether the exemplar p sorts before last.
 func isExemplarBefore(p, last Point) bool {
-	return p.T < last.T || (p.T == last.T && p.V < last.V)
+	if p.T != last.T {
+		return p.T < last.T
+	}
+	return p.V < last.V
 }
 
 // sameValue reports whether two samples have equal values or histograms.
@@ -101,5 +113,7 @@ func sameValue(a, b Point) bool {
 	case a.FH != nil && b.FH != nil:
 		return a.FH.Equals(b.FH)
 	}
-	return a.H == nil && b.H == nil && a.FH == nil && b.FH == nil && math.Float64bits(a.V) == math.Float64bits(b.V)
+
+	isFloat := func(p Point) bool { return p.H == nil && p.FH == nil }
+	return isFloat(a) && isFloat(b) && math.Float64bits(a.V) == math.Float64bits(b.V)
 }

@@ -36,15 +36,18 @@ func (r Reply) writeResponse(w http.ResponseWriter, version int) bool {
 	if r.Status == 0 {
 		panic(http.ErrAbortHandler)
 	}
+
 	if r.RetryAfter > 0 {
 		w.Header().Set("Retry-After", strconv.Itoa(int(r.RetryAfter.Seconds())))
 	}
-	if version == 2 && (r.OK() || r.Status/100 == 4) {
+	reportsCounts := r.OK() || r.Status/100 == 4
+	if version == 2 && reportsCounts {
 		const prefix = "X-Prometheus-Remote-Write-"
 		w.Header().Set(prefix+"Samples-Written", strconv.Itoa(r.Written.Samples))
 		w.Header().Set(prefix+"Histograms-Written", strconv.Itoa(r.Written.Histograms))
 		w.Header().Set(prefix+"Exemplars-Written", strconv.Itoa(r.Written.Exemplars))
 	}
+
 	if r.OK() {
 		w.WriteHeader(r.Status)
 		return true
@@ -63,11 +66,14 @@ func (r *Receiver) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 		http.Error(w, "only snappy is supported", http.StatusUnsupportedMediaType)
 		return
 	}
+
 	req := Request{Version: protocolVersion(hr.Header), Bytes: len(body)}
-	if req.Points, err = decodeRequest(body, req.Version); err != nil {
+	req.Points, err = decodeRequest(body, req.Version)
+	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+
 	r.Write(req).writeResponse(w, req.Version)
 }
 
@@ -76,6 +82,7 @@ func decodeRequest(body []byte, version int) (points []Point, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("decompress the request: %w", err)
 	}
+
 	if version == 2 {
 		return sinktest.Decode2(raw)
 	}
@@ -108,15 +115,18 @@ func (s *Server) URL() string { return "http://" + s.addr + "/api/v1/write" }
 func (s *Server) SetFault(f Fault) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	down := f.Down
 	f.Down = false
 	s.receiver.SetFault(f)
+
 	if down {
 		return s.closeLocked()
 	}
 	if s.http != nil {
 		return nil
 	}
+
 	var err error
 	s.http, err = testbed.Serve(s.addr, 0, s.receiver)
 	return err
@@ -134,6 +144,7 @@ func (s *Server) closeLocked() error {
 	if s.http == nil {
 		return nil
 	}
+
 	err := s.http.Close()
 	s.http = nil
 	if errors.Is(err, http.ErrServerClosed) {

@@ -47,14 +47,20 @@ type errorResponse struct {
 var (
 	// Prometheus accepts a version 1 request completely or not at all, and reports the first error
 	// without its series. It writes the valid part of a version 2 request.
-	Prometheus = Kind{Name: "prometheus", defaultCause: OutOfOrder, atomicV1: true, listsAllErrors: true, responses: map[Cause]errorResponse{
-		OutOfOrder:   {status: 400, text: "out of order sample"},
-		Duplicate:    {status: 400, text: "duplicate sample for timestamp"},
-		OutOfBounds:  {status: 400, text: "out of bounds"},
-		LateExemplar: {status: 400, text: "out of order exemplar"},
-		BadLabel:     {status: 400, text: "invalid metric name or labels, got {series}"},
-		SeriesLimit:  {status: 400, text: "series limit exceeded"},
-	}}
+	Prometheus = Kind{
+		Name:           "prometheus",
+		defaultCause:   OutOfOrder,
+		atomicV1:       true,
+		listsAllErrors: true,
+		responses: map[Cause]errorResponse{
+			OutOfOrder:   {status: 400, text: "out of order sample"},
+			Duplicate:    {status: 400, text: "duplicate sample for timestamp"},
+			OutOfBounds:  {status: 400, text: "out of bounds"},
+			LateExemplar: {status: 400, text: "out of order exemplar"},
+			BadLabel:     {status: 400, text: "invalid metric name or labels, got {series}"},
+			SeriesLimit:  {status: 400, text: "series limit exceeded"},
+		},
+	}
 
 	// Mimir writes the valid part and reports the first error, with a code.
 	Mimir = Kind{Name: "mimir", defaultCause: BadLabel, responses: map[Cause]errorResponse{
@@ -67,11 +73,17 @@ var (
 	}}
 
 	// Cortex is Mimir's ancestor, with shorter texts.
-	Cortex = Kind{Name: "cortex", defaultCause: BadLabel, responses: cortexResponses(errorResponse{status: 400, text: "user=anonymous: per-user series limit of 150000 exceeded, please contact administrator to raise it"})}
+	Cortex = Kind{Name: "cortex", defaultCause: BadLabel, responses: cortexResponses(errorResponse{
+		status: 400,
+		text:   "user=anonymous: per-user series limit of 150000 exceeded, please contact administrator to raise it",
+	})}
 
 	// Amazon is Amazon's managed service: Cortex, with 429 for the series limit.
-	Amazon = Kind{Name: "amazon", defaultCause: BadLabel, responses: cortexResponses(errorResponse{status: 429, retryAfter: 6 * time.Second,
-		text: "user=1_ws: per-user series limit (local limit: 0 global limit: 3000000 actual local limit: 500000) exceeded"})}
+	Amazon = Kind{Name: "amazon", defaultCause: BadLabel, responses: cortexResponses(errorResponse{
+		status:     429,
+		retryAfter: 6 * time.Second,
+		text:       "user=1_ws: per-user series limit (local limit: 0 global limit: 3000000 actual local limit: 500000) exceeded",
+	})}
 
 	// Thanos writes the valid part, responds with 409 and reports only the number of rejected
 	// points.
@@ -141,13 +153,17 @@ func (w *writeResult) isAtomic() bool { return w.kind.atomicV1 && w.version == 1
 
 // needsRollback reports whether the whole request must be discarded.
 func (w *writeResult) needsRollback() bool {
-	return len(w.rejected) > 0 && (w.isAtomic() || w.rejected[len(w.rejected)-1].cause == Crash)
+	if len(w.rejected) == 0 {
+		return false
+	}
+	return w.isAtomic() || w.rejected[len(w.rejected)-1].cause == Crash
 }
 
 func (w *writeResult) buildReply() Reply {
 	if len(w.rejected) == 0 {
 		return Reply{Status: http.StatusNoContent, Written: w.written}
 	}
+
 	first := w.rejected[0]
 	if last := w.rejected[len(w.rejected)-1]; last.cause == Crash {
 		return Reply{Status: http.StatusInternalServerError, Text: last.err.Error()}
@@ -155,6 +171,7 @@ func (w *writeResult) buildReply() Reply {
 	if w.isAtomic() {
 		return Reply{Status: w.kind.responses[first.cause].status, Text: first.err.Error()}
 	}
+
 	a := w.kind.responses[first.cause]
 	text := w.formatError(first)
 	if w.kind.listsAllErrors {
@@ -175,6 +192,7 @@ func (w *writeResult) formatError(r rejectedPoint) string {
 			n++
 		}
 	}
+
 	return strings.NewReplacer(
 		"{time}", time.UnixMilli(r.point.T).UTC().Format("2006-01-02T15:04:05.999Z07:00"),
 		"{series}", r.point.Series,

@@ -32,8 +32,14 @@ type ledger struct {
 type timeRange struct{ after, before int64 }
 
 func newLedger() ledger {
-	return ledger{samples: map[string]map[int64]Sample{}, newest: map[string]int64{}, admitted: map[string]bool{},
-		expired: map[string][]timeRange{}, minTime: math.MinInt64, responses: map[int]int{}}
+	return ledger{
+		samples:   map[string]map[int64]Sample{},
+		newest:    map[string]int64{},
+		admitted:  map[string]bool{},
+		expired:   map[string][]timeRange{},
+		minTime:   math.MinInt64,
+		responses: map[int]int{},
+	}
 }
 
 // recordRequest records the arrival of a request and its samples.
@@ -43,11 +49,13 @@ func (l *ledger) recordRequest(now time.Time, points []Point) {
 		if p.Exemplar != "" {
 			continue
 		}
+
 		times := l.samples[p.Series]
 		if times == nil {
 			times = map[int64]Sample{}
 			l.samples[p.Series] = times
 		}
+
 		s, known := times[p.T]
 		if !known {
 			s = Sample{Series: p.Series, T: p.T, V: p.V}
@@ -68,10 +76,12 @@ func (l *ledger) recordCommit(points []Point) {
 		if p.Exemplar != "" || isOutOfOrder {
 			continue
 		}
+
 		if !known && l.minTime > math.MinInt64 {
 			l.expired[p.Series] = []timeRange{{math.MinInt64, l.minTime}}
 		}
 		l.newest[p.Series] = p.T
+
 		s := l.samples[p.Series][p.T]
 		s.Written++
 		l.samples[p.Series][p.T] = s
@@ -92,6 +102,7 @@ func (l *ledger) setMinTime(minTime int64) {
 		if newest >= minTime {
 			continue
 		}
+
 		ranges := l.expired[series]
 		if n := len(ranges); n > 0 && ranges[n-1].after == newest {
 			ranges[n-1].before = minTime
@@ -118,7 +129,8 @@ type rejectionState struct {
 }
 
 func (s *rejectionState) isActive(now time.Time) bool {
-	return s.started && (s.Until.IsZero() || now.Before(s.Until))
+	hasEnded := !s.Until.IsZero() && !now.Before(s.Until)
+	return s.started && !hasEnded
 }
 
 // coversSample reports whether s would have rejected a sample: the sample had not arrived when s
@@ -128,6 +140,7 @@ func (s *rejectionState) coversSample(series string, t int64) bool {
 	if !s.started || !s.Series(series) || hasEnded {
 		return false
 	}
+
 	newest, known := s.newestAtStart[series]
 	return !known || t > newest
 }
@@ -147,7 +160,9 @@ func (r *Receiver) isExpectedLocked(series string, t int64) bool {
 			return false
 		}
 	}
-	return !r.ledger.isExpired(series, t) && (!r.isAtSeriesLimit() || r.ledger.admitted[series])
+
+	isOverLimit := r.isAtSeriesLimit() && !r.ledger.admitted[series]
+	return !isOverLimit && !r.ledger.isExpired(series, t)
 }
 
 // Written returns how often a sample of series at t was written.
@@ -182,6 +197,7 @@ func (r *Receiver) Series() []string {
 func (r *Receiver) Missing() (missing []Sample) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for series, times := range r.ledger.samples {
 		for t, s := range times {
 			if s.Written == 0 && r.isExpectedLocked(series, t) {
@@ -189,6 +205,7 @@ func (r *Receiver) Missing() (missing []Sample) {
 			}
 		}
 	}
+
 	slices.SortFunc(missing, byTime)
 	return missing
 }
@@ -199,6 +216,7 @@ func byTime(a, b Sample) int { return cmp.Or(cmp.Compare(a.T, b.T), cmp.Compare(
 func (r *Receiver) Requests(from, until time.Time) (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, at := range r.ledger.arrivals {
 		if !at.Before(from) && at.Before(until) {
 			n++
@@ -211,6 +229,7 @@ func (r *Receiver) Requests(from, until time.Time) (n int) {
 func (r *Receiver) PerMinute() (minutes []int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, at := range r.ledger.arrivals {
 		n := int(at.Sub(r.ledger.arrivals[0]) / time.Minute)
 		for len(minutes) <= n {

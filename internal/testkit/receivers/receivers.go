@@ -97,6 +97,7 @@ func New(cfg Config) *Receiver {
 	if cfg.Store == nil {
 		cfg.Store = newHead(cfg.Window)
 	}
+
 	r := &Receiver{cfg: cfg, ledger: newLedger()}
 	for _, f := range cfg.Rejections {
 		r.Reject(f)
@@ -109,6 +110,7 @@ func (r *Receiver) Reject(f Rejection) {
 	if f.Cause == "" {
 		f.Cause = r.cfg.Kind.defaultCause
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.rejections = append(r.rejections, &rejectionState{Rejection: f})
@@ -118,13 +120,15 @@ func (r *Receiver) Reject(f Rejection) {
 func (r *Receiver) SetFault(f Fault) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.fault, r.faultRequests = f, 0
+	r.fault = f
+	r.faultRequests = 0
 }
 
 // Write stores the acceptable points of a request and returns the response.
 func (r *Receiver) Write(req Request) Reply {
 	f := r.startRequest(req)
 	time.Sleep(f.Delay)
+
 	switch {
 	case r.cfg.OnlyVersion != 0 && r.cfg.OnlyVersion != req.Version:
 		return r.countResponse(unsupportedVersion[r.cfg.OnlyVersion])
@@ -133,6 +137,7 @@ func (r *Receiver) Write(req Request) Reply {
 	case f.overridesResponse() && !f.LoseResponse:
 		return r.countResponse(f.reply())
 	}
+
 	reply := r.writePoints(req)
 	if f.LoseResponse {
 		reply = f.reply()
@@ -144,6 +149,7 @@ func (r *Receiver) Write(req Request) Reply {
 func (r *Receiver) startRequest(req Request) Fault {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.ledger.recordRequest(time.Now(), req.Points)
 	r.faultRequests++
 	if r.fault.Every > 1 && r.faultRequests%r.fault.Every != 0 {
@@ -163,8 +169,10 @@ func (r *Receiver) countResponse(reply Reply) Reply {
 func (r *Receiver) writePoints(req Request) Reply {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	now := time.Now()
 	r.advanceTime(now)
+
 	result := writeResult{kind: r.cfg.Kind, version: req.Version}
 	var accepted []Point
 	for _, p := range req.Points {
@@ -185,6 +193,7 @@ func (r *Receiver) writePoints(req Request) Reply {
 			return result.buildReply()
 		}
 	}
+
 	if err := r.cfg.Store.Commit(); err != nil {
 		return Reply{Status: 500, Text: err.Error()}
 	}
@@ -196,10 +205,13 @@ func (r *Receiver) writePoints(req Request) Reply {
 // the other senders of Config.Busy.
 func (r *Receiver) advanceTime(now time.Time) {
 	for _, f := range r.rejections {
-		if !f.started && !now.Before(f.From) && (f.Until.IsZero() || now.Before(f.Until)) {
-			f.started, f.newestAtStart = true, r.ledger.newestTimes(f.Series)
+		hasEnded := !f.Until.IsZero() && !now.Before(f.Until)
+		if !f.started && !now.Before(f.From) && !hasEnded {
+			f.started = true
+			f.newestAtStart = r.ledger.newestTimes(f.Series)
 		}
 	}
+
 	if r.cfg.Busy {
 		r.cfg.Store.Append(Point{Series: `{__name__="up", job="receiver"}`, T: now.UnixMilli(), V: 1})
 		r.cfg.Store.Commit()

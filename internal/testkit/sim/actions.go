@@ -12,10 +12,12 @@ func (n *Node) performActions() {
 	for _, a := range n.roster.Take() {
 		n.performAction(a)
 	}
+
 	if s := n.roster.Stage(); s != n.stage {
 		n.stage = s
 		n.w.traceEvent("  " + n.Name + " is " + s.String())
 	}
+
 	if n.changes != n.roster.Changes() {
 		n.serveRound()
 	}
@@ -35,6 +37,7 @@ func (n *Node) performAction(a roster.Action) {
 		if n.roster.Stage() == roster.Displaced || len(n.w.nodes) > 100 {
 			return
 		}
+
 		self := n.roster.Self()
 		self.Loans = roster.Loans{Seq: 1} // as in EncodeMetadata
 		for _, p := range n.w.nodes {     // gossip reaches all nodes, with a delay
@@ -44,7 +47,9 @@ func (n *Node) performAction(a roster.Action) {
 		}
 	case roster.Depart:
 		n.serveRound() // a schedule.Clock serves the slots that are due before it stops
-		n.alive, n.departed = false, true
+		n.alive = false
+		n.departed = true
+
 		if n.w.logs != nil {
 			n.w.logs.closeSource(n)
 		}
@@ -68,6 +73,7 @@ func (n *Node) mergeEntries(from *Node, entries ...roster.Entry) {
 			entries[i].IsUnconfirmed = false
 		}
 	}
+
 	n.roster.Learn(n.clock(), entries...)
 }
 
@@ -76,7 +82,9 @@ func (n *Node) sendEntries(to *Node, a roster.Action) {
 	n.w.sendRequest(n, to, func() {
 		to.roster.Heard(to.clock(), n.Name, n.instance)
 		to.mergeEntries(n, a.Entries...)
-		self, p := to.roster.Self(), to.roster.Pulse(to.clock())
+
+		self := to.roster.Self()
+		p := to.roster.Pulse(to.clock())
 		n.w.send(to, n, func() {
 			n.mergeEntries(to, self)
 			n.roster.Compare(n.clock(), to.Name, p, n.w.now.Sub(sent))
@@ -98,11 +106,13 @@ func (n *Node) requestProbe(to *Node, a roster.Action) {
 			n.roster.Answered(n.clock(), a.Suspect, a.Instance, reachable)
 		})
 	}
+
 	n.w.sendRequest(n, to, func() {
 		if to.roster.Hears(to.clock(), a.Suspect, a.Instance) {
 			respond(true)
 			return
 		}
+
 		hasResponded := false
 		reply := func(reachable bool) {
 			if !hasResponded && to.isRunning() {
@@ -110,11 +120,13 @@ func (n *Node) requestProbe(to *Node, a roster.Action) {
 				respond(reachable)
 			}
 		}
+
 		suspect := n.w.findIncarnation(a.Instance)
 		if suspect != nil && !suspect.alive && !n.w.isPartitioned(to.Host, suspect.Host) {
 			n.w.after(n.w.drawDelay(), func() { reply(false) }) // refused
 			return
 		}
+
 		n.w.sendRequest(to, suspect, func() { n.w.send(suspect, to, func() { reply(true) }) })
 		n.w.after(witnessTimeout, func() { reply(false) })
 	})
@@ -135,21 +147,26 @@ func (n *Node) serveRound() {
 	if !n.isRunning() || !n.lease.Use(n.clock()) {
 		return
 	}
+
 	changed := n.changes != n.roster.Changes()
 	if changed {
-		n.changes, n.view = n.roster.Changes(), n.w.viewOf(n.roster)
+		n.changes = n.roster.Changes()
+		n.view = n.w.viewOf(n.roster)
 	}
+
 	round := n.agenda.Turn(n.clock(), n.view, changed)
 	for _, d := range round.Due {
 		n.w.recordServed(n, d)
 	}
 	n.announceMoves(round.Moves)
+
 	if n.w.logs != nil {
 		n.w.logs.advanceTable(n, round)
 	}
 	if n.w.delivery != nil {
 		n.w.delivery.handleRound(n, round)
 	}
+
 	n.alarm++
 	alarm := n.alarm
 	if at, ok := n.agenda.Next(); ok {

@@ -30,6 +30,7 @@ type scrapeResult struct {
 func (n *Node) discoverTargets() {
 	entries := n.w.listEntries(n.version)[:n.w.faults.countTargets(n.Host, len(n.w.keys))]
 	n.agenda.Set(n.clock(), entries)
+
 	list := aside.List{Count: len(entries), Changed: n.clock()}
 	for _, e := range entries {
 		list.Digest = list.Digest.Add(e.Key)
@@ -57,12 +58,15 @@ func (m *monitor) tick() {
 	if m.isBusy {
 		return
 	}
+
 	n := m.node
 	state := aside.State{Contact: n.roster.Contact(n.clock()), Targets: m.yieldTargets}
 	addrs := map[string]string{}
 	for _, e := range n.roster.Living(n.clock()) {
-		state.Peers, addrs[e.Name] = append(state.Peers, e.Name), e.Addr
+		state.Peers = append(state.Peers, e.Name)
+		addrs[e.Name] = e.Addr
 	}
+
 	if c := m.detector.Plan(n.clock(), state); c.IsEmpty() {
 		m.applyDecision()
 	} else {
@@ -72,12 +76,14 @@ func (m *monitor) tick() {
 
 func (m *monitor) yieldTargets(yield func(aside.Target, aside.Result) bool) {
 	for i := range m.list.Count {
-		s, result := m.scrapes[i], aside.Succeeded
+		s := m.scrapes[i]
+		result := aside.Succeeded
 		if m.node.clock().Sub(s.at) > aside.RecentScrapes {
 			result = aside.NotScraped
 		} else if s.failed {
 			result = aside.Failed
 		}
+
 		if !yield(aside.Target{Component: scrapeComponent, Key: owner.Key(i)}, result) {
 			return
 		}
@@ -86,24 +92,32 @@ func (m *monitor) yieldTargets(yield func(aside.Target, aside.Result) bool) {
 
 // runCheck ends when all peers have responded, or at the timeout. Probes that fail take that long.
 func (m *monitor) runCheck(c aside.Check, addrs map[string]string) {
-	n, reports := m.node, map[string]aside.Report{}
-	own, isDone := m.buildReport(c.Probe), false
+	n := m.node
+	reports := map[string]aside.Report{}
+	own := m.buildReport(c.Probe)
+
+	isDone := false
 	finish := func() {
 		if !isDone {
-			isDone, m.isBusy = true, false
+			isDone = true
+			m.isBusy = false
 			n.deliverInput(func() {
 				m.detector.Record(n.clock(), c, own, reports)
 				m.applyDecision()
 			})
 		}
 	}
+
 	m.isBusy = true
 	n.w.after(aside.ProbeTimeout+time.Second, finish)
+
 	for i, name := range c.Peers {
-		to, probe := n.w.byAddr[addrs[name]], c.Probe
+		to := n.w.byAddr[addrs[name]]
+		probe := c.Probe
 		if i >= c.Probers {
 			probe = nil
 		}
+
 		n.w.sendRequest(n, to, func() {
 			if to.old {
 				return
@@ -121,8 +135,12 @@ func (m *monitor) runCheck(c aside.Check, addrs map[string]string) {
 
 func (m *monitor) buildReport(probe []aside.Target) aside.Report {
 	n := m.node
-	r := aside.Report{Lists: map[string]aside.List{scrapeComponent: m.list}, WasInterrupted: n.roster.Contact(n.clock()).WasInterrupted}
-	r.Config = string(rune('a' + n.version))
+	r := aside.Report{
+		Lists:          map[string]aside.List{scrapeComponent: m.list},
+		WasInterrupted: n.roster.Contact(n.clock()).WasInterrupted,
+		Config:         string(rune('a' + n.version)),
+	}
+
 	for _, t := range probe {
 		if int(t.Key) < m.list.Count && n.w.canReach(n.Host) {
 			r.Connected++

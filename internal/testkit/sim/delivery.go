@@ -87,8 +87,14 @@ type sample struct {
 // Deliver begins the delivery. It must be called before the first node starts.
 func (w *World) Deliver(cfg DeliveryConfig) *Delivery {
 	w.delivery = &Delivery{
-		w: w, cfg: cfg, writers: map[*Node]*writer{}, disks: map[string]*disk{}, blocked: map[string]bool{}, failing: map[string]bool{},
-		newest: make([]time.Time, len(w.keys)), stored: map[sampleID]bool{},
+		w:       w,
+		cfg:     cfg,
+		writers: map[*Node]*writer{},
+		disks:   map[string]*disk{},
+		blocked: map[string]bool{},
+		failing: map[string]bool{},
+		newest:  make([]time.Time, len(w.keys)),
+		stored:  map[sampleID]bool{},
 	}
 	if cfg.RateLimit > 0 {
 		w.delivery.limiter = rate.NewLimiter(rate.Limit(cfg.RateLimit), 4)
@@ -143,6 +149,7 @@ func (d *Delivery) postSamples(from *writer, samples []*sample, timeout time.Dur
 		from.after(timeout, func() { done(response{}) })
 		return
 	}
+
 	w.after(w.drawDelay()/4, func() {
 		r := d.chooseResponse(from.node.Host, len(samples))
 		wait := w.drawDelay() / 4
@@ -156,11 +163,14 @@ func (d *Delivery) postSamples(from *writer, samples []*sample, timeout time.Dur
 // chooseResponse returns the response to a request of a host with the given number of samples.
 func (d *Delivery) chooseResponse(host string, samples int) response {
 	r := response{answered: d.outage != Refusing}
-	r.internalError = r.answered && (d.outage == Broken || d.failing[host])
-	isSpared := d.outage == NoOutage || (d.outage == FailsSamples && samples == 0)
+	isBroken := d.outage == Broken || d.failing[host]
+	r.internalError = r.answered && isBroken
+	isEmptySpared := d.outage == FailsSamples && samples == 0
+	isSpared := d.outage == NoOutage || isEmptySpared
 	r.ok = !r.internalError && isSpared
 
-	isOverLimit := r.ok && samples > 0 && d.limiter != nil && !d.limiter.AllowN(d.w.now, 1)
+	isLimited := r.ok && samples > 0 && d.limiter != nil
+	isOverLimit := isLimited && !d.limiter.AllowN(d.w.now, 1)
 	if isOverLimit || d.outage == Throttling {
 		r = response{answered: true, throttled: true}
 	}
@@ -178,15 +188,18 @@ func (d *Delivery) ingestSamples(samples []*sample) time.Duration {
 			s.arrived = w.now
 		}
 		if slot := time.Unix(0, s.slot); slot.After(d.newest[s.series]) {
-			d.newest[s.series], d.stored[s.sampleID] = slot, true
+			d.newest[s.series] = slot
+			d.stored[s.sampleID] = true
 		} else if !d.stored[s.sampleID] {
 			d.rejected = append(d.rejected, s)
 		}
 	}
+
 	if d.busyUntil.Before(w.now) {
 		d.busyUntil = w.now
 	}
-	d.busyUntil = d.busyUntil.Add(time.Duration(len(samples)) * w.cfg.Interval / time.Duration(len(w.keys)*d.cfg.Speedup))
+	work := time.Duration(len(samples)) * w.cfg.Interval / time.Duration(len(w.keys)*d.cfg.Speedup)
+	d.busyUntil = d.busyUntil.Add(work)
 	return d.busyUntil.Sub(w.now)
 }
 
@@ -195,8 +208,11 @@ func (d *Delivery) ingestSamples(samples []*sample) time.Duration {
 func (d *Delivery) FindLoss() string {
 	if len(d.rejected) > 0 {
 		s := d.rejected[0]
-		newer := slices.IndexFunc(d.samples, func(o *sample) bool { return o.series == s.series && o.slot > s.slot && d.stored[o.sampleID] })
-		return fmt.Sprintf("%d samples were rejected, first %s, after %s", len(d.rejected), d.describeSample(s), d.describeSample(d.samples[newer]))
+		newer := slices.IndexFunc(d.samples, func(o *sample) bool {
+			return o.series == s.series && o.slot > s.slot && d.stored[o.sampleID]
+		})
+		return fmt.Sprintf("%d samples were rejected, first %s, after %s",
+			len(d.rejected), d.describeSample(s), d.describeSample(d.samples[newer]))
 	}
 	return d.findMissing(func(s *sample) bool { return d.stored[s.sampleID] })
 }
@@ -210,10 +226,12 @@ func (d *Delivery) findMissing(present func(*sample) bool) string {
 	for _, s := range d.samples {
 		killed := !s.node.alive && !s.node.departed
 		recent := d.w.now.Sub(s.scraped) < d.w.cfg.Interval+2*holdTime
-		if !present(s) && !recent && (s.committed || !killed) {
+		isOwed := s.committed || !killed
+		if !present(s) && !recent && isOwed {
 			return "the receiver lacks " + d.describeSample(s)
 		}
 	}
+
 	if len(d.stored) == 0 {
 		return "the receiver has no samples"
 	}
@@ -236,7 +254,8 @@ func (d *Delivery) formatTime(t time.Time) string {
 
 func (d *Delivery) describeSample(s *sample) string {
 	return fmt.Sprintf("the sample of series %d at %s, scraped by %s (released: %s, written: %s, arrived: %s)",
-		s.series, d.formatTime(time.Unix(0, s.slot)), s.node.Name, d.formatTime(s.released), d.formatTime(s.written), d.formatTime(s.arrived))
+		s.series, d.formatTime(time.Unix(0, s.slot)), s.node.Name,
+		d.formatTime(s.released), d.formatTime(s.written), d.formatTime(s.arrived))
 }
 
 // FindLongestWait returns the longest total time for which other queues have held back one process

@@ -10,7 +10,10 @@ type event struct {
 }
 
 func (e event) isBefore(f event) bool {
-	return e.at < f.at || (e.at == f.at && e.serial < f.serial)
+	if e.at != f.at {
+		return e.at < f.at
+	}
+	return e.serial < f.serial
 }
 
 // An eventHeap has the earliest event on top. Unlike container/heap, it does not allocate per
@@ -19,6 +22,7 @@ type eventHeap []event
 
 func (h *eventHeap) push(e event) {
 	*h = append(*h, e)
+
 	list := *h
 	for i := len(list) - 1; i > 0; {
 		parent := (i - 1) / 2
@@ -33,11 +37,13 @@ func (h *eventHeap) push(e event) {
 // pop removes the earliest event. The heap must not be empty.
 func (h *eventHeap) pop() event {
 	list := *h
-	top, last := list[0], len(list)-1
+	top := list[0]
+	last := len(list) - 1
 	list[0] = list[last]
 	list[last] = event{}
 	list = list[:last]
 	*h = list
+
 	for i := 0; ; {
 		child := 2*i + 1
 		if child+1 < last && list[child+1].isBefore(list[child]) {

@@ -60,9 +60,12 @@ func (w *World) BlockInbound(host string) { w.faults.firewalled[host] = true }
 // Disconnect cuts the hosts off the network, runs for d, and reconnects them.
 func (w *World) Disconnect(d time.Duration, hosts ...string) {
 	for _, host := range hosts {
-		w.offline[host], w.faults.failureRate[host] = true, 1
+		w.offline[host] = true
+		w.faults.failureRate[host] = 1
 	}
+
 	w.Run(d)
+
 	for _, host := range hosts {
 		delete(w.offline, host)
 		delete(w.faults.failureRate, host)

@@ -49,10 +49,12 @@ const settleTime = 40 * time.Second
 func (h History) String() string {
 	var b strings.Builder
 	c := h.Config
-	fmt.Fprintf(&b, "seed %d nodes %d delay %s loss %g skew %s keys %d interval %s\n", c.Seed, h.Nodes, c.Delay, c.Loss, c.Skew, c.Keys, c.Interval)
+	fmt.Fprintf(&b, "seed %d nodes %d delay %s loss %g skew %s keys %d interval %s\n",
+		c.Seed, h.Nodes, c.Delay, c.Loss, c.Skew, c.Keys, c.Interval)
 	if c.FetchKeys {
 		b.WriteString(fetchKeysLine + "\n")
 	}
+
 	for _, s := range h.Steps {
 		b.WriteString(s.String() + "\n")
 	}
@@ -84,47 +86,66 @@ func ParseHistory(text string) (History, error) {
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
-		if h.Nodes == 0 {
-			c := &h.Config
-			delay := ""
-			skew := ""
-			interval := ""
-			if _, err := fmt.Sscanf(line, "seed %d nodes %d delay %s loss %g skew %s keys %d interval %s", &c.Seed, &h.Nodes, &delay, &c.Loss, &skew, &c.Keys, &interval); err != nil {
-				return History{}, fmt.Errorf("read %q: %w", line, err)
-			}
-			for d, text := range map[*time.Duration]string{&c.Delay: delay, &c.Skew: skew, &c.Interval: interval} {
-				var err error
-				if *d, err = time.ParseDuration(text); err != nil {
-					return History{}, fmt.Errorf("read %q: %w", line, err)
-				}
-			}
-			continue
-		}
-		if line == fetchKeysLine {
+
+		var err error
+		switch {
+		case h.Nodes == 0:
+			err = h.parseHeader(line)
+		case line == fetchKeysLine:
 			h.Config.FetchKeys = true
-			continue
+		default:
+			err = h.parseStep(line)
 		}
-		s := Step{}
-		for i, word := range strings.Fields(line) {
-			d, err := time.ParseDuration(word)
-			switch {
-			case i == 0:
-				s.Do = Action(word)
-			case err == nil:
-				s.For = d
-			default:
-				s.Node = word
-			}
+		if err != nil {
+			return History{}, fmt.Errorf("read %q: %w", line, err)
 		}
-		if !slices.Contains(allActions, s.Do) {
-			return History{}, fmt.Errorf("read %q: unknown action", line)
-		}
-		h.Steps = append(h.Steps, s)
 	}
+
 	if h.Nodes == 0 {
 		return History{}, errors.New("read history: it is empty")
 	}
 	return h, nil
+}
+
+// parseHeader sets Config and Nodes from the first line of a history.
+func (h *History) parseHeader(line string) error {
+	c := &h.Config
+	var delay, skew, interval string
+	_, err := fmt.Sscanf(line, "seed %d nodes %d delay %s loss %g skew %s keys %d interval %s",
+		&c.Seed, &h.Nodes, &delay, &c.Loss, &skew, &c.Keys, &interval)
+	if err != nil {
+		return err
+	}
+
+	for d, text := range map[*time.Duration]string{&c.Delay: delay, &c.Skew: skew, &c.Interval: interval} {
+		*d, err = time.ParseDuration(text)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// parseStep appends the step of a line to Steps.
+func (h *History) parseStep(line string) error {
+	s := Step{}
+	for i, word := range strings.Fields(line) {
+		d, err := time.ParseDuration(word)
+		switch {
+		case i == 0:
+			s.Do = Action(word)
+		case err == nil:
+			s.For = d
+		default:
+			s.Node = word
+		}
+	}
+	if !slices.Contains(allActions, s.Do) {
+		return errors.New("unknown action")
+	}
+
+	h.Steps = append(h.Steps, s)
+	return nil
 }
 
 // RandomHistory returns a random history of at least the given number of steps. The cluster settles
@@ -133,6 +154,7 @@ func RandomHistory(c Config, nodes, steps int) History {
 	rnd := rand.New(rand.NewPCG(c.Seed, 2))
 	h := History{Config: c, Nodes: nodes}
 	node := func() string { return fmt.Sprintf("node-%d", rnd.IntN(nodes+2)) }
+
 	for len(h.Steps) < steps {
 		for range 1 + rnd.IntN(3) {
 			s := Step{Do: drawAction(rnd), Node: node()}
@@ -176,7 +198,8 @@ func Shrink(h History, fails func(History) bool) History {
 		less := h
 		less.Steps = slices.Delete(slices.Clone(h.Steps), at, at+1)
 		if fails(less) {
-			h, at = less, 0
+			h = less
+			at = 0
 			continue
 		}
 		at++

@@ -54,6 +54,7 @@ func (l *Logs) openSource(n *Node) *logSource {
 	if s := l.sources[n]; s != nil {
 		return s
 	}
+
 	s := &logSource{Logs: l, node: n, cursors: map[uint64]int{}, saved: map[uint64]savedCursor{}, changes: -1}
 	for _, o := range l.w.nodes {
 		if before := l.sources[o]; before != nil && o.Host == n.Host {
@@ -63,15 +64,19 @@ func (l *Logs) openSource(n *Node) *logSource {
 			}
 		}
 	}
+
 	s.table = ownership.NewTable(ownership.Config[int]{
-		Self: n.Name, Reaches: func(node string) bool { return l.w.reachableName(n, node) != "" }, Send: s.sendMessage,
-		Encode: func(cursor int) ([]byte, string) { return encodeCursor(cursor), "" },
-		Decode: func(m handover.Message) (int, error) { return int(binary.LittleEndian.Uint64(m.State)), nil },
+		Self:    n.Name,
+		Reaches: func(node string) bool { return l.w.reachableName(n, node) != "" },
+		Send:    s.sendMessage,
+		Encode:  func(cursor int) ([]byte, string) { return encodeCursor(cursor), "" },
+		Decode:  func(m handover.Message) (int, error) { return int(binary.LittleEndian.Uint64(m.State)), nil },
 	}, ownership.LogPolicy())
 	s.table.Load = func(id uint64) (int, time.Time, bool) {
 		x, ok := s.saved[id]
 		return x.cursor, x.at, ok
 	}
+
 	l.sources[n] = s
 	s.listLogs()
 	n.runEvery(readEvery, s.readAll)
@@ -83,8 +88,10 @@ func (l *Logs) openSource(n *Node) *logSource {
 func (s *logSource) listLogs() {
 	var entries []ownership.Entry
 	for _, e := range s.w.listEntries(s.w.rollout.version) {
-		entries = append(entries, ownership.Entry{ID: uint64(s.w.index[e.Key]), Spot: owner.Spot{Key: e.Key, Fetch: e.Fetch}})
+		spot := owner.Spot{Key: e.Key, Fetch: e.Fetch}
+		entries = append(entries, ownership.Entry{ID: uint64(s.w.index[e.Key]), Spot: spot})
 	}
+
 	s.table.Set(s.node.clock(), entries)
 	s.next = s.node.clock()
 }
@@ -116,6 +123,7 @@ func (s *logSource) performActions() {
 			s.cursors[a.ID] = a.State
 		}
 	}
+
 	if at := s.table.Next(); !at.Equal(s.next) {
 		s.next = at
 		if !at.IsZero() {
@@ -130,6 +138,7 @@ func (s *logSource) stopReader(id uint64) {
 	cursor := s.cursors[id]
 	delete(s.cursors, id)
 	s.saved[id] = savedCursor{cursor, s.node.clock()}
+
 	s.after(writeTime, func() {
 		s.table.Stopped(id, cursor)
 		s.performActions()
@@ -149,10 +158,13 @@ func (s *logSource) readAll() { s.readLogs(slices.Collect(maps.Keys(s.cursors)).
 
 // readLogs reads logs to their present ends. The lines arrive at the receivers later.
 func (s *logSource) readLogs(ids ...uint64) {
-	from, to := make([]int, len(ids)), s.countLines()
+	from := make([]int, len(ids))
+	to := s.countLines()
 	for i, id := range ids {
-		from[i], s.cursors[id] = s.cursors[id], to
+		from[i] = s.cursors[id]
+		s.cursors[id] = to
 	}
+
 	s.after(ackTime, func() {
 		for i, id := range ids {
 			s.recordArrivals(int(id), from[i], to)
@@ -174,7 +186,8 @@ func (s *logSource) saveCheckpoints() {
 // sendMessage sends a message twice; either copy may be lost. A process that has stopped receives
 // none.
 func (s *logSource) sendMessage(node string, m handover.Message) {
-	to, data := s.w.Node(node), handover.Encode([]handover.Message{m})
+	to := s.w.Node(node)
+	data := handover.Encode([]handover.Message{m})
 	for range 2 {
 		s.w.send(s.node, to, func() {
 			messages, _ := handover.Decode(data)

@@ -72,6 +72,7 @@ func (w *World) startWith(name, host string, skew time.Duration) *Node {
 	w.after(300*time.Millisecond+4*w.cfg.Delay, func() { // its seeds have responded
 		n.deliverInput(n.becomeReady)
 	})
+
 	for _, s := range w.Alive() {
 		if s != n {
 			n.seeds = append(n.seeds, s.Host)
@@ -84,16 +85,25 @@ func (w *World) startWith(name, host string, skew time.Duration) *Node {
 // addNode creates a process that has no peers yet.
 func (w *World) addNode(name, host string, skew time.Duration) *Node {
 	n := &Node{
-		Name: name, Host: host, w: w, alive: true, skew: skew,
-		agenda: schedule.NewAgenda(name), peers: map[string]string{}, watching: map[roster.Instance]bool{},
+		Name:     name,
+		Host:     host,
+		w:        w,
+		alive:    true,
+		skew:     skew,
+		agenda:   schedule.NewAgenda(name),
+		peers:    map[string]string{},
+		watching: map[roster.Instance]bool{},
 	}
 	n.lease = schedule.NewLease(leaseTimeout, n.clock())
-	n.version, n.monitor.node = w.rollout.version, n
+	n.version = w.rollout.version
+	n.monitor.node = n
 	n.discoverTargets()
+
 	n.instance = roster.NewInstance(n.clock(), uint16(w.rnd.Uint32()))
 	for w.findIncarnation(n.instance) != nil { // StartSettled starts hundreds of nodes in one millisecond
 		n.instance++
 	}
+
 	cfg := roster.Config{Name: name, Addr: addrOf(host), Instance: n.instance, Quorum: w.cfg.Quorum}
 	n.old = w.old[name]
 	if w.cfg.FetchKeys && !n.old {
@@ -101,9 +111,11 @@ func (w *World) addNode(name, host string, skew time.Duration) *Node {
 	}
 	n.roster = roster.New(w.assignLocation(cfg, n.old))
 	n.startWatching()
+
 	w.nodes = append(w.nodes, n)
 	w.byAddr[addrOf(host)] = n
 	n.serveRound()
+
 	n.runEvery(tickEvery, n.tick)
 	n.runEvery(pulseEvery, n.sendPulses)
 	n.runEvery(healEvery, n.reconnectPeer)
@@ -140,6 +152,7 @@ func (n *Node) runEvery(d time.Duration, f func()) {
 		}
 		n.w.after(d, again)
 	}
+
 	n.w.after(time.Duration(n.w.rnd.Int64N(int64(d))), again)
 }
 
@@ -151,10 +164,13 @@ func (n *Node) tick() {
 	if n.lease.Lapsed(n.clock()) {
 		n.roster.Fence(n.clock(), n.lease.Served())
 	}
+
 	n.roster.Tick(n.clock())
 	n.lease.Renew(n.clock())
+
 	if c := n.roster.Changes(); c != n.linked || n.w.now.Sub(n.linkedAt) >= lifelinesEvery {
-		n.linked, n.linkedAt = c, n.w.now
+		n.linked = c
+		n.linkedAt = n.w.now
 		n.keepLifelines()
 	}
 }
@@ -167,6 +183,7 @@ func (n *Node) keepLifelines() {
 		if n.peers[e.Name] != e.Addr {
 			n.peers[e.Name] = e.Addr
 		}
+
 		if !n.watching[e.Instance] {
 			n.watching[e.Instance] = true
 			n.w.watchers[e.Instance] = append(n.w.watchers[e.Instance], n)
@@ -175,6 +192,7 @@ func (n *Node) keepLifelines() {
 			}
 		}
 	}
+
 	for instance := range n.watching {
 		if !want[instance] {
 			delete(n.watching, instance)
@@ -194,6 +212,7 @@ func (n *Node) Leave() {
 func (n *Node) Kill() {
 	n.alive = false
 	n.w.interruptions = append(n.w.interruptions, interruption{n, n.w.now, n.w.now.Add(never)})
+
 	e := n.roster.Self()
 	for _, p := range n.w.watchers[n.instance] {
 		if p.watching[n.instance] && !n.w.isBlocked(n.Host, p.Host) {
@@ -210,9 +229,11 @@ func (n *Node) Vanish() {
 
 // redialPeer tries to reach a peer whose lifeline broke.
 func (n *Node) redialPeer(e roster.Entry) {
-	if host := e.Addr[:len(e.Addr)-2]; !n.isRunning() || n.w.isPartitioned(n.Host, host) || n.w.faults.firewalled[host] {
+	host := e.Addr[:len(e.Addr)-2]
+	if !n.isRunning() || n.w.isPartitioned(n.Host, host) || n.w.faults.firewalled[host] {
 		return
 	}
+
 	switch to := n.w.byAddr[e.Addr]; {
 	case to == nil || !to.alive: // refused
 		n.roster.Suspect(n.clock(), e.Name, e.Instance)
@@ -232,6 +253,7 @@ func (n *Node) Pause(d time.Duration) {
 		if !n.alive {
 			return
 		}
+
 		if n.w.rnd.IntN(2) == 0 {
 			n.serveRound()
 		}
@@ -248,7 +270,8 @@ func (n *Node) Starve(d time.Duration) {
 	n.starved = true
 	n.w.after(d, func() {
 		input := n.buffered
-		n.starved, n.buffered = false, nil
+		n.starved = false
+		n.buffered = nil
 		for _, f := range input {
 			n.deliverInput(f)
 		}
@@ -269,6 +292,7 @@ func (n *Node) deliverInput(f func()) {
 
 // sendPulses sends a pulse along every lifeline that others keep to n.
 func (n *Node) sendPulses() {
+
 	p := n.roster.Pulse(n.clock())
 	list := n.w.watchers[n.instance]
 	kept := list[:0]
@@ -277,7 +301,9 @@ func (n *Node) sendPulses() {
 			continue
 		}
 		kept = append(kept, to)
-		if !n.w.isPartitioned(n.Host, to.Host) && !n.w.faults.firewalled[n.Host] { // acknowledgements must get through too
+
+		// Acknowledgements must get through too.
+		if !n.w.isPartitioned(n.Host, to.Host) && !n.w.faults.firewalled[n.Host] {
 			n.roster.RecordRequest(n.clock()) // stands for the peer's regular requests
 			n.w.send(n, to, func() { to.roster.Compare(to.clock(), n.Name, p, -1) })
 		}
@@ -293,6 +319,7 @@ func (n *Node) reconnectPeer() {
 	for _, e := range list {
 		living[e.Addr] = true
 	}
+
 	n.round++
 	var missing []*Node
 	for _, to := range n.w.nodes { // in a deterministic order
@@ -303,6 +330,7 @@ func (n *Node) reconnectPeer() {
 			missing = append(missing, to)
 		}
 	}
+
 	if len(missing) > 0 {
 		n.syncRoster(missing[n.round%len(missing)])
 	}
@@ -310,13 +338,16 @@ func (n *Node) reconnectPeer() {
 
 // syncRoster exchanges all roster entries in both directions.
 func (n *Node) syncRoster(to *Node) {
-	mine, sent := n.roster.Entries(), n.w.now
+	mine := n.roster.Entries()
+	sent := n.w.now
 	n.w.sendRequest(n, to, func() {
 		if !to.alive {
 			return
 		}
 		to.mergeEntries(n, mine...)
-		theirs, p := to.roster.Entries(), to.roster.Pulse(to.clock())
+
+		theirs := to.roster.Entries()
+		p := to.roster.Pulse(to.clock())
 		n.w.send(to, n, func() {
 			n.mergeEntries(to, theirs...)
 			n.roster.Compare(n.clock(), to.Name, p, n.w.now.Sub(sent))
@@ -332,6 +363,7 @@ func (w *World) StartSettled(n int) {
 		w.addNode(name, name, 0).roster.Ready(w.now.Add(-time.Hour))
 		entries = append(entries, w.nodes[i].roster.Self())
 	}
+
 	for _, p := range w.nodes {
 		p.roster.Learn(w.now, entries...)
 		p.roster.Take()

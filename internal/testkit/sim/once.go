@@ -34,9 +34,13 @@ type taskWorker struct {
 // RunTasks starts running the tasks.
 func (w *World) RunTasks() *Tasks {
 	d := &Tasks{
-		lineCounter: w.newLineCounter(20 * time.Second), workers: map[*Node]*taskWorker{}, killed: map[*Node]bool{},
-		disks: map[string]map[owner.Key]int{}, unsent: map[string][]func(){},
+		lineCounter: w.newLineCounter(20 * time.Second),
+		workers:     map[*Node]*taskWorker{},
+		killed:      map[*Node]bool{},
+		disks:       map[string]map[owner.Key]int{},
+		unsent:      map[string][]func(){},
 	}
+
 	var poll func()
 	poll = func() {
 		for _, n := range w.nodes {
@@ -62,13 +66,15 @@ func (t *Tasks) Kill(n *Node) {
 func (t *Tasks) pollNode(n *Node) {
 	k := t.workers[n]
 	if k == nil {
-		k = &taskWorker{agenda: once.NewAgenda(n.Name, func(node string) bool { return t.w.reachableName(n, node) != "" }), changes: -1, runs: map[owner.Key]bool{}}
+		reaches := func(node string) bool { return t.w.reachableName(n, node) != "" }
+		k = &taskWorker{agenda: once.NewAgenda(n.Name, reaches), changes: -1, runs: map[owner.Key]bool{}}
 		t.workers[n] = k
 		k.agenda.Set(t.w.keys)
 		if t.disks[n.Host] == nil {
 			t.disks[n.Host] = map[owner.Key]int{}
 		}
 	}
+
 	if n.alive {
 		for _, arrive := range t.unsent[n.Host] {
 			arrive()
@@ -78,6 +84,7 @@ func (t *Tasks) pollNode(n *Node) {
 	if n.alive && !n.lease.Use(n.clock()) {
 		return
 	}
+
 	changed := k.changes != n.roster.Changes()
 	at, ok := k.agenda.Next()
 	isDue := ok && !at.After(n.clock())
@@ -85,6 +92,7 @@ func (t *Tasks) pollNode(n *Node) {
 		k.changes = n.roster.Changes()
 		t.performActs(n, k.agenda.Turn(n.clock(), t.w.viewOf(n.roster), changed))
 	}
+
 	for _, key := range t.w.keys { // in a deterministic order
 		if k.runs[key] {
 			t.forwardItems(n, key)
@@ -137,11 +145,13 @@ func encodeCursor(next int) []byte { return binary.LittleEndian.AppendUint64(nil
 
 // forwardItems forwards the available items of a task.
 func (t *Tasks) forwardItems(n *Node, key owner.Key) {
-	from, to := t.disks[n.Host][key], t.countLines()
+	from := t.disks[n.Host][key]
+	to := t.countLines()
 	if from >= to {
 		return
 	}
 	t.disks[n.Host][key] = to
+
 	arrive := func() { t.recordArrivals(t.w.index[key], from, to) }
 	t.w.after(ackTime, func() {
 		if t.killed[n] && t.workers[n].agenda.Ours(key) { // the host's next process sends the queued items
@@ -158,10 +168,12 @@ func (t *Tasks) countOwners() {
 	for _, key := range t.w.keys {
 		owners := 0
 		for n, k := range t.workers {
-			if !n.paused && !t.killed[n] && k.agenda.Ours(key) && !n.lease.Lapsed(n.clock()) {
+			isRunning := !n.paused && !t.killed[n]
+			if isRunning && k.agenda.Ours(key) && !n.lease.Lapsed(n.clock()) {
 				owners++
 			}
 		}
+
 		if owners == 0 {
 			t.unowned++
 		} else if owners > 1 {

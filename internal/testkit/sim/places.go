@@ -43,9 +43,11 @@ func newTopology(n int) (hosts []string, t owner.Topology) {
 }
 
 func (w *World) placeTargets() {
-	if w.places.hosts, w.places.topology = newTopology(w.cfg.Hosts); w.cfg.Hosts == 0 {
+	w.places.hosts, w.places.topology = newTopology(w.cfg.Hosts)
+	if w.cfg.Hosts == 0 {
 		return
 	}
+
 	for i := range w.entries {
 		w.entries[i].Place = owner.NewPlace(owner.Location{Host: w.places.hosts[i%w.cfg.Hosts], IsPod: true})
 	}
@@ -56,6 +58,7 @@ func (w *World) assignLocation(cfg roster.Config, isOld bool) roster.Config {
 	if w.cfg.Hosts == 0 || isOld {
 		return cfg
 	}
+
 	number, _ := strconv.Atoi(cfg.Name[strings.LastIndexByte(cfg.Name, '-')+1:])
 	cfg.Zone = nameZone(number)
 	cfg.Host = w.places.hosts[number%w.cfg.Hosts]
@@ -84,6 +87,7 @@ func (n *Node) becomeReady() {
 		n.roster.Ready(n.clock())
 		return
 	}
+
 	isReady := false
 	n.runEvery(tickEvery, func() {
 		n.chooseHosts()
@@ -101,13 +105,21 @@ func (n *Node) SetSharing(shares bool) {
 }
 
 func (n *Node) chooseHosts() {
-	hosts, took := n.w.places.hosts, listAll
+	hosts := n.w.places.hosts
+	took := listAll
 	if n.pods.shares {
-		in := hostshare.Input{Self: n.Name, View: n.roster.Preview(n.clock()), Hosts: slices.Values(hosts), Linger: linger}
+		in := hostshare.Input{
+			Self:   n.Name,
+			View:   n.roster.Preview(n.clock()),
+			Hosts:  slices.Values(hosts),
+			Linger: linger,
+		}
 		if s := n.pods.selector.Select(n.clock(), in); s.IsShared {
-			hosts, took = s.Hosts, listHost
+			hosts = s.Hosts
+			took = listHost
 		}
 	}
+
 	listed := make(map[string]time.Time, len(hosts))
 	for _, host := range hosts {
 		listed[host] = n.pods.listed[host]

@@ -51,20 +51,24 @@ func playInto(h History, transcript *strings.Builder) error {
 		p.Run(time.Second)
 	}
 	p.Run(settleTime + 10*time.Second)
+
 	p.owners = p.Owners()
 	if p.owners == nil {
 		return fmt.Errorf("not settled at the start")
 	}
 	p.markSettled()
+
 	if transcript != nil {
 		p.trace = func(text string) { fmt.Fprintf(transcript, "%-9s %s\n", p.Now().Round(time.Millisecond), text) }
 	}
+
 	for i, s := range h.Steps {
 		p.traceEvent(s.String())
 		p.applyStep(s)
 		if s.Do != Settle {
 			continue
 		}
+
 		p.listSlots()
 		if err := p.checkProperties(); err != nil {
 			return fmt.Errorf("step %d, at %s: %w", i+1, p.Now(), err)
@@ -79,6 +83,7 @@ func (r *historyRun) listSlots() {
 	if r.trace == nil {
 		return
 	}
+
 	end := r.Now() - r.cfg.Interval
 	for i := range r.keys {
 		for s := range r.slotsBetween(i, r.settled, end) {
@@ -87,6 +92,7 @@ func (r *historyRun) listSlots() {
 			}
 		}
 	}
+
 	r.trace(r.Tally(r.settled, end).String())
 }
 
@@ -96,13 +102,15 @@ const maxSplit = 10 * time.Second
 // markSettled starts a new period for checkProperties.
 func (r *historyRun) markSettled() {
 	r.settled = r.Now() - r.cfg.Interval
-	r.changed, r.actions = map[string]bool{}, map[Action]bool{}
+	r.changed = map[string]bool{}
+	r.actions = map[Action]bool{}
 	r.Split()
 }
 
 func (r *historyRun) applyStep(s Step) {
 	n := r.Node(s.Node)
 	runs := n != nil && n.isRunning()
+
 	switch s.Do {
 	case Wait:
 		r.Run(s.For)
@@ -125,7 +133,9 @@ func (r *historyRun) applyStep(s Step) {
 		r.Start(s.Node)
 	case Usurp:
 		host := "other-" + s.Node
-		if o := r.Node(host); (o != nil && o.alive) || !runs {
+		other := r.Node(host)
+		isHostInUse := other != nil && other.alive
+		if isHostInUse || !runs {
 			return
 		}
 		r.StartAs(s.Node, host)
@@ -135,6 +145,7 @@ func (r *historyRun) applyStep(s Step) {
 		}
 		r.stopNode(s, n)
 	}
+
 	r.actions[s.Do] = true
 	r.changed[s.Node] = true
 }
@@ -160,7 +171,11 @@ func (r *historyRun) partitionNetwork(s Step) {
 	for _, host := range strings.Split(s.Node, ",") {
 		some[host] = true
 	}
-	r.Cut(func(a, b string) bool { return some[a] != some[b] && (s.Do == Cut || some[a]) })
+
+	r.Cut(func(a, b string) bool {
+		isLostDirection := s.Do == Cut || some[a]
+		return some[a] != some[b] && isLostDirection
+	})
 	r.actions[s.Do] = true
 }
 
@@ -178,41 +193,54 @@ func (r *historyRun) countRunning() int {
 // moment, so it then waits up to maxSplit for agreement.
 func (r *historyRun) awaitOwners() []string {
 	owners := r.Owners()
-	for end := r.Now() + maxSplit; owners == nil && !r.isNetworkHealthy() && r.Now() < end; owners = r.Owners() {
+	end := r.Now() + maxSplit
+	for owners == nil && !r.isNetworkHealthy() && r.Now() < end {
 		r.Run(tickEvery)
+		owners = r.Owners()
 	}
 	return owners
 }
 
 // checkProperties checks the period since the cluster was last settled.
 func (r *historyRun) checkProperties() error {
-	before, owners := r.owners, r.awaitOwners()
+	before := r.owners
+	owners := r.awaitOwners()
 	if owners == nil {
 		return fmt.Errorf("not settled: %s", r.describeStages())
 	}
 	r.owners = owners
-	all, last := r.Tally(r.settled, r.Now()-r.cfg.Interval), r.Tally(r.Now()-2*r.cfg.Interval, r.Now()-r.cfg.Interval/2)
+
+	all := r.Tally(r.settled, r.Now()-r.cfg.Interval)
+	last := r.Tally(r.Now()-2*r.cfg.Interval, r.Now()-r.cfg.Interval/2)
 	split := r.Split()
+	moved := r.findNeedlessMove(before, owners)
+
+	isHealthy := r.isNetworkHealthy()
 	planned := !r.hasAnyAction(Kill, Vanish, Pause, Cut, Mute)
 	crash := r.hasAnyAction(Kill, Vanish) && !r.hasAnyAction(Pause, Cut, Mute)
-	moved, violation := r.findNeedlessMove(before, owners), ""
-	if r.isNetworkHealthy() && !r.hasAnyAction(Cut, Mute) {
+	isSingleCrash := crash && len(r.changed) == 1
+	mustAgree := planned || crash
+
+	violation := ""
+	if isHealthy && !r.hasAnyAction(Cut, Mute) {
 		violation = cmp.Or(r.FindUnexplainedSlot(r.settled, r.Now()-r.cfg.Interval), r.FindStaleSlot(r.settled))
 	}
+
 	switch {
-	case last.Missed > 0, r.isNetworkHealthy() && last.Doubled > 0:
+	case last.Missed > 0, isHealthy && last.Doubled > 0:
 		return fmt.Errorf("settled, and: %s", last)
-	case r.isNetworkHealthy() && planned && all.Missed+all.Doubled > 0:
+	case isHealthy && planned && all.Missed+all.Doubled > 0:
 		return fmt.Errorf("only planned changes, and: %s", all)
-	case r.isNetworkHealthy() && crash && len(r.changed) == 1 && all.Hole > r.cfg.Interval+5*time.Second+2*r.cfg.Skew:
+	case isHealthy && isSingleCrash && all.Hole > r.cfg.Interval+5*time.Second+2*r.cfg.Skew:
 		return fmt.Errorf("one crash, and: %s", all)
-	case (planned || crash) && split > maxSplit:
+	case mustAgree && split > maxSplit:
 		return fmt.Errorf("the Views differed for %s", split)
 	case violation != "":
 		return errors.New(violation)
 	case moved != "":
 		return fmt.Errorf("moved without need: %s", moved)
 	}
+
 	r.markSettled()
 	return nil
 }
@@ -246,7 +274,8 @@ func (r *historyRun) isNetworkHealthy() bool {
 func (w *World) describeStages() string {
 	var list []string
 	for _, n := range w.Alive() {
-		list = append(list, fmt.Sprintf("%s on %s %s %x", n.Name, n.Host, n.roster.Stage(), n.roster.Digest(n.clock())>>48))
+		digest := n.roster.Digest(n.clock())
+		list = append(list, fmt.Sprintf("%s on %s %s %x", n.Name, n.Host, n.roster.Stage(), digest>>48))
 	}
 	return strings.Join(list, ", ")
 }

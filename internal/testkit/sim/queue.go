@@ -73,7 +73,10 @@ func (q *queue) findBarrier() time.Time {
 
 // isHeldBack reports whether the first record exceeds the limits.
 func (q *queue) isHeldBack() bool {
-	return len(q.records) > 0 && (exceeds(q.findBarrier(), q.barrierLimit) || exceeds(q.findHead(), q.writtenLimit))
+	if len(q.records) == 0 {
+		return false
+	}
+	return exceeds(q.findBarrier(), q.barrierLimit) || exceeds(q.findHead(), q.writtenLimit)
 }
 
 func exceeds(t, limit time.Time) bool { return !limit.IsZero() && t.After(limit) }
@@ -86,10 +89,12 @@ func (q *queue) contains(s *sample) bool {
 func (q *queue) buildRequest() (samples []*sample, n int) {
 	barrier := q.findBarrier()
 	for _, r := range q.records {
-		if n > 0 && (len(samples) >= requestSamples || r.barrier.After(barrier) || exceeds(r.written, q.writtenLimit)) {
+		endsRequest := len(samples) >= requestSamples || r.barrier.After(barrier) || exceeds(r.written, q.writtenLimit)
+		if n > 0 && endsRequest {
 			break
 		}
-		samples, n = append(samples, r.samples...), n+1
+		samples = append(samples, r.samples...)
+		n++
 	}
 	return samples, n
 }
@@ -97,14 +102,18 @@ func (q *queue) buildRequest() (samples []*sample, n int) {
 // sendNext sends the next request of q, if the queue may send.
 func (wr *writer) sendNext(q *queue) {
 	wr.measureWait()
-	if len(q.records) == 0 || q.inFlight || q.inBackoff || wr.transfer != nil || q.isHeldBack() {
+
+	isBusy := q.inFlight || q.inBackoff || wr.transfer != nil
+	if len(q.records) == 0 || isBusy || q.isHeldBack() {
 		return
 	}
+
 	samples, n := q.buildRequest()
 	q.inFlight = true
 	q.sent = wr.node.w.now
 	q.attempts++
 	attempt := q.attempts
+
 	wr.d.postSamples(wr, samples, requestTimeout, func(r response) {
 		if q.attempts != attempt {
 			return // a handover has cancelled the request
@@ -116,7 +125,8 @@ func (wr *writer) sendNext(q *queue) {
 			q.active = wr.node.clock().Add(r.retryAfter)
 		}
 		if !r.ok {
-			wr.contact.Failed, wr.contact.Answered = wr.node.clock(), r.answered
+			wr.contact.Failed = wr.node.clock()
+			wr.contact.Answered = r.answered
 			wr.beginBackoff(q, r.retryAfter)
 			wr.scheduleUpdate()
 			return
@@ -127,8 +137,11 @@ func (wr *writer) sendNext(q *queue) {
 			wr.d.tracef("%s has delivered %s to %s, behind the barrier %s", wr.node.Name,
 				wr.d.formatTime(q.findHead()), wr.d.formatTime(q.records[n-1].written), wr.d.formatTime(q.findBarrier()))
 		}
-		q.barrier, q.adjacent = q.findBarrier(), true
-		q.records, q.failures = q.records[n:], 0
+
+		q.barrier = q.findBarrier()
+		q.adjacent = true
+		q.records = q.records[n:]
+		q.failures = 0
 		wr.sendNext(q)
 	})
 }

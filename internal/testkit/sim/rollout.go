@@ -28,6 +28,7 @@ func (w *World) listEntries(version int) []schedule.Entry {
 	if version == 0 {
 		return w.entries
 	}
+
 	entries := slices.Clone(w.entries)
 	for i := range entries {
 		entries[i].Key = owner.StringKey(fmt.Sprint(entries[i].Key, version))
@@ -60,6 +61,7 @@ func (n *Node) announceMoves(moves []schedule.Move) {
 	if len(moves) == 0 || n.w.rollout.silent {
 		return
 	}
+
 	for _, to := range n.w.Alive() {
 		slots := map[owner.Key]time.Time{}
 		for _, m := range moves {
@@ -67,6 +69,7 @@ func (n *Node) announceMoves(moves []schedule.Move) {
 				slots[m.Key] = m.Slot
 			}
 		}
+
 		if len(slots) > 0 && !n.w.isBlocked(n.Host, to.Host) {
 			if due := n.w.now.Add(n.w.drawDelay()); due.After(n.announced) {
 				n.announced = due
@@ -90,10 +93,12 @@ func (w *World) MeasureGaps() (shortest, longest time.Duration) {
 		if len(slots) == 0 {
 			return 0, w.Now()
 		}
+
 		longest = max(longest, w.now.Sub(slots[len(slots)-1]))
 		for j := 1; j < len(slots); j++ {
 			gap := slots[j].Sub(slots[j-1])
-			shortest, longest = min(shortest, gap), max(longest, gap)
+			shortest = min(shortest, gap)
+			longest = max(longest, gap)
 		}
 	}
 	return shortest, longest

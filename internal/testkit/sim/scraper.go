@@ -35,22 +35,31 @@ type scraper struct {
 
 // currentDriver returns the driver, with the present time and View.
 func (s *scraper) currentDriver() *ownership.Driver[int, struct{}] {
-	n, w := s.node, s.node.w
+	n := s.node
+	w := n.w
 	if s.driver == nil {
-		s.driver = ownership.NewDriver(ownership.Config[struct{}]{
-			Self: n.Name, Reaches: func(node string) bool { return w.reachableName(n, node) != "" }, Send: s.sendHandover, Timeout: holdTime,
-		}, func(i int) ownership.Item[struct{}] {
+		cfg := ownership.Config[struct{}]{
+			Self:    n.Name,
+			Reaches: func(node string) bool { return w.reachableName(n, node) != "" },
+			Send:    s.sendHandover,
+			Timeout: holdTime,
+		}
+		describeItem := func(i int) ownership.Item[struct{}] {
 			spot := owner.Spot{Key: w.keys[i], Fetch: w.entries[i].Fetch}
 			return ownership.Item[struct{}]{Custody: &s.targets[i].custody, Spot: spot, Interval: w.cfg.Interval}
-		}, s.applyStep)
+		}
+		s.driver = ownership.NewDriver(cfg, describeItem, s.applyStep)
 	}
+
 	s.driver.Observe(n.clock(), n.view)
 	return s.driver
 }
 
 // scrapeRound scrapes the slots that are due, and releases the targets that have moved.
 func (s *scraper) scrapeRound(round schedule.Round) {
-	w, d := s.node.w, s.currentDriver()
+	w := s.node.w
+	d := s.currentDriver()
+
 	for _, due := range round.Due {
 		d.Acquire(w.index[due.Key], due.Slot, due.From)
 		s.scrapeTarget(w.index[due.Key], due.Slot)
@@ -63,16 +72,21 @@ func (s *scraper) scrapeRound(round schedule.Round) {
 
 func (s *scraper) sendHandover(node string, m handover.Message) {
 	s.sendMessage(node, 0, func(to *writer) {
-		if d, i := to.scraper.currentDriver(), s.node.w.index[m.Key]; d.Validate(i, s.node.Name, m) {
+		d := to.scraper.currentDriver()
+		i := s.node.w.index[m.Key]
+		if d.Validate(i, s.node.Name, m) {
 			_, _ = d.Receive(i, m)
 		}
 	})
 }
 
 func (s *scraper) scrapeTarget(i int, slot time.Time) {
-	w, t := s.node.w, &s.targets[i]
+	w := s.node.w
+	t := &s.targets[i]
 	x := &sample{sampleID: sampleID{i, slot.UnixNano()}, node: s.node, scraped: w.now}
-	s.d.samples, t.last = append(s.d.samples, x), x
+	s.d.samples = append(s.d.samples, x)
+	t.last = x
+
 	longest := scrapeTime
 	if w.rnd.IntN(20) == 0 {
 		longest = w.cfg.Interval
@@ -81,10 +95,12 @@ func (s *scraper) scrapeTarget(i int, slot time.Time) {
 	if ends := w.now.Add(time.Duration(w.rnd.Int64N(int64(longest)))); ends.After(t.ends) {
 		t.ends = ends
 	}
+
 	s.after(t.ends.Sub(w.now), func() {
 		x.held = t.isHeld
 		if x.held {
-			t.held, x.ended = append(t.held, x), w.now
+			t.held = append(t.held, x)
+			x.ended = w.now
 		} else {
 			s.commitSample(x)
 		}
@@ -113,7 +129,9 @@ func (s *scraper) endHold(i int) {
 		x.released = s.node.w.now
 		s.commitSample(x)
 	}
-	t.isHeld, t.held = false, nil
+
+	t.isHeld = false
+	t.held = nil
 }
 
 // applyStep carries out a decision of a target's custody.
@@ -121,6 +139,7 @@ func (s *scraper) applyStep(i int, step handover.Step[struct{}]) {
 	if step.Do == handover.Serve {
 		return
 	}
+
 	s.endHold(i)
 	switch {
 	case step.Do == handover.Finish && step.Peer != "":

@@ -16,7 +16,8 @@ type Tally struct {
 }
 
 func (t Tally) String() string {
-	return fmt.Sprintf("%d slots: %d missed, %d doubled, %d late, longest hole %s", t.Slots, t.Missed, t.Doubled, t.Late, t.Hole)
+	return fmt.Sprintf("%d slots: %d missed, %d doubled, %d late, longest hole %s",
+		t.Slots, t.Missed, t.Doubled, t.Late, t.Hole)
 }
 
 // Tally counts the slots between two times since the start.
@@ -51,6 +52,7 @@ func (t *Tally) addSlot(slot time.Time, got slotRecord, tolerance time.Duration)
 	case got.count > 1:
 		t.Doubled++
 	}
+
 	if got.at[0].Sub(slot) > tolerance {
 		t.Late++
 	}
@@ -80,17 +82,19 @@ func (w *World) Agreed() bool { return w.Owners() != nil }
 // Owners returns the name of every key's owner, or nil if nodes disagree or an owner is not
 // serving.
 func (w *World) Owners() []string {
-	var owners []string
 	serving := map[string]bool{}
 	for _, n := range w.nodes {
 		if n.isRunning() && n.roster.Stage() == roster.Serving {
 			serving[n.Name] = true
 		}
 	}
+
+	var owners []string
 	for _, n := range w.nodes {
 		if !n.isRunning() {
 			continue
 		}
+
 		view := w.viewOf(n.roster)
 		for i, e := range w.entries {
 			m, ok := view.OwnerOf(owner.Spot{Key: e.Key, Fetch: e.Fetch, Place: e.Place}, n.clock())

@@ -31,7 +31,9 @@ func (w *World) FindUnexplainedSlot(from, to time.Duration) string {
 		for s := range w.slotsBetween(i, from, to) {
 			got := w.findSlotRecord(i, s)
 			switch {
-			case got.count == 0 && !w.allowMiss(s, used), got.count > 2, got.count == 2 && !w.isDuplicateAllowed(s, got):
+			case got.count == 0 && !w.allowMiss(s, used),
+				got.count == 2 && !w.isDuplicateAllowed(s, got),
+				got.count > 2:
 				return w.describeSlot(i, s)
 			}
 		}
@@ -52,7 +54,9 @@ func (w *World) describeSlot(key int, slot time.Time) string {
 func (w *World) isDuplicateAllowed(s time.Time, got *slotRecord) bool {
 	for _, e := range w.interruptions {
 		served := got.by[0] == e.node && !got.at[0].After(e.at)
-		if served && e.at.Sub(s) <= maxUnreported && e.woke.Sub(e.at) > maxUndetectedPause && got.by[1] != e.node {
+		isUnreported := served && e.at.Sub(s) <= maxUnreported
+		isDeclaredDead := e.woke.Sub(e.at) > maxUndetectedPause
+		if isUnreported && isDeclaredDead && got.by[1] != e.node {
 			return true
 		}
 	}
@@ -65,6 +69,7 @@ func (w *World) allowMiss(s time.Time, used map[int]bool) bool {
 		if e.woke.Add(time.Second).Before(over) {
 			over = e.woke.Add(time.Second)
 		}
+
 		if !used[i] && s.After(e.at.Add(-w.cfg.Skew)) && s.Before(over) {
 			used[i] = true
 			return true
@@ -80,8 +85,11 @@ func (w *World) FindStaleSlot(since time.Duration) string {
 		if e.woke.Sub(e.at) <= leaseTimeout+tickEvery || e.at.Sub(w.start) < since {
 			continue
 		}
+
+		from := e.at.Add(-w.cfg.Interval).Sub(w.start)
+		to := min(e.woke.Sub(w.start), w.Now())
 		for i := range w.keys {
-			for s := range w.slotsBetween(i, e.at.Add(-w.cfg.Interval).Sub(w.start), min(e.woke.Sub(w.start), w.Now())) {
+			for s := range w.slotsBetween(i, from, to) {
 				got := w.findSlotRecord(i, s)
 				for k, n := range got.by[:got.countDetailed()] {
 					if n == e.node && !got.at[k].Before(e.woke) {

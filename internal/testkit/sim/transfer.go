@@ -33,7 +33,14 @@ func (wr *writer) shutDown() {
 	wr.await(wr.scraper.isIdle, func() {
 		wr.stopping = true
 		deadline := w.now.Add(drainTime)
-		wr.await(func() bool { return wr.transfer == nil && (wr.localState().Head.IsZero() || w.now.After(deadline)) }, func() {
+		isDrained := func() bool {
+			if wr.transfer != nil {
+				return false
+			}
+			return wr.localState().Head.IsZero() || w.now.After(deadline)
+		}
+
+		wr.await(isDrained, func() {
 			wr.suspendQueues(false, func() {
 				wr.exportRecords(wr.tracker.RankSuccessors(wr.listPeers()), func(bool) {
 					wr.disk.heads = wr.tracker.SaveHeads()
@@ -58,6 +65,7 @@ func (wr *writer) await(condition func() bool, then func()) {
 func (wr *writer) suspendQueues(relays bool, then func()) {
 	w := wr.node.w
 	wr.transfer = &transfer{relays: relays, streams: map[*queue]transferStream{}}
+
 	isBusy := func(q *queue) bool { return q.inFlight && w.now.Sub(q.sent) < suspendGrace }
 	wr.await(func() bool { return !slices.ContainsFunc(wr.listQueues(), isBusy) }, func() {
 		for _, q := range wr.listQueues() {
@@ -71,7 +79,8 @@ func (wr *writer) suspendQueues(relays bool, then func()) {
 
 // startRelay starts sending through a peer if the plan requires it.
 func (wr *writer) startRelay() {
-	if len(wr.takers) > 0 && wr.transfer == nil && !wr.stopping && wr.node.w.now.After(wr.relayAfter) {
+	canTransfer := wr.transfer == nil && !wr.stopping
+	if len(wr.takers) > 0 && canTransfer && wr.node.w.now.After(wr.relayAfter) {
 		wr.suspendQueues(true, wr.relayRecords)
 	}
 }
@@ -82,10 +91,12 @@ func (wr *writer) relayRecords() {
 		wr.resumeQueues()
 		return
 	}
+
 	takers := wr.takers
 	if i := slices.Index(takers, wr.transfer.taker); i > 0 {
 		takers = slices.Concat(takers[i:], takers[:i])
 	}
+
 	wr.exportRecords(takers, func(ok bool) {
 		if ok {
 			wr.after(relayEvery, wr.relayRecords)
@@ -118,7 +129,9 @@ func (wr *writer) exportQueues(queues []*queue, takers []string, done func(ok bo
 		done(len(queues) == 0)
 		return
 	}
-	w, q := wr.node.w, queues[0]
+
+	w := wr.node.w
+	q := queues[0]
 	batch := slices.Clone(q.records[:min(len(q.records), batchRecords)])
 	w.after(w.drawDelay(), func() {
 		taker := wr.connectPeer(takers[0])
@@ -126,9 +139,11 @@ func (wr *writer) exportQueues(queues []*queue, takers []string, done func(ok bo
 		if stored {
 			wr.storeBatch(q, taker, batch)
 		}
+
 		wr.after(w.drawDelay(), func() {
 			if stored && taker.exists() {
-				q.records, q.adjacent = q.records[len(batch):], false
+				q.records = q.records[len(batch):]
+				q.adjacent = false
 				wr.transfer.taker = takers[0]
 				wr.tracker.RecordHandover(takers[0], batch[0].written)
 			} else {
@@ -144,12 +159,15 @@ func (wr *writer) storeBatch(q *queue, taker *writer, batch []record) {
 	s := wr.transfer.streams[q]
 	if s.taker != taker {
 		s = transferStream{taker, &queue{}}
-		wr.transfer.streams[q], taker.disk.guests = s, append(taker.disk.guests, s.guest)
+		wr.transfer.streams[q] = s
+		taker.disk.guests = append(taker.disk.guests, s.guest)
 	}
+
 	s.guest.records = append(s.guest.records, batch...)
 	for _, r := range batch {
 		wr.d.HandedOver += len(r.samples)
 	}
+
 	wr.d.tracef("%s hands %d records to %s", wr.node.Name, len(batch), taker.node.Name)
 	taker.updatePlan()
 }

@@ -144,7 +144,8 @@ func (s *slotRecord) filterNodes(ok func(*Node) bool) slotRecord {
 	var some slotRecord
 	for i, n := range s.by[:s.countDetailed()] {
 		if ok(n) {
-			some.by[some.count], some.at[some.count] = n, s.at[i]
+			some.by[some.count] = n
+			some.at[some.count] = s.at[i]
 			some.count++
 		}
 	}
@@ -154,7 +155,8 @@ func (s *slotRecord) filterNodes(ok func(*Node) bool) slotRecord {
 // New returns a world without nodes.
 func New(cfg Config) *World {
 	w := &World{
-		cfg: cfg, rnd: rand.New(rand.NewPCG(cfg.Seed, 1)),
+		cfg:      cfg,
+		rnd:      rand.New(rand.NewPCG(cfg.Seed, 1)),
 		start:    time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC),
 		byAddr:   map[string]*Node{},
 		offline:  map[string]bool{},
@@ -164,7 +166,9 @@ func New(cfg Config) *World {
 		rings:    map[uint64]owner.View{},
 		index:    map[owner.Key]int{},
 	}
-	w.now, w.agreed = w.start, w.start
+	w.now = w.start
+	w.agreed = w.start
+
 	for i := range cfg.Keys {
 		key := owner.Key(w.rnd.Uint64())
 		w.keys = append(w.keys, key)
@@ -174,6 +178,7 @@ func New(cfg Config) *World {
 			w.entries[i].Fetch = owner.Key(w.rnd.Uint64())
 		}
 	}
+
 	w.placeTargets()
 	w.served = make([][]slotRecord, len(w.keys))
 	w.compareDigests()
@@ -258,6 +263,7 @@ func (w *World) ringOf(members []owner.Member) owner.View {
 	for _, m := range members {
 		names.WriteString(m.Name + " ")
 	}
+
 	ring, ok := w.rings[names.Sum64()]
 	if !ok {
 		ring = owner.NewView(members...)
@@ -271,17 +277,26 @@ func (w *World) slotIndex(s time.Time) int { return int(s.Sub(w.start) / w.cfg.I
 
 // recordServed records that n serves a slot now.
 func (w *World) recordServed(n *Node, d schedule.Due) {
-	if d.Slot.Before(w.start) || !n.hasDiscovered(w.index[d.Key]) || !n.monitor.recordScrape(w.index[d.Key]) {
+	key := w.index[d.Key]
+	if d.Slot.Before(w.start) || !n.hasDiscovered(key) {
 		return
 	}
-	at, key := w.slotIndex(d.Slot), w.index[d.Key]
+
+	isReached := n.monitor.recordScrape(key)
+	if !isReached {
+		return
+	}
+
+	at := w.slotIndex(d.Slot)
 	w.rollout.recordSlot(key, d.Slot)
+
 	for len(w.served[key]) <= at {
 		w.served[key] = append(w.served[key], slotRecord{})
 	}
 	slot := &w.served[key][at]
 	if slot.count < len(slot.by) {
-		slot.by[slot.count], slot.at[slot.count] = n, w.now
+		slot.by[slot.count] = n
+		slot.at[slot.count] = w.now
 	}
 	slot.count++
 }
@@ -298,10 +313,12 @@ func (w *World) compareDigests() {
 		}
 		return n.roster.Digest(n.clock()) != first.roster.Digest(first.clock())
 	})
+
 	if same {
 		w.agreed = w.now
 	}
 	w.split = max(w.split, w.now.Sub(w.agreed))
+
 	w.after(tickEvery, w.compareDigests)
 }
 
@@ -309,6 +326,7 @@ func (w *World) compareDigests() {
 // previous call.
 func (w *World) Split() time.Duration {
 	d := w.split
-	w.agreed, w.split = w.now, 0
+	w.agreed = w.now
+	w.split = 0
 	return d
 }

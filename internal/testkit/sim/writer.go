@@ -59,7 +59,14 @@ func (d *Delivery) openWriter(n *Node) {
 	if d.disks[n.Host] == nil {
 		d.disks[n.Host] = &disk{main: &queue{}}
 	}
-	wr := &writer{d: d, node: n, disk: d.disks[n.Host], viewChanges: -1, tracker: order.NewTracker(n.Name, n.clock())}
+
+	wr := &writer{
+		d:           d,
+		node:        n,
+		disk:        d.disks[n.Host],
+		viewChanges: -1,
+		tracker:     order.NewTracker(n.Name, n.clock()),
+	}
 	if wr.disk.heads != nil {
 		if err := wr.tracker.RestoreHeads(wr.disk.heads); err != nil {
 			panic("BUG: " + err.Error())
@@ -71,12 +78,16 @@ func (d *Delivery) openWriter(n *Node) {
 	for _, q := range wr.listQueues() {
 		q.sender = sender{}
 	}
+
 	d.writers[n] = wr
 	wr.updatePlan()
 }
 
 // exists reports whether the process has not ended.
-func (wr *writer) exists() bool { return wr.node.alive || (wr.node.departed && !wr.closed) }
+func (wr *writer) exists() bool {
+	isShuttingDown := wr.node.departed && !wr.closed
+	return wr.node.alive || isShuttingDown
+}
 
 // after runs f in the process after d, or when a pause ends.
 func (wr *writer) after(d time.Duration, f func()) {
@@ -106,12 +117,15 @@ func (wr *writer) listQueues() []*queue {
 func (wr *writer) listPeers() (names []string) {
 	n := wr.node
 	for _, m := range n.view.Members() {
-		if m.Name != n.Name && (m.Until.IsZero() || m.Until.After(n.clock())) {
+		isMember := m.Until.IsZero() || m.Until.After(n.clock())
+		if m.Name != n.Name && isMember {
 			names = append(names, m.Name)
 		}
 	}
+
 	if wr.livingAt != n.roster.Changes() || wr.living == nil {
-		wr.living, wr.livingAt = map[string]bool{}, n.roster.Changes()
+		wr.living = map[string]bool{}
+		wr.livingAt = n.roster.Changes()
 		for _, e := range n.roster.Entries() {
 			wr.living[e.Name] = wr.living[e.Name] || !e.Down
 		}
@@ -138,9 +152,11 @@ func (wr *writer) appendRecord(samples []*sample) {
 	if !wr.d.cfg.NoBarriers {
 		r.barrier = wr.barriers.Next(r.written).Truncate(time.Millisecond)
 	}
+
 	for _, s := range samples {
 		s.committed, s.written = true, r.written
 	}
+
 	wr.disk.main.records = append(wr.disk.main.records, r)
 	wr.sendNext(wr.disk.main)
 }
@@ -149,26 +165,35 @@ func (wr *writer) appendRecord(samples []*sample) {
 func (wr *writer) localState() order.Local {
 	l := order.Local{Policy: wr.d.cfg.Policy, Peers: wr.listPeers(), MayRelay: true, Contact: wr.contact}
 	for _, q := range wr.listQueues() {
-		l.Items, l.Bytes = l.Items+int64(len(q.records)), l.Bytes+int64(len(q.records))
+		l.Items += int64(len(q.records))
+		l.Bytes += int64(len(q.records))
 		if isOlder(q.findHead(), l.Head) {
 			l.Head = q.findHead()
 			l.HeldBack = q.isHeldBack()
 			l.Active = q.findActive(wr.node.clock())
 		}
 	}
+
 	l.Relaying = wr.transfer != nil && wr.transfer.relays
 	l.HeldBack = l.HeldBack && !l.Relaying
 	return l
 }
 
 // isOlder compares two heads. The zero time is that of an empty queue.
-func isOlder(a, b time.Time) bool { return !a.IsZero() && (b.IsZero() || a.Before(b)) }
+func isOlder(a, b time.Time) bool {
+	if a.IsZero() {
+		return false
+	}
+	return b.IsZero() || a.Before(b)
+}
 
 // updatePlan makes a plan and carries it out.
 func (wr *writer) updatePlan() {
 	wr.followView()
-	local, queues := wr.localState(), wr.listQueues()
+	local := wr.localState()
+	queues := wr.listQueues()
 	plan := wr.tracker.Update(local, wr.node.clock())
+
 	for _, q := range queues {
 		oldest := plan.Head
 		for _, other := range queues {
@@ -176,26 +201,35 @@ func (wr *writer) updatePlan() {
 				oldest = other.findHead()
 			}
 		}
-		if q.barrierLimit, q.writtenLimit = local.ComputeLimits(oldest); plan.Listening {
+
+		q.barrierLimit, q.writtenLimit = local.ComputeLimits(oldest)
+		if plan.Listening {
 			q.writtenLimit = time.UnixMilli(0)
 		}
-		q.inBackoff = q.inBackoff && (q.mustWait || !plan.Retry)
+		if plan.Retry && !q.mustWait {
+			q.inBackoff = false
+		}
 	}
+
 	for _, q := range queues {
 		wr.sendNext(q)
 	}
+
 	wr.sendOrderMessage(plan.Message, plan.SendTo)
 	if now := wr.node.w.now; now.Sub(wr.savedAt) >= saveHeadsEvery {
 		wr.savedAt = now
 		wr.disk.heads = wr.tracker.SaveHeads()
 	}
+
 	if plan.Probe {
 		wr.sendProbe()
 	}
 	wr.takers = plan.Relay
 	wr.startRelay()
+
 	wr.timer++
-	timer, next := wr.timer, updateEvery
+	timer := wr.timer
+	next := updateEvery
 	if plan.Busy {
 		next = busyUpdateEvery
 	}
@@ -208,15 +242,19 @@ func (wr *writer) updatePlan() {
 
 // measureWait adds up the time for which the oldest record is held back from a healthy receiver.
 func (wr *writer) measureWait() {
-	now, oldest := wr.node.w.now, wr.disk.main
+	now := wr.node.w.now
 	if !wr.waitingSince.IsZero() {
-		wr.waited, wr.waitingSince = wr.waited+now.Sub(wr.waitingSince), time.Time{}
+		wr.waited += now.Sub(wr.waitingSince)
+		wr.waitingSince = time.Time{}
 	}
+
+	oldest := wr.disk.main
 	for _, q := range wr.disk.guests {
 		if isOlder(q.findHead(), oldest.findHead()) {
 			oldest = q
 		}
 	}
+
 	if wr.d.outage == NoOutage && oldest.isHeldBack() {
 		wr.waitingSince = now
 	}
@@ -227,10 +265,12 @@ func (wr *writer) sendOrderMessage(m order.Message, nodes []string) {
 	if len(nodes) == 0 {
 		return
 	}
+
 	if wr.node.w.trace != nil {
 		wr.d.tracef("%s to %s: head %s, waits for %q, taker %q, stalled %t, failing %t, query %t",
 			wr.node.Name, nodes, wr.d.formatTime(m.Head), m.WaitsFor, m.Successor, m.Stalled, m.Failing, m.Query)
 	}
+
 	data := m.Encode()
 	for _, node := range nodes {
 		if wr.node.w.rnd.Float64() < wr.d.cfg.Drop {
@@ -282,7 +322,8 @@ func (wr *writer) sendMessage(node string, attempt int, receive func(to *writer)
 func (wr *writer) connectPeer(node string) *writer {
 	w := wr.node.w
 	to := wr.d.writers[w.Node(node)]
-	if to == nil || !to.exists() || to.node.paused || w.isPartitioned(wr.node.Host, to.node.Host) {
+	isRunning := to != nil && to.exists() && !to.node.paused
+	if !isRunning || w.isPartitioned(wr.node.Host, to.node.Host) {
 		return nil
 	}
 	return to
@@ -293,6 +334,7 @@ func (wr *writer) sendProbe() {
 	if wr.probing {
 		return
 	}
+
 	wr.probing = true
 	begin := wr.node.clock()
 	wr.d.postSamples(wr, nil, probeTimeout, func(r response) {

@@ -48,13 +48,17 @@ type Status struct {
 // Open starts serving a new fleet and a new receiver. Close stops them.
 func Open(cfg Config) (*Bed, error) {
 	b := &Bed{Fleet: NewFleet(cfg.Fleet), Receiver: NewReceiver(cfg.Receiver)}
+
 	var err error
 	if cfg.HTTPS.Addr != "" {
-		if b.tlsServer, err = cfg.HTTPS.Serve(cfg.Fleet.Hosts, b); err != nil {
+		b.tlsServer, err = cfg.HTTPS.Serve(cfg.Fleet.Hosts, b)
+		if err != nil {
 			return nil, err
 		}
 	}
-	if b.server, err = Serve(cfg.Addr, cfg.Fleet.Hosts, b); err != nil {
+
+	b.server, err = Serve(cfg.Addr, cfg.Fleet.Hosts, b)
+	if err != nil {
 		return nil, errors.Join(err, b.Close())
 	}
 	return b, nil
@@ -110,12 +114,14 @@ func (b *Bed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		err = b.setMode(r)
 	case "/fault":
 		var f Fault
-		if err = json.NewDecoder(r.Body).Decode(&f); err == nil {
+		err = json.NewDecoder(r.Body).Decode(&f)
+		if err == nil {
 			b.Receiver.SetFault(f)
 		}
 	default:
 		b.Fleet.ServeHTTP(w, r)
 	}
+
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 	}
@@ -125,10 +131,12 @@ func (b *Bed) serveReport(w http.ResponseWriter, r *http.Request) error {
 	settle := 5 * time.Second
 	if text := r.FormValue("settle"); text != "" {
 		var err error
-		if settle, err = time.ParseDuration(text); err != nil {
+		settle, err = time.ParseDuration(text)
+		if err != nil {
 			return fmt.Errorf("read settle: %w", err)
 		}
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	return json.NewEncoder(w).Encode(b.Status(settle))
 }
@@ -140,11 +148,14 @@ func (b *Bed) setMode(r *http.Request) error {
 		if text == "" {
 			continue
 		}
+
 		var err error
-		if *d, err = time.ParseDuration(text); err != nil {
+		*d, err = time.ParseDuration(text)
+		if err != nil {
 			return fmt.Errorf("read %s: %w", name, err)
 		}
 	}
+
 	if text := r.FormValue("target"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 0 || n >= len(b.Fleet.targets) {
@@ -153,6 +164,7 @@ func (b *Bed) setMode(r *http.Request) error {
 		b.Fleet.SetMode(n, m)
 		return nil
 	}
+
 	for n := range b.Fleet.targets {
 		b.Fleet.SetMode(n, m)
 	}
@@ -181,6 +193,7 @@ func startServer(addr string, hosts int, h *http.Server) (*Server, error) {
 	if addr == "" {
 		addr = "127.0.0.1:0"
 	}
+
 	if hosts >= sharedListenerMinHosts {
 		l, err := listenLoopback("tcp", addr)
 		if err != nil {
@@ -189,10 +202,12 @@ func startServer(addr string, hosts int, h *http.Server) (*Server, error) {
 		_, port, _ := net.SplitHostPort(l.Addr().String())
 		return newServer(h, net.JoinHostPort("127.0.0.1", port), l), nil
 	}
+
 	first, err := Listen(addr)
 	if err != nil {
 		return nil, fmt.Errorf("serve the testbed: %w", err)
 	}
+
 	listeners := []net.Listener{first}
 	_, port, _ := net.SplitHostPort(first.Addr().String())
 	for i := range hosts {
@@ -205,6 +220,7 @@ func startServer(addr string, hosts int, h *http.Server) (*Server, error) {
 		}
 		listeners = append(listeners, l)
 	}
+
 	return newServer(h, first.Addr().String(), listeners...), nil
 }
 
@@ -212,16 +228,20 @@ func startServer(addr string, hosts int, h *http.Server) (*Server, error) {
 // starting has a copy of every socket until it executes its program, so the port can stay in use
 // for a moment.
 func Listen(addr string) (net.Listener, error) {
-	for deadline := time.Now().Add(2 * time.Second); ; time.Sleep(10 * time.Millisecond) {
-		if l, err := net.Listen("tcp", addr); !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(deadline) {
+	deadline := time.Now().Add(2 * time.Second)
+	for {
+		l, err := net.Listen("tcp", addr)
+		if !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(deadline) {
 			return l, err
 		}
+		time.Sleep(10 * time.Millisecond)
 	}
 }
 
 // newServer serves h on the listeners.
 func newServer(h *http.Server, addr string, listeners ...net.Listener) *Server {
-	s, config := &Server{http: h, addr: addr}, h.TLSConfig.Clone()
+	s := &Server{http: h, addr: addr}
+	config := h.TLSConfig.Clone()
 	for _, l := range listeners {
 		if config != nil {
 			l = tls.NewListener(l, config)
@@ -239,9 +259,11 @@ func (s *Server) Addr() string { return s.addr }
 func (s *Server) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
+
 	s.http.Shutdown(ctx)
 	err := s.http.Close()
 	s.done.Wait()
+
 	if errors.Is(err, net.ErrClosed) {
 		return nil
 	}

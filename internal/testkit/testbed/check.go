@@ -19,6 +19,7 @@ func Check(f *Fleet, r *Receiver, before time.Time) Verdict {
 	v := Verdict{Lost: []Scrape{}}
 	for n := range f.targets {
 		served := f.Scrapes(n)
+
 		r.mu.Lock()
 		for _, s := range served {
 			if !s.Time.Before(before) {
@@ -33,6 +34,7 @@ func Check(f *Fleet, r *Receiver, before time.Time) Verdict {
 		}
 		r.mu.Unlock()
 	}
+
 	slices.SortFunc(v.Lost, func(a, b Scrape) int { return a.Time.Compare(b.Time) })
 	return v
 }

@@ -60,12 +60,13 @@ func forEachField(msg []byte, visit func(field) error) error {
 			return errMalformed
 		}
 		msg = msg[n:]
-		f := field{id: int(tag >> 3)}
-		var size int
-		if f, size = readField(f, tag&7, msg); size < 0 {
+
+		f, size := readField(field{id: int(tag >> 3)}, tag&7, msg)
+		if size < 0 {
 			return errMalformed
 		}
 		msg = msg[size:]
+
 		if err := visit(f); err != nil {
 			return err
 		}
@@ -78,7 +79,8 @@ func readField(f field, wireType uint64, msg []byte) (field, int) {
 	switch {
 	case wireType == 0:
 		var n int
-		if f.num, n = binary.Uvarint(msg); n > 0 {
+		f.num, n = binary.Uvarint(msg)
+		if n > 0 {
 			return f, n
 		}
 	case wireType == 1 && len(msg) >= 8:
@@ -156,7 +158,8 @@ func decodeV2(msg []byte, visit func(*series) error) (metadata int, err error) {
 			symbols = append(symbols, f.bytes)
 		case 5:
 			s.reset()
-			if err := forEachField(f.bytes, func(f field) error { return s.decodeFieldV2(f, symbols, &metadata) }); err != nil {
+			decodeField := func(f field) error { return s.decodeFieldV2(f, symbols, &metadata) }
+			if err := forEachField(f.bytes, decodeField); err != nil {
 				return err
 			}
 			return visit(s)
@@ -193,6 +196,7 @@ func (s *series) decodeLabelRefs(refs []byte, symbols [][]byte) error {
 			return errMalformed
 		}
 		refs = refs[n:]
+
 		pair[i%2] = symbols[ref]
 		if i%2 == 1 {
 			s.labels = append(s.labels, pair)

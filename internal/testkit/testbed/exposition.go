@@ -39,6 +39,7 @@ func (b *body) patchValues(n uint64) {
 		if s.every > 0 {
 			v += (n + s.phase) / s.every * s.step
 		}
+
 		for i := s.at + s.width - 1; i >= s.at; i-- {
 			b.text[i] = '0' + byte(v%10)
 			v /= 10
@@ -62,6 +63,7 @@ type renderer struct {
 func renderBody(name string, cfg FleetConfig) *body {
 	h := fnv.New64a()
 	h.Write([]byte(name))
+
 	r := &renderer{
 		rnd:             rand.New(rand.NewPCG(h.Sum64(), uint64(cfg.Series))),
 		openMetrics:     cfg.OpenMetrics,
@@ -70,6 +72,7 @@ func renderBody(name string, cfg FleetConfig) *body {
 		renew:           uint64(cfg.Renew),
 	}
 	r.pod = fmt.Sprintf("web-%08x-%s", h.Sum64()>>32, name)
+
 	if cfg.Kube {
 		r.constantPercent = 96
 		r.writePodFamilies(name)
@@ -77,6 +80,7 @@ func renderBody(name string, cfg FleetConfig) *body {
 	for i := 0; r.remaining > 0; i++ {
 		r.writeFamily(i)
 	}
+
 	r.lines = append(r.lines, len(r.text))
 	return &r.body
 }
@@ -99,7 +103,8 @@ func (r *renderer) writeRequestCounters(name string) {
 	r.writeFamilyHeader(name, "counter", "Requests answered, by method, code and route.")
 	for _, method := range []string{"GET", "POST"} {
 		for _, code := range []string{"200", "204", "404", "500"} {
-			r.writeSample(name, fmt.Sprintf(`code="%s",method="%s",route="/api/v1/items/{id}",pod="%s"`, code, method, r.pod))
+			labels := fmt.Sprintf(`code="%s",method="%s",route="/api/v1/items/{id}",pod="%s"`, code, method, r.pod)
+			r.writeSample(name, labels)
 		}
 	}
 }
@@ -149,6 +154,7 @@ func (r *renderer) writeSample(name, labels string) {
 	if r.remaining == 0 {
 		return
 	}
+
 	r.startSample(name)
 	r.text = append(r.text, '{')
 	r.text = append(r.text, labels...)
@@ -172,11 +178,13 @@ func (r *renderer) writeValue() {
 		r.text = append(r.text, constants[r.rnd.IntN(len(constants))]...)
 		return
 	}
+
 	s := digitRun{width: 1 + r.rnd.IntN(6), start: r.rnd.Uint64N(1e6), step: 1 + r.rnd.Uint64N(97), every: 1}
 	r.text = strconv.AppendUint(r.text, 1+r.rnd.Uint64N(9), 10)
 	if r.rnd.IntN(4) == 0 {
 		r.text = append(r.text, '.')
 	}
+
 	s.at = len(r.text)
 	r.text = append(r.text, "000000"[:s.width]...)
 	r.digitRuns = append(r.digitRuns, s)

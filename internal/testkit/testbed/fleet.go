@@ -61,6 +61,7 @@ func NewFleet(cfg FleetConfig) *Fleet {
 	if cfg.Series == 0 {
 		cfg.Series = 100
 	}
+
 	f := &Fleet{cfg: cfg, targets: make([]*target, cfg.Targets)}
 	for i := range f.targets {
 		f.targets[i] = newTarget(cfg, i)
@@ -90,6 +91,7 @@ func (f *Fleet) Exposition(n int, seq uint64) []byte {
 	t := f.targets[n]
 	t.renderMu.Lock()
 	defer t.renderMu.Unlock()
+
 	t.body.patchValues(seq)
 	return t.appendScrapeCount(t.appendBody(nil, seq, OK), seq, false)
 }
@@ -138,6 +140,7 @@ func (f *Fleet) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		json.NewEncoder(w).Encode(f.Groups(r.Host))
 		return
 	}
+
 	var n int
 	if _, err := fmt.Sscanf(r.URL.Path, "/t/%d/metrics", &n); err != nil || n < 0 || n >= len(f.targets) {
 		http.NotFound(w, r)
@@ -181,6 +184,7 @@ func newTarget(cfg FleetConfig, i int) *target {
 	if i == 0 {
 		t.body.addDefective(cfg.Defective)
 	}
+
 	if cfg.Gzip && cfg.Precompress {
 		t.loadGzipped(0)
 	}
@@ -192,6 +196,7 @@ func (b *body) addDefective(n int) {
 	if n == 0 {
 		return
 	}
+
 	b.text = append(b.text, "# TYPE app_defective gauge\n"...)
 	b.lines = b.lines[:len(b.lines)-1]
 	for i := range n {
@@ -205,6 +210,7 @@ func (b *body) addDefective(n int) {
 func (t *target) startScrape() (seq uint64, m Mode) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.seq++
 	if len(t.history) >= 2*minHistory {
 		t.history = append(t.history[:0], t.history[minHistory:]...)
@@ -218,6 +224,7 @@ func (t *target) startScrape() (seq uint64, m Mode) {
 func (t *target) finishScrape(seq uint64, at time.Time, node string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.served++
 	if seq >= t.first {
 		t.history[seq-t.first] = scrapeRecord{at.UnixNano(), unique.Make(node)}
@@ -227,6 +234,7 @@ func (t *target) finishScrape(seq uint64, at time.Time, node string) {
 func (t *target) servedScrapes() []Scrape {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	list := make([]Scrape, 0, len(t.history))
 	for i, a := range t.history {
 		if a.at != 0 {

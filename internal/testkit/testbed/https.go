@@ -29,13 +29,15 @@ func (s HTTPS) Args() []string { return []string{"-https=" + s.Addr, "-credentia
 
 // Serve writes new credentials and starts the server, like the function Serve.
 func (s HTTPS) Serve(hosts int, h http.Handler) (*Server, error) {
-	cert, token := testcert.New("testbed"), strings.Repeat(rand.Text(), 40) // as long as a service account's
+	cert := testcert.New("testbed")
+	token := strings.Repeat(rand.Text(), 40) // as long as a service account's
 	err := errors.Join(
 		os.WriteFile(filepath.Join(s.Dir, "ca.pem"), cert.CertPEM, 0o600),
 		os.WriteFile(filepath.Join(s.Dir, "token"), []byte(token), 0o600))
 	if err != nil {
 		return nil, err
 	}
+
 	checkToken := func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer "+token {
 			http.Error(w, "wrong token", http.StatusUnauthorized)
@@ -43,5 +45,6 @@ func (s HTTPS) Serve(hosts int, h http.Handler) (*Server, error) {
 		}
 		h.ServeHTTP(w, r)
 	}
-	return startServer(s.Addr, hosts, &http.Server{Handler: http.HandlerFunc(checkToken), TLSConfig: cert.NewServerConfig("h2", "http/1.1")})
+	server := &http.Server{Handler: http.HandlerFunc(checkToken), TLSConfig: cert.NewServerConfig("h2", "http/1.1")}
+	return startServer(s.Addr, hosts, server)
 }

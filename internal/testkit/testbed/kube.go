@@ -39,6 +39,7 @@ func (r *renderer) writePodFamilies(target string) {
 		perPod += max(1, len(f.values))
 	}
 	pods := (r.remaining + perPod - 1) / perPod
+
 	for _, f := range families {
 		r.writeFamilyHeader(f.name, f.metricType, "What the API server says of a pod.")
 		for pod := range pods {
@@ -60,6 +61,7 @@ func (r *renderer) writePodSample(name, label, target string, pod int) {
 	if r.remaining == 0 {
 		return
 	}
+
 	r.startSample(name)
 	r.text = fmt.Appendf(r.text, `{namespace="shop-%d",pod="cart-%s-%05d-`, pod%40, target, pod)
 	r.writeRenewalCount(pod)

@@ -79,6 +79,7 @@ func (l *ledger) countSeries(s *series, now time.Time) {
 	}
 	l.Histograms += int64(s.histograms)
 	l.Exemplars += int64(s.exemplars)
+
 	if name == "testbed_scrapes_total" {
 		l.countScrapes(string(s.labelValue("target")), s.points, now)
 	}
@@ -109,6 +110,7 @@ func (l *ledger) countScrapes(target string, points []Point, now time.Time) {
 		a = &targetArrivals{}
 		l.targets[target] = a
 	}
+
 	for _, p := range points {
 		if p.Stale() || p.V < 1 {
 			continue
@@ -122,17 +124,20 @@ func (l *ledger) countScrape(a *targetArrivals, p Point, now time.Time) {
 	for seq >= len(a.seen) {
 		a.seen = append(a.seen, 0)
 	}
+
 	duplicate := a.seen[seq] > 0
 	a.seen[seq] = min(a.seen[seq], 254) + 1
 	if duplicate {
 		l.Duplicates++
 		return
 	}
+
 	l.Scrapes++
 	if p.T < a.newest {
 		l.OutOfOrder++
 	}
 	a.newest = max(a.newest, p.T)
+
 	lag := max(now.UnixMilli()-p.T, 0)
 	l.lag[min(bits.Len64(uint64(lag)), len(l.lag)-1)]++
 	if lag > l.cfg.LateAfter.Milliseconds() {
@@ -160,7 +165,8 @@ func (l *ledger) verifyOrder(s *series) {
 		case known && p.T == newest:
 			l.SeriesRepeated++
 		}
-		newest, known = max(newest, p.T), true
+		newest = max(newest, p.T)
+		known = true
 	}
 	l.newest[key] = newest
 }
@@ -179,7 +185,8 @@ func formatLabels(s *series) string {
 func (l *ledger) snapshot() Report {
 	r := l.Report
 	r.Series = int64(len(l.newest))
-	r.LagP50, r.LagP99 = l.lagQuantile(0.5), l.lagQuantile(0.99)
+	r.LagP50 = l.lagQuantile(0.5)
+	r.LagP99 = l.lagQuantile(0.99)
 	return r
 }
 

@@ -13,6 +13,7 @@ func listenLoopback(network, addr string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	bind := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
 		var bindErr error
 		err := c.Control(func(fd uintptr) {

@@ -66,6 +66,7 @@ func (t *target) serve(w http.ResponseWriter, r *http.Request) {
 	if !sleepContext(r.Context(), mode.responseDelay(t.n, seq)) {
 		return
 	}
+
 	switch mode.Kind {
 	case OK, Churn, Shuffled, Unsteady, "":
 		if err := t.writeExposition(w, r, seq, mode.Kind); err == nil {
@@ -98,27 +99,33 @@ func sleepContext(ctx context.Context, d time.Duration) bool {
 func (t *target) writeExposition(w http.ResponseWriter, r *http.Request, seq uint64, k Kind) error {
 	t.renderMu.Lock()
 	defer t.renderMu.Unlock()
+
 	openMetrics := t.cfg.OpenMetrics && strings.Contains(r.Header.Get("Accept"), "openmetrics")
 	h := w.Header()
 	h.Set("Content-Type", textType)
 	if openMetrics {
 		h.Set("Content-Type", openMetricsType)
 	}
+
 	var text []byte // before the tail
 	switch tail := t.appendScrapeCount(nil, seq, openMetrics); {
 	case t.cfg.Protobuf:
 		h.Set("Content-Type", protobufType)
-		text, t.buf = t.loadProtobuf(seq), t.encodeScrapeCount(seq)
+		text = t.loadProtobuf(seq)
+		t.buf = t.encodeScrapeCount(seq)
 	case k != OK && k != "":
 		t.body.patchValues(seq)
 		t.buf = append(t.appendBody(t.buf[:0], seq, k), tail...)
 	case t.cfg.Gzip && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip"):
 		h.Set("Content-Encoding", "gzip")
-		text, t.buf = t.loadGzipped(seq), appendStored(t.buf[:0], tail)
+		text = t.loadGzipped(seq)
+		t.buf = appendStored(t.buf[:0], tail)
 	default:
 		t.body.patchValues(seq)
-		text, t.buf = t.body.text, tail
+		text = t.body.text
+		t.buf = tail
 	}
+
 	h.Set("Content-Length", strconv.Itoa(len(text)+len(t.buf)))
 	if _, err := w.Write(text); err != nil {
 		return err
@@ -129,7 +136,8 @@ func (t *target) writeExposition(w http.ResponseWriter, r *http.Request, seq uin
 
 // appendScrapeCount appends the family testbed_scrapes_total.
 func (t *target) appendScrapeCount(dst []byte, seq uint64, openMetrics bool) []byte {
-	dst = append(dst, formatFamilyHeader("testbed_scrapes_total", "counter", "Scrapes of this target.", t.cfg.OpenMetrics)...)
+	header := formatFamilyHeader("testbed_scrapes_total", "counter", "Scrapes of this target.", t.cfg.OpenMetrics)
+	dst = append(dst, header...)
 	dst = fmt.Appendf(dst, "testbed_scrapes_total{target=%q} %d\n", t.name, seq)
 	if openMetrics {
 		dst = append(dst, "# EOF\n"...)
@@ -238,6 +246,7 @@ func writeGzipBomb(w io.Writer) {
 	z := gzip.NewWriter(&member)
 	io.WriteString(z, strings.Repeat("bomb{inside=\"gzip\"} 1\n", 1<<20/22))
 	z.Close()
+
 	for range 1 << 10 {
 		if _, err := w.Write(member.Bytes()); err != nil {
 			return

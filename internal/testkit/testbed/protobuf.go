@@ -24,9 +24,12 @@ func (t *target) loadProtobuf(seq uint64) []byte {
 
 // encodeScrapeCount returns the family with which each page ends.
 func (t *target) encodeScrapeCount(seq uint64) []byte {
-	return appendFamily(nil, &dto.MetricFamily{Name: new("testbed_scrapes_total"), Type: dto.MetricType_COUNTER.Enum(), Metric: []*dto.Metric{
-		{Label: newLabelPairs("target", t.name), Counter: &dto.Counter{Value: new(float64(seq))}},
-	}})
+	m := &dto.Metric{Label: newLabelPairs("target", t.name), Counter: &dto.Counter{Value: new(float64(seq))}}
+	return appendFamily(nil, &dto.MetricFamily{
+		Name:   new("testbed_scrapes_total"),
+		Type:   dto.MetricType_COUNTER.Enum(),
+		Metric: []*dto.Metric{m},
+	})
 }
 
 // A protobufPage generates the metrics of an application as the Go client library encodes them.
@@ -48,18 +51,24 @@ func (p protobufPage) encode(series int) (page []byte) {
 
 // newFamily returns 12 counters, 4 gauges or 2 native histograms.
 func (p protobufPage) newFamily(i int) *dto.MetricFamily {
-	f, created := &dto.MetricFamily{Help: new("Requests that were answered, by route.")}, &timestamppb.Timestamp{Seconds: 1.7e9, Nanos: 123456789}
+	f := &dto.MetricFamily{Help: new("Requests that were answered, by route.")}
+	created := &timestamppb.Timestamp{Seconds: 1.7e9, Nanos: 123456789}
+
 	for n := range []int{12, 4, 2}[i%3] {
-		m := &dto.Metric{Label: newLabelPairs("code", fmt.Sprint(200+n), "method", "GET", "pod", p.pod, "route", "/api/v1/items/{id}")}
+		pairs := newLabelPairs("code", fmt.Sprint(200+n), "method", "GET", "pod", p.pod, "route", "/api/v1/items/{id}")
+		m := &dto.Metric{Label: pairs}
 		switch i % 3 {
 		case 0:
-			f.Name, f.Type = new(fmt.Sprintf("app_http_requests_%d_total", i/3)), dto.MetricType_COUNTER.Enum()
+			f.Name = new(fmt.Sprintf("app_http_requests_%d_total", i/3))
+			f.Type = dto.MetricType_COUNTER.Enum()
 			m.Counter = &dto.Counter{Value: new(float64(p.chooseValue(1e6))), CreatedTimestamp: created}
 		case 1:
-			f.Name, f.Type = new(fmt.Sprintf("app_http_requests_%d_in_flight", i/3)), dto.MetricType_GAUGE.Enum()
+			f.Name = new(fmt.Sprintf("app_http_requests_%d_in_flight", i/3))
+			f.Type = dto.MetricType_GAUGE.Enum()
 			m.Gauge = &dto.Gauge{Value: new(float64(p.chooseValue(100)))}
 		default:
-			f.Name, f.Type = new(fmt.Sprintf("app_request_duration_%d_seconds", i/3)), dto.MetricType_HISTOGRAM.Enum()
+			f.Name = new(fmt.Sprintf("app_request_duration_%d_seconds", i/3))
+			f.Type = dto.MetricType_HISTOGRAM.Enum()
 			m.Histogram = p.newHistogram()
 			m.Histogram.CreatedTimestamp = created
 		}
@@ -78,16 +87,26 @@ func (p protobufPage) chooseValue(limit int) int {
 
 // newHistogram returns a native histogram with 24 buckets.
 func (p protobufPage) newHistogram() *dto.Histogram {
-	h := &dto.Histogram{Schema: new(int32(3)), ZeroThreshold: new(0x1p-128), ZeroCount: new(uint64(0)), PositiveSpan: []*dto.BucketSpan{
-		{Offset: new(int32(-60)), Length: new(uint32(20))}, {Offset: new(int32(5)), Length: new(uint32(4))},
-	}}
-	total, previous := 0, 0
+	h := &dto.Histogram{
+		Schema:        new(int32(3)),
+		ZeroThreshold: new(0x1p-128),
+		ZeroCount:     new(uint64(0)),
+		PositiveSpan: []*dto.BucketSpan{
+			{Offset: new(int32(-60)), Length: new(uint32(20))},
+			{Offset: new(int32(5)), Length: new(uint32(4))},
+		},
+	}
+
+	var total, previous int
 	for range 24 {
 		count := 1 + p.chooseValue(5000)
 		h.PositiveDelta = append(h.PositiveDelta, int64(count-previous))
-		total, previous = total+count, count
+		total += count
+		previous = count
 	}
-	h.SampleCount, h.SampleSum = new(uint64(total)), new(0.0173*float64(total))
+
+	h.SampleCount = new(uint64(total))
+	h.SampleSum = new(0.0173 * float64(total))
 	return h
 }
 

@@ -72,9 +72,12 @@ func NewReceiver(cfg ReceiverConfig) *Receiver {
 func (r *Receiver) SetFault(f Fault) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	close(r.faultChanged)
 	r.faultChanged = make(chan struct{})
-	r.fault, r.faultRequests = f, 0
+
+	r.fault = f
+	r.faultRequests = 0
 	r.limiter = rate.NewLimiter(rate.Limit(f.RateLimit), max(1, int(f.RateLimit)))
 }
 
@@ -94,6 +97,7 @@ func (r *Receiver) Series() map[string][]Point { return r.SelectSeries("") }
 func (r *Receiver) SelectSeries(text string) map[string][]Point {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	all := map[string][]Point{}
 	for name, points := range r.ledger.recorded {
 		if strings.Contains(name, text) {
@@ -130,6 +134,7 @@ func (r *Receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if err != nil {
 		return
 	}
+
 	f, faultChanged := r.nextFault(req.Header.Get(NodeHeader))
 	if !sleepContext(req.Context(), f.Latency) {
 		return
@@ -139,6 +144,7 @@ func (r *Receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		f.writeResponse(w, req, faultChanged)
 		return
 	}
+
 	counts, status, err := r.ingestRequest(req.Header, body, f)
 	switch {
 	case err != nil:
@@ -210,10 +216,13 @@ func (r *Receiver) ingestRequest(h http.Header, body []byte, f Fault) (c written
 	if err != nil {
 		return c, http.StatusBadRequest, fmt.Errorf("decompress the request: %w", err)
 	}
+
 	decode := decodeV1
 	if strings.Contains(h.Get("Content-Type"), "io.prometheus.write.v2.Request") {
 		decode = decodeV2
 	}
+
+	// The first pass only validates, so that a request is counted completely or not at all.
 	check := func(s *series) error { return f.checkSeries(s) }
 	if _, err := decode(msg, check); err != nil {
 		return c, http.StatusBadRequest, err
@@ -221,6 +230,7 @@ func (r *Receiver) ingestRequest(h http.Header, body []byte, f Fault) (c written
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	now := time.Now()
 	metadata, _ := decode(msg, func(s *series) error {
 		c.samples += len(s.points) - s.histograms
@@ -229,6 +239,7 @@ func (r *Receiver) ingestRequest(h http.Header, body []byte, f Fault) (c written
 		r.ledger.countSeries(s, now)
 		return nil
 	})
+
 	r.ledger.Requests++
 	r.ledger.WireBytes += int64(len(body))
 	r.ledger.Bytes += int64(len(msg))
@@ -241,10 +252,12 @@ func (f Fault) checkSeries(s *series) error {
 	if f.RejectLabel == "" || s.labelValue(f.RejectLabel) == nil {
 		return nil
 	}
+
 	var text bytes.Buffer
 	for _, l := range s.labels {
 		fmt.Fprintf(&text, "%s=%q,", l[0], l[1])
 	}
+
 	if f.Text != "" {
 		return fmt.Errorf("%s: {%s}", f.Text, text.Bytes())
 	}

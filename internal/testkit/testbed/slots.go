@@ -41,24 +41,34 @@ func (s *Slots) AddTarget(scrapes []Scrape, interval time.Duration, before time.
 	if len(scrapes) == 0 {
 		return
 	}
+
 	slices.SortFunc(scrapes, func(a, b Scrape) int { return a.Time.Compare(b.Time) })
 	g := findGrid(scrapes, interval)
+
 	last := scrapes[0]
 	var by []string
 	for k := g.slotIndex(last.Time); g.slotEnd(k).Before(before); k++ {
 		by = append(by[:0], last.By)
 		for len(scrapes) > 0 && g.slotIndex(scrapes[0].Time) <= k {
 			s.LongestGap = max(s.LongestGap, scrapes[0].Time.Sub(last.Time))
-			last, scrapes = scrapes[0], scrapes[1:]
+			last = scrapes[0]
+			scrapes = scrapes[1:]
 			by = append(by, last.By)
 		}
+
 		if len(by) > 1 {
 			s.Served++
 		}
 		if len(by) != 2 {
-			s.Violations = append(s.Violations, Violation{last.Target, g.slotTime(k), len(by) - 1, slices.Clone(by)})
+			s.Violations = append(s.Violations, Violation{
+				Target:  last.Target,
+				Slot:    g.slotTime(k),
+				Scrapes: len(by) - 1,
+				By:      slices.Clone(by),
+			})
 		}
 	}
+
 	if len(scrapes) == 0 {
 		s.LongestGap = max(s.LongestGap, before.Sub(last.Time))
 	}
@@ -82,6 +92,7 @@ func findGrid(scrapes []Scrape, interval time.Duration) slotGrid {
 	for _, s := range scrapes[:min(sampleSize, len(scrapes))] {
 		offsets = append(offsets, (s.Time.Sub(g.anchor)+interval/2)%interval-interval/2)
 	}
+
 	slices.Sort(offsets)
 	g.anchor = g.anchor.Add(offsets[(len(offsets)-1)/2])
 	return g

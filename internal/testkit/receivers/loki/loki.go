@@ -20,6 +20,7 @@
 package loki
 
 import (
+	"cmp"
 	"net/http"
 	"sync"
 	"time"
@@ -39,25 +40,17 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	for _, d := range []struct {
-		field *time.Duration
-		value time.Duration
-	}{{&c.MaxAge, 7 * 24 * time.Hour}, {&c.MaxAhead, 10 * time.Minute}, {&c.MaxBehind, time.Hour}} {
-		if *d.field == 0 {
-			*d.field = d.value
-		}
-	}
-	for _, d := range []struct {
-		field *int
-		value int
-	}{
-		{&c.MaxLine, 256 << 10}, {&c.MaxLabels, 15}, {&c.MaxBody, 100 << 20},
-		{&c.Streams, 5000}, {&c.Rate, 4 << 20}, {&c.Burst, 6 << 20},
-	} {
-		if *d.field == 0 {
-			*d.field = d.value
-		}
-	}
+	c.MaxAge = cmp.Or(c.MaxAge, 7*24*time.Hour)
+	c.MaxAhead = cmp.Or(c.MaxAhead, 10*time.Minute)
+	c.MaxBehind = cmp.Or(c.MaxBehind, time.Hour)
+
+	c.MaxLine = cmp.Or(c.MaxLine, 256<<10)
+	c.MaxLabels = cmp.Or(c.MaxLabels, 15)
+	c.MaxBody = cmp.Or(c.MaxBody, 100<<20)
+
+	c.Streams = cmp.Or(c.Streams, 5000)
+	c.Rate = cmp.Or(c.Rate, 4<<20)
+	c.Burst = cmp.Or(c.Burst, 6<<20)
 	return c
 }
 
@@ -108,8 +101,11 @@ type entryKey struct {
 // New returns an empty Loki.
 func New(cfg Config) *Loki {
 	return &Loki{
-		cfg: cfg.withDefaults(), blocked: map[string]bool{}, tenants: map[string]*tenant{},
-		rejected: map[string]int{}, responses: map[int]int{},
+		cfg:       cfg.withDefaults(),
+		blocked:   map[string]bool{},
+		tenants:   map[string]*tenant{},
+		rejected:  map[string]int{},
+		responses: map[int]int{},
 	}
 }
 

@@ -39,10 +39,12 @@ func (l *Loki) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	l.requests++
 	fault := l.fault
 	l.mu.Unlock()
+
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return
 	}
+
 	resp := response{}
 	if fault != nil {
 		resp.status = fault(r)
@@ -53,9 +55,11 @@ func (l *Loki) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if resp.status == 0 {
 		resp = l.handlePush(r.Header.Get("X-Scope-OrgID"), body, time.Now())
 	}
+
 	l.mu.Lock()
 	l.responses[resp.status]++
 	l.mu.Unlock()
+
 	if resp.status == http.StatusNoContent {
 		w.WriteHeader(resp.status)
 		return
@@ -67,12 +71,14 @@ func (l *Loki) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (l *Loki) handlePush(name string, body []byte, now time.Time) response {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.blocked[name] {
 		return response{260, fmt.Sprintf("ingestion blocked for user %s", name)}
 	}
 	if len(body) > l.cfg.MaxBody {
 		return response{http.StatusRequestEntityTooLarge, "request body too large"}
 	}
+
 	req, err := decodeRequest(body)
 	if err != nil {
 		return response{http.StatusBadRequest, err.Error()}
@@ -80,6 +86,7 @@ func (l *Loki) handlePush(name string, body []byte, now time.Time) response {
 	if len(req.Streams) == 0 {
 		return response{http.StatusUnprocessableEntity, "error at least one valid stream is required for ingestion"}
 	}
+
 	size := 0
 	for _, s := range req.Streams {
 		if _, err := parseLabels(s.Labels); err != nil {
@@ -92,14 +99,18 @@ func (l *Loki) handlePush(name string, body []byte, now time.Time) response {
 			size += len(e.Line)
 		}
 	}
+
 	t := l.tenants[name]
 	if t == nil {
 		t = &tenant{streams: map[string]*stream{}, tokens: float64(l.cfg.Burst), refilledAt: now}
 		l.tenants[name] = t
 	}
 	if !t.takeTokensLocked(size, l.cfg, now) {
-		return response{http.StatusTooManyRequests, fmt.Sprintf("ingestion rate limit exceeded for user %s (limit: %d bytes/sec) while attempting to ingest %d bytes", name, l.cfg.Rate, size)}
+		return response{http.StatusTooManyRequests, fmt.Sprintf(
+			"ingestion rate limit exceeded for user %s (limit: %d bytes/sec) while attempting to ingest %d bytes",
+			name, l.cfg.Rate, size)}
 	}
+
 	return l.storeLocked(name, t, req, now)
 }
 
@@ -116,6 +127,7 @@ func decodeRequest(body []byte) (req push.PushRequest, err error) {
 func (t *tenant) takeTokensLocked(size int, cfg Config, now time.Time) bool {
 	t.tokens = min(float64(cfg.Burst), t.tokens+now.Sub(t.refilledAt).Seconds()*float64(cfg.Rate))
 	t.refilledAt = now
+
 	if float64(size) > t.tokens {
 		return false
 	}
@@ -127,7 +139,7 @@ func (t *tenant) takeTokensLocked(size int, cfg Config, now time.Time) bool {
 // The response lists all validation errors, but ordering errors only for the last stream.
 func (l *Loki) storeLocked(name string, t *tenant, req push.PushRequest, now time.Time) response {
 	var validationErrors []string
-	lastStreamError, streamLimitError := "", ""
+	var lastStreamError, streamLimitError string
 	for _, s := range req.Streams {
 		pairs, _ := parseLabels(s.Labels)
 		var valid []push.Entry
@@ -142,16 +154,20 @@ func (l *Loki) storeLocked(name string, t *tenant, req push.PushRequest, now tim
 		if len(valid) == 0 {
 			continue
 		}
+
 		if t.streams[s.Labels] == nil {
 			if len(t.streams) >= l.cfg.Streams {
 				l.rejected[TooMany] += len(valid)
-				streamLimitError = fmt.Sprintf("%s when trying to create stream %s, reduce the number of active streams, user: '%s'", TooMany, s.Labels, name)
+				streamLimitError = fmt.Sprintf(
+					"%s when trying to create stream %s, reduce the number of active streams, user: '%s'",
+					TooMany, s.Labels, name)
 				continue
 			}
 			t.streams[s.Labels] = &stream{seen: map[entryKey]bool{}}
 		}
 		lastStreamError = l.pushLocked(name, t.streams[s.Labels], s.Labels, valid, now)
 	}
+
 	switch {
 	case streamLimitError != "":
 		return response{http.StatusTooManyRequests, streamLimitError}
@@ -170,20 +186,25 @@ func (l *Loki) validateEntry(text string, pairs [][2]string, e push.Entry, now t
 	for _, p := range e.StructuredMetadata {
 		meta += len(p.Name) + len(p.Value)
 	}
+
 	switch {
 	case len(pairs) == 0:
 		return NoLabels, "error " + NoLabels + " is required per stream"
 	case len(pairs) > l.cfg.MaxLabels:
-		return LabelNames, fmt.Sprintf("entry for stream '%s' has %d %s; limit %d", text, len(pairs), LabelNames, l.cfg.MaxLabels)
+		return LabelNames, fmt.Sprintf("entry for stream '%s' has %d %s; limit %d",
+			text, len(pairs), LabelNames, l.cfg.MaxLabels)
 	case e.Timestamp.Before(now.Add(-l.cfg.MaxAge)):
-		return TooOld, fmt.Sprintf("entry for stream '%s' has %s: %s, oldest acceptable timestamp is: %s", text, TooOld, e.Timestamp.Format(time.RFC3339), now.Add(-l.cfg.MaxAge).Format(time.RFC3339))
+		return TooOld, fmt.Sprintf("entry for stream '%s' has %s: %s, oldest acceptable timestamp is: %s",
+			text, TooOld, e.Timestamp.Format(time.RFC3339), now.Add(-l.cfg.MaxAge).Format(time.RFC3339))
 	case e.Timestamp.After(now.Add(l.cfg.MaxAhead)):
 		return TooNew, fmt.Sprintf("entry for stream '%s' has %s: %s", text, TooNew, e.Timestamp.Format(time.RFC3339))
 	case len(e.Line) > l.cfg.MaxLine:
-		return TooLong, fmt.Sprintf("%s '%d' bytes exceeded for stream '%s' while adding an entry with length '%d' bytes", TooLong, l.cfg.MaxLine, text, len(e.Line))
+		return TooLong, fmt.Sprintf("%s '%d' bytes exceeded for stream '%s' while adding an entry with length '%d' bytes",
+			TooLong, l.cfg.MaxLine, text, len(e.Line))
 	case meta > 64<<10 || len(e.StructuredMetadata) > 128:
 		return Metadata, fmt.Sprintf("stream '%s' has %s", text, Metadata)
 	}
+
 	seen := map[string]bool{}
 	for _, p := range pairs {
 		switch {
@@ -210,28 +231,41 @@ func (l *Loki) pushLocked(tenant string, s *stream, labels string, list []push.E
 			l.duplicates++
 			continue
 		}
+
 		if e.Timestamp.Before(s.newest.Add(-l.cfg.MaxBehind)) {
 			l.rejected[TooFarBehind]++
 			rejected++
 			if rejected <= 10 {
-				fmt.Fprintf(&message, "entry with timestamp %s ignored, reason: '%s',\n", e.Timestamp.Format(time.RFC3339Nano), TooFarBehind)
+				fmt.Fprintf(&message, "entry with timestamp %s ignored, reason: '%s',\n",
+					e.Timestamp.Format(time.RFC3339Nano), TooFarBehind)
 			}
 			continue
 		}
+
 		s.seen[key] = true
 		if e.Timestamp.After(s.newest) {
 			s.newest = e.Timestamp
 		}
-		line := Line{Tenant: tenant, Labels: labels, Time: e.Timestamp, Text: e.Line, ReceivedAt: now, Meta: map[string]string{}}
+
+		line := Line{
+			Tenant:     tenant,
+			Labels:     labels,
+			Time:       e.Timestamp,
+			Text:       e.Line,
+			ReceivedAt: now,
+			Meta:       map[string]string{},
+		}
 		for _, p := range e.StructuredMetadata {
 			line.Meta[p.Name] = p.Value
 		}
 		l.lines = append(l.lines, line)
 	}
+
 	if rejected == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%suser '%s', total ignored: %d out of %d for stream: %s", message.String(), tenant, rejected, len(list), labels)
+	return fmt.Sprintf("%suser '%s', total ignored: %d out of %d for stream: %s",
+		message.String(), tenant, rejected, len(list), labels)
 }
 
 var errLabels = errors.New(`want {name="value", …}`)
@@ -245,6 +279,7 @@ func parseLabels(text string) (pairs [][2]string, err error) {
 		if !ok || !isName(name) {
 			return nil, errLabels
 		}
+
 		quoted, err := strconv.QuotedPrefix(rest)
 		if err != nil {
 			return nil, errLabels
@@ -253,9 +288,11 @@ func parseLabels(text string) (pairs [][2]string, err error) {
 		if err != nil {
 			return nil, errLabels
 		}
+
 		pairs = append(pairs, [2]string{name, value})
 		text = strings.TrimPrefix(rest[len(quoted):], ", ")
 	}
+
 	if !hasBrace {
 		return nil, errLabels
 	}
@@ -264,7 +301,10 @@ func parseLabels(text string) (pairs [][2]string, err error) {
 
 func isName(name string) bool {
 	for i, r := range name {
-		if r != '_' && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (i == 0 || r < '0' || r > '9') {
+		switch {
+		case r == '_', 'a' <= r && r <= 'z', 'A' <= r && r <= 'Z':
+		case i > 0 && '0' <= r && r <= '9':
+		default:
 			return false
 		}
 	}

@@ -29,7 +29,9 @@ type DB struct {
 // Open opens a database in dir.
 func Open(dir string) (*DB, error) {
 	o := tsdb.DefaultOptions()
-	o.EnableExemplarStorage, o.MaxExemplars = true, 100_000
+	o.EnableExemplarStorage = true
+	o.MaxExemplars = 100_000
+
 	db, err := tsdb.Open(dir, nil, nil, o, nil)
 	if err != nil {
 		return nil, fmt.Errorf("open the database of a receiver: %w", err)
@@ -67,10 +69,12 @@ func (d *DB) Append(p receivers.Point) error {
 	if err != nil {
 		return err
 	}
+
 	switch {
 	case p.Exemplar != "":
 		var e labels.Labels
-		if e, err = d.parseLabels(p.Exemplar); err != nil {
+		e, err = d.parseLabels(p.Exemplar)
+		if err != nil {
 			return err
 		}
 		_, err = d.app.AppendExemplar(0, lset, exemplar.Exemplar{Labels: e, Value: p.V, Ts: p.T, HasTs: true})
@@ -82,6 +86,7 @@ func (d *DB) Append(p receivers.Point) error {
 	default:
 		_, err = d.app.Append(0, lset, p.T, p.V)
 	}
+
 	for _, c := range causes {
 		if errors.Is(err, c.err) {
 			return rejectionError{err, c.cause}
@@ -94,6 +99,7 @@ func (d *DB) parseLabels(text string) (labels.Labels, error) {
 	if lset, known := d.labels[text]; known {
 		return lset, nil
 	}
+
 	lset, err := parser.NewParser(parser.Options{}).ParseMetric(text)
 	if err != nil {
 		return lset, fmt.Errorf("parse labels: %w", err)
@@ -126,8 +132,10 @@ func (d *DB) Times() (map[string][]int64, error) {
 		return nil, fmt.Errorf("read the database of a receiver: %w", err)
 	}
 	defer q.Close()
+
 	times := map[string][]int64{}
-	set := q.Select(context.Background(), false, nil, labels.MustNewMatcher(labels.MatchNotEqual, model.MetricNameLabel, ""))
+	hasName := labels.MustNewMatcher(labels.MatchNotEqual, model.MetricNameLabel, "")
+	set := q.Select(context.Background(), false, nil, hasName)
 	var it chunkenc.Iterator
 	for set.Next() {
 		name := set.At().Labels().String()

@@ -50,8 +50,11 @@ const (
 // FormatConfig returns a configuration with all listeners and the components that aggregate. It sends
 // everything to the HTTP server at sink.
 func (n Node) FormatConfig(sink string) string {
+	const portNames = "otlpHTTP otlpGRPC zipkin jaegerHTTP jaegerGRPC jaegerUDP fluent tcplog otelSyslog " +
+		"lokiAPI lokiSyslog gelf remoteWrite pyroscope statsd"
+
 	pairs := []string{"SINK", "http://" + sink, "; ", "\n"}
-	for port, name := range strings.Fields("otlpHTTP otlpGRPC zipkin jaegerHTTP jaegerGRPC jaegerUDP fluent tcplog otelSyslog lokiAPI lokiSyslog gelf remoteWrite pyroscope statsd") {
+	for port, name := range strings.Fields(portNames) {
 		pairs = append(pairs, "@"+name, strconv.Quote(n.address(port)),
 			"#"+name, fmt.Sprintf("http {\nlisten_address = %q\nlisten_port = %d\n}", n.Host, n.BasePort+port))
 	}
@@ -129,13 +132,17 @@ func (in Input) Send(ctx context.Context, n Node, message []byte, encoding strin
 	if in.Transport == HTTP || in.Transport == GRPC {
 		return in.post(ctx, n, message, encoding)
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, map[Transport]string{TCP: "tcp", UDP: "udp"}[in.Transport], in.Address(n))
+
+	network := map[Transport]string{TCP: "tcp", UDP: "udp"}[in.Transport]
+	conn, err := new(net.Dialer).DialContext(ctx, network, in.Address(n))
 	if err != nil {
 		return "", err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if _, err = conn.Write(message); err == nil && in.Transport == TCP {
+
+	_, err = conn.Write(message)
+	if err == nil && in.Transport == TCP {
 		_ = conn.(*net.TCPConn).CloseWrite()
 		_, err = io.Copy(io.Discard, conn) // until the listener has read everything
 	}
@@ -145,11 +152,15 @@ func (in Input) Send(ctx context.Context, n Node, message []byte, encoding strin
 func (in Input) post(ctx context.Context, n Node, message []byte, encoding string) (string, error) {
 	transport := &http.Transport{Protocols: new(http.Protocols)}
 	defer transport.CloseIdleConnections()
-	header, prefix := http.Header{"Content-Type": {in.contentType}}, []byte{}
+
+	header := http.Header{"Content-Type": {in.contentType}}
+	prefix := []byte{}
 	if in.Transport == GRPC {
 		transport.Protocols.SetUnencryptedHTTP2(true)
-		if prefix = binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))); encoding != "" {
-			prefix[0], header["Grpc-Encoding"] = 1, []string{encoding}
+		prefix = binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message)))
+		if encoding != "" {
+			prefix[0] = 1
+			header["Grpc-Encoding"] = []string{encoding}
 		}
 	} else {
 		transport.Protocols.SetHTTP1(true)
@@ -158,17 +169,22 @@ func (in Input) post(ctx context.Context, n Node, message []byte, encoding strin
 		}
 	}
 
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+in.Address(n)+in.path, io.MultiReader(bytes.NewReader(prefix), bytes.NewReader(message)))
+	body := io.MultiReader(bytes.NewReader(prefix), bytes.NewReader(message))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+in.Address(n)+in.path, body)
 	if err != nil {
 		return "", err
 	}
-	req.Header, req.ContentLength = header, int64(len(prefix)+len(message))
+	req.Header = header
+	req.ContentLength = int64(len(prefix) + len(message))
+
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return "", err
 	}
 	defer resp.Body.Close()
-	if _, err = io.Copy(io.Discard, resp.Body); in.Transport == GRPC {
+
+	_, err = io.Copy(io.Discard, resp.Body)
+	if in.Transport == GRPC {
 		return "grpc " + resp.Header.Get("Grpc-Status") + resp.Trailer.Get("Grpc-Status"), err
 	}
 	return strconv.Itoa(resp.StatusCode), err

@@ -20,10 +20,12 @@ func listChangedFiles(commit string) ([]string, error) {
 	if commit != "" {
 		bases = []string{commit}
 	}
+
 	untracked, err := readOutput(newCommand("git", "ls-files", "-z", "--others", "--exclude-standard"))
 	if err != nil {
 		return nil, err
 	}
+
 	var files []string
 	for _, base := range bases {
 		tracked, err := readOutput(newCommand("git", "diff", "-z", "--name-only", "--no-renames", base, "--"))
@@ -48,6 +50,7 @@ func findNestedModules(files []string) (modules []string) {
 			}
 		}
 	}
+
 	slices.Sort(modules)
 	return slices.Compact(modules)
 }
@@ -58,6 +61,7 @@ func listPackages() (map[string]ci.Package, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	packages := map[string]ci.Package{}
 	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
 		var p struct {
@@ -68,6 +72,7 @@ func listPackages() (map[string]ci.Package, error) {
 		if err := decoder.Decode(&p); err != nil {
 			return nil, fmt.Errorf("read the output of go list: %w", err)
 		}
+
 		toDirs := func(paths []string) (own []string) {
 			for _, path := range paths {
 				if dir, ok := strings.CutPrefix(path, p.Module.Path+"/"); ok {
@@ -77,7 +82,8 @@ func listPackages() (map[string]ci.Package, error) {
 			return own
 		}
 		packages[strings.TrimPrefix(p.ImportPath, p.Module.Path+"/")] = ci.Package{
-			Imports: toDirs(p.Imports), TestImports: toDirs(slices.Concat(p.TestImports, p.XTestImports)),
+			Imports:     toDirs(p.Imports),
+			TestImports: toDirs(slices.Concat(p.TestImports, p.XTestImports)),
 		}
 	}
 	return packages, nil

@@ -33,11 +33,13 @@ func runCheck(args []string) error {
 	if err != nil {
 		return err
 	}
+
 	changed, importers := ci.FindAffected(packages, files)
 	fmt.Printf("changed packages: %d, importers: %d\n", len(changed), len(importers))
 	if modules := findNestedModules(files); len(modules) > 0 {
 		defer fmt.Printf("\nNOT CHECKED, because they are separate modules: %s\n", strings.Join(modules, " "))
 	}
+
 	if err := checkChanged(changed, flags.Args()); err != nil {
 		return err
 	}
@@ -54,6 +56,7 @@ func checkChanged(changed, always []string) error {
 	if len(dirs) == 0 {
 		return nil
 	}
+
 	run, err := readTests(context.Background(), slices.Concat(quickTests, dirs), false)
 	if err != nil {
 		return err
@@ -61,6 +64,7 @@ func checkChanged(changed, always []string) error {
 	if err := printProblems(run.Failures()); err != nil || len(changed) == 0 {
 		return err
 	}
+
 	if err := goCommand(slices.Concat([]string{"vet"}, toPatterns(changed))...).Run(); err != nil {
 		return fmt.Errorf("go vet: %w", err)
 	}
@@ -76,10 +80,12 @@ func checkImporters(importers []string, deadline time.Time) error {
 	if len(importers) == 0 {
 		return nil
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
+
 	run, err := readTests(ctx, slices.Concat(quickTests, toPatterns(importers)), false)
 	if errors.Is(err, context.DeadlineExceeded) {
 		finished := run.DropUnfinished()

@@ -22,6 +22,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: ci steps|test|check ARG…")
 		os.Exit(2)
 	}
+
 	if err := commands[os.Args[1]](os.Args[2:]); err != nil {
 		if !errors.Is(err, errReported) {
 			fmt.Fprintln(os.Stderr, "ci:", err)
@@ -33,7 +34,8 @@ func main() {
 // newCommand returns a command that writes to the output of this process.
 func newCommand(name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(name, args...)
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
 	return cmd
 }
 

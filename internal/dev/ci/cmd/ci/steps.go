@@ -97,6 +97,7 @@ func saveReport(r ci.Report) error {
 	if path == "" {
 		return nil
 	}
+
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		return err

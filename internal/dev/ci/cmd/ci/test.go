@@ -51,6 +51,7 @@ func runTests(args []string) error {
 	if err := saveReport(report); err != nil {
 		return err
 	}
+
 	for _, line := range report.Skips {
 		fmt.Println(line)
 	}
@@ -73,22 +74,26 @@ func (c testCommand) runAndReport() (ci.Report, error) {
 	if err != nil {
 		return report, err
 	}
+
 	run, stalls, err := c.runOnce()
 	if err != nil {
 		return report, err
 	}
+
 	if repeats := run.SelectRepeats(stalls); c.repeat && len(repeats) > 0 {
 		for _, r := range repeats {
 			line := fmt.Sprintf("%s (stall of %s)", r.Test.Name(), r.Stall)
 			fmt.Println("repeating", line)
 			report.Repeated = append(report.Repeated, line)
 		}
+
 		second, _, err := c.runOnce("-run", ci.RunPattern(repeats))
 		if err != nil {
 			return report, err
 		}
 		run.MergeRepeats(second)
 	}
+
 	if c.saveRemaining != "" {
 		list := strings.Join(run.SelectRemaining(allowed), "\n")
 		if err := os.WriteFile(c.saveRemaining, []byte(list), 0o644); err != nil {
@@ -96,10 +101,12 @@ func (c testCommand) runAndReport() (ci.Report, error) {
 		}
 	}
 
-	report.Tests, report.Problems = run.Tests(), run.Failures()
+	report.Tests = run.Tests()
+	report.Problems = run.Failures()
 	if len(report.Tests) == 0 {
 		report.Problems = append(report.Problems, "no test ran")
 	}
+
 	switch {
 	case slices.Contains(c.args, "-short"): // make ci runs the skipped tests without -short
 	case os.Getenv("CI") == "true":
@@ -123,6 +130,7 @@ func (c testCommand) runOnce(more ...string) (run *ci.Run, stalls []stall.Stall,
 	wg.Go(func() {
 		stall.Watch(ctx, func(s stall.Stall) { stalls = append(stalls, s) })
 	})
+
 	run, err = readTests(context.Background(), slices.Concat(testFlags, c.args, more), c.verbose)
 	cancel()
 	wg.Wait()
@@ -144,21 +152,25 @@ func readTests(ctx context.Context, args []string, verbose bool) (*ci.Run, error
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
+
 	reader, writer := io.Pipe()
 	defer context.AfterFunc(ctx, func() {
 		writer.Close() // first, because interrupted tests are reported as failed
 		syscall.Kill(-cmd.Process.Pid, syscall.SIGINT)
 	})()
+
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		io.Copy(writer, events)
 		writer.Close()
 		io.Copy(io.Discard, events)
 	})
+
 	run, err := ci.ReadRun(reader, os.Stdout, verbose)
 	reader.Close()
 	wg.Wait()
 	exit := cmd.Wait()
+
 	switch {
 	case err != nil:
 		return nil, err
@@ -175,6 +187,7 @@ func readSkipList(path string) (ci.SkipList, error) {
 	if path == "" {
 		return nil, nil
 	}
+
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err

@@ -26,6 +26,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "typecheck:", err)
 		os.Exit(1)
 	}
+
 	errors := packages.PrintErrors(list)
 	fmt.Printf("%d packages, %d errors\n", len(list), errors)
 	if errors > 0 || len(list) == 0 {
