@@ -13,7 +13,7 @@
 // A test with its own server uses a Receiver like this:
 //
 //	m := receivers.New(receivers.Config{Kind: receivers.Mimir})
-//	server.answer = func(w http.ResponseWriter, r request) { m.Answer(w, r.header, r.points) }
+//	server.answer = func(w http.ResponseWriter, r request) { m.Respond(w, r.header, r.points) }
 //	…
 //	if missing := m.Missing(); len(missing) > 0 { … }
 //
