@@ -78,14 +78,21 @@ const defaultListLimit = 200
 // hidden by type, and fields of objects by name.
 func componentDetail(s pipeline.ComponentState, limit int) (componentJSON, error) {
 	out := componentSummary(s)
-	for _, part := range []struct {
+	sections := []struct {
 		name  string
 		value any
 		to    *json.RawMessage
-	}{{"arguments", s.Arguments, &out.Arguments}, {"exports", s.Exports, &out.Exports}, {"debugInfo", s.DebugInfo(), &out.DebugInfo}} {
+	}{
+		{"arguments", s.Arguments, &out.Arguments},
+		{"exports", s.Exports, &out.Exports},
+		{"debugInfo", s.DebugInfo(), &out.DebugInfo},
+	}
+
+	for _, part := range sections {
 		if part.value == nil {
 			continue
 		}
+
 		short, lengths := excerpt.Of(part.value, limit)
 		if len(lengths) > 0 {
 			if out.Shortened == nil {
@@ -93,10 +100,12 @@ func componentDetail(s pipeline.ComponentState, limit int) (componentJSON, error
 			}
 			out.Shortened[part.name] = lengths
 		}
+
 		text, err := alloyjson.MarshalBody(short)
 		if err != nil {
 			return out, fmt.Errorf("encode %s: %w", s.ID, err)
 		}
+
 		hide := status.HideFields
 		if part.name == "arguments" {
 			hide = status.HideArguments
@@ -105,6 +114,7 @@ func componentDetail(s pipeline.ComponentState, limit int) (componentJSON, error
 			return out, fmt.Errorf("hide secrets of %s: %w", s.ID, err)
 		}
 	}
+
 	return out, nil
 }
 
@@ -142,6 +152,7 @@ func (s *Server) listModule(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprintf("there is no module %q", id), http.StatusNotFound)
 		return
 	}
+
 	writeJSON(w, moduleSummaries(s.cfg.Pipeline, id))
 }
 
@@ -154,17 +165,20 @@ func (s *Server) showComponent(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+
 	id := r.PathValue("id")
 	state, ok := s.cfg.Pipeline.Component(id)
 	if !ok {
 		http.Error(w, fmt.Sprintf("there is no component %q", id), http.StatusNotFound)
 		return
 	}
+
 	out, err := componentDetail(state, limit)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
+
 	writeJSON(w, out)
 }
 
@@ -173,6 +187,7 @@ func parseLimit(text string) (limit int, err error) {
 	if text == "" {
 		return defaultListLimit, nil
 	}
+
 	limit, err = strconv.Atoi(text)
 	switch {
 	case err != nil || limit < 0:
@@ -190,6 +205,7 @@ func writeJSON(w http.ResponseWriter, v any) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	// A write error means that the client has disconnected.
 	_, _ = w.Write(HidePasswords(text))
@@ -204,10 +220,12 @@ func (s *Server) serveHealthy(w http.ResponseWriter, _ *http.Request) {
 			unhealthy = append(unhealthy, c.LocalID)
 		}
 	}
+
 	if len(unhealthy) > 0 {
 		http.Error(w, "unhealthy components: "+strings.Join(unhealthy, ", "), http.StatusInternalServerError)
 		return
 	}
+
 	fmt.Fprintln(w, "All divvy components are healthy.")
 }
 
@@ -220,6 +238,7 @@ func (s *Server) forwardToComponent(w http.ResponseWriter, r *http.Request) {
 	if !s.cfg.AnyProbeTarget && !s.cfg.Listener.isTrustedClient(r) {
 		r = r.WithContext(component.WithUntrustedClient(r.Context()))
 	}
+
 	rest := strings.TrimPrefix(r.URL.Path, componentPrefix)
 	for end := range len(rest) + 1 {
 		if end < len(rest) && rest[end] != '/' {
@@ -230,6 +249,7 @@ func (s *Server) forwardToComponent(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
+
 	http.Error(w, fmt.Sprintf("no component serves %q", rest), http.StatusNotFound)
 }
 
@@ -245,18 +265,23 @@ func componentsJSON(p *pipeline.Pipeline) ([]byte, error) {
 		if holdsSecret(reflect.TypeOf(s.Exports), nil) {
 			s.Exports = nil
 		}
-		s.Arguments, s.Exports = redactUntyped(s.Arguments), redactUntyped(s.Exports)
+		s.Arguments = redactUntyped(s.Arguments)
+		s.Exports = redactUntyped(s.Exports)
+
 		c, err := componentDetail(s, defaultListLimit)
 		if err != nil {
 			return nil, err
 		}
+
 		for _, part := range []*json.RawMessage{&c.Arguments, &c.Exports, &c.DebugInfo} {
 			if *part, err = hideNamed(*part); err != nil {
 				return nil, fmt.Errorf("encode %s: %w", s.ID, err)
 			}
 		}
+
 		out = append(out, c)
 	}
+
 	return json.MarshalIndent(out, "", "  ")
 }
 
@@ -267,6 +292,7 @@ func redactUntyped(v any) any {
 	if !ok {
 		return v
 	}
+
 	untyped = maps.Clone(untyped)
 	for name := range untyped {
 		untyped[name] = redacted

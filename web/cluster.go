@@ -24,6 +24,7 @@ func (s *Server) rootHandler() http.Handler {
 	if s.cfg.Node == nil {
 		return users
 	}
+
 	peers := s.cfg.Node.Handler()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for _, prefix := range clusterRoutes {
@@ -47,6 +48,7 @@ func (a *accessConfig) admitPeers(authorities []byte) error {
 	if a.tls == nil {
 		return errors.New("--cluster.enable-tls needs a tls block here: peers connect over TLS")
 	}
+
 	roots := a.tls.ClientCAs
 	switch a.tls.ClientAuth {
 	case tls.NoClientCert:
@@ -60,9 +62,11 @@ func (a *accessConfig) admitPeers(authorities []byte) error {
 		}
 		a.userCAs = roots
 	}
+
 	if roots == nil {
 		roots = x509.NewCertPool()
 	}
+
 	// Advertise the CA names even if the handshake does not verify certificates, so that browsers
 	// do not offer unrelated ones.
 	a.tls.ClientCAs = roots.Clone()
@@ -78,12 +82,16 @@ func (a *accessConfig) acceptsClientCert(r *http.Request) bool {
 	if a.userCAs == nil || r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
 		return true
 	}
+
 	intermediates := x509.NewCertPool()
 	for _, cert := range r.TLS.PeerCertificates[1:] {
 		intermediates.AddCert(cert)
 	}
+
 	_, err := r.TLS.PeerCertificates[0].Verify(x509.VerifyOptions{
-		Roots: a.userCAs, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		Roots:         a.userCAs,
+		Intermediates: intermediates,
+		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	})
 	return err == nil
 }
@@ -105,14 +113,20 @@ func clusterPeers(cfg Config) []peerInfo {
 	if cfg.Node == nil {
 		return []peerInfo{{Name: cfg.Self, Addr: cfg.Listener.Addr(), IsSelf: true, State: "participant"}}
 	}
+
 	list := []peerInfo{}
 	for _, p := range cfg.Node.Peers() {
 		if !p.Entry.Until.IsZero() {
 			p.State = "terminating" // it still serves, but has announced that it is leaving
 		}
 		list = append(list, peerInfo{
-			Name: p.Name, Addr: p.Addr, IsSelf: p.Self, State: p.State,
-			Since: stateSince(p), Version: p.Entry.Version, Zone: p.Entry.Zone,
+			Name:    p.Name,
+			Addr:    p.Addr,
+			IsSelf:  p.Self,
+			State:   p.State,
+			Since:   stateSince(p),
+			Version: p.Entry.Version,
+			Zone:    p.Entry.Zone,
 		})
 	}
 	return list
@@ -141,10 +155,12 @@ func clusterNotices(cfg Config) []string {
 	if err == nil {
 		return nil
 	}
+
 	reasons := []error{err}
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		reasons = joined.Unwrap()
 	}
+
 	list := make([]string, len(reasons))
 	for i, reason := range reasons {
 		list[i] = reason.Error()

@@ -24,6 +24,7 @@ func (s *Server) showLive(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+
 	id := r.PathValue("id")
 	watcher, err := s.cfg.Pipeline.Watch(id, probability)
 	if err != nil {
@@ -35,6 +36,7 @@ func (s *Server) showLive(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer watcher.Close()
+
 	s.streamEvery(time.Second, w, r, func(out *itemStream) bool {
 		lines, lost := watcher.Take()
 		for _, line := range lines {
@@ -43,6 +45,7 @@ func (s *Server) showLive(w http.ResponseWriter, r *http.Request) {
 		if lost > 0 {
 			out.writeItem(fmt.Sprintf("(%d more came faster than they can be shown; lower the sample rate)", lost))
 		}
+
 		_, exists := s.cfg.Pipeline.Component(id)
 		return exists && s.cfg.Pipeline.LiveShown()
 	})
@@ -53,6 +56,7 @@ func parseProbability(text string) (float64, error) {
 	if text == "" {
 		return 1, nil
 	}
+
 	p, err := strconv.ParseFloat(text, 64)
 	if err != nil || !(p >= 0 && p <= 1) {
 		return 0, fmt.Errorf("sampleProb %q is not a probability: use a number from 0 to 1", text)

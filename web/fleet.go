@@ -39,14 +39,17 @@ func (s *Server) registerFleetAPI(mux *http.ServeMux, prefix string) {
 	if s.cfg.Fleet == nil {
 		return
 	}
+
 	roots := []string{""}
 	if prefix != "" {
 		roots = append(roots, prefix)
 	}
+
 	for _, root := range roots {
 		get := func(name string, query func(r *http.Request) (any, error)) {
 			mux.Handle("GET "+root+fleetAPI+name, gzhttp.GzipHandler(s.maskSecrets(jsonHandler(query))))
 		}
+
 		get("status", func(r *http.Request) (any, error) { return s.cfg.Fleet.Fleet(r.Context()), nil })
 		get("node", func(*http.Request) (any, error) { return s.cfg.Fleet.Node(), nil })
 		get("coverage", func(r *http.Request) (any, error) { return s.cfg.Fleet.Fleet(r.Context()).Coverage, nil })
@@ -55,17 +58,22 @@ func (s *Server) registerFleetAPI(mux *http.ServeMux, prefix string) {
 		get("owner", s.fleetOwner)
 		get("target", withTargetParams(s.cfg.Fleet.Detail))
 		get("logs", s.fleetLogs)
+
 		if accounts, ok := s.cfg.Fleet.(ui.Accounts); ok {
 			get("balance", func(r *http.Request) (any, error) { return s.fleetBalances(r, accounts) })
 			get("volume", func(r *http.Request) (any, error) { return s.fleetVolume(r, accounts) })
 		}
+
 		mux.HandleFunc("GET "+root+fleetAPI+"tap", func(w http.ResponseWriter, r *http.Request) {
-			target := url.URL{Path: prefix + tapPath + strings.Trim(path.Clean("/"+r.FormValue("component")), "/"), RawQuery: r.URL.RawQuery}
+			id := strings.Trim(path.Clean("/"+r.FormValue("component")), "/")
+			target := url.URL{Path: prefix + tapPath + id, RawQuery: r.URL.RawQuery}
 			http.Redirect(w, r, target.String(), http.StatusTemporaryRedirect)
 		})
 		if t, ok := s.cfg.Fleet.(tapper); ok && root == prefix {
-			mux.HandleFunc("GET "+root+tapPath+"{id...}", s.maskSecrets(func(w http.ResponseWriter, r *http.Request) { s.serveTap(w, r, t) }))
+			serve := func(w http.ResponseWriter, r *http.Request) { s.serveTap(w, r, t) }
+			mux.HandleFunc("GET "+root+tapPath+"{id...}", s.maskSecrets(serve))
 		}
+
 		if s.cfg.PlanState != nil {
 			get("plan-state", func(r *http.Request) (any, error) { return s.cfg.PlanState(r.Context()), nil })
 		}
@@ -108,10 +116,12 @@ func (s *Server) fleetOwner(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	q.URL = r.URL.Query().Get("url")
 	if q.URL == "" && q.Matchers == "" {
 		return nil, fmt.Errorf("name a target: ?url=http://… or ?l={job=\"…\"}")
 	}
+
 	return s.cfg.Fleet.Targets(r.Context(), q)
 }
 
@@ -149,8 +159,10 @@ func (s *Server) fleetBalances(r *http.Request, accounts ui.Accounts) (any, erro
 	if err != nil {
 		return nil, fmt.Errorf("window %q is not a duration such as 30s", r.FormValue("window"))
 	}
+
 	q := accounting.Query{Component: r.FormValue("component"), Window: window}
-	if balances := accounts.Balances(r.Context(), q); len(balances.Components) > 0 || s.checkComponent(q.Component) == nil {
+	balances := accounts.Balances(r.Context(), q)
+	if len(balances.Components) > 0 || s.checkComponent(q.Component) == nil {
 		return balances, nil
 	}
 	return nil, s.checkComponent(q.Component)
@@ -158,19 +170,29 @@ func (s *Server) fleetBalances(r *http.Request, accounts ui.Accounts) (any, erro
 
 func (s *Server) fleetVolume(r *http.Request, accounts ui.Accounts) (any, error) {
 	q := volume.Query{By: r.FormValue("by"), Selector: r.FormValue("l"), Component: r.FormValue("component")}
-	if err := cmp.Or(parseIntParams(r.Form, map[string]*int{"limit": &q.Limit}), s.checkComponent(q.Component)); err != nil {
+	if err := parseIntParams(r.Form, map[string]*int{"limit": &q.Limit}); err != nil {
 		return nil, err
 	}
+	if err := s.checkComponent(q.Component); err != nil {
+		return nil, err
+	}
+
 	return accounts.Volume(r.Context(), q)
 }
 
 // parseTargetQuery parses the filter, order and page of a target list.
 func parseTargetQuery(v url.Values) (q report.Query, err error) {
 	q = report.Query{
-		Text: v.Get("q"), Matchers: v.Get("l"), Component: v.Get("component"),
-		Owner: v.Get("owner"), Health: v.Get("health"), Sort: v.Get("sort"),
+		Text:      v.Get("q"),
+		Matchers:  v.Get("l"),
+		Component: v.Get("component"),
+		Owner:     v.Get("owner"),
+		Health:    v.Get("health"),
+		Sort:      v.Get("sort"),
 	}
-	return q, parseIntParams(v, map[string]*int{"offset": &q.Offset, "limit": &q.Limit})
+
+	err = parseIntParams(v, map[string]*int{"offset": &q.Offset, "limit": &q.Limit})
+	return q, err
 }
 
 // parseIntParams parses the named integer parameters. Missing ones are left unchanged.

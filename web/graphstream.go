@@ -38,11 +38,13 @@ func (s *Server) showRates(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+
 	module := r.PathValue("id")
 	if !s.moduleExists(module) {
 		http.Error(w, fmt.Sprintf("there is no module %q", module), http.StatusNotFound)
 		return
 	}
+
 	rates := newRateTracker(s.cfg.Pipeline, module)
 	s.streamEvery(window, w, r, func(out *itemStream) bool {
 		text, err := json.Marshal(rates.nextRates())
@@ -59,6 +61,7 @@ func parseWindow(text string) (time.Duration, error) {
 	if text == "" {
 		return defaultWindow * time.Second, nil
 	}
+
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 || n > maxWindow {
 		return 0, fmt.Errorf("window %q is not a number of seconds from 1 to %d", text, maxWindow)
@@ -90,22 +93,30 @@ func newRateTracker(p *pipeline.Pipeline, module string) *rateTracker {
 
 // nextRates returns the rates since the last call.
 func (r *rateTracker) nextRates() []edgeJSON {
-	now, counts := time.Now(), map[string]int64{}
+	now := time.Now()
+	counts := map[string]int64{}
 	edges := []edgeJSON{}
+
 	for _, c := range sortedComponents(r.pipeline) {
 		if c.ModuleID != r.module || c.Data == "" {
 			continue
 		}
+
 		counts[c.ID] = c.Passed
 		passed := c.Passed - r.last[c.ID]
 		if passed < 0 { // the component was recreated
 			passed = c.Passed
 		}
+
 		edges = append(edges, edgeJSON{
-			ComponentID: c.LocalID, TargetComponentIDs: append([]string{}, c.DataFlowTo...), Type: c.Data,
-			Rate: float64(passed) / max(now.Sub(r.at).Seconds(), 1e-9),
+			ComponentID:        c.LocalID,
+			TargetComponentIDs: append([]string{}, c.DataFlowTo...),
+			Type:               c.Data,
+			Rate:               float64(passed) / max(now.Sub(r.at).Seconds(), 1e-9),
 		})
 	}
-	r.last, r.at = counts, now
+
+	r.last = counts
+	r.at = now
 	return edges
 }

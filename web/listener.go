@@ -47,9 +47,11 @@ type accessConfig struct {
 func Listen(addr, memoryAddr string) (*Listener, error) {
 	l := &Listener{memory: newMemoryListener(memoryAddr), addr: memoryAddr}
 	l.access.Store(&accessConfig{})
+
 	// The connections are not charged to the memory budget, because peers must always get through.
 	public, err := new(listener.Sockets).Listen(context.Background(), listener.Config{
-		Address: listener.Address{Network: "tcp", Address: addr}, TLS: func() *tls.Config { return l.access.Load().tls },
+		Address: listener.Address{Network: "tcp", Address: addr},
+		TLS:     func() *tls.Config { return l.access.Load().tls },
 	})
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return nil, fmt.Errorf("listen on %s: the port is in use by another program; "+
@@ -58,6 +60,7 @@ func Listen(addr, memoryAddr string) (*Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", addr, err)
 	}
+
 	l.public = public
 	return l, nil
 }
@@ -77,6 +80,7 @@ func (l *Listener) Dial(ctx context.Context, network, addr string) (net.Conn, er
 	if addr == l.addr {
 		return l.memory.dial(ctx)
 	}
+
 	var d net.Dialer
 	return d.DialContext(ctx, network, addr)
 }
@@ -92,14 +96,18 @@ func (l *Listener) Apply(opts Options) error {
 		}
 		next.tls = cfg
 	}
+
 	if l.peerCAs != nil {
 		if err := next.admitPeers(l.peerCAs); err != nil {
 			return err
 		}
 	}
+
 	if opts.Auth != nil {
-		next.basic, next.filter = opts.Auth.Basic, opts.Auth.Filter
+		next.basic = opts.Auth.Basic
+		next.filter = opts.Auth.Filter
 	}
+
 	l.access.Store(next)
 	return nil
 }
@@ -117,6 +125,7 @@ func (l *Listener) authenticate(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
+
 		if !a.acceptsClientCert(r) {
 			http.Error(w, "the http block does not accept this client certificate", http.StatusForbidden)
 			return
@@ -125,6 +134,7 @@ func (l *Listener) authenticate(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
+
 		w.Header().Set("WWW-Authenticate", `Basic realm="Restricted"`)
 		http.Error(w, "Unauthorized", http.StatusUnauthorized)
 	})
@@ -134,13 +144,18 @@ func (l *Listener) authenticate(next http.Handler) http.Handler {
 // process send no timeout header, and may be following a redirect from an untrusted server.
 func isOwnScrape(r *http.Request) bool {
 	_, inMemory := r.Context().Value(http.LocalAddrContextKey).(memoryAddr)
-	return inMemory && r.Header.Get("X-Prometheus-Scrape-Timeout-Seconds") != "" && strings.HasPrefix(path.Clean(r.URL.Path), componentPrefix)
+	return inMemory &&
+		r.Header.Get("X-Prometheus-Scrape-Timeout-Seconds") != "" &&
+		strings.HasPrefix(path.Clean(r.URL.Path), componentPrefix)
 }
 
 // isTrustedClient reports whether the client of r is this process, or has the password.
 func (l *Listener) isTrustedClient(r *http.Request) bool {
 	a := l.access.Load()
-	return isOwnScrape(r) || (a.basic != nil && a.hasPassword(r))
+	if isOwnScrape(r) {
+		return true
+	}
+	return a.basic != nil && a.hasPassword(r)
 }
 
 // isAuthorised reports whether r has the password or does not need it.
@@ -169,6 +184,7 @@ func (f *FilterOptions) requiresAuth(urlPath string) bool {
 	if f == nil {
 		return true
 	}
+
 	clean := path.Clean("/" + urlPath)
 	for _, prefix := range f.Paths {
 		if strings.HasPrefix(clean, prefix) || strings.HasPrefix(clean+"/", prefix) {

@@ -29,7 +29,11 @@ type maskingWriter struct {
 // images have none.
 func (m *maskingWriter) isText() bool {
 	kind, _, _ := strings.Cut(m.Header().Get("Content-Type"), ";")
-	return kind == "" || kind == "text/html" || kind == "text/plain" || kind == "application/json"
+	switch kind {
+	case "", "text/html", "text/plain", "application/json":
+		return true
+	}
+	return false
 }
 
 func (m *maskingWriter) WriteHeader(code int) {

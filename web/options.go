@@ -115,12 +115,14 @@ func (t *TLSOptions) Validate() error {
 			errs = append(errs, errors.New("tls: "+reason))
 		}
 	}
+
 	rejectIf(t.CertPEM != "" && t.CertFile != "", "cert_pem and cert_file exclude each other")
 	rejectIf(t.CertPEM == "" && t.CertFile == "", "one of cert_pem and cert_file is needed")
 	rejectIf(t.KeyPEM != "" && t.KeyFile != "", "key_pem and key_file exclude each other")
 	rejectIf(t.KeyPEM == "" && t.KeyFile == "", "one of key_pem and key_file is needed")
 	rejectIf(t.ClientCAPEM != "" && t.ClientCAFile != "", "client_ca_pem and client_ca_file exclude each other")
 	rejectIf(t.WindowsFilter != nil, "windows_certificate_filter cannot work: divvy reads no Windows certificate store")
+
 	_, err := t.baseConfig()
 	return errors.Join(append(errs, err)...)
 }
@@ -133,18 +135,22 @@ func (t *TLSOptions) baseConfig() (*tls.Config, error) {
 	cfg.MinVersion = lookupEnum("min_version", t.MinVersion, tlsVersions(), tls.VersionTLS12, &errs)
 	cfg.MaxVersion = lookupEnum("max_version", t.MaxVersion, tlsVersions(), 0, &errs)
 	cfg.ClientAuth = lookupEnum("client_auth_type", t.ClientAuthType, clientAuthTypes(), tls.NoClientCert, &errs)
+
 	for _, name := range t.CipherSuites {
 		cfg.CipherSuites = append(cfg.CipherSuites, lookupEnum("cipher_suites", name, cipherSuites(), 0, &errs))
 	}
 	for _, name := range t.CurvePreferences {
 		cfg.CurvePreferences = append(cfg.CurvePreferences, lookupEnum("curve_preferences", name, curveIDs(), 0, &errs))
 	}
+
 	if cfg.MaxVersion != 0 && cfg.MaxVersion < cfg.MinVersion {
 		errs = append(errs, errors.New("tls: max_version is below min_version"))
 	}
-	if cas := t.ClientCAPEM != "" || t.ClientCAFile != ""; cas && cfg.ClientAuth == tls.NoClientCert {
+	hasClientCA := t.ClientCAPEM != "" || t.ClientCAFile != ""
+	if hasClientCA && cfg.ClientAuth == tls.NoClientCert {
 		errs = append(errs, errors.New("tls: a client CA is set, but client_auth_type requests no client certificate"))
 	}
+
 	return cfg, errors.Join(errs...)
 }
 
@@ -154,17 +160,20 @@ func (t *TLSOptions) loadConfig() (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	certPEM, certErr := textOrFile(t.CertPEM, t.CertFile)
 	keyPEM, keyErr := textOrFile(string(t.KeyPEM), t.KeyFile)
 	caPEM, caErr := textOrFile(t.ClientCAPEM, t.ClientCAFile)
 	if err := errors.Join(certErr, keyErr, caErr); err != nil {
 		return nil, fmt.Errorf("read TLS files: %w", err)
 	}
+
 	cert, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
 		return nil, fmt.Errorf("load TLS certificate: %w", err)
 	}
 	cfg.Certificates = []tls.Certificate{cert}
+
 	if len(caPEM) > 0 {
 		cfg.ClientCAs = x509.NewCertPool()
 		if !cfg.ClientCAs.AppendCertsFromPEM(caPEM) {
@@ -191,6 +200,7 @@ func lookupEnum[T any](argument, name string, known map[string]T, fallback T, er
 	if v, ok := known[name]; ok {
 		return v
 	}
+
 	names := make([]string, 0, len(known))
 	for n := range known {
 		names = append(names, n)

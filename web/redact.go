@@ -57,6 +57,7 @@ func Veil(types map[string]reflect.Type, sources map[string][]byte) map[string][
 		for _, at := range status.FindPasswords(text) {
 			spans = append(spans, span{at[0], at[1]})
 		}
+
 		text = bytes.Clone(text)
 		for _, s := range spans {
 			for i := s.from + 1; i < s.to-1; i++ {
@@ -77,6 +78,7 @@ func (r sourceRedactor) findSecrets(name string, text []byte) (spans []span, ok 
 	if len(errs) > 0 {
 		return nil, false
 	}
+
 	r.maskTopLevel(file.Body, &spans)
 	for _, group := range file.Comments {
 		for _, c := range group {
@@ -94,6 +96,7 @@ type span struct{ from, to int }
 // starts inside another is treated as part of it.
 func redactSpans(text []byte, spans []span) []byte {
 	slices.SortFunc(spans, func(a, b span) int { return a.from - b.from })
+
 	var out []byte
 	at := 0
 	for _, s := range spans {
@@ -117,10 +120,12 @@ func findQuoted(text []byte, from, to int) []span {
 			break
 		}
 		open += from
+
 		end := bytes.IndexByte(text[open+1:to], text[open])
 		if end < 0 {
 			return append(spans, span{open, to})
 		}
+
 		from = open + 1 + end + 1
 		spans = append(spans, span{open, from})
 	}
@@ -136,9 +141,10 @@ func (r sourceRedactor) maskTopLevel(body ast.Body, spans *[]span) {
 			maskStrings(stmt, spans)
 			continue
 		}
+
 		name := block.GetBlockName()
-		switch {
-		case name == "declare", name == "foreach", name == "template":
+		switch name {
+		case "declare", "foreach", "template":
 			r.maskTopLevel(block.Body, spans)
 		default:
 			maskBody(block.Body, r.types[name], spans)
@@ -211,10 +217,12 @@ func hideNamed(text json.RawMessage) (json.RawMessage, error) {
 	if len(text) == 0 {
 		return text, nil
 	}
+
 	var body any
 	if err := json.Unmarshal(text, &body); err != nil {
 		return nil, err
 	}
+
 	hideStrings(body, false)
 	return json.Marshal(body)
 }
@@ -234,6 +242,7 @@ func hideStrings(v any, all bool) {
 		if all && v["type"] == "string" {
 			v["value"] = redacted
 		}
+
 		hideStrings(v["value"], all)
 		hideStrings(v["body"], all)
 	}
@@ -258,6 +267,7 @@ func fieldNamed(t reflect.Type, name string) reflect.Type {
 	if t == nil || t.Kind() != reflect.Struct {
 		return nil
 	}
+
 	for f := range t.Fields() {
 		tag, options, _ := strings.Cut(f.Tag.Get("alloy"), ",")
 		rest, nested := strings.CutPrefix(name, tag+".")
@@ -298,6 +308,7 @@ func holdsSecret(t reflect.Type, seen []reflect.Type) bool {
 	case t.Kind() != reflect.Struct:
 		return false
 	}
+
 	for f := range t.Fields() {
 		if f.Tag.Get("alloy") != "" && holdsSecret(f.Type, append(seen, t)) {
 			return true
@@ -314,6 +325,7 @@ func redactEnvironment(environ []string) []byte {
 		"KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT", "CONTAINER",
 		"PPROF_MUTEX_PROFILING_PERCENT", "PPROF_BLOCK_PROFILING_RATE",
 	}
+
 	var out bytes.Buffer
 	for _, kv := range slices.Sorted(slices.Values(environ)) {
 		name, value, _ := strings.Cut(kv, "=")

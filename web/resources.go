@@ -40,10 +40,12 @@ func (r resourceCollector) Collect(ch chan<- prometheus.Metric) {
 	counter := func(d *prometheus.Desc, v float64) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, v)
 	}
+
 	proc, err := procfs.NewProc(os.Getpid())
 	if err != nil {
 		return
 	}
+
 	if stat, err := proc.Stat(); err == nil {
 		counter(r.cpu, stat.CPUTime())
 		gauge(r.rss, float64(stat.ResidentMemory()))
@@ -52,6 +54,7 @@ func (r resourceCollector) Collect(ch chan<- prometheus.Metric) {
 			gauge(r.start, start)
 		}
 	}
+
 	if devices, err := proc.NetDev(); err == nil {
 		total := devices.Total()
 		counter(r.rx, float64(total.RxBytes))

@@ -74,10 +74,12 @@ type Server struct {
 // New returns a Server for cfg.
 func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, bundle: newBundleHandler(cfg), shutdown: make(chan struct{})}
+
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
+
 	s.http = &http.Server{
 		Handler:           panics.Log(s.rootHandler(), cfg.Log),
 		Protocols:         protocols,
@@ -85,6 +87,7 @@ func New(cfg Config) *Server {
 		IdleTimeout:       3 * time.Minute,
 		ErrorLog:          slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),
 	}
+
 	s.http.RegisterOnShutdown(sync.OnceFunc(func() { close(s.shutdown) }))
 	return s
 }
@@ -98,21 +101,25 @@ func (s *Server) Run(ctx context.Context) error {
 	var serving sync.WaitGroup
 	serving.Go(func() { ended <- s.http.Serve(s.cfg.Listener.public) })
 	serving.Go(func() { ended <- s.http.Serve(s.cfg.Listener.memory) })
+
 	watchCtx, stop := context.WithCancel(ctx)
 	defer stop()
 	serving.Go(func() { s.ui.Watch(watchCtx) })
+
 	var failed error
 	select {
 	case err := <-ended:
 		failed = fmt.Errorf("serve HTTP: %w", err)
 	case <-ctx.Done():
 	}
+
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownGrace)
 	defer cancel()
 	if err := s.http.Shutdown(grace); err != nil {
 		// Close the streams that are still open.
 		failed = errors.Join(failed, s.http.Close())
 	}
+
 	stop()
 	serving.Wait()
 	return failed
@@ -127,16 +134,19 @@ func (s *Server) newRouter() http.Handler {
 		ErrorHandling:     promhttp.ContinueOnError,
 		EnableOpenMetrics: true,
 	}))
+
 	mux.HandleFunc("/-/ready", s.serveReady)
 	mux.HandleFunc("/-/healthy", s.serveHealthy)
 	mux.HandleFunc("/-/reload", s.maskSecrets(s.serveReload))
 	mux.HandleFunc("GET /-/support", s.bundle.serve)
 	mux.HandleFunc("/api/v0/component/", s.forwardToComponent)
+
 	for _, prefix := range clusterRoutes {
 		mux.HandleFunc(prefix, func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, "clustering is disabled", http.StatusNotFound)
 		})
 	}
+
 	if s.cfg.Pprof {
 		mux.HandleFunc("/debug/pprof/", pprof.Index)
 		mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
@@ -144,6 +154,7 @@ func (s *Server) newRouter() http.Handler {
 		mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 		mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
 	}
+
 	s.registerUI(mux)
 	return mux
 }
@@ -154,15 +165,19 @@ func (s *Server) registerUI(mux *http.ServeMux) {
 	get := func(path string, h http.HandlerFunc) {
 		mux.Handle("GET "+prefix+path, gzhttp.GzipHandler(s.maskSecrets(h)))
 	}
+
 	api := "/api/v0/web"
 	get(api+"/components", s.listComponents)
 	get(api+"/components/{id...}", s.showComponent)
 	get(api+"/modules/{id...}", s.listModule)
 	get(api+"/peers", s.listPeers)
+
 	mux.HandleFunc("GET "+prefix+api+"/debug/{id...}", s.maskSecrets(s.showLive))
 	mux.HandleFunc("GET "+prefix+api+"/graph", s.showRates)
 	mux.HandleFunc("GET "+prefix+api+"/graph/{id...}", s.showRates)
+
 	s.registerFleetAPI(mux, prefix)
+
 	s.ui = ui.New(ui.Config{
 		Pipeline: s.cfg.Pipeline,
 		Fleet:    s.cfg.Fleet,
@@ -175,6 +190,7 @@ func (s *Server) registerUI(mux *http.ServeMux) {
 		TrySnippet: s.cfg.TrySnippet,
 	})
 	mux.Handle(prefix+"/", gzhttp.GzipHandler(s.maskSecrets(s.ui.ServeHTTP)))
+
 	if prefix != "" {
 		// Pages link to these paths, and a proxy may forward only paths below the prefix. The
 		// authentication filter also applies to the path without the prefix.
@@ -197,7 +213,8 @@ func (s *Server) serveReady(w http.ResponseWriter, _ *http.Request) {
 	case !s.cfg.Pipeline.Ready() || !s.cfg.Pipeline.HasStarted():
 		http.Error(w, "divvy is not ready.", http.StatusServiceUnavailable)
 	case node != nil && !node.IsReady():
-		http.Error(w, fmt.Sprintf("divvy is not ready. Its state in the cluster is %s.", node.Stage()), http.StatusServiceUnavailable)
+		message := fmt.Sprintf("divvy is not ready. Its state in the cluster is %s.", node.Stage())
+		http.Error(w, message, http.StatusServiceUnavailable)
 	default:
 		fmt.Fprintln(w, "divvy is ready.")
 	}
@@ -211,6 +228,7 @@ func (s *Server) serveReload(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "use GET or POST to reload", http.StatusMethodNotAllowed)
 		return
 	}
+
 	if err := s.cfg.Reload(); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return

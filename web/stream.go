@@ -28,6 +28,7 @@ func newStream(w http.ResponseWriter) *itemStream {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("X-Accel-Buffering", "no") // disables buffering in proxies
+
 	s := &itemStream{w: w, control: http.NewResponseController(w)}
 	s.flush()
 	return s
@@ -51,6 +52,7 @@ func (s *Server) streamEvery(interval time.Duration, w http.ResponseWriter, r *h
 	out := newStream(w)
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
+
 	for out.err == nil {
 		select {
 		case <-tick.C:
@@ -59,6 +61,7 @@ func (s *Server) streamEvery(interval time.Duration, w http.ResponseWriter, r *h
 		case <-s.shutdown:
 			return
 		}
+
 		more := f(out)
 		out.flush()
 		if !more {

@@ -80,6 +80,7 @@ func (b *bundleHandler) serve(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "support bundles are disabled by --server.http.disable-support-bundle", http.StatusForbidden)
 		return
 	}
+
 	d := b.Duration
 	if d == 0 {
 		d = maxBundleDuration
@@ -92,11 +93,13 @@ func (b *bundleHandler) serve(w http.ResponseWriter, r *http.Request) {
 		}
 		d = time.Duration(n) * time.Second
 	}
+
 	if !b.busy.TryLock() {
 		http.Error(w, "another support bundle is being made; try again in 30 seconds", http.StatusTooManyRequests)
 		return
 	}
 	defer b.busy.Unlock()
+
 	// Collect all files before sending the first byte, so that a slow client does not prolong the
 	// recording.
 	files := b.collectFiles(r.Context(), d)
@@ -105,6 +108,7 @@ func (b *bundleHandler) serve(w http.ResponseWriter, r *http.Request) {
 			files[i].text = b.secrets.Mask(f.text)
 		}
 	}
+
 	w.Header().Set("Content-Type", "application/zip")
 	w.Header().Set("Content-Disposition", `attachment; filename="divvy-support-bundle.zip"`)
 	// A write error means that the client has disconnected.
@@ -124,6 +128,7 @@ func (b *bundleHandler) collectFiles(ctx context.Context, d time.Duration) []bun
 	stopTee := b.TeeLog(&logs)
 	start := b.metricsText()
 	cpuErr := pprof.StartCPUProfile(&cpu)
+
 	sleep(ctx, d)
 	if cpuErr == nil {
 		pprof.StopCPUProfile()
@@ -131,6 +136,7 @@ func (b *bundleHandler) collectFiles(ctx context.Context, d time.Duration) []bun
 		fmt.Fprintln(&cpu, "no CPU profile:", cpuErr)
 	}
 	stopTee()
+
 	files := []bundleFile{
 		{"divvy-metadata.yaml", b.metadataText(d)},
 		{"divvy-components.json", textOrError(b.components)},
@@ -145,6 +151,7 @@ func (b *bundleHandler) collectFiles(ctx context.Context, d time.Duration) []bun
 	for _, profile := range []string{"heap", "goroutine", "mutex", "block"} {
 		files = append(files, bundleFile{"pprof/" + profile + ".pprof", profileText(profile)})
 	}
+
 	return append(files, b.sourceFiles()...)
 }
 
@@ -155,6 +162,7 @@ func (b *bundleHandler) sourceFiles() []bundleFile {
 	for name, text := range b.Sources() {
 		files = append(files, bundleFile{"sources/" + filepath.Base(name), redactor.redactFile(name, text)})
 	}
+
 	slices.SortFunc(files, func(x, y bundleFile) int { return bytes.Compare([]byte(x.name), []byte(y.name)) })
 	return files
 }
@@ -177,6 +185,7 @@ func (b *bundleHandler) metricsText() []byte {
 	if err != nil {
 		fmt.Fprintf(&out, "# gathering was incomplete: %s\n", err)
 	}
+
 	enc := expfmt.NewEncoder(&out, expfmt.NewFormat(expfmt.TypeTextPlain))
 	for _, family := range families {
 		if err := enc.Encode(family); err != nil {

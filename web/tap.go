@@ -26,6 +26,7 @@ type tapper interface {
 func (s *Server) serveTap(w http.ResponseWriter, r *http.Request, fleet tapper) {
 	sample, err := parseProbability(r.FormValue("sampleProb"))
 	req := tap.Request{ID: rand.Text(), Component: r.PathValue("id"), Selector: r.FormValue("l"), Sample: sample}
+
 	var first []tap.Item
 	if err == nil {
 		first, _, err = fleet.PollTap(r.Context(), req)
@@ -33,24 +34,31 @@ func (s *Server) serveTap(w http.ResponseWriter, r *http.Request, fleet tapper) 
 	if errors.Is(err, pipeline.ErrLiveOff) {
 		http.Error(w, err.Error(), http.StatusForbidden)
 		return
-	} else if err != nil {
+	}
+	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+
 	reported := map[string]bool{} // the nodes that were silent at the last poll
 	s.streamEvery(tap.PollInterval, w, r, func(out *itemStream) bool {
 		items, silent, err := fleet.PollTap(r.Context(), req)
-		if items, first = append(first, items...), nil; err != nil {
+		items = append(first, items...)
+		first = nil
+		if err != nil {
 			items = append(items, tap.Item{Node: s.cfg.Self, Outcome: tap.Notice, Text: err.Error()})
 		}
+
 		before := reported
 		reported = map[string]bool{}
 		for _, node := range silent {
 			reported[node.Name] = true
 			if !before[node.Name] {
-				items = append(items, tap.Item{Node: node.Name, Outcome: tap.Notice, Text: "its items are missing: " + node.Reason})
+				text := "its items are missing: " + node.Reason
+				items = append(items, tap.Item{Node: node.Name, Outcome: tap.Notice, Text: text})
 			}
 		}
+
 		encoder := json.NewEncoder(w)
 		encoder.SetEscapeHTML(false)
 		for _, item := range items {

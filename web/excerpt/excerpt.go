@@ -22,6 +22,7 @@ func Of(v any, limit int) (short any, lengths map[string]int) {
 	case value.Kind() == reflect.Pointer && value.Elem().Kind() == reflect.Struct:
 		value = value.Elem()
 	}
+
 	switch value.Kind() {
 	case reflect.Struct:
 		return truncateStruct(value, limit, lengths).Interface(), lengths
@@ -35,14 +36,17 @@ func Of(v any, limit int) (short any, lengths map[string]int) {
 func truncateStruct(v reflect.Value, limit int, lengths map[string]int) reflect.Value {
 	out := reflect.New(v.Type()).Elem()
 	out.Set(v)
+
 	for i := range v.NumField() {
 		name, _, tagged := strings.Cut(v.Type().Field(i).Tag.Get("alloy"), ",")
 		field := out.Field(i)
-		if tagged && field.CanSet() && field.Kind() == reflect.Slice && field.Len() > limit {
+		isList := tagged && field.CanSet() && field.Kind() == reflect.Slice
+		if isList && field.Len() > limit {
 			lengths[name] = field.Len()
 			field.Set(field.Slice3(0, limit, limit))
 		}
 	}
+
 	return out
 }
 
@@ -54,6 +58,7 @@ func truncateMap(v reflect.Value, limit int, lengths map[string]int) reflect.Val
 		if list.Kind() == reflect.Interface {
 			list = list.Elem()
 		}
+
 		if list.Kind() == reflect.Slice && list.Len() > limit {
 			lengths[key.String()] = list.Len()
 			value = list.Slice3(0, limit, limit)

@@ -54,6 +54,7 @@ func hashFiles(fsys fs.FS) string {
 		if err != nil || d.IsDir() {
 			return err
 		}
+
 		text, err := fs.ReadFile(fsys, name)
 		fmt.Fprintf(sum, "%s %d %s", name, len(text), text)
 		return err

@@ -38,6 +38,7 @@ func newBalanceSection(balances report.Balances) balanceSection {
 	for _, b := range balances.Components {
 		s.Rows = slices.Concat(b.Totals, b.Steps)
 	}
+
 	for i, a := range s.Rows {
 		if a.Last.Error != "" {
 			s.Failures = append(s.Failures, a)
@@ -51,7 +52,13 @@ func newBalanceSection(balances report.Balances) balanceSection {
 
 func plotAccount(id string, a accounting.Account) plot {
 	p := plot{ID: id, Title: fmt.Sprintf("Rate of %s in the last hour", a.Unit), Unit: "rate"}
-	p.Curves = []plotSeries{{Name: "in"}, {Name: "out", Tone: "good"}, {Name: "dropped", Tone: "busy"}, {Name: "failed", Tone: "bad"}}
+	p.Curves = []plotSeries{
+		{Name: "in"},
+		{Name: "out", Tone: "good"},
+		{Name: "dropped", Tone: "busy"},
+		{Name: "failed", Tone: "bad"},
+	}
+
 	for _, point := range a.History {
 		p.Times = append(p.Times, point.At)
 		for i, rate := range []float64{point.Rates.In(), point.Rates.Out, point.Rates.Dropped, point.Rates.Failed} {
@@ -76,7 +83,8 @@ func indexProblems(list []report.Problem) map[string]string {
 // addProblem marks a healthy component for which the fleet reports a problem.
 func (row componentRow) addProblem(problems map[string]string) componentRow {
 	if text := problems[row.ID]; text != "" && row.State == "healthy" {
-		row.State, row.Message = failingState, text
+		row.State = failingState
+		row.Message = text
 	}
 	return row
 }

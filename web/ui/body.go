@@ -30,6 +30,7 @@ func encodeStatements(v any, hide func([]byte) ([]byte, error)) ([]statement, er
 	if v == nil {
 		return nil, nil
 	}
+
 	text, err := alloyjson.MarshalBody(v)
 	if err != nil {
 		return nil, fmt.Errorf("encode body: %w", err)
@@ -37,6 +38,7 @@ func encodeStatements(v any, hide func([]byte) ([]byte, error)) ([]statement, er
 	if text, err = hide(text); err != nil {
 		return nil, fmt.Errorf("hide secrets of encoded body: %w", err)
 	}
+
 	var list []statement
 	if err := json.Unmarshal([]byte(status.HidePasswords(string(text))), &list); err != nil {
 		return nil, fmt.Errorf("read encoded body: %w", err)
@@ -55,6 +57,7 @@ type bodyView struct {
 // the same when statements with other names appear. Blocks that share a name are numbered.
 func (b bodyView) assignIDs(prefix string) {
 	join := func(parent, name string) string { return parent + pathSeparator + url.PathEscape(name) }
+
 	for i, a := range b.Attributes {
 		b.Attributes[i].ID = join(prefix, a.Name)
 	}
@@ -85,7 +88,8 @@ const componentAPIPrefix = "/api/v0/component/"
 
 // Link returns the value if it is a path served by a component, and otherwise "".
 func (a attributeView) Link() string {
-	if path := strings.Trim(a.Text, `"`); strings.HasPrefix(path, componentAPIPrefix) && !strings.ContainsAny(path, " \n\"") {
+	path := strings.Trim(a.Text, `"`)
+	if strings.HasPrefix(path, componentAPIPrefix) && !strings.ContainsAny(path, " \n\"") {
 		return path
 	}
 	return ""
@@ -130,18 +134,21 @@ func (p bodyPrinter) formatBody(list []statement, path string) bodyView {
 		if s.Type == "attr" {
 			a := p.formatAttribute(s, path+pathSeparator+strconv.Itoa(i))
 			if n := p.lengths[s.Name]; n > 0 {
-				a.Text, a.Summary = strings.TrimSuffix(a.Text, " …")+" …", plural(n, "item")
+				a.Text = strings.TrimSuffix(a.Text, " …") + " …"
+				a.Summary = plural(n, "item")
 				a.Download = p.download(path + pathSeparator + strconv.Itoa(i))
 			}
 			a.Capsules = p.capsules[s.Name]
 			out.Attributes = append(out.Attributes, a)
 			continue
 		}
+
 		if groups[s.Name] == nil {
 			names = append(names, s.Name)
 		}
 		groups[s.Name] = append(groups[s.Name], i)
 	}
+
 	for _, name := range names {
 		p.addBlocks(&out, list, groups[name], path)
 	}
@@ -155,12 +162,14 @@ func (p bodyPrinter) addBlocks(out *bodyView, list []statement, indices []int, p
 	nested := slices.ContainsFunc(shown, func(i int) bool {
 		return slices.ContainsFunc(list[i].Body, func(s statement) bool { return s.Type == "block" })
 	})
+
 	if len(indices) > 1 && !nested {
 		t := p.formatTable(list, shown, path)
 		t.Left = left
 		out.Tables = append(out.Tables, t)
 		return
 	}
+
 	within := bodyPrinter{download: p.download}
 	for n, i := range shown {
 		name := list[i].Name
@@ -170,7 +179,9 @@ func (p bodyPrinter) addBlocks(out *bodyView, list []statement, indices []int, p
 		if len(indices) > 1 {
 			name = fmt.Sprintf("%s %d of %d", name, n+1, len(shown)+left)
 		}
-		out.Blocks = append(out.Blocks, blockView{name, within.formatBody(list[i].Body, path+pathSeparator+strconv.Itoa(i))})
+
+		body := within.formatBody(list[i].Body, path+pathSeparator+strconv.Itoa(i))
+		out.Blocks = append(out.Blocks, blockView{name, body})
 	}
 }
 
@@ -184,6 +195,7 @@ func (p bodyPrinter) formatTable(list []statement, indices []int, path string) b
 			}
 		}
 	}
+
 	for _, i := range indices {
 		row := make([]attributeView, len(t.Columns))
 		for j, s := range list[i].Body {
@@ -223,6 +235,7 @@ func findValue(list []statement, path []string) (literal.Value, bool) {
 	if len(path) == 0 {
 		return literal.Value{}, false
 	}
+
 	i, err := strconv.Atoi(path[0])
 	switch {
 	case err != nil || i < 0 || i >= len(list):

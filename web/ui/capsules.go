@@ -44,7 +44,10 @@ func argumentCapsules(c pipeline.ComponentState, exports map[any][]capsuleExport
 			if len(list) == 0 {
 				continue
 			}
-			slices.SortStableFunc(list, func(a, b capsuleExport) int { return cmp.Compare(a.distanceFrom(c), b.distanceFrom(c)) })
+
+			slices.SortStableFunc(list, func(a, b capsuleExport) int {
+				return cmp.Compare(a.distanceFrom(c), b.distanceFrom(c))
+			})
 			names[name] = append(names[name], capsuleRef{list[0].id, list[0].local + "." + list[0].name})
 		}
 	}
@@ -77,6 +80,7 @@ func exportedCapsules(c pipeline.ComponentState) map[string][]capsuleRef {
 func capsulesIn(v any) map[string][]any {
 	found := map[string][]any{}
 	value := reflect.Indirect(reflect.ValueOf(v))
+
 	switch value.Kind() {
 	case reflect.Struct:
 		for i := range value.NumField() {
@@ -101,6 +105,7 @@ func addCapsules(found map[string][]any, name string, v reflect.Value) {
 	if !v.IsValid() {
 		return
 	}
+
 	if v.Kind() == reflect.Slice && v.Len() <= maxEncodedItems {
 		for i := range v.Len() {
 			if item := v.Index(i); item.Kind() == reflect.Struct || item.Kind() == reflect.Interface {
@@ -109,6 +114,7 @@ func addCapsules(found map[string][]any, name string, v reflect.Value) {
 		}
 		return
 	}
+
 	_, isCapsule := v.Interface().(syntax.Capsule)
 	_, isPrinted := v.Interface().(syntax.ConvertibleIntoCapsule) // as an object, such as a target
 	if isCapsule && !isPrinted && v.Comparable() && !v.IsZero() {

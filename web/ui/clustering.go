@@ -39,7 +39,9 @@ func (u *UI) clusteringModel(r *http.Request) (any, error) {
 	if u.cfg.Fleet == nil {
 		return nil, errNoFleet
 	}
-	l, f := newPageURL(r), u.cfg.Fleet.Fleet(r.Context())
+
+	l := newPageURL(r)
+	f := u.cfg.Fleet.Fleet(r.Context())
 	v := newClusteringView(f, u.cfg.Fleet.Events(r.Context()))
 	v.Backlogs = newBacklogList(l, f.Backlogs)
 	if l.Get("all") == "" {
@@ -57,6 +59,7 @@ func (v *clusteringView) truncateNodes() {
 	if len(v.Nodes) <= nodeRows {
 		return
 	}
+
 	slices.SortStableFunc(v.Nodes, func(a, b nodeView) int { return cmp.Compare(a.sortRank(), b.sortRank()) })
 	v.More = len(v.Nodes) - nodeRows
 	v.Nodes = v.Nodes[:nodeRows]
@@ -79,15 +82,19 @@ func newClusteringView(f report.Fleet, events []report.Event) clusteringView {
 		Traffic:  newTrafficView(f),
 		Timeline: newTimeline(f, events),
 	}
+
 	for i := range v.Coverage {
 		c := &v.Coverage[i]
 		if c.Clustered && c.Whole && !f.Quorum.Admits {
-			c.Whole, c.Description = false, "scraped by nobody"
+			c.Whole = false
+			c.Description = "scraped by nobody"
 		}
 		v.Whole = v.Whole && c.Whole
 	}
+
 	v.Others = max(0, len(v.Coverage)-coverageRows)
 	v.Coverage = v.Coverage[:len(v.Coverage)-v.Others]
+
 	v.Sentence = coverageSentence(f)
 	v.Same = describeSameConfig(nodes)
 	v.Events, v.Earlier = eventViews(f.At, events)
@@ -98,7 +105,6 @@ func newClusteringView(f report.Fleet, events []report.Event) clusteringView {
 func coverageSentence(f report.Fleet) string {
 	targets := 0
 	own := 0
-	serving := 0
 	for _, c := range f.Coverage {
 		if c.Clustered {
 			targets += c.Targets
@@ -106,11 +112,14 @@ func coverageSentence(f report.Fleet) string {
 			own += c.Targets
 		}
 	}
+
+	serving := 0
 	for _, n := range f.Nodes {
 		if n.Stage == "serving" || n.Stage == "leaving" || n.Stage == "stepping-aside" {
 			serving++
 		}
 	}
+
 	switch {
 	case targets > 0:
 	case own > 0:
@@ -138,7 +147,8 @@ func newQuorumView(q report.Quorum, now time.Time) quorumView {
 	case q.Deadline.IsZero():
 		return quorumView{"bad", fmt.Sprintf("%s. No node scrapes until %d do.", serving, q.Needed)}
 	default:
-		return quorumView{"bad", fmt.Sprintf("%s. No node scrapes until %d do, or until %s.", serving, q.Needed, human.Clock(now, q.Deadline))}
+		deadline := human.Clock(now, q.Deadline)
+		return quorumView{"bad", fmt.Sprintf("%s. No node scrapes until %d do, or until %s.", serving, q.Needed, deadline)}
 	}
 }
 
@@ -165,6 +175,7 @@ func coverageViews(f report.Fleet) []coverageView {
 		}
 		views = append(views, v)
 	}
+
 	// List components with faults first, since there may be many components.
 	slices.SortStableFunc(views, func(a, b coverageView) int {
 		switch {
@@ -186,18 +197,21 @@ func describeCoverage(c report.Coverage, now time.Time) string {
 		parts = append(parts, fmt.Sprintf("the pods of %s scraped by nobody", plural(c.UnlistedHosts, "host")))
 	}
 	if c.Unowned > 0 {
-		parts = append(parts, fmt.Sprintf("%s of %s scraped by nobody", human.Count(int64(c.Unowned)), plural(c.Targets, "target")))
+		unowned := human.Count(int64(c.Unowned))
+		parts = append(parts, fmt.Sprintf("%s of %s scraped by nobody", unowned, plural(c.Targets, "target")))
 	}
 	if c.Multiple > 0 {
 		parts = append(parts, fmt.Sprintf("%s scraped more than once", human.Count(int64(c.Multiple))))
 	}
 	if len(c.Disagree) > 0 {
-		text := joinNames(c.Disagree) + verbForm(len(c.Disagree), " knows other targets than the others", " disagree about which targets there are")
+		text := joinNames(c.Disagree) +
+			verbForm(len(c.Disagree), " knows other targets than the others", " disagree about which targets there are")
 		if !c.Since.IsZero() {
 			text += " since " + human.Clock(now, c.Since)
 		}
 		parts = append(parts, text)
 	}
+
 	switch {
 	case len(parts) > 0:
 	case !c.Clustered:
@@ -218,8 +232,10 @@ type driftView struct {
 func driftViews(f report.Fleet) []driftView {
 	var views []driftView
 	for _, d := range f.Drift {
-		views = append(views, driftView{d, fmt.Sprintf("%s %s another configuration than %s since %s.",
-			joinNames(d.Nodes), verbForm(len(d.Nodes), "runs", "run"), cmp.Or(d.ComparedWith, "most nodes"), human.Clock(f.At, d.Since))})
+		text := fmt.Sprintf("%s %s another configuration than %s since %s.",
+			joinNames(d.Nodes), verbForm(len(d.Nodes), "runs", "run"),
+			cmp.Or(d.ComparedWith, "most nodes"), human.Clock(f.At, d.Since))
+		views = append(views, driftView{d, text})
 	}
 	return views
 }
@@ -259,6 +275,7 @@ func describeSameConfig(nodes []nodeView) string {
 			responded++
 		}
 	}
+
 	if responded < 2 {
 		return ""
 	}
@@ -291,23 +308,33 @@ func nodeViews(f report.Fleet) []nodeView {
 			v.Clock.Bad = v.Clock.Off.Abs() > maxClockSkew
 		}
 		v.Tone, v.Description = nodeState(n, f.At)
+
 		for _, q := range n.Queues {
 			b := report.ExplainLag(n.Name, q)
 			if q.Lag >= v.Behind {
-				v.Behind, v.Cause = q.Lag, b.DescribeState()
+				v.Behind = q.Lag
+				v.Cause = b.DescribeState()
 			}
 			if q.Lag >= lagCritical && b.State != report.BacklogWaiting {
 				v.Late = true
 			}
 		}
+
 		v.Hash = n.Config.Hash[:min(7, len(n.Config.Hash))]
 		v.Drifts = drifts(n)
 		views = append(views, v)
 	}
+
 	for _, s := range f.Silent {
-		v := nodeView{Node: report.Node{Name: s.Name, Addr: s.Addr, State: s.State}, Silent: s.Reason, Tone: "bad", Description: "no answer"}
+		v := nodeView{
+			Node:        report.Node{Name: s.Name, Addr: s.Addr, State: s.State},
+			Silent:      s.Reason,
+			Tone:        "bad",
+			Description: "no answer",
+		}
 		if s.Aside != "" {
-			v.Description, v.Silent = "stands aside", s.Aside
+			v.Description = "stands aside"
+			v.Silent = s.Aside
 		}
 		views = append(views, v)
 	}
@@ -357,15 +384,18 @@ func (n nodeView) sortRank() int {
 // majority's. If f.Drift is empty it compares hashes, because f.Drift omits recent differences,
 // which may be temporary.
 func driftPredicate(f report.Fleet) func(report.Node) bool {
-	named, count := map[string]bool{}, map[string]int{}
+	named := map[string]bool{}
 	for _, d := range f.Drift {
 		for _, node := range d.Nodes {
 			named[node] = true
 		}
 	}
+
+	count := map[string]int{}
 	for _, n := range f.Nodes {
 		count[n.Config.Hash]++
 	}
+
 	return func(n report.Node) bool {
 		if len(named) > 0 {
 			return named[n.Name]
@@ -391,6 +421,7 @@ func newClockView(skew map[string]float64) clockView {
 	if len(skew) == 0 {
 		return clockView{}
 	}
+
 	var peers, lines []string
 	var all []float64
 	for peer, ahead := range skew {
@@ -399,9 +430,11 @@ func newClockView(skew map[string]float64) clockView {
 	}
 	slices.Sort(peers)
 	slices.Sort(all)
+
 	for _, peer := range peers {
 		lines = append(lines, fmt.Sprintf("%s is %s", peer, describeSkew(fromSeconds(skew[peer]))))
 	}
+
 	off := fromSeconds((all[(len(all)-1)/2] + all[len(all)/2]) / 2)
 	return clockView{Known: true, Off: off, Bad: off.Abs() > maxClockSkew, All: strings.Join(lines, "\n")}
 }

@@ -39,29 +39,40 @@ const maxEvenLoad = 1.05
 func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 	var s *balance.State
 	for _, n := range nodes {
-		if n.Balance != nil && (s == nil || n.Balance.At.After(s.At)) {
+		if n.Balance == nil {
+			continue
+		}
+		if s == nil || n.Balance.At.After(s.At) {
 			s = n.Balance
 		}
 	}
 	if s == nil {
 		return v
 	}
-	if len(s.Loads) > 0 && slices.ContainsFunc(nodes, func(n report.Node) bool {
-		return n.Load.Series > 0 && (n.From.After(s.At) || slices.Contains(s.Loads, balance.Share{Node: n.Name}))
-	}) {
-		return balanceView{Description: "Targets have moved since the load was measured. The next measurement follows within a minute."}
+
+	hasGainedLoad := func(n report.Node) bool {
+		hadNoLoad := n.From.After(s.At) || slices.Contains(s.Loads, balance.Share{Node: n.Name})
+		return n.Load.Series > 0 && hadNoLoad
 	}
+	if len(s.Loads) > 0 && slices.ContainsFunc(nodes, hasGainedLoad) {
+		v.Description = "Targets have moved since the load was measured. The next measurement follows within a minute."
+		return v
+	}
+
 	v.Tone, v.Description = describeBalance(s, sharesDiscovery)
 	v.At = s.At
 	if len(s.Giants) > 0 && s.Busiest != "" {
-		v.Description += " These figures count a target that is too large for one node as one fair share; the Load column shows its full size."
+		v.Description += " These figures count a target that is too large for one node as one fair share; " +
+			"the Load column shows its full size."
 	}
+
 	for _, l := range s.Loads {
 		if v.Loads == nil {
 			v.Loads = map[string]float64{}
 		}
 		v.Loads[l.Node] = l.Load
 	}
+
 	for _, g := range s.Giants {
 		v.Problems = append(v.Problems, describeHeavyTarget(g))
 	}
@@ -73,15 +84,21 @@ func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 
 // describeHeavyTarget describes a target that exceeds a node's fair share, with a remedy.
 func describeHeavyTarget(g balance.Heavy) string {
-	subject, remedy := fmt.Sprintf("%s on %s has %s series,", g.URL, g.Node, human.Short(float64(g.Series))), "Drop series at the source, split the target by parameters"
+	var subject, remedy string
 	switch g.Unit {
 	case "":
+		subject = fmt.Sprintf("%s on %s has %s series,", g.URL, g.Node, human.Short(float64(g.Series)))
+		remedy = "Drop series at the source, split the target by parameters"
 	case status.Lines:
-		subject, remedy = fmt.Sprintf("%s on %s costs", capitalise(g.URL), g.Node), "Write fewer lines, read the log from its file with loki.source.file"
+		subject = fmt.Sprintf("%s on %s costs", capitalise(g.URL), g.Node)
+		remedy = "Write fewer lines, read the log from its file with loki.source.file"
 	default:
-		subject, remedy = fmt.Sprintf("The %s of %s on %s cost", g.Unit, g.URL, g.Node), "Collect fewer profile types, or collect them less often"
+		subject = fmt.Sprintf("The %s of %s on %s cost", g.Unit, g.URL, g.Node)
+		remedy = "Collect fewer profile types, or collect them less often"
 	}
-	return fmt.Sprintf("%s %.1f times the fair share of a node, so no placement helps. %s, or run fewer and larger nodes.", subject, g.Share, remedy)
+
+	return fmt.Sprintf("%s %.1f times the fair share of a node, so no placement helps. %s, or run fewer and larger nodes.",
+		subject, g.Share, remedy)
 }
 
 // describeMemoryShortage returns a notice if nodes are short of memory, and otherwise "".
@@ -102,13 +119,16 @@ func describeBalance(s *balance.State, sharesDiscovery bool) (tone, text string)
 	busiest := fmt.Sprintf("%s carries %.2f times its fair share of the load", s.Busiest, s.Worst)
 	moves := fmt.Sprintf("%s to other nodes", plural(s.Targets, "target"))
 	if sharesDiscovery { // the pods of a host move together, and count as one
-		moves = fmt.Sprintf("%s or %s to other nodes", plural(s.Targets, "host"), verbForm(s.Targets, "other target", "other targets"))
+		moves = fmt.Sprintf("%s or %s to other nodes",
+			plural(s.Targets, "host"), verbForm(s.Targets, "other target", "other targets"))
 	}
+
 	switch {
 	case s.Busiest == "":
 		return "busy", "It is not known how even the load is: " + s.Paused + "."
 	case s.Targets == 0 && s.Worst <= maxEvenLoad:
-		return "good", fmt.Sprintf("The load is even: the busiest node, %s, carries %.2f times its fair share.", s.Busiest, s.Worst)
+		return "good", fmt.Sprintf("The load is even: the busiest node, %s, carries %.2f times its fair share.",
+			s.Busiest, s.Worst)
 	case s.Targets == 0:
 		return "busy", busiest + ". No move of targets would help enough."
 	case s.After > s.Worst-0.005 && s.Paused == "":
@@ -116,7 +136,9 @@ func describeBalance(s *balance.State, sharesDiscovery bool) (tone, text string)
 	case s.Acts:
 		return "good", fmt.Sprintf("%s. Moving %s brings that to %.2f.", busiest, moves, s.After)
 	case s.Paused != "":
-		return "busy", fmt.Sprintf("%s. Moving %s would bring that to %.2f, but not now: %s.", busiest, moves, s.After, s.Paused)
+		return "busy", fmt.Sprintf("%s. Moving %s would bring that to %.2f, but not now: %s.",
+			busiest, moves, s.After, s.Paused)
 	}
-	return "busy", fmt.Sprintf("%s. Moving %s would bring that to %.2f; --cluster.balance=on does it.", busiest, moves, s.After)
+	return "busy", fmt.Sprintf("%s. Moving %s would bring that to %.2f; --cluster.balance=on does it.",
+		busiest, moves, s.After)
 }

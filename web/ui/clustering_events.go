@@ -92,6 +92,7 @@ func (m eventMarker) Left() int { return m.X - 6 }
 // newTimeline returns the timeline of the hour before the report.
 func newTimeline(f report.Fleet, events []report.Event) timeline {
 	start := f.At.Add(-timelineWindow)
+
 	// Nodes that have left keep a row while they have events in the window.
 	byNode := map[string][]report.Event{}
 	for _, e := range events {
@@ -99,6 +100,7 @@ func newTimeline(f report.Fleet, events []report.Event) timeline {
 			byNode[e.Node] = append(byNode[e.Node], e)
 		}
 	}
+
 	from := map[string]report.Node{}
 	for _, n := range f.Nodes {
 		if _, seen := byNode[n.Name]; !seen {
@@ -106,12 +108,14 @@ func newTimeline(f report.Fleet, events []report.Event) timeline {
 		}
 		from[n.Name] = n
 	}
+
 	t := timeline{Ticks: []string{"60 min ago", "45", "30", "15", "now"}}
 	for _, name := range timelineNodes(byNode) {
 		if len(t.Lanes) == maxTimelineRows {
 			break
 		}
-		t.Lanes = append(t.Lanes, newTimelineRow(name, from[name], byNode[name], timeRange{historyStart(f, events), f.At}))
+		known := timeRange{historyStart(f, events), f.At}
+		t.Lanes = append(t.Lanes, newTimelineRow(name, from[name], byNode[name], known))
 	}
 	t.Gone = len(byNode) - len(t.Lanes)
 	return t
@@ -132,6 +136,7 @@ func historyStart(f report.Fleet, events []report.Event) time.Time {
 	if len(events) > 0 && events[0].At.Before(first) {
 		first = events[0].At
 	}
+
 	if start := f.At.Add(-timelineWindow); first.Before(start) {
 		return start
 	}
@@ -149,6 +154,7 @@ func timelineNodes(byNode map[string][]report.Event) []string {
 			quiet = append(quiet, name)
 		}
 	}
+
 	slices.Sort(eventful)
 	slices.Sort(quiet)
 	return append(eventful, quiet[:min(len(quiet), max(preferredTimelineRows-len(eventful), 0))]...)
@@ -161,23 +167,29 @@ func newTimelineRow(name string, n report.Node, events []report.Event, known tim
 	toX := func(t time.Time) int {
 		return min(max(toThousandths(float64(t.Sub(start)), float64(timelineWindow)), 0), 1000)
 	}
+
 	l := timelineRow{Node: name}
-	on, off := -1, 0 // start of the current period, end of the previous one
+	on := -1 // start of the current period
+	off := 0 // end of the previous one
 	if servedBefore(n, events, known.from) {
 		on = toX(known.from)
 	}
+
 	for _, e := range events {
 		x := toX(e.At)
 		l.Marks = append(l.Marks, eventMarker{x, eventView{e, eventTone(e.Kind)}})
+
 		switch served, known := servesAfter(e.Kind); {
 		case !known:
 		case served && on < 0:
 			on = x
 		case !served && on >= 0:
 			l.Bands = append(l.Bands, servingPeriod{on, x - on})
-			on, off = -1, x
+			on = -1
+			off = x
 		}
 	}
+
 	if on < 0 && n.Stage == "serving" && !n.From.IsZero() {
 		on = max(toX(n.From), off) // no event has reported this yet
 	}

@@ -46,11 +46,13 @@ func loadCharts(nodes []report.Node) []barChart {
 	if len(serving) < 2 {
 		return nil
 	}
+
 	return []barChart{
 		newBarChart("Targets", serving, func(n report.Node) float64 { return float64(n.Load.Owned) },
 			func(f float64) string { return human.Count(int64(f + 0.5)) }),
 		newBarChart("Series", serving, func(n report.Node) float64 { return float64(n.Load.Series) }, human.Short),
-		newBarChart("Samples per second", serving, func(n report.Node) float64 { return n.Load.SamplesPerSecond }, human.Short),
+		newBarChart("Samples per second", serving, func(n report.Node) float64 { return n.Load.SamplesPerSecond },
+			human.Short),
 	}
 }
 
@@ -63,15 +65,18 @@ func newBarChart(title string, nodes []report.Node, load func(report.Node) float
 		total += load(n)
 	}
 	mean := total / float64(len(bars))
+
 	// Scale the bars to the busiest node, so that small differences are visible.
 	busiest := slices.MaxFunc(bars, func(a, b chartBar) int { return cmp.Compare(a.value, b.value) })
 	if busiest.value == 0 {
 		return barChart{Title: title, Total: text(0), Mean: text(0), Bars: limitBars(bars)}
 	}
+
 	for i := range bars {
 		bars[i].Width = toThousandths(bars[i].value, busiest.value)
 		bars[i].Over = human.Percent(bars[i].value/mean - 1)
 	}
+
 	return barChart{
 		Title:   title,
 		Total:   text(total),
@@ -92,7 +97,10 @@ func limitBars(bars []chartBar) []chartBar {
 	if len(bars) <= maxBars {
 		return bars
 	}
-	byLoad := slices.SortedStableFunc(slices.Values(bars), func(a, b chartBar) int { return cmp.Compare(b.value, a.value) })
+
+	byLoad := slices.SortedStableFunc(slices.Values(bars), func(a, b chartBar) int {
+		return cmp.Compare(b.value, a.value)
+	})
 	rest := byLoad[len(bars)-maxBars/2:]
 	rest[0].Gap = len(bars) - maxBars
 	return append(byLoad[:maxBars/2:maxBars/2], rest...)

@@ -35,10 +35,14 @@ func newTrafficView(f report.Fleet) (v trafficView) {
 	if total == 0 {
 		return v
 	}
+
 	addRow := func(d owner.Distance, title string, rate float64) {
 		v.Rows = append(v.Rows, trafficRow{
-			ID: d.String(), Title: title, Rate: human.Bytes(int64(rate)) + "/s",
-			Share: fmt.Sprintf("%.0f %%", 100*rate/total), Width: int(1000 * rate / total),
+			ID:    d.String(),
+			Title: title,
+			Rate:  human.Bytes(int64(rate)) + "/s",
+			Share: fmt.Sprintf("%.0f %%", 100*rate/total),
+			Width: int(1000 * rate / total),
 		})
 	}
 	addRow(owner.SameHost, "On the same host", sum.Host)
@@ -47,6 +51,7 @@ func newTrafficView(f report.Fleet) (v trafficView) {
 	if sum.Unknown > 0 {
 		addRow(owner.UnknownDistance, "Zone not known", sum.Unknown)
 	}
+
 	v.Tone, v.Description = describeLocality(f, sum)
 	if f.SharesDiscovery {
 		v.Sharing = "Discovery is shared: each node lists only the pods that it scrapes or would inherit."
@@ -58,6 +63,7 @@ func newTrafficView(f report.Fleet) (v trafficView) {
 func describeLocality(f report.Fleet, sum report.Traffic) (tone, text string) {
 	wanted := slices.MaxFunc(f.Nodes, func(a, b report.Node) int { return cmp.Compare(a.Locality, b.Locality) }).Locality
 	monthly := human.Bytes(int64(sum.Across * secondsPerMonth))
+
 	switch {
 	case wanted > f.Locality:
 		text = fmt.Sprintf("--cluster.locality=%s takes effect once all serving nodes have it.", wanted)
@@ -70,7 +76,9 @@ func describeLocality(f report.Fleet, sum report.Traffic) (tone, text string) {
 	case sum.Across == 0:
 		return "good", fmt.Sprintf("No scrape is known to cross zones. The locality is %s.", f.Locality)
 	case f.Locality == owner.LocalityOff:
-		return "", fmt.Sprintf("%s a month cross zones. With --cluster.locality=zone, targets are scraped from their own zone if a node serves there.", monthly)
+		return "", fmt.Sprintf("%s a month cross zones. "+
+			"With --cluster.locality=zone, targets are scraped from their own zone if a node serves there.", monthly)
 	}
-	return "busy", fmt.Sprintf("%s a month cross zones although the locality is %s: a zone has no node, or its nodes are overloaded.", monthly, f.Locality)
+	return "busy", fmt.Sprintf("%s a month cross zones although the locality is %s: "+
+		"a zone has no node, or its nodes are overloaded.", monthly, f.Locality)
 }

@@ -63,18 +63,23 @@ func (u *UI) componentModel(r *http.Request) (any, error) {
 	if path := r.FormValue("value"); path != "" {
 		return downloadValue(c, path)
 	}
+
 	all := u.cfg.Pipeline.Components()
 	u.incidents.recordHealth(all, u.cfg.Now())
 	p := newComponentPage(c, all)
-	if row := newComponentRow(c).addProblem(indexProblems(u.listProblems(r.Context()))); row.State != p.State {
+	problems := indexProblems(u.listProblems(r.Context()))
+	if row := newComponentRow(c).addProblem(problems); row.State != p.State {
 		p.State = row.State
 		p.Message = row.Message
 		p.Since = time.Time{}
 	}
-	p.Balance = newBalanceSection(u.fetchBalances(r.Context(), accounting.Query{Component: id, Window: max(time.Minute, findMinWindow(all))}))
+
+	q := accounting.Query{Component: id, Window: max(time.Minute, findMinWindow(all))}
+	p.Balance = newBalanceSection(u.fetchBalances(r.Context(), q))
 	if last, ok := u.incidents.lastIncident(id); ok {
 		p.Trouble = &last
 	}
+
 	l := newPageURL(r)
 	for _, s := range sectionSources(c) {
 		switch s.id {
@@ -115,6 +120,7 @@ func (s sectionSource) buildView(download func(path string) string) sectionView 
 	if err != nil {
 		return sectionView{ID: s.id, Name: s.name, Err: err.Error()}
 	}
+
 	body := bodyPrinter{download, lengths, s.capsules}.formatBody(list, s.id)
 	body.assignIDs(s.id)
 	return sectionView{ID: s.id, Name: s.name, Body: body, Empty: len(list) == 0}
@@ -127,6 +133,7 @@ func downloadValue(c pipeline.ComponentState, path string) (any, error) {
 		if s.id != name {
 			continue
 		}
+
 		list, err := encodeStatements(s.value(), s.hide)
 		if err != nil {
 			return nil, err
@@ -146,6 +153,7 @@ func (f fileDownload) send(w http.ResponseWriter) {
 	h.Set("Content-Type", "text/plain; charset=utf-8")
 	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": f.name}))
 	h.Set("X-Content-Type-Options", "nosniff")
+
 	// A write error means that the browser has disconnected.
 	_, _ = w.Write([]byte(f.text))
 }
@@ -155,10 +163,17 @@ func (f fileDownload) send(w http.ResponseWriter) {
 func newComponentPage(c pipeline.ComponentState, all []pipeline.ComponentState) componentPage {
 	row := newComponentRow(c)
 	p := componentPage{
-		ID: c.ID, LocalID: c.LocalID, Kind: c.Name, Module: c.ModuleID,
-		State: row.State, Message: row.Message, Since: row.Since,
-		API: "/api/v0/web/components/" + c.ID, Debuggable: c.Data != "",
+		ID:         c.ID,
+		LocalID:    c.LocalID,
+		Kind:       c.Name,
+		Module:     c.ModuleID,
+		State:      row.State,
+		Message:    row.Message,
+		Since:      row.Since,
+		API:        "/api/v0/web/components/" + c.ID,
+		Debuggable: c.Data != "",
 	}
+
 	states := make(map[string]string, len(all)) // by ID
 	for i := range all {
 		states[all[i].ID] = all[i].Health.State.String()
@@ -170,12 +185,14 @@ func newComponentPage(c pipeline.ComponentState, all []pipeline.ComponentState) 
 		}
 		return componentRef{Local: local}
 	}
+
 	for _, local := range c.ReferencesTo {
 		p.Dependencies = append(p.Dependencies, refer(local))
 	}
 	for _, local := range c.ReferencedBy {
 		p.Dependants = append(p.Dependants, refer(local))
 	}
+
 	p.Fleet = fleetPages(c.Name)
 	if len(c.ModuleIDs) == 0 {
 		p.Manual = manualPath(c.Name)
@@ -205,10 +222,11 @@ func fleetPages(kind string) []navLink {
 		return []navLink{{Path: "/relabel", Name: "Try statements"}}
 	case "prometheus.relabel":
 		return []navLink{{"of", "/relabel", "Try its rules"}}
-	case "prometheus.remote_write", "pyroscope.write", "otelcol.exporter.otlp", "otelcol.exporter.otlphttp", "otelcol.exporter.loadbalancing",
-		"otelcol.exporter.kafka", "otelcol.exporter.syslog":
+	case "prometheus.remote_write", "pyroscope.write", "otelcol.exporter.otlp", "otelcol.exporter.otlphttp",
+		"otelcol.exporter.loadbalancing", "otelcol.exporter.kafka", "otelcol.exporter.syslog":
 		return []navLink{{Path: "/remote-write", Name: "Remote write"}}
 	}
+
 	if strings.HasPrefix(kind, "loki.") || kind == "faro.receiver" {
 		return []navLink{{Path: "/logs", Name: "Logs"}}
 	}
@@ -228,13 +246,16 @@ func modulesOf(c pipeline.ComponentState, all []pipeline.ComponentState) []modul
 	at := make(map[string]int, len(c.ModuleIDs))
 	modules := make([]moduleRows, len(c.ModuleIDs))
 	for i, id := range c.ModuleIDs {
-		at[id], modules[i].ID = i, id
+		at[id] = i
+		modules[i].ID = id
 	}
+
 	for _, inner := range all {
 		if i, ok := at[inner.ModuleID]; ok {
 			modules[i].Rows = append(modules[i].Rows, newComponentRow(inner))
 		}
 	}
+
 	for _, m := range modules {
 		slices.SortFunc(m.Rows, func(a, b componentRow) int { return compareNatural(a.ID, b.ID) })
 	}

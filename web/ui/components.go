@@ -50,8 +50,11 @@ func (u *UI) componentsModel(r *http.Request) (any, error) {
 
 func newComponentRow(c pipeline.ComponentState) componentRow {
 	return componentRow{
-		ID: c.ID, Module: cmp.Or(c.ModuleID, rootModule),
-		State: c.Health.State.String(), Message: c.Health.Message, Since: c.Health.Since,
+		ID:      c.ID,
+		Module:  cmp.Or(c.ModuleID, rootModule),
+		State:   c.Health.State.String(),
+		Message: c.Health.Message,
+		Since:   c.Health.Since,
 	}
 }
 
@@ -68,6 +71,7 @@ func listComponents(l pageURL, all []componentRow) componentsPage {
 		}
 	}
 	sortComponents(rows, l.Get("sort"))
+
 	page := componentsPage{Link: l, Pager: l.newPager(componentRows, len(rows), len(all))}
 	for _, state := range healthOrder {
 		if counts[state] > 0 {
@@ -75,6 +79,7 @@ func listComponents(l pageURL, all []componentRow) componentsPage {
 			page.Counts = append(page.Counts, stateCount{state, counts[state], l.With("health", state)})
 		}
 	}
+
 	page.Rows = visibleRows(rows, page.Pager)
 	page.Healths = l.selectOptions("health", "any", states)
 	page.Modules = l.selectOptions("module", "any", modules)
@@ -90,8 +95,10 @@ func (row componentRow) matchesFilters(l pageURL) bool {
 			return false
 		}
 	}
-	health, module := l.Get("health"), l.Get("module")
-	return (health == "" || health == row.State) && (module == "" || module == row.Module)
+
+	matchesHealth := l.Get("health") == "" || l.Get("health") == row.State
+	matchesModule := l.Get("module") == "" || l.Get("module") == row.Module
+	return matchesHealth && matchesModule
 }
 
 // healthOrder lists the states, most urgent first.
@@ -105,6 +112,7 @@ func sortComponents(rows []componentRow, key string) {
 		if descending {
 			a, b = b, a
 		}
+
 		byID := compareNatural(a.ID, b.ID)
 		switch key {
 		case "health", "":

@@ -21,12 +21,19 @@ func (u *UI) debugModel(r *http.Request) (any, error) {
 	if !ok {
 		return nil, pageErrorf(http.StatusNotFound, "There is no component %q.", r.PathValue("id"))
 	}
-	p := debugPage{ID: c.ID, Module: c.ModuleID, Stream: "/api/v0/web/debug/" + c.ID, Filter: r.FormValue("q")}
-	p.Supported, p.Enabled = c.Data != "", u.cfg.Pipeline.LiveShown()
+
 	sample, err := strconv.Atoi(cmp.Or(r.FormValue("sample"), "100"))
 	if err != nil {
 		sample = 100
 	}
-	p.Sample = min(max(sample, 0), 100)
-	return p, nil
+
+	return debugPage{
+		ID:        c.ID,
+		Module:    c.ModuleID,
+		Supported: c.Data != "",
+		Enabled:   u.cfg.Pipeline.LiveShown(),
+		Stream:    "/api/v0/web/debug/" + c.ID,
+		Filter:    r.FormValue("q"),
+		Sample:    min(max(sample, 0), 100),
+	}, nil
 }

@@ -55,6 +55,7 @@ func (u *UI) href(path string, query ...string) (string, error) {
 	if len(query)%2 != 0 {
 		return "", fmt.Errorf("make link to %s: name %q has no value", path, query[len(query)-1])
 	}
+
 	values := url.Values{}
 	for i := 0; i < len(query); i += 2 {
 		if query[i+1] != "" {
@@ -70,7 +71,8 @@ func stateTone(state string) string {
 	switch state {
 	case "healthy", "up", "participant", "serving", "delivering", "current":
 		return "good"
-	case "unhealthy", "down", "exited", "fenced", "displaced", "silent", "dead", "failing", "refused", "died", "conflict", "unowned":
+	case "unhealthy", "down", "exited", "fenced", "displaced", "silent", "dead", "failing", "refused", "died",
+		"conflict", "unowned":
 		return "bad"
 	case "joining", "leaving", "terminating", "behind":
 		return "busy"
@@ -88,7 +90,8 @@ func withTooltip(text, title string) template.HTML {
 	if text == title {
 		return template.HTML(template.HTMLEscapeString(text))
 	}
-	return template.HTML(`<span title="` + template.HTMLEscapeString(title) + `">` + template.HTMLEscapeString(text) + `</span>`)
+	return template.HTML(`<span title="` + template.HTMLEscapeString(title) + `">` +
+		template.HTMLEscapeString(text) + `</span>`)
 }
 
 // formatAgo formats t relative to now.

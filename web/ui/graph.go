@@ -74,18 +74,28 @@ type dataFlow struct {
 func (u *UI) graphModel(r *http.Request) (any, error) {
 	module := r.PathValue("module")
 	all := u.cfg.Pipeline.Components()
-	if module != "" && !slices.ContainsFunc(all, func(c pipeline.ComponentState) bool { return slices.Contains(c.ModuleIDs, module) }) {
+	if module != "" && !hasModule(all, module) {
 		return nil, pageErrorf(http.StatusNotFound, "There is no module %q.", module)
 	}
+
 	minWindow := findMinWindow(all)
 	seconds, _ := strconv.Atoi(r.FormValue("window"))
-	balances := u.fetchBalances(r.Context(), accounting.Query{Window: max(time.Duration(seconds)*time.Second, minWindow)})
+	window := max(time.Duration(seconds)*time.Second, minWindow)
+	balances := u.fetchBalances(r.Context(), accounting.Query{Window: window})
+
 	p := drawGraph(module, all, listTotals(all, balances.Components))
 	p.addProblems(indexProblems(u.listProblems(r.Context())))
-	p.Fleet, p.Windows = balances, windowOptions(balances.Window, minWindow)
+	p.Fleet = balances
+	p.Windows = windowOptions(balances.Window, minWindow)
+
 	p.Pager = newPageURL(r).newPager(componentRows, len(p.Rows), len(p.Rows))
 	p.Rows = visibleRows(p.Rows, p.Pager)
 	return p, nil
+}
+
+// hasModule reports whether one of the components has created the module.
+func hasModule(all []pipeline.ComponentState, module string) bool {
+	return slices.ContainsFunc(all, func(c pipeline.ComponentState) bool { return slices.Contains(c.ModuleIDs, module) })
 }
 
 // windowOptions returns the selectable rate windows. None is shorter than minWindow, which covers
@@ -98,6 +108,7 @@ func windowOptions(selected, minWindow time.Duration) (list []selectOption) {
 		spans = append(spans, selected)
 	}
 	slices.Sort(spans)
+
 	for _, d := range spans {
 		list = append(list, selectOption{strconv.Itoa(int(d.Seconds())), human.Span(d), d == selected})
 	}
@@ -109,6 +120,7 @@ func drawGraph(module string, all []pipeline.ComponentState, totals map[string][
 	p := graphPage{Module: module, Crumbs: moduleBreadcrumbs(module, all)}
 	inside := slices.DeleteFunc(slices.Clone(all), func(c pipeline.ComponentState) bool { return c.ModuleID != module })
 	slices.SortFunc(inside, func(a, b pipeline.ComponentState) int { return compareNatural(a.ID, b.ID) })
+
 	index := map[string]int{}
 	g := layered.Graph{Gap: layered.Size{W: 130, H: 18}} // leaves room for the rates between the columns
 	for i, c := range inside {
@@ -117,11 +129,13 @@ func drawGraph(module string, all []pipeline.ComponentState, totals map[string][
 		n.Loss, n.IsFailing = describeLoss(totals[c.ID])
 		passesData := c.Data != "" && c.Data != live.Targets
 		if passesData || n.Loss != "" {
-			n.W, n.H = max(n.W, 200), n.H+16
+			n.W = max(n.W, 200)
+			n.H += 16
 		}
 		p.Nodes = append(p.Nodes, n)
 		g.Sizes = append(g.Sizes, layered.Size{W: n.W, H: n.H})
 	}
+
 	for i, c := range inside {
 		row := graphRow{componentRow: newComponentRow(c), Local: c.LocalID, Node: p.Nodes[i]}
 		for _, local := range c.DataFlowTo {
@@ -129,24 +143,29 @@ func drawGraph(module string, all []pipeline.ComponentState, totals map[string][
 			if !ok {
 				continue
 			}
+
 			f := dataFlow{ID: inside[to].ID, Local: local}
 			e := graphEdge{Name: c.LocalID + " to " + local, Data: slices.Contains(c.ReferencesTo, local)}
 			if e.Data {
 				e.Rates = formatForwarded(totals[c.ID])
-				f.Rate, e.Idle = cmp.Or(strings.Join(e.Rates, ", "), "0/s"), len(e.Rates) == 0
+				e.Idle = len(e.Rates) == 0
+				f.Rate = cmp.Or(strings.Join(e.Rates, ", "), "0/s")
 			}
+
 			row.To = append(row.To, f)
 			p.Edges = append(p.Edges, e)
 			g.Edges = append(g.Edges, [2]int{i, to})
 		}
 		p.Rows = append(p.Rows, row)
 	}
+
 	if len(p.Nodes) > maxDrawn {
 		p.TooMany = len(p.Nodes)
 		p.Nodes = nil
 		p.Edges = nil
 		return p
 	}
+
 	p.applyLayout(g)
 	return p
 }
@@ -160,19 +179,25 @@ const margin = 12
 // applyLayout lays out g and copies the positions to the nodes and edges of p.
 func (p *graphPage) applyLayout(g layered.Graph) {
 	l := layered.Lay(g)
-	p.Width, p.Height = l.Size.W+2*margin, l.Size.H+2*margin
+	p.Width = l.Size.W + 2*margin
+	p.Height = l.Size.H + 2*margin
+
 	for i := range p.Nodes {
-		p.Nodes[i].X, p.Nodes[i].Y = l.Nodes[i].X+margin, l.Nodes[i].Y+margin
+		p.Nodes[i].X = l.Nodes[i].X + margin
+		p.Nodes[i].Y = l.Nodes[i].Y + margin
 	}
+
 	for i := range p.Edges {
 		points := l.Edges[i]
 		if points == nil {
 			continue
 		}
 		p.Edges[i].Path = curveThrough(points)
+
 		// Put the rate on the last segment, which no box covers.
 		a, b := points[len(points)-2], points[len(points)-1]
-		p.Edges[i].X, p.Edges[i].Y = (a.X+b.X)/2+margin, (a.Y+b.Y)/2+margin
+		p.Edges[i].X = (a.X+b.X)/2 + margin
+		p.Edges[i].Y = (a.Y+b.Y)/2 + margin
 	}
 }
 
@@ -192,10 +217,19 @@ func curveThrough(points []layered.Point) string {
 // newGraphNode returns the box of a component, which is as wide as its names.
 func newGraphNode(c pipeline.ComponentState) graphNode {
 	const charWidth, padding, height = 7.3, 36, 46
-	n := graphNode{ID: c.ID, Kind: c.Name, Label: c.Label, State: c.Health.State.String(), Modules: c.ModuleIDs, H: height}
-	if n.Label == "" {
-		n.Kind, n.Label = "", c.LocalID
+	n := graphNode{
+		ID:      c.ID,
+		Kind:    c.Name,
+		Label:   c.Label,
+		State:   c.Health.State.String(),
+		Modules: c.ModuleIDs,
+		H:       height,
 	}
+	if n.Label == "" {
+		n.Kind = ""
+		n.Label = c.LocalID
+	}
+
 	n.W = padding + charWidth*float64(max(len(n.Kind), len(n.Label), 12))
 	if len(n.Modules) > 0 {
 		n.W += 44
@@ -209,11 +243,13 @@ func newGraphNode(c pipeline.ComponentState) graphNode {
 func moduleBreadcrumbs(module string, all []pipeline.ComponentState) []breadcrumb {
 	var list []breadcrumb
 	for end := range len(module) + 1 {
-		if end == 0 || (end < len(module) && module[end] != '/') {
+		endsElement := end == len(module) || module[end] == '/'
+		if end == 0 || !endsElement {
 			continue
 		}
+
 		c := breadcrumb{Name: module[:end]}
-		isModule := slices.ContainsFunc(all, func(s pipeline.ComponentState) bool { return slices.Contains(s.ModuleIDs, c.Name) })
+		isModule := hasModule(all, c.Name)
 		isComponent := slices.ContainsFunc(all, func(s pipeline.ComponentState) bool { return s.ID == c.Name })
 		switch {
 		case isModule && end < len(module):

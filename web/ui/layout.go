@@ -80,16 +80,22 @@ func pageErrorf(status int, format string, args ...any) error {
 func (u *UI) pageHandler(v pageRoute, tmpl, errorTmpl lazyTemplate) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		f := layoutModel{
-			Self: u.cfg.Self, Version: u.cfg.Version, Section: v.section,
-			Entries: navLinks(), Problems: newProblemList(u.listProblems(r.Context()), bannerProblems),
+			Self:     u.cfg.Self,
+			Version:  u.cfg.Version,
+			Section:  v.section,
+			Entries:  navLinks(),
+			Problems: newProblemList(u.listProblems(r.Context()), bannerProblems),
 		}
-		code, p := http.StatusOK, tmpl
+
 		var err error
 		f.Model, err = v.model(r)
 		if attachment, ok := f.Model.(fileDownload); ok && err == nil {
 			attachment.send(w)
 			return
 		}
+
+		code := http.StatusOK
+		p := tmpl
 		if err != nil {
 			pageErr := &pageError{http.StatusInternalServerError, err.Error()}
 			errors.As(err, &pageErr)
@@ -97,6 +103,7 @@ func (u *UI) pageHandler(v pageRoute, tmpl, errorTmpl lazyTemplate) http.Handler
 			p = errorTmpl
 			f.Model = pageErr
 		}
+
 		var out bytes.Buffer
 		if err := p().Execute(&out, f); err != nil {
 			u.cfg.Log.Error("page not rendered", "page", v.file, "err", err)
@@ -122,6 +129,7 @@ func (u *UI) writePage(w http.ResponseWriter, r *http.Request, status int, text 
 	sum := fnv.New64a()
 	_, _ = sum.Write(text) // never fails
 	etag := `"` + strconv.FormatUint(sum.Sum64(), 36) + `"`
+
 	h := w.Header()
 	h.Set("Content-Type", "text/html; charset=utf-8")
 	h.Set("Content-Security-Policy", contentSecurityPolicy)
@@ -129,8 +137,10 @@ func (u *UI) writePage(w http.ResponseWriter, r *http.Request, status int, text 
 	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Cache-Control", "no-cache")
 	h.Set("ETag", etag)
+
 	if status == http.StatusOK && r.Header.Get("If-None-Match") == etag {
-		status, text = http.StatusNotModified, nil
+		status = http.StatusNotModified
+		text = nil
 	}
 	w.WriteHeader(status)
 	// A write error means that the browser has disconnected.
@@ -140,5 +150,6 @@ func (u *UI) writePage(w http.ResponseWriter, r *http.Request, status int, text 
 // remoteConfigModel points visitors of Alloy's remotecfg page to the location of remotely
 // configured components.
 func (u *UI) remoteConfigModel(*http.Request) (any, error) {
-	return nil, pageErrorf(http.StatusNotFound, "Components from a remotecfg server are on the Components page, under loaded_by.remotecfg.")
+	return nil, pageErrorf(http.StatusNotFound,
+		"Components from a remotecfg server are on the Components page, under loaded_by.remotecfg.")
 }

@@ -37,6 +37,7 @@ func (l pageURL) With(pairs ...string) string {
 			query.Set(pairs[i], pairs[i+1])
 		}
 	}
+
 	if len(query) == 0 {
 		return l.path
 	}
@@ -115,13 +116,14 @@ func compareNatural(a, b string) int {
 	for a != "" && b != "" {
 		x, y := leadingDigits(a), leadingDigits(b)
 		if x != "" && y != "" {
-			if c := cmp.Or(cmp.Compare(len(strings.TrimLeft(x, "0")), len(strings.TrimLeft(y, "0"))),
-				strings.Compare(strings.TrimLeft(x, "0"), strings.TrimLeft(y, "0"))); c != 0 {
+			m, n := strings.TrimLeft(x, "0"), strings.TrimLeft(y, "0")
+			if c := cmp.Or(cmp.Compare(len(m), len(n)), strings.Compare(m, n)); c != 0 {
 				return c
 			}
 			a, b = a[len(x):], b[len(y):]
 			continue
 		}
+
 		if a[0] != b[0] {
 			return cmp.Compare(a[0], b[0])
 		}

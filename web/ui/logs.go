@@ -46,12 +46,15 @@ func (u *UI) logsModel(r *http.Request) (any, error) {
 	if u.cfg.Fleet == nil {
 		return nil, errNoFleet
 	}
-	l, f := newPageURL(r), u.cfg.Fleet.Fleet(r.Context())
+
+	l := newPageURL(r)
+	f := u.cfg.Fleet.Fleet(r.Context())
 	q := logQuery(l)
 	found, err := u.cfg.Fleet.Logs(r.Context(), q)
 	if err != nil {
 		return nil, pageErrorf(http.StatusBadRequest, "Logs cannot be listed: %s.", err)
 	}
+
 	histories, err := u.cfg.Fleet.Histories(r.Context(), cmp.Or(q.Node, f.Asked))
 	page := listLogs(l, f, found, histories)
 	if err != nil {
@@ -63,8 +66,12 @@ func (u *UI) logsModel(r *http.Request) (any, error) {
 // logQuery converts the URL parameters to a query.
 func logQuery(l pageURL) report.LogQuery {
 	q := report.LogQuery{
-		Text: l.Get("q"), Component: l.Get("component"), Node: l.Get("node"), State: l.Get("state"),
-		Offset: l.Offset(), Limit: sourceRows,
+		Text:      l.Get("q"),
+		Component: l.Get("component"),
+		Node:      l.Get("node"),
+		State:     l.Get("state"),
+		Offset:    l.Offset(),
+		Limit:     sourceRows,
 	}
 	if q == (report.LogQuery{Limit: sourceRows}) && l.Get("all") == "" {
 		q.Limit = initialSourceRows
@@ -75,11 +82,18 @@ func logQuery(l pageURL) report.LogQuery {
 // listLogs builds the page from the query result and the last hour of one node's endpoints.
 func listLogs(l pageURL, f report.Fleet, found report.LogPage, histories []report.History) logsPage {
 	q := logQuery(l)
+	showsAllReaders := len(found.Components) > 0 && q.Component == ""
 	page := logsPage{
-		Link: l, Search: q.Text, Silent: found.Silent, Unread: found.Unread,
-		Reads: (len(found.Components) > 0 && q.Component == "") || slices.Contains(found.Components, q.Component),
-		Pager: l.newPager(q.Limit, found.Sum.Sources, found.Total), Others: found.Sum, Losses: sumLosses(f, found.Losses, q),
+		Link:   l,
+		Search: q.Text,
+		Silent: found.Silent,
+		Unread: found.Unread,
+		Reads:  showsAllReaders || slices.Contains(found.Components, q.Component),
+		Pager:  l.newPager(q.Limit, found.Sum.Sources, found.Total),
+		Others: found.Sum,
+		Losses: sumLosses(f, found.Losses, q),
 	}
+
 	components := slices.Clone(found.Components)
 	nodes := []string{}
 	sends := false
@@ -95,6 +109,7 @@ func listLogs(l pageURL, f report.Fleet, found report.LogPage, histories []repor
 	page.Idle = len(components)+len(found.Silent) == 0
 	page.Components = l.selectOptions("component", "any", withSelected(components, q.Component))
 	page.Nodes = l.selectOptions("node", "any", withSelected(nodes, q.Node))
+
 	page.States = []selectOption{{"", "any", q.State == ""}}
 	for _, state := range status.SourceStates {
 		page.States = append(page.States, selectOption{state, state, q.State == state})
@@ -102,6 +117,7 @@ func listLogs(l pageURL, f report.Fleet, found report.LogPage, histories []repor
 			page.Counts = append(page.Counts, stateLink(l, n, state))
 		}
 	}
+
 	for _, s := range found.Sources {
 		page.Rows = append(page.Rows, sourceRow{s, s.Node == f.Asked})
 		page.Others.Sources--
@@ -111,8 +127,10 @@ func listLogs(l pageURL, f report.Fleet, found report.LogPage, histories []repor
 	if q.Limit == initialSourceRows {
 		page.All = l.With("all", "yes")
 	}
+
 	page.Endpoints = listEndpoints(l, f, histories, func(e status.Endpoint) bool {
-		return isLogEndpoint(e) && (!sends || e.Component == q.Component)
+		isSelected := !sends || e.Component == q.Component
+		return isLogEndpoint(e) && isSelected
 	})
 	page.Endpoints.Path = "/logs"
 	return page
@@ -132,7 +150,12 @@ func withSelected(values []string, selected string) []string {
 
 // stateLink returns the number of sources in a state, as a link that toggles this filter.
 func stateLink(l pageURL, n int, state string) countLink {
-	c := countLink{human.Count(int64(n)) + " " + state, stateTone(state), l.With("state", state), l.Get("state") == state}
+	c := countLink{
+		Text:    human.Count(int64(n)) + " " + state,
+		Tone:    stateTone(state),
+		URL:     l.With("state", state),
+		Current: l.Get("state") == state,
+	}
 	if n == 0 {
 		c.Tone = "dim"
 	}
@@ -203,6 +226,7 @@ func sumLosses(f report.Fleet, read []report.LogLoss, q report.LogQuery) []lossR
 		}
 		list = append(list, row)
 	}
+
 	for _, n := range f.Nodes {
 		for _, e := range n.Queues {
 			isOtherNode := q.Node != "" && q.Node != n.Name
@@ -210,16 +234,25 @@ func sumLosses(f report.Fleet, read []report.LogLoss, q report.LogQuery) []lossR
 			if !isLogEndpoint(e) || isOtherNode || isOtherComponent {
 				continue
 			}
+
 			for _, reason := range slices.Sorted(maps.Keys(e.Dropped)) {
 				if e.Dropped[reason] > 0 {
-					add(lossRow{Component: e.Component, Text: e.DropReason(reason), Units: e.Units(), Count: e.Dropped[reason], Nodes: []string{n.Name}})
+					add(lossRow{
+						Component: e.Component,
+						Text:      e.DropReason(reason),
+						Units:     e.Units(),
+						Count:     e.Dropped[reason],
+						Nodes:     []string{n.Name},
+					})
 				}
 			}
 		}
 	}
+
 	for _, l := range read {
 		add(lossRow{l.Component, l.Text(), l.Units(), l.Count, l.Nodes, l.Wanted})
 	}
+
 	slices.SortStableFunc(list, func(a, b lossRow) int {
 		if a.Wanted == b.Wanted {
 			return 0

@@ -46,6 +46,7 @@ func (p plot) JSON() (string, error) {
 	for i, t := range p.Times {
 		times[i] = float64(t.UnixMilli()) / 1000
 	}
+
 	text, err := json.Marshal(struct {
 		Title  string       `json:"title"`
 		Unit   string       `json:"unit"`

@@ -14,6 +14,7 @@ func (u *UI) listProblems(ctx context.Context) []report.Problem {
 	if u.cfg.Fleet != nil {
 		return u.cfg.Fleet.Problems(ctx)
 	}
+
 	var list []report.Problem
 	add := func(text string) { list = append(list, report.Problem{Text: text}) }
 	for _, text := range u.cfg.Notices() {

@@ -27,15 +27,18 @@ func listTotals(all []pipeline.ComponentState, balances []accounting.Balance) ma
 	totals := map[string][]accounting.Account{}
 	for _, b := range balances {
 		totals[b.Component] = slices.DeleteFunc(slices.Clone(b.Totals), func(a accounting.Account) bool {
-			return a.Unit == accounting.Targets || (!a.Unit.IsData() && a.Rates.Failed == 0)
+			isShown := a.Unit.IsData() || a.Rates.Failed != 0
+			return a.Unit == accounting.Targets || !isShown
 		})
 	}
+
 	owners := map[string]string{} // by module
 	for _, c := range all {
 		for _, module := range c.ModuleIDs {
 			owners[module] = c.ID
 		}
 	}
+
 	var outputs []accounting.Balance
 	for _, c := range all {
 		if c.ModuleID != "" && sendsOut(c) {
@@ -85,8 +88,10 @@ func scrapeInterval(arguments any) time.Duration {
 	if v.Kind() != reflect.Struct {
 		return 0
 	}
+
 	for i := range v.NumField() {
-		if name, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("alloy"), ","); name == "scrape_interval" && v.Field(i).CanInt() {
+		name, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("alloy"), ",")
+		if name == "scrape_interval" && v.Field(i).CanInt() {
 			return time.Duration(v.Field(i).Int())
 		}
 	}

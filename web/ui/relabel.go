@@ -46,7 +46,8 @@ type seriesDestination struct {
 // relabelModel returns the Try rules page. It uses the rules that the user entered, or else the
 // rules of the component in the parameter "of".
 func (u *UI) relabelModel(r *http.Request) (any, error) {
-	l, all := newPageURL(r), u.cfg.Pipeline.Components()
+	l := newPageURL(r)
+	all := u.cfg.Pipeline.Components()
 	param := func(name string) string { return strings.ReplaceAll(l.Get(name), "\r\n", "\n") }
 	p := relabelPage{Labels: param("labels"), Rules: param("rules"), Input: param("input"), Start: l.Get("from")}
 	for _, c := range all {
@@ -54,15 +55,18 @@ func (u *UI) relabelModel(r *http.Request) (any, error) {
 			p.Rules = rules.Text(rules.Of(c.Arguments, "rule"))
 		}
 	}
+
 	ls, err := rules.Labels(p.Labels)
 	if err != nil {
 		p.LabelsFault = err.Error()
 	}
+
 	if snippet.FindKind(p.Rules) != "" && u.cfg.TrySnippet != nil {
 		p.trySnippet(r.Context(), u.cfg)
 		p.traceSeries(ls, all)
 		return p, nil
 	}
+
 	list, err := rules.Parse(p.Rules)
 	if err != nil {
 		p.RulesFault = err.Error()
@@ -70,8 +74,10 @@ func (u *UI) relabelModel(r *http.Request) (any, error) {
 	if !ls.IsEmpty() && len(list) > 0 {
 		steps, after := rules.Apply(ls, list, model.UTF8Validation)
 		trace := newRelabelTrace(status.Relabelling{Before: ls, Steps: steps})
-		p.Tried, p.After = &trace, labelPairs(status.HideLabels(after))
+		p.Tried = &trace
+		p.After = labelPairs(status.HideLabels(after))
 	}
+
 	p.traceSeries(ls, all)
 	return p, nil
 }
@@ -79,10 +85,14 @@ func (u *UI) relabelModel(r *http.Request) (any, error) {
 const maxSnippetBytes = 128 << 10
 
 func (p *relabelPage) trySnippet(ctx context.Context, cfg Config) {
-	var err error
 	if len(p.Rules)+len(p.Labels)+len(p.Input) > maxSnippetBytes {
 		p.RulesFault = "the text is too long; use divvy try on the command line"
-	} else if p.Steps, err = cfg.TrySnippet(ctx, snippet.Request{Rules: p.Rules, Labels: p.Labels, Input: p.Input}); err != nil {
+		return
+	}
+
+	var err error
+	p.Steps, err = cfg.TrySnippet(ctx, snippet.Request{Rules: p.Rules, Labels: p.Labels, Input: p.Input})
+	if err != nil {
 		p.RulesFault = err.Error()
 	}
 }
@@ -98,6 +108,7 @@ func (p *relabelPage) traceSeries(ls telemetry.Labels, all []pipeline.ComponentS
 			p.Starts = append(p.Starts, selectOption{c.ID, c.ID, c.ID == p.Start})
 		}
 	}
+
 	if start, ok := t.all[p.Start]; ok && !ls.IsEmpty() {
 		t.forwardFrom(start, ls, nil)
 	}
@@ -156,10 +167,12 @@ func (t *seriesTracer) visitRemoteWrite(c pipeline.ComponentState, ls telemetry.
 		before := ls
 		ls = withExternal(ls, external)
 		traces = append(traces, newRelabelTrace(status.Relabelling{
-			Component: c.ID, Before: status.HideLabels(before),
-			Steps: []status.Rule{{Rule: "external_labels", Labels: status.HideLabels(ls), Kept: true}},
+			Component: c.ID,
+			Before:    status.HideLabels(before),
+			Steps:     []status.Rule{{Rule: "external_labels", Labels: status.HideLabels(ls), Kept: true}},
 		}))
 	}
+
 	endpoints := rules.Field(c.Arguments, "endpoint")
 	if endpoints.Kind() != reflect.Slice {
 		return
@@ -170,6 +183,7 @@ func (t *seriesTracer) visitRemoteWrite(c pipeline.ComponentState, ls telemetry.
 		if url := rules.Field(e, "url"); url.Kind() == reflect.String {
 			a.URL = status.HidePasswords(url.String())
 		}
+
 		after := ls
 		if list := rules.Of(e, "write_relabel_config"); len(list) > 0 {
 			trace, left := traceRules(c.ID, ls, list)

@@ -42,10 +42,12 @@ func newRelabelTrace(r status.Relabelling) relabelTrace {
 	for i, rule := range r.Steps {
 		s := relabelStep{Number: i + 1, Rule: rule.Rule, Kept: rule.Kept}
 		if rule.Kept {
-			s.Changes, s.After = changedLabels(before, rule.Labels), labelPairs(rule.Labels)
+			s.Changes = changedLabels(before, rule.Labels)
+			s.After = labelPairs(rule.Labels)
 			before = rule.Labels
 		} else {
-			trace.Dropped, trace.By = true, s
+			trace.Dropped = true
+			trace.By = s
 		}
 		trace.Steps = append(trace.Steps, s)
 	}
@@ -61,6 +63,7 @@ func (t relabelTrace) Name() string {
 			}
 		}
 	}
+
 	var text []string
 	for _, l := range t.Before {
 		text = append(text, l.Value)

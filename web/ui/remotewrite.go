@@ -34,8 +34,11 @@ func (u *UI) remoteWriteModel(r *http.Request) (any, error) {
 	if u.cfg.Fleet == nil {
 		return nil, errNoFleet
 	}
-	l, f := newPageURL(r), u.cfg.Fleet.Fleet(r.Context())
+
+	l := newPageURL(r)
+	f := u.cfg.Fleet.Fleet(r.Context())
 	histories, err := u.cfg.Fleet.Histories(r.Context(), cmp.Or(l.Get("node"), f.Asked))
+
 	page := listEndpoints(l, f, histories, func(e status.Endpoint) bool { return e.Unit != status.Lines })
 	page.Path = "/remote-write"
 	page.Logs = slices.ContainsFunc(f.Nodes, func(n report.Node) bool {
@@ -52,10 +55,12 @@ func (u *UI) remoteWriteModel(r *http.Request) (any, error) {
 func listEndpoints(l pageURL, f report.Fleet, histories []report.History, shows func(status.Endpoint) bool) remoteWritePage {
 	page := remoteWritePage{Node: cmp.Or(l.Get("node"), f.Asked), Self: f.Asked, Silent: f.Silent}
 	page.Backlogs = newBacklogList(l, filterBacklogs(f.Backlogs, shows))
+
 	points := make(map[[2]string][]status.Point, len(histories)) // by component and endpoint
 	for _, h := range histories {
 		points[[2]string{h.Component, h.Endpoint}] = h.Points
 	}
+
 	for _, n := range f.Nodes {
 		text := n.Name
 		if n.Name == f.Asked {
@@ -71,17 +76,21 @@ func listEndpoints(l pageURL, f report.Fleet, histories []report.History, shows 
 	slices.SortStableFunc(page.Rows, func(a, b endpointRow) int {
 		return cmp.Compare(slices.Index(toneOrder[:], a.Tone), slices.Index(toneOrder[:], b.Tone))
 	})
+
 	limit := endpointRows
 	if l.Get("all") != "" {
 		limit = len(page.Rows)
 	}
 	for _, row := range page.Rows {
 		if row.Node == page.Node && len(page.Endpoints) < limit {
-			page.Endpoints = append(page.Endpoints, newEndpointView(row, points[[2]string{row.Component, row.Name}]))
+			history := points[[2]string{row.Component, row.Name}]
+			page.Endpoints = append(page.Endpoints, newEndpointView(row, history))
 		}
 	}
+
 	if len(page.Rows) > limit {
-		page.More, page.All = len(page.Rows)-limit, l.With("all", "yes")
+		page.More = len(page.Rows) - limit
+		page.All = l.With("all", "yes")
 		page.Rows = page.Rows[:limit]
 	}
 	return page
@@ -131,15 +140,19 @@ func endpointState(e status.Endpoint, now time.Time) (tone, text string) {
 	if !e.FailingSince.IsZero() {
 		behind += " since " + human.Clock(now, e.FailingSince)
 	}
+
 	switch b := report.ExplainLag("", e); {
 	case b.State == report.BacklogRelayed:
 		return "busy", "delivering through " + b.Peer + "; cannot reach the receiver directly" + formatError(": ", e)
 	case e.Refused:
-		return "bad", "Receiver rejects " + e.Units() + " since " + human.Clock(now, e.FailingSince) + "; they are discarded: " + e.Err
+		return "bad", "Receiver rejects " + e.Units() + " since " + human.Clock(now, e.FailingSince) +
+			"; they are discarded: " + e.Err
 	case b.State == report.BacklogWaiting:
-		return "busy", "waits for " + b.Peer + ", whose older " + e.Units() + " must arrive first" + formatError("; last error: ", e)
+		return "busy", "waits for " + b.Peer + ", whose older " + e.Units() + " must arrive first" +
+			formatError("; last error: ", e)
 	case b.State == report.BacklogRejected:
-		return "busy", "delivering; the receiver rejects some " + report.NameRejected(e) + ", and only those are " + behind + ", in a side queue"
+		return "busy", "delivering; the receiver rejects some " + report.NameRejected(e) +
+			", and only those are " + behind + ", in a side queue"
 	case e.Err != "" && e.Lag >= lagWarning:
 		return "bad", behind + ": " + e.Err
 	case e.Err != "":
@@ -190,19 +203,25 @@ func newEndpointView(row endpointRow, history []status.Point) endpointView {
 			v.Reasons = append(v.Reasons, dropCount{row.DropReason(reason), n})
 		}
 	}
+
 	if len(history) > 0 {
-		v.Plots, v.Rate = endpointPlots(v.ID(), v.Units(), history), recentRate(history)
+		v.Plots = endpointPlots(v.ID(), v.Units(), history)
+		v.Rate = recentRate(history)
 	}
 	return v
 }
 
 // ApartWords explains the handling of samples whose series the receiver rejects.
 func (e endpointView) ApartWords() string {
-	units, wait := e.Units(), "wait"
+	units := e.Units()
+	wait := "wait"
 	if e.Apart == 1 {
-		units, wait = strings.TrimSuffix(units, "s"), "waits"
+		units = strings.TrimSuffix(units, "s")
+		wait = "waits"
 	}
-	return fmt.Sprintf("%s %s of rejected series %s; divvy retries them every minute, and drops any that are rejected again. All other series are delivered meanwhile.",
+
+	return fmt.Sprintf("%s %s of rejected series %s; divvy retries them every minute, "+
+		"and drops any that are rejected again. All other series are delivered meanwhile.",
 		human.Count(e.Apart), units, wait)
 }
 
@@ -215,6 +234,7 @@ func recentRate(points []status.Point) float64 {
 	if len(points) == 0 {
 		return 0
 	}
+
 	sent := int64(0)
 	for _, p := range points {
 		sent += p.Sent
@@ -229,6 +249,7 @@ func endpointPlots(id, units string, points []status.Point) []plot {
 	for _, p := range points {
 		times = append(times, p.At)
 	}
+
 	draw := func(name, title, unit, tone string, value func(status.Point) float64) plot {
 		values := make([]float64, len(points))
 		for i, p := range points {
@@ -238,23 +259,31 @@ func endpointPlots(id, units string, points []status.Point) []plot {
 			tone = "" // an all-zero series needs no warning colour
 		}
 		return plot{
-			ID: id + "-" + name, Title: title, Unit: unit, Times: times,
+			ID:     id + "-" + name,
+			Title:  title,
+			Unit:   unit,
+			Times:  times,
 			Curves: []plotSeries{{Name: strings.ToLower(title), Values: values, Tone: tone}},
 		}
 	}
+
 	// Convert the counts per interval to rates per second.
 	every := status.PointEvery.Seconds()
+	sentRate := func(p status.Point) float64 { return float64(p.Sent) / every }
+	byteRate := func(p status.Point) float64 { return float64(p.SentBytes) / every }
+	failureRate := func(p status.Point) float64 { return float64(p.Failed) / every }
+	dropRate := func(p status.Point) float64 { return float64(p.Dropped) / every }
+
 	plots := []plot{
 		draw("lag", "Lag", "seconds", "", func(p status.Point) float64 { return p.Lag.Seconds() }),
-		draw("sent", strings.ToUpper(units[:1])+units[1:]+" sent", "rate", "", func(p status.Point) float64 { return float64(p.Sent) / every }),
-		draw("wire", "Bytes sent a second", "bytes", "", func(p status.Point) float64 { return float64(p.SentBytes) / every }),
+		draw("sent", strings.ToUpper(units[:1])+units[1:]+" sent", "rate", "", sentRate),
+		draw("wire", "Bytes sent a second", "bytes", "", byteRate),
 		draw("backlog", "Backlog", "", "", func(p status.Point) float64 { return float64(p.Backlog) }),
 		draw("bytes", "Backlog in bytes", "bytes", "", func(p status.Point) float64 { return float64(p.Bytes) }),
-		draw("failed", "Failed requests", "rate", "bad", func(p status.Point) float64 { return float64(p.Failed) / every }),
+		draw("failed", "Failed requests", "rate", "bad", failureRate),
 	}
-	dropped := draw("dropped", "Dropped "+units, "rate", "bad", func(p status.Point) float64 { return float64(p.Dropped) / every })
 	if slices.ContainsFunc(points, func(p status.Point) bool { return p.Dropped > 0 }) {
-		plots = append(plots, dropped)
+		plots = append(plots, draw("dropped", "Dropped "+units, "rate", "bad", dropRate))
 	}
 	return plots
 }

@@ -32,16 +32,19 @@ func (u *UI) targetModel(r *http.Request) (any, error) {
 	if u.cfg.Fleet == nil {
 		return nil, errNoFleet
 	}
+
 	l := newPageURL(r)
 	key, err := strconv.ParseUint(l.Get("key"), 10, 64)
 	if err != nil || l.Get("component") == "" {
 		return nil, pageErrorf(http.StatusBadRequest, "A target is identified by its component and its numeric key.")
 	}
+
 	d, err := u.cfg.Fleet.Detail(r.Context(), l.Get("component"), owner.Key(key))
 	if err != nil {
 		return nil, pageErrorf(http.StatusNotFound, "%s.", capitalise(err.Error()))
 	}
 	page := describeTarget(d, u.cfg.Fleet.Fleet(r.Context()))
+
 	trier, ok := u.cfg.Fleet.(Trier)
 	page.CanTry = ok && !d.Own && len(d.Known) > 1
 	if page.CanTry && l.Get("try") != "" {
@@ -71,10 +74,12 @@ func describeTarget(d report.Detail, f report.Fleet) targetPage {
 		Plots:     scrapePlots(d.Scrapes),
 	}
 	slices.Reverse(page.Scrapes)
+
 	// The owner's scrape history may be newer than the fleet's target list.
 	if len(page.Scrapes) > 0 && page.Scrapes[0].At.After(page.At) {
 		page.Scrape = page.Scrapes[0]
 	}
+
 	for _, s := range d.Scrapes {
 		if s.Err != "" {
 			page.Failed++
@@ -92,8 +97,7 @@ func scrapePlots(scrapes []status.Scrape) []plot {
 	if len(scrapes) == 0 {
 		return nil
 	}
-	durations := plot{ID: "plot-duration", Title: "Duration", Unit: "seconds"}
-	samples := plot{ID: "plot-samples", Title: "Samples"}
+
 	var times []time.Time
 	var succeeded, failed, exposed, kept []float64
 	anyFailed := false
@@ -104,14 +108,20 @@ func scrapePlots(scrapes []status.Scrape) []plot {
 			good, bad = bad, good
 			anyFailed = true
 		}
-		succeeded, failed = append(succeeded, good), append(failed, bad)
-		exposed, kept = append(exposed, float64(s.Samples)), append(kept, float64(s.Kept))
+		succeeded = append(succeeded, good)
+		failed = append(failed, bad)
+		exposed = append(exposed, float64(s.Samples))
+		kept = append(kept, float64(s.Kept))
 	}
-	durations.Times, samples.Times = times, times
+
+	durations := plot{ID: "plot-duration", Title: "Duration", Unit: "seconds", Times: times}
 	durations.Curves = []plotSeries{{Name: "took", Values: succeeded, Points: true}}
 	if anyFailed {
-		durations.Curves = append(durations.Curves, plotSeries{Name: "failed after", Values: failed, Tone: "bad", Points: true})
+		failures := plotSeries{Name: "failed after", Values: failed, Tone: "bad", Points: true}
+		durations.Curves = append(durations.Curves, failures)
 	}
+
+	samples := plot{ID: "plot-samples", Title: "Samples", Times: times}
 	samples.Curves = []plotSeries{{Name: "exposed", Values: exposed}}
 	if !slices.Equal(exposed, kept) {
 		samples.Curves = append(samples.Curves, plotSeries{Name: "kept", Values: kept})

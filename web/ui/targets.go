@@ -44,15 +44,21 @@ func (u *UI) targetsModel(r *http.Request) (any, error) {
 	if u.cfg.Fleet == nil {
 		return nil, errNoFleet
 	}
+
 	l := newPageURL(r)
 	l.defaultSort = "health"
 	q := targetsQuery(l)
+
 	found, err := u.cfg.Fleet.Targets(r.Context(), q)
-	if text := strings.TrimSpace(l.Get("q")); err == nil && found.Matched == 0 && q.Matchers == text && !strings.HasPrefix(text, "{") {
+	text := strings.TrimSpace(l.Get("q"))
+	isBareSelector := q.Matchers == text && !strings.HasPrefix(text, "{")
+	if err == nil && found.Matched == 0 && isBareSelector {
 		// It may be a part of a URL, such as module=http.
-		q.Matchers, q.Text = l.Get("l"), text
+		q.Matchers = l.Get("l")
+		q.Text = text
 		found, err = u.cfg.Fleet.Targets(r.Context(), q)
 	}
+
 	page := listTargets(l, u.cfg.Fleet.Fleet(r.Context()), found)
 	page.Droppers = u.relabellerIDs()
 	page.Dropped = u.searchDropped(r.Context(), page.Search)
@@ -93,6 +99,7 @@ func listTargets(l pageURL, f report.Fleet, found report.Page) targetsPage {
 		Pager:  l.newPager(targetRows, found.Matched, found.Total),
 		Silent: found.Silent,
 	}
+
 	// A selected value remains an option when it no longer exists.
 	var components, owners []string
 	for _, n := range f.Nodes {
@@ -107,19 +114,23 @@ func listTargets(l pageURL, f report.Fleet, found report.Page) targetsPage {
 			page.Filtered = true
 		}
 	}
+
 	page.Filtered = page.Filtered || page.Search != "" || l.Get("health") != ""
 	page.Components = l.selectOptions("component", "any", components)
 	page.Owners = l.selectOptions("owner", "any", owners)
 	page.Healths = l.selectOptions("health", "any", []string{status.Up, status.Down, status.Unknown})
+
 	page.Counts = countLinks(l, found.Counts)
 	if found.Total > 0 {
 		page.NoLabel = strings.Join(found.NoLabel, ", or the label ")
 	}
+
 	for _, p := range f.Problems {
 		if p.FindsTargets() && len(page.Unwell) < bannerProblems {
 			page.Unwell = append(page.Unwell, p)
 		}
 	}
+
 	for _, p := range found.Targets {
 		page.Rows = append(page.Rows, targetRow{Placement: p, Self: p.Owner == f.Asked, Nodes: len(f.Nodes)})
 	}
@@ -128,15 +139,27 @@ func listTargets(l pageURL, f report.Fleet, found report.Page) targetsPage {
 
 // countLinks returns how many targets are up, down and not scraped yet.
 func countLinks(l pageURL, c report.Counts) []countLink {
-	var list []countLink
-	for _, one := range []struct {
+	states := []struct {
 		n                  int
 		health, text, tone string
-	}{{c.Down, status.Down, "down", "bad"}, {c.Up, status.Up, "up", "good"}, {c.Unknown, status.Unknown, "not scraped yet", "dim"}} {
+	}{
+		{c.Down, status.Down, "down", "bad"},
+		{c.Up, status.Up, "up", "good"},
+		{c.Unknown, status.Unknown, "not scraped yet", "dim"},
+	}
+
+	var list []countLink
+	for _, one := range states {
 		if one.n == 0 && one.health == status.Unknown && l.Get("health") != one.health {
 			continue
 		}
-		cl := countLink{human.Count(int64(one.n)) + " " + one.text, one.tone, l.With("health", one.health), l.Get("health") == one.health}
+
+		cl := countLink{
+			Text:    human.Count(int64(one.n)) + " " + one.text,
+			Tone:    one.tone,
+			URL:     l.With("health", one.health),
+			Current: l.Get("health") == one.health,
+		}
 		if one.n == 0 {
 			cl.Tone = "dim"
 		}

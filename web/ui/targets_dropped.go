@@ -47,11 +47,13 @@ func (u *UI) relabellerIDs() []string {
 
 // droppedModel returns the Dropped targets page. It defaults to the first relabelling component.
 func (u *UI) droppedModel(r *http.Request) (any, error) {
-	l, ids := newPageURL(r), u.relabellerIDs()
+	l := newPageURL(r)
+	ids := u.relabellerIDs()
 	id := l.Get("component")
 	if id == "" && len(ids) > 0 {
 		id = ids[0]
 	}
+
 	var traces []status.Relabelling
 	if relabeller, ok := pipeline.ComponentAs[component.Relabeller](u.cfg.Pipeline, id); ok {
 		// Traces are computed for each request, and only for dropped targets.
@@ -59,15 +61,20 @@ func (u *UI) droppedModel(r *http.Request) (any, error) {
 	} else if id != "" {
 		return nil, pageErrorf(http.StatusNotFound, "This node has no component %q that relabels targets.", id)
 	}
-	isPartial := slices.ContainsFunc(traces, func(trace status.Relabelling) bool { return trace.Before.Has(owner.PodHostLabel) })
+
+	isPartial := slices.ContainsFunc(traces, func(t status.Relabelling) bool { return t.Before.Has(owner.PodHostLabel) })
+
 	if peers, ok := u.cfg.Fleet.(dropFinder); ok && strings.TrimSpace(l.Get("q")) != "" {
 		found := peers.FindDroppedByPeers(r.Context(), report.DroppedQuery{Text: l.Get("q"), Limit: droppedRows})
-		traces = slices.DeleteFunc(traces, func(trace status.Relabelling) bool { return peers.IsReportedByPeer(trace.Before) })
-		traces = append(traces, slices.DeleteFunc(found.Targets, func(trace status.Relabelling) bool { return trace.Component != id })...)
+		ofPeers := slices.DeleteFunc(found.Targets, func(t status.Relabelling) bool { return t.Component != id })
+		traces = slices.DeleteFunc(traces, func(t status.Relabelling) bool { return peers.IsReportedByPeer(t.Before) })
+		traces = append(traces, ofPeers...)
 	}
+
 	page := listDropped(l, traces)
 	page.IsPartial = isPartial
-	page.Self, page.Component = u.cfg.Self, id
+	page.Self = u.cfg.Self
+	page.Component = id
 	for _, c := range ids {
 		page.Components = append(page.Components, selectOption{c, c, c == id})
 	}
@@ -87,8 +94,10 @@ func listDropped(l pageURL, all []status.Relabelling) droppedPage {
 		counts[trace.By.Rule]++
 	}
 	slices.SortStableFunc(rows, func(a, b relabelTrace) int { return compareNatural(a.Name(), b.Name()) })
+
 	page := droppedPage{Link: l, Pager: l.newPager(droppedRows, len(rows), len(all))}
 	page.Rows = visibleRows(rows, page.Pager)
+
 	for rule, n := range counts {
 		page.Rules = append(page.Rules, ruleCount{rule, n})
 	}

@@ -41,15 +41,19 @@ func (u *UI) searchDropped(ctx context.Context, text string) droppedMatches {
 	if text == "" {
 		return droppedMatches{}
 	}
-	now, s := u.cfg.Now(), &u.droppedCache
+
+	now := u.cfg.Now()
+	s := &u.droppedCache
 	s.mu.Lock()
 	if s.text == text && now.Sub(s.at) < max(5*time.Second, 20*s.took) {
 		defer s.mu.Unlock()
 		return s.found
 	}
 	s.mu.Unlock()
+
 	start := time.Now()
 	found := newDroppedMatches(u.findDropped(context.WithoutCancel(ctx), text, shownDropped))
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.text = text
@@ -68,19 +72,26 @@ type dropFinder interface {
 // findDropped returns the dropped targets that match text, up to limit from this node and from each
 // peer, and the total number of matches.
 func (u *UI) findDropped(ctx context.Context, text string, limit int) (found report.Dropped) {
-	matches, count := selector.ParseSearch(text), 0
+	matches := selector.ParseSearch(text)
 	if matches == nil {
 		return found
 	}
+
 	peers, hasPeers := u.cfg.Fleet.(dropFinder)
 	if hasPeers {
 		found = peers.FindDroppedByPeers(ctx, report.DroppedQuery{Text: text, Limit: limit})
 	}
+
+	count := 0
 	for _, relabeller := range pipeline.ComponentsAs[component.Relabeller](u.cfg.Pipeline) {
 		found.Targets = append(found.Targets, relabeller.Explain(func(before, after telemetry.Labels) bool {
-			if !after.IsEmpty() || !matches(status.HideLabels(before)) || (hasPeers && peers.IsReportedByPeer(before)) {
+			if !after.IsEmpty() || !matches(status.HideLabels(before)) {
 				return false
 			}
+			if hasPeers && peers.IsReportedByPeer(before) {
+				return false
+			}
+
 			count++
 			return count <= limit
 		})...)
@@ -95,6 +106,7 @@ func newDroppedMatches(dropped report.Dropped) droppedMatches {
 	for _, r := range dropped.Targets {
 		found.Rows = append(found.Rows, newRelabelTrace(r))
 	}
+
 	slices.SortStableFunc(found.Rows, func(a, b relabelTrace) int { return compareNatural(a.Name(), b.Name()) })
 	found.Rows = found.Rows[:min(len(found.Rows), shownDropped)]
 	return found

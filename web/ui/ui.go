@@ -103,6 +103,7 @@ func New(cfg Config) *UI {
 	if cfg.Notices == nil {
 		cfg.Notices = func() []string { return nil }
 	}
+
 	u := &UI{cfg: cfg, assets: newAssetServer(cfg.Prefix), mux: http.NewServeMux()}
 	functions := u.templateFuncs()
 	errorTmpl := newLazyTemplate(functions, "refusal")
@@ -110,6 +111,7 @@ func New(cfg Config) *UI {
 		u.mux.Handle("GET "+cfg.Prefix+v.path, u.pageHandler(v, newLazyTemplate(functions, v.file), errorTmpl))
 	}
 	u.mux.Handle("GET "+cfg.Prefix+"/assets/", u.assets)
+
 	notFound := pageRoute{section: "", model: func(r *http.Request) (any, error) {
 		return nil, pageErrorf(http.StatusNotFound, "There is no page %s.", r.URL.Path)
 	}}

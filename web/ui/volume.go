@@ -26,15 +26,30 @@ func (u *UI) volumeModel(r *http.Request) (any, error) {
 	if !ok {
 		return volumePage{Link: newPageURL(r), Fault: "show the volume: this node has no fleet reports"}, nil
 	}
+
 	var writers []string
 	for id := range pipeline.ComponentsAs[component.VolumeSource](u.cfg.Pipeline) {
 		writers = append(writers, id)
 	}
+
 	l := newPageURL(r)
-	p := volumePage{Link: l, Components: l.selectOptions("component", "any", writers), Limits: l.selectOptions("limit", "10", []string{"50", "500"})}
+	p := volumePage{
+		Link:       l,
+		Components: l.selectOptions("component", "any", writers),
+		Limits:     l.selectOptions("limit", "10", []string{"50", "500"}),
+	}
+
 	limit, _ := strconv.Atoi(l.Get("limit"))
+	q := volume.Query{
+		By:        strings.TrimSpace(l.Get("by")),
+		Selector:  l.Get("l"),
+		Component: l.Get("component"),
+		Limit:     limit,
+	}
+
 	var err error
-	if p.Volume, err = fleet.Volume(r.Context(), volume.Query{By: strings.TrimSpace(l.Get("by")), Selector: l.Get("l"), Component: l.Get("component"), Limit: limit}); err != nil {
+	p.Volume, err = fleet.Volume(r.Context(), q)
+	if err != nil {
 		p.Fault = err.Error()
 	}
 	return p, nil

@@ -17,8 +17,8 @@ const healthPollInterval = 5 * time.Second
 func (u *UI) Watch(ctx context.Context) {
 	for {
 		start := time.Now()
-		all, now := u.cfg.Pipeline.Components(), u.cfg.Now()
-		u.incidents.recordHealth(all, now)
+		u.incidents.recordHealth(u.cfg.Pipeline.Components(), u.cfg.Now())
+
 		select {
 		case <-ctx.Done():
 			return
@@ -44,6 +44,7 @@ type incidentTracker struct {
 func (t *incidentTracker) recordHealth(all []pipeline.ComponentState, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	next := map[string]incident{}
 	for _, c := range all {
 		last, known := t.last[c.ID]
@@ -59,6 +60,7 @@ func (t *incidentTracker) recordHealth(all []pipeline.ComponentState, now time.T
 			next[c.ID] = last
 			continue
 		}
+
 		if ongoing {
 			last.Until = now
 		}

@@ -39,10 +39,14 @@ func FindKind(text string) string {
 
 // BuildConfig returns a configuration with one component, and its ID. Blocks keep their line numbers.
 func BuildConfig(r Request) (id, config string, err error) {
-	kind, text := FindKind(r.Rules), r.Rules
-	if kind != "loki.process" && strings.TrimSpace(r.Input) != "" && !strings.Contains(r.Input, `"resource`) {
-		return "", "", errors.New(`OTTL needs OTLP in JSON as its input, such as {"resourceLogs": [{"scopeLogs": [{"logRecords": [{"body": {"stringValue": "a"}}]}]}]}`)
+	kind := FindKind(r.Rules)
+	hasOtherInput := strings.TrimSpace(r.Input) != "" && !strings.Contains(r.Input, `"resource`)
+	if kind != "loki.process" && hasOtherInput {
+		return "", "", errors.New(`OTTL needs OTLP in JSON as its input, such as ` +
+			`{"resourceLogs": [{"scopeLogs": [{"logRecords": [{"body": {"stringValue": "a"}}]}]}]}`)
 	}
+
+	text := r.Rules
 	if bareStatement.MatchString(text) {
 		text = wrapLines("statements", text, r.Input)
 	} else if bareCondition.MatchString(text) {
@@ -52,6 +56,8 @@ func BuildConfig(r Request) (id, config string, err error) {
 	if err != nil {
 		return "", "", err
 	}
+
+	// The text may include the enclosing component.
 	body := file.Body
 	for _, statement := range file.Body {
 		if block, ok := statement.(*ast.BlockStmt); ok && block.GetBlockName() == kind {
@@ -59,19 +65,24 @@ func BuildConfig(r Request) (id, config string, err error) {
 			break
 		}
 	}
+
 	config = kind + ` "try" { `
 	for _, statement := range body {
 		if isWiring(statement) {
 			continue
 		}
+
 		var g guard
 		ast.Walk(&g, statement)
 		if g.err != nil {
 			return "", "", g.err
 		}
+
 		start := ast.StartPos(statement)
-		config += strings.Repeat("\n", max(start.Position().Line-1-strings.Count(config, "\n"), 0)) + text[start.Offset():ast.EndPos(statement).Offset()+1]
+		padding := strings.Repeat("\n", max(start.Position().Line-1-strings.Count(config, "\n"), 0))
+		config += padding + text[start.Offset():ast.EndPos(statement).Offset()+1]
 	}
+
 	if kind == "loki.process" {
 		return kind + ".try", config + "\nforward_to = []\n}\n", nil
 	}
@@ -89,7 +100,9 @@ func wrapLines(list, text, input string) string {
 	} else if strings.Contains(input, `"resourceMetrics"`) {
 		signal, context = "metric", "datapoint"
 	}
-	block, contextLine := fmt.Sprintf("%s_%s { %[2]s = [", signal, list), fmt.Sprintf("context = %q", context)
+
+	block := fmt.Sprintf("%s_%s { %[2]s = [", signal, list)
+	contextLine := fmt.Sprintf("context = %q", context)
 	for line := range strings.Lines(text) {
 		line = strings.TrimSuffix(strings.TrimSpace(line), ",")
 		if unquoted, err := strconv.Unquote(line); err == nil {
@@ -118,10 +131,12 @@ type guard struct{ err error }
 func (g *guard) Visit(node ast.Node) ast.Visitor {
 	switch n := node.(type) {
 	case *ast.IdentifierExpr:
-		g.err = fmt.Errorf("line %d: %s is not a plain value: replace it with a literal", ast.StartPos(n).Position().Line, n.Ident.Name)
+		line := ast.StartPos(n).Position().Line
+		g.err = fmt.Errorf("line %d: %s is not a plain value: replace it with a literal", line, n.Ident.Name)
 	case *ast.BlockStmt:
 		if strings.HasSuffix(n.GetBlockName(), "geoip") {
-			g.err = fmt.Errorf("line %d: stage.geoip reads a file; use divvy try on the command line", ast.StartPos(n).Position().Line)
+			line := ast.StartPos(n).Position().Line
+			g.err = fmt.Errorf("line %d: stage.geoip reads a file; use divvy try on the command line", line)
 		}
 	}
 	return g

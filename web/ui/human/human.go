@@ -85,6 +85,7 @@ func Count(n int64) string {
 	if n < 0 {
 		return "−" + Count(-n)
 	}
+
 	digits := strconv.FormatInt(n, 10)
 	var b strings.Builder
 	for i, d := range digits {
@@ -122,6 +123,7 @@ func scaleToUnit(f, step float64, units []string) (number, unit string) {
 		f /= step
 		i++
 	}
+
 	if f < 9.95 {
 		return strings.TrimSuffix(strconv.FormatFloat(f, 'f', 1, 64), ".0"), units[i]
 	}

@@ -12,6 +12,7 @@ func assignY(vertices []vertex, rows [][]int, gap float64) {
 			y += vertices[k].height + gap
 		}
 	}
+
 	for sweep := range maxSweeps {
 		for i := range rows {
 			l := i
@@ -33,11 +34,13 @@ func alignLayer(vertices []vertex, row []int, gap float64) {
 	type pool struct{ sum, weight, count float64 }
 	var pools []pool
 	offset := make([]float64, len(row))
+
 	for i, k := range row {
 		if i > 0 {
 			offset[i] = offset[i-1] + (vertices[row[i-1]].height+vertices[k].height)/2 + gap
 		}
 		pools = append(pools, pool{(idealY(vertices, k) - offset[i]) * vertices[k].weight, vertices[k].weight, 1})
+
 		for n := len(pools) - 1; n > 0 && pools[n-1].sum*pools[n].weight > pools[n].sum*pools[n-1].weight; n-- {
 			pools[n-1].sum += pools[n].sum
 			pools[n-1].weight += pools[n].weight
@@ -45,6 +48,7 @@ func alignLayer(vertices []vertex, row []int, gap float64) {
 			pools = pools[:n]
 		}
 	}
+
 	i := 0
 	for _, p := range pools {
 		for range int(p.count) {
@@ -56,13 +60,15 @@ func alignLayer(vertices []vertex, row []int, gap float64) {
 
 // idealY returns the mean y of a vertex's neighbours, or its current y if it has none.
 func idealY(vertices []vertex, k int) float64 {
-	sum, n := 0.0, 0
+	sum := 0.0
+	n := 0
 	for _, neighbours := range [][]int{vertices[k].left, vertices[k].right} {
 		for _, other := range neighbours {
 			sum += vertices[other].y
 			n++
 		}
 	}
+
 	if n == 0 {
 		return vertices[k].y
 	}
@@ -78,6 +84,7 @@ func buildLayout(g Graph, vertices []vertex, rows [][]int, chains [][]int) Layou
 	if last >= 0 {
 		width = left[last] + widths[last]
 	}
+
 	top, bottom := 0.0, 0.0
 	for i, k := range vertices {
 		if i == 0 || k.y-k.height/2 < top {
@@ -87,11 +94,13 @@ func buildLayout(g Graph, vertices []vertex, rows [][]int, chains [][]int) Layou
 			bottom = k.y + k.height/2
 		}
 	}
+
 	out := Layout{Size: Size{W: width, H: bottom - top}}
 	for i, s := range g.Sizes {
 		k := vertices[i]
 		out.Nodes = append(out.Nodes, Point{left[k.layer], k.y - s.H/2 - top})
 	}
+
 	for i, c := range chains {
 		var points []Point
 		for j, at := range c {
@@ -107,6 +116,7 @@ func buildLayout(g Graph, vertices []vertex, rows [][]int, chains [][]int) Layou
 				points = append(points, Point{right, k.y - top})
 			}
 		}
+
 		if len(points) > 0 && g.Edges[i][0] != c[0] {
 			slices.Reverse(points) // breakCycles reversed the edge
 		}
@@ -120,7 +130,8 @@ func columnBounds(g Graph, rows [][]int) (left, widths []float64) {
 	at := 0.0
 	for _, row := range rows {
 		width := columnWidth(g, row)
-		left, widths = append(left, at), append(widths, width)
+		left = append(left, at)
+		widths = append(widths, width)
 		at += width + g.Gap.W
 	}
 	return left, widths

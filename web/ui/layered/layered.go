@@ -57,13 +57,16 @@ func Lay(g Graph) Layout {
 	if g.Gap == (Size{}) {
 		g.Gap = Size{90, 18}
 	}
+
 	edges := breakCycles(len(g.Sizes), g.Edges)
 	layer := assignLayers(len(g.Sizes), edges)
+
 	vertices := make([]vertex, len(g.Sizes))
 	for i, s := range g.Sizes {
 		vertices[i] = vertex{layer: layer[i], height: s.H, weight: 1}
 	}
 	vertices, chains := splitLongEdges(vertices, edges)
+
 	rows := orderLayers(vertices)
 	assignY(vertices, rows, g.Gap.H)
 	return buildLayout(g, vertices, rows, chains)
@@ -78,6 +81,7 @@ func breakCycles(n int, edges [][2]int) [][2]int {
 		out[i] = e
 		next[e[0]] = append(next[e[0]], i)
 	}
+
 	const fresh, open, done = 0, 1, 2
 	state := make([]int, n)
 	var visit func(int)
@@ -96,6 +100,7 @@ func breakCycles(n int, edges [][2]int) [][2]int {
 		}
 		state[v] = done
 	}
+
 	for v := range n {
 		if state[v] == fresh {
 			visit(v)
@@ -120,6 +125,7 @@ func assignLayers(n int, edges [][2]int) []int {
 			break
 		}
 	}
+
 	hasPredecessor := make([]bool, n)
 	nearest := make([]int, n)
 	for _, e := range edges {
@@ -131,6 +137,7 @@ func assignLayers(n int, edges [][2]int) []int {
 			nearest[e[0]] = layer[e[1]]
 		}
 	}
+
 	for v := range n {
 		if !hasPredecessor[v] && nearest[v] > 0 {
 			layer[v] = nearest[v] - 1
@@ -147,6 +154,7 @@ func splitLongEdges(vertices []vertex, edges [][2]int) ([]vertex, [][]int) {
 		if e[0] < 0 {
 			continue
 		}
+
 		from, to := e[0], e[1]
 		chains[i] = []int{from}
 		for l := vertices[from].layer + 1; l < vertices[to].layer; l++ {
@@ -154,6 +162,7 @@ func splitLongEdges(vertices []vertex, edges [][2]int) ([]vertex, [][]int) {
 			chains[i] = append(chains[i], len(vertices)-1)
 		}
 		chains[i] = append(chains[i], to)
+
 		for j := range len(chains[i]) - 1 {
 			a, b := chains[i][j], chains[i][j+1]
 			vertices[a].right = append(vertices[a].right, b)
@@ -166,7 +175,9 @@ func splitLongEdges(vertices []vertex, edges [][2]int) ([]vertex, [][]int) {
 // orderLayers returns the vertices of each layer from top to bottom.
 func orderLayers(vertices []vertex) [][]int {
 	rows := startingOrder(vertices)
-	best, fewest := copyRows(rows), countCrossings(vertices, rows)
+	best := copyRows(rows)
+	fewest := countCrossings(vertices, rows)
+
 	for sweep := 0; sweep < maxSweeps && fewest > 0; sweep++ {
 		at := indicesInLayer(vertices, rows)
 		for i := range rows {
@@ -179,8 +190,10 @@ func orderLayers(vertices []vertex) [][]int {
 				at[k] = float64(j)
 			}
 		}
+
 		if c := countCrossings(vertices, rows); c < fewest {
-			best, fewest = copyRows(rows), c
+			best = copyRows(rows)
+			fewest = c
 		}
 	}
 	return best
@@ -196,10 +209,12 @@ func startingOrder(vertices []vertex) [][]int {
 			return
 		}
 		seen[k] = true
+
 		for len(rows) <= vertices[k].layer {
 			rows = append(rows, nil)
 		}
 		rows[vertices[k].layer] = append(rows[vertices[k].layer], k)
+
 		for _, next := range vertices[k].right {
 			visit(next)
 		}
@@ -207,6 +222,7 @@ func startingOrder(vertices []vertex) [][]int {
 			visit(next)
 		}
 	}
+
 	for k := range vertices {
 		visit(k)
 	}
@@ -227,6 +243,7 @@ func sortRow(vertices []vertex, row []int, at []float64, byLeft bool) {
 			want[k] = mean(neighbours, at)
 		}
 	}
+
 	slices.SortStableFunc(row, func(a, b int) int { return cmp.Compare(want[a], want[b]) })
 }
 
@@ -267,6 +284,7 @@ func countCrossings(vertices []vertex, rows [][]int) int {
 		if i+1 == len(rows) {
 			break
 		}
+
 		ends := make(fenwickTree, len(rows[i+1])+1) // end points of the edges that start further up
 		before := 0
 		for _, k := range row {

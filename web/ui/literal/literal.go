@@ -40,7 +40,8 @@ func (v Value) Line(limit int) string { return v.format(printer{limit: limit, fl
 // value is.
 func (v Value) Summary() string {
 	var items []json.RawMessage
-	if (v.Type == "array" || v.Type == "object") && json.Unmarshal(v.JSON, &items) == nil {
+	isCollection := v.Type == "array" || v.Type == "object"
+	if isCollection && json.Unmarshal(v.JSON, &items) == nil {
 		noun := map[string]string{"array": "item", "object": "member"}[v.Type]
 		if len(items) != 1 {
 			noun += "s"
@@ -71,6 +72,7 @@ func describeCapsule(text string) string {
 	}
 	name = strings.TrimSuffix(name, `")`)
 	name = name[strings.LastIndexByte(name, '.')+1:]
+
 	var b strings.Builder
 	for i, r := range name {
 		if i > 0 && unicode.IsUpper(r) {
@@ -135,6 +137,7 @@ func (p *printer) writeValue(v Value, indent string) {
 // one.
 func (p *printer) writeList(brackets, indent string, n int, item func(i int, indent string)) {
 	p.out.WriteString(brackets[:1])
+
 	lines := !p.flat && n > 1
 	for i := 0; i < n && !p.isFull(); i++ {
 		switch {
@@ -149,6 +152,7 @@ func (p *printer) writeList(brackets, indent string, n int, item func(i int, ind
 			item(i, indent)
 		}
 	}
+
 	if lines {
 		p.out.WriteString("\n" + indent)
 	}
@@ -158,11 +162,13 @@ func (p *printer) writeList(brackets, indent string, n int, item func(i int, ind
 // formatKey quotes name unless it is an identifier.
 func formatKey(name string) string {
 	for i, r := range name {
-		letter := r == '_' || ('a' <= r|0x20 && r|0x20 <= 'z')
-		if !letter && (i == 0 || r < '0' || r > '9') {
+		isLetter := 'a' <= r|0x20 && r|0x20 <= 'z'
+		isLaterDigit := i > 0 && '0' <= r && r <= '9'
+		if r != '_' && !isLetter && !isLaterDigit {
 			return strconv.Quote(name)
 		}
 	}
+
 	if name == "" {
 		return `""`
 	}

@@ -36,6 +36,7 @@ func Parse(text string) ([]*Rule, error) {
 	if len(text) > maxTextSize {
 		return nil, errTooLong
 	}
+
 	read := parseBlocks
 	if yamlLine.MatchString(text) {
 		read = parseYAML
@@ -44,6 +45,7 @@ func Parse(text string) ([]*Rule, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for i, r := range list {
 		if _, err := r.Compile(); err != nil {
 			return nil, fmt.Errorf("rule %d: %w", i+1, err)
@@ -65,6 +67,7 @@ func parseBlocks(text string) ([]*Rule, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	blanked := bytes.Repeat([]byte{' '}, len(text)+1)
 	blanked[len(text)] = '\n'
 	for i := range len(text) {
@@ -72,6 +75,7 @@ func parseBlocks(text string) ([]*Rule, error) {
 			blanked[i] = '\n'
 		}
 	}
+
 	found, err := copyRuleBlocks(file.Body, text, blanked)
 	if err != nil {
 		return nil, err
@@ -79,6 +83,7 @@ func parseBlocks(text string) ([]*Rule, error) {
 	if found == 0 && len(file.Body) > 0 {
 		return nil, errors.New("there is no rule: write the arguments into a block, rule { … }")
 	}
+
 	var b ruleBlocks
 	if err := syntax.Unmarshal(blanked, &b); err != nil {
 		return nil, err
@@ -103,12 +108,14 @@ func copyRuleBlocks(body ast.Body, text string, blanked []byte) (found int, err 
 			found += inner
 			continue
 		}
+
 		var names identFinder
 		ast.Walk(&names, block)
 		if len(names) > 0 {
 			return 0, fmt.Errorf("line %d: %s is not a plain value: replace it with a literal",
 				ast.StartPos(names[0]).Position().Line, names[0].Name)
 		}
+
 		from, to := ast.StartPos(block).Offset(), ast.EndPos(block).Offset()+1
 		copy(blanked[from:to], text[from:to])
 		found++
@@ -136,12 +143,14 @@ func parseYAML(text string) (list []*Rule, err error) {
 	if err := yaml.Unmarshal([]byte(text), &tree); err != nil {
 		return nil, errors.New(strings.TrimPrefix(err.Error(), "yaml: "))
 	}
+
 	items := findYAMLRules(tree)
 	if whole, ok := tree.([]any); ok && len(items) == 0 {
 		items = whole
 	} else if len(items) == 0 {
 		items = []any{tree}
 	}
+
 	for i, item := range items {
 		r, err := fromYAML(item)
 		if err != nil {
@@ -164,6 +173,7 @@ func findYAMLRules(v any) (items []any) {
 			list, _ := v[name].([]any)
 			items = append(items, list...)
 		}
+
 		inner := map[string]any{}
 		for key, value := range v {
 			inner[fmt.Sprint(key)] = value
@@ -182,6 +192,7 @@ func fromYAML(item any) (*Rule, error) {
 	if item == nil {
 		return nil, errors.New("it is empty")
 	}
+
 	text, err := yaml.Marshal(item)
 	if err != nil {
 		return nil, err
@@ -191,9 +202,14 @@ func fromYAML(item any) (*Rule, error) {
 		message := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "yaml: "), "unmarshal errors:\n  ")
 		return nil, errors.New(yamlErrorNoise.ReplaceAllString(message, ""))
 	}
+
 	r := &Rule{
-		Separator: c.Separator, Regex: c.Regex.String(), Modulus: c.Modulus,
-		TargetLabel: c.TargetLabel, Replacement: c.Replacement, Action: string(c.Action),
+		Separator:   c.Separator,
+		Regex:       c.Regex.String(),
+		Modulus:     c.Modulus,
+		TargetLabel: c.TargetLabel,
+		Replacement: c.Replacement,
+		Action:      string(c.Action),
 	}
 	for _, name := range c.SourceLabels {
 		r.SourceLabels = append(r.SourceLabels, string(name))
@@ -212,6 +228,7 @@ func Labels(text string) (telemetry.Labels, error) {
 	if len(text) > maxTextSize {
 		return none, errTooLong
 	}
+
 	b := labels.NewBuilder(none)
 	text = strings.TrimSpace(text)
 	name, _, _ := strings.Cut(text, "{")
@@ -219,12 +236,14 @@ func Labels(text string) (telemetry.Labels, error) {
 		b.Set(model.MetricNameLabel, trimmed)
 		text = text[len(name):]
 	}
+
 	if strings.HasPrefix(text, "{") {
 		text, _, _ = strings.Cut(text, " # {")                // an exemplar
 		if end := strings.LastIndexByte(text, '}'); end > 0 { // a value and a time may follow
 			text = text[:end+1]
 		}
 	}
+
 	list, err := selector.Parse(text)
 	if err != nil {
 		return none, err

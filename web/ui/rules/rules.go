@@ -52,21 +52,29 @@ var actions = []relabel.Action{
 // Compile validates r and converts it to a Prometheus relabel.Config.
 func (r *Rule) Compile() (*relabel.Config, error) {
 	c := &relabel.Config{
-		Separator: r.Separator, Regex: relabel.DefaultRelabelConfig.Regex, Modulus: r.Modulus, TargetLabel: r.TargetLabel,
-		Replacement: r.Replacement, Action: relabel.Action(strings.ToLower(r.Action)), NameValidationScheme: model.UTF8Validation,
+		Separator:            r.Separator,
+		Regex:                relabel.DefaultRelabelConfig.Regex,
+		Modulus:              r.Modulus,
+		TargetLabel:          r.TargetLabel,
+		Replacement:          r.Replacement,
+		Action:               relabel.Action(strings.ToLower(r.Action)),
+		NameValidationScheme: model.UTF8Validation,
 	}
+
 	if !slices.Contains(actions, c.Action) {
 		return nil, fmt.Errorf("unknown action %q: use one of %s", r.Action, joinActions(actions))
 	}
 	if r.Modulus > math.MaxInt64 { // the language lets a negative number wrap around
 		return nil, errors.New("modulus must not be negative")
 	}
+
 	if r.Regex != c.Regex.String() { // package relabel recognises the default regex by its pointer
 		var err error
 		if c.Regex, err = relabel.NewRegexp(r.Regex); err != nil {
 			return nil, fmt.Errorf("compile regex: %w", err)
 		}
 	}
+
 	for _, name := range r.SourceLabels {
 		c.SourceLabels = append(c.SourceLabels, model.LabelName(name))
 	}
@@ -85,12 +93,14 @@ func joinActions(list []relabel.Action) string {
 func (r *Rule) nonDefaultArguments() (list [][2]string) {
 	var defaults Rule
 	defaults.SetToDefault()
+
 	v, d := reflect.ValueOf(r).Elem(), reflect.ValueOf(defaults)
 	for i := range v.NumField() {
 		isNilList := v.Field(i).Kind() == reflect.Slice && v.Field(i).IsZero()
 		if isNilList || reflect.DeepEqual(v.Field(i).Interface(), d.Field(i).Interface()) {
 			continue
 		}
+
 		name, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("alloy"), ",")
 		var text string
 		switch value := v.Field(i).Interface().(type) {
@@ -143,8 +153,10 @@ func Of(arguments any, name string) (list []*Rule) {
 	if field.Kind() != reflect.Slice {
 		return nil
 	}
+
 	for i := range field.Len() {
-		from, to := reflect.Indirect(field.Index(i)), new(Rule)
+		from := reflect.Indirect(field.Index(i))
+		to := new(Rule)
 		into := reflect.ValueOf(to).Elem()
 		for j := range into.NumField() {
 			tag, _, _ := strings.Cut(into.Type().Field(j).Tag.Get("alloy"), ",")
@@ -164,8 +176,10 @@ func Field(v any, name string) reflect.Value {
 	if value.Kind() != reflect.Struct {
 		return reflect.Value{}
 	}
+
 	for i := range value.NumField() {
-		if tag, _, _ := strings.Cut(value.Type().Field(i).Tag.Get("alloy"), ","); tag == name && value.Field(i).CanInterface() {
+		tag, _, _ := strings.Cut(value.Type().Field(i).Tag.Get("alloy"), ",")
+		if tag == name && value.Field(i).CanInterface() {
 			return value.Field(i)
 		}
 	}
@@ -194,24 +208,31 @@ func Apply(before telemetry.Labels, list []*Rule, names model.ValidationScheme) 
 	total := 0
 	for _, r := range list {
 		if r.isTooLarge(size, total) {
-			return append(steps, status.Rule{Rule: r.Line() + ": not tried, because the labels have become too large to show"}), labels.EmptyLabels()
+			text := r.Line() + ": not tried, because the labels have become too large to show"
+			return append(steps, status.Rule{Rule: text}), labels.EmptyLabels()
 		}
+
 		c, err := r.Compile()
 		if err != nil {
-			steps = append(steps, status.Rule{Rule: r.Line() + ": " + err.Error(), Labels: status.HideLabels(b.Labels()), Kept: true})
+			text := r.Line() + ": " + err.Error()
+			steps = append(steps, status.Rule{Rule: text, Labels: status.HideLabels(b.Labels()), Kept: true})
 			total += size
 			continue
 		}
+
 		c.NameValidationScheme = names
 		if !relabel.ProcessBuilder(b, c) {
 			return append(steps, status.Rule{Rule: r.Line()}), labels.EmptyLabels()
 		}
+
 		lset := b.Labels()
 		size = int(lset.ByteSize())
 		total += size
 		if total > maxTrialBytes {
-			return append(steps, status.Rule{Rule: r.Line() + ": the labels have become too large to show"}), labels.EmptyLabels()
+			text := r.Line() + ": the labels have become too large to show"
+			return append(steps, status.Rule{Rule: text}), labels.EmptyLabels()
 		}
+
 		b.Reset(lset)
 		steps = append(steps, status.Rule{Rule: r.Line(), Labels: status.HideLabels(lset), Kept: true})
 	}
