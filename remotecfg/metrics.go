@@ -19,12 +19,15 @@ func newMetrics() *metrics {
 	gauge := func(name, help string) prometheus.Gauge {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Name: "remotecfg_" + name, Help: help})
 	}
+
 	return &metrics{
-		attempts:        counter("load_attempts_total", "Attempts to load a configuration from the remotecfg server."),
-		failures:        counter("load_failures_total", "Configurations from the remotecfg server that could not be loaded."),
-		lastSuccessful:  gauge("last_load_successful", "Whether the last configuration from the remotecfg server was loaded."),
-		lastSuccessTime: gauge("last_load_success_timestamp_seconds", "Time of the last successful load of a configuration from the remotecfg server."),
-		notModified:     gauge("last_load_not_modified", "Whether the configuration was unchanged at the last poll of the remotecfg server."),
+		attempts:       counter("load_attempts_total", "Attempts to load a configuration from the remotecfg server."),
+		failures:       counter("load_failures_total", "Configurations from the remotecfg server that could not be loaded."),
+		lastSuccessful: gauge("last_load_successful", "Whether the last configuration from the remotecfg server was loaded."),
+		lastSuccessTime: gauge("last_load_success_timestamp_seconds",
+			"Time of the last successful load of a configuration from the remotecfg server."),
+		notModified: gauge("last_load_not_modified",
+			"Whether the configuration was unchanged at the last poll of the remotecfg server."),
 	}
 }
 
@@ -36,6 +39,7 @@ func (m *metrics) recordLoad(err error) {
 		m.lastSuccessful.Set(0)
 		return
 	}
+
 	m.lastSuccessful.Set(1)
 	m.lastSuccessTime.Set(float64(time.Now().Unix()))
 }
@@ -48,7 +52,9 @@ func (f *Follower) Collect(ch chan<- prometheus.Metric) {
 	if s, _ := f.server.Get(); s == nil {
 		return
 	}
-	for _, c := range []prometheus.Collector{f.metrics.attempts, f.metrics.failures, f.metrics.lastSuccessful, f.metrics.lastSuccessTime, f.metrics.notModified} {
+
+	m := f.metrics
+	for _, c := range []prometheus.Collector{m.attempts, m.failures, m.lastSuccessful, m.lastSuccessTime, m.notModified} {
 		c.Collect(ch)
 	}
 }

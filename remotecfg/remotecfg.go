@@ -70,6 +70,7 @@ func (f *Follower) Set(s *Server) { f.server.Set(s) }
 // Run polls the current server until ctx is done, and then unregisters the collector there.
 func (f *Follower) Run(ctx context.Context) {
 	defer f.unregister(context.WithoutCancel(ctx))
+
 	for ctx.Err() == nil {
 		s, replaced := f.server.Get()
 		pollCtx, cancel := context.WithCancel(ctx)
@@ -78,6 +79,7 @@ func (f *Follower) Run(ctx context.Context) {
 			defer close(done)
 			f.pollLoop(pollCtx, s)
 		}()
+
 		select {
 		case <-ctx.Done():
 		case <-replaced:
@@ -99,10 +101,13 @@ func (f *Follower) unregister(ctx context.Context) {
 	if s == nil {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, unregisterTimeout)
 	defer cancel()
+
 	client := collectorv1connect.NewCollectorServiceClient(s.Client, s.URL)
-	if _, err := client.UnregisterCollector(ctx, connect.NewRequest(&collectorv1.UnregisterCollectorRequest{Id: s.ID})); err != nil {
+	request := connect.NewRequest(&collectorv1.UnregisterCollectorRequest{Id: s.ID})
+	if _, err := client.UnregisterCollector(ctx, request); err != nil {
 		f.log.Warn("cannot unregister from the remotecfg server", "id", s.ID, "err", err)
 	}
 }
@@ -115,10 +120,12 @@ func (f *Follower) pollLoop(ctx context.Context, s *Server) {
 		}
 		return
 	}
+
 	c := &pollSession{Follower: f, server: s, client: collectorv1connect.NewCollectorServiceClient(s.Client, s.URL)}
 	if err := c.loadStored(); err != nil && ctx.Err() == nil {
 		f.log.Error("cannot load the stored configuration from the remotecfg server", "err", err)
 	}
+
 	lastErr := ""
 	for ctx.Err() == nil {
 		err := c.pollOnce(ctx)
@@ -126,14 +133,17 @@ func (f *Follower) pollLoop(ctx context.Context, s *Server) {
 		case ctx.Err() != nil:
 			return
 		case err != nil && err.Error() != lastErr:
-			f.log.Error("cannot get a configuration from the remotecfg server; the running components stay as they are", "err", err)
+			f.log.Error("cannot get a configuration from the remotecfg server; the running components stay as they are",
+				"err", err)
 		case err == nil && lastErr != "":
 			f.log.Info("the remotecfg server is responding again")
 		}
+
 		lastErr = ""
 		if err != nil {
 			lastErr = err.Error()
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-time.After(s.Every + rand.N(jitter)):
@@ -161,6 +171,7 @@ func (p *pollSession) loadStored() error {
 	if err := p.load(stored.Content); err != nil || stored == (storedConfig{}) {
 		return err
 	}
+
 	p.received = &stored
 	p.metrics.lastSuccessful.Set(1)
 	p.markApplied(stored.Content)
@@ -196,10 +207,13 @@ func (p *pollSession) buildRequest() *collectorv1.GetConfigRequest {
 func (p *pollSession) pollOnce(ctx context.Context) error {
 	reqCtx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
+
 	s := p.server
 	if !p.registered {
 		_, err := p.client.RegisterCollector(reqCtx, connect.NewRequest(&collectorv1.RegisterCollectorRequest{
-			Id: s.ID, Name: s.Name, LocalAttributes: s.localAttributes(),
+			Id:              s.ID,
+			Name:            s.Name,
+			LocalAttributes: s.localAttributes(),
 		}))
 		if err != nil {
 			return fmt.Errorf("register collector %q: %w", s.ID, err)
@@ -208,6 +222,7 @@ func (p *pollSession) pollOnce(ctx context.Context) error {
 		p.statusSent = false
 		p.effectiveSent = false
 	}
+
 	request := p.buildRequest()
 	response, err := p.client.GetConfig(reqCtx, connect.NewRequest(request))
 	if err != nil {
@@ -216,7 +231,9 @@ func (p *pollSession) pollOnce(ctx context.Context) error {
 		}
 		return fmt.Errorf("get configuration: %w", err)
 	}
-	p.statusSent, p.effectiveSent = true, true
+	p.statusSent = true
+	p.effectiveSent = true
+
 	next := storedConfig{Hash: response.Msg.Hash, Content: response.Msg.Content}
 	hasSameHash := next.Hash != "" && next.Hash == request.Hash
 	hasSameContent := p.received != nil && next == *p.received
@@ -224,6 +241,7 @@ func (p *pollSession) pollOnce(ctx context.Context) error {
 		p.metrics.notModified.Set(1)
 		return nil
 	}
+
 	p.metrics.notModified.Set(0)
 	p.applyConfig(next)
 	return nil
@@ -234,12 +252,15 @@ func (p *pollSession) applyConfig(next storedConfig) {
 	if p.received == nil || p.received.Content != next.Content {
 		p.loadConfig(next)
 	}
-	p.received, p.statusSent = &next, false
+	p.received = &next
+	p.statusSent = false
+
 	if p.status.Status != collectorv1.RemoteConfigStatuses_RemoteConfigStatuses_APPLIED {
 		return
 	}
 	if err := p.store.writeConfig(p.server, next); err != nil {
-		p.log.Warn("the configuration from the remotecfg server cannot be stored; the next start needs the server", "err", err)
+		p.log.Warn("the configuration from the remotecfg server cannot be stored; the next start needs the server",
+			"err", err)
 	}
 }
 
@@ -248,12 +269,15 @@ func (p *pollSession) loadConfig(next storedConfig) {
 	err := p.load(next.Content)
 	p.metrics.recordLoad(err)
 	if err != nil {
-		p.log.Error("the configuration from the remotecfg server is invalid; the running components stay as they are", "err", err)
+		p.log.Error("the configuration from the remotecfg server is invalid; the running components stay as they are",
+			"err", err)
 		p.status = &collectorv1.RemoteConfigStatus{
-			Status: collectorv1.RemoteConfigStatuses_RemoteConfigStatuses_FAILED, ErrorMessage: err.Error(),
+			Status:       collectorv1.RemoteConfigStatuses_RemoteConfigStatuses_FAILED,
+			ErrorMessage: err.Error(),
 		}
 		return
 	}
+
 	p.log.Info("loaded the configuration from the remotecfg server", "hash", next.Hash, "bytes", len(next.Content))
 	p.markApplied(next.Content)
 }

@@ -44,6 +44,7 @@ func (st Store) readConfig(s *Server) (out storedConfig) {
 	if v, ok := st.memory.Load(name); ok {
 		return v.(storedConfig)
 	}
+
 	if text, err := os.ReadFile(name); err != nil || json.Unmarshal(text, &out) != nil {
 		return storedConfig{}
 	}
@@ -54,6 +55,7 @@ func (st Store) readConfig(s *Server) (out storedConfig) {
 func (st Store) writeConfig(s *Server, v storedConfig) error {
 	name := st.filePath(s)
 	st.memory.Store(name, v)
+
 	text, err := json.Marshal(v)
 	if err != nil {
 		return err
@@ -72,6 +74,7 @@ func ID(storage string) (string, error) {
 	if text, err := os.ReadFile(name); err == nil && json.Unmarshal(text, &seed) == nil && seed.UID != "" {
 		return seed.UID, nil
 	}
+
 	seed.UID = uuid.NewString()
 	text, err := json.Marshal(seed)
 	if err != nil {

@@ -68,12 +68,14 @@ type Instance struct {
 
 // NewModel describes a configuration.
 func NewModel(text configdiff.Block, instances []Instance) Model {
-	m, byInput := Model{Text: text}, map[any]string{}
+	byInput := map[any]string{}
 	for _, i := range instances {
 		for _, input := range sandbox.ListInputs(i.Exports) {
 			byInput[input] = i.ID
 		}
 	}
+
+	m := Model{Text: text}
 	for _, i := range instances {
 		c := Component{ID: i.ID, Kind: i.Kind, Fingerprint: i.Fingerprint, isUnknown: i.Arguments == nil}
 		for _, input := range sandbox.ListInputs(i.Arguments) {
@@ -104,6 +106,7 @@ func (c *Component) addFetched(i Instance) {
 	for _, t := range readField[[]args.Target](i.Exports, "targets") {
 		c.Fetched.Targets = append(c.Fetched.Targets, status.HideLabels(t.Target))
 	}
+
 	if !strings.HasPrefix(c.Kind, "remote.") {
 		return
 	}
@@ -111,7 +114,9 @@ func (c *Component) addFetched(i Instance) {
 	if values == nil {
 		values = map[string]alloytypes.OptionalSecret{"": readField[alloytypes.OptionalSecret](i.Exports, "content")}
 	}
-	c.fetches, c.Fetched.Values = true, map[string]string{}
+
+	c.fetches = true
+	c.Fetched.Values = map[string]string{}
 	for key, v := range values {
 		c.Fetched.Values[key] = secretPlaceholder
 		if !v.IsSecret {
@@ -126,14 +131,17 @@ func (c *Component) addTargets(i Instance) {
 	if !strings.HasSuffix(c.Kind, ".scrape") && !strings.HasPrefix(c.Kind, "loki.source.") {
 		return
 	}
-	b := labels.NewBuilder(labels.EmptyLabels())
+
 	var defaults map[string]string
 	if strings.HasSuffix(c.Kind, ".scrape") {
 		defaults = map[string]string{
-			"job": cmp.Or(readField[string](i.Arguments, "job_name"), c.ID), "__scheme__": readField[string](i.Arguments, "scheme"),
+			"job":              cmp.Or(readField[string](i.Arguments, "job_name"), c.ID),
+			"__scheme__":       readField[string](i.Arguments, "scheme"),
 			"__metrics_path__": readField[string](i.Arguments, "metrics_path"),
 		}
 	}
+
+	b := labels.NewBuilder(labels.EmptyLabels())
 	for _, t := range readField[[]args.Target](i.Arguments, "targets") {
 		b.Reset(t.Target)
 		if defaults != nil {
@@ -142,6 +150,7 @@ func (c *Component) addTargets(i Instance) {
 		for name, value := range defaults {
 			b.Set(name, cmp.Or(b.Get(name), value))
 		}
+
 		t.Target.Range(func(l labels.Label) {
 			if strings.HasPrefix(l.Name, "__") && !isLocation(c.Kind, l.Name) {
 				b.Del(l.Name)
@@ -156,7 +165,8 @@ func isLocation(kind, name string) bool {
 	switch name {
 	case "__address__", "__scheme__", "__metrics_path__":
 		return strings.HasSuffix(kind, ".scrape")
-	case "__meta_kubernetes_namespace", "__meta_kubernetes_pod_name", "__meta_kubernetes_pod_container_name", "__pod_namespace__", "__pod_name__", "__pod_container_name__":
+	case "__meta_kubernetes_namespace", "__meta_kubernetes_pod_name", "__meta_kubernetes_pod_container_name",
+		"__pod_namespace__", "__pod_name__", "__pod_container_name__":
 		return kind == "loki.source.kubernetes"
 	case "__meta_docker_container_id":
 		return kind == "loki.source.docker"
@@ -168,10 +178,12 @@ func (c *Component) addRules(i Instance) {
 	if c.Kind == "prometheus.relabel" {
 		c.Rules = [][]*rules.Rule{rules.Of(i.Arguments, "rule")}
 	}
+
 	if endpoints := rules.Field(i.Arguments, "endpoint"); endpoints.Kind() == reflect.Slice {
 		for _, value := range endpoints.Seq2() {
 			e := value.Interface()
 			c.Rules = append(c.Rules, rules.Of(e, "write_relabel_config"))
+
 			url := readField[string](e, "url")
 			c.lacksURL = c.lacksURL || !strings.Contains(url, "://") || strings.Contains(url, secretPlaceholder)
 			c.queues = append(c.queues, deliver.Place{Name: readField[string](e, "name"), URL: url}.Key())

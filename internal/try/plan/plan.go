@@ -50,12 +50,20 @@ type Orphan struct {
 // Compare returns the effects of replacing the running configuration by next.
 func Compare(running State, next Model) Plan {
 	p := Plan{
-		Node: running.Node, Changes: configdiff.Compare(running.Text, next.Text), Notes: append([]string{}, slices.Concat(running.Notes, next.Notes)...),
-		Gained: []TargetChange{}, Lost: []TargetChange{}, Relabeled: []TargetChange{}, Dropped: []SeriesDrop{}, Orphans: []Orphan{},
+		Node:      running.Node,
+		Changes:   configdiff.Compare(running.Text, next.Text),
+		Notes:     append([]string{}, slices.Concat(running.Notes, next.Notes)...),
+		Gained:    []TargetChange{},
+		Lost:      []TargetChange{},
+		Relabeled: []TargetChange{},
+		Dropped:   []SeriesDrop{},
+		Orphans:   []Orphan{},
 	}
+
 	before, after := running.buildGraph(), next.buildGraph()
 	p.fillGaps(before, after)
 	p.noteUnpredictable()
+
 	p.compareTargets(before, after)
 	p.findDropped(running.Series, before, after)
 	p.findOrphans(running, before, after)
@@ -78,7 +86,8 @@ func (p *Plan) noteUnpredictable() {
 		switch {
 		case c.After == "":
 		case strings.HasSuffix(c.Argument, "_limit"):
-			p.addNote("The effect of %s in %s is not computed: targets beyond it lose data. divvy fleet targets shows their sizes.", c.Argument, c.Component)
+			p.addNote("The effect of %s in %s is not computed: targets beyond it lose data. "+
+				"divvy fleet targets shows their sizes.", c.Argument, c.Component)
 		case strings.HasPrefix(c.Component, "import.http."), strings.HasPrefix(c.Component, "import.git."):
 			p.addNote("The module of %s is not fetched, so its effects are not known.", c.Component)
 		}
@@ -97,23 +106,31 @@ func (p *Plan) fillGaps(before, after graph) {
 			c.Rules = old.Rules
 			c.Targets = old.Targets
 		}
-		switch isWritten := p.hasChange(findRoot(id)); {
-		case old != nil && old.Fingerprint == c.Fingerprint && (id == findRoot(id) || !isWritten):
+
+		isInRoot := id == findRoot(id)
+		isWritten := p.hasChange(findRoot(id))
+		isSame := old != nil && old.Fingerprint == c.Fingerprint
+		discovers := c.fetches || strings.HasPrefix(c.Kind, "prometheus.operator.")
+		switch {
+		case isSame && isInRoot, isSame && !isWritten:
 		case c.isUnknown:
 			p.addNote("%s needs a value that is missing here, so its effects are not known.", id)
 		case c.fetches && old == nil:
 			p.addNote("%s is new, so its results are not known; the plan assumes none.", id)
-		case isWritten && (c.fetches || strings.HasPrefix(c.Kind, "prometheus.operator.")):
+		case isWritten && discovers:
 			p.addNote("%s may have other results; the plan assumes the current ones.", id)
-		case !isWritten && id == findRoot(id):
+		case !isWritten && isInRoot:
 			p.addNote("%s differs in a secret or in its layout.", id)
 		case !isWritten:
 			p.addNote("%s differs in its module.", id)
 		}
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(before)) {
 		root := findRoot(id)
-		isRemoved := slices.ContainsFunc(p.Changes, func(c configdiff.Change) bool { return c.Component == root && c.Argument == "" })
+		isRemoved := slices.ContainsFunc(p.Changes, func(c configdiff.Change) bool {
+			return c.Component == root && c.Argument == ""
+		})
 		if root != id && !evaluated[root] && !isRemoved {
 			after[id] = before[id]
 			p.addNote("The components in %s cannot be evaluated here; the plan assumes that they stay.", root)
@@ -133,11 +150,13 @@ type targetKey struct {
 }
 
 func newTargetKey(kind string, t telemetry.Target) targetKey {
-	b, location := labels.NewBuilder(t), ""
+	b := labels.NewBuilder(t)
+	location := ""
 	if address := t.Get("__address__"); address != "" {
 		location = t.Get("__scheme__") + "://" + address + t.Get("__metrics_path__")
 		b.Del("__scheme__", "__address__", "__metrics_path__")
 	}
+
 	b.Labels().Range(func(l labels.Label) {
 		if strings.HasPrefix(l.Name, "__") {
 			location += " " + l.Value
@@ -161,7 +180,9 @@ func (g graph) indexTargets() map[targetKey]string {
 // listMissing returns the keys of a that b lacks, sorted.
 func listMissing(a, b map[targetKey]string) []targetKey {
 	keys := slices.DeleteFunc(slices.Collect(maps.Keys(a)), func(k targetKey) bool { return b[k] != "" })
-	slices.SortFunc(keys, func(a, b targetKey) int { return cmp.Or(compareLocations(a, b), labels.Compare(a.labels, b.labels)) })
+	slices.SortFunc(keys, func(a, b targetKey) int {
+		return cmp.Or(compareLocations(a, b), labels.Compare(a.labels, b.labels))
+	})
 	return keys
 }
 
@@ -172,15 +193,28 @@ func compareLocations(a, b targetKey) int {
 // compareTargets counts a target that disappears and one that appears at its location as relabeled.
 func (p *Plan) compareTargets(before, after graph) {
 	old, next := before.indexTargets(), after.indexTargets()
-	for lost, gained := listMissing(old, next), listMissing(next, old); len(lost)+len(gained) > 0; {
+	lost := listMissing(old, next)
+	gained := listMissing(next, old)
+
+	// Merge the two lists, which are sorted by location.
+	for len(lost)+len(gained) > 0 {
 		switch {
 		case len(gained) == 0, len(lost) > 0 && compareLocations(lost[0], gained[0]) < 0:
-			p.Lost, lost = append(p.Lost, TargetChange{Component: old[lost[0]], Target: lost[0].location, Before: lost[0].labels}), lost[1:]
+			p.Lost = append(p.Lost, TargetChange{Component: old[lost[0]], Target: lost[0].location, Before: lost[0].labels})
+			lost = lost[1:]
 		case len(lost) == 0 || compareLocations(lost[0], gained[0]) > 0:
-			p.Gained, gained = append(p.Gained, TargetChange{Component: next[gained[0]], Target: gained[0].location, After: gained[0].labels}), gained[1:]
+			change := TargetChange{Component: next[gained[0]], Target: gained[0].location, After: gained[0].labels}
+			p.Gained = append(p.Gained, change)
+			gained = gained[1:]
 		default:
-			p.Relabeled = append(p.Relabeled, TargetChange{next[gained[0]], gained[0].location, lost[0].labels, gained[0].labels})
-			lost, gained = lost[1:], gained[1:]
+			p.Relabeled = append(p.Relabeled, TargetChange{
+				Component: next[gained[0]],
+				Target:    gained[0].location,
+				Before:    lost[0].labels,
+				After:     gained[0].labels,
+			})
+			lost = lost[1:]
+			gained = gained[1:]
 		}
 	}
 }
@@ -188,13 +222,16 @@ func (p *Plan) compareTargets(before, after graph) {
 // findOrphans also lists empty queues, which may fill before the change is applied.
 func (p *Plan) findOrphans(running State, before, after graph) {
 	for _, q := range running.Queues {
-		c, remedy := after[q.Component], ""
+		c := after[q.Component]
+		remedy := ""
 		switch {
 		case before[q.Component] == nil: // only another node has it
 			continue
 		case c == nil:
 			remedy = "keep the name of the component until its queue is empty"
-		case c == before[c.ID], !strings.HasSuffix(c.Kind, "write"), slices.Contains(c.queues, q.Name), strings.HasPrefix(q.Name, "without-url-"):
+		case c == before[c.ID], !strings.HasSuffix(c.Kind, "write"):
+			continue
+		case slices.Contains(c.queues, q.Name), strings.HasPrefix(q.Name, "without-url-"):
 			continue
 		case c.isUnknown || c.lacksURL:
 			p.addNote("The URL of %s needs a value that is missing here; the plan assumes that it stays.", c.ID)
@@ -202,9 +239,17 @@ func (p *Plan) findOrphans(running State, before, after graph) {
 		default:
 			remedy = fmt.Sprintf("its URL or name is different here; set name = %q in the endpoint that is to send it", q.Name)
 		}
+
 		i := slices.IndexFunc(p.Orphans, func(o Orphan) bool { return o.Component == q.Component && o.Endpoint == q.Name })
 		if i < 0 {
-			i, p.Orphans = len(p.Orphans), append(p.Orphans, Orphan{Component: q.Component, Endpoint: q.Name, URL: q.URL, Unit: q.Units(), Remedy: remedy})
+			i = len(p.Orphans)
+			p.Orphans = append(p.Orphans, Orphan{
+				Component: q.Component,
+				Endpoint:  q.Name,
+				URL:       q.URL,
+				Unit:      q.Units(),
+				Remedy:    remedy,
+			})
 		}
 		p.Orphans[i].Items += q.Backlog + q.Apart
 	}

@@ -40,10 +40,12 @@ func (r route) collectRules(running graph, id string) (arrives bool) {
 	if c == nil {
 		return false
 	}
+
 	arrives = id == r.writer
 	for _, next := range c.ForwardTo {
 		arrives = r.collectRules(running, next) || arrives
 	}
+
 	for _, rule := range slices.Concat(c.Rules...) {
 		r.applied[rule.Line()] = r.applied[rule.Line()] || arrives
 	}
@@ -63,6 +65,7 @@ func (r route) traceSeries(id string, lset telemetry.Labels) (_ telemetry.Labels
 	if !isWriter && len(c.ForwardTo) == 0 {
 		return lset, notForwarded + r.writer
 	}
+
 	for _, list := range c.Rules { // one endpoint that keeps the series is enough
 		b := labels.NewBuilder(lset)
 		if cause = r.applyRules(c, list, b); cause == "" {
@@ -73,6 +76,7 @@ func (r route) traceSeries(id string, lset telemetry.Labels) (_ telemetry.Labels
 	if isWriter || cause != "" {
 		return lset, cause
 	}
+
 	for _, next := range c.ForwardTo {
 		sent, found := r.traceSeries(next, lset)
 		if found == "" {
@@ -92,13 +96,16 @@ func (r route) applyRules(c *Component, list []*rules.Rule, b *labels.Builder) s
 	for i, rule := range list {
 		compiled, ok := r.pending[rule]
 		if !ok && !r.applied[rule.Line()] {
-			if at := slices.IndexFunc(rule.SourceLabels, func(name string) bool { return r.isChangedLater(name, list[i+1:], c) }); at >= 0 {
-				r.plan.addNote("The effect of %s, rule %d is not computed, because a later rule changes %s; use divvy try.", c.ID, i+1, rule.SourceLabels[at])
+			isChanged := func(name string) bool { return r.isChangedLater(name, list[i+1:], c) }
+			if at := slices.IndexFunc(rule.SourceLabels, isChanged); at >= 0 {
+				r.plan.addNote("The effect of %s, rule %d is not computed, because a later rule changes %s; use divvy try.",
+					c.ID, i+1, rule.SourceLabels[at])
 			} else {
 				compiled, _ = rule.Compile()
 			}
 		}
 		r.pending[rule] = compiled
+
 		if compiled != nil && !relabel.ProcessBuilder(b, compiled) {
 			return fmt.Sprintf("%s, rule %d", c.ID, i+1)
 		}
@@ -109,7 +116,7 @@ func (r route) applyRules(c *Component, list []*rules.Rule, b *labels.Builder) s
 // isChangedLater reports whether a running rule in rest or downstream of c sets or removes a label,
 // so that its earlier value is not known.
 func (r route) isChangedLater(name string, rest []*rules.Rule, c *Component) bool {
-	return slices.ContainsFunc(rest, func(rule *rules.Rule) bool {
+	changesLabel := func(rule *rules.Rule) bool {
 		compiled, err := rule.Compile()
 		if err != nil || !r.applied[rule.Line()] {
 			return false
@@ -118,10 +125,13 @@ func (r route) isChangedLater(name string, rest []*rules.Rule, c *Component) boo
 			return compiled.Regex.MatchString(name) == (compiled.Action == relabel.LabelDrop)
 		}
 		return rule.TargetLabel == name
-	}) || slices.ContainsFunc(c.ForwardTo, func(id string) bool {
+	}
+	changesDownstream := func(id string) bool {
 		next := r.graph[id]
 		return next != nil && r.isChangedLater(name, slices.Concat(next.Rules...), next)
-	})
+	}
+
+	return slices.ContainsFunc(rest, changesLabel) || slices.ContainsFunc(c.ForwardTo, changesDownstream)
 }
 
 // detectCollision returns a cause if another series would be sent with the same labels.
@@ -143,12 +153,15 @@ func (p *Plan) findOrigins(before, after graph) map[[2]string][]seriesOrigin {
 	for _, t := range p.Relabeled {
 		moved[targetKey{"prometheus.scrape", t.Target, t.Before}] = t.Component
 	}
-	origins, isReceiver := map[[2]string][]seriesOrigin{}, map[string]bool{}
+
+	isReceiver := map[string]bool{}
 	for _, c := range before {
 		for _, id := range c.ForwardTo {
 			isReceiver[id] = true
 		}
 	}
+
+	origins := map[[2]string][]seriesOrigin{}
 	for _, id := range slices.Sorted(maps.Keys(before)) {
 		if !isReceiver[id] && len(before[id].ForwardTo) > 0 {
 			origins[[2]string{}] = append(origins[[2]string{}], seriesOrigin{id, id})
@@ -180,6 +193,7 @@ func (r router) findCause(writer string, lset telemetry.Labels) (cause string) {
 	if !ok {
 		origins = r.origins[[2]string{}]
 	}
+
 	for _, o := range origins {
 		switch rt := r.findRoute(o.before, writer); {
 		case rt == nil:
@@ -198,7 +212,14 @@ func (r router) findCause(writer string, lset telemetry.Labels) (cause string) {
 func (r router) findRoute(source, writer string) *route {
 	rt, ok := r.routes[[2]string{source, writer}]
 	if !ok {
-		rt = &route{plan: r.plan, sent: map[uint64]uint64{}, graph: r.after, writer: writer, applied: map[string]bool{}, pending: map[*rules.Rule]*relabel.Config{}}
+		rt = &route{
+			plan:    r.plan,
+			graph:   r.after,
+			writer:  writer,
+			applied: map[string]bool{},
+			pending: map[*rules.Rule]*relabel.Config{},
+			sent:    map[uint64]uint64{},
+		}
 		if !rt.collectRules(r.before, source) {
 			rt = nil
 		}
@@ -208,7 +229,14 @@ func (r router) findRoute(source, writer string) *route {
 }
 
 func (p *Plan) findDropped(samples []volume.Sample, before, after graph) {
-	r := router{plan: p, before: before, after: after, origins: p.findOrigins(before, after), routes: map[[2]string]*route{}}
+	r := router{
+		plan:    p,
+		before:  before,
+		after:   after,
+		origins: p.findOrigins(before, after),
+		routes:  map[[2]string]*route{},
+	}
+
 	byCause := map[string]map[string]float64{}
 	for _, s := range samples {
 		p.Series += int64(s.Total)
@@ -223,15 +251,19 @@ func (p *Plan) findDropped(samples []volume.Sample, before, after graph) {
 			byCause[cause][lset.Get(model.MetricNameLabel)] += float64(s.Total) / float64(len(s.Series))
 		}
 	}
+
 	delete(byCause, "")
 	for cause, metrics := range byCause {
-		d, sum := SeriesDrop{Cause: cause, Metrics: map[string]int64{}}, 0.0
+		d := SeriesDrop{Cause: cause, Metrics: map[string]int64{}}
+		sum := 0.0
 		for name, n := range metrics {
-			d.Metrics[name], sum = int64(math.Round(n)), sum+n
+			d.Metrics[name] = int64(math.Round(n))
+			sum += n
 		}
 		d.Series = int64(math.Round(sum))
 		p.Dropped = append(p.Dropped, d)
 	}
+
 	slices.SortFunc(p.Dropped, func(a, b SeriesDrop) int {
 		return cmp.Or(cmp.Compare(b.Series, a.Series), cmp.Compare(a.Cause, b.Cause))
 	})

@@ -55,7 +55,8 @@ func Load(cfg pipeline.Config, sources map[string][]byte, fetched map[string]Fet
 	c := &Config{byID: map[string]int{}, byInput: map[any]string{}}
 	err := pipeline.Evaluate(cfg, sources, func(e pipeline.Evaluated) any {
 		exports := c.makeExports(e, fetched[e.ID])
-		c.byID[e.ID], c.Components = len(c.Components), append(c.Components, Component{e, exports})
+		c.byID[e.ID] = len(c.Components)
+		c.Components = append(c.Components, Component{e, exports})
 		return exports
 	})
 	return c, err
@@ -65,17 +66,21 @@ func (c *Config) makeExports(e pipeline.Evaluated, fetched Fetched) (exports any
 	if e.Kind.Exports == nil {
 		return nil
 	}
-	if e.Arguments != nil && (e.Kind.Name == "local.file" || e.Kind.Name == "discovery.relabel") {
-		// These export when they are built. A missing file leaves the exports empty.
+
+	exportsOnBuild := e.Kind.Name == "local.file" || e.Kind.Name == "discovery.relabel"
+	if e.Arguments != nil && exportsOnBuild {
+		// A missing file leaves the exports empty.
 		_, _ = e.Kind.Build(newEnv(e.ID, &exports), e.Arguments)
 		return exports
 	}
+
 	value := reflect.New(e.Kind.Exports).Elem()
 	for _, field := range value.Fields() {
 		if input := new(recorder).newInput(field.Type()); input != nil {
 			c.byInput[input] = e.ID
 			field.Set(reflect.ValueOf(input))
 		}
+
 		switch export := field.Addr().Interface().(type) {
 		case *[]args.Target:
 			*export = args.FromTargets(fetched.Targets)
@@ -94,16 +99,24 @@ func (c *Config) makeExports(e pipeline.Evaluated, fetched Fetched) (exports any
 // newEnv returns an environment without network or cluster.
 func newEnv(id string, exports *any) component.Env {
 	return component.Env{
-		ID: id, Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(), Export: func(e any) { *exports = e },
-		View: cell.New(owner.Alone("")), Live: new(live.Feed), Flow: live.NewFlow(), Drain: 10 * time.Second,
+		ID:       id,
+		Log:      slog.New(slog.DiscardHandler),
+		Registry: prometheus.NewRegistry(),
+		Export:   func(e any) { *exports = e },
+		View:     cell.New(owner.Alone("")),
+		Live:     new(live.Feed),
+		Flow:     live.NewFlow(),
+		Drain:    10 * time.Second,
 	}
 }
 
 // canRun reports whether a component type transforms data without the network.
 func canRun(kind string) bool {
 	switch kind {
-	case "discovery.relabel", "prometheus.relabel", "prometheus.enrich", "loki.process", "loki.relabel", "loki.enrich", "loki.secretfilter",
-		"otelcol.exporter.loki", "otelcol.exporter.prometheus", "otelcol.receiver.loki", "otelcol.receiver.prometheus", "pyroscope.relabel", "pyroscope.enrich":
+	case "discovery.relabel", "prometheus.relabel", "prometheus.enrich",
+		"loki.process", "loki.relabel", "loki.enrich", "loki.secretfilter",
+		"otelcol.exporter.loki", "otelcol.exporter.prometheus", "otelcol.receiver.loki", "otelcol.receiver.prometheus",
+		"pyroscope.relabel", "pyroscope.enrich":
 		return true
 	case "otelcol.processor.k8sattributes", "otelcol.processor.resourcedetection":
 		return false
@@ -117,6 +130,7 @@ func (c *Config) findRunnable(id string) (Component, error) {
 	if !ok {
 		return Component{}, fmt.Errorf("there is no component %q; %s", id, c.listRunnable())
 	}
+
 	switch found := c.Components[i]; {
 	case !canRun(found.Kind.Name):
 		return found, fmt.Errorf("%s reads or sends data itself, so it cannot run here; %s", id, c.listRunnable())
@@ -128,7 +142,9 @@ func (c *Config) findRunnable(id string) (Component, error) {
 }
 
 func (c *Config) listRunnable() string {
-	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(c.byID)), func(id string) bool { return !canRun(c.Components[c.byID[id]].Kind.Name) })
+	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(c.byID)), func(id string) bool {
+		return !canRun(c.Components[c.byID[id]].Kind.Name)
+	})
 	if len(ids) == 0 {
 		return "the configuration has no component that transforms data"
 	}

@@ -30,6 +30,7 @@ func (c *Config) Explain(ctx context.Context, in Input) (lines []string, err err
 	case kind == "otelcol.processor.transform", kind == "otelcol.processor.filter":
 		lines, err = c.explainStatements(ctx, first, in)
 	}
+
 	for i := range lines {
 		lines[i] = live.Visible(lines[i])
 	}
@@ -43,6 +44,7 @@ func (c *Config) explainStages(ctx context.Context, first Component, in Input) (
 	if err != nil {
 		return nil, err
 	}
+
 	watcher := i.env.Live.Watch(1)
 	defer watcher.Close()
 	r.afterLine = func() {
@@ -51,24 +53,28 @@ func (c *Config) explainStages(ctx context.Context, first Component, in Input) (
 			lines = append(append(lines, splitLines(trace)...), "")
 		}
 	}
+
 	_, err = r.processInput(ctx, first, in)
 	r.afterLine()
 	return lines, err
 }
 
 func explainRules(c Component, in Input) (lines []string, err error) {
-	sets, names := []telemetry.Labels{in.Labels}, model.UTF8Validation
+	sets := []telemetry.Labels{in.Labels}
+	names := model.UTF8Validation
 	switch c.Kind.Data {
 	case live.Metrics:
 		var samples []sample
 		samples, err = parsePage(in)
-		sets, names = nil, model.LegacyValidation
+		sets = nil
+		names = model.LegacyValidation
 		for _, s := range samples {
 			sets = append(sets, s.labels)
 		}
 	case live.Targets, live.Profiles:
 		sets, err = parseLabelSets(in)
 	}
+
 	list := rules.Of(c.Arguments, "rule")
 	for _, before := range sets {
 		lines = append(lines, before.String())
@@ -76,7 +82,8 @@ func explainRules(c Component, in Input) (lines []string, err error) {
 		for i, step := range steps {
 			change := "dropped"
 			if step.Kept {
-				change, before = describeChange(listPairs(before), listPairs(step.Labels)), step.Labels
+				change = describeChange(listPairs(before), listPairs(step.Labels))
+				before = step.Labels
 			}
 			lines = append(lines, fmt.Sprintf("  %d %s: %s", i+1, step.Rule, change))
 		}
@@ -109,6 +116,7 @@ func Diff(before, after []string) (lines []string) {
 			lines = append(lines, prefix+line)
 		}
 	}
+
 	for _, op := range slices.Concat(difflib.NewMatcher(before, after).GetGroupedOpCodes(2)...) {
 		if op.Tag == 'e' {
 			add("  ", before[op.I1:op.I2])
@@ -121,7 +129,8 @@ func Diff(before, after []string) (lines []string) {
 }
 
 // statementList matches the arguments that list OTTL statements, or conditions that drop.
-var statementList = regexp.MustCompile(`^(\w+_statements\.statements|statements\.\w+|\w+_conditions\.conditions|(traces|metrics|logs)\.\w+)$`)
+var statementList = regexp.MustCompile(
+	`^(\w+_statements\.statements|statements\.\w+|\w+_conditions\.conditions|(traces|metrics|logs)\.\w+)$`)
 
 // keepStatements returns arguments with only the first n statements, and all statements.
 func keepStatements(arguments any, n int) (_ any, all []string) {
@@ -130,13 +139,16 @@ func keepStatements(arguments any, n int) (_ any, all []string) {
 		if list.Kind() != reflect.Slice || !statementList.MatchString(path) {
 			return value
 		}
+
 		edited := reflect.New(list.Type())
 		for _, element := range list.Seq2() {
-			if all = append(all, element.String()); len(all) > n {
+			all = append(all, element.String())
+			if len(all) > n {
 				element = reflect.ValueOf(disableStatement(element.String(), strings.Contains(path, "statements")))
 			}
 			edited.Elem().Set(reflect.Append(edited.Elem(), element))
 		}
+
 		if value.Kind() == reflect.Pointer {
 			return edited
 		}
@@ -173,6 +185,7 @@ func (c *Config) explainStatements(ctx context.Context, first Component, in Inpu
 		if err != nil {
 			return nil, err
 		}
+
 		if n == 0 {
 			lines = slices.Clone(after)
 		} else {
@@ -192,7 +205,9 @@ func compareItems(before, after []string) (lines []string) {
 	}
 
 	last := len(after) - 1
-	if len(before) != len(after) || (strings.HasPrefix(after[last], errorPrefix) && after[last] != before[last]) {
+	hasOtherCount := len(before) != len(after)
+	hasNewError := !hasOtherCount && strings.HasPrefix(after[last], errorPrefix) && after[last] != before[last]
+	if hasOtherCount || hasNewError {
 		for _, line := range Diff(before, after) {
 			if line[0] != ' ' {
 				lines = append(lines, indent+line)
@@ -200,9 +215,11 @@ func compareItems(before, after []string) (lines []string) {
 		}
 		return lines
 	}
+
 	for i := range before {
 		if before[i] != after[i] {
-			lines = append(lines, fmt.Sprintf("%sitem %d: %s", indent, i+1, describeChange(itemField.FindAllString(before[i], -1), itemField.FindAllString(after[i], -1))))
+			change := describeChange(itemField.FindAllString(before[i], -1), itemField.FindAllString(after[i], -1))
+			lines = append(lines, fmt.Sprintf("%sitem %d: %s", indent, i+1, change))
 		}
 	}
 	return lines

@@ -31,6 +31,7 @@ func flattenRequest(request []byte, isCurrent func(int64) bool) []string {
 	decoder.UseNumber()
 	var root map[string]any
 	_ = decoder.Decode(&root)
+
 	f := flattener{isCurrent: isCurrent}
 	f.flattenObject("", root, nil)
 	return f.items
@@ -45,7 +46,9 @@ func (f *flattener) flattenObject(item string, object map[string]any, inherited 
 			object["type"] = kind
 		}
 	}
-	fields, list := slices.Clone(inherited), ""
+
+	fields := slices.Clone(inherited)
+	list := ""
 	for name, value := range object {
 		if _, ok := nestedLists[name]; ok {
 			list = name
@@ -53,10 +56,12 @@ func (f *flattener) flattenObject(item string, object map[string]any, inherited 
 			fields = f.appendFields(fields, name, value)
 		}
 	}
+
 	if item != "" {
 		slices.SortFunc(fields, compareFields)
 		f.items = append(f.items, strings.Join(append([]string{item}, fields...), " "))
 	}
+
 	children, _ := object[list].([]any)
 	for _, child := range children {
 		f.flattenObject(nestedLists[list], child.(map[string]any), fields)
@@ -89,9 +94,14 @@ func (f *flattener) appendFields(fields []string, path string, value any) []stri
 		}
 		return fields
 	case []any:
-		if isScalars := !slices.ContainsFunc(v, func(e any) bool { _, ok := e.(map[string]any); return ok }); isScalars {
+		hasObjects := slices.ContainsFunc(v, func(e any) bool {
+			_, ok := e.(map[string]any)
+			return ok
+		})
+		if !hasObjects {
 			return append(fields, strings.ReplaceAll(fmt.Sprintf("%s=%v", path, v), " ", ","))
 		}
+
 		for i, element := range v {
 			if pair, _ := element.(map[string]any); pair["key"] != nil {
 				fields = f.appendFields(fields, fmt.Sprintf("%s.%s", path, pair["key"]), pair["value"])

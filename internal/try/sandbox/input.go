@@ -48,20 +48,25 @@ func addTargetLabels(lset, target telemetry.Labels) telemetry.Labels {
 func parseLabelSets(in Input) (list []telemetry.Labels, err error) {
 	if strings.HasPrefix(strings.TrimSpace(in.Text), "[") {
 		if err := json.Unmarshal([]byte(in.Text), &list); err != nil {
-			return nil, fmt.Errorf("read the input as a JSON list such as %s: %w", `[{"__address__": "a:80", "job": "api"}]`, err)
+			const example = `[{"__address__": "a:80", "job": "api"}]`
+			return nil, fmt.Errorf("read the input as a JSON list such as %s: %w", example, err)
 		}
 		in.Text = ""
 	}
+
 	for i, line := range splitLines(in.Text) {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		lset, err := rules.Labels(line)
 		if err != nil {
-			return nil, fmt.Errorf(`read line %d of the input: %w; write labels such as {__address__="a:80", job="api"}`, i+1, err)
+			return nil, fmt.Errorf(`read line %d of the input: %w; write labels such as {__address__="a:80", job="api"}`,
+				i+1, err)
 		}
 		list = append(list, lset)
 	}
+
 	for i := range list {
 		list[i] = addLabels(list[i], in.Labels)
 	}
@@ -76,10 +81,12 @@ type sample struct {
 }
 
 func parsePage(in Input) (list []sample, err error) {
-	contentType, page := "text/plain", strings.TrimSpace(strings.ReplaceAll(in.Text, "\r\n", "\n"))+"\n"
+	page := strings.TrimSpace(strings.ReplaceAll(in.Text, "\r\n", "\n")) + "\n"
+	contentType := "text/plain"
 	if strings.HasSuffix(page, "# EOF\n") {
 		contentType = "application/openmetrics-text"
 	}
+
 	p, _ := textparse.New([]byte(page), contentType, labels.NewSymbolTable(), textparse.ParserOptions{})
 	var family telemetry.Metadata
 	for {
@@ -94,7 +101,8 @@ func parsePage(in Input) (list []sample, err error) {
 		case entry == textparse.EntrySeries:
 			var s sample
 			p.Labels(&s.labels)
-			if _, _, s.value = p.Series(); strings.HasPrefix(s.labels.Get("__name__"), family.Family) {
+			_, _, s.value = p.Series()
+			if strings.HasPrefix(s.labels.Get("__name__"), family.Family) {
 				s.metadata = family
 			}
 			s.labels = addTargetLabels(s.labels, in.Labels)

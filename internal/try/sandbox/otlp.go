@@ -66,12 +66,16 @@ type sendFunc func(context.Context, *otel.Gate) error
 
 // parseRequests reads one or more requests of OTLP in JSON.
 func parseRequests(text string) (list []sendFunc, err error) {
-	for decoder := json.NewDecoder(strings.NewReader(text)); ; {
+	decoder := json.NewDecoder(strings.NewReader(text))
+	for {
 		var body json.RawMessage
-		var r sendFunc
-		if err = decoder.Decode(&body); err == io.EOF {
+		err = decoder.Decode(&body)
+		if err == io.EOF {
 			return list, nil
-		} else if err == nil {
+		}
+
+		var r sendFunc
+		if err == nil {
 			r, err = parseRequest(body)
 		}
 		if err != nil {
@@ -86,6 +90,7 @@ func parseRequest(body []byte) (sendFunc, error) {
 	traces, err1 := new(ptrace.JSONUnmarshaler).UnmarshalTraces(body)
 	records, err2 := new(plog.JSONUnmarshaler).UnmarshalLogs(body)
 	metrics, err3 := new(pmetric.JSONUnmarshaler).UnmarshalMetrics(body)
+
 	switch err := cmp.Or(err1, err2, err3); {
 	case err != nil:
 		return nil, err
@@ -96,5 +101,6 @@ func parseRequest(body []byte) (sendFunc, error) {
 	case metrics.MetricCount() > 0:
 		return func(ctx context.Context, gate *otel.Gate) error { return gate.Metrics(ctx, metrics) }, nil
 	}
-	return nil, errors.New(`it has no items; write for example {"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "a"}]}]}]}`)
+	return nil, errors.New(`it has no items; ` +
+		`write for example {"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "a"}]}]}]}`)
 }

@@ -27,8 +27,12 @@ type recorder struct {
 }
 
 func isInput(t reflect.Type) bool {
-	return t == reflect.TypeFor[loki.Receiver]() || t == reflect.TypeFor[args.Receiver]() ||
-		t == otlpInputType || t == reflect.TypeFor[pyroscope.Receiver]()
+	switch t {
+	case reflect.TypeFor[loki.Receiver](), reflect.TypeFor[args.Receiver](), reflect.TypeFor[pyroscope.Receiver](),
+		otlpInputType:
+		return true
+	}
+	return false
 }
 
 // newInput returns a value of type t that leads to r, or nil if t is not the type of an input.
@@ -74,11 +78,14 @@ func (r *recorder) listItems() []string {
 			ordered = append(ordered, item)
 		}
 	}
+
 	for line := range strings.Lines(r.samples.String()) {
-		if line = strings.TrimPrefix(line, "# native histogram: "); line[0] != '#' {
+		line = strings.TrimPrefix(line, "# native histogram: ")
+		if line[0] != '#' {
 			unordered = append(unordered, line[:max(strings.LastIndexByte(line, ' '), 0)]) // without the time
 		}
 	}
+
 	slices.Sort(unordered)
 	return append(ordered, unordered...)
 }

@@ -17,6 +17,7 @@ func rewriteArguments(arguments any, edit func(path string, value reflect.Value)
 func rewriteBlock(path string, block reflect.Value, edit func(string, reflect.Value) reflect.Value) reflect.Value {
 	out := reflect.New(block.Type()).Elem()
 	out.Set(block)
+
 	switch {
 	case block.Kind() == reflect.Pointer && !block.IsNil():
 		out.Set(rewriteBlock(path, block.Elem(), edit).Addr())

@@ -56,9 +56,14 @@ func (c *Config) Run(ctx context.Context, in Input) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	if in.Until != "" && (in.Until == in.Component || !c.leadsTo(in.Component, in.Until)) {
-		return nil, fmt.Errorf("%s does not forward data to %q", in.Component, in.Until)
+
+	if in.Until != "" {
+		isDownstream := in.Until != in.Component && c.leadsTo(in.Component, in.Until)
+		if !isDownstream {
+			return nil, fmt.Errorf("%s does not forward data to %q", in.Component, in.Until)
+		}
 	}
+
 	return c.newRun(in.Until).processInput(ctx, first, in)
 }
 
@@ -71,6 +76,7 @@ func (r *run) processInput(ctx context.Context, first Component, in Input) ([]st
 	for _, i := range slices.Backward(r.started) {
 		i.stop()
 	}
+
 	lines := append(r.recorder.listItems(), r.listErrors()...)
 	for i, line := range lines {
 		lines[i] = live.Visible(strings.ReplaceAll(line, "\n", `\n`))
@@ -84,10 +90,12 @@ func (r *run) feedInput(ctx context.Context, first Component, in Input) error {
 	if first.Kind.Data == live.Targets {
 		return r.feedTargets(ctx, first, in)
 	}
+
 	i, err := r.startComponent(ctx, first)
 	if err != nil {
 		return err
 	}
+
 	switch input := ListInputs(i.exports)[0].(type) {
 	case loki.Receiver:
 		return r.feedLines(ctx, input.Sink, in)
@@ -108,7 +116,8 @@ func (r *run) feedInput(ctx context.Context, first Component, in Input) error {
 func (r *run) feedLines(ctx context.Context, sink logs.Sink, in Input) error {
 	stream := &logs.Stream{Labels: in.Labels}
 	for _, line := range splitLines(in.Text) {
-		if err := sink.Append(ctx, []logs.Entry{{Stream: stream, Time: r.recorder.start.UnixNano(), Line: []byte(line)}}); err != nil {
+		entry := logs.Entry{Stream: stream, Time: r.recorder.start.UnixNano(), Line: []byte(line)}
+		if err := sink.Append(ctx, []logs.Entry{entry}); err != nil {
 			return err
 		}
 		if r.afterLine != nil {
@@ -123,6 +132,7 @@ func (r *run) feedTargets(ctx context.Context, c Component, in Input) error {
 	if err != nil {
 		return err
 	}
+
 	c.Arguments = rewriteArguments(c.Arguments, func(path string, value reflect.Value) reflect.Value {
 		if path == "targets" {
 			return reflect.ValueOf(args.FromTargets(targets))
@@ -133,6 +143,7 @@ func (r *run) feedTargets(ctx context.Context, c Component, in Input) error {
 	if err != nil {
 		return err
 	}
+
 	for _, t := range rules.Field(i.exports, "output").Interface().([]args.Target) {
 		r.recorder.addItems(t.Target.String())
 	}
@@ -144,16 +155,21 @@ func (r *run) startComponent(ctx context.Context, c Component) (_ *instance, err
 	if at := slices.IndexFunc(r.started, func(i *instance) bool { return i.env.ID == c.ID }); at >= 0 {
 		return r.started[at], nil
 	}
+
 	isUnwired := len(ListInputs(c.Arguments)) == 0
 	arguments := rewriteArguments(c.Arguments, func(path string, list reflect.Value) reflect.Value {
 		if c.Kind.Name == "otelcol.connector.servicegraph" && path == "metrics_flush_interval" {
 			return reflect.New(list.Type().Elem()) // it does not flush when it stops, and 0 flushes after each request
 		}
-		if isInputList(list) && err == nil && (list.Len() > 0 || isUnwired) {
+		if !isInputList(list) || err != nil {
+			return list
+		}
+		if list.Len() > 0 || isUnwired {
 			list, err = r.connectOutputs(ctx, list)
 		}
 		return list
 	})
+
 	i := &instance{}
 	i.env = newEnv(c.ID, &i.exports)
 	if c.Kind.Name == "otelcol.processor.tail_sampling" && err == nil {
@@ -162,10 +178,12 @@ func (r *run) startComponent(ctx context.Context, c Component) (_ *instance, err
 	if err != nil {
 		return nil, err
 	}
+
 	running, err := c.Kind.Build(i.env, arguments)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("start %s: %w", c.ID, err), os.RemoveAll(i.env.Dir))
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	var group supervise.Parallel
 	group.Go(func() { _ = running.Run(ctx) })
@@ -180,10 +198,12 @@ func (r *run) startComponent(ctx context.Context, c Component) (_ *instance, err
 
 // connectOutputs replaces a list of placeholders by inputs that lead to the recorder, or discard their data.
 func (r *run) connectOutputs(ctx context.Context, placeholders reflect.Value) (reflect.Value, error) {
-	list, inputType := reflect.Zero(placeholders.Type()), placeholders.Type().Elem()
+	list := reflect.Zero(placeholders.Type())
+	inputType := placeholders.Type().Elem()
 	if r.until == "" {
 		return reflect.Append(list, reflect.ValueOf(r.recorder.newInput(inputType))), nil
 	}
+
 	for _, placeholder := range placeholders.Seq2() {
 		input := new(recorder).newInput(inputType)
 		if id := r.config.byInput[placeholder.Interface()]; id == r.until {
@@ -213,7 +233,8 @@ func (r *run) listErrors() (lines []string) {
 		b := i.env.Flow.Ledger().Report(i.env.ID, accounting.Query{Component: i.env.ID}, time.Now())
 		for _, a := range slices.Concat(b.Steps, b.Totals) {
 			if n := a.Counts.Errors + a.Counts.Failed - a.Counts.Returned; n > 0 && a.Last.Error != "" {
-				lines = append(lines, fmt.Sprintf("%s%s, %dx: %s", errorPrefix, cmp.Or(a.Step, b.Component), n, a.Last.Error))
+				where := cmp.Or(a.Step, b.Component)
+				lines = append(lines, fmt.Sprintf("%s%s, %dx: %s", errorPrefix, where, n, a.Last.Error))
 			}
 		}
 	}

@@ -55,6 +55,7 @@ func ParseSuite(text []byte) (*Suite, error) {
 	if decoder.Decode(new(yaml.Node)) != io.EOF {
 		return nil, errors.New("the file has several documents; put all tests in one list")
 	}
+
 	for _, top := range s.root.Content {
 		if err := cmp.Or(checkKeys(top, "config", "tests"), top.Decode(s)); err != nil {
 			return nil, textfile.ExplainError(text, true, err)
@@ -69,10 +70,13 @@ func ParseSuite(text []byte) (*Suite, error) {
 // UnmarshalYAML implements yaml.Unmarshaler.
 func (t *Test) UnmarshalYAML(node *yaml.Node) error {
 	type plain Test
-	if err := cmp.Or(checkKeys(node, "name", "component", "until", "labels", "input", "output"), node.Decode((*plain)(t))); err != nil {
+	keysErr := checkKeys(node, "name", "component", "until", "labels", "input", "output")
+	if err := cmp.Or(keysErr, node.Decode((*plain)(t))); err != nil {
 		return err
 	}
-	t.node, t.Name = node, cmp.Or(t.Name, t.Component)
+
+	t.node = node
+	t.Name = cmp.Or(t.Name, t.Component)
 	if t.Component == "" || t.Input == "" {
 		return fmt.Errorf("line %d: a test needs a component and an input", node.Line)
 	}
@@ -83,11 +87,14 @@ func checkKeys(node *yaml.Node, known ...string) error {
 	if node.Kind != yaml.MappingNode {
 		return fmt.Errorf("line %d: expected the keys %s", node.Line, strings.Join(known, ", "))
 	}
+
 	for pair := range slices.Chunk(node.Content, 2) {
-		switch key, value := pair[0], pair[1]; {
+		key, value := pair[0], pair[1]
+		isText := key.Value == "input" || key.Value == "output"
+		switch {
 		case !slices.Contains(known, key.Value) && key.Value != "<<":
 			return fmt.Errorf("line %d: unknown key %q; use %s", key.Line, key.Value, strings.Join(known, ", "))
-		case (key.Value == "input" || key.Value == "output") && len(value.Content) > 0:
+		case isText && len(value.Content) > 0:
 			return fmt.Errorf(`line %d: %s must be text; write "%[2]s: |" and indent the lines below it`, key.Line, key.Value)
 		}
 	}
@@ -113,7 +120,8 @@ func (t *Test) Compare(got []string) []string {
 
 func trimLines(lines []string) (trimmed []string) {
 	for _, line := range lines {
-		if line = strings.TrimRight(line, " \t"); line != "" {
+		line = strings.TrimRight(line, " \t")
+		if line != "" {
 			trimmed = append(trimmed, line)
 		}
 	}
@@ -124,11 +132,14 @@ func trimLines(lines []string) (trimmed []string) {
 func (t *Test) SetOutput(lines []string) {
 	value := &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle}
 	if len(lines) > 0 {
-		value.Style, value.Value = yaml.LiteralStyle, strings.Join(trimLines(lines), "\n")+"\n"
+		value.Style = yaml.LiteralStyle
+		value.Value = strings.Join(trimLines(lines), "\n") + "\n"
 	}
+
 	for pair := range slices.Chunk(t.node.Content, 2) {
 		if pair[0].Value == "output" {
-			value.Anchor, value.LineComment = pair[1].Anchor, pair[1].LineComment
+			value.Anchor = pair[1].Anchor
+			value.LineComment = pair[1].LineComment
 			*pair[1] = *value
 			return
 		}
@@ -142,6 +153,7 @@ func (s *Suite) Encode() ([]byte, error) {
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
 	err := cmp.Or(encoder.Encode(&s.root), encoder.Close())
+
 	if s.hasCRLF {
 		return bytes.ReplaceAll(out.Bytes(), []byte("\n"), []byte("\r\n")), err
 	}
