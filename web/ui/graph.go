@@ -216,7 +216,12 @@ func curveThrough(points []layered.Point) string {
 
 // newGraphNode returns the box of a component, which is as wide as its names.
 func newGraphNode(c pipeline.ComponentState) graphNode {
-	const charWidth, padding, height = 7.3, 36, 46
+	const (
+		charWidth = 7.3
+		padding   = 36
+		height    = 46
+	)
+
 	n := graphNode{
 		ID:      c.ID,
 		Kind:    c.Name,

@@ -82,7 +82,11 @@ func breakCycles(n int, edges [][2]int) [][2]int {
 		next[e[0]] = append(next[e[0]], i)
 	}
 
-	const fresh, open, done = 0, 1, 2
+	const (
+		fresh = iota
+		open
+		done
+	)
 	state := make([]int, n)
 	var visit func(int)
 	visit = func(v int) {
