@@ -40,6 +40,7 @@ func (c *Cell[T]) Load() T {
 func (c *Cell[T]) Set(val T) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.val = val
 	close(c.changed)
 	c.changed = make(chan struct{})

@@ -22,6 +22,7 @@ func Text(content []byte) string {
 	default:
 		return string(content)
 	}
+
 	units := make([]uint16, 0, len(content)/2)
 	for at := 2; at < len(content); at += 2 {
 		units = append(units, order.Uint16(content[at:]))

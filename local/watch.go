@@ -66,7 +66,9 @@ const (
 func Watch(ctx context.Context, cfg Config, check func()) {
 	tick := time.NewTicker(cfg.Every)
 	defer tick.Stop()
-	events, errs := make(<-chan fsnotify.Event), make(<-chan error)
+
+	events := make(<-chan fsnotify.Event)
+	errs := make(<-chan error)
 	var dirs *watchedDirs
 	if !cfg.Poll {
 		w, err := fsnotify.NewWatcher()
@@ -80,12 +82,15 @@ func Watch(ctx context.Context, cfg Config, check func()) {
 			defer w.Close()
 			dirs = &watchedDirs{watcher: w, watched: map[string]bool{}}
 			dirs.updateWatches(&cfg)
-			events, errs = w.Events, w.Errors
+			events = w.Events
+			errs = w.Errors
 		}
 	}
+
 	last := fingerprintFiles(cfg.listFiles())
 	var debounce <-chan time.Time
-	for debounces := 0; ; {
+	debounces := 0
+	for {
 		select {
 		case <-ctx.Done():
 			return
@@ -99,11 +104,14 @@ func Watch(ctx context.Context, cfg Config, check func()) {
 		case <-debounce:
 			debounce = nil
 		}
+
 		if now := fingerprintFiles(cfg.listFiles()); now != last && debounces < maxDebounces {
-			last, debounce = now, time.After(debounceDelay)
+			last = now
+			debounce = time.After(debounceDelay)
 			debounces++
 			continue
 		}
+
 		debounces = 0
 		if dirs != nil {
 			dirs.updateWatches(&cfg)
@@ -139,12 +147,14 @@ func (d *watchedDirs) updateWatches(c *Config) {
 	for _, path := range c.listFiles() {
 		addLinks(want, path)
 	}
+
 	for dir := range d.watched {
 		if !want[dir] {
 			_ = d.watcher.Remove(dir) // it may be gone
 			delete(d.watched, dir)
 		}
 	}
+
 	// A replaced directory keeps its name, so add every directory again. This is a no-op for one
 	// that is already watched.
 	for dir := range want {
@@ -162,6 +172,7 @@ func addLinks(dirs map[string]bool, path string) {
 		if err != nil {
 			return
 		}
+
 		if !filepath.IsAbs(next) {
 			next = filepath.Join(filepath.Dir(path), next)
 		}

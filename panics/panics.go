@@ -20,10 +20,12 @@ func Log(next http.Handler, log *slog.Logger) http.Handler {
 			case http.ErrAbortHandler: // a deliberate abort
 			default:
 				p := supervise.NewPanic(recovered)
-				log.Error("BUG: a request could not be answered; please report this", "method", r.Method, "path", r.URL.Path, "panic", p.Value, "at", p.Origin, "stack", p.Stack)
+				log.Error("BUG: a request could not be answered; please report this",
+					"method", r.Method, "path", r.URL.Path, "panic", p.Value, "at", p.Origin, "stack", p.Stack)
 			}
 			panic(http.ErrAbortHandler)
 		}()
+
 		next.ServeHTTP(w, r)
 	})
 }

@@ -20,6 +20,7 @@ func (c *Chunks) Decode(b []byte, to, from int) (newTo, newFrom int, err error) 
 			if n == 0 || err != nil {
 				return to, from, err
 			}
+
 			if size == 0 {
 				if len(b) < from+n+2 {
 					return to, from, nil
@@ -30,11 +31,15 @@ func (c *Chunks) Decode(b []byte, to, from int) (newTo, newFrom int, err error) 
 				c.done = true
 				return to, from + n + 2, nil
 			}
-			from, c.left = from+n, size+2
+			from += n
+			c.left = size + 2
 		}
+
 		n := int(min(int64(len(b)-from), max(c.left-2, 0)))
 		to += copy(b[to:], b[from:from+n])
-		from, c.left = from+n, c.left-int64(n)
+		from += n
+		c.left -= int64(n)
+
 		if c.left > 2 {
 			return to, from, nil
 		}
@@ -44,7 +49,8 @@ func (c *Chunks) Decode(b []byte, to, from int) (newTo, newFrom int, err error) 
 		if b[from] != '\r' || b[from+1] != '\n' {
 			return to, from, ErrUnusual
 		}
-		from, c.left = from+2, 0
+		from += 2
+		c.left = 0
 	}
 	return to, from, nil
 }

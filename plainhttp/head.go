@@ -39,6 +39,7 @@ func ParseHead(b []byte, onField func(name, val []byte)) (h Head, n int, err err
 		}
 		return Head{}, 0, nil
 	}
+
 	line, rest, _ := bytes.Cut(b[:end+2], []byte("\r\n"))
 	if hasControls(line) {
 		return Head{}, 0, ErrUnusual
@@ -46,19 +47,24 @@ func ParseHead(b []byte, onField func(name, val []byte)) (h Head, n int, err err
 	if h, err = parseStatus(line); err != nil {
 		return Head{}, 0, err
 	}
+
 	for len(rest) > 0 {
 		line, rest, _ = bytes.Cut(rest, []byte("\r\n"))
 		name, val, ok := bytes.Cut(line, []byte(":"))
 		if !ok || !isToken(name) || hasControls(val) {
 			return Head{}, 0, ErrUnusual
 		}
+
 		val = bytes.Trim(val, " \t")
-		if isFraming, err := h.parseFramingField(name, val); err != nil {
+		isFraming, err := h.parseFramingField(name, val)
+		if err != nil {
 			return Head{}, 0, err
-		} else if !isFraming {
+		}
+		if !isFraming {
 			onField(name, val)
 		}
 	}
+
 	if err := h.checkLength(); err != nil {
 		return Head{}, 0, err
 	}
@@ -68,15 +74,18 @@ func ParseHead(b []byte, onField func(name, val []byte)) (h Head, n int, err err
 // parseStatus parses the status line. Informational responses and redirects are unusual.
 func parseStatus(line []byte) (h Head, err error) {
 	text, ok := bytes.CutPrefix(line, []byte("HTTP/1.1 "))
-	if !ok || len(text) < 3 || (len(text) > 3 && text[3] != ' ') {
+	hasLongCode := len(text) > 3 && text[3] != ' '
+	if !ok || len(text) < 3 || hasLongCode {
 		return Head{}, ErrUnusual
 	}
 
 	code, err := strconv.Atoi(string(text[:3]))
 	isRedirect := code >= 300 && code < 400
-	if err != nil || code < 200 || isRedirect || code == http.StatusResetContent {
+	isUnusual := code < 200 || isRedirect || code == http.StatusResetContent
+	if err != nil || isUnusual {
 		return Head{}, ErrUnusual
 	}
+
 	h = Head{Code: code, Length: unknownLength}
 	if code != http.StatusOK {
 		h.Status = string(text)
@@ -117,6 +126,7 @@ func (h *Head) checkLength() error {
 		}
 		h.Length = 0
 	}
+
 	if h.Length == unknownLength {
 		return ErrUnusual
 	}
@@ -144,7 +154,10 @@ func hasBareNewline(b []byte) bool {
 // hasControls reports whether b has a control character other than a tab. That includes characters
 // that other parsers treat as the end of a line.
 func hasControls(b []byte) bool {
-	return bytes.ContainsFunc(b, func(r rune) bool { return (r < ' ' && r != '\t') || r == 0x7F })
+	return bytes.ContainsFunc(b, func(r rune) bool {
+		isControl := r < ' ' || r == 0x7F
+		return isControl && r != '\t'
+	})
 }
 
 // isToken reports whether b may be the name of a header field.

@@ -9,7 +9,8 @@ import (
 // ReadFinalResponse parses an unusual response with net/http, and skips informational ones. The
 // caller closes the connection instead of the body, whose Close would read on.
 func ReadFinalResponse(r io.Reader) (*http.Response, error) {
-	for in := bufio.NewReader(r); ; {
+	in := bufio.NewReader(r)
+	for {
 		resp, err := http.ReadResponse(in, nil)
 		if err != nil || resp.StatusCode/100 != 1 || resp.StatusCode == http.StatusSwitchingProtocols {
 			return resp, err

@@ -14,8 +14,10 @@ const sectorBytes = 512
 func (m *Mem) Crash() *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	c := NewMem()
 	maps.Copy(c.dirs, m.dirs)
+
 	clones := map[*inode]*inode{}
 	clone := func(f *inode) *inode {
 		if clones[f] == nil {
@@ -39,6 +41,7 @@ func (m *Mem) Crash() *Mem {
 func (m *Mem) PowerCut(r *rand.Rand) *Mem {
 	c := m.Crash()
 	c.names = pickNames(r, c.durable, c.names)
+
 	for _, name := range slices.Sorted(maps.Keys(c.names)) {
 		f := c.names[name]
 		f.data = pickSectors(r, f.synced, f.data)
@@ -51,20 +54,27 @@ func (m *Mem) PowerCut(r *rand.Rand) *Mem {
 // pickNames keeps the entries common to old and now, and a random subset of the others. A renamed
 // file keeps only one of its names.
 func pickNames(r *rand.Rand, old, now map[string]*inode) map[string]*inode {
-	picked, placed := map[string]*inode{}, map[*inode]bool{}
+	picked := map[string]*inode{}
+	placed := map[*inode]bool{}
 	pick := func(from, other map[string]*inode) {
 		for _, name := range slices.Sorted(maps.Keys(from)) {
 			f := from[name]
-			if picked[name] == nil && !placed[f] && (other[name] == f || r.IntN(2) == 0) {
-				picked[name], placed[f] = f, true
+			if picked[name] != nil || placed[f] {
+				continue
+			}
+			if other[name] == f || r.IntN(2) == 0 {
+				picked[name] = f
+				placed[f] = true
 			}
 		}
 	}
 	pick(old, now)
 	pick(now, old)
+
 	for name, f := range old { // a renamed file has one of its names
 		if slices.Contains(slices.Collect(maps.Values(now)), f) && !placed[f] && picked[name] == nil {
-			picked[name], placed[f] = f, true
+			picked[name] = f
+			placed[f] = true
 		}
 	}
 	return picked
@@ -75,6 +85,7 @@ func pickSectors(r *rand.Rand, old, now []byte) []byte {
 	n := len(old) + r.IntN(max(len(now)-len(old), 0)+1)
 	mix := make([]byte, n)
 	copy(mix, old)
+
 	for off := 0; off < n; off += sectorBytes {
 		if end := min(off+sectorBytes, n); r.IntN(2) == 0 && off < len(now) {
 			copy(mix[off:end], now[off:])

@@ -82,6 +82,7 @@ func (m *Mem) MkdirAll(dir string) error {
 	if err != nil {
 		return err
 	}
+
 	for ; !m.dirs[dir]; dir = path.Dir(dir) {
 		if m.names[dir] != nil {
 			return wrapPathError(Op{Kind: Mkdir, Name: dir}, syscall.ENOTDIR)
@@ -102,6 +103,7 @@ func (m *Mem) List(dir string) ([]string, error) {
 	if !m.dirs[op.Name] {
 		return nil, wrapPathError(op, fs.ErrNotExist)
 	}
+
 	var names []string
 	for name := range m.names {
 		if path.Dir(name) == op.Name {
@@ -120,6 +122,7 @@ func (m *Mem) Open(name string) (File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	f, err := m.findInode(op)
 	if err != nil {
 		return nil, err
@@ -133,6 +136,7 @@ func (m *Mem) Create(name string, exclusive bool) (File, error) {
 	op := Op{Kind: Create, Name: path.Clean(name)}
 	err := m.startOp(op)
 	defer m.mu.Unlock()
+
 	f := m.names[op.Name]
 	switch {
 	case err != nil:
@@ -145,6 +149,7 @@ func (m *Mem) Create(name string, exclusive bool) (File, error) {
 		f = &inode{}
 		m.names[op.Name] = f
 	}
+
 	m.open++
 	return &memFile{m: m, node: f, name: op.Name}, nil
 }
@@ -157,6 +162,7 @@ func (m *Mem) Rename(old, new string) error {
 	if err != nil {
 		return err
 	}
+
 	f, err := m.findInode(op)
 	if err != nil {
 		return err
@@ -174,6 +180,7 @@ func (m *Mem) Remove(name string) error {
 	if err != nil {
 		return err
 	}
+
 	if _, err := m.findInode(op); err != nil {
 		return err
 	}
@@ -189,6 +196,7 @@ func (m *Mem) SyncDir(dir string) error {
 	if err != nil {
 		return err
 	}
+
 	in := func(name string, _ *inode) bool { return path.Dir(name) == op.Name }
 	maps.DeleteFunc(m.durable, in)
 	for name, f := range m.names {
@@ -204,6 +212,7 @@ func (m *Mem) SyncDir(dir string) error {
 func (m *Mem) RemoveAll(dir string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	dir = path.Clean(dir)
 	below := func(name string) bool { return name == dir || strings.HasPrefix(name, dir+"/") }
 	maps.DeleteFunc(m.dirs, func(name string, _ bool) bool { return below(name) })
@@ -224,6 +233,7 @@ func (m *Mem) Lock(name string) (Handle, error) {
 	case !m.dirs[path.Dir(op.Name)]:
 		return nil, wrapPathError(op, fs.ErrNotExist)
 	}
+
 	if m.names[op.Name] == nil {
 		m.names[op.Name] = &inode{}
 	}
@@ -290,6 +300,7 @@ func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	if off >= int64(len(f.node.data)) {
 		return 0, io.EOF
 	}
@@ -308,13 +319,15 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	if err == nil && f.readOnly {
 		err = wrapPathError(op, syscall.EBADF)
 	}
+
 	var short Short
-	if err != nil && (!errors.As(err, &short) || f.closed) {
-		return 0, err
-	}
 	if err != nil {
+		if !errors.As(err, &short) || f.closed {
+			return 0, err
+		}
 		p = p[:min(short.N, len(p))]
 	}
+
 	if grow := off + int64(len(p)) - int64(len(f.node.data)); grow > 0 && len(p) > 0 {
 		f.node.data = append(f.node.data, make([]byte, grow)...)
 	}

@@ -33,6 +33,7 @@ func (f osFile) Named(name string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+
 	st, err := f.Stat()
 	return err == nil && os.SameFile(st, named), err
 }
@@ -46,6 +47,7 @@ func (osFS) List(dir string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var names []string
 	for _, e := range entries {
 		if !e.IsDir() {
@@ -93,6 +95,7 @@ func (osFS) Lock(name string) (Handle, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	switch {
 	case err == nil:
@@ -100,6 +103,7 @@ func (osFS) Lock(name string) (Handle, error) {
 	case errors.Is(err, syscall.EWOULDBLOCK):
 		err = ErrLocked
 	}
+
 	_ = f.Close() // the file was not written
 	return nil, fmt.Errorf("lock %s: %w", name, err)
 }

@@ -25,6 +25,7 @@ func CheckHost(host string) error {
 	if err != nil {
 		return fmt.Errorf("host: %w", err)
 	}
+
 	switch u.Scheme {
 	case "unix":
 		if u.Path == "" {
@@ -46,6 +47,7 @@ func New(host string, settings config.HTTPClientConfig) (*client.Client, error) 
 	if err := CheckHost(host); err != nil {
 		return nil, err
 	}
+
 	options := []client.Opt{client.WithHost(host)}
 	if scheme, _, _ := strings.Cut(host, "://"); scheme == "http" || scheme == "https" {
 		transport, err := config.NewRoundTripperFromConfig(settings, "docker")
@@ -54,6 +56,7 @@ func New(host string, settings config.HTTPClientConfig) (*client.Client, error) 
 		}
 		options = append(options, client.WithHTTPClient(&http.Client{Transport: transport}), client.WithScheme(scheme))
 	}
+
 	c, err := client.New(options...)
 	if err != nil {
 		return nil, fmt.Errorf("set up Docker client: %w", err)
@@ -93,6 +96,7 @@ func Watch(ctx context.Context, c *client.Client, w Watcher) {
 		start := time.Now()
 		w.readEvents(ctx, c)
 		w.Listening(false)
+
 		if time.Since(start) > time.Second { // the request was not rejected
 			retry.Reset()
 		}
@@ -107,12 +111,14 @@ func (w *Watcher) readEvents(ctx context.Context, c *client.Client) {
 	for _, a := range w.Actions {
 		filters.Add("event", string(a))
 	}
+
 	stream := c.Events(ctx, client.EventsListOptions{Filters: filters})
 	defer func() {
 		cancel()
 		for range stream.Err { // closed when the client's goroutine exits
 		}
 	}()
+
 	connected := time.NewTimer(connectedAfter)
 	defer connected.Stop()
 	for {

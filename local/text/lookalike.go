@@ -127,6 +127,7 @@ func ExplainError(text []byte, isYAML bool, err error) error {
 	if err == nil {
 		return nil
 	}
+
 	if cause := FindLookAlike(text, isYAML, err); cause != "" {
 		return fmt.Errorf("%w; %s", err, cause)
 	}

@@ -19,12 +19,15 @@ func PEM(b []byte) ([]byte, error) {
 		return pem.EncodeToMemory(block), nil
 	}
 	if bytes.HasPrefix(b, []byte{0x30, 0x82}) {
-		return nil, errors.New("it is binary, perhaps PKCS #12: convert it to PEM, for instance with openssl pkcs12 -nodes -in FILE -out FILE.pem")
+		return nil, errors.New("it is binary, perhaps PKCS #12: convert it to PEM, " +
+			"for instance with openssl pkcs12 -nodes -in FILE -out FILE.pem")
 	}
+
 	b, err := Decode(b)
 	if err != nil {
 		return nil, err
 	}
+
 	b = Lines(b)
 	for range 2 { // matches overlap if BEGIN directly follows END
 		b = joinedBoundary.ReplaceAll(b, []byte("$1$3\n$2$4"))
@@ -37,6 +40,7 @@ func fromDER(b []byte) *pem.Block {
 	if len(b) == 0 || b[0] != 0x30 { // ASN.1 SEQUENCE
 		return nil
 	}
+
 	if _, err := x509.ParseCertificate(b); err == nil {
 		return &pem.Block{Type: "CERTIFICATE", Bytes: b}
 	}
@@ -59,15 +63,18 @@ func CheckPEM(b []byte) error {
 	if err != nil {
 		return err
 	}
+
 	switch n := countBlocks(normalised); {
 	case n == 0:
 		return errors.New("it has no certificate or key in PEM")
 	case countBlocks(b) == n:
 		return nil
 	case fromDER(b) != nil:
-		return errors.New("it is in DER: convert it to PEM, for instance with openssl x509 -inform der -in FILE -out FILE.pem")
+		return errors.New("it is in DER: convert it to PEM, " +
+			"for instance with openssl x509 -inform der -in FILE -out FILE.pem")
 	}
-	return errors.New("not all of it can be read: it must be UTF-8 without a byte-order mark, and each -----BEGIN and -----END needs a line of its own")
+	return errors.New("not all of it can be read: it must be UTF-8 without a byte-order mark, " +
+		"and each -----BEGIN and -----END needs a line of its own")
 }
 
 // countBlocks returns the number of blocks that encoding/pem finds in b.

@@ -37,6 +37,7 @@ func ReadStream(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	content, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
 	if err == nil && len(content) > maxFileSize {
 		return nil, errTooLarge

@@ -36,19 +36,24 @@ func Decode(b []byte) ([]byte, error) {
 			return nil, errors.New("file " + f.reason)
 		}
 	}
+
 	switch {
 	case bytes.HasPrefix(b, []byte("\xff\xfe")):
 		return decodeUTF16(b[2:], binary.LittleEndian)
 	case bytes.HasPrefix(b, []byte("\xfe\xff")):
 		return decodeUTF16(b[2:], binary.BigEndian)
-	case len(b) >= 4 && b[1] == 0 && b[3] == 0 && b[0] != 0 && b[2] != 0:
+	case len(b) >= 4 && isNarrowUnit(b[1], b[0]) && isNarrowUnit(b[3], b[2]):
 		return decodeUTF16(b, binary.LittleEndian)
-	case len(b) >= 4 && b[0] == 0 && b[2] == 0 && b[1] != 0 && b[3] != 0:
+	case len(b) >= 4 && isNarrowUnit(b[0], b[1]) && isNarrowUnit(b[2], b[3]):
 		return decodeUTF16(b, binary.BigEndian)
 	}
+
 	b = bytes.TrimPrefix(b, []byte("\xef\xbb\xbf"))
 	return b, checkUTF8(b)
 }
+
+// isNarrowUnit reports whether two bytes are a UTF-16 code unit from U+0001 to U+00FF.
+func isNarrowUnit(high, low byte) bool { return high == 0 && low != 0 }
 
 // Odd returns the reason why a strict parser would reject a text file, or "".
 func Odd(b []byte) string {
@@ -70,6 +75,7 @@ func checkUTF8(b []byte) error {
 	if utf8.Valid(b) {
 		return nil
 	}
+
 	at := 0
 	for {
 		r, size := utf8.DecodeRune(b[at:])
@@ -78,8 +84,10 @@ func checkUTF8(b []byte) error {
 		}
 		at += size
 	}
+
 	line := 1 + bytes.Count(b[:at], []byte("\n"))
-	return fmt.Errorf("line %d has the byte 0x%02X, which is not UTF-8: save the file with the encoding UTF-8", line, b[at])
+	return fmt.Errorf("line %d has the byte 0x%02X, which is not UTF-8: save the file with the encoding UTF-8",
+		line, b[at])
 }
 
 // decodeUTF16 converts b from UTF-16 to UTF-8.
@@ -87,6 +95,7 @@ func decodeUTF16(b []byte, order binary.ByteOrder) ([]byte, error) {
 	if len(b)%2 != 0 {
 		return nil, errors.New("file is encoded in UTF-16 and ends in the middle of a character: save it as UTF-8")
 	}
+
 	out := make([]byte, 0, len(b)/2)
 	for i := 0; i < len(b); i += 2 {
 		r := rune(order.Uint16(b[i:]))
@@ -95,8 +104,10 @@ func decodeUTF16(b []byte, order binary.ByteOrder) ([]byte, error) {
 			if i+4 <= len(b) {
 				low = rune(order.Uint16(b[i+2:]))
 			}
-			if r = utf16.DecodeRune(r, low); r == utf8.RuneError {
-				return nil, fmt.Errorf("line %d is not valid UTF-16: save the file as UTF-8", 1+bytes.Count(out, []byte("\n")))
+			r = utf16.DecodeRune(r, low)
+			if r == utf8.RuneError {
+				line := 1 + bytes.Count(out, []byte("\n"))
+				return nil, fmt.Errorf("line %d is not valid UTF-16: save the file as UTF-8", line)
 			}
 			i += 2
 		}
@@ -114,6 +125,7 @@ func Lines(text []byte) []byte {
 		}
 		text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 	}
+
 	if n := len(text); n > 0 && text[n-1] != '\n' {
 		return append(text[:n:n], '\n')
 	}
@@ -126,6 +138,7 @@ func Printable(name string) string {
 	if utf8.ValidString(name) {
 		return name
 	}
+
 	var out strings.Builder
 	for len(name) > 0 {
 		r, size := utf8.DecodeRuneInString(name)

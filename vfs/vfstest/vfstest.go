@@ -17,8 +17,10 @@ import (
 func TestFS(t *testing.T, fsys vfs.FS, dir string) {
 	s := suite{T: t, fs: fsys, dir: path.Join(dir, "deep")}
 	t.Run("MissingPathsAreErrNotExist", func(t *testing.T) { s.withTest(t).testMissingPaths() })
+
 	s.requireNoError(fsys.MkdirAll(s.dir))
 	s.requireNoError(fsys.MkdirAll(s.dir))
+
 	t.Run("WritesAreReadBackThroughAnyFile", func(t *testing.T) { s.withTest(t).testReadBack() })
 	t.Run("ExclusiveCreateRejectsExistingFile", func(t *testing.T) { s.withTest(t).testExclusiveCreate() })
 	t.Run("NamesFollowRenameAndRemove", func(t *testing.T) { s.withTest(t).testRenameAndRemove() })
@@ -62,6 +64,7 @@ func (s suite) writeFile(name, content string) {
 	s.Helper()
 	f, err := s.fs.Create(s.path(name), true)
 	s.requireNoError(err)
+
 	_, err = f.WriteAt([]byte(content), 0)
 	s.requireNoError(err)
 	s.requireNoError(f.Sync())
@@ -74,6 +77,7 @@ func (s suite) checkContent(f vfs.File, want string) {
 	s.Helper()
 	n, err := f.Size()
 	s.requireNoError(err)
+
 	b := make([]byte, n)
 	_, err = f.ReadAt(b, 0)
 	if err != io.EOF {
@@ -87,12 +91,15 @@ func (s suite) checkContent(f vfs.File, want string) {
 func (s suite) testMissingPaths() {
 	_, err := s.fs.List(s.dir)
 	s.requireErrorIs(err, fs.ErrNotExist)
+
 	_, err = s.fs.Create(s.path("a"), false)
 	s.requireErrorIs(err, fs.ErrNotExist)
+
 	_, err = s.fs.Open(s.path("a"))
 	s.requireErrorIs(err, fs.ErrNotExist)
 	s.requireErrorIs(s.fs.Rename(s.path("a"), s.path("b")), fs.ErrNotExist)
 	s.requireErrorIs(s.fs.Remove(s.path("a")), fs.ErrNotExist)
+
 	_, err = s.fs.Lock(s.path("lock"))
 	s.requireErrorIs(err, fs.ErrNotExist)
 }
@@ -102,6 +109,7 @@ func (s suite) testReadBack() {
 	s.requireNoError(err)
 	other, err := s.fs.Open(s.path("rw"))
 	s.requireNoError(err)
+
 	write := func(text string, off int64, want string) {
 		s.Helper()
 		n, err := f.WriteAt([]byte(text), off)
@@ -112,14 +120,17 @@ func (s suite) testReadBack() {
 		s.checkContent(f, want)
 		s.checkContent(other, want)
 	}
+
 	write("hello", 0, "hello")
 	write(" you", 5, "hello you")
 	write("J", 0, "Jello you")
 	write("!", 12, "Jello you\x00\x00\x00!") // a hole reads as zeros
+
 	_, err = other.WriteAt([]byte("x"), 0)
 	if err == nil {
 		s.Fatal("wrote through a file that was opened for reading")
 	}
+
 	b := make([]byte, 4)
 	n, err := f.ReadAt(b, 11)
 	if n != 2 || err != io.EOF || !bytes.Equal(b[:n], []byte("\x00!")) {
@@ -128,14 +139,17 @@ func (s suite) testReadBack() {
 	if n, err := f.ReadAt(b, 99); n != 0 || err != io.EOF {
 		s.Fatalf("read past the end: %d, %v", n, err)
 	}
+
 	s.requireNoError(f.Sync())
 	s.requireNoError(errors.Join(f.Close(), other.Close(), s.fs.Remove(s.path("rw"))))
 }
 
 func (s suite) testExclusiveCreate() {
 	s.writeFile("f", "old")
+
 	_, err := s.fs.Create(s.path("f"), true)
 	s.requireErrorIs(err, fs.ErrExist)
+
 	f, err := s.fs.Create(s.path("f"), false)
 	s.requireNoError(err)
 	s.checkContent(f, "old")
@@ -151,14 +165,17 @@ func (s suite) testRenameAndRemove() {
 			s.Fatalf("directory holds %q; want %q", names, want)
 		}
 	}
+
 	list()
 	s.writeFile("b", "B")
 	s.writeFile("a", "A")
 	list("a", "b")
+
 	s.requireNoError(s.fs.Rename(s.path("a"), s.path("c")))
 	list("b", "c")
 	s.requireNoError(s.fs.Rename(s.path("c"), s.path("b"))) // replaces
 	list("b")
+
 	f, err := s.fs.Open(s.path("b"))
 	s.requireNoError(err)
 	s.checkContent(f, "A")
@@ -170,6 +187,7 @@ func (s suite) testRemovedFile() {
 	s.writeFile("f", "still here")
 	f, err := s.fs.Open(s.path("f"))
 	s.requireNoError(err)
+
 	s.requireNoError(s.fs.Remove(s.path("f")))
 	s.checkContent(f, "still here")
 	s.requireNoError(f.Close())
@@ -189,14 +207,18 @@ func (s suite) testNamed() {
 	s.writeFile("f", "first")
 	f, err := s.fs.Open(s.path("f"))
 	s.requireNoError(err)
+
 	s.checkNamed("f", f, true)
 	s.checkNamed("g", f, false)
 	s.checkNamed("missing/f", f, false)
+
 	s.requireNoError(s.fs.Rename(s.path("f"), s.path("g")))
 	s.checkNamed("f", f, false)
 	s.checkNamed("g", f, true)
+
 	s.requireNoError(s.fs.Remove(s.path("g")))
 	s.checkNamed("g", f, false)
+
 	s.writeFile("g", "second") // another file
 	s.checkNamed("g", f, false)
 	s.requireNoError(errors.Join(f.Close(), s.fs.Remove(s.path("g"))))
@@ -206,12 +228,14 @@ func (s suite) testClosedFile() {
 	f, err := s.fs.Create(s.path("f"), true)
 	s.requireNoError(err)
 	s.requireNoError(f.Close())
+
 	_, err = f.WriteAt([]byte("x"), 0)
 	s.requireErrorIs(err, fs.ErrClosed)
 	_, err = f.ReadAt(make([]byte, 1), 0)
 	s.requireErrorIs(err, fs.ErrClosed)
 	s.requireErrorIs(f.Sync(), fs.ErrClosed)
 	s.requireErrorIs(f.Close(), fs.ErrClosed)
+
 	s.requireNoError(s.fs.Remove(s.path("f")))
 }
 
@@ -220,6 +244,7 @@ func (s suite) testLock() {
 	s.requireNoError(err)
 	_, err = s.fs.Lock(s.path("lock"))
 	s.requireErrorIs(err, vfs.ErrLocked)
+
 	s.requireNoError(a.Close())
 	b, err := s.fs.Lock(s.path("lock"))
 	s.requireNoError(err)
@@ -230,11 +255,14 @@ func (s suite) testDeletedLock() {
 	a, err := s.fs.Lock(s.path("lock"))
 	s.requireNoError(err)
 	s.checkNamed("lock", a, true)
+
 	s.requireNoError(s.fs.Remove(s.path("lock")))
 	s.checkNamed("lock", a, false)
+
 	b, err := s.fs.Lock(s.path("lock"))
 	s.requireNoError(err)
 	s.checkNamed("lock", b, true)
+
 	s.requireNoError(a.Close()) // does not release b
 	_, err = s.fs.Lock(s.path("lock"))
 	s.requireErrorIs(err, vfs.ErrLocked)

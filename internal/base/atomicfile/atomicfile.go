@@ -30,10 +30,12 @@ func Create(disk vfs.FS, name string, content []byte) (vfs.File, error) {
 	if err := disk.MkdirAll(path.Dir(name)); err != nil {
 		return nil, err
 	}
+
 	f, err := replaceFile(disk, name, content, vfs.File.Sync)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := disk.SyncDir(path.Dir(name)); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
@@ -59,6 +61,7 @@ func replaceFile(disk vfs.FS, name string, content []byte, sync func(vfs.File) e
 	if err != nil {
 		return nil, err
 	}
+
 	if len(content) > 0 {
 		_, err = f.WriteAt(content, 0)
 	}
@@ -69,7 +72,9 @@ func replaceFile(disk vfs.FS, name string, content []byte, sync func(vfs.File) e
 		err = disk.Rename(temp, name)
 	}
 	if err != nil {
-		_, _ = f.Close(), disk.Remove(temp) // the first error is the cause
+		// The first error is the cause.
+		_ = f.Close()
+		_ = disk.Remove(temp)
 		return nil, err
 	}
 	return f, nil
@@ -86,12 +91,15 @@ func Edit(name string, content []byte) error {
 	if err != nil {
 		return err
 	}
+
 	temp, err := os.CreateTemp(filepath.Dir(target), ".divvy-*")
 	if err != nil {
 		return err
 	}
+
 	_, err = temp.Write(content)
-	if err = errors.Join(err, temp.Chmod(info.Mode().Perm()), temp.Sync(), temp.Close()); err == nil {
+	err = errors.Join(err, temp.Chmod(info.Mode().Perm()), temp.Sync(), temp.Close())
+	if err == nil {
 		err = os.Rename(temp.Name(), target)
 	}
 	if err != nil {
@@ -107,6 +115,7 @@ func Read(disk vfs.FS, name string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	size, err := f.Size()
 	if err != nil {
 		return nil, err

@@ -55,8 +55,10 @@ func (c *Cache[K, V]) Put(key K, value V, bytes int) (evicted bool) {
 		evicted = len(c.old) > 0
 		c.Rotate()
 	}
+
 	delete(c.old, key)
-	c.young[key], c.bytes = entry[V]{value, bytes}, c.bytes+bytes
+	c.young[key] = entry[V]{value, bytes}
+	c.bytes += bytes
 	return evicted
 }
 

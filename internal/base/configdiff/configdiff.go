@@ -48,6 +48,7 @@ func convertBody(name string, body ast.Body) Block {
 			b.Blocks = append(b.Blocks, convertBody(strings.TrimSuffix(s.GetBlockName()+"."+s.Label, "."), s.Body))
 		}
 	}
+
 	// The order matters only among blocks with one name, and among stages.
 	slices.SortStableFunc(b.Blocks, func(a, b Block) int { return cmp.Compare(a.findGroup(), b.findGroup()) })
 	return b
@@ -69,6 +70,7 @@ var mask = regexp.MustCompile(`\*{3,}`)
 func formatValue(value ast.Expr) string {
 	var text strings.Builder
 	_ = printer.Fprint(&text, value)
+
 	return layout.ReplaceAllStringFunc(text.String(), func(match string) string {
 		if match[0] == '"' || match[0] == '`' {
 			return mask.ReplaceAllString(match, "***")
@@ -109,11 +111,17 @@ func Compare(before, after Block) []Change {
 type comparison struct{ changes []Change }
 
 func (c *comparison) add(path []string, before, after string) {
-	c.changes = append(c.changes, Change{Component: path[0], Argument: strings.Join(path[1:], " > "), Before: before, After: after})
+	c.changes = append(c.changes, Change{
+		Component: path[0],
+		Argument:  strings.Join(path[1:], " > "),
+		Before:    before,
+		After:     after,
+	})
 }
 
 func (c *comparison) compareBlocks(path []string, before, after Block) {
 	path = slices.Clip(path)
+
 	names := slices.AppendSeq(slices.Collect(maps.Keys(before.Attributes)), maps.Keys(after.Attributes))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
@@ -121,14 +129,21 @@ func (c *comparison) compareBlocks(path []string, before, after Block) {
 			c.add(append(path, name), a, b)
 		}
 	}
+
 	// Equal blocks are aligned first, so that an inserted rule does not change all later ones.
 	for _, op := range difflib.NewMatcher(before.listTexts(), after.listTexts()).GetOpCodes() {
-		for i, j := op.I1, op.J1; op.Tag != 'e' && (i < op.I2 || j < op.J2); {
+		if op.Tag == 'e' {
+			continue
+		}
+
+		for i, j := op.I1, op.J1; i < op.I2 || j < op.J2; {
+			hasOldName := func(b Block) bool { return b.Name == before.Blocks[i].Name }
 			switch {
-			case i < op.I2 && j < op.J2 && before.Blocks[i].Name == after.Blocks[j].Name:
+			case i < op.I2 && j < op.J2 && hasOldName(after.Blocks[j]):
 				c.compareBlocks(append(path, after.nameInner(j)), before.Blocks[i], after.Blocks[j])
-				i, j = i+1, j+1
-			case i < op.I2 && !slices.ContainsFunc(after.Blocks[j:op.J2], func(b Block) bool { return b.Name == before.Blocks[i].Name }):
+				i++
+				j++
+			case i < op.I2 && !slices.ContainsFunc(after.Blocks[j:op.J2], hasOldName):
 				c.add(append(path, before.nameInner(i)), before.Blocks[i].formatBody(), "")
 				i++
 			default:
@@ -150,7 +165,8 @@ func (b Block) listTexts() (texts []string) {
 func (b Block) nameInner(i int) string {
 	group := b.Blocks[i].findGroup()
 	first := slices.IndexFunc(b.Blocks, func(other Block) bool { return other.findGroup() == group })
-	if first == i && (i+1 == len(b.Blocks) || b.Blocks[i+1].findGroup() != group) {
+	isLast := i+1 == len(b.Blocks) || b.Blocks[i+1].findGroup() != group
+	if first == i && isLast {
 		return b.Blocks[i].Name
 	}
 	return fmt.Sprintf("%s %d", b.Blocks[i].Name, i-first+1)

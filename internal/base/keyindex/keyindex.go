@@ -29,6 +29,7 @@ func (x *Index[K]) Reset(capacity int) {
 		*x = New[K](capacity + capacity/64)
 		return
 	}
+
 	x.keys = x.keys[:0]
 	clear(x.slots)
 }
@@ -42,6 +43,7 @@ func (x *Index[K]) Add(key K) bool {
 	if len(x.keys) == cap(x.keys) {
 		panic("BUG: the index is full")
 	}
+
 	x.keys = append(x.keys, key)
 	*slot = int32(len(x.keys))
 	return true

@@ -34,11 +34,13 @@ func Next(b []byte) (tag uint64, content, rest []byte) {
 			return uint64(b[0]), b[begin:end], b[end:]
 		}
 	}
+
 	tag, n := binary.Uvarint(b)
 	if n <= 0 || tag>>3 == 0 || tag>>3 > uint64(protowire.MaxValidNumber) {
 		return 0, nil, nil
 	}
 	b = b[n:]
+
 	var size uint64
 	switch tag & 7 {
 	case Varint:
@@ -76,7 +78,8 @@ func All(message []byte) iter.Seq2[uint64, []byte] {
 		for rest := message; len(rest) > 0; {
 			var tag uint64
 			var content []byte
-			if tag, content, rest = Next(rest); !yield(tag, content) {
+			tag, content, rest = Next(rest)
+			if !yield(tag, content) {
 				return
 			}
 		}

@@ -44,6 +44,7 @@ func New(cfg config.HTTPClientConfig) *Source {
 	if cfg.OAuth2 != nil || cfg.ProxyURL.URL != nil || cfg.ProxyFromEnvironment {
 		return nil
 	}
+
 	paths := append(listTLSFiles(cfg.TLSConfig), cfg.BearerTokenFile)
 	if a := cfg.Authorization; a != nil {
 		paths = append(paths, a.CredentialsFile)
@@ -57,13 +58,18 @@ func New(cfg config.HTTPClientConfig) *Source {
 		}
 		paths = append(paths, h.Files...)
 	}
-	return &Source{cfg: cfg, paths: slices.DeleteFunc(paths, func(p string) bool { return p == "" }), contents: map[string]string{}}
+
+	return &Source{
+		cfg:      cfg,
+		paths:    slices.DeleteFunc(paths, func(p string) bool { return p == "" }),
+		contents: map[string]string{},
+	}
 }
 
 // specialFields get special treatment from net/http or Prometheus' client.
 var specialFields = []string{
-	"Accept-Encoding", "Authorization", "Connection", "Content-Length", "Expect", "Host", "Keep-Alive", "Proxy-Connection",
-	"Te", "Trailer", "Transfer-Encoding", "Upgrade", "User-Agent",
+	"Accept-Encoding", "Authorization", "Connection", "Content-Length", "Expect", "Host", "Keep-Alive",
+	"Proxy-Connection", "Te", "Trailer", "Transfer-Encoding", "Upgrade", "User-Agent",
 }
 
 func listTLSFiles(c config.TLSConfig) []string { return []string{c.CAFile, c.CertFile, c.KeyFile} }
@@ -78,11 +84,17 @@ func listHeaders(cfg config.HTTPClientConfig) map[string]config.Header {
 // InheritTLS takes over the TLS configuration of an earlier Source with the same certificates, so
 // that a new token does not replace the connections. It must be called before Load.
 func (s *Source) InheritTLS(earlier *Source) {
-	if s == nil || earlier == nil || s.cfg.TLSConfig != earlier.cfg.TLSConfig || !earlier.mu.TryLock() { // it may wait for a file
+	if s == nil || earlier == nil || s.cfg.TLSConfig != earlier.cfg.TLSConfig {
+		return
+	}
+
+	if !earlier.mu.TryLock() { // it may wait for a file
 		return
 	}
 	defer earlier.mu.Unlock()
-	s.tls, s.contents = earlier.tls, maps.Clone(earlier.contents)
+
+	s.tls = earlier.tls
+	s.contents = maps.Clone(earlier.contents)
 }
 
 // ReadsFiles reports whether Load may block.
@@ -92,11 +104,13 @@ func (s *Source) ReadsFiles() bool { return len(s.paths) > 0 }
 func (s *Source) Load() (_ *Credentials, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, path := range s.paths {
 		if err := s.readFile(path); err != nil {
 			return nil, err
 		}
 	}
+
 	if s.tls == nil {
 		if s.tls, err = config.NewTLSConfig(&s.cfg.TLSConfig); err != nil {
 			return nil, err
@@ -115,12 +129,15 @@ func (s *Source) readFile(path string) error {
 		return err
 	}
 	defer f.Close()
+
 	s.buffer.Reset()
 	if _, err := s.buffer.ReadFrom(f); err != nil {
 		return err
 	}
+
 	if content := bytes.TrimSpace(s.buffer.Bytes()); s.contents[path] != string(content) {
-		s.contents[path], s.current = string(content), nil
+		s.contents[path] = string(content)
+		s.current = nil
 		if slices.Contains(listTLSFiles(s.cfg.TLSConfig), path) {
 			s.tls = nil
 		}
@@ -129,10 +146,12 @@ func (s *Source) readFile(path string) error {
 }
 
 func (s *Source) buildCredentials() (*Credentials, error) {
-	c, authorization := &Credentials{TLS: s.tls}, s.formatAuthorization()
+	c := &Credentials{TLS: s.tls}
+	authorization := s.formatAuthorization()
 	if authorization != "" {
 		c.Authorization = "Authorization: " + authorization + "\r\n"
 	}
+
 	valid := httpguts.ValidHeaderFieldValue(authorization)
 	for name, h := range listHeaders(s.cfg) {
 		values := slices.Clone(h.Values)
@@ -147,6 +166,7 @@ func (s *Source) buildCredentials() (*Credentials, error) {
 			valid = valid && httpguts.ValidHeaderFieldValue(value)
 		}
 	}
+
 	if !valid {
 		return nil, errors.New("a header field has an invalid value")
 	}

@@ -35,6 +35,7 @@ func (t *Target) Connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	to := req.URL
 	if t.Proxy != nil {
 		proxy, err := t.Proxy(req)
@@ -43,6 +44,7 @@ func (t *Target) Connect(ctx context.Context) error {
 		}
 		to = cmp.Or(proxy, to)
 	}
+
 	dial := t.Dial
 	if dial == nil {
 		dial = new(net.Dialer).DialContext
@@ -68,8 +70,10 @@ func defaultPort(scheme string) string {
 func (t *Target) Fetch(ctx context.Context) status.Scrape {
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
+
 	start := time.Now()
 	size, err := t.readBody(ctx)
+
 	s := status.Scrape{At: start.Round(0), Duration: time.Since(start), Bytes: int(size)}
 	if err != nil {
 		s.Err = status.HidePasswords(err.Error())
@@ -82,13 +86,15 @@ func (t *Target) readBody(ctx context.Context) (size int64, err error) {
 	if err != nil {
 		return 0, err
 	}
+
 	resp, err := t.Client.Do(req)
 	if err != nil {
 		return 0, err
 	}
 	defer resp.Body.Close()
 
-	isSuccess := resp.StatusCode == http.StatusOK || (t.Accepts2xx && resp.StatusCode/100 == 2)
+	isAccepted2xx := t.Accepts2xx && resp.StatusCode/100 == 2
+	isSuccess := resp.StatusCode == http.StatusOK || isAccepted2xx
 	if !isSuccess {
 		return 0, fmt.Errorf("server returned HTTP status %s", resp.Status)
 	}
@@ -101,6 +107,8 @@ func (t *Target) newRequest(ctx context.Context) (*http.Request, error) {
 		// The parser's own error quotes parts of the URL, passwords among them.
 		return nil, fmt.Errorf("parse URL %q: it has an invalid address or scheme", status.HidePasswords(t.URL))
 	}
-	req.Header, req.Close = t.Header, true
+
+	req.Header = t.Header
+	req.Close = true
 	return req, nil
 }

@@ -30,13 +30,16 @@ var protocols = []string{"http/1.1"}
 func Handshake(ctx context.Context, conn net.Conn, addr string, config *tls.Config) (*tls.Conn, error) {
 	host, _, _ := net.SplitHostPort(addr)
 	config = config.Clone()
-	config.ServerName, config.NextProtos = cmp.Or(config.ServerName, host), protocols
+	config.ServerName = cmp.Or(config.ServerName, host)
+	config.NextProtos = protocols
 	config.DynamicRecordSizingDisabled = true // servers need the whole request anyway
+
 	tlsConn := tls.Client(conn, config)
 	err := tlsConn.HandshakeContext(ctx)
 	if err == nil {
 		return tlsConn, nil
 	}
+
 	_ = conn.Close()
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted || ctx.Err() != nil {
 		return nil, cmp.Or(ctx.Err(), err)
@@ -61,12 +64,20 @@ func MayRequireHTTP2(conn *tls.Conn) bool { return conn.ConnectionState().Negoti
 // IsVersionRejected reports whether a status means that the server requires another HTTP version.
 func IsVersionRejected(status int) bool {
 	const incompatibleProtocol = 464 // of AWS load balancers
-	return status == http.StatusHTTPVersionNotSupported || status == http.StatusUpgradeRequired ||
-		status == http.StatusMisdirectedRequest || status == incompatibleProtocol
+	switch status {
+	case http.StatusHTTPVersionNotSupported, http.StatusUpgradeRequired, http.StatusMisdirectedRequest,
+		incompatibleProtocol:
+		return true
+	}
+	return false
 }
 
 // RejectsHTTP1 is like IsVersionRejected, and also recognises the HTTP/1.0 403 response of Node.js.
 func RejectsHTTP1(conn *tls.Conn, resp *http.Response) bool {
+	if IsVersionRejected(resp.StatusCode) {
+		return true
+	}
+
 	looksLikeNode := resp.StatusCode == http.StatusForbidden && resp.ProtoMinor == 0
-	return IsVersionRejected(resp.StatusCode) || (looksLikeNode && MayRequireHTTP2(conn))
+	return looksLikeNode && MayRequireHTTP2(conn)
 }

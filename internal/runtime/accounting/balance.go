@@ -51,6 +51,7 @@ func (a Amounts[N]) MarshalJSON() ([]byte, error) {
 func (l *Ledger) Report(id string, q Query, now time.Time) Balance {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	q = q.Normalize(now)
 	b := Balance{Component: id}
 	for _, a := range l.totals {
@@ -61,6 +62,7 @@ func (l *Ledger) Report(id string, q Query, now time.Time) Balance {
 		b.Totals = append(b.Totals, row)
 	}
 	slices.SortFunc(b.Totals, compareUnits)
+
 	for _, a := range l.steps {
 		if q.Component != "" {
 			b.Steps = append(b.Steps, l.describeLocked(a, q.Window, now))
@@ -103,14 +105,18 @@ func (b Balance) EditFailures(edit func(*Failure)) {
 // Merge adds the balances of several nodes, in the order of their first appearance. Targets are
 // taken from the first node instead of being added, because nodes usually have the same ones.
 func Merge(nodes [][]Balance) []Balance {
-	sums, index := []Balance{}, map[string]int{}
+	sums := []Balance{}
+	index := map[string]int{}
 	for _, b := range slices.Concat(nodes...) {
 		i, ok := index[b.Component]
 		if !ok {
-			i, index[b.Component] = len(sums), len(sums)
+			i = len(sums)
+			index[b.Component] = i
 			sums = append(sums, Balance{Component: b.Component})
 		}
-		sums[i].Totals, sums[i].Steps = addAccounts(sums[i].Totals, b.Totals), addAccounts(sums[i].Steps, b.Steps)
+
+		sums[i].Totals = addAccounts(sums[i].Totals, b.Totals)
+		sums[i].Steps = addAccounts(sums[i].Steps, b.Steps)
 		slices.SortFunc(sums[i].Totals, compareUnits)
 	}
 	return sums
@@ -122,13 +128,18 @@ func addAccounts(sums, more []Account) []Account {
 		if i < 0 {
 			a.History = slices.Clone(a.History)
 			sums = append(sums, a)
-		} else if s := &sums[i]; a.Unit != Targets {
-			s.Counts = s.Counts.Plus(a.Counts)
-			s.Rates = s.Rates.Plus(a.Rates)
-			s.History = addPoints(s.History, a.History)
-			if a.Last.At.After(s.Last.At) {
-				s.Last = a.Last
-			}
+			continue
+		}
+		if a.Unit == Targets {
+			continue
+		}
+
+		s := &sums[i]
+		s.Counts = s.Counts.Plus(a.Counts)
+		s.Rates = s.Rates.Plus(a.Rates)
+		s.History = addPoints(s.History, a.History)
+		if a.Last.At.After(s.Last.At) {
+			s.Last = a.Last
 		}
 	}
 	return sums
@@ -140,7 +151,8 @@ func addPoints(sums, more []Point) []Point {
 		if !found {
 			sums = slices.Insert(sums, i, Point{At: p.At})
 		}
-		sums[i].Rates, sums[i].Held = sums[i].Rates.Plus(p.Rates), sums[i].Held+p.Held
+		sums[i].Rates = sums[i].Rates.Plus(p.Rates)
+		sums[i].Held += p.Held
 	}
 	return sums
 }

@@ -69,8 +69,14 @@ func (a Amounts[N]) minus(b Amounts[N]) Amounts[N] { return a.addMultiple(b, -1)
 
 func (a Amounts[N]) addMultiple(b Amounts[N], k N) Amounts[N] {
 	return Amounts[N]{
-		Out: a.Out + k*b.Out, Dropped: a.Dropped + k*b.Dropped, Failed: a.Failed + k*b.Failed, Held: a.Held + k*b.Held,
-		Created: a.Created + k*b.Created, Merged: a.Merged + k*b.Merged, Returned: a.Returned + k*b.Returned, Errors: a.Errors + k*b.Errors,
+		Out:      a.Out + k*b.Out,
+		Dropped:  a.Dropped + k*b.Dropped,
+		Failed:   a.Failed + k*b.Failed,
+		Held:     a.Held + k*b.Held,
+		Created:  a.Created + k*b.Created,
+		Merged:   a.Merged + k*b.Merged,
+		Returned: a.Returned + k*b.Returned,
+		Errors:   a.Errors + k*b.Errors,
 	}
 }
 
@@ -80,10 +86,17 @@ func computeRates(c Counts, d time.Duration) Rates {
 	if d <= 0 {
 		return Rates{}
 	}
+
 	rate := func(n int64) float64 { return float64(max(n, 0)) / d.Seconds() }
 	return Rates{
-		Out: rate(c.Out), Dropped: rate(c.Dropped), Failed: rate(c.Failed), Held: float64(c.Held) / d.Seconds(),
-		Created: rate(c.Created), Merged: rate(c.Merged), Returned: rate(c.Returned), Errors: rate(c.Errors),
+		Out:      rate(c.Out),
+		Dropped:  rate(c.Dropped),
+		Failed:   rate(c.Failed),
+		Held:     float64(c.Held) / d.Seconds(),
+		Created:  rate(c.Created),
+		Merged:   rate(c.Merged),
+		Returned: rate(c.Returned),
+		Errors:   rate(c.Errors),
 	}
 }
 

@@ -39,13 +39,16 @@ const (
 	findingSpan = 2 * time.Minute // holds two scrapes at the default interval
 
 	// Some errors are normal, such as a plain line among JSON, or a retry during a reload.
-	minErrors, minErrorShare = 3, 0.5
+	minErrors     = 3
+	minErrorShare = 0.5
 
 	// After a reload, the kept share must have fallen by minKeptFactor and, except for samples, be
 	// under maxKeptShare.
 	// The finding ends after dropReportSpan, since the drop may be intended.
-	minDropped, maxKeptShare, minKeptFactor = 10, 0.02, 10
-	dropReportSpan                          = time.Hour
+	minDropped     = 10
+	maxKeptShare   = 0.02
+	minKeptFactor  = 10
+	dropReportSpan = time.Hour
 )
 
 // A baseline is the state of a total at the last reload.
@@ -69,12 +72,15 @@ func (a *account) countSinceReload() Counts {
 // dropsAll reports whether the dropped share has jumped to nearly 100 % at a recent reload.
 func (a *account) dropsAll(now time.Time) bool {
 	c := a.countSinceReload()
-	kept, keptBefore := 1-computeDropShare(c), 1-a.reload.share
+	kept := 1 - computeDropShare(c)
+	keptBefore := 1 - a.reload.share
 	if a.unit != Targets && float64(c.Dropped)*keptBefore < minDropped { // too few to expect that some are kept
 		return false
 	}
+
 	isNearlyAll := kept < maxKeptShare || a.unit == Samples // series such as up usually remain
-	return !a.reload.at.IsZero() && now.Sub(a.reload.at) < dropReportSpan && isNearlyAll && kept*minKeptFactor < keptBefore
+	isRecent := !a.reload.at.IsZero() && now.Sub(a.reload.at) < dropReportSpan
+	return isRecent && isNearlyAll && kept*minKeptFactor < keptBefore
 }
 
 // NoteReload must precede a reload. An account that drops everything since an earlier reload keeps
@@ -82,6 +88,7 @@ func (a *account) dropsAll(now time.Time) bool {
 func (l *Ledger) NoteReload(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.reloaded = now
 	for _, a := range l.totals {
 		if c := a.countSinceReload(); !a.dropsAll(now) {
@@ -100,6 +107,7 @@ func (l *Ledger) ExcludeMarkers(count func() int) {
 	if l == nil {
 		return
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.reloaded.IsZero() && time.Since(l.reloaded) < MaxWindow {
@@ -119,9 +127,12 @@ func (l *Ledger) SetNotice(f Finding, d time.Duration) {
 	if l == nil {
 		return
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now := time.Now(); f.Count >= l.notice.Count || l.notice.until.Sub(now) < d/2 {
+
+	now := time.Now()
+	if f.Count >= l.notice.Count || l.notice.until.Sub(now) < d/2 {
 		f.Reason = truncateText(f.Reason)
 		l.notice = notice{f, now.Add(d)}
 	}
@@ -136,16 +147,27 @@ func (a *account) countRecent(now time.Time) Counts {
 func (l *Ledger) Diagnose(id string, now time.Time) (list []Finding) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	add := func(kind Kind, a *account, count, total int64) {
-		span := max(min(now.Sub(a.opened), findingSpan), time.Second)
-		list = append(list, Finding{Kind: kind, Component: id, Step: a.step, Unit: a.unit, Count: count, Total: max(total, count), Span: span, Reason: a.last.Error})
+		list = append(list, Finding{
+			Kind:      kind,
+			Component: id,
+			Step:      a.step,
+			Unit:      a.unit,
+			Count:     count,
+			Total:     max(total, count),
+			Span:      max(min(now.Sub(a.opened), findingSpan), time.Second),
+			Reason:    a.last.Error,
+		})
 	}
+
 	var all Counts
 	for _, a := range l.totals {
 		if a.unit.IsData() {
 			all = all.Plus(a.countRecent(now))
 		}
 	}
+
 	for _, a := range l.totals {
 		c := a.countRecent(now)
 		for _, step := range l.steps {
@@ -153,6 +175,7 @@ func (l *Ledger) Diagnose(id string, now time.Time) (list []Finding) {
 				c.Failed -= step.countRecent(now).Failed // see Discards
 			}
 		}
+
 		switch {
 		case a.unit == Requests && c.Failed <= all.Failed: // the accounts of the items explain them
 		case a.unit == Scrapes: // targets have a health, and exporters set a notice
@@ -161,10 +184,12 @@ func (l *Ledger) Diagnose(id string, now time.Time) (list []Finding) {
 		case isMajority(c.Returned, c.In()):
 			add(Returns, a, c.Returned, c.In())
 		}
+
 		if a.dropsAll(now) {
 			list = append(list, l.describeDropLocked(id, a))
 		}
 	}
+
 	for _, a := range slices.Concat(l.steps, l.totals) {
 		c := a.countRecent(now)
 		if total := cmp.Or(c.In(), all.In()); a.last.Error != "" && isMajority(c.Errors, total) {
@@ -172,6 +197,7 @@ func (l *Ledger) Diagnose(id string, now time.Time) (list []Finding) {
 			break // later steps usually fail because they lack its results
 		}
 	}
+
 	if n := l.notice; now.Before(n.until) {
 		n.Component = id
 		list = append(list, n.Finding)
@@ -187,11 +213,21 @@ func isMajority(n, total int64) bool {
 // input. The caller must hold mu.
 func (l *Ledger) describeDropLocked(id string, total *account) Finding {
 	c := total.countSinceReload()
-	f := Finding{Kind: DropsAll, Component: id, Unit: total.unit, Count: c.Dropped, Total: max(c.In()-c.Merged, c.Dropped), Reloaded: total.reload.at, ShareBefore: total.reload.share}
+	f := Finding{
+		Kind:        DropsAll,
+		Component:   id,
+		Unit:        total.unit,
+		Count:       c.Dropped,
+		Total:       max(c.In()-c.Merged, c.Dropped),
+		Reloaded:    total.reload.at,
+		ShareBefore: total.reload.share,
+	}
+
 	highest := 0.0
 	for _, a := range l.steps {
 		if share := computeDropShare(a.count()); share > highest {
-			f.Step, highest = a.step, share
+			f.Step = a.step
+			highest = share
 		}
 	}
 	return f

@@ -42,11 +42,15 @@ func (h history) addReading(now time.Time, c Counts, span time.Duration) history
 		return h
 	}
 	h = append(h, reading{now.Unix(), c})
-	oldest, thinned := now.Add(-span-time.Minute).Unix(), now.Add(-MaxWindow).Unix()
+
+	oldest := now.Add(-span - time.Minute).Unix()
+	thinned := now.Add(-MaxWindow).Unix()
 	endOfMinute := func(r reading) int64 { return (r.at + 59) / 60 }
 	kept := h[:0]
 	for i, r := range h[:len(h)-1] {
-		if next := h[i+1]; next.at > oldest && (next.at > thinned || endOfMinute(next) != endOfMinute(r)) {
+		next := h[i+1]
+		survivesThinning := next.at > thinned || endOfMinute(next) != endOfMinute(r)
+		if next.at > oldest && survivesThinning {
 			kept = append(kept, r)
 		}
 	}
@@ -58,6 +62,7 @@ func (h history) addReading(now time.Time, c Counts, span time.Duration) history
 func (l *Ledger) Record(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.recorded = now.Truncate(RecordEvery)
 	for _, a := range l.totals {
 		a.history = a.history.addReading(l.recorded, a.count(), historySpan)
@@ -86,11 +91,14 @@ type Point struct {
 func (a *account) listPoints(end time.Time) (points []Point) {
 	const step = 15 * time.Second
 	detailed := end.Truncate(time.Minute).Add(2*time.Minute - MaxWindow)
+
 	for t := end.Truncate(step); t.After(a.opened) && end.Sub(t) <= historySpan; t = t.Add(-step) {
 		if t.After(detailed) || t.Unix()%60 == 0 {
-			points = append(points, Point{At: t.UTC(), Rates: a.findRates(t, time.Minute), Held: a.history.findCounts(t).Held})
+			held := a.history.findCounts(t).Held
+			points = append(points, Point{At: t.UTC(), Rates: a.findRates(t, time.Minute), Held: held})
 		}
 	}
+
 	slices.Reverse(points)
 	return points
 }

@@ -37,7 +37,12 @@ func (a *account) count() Counts { return a.added.Plus(a.copied) }
 
 func (a *account) setFailure(f Failure) {
 	if f.Error != "" {
-		a.last = Failure{At: time.Now().Round(0), Error: truncateText(f.Error), Example: truncateText(f.Example), Content: truncateText(f.Content)}
+		a.last = Failure{
+			At:      time.Now().Round(0),
+			Error:   truncateText(f.Error),
+			Example: truncateText(f.Example),
+			Content: truncateText(f.Content),
+		}
 	}
 }
 
@@ -70,8 +75,10 @@ func (l *Ledger) Add(e Entry) {
 	if l == nil {
 		return
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	a := l.openAccountLocked(e.Step, e.Unit)
 	if e.Unit == l.creates {
 		e.Created = e.In()
@@ -122,20 +129,27 @@ func (l *Ledger) SetCopies(list []Entry) {
 	if l == nil {
 		return
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.steps = slices.DeleteFunc(l.steps, func(a *account) bool { return a.isCopy && !slices.ContainsFunc(list, a.matches) })
+
+	l.steps = slices.DeleteFunc(l.steps, func(a *account) bool {
+		return a.isCopy && !slices.ContainsFunc(list, a.matches)
+	})
 	for _, a := range l.totals {
 		if !slices.ContainsFunc(list, a.matches) {
 			a.copied = Counts{}
 		}
 	}
+
 	for _, e := range list {
 		a := l.openAccountLocked(e.Step, e.Unit)
-		if e.Failed > a.copied.Failed || e.Errors > a.copied.Errors || truncateText(e.Failure.Error) != a.last.Error {
+		hasMoreFailures := e.Failed > a.copied.Failed || e.Errors > a.copied.Errors
+		if hasMoreFailures || truncateText(e.Failure.Error) != a.last.Error {
 			a.setFailure(e.Failure)
 		}
-		a.copied, a.isCopy = e.Counts, true
+		a.copied = e.Counts
+		a.isCopy = true
 	}
 }
 
@@ -144,6 +158,7 @@ func (l *Ledger) CountAdded(unit Unit) Counts {
 	if l == nil {
 		return Counts{}
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.openAccountLocked("", unit).added
@@ -153,6 +168,7 @@ func (l *Ledger) CountAdded(unit Unit) Counts {
 func (l *Ledger) ListFailing() (list []Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for _, a := range slices.Concat(l.totals, l.steps) {
 		if c := a.count(); c.Failed+c.Errors > 0 {
 			list = append(list, Entry{Step: a.step, Unit: a.unit, Counts: c})
@@ -169,11 +185,13 @@ func (l *Ledger) openAccountLocked(step string, unit Unit) *account {
 	if step != "" {
 		list = &l.steps
 	}
+
 	for _, a := range *list {
 		if a.step == step && a.unit == unit {
 			return a
 		}
 	}
+
 	a := &account{step: step, unit: unit, opened: l.started}
 	if unit != Targets { // a new component may not have found any targets yet
 		a.reload.at = l.reloaded

@@ -23,8 +23,10 @@ func (l *Ledger) SetSteps(unit Unit, names []string) *Steps {
 	if l == nil {
 		return nil
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	s := &Steps{ledger: l, total: l.openAccountLocked("", unit)}
 	for _, name := range names {
 		s.accounts = append(s.accounts, &account{step: name, unit: unit, opened: time.Now()})
@@ -47,8 +49,10 @@ func (s *Steps) Add(total Counts, steps []Counts) {
 	if s == nil {
 		return
 	}
+
 	s.ledger.mu.Lock()
 	defer s.ledger.mu.Unlock()
+
 	s.total.added = s.total.added.Plus(total)
 	for i, c := range steps {
 		s.accounts[i].added = s.accounts[i].added.Plus(c)
@@ -70,12 +74,15 @@ func (s *Steps) AddDropped(rule, n int) {
 	if s == nil || n == 0 {
 		return
 	}
+
 	s.ledger.mu.Lock()
 	defer s.ledger.mu.Unlock()
+
 	s.total.added.Dropped += int64(n)
 	if rule < 0 {
 		return
 	}
+
 	for _, a := range s.accounts[:rule] {
 		a.added.Out += int64(n)
 	}
@@ -88,9 +95,12 @@ func (s *Steps) AddForwarded(n int, err error) {
 	if s == nil {
 		return
 	}
+
 	s.ledger.AddForwarded(s.total.unit, n, err)
+
 	s.ledger.mu.Lock()
 	defer s.ledger.mu.Unlock()
+
 	for _, a := range s.accounts {
 		a.added.Out += int64(n)
 	}

@@ -39,17 +39,21 @@ func (m *Message) estimate(b []byte, depth int) (bytes int, err error) {
 	if depth == 0 {
 		return 0, ErrTooDeep
 	}
+
 	for len(b) > 0 {
 		number, content, n := consumeField(b)
 		if n < 0 {
 			return 0, protowire.ParseError(n)
 		}
-		if b = b[n:]; number == legacyField {
+		b = b[n:]
+
+		if number == legacyField {
 			number = 2
 		}
 		if int(number) >= len(m) {
 			continue
 		}
+
 		f := &m[number]
 		bytes += f.Bytes + f.PerByte*len(content)
 		if f.Inner != nil && len(content) > 0 {
@@ -66,13 +70,17 @@ func (m *Message) estimate(b []byte, depth int) (bytes int, err error) {
 // consumeField returns the first field of b and its length, which is negative after an error.
 // The content is nil unless the field is length-delimited.
 func consumeField(b []byte) (number protowire.Number, content []byte, n int) {
-	if len(b) >= 2 && b[0]&0x87 == byte(protowire.BytesType) && b[1] < 0x80 && int(b[1]) <= len(b)-2 {
-		return protowire.Number(b[0] >> 3), b[2 : 2+b[1]], 2 + int(b[1]) // most fields are short
+	// Most fields are short: they have a tag and a length of one byte each.
+	hasShortHeader := len(b) >= 2 && b[0]&0x87 == byte(protowire.BytesType) && b[1] < 0x80
+	if hasShortHeader && int(b[1]) <= len(b)-2 {
+		return protowire.Number(b[0] >> 3), b[2 : 2+b[1]], 2 + int(b[1])
 	}
+
 	number, kind, tag := protowire.ConsumeTag(b)
 	if tag < 0 {
 		return 0, nil, tag
 	}
+
 	if kind == protowire.BytesType {
 		content, n = protowire.ConsumeBytes(b[tag:])
 	} else {
@@ -92,7 +100,8 @@ const (
 
 // EstimateJSON is like Message.Estimate for JSON text. It does not check the syntax.
 func EstimateJSON(text []byte) (bytes int, err error) {
-	depth, inString := 0, false
+	depth := 0
+	inString := false
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case inString && c == '\\':

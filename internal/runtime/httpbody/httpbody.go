@@ -51,6 +51,7 @@ func Gunzip(compressed io.Reader, limit int64, reserved *memory.Reservation) ([]
 	if err != nil {
 		return nil, describeLimit(fmt.Errorf("read gzip: %w", err))
 	}
+
 	body, err := reserved.ReadAll(http.MaxBytesReader(nil, in, limit), 0)
 	return body, describeLimit(err)
 }
@@ -77,10 +78,12 @@ func DecodeJSON(text []byte, to any, reserved *memory.Reservation) error {
 	if err := reserved.Grow(size + len(text)); err != nil {
 		return err
 	}
+
 	err = json.Unmarshal(text, to)
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // its message names types of Go
 		return fmt.Errorf("decode JSON: unexpected %.40s at byte %d", e.Value, e.Offset)
-	} else if err != nil {
+	}
+	if err != nil {
 		return fmt.Errorf("decode JSON: %w", err)
 	}
 	return nil

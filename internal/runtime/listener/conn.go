@@ -39,13 +39,16 @@ func (c *conn) Read(p []byte) (int, error) {
 	if c.draining.Load() {
 		_ = c.SetReadDeadline(time.Now().Add(drainTimeout))
 	}
+
 	n, err := c.Conn.Read(p)
 	if errors.Is(err, os.ErrDeadlineExceeded) { // net/http ends a read that way after each request
 		return n, err
-	} else if err != nil {
+	}
+	if err != nil {
 		c.account.Throttle(closeBytes)
 		return n, err
 	}
+
 	c.account.Throttle(copiesPerByte * n)
 	if c.inHeader.Load() {
 		if err := c.reserveHeader(n); err != nil {
@@ -59,6 +62,7 @@ func (c *conn) Read(p []byte) (int, error) {
 func (c *conn) reserveHeader(n int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	before := measureHeader(c.headerBytes)
 	if growth := measureHeader(c.headerBytes+n) - before; growth > 0 && !c.closed {
 		if err := c.reserved.Grow(growth); err != nil {
@@ -80,6 +84,7 @@ func trackHeaders(next func(net.Conn, http.ConnState)) func(net.Conn, http.ConnS
 		if next != nil {
 			next(c, state)
 		}
+
 		if secure, ok := c.(*tls.Conn); ok {
 			c = secure.NetConn()
 		}

@@ -37,6 +37,7 @@ type Server interface {
 func Follow[S Server](ctx context.Context, sockets *Sockets, desired *cell.Cell[[]S]) {
 	servers := supervise.NewGroup(ctx)
 	defer servers.Wait()
+
 	running := map[S]context.CancelFunc{}
 	apply := func(list []S) {
 		addresses := map[Address]bool{}
@@ -44,6 +45,7 @@ func Follow[S Server](ctx context.Context, sockets *Sockets, desired *cell.Cell[
 			addresses[s.Address()] = true
 		}
 		sockets.expectFirst(addresses)
+
 		// Before a server stops, it must be known whether its socket has a successor.
 		sockets.Retain(func(a Address) bool { return addresses[a] })
 		for s, stop := range running {
@@ -52,6 +54,7 @@ func Follow[S Server](ctx context.Context, sockets *Sockets, desired *cell.Cell[
 				delete(running, s)
 			}
 		}
+
 		for _, s := range list {
 			if running[s] == nil {
 				serverCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -61,6 +64,7 @@ func Follow[S Server](ctx context.Context, sockets *Sockets, desired *cell.Cell[
 		}
 	}
 	defer apply(nil)
+
 	for ctx.Err() == nil {
 		list, changed := desired.Get()
 		apply(list)

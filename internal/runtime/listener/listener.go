@@ -52,14 +52,21 @@ type Listener struct {
 // Listen returns a Listener for an address, whose socket may be open already.
 func (s *Sockets) Listen(ctx context.Context, cfg Config) (*Listener, error) {
 	a := cfg.Address
-	socket, ref, err := acquireSocket(s, a, func() (net.Listener, error) { return new(net.ListenConfig).Listen(ctx, a.Network, a.Address) }, net.FileListener)
+	open := func() (net.Listener, error) { return new(net.ListenConfig).Listen(ctx, a.Network, a.Address) }
+	socket, ref, err := acquireSocket(s, a, open, net.FileListener)
 	if err != nil {
 		return nil, err
 	}
+
 	if cfg.Report == nil {
 		cfg.Report = func(error) {}
 	}
-	l := &Listener{socket: socket, ref: ref, cfg: cfg, slots: make(chan struct{}, cmp.Or(cfg.MaxConnections, defaultMaxConnections))}
+	l := &Listener{
+		socket: socket,
+		ref:    ref,
+		cfg:    cfg,
+		slots:  make(chan struct{}, cmp.Or(cfg.MaxConnections, defaultMaxConnections)),
+	}
 	l.open, l.cancel = context.WithCancel(context.Background())
 	return l, nil
 }
@@ -112,12 +119,14 @@ func (l *Listener) accept() (*conn, error) {
 	case <-l.open.Done():
 		return nil, net.ErrClosed
 	}
+
 	raw, err := l.acceptWithRetry()
 	if err != nil {
 		<-l.slots
 		return nil, err
 	}
 	l.accepted.Store(time.Now())
+
 	c := &conn{Conn: raw, slots: l.slots, account: l.cfg.Memory, reserved: l.cfg.Memory.ReserveForConnection()}
 	if len(l.slots) <= minConnections {
 		c.reserved.Force(connectionBytes)
@@ -141,6 +150,7 @@ func (l *Listener) acceptWithRetry() (net.Conn, error) {
 		case errors.Is(err, net.ErrClosed), errors.Is(err, os.ErrDeadlineExceeded):
 			return nil, net.ErrClosed
 		}
+
 		l.cfg.Report(err)
 		backoff.Sleep(l.open, acceptBackoff)
 	}

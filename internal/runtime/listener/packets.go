@@ -42,12 +42,15 @@ type PacketListener struct {
 // ctx is done, reads fail with os.ErrDeadlineExceeded.
 func (s *Sockets) ListenPacket(ctx context.Context, cfg PacketConfig) (*PacketListener, error) {
 	a := cfg.Address
-	conn, ref, err := acquireSocket(s, a, func() (net.PacketConn, error) { return new(net.ListenConfig).ListenPacket(ctx, a.Network, a.Address) }, net.FilePacketConn)
+	open := func() (net.PacketConn, error) { return new(net.ListenConfig).ListenPacket(ctx, a.Network, a.Address) }
+	conn, ref, err := acquireSocket(s, a, open, net.FilePacketConn)
 	if err != nil {
 		return nil, err
 	}
+
 	l := &PacketListener{Conn: conn, cfg: cfg, ref: ref}
 	l.stop = context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(ref.drainDeadline()) })
+
 	if cfg.ReadBuffer > 0 {
 		_ = conn.(interface{ SetReadBuffer(int) error }).SetReadBuffer(cfg.ReadBuffer)
 	}
@@ -76,11 +79,13 @@ type packet struct {
 // ServePackets calls handle for each datagram, which it may keep, until the context of l is done.
 // While the queue is full, the kernel keeps as many as it can. The function closes l.
 func ServePackets(ctx context.Context, l *PacketListener, handle func(data []byte, from net.Addr)) error {
-	queue, queueBytes := make(chan packet, min(max(l.cfg.Queue, 0), maxQueuePackets)), semaphore.NewWeighted(maxQueueBytes)
+	queue := make(chan packet, min(max(l.cfg.Queue, 0), maxQueuePackets))
+	queueBytes := semaphore.NewWeighted(maxQueueBytes)
 	workers := supervise.NewGroup(ctx)
 	defer l.Close() // last, since a handler may respond
 	defer workers.Wait()
 	defer close(queue)
+
 	for range max(l.cfg.Workers, 1) {
 		workers.Go(func() {
 			for p := range queue {
@@ -89,7 +94,9 @@ func ServePackets(ctx context.Context, l *PacketListener, handle func(data []byt
 			}
 		})
 	}
-	for buf := make([]byte, maxPacketBytes); ; {
+
+	buf := make([]byte, maxPacketBytes)
+	for {
 		n, from, err := l.Conn.ReadFrom(buf)
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded):
@@ -100,6 +107,7 @@ func ServePackets(ctx context.Context, l *PacketListener, handle func(data []byt
 			time.Sleep(acceptBackoff)
 			continue
 		}
+
 		_ = queueBytes.Acquire(context.Background(), int64(n))
 		queue <- packet{bytes.Clone(buf[:n]), from}
 	}

@@ -26,12 +26,14 @@ func countRequests(ledger *accounting.Ledger, next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
+
 		response := &recordingWriter{ResponseWriter: w}
 		next.ServeHTTP(response, r)
 		if response.code < http.StatusBadRequest {
 			ledger.AddForwarded(accounting.Requests, 1, nil)
 			return
 		}
+
 		sender, _, _ := net.SplitHostPort(r.RemoteAddr)
 		ledger.AddFailed(accounting.Requests, 1, accounting.Failure{
 			Error:   fmt.Sprintf("HTTP %d for %.100s: %s", response.code, r.URL.Path, response.readMessage()),
@@ -45,10 +47,15 @@ func countRequests(ledger *accounting.Ledger, next http.Handler) http.Handler {
 func CountHandshake(ledger *accounting.Ledger, from net.Addr, err error) {
 	op, isOp := errors.AsType[*net.OpError](err)
 	isNetworkError := isOp && op.Net != "" // an alert has no Net
-	if err == nil || isNetworkError || errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) {
+	hasEnded := errors.Is(err, io.EOF) || errors.Is(err, context.Canceled)
+	if err == nil || isNetworkError || hasEnded {
 		return
 	}
-	ledger.AddFailed(accounting.Requests, 1, accounting.Failure{Error: "TLS handshake: " + err.Error(), Example: fmt.Sprint("from ", from)})
+
+	ledger.AddFailed(accounting.Requests, 1, accounting.Failure{
+		Error:   "TLS handshake: " + err.Error(),
+		Example: fmt.Sprint("from ", from),
+	})
 }
 
 // countClosed counts a failed handshake of a closed connection. Handshake returns the cached error.

@@ -25,23 +25,28 @@ const (
 func ServeConnections(ctx context.Context, l *Listener, grace time.Duration, serve func(net.Conn)) {
 	expired, cancel := WithGrace(ctx, max(grace, 2*drainTimeout))
 	defer cancel()
+
 	connections := supervise.NewGroup(ctx)
 	defer connections.Wait()
+
 	defer l.Close()
 	defer context.AfterFunc(expired, func() { l.Close() })()
 	defer context.AfterFunc(ctx, func() {
 		// The connections that wait in the kernel may have sent data, which closing would discard.
 		_ = l.socket.(interface{ SetDeadline(time.Time) error }).SetDeadline(l.ref.drainDeadline())
 	})()
+
 	for {
 		raw, err := l.accept()
 		if err != nil {
 			return
 		}
+
 		connections.Go(func() {
 			c := l.addTLS(raw)
 			defer countClosed(ctx, c)
 			defer c.Close()
+
 			defer context.AfterFunc(ctx, func() {
 				raw.drain()
 				if l.cfg.OneWay { // the sender notices it, and its last lines are still read
@@ -49,6 +54,7 @@ func ServeConnections(ctx context.Context, l *Listener, grace time.Duration, ser
 				}
 			})()
 			defer context.AfterFunc(expired, func() { raw.Close() })()
+
 			callWithRecover(ctx, func() { serve(c) })
 		})
 	}
@@ -69,7 +75,10 @@ func callWithRecover(ctx context.Context, f func()) {
 		f()
 		return
 	}
-	_ = s.Call(func() error { f(); return nil })
+	_ = s.Call(func() error {
+		f()
+		return nil
+	})
 }
 
 // ServeHTTP serves l until ctx is done, and then waits up to grace for the requests in progress.
@@ -78,22 +87,30 @@ func ServeHTTP(ctx context.Context, l *Listener, grace time.Duration, server *ht
 	handler := supervise.FromContext(ctx).Handle(server.Handler)
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body := r.Body // the handler may replace it
-		if err := l.AdmitRequest(func() error { handler.ServeHTTP(w, r); return nil }); err != nil {
+		err := l.AdmitRequest(func() error {
+			handler.ServeHTTP(w, r)
+			return nil
+		})
+		if err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		}
 		discardBody(w, r, body)
 	})
 	server.Handler = countRequests(accounting.FromContext(ctx), server.Handler)
-	server.MaxHeaderBytes, server.ConnState = maxHeaderBytes, countHandshakes(ctx, trackHeaders(server.ConnState))
+
+	server.MaxHeaderBytes = maxHeaderBytes
+	server.ConnState = countHandshakes(ctx, trackHeaders(server.ConnState))
 	if server.ReadHeaderTimeout == 0 && server.ReadTimeout == 0 {
 		server.ReadHeaderTimeout = headerTimeout
 	}
+
 	defer server.Close()
 	defer l.Close()
 	defer context.AfterFunc(ctx, func() { l.Close() })()
 	if err := server.Serve(l); !errors.Is(err, net.ErrClosed) {
 		return err
 	}
+
 	expired, cancel := context.WithTimeout(context.Background(), grace)
 	defer cancel()
 	// Shutdown would drop a request that it reads from a new connection.
@@ -105,7 +122,11 @@ func ServeHTTP(ctx context.Context, l *Listener, grace time.Duration, server *ht
 // discardBody reads the rest of a rejected request. Many clients read the response only after they
 // have sent everything, and would see a broken connection instead.
 func discardBody(w http.ResponseWriter, r *http.Request, body io.Reader) {
-	if r.ProtoMajor == 1 && r.Header.Get("Expect") == "" && http.NewResponseController(w).SetReadDeadline(time.Now().Add(discardTimeout)) == nil {
+	if r.ProtoMajor != 1 || r.Header.Get("Expect") != "" {
+		return
+	}
+
+	if err := http.NewResponseController(w).SetReadDeadline(time.Now().Add(discardTimeout)); err == nil {
 		_, _ = io.Copy(io.Discard, body)
 	}
 }
@@ -117,5 +138,8 @@ func WithGrace(ctx context.Context, grace time.Duration) (context.Context, conte
 		backoff.Sleep(expired, grace)
 		cancel()
 	})
-	return expired, func() { stop(); cancel() }
+	return expired, func() {
+		stop()
+		cancel()
+	}
 }

@@ -62,6 +62,7 @@ type socket struct {
 func (s *Sockets) Retain(keep func(Address) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.retain = keep
 	for a := range s.open {
 		if !s.isRetainedLocked(a) {
@@ -92,6 +93,7 @@ func (s *Sockets) closeIfUnusedLocked(a Address) {
 	if s.open[a].users > 0 {
 		return
 	}
+
 	s.open[a].file.Close()
 	delete(s.open, a)
 	if a.isPath() {
@@ -111,6 +113,7 @@ func (r *socketRef) release() {
 		s := r.sockets
 		s.mu.Lock()
 		defer s.mu.Unlock()
+
 		s.open[r.address].users--
 		if !s.isRetainedLocked(r.address) {
 			s.closeIfUnusedLocked(r.address)
@@ -123,14 +126,21 @@ func (r *socketRef) hasSuccessor() bool {
 	s := r.sockets
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	open := s.open[r.address]
-	return open != nil && (open.users > 1 || s.isRetainedLocked(r.address))
+	if open == nil {
+		return false
+	}
+	return open.users > 1 || s.isRetainedLocked(r.address)
 }
 
 // acquireSocket returns a duplicate of the socket at an address, which it opens if necessary.
-func acquireSocket[T io.Closer](s *Sockets, a Address, open func() (T, error), duplicate func(*os.File) (T, error)) (T, *socketRef, error) {
+func acquireSocket[T io.Closer](
+	s *Sockets, a Address, open func() (T, error), duplicate func(*os.File) (T, error),
+) (T, *socketRef, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	delete(s.untried, a)
 	if s.open[a] == nil {
 		if err := s.openLocked(a, func() (io.Closer, error) { return open() }); err != nil {
@@ -138,6 +148,7 @@ func acquireSocket[T io.Closer](s *Sockets, a Address, open func() (T, error), d
 			return none, nil, err
 		}
 	}
+
 	conn, err := duplicate(s.open[a].file)
 	if err != nil {
 		s.closeIfUnusedLocked(a)
@@ -153,6 +164,7 @@ func (s *Sockets) openLocked(a Address, open func() (io.Closer, error)) error {
 	if a.isPath() {
 		removeDeadSocket(a)
 	}
+
 	conn, err := open()
 	for other := range s.open {
 		if errors.Is(err, syscall.EADDRINUSE) && other.Network == a.Network && other.port() == a.port() {
@@ -167,6 +179,7 @@ func (s *Sockets) openLocked(a Address, open func() (io.Closer, error)) error {
 		return err
 	}
 	defer conn.Close()
+
 	if l, ok := conn.(*net.UnixListener); ok {
 		l.SetUnlinkOnClose(false)
 	}
@@ -174,6 +187,7 @@ func (s *Sockets) openLocked(a Address, open func() (io.Closer, error)) error {
 	if err != nil {
 		return err
 	}
+
 	if s.open == nil {
 		s.open = map[Address]*socket{}
 	}
@@ -188,10 +202,13 @@ func duplicateSocket(conn syscall.Conn, name string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var fd int
-	if failed := raw.Control(func(own uintptr) { fd, err = unix.FcntlInt(own, unix.F_DUPFD_CLOEXEC, 0) }); failed != nil || err != nil {
+	failed := raw.Control(func(own uintptr) { fd, err = unix.FcntlInt(own, unix.F_DUPFD_CLOEXEC, 0) })
+	if failed != nil || err != nil {
 		return nil, errors.Join(failed, err)
 	}
+
 	// NewFile would add a descriptor in non-blocking mode to the poller, which costs a wake-up for each event.
 	if err = unix.SetNonblock(fd, false); err != nil {
 		unix.Close(fd)
@@ -205,6 +222,7 @@ func removeDeadSocket(a Address) {
 	if info, err := os.Lstat(a.Address); err != nil || info.Mode()&os.ModeSocket == 0 {
 		return
 	}
+
 	conn, err := new(net.Dialer).DialContext(context.Background(), a.Network, a.Address)
 	if err == nil {
 		conn.Close()

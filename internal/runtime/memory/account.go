@@ -16,10 +16,12 @@ type Error struct {
 
 func (e *Error) Error() string {
 	if e.TooLarge {
-		return fmt.Sprintf("the request needs about %s of memory, and this node allows %s for one: send smaller requests, or raise its memory limit",
+		return fmt.Sprintf("the request needs about %s of memory, and this node allows %s for one: "+
+			"send smaller requests, or raise its memory limit",
 			formatBytes(e.Needed), formatBytes(e.Free))
 	}
-	return fmt.Sprintf("not enough memory: it needs about %s, and this node has %s free", formatBytes(e.Needed), formatBytes(e.Free))
+	return fmt.Sprintf("not enough memory: it needs about %s, and this node has %s free",
+		formatBytes(e.Needed), formatBytes(e.Free))
 }
 
 func formatBytes(n int64) string {
@@ -88,6 +90,7 @@ func (a *Account) LoadRejections() Rejections {
 	if a == nil {
 		return Rejections{}
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.rejections
@@ -96,13 +99,24 @@ func (a *Account) LoadRejections() Rejections {
 // CountRejections yields the number of rejections of each kind that the component can have. A
 // counter that begins at 0 shows its first increase.
 func (a *Account) CountRejections(yield func(kind string, count int64) bool) {
+	if a == nil {
+		return
+	}
+
 	r := a.LoadRejections()
-	for _, kind := range []struct {
+	kinds := []struct {
 		name  string
 		use   purpose
 		count int64
-	}{{"request", forRequest, r.Requests}, {"scrape", forScrape, r.Scrapes}, {"series", forState, r.Series}} {
-		if a != nil && (kind.count > 0 || a.used[kind.use].Load()) && !yield(kind.name, kind.count) {
+	}{
+		{"request", forRequest, r.Requests},
+		{"scrape", forScrape, r.Scrapes},
+		{"series", forState, r.Series},
+	}
+
+	for _, kind := range kinds {
+		isPossible := kind.count > 0 || a.used[kind.use].Load()
+		if isPossible && !yield(kind.name, kind.count) {
 			return
 		}
 	}
@@ -117,12 +131,16 @@ func (a *Account) markUsed(u purpose) {
 func (a *Account) recordRejection(counter *int64, summary string, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	r, now := &a.rejections, time.Now()
+
+	r := &a.rejections
+	now := time.Now()
 	if !r.AreRecent() {
 		r.Since = now
 	}
+
 	*counter++
-	r.Last, r.Message = now, summary+": "+err.Error()
+	r.Last = now
+	r.Message = summary + ": " + err.Error()
 }
 
 // NoteFailedScrape counts a scrape that has failed with an Error.

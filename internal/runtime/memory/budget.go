@@ -75,7 +75,16 @@ const (
 
 // shares holds the percentage of the limit up to which each purpose is admitted. The rest is for
 // garbage, stacks and the runtime.
-var shares = [...]int64{forRequest: 80, forScrape: 80, forArrival: 80, forConnection: 70, forFlush: 50, forState: 55, forTarget: 65, forSmallTarget: 75}
+var shares = [...]int64{
+	forRequest:     80,
+	forScrape:      80,
+	forArrival:     80,
+	forConnection:  70,
+	forFlush:       50,
+	forState:       55,
+	forTarget:      65,
+	forSmallTarget: 75,
+}
 
 // NewBudget returns a Budget without reservations.
 func NewBudget(cfg Config) *Budget {
@@ -116,6 +125,7 @@ func (b *Budget) admit(c claim) error {
 	if maxBytes := b.cfg.Limit / 100 * requestShare; c.purpose == forRequest && c.held+c.bytes > maxBytes {
 		return &Error{Needed: c.held + c.bytes, Free: maxBytes, TooLarge: true}
 	}
+
 	free, cycle, collect := b.tryAdmit(c)
 	if collect {
 		b.collectGarbage(cycle)
@@ -123,6 +133,7 @@ func (b *Budget) admit(c claim) error {
 	if collect && c.bytes > free { // the live heap may have shrunk
 		free, _, _ = b.tryAdmit(c)
 	}
+
 	if c.bytes > free {
 		return &Error{Needed: c.held + c.bytes, Free: c.held + free}
 	}
@@ -136,8 +147,10 @@ func (b *Budget) throttle(bytes int64) {
 	if b.unmeasured >= measureEvery {
 		b.measureLocked()
 	}
-	full, cycle := b.isFullOfGarbageLocked(bytes), b.usage.Cycle
+	full := b.isFullOfGarbageLocked(bytes)
+	cycle := b.usage.Cycle
 	b.mu.Unlock()
+
 	if full {
 		b.collectGarbage(cycle)
 	}
@@ -150,6 +163,7 @@ func (b *Budget) collectGarbage(cycle uint64) {
 	if b.cfg.Heap.Measure().Cycle == cycle {
 		b.cfg.Heap.Collect()
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.measureLocked()
@@ -160,16 +174,22 @@ func (b *Budget) collectGarbage(cycle uint64) {
 func (b *Budget) tryAdmit(c claim) (free int64, cycle uint64, collect bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.unmeasured += c.bytes
 	if b.unmeasured >= measureEvery || c.bytes > b.countFreeLocked(c) {
 		b.measureLocked()
 	}
-	switch free = b.countFreeLocked(c); {
-	case c.bytes <= free && !c.dryRun:
+
+	free = b.countFreeLocked(c)
+	fits := c.bytes <= free
+	mayFitAfterCollection := c.bytes <= free+b.usage.Live+b.charged
+	switch {
+	case fits && !c.dryRun:
 		b.addLocked(c.purpose, c.bytes)
 		collect = b.isFullOfGarbageLocked(c.bytes)
-	case c.bytes > free && c.bytes <= free+b.usage.Live+b.charged && time.Since(b.collected) >= collectEvery:
-		b.collected, collect = time.Now(), true
+	case !fits && mayFitAfterCollection && time.Since(b.collected) >= collectEvery:
+		b.collected = time.Now()
+		collect = true
 	}
 	return free, b.usage.Cycle, collect
 }
@@ -178,9 +198,11 @@ func (b *Budget) tryAdmit(c claim) (free int64, cycle uint64, collect bool) {
 // collected first. The runtime never delays an allocation for that, and lets the heap pass its soft
 // limit while collections take half of the CPU.
 func (b *Budget) isFullOfGarbageLocked(bytes int64) bool {
-	used, garbage := b.usage.Occupied+bytes, b.usage.Unswept
+	used := b.usage.Occupied + bytes
+	garbage := b.usage.Unswept
 	if b.mapped > 0 { // a mapped buffer cannot use the runtime's free pages
-		used, garbage = used+b.reserved[forScrape]+b.usage.Free, garbage+b.usage.Free
+		used += b.reserved[forScrape] + b.usage.Free
+		garbage += b.usage.Free
 	}
 	return used > b.cfg.Limit && garbage > b.cfg.Limit/32
 }
@@ -190,7 +212,8 @@ func (b *Budget) measureLocked() {
 	if usage.Cycle != b.usage.Cycle {
 		b.charged = 0
 	}
-	b.usage, b.unmeasured = usage, 0
+	b.usage = usage
+	b.unmeasured = 0
 }
 
 // countFreeLocked returns the bytes that are left for a claim.
@@ -204,6 +227,7 @@ func (b *Budget) countFreeLocked(c claim) int64 {
 			free -= bytes
 		}
 	}
+
 	if others := b.reserved[forRequest] - c.held; c.purpose == forRequest && others > maxRequestBytes/8 {
 		free = min(free, maxRequestBytes-b.reserved[forRequest])
 	}
@@ -228,7 +252,9 @@ func (b *Budget) addLocked(u purpose, bytes int64) {
 		b.charged += bytes
 		return
 	}
+
 	b.reserved[u] += bytes
+
 	// The runtime does not see mapped buffers, and would fill their memory with garbage.
 	if mapped := min(b.reserved[forScrape]/mappedStep*mappedStep, b.cfg.Limit/2); b.cfg.Soft && mapped != b.mapped {
 		b.mapped = mapped

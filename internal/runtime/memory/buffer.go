@@ -28,10 +28,12 @@ func (r *Reservation) ReadAll(in io.Reader, size int64) ([]byte, error) {
 
 // ReadInto is like ReadAll, and begins with the memory of a used buffer if the body needs most of it.
 func (r *Reservation) ReadInto(buffer []byte, in io.Reader, size int64) (b []byte, err error) {
-	if cap(buffer) > 0 && (size < 0 || int64(cap(buffer)) < 4*size) {
+	isWellUsed := size < 0 || int64(cap(buffer)) < 4*size
+	if cap(buffer) > 0 && isWellUsed {
 		b = buffer[:0]
 		r.Force(cap(b)) // it exists already
 	}
+
 	for {
 		if len(b) == cap(b) {
 			capacity := max(initialCapacity, 2*len(b))
@@ -42,8 +44,10 @@ func (r *Reservation) ReadInto(buffer []byte, in io.Reader, size int64) (b []byt
 				return nil, err
 			}
 		}
+
 		n, err := in.Read(b[len(b):cap(b)])
-		switch b = b[:len(b)+n]; {
+		b = b[:len(b)+n]
+		switch {
 		case err == io.EOF:
 			return b, nil
 		case err != nil:

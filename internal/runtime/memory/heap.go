@@ -29,12 +29,23 @@ type runtimeHeap struct{}
 
 func (runtimeHeap) Measure() Usage {
 	s := [...]metrics.Sample{
-		{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/objects:bytes"},
-		{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}, {Name: "/memory/classes/heap/free:bytes"},
+		{Name: "/gc/cycles/total:gc-cycles"},
+		{Name: "/gc/heap/live:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"},
+		{Name: "/memory/classes/total:bytes"},
+		{Name: "/memory/classes/heap/released:bytes"},
+		{Name: "/memory/classes/heap/free:bytes"},
 	}
 	metrics.Read(s[:])
+
 	value := func(i int) int64 { return int64(s[i].Value.Uint64()) }
-	return Usage{Cycle: uint64(value(0)), Live: value(1), Unswept: value(2) - value(1), Occupied: value(3) - value(4) - value(5), Free: value(5)}
+	return Usage{
+		Cycle:    uint64(value(0)),
+		Live:     value(1),
+		Unswept:  value(2) - value(1),
+		Occupied: value(3) - value(4) - value(5),
+		Free:     value(5),
+	}
 }
 
 func (runtimeHeap) Collect()             { debug.FreeOSMemory() }

@@ -58,6 +58,7 @@ func (r *Reservation) tryGrow(bytes int) error {
 	if r.purpose == forFlush {
 		c.held = 0 // the error is about one series
 	}
+
 	err := r.account.admit(c)
 	if err == nil {
 		r.bytes += int64(bytes)
@@ -71,6 +72,7 @@ func (r *Reservation) AdmitSeries(stateBytes, copyBytes int) error {
 	if err := r.Grow(copyBytes); err != nil {
 		return err
 	}
+
 	err := r.account.AdmitSeries(stateBytes)
 	if err != nil {
 		r.Shrink(copyBytes)
@@ -83,11 +85,14 @@ const maxBackoff = 256 * time.Millisecond
 
 // Wait is like Grow, and retries until ctx is done. A short wait does not count as a rejection.
 func (r *Reservation) Wait(ctx context.Context, bytes int) error {
-	for retry := (backoff.Backoff{Min: 2 * time.Millisecond, Max: maxBackoff}); ; {
-		grow, delay := r.tryGrow, retry.Next()
+	retry := backoff.Backoff{Min: 2 * time.Millisecond, Max: maxBackoff}
+	for {
+		delay := retry.Next()
+		grow := r.tryGrow
 		if delay == maxBackoff || ctx.Err() != nil {
 			grow = r.Grow
 		}
+
 		if err := grow(bytes); !IsExhausted(err) || ctx.Err() != nil {
 			return err
 		}

@@ -90,6 +90,7 @@ func Iterate[T any](send func(chan<- T)) iter.Seq[T] {
 			for range values { // send cannot be interrupted
 			}
 		}()
+
 		for v := range values {
 			if !yield(v) {
 				return

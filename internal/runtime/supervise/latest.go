@@ -12,6 +12,7 @@ func RunLatest[T any](ctx context.Context, get func() (T, <-chan struct{}), run 
 		current, cancel := context.WithCancel(ctx)
 		running := NewGroup(ctx)
 		running.Go(func() { run(current, value) })
+
 		select {
 		case <-changed:
 		case <-ctx.Done():

@@ -23,7 +23,11 @@ func NewPanic(value any) *Panic {
 	if p, ok := value.(*Panic); ok {
 		return p
 	}
-	return &Panic{Value: fmt.Sprintf("%.1000s", fmt.Sprint(value)), Origin: findOrigin(), Stack: string(debug.Stack())}
+	return &Panic{
+		Value:  fmt.Sprintf("%.1000s", fmt.Sprint(value)),
+		Origin: findOrigin(),
+		Stack:  string(debug.Stack()),
+	}
 }
 
 func (p *Panic) Error() string { return fmt.Sprintf("panic in %s: %s", p.Origin, p.Value) }
@@ -32,12 +36,15 @@ func (p *Panic) Error() string { return fmt.Sprintf("panic in %s: %s", p.Origin,
 func findOrigin() string {
 	pcs := make([]uintptr, 64)
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs)])
-	for panicked := false; ; {
+
+	panicked := false
+	for {
 		f, more := frames.Next()
+		inRuntime := strings.HasPrefix(f.Function, "runtime.") || strings.HasPrefix(f.Function, "internal/runtime/")
 		switch {
 		case f.Function == "runtime.gopanic":
 			panicked = true
-		case panicked && !strings.HasPrefix(f.Function, "runtime.") && !strings.HasPrefix(f.Function, "internal/runtime/"):
+		case panicked && !inRuntime:
 			return fmt.Sprintf("%s (%s:%d)", path.Base(f.Function), path.Base(f.File), f.Line)
 		}
 		if !more {

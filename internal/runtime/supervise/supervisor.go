@@ -80,6 +80,7 @@ func (s *Supervisor) Handle(next http.Handler) http.Handler {
 	if s == nil {
 		return next
 	}
+
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
 			if value := recover(); value != nil {
@@ -89,6 +90,7 @@ func (s *Supervisor) Handle(next http.Handler) http.Handler {
 				panic(http.ErrAbortHandler)
 			}
 		}()
+
 		next.ServeHTTP(w, r.WithContext(NewContext(r.Context(), s)))
 	})
 }
@@ -97,7 +99,9 @@ func (s *Supervisor) report(p *Panic, restart bool) {
 	if s == nil || p.reported {
 		return
 	}
+
 	p.reported = true
-	s.log.Error("BUG: panic in a component; please report this", "panic", p.Value, "at", p.Origin, "restart", restart, "stack", p.Stack)
+	s.log.Error("BUG: panic in a component; please report this",
+		"panic", p.Value, "at", p.Origin, "restart", restart, "stack", p.Stack)
 	s.onPanic(p, restart)
 }

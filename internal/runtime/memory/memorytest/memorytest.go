@@ -32,8 +32,15 @@ func (h *Heap) SetLive(bytes int64) {
 
 // Measure implements memory.Heap.
 func (h *Heap) Measure() memory.Usage {
-	live, garbage := h.live.Load(), h.Garbage.Load()
-	return memory.Usage{Cycle: h.cycle.Load(), Live: live, Unswept: garbage, Occupied: live + garbage, Free: h.Free.Load()}
+	live := h.live.Load()
+	garbage := h.Garbage.Load()
+	return memory.Usage{
+		Cycle:    h.cycle.Load(),
+		Live:     live,
+		Unswept:  garbage,
+		Occupied: live + garbage,
+		Free:     h.Free.Load(),
+	}
 }
 
 // Collect implements memory.Heap. It frees only Garbage and Free, so charges stay.
