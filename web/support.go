@@ -23,6 +23,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/expfmt"
 
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/telemetry/redact"
 )
 
@@ -129,7 +130,7 @@ func (b *bundleHandler) collectFiles(ctx context.Context, d time.Duration) []bun
 	start := b.metricsText()
 	cpuErr := pprof.StartCPUProfile(&cpu)
 
-	sleep(ctx, d)
+	backoff.Sleep(ctx, d)
 	if cpuErr == nil {
 		pprof.StopCPUProfile()
 	} else {
@@ -226,16 +227,6 @@ func writeZip(w io.Writer, files []bundleFile) error {
 		}
 	}
 	return z.Close()
-}
-
-// sleep returns after d or when ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }
 
 // A lockedBuffer is a buffer that is safe for concurrent use.

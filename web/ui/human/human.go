@@ -52,7 +52,7 @@ func Span(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {
 	case d < 0:
-		return "−" + Span(-d)
+		return "−" + Span(d.Abs())
 	case d == 0:
 		return "0 s"
 	case d < time.Millisecond:
@@ -82,12 +82,12 @@ func joinUnits(large int, unit string, small int, smallUnit string) string {
 
 // Count returns n with its digits in groups of three.
 func Count(n int64) string {
-	if n < 0 {
-		return "−" + Count(-n)
+	var b strings.Builder
+	digits, isNegative := strings.CutPrefix(strconv.FormatInt(n, 10), "-")
+	if isNegative {
+		b.WriteString("−")
 	}
 
-	digits := strconv.FormatInt(n, 10)
-	var b strings.Builder
 	for i, d := range digits {
 		if i > 0 && (len(digits)-i)%3 == 0 {
 			b.WriteByte(',')

@@ -1,6 +1,7 @@
 package human
 
 import (
+	"math"
 	"testing"
 	"time"
 )
@@ -57,6 +58,8 @@ func TestNumbersKeepThreeDigits(t *testing.T) {
 	f(Count(999), "999")
 	f(Count(10234), "10,234")
 	f(Count(-1234567), "−1,234,567")
+	f(Count(math.MinInt64), "−9,223,372,036,854,775,808")
+	f(Span(math.MinInt64), "−106751 d 23 h")
 	f(Short(0), "0")
 	f(Short(0.26), "0.3")
 	f(Short(999), "999")
