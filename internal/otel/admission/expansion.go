@@ -19,6 +19,7 @@ func Expand(account *memory.Account, estimate func() int, consume func() error) 
 			return otelserver.ConvertError(err).Err()
 		}
 	}
+
 	return consume()
 }
 
@@ -38,8 +39,10 @@ func measureText(maps ...pcommon.Map) (bytes int) {
 // measureCopy returns the memory of a resource and scope that are copied and then encoded.
 func measureCopy(resource pcommon.Resource, scope pcommon.InstrumentationScope) int {
 	const structBytes = 384
-	r, s := resource.Attributes(), scope.Attributes()
-	return structBytes + attributeBytes*(r.Len()+s.Len()) + 2*(measureText(r, s)+len(scope.Name())+len(scope.Version()))
+	r := resource.Attributes()
+	s := scope.Attributes()
+	text := measureText(r, s) + len(scope.Name()) + len(scope.Version())
+	return structBytes + attributeBytes*(r.Len()+s.Len()) + 2*text
 }
 
 // EstimateLines returns the memory of log lines that each contain their resource and scope.
@@ -47,7 +50,8 @@ func EstimateLines(data plog.Logs) (bytes int) {
 	for _, r := range data.ResourceLogs().All() {
 		resource := measureText(r.Resource().Attributes())
 		for _, s := range r.ScopeLogs().All() {
-			bytes += s.LogRecords().Len() * 2 * (resource + measureText(s.Scope().Attributes()) + len(s.Scope().Name())) // the line, and its record
+			shared := resource + measureText(s.Scope().Attributes()) + len(s.Scope().Name())
+			bytes += s.LogRecords().Len() * 2 * shared // the line, and its record
 		}
 	}
 	return bytes
@@ -62,10 +66,11 @@ func EstimateSamples(data pmetric.Metrics, resourceLabels bool) (bytes int) {
 	for _, r := range data.ResourceMetrics().All() {
 		resource := 0
 		for name, value := range r.Resource().Attributes().All() {
-			if resourceLabels || name == "service.name" || name == "service.namespace" || name == "service.instance.id" {
+			if resourceLabels || isServiceAttribute(name) {
 				resource += len(name) + len(value.AsString())
 			}
 		}
+
 		for _, s := range r.ScopeMetrics().All() {
 			shared := resource + measureText(s.Scope().Attributes()) + len(s.Scope().Name())
 			for _, m := range s.Metrics().All() {
@@ -81,4 +86,9 @@ func EstimateSamples(data pmetric.Metrics, resourceLabels bool) (bytes int) {
 		}
 	}
 	return bytes
+}
+
+// isServiceAttribute reports whether a resource attribute is part of the label job or instance.
+func isServiceAttribute(name string) bool {
+	return name == "service.name" || name == "service.namespace" || name == "service.instance.id"
 }

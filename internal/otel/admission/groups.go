@@ -19,19 +19,33 @@ import (
 // for a copy of the resource in each group.
 func GroupByAttributes() processor.Factory {
 	f := groupbyattrsprocessor.NewFactory()
+
+	createTraces := func(
+		ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Traces,
+	) (processor.Traces, error) {
+		inner, err := f.CreateTraces(ctx, set, cfg, next)
+		return &grouper{Component: inner, cfg: cfg.(*groupbyattrsprocessor.Config), traces: inner}, err
+	}
+
+	createLogs := func(
+		ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Logs,
+	) (processor.Logs, error) {
+		inner, err := f.CreateLogs(ctx, set, cfg, next)
+		return &grouper{Component: inner, cfg: cfg.(*groupbyattrsprocessor.Config), logs: inner}, err
+	}
+
+	createMetrics := func(
+		ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Metrics,
+	) (processor.Metrics, error) {
+		inner, err := f.CreateMetrics(ctx, set, cfg, next)
+		return &grouper{Component: inner, cfg: cfg.(*groupbyattrsprocessor.Config), metrics: inner}, err
+	}
+
 	return processor.NewFactory(f.Type(), f.CreateDefaultConfig,
-		processor.WithTraces(func(ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Traces) (processor.Traces, error) {
-			inner, err := f.CreateTraces(ctx, set, cfg, next)
-			return &grouper{Component: inner, cfg: cfg.(*groupbyattrsprocessor.Config), traces: inner}, err
-		}, f.TracesStability()),
-		processor.WithLogs(func(ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Logs) (processor.Logs, error) {
-			inner, err := f.CreateLogs(ctx, set, cfg, next)
-			return &grouper{Component: inner, cfg: cfg.(*groupbyattrsprocessor.Config), logs: inner}, err
-		}, f.LogsStability()),
-		processor.WithMetrics(func(ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Metrics) (processor.Metrics, error) {
-			inner, err := f.CreateMetrics(ctx, set, cfg, next)
-			return &grouper{Component: inner, cfg: cfg.(*groupbyattrsprocessor.Config), metrics: inner}, err
-		}, f.MetricsStability()))
+		processor.WithTraces(createTraces, f.TracesStability()),
+		processor.WithLogs(createLogs, f.LogsStability()),
+		processor.WithMetrics(createMetrics, f.MetricsStability()),
+	)
 }
 
 // A grouper has the processor of one signal.
@@ -64,7 +78,7 @@ func (g *grouper) findGroup(attributes pcommon.Map) uint64 {
 }
 
 func (g *grouper) ConsumeTraces(ctx context.Context, data ptrace.Traces) error {
-	return Expand(g.account, func() (bytes int) {
+	estimate := func() (bytes int) {
 		for _, r := range data.ResourceSpans().All() {
 			for _, s := range r.ScopeSpans().All() {
 				groups := map[uint64]bool{}
@@ -75,11 +89,13 @@ func (g *grouper) ConsumeTraces(ctx context.Context, data ptrace.Traces) error {
 			}
 		}
 		return bytes
-	}, func() error { return g.traces.ConsumeTraces(ctx, data) })
+	}
+
+	return Expand(g.account, estimate, func() error { return g.traces.ConsumeTraces(ctx, data) })
 }
 
 func (g *grouper) ConsumeLogs(ctx context.Context, data plog.Logs) error {
-	return Expand(g.account, func() (bytes int) {
+	estimate := func() (bytes int) {
 		for _, r := range data.ResourceLogs().All() {
 			for _, s := range r.ScopeLogs().All() {
 				groups := map[uint64]bool{}
@@ -90,20 +106,27 @@ func (g *grouper) ConsumeLogs(ctx context.Context, data plog.Logs) error {
 			}
 		}
 		return bytes
-	}, func() error { return g.logs.ConsumeLogs(ctx, data) })
+	}
+
+	return Expand(g.account, estimate, func() error { return g.logs.ConsumeLogs(ctx, data) })
 }
 
 func (g *grouper) ConsumeMetrics(ctx context.Context, data pmetric.Metrics) error {
-	return Expand(g.account, func() (bytes int) {
+	estimate := func() (bytes int) {
 		for _, r := range data.ResourceMetrics().All() {
 			for _, s := range r.ScopeMetrics().All() {
 				groups := map[uint64]bool{}
 				for _, m := range s.Metrics().All() {
-					removePoints(m, func(attributes pcommon.Map, _ int) bool { groups[g.findGroup(attributes)] = true; return false })
+					removePoints(m, func(attributes pcommon.Map, _ int) bool {
+						groups[g.findGroup(attributes)] = true
+						return false
+					})
 				}
 				bytes += len(groups) * measureCopy(r.Resource(), s.Scope())
 			}
 		}
 		return bytes
-	}, func() error { return g.metrics.ConsumeMetrics(ctx, data) })
+	}
+
+	return Expand(g.account, estimate, func() error { return g.metrics.ConsumeMetrics(ctx, data) })
 }

@@ -73,6 +73,7 @@ func (s *keySet) touch(key uint64) bool {
 	if _, ok := s.young[key]; ok {
 		return true
 	}
+
 	bytes, ok := s.old[key]
 	if ok {
 		delete(s.old, key)
@@ -98,6 +99,7 @@ func (s *keySet) admitKey(key uint64, bytes int, flushed bool) bool {
 	if err != nil {
 		return false
 	}
+
 	s.young[key] = int32(flushBytes)
 	return true
 }

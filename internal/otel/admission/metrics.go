@@ -21,14 +21,18 @@ type MetricRule struct {
 // LimitSeries returns a factory whose processors drop the data points of new series while the
 // memory budget is used up. describe gets the configuration of the processor.
 func LimitSeries[C component.Config](f processor.Factory, describe func(C) MetricRule) processor.Factory {
-	create := func(ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Metrics) (processor.Metrics, error) {
+	create := func(
+		ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Metrics,
+	) (processor.Metrics, error) {
 		inner, err := f.CreateMetrics(ctx, set, cfg, next)
 		if err != nil {
 			return nil, err
 		}
+
 		rule := describe(cfg.(C))
 		return &seriesFilter{Metrics: inner, rule: rule, known: keySet{retention: rule.Retention}}, nil
 	}
+
 	return processor.NewFactory(f.Type(), f.CreateDefaultConfig, processor.WithMetrics(create, f.MetricsStability()))
 }
 
@@ -74,18 +78,26 @@ const seriesBytes = 768
 func (f *seriesFilter) removeRejected(data pmetric.Metrics) {
 	f.known.mu.Lock()
 	defer f.known.mu.Unlock()
+
 	f.known.expireKeys()
+
 	for _, r := range data.ResourceMetrics().All() {
 		resource, _ := hashAttributes(r.Resource().Attributes())
 		for _, s := range r.ScopeMetrics().All() {
 			scope, _ := hashAttributes(s.Scope().Attributes())
 			scope = combineHash(combineHash(resource, scope), [2]string{s.Scope().Name(), s.Scope().Version()})
+
 			s.Metrics().RemoveIf(func(m pmetric.Metric) bool {
+				if !f.rule.Keeps(m) {
+					return false
+				}
+
 				metric := combineHash(combineHash(scope, m.Type()), [2]string{m.Name(), m.Unit()})
-				return f.rule.Keeps(m) && removePoints(m, func(attributes pcommon.Map, buckets int) bool {
+				return removePoints(m, func(attributes pcommon.Map, buckets int) bool {
 					hash, bytes := hashAttributes(attributes)
 					key := combineHash(metric, hash)
-					return !f.known.touch(key) && !f.known.admitKey(key, seriesBytes+len(m.Name())+bytes+16*buckets, f.rule.Flushes)
+					stateBytes := seriesBytes + len(m.Name()) + bytes + 16*buckets
+					return !f.known.touch(key) && !f.known.admitKey(key, stateBytes, f.rule.Flushes)
 				})
 			})
 		}

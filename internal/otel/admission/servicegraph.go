@@ -26,19 +26,26 @@ const (
 // while the memory budget is used up.
 func ServiceGraph() connector.Factory {
 	f := servicegraphconnector.NewFactory()
-	create := func(ctx context.Context, set connector.Settings, c component.Config, next consumer.Metrics) (connector.Traces, error) {
+	create := func(
+		ctx context.Context, set connector.Settings, c component.Config, next consumer.Metrics,
+	) (connector.Traces, error) {
 		inner, err := f.CreateTracesToMetrics(ctx, set, c, partSender{next}) // it fills in the defaults
 		if err != nil {
 			return nil, err
 		}
+
 		cfg := c.(*servicegraphconnector.Config)
 		return &edgeFilter{
-			Traces: inner, known: keySet{retention: edgeRetention + cfg.CacheLoop},
-			serverLabels: cfg.Dimensions, clientLabels: slices.Concat(cfg.Dimensions, cfg.DatabaseNameAttributes, cfg.VirtualNodePeerAttributes),
-			unpaired: cache.New[callID, edgeSide](4*cfg.Store.MaxItems, 64<<20),
+			Traces:       inner,
+			known:        keySet{retention: edgeRetention + cfg.CacheLoop},
+			serverLabels: cfg.Dimensions,
+			clientLabels: slices.Concat(cfg.Dimensions, cfg.DatabaseNameAttributes, cfg.VirtualNodePeerAttributes),
+			unpaired:     cache.New[callID, edgeSide](4*cfg.Store.MaxItems, 64<<20),
 		}, nil
 	}
-	return connector.NewFactory(f.Type(), f.CreateDefaultConfig, connector.WithTracesToMetrics(create, f.TracesToMetricsStability()))
+
+	return connector.NewFactory(f.Type(), f.CreateDefaultConfig,
+		connector.WithTracesToMetrics(create, f.TracesToMetricsStability()))
 }
 
 // An edgeFilter admits each side of a call, which alone may become an edge to a virtual node, and
@@ -83,7 +90,9 @@ func (f *edgeFilter) ConsumeTraces(ctx context.Context, data ptrace.Traces) erro
 func (f *edgeFilter) removeRejected(data ptrace.Traces) {
 	f.known.mu.Lock()
 	defer f.known.mu.Unlock()
+
 	f.known.expireKeys()
+
 	for _, r := range data.ResourceSpans().All() {
 		for _, s := range r.ScopeSpans().All() {
 			s.Spans().RemoveIf(func(span ptrace.Span) bool { return !f.admitSpan(r.Resource().Attributes(), span) })
@@ -104,18 +113,22 @@ func (f *edgeFilter) admitSpan(resource pcommon.Map, span ptrace.Span) bool {
 	default:
 		return true
 	}
+
 	own.hash = combineHash(uint64(span.Kind()), span.Status().Code() == ptrace.StatusCodeError)
 	own.addLabel(resource, "service.name")
 	for _, name := range labels {
 		own.addLabel(resource, name)
 		own.addLabel(span.Attributes(), name)
 	}
+
 	if !f.admitEdge(own.hash, own.bytes) {
 		return false
 	}
+
 	if other, ok := f.unpaired.Get(id); ok && other.isServer != own.isServer {
 		return f.admitEdge(own.hash+other.hash, own.bytes+other.bytes)
 	}
+
 	f.unpaired.Put(id, own, 64)
 	return true
 }
@@ -127,7 +140,8 @@ func (f *edgeFilter) admitEdge(key uint64, labelBytes int) bool {
 func (s *edgeSide) addLabel(attributes pcommon.Map, name string) {
 	if value, ok := attributes.Get(name); ok {
 		text := value.AsString()
-		s.hash, s.bytes = combineHash(s.hash, [2]string{name, text}), s.bytes+attributeBytes+len(name)+len(text)
+		s.hash = combineHash(s.hash, [2]string{name, text})
+		s.bytes += attributeBytes + len(name) + len(text)
 	}
 }
 
@@ -142,6 +156,7 @@ func (s partSender) ConsumeMetrics(ctx context.Context, data pmetric.Metrics) (e
 	if data.DataPointCount() <= maxPartPoints {
 		return s.Metrics.ConsumeMetrics(ctx, data)
 	}
+
 	scope := data.ResourceMetrics().At(0).ScopeMetrics().At(0) // the library has one
 	send := func(m pmetric.Metric) {
 		part := pmetric.NewMetrics()
@@ -150,12 +165,15 @@ func (s partSender) ConsumeMetrics(ctx context.Context, data pmetric.Metrics) (e
 		m.MoveTo(to.Metrics().AppendEmpty())
 		err = errors.Join(err, s.Metrics.ConsumeMetrics(ctx, part))
 	}
+
 	for _, m := range scope.Metrics().All() {
 		switch m.Type() {
 		case pmetric.MetricTypeSum:
-			splitPoints(m, pmetric.NewNumberDataPointSlice(), func(m pmetric.Metric) pmetric.NumberDataPointSlice { return m.Sum().DataPoints() }, send)
+			points := func(m pmetric.Metric) pmetric.NumberDataPointSlice { return m.Sum().DataPoints() }
+			splitPoints(m, pmetric.NewNumberDataPointSlice(), points, send)
 		case pmetric.MetricTypeHistogram:
-			splitPoints(m, pmetric.NewHistogramDataPointSlice(), func(m pmetric.Metric) pmetric.HistogramDataPointSlice { return m.Histogram().DataPoints() }, send)
+			points := func(m pmetric.Metric) pmetric.HistogramDataPointSlice { return m.Histogram().DataPoints() }
+			splitPoints(m, pmetric.NewHistogramDataPointSlice(), points, send)
 		default:
 			send(m)
 		}
@@ -171,8 +189,11 @@ type movableList[P, L any] interface {
 }
 
 // splitPoints moves the points of m to all, and sends them in copies of m.
-func splitPoints[P interface{ MoveTo(P) }, L movableList[P, L]](m pmetric.Metric, all L, points func(pmetric.Metric) L, send func(pmetric.Metric)) {
+func splitPoints[P interface{ MoveTo(P) }, L movableList[P, L]](
+	m pmetric.Metric, all L, points func(pmetric.Metric) L, send func(pmetric.Metric),
+) {
 	points(m).MoveAndAppendTo(all)
+
 	for first := 0; first < all.Len(); first += maxPartPoints {
 		part := pmetric.NewMetric()
 		m.CopyTo(part)

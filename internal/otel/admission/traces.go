@@ -33,11 +33,15 @@ func (t *Traces) Admit(data ptrace.Traces, hold time.Duration) error {
 	if known.account == nil {
 		return nil
 	}
+
 	bytes := data.SpanCount()*spanBytes + 3*new(ptrace.ProtoMarshaler).TracesSize(data)
+
 	known.mu.Lock()
 	defer known.mu.Unlock()
+
 	known.retention = hold
 	known.expireKeys()
+
 	added := map[uint64]int32{}
 	for _, r := range data.ResourceSpans().All() {
 		for _, s := range r.ScopeSpans().All() {
@@ -52,12 +56,16 @@ func (t *Traces) Admit(data ptrace.Traces, hold time.Duration) error {
 			bytes += len(traces) * measureCopy(r.Resource(), s.Scope()) // the sampler copies them for each trace
 		}
 	}
+
 	if maxBytes := known.account.Limit() / 2; int64(bytes) > maxBytes {
 		return otelserver.ConvertError(&memory.Error{Needed: int64(bytes), Free: maxBytes, TooLarge: true}).Err()
 	}
+
 	if len(added) == 0 {
-		return Expand(known.account, func() int { return bytes }, func() error { return nil }) // the share of requests applies
+		// Spans of known traces need only fit into the share of requests.
+		return Expand(known.account, func() int { return bytes }, func() error { return nil })
 	}
+
 	if err := known.account.AdmitSeries(bytes + len(added)*traceBytes); err != nil {
 		return err
 	}

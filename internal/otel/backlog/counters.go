@@ -26,9 +26,11 @@ func newDeliveryCounters(reg prometheus.Registerer, queues func() []*signalQueue
 	metrics := promauto.With(reg)
 	for _, signal := range wire.Signals {
 		t.failed[signal] = metrics.NewCounterVec(prometheus.CounterOpts{
-			Name: instrument.FailedPrefix + signal.Items() + "_total", Help: "Items that were dropped, by reason: the receiver's response, or unreadable.",
+			Name: instrument.FailedPrefix + signal.Items() + "_total",
+			Help: "Items that were dropped, by reason: the receiver's response, or unreadable.",
 		}, []string{"reason"})
 	}
+
 	sum := func(of func(queue.Stats) int64) func() float64 {
 		return func() (n float64) {
 			for _, q := range queues() {
@@ -37,19 +39,24 @@ func newDeliveryCounters(reg prometheus.Registerer, queues func() []*signalQueue
 			return n
 		}
 	}
+
 	metrics.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "otelcol_exporter_queue_size", Help: "Requests that wait on disk for the receiver.",
+		Name: "otelcol_exporter_queue_size",
+		Help: "Requests that wait on disk for the receiver.",
 	}, sum(func(s queue.Stats) int64 { return s.Records }))
 	metrics.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "divvy_otel_backlog_seconds", Help: "Age of the oldest undelivered request.",
+		Name: "divvy_otel_backlog_seconds",
+		Help: "Age of the oldest undelivered request.",
 	}, func() (seconds float64) {
 		for _, q := range queues() {
 			seconds = max(seconds, q.endpoint.Status(time.Now()).Lag.Seconds())
 		}
 		return seconds
 	})
+
 	metrics.NewCounterFunc(prometheus.CounterOpts{
-		Name: "divvy_otel_rejected_items_total", Help: "Items of all signals that were discarded because the receiver rejected them, or they were unreadable.",
+		Name: "divvy_otel_rejected_items_total",
+		Help: "Items of all signals that were discarded because the receiver rejected them, or they were unreadable.",
 	}, func() (items float64) {
 		for _, n := range t.counter.Totals().Dropped {
 			items += float64(n)
@@ -57,11 +64,14 @@ func newDeliveryCounters(reg prometheus.Registerer, queues func() []*signalQueue
 		return items
 	})
 	metrics.NewCounterFunc(prometheus.CounterOpts{
-		Name: "divvy_otel_log_dropped_items_total", Help: "Items dropped because the queue reached its size limit.",
+		Name: "divvy_otel_log_dropped_items_total",
+		Help: "Items dropped because the queue reached its size limit.",
 	}, sum(func(s queue.Stats) int64 { return s.DroppedItems }))
 	metrics.NewCounterFunc(prometheus.CounterOpts{
-		Name: "divvy_otel_log_damaged_records_total", Help: "Damaged requests found in the queue.",
+		Name: "divvy_otel_log_damaged_records_total",
+		Help: "Damaged requests found in the queue.",
 	}, sum(func(s queue.Stats) int64 { return s.DamagedRecords }))
+
 	return t
 }
 

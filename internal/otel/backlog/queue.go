@@ -58,27 +58,55 @@ type signalQueue struct {
 
 func newSignalQueue(s *sharedState, failing quarantine, dir string) *signalQueue {
 	q := &signalQueue{shared: s, quarantine: failing, dir: dir, signal: parseDirSignal(dir)}
-	cfg := writer.Config{Dir: s.cfg.Dir, FS: s.cfg.FS, Log: s.cfg.Log, Items: "items", Drain: s.cfg.Drain, Cluster: s.cfg.Cluster}
-	p := writer.Protocol{
-		Signal: q, Queue: deliver.Config{MaxFlight: maxFlight, Merges: uint8(q.signal), Wait: record.RemainingWait, NoSearch: true},
-		SkipsDrain: q.isQuarantine(), Isolates: !q.isQuarantine(), Probe: q.sendProbe, Totals: func() deliver.Totals { return deliver.Totals{} },
+	q.itemLimit.Store(DefaultMaxItems)
+	q.byteLimit.Store(maxJoined)
+
+	cfg := writer.Config{
+		Dir:     s.cfg.Dir,
+		FS:      s.cfg.FS,
+		Log:     s.cfg.Log,
+		Items:   "items",
+		Drain:   s.cfg.Drain,
+		Cluster: s.cfg.Cluster,
 	}
 	if !q.isQuarantine() {
 		cfg.Log = cfg.Log.With("signal", q.signal.String())
 	}
-	if dir != selectDir(q.signal, "") {
+
+	p := q.buildProtocol()
+	settings := q.buildSettings(*s.settings.Load())
+	q.endpoint = writer.NewEndpoint(cfg, settings, s.cfg.Quota, func(*writer.Endpoint) writer.Protocol { return p })
+	return q
+}
+
+// buildProtocol returns the rules by which the shared writer delivers the queue.
+func (q *signalQueue) buildProtocol() writer.Protocol {
+	p := writer.Protocol{
+		Signal: q,
+		Queue: deliver.Config{
+			MaxFlight: maxFlight,
+			Merges:    uint8(q.signal),
+			Wait:      record.RemainingWait,
+			NoSearch:  true,
+		},
+		SkipsDrain: q.isQuarantine(),
+		Isolates:   !q.isQuarantine(),
+		Probe:      q.sendProbe,
+		Totals:     func() deliver.Totals { return deliver.Totals{} },
+	}
+
+	isMainQueue := q.dir == selectDir(q.signal, "")
+	if !isMainQueue {
 		p.Queue.MaxFlight /= 8 // there may be many
 	}
-	if !q.isQuarantine() && dir != selectDir(q.signal, "") {
+	if !isMainQueue && !q.isQuarantine() {
 		p.Tenant = hashOrigin
 	}
+
 	if q.signal == wire.Metrics {
 		p.Queue.Splitter = metricsSplitter{hasTenants: p.Tenant != nil}
 	}
-	q.itemLimit.Store(DefaultMaxItems)
-	q.byteLimit.Store(maxJoined)
-	q.endpoint = writer.NewEndpoint(cfg, q.buildSettings(*s.settings.Load()), s.cfg.Quota, func(*writer.Endpoint) writer.Protocol { return p })
-	return q
+	return p
 }
 
 func (q *signalQueue) isQuarantine() bool { return q.dir == quarantineDir }
@@ -104,6 +132,7 @@ func (q *signalQueue) buildSettings(from Settings) writer.Settings {
 		Destination: cmp.Or(from.Destination, writer.HashDestination(url, nil)),
 		Tenant:      from.Tenant,
 	}
+
 	switch {
 	case q.isQuarantine():
 		s.Delivery.MaxAge = QuarantineRetention
@@ -124,21 +153,31 @@ func (q *signalQueue) run(ctx context.Context) { q.endpoint.Run(ctx, func() bool
 
 // appendEntry writes an entry to the queue.
 func (q *signalQueue) appendEntry(ctx context.Context, e record.Entry) error {
-	settings, now := q.shared.settings.Load(), time.Now().UnixMilli()
+	settings := q.shared.settings.Load()
+	now := time.Now().UnixMilli()
+
 	batch, batched := ctx.Value(batchKey{}).(Batch)
 	batch.MaxItems = cmp.Or(batch.MaxItems, math.MaxInt32)
 	if batched {
 		q.itemLimit.Store(int64(batch.MaxItems))
 		q.batched.Store(true)
 	}
+
 	if !batched || e.Origin != "" { // such records are not joined
-		batch.Number, batch.Wait = q.laneCounter.Add(1), 0
+		batch.Number = q.laneCounter.Add(1)
+		batch.Wait = 0
 	}
 	if q.signal == wire.Metrics {
 		batch.Number = 0
 	}
+
 	lanes := uint64(min(max(settings.Lanes, 1), math.MaxUint16))
-	head := queue.Record{Lane: uint16(batch.Number % lanes), Lanes: uint16(lanes), MinTime: now, MaxTime: now + batch.Wait.Milliseconds()}
+	head := queue.Record{
+		Lane:    uint16(batch.Number % lanes),
+		Lanes:   uint16(lanes),
+		MinTime: now,
+		MaxTime: now + batch.Wait.Milliseconds(),
+	}
 	return q.endpoint.Append(ctx, e.EncodeParts(head, batch.MaxItems)...)
 }
 
@@ -148,9 +187,11 @@ func (q *signalQueue) Open(rec queue.Record) (size int, err error) {
 	if q.origin.Load() == nil {
 		q.origin.Store(new(e.Origin))
 	}
+
 	if !q.mayJoin() {
 		return fullRequest, err
 	}
+
 	part := func(n int, of int64) int { return int(min((int64(n)*fullRequest+of-1)/of, fullRequest)) }
 	return max(part(e.Items, q.itemLimit.Load()), part(len(e.Body), q.byteLimit.Load())), err
 }
@@ -160,6 +201,7 @@ func (q *signalQueue) mayJoin() bool {
 	if q.signal == wire.Metrics || q.batched.Load() {
 		return true
 	}
+
 	if n := q.endpoint.Stats().Records; n > joinAbove || n <= 1 {
 		q.behind.Store(n > joinAbove)
 	}
@@ -174,11 +216,13 @@ func (q *signalQueue) Post(ctx context.Context, recs []queue.Record, try deliver
 	if r.Outcome != deliver.Taken {
 		return q.handleFailure(ctx, recs, try, r)
 	}
+
 	q.quarantined.Store(0)
 	if e.Origin != "" {
 		q.origin.Store(new(e.Origin))
 	}
 	q.shared.counters.addSent(e.Request, r)
+
 	if len(recs) > 1 { // after a failure the transport may still read the body
 		q.bodies.Put(e.Body)
 	}
@@ -198,6 +242,7 @@ func (q *signalQueue) Cut(recs []queue.Record) (pieces []deliver.Piece, err erro
 	if len(recs) == 1 {
 		recs = record.Join(recs).EncodeParts(recs[0], int(recs[0].Items)-1)
 	}
+
 	for _, rec := range recs {
 		pieces = append(pieces, deliver.Piece{Series: uint64(rec.Lane), Time: rec.MinTime, Of: rec})
 	}

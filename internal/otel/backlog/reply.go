@@ -43,23 +43,27 @@ const MaxBarredAge = 10 * time.Minute
 func (q *signalQueue) handleFailure(ctx context.Context, recs []queue.Record, try deliver.Try, r Reply) deliver.Answer {
 	e, _ := record.Decode(recs[0])
 	a := r.Answer
+
+	isJoined := len(recs) > 1
 	switch {
 	case a.Outcome == deliver.Rejected && r.Stored == StoredValid && r.Rejected > 0:
 		q.shared.counters.addSent(record.Join(recs).Request, r)
 		a.Outcome = deliver.Stored
-	case len(recs) > 1 && a.Outcome == deliver.TooLarge:
+	case isJoined && a.Outcome == deliver.TooLarge:
 		q.byteLimit.Store(min(q.byteLimit.Load(), int64(len(record.Join(recs).Body)/2+1)))
 		a.Outcome = deliver.Divide
-	case len(recs) > 1 && a.Outcome == deliver.Rejected && q.mayRepeatParts(r.Stored),
-		len(recs) > 1 && a.Broken && try.Before > 0:
+	case isJoined && a.Outcome == deliver.Rejected && q.mayRepeatParts(r.Stored),
+		isJoined && a.Broken && try.Before > 0:
 		a.Outcome = deliver.Divide
 	case a.Outcome == deliver.TooLarge && len(e.Halve()) > 1:
 		a.Outcome = deliver.Divide
 	case a.Outcome == deliver.TooLarge:
 		a.Outcome = deliver.Rejected
-	case len(recs) == 1 && q.shouldQuarantine(recs[0], e.Origin, try, a) && q.quarantine.quarantineRecord(ctx, recs[0]) == nil:
-		q.quarantined.Add(1)
-		a.Outcome = deliver.Kept
+	case len(recs) == 1 && q.shouldQuarantine(recs[0], e.Origin, try, a):
+		if err := q.quarantine.quarantineRecord(ctx, recs[0]); err == nil {
+			q.quarantined.Add(1)
+			a.Outcome = deliver.Kept
+		}
 	}
 	return a
 }
@@ -78,7 +82,8 @@ func (q *signalQueue) mayRepeatParts(stored Extent) bool {
 func (q *signalQueue) shouldQuarantine(rec queue.Record, o record.Origin, try deliver.Try, a deliver.Answer) bool {
 	switch {
 	case q.isQuarantine():
-		return (a.Broken || a.Outcome == deliver.Barred) && try.Before >= 3 // it moves to the end of the quarantine
+		isFailing := a.Broken || a.Outcome == deliver.Barred
+		return isFailing && try.Before >= 3 // it moves to the end of the quarantine
 	case a.Outcome == deliver.Barred:
 		return o != "" && time.Since(time.UnixMilli(rec.MinTime)) > MaxBarredAge
 	}
@@ -92,6 +97,7 @@ func (q *signalQueue) maxRetries() int {
 	if q.signal != wire.Metrics {
 		doubled = min(doubled, 2)
 	}
+
 	if q.quarantine.countQuarantined() > 0 {
 		return doubled // the receiver is known to fail on some requests
 	}

@@ -86,6 +86,7 @@ func NewSet(cfg Config, settings Settings) *Set {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	cfg.Quota = cmp.Or(cfg.Quota, writer.NewQuota())
+
 	s := &Set{sharedState: sharedState{cfg: cfg}}
 	s.settings.Store(&settings)
 	s.primary = newSignalQueue(&s.sharedState, s, metricsDir)
@@ -106,6 +107,7 @@ func (s *Set) Append(ctx context.Context, r wire.Request) error {
 func (s *Set) ensureQueue(dir string) *signalQueue {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.queues[dir] == nil {
 		s.queues[dir] = newSignalQueue(&s.sharedState, s, dir)
 		s.startQueue(s.queues[dir])
@@ -118,10 +120,13 @@ func (s *Set) ensureQueue(dir string) *signalQueue {
 func (s *Set) findEndpoint(dir string, create bool) *writer.Endpoint {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.queues[dir] == nil && create && s.serving && slices.Contains(listDirs(), dir) {
+
+	mayCreate := create && s.serving
+	if s.queues[dir] == nil && mayCreate && slices.Contains(listDirs(), dir) {
 		s.queues[dir] = newSignalQueue(&s.sharedState, s, dir)
 		s.startQueue(s.queues[dir])
 	}
+
 	if q := s.queues[dir]; q != nil {
 		return q.endpoint
 	}
@@ -166,6 +171,7 @@ func (s *Set) countQuarantined() int64 {
 	s.mu.Lock()
 	q := s.queues[quarantineDir]
 	s.mu.Unlock()
+
 	if q == nil {
 		return 0
 	}
@@ -188,6 +194,7 @@ func (s *Set) Run(ctx context.Context, openInput, closeInput func()) {
 	defer stopQuarantine() // last: the other queues add to it while they drain
 	start, stop := newStoppableGroup(ctx)
 	defer stop()
+
 	s.startQueue = func(q *signalQueue) {
 		if q.isQuarantine() {
 			startQuarantine(q.run)
@@ -195,14 +202,17 @@ func (s *Set) Run(ctx context.Context, openInput, closeInput func()) {
 			start(q.run)
 		}
 	}
+
 	for _, dir := range listDirs() {
 		if files, _ := s.cfg.FS.List(path.Join(s.cfg.Dir, dir)); len(files) > 0 {
 			s.ensureQueue(dir)
 		}
 	}
 	s.startQueue(s.primary)
+
 	openInput()
 	defer closeInput()
+
 	s.setServing(true)
 	defer s.setServing(false)
 	writer.RecordHistory(ctx, s.primary.endpoint, s.Status)
@@ -213,5 +223,11 @@ func (s *Set) Run(ctx context.Context, openInput, closeInput func()) {
 func newStoppableGroup(ctx context.Context) (start func(func(context.Context)), stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	wg := supervise.NewGroup(ctx)
-	return func(f func(context.Context)) { wg.Go(func() { f(ctx) }) }, func() { cancel(); wg.Wait() }
+
+	start = func(f func(context.Context)) { wg.Go(func() { f(ctx) }) }
+	stop = func() {
+		cancel()
+		wg.Wait()
+	}
+	return start, stop
 }

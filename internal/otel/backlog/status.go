@@ -14,23 +14,29 @@ import (
 
 // Status returns the state of all queues, combined into one endpoint.
 func (s *Set) Status(now time.Time) deliver.Status {
-	sum, totals := s.primary.endpoint.Status(now), s.counters.counter.Totals()
+	sum := s.primary.endpoint.Status(now)
+	totals := s.counters.counter.Totals()
+
 	for _, q := range s.listQueues() {
 		if q == s.primary {
 			continue
 		}
+
 		other := q.endpoint.Status(now)
 		if q.isQuarantine() {
 			other.Apart += other.Backlog
 			other.Backlog = 0
 			other.Bytes = 0
 			other.Behind = 0
-			other.Err, other.FailingSince = "", time.Time{}
+			other.Err = ""
+			other.FailingSince = time.Time{}
 		}
 		sum = sum.Plus(other)
 	}
+
 	sum.Signals = s.countSignals()
-	return sum.Plus(deliver.Status{Endpoint: status.Endpoint{Sent: totals.Sent, SentBytes: totals.SentBytes, Dropped: totals.Dropped}})
+	counted := status.Endpoint{Sent: totals.Sent, SentBytes: totals.SentBytes, Dropped: totals.Dropped}
+	return sum.Plus(deliver.Status{Endpoint: counted})
 }
 
 // countSignals returns the counts of the signals that have any. The quarantine mixes signals, so
@@ -44,15 +50,20 @@ func (s *Set) countSignals() (list []status.SignalCounts) {
 		}
 		byUnit[unit] = c
 	}
+
 	for _, q := range s.listQueues() {
-		unit, stats := string(connect.FindUnit(q.signal)), q.endpoint.Stats()
+		unit := string(connect.FindUnit(q.signal))
 		if q.isQuarantine() {
 			unit = ""
 		}
+
+		stats := q.endpoint.Stats()
 		c := byUnit[unit]
-		c.Backlog, c.Dropped = c.Backlog+stats.Items, c.Dropped+stats.DroppedItems
+		c.Backlog += stats.Items
+		c.Dropped += stats.DroppedItems
 		byUnit[unit] = c
 	}
+
 	for _, unit := range slices.Sorted(maps.Keys(byUnit)) {
 		if c := byUnit[unit]; c != (status.SignalCounts{}) {
 			c.Unit = cmp.Or(unit, "items")
@@ -70,7 +81,8 @@ func (s *Set) History(name string) []status.Point {
 // Opened reports whether all queues are open, so that accepted data survives a crash and Status is
 // complete.
 func (s *Set) Opened() bool {
-	return s.primary.endpoint.IsOpen() && !slices.ContainsFunc(s.listQueues(), func(q *signalQueue) bool { return !q.endpoint.IsOpen() })
+	isClosed := func(q *signalQueue) bool { return !q.endpoint.IsOpen() }
+	return s.primary.endpoint.IsOpen() && !slices.ContainsFunc(s.listQueues(), isClosed)
 }
 
 // Health returns the error that blocks delivery, or nil, and the time since which that state holds.
@@ -83,7 +95,8 @@ func (s *Set) Health() (since time.Time, err error) {
 		case reason == "":
 		case q.dir == selectDir(q.signal, ""):
 			return at, fmt.Errorf("%s: %s", q.signal, reason)
-		case !side && q.endpoint.IsOpen() && q.endpoint.Stats().Records == 0: // an empty queue may never get a request that clears its error
+		case !side && q.endpoint.IsOpen() && q.endpoint.Stats().Records == 0:
+			// An empty queue may never get a request that clears its error.
 		case q.isQuarantine():
 			return at, fmt.Errorf("quarantined requests: %s", reason)
 		default:

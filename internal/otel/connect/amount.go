@@ -13,7 +13,11 @@ import (
 )
 
 // units are the names of the items of each signal.
-var units = map[wire.Signal]accounting.Unit{wire.Metrics: accounting.DataPoints, wire.Logs: accounting.LogRecords, wire.Traces: accounting.Spans}
+var units = map[wire.Signal]accounting.Unit{
+	wire.Metrics: accounting.DataPoints,
+	wire.Logs:    accounting.LogRecords,
+	wire.Traces:  accounting.Spans,
+}
 
 // FindUnit returns the unit of the items of a signal, or "" for an unknown signal.
 func FindUnit(s wire.Signal) accounting.Unit { return units[s] }
@@ -39,6 +43,7 @@ func MeasureItems(data any) Amount {
 	case plog.Logs:
 		return Amount{accounting.LogRecords, d.LogRecordCount(), findService(d.ResourceLogs().All())}
 	}
+
 	d := data.(ptrace.Traces)
 	return Amount{accounting.Spans, d.SpanCount(), findService(d.ResourceSpans().All())}
 }

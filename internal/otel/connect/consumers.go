@@ -61,10 +61,13 @@ func (in Consumers) Decode(ctx context.Context, r wire.Request) error {
 	return decodeAndConsume(ctx, r, (&ptrace.ProtoUnmarshaler{}).UnmarshalTraces, in.Traces)
 }
 
-func decodeAndConsume[D any](ctx context.Context, r wire.Request, unmarshal func([]byte) (D, error), consume func(context.Context, D) error) error {
+func decodeAndConsume[D any](
+	ctx context.Context, r wire.Request, unmarshal func([]byte) (D, error), consume func(context.Context, D) error,
+) error {
 	if consume == nil {
 		return consumererror.NewPermanent(fmt.Errorf("the exporter does not accept %s", r.Signal))
 	}
+
 	data, err := unmarshal(r.Body)
 	if err != nil {
 		return consumererror.NewPermanent(fmt.Errorf("decode %s: %w", r.Signal, err))

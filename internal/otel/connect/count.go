@@ -48,7 +48,9 @@ func CountCall[D any](ctx context.Context, c *InputCounter, data D, consume func
 	if c.Ledger == nil {
 		return consume(ctx)
 	}
-	in, call := MeasureItems(data), &filterCall{ledger: c.Ledger}
+
+	in := MeasureItems(data)
+	call := &filterCall{ledger: c.Ledger}
 	if c.Role == Filters {
 		ctx = context.WithValue(ctx, callKey{}, call)
 		if c.Feed.Watched() {
@@ -56,20 +58,25 @@ func CountCall[D any](ctx context.Context, c *InputCounter, data D, consume func
 			call.watched.add(data, 1)
 		}
 	}
+
 	err := consume(ctx)
+
 	rest := int64(in.Items) - call.forwarded.Load()
 	_, isDownstream := errors.AsType[downstreamError](err)
+	hasOwnError := err != nil && !isDownstream
+
 	e := accounting.Entry{Unit: in.unit}
 	switch {
 	case rest <= 0:
 		e.Created = -rest
-	case c.Role == Filters && (err == nil || isDownstream):
+	case c.Role == Filters && !hasOwnError:
 		e.Dropped = rest
 		call.watched.showMissing(c.Feed, "dropped: ")
 	case err != nil && c.Role == Holds, err == nil && c.Role == Queues: // the component's other Gate counts them
 		return err
 	case err != nil:
-		e.Failed, e.Failure = rest, accounting.Failure{Error: err.Error()}
+		e.Failed = rest
+		e.Failure = accounting.Failure{Error: err.Error()}
 		call.watched.showMissing(c.Feed, "failed: ")
 		if in.service != "" {
 			e.Failure.Example = "service " + in.service
@@ -78,10 +85,12 @@ func CountCall[D any](ctx context.Context, c *InputCounter, data D, consume func
 			e.Returned = rest
 		}
 	case c.Role == Converts:
-		e.Out, e.Merged = rest, rest
+		e.Out = rest
+		e.Merged = rest
 	default:
 		e.Held = rest
 	}
+
 	c.Ledger.Add(e)
 	return err
 }
@@ -106,6 +115,7 @@ type OutputCounter struct {
 // Observe records data before it leaves the component, because the targets may modify it.
 func (o OutputCounter) Observe(ctx context.Context, data any) Amount {
 	ReportLive(o.Live, o.Flow, data)
+
 	out := MeasureItems(data)
 	if call, ok := ctx.Value(callKey{}).(*filterCall); ok && call.ledger == o.Flow.Ledger() {
 		call.forwarded.Add(int64(out.Items))
@@ -117,17 +127,20 @@ func (o OutputCounter) Observe(ctx context.Context, data any) Amount {
 // CountResult adds items to the ledger, as failed if the targets have returned an error. It returns
 // err.
 func (o OutputCounter) CountResult(out Amount, err error) error {
-	n, ledger := int64(out.Items), o.Flow.Ledger()
+	n := int64(out.Items)
 	e := accounting.Entry{Unit: out.unit, Counts: accounting.Counts{Out: n}}
 	if err != nil {
-		e.Counts, e.Failure = accounting.Counts{Failed: n, Returned: n}, accounting.Failure{Error: err.Error()}
+		e.Counts = accounting.Counts{Failed: n, Returned: n}
+		e.Failure = accounting.Failure{Error: err.Error()}
 	}
+
 	switch o.Role {
 	case Converts:
 		e.Created = n
 	case Holds:
 		e.Held = -n
 	}
-	ledger.Add(e)
+
+	o.Flow.Ledger().Add(e)
 	return err
 }

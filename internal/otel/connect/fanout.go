@@ -13,7 +13,9 @@ import (
 
 // FanOut sends data to all targets. Targets may modify data, so the last one gets the original and
 // the others get copies.
-func FanOut[D interface{ CopyTo(D) }, T any](ctx context.Context, data D, empty func() D, to []T, send func(T, context.Context, D) error) error {
+func FanOut[D interface{ CopyTo(D) }, T any](
+	ctx context.Context, data D, empty func() D, to []T, send func(T, context.Context, D) error,
+) error {
 	if len(to) > 1 {
 		reserved, err := memory.ReserveCopy(ctx) // one copy exists at a time
 		if err != nil {
@@ -21,6 +23,7 @@ func FanOut[D interface{ CopyTo(D) }, T any](ctx context.Context, data D, empty 
 		}
 		defer reserved.Release()
 	}
+
 	var errs []error
 	for i, target := range to {
 		part := data
@@ -40,11 +43,15 @@ func JoinDownstream(errs []error) error {
 	if len(errs) == 0 {
 		return nil
 	}
+
 	all := errors.Join(errs...)
-	if len(errs) < 2 || !slices.ContainsFunc(errs, func(err error) bool { return !consumererror.IsPermanent(err) }) {
+	isTemporary := func(err error) bool { return !consumererror.IsPermanent(err) }
+	if len(errs) < 2 || !slices.ContainsFunc(errs, isTemporary) {
 		return downstreamError{all}
 	}
-	return downstreamError{errors.New(all.Error())} // otherwise one permanent error would make the result permanent
+
+	// Without the wrapped errors, one permanent error does not make the result permanent.
+	return downstreamError{errors.New(all.Error())}
 }
 
 // A downstreamError is the error of a target, as returned to the sending component.
@@ -59,9 +66,11 @@ func MakeErrorsPermanent[D any](process func(context.Context, D) error) func(con
 	if process == nil {
 		return nil
 	}
+
 	return func(ctx context.Context, data D) error {
 		err := process(ctx, data)
-		if _, isDownstream := errors.AsType[downstreamError](err); err == nil || isDownstream || otelserver.IsMemoryError(err) {
+		_, isDownstream := errors.AsType[downstreamError](err)
+		if err == nil || isDownstream || otelserver.IsMemoryError(err) {
 			return err
 		}
 		return consumererror.NewPermanent(err)

@@ -69,8 +69,10 @@ func (l *watchList) showMissing(feed liveFeed, prefix string) {
 	if l == nil {
 		return
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for _, text := range slices.Sorted(maps.Keys(l.texts)) {
 		for range l.texts[text] {
 			feed.Publish(func() string { return prefix + text })
@@ -83,7 +85,8 @@ func describeMetrics(data pmetric.Metrics, emit func(text func() string)) {
 		for _, s := range r.ScopeMetrics().All() {
 			for _, m := range s.Metrics().All() {
 				emit(func() string {
-					return fmt.Sprintf("metric: name=%q, type=%s, unit=%q, points=%d, resource=%s", m.Name(), m.Type(), m.Unit(), countPoints(m), formatAttributes(r.Resource().Attributes()))
+					return fmt.Sprintf("metric: name=%q, type=%s, unit=%q, points=%d, resource=%s",
+						m.Name(), m.Type(), m.Unit(), countPoints(m), formatAttributes(r.Resource().Attributes()))
 				})
 			}
 		}
@@ -112,7 +115,9 @@ func describeLogs(data plog.Logs, emit func(text func() string)) {
 		for _, s := range r.ScopeLogs().All() {
 			for _, l := range s.LogRecords().All() {
 				emit(func() string {
-					return fmt.Sprintf("log: severity=%q, body=%q, attributes=%s, resource=%s", l.SeverityText(), l.Body().AsString(), formatAttributes(l.Attributes()), formatAttributes(r.Resource().Attributes()))
+					return fmt.Sprintf("log: severity=%q, body=%q, attributes=%s, resource=%s",
+						l.SeverityText(), l.Body().AsString(),
+						formatAttributes(l.Attributes()), formatAttributes(r.Resource().Attributes()))
 				})
 			}
 		}
@@ -124,8 +129,10 @@ func describeTraces(data ptrace.Traces, emit func(text func() string)) {
 		for _, s := range r.ScopeSpans().All() {
 			for _, x := range s.Spans().All() {
 				emit(func() string {
-					return fmt.Sprintf("span: name=%q, trace=%s, span=%s, took=%s, status=%s, attributes=%s, resource=%s", x.Name(), x.TraceID(), x.SpanID(),
-						x.EndTimestamp().AsTime().Sub(x.StartTimestamp().AsTime()), x.Status().Code(), formatAttributes(x.Attributes()), formatAttributes(r.Resource().Attributes()))
+					took := x.EndTimestamp().AsTime().Sub(x.StartTimestamp().AsTime())
+					return fmt.Sprintf("span: name=%q, trace=%s, span=%s, took=%s, status=%s, attributes=%s, resource=%s",
+						x.Name(), x.TraceID(), x.SpanID(), took, x.Status().Code(),
+						formatAttributes(x.Attributes()), formatAttributes(r.Resource().Attributes()))
 				})
 			}
 		}

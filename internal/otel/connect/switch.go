@@ -53,10 +53,12 @@ func (s *Switch[T]) Close() { s.swapHandle(nil, true) }
 func (s *Switch[T]) swapHandle(next *Handle[T], closed bool) {
 	s.mu.Lock()
 	last := s.current
-	s.current, s.closed = next, closed
+	s.current = next
+	s.closed = closed
 	close(s.changed)
 	s.changed = make(chan struct{})
 	s.mu.Unlock()
+
 	if last != nil {
 		last.calls.Wait()
 	}
@@ -67,12 +69,15 @@ func (s *Switch[T]) swapHandle(next *Handle[T], closed bool) {
 func (s *Switch[T]) Acquire(ctx context.Context) (*Handle[T], error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.current == nil && !s.closed {
 		timeout := time.NewTimer(StartTimeout)
 		defer timeout.Stop()
+
 		for s.current == nil && !s.closed {
 			change := s.changed
 			s.mu.Unlock()
+
 			var err error
 			select {
 			case <-change:
@@ -81,15 +86,18 @@ func (s *Switch[T]) Acquire(ctx context.Context) (*Handle[T], error) {
 			case <-ctx.Done():
 				err = ctx.Err()
 			}
+
 			s.mu.Lock()
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", s.name, err)
 			}
 		}
 	}
+
 	if s.closed {
 		return nil, fmt.Errorf("%s %w", s.name, errStopped)
 	}
+
 	s.current.calls.Add(1)
 	return s.current, nil
 }

@@ -21,7 +21,9 @@ const (
 	maxFields    = 4096 // of a map; adding one takes time in proportion to the others
 
 	// The memory of decoded elements, and the step in which it is reserved.
-	recordBytes, valueBytes, reserveBytes = 256, 96, 16 << 10
+	recordBytes  = 256
+	valueBytes   = 96
+	reserveBytes = 16 << 10
 )
 
 // A decoder reads MessagePack from memory. After its first error it returns zero values.
@@ -34,7 +36,8 @@ type decoder struct {
 
 func (d *decoder) fail(err error) {
 	if d.err == nil && err != nil {
-		d.err, d.rest = err, nil
+		d.err = err
+		d.rest = nil
 	}
 }
 
@@ -43,6 +46,7 @@ func readValue[T any](d *decoder, f func([]byte) (T, []byte, error)) (value T) {
 	if d.err != nil {
 		return value
 	}
+
 	got, rest, err := f(d.rest)
 	d.rest = rest
 	if err != nil {
@@ -92,6 +96,7 @@ func (d *decoder) decodeEntry(tag string, records plog.LogRecordSlice) {
 	if d.readArrayHeader() != 2 {
 		d.fail(errors.New("an entry is not [time, record]"))
 	}
+
 	record := records.AppendEmpty()
 	d.decodeRecord(record)
 	d.reserve(len(tag)) // each record is encoded with it
@@ -102,6 +107,7 @@ func (d *decoder) decodeEntry(tag string, records plog.LogRecordSlice) {
 func (d *decoder) decodeRecord(to plog.LogRecord) {
 	d.reserve(recordBytes)
 	to.SetTimestamp(pcommon.NewTimestampFromTime(d.readTime()))
+
 	for n := d.readMapHeader(); n > 0 && d.err == nil; n-- {
 		if key := d.readText(); key == "message" || key == "log" {
 			d.decodeValue(to.Body(), maxDepth)
@@ -119,6 +125,7 @@ func (d *decoder) readTime() time.Time {
 		}
 		defer d.decodeValue(pcommon.NewValueEmpty(), maxDepth)
 	}
+
 	if t, ok := d.readEventTime(); ok {
 		return t
 	}
@@ -142,6 +149,7 @@ func (d *decoder) decodeValue(to pcommon.Value, depth int) {
 	if depth == 0 {
 		d.fail(fmt.Errorf("a value is nested more than %d levels deep", maxDepth))
 	}
+
 	switch msgp.NextType(d.rest) {
 	case msgp.StrType, msgp.BinType:
 		to.SetStr(d.readText())
@@ -158,11 +166,15 @@ func (d *decoder) decodeValue(to pcommon.Value, depth int) {
 	case msgp.Float32Type, msgp.Float64Type:
 		to.SetDouble(readValue(d, msgp.ReadFloat64Bytes))
 	case msgp.ArrayType:
-		for n, list := d.readArrayHeader(), to.SetEmptySlice(); n > 0 && d.err == nil; n-- {
+		n := d.readArrayHeader()
+		list := to.SetEmptySlice()
+		for ; n > 0 && d.err == nil; n-- {
 			d.decodeValue(list.AppendEmpty(), depth-1)
 		}
 	case msgp.MapType:
-		for n, fields := d.readMapHeader(), to.SetEmptyMap(); n > 0 && d.err == nil; n-- {
+		n := d.readMapHeader()
+		fields := to.SetEmptyMap()
+		for ; n > 0 && d.err == nil; n-- {
 			d.decodeValue(fields.PutEmpty(d.readText()), depth-1)
 		}
 	default:
@@ -185,6 +197,7 @@ func (d *decoder) decodeOptions() (chunk, compression string) {
 	if options.Type() != pcommon.ValueTypeMap {
 		return "", ""
 	}
+
 	if v, ok := options.Map().Get("chunk"); ok {
 		chunk = v.Str()
 	}

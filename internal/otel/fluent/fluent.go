@@ -56,6 +56,7 @@ func (r *Reader) Read(reserved *memory.Reservation) (Message, error) {
 	if err := copyObject(&out, r.in); err != nil {
 		return Message{}, err
 	}
+
 	d := decoder{rest: out.bytes, reserved: reserved}
 	return d.decodeMessage()
 }
@@ -71,11 +72,14 @@ func (b *limitedBuffer) Write(p []byte) (n int, err error) {
 	if size > maxBytes {
 		return 0, errTooLarge
 	}
+
 	if size > cap(b.bytes) {
-		if b.bytes, err = b.reserved.Enlarge(b.bytes, min(max(2*size, 512), maxBytes)); err != nil {
+		b.bytes, err = b.reserved.Enlarge(b.bytes, min(max(2*size, 512), maxBytes))
+		if err != nil {
 			return 0, err
 		}
 	}
+
 	b.bytes = append(b.bytes, p...)
 	return len(p), nil
 }
@@ -88,15 +92,18 @@ func copyObject(out io.Writer, in *msgp.Reader) error {
 		if err != nil {
 			return err
 		}
+
 		var n uint32
 		switch b := first[0]; {
-		case b&0xf0 == 0x90 || b == 0xdc || b == 0xdd:
-			if n, err = in.ReadArrayHeader(); err == nil {
+		case b&0xf0 == 0x90 || b == 0xdc || b == 0xdd: // fixarray, array 16, array 32
+			n, err = in.ReadArrayHeader()
+			if err == nil {
 				_, err = out.Write(msgp.AppendArrayHeader(header[:0], n))
 			}
 			pending += int64(n)
-		case b&0xf0 == 0x80 || b == 0xde || b == 0xdf:
-			if n, err = in.ReadMapHeader(); err == nil {
+		case b&0xf0 == 0x80 || b == 0xde || b == 0xdf: // fixmap, map 16, map 32
+			n, err = in.ReadMapHeader()
+			if err == nil {
 				_, err = out.Write(msgp.AppendMapHeader(header[:0], n))
 			}
 			pending += 2 * int64(n)
@@ -106,6 +113,7 @@ func copyObject(out io.Writer, in *msgp.Reader) error {
 		if err != nil {
 			return err
 		}
+
 		if pending > maxBytes {
 			return errTooLarge
 		}
@@ -119,7 +127,10 @@ func (d *decoder) decodeMessage() (Message, error) {
 	elements := d.readArrayHeader()
 	tag := d.readText()
 	records := m.Logs.ResourceLogs().AppendEmpty().ScopeLogs().AppendEmpty().LogRecords()
-	used, packed := 2, []byte(nil)
+
+	// The type of the second element selects the mode.
+	used := 2
+	var packed []byte
 	switch msgp.NextType(d.rest) {
 	case msgp.ArrayType:
 		for n := d.readArrayHeader(); n > 0 && d.err == nil; n-- {
@@ -133,6 +144,7 @@ func (d *decoder) decodeMessage() (Message, error) {
 		record.Attributes().PutStr(tagAttribute, tag)
 		d.decodeRecord(record)
 	}
+
 	if elements != used && elements != used+1 {
 		d.fail(fmt.Errorf("it has %d elements", elements))
 	}
@@ -140,6 +152,8 @@ func (d *decoder) decodeMessage() (Message, error) {
 	if elements > used {
 		m.Chunk, compression = d.decodeOptions()
 	}
+
+	// Packed entries are decoded last, because the options name their compression.
 	d.rest = packed
 	if compression == "gzip" && packed != nil && d.err == nil {
 		d.rest, d.err = decompress(packed, d.reserved)
@@ -147,6 +161,7 @@ func (d *decoder) decodeMessage() (Message, error) {
 	for len(d.rest) > 0 && d.err == nil {
 		d.decodeEntry(tag, records)
 	}
+
 	if d.err != nil {
 		return Message{}, fmt.Errorf("decode a message: %w", d.err)
 	}
@@ -158,6 +173,7 @@ func decompress(packed []byte, reserved *memory.Reservation) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	out := limitedBuffer{reserved: reserved}
 	_, err = io.Copy(&out, in)
 	return out.bytes, errors.Join(err, in.Close())

@@ -27,7 +27,9 @@ type slogCore struct {
 }
 
 var levels = map[zapcore.Level]slog.Level{
-	zapcore.DebugLevel: slog.LevelDebug, zapcore.InfoLevel: slog.LevelInfo, zapcore.WarnLevel: slog.LevelWarn,
+	zapcore.DebugLevel: slog.LevelDebug,
+	zapcore.InfoLevel:  slog.LevelInfo,
+	zapcore.WarnLevel:  slog.LevelWarn,
 }
 
 // convertLevel returns the slog level for l. All levels above warning become errors.
@@ -53,10 +55,13 @@ const exportFailedPrefix = "Exporting failed."
 
 // Check adds the core to an entry that is enabled, not suppressed and within the rate limit.
 func (c slogCore) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
-	if c.Enabled(e.Level) && !strings.HasPrefix(e.Message, exportFailedPrefix) && (e.Level < zapcore.WarnLevel || c.limiter.Allow()) {
-		return to.AddCore(e, c)
+	if !c.Enabled(e.Level) || strings.HasPrefix(e.Message, exportFailedPrefix) {
+		return to
 	}
-	return to
+	if e.Level >= zapcore.WarnLevel && !c.limiter.Allow() {
+		return to
+	}
+	return to.AddCore(e, c)
 }
 
 func (c slogCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
@@ -74,6 +79,7 @@ func convertFields(fields []zapcore.Field) []slog.Attr {
 	for _, f := range fields {
 		f.AddTo(m)
 	}
+
 	var out []slog.Attr
 	for name, value := range m.Fields {
 		out = append(out, slog.Any(name, value))
@@ -106,6 +112,7 @@ func (c statementCounter) Write(_ zapcore.Entry, fields []zapcore.Field) error {
 			e.Failure.Error = fmt.Sprint(f.Interface)
 		}
 	}
+
 	c.ledger.Add(e)
 	return nil
 }

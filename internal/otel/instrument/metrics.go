@@ -40,14 +40,19 @@ const FailedPrefix = "otelcol_exporter_send_failed_"
 // NewNopTelemetry returns settings that discard a component's logs, metrics and traces.
 func NewNopTelemetry() component.TelemetrySettings {
 	return component.TelemetrySettings{
-		Logger: zap.NewNop(), TracerProvider: notraces.NewTracerProvider(),
-		MeterProvider: nometrics.NewMeterProvider(), Resource: pcommon.NewResource(),
+		Logger:         zap.NewNop(),
+		TracerProvider: notraces.NewTracerProvider(),
+		MeterProvider:  nometrics.NewMeterProvider(),
+		Resource:       pcommon.NewResource(),
 	}
 }
 
 // dropPeerAttributes removes the attributes of request metrics that have a value for each sender.
-var dropPeerAttributes = attribute.NewDenyKeysFilter("net.sock.peer.addr", "net.sock.peer.port", "network.peer.address", "network.peer.port",
-	"client.address", "client.port", "http.client_ip", "server.address", "server.port", "net.host.name", "net.host.port", "http.host")
+var dropPeerAttributes = attribute.NewDenyKeysFilter(
+	"net.sock.peer.addr", "net.sock.peer.port", "network.peer.address", "network.peer.port",
+	"client.address", "client.port", "http.client_ip",
+	"server.address", "server.port", "net.host.name", "net.host.port", "http.host",
+)
 
 // Metrics that divvy's exporters share with the collector's. A registry requires a single
 // description for each name, so newMetricView sets it.
@@ -66,6 +71,7 @@ func newMetricView(c Config) metric.View {
 		if c.Stored && strings.HasPrefix(i.Name, FailedPrefix) {
 			s.Aggregation = metric.AggregationDrop{}
 		}
+
 		if strings.HasPrefix(i.Name, SentPrefix) {
 			s.Description = "Items that the receiver has accepted."
 		} else if i.Name == InFlight {
@@ -80,12 +86,18 @@ func newMetricView(c Config) metric.View {
 func NewTelemetry(c Config) (t component.TelemetrySettings, unregister func(), err error) {
 	t = NewNopTelemetry()
 	t.Logger = zap.New(zapcore.NewTee(NewZapLogger(c.Log).Core(), statementCounter{c.Ledger}))
+
 	p := &collectorProxy{Registerer: c.Registry}
 	reader, err := bridge.New(bridge.WithRegisterer(p), bridge.WithoutScopeInfo(), bridge.WithoutTargetInfo())
 	if err != nil {
 		return t, p.detach, fmt.Errorf("register metrics: %w", err)
 	}
-	t.MeterProvider = metric.NewMeterProvider(metric.WithReader(reader), metric.WithResource(resource.Empty()), metric.WithView(newMetricView(c)))
+
+	t.MeterProvider = metric.NewMeterProvider(
+		metric.WithReader(reader),
+		metric.WithResource(resource.Empty()),
+		metric.WithView(newMetricView(c)),
+	)
 	p.active.Store(&p.registered) // the library registers its collector before that is complete
 	return t, p.detach, nil
 }

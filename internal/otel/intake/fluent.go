@@ -34,7 +34,8 @@ type fluentConfig struct {
 // FluentForward returns the factory of a receiver for Fluentd and Fluent Bit. The collector's own
 // receiver allocates the sizes that a message announces, which eight bytes can abuse.
 func FluentForward() receiver.Factory {
-	return receiver.NewFactory(component.MustNewType("fluentforward"), func() component.Config { return &fluentConfig{} },
+	newConfig := func() component.Config { return &fluentConfig{} }
+	return receiver.NewFactory(component.MustNewType("fluentforward"), newConfig,
 		receiver.WithLogs(newFluentReceiver, component.StabilityLevelBeta))
 }
 
@@ -51,18 +52,28 @@ type fluentReceiver struct {
 	otelserver.Servers
 }
 
-func newFluentReceiver(_ context.Context, s receiver.Settings, cfg component.Config, next consumer.Logs) (receiver.Logs, error) {
-	report, err := receiverhelper.NewObsReport(receiverhelper.ObsReportSettings{ReceiverID: s.ID, Transport: "http", ReceiverCreateSettings: s})
+func newFluentReceiver(
+	_ context.Context, s receiver.Settings, cfg component.Config, next consumer.Logs,
+) (receiver.Logs, error) {
+	report, err := newObsReport(s, "http")
 	counter := func(name, help string) metric.Int64UpDownCounter {
-		c, failed := s.MeterProvider.Meter("fluentforward").Int64UpDownCounter("otelcol_fluent_"+name, metric.WithDescription(help), metric.WithUnit("1"))
+		meter := s.MeterProvider.Meter("fluentforward")
+		c, failed := meter.Int64UpDownCounter("otelcol_fluent_"+name, metric.WithDescription(help), metric.WithUnit("1"))
 		err = errors.Join(err, failed)
 		return c
 	}
+
 	r := &fluentReceiver{
-		endpoint: cfg.(*fluentConfig).Endpoint, next: next, log: s.Logger, logLimit: rate.Sometimes{Interval: time.Minute}, report: report,
-		opened: counter("opened_connections", "Connections that were opened."), closed: counter("closed_connections", "Connections that were closed."),
-		parsed: counter("events_parsed", "Messages that were decoded."), failures: counter("parse_failures", "Messages that were rejected."),
-		records: counter("records_generated", "Log records in the decoded messages."),
+		endpoint: cfg.(*fluentConfig).Endpoint,
+		next:     next,
+		log:      s.Logger,
+		logLimit: rate.Sometimes{Interval: time.Minute},
+		report:   report,
+		opened:   counter("opened_connections", "Connections that were opened."),
+		closed:   counter("closed_connections", "Connections that were closed."),
+		parsed:   counter("events_parsed", "Messages that were decoded."),
+		failures: counter("parse_failures", "Messages that were rejected."),
+		records:  counter("records_generated", "Log records in the decoded messages."),
 	}
 	r.Telemetry = s.TelemetrySettings
 	return r, err
@@ -71,13 +82,19 @@ func newFluentReceiver(_ context.Context, s receiver.Settings, cfg component.Con
 // Start listens for connections and, unless the endpoint is a path, for heartbeats.
 func (r *fluentReceiver) Start(ctx context.Context, h component.Host) error {
 	r.Servers.Start(ctx, h)
+
 	if path, isUnix := strings.CutPrefix(r.endpoint, "unix://"); isUnix || strings.HasPrefix(path, "/") {
-		return r.ServeConnections(listener.Config{Address: listener.Address{Network: "unix", Address: path}}, nil, r.serveConnection)
+		unix := listener.Address{Network: "unix", Address: path}
+		return r.ServeConnections(listener.Config{Address: unix}, nil, r.serveConnection)
 	}
-	if err := r.ServeConnections(listener.Config{Address: listener.Address{Network: "tcp", Address: r.endpoint}}, nil, r.serveConnection); err != nil {
+
+	tcp := listener.Address{Network: "tcp", Address: r.endpoint}
+	if err := r.ServeConnections(listener.Config{Address: tcp}, nil, r.serveConnection); err != nil {
 		return err
 	}
-	return r.ServePackets(listener.PacketConfig{Address: listener.Address{Network: "udp", Address: r.endpoint}}, echoHeartbeat)
+
+	udp := listener.Address{Network: "udp", Address: r.endpoint}
+	return r.ServePackets(listener.PacketConfig{Address: udp}, echoHeartbeat)
 }
 
 func echoHeartbeat(socket net.PacketConn, data []byte, from net.Addr) {
@@ -90,7 +107,12 @@ func (r *fluentReceiver) serveConnection(conn net.Conn) {
 	ctx := r.Context()
 	r.opened.Add(ctx, 1)
 	defer r.closed.Add(ctx, 1)
-	for in := fluent.NewReader(conn); in.WaitForMessage() == nil && r.serveMessage(ctx, conn, in) == nil; {
+
+	in := fluent.NewReader(conn)
+	for in.WaitForMessage() == nil {
+		if err := r.serveMessage(ctx, conn, in); err != nil {
+			return
+		}
 		_ = conn.SetDeadline(time.Time{})
 	}
 }
@@ -104,6 +126,7 @@ func (r *fluentReceiver) serveMessage(ctx context.Context, conn net.Conn, in *fl
 		return err
 	}
 	reserved.Release()
+
 	_ = conn.SetDeadline(time.Now().Add(fluentMessageTimeout))
 	m, err := in.Read(&reserved)
 	r.CountMessage(conn.RemoteAddr(), err)
@@ -114,12 +137,15 @@ func (r *fluentReceiver) serveMessage(ctx context.Context, conn net.Conn, in *fl
 		})
 		return err
 	}
+
 	n := m.Logs.LogRecordCount()
 	r.parsed.Add(ctx, 1)
 	r.records.Add(ctx, int64(n))
+
 	end := func(ctx context.Context, _ string, n int, err error) { r.report.EndLogsOp(ctx, "fluent", n, err) }
 	consume := func(ctx context.Context, d plog.Logs) error { return r.next.ConsumeLogs(context.WithoutCancel(ctx), d) }
 	err = forwardAndCount(reserved.AllowCopies(ctx), m.Logs, n, consume, r.report.StartLogsOp, end)
+
 	switch {
 	case m.Chunk == "":
 		return nil

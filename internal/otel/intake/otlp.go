@@ -37,19 +37,32 @@ type otlpReceiver struct {
 func OTLP() receiver.Factory {
 	in := &otlpReceiver{}
 	upstream := otlpreceiver.NewFactory()
+
+	createMetrics := func(
+		_ context.Context, s receiver.Settings, cfg component.Config, next consumer.Metrics,
+	) (receiver.Metrics, error) {
+		in.metrics = next
+		return in, in.configureOnce(s, cfg)
+	}
+
+	createLogs := func(
+		_ context.Context, s receiver.Settings, cfg component.Config, next consumer.Logs,
+	) (receiver.Logs, error) {
+		in.logs = next
+		return in, in.configureOnce(s, cfg)
+	}
+
+	createTraces := func(
+		_ context.Context, s receiver.Settings, cfg component.Config, next consumer.Traces,
+	) (receiver.Traces, error) {
+		in.traces = next
+		return in, in.configureOnce(s, cfg)
+	}
+
 	return otelserver.Overlapping{Factory: receiver.NewFactory(upstream.Type(), upstream.CreateDefaultConfig,
-		receiver.WithMetrics(func(_ context.Context, s receiver.Settings, cfg component.Config, next consumer.Metrics) (receiver.Metrics, error) {
-			in.metrics = next
-			return in, in.configureOnce(s, cfg)
-		}, upstream.MetricsStability()),
-		receiver.WithLogs(func(_ context.Context, s receiver.Settings, cfg component.Config, next consumer.Logs) (receiver.Logs, error) {
-			in.logs = next
-			return in, in.configureOnce(s, cfg)
-		}, upstream.LogsStability()),
-		receiver.WithTraces(func(_ context.Context, s receiver.Settings, cfg component.Config, next consumer.Traces) (receiver.Traces, error) {
-			in.traces = next
-			return in, in.configureOnce(s, cfg)
-		}, upstream.TracesStability()),
+		receiver.WithMetrics(createMetrics, upstream.MetricsStability()),
+		receiver.WithLogs(createLogs, upstream.LogsStability()),
+		receiver.WithTraces(createTraces, upstream.TracesStability()),
 	)}
 }
 
@@ -58,12 +71,25 @@ func (in *otlpReceiver) configureOnce(s receiver.Settings, cfg component.Config)
 	if in.cfg != nil {
 		return nil
 	}
-	in.cfg, in.Telemetry = cfg.(*otlpreceiver.Config), s.TelemetrySettings
-	if in.grpc, err = receiverhelper.NewObsReport(receiverhelper.ObsReportSettings{ReceiverID: s.ID, Transport: "grpc", ReceiverCreateSettings: s}); err != nil {
+
+	in.cfg = cfg.(*otlpreceiver.Config)
+	in.Telemetry = s.TelemetrySettings
+
+	in.grpc, err = newObsReport(s, "grpc")
+	if err != nil {
 		return err
 	}
-	in.http, err = receiverhelper.NewObsReport(receiverhelper.ObsReportSettings{ReceiverID: s.ID, Transport: "http", ReceiverCreateSettings: s})
+	in.http, err = newObsReport(s, "http")
 	return err
+}
+
+// newObsReport returns the collector's standard metrics of a receiver, for one transport.
+func newObsReport(s receiver.Settings, transport string) (*receiverhelper.ObsReport, error) {
+	return receiverhelper.NewObsReport(receiverhelper.ObsReportSettings{
+		ReceiverID:             s.ID,
+		Transport:              transport,
+		ReceiverCreateSettings: s,
+	})
 }
 
 // listSignals returns the signals that have a consumer.
@@ -80,6 +106,7 @@ func (in *otlpReceiver) listSignals() (list []wire.Signal) {
 func (in *otlpReceiver) Start(ctx context.Context, h component.Host) (err error) {
 	in.startOnce.Do(func() {
 		in.Servers.Start(ctx, h)
+
 		if cfg := in.cfg.Protocols.GRPC.Get(); cfg != nil {
 			err = in.ServeGRPC(cfg, in.listMethods()...)
 		}
@@ -93,10 +120,11 @@ func (in *otlpReceiver) Start(ctx context.Context, h component.Host) (err error)
 // listMethods returns the gRPC methods of the signals that have a consumer.
 func (in *otlpReceiver) listMethods() (methods []otelserver.Method) {
 	for _, signal := range in.listSignals() {
-		methods = append(methods, otelserver.Method{Name: signal.Method(), Handle: func(ctx context.Context, body []byte, reserved *memory.Reservation) error {
+		handle := func(ctx context.Context, body []byte, reserved *memory.Reservation) error {
 			_, err := in.consumeRequest(ctx, encodedRequest{signal: signal, body: body, report: in.grpc}, reserved)
 			return err
-		}})
+		}
+		methods = append(methods, otelserver.Method{Name: signal.Method(), Handle: handle})
 	}
 	return methods
 }

@@ -35,9 +35,9 @@ type exportRequest interface {
 
 // decodeRequest reserves the memory of the decoded request, and then decodes it. invalid is nil
 // unless items were left out. The error is a status.
-func decodeRequest[R exportRequest](r encodedRequest, newRequest func() R, message *decodesize.Message, reserved *memory.Reservation) (
-	decoded R, invalid *otlpjson.PartialError, err error,
-) {
+func decodeRequest[R exportRequest](
+	r encodedRequest, newRequest func() R, message *decodesize.Message, reserved *memory.Reservation,
+) (decoded R, invalid *otlpjson.PartialError, err error) {
 	estimate := message.Estimate
 	if r.isJSON {
 		estimate = decodesize.EstimateJSON
@@ -69,12 +69,14 @@ func (r encodedRequest) validate() (request wire.Request, estimate func([]byte) 
 	if r.isJSON {
 		return request, nil
 	}
+
 	request, bytes, ok := wire.Validate(r.signal, r.body)
 	switch {
 	case !ok:
 		return request, nil
 	case bytes > maxRoughBytes:
-		return request, connect.SelectBySignal(r.signal, decodesize.OTLPMetrics, decodesize.OTLPLogs, decodesize.OTLPTraces).Estimate
+		message := connect.SelectBySignal(r.signal, decodesize.OTLPMetrics, decodesize.OTLPLogs, decodesize.OTLPTraces)
+		return request, message.Estimate
 	}
 	return request, func([]byte) (int, error) { return bytes, nil }
 }
@@ -87,11 +89,15 @@ const formatLabel = "protobuf"
 
 // consumeRequest forwards a request, and decodes it first unless it passes wire.Validate. invalid is
 // nil unless items were left out. The error is a status.
-func (in *otlpReceiver) consumeRequest(ctx context.Context, r encodedRequest, reserved *memory.Reservation) (invalid *otlpjson.PartialError, err error) {
+func (in *otlpReceiver) consumeRequest(
+	ctx context.Context, r encodedRequest, reserved *memory.Reservation,
+) (invalid *otlpjson.PartialError, err error) {
 	ctx = retrying.WithSender(ctx)
+
 	if next, ok := connect.SelectBySignal[any](r.signal, in.metrics, in.logs, in.traces).(connect.Forwarder); ok {
 		if request, estimate := r.validate(); estimate != nil {
-			if err := otelserver.ReserveDecoded(reserved, r.body, estimate); err != nil { // a later component may decode it
+			// A later component may decode the request.
+			if err := otelserver.ReserveDecoded(reserved, r.body, estimate); err != nil {
 				return nil, err
 			}
 
@@ -109,7 +115,9 @@ func (in *otlpReceiver) consumeRequest(ctx context.Context, r encodedRequest, re
 	return invalid, otelserver.ConvertConsumerError(err)
 }
 
-func (in *otlpReceiver) consumeDecoded(ctx context.Context, r encodedRequest, reserved *memory.Reservation) (*otlpjson.PartialError, error) {
+func (in *otlpReceiver) consumeDecoded(
+	ctx context.Context, r encodedRequest, reserved *memory.Reservation,
+) (*otlpjson.PartialError, error) {
 	switch r.signal {
 	case wire.Metrics:
 		request, invalid, err := decodeRequest(r, pmetricotlp.NewExportRequest, decodesize.OTLPMetrics, reserved)
@@ -117,7 +125,8 @@ func (in *otlpReceiver) consumeDecoded(ctx context.Context, r encodedRequest, re
 			return nil, err
 		}
 		d := request.Metrics()
-		return invalid, forwardAndCount(reserved.AllowCopies(ctx), d, d.DataPointCount(), in.metrics.ConsumeMetrics, r.report.StartMetricsOp, r.report.EndMetricsOp)
+		return invalid, forwardAndCount(reserved.AllowCopies(ctx), d, d.DataPointCount(),
+			in.metrics.ConsumeMetrics, r.report.StartMetricsOp, r.report.EndMetricsOp)
 
 	case wire.Logs:
 		request, invalid, err := decodeRequest(r, plogotlp.NewExportRequest, decodesize.OTLPLogs, reserved)
@@ -125,7 +134,8 @@ func (in *otlpReceiver) consumeDecoded(ctx context.Context, r encodedRequest, re
 			return nil, err
 		}
 		d := request.Logs()
-		return invalid, forwardAndCount(reserved.AllowCopies(ctx), d, d.LogRecordCount(), in.logs.ConsumeLogs, r.report.StartLogsOp, r.report.EndLogsOp)
+		return invalid, forwardAndCount(reserved.AllowCopies(ctx), d, d.LogRecordCount(),
+			in.logs.ConsumeLogs, r.report.StartLogsOp, r.report.EndLogsOp)
 
 	default:
 		request, invalid, err := decodeRequest(r, ptraceotlp.NewExportRequest, decodesize.OTLPTraces, reserved)
@@ -133,7 +143,8 @@ func (in *otlpReceiver) consumeDecoded(ctx context.Context, r encodedRequest, re
 			return nil, err
 		}
 		d := request.Traces()
-		return invalid, forwardAndCount(reserved.AllowCopies(ctx), d, d.SpanCount(), in.traces.ConsumeTraces, r.report.StartTracesOp, r.report.EndTracesOp)
+		return invalid, forwardAndCount(reserved.AllowCopies(ctx), d, d.SpanCount(),
+			in.traces.ConsumeTraces, r.report.StartTracesOp, r.report.EndTracesOp)
 	}
 }
 
@@ -144,6 +155,7 @@ func forwardAndCount[D any](ctx context.Context, data D, items int, consume func
 	if items == 0 {
 		return nil
 	}
+
 	ctx = start(ctx)
 	err := consume(ctx, data)
 	end(ctx, formatLabel, items, err)

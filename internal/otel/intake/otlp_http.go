@@ -34,7 +34,12 @@ var successBodies = map[string]string{typeProtobuf: "", typeJSON: "{}"}
 
 // newMux returns the handler for the signals that have a consumer.
 func (in *otlpReceiver) newMux(cfg *otlpreceiver.HTTPConfig) (http.Handler, error) {
-	paths := map[wire.Signal]otlpreceiver.SanitizedURLPath{wire.Metrics: cfg.MetricsURLPath, wire.Logs: cfg.LogsURLPath, wire.Traces: cfg.TracesURLPath}
+	paths := map[wire.Signal]otlpreceiver.SanitizedURLPath{
+		wire.Metrics: cfg.MetricsURLPath,
+		wire.Logs:    cfg.LogsURLPath,
+		wire.Traces:  cfg.TracesURLPath,
+	}
+
 	mux := http.NewServeMux()
 	signalOf := map[string]wire.Signal{}
 	for _, signal := range in.listSignals() {
@@ -65,11 +70,14 @@ func (in *otlpReceiver) newHandler(signal wire.Signal) http.HandlerFunc {
 			http.Error(w, "405 method not allowed, supported: [POST]", http.StatusMethodNotAllowed)
 			return
 		}
+
 		format := parseContentType(r)
 		if format == "" {
-			http.Error(w, "415 unsupported media type, supported: [application/json, application/x-protobuf]", http.StatusUnsupportedMediaType)
+			const message = "415 unsupported media type, supported: [application/json, application/x-protobuf]"
+			http.Error(w, message, http.StatusUnsupportedMediaType)
 			return
 		}
+
 		reserved := in.Memory().ReserveForRequest()
 		defer reserved.Release()
 		body, err := reserved.ReadInto(bodies.Get(0), r.Body, r.ContentLength)
@@ -77,7 +85,8 @@ func (in *otlpReceiver) newHandler(signal wire.Signal) http.HandlerFunc {
 
 		var invalid *otlpjson.PartialError
 		if err == nil {
-			invalid, err = in.consumeRequest(r.Context(), encodedRequest{signal: signal, body: body, isJSON: format == typeJSON, report: in.http}, &reserved)
+			request := encodedRequest{signal: signal, body: body, isJSON: format == typeJSON, report: in.http}
+			invalid, err = in.consumeRequest(r.Context(), request, &reserved)
 		} else {
 			err = otelserver.ConvertError(err).Err()
 		}
@@ -123,6 +132,7 @@ func writeStatus(w http.ResponseWriter, format string, code int, s *status.Statu
 		http.Error(w, http.StatusText(code), code)
 		return
 	}
+
 	w.Header().Set("Content-Type", format)
 	w.WriteHeader(code)
 	_, _ = w.Write(text)
@@ -132,13 +142,16 @@ func writeStatus(w http.ResponseWriter, format string, code int, s *status.Statu
 // of its credentials or its compression.
 func handleMiddlewareError(w http.ResponseWriter, r *http.Request, message string, code int) {
 	c := map[int]codes.Code{
-		http.StatusBadRequest: codes.InvalidArgument, http.StatusUnauthorized: codes.Unauthenticated,
-		http.StatusForbidden: codes.PermissionDenied, http.StatusTooManyRequests: codes.ResourceExhausted,
+		http.StatusBadRequest:         codes.InvalidArgument,
+		http.StatusUnauthorized:       codes.Unauthenticated,
+		http.StatusForbidden:          codes.PermissionDenied,
+		http.StatusTooManyRequests:    codes.ResourceExhausted,
 		http.StatusServiceUnavailable: codes.Unavailable,
 	}[code]
 	if c == codes.OK {
 		c = codes.Unknown
 	}
+
 	format := parseContentType(r)
 	if format == "" {
 		format = typeJSON

@@ -49,6 +49,7 @@ func Open(ctx context.Context, cfg queue.Config, tracker Tracker) *Queue {
 		if !logged {
 			cfg.Log.Error("cannot open the journal of spans, trying again", "err", err)
 		}
+
 		select {
 		case <-time.After(time.Second):
 		case <-ctx.Done():
@@ -72,18 +73,27 @@ func (q *Queue) Append(ctx context.Context, d ptrace.Traces, hold time.Duration)
 	if err != nil {
 		return consumererror.NewPermanent(err)
 	}
-	now, e := time.Now().UnixMilli(), record.Entry{Request: wire.Request{Signal: wire.Traces, Items: d.SpanCount(), Body: body}}
+
+	now := time.Now().UnixMilli()
+	head := queue.Record{MinTime: now, MaxTime: now + hold.Milliseconds()}
+	e := record.Entry{Request: wire.Request{Signal: wire.Traces, Items: d.SpanCount(), Body: body}}
+
 	write := q.records.Append
 	if retrying.HasSender(ctx) {
 		write = q.records.AppendToDisk
 	}
-	return write(e.EncodeParts(queue.Record{MinTime: now, MaxTime: now + hold.Milliseconds()}, e.Items)...)
+	return write(e.EncodeParts(head, e.Items)...)
 }
 
 // Cancel writes a tombstone, so that spans are not replayed.
 func (q *Queue) Cancel(spans []ptrace.Traces) error {
 	now := time.Now().UnixMilli()
-	return q.records.Append(queue.Record{Kind: tombstoneKind, MinTime: now, MaxTime: now, Payload: encodeTombstone(spans, q.records.End())})
+	return q.records.Append(queue.Record{
+		Kind:    tombstoneKind,
+		MinTime: now,
+		MaxTime: now,
+		Payload: encodeTombstone(spans, q.records.End()),
+	})
 }
 
 // Replay passes the spans of the previous process to consume, unless they are cancelled. It
@@ -91,6 +101,7 @@ func (q *Queue) Cancel(spans []ptrace.Traces) error {
 func (q *Queue) Replay(ctx context.Context, consume func(context.Context, ptrace.Traces) error) {
 	cancelled := q.cancelled
 	q.cancelled = nil
+
 	for e := range readRemaining(ctx, q.records) {
 		replayed := connect.Consumers{Traces: func(ctx context.Context, d ptrace.Traces) error {
 			cancelled.removeSpans(d, e.Seq)
@@ -99,8 +110,10 @@ func (q *Queue) Replay(ctx context.Context, consume func(context.Context, ptrace
 			}
 			return consume(ctx, d)
 		}}
+
 		if err := replayed.Decode(ctx, wire.Request{Signal: wire.Traces, Body: e.Payload}); err != nil {
-			q.log.Warn("the sampler has rejected spans of the previous process; they are dropped", "spans", e.Items, "err", err)
+			q.log.Warn("the sampler has rejected spans of the previous process; they are dropped",
+				"spans", e.Items, "err", err)
 		}
 		q.records.Ack(e.Seq)
 	}
@@ -125,13 +138,17 @@ func (q *Queue) Expire(ctx context.Context) {
 				q.pending = []uint64{e.Seq}
 				return
 			}
+
 			if q.tracker != nil && !oldest.After(arrival) {
 				oldest = q.tracker.FindOldest()
 			}
-			if q.tracker == nil || oldest.After(arrival) || time.Now().UnixMilli() < e.MinTime { // the clock was set back
+			isDecided := q.tracker == nil || oldest.After(arrival)
+			clockWasSetBack := time.Now().UnixMilli() < e.MinTime
+			if isDecided || clockWasSetBack {
 				break
 			}
 		}
+
 		q.records.Ack(e.Seq)
 	}
 }
@@ -149,9 +166,16 @@ func (q *Queue) Clear(ctx context.Context) {
 func readRemaining(ctx context.Context, records *queue.Log) iter.Seq[queue.Entry] {
 	return func(yield func(queue.Entry) bool) {
 		end := records.End()
-		for err := records.Append(queue.Record{Kind: uint8(wire.Traces)}); err == nil; {
-			var e queue.Entry
-			if e, err = records.Next(ctx); err == nil && (!yield(e) || e.Seq >= end) {
+		if err := records.Append(queue.Record{Kind: uint8(wire.Traces)}); err != nil {
+			return
+		}
+
+		for {
+			e, err := records.Next(ctx)
+			if err != nil {
+				return
+			}
+			if !yield(e) || e.Seq >= end {
 				return
 			}
 		}

@@ -24,8 +24,12 @@ const (
 )
 
 func hashSpan(s ptrace.Span) uint64 {
-	trace, span := s.TraceID(), s.SpanID()
-	b := append(append(make([]byte, 0, 128), trace[:]...), span[:]...)
+	trace := s.TraceID()
+	span := s.SpanID()
+
+	b := make([]byte, 0, 128)
+	b = append(b, trace[:]...)
+	b = append(b, span[:]...)
 	b = binary.LittleEndian.AppendUint64(b, uint64(s.StartTimestamp()))
 	b = binary.LittleEndian.AppendUint64(b, uint64(s.EndTimestamp()))
 	return xxhash.Sum64(append(b, s.Name()...))
@@ -42,6 +46,7 @@ func encodeTombstone(list []ptrace.Traces, end uint64) []byte {
 			}
 		}
 	}
+
 	return protowire.AppendBytes(protowire.AppendTag(nil, tombstoneField, protowire.BytesType), body)
 }
 
@@ -56,12 +61,14 @@ func readTombstones(log *queue.Log) tombstones {
 		if rec.Kind != tombstoneKind || n < 0 {
 			return
 		}
+
 		body, _ := protowire.ConsumeBytes(rec.Payload[n:])
 		for i := 8; i+8 <= len(body); i += 8 {
 			hash := binary.LittleEndian.Uint64(body[i:])
 			all[hash] = append(all[hash], binary.LittleEndian.Uint64(body))
 		}
 	})
+
 	for _, ends := range all {
 		slices.Sort(ends)
 	}
@@ -77,9 +84,11 @@ func (t tombstones) removeSpans(d ptrace.Traces, seq uint64) {
 		if i == len(t[hash]) {
 			return false
 		}
+
 		t[hash] = t[hash][i+1:]
 		return true
 	}
+
 	d.ResourceSpans().RemoveIf(func(resource ptrace.ResourceSpans) bool {
 		resource.ScopeSpans().RemoveIf(func(scope ptrace.ScopeSpans) bool {
 			scope.Spans().RemoveIf(isCancelled)

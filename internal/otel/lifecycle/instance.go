@@ -55,6 +55,7 @@ func (inst *Instance) addPart(part component.Component, err error) bool {
 	if errors.Is(err, pipeline.ErrSignalNotSupported) {
 		return false
 	}
+
 	inst.err = errors.Join(inst.err, err)
 	if err == nil {
 		inst.parts = append(inst.parts, part)
@@ -66,22 +67,27 @@ func (inst *Instance) addPart(part component.Component, err error) bool {
 // does not accept.
 func Create(f component.Factory, set Settings) (inst Instance, err error) {
 	defer recoverAsError(&err)
+
 	id := set.ID
 	t := set.Telemetry
 	cfg := set.Config
 	next := set.Next
+
 	switch f := f.(type) {
 	case receiver.Factory:
 		inst.createReceiver(f, receiver.Settings{ID: id, TelemetrySettings: t}, cfg, next)
 	case processor.Factory:
-		if s := (processor.Settings{ID: id, TelemetrySettings: t}); f.Type().String() == "memory_limiter" {
+		s := processor.Settings{ID: id, TelemetrySettings: t}
+		if f.Type().String() == "memory_limiter" {
 			inst.createProcessor(f, s, cfg, restoreRequests(next))
 			inst.In = replaceRequests(inst.In) // its errors are temporary, unlike those of other processors
 		} else {
 			inst.createProcessor(f, s, cfg, next)
 			inst.In = connect.Consumers{
-				Metrics: connect.MakeErrorsPermanent(inst.In.Metrics), Logs: connect.MakeErrorsPermanent(inst.In.Logs),
-				Traces: connect.MakeErrorsPermanent(inst.In.Traces), Validated: connect.MakeErrorsPermanent(inst.In.Validated),
+				Metrics:   connect.MakeErrorsPermanent(inst.In.Metrics),
+				Logs:      connect.MakeErrorsPermanent(inst.In.Logs),
+				Traces:    connect.MakeErrorsPermanent(inst.In.Traces),
+				Validated: connect.MakeErrorsPermanent(inst.In.Validated),
 			}
 		}
 	case connector.Factory:
@@ -97,12 +103,16 @@ func Create(f component.Factory, set Settings) (inst Instance, err error) {
 	default:
 		panic(fmt.Sprintf("BUG: unknown factory type %T", f))
 	}
+
 	return inst, inst.err
 }
 
-func (inst *Instance) createReceiver(f receiver.Factory, s receiver.Settings, cfg component.Config, next connect.Consumers) {
+func (inst *Instance) createReceiver(
+	f receiver.Factory, s receiver.Settings, cfg component.Config, next connect.Consumers,
+) {
 	ctx := context.Background()
 	metrics, logs, traces := next.SplitBySignal()
+
 	if metrics != nil {
 		inst.addPart(f.CreateMetrics(ctx, s, cfg, metrics))
 	}
@@ -114,24 +124,32 @@ func (inst *Instance) createReceiver(f receiver.Factory, s receiver.Settings, cf
 	}
 }
 
-func (inst *Instance) createProcessor(f processor.Factory, s processor.Settings, cfg component.Config, next connect.Consumers) {
-	ctx, parts := context.Background(), map[wire.Signal]any{}
+func (inst *Instance) createProcessor(
+	f processor.Factory, s processor.Settings, cfg component.Config, next connect.Consumers,
+) {
+	ctx := context.Background()
+	parts := map[wire.Signal]any{}
 	metrics, logs, traces := next.SplitBySignal()
+
 	if metrics != nil {
 		if p, err := f.CreateMetrics(ctx, s, cfg, metrics); inst.addPart(p, err) {
-			inst.In.Metrics, parts[wire.Metrics] = p.ConsumeMetrics, p
+			inst.In.Metrics = p.ConsumeMetrics
+			parts[wire.Metrics] = p
 		}
 	}
 	if logs != nil {
 		if p, err := f.CreateLogs(ctx, s, cfg, logs); inst.addPart(p, err) {
-			inst.In.Logs, parts[wire.Logs] = p.ConsumeLogs, p
+			inst.In.Logs = p.ConsumeLogs
+			parts[wire.Logs] = p
 		}
 	}
 	if traces != nil {
 		if p, err := f.CreateTraces(ctx, s, cfg, traces); inst.addPart(p, err) {
-			inst.In.Traces, parts[wire.Traces] = p.ConsumeTraces, p
+			inst.In.Traces = p.ConsumeTraces
+			parts[wire.Traces] = p
 		}
 	}
+
 	decoded := inst.In
 	inst.In.Validated = func(ctx context.Context, r wire.Request) error {
 		if f, ok := parts[r.Signal].(connect.Forwarder); ok {
@@ -144,15 +162,19 @@ func (inst *Instance) createProcessor(f processor.Factory, s processor.Settings,
 // createConnector creates a connector from traces to logs, or from any signal to metrics; divvy has
 // no others. A connector to logs also runs without an output, which users rely on to discard
 // traces.
-func (inst *Instance) createConnector(f connector.Factory, s connector.Settings, cfg component.Config, next connect.Consumers) {
+func (inst *Instance) createConnector(
+	f connector.Factory, s connector.Settings, cfg component.Config, next connect.Consumers,
+) {
 	ctx := context.Background()
 	if next.Logs == nil {
 		next.Logs = func(context.Context, plog.Logs) error { return nil }
 	}
 	metrics, logs, _ := next.SplitBySignal()
+
 	if c, err := f.CreateTracesToLogs(ctx, s, cfg, logs); inst.addPart(c, err) {
 		inst.In.Traces = c.ConsumeTraces
 	}
+
 	if metrics == nil {
 		return
 	}

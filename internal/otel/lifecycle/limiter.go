@@ -28,7 +28,8 @@ type placeholder struct {
 
 var placeholders = sync.Pool{New: func() any {
 	p := &placeholder{metrics: pmetric.NewMetrics(), logs: plog.NewLogs(), traces: ptrace.NewTraces()}
-	p.points = p.metrics.ResourceMetrics().AppendEmpty().ScopeMetrics().AppendEmpty().Metrics().AppendEmpty().SetEmptyGauge().DataPoints()
+	metric := p.metrics.ResourceMetrics().AppendEmpty().ScopeMetrics().AppendEmpty().Metrics().AppendEmpty()
+	p.points = metric.SetEmptyGauge().DataPoints()
 	p.records = p.logs.ResourceLogs().AppendEmpty().ScopeLogs().AppendEmpty().LogRecords()
 	p.spans = p.traces.ResourceSpans().AppendEmpty().ScopeSpans().AppendEmpty().Spans()
 	return p
@@ -39,7 +40,9 @@ func replaceRequests(in connect.Consumers) connect.Consumers {
 	in.Validated = func(ctx context.Context, r wire.Request) error {
 		p := placeholders.Get().(*placeholder)
 		defer placeholders.Put(p)
-		switch ctx = context.WithValue(ctx, replacedKey{}, r); r.Signal {
+
+		ctx = context.WithValue(ctx, replacedKey{}, r)
+		switch r.Signal {
 		case wire.Metrics:
 			resizeItems(p.points, r.Items)
 			return in.Metrics(ctx, p.metrics)
@@ -63,18 +66,29 @@ func resizeItems[T any](items itemSlice[T], n int) {
 	for items.Len() < n {
 		items.AppendEmpty()
 	}
-	items.RemoveIf(func(T) bool { n--; return n < 0 })
+
+	items.RemoveIf(func(T) bool {
+		n--
+		return n < 0
+	})
 }
 
 // restoreRequests returns the output of a limiter, which forwards requests in place of placeholders.
 func restoreRequests(next connect.Consumers) connect.Consumers {
-	return connect.Consumers{Metrics: restoreRequest(next, next.Metrics), Logs: restoreRequest(next, next.Logs), Traces: restoreRequest(next, next.Traces)}
+	return connect.Consumers{
+		Metrics: restoreRequest(next, next.Metrics),
+		Logs:    restoreRequest(next, next.Logs),
+		Traces:  restoreRequest(next, next.Traces),
+	}
 }
 
-func restoreRequest[D any](next connect.Forwarder, consume func(context.Context, D) error) func(context.Context, D) error {
+func restoreRequest[D any](
+	next connect.Forwarder, consume func(context.Context, D) error,
+) func(context.Context, D) error {
 	if consume == nil {
 		return nil
 	}
+
 	return func(ctx context.Context, data D) error {
 		if r, ok := ctx.Value(replacedKey{}).(wire.Request); ok {
 			return next.Forward(context.WithValue(ctx, replacedKey{}, nil), r) // another limiter may follow

@@ -42,9 +42,11 @@ func NewReplacer(ctx context.Context, f component.Factory, sockets *listener.Soc
 func (r *Replacer) StartNext(start func() (Instance, error)) (Instance, error) {
 	r.sockets.Retain(func(listener.Address) bool { return true })
 	defer r.sockets.Retain(nil)
+
 	if r.isReceiver && !r.overlaps {
 		r.stopCurrent()
 	}
+
 	next, err := start()
 	if errors.Is(err, listener.ErrOwnPort) {
 		r.stopCurrent()
@@ -56,7 +58,8 @@ func (r *Replacer) StartNext(start func() (Instance, error)) (Instance, error) {
 // Commit makes next the current Instance, and stops the previous one. An overlapping receiver stops
 // in the background.
 func (r *Replacer) Commit(next Instance) {
-	if last := r.current; r.overlaps {
+	last := r.current
+	if r.overlaps {
 		r.stopping.Go(func() { r.stopInstance(last) })
 	} else {
 		r.stopInstance(last)

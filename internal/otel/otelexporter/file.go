@@ -35,7 +35,12 @@ func File(opened *sync.Map) component.Factory {
 func createFileExporter[E any](opened *sync.Map) func(context.Context, exporter.Settings, component.Config) (E, error) {
 	return func(_ context.Context, _ exporter.Settings, cfg component.Config) (_ E, err error) {
 		e := &fileExporter{cfg: cfg.(*fileConfig)}
-		e.writer = fileWriter{rotation: e.cfg.Rotation.Get(), keepsOld: e.cfg.Append || e.cfg.Rotation.HasValue(), opened: opened}
+		e.writer = fileWriter{
+			rotation: e.cfg.Rotation.Get(),
+			keepsOld: e.cfg.Append || e.cfg.Rotation.HasValue(),
+			opened:   opened,
+		}
+
 		if e.cfg.Compression != "" {
 			level := zstd.EncoderLevelFromZstd(cmp.Or(int(e.cfg.Parameters.Level), 3))
 			e.compressor, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(level))
@@ -55,7 +60,9 @@ type fileExporter struct {
 
 // Start creates the file, so that an invalid path is detected before data arrives.
 func (e *fileExporter) Start(ctx context.Context, host component.Host) error {
-	e.host, e.ledger = host, accounting.FromContext(ctx)
+	e.host = host
+	e.ledger = accounting.FromContext(ctx)
+
 	if e.cfg.GroupBy.Enabled {
 		return nil
 	}
@@ -128,20 +135,26 @@ type resourceList[R any] interface {
 }
 
 // groupResources moves the resources of data to the parts for their files.
-func groupResources[D any, R resourceItem[R], L resourceList[R]](cfg *fileConfig, data D, newData func() D, list func(D) L) (g fileGroups[D]) {
+func groupResources[D any, R resourceItem[R], L resourceList[R]](
+	cfg *fileConfig, data D, newData func() D, list func(D) L,
+) (g fileGroups[D]) {
 	if !cfg.GroupBy.Enabled && list(data).Len() > 0 {
 		return fileGroups[D]{byPath: map[string]D{cfg.Path: data}}
 	}
-	g.byPath, g.rejected = map[string]D{}, newData()
+
+	g.byPath = map[string]D{}
+	g.rejected = newData()
 	for _, r := range list(data).All() {
 		name, err := cfg.choosePath(r.Resource())
 		part, exists := g.byPath[name]
 		if err != nil {
-			part, g.reason = g.rejected, err
+			part = g.rejected
+			g.reason = err
 		} else if !exists {
 			part = newData()
 			g.byPath[name] = part
 		}
+
 		r.MoveTo(list(part).AppendEmpty())
 	}
 	return g
@@ -152,11 +165,14 @@ func (g fileGroups[D]) countItems(ledger *accounting.Ledger, unit accounting.Uni
 	e := accounting.Entry{Unit: unit}
 	if g.reason != nil {
 		n := int64(count(g.rejected))
-		e.Counts, e.Failure.Error = accounting.Counts{Failed: n, Out: -n, Merged: -n}, g.reason.Error()
+		e.Counts = accounting.Counts{Failed: n, Out: -n, Merged: -n}
+		e.Failure.Error = g.reason.Error()
 	}
+
 	for _, data := range g.byPath {
 		e.Merged -= int64(count(data))
 	}
+
 	ledger.Add(e)
 }
 
@@ -164,16 +180,19 @@ func (g fileGroups[D]) writeFiles(e *fileExporter, marshal, marshalProto func(D)
 	if e.cfg.Format == "proto" {
 		marshal = marshalProto
 	}
+
 	for name, data := range g.byPath {
 		request, err := marshal(data)
 		if err != nil {
 			return consumererror.NewPermanent(err)
 		}
+
 		if err := e.writer.appendFrame(name, e.encodeFrame(request)); err != nil {
 			componentstatus.ReportStatus(e.host, componentstatus.NewRecoverableErrorEvent(err))
 			return err
 		}
 	}
+
 	componentstatus.ReportStatus(e.host, componentstatus.NewEvent(componentstatus.StatusOK))
 	return nil
 }

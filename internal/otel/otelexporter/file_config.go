@@ -43,8 +43,10 @@ const defaultMegabytes = 100
 
 func newFileConfig() component.Config {
 	return &fileConfig{
-		Format: "json", FlushInterval: time.Second, Rotation: configoptional.Default(rotationConfig{MaxMegabytes: defaultMegabytes, MaxBackups: 100}),
-		GroupBy: groupByConfig{Attribute: "fileexporter.path_segment", MaxOpenFiles: 100},
+		Format:        "json",
+		FlushInterval: time.Second,
+		Rotation:      configoptional.Default(rotationConfig{MaxMegabytes: defaultMegabytes, MaxBackups: 100}),
+		GroupBy:       groupByConfig{Attribute: "fileexporter.path_segment", MaxOpenFiles: 100},
 	}
 }
 
@@ -54,13 +56,16 @@ func (c *fileConfig) Validate() error {
 	if c.Path == "" {
 		errs = append(errs, errors.New("'path' is required"))
 	}
+
 	if c.Format != "json" && c.Format != "proto" {
 		errs = append(errs, fmt.Errorf("'format' %q is not known; use json or proto", c.Format))
 	}
 	if c.Compression != "" && c.Compression != "zstd" {
 		errs = append(errs, fmt.Errorf("'compression' %q is not known; use zstd, or remove it", c.Compression))
 	}
-	if c.GroupBy.Enabled && (strings.Count(c.Path, "*") != 1 || c.Path[0] == '*') {
+
+	hasPlaceholder := strings.Count(c.Path, "*") == 1 && c.Path[0] != '*'
+	if c.GroupBy.Enabled && !hasPlaceholder {
 		errs = append(errs, errors.New(`'path' needs one * for group_by, as in "/data/*.json"`))
 	}
 	if r := c.Rotation.Get(); r != nil && min(r.MaxMegabytes, r.MaxDays, r.MaxBackups) < 0 {
@@ -76,9 +81,11 @@ func (c *fileConfig) choosePath(r pcommon.Resource) (string, error) {
 	if !ok {
 		return "", fmt.Errorf("a resource lacks the attribute %s, which group_by needs", c.GroupBy.Attribute)
 	}
+
 	segment := path.Clean("/" + value.AsString())[1:]
 	if segment == "" || len(segment) > 200 || strings.Contains(segment, "\x00") {
-		return "", fmt.Errorf("the attribute %s is not usable in a file name: %.40q", c.GroupBy.Attribute, value.AsString())
+		return "", fmt.Errorf("the attribute %s is not usable in a file name: %.40q",
+			c.GroupBy.Attribute, value.AsString())
 	}
 	return strings.Replace(c.Path, "*", segment, 1), nil
 }

@@ -28,21 +28,24 @@ func (w fileWriter) appendFrame(name string, frame []byte) error {
 		return err
 	}
 	defer f.Close()
+
 	absolute, _ := filepath.Abs(name)
 	_, wasOpened := w.opened.LoadOrStore(absolute, true)
 	size := info.Size()
 	switch {
 	case size == 0 || !info.Mode().IsRegular():
 	case !wasOpened && !w.keepsOld && !strings.HasPrefix(absolute, "/dev/std"):
-		if size, err = 0, f.Truncate(0); err != nil {
+		if err := f.Truncate(0); err != nil {
 			return err
 		}
-	case w.rotation != nil && (size+int64(len(frame))-1)>>20 >= int64(cmp.Or(w.rotation.MaxMegabytes, defaultMegabytes)):
+		size = 0
+	case w.rotation != nil && w.rotation.exceedsLimit(size+int64(len(frame))):
 		if err := w.rotation.rotateFile(name, time.Now()); err != nil {
 			return fmt.Errorf("rotate %s: %w", name, err)
 		}
 		return w.appendFrame(name, frame)
 	}
+
 	if _, err := f.Write(frame); err != nil {
 		_ = f.Truncate(size)
 		return err
@@ -56,12 +59,14 @@ func openLocked(name string) (*os.File, fs.FileInfo, error) {
 	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 		return nil, nil, err
 	}
+
 	for {
 		f, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND|os.O_CREATE|syscall.O_NONBLOCK, 0o644)
 		if err != nil {
 			return nil, nil, err
 		}
 		_ = syscall.Flock(int(f.Fd()), syscall.LOCK_EX) // not every file system has locks
+
 		opened, err := f.Stat()
 		if err != nil {
 			return nil, nil, errors.Join(err, f.Close())
@@ -73,6 +78,11 @@ func openLocked(name string) (*os.File, fs.FileInfo, error) {
 	}
 }
 
+// exceedsLimit reports whether a file of size bytes is larger than max_megabytes allows.
+func (r *rotationConfig) exceedsLimit(size int64) bool {
+	return (size-1)>>20 >= int64(cmp.Or(r.MaxMegabytes, defaultMegabytes))
+}
+
 // backupLayout is the part of a backup's name before the extension.
 const backupLayout = "-2006-01-02T15-04-05.000-size"
 
@@ -81,10 +91,13 @@ func (r *rotationConfig) rotateFile(name string, now time.Time) error {
 	if !r.LocalTime {
 		now = now.UTC()
 	}
+
 	extension := filepath.Ext(name)
 	nameBackup := func(t time.Time) string {
 		return strings.TrimSuffix(name, extension) + t.Format(backupLayout) + extension
 	}
+
+	// The name of the new backup must be unique, and must sort last.
 	backups, err := listBackups(name, now.Location())
 	if err != nil {
 		return err
@@ -92,9 +105,11 @@ func (r *rotationConfig) rotateFile(name string, now time.Time) error {
 	if n := len(backups); n > 0 && now.Sub(backups[n-1]) < time.Millisecond {
 		now = backups[n-1].Add(time.Millisecond)
 	}
+
 	if err := os.Rename(name, nameBackup(now)); err != nil {
 		return err
 	}
+
 	for i, t := range backups {
 		isSurplus := r.MaxBackups > 0 && len(backups)-i >= r.MaxBackups
 		isExpired := r.MaxDays > 0 && now.Sub(t).Hours()/24 > float64(r.MaxDays)

@@ -29,9 +29,11 @@ func (r reporter) acceptRequest(ctx context.Context, request wire.Request, dropp
 	if sent, err := r.MeterProvider.Meter("divvy").Int64Counter(otel.SentPrefix + request.Signal.Items()); err == nil {
 		sent.Add(ctx, int64(request.Items-dropped), metric.WithAttributes(attribute.String("exporter", r.ID.String())))
 	}
+
 	if dropped > 0 {
 		r.Logger.Warn("items dropped", zap.Int("items", dropped), zap.Error(reason))
 	}
+
 	if reason == errTooLarge || reason == syscall.EMSGSIZE {
 		return otel.Reply{Rejected: dropped, DropReason: "too_large"}
 	}

@@ -26,9 +26,10 @@ import (
 // Syslog returns the factory of an exporter for syslog. The Collector's exporter has no write
 // timeout and does not escape field and message delimiters in values.
 func Syslog() component.Factory {
-	return otel.Posting{Factory: syslogexporter.NewFactory(), Create: func(set exporter.Settings, c component.Config) (otel.Poster, error) {
+	create := func(set exporter.Settings, c component.Config) (otel.Poster, error) {
 		return &syslogExporter{reporter: reporter{set}, cfg: c.(*syslogexporter.Config)}, nil
-	}}
+	}
+	return otel.Posting{Factory: syslogexporter.NewFactory(), Create: create}
 }
 
 // A syslogExporter opens a connection for each request. Syslog has no acknowledgements, so data
@@ -53,10 +54,12 @@ func (e *syslogExporter) Post(ctx context.Context, request wire.Request) otel.Re
 	if request.Signal != wire.Logs && request.Items > 0 {
 		return newReply(deliver.Rejected, "signal", fmt.Errorf("syslog cannot carry %s", request.Signal))
 	}
+
 	data, err := new(plog.ProtoUnmarshaler).UnmarshalLogs(request.Body)
 	if err != nil {
 		return newReply(deliver.Rejected, "encoding", err)
 	}
+
 	ctx, cancel := withAttemptTimeout(ctx, e.cfg.TimeoutSettings.Timeout)
 	defer cancel()
 	conn, err := e.dialServer(ctx)
@@ -65,6 +68,7 @@ func (e *syslogExporter) Post(ctx context.Context, request wire.Request) otel.Re
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
+
 	dropped, err := e.writeMessages(conn, data)
 	if err != nil {
 		return newNetworkReply(err)
@@ -77,6 +81,7 @@ func (e *syslogExporter) dialServer(ctx context.Context) (net.Conn, error) {
 	if e.cfg.Network != "unix" {
 		address = net.JoinHostPort(strings.Trim(address, "[]"), strconv.Itoa(e.cfg.Port))
 	}
+
 	if e.tlsConfig != nil {
 		return (&tls.Dialer{Config: e.tlsConfig}).DialContext(ctx, e.cfg.Network, address)
 	}
@@ -87,6 +92,7 @@ func (e *syslogExporter) dialServer(ctx context.Context) (net.Conn, error) {
 func (e *syslogExporter) writeMessages(conn net.Conn, data plog.Logs) (dropped int, err error) {
 	stream, isStream := conn.(halfCloser)
 	var pending []byte
+
 	for record := range iterateRecords(data) {
 		message := formatMessage(record, e.cfg.Protocol)
 		if e.cfg.EnableOctetCounting {
@@ -94,6 +100,7 @@ func (e *syslogExporter) writeMessages(conn net.Conn, data plog.Logs) (dropped i
 		} else if isStream { // as rsyslog escapes it
 			message = strings.ReplaceAll(message, "\n", "#012")
 		}
+
 		if isStream {
 			pending = append(append(pending, message...), '\n')
 		} else if _, err := io.WriteString(conn, message+"\n"); errors.Is(err, syscall.EMSGSIZE) {
@@ -102,6 +109,7 @@ func (e *syslogExporter) writeMessages(conn net.Conn, data plog.Logs) (dropped i
 			return 0, err
 		}
 	}
+
 	if isStream {
 		err = writeAndConfirm(stream, pending)
 	}
@@ -122,6 +130,7 @@ func writeAndConfirm(conn halfCloser, data []byte) error {
 	if err := conn.CloseWrite(); err != nil {
 		return err
 	}
+
 	_ = conn.SetReadDeadline(time.Now().Add(time.Second))
 	if _, err := io.Copy(io.Discard, conn); !errors.Is(err, os.ErrDeadlineExceeded) {
 		return err

@@ -19,10 +19,12 @@ func formatMessage(record plog.LogRecord, protocol string) string {
 		}
 		return otherwise
 	}
+
 	priority, err := strconv.Atoi(get("priority", ""))
 	if err != nil || priority < 0 || priority > 191 {
 		priority = 165 // local4.notice
 	}
+
 	at := cmp.Or(record.Timestamp(), record.ObservedTimestamp(), pcommon.NewTimestampFromTime(time.Now())).AsTime()
 	var fields []string
 	if protocol == "rfc3164" {
@@ -37,6 +39,7 @@ func formatMessage(record plog.LogRecord, protocol string) string {
 		}
 		fields = append(fields, formatStructuredData(record.Attributes()))
 	}
+
 	if text := get("message", record.Body().AsString()); text != "" {
 		fields = append(fields, strings.TrimSuffix(text, "\n"))
 	}
@@ -60,6 +63,7 @@ func formatStructuredData(attributes pcommon.Map) string {
 	if !ok || elements.Type() != pcommon.ValueTypeMap {
 		return "-"
 	}
+
 	var out strings.Builder
 	for id, parameters := range elements.Map().All() {
 		out.WriteString("[" + cleanField(id, `="]`))

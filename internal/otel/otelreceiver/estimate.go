@@ -28,10 +28,14 @@ func describeRequests() (zipkin, jaeger *decodesize.Message) {
 		field   = decodesize.Field
 	)
 	attribute := field{Bytes: attributeBytes}
-	zipkin = &message{1: {Bytes: spanBytes, Inner: &message{8: {Bytes: spanBytes}, 9: {Bytes: spanBytes}, 10: attribute, 11: attribute}}}
+
+	zipkinSpan := &message{8: {Bytes: spanBytes}, 9: {Bytes: spanBytes}, 10: attribute, 11: attribute}
+	zipkin = &message{1: {Bytes: spanBytes, Inner: zipkinSpan}}
+
 	tagged := field{Bytes: attributeBytes, Inner: &message{2: attribute}} // a process, or a log
 	span := &message{4: attribute, 8: attribute, 9: tagged, 10: tagged, 12: attribute}
-	return zipkin, &message{1: {Inner: &message{1: {Bytes: spanBytes, Inner: span}, 2: tagged}}}
+	jaeger = &message{1: {Inner: &message{1: {Bytes: spanBytes, Inner: span}, 2: tagged}}}
+	return zipkin, jaeger
 }
 
 // estimateZipkinJSON is like decodesize.EstimateJSON for Zipkin's spans.
@@ -39,6 +43,7 @@ func estimateZipkinJSON(text []byte) (int, error) {
 	if hasNullElement(text) {
 		return 0, errors.New("an array of spans or annotations has the element null")
 	}
+
 	bytes, err := decodesize.EstimateJSON(text)
 	return jsonFactor * bytes, err
 }
@@ -46,14 +51,16 @@ func estimateZipkinJSON(text []byte) (int, error) {
 // hasNullElement reports whether an array contains null, for which the translator panics.
 func hasNullElement(text []byte) bool {
 	var last byte // outside strings and white space
-	for i, inString := 0, false; i < len(text); i++ {
+	inString := false
+	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case inString && c == '\\':
 			i++
 		case c == '"':
-			inString, last = !inString, c
+			inString = !inString
+			last = c
 		case inString, c <= ' ':
-		case c == 'n' && (last == '[' || last == ','): // in an object, a key follows the comma
+		case c == 'n' && precedesElement(last):
 			return true
 		default:
 			last = c
@@ -61,6 +68,10 @@ func hasNullElement(text []byte) bool {
 	}
 	return false
 }
+
+// precedesElement reports whether a value after c is an element of an array. In an object, a key
+// follows the comma.
+func precedesElement(c byte) bool { return c == '[' || c == ',' }
 
 // A thriftCounter counts the structs that thrift.Skip passes.
 type thriftCounter struct {
@@ -91,7 +102,10 @@ func estimateThrift(in thrift.TProtocol, value thrift.TType) (int, error) {
 	return counter.structs * structBytes, err
 }
 
-var binaryThrift, compactThrift = thrift.NewTBinaryProtocolFactoryConf(nil), thrift.NewTCompactProtocolFactoryConf(nil)
+var (
+	binaryThrift  = thrift.NewTBinaryProtocolFactoryConf(nil)
+	compactThrift = thrift.NewTCompactProtocolFactoryConf(nil)
+)
 
 func newThriftReader(protocol thrift.TProtocolFactory, data []byte) thrift.TProtocol {
 	return protocol.GetProtocol(&thrift.TMemoryBuffer{Buffer: bytes.NewBuffer(data)})

@@ -48,14 +48,20 @@ func (c inputConfig) Build(set component.TelemetrySettings) (operator.Operator, 
 	in := &input{cfg: c}
 	if u := c.udp; u != nil {
 		in.settings = tcp.BaseConfig{
-			ListenAddress: u.ListenAddress, MaxLogSize: udp.MaxUDPSize, OneLogPerPacket: u.OneLogPerPacket, AddAttributes: u.AddAttributes,
-			Encoding: u.Encoding, SplitConfig: u.SplitConfig, TrimConfig: u.TrimConfig,
+			ListenAddress:   u.ListenAddress,
+			MaxLogSize:      udp.MaxUDPSize,
+			OneLogPerPacket: u.OneLogPerPacket,
+			AddAttributes:   u.AddAttributes,
+			Encoding:        u.Encoding,
+			SplitConfig:     u.SplitConfig,
+			TrimConfig:      u.TrimConfig,
 		}
 	} else {
 		in.settings = *c.tcp
 	}
 	s := &in.settings
 	s.MaxLogSize = cmp.Or(s.MaxLogSize, tcp.DefaultMaxLogSize)
+
 	library := tcp.Config{InputConfig: c.InputConfig, BaseConfig: *s}
 	library.AddAttributes = false // its resolver would start a goroutine
 	library.SplitFuncBuilder = func(enc encoding.Encoding) (split bufio.SplitFunc, err error) {
@@ -64,9 +70,11 @@ func (c inputConfig) Build(set component.TelemetrySettings) (operator.Operator, 
 		} else {
 			split, err = s.SplitConfig.Func(enc, true, int(s.MaxLogSize))
 		}
-		in.encoding, in.split = enc, trim.WithFunc(split, s.TrimConfig.Func())
+		in.encoding = enc
+		in.split = trim.WithFunc(split, s.TrimConfig.Func())
 		return split, err
 	}
+
 	_, err := library.Build(set)
 	if err == nil {
 		in.InputOperator, err = c.InputConfig.Build(set)
@@ -79,13 +87,18 @@ func (in *input) Start(operator.Persister) error {
 	if in.settings.AddAttributes {
 		in.resolver = helper.NewIPResolver()
 	}
+
 	if in.cfg.udp == nil {
-		socket := listener.Config{Address: listener.Address{Network: "tcp", Address: in.settings.ListenAddress}, OneWay: true}
+		address := listener.Address{Network: "tcp", Address: in.settings.ListenAddress}
+		socket := listener.Config{Address: address, OneWay: true}
 		return in.cfg.servers.ServeConnections(socket, in.settings.TLS, in.readConnection)
 	}
-	socket := listener.PacketConfig{Address: listener.Address{Network: "udp", Address: in.settings.ListenAddress}, Queue: 100}
+
+	address := listener.Address{Network: "udp", Address: in.settings.ListenAddress}
+	socket := listener.PacketConfig{Address: address, Queue: 100}
 	if async := in.cfg.udp.AsyncConfig; async != nil {
-		socket.Workers, socket.Queue = max(async.Processors, 1), max(async.MaxQueueLength, socket.Queue)
+		socket.Workers = max(async.Processors, 1)
+		socket.Queue = max(async.MaxQueueLength, socket.Queue)
 	}
 	return in.cfg.servers.ServePackets(socket, in.readPacket)
 }
@@ -112,13 +125,16 @@ func (in *input) readConnection(conn net.Conn) {
 		in.readLines(conn, in.split, conn.LocalAddr(), conn.RemoteAddr())
 		return
 	}
+
+	// The first max_log_size bytes of the connection are one entry, and the rest is discarded.
 	limit := int(in.settings.MaxLogSize)
-	in.readLines(io.LimitReader(conn, int64(limit)), func(data []byte, atEOF bool) (int, []byte, error) {
+	splitAtEnd := func(data []byte, atEOF bool) (int, []byte, error) {
 		if atEOF || len(data) == limit {
 			return 0, data, bufio.ErrFinalToken
 		}
 		return 0, nil, nil
-	}, conn.LocalAddr(), conn.RemoteAddr())
+	}
+	in.readLines(io.LimitReader(conn, int64(limit)), splitAtEnd, conn.LocalAddr(), conn.RemoteAddr())
 	_, _ = io.Copy(io.Discard, conn)
 }
 
@@ -126,33 +142,42 @@ func (in *input) readConnection(conn net.Conn) {
 func (in *input) readLines(r io.Reader, split bufio.SplitFunc, local, peer net.Addr) {
 	reserved := in.cfg.servers.Memory().ReserveForConnection()
 	defer reserved.Release()
+
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, int(in.settings.MaxLogSize))
 	lines.Split(listener.ReserveLines(in.cfg.servers.Context(), &reserved, split))
 	for lines.Scan() {
 		in.emitLine(lines.Bytes(), local, peer)
 	}
-	if err := lines.Err(); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, net.ErrClosed) {
+
+	err := lines.Err()
+	isClosed := errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed)
+	if err != nil && !isClosed {
 		in.Logger().Error("cannot read the sender's lines", zap.Stringer("peer", peer), zap.Error(err))
 	}
 }
 
 func (in *input) emitLine(line []byte, local, peer net.Addr) {
-	var e *entry.Entry
-	decoded, err := in.encoding.NewDecoder().Bytes(line)
-	if err == nil {
-		e, err = in.NewEntry(string(decoded))
-	}
-	if err == nil {
-		if in.resolver != nil {
-			in.addAddress(e, "net.host.", local)
-			in.addAddress(e, "net.peer.", peer)
-		}
-		err = in.Write(in.cfg.servers.WorkContext(), e)
-	}
-	if err != nil {
+	if err := in.forwardLine(line, local, peer); err != nil {
 		in.Logger().Error("cannot forward a line", zap.Error(err))
 	}
+}
+
+func (in *input) forwardLine(line []byte, local, peer net.Addr) error {
+	decoded, err := in.encoding.NewDecoder().Bytes(line)
+	if err != nil {
+		return err
+	}
+	e, err := in.NewEntry(string(decoded))
+	if err != nil {
+		return err
+	}
+
+	if in.resolver != nil {
+		in.addAddress(e, "net.host.", local)
+		in.addAddress(e, "net.peer.", peer)
+	}
+	return in.Write(in.cfg.servers.WorkContext(), e)
 }
 
 func (in *input) addAddress(e *entry.Entry, prefix string, addr net.Addr) {
@@ -166,6 +191,7 @@ func (in *input) addAddress(e *entry.Entry, prefix string, addr net.Addr) {
 		ip, port = a.IP, a.Port
 		e.AddAttribute("net.transport", "IP.UDP")
 	}
+
 	e.AddAttribute(prefix+"ip", ip.String())
 	e.AddAttribute(prefix+"port", strconv.Itoa(port))
 	e.AddAttribute(prefix+"name", in.resolver.GetHostFromIP(ip.String()))

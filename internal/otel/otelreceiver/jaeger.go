@@ -29,16 +29,21 @@ import (
 // Jaeger returns the factory of a receiver for Jaeger's collector and agent protocols.
 func Jaeger() receiver.Factory {
 	library := jaegerreceiver.NewFactory()
-	create := func(ctx context.Context, set receiver.Settings, cfg component.Config, next consumer.Traces) (receiver.Traces, error) {
+	create := func(
+		ctx context.Context, set receiver.Settings, cfg component.Config, next consumer.Traces,
+	) (receiver.Traces, error) {
 		inner, err := library.CreateTraces(ctx, set, cfg, next)
 		if err != nil {
 			return nil, err
 		}
+
 		r := &jaegerReceiver{cfg: cfg.(*jaegerreceiver.Config), set: set, next: next, library: inner.(jaegerCollector)}
 		r.Telemetry = set.TelemetrySettings
 		return r, nil
 	}
-	return otelserver.Overlapping{Factory: receiver.NewFactory(library.Type(), library.CreateDefaultConfig, receiver.WithTraces(create, library.TracesStability()))}
+
+	return otelserver.Overlapping{Factory: receiver.NewFactory(library.Type(), library.CreateDefaultConfig,
+		receiver.WithTraces(create, library.TracesStability()))}
 }
 
 // A jaegerCollector is the library's receiver, which is never started.
@@ -57,18 +62,23 @@ type jaegerReceiver struct {
 
 func (r *jaegerReceiver) Start(ctx context.Context, host component.Host) error {
 	r.Servers.Start(ctx, host)
+
 	errs := []error{
 		r.serveAgent(r.cfg.ThriftBinaryUDP.Get(), "udp_thrift_binary", binaryThrift),
 		r.serveAgent(r.cfg.ThriftCompactUDP.Get(), "udp_thrift_compact", compactThrift),
 	}
+
 	if cfg := r.cfg.ThriftHTTP.Get(); cfg != nil {
 		estimate := func(*http.Request) func([]byte) (int, error) { return estimateBinaryThrift(thrift.STRUCT) }
+		handler := admitRequests(&r.Servers, estimate, http.HandlerFunc(r.library.HandleThriftHTTPBatch))
 		mux := http.NewServeMux()
-		mux.Handle("POST /api/traces", admitRequests(&r.Servers, estimate, http.HandlerFunc(r.library.HandleThriftHTTPBatch)))
+		mux.Handle("POST /api/traces", handler)
 		errs = append(errs, r.ServeHTTP(cfg, mux))
 	}
+
 	if cfg := r.cfg.GRPC.Get(); cfg != nil {
-		errs = append(errs, r.ServeGRPC(cfg, otelserver.Method{Name: "/jaeger.api_v2.CollectorService/PostSpans", Handle: r.postSpans}))
+		method := otelserver.Method{Name: "/jaeger.api_v2.CollectorService/PostSpans", Handle: r.postSpans}
+		errs = append(errs, r.ServeGRPC(cfg, method))
 	}
 	return errors.Join(errs...)
 }
@@ -77,35 +87,50 @@ func (r *jaegerReceiver) postSpans(ctx context.Context, body []byte, reserved *m
 	if err := otelserver.ReserveDecoded(reserved, body, jaegerRequest.Estimate); err != nil {
 		return err
 	}
+
 	var request api_v2.PostSpansRequest
 	if err := request.Unmarshal(body); err != nil {
 		return otelserver.ConvertError(err).Err()
 	}
+
 	_, err := r.library.PostSpans(reserved.AllowCopies(ctx), &request)
 	return otelserver.ConvertConsumerError(err)
 }
 
 // serveAgent receives batches over UDP, unless cfg is nil.
-func (r *jaegerReceiver) serveAgent(cfg *jaegerreceiver.ProtocolUDP, transport string, protocol thrift.TProtocolFactory) error {
+func (r *jaegerReceiver) serveAgent(
+	cfg *jaegerreceiver.ProtocolUDP, transport string, protocol thrift.TProtocolFactory,
+) error {
 	if cfg == nil {
 		return nil
 	}
-	report, err := receiverhelper.NewObsReport(receiverhelper.ObsReportSettings{ReceiverID: r.set.ID, Transport: transport, ReceiverCreateSettings: r.set})
+
+	report, err := receiverhelper.NewObsReport(receiverhelper.ObsReportSettings{
+		ReceiverID:             r.set.ID,
+		Transport:              transport,
+		ReceiverCreateSettings: r.set,
+	})
 	if err != nil {
 		return err
 	}
+
 	logLimit := &rate.Sometimes{Interval: time.Minute}
 	socket := listener.PacketConfig{
 		Address:    listener.Address{Network: "udp", Address: cfg.Endpoint, Server: transport},
-		ReadBuffer: cfg.SocketBufferSize, Queue: cfg.QueueSize, Workers: cfg.Workers,
+		ReadBuffer: cfg.SocketBufferSize,
+		Queue:      cfg.QueueSize,
+		Workers:    cfg.Workers,
 	}
+
 	return r.ServePackets(socket, func(_ net.PacketConn, data []byte, from net.Addr) {
 		reserved := r.Memory().ReserveForRequest()
 		defer reserved.Release()
+
 		traces, err := decodeAgentBatch(protocol, data, cfg.MaxPacketSize, &reserved)
 		r.CountMessage(from, err)
 		if err == nil {
-			ctx, spans := report.StartTracesOp(r.WorkContext()), traces.SpanCount()
+			ctx := report.StartTracesOp(r.WorkContext())
+			spans := traces.SpanCount()
 			err = r.next.ConsumeTraces(ctx, traces)
 			report.EndTracesOp(ctx, "thrift", spans, err)
 		}
@@ -116,33 +141,40 @@ func (r *jaegerReceiver) serveAgent(cfg *jaegerreceiver.ProtocolUDP, transport s
 }
 
 // decodeAgentBatch returns the spans of a call of emitBatch.
-func decodeAgentBatch(protocol thrift.TProtocolFactory, data []byte, maxBytes int, reserved *memory.Reservation) (none ptrace.Traces, err error) {
+func decodeAgentBatch(
+	protocol thrift.TProtocolFactory, data []byte, maxBytes int, reserved *memory.Reservation,
+) (none ptrace.Traces, err error) {
 	if len(data) > maxBytes {
 		return none, fmt.Errorf("it has %d bytes, and max_packet_size is %d", len(data), maxBytes)
 	}
+
 	ctx := context.Background()
 	examined := newThriftReader(protocol, data)
 	decoded := newThriftReader(protocol, data)
 	for _, in := range []thrift.TProtocol{examined, decoded} {
-		if method, _, _, err := in.ReadMessageBegin(ctx); err != nil {
+		method, _, _, err := in.ReadMessageBegin(ctx)
+		if err != nil {
 			return none, err
-		} else if method != "emitBatch" {
+		}
+		if method != "emitBatch" {
 			return none, fmt.Errorf("the method %.50q is not supported; send Jaeger's format with emitBatch", method)
 		}
 	}
+
 	size, err := estimateThrift(examined, thrift.STRUCT)
-	if err == nil {
-		err = reserved.Grow(size + 2*len(data))
-	}
-	var call agent.AgentEmitBatchArgs
-	if err == nil {
-		err = call.Read(ctx, decoded)
-	}
-	if err == nil && call.Batch == nil {
-		err = errors.New("the call has no batch")
-	}
 	if err != nil {
 		return none, err
+	}
+	if err := reserved.Grow(size + 2*len(data)); err != nil {
+		return none, err
+	}
+
+	var call agent.AgentEmitBatchArgs
+	if err := call.Read(ctx, decoded); err != nil {
+		return none, err
+	}
+	if call.Batch == nil {
+		return none, errors.New("the call has no batch")
 	}
 	return translator.ThriftToTraces(call.Batch)
 }

@@ -21,7 +21,8 @@ import (
 func TCPLog() receiver.Factory {
 	return newLineFactory(tcplogreceiver.NewFactory(), func(c component.Config) []linePipeline {
 		cfg := c.(*tcplogreceiver.TCPLogConfig)
-		return []linePipeline{{base: cfg.BaseConfig, input: inputConfig{InputConfig: cfg.InputConfig.InputConfig, tcp: &cfg.InputConfig.BaseConfig}}}
+		in := inputConfig{InputConfig: cfg.InputConfig.InputConfig, tcp: &cfg.InputConfig.BaseConfig}
+		return []linePipeline{{base: cfg.BaseConfig, input: in}}
 	})
 }
 
@@ -35,9 +36,12 @@ func Syslog() receiver.Factory {
 				tcp.SplitFuncBuilder = sysloginput.OctetSplitFuncBuilder
 			}
 			list = append(list, addSyslogParser(cfg, inputConfig{InputConfig: in.InputConfig, tcp: &tcp}))
+
 			cfg.StorageID = nil // the first pipeline locks it
-			in.EnableOctetCounting, in.NonTransparentFramingTrailer = false, nil
+			in.EnableOctetCounting = false
+			in.NonTransparentFramingTrailer = nil
 		}
+
 		if in := cfg.InputConfig; in.UDP != nil {
 			list = append(list, addSyslogParser(cfg, inputConfig{InputConfig: in.InputConfig, udp: in.UDP}))
 		}
@@ -51,6 +55,7 @@ func addSyslogParser(cfg syslogreceiver.SysLogConfig, input inputConfig) linePip
 	if cfg.InputConfig.OnError != "" {
 		parser.OnError = cfg.InputConfig.OnError
 	}
+
 	cfg.Operators = append([]operator.Config{operator.NewConfig(parser)}, cfg.Operators...)
 	return linePipeline{base: cfg.BaseConfig, input: input}
 }
@@ -70,23 +75,30 @@ func (p linePipeline) InputConfig(component.Config) operator.Config {
 // newLineFactory returns a factory with the configuration of library, whose receivers run the
 // pipelines that describe returns.
 func newLineFactory(library receiver.Factory, describe func(component.Config) []linePipeline) receiver.Factory {
-	create := func(ctx context.Context, set receiver.Settings, cfg component.Config, next consumer.Logs) (receiver.Logs, error) {
+	create := func(
+		ctx context.Context, set receiver.Settings, cfg component.Config, next consumer.Logs,
+	) (receiver.Logs, error) {
 		r := &lineReceiver{}
 		r.Telemetry = set.TelemetrySettings
+
 		for _, p := range describe(cfg) {
-			p.Factory, p.input.servers = library, &r.Servers
+			p.Factory = library
+			p.input.servers = &r.Servers
 			pipeline, err := adapter.NewFactory(p, library.LogsStability()).CreateLogs(ctx, set, cfg, next)
 			if err != nil {
 				return nil, err
 			}
 			r.pipelines = append(r.pipelines, pipeline)
 		}
+
 		if len(r.pipelines) == 0 {
 			return nil, errors.New("need tcp config or udp config")
 		}
 		return r, nil
 	}
-	return receiver.NewFactory(library.Type(), library.CreateDefaultConfig, receiver.WithLogs(create, library.LogsStability()))
+
+	return receiver.NewFactory(library.Type(), library.CreateDefaultConfig,
+		receiver.WithLogs(create, library.LogsStability()))
 }
 
 type lineReceiver struct {

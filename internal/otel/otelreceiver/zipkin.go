@@ -20,16 +20,21 @@ import (
 // Zipkin returns the factory of a receiver for Zipkin's API, versions 1 and 2.
 func Zipkin() receiver.Factory {
 	library := zipkinreceiver.NewFactory()
-	create := func(ctx context.Context, set receiver.Settings, cfg component.Config, next consumer.Traces) (receiver.Traces, error) {
+	create := func(
+		ctx context.Context, set receiver.Settings, cfg component.Config, next consumer.Traces,
+	) (receiver.Traces, error) {
 		inner, err := library.CreateTraces(ctx, set, cfg, next)
 		if err != nil {
 			return nil, err
 		}
+
 		r := &zipkinReceiver{cfg: cfg.(*zipkinreceiver.Config), library: inner.(http.Handler)}
 		r.Telemetry = set.TelemetrySettings
 		return r, nil
 	}
-	return otelserver.Overlapping{Factory: receiver.NewFactory(library.Type(), library.CreateDefaultConfig, receiver.WithTraces(create, library.TracesStability()))}
+
+	return otelserver.Overlapping{Factory: receiver.NewFactory(library.Type(), library.CreateDefaultConfig,
+		receiver.WithTraces(create, library.TracesStability()))}
 }
 
 type zipkinReceiver struct {
@@ -45,7 +50,9 @@ func (r *zipkinReceiver) Start(ctx context.Context, host component.Host) error {
 
 // chooseZipkinEstimate detects the format in the same way as the library.
 func chooseZipkinEstimate(r *http.Request) func([]byte) (int, error) {
-	switch isV1, format := strings.Contains(r.URL.Path, "api/v1/spans"), r.Header.Get("Content-Type"); {
+	isV1 := strings.Contains(r.URL.Path, "api/v1/spans")
+	format := r.Header.Get("Content-Type")
+	switch {
 	case isV1 && format == "application/x-thrift":
 		return estimateBinaryThrift(thrift.LIST)
 	case !isV1 && format == "application/x-protobuf":
@@ -55,10 +62,13 @@ func chooseZipkinEstimate(r *http.Request) func([]byte) (int, error) {
 }
 
 // admitRequests returns a handler that reads a request and reserves its memory before next gets it.
-func admitRequests(s *otelserver.Servers, chooseEstimate func(*http.Request) func([]byte) (int, error), next http.Handler) http.HandlerFunc {
+func admitRequests(
+	s *otelserver.Servers, chooseEstimate func(*http.Request) func([]byte) (int, error), next http.Handler,
+) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		reserved := s.Memory().ReserveForRequest()
 		defer reserved.Release()
+
 		body, err := reserved.ReadAll(r.Body, r.ContentLength)
 		if err == nil {
 			err = reserved.Grow(2 * len(body)) // next reads it into a buffer that grows
@@ -72,6 +82,7 @@ func admitRequests(s *otelserver.Servers, chooseEstimate func(*http.Request) fun
 			http.Error(w, status.Convert(err).Message(), otelserver.ConvertToHTTP(status.Convert(err)))
 			return
 		}
+
 		r = r.WithContext(reserved.AllowCopies(r.Context()))
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		next.ServeHTTP(w, r)

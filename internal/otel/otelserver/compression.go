@@ -27,6 +27,7 @@ func (s *Servers) listDecoders(cfg *confighttp.ServerConfig) (options []confight
 		if cfg.CompressionAlgorithms != nil && !slices.Contains(cfg.CompressionAlgorithms, name) {
 			continue
 		}
+
 		options = append(options, confighttp.WithDecoder(name, func(body io.ReadCloser) (io.ReadCloser, error) {
 			b := &decodedBody{reserved: s.Memory().ReserveForRequest()}
 			b.reader, b.err = decode(body, int(findMaxBodyBytes(cfg)), &b.reserved)
@@ -63,8 +64,10 @@ func decodeZstd(body io.Reader, maxBytes int, reserved *memory.Reservation) (io.
 	if err != nil {
 		return nil, err
 	}
+
 	zstdSemaphore <- struct{}{}
 	defer func() { <-zstdSemaphore }()
+
 	r, err := limitedZstd.Decompress(bytes.NewReader(compressed))
 	if err != nil {
 		return nil, err
@@ -84,6 +87,7 @@ func decodeSnappy(body io.Reader, maxBytes int, reserved *memory.Reservation) (i
 	if bytes.HasPrefix(compressed, []byte(snappyStreamHeader)) {
 		return snappy.NewReader(bytes.NewReader(compressed)), nil
 	}
+
 	size, err := snappy.DecodedLen(compressed)
 	if size > maxBytes {
 		err = &http.MaxBytesError{Limit: int64(maxBytes)}
@@ -94,6 +98,7 @@ func decodeSnappy(body io.Reader, maxBytes int, reserved *memory.Reservation) (i
 	if err != nil {
 		return nil, err
 	}
+
 	decoded, err := snappy.Decode(nil, compressed)
 	return bytes.NewReader(decoded), err
 }
@@ -135,6 +140,7 @@ func (r *zstdReader) Read(p []byte) (int, error) {
 	if r.decoder == nil {
 		return 0, io.EOF
 	}
+
 	n, err := r.decoder.Read(p)
 	if err == io.EOF {
 		r.pool.Put(r.decoder)

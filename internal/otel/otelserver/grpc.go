@@ -38,16 +38,19 @@ func (s *Servers) describeService(l *listener.Listener, m Method, maxBytes int) 
 			return err
 		}
 		defer bodies.Put(body)
+
 		reserved := s.Memory().ReserveForRequest()
 		defer reserved.Release()
 		if err := reserved.Grow(len(body)); err != nil {
 			return ConvertError(err).Err()
 		}
+
 		if err := m.Handle(stream.Context(), body, &reserved); err != nil {
 			return err
 		}
 		return stream.SendMsg(struct{}{})
 	}
+
 	handle := func(_ any, stream grpc.ServerStream) error {
 		err := l.AdmitRequest(func() error {
 			return s.running.Supervisor().Call(func() error { return serve(stream) })
@@ -60,8 +63,12 @@ func (s *Servers) describeService(l *listener.Listener, m Method, maxBytes int) 
 		}
 		return err
 	}
+
 	service, method, _ := strings.Cut(m.Name[1:], "/")
-	return &grpc.ServiceDesc{ServiceName: service, Streams: []grpc.StreamDesc{{StreamName: method, Handler: handle}}}
+	return &grpc.ServiceDesc{
+		ServiceName: service,
+		Streams:     []grpc.StreamDesc{{StreamName: method, Handler: handle}},
+	}
 }
 
 var bodies memory.BufferPool

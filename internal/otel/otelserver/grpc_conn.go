@@ -21,6 +21,7 @@ func (l grpcListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	raw, err := conn.(syscall.Conn).SyscallConn()
 	if err != nil {
 		return conn, nil
@@ -37,15 +38,19 @@ type grpcConn struct {
 func (c *grpcConn) ReadOnReady(size int, pool mem.BufferPool) (buf *[]byte, n int, err error) {
 	failed := c.raw.Read(func(fd uintptr) bool {
 		buf = pool.Get(size)
-		for n, err = syscall.Read(int(fd), *buf); err == syscall.EINTR; {
+		n, err = syscall.Read(int(fd), *buf)
+		for err == syscall.EINTR {
 			n, err = syscall.Read(int(fd), *buf)
 		}
+
 		if n <= 0 {
 			pool.Put(buf)
-			buf, n = nil, 0
+			buf = nil
+			n = 0
 		}
 		return err != syscall.EAGAIN
 	})
+
 	switch {
 	case failed != nil:
 		return nil, 0, failed

@@ -30,8 +30,10 @@ func listCountingOptions(ctx context.Context, tlsConfig *configtls.ServerConfig)
 	if tlsConfig == nil {
 		return options, nil
 	}
+
 	loaded, err := tlsConfig.LoadTLSConfig(ctx)
-	return append(options, configgrpc.WithGrpcServerOption(grpc.Creds(handshakeCounter{credentials.NewTLS(loaded), ledger}))), err
+	counted := handshakeCounter{credentials.NewTLS(loaded), ledger}
+	return append(options, configgrpc.WithGrpcServerOption(grpc.Creds(counted))), err
 }
 
 // A handshakeCounter counts the TLS handshakes that fail.
@@ -64,6 +66,7 @@ func (c requestCounter) HandleRPC(ctx context.Context, event stats.RPCStats) {
 	if !ok {
 		return
 	}
+
 	method, _ := ctx.Value(methodKey{}).(string)
 	switch s := status.Convert(end.Error); {
 	case end.Error == nil:
@@ -81,5 +84,6 @@ func (c requestCounter) HandleRPC(ctx context.Context, event stats.RPCStats) {
 // rejectUnknown replaces gRPC's own rejection of an unknown method, which no stats.Handler sees.
 func rejectUnknown(_ any, stream grpc.ServerStream) error {
 	method, _ := grpc.MethodFromServerStream(stream)
-	return status.Errorf(codes.Unimplemented, "unknown service or method %.200s; the receiver may have no output for this signal", method)
+	return status.Errorf(codes.Unimplemented,
+		"unknown service or method %.200s; the receiver may have no output for this signal", method)
 }

@@ -40,6 +40,7 @@ func (s *Servers) receiveMessage(stream grpc.ServerStream, maxBytes int) ([]byte
 	if !ok {
 		panic("BUG: this version of gRPC has another transport")
 	}
+
 	if s.Memory().Limit() == memory.Unlimited {
 		return s.readMessage(ctx, in, maxBytes)
 	}
@@ -66,9 +67,11 @@ func (s *Servers) readMessage(ctx context.Context, in messageReader, maxBytes in
 	if err := in.ReadMessageHeader(header[:]); err != nil {
 		return nil, convertReadError(err)
 	}
+
 	length := int64(binary.BigEndian.Uint32(header[1:]))
 	if length > int64(maxBytes) {
-		return nil, status.Errorf(codes.ResourceExhausted, "grpc: received message larger than max (%d vs. %d)", length, maxBytes)
+		return nil, status.Errorf(codes.ResourceExhausted,
+			"grpc: received message larger than max (%d vs. %d)", length, maxBytes)
 	}
 
 	reserved := s.Memory().ReserveForArrival()
@@ -88,7 +91,9 @@ func (s *Servers) readMessage(ctx context.Context, in messageReader, maxBytes in
 }
 
 // readParts reads length bytes. A sender that stalls holds about as much memory as it has sent.
-func readParts(ctx context.Context, in messageReader, length int, reserved *memory.Reservation) (parts mem.BufferSlice, err error) {
+func readParts(
+	ctx context.Context, in messageReader, length int, reserved *memory.Reservation,
+) (parts mem.BufferSlice, err error) {
 	for done := 0; done < length; {
 		size := min(length-done, max(firstPartBytes, done))
 		waiting, cancel := context.WithTimeout(ctx, arrivalWait)
@@ -133,7 +138,8 @@ func decompressMessage(parts mem.BufferSlice, name string, maxBytes int, reserve
 	case err != nil:
 		return nil, status.Errorf(codes.Internal, "grpc: failed to decompress the message: %v", err)
 	case len(body) > maxBytes:
-		return nil, status.Errorf(codes.ResourceExhausted, "grpc: received message after decompression larger than max %d", maxBytes)
+		return nil, status.Errorf(codes.ResourceExhausted,
+			"grpc: received message after decompression larger than max %d", maxBytes)
 	}
 	return body, nil
 }

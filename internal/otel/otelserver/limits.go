@@ -47,13 +47,17 @@ const tooLargePrefix = "request body too large: "
 // ConvertError returns the status for a request that could not be read or decoded.
 func ConvertError(err error) *status.Status {
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		err = fmt.Errorf("the limit is %d bytes; send smaller requests, or raise max_request_body_size", tooLarge.Limit)
-	} else if memory.IsExhausted(err) {
-		return status.New(codes.Unavailable, err.Error())
-	} else if !memory.IsTooLarge(err) {
-		return status.New(codes.InvalidArgument, err.Error())
+		advice := fmt.Sprintf("the limit is %d bytes; send smaller requests, or raise max_request_body_size", tooLarge.Limit)
+		return status.New(codes.ResourceExhausted, tooLargePrefix+advice)
 	}
-	return status.New(codes.ResourceExhausted, tooLargePrefix+err.Error())
+
+	switch {
+	case memory.IsExhausted(err):
+		return status.New(codes.Unavailable, err.Error())
+	case memory.IsTooLarge(err):
+		return status.New(codes.ResourceExhausted, tooLargePrefix+err.Error())
+	}
+	return status.New(codes.InvalidArgument, err.Error())
 }
 
 // IsMemoryError reports whether err is the status of a *memory.Error.

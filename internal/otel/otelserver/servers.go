@@ -81,7 +81,9 @@ func (s *Servers) Shutdown(context.Context) error {
 	return nil
 }
 
-func (s *Servers) listen(cfg listener.Config, tlsConfig *configtls.ServerConfig, protocols ...string) (*listener.Listener, error) {
+func (s *Servers) listen(
+	cfg listener.Config, tlsConfig *configtls.ServerConfig, protocols ...string,
+) (*listener.Listener, error) {
 	cfg.Memory = s.Memory()
 	if tlsConfig != nil {
 		loaded, err := tlsConfig.LoadTLSConfig(s.ctx)
@@ -91,6 +93,7 @@ func (s *Servers) listen(cfg listener.Config, tlsConfig *configtls.ServerConfig,
 		loaded.NextProtos = protocols
 		cfg.TLS = func() *tls.Config { return loaded }
 	}
+
 	return s.host.Sockets().Listen(s.ctx, cfg)
 }
 
@@ -105,20 +108,26 @@ func (s *Servers) logError(err error) {
 }
 
 // ServeHTTP serves a handler, with the authentication, compression and limits of cfg.
-func (s *Servers) ServeHTTP(cfg *confighttp.ServerConfig, handler http.Handler, options ...confighttp.ToServerOption) error {
+func (s *Servers) ServeHTTP(
+	cfg *confighttp.ServerConfig, handler http.Handler, options ...confighttp.ToServerOption,
+) error {
 	limited := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.Body = memory.LimitBody(w, r, findMaxBodyBytes(cfg))
 		handler.ServeHTTP(w, r)
 	})
-	server, err := cfg.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry, limited, append(s.listDecoders(cfg), options...)...)
+
+	options = append(s.listDecoders(cfg), options...)
+	server, err := cfg.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry, limited, options...)
 	if err != nil {
 		return err
 	}
+
 	l, err := s.listen(convertAddress(cfg.NetAddr, "http"), cfg.TLS.Get(), "h2", "http/1.1")
-	if err == nil {
-		s.running.Go(func() { s.logError(listener.ServeHTTP(s.ctx, l, requestGrace, server)) })
+	if err != nil {
+		return err
 	}
-	return err
+	s.running.Go(func() { s.logError(listener.ServeHTTP(s.ctx, l, requestGrace, server)) })
+	return nil
 }
 
 // ServeGRPC serves methods, each of which must belong to a different service.
@@ -126,6 +135,7 @@ func (s *Servers) ServeGRPC(cfg *configgrpc.ServerConfig, methods ...Method) err
 	limited := *cfg
 	limited.ReadBufferSize = min(cfg.ReadBufferSize, maxReadBuffer)
 	limited.TLS = configgrpc.ServerConfig{}.TLS
+
 	options, err := listCountingOptions(s.ctx, cfg.TLS.Get())
 	if err != nil {
 		return err
@@ -133,17 +143,21 @@ func (s *Servers) ServeGRPC(cfg *configgrpc.ServerConfig, methods ...Method) err
 	options = append(options,
 		configgrpc.WithGrpcServerOption(grpc.MaxHeaderListSize(maxMetadataBytes)),
 		configgrpc.WithGrpcServerOption(grpc.ForceServerCodecV2(emptyCodec{})))
+
 	server, err := limited.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry, options...)
 	if err != nil {
 		return err
 	}
+
 	l, err := s.listen(convertAddress(cfg.NetAddr, "grpc"), nil) // the server has its own TLS
 	if err != nil {
 		return err
 	}
+
 	for _, m := range methods {
 		server.RegisterService(s.describeService(l, m, cfg.MaxRecvMsgSizeMiB<<20), nil)
 	}
+
 	s.running.Go(func() { _ = server.Serve(grpcListener{l}) })
 	s.running.Go(func() {
 		defer l.Close()
@@ -157,29 +171,36 @@ func (s *Servers) ServeGRPC(cfg *configgrpc.ServerConfig, methods ...Method) err
 // ServeConnections calls serve for each connection. tlsConfig may be nil.
 func (s *Servers) ServeConnections(cfg listener.Config, tlsConfig *configtls.ServerConfig, serve func(net.Conn)) error {
 	l, err := s.listen(cfg, tlsConfig)
-	if err == nil {
-		s.running.Go(func() { listener.ServeConnections(s.ctx, l, streamGrace, serve) })
+	if err != nil {
+		return err
 	}
-	return err
+	s.running.Go(func() { listener.ServeConnections(s.ctx, l, streamGrace, serve) })
+	return nil
 }
 
 // ServePackets calls handle for each datagram.
-func (s *Servers) ServePackets(cfg listener.PacketConfig, handle func(socket net.PacketConn, data []byte, from net.Addr)) error {
+func (s *Servers) ServePackets(
+	cfg listener.PacketConfig, handle func(socket net.PacketConn, data []byte, from net.Addr),
+) error {
 	l, err := s.host.Sockets().ListenPacket(s.ctx, cfg)
-	if err == nil {
-		s.running.Go(func() {
-			s.logError(listener.ServePackets(s.ctx, l, func(data []byte, from net.Addr) { handle(l.Conn, data, from) }))
-		})
+	if err != nil {
+		return err
 	}
-	return err
+
+	s.running.Go(func() {
+		s.logError(listener.ServePackets(s.ctx, l, func(data []byte, from net.Addr) { handle(l.Conn, data, from) }))
+	})
+	return nil
 }
 
 // CountMessage counts a datagram or a message of a connection as a request. err is the reason why
 // it cannot be decoded, or nil.
 func (s *Servers) CountMessage(from net.Addr, err error) {
-	if ledger := accounting.FromContext(s.ctx); err == nil {
+	ledger := accounting.FromContext(s.ctx)
+	if err == nil {
 		ledger.AddForwarded(accounting.Requests, 1, nil)
 	} else if s.ctx.Err() == nil {
-		ledger.AddFailed(accounting.Requests, 1, accounting.Failure{Error: err.Error(), Example: fmt.Sprint("from ", from)})
+		failure := accounting.Failure{Error: err.Error(), Example: fmt.Sprint("from ", from)}
+		ledger.AddFailed(accounting.Requests, 1, failure)
 	}
 }

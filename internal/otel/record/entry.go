@@ -33,16 +33,22 @@ const lowerCase = 'a' - 'A'
 
 // Decode decodes a record. The entry shares its payload.
 func Decode(rec queue.Record) (Entry, error) {
-	e := Entry{Request: wire.Request{Signal: wire.Signal(rec.Kind | lowerCase), Items: int(rec.Items), Body: rec.Payload}}
+	e := Entry{Request: wire.Request{
+		Signal: wire.Signal(rec.Kind | lowerCase),
+		Items:  int(rec.Items),
+		Body:   rec.Payload,
+	}}
 	if !slices.Contains(wire.Signals[:], e.Signal) {
 		return e, fmt.Errorf("read a record: unknown kind %d", rec.Kind)
 	}
+
 	if rec.Kind&lowerCase == 0 {
 		text, n := protowire.ConsumeBytes(rec.Payload)
 		if n < 0 {
 			return e, fmt.Errorf("read the origin of a record: %w", protowire.ParseError(n))
 		}
-		e.Origin, e.Body = Origin(text), rec.Payload[n:]
+		e.Origin = Origin(text)
+		e.Body = rec.Payload[n:]
 	}
 	return e, nil
 }
@@ -58,14 +64,18 @@ func JoinInto(recs []queue.Record, allocate func(size int) []byte) Entry {
 	if len(recs) == 1 {
 		return all
 	}
+
 	size := 0
 	for _, rec := range recs {
 		size += len(rec.Payload)
 	}
-	all.Body, all.Items = allocate(size), 0
+
+	all.Body = allocate(size)
+	all.Items = 0
 	for _, rec := range recs {
 		e, _ := Decode(rec)
-		all.Body, all.Items = append(all.Body, e.Body...), all.Items+e.Items
+		all.Body = append(all.Body, e.Body...)
+		all.Items += e.Items
 	}
 	return all
 }
@@ -75,6 +85,7 @@ func (e Entry) Encode(head queue.Record) queue.Record {
 	head.Kind = uint8(e.Signal)
 	head.Items = uint32(e.Items)
 	head.Payload = e.Body
+
 	if e.Origin != "" {
 		head.Kind &^= lowerCase
 		head.Payload = append(protowire.AppendString(nil, string(e.Origin)), e.Body...)
@@ -87,7 +98,9 @@ func (e Entry) Encode(head queue.Record) queue.Record {
 func (e Entry) EncodeParts(head queue.Record, items int) []queue.Record {
 	if e.Items > items || len(e.Body) > maxRecord {
 		if h := e.Halve(); len(h) == 2 {
-			return append(Entry{h[0], e.Origin}.EncodeParts(head, items), Entry{h[1], e.Origin}.EncodeParts(head, items)...)
+			first := Entry{h[0], e.Origin}.EncodeParts(head, items)
+			second := Entry{h[1], e.Origin}.EncodeParts(head, items)
+			return append(first, second...)
 		}
 	}
 	return []queue.Record{e.Encode(head)}

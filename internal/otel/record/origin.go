@@ -25,7 +25,9 @@ func ExtractOrigin(ctx context.Context, headers, attributes []string) Origin {
 	if len(headers)+len(attributes) == 0 {
 		return ""
 	}
-	info, s := client.FromContext(ctx), senderInfo{map[string][]string{}, map[string]any{}}
+
+	info := client.FromContext(ctx)
+	s := senderInfo{Headers: map[string][]string{}, Attributes: map[string]any{}}
 	for _, name := range headers {
 		if values := info.Metadata.Get(name); len(values) > 0 {
 			s.Headers[name] = values
@@ -36,6 +38,7 @@ func ExtractOrigin(ctx context.Context, headers, attributes []string) Origin {
 			s.Attributes[name] = info.Auth.GetAttribute(name)
 		}
 	}
+
 	if len(s.Headers)+len(s.Attributes) == 0 {
 		return ""
 	}

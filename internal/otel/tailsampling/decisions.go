@@ -33,8 +33,12 @@ func (h *decisionHistory) put(id pcommon.TraceID, d decision) {
 		h.old[id] = d
 		return
 	}
-	if _, ok := h.young[id]; !ok && (h.young == nil || len(h.young) >= h.limit) {
-		h.young, h.old = map[pcommon.TraceID]decision{}, h.young
+
+	_, isYoung := h.young[id]
+	needsGeneration := h.young == nil || len(h.young) >= h.limit
+	if !isYoung && needsGeneration {
+		h.old = h.young
+		h.young = map[pcommon.TraceID]decision{}
 	}
 	h.young[id] = d
 }

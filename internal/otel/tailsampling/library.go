@@ -38,17 +38,23 @@ func (r *runner) startProcessor(ctx context.Context, cfg library.Config) (proces
 	if err := featuregate.GlobalRegistry().Set(storageGate, true); err != nil {
 		return nil, fmt.Errorf("enable the storage of the processor: %w", err)
 	}
+
 	t := r.sampler.table
 	sampled, sampledErr := newDecisionCache(t, true, cfg.DecisionCache.SampledCacheSize)
 	rejected, rejectedErr := newDecisionCache(t, false, cfg.DecisionCache.NonSampledCacheSize)
 	if err := errors.Join(sampledErr, rejectedErr); err != nil {
 		return nil, err
 	}
-	cfg.TailStorageID, cfg.DecisionCache = &storageID, library.DecisionCacheConfig{}
+
+	cfg.TailStorageID = &storageID
+	cfg.DecisionCache = library.DecisionCacheConfig{}
 	cfg.Options = []library.Option{
-		library.WithSampledDecisionCache(sampled), library.WithSampledHooks(newHook(t, true, cfg.MaximumTraceSizeBytes)),
-		library.WithNonSampledDecisionCache(rejected), library.WithNonSampledHooks(newHook(t, false, cfg.MaximumTraceSizeBytes)),
+		library.WithSampledDecisionCache(sampled),
+		library.WithSampledHooks(newHook(t, true, cfg.MaximumTraceSizeBytes)),
+		library.WithNonSampledDecisionCache(rejected),
+		library.WithNonSampledHooks(newHook(t, false, cfg.MaximumTraceSizeBytes)),
 	}
+
 	next, err := consumer.NewTraces(func(ctx context.Context, d ptrace.Traces) error {
 		if d.SpanCount() == 0 {
 			return nil // a placeholder
@@ -58,6 +64,7 @@ func (r *runner) startProcessor(ctx context.Context, cfg library.Config) (proces
 	if err != nil {
 		return nil, err
 	}
+
 	p, err := library.NewFactory().CreateTraces(context.WithoutCancel(ctx), r.settings, &cfg, next)
 	if err != nil {
 		return nil, err

@@ -53,7 +53,9 @@ func encodeSpans(spans ptrace.Traces) (parts []wire.Request, ok bool) {
 	if err != nil {
 		return nil, false
 	}
-	for rest := []wire.Request{{Signal: wire.Traces, Items: spans.SpanCount(), Body: body}}; len(rest) > 0; rest = rest[1:] {
+
+	whole := wire.Request{Signal: wire.Traces, Items: spans.SpanCount(), Body: body}
+	for rest := []wire.Request{whole}; len(rest) > 0; rest = rest[1:] {
 		if len(rest[0].Body) <= maxBodyBytes {
 			parts = append(parts, rest[0])
 		} else if halves := rest[0].Halve(); len(halves) == 2 {
@@ -69,7 +71,8 @@ func encodeSpans(spans ptrace.Traces) (parts []wire.Request, ok bool) {
 func joinSpans(parts []wire.Request) (message []byte, n, spans int) {
 	message = []byte{kindSpans}
 	for ; n < len(parts) && len(message)-1+len(parts[n].Body) <= maxBodyBytes; n++ {
-		message, spans = append(message, parts[n].Body...), spans+parts[n].Items
+		message = append(message, parts[n].Body...)
+		spans += parts[n].Items
 	}
 	return message, n, spans
 }
@@ -80,6 +83,7 @@ func restoreSpans(parts []wire.Request) ptrace.Traces {
 	for _, part := range parts {
 		body = append(body, part.Body...)
 	}
+
 	spans, err := (&ptrace.ProtoUnmarshaler{}).UnmarshalTraces(body)
 	if err != nil {
 		panic("BUG: decode own spans: " + err.Error())

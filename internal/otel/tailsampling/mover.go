@@ -49,6 +49,7 @@ func (m *mover) run(ctx context.Context) {
 		if effectiveTimes := view.Dates(now, now.AddDate(1, 0, 0)); len(effectiveTimes) > 0 {
 			effective = time.After(effectiveTimes[0].Sub(now))
 		}
+
 		m.rescanOwnership()
 		m.runUntil(ctx, changed, effective)
 	}
@@ -75,7 +76,8 @@ func (m *mover) runUntil(ctx context.Context, changed <-chan struct{}, effective
 
 // flush sends the data of other nodes at shutdown, until only failing peers are left or ctx is done.
 func (m *mover) flush(ctx context.Context) {
-	for m.rescanOwnership(); ctx.Err() == nil; {
+	m.rescanOwnership()
+	for ctx.Err() == nil {
 		isDone := true
 		for _, r := range m.runRound(ctx) {
 			isDone = isDone && r.hasTimedOut()
@@ -97,6 +99,7 @@ func (m *mover) runRound(ctx context.Context) (peers []*retryState) {
 	p := m.sampler.table.buildPlan(m.processor != nil)
 	m.sampler.forwardAll(m.output, p.sampled)
 	m.sampler.forwardAll(m.processor, p.restarts)
+
 	var all supervise.Parallel
 	defer all.Wait()
 	for peer, to := range p.transfers {
@@ -104,7 +107,9 @@ func (m *mover) runRound(ctx context.Context) (peers []*retryState) {
 			m.retries[peer] = &retryState{}
 		}
 		r := m.retries[peer]
-		if peers = append(peers, r); !time.Now().Before(r.next) {
+		peers = append(peers, r)
+
+		if !time.Now().Before(r.next) {
 			all.Go(func() { m.tryTransfer(ctx, peer, to, r) })
 		}
 	}
@@ -118,19 +123,23 @@ func (m *mover) tryTransfer(ctx context.Context, peer string, to *transfer, r *r
 	if ctx.Err() != nil {
 		return
 	}
+
 	m.sampler.table.setFailing(peer, err != nil)
 	if err == nil {
 		*r = retryState{}
 		return
 	}
+
 	if r.failures == 0 {
 		r.first = start
 	}
 	r.next = time.Now().Add(backoff.Delay(roundInterval, maxBackoff, r.failures))
 	r.failures++
+
 	if !r.isLogged && r.next.Sub(r.first) >= failureTimeout {
 		r.isLogged = true
-		m.sampler.cfg.Log.Warn("cannot transfer traces to their owner, so they are decided on this node and may be incomplete", "peer", peer, "err", err)
+		m.sampler.cfg.Log.Warn("cannot transfer traces to their owner, so they are decided on this node and may be incomplete",
+			"peer", peer, "err", err)
 	}
 }
 

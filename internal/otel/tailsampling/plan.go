@@ -60,6 +60,7 @@ func (t *table) recordRequestLocked(isRouted bool) {
 		t.isRouted = t.isRouted && time.Now().Before(t.routedUntil)
 		return
 	}
+
 	t.routedUntil = time.Now().Add(routedGracePeriod)
 	if !t.isRouted {
 		t.isRouted = true
@@ -71,6 +72,7 @@ func (t *table) recordRequestLocked(isRouted bool) {
 func (t *table) scanOwnership() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	clear(t.failing)
 	if t.isRouted {
 		t.scanOwnershipLocked()
@@ -90,7 +92,9 @@ func (t *table) scanOwnershipLocked() {
 
 // queueDecisionLocked adds a decision to unsent if a peer needs it.
 func (t *table) queueDecisionLocked(id pcommon.TraceID, d decision) {
-	if _, isQueued := t.unsent[id]; t.isRouted && !isQueued && !d.isPrivate && t.findPeer(id) != "" {
+	_, isQueued := t.unsent[id]
+	mayShare := t.isRouted && !d.isPrivate
+	if mayShare && !isQueued && t.findPeer(id) != "" {
 		t.unsent[id] = time.Now()
 		t.wakeMover()
 	}
@@ -101,10 +105,12 @@ func (t *table) queueDecisionLocked(id pcommon.TraceID, d decision) {
 func (t *table) buildPlan(hasProcessor bool) plan {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	p := plan{transfers: map[string]*transfer{}}
 	for id := range t.dirty {
 		t.planTraceLocked(&p, id, hasProcessor)
 	}
+
 	for id, since := range t.unsent {
 		d, ok := t.decisions.get(id)
 		switch peer := t.findPeer(id); {
@@ -121,17 +127,22 @@ func (t *table) buildPlan(hasProcessor bool) plan {
 }
 
 func (t *table) planTraceLocked(p *plan, id pcommon.TraceID, hasProcessor bool) {
-	tr, peer := t.traces[id], t.findDestinationLocked(id)
+	tr := t.traces[id]
+	peer := t.findDestinationLocked(id)
 	d, isDecided := t.decisions.get(id)
 	delete(t.dirty, id)
+
+	needsRestart := tr.isStale && !tr.isScheduled
+	staysHere := peer == "" || t.failing[peer]
 	switch {
 	case !tr.hasSpans():
 	case isDecided:
-		if spans := tr.removeSpans(); d.isSampled {
+		spans := tr.removeSpans()
+		if d.isSampled {
 			p.sampled = append(p.sampled, spans)
 		}
 		tr.isStale = true
-	case hasProcessor && tr.isStale && !tr.isScheduled && (peer == "" || t.failing[peer]):
+	case hasProcessor && needsRestart && staysHere:
 		p.restarts = append(p.restarts, tr.restart())
 		tr.restarts++
 		if peer != "" && tr.restarts >= maxRestarts {
@@ -139,8 +150,10 @@ func (t *table) planTraceLocked(p *plan, id pcommon.TraceID, hasProcessor bool) 
 		}
 	case peer != "":
 		to := p.getTransfer(peer)
-		to.traces, t.dirty[id] = append(to.traces, id), true
+		to.traces = append(to.traces, id)
+		t.dirty[id] = true
 	}
+
 	if tr.isStale && !tr.isScheduled && !tr.hasSpans() {
 		t.removeLocked(id)
 	}
@@ -150,10 +163,12 @@ func (t *table) planTraceLocked(p *plan, id pcommon.TraceID, hasProcessor bool) 
 func (t *table) beginSend(id pcommon.TraceID) (ptrace.Traces, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	tr := t.traces[id]
 	if tr == nil || !tr.hasSpans() {
 		return ptrace.Traces{}, false
 	}
+
 	tr.isSending = true
 	return tr.removeSpans(), true
 }
@@ -162,9 +177,11 @@ func (t *table) beginSend(id pcommon.TraceID) (ptrace.Traces, bool) {
 func (t *table) endSend(id pcommon.TraceID, rest ptrace.Traces, hasSentAny bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	tr := t.traces[id]
 	rest.ResourceSpans().MoveAndAppendTo(tr.spans.ResourceSpans())
-	tr.isSending, tr.isStale = false, tr.isStale || hasSentAny
+	tr.isSending = false
+	tr.isStale = tr.isStale || hasSentAny
 	t.markDirtyLocked(id)
 }
 
@@ -195,22 +212,26 @@ func (t *table) setFailing(peer string, isFailing bool) {
 func (t *table) importDecisions(list []traceDecision) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for _, v := range list {
 		if t.findPeer(v.id) != "" {
 			return errNotOwner
 		}
 	}
+
 	t.recordRequestLocked(true)
 	for _, v := range list {
 		if t.pinned[v.id] && !v.isSampled {
 			continue // the peer has not seen the spans on this node
 		}
+
 		d, ok := t.decisions.get(v.id)
 		if !ok {
 			d = decision{isSampled: v.isSampled, isExternal: true}
 		}
 		d.isPrivate = false
 		t.decisions.put(v.id, d)
+
 		if tr := t.traces[v.id]; tr != nil {
 			tr.isStale = true
 			t.markDirtyLocked(v.id)
@@ -225,6 +246,7 @@ func (t *table) importDecisions(list []traceDecision) error {
 func (t *table) admitTraces(ids []pcommon.TraceID) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	added := 0
 	for _, id := range ids {
 		if t.findPeer(id) != "" {
@@ -234,9 +256,11 @@ func (t *table) admitTraces(ids []pcommon.TraceID) error {
 			added++
 		}
 	}
+
 	if added > 0 && 2*(len(t.traces)+added) > t.maxTraces {
 		return errFull
 	}
+
 	t.recordRequestLocked(true)
 	return nil
 }

@@ -22,7 +22,9 @@ var errStopped = errors.New("the sampler has stopped")
 // its processors replaces the previous one, whose Shutdown then becomes a no-op.
 func (s *Sampler) NewFactory() component.Factory {
 	f := library.NewFactory()
-	create := func(_ context.Context, settings processor.Settings, cfg component.Config, next consumer.Traces) (processor.Traces, error) {
+	create := func(
+		_ context.Context, settings processor.Settings, cfg component.Config, next consumer.Traces,
+	) (processor.Traces, error) {
 		return &runner{sampler: s, settings: settings, cfg: *cfg.(*library.Config), output: next}, nil
 	}
 	return processor.NewFactory(f.Type(), f.CreateDefaultConfig, processor.WithTraces(create, f.TracesStability()))
@@ -49,6 +51,7 @@ func (*runner) Capabilities() consumer.Capabilities { return consumer.Capabiliti
 func (r *runner) ConsumeTraces(ctx context.Context, d ptrace.Traces) error {
 	s := r.sampler
 	s.table.recordRequest(balance.IsRoutedByTrace(ctx))
+
 	s.replacing.RLock()
 	defer s.replacing.RUnlock()
 	if s.current == nil {
@@ -59,25 +62,35 @@ func (r *runner) ConsumeTraces(ctx context.Context, d ptrace.Traces) error {
 
 // Start starts the processor, and passes it the undecided traces of its predecessor.
 func (r *runner) Start(ctx context.Context, host component.Host) (err error) {
-	s, cfg := r.sampler, r.cfg
-	r.host, cfg.DropPendingTracesOnShutdown = host, true // they stay in the table
-	if r.processor, err = r.startProcessor(ctx, cfg); err != nil {
+	s := r.sampler
+	r.host = host
+
+	cfg := r.cfg
+	cfg.DropPendingTracesOnShutdown = true // they stay in the table
+	r.processor, err = r.startProcessor(ctx, cfg)
+	if err != nil {
 		return err
 	}
+
 	previous := s.current
 	if previous != nil {
 		previous.stopMover() // without the lock, since a request may take seconds
 	}
+
 	s.replacing.Lock()
 	defer s.replacing.Unlock()
+
 	maxTraces := int(min(cfg.NumTraces, math.MaxInt32))
-	s.table.setLimits(maxTraces, max(maxTraces, cfg.DecisionCache.SampledCacheSize, cfg.DecisionCache.NonSampledCacheSize))
+	maxDecisions := max(maxTraces, cfg.DecisionCache.SampledCacheSize, cfg.DecisionCache.NonSampledCacheSize)
+	s.table.setLimits(maxTraces, maxDecisions)
+
 	if previous != nil {
 		s.stopProcessor(ctx, previous.processor)
 		// Frequent reloads must not postpone a decision forever, and the new limit must evict no trace.
 		r.decideNow(ctx, s.table.restartOldest(time.Now().Add(-cfg.DecisionWait), maxTraces))
 		s.forwardAll(r.processor, s.table.restartOldest(time.Time{}, 0))
 	}
+
 	s.current = r
 	r.startMover(ctx)
 	return nil
@@ -86,8 +99,10 @@ func (r *runner) Start(ctx context.Context, host component.Host) (err error) {
 // startMover starts the goroutine that transfers traces to the nodes that own them.
 func (r *runner) startMover(ctx context.Context) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	group, m := supervise.NewGroup(ctx), &mover{sampler: r.sampler, processor: r.processor, output: r.output}
+	m := &mover{sampler: r.sampler, processor: r.processor, output: r.output}
+	group := supervise.NewGroup(ctx)
 	group.Go(func() { m.run(ctx) })
+
 	r.stopMover = func() {
 		cancel()
 		group.Wait()
@@ -100,6 +115,7 @@ func (r *runner) Shutdown(ctx context.Context) error {
 	if s.current != r {
 		return nil
 	}
+
 	r.stopMover()
 	s.replacing.Lock()
 	s.current = nil
@@ -110,7 +126,8 @@ func (r *runner) Shutdown(ctx context.Context) error {
 	defer cancel()
 	(&mover{sampler: s, output: r.output}).flush(limited)
 
-	if rest := s.table.restartOldest(time.Time{}, 0); !r.cfg.DropPendingTracesOnShutdown {
+	rest := s.table.restartOldest(time.Time{}, 0)
+	if !r.cfg.DropPendingTracesOnShutdown {
 		r.decideNow(ctx, rest)
 	}
 	s.table.detachProcessor() // removes the dropped traces
@@ -122,12 +139,15 @@ func (r *runner) decideNow(ctx context.Context, list []ptrace.Traces) {
 	if len(list) == 0 {
 		return
 	}
+
 	cfg := r.cfg
-	cfg.NumTraces, cfg.DropPendingTracesOnShutdown = uint64(len(list)), false
+	cfg.NumTraces = uint64(len(list))
+	cfg.DropPendingTracesOnShutdown = false
 	p, err := r.startProcessor(ctx, cfg)
 	if err != nil {
 		panic("BUG: start a processor whose configuration has started before: " + err.Error())
 	}
+
 	r.sampler.forwardAll(p, list)
 	r.sampler.stopProcessor(ctx, p)
 }

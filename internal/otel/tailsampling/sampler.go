@@ -49,6 +49,7 @@ func New(cfg Config) *Sampler {
 	if cfg.Send == nil {
 		cfg.View = cell.New(owner.Alone(cfg.Self))
 	}
+
 	spans := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "divvy_tail_sampling_transferred_spans_total",
 		Help: "Undecided spans that were sent to the owner of their trace, or received from another node.",
@@ -59,6 +60,7 @@ func New(cfg Config) *Sampler {
 		Help: "Requests with spans or decisions that the owner of their traces has not accepted.",
 	})
 	cfg.Registry.MustRegister(spans, s.failures)
+
 	s.table = newTable(s.findPeer)
 	return s
 }
@@ -84,6 +86,7 @@ func (s *Sampler) FindOldest() time.Time { return s.table.findOldest() }
 func (s *Sampler) CountUndecided() (spans int) {
 	s.table.mu.Lock()
 	defer s.table.mu.Unlock()
+
 	for _, tr := range s.table.traces {
 		spans += tr.spans.SpanCount()
 	}
@@ -97,7 +100,8 @@ func listTraces(d ptrace.Traces) (ids []pcommon.TraceID) {
 		for _, scope := range resource.ScopeSpans().All() {
 			for _, span := range scope.Spans().All() {
 				if id := span.TraceID(); !seen[id] {
-					seen[id], ids = true, append(ids, id)
+					seen[id] = true
+					ids = append(ids, id)
 				}
 			}
 		}

@@ -27,13 +27,16 @@ type storage struct {
 func (s storage) Append(id pcommon.TraceID, spans ptrace.Traces) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	tr := s.traces[id]
 	if tr == nil {
 		tr = &trace{spans: ptrace.NewTraces(), arrival: time.Now()}
 		s.traces[id] = tr
 	}
+
 	spans.ResourceSpans().MoveAndAppendTo(tr.spans.ResourceSpans())
 	tr.isScheduled = true
+
 	if tr.isStale || s.findDestinationLocked(id) != "" {
 		s.markDirtyLocked(id)
 	}
@@ -44,6 +47,7 @@ func (s storage) Append(id pcommon.TraceID, spans ptrace.Traces) error {
 func (s storage) Take(id pcommon.TraceID) (ptrace.Traces, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	tr := s.traces[id]
 	if tr == nil {
 		return ptrace.NewTraces(), nil
@@ -51,6 +55,7 @@ func (s storage) Take(id pcommon.TraceID) (ptrace.Traces, error) {
 	if !tr.isDetached() {
 		return tr.removeSpans(), nil
 	}
+
 	// Without a resource the processor would count a dropped trace, and keep its entry.
 	placeholder := ptrace.NewTraces()
 	placeholder.ResourceSpans().AppendEmpty()
@@ -62,10 +67,12 @@ func (s storage) Take(id pcommon.TraceID) (ptrace.Traces, error) {
 func (s storage) Delete(id pcommon.TraceID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if d, ok := s.decisions.get(id); ok {
 		d.isExternal = true
 		s.decisions.put(id, d)
 	}
+
 	if tr := s.traces[id]; tr != nil && tr.isDetached() {
 		s.unscheduleLocked(id, tr)
 	} else {
@@ -79,12 +86,15 @@ func (s storage) Delete(id pcommon.TraceID) error {
 func (t *table) recordDecision(id pcommon.TraceID, isSampled bool, isConclusive func() bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	tr := t.traces[id]
 	isDetached := tr != nil && tr.isDetached()
 	if isDetached && !isConclusive() {
-		tr.isStale, tr.isDiscarded = true, true
+		tr.isStale = true
+		tr.isDiscarded = true
 		return
 	}
+
 	if d, ok := t.decisions.get(id); !ok || d.isSampled != isSampled {
 		// A rejection of a part of a trace must not discard the owner's part.
 		isPartial := !t.isRouted || t.pinned[id] || t.failing[t.findPeer(id)]
@@ -92,6 +102,7 @@ func (t *table) recordDecision(id pcommon.TraceID, isSampled bool, isConclusive 
 		t.decisions.put(id, d)
 		t.queueDecisionLocked(id, d)
 	}
+
 	if isDetached {
 		t.unscheduleLocked(id, tr)
 	} else {
@@ -110,9 +121,11 @@ type decisionCache struct {
 // Get reports whether the trace has the decision of this cache.
 func (c decisionCache) Get(id pcommon.TraceID) (cache.DecisionMetadata, bool) {
 	metadata, found := c.configured.Get(id)
+
 	t := c.table
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	d, isDecided := t.decisions.get(id)
 	if isDecided && d.isExternal && d.isSampled == c.isSampled {
 		found = true
@@ -122,7 +135,9 @@ func (c decisionCache) Get(id pcommon.TraceID) (cache.DecisionMetadata, bool) {
 	if found && tr != nil && !tr.isScheduled {
 		t.unscheduleLocked(id, tr) // it was restarted, and no Append follows
 	}
-	return metadata, found || (tr != nil && tr.isDiscarded)
+
+	isDiscarded := tr != nil && tr.isDiscarded
+	return metadata, found || isDiscarded
 }
 
 // Put stores a decision, unless it is discarded.
@@ -131,6 +146,7 @@ func (c decisionCache) Put(id pcommon.TraceID, metadata cache.DecisionMetadata) 
 	tr := c.table.traces[id]
 	isDiscarded := tr != nil && tr.isDiscarded
 	c.table.mu.Unlock()
+
 	if !isDiscarded {
 		c.configured.Put(id, metadata)
 	}

@@ -65,16 +65,21 @@ type table struct {
 
 func newTable(findPeer func(pcommon.TraceID) string) *table {
 	return &table{
-		findPeer: findPeer, wake: make(chan struct{}, 1),
-		traces: map[pcommon.TraceID]*trace{}, pinned: map[pcommon.TraceID]bool{}, dirty: map[pcommon.TraceID]bool{},
-		unsent: map[pcommon.TraceID]time.Time{}, failing: map[string]bool{},
+		findPeer: findPeer,
+		wake:     make(chan struct{}, 1),
+		traces:   map[pcommon.TraceID]*trace{},
+		pinned:   map[pcommon.TraceID]bool{},
+		dirty:    map[pcommon.TraceID]bool{},
+		unsent:   map[pcommon.TraceID]time.Time{},
+		failing:  map[string]bool{},
 	}
 }
 
 func (t *table) setLimits(traces, decisions int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.maxTraces, t.decisions.limit = traces, decisions
+	t.maxTraces = traces
+	t.decisions.limit = decisions
 }
 
 func (t *table) pinTraces(ids ...pcommon.TraceID) {
@@ -88,9 +93,11 @@ func (t *table) pinTraces(ids ...pcommon.TraceID) {
 func (t *table) findOldest() time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	oldest := time.Now()
 	for _, tr := range t.traces {
-		if tr.arrival.Before(oldest) && (!tr.isStale || tr.isSending || tr.hasSpans()) {
+		isUndecided := !tr.isStale || tr.isSending || tr.hasSpans()
+		if isUndecided && tr.arrival.Before(oldest) {
 			oldest = tr.arrival
 		}
 	}
@@ -139,9 +146,11 @@ func (t *table) unscheduleLocked(id pcommon.TraceID, tr *trace) {
 func (t *table) detachProcessor() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for id, tr := range t.traces {
 		t.unscheduleLocked(id, tr)
 	}
+
 	for id, d := range t.decisions.all() {
 		d.isExternal = true
 		t.decisions.put(id, d)
@@ -153,6 +162,7 @@ func (t *table) detachProcessor() {
 func (t *table) restartOldest(due time.Time, keep int) (list []ptrace.Traces) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	traces := slices.SortedFunc(maps.Values(t.traces), func(a, b *trace) int { return a.arrival.Compare(b.arrival) })
 	for i, tr := range traces {
 		if len(traces)-i <= keep && tr.arrival.After(due) {

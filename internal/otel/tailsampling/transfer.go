@@ -24,7 +24,9 @@ func (s *Sampler) Receive(ctx context.Context, message []byte, input consumer.Co
 	if len(message) == 0 {
 		return errInvalidMessage
 	}
-	switch kind, body := message[0], message[1:]; kind {
+
+	body := message[1:]
+	switch message[0] {
 	case kindDecisions:
 		list, err := decodeDecisions(body)
 		if err != nil {
@@ -43,6 +45,7 @@ func (s *Sampler) receiveSpans(ctx context.Context, body []byte, input consumer.
 	if err := otelserver.ReserveDecoded(&reserved, body, decodesize.OTLPTraces.Estimate); err != nil {
 		return err
 	}
+
 	spans, err := (&ptrace.ProtoUnmarshaler{}).UnmarshalTraces(body)
 	if err != nil {
 		return fmt.Errorf("decode spans: %w", err)
@@ -50,6 +53,7 @@ func (s *Sampler) receiveSpans(ctx context.Context, body []byte, input consumer.
 	if err := s.table.admitTraces(listTraces(spans)); err != nil {
 		return err
 	}
+
 	count := spans.SpanCount()
 	if err := input(retrying.WithSender(ctx), spans); err != nil {
 		return err
@@ -66,6 +70,7 @@ func (s *Sampler) sendTransfer(ctx context.Context, peer string, to *transfer) e
 		}
 		s.table.retireDecisions(list)
 	}
+
 	for ids := to.traces; len(ids) > 0; {
 		var group []encodedTrace
 		group, ids = s.encodeGroup(ids)
@@ -90,13 +95,16 @@ func (s *Sampler) encodeGroup(ids []pcommon.TraceID) (group []encodedTrace, rest
 		if !ok {
 			continue
 		}
+
 		parts, ok := encodeSpans(spans)
 		if !ok {
-			s.cfg.Log.Warn("a span is too large for a transfer, so its trace is decided on this node", "trace_id", ids[0].String())
+			s.cfg.Log.Warn("a span is too large for a transfer, so its trace is decided on this node",
+				"trace_id", ids[0].String())
 			s.table.pinTraces(ids[0])
 			s.table.endSend(ids[0], spans, false)
 			continue
 		}
+
 		for _, part := range parts {
 			bytes += len(part.Body)
 		}
@@ -111,14 +119,17 @@ func (s *Sampler) sendGroup(ctx context.Context, peer string, group []encodedTra
 	for _, tr := range group {
 		parts = append(parts, tr.parts...)
 	}
+
 	accepted := 0
 	for accepted < len(parts) && err == nil {
 		message, n, spans := joinSpans(parts[accepted:])
-		if err = s.sendMessage(ctx, peer, message); err == nil {
+		err = s.sendMessage(ctx, peer, message)
+		if err == nil {
 			accepted += n
 			s.sentSpans.Add(float64(spans))
 		}
 	}
+
 	var sent []ptrace.Traces
 	for _, tr := range group {
 		switch n := min(accepted, len(tr.parts)); n {
@@ -133,6 +144,7 @@ func (s *Sampler) sendGroup(ctx context.Context, peer string, group []encodedTra
 		}
 		accepted = max(0, accepted-len(tr.parts))
 	}
+
 	if len(sent) > 0 {
 		s.cfg.OnSent(sent)
 	}
@@ -145,8 +157,10 @@ func (s *Sampler) sendMessage(ctx context.Context, peer string, message []byte) 
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
+
 	err := s.cfg.Send(ctx, peer, message)
 	if err != nil {
 		s.failures.Inc()
