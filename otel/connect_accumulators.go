@@ -16,6 +16,7 @@ func (o *Outlet) FindAccumulators() (all []Accumulator) {
 		if gate.findAccumulators == nil {
 			return nil
 		}
+
 		found := (*gate.findAccumulators)()
 		if len(found) == 0 {
 			return nil

@@ -84,6 +84,7 @@ func (g *Gate) Post(ctx context.Context, request wire.Request) Reply {
 		return convertError(err)
 	}
 	defer in.Release()
+
 	if in.Value.Encoded != nil {
 		return in.Value.Encoded(ctx, request)
 	}
@@ -101,22 +102,29 @@ func (g *Gate) Forward(ctx context.Context, r wire.Request) error {
 }
 
 // countCall is like callInput, and counts the items.
-func countCall[D any, F ~func(context.Context, D) error](ctx context.Context, g *Gate, data D, choose func(*Input) F) error {
-	return connect.CountCall(ctx, &g.counter, data, func(ctx context.Context) error { return callInput(ctx, g, data, choose) })
+func countCall[D any, F ~func(context.Context, D) error](
+	ctx context.Context, g *Gate, data D, choose func(*Input) F,
+) error {
+	consume := func(ctx context.Context) error { return callInput(ctx, g, data, choose) }
+	return connect.CountCall(ctx, &g.counter, data, consume)
 }
 
 // callInput passes data to the function that choose selects from the current Input. A panic becomes
 // a permanent error.
-func callInput[D any, F ~func(context.Context, D) error](ctx context.Context, g *Gate, data D, choose func(*Input) F) (err error) {
+func callInput[D any, F ~func(context.Context, D) error](
+	ctx context.Context, g *Gate, data D, choose func(*Input) F,
+) (err error) {
 	in, err := g.input.Acquire(ctx)
 	if err != nil {
 		return err
 	}
 	defer in.Release()
+
 	consume := choose(&in.Value)
 	if consume == nil {
 		return consumererror.NewPermanent(fmt.Errorf("%s does not accept this signal, or has no output for it", g.name))
 	}
+
 	defer func() {
 		// The caller may be a goroutine of a library, such as that of a gRPC request.
 		if value := recover(); value != nil {

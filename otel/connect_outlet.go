@@ -36,6 +36,7 @@ func (o *Outlet) targets() Targets { return *o.to.Load() }
 func (o *Outlet) toConsumers() (in connect.Consumers) {
 	t := o.targets()
 	in.Validated = o.Forward
+
 	if len(t.Metrics) > 0 {
 		in.Metrics = o.Metrics
 	}
@@ -51,30 +52,36 @@ func (o *Outlet) toConsumers() (in connect.Consumers) {
 // Metrics sends metrics to all targets.
 func (o *Outlet) Metrics(ctx context.Context, d pmetric.Metrics) error {
 	out := o.counter().Observe(ctx, d)
-	return o.counter().CountResult(out, connect.FanOut(ctx, d, pmetric.NewMetrics, o.targets().Metrics, (*Gate).Metrics))
+	err := connect.FanOut(ctx, d, pmetric.NewMetrics, o.targets().Metrics, (*Gate).Metrics)
+	return o.counter().CountResult(out, err)
 }
 
 // Logs sends logs to all targets.
 func (o *Outlet) Logs(ctx context.Context, d plog.Logs) error {
 	out := o.counter().Observe(ctx, d)
-	return o.counter().CountResult(out, connect.FanOut(ctx, d, plog.NewLogs, o.targets().Logs, (*Gate).Logs))
+	err := connect.FanOut(ctx, d, plog.NewLogs, o.targets().Logs, (*Gate).Logs)
+	return o.counter().CountResult(out, err)
 }
 
 // Traces sends traces to all targets.
 func (o *Outlet) Traces(ctx context.Context, d ptrace.Traces) error {
 	out := o.counter().Observe(ctx, d)
-	return o.counter().CountResult(out, connect.FanOut(ctx, d, ptrace.NewTraces, o.targets().Traces, (*Gate).Traces))
+	err := connect.FanOut(ctx, d, ptrace.NewTraces, o.targets().Traces, (*Gate).Traces)
+	return o.counter().CountResult(out, err)
 }
 
 // Forward sends a request to all targets, which share its bytes.
 func (o *Outlet) Forward(ctx context.Context, r wire.Request) error {
-	out, to := o.counter().Observe(ctx, r), o.targets()
+	out := o.counter().Observe(ctx, r)
+
+	to := o.targets()
 	var errs []error
 	for _, gate := range connect.SelectBySignal(r.Signal, to.Metrics, to.Logs, to.Traces) {
 		if err := gate.Forward(ctx, r); err != nil {
 			errs = append(errs, err)
 		}
 	}
+
 	return o.counter().CountResult(out, connect.JoinDownstream(errs))
 }
 

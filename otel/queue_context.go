@@ -30,7 +30,8 @@ type Needs struct {
 // NeedsOf returns the combined Needs of extensions.
 func NeedsOf(list []*Extension) (all Needs) {
 	for _, e := range list {
-		all.Headers, all.Attributes = append(all.Headers, e.Needs.Headers...), append(all.Attributes, e.Needs.Attributes...)
+		all.Headers = append(all.Headers, e.Needs.Headers...)
+		all.Attributes = append(all.Attributes, e.Needs.Attributes...)
 	}
 	return all
 }

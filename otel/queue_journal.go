@@ -62,13 +62,18 @@ func (j *Journal) Run(ctx context.Context, stopSampler func()) (err error) {
 		return nil
 	}
 	defer func() { err = q.Close() }()
+
 	j.queue.Store(q)
 	q.LoadTombstones()
+
 	group := supervise.NewGroup(ctx)
 	defer group.Wait()
 	group.Go(func() { q.Run(ctx) })
+
+	// The spans of the previous process reach the sampler before new spans.
 	uncancelled := context.WithoutCancel(ctx)
 	q.Replay(uncancelled, func(ctx context.Context, d ptrace.Traces) error { return j.appendAndForward(ctx, q, d) })
+
 	j.gate.Open(Input{Traces: func(ctx context.Context, d ptrace.Traces) error {
 		if j.Limiter != nil {
 			if err := j.Limiter.Admit(d, time.Duration(j.hold.Load())); err != nil {
@@ -78,6 +83,7 @@ func (j *Journal) Run(ctx context.Context, stopSampler func()) (err error) {
 		return j.appendAndForward(ctx, q, d)
 	}})
 	q.Expire(ctx)
+
 	j.gate.Close()
 	stopSampler()
 	q.Clear(uncancelled)
@@ -89,6 +95,7 @@ func (j *Journal) appendAndForward(ctx context.Context, q *journal.Queue, d ptra
 	if d.SpanCount() == 0 {
 		return nil
 	}
+
 	if err := q.Append(ctx, d, time.Duration(j.hold.Load())); err != nil {
 		return err
 	}

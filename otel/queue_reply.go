@@ -34,9 +34,16 @@ func convertError(err error) Reply {
 	if err == nil {
 		return Reply{}
 	}
-	a := deliver.Answer{Outcome: deliver.Failed, Code: "otlp_Unknown", Text: status.HidePasswords(err.Error()), Unheard: true}
+
+	a := deliver.Answer{
+		Outcome: deliver.Failed,
+		Code:    "otlp_Unknown",
+		Text:    status.HidePasswords(err.Error()),
+		Unheard: true,
+	}
 	if consumererror.IsPermanent(err) {
-		a.Outcome, a.Unheard = deliver.Rejected, false
+		a.Outcome = deliver.Rejected
+		a.Unheard = false
 	}
 	return Reply{Answer: a}
 }

@@ -64,21 +64,38 @@ type Store struct {
 // NewStore returns a Store that delivers to the exporter behind next.
 func NewStore(cfg StoreConfig, next *Gate, settings StoreSettings) *Store {
 	queues := backlog.NewSet(backlog.Config{
-		URL: cfg.URL, Dir: cfg.Dir, FS: cfg.FS, Log: cfg.Log, Registry: cfg.Registry,
-		Drain: cfg.Drain, Cluster: cfg.Cluster, Quota: cfg.Quota, Unordered: cfg.Unordered,
-		Post: func(ctx context.Context, r wire.Request) backlog.Reply { return backlog.Reply(next.Post(ctx, r)) },
+		URL:       cfg.URL,
+		Dir:       cfg.Dir,
+		FS:        cfg.FS,
+		Log:       cfg.Log,
+		Registry:  cfg.Registry,
+		Drain:     cfg.Drain,
+		Cluster:   cfg.Cluster,
+		Quota:     cfg.Quota,
+		Unordered: cfg.Unordered,
+		Post:      func(ctx context.Context, r wire.Request) backlog.Reply { return backlog.Reply(next.Post(ctx, r)) },
 	}, convertSettings(settings))
+
 	return &Store{
-		gate: NewGate(next.name), queues: queues, feed: cfg.Live, flow: cfg.Flow,
+		gate:    NewGate(next.name),
+		queues:  queues,
+		feed:    cfg.Live,
+		flow:    cfg.Flow,
 		traffic: map[wire.Signal]*volume.Traffic{wire.Metrics: {}, wire.Logs: {}, wire.Traces: {}},
 	}
 }
 
 func convertSettings(s StoreSettings) backlog.Settings {
 	return backlog.Settings{
-		Lanes: s.Lanes, MinBackoff: s.MinBackoff, MaxBackoff: s.MaxBackoff,
-		Headers: s.Needs.Headers, Attributes: s.Needs.Attributes,
-		MaxBytes: s.MaxBytes, URL: s.URL, Destination: s.Destination, Tenant: s.Tenant,
+		Lanes:       s.Lanes,
+		MinBackoff:  s.MinBackoff,
+		MaxBackoff:  s.MaxBackoff,
+		Headers:     s.Needs.Headers,
+		Attributes:  s.Needs.Attributes,
+		MaxBytes:    s.MaxBytes,
+		URL:         s.URL,
+		Destination: s.Destination,
+		Tenant:      s.Tenant,
 	}
 }
 
@@ -113,6 +130,7 @@ func encodeFor[D any](s *Store, signal wire.Signal, marshal func(D) ([]byte, err
 		if err != nil {
 			return consumererror.NewPermanent(err)
 		}
+
 		r, _, ok := wire.Validate(signal, body) // faster than RepairUTF8 on valid data
 		if !ok {
 			r = wire.Request{Signal: signal, Items: connect.MeasureItems(data).Items, Body: body}.RepairUTF8()
@@ -127,6 +145,7 @@ func (s *Store) appendRequest(ctx context.Context, r wire.Request) error {
 	if r.Items == 0 {
 		return nil
 	}
+
 	if err := s.queues.Append(ctx, r); err != nil {
 		return err
 	}
@@ -137,7 +156,8 @@ func (s *Store) appendRequest(ctx context.Context, r wire.Request) error {
 // countTraffic counts a request by service.
 func (s *Store) countTraffic(r wire.Request) {
 	for service, part := range r.ByService() {
-		s.traffic[r.Signal].Add(labels.FromStrings(volume.ByService, service[:min(len(service), maxServiceBytes)]), part.Items, len(part.Body))
+		name := service[:min(len(service), maxServiceBytes)]
+		s.traffic[r.Signal].Add(labels.FromStrings(volume.ByService, name), part.Items, len(part.Body))
 	}
 }
 

@@ -19,6 +19,7 @@ func Check(f func() component.Factory, cfg component.Config, signals ...wire.Sig
 		_, err = tryCreate(f(), cfg, signals...)
 		return err
 	}
+
 	for _, signal := range wire.Signals {
 		ok, createErr := tryCreate(f(), cfg, signal)
 		if ok {
@@ -33,14 +34,20 @@ func Check(f func() component.Factory, cfg component.Config, signals ...wire.Sig
 // and stopped, since a sampler parses its policies only at the start. Other components are not
 // started.
 func tryCreate(f component.Factory, cfg component.Config, signals ...wire.Signal) (bool, error) {
-	to, outlet := map[wire.Signal][]*Gate{}, &Outlet{}
+	to := map[wire.Signal][]*Gate{}
 	for _, signal := range signals {
 		to[signal] = []*Gate{NewGate("unused")}
 	}
+	outlet := &Outlet{}
 	outlet.Set(Targets{to[wire.Metrics], to[wire.Logs], to[wire.Traces]})
+
 	inst, err := lifecycle.Create(convertFactory(f), lifecycle.Settings{
-		ID: component.NewID(f.Type()), Telemetry: instrument.NewNopTelemetry(), Config: cfg, Next: outlet.toConsumers(),
+		ID:        component.NewID(f.Type()),
+		Telemetry: instrument.NewNopTelemetry(),
+		Config:    cfg,
+		Next:      outlet.toConsumers(),
 	})
+
 	if _, isProcessor := f.(processor.Factory); isProcessor && err == nil {
 		if err := inst.Start(context.Background(), lifecycle.Host{OnStatus: func(error) {}}); err != nil {
 			return false, err

@@ -73,15 +73,19 @@ func (r *Runner) Run(ctx context.Context) error {
 		return err
 	}
 	r.telemetry = t
+
 	replacer := lifecycle.NewReplacer(ctx, r.cfg.Factory(), &r.sockets, r.cfg.Log)
 	defer replacer.Close()
 	defer r.gate.Close()
+
 	lastLogged := ""
-	for retry := (backoff.Backoff{Min: listener.MinBackoff, Max: listener.MaxBackoff}); ctx.Err() == nil; {
+	retry := backoff.Backoff{Min: listener.MinBackoff, Max: listener.MaxBackoff}
+	for ctx.Err() == nil {
 		b, changed := r.desired.Get()
 		next, err := replacer.StartNext(func() (lifecycle.Instance, error) { return r.startInstance(ctx, b) })
 		r.hasStarted.Store(true)
 		r.cfg.Report(err)
+
 		var retryTimer <-chan time.Time
 		if err == nil {
 			r.gate.Open(newInstanceInput(next))
@@ -95,6 +99,7 @@ func (r *Runner) Run(ctx context.Context) error {
 			}
 			retryTimer = time.After(retry.Next())
 		}
+
 		select {
 		case <-retryTimer:
 		case <-changed:
@@ -106,16 +111,25 @@ func (r *Runner) Run(ctx context.Context) error {
 
 // startInstance waits for the extensions of b, and then creates and starts its component.
 func (r *Runner) startInstance(ctx context.Context, b Blueprint) (lifecycle.Instance, error) {
-	h := lifecycle.Host{Extensions: map[component.ID]component.Component{}, OnStatus: r.cfg.Report, Listeners: &r.sockets, Memory: r.cfg.Memory}
+	h := lifecycle.Host{
+		Extensions: map[component.ID]component.Component{},
+		OnStatus:   r.cfg.Report,
+		Listeners:  &r.sockets,
+		Memory:     r.cfg.Memory,
+	}
 	for _, e := range b.Extensions {
 		if err := e.waitUntilStarted(ctx); err != nil {
 			return lifecycle.Instance{}, err
 		}
 		h.Extensions[e.ID] = e.instance.Parts()[0]
 	}
+
 	f := r.cfg.Factory()
 	inst, err := lifecycle.Create(convertFactory(f), lifecycle.Settings{
-		ID: component.NewIDWithName(f.Type(), r.cfg.Name), Telemetry: r.telemetry, Config: b.Config, Next: r.cfg.Next.toConsumers(),
+		ID:        component.NewIDWithName(f.Type(), r.cfg.Name),
+		Telemetry: r.telemetry,
+		Config:    b.Config,
+		Next:      r.cfg.Next.toConsumers(),
 	})
 	if err != nil {
 		return lifecycle.Instance{}, err

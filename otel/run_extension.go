@@ -26,6 +26,7 @@ type Extension struct {
 func NewExtension(f component.Factory, name string, log *slog.Logger, cfg component.Config) (*Extension, error) {
 	t := instrument.NewNopTelemetry()
 	t.Logger = instrument.NewZapLogger(log)
+
 	e := &Extension{ID: component.NewIDWithName(f.Type(), name), started: make(chan struct{})}
 	var err error
 	e.instance, err = lifecycle.Create(convertFactory(f), lifecycle.Settings{ID: e.ID, Telemetry: t, Config: cfg})
@@ -38,6 +39,7 @@ func (e *Extension) Run(ctx context.Context) error {
 		return err
 	}
 	close(e.started)
+
 	<-ctx.Done()
 	return e.instance.Stop(context.WithoutCancel(ctx))
 }
@@ -46,6 +48,7 @@ func (e *Extension) Run(ctx context.Context) error {
 func (e *Extension) waitUntilStarted(ctx context.Context) error {
 	timeout := time.NewTimer(connect.StartTimeout)
 	defer timeout.Stop()
+
 	select {
 	case <-e.started:
 		return nil

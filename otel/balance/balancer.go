@@ -91,7 +91,14 @@ type routingTable struct {
 
 // New returns a Balancer that does not run yet.
 func New(cfg Config, s Settings) *Balancer {
-	b := &Balancer{cfg: cfg, gate: otel.NewGate(cfg.Name), collector: &memberCollector{}, quota: writer.NewQuota(), settings: s, members: map[string]*member{}}
+	b := &Balancer{
+		cfg:       cfg,
+		gate:      otel.NewGate(cfg.Name),
+		collector: &memberCollector{},
+		quota:     writer.NewQuota(),
+		settings:  s,
+		members:   map[string]*member{},
+	}
 	b.collector.balancer.Store(b)
 	cfg.Registry.MustRegister(b.collector)
 	return b
@@ -104,6 +111,7 @@ func (b *Balancer) Gate() *otel.Gate { return b.gate }
 func (b *Balancer) Configure(s Settings) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.settings = s
 	for _, m := range b.members {
 		m.store.Configure(s.Store)
@@ -111,6 +119,7 @@ func (b *Balancer) Configure(s Settings) {
 			m.runner.Replace(s.Exporter(m.address))
 		}
 	}
+
 	if last := b.routes.Load(); last != nil {
 		next := *last
 		next.keys = s.Keys
@@ -126,19 +135,24 @@ func (b *Balancer) Run(ctx context.Context) error {
 	b.supervisor.Store(supervise.FromContext(ctx))
 	defer b.drainAndStop()
 	b.restoreMembers()
-	for open := false; ; {
+
+	isOpen := false
+	for {
 		members, changed := b.cfg.Members.Get()
 		now := time.Now()
 		b.syncMembers(members, now)
-		if !open && len(b.routes.Load().gates) > 0 {
-			open = true
+
+		if !isOpen && len(b.routes.Load().gates) > 0 {
+			isOpen = true
 			b.gate.Open(b.newInput())
 		}
+
 		// A member stops when its window ends, and a sampler does not wait long for spans sent there.
 		next := now.Add(checkInterval)
 		if changes := members.View.Dates(now, next); len(changes) > 0 {
 			next = changes[0]
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -152,8 +166,10 @@ func (b *Balancer) Run(ctx context.Context) error {
 // into the other queues. This node is a former member if it leaves a cluster.
 func (b *Balancer) drainAndStop() {
 	b.gate.Close()
+
 	var all supervise.Parallel
-	if left := b.updateRoutes(b.cfg.Members.Load(), time.Now()); len(b.routes.Load().gates) > 0 {
+	left := b.updateRoutes(b.cfg.Members.Load(), time.Now())
+	if len(b.routes.Load().gates) > 0 {
 		for _, m := range left {
 			all.Go(func() {
 				m.redirectQueue(b.newInput())
@@ -162,6 +178,7 @@ func (b *Balancer) drainAndStop() {
 		}
 		all.Wait()
 	}
+
 	b.mu.Lock()
 	list := slices.Collect(maps.Values(b.members))
 	b.mu.Unlock()
@@ -169,6 +186,7 @@ func (b *Balancer) drainAndStop() {
 		all.Go(m.stop)
 	}
 	all.Wait()
+
 	b.collector.balancer.Store(nil)
 }
 
@@ -193,12 +211,15 @@ func (b *Balancer) newInput() otel.Input {
 var errNoMember = errors.New("no member is available")
 
 // sendParts writes each part to the queue of its member.
-func sendParts[D any](ctx context.Context, p *routingTable, parts map[string]D, to func(*otel.Gate, context.Context, D) error) error {
+func sendParts[D any](
+	ctx context.Context, p *routingTable, parts map[string]D, to func(*otel.Gate, context.Context, D) error,
+) error {
 	for member := range parts {
 		if p.gates[member] == nil {
 			return errNoMember // before any write, since the sender retries all parts
 		}
 	}
+
 	var errs []error
 	for member, part := range parts {
 		errs = append(errs, to(p.gates[member], ctx, part))
@@ -218,6 +239,7 @@ func (t *routingTable) newOwnerFunc(now time.Time) ownerFunc {
 		} else if oldest := now.Add(-maxRoutingAge); at.Before(oldest) {
 			at = oldest
 		}
+
 		m, ok := t.view.Owner(key, at)
 		if !ok { // the cluster is younger than the data
 			m, _ = t.view.Owner(key, now)
@@ -236,10 +258,12 @@ func (b *Balancer) syncMembers(members Members, at time.Time) {
 			b.endBackoff(m)
 			continue
 		}
+
 		m.stop()
 		b.mu.Lock()
 		delete(b.members, m.name)
 		b.mu.Unlock()
+
 		if err := os.RemoveAll(m.dir); err != nil {
 			b.cfg.Log.Warn("cannot remove the queue of a member that has left", "member", m.name, "err", err)
 		}
@@ -258,7 +282,9 @@ func (b *Balancer) endBackoff(m *member) {
 func (b *Balancer) updateRoutes(members Members, at time.Time) (left []*member) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.membersErr = members.Err
+
 	next := &routingTable{keys: b.settings.Keys, view: members.View, gates: map[string]*otel.Gate{}}
 	var serving []owner.Member
 	for _, m := range members.View.Members() {
@@ -267,15 +293,18 @@ func (b *Balancer) updateRoutes(members Members, at time.Time) (left []*member) 
 		if address == "" || hasLeft {
 			continue
 		}
+
 		target := b.ensureMemberLocked(m.Name)
 		target.deliverTo(address, b)
 		next.gates[m.Name] = target.store.Gate()
 		serving = append(serving, m)
 	}
+
 	if len(serving) < len(members.View.Members()) {
 		next.view = members.View.With(serving...)
 	}
 	b.routes.Store(next)
+
 	for name, m := range b.members {
 		if next.gates[name] == nil {
 			left = append(left, m)
@@ -301,6 +330,7 @@ func memberDir(root, name string) string {
 // redirects them if their members are gone.
 func (b *Balancer) restoreMembers() {
 	list, _ := os.ReadDir(b.cfg.Dir) // it does not exist at the first start
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, entry := range list {
@@ -326,17 +356,20 @@ func (b *Balancer) Opened() bool {
 func (b *Balancer) Health() (since time.Time, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	if b.membersErr != nil {
 		return time.Time{}, fmt.Errorf("find members: %w", b.membersErr)
 	}
 	if p := b.routes.Load(); p != nil && len(p.gates) == 0 {
 		return time.Time{}, errNoMember
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(b.members)) {
 		m := b.members[name]
 		if p := b.routes.Load(); p == nil || p.gates[name] == nil {
 			continue // its queue is redirected
 		}
+
 		if err := m.failure.Load(); err != nil && *err != nil {
 			return time.Time{}, fmt.Errorf("%s: %w", name, *err)
 		}
@@ -354,7 +387,8 @@ func (b *Balancer) Status() (list []deliver.Status) {
 	for _, name := range slices.Sorted(maps.Keys(b.members)) {
 		m := b.members[name]
 		for _, s := range m.store.Status() {
-			s.Name, s.URL = name, m.address
+			s.Name = name
+			s.URL = m.address
 			list = append(list, s)
 		}
 	}

@@ -35,20 +35,34 @@ type member struct {
 // startMember starts the queue of a member.
 func (b *Balancer) startMember(name string) *member {
 	m := &member{
-		name: name, dir: memberDir(b.cfg.Dir, name), log: b.cfg.Log.With("member", name), gate: otel.NewGate(name),
+		name:       name,
+		dir:        memberDir(b.cfg.Dir, name),
+		log:        b.cfg.Log.With("member", name),
+		gate:       otel.NewGate(name),
 		collectors: &collectorList{},
 	}
 	m.registry = prometheus.WrapRegistererWith(prometheus.Labels{"member": name}, m.collectors)
+
 	m.store = otel.NewStore(otel.StoreConfig{
-		URL: name, Dir: m.dir, Log: m.log, Registry: m.registry, Drain: b.cfg.Drain, Live: b.cfg.Live, Flow: b.cfg.Flow,
-		Quota: b.quota, Cluster: connectMember(b.cfg.Cluster, name), Unordered: true,
+		URL:       name,
+		Dir:       m.dir,
+		Log:       m.log,
+		Registry:  m.registry,
+		Drain:     b.cfg.Drain,
+		Live:      b.cfg.Live,
+		Flow:      b.cfg.Flow,
+		Quota:     b.quota,
+		Cluster:   connectMember(b.cfg.Cluster, name),
+		Unordered: true,
 	}, m.gate, b.settings.Store)
 
 	root := supervise.NewContext(context.Background(), b.supervisor.Load())
 	ctx, cancel := context.WithCancel(root)
 	exporterCtx, cancelExporter := context.WithCancel(root)
-	store, exporter := supervise.NewGroup(root), supervise.NewGroup(root)
+	store := supervise.NewGroup(root)
+	exporter := supervise.NewGroup(root)
 	store.Go(func() { _ = m.store.Run(ctx) })
+
 	m.startRunner = func(r *otel.Runner) { exporter.Go(func() { _ = r.Run(exporterCtx) }) }
 	m.stop = sync.OnceFunc(func() {
 		cancel()
@@ -62,18 +76,26 @@ func (b *Balancer) startMember(name string) *member {
 // deliverTo connects the queue to an exporter for the address.
 func (m *member) deliverTo(address string, b *Balancer) {
 	opens := m.runner == nil || m.redirected
+
 	if m.runner == nil {
 		outlet := &otel.Outlet{} // an exporter sends to no component
 		outlet.Set(otel.Targets{})
 		m.runner = otel.NewRunner(otel.Config{
-			Name: b.cfg.Name + "/" + m.name, Factory: b.cfg.Factory, Log: m.log, Registry: m.registry, Next: outlet, Stored: true,
-			Report: func(err error) { m.failure.Store(&err) },
+			Name:     b.cfg.Name + "/" + m.name,
+			Factory:  b.cfg.Factory,
+			Log:      m.log,
+			Registry: m.registry,
+			Next:     outlet,
+			Stored:   true,
+			Report:   func(err error) { m.failure.Store(&err) },
 		}, b.settings.Exporter(address))
 		m.startRunner(m.runner)
 	} else if m.address != address {
 		m.runner.Replace(b.settings.Exporter(address))
 	}
-	m.address, m.redirected = address, false
+
+	m.address = address
+	m.redirected = false
 	if opens {
 		m.gate.Open(otel.Input{Encoded: m.runner.Gate().Post})
 	}

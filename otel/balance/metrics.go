@@ -22,12 +22,14 @@ func (c *memberCollector) Collect(to chan<- prometheus.Metric) {
 	if b == nil {
 		return
 	}
+
 	b.mu.Lock()
 	var list []prometheus.Collector
 	for _, m := range b.members {
 		list = append(list, m.collectors.snapshot()...)
 	}
 	b.mu.Unlock()
+
 	for _, collector := range list {
 		collector.Collect(to)
 	}

@@ -19,6 +19,7 @@ func connectMember(shared *writer.Cluster, name string) *writer.Cluster {
 	if shared == nil {
 		return nil
 	}
+
 	addName := func(data []byte) []byte { return append(protowire.AppendString(nil, name), data...) }
 	c := *shared
 	c.Send = func(node string, message []byte) { shared.Send(node, addName(message)) }
@@ -36,6 +37,7 @@ func (b *Balancer) findStore(data []byte) (*otel.Store, []byte, error) {
 	if n < 0 {
 		return nil, nil, errors.New("the name of the member is truncated")
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	m := b.members[name]

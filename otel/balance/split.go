@@ -46,12 +46,25 @@ type partitioner[D, R, S any] struct {
 }
 
 func newPartitioner[D, R, S any](newPart func() D) *partitioner[D, R, S] {
-	return &partitioner[D, R, S]{newPart: newPart, parts: map[string]D{}, resources: map[string]R{}, scopes: map[string]S{}}
+	return &partitioner[D, R, S]{
+		newPart:   newPart,
+		parts:     map[string]D{},
+		resources: map[string]R{},
+		scopes:    map[string]S{},
+	}
 }
 
-// startResource moves on to the next resource, and startScope to the next scope in it.
-func (p *partitioner[D, R, S]) startResource(add func(D) R) { clear(p.resources); p.addResource = add }
-func (p *partitioner[D, R, S]) startScope(add func(R) S)    { clear(p.scopes); p.addScope = add }
+// startResource moves on to the next resource.
+func (p *partitioner[D, R, S]) startResource(add func(D) R) {
+	clear(p.resources)
+	p.addResource = add
+}
+
+// startScope moves on to the next scope in the current resource.
+func (p *partitioner[D, R, S]) startScope(add func(R) S) {
+	clear(p.scopes)
+	p.addScope = add
+}
 
 // ensureScope returns the current scope in the part of a member, and adds it if necessary.
 func (p *partitioner[D, R, S]) ensureScope(member string) S {
@@ -78,6 +91,7 @@ func (k Keys) splitTraces(d ptrace.Traces, findOwner ownerFunc) map[string]ptrac
 			add.SetSchemaUrl(r.SchemaUrl())
 			return add
 		})
+
 		base := k.hashResource(resource)
 		for _, s := range r.ScopeSpans().All() {
 			to.startScope(func(r ptrace.ResourceSpans) ptrace.ScopeSpans {
@@ -86,11 +100,14 @@ func (k Keys) splitTraces(d ptrace.Traces, findOwner ownerFunc) map[string]ptrac
 				add.SetSchemaUrl(s.SchemaUrl())
 				return add
 			})
+
 			for _, span := range s.Spans().All() {
-				key, at := base, time.Time{}
+				key := base
+				var at time.Time
 				switch k.Routing {
 				case ByTrace:
-					key, at = TraceKey(span.TraceID()), span.StartTimestamp().AsTime()
+					key = TraceKey(span.TraceID())
+					at = span.StartTimestamp().AsTime()
 				case ByAttributes:
 					key = k.hashAttributes(span, resource)
 				}
@@ -111,6 +128,7 @@ func (k Keys) splitLogs(d plog.Logs, findOwner ownerFunc) map[string]plog.Logs {
 			add.SetSchemaUrl(r.SchemaUrl())
 			return add
 		})
+
 		base := k.hashResource(r.Resource().Attributes())
 		for _, s := range r.ScopeLogs().All() {
 			to.startScope(func(r plog.ResourceLogs) plog.ScopeLogs {
@@ -119,10 +137,13 @@ func (k Keys) splitLogs(d plog.Logs, findOwner ownerFunc) map[string]plog.Logs {
 				add.SetSchemaUrl(s.SchemaUrl())
 				return add
 			})
+
 			for _, record := range s.LogRecords().All() {
-				key, at := base, time.Time{}
+				key := base
+				var at time.Time
 				if id := record.TraceID(); k.Routing == ByTrace && !id.IsEmpty() {
-					key, at = TraceKey(id), record.Timestamp().AsTime()
+					key = TraceKey(id)
+					at = record.Timestamp().AsTime()
 				}
 				record.MoveTo(to.ensureScope(findOwner(key, at)).LogRecords().AppendEmpty())
 			}
@@ -141,6 +162,7 @@ func (k Keys) splitMetrics(d pmetric.Metrics, findOwner ownerFunc) map[string]pm
 			add.SetSchemaUrl(r.SchemaUrl())
 			return add
 		})
+
 		base := k.hashResource(r.Resource().Attributes())
 		for _, s := range r.ScopeMetrics().All() {
 			to.startScope(func(r pmetric.ResourceMetrics) pmetric.ScopeMetrics {
@@ -149,10 +171,12 @@ func (k Keys) splitMetrics(d pmetric.Metrics, findOwner ownerFunc) map[string]pm
 				add.SetSchemaUrl(s.SchemaUrl())
 				return add
 			})
+
 			for _, m := range s.Metrics().All() {
 				switch k.Routing {
 				case ByMetric:
-					m.MoveTo(to.ensureScope(findOwner(owner.StringKey(m.Name()), time.Time{})).Metrics().AppendEmpty())
+					member := findOwner(owner.StringKey(m.Name()), time.Time{})
+					m.MoveTo(to.ensureScope(member).Metrics().AppendEmpty())
 				case ByStream:
 					for member, part := range splitStreams(m, base, findOwner) {
 						part.MoveTo(to.ensureScope(member).Metrics().AppendEmpty())
@@ -170,6 +194,7 @@ func (k Keys) splitMetrics(d pmetric.Metrics, findOwner ownerFunc) map[string]pm
 func splitStreams(m pmetric.Metric, base owner.Key, findOwner ownerFunc) map[string]pmetric.Metric {
 	base ^= owner.StringKey(m.Name())
 	ownerOf := func(a pcommon.Map) string { return findOwner(base^hashMap(a), time.Time{}) }
+
 	out := map[string]pmetric.Metric{}
 	filterPoints(m, func(a pcommon.Map) bool {
 		if _, ok := out[ownerOf(a)]; !ok {
@@ -177,6 +202,7 @@ func splitStreams(m pmetric.Metric, base owner.Key, findOwner ownerFunc) map[str
 		}
 		return true
 	})
+
 	for member, part := range out {
 		m.CopyTo(part)
 		filterPoints(part, func(a pcommon.Map) bool { return ownerOf(a) == member })
@@ -195,7 +221,9 @@ func filterPoints(m pmetric.Metric, keep func(pcommon.Map) bool) {
 	case pmetric.MetricTypeHistogram:
 		m.Histogram().DataPoints().RemoveIf(func(p pmetric.HistogramDataPoint) bool { return !keep(p.Attributes()) })
 	case pmetric.MetricTypeExponentialHistogram:
-		m.ExponentialHistogram().DataPoints().RemoveIf(func(p pmetric.ExponentialHistogramDataPoint) bool { return !keep(p.Attributes()) })
+		m.ExponentialHistogram().DataPoints().RemoveIf(func(p pmetric.ExponentialHistogramDataPoint) bool {
+			return !keep(p.Attributes())
+		})
 	case pmetric.MetricTypeSummary:
 		m.Summary().DataPoints().RemoveIf(func(p pmetric.SummaryDataPoint) bool { return !keep(p.Attributes()) })
 	}
@@ -245,6 +273,7 @@ func hashMap(m pcommon.Map) owner.Key {
 		names = append(names, name)
 	}
 	slices.Sort(names)
+
 	var text []byte
 	for _, name := range names {
 		v, _ := m.Get(name)

@@ -32,17 +32,30 @@ import (
 
 // NewFactory returns the factory of otelcol.processor.batch.
 func NewFactory() processor.Factory {
-	upstream, level := batchprocessor.NewFactory(), component.StabilityLevelBeta
+	createMetrics := func(
+		_ context.Context, set processor.Settings, cfg component.Config, next consumer.Metrics,
+	) (processor.Metrics, error) {
+		return newBatcher(set, cfg, otel.Input{Metrics: next.ConsumeMetrics, Validated: findForward(next)})
+	}
+
+	createLogs := func(
+		_ context.Context, set processor.Settings, cfg component.Config, next consumer.Logs,
+	) (processor.Logs, error) {
+		return newBatcher(set, cfg, otel.Input{Logs: next.ConsumeLogs, Validated: findForward(next)})
+	}
+
+	createTraces := func(
+		_ context.Context, set processor.Settings, cfg component.Config, next consumer.Traces,
+	) (processor.Traces, error) {
+		return newBatcher(set, cfg, otel.Input{Traces: next.ConsumeTraces, Validated: findForward(next)})
+	}
+
+	const level = component.StabilityLevelBeta
+	upstream := batchprocessor.NewFactory()
 	return processor.NewFactory(upstream.Type(), upstream.CreateDefaultConfig,
-		processor.WithMetrics(func(_ context.Context, set processor.Settings, cfg component.Config, next consumer.Metrics) (processor.Metrics, error) {
-			return newBatcher(set, cfg, otel.Input{Metrics: next.ConsumeMetrics, Validated: findForward(next)})
-		}, level),
-		processor.WithLogs(func(_ context.Context, set processor.Settings, cfg component.Config, next consumer.Logs) (processor.Logs, error) {
-			return newBatcher(set, cfg, otel.Input{Logs: next.ConsumeLogs, Validated: findForward(next)})
-		}, level),
-		processor.WithTraces(func(_ context.Context, set processor.Settings, cfg component.Config, next consumer.Traces) (processor.Traces, error) {
-			return newBatcher(set, cfg, otel.Input{Traces: next.ConsumeTraces, Validated: findForward(next)})
-		}, level),
+		processor.WithMetrics(createMetrics, level),
+		processor.WithLogs(createLogs, level),
+		processor.WithTraces(createTraces, level),
 	)
 }
 
@@ -79,7 +92,13 @@ type batch struct {
 
 func newBatcher(set processor.Settings, cfg component.Config, next otel.Input) (*batcher, error) {
 	m, err := newBatchMetrics(set)
-	return &batcher{cfg: cfg.(*batchprocessor.Config), next: next, log: set.Logger, logLimit: rate.Sometimes{Interval: time.Minute}, metrics: m}, err
+	return &batcher{
+		cfg:      cfg.(*batchprocessor.Config),
+		next:     next,
+		log:      set.Logger,
+		logLimit: rate.Sometimes{Interval: time.Minute},
+		metrics:  m,
+	}, err
 }
 
 // Start records the supervisor for the timers.
@@ -93,22 +112,26 @@ func (*batcher) Capabilities() consumer.Capabilities { return consumer.Capabilit
 
 // ConsumeMetrics forwards metrics.
 func (b *batcher) ConsumeMetrics(ctx context.Context, d pmetric.Metrics) error {
-	return b.filterError(b.next.Metrics(b.attachBatch(ctx, d.DataPointCount(), (&pmetric.ProtoMarshaler{}).MetricsSize(d)), d))
+	ctx = b.attachBatch(ctx, d.DataPointCount(), (&pmetric.ProtoMarshaler{}).MetricsSize(d))
+	return b.filterError(b.next.Metrics(ctx, d))
 }
 
 // ConsumeLogs forwards logs.
 func (b *batcher) ConsumeLogs(ctx context.Context, d plog.Logs) error {
-	return b.filterError(b.next.Logs(b.attachBatch(ctx, d.LogRecordCount(), (&plog.ProtoMarshaler{}).LogsSize(d)), d))
+	ctx = b.attachBatch(ctx, d.LogRecordCount(), (&plog.ProtoMarshaler{}).LogsSize(d))
+	return b.filterError(b.next.Logs(ctx, d))
 }
 
 // ConsumeTraces forwards traces.
 func (b *batcher) ConsumeTraces(ctx context.Context, d ptrace.Traces) error {
-	return b.filterError(b.next.Traces(b.attachBatch(ctx, d.SpanCount(), (&ptrace.ProtoMarshaler{}).TracesSize(d)), d))
+	ctx = b.attachBatch(ctx, d.SpanCount(), (&ptrace.ProtoMarshaler{}).TracesSize(d))
+	return b.filterError(b.next.Traces(ctx, d))
 }
 
 // Forward implements otel.Forwarder.
 func (b *batcher) Forward(ctx context.Context, r wire.Request) error {
-	return b.filterError(b.next.Forward(b.attachBatch(ctx, r.Items, len(r.Body)), r))
+	ctx = b.attachBatch(ctx, r.Items, len(r.Body))
+	return b.filterError(b.next.Forward(ctx, r))
 }
 
 // filterError returns a downstream error only if a retry can fix it, and logs other errors. The
@@ -128,19 +151,25 @@ func (b *batcher) attachBatch(ctx context.Context, items, bytes int) context.Con
 	for _, name := range b.cfg.MetadataKeys {
 		headers[name] = client.FromContext(ctx).Metadata.Get(name)
 	}
-	return otel.WithBatch(client.NewContext(ctx, client.Info{Metadata: client.NewMetadata(headers)}), b.addToBatch(items, bytes))
+
+	ctx = client.NewContext(ctx, client.Info{Metadata: client.NewMetadata(headers)})
+	return otel.WithBatch(ctx, b.addToBatch(items, bytes))
 }
 
 // addToBatch adds data to the open batch.
 func (b *batcher) addToBatch(items, bytes int) otel.Batch {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	o := &b.open
 	part := otel.Batch{Number: o.number, MaxItems: int(b.cfg.SendBatchMaxSize)}
 	if o.timer == nil {
-		o.deadline, o.timer = time.Now().Add(b.cfg.Timeout), time.AfterFunc(b.cfg.Timeout, func() { b.expireBatch(part.Number) })
+		o.deadline = time.Now().Add(b.cfg.Timeout)
+		o.timer = time.AfterFunc(b.cfg.Timeout, func() { b.expireBatch(part.Number) })
 	}
-	o.items, o.bytes = o.items+items, o.bytes+bytes
+	o.items += items
+	o.bytes += bytes
+
 	if o.items >= int(b.cfg.SendBatchSize) || b.cfg.Timeout == 0 {
 		b.closeBatchLocked(b.metrics.full)
 	} else {

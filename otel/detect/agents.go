@@ -27,15 +27,20 @@ func (p *detection) detectBeanstalk(context.Context) (attributeMap, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var deployment struct {
 		ID          json.Number `json:"deployment_id"`
 		Environment string      `json:"environment_name"`
 		Version     string      `json:"version_label"`
 	}
 	err = json.Unmarshal(content, &deployment)
+
 	return attributeMap{
-		"cloud.provider": "aws", "cloud.platform": "aws_elastic_beanstalk",
-		"deployment.environment": deployment.Environment, "service.instance.id": deployment.ID.String(), "service.version": deployment.Version,
+		"cloud.provider":         "aws",
+		"cloud.platform":         "aws_elastic_beanstalk",
+		"deployment.environment": deployment.Environment,
+		"service.instance.id":    deployment.ID.String(),
+		"service.version":        deployment.Version,
 	}, err
 }
 
@@ -55,13 +60,18 @@ func (p *detection) detectDynatrace(context.Context) (attributeMap, error) {
 // detectConsul describes the node of a Consul agent. Consul's environment variables supply
 // the defaults and the TLS settings.
 func (p *detection) detectConsul(ctx context.Context) (attributeMap, error) {
-	args, cfg := p.cfg.Consul, consul.DefaultNonPooledConfig()
-	cfg.Address, cfg.Token = cmp.Or(args.Address, cfg.Address), cmp.Or(string(args.Token), cfg.Token)
-	cfg.Datacenter, cfg.Namespace = args.Datacenter, cmp.Or(args.Namespace, cfg.Namespace)
+	args := p.cfg.Consul
+	cfg := consul.DefaultNonPooledConfig()
+	cfg.Address = cmp.Or(args.Address, cfg.Address)
+	cfg.Token = cmp.Or(string(args.Token), cfg.Token)
+	cfg.Datacenter = args.Datacenter
+	cfg.Namespace = cmp.Or(args.Namespace, cfg.Namespace)
+
 	client, err := consul.NewClient(cfg)
 	if err != nil {
 		return nil, err
 	}
+
 	var agent struct {
 		Config struct{ NodeName, NodeID, Datacenter string }
 		Meta   map[string]string
@@ -72,7 +82,12 @@ func (p *detection) detectConsul(ctx context.Context) (attributeMap, error) {
 	if agent.Config.NodeName == "" {
 		return nil, errors.New("the agent's response has no node name")
 	}
-	f := attributeMap{"cloud.region": agent.Config.Datacenter, "host.id": agent.Config.NodeID, "host.name": agent.Config.NodeName}
+
+	f := attributeMap{
+		"cloud.region": agent.Config.Datacenter,
+		"host.id":      agent.Config.NodeID,
+		"host.name":    agent.Config.NodeName,
+	}
 	for _, key := range args.Meta {
 		if value, ok := agent.Meta[key]; ok {
 			f[key] = value

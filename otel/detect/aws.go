@@ -18,7 +18,10 @@ import (
 func (p *detection) newIMDSClient() *imds.Client {
 	return imds.New(imds.Options{
 		Endpoint: cmp.Or(p.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), p.Metadata),
-		Retryer:  retry.NewStandard(func(o *retry.StandardOptions) { o.MaxAttempts, o.MaxBackoff = p.cfg.EC2.Attempts, p.cfg.EC2.MaxBackoff }),
+		Retryer: retry.NewStandard(func(o *retry.StandardOptions) {
+			o.MaxAttempts = p.cfg.EC2.Attempts
+			o.MaxBackoff = p.cfg.EC2.MaxBackoff
+		}),
 	})
 }
 
@@ -29,6 +32,7 @@ func readIMDS(ctx context.Context, c *imds.Client, path string) (string, error) 
 		return "", err
 	}
 	defer page.Content.Close()
+
 	text, err := io.ReadAll(page.Content)
 	return string(text), err
 }
@@ -39,13 +43,22 @@ func (p *detection) detectEC2(ctx context.Context) (attributeMap, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errOtherPlatform, err)
 	}
+
 	f := attributeMap{
-		"cloud.provider": "aws", "cloud.platform": "aws_ec2", "cloud.region": id.Region, "cloud.availability_zone": id.AvailabilityZone,
-		"cloud.account.id": id.AccountID, "host.id": id.InstanceID, "host.image.id": id.ImageID, "host.type": id.InstanceType,
+		"cloud.provider":          "aws",
+		"cloud.platform":          "aws_ec2",
+		"cloud.region":            id.Region,
+		"cloud.availability_zone": id.AvailabilityZone,
+		"cloud.account.id":        id.AccountID,
+		"host.id":                 id.InstanceID,
+		"host.image.id":           id.ImageID,
+		"host.type":               id.InstanceType,
 	}
-	if f["host.name"], err = readIMDS(ctx, c, "hostname"); err != nil || len(p.cfg.EC2.Tags) == 0 {
+	f["host.name"], err = readIMDS(ctx, c, "hostname")
+	if err != nil || len(p.cfg.EC2.Tags) == 0 {
 		return f, err
 	}
+
 	for name, value := range p.readTags(ctx, c, instance{id: id.InstanceID, region: id.Region}) {
 		f["ec2.tag."+name] = value
 	}
@@ -57,10 +70,15 @@ func (p *detection) detectEKS(ctx context.Context) (attributeMap, error) {
 	if !p.inKubernetes() {
 		return nil, errOtherPlatform
 	}
+
 	var version struct{ GitVersion string }
-	if err := p.queryAPIServer(ctx, Kubernetes{Auth: "serviceAccount"}, "/version", &version); err != nil || !strings.Contains(version.GitVersion, "-eks-") {
-		return nil, cmp.Or(err, errOtherPlatform)
+	if err := p.queryAPIServer(ctx, Kubernetes{Auth: "serviceAccount"}, "/version", &version); err != nil {
+		return nil, err
 	}
+	if !strings.Contains(version.GitVersion, "-eks-") {
+		return nil, errOtherPlatform
+	}
+
 	f := attributeMap{"cloud.provider": "aws", "cloud.platform": "aws_eks"}
 	if err := p.describeEKSNode(ctx, f); err != nil {
 		p.log.Warn("cannot read the cluster name or the account of the EKS node", zap.Error(err))
@@ -74,6 +92,7 @@ func (p *detection) detectECS(ctx context.Context) (attributeMap, error) {
 	if base == "" {
 		return nil, errOtherPlatform
 	}
+
 	type container struct {
 		DockerID, Type, KnownStatus, LogDriver string
 		LogOptions                             map[string]string
@@ -83,26 +102,43 @@ func (p *detection) detectECS(ctx context.Context) (attributeMap, error) {
 		Cluster, TaskARN, Family, Revision, AvailabilityZone, LaunchType string
 		Containers                                                       []container
 	}
-	if err := cmp.Or(getJSON(ctx, newDirectClient(), base, &self), getJSON(ctx, newDirectClient(), base+"/task", &task)); err != nil {
+	selfErr := getJSON(ctx, newDirectClient(), base, &self)
+	taskErr := getJSON(ctx, newDirectClient(), base+"/task", &task)
+	if err := cmp.Or(selfErr, taskErr); err != nil {
 		return nil, err
 	}
+
 	id, err := arn.Parse(task.TaskARN)
 	if !arn.IsARN(task.Cluster) {
 		task.Cluster = fmt.Sprintf("arn:%s:ecs:%s:%s:cluster/%s", id.Partition, id.Region, id.AccountID, task.Cluster)
 	}
 	f := attributeMap{
-		"cloud.provider": "aws", "cloud.platform": "aws_ecs", "cloud.region": id.Region, "cloud.availability_zone": task.AvailabilityZone, "cloud.account.id": id.AccountID,
-		"aws.ecs.cluster.arn": task.Cluster, "aws.ecs.launchtype": strings.ToLower(task.LaunchType),
-		"aws.ecs.task.arn": task.TaskARN, "aws.ecs.task.id": path.Base(id.Resource), "aws.ecs.task.family": task.Family, "aws.ecs.task.revision": task.Revision,
+		"cloud.provider":          "aws",
+		"cloud.platform":          "aws_ecs",
+		"cloud.region":            id.Region,
+		"cloud.availability_zone": task.AvailabilityZone,
+		"cloud.account.id":        id.AccountID,
+		"aws.ecs.cluster.arn":     task.Cluster,
+		"aws.ecs.launchtype":      strings.ToLower(task.LaunchType),
+		"aws.ecs.task.arn":        task.TaskARN,
+		"aws.ecs.task.id":         path.Base(id.Resource),
+		"aws.ecs.task.family":     task.Family,
+		"aws.ecs.task.revision":   task.Revision,
 	}
+
 	for _, c := range task.Containers {
-		if o := c.LogOptions; c.DockerID != self.DockerID && c.Type == "NORMAL" && c.KnownStatus == "RUNNING" && c.LogDriver == "awslogs" {
-			group := fmt.Sprintf("arn:%s:logs:%s:%s:log-group:%s", id.Partition, o["awslogs-region"], id.AccountID, o["awslogs-group"])
-			f.appendValue("aws.log.group.names", o["awslogs-group"])
-			f.appendValue("aws.log.group.arns", group)
-			f.appendValue("aws.log.stream.names", o["awslogs-stream"])
-			f.appendValue("aws.log.stream.arns", group+":log-stream:"+o["awslogs-stream"])
+		isRunning := c.Type == "NORMAL" && c.KnownStatus == "RUNNING"
+		if c.DockerID == self.DockerID || !isRunning || c.LogDriver != "awslogs" {
+			continue
 		}
+
+		o := c.LogOptions
+		group := fmt.Sprintf("arn:%s:logs:%s:%s:log-group:%s",
+			id.Partition, o["awslogs-region"], id.AccountID, o["awslogs-group"])
+		f.appendValue("aws.log.group.names", o["awslogs-group"])
+		f.appendValue("aws.log.group.arns", group)
+		f.appendValue("aws.log.stream.names", o["awslogs-stream"])
+		f.appendValue("aws.log.stream.arns", group+":log-stream:"+o["awslogs-stream"])
 	}
 	return f, err
 }
@@ -112,9 +148,16 @@ func (p *detection) detectLambda(context.Context) (attributeMap, error) {
 	if v("FUNCTION_NAME") == "" {
 		return nil, errOtherPlatform
 	}
+
 	return attributeMap{
-		"cloud.provider": "aws", "cloud.platform": "aws_lambda", "cloud.region": p.Getenv("AWS_REGION"),
-		"faas.name": v("FUNCTION_NAME"), "faas.version": v("FUNCTION_VERSION"), "faas.instance": v("LOG_STREAM_NAME"), "faas.max_memory": v("FUNCTION_MEMORY_SIZE"),
-		"aws.log.group.names": []any{v("LOG_GROUP_NAME")}, "aws.log.stream.names": []any{v("LOG_STREAM_NAME")},
+		"cloud.provider":       "aws",
+		"cloud.platform":       "aws_lambda",
+		"cloud.region":         p.Getenv("AWS_REGION"),
+		"faas.name":            v("FUNCTION_NAME"),
+		"faas.version":         v("FUNCTION_VERSION"),
+		"faas.instance":        v("LOG_STREAM_NAME"),
+		"faas.max_memory":      v("FUNCTION_MEMORY_SIZE"),
+		"aws.log.group.names":  []any{v("LOG_GROUP_NAME")},
+		"aws.log.stream.names": []any{v("LOG_STREAM_NAME")},
 	}, nil
 }

@@ -46,6 +46,7 @@ func (p *detection) readTags(ctx context.Context, c *imds.Client, node instance)
 	if err != nil {
 		p.log.Warn("cannot read the tags of the EC2 instance", zap.Error(err))
 	}
+
 	maps.DeleteFunc(tags, func(name, _ string) bool { return !matchesAny(p.cfg.EC2.Tags, name) })
 	return tags
 }
@@ -55,12 +56,14 @@ func readMetadataTags(ctx context.Context, c *imds.Client, patterns []*regexp.Re
 	if err != nil {
 		return nil, fmt.Errorf("list tags in the instance metadata: %w", err)
 	}
+
 	tags := map[string]string{}
 	for name := range strings.FieldsSeq(names) {
 		if !matchesAny(patterns, name) {
 			continue
 		}
-		if tags[name], err = readIMDS(ctx, c, path.Join("tags/instance", name)); err != nil {
+		tags[name], err = readIMDS(ctx, c, path.Join("tags/instance", name))
+		if err != nil {
 			return tags, fmt.Errorf("read tag %s in the instance metadata: %w", name, err)
 		}
 	}
@@ -73,6 +76,7 @@ func describeTags(ctx context.Context, node instance) (map[string]string, error)
 	if err != nil {
 		return nil, err
 	}
+
 	tags := map[string]string{}
 	input := &ec2.DescribeTagsInput{Filters: []types.Filter{{Name: aws.String("resource-id"), Values: []string{node.id}}}}
 	for {
@@ -83,6 +87,7 @@ func describeTags(ctx context.Context, node instance) (map[string]string, error)
 		for _, tag := range page.Tags {
 			tags[aws.ToString(tag.Key)] = aws.ToString(tag.Value)
 		}
+
 		if next := aws.ToString(page.NextToken); next == "" || next == aws.ToString(input.NextToken) {
 			return tags, nil
 		}
@@ -97,6 +102,7 @@ func describeInstance(ctx context.Context, node instance) (tags map[string]strin
 	if err != nil {
 		return nil, "", err
 	}
+
 	output, err := client.DescribeInstances(ctx, &ec2.DescribeInstancesInput{InstanceIds: []string{node.id}})
 	if err != nil {
 		return nil, "", err
@@ -104,7 +110,9 @@ func describeInstance(ctx context.Context, node instance) (tags map[string]strin
 	if len(output.Reservations) == 0 || len(output.Reservations[0].Instances) == 0 {
 		return nil, "", fmt.Errorf("describe instance %s: not found", node.id)
 	}
-	reservation, tags := output.Reservations[0], map[string]string{}
+
+	reservation := output.Reservations[0]
+	tags = map[string]string{}
 	for _, tag := range reservation.Instances[0].Tags {
 		tags[aws.ToString(tag.Key)] = aws.ToString(tag.Value)
 	}
@@ -113,15 +121,19 @@ func describeInstance(ctx context.Context, node instance) (tags map[string]strin
 
 // describeEKSNode adds the cluster name and the account to f, if they are enabled.
 func (p *detection) describeEKSNode(ctx context.Context, f attributeMap) error {
-	d, c := p.cfg.listDetectors()["eks"], p.newIMDSClient()
-	wantName, wantAccount := d.isEnabled("k8s.cluster.name"), d.isEnabled("cloud.account.id")
+	d := p.cfg.listDetectors()["eks"]
+	wantName := d.isEnabled("k8s.cluster.name")
+	wantAccount := d.isEnabled("cloud.account.id")
 	if !wantName && !wantAccount {
 		return nil
 	}
+
+	c := p.newIMDSClient()
 	node, err := p.findEKSInstance(ctx, c)
 	if err != nil {
 		return err
 	}
+
 	name := ""
 	if wantName && node.account != "" { // the metadata is reachable
 		name, _ = readIMDS(ctx, c, "tags/instance/aws:eks:cluster-name") // the API is the fallback
@@ -132,29 +144,37 @@ func (p *detection) describeEKSNode(ctx context.Context, f attributeMap) error {
 		var tags map[string]string
 		var account string
 		tags, account, err = describeInstance(ctx, node)
-		name, node.account = findClusterName(tags), cmp.Or(node.account, account)
+		name = findClusterName(tags)
+		node.account = cmp.Or(node.account, account)
 	}
-	f["k8s.cluster.name"], f["cloud.account.id"] = name, node.account
+
+	f["k8s.cluster.name"] = name
+	f["cloud.account.id"] = node.account
 	return err
 }
 
 // findEKSInstance identifies the node by its metadata or, if pods cannot reach that, by its Node.
 func (p *detection) findEKSInstance(ctx context.Context, c *imds.Client) (instance, error) {
-	name, timeout := p.Getenv(p.cfg.EKS.Node), p.cfg.Timeout
+	name := p.Getenv(p.cfg.EKS.Node)
+	timeout := p.cfg.Timeout
 	if name != "" {
 		timeout /= 3 // blocked metadata does not respond, and the APIs need the remaining time
 	}
+
 	metadataCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	id, err := c.GetInstanceIdentityDocument(metadataCtx, nil)
 	if err == nil {
 		return instance{id: id.InstanceID, region: id.Region, account: id.AccountID}, nil
 	}
+
 	if name == "" {
 		return instance{}, fmt.Errorf("%w: let pods reach the instance metadata, or set eks > node_from_env_var", err)
 	}
+
 	var node struct{ Spec struct{ ProviderID string } }
-	if err := p.queryAPIServer(ctx, Kubernetes{Auth: "serviceAccount"}, "/api/v1/nodes/"+url.PathEscape(name), &node); err != nil {
+	nodePath := "/api/v1/nodes/" + url.PathEscape(name)
+	if err := p.queryAPIServer(ctx, Kubernetes{Auth: "serviceAccount"}, nodePath, &node); err != nil {
 		return instance{}, err
 	}
 	return parseProviderID(node.Spec.ProviderID)

@@ -29,11 +29,13 @@ func sendRequest(ctx context.Context, c *http.Client, request string, header htt
 		return nil, err
 	}
 	maps.Copy(req.Header, header)
+
 	resp, err := c.Do(req)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(io.LimitReader(resp.Body, 4<<20))
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%s %s: %s: %.300s", strings.ToLower(method), url, resp.Status, body)
@@ -53,7 +55,8 @@ func getJSON(ctx context.Context, c *http.Client, url string, to any) error {
 // newDirectClient returns a client that uses no proxy, because a proxy cannot reach link-local
 // services.
 func newDirectClient() *http.Client {
-	return &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: 2 * time.Second}).DialContext}}
+	dialer := &net.Dialer{Timeout: 2 * time.Second}
+	return &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dialer.DialContext}}
 }
 
 // readMetadata decodes a JSON or YAML document of the metadata service. The clouds share its
@@ -76,11 +79,21 @@ func (p *detection) detectAzure(ctx context.Context) (attributeMap, error) {
 		OSProfile struct{ ComputerName string }
 		TagsList  []struct{ Name, Value string }
 	}
-	err := p.readMetadata(ctx, "/metadata/instance/compute?api-version=2020-09-01&format=json", http.Header{"Metadata": {"true"}}, &vm)
+	const document = "/metadata/instance/compute?api-version=2020-09-01&format=json"
+	err := p.readMetadata(ctx, document, http.Header{"Metadata": {"true"}}, &vm)
+
 	f := attributeMap{
-		"cloud.provider": "azure", "cloud.platform": "azure.vm", "cloud.region": vm.Location, "cloud.availability_zone": vm.Zone,
-		"cloud.account.id": vm.SubscriptionID, "host.id": vm.VMID, "host.name": cmp.Or(vm.OSProfile.ComputerName, vm.Name),
-		"azure.vm.name": vm.Name, "azure.vm.size": vm.VMSize, "azure.vm.scaleset.name": vm.VMScaleSetName, "azure.resourcegroup.name": vm.ResourceGroupName,
+		"cloud.provider":           "azure",
+		"cloud.platform":           "azure.vm",
+		"cloud.region":             vm.Location,
+		"cloud.availability_zone":  vm.Zone,
+		"cloud.account.id":         vm.SubscriptionID,
+		"host.id":                  vm.VMID,
+		"host.name":                cmp.Or(vm.OSProfile.ComputerName, vm.Name),
+		"azure.vm.name":            vm.Name,
+		"azure.vm.size":            vm.VMSize,
+		"azure.vm.scaleset.name":   vm.VMScaleSetName,
+		"azure.resourcegroup.name": vm.ResourceGroupName,
 	}
 	for _, tag := range vm.TagsList {
 		if matchesAny(p.cfg.Azure.Tags, tag.Name) {
@@ -96,6 +109,7 @@ func (p *detection) detectAKS(ctx context.Context) (attributeMap, error) {
 	if !p.inKubernetes() {
 		return nil, errOtherPlatform
 	}
+
 	vm, err := p.detectAzure(ctx)
 	name := vm["azure.resourcegroup.name"].(string)
 	if parts := strings.Split(name, "_"); len(parts) == 4 && strings.EqualFold(parts[0], "mc") {
@@ -110,7 +124,13 @@ func (p *detection) detectDigitalOcean(ctx context.Context) (attributeMap, error
 		Hostname, Region string
 	}
 	err := p.readMetadata(ctx, "/metadata/v1.json", nil, &droplet)
-	return attributeMap{"cloud.provider": "digitalocean", "cloud.region": droplet.Region, "host.id": droplet.ID.String(), "host.name": droplet.Hostname}, err
+
+	return attributeMap{
+		"cloud.provider": "digitalocean",
+		"cloud.region":   droplet.Region,
+		"host.id":        droplet.ID.String(),
+		"host.name":      droplet.Hostname,
+	}, err
 }
 
 func (p *detection) detectHetzner(ctx context.Context) (attributeMap, error) {
@@ -120,9 +140,14 @@ func (p *detection) detectHetzner(ctx context.Context) (attributeMap, error) {
 		Hostname, Region string
 	}
 	err := p.readMetadata(ctx, "/hetzner/v1/metadata", nil, &server)
+
 	return attributeMap{
-		"cloud.provider": "hetzner", "cloud.platform": "hetzner.cloud_server", "cloud.region": server.Region, "cloud.availability_zone": server.Zone,
-		"host.id": fmt.Sprint(server.ID), "host.name": server.Hostname,
+		"cloud.provider":          "hetzner",
+		"cloud.platform":          "hetzner.cloud_server",
+		"cloud.region":            server.Region,
+		"cloud.availability_zone": server.Zone,
+		"host.id":                 fmt.Sprint(server.ID),
+		"host.name":               server.Hostname,
 	}, err
 }
 
@@ -131,19 +156,27 @@ func (p *detection) detectHeroku(context.Context) (attributeMap, error) {
 	if v("DYNO_ID")+v("APP_ID") == "" {
 		return nil, errOtherPlatform
 	}
+
 	return attributeMap{
-		"cloud.provider": "heroku", "service.instance.id": v("DYNO_ID"), "service.name": v("APP_NAME"), "service.version": v("RELEASE_VERSION"),
-		"heroku.app.id": v("APP_ID"), "heroku.release.commit": v("SLUG_COMMIT"), "heroku.release.creation_timestamp": v("RELEASE_CREATED_AT"),
+		"cloud.provider":                    "heroku",
+		"service.instance.id":               v("DYNO_ID"),
+		"service.name":                      v("APP_NAME"),
+		"service.version":                   v("RELEASE_VERSION"),
+		"heroku.app.id":                     v("APP_ID"),
+		"heroku.release.commit":             v("SLUG_COMMIT"),
+		"heroku.release.creation_timestamp": v("RELEASE_CREATED_AT"),
 	}, nil
 }
 
 // detectGCP distinguishes Google's platforms by their environment variables.
 func (p *detection) detectGCP(ctx context.Context) (attributeMap, error) {
-	base, header := p.Metadata+"/computeMetadata/v1/", http.Header{"Metadata-Flavor": {"Google"}}
+	base := p.Metadata + "/computeMetadata/v1/"
+	header := http.Header{"Metadata-Flavor": {"Google"}}
 	project, err := get(ctx, newDirectClient(), base+"project/project-id", header)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errOtherPlatform, err)
 	}
+
 	instance := func(name string) string {
 		text, _ := get(ctx, newDirectClient(), base+"instance/"+name, header) // each platform lacks some
 		return string(text)
@@ -152,13 +185,27 @@ func (p *detection) detectGCP(ctx context.Context) (attributeMap, error) {
 		_, end := path.Split(instance(name))
 		return end
 	}
-	f, v := attributeMap{"cloud.provider": "gcp", "cloud.account.id": string(project)}, p.Getenv
+
+	v := p.Getenv
+	f := attributeMap{"cloud.provider": "gcp", "cloud.account.id": string(project)}
 	serverless := func(platform, name, version string) {
-		maps.Copy(f, attributeMap{"cloud.platform": platform, "cloud.region": last("region"), "faas.name": v(name), "faas.version": v(version), "faas.instance": cmp.Or(v("GAE_INSTANCE"), instance("id"))})
+		maps.Copy(f, attributeMap{
+			"cloud.platform": platform,
+			"cloud.region":   last("region"),
+			"faas.name":      v(name),
+			"faas.version":   v(version),
+			"faas.instance":  cmp.Or(v("GAE_INSTANCE"), instance("id")),
+		})
 	}
+
 	switch location := instance("attributes/cluster-location"); {
 	case p.inKubernetes() && location != "":
-		maps.Copy(f, attributeMap{"cloud.platform": "gcp_kubernetes_engine", "k8s.cluster.name": instance("attributes/cluster-name"), "host.id": instance("id"), "host.name": instance("name")})
+		maps.Copy(f, attributeMap{
+			"cloud.platform":   "gcp_kubernetes_engine",
+			"k8s.cluster.name": instance("attributes/cluster-name"),
+			"host.id":          instance("id"),
+			"host.name":        instance("name"),
+		})
 		if strings.Count(location, "-") == 1 {
 			f["cloud.region"] = location
 		} else {
@@ -170,20 +217,36 @@ func (p *detection) detectGCP(ctx context.Context) (attributeMap, error) {
 		serverless("gcp_cloud_run", "K_SERVICE", "K_REVISION")
 	case v("CLOUD_RUN_JOB") != "":
 		serverless("gcp_cloud_run", "CLOUD_RUN_JOB", "")
-		f["gcp.cloud_run.job.execution"], f["gcp.cloud_run.job.task_index"] = v("CLOUD_RUN_EXECUTION"), v("CLOUD_RUN_TASK_INDEX")
+		f["gcp.cloud_run.job.execution"] = v("CLOUD_RUN_EXECUTION")
+		f["gcp.cloud_run.job.task_index"] = v("CLOUD_RUN_TASK_INDEX")
 	case v("GAE_SERVICE") != "":
 		serverless("gcp_app_engine", "GAE_SERVICE", "GAE_VERSION")
 		f["cloud.availability_zone"] = last("zone")
 	default:
-		zone, name := last("zone"), instance("name")
-		maps.Copy(f, attributeMap{
-			"cloud.platform": "gcp_compute_engine", "cloud.availability_zone": zone, "cloud.region": zone[:max(strings.LastIndex(zone, "-"), 0)],
-			"host.id": instance("id"), "host.name": name, "host.type": instance("machine-type"), "gcp.gce.instance.name": name, "gcp.gce.instance.hostname": instance("hostname"),
-		})
-		// projects/1/zones/europe-west1-b/instanceGroupManagers/web, or the same with regions
-		if by := strings.Split(instance("attributes/created-by"), "/"); len(by) == 6 && by[4] == "instanceGroupManagers" {
-			f["gcp.gce.instance.group_manager.name"], f["gcp.gce.instance.group_manager."+strings.TrimSuffix(by[2], "s")] = by[5], by[3]
-		}
+		f.addComputeEngine(last("zone"), instance)
 	}
 	return f, ctx.Err()
+}
+
+// addComputeEngine adds the attributes of a virtual machine. instance returns one value of its
+// metadata.
+func (m attributeMap) addComputeEngine(zone string, instance func(name string) string) {
+	name := instance("name")
+	maps.Copy(m, attributeMap{
+		"cloud.platform":            "gcp_compute_engine",
+		"cloud.availability_zone":   zone,
+		"cloud.region":              zone[:max(strings.LastIndex(zone, "-"), 0)],
+		"host.id":                   instance("id"),
+		"host.name":                 name,
+		"host.type":                 instance("machine-type"),
+		"gcp.gce.instance.name":     name,
+		"gcp.gce.instance.hostname": instance("hostname"),
+	})
+
+	// projects/1/zones/europe-west1-b/instanceGroupManagers/web, or the same with regions
+	by := strings.Split(instance("attributes/created-by"), "/")
+	if len(by) == 6 && by[4] == "instanceGroupManagers" {
+		m["gcp.gce.instance.group_manager.name"] = by[5]
+		m["gcp.gce.instance.group_manager."+strings.TrimSuffix(by[2], "s")] = by[3]
+	}
 }

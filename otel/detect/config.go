@@ -105,8 +105,12 @@ type strictBlock struct {
 // requiresMetadata reports whether a detector fails on another platform than its own.
 func (c *Config) requiresMetadata(name string) bool {
 	return c.Strict || map[string]bool{
-		"alibaba_ecs": c.Alibaba.Strict, "ec2": c.strictEC2, "nova": c.Nova.Strict,
-		"tencent_cvm": c.Tencent.Strict, "upcloud": c.UpCloud.Strict, "vultr": c.Vultr.Strict,
+		"alibaba_ecs": c.Alibaba.Strict,
+		"ec2":         c.strictEC2,
+		"nova":        c.Nova.Strict,
+		"tencent_cvm": c.Tencent.Strict,
+		"upcloud":     c.UpCloud.Strict,
+		"vultr":       c.Vultr.Strict,
 	}[name]
 }
 
@@ -129,7 +133,8 @@ type Kubernetes struct {
 
 func newConfig() component.Config {
 	c := &Config{Detectors: []string{"env"}, Override: true, Timeout: 5 * time.Second}
-	c.EC2.Attempts, c.EC2.MaxBackoff = 3, 20*time.Second
+	c.EC2.Attempts = 3
+	c.EC2.MaxBackoff = 20 * time.Second
 	c.Kubeadm.Auth = "none"
 	c.Node.Auth = "none"
 	c.Node.Variable = "K8S_NODE_NAME"
@@ -147,11 +152,13 @@ func (c *Config) Validate() error {
 			}
 		}
 	}
+
 	authTypes := []string{"none", "serviceAccount", "kubeConfig"}
 	checkOneOf("detectors", slices.Sorted(maps.Keys(c.listDetectors())), c.Detectors...)
 	checkOneOf("system::hostname_sources", []string{"dns", "os", "cname", "lookup"}, c.System.Sources...)
 	checkOneOf("kubeadm::auth_type", authTypes, c.Kubeadm.Auth)
 	checkOneOf("kubernetes_node::auth_type", authTypes, c.Node.Auth)
+
 	if c.Timeout <= 0 {
 		errs = append(errs, errors.New("'timeout' must be positive"))
 	}
@@ -176,41 +183,54 @@ func (c *Config) listDetectors() map[string]detector {
 		logs   = "aws.log.group.names aws.log.stream.names "
 	)
 	withPrefix := func(prefix, names string) string { return prefix + strings.ReplaceAll(names, " ", " "+prefix) + " " }
+
+	ecs := zone + logs + "aws.log.group.arns aws.log.stream.arns " +
+		withPrefix("aws.ecs.", "cluster.arn launchtype task.arn task.family task.id task.revision")
+	azure := region + host + "cloud.account.id " +
+		withPrefix("azure.", "resourcegroup.name vm.name vm.scaleset.name vm.size")
+	beanstalk := cloud + "deployment.environment service.instance.id service.version"
+	gcp := zone + host + faas + "host.type k8s.cluster.name " +
+		withPrefix("gcp.cloud_run.job.", "execution task_index") +
+		withPrefix("gcp.gce.instance.group_manager.", "name region zone")
+	gcpOff := "faas.id gcp.gce.instance.hostname gcp.gce.instance.name"
+	heroku := "cloud.provider " +
+		withPrefix("heroku.", "app.id dyno.id release.commit release.creation_timestamp") +
+		withPrefix("service.", "instance.id name version")
+	oracle := region + host + "cloud.availability_zone host.type k8s.cluster.name oracle_cloud.realm"
+	scaleway := zone + host + "host.image.id host.image.name host.type"
+	systemOff := withPrefix("host.", "arch id interface ip mac") +
+		withPrefix("host.cpu.", "cache.l2.size family model.id model.name stepping vendor.id") +
+		withPrefix("os.", "build.id description name version")
+
 	return map[string]detector{
 		"akamai":           {(*detection).detectAkamai, c.Akamai, host + "cloud.provider cloud.region", ""},
 		"alibaba_ecs":      {(*detection).detectAlibaba, c.Alibaba.Block, zone + host + "host.image.id host.type", ""},
 		"consul":           {(*detection).detectConsul, c.Consul.Block, host + "cloud.region", ""},
 		"dynatrace":        {find: (*detection).detectDynatrace},
-		"elasticbeanstalk": {(*detection).detectBeanstalk, c.Beanstalk, cloud + "deployment.environment service.instance.id service.version", ""},
+		"elasticbeanstalk": {(*detection).detectBeanstalk, c.Beanstalk, beanstalk, ""},
 		"nova":             {(*detection).detectNova, c.Nova.Block, region + host + "cloud.availability_zone host.type", ""},
 		"openshift":        {(*detection).detectOpenShift, c.OpenShift.Block, region + "k8s.cluster.name", ""},
-		"oraclecloud":      {(*detection).detectOracle, c.Oracle, region + host + "cloud.availability_zone host.type k8s.cluster.name oracle_cloud.realm", ""},
-		"scaleway":         {(*detection).detectScaleway, c.Scaleway, zone + host + "host.image.id host.image.name host.type", ""},
+		"oraclecloud":      {(*detection).detectOracle, c.Oracle, oracle, ""},
+		"scaleway":         {(*detection).detectScaleway, c.Scaleway, scaleway, ""},
 		"tencent_cvm":      {(*detection).detectTencent, c.Tencent.Block, zone + host + "host.image.id host.type", ""},
 		"upcloud":          {(*detection).detectUpCloud, c.UpCloud.Block, host + "cloud.provider cloud.region", ""},
 		"vultr":            {(*detection).detectVultr, c.Vultr.Block, host + "cloud.provider cloud.region", ""},
 
-		"aks": {(*detection).detectAKS, c.AKS, cloud, "k8s.cluster.name"},
-		"azure": {(*detection).detectAzure, c.Azure.Block,
-			region + host + "cloud.account.id " + withPrefix("azure.", "resourcegroup.name vm.name vm.scaleset.name vm.size"), "cloud.availability_zone"},
-		"digitalocean": {(*detection).detectDigitalOcean, c.DigitalOcean, host + "cloud.provider cloud.region", ""},
-		"docker":       {(*detection).detectDocker, c.Docker, "host.name os.type", ""},
-		"ec2":          {(*detection).detectEC2, c.EC2.Block, zone + host + "host.image.id host.type", ""},
-		"ecs": {(*detection).detectECS, c.ECS,
-			zone + logs + "aws.log.group.arns aws.log.stream.arns " + withPrefix("aws.ecs.", "cluster.arn launchtype task.arn task.family task.id task.revision"), ""},
-		"eks": {(*detection).detectEKS, c.EKS.Block, cloud, "cloud.account.id k8s.cluster.name"},
-		"env": {find: (*detection).detectEnv},
-		"gcp": {(*detection).detectGCP, c.GCP,
-			zone + host + faas + "host.type k8s.cluster.name " + withPrefix("gcp.cloud_run.job.", "execution task_index") + withPrefix("gcp.gce.instance.group_manager.", "name region zone"),
-			"faas.id gcp.gce.instance.hostname gcp.gce.instance.name"},
-		"heroku": {(*detection).detectHeroku, c.Heroku,
-			"cloud.provider " + withPrefix("heroku.", "app.id dyno.id release.commit release.creation_timestamp") + withPrefix("service.", "instance.id name version"), ""},
+		"aks":             {(*detection).detectAKS, c.AKS, cloud, "k8s.cluster.name"},
+		"azure":           {(*detection).detectAzure, c.Azure.Block, azure, "cloud.availability_zone"},
+		"digitalocean":    {(*detection).detectDigitalOcean, c.DigitalOcean, host + "cloud.provider cloud.region", ""},
+		"docker":          {(*detection).detectDocker, c.Docker, "host.name os.type", ""},
+		"ec2":             {(*detection).detectEC2, c.EC2.Block, zone + host + "host.image.id host.type", ""},
+		"ecs":             {(*detection).detectECS, c.ECS, ecs, ""},
+		"eks":             {(*detection).detectEKS, c.EKS.Block, cloud, "cloud.account.id k8s.cluster.name"},
+		"env":             {find: (*detection).detectEnv},
+		"gcp":             {(*detection).detectGCP, c.GCP, gcp, gcpOff},
+		"heroku":          {(*detection).detectHeroku, c.Heroku, heroku, ""},
 		"hetzner":         {(*detection).detectHetzner, c.Hetzner, region + host + "cloud.availability_zone", ""},
 		"kubeadm":         {(*detection).detectKubeadm, c.Kubeadm.Block, "k8s.cluster.name k8s.cluster.uid", ""},
 		"kubernetes_node": {(*detection).detectNode, c.Node.Block, "k8s.node.name k8s.node.uid", ""},
 		"lambda":          {(*detection).detectLambda, c.Lambda, region + faas + logs + "faas.max_memory", ""},
-		"system": {(*detection).detectSystem, c.System.Block, "host.name os.type",
-			withPrefix("host.", "arch id interface ip mac") + withPrefix("host.cpu.", "cache.l2.size family model.id model.name stepping vendor.id") + withPrefix("os.", "build.id description name version")},
+		"system":          {(*detection).detectSystem, c.System.Block, "host.name os.type", systemOff},
 	}
 }
 

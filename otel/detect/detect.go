@@ -49,26 +49,43 @@ func (m Machine) readFile(path string) ([]byte, error) { return os.ReadFile(m.Ro
 
 // NewFactory returns the factory of one processor.
 func NewFactory(m Machine) processor.Factory {
-	p, level := &detection{Machine: m}, component.StabilityLevelBeta
+	p := &detection{Machine: m}
+
+	createMetrics := func(
+		ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Metrics,
+	) (processor.Metrics, error) {
+		process := func(_ context.Context, d pmetric.Metrics) (pmetric.Metrics, error) {
+			addAttributes(d.ResourceMetrics().All(), p)
+			return d, nil
+		}
+		return processorhelper.NewMetrics(ctx, set, cfg, next, process, p.detectOnStart(set, cfg))
+	}
+
+	createLogs := func(
+		ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Logs,
+	) (processor.Logs, error) {
+		process := func(_ context.Context, d plog.Logs) (plog.Logs, error) {
+			addAttributes(d.ResourceLogs().All(), p)
+			return d, nil
+		}
+		return processorhelper.NewLogs(ctx, set, cfg, next, process, p.detectOnStart(set, cfg))
+	}
+
+	createTraces := func(
+		ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Traces,
+	) (processor.Traces, error) {
+		process := func(_ context.Context, d ptrace.Traces) (ptrace.Traces, error) {
+			addAttributes(d.ResourceSpans().All(), p)
+			return d, nil
+		}
+		return processorhelper.NewTraces(ctx, set, cfg, next, process, p.detectOnStart(set, cfg))
+	}
+
+	const level = component.StabilityLevelBeta
 	return processor.NewFactory(component.MustNewType("resourcedetection"), newConfig,
-		processor.WithMetrics(func(ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Metrics) (processor.Metrics, error) {
-			return processorhelper.NewMetrics(ctx, set, cfg, next, func(_ context.Context, d pmetric.Metrics) (pmetric.Metrics, error) {
-				addAttributes(d.ResourceMetrics().All(), p)
-				return d, nil
-			}, p.detectOnStart(set, cfg))
-		}, level),
-		processor.WithLogs(func(ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Logs) (processor.Logs, error) {
-			return processorhelper.NewLogs(ctx, set, cfg, next, func(_ context.Context, d plog.Logs) (plog.Logs, error) {
-				addAttributes(d.ResourceLogs().All(), p)
-				return d, nil
-			}, p.detectOnStart(set, cfg))
-		}, level),
-		processor.WithTraces(func(ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Traces) (processor.Traces, error) {
-			return processorhelper.NewTraces(ctx, set, cfg, next, func(_ context.Context, d ptrace.Traces) (ptrace.Traces, error) {
-				addAttributes(d.ResourceSpans().All(), p)
-				return d, nil
-			}, p.detectOnStart(set, cfg))
-		}, level),
+		processor.WithMetrics(createMetrics, level),
+		processor.WithLogs(createLogs, level),
+		processor.WithTraces(createTraces, level),
 	)
 }
 
@@ -91,7 +108,8 @@ var errOtherPlatform = errors.New("this is another platform")
 // detectOnStart returns an option that runs the detectors when the processor of the first signal
 // starts.
 func (p *detection) detectOnStart(set processor.Settings, cfg component.Config) processorhelper.Option {
-	p.cfg, p.log = cfg.(*Config), set.Logger
+	p.cfg = cfg.(*Config)
+	p.log = set.Logger
 	return processorhelper.WithStart(func(ctx context.Context, _ component.Host) (err error) {
 		p.once.Do(func() { p.attributes, err = p.runDetectors(ctx) })
 		return err
@@ -103,8 +121,12 @@ func (p *detection) detectOnStart(set processor.Settings, cfg component.Config) 
 func (p *detection) runDetectors(ctx context.Context) (pcommon.Map, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timeout)
 	defer cancel()
-	all, names := p.cfg.listDetectors(), p.cfg.Detectors
-	results, errs := make([]attributeMap, len(names)), make([]error, len(names))
+
+	all := p.cfg.listDetectors()
+	names := p.cfg.Detectors
+	results := make([]attributeMap, len(names))
+	errs := make([]error, len(names))
+
 	var wg supervise.Parallel
 	for i, name := range names {
 		wg.Go(func() {
@@ -119,6 +141,7 @@ func (p *detection) runDetectors(ctx context.Context) (pcommon.Map, error) {
 		})
 	}
 	wg.Wait()
+
 	attributes := pcommon.NewMap()
 	for i, f := range results {
 		for _, key := range slices.Sorted(maps.Keys(f)) {

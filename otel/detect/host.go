@@ -24,10 +24,13 @@ func (p *detection) detectEnv(context.Context) (attributeMap, error) {
 		if strings.TrimSpace(pair) == "" {
 			continue
 		}
+
 		name, value, ok := strings.Cut(pair, "=")
+		name = strings.TrimSpace(name)
 		value, err := url.QueryUnescape(strings.TrimSpace(value))
-		if name = strings.TrimSpace(name); !ok || name == "" || err != nil {
-			return nil, fmt.Errorf("read OTEL_RESOURCE_ATTRIBUTES: %q is not name=value; write a comma as %%2C and a percent sign as %%25", pair)
+		if !ok || name == "" || err != nil {
+			return nil, fmt.Errorf("read OTEL_RESOURCE_ATTRIBUTES: %q is not name=value; "+
+				"write a comma as %%2C and a percent sign as %%25", pair)
 		}
 		f[name] = value
 	}
@@ -41,19 +44,26 @@ func (p *detection) detectSystem(ctx context.Context) (attributeMap, error) {
 	if len(p.cfg.System.Switches) == 0 {
 		return f, err // the other attributes are disabled by default
 	}
+
 	r, _ := resource.New(ctx, resource.WithHostID(), resource.WithOSDescription())
 	for _, a := range r.Attributes() {
 		f[string(a.Key)] = a.Value.AsString()
 	}
 	f["os.name"], _, f["os.version"], _ = host.PlatformInformationWithContext(ctx)
 	f["os.build.id"], _ = host.KernelVersionWithContext(ctx)
+
 	if list, _ := cpu.InfoWithContext(ctx); len(list) > 0 {
 		c := list[0]
 		maps.Copy(f, attributeMap{
-			"host.cpu.vendor.id": c.VendorID, "host.cpu.family": c.Family, "host.cpu.model.id": c.Model, "host.cpu.model.name": c.ModelName,
-			"host.cpu.stepping": fmt.Sprint(c.Stepping), "host.cpu.cache.l2.size": c.CacheSize,
+			"host.cpu.vendor.id":     c.VendorID,
+			"host.cpu.family":        c.Family,
+			"host.cpu.model.id":      c.Model,
+			"host.cpu.model.name":    c.ModelName,
+			"host.cpu.stepping":      fmt.Sprint(c.Stepping),
+			"host.cpu.cache.l2.size": c.CacheSize,
 		})
 	}
+
 	f.addInterfaces()
 	return f, err
 }
@@ -65,8 +75,10 @@ func (m attributeMap) addInterfaces() {
 		if i.Flags&(net.FlagUp|net.FlagLoopback) != net.FlagUp {
 			continue
 		}
+
 		m.appendValue("host.interface", i.Name)
 		m.appendValue("host.mac", strings.ToUpper(strings.ReplaceAll(i.HardwareAddr.String(), ":", "-")))
+
 		addrs, _ := i.Addrs()
 		for _, a := range addrs {
 			ip, _, _ := strings.Cut(a.String(), "/")
@@ -81,6 +93,7 @@ func resolveHostname(ctx context.Context, sources []string) (string, error) {
 	if err != nil || len(sources) == 0 {
 		return own, err
 	}
+
 	for _, source := range sources {
 		var name string
 		switch source {
@@ -91,7 +104,8 @@ func resolveHostname(ctx context.Context, sources []string) (string, error) {
 		case "lookup":
 			name = reverseName(ctx, own)
 		case "dns": // the resolver reads /etc/hosts first
-			if name, _ = net.DefaultResolver.LookupCNAME(ctx, own); name == "" {
+			name, _ = net.DefaultResolver.LookupCNAME(ctx, own)
+			if name == "" {
 				name = reverseName(ctx, own)
 			}
 		}
@@ -115,11 +129,13 @@ func reverseName(ctx context.Context, host string) string {
 
 // detectDocker queries the Docker daemon for its host.
 func (p *detection) detectDocker(ctx context.Context) (attributeMap, error) {
-	c, err := client.New(client.WithTLSClientConfigFromEnv(), client.WithHost(cmp.Or(p.Getenv("DOCKER_HOST"), client.DefaultDockerHost)))
+	daemon := cmp.Or(p.Getenv("DOCKER_HOST"), client.DefaultDockerHost)
+	c, err := client.New(client.WithTLSClientConfigFromEnv(), client.WithHost(daemon))
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
+
 	response, err := c.Info(ctx, client.InfoOptions{})
 	if client.IsErrConnectionFailed(err) {
 		err = fmt.Errorf("%w: %w", errOtherPlatform, err)

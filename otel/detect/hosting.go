@@ -34,12 +34,20 @@ func (p *detection) detectAkamai(ctx context.Context) (attributeMap, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var instance struct {
 		ID            int64
 		Label, Region string
 	}
-	err = p.readMetadata(ctx, "/v1/instance", http.Header{"Metadata-Token": {token}, "Accept": {"application/json"}}, &instance)
-	return attributeMap{"cloud.provider": "akamai_cloud", "cloud.region": instance.Region, "host.id": fmt.Sprint(instance.ID), "host.name": instance.Label}, err
+	header := http.Header{"Metadata-Token": {token}, "Accept": {"application/json"}}
+	err = p.readMetadata(ctx, "/v1/instance", header, &instance)
+
+	return attributeMap{
+		"cloud.provider": "akamai_cloud",
+		"cloud.region":   instance.Region,
+		"host.id":        fmt.Sprint(instance.ID),
+		"host.name":      instance.Label,
+	}, err
 }
 
 func (p *detection) detectAlibaba(ctx context.Context) (attributeMap, error) {
@@ -47,18 +55,29 @@ func (p *detection) detectAlibaba(ctx context.Context) (attributeMap, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	f := attributeMap{"cloud.provider": "alibaba_cloud", "cloud.platform": "alibaba_cloud_ecs"}
 	return f, f.addValues(ctx, p.AlibabaMetadata, http.Header{"X-Aliyun-Ecs-Metadata-Token": {token}}, map[string]string{
-		"cloud.account.id": "owner-account-id", "cloud.region": "region-id", "cloud.availability_zone": "zone-id",
-		"host.id": "instance-id", "host.name": "hostname", "host.image.id": "image-id", "host.type": "instance/instance-type",
+		"cloud.account.id":        "owner-account-id",
+		"cloud.region":            "region-id",
+		"cloud.availability_zone": "zone-id",
+		"host.id":                 "instance-id",
+		"host.name":               "hostname",
+		"host.image.id":           "image-id",
+		"host.type":               "instance/instance-type",
 	})
 }
 
 func (p *detection) detectTencent(ctx context.Context) (attributeMap, error) {
 	f := attributeMap{"cloud.provider": "tencent_cloud", "cloud.platform": "tencent_cloud_cvm"}
 	return f, f.addValues(ctx, p.TencentMetadata, nil, map[string]string{
-		"cloud.account.id": "app-id", "cloud.region": "placement/region", "cloud.availability_zone": "placement/zone",
-		"host.id": "instance-id", "host.name": "instance-name", "host.image.id": "instance/image-id", "host.type": "instance/instance-type",
+		"cloud.account.id":        "app-id",
+		"cloud.region":            "placement/region",
+		"cloud.availability_zone": "placement/zone",
+		"host.id":                 "instance-id",
+		"host.name":               "instance-name",
+		"host.image.id":           "instance/image-id",
+		"host.type":               "instance/instance-type",
 	})
 }
 
@@ -71,11 +90,19 @@ func (p *detection) detectNova(ctx context.Context) (attributeMap, error) {
 	if err := p.readMetadata(ctx, "/openstack/latest/meta_data.json", nil, &server); err != nil {
 		return nil, err
 	}
-	flavor, _ := get(ctx, newDirectClient(), p.Metadata+"/latest/meta-data/instance-type", nil) // the EC2-compatible API is optional
+
+	// The EC2-compatible API is optional.
+	flavor, _ := get(ctx, newDirectClient(), p.Metadata+"/latest/meta-data/instance-type", nil)
+
 	f := attributeMap{
-		"cloud.provider": "openstack", "cloud.platform": "openstack_nova", "cloud.availability_zone": server.Zone,
-		"host.id": server.UUID, "host.name": cmp.Or(server.Hostname, server.Name), "host.type": strings.TrimSpace(string(flavor)),
+		"cloud.provider":          "openstack",
+		"cloud.platform":          "openstack_nova",
+		"cloud.availability_zone": server.Zone,
+		"host.id":                 server.UUID,
+		"host.name":               cmp.Or(server.Hostname, server.Name),
+		"host.type":               strings.TrimSpace(string(flavor)),
 	}
+
 	for key, value := range server.Meta {
 		if matchesAny(p.cfg.Nova.Labels, key) {
 			f["openstack.nova.meta."+key] = value
@@ -95,10 +122,17 @@ func (p *detection) detectOracle(ctx context.Context) (attributeMap, error) {
 		}
 	}
 	err := p.readMetadata(ctx, "/opc/v2/instance/", http.Header{"Authorization": {"Bearer Oracle"}}, &instance)
+
 	return attributeMap{
-		"cloud.provider": "oracle_cloud", "cloud.platform": "oracle_cloud_oke", "cloud.region": instance.CanonicalRegionName, "cloud.availability_zone": instance.AvailabilityDomain,
-		"host.id": instance.ID, "host.name": instance.DisplayName, "host.type": instance.Shape,
-		"k8s.cluster.name": instance.Metadata.Cluster, "oracle_cloud.realm": cmp.Or(instance.Metadata.Realm, instance.RegionInfo.RealmKey),
+		"cloud.provider":          "oracle_cloud",
+		"cloud.platform":          "oracle_cloud_oke",
+		"cloud.region":            instance.CanonicalRegionName,
+		"cloud.availability_zone": instance.AvailabilityDomain,
+		"host.id":                 instance.ID,
+		"host.name":               instance.DisplayName,
+		"host.type":               instance.Shape,
+		"k8s.cluster.name":        instance.Metadata.Cluster,
+		"oracle_cloud.realm":      cmp.Or(instance.Metadata.Realm, instance.RegionInfo.RealmKey),
 	}, err
 }
 
@@ -115,11 +149,19 @@ func (p *detection) detectScaleway(ctx context.Context) (attributeMap, error) {
 	if err := getJSON(ctx, newDirectClient(), p.ScalewayMetadata+"/conf?format=json", &server); err != nil {
 		return nil, fmt.Errorf("%w: %w", errOtherPlatform, err)
 	}
+
 	zone := server.Location.Zone
 	return attributeMap{
-		"cloud.provider": "scaleway_cloud", "cloud.platform": "scaleway_cloud_compute", "cloud.account.id": server.Organization,
-		"cloud.availability_zone": zone, "cloud.region": zone[:max(strings.LastIndex(zone, "-"), 0)],
-		"host.id": server.ID, "host.name": server.Name, "host.type": server.Type, "host.image.id": server.Image.ID, "host.image.name": server.Image.Name,
+		"cloud.provider":          "scaleway_cloud",
+		"cloud.platform":          "scaleway_cloud_compute",
+		"cloud.account.id":        server.Organization,
+		"cloud.availability_zone": zone,
+		"cloud.region":            zone[:max(strings.LastIndex(zone, "-"), 0)],
+		"host.id":                 server.ID,
+		"host.name":               server.Name,
+		"host.type":               server.Type,
+		"host.image.id":           server.Image.ID,
+		"host.image.name":         server.Image.Name,
 	}, nil
 }
 
@@ -133,7 +175,13 @@ func (p *detection) detectUpCloud(ctx context.Context) (attributeMap, error) {
 	if err == nil && server.ID == "" { // DigitalOcean uses the same path
 		err = errOtherPlatform
 	}
-	return attributeMap{"cloud.provider": server.Cloud, "cloud.region": server.Region, "host.id": server.ID, "host.name": server.Hostname}, err
+
+	return attributeMap{
+		"cloud.provider": server.Cloud,
+		"cloud.region":   server.Region,
+		"host.id":        server.ID,
+		"host.name":      server.Hostname,
+	}, err
 }
 
 func (p *detection) detectVultr(ctx context.Context) (attributeMap, error) {
@@ -144,8 +192,11 @@ func (p *detection) detectVultr(ctx context.Context) (attributeMap, error) {
 		Region struct{ RegionCode string }
 	}
 	err := p.readMetadata(ctx, "/v1.json", nil, &server)
+
 	return attributeMap{
-		"cloud.provider": "vultr", "cloud.region": strings.ToLower(server.Region.RegionCode),
-		"host.id": cmp.Or(server.UUID, server.InstanceID), "host.name": server.Hostname,
+		"cloud.provider": "vultr",
+		"cloud.region":   strings.ToLower(server.Region.RegionCode),
+		"host.id":        cmp.Or(server.UUID, server.InstanceID),
+		"host.name":      server.Hostname,
 	}, err
 }

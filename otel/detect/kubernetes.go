@@ -44,6 +44,7 @@ func (p *detection) detectNode(ctx context.Context) (attributeMap, error) {
 	if name == "" {
 		return nil, fmt.Errorf("the variable %s is empty; set it to spec.nodeName of the pod", p.cfg.Node.Variable)
 	}
+
 	var node kubeObject
 	err := p.queryAPIServer(ctx, p.cfg.Node.Kubernetes, "/api/v1/nodes/"+url.PathEscape(name), &node)
 	return attributeMap{"k8s.node.name": name, "k8s.node.uid": node.Metadata.UID}, err
@@ -54,6 +55,7 @@ func (p *detection) detectKubeadm(ctx context.Context) (f attributeMap, err erro
 	const system = "/api/v1/namespaces/kube-system"
 	var namespace, settings kubeObject
 	var cluster struct{ ClusterName string }
+
 	d := p.cfg.listDetectors()["kubeadm"]
 	if d.isEnabled("k8s.cluster.uid") {
 		err = p.queryAPIServer(ctx, p.cfg.Kubeadm, system, &namespace)
@@ -64,5 +66,6 @@ func (p *detection) detectKubeadm(ctx context.Context) (f attributeMap, err erro
 	if err == nil {
 		err = yaml.Unmarshal([]byte(settings.Data["ClusterConfiguration"]), &cluster)
 	}
+
 	return attributeMap{"k8s.cluster.uid": namespace.Metadata.UID, "k8s.cluster.name": cluster.ClusterName}, err
 }

@@ -22,11 +22,13 @@ func (p *detection) detectOpenShift(ctx context.Context) (attributeMap, error) {
 		}
 		address = "https://" + net.JoinHostPort(p.Getenv("KUBERNETES_SERVICE_HOST"), p.Getenv("KUBERNETES_SERVICE_PORT"))
 	}
+
 	client, header, err := p.newOpenShiftClient(ctx, address)
 	if err != nil {
 		return nil, err
 	}
-	body, err := get(ctx, client, strings.TrimSuffix(address, "/")+"/apis/config.openshift.io/v1/infrastructures/cluster/status", header)
+	const statusPath = "/apis/config.openshift.io/v1/infrastructures/cluster/status"
+	body, err := get(ctx, client, strings.TrimSuffix(address, "/")+statusPath, header)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errOtherPlatform, err)
 	}
@@ -35,7 +37,7 @@ func (p *detection) detectOpenShift(ctx context.Context) (attributeMap, error) {
 
 // newOpenShiftClient uses the token and the CA of the pod unless the arguments have others.
 func (p *detection) newOpenShiftClient(ctx context.Context, address string) (*http.Client, http.Header, error) {
-	settings, token := p.cfg.OpenShift.TLS, string(p.cfg.OpenShift.Token)
+	token := string(p.cfg.OpenShift.Token)
 	if token == "" {
 		content, err := p.readFile(serviceAccountDir + "token")
 		if err != nil {
@@ -43,9 +45,13 @@ func (p *detection) newOpenShiftClient(ctx context.Context, address string) (*ht
 		}
 		token = strings.TrimSpace(string(content))
 	}
-	if strings.HasPrefix(address, "https:") && !settings.Insecure && !settings.InsecureSkipVerify && settings.CAPem == "" {
+
+	settings := p.cfg.OpenShift.TLS
+	verifiesServer := strings.HasPrefix(address, "https:") && !settings.Insecure && !settings.InsecureSkipVerify
+	if verifiesServer && settings.CAPem == "" {
 		settings.CAFile = cmp.Or(settings.CAFile, filepath.Join(p.Root, serviceAccountDir, "ca.crt"))
 	}
+
 	tlsConfig, err := settings.LoadTLSConfig(ctx)
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: tlsConfig}}
 	return client, http.Header{"Authorization": {"Bearer " + token}}, err
@@ -62,6 +68,7 @@ func parseInfrastructure(body []byte) (attributeMap, error) {
 		}
 	}
 	err := json.Unmarshal(body, &infrastructure)
+
 	var provider, platform, region string
 	switch s := infrastructure.Status.PlatformStatus; strings.ToLower(s.Type) {
 	case "aws":
@@ -83,8 +90,11 @@ func parseInfrastructure(body []byte) (attributeMap, error) {
 	case "openstack":
 		region = s.OpenStack.CloudName
 	}
+
 	return attributeMap{
-		"cloud.provider": provider, "cloud.platform": platform, "cloud.region": strings.ToLower(region),
+		"cloud.provider":   provider,
+		"cloud.platform":   platform,
+		"cloud.region":     strings.ToLower(region),
 		"k8s.cluster.name": infrastructure.Status.InfrastructureName,
 	}, err
 }

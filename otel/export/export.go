@@ -37,38 +37,53 @@ type reporter struct {
 }
 
 func newReporter(set exporter.Settings) (*reporter, error) {
-	r := &reporter{set: set, sent: map[wire.Signal]metric.Int64Counter{}, logLimit: rate.Sometimes{Interval: time.Minute}}
+	r := &reporter{
+		set:      set,
+		sent:     map[wire.Signal]metric.Int64Counter{},
+		logLimit: rate.Sometimes{Interval: time.Minute},
+	}
+
 	meter := set.MeterProvider.Meter("divvy")
 	var err error
 	for _, s := range wire.Signals {
-		if r.sent[s], err = meter.Int64Counter(otel.SentPrefix + s.Items()); err != nil {
+		r.sent[s], err = meter.Int64Counter(otel.SentPrefix + s.Items())
+		if err != nil {
 			return nil, err
 		}
 	}
+
 	r.inFlight, err = meter.Int64UpDownCounter(otel.InFlight)
 	return r, err
 }
 
 // sendAndCount calls send, which sends request to the given URL, and counts the result.
-func (r *reporter) sendAndCount(ctx context.Context, request wire.Request, to *url.URL, send func() (deliver.Answer, partialSuccess)) otel.Reply {
+func (r *reporter) sendAndCount(
+	ctx context.Context, request wire.Request, to *url.URL, send func() (deliver.Answer, partialSuccess),
+) otel.Reply {
 	id := attribute.String("exporter", r.set.ID.String())
 	bySignal := metric.WithAttributes(id, attribute.String("data_type", request.Signal.String()))
+
 	r.inFlight.Add(ctx, 1, bySignal)
 	answer, partial := send()
 	r.inFlight.Add(ctx, -1, bySignal)
+
 	if answer.Outcome != deliver.Taken {
 		return interpretRejection(answer, request.Items)
 	}
 	if request.Items == 0 { // a probe
 		return otel.Reply{}
 	}
+
 	rejected := int(min(max(partial.rejected, 0), int64(request.Items)))
 	if partial != (partialSuccess{}) {
 		r.logLimit.Do(func() {
 			r.set.Logger.Warn("the receiver has reported a partial success",
-				zap.Stringer("signal", request.Signal), zap.Int("rejected_items", rejected), zap.String("remark", truncateText(partial.text)))
+				zap.Stringer("signal", request.Signal),
+				zap.Int("rejected_items", rejected),
+				zap.String("remark", truncateText(partial.text)))
 		})
 	}
+
 	labels := []attribute.KeyValue{id, attribute.String("server.address", to.Hostname())}
 	if to.Port() != "" {
 		labels = append(labels, attribute.String("server.port", to.Port()))
@@ -87,7 +102,9 @@ var (
 		"total ignored", "entry too far behind", "has timestamp too", "max entry size", "structured metadata", // Loki
 		"err-mimir-", "failed pushing to ingester", // Mimir
 	}
-	undecodableTexts = []string{"proto:", "unmarshal", "cannot parse", "failed to parse", "failed to decode", "invalid utf-8"}
+	undecodableTexts = []string{
+		"proto:", "unmarshal", "cannot parse", "failed to parse", "failed to decode", "invalid utf-8",
+	}
 )
 
 // interpretRejection returns the reply to a request with the given number of items that was not accepted.
@@ -143,6 +160,7 @@ func parsePartialSuccessJSON(body []byte) partialSuccess {
 		}
 	}
 	_ = json.Unmarshal(body, &r) // the status code already means success
+
 	p := r.PartialSuccess
 	n, _ := cmp.Or(p.RejectedSpans, p.RejectedLogRecords, p.RejectedDataPoints).Int64()
 	return partialSuccess{n, p.ErrorMessage}

@@ -23,10 +23,11 @@ import (
 
 // GRPC returns the factory of otelcol.exporter.otlp.
 func GRPC() component.Factory {
-	return otel.Posting{Factory: otlpexporter.NewFactory(), Create: func(set exporter.Settings, cfg component.Config) (otel.Poster, error) {
+	create := func(set exporter.Settings, cfg component.Config) (otel.Poster, error) {
 		r, err := newReporter(set)
 		return &grpcExporter{reporter: r, cfg: cfg.(*otlpexporter.Config)}, err
-	}}
+	}
+	return otel.Posting{Factory: otlpexporter.NewFactory(), Create: create}
 }
 
 type grpcExporter struct {
@@ -47,9 +48,11 @@ func (e *grpcExporter) Start(ctx context.Context, host component.Host) (err erro
 
 	redial := backoff.DefaultConfig
 	redial.MaxDelay = 5 * time.Second // gRPC would notice the end of an outage two minutes late
+	params := grpc.ConnectParams{Backoff: redial, MinConnectTimeout: 20 * time.Second}
+
 	e.conn, err = e.cfg.ClientConfig.ToClientConn(ctx, host.GetExtensions(), e.set.TelemetrySettings,
 		configgrpc.WithGrpcDialOption(grpc.WithUserAgent(deliver.UserAgent())),
-		configgrpc.WithGrpcDialOption(grpc.WithConnectParams(grpc.ConnectParams{Backoff: redial, MinConnectTimeout: 20 * time.Second})))
+		configgrpc.WithGrpcDialOption(grpc.WithConnectParams(params)))
 	return err
 }
 
@@ -68,9 +71,11 @@ func (e *grpcExporter) Post(ctx context.Context, r wire.Request) otel.Reply {
 		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
+
 	return e.sendAndCount(ctx, r, &url.URL{Host: e.cfg.ClientConfig.Endpoint}, func() (deliver.Answer, partialSuccess) {
 		var body []byte
-		err := e.conn.Invoke(ctx, r.Signal.Method(), r.Body, &body, grpc.ForceCodecV2(rawCodec{}), grpc.WaitForReady(e.cfg.ClientConfig.WaitForReady))
+		err := e.conn.Invoke(ctx, r.Signal.Method(), r.Body, &body,
+			grpc.ForceCodecV2(rawCodec{}), grpc.WaitForReady(e.cfg.ClientConfig.WaitForReady))
 		if e.auth != nil && status.Code(err) == codes.Unauthenticated {
 			e.auth.RenewToken()
 		}
@@ -84,13 +89,19 @@ func classifyGRPCError(err error) deliver.Answer {
 	if err == nil {
 		return deliver.Answer{Outcome: deliver.Taken}
 	}
+
 	s := status.Convert(err)
-	a := deliver.Answer{Outcome: deliver.Failed, Code: "otlp_" + s.Code().String(), Text: truncateText(deliver.Reason(0, "", err))}
+	a := deliver.Answer{
+		Outcome: deliver.Failed,
+		Code:    "otlp_" + s.Code().String(),
+		Text:    truncateText(deliver.Reason(0, "", err)),
+	}
 	for _, detail := range s.Details() {
 		if info, ok := detail.(*errdetails.RetryInfo); ok {
 			a.RetryAfter = min(info.GetRetryDelay().AsDuration(), time.Hour)
 		}
 	}
+
 	switch s.Code() {
 	case codes.Unauthenticated, codes.PermissionDenied, codes.Unimplemented, codes.NotFound:
 		a.Outcome = deliver.Barred
@@ -103,13 +114,15 @@ func classifyGRPCError(err error) deliver.Answer {
 	default:
 		a.Unheard = a.RetryAfter <= 0
 	}
+
 	switch {
 	case a.Outcome != deliver.Barred && !a.Unheard && isTooLarge(s.Message()):
 		a.Outcome = deliver.TooLarge
 		a.Broken = false
 		a.Throttled = false
 	case a.Broken && isNoGRPCServer(s.Message()):
-		a.Outcome, a.Broken = deliver.Barred, false
+		a.Outcome = deliver.Barred
+		a.Broken = false
 		a.Text = "the endpoint does not speak gRPC: check its port, tls and any proxy: " + a.Text
 	}
 	return a
@@ -119,8 +132,13 @@ func classifyGRPCError(err error) deliver.Answer {
 // Rust, of net/http, and of proxies. Unknown texts only take longer, because package deliver halves
 // any request that keeps being throttled.
 var sizeTexts = []string{
-	"larger than max", "exceeds maximum size", "exceeds the maximum configured message size", "message length too large",
-	"request body too large", "request entity too large", "payload too large",
+	"larger than max",
+	"exceeds maximum size",
+	"exceeds the maximum configured message size",
+	"message length too large",
+	"request body too large",
+	"request entity too large",
+	"payload too large",
 }
 
 // isTooLarge reports whether a rejection is about the size of the request.

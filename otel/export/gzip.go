@@ -30,6 +30,7 @@ func (fastGzip) Compress(w io.Writer) (io.WriteCloser, error) {
 		z = &pooledWriter{out: bufio.NewWriterSize(nil, 16<<10)}
 		z.Writer, _ = gzip.NewWriterLevel(nil, gzipLevel) // the level is valid
 	}
+
 	z.out.Reset(w)
 	z.Reset(z.out)
 	return z, nil
@@ -70,6 +71,7 @@ func (r *pooledReader) Read(p []byte) (int, error) {
 	if r.z == nil {
 		return 0, io.EOF
 	}
+
 	n, err := r.z.Read(p)
 	if err == io.EOF {
 		readers.Put(r.z)

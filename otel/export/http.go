@@ -31,10 +31,11 @@ import (
 
 // HTTP returns the factory of otelcol.exporter.otlphttp.
 func HTTP() component.Factory {
-	return otel.Posting{Factory: otlphttpexporter.NewFactory(), Create: func(set exporter.Settings, cfg component.Config) (otel.Poster, error) {
+	create := func(set exporter.Settings, cfg component.Config) (otel.Poster, error) {
 		r, err := newReporter(set)
 		return &httpExporter{reporter: r, cfg: cfg.(*otlphttpexporter.Config)}, err
-	}}
+	}
+	return otel.Posting{Factory: otlphttpexporter.NewFactory(), Create: create}
 }
 
 // renewedConnections is the number of connections that a renewal closes. An exporter usually has
@@ -54,9 +55,11 @@ type httpExporter struct {
 // Start creates the client.
 func (e *httpExporter) Start(ctx context.Context, host component.Host) (err error) {
 	cfg := e.cfg.ClientConfig // ToClient changes it
-	if e.client, err = cfg.ToClient(ctx, host.GetExtensions(), e.set.TelemetrySettings); err != nil {
+	e.client, err = cfg.ToClient(ctx, host.GetExtensions(), e.set.TelemetrySettings)
+	if err != nil {
 		return err
 	}
+
 	e.client.CheckRedirect = func(next *http.Request, before []*http.Request) error {
 		if next.Method != http.MethodPost || len(before) >= 10 {
 			return errors.New("the receiver redirects to this page, as for a login: correct endpoint or the credentials")
@@ -74,13 +77,16 @@ func (e *httpExporter) Post(ctx context.Context, r wire.Request) otel.Reply {
 		if consumererror.IsPermanent(err) {
 			outcome = deliver.Rejected
 		}
-		return otel.Reply{Answer: deliver.Answer{Outcome: outcome, Code: deliver.UnreadableReason, Text: deliver.Reason(0, "", err)}}
+		answer := deliver.Answer{Outcome: outcome, Code: deliver.UnreadableReason, Text: deliver.Reason(0, "", err)}
+		return otel.Reply{Answer: answer}
 	}
+
 	// The collector's transport hides its connections, so the next requests close theirs.
 	if e.renewal.IsDue(0) {
 		e.closing.Store(renewedConnections)
 	}
 	req.Close = e.closing.Load() > 0 && e.closing.Add(-1) >= 0
+
 	return e.sendAndCount(ctx, r, req.URL, func() (deliver.Answer, partialSuccess) {
 		resp, err := e.client.Do(req)
 		if err != nil || resp.StatusCode >= http.StatusInternalServerError {
@@ -90,6 +96,7 @@ func (e *httpExporter) Post(ctx context.Context, r wire.Request) otel.Reply {
 			return deliver.Reply{Err: err}.Answer(deliver.Failed, deliver.Unnamed), partialSuccess{}
 		}
 		defer resp.Body.Close()
+
 		body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // the status decides
 		answer, partial := classifyHTTPResponse(resp.StatusCode, resp.Header, body)
 		if resp.StatusCode == http.StatusNotFound { // the configured URL lacks the path of the signal
@@ -102,26 +109,37 @@ func (e *httpExporter) Post(ctx context.Context, r wire.Request) otel.Reply {
 // buildRequest encodes and compresses r as configured.
 func (e *httpExporter) buildRequest(ctx context.Context, r wire.Request) (req *http.Request, err error) {
 	base := &e.cfg.ClientConfig
-	to := map[wire.Signal]string{wire.Metrics: e.cfg.MetricsEndpoint, wire.Logs: e.cfg.LogsEndpoint, wire.Traces: e.cfg.TracesEndpoint}[r.Signal]
+	to := map[wire.Signal]string{
+		wire.Metrics: e.cfg.MetricsEndpoint,
+		wire.Logs:    e.cfg.LogsEndpoint,
+		wire.Traces:  e.cfg.TracesEndpoint,
+	}[r.Signal]
 	if to == "" && base.Endpoint == "" {
 		return nil, fmt.Errorf("there is no URL for %s: set endpoint or %[1]s_endpoint", r.Signal)
 	}
 	to = cmp.Or(to, strings.TrimSuffix(base.Endpoint, "/")+"/v1/"+r.Signal.String())
+
 	header := http.Header{"Content-Type": {"application/x-protobuf"}, "User-Agent": {deliver.UserAgent()}}
 	if e.cfg.Encoding == otlphttpexporter.EncodingJSON {
 		header.Set("Content-Type", "application/json")
-		if r.Body, err = convertToJSON(ctx, r); err != nil {
+		r.Body, err = convertToJSON(ctx, r)
+		if err != nil {
 			return nil, err
 		}
 	}
-	if base.Compression == configcompression.TypeGzip && base.CompressionParams.Level == 0 { // else the client compresses
+
+	// The client applies every other compression.
+	if base.Compression == configcompression.TypeGzip && base.CompressionParams.Level == 0 {
 		header.Set("Content-Encoding", "gzip")
 		r.Body = compressBody(r.Body)
 	}
-	if req, err = http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(r.Body)); err == nil {
-		req.Header = header
+
+	req, err = http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(r.Body))
+	if err != nil {
+		return nil, err
 	}
-	return req, err
+	req.Header = header
+	return req, nil
 }
 
 // convertToJSON returns the body of r in JSON.
@@ -130,6 +148,7 @@ func convertToJSON(ctx context.Context, r wire.Request) (body []byte, err error)
 		body = text
 		return err
 	}
+
 	err = otel.Input{
 		Metrics: func(_ context.Context, d pmetric.Metrics) error {
 			return keep((&pmetric.JSONMarshaler{}).MarshalMetrics(d))
@@ -144,11 +163,17 @@ func convertToJSON(ctx context.Context, r wire.Request) (body []byte, err error)
 
 // classifyHTTPResponse returns the outcome of a request, and its partial success if there is one.
 func classifyHTTPResponse(code int, header http.Header, body []byte) (deliver.Answer, partialSuccess) {
-	r := deliver.Reply{Status: code, Text: truncateText(string(body)), RetryAfter: deliver.RetryAfter(header.Get("Retry-After"), time.Now())}
+	r := deliver.Reply{
+		Status:     code,
+		Text:       truncateText(string(body)),
+		RetryAfter: deliver.RetryAfter(header.Get("Retry-After"), time.Now()),
+	}
 	if s := new(status.Status); proto.Unmarshal(body, s) == nil && s.Message != "" {
 		r.Text = truncateText(s.Message)
 	}
+
 	outcome := r.Outcome()
+	mayBeTooLarge := outcome == deliver.Refused || code == http.StatusInternalServerError
 	switch {
 	case outcome == deliver.Taken && strings.HasPrefix(header.Get("Content-Type"), "application/json"):
 		return deliver.Answer{}, parsePartialSuccessJSON(body)
@@ -156,7 +181,7 @@ func classifyHTTPResponse(code int, header http.Header, body []byte) (deliver.An
 		return deliver.Answer{}, parsePartialSuccess(body)
 	case code == http.StatusUnsupportedMediaType: // users can fix the encoding or the compression
 		outcome = deliver.Barred
-	case (outcome == deliver.Refused || code == http.StatusInternalServerError) && isTooLarge(r.Text):
+	case mayBeTooLarge && isTooLarge(r.Text):
 		outcome = deliver.TooLarge
 	case outcome == deliver.Refused:
 		outcome = deliver.Rejected

@@ -44,11 +44,21 @@ const name = "hostinfoconnector"
 
 // NewFactory returns the factory of the connector.
 func NewFactory() connector.Factory {
-	return connector.NewFactory(component.MustNewType(name),
-		func() component.Config { return &Config{Identifiers: []string{"host.id"}, Interval: time.Minute} },
-		connector.WithTracesToMetrics(func(_ context.Context, set connector.Settings, cfg component.Config, next consumer.Metrics) (connector.Traces, error) {
-			return &hostCounter{cfg: cfg.(*Config), next: next, log: set.Logger, stop: make(chan struct{}), hosts: map[string]bool{}}, nil
-		}, component.StabilityLevelStable))
+	newConfig := func() component.Config { return &Config{Identifiers: []string{"host.id"}, Interval: time.Minute} }
+	return connector.NewFactory(component.MustNewType(name), newConfig,
+		connector.WithTracesToMetrics(newHostCounter, component.StabilityLevelStable))
+}
+
+func newHostCounter(
+	_ context.Context, set connector.Settings, cfg component.Config, next consumer.Metrics,
+) (connector.Traces, error) {
+	return &hostCounter{
+		cfg:   cfg.(*Config),
+		next:  next,
+		log:   set.Logger,
+		stop:  make(chan struct{}),
+		hosts: map[string]bool{},
+	}, nil
 }
 
 // A hostCounter records the hosts that spans come from.
@@ -74,6 +84,7 @@ const hostBytes = 1024
 func (c *hostCounter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for _, r := range d.ResourceSpans().All() {
 		for _, name := range c.cfg.Identifiers {
 			if id, ok := r.Resource().Attributes().Get(name); ok {
@@ -92,14 +103,17 @@ func (c *hostCounter) Start(ctx context.Context, host component.Host) error {
 	if p, ok := host.(memory.Provider); ok {
 		c.reserved = p.MemoryAccount().ReserveForFlush()
 	}
+
 	c.running.Attach(ctx)
 	c.running.Go(func() {
-		for tick := time.Tick(c.cfg.Interval); ; {
+		tick := time.Tick(c.cfg.Interval)
+		for {
 			select {
 			case <-c.stop:
 				return
 			case <-tick:
 			}
+
 			if err := c.flush(ctx); err != nil {
 				c.log.Warn("the next component has rejected the host metric", zap.Error(err))
 			}
@@ -123,15 +137,20 @@ func (c *hostCounter) flush(ctx context.Context) error {
 	reserved := c.reserved.Move()
 	defer reserved.Release()
 	c.mu.Unlock()
+
 	if len(hosts) == 0 {
 		return nil
 	}
-	d, now := pmetric.NewMetrics(), pcommon.NewTimestampFromTime(time.Now())
+
+	d := pmetric.NewMetrics()
 	scope := d.ResourceMetrics().AppendEmpty().ScopeMetrics().AppendEmpty()
 	scope.Scope().SetName(name)
 	m := scope.Metrics().AppendEmpty()
 	m.SetName("traces_host_info")
+
+	now := pcommon.NewTimestampFromTime(time.Now())
 	points := m.SetEmptyGauge().DataPoints()
+
 	for _, host := range hosts {
 		p := points.AppendEmpty()
 		p.Attributes().PutStr("grafana.host.id", host)

@@ -45,6 +45,7 @@ func (c CloudMap) discoverAddresses(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read AWS settings: %w", err)
 	}
+
 	body, err := c.sendRequest(ctx, settings)
 	if err != nil {
 		return nil, fmt.Errorf("query AWS Cloud Map: %w", err)
@@ -53,13 +54,17 @@ func (c CloudMap) discoverAddresses(ctx context.Context) ([]string, error) {
 	if err := json.Unmarshal(body, &a); err != nil {
 		return nil, fmt.Errorf("read the response of AWS Cloud Map: %w", err)
 	}
+
 	var all []string
 	for _, instance := range a.Instances {
-		port := instance.Attributes["AWS_INSTANCE_PORT"]
+		attributes := instance.Attributes
+		port := attributes["AWS_INSTANCE_PORT"]
 		if c.Port != 0 {
 			port = strconv.Itoa(c.Port)
 		}
-		if host := cmp.Or(instance.Attributes["AWS_INSTANCE_IPV4"], instance.Attributes["AWS_INSTANCE_IPV6"], instance.Attributes["AWS_INSTANCE_CNAME"]); host != "" {
+
+		host := cmp.Or(attributes["AWS_INSTANCE_IPV4"], attributes["AWS_INSTANCE_IPV6"], attributes["AWS_INSTANCE_CNAME"])
+		if host != "" {
 			all = append(all, net.JoinHostPort(host, cmp.Or(port, DefaultPort)))
 		}
 	}
@@ -71,7 +76,12 @@ const maxResponseBytes = 8 << 20
 
 // sendRequest signs and sends a DiscoverInstances request, and returns the response body.
 func (c CloudMap) sendRequest(ctx context.Context, settings aws.Config) ([]byte, error) {
-	request := map[string]any{"NamespaceName": c.Namespace, "ServiceName": c.Service, "HealthStatus": c.Health, "MaxResults": 1000}
+	request := map[string]any{
+		"NamespaceName": c.Namespace,
+		"ServiceName":   c.Service,
+		"HealthStatus":  c.Health,
+		"MaxResults":    1000,
+	}
 	if c.Owner != "" {
 		request["OwnerAccount"] = c.Owner
 	}
@@ -79,6 +89,7 @@ func (c CloudMap) sendRequest(ctx context.Context, settings aws.Config) ([]byte,
 	if err != nil {
 		return nil, err
 	}
+
 	url := cmp.Or(c.Endpoint, "https://data-servicediscovery."+settings.Region+".amazonaws.com/")
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(text))
 	if err != nil {
@@ -86,19 +97,24 @@ func (c CloudMap) sendRequest(ctx context.Context, settings aws.Config) ([]byte,
 	}
 	req.Header.Set("Content-Type", "application/x-amz-json-1.1")
 	req.Header.Set("X-Amz-Target", "Route53AutoNaming_v20170314.DiscoverInstances")
+
 	key, err := settings.Credentials.Retrieve(ctx)
 	if err != nil {
 		return nil, err
 	}
 	sum := sha256.Sum256(text)
-	if err := signer.NewSigner().SignHTTP(ctx, key, req, hex.EncodeToString(sum[:]), "servicediscovery", settings.Region, time.Now()); err != nil {
+	payloadHash := hex.EncodeToString(sum[:])
+	err = signer.NewSigner().SignHTTP(ctx, key, req, payloadHash, "servicediscovery", settings.Region, time.Now())
+	if err != nil {
 		return nil, err
 	}
+
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err == nil && resp.StatusCode != http.StatusOK {
 		err = fmt.Errorf("%s: %.200s", resp.Status, body)

@@ -38,6 +38,7 @@ func (k Kubernetes) Run(ctx context.Context, publish func([]string, error)) {
 		<-ctx.Done()
 		return
 	}
+
 	set, err := watch.Open(api, k.Log)
 	if err != nil {
 		publish(nil, err)
@@ -46,8 +47,14 @@ func (k Kubernetes) Run(ctx context.Context, publish func([]string, error)) {
 	}
 	defer set.Close()
 	set.Attach(ctx)
-	lease := set.Lease(watch.Key{Resource: "endpointslices", Namespace: k.Namespace, Label: discoveryv1.LabelServiceName + "=" + k.Service})
+
+	lease := set.Lease(watch.Key{
+		Resource:  "endpointslices",
+		Namespace: k.Namespace,
+		Label:     discoveryv1.LabelServiceName + "=" + k.Service,
+	})
 	defer lease.Close()
+
 	changed := make(chan struct{}, 1)
 	notify := func() {
 		select {
@@ -56,11 +63,14 @@ func (k Kubernetes) Run(ctx context.Context, publish func([]string, error)) {
 		}
 	}
 	_, err = lease.AddEventHandler(cache.ResourceEventHandlerFuncs{
-		AddFunc: func(any) { notify() }, UpdateFunc: func(any, any) { notify() }, DeleteFunc: func(any) { notify() },
+		AddFunc:    func(any) { notify() },
+		UpdateFunc: func(any, any) { notify() },
+		DeleteFunc: func(any) { notify() },
 	})
 	if err != nil {
 		panic(fmt.Sprintf("BUG: cannot add a handler to a new watch: %v", err))
 	}
+
 	lastErr := ""
 	for {
 		wait := 5 * time.Second
@@ -75,6 +85,7 @@ func (k Kubernetes) Run(ctx context.Context, publish func([]string, error)) {
 		case err == nil:
 			wait = debounceInterval // the initial list is in progress
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -82,6 +93,7 @@ func (k Kubernetes) Run(ctx context.Context, publish func([]string, error)) {
 		case <-time.After(wait):
 			continue
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -97,10 +109,12 @@ func (k Kubernetes) listAddresses(slices []any) (all []string) {
 		if !ok {
 			continue
 		}
+
 		for _, e := range s.Endpoints {
 			if e.Conditions.Ready != nil && !*e.Conditions.Ready {
 				continue
 			}
+
 			hosts := e.Addresses
 			if k.Hostnames {
 				if e.Hostname == nil || *e.Hostname == "" {
@@ -108,6 +122,7 @@ func (k Kubernetes) listAddresses(slices []any) (all []string) {
 				}
 				hosts = []string{strings.Join([]string{*e.Hostname, k.Service, k.Namespace}, ".")}
 			}
+
 			for _, host := range hosts {
 				for _, port := range k.Ports {
 					all = append(all, net.JoinHostPort(host, strconv.Itoa(port)))

@@ -34,6 +34,7 @@ func (l List) Run(ctx context.Context, publish func([]string, error)) {
 		}
 		all = append(all, address)
 	}
+
 	publish(sortUnique(all), nil)
 	<-ctx.Done()
 }
@@ -52,11 +53,13 @@ func (d DNS) Run(ctx context.Context, publish func([]string, error)) {
 	if lookup == nil {
 		lookup = net.DefaultResolver.LookupIPAddr
 	}
+
 	poll(ctx, d.Every, d.Timeout, publish, func(ctx context.Context) ([]string, error) {
 		found, err := lookup(ctx, d.Name)
 		if err == nil && len(found) == 0 {
 			err = fmt.Errorf("%s has no addresses", d.Name)
 		}
+
 		var all []string
 		for _, a := range found {
 			all = append(all, net.JoinHostPort(a.String(), d.Port))
@@ -66,21 +69,30 @@ func (d DNS) Run(ctx context.Context, publish func([]string, error)) {
 }
 
 // poll calls lookup periodically, and publishes its errors and each changed result.
-func poll(ctx context.Context, every, timeout time.Duration, publish func([]string, error), lookup func(context.Context) ([]string, error)) {
+func poll(
+	ctx context.Context, every, timeout time.Duration,
+	publish func([]string, error), lookup func(context.Context) ([]string, error),
+) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
+
 	var last []string
-	for healthy := false; ; {
+	healthy := false
+	for {
 		lookupCtx, cancel := context.WithTimeout(ctx, timeout)
 		all, err := lookup(lookupCtx)
 		cancel()
-		if all = sortUnique(all); err != nil {
+
+		all = sortUnique(all)
+		if err != nil {
 			healthy = false
 			publish(nil, err)
 		} else if !healthy || !slices.Equal(all, last) {
-			healthy, last = true, all
+			healthy = true
+			last = all
 			publish(all, nil)
 		}
+
 		select {
 		case <-ctx.Done():
 			return

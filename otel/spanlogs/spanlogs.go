@@ -44,32 +44,48 @@ type Keys struct {
 
 // NewFactory returns the factory of the connector.
 func NewFactory() connector.Factory {
+	newConfig := func() component.Config {
+		return &Config{Keys: Keys{
+			Kind:     "traces",
+			Service:  "svc",
+			Span:     "span",
+			Status:   "status",
+			Duration: "dur",
+			Trace:    "tid",
+		}}
+	}
+	return connector.NewFactory(component.MustNewType("spanlogs"), newConfig,
+		connector.WithTracesToLogs(newConnector, component.StabilityLevelStable))
+}
+
+func newConnector(
+	_ context.Context, _ connector.Settings, cfg component.Config, next consumer.Logs,
+) (connector.Traces, error) {
 	type stateless struct {
 		component.StartFunc
 		component.ShutdownFunc
 		consumer.Traces
 	}
-	return connector.NewFactory(component.MustNewType("spanlogs"),
-		func() component.Config { return &Config{Keys: Keys{"traces", "svc", "span", "status", "dur", "tid"}} },
-		connector.WithTracesToLogs(func(_ context.Context, _ connector.Settings, cfg component.Config, next consumer.Logs) (connector.Traces, error) {
-			in, err := consumer.NewTraces(func(ctx context.Context, d ptrace.Traces) error {
-				if logs := cfg.(*Config).convertTraces(d); logs.LogRecordCount() > 0 {
-					return next.ConsumeLogs(ctx, logs)
-				}
-				return nil
-			})
-			return stateless{Traces: in}, err
-		}, component.StabilityLevelStable))
+
+	in, err := consumer.NewTraces(func(ctx context.Context, d ptrace.Traces) error {
+		if logs := cfg.(*Config).convertTraces(d); logs.LogRecordCount() > 0 {
+			return next.ConsumeLogs(ctx, logs)
+		}
+		return nil
+	})
+	return stateless{Traces: in}, err
 }
 
 // convertTraces returns the lines about d.
 func (c *Config) convertTraces(d ptrace.Traces) plog.Logs {
 	logs := plog.NewLogs()
 	to := logs.ResourceLogs().AppendEmpty().ScopeLogs().AppendEmpty().LogRecords()
+
 	for _, r := range d.ResourceSpans().All() {
 		for _, scope := range r.ScopeSpans().All() {
 			for i, span := range scope.Spans().All() {
-				if c.Processes && (i == 0 || scope.Spans().At(i-1).TraceID() != span.TraceID()) {
+				startsRun := i == 0 || scope.Spans().At(i-1).TraceID() != span.TraceID()
+				if c.Processes && startsRun {
 					c.writeRecord(to, "process", c.addProcessFields(pcommon.NewMap(), r.Resource(), span))
 				}
 				c.writeSpan(to, r.Resource(), span)
@@ -111,7 +127,9 @@ func (c *Config) addProcessFields(m pcommon.Map, r pcommon.Resource, span ptrace
 	if service, ok := r.Attributes().Get("service.name"); ok {
 		m.PutStr(c.Keys.Service, service.AsString())
 	}
-	copyAttributes(m, r.Attributes(), c.ProcessAttributes).PutStr(c.Keys.Trace, span.TraceID().String())
+
+	copyAttributes(m, r.Attributes(), c.ProcessAttributes)
+	m.PutStr(c.Keys.Trace, span.TraceID().String())
 	return m
 }
 
@@ -132,6 +150,7 @@ func (c *Config) writeRecord(to plog.LogRecordSlice, kind string, fields pcommon
 	for key, v := range fields.All() {
 		_ = encoder.EncodeKeyval(key, v.AsString()) // a field with an empty key is left out
 	}
+
 	record := to.AppendEmpty()
 	record.SetObservedTimestamp(pcommon.NewTimestampFromTime(time.Now()))
 	record.Body().SetStr(line.String())

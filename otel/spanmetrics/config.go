@@ -89,12 +89,17 @@ const ms = time.Millisecond
 // newDefaultConfig returns the documented defaults.
 func newDefaultConfig() component.Config {
 	return &Config{
-		Namespace: "traces.span.metrics", Temporality: "CUMULATIVE", Every: time.Minute, MaxResources: 1000, TimestampCache: 1000,
-		Exemplars: Exemplars{Max: 5},
+		Namespace:      "traces.span.metrics",
+		Temporality:    "CUMULATIVE",
+		Every:          time.Minute,
+		MaxResources:   1000,
+		TimestampCache: 1000,
+		Exemplars:      Exemplars{Max: 5},
 		Histogram: Histogram{
 			Unit: "ms",
 			Explicit: configoptional.Default(Explicit{Buckets: []time.Duration{
-				2 * ms, 4 * ms, 6 * ms, 8 * ms, 10 * ms, 50 * ms, 100 * ms, 200 * ms, 400 * ms, 800 * ms, 1000 * ms, 1400 * ms, 2000 * ms, 5000 * ms, 10_000 * ms, 15_000 * ms,
+				2 * ms, 4 * ms, 6 * ms, 8 * ms, 10 * ms, 50 * ms, 100 * ms, 200 * ms, 400 * ms, 800 * ms,
+				1000 * ms, 1400 * ms, 2000 * ms, 5000 * ms, 10_000 * ms, 15_000 * ms,
 			}}),
 			Exponential: configoptional.Default(Exponential{MaxSize: 160}),
 		},
@@ -114,17 +119,20 @@ func (c *Config) Validate() error {
 			}
 		}
 	}
+
 	switch strings.TrimPrefix(c.Temporality, "AGGREGATION_TEMPORALITY_") {
 	case "CUMULATIVE", "DELTA":
 	default:
 		errs = append(errs, fmt.Errorf("'aggregation_temporality' %q is not known; use CUMULATIVE or DELTA", c.Temporality))
 	}
+
 	if c.Histogram.Unit != "ms" && c.Histogram.Unit != "s" {
 		errs = append(errs, fmt.Errorf("'histogram.unit' %q is not known; use ms or s", c.Histogram.Unit))
 	}
 	if c.Histogram.Explicit.HasValue() && c.Histogram.Exponential.HasValue() {
 		errs = append(errs, errors.New("'histogram' has both explicit and exponential; use one of them"))
 	}
+
 	if c.Every <= 0 {
 		errs = append(errs, errors.New("'metrics_flush_interval' must be greater than 0"))
 	}

@@ -24,11 +24,20 @@ import (
 
 // NewFactory returns the factory of the connector.
 func NewFactory() connector.Factory {
-	return connector.NewFactory(component.MustNewType("spanmetrics"), newDefaultConfig, connector.WithTracesToMetrics(newConnector, component.StabilityLevelStable))
+	return connector.NewFactory(component.MustNewType("spanmetrics"), newDefaultConfig,
+		connector.WithTracesToMetrics(newConnector, component.StabilityLevelStable))
 }
 
-func newConnector(_ context.Context, s connector.Settings, cfg component.Config, next consumer.Metrics) (connector.Traces, error) {
-	c := &spanCounter{cfg: cfg.(*Config), log: s.Logger, next: next, instanceID: uuid.NewString(), resources: map[string]*resourceSeries{}}
+func newConnector(
+	_ context.Context, s connector.Settings, cfg component.Config, next consumer.Metrics,
+) (connector.Traces, error) {
+	c := &spanCounter{
+		cfg:        cfg.(*Config),
+		log:        s.Logger,
+		next:       next,
+		instanceID: uuid.NewString(),
+		resources:  map[string]*resourceSeries{},
+	}
 	c.calls = newDimensions(c.cfg.Dimensions, c.cfg.CallsDimensions)
 	c.durations = newDimensions(c.cfg.Dimensions, c.cfg.Histogram.Dimensions)
 	c.events = newDimensions(c.cfg.Dimensions, c.cfg.Events.Dimensions)
@@ -63,6 +72,7 @@ func (c *spanCounter) Start(ctx context.Context, host component.Host) error {
 	if p, ok := host.(memory.Provider); ok {
 		c.memory = p.MemoryAccount()
 	}
+
 	c.running.Attach(ctx)
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
@@ -86,6 +96,7 @@ func (c *spanCounter) Shutdown(ctx context.Context) error {
 	if c.cancel == nil {
 		return nil
 	}
+
 	c.cancel()
 	c.running.Wait()
 	c.flush(ctx, time.Now())
@@ -100,6 +111,7 @@ func (c *spanCounter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 	now := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for _, r := range d.ResourceSpans().All() {
 		if _, ok := r.Resource().Attributes().Get("service.name"); !ok {
 			continue
@@ -108,6 +120,7 @@ func (c *spanCounter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 		if to == nil {
 			continue
 		}
+
 		for _, s := range r.ScopeSpans().All() {
 			for _, span := range s.Spans().All() {
 				c.countSpan(to, scopedSpan{span, s.Scope(), r.Resource().Attributes()}, now)
@@ -128,26 +141,39 @@ func (c *spanCounter) findResourceLocked(attributes pcommon.Map, now time.Time) 
 			key += name + "\x00" + v.AsString() + "\x00"
 		}
 	}
+
 	r := c.resources[key]
 	if r == nil {
 		if c.memory.AdmitSeries(estimateSeries(attributes.Len(), len(key))) != nil {
 			return nil
 		}
 		if len(c.resources) >= max(1, c.cfg.MaxResources) {
-			oldest := ""
-			for k, other := range c.resources {
-				if oldest == "" || other.lastSeen.Before(c.resources[oldest].lastSeen) {
-					oldest = k
-				}
-			}
-			delete(c.resources, oldest)
+			c.evictOldestLocked()
 		}
-		r = &resourceSeries{attributes: pcommon.NewMap(), calls: seriesTable{}, durations: seriesTable{}, events: seriesTable{}}
+
+		r = &resourceSeries{
+			attributes: pcommon.NewMap(),
+			calls:      seriesTable{},
+			durations:  seriesTable{},
+			events:     seriesTable{},
+		}
 		attributes.CopyTo(r.attributes)
 		c.resources[key] = r
 	}
+
 	r.lastSeen = now
 	return r
+}
+
+// evictOldestLocked removes the resource that was least recently seen. The caller must hold mu.
+func (c *spanCounter) evictOldestLocked() {
+	oldest := ""
+	for key, r := range c.resources {
+		if oldest == "" || r.lastSeen.Before(c.resources[oldest].lastSeen) {
+			oldest = key
+		}
+	}
+	delete(c.resources, oldest)
 }
 
 // isKeyAttribute reports whether an attribute tells resources apart. By default those that change
@@ -172,19 +198,22 @@ type scopedSpan struct {
 
 // countSpan adds a span to its series.
 func (c *spanCounter) countSpan(to *resourceSeries, o scopedSpan, now time.Time) {
-	duration, unit := 0.0, time.Millisecond
+	unit := time.Millisecond
 	if c.cfg.Histogram.Unit == "s" {
 		unit = time.Second
 	}
+	duration := 0.0
 	if o.EndTimestamp() > o.StartTimestamp() {
 		duration = float64(o.EndTimestamp()-o.StartTimestamp()) / float64(unit)
 	}
+
 	x := observation{value: duration, weight: parseWeight(o.TraceState().AsRaw()), now: now}
 	if c.cfg.Exemplars.Enabled && !o.TraceID().IsEmpty() {
 		x.trace = o.TraceID()
 		x.span = o.SpanID()
 		x.maxExemplars = c.cfg.Exemplars.Max
 	}
+
 	c.findSeries(to.calls, c.buildAttributes(o, c.calls), now).add(x)
 	if !c.cfg.Histogram.Disable {
 		s := c.findSeries(to.durations, c.buildAttributes(o, c.durations), now)
@@ -194,9 +223,11 @@ func (c *spanCounter) countSpan(to *resourceSeries, o scopedSpan, now time.Time)
 		s.add(x)
 		s.histogram.add(x.value, x.weight)
 	}
+
 	if !c.cfg.Events.Enabled {
 		return
 	}
+
 	for _, event := range o.Events().All() {
 		merged := pcommon.NewMap()
 		o.resource.CopyTo(merged)
@@ -228,12 +259,14 @@ func (c *spanCounter) flush(ctx context.Context, now time.Time) {
 func (c *spanCounter) collectMetrics(now time.Time, send func(pmetric.Metrics)) pmetric.Metrics {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	part := pmetric.NewMetrics()
 	partBytes := 0
 	prefix := c.cfg.Namespace
 	if prefix != "" {
 		prefix += "."
 	}
+
 	resources := maps.Clone(c.resources)
 	if c.cfg.isDelta() {
 		clear(c.resources)
@@ -248,6 +281,7 @@ func (c *spanCounter) collectMetrics(now time.Time, send func(pmetric.Metrics)) 
 					partBytes = 0
 					w = nil
 				}
+
 				if w == nil {
 					w = c.addResource(part, r, now)
 					partBytes += estimateSeries(r.attributes.Len(), len(key))
@@ -257,10 +291,13 @@ func (c *spanCounter) collectMetrics(now time.Time, send func(pmetric.Metrics)) 
 			}
 			t.removeExpired(now, c.cfg)
 		}
+
 		write(r.calls, func(t seriesTable) { w.writeSum(prefix+"calls", t) })
 		write(r.durations, func(t seriesTable) { w.writeHistograms(prefix+"duration", c.cfg.Histogram.Unit, t) })
 		write(r.events, func(t seriesTable) { w.writeSum(prefix+"events", t) })
-		if c.resources[key] == r && c.cfg.Expiration > 0 && now.Sub(r.lastSeen) >= c.cfg.Expiration {
+
+		isExpired := c.cfg.Expiration > 0 && now.Sub(r.lastSeen) >= c.cfg.Expiration
+		if isExpired && c.resources[key] == r {
 			delete(c.resources, key)
 		}
 	}
@@ -299,6 +336,10 @@ func newDimensions(lists ...[]Dimension) (out dimensions) {
 	return out
 }
 
+func (d dimensions) matchesGlob(name string) bool {
+	return slices.ContainsFunc(d.globs, func(g *regexp.Regexp) bool { return g.MatchString(name) })
+}
+
 // An attribute is a name and a value of a series.
 type attribute struct {
 	name string
@@ -312,6 +353,7 @@ func (c *spanCounter) buildAttributes(o scopedSpan, extra dimensions) (list []at
 			list = append(list, attribute{name, pcommon.NewValueStr(value)})
 		}
 	}
+
 	service, _ := o.resource.Get("service.name")
 	put("service.name", service.AsString())
 	put("span.name", o.Name())
@@ -320,12 +362,14 @@ func (c *spanCounter) buildAttributes(o scopedSpan, extra dimensions) (list []at
 	if c.cfg.InstanceID {
 		put("collector.instance.id", c.instanceID)
 	}
+
 	if name := o.scope.Name(); name != "" && slices.Contains(c.cfg.Scopes, name) {
 		put("span.instrumentation.scope.name", name)
 		if v := o.scope.Version(); v != "" {
 			put("span.instrumentation.scope.version", v)
 		}
 	}
+
 	for _, d := range extra.named {
 		if v, ok := o.Attributes().Get(d.Name); ok {
 			list = append(list, attribute{d.Name, v})
@@ -335,13 +379,16 @@ func (c *spanCounter) buildAttributes(o scopedSpan, extra dimensions) (list []at
 			list = append(list, attribute{d.Name, pcommon.NewValueStr(*d.Default)})
 		}
 	}
+
 	if len(extra.globs) == 0 {
 		return list
 	}
+
 	for i, m := range []pcommon.Map{o.Attributes(), o.resource} {
 		for _, name := range sortedNames(m) {
 			_, inSpan := o.Attributes().Get(name)
-			if (i == 0 || !inSpan) && slices.ContainsFunc(extra.globs, func(g *regexp.Regexp) bool { return g.MatchString(name) }) {
+			isShadowed := i > 0 && inSpan
+			if !isShadowed && extra.matchesGlob(name) {
 				v, _ := m.Get(name)
 				list = append(list, attribute{name, v})
 			}

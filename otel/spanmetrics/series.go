@@ -50,10 +50,15 @@ func (c *spanCounter) findSeries(t seriesTable, list []attribute, now time.Time)
 		key.WriteString(a.name + "\x00" + a.AsString() + "\x00")
 	}
 	id := key.String()
-	isFull := c.cfg.MaxSeries > 0 && len(t) >= c.cfg.MaxSeries
-	if t[id] == nil && (isFull || c.memory.AdmitSeries(estimateSeries(len(list), len(id))) != nil) {
-		id, list = overflow, []attribute{{overflow, pcommon.NewValueBool(true)}}
+
+	if t[id] == nil {
+		isFull := c.cfg.MaxSeries > 0 && len(t) >= c.cfg.MaxSeries
+		if isFull || c.memory.AdmitSeries(estimateSeries(len(list), len(id))) != nil {
+			id = overflow
+			list = []attribute{{overflow, pcommon.NewValueBool(true)}}
+		}
 	}
+
 	s := t[id]
 	if s == nil {
 		s = &series{attributes: pcommon.NewMap(), start: now}
@@ -62,6 +67,7 @@ func (c *spanCounter) findSeries(t seriesTable, list []attribute, now time.Time)
 		}
 		t[id] = s
 	}
+
 	s.lastSeen = now
 	return s
 }
@@ -77,17 +83,22 @@ func (s *series) add(x observation) {
 // split yields the series of t in tables of about maxBytes, each with its size.
 func (t seriesTable) split(maxBytes int) iter.Seq2[seriesTable, int] {
 	return func(yield func(seriesTable, int) bool) {
-		part, bytes := seriesTable{}, 0
+		part := seriesTable{}
+		bytes := 0
 		for key, s := range t {
-			part[key], bytes = s, bytes+estimateSeries(s.attributes.Len(), len(key))
+			part[key] = s
+			bytes += estimateSeries(s.attributes.Len(), len(key))
 			if bytes < maxBytes {
 				continue
 			}
+
 			if !yield(part, bytes) {
 				return
 			}
-			part, bytes = seriesTable{}, 0
+			part = seriesTable{}
+			bytes = 0
 		}
+
 		if len(part) > 0 {
 			yield(part, bytes)
 		}
@@ -112,6 +123,7 @@ func parseWeight(state string) float64 {
 		if !ok {
 			continue
 		}
+
 		for _, f := range strings.Split(fields, ";") {
 			if text, ok := strings.CutPrefix(f, "th:"); ok && len(text) <= 14 {
 				if n, err := strconv.ParseUint(text+strings.Repeat("0", 14-len(text)), 16, 64); err == nil {
@@ -140,6 +152,7 @@ func (h Histogram) newHistogram(unit time.Duration) *histogram {
 	if h.Exponential.HasValue() {
 		return &histogram{scale: 20, maxBuckets: max(2, h.Exponential.Get().MaxSize), buckets: map[int32]float64{}}
 	}
+
 	explicit := h.Explicit
 	out := &histogram{bounds: []float64{}}
 	for _, b := range explicit.GetOrInsertDefault().Buckets {
@@ -156,16 +169,21 @@ func (h *histogram) add(v, weight float64) {
 		h.counts[i] += weight
 		return
 	}
+
 	if v <= 0 {
 		h.zero += weight
 		return
 	}
+
 	h.buckets[int32(math.Ceil(math.Ldexp(math.Log2(v), int(h.scale))))-1] += weight
+
+	// Each step down in scale merges neighbouring buckets.
 	for {
 		first, last := h.bucketRange()
 		if last-first < h.maxBuckets {
 			return
 		}
+
 		h.scale--
 		half := make(map[int32]float64, len(h.buckets))
 		for i, n := range h.buckets {
@@ -204,10 +222,12 @@ func (w metricWriter) writeSum(name string, t seriesTable) {
 	if len(t) == 0 {
 		return
 	}
+
 	m := w.to.AppendEmpty()
 	m.SetName(name)
 	m.SetEmptySum().SetIsMonotonic(true)
 	m.Sum().SetAggregationTemporality(w.temporality())
+
 	for _, s := range t {
 		p := m.Sum().DataPoints().AppendEmpty()
 		w.initPoint(s, p)
@@ -226,17 +246,21 @@ func (w metricWriter) writeHistograms(name, unit string, t seriesTable) {
 	if len(t) == 0 {
 		return
 	}
+
 	m := w.to.AppendEmpty()
 	m.SetName(name)
 	m.SetUnit(unit)
+
 	for _, s := range t {
 		if s.histogram.bounds == nil {
 			w.writeExponential(s, m)
 			continue
 		}
+
 		if m.Type() != pmetric.MetricTypeHistogram {
 			m.SetEmptyHistogram().SetAggregationTemporality(w.temporality())
 		}
+
 		p := m.Histogram().DataPoints().AppendEmpty()
 		w.initPoint(s, p)
 		p.SetSum(s.sum)
@@ -253,12 +277,15 @@ func (w metricWriter) writeExponential(s *series, m pmetric.Metric) {
 	if m.Type() != pmetric.MetricTypeExponentialHistogram {
 		m.SetEmptyExponentialHistogram().SetAggregationTemporality(w.temporality())
 	}
-	h, p := s.histogram, m.ExponentialHistogram().DataPoints().AppendEmpty()
+
+	h := s.histogram
+	p := m.ExponentialHistogram().DataPoints().AppendEmpty()
 	w.initPoint(s, p)
 	p.SetSum(s.sum)
 	p.SetScale(h.scale)
 	p.SetZeroCount(uint64(roundCount(h.zero)))
 	p.SetCount(p.ZeroCount())
+
 	if first, last := h.bucketRange(); len(h.buckets) > 0 {
 		p.Positive().SetOffset(first)
 		for i := first; i <= last; i++ {

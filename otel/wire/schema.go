@@ -59,11 +59,18 @@ func (t fieldType) wireType() uint64 {
 	return wireTypes[min(t, packedVarints)]
 }
 
-var wireTypes = [...]uint64{varint: protofield.Varint, fixed32: protofield.Fixed32, fixed64: protofield.Fixed64, packedVarints: protofield.Bytes}
+var wireTypes = [...]uint64{
+	varint:        protofield.Varint,
+	fixed32:       protofield.Fixed32,
+	fixed64:       protofield.Fixed64,
+	packedVarints: protofield.Bytes,
+}
 
 // schema has the types of the fields of each message, by field number.
 var schema = [...][17]fieldType{
-	anyValue:     {1: stringField, 2: varint, 3: varint, 4: fixed64, 5: arrayValue, 6: keyValueList, 7: bytesField, 8: varint},
+	anyValue: {
+		1: stringField, 2: varint, 3: varint, 4: fixed64, 5: arrayValue, 6: keyValueList, 7: bytesField, 8: varint,
+	},
 	arrayValue:   {1: anyValue},
 	keyValueList: {1: keyValue},
 	keyValue:     {1: stringField, 2: anyValue, 3: varint},

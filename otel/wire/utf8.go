@@ -26,13 +26,16 @@ func repairField(t fieldType, content []byte) (repaired []byte) {
 		}
 		return bytes.ToValidUTF8(content, []byte("\uFFFD"))
 	}
-	fields, copied := &schema[t], 0
+
+	fields := &schema[t]
+	copied := 0
 	for offset := 0; offset < len(content); {
 		n, typ, tagBytes := protowire.ConsumeTag(content[offset:])
 		if tagBytes < 0 {
 			break
 		}
 		offset += tagBytes
+
 		var inner []byte
 		var size int
 		if typ == protowire.BytesType && int(n) < len(fields) && fields[n] >= stringField {
@@ -44,12 +47,14 @@ func repairField(t fieldType, content []byte) (repaired []byte) {
 		if size < 0 {
 			break
 		}
+
 		if inner != nil {
 			repaired = protowire.AppendBytes(append(repaired, content[copied:offset]...), inner)
 			copied = offset + size
 		}
 		offset += size
 	}
+
 	if repaired == nil {
 		return nil
 	}

@@ -29,26 +29,34 @@ func Validate(signal Signal, body []byte) (r Request, decodedBytes int, ok bool)
 type validator struct{ items, bytes int }
 
 func (v *validator) checkMessage(t fieldType, b []byte, depth int) bool {
-	fields, hasData := &schema[t], false
+	fields := &schema[t]
+	hasData := false
 	for len(b) > 0 {
-		if len(b) > 2 && b[0]&0x87 == protofield.Bytes && b[1] < 0x80 && fields[b[0]>>3&15] == keyValue {
+		// The fast path is for an attribute whose tag and length have one byte each.
+		isShortField := len(b) > 2 && b[0]&0x87 == protofield.Bytes && b[1] < 0x80
+		if isShortField && fields[b[0]>>3&15] == keyValue {
 			if end := 2 + int(b[1]); end <= len(b) && isSimpleAttribute(b[2:end]) {
-				b, v.bytes = b[end:], v.bytes+attributeBytes
+				b = b[end:]
+				v.bytes += attributeBytes
 				continue
 			}
 		}
+
 		tag, content, rest := protofield.Next(b)
+		b = rest
 		number := tag >> 3
-		if b = rest; number >= uint64(len(fields)) || fields[number] == unknownField {
+		if number >= uint64(len(fields)) || fields[number] == unknownField {
 			if tag == 0 || number == legacyScopes {
 				return false
 			}
 			continue
 		}
+
 		field := fields[number]
 		if tag&7 != field.wireType() {
 			return false
 		}
+
 		switch field {
 		case varint, fixed32, fixed64, bytesField:
 			continue
@@ -65,6 +73,7 @@ func (v *validator) checkMessage(t fieldType, b []byte, depth int) bool {
 			}
 			hasData = true
 		}
+
 		v.bytes += messageBytes
 		if depth == 0 || !v.checkMessage(field, content, depth-1) {
 			return false
@@ -87,10 +96,12 @@ func (v *validator) checkScalar(t fieldType, b []byte) bool {
 		return len(b)%8 == 0
 	case packedVarints:
 		v.bytes += scalarBytes + 16*len(b)
-		for n := 0; len(b) > 0; b = b[n:] {
-			if _, n = binary.Uvarint(b); n <= 0 {
+		for len(b) > 0 {
+			_, n := binary.Uvarint(b)
+			if n <= 0 {
 				return false
 			}
+			b = b[n:]
 		}
 	}
 	return true
@@ -102,10 +113,12 @@ func isSimpleAttribute(b []byte) bool {
 	if len(b) < 2 {
 		return false
 	}
+
 	second := 2 + int(b[1])
 	if len(b) < second+2 || int(b[second+1]) != len(b)-second-2 || b[1]|b[second+1] >= 0x80 {
 		return false
 	}
+
 	key, value := b[:second], b[second:]
 	if b[0] == secondField { // the collector writes the last field first
 		key, value = value, key
@@ -113,6 +126,7 @@ func isSimpleAttribute(b []byte) bool {
 	if key[0] != firstField || value[0] != secondField || len(value) < 4 {
 		return false
 	}
+
 	switch content := value[3:]; value[2] {
 	case firstField:
 		return int(content[0]) == len(content)-1 && isASCII(b)
@@ -131,6 +145,7 @@ func isASCII(b []byte) bool {
 		}
 		return all < utf8.RuneSelf
 	}
+
 	for all = binary.LittleEndian.Uint64(b[len(b)-8:]); len(b) > 8; b = b[8:] {
 		all |= binary.LittleEndian.Uint64(b)
 	}

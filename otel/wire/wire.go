@@ -41,7 +41,8 @@ func (s Signal) Items() string { return s.selectName("metric_points", "log_recor
 
 // Method returns the gRPC method that accepts the signal.
 func (s Signal) Method() string {
-	return "/opentelemetry.proto.collector." + s.selectName("metrics.v1.Metrics", "logs.v1.Logs", "trace.v1.Trace") + "Service/Export"
+	service := s.selectName("metrics.v1.Metrics", "logs.v1.Logs", "trace.v1.Trace")
+	return "/opentelemetry.proto.collector." + service + "Service/Export"
 }
 
 func (s Signal) selectName(metrics, logs, traces string) string {
@@ -79,6 +80,7 @@ func (r Request) Halve() []Request {
 	if n < 2 {
 		return []Request{r}
 	}
+
 	head, tail := path.splitMessage(r.Body, n/2)
 	return []Request{{r.Signal, n / 2, head}, {r.Signal, n - n/2, tail}}
 }
@@ -94,11 +96,13 @@ func (p fieldPath) walkFields(message []byte, f func(n protowire.Number, field, 
 		if length < 0 {
 			return
 		}
+
 		var inner []byte
 		if typ == protowire.BytesType && slices.Contains(p[0], n) {
 			_, _, tag := protowire.ConsumeTag(message)
 			inner, _ = protowire.ConsumeBytes(message[tag:])
 		}
+
 		f(n, message[:length], inner)
 		message = message[length:]
 	}
@@ -122,9 +126,11 @@ func (p fieldPath) countItems(message []byte) (items int) {
 func (p fieldPath) splitMessage(message []byte, first int) (head, tail []byte) {
 	p.walkFields(message, func(n protowire.Number, field, inner []byte) {
 		if inner == nil {
-			head, tail = append(head, field...), append(tail, field...)
+			head = append(head, field...)
+			tail = append(tail, field...)
 			return
 		}
+
 		items := p[1:].countItems(inner)
 		switch {
 		case first <= 0:
@@ -172,7 +178,10 @@ func (r Request) byResource(name func(resource []byte) string) iter.Seq2[string,
 	}
 }
 
-const firstField, secondField = 1<<3 | protofield.Bytes, 2<<3 | protofield.Bytes
+const (
+	firstField  = 1<<3 | protofield.Bytes
+	secondField = 2<<3 | protofield.Bytes
+)
 
 // findAttribute returns the value of an attribute, or "" unless it is a string.
 func findAttribute(resource []byte, key string) string {
