@@ -35,12 +35,15 @@ func (e *extension) Update(args any) error {
 	if err != nil || isUnchanged {
 		return err
 	}
+
 	setDefaultStorageDir(cfg, e.env.Dir)
 	next, err := otel.NewExtension(e.kind.factory(), e.env.ID, e.env.Log, cfg)
 	if err != nil {
 		return err
 	}
-	e.last, next.Needs = m, findClientInfoNeeds(cfg)
+
+	e.last = m
+	next.Needs = findClientInfoNeeds(cfg)
 	e.desired.Set(next)
 	e.env.Export(handlerExports{Handler{next}})
 	return nil
@@ -53,6 +56,7 @@ func findClientInfoNeeds(cfg component.Config) (needs otel.Needs) {
 	if !ok {
 		return needs
 	}
+
 	for _, h := range setter.HeadersConfig {
 		if h.FromContext != nil {
 			needs.Headers = append(needs.Headers, *h.FromContext)
@@ -77,6 +81,7 @@ func (e *extension) Run(ctx context.Context) error {
 			case <-runCtx.Done():
 			}
 		})
+
 		err := current.Run(runCtx)
 		cancel()
 		wg.Wait()

@@ -34,18 +34,22 @@ func (c *basicAuthConfig) Validate() error {
 func newBasicAuthFactory() library.Factory {
 	f := basicauthextension.NewFactory()
 	create := func(ctx context.Context, s library.Settings, cfg component.Config) (library.Extension, error) {
-		user, htpasswd := cfg.(*basicAuthConfig).ClientAuth, cfg.(*basicAuthConfig).Htpasswd
+		user := cfg.(*basicAuthConfig).ClientAuth
 		if user != nil { // secrets are trimmed already
 			user = new(*user)
 			user.Username = strings.TrimRight(user.Username, "\r\n")
 		}
+
+		htpasswd := cfg.(*basicAuthConfig).Htpasswd
 		if htpasswd == nil && user.Username != "" && user.Password != "" {
 			sum := sha1.Sum([]byte(user.Password))
-			htpasswd = &basicauthextension.HtpasswdSettings{Inline: user.Username + ":{SHA}" + base64.StdEncoding.EncodeToString(sum[:])}
+			line := user.Username + ":{SHA}" + base64.StdEncoding.EncodeToString(sum[:])
+			htpasswd = &basicauthextension.HtpasswdSettings{Inline: line}
 		}
 		if user == nil || htpasswd == nil {
 			return f.Create(ctx, s, &basicauthextension.Config{ClientAuth: user, Htpasswd: htpasswd})
 		}
+
 		client, err := f.Create(ctx, s, &basicauthextension.Config{ClientAuth: user})
 		if err != nil {
 			return nil, err
@@ -56,7 +60,9 @@ func newBasicAuthFactory() library.Factory {
 		}
 		return twoWayAuth{client.(clientAuth), server.(serverAuth)}, nil
 	}
-	return library.NewFactory(f.Type(), func() component.Config { return &basicAuthConfig{} }, create, component.StabilityLevelBeta)
+
+	newConfig := func() component.Config { return &basicAuthConfig{} }
+	return library.NewFactory(f.Type(), newConfig, create, component.StabilityLevelBeta)
 }
 
 // A clientAuth adds credentials to outgoing requests.

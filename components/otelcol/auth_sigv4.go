@@ -17,10 +17,11 @@ type sigV4Config sigv4authextension.Config
 // newSigV4Factory defers creating the upstream extension until an exporter starts. The exporter
 // retries if there are no credentials yet.
 func newSigV4Factory() library.Factory {
-	return library.NewFactory(component.MustNewType("sigv4auth"), func() component.Config { return &sigV4Config{} },
-		func(_ context.Context, set library.Settings, cfg component.Config) (library.Extension, error) {
-			return signer{set: set, cfg: sigv4authextension.Config(*cfg.(*sigV4Config))}, nil
-		}, component.StabilityLevelBeta)
+	newConfig := func() component.Config { return &sigV4Config{} }
+	create := func(_ context.Context, set library.Settings, cfg component.Config) (library.Extension, error) {
+		return signer{set: set, cfg: sigv4authextension.Config(*cfg.(*sigV4Config))}, nil
+	}
+	return library.NewFactory(component.MustNewType("sigv4auth"), newConfig, create, component.StabilityLevelBeta)
 }
 
 type signer struct {
@@ -35,6 +36,7 @@ func (s signer) RoundTripper(next http.RoundTripper) (http.RoundTripper, error) 
 	if err := s.cfg.Validate(); err != nil { // it retrieves the credentials
 		return nil, err
 	}
+
 	e, err := sigv4authextension.NewFactory().Create(context.Background(), s.set, &s.cfg)
 	if err != nil {
 		return nil, err

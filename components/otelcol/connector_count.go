@@ -17,16 +17,20 @@ type namedCount struct {
 
 // describeCounts returns the exception for the blocks with the given name.
 func describeCounts(block, defaultMetric string) exception {
-	return exception{name: block, derivedFrom: reflect.TypeFor[[]namedCount](), convert: func(list any) (any, error) {
+	convert := func(list any) (any, error) {
 		byName := values{}
 		for _, item := range list.([]any) {
 			name, _ := item.(values)["name"].(string)
-			if name = cmp.Or(name, defaultMetric); byName[name] != nil {
+			name = cmp.Or(name, defaultMetric)
+			if byName[name] != nil {
 				return nil, fmt.Errorf("two blocks %s have the name %q; give each its own", block, name)
 			}
+
 			delete(item.(values), "name")
 			byName[name] = item
 		}
 		return byName, nil
-	}}
+	}
+
+	return exception{name: block, derivedFrom: reflect.TypeFor[[]namedCount](), convert: convert}
 }

@@ -61,6 +61,9 @@ func parseSize(v any, unit units.Base2Bytes) (any, error) {
 // nil cache.
 func negativeAsZero(v any) (any, error) { return max(v.(int64), 0), nil }
 
+// toList wraps a value in a list.
+func toList(v any) (any, error) { return []any{v}, nil }
+
 // toStatementGroup wraps statements in a list with one group.
 func toStatementGroup(v any) (any, error) { return []any{values{"statements": v}}, nil }
 

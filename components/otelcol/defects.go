@@ -24,9 +24,11 @@ func (k *kind) findDefects(arguments any) []kinds.Defect {
 	_ = k.schema().translate(reflect.ValueOf(arguments), m) // the kind's Check reports its errors
 	defects := replaceUnusable(m)
 
-	if names, _ := ensureSection(m, []string{"resolver", "static"})["hostnames"].([]string); slices.Contains(names, "") {
+	hostnames, _ := ensureSection(m, []string{"resolver", "static"})["hostnames"].([]string)
+	if slices.Contains(hostnames, "") {
 		defects = append(defects, kinds.NewDefect(errors.New("an element is empty"), "resolver", "static", "hostnames"))
 	}
+
 	brokers, _ := m["brokers"].([]string)
 	defects = append(defects, kinds.ListDefect(kafka.CheckBrokers(brokers...), "brokers")...)
 
@@ -85,7 +87,8 @@ func findListenerDefects(block values) []kinds.Defect {
 	}
 
 	endpoint, _ := block["endpoint"].(string)
-	isSocket := strings.HasPrefix(transport, "unix") || strings.HasPrefix(endpoint, "unix://") || strings.HasPrefix(endpoint, "/")
+	isPath := strings.HasPrefix(endpoint, "unix://") || strings.HasPrefix(endpoint, "/")
+	isSocket := isPath || strings.HasPrefix(transport, "unix")
 	if endpoint == "" || isSocket {
 		return nil
 	}
@@ -96,7 +99,8 @@ func findHeaderDefects(client values) (defects []kinds.Defect) {
 	headers, _ := client["headers"].(values)
 	for _, name := range slices.Sorted(maps.Keys(headers)) {
 		if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(fmt.Sprint(headers[name])) {
-			err := fmt.Errorf("%q or its value cannot be sent: names are letters, digits and hyphens, and values one line", name)
+			err := fmt.Errorf("%q or its value cannot be sent: "+
+				"names are letters, digits and hyphens, and values one line", name)
 			defects = append(defects, kinds.NewDefect(err, "client", "headers"))
 		}
 	}
@@ -107,7 +111,9 @@ func findHeaderDefects(client values) (defects []kinds.Defect) {
 func findSharedEndpoint(m values) []kinds.Defect {
 	grpc := ensureSection(m, []string{"protocols", "grpc"})
 	http := ensureSection(m, []string{"protocols", "http"})
-	if endpoint, ok := http["endpoint"].(string); ok && endpoint == grpc["endpoint"] && !strings.HasSuffix(endpoint, ":0") {
+
+	endpoint, ok := http["endpoint"].(string)
+	if ok && endpoint == grpc["endpoint"] && !strings.HasSuffix(endpoint, ":0") {
 		return kinds.ListDefect(errors.New("grpc has the same endpoint; give each a port of its own"), "http")
 	}
 	return nil

@@ -27,13 +27,18 @@ type deltaBypass struct {
 // wrapFactory returns a factory of processors that use b.
 func (b *deltaBypass) wrapFactory() component.Factory {
 	f := b.newFactory().(processor.Factory)
-	create := func(ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Metrics) (processor.Metrics, error) {
+	create := func(
+		ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Metrics,
+	) (processor.Metrics, error) {
 		inner, err := f.CreateMetrics(ctx, set, cfg, next)
 		if err != nil {
 			return nil, err
 		}
-		return &bypassedProcessor{Metrics: inner, bypass: b, next: next, isDefault: reflect.DeepEqual(cfg, f.CreateDefaultConfig())}, nil
+
+		isDefault := reflect.DeepEqual(cfg, f.CreateDefaultConfig())
+		return &bypassedProcessor{Metrics: inner, bypass: b, next: next, isDefault: isDefault}, nil
 	}
+
 	return processor.NewFactory(f.Type(), f.CreateDefaultConfig, processor.WithMetrics(create, f.MetricsStability()))
 }
 
@@ -46,6 +51,7 @@ func (b *deltaBypass) setDelegates(delegates []otel.Accumulator) {
 			}
 		}
 	}
+
 	for _, a := range delegates {
 		a.SetDelegate(true)
 	}
@@ -63,11 +69,13 @@ func (p *bypassedProcessor) ConsumeMetrics(ctx context.Context, d pmetric.Metric
 	if !otlp.HasDeltas(d) {
 		return p.Metrics.ConsumeMetrics(ctx, d)
 	}
+
 	var delegates []otel.Accumulator
 	if p.isDefault {
 		delegates = p.bypass.outlet.FindAccumulators()
 	}
 	p.bypass.setDelegates(delegates)
+
 	if len(delegates) > 0 {
 		return p.next.ConsumeMetrics(ctx, d)
 	}

@@ -18,13 +18,15 @@ func requirePort(v any) (any, error) {
 	if strings.Contains(addr, "/") { // a path, for the unix transport
 		return v, nil
 	}
+
 	host, port, err := net.SplitHostPort(addr)
 	if err == nil && port != "" {
-		if _, err = net.LookupPort("tcp", port); err == nil {
+		if _, err := net.LookupPort("tcp", port); err == nil {
 			return v, nil
 		}
 		return nil, fmt.Errorf("%q has no valid port: use a number up to 65535", addr)
 	}
+
 	if host == "" {
 		host = strings.Trim(addr, ":[]")
 	}
@@ -40,14 +42,19 @@ func addDefaultGRPCPort(v any) (any, error) {
 	for _, scheme := range []string{"http://", "https://", "dns:///"} {
 		addr = strings.TrimPrefix(addr, scheme)
 	}
+
+	hasScheme := addr != text
+	isHTTPURL := hasScheme && strings.HasPrefix(text, "http")
+	isBareName := !hasScheme && !strings.Contains(addr, ".")
 	switch {
 	case text == "":
 		return nil, errors.New(`it is empty; write for example "tempo:4317"`)
-	case strings.HasPrefix(text, "http") && addr != text && strings.Contains(addr, "@"): // the upstream error would quote the password
+	case isHTTPURL && strings.Contains(addr, "@"): // the upstream error would quote the password
 		return nil, errors.New("it has credentials, which gRPC does not send: use otelcol.auth.basic")
-	case strings.HasPrefix(text, "http") && addr != text && strings.Contains(addr, "/"):
-		return nil, fmt.Errorf("%q has a path, which gRPC does not support: write host:port, or use otelcol.exporter.otlphttp", text)
-	case (addr != text || strings.Contains(addr, ".")) && !strings.ContainsAny(addr, ":/"):
+	case isHTTPURL && strings.Contains(addr, "/"):
+		return nil, fmt.Errorf("%q has a path, which gRPC does not support: "+
+			"write host:port, or use otelcol.exporter.otlphttp", text)
+	case !isBareName && !strings.ContainsAny(addr, ":/"):
 		return text + ":443", nil
 	}
 	return requirePort(v)
@@ -92,7 +99,9 @@ var signalEndpoints = []string{"metrics_endpoint", "logs_endpoint", "traces_endp
 
 // replaceUnusable replaces each unusableAddress in m with its substitute, and returns the defects.
 func replaceUnusable(m values) (defects []kinds.Defect) {
-	isOverridden := slices.ContainsFunc(signalEndpoints, func(name string) bool { return m[name] != nil && m[name] != "" })
+	isSet := func(name string) bool { return m[name] != nil && m[name] != "" }
+	isOverridden := slices.ContainsFunc(signalEndpoints, isSet)
+
 	for _, name := range slices.Sorted(maps.Keys(m)) {
 		switch v := m[name].(type) {
 		case values:
@@ -100,7 +109,8 @@ func replaceUnusable(m values) (defects []kinds.Defect) {
 		case unusableAddress:
 			m[name] = ""
 			if name != "endpoint" || !isOverridden { // Alloy always requires an endpoint
-				m[name], defects = v.substitute, append(defects, kinds.NewDefect(v.err, v.argument))
+				m[name] = v.substitute
+				defects = append(defects, kinds.NewDefect(v.err, v.argument))
 			}
 		}
 	}

@@ -19,9 +19,12 @@ type exception struct {
 	derivedFrom reflect.Type // replaces the upstream type in the rules of schema
 }
 
-var stringType, secretType = reflect.TypeFor[string](), reflect.TypeFor[alloytypes.Secret]()
-
-var objectListType, boolType = reflect.TypeFor[[]map[string]any](), reflect.TypeFor[bool]()
+var (
+	stringType     = reflect.TypeFor[string]()
+	secretType     = reflect.TypeFor[alloytypes.Secret]()
+	boolType       = reflect.TypeFor[bool]()
+	objectListType = reflect.TypeFor[[]map[string]any]()
+)
 
 // exceptions is keyed by struct type and field, which affects all components that use the type, or
 // by component and path.
@@ -34,25 +37,29 @@ var exceptions = map[string]exception{
 	"configgrpc.ClientConfig.write_buffer_size":              {typ: stringType, convert: toBytes, defaultValue: 512 << 10},
 	"configgrpc.ServerConfig.read_buffer_size":               {typ: stringType, convert: toBytes, defaultValue: 512 << 10},
 	"configgrpc.ServerConfig.write_buffer_size":              {typ: stringType, convert: toBytes},
-	"configgrpc.ServerConfig.max_recv_msg_size_mib":          {name: "max_recv_msg_size", typ: stringType, convert: toMebibytes},
-	"confighttp.ClientConfig.read_buffer_size":               {typ: stringType, convert: toBytes},
-	"confighttp.ClientConfig.write_buffer_size":              {typ: stringType, convert: toBytes},
-	"confighttp.ServerConfig.max_request_body_size":          {typ: stringType, convert: toBytes},
-	"confighttp.ServerConfig.idle_timeout":                   {defaultValue: "1m"},
-	"confighttp.ServerConfig.read_header_timeout":            {defaultValue: "1m"},
-	"confighttp.ServerConfig.write_timeout":                  {defaultValue: "30s"},
-	"confighttp.ServerConfig.keep_alives_enabled":            {defaultValue: true},
-	"confighttp.ServerConfig.auth":                           {typ: reflect.TypeFor[Handler](), convert: toAuthConfig},
-	"configtls.ClientConfig.server_name_override":            {name: "server_name"},
-	"configtls.TPMConfig.auth":                               {typ: secretType},
-	"configtls.TPMConfig.owner_auth":                         {typ: secretType},
-	"configgrpc.ClientConfig.endpoint":                       {convert: checkGRPCEndpoint},
-	"confignet.AddrConfig.endpoint":                          {convert: requirePort},
-	"confignet.TCPAddrConfig.endpoint":                       {convert: requirePort},
-	"confighttp.ClientConfig.endpoint":                       {convert: checkURL},
-	"otlphttpexporter.Config.metrics_endpoint":               {convert: checkOptionalURL},
-	"otlphttpexporter.Config.logs_endpoint":                  {convert: checkOptionalURL},
-	"otlphttpexporter.Config.traces_endpoint":                {convert: checkOptionalURL},
+	"configgrpc.ServerConfig.max_recv_msg_size_mib": {
+		name:    "max_recv_msg_size",
+		typ:     stringType,
+		convert: toMebibytes,
+	},
+	"confighttp.ClientConfig.read_buffer_size":      {typ: stringType, convert: toBytes},
+	"confighttp.ClientConfig.write_buffer_size":     {typ: stringType, convert: toBytes},
+	"confighttp.ServerConfig.max_request_body_size": {typ: stringType, convert: toBytes},
+	"confighttp.ServerConfig.idle_timeout":          {defaultValue: "1m"},
+	"confighttp.ServerConfig.read_header_timeout":   {defaultValue: "1m"},
+	"confighttp.ServerConfig.write_timeout":         {defaultValue: "30s"},
+	"confighttp.ServerConfig.keep_alives_enabled":   {defaultValue: true},
+	"confighttp.ServerConfig.auth":                  {typ: reflect.TypeFor[Handler](), convert: toAuthConfig},
+	"configtls.ClientConfig.server_name_override":   {name: "server_name"},
+	"configtls.TPMConfig.auth":                      {typ: secretType},
+	"configtls.TPMConfig.owner_auth":                {typ: secretType},
+	"configgrpc.ClientConfig.endpoint":              {convert: checkGRPCEndpoint},
+	"confignet.AddrConfig.endpoint":                 {convert: requirePort},
+	"confignet.TCPAddrConfig.endpoint":              {convert: requirePort},
+	"confighttp.ClientConfig.endpoint":              {convert: checkURL},
+	"otlphttpexporter.Config.metrics_endpoint":      {convert: checkOptionalURL},
+	"otlphttpexporter.Config.logs_endpoint":         {convert: checkOptionalURL},
+	"otlphttpexporter.Config.traces_endpoint":       {convert: checkOptionalURL},
 
 	"configretry.BackOffConfig.max_elapsed_time":        {convert: ignoreTimeLimit},
 	"filterconfig.LogSeverityNumberMatchProperties.min": {typ: stringType, convert: parseSeverity},
@@ -124,23 +131,33 @@ var exceptions = map[string]exception{
 	"cumulativetodeltaprocessor.Config.max_staleness": {defaultValue: "0s"},
 	"otelcol.receiver.zipkin endpoint":                {defaultValue: "0.0.0.0:9411", convert: requirePort},
 
-	"oauth2clientauthextension.Config.expiry_buffer":            {defaultValue: "0s"},
-	"syslog.BaseConfig.protocol":                                {defaultValue: "rfc5424", convert: requireOneOf("rfc5424", "rfc3164")},
-	"syslog.Config.on_error":                                    {defaultValue: "send", convert: requireOneOf("send", "drop", "send_quiet", "drop_quiet")},
-	"fileconsumer.Config.fingerprint_size":                      {defaultValue: "1KiB", convert: trimByteUnit},
-	"fileconsumer.Config.max_log_size":                          {convert: trimByteUnit},
-	"tcp.BaseConfig.max_log_size":                               {convert: trimByteUnit},
-	"fileconsumer.Config.poll_interval":                         {convert: requirePositive},
-	"fileconsumer.Config.start_at":                              {convert: requireOneOf("beginning", "end")},
-	"fileconsumer.Config.compression":                           {convert: requireOneOf("", "gzip", "auto")},
-	"oauth2clientauthextension.Config.token_url":                {convert: checkURL},
-	"headerssetterextension.HeaderConfig.value":                 {typ: secretType},
-	"headerssetterextension.HeaderConfig.default_value":         {typ: secretType},
-	"headerssetterextension.HeaderConfig.action":                {defaultValue: "upsert"},
-	"matcher.Sort.ascending":                                    {defaultValue: true},
-	"fileconsumer.HeaderConfig.metadata_operators":              {typ: objectListType},
-	"jaegerreceiver.Config.remote_sampling":                     {hidden: true},
-	"jaegerreceiver.ServerConfigUDP.max_packet_size":            {typ: stringType, convert: toBytes, defaultValue: 65 << 10},
+	"oauth2clientauthextension.Config.expiry_buffer": {defaultValue: "0s"},
+	"syslog.BaseConfig.protocol": {
+		defaultValue: "rfc5424",
+		convert:      requireOneOf("rfc5424", "rfc3164"),
+	},
+	"syslog.Config.on_error": {
+		defaultValue: "send",
+		convert:      requireOneOf("send", "drop", "send_quiet", "drop_quiet"),
+	},
+	"fileconsumer.Config.fingerprint_size":              {defaultValue: "1KiB", convert: trimByteUnit},
+	"fileconsumer.Config.max_log_size":                  {convert: trimByteUnit},
+	"tcp.BaseConfig.max_log_size":                       {convert: trimByteUnit},
+	"fileconsumer.Config.poll_interval":                 {convert: requirePositive},
+	"fileconsumer.Config.start_at":                      {convert: requireOneOf("beginning", "end")},
+	"fileconsumer.Config.compression":                   {convert: requireOneOf("", "gzip", "auto")},
+	"oauth2clientauthextension.Config.token_url":        {convert: checkURL},
+	"headerssetterextension.HeaderConfig.value":         {typ: secretType},
+	"headerssetterextension.HeaderConfig.default_value": {typ: secretType},
+	"headerssetterextension.HeaderConfig.action":        {defaultValue: "upsert"},
+	"matcher.Sort.ascending":                            {defaultValue: true},
+	"fileconsumer.HeaderConfig.metadata_operators":      {typ: objectListType},
+	"jaegerreceiver.Config.remote_sampling":             {hidden: true},
+	"jaegerreceiver.ServerConfigUDP.max_packet_size": {
+		typ:          stringType,
+		convert:      toBytes,
+		defaultValue: 65 << 10,
+	},
 	"jaegerreceiver.ServerConfigUDP.socket_buffer_size":         {typ: stringType, convert: toBytes},
 	"otelcol.receiver.jaeger protocols.grpc.endpoint":           {defaultValue: "0.0.0.0:14250", convert: requirePort},
 	"otelcol.receiver.jaeger protocols.thrift_http.endpoint":    {defaultValue: "0.0.0.0:14268", convert: requirePort},
@@ -170,7 +187,9 @@ var maxBytes = extraAttribute{"max_bytes", []string{"max_bytes"}, reflect.TypeFo
 
 // extraAttributes is keyed by component and block.
 var extraAttributes = map[string][]extraAttribute{
-	"otelcol.processor.resourcedetection ec2":      {{"fail_on_missing_metadata", []string{"fail_on_missing_metadata"}, reflect.TypeFor[bool](), nil}},
+	"otelcol.processor.resourcedetection ec2": {
+		{"fail_on_missing_metadata", []string{"fail_on_missing_metadata"}, boolType, nil},
+	},
 	"otelcol.exporter.otlp sending_queue":          {maxBytes},
 	"otelcol.exporter.otlphttp sending_queue":      {maxBytes},
 	"otelcol.exporter.loadbalancing sending_queue": {maxBytes},
@@ -186,7 +205,7 @@ var extraAttributes = map[string][]extraAttribute{
 		{"password", []string{"client_auth", "password"}, secretType, nil},
 	},
 	"otelcol.connector.servicegraph ": {
-		{"database_name_attribute", []string{"database_name_attributes"}, stringType, func(v any) (any, error) { return []any{v}, nil }},
+		{"database_name_attribute", []string{"database_name_attributes"}, stringType, toList},
 	},
 	"otelcol.processor.transform statements": {
 		{"trace", []string{"trace_statements"}, reflect.TypeFor[[]string](), toStatementGroup},

@@ -43,7 +43,14 @@ type balancerConfig struct {
 }
 
 // routingKeys are the valid values of routing_key.
-var routingKeys = []balance.Routing{balance.ByTrace, balance.ByService, balance.ByAttributes, balance.ByResource, balance.ByMetric, balance.ByStream}
+var routingKeys = []balance.Routing{
+	balance.ByTrace,
+	balance.ByService,
+	balance.ByAttributes,
+	balance.ByResource,
+	balance.ByMetric,
+	balance.ByStream,
+}
 
 // Validate checks the routing settings and the resolver.
 func (b *balancerConfig) Validate() error {
@@ -54,45 +61,67 @@ func (b *balancerConfig) Validate() error {
 	if (b.Routing == string(balance.ByAttributes)) != (len(b.Attributes) > 0) {
 		errs = append(errs, errors.New(`'routing_attributes' must be used together with routing_key = "attributes"`))
 	}
-	r, n := &b.Resolver, 0
-	for _, has := range []bool{r.Static.HasValue(), r.DNS.HasValue(), r.Kubernetes.HasValue(), r.CloudMap.HasValue(), r.Cluster.HasValue()} {
-		if has {
-			n++
-		}
+
+	r := &b.Resolver
+	if r.countBlocks() != 1 {
+		errs = append(errs, errors.New(
+			"'resolver' needs exactly one of the blocks static, dns, kubernetes, aws_cloud_map and cluster"))
 	}
-	if n != 1 {
-		errs = append(errs, errors.New("'resolver' needs exactly one of the blocks static, dns, kubernetes, aws_cloud_map and cluster"))
-	}
+
 	require := func(has bool, name string) {
 		if !has {
 			errs = append(errs, fmt.Errorf("'resolver.%s' must be set", name))
 		}
 	}
-	require(!r.Static.HasValue() || len(r.Static.Get().Hostnames) > 0, "static.hostnames")
-	require(!r.DNS.HasValue() || r.DNS.Get().Hostname != "", "dns.hostname")
-	require(!r.DNS.HasValue() || r.DNS.Get().Interval > 0, "dns.interval")
-	require(!r.DNS.HasValue() || r.DNS.Get().Timeout > 0, "dns.timeout")
-	require(!r.Kubernetes.HasValue() || r.Kubernetes.Get().Service != "", "kubernetes.service")
-	require(!r.Cluster.HasValue() || r.Cluster.Get().Port > 0, "cluster.port")
-	require(!r.CloudMap.HasValue() || r.CloudMap.Get().Namespace != "", "aws_cloud_map.namespace")
-	require(!r.CloudMap.HasValue() || r.CloudMap.Get().Service != "", "aws_cloud_map.service_name")
-	require(!r.CloudMap.HasValue() || r.CloudMap.Get().Interval > 0, "aws_cloud_map.interval")
-	require(!r.CloudMap.HasValue() || r.CloudMap.Get().Timeout > 0, "aws_cloud_map.timeout")
+	if static := r.Static.Get(); static != nil {
+		require(len(static.Hostnames) > 0, "static.hostnames")
+	}
+	if dns := r.DNS.Get(); dns != nil {
+		require(dns.Hostname != "", "dns.hostname")
+		require(dns.Interval > 0, "dns.interval")
+		require(dns.Timeout > 0, "dns.timeout")
+	}
+	if kubernetes := r.Kubernetes.Get(); kubernetes != nil {
+		require(kubernetes.Service != "", "kubernetes.service")
+	}
+	if cluster := r.Cluster.Get(); cluster != nil {
+		require(cluster.Port > 0, "cluster.port")
+	}
+	if cloudMap := r.CloudMap.Get(); cloudMap != nil {
+		require(cloudMap.Namespace != "", "aws_cloud_map.namespace")
+		require(cloudMap.Service != "", "aws_cloud_map.service_name")
+		require(cloudMap.Interval > 0, "aws_cloud_map.interval")
+		require(cloudMap.Timeout > 0, "aws_cloud_map.timeout")
+	}
 	return errors.Join(errs...)
 }
 
 // newBalancerConfig returns the documented defaults.
 func newBalancerConfig() component.Config {
-	b := &balancerConfig{Routing: string(balance.ByTrace), Queue: configoptional.Default(exporterhelper.NewDefaultQueueConfig())}
-	b.Retry, b.OnFailure = configretry.NewDefaultBackOffConfig(), configretry.NewDefaultBackOffConfig()
+	b := &balancerConfig{
+		Routing: string(balance.ByTrace),
+		Queue:   configoptional.Default(exporterhelper.NewDefaultQueueConfig()),
+	}
+	b.Retry = configretry.NewDefaultBackOffConfig()
+	b.OnFailure = configretry.NewDefaultBackOffConfig()
+
 	b.Protocol.OTLP = *otlpexporter.NewFactory().CreateDefaultConfig().(*otlpexporter.Config)
 	b.Protocol.OTLP.ClientConfig.Endpoint = "member:4317" // replaced for each member
+
 	b.Resolver = resolverConfig{
-		Static:     configoptional.Default(staticResolver{}),
-		DNS:        configoptional.Default(dnsResolver{Port: members.DefaultPort, Interval: 5 * time.Second, Timeout: time.Second}),
+		Static: configoptional.Default(staticResolver{}),
+		DNS: configoptional.Default(dnsResolver{
+			Port:     members.DefaultPort,
+			Interval: 5 * time.Second,
+			Timeout:  time.Second,
+		}),
 		Kubernetes: configoptional.Default(kubernetesResolver{Ports: []int32{4317}, Timeout: time.Minute}),
-		CloudMap:   configoptional.Default(cloudMapResolver{Interval: 30 * time.Second, Timeout: 5 * time.Second, Health: "HEALTHY"}),
-		Cluster:    configoptional.Default(clusterResolver{}),
+		CloudMap: configoptional.Default(cloudMapResolver{
+			Interval: 30 * time.Second,
+			Timeout:  5 * time.Second,
+			Health:   "HEALTHY",
+		}),
+		Cluster: configoptional.Default(clusterResolver{}),
 	}
 	return b
 }
@@ -117,13 +146,23 @@ type balancer struct {
 func (k *kind) newBalancer(env kinds.Env, args any) (kinds.Instance[any], error) {
 	b := &balancer{kind: k, env: env, finder: cell.New[memberFinder](nil), members: cell.New(balance.Members{})}
 	b.engine = balance.New(balance.Config{
-		Name: env.ID, Dir: env.Dir, Factory: export.GRPC, Members: b.members,
-		Log: env.Log, Registry: env.Registry, Drain: env.Drain, Live: env.Live, Flow: env.Flow, Cluster: delivery.NewCluster(env),
+		Name:     env.ID,
+		Dir:      env.Dir,
+		Factory:  export.GRPC,
+		Members:  b.members,
+		Log:      env.Log,
+		Registry: env.Registry,
+		Drain:    env.Drain,
+		Live:     env.Live,
+		Flow:     env.Flow,
+		Cluster:  delivery.NewCluster(env),
 	}, balance.Settings{})
+
 	b.Component = delivery.Component{Engine: b.engine, ID: env.ID, Items: "items"}
 	if err := b.Update(args); err != nil {
 		return nil, err
 	}
+
 	exportInput(env, b.engine.Gate(), otel.Queues)
 	return b, nil
 }
@@ -134,8 +173,11 @@ func (b *balancer) Update(args any) error {
 	if err != nil {
 		return err
 	}
-	c, extensions := cfg.(*balancerConfig), findExtensions(reflect.ValueOf(args))
+
+	c := cfg.(*balancerConfig)
+	extensions := findExtensions(reflect.ValueOf(args))
 	otlp := ensureSection(m, []string{"protocol", "otlp"})
+
 	exporter := func(address string) otel.Blueprint {
 		memberValues := maps.Clone(otlp)
 		memberValues["endpoint"] = address
@@ -147,15 +189,20 @@ func (b *balancer) Update(args any) error {
 			maps.Copy(headers, configured)
 			memberValues["headers"] = headers
 		}
+
 		cfg, err := (&kind{factory: export.GRPC}).decodeConfig(memberValues)
 		if err != nil {
 			b.env.Log.Error("cannot send to a member", "address", address, "err", err)
 		}
 		return otel.Blueprint{Config: cfg, Extensions: extensions}
 	}
+
 	b.engine.Configure(balance.Settings{
-		Keys: balance.Keys{Routing: balance.Routing(c.Routing), Attributes: c.Attributes}, Store: buildBalancerStoreSettings(m, otlp, extensions), Exporter: exporter,
+		Keys:     balance.Keys{Routing: balance.Routing(c.Routing), Attributes: c.Attributes},
+		Store:    buildBalancerStoreSettings(m, otlp, extensions),
+		Exporter: exporter,
 	})
+
 	if b.last == nil || !reflect.DeepEqual(b.last["resolver"], m["resolver"]) {
 		b.finder.Set(c.Resolver.newFinder(b.env))
 	}
@@ -167,16 +214,20 @@ func (b *balancer) Update(args any) error {
 // over the blocks in protocol.otlp.
 func buildBalancerStoreSettings(m, otlp values, extensions []*otel.Extension) otel.StoreSettings {
 	p := instanceSpec{extensions: extensions, values: values{
-		"sending_queue": otlp["sending_queue"], "retry_on_failure": otlp["retry_on_failure"], "headers": otlp["headers"],
+		"sending_queue":    otlp["sending_queue"],
+		"retry_on_failure": otlp["retry_on_failure"],
+		"headers":          otlp["headers"],
 	}}
 	if m["sending_queue"] != nil {
 		p.values["sending_queue"] = m["sending_queue"]
 	}
+
 	for _, name := range []string{"retry", "retry_on_failure"} {
 		if m[name] != nil {
 			p.values["retry_on_failure"] = m[name]
 		}
 	}
+
 	return p.buildStoreSettings()
 }
 
@@ -186,12 +237,14 @@ func (b *balancer) Run(ctx context.Context) error {
 	defer group.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	group.Go(func() {
 		for ctx.Err() == nil {
 			find, changed := b.finder.Get()
 			runCtx, stop := context.WithCancel(ctx)
 			finderGroup := supervise.NewGroup(ctx)
 			finderGroup.Go(func() { find(runCtx, b.members) })
+
 			select {
 			case <-changed:
 			case <-ctx.Done():

@@ -53,8 +53,10 @@ func (l *lokiExporter) Update(a lokiArguments) error {
 // Run accepts logs until ctx is done.
 func (l *lokiExporter) Run(ctx context.Context) error {
 	l.gate.Open(otel.Input{Logs: func(ctx context.Context, d plog.Logs) error {
-		return admission.Expand(l.env.Memory, func() int { return admission.EstimateLines(d) }, func() error { return l.consumeLogs(ctx, d) })
+		estimate := func() int { return admission.EstimateLines(d) }
+		return admission.Expand(l.env.Memory, estimate, func() error { return l.consumeLogs(ctx, d) })
 	}})
+
 	<-ctx.Done()
 	l.gate.Close()
 	return nil
@@ -64,17 +66,21 @@ func (l *lokiExporter) Run(ctx context.Context) error {
 func (l *lokiExporter) consumeLogs(ctx context.Context, d plog.Logs) error {
 	table := l.tables.Take()
 	defer l.tables.Give(table)
+
 	list, err := otlp.Lines(d, table, time.Now().UnixNano())
 	if err != nil {
 		l.env.Log.Warn("log records dropped", "err", err)
-		l.env.Flow.Ledger().AddFailed(accounting.Lines, d.LogRecordCount()-len(list), accounting.Failure{Error: err.Error()})
+		dropped := d.LogRecordCount() - len(list)
+		l.env.Flow.Ledger().AddFailed(accounting.Lines, dropped, accounting.Failure{Error: err.Error()})
 	}
+
 	for _, e := range list {
 		l.env.Live.Publish(func() string { return "line: " + e.Stream.Labels.String() + " " + string(e.Line) })
 	}
 	if len(list) == 0 {
 		return nil
 	}
+
 	err = (*l.next.Load()).Append(ctx, list)
 	l.env.Flow.AddForwarded(accounting.Lines, len(list), err)
 	return err

@@ -26,7 +26,8 @@ import (
 
 // exporterPrometheus returns the component type otelcol.exporter.prometheus.
 func exporterPrometheus() kinds.Kind {
-	return kinds.Of[prometheusArguments, consumerExports]("otelcol.exporter.prometheus", newPrometheusExporter).Shows(live.Metrics)
+	return kinds.Of[prometheusArguments, consumerExports]("otelcol.exporter.prometheus", newPrometheusExporter).
+		Shows(live.Metrics)
 }
 
 // prometheusArguments are the arguments of otelcol.exporter.prometheus.
@@ -66,8 +67,13 @@ func (a *prometheusArguments) Validate() error {
 // buildSettings returns the translator's settings.
 func (a *prometheusArguments) buildSettings() otlp.Settings {
 	return otlp.Settings{
-		TargetInfo: a.TargetInfo, ScopeInfo: a.ScopeInfo, Suffixes: a.MetricSuffixes, ResourceLabels: a.ResourceLabels,
-		ScopeLabels: a.ScopeLabels != nil && *a.ScopeLabels, IdentifyingInfo: a.IdentifyingResource, NativeHistograms: a.NativeHistograms,
+		TargetInfo:       a.TargetInfo,
+		ScopeInfo:        a.ScopeInfo,
+		Suffixes:         a.MetricSuffixes,
+		ResourceLabels:   a.ResourceLabels,
+		ScopeLabels:      a.ScopeLabels != nil && *a.ScopeLabels,
+		IdentifyingInfo:  a.IdentifyingResource,
+		NativeHistograms: a.NativeHistograms,
 	}
 }
 
@@ -95,17 +101,27 @@ type prometheusExporter struct {
 const maxCacheBytes = 512 << 20
 
 func newPrometheusExporter(env kinds.Env, a prometheusArguments) (kinds.Instance[prometheusArguments], error) {
-	p := &prometheusExporter{env: env, gate: otel.NewGate(env.ID), settings: a.buildSettings(), logged: map[string]bool{}}
-	p.sums.Memory, p.warning.Interval = env.Memory, time.Hour
+	p := &prometheusExporter{
+		env:              env,
+		gate:             otel.NewGate(env.ID),
+		warning:          rate.Sometimes{Interval: time.Hour},
+		ordering:         make(chan struct{}, 1),
+		collisionWarning: rate.Sometimes{Interval: time.Hour},
+		settings:         a.buildSettings(),
+		logged:           map[string]bool{},
+	}
+
+	p.sums.Memory = env.Memory
 	p.sums.Started = time.Now()
-	p.ordering = make(chan struct{}, 1)
-	p.collisionWarning.Interval = time.Hour
 	p.sums.SetSettings(p.settings)
 	p.cache = otlp.NewCache(int(min(maxCacheBytes, env.Memory.Limit()/16)), &p.collisions)
+
 	var err error
-	if p.receiver, err = receive.New(p.buildConfig(a), telemetry.Fanout(args.Sinks(a.ForwardTo))); err != nil {
+	p.receiver, err = receive.New(p.buildConfig(a), telemetry.Fanout(args.Sinks(a.ForwardTo)))
+	if err != nil {
 		return nil, err
 	}
+
 	p.gate.SetAccumulators(func() []otel.Accumulator { return []otel.Accumulator{&p.sums} })
 	env.Flow.Ledger().MarkCreated(accounting.Samples)
 	exportInput(env, p.gate, otel.Converts)
@@ -114,8 +130,15 @@ func newPrometheusExporter(env kinds.Env, a prometheusArguments) (kinds.Instance
 
 func (p *prometheusExporter) buildConfig(a prometheusArguments) receive.Config {
 	return receive.Config{
-		Name: p.env.ID, Metadata: a.HonorMetadata, StartZeros: a.StartZeros, Idle: a.GCFrequency,
-		Log: p.env.Log, Registry: p.env.Registry, Live: p.env.Live, Flow: p.env.Flow, Memory: p.env.Memory,
+		Name:       p.env.ID,
+		Metadata:   a.HonorMetadata,
+		StartZeros: a.StartZeros,
+		Idle:       a.GCFrequency,
+		Log:        p.env.Log,
+		Registry:   p.env.Registry,
+		Live:       p.env.Live,
+		Flow:       p.env.Flow,
+		Memory:     p.env.Memory,
 	}
 }
 
@@ -124,6 +147,7 @@ func (p *prometheusExporter) Run(ctx context.Context) error {
 	group := supervise.NewGroup(ctx)
 	defer group.Wait()
 	group.Go(func() { p.runMaintenance(ctx) })
+
 	p.gate.Open(otel.Input{Metrics: p.consumeMetrics, Validated: p.consumeRequest})
 	defer p.gate.Close()
 	p.receiver.Run(ctx)
@@ -131,8 +155,10 @@ func (p *prometheusExporter) Run(ctx context.Context) error {
 }
 
 // clusterWarning describes the risk of deltas in a cluster, and the remedy.
-const clusterWarning = "this node accumulates metrics with delta temporality in a cluster: a counter is wrong if its deltas reach several nodes. " +
-	`Route them through otelcol.exporter.loadbalancing with routing_key = "service", or configure the senders for cumulative temporality`
+const clusterWarning = "this node accumulates metrics with delta temporality in a cluster: " +
+	"a counter is wrong if its deltas reach several nodes. " +
+	`Route them through otelcol.exporter.loadbalancing with routing_key = "service", ` +
+	"or configure the senders for cumulative temporality"
 
 // hasTotalsInCluster reports whether another node could write the series of this node's totals.
 func (p *prometheusExporter) hasTotalsInCluster() bool {
@@ -148,9 +174,12 @@ func (p *prometheusExporter) warnAboutCluster() {
 
 // collisionWarning describes cumulative streams that share an output series, and the remedies.
 const collisionWarning = "several cumulative streams write the same series, so its values are wrong. " +
-	"After otelcol.connector.spanmetrics, set its resource_metrics_key_attributes to the attributes that identify a service. " +
-	"Remove otelcol.processor.deltatocumulative if it precedes this component, which adds the deltas of all processes itself. " +
-	"Otherwise give each process its own service.instance.id, or set resource_to_telemetry_conversion or include_scope_labels"
+	"After otelcol.connector.spanmetrics, " +
+	"set its resource_metrics_key_attributes to the attributes that identify a service. " +
+	"Remove otelcol.processor.deltatocumulative if it precedes this component, " +
+	"which adds the deltas of all processes itself. " +
+	"Otherwise give each process its own service.instance.id, " +
+	"or set resource_to_telemetry_conversion or include_scope_labels"
 
 func (p *prometheusExporter) warnAboutCollisions(d pmetric.Metrics) {
 	if metric := p.collisions.Observe(d, p.loadSettings(), time.Now()); metric != "" {
@@ -168,6 +197,7 @@ func (p *prometheusExporter) Health() kinds.Health {
 	if p.hasTotalsInCluster() {
 		warnings = append(warnings, clusterWarning)
 	}
+
 	if len(warnings) > 0 {
 		return kinds.Health{State: kinds.Healthy, Message: strings.Join(warnings, "; ")}
 	}
@@ -180,6 +210,7 @@ func (p *prometheusExporter) runMaintenance(ctx context.Context) {
 	defer tick.Stop()
 	expiry := time.NewTicker(150 * time.Second) // SDKs send every minute
 	defer expiry.Stop()
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -215,6 +246,7 @@ func (p *prometheusExporter) Update(a prometheusArguments) error {
 		return err
 	}
 	p.sums.SetSettings(a.buildSettings())
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.settings = a.buildSettings()
@@ -258,13 +290,17 @@ func (p *prometheusExporter) appendTotals(ctx context.Context, compute func() pm
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	d, settings := compute(), p.loadSettings()
+
+	d := compute()
+	settings := p.loadSettings()
 	if d.ResourceMetrics().Len() == 0 {
 		return nil, nil
 	}
+
 	// Info series may already have samples that are later than the zeros.
 	withoutInfo := settings
-	withoutInfo.TargetInfo, withoutInfo.ScopeInfo = false, false
+	withoutInfo.TargetInfo = false
+	withoutInfo.ScopeInfo = false
 	err := p.sums.StoreZeros(func(zeros pmetric.Metrics) error {
 		_, err := p.appendMetrics(ctx, zeros, withoutInfo) // the commit of d includes them
 		return err
@@ -272,11 +308,14 @@ func (p *prometheusExporter) appendTotals(ctx context.Context, compute func() pm
 	if err != nil {
 		return nil, err
 	}
+
 	return p.appendMetrics(ctx, d, settings)
 }
 
 // appendMetrics converts d and appends its samples.
-func (p *prometheusExporter) appendMetrics(ctx context.Context, d pmetric.Metrics, settings otlp.Settings) (commitFunc, error) {
+func (p *prometheusExporter) appendMetrics(
+	ctx context.Context, d pmetric.Metrics, settings otlp.Settings,
+) (commitFunc, error) {
 	request, err := otlp.Convert(ctx, d, settings)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -293,6 +332,7 @@ const maxLogged = 100
 // reportDropped logs once why items are dropped. It counts one, since the translator gives no number.
 func (p *prometheusExporter) reportDropped(err error) {
 	p.env.Flow.Ledger().AddFailed(accounting.Samples, 1, accounting.Failure{Error: err.Error()})
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if text := err.Error(); !p.logged[text] && len(p.logged) < maxLogged {

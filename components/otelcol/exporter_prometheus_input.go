@@ -20,6 +20,7 @@ func (p *prometheusExporter) consumeMetrics(ctx context.Context, d pmetric.Metri
 		if !otlp.HasDeltas(d) {
 			return p.writeMetrics(ctx, d)
 		}
+
 		defer p.warnAboutCluster()
 		return p.writeTotals(ctx, func() pmetric.Metrics {
 			if err := p.sums.Accumulate(d, time.Now()); err != nil {
@@ -50,8 +51,10 @@ func (p *prometheusExporter) appendCached(ctx context.Context, r wire.Request) (
 		return nil, nil
 	}
 	defer conversion.Release()
+
 	estimate := func() int {
-		return admission.EstimateSamples(conversion.Rest, settings.ResourceLabels) + admission.EstimateLabelled(conversion.MeasureKnown())
+		return admission.EstimateSamples(conversion.Rest, settings.ResourceLabels) +
+			admission.EstimateLabelled(conversion.MeasureKnown())
 	}
 	err = admission.Expand(p.env.Memory, estimate, func() (err error) {
 		if request := conversion.Finish(ctx); request != nil {

@@ -34,11 +34,21 @@ type instanceSpec struct {
 	signals    [3]bool // whether metrics, logs and traces have a target
 }
 
+func (i instanceSpec) equals(other instanceSpec) bool {
+	return reflect.DeepEqual(i.values, other.values) &&
+		slices.Equal(i.extensions, other.extensions) &&
+		i.signals == other.signals
+}
+
 // buildSpec translates args for the runner and the outlet.
 func (k *kind) buildSpec(args any) (otel.Blueprint, instanceSpec, otel.Targets, error) {
 	cfg, m, err := k.buildConfig(args)
 	to := findOutput(args).buildTargets()
-	p := instanceSpec{m, findExtensions(reflect.ValueOf(args)), [3]bool{len(to.Metrics) > 0, len(to.Logs) > 0, len(to.Traces) > 0}}
+	p := instanceSpec{
+		values:     m,
+		extensions: findExtensions(reflect.ValueOf(args)),
+		signals:    [3]bool{len(to.Metrics) > 0, len(to.Logs) > 0, len(to.Traces) > 0},
+	}
 	return otel.Blueprint{Config: cfg, Extensions: p.extensions}, p, to, err
 }
 
@@ -47,9 +57,10 @@ func (k *kind) newInstance(env kinds.Env, args any) (kinds.Instance[any], error)
 	if err != nil {
 		return nil, err
 	}
+
 	i := &instance{kind: k, outlet: &otel.Outlet{Live: env.Live, Flow: env.Flow, Role: k.findRole()}, last: p}
 	i.outlet.Set(to)
-	metrics, _ := reflect.ValueOf(args).FieldByName("Metrics").Interface().(*debugMetrics)
+
 	factory := k.factory
 	if k.delegatesDeltas {
 		factory = (&deltaBypass{outlet: i.outlet, newFactory: k.factory}).wrapFactory
@@ -59,14 +70,24 @@ func (k *kind) newInstance(env kinds.Env, args any) (kinds.Instance[any], error)
 		s = newTailSampler(env, i)
 		factory = s.state.NewFactory
 	}
+
+	metrics, _ := reflect.ValueOf(args).FieldByName("Metrics").Interface().(*debugMetrics)
 	i.runner = otel.NewRunner(otel.Config{
-		Name: env.ID, Factory: factory, Log: env.Log, Registry: env.Registry, Next: i.outlet, Report: i.setHealth,
-		Detail: metrics != nil && !metrics.LowCardinality, Stored: k.hasQueue, Memory: env.Memory,
+		Name:     env.ID,
+		Factory:  factory,
+		Log:      env.Log,
+		Registry: env.Registry,
+		Next:     i.outlet,
+		Report:   i.setHealth,
+		Detail:   metrics != nil && !metrics.LowCardinality,
+		Stored:   k.hasQueue,
+		Memory:   env.Memory,
 	}, blueprint)
 	i.runner.Gate().ReportTo(env.Supervisor)
 	if k.preservesDeltas {
 		i.runner.Gate().SetAccumulators(i.outlet.FindAccumulators)
 	}
+
 	switch {
 	case k.hasQueue:
 		return k.newQueuedExporter(env, i)
@@ -125,8 +146,9 @@ func (i *instance) Update(args any) error {
 	if err != nil {
 		return err
 	}
+
 	i.outlet.Set(to)
-	same := reflect.DeepEqual(p.values, i.last.values) && slices.Equal(p.extensions, i.last.extensions) && p.signals == i.last.signals
+	same := p.equals(i.last)
 	i.last = p
 	if !same {
 		i.runner.Replace(blueprint)
@@ -146,9 +168,16 @@ type queuedExporter struct {
 
 func (k *kind) newQueuedExporter(env kinds.Env, i *instance) (kinds.Instance[any], error) {
 	s := otel.NewStore(otel.StoreConfig{
-		URL: i.last.describeEndpoint(), Dir: env.Dir, Log: env.Log, Registry: env.Registry, Drain: env.Drain, Live: env.Live, Flow: env.Flow,
-		Cluster: delivery.NewCluster(env),
+		URL:      i.last.describeEndpoint(),
+		Dir:      env.Dir,
+		Log:      env.Log,
+		Registry: env.Registry,
+		Drain:    env.Drain,
+		Live:     env.Live,
+		Flow:     env.Flow,
+		Cluster:  delivery.NewCluster(env),
 	}, i.runner.Gate(), i.last.buildStoreSettings())
+
 	exportInput(env, s.Gate(), otel.Queues)
 	return &queuedExporter{delivery.Component{Engine: s, ID: env.ID, Items: "items"}, i, s}, nil
 }
@@ -158,7 +187,8 @@ func (i instanceSpec) describeEndpoint() string {
 	url, _ := i.values["endpoint"].(string)
 	if brokers, ok := i.values["brokers"].([]string); ok {
 		return "kafka://" + cmp.Or(brokers...)
-	} else if port, ok := i.values["port"]; ok {
+	}
+	if port, ok := i.values["port"]; ok {
 		return "syslog://" + net.JoinHostPort(strings.Trim(url, "[]"), fmt.Sprint(port))
 	}
 	return url
@@ -185,7 +215,9 @@ func (i instanceSpec) hashDestination() (destination, tenant string) {
 	}
 
 	url := i.describeEndpoint()
-	return writer.HashDestination(url, headers, append(urls, topics...)...), writer.HashTenant("exporter", url, headers, topics...)
+	destination = writer.HashDestination(url, headers, append(urls, topics...)...)
+	tenant = writer.HashTenant("exporter", url, headers, topics...)
+	return destination, tenant
 }
 
 // buildStoreSettings derives the store's settings from the sending_queue and retry_on_failure
@@ -193,11 +225,18 @@ func (i instanceSpec) hashDestination() (destination, tenant string) {
 func (i instanceSpec) buildStoreSettings() otel.StoreSettings {
 	queue, _ := i.values["sending_queue"].(values)
 	retry, _ := i.values["retry_on_failure"].(values)
-	s := otel.StoreSettings{Lanes: 10, MinBackoff: 5 * time.Second, MaxBackoff: 30 * time.Second, Needs: otel.NeedsOf(i.extensions)}
+
+	s := otel.StoreSettings{
+		Lanes:      10,
+		MinBackoff: 5 * time.Second,
+		MaxBackoff: 30 * time.Second,
+		Needs:      otel.NeedsOf(i.extensions),
+	}
 	s.Needs.Headers = append(s.Needs.Headers, listKafkaHeaders(i.values)...)
 	s.URL = i.describeEndpoint()
 	s.Destination, s.Tenant = i.hashDestination()
 	s.MaxBytes, _ = queue[maxBytes.name].(int64)
+
 	if n, ok := queue["num_consumers"].(int64); ok {
 		s.Lanes = int(n)
 	}

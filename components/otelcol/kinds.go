@@ -79,7 +79,14 @@ func listCollectorKinds() []*kind {
 		{name: "otelcol.connector.spanmetrics", factory: adaptFactory(spanmetrics.NewFactory)},
 		{name: "otelcol.exporter.debug", factory: adaptFactory(debugexporter.NewFactory)},
 		{name: "otelcol.exporter.file", factory: func() component.Factory { return otelexporter.File(openedFiles) }},
-		{name: "otelcol.exporter.kafka", factory: otelexporter.Kafka, hasQueue: true, compiles: true, adjust: adjustKafkaExporter, check: checkKafkaSignals},
+		{
+			name:     "otelcol.exporter.kafka",
+			factory:  otelexporter.Kafka,
+			hasQueue: true,
+			compiles: true,
+			adjust:   adjustKafkaExporter,
+			check:    checkKafkaSignals,
+		},
 		{name: "otelcol.exporter.loadbalancing", factory: adaptFactory(newBalancerFactory), isBalancer: true},
 		{name: "otelcol.exporter.otlp", factory: export.GRPC, hasQueue: true},
 		{name: "otelcol.exporter.otlphttp", factory: export.HTTP, hasQueue: true},
@@ -93,11 +100,21 @@ func listCollectorKinds() []*kind {
 		{name: "otelcol.processor.interval", factory: newInterval},
 		{name: "otelcol.processor.memory_limiter", factory: adaptFactory(memorylimiterprocessor.NewFactory)},
 		{name: "otelcol.processor.metric_start_time", factory: newMetricStartTime},
-		{name: "otelcol.processor.probabilistic_sampler", factory: adaptFactory(probabilisticsamplerprocessor.NewFactory), compiles: true},
+		{
+			name:     "otelcol.processor.probabilistic_sampler",
+			factory:  adaptFactory(probabilisticsamplerprocessor.NewFactory),
+			compiles: true,
+		},
 		{name: "otelcol.processor.redaction", factory: adaptFactory(redactionprocessor.NewFactory), compiles: true},
 		{name: "otelcol.processor.resourcedetection", factory: newDetectionFactory},
 		{name: "otelcol.processor.span", factory: adaptFactory(spanprocessor.NewFactory), compiles: true},
-		{name: "otelcol.processor.tail_sampling", factory: adaptFactory(tailsamplingprocessor.NewFactory), compiles: true, isTailSampler: true, check: checkPolicies},
+		{
+			name:          "otelcol.processor.tail_sampling",
+			factory:       adaptFactory(tailsamplingprocessor.NewFactory),
+			compiles:      true,
+			isTailSampler: true,
+			check:         checkPolicies,
+		},
 		{name: "otelcol.processor.transform", factory: adaptFactory(transformprocessor.NewFactory), compiles: true},
 		{name: "otelcol.receiver.filelog", factory: adaptLogFactory(filelogreceiver.NewFactory), compiles: true},
 		{name: "otelcol.receiver.fluentforward", factory: adaptFactory(otel.FluentForward)},
@@ -120,7 +137,10 @@ func adaptFactory[F component.Factory](f func() F) func() component.Factory {
 // documented arguments, and for forwarding a line before its position is saved.
 func adaptLogFactory[F component.Factory](f func() F) func() component.Factory {
 	return func() component.Factory {
-		for _, gate := range []string{"filelog.allowFileDeletion", "filelog.allowHeaderMetadataParsing", "stanza.synchronousLogEmitter"} {
+		gates := []string{
+			"filelog.allowFileDeletion", "filelog.allowHeaderMetadataParsing", "stanza.synchronousLogEmitter",
+		}
+		for _, gate := range gates {
 			if err := featuregate.GlobalRegistry().Set(gate, true); err != nil {
 				panic("BUG: " + err.Error())
 			}
@@ -132,19 +152,32 @@ func adaptLogFactory[F component.Factory](f func() F) func() component.Factory {
 // newDetectionFactory returns the factory of the resourcedetection processor for this machine.
 func newDetectionFactory() component.Factory {
 	return detect.NewFactory(detect.Machine{
-		Getenv: os.Getenv, Kubernetes: loadAPIConfig, KubeconfigContext: loadKubeconfigContext, Metadata: "http://169.254.169.254",
-		AlibabaMetadata: "http://100.100.100.200", ScalewayMetadata: "http://169.254.42.42", TencentMetadata: "http://metadata.tencentyun.com",
+		Getenv:            os.Getenv,
+		Kubernetes:        loadAPIConfig,
+		KubeconfigContext: loadKubeconfigContext,
+		Metadata:          "http://169.254.169.254",
+		AlibabaMetadata:   "http://100.100.100.200",
+		ScalewayMetadata:  "http://169.254.42.42",
+		TencentMetadata:   "http://metadata.tencentyun.com",
 	})
 }
 
 // Kinds returns every component of the namespace, in the order of the manual.
 func Kinds() []kinds.Kind {
-	all := []kinds.Kind{exporterLoki(), exporterPrometheus(), processorDiscovery(), processorK8sAttributes(), receiverLoki(), receiverPrometheus()}
+	all := []kinds.Kind{
+		exporterLoki(),
+		exporterPrometheus(),
+		processorDiscovery(),
+		processorK8sAttributes(),
+		receiverLoki(),
+		receiverPrometheus(),
+	}
 	for _, k := range listCollectorKinds() {
 		kind := k.toComponentKind()
 		kind.OpensPorts = k.opensPorts()
 		all = append(all, kind)
 	}
+
 	for i := range all {
 		all[i].Signals = listSignals(all[i].Name)
 	}
@@ -159,10 +192,17 @@ func (k *kind) isInNamespace(namespace string) bool {
 
 // buildSchema derives the type of the arguments.
 func (k *kind) buildSchema() *schema {
-	more := []reflect.StructField{{Name: "Metrics", Type: reflect.TypeFor[*debugMetrics](), Tag: `alloy:"debug_metrics,block,optional"`}}
-	if !k.isInNamespace("auth") && !k.isInNamespace("storage") && !k.isInNamespace("exporter") {
-		more = append(more, reflect.StructField{Name: "Output", Type: reflect.TypeFor[*output](), Tag: `alloy:"output,block"`})
+	more := []reflect.StructField{
+		{Name: "Metrics", Type: reflect.TypeFor[*debugMetrics](), Tag: `alloy:"debug_metrics,block,optional"`},
 	}
+	if !k.isInNamespace("auth") && !k.isInNamespace("storage") && !k.isInNamespace("exporter") {
+		more = append(more, reflect.StructField{
+			Name: "Output",
+			Type: reflect.TypeFor[*output](),
+			Tag:  `alloy:"output,block"`,
+		})
+	}
+
 	t, _ := unwrapType(reflect.TypeOf(k.factory().CreateDefaultConfig()))
 	return deriveSchema(k.name, "", t, nil, more...)
 }
@@ -173,14 +213,22 @@ func (k *kind) buildSchema() *schema {
 func (k *kind) toComponentKind() kinds.Kind {
 	k.schema = sync.OnceValue(k.buildSchema)
 	d := kinds.Derived{
-		Name: k.name, Arguments: func() reflect.Type { return k.schema().typ }, Exports: reflect.TypeFor[consumerExports](), Build: k.newInstance,
-		Check:       func(args any) error { _, _, err := k.buildConfig(args); return err },
+		Name:      k.name,
+		Arguments: func() reflect.Type { return k.schema().typ },
+		Exports:   reflect.TypeFor[consumerExports](),
+		Build:     k.newInstance,
+		Check: func(args any) error {
+			_, _, err := k.buildConfig(args)
+			return err
+		},
 		FindDefects: k.findDefects,
 	}
+
 	isExtension := k.isInNamespace("auth") || k.isInNamespace("storage")
 	switch {
 	case isExtension:
-		d.Exports, d.Build = reflect.TypeFor[handlerExports](), k.newExtension
+		d.Exports = reflect.TypeFor[handlerExports]()
+		d.Build = k.newExtension
 	case k.isInNamespace("receiver"):
 		d.Exports = nil
 	case k.isBalancer:
@@ -191,6 +239,7 @@ func (k *kind) toComponentKind() kinds.Kind {
 	if !isExtension {
 		described = described.Shows(live.OpenTelemetry)
 	}
+
 	switch k.name {
 	case "otelcol.exporter.otlphttp":
 		described.Lint = k.lintHTTPEndpoint

@@ -15,8 +15,9 @@ import (
 
 // listSignals returns the signals that a type of component accepts, or nil for all.
 func listSignals(name string) []string {
-	switch name = strings.TrimPrefix(name, "otelcol."); name {
-	case "exporter.prometheus", "processor.cumulativetodelta", "processor.deltatocumulative", "processor.interval", "processor.metric_start_time":
+	switch strings.TrimPrefix(name, "otelcol.") {
+	case "exporter.prometheus", "processor.cumulativetodelta", "processor.deltatocumulative",
+		"processor.interval", "processor.metric_start_time":
 		return []string{"metrics"}
 	case "exporter.loki", "exporter.syslog":
 		return []string{"logs"}
@@ -33,9 +34,12 @@ func listSignals(name string) []string {
 func (k *kind) lintHTTPEndpoint(args any) []component.Mistake {
 	m := values{}
 	_ = k.schema().translate(reflect.ValueOf(args), m) // the kind's Check reports its errors
+
 	endpoint, _ := m["endpoint"].(string)
 	for _, signal := range wire.Signals {
-		if path := fmt.Sprint("/v1/", signal); strings.HasSuffix(strings.TrimSuffix(endpoint, "/"), path) && m[fmt.Sprint(signal, "_endpoint")] == nil {
+		path := fmt.Sprint("/v1/", signal)
+		hasPath := strings.HasSuffix(strings.TrimSuffix(endpoint, "/"), path)
+		if hasPath && m[fmt.Sprint(signal, "_endpoint")] == nil {
 			text := fmt.Sprintf("requests will go to %s%[1]s; remove %[1]s from endpoint, or set %s_endpoint", path, signal)
 			return []component.Mistake{{Path: []string{"client", "endpoint"}, Text: text}}
 		}
@@ -53,8 +57,10 @@ func (k *kind) lintHeaders(arguments any) (found []component.Mistake) {
 	report := func(text string) { found = append(found, component.Mistake{Path: []string{"header"}, Text: text}) }
 	for _, h := range cfg.(*headerssetterextension.Config).HeadersConfig {
 		if h.Key != nil && strings.EqualFold(*h.Key, "Host") {
-			report("the header Host has no effect here; set it in headers of otelcol.exporter.otlphttp, or as authority of otelcol.exporter.otlp")
+			report("the header Host has no effect here; " +
+				"set it in headers of otelcol.exporter.otlphttp, or as authority of otelcol.exporter.otlp")
 		}
+
 		if h.ValueFile == nil {
 			continue
 		}
@@ -76,11 +82,16 @@ func (k *kind) lintURLPaths(args any) []component.Mistake {
 		return nil
 	}
 
-	paths := map[wire.Signal]otlpreceiver.SanitizedURLPath{wire.Metrics: http.MetricsURLPath, wire.Logs: http.LogsURLPath, wire.Traces: http.TracesURLPath}
+	paths := map[wire.Signal]otlpreceiver.SanitizedURLPath{
+		wire.Metrics: http.MetricsURLPath,
+		wire.Logs:    http.LogsURLPath,
+		wire.Traces:  http.TracesURLPath,
+	}
 	for i, a := range wire.Signals {
 		for _, b := range wire.Signals[i+1:] {
 			if paths[a] == paths[b] {
-				text := fmt.Sprintf("%s_url_path and %s_url_path are both %s, so the receiver cannot start with outputs for both", a, b, paths[a])
+				text := fmt.Sprintf("%s_url_path and %s_url_path are both %s, "+
+					"so the receiver cannot start with outputs for both", a, b, paths[a])
 				return []component.Mistake{{Path: []string{"http"}, Text: text}}
 			}
 		}

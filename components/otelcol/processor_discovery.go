@@ -24,7 +24,8 @@ import (
 
 // processorDiscovery returns the component type otelcol.processor.discovery.
 func processorDiscovery() kinds.Kind {
-	return kinds.Of[discoveryArguments, consumerExports]("otelcol.processor.discovery", newDiscoveryProcessor).Shows(live.OpenTelemetry)
+	return kinds.Of[discoveryArguments, consumerExports]("otelcol.processor.discovery", newDiscoveryProcessor).
+		Shows(live.OpenTelemetry)
 }
 
 // discoveryArguments are the arguments of otelcol.processor.discovery.
@@ -51,7 +52,8 @@ func (a *discoveryArguments) Validate() error {
 	}
 	for _, association := range a.Associations {
 		if !slices.Contains(associations, association) {
-			errs = append(errs, fmt.Errorf("pod_associations: %q is not one of %s", association, strings.Join(associations, ", ")))
+			errs = append(errs, fmt.Errorf("pod_associations: %q is not one of %s",
+				association, strings.Join(associations, ", ")))
 		}
 	}
 	return errors.Join(errs...)
@@ -84,6 +86,7 @@ func (p *discoveryProcessor) Update(a discoveryArguments) error {
 			h.targets[host] = t
 		}
 	}
+
 	p.hosts.Store(h)
 	p.outlet.Set(a.Output.buildTargets())
 	return nil
@@ -97,6 +100,7 @@ func (p *discoveryProcessor) Run(ctx context.Context) error {
 		}
 		return p.outlet.Traces(ctx, d)
 	}})
+
 	<-ctx.Done()
 	p.gate.Close()
 	return nil
@@ -105,8 +109,13 @@ func (p *discoveryProcessor) Run(ctx context.Context) error {
 // addLabels adds the labels of the matching target to a resource.
 func (h *hostIndex) addLabels(resource pcommon.Map, from netip.Addr) {
 	h.targets[h.findHost(resource, from)].Range(func(l labels.Label) {
+		if strings.HasPrefix(l.Name, "__") {
+			return
+		}
+
 		_, has := resource.Get(l.Name)
-		if !strings.HasPrefix(l.Name, "__") && (h.Operation == "upsert" || has == (h.Operation == "update")) {
+		needsExisting := h.Operation == "update"
+		if h.Operation == "upsert" || has == needsExisting {
 			resource.PutStr(l.Name, l.Value)
 		}
 	})

@@ -26,7 +26,8 @@ import (
 // processor is not used because it needs newer modules than the other components and does not
 // report missing metadata.
 func processorK8sAttributes() kinds.Kind {
-	return kinds.Of[podArguments, consumerExports]("otelcol.processor.k8sattributes", newPodAttributes).Shows(live.OpenTelemetry)
+	return kinds.Of[podArguments, consumerExports]("otelcol.processor.k8sattributes", newPodAttributes).
+		Shows(live.OpenTelemetry)
 }
 
 // podAttributes adds the Kubernetes metadata of the source pod to each resource.
@@ -42,7 +43,12 @@ type podAttributes struct {
 }
 
 func newPodAttributes(env kinds.Env, a podArguments) (kinds.Instance[podArguments], error) {
-	p := &podAttributes{env: env, gate: otel.NewGate(env.ID), outlet: otel.Outlet{Live: env.Live, Flow: env.Flow}, desired: cell.New(a)}
+	p := &podAttributes{
+		env:     env,
+		gate:    otel.NewGate(env.ID),
+		outlet:  otel.Outlet{Live: env.Live, Flow: env.Flow},
+		desired: cell.New(a),
+	}
 	p.outlet.Set(a.Output.buildTargets())
 	exportInput(env, p.gate, otel.Filters)
 	return p, nil
@@ -76,11 +82,13 @@ func (p *podAttributes) Run(ctx context.Context) error {
 			p.waitForSync(runCtx, f, a)
 			p.table.Store(f.Table)
 		}
+
 		p.gate.Open(otel.Input{Metrics: p.consumeMetrics, Logs: p.consumeLogs, Traces: p.consumeTraces})
 		select {
 		case <-changed:
 		case <-ctx.Done():
 		}
+
 		cancel()
 		wg.Wait()
 	}
@@ -112,16 +120,19 @@ func (p *podAttributes) waitForSync(ctx context.Context, f *attributes.Finder, a
 		}
 		wait = a.WaitTimeout
 	}
+
 	timeout := time.NewTimer(wait)
 	defer timeout.Stop()
 	poll := time.NewTicker(50 * time.Millisecond)
 	defer poll.Stop()
+
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-timeout.C:
-			p.env.Log.Warn("the pod list is incomplete; data from unknown pods is forwarded without pod attributes", "waited", wait)
+			p.env.Log.Warn("the pod list is incomplete; data from unknown pods is forwarded without pod attributes",
+				"waited", wait)
 			return
 		case <-poll.C:
 			if complete, _ := f.State(); complete {
@@ -184,6 +195,7 @@ func (p *podAttributes) Health() kinds.Health {
 	if h := p.failed.Health(); h.State == kinds.Unhealthy {
 		return h
 	}
+
 	complete, err := f.State()
 	pods, _, _ := f.Table.Usage()
 	switch {
@@ -215,6 +227,7 @@ func (p *podAttributes) DebugInfo() any {
 	if t == nil {
 		return podDebug{}
 	}
+
 	pods, rules, unmatched := t.Usage()
 	d := podDebug{Pods: pods}
 	for _, u := range rules {

@@ -86,9 +86,12 @@ type excludedPod struct {
 // SetToDefault sets the documented defaults.
 func (a *podArguments) SetToDefault() {
 	*a = podArguments{
-		Auth: "serviceAccount", WaitTimeout: 10 * time.Second, SyncPeriod: 5 * time.Minute, Grace: 2 * time.Minute,
-		Extract: extractBlock{FromReplica: true},
-		Exclude: &excludeBlock{Pods: []excludedPod{{"jaeger-agent"}, {"jaeger-collector"}}},
+		Auth:        "serviceAccount",
+		WaitTimeout: 10 * time.Second,
+		SyncPeriod:  5 * time.Minute,
+		Grace:       2 * time.Minute,
+		Extract:     extractBlock{FromReplica: true},
+		Exclude:     &excludeBlock{Pods: []excludedPod{{"jaeger-agent"}, {"jaeger-collector"}}},
 	}
 }
 
@@ -111,9 +114,11 @@ var authTypes = []string{"serviceAccount", "kubeConfig", "none"}
 func (a *podArguments) Validate() error {
 	var errs []error
 	fail := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+
 	if !slices.Contains(authTypes, a.Auth) {
 		fail("auth_type %q is not known; use %s", a.Auth, strings.Join(authTypes, ", "))
 	}
+
 	for _, name := range a.Extract.Metadata {
 		if !slices.Contains(attributes.Names(), name) {
 			fail("metadata %q is not known; use some of %s", name, strings.Join(attributes.Names(), ", "))
@@ -122,6 +127,7 @@ func (a *podArguments) Validate() error {
 	for _, n := range slices.Concat(a.Extract.Labels, a.Extract.Annotations) {
 		errs = append(errs, n.validate())
 	}
+
 	for _, f := range a.Filter.Labels {
 		if selectorFormats[f.Op] == "" {
 			fail("op %q is not known; use equals, not-equals, exists or does-not-exist", f.Op)
@@ -132,6 +138,7 @@ func (a *podArguments) Validate() error {
 			fail("op %q is not known for a field; use equals or not-equals", f.Op)
 		}
 	}
+
 	for _, r := range a.Rules {
 		for _, s := range r.Sources {
 			if s.From != "connection" && s.From != "resource_attribute" {
@@ -141,6 +148,7 @@ func (a *podArguments) Validate() error {
 			}
 		}
 	}
+
 	if a.Exclude != nil {
 		for _, p := range a.Exclude.Pods {
 			if _, err := regexp.Compile(p.Name); err != nil {
@@ -165,16 +173,23 @@ func (r extractRule) validate() error {
 }
 
 func (a podArguments) equalsIgnoringOutput(b podArguments) bool {
-	a.Output, b.Output = output{}, output{}
+	a.Output = output{}
+	b.Output = output{}
 	return reflect.DeepEqual(a, b)
 }
 
 // buildTableConfig returns the configuration of the pod table. The arguments must be valid.
 func (a podArguments) buildTableConfig() attributes.Wanted {
-	w := attributes.Wanted{Metadata: a.Extract.Metadata, OTel: a.Extract.OTel, DeploymentFromOwner: !a.Extract.FromReplica, Grace: a.Grace}
+	w := attributes.Wanted{
+		Metadata:            a.Extract.Metadata,
+		OTel:                a.Extract.OTel,
+		DeploymentFromOwner: !a.Extract.FromReplica,
+		Grace:               a.Grace,
+	}
 	if w.Metadata == nil {
 		w.Metadata = attributes.DefaultNames()
 	}
+
 	for i, n := range slices.Concat(a.Extract.Labels, a.Extract.Annotations) {
 		note := attributes.Note{From: n.From, Annotation: i >= len(a.Extract.Labels), Key: n.Key, Name: n.Name}
 		if n.Pattern != "" {
@@ -182,6 +197,7 @@ func (a podArguments) buildTableConfig() attributes.Wanted {
 		}
 		w.Notes = append(w.Notes, note)
 	}
+
 	for _, r := range a.Rules {
 		var rule attributes.Rule
 		for _, s := range r.Sources {
@@ -189,6 +205,7 @@ func (a podArguments) buildTableConfig() attributes.Wanted {
 		}
 		w.Rules = append(w.Rules, rule)
 	}
+
 	if a.Exclude != nil {
 		for _, p := range a.Exclude.Pods {
 			w.Exclude = append(w.Exclude, regexp.MustCompile(p.Name))
@@ -198,7 +215,12 @@ func (a podArguments) buildTableConfig() attributes.Wanted {
 }
 
 // selectorFormats maps each op to the format of a selector term, given a key and a value.
-var selectorFormats = map[string]string{"equals": "%s=%s", "not-equals": "%s!=%s", "exists": "%[1]s", "does-not-exist": "!%[1]s"}
+var selectorFormats = map[string]string{
+	"equals":         "%s=%s",
+	"not-equals":     "%s!=%s",
+	"exists":         "%[1]s",
+	"does-not-exist": "!%[1]s",
+}
 
 // formatSelector returns list in kubectl's selector syntax.
 func formatSelector(list []filterBlock) string {
@@ -213,8 +235,11 @@ func formatSelector(list []filterBlock) string {
 func (a podArguments) buildPodQuery() (attributes.Pods, error) {
 	api, err := loadAPIConfig(a.Auth)
 	return attributes.Pods{
-		API: api, Namespace: a.Filter.Namespace, Node: a.Filter.Node,
-		Labels: formatSelector(a.Filter.Labels), Selector: formatSelector(a.Filter.Fields),
+		API:       api,
+		Namespace: a.Filter.Namespace,
+		Node:      a.Filter.Node,
+		Labels:    formatSelector(a.Filter.Labels),
+		Selector:  formatSelector(a.Filter.Fields),
 	}, err
 }
 
@@ -224,6 +249,7 @@ func loadAPIConfig(auth string) (*rest.Config, error) {
 	if auth == "kubeConfig" {
 		from.File = clientcmd.NewDefaultClientConfigLoadingRules().GetDefaultFilename()
 	}
+
 	api, err := from.REST()
 	if err == nil && auth == "none" {
 		api = rest.AnonymousClientConfig(api)
@@ -234,5 +260,6 @@ func loadAPIConfig(auth string) (*rest.Config, error) {
 // loadKubeconfigContext returns the server and the credentials of a context in the user's kubeconfig files.
 func loadKubeconfigContext(name string) (*rest.Config, error) {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
-	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: name}).ClientConfig()
+	overrides := &clientcmd.ConfigOverrides{CurrentContext: name}
+	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides).ClientConfig()
 }

@@ -27,9 +27,14 @@ type tailSampler struct {
 func newTailSampler(env kinds.Env, i *instance) *tailSampler {
 	s := &tailSampler{instance: i}
 	s.state = tailsampling.New(tailsampling.Config{
-		Log: env.Log, Registry: env.Registry, Memory: env.Memory,
-		Send: env.HandOver, Self: env.Self, View: env.View, ShutdownTimeout: env.HandOverTimeout,
-		OnSent: s.finishTransfer,
+		Log:             env.Log,
+		Registry:        env.Registry,
+		Memory:          env.Memory,
+		Send:            env.HandOver,
+		Self:            env.Self,
+		View:            env.View,
+		ShutdownTimeout: env.HandOverTimeout,
+		OnSent:          s.finishTransfer,
 	})
 	return s
 }
@@ -37,8 +42,10 @@ func newTailSampler(env kinds.Env, i *instance) *tailSampler {
 // addJournal puts a journal before the runner of the instance.
 func (s *tailSampler) addJournal(env kinds.Env) {
 	s.journal = otel.NewJournal(env.Dir, env.Log, s.runner.Gate())
-	s.journal.Limiter, s.journal.Tracker = admission.NewTraces(env.Memory), s.state
+	s.journal.Limiter = admission.NewTraces(env.Memory)
+	s.journal.Tracker = s.state
 	s.updateRetention()
+
 	s.runner.Gate().CountIn(env.Flow.Ledger(), env.Live, otel.Holds)
 	exportInput(env, s.journal.Gate(), otel.Queues)
 }
@@ -54,7 +61,8 @@ func (s *tailSampler) finishTransfer(spans []ptrace.Traces) {
 
 // ListCounts implements component.Accountant. Spans that are neither forwarded nor undecided were dropped.
 func (s *tailSampler) ListCounts() []accounting.Entry {
-	dropped := max(s.outlet.Flow.Ledger().CountAdded(accounting.Spans).Held-int64(s.state.CountUndecided()), 0)
+	held := s.outlet.Flow.Ledger().CountAdded(accounting.Spans).Held
+	dropped := max(held-int64(s.state.CountUndecided()), 0)
 	return []accounting.Entry{{Unit: accounting.Spans, Counts: accounting.Counts{Dropped: dropped, Held: -dropped}}}
 }
 
@@ -88,9 +96,11 @@ func checkPolicies(m values) error {
 		low, _ := bounds["min_value"].(int64)
 		high, _ := bounds["max_value"].(int64)
 		if low == 0 && high == 0 {
-			errs = append(errs, fmt.Errorf("policy %q: min_value or max_value must be set to a number other than 0, which means no bound", m["name"]))
+			errs = append(errs, fmt.Errorf("policy %q: min_value or max_value must be set to a number other than 0, "+
+				"which means no bound", m["name"]))
 		}
 	}
+
 	for _, v := range m {
 		list, _ := v.([]any)
 		for _, inner := range append(list[:len(list):len(list)], v) {

@@ -16,7 +16,8 @@ import (
 
 // receiverLoki returns the component type otelcol.receiver.loki.
 func receiverLoki() kinds.Kind {
-	return kinds.Of[lokiReceiverArguments, lokiReceiverExports]("otelcol.receiver.loki", newLokiReceiver).Shows(live.OpenTelemetry)
+	return kinds.Of[lokiReceiverArguments, lokiReceiverExports]("otelcol.receiver.loki", newLokiReceiver).
+		Shows(live.OpenTelemetry)
 }
 
 // lokiReceiverArguments are the arguments of otelcol.receiver.loki.

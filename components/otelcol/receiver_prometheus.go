@@ -12,7 +12,9 @@ import (
 
 // receiverPrometheus returns the component type otelcol.receiver.prometheus.
 func receiverPrometheus() kinds.Kind {
-	return kinds.Of[prometheusReceiverArguments, prometheusReceiverExports]("otelcol.receiver.prometheus", newPrometheusReceiver).Shows(live.OpenTelemetry)
+	const name = "otelcol.receiver.prometheus"
+	return kinds.Of[prometheusReceiverArguments, prometheusReceiverExports](name, newPrometheusReceiver).
+		Shows(live.OpenTelemetry)
 }
 
 // prometheusReceiverArguments are the arguments of otelcol.receiver.prometheus.
@@ -31,7 +33,9 @@ type prometheusReceiver struct {
 	sink   *otlp.Sink
 }
 
-func newPrometheusReceiver(env kinds.Env, a prometheusReceiverArguments) (kinds.Instance[prometheusReceiverArguments], error) {
+func newPrometheusReceiver(
+	env kinds.Env, a prometheusReceiverArguments,
+) (kinds.Instance[prometheusReceiverArguments], error) {
 	p := &prometheusReceiver{outlet: otel.Outlet{Live: env.Live, Flow: env.Flow}}
 	p.sink = otlp.NewSink(p.outlet.Metrics, env.Log)
 	env.Export(prometheusReceiverExports{args.Receiver{Sink: p.sink}})

@@ -27,6 +27,18 @@ type resolverConfig struct {
 	Cluster    configoptional.Optional[clusterResolver]    `mapstructure:"cluster"`
 }
 
+// countBlocks returns the number of fields that are set.
+func (r resolverConfig) countBlocks() (n int) {
+	for _, isSet := range []bool{
+		r.Static.HasValue(), r.DNS.HasValue(), r.Kubernetes.HasValue(), r.CloudMap.HasValue(), r.Cluster.HasValue(),
+	} {
+		if isSet {
+			n++
+		}
+	}
+	return n
+}
+
 type staticResolver struct {
 	Hostnames []string `mapstructure:"hostnames"`
 }
@@ -75,7 +87,13 @@ func (r resolverConfig) newFinder(env kinds.Env) memberFinder {
 	case r.CloudMap.HasValue():
 		c := r.CloudMap.Get()
 		return newAddressFinder(members.CloudMap{
-			Namespace: c.Namespace, Service: c.Service, Health: c.Health, Port: int(c.Port), Owner: c.Owner, Every: c.Interval, Timeout: c.Timeout,
+			Namespace: c.Namespace,
+			Service:   c.Service,
+			Health:    c.Health,
+			Port:      int(c.Port),
+			Owner:     c.Owner,
+			Every:     c.Interval,
+			Timeout:   c.Timeout,
 		})
 	}
 	return newClusterFinder(env, strconv.Itoa(int(r.Cluster.Get().Port)))
@@ -111,10 +129,12 @@ func newClusterFinder(env kinds.Env, port string) memberFinder {
 		}
 		return ""
 	}
+
 	return func(ctx context.Context, to *cell.Cell[balance.Members]) {
 		for ctx.Err() == nil {
 			view, changed := env.View.Get()
 			to.Set(balance.Members{View: view, Address: address})
+
 			select {
 			case <-changed:
 			case <-ctx.Done():
@@ -133,6 +153,7 @@ func (r kubernetesResolver) newFinder(env kinds.Env) members.Finder {
 			namespace = own
 		}
 	}
+
 	k := members.Kubernetes{Service: service, Namespace: namespace, Hostnames: r.Hostnames, Log: env.Log}
 	k.API = func() (*rest.Config, error) { return kube.Config{}.REST() }
 	for _, port := range r.Ports {

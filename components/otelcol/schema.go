@@ -63,6 +63,7 @@ type schemaBuilder struct {
 func deriveSchema(kind, path string, t reflect.Type, ancestors []reflect.Type, extra ...reflect.StructField) *schema {
 	d := schemaBuilder{kind: kind, path: path, ancestors: append(slices.Clone(ancestors), t)}
 	d.addStructFields(t, nil)
+
 	for _, e := range extraAttributes[kind+" "+strings.TrimSuffix(path, ".")] {
 		d.appendField(field{name: e.name, key: e.key, convert: e.convert}, reflect.PointerTo(e.typ), "attr,optional")
 	}
@@ -78,11 +79,17 @@ func (b *schemaBuilder) appendField(f field, t reflect.Type, tag string) {
 	if slices.ContainsFunc(b.fields, func(other field) bool { return other.name == f.name }) {
 		return
 	}
+
 	tag = fmt.Sprintf(`alloy:"%s,%s"`, f.name, tag)
 	if key := strings.Join(f.key, "::"); key != f.name {
 		tag += fmt.Sprintf(" collector:%q", key)
 	}
-	b.tagged = append(b.tagged, reflect.StructField{Name: fmt.Sprintf("F%d", len(b.fields)), Type: t, Tag: reflect.StructTag(tag)})
+
+	b.tagged = append(b.tagged, reflect.StructField{
+		Name: fmt.Sprintf("F%d", len(b.fields)),
+		Type: t,
+		Tag:  reflect.StructTag(tag),
+	})
 	b.fields = append(b.fields, f)
 }
 
@@ -92,15 +99,20 @@ func (b *schemaBuilder) addStructFields(t reflect.Type, key []string) {
 		tag, flags, _ := strings.Cut(f.Tag.Get("mapstructure"), ",")
 		isPrivate := !f.IsExported() && !f.Anonymous
 		isUntagged := tag == "" && flags == "" && !f.Anonymous
-		if isPrivate || isUntagged || tag == "-" || strings.Contains(flags, "remain") {
+		isOmitted := tag == "-" || strings.Contains(flags, "remain")
+		if isPrivate || isUntagged || isOmitted {
 			continue
 		}
 
-		squashed := strings.Contains(flags, "squash") || (f.Anonymous && tag == "")
+		isEmbedded := f.Anonymous && tag == ""
+		squashed := isEmbedded || strings.Contains(flags, "squash")
 		ft, optional := unwrapType(f.Type)
+		isClient := ft == reflect.TypeFor[configgrpc.ClientConfig]() || ft == reflect.TypeFor[confighttp.ClientConfig]()
+
 		switch {
-		case squashed && (ft == reflect.TypeFor[configgrpc.ClientConfig]() || ft == reflect.TypeFor[confighttp.ClientConfig]()):
-			inner, required := deriveSchema(b.kind, b.path+"client.", ft, b.ancestors), "block"
+		case squashed && isClient:
+			inner := deriveSchema(b.kind, b.path+"client.", ft, b.ancestors)
+			required := "block"
 			if b.path != "" {
 				required = "block,optional" // the enclosing block may be present for other settings
 			}
@@ -113,11 +125,19 @@ func (b *schemaBuilder) addStructFields(t reflect.Type, key []string) {
 			if tag == "" {
 				tag = strings.ToLower(f.Name)
 			}
+
 			x, known := exceptions[b.kind+" "+b.path+tag]
 			if !known {
 				x = exceptions[t.String()+"."+tag]
 			}
-			b.addConfigField(field{name: tag, key: append(slices.Clone(key), tag), defaultValue: x.defaultValue, convert: x.convert}, ft, optional, x)
+
+			argument := field{
+				name:         tag,
+				key:          append(slices.Clone(key), tag),
+				defaultValue: x.defaultValue,
+				convert:      x.convert,
+			}
+			b.addConfigField(argument, ft, optional, x)
 		}
 	}
 }
@@ -132,6 +152,7 @@ func (b *schemaBuilder) addConfigField(f field, t reflect.Type, optional bool, x
 	if x.name != "" {
 		f.name = x.name
 	}
+
 	switch {
 	case x.hidden:
 	case x.hoisted:
@@ -139,7 +160,8 @@ func (b *schemaBuilder) addConfigField(f field, t reflect.Type, optional bool, x
 	case x.typ != nil:
 		b.appendField(f, reflect.PointerTo(x.typ), "attr,optional")
 	case t == reflect.TypeFor[configauth.Config]():
-		f.name, f.convert = "auth", toAuthConfig
+		f.name = "auth"
+		f.convert = toAuthConfig
 		b.appendField(f, reflect.TypeFor[*Handler](), "attr,optional")
 	case t == reflect.TypeFor[detect.Switches]():
 		b.addBlock(f, structOf(detect.Attributes(strings.TrimSuffix(b.path, ".")), t.Elem()), false, false)
@@ -160,11 +182,16 @@ func (b *schemaBuilder) addBlock(f field, t reflect.Type, optional, repeated boo
 	if slices.Contains(b.ancestors, t) {
 		return
 	}
+
 	var extra []reflect.StructField
 	if _, has := t.FieldByName("Enabled"); optional && !has {
-		extra = []reflect.StructField{{Name: "Enabled", Type: reflect.TypeFor[*bool](), Tag: `alloy:"enabled,attr,optional"`}}
+		extra = []reflect.StructField{
+			{Name: "Enabled", Type: reflect.TypeFor[*bool](), Tag: `alloy:"enabled,attr,optional"`},
+		}
 	}
-	f.block, f.repeated = deriveSchema(b.kind, b.path+f.name+".", t, b.ancestors, extra...), repeated
+	f.block = deriveSchema(b.kind, b.path+f.name+".", t, b.ancestors, extra...)
+	f.repeated = repeated
+
 	typ := reflect.PointerTo(f.block.typ)
 	if repeated {
 		typ = reflect.SliceOf(f.block.typ)
@@ -176,7 +203,11 @@ func (b *schemaBuilder) addBlock(f field, t reflect.Type, optional, repeated boo
 func structOf(keys []string, elem reflect.Type) reflect.Type {
 	fields := make([]reflect.StructField, len(keys))
 	for i, key := range keys {
-		fields[i] = reflect.StructField{Name: fmt.Sprint("F", i), Type: elem, Tag: reflect.StructTag(fmt.Sprintf("mapstructure:%q", key))}
+		fields[i] = reflect.StructField{
+			Name: fmt.Sprint("F", i),
+			Type: elem,
+			Tag:  reflect.StructTag(fmt.Sprintf("mapstructure:%q", key)),
+		}
 	}
 	return reflect.StructOf(fields)
 }
@@ -199,7 +230,8 @@ func unwrapType(t reflect.Type) (inner reflect.Type, optional bool) {
 		if t.Kind() == reflect.Pointer {
 			t = t.Elem()
 		} else if get, ok := reflect.PointerTo(t).MethodByName("GetOrInsertDefault"); ok {
-			t, optional = get.Type.Out(0).Elem(), true
+			t = get.Type.Out(0).Elem()
+			optional = true
 		} else {
 			return t, optional
 		}
@@ -229,6 +261,7 @@ func findAttributeType(t reflect.Type) reflect.Type {
 	case t == reflect.TypeFor[time.Duration]():
 		return t
 	}
+
 	switch t.Kind() {
 	case reflect.String:
 		return reflect.TypeFor[string]()

@@ -24,31 +24,35 @@ func isCumulative(m pmetric.Metric) bool {
 }
 
 func newCumulativeToDelta() component.Factory {
-	return admission.LimitSeries(cumulativetodeltaprocessor.NewFactory(), func(cfg *cumulativetodeltaprocessor.Config) admission.MetricRule {
+	describe := func(cfg *cumulativetodeltaprocessor.Config) admission.MetricRule {
 		return admission.MetricRule{Keeps: isCumulative, Retention: 2 * cfg.MaxStaleness} // it sweeps at that interval
-	})
+	}
+	return admission.LimitSeries(cumulativetodeltaprocessor.NewFactory(), describe)
 }
 
 func newDeltaToCumulative() component.Factory {
-	return admission.LimitSeries(deltatocumulativeprocessor.NewFactory(), func(cfg *deltatocumulativeprocessor.Config) admission.MetricRule {
+	describe := func(cfg *deltatocumulativeprocessor.Config) admission.MetricRule {
 		return admission.MetricRule{Keeps: isDelta, Retention: cfg.MaxStale + time.Minute} // it sweeps each minute
-	})
+	}
+	return admission.LimitSeries(deltatocumulativeprocessor.NewFactory(), describe)
 }
 
 func newInterval() component.Factory {
-	return admission.LimitSeries(intervalprocessor.NewFactory(), func(cfg *intervalprocessor.Config) admission.MetricRule {
+	describe := func(cfg *intervalprocessor.Config) admission.MetricRule {
 		keeps := func(m pmetric.Metric) bool {
 			keepsGauge := m.Type() == pmetric.MetricTypeGauge && !cfg.PassThrough.Gauge
 			keepsSummary := m.Type() == pmetric.MetricTypeSummary && !cfg.PassThrough.Summary
 			return isCumulative(m) || keepsGauge || keepsSummary
 		}
 		return admission.MetricRule{Keeps: keeps, Retention: max(2*cfg.Interval, 2*time.Minute), Flushes: true}
-	})
+	}
+	return admission.LimitSeries(intervalprocessor.NewFactory(), describe)
 }
 
 func newMetricStartTime() component.Factory {
-	return admission.LimitSeries(metricstarttimeprocessor.NewFactory(), func(cfg *metricstarttimeprocessor.Config) admission.MetricRule {
+	describe := func(cfg *metricstarttimeprocessor.Config) admission.MetricRule {
 		keeps := func(m pmetric.Metric) bool { return isCumulative(m) || m.Type() == pmetric.MetricTypeSummary }
 		return admission.MetricRule{Keeps: keeps, Retention: 2 * cfg.GCInterval}
-	})
+	}
+	return admission.LimitSeries(metricstarttimeprocessor.NewFactory(), describe)
 }

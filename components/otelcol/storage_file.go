@@ -12,13 +12,14 @@ import (
 // unset until the component's directory is known: see setDefaultStorageDir.
 func newFileStorageFactory() library.Factory {
 	f := filestorage.NewFactory()
-	return library.NewFactory(f.Type(), func() component.Config {
+	newConfig := func() component.Config {
 		c := f.CreateDefaultConfig().(*filestorage.Config)
 		c.CreateDirectory = true
 		c.Directory = ""
 		c.Compaction.Directory = ""
 		return c
-	}, f.Create, f.Stability())
+	}
+	return library.NewFactory(f.Type(), newConfig, f.Create, f.Stability())
 }
 
 // setDefaultStorageDir makes a file storage use dir, unless it has a directory already.

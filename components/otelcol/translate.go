@@ -27,6 +27,7 @@ func (s *schema) translate(v reflect.Value, m values) error {
 	for i, f := range s.fields {
 		errs = append(errs, f.translate(v.Field(i), m))
 	}
+
 	if e := v.FieldByName("Enabled"); e.IsValid() && !e.IsNil() {
 		m["enabled"] = e.Elem().Bool()
 	}
@@ -36,40 +37,54 @@ func (s *schema) translate(v reflect.Value, m values) error {
 func (f field) translate(v reflect.Value, m values) error {
 	switch {
 	case f.repeated && v.Len() > 0:
-		list := make([]any, v.Len())
-		for i := range list {
-			element := values{}
-			if err := f.block.translate(v.Index(i), element); err != nil {
-				return err
-			}
-			list[i] = element
-		}
-		if f.convert == nil {
-			setValue(m, f.key, list)
-			return nil
-		}
-		converted, err := f.convert(list)
-		setValue(m, f.key, converted)
-		return err
+		return f.translateRepeated(v, m)
 	case f.repeated, v.IsNil() && f.defaultValue == nil:
 	case v.IsNil():
 		setValue(m, f.key, f.defaultValue)
 	case f.block != nil:
 		return f.block.translate(v.Elem(), ensureSection(m, f.key))
 	default:
-		value := toUpstreamValue(v.Elem().Interface())
-		if f.convert != nil {
-			var err error
-			if value, err = f.convert(value); err != nil {
-				return fmt.Errorf("%s: %w", f.name, err)
-			}
-		}
-		if u, ok := value.(unusableAddress); ok {
-			u.argument = f.name
-			value = u
-		}
-		setValue(m, f.key, value)
+		return f.translateAttribute(v.Elem().Interface(), m)
 	}
+	return nil
+}
+
+// translateRepeated writes the blocks in the slice v into m, as a list.
+func (f field) translateRepeated(v reflect.Value, m values) error {
+	list := make([]any, v.Len())
+	for i := range list {
+		element := values{}
+		if err := f.block.translate(v.Index(i), element); err != nil {
+			return err
+		}
+		list[i] = element
+	}
+
+	if f.convert == nil {
+		setValue(m, f.key, list)
+		return nil
+	}
+	converted, err := f.convert(list)
+	setValue(m, f.key, converted)
+	return err
+}
+
+// translateAttribute writes the value of an attribute that is set into m.
+func (f field) translateAttribute(argument any, m values) error {
+	value := toUpstreamValue(argument)
+	if f.convert != nil {
+		var err error
+		value, err = f.convert(value)
+		if err != nil {
+			return fmt.Errorf("%s: %w", f.name, err)
+		}
+	}
+
+	if u, ok := value.(unusableAddress); ok {
+		u.argument = f.name
+		value = u
+	}
+	setValue(m, f.key, value)
 	return nil
 }
 
@@ -89,7 +104,8 @@ func ensureSection(m values, key []string) values {
 // setValue sets the value at key. If two arguments map to the same list, their elements are
 // concatenated.
 func setValue(m values, key []string, value any) {
-	in, name := ensureSection(m, key[:len(key)-1]), key[len(key)-1]
+	in := ensureSection(m, key[:len(key)-1])
+	name := key[len(key)-1]
 	if before, ok := in[name].([]any); ok {
 		value = append(before, value.([]any)...)
 	}
@@ -125,12 +141,15 @@ func (k *kind) buildConfig(args any) (component.Config, values, error) {
 	if k.adjust != nil {
 		k.adjust(m)
 	}
+
 	cfg, err := k.decodeConfig(m)
 	if err == nil && k.hasQueue {
 		withoutQueue := maps.Clone(m)
-		withoutQueue["sending_queue"], withoutQueue["retry_on_failure"] = values{"enabled": false}, values{"enabled": false}
+		withoutQueue["sending_queue"] = values{"enabled": false}
+		withoutQueue["retry_on_failure"] = values{"enabled": false}
 		cfg, err = k.decodeConfig(withoutQueue)
 	}
+
 	if err == nil && k.check != nil {
 		err = k.check(m)
 	}
@@ -142,14 +161,17 @@ func (k *kind) buildConfig(args any) (component.Config, values, error) {
 
 func (k *kind) decodeConfig(m values) (component.Config, error) {
 	if queue, _ := m["sending_queue"].(values); queue[maxBytes.name] != nil { // not an upstream setting
-		m, queue = maps.Clone(m), maps.Clone(queue)
+		queue = maps.Clone(queue)
 		delete(queue, maxBytes.name)
+		m = maps.Clone(m)
 		m["sending_queue"] = queue
 	}
+
 	cfg := k.factory().CreateDefaultConfig()
 	if err := confmap.NewFromStringMap(m).Unmarshal(cfg); err != nil {
 		return nil, err
 	}
+
 	if c, ok := cfg.(*attributesprocessor.Config); ok && len(c.Actions) == 0 {
 		return cfg, nil // a no-op processor, as Grafana's chart configures it
 	}
@@ -192,7 +214,9 @@ var (
 
 // messageReplacer rewrites upstream messages that use Go field names or omit the remedy.
 var messageReplacer = strings.NewReplacer(
-	"no TokenURL", "no token_url", "no ClientID", "no client_id", "no ClientSecret", "no client_secret",
+	"no TokenURL", "no token_url",
+	"no ClientID", "no client_id",
+	"no ClientSecret", "no client_secret",
 	"greater or equal to send_batch_size", "greater or equal to send_batch_size, or 0; it is 3000 by default",
 )
 
@@ -202,12 +226,15 @@ func (s *schema) translateError(err error) error {
 	if err == nil {
 		return nil
 	}
+
 	var errs []error
 	text := strings.TrimPrefix(err.Error(), "decoding failed due to the following error(s):")
 	for line := range strings.Lines(messageReplacer.Replace(text)) {
-		if line = strings.TrimSpace(line); line == "" {
+		line = strings.TrimSpace(line)
+		if line == "" {
 			continue
 		}
+
 		var key []string // without list indices
 		if m := leadingKeyPattern.FindStringSubmatch(line); m != nil {
 			key = strings.Split(indexPattern.ReplaceAllString(m[1], ""), "::")
@@ -215,6 +242,7 @@ func (s *schema) translateError(err error) error {
 		} else if m := quotedKeyPattern.FindStringSubmatch(line); m != nil {
 			key = strings.Split(indexPattern.ReplaceAllString(m[1], ""), ".")
 		}
+
 		path, in := s.findPath(slices.DeleteFunc(key, func(k string) bool { return k == "" }))
 		line = in.replaceKeyNames(line)
 		if n := len(path); n > 0 {
