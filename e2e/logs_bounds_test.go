@@ -103,7 +103,8 @@ func TestIdleFilesUseLittleCPU(t *testing.T) {
 		l.wait(10 * time.Second)
 		used := l.readCPUTime() - before
 		t.Logf("%s of CPU time in %s, %d MiB", used, time.Since(begin).Round(time.Second), l.readPeakMemory())
-		if least = min(least, used); least < time.Since(begin)/100 {
+		least = min(least, used)
+		if least < time.Since(begin)/100 {
 			return
 		}
 	}

@@ -171,7 +171,8 @@ func generateSecrets(f *variantFactory, m *secretMarkers) (variants []variant) {
 			if strings.HasPrefix(v.kind, "prometheus.exporter.") {
 				v.text += fmt.Sprintf(exporterScrape, v.label, v.id())
 			}
-			if variants = append(variants, v); f.validate(v) == nil {
+			variants = append(variants, v)
+			if f.validate(v) == nil {
 				return
 			}
 		}

@@ -461,7 +461,8 @@ func TestAcceptedRecordsSurviveRepeatedPartialWritesAndKills(t *testing.T) {
 		disk, want = disk.Crash(), append(want, first, first+1, first+2)
 	}
 	got, _ := openQueue(t, smallConfig(disk)).drain()
-	if got = slices.DeleteFunc(got, func(n int) bool { return n < 10 }); !slices.Equal(got, want) {
+	got = slices.DeleteFunc(got, func(n int) bool { return n < 10 })
+	if !slices.Equal(got, want) {
 		t.Errorf("got %v; want %v", got, want)
 	}
 }

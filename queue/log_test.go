@@ -284,7 +284,8 @@ func TestPayloadIsValidUntilAcked(t *testing.T) {
 	for n := range 200 {
 		l.appendRange(n, n+1)
 		e, _ := l.TryNext()
-		if held = append(held, e); len(held) > 10 {
+		held = append(held, e)
+		if len(held) > 10 {
 			numberOf(t, held[0].Record)
 			l.Ack(held[0].Seq)
 			held = held[1:]

@@ -68,7 +68,8 @@ func (l *lineCounter) countRequest(body []byte, encoding string) error {
 		if at < 0 {
 			return nil
 		}
-		if text = text[at+len(idPrefix):]; len(text) < idSize {
+		text = text[at+len(idPrefix):]
+		if len(text) < idSize {
 			return errors.New("a line ID is truncated")
 		}
 		if err := l.countLineLocked(string(text[:idSize])); err != nil {

@@ -54,7 +54,8 @@ func TestPausesBetweenBurstsDoNotCountAsIdle(t *testing.T) {
 			if i%everyChecks == 0 {
 				allocated = burst
 			}
-			if excess = addExcess(excess, allocated, 24e6); excess == 0 {
+			excess = addExcess(excess, allocated, 24e6)
+			if excess == 0 {
 				idleChecks++
 			}
 		}

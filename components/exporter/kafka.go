@@ -160,7 +160,8 @@ func (a *kafkaArguments) loadTLS(log *slog.Logger) (*tls.Config, error) {
 		return c, nil
 	}
 	pair, err := tls.X509KeyPair(certPEM, keyPEM)
-	if err = cmp.Or(certErr, keyErr, err); err != nil {
+	err = cmp.Or(certErr, keyErr, err)
+	if err != nil {
 		return nil, fmt.Errorf("load cert_file and key_file: %w", err)
 	}
 	c.Certificates = []tls.Certificate{pair}

@@ -94,7 +94,8 @@ func TestWriteDelivers(t *testing.T) {
 		`loki_write_batch_retries_total{host="HOST",tenant="team"} 0`,
 		`divvy_loki_write_backlog_lines{`,
 	} {
-		if want = strings.ReplaceAll(want, "HOST", strings.TrimPrefix(server.URL, "http://")); !strings.Contains(page, want) {
+		want = strings.ReplaceAll(want, "HOST", strings.TrimPrefix(server.URL, "http://"))
+		if !strings.Contains(page, want) {
 			t.Errorf("no %s in\n%s", want, page)
 		}
 	}

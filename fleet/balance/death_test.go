@@ -19,7 +19,8 @@ func TestLoadAfterNodeFailureIsBounded(t *testing.T) {
 			rest[i].Until = w.now
 			w.view = even.With(rest...)
 			worst := w.maxLoadRatio()
-			if most = max(most, worst); worst > 1.6 {
+			most = max(most, worst)
+			if worst > 1.6 {
 				t.Errorf("seed %d: after the death of %s a node has %.2f times the mean", seed+1, m.Name, worst)
 			}
 		}

@@ -63,7 +63,8 @@ func TestChangedViewEqualsNewViewWithTheSameLoans(t *testing.T) {
 				previousTokens = slices.Clone(v.ring.tokens)
 			}
 			want := viewOf(names...).WithLoans(loans)
-			if v = v.With(want.Members()...); !areRingsEqual(v.ring, want.ring) || !slices.Equal(v.loans, want.loans) {
+			v = v.With(want.Members()...)
+			if !areRingsEqual(v.ring, want.ring) || !slices.Equal(v.loans, want.loans) {
 				t.Fatalf("seed %d: the Views differ after the change from %v to %v", seed, previous.names(), names)
 			}
 			if previous.ring != nil && !slices.Equal(previous.ring.tokens, previousTokens) {

@@ -270,7 +270,8 @@ func TestTimesKeepTheOrder(t *testing.T) {
 	s := Timestamp{Source: "t", Format: "RFC3339", OnFailure: "fudge", OnDuplicate: "fudge"}
 	lines := []string{"a header", "of two lines"}
 	for n := range 1000 {
-		if lines = append(lines, `{"t":"2020-01-01T12:00:05Z"}`); n%7 == 0 {
+		lines = append(lines, `{"t":"2020-01-01T12:00:05Z"}`)
+		if n%7 == 0 {
 			lines = append(lines, "no time")
 		}
 	}

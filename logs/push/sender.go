@@ -59,7 +59,8 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 // buildHeader returns the request header for the tenant of a record.
 func (e *Endpoint) buildHeader(tenant string) []httpsend.Field {
 	header := append(make([]httpsend.Field, 0, 2), httpsend.Field{Name: "Content-Type", Value: "application/x-protobuf"})
-	if tenant = cmp.Or(tenant, e.Tenant); tenant != "" {
+	tenant = cmp.Or(tenant, e.Tenant)
+	if tenant != "" {
 		header = append(header, httpsend.Field{Name: headerTenant, Value: tenant})
 	}
 	return header

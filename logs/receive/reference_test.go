@@ -313,7 +313,8 @@ func FuzzLabels(f *testing.F) {
 		if _, twice := want.HasDuplicateLabelNames(); twice {
 			return
 		}
-		if want = want.WithoutEmpty(); err != nil || !labels.Equal(got, want) {
+		want = want.WithoutEmpty()
+		if err != nil || !labels.Equal(got, want) {
 			t.Errorf("%q: got %s, %v; want %s", s, got, err, want)
 		}
 	})

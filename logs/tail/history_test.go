@@ -200,7 +200,8 @@ func playHistory(t *testing.T, seed uint64) {
 		p.oldDir = "old/"
 	}
 	for i := 1; i <= maxDays; i++ {
-		if names = append(names, nightlyName(i)); hasRotated {
+		names = append(names, nightlyName(i))
+		if hasRotated {
 			names = append(names, fmt.Sprintf("%sapp.log.%d", p.oldDir, i), fmt.Sprintf("%sapp.log.%d.gz", p.oldDir, i))
 		}
 	}

@@ -46,7 +46,8 @@ func TestRulesThatChangeAreASink(t *testing.T) {
 		other := false
 		change := func() {
 			cfg := relabel.Config{Next: next}
-			if other = !other; other {
+			other = !other
+			if other {
 				cfg.Rules = []*promrelabel.Config{compiledRule(promrelabel.Drop, "job", "never", "", "")}
 			}
 			r.Update(cfg)

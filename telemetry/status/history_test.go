@@ -47,7 +47,8 @@ func referenceList(all []Scrape) []Scrape {
 		if last == "" {
 			last = out[i].Err
 		}
-		if other = other || out[i].Err != last; other {
+		other = other || out[i].Err != last
+		if other {
 			out[i].Err = errNotRetained
 		}
 	}

@@ -52,7 +52,8 @@ func TestColoursDoNotChangeLayout(t *testing.T) {
 	for _, code := range styleCodes {
 		got = strings.ReplaceAll(got, code, "")
 	}
-	if got = strings.ReplaceAll(got, "\x1b[0m", ""); got != renderTable(35, false) {
+	got = strings.ReplaceAll(got, "\x1b[0m", "")
+	if got != renderTable(35, false) {
 		t.Errorf("got\n%s\nwant\n%s", got, renderTable(35, false))
 	}
 }

@@ -215,7 +215,8 @@ func TestHeartbeatsInALargeClusterGoToTheWatchersOnly(t *testing.T) {
 		}
 	}
 	slices.Sort(want)
-	if want = slices.Compact(want); !slices.Equal(got, want) {
+	want = slices.Compact(want)
+	if !slices.Equal(got, want) {
 		t.Errorf("heartbeats go to %v, want %v", got, want)
 	}
 }
@@ -226,7 +227,8 @@ func TestOnlyRepeatedInterruptionsOfItsOwnMakeANodeFlap(t *testing.T) {
 		var c contactLog
 		now := epoch
 		for event := range strings.FieldsSeq(events) {
-			switch now = now.Add(time.Second); event {
+			now = now.Add(time.Second)
+			switch event {
 			case "isolated":
 				c.isolatedAt = now
 			case "revived":

@@ -64,7 +64,8 @@ func TestManyNodesWatchEachOther(t *testing.T) {
 			want := slices.Concat(byHash, byHash)[slices.Index(byHash, name)+1:][:hashSuccessors]
 			want = append(want, names[(i+1)%n])
 			slices.Sort(want)
-			if want = slices.Compact(want); !slices.Equal(watched[name], want) {
+			want = slices.Compact(want)
+			if !slices.Equal(watched[name], want) {
 				t.Errorf("%d nodes: %s watches %v, want %v", n, name, watched[name], want)
 			}
 		}

@@ -54,7 +54,8 @@ func sendRequest(c *http.Client, req *http.Request) ([]byte, error) {
 
 // requireToken removes the white space around a token, and rejects an empty token.
 func requireToken(token string) (string, error) {
-	if token = strings.TrimSpace(token); token == "" {
+	token = strings.TrimSpace(token)
+	if token == "" {
 		return "", errors.New("the response has no token")
 	}
 	return token, nil

@@ -27,7 +27,8 @@ func TestHistoryKeepsTheNewestSamples(t *testing.T) {
 	var h history
 	f := func(s sample, limit int, want ...sample) {
 		t.Helper()
-		if h = h.add(s, limit); !slices.Equal(h, want) || cap(h) > limit {
+		h = h.add(s, limit)
+		if !slices.Equal(h, want) || cap(h) > limit {
 			t.Errorf("got %v in a capacity of %d; want %v", h, cap(h), want)
 		}
 	}

@@ -182,7 +182,8 @@ func (c *consumer) storeRecords(ctx context.Context, p *Partition, records []*kg
 		if n > 0 {
 			p.next = kgo.EpochOffset{Epoch: records[n-1].LeaderEpoch, Offset: records[n-1].Offset + 1}
 		}
-		if records = records[n:]; err == nil {
+		records = records[n:]
+		if err == nil {
 			return
 		}
 		c.health.reportError(err)

@@ -28,7 +28,8 @@ func runSupervised(run func(ctx context.Context)) (reports []string, log string)
 		mu.Lock()
 		defer mu.Unlock()
 		function, _, _ := strings.Cut(p.Origin, " ")
-		if reports = append(reports, fmt.Sprint(function, " restart=", restart)); restart {
+		reports = append(reports, fmt.Sprint(function, " restart=", restart))
+		if restart {
 			cancel()
 		}
 	})

@@ -15,7 +15,8 @@ func TestSnippetsBecomeOneComponent(t *testing.T) {
 		if err != nil {
 			got = err.Error()
 		}
-		if got = strings.Join(strings.Fields(got), " "); !strings.HasPrefix(got, want) {
+		got = strings.Join(strings.Fields(got), " ")
+		if !strings.HasPrefix(got, want) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
