@@ -109,7 +109,14 @@ func TestEachPodIsListedByOwnerAndSuccessor(t *testing.T) {
 	c.api.Delete("nodes", "", "h0") // its pod stays
 	c.api.Delete("pods", "a", "p1")
 	c.setPod("p1", 2) // a StatefulSet reuses the name on another host
+
+	// The old p1 and the new one can make up the number before the new host is listed.
+	await(t, func() bool {
+		m, _ := c.view.Load().Owner(owner.HostKey(fmt.Sprint("h", sharedHosts)), time.Now())
+		return slices.ContainsFunc(c.lists[m.Name](), func(target string) bool { return strings.Contains(target, `"new"`) })
+	})
 	c.awaitCopies(t, sharedHosts+1, 2)
+
 	for i := range sharedHosts + 1 {
 		host := fmt.Sprint("h", i)
 		m, _ := c.view.Load().Owner(owner.HostKey(host), time.Now())
