@@ -16,7 +16,7 @@ include .ci/flags.mk
 GOFMT = find . -name '.?*' -prune -o -name '*.go' -print0 | xargs -0 gofmt
 
 .DEFAULT_GOAL := help
-.PHONY: help build demo check test ci ci-rest long release package bench vuln update cover hooks fmt goflags clean
+.PHONY: help build demo check test ci ci-rest long release package bench vuln update pictures cover hooks fmt goflags clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  %-13s %s\n", $$1, $$2}'
@@ -108,6 +108,11 @@ bench: ## compare divvy with vmagent and Prometheus on the same targets and rece
 
 update: ## rewrite golden files; read the diff before committing it
 	$(GO) test -short $$(grep -rlE 'flag.Bool\("update"|internal/testkit/script"' --include='*_test.go' --exclude-dir='.?*' . | xargs dirname | sort -u) -update
+
+pictures: build ## rewrite the pictures in docs/images; needs Chromium
+	rm -f e2e/ui/screenshots/manual-*.png
+	cd e2e/ui && $(GO) test -count=1 -v -run PicturesOfTheManual . -binary=../../divvy
+	for path in e2e/ui/screenshots/manual-*.png; do cp "$$path" "docs/images/$${path##*/manual-}" || exit 1; done
 
 cover: ## coverage of the short tests, in cover.html
 	$(GO) test -short -coverprofile=cover.out $(PACKAGES)

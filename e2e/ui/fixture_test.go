@@ -26,7 +26,8 @@ type fixture struct {
 	addrs             []string // of all nodes, running or not
 	nodes             map[string]*node
 	config            string
-	hasRejectedSeries bool // targets expose rejectedSeries
+	flags             []string // further flags of the nodes
+	hasRejectedSeries bool     // targets expose rejectedSeries
 }
 
 // rejectedSeries is a series that the receiver rejects. Its name resembles no other part of a
@@ -205,6 +206,7 @@ func (fx *fixture) launchNode(name string) {
 	n.cmd = exec.Command(*binary, "run", "--server.http.listen-addr="+n.addr,
 		"--storage.path="+filepath.Join(dir, "data"), "--cluster.enabled", "--cluster.node-name="+name,
 		"--cluster.advertise-address="+n.addr, "--cluster.join-addresses="+strings.Join(fx.addrs, ","), path)
+	n.cmd.Args = append(n.cmd.Args, fx.flags...)
 	n.cmd.Env = append(os.Environ(), "NODE="+name)
 	n.cmd.Stdout, n.cmd.Stderr = n, n
 	n.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
