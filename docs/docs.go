@@ -8,8 +8,25 @@ import (
 	"strings"
 )
 
-//go:embed *.md reference/*.md
+//go:embed *.md reference/*.md images/*.png
 var files embed.FS
+
+// Files returns the pages and pictures. README.md is the index.
+func Files() fs.FS { return files }
+
+// MovedPages maps the names of former pages to their successors, as "page" or "page#anchor". Alerts,
+// messages and bookmarks link to the former names. An entry has no effect while its page is embedded.
+func MovedPages() map[string]string {
+	return map[string]string{
+		"dependencies":   "README",
+		"development":    "README",
+		"exporters":      "metrics#exporters",
+		"live-debugging": "data-flow#watch-the-items",
+		"remotecfg":      "configuration#remotecfg",
+		"testing":        "README",
+		"ui":             "troubleshoot",
+	}
+}
 
 // ReadPage returns the Markdown of a page, such as "runbooks" or "reference/loki.write".
 func ReadPage(name string) (string, bool) {

@@ -54,7 +54,7 @@ var subjects = []subject{
 var (
 	pure = []string{
 		"deliver/turn", "fleet/balance", "fleet/handover", "fleet/owner", "fleet/simulate",
-		"internal/deliver/order", "internal/fleet/ownership", "internal/runtime/decodesize",
+		"internal/deliver/order", "internal/fleet/ownership", "internal/runtime/decodesize", "internal/web/manual",
 		"metrics/exposition", "metrics/scrape/inflate", "profiles/scrape/wire",
 	}
 	impure = []string{"context", "log/slog", "net", "net/http", "os", "sync"}

@@ -1,0 +1,224 @@
+package manual
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+const (
+	maxQueryWords = 16  // bounds the cost of a search; further words are ignored
+	excerptBytes  = 220 // approximate length of an excerpt
+	contextBytes  = 60  // approximate length of an excerpt before its first match
+)
+
+// stopWords occur in questions, but say nothing about their subject.
+const stopWords = "a an and are can do does how i in is my of the to what when why"
+
+// A Result is a section that matches a query.
+type Result struct {
+	Section
+	Excerpt []Fragment
+
+	headingScore, textScore int
+}
+
+// A Fragment is a part of an excerpt, as plain text.
+type Fragment struct {
+	Text    string
+	IsMatch bool
+}
+
+// Label returns the title of the page, followed by the heading if that is another one.
+func (s Section) Label() string {
+	if s.Anchor == "" {
+		return s.Title
+	}
+	return s.Title + " › " + s.Heading
+}
+
+// Search returns the best limit sections that contain all words of query, and the number of all such
+// sections. Case is ignored, and a word also matches longer words that begin with it. Matches in
+// headings rank first, then those in page titles, then those in the text. Equal results keep their order.
+func Search(sections []Section, query string, limit int) (results []Result, total int) {
+	words := splitQuery(query)
+	for _, section := range sections {
+		if result, ok := matchSection(section, words); ok {
+			results = append(results, result)
+		}
+	}
+
+	slices.SortStableFunc(results, func(a, b Result) int {
+		return cmp.Or(cmp.Compare(b.headingScore, a.headingScore), cmp.Compare(b.textScore, a.textScore))
+	})
+
+	total = len(results)
+	results = results[:min(limit, total)]
+	for i := range results {
+		results[i].Excerpt = markWords(cutExcerpt(results[i].text, words), words)
+	}
+	return results, total
+}
+
+// splitQuery returns the words of a query in lower case, without surrounding punctuation. It omits
+// stop words, unless there are no others.
+func splitQuery(query string) []string {
+	var words []string
+	for word := range strings.FieldsSeq(foldCase(strings.ToValidUTF8(query, " "))) {
+		word = strings.Trim(word, "\"'`.,:;?!()")
+		if word != "" && len(words) < maxQueryWords {
+			words = append(words, word)
+		}
+	}
+
+	keywords := slices.DeleteFunc(slices.Clone(words), func(word string) bool {
+		return slices.Contains(strings.Fields(stopWords), word)
+	})
+	if len(keywords) == 0 {
+		return words
+	}
+	return keywords
+}
+
+// foldCase converts ASCII letters to lower case. Unlike strings.ToLower, it preserves byte offsets.
+func foldCase(text string) string {
+	folded := []byte(text)
+	for i, c := range folded {
+		if 'A' <= c && c <= 'Z' {
+			folded[i] = c - 'A' + 'a'
+		}
+	}
+	return string(folded)
+}
+
+// matchSection scores a section. The title of the page may supply some of the words, but not all:
+// every section of the page would match.
+func matchSection(s Section, words []string) (Result, bool) {
+	title := foldCase(s.Title)
+	heading := foldCase(s.Heading)
+	text := foldCase(s.text)
+
+	result := Result{Section: s}
+	hasOwnMatch := false
+	for _, word := range words {
+		headingScore := scoreHeading(heading, word)
+		titleScore := scoreHeading(title, word)
+		count := len(findWord(text, word))
+		if headingScore+titleScore+count == 0 {
+			return Result{}, false
+		}
+
+		hasOwnMatch = hasOwnMatch || headingScore+count > 0
+		result.headingScore += max(2*headingScore, titleScore)
+		result.textScore += min(count, 5)
+	}
+
+	if heading == strings.Join(words, " ") {
+		result.headingScore++
+	}
+
+	// Words in one paragraph are more likely to be related than words all over a long section.
+	_, offsets := findBestLine(s.text, words)
+	result.textScore += 10 * len(offsets)
+
+	// Many components have the same blocks, which would otherwise displace the guides.
+	if !strings.HasPrefix(s.Page, referenceFolder) {
+		result.textScore += 5
+	}
+	return result, hasOwnMatch
+}
+
+// scoreHeading returns 2 if a word of the heading begins with word. It returns 1 for a match inside a
+// word, because headings are often compound names such as DivvyDataDropped or mysql.
+func scoreHeading(heading, word string) int {
+	switch {
+	case len(findWord(heading, word)) > 0:
+		return 2
+	case len(word) >= 3 && strings.Contains(heading, word):
+		return 1
+	}
+	return 0
+}
+
+// findWord returns the offsets at which word occurs in text, except directly after a letter.
+func findWord(text, word string) []int {
+	var offsets []int
+	for start := 0; ; start += len(word) {
+		i := strings.Index(text[start:], word)
+		if i < 0 {
+			return offsets
+		}
+
+		start += i
+		previous, _ := utf8.DecodeLastRuneInString(text[:start])
+		first, _ := utf8.DecodeRuneInString(word)
+		if !unicode.IsLetter(previous) || !unicode.IsLetter(first) {
+			offsets = append(offsets, start)
+		}
+	}
+}
+
+// findBestLine returns the first line of text that contains most of the words, and the first offset of
+// each of these words in it.
+func findBestLine(text string, words []string) (best string, bestOffsets []int) {
+	for line := range strings.Lines(text) {
+		line = strings.TrimSpace(line)
+		folded := foldCase(line)
+
+		var offsets []int
+		for _, word := range words {
+			if found := findWord(folded, word); len(found) > 0 {
+				offsets = append(offsets, found[0])
+			}
+		}
+		if best == "" || len(offsets) > len(bestOffsets) {
+			best, bestOffsets = line, offsets
+		}
+	}
+	return best, bestOffsets
+}
+
+// cutExcerpt returns the line of text that matches best, shortened at spaces.
+func cutExcerpt(text string, words []string) string {
+	excerpt, offsets := findBestLine(text, words)
+	firstMatch := 0
+	if len(offsets) > 0 {
+		firstMatch = slices.Min(offsets)
+	}
+
+	start := min(firstMatch-contextBytes, len(excerpt)-excerptBytes)
+	if space := strings.LastIndexByte(excerpt[:max(start, 0)], ' '); space > 0 {
+		excerpt = "…" + excerpt[space:]
+	}
+
+	end := min(excerptBytes, len(excerpt))
+	if space := strings.IndexByte(excerpt[end:], ' '); space >= 0 {
+		excerpt = excerpt[:end+space] + " …"
+	}
+	return excerpt
+}
+
+// markWords divides text into matches and the text between them.
+func markWords(text string, words []string) []Fragment {
+	folded := foldCase(text)
+	isMatch := make([]bool, len(text))
+	for _, word := range words {
+		for _, offset := range findWord(folded, word) {
+			for i := range len(word) {
+				isMatch[offset+i] = true
+			}
+		}
+	}
+
+	var fragments []Fragment
+	start := 0
+	for end := 1; end <= len(text); end++ {
+		if end == len(text) || isMatch[end] != isMatch[start] {
+			fragments = append(fragments, Fragment{text[start:end], isMatch[start]})
+			start = end
+		}
+	}
+	return fragments
+}

@@ -1,0 +1,71 @@
+package manual
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestSearchRanksHeadingsBeforeText(t *testing.T) {
+	sections := newTestManual(map[string]string{
+		"README":          "# Index\n\nqueue\n",
+		"alerts":          "# Alerts\n\nA queue, a queue and a queue on a full disk.\n\n## DivvyQueueFull\n\n## Backups\n\nThe disk is not full.\n",
+		"delivery":        "# Delivery\n\n## Size of the queue\n\nA group of files.\n\n## Queue\n\nOn disk.\n",
+		"queues":          "# Queues\n\n## Format\n\nSegments.\n\n## Limits\n\nOne queue.\n",
+		"reference/write": "# write\n\n| name | meaning |\n|---|---|\n| ´queue_size´ | Uses [files](../delivery.md). |\n",
+	}).ListSections()
+
+	f := func(query, want string) {
+		t.Helper()
+		results, _ := Search(sections, query, 10)
+		var got []string
+		for _, result := range results {
+			got = append(got, result.URL())
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%q finds %q; want %q", query, got, want)
+		}
+	}
+
+	f("QUEUE", "delivery#queue delivery#size-of-the-queue queues queues#limits alerts#divvyqueuefull alerts reference/write")
+	f(`"full disk"`, "alerts alerts#backups")
+	f("Why is my disk full?", "alerts alerts#backups")
+	f("the", "delivery#size-of-the-queue alerts#backups")
+	f("queues segments", "queues#format")
+	f("delivery", "delivery")
+	f("queue_size", "reference/write")
+	f("up", "")
+	f("meaning", "")
+	f("queue missing", "")
+	f(" ? ", "")
+	f("\xff(.*", "")
+
+	if results, total := Search(sections, "queue", 2); len(results) != 2 || total != 7 {
+		t.Errorf("got %d of %d results; want 2 of 7", len(results), total)
+	}
+}
+
+func TestExcerptsShowTheMatches(t *testing.T) {
+	f := func(text, query, want string) {
+		t.Helper()
+		results, _ := Search(newTestManual(map[string]string{"page": "# Title\n\n" + text}).ListSections(), query, 1)
+		got := ""
+		for _, fragment := range results[0].Excerpt {
+			if fragment.IsMatch {
+				fragment.Text = "[" + fragment.Text + "]"
+			}
+			got += fragment.Text
+		}
+		if got != want {
+			t.Errorf("%q has the excerpt %q; want %q", query, got, want)
+		}
+	}
+
+	f("A disk.\n\nThe **Disk** is\n´full´.", "full disk", "The [Disk] is [full].")
+	f("![picture](a.png)\n\nFirst.\n\nSecond.", "title", "First.")
+	f("| a | b | c |\n|---|---|---|\n| ´x\\|y´ | | İ &amp; z\\* |", "z", "x|y · İ & [z]*")
+	f("´´´\nblock {\n\tsize = 1\n}\n´´´", "size siz", "block { [size] = 1 }")
+	f("", "title", "")
+
+	filler := strings.Repeat("größer ", 100)
+	f(filler+"disk "+filler, "disk", "… "+strings.Repeat("größer ", 7)+"[disk] "+strings.Repeat("größer ", 17)+"…")
+}
