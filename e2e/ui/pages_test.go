@@ -29,6 +29,7 @@ var routes = []route{
 	{"targets-search", "/targets?q=shop%3Ds6", "dropped by rule 1"},
 	{"volume", "/volume", "Labels with most values"},
 	{"manual", "/docs/reference/prometheus.scrape", "series_limit"},
+	{"manual-search", "/docs/?q=series_limit", "prometheus.scrape › Arguments"},
 	{"lost", "/nowhere", "There is no page"},
 }
 

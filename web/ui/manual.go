@@ -1,112 +1,108 @@
 package ui
 
 import (
-	"fmt"
 	"html/template"
 	"net/http"
-	"net/url"
 	"path"
+	"slices"
 	"strings"
-	"unicode"
+	"sync"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	"github.com/yuin/goldmark/text"
-
-	"github.com/divvy-collector/divvy/docs"
+	"github.com/divvy-collector/divvy/internal/web/manual"
 )
 
-// A manualPage is a page of the embedded documentation.
+const maxManualResults = 50
+
+// listManualSections parses the manual at the first search, which most nodes never receive.
+var listManualSections = sync.OnceValue(manual.Embedded().ListSections)
+
+// A manualPage is a page of the embedded manual, or the results of a search in it.
 type manualPage struct {
 	Title string
-	Body  template.HTML
+	Parts []manual.Part // the navigation
+
+	Name           string // of the page
+	FolderIndex    string // name of the index that lists the page
+	Body           template.HTML
+	Previous, Next *manual.Entry // in the order of the index; may be nil
+
+	Query   string
+	Results []manual.Result // the best ones
+	Total   int             // number of all results
 }
 
-// manualModel returns a page below /docs/.
+// manualModel returns a page below /docs/, or the results for the parameter q.
 func (u *UI) manualModel(r *http.Request) (any, error) {
+	embedded := manual.Embedded()
+	model := manualPage{Parts: embedded.ListParts(), Query: strings.TrimSpace(r.URL.Query().Get("q"))}
+	if model.Query != "" {
+		model.Title = "Search the manual"
+		model.Results, model.Total = manual.Search(listManualSections(), model.Query, maxManualResults)
+		return model, nil
+	}
+
 	name := r.PathValue("page")
-	source, ok := readManual(name)
+	page, ok := embedded.ReadPage(name)
 	if !ok {
 		return nil, pageErrorf(http.StatusNotFound, "The manual has no page %q.", name)
 	}
-	body, err := renderManual(path.Dir(name), []byte(source))
-	return manualPage{Title: findTitle(source), Body: body}, err
-}
 
-// readManual returns a page, or the table of contents of a directory.
-func readManual(name string) (string, bool) {
-	switch name {
-	case "":
-		var b strings.Builder
-		b.WriteString("# Manual\n\n")
-		for _, page := range append(docs.ListPages(""), "reference/README") {
-			source, _ := docs.ReadPage(page)
-			fmt.Fprintf(&b, "- [%s](%s)\n\n", findTitle(source), page)
-		}
-		return b.String(), true
-	case "reference/":
-		name += "README"
-	}
-	return docs.ReadPage(name)
-}
-
-func findTitle(source string) string {
-	_, rest, _ := strings.Cut(source, "# ")
-	title, _, _ := strings.Cut(rest, "\n")
-	return title
-}
-
-// renderManual converts a page in dir to HTML. Links to other files of the repository become text.
-func renderManual(dir string, source []byte) (template.HTML, error) {
-	markdown := goldmark.New(goldmark.WithExtensions(extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignNone))))
-	root := markdown.Parser().Parse(text.NewReader(source))
-	var unreachable []ast.Node
-	_ = ast.Walk(root, func(node ast.Node, isEntering bool) (ast.WalkStatus, error) {
-		switch n := node.(type) {
-		case *ast.Heading:
-			n.SetAttributeString("id", formatAnchor(string(n.Lines().Value(source))))
-		case *ast.Image:
-			if isEntering {
-				unreachable = append(unreachable, n)
-			}
-		case *ast.Link:
-			if isEntering && !isReachable(dir, string(n.Destination)) {
-				unreachable = append(unreachable, n)
-			}
-		}
-		return ast.WalkContinue, nil
-	})
-	for _, n := range unreachable {
-		for n.HasChildren() {
-			n.Parent().InsertBefore(n.Parent(), n, n.FirstChild())
-		}
-		n.Parent().RemoveChild(n.Parent(), n)
-	}
-	var out strings.Builder
-	err := markdown.Renderer().Render(&out, source, root) // it omits raw HTML
-	scrolling := strings.NewReplacer("<table>", `<div class="scroll" tabindex="0"><table>`, "</table>", "</table></div>", "<th></th>", "<td></td>")
-	return template.HTML(scrolling.Replace(out.String())), err
-}
-
-func isReachable(dir, link string) bool {
-	u, err := url.Parse(link)
+	body, err := embedded.RenderHTML(page)
 	if err != nil {
-		return false
+		return nil, err
 	}
-	_, exists := docs.ReadPage(path.Join(dir, u.Path))
-	return exists || u.IsAbs() || u.Path == "" || u.Path == "reference/"
+
+	model.Title = page.Sections[0].Title
+	model.Name = page.Name
+	model.FolderIndex = path.Join(path.Dir(page.Name), manual.IndexPage)
+	model.Body = template.HTML(makeTablesAccessible(body))
+	model.Previous, model.Next = findAdjacentPages(model.Parts, page.Name)
+	return model, nil
 }
 
-// formatAnchor returns the ID that GitHub gives a heading, which the links in the pages use.
-func formatAnchor(heading string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case r == ' ':
-			return '-'
-		case r == '-', r == '_', unicode.IsLetter(r), unicode.IsDigit(r):
-			return unicode.ToLower(r)
+// makeTablesAccessible lets wide tables scroll, also by keyboard, and removes empty header cells.
+func makeTablesAccessible(body string) string {
+	return strings.NewReplacer(
+		"<table>", `<div class="scroll" tabindex="0"><table>`,
+		"</table>", "</table></div>",
+		"<th></th>", "<td></td>",
+	).Replace(body)
+}
+
+// findAdjacentPages returns the entries of the index before and after a page.
+func findAdjacentPages(parts []manual.Part, name string) (previous, next *manual.Entry) {
+	var entries []manual.Entry
+	for _, part := range parts {
+		entries = append(entries, part.Entries...)
+	}
+
+	i := slices.IndexFunc(entries, func(e manual.Entry) bool { return e.Page == name })
+	if i > 0 {
+		previous = &entries[i-1]
+	}
+	if i >= 0 && i+1 < len(entries) {
+		next = &entries[i+1]
+	}
+	return previous, next
+}
+
+// addManualRoutes serves the pictures of m, and redirects its former pages.
+func addManualRoutes(mux *http.ServeMux, prefix string, m manual.Manual) {
+	root := prefix + "/docs/"
+	mux.HandleFunc("GET "+root+"images/{file}", func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Content-Type-Options", "nosniff")
+		http.ServeFileFS(w, r, m.Files, "images/"+r.PathValue("file"))
+	})
+
+	for name := range m.Moved {
+		successor, ok := m.FindSuccessor(name)
+		if !ok {
+			continue
 		}
-		return -1
-	}, heading)
+
+		// Browsers cache a permanent redirect, and another version at this address may have the page.
+		redirect := http.RedirectHandler(root+successor.URL(), http.StatusFound)
+		mux.Handle("GET "+root+name, redirect)
+		mux.Handle("GET "+root+name+".md", redirect)
+	}
 }

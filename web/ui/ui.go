@@ -11,6 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/web/manual"
 	"github.com/divvy-collector/divvy/internal/web/snippet"
 	"github.com/divvy-collector/divvy/pipeline"
 )
@@ -111,6 +112,7 @@ func New(cfg Config) *UI {
 		u.mux.Handle("GET "+cfg.Prefix+v.path, u.pageHandler(v, newLazyTemplate(functions, v.file), errorTmpl))
 	}
 	u.mux.Handle("GET "+cfg.Prefix+"/assets/", u.assets)
+	addManualRoutes(u.mux, cfg.Prefix, manual.Embedded())
 
 	notFound := pageRoute{section: "", model: func(r *http.Request) (any, error) {
 		return nil, pageErrorf(http.StatusNotFound, "There is no page %s.", r.URL.Path)
