@@ -47,7 +47,7 @@ func derivedDefaults(t *testing.T, kind string) map[string]string {
 }
 
 // The reference has a page for every component type, with the type, default and description of each
-// argument.
+// argument. Its index and its list of arguments without effect agree with these pages.
 func TestReferenceIsComplete(t *testing.T) {
 	var pages []reference.Page
 	for _, kind := range All() {
@@ -58,7 +58,10 @@ func TestReferenceIsComplete(t *testing.T) {
 		pages = append(pages, reference.Page{Name: name, Arguments: fields})
 	}
 	slices.SortFunc(pages[first:], func(a, b reference.Page) int { return strings.Compare(a.Name, b.Name) })
-	known, list := map[string]bool{"README.md": true}, reference.Index{}
+
+	known := map[string]bool{"README.md": true, "no-effect.md": true}
+	var list reference.Index
+	var noEffect reference.NoEffectList
 	for _, p := range pages {
 		path := filepath.Join("../docs/reference", p.Name+".md")
 		known[filepath.Base(path)] = true
@@ -68,8 +71,15 @@ func TestReferenceIsComplete(t *testing.T) {
 		for _, name := range missing {
 			t.Errorf("%s has no description of %s", path, name)
 		}
+		if err := noEffect.Add(p.Name, text); err != nil {
+			t.Error(err)
+		}
 	}
+
+	const noEffectPath = "../docs/reference/no-effect.md"
+	checkGoldenFile(t, noEffectPath, noEffect.Update(readOptionalFile(t, noEffectPath)))
 	checkGoldenFile(t, "../docs/reference/README.md", list.String())
+
 	files, err := os.ReadDir("../docs/reference")
 	if err != nil {
 		t.Fatal(err)

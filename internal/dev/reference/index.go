@@ -2,28 +2,49 @@ package reference
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 )
 
+const indexIntro = "# Reference\n\n" +
+	"A page for each component, with its arguments, their types and defaults, and an example that works. " +
+	"[Arguments without effect](no-effect.md) lists those that divvy accepts but does not use, " +
+	"and [Functions](../functions.md) the functions that expressions can call.\n"
+
 // An Index is the list of all pages: README.md of the reference.
-type Index struct{ components, shared []string }
+type Index struct {
+	components map[string]string // rows of a table, by namespace
+	shared     string            // rows for the pages of shared arguments
+}
 
 // Add lists a page, with the first sentence of its text.
 func (i *Index) Add(name, page string) {
-	_, text, _ := strings.Cut(page, "\n")
-	first, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
-	first, _, _ = strings.Cut(first, ". ")
-	row := fmt.Sprintf("| [%s](%s.md) | %s |\n", name, name, strings.TrimSuffix(first, "."))
-	if strings.Contains(name, ".") {
-		i.components = append(i.components, row)
-	} else {
-		i.shared = append(i.shared, row)
+	row := fmt.Sprintf("| %s | %s |\n", formatPageLink(name), ParsePage(page).summarise())
+
+	namespace, _, isComponent := strings.Cut(name, ".")
+	if !isComponent {
+		i.shared += row
+		return
 	}
+
+	if i.components == nil {
+		i.components = map[string]string{}
+	}
+	i.components[namespace] += row
 }
 
 // String returns the page.
 func (i *Index) String() string {
-	return "# Reference\n\nA page for each component, with its arguments, their types and defaults, and an example that works.\n\n" +
-		"| component | description |\n|---|---|\n" + strings.Join(i.components, "") +
-		"\n## Arguments of several components\n\n| | |\n|---|---|\n" + strings.Join(i.shared, "")
+	var b strings.Builder
+	b.WriteString(indexIntro)
+
+	for _, namespace := range slices.Sorted(maps.Keys(i.components)) {
+		fmt.Fprintf(&b, "\n## %s\n\n| component | description |\n|---|---|\n%s", namespace, i.components[namespace])
+	}
+
+	b.WriteString("\n## Arguments of several components\n\n| | |\n|---|---|\n" + i.shared)
+	return b.String()
 }
+
+func formatPageLink(name string) string { return fmt.Sprintf("[%s](%s.md)", name, name) }

@@ -2,7 +2,10 @@
 //
 // Names, types and defaults come from the code. The descriptions of the arguments are written in
 // the page itself and are preserved when it is regenerated. The text above the first table is
-// free-form: the purpose of the component, an example, and the differences from Alloy.
+// free-form: the purpose of the component, an example, and the differences from Alloy. The text
+// between the heading of a block and its table is preserved too.
+//
+// The index and the list of arguments without effect are generated from the pages.
 package reference
 
 import (
@@ -28,96 +31,108 @@ type Page struct {
 const (
 	argumentsHeading = "## Arguments"
 	exportsHeading   = "## Exports"
+
+	tableHeaderPrefix     = "| name | type |"
+	sharedArgumentsPrefix = "It also accepts the arguments of"
 )
 
 // Update regenerates the page with the descriptions from old, and returns the names that lack a
 // description. Types in shared are shown as links to their own pages.
 func (p Page) Update(old string, shared map[reflect.Type]string) (text string, missing []string) {
-	intro, meanings := parsePage(old)
-	if intro == "" {
-		intro, missing = "# "+p.Name, []string{"introduction"}
+	w := pageWriter{shared: shared, old: ParsePage(old), defaults: p.Defaults}
+	if w.old.Intro == "" {
+		w.old.Intro = "# " + p.Name
+		w.missing = append(w.missing, "introduction")
 	}
-	w := pageWriter{shared: shared, meanings: meanings, defaults: p.Defaults}
-	w.WriteString(intro + "\n")
+
+	w.WriteString(w.old.Intro + "\n")
 	w.writeSection(argumentsHeading, p.Arguments)
 	if p.Exports != nil {
 		w.writeSection(exportsHeading, p.Exports)
 	}
-	return w.String(), append(missing, w.missing...)
-}
-
-// parsePage returns the introduction of a page, and the description of each name by heading and
-// path.
-func parsePage(page string) (intro string, meanings map[string]string) {
-	meanings = map[string]string{}
-	section, block := "", ""
-	for line := range strings.Lines(page) {
-		line = strings.TrimRight(line, "\n")
-		switch {
-		case line == argumentsHeading, line == exportsHeading:
-			section, block = line, ""
-		case section == "":
-			intro += line + "\n"
-		case strings.HasPrefix(line, "### "):
-			block = strings.Trim(line, "#` ") + " > "
-		case strings.HasPrefix(line, "| `"):
-			if cells := strings.SplitN(line, " | ", 4); len(cells) == 4 {
-				name := strings.Trim(cells[0], "|` ")
-				meanings[section+block+name] = strings.TrimSuffix(strings.TrimSuffix(cells[3], "|"), " ")
-			}
-		}
-	}
-	return strings.TrimRight(intro, "\n"), meanings
+	return w.String(), w.missing
 }
 
 type pageWriter struct {
 	strings.Builder
 	shared   map[reflect.Type]string
-	meanings map[string]string
+	old      Prose
 	defaults map[string]string
 	missing  []string
 }
 
 func (w *pageWriter) writeSection(heading string, t reflect.Type) {
 	w.WriteString("\n" + heading + "\n")
+
 	list := Arguments(t, func(t reflect.Type) bool { return w.shared[t] != "" })
 	if len(list) == 0 {
 		w.WriteString("\nNone.\n")
 	}
-	parent := ""
-	inTable := false
-	footer := ""
+
+	byParent := map[string][]Argument{}
 	for _, a := range list {
-		if a.Parent != parent {
-			w.WriteString(footer)
-			parent = a.Parent
-			inTable = false
-			footer = ""
-			fmt.Fprintf(w, "\n### `%s`\n", parent)
-		}
+		byParent[a.Parent] = append(byParent[a.Parent], a)
+	}
+	w.writeBlock(heading, "", byParent)
+}
+
+// writeBlock writes the block at path, and then the blocks in it. A block without arguments gets a
+// heading only if it has a text.
+func (w *pageWriter) writeBlock(heading, path string, byParent map[string][]Argument) {
+	list := byParent[path]
+	text := ""
+	if heading == argumentsHeading {
+		text = w.old.BlockTexts[path]
+	}
+
+	if path != "" && (len(list) > 0 || text != "") {
+		fmt.Fprintf(w, "\n### `%s`\n", path)
+	}
+	if text != "" {
+		w.WriteString("\n" + text + "\n")
+	}
+	w.writeTable(heading, list)
+
+	for _, a := range list {
 		if a.Name == "" {
-			footer += fmt.Sprintf("\nIt also accepts the arguments of %s.\n", w.formatLink(a.Type))
+			fmt.Fprintf(w, "\n%s %s.\n", sharedArgumentsPrefix, w.formatLink(a.Type))
+		}
+	}
+
+	for _, a := range list {
+		if a.Block && a.Name != "" {
+			w.writeBlock(heading, a.Path(), byParent)
+		}
+	}
+}
+
+// writeTable writes a row for each argument that has a name.
+func (w *pageWriter) writeTable(heading string, list []Argument) {
+	hasHeader := false
+	for _, a := range list {
+		if a.Name == "" {
 			continue
 		}
-		if !inTable {
+
+		if !hasHeader {
 			w.writeTableHeader(heading)
-			inTable = true
+			hasHeader = true
 		}
-		meaning := w.meanings[heading+a.Path()]
+
+		meaning := w.old.findMeaning(heading, a.Path())
 		if meaning == "" {
 			w.missing = append(w.missing, strings.ToLower(strings.Trim(heading, "# "))+": "+a.Path())
 		}
 		fmt.Fprintf(w, "| `%s` | %s | %s | %s |\n", a.Name, w.formatType(a), w.formatDefault(heading, a), meaning)
 	}
-	w.WriteString(footer)
 }
 
 func (w *pageWriter) writeTableHeader(heading string) {
 	if heading == exportsHeading {
-		w.WriteString("\n| name | type | | meaning |\n|---|---|---|---|\n")
+		w.WriteString("\n" + tableHeaderPrefix + " | meaning |\n|---|---|---|---|\n")
 		return
 	}
-	w.WriteString("\n| name | type | default | meaning |\n|---|---|---|---|\n")
+	w.WriteString("\n" + tableHeaderPrefix + " default | meaning |\n|---|---|---|---|\n")
 }
 
 func (w *pageWriter) formatLink(t reflect.Type) string {
