@@ -22,7 +22,7 @@ func MovedPages() map[string]string {
 		"development":    "README",
 		"exporters":      "metrics#exporters",
 		"live-debugging": "data-flow#watch-the-items",
-		"remotecfg":      "configuration#remotecfg",
+		"remotecfg":      "blocks#remotecfg",
 		"testing":        "README",
 		"ui":             "troubleshoot",
 	}

@@ -20,8 +20,8 @@ import (
 )
 
 var (
-	logContainers = flag.Int("log-containers", 200, "how many containers are followed in TestKubernetesManyLogs…; docs/kubernetes.md uses 2000")
-	logLines      = flag.Int("log-lines", 20_000, "how many lines are counted in TestKubernetesLogsAreTheSameFromFiles; docs/kubernetes.md uses 200000")
+	logContainers = flag.Int("log-containers", 200, "how many containers are followed in TestKubernetesManyLogs…; docs/dev/benchmarks.md uses 2000")
+	logLines      = flag.Int("log-lines", 20_000, "how many lines are counted in TestKubernetesLogsAreTheSameFromFiles; docs/dev/benchmarks.md uses 200000")
 )
 
 // followTimeout is the time after a start within which all container logs must be followed.

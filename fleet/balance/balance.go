@@ -62,7 +62,7 @@ const (
 // A Load is series in memory, and samples per second.
 type Load [2]float64
 
-// Measured costs of metrics: see the scenarios million and rw1 in docs/benchmarks.md.
+// Measured costs of metrics: see the scenarios million and rw1 in docs/dev/benchmarks.md.
 const (
 	seriesMemory = 100    // bytes
 	sampleCPU    = 0.7e-6 // seconds

@@ -9,7 +9,7 @@ import (
 )
 
 // builtinProviders returns the providers that are always available. Each adds less than a megabyte,
-// and its vendor's library is maintained. See docs/development.md for the omitted ones.
+// and its vendor's library is maintained. See docs/dev/development.md for the omitted ones.
 func builtinProviders() map[string]Provider {
 	return map[string]Provider{
 		"gce":          &gce.Provider{},

@@ -6,7 +6,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// The measured cost of following a log through the API. See docs/kubernetes.md for the method.
+// The measured cost of following a log through the API. See docs/dev/benchmarks.md for the method.
 const (
 	logMemory = 40_000 // bytes
 	lineCPU   = 10e-6  // seconds

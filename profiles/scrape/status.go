@@ -158,7 +158,7 @@ func healthOf(err string) string {
 	return status.Up
 }
 
-// The measured cost per byte of profile data. See docs/profiles.md for the method.
+// The measured cost per byte of profile data. See docs/dev/benchmarks.md for the method.
 const (
 	memoryPerByte = 1     // bytes for each byte of a slot
 	cpuPerByte    = 80e-9 // seconds: 2.2 ms for a profile of 28 kB

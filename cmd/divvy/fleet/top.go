@@ -28,7 +28,7 @@ func newTop(s *session) *cobra.Command {
 		Use:   "top [COMPONENT]",
 		Short: "Show the throughput, drops and failures of each component",
 		Long: "Show the items per second that enter, leave, are dropped by or fail in each component, summed over\n" +
-			"all nodes. Failing components come first. With a component's ID, show its stages, rules or endpoints.\n\n" +
+			"all nodes. Components with failed items come first. With a component's ID, show its stages, rules or endpoints.\n\n" +
 			"In a terminal the table is refreshed until Ctrl-C. The exit code does not depend on failures.",
 		Example: "  divvy fleet top\n  divvy fleet top loki.process.app --once --window 15s",
 		Args:    requireArgRange(0, 1, "at most the ID of one component"),
