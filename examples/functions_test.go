@@ -19,7 +19,8 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// identifiers holds the standard library. Its package is internal, and vm.Scope cannot list it.
+// identifiers holds the standard library. No public API serves: its package is internal, and
+// vm.Scope cannot list it. It can go when vm.Scope can.
 //
 //go:linkname identifiers github.com/grafana/alloy/syntax/internal/stdlib.Identifiers
 var identifiers map[string]any

@@ -55,7 +55,8 @@ func TestLinksNameTheirTopic(t *testing.T) {
 func TestStylesReplaceMarkupAndHaveNoWidth(t *testing.T) {
 	got := renderSample("## A b\n\n´cc dd´, **e** f\n\n    g", Terminal{Width: 8, HasStyles: true})
 	want := "<1;4mA b<0m\n\n<36mcc dd<0m, <1me<0m\nf\n\n    <36mg<0m"
-	if got = strings.ReplaceAll(got, "\x1b[", "<"); got != want {
+	got = strings.ReplaceAll(got, "\x1b[", "<")
+	if got != want {
 		t.Errorf("got %q; want %q", got, want)
 	}
 }
