@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -90,12 +91,16 @@ var htmlTags = []string{"<!doctype html", "<html", "<head", "<body", "<title", "
 var tlsPortTexts = []string{"client sent an http request to an https server", "this combination of host and port requires tls"}
 
 // IsMisdirected reports whether the request has not reached a receiver, although the status would
-// settle its content: the response is a web page, or reports that the port needs TLS. The content
-// type does not decide, because some frameworks label a plain "OK" as HTML.
+// settle its content: the response is a web page, or reports that the port needs TLS or that the path
+// is unknown. The content type does not decide, because some frameworks label a plain "OK" as HTML.
 func (r Reply) IsMisdirected() bool {
 	settlesContent := r.Status/100 == 2 || r.Status == http.StatusBadRequest
 	if r.Text == "" || !settlesContent {
 		return false
+	}
+
+	if r.reportsUnknownPath() {
+		return true
 	}
 
 	text := strings.ToLower(strings.TrimLeft(r.Text, "\ufeff \t\r\n"))
@@ -106,9 +111,21 @@ func (r Reply) IsMisdirected() bool {
 	return len(text) < 100 && slices.ContainsFunc(tlsPortTexts, contains)
 }
 
+// unknownPath matches the text with which VictoriaMetrics and VictoriaLogs answer 400 instead of
+// 404. Older versions begin it with the request.
+var unknownPath = regexp.MustCompile(`^(remoteAddr: [^;]*; requestURI: [^;]*; )?unsupported path requested`)
+
+func (r Reply) reportsUnknownPath() bool {
+	return r.Status == http.StatusBadRequest && unknownPath.MatchString(r.Text)
+}
+
 // describeMisdirection returns the cause and the remedy for a reply that IsMisdirected.
 func (r Reply) describeMisdirection() string {
 	statusLine := Reason(r.Status, "", nil)
+	excerpt := Text([]byte(r.Text[:min(len(r.Text), 200)]))
+	if r.reportsUnknownPath() {
+		return statusLine + ": check the URL's path: " + excerpt
+	}
 
 	text := strings.ToLower(r.Text)
 	mentionsTLS := strings.Contains(text, "https") || strings.Contains(text, "tls") || strings.Contains(text, "ssl")
@@ -116,7 +133,6 @@ func (r Reply) describeMisdirection() string {
 		return statusLine + ": plain HTTP was sent to a TLS port: use https:// in the URL"
 	}
 
-	excerpt := Text([]byte(r.Text[:min(len(r.Text), 200)]))
 	return statusLine + " with a web page instead of an acknowledgement: " +
 		"check the URL's path, and any proxy or login portal: " + excerpt
 }
