@@ -23,7 +23,7 @@ func MovedPages() map[string]string {
 		"exporters":      "metrics#exporters",
 		"live-debugging": "data-flow#watch-the-items",
 		"remotecfg":      "blocks#remotecfg",
-		"testing":        "README",
+		"testing":        "test-changes",
 		"ui":             "troubleshoot",
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/divvy-collector/divvy/internal/web/manual"
+	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
 const (
@@ -128,7 +130,8 @@ func (p docPrinter) printResults(query, notice string) error {
 
 	results, total := manual.Search(p.manual.ListSections(), query, maxDocResults)
 	if total == 0 {
-		return fmt.Errorf("the manual does not mention %q; divvy doc prints its index", query)
+		hint := cmp.Or(graph.DidYouMean(query, p.manual.ListTopics()), "; divvy doc prints its index")
+		return fmt.Errorf("the manual does not mention %q%s", query, hint)
 	}
 
 	text := p.manual.RenderResults(results, p.terminal)

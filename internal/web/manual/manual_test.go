@@ -77,7 +77,7 @@ func TestTopicsSelectPagesAndSections(t *testing.T) {
 	f("stage.regex", "reference/loki.process#stageregex")
 	f("loki.process.stage.regex", "reference/loki.process#stageregex")
 	f("stage.metrics.metric.counter", "reference/loki.process#stagemetrics--metriccounter")
-	f("stage.docker", "reference/loki.process")
+	f("stage.regx", "nothing")
 
 	f("prometheus.scrape.clustering", "reference/prometheus.scrape#clustering")
 	f("prometheus.scrape.client.tls", "reference/prometheus.scrape#client--tls")

@@ -71,8 +71,7 @@ func (m Manual) findOnPage(name, anchor string) (Section, bool) {
 func (m Manual) findInComponent(topic string) (Section, bool) {
 	// The ID of a component in a module begins with the path of the module.
 	topic = path.Base(topic)
-	isStage := strings.HasPrefix(topic, "stage.")
-	if isStage {
+	if strings.HasPrefix(topic, "stage.") {
 		topic = path.Base(stagesPage) + "." + topic
 	}
 
@@ -90,9 +89,8 @@ func (m Manual) findInComponent(topic string) (Section, bool) {
 			}
 		}
 
-		// A stage without arguments may have no section.
 		isLabel := !strings.ContainsAny(rest, ". ")
-		return page.Sections[0], isLabel || isStage
+		return page.Sections[0], isLabel
 	}
 	return Section{}, false
 }
