@@ -9,7 +9,8 @@
 //	                          ├─► serves /metrics
 //	                          └─► runs after the previous source has stopped
 //
-// Invariant: a source is stopped only after its scrapes in progress have finished.
+// Invariant: a source is stopped only after its scrapes in progress have finished. A stopping
+// component waits for this for at most stopTimeout, and leaves the rest to the background.
 //
 // Invariant: a hung source fails its scrapes and blocks at most maxInFlightScrapes goroutines.
 package exporter
@@ -47,11 +48,15 @@ type source struct {
 // have timed out but not returned.
 const maxInFlightScrapes = 3
 
+// stopTimeout limits how long a stopping component waits for its scrapes and its source.
+const stopTimeout = time.Second
+
 // newKind returns the component type prometheus.exporter.NAME.
 func newKind[A any](name string, open func(component.Env, A) (*source, error)) component.Kind {
 	return component.Of[A, Exports]("prometheus.exporter."+name, func(env component.Env, a A) (component.Instance[A], error) {
 		e := &adapter[A]{env: env, name: name, open: open}
 		e.env.Log = slog.New(errorRecorder{env.Log.Handler(), &e.outcome})
+
 		if err := e.Update(a); err != nil {
 			return nil, err
 		}
@@ -79,10 +84,12 @@ func (e *adapter[A]) Update(a A) error {
 		return err
 	}
 	s.replaced = make(chan struct{})
+
 	e.mu.Lock()
 	previous := e.latest
 	e.latest = s
 	e.mu.Unlock()
+
 	if previous != nil {
 		previous.next = s
 		close(previous.replaced)
@@ -91,8 +98,30 @@ func (e *adapter[A]) Update(a A) error {
 	return nil
 }
 
-// Run runs one source after the other.
+// Run runs the sources until ctx is done.
 func (e *adapter[A]) Run(ctx context.Context) error {
+	stopped := make(chan struct{})
+	supervise.NewGroup(ctx).Go(func() {
+		defer close(stopped)
+		e.runSources(ctx)
+	})
+
+	select {
+	case <-stopped:
+		return nil
+	case <-ctx.Done():
+	}
+
+	// Most exporters cannot cancel a request to a hung server, which must not delay the shutdown.
+	select {
+	case <-stopped:
+	case <-time.After(stopTimeout):
+	}
+	return nil
+}
+
+// runSources runs one source after the other.
+func (e *adapter[A]) runSources(ctx context.Context) {
 	s := e.first
 	for e.first = nil; s != nil; s = s.next { // the first source would keep all later ones alive
 		c, cancel := context.WithCancel(ctx)
@@ -100,6 +129,7 @@ func (e *adapter[A]) Run(ctx context.Context) error {
 		if s.run != nil {
 			running.Go(func() { s.run(c) })
 		}
+
 		select {
 		case <-s.replaced:
 		case <-ctx.Done():
@@ -107,11 +137,11 @@ func (e *adapter[A]) Run(ctx context.Context) error {
 			e.latest = nil
 			e.mu.Unlock()
 		}
+
 		s.scrapes.Wait()
 		cancel()
 		running.Wait()
 	}
-	return nil
 }
 
 // acquireSource returns the current source, which is not stopped until done is called. It returns
@@ -136,12 +166,15 @@ func (e *adapter[A]) Handler() http.Handler {
 			http.Error(w, "the exporter has stopped", http.StatusServiceUnavailable)
 			return
 		}
+
 		if s.targets == nil { // a failed probe of one of several targets is a result
 			r = r.WithContext(context.WithValue(r.Context(), outcomeKey{}, &e.outcome))
 			defer e.outcome.commit(e.env.Flow.Ledger())
 		}
+
 		timeout := parseScrapeTimeout(r) * 19 / 20
-		http.TimeoutHandler(http.HandlerFunc(s.serveScrape), timeout, "the exporter timed out after "+timeout.String()).ServeHTTP(w, r)
+		message := "the exporter timed out after " + timeout.String()
+		http.TimeoutHandler(http.HandlerFunc(s.serveScrape), timeout, message).ServeHTTP(w, r)
 	})
 	return mux
 }

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 	"weak"
 
 	"github.com/google/go-cmp/cmp"
@@ -123,6 +124,47 @@ func TestHungSourceTimesOutAndBoundsGoroutines(t *testing.T) {
 		}
 		close(release)
 	})
+}
+
+func TestStopAbandonsHungSource(t *testing.T) {
+	f := func(name string, hangsInScrape, isReloaded bool) {
+		synctest.Test(t, func(t *testing.T) {
+			release := make(chan struct{})
+			defer close(release)
+			kind := newKind("test", func(component.Env, component.None) (*source, error) {
+				s := &source{metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release })}
+				if !hangsInScrape {
+					s.run = func(context.Context) { <-release }
+				}
+				return s, nil
+			})
+			running, err := kind.Build(newTestEnv(t), component.None{})
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			e := &testExporter{Running: running, t: t, kind: kind}
+			if hangsInScrape {
+				go e.get("")
+				synctest.Wait()
+			}
+			if isReloaded {
+				e.update("")
+			}
+
+			const runTime = 5 * time.Second
+			ctx, cancel := context.WithTimeout(t.Context(), runTime)
+			defer cancel()
+			start := time.Now()
+			err = e.Run(ctx)
+			if took := time.Since(start) - runTime; err != nil || took != stopTimeout {
+				t.Errorf("%s: the stop took %v, with error %v; want %v", name, took, err, stopTimeout)
+			}
+		})
+	}
+	f("scrape", true, false)
+	f("scrape of a replaced source", true, true)
+	f("close", false, false)
 }
 
 func TestUnixServesTextFiles(t *testing.T) {

@@ -151,6 +151,26 @@ func TestWrongPortIsReported(t *testing.T) {
 	f(MSSQL(), `connection_string = "sqlserver://me:hush@ADDRESS"`+"\nconnection_name = \"shop\"", `up{target="shop"} 0`, "invalid packet size")
 }
 
+// The client of Memcached skips unknown lines and waits for more.
+func TestMemcachedReportsWrongPortBeforeTimeout(t *testing.T) {
+	f := func(response string, isForeign bool) {
+		t.Helper()
+		server := fuzztest.StartStreamServer(t, addGreeting(newScript(nil, "", response, "", response)))
+		var log lockedBuffer
+		e := startExporterWithLog(t, Memcached(), `address = "`+server.Address+`"`, slog.New(slog.NewTextHandler(&log, nil)))
+
+		e.scrape("", "memcached_up 0")
+		first, _, _ := strings.Cut(log.String(), "\n")
+		if strings.Contains(first, "is not from Memcached") != isForeign {
+			t.Errorf("%q: the first error is %s", response, first)
+		}
+	}
+	f("SSH-2.0-OpenSSH_9.2p1 Debian-2\r\n", true)
+	f("-ERR unknown command\r\n", true)
+	f("Z\x00\x00\x00\n11.4.2-MariaDB\x00", true)
+	f("SERVER_ERROR out of memory\r\n", false)
+}
+
 func TestScriptedCachesHaveMetrics(t *testing.T) {
 	startScriptedExporter(t, fuzztest.StartStreamServer(t, newRedisScript()), Redis(),
 		`redis_addr = "ADDRESS"; export_client_list = true; count_keys = ["k*"]`, "", `redis_db_keys{db="db0"} 1`).checkValidScrape(t)

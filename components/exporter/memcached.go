@@ -2,14 +2,19 @@ package exporter
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
+	"io"
+	"log/slog"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/prometheus/common/config"
 	"github.com/prometheus/memcached_exporter/pkg/exporter"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/exporters/connguard"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -39,6 +44,49 @@ func openMemcached(env component.Env, a memcachedArguments) (*source, error) {
 		}
 	}
 
-	collector := exporter.New(a.Address, a.Timeout, env.Log, tlsConfig)
+	log := env.Log
+	if tlsConfig == nil {
+		log = slog.New(memcachedLogHandler{log.Handler(), a})
+	}
+
+	collector := exporter.New(a.Address, a.Timeout, log, tlsConfig)
 	return &source{instance: a.Address, metrics: newMetricsHandler("memcached_exporter", collector)}, nil
+}
+
+// checkProtocol returns an error if another kind of server responds on a new connection. It ignores
+// other failures, which the exporter reports.
+func (a memcachedArguments) checkProtocol() error {
+	network := "tcp"
+	if strings.Contains(a.Address, "/") {
+		network = "unix"
+	}
+
+	timeout := cmp.Or(a.Timeout, time.Second)
+	conn, err := connguard.Dial(network, a.Address, timeout, connguard.Memcached)
+	if err != nil {
+		return nil
+	}
+	defer conn.Close()
+
+	_ = conn.SetDeadline(time.Now().Add(timeout))
+	_, _ = io.WriteString(conn, "version\r\n")
+	_, _ = conn.Read(make([]byte, 1))
+	return conn.Rejection()
+}
+
+// A memcachedLogHandler logs the cause of a failed scrape if the address belongs to another kind of
+// server, for which memcached_exporter usually reports only a timeout.
+type memcachedLogHandler struct {
+	slog.Handler
+	arguments memcachedArguments
+}
+
+func (h memcachedLogHandler) Handle(ctx context.Context, r slog.Record) error {
+	// The cause is logged first, because the status shows the first error of a scrape.
+	if r.Message == "Failed to collect stats from memcached" {
+		if err := h.arguments.checkProtocol(); err != nil {
+			slog.New(h.Handler).Error("scrape failed", "err", err)
+		}
+	}
+	return h.Handler.Handle(ctx, r)
 }

@@ -2,7 +2,6 @@ package exporter
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
 	"errors"
 	"net"
@@ -86,15 +85,14 @@ func (s redisServer) ping(o exporter.Options, loadTLS func() (*tls.Config, error
 		return err
 	}
 
-	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := (&net.Dialer{Timeout: o.ConnectionTimeouts}).DialContext(ctx, network, address)
-		if err != nil || s.useTLS {
-			return conn, err
+	dial := func(network, address string) (net.Conn, error) {
+		if s.useTLS {
+			return net.DialTimeout(network, address, o.ConnectionTimeouts)
 		}
-		return connguard.New(conn, connguard.Redis), nil
+		return connguard.Dial(network, address, o.ConnectionTimeouts, connguard.Redis)
 	}
 	conn, err := redis.Dial(s.network, s.address,
-		redis.DialContextFunc(dial), redis.DialReadTimeout(o.ConnectionTimeouts),
+		redis.DialNetDial(dial), redis.DialReadTimeout(o.ConnectionTimeouts),
 		redis.DialUseTLS(s.useTLS), redis.DialTLSConfig(config),
 		redis.DialUsername(o.User), redis.DialPassword(o.Password), redis.DialDatabase(s.database))
 	if err != nil {

@@ -10,7 +10,9 @@ package connguard
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strings"
+	"time"
 )
 
 // A Protocol describes the first response of one kind of server.
@@ -40,6 +42,11 @@ var (
 	// Redis begins with the type of a reply.
 	Redis = Protocol{"Redis", func(start []byte) bool { return strings.IndexByte("+-:$*", start[0]) >= 0 }}
 
+	// Memcached responds to the command "version" with its version or an error.
+	Memcached = Protocol{"Memcached", func(start []byte) bool {
+		return slices.Contains([]string{"VERS", "ERRO", "CLIE", "SERV"}, string(start[:4]))
+	}}
+
 	// ZooKeeper begins with a length of 4 bytes that is below 256.
 	ZooKeeper = Protocol{"ZooKeeper", func(start []byte) bool { return string(start[:3]) == "\x00\x00\x00" }}
 )
@@ -56,6 +63,15 @@ type Conn struct {
 
 // New guards a connection from which nothing has been read.
 func New(c net.Conn, p Protocol) *Conn { return &Conn{Conn: c, protocol: p} }
+
+// Dial connects to a server and guards the connection.
+func Dial(network, address string, timeout time.Duration, p Protocol) (*Conn, error) {
+	c, err := net.DialTimeout(network, address, timeout)
+	if err != nil {
+		return nil, err
+	}
+	return New(c, p), nil
+}
 
 // Rejection returns the error for a first response of another protocol, or nil. It must not be
 // called concurrently with Read.
