@@ -21,13 +21,16 @@ func guardCredentials(next http.Handler, list []target, usesCredentials func(url
 	for _, t := range list {
 		configured[t.params["target"]] = true
 	}
+
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
-		if component.HasUntrustedClient(r.Context()) && usesCredentials(q) && (!configured[q.Get("target")] || q.Has("debug") || q.Has("hostname")) {
+		isPlainProbe := configured[q.Get("target")] && !q.Has("debug") && !q.Has("hostname")
+		if component.HasUntrustedClient(r.Context()) && usesCredentials(q) && !isPlainProbe {
 			http.Error(w, "over the network, credentials are sent only to the targets of this component, and without the parameters debug and hostname: "+
 				"add the target, turn on auth in the http block, or start divvy with --server.http.allow-any-probe-target", http.StatusForbidden)
 			return
 		}
+
 		next.ServeHTTP(w, r)
 	})
 }

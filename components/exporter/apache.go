@@ -61,6 +61,7 @@ func newKitLogger(logger *slog.Logger) log.Logger {
 				rest = append(rest, name, pairs[i+1])
 			}
 		}
+
 		logger.Log(context.Background(), level, message, rest...)
 		return nil
 	})

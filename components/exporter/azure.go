@@ -62,6 +62,7 @@ func (a *azureArguments) Validate() error {
 	if len(a.Regions) > 0 && a.Filter != "" {
 		errs = append(errs, errors.New("regions and resource_graph_query_filter are mutually exclusive: put the regions in the filter"))
 	}
+
 	for _, name := range a.Aggregations {
 		if !slices.Contains([]string{"minimum", "maximum", "average", "total", "count"}, strings.ToLower(name)) {
 			errs = append(errs, fmt.Errorf("metric_aggregations: use minimum, maximum, average, total or count, not %q", name))
@@ -70,6 +71,7 @@ func (a *azureArguments) Validate() error {
 	if _, ok := azureClouds[strings.ToLower(a.Cloud)]; !ok {
 		errs = append(errs, fmt.Errorf("azure_cloud_environment is %q: use azurecloud, azurechinacloud or azuregovernmentcloud", a.Cloud))
 	}
+
 	timespan, err := parseISODuration(a.Timespan)
 	interval, intervalErr := parseISODuration(a.Interval)
 	if err != nil || intervalErr != nil {
@@ -88,6 +90,7 @@ func parseISODuration(text string) (time.Duration, error) {
 	if !ok || rest == "" || hasEmptyClock {
 		return 0, fmt.Errorf("%q is not a duration", text)
 	}
+
 	var d time.Duration
 	if days, ok := strings.CutSuffix(date, "D"); ok {
 		n, err := strconv.ParseUint(days, 10, 16)
@@ -98,6 +101,7 @@ func parseISODuration(text string) (time.Duration, error) {
 	} else if date != "" {
 		return 0, fmt.Errorf("%q is not a duration in days", text)
 	}
+
 	if !hasClock {
 		return d, nil
 	}
@@ -110,15 +114,29 @@ func openAzure(env component.Env, a azureArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	cloudConfig := azureClouds[strings.ToLower(a.Cloud)]
 	credential, err := azure.Login(cloudConfig)
 	if err != nil {
 		return nil, err
 	}
+
 	client, err := azure.New(azure.Settings{
-		Cloud: cloudConfig, Subscriptions: a.Subscriptions, Regions: a.Regions, Filter: a.Filter, Type: a.Type, Namespace: a.Namespace,
-		Metrics: a.Metrics, Aggregations: a.Aggregations, Dimensions: a.Dimensions, ValidateDimensions: a.ValidateDimensions,
-		Timespan: a.Timespan, Interval: a.Interval, Tags: a.Tags, Name: a.Name, Help: a.Help,
+		Cloud:              cloudConfig,
+		Subscriptions:      a.Subscriptions,
+		Regions:            a.Regions,
+		Filter:             a.Filter,
+		Type:               a.Type,
+		Namespace:          a.Namespace,
+		Metrics:            a.Metrics,
+		Aggregations:       a.Aggregations,
+		Dimensions:         a.Dimensions,
+		ValidateDimensions: a.ValidateDimensions,
+		Timespan:           a.Timespan,
+		Interval:           a.Interval,
+		Tags:               a.Tags,
+		Name:               a.Name,
+		Help:               a.Help,
 	}, credential, azcore.ClientOptions{}, env.Log)
 	if err != nil {
 		return nil, err

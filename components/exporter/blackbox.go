@@ -70,7 +70,8 @@ func (a *blackboxArguments) buildTargets() ([]target, error) {
 
 // parseBlackboxModules parses modules as blackbox_exporter does.
 func parseBlackboxModules(text string) (*config.Config, error) {
-	c, d := new(config.Config), yaml.NewDecoder(strings.NewReader(text))
+	c := new(config.Config)
+	d := yaml.NewDecoder(strings.NewReader(text))
 	d.KnownFields(true)
 	if err := d.Decode(c); err != nil {
 		return nil, explainModulesError([]byte(text), err)
@@ -91,6 +92,7 @@ func openBlackbox(env component.Env, a blackboxArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	targets, err := a.buildTargets()
 	if err != nil {
 		return nil, err
@@ -100,6 +102,7 @@ func openBlackbox(env component.Env, a blackboxArguments) (*source, error) {
 			env.Log.Warn("there is no such module: the target cannot be probed", "module", name, "target", t.name)
 		}
 	}
+
 	level := promslog.NewLevel() // the log level of probes
 	if err := level.Set("debug"); err != nil {
 		return nil, err
@@ -107,6 +110,7 @@ func openBlackbox(env component.Env, a blackboxArguments) (*source, error) {
 	probe := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		prober.Handler(w, r, modules, env.Log, new(prober.ResultHistory), a.Offset.Seconds(), nil, nil, nil, level)
 	})
+
 	usesCredentials := func(q url.Values) bool {
 		return hasBlackboxCredentials(modules.Modules[cmp.Or(q.Get("module"), "http_2xx")])
 	}

@@ -69,14 +69,27 @@ func openCadvisor(env component.Env, a cadvisorArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	handler := newLazyHandler()
 	return &source{metrics: handler, run: func(ctx context.Context) {
 		err := cadvisor.Run(ctx, cadvisor.Settings{
-			DockerHost: a.DockerHost, DockerTLS: a.DockerTLS, DockerCert: a.DockerCert, DockerKey: a.DockerKey, DockerCA: a.DockerCA,
-			ContainerdHost: a.ContainerdHost, ContainerdNamespace: a.ContainerdNamespace,
-			DockerOnly: a.DockerOnly, WithoutRoot: a.DisableRoot, CgroupPrefixes: a.CgroupPrefixes,
-			AllLabels: a.StoreLabels, Labels: a.AllowLabels, EnvPrefixes: a.EnvPrefixes,
-			Kinds: kinds, Storage: a.StorageDuration, PerfEvents: a.PerfEvents, ResctrlInterval: a.ResctrlInterval,
+			DockerHost:          a.DockerHost,
+			DockerTLS:           a.DockerTLS,
+			DockerCert:          a.DockerCert,
+			DockerKey:           a.DockerKey,
+			DockerCA:            a.DockerCA,
+			ContainerdHost:      a.ContainerdHost,
+			ContainerdNamespace: a.ContainerdNamespace,
+			DockerOnly:          a.DockerOnly,
+			WithoutRoot:         a.DisableRoot,
+			CgroupPrefixes:      a.CgroupPrefixes,
+			AllLabels:           a.StoreLabels,
+			Labels:              a.AllowLabels,
+			EnvPrefixes:         a.EnvPrefixes,
+			Kinds:               kinds,
+			Storage:             a.StorageDuration,
+			PerfEvents:          a.PerfEvents,
+			ResctrlInterval:     a.ResctrlInterval,
 		}, func(c ...prometheus.Collector) { handler.setHandler(newMetricsHandler("cadvisor", c...)) })
 		if err != nil {
 			env.Log.Error("cannot collect container metrics", "err", err)

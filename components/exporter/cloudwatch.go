@@ -125,19 +125,23 @@ func (a *cloudwatchArguments) Validate() error {
 // normalise returns the arguments with service aliases replaced by CloudWatch namespaces, and with
 // static metrics inheriting nil_to_zero from their job. Alloy hashes the arguments in this form.
 func (a cloudwatchArguments) normalise() cloudwatchArguments {
-	a.Discovery, a.Static = slices.Clone(a.Discovery), slices.Clone(a.Static)
+	a.Discovery = slices.Clone(a.Discovery)
+	a.Static = slices.Clone(a.Static)
 	for i := range a.Discovery {
 		a.Discovery[i].Type = cloudwatch.Namespace(a.Discovery[i].Type)
 	}
+
 	for i := range a.Static {
 		s := &a.Static[i]
-		s.Namespace, s.Metrics = cloudwatch.Namespace(s.Namespace), slices.Clone(s.Metrics)
+		s.Namespace = cloudwatch.Namespace(s.Namespace)
+		s.Metrics = slices.Clone(s.Metrics)
 		for j := range s.Metrics {
 			if s.Metrics[j].NilToZero == nil {
 				s.Metrics[j].NilToZero = defaultToTrue(s.NilToZero)
 			}
 		}
 	}
+
 	if len(a.ExportedTags) > 0 {
 		tags := map[string][]string{}
 		for service, names := range a.ExportedTags {
@@ -164,6 +168,7 @@ func openCloudwatch(env component.Env, a cloudwatchArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := &source{instance: fmt.Sprintf("%x", md5.Sum(text))}
 	fetchResult := client.Ask
 	if a.Decoupled.Enabled {
@@ -171,6 +176,7 @@ func openCloudwatch(env component.Env, a cloudwatchArguments) (*source, error) {
 		fetchResult = p.getLatest
 		s.run = func(ctx context.Context) { p.run(ctx, a.Decoupled.Interval, env.Log) }
 	}
+
 	s.metrics = newFetchHandler(fetchResult)
 	return s, nil
 }

@@ -16,28 +16,49 @@ func (a cloudwatchArguments) buildSettings() cloudwatch.Settings {
 	a = a.normalise()
 	type object = map[string]any
 	var discovery, static, custom []object
+
 	for _, d := range a.Discovery {
 		discovery = append(discovery, mergeMaps(d.Scope.toMap(), object{
-			"type": d.Type, "customTags": toSortedPairs(d.CustomTags, "key"), "searchTags": toSortedPairs(d.SearchTags, "key"),
-			"dimensionNameRequirements": d.Dimensions, "recentlyActiveOnly": d.RecentlyActive,
-			"period": toSeconds(d.Period), "length": toSeconds(d.Length), "delay": toSeconds(d.Delay),
-			"addCloudwatchTimestamp": d.Timestamp, "nilToZero": defaultToTrue(d.NilToZero), "metrics": convertAWSMetrics(d.Metrics, d.Period, d.Length),
+			"type":                      d.Type,
+			"customTags":                toSortedPairs(d.CustomTags, "key"),
+			"searchTags":                toSortedPairs(d.SearchTags, "key"),
+			"dimensionNameRequirements": d.Dimensions,
+			"recentlyActiveOnly":        d.RecentlyActive,
+			"period":                    toSeconds(d.Period),
+			"length":                    toSeconds(d.Length),
+			"delay":                     toSeconds(d.Delay),
+			"addCloudwatchTimestamp":    d.Timestamp,
+			"nilToZero":                 defaultToTrue(d.NilToZero),
+			"metrics":                   convertAWSMetrics(d.Metrics, d.Period, d.Length),
 		}))
 	}
+
 	for _, s := range a.Static {
 		static = append(static, mergeMaps(s.Scope.toMap(), object{
-			"name": s.Name, "namespace": s.Namespace, "customTags": toSortedPairs(s.CustomTags, "key"), "dimensions": toSortedPairs(s.Dimensions, "name"),
-			"metrics": convertAWSMetrics(s.Metrics, 0, 0),
+			"name":       s.Name,
+			"namespace":  s.Namespace,
+			"customTags": toSortedPairs(s.CustomTags, "key"),
+			"dimensions": toSortedPairs(s.Dimensions, "name"),
+			"metrics":    convertAWSMetrics(s.Metrics, 0, 0),
 		}))
 	}
+
 	for _, c := range a.Custom {
 		custom = append(custom, mergeMaps(c.Scope.toMap(), object{
-			"name": c.Name, "namespace": c.Namespace, "customTags": toSortedPairs(c.CustomTags, "key"),
-			"dimensionNameRequirements": c.Dimensions, "recentlyActiveOnly": c.RecentlyActive,
-			"period": toSeconds(c.Period), "length": toSeconds(c.Length), "delay": toSeconds(c.Delay),
-			"addCloudwatchTimestamp": c.Timestamp, "nilToZero": defaultToTrue(c.NilToZero), "metrics": convertAWSMetrics(c.Metrics, c.Period, c.Length),
+			"name":                      c.Name,
+			"namespace":                 c.Namespace,
+			"customTags":                toSortedPairs(c.CustomTags, "key"),
+			"dimensionNameRequirements": c.Dimensions,
+			"recentlyActiveOnly":        c.RecentlyActive,
+			"period":                    toSeconds(c.Period),
+			"length":                    toSeconds(c.Length),
+			"delay":                     toSeconds(c.Delay),
+			"addCloudwatchTimestamp":    c.Timestamp,
+			"nilToZero":                 defaultToTrue(c.NilToZero),
+			"metrics":                   convertAWSMetrics(c.Metrics, c.Period, c.Length),
 		}))
 	}
+
 	file := object{"apiVersion": "v1alpha1", "sts-region": a.STSRegion}
 	if len(discovery) > 0 {
 		file["discovery"] = object{"exportedTagsOnMetrics": a.ExportedTags, "jobs": discovery}
@@ -48,6 +69,7 @@ func (a cloudwatchArguments) buildSettings() cloudwatch.Settings {
 	if len(custom) > 0 {
 		file["customNamespace"] = custom
 	}
+
 	text, err := yaml.Marshal(file)
 	if err != nil {
 		panic(fmt.Sprintf("BUG: cannot encode the jobs as YAML: %v", err))
@@ -93,9 +115,14 @@ func convertAWSMetrics(list []awsMetric, period, length time.Duration) []map[str
 		if m.Length == 0 {
 			m.Length = m.Period
 		}
+
 		out = append(out, map[string]any{
-			"name": m.Name, "statistics": m.Statistics, "period": toSeconds(m.Period), "length": toSeconds(m.Length),
-			"nilToZero": m.NilToZero, "addCloudwatchTimestamp": m.Timestamp,
+			"name":                   m.Name,
+			"statistics":             m.Statistics,
+			"period":                 toSeconds(m.Period),
+			"length":                 toSeconds(m.Length),
+			"nilToZero":              m.NilToZero,
+			"addCloudwatchTimestamp": m.Timestamp,
 		})
 	}
 	return out

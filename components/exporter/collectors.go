@@ -44,6 +44,7 @@ func extractFlags(s reflect.Value) map[string][]string {
 	forEachField(s, "", func(_ string, field reflect.StructField, v reflect.Value) {
 		flag, form, _ := strings.Cut(field.Tag.Get("flag"), ",")
 		list, isList := v.Interface().([]string)
+
 		switch {
 		case flag == "":
 		case form == "joined":

@@ -36,7 +36,13 @@ type consulArguments struct {
 
 // SetToDefault sets the documented defaults.
 func (a *consulArguments) SetToDefault() {
-	*a = consulArguments{Server: "http://localhost:8500", Timeout: 500 * time.Millisecond, AllowStale: true, KVFilter: ".*", HealthSummary: true}
+	*a = consulArguments{
+		Server:        "http://localhost:8500",
+		Timeout:       500 * time.Millisecond,
+		AllowStale:    true,
+		KVFilter:      ".*",
+		HealthSummary: true,
+	}
 }
 
 // Validate reports an invalid kv_filter.
@@ -66,13 +72,22 @@ func openConsul(env component.Env, a consulArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	e, err := exporter.New(exporter.ConsulOpts{
-		URI: a.Server, CAFile: a.CAFile, CertFile: a.CertFile, KeyFile: a.KeyFile, ServerName: a.ServerName,
-		Timeout: a.Timeout, Insecure: a.Insecure, RequestLimit: a.Requests,
-	}, api.QueryOptions{AllowStale: a.AllowStale, RequireConsistent: a.RequireConsistent}, a.KVPrefix, a.KVFilter, "^$", a.HealthSummary, env.Log)
+		URI:          a.Server,
+		CAFile:       a.CAFile,
+		CertFile:     a.CertFile,
+		KeyFile:      a.KeyFile,
+		ServerName:   a.ServerName,
+		Timeout:      a.Timeout,
+		Insecure:     a.Insecure,
+		RequestLimit: a.Requests,
+	}, api.QueryOptions{AllowStale: a.AllowStale, RequireConsistent: a.RequireConsistent},
+		a.KVPrefix, a.KVFilter, "^$", a.HealthSummary, env.Log)
 	if err != nil {
 		return nil, err
 	}
+
 	consulguard.Install(e)
 	return &source{instance: host, metrics: newMetricsHandler("consul_exporter", e)}, nil
 }

@@ -72,11 +72,21 @@ func checkKeyPair(certFile, keyFile string) error {
 }
 
 func (a *elasticsearchArguments) newClient() (*http.Client, error) {
-	tlsConfig, err := config.NewTLSConfig(&config.TLSConfig{CAFile: a.CAFile, CertFile: a.CertFile, KeyFile: a.KeyFile, InsecureSkipVerify: a.SkipVerify})
+	tlsConfig, err := config.NewTLSConfig(&config.TLSConfig{
+		CAFile:             a.CAFile,
+		CertFile:           a.CertFile,
+		KeyFile:            a.KeyFile,
+		InsecureSkipVerify: a.SkipVerify,
+	})
 	if err != nil {
 		return nil, err
 	}
-	var t http.RoundTripper = &http.Transport{TLSClientConfig: tlsConfig, Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}
+
+	var t http.RoundTripper = &http.Transport{
+		TLSClientConfig: tlsConfig,
+		Proxy:           http.ProxyFromEnvironment,
+		IdleConnTimeout: time.Minute,
+	}
 	if b := a.BasicAuth; b != nil {
 		var password config.SecretReader = config.NewInlineSecret(string(b.Password))
 		if b.PasswordFile != "" {
@@ -93,6 +103,7 @@ func openElasticsearch(env component.Env, a elasticsearchArguments) (*source, er
 		return nil, err
 	}
 	address, _ := url.Parse(a.Address)
+
 	client, err := a.newClient()
 	if err != nil {
 		return nil, err
@@ -101,9 +112,11 @@ func openElasticsearch(env component.Env, a elasticsearchArguments) (*source, er
 	if err != nil {
 		return nil, err
 	}
+
 	handler := newLazyHandler()
 	return &source{instance: host, metrics: handler, run: func(ctx context.Context) {
 		defer client.CloseIdleConnections()
+
 		info := clusterinfo.New(env.Log, client, address, a.InfoInterval)
 		list = append(list, info)
 		fanout := clusterInfoFanout{updates: make(chan *clusterinfo.Response, 4)}
@@ -114,6 +127,7 @@ func openElasticsearch(env component.Env, a elasticsearchArguments) (*source, er
 			fanout.consumers = []chan *clusterinfo.Response{*indices.ClusterLabelUpdates(), *shards.ClusterLabelUpdates()}
 			_ = info.RegisterConsumer(&fanout) // cannot fail for the first consumer
 		}
+
 		group := supervise.NewGroup(ctx)
 		group.Go(func() {
 			_ = info.Run(ctx) // blocks until the first response, for at most ten seconds
@@ -132,10 +146,12 @@ func (a *elasticsearchArguments) newCollectors(env component.Env, address *url.U
 	if err != nil {
 		return nil, err
 	}
+
 	combined.Collectors = map[string]collector.Collector{}
 	if combined.Collectors["cluster-info"], err = collector.NewClusterInfo(env.Log, address, client); err != nil {
 		return nil, err
 	}
+
 	if a.ClusterSettings {
 		combined.Collectors["clustersettings"], err = collector.NewClusterSettings(env.Log, address, client)
 	}
@@ -148,6 +164,7 @@ func (a *elasticsearchArguments) newCollectors(env component.Env, address *url.U
 	if err != nil {
 		return nil, err
 	}
+
 	node := a.Node
 	if node == "" {
 		node = "_local"
@@ -161,6 +178,7 @@ func (a *elasticsearchArguments) newCollectors(env component.Env, address *url.U
 			return collector.NewNodes(env.Log, c, address, a.AllNodes, node)
 		}),
 	}
+
 	if a.IndicesSettings {
 		list = append(list, collector.NewIndicesSettings(env.Log, client, address))
 	}

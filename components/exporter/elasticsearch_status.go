@@ -30,6 +30,7 @@ func newStatusCollector(subsystem string, client *http.Client, build func(*http.
 		scrapes:       prometheus.NewCounter(prometheus.CounterOpts{Name: prefix + "_total_scrapes", Help: "Number of scrapes of the endpoint."}),
 		parseFailures: prometheus.NewCounter(prometheus.CounterOpts{Name: prefix + "_json_parse_failures", Help: "Number of responses that could not be decoded."}),
 	}
+
 	observed := *client
 	observed.Transport = c
 	c.inner = build(&observed)
@@ -54,6 +55,7 @@ func (c *statusCollector) Describe(ch chan<- *prometheus.Desc) {
 // Collect counts a scrape without any metric as failed.
 func (c *statusCollector) Collect(ch chan<- prometheus.Metric) {
 	c.scrapes.Inc()
+
 	up := 0.0
 	for m := range supervise.Iterate(c.inner.Collect) {
 		up = 1
@@ -62,6 +64,7 @@ func (c *statusCollector) Collect(ch chan<- prometheus.Metric) {
 	if up == 0 && c.responded.Load() {
 		c.parseFailures.Inc()
 	}
+
 	ch <- prometheus.MustNewConstMetric(c.up, prometheus.GaugeValue, up)
 	ch <- c.scrapes
 	ch <- c.parseFailures

@@ -41,12 +41,14 @@ func (p *poller) getLatest(context.Context) (prometheus.Gatherer, error) {
 func (p *poller) run(ctx context.Context, interval time.Duration, log *slog.Logger) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
+
 	for ctx.Err() == nil {
 		if g, err := p.fetch(ctx); err == nil {
 			p.result.Store(&g)
 		} else if ctx.Err() == nil {
 			log.Error("cannot fetch metrics; keeping the last result", "err", err)
 		}
+
 		select {
 		case <-tick.C:
 		case <-ctx.Done():

@@ -51,6 +51,7 @@ func reportPanics(ctx context.Context, g prometheus.Gatherer) prometheus.Gathere
 	return func() ([]*dto.MetricFamily, error) {
 		families, err := g.Gather()
 		inspectFamilies(ctx, families, err)
+
 		all, ok := errors.AsType[prometheus.MultiError](err)
 		if !ok {
 			all = prometheus.MultiError{err}

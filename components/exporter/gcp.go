@@ -47,12 +47,14 @@ func (a *gcpArguments) Validate() error {
 	if len(a.Projects) == 0 || len(a.Prefixes) == 0 {
 		errs = append(errs, errors.New("project_ids and metrics_prefixes must not be empty"))
 	}
+
 	for _, f := range a.Filters {
 		filterPrefix, _, ok := strings.Cut(f, ":")
 		if !ok {
 			errs = append(errs, fmt.Errorf("extra_filters: %q must be PREFIX:FILTER", f))
 			continue
 		}
+
 		used := false
 		for _, prefix := range a.Prefixes {
 			used = used || strings.HasPrefix(prefix, filterPrefix)
@@ -81,12 +83,14 @@ func openGCP(env component.Env, a gcpArguments) (*source, error) {
 			env.Log.Error("cannot log in to Google Cloud", "err", err)
 			return
 		}
+
 		client.Timeout = a.Timeout
 		list, err := a.newCollectors(ctx, env, client)
 		if err != nil {
 			env.Log.Error("cannot create the collectors for Google Cloud", "err", err)
 			return
 		}
+
 		handler.setHandler(newMetricsHandler("gcp_exporter", list...))
 		<-ctx.Done()
 		client.CloseIdleConnections()
@@ -102,14 +106,21 @@ func (a *gcpArguments) newCollectors(ctx context.Context, env component.Env, cli
 	if err != nil {
 		return nil, err
 	}
+
 	o := collectors.MonitoringCollectorOptions{
-		MetricTypePrefixes: a.Prefixes, RequestInterval: a.Interval, RequestOffset: a.Offset, IngestDelay: a.IngestDelay,
-		DropDelegatedProjects: a.DropDelegated, FillMissingLabels: true, AggregateDeltas: true,
+		MetricTypePrefixes:    a.Prefixes,
+		RequestInterval:       a.Interval,
+		RequestOffset:         a.Offset,
+		IngestDelay:           a.IngestDelay,
+		DropDelegatedProjects: a.DropDelegated,
+		FillMissingLabels:     true,
+		AggregateDeltas:       true,
 	}
 	for _, f := range a.Filters {
 		prefix, query, _ := strings.Cut(f, ":")
 		o.ExtraFilters = append(o.ExtraFilters, collectors.MetricFilter{TargetedMetricPrefix: prefix, FilterQuery: query})
 	}
+
 	const deltaTTL = 30 * time.Minute
 	var list []prometheus.Collector
 	for _, project := range a.Projects {

@@ -28,6 +28,7 @@ func (t gcpTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 		return resp, err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	if err == nil {
 		err = checkGCPResponse(body)
@@ -35,6 +36,7 @@ func (t gcpTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the response: %w", err)
 	}
+
 	resp.Body = io.NopCloser(bytes.NewReader(body))
 	return resp, nil
 }
@@ -50,6 +52,7 @@ func checkGCPResponse(body []byte) error {
 	if page == nil || slices.Contains(page.MetricDescriptors, nil) || slices.Contains(page.TimeSeries, nil) {
 		return errors.New("an object is null")
 	}
+
 	for _, series := range page.TimeSeries {
 		if err := checkGCPSeries(series); err != nil {
 			return err
@@ -62,6 +65,7 @@ func checkGCPSeries(s *monitoring.TimeSeries) error {
 	if s.Metric == nil || s.Resource == nil || len(s.Points) == 0 || utils.NormalizeMetricName(s.Metric.Type) == "" {
 		return errors.New("a series has no metric, resource or points")
 	}
+
 	for _, labels := range []map[string]string{s.Metric.Labels, s.Resource.Labels} {
 		for name := range labels {
 			if name == "" || strings.HasPrefix(name, "__") {
@@ -69,6 +73,7 @@ func checkGCPSeries(s *monitoring.TimeSeries) error {
 			}
 		}
 	}
+
 	for _, p := range s.Points {
 		if p == nil || p.Interval == nil || p.Value == nil || !hasGCPValue(p.Value, s.ValueType) {
 			return errors.New("a point has no interval or no valid value")
@@ -92,7 +97,8 @@ func hasGCPValue(v *monitoring.TypedValue, valueType string) bool {
 		if v.DistributionValue == nil || v.DistributionValue.BucketOptions == nil {
 			return false
 		}
-		linear, exponential := v.DistributionValue.BucketOptions.LinearBuckets, v.DistributionValue.BucketOptions.ExponentialBuckets
+		linear := v.DistributionValue.BucketOptions.LinearBuckets
+		exponential := v.DistributionValue.BucketOptions.ExponentialBuckets
 		return (linear == nil || uint64(linear.NumFiniteBuckets) <= maxGCPBuckets) &&
 			(exponential == nil || uint64(exponential.NumFiniteBuckets) <= maxGCPBuckets)
 	}

@@ -60,6 +60,7 @@ func openGitHub(env component.Env, a githubArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	client := github.NewClient(config, env.Log)
 	return &source{instance: host, metrics: newFetchHandler(func(ctx context.Context) (prometheus.Gatherer, error) {
 		series, err := client.Scrape(ctx)
@@ -77,7 +78,14 @@ func (a *githubArguments) buildConfig() (github.Config, error) {
 	if err != nil {
 		return github.Config{}, err
 	}
-	config := github.Config{URL: u, Repositories: a.Repositories, Organizations: a.Organizations, Users: a.Users, Token: string(a.Token)}
+
+	config := github.Config{
+		URL:           u,
+		Repositories:  a.Repositories,
+		Organizations: a.Organizations,
+		Users:         a.Users,
+		Token:         string(a.Token),
+	}
 	switch {
 	case a.isApp():
 		config.App = &github.App{ID: a.AppID, InstallationID: a.InstallationID, KeyFile: a.AppKeyFile, RateLimit: a.RateLimit}

@@ -91,8 +91,12 @@ func (a *kafkaArguments) Validate() error {
 	if a.ZookeeperLag && len(a.Zookeepers) == 0 {
 		errs = append(errs, errors.New("use_zookeeper_lag needs zookeeper_uris"))
 	}
+
 	for name, pattern := range map[string]string{
-		"topics_filter_regex": a.Topics, "topics_exclude_regex": a.ExcludeTopics, "groups_filter_regex": a.Groups, "groups_exclude_regex": a.ExcludeGroups,
+		"topics_filter_regex":  a.Topics,
+		"topics_exclude_regex": a.ExcludeTopics,
+		"groups_filter_regex":  a.Groups,
+		"groups_exclude_regex": a.ExcludeGroups,
 	} {
 		if _, err := regexp.Compile(pattern); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", name, err))
@@ -150,15 +154,18 @@ func (a *kafkaArguments) loadTLS(log *slog.Logger) (*tls.Config, error) {
 		c.RootCAs = x509.NewCertPool()
 		c.RootCAs.AppendCertsFromPEM(pem)
 	}
+
 	if a.CertFile == "" && a.KeyFile == "" {
 		return c, nil
 	}
+
 	certPEM, certErr := os.ReadFile(a.CertFile)
 	keyPEM, keyErr := os.ReadFile(a.KeyFile)
 	if certErr != nil && keyErr != nil { // Alloy accepts this, too
 		log.Warn("cannot read cert_file and key_file; connecting without a certificate", "err", errors.Join(certErr, keyErr))
 		return c, nil
 	}
+
 	pair, err := tls.X509KeyPair(certPEM, keyPEM)
 	err = cmp.Or(certErr, keyErr, err)
 	if err != nil {
@@ -184,6 +191,7 @@ func openKafka(env component.Env, a kafkaArguments) (*source, error) {
 	if len(a.Brokers) == 1 {
 		instance = a.Brokers[0]
 	}
+
 	handler := newLazyHandler()
 	return &source{instance: instance, metrics: handler, run: func(ctx context.Context) {
 		c := a.connect(ctx, env.Log)
@@ -191,6 +199,7 @@ func openKafka(env component.Env, a kafkaArguments) (*source, error) {
 			return
 		}
 		defer c.Close()
+
 		handler.setHandler(newMetricsHandler("kafka_exporter", prometheus.WrapCollectorWith(a.parseLabels(), c)))
 		<-ctx.Done()
 	}}, nil
@@ -207,6 +216,7 @@ func (a *kafkaArguments) connect(ctx context.Context, log *slog.Logger) *kafkast
 		if err == nil || ctx.Err() != nil {
 			return c
 		}
+
 		if err.Error() != last {
 			log.Error("cannot connect to Kafka; trying again", "err", err)
 		}

@@ -19,6 +19,7 @@ import (
 func maskLabel(g prometheus.Gatherer, name string, arguments any) prometheus.Gatherer {
 	secrets := redact.NewSet()
 	secrets.Add("", arguments)
+
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		families, err := g.Gather()
 		for _, family := range families {
@@ -26,7 +27,8 @@ func maskLabel(g prometheus.Gatherer, name string, arguments any) prometheus.Gat
 				for i, label := range metric.Label {
 					if label.GetName() == name {
 						metric.Label = slices.Clone(metric.Label) // the collector may share it
-						metric.Label[i] = &dto.LabelPair{Name: label.Name, Value: new(string(secrets.Mask([]byte(label.GetValue()))))}
+						masked := string(secrets.Mask([]byte(label.GetValue())))
+						metric.Label[i] = &dto.LabelPair{Name: label.Name, Value: &masked}
 					}
 				}
 			}

@@ -66,6 +66,7 @@ func (a *mongodbArguments) parseHosts() (string, error) {
 	if i := strings.IndexAny(rest, "/?"); i >= 0 {
 		rest = rest[:i]
 	}
+
 	host := rest[strings.LastIndex(rest, "@")+1:]
 	if !ok || host == "" {
 		return "", errors.New("mongodb_uri must be a URI such as mongodb://HOST:27017")
@@ -78,12 +79,19 @@ func openMongoDB(env component.Env, a mongodbArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	enabled := map[string]bool{}
 	forEachField(reflect.ValueOf(a.Collectors), "", func(_ string, field reflect.StructField, v reflect.Value) {
 		name, _, _ := strings.Cut(field.Tag.Get("alloy"), ",")
 		enabled[name] = a.All || v.Bool()
 	})
+
 	return &source{instance: host, metrics: mongodb.New(mongodb.Settings{
-		URI: string(a.URI), Direct: a.Direct, Discover: a.Discover || a.All, Compatible: a.Compatible, Collectors: enabled, SlowOperation: a.SlowTime,
+		URI:           string(a.URI),
+		Direct:        a.Direct,
+		Discover:      a.Discover || a.All,
+		Compatible:    a.Compatible,
+		Collectors:    enabled,
+		SlowOperation: a.SlowTime,
 	}, env.Log)}, nil
 }

@@ -38,12 +38,14 @@ func (a *mssqlArguments) SetToDefault() {
 func (a *mssqlArguments) Validate() error {
 	_, err := a.parseHost()
 	errs := []error{err}
+
 	if a.Timeout <= 0 || a.Lifetime < 0 {
 		errs = append(errs, errors.New("timeout must be more than 0, and max_connection_lifetime not less than 0"))
 	}
 	if a.MaxIdle < 1 || a.MaxOpen < 1 {
 		errs = append(errs, errors.New("max_idle_connections and max_open_connections must be at least 1"))
 	}
+
 	_, err = a.parseQueries()
 	return errors.Join(append(errs, err)...)
 }

@@ -68,13 +68,16 @@ const mysqlOnByDefault = "global_status global_variables info_schema.innodb_cmp 
 // SetToDefault sets the documented defaults.
 func (a *mysqlArguments) SetToDefault() {
 	*a = mysqlArguments{LockWaitTimeout: 2, LimitLockWait: true}
-	a.Heartbeat.Database, a.Heartbeat.Table = "heartbeat", "heartbeat"
-	a.ProcessList.ByHost, a.ProcessList.ByUser = true, true
+	a.Heartbeat.Database = "heartbeat"
+	a.Heartbeat.Table = "heartbeat"
+	a.ProcessList.ByHost = true
+	a.ProcessList.ByUser = true
 	a.Tables.Databases = "*"
 	a.Statements.Limit = 250
 	a.Statements.TimeLimit = 86400
 	a.Statements.TextLimit = 120
-	a.FileInstances.Filter, a.FileInstances.RemovePrefix = ".*", "/var/lib/mysql"
+	a.FileInstances.Filter = ".*"
+	a.FileInstances.RemovePrefix = "/var/lib/mysql"
 	a.MemoryEvents.RemovePrefix = "memory/"
 }
 
@@ -86,6 +89,7 @@ func (a *mysqlArguments) Validate() error {
 			errs = append(errs, fmt.Errorf("data_source_name: %w", err))
 		}
 	}
+
 	for _, name := range slices.Concat(a.Collectors.Set, a.Collectors.Enable, a.Collectors.Disable) {
 		if !slices.Contains(mysql.Names(), name) {
 			errs = append(errs, fmt.Errorf("there is no collector %q: use some of %s", name, strings.Join(mysql.Names(), ", ")))
@@ -109,14 +113,21 @@ func (a mysqlArguments) buildFlags(enabled []string) map[string][]string {
 // openMySQL opens a source. The data source name defaults to an environment variable.
 func openMySQL(env component.Env, a mysqlArguments) (*source, error) {
 	const variable = "MYSQLD_EXPORTER_DATA_SOURCE_NAME"
-	s := mysql.Settings{Source: cmp.Or(string(a.Source), os.Getenv(variable)), Collectors: a.Collectors.listEnabled(mysqlOnByDefault), SlowLogFilter: a.LogSlowFilter, WithoutSchemas: a.Statements.ExcludeSchemas}
+	s := mysql.Settings{
+		Source:         cmp.Or(string(a.Source), os.Getenv(variable)),
+		Collectors:     a.Collectors.listEnabled(mysqlOnByDefault),
+		SlowLogFilter:  a.LogSlowFilter,
+		WithoutSchemas: a.Statements.ExcludeSchemas,
+	}
 	if s.Source == "" {
 		return nil, errors.New("data_source_name is empty, and " + variable + " is not set")
 	}
+
 	if a.LimitLockWait {
 		s.LockWait = time.Duration(a.LockWaitTimeout) * time.Second
 	}
 	s.Flags = a.buildFlags(s.Collectors)
+
 	instance, err := mysql.Instance(s.Source)
 	if err != nil {
 		return nil, err
@@ -125,6 +136,7 @@ func openMySQL(env component.Env, a mysqlArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return &source{
 		instance: instance,
 		metrics: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -36,11 +36,13 @@ func inspectFamilies(ctx context.Context, families []*dto.MetricFamily, err erro
 	if !ok {
 		return
 	}
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if err != nil {
 		o.logged = cmp.Or(o.logged, err.Error())
 	}
+
 	for _, f := range families {
 		isUp := upMetric.MatchString(f.GetName())
 		for _, m := range f.GetMetric() {
@@ -57,7 +59,8 @@ func inspectFamilies(ctx context.Context, families []*dto.MetricFamily, err erro
 // commit records a scrape in the ledger.
 func (o *outcome) commit(ledger *accounting.Ledger) {
 	o.mu.Lock()
-	symptom, logged := o.symptom, o.logged
+	symptom := o.symptom
+	logged := o.logged
 	cause := ""
 	if symptom != "" {
 		cause = cmp.Or(logged, o.cause, symptom)
@@ -67,16 +70,22 @@ func (o *outcome) commit(ledger *accounting.Ledger) {
 	o.cause = cause
 	o.mu.Unlock()
 
-	e := accounting.Entry{Unit: accounting.Scrapes, Failure: accounting.Failure{Error: cmp.Or(cause, logged), Example: symptom}}
+	e := accounting.Entry{
+		Unit:    accounting.Scrapes,
+		Failure: accounting.Failure{Error: cmp.Or(cause, logged), Example: symptom},
+	}
 	var span time.Duration
 	switch {
 	case cause != "":
-		e.Failed, span = 1, noticeDuration
+		e.Failed = 1
+		span = noticeDuration
 	case logged != "":
-		e.Out, e.Errors = 1, 1
+		e.Out = 1
+		e.Errors = 1
 	default:
 		e.Out = 1
 	}
+
 	ledger.Add(e)
 	ledger.SetNotice(accounting.Finding{Kind: accounting.IsDown, Reason: cause}, span)
 }
@@ -99,6 +108,7 @@ func (e errorRecorder) Handle(ctx context.Context, r slog.Record) error {
 				text = fmt.Sprintf("%s: %s", text, a.Value)
 			}
 		}
+
 		e.outcome.mu.Lock()
 		e.outcome.logged = cmp.Or(e.outcome.logged, text)
 		e.outcome.mu.Unlock()

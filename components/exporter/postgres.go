@@ -45,7 +45,8 @@ type postgresArguments struct {
 // SetToDefault sets the documented defaults.
 func (a *postgresArguments) SetToDefault() {
 	*a = postgresArguments{}
-	a.Statements.Length, a.Statements.Limit = 120, 100
+	a.Statements.Length = 120
+	a.Statements.Limit = 100
 }
 
 // Validate reports invalid sources, unknown collectors and conflicting settings.
@@ -56,11 +57,13 @@ func (a *postgresArguments) Validate() error {
 			errs = append(errs, fmt.Errorf("data_source_names[%d]: %w", i, err))
 		}
 	}
+
 	for _, name := range a.Collectors {
 		if !slices.Contains(postgres.Names(), name) {
 			errs = append(errs, fmt.Errorf("enabled_collectors: there is no %q: use some of %s", name, strings.Join(postgres.Names(), ", ")))
 		}
 	}
+
 	if a.DisableDefaults && a.Queries == "" {
 		errs = append(errs, errors.New("disable_default_metrics leaves no metrics to export without custom_queries_config_path"))
 	}
@@ -81,10 +84,14 @@ func openPostgres(env component.Env, a postgresArguments) (*source, error) {
 		Only:            a.AutoDiscovery.Allow,
 		Without:         a.AutoDiscovery.Deny,
 		Statements: postgres.Statements{
-			WithText: a.Statements.WithText, Length: a.Statements.Length, Limit: a.Statements.Limit,
-			WithoutDatabases: a.Statements.ExcludeDatabases, WithoutUsers: a.Statements.ExcludeUsers,
+			WithText:         a.Statements.WithText,
+			Length:           a.Statements.Length,
+			Limit:            a.Statements.Limit,
+			WithoutDatabases: a.Statements.ExcludeDatabases,
+			WithoutUsers:     a.Statements.ExcludeUsers,
 		},
 	}
+
 	for _, source := range a.Sources {
 		s.Sources = append(s.Sources, string(source))
 	}
@@ -95,6 +102,7 @@ func openPostgres(env component.Env, a postgresArguments) (*source, error) {
 	if len(s.Sources) == 0 {
 		return nil, errors.New("data_source_names is empty, and " + variable + " is not set")
 	}
+
 	instance, err := postgres.Instance(s.Sources[0])
 	if err != nil {
 		return nil, err
@@ -102,6 +110,7 @@ func openPostgres(env component.Env, a postgresArguments) (*source, error) {
 	if len(s.Sources) > 1 {
 		instance = env.ID
 	}
+
 	e, err := postgres.New(s, env.Log)
 	if err != nil {
 		return nil, err

@@ -55,13 +55,20 @@ func openProcess(env component.Env, a processArguments) (*source, error) {
 	if len(a.Matchers) == 0 {
 		env.Log.Warn("there is no matcher block, so no process is reported")
 	}
+
 	c, err := process.New(process.Settings{
-		ProcFS: a.ProcFSPath, Groups: a.buildMatcherRules(), Children: a.Children, Threads: a.Threads,
-		Smaps: a.Smaps, Recheck: a.Recheck, RemoveEmptyGroups: a.RemoveEmptyGroups,
+		ProcFS:            a.ProcFSPath,
+		Groups:            a.buildMatcherRules(),
+		Children:          a.Children,
+		Threads:           a.Threads,
+		Smaps:             a.Smaps,
+		Recheck:           a.Recheck,
+		RemoveEmptyGroups: a.RemoveEmptyGroups,
 	}, env.Log)
 	if err != nil {
 		return nil, err
 	}
+
 	return &source{
 		metrics: newMetricsHandler("process_exporter", c),
 		run: func(ctx context.Context) {

@@ -98,17 +98,35 @@ func (a redisArguments) FindDefects() []component.Defect {
 // loadOptions returns the options of redis_exporter. It reads the password and script files.
 func (a *redisArguments) loadOptions() (exporter.Options, error) {
 	o := exporter.Options{
-		User: a.User, Password: string(a.Password),
-		Namespace: a.Namespace, ConfigCommandName: a.ConfigCommand, RedisMetricsOnly: a.RedisMetricsOnly,
-		CheckKeys: strings.Join(a.CheckKeys, ","), CheckSingleKeys: strings.Join(a.CheckSingleKeys, ","),
-		CheckStreams: strings.Join(a.CheckStreams, ","), CheckSingleStreams: strings.Join(a.CheckSingleStreams, ","),
-		CountKeys: strings.Join(a.CountKeys, ","), CheckKeysBatchSize: a.BatchSize,
-		MaxDistinctKeyGroups: a.MaxKeyGroups, DisableExportingKeyValues: !a.KeyValues,
-		ClientCertFile: a.CertFile, ClientKeyFile: a.KeyFile, CaCertFile: a.CAFile, SkipTLSVerification: a.SkipTLSCheck,
-		InclSystemMetrics: a.SystemMetrics, InclMetricsForEmptyDatabases: true, RedactConfigMetrics: true,
-		SetClientName: a.SetClientName, IsTile38: a.IsTile38, IsCluster: a.IsCluster, PingOnConnect: a.PingOnConnect,
-		ExportClientList: a.ClientList, ExportClientsInclPort: a.ClientPort, ConnectionTimeouts: a.ConnectionTimeout,
+		User:                         a.User,
+		Password:                     string(a.Password),
+		Namespace:                    a.Namespace,
+		ConfigCommandName:            a.ConfigCommand,
+		RedisMetricsOnly:             a.RedisMetricsOnly,
+		CheckKeys:                    strings.Join(a.CheckKeys, ","),
+		CheckSingleKeys:              strings.Join(a.CheckSingleKeys, ","),
+		CheckStreams:                 strings.Join(a.CheckStreams, ","),
+		CheckSingleStreams:           strings.Join(a.CheckSingleStreams, ","),
+		CountKeys:                    strings.Join(a.CountKeys, ","),
+		CheckKeysBatchSize:           a.BatchSize,
+		MaxDistinctKeyGroups:         a.MaxKeyGroups,
+		DisableExportingKeyValues:    !a.KeyValues,
+		ClientCertFile:               a.CertFile,
+		ClientKeyFile:                a.KeyFile,
+		CaCertFile:                   a.CAFile,
+		SkipTLSVerification:          a.SkipTLSCheck,
+		InclSystemMetrics:            a.SystemMetrics,
+		InclMetricsForEmptyDatabases: true,
+		RedactConfigMetrics:          true,
+		SetClientName:                a.SetClientName,
+		IsTile38:                     a.IsTile38,
+		IsCluster:                    a.IsCluster,
+		PingOnConnect:                a.PingOnConnect,
+		ExportClientList:             a.ClientList,
+		ExportClientsInclPort:        a.ClientPort,
+		ConnectionTimeouts:           a.ConnectionTimeout,
 	}
+
 	if len(a.KeyGroups) > 0 { // the expressions may have commas
 		var line bytes.Buffer
 		w := csv.NewWriter(&line)
@@ -116,6 +134,7 @@ func (a *redisArguments) loadOptions() (exporter.Options, error) {
 		w.Flush()
 		o.CheckKeyGroups = strings.TrimSpace(line.String())
 	}
+
 	if a.PasswordFile != "" {
 		text, err := os.ReadFile(a.PasswordFile)
 		if err != nil {
@@ -123,6 +142,7 @@ func (a *redisArguments) loadOptions() (exporter.Options, error) {
 		}
 		o.Password = strings.TrimSpace(string(text))
 	}
+
 	if a.PasswordMapFile != "" {
 		text, err := os.ReadFile(a.PasswordMapFile)
 		if err == nil {
@@ -132,6 +152,7 @@ func (a *redisArguments) loadOptions() (exporter.Options, error) {
 			return o, fmt.Errorf("read redis_password_map_file: %w", err)
 		}
 	}
+
 	paths := a.ScriptPaths
 	if a.ScriptPath != "" {
 		paths = strings.Split(a.ScriptPath, ",")

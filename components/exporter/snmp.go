@@ -64,12 +64,14 @@ func (w *snmpWalk) SetToDefault() {
 func (a *snmpArguments) Validate() error {
 	_, targetsErr := a.buildTargets()
 	errs := []error{targetsErr}
+
 	if a.ConfigFile != "" && a.Config.Value != "" {
 		errs = append(errs, errors.New("config and config_file: set one of them"))
 	}
 	if a.Merge != "replace" && a.Merge != "merge" {
 		errs = append(errs, fmt.Errorf("config_merge_strategy must be replace or merge, not %q", a.Merge))
 	}
+
 	if err := yaml.UnmarshalStrict([]byte(a.Config.Value), new(config.Config)); err != nil {
 		errs = append(errs, explainModulesError([]byte(a.Config.Value), err))
 	}
@@ -82,12 +84,18 @@ func (a *snmpArguments) buildTargets() ([]target, error) {
 		t.params["name"] = t.name
 		delete(t.labels, "target") // as in Alloy
 	}
+
 	if len(a.Targets) > 0 && len(a.Blocks) > 0 {
 		err = errors.New("use targets or target blocks, not both")
 	}
 	for _, b := range a.Blocks {
 		list = append(list, target{name: b.Name, labels: b.Labels, params: map[string]string{
-			"target": b.Address, "module": b.Module, "auth": b.Auth, "walk_params": b.Walk, "snmp_context": b.Context, "name": b.Name,
+			"target":       b.Address,
+			"module":       b.Module,
+			"auth":         b.Auth,
+			"walk_params":  b.Walk,
+			"snmp_context": b.Context,
+			"name":         b.Name,
 		}})
 	}
 	return list, err
@@ -105,6 +113,7 @@ func (a *snmpArguments) loadConfig() (*config.Config, error) {
 	if len(text) == 0 {
 		return snmp.Known(), nil
 	}
+
 	custom := new(config.Config)
 	if err := yaml.UnmarshalStrict(text, custom); err != nil {
 		return nil, explainModulesError(text, err)
@@ -120,21 +129,33 @@ func openSNMP(env component.Env, a snmpArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	e := &snmp.Exporter{Walks: map[string]snmp.Walk{}, AtOnce: a.Concurrency, Log: env.Log}
 	for _, w := range a.Walks {
 		for _, name := range []string{w.Label, w.Name} {
-			e.Walks[name] = snmp.Walk{MaxRepetitions: w.MaxRepetitions, Retries: w.Retries, Timeout: w.Timeout, Unconnected: w.Unconnected}
+			e.Walks[name] = snmp.Walk{
+				MaxRepetitions: w.MaxRepetitions,
+				Retries:        w.Retries,
+				Timeout:        w.Timeout,
+				Unconnected:    w.Unconnected,
+			}
 		}
 	}
 	delete(e.Walks, "")
+
 	if e.Config, err = a.loadConfig(); err != nil {
 		return nil, err
 	}
+
 	for _, t := range targets {
 		if _, ok := e.Walks[t.params["walk_params"]]; !ok && t.params["walk_params"] != "" {
-			env.Log.Warn("there is no such walk_param block: using the walk parameters of the target's module", "walk_param", t.params["walk_params"], "target", t.name)
+			env.Log.Warn("there is no such walk_param block: using the walk parameters of the target's module",
+				"walk_param", t.params["walk_params"], "target", t.name)
 		}
 	}
-	usesCredentials := func(q url.Values) bool { return hasSNMPCredentials(e.Config.Auths[cmp.Or(q.Get("auth"), "public_v2")]) }
+
+	usesCredentials := func(q url.Values) bool {
+		return hasSNMPCredentials(e.Config.Auths[cmp.Or(q.Get("auth"), "public_v2")])
+	}
 	return &source{instance: env.ID, targets: targets, metrics: guardCredentials(e, targets, usesCredentials)}, nil
 }

@@ -68,12 +68,14 @@ func (a *statsdArguments) Validate() error {
 	if a.ListenUDP == "" && a.ListenTCP == "" && a.ListenUnixgram == "" {
 		errs = append(errs, errors.New("set at least one of listen_udp, listen_tcp and listen_unixgram"))
 	}
+
 	if _, err := strconv.ParseUint(a.UnixSocketMode, 8, 9); err != nil {
 		errs = append(errs, fmt.Errorf("unix_socket_mode must be octal, such as 755, not %q", a.UnixSocketMode))
 	}
 	if a.CacheType != "lru" && a.CacheType != "random" {
 		errs = append(errs, fmt.Errorf("cache_type must be lru or random, not %q", a.CacheType))
 	}
+
 	for name, n := range map[string]int{"cache_size": a.CacheSize, "event_queue_size": a.QueueSize, "read_buffer": a.ReadBuffer} {
 		if n < 0 {
 			errs = append(errs, fmt.Errorf("%s must not be negative", name))
@@ -84,10 +86,18 @@ func (a *statsdArguments) Validate() error {
 
 func (a *statsdArguments) loadSettings() (statsd.Settings, error) {
 	s := statsd.Settings{
-		ReadBuffer: a.ReadBuffer, Queue: a.QueueSize, CacheSize: a.CacheSize, CacheByUse: a.CacheType == "lru",
-		DogStatsD: a.DogStatsD, InfluxDB: a.InfluxDB, Librato: a.Librato, SignalFX: a.SignalFX,
-		Relay: a.RelayAddress, RelayLength: a.RelayLength,
+		ReadBuffer:  a.ReadBuffer,
+		Queue:       a.QueueSize,
+		CacheSize:   a.CacheSize,
+		CacheByUse:  a.CacheType == "lru",
+		DogStatsD:   a.DogStatsD,
+		InfluxDB:    a.InfluxDB,
+		Librato:     a.Librato,
+		SignalFX:    a.SignalFX,
+		Relay:       a.RelayAddress,
+		RelayLength: a.RelayLength,
 	}
+
 	if a.ListenUDP != "" {
 		s.Sockets = append(s.Sockets, statsd.Socket{Network: "udp", Address: a.ListenUDP})
 	}
@@ -98,6 +108,7 @@ func (a *statsdArguments) loadSettings() (statsd.Settings, error) {
 		mode, _ := strconv.ParseUint(a.UnixSocketMode, 8, 9)
 		s.Sockets = append(s.Sockets, statsd.Socket{Network: "unixgram", Address: a.ListenUnixgram, Mode: fs.FileMode(mode)})
 	}
+
 	if a.MappingFile != "" {
 		text, err := os.ReadFile(a.MappingFile)
 		if err != nil {

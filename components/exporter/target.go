@@ -38,6 +38,7 @@ func exportTargets(env component.Env, name, instance string, list []target) {
 		env.Export(Exports{Targets: []args.Target{args.FromMap(common)}})
 		return
 	}
+
 	out := make([]args.Target, 0, len(list))
 	for _, t := range list {
 		labels := map[string]string{}
@@ -71,11 +72,13 @@ func parseTargets(list []args.Target, params ...string) ([]target, error) {
 			delete(rest, name)
 			return value
 		}
+
 		t := target{name: popLabel("name"), labels: rest, params: map[string]string{}}
 		t.params["target"] = cmp.Or(popLabel("address"), popLabel("__address__")) // removes both
 		if t.name == "" || t.params["target"] == "" {
 			return nil, fmt.Errorf("targets[%d] needs the labels name and address", i)
 		}
+
 		for _, name := range params {
 			t.params[name] = popLabel(name)
 		}

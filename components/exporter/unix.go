@@ -69,10 +69,12 @@ func (e *unixExporter) Update(a unixArguments) error {
 		next.files = textfile.Directory(a.Textfile.Directory)
 		s.Collectors = slices.Delete(s.Collectors, i, i+1)
 	}
+
 	var err error
 	if next.node, err = node.New(s, e.env.Log); err != nil {
 		return err
 	}
+
 	e.source.Store(next)
 	e.warnAboutArguments(a)
 	return nil
@@ -86,15 +88,19 @@ func (e *unixExporter) warnAboutArguments(a unixArguments) {
 			e.env.Log.Warn("there is no such collector on this system", "collector", name)
 		}
 	}
+
 	var defaults unixArguments
 	defaults.SetToDefault()
-	actualFields, defaultFields := reflect.ValueOf(a), reflect.ValueOf(defaults)
+	actualFields := reflect.ValueOf(a)
+	defaultFields := reflect.ValueOf(defaults)
 	for i := range actualFields.NumField() {
 		name := actualFields.Type().Field(i).Tag.Get("collector")
-		if name != "" && !slices.Contains(enabled, name) && !reflect.DeepEqual(actualFields.Field(i).Interface(), defaultFields.Field(i).Interface()) {
+		isOff := name != "" && !slices.Contains(enabled, name)
+		if isOff && !reflect.DeepEqual(actualFields.Field(i).Interface(), defaultFields.Field(i).Interface()) {
 			e.env.Log.Warn("settings have no effect: the collector is off; add it to enable_collectors", "collector", name)
 		}
 	}
+
 	if a.ProcFSPath != defaults.ProcFSPath && a.RootFSPath == defaults.RootFSPath && slices.Contains(enabled, "filesystem") {
 		e.env.Log.Warn("procfs_path is set and rootfs_path is not: the host's file systems are looked for in this container")
 	}
@@ -111,7 +117,11 @@ func (e *unixExporter) Handler() http.Handler {
 		if source.files != "" {
 			all = append(all, prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return e.readTextFiles(source.files) }))
 		}
-		h := promhttp.HandlerFor(reportPanics(r.Context(), all), promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, Registry: e.selfMetrics})
+
+		h := promhttp.HandlerFor(reportPanics(r.Context(), all), promhttp.HandlerOpts{
+			ErrorHandling: promhttp.ContinueOnError,
+			Registry:      e.selfMetrics,
+		})
 		if source.countScrapes {
 			h = promhttp.InstrumentMetricHandler(e.selfMetrics, h)
 		}
@@ -128,12 +138,14 @@ func (e *unixExporter) readTextFiles(files textfile.Directory) ([]*dto.MetricFam
 			e.env.Log.Info("read a file that node_exporter would reject", "file", file, "because", reason)
 		}
 	})
+
 	switch {
 	case err == nil:
 		e.Set(component.Healthy, "all files were read")
 	case e.Fail(fmt.Errorf("some metrics are left out: %w", err)):
 		e.env.Log.Warn("some metrics are left out", "err", err)
 	}
+
 	stats := prometheus.NewRegistry()
 	stats.MustRegister(node.Took{Name: "textfile", Duration: time.Since(started), Failed: err != nil})
 	statsFamilies, err := stats.Gather()

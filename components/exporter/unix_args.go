@@ -132,26 +132,32 @@ const unixOnByDefault = "arp bcache bonding btrfs conntrack cpu cpufreq diskstat
 // SetToDefault sets the documented defaults, which predate node_exporter's current ones.
 func (a *unixArguments) SetToDefault() {
 	*a = unixArguments{ProcFSPath: "/proc", SysFSPath: "/sys", RootFSPath: "/", UdevDataPath: "/run/udev/data"}
+
 	a.Disk.DeviceExclude = `^(ram|loop|fd|(h|s|v|xv)d[a-z]|nvme\d+n\d+p)\d+$`
 	a.EthTool.MetricsInclude = ".*"
 	a.Filesystem.TypesExclude = "^(autofs|binfmt_misc|bpf|cgroup2?|configfs|debugfs|devpts|devtmpfs|fusectl|hugetlbfs|iso9660" +
 		"|mqueue|nsfs|overlay|proc|procfs|pstore|rpc_pipefs|securityfs|selinuxfs|squashfs|sysfs|tracefs)$"
 	a.Filesystem.MountsExclude = "^/(dev|proc|run/credentials/.+|sys|var/lib/docker/.+)($|/)"
 	a.Filesystem.MountTimeout = 5 * time.Second
+
 	a.IPVS.BackendLabels = []string{"local_address", "local_port", "remote_address", "remote_port", "proto", "local_mark"}
 	a.NTP.IPTTL = 1
 	a.NTP.ProtocolVersion = 4
 	a.NTP.Server = "127.0.0.1"
-	a.NTP.LocalOffsetTolerance, a.NTP.MaxDistance = time.Millisecond, 3466080*time.Microsecond
+	a.NTP.LocalOffsetTolerance = time.Millisecond
+	a.NTP.MaxDistance = 3466080 * time.Microsecond
+
 	a.NetClass.IgnoredDevices = "^$"
 	a.NetStat.Fields = "^(.*_(InErrors|InErrs)|Ip_Forwarding|Ip(6|Ext)_(InOctets|OutOctets)|Icmp6?_(InMsgs|OutMsgs)" +
 		"|TcpExt_(Listen.*|Syncookies.*|TCPSynRetrans|TCPTimeouts)" +
 		"|Tcp_(ActiveOpens|InSegs|OutSegs|OutRsts|PassiveOpens|RetransSegs|CurrEstab)" +
 		"|Udp6?_(InDatagrams|OutDatagrams|NoPorts|RcvbufErrors|SndbufErrors))$"
+
 	a.PowerSupply.IgnoredSupplies = "^$"
 	a.Runit.ServiceDir = "/etc/service"
 	a.Supervisord.URL = cmp.Or(os.Getenv("SUPERVISORD_URL"), "http://localhost:9001/RPC2")
-	a.Systemd.UnitExclude, a.Systemd.UnitInclude = `.+\.(automount|device|mount|scope|slice)`, ".+"
+	a.Systemd.UnitExclude = `.+\.(automount|device|mount|scope|slice)`
+	a.Systemd.UnitInclude = ".+"
 	a.Tapestats.IgnoredDevices = "^$"
 	a.VMStat.Fields = "^(oom_kill|pgpg|pswp|pg.*fault).*"
 }
@@ -168,9 +174,12 @@ func (a *unixArguments) Validate() error {
 			errs = append(errs, fmt.Errorf("%s > %s: %w", block, name, err))
 		}
 	})
+
 	for block, both := range map[string][2]string{
-		"arp > device": {a.ARP.DeviceExclude, a.ARP.DeviceInclude}, "ethtool > device": {a.EthTool.DeviceExclude, a.EthTool.DeviceInclude},
-		"hwmon > chip": {a.HwMon.ChipExclude, a.HwMon.ChipInclude}, "netdev > device": {a.NetDev.DeviceExclude, a.NetDev.DeviceInclude},
+		"arp > device":     {a.ARP.DeviceExclude, a.ARP.DeviceInclude},
+		"ethtool > device": {a.EthTool.DeviceExclude, a.EthTool.DeviceInclude},
+		"hwmon > chip":     {a.HwMon.ChipExclude, a.HwMon.ChipInclude},
+		"netdev > device":  {a.NetDev.DeviceExclude, a.NetDev.DeviceInclude},
 	} {
 		if both[0] != "" && both[1] != "" {
 			errs = append(errs, fmt.Errorf("%s_exclude and %[1]s_include: set one of them", block))

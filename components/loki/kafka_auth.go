@@ -91,7 +91,8 @@ func (s *kafkaSASL) newLogin() (sasl.Mechanism, error) {
 
 // loadOptions returns the options of a client for TLS and SASL.
 func (a *kafkaAuthentication) loadOptions() (options []kgo.Opt, err error) {
-	secure, usesTLS := a.TLS, a.Type == "ssl"
+	secure := a.TLS
+	usesTLS := a.Type == "ssl"
 	if a.Type == "sasl" {
 		login, err := a.SASL.newLogin()
 		if err != nil {
@@ -104,6 +105,7 @@ func (a *kafkaAuthentication) loadOptions() (options []kgo.Opt, err error) {
 	if !usesTLS {
 		return options, nil
 	}
+
 	// Each connection reads the files again, so that certificates can be rotated.
 	return append(options, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 		cfg, err := config.NewTLSConfig(new(secure.Prometheus()))

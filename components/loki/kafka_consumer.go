@@ -68,14 +68,24 @@ type kafkaSource struct {
 }
 
 func newKafkaSource(env component.Env) *kafkaSource {
-	return &kafkaSource{env: env, source: logbatch.NewSource(logsource.Config{Live: env.Live, Flow: env.Flow}), desired: cell.New(subscription{})}
+	return &kafkaSource{
+		env:     env,
+		source:  logbatch.NewSource(logsource.Config{Live: env.Live, Flow: env.Flow}),
+		desired: cell.New(subscription{}),
+	}
 }
 
 // applyArguments sets the route, and completes and sets the subscription.
 func (k *kafkaSource) applyArguments(a consumerArguments, s subscription) {
-	k.source.SetRoute(logbatch.Route{Next: logs.Fanout(Sinks(a.ForwardTo)), Labels: a.Labels, Rules: args.Rules(a.RelabelRules), IncomingTime: a.IncomingTime})
+	k.source.SetRoute(logbatch.Route{
+		Next:         logs.Fanout(Sinks(a.ForwardTo)),
+		Labels:       a.Labels,
+		Rules:        args.Rules(a.RelabelRules),
+		IncomingTime: a.IncomingTime,
+	})
 	// A converted Promtail configuration may have empty values.
-	s.group, s.assignor = cmp.Or(a.Group, "promtail"), cmp.Or(a.Assignor, "range")
+	s.group = cmp.Or(a.Group, "promtail")
+	s.assignor = cmp.Or(a.Assignor, "range")
 	if !reflect.DeepEqual(s, k.desired.Load()) {
 		k.desired.Set(s)
 	}
@@ -88,9 +98,14 @@ func (k *kafkaSource) Run(ctx context.Context) error {
 		if s.eventHubs != nil {
 			decode = s.eventHubs.Decode
 		}
+
 		kafka.Consume(ctx, kafka.Config{
-			Topics: s.topics, Group: s.group, LoadOptions: s.loadOptions, Handle: kafka.NewLineHandler(k.source, s.group, decode),
-			Report: k.setHealth, Memory: k.env.Memory,
+			Topics:      s.topics,
+			Group:       s.group,
+			LoadOptions: s.loadOptions,
+			Handle:      kafka.NewLineHandler(k.source, s.group, decode),
+			Report:      k.setHealth,
+			Memory:      k.env.Memory,
 		})
 	})
 	return nil
@@ -110,7 +125,11 @@ func (k *kafkaSource) setHealth(err error) {
 // Sources implements component.Reader.
 func (k *kafkaSource) Sources() []status.Source {
 	h := k.Health()
-	s := status.Source{Name: "kafka " + strings.Join(k.desired.Load().topics, ", "), Lines: k.source.Lines(), Open: h.State == component.Healthy}
+	s := status.Source{
+		Name:  "kafka " + strings.Join(k.desired.Load().topics, ", "),
+		Lines: k.source.Lines(),
+		Open:  h.State == component.Healthy,
+	}
 	if h.State == component.Unhealthy {
 		s.Err = h.Message
 	}

@@ -15,6 +15,7 @@ func adjustKafkaExporter(m values) {
 	encoding, _ := m["encoding"].(string)
 	delete(m, "topic")
 	delete(m, "encoding")
+
 	supports := func(s wire.Signal) bool { return slices.Contains(listKafkaEncodings(s), encoding) }
 	isUnknown := encoding != "" && !slices.ContainsFunc(wire.Signals[:], supports) // checkKafkaSignals reports it
 	for _, signal := range wire.Signals {
@@ -26,9 +27,11 @@ func adjustKafkaExporter(m values) {
 			section["encoding"] = encoding
 		}
 	}
+
 	if m["brokers"] == nil {
 		m["brokers"] = []string{"localhost:9092"} // the default, for the status of the queue
 	}
+
 	partitioners, _ := m["record_partitioner"].(values)
 	for name, value := range partitioners {
 		if isChosen, ok := value.(bool); isChosen {
@@ -45,6 +48,7 @@ func checkKafkaSignals(m values) error {
 		if topic, ok := ensureSection(m, []string{signal.String()})["topic"].(string); ok && strings.ContainsAny(topic, " ,*^") {
 			return fmt.Errorf("%s::topic: %q is not a name; use letters, digits, dots, - and _", signal, topic)
 		}
+
 		if name, ok := ensureSection(m, []string{signal.String()})["encoding"]; ok {
 			if _, err := requireOneOf(listKafkaEncodings(signal)...)(name); err != nil {
 				return fmt.Errorf("%s::encoding: %w", signal, err)

@@ -81,6 +81,7 @@ func (c *Client) doRequest(ctx context.Context, method, url string, body, result
 			return err
 		}
 	}
+
 	response, err := c.pipeline.Do(request)
 	if err != nil {
 		return err
@@ -107,6 +108,7 @@ func (c *Client) listResources(ctx context.Context) ([]resource, error) {
 	if c.settings.Filter != "" {
 		query += " | " + c.settings.Filter
 	}
+
 	options := map[string]any{"resultFormat": "objectArray", "$top": 1000}
 	var all []resource
 	for {
@@ -119,6 +121,7 @@ func (c *Client) listResources(ctx context.Context) ([]resource, error) {
 		if err != nil {
 			return nil, fmt.Errorf("find resources: %w", err)
 		}
+
 		all = append(all, page.Data...)
 		if page.Next == "" {
 			return all, nil
@@ -132,6 +135,7 @@ func (c *Client) getSubscriptionName(ctx context.Context, id string) string {
 	if name, ok := c.subscriptionNames.Load(id); ok {
 		return name.(string)
 	}
+
 	var result struct {
 		Name string `json:"displayName"`
 	}
@@ -139,6 +143,7 @@ func (c *Client) getSubscriptionName(ctx context.Context, id string) string {
 		c.log.Warn("cannot read the name of a subscription", "subscription", id, "err", err)
 		return ""
 	}
+
 	c.subscriptionNames.Store(id, result.Name)
 	return result.Name
 }
@@ -152,10 +157,12 @@ func (c *Client) Ask(ctx context.Context) (prometheus.Gatherer, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	families := familySet{}
 	var mu sync.Mutex
 	var requests supervise.Parallel
 	semaphore := make(chan struct{}, maxConcurrentRequests)
+
 	for _, sc := range scopes {
 		for names := range slices.Chunk(c.settings.Metrics, 20) { // Azure's limit per request
 			semaphore <- struct{}{}
@@ -173,6 +180,7 @@ func (c *Client) Ask(ctx context.Context) (prometheus.Gatherer, error) {
 		}
 	}
 	requests.Wait()
+
 	r := prometheus.NewRegistry()
 	return r, r.Register(families)
 }
@@ -190,6 +198,7 @@ func (c *Client) listScopes(ctx context.Context) ([]scope, resourceMetadata, err
 	for _, id := range c.settings.Subscriptions {
 		metadata.subscriptions[strings.ToLower(id)] = c.getSubscriptionName(ctx, id)
 	}
+
 	var list []scope
 	for _, id := range c.settings.Subscriptions {
 		for _, region := range c.settings.Regions {
@@ -199,6 +208,7 @@ func (c *Client) listScopes(ctx context.Context) ([]scope, resourceMetadata, err
 	if len(list) > 0 && len(c.settings.Tags) == 0 {
 		return list, metadata, nil
 	}
+
 	resources, err := c.listResources(ctx)
 	if err != nil && len(list) == 0 {
 		return nil, metadata, err
@@ -206,6 +216,7 @@ func (c *Client) listScopes(ctx context.Context) ([]scope, resourceMetadata, err
 	if err != nil {
 		c.log.Warn("cannot read resource tags; their labels are empty", "err", err)
 	}
+
 	for _, r := range resources {
 		metadata.tags[strings.ToLower(r.ID)] = r.Tags
 		if len(c.settings.Regions) == 0 {
@@ -231,12 +242,19 @@ func (c *Client) addLatestValues(families familySet, sc scope, result []metric, 
 			id, dimensions := s.parseDimensions(sc.resource)
 			subscription, group, name := parseResourceID(id)
 			labels := map[string]string{
-				"resourceID": strings.ToLower(id), "subscriptionID": subscription, "subscriptionName": metadata.subscriptions[subscription],
-				"resourceGroup": group, "resourceName": name,
-				"metric": m.Name.Value, "unit": m.Unit, "interval": c.settings.Interval, "timespan": c.settings.Timespan,
+				"resourceID":       strings.ToLower(id),
+				"subscriptionID":   subscription,
+				"subscriptionName": metadata.subscriptions[subscription],
+				"resourceGroup":    group,
+				"resourceName":     name,
+				"metric":           m.Name.Value,
+				"unit":             m.Unit,
+				"interval":         c.settings.Interval,
+				"timespan":         c.settings.Timespan,
 			}
 			maps.Copy(labels, c.buildTagLabels(metadata.tags[strings.ToLower(id)]))
 			maps.Copy(labels, dimensions)
+
 			for aggregation, value := range s.latestValues() {
 				sampleLabels := maps.Clone(labels)
 				sampleLabels["aggregation"] = aggregation

@@ -44,10 +44,15 @@ type series struct {
 func (c *Client) fetchMetrics(ctx context.Context, sc scope, names []string) ([]metric, error) {
 	s := c.settings
 	query := url.Values{
-		"api-version": {"2021-05-01"}, "resultType": {"Data"}, "AutoAdjustTimegrain": {"true"},
-		"timespan": {s.Timespan}, "interval": {s.Interval}, "metricnames": {strings.Join(names, ",")},
-		"ValidateDimensions": {strconv.FormatBool(s.ValidateDimensions)},
+		"api-version":         {"2021-05-01"},
+		"resultType":          {"Data"},
+		"AutoAdjustTimegrain": {"true"},
+		"timespan":            {s.Timespan},
+		"interval":            {s.Interval},
+		"metricnames":         {strings.Join(names, ",")},
+		"ValidateDimensions":  {strconv.FormatBool(s.ValidateDimensions)},
 	}
+
 	set := func(name, value string) {
 		if value != "" {
 			query.Set(name, value)
@@ -55,6 +60,7 @@ func (c *Client) fetchMetrics(ctx context.Context, sc scope, names []string) ([]
 	}
 	set("aggregation", strings.Join(s.Aggregations, ","))
 	set("metricnamespace", s.Namespace)
+
 	var filter []string
 	path := sc.path
 	if sc.region != "" {
@@ -64,6 +70,7 @@ func (c *Client) fetchMetrics(ctx context.Context, sc scope, names []string) ([]
 	} else if kind, ok := cutPrefixFold(s.Namespace, "microsoft.storage/storageaccounts/"); ok {
 		path += "/" + kind + "/default" // such as blobServices
 	}
+
 	for _, name := range s.Dimensions {
 		filter = append(filter, name+" eq '*'")
 	}
@@ -71,6 +78,7 @@ func (c *Client) fetchMetrics(ctx context.Context, sc scope, names []string) ([]
 		query.Set("$filter", strings.Join(filter, " and "))
 		query.Set("top", "100000000") // the series limit, which defaults to 10
 	}
+
 	var result struct {
 		Value []metric `json:"value"`
 	}
@@ -89,7 +97,8 @@ func cutPrefixFold(s, prefix string) (string, bool) {
 // parseDimensions returns the resource ID of a series and its dimensions as labels. A single
 // dimension gets the label name "dimension".
 func (s *series) parseDimensions(resource string) (id string, labels map[string]string) {
-	id, labels = resource, map[string]string{}
+	id = resource
+	labels = map[string]string{}
 	for _, d := range s.Metadata {
 		if strings.EqualFold(d.Name.Value, "microsoft.resourceid") {
 			id = d.Value
@@ -99,6 +108,7 @@ func (s *series) parseDimensions(resource string) (id string, labels map[string]
 			labels["dimension"+invalidLabelChars.ReplaceAllString(strings.ToUpper(name[:1])+name[1:], "")] = d.Value
 		}
 	}
+
 	if len(labels) == 1 {
 		for _, value := range labels {
 			return id, map[string]string{"dimension": value}
@@ -126,6 +136,7 @@ func (s *series) latestValues() map[string]float64 {
 func parseResourceID(id string) (subscription, group, name string) {
 	parts := strings.Split(strings.ToLower(strings.Trim(id, "/")), "/")
 	parts = append(parts, make([]string, 8)...)
+
 	if parts[0] == "subscriptions" {
 		subscription, parts = parts[1], parts[2:]
 	}
@@ -171,10 +182,12 @@ func (f familySet) addSample(s Settings, labels map[string]string, value float64
 			return labels[name]
 		})
 	}
+
 	help := expand(s.Help)
 	clear(used)
 	name := invalidNameChars.ReplaceAllString(strings.ToLower(toUnderscore.Replace(expand(s.Name))), "")
 	maps.DeleteFunc(labels, func(label, _ string) bool { return used[label] })
+
 	if f[name] == nil {
 		f[name] = &family{help: help}
 	}
@@ -194,6 +207,7 @@ func (f familySet) Collect(out chan<- prometheus.Metric) {
 		}
 		labels := slices.Sorted(maps.Keys(all))
 		desc := prometheus.NewDesc(name, family.help, labels, nil)
+
 		for _, s := range family.samples {
 			values := make([]string, len(labels))
 			for i, label := range labels {

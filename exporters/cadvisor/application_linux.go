@@ -57,6 +57,7 @@ func addApplicationMetrics(h container.ContainerHandler, root string) container.
 	if len(files) == 0 {
 		return h
 	}
+
 	collectors, _ := collector.NewCollectorManager()
 	for name, file := range files {
 		if c, err := newApplicationCollector(h, name, root, file); err != nil {
@@ -73,10 +74,12 @@ func newApplicationCollector(h container.ContainerHandler, name, root, file stri
 	if len(processes) == 0 {
 		return nil, errors.Join(errors.New("the container has no process"), err)
 	}
+
 	config, err := readRegularFile(filepath.Join(root, "proc", strconv.Itoa(processes[0]), "root", filepath.Join("/", file)))
 	if err != nil {
 		return nil, err
 	}
+
 	if strings.HasPrefix(name, "prometheus") || strings.HasPrefix(name, "Prometheus") {
 		return collector.NewPrometheusCollector(name, config, maxApplicationMetrics, h, applicationClient)
 	}
@@ -90,6 +93,7 @@ func readRegularFile(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a regular file", name)
 	}
@@ -105,6 +109,7 @@ func (h applicationHandler) GetStats() (*v1.ContainerStats, error) {
 	if stats == nil {
 		return nil, err
 	}
+
 	return stats, errors.Join(err, supervise.Catch(func() (err error) {
 		_, stats.CustomMetrics, err = h.collectors.Collect()
 		// An invalid series would fail the scrape of all containers.

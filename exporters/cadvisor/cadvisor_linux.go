@@ -92,6 +92,7 @@ func Run(ctx context.Context, s Settings, ready func(...prometheus.Collector)) e
 	case <-ctx.Done():
 		return nil
 	}
+
 	if err := errors.Join(registerPlugins(), s.setFlags()); err != nil {
 		return err
 	}
@@ -100,6 +101,7 @@ func Run(ctx context.Context, s Settings, ready func(...prometheus.Collector)) e
 		return err
 	}
 	defer conn.Close()
+
 	var p provider
 	missing := selectFailing(ctx, []probe{probeDocker, probeContainerd, probeCRIO})
 	for ctx.Err() == nil {
@@ -110,6 +112,7 @@ func Run(ctx context.Context, s Settings, ready func(...prometheus.Collector)) e
 		if p.current.Swap(&m) == nil {
 			ready(s.newCollectors(&p)...)
 		}
+
 		missing = waitForRuntime(ctx, missing)
 		if err := stopManager(m); err != nil {
 			return err
@@ -124,11 +127,13 @@ func (s Settings) startManager() (manager.Manager, error) {
 	if len(prefixes) == 0 {
 		prefixes = []string{""} // selects all cgroups, or none with DockerOnly
 	}
+
 	m, err := manager.New(memory.New(s.Storage, nil), sysfs.NewRealSysFs(), manager.HousekeepingConfigFlags, s.Kinds.set,
 		http.DefaultClient, prefixes, s.EnvPrefixes, s.PerfEvents, s.ResctrlInterval)
 	if err != nil {
 		return nil, fmt.Errorf("inspect the machine: %w", err)
 	}
+
 	if err := m.Start(); err != nil {
 		return nil, errors.Join(fmt.Errorf("find containers: %w", err), stopManager(m))
 	}
@@ -140,6 +145,7 @@ func (s Settings) newCollectors(p *provider) []prometheus.Collector {
 	if !s.AllLabels {
 		labels = metrics.BaseContainerLabels(s.Labels)
 	}
+
 	options := v2.RequestOptions{IdType: v2.TypeName, Count: 1, Recursive: true, MaxAge: &maxStatsAge}
 	return []prometheus.Collector{
 		metrics.NewPrometheusMachineCollector(p, s.Kinds.set),
@@ -151,9 +157,15 @@ func (s Settings) newCollectors(p *provider) []prometheus.Collector {
 func (s Settings) setFlags() error {
 	var errs []error
 	for name, value := range map[string]string{
-		"docker": s.DockerHost, "docker-tls": strconv.FormatBool(s.DockerTLS), "docker-tls-cert": s.DockerCert, "docker-tls-key": s.DockerKey,
-		"docker-tls-ca": s.DockerCA, "containerd": s.ContainerdHost, "containerd-namespace": s.ContainerdNamespace,
-		"docker_only": strconv.FormatBool(s.DockerOnly), "disable_root_cgroup_stats": strconv.FormatBool(s.WithoutRoot),
+		"docker":                    s.DockerHost,
+		"docker-tls":                strconv.FormatBool(s.DockerTLS),
+		"docker-tls-cert":           s.DockerCert,
+		"docker-tls-key":            s.DockerKey,
+		"docker-tls-ca":             s.DockerCA,
+		"containerd":                s.ContainerdHost,
+		"containerd-namespace":      s.ContainerdNamespace,
+		"docker_only":               strconv.FormatBool(s.DockerOnly),
+		"disable_root_cgroup_stats": strconv.FormatBool(s.WithoutRoot),
 	} {
 		errs = append(errs, flag.Set(name, value))
 	}
@@ -165,6 +177,7 @@ func (s Settings) setFlags() error {
 func stopManager(m manager.Manager) error {
 	defer container.ClearContainerHandlerFactories()
 	err := m.Stop()
+
 	containers := exposeField(m, "containers")
 	stopped := map[any]bool{} // a container may have several names
 	for _, key := range containers.MapKeys() {

@@ -68,8 +68,10 @@ func routeContainerd(socket, namespace string) (*grpc.ClientConn, error) {
 	if err := installRouter(); err != nil {
 		return nil, fmt.Errorf("create containerd client: %w", err)
 	}
+
 	retry := backoff.DefaultConfig
-	retry.BaseDelay, retry.MaxDelay = 100*time.Millisecond, 3*time.Second
+	retry.BaseDelay = 100 * time.Millisecond
+	retry.MaxDelay = 3 * time.Second
 	conn, err := grpc.NewClient("passthrough:///localhost",
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: retry, MinConnectTimeout: containerdTimeout}),
@@ -80,6 +82,7 @@ func routeContainerd(socket, namespace string) (*grpc.ClientConn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create containerd client: %w", err)
 	}
+
 	router.target.Store(&containerdTarget{conn, namespace})
 	return conn, nil
 }
@@ -113,16 +116,19 @@ func createContainerdClient() (containerd.ContainerdClient, error) {
 			continue
 		}
 		defer os.RemoveAll(dir)
+
 		socket, err := net.Listen("unix", filepath.Join(dir, "s"))
 		if err != nil {
 			errs = append(errs, err)
 			continue
 		}
+
 		server := grpc.NewServer()
 		var serving supervise.Parallel
 		serving.Go(func() { _ = server.Serve(socket) })
 		defer serving.Wait()
 		defer server.Stop()
+
 		return containerd.Client(socket.Addr().String(), "")
 	}
 	return nil, errors.Join(errs...)

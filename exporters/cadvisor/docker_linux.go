@@ -41,10 +41,12 @@ func newStoragelessHandler(name string, envPrefixes []string, inHostNamespace bo
 	if raw.String() != "raw" {
 		return nil, errors.New("cgroups are not available")
 	}
+
 	client, err := docker.Client()
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), inspectTimeout)
 	defer cancel()
 	id := utils.ContainerNameToId(name)
@@ -52,10 +54,18 @@ func newStoragelessHandler(name string, envPrefixes []string, inHostNamespace bo
 	if err != nil {
 		return nil, err
 	}
+
 	kinds = common.RemoveNetMetrics(kinds, c.HostConfig.NetworkMode.IsContainer())
 	h := &storagelessHandler{
-		reference: v1.ContainerReference{Id: id, Name: name, Aliases: []string{strings.TrimPrefix(c.Name, "/"), id}, Namespace: docker.DockerNamespace},
-		image:     c.Config.Image, labels: map[string]string{}, envs: selectEnvs(c.Config.Env, envPrefixes),
+		reference: v1.ContainerReference{
+			Id:        id,
+			Name:      name,
+			Aliases:   []string{strings.TrimPrefix(c.Name, "/"), id},
+			Namespace: docker.DockerNamespace,
+		},
+		image:      c.Config.Image,
+		labels:     map[string]string{},
+		envs:       selectEnvs(c.Config.Env, envPrefixes),
 		hasNetwork: kinds.HasAny(container.AllNetworkMetrics),
 	}
 	maps.Copy(h.labels, c.Config.Labels)
@@ -65,6 +75,7 @@ func newStoragelessHandler(name string, envPrefixes []string, inHostNamespace bo
 	if h.created, err = time.Parse(time.RFC3339Nano, c.Created); err != nil {
 		return nil, err
 	}
+
 	subsystems, err := libcontainer.GetCgroupSubsystems(kinds)
 	if err != nil {
 		return nil, err
@@ -73,6 +84,7 @@ func newStoragelessHandler(name string, envPrefixes []string, inHostNamespace bo
 	if err != nil {
 		return nil, err
 	}
+
 	h.stats = libcontainer.NewHandler(cgroup, hostRoot(inHostNamespace), c.State.Pid, kinds)
 	h.ContainerHandler, err = raw.NewContainerHandler(name, envPrefixes, inHostNamespace)
 	return h, err

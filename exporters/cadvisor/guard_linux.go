@@ -23,6 +23,7 @@ func (p guardedPlugin) Register(machine v1.MachineInfoFactory, files fs.FsInfo, 
 		w, err = p.Plugin.Register(machine, files, kinds)
 		return err
 	})
+
 	factories := container.GetReorderedFactoryList(watcher.Raw)
 	container.ClearContainerHandlerFactories()
 	for _, f := range factories {
@@ -58,6 +59,7 @@ func (f guardedFactory) NewContainerHandler(name string, envPrefixes []string, i
 			}
 			klog.Warningf("container %s is reported without file system usage: %v", name, cause)
 		}
+
 		if err == nil {
 			h = addApplicationMetrics(h, hostRoot(inHostNamespace))
 		}

@@ -103,6 +103,7 @@ func selectFailing(ctx context.Context, probes []probe) []probe {
 func waitForRuntime(ctx context.Context, probes []probe) []probe {
 	ticker := time.NewTicker(probeInterval)
 	defer ticker.Stop()
+
 	for {
 		select {
 		case <-ctx.Done():

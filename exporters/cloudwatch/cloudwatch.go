@@ -60,6 +60,7 @@ func Open(s Settings, log *slog.Logger) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if !s.Debug {
 		log = slog.New(noDebugHandler{log.Handler()})
 	}
@@ -81,15 +82,18 @@ func (c *Client) Ask(ctx context.Context) (prometheus.Gatherer, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+
 	c.factory.Refresh()
 	defer c.factory.Clear()
 	tags, data := job.ScrapeAwsData(ctx, c.log, c.jobs, guardedFactory{c.factory, c.log},
 		exporter.DefaultMetricsPerQuery, exporter.DefaultCloudwatchConcurrency, exporter.DefaultTaggingAPIConcurrency)
+
 	metrics, labels, err := promutil.BuildMetrics(data, c.settings.SnakeCase, c.log)
 	if err != nil {
 		return nil, err
 	}
 	metrics, labels = promutil.BuildNamespaceInfoMetrics(tags, metrics, labels, c.settings.SnakeCase, c.log)
+
 	r := prometheus.NewRegistry()
 	return r, r.Register(promutil.NewPrometheusCollector(promutil.EnsureLabelConsistencyAndRemoveDuplicates(metrics, labels)))
 }

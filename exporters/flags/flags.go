@@ -73,6 +73,7 @@ func (s *Set) applyLocked(want map[string][]string) {
 		if staysDefault || staysChanged {
 			continue
 		}
+
 		if !wanted {
 			values = x.defaults
 		}
@@ -92,7 +93,8 @@ var loadFlags = sync.OnceValue(func() map[string]flag {
 		x := flag{Value: m.Value, defaults: []string{m.Value.String()}}
 		if getter, ok := m.Value.(kingpin.Getter); ok {
 			if list, ok := getter.Get().(*[]string); ok {
-				x.list, x.defaults = list, slices.Clone(*list)
+				x.list = list
+				x.defaults = slices.Clone(*list)
 			}
 		}
 		out[m.Name] = x

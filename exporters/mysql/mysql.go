@@ -87,6 +87,7 @@ func New(s Settings, log *slog.Logger) (*Exporter, error) {
 	if _, err := Instance(s.Source); err != nil {
 		return nil, err
 	}
+
 	e := &Exporter{settings: s, log: log}
 	e.source, _ = mysql.ParseDSN(s.Source)
 	for _, name := range s.Collectors {
@@ -106,6 +107,7 @@ func (e *Exporter) Within(ctx context.Context, timeout time.Duration) prometheus
 			*limit = timeout
 		}
 	}
+
 	return flagScopedCollector{e.settings, collector.New(ctx, source.FormatDSN(), e.scrapers, e.log,
 		collector.EnableLockWaitTimeout(e.settings.LockWait > 0),
 		collector.SetLockWaitTimeout(int(e.settings.LockWait/time.Second)),
@@ -121,10 +123,12 @@ type flagScopedCollector struct {
 // Collect waits for collectors with different flags to finish, and then collects.
 func (c flagScopedCollector) Collect(ch chan<- prometheus.Metric) {
 	defer globalFlags.Use(c.Flags)()
+
 	if len(c.WithoutSchemas) == 0 {
 		c.Collector.Collect(ch)
 		return
 	}
+
 	for m := range supervise.Iterate(c.Collector.Collect) {
 		if !c.isExcluded(m) {
 			ch <- m

@@ -27,21 +27,25 @@ func (m meminfoCollector) Update(ch chan<- prometheus.Metric) error {
 	if err != nil {
 		return err
 	}
+
 	for line := range strings.Lines(string(text)) {
 		fields := strings.Fields(line)
 		if len(fields) < 2 {
 			continue
 		}
+
 		value, err := strconv.ParseFloat(fields[1], 64)
 		if err != nil {
 			return fmt.Errorf("read %s: %w", m, err)
 		}
+
 		name := strings.NewReplacer("(", "_", ")", "", ":", "").Replace(fields[0])
 		if len(fields) > 2 {
 			name += "_bytes"
 			value *= 1024
 		}
-		ch <- prometheus.MustNewConstMetric(prometheus.NewDesc("node_memory_"+name, "Memory information field "+name+".", nil, nil), prometheus.GaugeValue, value)
+		desc := prometheus.NewDesc("node_memory_"+name, "Memory information field "+name+".", nil, nil)
+		ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value)
 	}
 	return nil
 }

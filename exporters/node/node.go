@@ -56,11 +56,13 @@ const maxInFlightCollections = 3
 func New(s Settings, log *slog.Logger) (*Node, error) {
 	n := &Node{flags: s.Flags, log: log}
 	defer globalFlags.Use(s.Flags)()
+
 	for _, name := range s.Collectors {
 		build := constructors[name]
 		if build == nil {
 			continue
 		}
+
 		c, err := build(log.With("collector", name))
 		if err != nil {
 			return nil, fmt.Errorf("collector %s: %w", name, err)
@@ -115,6 +117,7 @@ var errTimeout = errors.New("timed out")
 // collector has finished.
 func (s scrapeCollector) Collect(ch chan<- prometheus.Metric) {
 	defer globalFlags.Use(s.flags)()
+
 	done := make(chan outcome, len(s.collectors)) // buffered, so that late collectors can finish
 	waiting := map[*namedCollector]bool{}
 	var collectors supervise.Parallel // not waited for, since one may hang
@@ -127,6 +130,7 @@ func (s scrapeCollector) Collect(ch chan<- prometheus.Metric) {
 		}
 		collectors.Go(func() { done <- c.collect() })
 	}
+
 	timer := time.NewTimer(s.timeout)
 	defer timer.Stop()
 	for len(waiting) > 0 {
@@ -163,6 +167,7 @@ func (s scrapeCollector) sendOutcome(o outcome, ch chan<- prometheus.Metric) {
 	for _, m := range o.metrics {
 		ch <- m
 	}
+
 	switch {
 	case o.err == nil:
 	case isNoDataError(o.err):
@@ -170,6 +175,7 @@ func (s scrapeCollector) sendOutcome(o outcome, ch chan<- prometheus.Metric) {
 	default:
 		s.log.Error("collector failed", "collector", o.name, "err", o.err)
 	}
+
 	Took{Name: o.name, Duration: o.duration, Failed: o.err != nil}.Collect(ch)
 }
 

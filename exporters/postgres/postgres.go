@@ -62,6 +62,7 @@ func New(s Settings, log *slog.Logger) (*Exporter, error) {
 			return nil, fmt.Errorf("data source %d: %w", i+1, err)
 		}
 	}
+
 	var excluded []string
 	if s.Discover {
 		excluded = s.Without
@@ -78,16 +79,19 @@ func New(s Settings, log *slog.Logger) (*Exporter, error) {
 	if s.WithoutDefaults {
 		return e, nil
 	}
+
 	defer globalFlags.Use(s.Statements.buildFlags())()
 	var err error
 	if e.newer, err = collector.NewPostgresCollector(log, excluded, sources[0], nil); err != nil {
 		return nil, err
 	}
+
 	e.newer.Collectors = map[string]collector.Collector{}
 	names := s.Collectors
 	if len(names) == 0 {
 		names = onByDefault
 	}
+
 	for _, name := range names {
 		build := constructors[name]
 		if build == nil {

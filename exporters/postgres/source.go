@@ -51,6 +51,7 @@ func normaliseSource(source string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	q := u.Query()
 	if !q.Has("connect_timeout") && os.Getenv("PGCONNECT_TIMEOUT") == "" {
 		q.Set("connect_timeout", defaultConnectTimeout)
@@ -88,6 +89,7 @@ func parseSource(source string) (*url.URL, error) {
 		_, err = pq.NewConfig(source)
 		return u, err
 	}
+
 	q := url.Values{}
 	for source = strings.TrimSpace(source); source != ""; {
 		m := keyValuePattern.FindStringSubmatch(source)
@@ -97,17 +99,20 @@ func parseSource(source string) (*url.URL, error) {
 		q.Set(m[1], unescape.Replace(m[2]+m[3]))
 		source = source[len(m[0]):]
 	}
+
 	u := &url.URL{Scheme: "postgresql", Path: "/" + q.Get("dbname")}
 	if q.Has("password") {
 		u.User = url.UserPassword(q.Get("user"), q.Get("password"))
 	} else if q.Has("user") {
 		u.User = url.User(q.Get("user"))
 	}
+
 	if host := q.Get("host"); host != "" && !strings.ContainsAny(host, "/@,") {
 		u.Host = host + ":" + cmp.Or(q.Get("port"), "5432")
 		q.Del("host")
 		q.Del("port")
 	}
+
 	for _, name := range []string{"dbname", "user", "password"} {
 		q.Del(name)
 	}

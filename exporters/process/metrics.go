@@ -81,9 +81,11 @@ func ioLabel(v string) [2]string     { return [2]string{"iomode", v} }
 // sendMetrics sends the listed metrics of x with the given labels.
 func sendMetrics[T any](ch chan<- prometheus.Metric, list []metricSpec[T], x *T, labels, values []string) {
 	for _, m := range list {
-		names, texts := labels[:len(labels):len(labels)], values[:len(values):len(values)]
+		names := labels[:len(labels):len(labels)]
+		texts := values[:len(values):len(values)]
 		if m.label != noLabel {
-			names, texts = append(names, m.label[0]), append(texts, m.label[1])
+			names = append(names, m.label[0])
+			texts = append(texts, m.label[1])
 		}
 		desc := prometheus.NewDesc("namedprocess_namegroup_"+m.name, m.help, names, nil)
 		ch <- prometheus.MustNewConstMetric(desc, m.kind, m.value(x), texts...)

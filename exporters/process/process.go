@@ -81,6 +81,7 @@ func (c *Collector) Describe(chan<- *prometheus.Desc) {}
 func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	groups, err := c.readLocked()
 	if err != nil {
 		c.errors.scrape++
@@ -89,6 +90,7 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	for name, g := range groups {
 		c.collectGroup(ch, name, &g)
 	}
+
 	for name, m := range map[string]struct {
 		help  string
 		value int
@@ -110,6 +112,7 @@ func (c *Collector) readLocked() (proc.GroupByName, error) {
 		fs.GatherSMaps = c.settings.Smaps
 		c.fs = fs
 	}
+
 	errorCounts, groups, err := c.grouper.Update(c.fs.AllProcs())
 	c.errors.read += errorCounts.Read
 	c.errors.partial += errorCounts.Partial
@@ -118,18 +121,23 @@ func (c *Collector) readLocked() (proc.GroupByName, error) {
 
 // collectGroup sends the metrics of one group and its threads.
 func (c *Collector) collectGroup(ch chan<- prometheus.Metric, name string, g *proc.Group) {
-	labels, values := []string{"groupname"}, []string{name}
+	labels := []string{"groupname"}
+	values := []string{name}
 	sendMetrics(ch, groupMetrics, g, labels, values)
 	if c.settings.Smaps {
 		sendMetrics(ch, smapsMetrics, g, labels, values)
 	}
-	waiting := prometheus.NewDesc("namedprocess_namegroup_threads_wchan", "Number of threads in this group waiting on each wchan", []string{"groupname", "wchan"}, nil)
+
+	waiting := prometheus.NewDesc("namedprocess_namegroup_threads_wchan",
+		"Number of threads in this group waiting on each wchan", []string{"groupname", "wchan"}, nil)
 	for wchan, n := range g.Wchans {
 		ch <- prometheus.MustNewConstMetric(waiting, gauge, float64(n), name, toValidUTF8(wchan))
 	}
+
 	if !c.settings.Threads {
 		return
 	}
+
 	threads := map[string]proc.Threads{} // truncated names may be equal after toValidUTF8
 	for _, t := range g.Threads {
 		all := threads[toValidUTF8(t.Name)]
@@ -137,6 +145,7 @@ func (c *Collector) collectGroup(ch chan<- prometheus.Metric, name string, g *pr
 		all.Counts.Add(proc.Delta(t.Counts))
 		threads[toValidUTF8(t.Name)] = all
 	}
+
 	for thread, t := range threads {
 		sendMetrics(ch, threadMetrics, &t, []string{"groupname", "threadname"}, []string{name, thread})
 	}

@@ -34,7 +34,8 @@ func (c *Collector) Describe(chan<- *prometheus.Desc) {}
 // Collect sends the query results as metrics. Failed queries are logged and skipped.
 func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	start := time.Now()
-	list, up := c.loadCached(start), 1.0
+	list := c.loadCached(start)
+	up := 1.0
 	if list == nil {
 		ctx, cancel := context.WithTimeout(context.Background(), c.Timeout)
 		defer cancel()
@@ -46,12 +47,15 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 			c.storeCached(start, list)
 		}
 	}
+
 	for _, m := range list {
 		out <- m
 	}
+
 	if c.Target != "" {
 		sendGauge := func(name, help string, value float64) {
-			out <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, prometheus.Labels{"target": c.Target}), prometheus.GaugeValue, value)
+			desc := prometheus.NewDesc(name, help, nil, prometheus.Labels{"target": c.Target})
+			out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value)
 		}
 		sendGauge("up", "Whether the database can be reached.", up)
 		sendGauge("scrape_duration_seconds", "How long the queries took.", time.Since(start).Seconds())
@@ -74,7 +78,8 @@ func (c *Collector) storeCached(now time.Time, list []prometheus.Metric) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.cacheExpiry, c.cached = now.Add(time.Duration(c.Set.Interval)), list
+	c.cacheExpiry = now.Add(time.Duration(c.Set.Interval))
+	c.cached = list
 }
 
 // runQueries runs each distinct query once, and returns the resulting metrics.
@@ -84,6 +89,7 @@ func (c *Collector) runQueries(ctx context.Context) []prometheus.Metric {
 		m := &c.Set.Metrics[i]
 		queries[m.Text] = append(queries[m.Text], m)
 	}
+
 	var all supervise.Parallel
 	var mu sync.Mutex
 	var list []prometheus.Metric
@@ -92,6 +98,7 @@ func (c *Collector) runQueries(ctx context.Context) []prometheus.Metric {
 			err := forEachRow(ctx, c.DB, text, func(r row) error {
 				mu.Lock()
 				defer mu.Unlock()
+
 				var errs []error
 				for _, m := range metrics {
 					errs = append(errs, m.convertRow(r, func(m prometheus.Metric) { list = append(list, m) }))
@@ -114,18 +121,22 @@ func forEachRow(ctx context.Context, db *sql.DB, text string, f func(row) error)
 		return err
 	}
 	defer result.Close()
+
 	names, err := result.Columns()
 	if err != nil {
 		return err
 	}
+
 	for result.Next() {
-		values, pointers := make([]any, len(names)), make([]any, len(names))
+		values := make([]any, len(names))
+		pointers := make([]any, len(names))
 		for i := range values {
 			pointers[i] = &values[i]
 		}
 		if err := result.Scan(pointers...); err != nil {
 			return err
 		}
+
 		r := row{}
 		for i, name := range names {
 			r[name] = values[i]

@@ -70,6 +70,7 @@ func Parse(text string) (*Set, error) {
 	if err := d.Decode(s); err != nil {
 		return nil, fmt.Errorf("read queries: %w", textfile.ExplainError([]byte(text), true, err))
 	}
+
 	var errs []error
 	if len(s.Metrics) == 0 {
 		errs = append(errs, errors.New("there are no metrics"))
@@ -88,6 +89,7 @@ func (s *Set) resolveQueryRef(m *Metric) error {
 	if (m.Text == "") == (m.Ref == "") {
 		return errors.New("set one of query and query_ref")
 	}
+
 	for _, q := range s.Queries {
 		if m.Ref != "" && q.Name == m.Ref {
 			m.Text = q.Text
@@ -111,9 +113,11 @@ func (m *Metric) compile() error {
 			errs = append(errs, fmt.Errorf("%q cannot be a label", name))
 		}
 	}
+
 	if !model.LegacyValidation.IsValidMetricName(m.Name) {
 		errs = append(errs, fmt.Errorf("metric_name: %q cannot be the name of a metric", m.Name))
 	}
+
 	switch strings.ToLower(m.Type) {
 	case "counter":
 		m.kind = prometheus.CounterValue
@@ -122,6 +126,7 @@ func (m *Metric) compile() error {
 	default:
 		errs = append(errs, fmt.Errorf("type is %q: use counter or gauge", m.Type))
 	}
+
 	if (len(m.Values) == 0) == (m.StaticValue == nil) {
 		errs = append(errs, errors.New("set one of values and static_value"))
 	}
@@ -133,6 +138,7 @@ func (m *Metric) compile() error {
 			errs = append(errs, fmt.Errorf("column %q is in key_labels and values", name))
 		}
 	}
+
 	m.desc = prometheus.NewDesc(m.Name, m.Help, labels, m.Static)
 	return errors.Join(errs...)
 }
@@ -150,11 +156,13 @@ func (m *Metric) convertRow(r row, send func(prometheus.Metric)) error {
 		}
 		labels = append(labels, formatValue(v))
 	}
+
 	sendSample := func(value float64, labels []string) error {
 		metric, err := prometheus.NewConstMetric(m.desc, m.kind, value, labels...)
 		if err != nil {
 			return err
 		}
+
 		if m.Time != "" {
 			at, ok := r[m.Time].(time.Time)
 			if !ok {
@@ -165,12 +173,14 @@ func (m *Metric) convertRow(r row, send func(prometheus.Metric)) error {
 		send(metric)
 		return nil
 	}
+
 	if m.StaticValue != nil {
 		if m.ValueLabel != "" {
 			labels = append(labels, "")
 		}
 		return sendSample(*m.StaticValue, labels)
 	}
+
 	var errs []error
 	for _, name := range m.Values {
 		v, ok := r[name]
@@ -181,11 +191,13 @@ func (m *Metric) convertRow(r row, send func(prometheus.Metric)) error {
 		if v == nil {
 			continue
 		}
+
 		value, err := toFloat(v)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: column %q: %w", m.Name, name, err))
 			continue
 		}
+
 		all := labels
 		if m.ValueLabel != "" {
 			all = append(slices.Clip(labels), name)

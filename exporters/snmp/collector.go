@@ -52,6 +52,7 @@ func (c deviceCollector) Collect(ch chan<- prometheus.Metric) {
 		queue <- m
 	}
 	close(queue)
+
 	var workers supervise.Parallel
 	for range min(max(c.workers, 1), len(c.modules)) {
 		workers.Go(func() {
@@ -70,15 +71,18 @@ func (c deviceCollector) collectModules(ch chan<- prometheus.Metric, queue <-cha
 	if err != nil {
 		return err
 	}
+
 	client.SetOptions(func(g *gosnmp.GoSNMP) {
 		g.Context = c.ctx
 		g.UseUnconnectedUDPSocket = slices.ContainsFunc(c.modules, func(m namedModule) bool { return m.WalkParams.UseUnconnectedUDPSocket })
 		c.auth.ConfigureSNMP(g, c.snmpContext)
 	})
+
 	if err := client.Connect(); err != nil {
 		return err
 	}
 	defer client.Close()
+
 	for m := range queue {
 		timer := prometheus.NewTimer(c.metrics.SNMPCollectionDuration.WithLabelValues(m.name))
 		collectModule(*c.Collector, ch, c.log, newGuardedClient(client, m.Metrics, c.log), m.NamedModule)
@@ -155,6 +159,7 @@ func measureIndex(index *config.Index, numbers []string) int64 {
 	for i := range min(len(head), len(numbers)) {
 		head[i], _ = strconv.ParseInt(numbers[i], 10, 64)
 	}
+
 	subtype := head[0]
 	switch typ := index.Type; {
 	case typ == "InetAddressIPv4":

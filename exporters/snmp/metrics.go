@@ -13,12 +13,15 @@ func newScrapeMetrics(r prometheus.Registerer) collector.Metrics {
 	counter := func(name, help string) prometheus.Counter {
 		return f.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	}
+
 	return collector.Metrics{
 		SNMPCollectionDuration: f.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "snmp_collection_duration_seconds", Help: "Time taken to collect a module.",
 		}, []string{"module"}),
 		SNMPDuration: f.NewHistogram(prometheus.HistogramOpts{
-			Name: "snmp_packet_duration_seconds", Help: "Round-trip time of SNMP packets.", Buckets: prometheus.ExponentialBuckets(0.0001, 2, 15),
+			Name:    "snmp_packet_duration_seconds",
+			Help:    "Round-trip time of SNMP packets.",
+			Buckets: prometheus.ExponentialBuckets(0.0001, 2, 15),
 		}),
 		SNMPUnexpectedPduType: counter("snmp_unexpected_pdu_type_total", "Number of variables of an unexpected type."),
 		SNMPPackets:           counter("snmp_packets_total", "Number of SNMP packets sent, including retries."),

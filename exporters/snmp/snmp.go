@@ -45,10 +45,12 @@ func Known() *config.Config {
 	if c := builtinConfig.Value(); c != nil {
 		return c
 	}
+
 	r, err := gzip.NewReader(bytes.NewReader(compressedConfig))
 	if err != nil {
 		panic(fmt.Sprintf("BUG: snmp.yml.gz: %v", err))
 	}
+
 	text, err := io.ReadAll(r)
 	c := new(config.Config)
 	if err == nil {
@@ -57,6 +59,7 @@ func Known() *config.Config {
 	if err != nil {
 		panic(fmt.Sprintf("BUG: snmp.yml.gz: %v", err))
 	}
+
 	builtinConfig.Pointer = weak.Make(c)
 	return c
 }
@@ -99,6 +102,7 @@ func (e *Exporter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "the parameter target is missing", http.StatusBadRequest)
 		return
 	}
+
 	name := q.Get("auth")
 	if name == "" {
 		name = "public_v2"
@@ -108,19 +112,29 @@ func (e *Exporter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprintf("there is no auth %q", name), http.StatusBadRequest)
 		return
 	}
+
 	modules, err := e.resolveModules(q["module"], q.Get("walk_params"))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+
 	defer globalFlags.Use(fixedFlags)()
-	registry, selfMetrics := prometheus.NewRegistry(), prometheus.NewRegistry()
+	registry := prometheus.NewRegistry()
+	selfMetrics := prometheus.NewRegistry()
 	c := deviceCollector{
-		ctx: r.Context(), target: q.Get("target"), snmpContext: q.Get("snmp_context"), auth: auth, modules: modules,
-		workers: e.AtOnce, log: e.Log.With("auth", name, "target", q.Get("target")), metrics: newScrapeMetrics(selfMetrics),
+		ctx:         r.Context(),
+		target:      q.Get("target"),
+		snmpContext: q.Get("snmp_context"),
+		auth:        auth,
+		modules:     modules,
+		workers:     e.AtOnce,
+		log:         e.Log.With("auth", name, "target", q.Get("target")),
+		metrics:     newScrapeMetrics(selfMetrics),
 	}
 	c.Collector = collector.New(c.ctx, c.target, name, c.snmpContext, auth, nil, c.log, c.metrics, c.workers, false)
 	registry.MustRegister(c)
+
 	// Gatherers run in order, so selfMetrics includes this scrape. An error fails the whole
 	// response.
 	promhttp.HandlerFor(prometheus.Gatherers{registry, selfMetrics}, promhttp.HandlerOpts{}).ServeHTTP(w, r)
@@ -133,11 +147,13 @@ func (e *Exporter) resolveModules(lists []string, walk string) (out []namedModul
 	if len(names) == 0 {
 		names = []string{"if_mib"}
 	}
+
 	for i, name := range names {
 		m := e.Config.Modules[name]
 		if m == nil {
 			return nil, fmt.Errorf("there is no module %q", name)
 		}
+
 		if w, ok := e.Walks[walk]; ok {
 			changed := *m
 			changed.WalkParams.MaxRepetitions = w.MaxRepetitions
@@ -146,6 +162,7 @@ func (e *Exporter) resolveModules(lists []string, walk string) (out []namedModul
 			changed.WalkParams.UseUnconnectedUDPSocket = m.WalkParams.UseUnconnectedUDPSocket || w.Unconnected
 			m = &changed
 		}
+
 		if !slices.Contains(names[:i], name) {
 			out = append(out, namedModule{collector.NewNamedModule(name, m), name})
 		}

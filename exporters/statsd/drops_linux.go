@@ -13,6 +13,7 @@ func countDrops(socket syscall.Conn) (drops uint32) {
 	if err != nil {
 		return 0
 	}
+
 	var info [unix.SK_MEMINFO_VARS]uint32
 	size := uint32(unsafe.Sizeof(info))
 	_ = raw.Control(func(fd uintptr) { // a failure leaves the zeros

@@ -24,6 +24,7 @@ func hasTooManyEvents(line string) bool {
 	if !strings.Contains(line, "|ms|") && !strings.Contains(line, "|h|") && !strings.Contains(line, "|d|") {
 		return false
 	}
+
 	_, values, _ := strings.Cut(line, ":")
 	values, _, _ = strings.Cut(values, "|#")
 	count := float64(1 + strings.Count(values, ":"))
@@ -38,7 +39,10 @@ func hasTooManyEvents(line string) bool {
 
 // seriesBytes is the memory of a series without its labels. A summary has buffers of samples.
 var seriesBytes = map[metrics.MetricType]int{
-	metrics.CounterMetricType: 2 << 10, metrics.GaugeMetricType: 2 << 10, metrics.HistogramMetricType: 4 << 10, metrics.SummaryMetricType: 80 << 10,
+	metrics.CounterMetricType:   2 << 10,
+	metrics.GaugeMetricType:     2 << 10,
+	metrics.HistogramMetricType: 4 << 10,
+	metrics.SummaryMetricType:   80 << 10,
 }
 
 // reservedLabels has the label that a type of metric adds to its series.
@@ -62,14 +66,17 @@ const servedBytes = 1536
 // RemoveStaleMetrics also releases the memory of the removed series.
 func (r *guardedRegistry) RemoveStaleMetrics() {
 	r.Registry.RemoveStaleMetrics()
+
 	left := 0
 	for _, m := range r.Metrics {
 		left += len(m.Metrics)
 	}
+
 	if left < r.series {
 		freed := r.servedBytes - r.servedBytes/r.series*left
 		r.served.Shrink(freed)
-		r.series, r.servedBytes = left, r.servedBytes-freed
+		r.series = left
+		r.servedBytes -= freed
 	}
 }
 
@@ -78,6 +85,7 @@ func (r *guardedRegistry) admitSeries(name string, labels prometheus.Labels, kin
 	if _, known := r.Get(name, hash, kind); known != nil {
 		return nil
 	}
+
 	bytes := seriesBytes[kind] + 2*len(name)
 	for label, value := range labels {
 		if reserved, ok := reservedLabels[kind]; ok && label == reserved {
@@ -85,11 +93,14 @@ func (r *guardedRegistry) admitSeries(name string, labels prometheus.Labels, kin
 		}
 		bytes += 200 + 2*len(label) + 2*len(value)
 	}
+
 	served := servedBytes + 2*(bytes-seriesBytes[kind])
 	if err := r.served.AdmitSeries(bytes, served); err != nil {
 		return err
 	}
-	r.series, r.servedBytes = r.series+1, r.servedBytes+served
+
+	r.series++
+	r.servedBytes += served
 	return nil
 }
 

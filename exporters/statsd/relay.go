@@ -49,6 +49,7 @@ func (r *Receiver) updateRelay(s Settings) error {
 	if previous != nil && previous.address == s.Relay && previous.maxPacketBytes == s.RelayLength {
 		return nil
 	}
+
 	var next *relay
 	var err error
 	if s.Relay != "" {
@@ -57,6 +58,7 @@ func (r *Receiver) updateRelay(s Settings) error {
 			next = nil
 		}
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.relay = next

@@ -60,6 +60,7 @@ func (r *Receiver) waitForUDP(ctx context.Context) {
 		if !slices.ContainsFunc(servers, func(s socketServer) bool { return s.socket.Network == "udp" }) {
 			return
 		}
+
 		select {
 		case <-changed:
 		case <-r.udpAttempted:
@@ -71,7 +72,8 @@ func (r *Receiver) waitForUDP(ctx context.Context) {
 }
 
 func (s socketServer) serve(ctx context.Context) error {
-	r, settings := s.receiver, s.receiver.loadSettings()
+	r := s.receiver
+	settings := s.receiver.loadSettings()
 	if s.socket.Network == "tcp" {
 		l, err := r.sockets.Listen(ctx, listener.Config{Address: s.Address(), OneWay: true, Memory: settings.Memory})
 		if err == nil {
@@ -80,6 +82,7 @@ func (s socketServer) serve(ctx context.Context) error {
 		}
 		return err
 	}
+
 	l, err := r.sockets.ListenPacket(ctx, listener.PacketConfig{
 		Address: s.Address(), ReadBuffer: settings.ReadBuffer, Mode: s.socket.Mode, Queue: settings.Queue,
 	})
@@ -89,10 +92,12 @@ func (s socketServer) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if socket, ok := l.Conn.(*net.UDPConn); ok {
 		r.udp.Store(socket)
 	}
 	r.setProblem(s.socket, nil)
+
 	packets := r.stats.packets
 	if s.socket.Network == "unixgram" {
 		packets = r.stats.unixPackets
@@ -107,13 +112,16 @@ func (s socketServer) serve(ctx context.Context) error {
 func (r *Receiver) readConnection(ctx context.Context, c net.Conn) {
 	reserved := r.loadSettings().Memory.ReserveForConnection()
 	defer reserved.Release()
+
 	r.stats.connections.Inc()
 	lines := bufio.NewScanner(c)
 	lines.Buffer(nil, maxLineBytes)
 	lines.Split(listener.ReserveLines(ctx, &reserved, bufio.ScanLines))
+
 	for lines.Scan() {
 		r.handleLine(lines.Text())
 	}
+
 	if errors.Is(lines.Err(), bufio.ErrTooLong) {
 		r.stats.tooLong.Inc()
 	} else if lines.Err() != nil && ctx.Err() == nil {
@@ -134,6 +142,7 @@ func (r *Receiver) setProblem(s Socket, err error) {
 		r.since = time.Now()
 	}
 	r.mu.Unlock()
+
 	if changed && err != nil {
 		r.log.Error("cannot receive all lines; trying again", "err", err)
 	}

@@ -98,9 +98,17 @@ type stats struct {
 
 // New returns a Receiver without sockets.
 func New(log *slog.Logger) *Receiver {
-	r := &Receiver{log: log, receivedMetrics: prometheus.NewRegistry(), selfMetrics: prometheus.NewRegistry(), servers: cell.New[[]socketServer](nil), problems: map[Socket]error{}}
+	r := &Receiver{
+		log:             log,
+		receivedMetrics: prometheus.NewRegistry(),
+		selfMetrics:     prometheus.NewRegistry(),
+		servers:         cell.New[[]socketServer](nil),
+		problems:        map[Socket]error{},
+	}
 	attempted := make(chan struct{})
-	r.udpAttempted, r.markUDPAttempted = attempted, sync.OnceFunc(func() { close(attempted) })
+	r.udpAttempted = attempted
+	r.markUDPAttempted = sync.OnceFunc(func() { close(attempted) })
+
 	f := promauto.With(r.selfMetrics)
 	counter := func(name, help string) prometheus.Counter {
 		return f.NewCounter(prometheus.CounterOpts{Name: "statsd_exporter_" + name, Help: help})
@@ -108,6 +116,7 @@ func New(log *slog.Logger) *Receiver {
 	counters := func(name, help, label string) *prometheus.CounterVec {
 		return f.NewCounterVec(prometheus.CounterOpts{Name: "statsd_exporter_" + name, Help: help}, []string{label})
 	}
+
 	r.stats = stats{
 		packets:      counter("udp_packets_total", "The total number of StatsD packets received over UDP."),
 		unixPackets:  counter("unixgram_packets_total", "The total number of StatsD packets received over Unixgram."),
@@ -121,6 +130,7 @@ func New(log *slog.Logger) *Receiver {
 		tooLong:      counter("tcp_too_long_lines_total", "The number of lines discarded due to being too long."),
 		sampleErrors: counters("sample_errors_total", "The total number of errors parsing StatsD samples.", "reason"),
 	}
+
 	f.NewCounterFunc(prometheus.CounterOpts{
 		Name: "statsd_exporter_udp_packet_drops_total", Help: "The total number of dropped StatsD packets which received over UDP.",
 	}, func() float64 {
@@ -129,6 +139,7 @@ func New(log *slog.Logger) *Receiver {
 		}
 		return 0
 	})
+
 	r.mapper = &mapper.MetricMapper{Logger: log, MappingsCount: f.NewGauge(prometheus.GaugeOpts{
 		Name: "statsd_exporter_loaded_mappings", Help: "The current number of configured metric mappings.",
 	})}
@@ -139,6 +150,7 @@ func New(log *slog.Logger) *Receiver {
 		counters("events_total", "The total number of StatsD events seen.", "type"),
 		counters("events_conflict_total", "The total number of StatsD events with conflicting names.", "type"),
 		f.NewGaugeVec(prometheus.GaugeOpts{Name: "statsd_exporter_metrics_total", Help: "The total number of metrics."}, []string{"type"}))
+
 	r.registry.Registry = registry.NewRegistry(r.receivedMetrics, r.mapper)
 	r.exporter.Registry = &r.registry
 	return r
@@ -159,28 +171,35 @@ func (r *Receiver) Set(s Settings) error {
 	if err != nil {
 		return err
 	}
+
 	parser := line.NewParser()
 	for _, style := range []struct {
 		on     bool
 		enable func()
 	}{
-		{s.DogStatsD, parser.EnableDogstatsdParsing}, {s.InfluxDB, parser.EnableInfluxdbParsing},
-		{s.Librato, parser.EnableLibratoParsing}, {s.SignalFX, parser.EnableSignalFXParsing},
+		{s.DogStatsD, parser.EnableDogstatsdParsing},
+		{s.InfluxDB, parser.EnableInfluxdbParsing},
+		{s.Librato, parser.EnableLibratoParsing},
+		{s.SignalFX, parser.EnableSignalFXParsing},
 	} {
 		if style.on {
 			style.enable()
 		}
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err := r.mapper.InitFromYAMLString(s.Mapping); err != nil {
 		return fmt.Errorf("mapping: %w", err)
 	}
 	r.mapper.UseCache(cache)
+
 	if r.registry.memory != s.Memory {
 		r.registry.served.Release()
-		r.registry.memory, r.registry.served = s.Memory, s.Memory.ReserveForFlush()
+		r.registry.memory = s.Memory
+		r.registry.served = s.Memory.ReserveForFlush()
 	}
+
 	r.settings = s
 	r.parser = parser
 	r.cache = cached
@@ -222,12 +241,14 @@ func (r *Receiver) handleLine(text string) {
 	if text == "" {
 		return
 	}
+
 	r.stats.lines.Inc()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.relay != nil {
 		r.relay.addLine(text)
 	}
+
 	if err := r.applyLineLocked(text); err != nil {
 		r.Ledger.AddFailed(accounting.Lines, 1, accounting.Failure{Error: err.Error(), Content: text})
 		return
@@ -244,6 +265,7 @@ func (r *Receiver) applyLineLocked(text string) (err error) {
 		r.stats.sampleErrors.WithLabelValues("invalid_sample_factor").Inc()
 		return errInvalidLine
 	}
+
 	defer func() {
 		if panicValue := recover(); panicValue != nil { // the parser panics for a name like a]b[
 			r.stats.sampleErrors.WithLabelValues("malformed_line").Inc()
@@ -251,13 +273,16 @@ func (r *Receiver) applyLineLocked(text string) (err error) {
 			err = errInvalidLine
 		}
 	}()
+
 	list := r.parser.LineToEvents(text, *r.stats.sampleErrors, r.stats.samples, r.stats.tagErrors, r.stats.tags, r.log)
 	events := make(chan event.Events, 1)
 	events <- list
 	close(events)
+
 	r.registry.rejection = nil
 	r.exporter.Listen(events) // returns when the events are applied
 	r.stats.flushes.Inc()
+
 	if len(list) == 0 {
 		return errInvalidLine
 	}
@@ -290,11 +315,14 @@ func (r *Receiver) Run(ctx context.Context) {
 		defer r.mu.Unlock()
 		r.registry.served.Release()
 	}()
+
 	_, changed := r.servers.Get()
 	r.setProblem(Socket{}, r.updateRelay(r.loadSettings()))
+
 	servers := supervise.NewGroup(ctx)
 	defer servers.Wait()
 	servers.Go(func() { listener.Follow(ctx, &r.sockets, r.servers) })
+
 	for tick := time.Tick(time.Second); ; {
 		select {
 		case <-changed:

@@ -89,6 +89,7 @@ func repairOutput(input, output reflect.Value) {
 	for _, field := range requiredFields[name] {
 		fillPointers(output, field)
 	}
+
 	switch name {
 	case "ecs.DescribeClustersOutput":
 		addMissingClusters(output.FieldByName("Clusters"), input.FieldByName("Clusters").Interface().([]string))
@@ -123,7 +124,8 @@ func fillPointers(v reflect.Value, fields string) {
 // discoverer looks them up by ARN. Such an ID is a short name, or belongs to a deleted cluster.
 func addMissingClusters(clusters reflect.Value, ids []string) {
 	for _, id := range ids {
-		name, found := path.Base(id), false
+		name := path.Base(id)
+		found := false
 		added := reflect.New(clusters.Type().Elem()).Elem()
 		for _, cluster := range clusters.Seq2() {
 			found = found || cluster.FieldByName("ClusterArn").Elem().String() == id
@@ -131,6 +133,7 @@ func addMissingClusters(clusters reflect.Value, ids []string) {
 				added.Set(cluster)
 			}
 		}
+
 		if !found {
 			added.FieldByName("ClusterArn").Set(reflect.ValueOf(&id))
 			added.FieldByName("ClusterName").Set(reflect.ValueOf(&name))

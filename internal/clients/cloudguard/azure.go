@@ -28,6 +28,7 @@ func guardAzure(next refreshFunc) refreshFunc {
 		return err != nil || runtime.HasStatusCode(resp, http.StatusRequestTimeout, http.StatusTooManyRequests,
 			http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout)
 	}}
+
 	return func(ctx context.Context) ([]*targetgroup.Group, error) {
 		return next(policy.WithRetryOptions(ctx, options))
 	}
@@ -49,12 +50,14 @@ func removeNullsFromBody(resp *http.Response) {
 	if err != nil || !bytes.Contains(body, []byte("null")) {
 		return
 	}
+
 	decoder := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(body, []byte("\uFEFF"))))
 	decoder.UseNumber()
 	var value any
 	if decoder.Decode(&value) != nil {
 		return
 	}
+
 	body, _ = json.Marshal(removeNulls(value)) // a decoded value can be encoded
 	resp.Body = io.NopCloser(bytes.NewReader(body))
 }

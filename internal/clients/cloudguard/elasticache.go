@@ -19,10 +19,12 @@ func separateCacheTypes(next refreshFunc) refreshFunc {
 		if err != nil {
 			return nil, err
 		}
+
 		serverless, err := next(context.WithValue(ctx, skippedOutputKey{}, "*elasticache.DescribeCacheClustersOutput"))
 		if err != nil {
 			return nil, err
 		}
+
 		groups[0].Targets = append(groups[0].Targets, serverless[0].Targets...) // a refresh returns one group
 		return groups, nil
 	}

@@ -23,14 +23,17 @@ func Install(owner any) {
 	if v.Kind() != reflect.Struct {
 		return
 	}
+
 	field := v.FieldByName("client")
 	if field.Kind() != reflect.Pointer || field.Type().Elem().PkgPath() != "github.com/hashicorp/consul/api" {
 		return
 	}
+
 	field = field.Elem().FieldByName("config").FieldByName("HttpClient")
 	if field.Type() != reflect.TypeFor[*http.Client]() {
 		panic("BUG: the HTTP client of Consul's library has the type " + field.Type().String())
 	}
+
 	client := (*http.Client)(field.UnsafePointer())
 	client.Transport = transport{client.Transport}
 }
@@ -44,6 +47,7 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		return resp, err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	if err == nil {
 		err = checkInstances(body)
@@ -51,6 +55,7 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the instances of a service: %w", err)
 	}
+
 	resp.Body = io.NopCloser(bytes.NewReader(body))
 	return resp, nil
 }
@@ -73,6 +78,7 @@ func checkInstances(body []byte) error {
 	if err := json.Unmarshal(body, &instances); err != nil {
 		return err
 	}
+
 	for i, instance := range instances {
 		if instance.Node == nil || instance.Service == nil || slices.Contains(instance.Checks, nil) {
 			return fmt.Errorf("instance %d has no node, no service, or a check that is null", i+1)

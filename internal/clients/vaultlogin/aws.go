@@ -32,12 +32,17 @@ func ProveAWSPrincipal(ctx context.Context, region, serverID string) (map[string
 	if err != nil {
 		return nil, fmt.Errorf("get AWS credentials: %w", err)
 	}
+
 	// Vault uses the global endpoint by default, whose region is us-east-1.
-	endpoint, err := sts.NewDefaultEndpointResolverV2().ResolveEndpoint(ctx, sts.EndpointParameters{Region: &region, UseGlobalEndpoint: aws.Bool(region == "us-east-1")})
+	endpoint, err := sts.NewDefaultEndpointResolverV2().ResolveEndpoint(ctx, sts.EndpointParameters{
+		Region:            &region,
+		UseGlobalEndpoint: aws.Bool(region == "us-east-1"),
+	})
 	if err != nil {
 		return nil, fmt.Errorf("find STS in region %q: %w", region, err)
 	}
 	endpoint.URI.Path = "/"
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, endpoint.URI.String(), strings.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -47,13 +52,17 @@ func ProveAWSPrincipal(ctx context.Context, region, serverID string) (map[string
 	if serverID != "" {
 		req.Header.Set("X-Vault-AWS-IAM-Server-ID", serverID)
 	}
+
 	if err := v4.NewSigner().SignHTTP(ctx, credentials, req, fmt.Sprintf("%x", sha256.Sum256([]byte(body))), "sts", region, time.Now()); err != nil {
 		return nil, fmt.Errorf("sign the request for STS: %w", err)
 	}
+
 	headers, _ := json.Marshal(req.Header) // strings are always encodable
 	return map[string]string{
-		"iam_http_request_method": req.Method, "iam_request_url": encodeBase64(req.URL.String()),
-		"iam_request_headers": encodeBase64(string(headers)), "iam_request_body": encodeBase64(body),
+		"iam_http_request_method": req.Method,
+		"iam_request_url":         encodeBase64(req.URL.String()),
+		"iam_request_headers":     encodeBase64(string(headers)),
+		"iam_request_body":        encodeBase64(body),
 	}, nil
 }
 
@@ -68,12 +77,15 @@ func ProveEC2Instance(ctx context.Context, signatureType string) (map[string]str
 	if err != nil {
 		return nil, fmt.Errorf("load the AWS configuration: %w", err)
 	}
-	client, fields := imds.NewFromConfig(cfg), map[string]string{"nonce": instanceNonce()}
+
+	client := imds.NewFromConfig(cfg)
+	fields := map[string]string{"nonce": instanceNonce()}
 	if signatureType == "pkcs7" {
 		signed, err := getInstanceIdentity(ctx, client, "pkcs7")
 		fields["pkcs7"] = strings.TrimSpace(signed)
 		return fields, err
 	}
+
 	document, err := getInstanceIdentity(ctx, client, "document")
 	if err != nil {
 		return nil, err

@@ -21,16 +21,21 @@ func (e Endpoints) ProveAzureIdentity(ctx context.Context, resource string) (map
 	if err != nil {
 		return nil, fmt.Errorf("get a token of the managed identity: %w", err)
 	}
+
 	var instance struct {
 		Compute struct{ Name, VMScaleSetName, SubscriptionID, ResourceGroupName string }
 	}
 	if err := e.decodeAzureMetadata(ctx, "instance", url.Values{}, &instance); err != nil {
 		return nil, fmt.Errorf("get the instance metadata: %w", err)
 	}
+
 	vm := instance.Compute
 	return map[string]string{
-		"jwt": identity.Token, "vm_name": vm.Name, "vmss_name": vm.VMScaleSetName,
-		"subscription_id": vm.SubscriptionID, "resource_group_name": vm.ResourceGroupName,
+		"jwt":                 identity.Token,
+		"vm_name":             vm.Name,
+		"vmss_name":           vm.VMScaleSetName,
+		"subscription_id":     vm.SubscriptionID,
+		"resource_group_name": vm.ResourceGroupName,
 	}, nil
 }
 

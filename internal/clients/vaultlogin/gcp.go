@@ -36,10 +36,12 @@ func (e Endpoints) ProveGCPServiceAccount(ctx context.Context, account, role str
 	if deadline, ok := ctx.Deadline(); ok { // the library requests access tokens without the context
 		ctx = context.WithValue(ctx, oauth2.HTTPClient, &http.Client{Timeout: max(time.Until(deadline), time.Nanosecond)})
 	}
+
 	client, err := google.DefaultClient(ctx, "https://www.googleapis.com/auth/cloud-platform")
 	if err != nil {
 		return nil, fmt.Errorf("find Google credentials: %w", err)
 	}
+
 	token, err := e.signToken(ctx, client, account, role)
 	if err != nil {
 		return nil, fmt.Errorf("sign a token as %s: %w", account, err)
@@ -51,15 +53,18 @@ func (e Endpoints) signToken(ctx context.Context, client *http.Client, account, 
 	// Strings and numbers are always encodable.
 	claims, _ := json.Marshal(map[string]any{"sub": account, "aud": "vault/" + role, "exp": time.Now().Add(signedTokenLifetime).Unix()})
 	body, _ := json.Marshal(map[string]string{"payload": string(claims)})
+
 	target := e.IAMCredentials + "/v1/projects/-/serviceAccounts/" + url.PathEscape(account) + ":signJwt"
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, target, bytes.NewReader(body))
 	if err != nil {
 		return "", err
 	}
 	req.Header.Set("Content-Type", "application/json")
+
 	if body, err = sendRequest(client, req); err != nil {
 		return "", err
 	}
+
 	var response struct{ SignedJWT string }
 	if err := json.Unmarshal(body, &response); err != nil {
 		return "", err

@@ -45,6 +45,7 @@ func sendRequest(c *http.Client, req *http.Request) ([]byte, error) {
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%s: %.300s", resp.Status, body)

@@ -40,6 +40,7 @@ func runDetached(ctx context.Context, run func()) {
 		defer close(done)
 		run()
 	})
+
 	select {
 	case <-done:
 	case <-ctx.Done():

@@ -48,6 +48,7 @@ func (z *lazyZooKeeper) Run(ctx context.Context, updates chan<- []*targetgroup.G
 			d.Run(ctx, updates)
 			return
 		}
+
 		if ctx.Err() == nil {
 			z.log.Error(refreshFailed, "err", err)
 		}

@@ -31,10 +31,12 @@ func (c *Client) refreshToken(ctx context.Context) error {
 	if limit, err := strconv.ParseFloat(header.Get("X-RateLimit-Limit"), 64); err == nil && limit >= app.RateLimit {
 		return nil
 	}
+
 	assertion, err := app.signJWT(time.Now())
 	if err != nil {
 		return fmt.Errorf("read the key of the app: %w", err)
 	}
+
 	u := c.buildURL(fmt.Sprintf("app/installations/%d/access_tokens", app.InstallationID))
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, u.String(), nil)
 	if err != nil {
@@ -42,14 +44,17 @@ func (c *Client) refreshToken(ctx context.Context) error {
 	}
 	req.Header.Set("Authorization", "Bearer "+assertion)
 	req.Header.Set("Accept", "application/vnd.github.v3+json")
+
 	return c.send(req, func(resp *http.Response) error {
 		if err := checkStatus(resp); err != nil {
 			return err
 		}
+
 		var result struct{ Token string }
 		if err := decodeObject(resp.Body, &result); err != nil {
 			return err
 		}
+
 		// Every later request would fail with such a token, including the one that replaces it.
 		if !httpguts.ValidHeaderFieldValue(result.Token) {
 			return errors.New("the token has invalid characters")
@@ -65,11 +70,15 @@ func (a *App) signJWT(now time.Time) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	key, err := jwt.ParseRSAPrivateKeyFromPEM(text)
 	if err != nil {
 		return "", err
 	}
+
 	return jwt.NewWithClaims(jwt.SigningMethodRS256, jwt.RegisteredClaims{
-		Issuer: strconv.FormatInt(a.ID, 10), IssuedAt: jwt.NewNumericDate(now.Add(-time.Minute)), ExpiresAt: jwt.NewNumericDate(now.Add(5 * time.Minute)),
+		Issuer:    strconv.FormatInt(a.ID, 10),
+		IssuedAt:  jwt.NewNumericDate(now.Add(-time.Minute)),
+		ExpiresAt: jwt.NewNumericDate(now.Add(5 * time.Minute)),
 	}).SignedString(key)
 }

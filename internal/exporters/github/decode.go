@@ -24,10 +24,12 @@ func decodeList[T any](r io.Reader, add func(T) error) (n int, err error) {
 	case start != json.Delim('['):
 		return 0, errors.New("the value is not an array")
 	}
+
 	for ; decoder.More(); n++ {
 		if n == maxPageElements {
 			return n, fmt.Errorf("an array has more than %d elements", maxPageElements)
 		}
+
 		var element T
 		if err := decoder.Decode(&element); err != nil {
 			return n, explainLimit(err, limited)
@@ -37,6 +39,7 @@ func decodeList[T any](r io.Reader, add func(T) error) (n int, err error) {
 		}
 		limited.N = maxElementBytes
 	}
+
 	_, err = decoder.Token()
 	return n, explainLimit(err, limited)
 }

@@ -72,8 +72,10 @@ func (c *Client) Scrape(ctx context.Context) (prometheus.Collector, error) {
 			return nil, err
 		}
 	}
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	series := newSeriesSet()
 	var targets supervise.Parallel
 	start := func(read func(context.Context, string, *seriesSet) error, resource string) {
@@ -83,6 +85,7 @@ func (c *Client) Scrape(ctx context.Context) (prometheus.Collector, error) {
 			}
 		})
 	}
+
 	for _, name := range c.config.Repositories {
 		start(c.readRepository, path.Join("repos", name))
 	}
@@ -93,6 +96,7 @@ func (c *Client) Scrape(ctx context.Context) (prometheus.Collector, error) {
 		start(c.readRepositoryList, path.Join("users", name, "repos"))
 	}
 	targets.Wait()
+
 	if err := context.Cause(ctx); err != nil {
 		return nil, err
 	}

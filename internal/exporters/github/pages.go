@@ -24,9 +24,11 @@ func readList[T any](ctx context.Context, c *Client, u url.URL, add func(T) erro
 		}
 		return err
 	})
+
 	for first := 2; err == nil && first <= last; first += maxConcurrentRequests {
 		n := min(maxConcurrentRequests, last-first+1)
-		counts, errs := make([]int, n), make([]error, n)
+		counts := make([]int, n)
+		errs := make([]error, n)
 		var batch supervise.Parallel
 		for i := range n {
 			batch.Go(func() {
@@ -37,7 +39,9 @@ func readList[T any](ctx context.Context, c *Client, u url.URL, add func(T) erro
 			})
 		}
 		batch.Wait()
-		if err = cmp.Or(errs...); slices.Contains(counts, 0) {
+
+		err = cmp.Or(errs...)
+		if slices.Contains(counts, 0) {
 			break
 		}
 	}
@@ -53,6 +57,7 @@ func parseLastPage(header string) (int, error) {
 		if !strings.Contains(parameters, `rel="last"`) && !strings.Contains(parameters, "rel=last") {
 			continue
 		}
+
 		_, query, _ := strings.Cut(target, "?")
 		for parameter := range strings.SplitSeq(query, "&") {
 			if text, ok := strings.CutPrefix(parameter, "page="); ok {

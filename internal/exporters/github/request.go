@@ -56,6 +56,7 @@ func (c *Client) get(ctx context.Context, u url.URL, read func(http.Header, io.R
 	if err != nil {
 		return err
 	}
+
 	return c.send(req, func(resp *http.Response) error {
 		if err := checkStatus(resp); err != nil {
 			return err
@@ -72,11 +73,13 @@ func (c *Client) send(req *http.Request, read func(*http.Response) error) error 
 	case <-req.Context().Done():
 		return req.Context().Err()
 	}
+
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
+
 	if err := read(resp); err != nil {
 		return fmt.Errorf("read %s: %w", req.URL.Path, err)
 	}

@@ -57,10 +57,12 @@ func (c *Client) readRepository(ctx context.Context, resource string, series *se
 	if err != nil {
 		return err
 	}
+
 	err = readList(ctx, c, c.buildURL(resource+"/releases"), func(v release) error { return series.addRelease(r, v) })
 	if err := c.logStatusError(err); err != nil {
 		return err
 	}
+
 	var pulls atomic.Int64
 	err = readList(ctx, c, c.buildURL(resource+"/pulls"), func(struct{}) error {
 		pulls.Add(1)
@@ -69,6 +71,7 @@ func (c *Client) readRepository(ctx context.Context, resource string, series *se
 	if err := c.logStatusError(err); err != nil {
 		return err
 	}
+
 	return series.addRepository(r, float64(pulls.Load()), replaceDuplicate)
 }
 
@@ -84,6 +87,7 @@ func (c *Client) readRateLimit(ctx context.Context, series *seriesSet) error {
 	if err != nil {
 		return err
 	}
+
 	for name, desc := range map[string]*prometheus.Desc{"Limit": rateLimitDesc, "Remaining": rateRemainingDesc, "Reset": rateResetDesc} {
 		value, err := strconv.ParseFloat(header.Get("X-RateLimit-"+name), 64)
 		if err != nil {
@@ -101,8 +105,10 @@ func (c *Client) getRateLimitHeader(ctx context.Context) (header http.Header, er
 	if err != nil {
 		return nil, err
 	}
+
 	err = c.send(req, func(resp *http.Response) error {
-		if header = resp.Header; header.Get("X-RateLimit-Limit") == "" {
+		header = resp.Header
+		if header.Get("X-RateLimit-Limit") == "" {
 			return checkStatus(resp)
 		}
 		return nil

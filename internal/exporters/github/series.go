@@ -50,7 +50,15 @@ type seriesSet struct {
 func newSeriesSet() *seriesSet { return &seriesSet{metrics: map[seriesKey]prometheus.Metric{}} }
 
 func (s *seriesSet) addRepository(r repository, pulls float64, policy duplicatePolicy) error {
-	labels := []string{r.Name, r.Owner.Login, strconv.FormatBool(r.Private), strconv.FormatBool(r.Fork), strconv.FormatBool(r.Archived), r.License.Key, r.Language}
+	labels := []string{
+		r.Name,
+		r.Owner.Login,
+		strconv.FormatBool(r.Private),
+		strconv.FormatBool(r.Fork),
+		strconv.FormatBool(r.Archived),
+		r.License.Key,
+		r.Language,
+	}
 	return cmp.Or(
 		s.add(starsDesc, r.Stars, labels, policy), s.add(forksDesc, r.Forks, labels, policy),
 		s.add(watchersDesc, r.Watchers, labels, policy), s.add(sizeDesc, r.Size, labels, policy),
@@ -72,14 +80,17 @@ func (s *seriesSet) add(desc *prometheus.Desc, value float64, labels []string, p
 	if err != nil {
 		return err
 	}
+
 	key := seriesKey{desc, strings.Join(labels, "\xff")}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	// The key and the metric each hold the label values.
 	s.usedBytes += bytesPerSeries + 2*len(key.labels)
 	if s.usedBytes > maxSeriesBytes {
 		return fmt.Errorf("the series need more than %d MiB", maxSeriesBytes>>20)
 	}
+
 	if policy == replaceDuplicate || s.metrics[key] == nil {
 		s.metrics[key] = metric
 	}

@@ -82,17 +82,20 @@ func measureEntry(group string, p partition) int { return entryBytes + len(group
 func (t *lagTable) recordSample(group string, p partition, s sample) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	h, ok := t.groups[group][p]
 	if !ok {
 		if t.indexBytes+measureEntry(group, p) > maxIndexBytes {
 			return
 		}
+
 		t.histories++
 		t.indexBytes += measureEntry(group, p)
 		if t.groups[group] == nil {
 			t.groups[group] = map[partition]history{}
 		}
 	}
+
 	t.groups[group][p] = h.add(s, t.computeLimitLocked())
 }
 
@@ -117,6 +120,7 @@ func (t *lagTable) listPartitions(group string) []partition {
 func (t *lagTable) prune(hasGroup, hasTopic func(name string) bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	limit := t.computeLimitLocked()
 	for group, histories := range t.groups {
 		exists := hasGroup(group)
@@ -129,6 +133,7 @@ func (t *lagTable) prune(hasGroup, hasTopic func(name string) bool) {
 				histories[p] = h.add(h[len(h)-1], limit)
 			}
 		}
+
 		if len(histories) == 0 {
 			delete(t.groups, group)
 		}

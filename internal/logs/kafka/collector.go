@@ -17,7 +17,12 @@ import (
 
 // LoadClientOptions returns the brokers, TLS and the login of an OpenTelemetry component.
 func LoadClientOptions(ctx context.Context, c configkafka.ClientConfig, host component.Host) ([]kgo.Opt, error) {
-	options := []kgo.Opt{kgo.SeedBrokers(c.Brokers...), kgo.ClientID(c.ClientID), kgo.Rack(c.RackID), kgo.DisableClientMetrics()}
+	options := []kgo.Opt{
+		kgo.SeedBrokers(c.Brokers...),
+		kgo.ClientID(c.ClientID),
+		kgo.Rack(c.RackID),
+		kgo.DisableClientMetrics(),
+	}
 	if secure := cmp.Or(c.TLS, c.Authentication.TLS); secure != nil {
 		cfg, err := secure.LoadTLSConfig(ctx)
 		if err != nil {
@@ -25,6 +30,7 @@ func LoadClientOptions(ctx context.Context, c configkafka.ClientConfig, host com
 		}
 		options = append(options, kgo.DialTLSConfig(cfg))
 	}
+
 	login, err := newCollectorLogin(c.Authentication, host)
 	if login != nil {
 		options = append(options, kgo.SASL(login))
@@ -69,6 +75,7 @@ func newOAuth2Login(extension any) (sasl.Mechanism, error) {
 	if !ok {
 		return nil, errors.New("oauthbearer_token_source must be the handler of an otelcol.auth.oauth2")
 	}
+
 	return kafkalogin.NewToken(func(ctx context.Context) (string, error) {
 		token, err := source.Token(ctx)
 		if err != nil {

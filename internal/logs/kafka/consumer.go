@@ -82,11 +82,16 @@ type partitionKey struct {
 
 // Consume passes records to the handler until ctx is done. Then it commits, and leaves the group.
 func Consume(ctx context.Context, cfg Config) {
-	since, topics := time.Now(), topicIDs{}
+	since := time.Now()
+	topics := topicIDs{}
 	for retry := (backoff.Backoff{Min: time.Second, Max: 10 * time.Second}); ctx.Err() == nil; retry.Wait(ctx) {
 		c := &consumer{
-			cfg: cfg, since: since, client: cell.New[*kgo.Client](nil), health: &healthCheck{report: cfg.Report},
-			topics: topics, partitions: map[partitionKey]*Partition{},
+			cfg:        cfg,
+			since:      since,
+			client:     cell.New[*kgo.Client](nil),
+			health:     &healthCheck{report: cfg.Report},
+			topics:     topics,
+			partitions: map[partitionKey]*Partition{},
 		}
 		if err := c.runClient(ctx); err != nil {
 			cfg.Report(err)
@@ -99,6 +104,7 @@ func (c *consumer) runClient(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	clientCtx, cancel := extendContext(ctx, 2*stopTimeout)
 	defer cancel()
 	client, err := kgo.NewClient(slices.Concat(c.buildOptions(), options, []kgo.Opt{kgo.WithContext(clientCtx)})...)
@@ -113,6 +119,7 @@ func (c *consumer) runClient(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	checking.Go(func() { c.health.watchTopics(ctx, client, c.cfg.Topics) })
+
 	for ctx.Err() == nil && err == nil {
 		err = c.pollRecords(ctx, client)
 		c.markOffsets(client)
@@ -133,6 +140,7 @@ func (c *consumer) buildOptions() []kgo.Opt {
 	if c.cfg.StartAtEnd {
 		start = start.AtEnd()
 	}
+
 	return append(subscribeTo(c.cfg.Topics),
 		kgo.ConsumerGroup(c.cfg.Group), kgo.BlockRebalanceOnPoll(),
 		kgo.ConsumeStartOffset(start), kgo.AdjustFetchOffsetsFn(c.commitStartOffsets),
@@ -153,6 +161,7 @@ func (c *consumer) pollRecords(ctx context.Context, client *kgo.Client) (err err
 	defer cancel()
 	fetches := client.PollRecords(pollCtx, maxPollRecords)
 	memberID, _ := client.GroupMetadata()
+
 	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
 		if errors.Is(f.Err, kerr.UnknownTopicID) { // the client would never read a new topic of that name
 			err = fmt.Errorf("topic %s was deleted: %w", f.Topic, f.Err)
@@ -161,12 +170,14 @@ func (c *consumer) pollRecords(ctx context.Context, client *kgo.Client) (err err
 		} else if f.Err != pollCtx.Err() {
 			c.health.reportError(f.Err)
 		}
+
 		if len(f.Records) > 0 {
 			p := c.findPartition(f.Records[0])
 			p.MemberID = memberID
 			c.storeRecords(ctx, p, f.Records)
 		}
 	})
+
 	if fetches.Empty() { // the client would fetch a damaged batch again at once
 		backoff.Sleep(pollCtx, pollTimeout/10)
 	}
@@ -177,12 +188,14 @@ func (c *consumer) pollRecords(ctx context.Context, client *kgo.Client) (err err
 func (c *consumer) storeRecords(ctx context.Context, p *Partition, records []*kgo.Record) {
 	attemptCtx, cancel := extendContext(ctx, stopTimeout) // an interrupted attempt could duplicate records
 	defer cancel()
+
 	for retry := (backoff.Backoff{Min: 100 * time.Millisecond, Max: 2 * time.Second}); ctx.Err() == nil; retry.Wait(ctx) {
 		n, err := c.cfg.Handle(attemptCtx, p, records)
 		if n > 0 {
 			p.next = kgo.EpochOffset{Epoch: records[n-1].LeaderEpoch, Offset: records[n-1].Offset + 1}
 		}
 		records = records[n:]
+
 		if err == nil {
 			return
 		}

@@ -46,16 +46,20 @@ func (d *decompressor) Decompress(compressed []byte, codec kgo.CompressionCodecT
 			decoder, _ = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxBatchBytes))
 		}
 		defer d.zstd.Put(decoder)
-		in, err = decoder, decoder.Reset(in)
+		err = decoder.Reset(in)
+		in = decoder
 	default:
 		err = fmt.Errorf("unknown compression %d", codec)
 	}
 	if err != nil {
 		return nil, err
 	}
+
 	reserved := d.account.ReserveForRequest()
 	defer reserved.Release()
-	if batch, err = reserved.ReadAll(io.LimitReader(in, maxBatchBytes+1), 0); len(batch) > maxBatchBytes {
+
+	batch, err = reserved.ReadAll(io.LimitReader(in, maxBatchBytes+1), 0)
+	if len(batch) > maxBatchBytes {
 		return nil, errBatchSize
 	}
 	return bytes.Clone(batch), err // a fetch may have thousands of small batches

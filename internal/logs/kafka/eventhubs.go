@@ -25,6 +25,7 @@ type EventHubs struct {
 func (e EventHubs) Decode(b *logbatch.Batch, r *kgo.Record, meta []string) error {
 	reserved := e.Memory.ReserveForRequest()
 	defer reserved.Release()
+
 	var message struct{ Records []json.RawMessage }
 	err := httpbody.DecodeJSON(r.Value, &message, &reserved)
 	if _, isSyntax := errors.AsType[*json.SyntaxError](err); isSyntax { // Azure Functions writes single quotes
@@ -37,12 +38,17 @@ func (e EventHubs) Decode(b *logbatch.Batch, r *kgo.Record, meta []string) error
 		e.addCustom(b, r, r.Value, meta)
 		return nil
 	}
+
 	for _, text := range message.Records {
 		var log struct{ Time, TimeStamp, Category, ResourceID, OperationName string }
-		if json.Unmarshal(text, &log) != nil || log.Time+log.TimeStamp == "" || log.Category == "" || log.ResourceID == "" || log.OperationName == "" {
+		isDecoded := json.Unmarshal(text, &log) == nil
+		hasTime := log.Time != "" || log.TimeStamp != ""
+		hasSource := log.Category != "" && log.ResourceID != "" && log.OperationName != ""
+		if !isDecoded || !hasTime || !hasSource {
 			e.addCustom(b, r, text, meta)
 			continue
 		}
+
 		sent, err := time.Parse(time.RFC3339, cmp.Or(log.Time, log.TimeStamp))
 		if err != nil {
 			sent = r.Timestamp

@@ -71,6 +71,7 @@ func (h *healthCheck) checkCommit(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, re
 			}
 		}
 	}
+
 	if err != nil && !errors.Is(err, kerr.RebalanceInProgress) {
 		h.reportError(fmt.Errorf("commit offsets: %w", err))
 	}
@@ -91,9 +92,11 @@ func (h *healthCheck) watchTopics(ctx context.Context, client *kgo.Client, topic
 func CheckTopics(ctx context.Context, client *kgo.Client, topics []string, create bool) error {
 	ctx, cancel := context.WithTimeout(ctx, errorLifetime)
 	defer cancel()
+
 	if err := client.Ping(ctx); err != nil { // other requests would retry, and hide the cause
 		return fmt.Errorf("connect to Kafka: %w; check the brokers, TLS and the credentials", err)
 	}
+
 	request := kmsg.NewPtrMetadataRequest()
 	for _, name := range topics {
 		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
@@ -102,6 +105,7 @@ func CheckTopics(ctx context.Context, client *kgo.Client, topics []string, creat
 	if request.Topics == nil {
 		return nil
 	}
+
 	response, err := request.RequestWith(ctx, client)
 	if err != nil {
 		return fmt.Errorf("request metadata: %w", err)

@@ -19,7 +19,8 @@ func NewLineHandler(source *logbatch.Source, group string, decode LineDecoder) H
 	return func(ctx context.Context, p *Partition, records []*kgo.Record) (int, error) {
 		err := source.Collect(ctx, func(b *logbatch.Batch) error {
 			for _, r := range records {
-				b.Origin, b.Position = &p.Origin, r.Offset
+				b.Origin = &p.Origin
+				b.Position = r.Offset
 				if err := decode(b, r, listMetaLabels(group, p, r)); err != nil {
 					return err
 				}

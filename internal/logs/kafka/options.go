@@ -17,6 +17,7 @@ func ValidateTopics(topics []string) error {
 	if len(topics) == 0 {
 		return errors.New("name at least one topic")
 	}
+
 	for _, topic := range topics {
 		if _, err := regexp.Compile(topic); err != nil && isPattern(topic) {
 			return fmt.Errorf("topic %q: %w", topic, err)
@@ -32,6 +33,7 @@ func subscribeTo(topics []string) []kgo.Opt {
 	if !slices.ContainsFunc(topics, isPattern) {
 		return []kgo.Opt{kgo.ConsumeTopics(topics...)}
 	}
+
 	patterns := slices.Clone(topics)
 	for i, topic := range topics {
 		if !isPattern(topic) {

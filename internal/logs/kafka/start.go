@@ -16,15 +16,18 @@ func (c *consumer) commitStartOffsets(ctx context.Context, offsets map[string]ma
 	if len(offsets) == 0 { // the request below would list all topics
 		return offsets, nil
 	}
+
 	client, created := c.client.Get()
 	if client == nil {
 		<-created
 		client = c.client.Load()
 	}
+
 	details, err := kadm.NewClient(client).ListTopicsWithInternal(ctx, slices.Collect(maps.Keys(offsets))...)
 	if err != nil {
 		return nil, fmt.Errorf("request metadata: %w", err)
 	}
+
 	starts := offsetMap{}
 	for topic, partitions := range offsets {
 		for number, o := range partitions {
@@ -39,6 +42,7 @@ func (c *consumer) commitStartOffsets(ctx context.Context, offsets map[string]ma
 			return nil, err
 		}
 	}
+
 	if len(starts) > 0 {
 		client.CommitOffsetsSync(ctx, starts, c.health.checkCommit)
 	}
@@ -53,11 +57,13 @@ func (c *consumer) resolveEndOffsets(ctx context.Context, topic string, partitio
 	if !slices.ContainsFunc(slices.Collect(maps.Values(partitions)), isAtEnd) {
 		return nil
 	}
+
 	since := c.since.UnixMilli() + 1
 	ends, err := kadm.NewClient(c.client.Load()).ListOffsetsAfterMilli(ctx, since, topic)
 	if err != nil {
 		return fmt.Errorf("list the offsets of %s: %w", topic, err)
 	}
+
 	for number, o := range partitions {
 		switch end, isListed := ends.Lookup(topic, number); {
 		case !isAtEnd(o):

@@ -51,17 +51,22 @@ type producer struct {
 func (e *kafkaExporter) buildOptions() []kgo.Opt {
 	p := e.cfg.Producer
 	codec := map[string]kgo.CompressionCodec{
-		"gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+		"gzip":   kgo.GzipCompression(),
+		"snappy": kgo.SnappyCompression(),
+		"lz4":    kgo.Lz4Compression(),
+		"zstd":   kgo.ZstdCompression(),
 	}[p.Compression]
 	if p.CompressionParams.Level > 0 {
 		codec = codec.WithLevel(int(p.CompressionParams.Level))
 	}
+
 	options := []kgo.Opt{
 		kgo.ProducerBatchCompression(codec), kgo.ProducerLinger(p.Linger), kgo.MaxBufferedRecords(p.FlushMaxMessages),
 		kgo.ProducerBatchMaxBytes(int32(p.MaxMessageBytes)), kgo.BrokerMaxWriteBytes(int32(p.MaxBrokerWriteBytes)),
 		kgo.RecordPartitioner(choosePartitioner(e.cfg.RecordPartitioner)), kgo.ConnIdleTimeout(e.cfg.ConnIdleTimeout),
 		kgo.MetadataMinAge(time.Second), kgo.MetadataMaxAge(cmp.Or(e.cfg.Metadata.RefreshInterval, 10*time.Minute)),
 	}
+
 	switch p.RequiredAcks {
 	case configkafka.WaitForLocal:
 		return append(options, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
@@ -102,6 +107,7 @@ func (e *kafkaExporter) replaceProducer(old *producer) error {
 	if err != nil {
 		return err
 	}
+
 	if !e.producer.CompareAndSwap(old, &producer{client: client}) {
 		client.Close()
 	} else if old != nil {
@@ -124,8 +130,10 @@ func (e *kafkaExporter) Post(ctx context.Context, request wire.Request) otel.Rep
 	if err := batch.addRequest(request); err != nil {
 		return newReply(deliver.Rejected, "encoding", err)
 	}
+
 	ctx, cancel := withAttemptTimeout(ctx, e.cfg.TimeoutSettings.Timeout)
 	defer cancel()
+
 	p := e.producer.Load()
 	err := p.checkTopics(ctx, batch.records, e.cfg.Producer.AllowAutoTopicCreation)
 	if err == nil {
@@ -136,6 +144,7 @@ func (e *kafkaExporter) Post(ctx context.Context, request wire.Request) otel.Rep
 			_ = e.replaceProducer(p) // the options have worked before
 		}
 	}
+
 	if err != nil {
 		return classifyKafkaError(err, e.cfg.TopicFromAttribute != "")
 	}
@@ -152,6 +161,7 @@ func (p *producer) checkTopics(ctx context.Context, records []*kgo.Record, creat
 	if len(unknown) == 0 && len(records) > 0 {
 		return nil
 	}
+
 	if err := kafka.CheckTopics(ctx, p.client, slices.Collect(maps.Keys(unknown)), create); err != nil {
 		return err
 	}
@@ -167,6 +177,7 @@ func (p *producer) produceRecords(ctx context.Context, records []*kgo.Record) (e
 	for _, r := range records {
 		p.client.Produce(ctx, r, func(r *kgo.Record, err error) { results <- kgo.ProduceResult{Record: r, Err: err} })
 	}
+
 	for range records {
 		select {
 		case result := <-results:
@@ -189,6 +200,7 @@ func classifyKafkaError(err error, isTopicFromData bool) otel.Reply {
 	if !ok {
 		return newNetworkReply(err)
 	}
+
 	r := newReply(deliver.Failed, "kafka_"+strings.ToLower(cause.Message), err)
 	switch cause {
 	case kerr.MessageTooLarge, kerr.RecordListTooLarge:

@@ -27,6 +27,7 @@ func encodeRecords(r wire.Request, encoding string, template kgo.Record) ([]*kgo
 		template.Value = bytes.Clone(r.Body) // the client may still hold it after a timeout
 		return []*kgo.Record{&template}, nil
 	}
+
 	e := &recordEncoder{encoding: encoding, template: template}
 	err := supervise.Catch(func() error { // a restart would encode the same request again
 		return otel.Input{Logs: e.encodeLogs, Metrics: e.encodeMetrics, Traces: e.encodeTraces}.Decode(context.Background(), r)
@@ -43,7 +44,8 @@ type recordEncoder struct {
 // addValue adds the result of a marshaler, and returns its error.
 func (e *recordEncoder) addValue(value []byte, err error) error {
 	record := e.template
-	record.Value, e.records = value, append(e.records, &record)
+	record.Value = value
+	e.records = append(e.records, &record)
 	return err
 }
 
@@ -55,6 +57,7 @@ func (e *recordEncoder) encodeLogs(_ context.Context, data plog.Logs) (err error
 	if e.encoding == "otlp_json" {
 		return e.addValue(new(plog.JSONMarshaler).MarshalLogs(data))
 	}
+
 	for record := range iterateRecords(data) {
 		switch body := record.Body().AsRaw().(type) {
 		case nil:
@@ -77,6 +80,7 @@ func (e *recordEncoder) encodeTraces(_ context.Context, data ptrace.Traces) (err
 	case "zipkin_json":
 		return e.addValue(zipkinv2.NewJSONTracesMarshaler().MarshalTraces(data))
 	}
+
 	hasKey := e.template.Key != nil
 	for _, batch := range jaeger.ProtoFromTraces(data) {
 		for _, span := range batch.Spans {
@@ -84,6 +88,7 @@ func (e *recordEncoder) encodeTraces(_ context.Context, data ptrace.Traces) (err
 			if !hasKey {
 				e.template.Key = []byte(span.TraceID.String())
 			}
+
 			if e.encoding == "jaeger_proto" {
 				err = cmp.Or(err, e.addValue(span.Marshal()))
 				continue

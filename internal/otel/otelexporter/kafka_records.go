@@ -34,14 +34,26 @@ type recordBatch struct {
 }
 
 func newRecordBatch(cfg *kafkaexporter.Config, signal wire.Signal, sender client.Metadata) *recordBatch {
-	signalCfg := map[wire.Signal]kafkaexporter.SignalConfig{wire.Logs: cfg.Logs, wire.Metrics: cfg.Metrics, wire.Traces: cfg.Traces}[signal]
-	b := &recordBatch{cfg: cfg, encoding: signalCfg.Encoding, template: kgo.Record{Topic: signalCfg.Topic}, topicKey: cfg.TopicFromAttribute}
+	signalCfg := map[wire.Signal]kafkaexporter.SignalConfig{
+		wire.Logs:    cfg.Logs,
+		wire.Metrics: cfg.Metrics,
+		wire.Traces:  cfg.Traces,
+	}[signal]
+	b := &recordBatch{
+		cfg:      cfg,
+		encoding: signalCfg.Encoding,
+		template: kgo.Record{Topic: signalCfg.Topic},
+		topicKey: cfg.TopicFromAttribute,
+	}
+
 	if topic := cmp.Or(sender.Get(signalCfg.TopicFromMetadataKey)...); topic != "" {
-		b.template.Topic, b.topicKey = topic, ""
+		b.template.Topic = topic
+		b.topicKey = ""
 	}
 	if key := cmp.Or(sender.Get(signalCfg.MessageKeyFromMetadataKey)...); key != "" {
 		b.template.Key = []byte(key)
 	}
+
 	for _, h := range cfg.RecordHeaders {
 		b.template.Headers = append(b.template.Headers, kgo.RecordHeader{Key: h.Name, Value: []byte(h.Value)})
 	}
@@ -57,7 +69,9 @@ func newRecordBatch(cfg *kafkaexporter.Config, signal wire.Signal, sender client
 // contents.
 func (b *recordBatch) addRequest(r wire.Request) error {
 	c := b.cfg
-	if b.topicKey == "" && !c.PartitionTracesByID && !c.PartitionLogsByTraceID && !c.PartitionLogsByResourceAttributes && !c.PartitionMetricsByResourceAttributes {
+	isPartitioned := c.PartitionTracesByID || c.PartitionLogsByTraceID ||
+		c.PartitionLogsByResourceAttributes || c.PartitionMetricsByResourceAttributes
+	if b.topicKey == "" && !isPartitioned {
 		b.addPart(r, b.template)
 		return nil
 	}
@@ -78,7 +92,8 @@ func (b *recordBatch) routeResource(r pcommon.Resource, isKey bool) kgo.Record {
 
 func (b *recordBatch) addMetrics(_ context.Context, data pmetric.Metrics) error {
 	for _, r := range data.ResourceMetrics().All() {
-		record, part := b.routeResource(r.Resource(), b.cfg.PartitionMetricsByResourceAttributes), pmetric.NewMetrics()
+		record := b.routeResource(r.Resource(), b.cfg.PartitionMetricsByResourceAttributes)
+		part := pmetric.NewMetrics()
 		r.MoveTo(part.ResourceMetrics().AppendEmpty())
 		body, _ := new(pmetric.ProtoMarshaler).MarshalMetrics(part) // it cannot fail
 		b.addPart(wire.Request{Signal: wire.Metrics, Items: part.DataPointCount(), Body: body}, record)
@@ -88,11 +103,13 @@ func (b *recordBatch) addMetrics(_ context.Context, data pmetric.Metrics) error 
 
 func (b *recordBatch) addLogs(_ context.Context, data plog.Logs) error {
 	for _, r := range data.ResourceLogs().All() {
-		record, parts := b.routeResource(r.Resource(), b.cfg.PartitionLogsByResourceAttributes), []plog.Logs{plog.NewLogs()}
+		record := b.routeResource(r.Resource(), b.cfg.PartitionLogsByResourceAttributes)
+		parts := []plog.Logs{plog.NewLogs()}
 		r.MoveTo(parts[0].ResourceLogs().AppendEmpty())
 		if b.cfg.PartitionLogsByTraceID {
 			parts = batchpersignal.SplitLogs(parts[0])
 		}
+
 		for _, part := range parts {
 			if b.cfg.PartitionLogsByTraceID {
 				record.Key = encodeTraceKey(part.ResourceLogs().At(0).ScopeLogs().At(0).LogRecords().At(0).TraceID())
@@ -106,11 +123,13 @@ func (b *recordBatch) addLogs(_ context.Context, data plog.Logs) error {
 
 func (b *recordBatch) addTraces(_ context.Context, data ptrace.Traces) error {
 	for _, r := range data.ResourceSpans().All() {
-		record, parts := b.routeResource(r.Resource(), false), []ptrace.Traces{ptrace.NewTraces()}
+		record := b.routeResource(r.Resource(), false)
+		parts := []ptrace.Traces{ptrace.NewTraces()}
 		r.MoveTo(parts[0].ResourceSpans().AppendEmpty())
 		if b.cfg.PartitionTracesByID {
 			parts = batchpersignal.SplitTraces(parts[0])
 		}
+
 		for _, part := range parts {
 			if b.cfg.PartitionTracesByID {
 				record.Key = encodeTraceKey(part.ResourceSpans().At(0).ScopeSpans().At(0).Spans().At(0).TraceID())
@@ -136,20 +155,24 @@ func (b *recordBatch) addPart(r wire.Request, template kgo.Record) {
 	if r.Items == 0 {
 		return
 	}
+
 	maxBytes := b.cfg.Producer.MaxMessageBytes - batchOverhead
 	for _, h := range template.Headers {
 		maxBytes -= len(h.Key) + len(h.Value) + 2*binary.MaxVarintLen32
 	}
+
 	records, err := encodeRecords(r, b.encoding, template)
 	if slices.ContainsFunc(records, func(r *kgo.Record) bool { return len(r.Key)+len(r.Value) > maxBytes }) {
 		err = errTooLarge
 	}
+
 	if err == nil {
 		b.records = append(b.records, records...)
 	} else if halves := r.Halve(); len(halves) > 1 {
 		b.addPart(halves[0], template)
 		b.addPart(halves[1], template)
 	} else {
-		b.dropped, b.dropReason = b.dropped+r.Items, err
+		b.dropped += r.Items
+		b.dropReason = err
 	}
 }

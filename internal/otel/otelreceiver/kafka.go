@@ -56,7 +56,8 @@ type kafkaHealth struct {
 func (h *kafkaHealth) setProblem(signal wire.Signal, err error) (_ *componentstatus.Event, isNew bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	isNew, h.problems[signal] = err != nil && h.problems[signal] == nil, err
+	isNew = err != nil && h.problems[signal] == nil
+	h.problems[signal] = err
 	if err := cmp.Or(h.problems[wire.Metrics], h.problems[wire.Logs], h.problems[wire.Traces]); err != nil {
 		return componentstatus.NewRecoverableErrorEvent(err), isNew
 	}
@@ -65,9 +66,11 @@ func (h *kafkaHealth) setProblem(signal wire.Signal, err error) (_ *componentsta
 
 func (h *kafkaHealth) createLogs(_ context.Context, set receiver.Settings, cfg component.Config, next consumer.Logs) (receiver.Logs, error) {
 	r, err := newKafkaReceiver(set, cfg, wire.Logs, findLogsEncoding)
-	r.health, r.forward = h, func(ctx context.Context, data plog.Logs, record *kgo.Record) error {
+	r.health = h
+	r.forward = func(ctx context.Context, data plog.Logs, record *kgo.Record) error {
 		addHeaders(data.ResourceLogs().All(), r.cfg, record)
-		ctx, n := r.report.StartLogsOp(ctx), data.LogRecordCount()
+		ctx = r.report.StartLogsOp(ctx)
+		n := data.LogRecordCount()
 		err := next.ConsumeLogs(ctx, data)
 		r.report.EndLogsOp(ctx, "kafka", n, err)
 		return err
@@ -77,9 +80,11 @@ func (h *kafkaHealth) createLogs(_ context.Context, set receiver.Settings, cfg c
 
 func (h *kafkaHealth) createMetrics(_ context.Context, set receiver.Settings, cfg component.Config, next consumer.Metrics) (receiver.Metrics, error) {
 	r, err := newKafkaReceiver(set, cfg, wire.Metrics, findMetricsEncoding)
-	r.health, r.forward = h, func(ctx context.Context, data pmetric.Metrics, record *kgo.Record) error {
+	r.health = h
+	r.forward = func(ctx context.Context, data pmetric.Metrics, record *kgo.Record) error {
 		addHeaders(data.ResourceMetrics().All(), r.cfg, record)
-		ctx, n := r.report.StartMetricsOp(ctx), data.DataPointCount()
+		ctx = r.report.StartMetricsOp(ctx)
+		n := data.DataPointCount()
 		err := next.ConsumeMetrics(ctx, data)
 		r.report.EndMetricsOp(ctx, "kafka", n, err)
 		return err
@@ -89,9 +94,11 @@ func (h *kafkaHealth) createMetrics(_ context.Context, set receiver.Settings, cf
 
 func (h *kafkaHealth) createTraces(_ context.Context, set receiver.Settings, cfg component.Config, next consumer.Traces) (receiver.Traces, error) {
 	r, err := newKafkaReceiver(set, cfg, wire.Traces, findTracesEncoding)
-	r.health, r.forward = h, func(ctx context.Context, data ptrace.Traces, record *kgo.Record) error {
+	r.health = h
+	r.forward = func(ctx context.Context, data ptrace.Traces, record *kgo.Record) error {
 		addHeaders(data.ResourceSpans().All(), r.cfg, record)
-		ctx, n := r.report.StartTracesOp(ctx), data.SpanCount()
+		ctx = r.report.StartTracesOp(ctx)
+		n := data.SpanCount()
 		err := next.ConsumeTraces(ctx, data)
 		r.report.EndTracesOp(ctx, "kafka", n, err)
 		return err
@@ -106,6 +113,7 @@ func addHeaders[R interface{ Resource() pcommon.Resource }](resources iter.Seq2[
 		if i < 0 || !cfg.Headers.Extract {
 			continue
 		}
+
 		value := string(record.Headers[i].Value)
 		for _, r := range resources {
 			r.Resource().Attributes().PutStr("kafka.header."+name, value)
@@ -132,7 +140,11 @@ func newKafkaReceiver[D any](set receiver.Settings, cfg component.Config, signal
 	if r.encoding, err = find(r.cfg.resolveSignal(signal).Encoding); err != nil {
 		return r, fmt.Errorf("%s: %w", signal, err)
 	}
-	r.report, err = receiverhelper.NewObsReport(receiverhelper.ObsReportSettings{ReceiverID: set.ID, Transport: "kafka", ReceiverCreateSettings: set})
+	r.report, err = receiverhelper.NewObsReport(receiverhelper.ObsReportSettings{
+		ReceiverID:             set.ID,
+		Transport:              "kafka",
+		ReceiverCreateSettings: set,
+	})
 	return r, err
 }
 
@@ -140,7 +152,10 @@ func newKafkaReceiver[D any](set receiver.Settings, cfg component.Config, signal
 func (r *kafkaReceiver[D]) Start(ctx context.Context, host component.Host) error {
 	r.memory = host.(memory.Provider).MemoryAccount()
 	cfg := kafka.Config{
-		Topics: r.cfg.resolveSignal(r.signal).Topics, Group: r.cfg.Consumer.GroupID, Handle: r.storeRecords, Memory: r.memory,
+		Topics:     r.cfg.resolveSignal(r.signal).Topics,
+		Group:      r.cfg.Consumer.GroupID,
+		Handle:     r.storeRecords,
+		Memory:     r.memory,
 		StartAtEnd: r.cfg.Consumer.InitialOffset == configkafka.LatestOffset,
 		LoadOptions: func(ctx context.Context) ([]kgo.Opt, error) {
 			options, err := kafka.LoadClientOptions(ctx, r.cfg.Client, host)
@@ -154,9 +169,11 @@ func (r *kafkaReceiver[D]) Start(ctx context.Context, host component.Host) error
 			}
 		},
 	}
+
 	ctx, cancel := context.WithCancel(retrying.WithSender(ctx))
 	running := supervise.NewGroup(ctx)
 	running.Go(func() { kafka.Consume(ctx, cfg) })
+
 	r.ShutdownFunc = func(context.Context) error {
 		cancel()
 		running.Wait()
@@ -192,6 +209,7 @@ func (r *kafkaReceiver[D]) storeRecords(ctx context.Context, _ *kafka.Partition,
 func (r *kafkaReceiver[D]) storeRecord(ctx context.Context, record *kgo.Record) error {
 	reserved := r.memory.ReserveForRequest()
 	defer reserved.Release()
+
 	var data D
 	err := otelserver.ReserveDecoded(&reserved, record.Value, r.encoding.estimate)
 	if status.Code(err) == codes.Unavailable {
@@ -202,6 +220,7 @@ func (r *kafkaReceiver[D]) storeRecord(ctx context.Context, record *kgo.Record) 
 			return err
 		})
 	}
+
 	partial, isPartial := errors.AsType[*otlpjson.PartialError](err)
 	if err != nil && !isPartial {
 		return consumererror.NewPermanent(fmt.Errorf("decode %s: %s", r.cfg.resolveSignal(r.signal).Encoding, status.Convert(err).Message()))

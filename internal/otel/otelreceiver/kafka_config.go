@@ -47,7 +47,11 @@ type kafkaSignal struct {
 }
 
 func newKafkaConfig() component.Config {
-	return &kafkaConfig{Client: configkafka.NewDefaultClientConfig(), Consumer: configkafka.NewDefaultConsumerConfig(), Encoding: "otlp_proto"}
+	return &kafkaConfig{
+		Client:   configkafka.NewDefaultClientConfig(),
+		Consumer: configkafka.NewDefaultConsumerConfig(),
+		Encoding: "otlp_proto",
+	}
 }
 
 // resolveSignal returns the topics and the encoding of a signal, with their defaults.
@@ -59,6 +63,7 @@ func (c *kafkaConfig) resolveSignal(signal wire.Signal) kafkaSignal {
 	case wire.Metrics:
 		s, topic = c.Metrics, "otlp_metrics"
 	}
+
 	if len(s.Topics) == 0 {
 		s.Topics = []string{cmp.Or(s.Topic, c.Topic, topic)}
 	}
@@ -86,6 +91,7 @@ func (c *kafkaConfig) listBalancers() (list []kgo.GroupBalancer, err error) {
 	if names[0] == "" { // the defaults of Alloy and of the Collector, so that divvy can join the groups of both
 		names = append(names[:0], "range", "cooperative-sticky")
 	}
+
 	for _, name := range names {
 		b, err := kafka.FindBalancer(string(name))
 		if err != nil {
@@ -106,6 +112,7 @@ func (c *kafkaConfig) buildOptions(signal wire.Signal) []kgo.Opt {
 		kgo.FetchMinBytes(max(group.MinFetchSize, 1)), kgo.FetchMaxWait(group.MaxFetchWait),
 		kgo.FetchMaxBytes(cmp.Or(group.MaxFetchSize, 1<<20)), kgo.FetchMaxPartitionBytes(cmp.Or(group.MaxPartitionFetchSize, 1<<20)),
 	}
+
 	if exclude := c.resolveSignal(signal).Exclude; len(exclude) > 0 {
 		options = append(options, kgo.ConsumeExcludeTopics(exclude...))
 	}

@@ -82,6 +82,7 @@ func findLogsEncoding(name string) (recordEncoding[plog.Logs], error) {
 			name, charset = "text", found
 		}
 	}
+
 	return findEncoding(name, map[string]recordEncoding[plog.Logs]{
 		"otlp_proto":          {decodesize.OTLPLogs.Estimate, new(plog.ProtoUnmarshaler).UnmarshalLogs},
 		"otlp_json":           {decodesize.EstimateJSON, otlpjson.Tolerate(new(plog.JSONUnmarshaler).UnmarshalLogs)},
