@@ -141,7 +141,6 @@ func (r *reader) readAhead(s *segment, size int64) bool {
 	if at > r.off && !s.inGap(r.off) {
 		r.reportDamage(at - r.off)
 	}
-
 	r.off = at
 	if !ok {
 		r.index.skipSegment(s, size)

@@ -76,7 +76,9 @@ func (s *peerServer) serveQuery(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	if recipient := r.Header.Get(recipientHeader); recipient != "" && recipient != url.PathEscape(s.cfg.Name) {
+
+	recipient := r.Header.Get(recipientHeader)
+	if recipient != "" && recipient != url.PathEscape(s.cfg.Name) {
 		s.rejectRequest(w, r, http.StatusMisdirectedRequest, fmt.Errorf("this is node %q", s.cfg.Name))
 		return
 	}

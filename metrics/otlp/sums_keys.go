@@ -201,6 +201,8 @@ func (r *recentDeltas) add(id uint64, now time.Time, account *memory.Account) bo
 	if _, ok := r.current[id]; ok {
 		return true
 	}
+
+	// The rotation drops the previous generation, so it is searched first.
 	_, found := r.previous[id]
 
 	if r.needsRotation(account) {

@@ -20,6 +20,9 @@ const (
 	offerTimeout = 2 * time.Second  // of the first, empty request to a peer
 	callAttempts = 2
 
+	// maxPeerErrors limits the peers that the error of a failed handover lists.
+	maxPeerErrors = 3
+
 	// earlyHandoverLag is the lag from which a queue is not expected to drain while the node leaves.
 	earlyHandoverLag = 5 * time.Second
 )
@@ -131,6 +134,7 @@ func (h *handover) exportAll(ctx context.Context, queues []*queueRunner, success
 	h.suspendQueues(queues)
 	queues = slices.DeleteFunc(queues, func(r *queueRunner) bool { return h.resumes[r] == nil || r.isEmpty() })
 	slices.SortStableFunc(queues, func(a, b *queueRunner) int { return a.Head().Compare(b.Head()) })
+
 	if i := slices.Index(successors, h.successor); i > 0 {
 		successors = slices.Concat(successors[i:], successors[:i])
 	}
@@ -144,7 +148,7 @@ func (h *handover) exportAll(ctx context.Context, queues []*queueRunner, success
 			}
 
 			delete(h.streams, r)
-			if len(errs) < 3 {
+			if len(errs) < maxPeerErrors {
 				errs = append(errs, fmt.Errorf("%s: %w", successors[0], err))
 			}
 		}
@@ -196,10 +200,10 @@ func (h *handover) openStream(ctx context.Context, r *queueRunner, successor, pr
 		Stream:      (prefix + rand.Text())[:streamIDLength],
 		Origin:      e.cfg.Cluster.Self,
 	}}
-
 	if r.role == guestRole {
 		s.Origin = r.label
 	}
+
 	return s, h.sendFragment(ctx, s, nil, offerTimeout)
 }
 

@@ -176,9 +176,10 @@ func (l *Loop) deliverResponse(c *conn) {
 	l.responses++
 	l.observeLatency(c, pg.Waited)
 
-	exact := c.bodyEnd == len(c.buf) && c.isDrained()
+	hasNoExtraBytes := c.bodyEnd == len(c.buf) && c.isDrained()
+	isReusable := hasNoExtraBytes && !h.Last && !c.closeAfter
 	c.buffer = buffer{} // pg owns it now
-	if exact && !h.Last && !c.closeAfter {
+	if isReusable {
 		l.decrementInFlight(r)
 		l.putIdleConn(c)
 	} else {
