@@ -244,7 +244,7 @@ func TestManualIsSearchedByAForm(t *testing.T) {
 		}
 	}
 
-	f("", `<form role="search" action="/tools/docs/">`, `<h1 id=`)
+	f("", `<form id="manual-search" role="search" action="/tools/docs/">`, `<h1 id=`)
 	f("stage.regex", `<ol class="list">`+"\n"+`<li><a href="/tools/docs/reference/loki.process#stageregex">loki.process › stage.regex</a>`)
 	f("LABELS_FROM_GROUPS", "<mark>labels_from_groups</mark>")
 	f("(?P<level>", "<mark>P&lt;level&gt;</mark>")
