@@ -46,9 +46,9 @@ TEST   = '$(RUNNER)' test -skips '$(CURDIR)/.ci/skips'
 check: .cache/ci format ## the quick loop: changed packages and their importers; see CONTRIBUTING.md
 	@$(LINTER_ENV) '$(RUNNER)' check -base='$(BASE)' $(if $(LIMIT),-limit=$(LIMIT)) ./internal/dev/arch
 
-# In A+B, the step B uses the CPU time that the tests of A leave while they wait.
+# In A+B+C, B and then C use the CPU time that the tests of A leave while they wait.
 TEST_STEPS = format build unit promises
-CI_STEPS   = programs unit-rest race mixin package slots e2e+lint kube+api ui
+CI_STEPS   = programs slots kube+package+api+mixin ui+lint e2e+unit-rest+race
 
 test: .cache/ci ## short tests, and tests of the binary for the promises; needs only Go and Make
 	@'$(RUNNER)' steps $(TEST_STEPS)

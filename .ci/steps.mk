@@ -85,7 +85,7 @@ slots: .cache/ci programs ## the tests that count slots, with the machine to the
 	@$(E2E) -run '^TestKubernetesChangesCostNoSlot$$' -timeout 15m
 
 e2e: .cache/ci programs ## the other tests of the built binary; needs make package
-	@$(E2E) -skip 'Slot|Kubernetes|Debian|$(PROMISED)' -timeout 20m -at-once 8 -image='$(IMAGE)'
+	@$(E2E) -skip 'Slot|Kubernetes|Debian|$(PROMISED)' -timeout 30m -at-once 10 -image='$(IMAGE)'
 
 kube: .cache/ci programs ## the other tests with a real Kubernetes API server
 	@$(E2E) -run Kubernetes -skip Slot -timeout 20m -at-once 12

@@ -40,7 +40,8 @@ type release struct {
 	program string // path
 }
 
-// forEachRelease runs a parallel subtest for the release oldest and for each later one.
+// forEachRelease runs a subtest for the release oldest and for each later one. The test is parallel
+// but its subtests are not, because they take long and would start after all other tests.
 func forEachRelease(t *testing.T, oldest string, test func(*testing.T, release)) {
 	t.Parallel()
 	for _, commit := range releases {
@@ -48,9 +49,7 @@ func forEachRelease(t *testing.T, oldest string, test func(*testing.T, release))
 			continue
 		}
 		t.Run(commit, func(t *testing.T) {
-			program := buildRelease(t, commit)
-			t.Parallel()
-			test(t, release{commit, program})
+			test(t, release{commit, buildRelease(t, commit)})
 		})
 	}
 }

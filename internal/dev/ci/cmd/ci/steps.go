@@ -6,10 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/dev/ci"
@@ -36,8 +37,8 @@ func runSteps(names []string) error {
 	return nil
 }
 
-// runStep runs a target of make, or two that are joined by "+", and collects the reports of their
-// tests.
+// runStep runs a target of make, or several that are joined by "+", and collects the reports of
+// their tests.
 func runStep(name string) (ci.Step, error) {
 	reports, err := os.CreateTemp("", "divvy-report-")
 	if err != nil {
@@ -61,34 +62,40 @@ func runStep(name string) (ci.Step, error) {
 	return step, nil
 }
 
-// runTargets runs the targets of a step. The second one runs beside the first with the lowest
-// priority, and its output follows that of the first.
+// runTargets runs the targets of a step. All but the first run beside it, one after the other and
+// with a low priority, and their output follows that of the first.
 func runTargets(step, reportPath string) error {
-	makeTarget := func(target string, prefix ...string) *exec.Cmd {
+	makeTarget := func(output io.Writer, target string, prefix ...string) error {
 		args := append(prefix, cmp.Or(os.Getenv("MAKE"), "make"), "--no-print-directory", target)
 		cmd := newCommand(args[0], args[1:]...)
 		cmd.Env = append(os.Environ(), reportVariable+"="+reportPath)
-		return cmd
-	}
+		cmd.Stdout = output
+		cmd.Stderr = output
 
-	first, second, hasSecond := strings.Cut(step, "+")
-	fmt.Printf("\n== make %s\n", first)
-	if !hasSecond {
-		return makeTarget(first).Run()
-	}
-
-	var output bytes.Buffer
-	beside := makeTarget(second, "nice", "-n", "19")
-	beside.Stdout = &output
-	beside.Stderr = &output
-	if err := beside.Start(); err != nil {
-		fmt.Println(err)
+		fmt.Fprintf(output, "\n== make %s\n", target)
+		err := cmd.Run()
+		if err != nil {
+			fmt.Fprintf(output, "make %s: %v\n", target, err)
+		}
 		return err
 	}
 
-	err := errors.Join(makeTarget(first).Run(), beside.Wait())
-	fmt.Printf("\n== make %s\n%s", second, &output)
-	return err
+	targets := strings.Split(step, "+")
+	errs := make([]error, len(targets))
+
+	var laterOutput bytes.Buffer
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for i := 1; i < len(targets); i++ {
+			errs[i] = makeTarget(&laterOutput, targets[i], "nice", "-n", "10")
+		}
+	})
+
+	errs[0] = makeTarget(os.Stdout, targets[0])
+	wg.Wait()
+
+	fmt.Print(&laterOutput)
+	return errors.Join(errs...)
 }
 
 // saveReport passes a report to "ci steps", if that has started this process.
