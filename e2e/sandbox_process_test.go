@@ -222,11 +222,25 @@ func (p *sandboxProcess) awaitIdle() error {
 		if now, err = p.readCPUTime(); err == nil && now-last < 100*time.Millisecond {
 			return nil
 		} else if now-start > allowance {
-			return fmt.Errorf("divvy spins: it has used %s of CPU time without being idle for a second", now-start)
+			return fmt.Errorf("divvy spins: it has used %s of CPU time without being idle for a second\n%s", now-start, p.listBusyGoroutines())
 		}
 		last = now
 	}
 	return err
+}
+
+// listBusyGoroutines returns the stacks of the goroutines that run or are ready to run.
+func (p *sandboxProcess) listBusyGoroutines() string {
+	dump, err := p.get("/debug/pprof/goroutine?debug=2")
+	if err != nil {
+		return err.Error()
+	}
+
+	stacks := slices.DeleteFunc(strings.Split(dump, "\n\n"), func(stack string) bool {
+		header, _, _ := strings.Cut(stack, "\n")
+		return !strings.Contains(header, "[runn")
+	})
+	return strings.Join(stacks, "\n\n")
 }
 
 // readCPUTime returns the CPU time that the process has used.

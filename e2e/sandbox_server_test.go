@@ -43,6 +43,8 @@ const (
 	sinkAddress       = "192.0.2.3" // accepts and records all requests
 )
 
+const zooKeeperPort = 2181
+
 // A fakeServer replaces all servers in a sandbox. It serves DNS, the APIs of Kubernetes and Docker,
 // and on its TCP ports HTTP and gRPC with or without TLS. Other protocols fail.
 type fakeServer struct {
@@ -248,6 +250,8 @@ func (s *fakeServer) serveConn(conn net.Conn, listener httpListener) {
 			return
 		case <-listener.ctx.Done():
 		}
+	case conn.LocalAddr().(*net.TCPAddr).Port == zooKeeperPort:
+		// Its client would take "-ERR" for a length, and allocate 760 MB at each attempt.
 	case len(first) > 0:
 		fmt.Fprintf(conn, "-ERR %s\r\n", bytes.Join(bytes.Fields(first), []byte(" ")))
 	}
