@@ -66,11 +66,9 @@ type hostPort struct {
 }
 
 // resolveOne returns host:port of every peer behind one address. The error lists all attempts.
-func (c *Config) resolveOne(ctx context.Context, text string) ([]string, error) {
-	a, err := parseAddress(text)
-	if err != nil {
-		return nil, err
-	}
+func (c *Config) resolveOne(ctx context.Context, a address) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 
 	var tried []string
 	for _, step := range c.planSteps(a) {

@@ -16,6 +16,8 @@
 // The port comes from the address, else from the SRV record, else from Config.Port. Alternatively,
 // a provider discovers the peers: see Config.Provider.
 //
+// In a pod, the endpoints of a Service replace an outdated DNS answer: see Config.Endpoints.
+//
 // Invariant: an address that does not resolve does not affect the others. Peers fails only if none
 // resolves, and the error lists the attempts for each.
 //

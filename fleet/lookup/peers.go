@@ -30,6 +30,11 @@ type Config struct {
 
 	Providers map[string]Provider // in addition to the built-in providers
 
+	// Endpoints returns the IP addresses of the pods of a Service. It is nil outside a pod. It is
+	// called if the DNS answer for a Service in Join lacks Own, the address of this node.
+	Endpoints func(ctx context.Context, service Service) ([]string, error)
+	Own       netip.Addr
+
 	Resolver Resolver     // nil: net.DefaultResolver
 	Log      *slog.Logger // for addresses that fail while others resolve; may be nil
 }
@@ -54,11 +59,8 @@ func (c *Config) Validate() error {
 
 // Peers returns the distinct host:port addresses of the current peers, in the order of Join.
 // Without Join and Provider there are none. It fails if no join address resolves or the provider
-// fails, and times out after 10 seconds.
+// fails, and times out after 10 seconds, or 13 with Endpoints.
 func (c *Config) Peers(ctx context.Context) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-
 	switch {
 	case c.Provider != "":
 		return c.queryProvider(ctx)
@@ -74,7 +76,7 @@ func (c *Config) resolveAll(ctx context.Context) ([]string, error) {
 	errs := make([]error, len(c.Join))
 	var wg sync.WaitGroup
 	for i, text := range c.Join {
-		wg.Go(func() { found[i], errs[i] = c.resolveOne(ctx, text) })
+		wg.Go(func() { found[i], errs[i] = c.resolveCurrent(ctx, text) })
 	}
 	wg.Wait()
 

@@ -56,6 +56,9 @@ func (c *Config) queryProvider(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
 	type result struct {
 		addrs []string
 		err   error

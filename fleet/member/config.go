@@ -29,6 +29,12 @@ type Config struct {
 	Rejoin   time.Duration // 0: never, once peers were found
 	MaxPeers int           // peers to contact at a time; 0: all
 
+	// LookupLag is how long the result of Peers may be out of date after the start; 0: not at all.
+	// During that time, a node that has found no participant does not serve while Peers fails
+	// or, with ListsSelf, omits the IP address of Advertise.
+	LookupLag time.Duration
+	ListsSelf bool
+
 	TLS     *tls.Config    // for connections to peers; nil: plain HTTP/2
 	PeerCAs *x509.CertPool // if set, peers need a certificate from these CAs; the listener must request it
 	Secret  []byte         // shared by all nodes, 16 bytes or more; nil: none. It excludes nodes of other software

@@ -58,6 +58,10 @@ func (l *logAdapter) Write(line []byte) (int, error) {
 		}
 	}
 
+	// Peers remember the end of the previous process with this name, so every restart causes this.
+	if strings.HasPrefix(text, "Refuting a dead message") {
+		level = slog.LevelDebug
+	}
 	if level == slog.LevelWarn && l.isRepeated(text) {
 		level = slog.LevelDebug
 	}

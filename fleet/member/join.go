@@ -34,6 +34,7 @@ const (
 	joinNoPeers                      // the lookup returned no other address
 	joinNoResponse                   // no peer listens at its address
 	joinFailed                       // the lookup failed, or no peer accepted this node
+	joinLagging                      // the lookup is out of date, and no participant is known
 )
 
 // A joiner finds the cluster at the start, and reconnects to peers after a partition.
@@ -46,6 +47,7 @@ type joiner struct {
 
 	file  peerFile
 	alone aloneLog // used only by the goroutine of keepJoining
+	lag   lagWait  // likewise
 }
 
 // keepJoining searches for peers until some are found, and again every Rejoin. While another
@@ -60,6 +62,7 @@ func (j *joiner) keepJoining(ctx context.Context) {
 	}
 
 	begin := time.Now()
+	j.lag.begin = begin
 	retry := backoff.Backoff{Min: time.Second, Max: maxBackoff}
 	for {
 		result := j.joinCluster(ctx, time.Since(begin) < joinGracePeriod)
@@ -71,6 +74,8 @@ func (j *joiner) keepJoining(ctx context.Context) {
 		switch {
 		case result == joinSucceeded:
 			delay = j.cfg.Rejoin
+		case result == joinLagging:
+			delay = lagRetry
 		case result == joinStalled, result == joinNoResponse && time.Since(begin) < joinGracePeriod:
 			delay = joinRetry
 		default:
@@ -107,6 +112,12 @@ func (j *joiner) joinCluster(ctx context.Context, mayWait bool) joinResult {
 	result, reasons := joinAny(ctx, peers, j.joinPeer)
 	if result != joinStalled && j.searchCluster(ctx, spare) == joinStalled {
 		result = joinStalled
+	}
+
+	// Peers that are starting too do not end the wait, because each may know other nodes.
+	isSearching := result != joinStalled && ctx.Err() == nil && j.state.needsCluster()
+	if isSearching && j.lag.mustWait() {
+		return joinLagging
 	}
 
 	// Any known peer counts as a success, because the seed peers may have died.
@@ -209,14 +220,17 @@ func formatJoinError(err error) string {
 // recordResult records that a search for peers has finished, and the reason if it failed.
 func (j *joiner) recordResult(result joinResult, reason error) {
 	if result == joinSucceeded {
-		j.alone.reset()
+		j.alone.logJoined()
 	}
 	j.state.recordSearch(reason)
 }
 
 // lookUpPeers returns the addresses to try first and the remaining ones, except for listJoinedAddrs.
 func (j *joiner) lookUpPeers(ctx context.Context) (peers, spare []string, err error) {
+	began := time.Now()
 	peers, err = j.cfg.Peers(ctx)
+	j.lag.recordLookup(began, peers, err)
+
 	limit := j.cfg.MaxPeers
 	if err != nil {
 		peers = slices.Sorted(maps.Values(j.file.loadPeers()))

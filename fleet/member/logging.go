@@ -5,13 +5,15 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
 // A stageLog logs the changes of this node's stage and of its announced end.
 type stageLog struct {
-	cfg   *Config
-	stage roster.Stage // at the previous tick
-	until time.Time    // the end that was last logged, or zero
+	cfg    *Config
+	stage  roster.Stage // at the previous tick
+	until  time.Time    // the end that was last logged, or zero
+	quorum quorumState  // at the previous tick
 }
 
 // logTick logs the deaths in a tick and the changes since the previous one.
@@ -42,16 +44,59 @@ func (l *stageLog) logTick(tick tickResult) {
 	l.until = tick.until
 }
 
-// An aloneLog limits the log messages about failed attempts to join.
-type aloneLog struct {
-	cfg      *Config
-	since    time.Time  // of the first failure; zero after a success
-	loggedAt time.Time  // of the last message
-	logged   joinResult // the subject of that message
+// A quorumState is the size of the cluster in relation to Config.Quorum.
+type quorumState uint8
+
+const (
+	quorumMet quorumState = iota
+	quorumAwaited
+	quorumTimedOut
+)
+
+// logQuorum logs when the wait for the minimum size of the cluster starts, ends or times out.
+func (l *stageLog) logQuorum(view owner.View, now time.Time) {
+	state := quorumMet
+	since, isBelow := view.Below(now)
+	switch {
+	case isBelow && since.IsZero():
+		return // no node serves yet
+	case isBelow && view.Admits(now):
+		state = quorumTimedOut
+	case isBelow:
+		state = quorumAwaited
+	}
+	if state == l.quorum {
+		return
+	}
+
+	l.quorum = state
+	log := l.cfg.Log.With("nodes", view.Size(now), "needed", l.cfg.Quorum.Size)
+	switch state {
+	case quorumMet:
+		log.Info("the cluster has reached --cluster.wait-for-size")
+	case quorumAwaited:
+		log.Info("shared targets are not scraped until the cluster reaches --cluster.wait-for-size")
+	case quorumTimedOut:
+		log.Warn("--cluster.wait-timeout has expired; scraping with fewer nodes than --cluster.wait-for-size")
+	}
 }
 
-// reset records a successful attempt.
-func (a *aloneLog) reset() {
+// An aloneLog limits the log messages about attempts to join.
+type aloneLog struct {
+	cfg       *Config
+	since     time.Time  // of the first failure; zero after a success
+	loggedAt  time.Time  // of the last message
+	logged    joinResult // the subject of that message
+	hasJoined bool       // the latest attempt succeeded
+}
+
+// logJoined records a successful attempt, and logs it unless the previous one succeeded too.
+func (a *aloneLog) logJoined() {
+	if !a.hasJoined {
+		a.cfg.Log.Info("found peers; this node is a member of their cluster")
+	}
+
+	a.hasJoined = true
 	a.since = time.Time{}
 	a.loggedAt = time.Time{}
 }
@@ -59,6 +104,7 @@ func (a *aloneLog) reset() {
 // logAlone logs that this node continues without peers, at info level while it may simply be the
 // first node. It repeats the message only if the result changes or a failure persists.
 func (a *aloneLog) logAlone(result joinResult, reason string) {
+	a.hasJoined = false
 	now := time.Now()
 	if a.since.IsZero() {
 		a.since = now

@@ -73,6 +73,7 @@ func Open(cfg Config) (*Node, error) {
 		joinGossip: n.gossip.list.Join,
 		file:       file,
 		alone:      aloneLog{cfg: n.cfg},
+		lag:        lagWait{cfg: n.cfg},
 	}
 
 	n.collector = newCollector(n.state, n.gossip.list, n.counters)

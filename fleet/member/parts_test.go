@@ -136,15 +136,44 @@ func TestStageLogLogsEachChangeOnce(t *testing.T) {
 	}
 }
 
+func TestStageLogLogsTheWaitForTheQuorumOnce(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		node := b.start("node-0", func(c *Config) { c.Quorum = owner.Quorum{Size: 2, Patience: 15 * time.Second} })
+		b.advanceTime(time.Second)
+
+		cfg, logged := newTestConfig("node-0")
+		l := stageLog{cfg: cfg}
+		for range 30 {
+			l.logQuorum(node.View().Load(), time.Now())
+			b.advanceTime(time.Second)
+		}
+		for _, text := range []string{"are not scraped until", "has expired"} {
+			if strings.Count(logged.String(), text) != 1 {
+				b.t.Errorf("want %q once in:\n%s", text, logged)
+			}
+		}
+	})
+}
+
+func TestRefutedDeathIsNoWarning(t *testing.T) {
+	cfg, logged := newTestConfig("node-0")
+	adapter := logAdapter{log: cfg.Log}
+	_, _ = adapter.Write([]byte("[WARN] memberlist: Refuting a dead message (from: node-0)"))
+	if strings.Contains(logged.String(), "WARN") {
+		t.Errorf("want no warning:\n%s", logged)
+	}
+}
+
 func TestAloneLogRepeatsAMessageOnlyAfterASuccess(t *testing.T) {
 	cfg, logged := newTestConfig("node-0")
 	a := aloneLog{cfg: cfg}
 	for range 2 {
 		a.logAlone(joinNoPeers, "")
 		a.logAlone(joinNoPeers, "")
-		a.reset()
+		a.logJoined()
+		a.logJoined()
 	}
-	if strings.Count(logged.String(), "\n") != 2 {
-		t.Errorf("want two lines:\n%s", logged)
+	if strings.Count(logged.String(), "starts the cluster") != 2 || strings.Count(logged.String(), "found peers") != 2 {
+		t.Errorf("want each line twice:\n%s", logged)
 	}
 }

@@ -61,6 +61,7 @@ func (n *Node) runTick(ctx context.Context, wg *sync.WaitGroup) {
 
 	tick := n.state.tickRoster(n.liveness.lease, wasPaused)
 	n.stages.logTick(tick)
+	n.stages.logQuorum(n.state.view.Load(), begin.Round(0))
 	for _, d := range tick.deaths {
 		n.counters.takeover.Observe(d.Known.Sub(d.Proof).Seconds())
 	}
