@@ -243,13 +243,21 @@ func (c *Collector) Addr() string { return c.listener.Addr() }
 
 // Load reads and applies the configuration. If it is invalid, Load returns a human-readable error
 // and keeps the running configuration.
-func (c *Collector) Load() error { return c.loader.load() }
+func (c *Collector) Load() error { return c.loader.load(c.loader.readSnapshot) }
 
-// reload calls Load and logs the result.
-func (c *Collector) reload() error {
+// reload is Load with a log of the result.
+func (c *Collector) reload() error { return c.reloadFrom(c.loader.readSnapshot) }
+
+// reloadSnapshot is reload for files that have been read already.
+func (c *Collector) reloadSnapshot(s snapshot) error {
+	return c.reloadFrom(func() snapshot { return s })
+}
+
+// reloadFrom loads the files that read returns, and logs the result.
+func (c *Collector) reloadFrom(read func() snapshot) error {
 	c.procs.useAll()
 
-	if err := c.Load(); err != nil {
+	if err := c.loader.load(read); err != nil {
 		c.log.Error("configuration not reloaded; the previous one keeps running", "path", c.path,
 			"err", string(web.HidePasswords([]byte(formatOneLine(err)))))
 		return redactLoadError(err)

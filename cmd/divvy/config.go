@@ -18,6 +18,7 @@ type Config struct {
 	HTTP    HTTPConfig
 	Cluster ClusterConfig
 
+	WatchConfig      bool                // reload the configuration when its files change
 	StoragePath      string              // directory of the queues; created if missing
 	StorageRequired  bool                // do not start if StoragePath cannot be written
 	Stability        component.Stability // minimum stability of components
@@ -59,6 +60,8 @@ func (c *Config) RegisterFlags(fs *pflag.FlagSet) {
 	c.HTTP.registerFlags(fs)
 	c.Cluster.registerFlags(fs)
 
+	fs.BoolVar(&c.WatchConfig, "config.watch", c.WatchConfig,
+		"reload the configuration when the files of PATH change; by default $"+watchVariable)
 	fs.StringVar(&c.StoragePath, "storage.path", c.StoragePath, "`directory` where queues are kept")
 	fs.BoolVar(&c.StorageRequired, "storage.required", c.StorageRequired,
 		"do not start if the storage path cannot be written; a full or read-only disk only causes a warning")

@@ -235,32 +235,36 @@ func readIncludedFile(name string) convert.File {
 // readConfig returns the files of the configuration at path, and the conversion result if it is in
 // another format.
 func (c *Config) readConfig(path string) (map[string][]byte, *convertedConfig, error) {
-	if c.compat.needsConversion() {
-		return sourceFile{format: c.compat.format, name: path, bypass: c.compat.bypass}.readAndConvert()
-	}
-	sources, err := readSources(path)
-	return sources, nil, err
+	return c.convertSnapshot(path, c.readSnapshot(path))
 }
 
-func (s sourceFile) readAndConvert() (map[string][]byte, *convertedConfig, error) {
-	stat, err := statSource(s.name)
+// readSnapshot reads the files of the configuration at path.
+func (c *Config) readSnapshot(path string) snapshot {
+	stat, err := statSource(path)
 	if err != nil {
-		return nil, nil, err
+		return snapshot{err: err}
 	}
-	if stat.IsDir() {
-		return nil, nil, fmt.Errorf("--config.format=%s needs a file, not a directory: %s", s.format, filepath.Clean(s.name))
+	if stat.IsDir() && c.compat.needsConversion() {
+		err := fmt.Errorf("--config.format=%s needs a file, not a directory: %s", c.compat.format, filepath.Clean(path))
+		return snapshot{err: err}
 	}
 
-	sources, err := readFiles([]string{s.name})
-	if err != nil {
-		return nil, nil, err
+	files, err := readSources(path)
+	return snapshot{files: files, err: err}
+}
+
+// convertSnapshot is readConfig for files that have been read already.
+func (c *Config) convertSnapshot(path string, s snapshot) (map[string][]byte, *convertedConfig, error) {
+	if err := s.validate(); err != nil || !c.compat.needsConversion() {
+		return s.files, nil, err
 	}
 
-	f, err := s.convert(sources[s.name])
+	source := sourceFile{format: c.compat.format, name: path, bypass: c.compat.bypass}
+	f, err := source.convert(s.files[path])
 	if err != nil {
 		return nil, nil, err
 	}
-	return map[string][]byte{s.name: f.Text}, f, nil
+	return map[string][]byte{path: f.Text}, f, nil
 }
 
 // mapErrorPositions translates the positions in err from the converted text to the original file.

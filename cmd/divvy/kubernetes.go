@@ -3,14 +3,10 @@
 package main
 
 import (
-	"log/slog"
-	"os"
-
-	"k8s.io/klog/v2"
-
 	"github.com/divvy-collector/divvy/fleet/lookup"
 	kubelookup "github.com/divvy-collector/divvy/fleet/lookup/kube"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/kube/endpoints"
 	"github.com/divvy-collector/divvy/internal/kube/topology"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/pipeline"
@@ -49,7 +45,7 @@ func (inv *inventory) findKubernetes() (api kube.Config, ok bool) {
 			ok = true
 		}
 	}
-	return api, ok || os.Getenv("KUBERNETES_SERVICE_HOST") != ""
+	return api, ok || isInPod()
 }
 
 // peerProviders returns the providers of --cluster.discover-peers that package lookup lacks.
@@ -57,8 +53,9 @@ func peerProviders() map[string]lookup.Provider {
 	return map[string]lookup.Provider{kubelookup.Name: kubelookup.Provider()}
 }
 
-// redirectKubernetesLog replaces the global logger through which the Kubernetes client reports
-// errors of watches.
-func redirectKubernetesLog(log *slog.Logger) {
-	klog.SetSlogLogger(log.With("component", "kubernetes"))
+// useEndpoints lets a lookup in a pod correct the DNS with the endpoints of Services.
+func useEndpoints(peers *lookup.Config) {
+	if isInPod() {
+		peers.Endpoints = endpoints.List
+	}
 }

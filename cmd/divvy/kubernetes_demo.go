@@ -32,4 +32,6 @@ func (*zoneWatcher) Run(context.Context) {}
 
 func peerProviders() map[string]lookup.Provider { return nil }
 
+func useEndpoints(*lookup.Config) {}
+
 func redirectKubernetesLog(*slog.Logger) {}

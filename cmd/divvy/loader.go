@@ -33,16 +33,28 @@ type configLoader struct {
 
 	mu         sync.Mutex        // guards the fields below and serialises loads
 	sources    map[string][]byte // files of the running configuration
+	attempted  snapshot          // files of the latest load
 	remoteText string            // running configuration from the remotecfg server
 }
 
-// load implements Collector.Load.
-func (l *configLoader) load() (err error) {
+// readSnapshot reads the files of the local configuration.
+func (l *configLoader) readSnapshot() snapshot { return l.cfg.readSnapshot(l.path) }
+
+// lastAttempt returns the files of the latest load, which may have failed.
+func (l *configLoader) lastAttempt() snapshot {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.attempted
+}
+
+// load implements Collector.Load for the files that read returns.
+func (l *configLoader) load(read func() snapshot) (err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	defer func() { l.status.recordLoad(time.Now(), err) }()
 
-	sources, from, err := l.cfg.readConfig(l.path)
+	l.attempted = read()
+	sources, from, err := l.cfg.convertSnapshot(l.path, l.attempted)
 	if err != nil {
 		l.output.flushWarnings()
 		if extractDiagnostics(err) != nil {

@@ -37,6 +37,10 @@ const (
 	// leaveTimeout limits the wait for the effective time at which peers take over. It covers one
 	// lead time, one postponement by another, and network delay.
 	leaveTimeout = 15 * time.Second
+
+	// dnsLag is how long the DNS may omit a new node. The DNS of a Kubernetes cluster usually caches
+	// answers for 30 seconds, also "no such host".
+	dnsLag = 35 * time.Second
 )
 
 // A clusterMember is this collector's part in the cluster. It joins once the components are primed,
@@ -93,12 +97,7 @@ func (m *clusterMember) openNode(listener *web.Listener, storagePath string) err
 		listener.AdmitPeers(authorities)
 	}
 
-	if peers := m.cfg.Peers; len(peers.Join) > 0 || peers.Provider != "" {
-		peers.Port = listen.Port()
-		peers.Log = m.log
-		node.Peers = peers.Peers
-	}
-
+	m.configureLookup(&node, listen.Port())
 	node.Version = currentBuild().Version
 	node.Dir = filepath.Join(storagePath, "cluster")
 	node.Log = m.log
@@ -121,6 +120,25 @@ func (m *clusterMember) openNode(listener *web.Listener, storagePath string) err
 			"listening", listen, "advertised", node.Advertise)
 	}
 	return nil
+}
+
+// configureLookup sets how node finds its peers, whose default port is port.
+func (m *clusterMember) configureLookup(node *member.Config, port uint16) {
+	peers := m.cfg.Peers
+	if len(peers.Join) == 0 && peers.Provider == "" {
+		return
+	}
+
+	peers.Port = port
+	peers.Own = node.Advertise.Addr()
+	peers.Log = m.log
+	useEndpoints(&peers)
+
+	node.Peers = peers.Peers
+	node.ListsSelf = peers.NamesService()
+	if len(peers.Join) > 0 {
+		node.LookupLag = dnsLag
+	}
 }
 
 // closeNode closes the cluster node, if there is one. It is idempotent.

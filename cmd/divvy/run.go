@@ -25,6 +25,14 @@ func newRunCommand(con console) *cobra.Command {
 		Args:              requireOnePath,
 		ValidArgsFunction: completeConfig,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if !cmd.Flags().Changed("config.watch") {
+				watch, err := parseWatchVariable(os.Getenv(watchVariable))
+				if err != nil {
+					return err
+				}
+				cfg.WatchConfig = watch
+			}
+
 			return run(cmd.Context(), cfg, args[0], con)
 		},
 	}
@@ -81,6 +89,9 @@ func run(ctx context.Context, cfg Config, path string, con console) error {
 	background.Go(func() { c.reloadOnHangup(ctx, hangups) })
 	background.Go(func() { c.procs.run(ctx, os.Getenv) })
 	background.Go(func() { tuneGC(ctx, os.Getenv, c.cluster.watchPeers) })
+	if cfg.WatchConfig {
+		background.Go(func() { c.watchConfig(ctx) })
+	}
 
 	return c.Run(ctx)
 }
@@ -93,6 +104,16 @@ func (c *Collector) logStartup(memoryLimit int64) {
 	if memoryLimit > 0 {
 		c.log.Info("memory limit set from the container's", "bytes", memoryLimit)
 	}
+	warnOfContainerLayer(c.log, c.cfg.StoragePath)
+}
+
+// describeDeadline returns how long a shutdown may take. A process cannot see the grace period of
+// its pod, which is usually the shorter limit.
+func (c *Config) describeDeadline() string {
+	if isInPod() {
+		return "the pod's terminationGracePeriodSeconds, at most " + c.ShutdownDeadline.String()
+	}
+	return c.ShutdownDeadline.String()
 }
 
 // reloadOnHangup reloads the configuration at each signal until ctx is done.
@@ -100,7 +121,7 @@ func (c *Collector) reloadOnHangup(ctx context.Context, hangups <-chan os.Signal
 	for {
 		select {
 		case <-ctx.Done():
-			c.log.Info("divvy is stopping; a second signal ends it at once", "deadline", c.cfg.ShutdownDeadline)
+			c.log.Info("divvy is stopping; a second signal ends it at once", "deadline", c.cfg.describeDeadline())
 			return
 		case <-hangups:
 			// reload logs any error, and the previous configuration keeps running.

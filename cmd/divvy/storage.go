@@ -57,12 +57,13 @@ const lockName = "lock"
 // disk fault, so divvy continues with queues in memory.
 func lockStorage(dir string, required bool, log *slog.Logger) (*storageLock, error) {
 	degraded := func(err error) (*storageLock, error) {
+		remedy := suggestStorageRemedy(err, os.Getuid(), isInContainer())
 		if required && !isDiskFault(dir, err) {
-			return nil, fmt.Errorf("open storage path: %w; name a directory that user %d can write with --storage.path, "+
-				"or start without one with --storage.required=false", err, os.Getuid())
+			return nil, fmt.Errorf("open storage path: %w; %s, or start without one with --storage.required=false",
+				err, remedy)
 		}
 		log.Warn("storage path cannot be written; unsent data is lost when divvy stops",
-			"path", dir, "err", err)
+			"path", dir, "err", err, "remedy", remedy)
 		return &storageLock{}, nil
 	}
 
@@ -95,6 +96,19 @@ func lockStorage(dir string, required bool, log *slog.Logger) (*storageLock, err
 		return nil, err
 	}
 	return &storageLock{file}, nil
+}
+
+// suggestStorageRemedy returns the remedy for an error in opening the storage path as user uid.
+func suggestStorageRemedy(err error, uid int, inContainer bool) string {
+	general := fmt.Sprintf("name a directory that user %d can write with --storage.path", uid)
+	switch {
+	case inContainer && errors.Is(err, syscall.EROFS):
+		return "mount a writable volume there, such as an emptyDir, or " + general
+	case inContainer && errors.Is(err, os.ErrPermission):
+		return fmt.Sprintf("set fsGroup: %d in the pod's securityContext (a hostPath ignores it), "+
+			"use the image whose tag ends in -root, %s", uid, general)
+	}
+	return general
 }
 
 // isDiskFault reports whether dir cannot be written because its disk is full, broken

@@ -1,0 +1,36 @@
+//go:build !demo
+
+package main
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"k8s.io/klog/v2"
+)
+
+// cadvisorWarning logs from a function whose name has "cadvisor", as those of the library do.
+func cadvisorWarning() { klog.Warningf("no such cgroup") }
+
+func TestKlogRecordsHaveTheirLibraryAndLevel(t *testing.T) {
+	var out safeBuffer
+	defer klog.CaptureState().Restore()
+	redirectKubernetesLog(slog.New(slog.NewTextHandler(&out, nil)))
+
+	cadvisorWarning()
+	klog.Background().Error(context.Canceled, "moved")
+	klog.Background().Error(io.EOF, "broken")
+
+	for _, want := range []string{
+		`msg="no such cgroup" component=cadvisor`,
+		"level=DEBUG msg=moved",
+		"level=ERROR msg=broken err=EOF component=kubernetes",
+	} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the log lacks %s:\n%s", want, out.String())
+		}
+	}
+}

@@ -1,0 +1,144 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/local"
+)
+
+const (
+	// watchVariable has the default of --config.watch.
+	watchVariable = "DIVVY_CONFIG_WATCH"
+
+	// watchInterval is how often the files are compared if no notification arrives.
+	watchInterval = 5 * time.Second
+
+	// settleTime is how long changed files must stay the same before they are loaded.
+	settleTime = time.Second
+
+	// removalSettleTime replaces settleTime if a file has become empty or is missing, as it is while
+	// a program replaces it.
+	removalSettleTime = 10 * time.Second
+)
+
+// parseWatchVariable parses the value of watchVariable.
+func parseWatchVariable(value string) (bool, error) {
+	if value == "" {
+		return false, nil
+	}
+
+	watch, err := strconv.ParseBool(value)
+	if err != nil {
+		return false, fmt.Errorf("$%s is %q; use true or false", watchVariable, value)
+	}
+	return watch, nil
+}
+
+// A snapshot is the result of reading the files of the configuration, before any conversion.
+type snapshot struct {
+	files map[string][]byte
+	err   error
+
+	mustHaveText bool // loading fails if all files are blank
+}
+
+func (s snapshot) equals(other snapshot) bool {
+	return maps.EqualFunc(s.files, other.files, bytes.Equal) && fmt.Sprint(s.err) == fmt.Sprint(other.err)
+}
+
+// hasText reports whether a file exists and is not blank.
+func (s snapshot) hasText(name string) bool { return len(bytes.TrimSpace(s.files[name])) > 0 }
+
+// lacksFileOf reports whether a file that has text in other is blank or missing in s.
+func (s snapshot) lacksFileOf(other snapshot) bool {
+	for name := range other.files {
+		if other.hasText(name) && !s.hasText(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// validate returns the reason why s must not be loaded, or nil.
+func (s snapshot) validate() error {
+	if s.err != nil || !s.mustHaveText {
+		return s.err
+	}
+
+	for name := range s.files {
+		if s.hasText(name) {
+			return nil
+		}
+	}
+	return errors.New("the configuration is empty; to stop all components, reload it with SIGHUP or /-/reload")
+}
+
+// A configWatcher reloads the configuration when its files differ from those of the latest load,
+// whether or not that load succeeded.
+type configWatcher struct {
+	read      func() snapshot
+	attempted func() snapshot // returns the files of the latest load
+	reload    func(snapshot) error
+}
+
+// reloadIfChanged loads changed files once they have stopped changing.
+func (w configWatcher) reloadIfChanged(ctx context.Context) {
+	current := w.read()
+	for !current.equals(w.attempted()) {
+		previous := current
+		if !w.awaitSettled(ctx, previous) {
+			return
+		}
+
+		current = w.read()
+		if current.equals(previous) && !current.equals(w.attempted()) {
+			current.mustHaveText = true
+			_ = w.reload(current) // it logs any error
+			return
+		}
+	}
+}
+
+// awaitSettled waits until the files have had the content s for long enough, or differ from it. It
+// returns false if ctx is done first.
+func (w configWatcher) awaitSettled(ctx context.Context, s snapshot) bool {
+	wait := settleTime
+	if s.lacksFileOf(w.attempted()) {
+		wait = removalSettleTime
+	}
+
+	for ; wait > 0 && w.read().equals(s); wait -= settleTime {
+		if !backoff.Sleep(ctx, settleTime) {
+			return false
+		}
+	}
+	return true
+}
+
+// watchConfig reloads the configuration after each change of its files, until ctx is done.
+func (c *Collector) watchConfig(ctx context.Context) {
+	cfg := local.Config{Path: c.path, Every: watchInterval, Log: c.log}
+	info, err := os.Stat(c.path)
+	switch {
+	case err != nil: // the file is being replaced
+	case info.IsDir():
+		cfg.Path = ""
+		cfg.Patterns = []string{filepath.Join(escapeGlob(c.path), "*.alloy")}
+	case !info.Mode().IsRegular():
+		c.log.Warn("--config.watch has no effect, because the configuration is not in a regular file", "path", c.path)
+		return
+	}
+
+	watcher := configWatcher{read: c.loader.readSnapshot, attempted: c.loader.lastAttempt, reload: c.reloadSnapshot}
+	watcher.reloadIfChanged(ctx)
+	local.Watch(ctx, cfg, func() { watcher.reloadIfChanged(ctx) })
+}

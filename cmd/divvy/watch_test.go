@@ -1,0 +1,104 @@
+package main
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestWatcherLoadsOnlySettledFiles(t *testing.T) {
+	// Each step is the content of a.alloy for a time; "-" is a missing file.
+	type step struct {
+		text  string
+		lasts time.Duration
+	}
+	f := func(desc string, steps []step, want ...string) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			begin := time.Now()
+			read := func() snapshot {
+				end := begin
+				for _, s := range steps {
+					end = end.Add(s.lasts)
+					switch {
+					case time.Now().After(end):
+					case s.text == "-":
+						return snapshot{err: os.ErrNotExist}
+					default:
+						return snapshot{files: map[string][]byte{"a.alloy": []byte(s.text)}}
+					}
+				}
+				return snapshot{}
+			}
+
+			var got []string
+			last := snapshot{files: map[string][]byte{"a.alloy": []byte("old")}}
+			reload := func(s snapshot) error {
+				last = s
+				result := string(s.files["a.alloy"])
+				if s.validate() != nil {
+					result = "error"
+				}
+				got = append(got, result)
+				return nil
+			}
+
+			w := configWatcher{read: read, attempted: func() snapshot { return last }, reload: reload}
+			for time.Since(begin) < time.Minute {
+				w.reloadIfChanged(t.Context())
+				time.Sleep(100 * time.Millisecond)
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("%s: loaded %q; want %q", desc, got, want)
+			}
+		})
+	}
+
+	f("unchanged", []step{{"old", time.Hour}})
+	f("changed", []step{{"new", time.Hour}}, "new")
+	f("written in pieces", []step{{"n", time.Second / 2}, {"ne", time.Second}, {"new", time.Hour}}, "new")
+	f("briefly empty", []step{{"", 8 * time.Second}, {"new", time.Hour}}, "new")
+	f("briefly missing", []step{{"-", 8 * time.Second}, {"old", time.Hour}})
+	f("empty", []step{{"\n", time.Hour}}, "error")
+	f("missing, then restored", []step{{"-", 30 * time.Second}, {"old", time.Hour}}, "error", "old")
+}
+
+func TestWatchReloadsAChangeFromBeforeItsStart(t *testing.T) {
+	c := startCollector(t, `logging { level = "info" }`)
+	const changed = `logging { level = "debug" }`
+	replacement := filepath.Join(c.dir, "replacement")
+	if err := os.WriteFile(replacement, []byte(changed), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Rename(replacement, c.configPath()); err != nil {
+		t.Fatal(err)
+	}
+
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		c.watchConfig(ctx)
+	}()
+	defer func() { <-done }()
+	defer cancel()
+
+	for string(c.loader.loadedSources()[c.configPath()]) != changed {
+		if ctx.Err() != nil {
+			t.Fatal("the change was not loaded")
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+func TestInvalidWatchVariableIsAnError(t *testing.T) {
+	_, err := parseWatchVariable("yes")
+	if err == nil || !strings.Contains(err.Error(), watchVariable) {
+		t.Errorf("got %v; want an error that names the variable", err)
+	}
+}
