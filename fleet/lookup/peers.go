@@ -32,7 +32,7 @@ type Config struct {
 
 	// Endpoints returns the IP addresses of the pods of a Service. It is nil outside a pod. It is
 	// called if the DNS answer for a Service in Join lacks Own, the address of this node.
-	Endpoints func(ctx context.Context, service Service) ([]string, error)
+	Endpoints func(ctx context.Context, service EndpointsKey) ([]string, error)
 	Own       netip.Addr
 
 	Resolver Resolver     // nil: net.DefaultResolver

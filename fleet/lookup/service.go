@@ -12,19 +12,19 @@ import (
 // endpointsTimeout bounds a call of Config.Endpoints.
 const endpointsTimeout = 3 * time.Second
 
-// A Service identifies a Kubernetes Service.
-type Service struct {
+// An EndpointsKey identifies the endpoints of a Kubernetes Service.
+type EndpointsKey struct {
 	Name      string
 	Namespace string // empty: that of this pod
 }
 
 // parseService returns the Service that a stands for in a pod, if its host has the form NAME,
 // NAME.NAMESPACE or NAME.NAMESPACE.svc[.DOMAIN].
-func parseService(a address) (Service, bool) {
+func parseService(a address) (EndpointsKey, bool) {
 	_, err := netip.ParseAddr(a.host)
 	isIP := err == nil
 	if isIP || a.prefix == prefixSRVNoA {
-		return Service{}, false
+		return EndpointsKey{}, false
 	}
 
 	labels := strings.Split(strings.ToLower(strings.TrimSuffix(a.host, ".")), ".")
@@ -33,11 +33,11 @@ func parseService(a address) (Service, bool) {
 
 	switch {
 	case len(labels) == 1 && labels[0] != "localhost":
-		return Service{Name: labels[0]}, true
+		return EndpointsKey{Name: labels[0]}, true
 	case len(labels) == 2, len(labels) > 2 && labels[2] == "svc":
-		return Service{Name: labels[0], Namespace: labels[1]}, true
+		return EndpointsKey{Name: labels[0], Namespace: labels[1]}, true
 	}
-	return Service{}, false
+	return EndpointsKey{}, false
 }
 
 // NamesService reports whether this node runs in a pod and Join has the name of a Service. An
@@ -84,7 +84,7 @@ func (c *Config) isOwn(peer string) bool {
 }
 
 // listEndpoints returns the addresses of the pods of a Service.
-func (c *Config) listEndpoints(ctx context.Context, service Service) ([]hostPort, error) {
+func (c *Config) listEndpoints(ctx context.Context, service EndpointsKey) ([]hostPort, error) {
 	ctx, cancel := context.WithTimeout(ctx, endpointsTimeout)
 	defer cancel()
 

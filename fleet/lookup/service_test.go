@@ -10,7 +10,7 @@ import (
 )
 
 func TestServiceIsParsedFromItsName(t *testing.T) {
-	f := func(text string, want Service) {
+	f := func(text string, want EndpointsKey) {
 		t.Helper()
 		a, err := parseAddress(text)
 		if got, _ := parseService(a); got != want || err != nil {
@@ -18,14 +18,14 @@ func TestServiceIsParsedFromItsName(t *testing.T) {
 		}
 	}
 
-	f("divvy:80", Service{Name: "divvy"})
-	f("divvy.ops", Service{"divvy", "ops"})
-	f("dns+divvy.ops.svc.cluster.local.", Service{"divvy", "ops"})
-	f("dnssrv+_http._tcp.divvy.ops.svc", Service{"divvy", "ops"})
-	f("divvy-0.divvy.ops.svc", Service{})
-	f("divvy.example.org", Service{})
-	f("localhost", Service{})
-	f("fd00::1", Service{})
+	f("divvy:80", EndpointsKey{Name: "divvy"})
+	f("divvy.ops", EndpointsKey{"divvy", "ops"})
+	f("dns+divvy.ops.svc.cluster.local.", EndpointsKey{"divvy", "ops"})
+	f("dnssrv+_http._tcp.divvy.ops.svc", EndpointsKey{"divvy", "ops"})
+	f("divvy-0.divvy.ops.svc", EndpointsKey{})
+	f("divvy.example.org", EndpointsKey{})
+	f("localhost", EndpointsKey{})
+	f("fd00::1", EndpointsKey{})
 }
 
 // A cachedAnswer is a Resolver with the same addresses for every name.
@@ -44,7 +44,7 @@ func TestEndpointsReplaceAnAnswerWithoutThisPod(t *testing.T) {
 	f := func(answer cachedAnswer, apiErr error, want ...string) {
 		t.Helper()
 		c := Config{Join: []string{"divvy"}, Port: 80, Own: own, Resolver: answer}
-		c.Endpoints = func(context.Context, Service) ([]string, error) {
+		c.Endpoints = func(context.Context, EndpointsKey) ([]string, error) {
 			if apiErr != nil {
 				return nil, apiErr
 			}

@@ -15,7 +15,7 @@ import (
 
 // List returns the IP addresses of the pods of a Service, ready or not. It uses the service account
 // of this pod, which needs permission to list EndpointSlices.
-func List(ctx context.Context, service lookup.Service) ([]string, error) {
+func List(ctx context.Context, service lookup.EndpointsKey) ([]string, error) {
 	client, err := kube.New(kube.Config{})
 	if err != nil {
 		return nil, err
