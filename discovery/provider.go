@@ -12,7 +12,8 @@
 // After an Update the old list stays until the new discoverer responds, because a slow response
 // must not end the series of targets that still exist. After six times Config.Every without a
 // response the list becomes empty, except with a targetlist.Discoverer, which always sends a first
-// batch. Urgent groups are published at once.
+// batch. Urgent groups are published at once. New groups shorten the interval to one that is
+// proportional to the length of the list, because the cost of a list is too.
 //
 // Invariant: a list depends only on the groups, not on their order of arrival. It is sorted by
 // source, then in the order of the group.
@@ -64,6 +65,11 @@ const (
 	// removalDelay is how long the groups must be unchanged before targets are dropped, if no
 	// pending change is older than Config.Every.
 	removalDelay = 2500 * time.Millisecond
+
+	// The interval before a list with a new group is intervalPerTarget for each target of the
+	// previous list, at least minInterval and at most Config.Every.
+	minInterval       = 250 * time.Millisecond
+	intervalPerTarget = 100 * time.Microsecond
 )
 
 // A Provider runs one discoverer at a time and publishes its targets.
@@ -205,6 +211,7 @@ func (p *Provider) runDiscoverer(ctx context.Context, d sd.Discoverer, replaced 
 			changes.add(time.Now())
 		}
 
+		hasNew := slices.ContainsFunc(list, func(g targetlist.Group) bool { return g.IsNew })
 		switch {
 		case changes.isUrgent:
 		case first:
@@ -212,6 +219,9 @@ func (p *Provider) runDiscoverer(ctx context.Context, d sd.Discoverer, replaced 
 		case slices.ContainsFunc(list, func(g targetlist.Group) bool { return g.IsUrgent }):
 			changes.isUrgent = true
 			due.Reset(min(settleDelay, p.conf.Every))
+		case hasNew && p.canPublishEarly(changes):
+			changes.isEarly = true
+			due.Reset(p.earlyInterval() - time.Since(p.publishedAt))
 		case !armed:
 			due.Reset(max(settleDelay, p.conf.Every-time.Since(p.publishedAt)))
 		}
@@ -247,9 +257,7 @@ func (p *Provider) runDiscoverer(ctx context.Context, d sd.Discoverer, replaced 
 			}
 
 			armed = false
-			changes.first = time.Time{}
-			changes.graceDeadline = time.Time{}
-			changes.isUrgent = false
+			changes = pendingChanges{last: changes.last}
 			p.hasAnswered.CompareAndSwap(false, !first)
 		}
 	}
@@ -261,6 +269,7 @@ func (p *Provider) runDiscoverer(ctx context.Context, d sd.Discoverer, replaced 
 type pendingChanges struct {
 	first, last, graceDeadline time.Time
 	isUrgent                   bool
+	isEarly                    bool // the list is due after earlyInterval
 }
 
 func (c *pendingChanges) add(now time.Time) {
@@ -268,6 +277,17 @@ func (c *pendingChanges) add(now time.Time) {
 	if c.first.IsZero() {
 		c.first = now
 	}
+}
+
+// earlyInterval returns the minimum time between a list and a later one that has a new group.
+func (p *Provider) earlyInterval() time.Duration {
+	return max(minInterval, time.Duration(p.last.Len())*intervalPerTarget)
+}
+
+// canPublishEarly reports whether a new group brings the next list forward. It has no effect on a
+// discoverer's first list, or on a list that is too long to be published more often.
+func (p *Provider) canPublishEarly(c pendingChanges) bool {
+	return c.graceDeadline.IsZero() && p.earlyInterval() < p.conf.Every
 }
 
 // remainingRemovalDelay returns how much longer a list that removes targets must wait. The groups
@@ -278,7 +298,7 @@ func (p *Provider) remainingRemovalDelay(c pendingChanges) time.Duration {
 	isFirst := !c.graceDeadline.IsZero()
 	hasProblems := len(p.Problems().List) > 0
 	switch {
-	case c.isUrgent, isFirst && !hasProblems:
+	case c.isUrgent, c.isEarly, isFirst && !hasProblems:
 		return 0
 	case isFirst:
 		return c.graceDeadline.Sub(now)

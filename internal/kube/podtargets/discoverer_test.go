@@ -154,3 +154,30 @@ func TestANewListRemovesOnlyThePodsOfItsWatch(t *testing.T) {
 		t.Errorf("got %v, and %v are left", got, pods.pods)
 	}
 }
+
+func TestOnlyStartsOfPodsAndContainersAreNew(t *testing.T) {
+	table := targetTable{pods: map[watch.Key]podSet{}}
+	f := func(ip, containerID string, phase corev1.PodPhase, want bool) {
+		t.Helper()
+		pod := &corev1.Pod{
+			Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "app"}}},
+			Status: corev1.PodStatus{
+				PodIP:             ip,
+				Phase:             phase,
+				ContainerStatuses: []corev1.ContainerStatus{{Name: "app", ContainerID: containerID}},
+			},
+		}
+
+		groups := table.applyPods(watch.Key{}, change{objects: []*object{converter{}.convertItem(pod)}})
+		if got := groups[0].IsNew; got != want {
+			t.Errorf("address %q, container %q, %s: new is %t", ip, containerID, phase, got)
+		}
+	}
+	f("", "", corev1.PodPending, false)
+	f("10.0.0.1", "", corev1.PodPending, true)
+	f("10.0.0.1", "a", corev1.PodRunning, true)
+	f("10.0.0.1", "a", corev1.PodRunning, false)
+	f("10.0.0.1", "b", corev1.PodRunning, true)
+	f("10.0.0.1", "b", corev1.PodSucceeded, false)
+	f("", "b", corev1.PodSucceeded, false)
+}

@@ -123,15 +123,23 @@ func (t *targetTable) setPod(pods podSet, source string, targets []telemetry.Tar
 		}
 	}
 
-	if old := pods[source]; slices.Equal(old, targets) {
+	old := pods[source]
+	if slices.Equal(old, targets) {
 		targets = old // the consumers hold this copy
 	}
 	pods[source] = targets
 
 	if !isVisible {
-		targets = nil
+		return targetlist.Group{Source: source}
 	}
-	return targetlist.Group{Source: source, Targets: targets}
+	return targetlist.Group{Source: source, Targets: targets, IsNew: hasNewContainer(old, targets)}
+}
+
+// hasNewContainer reports whether targets are the first ones of a pod, or whether one of its
+// containers has started since old. The order of a pod's targets never changes.
+func hasNewContainer(old, targets []telemetry.Target) bool {
+	const id = metaPrefix + "pod_container_id"
+	return !slices.EqualFunc(old, targets, func(a, b telemetry.Target) bool { return a.Get(id) == b.Get(id) })
 }
 
 // replaceLabels returns targets in which attached replaces the labels with a prefix.

@@ -16,6 +16,7 @@ type Group struct {
 	Targets []telemetry.Target
 
 	IsUrgent bool // the node may have to scrape these targets within seconds
+	IsNew    bool // a pod or container has started, whose log may exist only for seconds
 }
 
 // A Discoverer sends groups with packed labels, which take less than half the memory of the maps in
