@@ -110,6 +110,13 @@ func (c Config) isOld(path string, now time.Time) bool {
 type searchLog struct {
 	dirs, denied map[string]bool
 	snapshot     snapshot
+	listings     map[string]listing // by directory, which the patterns of all pods have in common
+}
+
+// A listing is the result of reading a directory.
+type listing struct {
+	entries []fs.DirEntry
+	err     error
 }
 
 // findFiles returns the absolute paths of the files that match.
@@ -145,9 +152,28 @@ type recordingFS struct {
 	isRecursive bool // the pattern would follow a loop of links
 }
 
-// ReadDir reads a directory.
+// ReadDir returns the entries of a directory, which it reads once in a search.
 func (s recordingFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	if s.search.listings == nil {
+		s.search.listings = map[string]listing{}
+	}
+
 	dir := filepath.Join(s.base, name)
+	l, isKnown := s.search.listings[dir]
+	if !isKnown {
+		l = s.readListing(name, dir)
+		s.search.listings[dir] = l
+	}
+
+	if !s.isRecursive {
+		return l.entries, l.err
+	}
+	isLoop := func(e fs.DirEntry) bool { return isLinkToAncestor(dir, e) }
+	return slices.DeleteFunc(slices.Clone(l.entries), isLoop), l.err
+}
+
+// readListing reads the directory name, whose absolute path is dir.
+func (s recordingFS) readListing(name, dir string) listing {
 	s.search.dirs[dir] = true
 
 	digest := digestDirectory(dir) // first, so that a change in between is noticed later
@@ -160,11 +186,7 @@ func (s recordingFS) ReadDir(name string) ([]fs.DirEntry, error) {
 	if errors.Is(err, fs.ErrPermission) {
 		s.search.denied[dir] = true
 	}
-
-	if s.isRecursive {
-		entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return isLinkToAncestor(dir, e) })
-	}
-	return entries, err
+	return listing{entries, err}
 }
 
 // isLinkToAncestor reports whether an entry of dir is a link to dir or to a directory above it.
@@ -203,6 +225,7 @@ func (s recordingFS) Stat(name string) (fs.FileInfo, error) {
 type Finder struct {
 	publish func([]telemetry.Target)
 	log     *slog.Logger
+	search  searchFunc // tests replace it
 
 	mu      sync.Mutex
 	config  Config
@@ -213,7 +236,7 @@ type Finder struct {
 // NewFinder returns a Finder that calls publish with each changed list, and logs unreadable
 // directories.
 func NewFinder(log *slog.Logger, c Config, publish func([]telemetry.Target)) *Finder {
-	return &Finder{publish: publish, log: log, config: c}
+	return &Finder{publish: publish, log: log, search: searchFiles, config: c}
 }
 
 // Update replaces the configuration.
@@ -245,25 +268,6 @@ func (f *Finder) storeResult(found Found) {
 	}
 }
 
-// The delay after a scan is delayFactor times its cost, and at least minDelay. That limits the
-// work when files are created and deleted all the time.
-const (
-	minDelay    = 100 * time.Millisecond
-	delayFactor = 50
-)
-
-// A scanPacer holds the durations of the latest scans. Their minimum is the cost of a scan, because
-// the others may have waited for a processor.
-type scanPacer struct{ recent []time.Duration }
-
-// chooseDelay returns the delay after a scan. It never exceeds the period.
-func (p *scanPacer) chooseDelay(took, period time.Duration) time.Duration {
-	const remembered = 8
-	p.recent = append(p.recent[max(0, len(p.recent)+1-remembered):], took)
-
-	return max(minDelay, min(delayFactor*slices.Min(p.recent), period-took))
-}
-
 // Run finds files until ctx is done.
 func (f *Finder) Run(ctx context.Context) {
 	watcher, _ := notice.Open() // without notifications, periodic scans remain
@@ -281,10 +285,7 @@ func (f *Finder) Run(ctx context.Context) {
 
 	watched := watchSet{watcher: watcher, ids: map[string]notice.Dir{}}
 	var last []telemetry.Target
-	var searched Config
-	var found Found
-	var observed snapshot
-	var pacer scanPacer
+	files := scanner{search: f.search}
 
 	for first := true; ctx.Err() == nil; first = false {
 		f.mu.Lock()
@@ -292,28 +293,49 @@ func (f *Finder) Run(ctx context.Context) {
 		f.mu.Unlock()
 
 		began := time.Now()
-		dependsOnAge := max(c.OlderThan, searched.OlderThan) > 0 // the snapshot does not cover the age of files
-		if dependsOnAge || !slices.EqualFunc(c.Targets, searched.Targets, labels.Equal) || !observed.isCurrent() {
-			found, observed = searchFiles(c, began)
-		}
-		if watched.setDirs(found.Dirs) {
-			found, observed = searchFiles(c, began) // a file may have appeared before its directory was watched
-		}
-		searched = c
+		cost := measureCPUTime(func() { files.scan(c, began) })
 
-		f.storeResult(found)
-		if first || !slices.EqualFunc(found.Targets, last, labels.Equal) {
-			f.publish(found.Targets)
-			last = found.Targets
+		// A name that appeared before its directory was watched causes no notification, so a
+		// further scan follows.
+		if watched.setDirs(files.found.Dirs) {
+			watcher.Wake()
 		}
 
+		f.storeResult(files.found)
+		if first || !slices.EqualFunc(files.found.Targets, last, labels.Equal) {
+			last = files.found.Targets
+			f.publish(last)
+		}
+
+		next := began.Add(c.Every)
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pacer.chooseDelay(time.Since(began), c.Every)):
+		case <-time.After(chooseDelay(cost, time.Until(next))):
 		}
-		watched.waitForChange(began.Add(c.Every))
+		watched.waitForChange(next)
 	}
+}
+
+// A searchFunc has the signature of searchFiles.
+type searchFunc func(Config, time.Time) (Found, snapshot)
+
+// A scanner repeats a search if its result may have changed.
+type scanner struct {
+	search   searchFunc
+	searched Config
+	found    Found
+	observed snapshot
+}
+
+// scan brings found up to date.
+func (s *scanner) scan(c Config, now time.Time) {
+	dependsOnAge := max(c.OlderThan, s.searched.OlderThan) > 0 // the snapshot does not cover the age of files
+	hasSameTargets := slices.EqualFunc(c.Targets, s.searched.Targets, labels.Equal)
+	if dependsOnAge || !hasSameTargets || !s.observed.isCurrent() {
+		s.found, s.observed = s.search(c, now)
+	}
+	s.searched = c
 }
 
 // A watchSet holds the directories that are watched for new names.
