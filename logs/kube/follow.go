@@ -41,6 +41,7 @@ func (s *Source) followLog(ctx context.Context, api *apiClient, l *containerLog)
 			retries = 0
 			continue
 		case wait == stopFollowing:
+			f.appendUnconfirmedLine(ctx)
 			return true
 		case wait == waitForDiscovery:
 			f.awaitChange(ctx, nil)
@@ -65,6 +66,10 @@ type follower struct {
 	needsSeek   bool   // the last response did not match the cursor
 	interrupted bool   // the last stream broke while the container was running
 	partial     lineID // the unterminated last line of the previous response
+
+	// unconfirmed is the unterminated line after the last line read, if a complete response has had
+	// one and it has not been forwarded.
+	unconfirmed *logLine
 
 	// failingSince is the start of the current run of kubelet errors for the previous
 	// instance, or zero.
@@ -186,6 +191,7 @@ func (f *follower) readInstance(ctx context.Context, action followAction, st con
 	})
 	clearProblem.Stop()
 
+	f.trackUnconfirmedLine(res)
 	progressed := res.lines > 0
 	f.trackKubeletErrors(!progressed && r.previous && errors.Is(res.err, errKubelet), start)
 
@@ -215,6 +221,23 @@ func (f *follower) readInstance(ctx context.Context, action followAction, st con
 	return f.handleFinalResponse(ctx, res)
 }
 
+// trackUnconfirmedLine updates unconfirmed after a response.
+func (f *follower) trackUnconfirmedLine(res readResult) {
+	if res.partial != nil {
+		f.unconfirmed = &logLine{lineID: *res.partial, text: res.text}
+	} else if res.lines > 0 {
+		f.unconfirmed = nil
+	}
+}
+
+// appendUnconfirmedLine forwards the unterminated last line of a deleted pod, which no further
+// response can confirm.
+func (f *follower) appendUnconfirmedLine(ctx context.Context) {
+	if f.unconfirmed != nil {
+		_ = f.appendPartialLine(ctx, *f.unconfirmed) // an error means that ctx is done
+	}
+}
+
 // trackKubeletErrors updates failingSince after a request that began at start.
 func (f *follower) trackKubeletErrors(isFailing bool, start time.Time) {
 	if !isFailing {
@@ -239,6 +262,7 @@ func (f *follower) handleFinalResponse(ctx context.Context, res readResult) (wai
 	}
 
 	f.partial = lineID{}
+	f.unconfirmed = nil
 	f.log.finishInstance()
 	return waitBackoff, true
 }

@@ -229,6 +229,27 @@ func TestCompletedPodIsReadOnceAndLeftAlone(t *testing.T) {
 	})
 }
 
+// The pod is deleted at various times around the requests that confirm its last line.
+func TestUnterminatedLineOfDeletedPodArrivesOnce(t *testing.T) {
+	for _, delay := range []time.Duration{0, 100 * time.Millisecond, time.Second, time.Minute} {
+		runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+			c := api.Add("shop", "job", corev1.RestartPolicyNever, "app")[0]
+			c.Start()
+			c.Write("line 0")
+			s.updateTargets(t, set, targetOf(c))
+			time.Sleep(time.Second)
+
+			c.Put(kubeletfake.Record{At: time.Now(), Text: "without an end", Partial: true})
+			c.Exit(0)
+			time.Sleep(delay)
+			api.Remove("shop", "job")
+
+			time.Sleep(20 * time.Second)
+			sink.expect(t, "line 0", "without an end")
+		})
+	}
+}
+
 // A kubelet error in the response body is reported as a problem, and the available lines are still
 // read.
 func TestKubeletErrorsAreNotForwarded(t *testing.T) {
