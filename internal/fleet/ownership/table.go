@@ -55,6 +55,7 @@ type Table[S any] struct {
 	added     []uint64           // entries without a row that the next Turn examines
 	rows      map[uint64]*row[S] // of the items that this node has owned, or has got messages about
 	dropAt    time.Time          // the first end of a grace period; zero: there is none
+	firstTurn time.Time          // zero: there has been none
 	isChanged bool               // Set was called after the last Turn
 	copyAt    time.Time          // when checkpoints are sent; zero: the successors have all of them
 	early     map[earlyKey]handover.Message
@@ -76,8 +77,10 @@ func (t *Table[S]) Turn(now time.Time, view owner.View, isNewView bool) {
 	effectiveTimes := view.Dates(d.now, now)
 	mayMove := isNewView || len(effectiveTimes) > 0 || now.Before(d.now)
 	d.Observe(now, view)
+	t.firstTurn = earliest(t.firstTurn, now)
 
 	if mayMove || t.isChanged {
+		t.releaseUnstartedItems(now)
 		t.addOwnedRows(now, mayMove)
 		for _, x := range t.sortRows() {
 			t.updateOwner(x, effectiveTimes)
@@ -105,6 +108,46 @@ func (t *Table[S]) Turn(now time.Time, view owner.View, isNewView bool) {
 }
 
 func isDue(at, now time.Time) bool { return !at.IsZero() && !now.Before(at) }
+
+// releaseUnstartedItems hands over the new items that would have been this node's until a recent
+// move. Their owner cannot know that they are new, and would wait for this node until the timeout.
+func (t *Table[S]) releaseUnstartedItems(now time.Time) {
+	// The owner may have listed an item up to discoveryLag before this node. An earlier process may
+	// have run the items that moved before the first Turn.
+	recent := latest(now.Add(-2*discoveryLag), t.firstTurn)
+	if len(t.added) == 0 || len(t.driver.view.Dates(recent, now)) == 0 {
+		return
+	}
+
+	for _, id := range t.added {
+		l := t.listings.find(id)
+		isNew := l != nil && l.since == 0 && t.rows[id] == nil
+		if isNew {
+			t.releaseUnstartedItem(l, recent)
+		}
+	}
+}
+
+// releaseUnstartedItem sends the initial state of l to its owner if it has moved there from this
+// node after recent.
+func (t *Table[S]) releaseUnstartedItem(l *listing, recent time.Time) {
+	d := t.driver
+	successor, isSelf := d.findOwner(Item[S]{Spot: l.Spot}, d.now)
+	moved, former := d.view.ReignOf(l.Spot, d.now)
+	if isSelf || former.Name != d.cfg.Self || !moved.After(recent) {
+		return
+	}
+
+	// After two moves in quick succession, the state of an earlier owner may still be in transit.
+	acquired, _ := d.view.ReignOf(l.Spot, moved.Add(-1))
+	if d.now.Sub(acquired) < discoveryLag {
+		return
+	}
+
+	x := t.addRow(l)
+	x.custody.Due(moved.Add(-1), "")
+	d.Release(x, moved, successor, false)
+}
 
 // updateOwner releases or acquires x. effectiveTimes are the changes of the View since the last
 // Turn. If a peer has owned x only between them, x is released and acquired again, because that

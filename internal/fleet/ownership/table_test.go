@@ -94,6 +94,36 @@ func TestMessageAboutAnUnknownItemIsKeptForAMinute(t *testing.T) {
 	f(80, "80.0 b starts after ")
 }
 
+// The log of a short pod no longer exists after the timeout.
+func TestItemThatAppearsJustAfterAMoveStartsPromptly(t *testing.T) {
+	f := func(listedByFormer, listedByOwner float64, want string) {
+		t.Helper()
+		c := newCluster(t, buildView(ownerPeriod{"a", 0}, ownerPeriod{"b", 10}))
+		for name, listed := range map[string]float64{"a": listedByFormer, "b": listedByOwner, "c": 11} {
+			c.setKeys(name)
+			c.after(at(listed).Sub(epoch), func() { c.setKeys(name, key) })
+		}
+		c.expect(40, want)
+	}
+	f(11, 11, "11.1 b starts after ")
+	f(10.5, 12, "12.0 b starts after ")
+	f(13.5, 12.5, "13.6 b starts after ")
+	f(14, 14, "14.0 b starts after ")
+}
+
+func TestOwnerThatListsAnItemLateDoesNotReplaceItsState(t *testing.T) {
+	c := startCluster(t, ownerPeriod{"b", 10}, ownerPeriod{"c", 11})
+	c.stopTime = 3 * time.Second
+	c.setKeys("b")
+	c.expect(12, "10.0 a stops")
+	c.setKeys("b", key)
+
+	c.runUntil(40)
+	if len(c.events) != 1 || !strings.HasSuffix(c.events[0], "c starts after a") {
+		t.Errorf("got %q", c.events)
+	}
+}
+
 func TestMessagesAboutUnknownItemsAreBounded(t *testing.T) {
 	table := NewTable(buildConfig("a", nil), LogPolicy())
 	for i := range owner.Key(maxEarly + 10) {
