@@ -198,7 +198,7 @@ func TestKubernetesLogsAreTheSameFromFiles(t *testing.T) {
 		x := &logReader{name: name, d: fx.newDivvy(), receiver: loki.New(loki.Config{Rate: 1 << 30, Burst: 1 << 30})}
 		sink := fx.serve(fx.host+":3100", x.receiver)
 		t.Cleanup(func() { sink.Close() })
-		x.d.env = []string{"KUBECONFIG=" + kubeconfig, "NODE_NAME=n1", "LOKI_URL=http://" + fx.host + ":3100/loki/api/v1/push"}
+		x.d.env = []string{"KUBECONFIG=" + kubeconfig, "LOKI_URL=http://" + fx.host + ":3100/loki/api/v1/push"}
 		x.d.configure(adaptExample(t, name, kubelet.Root()))
 		readers = append(readers, x)
 	}
