@@ -211,7 +211,6 @@ func (p *Provider) runDiscoverer(ctx context.Context, d sd.Discoverer, replaced 
 			changes.add(time.Now())
 		}
 
-		hasNew := slices.ContainsFunc(list, func(g targetlist.Group) bool { return g.IsNew })
 		switch {
 		case changes.isUrgent:
 		case first:
@@ -219,7 +218,7 @@ func (p *Provider) runDiscoverer(ctx context.Context, d sd.Discoverer, replaced 
 		case slices.ContainsFunc(list, func(g targetlist.Group) bool { return g.IsUrgent }):
 			changes.isUrgent = true
 			due.Reset(min(settleDelay, p.conf.Every))
-		case hasNew && p.canPublishEarly(changes):
+		case p.canPublishEarly(list, changes):
 			changes.isEarly = true
 			due.Reset(p.earlyInterval() - time.Since(p.publishedAt))
 		case !armed:
@@ -284,10 +283,11 @@ func (p *Provider) earlyInterval() time.Duration {
 	return max(minInterval, time.Duration(p.last.Len())*intervalPerTarget)
 }
 
-// canPublishEarly reports whether a new group brings the next list forward. It has no effect on a
-// discoverer's first list, or on a list that is too long to be published more often.
-func (p *Provider) canPublishEarly(c pendingChanges) bool {
-	return c.graceDeadline.IsZero() && p.earlyInterval() < p.conf.Every
+// canPublishEarly reports whether groups bring the next list forward. A new group has no effect on
+// a discoverer's first list, or on a list that is too long to be published more often.
+func (p *Provider) canPublishEarly(groups []targetlist.Group, c pendingChanges) bool {
+	hasNew := slices.ContainsFunc(groups, func(g targetlist.Group) bool { return g.IsNew })
+	return hasNew && c.graceDeadline.IsZero() && p.earlyInterval() < p.conf.Every
 }
 
 // remainingRemovalDelay returns how much longer a list that removes targets must wait. The groups
