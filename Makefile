@@ -83,7 +83,7 @@ FULL = $(filter linux/%,$(RELEASED))
 # All packaged files get the time of the commit, so that packages are reproducible.
 PACK = cd packaging && $(GO) run . -version '$(VERSION)' -time $(shell git show -s --format=%ct 2>/dev/null || echo 0) -source .. -native ../divvy
 
-release: build ## packages, archives and the image of all platforms in dist; see docs/install.md
+release: build ## packages, archives, the image and the chart in dist, for all platforms; see docs/install.md
 	@mkdir -p $(PACKAGING)
 	@cp divvy $(PACKAGING)/divvy-$$($(GO) env GOHOSTOS)-$$($(GO) env GOHOSTARCH) # Go need not link it again
 	@for platform in $(RELEASED); do \

@@ -35,6 +35,11 @@ var variants = []imageVariant{
 	{"-root", "0:0"},
 }
 
+// imageTag returns the version as the tag of an image, which cannot contain a plus sign.
+func (r *Release) imageTag() string {
+	return strings.ReplaceAll(strings.TrimPrefix(r.Version, "v"), "+", "-")
+}
+
 // writeImage writes an OCI archive with an image for all platforms, in each variant.
 // Docker, which reads manifest.json, finds each platform under a name of its own.
 func (r *Release) writeImage(binaries []Binary, work string) error {
@@ -50,7 +55,7 @@ func (r *Release) writeImage(binaries []Binary, work string) error {
 		}
 		layers = append(layers, layer)
 	}
-	version := strings.NewReplacer("+", "-").Replace(strings.TrimPrefix(r.Version, "v"))
+	version := r.imageTag()
 	all := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
 	var docker []dockerImage
 	for _, v := range variants {

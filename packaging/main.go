@@ -1,5 +1,6 @@
 // Packaging turns built divvy binaries into release files: archives, Debian and Red Hat packages, a
-// container image, software bills of materials, licences and checksums. make release runs it.
+// container image, the Helm chart, software bills of materials, licences and checksums. make
+// release runs it.
 //
 //	packaging -version v1.2.3 -time 1800000000 -source .. -out ../dist linux/amd64=divvy …
 //
@@ -136,6 +137,9 @@ func (r *Release) Pack(binaries []Binary) error {
 		if err := r.writeImage(linux, work); err != nil {
 			return err
 		}
+	}
+	if err := r.writeChart(); err != nil {
+		return fmt.Errorf("pack the chart: %w", err)
 	}
 	return r.writeSums()
 }

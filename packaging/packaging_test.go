@@ -47,7 +47,7 @@ func TestPackingTwiceGivesTheSameBytes(t *testing.T) {
 			t.Errorf("%s differs: %v %v", f.Name(), errA, errB)
 		}
 	}
-	if got, want := strings.Join(kinds, " "), " .tar .json .gz .rpm .deb"; runtime.GOOS == "linux" && got != want {
+	if got, want := strings.Join(kinds, " "), " .tar .json .gz .tgz .rpm .deb"; runtime.GOOS == "linux" && got != want {
 		t.Errorf("there are files of the kinds%s; want%s", got, want)
 	}
 }

@@ -39,6 +39,9 @@ jobs:
     timeout-minutes: 30
     permissions:
       contents: write
+      packages: write
+    env:
+      REGISTRY: ghcr.io
     steps:
       - uses: actions/download-artifact@v7
         with:
@@ -47,6 +50,26 @@ jobs:
       - name: Verify the checksums
         working-directory: dist
         run: sha256sum --check SHA256SUMS
+      # The runner has skopeo and helm. These steps can be repeated, so they precede the release.
+      - name: Log in to the registry
+        env:
+          TOKEN: ${{ github.token }}
+        run: |
+          skopeo login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          helm registry login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+      - name: Publish the image and the chart
+        working-directory: dist
+        run: |
+          # Registries accept only lower-case names, and no plus sign in a tag.
+          owner=${GITHUB_REPOSITORY_OWNER,,}
+          version=${GITHUB_REF_NAME#v}
+          version=${version//+/-}
+
+          for tag in "$version" "$version-root"; do
+            skopeo copy --all --preserve-digests --retry-times 3 \
+              "oci-archive:divvy-$version-image.tar:$tag" "docker://$REGISTRY/$owner/divvy:$tag"
+          done
+          helm push "divvy-$version.tgz" "oci://$REGISTRY/$owner/charts"
       - name: Create the release
         env:
           GH_TOKEN: ${{ github.token }}

@@ -1,0 +1,86 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// chartDir is the directory of the Helm chart in divvy's module.
+const chartDir = "deploy/helm/divvy"
+
+// writeChart writes divvy-VERSION.tgz, the archive of the Helm chart. Its version and appVersion
+// are the tag of the image.
+func (r *Release) writeChart() error {
+	dir := filepath.Join(r.Source, chartDir)
+	files, err := listChartFiles(dir, "divvy")
+	if err != nil {
+		return err
+	}
+
+	metadata, err := os.ReadFile(filepath.Join(dir, "Chart.yaml"))
+	if err != nil {
+		return err
+	}
+	versioned, err := setChartVersions(string(metadata), r.imageTag())
+	if err != nil {
+		return err
+	}
+	for i, f := range files {
+		if f.Path == "divvy/Chart.yaml" {
+			files[i] = File{Path: f.Path, Text: versioned}
+		}
+	}
+
+	return writeCompressed(filepath.Join(r.Out, "divvy-"+r.imageTag()+".tgz"), func(w io.Writer) error {
+		return writeTar(w, files, r.Time)
+	})
+}
+
+// listChartFiles returns the files below dir, with paths below prefix. It omits hidden files, and
+// follows symbolic links, whose targets lie outside the archive.
+func listChartFiles(dir, prefix string) ([]File, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+
+	var files []File
+	for _, entry := range entries {
+		if strings.HasPrefix(entry.Name(), ".") {
+			continue
+		}
+
+		f := File{Path: prefix + "/" + entry.Name(), Source: filepath.Join(dir, entry.Name())}
+		info, err := os.Stat(f.Source)
+		if err != nil {
+			return nil, err
+		}
+		if !info.IsDir() {
+			files = append(files, f)
+			continue
+		}
+
+		below, err := listChartFiles(f.Source, f.Path)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, below...)
+	}
+	return files, nil
+}
+
+// setChartVersions returns the text of a Chart.yaml with another version and appVersion.
+func setChartVersions(metadata, version string) (string, error) {
+	for _, key := range []string{"version", "appVersion"} {
+		line := regexp.MustCompile(`(?m)^` + key + `:.*$`)
+		if !line.MatchString(metadata) {
+			return "", fmt.Errorf("set the version in Chart.yaml: no line begins with %q", key+":")
+		}
+		metadata = line.ReplaceAllLiteralString(metadata, fmt.Sprintf("%s: %q", key, version))
+	}
+	return metadata, nil
+}
