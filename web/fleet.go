@@ -74,6 +74,9 @@ func (s *Server) registerFleetAPI(mux *http.ServeMux, prefix string) {
 			mux.HandleFunc("GET "+root+tapPath+"{id...}", s.maskSecrets(serve))
 		}
 
+		if s.cfg.Scale != nil {
+			mux.HandleFunc("GET "+root+fleetAPI+"scale", s.serveScale)
+		}
 		if s.cfg.PlanState != nil {
 			get("plan-state", func(r *http.Request) (any, error) { return s.cfg.PlanState(r.Context()), nil })
 		}
@@ -99,6 +102,19 @@ func jsonHandler(query func(r *http.Request) (any, error)) http.HandlerFunc {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 		}
 	}
+}
+
+// serveScale serves the number of nodes that the cluster needs. Without one the status is 503, at
+// which an autoscaler changes nothing.
+func (s *Server) serveScale(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Cache-Control", "no-store")
+
+	result, err := s.cfg.Scale()
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	writeJSON(w, result)
 }
 
 // fleetTargets returns a page of the fleet's targets.

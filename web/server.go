@@ -18,6 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/fleet/scale"
 	"github.com/divvy-collector/divvy/internal/telemetry/redact"
 	"github.com/divvy-collector/divvy/internal/web/snippet"
 	"github.com/divvy-collector/divvy/panics"
@@ -52,6 +53,9 @@ type Config struct {
 	// TrySnippet applies stages or OTTL statements to an input and describes the result. If it is
 	// nil, Try rules accepts only relabelling rules.
 	TrySnippet func(context.Context, snippet.Request) (string, error)
+
+	// Scale returns the number of nodes that the cluster needs, or why it is not known. It may be nil.
+	Scale func() (scale.Result, error)
 
 	// PlanState returns the response for divvy fleet plan. It may be nil.
 	PlanState func(context.Context) any

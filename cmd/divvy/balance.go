@@ -33,8 +33,13 @@ func (m *clusterMember) newAdviser(configHash func() string) *advice.Adviser {
 		Capacity:   containerMemory,
 		ConfigHash: configHash,
 		Used:       usedMemory,
-		Name:       m.inventory.describeKey,
-		Peers:      m.listBalancePeers,
+		Pressure:   func() float64 { return m.scale.MeasurePressure() },
+		Needed: func() int {
+			result, _ := m.scale.Result()
+			return result.Needed
+		},
+		Name:  m.inventory.describeKey,
+		Peers: m.listBalancePeers,
 		Ask: func(ctx context.Context, node string, request []byte) ([]byte, error) {
 			return m.node.Ask(ctx, node, balanceKind, request)
 		},

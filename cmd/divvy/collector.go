@@ -148,12 +148,13 @@ func (c *Collector) buildPipeline(view *cell.Cell[owner.View]) {
 	}
 	blocks := newConfigBlocks(
 		c.output.Apply, c.listener.Apply, c.applyLiveDebugging, warnAboutTracing(c.log), c.loader.applyRemote)
+	c.cluster.budget = newMemoryBudget()
 	c.pipeline = pipeline.New(pipeline.Config{
 		Kinds:            components.All(),
 		Blocks:           blocks,
 		Level:            c.cfg.Stability,
 		Env:              env,
-		Memory:           newMemoryBudget(),
+		Memory:           c.cluster.budget,
 		Secrets:          c.output.secrets,
 		SendMessage:      c.cluster.sendMessageFunc(),
 		HandOver:         c.cluster.shareBacklogs(),
@@ -173,6 +174,7 @@ func (c *Collector) buildPipeline(view *cell.Cell[owner.View]) {
 func (c *Collector) buildFleetParts() {
 	c.cluster.topology = c.cluster.newTopology()
 	c.cluster.adviser = c.cluster.newAdviser(c.loader.configHash)
+	c.cluster.scale = c.cluster.newScaleMonitor()
 	c.reporter = c.newReporter()
 	c.cluster.monitor = c.cluster.newMonitor(c.reporter, c.loader.configHash)
 }
@@ -193,6 +195,7 @@ func (c *Collector) newServer(view *cell.Cell[owner.View]) *web.Server {
 		Fleet:      c.reporter,
 		Secrets:    c.output.secrets,
 
+		Scale:          c.cluster.loadScale,
 		PlanState:      func(ctx context.Context) any { return c.describeState(ctx) },
 		TrySnippet:     new(snippetRunner).run,
 		AnyProbeTarget: c.cfg.HTTP.AnyProbeTarget,
@@ -298,6 +301,7 @@ func (c *Collector) Run(ctx context.Context) error {
 	if m := c.cluster; m.node != nil {
 		background.Go(func() { m.node.Run(gossip) })
 		background.Go(func() { m.adviser.Run(gossip) })
+		background.Go(func() { m.scale.Run(ctx) })
 		background.Go(func() { m.monitor.Run(ctx) })
 		background.Go(func() { m.topology.Run(work) })
 		background.Go(func() { m.publishSharing(ctx) })

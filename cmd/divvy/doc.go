@@ -15,7 +15,7 @@
 // The Collector connects the pipeline and the HTTP server with these parts:
 //
 //	configLoader   the running configuration, from files and from the remotecfg server
-//	clusterMember  the cluster node with its adviser, monitor and zone watcher; joins and leaves
+//	clusterMember  the cluster node with its adviser, monitors and zone watcher; joins and leaves
 //	inventory      queries over the running components, such as their targets and endpoints
 //	nodeDescriber  the status report of this node, for the fleet API
 //	logOutput      the destination of all loggers

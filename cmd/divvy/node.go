@@ -20,6 +20,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
 	"github.com/divvy-collector/divvy/internal/fleet/aside"
+	"github.com/divvy-collector/divvy/internal/fleet/scale"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/web"
 )
@@ -51,6 +53,7 @@ type clusterMember struct {
 	log              *slog.Logger
 	registry         prometheus.Registerer
 	inventory        *inventory
+	budget           *memory.Budget
 	shutdownDeadline time.Duration
 
 	node      *member.Node // nil without a cluster
@@ -60,6 +63,7 @@ type clusterMember struct {
 
 	topology *zoneWatcher    // finds zones; nil without a cluster
 	adviser  *advice.Adviser // balances the load; nil without a cluster
+	scale    *scale.Monitor  // computes the needed nodes; nil without a cluster
 	monitor  *aside.Monitor  // makes the node stand aside; nil without a cluster
 }
 
@@ -215,6 +219,7 @@ func (m *clusterMember) joinAndLeave(ctx context.Context) {
 	m.awaitReadyToJoin(ctx)
 	if ctx.Err() == nil {
 		m.node.SetSharing(m.inventory.pipeline.SharesDiscovery())
+		m.scale.MeasureFixed()
 		m.node.Ready()
 	}
 

@@ -131,6 +131,10 @@ func (m *clusterMember) describeMember(n *report.Node) {
 	n.Balance = m.adviser.State()
 	n.UnlistedHosts = m.listUnlistedHosts()
 
+	if result, err := m.scale.Result(); err == nil {
+		n.Scale = &result
+	}
+
 	n.ClockAhead = new(-m.node.Skew().Seconds())
 	n.Skew = map[string]float64{}
 	for name, skew := range m.node.Skews() {

@@ -54,6 +54,7 @@ const (
 const (
 	sampleTolerance = 1.1  // factor by which samples may be more uneven than series
 	moveBudget      = 0.02 // largest fraction of all targets that one plan moves
+	fullMoveBudget  = 0.1  // the same while a node is full
 	minMoveBudget   = 6    // number of targets that a plan may always move
 	minBenefit      = 0.2  // least ratio of the excess load removed to the fraction of targets moved
 	maxRecipients   = 8    // number of least loaded nodes that are considered for each move
@@ -87,7 +88,7 @@ func (l Load) ratioTo(fair Load) float64 {
 type Node struct {
 	Name     string
 	Capacity float64 // relative weight of its fair share; 0 means 1
-	Memory   float64 // fraction of its memory limit in use; 0: not known
+	Memory   float64 // its memory use, on a scale on which it is full above FullAt; 0: not known
 	Zone     string  // "": it has none, or zones are ignored
 	Arcs     []Arc
 }
@@ -206,6 +207,8 @@ type plan struct {
 	targets int     // total over all nodes
 	moved   int     // targets moved so far
 	moves   []Move
+
+	hasFullNode bool
 }
 
 // A node is the state of a Node during planning.
@@ -286,6 +289,7 @@ func newPlan(nodes []Node) *plan {
 		n.projected = n.load
 		p.worst = max(p.worst, n.load.ratioTo(n.fair))
 		n.reduceShareIfFull()
+		p.hasFullNode = p.hasFullNode || n.full
 	}
 	return p
 }

@@ -3,7 +3,7 @@ package balance
 import "math"
 
 const (
-	// FullAt is the fraction of its memory limit above which a node is full.
+	// FullAt is the Node.Memory above which a node is full.
 	FullAt = 0.8
 
 	// maxShareReduction is the largest fraction of its fair share that a full node sheds, because

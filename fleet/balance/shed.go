@@ -64,7 +64,11 @@ func (p *plan) pickDonor(load func(*node) Load) (from *node) {
 
 // remainingBudget returns how many targets may still move.
 func (p *plan) remainingBudget() int {
-	return max(minMoveBudget, int(moveBudget*float64(p.targets))) - p.moved
+	fraction := moveBudget
+	if p.hasFullNode {
+		fraction = fullMoveBudget
+	}
+	return max(minMoveBudget, int(fraction*float64(p.targets))) - p.moved
 }
 
 // findBestMove returns the move that lowers the total penalty most per moved target. Its recipient

@@ -20,7 +20,7 @@ type State struct {
 	Paused  string    `json:"paused,omitempty"`
 	Acts    bool      `json:"acts"` // the moves are applied, not only reported
 	Loads   []Share   `json:"loads"`
-	Full    []string  `json:"full,omitempty"` // nodes that use over 80 % of their memory
+	Full    []string  `json:"full,omitempty"` // nodes that are short of memory
 	Room    Room      `json:"room"`
 }
 

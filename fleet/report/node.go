@@ -6,6 +6,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/balance"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/base/configdiff"
+	"github.com/divvy-collector/divvy/internal/fleet/scale"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -44,6 +45,7 @@ type Node struct {
 	UnlistedHosts []string `json:"unlistedHosts,omitempty"` // owned hosts whose pods its shared discovery has not listed
 
 	Balance *balance.State `json:"balance,omitempty"` // load distribution of the cluster; only the adviser reports it
+	Scale   *scale.Result  `json:"scale,omitempty"`   // the nodes that the cluster needs; nil: not known
 }
 
 // A Configuration describes the configuration that a node runs.

@@ -150,6 +150,8 @@ type targetSnapshot struct {
 	*target
 	id   *identity
 	size int
+
+	rejectedBytes int64 // see status.Cost
 }
 
 // takeSnapshot returns the listed ones of the active targets.
@@ -157,7 +159,7 @@ func (a *activeTargets) takeSnapshot() map[owner.Key]targetSnapshot {
 	snapshot := make(map[owner.Key]targetSnapshot, len(a.byKey))
 	for key, t := range a.byKey {
 		if !t.isGone() {
-			snapshot[key] = targetSnapshot{target: t, id: t.id, size: t.size}
+			snapshot[key] = targetSnapshot{target: t, id: t.id, size: t.size, rejectedBytes: t.backoff.countNeededBytes()}
 		}
 	}
 	return snapshot

@@ -1,6 +1,8 @@
 package scrape
 
 import (
+	"errors"
+
 	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
 )
@@ -18,8 +20,13 @@ type memoryBackoff struct {
 }
 
 // skipSlot returns the error for a slot without a request, or nil if a request is due.
-func (b *memoryBackoff) skipSlot() error {
+func (b *memoryBackoff) skipSlot(account *memory.Account) error {
 	if b == nil {
+		return nil
+	}
+
+	// The backoff ends when the target fits, with a margin for its response.
+	if needed := b.countNeededBytes(); account.HasRoom(needed + needed/4) {
 		return nil
 	}
 
@@ -29,6 +36,16 @@ func (b *memoryBackoff) skipSlot() error {
 		return b.err
 	}
 	return nil
+}
+
+// countNeededBytes returns the memory that the last request needed, or 0 if the target fits.
+func (b *memoryBackoff) countNeededBytes() int64 {
+	if b == nil {
+		return 0
+	}
+
+	e, _ := errors.AsType[*memory.Error](b.err)
+	return e.Needed
 }
 
 // nextState returns the state after a scrape with the given error.

@@ -232,7 +232,7 @@ func (p *Pool) serveSlotLocked(t *target, d schedule.Due) {
 		return
 	}
 
-	backoffErr := t.backoff.skipSlot()
+	backoffErr := t.backoff.skipSlot(p.set.cfg.Memory)
 	j := newJob(t, d)
 	j.set = p.set
 	j.sink = p.sink

@@ -74,8 +74,8 @@ func (a targetSnapshot) status() status.Target {
 	return s
 }
 
-// Costs returns the costs of the targets that this pool has scraped. Shared is set if nodes can
-// share a target; the caller determines whether they do.
+// Costs returns the costs of the targets that this pool has scraped or rejected. Shared is set if
+// nodes can share a target; the caller determines whether they do.
 func (p *Pool) Costs() []status.Cost {
 	l, active := p.takeSnapshot()
 	defer l.unpin()
@@ -90,7 +90,7 @@ func (p *Pool) Costs() []status.Cost {
 		t.statusMu.Lock()
 		series := t.recent.Size()
 		t.statusMu.Unlock()
-		if series <= 0 {
+		if series <= 0 && t.rejectedBytes == 0 {
 			continue
 		}
 
@@ -102,6 +102,7 @@ func (p *Pool) Costs() []status.Cost {
 			Shared:           t.id.localNode == "",
 			Series:           series,
 			SamplesPerSecond: float64(series) / t.id.Interval.Seconds(),
+			RejectedBytes:    t.rejectedBytes,
 		})
 	}
 	return costs

@@ -84,6 +84,10 @@ type Cost struct {
 	Series           int
 	SamplesPerSecond float64
 
+	// RejectedBytes is the memory that the target needs, if its last scrape was rejected for lack of
+	// memory. Series is then the last known number, or 0.
+	RejectedBytes int64
+
 	// For profiles and logs: resource usage, estimated from measurements.
 	Memory float64 // bytes
 	CPU    float64 // seconds per second

@@ -66,6 +66,8 @@ func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 			"the Load column shows its full size."
 	}
 
+	v.Description += describeScale(nodes)
+
 	for _, l := range s.Loads {
 		if v.Loads == nil {
 			v.Loads = map[string]float64{}
@@ -80,6 +82,16 @@ func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 		v.Problems = append(v.Problems, text)
 	}
 	return v
+}
+
+// describeScale returns a sentence about the needed nodes with a leading space, or "".
+func describeScale(nodes []report.Node) string {
+	for _, n := range nodes {
+		if n.Scale != nil {
+			return fmt.Sprintf(" An autoscaler would run %s: %s.", plural(n.Scale.Needed, "node"), n.Scale.Reason)
+		}
+	}
+	return ""
 }
 
 // describeHeavyTarget describes a target that exceeds a node's fair share, with a remedy.
@@ -108,8 +120,8 @@ func describeMemoryShortage(s *balance.State) string {
 		return fmt.Sprintf("There is no room for %s series: run %s of this size, or give the nodes more memory.",
 			human.Short(float64(s.Room.Series)), plural(s.Room.Missing, "more node"))
 	case len(s.Full) > 0:
-		return fmt.Sprintf("%s %s more than 80 %% of the memory, and %s no more targets.",
-			joinNames(s.Full), verbForm(len(s.Full), "uses", "use"), verbForm(len(s.Full), "gets", "get"))
+		return fmt.Sprintf("%s %s short of memory, and %s no more targets.",
+			joinNames(s.Full), verbForm(len(s.Full), "is", "are"), verbForm(len(s.Full), "gets", "get"))
 	}
 	return ""
 }

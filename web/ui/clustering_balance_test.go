@@ -50,8 +50,8 @@ func TestBalanceViewSuggestsRemedies(t *testing.T) {
 		heavy(balance.Heavy{URL: "http://x/", Unit: "profiles", Node: "b", Share: 2}))
 	f("There is no room for 1.2M series: run 2 more nodes of this size, or give the nodes more memory.",
 		balance.State{Full: []string{"a", "b"}, Room: balance.Room{Needed: 4, Missing: 2, Series: 1_200_000}})
-	f("a and b use more than 80 % of the memory, and get no more targets.", balance.State{Full: []string{"a", "b"}})
-	f("a uses more than 80 % of the memory, and gets no more targets.", balance.State{Full: []string{"a"}})
+	f("a and b are short of memory, and get no more targets.", balance.State{Full: []string{"a", "b"}})
+	f("a is short of memory, and gets no more targets.", balance.State{Full: []string{"a"}})
 }
 
 func TestLoadsFromBeforeAMoveAreNotShown(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/report/words"
 	"github.com/divvy-collector/divvy/fleet/simulate"
+	"github.com/divvy-collector/divvy/internal/fleet/scale"
 )
 
 // maxTableNodes is the greatest number of nodes that are shown one by one.
@@ -32,6 +33,8 @@ type simulateCommand struct {
 	interval time.Duration // default scrape interval
 	series   int           // default samples per scrape; 0: unknown
 	events   string        // see simulate.ParseEvents
+
+	scale *scale.Result // of the running fleet; nil: not known
 }
 
 // newSimulate returns divvy fleet simulate.
@@ -63,7 +66,7 @@ func newSimulate(s *session) *cobra.Command {
 			if err != nil {
 				return exitFailed(err)
 			}
-			return exitFailed(sc.showResult(result))
+			return exitFailed(sc.showResult(result, sc.countNeededNodes(cfg.Targets)))
 		},
 	}
 
@@ -149,6 +152,7 @@ func (sc *simulateCommand) fetchNodes(ctx context.Context, cfg *simulate.Config)
 			node.Capacity = float64(n.Load.Capacity) / float64(smallest)
 		}
 		cfg.Nodes = append(cfg.Nodes, node)
+		sc.scale = cmp.Or(sc.scale, n.Scale)
 	}
 
 	for _, l := range f.Loans {
@@ -210,13 +214,40 @@ func fillSamples(targets []simulate.Target) {
 	}
 }
 
-func (sc *simulateCommand) showResult(r simulate.Result) error {
+// countNeededNodes returns the number of nodes like those of the running fleet that the targets
+// need, or 0 if it is not known.
+func (sc *simulateCommand) countNeededNodes(targets []simulate.Target) int {
+	if sc.scale == nil {
+		return 0
+	}
+	if sc.targets == "" {
+		return sc.scale.Needed
+	}
+
+	series := 0.0
+	for _, t := range targets {
+		series += t.Samples
+	}
+	if series == 0 {
+		return 0
+	}
+	return sc.scale.Predict(series)
+}
+
+// showResult prints r, and the number of needed nodes unless that is 0.
+func (sc *simulateCommand) showResult(r simulate.Result, needed int) error {
 	if sc.json {
-		return json.NewEncoder(sc.Out).Encode(r)
+		return json.NewEncoder(sc.Out).Encode(struct {
+			simulate.Result
+			Needed int `json:"needed,omitempty"`
+		}{r, needed})
 	}
 
 	p := sc.newPrinter()
 	p.printLine("start: %s, %s", formatCount(len(r.Start.Shares), "node"), formatCount(r.Start.Targets, "target"))
+	if needed > 0 {
+		p.printLine("  these targets need %s, including a spare one", formatCount(needed, "node"))
+	}
 	p.showDivision(r.Start)
 
 	for _, s := range r.Steps {

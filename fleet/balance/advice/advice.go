@@ -64,6 +64,13 @@ type Config struct {
 	ConfigHash func() string                       // of the running configuration
 	Name       func(owner.Key) (name, unit string) // of a target or a log: see balance.Advice
 
+	// Pressure returns the memory that this node's targets require, as a fraction of the memory at
+	// which it rejects new series. If it is nil or returns 0, Used determines whether the node is full.
+	Pressure func() float64
+
+	// Needed returns the number of nodes that autoscalers are given, or 0. It may be nil.
+	Needed func() int
+
 	Peers func() []Peer // live nodes, including this one
 	Ask   func(ctx context.Context, node string, body []byte) ([]byte, error)
 	Lend  func(date time.Time, take, giveUp []owner.Key) roster.Reply
@@ -115,6 +122,11 @@ func (a *Adviser) State() *balance.State {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.state
+}
+
+// SettleTime returns how long after a move the new owners have scraped their targets.
+func (a *Adviser) SettleTime() time.Duration {
+	return computeSettleTime(a.cfg.Costs(), a.cfg.Interval/2)
 }
 
 // Run makes a plan at each interval while this node is the adviser, until ctx is done.

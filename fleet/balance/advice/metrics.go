@@ -13,7 +13,7 @@ type metrics struct {
 	parts, plans *prometheus.CounterVec
 	moved        prometheus.Counter
 
-	load, paused, giants, loans, full, needed *prometheus.Desc
+	load, paused, giants, loans, full *prometheus.Desc
 }
 
 func newMetrics(a *Adviser) *metrics {
@@ -38,10 +38,7 @@ func newMetrics(a *Adviser) *metrics {
 		giants: prometheus.NewDesc("divvy_balance_giant_targets",
 			"Targets that are more than any node's fair share. One node exports it for the cluster.", nil, nil),
 		full: prometheus.NewDesc("divvy_balance_full_nodes",
-			"Nodes that use more than 80 % of their memory. One node exports it for the cluster.", nil, nil),
-		needed: prometheus.NewDesc("divvy_balance_needed_nodes",
-			"Nodes like the present ones that would hold all series in 80 % of their memory. "+
-				"One node exports it for the cluster, if all nodes have a memory limit.", nil, nil),
+			"Nodes that are short of memory, and give targets away. One node exports it for the cluster.", nil, nil),
 		loans: prometheus.NewDesc("divvy_balance_loans",
 			"Tokens that were lent to this node.", nil, nil),
 	}
@@ -77,7 +74,7 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	m.parts.Describe(ch)
 	m.plans.Describe(ch)
 	m.moved.Describe(ch)
-	for _, d := range []*prometheus.Desc{m.load, m.paused, m.giants, m.loans, m.full, m.needed} {
+	for _, d := range []*prometheus.Desc{m.load, m.paused, m.giants, m.loans, m.full} {
 		ch <- d
 	}
 }
@@ -110,7 +107,4 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 
 	gauge(m.giants, float64(len(s.Giants)))
 	gauge(m.full, float64(len(s.Full)))
-	if s.Room.Needed > 0 {
-		gauge(m.needed, float64(s.Room.Needed))
-	}
 }

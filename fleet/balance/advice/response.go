@@ -11,26 +11,45 @@ import (
 	"github.com/divvy-collector/divvy/fleet/balance"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/fleet/scale"
 )
 
 // A loadReport is a node's response to a request for its load.
 type loadReport struct {
 	Name     string                `json:"-"`
-	Mode     Mode                  `json:"mode"`             // "": an older build
-	View     uint64                `json:"view,string"`      // digest
-	Config   string                `json:"config"`           // hash
-	Capacity int64                 `json:"capacity"`         // bytes of memory; 0: there is no limit
-	Used     int64                 `json:"used"`             // bytes of memory in use; 0: not known
-	Behind   time.Duration         `json:"behind,omitempty"` // see Config.Behind
-	Fault    string                `json:"fault,omitempty"`  // see Config.Fault
-	Lists    map[string]listDigest `json:"lists"`            // by component; nil: an older build
-	Zone     string                `json:"zone,omitempty"`   // as in balance.Node
+	Mode     Mode                  `json:"mode"`               // "": an older build
+	View     uint64                `json:"view,string"`        // digest
+	Config   string                `json:"config"`             // hash
+	Capacity int64                 `json:"capacity"`           // bytes of memory; 0: there is no limit
+	Used     int64                 `json:"used"`               // bytes of memory in use; 0: not known
+	Pressure float64               `json:"pressure,omitempty"` // see Config.Pressure; 0: no limit, or an older build
+	Behind   time.Duration         `json:"behind,omitempty"`   // see Config.Behind
+	Fault    string                `json:"fault,omitempty"`    // see Config.Fault
+	Lists    map[string]listDigest `json:"lists"`              // by component; nil: an older build
+	Zone     string                `json:"zone,omitempty"`     // as in balance.Node
 	Load     balance.Load          `json:"load"`
 	Arcs     []balance.Arc         `json:"arcs,omitempty"`
 }
 
 // isFull reports whether the node is short of memory.
-func (r loadReport) isFull() bool { return memoryUsage(r.Used, r.Capacity) > balance.FullAt }
+func (r loadReport) isFull() bool { return r.computeMemory() > balance.FullAt }
+
+// computeMemory returns the node's balance.Node.Memory.
+func (r loadReport) computeMemory() float64 {
+	if r.Pressure > 0 {
+		return r.Pressure / scale.FullAt * balance.FullAt
+	}
+	return memoryUsage(r.Used, r.Capacity)
+}
+
+// measureMemory returns a report that has only the memory of this node.
+func (a *Adviser) measureMemory() loadReport {
+	r := loadReport{Capacity: a.cfg.Capacity(), Used: a.cfg.Used()}
+	if a.cfg.Pressure != nil {
+		r.Pressure = a.cfg.Pressure()
+	}
+	return r
+}
 
 // A moveCause is the reason for the moves with one effective time.
 type moveCause struct {
@@ -71,7 +90,7 @@ func (a *Adviser) Answer(_ context.Context, _ string, text []byte) ([]byte, erro
 
 		take := joinTokens(req.Take, req.TakeZoned)
 		leave := joinTokens(req.Leave, req.LeaveZoned)
-		if len(take) > 0 && memoryUsage(a.cfg.Used(), a.cfg.Capacity()) > balance.FullAt {
+		if len(take) > 0 && a.measureMemory().isFull() {
 			return json.Marshal(roster.Full.String())
 		}
 
@@ -86,13 +105,10 @@ func (a *Adviser) buildLoadReport(req peerRequest) loadReport {
 	now := time.Now().Round(0)
 	view := a.cfg.View.Load()
 
-	h := loadReport{
-		Mode:     a.cfg.Mode,
-		View:     view.Digest(now),
-		Config:   a.cfg.ConfigHash(),
-		Capacity: a.cfg.Capacity(),
-		Used:     a.cfg.Used(),
-	}
+	h := a.measureMemory()
+	h.Mode = a.cfg.Mode
+	h.View = view.Digest(now)
+	h.Config = a.cfg.ConfigHash()
 	if a.cfg.Behind != nil {
 		h.Behind = a.cfg.Behind()
 	}
@@ -100,7 +116,7 @@ func (a *Adviser) buildLoadReport(req peerRequest) loadReport {
 
 	var costs []balance.Cost
 	fixed := balance.Load{}
-	for _, c := range a.cfg.Costs() {
+	for _, c := range scale.EstimateRejected(a.cfg.Costs()) {
 		load := balance.Load{float64(c.Series), c.SamplesPerSecond}.Plus(balance.Others(c.Memory, c.CPU))
 		if c.Shared {
 			costs = append(costs, balance.Cost{Key: view.Locate(c.Spot(), now), Load: load, Place: c.Place})
@@ -176,7 +192,7 @@ func toPlanNodes(reports []loadReport) []balance.Node {
 	limited := !slices.ContainsFunc(reports, func(h loadReport) bool { return h.Capacity <= 0 })
 	nodes := make([]balance.Node, len(reports))
 	for i, h := range reports {
-		nodes[i] = balance.Node{Name: h.Name, Memory: memoryUsage(h.Used, h.Capacity), Zone: h.Zone, Arcs: h.Arcs}
+		nodes[i] = balance.Node{Name: h.Name, Memory: h.computeMemory(), Zone: h.Zone, Arcs: h.Arcs}
 		if h.Arcs == nil {
 			nodes[i].Arcs = []balance.Arc{balance.Fixed(h.Load)}
 		}

@@ -30,8 +30,8 @@ func (a *Adviser) runRound(ctx context.Context, history *roundHistory) (*balance
 		return &state, wait
 	}
 
-	if len(reports) == len(history.nodes) { // a partial total would mislead an autoscaler
-		state.Room = computeRoom(reports)
+	if len(reports) == len(history.nodes) { // a partial total would be too low
+		state.Room = a.alignRoom(computeRoom(reports), len(reports))
 	}
 	state.Paused = cmp.Or(obstacle, describeDisagreement(reports), describeUnfit(reports, now), describeBacklog(reports))
 
@@ -50,6 +50,23 @@ func (a *Adviser) runRound(ctx context.Context, history *roundHistory) (*balance
 		a.applyPlan(ctx, history.nodes, advice, date)
 	}
 	return &state, wait
+}
+
+// alignRoom replaces the number of nodes in room by the one that autoscalers are given, so that users
+// see one figure. Nodes count as missing only if series do not fit.
+func (a *Adviser) alignRoom(room balance.Room, nodes int) balance.Room {
+	if a.cfg.Needed == nil {
+		return room
+	}
+
+	room.Needed = cmp.Or(a.cfg.Needed(), room.Needed)
+	if room.Missing > 0 {
+		room.Missing = max(room.Needed-nodes, 0)
+	}
+	if room.Missing == 0 {
+		room.Series = 0
+	}
+	return room
 }
 
 // computePlan polls the nodes for their loads and computes a plan. It requests their arcs, which
@@ -114,7 +131,7 @@ func (a *Adviser) findObstacle(view owner.View, now time.Time) (reason string, u
 		return "too few nodes serve", nil, a.cfg.Interval
 	}
 
-	since := now.Add(-computeSettleTime(a.cfg.Costs(), a.cfg.Interval/2))
+	since := now.Add(-a.SettleTime())
 	unsettled, isTolerable := findUnsettled(view, now, since, now.Add(horizon))
 	if dates := view.Dates(since, now.Add(horizon)); len(dates) > 0 && !isTolerable {
 		untilSettled := dates[len(dates)-1].Sub(since) + time.Second

@@ -193,6 +193,10 @@ func (a *Account) Check(bytes int) error {
 	return a.admit(claim{purpose: forTarget, bytes: int64(bytes), dryRun: true})
 }
 
+// HasRoom reports whether the given bytes are free for new series of targets. Unlike Check, it never
+// waits for a garbage collection.
+func (a *Account) HasRoom(bytes int64) bool { return a == nil || a.budget.CountFree() >= bytes }
+
 func (a *Account) admit(c claim) error {
 	if a == nil {
 		return nil

@@ -97,6 +97,15 @@ func NewBudget(cfg Config) *Budget {
 // Limit returns Config.Limit.
 func (b *Budget) Limit() int64 { return b.cfg.Limit }
 
+// SeriesLimit returns the used bytes at which new series of targets are rejected, or 0 without a
+// limit.
+func (b *Budget) SeriesLimit() int64 {
+	if b.cfg.Limit == Unlimited {
+		return 0
+	}
+	return b.cfg.Limit / 100 * shares[forTarget]
+}
+
 // CountFree returns the bytes that are left for new series of targets.
 func (b *Budget) CountFree() int64 {
 	b.mu.Lock()
