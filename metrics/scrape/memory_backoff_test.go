@@ -164,3 +164,23 @@ func TestGiantLabelFailsOnlyItsScrape(t *testing.T) {
 		})
 	}
 }
+
+func TestRejectedTargetHasACostAndIsRetriedAsSoonAsItFits(t *testing.T) {
+	cfg := defaultConfig()
+	account, heap := memorytest.NewAccount(100 * mib)
+	heap.SetLive(64 * mib)
+	cfg.Memory = account
+	runPool(t, cfg, func(r *runningPool) {
+		r.serveText("a:80", string(formatPage("a", 10_000)))
+		r.pool.SetTargets(makeTargets("a:80"))
+		r.waitForError("a", 18)
+		if costs := r.pool.Costs(); len(costs) != 1 || costs[0].RejectedBytes < 2*mib {
+			t.Errorf("the costs are %+v", costs)
+		}
+
+		heap.SetLive(10 * mib)
+		if err := r.waitForError("a", 1); err != "" {
+			t.Errorf("with free memory: %s", err)
+		}
+	})
+}

@@ -94,7 +94,7 @@ func (p *Pool) Costs() []status.Cost {
 			continue
 		}
 
-		costs = append(costs, status.Cost{
+		cost := status.Cost{
 			Key:              t.id.key,
 			Foreign:          t.id.foreign,
 			Fetch:            t.id.fetch,
@@ -102,8 +102,12 @@ func (p *Pool) Costs() []status.Cost {
 			Shared:           t.id.localNode == "",
 			Series:           series,
 			SamplesPerSecond: float64(series) / t.id.Interval.Seconds(),
-			RejectedBytes:    t.rejectedBytes,
-		})
+		}
+		if t.rejectedBytes > 0 {
+			cost.RejectedBytes = t.rejectedBytes
+			cost.Interval = t.id.Interval
+		}
+		costs = append(costs, cost)
 	}
 	return costs
 }

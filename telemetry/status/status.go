@@ -87,6 +87,7 @@ type Cost struct {
 	// RejectedBytes is the memory that the target needs, if its last scrape was rejected for lack of
 	// memory. Series is then the last known number, or 0.
 	RejectedBytes int64
+	Interval      time.Duration // between its scrapes; set if RejectedBytes is
 
 	// For profiles and logs: resource usage, estimated from measurements.
 	Memory float64 // bytes

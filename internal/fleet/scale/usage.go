@@ -18,7 +18,7 @@ const (
 
 // Estimates of memory, in bytes.
 const (
-	minSeriesBytes     = 100  // of a series with short labels
+	minSeriesBytes     = 50   // of a series with short labels
 	maxSeriesBytes     = 500  // a larger quotient of heap and series has other causes than series
 	chargedSeriesBytes = 300  // of a series in status.Cost.RejectedBytes
 	listedTargetBytes  = 1024 // of a target in the lists that every node has
@@ -66,8 +66,8 @@ func (u *usage) computePressure() float64 {
 	return float64(u.Heap+u.RejectedBytes) / float64(u.Limit)
 }
 
-// EstimateRejected returns a copy of costs in which each rejected target has a number of series:
-// its last known one or else the average, and at least the number that its rejection implies.
+// EstimateRejected returns a copy of costs in which each rejected target has a load. Its series are
+// the last known number or else the average, and at least the number that its rejection implies.
 func EstimateRejected(costs []status.Cost) []status.Cost {
 	var series, known int
 	for _, c := range costs {
@@ -83,6 +83,9 @@ func EstimateRejected(costs []status.Cost) []status.Cost {
 			c.Series = max(series/max(known, 1), 1)
 		}
 		c.Series = max(c.Series, int(c.RejectedBytes/chargedSeriesBytes))
+		if c.Interval > 0 {
+			c.SamplesPerSecond = float64(c.Series) / c.Interval.Seconds()
+		}
 		estimated[i] = c
 	}
 	return estimated
