@@ -38,7 +38,7 @@ func sumUsage(nodes []usage) (t totals) {
 		serving++
 		fixed += float64(u.Fixed)
 		t.limit += float64(u.Limit)
-		t.held += float64(max(u.Heap-u.Fixed, 0))
+		t.held += float64(u.computeHeld())
 		t.isAnyFull = t.isAnyFull || u.computePressure() > FullAt
 
 		t.series += float64(u.Series)

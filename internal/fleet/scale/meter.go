@@ -62,6 +62,11 @@ func (m *Monitor) measureUsage() usage {
 	}
 	u.addTargets(owned)
 
+	m.mu.Lock()
+	m.mostSeries = max(m.mostSeries, u.Series)
+	u.MostSeries = m.mostSeries
+	m.mu.Unlock()
+
 	if u.Served <= 0 {
 		u.Obstacle = m.cfg.Self + " does not serve"
 	} else if m.cfg.Behind() >= backlogAfter {

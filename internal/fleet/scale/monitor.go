@@ -50,9 +50,10 @@ type Monitor struct {
 	needed    *prometheus.Desc
 	baseBytes atomic.Int64 // the constant part of the fixed memory
 
-	mu       sync.Mutex
-	last     signal
-	polledAt time.Time // by a node with an earlier name
+	mu         sync.Mutex
+	last       signal
+	polledAt   time.Time // by a node with an earlier name
+	mostSeries int       // see usage
 }
 
 // A report is a node's response to a poll.

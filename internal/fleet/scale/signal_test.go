@@ -241,3 +241,12 @@ func TestSignalDoesNotReturnToASizeThatRejectedTheSameLoad(t *testing.T) {
 		t.Errorf("the signals are %v", needed)
 	}
 }
+
+// The figures are measured: each node had 162,000 series before.
+func TestUnusedCapacityAfterAPeakIsNoDemand(t *testing.T) {
+	u := usage{Limit: 42 * mib, Fixed: 7 * mib, Heap: 17 * mib, Series: 40_000, MostSeries: 162_000, Served: time.Hour}
+	sum := sumUsage([]usage{u, u, u})
+	if needed := countNodes(sum.held, sum.room); needed != 2 {
+		t.Errorf("%d nodes are needed; want 2", needed)
+	}
+}

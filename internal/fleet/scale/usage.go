@@ -21,6 +21,7 @@ const (
 	minSeriesBytes     = 50   // of a series with short labels
 	maxSeriesBytes     = 500  // a larger quotient of heap and series has other causes than series
 	chargedSeriesBytes = 300  // of a series in status.Cost.RejectedBytes
+	keptSeriesBytes    = 40   // of an ended series in tables, which keep their capacity for new ones
 	listedTargetBytes  = 1024 // of a target in the lists that every node has
 )
 
@@ -29,6 +30,8 @@ type usage struct {
 	Limit int64 `json:"limit"` // bytes of heap at which it rejects new series; 0: there is no limit
 	Heap  int64 `json:"heap"`  // live bytes
 	Fixed int64 `json:"fixed"` // the part of Heap that more nodes would not reduce
+
+	MostSeries int `json:"mostSeries,omitempty"` // the largest value that Series has had
 
 	// The shared targets that it owns.
 	Series          int   `json:"series"` // of the accepted ones
@@ -55,6 +58,15 @@ func (u *usage) addTargets(owned []status.Cost) {
 			u.RejectedBytes += c.RejectedBytes
 		}
 	}
+}
+
+// computeHeld returns the bytes of heap that the load occupies. Unused capacity of tables is no
+// load, or a cluster would not return to its size after a peak.
+func (u *usage) computeHeld() int64 {
+	held := max(u.Heap-u.Fixed, 0)
+	unused := int64(max(u.MostSeries-u.Series, 0)) * keptSeriesBytes
+	least := min(held, int64(u.Series)*minSeriesBytes)
+	return max(held-unused, least)
 }
 
 // computePressure returns the heap that the node's targets require, as a fraction of its limit. It
