@@ -36,7 +36,7 @@ func warnOfContainerLayer(log *slog.Logger, storagePath string) {
 		return // lockStorage has reported it
 	}
 
-	if isOnOverlayRoot(string(mountInfo), dir) {
+	if isLostWithContainer(string(mountInfo), dir) {
 		log.Warn("storage path is on the container's own layer, so unsent data and read positions are lost "+
 			"when the container is replaced, as after a crash in Kubernetes; mount a volume there", "path", dir)
 	}
@@ -45,12 +45,17 @@ func warnOfContainerLayer(log *slog.Logger, storagePath string) {
 // mountEscapes decodes a path in /proc/self/mountinfo.
 var mountEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 
-// isOnOverlayRoot reports whether the root file system is an overlay and no other mount contains
-// dir. mountInfo is the content of /proc/self/mountinfo.
-func isOnOverlayRoot(mountInfo, dir string) bool {
-	const mountPointField = 4
+// imageVolumeRoot is a part of the directory that containerd mounts for a VOLUME of the image. Each
+// restart of a container gets an empty one.
+const imageVolumeRoot = "/io.containerd.grpc.v1.cri/containers/"
 
-	isOverlay := false
+// isLostWithContainer reports whether dir is on a root file system that is an overlay, or on a volume
+// that belongs to one container. mountInfo is the content of /proc/self/mountinfo.
+func isLostWithContainer(mountInfo, dir string) bool {
+	const rootField, mountPointField = 3, 4
+
+	isLost := false
+	deepest := ""
 	for line := range strings.Lines(mountInfo) {
 		fields := strings.Fields(line)
 		typeField := slices.Index(fields, "-") + 1
@@ -58,12 +63,17 @@ func isOnOverlayRoot(mountInfo, dir string) bool {
 			continue
 		}
 
-		mountPoint := mountEscapes.Replace(fields[mountPointField])
-		if mountPoint == "/" {
-			isOverlay = strings.Contains(fields[typeField], "overlay")
-		} else if strings.HasPrefix(dir+"/", mountPoint+"/") {
-			return false
+		prefix := strings.TrimSuffix(mountEscapes.Replace(fields[mountPointField]), "/") + "/"
+		if !strings.HasPrefix(dir+"/", prefix) || len(prefix) < len(deepest) {
+			continue
+		}
+
+		deepest = prefix
+		if prefix == "/" {
+			isLost = strings.Contains(fields[typeField], "overlay")
+		} else {
+			isLost = strings.Contains(fields[rootField], imageVolumeRoot)
 		}
 	}
-	return isOverlay
+	return isLost
 }

@@ -12,10 +12,12 @@ func TestOnlyTheContainersLayerIsReported(t *testing.T) {
 		overlay = "1 0 0:1 / / rw shared:1 - overlay overlay rw\n"
 		disk    = "1 0 8:1 / / rw - ext4 /dev/sda1 rw\n"
 		volumes = "2 1 8:1 /v /data rw - ext4 /dev/sda1 rw\n3 1 0:2 /v /my\\040data rw - overlay overlay rw\n"
+		image   = "4 1 8:1 /var/lib/containerd/io.containerd.grpc.v1.cri/containers/1/volumes/2 /var/lib/alloy rw - ext4 /dev/sda1 rw\n"
+		claim   = "5 4 8:2 / /var/lib/alloy/data rw - ext4 /dev/sdb rw\n"
 	)
 	f := func(mountInfo, dir string, want bool) {
 		t.Helper()
-		if got := isOnOverlayRoot(mountInfo, dir); got != want {
+		if got := isLostWithContainer(mountInfo, dir); got != want {
 			t.Errorf("%s: got %v with\n%s", dir, got, mountInfo)
 		}
 	}
@@ -26,6 +28,8 @@ func TestOnlyTheContainersLayerIsReported(t *testing.T) {
 	f(overlay+volumes, "/data/divvy", false)
 	f(overlay+volumes, "/my data", false)
 	f(disk, "/tmp/alloy", false)
+	f(overlay+image, "/var/lib/alloy/data", true)
+	f(overlay+image+claim, "/var/lib/alloy/data", false)
 }
 
 func TestStorageErrorInAContainerNamesItsRemedy(t *testing.T) {
