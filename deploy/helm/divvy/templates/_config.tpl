@@ -1,0 +1,65 @@
+{{/*
+The configuration of divvy. Text from the values passes through quote, whose escapes are those
+of the configuration language. The templates of the parts get the context with the field Parts.
+*/}}
+{{- define "divvy.config" -}}
+{{- $parts := include "divvy.parts" . | fromYaml -}}
+{{- $context := dict "Values" .Values "Release" .Release "Parts" $parts -}}
+
+{{- $sections := list -}}
+{{- range list "tls" "kubelets" "apiServer" "hosts" "pods" "annotatedPods" "monitors" "self" "logFiles" "logAPI" "events" "otlp" "metricsWriter" "logsWriter" "tracesWriter" -}}
+{{- $sections = append $sections (include (print "divvy.config." .) $context | trim) -}}
+{{- end -}}
+{{- compact $sections | join "\n\n" -}}
+{{- end -}}
+
+{{/* A list of strings. */}}
+{{- define "divvy.config.list" -}}
+[{{ range $i, $item := . }}{{ if $i }}, {{ end }}{{ quote $item }}{{ end }}]
+{{- end -}}
+
+{{- define "divvy.config.clustering" -}}
+clustering {
+		enabled = true
+	}
+{{- end -}}
+
+{{- define "divvy.config.tls" -}}
+{{- if .Values.tls.enabled }}
+// Components read the certificate, so that a renewal applies without a reload.
+local.file "tls_certificate" {
+	filename = "/etc/divvy-secrets/tls/tls.crt"
+}
+
+local.file "tls_key" {
+	filename  = "/etc/divvy-secrets/tls/tls.key"
+	is_secret = true
+}
+
+http {
+	tls {
+		cert_pem = local.file.tls_certificate.content
+		key_pem  = local.file.tls_key.content
+	}
+}
+{{- end }}
+{{- end -}}
+
+{{/* One discovery serves both the annotated pods and the logs that are read through the API. */}}
+{{- define "divvy.config.pods" -}}
+{{- if or .Parts.annotatedPods .Parts.logAPI }}
+discovery.kubernetes "pods" {
+	role = "pod"
+	{{- with .Values.namespaces }}
+
+	namespaces {
+		names = {{ include "divvy.config.list" . }}
+	}
+	{{- end }}
+	{{- if .Parts.shareDiscovery }}
+
+	{{ include "divvy.config.clustering" . }}
+	{{- end }}
+}
+{{- end }}
+{{- end -}}

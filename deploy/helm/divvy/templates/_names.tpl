@@ -1,0 +1,42 @@
+{{/* The name of the workload. A StatefulSet allows 52 characters. */}}
+{{- define "divvy.name" -}}
+{{- $name := .Release.Name | replace "." "-" -}}
+{{- if not (contains "divvy" $name) -}}
+{{- $name = printf "%s-divvy" $name -}}
+{{- end -}}
+{{- .Values.fullnameOverride | default $name | trunc 52 | trimSuffix "-" -}}
+{{- end -}}
+
+{{/* The name of objects outside the release's namespace. Neither of its parts can contain a colon. */}}
+{{- define "divvy.globalName" -}}
+{{ .Release.Namespace }}:{{ include "divvy.name" . }}
+{{- end -}}
+
+{{- define "divvy.selector" -}}
+app.kubernetes.io/name: divvy
+app.kubernetes.io/instance: {{ quote .Release.Name }}
+{{- end -}}
+
+{{- define "divvy.labels" -}}
+{{ include "divvy.selector" . }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | trunc 63 | quote }}
+{{- end -}}
+
+{{/* The metadata of an object in the release's namespace. Arguments: the context, and a suffix of the name. */}}
+{{- define "divvy.metadata" -}}
+{{- $ := index . 0 -}}
+metadata:
+  name: {{ include "divvy.name" $ }}{{ index . 1 }}
+  namespace: {{ quote $.Release.Namespace }}
+  labels:
+    {{- include "divvy.labels" $ | nindent 4 }}
+{{- end -}}
+
+{{- define "divvy.kind" -}}
+{{ get (dict "daemonset" "DaemonSet" "statefulset" "StatefulSet" "deployment" "Deployment") .Values.controller.type }}
+{{- end -}}
+
+{{- define "divvy.serverName" -}}
+{{ .Values.tls.serverName | default (printf "%s.%s.svc" (include "divvy.name" .) .Release.Namespace) }}
+{{- end -}}

@@ -1,0 +1,53 @@
+{{/*
+The parts that run, as YAML, with each "auto" resolved. The configuration, the permissions and
+the pod are all derived from it.
+*/}}
+{{- define "divvy.parts" -}}
+{{- $v := .Values -}}
+{{- $daemonSet := eq $v.controller.type "daemonset" -}}
+{{- $metrics := not (empty $v.metrics.url) -}}
+{{- $logs := not (empty $v.logs.url) -}}
+
+{{- $podLogs := and $logs $v.logs.pods.enabled -}}
+{{- $source := $v.logs.pods.source | replace "auto" (ternary "files" "api" $daemonSet) -}}
+{{- $otlp := and $v.otlp.enabled (or $metrics $logs (not (empty $v.traces.url))) -}}
+{{- $sharing := toString $v.cluster.shareDiscovery | replace "auto" (toString $daemonSet) -}}
+
+{{- $signals := list -}}
+{{- range list "metrics" "logs" "traces" -}}
+{{- if (get $v .).url -}}
+{{- $signals = append $signals . -}}
+{{- end -}}
+{{- end -}}
+
+{{- $monitors := list -}}
+{{- range list "PodMonitor" "ServiceMonitor" "Probe" -}}
+{{- $defined := $.Capabilities.APIVersions.Has (print "monitoring.coreos.com/v1/" .) -}}
+{{- $available := or $defined (not $v.metrics.monitors.detect) -}}
+{{- if and $metrics $v.metrics.monitors.enabled $available -}}
+{{- $monitors = append $monitors (print (lower .) "s") -}}
+{{- end -}}
+{{- end -}}
+
+daemonSet: {{ $daemonSet }}
+autoscaled: {{ or $v.autoscaling.keda.enabled $v.autoscaling.hpa.enabled }}
+locality: {{ $v.cluster.locality | replace "auto" (ternary "host" "off" $daemonSet) | quote }}
+shareDiscovery: {{ $sharing }}
+
+kubelet: {{ and $metrics $v.metrics.kubelet.enabled }}
+cadvisor: {{ and $metrics $v.metrics.cadvisor.enabled }}
+apiServer: {{ and $metrics $v.metrics.apiServer.enabled }}
+hosts: {{ and $metrics $v.metrics.hosts.enabled $daemonSet }}
+annotatedPods: {{ and $metrics $v.metrics.annotatedPods.enabled }}
+self: {{ and $metrics $v.metrics.self.enabled }}
+monitors: {{ toJson $monitors }}
+
+logFiles: {{ and $podLogs (eq $source "files") }}
+logAPI: {{ and $podLogs (eq $source "api") }}
+events: {{ and $logs $v.logs.events.enabled }}
+
+otlp: {{ $otlp }}
+podMetadata: {{ and $otlp $v.otlp.podMetadata }}
+
+signals: {{ toJson $signals }}
+{{- end -}}

@@ -1,0 +1,187 @@
+{{/*
+The template of the pods. It has no checksum of the configuration, because divvy applies a
+changed ConfigMap itself. The templates in this file get the context with the field Parts.
+*/}}
+{{- define "divvy.pod" -}}
+{{- $v := .Values -}}
+metadata:
+  labels:
+    {{- include "divvy.selector" . | nindent 4 }}
+    {{- with $v.podLabels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  {{- with $v.podAnnotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  serviceAccountName: {{ include "divvy.name" . }}
+  enableServiceLinks: false
+  # A pod leaves the cluster within 15 seconds. Then it has
+  # --feature.component-shutdown-deadline to deliver its queues or hand them to a peer.
+  terminationGracePeriodSeconds: {{ int $v.controller.terminationGracePeriodSeconds }}
+  {{- with $v.image.pullSecrets }}
+  imagePullSecrets:
+    {{- range . }}
+    - name: {{ quote . }}
+    {{- end }}
+  {{- end }}
+  {{- include "divvy.pod.scheduling" . | trim | nindent 2 }}
+  securityContext:
+    {{- include "divvy.pod.securityContext" . | trim | nindent 4 }}
+  containers:
+    - name: divvy
+      {{- include "divvy.pod.container" . | nindent 6 }}
+  volumes:
+    {{- include "divvy.pod.volumes" . | nindent 4 }}
+{{- end -}}
+
+{{- define "divvy.pod.scheduling" -}}
+{{- range $field := list "priorityClassName" "nodeSelector" "affinity" "tolerations" }}
+{{- with get $.Values $field }}
+{{ dict $field . | toYaml }}
+{{- end }}
+{{- end }}
+{{- if not .Parts.daemonSet }}
+# The loss of a host should affect only one pod.
+topologySpreadConstraints:
+  - maxSkew: 1
+    topologyKey: kubernetes.io/hostname
+    whenUnsatisfiable: ScheduleAnyway
+    labelSelector:
+      matchLabels:
+        {{- include "divvy.selector" . | nindent 8 }}
+{{- else if not .Values.tolerations }}
+tolerations:
+  - operator: Exists
+{{- end }}
+{{- end -}}
+
+{{- define "divvy.pod.securityContext" -}}
+{{- if .Values.podSecurityContext }}
+{{ toYaml .Values.podSecurityContext }}
+{{- else }}
+{{- if .Parts.daemonSet }}
+# The logs of pods and the storage directory on the host belong to root.
+runAsUser: 0
+runAsGroup: 0
+{{- else }}
+runAsNonRoot: true
+runAsUser: 65532
+runAsGroup: 65532
+fsGroup: 65532
+{{- end }}
+seccompProfile:
+  type: RuntimeDefault
+{{- end }}
+{{- end -}}
+
+{{- define "divvy.pod.container" -}}
+{{- $v := .Values -}}
+image: {{ printf "%s:%s" $v.image.repository ($v.image.tag | default .Chart.AppVersion) | quote }}
+{{- with $v.image.pullPolicy }}
+imagePullPolicy: {{ . }}
+{{- end }}
+args:
+  {{- include "divvy.pod.args" . | nindent 2 }}
+env:
+  - name: POD_IP
+    valueFrom:
+      fieldRef:
+        fieldPath: status.podIP
+  - name: K8S_NODE_NAME
+    valueFrom:
+      fieldRef:
+        fieldPath: spec.nodeName
+  # Older images ignore this variable, but would reject the flag --config.watch.
+  - name: DIVVY_CONFIG_WATCH
+    value: "true"
+  {{- if $v.tls.enabled }}
+  - name: DIVVY_ADDR
+    value: https://127.0.0.1:12345
+  {{- end }}
+  {{- with $v.extraEnv }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+ports:
+  - name: http
+    containerPort: 12345
+  {{- if .Parts.otlp }}
+  - name: otlp-grpc
+    containerPort: 4317
+  - name: otlp-http
+    containerPort: 4318
+  {{- end }}
+# A pod is ready when it scrapes its share. There is no liveness probe: a restart does
+# not fix unhealthy components, and peers take over from a pod that hangs.
+readinessProbe:
+  httpGet:
+    path: /-/ready
+    port: http
+    {{- if $v.tls.enabled }}
+    scheme: HTTPS
+    {{- end }}
+  periodSeconds: 2
+  timeoutSeconds: 2
+{{- with $v.resources }}
+resources:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+securityContext:
+  {{- with $v.securityContext }}
+  {{- toYaml . | nindent 2 }}
+  {{- else }}
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+  {{- end }}
+volumeMounts:
+  {{- include "divvy.pod.volumeMounts" . | nindent 2 }}
+{{- end -}}
+
+{{- define "divvy.pod.args" -}}
+{{- $v := .Values -}}
+- run
+- --server.http.listen-addr=0.0.0.0:12345
+- --storage.path=/var/lib/divvy
+- --feature.component-shutdown-deadline={{ sub $v.controller.terminationGracePeriodSeconds 20 }}s
+- --cluster.enabled
+- --cluster.join-addresses={{ include "divvy.name" . }}
+- --cluster.advertise-address=$(POD_IP)
+- --cluster.secret-file=/etc/divvy-secrets/cluster/secret
+{{- if .Parts.daemonSet }}
+# The successor of a pod has its storage, so it also gets its name.
+- --cluster.node-name=$(K8S_NODE_NAME)
+{{- end }}
+{{- if ne .Parts.locality "off" }}
+- --cluster.locality={{ .Parts.locality }}
+{{- end }}
+{{- with include "divvy.pod.waitForSize" . | int }}
+# A smaller group, as after a network split, scrapes only after the timeout. Keep the size
+# above half of the replicas, and below all of them, so that a rollout does not pause.
+- --cluster.wait-for-size={{ . }}
+- --cluster.wait-timeout={{ $v.cluster.waitTimeout }}
+{{- end }}
+{{- if $v.tls.enabled }}
+- --cluster.enable-tls
+- --cluster.tls-ca-path=/etc/divvy-secrets/tls/ca.crt
+- --cluster.tls-cert-path=/etc/divvy-secrets/tls/tls.crt
+- --cluster.tls-key-path=/etc/divvy-secrets/tls/tls.key
+- --cluster.tls-server-name={{ include "divvy.serverName" . }}
+{{- end }}
+{{- range $v.extraArgs }}
+- {{ quote . }}
+{{- end }}
+- /etc/divvy
+{{- end -}}
+
+{{/* Of two replicas, a majority would pause during each rollout. */}}
+{{- define "divvy.pod.waitForSize" -}}
+{{- $replicas := ternary .Values.autoscaling.minReplicas .Values.controller.replicas .Parts.autoscaled | int -}}
+{{- if ne (toString .Values.cluster.waitForSize) "auto" -}}
+{{ int .Values.cluster.waitForSize }}
+{{- else if and (not .Parts.daemonSet) (ge $replicas 3) -}}
+{{ div $replicas 2 | add1 }}
+{{- end -}}
+{{- end -}}

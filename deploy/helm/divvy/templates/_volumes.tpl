@@ -1,0 +1,95 @@
+{{/* The directories of the host that the parts read, by the name of their volume. */}}
+{{- define "divvy.pod.hostDirectories" -}}
+{{- if .Parts.logFiles }}
+pod-logs: {host: /var/log/pods, mount: /var/log/pods}
+{{- end }}
+{{- if .Parts.hosts }}
+host-proc: {host: /proc, mount: /host/proc}
+host-sys: {host: /sys, mount: /host/sys}
+{{- if .Values.metrics.hosts.mountRoot }}
+host-root: {host: /, mount: /host/root, propagation: HostToContainer}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* The Secrets, by their directory below /etc/divvy-secrets. Each maps file names to keys. */}}
+{{- define "divvy.pod.secrets" -}}
+{{- $name := include "divvy.name" . -}}
+cluster:
+  name: {{ .Values.cluster.existingSecret | default (print $name "-cluster") | quote }}
+  files: {secret: secret}
+{{- if .Values.tls.enabled }}
+tls:
+  name: {{ .Values.tls.existingSecret | default (print $name "-tls") | quote }}
+  files: {ca.crt: ca.crt, tls.crt: tls.crt, tls.key: tls.key}
+{{- end }}
+{{- range $signal := .Parts.signals }}
+{{- $auth := (get $.Values $signal).auth }}
+{{- if $auth.existingSecret }}
+{{ $signal }}:
+  name: {{ quote $auth.existingSecret }}
+  files:
+    {{- range $file := list "username" "password" "token" "tenant" "ca" }}
+    {{- with get $auth (print $file "Key") }}
+    {{ $file }}: {{ quote . }}
+    {{- end }}
+    {{- end }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{- define "divvy.pod.volumeMounts" -}}
+- name: config
+  mountPath: /etc/divvy
+- name: data
+  mountPath: /var/lib/divvy
+{{- range $name, $_ := include "divvy.pod.secrets" . | fromYaml }}
+- name: {{ $name }}-secret
+  mountPath: /etc/divvy-secrets/{{ $name }}
+{{- end }}
+{{- range $name, $directory := include "divvy.pod.hostDirectories" . | fromYaml }}
+- name: {{ $name }}
+  mountPath: {{ $directory.mount }}
+  readOnly: true
+  {{- with $directory.propagation }}
+  mountPropagation: {{ . }}
+  {{- end }}
+{{- end }}
+{{- with .Values.extraVolumeMounts }}
+{{ toYaml . }}
+{{- end }}
+{{- end -}}
+
+{{- define "divvy.pod.volumes" -}}
+- name: config
+  configMap:
+    name: {{ include "divvy.name" . }}
+{{- if .Parts.daemonSet }}
+- name: data
+  hostPath:
+    path: {{ list .Values.storage.hostPath .Release.Namespace (include "divvy.name" .) | join "/" | clean | quote }}
+    type: DirectoryOrCreate
+{{- else if eq .Values.controller.type "deployment" }}
+- name: data
+  emptyDir:
+    sizeLimit: {{ .Values.storage.size }}
+{{- end }}
+{{- range $name, $secret := include "divvy.pod.secrets" . | fromYaml }}
+- name: {{ $name }}-secret
+  secret:
+    secretName: {{ quote $secret.name }}
+    items:
+      {{- range $file, $key := $secret.files }}
+      - key: {{ quote $key }}
+        path: {{ $file }}
+      {{- end }}
+{{- end }}
+{{- range $name, $directory := include "divvy.pod.hostDirectories" . | fromYaml }}
+- name: {{ $name }}
+  hostPath:
+    path: {{ $directory.host }}
+{{- end }}
+{{- with .Values.extraVolumes }}
+{{ toYaml . }}
+{{- end }}
+{{- end -}}

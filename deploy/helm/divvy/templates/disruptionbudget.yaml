@@ -1,0 +1,16 @@
+{{- if .Values.podDisruptionBudget.enabled -}}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+{{ include "divvy.metadata" (list . "") }}
+spec:
+  {{- if eq .Values.controller.type "daemonset" }}
+  # maxUnavailable needs a number of replicas, which a DaemonSet lacks.
+  minAvailable: 1
+  {{- else }}
+  maxUnavailable: 1
+  {{- end }}
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      {{- include "divvy.selector" . | nindent 6 }}
+{{- end }}

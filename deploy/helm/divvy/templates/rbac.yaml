@@ -1,0 +1,33 @@
+{{- $parts := include "divvy.parts" . | fromYaml -}}
+{{- $name := include "divvy.globalName" . -}}
+apiVersion: v1
+kind: ServiceAccount
+{{ include "divvy.metadata" (list . "") }}
+  {{- with .Values.serviceAccount.annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+
+{{- $clusterRules := include "divvy.clusterRules" $parts }}
+{{- $namespacedRules := include "divvy.namespacedRules" $parts }}
+{{- range .Values.namespaces }}
+{{- include "divvy.role" (list $ $name . $namespacedRules) }}
+{{- else }}
+{{- $clusterRules = print $clusterRules $namespacedRules }}
+{{- end }}
+{{- with .Values.rbac.extraRules }}
+{{- $clusterRules = print $clusterRules "\n# For further components.\n" (toYaml .) }}
+{{- end }}
+{{- include "divvy.role" (list . $name "" $clusterRules) }}
+
+{{- include "divvy.role" (list . (print $name ":peers") .Release.Namespace (include "divvy.peerRules" .)) }}
+
+{{- if $parts.apiServer }}
+{{- include "divvy.role" (list . (print $name ":apiserver") "default" (include "divvy.apiServerRules" .)) }}
+{{- end }}
+
+{{- if $parts.monitors }}
+{{- range .Values.metrics.monitors.readSecretsIn }}
+{{- include "divvy.role" (list $ (print $name ":references") (trimPrefix "*" .) (include "divvy.referenceRules" $)) }}
+{{- end }}
+{{- end }}

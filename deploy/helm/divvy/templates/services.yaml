@@ -1,0 +1,43 @@
+{{- $parts := include "divvy.parts" . | fromYaml -}}
+# The pods find each other through this Service. It includes pods that are not ready,
+# because a pod is ready only after it has joined.
+apiVersion: v1
+kind: Service
+{{ include "divvy.metadata" (list . "") }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "divvy.selector" . | nindent 4 }}
+  ports:
+    - name: http
+      port: 12345
+{{- if $parts.otlp }}
+---
+apiVersion: v1
+kind: Service
+{{ include "divvy.metadata" (list . "-otlp") }}
+spec:
+  selector:
+    {{- include "divvy.selector" . | nindent 4 }}
+  ports:
+    - name: otlp-grpc
+      port: 4317
+      appProtocol: grpc
+    - name: otlp-http
+      port: 4318
+      appProtocol: http
+{{- end }}
+{{- if .Values.autoscaling.keda.enabled }}
+---
+# KEDA must reach only pods that are ready.
+apiVersion: v1
+kind: Service
+{{ include "divvy.metadata" (list . "-api") }}
+spec:
+  selector:
+    {{- include "divvy.selector" . | nindent 4 }}
+  ports:
+    - name: http
+      port: 12345
+{{- end }}

@@ -1,0 +1,240 @@
+# Set at least one of metrics.url, logs.url and traces.url. docs/kubernetes.md is the guide.
+
+# Limits annotated pods, monitors, pod logs and events to these namespaces, which must
+# exist. Empty: all.
+namespaces: []
+
+# Labels for all series and log lines, such as {cluster: eu-1}.
+externalLabels: {}
+
+metrics:
+  # Remote write URL, such as http://prometheus.monitoring:9090/api/v1/write. Empty: no
+  # metrics. The queued data follows a change of the URL.
+  url: ""
+  # Sent as the header X-Scope-OrgID.
+  tenant: ""
+  # Credentials from a Secret in the release's namespace. Name the keys that it has. New
+  # contents apply without a restart.
+  auth:
+    existingSecret: ""
+    usernameKey: "" # with passwordKey: basic authentication
+    passwordKey: ""
+    tokenKey: "" # a bearer token
+    tenantKey: "" # in place of tenant
+    caKey: "" # the authority that signed the receiver's certificate
+
+  # In seconds or minutes. A monitor can set its own.
+  scrapeInterval: 30s
+
+  # job="kubelet"
+  kubelet:
+    enabled: true
+    # Verifies the certificates of kubelets with the cluster's authority, also for
+    # cAdvisor. With kubeadm and kind they are self-signed by default, and would fail.
+    verifyCertificate: false
+  # job="cadvisor"
+  cadvisor:
+    enabled: true
+  # job="kube-apiserver"
+  apiServer:
+    enabled: true
+  # job="node-exporter". Only a DaemonSet has this part.
+  hosts:
+    enabled: true
+    # Mounts the host's root file system read-only, for node_filesystem_* and node_os_*.
+    mountRoot: true
+  # job="kubernetes-pods": pods with the annotation prometheus.io/scrape: "true", and
+  # optionally prometheus.io/port, prometheus.io/path and prometheus.io/scheme.
+  annotatedPods:
+    enabled: true
+  # PodMonitors, ServiceMonitors and Probes.
+  monitors:
+    enabled: true
+    # Reads only the kinds whose definitions exist during the install or upgrade. Set it
+    # to false for helm template, which does not query the cluster.
+    detect: true
+    # Namespaces in which divvy may read any Secret and ConfigMap by name. Monitors that
+    # refer to credentials or certificates need that. ["*"]: all.
+    readSecretsIn: []
+  # divvy's own metrics, with the name of the workload as job. The mixin needs them.
+  self:
+    enabled: true
+
+logs:
+  # URL of Loki's push API, such as http://loki.monitoring:3100/loki/api/v1/push. Empty:
+  # no logs.
+  url: ""
+  # As in metrics.
+  tenant: ""
+  auth:
+    existingSecret: ""
+    usernameKey: ""
+    passwordKey: ""
+    tokenKey: ""
+    tenantKey: ""
+    caKey: ""
+
+  pods:
+    enabled: true
+    # files, api, or auto: files in a DaemonSet, and otherwise api.
+    source: auto
+  # job="kubernetes-events"
+  events:
+    enabled: true
+
+traces:
+  # URL of a receiver of OTLP over HTTP, such as http://tempo.monitoring:4318. Empty: no
+  # traces.
+  url: ""
+  # As in metrics.
+  tenant: ""
+  auth:
+    existingSecret: ""
+    usernameKey: ""
+    passwordKey: ""
+    tokenKey: ""
+    tenantKey: ""
+    caKey: ""
+
+# The Service NAME-otlp accepts OTLP on the ports 4317 (gRPC) and 4318 (HTTP). It forwards
+# each signal to its URL above, and rejects a signal that has none.
+otlp:
+  enabled: true
+  # Adds the namespace, pod and workload of the sender. Each divvy pod then watches all pods.
+  podMetadata: true
+
+# Further components. They can forward to prometheus.remote_write.default.receiver,
+# loki.write.default.receiver and otelcol.exporter.otlphttp.default.input, if the
+# signal has a URL. Grant their permissions with rbac.extraRules.
+extraConfig: ""
+# Further flags of divvy run.
+extraArgs: []
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+image:
+  repository: ghcr.io/divvy-collector/divvy
+  # Empty: the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # Names of Secrets.
+  pullSecrets: []
+
+# The name of the workload, and the prefix of other names. Empty: the name of the release,
+# with -divvy unless it contains that.
+fullnameOverride: ""
+
+controller:
+  # daemonset, statefulset or deployment. A DaemonSet mounts directories of the host and runs
+  # as user 0 without capabilities. The others meet the restricted pod security standard.
+  type: daemonset
+  # Not for a DaemonSet, and not with autoscaling.
+  replicas: 3
+  # A stopping pod has 20 seconds less than this to deliver its queues or hand them to a peer.
+  terminationGracePeriodSeconds: 60
+
+# Queues and read positions: a directory of the host for a DaemonSet, a claim for a
+# StatefulSet, and an emptyDir for a Deployment.
+storage:
+  # For each pod, in Gi. The queues of metrics, logs and traces share 80 % of it equally, and
+  # drop their oldest data beyond that. Kubernetes rejects a change for a StatefulSet.
+  size: 5Gi
+  # For a StatefulSet. Empty: the default class.
+  className: ""
+  # A DaemonSet uses NAMESPACE/NAME below this directory. helm uninstall does not delete it.
+  hostPath: /var/lib/divvy
+
+# Near its memory limit, divvy rejects new series and large requests.
+resources:
+  requests:
+    cpu: 100m
+    memory: 256Mi
+  limits:
+    memory: 512Mi
+
+nodeSelector:
+  kubernetes.io/os: linux
+# Empty: a DaemonSet tolerates all taints.
+tolerations: []
+affinity: {}
+priorityClassName: ""
+podLabels: {}
+podAnnotations: {}
+# Each replaces the chart's own context unless it is empty.
+podSecurityContext: {}
+securityContext: {}
+
+# Allows one eviction at a time. For a DaemonSet, Kubernetes supports only a minimum: one pod.
+podDisruptionBudget:
+  enabled: true
+
+serviceAccount:
+  annotations: {}
+
+rbac:
+  # Rules that are added to the ClusterRole.
+  extraRules: []
+
+# The cluster that the divvy pods form.
+cluster:
+  # A Secret whose key "secret" has at least 16 bytes; pods without it cannot join. Empty:
+  # the chart generates one, and keeps it in upgrades. Set it for helm template and Argo CD,
+  # which would generate a new one each time.
+  existingSecret: ""
+  # host, zone, "off", or auto: host in a DaemonSet, and otherwise off.
+  locality: auto
+  # Whether each pod discovers only the pods that it scrapes or would inherit: true, false,
+  # or auto: true in a DaemonSet.
+  shareDiscovery: auto
+  # Fewer pods than this scrape nothing for up to waitTimeout. auto: more than half of
+  # the replicas or minReplicas, if those are at least 3; 0 in a DaemonSet.
+  waitForSize: auto
+  waitTimeout: 60s
+
+# TLS between the pods and for the web pages on port 12345, but not for OTLP. During the
+# rollout that turns it on or off, old and new pods form separate clusters.
+tls:
+  enabled: false
+  # A Secret with tls.crt, tls.key and ca.crt. The certificate must be valid for serverName,
+  # for both servers and clients.
+  existingSecret: ""
+  # In place of existingSecret: an issuer of cert-manager that provides ca.crt, such as
+  # {name: my-ca, kind: ClusterIssuer}.
+  issuerRef: {}
+  # Empty: NAME.NAMESPACE.svc.
+  serverName: ""
+
+# Restricts incoming connections. The divvy pods can always reach each other.
+networkPolicy:
+  enabled: false
+  # Further clients of port 12345, such as KEDA, in the format of a policy's "from".
+  httpFrom: []
+  # Clients of the OTLP ports. Empty: all.
+  otlpFrom: []
+  # Further ingress rules, for the listeners of extraConfig.
+  extraIngress: []
+
+# Scales a StatefulSet or Deployment to the number of pods that divvy reports as needed.
+autoscaling:
+  minReplicas: 3
+  maxReplicas: 10
+  # A ScaledObject that queries the pods.
+  keda:
+    enabled: false
+  # A HorizontalPodAutoscaler. Your metrics adapter must serve the maximum of
+  # divvy_balance_needed_nodes over the pods as an external metric.
+  hpa:
+    enabled: false
+
+# Alerts and dashboards for divvy itself.
+mixin:
+  # A PrometheusRule.
+  rules:
+    enabled: false
+    labels: {}
+  # A ConfigMap for each dashboard, for Grafana's sidecar.
+  dashboards:
+    enabled: false
+    labels:
+      grafana_dashboard: "1"
