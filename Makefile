@@ -48,7 +48,7 @@ check: .cache/ci format ## the quick loop: changed packages and their importers;
 
 # In A+B+C, B and then C use the CPU time that the tests of A leave while they wait.
 TEST_STEPS = format build unit promises
-CI_STEPS   = programs slots kube+package+api+mixin ui+lint e2e+unit-rest+race
+CI_STEPS   = programs slots kube+package+api+mixin+chart ui+lint e2e+unit-rest+race
 
 test: .cache/ci ## short tests, and tests of the binary for the promises; needs only Go and Make
 	@'$(RUNNER)' steps $(TEST_STEPS)

@@ -32,6 +32,11 @@ $(KUBESERVER)/%: e2e/kubeserver/go.mod e2e/kubeserver/%/main.go
 .cache/mongodb:
 	micromamba create -y -q -p '$(CURDIR)/$@' -c conda-forge mongodb
 
+HELM := $(or $(shell command -v helm),$(CURDIR)/.cache/helm/bin/helm)
+
+$(CURDIR)/.cache/helm/bin/helm:
+	micromamba create -y -q -p '$(CURDIR)/.cache/helm' -c conda-forge kubernetes-helm
+
 .cache/faro:
 	mkdir -p $@.new && cd $@.new && for name in sdk tracing; do \
 	  tar -xzf "$$(npm pack --silent @grafana/faro-web-$$name@2.13.0)" --strip-components=3 package/dist/bundle || exit 1; \

@@ -1,6 +1,6 @@
 # The steps of make test and make ci. Each one also runs alone.
 
-.PHONY: format unit promises lint api unit-rest race mixin slots e2e kube ui
+.PHONY: format unit promises lint api unit-rest race mixin chart manifests slots e2e kube ui
 
 # PACKAGES are all packages except the end-to-end tests.
 PACKAGES = $(shell $(GO) list ./... | grep -v /e2e)
@@ -75,6 +75,14 @@ MIXIN = deploy/mixin
 mixin: .cache/promtool ## test each alert, both firing and not firing
 	.cache/promtool check rules $(MIXIN)/alerts.yaml $(MIXIN)/rules.yaml
 	.cache/promtool test rules $(MIXIN)/alerts_test.yaml
+
+CHART = ./e2e/helm -count=1 -helm='$(HELM)'
+
+chart: .cache/ci build $(HELM) ## lint the Helm chart, and validate its configurations; needs Helm or micromamba
+	@$(TEST) -- $(CHART)
+
+manifests: build $(HELM) ## rewrite deploy/kubernetes from the chart
+	$(GO) test $(CHART) -run Manifests -rewrite
 
 # The tests of e2e run in four groups, one after the other. Tests that count slots have
 # Slot in their names, and API servers need so much CPU time that they would delay scrapes.

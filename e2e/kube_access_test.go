@@ -73,7 +73,7 @@ func listAllowed(t *testing.T) (out []string) {
 		}
 	}
 	slices.Sort(out)
-	return out
+	return slices.Compact(out)
 }
 
 // With an account that has no roles, components report the permissions that they lack. These are
@@ -97,9 +97,12 @@ func rolesMatchRequiredPermissions(t *testing.T, api *kubetest.Server) {
 			t.Logf("denied: %q\n%s", denied, d.describeUnhealthy())
 		}
 	}()
+
+	// Kubelets check this permission when they are scraped, so no component reports it.
+	reported := slices.DeleteFunc(omitWatchVerbs(listAllowed(t)), func(p string) bool { return p == "get nodes/metrics" })
 	fx.waitUntil(20*time.Second, "every component reports its missing permissions", func() bool {
 		denied = d.listDenied()
-		return slices.Equal(denied, omitWatchVerbs(listAllowed(t)))
+		return slices.Equal(denied, reported)
 	})
 	for _, role := range []string{"divvy", "divvy-references"} {
 		api.Apply(fmt.Sprintf("{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: nobody-%s}, "+

@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -18,14 +19,18 @@ import (
 )
 
 // readManifestFlags returns the StatefulSet's flags for a node whose peers are at addrs. It omits
-// the command, listen address, storage path and configuration file.
+// the command, listen address, storage path and configuration directory.
 func readManifestFlags(t *testing.T, self string, addrs []string) (out []string) {
 	t.Helper()
 	set, _ := readStatefulSet(t)
 	for _, arg := range set.Spec.Template.Spec.Containers[0].Args {
 		name, _, _ := strings.Cut(arg, "=")
 		switch name {
-		case "run", "--server.http.listen-addr", "--storage.path", "/etc/divvy/config.alloy":
+		case "run", "--server.http.listen-addr", "--storage.path", "/etc/divvy":
+		case "--cluster.secret-file":
+			path := filepath.Join(t.TempDir(), "secret")
+			check(t, os.WriteFile(path, []byte("the secret of all nodes"), 0o600))
+			out = append(out, name+"="+path)
 		case "--cluster.join-addresses":
 			out = append(out, name+"="+strings.Join(addrs, ","))
 		default:

@@ -1,6 +1,6 @@
 # kubectl apply -k deploy/kubernetes
 #
-# docs/kubernetes.md goes through it step by step.
+# The pods need the Secret divvy-cluster; see "Plain manifests" in docs/kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: divvy

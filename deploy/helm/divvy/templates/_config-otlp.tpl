@@ -9,7 +9,7 @@ otelcol.receiver.otlp "default" {
 
 	output {
 		{{- range .Parts.signals }}
-		{{ . }} = [{{ ternary "otelcol.processor.k8sattributes.otlp" (get $exporters .) $.Parts.podMetadata }}.input]
+		{{ printf "%-7s" . }} = [{{ ternary "otelcol.processor.k8sattributes.otlp" (get $exporters .) $.Parts.podMetadata }}.input]
 		{{- end }}
 	}
 }
@@ -32,7 +32,7 @@ otelcol.processor.k8sattributes "otlp" {
 
 	output {
 		{{- range .Parts.signals }}
-		{{ . }} = [{{ get $exporters . }}.input]
+		{{ printf "%-7s" . }} = [{{ get $exporters . }}.input]
 		{{- end }}
 	}
 }

@@ -1,0 +1,21 @@
+# Turns on the options that are off by default.
+namespaces: [shop, bank]
+externalLabels: {cluster: eu-1}
+metrics:
+  url: https://metrics/write
+  scrapeInterval: 5s
+  auth: {existingSecret: one, usernameKey: u, passwordKey: p, tenantKey: t, caKey: c}
+  kubelet: {verifyCertificate: true}
+  hosts: {mountRoot: false}
+  monitors: {detect: false, readSecretsIn: [shop]}
+logs:
+  url: https://logs/push
+  tenant: shop
+  auth: {existingSecret: two, tokenKey: t}
+traces:
+  url: https://traces
+  auth: {existingSecret: one, usernameKey: u, passwordKey: p, tenantKey: t, caKey: c}
+otlp: {podMetadata: false}
+tls: {enabled: true, issuerRef: {name: ca}}
+networkPolicy: {enabled: true, httpFrom: [{namespaceSelector: {}}]}
+mixin: {rules: {enabled: true}, dashboards: {enabled: true}}
