@@ -1,90 +1,107 @@
-# The permissions of divvy. All are read-only.
+# Generated from deploy/helm/divvy by make manifests.
+---
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: divvy
-  namespace: divvy
+  namespace: "divvy"
+  labels:
+    app.kubernetes.io/name: divvy
 ---
-# Resources that are listed and watched. Remove the rules that you do not use: a
-# component that needs one reports the denied verb and resource, and the others keep
-# running.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: divvy
+  labels:
+    app.kubernetes.io/name: divvy
 rules:
-  # prometheus.operator.podmonitors, .servicemonitors, .probes, .scrapeconfigs
-  - apiGroups: [monitoring.coreos.com]
-    resources: [podmonitors, servicemonitors, probes, scrapeconfigs]
-    verbs: [list, watch]
-  # mimir.rules.kubernetes and loki.rules.kubernetes; mimir.alerts.kubernetes
-  - apiGroups: [monitoring.coreos.com]
-    resources: [prometheusrules, alertmanagerconfigs]
-    verbs: [list, watch]
-  # loki.source.kubernetes: the logs of containers, and whether they run
+  # Kubelets, zones, shared discovery, and attachMetadata of monitors.
   - apiGroups: [""]
-    resources: [pods, pods/log]
+    resources: [nodes]
+    verbs: [list, watch]
+  - apiGroups: [""]
+    resources: [nodes/metrics]
     verbs: [get]
-  # loki.source.kubernetes_events
+  # Monitors can select targets in any namespace, and any pod can send OTLP.
   - apiGroups: [""]
-    resources: [events]
+    resources: [pods]
     verbs: [list, watch]
-  # pods, and the pods behind services
   - apiGroups: [""]
-    resources: [pods, services]
+    resources: [services]
     verbs: [list, watch]
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list, watch]
-  # only with kubernetes_role = "endpoints" (the default) or role = "endpoints";
-  # Kubernetes has deprecated them, so prefer endpointslice
-  - apiGroups: [""]
-    resources: [endpoints]
-    verbs: [list, watch]
-  # only where objects select namespaces by label, and for attach_metadata
-  - apiGroups: [""]
-    resources: [namespaces]
-    verbs: [list, watch]
-  # the zones of nodes, shared discovery, role = "node" and attach_metadata
-  - apiGroups: [""]
-    resources: [nodes]
-    verbs: [list, watch]
-  # only for probes of ingresses and role = "ingress"
   - apiGroups: [networking.k8s.io]
     resources: [ingresses]
     verbs: [list, watch]
+  - apiGroups: [monitoring.coreos.com]
+    resources: [podmonitors, servicemonitors, probes]
+    verbs: [list, watch]
+  # For further components.
+  - apiGroups:
+    - monitoring.coreos.com
+    resources:
+    - scrapeconfigs
+    - prometheusrules
+    - alertmanagerconfigs
+    verbs:
+    - list
+    - watch
+  - apiGroups:
+    - ""
+    resources:
+    - endpoints
+    - events
+    - namespaces
+    verbs:
+    - list
+    - watch
+  - apiGroups:
+    - ""
+    resources:
+    - pods
+    - pods/log
+    verbs:
+    - get
+  - nonResourceURLs:
+    - /metrics
+    verbs:
+    - get
 ---
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: divvy
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: divvy
-subjects:
-  - kind: ServiceAccount
-    name: divvy
-    namespace: divvy
----
-# Resources that are read by name: credentials and certificates that monitors refer
-# to, and the objects of remote.kubernetes.secret and .configmap. They are never
-# listed.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: divvy-references
+  labels:
+    app.kubernetes.io/name: divvy
 rules:
+  # Credentials and certificates are read by name, and never listed.
   - apiGroups: [""]
     resources: [secrets, configmaps]
     verbs: [get]
 ---
-# This applies to every namespace. To restrict it, replace it with a RoleBinding with
-# the same roleRef and subjects in each allowed namespace.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: divvy
+  labels:
+    app.kubernetes.io/name: divvy
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: divvy
+subjects:
+  - kind: ServiceAccount
+    name: divvy
+    namespace: "divvy"
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: divvy-references
+  labels:
+    app.kubernetes.io/name: divvy
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -92,4 +109,33 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: divvy
-    namespace: divvy
+    namespace: "divvy"
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: divvy-peers
+  namespace: "divvy"
+  labels:
+    app.kubernetes.io/name: divvy
+rules:
+  # The addresses of peers, which DNS can report late.
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [list]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: divvy-peers
+  namespace: "divvy"
+  labels:
+    app.kubernetes.io/name: divvy
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: divvy-peers
+subjects:
+  - kind: ServiceAccount
+    name: divvy
+    namespace: "divvy"

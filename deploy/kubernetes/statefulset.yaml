@@ -1,11 +1,12 @@
-# Three nodes that share all targets. Peers find each other by the DNS name of the
-# headless Service. It includes pods that are not ready; otherwise the first nodes
-# could never find each other.
+# Generated from deploy/helm/divvy by make manifests.
+---
+# The pods find each other through this Service. It includes pods that are not ready,
+# because a pod is ready only after it has joined.
 apiVersion: v1
 kind: Service
 metadata:
   name: divvy
-  namespace: divvy
+  namespace: "divvy"
   labels:
     app.kubernetes.io/name: divvy
 spec:
@@ -21,9 +22,12 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: divvy
-  namespace: divvy
+  namespace: "divvy"
+  labels:
+    app.kubernetes.io/name: divvy
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: divvy
@@ -32,11 +36,12 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: divvy
-  namespace: divvy
+  namespace: "divvy"
+  labels:
+    app.kubernetes.io/name: divvy
 spec:
-  serviceName: divvy
-  # With another number, set --cluster.wait-for-size below to more than half of it.
   replicas: 3
+  serviceName: divvy
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -47,11 +52,13 @@ spec:
         app.kubernetes.io/name: divvy
     spec:
       serviceAccountName: divvy
-      # A node leaves at an announced time, after 6 to 8 seconds and at most 15.
-      # Then it has --feature.component-shutdown-deadline to deliver the rest or hand
-      # it to a peer. After a crash, the volume has the backlog.
+      enableServiceLinks: false
+      # A pod leaves the cluster within 15 seconds. Then it has
+      # --feature.component-shutdown-deadline to deliver its queues or hand them to a peer.
       terminationGracePeriodSeconds: 60
-      # The loss of a machine should affect only one node.
+      nodeSelector:
+        kubernetes.io/os: linux
+      # The loss of a host should affect only one pod.
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -68,21 +75,21 @@ spec:
           type: RuntimeDefault
       containers:
         - name: divvy
-          image: divvy
+          image: "divvy:latest"
           args:
             - run
             - --server.http.listen-addr=0.0.0.0:12345
             - --storage.path=/var/lib/divvy
+            - --feature.component-shutdown-deadline=40s
             - --cluster.enabled
             - --cluster.join-addresses=divvy
             - --cluster.advertise-address=$(POD_IP)
-            # The first node does not start scraping alone, and the minority side of a partition
-            # waits. Requiring all replicas would stop scraping during a rolling update. After the
-            # timeout, the remaining nodes scrape anyway.
+            - --cluster.secret-file=/etc/divvy-secrets/cluster/secret
+            # A smaller group, as after a network split, scrapes only after the timeout. Keep the size
+            # above half of the replicas, and below all of them, so that a rollout does not pause.
             - --cluster.wait-for-size=2
-            - --cluster.wait-timeout=15s
-            - --feature.component-shutdown-deadline=40s
-            - /etc/divvy/config.alloy
+            - --cluster.wait-timeout=60s
+            - /etc/divvy
           env:
             - name: POD_IP
               valueFrom:
@@ -92,18 +99,23 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: spec.nodeName
+            # Older images ignore this variable, but would reject the flag --config.watch.
+            - name: DIVVY_CONFIG_WATCH
+              value: "true"
           ports:
             - name: http
               containerPort: 12345
-          # True once the node serves its share. There is no liveness probe:
-          # a restart does not fix unhealthy components, and peers immediately take over from a
-          # node that hangs.
+          # A pod is ready when it scrapes its share. There is no liveness probe: a restart does
+          # not fix unhealthy components, and peers take over from a pod that hangs.
           readinessProbe:
             httpGet:
               path: /-/ready
               port: http
             periodSeconds: 2
+            timeoutSeconds: 2
           resources:
+            limits:
+              memory: 1Gi
             requests:
               cpu: 100m
               memory: 256Mi
@@ -117,11 +129,18 @@ spec:
               mountPath: /etc/divvy
             - name: data
               mountPath: /var/lib/divvy
+            - name: cluster-secret
+              mountPath: /etc/divvy-secrets/cluster
       volumes:
         - name: config
           configMap:
             name: divvy
-  # The queues of undelivered data. They must outlive the pod.
+        - name: cluster-secret
+          secret:
+            secretName: "divvy-cluster"
+            items:
+              - key: "secret"
+                path: secret
   volumeClaimTemplates:
     - metadata:
         name: data
