@@ -2,6 +2,8 @@ package e2e
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"os/exec"
@@ -123,6 +125,19 @@ func (k *kubeCluster) createService(pods ...int) {
 	k.api.SetService(k.namespace, "web", map[string]string{"tier": "front"}, all...)
 }
 
+// addKubeletNode creates a Node whose kubelet has no metrics. Without a Node, the scrapes of
+// kubelets have no targets, and divvy waits for a minute before it joins.
+func addKubeletNode(t *testing.T, api *kubetest.Server) {
+	t.Helper()
+	kubelet := httptest.NewTLSServer(http.NotFoundHandler())
+	t.Cleanup(kubelet.Close)
+
+	at, err := url.Parse(kubelet.URL)
+	check(t, err)
+	api.Apply(fmt.Sprintf("{apiVersion: v1, kind: Node, metadata: {name: host}, status: "+
+		"{addresses: [{type: InternalIP, address: %q}], daemonEndpoints: {kubeletEndpoint: {Port: %s}}}}", at.Hostname(), at.Port()))
+}
+
 // Three nodes run as in pods, with the account, flags and configuration of the manifests. They
 // scrape the targets of a PodMonitor, a ServiceMonitor and a Probe.
 func TestKubernetesManifestsScrapeEverySlot(t *testing.T) {
@@ -133,6 +148,7 @@ func TestKubernetesManifestsScrapeEverySlot(t *testing.T) {
 	requireMountNamespaces(t)
 	api := kubetest.Start(t)
 	installManifests(t, api)
+	addKubeletNode(t, api)
 	k := newKubeCluster(t, api, 8, 3)
 	config, err := os.ReadFile("../deploy/kubernetes/config.alloy")
 	check(t, err)
