@@ -63,6 +63,24 @@ soak: .cache/ci package programs .cache/otelcol ## make e2e with outages of ten 
 soak-kube: .cache/ci programs ## make kube with long faults
 	@$(LONG_E2E) -run Kubernetes -skip 'Slot|$(WITH_RELEASES)' -at-once 12 -long-trouble
 
+# These commands differ between clusters; the defaults are for kind. The first gets the path of an
+# image archive as its last argument, and the others get the name of a node.
+CLUSTER_LOAD  ?= kind load image-archive
+CLUSTER_STOP  ?= docker pause
+CLUSTER_START ?= docker unpause
+
+.PHONY: kubeconfig
+kubeconfig:
+	@test -n "$$KUBECONFIG" || { echo "set KUBECONFIG to the file of a test cluster; the tests stop one of its nodes" >&2; exit 1; }
+
+# CLUSTER_IMAGE names an archive that make package has already built. The tests decide which of
+# them run at once, so -parallel must not limit them.
+cluster-test: kubeconfig .cache/ci .cache/workload .cache/divvy-$(LATEST_RELEASE) $(if $(CLUSTER_IMAGE),,package) ## the chart in the cluster of KUBECONFIG; needs helm and kubectl; CLUSTER_TEST= takes flags
+	@DIVVY_LONG=1 $(TEST) -v -- ./e2e/cluster -count=1 -timeout 45m -parallel 16 \
+	  -image="$$(ls $(abspath $(or $(CLUSTER_IMAGE),$(PACKAGING)/dist/*-image.tar)))" \
+	  -released=../../.cache/divvy-$(LATEST_RELEASE) -workload=../../.cache/workload \
+	  -load='$(CLUSTER_LOAD)' -stop='$(CLUSTER_STOP)' -start='$(CLUSTER_START)' $(CLUSTER_TEST)
+
 FUZZ = ./.ci/fuzz $(or $(T),30s)
 
 fuzz: ## fuzz every parser of external data for T each (default 30s); WITHOUT= names directories to skip

@@ -49,6 +49,10 @@ $(CURDIR)/.cache/helm/bin/helm:
 .cache/profiled: go.mod $(wildcard e2e/profiled/*.go)
 	$(BUILD_TARGET) ./e2e/profiled
 
+.PHONY: .cache/workload
+.cache/workload:
+	CGO_ENABLED=0 GOOS=linux $(BUILD_TARGET) ./e2e/cluster/workload
+
 # A released build, from the history. It shares the compiled dependencies that have not changed.
 .cache/divvy-%:
 	source=$$(./.ci/source $*) && cd "$$source" && $(BUILD_TARGET) -buildvcs=false ./cmd/divvy

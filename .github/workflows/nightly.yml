@@ -59,6 +59,40 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: make long LONG_STEPS='${{ matrix.steps }}'
 
+  # kind needs the runner's Docker, so this part runs outside a container. The runner has kind,
+  # helm and kubectl.
+  cluster:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    strategy:
+      matrix:
+        steps: # the rest of LONG_STEPS
+          - cluster-test
+    env:
+      CI: "true"
+      KUBECONFIG: /tmp/kind.conf
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # The upgrade starts from a released commit.
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x
+          check-latest: true
+          cache-dependency-path: "**/go.sum"
+      # Each log that is followed through the API takes an inotify instance.
+      - run: sudo sysctl fs.inotify.max_user_instances=1024
+      - run: kind create cluster --config e2e/cluster/kind.yaml
+      - run: kubectl wait nodes --all --for=condition=Ready --timeout=5m
+      - run: make ${{ matrix.steps }}
+      - uses: actions/upload-artifact@v6
+        if: failure()
+        with:
+          name: cluster-test
+          path: .cache/cluster-test
+          include-hidden-files: true
+
   vuln:
     runs-on: ubuntu-latest
     timeout-minutes: 60
