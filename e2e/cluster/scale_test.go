@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// scaleMemory is so small that the first pods cannot hold all of largeTargets.
-	scaleMemory = "128Mi"
+	// heapLimit is so small that the first pods cannot hold all of largeTargets. A pod has room for
+	// about 400,000 series.
+	heapLimit = "64MiB"
 
 	minReplicas = 2
 	maxReplicas = 10
@@ -22,13 +23,13 @@ const (
 	// rejectionTimeout is the promised time from a rise in load to the end of rejections.
 	rejectionTimeout = 5 * time.Minute
 
-	// scaleDownTimeout covers the three minutes for which the signal keeps its value after a change,
-	// and the time until a pod releases the series of a removed target.
-	scaleDownTimeout = 7 * time.Minute
+	// scaleDownTimeout covers the three minutes for which the signal keeps its value after a join,
+	// and 90 seconds for each pod that is then removed.
+	scaleDownTimeout = 10 * time.Minute
 )
 
 // largeTargets is the peak load.
-var largeTargets = targetSet{targets: 120, series: 10_000, interval: 15 * time.Second}
+var largeTargets = targetSet{targets: 160, series: 7000, interval: 15 * time.Second}
 
 func TestReplicasFollowTheLoad(t *testing.T) {
 	requireCluster(t)
@@ -36,8 +37,9 @@ func TestReplicasFollowTheLoad(t *testing.T) {
 
 	settings := values{
 		"controller.replicas":       minReplicas,
-		"resources.requests.memory": scaleMemory,
-		"resources.limits.memory":   scaleMemory,
+		"resources.requests.memory": "128Mi",
+		"resources.limits.memory":   "128Mi",
+		"extraEnv":                  []object{{"name": "GOMEMLIMIT", "value": heapLimit}},
 		"logs.url":                  "",
 	}
 	r := newRelease(t, "scale", newFixture(t, "scale-apps"), countedPartsOnly, deployment, settings)
@@ -62,15 +64,16 @@ func TestReplicasFollowTheLoad(t *testing.T) {
 		t.Fatalf("the load must cause rejections, and need more than %d replicas", before)
 	}
 
+	// The signal falls with a margin, so it may end one above its first value.
 	r.listTargets(targets, low)
-	a.runUntil(scaleDownTimeout, "a pod is removed", func() error {
-		if a.replicas >= peak {
+	a.runUntil(scaleDownTimeout, "the added pods are removed", func() error {
+		if a.replicas >= peak || a.replicas > before+1 {
 			return fmt.Errorf("the signal is %+v", a.signal)
 		}
 		return r.checkCluster()
 	})
 
-	// The remaining pods scrape the targets of the removed one.
+	// The remaining pods scrape the targets of the removed ones.
 	r.waitForCluster()
 	r.checkAcceptedScrapesArrive(low)
 	r.reportProblems("late rejections", listRejections(r.readReceived(), settled))
