@@ -51,7 +51,7 @@ $(CURDIR)/.cache/helm/bin/helm:
 
 .PHONY: .cache/workload
 .cache/workload:
-	CGO_ENABLED=0 GOOS=linux $(BUILD_TARGET) ./e2e/cluster/workload
+	CGO_ENABLED=0 GOOS=linux $(BUILD_TARGET) ./e2e/cluster/cmd/workload
 
 # A released build, from the history. It shares the compiled dependencies that have not changed.
 .cache/divvy-%:

@@ -7,7 +7,7 @@
 //	    ▼      └─ scrapes ─ pod "targets"
 //	  pod "receiver"
 //
-// All pods except those of divvy run the program in workload. A test compares the counts of the
+// All pods except those of divvy run cmd/workload. A test compares the counts of the
 // targets and writers with those of the receiver, and reads both through the API server's proxy.
 // The clocks of this machine and of the nodes must be synchronised.
 package cluster
@@ -27,7 +27,7 @@ var (
 	chartPath    = flag.String("chart", "../../deploy/helm/divvy", "`directory` of the chart")
 	imagePath    = flag.String("image", "", "image `archive` of make package")
 	releasedPath = flag.String("released", "", "`binary` of the latest release")
-	workloadPath = flag.String("workload", "", "static `binary` of ./workload")
+	workloadPath = flag.String("workload", "", "static `binary` of ./cmd/workload")
 	logsPath     = flag.String("logs", "../../.cache/cluster-test", "`directory` for the logs of the pods")
 
 	loadCommand  = flag.String("load", "", "shell `command` that loads the archive in its argument into every node")

@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/e2e/cluster/counts"
 )
 
-// A workload describes a pod that runs the program in ./workload.
+// A workload describes a pod that runs the program in ./cmd/workload.
 type workload struct {
 	name      string
 	node      string // empty: any
