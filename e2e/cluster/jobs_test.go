@@ -19,14 +19,15 @@ func TestShortJobsLoseNoLine(t *testing.T) {
 		newRelease(t, "jobs-files", apps, countedPartsOnly, limited, daemonSet),
 		newRelease(t, "jobs-api", apps, countedPartsOnly, limited, deployment),
 	}
-	installTogether(readers...)
 
-	// The Jobs start when the logs of every node are being read.
 	var writers []workload
 	for i, node := range workers {
 		writers = append(writers, newWriter(fmt.Sprintf("writer-%d", i), node))
 	}
 	pods := apps.startServers(writers...)
+	installTogether(readers...)
+
+	// The Jobs start when the logs of every node are being read.
 	for _, r := range readers {
 		r.checkDelivery(production{lines: apps.readProduction(pods).lines}, excuseNothing)
 	}

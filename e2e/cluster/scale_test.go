@@ -36,19 +36,20 @@ func TestReplicasFollowTheLoad(t *testing.T) {
 	t.Parallel()
 
 	settings := values{
-		"controller.replicas":       minReplicas,
-		"resources.requests.memory": "128Mi",
-		"resources.limits.memory":   "128Mi",
-		"extraEnv":                  []object{{"name": "GOMEMLIMIT", "value": heapLimit}},
-		"logs.url":                  "",
+		"controller.replicas":           minReplicas,
+		"resources.requests.memory":     "128Mi",
+		"resources.limits.memory":       "128Mi",
+		"extraEnv":                      []object{{"name": "GOMEMLIMIT", "value": heapLimit}},
+		"metrics.annotatedPods.enabled": false,
+		"logs.url":                      "",
 	}
 	r := newRelease(t, "scale", newFixture(t, "scale-apps"), countedPartsOnly, deployment, settings)
 	targets := r.addTargets(largeTargets)
+	low, high := largeTargets.targets/4, largeTargets.targets
+	r.listTargets(targets, low)
 	r.install()
 
 	a := &autoscaler{release: r, replicas: minReplicas}
-	low, high := largeTargets.targets/4, largeTargets.targets
-	r.listTargets(targets, low)
 	a.runUntil(rejectionTimeout, "the low load is accepted", func() error { return a.checkSettled(low) })
 	before := a.replicas
 
