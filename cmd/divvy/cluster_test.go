@@ -137,24 +137,25 @@ func TestAwaitPrimedTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		calls := 0
+		never := func([]string) bool { return false }
 		if got := awaitPrimed(t.Context(), func() []string {
 			calls++
 			if calls > 9 {
 				return nil
 			}
 			return []string{"slow"}
-		}); got != nil || time.Since(start) != 8*primePollInterval+primePollInterval {
+		}, never); got != nil || time.Since(start) != 8*primePollInterval+primePollInterval {
 			t.Errorf("returned %v after %s", got, time.Since(start))
 		}
 		start = time.Now()
 		stuck := func() []string { return []string{"stuck"} }
-		if got := awaitPrimed(t.Context(), stuck); !slices.Equal(got, []string{"stuck"}) || time.Since(start) != primeTimeout {
+		if got := awaitPrimed(t.Context(), stuck, never); !slices.Equal(got, []string{"stuck"}) || time.Since(start) != primeTimeout {
 			t.Errorf("returned %v after %s", got, time.Since(start))
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		start = time.Now()
-		if got := awaitPrimed(ctx, stuck); got != nil || time.Since(start) != time.Second {
+		if got := awaitPrimed(ctx, stuck, never); got != nil || time.Since(start) != time.Second {
 			t.Errorf("returned %v after %s", got, time.Since(start))
 		}
 	})

@@ -7,8 +7,6 @@ import (
 	"log/slog"
 	"net/netip"
 	"path/filepath"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -27,15 +25,6 @@ import (
 )
 
 const (
-	// primeTimeout is how long a node waits for its components before it checks whether they are
-	// primed on any peer. A discovery that finds no targets on any node must not block the other
-	// components.
-	primeTimeout = time.Minute
-
-	// primePollInterval is how often components are checked for being primed, that is, ready for
-	// their share of the work.
-	primePollInterval = 250 * time.Millisecond
-
 	// leaveTimeout limits the wait for the effective time at which peers take over. It covers one
 	// lead time, one postponement by another, and network delay.
 	leaveTimeout = 15 * time.Second
@@ -231,51 +220,6 @@ func (m *clusterMember) joinAndLeave(ctx context.Context) {
 	if err := m.node.Leave(leaveCtx); err != nil {
 		m.log.Warn("left the cluster before the peers confirmed that they take over; they will detect the departure",
 			"err", err)
-	}
-}
-
-// awaitReadyToJoin returns when all components are primed, when the remaining ones are not primed
-// on any peer after primeTimeout, or when ctx is done. Joining with fewer components than the peers
-// would leave targets unscraped.
-func (m *clusterMember) awaitReadyToJoin(ctx context.Context) {
-	for {
-		missing := awaitPrimed(ctx, m.listUnprimed)
-		if len(missing) == 0 {
-			return
-		}
-
-		elsewhere := m.node.AnyHas(ctx, missing)
-		if len(elsewhere) == 0 {
-			m.log.Warn("joining the cluster although some components are not ready: no other node has them either",
-				"waited", primeTimeout, "components", strings.Join(missing, ", "))
-			return
-		}
-		m.log.Warn("waiting to join the cluster: some components are not ready here, but run on other nodes",
-			"waited", primeTimeout, "components", strings.Join(elsewhere, ", "))
-	}
-}
-
-// awaitPrimed returns nil when unprimed returns no IDs or ctx is done. After primeTimeout it
-// returns the remaining IDs.
-func awaitPrimed(ctx context.Context, unprimed func() []string) []string {
-	ticker := time.NewTicker(primePollInterval)
-	defer ticker.Stop()
-	timeout := time.NewTimer(primeTimeout)
-	defer timeout.Stop()
-
-	for {
-		missing := unprimed()
-		if len(missing) == 0 {
-			return nil
-		}
-
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-timeout.C:
-			return slices.Clone(missing)
-		case <-ticker.C:
-		}
 	}
 }
 

@@ -178,6 +178,9 @@ func (p *podLogs) Run(ctx context.Context) error { return p.source.Run(ctx) }
 // Primed reports whether the component has had targets, or needs none.
 func (p *podLogs) Primed() bool { return p.primed.Load() }
 
+// AwaitsTargets reports whether only a first target is needed for Primed.
+func (p *podLogs) AwaitsTargets() bool { return !p.primed.Load() }
+
 // Costs returns the cost of each log that this node reads: see component.Weigher.
 func (p *podLogs) Costs() (costs []status.Cost) {
 	for _, l := range p.source.Costs() {

@@ -191,3 +191,6 @@ func (l *sourcePodLogs) Health() component.Health {
 	}
 	return h
 }
+
+// AwaitsTargets returns false, because the component has its own discovery, which may find none.
+func (*sourcePodLogs) AwaitsTargets() bool { return false }

@@ -208,6 +208,9 @@ func (s *pyroscopeScrape) applyArguments(a scrapeArguments) {
 // Primed reports whether the component has had targets, or needs none.
 func (s *pyroscopeScrape) Primed() bool { return s.primed.Load() }
 
+// AwaitsTargets reports whether only a first target is needed for Primed.
+func (s *pyroscopeScrape) AwaitsTargets() bool { return !s.primed.Load() }
+
 // ReceiveMessage receives a peer's handover message.
 func (s *pyroscopeScrape) ReceiveMessage(from string, message []byte) {
 	s.pool.ReceiveMessage(from, message)

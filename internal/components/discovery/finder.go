@@ -76,6 +76,11 @@ func (f *finder[A]) Update(a A) error {
 	return f.provider.Update(f.source(a))
 }
 
+// HasFoundAll reports whether the exported targets are the result of a successful discovery.
+func (f *finder[A]) HasFoundAll() bool {
+	return f.provider.HasAnswered() && len(f.provider.Problems().List) == 0
+}
+
 // RefreshInterval returns how long a change may go unnoticed while the discovery works.
 func (f *finder[A]) RefreshInterval() time.Duration { return time.Duration(f.refresh.Load()) }
 

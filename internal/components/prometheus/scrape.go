@@ -343,6 +343,9 @@ func (s *prometheusScrape) applyArguments(a scrapeArgs) {
 // Primed reports whether there have been targets to share.
 func (s *prometheusScrape) Primed() bool { return s.primed.Load() }
 
+// AwaitsTargets reports whether only a first target is needed for Primed.
+func (s *prometheusScrape) AwaitsTargets() bool { return !s.primed.Load() }
+
 // ReceiveMessage handles a peer's message about targets that the peer took over.
 func (s *prometheusScrape) ReceiveMessage(from string, note []byte) {
 	s.pool.ReceiveMessage(from, note)

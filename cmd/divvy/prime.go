@@ -1,0 +1,111 @@
+package main
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/divvy-collector/divvy/pipeline"
+)
+
+const (
+	// primeTimeout is how long a node waits for its components before it checks whether they are
+	// primed on any peer. A discovery that finds no targets on any node must not block the other
+	// components.
+	primeTimeout = time.Minute
+
+	// primePollInterval is how often components are checked for being primed, that is, ready for
+	// their share of the work.
+	primePollInterval = 250 * time.Millisecond
+
+	// propagationTime is how long the targets of a discovery may take to reach their readers.
+	propagationTime = 3 * time.Second
+)
+
+// A discoverer is a component that exports the targets that it finds.
+type discoverer interface{ HasFoundAll() bool }
+
+// A targetReader is a component that is not primed before its arguments have had a target.
+type targetReader interface{ AwaitsTargets() bool }
+
+// awaitReadyToJoin returns when all components are primed, when the remaining ones are not primed
+// on any peer either, or when ctx is done. Joining with fewer components than the peers would leave
+// targets unscraped.
+func (m *clusterMember) awaitReadyToJoin(ctx context.Context) {
+	begin := time.Now()
+	isFinal := m.lacksOnlyTargets
+
+	for {
+		missing := awaitPrimed(ctx, m.listUnprimed, isFinal)
+		if len(missing) == 0 {
+			return
+		}
+
+		log := m.log.With("waited", time.Since(begin).Round(time.Second))
+		elsewhere := m.node.AnyHas(ctx, missing)
+		switch {
+		case len(elsewhere) > 0:
+			log.Warn("waiting to join the cluster: some components are not ready here, but run on other nodes",
+				"components", strings.Join(elsewhere, ", "))
+		case m.lacksOnlyTargets(missing):
+			log.Info("joining the cluster although discovery has found no targets for some components",
+				"components", strings.Join(missing, ", "))
+			return
+		default:
+			log.Warn("joining the cluster although some components are not ready: no other node has them either",
+				"components", strings.Join(missing, ", "))
+			return
+		}
+
+		// Other nodes have targets, so an empty list is not the last one.
+		isFinal = func([]string) bool { return false }
+	}
+}
+
+// lacksOnlyTargets reports whether discovery has finished, and the components with these IDs are
+// not primed only because it has found no targets for them.
+func (m *clusterMember) lacksOnlyTargets(ids []string) bool {
+	hasDiscovery := false
+	for _, d := range pipeline.ComponentsAs[discoverer](m.inventory.pipeline) {
+		if !d.HasFoundAll() {
+			return false
+		}
+		hasDiscovery = true
+	}
+
+	readers := maps.Collect(pipeline.ComponentsAs[targetReader](m.inventory.pipeline))
+	hasOtherReason := func(id string) bool { return readers[id] == nil || !readers[id].AwaitsTargets() }
+	return hasDiscovery && !slices.ContainsFunc(ids, hasOtherReason)
+}
+
+// awaitPrimed returns nil when unprimed returns no IDs or ctx is done. It returns the remaining IDs
+// after primeTimeout, or when isFinal has been true of them for propagationTime.
+func awaitPrimed(ctx context.Context, unprimed func() []string, isFinal func([]string) bool) []string {
+	ticker := time.NewTicker(primePollInterval)
+	defer ticker.Stop()
+	timeout := time.NewTimer(primeTimeout)
+	defer timeout.Stop()
+
+	finalSince := time.Now()
+	for {
+		missing := unprimed()
+		switch {
+		case len(missing) == 0:
+			return nil
+		case !isFinal(missing):
+			finalSince = time.Now()
+		case time.Since(finalSince) >= propagationTime:
+			return missing
+		}
+
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-timeout.C:
+			return missing
+		case <-ticker.C:
+		}
+	}
+}
