@@ -25,6 +25,10 @@ import (
 // replaced.
 const imageUser = 473
 
+// imageRepository is the default of the chart. containerd, and so kind, imports the archive under
+// this name.
+const imageRepository = "ghcr.io/divvy-collector/divvy"
+
 // An imageVariant is an image with the same files and a different user.
 type imageVariant struct{ suffix, user string }
 
@@ -76,8 +80,11 @@ func (r *Release) writeImage(binaries []Binary, work string) error {
 			docker = append(docker, named)
 		}
 		all = mutate.AppendManifests(all, mutate.IndexAddendum{
-			Add:        platforms,
-			Descriptor: v1.Descriptor{Annotations: map[string]string{"org.opencontainers.image.ref.name": version + v.suffix}},
+			Add: platforms,
+			Descriptor: v1.Descriptor{Annotations: map[string]string{
+				"org.opencontainers.image.ref.name": version + v.suffix,
+				"io.containerd.image.name":          imageRepository + ":" + version + v.suffix,
+			}},
 		})
 	}
 	dir := filepath.Join(work, "image")
