@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -29,10 +28,6 @@ func readManifestFlags(t *testing.T, self string, addrs []string) (out []string)
 		name, _, _ := strings.Cut(arg, "=")
 		switch name {
 		case "run", "--server.http.listen-addr", "--storage.path", "/etc/divvy":
-		case "--cluster.secret-file":
-			path := filepath.Join(t.TempDir(), "secret")
-			check(t, os.WriteFile(path, []byte("the secret of all nodes"), 0o600))
-			out = append(out, name+"="+path)
 		case "--cluster.join-addresses":
 			out = append(out, name+"="+strings.Join(addrs, ","))
 		default:
@@ -82,6 +77,9 @@ func TestManifestsFitTogether(t *testing.T) {
 	replicas := int(*set.Spec.Replicas)
 	if size, err := strconv.Atoi(value("--cluster.wait-for-size")); err != nil || size != replicas/2+1 {
 		t.Errorf("%d replicas wait for %d; want more than half: %v", replicas, size, err)
+	}
+	if strings.Contains(strings.Join(spec.Containers[0].Args, " "), "--cluster.secret-file") {
+		t.Error("a secret splits the cluster during an upgrade from the released manifests")
 	}
 	if budget.Spec.MaxUnavailable.IntValue() != 1 {
 		t.Errorf("the budget allows %s evictions at a time", budget.Spec.MaxUnavailable)

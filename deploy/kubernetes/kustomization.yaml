@@ -1,6 +1,7 @@
 # kubectl apply -k deploy/kubernetes
 #
-# The pods need the Secret divvy-cluster; see "Plain manifests" in docs/kubernetes.md.
+# Any pod can join this cluster. For a new installation, apply ../kubernetes-secret instead,
+# which builds on these files; see "Plain manifests" in docs/kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: divvy

@@ -84,7 +84,6 @@ spec:
             - --cluster.enabled
             - --cluster.join-addresses=divvy
             - --cluster.advertise-address=$(POD_IP)
-            - --cluster.secret-file=/etc/divvy-secrets/cluster/secret
             # A smaller group, as after a network split, scrapes only after the timeout. Keep the size
             # above half of the replicas, and below all of them, so that a rollout does not pause.
             - --cluster.wait-for-size=2
@@ -129,18 +128,10 @@ spec:
               mountPath: /etc/divvy
             - name: data
               mountPath: /var/lib/divvy
-            - name: cluster-secret
-              mountPath: /etc/divvy-secrets/cluster
       volumes:
         - name: config
           configMap:
             name: divvy
-        - name: cluster-secret
-          secret:
-            secretName: "divvy-cluster"
-            items:
-              - key: "secret"
-                path: secret
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -5,7 +5,8 @@ controller: {type: statefulset}
 storage: {size: 10Gi}
 resources:
   limits: {memory: 1Gi}
-cluster: {existingSecret: divvy-cluster}
+# A secret would split a running cluster of the released manifests; ../kubernetes-secret adds it.
+cluster: {useSecret: false}
 otlp: {enabled: false}
 metrics:
   url: http://prometheus.monitoring.svc:9090/api/v1/write

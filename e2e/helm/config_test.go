@@ -74,6 +74,20 @@ func TestOptionsAreValidForEachController(t *testing.T) {
 	f("Deployment", ",autoscaling.hpa.enabled=true")
 }
 
+func TestPodsNeedASecretByDefault(t *testing.T) {
+	f := func(want bool, args ...string) {
+		t.Helper()
+		manifests := render(t, chart, append(args, bothURLs)...)
+		for _, text := range []string{"--cluster.secret-file", "kind: Secret", `secretName: "divvy-cluster"`} {
+			if strings.Contains(manifests, text) != want {
+				t.Errorf("%v: the presence of %s is not %t", args, text, want)
+			}
+		}
+	}
+	f(true)
+	f(false, "--set=cluster.useSecret=false")
+}
+
 func TestChangedURLDoesNotRestartPods(t *testing.T) {
 	const workload = "--show-only=templates/workload.yaml"
 	if render(t, chart, workload, bothURLs) != render(t, chart, workload, bothURLs, "--set=metrics.url=http://new") {

@@ -178,9 +178,12 @@ rbac:
 
 # The cluster that the divvy pods form.
 cluster:
-  # A Secret whose key "secret" has at least 16 bytes; pods without it cannot join. Empty:
-  # the chart generates one, and keeps it in upgrades. Set it for helm template and Argo CD,
-  # which would generate a new one each time.
+  # Whether a pod needs a secret to join. During the rollout that changes this, old and new
+  # pods form separate clusters.
+  useSecret: true
+  # A Secret whose key "secret" has at least 16 bytes. Empty: the chart generates one, and
+  # keeps it in upgrades. Set it for helm template and Argo CD, which would generate a new
+  # one each time.
   existingSecret: ""
   # host, zone, "off", or auto: host in a DaemonSet, and otherwise off.
   locality: auto

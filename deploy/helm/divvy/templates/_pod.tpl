@@ -149,7 +149,9 @@ volumeMounts:
 - --cluster.enabled
 - --cluster.join-addresses={{ include "divvy.name" . }}
 - --cluster.advertise-address=$(POD_IP)
+{{- if .Values.cluster.useSecret }}
 - --cluster.secret-file=/etc/divvy-secrets/cluster/secret
+{{- end }}
 {{- if .Parts.daemonSet }}
 # The successor of a pod has its storage, so it also gets its name.
 - --cluster.node-name=$(K8S_NODE_NAME)

@@ -15,9 +15,11 @@ host-root: {host: /, mount: /host/root, propagation: HostToContainer}
 {{/* The Secrets, by their directory below /etc/divvy-secrets. Each maps file names to keys. */}}
 {{- define "divvy.pod.secrets" -}}
 {{- $name := include "divvy.name" . -}}
+{{- if .Values.cluster.useSecret }}
 cluster:
   name: {{ .Values.cluster.existingSecret | default (print $name "-cluster") | quote }}
   files: {secret: secret}
+{{- end }}
 {{- if .Values.tls.enabled }}
 tls:
   name: {{ .Values.tls.existingSecret | default (print $name "-tls") | quote }}
