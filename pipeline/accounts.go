@@ -84,6 +84,12 @@ func (p *Pipeline) Diagnose() (list []accounting.Finding) { return p.store.diagn
 func (st *store) diagnoseLedgers() (list []accounting.Finding) {
 	for id, ledger := range st.listLedgers("") {
 		for _, f := range ledger.Diagnose(id, time.Now()) {
+			// The targets that the rules keep may all be in the parts of other nodes.
+			dropsTargets := f.Kind == accounting.DropsAll && f.Unit == accounting.Targets
+			if dropsTargets && st.hasPartialTargets(id) {
+				continue
+			}
+
 			f.Reason = status.HidePasswords(f.Reason)
 			list = append(list, f)
 		}
