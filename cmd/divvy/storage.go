@@ -105,8 +105,8 @@ func suggestStorageRemedy(err error, uid int, inContainer bool) string {
 	case inContainer && errors.Is(err, syscall.EROFS):
 		return "mount a writable volume there, such as an emptyDir, or " + general
 	case inContainer && errors.Is(err, os.ErrPermission):
-		return fmt.Sprintf("set fsGroup: %d in the pod's securityContext (a hostPath ignores it), "+
-			"use the image whose tag ends in -root, %s", uid, general)
+		return fmt.Sprintf("set fsGroup: %d in the pod's securityContext; for a hostPath, run as user 0 "+
+			"(runAsUser, or the image whose tag ends in -root); or %s", uid, general)
 	}
 	return general
 }
