@@ -6,7 +6,6 @@ import (
 	"io"
 	"mime"
 	"net/http"
-	"slices"
 	"strconv"
 
 	"go.opentelemetry.io/collector/config/confighttp"
@@ -52,28 +51,7 @@ func (in *otlpReceiver) newMux(cfg *otlpreceiver.HTTPConfig) (http.Handler, erro
 		signalOf[path] = signal
 		mux.HandleFunc(path, in.newHandler(signal))
 	}
-
-	unused := map[string]wire.Signal{}
-	for _, signal := range wire.Signals {
-		if !slices.Contains(in.listSignals(), signal) {
-			unused[string(paths[signal])] = signal
-		}
-	}
-	return explainUnusedPaths(mux, unused), nil
-}
-
-// explainUnusedPaths returns mux with a reason in its 404 response for the path of a signal that
-// has no consumer.
-func explainUnusedPaths(mux *http.ServeMux, unused map[string]wire.Signal) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		if signal, isUnused := unused[r.URL.Path]; isUnused {
-			if _, pattern := mux.Handler(r); pattern == "" {
-				http.Error(w, fmt.Sprintf("the collector has no destination for %s", signal), http.StatusNotFound)
-				return
-			}
-		}
-		mux.ServeHTTP(w, r)
-	}
+	return mux, nil
 }
 
 func (in *otlpReceiver) serveHTTP(cfg *otlpreceiver.HTTPConfig) error {
