@@ -22,6 +22,9 @@ type fixture struct {
 	host    string // an address that no other test uses
 	targets *testbed.Server
 	sink    *testbed.Server // nil while the receiver is down
+
+	// Before this time, nodes may have been paused for up to maxPausedDelay.
+	pausedBefore time.Time
 }
 
 // fixtureCount numbers the fixtures of this process.
@@ -113,6 +116,10 @@ func (fx *fixture) awaitReceived(n int64) {
 // serving or forwarding a scrape.
 const maxSchedulingDelay = 5 * time.Second
 
+// maxPausedDelay replaces maxSchedulingDelay for a paused node. It reports a scrape with up 0 until
+// a second after the timeout, and discards it later.
+const maxPausedDelay = slotInterval + time.Second
+
 // awaitDelivery waits until all scrapes older than maxSchedulingDelay have arrived.
 func (fx *fixture) awaitDelivery(limit time.Duration) {
 	fx.t.Helper()
@@ -144,8 +151,13 @@ func (fx *fixture) findLostScrapes(before time.Time) (lost []testbed.Scrape, lat
 	all := testbed.Check(fx.fleet, fx.receiver, before).Lost
 	down := fx.listDownTimes()
 	for _, s := range all { // the oldest first, as in down
+		maxDelay := maxSchedulingDelay
+		if s.Time.Before(fx.pausedBefore) {
+			maxDelay = maxPausedDelay
+		}
+
 		i := slices.IndexFunc(down[s.Target], func(at time.Time) bool {
-			return at.After(s.Time.Add(-maxSchedulingDelay)) && at.Before(s.Time.Add(100*time.Millisecond))
+			return at.After(s.Time.Add(-maxDelay)) && at.Before(s.Time.Add(100*time.Millisecond))
 		})
 		if i < 0 {
 			lost = append(lost, s)

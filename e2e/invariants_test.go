@@ -82,7 +82,7 @@ func (c *cluster) checkDelivered(crashes ...time.Time) {
 	for end := now.Add(5 * time.Second); ; c.wait(100 * time.Millisecond) {
 		all, _ := c.findLostScrapes(now)
 		for range c.discarded {
-			if len(all) > 0 && all[0].Time.Before(c.discardedBefore) {
+			if len(all) > 0 && all[0].Time.Before(c.pausedBefore) {
 				all = all[1:]
 			}
 		}

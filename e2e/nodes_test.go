@@ -29,9 +29,8 @@ type cluster struct {
 	addrs []string     // of all nodes, running or not
 	net   *testNetwork // nil: loopback
 
-	// Paused nodes have discarded this many scrapes before that time.
-	discarded       int
-	discardedBefore time.Time
+	// Paused nodes have discarded this many scrapes before pausedBefore.
+	discarded int
 }
 
 // newCluster prepares a fixture on loopback for that many nodes.

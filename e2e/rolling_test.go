@@ -73,7 +73,7 @@ func upgradeAndRollBack(t *testing.T, old release) {
 // discarded so far. Starting dozens of nodes on two cores pauses some of them for seconds.
 func (c *cluster) excuseDiscardedScrapes(names []string) {
 	c.t.Helper()
-	c.discardedBefore = time.Now()
+	c.pausedBefore = time.Now()
 	for _, name := range names {
 		_, metrics := c.node(name).get("/metrics")
 		for _, match := range discardedScrapes.FindAllStringSubmatch(metrics, -1) {
