@@ -153,7 +153,7 @@ volumeMounts:
 - --cluster.secret-file=/etc/divvy-secrets/cluster/secret
 {{- end }}
 {{- if .Parts.daemonSet }}
-# The successor of a pod has its storage, so it also gets its name.
+# The next pod on a host has the same storage, so it gets the same name.
 - --cluster.node-name=$(K8S_NODE_NAME)
 {{- end }}
 {{- if ne .Parts.locality "off" }}
