@@ -53,7 +53,7 @@ CI_STEPS   = programs slots kube+package+api+mixin+chart ui+lint e2e+unit-rest+r
 test: .cache/ci ## short tests, and tests of the binary for the promises; needs only Go and Make
 	@'$(RUNNER)' steps $(TEST_STEPS)
 
-ci: .cache/ci ## make test, and all other steps of CI; needs root and the Git history
+ci: .cache/ci ## make test, and all other steps of CI; needs root, the Git history and micromamba
 	@./.ci/install
 	@'$(RUNNER)' steps $(TEST_STEPS) $(CI_STEPS)
 

@@ -14,6 +14,10 @@ kubeserver: $(addprefix $(KUBESERVER)/,apiserver etcd kubelet)
 # BUILD_TARGET writes the target, from any directory.
 BUILD_TARGET = $(BUILD) -ldflags '-s -w' -o '$(CURDIR)/$@'
 
+$(KUBESERVER)/apiserver:
+	micromamba create -y -q -p '$(CURDIR)/$(KUBESERVER)/conda' -c conda-forge kubernetes-server=1.34.3
+	ln -sf conda/bin/kube-apiserver $@
+
 $(KUBESERVER)/%: e2e/kubeserver/go.mod e2e/kubeserver/%/main.go
 	cd e2e/kubeserver && $(BUILD_TARGET) ./$*
 

@@ -39,5 +39,5 @@ jobs:
           go-version: 1.26.x
           check-latest: true
           cache-dependency-path: "**/go.sum"
-      - uses: mamba-org/setup-micromamba@v2 # for Helm
+      - uses: mamba-org/setup-micromamba@v2 # for Helm and the Kubernetes API server
       - run: .ci/run

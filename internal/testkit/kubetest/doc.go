@@ -1,5 +1,5 @@
-// Package kubetest runs a real Kubernetes API server for tests: kube-apiserver and etcd, built from
-// Go modules and run as processes on loopback.
+// Package kubetest runs a real Kubernetes API server for tests: kube-apiserver from conda-forge and
+// etcd built from Go modules, as processes on loopback.
 //
 //	test ──► Server ──► kube-apiserver ──► etcd
 //	  │                     ▲
@@ -9,8 +9,8 @@
 // and status of each Pod, writes EndpointSlices, and empties namespaces with DeleteNamespace.
 // Authorisation uses RBAC, so an account has only the permissions of the roles bound to it.
 //
-// The programs are built once, which takes minutes, and kept in e2e/kubeserver/.cache. The test
-// fails if they cannot be built.
+// The programs are installed once, with micromamba and Go, and kept in e2e/kubeserver/.cache. The
+// test fails if they cannot be installed.
 //
 // Invariant: a Server belongs to one test and stops with it. On Linux, no process is left behind
 // even if the test crashes.
