@@ -12,6 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 )
 
@@ -37,7 +38,7 @@ var operators = []struct {
 	{"==", labels.MatchEqual}, {"=", labels.MatchEqual},
 }
 
-// Parse parses a selector such as {job="a",env=~"p.*"}.
+// Parse parses a selector such as {job="a",env=~"p.*"}, up or up{job="a"}.
 //
 // The braces, and the quotes of a value without special characters, may be omitted. A space, "and"
 // or && may replace the comma, == may replace =, and typographic quotes may replace ASCII ones. An
@@ -81,7 +82,12 @@ func normalizeSpace(text string) string {
 }
 
 // parse parses the result of normalizeSpace.
-func parse(rest string) (list Selector, err error) {
+func parse(text string) (list Selector, err error) {
+	name, rest := cutMetricName(text)
+	if name != "" {
+		list = Selector{matchMetric(name)}
+	}
+
 	if inner, ok := strings.CutPrefix(rest, "{"); ok {
 		if inner, ok = strings.CutSuffix(inner, "}"); !ok {
 			return nil, fmt.Errorf("the closing brace is missing")
@@ -101,6 +107,23 @@ func parse(rest string) (list Selector, err error) {
 		}
 	}
 	return list, nil
+}
+
+// cutMetricName returns the metric name that stands alone or before the braces, and the remaining
+// text. Without one, the name is empty.
+func cutMetricName(text string) (name, rest string) {
+	name, _, _ = strings.Cut(text, "{")
+	rest = text[len(name):]
+
+	name = strings.TrimSpace(name)
+	if !model.LegacyValidation.IsValidMetricName(name) {
+		return "", text
+	}
+	return name, rest
+}
+
+func matchMetric(name string) *labels.Matcher {
+	return labels.MustNewMatcher(labels.MatchEqual, labels.MetricName, name)
 }
 
 // parseSeparator skips the separator between two matchers. Only a comma may follow the last
@@ -128,6 +151,13 @@ func parseMatcher(text string) (m *labels.Matcher, rest string, err error) {
 	name, after, err := parseName(text)
 	if err != nil {
 		return nil, "", err
+	}
+
+	// PromQL writes a metric name with special characters as a string among the matchers.
+	isString := name != "" && !strings.HasPrefix(text, name)
+	following := strings.TrimSpace(after)
+	if isString && (following == "" || following[0] == ',') {
+		return matchMetric(name), after, nil
 	}
 
 	kind, afterOperator, ok := parseOperator(after)

@@ -8,7 +8,7 @@ import (
 )
 
 func TestParseAcceptsPromQLSyntax(t *testing.T) {
-	set := labels.FromStrings("job", "api", "env", "prod-1", "quote", `a"b`)
+	set := labels.FromStrings("__name__", "up", "job", "api", "env", "prod-1", "quote", `a"b`)
 	f := func(selector string, want bool) {
 		t.Helper()
 		list, err := Parse(selector)
@@ -37,6 +37,12 @@ func TestParseAcceptsPromQLSyntax(t *testing.T) {
 	f(`job="api",env="other"`, false)
 	f(`{quote='a\"b'}`, true)
 	f(`{"job"="api"}`, true)
+	f(`up`, true)
+	f(`down`, false)
+	f(`up{job="api"}`, true)
+	f(`up {job="web"}`, false)
+	f(`{"up", job="api"}`, true)
+	f(`{job="api","u.p"}`, false)
 }
 
 func TestParseAcceptsInformalSyntax(t *testing.T) {
@@ -101,7 +107,8 @@ func TestInvalidSelectorsAreExplained(t *testing.T) {
 	f(`{job="api”}`, "no closing quote")
 	f(`job: api`, "is not a condition")
 	f(`job~api`, "is not a condition")
-	f(`up{job="api"}`, "is not a condition")
+	f(`rate(up{job="api"}[5m])`, "is not a condition")
+	f(`up{job="api"`, "closing brace")
 	f(`job=api web`, "is not a condition")
 	f(`job="api" or job="web"`, "is not a condition")
 	f(`job=api; env=prod`, "needs quotes")

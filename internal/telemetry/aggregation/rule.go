@@ -1,0 +1,59 @@
+// Package aggregation defines the rules of prometheus.aggregate: which series a rule takes, and how
+// it combines them. The component, the proposals of rules and the check of queries share it.
+package aggregation
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/fleet/report/selector"
+)
+
+// A Function combines the series that differ only in the labels that a rule removes.
+type Function string
+
+// The functions, by their names in a configuration.
+const (
+	ByName  Function = ""        // Counter, for native histograms and names with a counter's suffix
+	Counter Function = "counter" // the sum of the increases
+	Sum     Function = "sum"
+	Min     Function = "min"
+	Max     Function = "max"
+	Avg     Function = "avg"
+)
+
+// A Rule removes labels from the series that it takes.
+type Rule struct {
+	Match    selector.Selector
+	Without  []string // the first label stays, with a value that marks the series as an aggregate
+	Function Function
+	Preview  bool // the inputs pass too, and the output has another name
+}
+
+// counterSuffixes end the names of counters, and of the parts of classic histograms and summaries.
+var counterSuffixes = []string{"_total", "_bucket", "_sum", "_count"}
+
+// HasCounterSuffix reports whether a metric's name says that it is a counter.
+func HasCounterSuffix(name string) bool {
+	return slices.ContainsFunc(counterSuffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
+}
+
+// IsScrapeReport reports whether a metric describes a scrape, as up does. No rule takes it.
+func IsScrapeReport(name string) bool {
+	return name == "up" || strings.HasPrefix(name, "scrape_")
+}
+
+// Takes reports whether the rule takes a series, whose samples are floats or native histograms.
+func (r Rule) Takes(series labels.Labels, isNative bool) bool {
+	name := series.Get(labels.MetricName)
+	if IsScrapeReport(name) || !r.Match.Matches(series) {
+		return false
+	}
+
+	if isNative {
+		return r.Function == ByName || r.Function == Counter
+	}
+	return r.Function != ByName || HasCounterSuffix(name)
+}
