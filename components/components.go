@@ -48,6 +48,7 @@ func All() []component.Kind {
 		kubernetes.MimirAlerts(),
 		kubernetes.MimirRules(),
 	}, otelcol.Kinds(), []component.Kind{
+		prometheus.Aggregate(),
 		prometheus.Echo(),
 		prometheus.Enrich(),
 	}, exporter.Kinds(), []component.Kind{

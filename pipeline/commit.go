@@ -6,6 +6,7 @@ import (
 
 	"github.com/grafana/alloy/syntax/diag"
 
+	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
@@ -17,6 +18,7 @@ import (
 func (p *Pipeline) commit(s *stage) {
 	if p.store.currentTree() != nil {
 		s.tree.recordReload()
+		s.tree.notifyInserted()
 	}
 
 	var undo undoLog
@@ -37,6 +39,23 @@ func (p *Pipeline) commit(s *stage) {
 	// A removed component may still log while it stops.
 	p.cfg.Secrets.Retain(func(id string) bool { return s.tree.byID(id) != nil || old.byID(id) != nil })
 	p.runner.startComponents(s.tree, false)
+}
+
+// notifyInserted notifies the new components of a staged tree that get data from running ones,
+// directly or through other new components: see component.Insertable.
+func (t *tree) notifyInserted() {
+	isFed := map[*node]bool{}
+	for _, n := range slices.Backward(t.nodes) { // dependants come first
+		isRunning := n.inst != nil && n.inst.cancel != nil
+		isFed[n] = isRunning || slices.ContainsFunc(t.dependants[n], func(d *node) bool { return isFed[d] })
+		if n.inst == nil || isRunning || !isFed[n] {
+			continue
+		}
+
+		if c, ok := component.As[component.Insertable](n.inst.running); ok {
+			c.NoteInserted()
+		}
+	}
 }
 
 // applyUpdates updates the components whose arguments have changed. If one rejects them, it reports

@@ -3,6 +3,7 @@ package pipeline
 import (
 	"context"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
@@ -11,18 +12,21 @@ import (
 )
 
 // An instanceHost creates the instances of a Pipeline, and holds the dependencies that they share.
-// Its fields are immutable.
+// Its fields are immutable, except for isShuttingDown.
 type instanceHost struct {
 	// These fields come from Config.
 	env         component.Env
 	sendMessage func(node, component string, message []byte)
 	handOver    func(ctx context.Context, node, component string, request []byte) error
+	ask         func(ctx context.Context, node, component string, request []byte) ([]byte, error)
 	memory      *memory.Budget
 
 	collector *componentCollector
 	store     *store
 	changes   *changeQueue
 	loadLock  chanMutex // Pipeline.loadLock, for the rebuild after a panic
+
+	isShuttingDown atomic.Bool
 }
 
 // newInstance returns an instance for n that is not built.
@@ -49,6 +53,7 @@ func (h *instanceHost) newEnv(i *instance, g *generation) component.Env {
 	env.Live = &i.live
 	env.Flow = i.flow
 	env.Stamps = h.store.listAddedLabels
+	env.IsShuttingDown = h.isShuttingDown.Load
 
 	// These belong to the generation, so that a component that has panicked cannot affect its
 	// replacement.
@@ -64,6 +69,11 @@ func (h *instanceHost) newEnv(i *instance, g *generation) component.Env {
 	if h.handOver != nil {
 		env.HandOver = func(ctx context.Context, node string, request []byte) error {
 			return h.handOver(ctx, node, i.id, request)
+		}
+	}
+	if h.ask != nil {
+		env.Ask = func(ctx context.Context, node string, request []byte) ([]byte, error) {
+			return h.ask(ctx, node, i.id, request)
 		}
 	}
 	return env

@@ -40,6 +40,10 @@ type Config struct {
 	// Nil: backlogs stay on their nodes.
 	HandOver func(ctx context.Context, node, component string, request []byte) error
 
+	// Ask passes a request to Answer on another node, and returns its result. It is nil if there are
+	// no other nodes.
+	Ask func(ctx context.Context, node, component string, request []byte) ([]byte, error)
+
 	Path        string // directory of the configuration, for module_path
 	ClusterName string // label of divvy_config_hash
 
@@ -116,6 +120,7 @@ func New(cfg Config) *Pipeline {
 		env:         cfg.Env,
 		sendMessage: cfg.SendMessage,
 		handOver:    cfg.HandOver,
+		ask:         cfg.Ask,
 		memory:      cfg.Memory,
 		collector:   newComponentCollector(cfg.Env.Registry),
 		store:       p.store,
@@ -216,6 +221,26 @@ func (p *Pipeline) ReceiveBacklog(ctx context.Context, component string, request
 		return fmt.Errorf("there is no component %.100q", component)
 	}
 	return supervisor.Call(func() error { return r.ReceiveBacklog(ctx, request) })
+}
+
+// Answer passes a request from another node to the component with the given ID. The error is
+// component.ErrNoComponent only if a configuration is loaded and lacks the component.
+func (p *Pipeline) Answer(ctx context.Context, id, from string, request []byte) (response []byte, err error) {
+	if t := p.store.currentTree(); t != nil && t.byID(id) == nil {
+		return nil, component.ErrNoComponent
+	}
+
+	r, supervisor, _ := p.store.findRunning(id)
+	answerer, ok := component.As[component.Answerer](r)
+	if !ok {
+		return nil, fmt.Errorf("the component %.100q does not accept requests now", id)
+	}
+
+	err = supervisor.Call(func() (err error) {
+		response, err = answerer.Answer(ctx, from, request)
+		return err
+	})
+	return response, err
 }
 
 // Handler returns the HTTP handler of the component with the given ID, or nil.

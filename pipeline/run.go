@@ -56,5 +56,7 @@ func (p *Pipeline) shutdown() error {
 	defer p.loadLock.Unlock()
 	defer p.metrics.unregister()
 
+	p.host.isShuttingDown.Store(true)
+
 	return p.runner.shutdown(p.store.currentTree(), p.cfg.ShutdownDeadline)
 }

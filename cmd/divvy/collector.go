@@ -158,6 +158,7 @@ func (c *Collector) buildPipeline(view *cell.Cell[owner.View]) {
 		Secrets:          c.output.secrets,
 		SendMessage:      c.cluster.sendMessageFunc(),
 		HandOver:         c.cluster.shareBacklogs(),
+		Ask:              c.cluster.connectComponents(),
 		Path:             configDir(c.path),
 		ClusterName:      c.cfg.Cluster.Node.Cluster,
 		ShutdownDeadline: c.cfg.ShutdownDeadline,

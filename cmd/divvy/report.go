@@ -106,6 +106,7 @@ func (d *nodeDescriber) describeNode() report.Node {
 		From:     d.started,
 		Config:   d.loader.describeConfig(),
 		Problems: append(d.cluster.listProblems(), d.inventory.listProblems()...),
+		Notes:    d.inventory.listNotes(),
 		Findings: d.inventory.pipeline.Diagnose(),
 		Queues:   d.inventory.listEndpoints(),
 	}
@@ -221,6 +222,16 @@ func (inv *inventory) listProblems() []string {
 		hasExitedEarly := s.Health.State == component.Exited && s.Health.Message != pipeline.Stopped
 		if s.Health.State == component.Unhealthy || hasExitedEarly {
 			list = append(list, s.ID+" is "+s.Health.State.String()+": "+formatOneLine(errorText(s.Health.Message)))
+		}
+	}
+	return list
+}
+
+// listNotes returns one sentence for each component that has a note.
+func (inv *inventory) listNotes() (list []string) {
+	for id, c := range pipeline.ComponentsAs[component.Noter](inv.pipeline) {
+		if note := c.Note(); note != "" {
+			list = append(list, id+": "+note)
 		}
 	}
 	return list

@@ -31,6 +31,14 @@ const (
 	queryTimeout     = 10 * time.Second
 )
 
+// ErrUnknownKind matches the error of Ask if the version of the peer has no such queries.
+var ErrUnknownKind = errors.New("the peer does not support this kind of query")
+
+type unknownKindError struct{ rejectionError }
+
+// Is matches ErrUnknownKind.
+func (unknownKindError) Is(target error) bool { return target == ErrUnknownKind }
+
 // An Answer handles a query from the named node and returns the response. It may be called
 // concurrently.
 type Answer func(ctx context.Context, from string, query []byte) ([]byte, error)
@@ -155,6 +163,9 @@ func (c *peerClient) sendQuery(ctx context.Context, node, kind string, query []b
 		return nil, err
 	}
 
+	if resp.StatusCode == http.StatusNotFound {
+		return nil, unknownKindError{rejectionError{resp.Status, firstLine(b)}}
+	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("peer returned %s: %s", resp.Status, firstLine(b))
 	}

@@ -69,7 +69,7 @@ func (ff fleetFinding) isLoss() bool {
 	switch ff.Kind {
 	case accounting.HasErrors:
 		return ff.Unit == accounting.Scrapes // the metrics of a failed query are missing
-	case accounting.Returns, accounting.Grows:
+	case accounting.Returns, accounting.Grows, accounting.IsLate, accounting.Resets:
 		return false
 	}
 	return true

@@ -28,7 +28,8 @@ type Node struct {
 	AsideAt  time.Time `json:"asideAt,omitzero"` // from when it stands aside; Problems has the reason
 
 	Config   Configuration `json:"config"`
-	Problems []string      `json:"problems"` // one sentence each
+	Problems []string      `json:"problems"`        // one sentence each
+	Notes    []string      `json:"notes,omitempty"` // states of components that are no problems; one sentence each
 
 	Findings []accounting.Finding `json:"findings,omitempty"` // the first Problems, in a form that can be added up
 

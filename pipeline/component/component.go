@@ -18,6 +18,7 @@ package component
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -82,7 +83,25 @@ type (
 	BacklogReceiver interface {
 		ReceiveBacklog(ctx context.Context, request []byte) error
 	}
+
+	// An Answerer responds to the requests that the instance with the same ID on another node passes
+	// to Env.Ask. That node, from, is a member of the cluster. Answer may retain the request.
+	Answerer interface {
+		Answer(ctx context.Context, from string, request []byte) ([]byte, error)
+	}
+
+	// An Insertable needs to know if a reload gives it the data of components that already run.
+	// NoteInserted is then called once, before that data arrives.
+	Insertable interface{ NoteInserted() }
+
+	// A Noter has a state that users should know of, but that is no problem. Note returns a sentence
+	// for the status of the fleet, or "".
+	Noter interface{ Note() string }
 )
+
+// ErrNoComponent is the error of Env.Ask if the node has responded that its configuration lacks the
+// component, or that its version has no such requests.
+var ErrNoComponent = errors.New("the node does not have the component")
 
 // Stamper is implemented by the arguments of a component that adds labels to all data that it
 // sends, such as external labels.
@@ -118,6 +137,18 @@ type Env struct {
 	// bounds all such calls at shutdown together.
 	HandOver        func(ctx context.Context, node string, request []byte) error
 	HandOverTimeout time.Duration
+
+	// Ask passes a request of up to 1,000 KiB to the instance with the same ID on another node, and
+	// returns its response: see Answerer. It is nil without a cluster.
+	Ask func(ctx context.Context, node string, request []byte) ([]byte, error)
+
+	// IsShuttingDown reports whether all components are stopping. If it is false when the context of
+	// Run is done, only this instance ends. It may be nil.
+	IsShuttingDown func() bool
+
+	// IsTrial says that the instance gets a given input and is then stopped, as in divvy try. An
+	// instance that writes periodically writes its results when it stops.
+	IsTrial bool
 
 	// Leaving is closed when the node begins to leave the cluster, before the components stop. It
 	// may be nil.

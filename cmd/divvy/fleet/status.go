@@ -37,6 +37,7 @@ func newStatus(s *session) *cobra.Command {
 // showStatus shows the verdict, the nodes and their backlogs.
 func showStatus(p printer, resp apiResponse, f report.Fleet) (healthy bool) {
 	healthy = p.showVerdict(f)
+	p.showNotes(f.Nodes)
 	p.printLine("")
 
 	nodes := table{columns: []column{
@@ -66,6 +67,19 @@ func showStatus(p printer, resp apiResponse, f report.Fleet) (healthy bool) {
 	showBacklogs(p, resp.at, f.Backlogs)
 	showZones(p, f)
 	return healthy
+}
+
+// showNotes prints each note of the nodes once.
+func (p printer) showNotes(nodes []report.Node) {
+	var notes []string
+	for _, n := range nodes {
+		notes = append(notes, n.Notes...)
+	}
+
+	slices.Sort(notes)
+	for _, note := range slices.Compact(notes) {
+		p.printLine("note: %s", note)
+	}
 }
 
 // showVerdict prints the problems of the fleet, or a summary if there are none.

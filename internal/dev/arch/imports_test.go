@@ -55,6 +55,7 @@ var (
 	pure = []string{
 		"deliver/turn", "fleet/balance", "fleet/handover", "fleet/owner", "fleet/simulate",
 		"internal/deliver/order", "internal/fleet/ownership", "internal/runtime/decodesize", "internal/web/manual",
+		"internal/metrics/aggregate/cluster", "internal/metrics/aggregate/shard", "internal/metrics/aggregate/wire",
 		"metrics/exposition", "metrics/scrape/inflate", "profiles/scrape/wire",
 	}
 	impure = []string{"context", "log/slog", "net", "net/http", "os", "sync"}

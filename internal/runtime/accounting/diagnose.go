@@ -32,6 +32,8 @@ const (
 	Returns   Kind = "returns"    // it cannot forward most items
 	Grows     Kind = "grows"      // a target has many more series than before
 	IsDown    Kind = "is-down"    // an exporter cannot query its server
+	IsLate    Kind = "is-late"    // samples reach an aggregation after their interval
+	Resets    Kind = "resets"     // the inputs of an aggregation keep falling
 	Discards  Kind = "discards"   // a queue has dropped items; Diagnose leaves that to the status of endpoints
 )
 

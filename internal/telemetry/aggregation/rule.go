@@ -55,5 +55,8 @@ func (r Rule) Takes(series labels.Labels, isNative bool) bool {
 	if isNative {
 		return r.Function == ByName || r.Function == Counter
 	}
-	return r.Function != ByName || HasCounterSuffix(name)
+
+	// The name of a summary may end like that of a counter.
+	isCounter := HasCounterSuffix(name) && !series.Has("quantile")
+	return r.Function != ByName || isCounter
 }

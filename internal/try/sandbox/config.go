@@ -107,13 +107,14 @@ func newEnv(id string, exports *any) component.Env {
 		Live:     new(live.Feed),
 		Flow:     live.NewFlow(),
 		Drain:    10 * time.Second,
+		IsTrial:  true,
 	}
 }
 
 // canRun reports whether a component type transforms data without the network.
 func canRun(kind string) bool {
 	switch kind {
-	case "discovery.relabel", "prometheus.relabel", "prometheus.enrich",
+	case "discovery.relabel", "prometheus.relabel", "prometheus.enrich", "prometheus.aggregate",
 		"loki.process", "loki.relabel", "loki.enrich", "loki.secretfilter",
 		"otelcol.exporter.loki", "otelcol.exporter.prometheus", "otelcol.receiver.loki", "otelcol.receiver.prometheus",
 		"pyroscope.relabel", "pyroscope.enrich":

@@ -1,0 +1,178 @@
+package aggregate
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/prometheus/prometheus/model/histogram"
+	"github.com/prometheus/prometheus/model/value"
+
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/cluster"
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// Append passes on the samples that no rule takes, and then queues the others for their owners.
+func (a *Aggregator) Append(b *telemetry.Batch) error {
+	nextEpoch := a.next.Epoch()
+	if b.Epoch != max(a.policy.Load().epoch, nextEpoch) {
+		return telemetry.ErrEpoch
+	}
+
+	samples := len(b.Samples) + len(b.Histograms)
+	if !a.hasInputs(b) {
+		passing := *b
+		passing.Epoch = nextEpoch
+		err := a.next.Append(&passing)
+		if !errors.Is(err, telemetry.ErrEpoch) {
+			a.cfg.Flow.AddForwarded(accounting.Samples, samples, err)
+		}
+		return err
+	}
+
+	s := a.splitBatch(b, nextEpoch)
+	defer s.release()
+
+	passing := len(s.passing.Samples) + len(s.passing.Histograms)
+	if passing+len(s.passing.Exemplars) > 0 {
+		if err := a.next.Append(&s.passing); err != nil {
+			if !errors.Is(err, telemetry.ErrEpoch) {
+				a.cfg.Flow.AddForwarded(accounting.Samples, samples, err)
+			}
+			return err
+		}
+	}
+
+	if unused := a.takeInputs(b, s); len(unused) > 0 {
+		a.next.Release(unused)
+	}
+	a.reports.countBatch(samples, passing, s)
+	return nil
+}
+
+// takeInputs queues the samples that rules take. It returns the handles of the raw series that have
+// ended.
+func (a *Aggregator) takeInputs(b *telemetry.Batch, s *split) (unused []telemetry.Handle) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	isWatched := a.cfg.Live.Watched()
+	for _, sample := range b.Samples {
+		if index, in := a.findInputLocked(sample.Handle); in != nil {
+			a.takeFloatLocked(index, in, sample)
+			if isWatched && in.takesFloats {
+				a.publishInputLocked(in)
+			}
+		}
+	}
+
+	for _, sample := range b.Histograms {
+		if index, in := a.findInputLocked(sample.Handle); in != nil && !isGaugeHistogram(sample) {
+			a.takeHistogramLocked(index, sample)
+		}
+	}
+
+	for index := range s.marked {
+		a.inputs.list[index].needsMarker = false
+		unused = append(unused, a.inputs.replaceRaw(index, rawSeries{}))
+	}
+
+	a.armLocked()
+	return unused
+}
+
+// takeFloatLocked queues a float if a rule takes it. The caller must hold mu, as for the functions
+// below.
+func (a *Aggregator) takeFloatLocked(index int, in *input, s telemetry.Sample) {
+	if value.IsStaleNaN(s.V) {
+		a.endNativeLocked(index, in, s)
+	} else {
+		in.hasFloats = true
+	}
+
+	if in.takesFloats {
+		if a.cfg.IsTrial {
+			s.T = a.advanceTrialLocked(&in.Input, nil)
+		}
+		a.node.Add(&in.Input, s.T, s.V)
+	}
+}
+
+// endNativeLocked queues a staleness marker for the native histograms of an input, if it may have
+// any. Another node may have received them.
+func (a *Aggregator) endNativeLocked(index int, in *input, marker telemetry.Sample) {
+	if in.hasFloats && a.inputs.natives[index] == nil {
+		return
+	}
+
+	native := a.findNativeLocked(index)
+	if !native.isTaken {
+		return
+	}
+	if native.Group == 0 {
+		a.moveNativeLocked(native, &histogram.FloatHistogram{})
+	}
+	a.node.Add(&native.Input, marker.T, marker.V)
+}
+
+func (a *Aggregator) takeHistogramLocked(index int, s telemetry.HistogramSample) {
+	native := a.findNativeLocked(index)
+	if !native.isTaken {
+		return
+	}
+
+	h := s.FH
+	if h == nil {
+		h = s.H.ToFloat(&a.converted)
+	}
+	if value.IsStaleNaN(h.Sum) {
+		a.endNativeLocked(index, &a.inputs.list[index], telemetry.Sample{T: s.T, V: h.Sum})
+		return
+	}
+
+	a.moveNativeLocked(native, h)
+	if a.cfg.IsTrial {
+		s.T = a.advanceTrialLocked(&native.Input, h)
+	}
+	a.node.AddHistogram(&native.Input, s.T, h)
+	if a.cfg.Live.Watched() {
+		a.publishInputLocked(&a.inputs.list[index])
+	}
+}
+
+// moveNativeLocked puts an input into the group for the layout of h, and withdraws it from another.
+func (a *Aggregator) moveNativeLocked(native *nativeInput, h *histogram.FloatHistogram) {
+	series := wire.Series{Group: native.base.Group.ForHistogram(h), Source: native.base.Source}
+	if series != native.Series {
+		a.node.Withdraw(&native.Input)
+		a.inputs.setNativeSeries(native, series)
+	}
+}
+
+func (a *Aggregator) publishInputLocked(in *input) {
+	a.cfg.Live.Publish(func() string {
+		lset, _ := a.inputs.describe(in)
+		group := mustDecodeDescriptor(a.inputs.findDescriptor(in.Group))
+		return fmt.Sprintf("%s => %s", lset, group.OutputLabels(in.Group, ""))
+	})
+}
+
+// trialStart is the time of the virtual clock at which a trial begins, in Unix ms.
+const trialStart = 1e12
+
+// advanceTrialLocked returns the time of an input's next sample in a trial. Before the first one it
+// adds a zero, with the layout of h unless that is nil.
+func (a *Aggregator) advanceTrialLocked(in *cluster.Input, h *histogram.FloatHistogram) int64 {
+	switch {
+	case in.Last != 0:
+	case h != nil:
+		_, zero := telemetry.ZeroHistogram(nil, h)
+		a.node.AddHistogram(in, trialStart, zero)
+	default:
+		a.node.Add(in, trialStart, 0)
+	}
+
+	a.trialEnd = max(a.trialEnd, in.Last+1)
+	return in.Last + 1
+}

@@ -1,0 +1,111 @@
+package cluster
+
+import (
+	"github.com/prometheus/prometheus/model/histogram"
+
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/shard"
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
+)
+
+// describeAfterGap is the time between two samples after which the owner may have forgotten a group.
+const describeAfterGap = shard.Lookback / 2
+
+// An Input is the state that the caller keeps for each series that it adds.
+type Input struct {
+	wire.Series
+	Last        int64 // the time of its last sample; 0: none
+	IsDescribed bool  // the current descriptor of its group has been queued
+}
+
+// Add queues a float, or the staleness marker of any input.
+func (n *Node) Add(in *Input, t int64, v float64) {
+	n.addSample(in, &wire.Sample{Series: in.Series, T: t, V: v})
+}
+
+// AddHistogram queues a sample of an input whose group is from GroupID.ForHistogram.
+func (n *Node) AddHistogram(in *Input, t int64, h *histogram.FloatHistogram) {
+	n.scratch = wire.AppendHistogram(n.scratch[:0], h)
+	if len(n.scratch) > wire.MaxHistogramBytes {
+		n.scratch = nil
+		n.plan.Counts.Invalid++
+		return
+	}
+	n.addSample(in, &wire.Sample{Series: in.Series, T: t, Histogram: n.scratch})
+}
+
+// Withdraw ends an input that no rule takes any more. It has no effect if another node has added a
+// later sample.
+func (n *Node) Withdraw(in *Input) {
+	if in.Last != 0 {
+		n.addSample(in, &wire.Sample{Series: in.Series, T: in.Last + 1, IsWithdrawal: true})
+	}
+}
+
+func (n *Node) addSample(in *Input, sample *wire.Sample) {
+	s := n.findSlot(in.Group.Shard())
+	if !in.IsDescribed || in.Last <= s.describeUntil || sample.T-in.Last > describeAfterGap {
+		s.queue.Describe(in.Group, n.cfg.FindDescriptor(in.Group))
+		in.IsDescribed = true
+	}
+	in.Last = sample.T
+
+	s.queue.Add(sample)
+	n.hasUnsent = n.hasUnsent || !s.isOwned
+}
+
+func (n *Node) findSlot(index int) *slot {
+	if index >= len(n.slots) {
+		index %= len(n.slots)
+	}
+	return &n.slots[index]
+}
+
+// sealQueues periodically prepares the samples of other nodes' shards for sending, and drops those
+// that cannot be delivered.
+func (n *Node) sealQueues() {
+	isDue := n.now >= n.sealAt || n.isStopping
+	if isDue {
+		period := n.chooseSendPeriod()
+		n.sealAt = (n.now/period + 1) * period
+		n.hasUnsent = false
+	}
+
+	for i := range n.slots {
+		s := &n.slots[i]
+		if s.isOwned {
+			continue
+		}
+		if isDue {
+			s.queue.Seal()
+		}
+		n.dropUndeliverable(s)
+	}
+}
+
+// chooseSendPeriod returns the time between two requests to a peer. It is a second, or longer in a
+// large cluster, but always leaves time for retries within the delay.
+func (n *Node) chooseSendPeriod() int64 {
+	const perPeer, shortest = 20, 50
+	wanted := max(1000, perPeer*int64(len(n.peers)))
+	return min(wanted, max(n.delay/4, shortest))
+}
+
+func (n *Node) dropUndeliverable(s *slot) {
+	switch {
+	case s.owner != nil && s.owner.lacks: // the raw series pass from now on
+		s.queue.Clear()
+		s.transfer = nil
+	case len(s.queue.Segments) == 0:
+		return
+	case s.blockedSince == 0:
+		s.blockedSince = n.now
+		return
+	case n.now-s.blockedSince > deliveryTimeout:
+		n.plan.Counts.Undeliverable += s.queue.Clear()
+	default:
+		return
+	}
+
+	s.blockedSince = 0
+	s.describeUntil = n.now
+}

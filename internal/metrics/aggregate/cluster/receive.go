@@ -1,0 +1,177 @@
+package cluster
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/shard"
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
+)
+
+// Receive handles the request of the named node, and returns the response. It retains the request.
+func (n *Node) Receive(at time.Time, from string, request []byte) ([]byte, error) {
+	parts, err := wire.DecodeRequest(request)
+	if err != nil {
+		return nil, fmt.Errorf("decode request: %w", err)
+	}
+	n.setClock(at.UnixMilli())
+
+	for _, p := range n.peers {
+		if p.lacks && p.member.Name == from { // it has probably loaded the component
+			p.probeAt = 0
+			n.wakeAt = 0
+		}
+	}
+
+	verdicts := make([]wire.Verdict, len(parts))
+	for i := range parts {
+		verdicts[i] = n.receivePart(&parts[i])
+	}
+	return wire.EncodeResponse(verdicts), nil
+}
+
+func (n *Node) receivePart(p *wire.Part) wire.Verdict {
+	s := n.findSlot(p.Shard)
+	needsOwner := p.Type != wire.Checkpoint
+	if n.isStopping || (needsOwner && !s.isOwned) {
+		return wire.Rejected
+	}
+
+	if p.Type != wire.DescriptorPart && p.Type != wire.SegmentPart {
+		return n.receivePiece(s, p)
+	}
+
+	s.enqueue(p)
+	if s.lacksDescriptors {
+		return wire.LacksDescriptors
+	}
+	return wire.Accepted
+}
+
+// enqueue adds a descriptor or a segment to the queue.
+func (s *slot) enqueue(p *wire.Part) {
+	if p.Type == wire.DescriptorPart {
+		s.queue.Describe(p.Group, string(p.Data))
+		return
+	}
+	s.queue.Segments = append(s.queue.Segments, wire.Segment{Count: p.Count, MinTime: p.MinTime, Data: p.Data})
+}
+
+// receivePiece adds a piece to the incoming state, which has no effect before it is complete.
+func (n *Node) receivePiece(s *slot, p *wire.Part) wire.Verdict {
+	in := &s.incoming
+	switch {
+	case p.Offset == 0:
+		*in = wire.Part{Type: p.Type, Total: p.Total}
+	case p.Type != in.Type || p.Total != in.Total || p.Offset != len(in.Data):
+		return wire.Rejected
+	}
+
+	in.Data = append(in.Data, p.Data...)
+	if len(in.Data) < in.Total {
+		return wire.Accepted
+	}
+
+	st, err := parseState(in.Type, in.Data)
+	*in = wire.Part{}
+	if err != nil {
+		return wire.Rejected
+	}
+	n.adoptState(s, st)
+	return wire.Accepted
+}
+
+// adoptState uses a state from another node, or from an earlier time of this one.
+func (n *Node) adoptState(s *slot, st *state) {
+	isWaiting := s.isOwned && s.shard == nil
+	switch {
+	case !n.isUsable(st):
+		return
+	case st.kind == wire.Checkpoint && !isWaiting:
+		s.keepCheckpoint(st)
+		return
+	case !isWaiting:
+		n.mergeRunning(s, st)
+	case n.tryContinueRun(s, st):
+	default:
+		s.standby = n.combineStates(s, s.standby, st.as(wire.Released))
+	}
+
+	n.hasChanged = true
+	n.wakeAt = 0
+}
+
+// keepCheckpoint replaces the standby state, unless that is newer.
+func (s *slot) keepCheckpoint(st *state) {
+	if s.standby == nil || st.Written >= s.standby.Written {
+		s.standby = st
+	}
+}
+
+// tryContinueRun continues the run of a Final, unless it is a repeat or another run has replaced it.
+func (n *Node) tryContinueRun(s *slot, st *state) bool {
+	isRepeat := st.Run == s.lastFinal.Run && st.Handovers <= s.lastFinal.Handovers
+	if st.kind != wire.Final || isRepeat {
+		return false
+	}
+	s.lastFinal = st.Header
+
+	isReplaced := s.standby != nil && s.standby.Written > st.Written
+	if isReplaced || n.isOverdue(st.Next) {
+		return false
+	}
+	sh, err := shard.Decode(st.data)
+	if err != nil {
+		return false
+	}
+
+	sh.Handovers++
+	s.shard = sh
+	if s.standby != nil {
+		n.mergeState(s, sh, s.standby)
+		s.standby = nil
+	}
+	n.makeCheckpoint(s)
+	return true
+}
+
+func (n *Node) mergeRunning(s *slot, st *state) {
+	if n.mergeState(s, s.shard, st) {
+		n.makeCheckpoint(s)
+	}
+}
+
+// mergeState ends the run of a state, and gives its newer baselines to a shard with another run. It
+// reports whether it has done so.
+func (n *Node) mergeState(s *slot, into *shard.Shard, st *state) bool {
+	if st.Run == into.Run {
+		return false
+	}
+	other, err := shard.Decode(st.data)
+	if err != nil {
+		return false
+	}
+
+	n.addOutput(s, into.Merge(other, n.now))
+	return true
+}
+
+// combineStates returns the newer of two states, with the newer baselines of both. a may be nil.
+func (n *Node) combineStates(s *slot, a, b *state) *state {
+	if a == nil {
+		return b
+	}
+	if a.Written < b.Written {
+		a, b = b, a
+	}
+	if a.Run == b.Run {
+		return a
+	}
+
+	sh, err := shard.Decode(a.data)
+	if err != nil {
+		return b
+	}
+	n.mergeState(s, sh, b)
+	return n.encodeState(sh, wire.Released)
+}

@@ -1,0 +1,173 @@
+package cluster
+
+import (
+	"slices"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/shard"
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
+)
+
+// A slot is the part of a node for one shard.
+type slot struct {
+	index int
+	key   owner.Key
+
+	isOwned    bool
+	ownedSince int64
+	owner      *peer // nil if this node or no node owns the shard
+	successor  *peer // of an owned shard; may be nil
+
+	queue         shard.Queue
+	blockedSince  int64 // since when the owner has accepted no segment; 0: none is waiting
+	describeUntil int64 // the owner may lack the descriptors that were sent until then
+
+	shard            *shard.Shard // nil unless it is running here
+	lacksDescriptors bool
+
+	transfer  *transfer    // to the successor of a running shard, or else to the owner
+	standby   *state       // for a new run
+	incoming  wire.Part    // the pieces of a state so far
+	lastFinal shard.Header // that this node has received
+}
+
+// A state is an encoded shard. It is immutable.
+type state struct {
+	shard.Header
+	kind      wire.PartType
+	hasGroups bool
+	data      []byte
+}
+
+func parseState(kind wire.PartType, data []byte) (*state, error) {
+	header, hasGroups, err := shard.DecodeHeader(data)
+	return &state{Header: header, kind: kind, hasGroups: hasGroups, data: data}, err
+}
+
+func (n *Node) encodeState(sh *shard.Shard, kind wire.PartType) *state {
+	n.scratch = sh.AppendState(n.scratch[:0])
+	_, groups := sh.Size()
+	return &state{Header: sh.Header, kind: kind, hasGroups: groups > 0, data: slices.Clone(n.scratch)}
+}
+
+// as returns the state with another kind.
+func (st state) as(kind wire.PartType) *state {
+	st.kind = kind
+	return &st
+}
+
+// A transfer is a state on its way to a peer.
+type transfer struct {
+	*state
+	ticket int // that must be confirmed first
+
+	to          *peer
+	offset      int  // the bytes that it has accepted
+	isInFlight  bool // a piece is
+	isUncertain bool // the last piece was sent without a response
+}
+
+// redirect sets the recipient. A Final that one node may have received must not continue its run on
+// another.
+func (t *transfer) redirect(to *peer) {
+	if t.to == to {
+		return
+	}
+
+	if t.kind == wire.Final && t.isUncertain {
+		t.state = t.as(wire.Released)
+	}
+	t.to = to
+	t.offset = 0
+}
+
+// setOwner applies a result of the View.
+func (n *Node) setOwner(s *slot, isOwned bool, remote *peer) {
+	if isOwned == s.isOwned && remote == s.owner {
+		return
+	}
+
+	wasOwned := s.isOwned
+	s.isOwned = isOwned
+	s.owner = remote
+	s.describeUntil = n.now
+	s.blockedSince = 0
+
+	switch {
+	case isOwned:
+		s.ownedSince = n.now
+		if s.standby != nil {
+			s.standby = s.standby.as(wire.Released)
+		}
+		return
+	case wasOwned:
+		n.release(s)
+	case s.transfer == nil && s.standby != nil: // the former owner may have died
+		s.transfer = &transfer{state: s.standby}
+	}
+
+	// A checkpoint stays the latest state for as long as no node writes.
+	if remote == nil && s.transfer != nil && s.transfer.kind == wire.Checkpoint {
+		s.transfer.state = s.transfer.as(wire.Released)
+	}
+}
+
+// release prepares the handover of a shard that this node has owned.
+func (n *Node) release(s *slot) {
+	s.queue.Seal()
+	if s.shard == nil {
+		if s.transfer == nil && s.standby != nil {
+			s.transfer = &transfer{state: s.standby}
+			s.standby = nil
+		}
+		return
+	}
+
+	if n.plan.Ticket == 0 {
+		n.tickets++
+		n.plan.Ticket = n.tickets
+	}
+	s.transfer = &transfer{state: s.transfer.as(wire.Final), ticket: n.plan.Ticket}
+	n.stopRunning(s)
+}
+
+func (n *Node) stopRunning(s *slot) {
+	s.shard = nil
+	s.lacksDescriptors = false
+	n.plan.Released = append(n.plan.Released, s.index)
+}
+
+// makeCheckpoint must follow every change of a running shard.
+func (n *Node) makeCheckpoint(s *slot) {
+	s.transfer = &transfer{state: n.encodeState(s.shard, wire.Checkpoint)}
+	n.hasChanged = true
+}
+
+// expireStates drops the states that can no longer start a run. A waiting shard keeps its own.
+func (n *Node) expireStates() {
+	for i := range n.slots {
+		s := &n.slots[i]
+		isWaiting := s.isOwned && s.shard == nil
+		if s.standby != nil && !isWaiting && !n.isUsable(s.standby) {
+			s.standby = nil
+		}
+		if s.transfer != nil && !s.isOwned && !n.isUsable(s.transfer.state) {
+			s.transfer = nil
+		}
+	}
+}
+
+// isUsable reports whether the baselines of a state may start a run. A checkpoint expires early,
+// because its owner has probably sent later ones to another successor.
+func (n *Node) isUsable(st *state) bool {
+	if st.Written > n.now+maxClockStep || st.Next > n.now+2*shard.Lookback {
+		return false
+	}
+	if st.kind == wire.Checkpoint {
+		return n.now <= st.Next+n.interval+gracePeriod
+	}
+	return n.now <= st.Next+shard.Lookback
+}
+
+// isOverdue reports whether it is too late for the write at the given time.
+func (n *Node) isOverdue(write int64) bool { return n.now > write+max(n.interval, gracePeriod) }

@@ -1,0 +1,158 @@
+package cluster
+
+import (
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/shard"
+)
+
+// maxWrites limits the writes of one Advance, during which the caller cannot add samples.
+const maxWrites = 16
+
+// writeShards makes the writes that are due. It returns false if some are left.
+func (n *Node) writeShards() bool {
+	writes := 0
+	for i := range n.slots {
+		s := &n.slots[i]
+		if !s.isOwned {
+			continue
+		}
+
+		n.prepareWrite(s)
+		for s.shard != nil && s.shard.Next <= n.now {
+			if writes == maxWrites {
+				n.wake(n.now)
+				return false
+			}
+			writes++
+			n.writeShard(s, s.shard.Next, s.shard.Next-n.delay)
+			n.makeCheckpoint(s)
+		}
+
+		if s.shard != nil {
+			n.wake(s.shard.Next)
+		}
+	}
+	return true
+}
+
+// prepareWrite starts a waiting shard if it is time, and handles a clock that has jumped.
+func (n *Node) prepareWrite(s *slot) {
+	if s.shard != nil && s.shard.Written > n.now+maxClockStep {
+		n.clearSlot(s)
+	}
+	if s.shard == nil {
+		n.reclaimTransfer(s)
+	}
+	if s.shard == nil {
+		n.tryStartRun(s)
+	}
+
+	if s.shard != nil && n.isOverdue(s.shard.Next) {
+		s.shard.Next = n.findWriteAfterGap(n.now)
+		n.makeCheckpoint(s)
+	}
+}
+
+// findWriteAfterGap returns the first write that has a sample of every input from after t. After an
+// earlier one, the increases of the whole gap would follow within one interval, as a spike.
+func (n *Node) findWriteAfterGap(t int64) int64 { return n.findNextWrite(t + n.interval + n.delay - 1) }
+
+// reclaimTransfer takes back a state that was on its way to a former owner.
+func (n *Node) reclaimTransfer(s *slot) {
+	t := s.transfer
+	if t == nil || t.isInFlight {
+		return
+	}
+
+	t.redirect(nil)
+	s.transfer = nil
+	n.adoptState(s, t.state)
+}
+
+// tryStartRun starts a new run when its first write is due. Until then a better state may arrive,
+// also from the disk of a node that starts later than this one.
+func (n *Node) tryStartRun(s *slot) {
+	first := n.findWriteAfterGap(s.ownedSince)
+	if st := s.standby; st != nil && s.ownedSince <= st.Next+gracePeriod {
+		// The former owner may have made any earlier write.
+		first = max(n.findNextWrite(s.ownedSince+maxClockSkew), st.Next)
+	}
+
+	if start := max(first, s.ownedSince+stateTimeout); n.now < start {
+		n.wake(start)
+		return
+	}
+	n.startRun(s, first)
+}
+
+func (n *Node) startRun(s *slot, first int64) {
+	s.shard = &shard.Shard{}
+	if s.standby != nil {
+		if sh, err := shard.Decode(s.standby.data); err == nil {
+			s.shard = sh
+		}
+		s.standby = nil
+	}
+
+	// The old run may still be written on the other side of a split, at multiples of the interval.
+	s.shard.Next = max(first, s.shard.Written+2)
+	n.addOutput(s, s.shard.Restart(n.cfg.NewRun(), s.shard.Next-1))
+	n.makeCheckpoint(s)
+}
+
+func (n *Node) writeShard(s *slot, at, cut int64) {
+	window := shard.Window{At: at, Cut: cut, Interval: n.interval}
+	n.addOutput(s, n.writer.Write(s.shard, &s.queue, window, &n.plan.Counts))
+	s.shard.Next = n.findNextWrite(at)
+
+	s.lacksDescriptors = s.shard.LacksDescriptors()
+	if s.lacksDescriptors {
+		s.describeUntil = n.now
+	}
+}
+
+func (n *Node) addOutput(s *slot, points []shard.Point) {
+	if len(points) > 0 {
+		n.plan.Outputs = append(n.plan.Outputs, Output{Shard: s.index, Points: points})
+	}
+}
+
+// End ends the outputs of a component that is removed.
+func (n *Node) End(at time.Time) Plan {
+	n.setClock(at.UnixMilli())
+	n.endShards()
+	n.isStopping = true
+	return n.takePlan()
+}
+
+// endShards writes all queued samples, marks the outputs stale, and forgets all baselines, because
+// the raw series have the increases from now on.
+func (n *Node) endShards() {
+	for i := range n.slots {
+		s := &n.slots[i]
+		if s.isOwned && s.shard == nil {
+			n.startRun(s, n.now)
+		}
+
+		if s.shard != nil {
+			at := max(n.now, s.shard.Written+1)
+			n.writeShard(s, at, at)
+			n.addOutput(s, s.shard.End(at+1))
+		}
+		n.clearSlot(s)
+	}
+}
+
+func (n *Node) clearSlot(s *slot) {
+	if s.shard != nil {
+		n.stopRunning(s)
+	}
+
+	s.queue.Clear()
+	s.transfer = nil
+	s.standby = nil
+	s.ownedSince = n.now
+	s.describeUntil = n.now
+	n.hasChanged = true
+}

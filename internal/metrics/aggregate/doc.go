@@ -1,0 +1,34 @@
+// Package aggregate is the engine of prometheus.aggregate: a Sink that removes labels from series,
+// and writes one series for all inputs with the same remaining labels, on any number of nodes.
+//
+//	Resolve ─► no rule takes it ─► the next sink's handle, as in package relabel
+//	   └─────► input table
+//	Append ──► other samples ─────────────────────────────────────► next sink
+//	   └─────► cluster.Node ─► the shard's owner ─► shard.Shard ─► outputs ─┘
+//
+// Package wire has the formats, package shard the arithmetic, and package cluster the decisions.
+// This package applies the rules and performs the I/O. internal/testkit/sim checks these laws:
+//
+//  1. Between two writes, a counter grows by the increases of its inputs between the two cuts, plus
+//     their capped first values. A gauge is the function of its inputs at the cut.
+//  2. That holds, in the same series, through planned changes of the cluster, reloads, outages,
+//     lost, repeated and reordered messages, and any spread of the inputs over the nodes.
+//  3. One crash loses no increase of an input that continues without a reset. A crash during a
+//     write may lose or double one interval.
+//  4. In any history, a counter has one writer and never falls while it has inputs, and no run
+//     counts an increase twice.
+//  5. The buckets of a classic histogram are written together.
+//  6. A series that no rule takes passes unchanged.
+//
+// Whether a rule takes a sample may depend on its type, which Resolve does not know. Such a series
+// is an input too, and is resolved in the next sink when its first sample has to pass.
+//
+// When a rule takes over a raw series, the first sample becomes a staleness marker for that series.
+// When a rule gives up a series, the release of its handle withdraws the input.
+//
+// Invariant: a batch without inputs is passed on as it is.
+//
+// Limitations: Flush does not make inputs durable, which is safe only because their values are
+// cumulative. Exemplars and start timestamps of inputs are dropped. Raw series get no marker if the
+// rule comes with a restart of the only node.
+package aggregate

@@ -1,0 +1,188 @@
+package aggregate
+
+import (
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/cluster"
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// An input is a resolved series that a rule may take. It has no pointers. Its labels are not stored
+// either, but can be put together from those of its group and its source.
+type input struct {
+	cluster.Input
+	epoch telemetry.Epoch // of the policy that has set the flags
+	holds int32
+
+	takesFloats  bool
+	passesFloats bool
+	hasFloats    bool // it has had a float that is not a marker
+	passes       bool // its latest sample has passed, so its markers and exemplars pass too
+	needsMarker  bool // the raw series has to end
+}
+
+// A rawSeries is the hold on an input's own labels in the next sink.
+type rawSeries struct {
+	handle telemetry.Handle // may be Dropped
+	epoch  telemetry.Epoch  // of the next sink; 0: it is not resolved
+}
+
+// A nativeInput is the result of the rules for the native histograms of an input.
+type nativeInput struct {
+	cluster.Input // with the group of the latest histogram; zero before the first
+
+	epoch      telemetry.Epoch // of the policy
+	isTaken    bool
+	passes     bool
+	base       wire.Series // for GroupID.ForHistogram
+	descriptor string
+}
+
+// An inputTable holds the inputs of an Aggregator. The index of an input is that of its handle.
+type inputTable struct {
+	list    []input
+	free    []int32
+	byKey   map[uint64]int32 // by Series.Key
+	raws    []rawSeries      // by index; may be shorter
+	natives map[int]*nativeInput
+
+	descriptors sharedTexts[wire.GroupID]
+	sources     sharedTexts[uint64] // the removed labels
+
+	identity wire.Identity // scratch space
+}
+
+func newInputTable() inputTable {
+	return inputTable{
+		byKey:       map[uint64]int32{},
+		natives:     map[int]*nativeInput{},
+		descriptors: sharedTexts[wire.GroupID]{},
+		sources:     sharedTexts[uint64]{},
+	}
+}
+
+// find returns the input with an index, or nil if it is not held.
+func (t *inputTable) find(index int) *input {
+	if index >= len(t.list) || t.list[index].holds == 0 {
+		return nil
+	}
+	return &t.list[index]
+}
+
+// acquire adds a hold on the input of t.identity, and returns its index.
+func (t *inputTable) acquire() int {
+	id := &t.identity
+	index, isKnown := t.byKey[id.Key()]
+	if !isKnown {
+		index = t.allocate()
+		t.byKey[id.Key()] = index
+		t.list[index].Series = id.Series
+		t.descriptors.acquire(id.Group, id.Descriptor)
+		t.sources.acquire(id.Source, id.Removed)
+	}
+
+	t.list[index].holds++
+	return int(index)
+}
+
+func (t *inputTable) allocate() int32 {
+	if last := len(t.free) - 1; last >= 0 {
+		index := t.free[last]
+		t.free = t.free[:last]
+		return index
+	}
+	t.list = append(t.list, input{})
+	return int32(len(t.list) - 1)
+}
+
+// remove removes an input without holds, and returns the handle of its raw series.
+func (t *inputTable) remove(index int) telemetry.Handle {
+	in := &t.list[index]
+	delete(t.byKey, in.Key())
+	t.descriptors.release(in.Group)
+	t.sources.release(in.Source)
+
+	if native := t.natives[index]; native != nil {
+		t.setNativeSeries(native, wire.Series{})
+		delete(t.natives, index)
+	}
+
+	*in = input{}
+	t.free = append(t.free, int32(index))
+	return t.replaceRaw(index, rawSeries{})
+}
+
+// setNativeSeries moves the histograms of an input to another group, or to none.
+func (t *inputTable) setNativeSeries(native *nativeInput, series wire.Series) {
+	if native.Group != 0 {
+		t.descriptors.release(native.Group)
+	}
+	if series.Group != 0 {
+		t.descriptors.acquire(series.Group, []byte(native.descriptor))
+	}
+	native.Input = cluster.Input{Series: series}
+}
+
+func (t *inputTable) rawOf(index int) rawSeries {
+	if index >= len(t.raws) {
+		return rawSeries{}
+	}
+	return t.raws[index]
+}
+
+// replaceRaw returns the previous handle, which the caller must release.
+func (t *inputTable) replaceRaw(index int, raw rawSeries) telemetry.Handle {
+	old := t.rawOf(index)
+	if raw == old {
+		return raw.handle
+	}
+
+	if missing := index + 1 - len(t.raws); missing > 0 {
+		t.raws = append(t.raws, make([]rawSeries, missing)...)
+	}
+	t.raws[index] = raw
+	return old.handle
+}
+
+func (t *inputTable) findDescriptor(id wire.GroupID) string { return t.descriptors[id].text }
+
+// describe returns the labels and the metadata of an input.
+func (t *inputTable) describe(in *input) (labels.Labels, *telemetry.Metadata) {
+	d := mustDecodeDescriptor(t.findDescriptor(in.Group))
+	return d.InputLabels(t.sources[in.Source].text), d.InputMetadata()
+}
+
+// mustDecodeDescriptor decodes a descriptor that this process has encoded or validated.
+func mustDecodeDescriptor(text string) wire.Descriptor {
+	d, err := wire.DecodeDescriptor(text)
+	if err != nil {
+		panic("BUG: decode descriptor: " + err.Error())
+	}
+	return d
+}
+
+// sharedTexts stores each text once, for as long as it has users.
+type sharedTexts[K comparable] map[K]*sharedText
+
+type sharedText struct {
+	text  string
+	users int
+}
+
+func (s sharedTexts[K]) acquire(key K, text []byte) {
+	entry := s[key]
+	if entry == nil {
+		entry = &sharedText{text: string(text)}
+		s[key] = entry
+	}
+	entry.users++
+}
+
+func (s sharedTexts[K]) release(key K) {
+	entry := s[key]
+	entry.users--
+	if entry.users == 0 {
+		delete(s, key)
+	}
+}

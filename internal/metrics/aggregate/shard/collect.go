@@ -1,0 +1,150 @@
+package shard
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/prometheus/prometheus/model/histogram"
+	"github.com/prometheus/prometheus/model/value"
+
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
+)
+
+// A dueSample is a sample that the current write applies.
+type dueSample struct {
+	t      int64
+	v      float64
+	input  int32
+	native int32 // an index in Writer.histograms, or one of the constants below
+}
+
+const (
+	isFloat = -1 - iota
+	isMarker
+	isWithdrawal
+)
+
+// collectDue moves the samples up to the cut from q to w.due, and adds their inputs to s.
+func (w *Writer) collectDue(s *Shard, q *Queue) {
+	q.Seal()
+	segments := q.Segments
+	q.Segments = nil
+
+	for _, segment := range segments {
+		if segment.MinTime > w.Cut && segment.MinTime <= w.At+Lookback {
+			q.Segments = append(q.Segments, segment)
+			continue
+		}
+		w.collectSegment(s, q, segment)
+		q.Seal() // keeps the order
+	}
+}
+
+func (w *Writer) collectSegment(s *Shard, q *Queue, segment wire.Segment) {
+	read := 0
+	for r := wire.NewReader(segment); r.Next(); read++ {
+		switch {
+		case r.T <= w.Cut-Lookback: // its input may be forgotten, so a repeat would count again
+			if !isStartOrEnd(&r.Sample) {
+				w.counts.TooOld++
+			}
+		case r.T > w.At+Lookback:
+			w.counts.TooNew++
+		case r.T > w.Cut:
+			q.Add(&r.Sample)
+		default:
+			w.collectSample(s, &r.Sample)
+		}
+	}
+	w.counts.Invalid += max(segment.Count-read, 0)
+}
+
+// isStartOrEnd reports whether a sample may be the zero at a start timestamp, or a withdrawal. Both
+// have earlier times than the samples that are sent with them.
+func isStartOrEnd(sample *wire.Sample) bool { return sample.V == 0 && sample.Histogram == nil }
+
+func (w *Writer) collectSample(s *Shard, sample *wire.Sample) {
+	due := dueSample{t: sample.T, v: sample.V, native: isFloat}
+	kind := sample.Group.Kind()
+	switch {
+	case sample.IsWithdrawal:
+		due.native = isWithdrawal
+	case value.IsStaleNaN(sample.V):
+		due.native = isMarker
+	case kind == wire.Native:
+		h, err := wire.DecodeHistogram(sample.Histogram)
+		if err != nil || !hasValidCounts(h) {
+			w.counts.Invalid++
+			return
+		}
+		due.v = h.Count
+		due.native = int32(len(w.histograms))
+		w.histograms = append(w.histograms, h)
+	case sample.Histogram != nil, kind > wire.Native:
+		w.counts.Invalid++
+		return
+	case kind == wire.Counter && !isFinite(sample.V): // it would spoil the total for ever
+		w.counts.NotFinite++
+		return
+	}
+
+	index, ok := w.findInput(s, sample)
+	if !ok {
+		w.counts.NoMemory++
+		return
+	}
+	due.input = int32(index)
+	w.due = append(w.due, due)
+}
+
+// findInput returns the index of a sample's input, which it adds if necessary.
+func (w *Writer) findInput(s *Shard, sample *wire.Sample) (index int, ok bool) {
+	// Inputs are stored in the order of their first samples, which later scrapes repeat.
+	index = w.expected
+	ok = index < len(s.inputs) && s.seriesOf(&s.inputs[index]) == sample.Series
+	if !ok {
+		index, ok = s.inputIndex.Find(sample.Key())
+	}
+	if !ok {
+		previousWrite := w.At - ((w.Cut-sample.T)/w.Interval+1)*w.Interval
+		index, ok = s.addInput(sample.Series, max(previousWrite, s.Written), w.admit)
+	}
+
+	w.expected = index + 1
+	return index, ok
+}
+
+// admit stops asking after the first rejection in a write, because a rejection is expensive.
+func (w *Writer) admit(bytes int) bool {
+	if w.Admit != nil && !w.isFull {
+		w.isFull = !w.Admit(bytes)
+	}
+	return !w.isFull
+}
+
+// sortDue orders the samples of each input by time. They usually arrive in that order.
+func (w *Writer) sortDue(inputs int) {
+	w.latest = slices.Grow(w.latest[:0], inputs)[:inputs]
+	clear(w.latest)
+
+	for _, sample := range w.due {
+		if sample.t < w.latest[sample.input] {
+			slices.SortStableFunc(w.due, func(a, b dueSample) int { return cmp.Compare(a.t, b.t) })
+			return
+		}
+		w.latest[sample.input] = sample.t
+	}
+}
+
+// maxCount is far above any real count, and far below the sums that overflow.
+const maxCount = 1e100
+
+func hasValidCounts(h *histogram.FloatHistogram) bool {
+	isInvalid := func(count float64) bool { return !(count >= 0 && count <= maxCount) }
+	return !isInvalid(h.Count) && !isInvalid(h.ZeroCount) &&
+		!slices.ContainsFunc(h.PositiveBuckets, isInvalid) && !slices.ContainsFunc(h.NegativeBuckets, isInvalid)
+}
+
+// isFinite is false for NaN and the infinities.
+func isFinite(v float64) bool { return math.Abs(v) <= math.MaxFloat64 }

@@ -1,0 +1,76 @@
+package shard
+
+import "github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
+
+// segmentBytes is the size at which a segment is sealed.
+const segmentBytes = 16 << 10
+
+// A Queue holds the samples of a shard that are not applied yet, and the descriptors that travel
+// with them. The zero value is empty.
+type Queue struct {
+	Segments    []wire.Segment
+	Descriptors map[wire.GroupID]QueuedDescriptor
+
+	open wire.Encoder
+}
+
+// A QueuedDescriptor waits for the first sample of its group to be applied.
+type QueuedDescriptor struct {
+	Text    string
+	expires int64 // 0: no write has seen it
+}
+
+// Add appends a sample.
+func (q *Queue) Add(s *wire.Sample) {
+	q.open.Add(s)
+	if q.open.Len() >= segmentBytes {
+		q.Seal()
+	}
+}
+
+// Seal moves the added samples to Segments.
+func (q *Queue) Seal() {
+	if q.open.Len() > 0 {
+		q.Segments = append(q.Segments, q.open.Seal())
+	}
+}
+
+// HasUnsealed reports whether Seal would add a segment.
+func (q *Queue) HasUnsealed() bool { return q.open.Len() > 0 }
+
+// Describe adds the descriptor of a group.
+func (q *Queue) Describe(id wire.GroupID, text string) {
+	if q.Descriptors == nil {
+		q.Descriptors = map[wire.GroupID]QueuedDescriptor{}
+	}
+	q.Descriptors[id] = QueuedDescriptor{Text: text}
+}
+
+// Clear empties the queue, and returns the number of samples that it had.
+func (q *Queue) Clear() (samples int) {
+	q.Seal()
+	for _, s := range q.Segments {
+		samples += s.Count
+	}
+
+	*q = Queue{}
+	return samples
+}
+
+// pruneDescriptors removes the descriptors of the groups of s, and of groups that never appear.
+func (q *Queue) pruneDescriptors(s *Shard, now int64) {
+	for id, d := range q.Descriptors {
+		_, isUsed := s.groupIndex[id]
+		switch {
+		case isUsed, d.expires != 0 && d.expires <= now:
+			delete(q.Descriptors, id)
+		case d.expires == 0:
+			d.expires = now + Lookback
+			q.Descriptors[id] = d
+		}
+	}
+
+	if len(q.Descriptors) == 0 {
+		q.Descriptors = nil
+	}
+}

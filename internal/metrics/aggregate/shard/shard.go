@@ -1,0 +1,219 @@
+// Package shard computes the outputs of prometheus.aggregate for one shard. It reads no clock and
+// does no I/O. All times are Unix milliseconds.
+//
+//	Queue ── samples up to the cut, in order of time ──► baselines ──► totals ──► points
+//
+// A group is an output series, and an input is a series that a rule has assigned to it. A sample
+// has this effect:
+//
+//	not newer than its input       none, so samples may be repeated
+//	the first of a counter         it becomes the baseline
+//	the second of a counter        it adds its increase, and the first value up to as much again
+//	a later one of a counter       it adds its increase, or its value after a reset
+//	of a gauge                     it replaces the last value
+//	a staleness marker             it ends the input, which keeps its baseline
+//	a withdrawal                   it ends the input, whose next sample is a first one
+//
+// Native histograms count like counters. An input is forgotten Lookback after its last sample.
+//
+// Invariant: baselines change only in a write, so an encoded Shard has no increase that its run has
+// not written, except in groups without a descriptor.
+//
+// Invariant: within a run, a total never falls while its group has inputs. The exception is the
+// daily reset of a native histogram.
+package shard
+
+import (
+	"slices"
+
+	"github.com/prometheus/prometheus/model/histogram"
+
+	"github.com/divvy-collector/divvy/internal/base/keyindex"
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
+	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
+)
+
+// Lookback is the time for which an input counts after its last sample, as in PromQL.
+const Lookback = 5 * 60 * 1000
+
+// The approximate memory of an input and a group, including indexes and checkpoints.
+const (
+	inputBytes = 80
+	groupBytes = 600
+)
+
+// A Header has the properties of a shard that can be read without decoding it.
+type Header struct {
+	Run       string // a random name, which is part of the labels of counters
+	Handovers uint64 // of the run
+	Written   int64  // the time of the last write; 0: none
+	Cut       int64  // of that write
+	Next      int64  // the time of the next write
+}
+
+// A Shard is the state of some groups. The zero value has no groups.
+type Shard struct {
+	Header
+
+	groups     []group
+	groupIndex map[wire.GroupID]int32
+
+	inputs     []input
+	inputIndex keyindex.Index[uint64]      // by Series.Key, with the capacity of inputs
+	histograms []*histogram.FloatHistogram // the baselines of native inputs, by index; may be shorter
+}
+
+type group struct {
+	id         wire.GroupID
+	descriptor string // empty while it is unknown
+	function   aggregation.Function
+	flags      groupFlags
+	since      int64 // the time at which the total was zero
+	total      float64
+	native     *histogram.FloatHistogram // the total of a native group; nil: zero
+}
+
+type groupFlags uint8
+
+const (
+	isLive    groupFlags = 1 << iota // its last point is a value
+	needsZero                        // the run has no point of it yet
+	hasNews                          // it has received a value since its last point
+	hasReset                         // its total has been reset since its last point
+)
+
+// An input has no pointers, so the garbage collector does not scan inputs.
+type input struct {
+	source uint64
+	t      int64 // of its last sample
+	v      float64
+	group  int32
+	flags  inputFlags
+	resets uint8 // a score: see recordReset
+}
+
+type inputFlags uint8
+
+const (
+	hasBaseline inputFlags = 1 << iota
+	isFirst                // the baseline is the first value
+	isActive               // its last sample is a value
+)
+
+// Size returns the numbers of inputs and groups.
+func (s *Shard) Size() (inputs, groups int) { return len(s.inputs), len(s.groups) }
+
+func (s *Shard) seriesOf(in *input) wire.Series {
+	return wire.Series{Group: s.groups[in.group].id, Source: in.source}
+}
+
+// addInput adds an input without samples, and its group if that is new. since is the time at which
+// a new group is zero. It returns false if admit rejects the memory.
+func (s *Shard) addInput(series wire.Series, since int64, admit func(bytes int) bool) (index int, ok bool) {
+	if len(s.inputs) == cap(s.inputs) {
+		more := len(s.inputs)/4 + 16
+		if !admit(more * inputBytes) {
+			return 0, false
+		}
+		s.resizeInputs(len(s.inputs) + more)
+	}
+
+	g, isKnown := s.groupIndex[series.Group]
+	if !isKnown {
+		if !admit(groupBytes) {
+			return 0, false
+		}
+		g = s.addGroup(group{id: series.Group, flags: needsZero, since: since})
+	}
+
+	s.inputIndex.Add(series.Key())
+	s.inputs = append(s.inputs, input{source: series.Source, group: g})
+	return len(s.inputs) - 1, true
+}
+
+func (s *Shard) addGroup(g group) int32 {
+	if s.groupIndex == nil {
+		s.groupIndex = map[wire.GroupID]int32{}
+	}
+
+	index := int32(len(s.groups))
+	s.groupIndex[g.id] = index
+	s.groups = append(s.groups, g)
+	return index
+}
+
+// resizeInputs changes the capacity of inputs, and rebuilds their index. It returns false if two
+// inputs are equal.
+func (s *Shard) resizeInputs(capacity int) (areUnique bool) {
+	if capacity != cap(s.inputs) {
+		s.inputs = append(make([]input, 0, capacity), s.inputs...)
+	}
+
+	s.inputIndex.Reset(capacity)
+	for i := range s.inputs {
+		if !s.inputIndex.Add(s.seriesOf(&s.inputs[i]).Key()) {
+			return false
+		}
+	}
+	return true
+}
+
+// histogramOf returns the baseline of a native input, or nil.
+func (s *Shard) histogramOf(index int) *histogram.FloatHistogram {
+	if index >= len(s.histograms) {
+		return nil
+	}
+	return s.histograms[index]
+}
+
+func (s *Shard) setHistogram(index int, h *histogram.FloatHistogram) {
+	if missing := index + 1 - len(s.histograms); missing > 0 && h != nil {
+		s.histograms = append(s.histograms, make([]*histogram.FloatHistogram, missing)...)
+	}
+	if index < len(s.histograms) {
+		s.histograms[index] = h
+	}
+}
+
+// setDescriptor ignores an invalid descriptor.
+func (g *group) setDescriptor(text string) {
+	if text == g.descriptor {
+		return
+	}
+	if d, err := wire.DecodeDescriptor(text); err == nil {
+		g.descriptor = text
+		g.function = d.Function
+	}
+}
+
+// forget removes the inputs whose last sample is at or before horizon, and the groups that are not
+// needed. A group with a remaining input must be needed.
+func (s *Shard) forget(horizon int64, isNeeded func(group int) bool) {
+	groups := s.groups
+	newIndexes := make([]int32, len(groups))
+	s.groups = nil
+	s.groupIndex = nil
+	for i, g := range groups {
+		if isNeeded(i) {
+			newIndexes[i] = s.addGroup(g)
+		}
+	}
+
+	histograms := s.histograms
+	s.histograms = nil
+	kept := s.inputs[:0]
+	for i, in := range s.inputs {
+		if in.t <= horizon {
+			continue
+		}
+		if i < len(histograms) {
+			s.setHistogram(len(kept), histograms[i])
+		}
+		in.group = newIndexes[in.group]
+		kept = append(kept, in)
+	}
+
+	s.inputs = kept
+	s.groups = slices.Clip(s.groups)
+	s.resizeInputs(min(cap(kept), 2*len(kept)))
+}

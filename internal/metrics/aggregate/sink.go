@@ -1,0 +1,172 @@
+package aggregate
+
+import (
+	"context"
+
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// Resolve returns the handle of an input, or that of the next sink if no rule may take the series.
+func (a *Aggregator) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.Handle {
+	p := a.policy.Load()
+	if rule, takesFloats := p.rules.findAny(lset); rule != nil {
+		if h, ok := a.resolveInput(match{p, rule, takesFloats}, lset, md); ok {
+			return h
+		}
+	}
+	return a.next.Resolve(lset, md)
+}
+
+// A match is the result of ruleList.findAny.
+type match struct {
+	policy      *policy
+	rule        *aggregation.Rule
+	takesFloats bool
+}
+
+// resolveInput returns false if the labels are too large for a request.
+func (a *Aggregator) resolveInput(m match, lset telemetry.Labels, md *telemetry.Metadata) (telemetry.Handle, bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	id := &a.inputs.identity
+	id.Compute(m.rule, lset, md)
+	if len(id.Descriptor) > wire.MaxDescriptorBytes {
+		return telemetry.Dropped, false
+	}
+
+	index := a.inputs.acquire()
+	in := &a.inputs.list[index]
+	hasNewRules := m.policy.epoch > in.epoch
+	if hasNewRules {
+		in.epoch = m.policy.epoch
+		in.takesFloats = m.takesFloats
+		in.passesFloats = !m.takesFloats || m.rule.Preview
+		in.passes = in.passesFloats
+		in.needsMarker = m.policy.wasRaw(lset, !m.takesFloats)
+	}
+
+	// The function or the metadata of a group may change. A caller that only verifies a handle
+	// passes no metadata.
+	descriptor := a.inputs.descriptors[id.Group]
+	if (hasNewRules || md != nil) && descriptor.text != string(id.Descriptor) {
+		descriptor.text = string(id.Descriptor)
+		in.IsDescribed = false
+	}
+	return a.id.Handle(index), true
+}
+
+// Release releases handles: see telemetry.Sink.
+func (a *Aggregator) Release(handles []telemetry.Handle) {
+	for _, h := range handles {
+		if h.Sink() == a.id {
+			a.next.Release(a.releaseInputs(handles))
+			break
+		}
+	}
+	a.next.Release(handles) // ignores those of inputs
+}
+
+// releaseInputs returns the handles of the raw series that are no longer needed.
+func (a *Aggregator) releaseInputs(handles []telemetry.Handle) (raws []telemetry.Handle) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	for _, h := range handles {
+		index, in := a.findInputLocked(h)
+		if in == nil {
+			continue
+		}
+
+		in.holds--
+		if in.holds > 0 {
+			continue
+		}
+		a.withdrawIfUnmatchedLocked(index, in)
+		if raw := a.inputs.remove(index); raw != telemetry.Dropped {
+			raws = append(raws, raw)
+		}
+	}
+
+	a.armLocked()
+	return raws
+}
+
+// findInputLocked returns nil unless h is the handle of an input. The caller must hold mu.
+func (a *Aggregator) findInputLocked(h telemetry.Handle) (index int, in *input) {
+	index, isOurs := a.id.Index(h)
+	if !isOurs {
+		return 0, nil
+	}
+	return index, a.inputs.find(index)
+}
+
+// withdrawIfUnmatchedLocked withdraws an input if the rules have changed and no longer put it into
+// its group. Any other input may continue, here or on another node. The caller must hold mu.
+func (a *Aggregator) withdrawIfUnmatchedLocked(index int, in *input) {
+	p := a.policy.Load()
+	if in.epoch == p.epoch {
+		return
+	}
+
+	lset, _ := a.inputs.describe(in)
+	if rule, _ := p.rules.findAny(lset); rule != nil {
+		a.inputs.identity.Compute(rule, lset, nil)
+		if a.inputs.identity.Series == in.Series {
+			return
+		}
+	}
+
+	a.node.Withdraw(&in.Input)
+	if native := a.inputs.natives[index]; native != nil {
+		a.node.Withdraw(&native.Input)
+	}
+}
+
+// Epoch changes with the rules that are in effect, and with the next sink.
+func (a *Aggregator) Epoch() telemetry.Epoch { return max(a.policy.Load().epoch, a.next.Epoch()) }
+
+// Revise implements telemetry.Reviser for changes of the next sink, which inputs survive.
+func (a *Aggregator) Revise(since telemetry.Epoch) *telemetry.Revision {
+	if a.policy.Load().epoch > since {
+		return nil
+	}
+	return a.next.Revise(since)
+}
+
+// FindDrop implements accounting.DropFinder. Only the next sink drops series.
+func (a *Aggregator) FindDrop(lset telemetry.Labels) accounting.Drop {
+	next := a.next.FindDrop(lset)
+	if next == nil {
+		return nil
+	}
+	return accounting.JoinDrops(forwardCounter{a.cfg.Flow.Ledger()}, next)
+}
+
+// A forwardCounter counts the samples of a series that a later component drops.
+type forwardCounter struct{ ledger *accounting.Ledger }
+
+func (c forwardCounter) Count(samples int) { c.ledger.AddForwarded(accounting.Samples, samples, nil) }
+
+// Flush flushes the samples that have passed.
+func (a *Aggregator) Flush(ctx context.Context) error { return a.next.Flush(ctx) }
+
+// CommitSoon implements telemetry.Committer.
+func (a *Aggregator) CommitSoon() { a.next.CommitSoon() }
+
+// Delivered waits for the samples that have passed. The order of inputs does not matter.
+func (a *Aggregator) Delivered(ctx context.Context) error { return a.next.Delivered(ctx) }
+
+// SaveCopy implements telemetry.Saver for the samples that pass.
+func (a *Aggregator) SaveCopy(b *telemetry.Batch) (discard func()) {
+	if !a.hasInputs(b) {
+		return a.next.SaveCopy(b)
+	}
+
+	s := a.splitBatch(b, a.next.Epoch())
+	defer s.release()
+	return a.next.SaveCopy(&s.passing)
+}

@@ -1,0 +1,121 @@
+package aggregate
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"path/filepath"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/base/atomicfile"
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
+	"github.com/divvy-collector/divvy/vfs"
+)
+
+// A storage keeps the state of a node in one file. Without the file, a restart loses only the
+// increases while the node was down, so failures are logged and not returned.
+type storage struct {
+	disk     vfs.FS // nil: nothing is stored
+	name     string
+	log      *slog.Logger
+	requests chan struct{}
+
+	mayExist  bool
+	isFailing bool
+}
+
+func newStorage(cfg *Config) storage {
+	return storage{
+		disk:     cfg.FS,
+		name:     filepath.Join(cfg.Dir, "state"),
+		log:      cfg.Log,
+		requests: make(chan struct{}, 1),
+		mayExist: cfg.FS != nil,
+	}
+}
+
+// load passes the file to restore, if there is one.
+func (s *storage) load(restore func(file []byte) error) {
+	if s.disk == nil {
+		return
+	}
+
+	file, err := atomicfile.Read(s.disk, s.name)
+	if err == nil {
+		err = restore(file)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.log.Warn("cannot read the saved state; the increases since it was saved are not counted",
+			"path", s.name, "err", err)
+	}
+}
+
+// requestSave does not block, so that a slow disk delays no write.
+func (s *storage) requestSave() {
+	select {
+	case s.requests <- struct{}{}:
+	default:
+	}
+}
+
+// saveOnRequest calls save after requestSave, until ctx is done.
+func (s *storage) saveOnRequest(ctx context.Context, save func()) {
+	for {
+		select {
+		case <-s.requests:
+			save()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// saveState saves the states of the shards. The last call also saves the queues, and syncs.
+func (r *runner) saveState(isLast bool) {
+	var parts []wire.Part
+	r.useNode(func(time.Time) {
+		parts = r.node.ListStates()
+		if isLast {
+			parts = append(parts, r.node.ListQueued()...)
+		}
+	})
+
+	if len(parts) == 0 {
+		r.storage.remove()
+		return
+	}
+	r.storage.write(parts, isLast)
+}
+
+func (s *storage) write(parts []wire.Part, mustSync bool) {
+	if s.disk == nil {
+		return
+	}
+
+	write := atomicfile.WriteUnsynced
+	if mustSync {
+		write = atomicfile.Write
+	}
+	err := s.disk.MkdirAll(filepath.Dir(s.name))
+	if err == nil {
+		err = write(s.disk, s.name, wire.EncodeFile(time.Now().UnixMilli(), parts))
+	}
+	s.mayExist = true
+
+	if err != nil {
+		if !s.isFailing {
+			s.log.Warn("cannot save the state; if all nodes stop, the increases until they start are not counted",
+				"path", s.name, "err", err)
+		}
+		s.remove() // the next process would count the increases since an older file again
+	}
+	s.isFailing = err != nil
+}
+
+func (s *storage) remove() {
+	if s.mayExist {
+		err := s.disk.Remove(s.name)
+		s.mayExist = err != nil && !errors.Is(err, fs.ErrNotExist)
+	}
+}
