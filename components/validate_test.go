@@ -38,6 +38,18 @@ func TestInvalidArgumentsAreRejected(t *testing.T) {
 	f("discovery.file", "files = [\"a.json\"]\nrefresh_interval = \"0s\"", "refresh_interval must be greater than 0")
 	f("discovery.file", "files = [\"a.json\"]\nrefresh_interval = 30", "missing unit")
 
+	rule := func(match, without, more string) string {
+		return "forward_to = []\nrule {\nmatch = `" + match + "`\nwithout = " + without + "\n" + more + "\n}"
+	}
+	f("prometheus.aggregate", "forward_to = []\ninterval = \"5m\"", `at most "2m"`)
+	f("prometheus.aggregate", "forward_to = []\ndelay = \"0s\"", "more than the scrape timeout")
+	f("prometheus.aggregate", rule("{}", `["pod"]`, ""), "match is empty")
+	f("prometheus.aggregate", rule("{a", `["pod"]`, ""), "closing brace")
+	f("prometheus.aggregate", rule("a", `[]`, ""), "without is empty")
+	f("prometheus.aggregate", rule("a", `["le"]`, ""), "cannot have le")
+	f("prometheus.aggregate", rule("a", `["a,b"]`, ""), "not the name of one label")
+	f("prometheus.aggregate", rule("a", `["pod"]`, `function = "rate"`), "sum, min, max or avg")
+
 	f("discovery.http", `url = "http://%zz"`, "parse URL")
 	f("discovery.http", "url = \"http://x\"\nrefresh_interval = \"-1s\"", "greater than 0")
 	f("discovery.http", "url = \"http://x\"\nbearer_token = \"a\"\nbasic_auth { }", "at most one of")

@@ -8,6 +8,13 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report/selector"
 )
 
+func TestRuleWithoutFunctionTakesNoQuantile(t *testing.T) {
+	series := labels.FromStrings("__name__", "batch_item_count", "quantile", "0.5")
+	if (Rule{Without: []string{"pod"}}).Takes(series, false) {
+		t.Errorf("the rule takes %s", series)
+	}
+}
+
 func TestRuleTakesSeriesThatFitItsFunction(t *testing.T) {
 	const (
 		float  = false

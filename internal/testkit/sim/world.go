@@ -54,8 +54,9 @@
 //	  one faulty node: 30 s of delay at most       TestOneFaultyNode…
 //	  a node that is cut from the receiver relays  TestABlockedNode…
 //	  any faults: no deadlock                      TestAllQueuesDrainAfterAnyFaults
+//	aggregates: exact counts and no spike          TestAggregatesObeyTheirLaws
 //
-// Staleness markers are not modelled. Tests in metrics/scrape and e2e check that moves and
+// Staleness markers of scrapes are not modelled. Tests in metrics/scrape and e2e check that moves and
 // partitions produce none.
 package sim
 

@@ -1,0 +1,232 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/cluster"
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
+)
+
+const (
+	aggregateInterval = 10 * time.Second
+	aggregateDelay    = 12 * time.Second
+	aggregateShards   = 8
+	aggregateStopTime = 12 * time.Second
+	viewPoll          = 100 * time.Millisecond
+)
+
+// An aggregation runs a real cluster.Node in each process of a deliveryRun. It models only the code
+// that carries out the plans, which is run.go of package aggregate.
+type aggregation struct {
+	*deliveryRun
+	twin
+
+	network     *rand.Rand
+	requestLoss float64 // share of the requests, and of the responses
+	processes   map[*Node]*aggregator
+	files       map[string][]byte // by host
+	series      map[string]int    // the receiver's index of a shard's run
+	runs        int
+	failure     string // the first one
+}
+
+// An aggregator is the component in one process.
+type aggregator struct {
+	*aggregation
+	host   *Node
+	node   *cluster.Node
+	inputs map[wire.Series]*cluster.Input
+
+	changes    int // of the roster, when the node saw the View
+	stopBy     time.Time
+	hasStopped bool
+	lastWrite  time.Time
+	unordered  []*sample // its outputs since the last ticket
+}
+
+func (a *aggregation) failf(format string, args ...any) {
+	if a.failure == "" {
+		a.failure = fmt.Sprintf("at %s: ", a.Now()) + fmt.Sprintf(format, args...)
+	}
+}
+
+// pollProcesses starts the component in new processes, and advances those that are due.
+func (a *aggregation) pollProcesses() {
+	for _, n := range a.nodes {
+		if a.processes[n] == nil {
+			a.processes[n] = a.startAggregator(n)
+		}
+		a.processes[n].advanceIfDue()
+	}
+	a.after(viewPoll, a.pollProcesses)
+}
+
+func (a *aggregation) startAggregator(n *Node) *aggregator {
+	p := &aggregator{aggregation: a, host: n, inputs: map[wire.Series]*cluster.Input{}, changes: -1}
+	p.node = cluster.New(cluster.Config{
+		Self:           n.Name,
+		Component:      fmt.Sprint("prometheus.aggregate.", a.World.cfg.Seed),
+		Shards:         aggregateShards,
+		FindDescriptor: func(id wire.GroupID) string { return a.descriptors[id] },
+		NewRun: func() string {
+			a.runs++
+			return fmt.Sprint("r", a.runs)
+		},
+	})
+	p.node.SetTiming(aggregateInterval, aggregateDelay)
+
+	if file := a.files[n.Host]; file != nil {
+		if err := p.node.Restore(n.clock(), file); err != nil {
+			a.failf("restore: %v", err)
+		}
+	}
+	return p
+}
+
+// exists reports whether the component has not ended.
+func (p *aggregator) exists() bool { return p.host.alive || (p.host.departed && !p.hasStopped) }
+
+func (p *aggregator) isRunning() bool { return p.exists() && !p.host.paused }
+
+// later runs f in the process after d, or when a pause ends.
+func (p *aggregator) later(d time.Duration, f func()) {
+	p.after(d, func() {
+		switch {
+		case !p.exists():
+		case p.host.paused:
+			p.later(tickEvery, f)
+		default:
+			f()
+			p.advanceIfDue()
+		}
+	})
+}
+
+func (p *aggregator) advanceIfDue() {
+	n := p.host
+	if !p.isRunning() || (n.alive && n.lease.Lapsed(n.clock())) {
+		return
+	}
+
+	if p.changes != n.roster.Changes() {
+		p.changes = n.roster.Changes()
+		p.node.SetView(p.viewOf(n.roster))
+	}
+	if n.departed && p.stopBy.IsZero() {
+		p.stopBy = p.now.Add(aggregateStopTime)
+		p.node.Stop()
+	}
+
+	for !p.node.Next().After(n.clock()) {
+		p.carryOut(p.node.Advance(n.clock()))
+		if n.departed && (p.node.IsDone() || p.now.After(p.stopBy)) {
+			p.hasStopped = true
+			p.saveFile(append(p.node.ListStates(), p.node.ListQueued()...))
+			return
+		}
+	}
+}
+
+func (p *aggregator) saveFile(parts []wire.Part) {
+	p.files[p.host.Host] = wire.EncodeFile(p.host.clock().UnixMilli(), parts)
+}
+
+func (p *aggregator) carryOut(plan cluster.Plan) {
+	if len(plan.Lacking) > 0 {
+		p.failf("%s passes raw series because of %v", p.host.Name, plan.Lacking)
+	}
+
+	for _, out := range plan.Outputs {
+		p.appendOutput(out)
+	}
+	if plan.Ticket != 0 {
+		p.awaitOrder(plan.Ticket, p.now.Add(cluster.OrderTimeout))
+	}
+	for _, r := range plan.Requests {
+		p.sendRequest(r)
+	}
+	if plan.MustSave {
+		p.saveFile(p.node.ListStates())
+	}
+}
+
+// appendOutput records the points, and queues one sample for the strict receiver that stands for
+// all values of the shard's run.
+func (p *aggregator) appendOutput(out cluster.Output) {
+	p.lastWrite = p.now
+	for _, point := range out.Points {
+		p.recordPoint(point)
+	}
+
+	last := out.Points[len(out.Points)-1]
+	if last.Run == "" || isStale(last.V) {
+		return
+	}
+	name := fmt.Sprint(out.Shard, last.Run)
+	if _, ok := p.series[name]; !ok {
+		p.series[name] = len(p.newest)
+		p.newest = append(p.newest, time.Time{})
+	}
+
+	s := &sample{sampleID: sampleID{p.series[name], last.T * 1e6}, node: p.host, scraped: p.now}
+	p.samples = append(p.samples, s)
+	p.unordered = append(p.unordered, s)
+	p.writers[p.host].appendRecord([]*sample{s})
+}
+
+// awaitOrder models telemetry.Delivered, as scraper.awaitDelivery does.
+func (p *aggregator) awaitOrder(ticket int, deadline time.Time) {
+	wr := p.writers[p.host]
+	isOrdered := len(p.unordered) == 0
+	if !isOrdered && wr.transfer == nil {
+		last := p.unordered[len(p.unordered)-1]
+		isOrdered = !wr.disk.main.contains(last) || wr.barriers.IsOrdered(last.written, wr.disk.main.findHead(), p.host.clock())
+	}
+
+	if isOrdered || !p.now.Before(deadline) {
+		p.node.ConfirmOrder(ticket)
+		return
+	}
+	p.later(viewPoll, func() { p.awaitOrder(ticket, deadline) })
+}
+
+var errRequestLost = errors.New("the request or its response is lost")
+
+// sendRequest may lose the request or its response, and may deliver it again much later.
+func (p *aggregator) sendRequest(r *cluster.Request) {
+	body := r.Encode()
+	if p.network.Float64() < p.requestLoss {
+		p.after(time.Duration(p.network.Int64N(int64(20*time.Second))), func() { _, _ = p.deliverRequest(r.Node, body) })
+	}
+
+	p.after(p.drawDelay(), func() {
+		response, err := []byte(nil), errRequestLost
+		if p.network.Float64() >= p.requestLoss {
+			response, err = p.deliverRequest(r.Node, body)
+		}
+		if p.network.Float64() < p.requestLoss {
+			response, err = nil, errRequestLost
+		}
+		p.later(p.drawDelay(), func() { p.node.Complete(p.host.clock(), r, response, err) })
+	})
+}
+
+func (p *aggregator) deliverRequest(node string, body []byte) ([]byte, error) {
+	to := p.processes[p.Node(node)]
+	if to == nil || !to.isRunning() || p.isPartitioned(p.host.Host, node) {
+		return nil, errRequestLost
+	}
+
+	defer to.advanceIfDue()
+	return to.node.Receive(to.host.clock(), p.host.Name, body)
+}
+
+func (p *aggregator) findInput(series wire.Series) *cluster.Input {
+	if p.inputs[series] == nil {
+		p.inputs[series] = &cluster.Input{Series: series}
+	}
+	return p.inputs[series]
+}
