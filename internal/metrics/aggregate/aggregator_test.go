@@ -31,7 +31,7 @@ func TestSeriesWithoutARulePassUnchanged(t *testing.T) {
 func (f *fleet) addEach(n *testNode, series string, values ...float64) {
 	for _, v := range values {
 		f.add(n, series, v)
-		time.Sleep(testInterval)
+		f.wait(testInterval)
 	}
 }
 
@@ -42,7 +42,7 @@ func TestCountsAreExactThroughARollingRestart(t *testing.T) {
 		for _, name := range names {
 			f.start(name)
 		}
-		time.Sleep(2*testInterval + time.Second)
+		f.wait(2*testInterval + time.Second)
 
 		const metrics = 30
 		round := 0
@@ -56,11 +56,11 @@ func TestCountsAreExactThroughARollingRestart(t *testing.T) {
 			addRound(f.nodes[name])
 			f.serve(names[(i+1)%3], names[(i+2)%3])
 			f.nodes[name].stop()
-			time.Sleep(testInterval)
+			f.wait(testInterval)
 
 			addRound(f.start(name))
 			f.serve(names...)
-			time.Sleep(testInterval)
+			f.wait(testInterval)
 		}
 
 		for i := range metrics {
@@ -77,7 +77,7 @@ func TestAStateLargerThanARequestIsHandedOver(t *testing.T) {
 			for i := range pods {
 				f.add(n, fmt.Sprint("c_total/", i), v)
 			}
-			time.Sleep(testInterval)
+			f.wait(testInterval)
 		}
 		addAll(a, 0)
 
@@ -106,7 +106,7 @@ func TestARestartStartsARunFromTheSavedBaselines(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			time.Sleep(downtime)
+			f.wait(downtime)
 			f.addEach(f.start("a"), "c_total/x", 1100, 1100, 1100)
 			f.check("c_total", want)
 		})
@@ -226,7 +226,7 @@ func TestIrregularInputsAreProblems(t *testing.T) {
 				b.Samples = append(b.Samples, telemetry.Sample{Handle: a.resolve("c_total/x"), T: at, V: v})
 			}
 			f.appendBatch(a, b)
-			time.Sleep(testInterval)
+			f.wait(testInterval)
 
 			var got accounting.Kind
 			for _, finding := range a.cfg.Flow.Ledger().Diagnose("a", time.Now()) {

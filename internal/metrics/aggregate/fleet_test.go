@@ -208,10 +208,16 @@ func (f *fleet) check(metric, want string) {
 	}
 }
 
+// wait advances the virtual time.
+func (f *fleet) wait(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
 // startAlone returns a single node whose shards run, a second after a write.
 func (f *fleet) startAlone() *testNode {
 	f.serve("a")
 	n := f.start("a")
-	time.Sleep(2*testInterval + time.Second)
+	f.wait(2*testInterval + time.Second)
 	return n
 }

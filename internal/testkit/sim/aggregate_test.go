@@ -41,6 +41,9 @@ func newAggregation(seed uint64, standAside bool) *aggregation {
 		c.StandAside = true
 	}
 	r.World = New(c)
+	if options.single && testing.Verbose() {
+		r.trace = func(text string) { fmt.Println(r.formatTime(r.now), text) }
+	}
 
 	latency := time.Duration(r.random.IntN(400)) * time.Millisecond
 	r.Delivery = r.Deliver(DeliveryConfig{Policy: order.ForSamples(time.Hour), Speedup: 100, Latency: latency})
@@ -248,7 +251,12 @@ func playPlannedAggregation(seed uint64) string {
 		a.runUpTo(a.random, 12*time.Second)
 	}
 
-	end := a.settle()
+	a.settle()
+	if a.FindUnsent() != "" {
+		a.Run(order.DefaultTimeout) // a queue may wait that long for a node that has left
+	}
+
+	end := a.now.Add(-2 * aggregateInterval).UnixMilli()
 	return cmp.Or(a.failure, a.checkExact(end), a.checkNoSpike(), a.checkBuckets(), a.FindLoss())
 }
 
@@ -349,5 +357,5 @@ func TestAggregatesObeyTheirLaws(t *testing.T) {
 		playPlannedAggregation, playCrashedAggregation, playPlannedAggregation, playFaultyAggregation,
 		playPlannedAggregation, playRestartedAggregation, playCrashedAggregation, playFaultyAggregation,
 	}
-	forEachSeed(t, long.Pick(80, 2000), func(seed uint64) string { return histories[seed%8](seed) })
+	forEachSeed(t, long.Pick(80, 2000), func(seed uint64) string { return histories[seed%8](seed) }, 368, 1112, 1658)
 }

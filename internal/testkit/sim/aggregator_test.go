@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/cluster"
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/shard"
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
 )
 
@@ -123,6 +124,7 @@ func (p *aggregator) advanceIfDue() {
 	for !p.node.Next().After(n.clock()) {
 		p.carryOut(p.node.Advance(n.clock()))
 		if n.departed && (p.node.IsDone() || p.now.After(p.stopBy)) {
+			p.tracef("%s stops the component", n.Name)
 			p.hasStopped = true
 			p.saveFile(append(p.node.ListStates(), p.node.ListQueued()...))
 			return
@@ -137,6 +139,13 @@ func (p *aggregator) saveFile(parts []wire.Part) {
 func (p *aggregator) carryOut(plan cluster.Plan) {
 	if len(plan.Lacking) > 0 {
 		p.failf("%s passes raw series because of %v", p.host.Name, plan.Lacking)
+	}
+
+	if len(plan.Released) > 0 {
+		p.tracef("%s releases the shards %v", p.host.Name, plan.Released)
+	}
+	if plan.Counts != (shard.Counts{}) {
+		p.tracef("%s counts %+v", p.host.Name, plan.Counts)
 	}
 
 	for _, out := range plan.Outputs {
@@ -162,6 +171,7 @@ func (p *aggregator) appendOutput(out cluster.Output) {
 	}
 
 	last := out.Points[len(out.Points)-1]
+	p.tracef("%s writes shard %d of run %q for %d", p.host.Name, out.Shard, last.Run, last.T/1000-p.start.Unix())
 	if last.Run == "" || isStale(last.V) {
 		return
 	}

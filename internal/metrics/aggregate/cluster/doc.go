@@ -22,7 +22,7 @@
 // end, and the caller passes the raw series. Only a response or the View proves that a node lacks
 // the component; a node that does not respond has it.
 //
-// Invariant: only a Final continues a run, and at most one node accepts it, once. So a counter
+// Invariant: only a Final continues a run, and only one node uses it, once. So a counter
 // never has two writers.
 //
 // Invariant: a Final is sent after the samples that its sender had queued.

@@ -18,6 +18,7 @@ const OrderTimeout = 5 * time.Second
 // Durations in milliseconds. The times of this package are Unix milliseconds, too.
 const (
 	stateTimeout    = 12_000 // for which a new owner waits for a Final
+	queueTimeout    = 2_000  // for which it waits for queued samples
 	gracePeriod     = 20_000 // after its time, in which a write is still made
 	maxClockSkew    = 1_000
 	maxClockStep    = 60_000 // backwards; a run does not survive a larger step

@@ -16,8 +16,15 @@ func (n *Node) Receive(at time.Time, from string, request []byte) ([]byte, error
 	}
 	n.setClock(at.UnixMilli())
 
+	// A node that has left no longer learns of changes, so its parts are passed on to the owners.
+	mayForward := true
 	for _, p := range n.peers {
-		if p.lacks && p.member.Name == from { // it has probably loaded the component
+		if p.member.Name != from {
+			continue
+		}
+
+		mayForward = false
+		if p.lacks { // it has probably loaded the component
 			p.probeAt = 0
 			n.wakeAt = 0
 		}
@@ -25,16 +32,19 @@ func (n *Node) Receive(at time.Time, from string, request []byte) ([]byte, error
 
 	verdicts := make([]wire.Verdict, len(parts))
 	for i := range parts {
-		verdicts[i] = n.receivePart(&parts[i])
+		verdicts[i] = n.receivePart(&parts[i], mayForward)
 	}
 	return wire.EncodeResponse(verdicts), nil
 }
 
-func (n *Node) receivePart(p *wire.Part) wire.Verdict {
+func (n *Node) receivePart(p *wire.Part, mayForward bool) wire.Verdict {
 	s := n.findSlot(p.Shard)
-	needsOwner := p.Type != wire.Checkpoint
-	if n.isStopping || (needsOwner && !s.isOwned) {
+	isForOwner := p.Type != wire.Checkpoint && !s.isOwned
+	if n.isStopping || (isForOwner && (!mayForward || s.owner == nil)) {
 		return wire.Rejected
+	}
+	if isForOwner {
+		n.wakeAt = 0
 	}
 
 	if p.Type != wire.DescriptorPart && p.Type != wire.SegmentPart {
@@ -77,8 +87,30 @@ func (n *Node) receivePiece(s *slot, p *wire.Part) wire.Verdict {
 	if err != nil {
 		return wire.Rejected
 	}
-	n.adoptState(s, st)
+
+	isForOwner := st.kind != wire.Checkpoint && !s.isOwned
+	switch {
+	case !isForOwner:
+		n.adoptState(s, s.demoteRepeat(st))
+	case s.transfer == nil:
+		s.transfer = &transfer{state: s.demoteRepeat(st)}
+	default: // the sender retries when this node has sent its own
+		return wire.Rejected
+	}
 	return wire.Accepted
+}
+
+// demoteRepeat returns a Final as Released if this node has accepted it before.
+func (s *slot) demoteRepeat(st *state) *state {
+	if st.kind != wire.Final {
+		return st
+	}
+	if st.Run == s.lastFinal.Run && st.Handovers <= s.lastFinal.Handovers {
+		return st.as(wire.Released)
+	}
+
+	s.lastFinal = st.Header
+	return st
 }
 
 // adoptState uses a state from another node, or from an earlier time of this one.
@@ -108,16 +140,10 @@ func (s *slot) keepCheckpoint(st *state) {
 	}
 }
 
-// tryContinueRun continues the run of a Final, unless it is a repeat or another run has replaced it.
+// tryContinueRun continues the run of a Final, unless it is old or another run has replaced it.
 func (n *Node) tryContinueRun(s *slot, st *state) bool {
-	isRepeat := st.Run == s.lastFinal.Run && st.Handovers <= s.lastFinal.Handovers
-	if st.kind != wire.Final || isRepeat {
-		return false
-	}
-	s.lastFinal = st.Header
-
 	isReplaced := s.standby != nil && s.standby.Written > st.Written
-	if isReplaced || n.isOverdue(st.Next) {
+	if st.kind != wire.Final || isReplaced || n.isOverdue(st.Next) {
 		return false
 	}
 	sh, err := shard.Decode(st.data)

@@ -19,7 +19,7 @@ func (n *Node) writeShards() bool {
 		}
 
 		n.prepareWrite(s)
-		for s.shard != nil && s.shard.Next <= n.now {
+		for s.shard != nil && s.findWriteTime() <= n.now {
 			if writes == maxWrites {
 				n.wake(n.now)
 				return false
@@ -30,11 +30,15 @@ func (n *Node) writeShards() bool {
 		}
 
 		if s.shard != nil {
-			n.wake(s.shard.Next)
+			n.wake(s.findWriteTime())
 		}
 	}
 	return true
 }
+
+// findWriteTime returns when the next write of a running shard is made. After two changes in quick
+// succession, the state may arrive before the queue that the owner in between passes on.
+func (s *slot) findWriteTime() int64 { return max(s.shard.Next, s.ownedSince+queueTimeout) }
 
 // prepareWrite starts a waiting shard if it is time, and handles a clock that has jumped.
 func (n *Node) prepareWrite(s *slot) {
