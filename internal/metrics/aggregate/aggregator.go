@@ -45,8 +45,8 @@ type Config struct {
 	IsShuttingDown func() bool
 	Drain          time.Duration // half of it limits the handover at shutdown
 
-	// IsTrial replaces the clock: the samples of a series follow each other in the order of their
-	// arrival, counters begin at zero, and Run writes the results once, when it ends.
+	// IsTrial replaces the cluster and the clock: the samples of a series follow each other in the
+	// order of their arrival, counters begin at zero, and Run writes the results once, when it ends.
 	IsTrial bool
 
 	Memory   *memory.Account       // may be nil, like the following
@@ -85,6 +85,11 @@ type Aggregator struct {
 
 // New returns an Aggregator. It accepts samples before Run.
 func New(cfg Config, settings Settings) *Aggregator {
+	if cfg.IsTrial {
+		cfg.Self = "trial"
+		cfg.View = cell.New(owner.Alone(cfg.Self))
+	}
+
 	a := &Aggregator{
 		cfg:    cfg,
 		id:     telemetry.NewSinkID(),

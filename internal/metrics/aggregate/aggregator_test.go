@@ -1,6 +1,7 @@
 package aggregate
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/internal/base/atomicfile"
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/cluster"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -66,6 +68,36 @@ func TestCountsAreExactThroughARollingRestart(t *testing.T) {
 		for i := range metrics {
 			f.check(fmt.Sprintf("m%d_total", i), "run: 0 10 20 30 40 50")
 		}
+	})
+}
+
+// A slowSink never confirms a delivery.
+type slowSink struct{ *sinktest.Recorder }
+
+func (slowSink) Delivered(ctx context.Context) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestAHandoverWaitsForTheOrderOfTheOutput(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		a := f.startAlone()
+		settings := f.settings(f.rules...)
+		settings.Next = slowSink{f.out}
+		a.Update(settings)
+		f.addEach(a, "c_total/x", 0)
+		f.add(a, "c_total/x", 5)
+
+		b := f.start("b")
+		f.serve("b")
+		f.wait(cluster.OrderTimeout - time.Second)
+		if running := b.Status().Running; running > 0 {
+			t.Errorf("%d shards have moved before their output is ordered", running)
+		}
+
+		a.stop()
+		f.wait(testInterval)
+		f.check("c_total", "run: 0 5")
 	})
 }
 
@@ -243,4 +275,21 @@ func TestIrregularInputsAreProblems(t *testing.T) {
 	f(time.Hour, []float64{1, 2}, accounting.Fails)
 	f(-time.Hour, []float64{1}, accounting.Fails)
 	f(0, []float64{9, 1, 9, 1, 9, 1, 9, 1, 9, 1, 9, 1}, accounting.Resets)
+}
+
+func TestATrialWritesItsResultsWhenItEnds(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		a := New(Config{IsTrial: true}, f.settings(f.rules...))
+		n := &testNode{Aggregator: a, handles: map[string]telemetry.Handle{}}
+		for _, v := range []float64{5, 7, 2} {
+			f.add(n, "c_total/x", v)
+			f.add(n, "g/x", v)
+		}
+
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		a.Run(ctx)
+		f.check("c_total", "aggregated: 9")
+		f.check("g", "aggregated: 2")
+	})
 }

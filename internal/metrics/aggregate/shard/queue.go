@@ -35,9 +35,6 @@ func (q *Queue) Seal() {
 	}
 }
 
-// HasUnsealed reports whether Seal would add a segment.
-func (q *Queue) HasUnsealed() bool { return q.open.Len() > 0 }
-
 // Describe adds the descriptor of a group.
 func (q *Queue) Describe(id wire.GroupID, text string) {
 	if q.Descriptors == nil {
