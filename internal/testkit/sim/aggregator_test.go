@@ -45,7 +45,7 @@ type aggregator struct {
 	stopBy     time.Time
 	hasStopped bool
 	lastWrite  time.Time
-	unordered  []*sample // its outputs since the last ticket
+	appended   []*sample // its outputs for the strict receiver
 }
 
 func (a *aggregation) failf(format string, args ...any) {
@@ -183,16 +183,16 @@ func (p *aggregator) appendOutput(out cluster.Output) {
 
 	s := &sample{sampleID: sampleID{p.series[name], last.T * 1e6}, node: p.host, scraped: p.now}
 	p.samples = append(p.samples, s)
-	p.unordered = append(p.unordered, s)
+	p.appended = append(p.appended, s)
 	p.writers[p.host].appendRecord([]*sample{s})
 }
 
 // awaitOrder models telemetry.Delivered, as scraper.awaitDelivery does.
 func (p *aggregator) awaitOrder(ticket int, deadline time.Time) {
 	wr := p.writers[p.host]
-	isOrdered := len(p.unordered) == 0
+	isOrdered := len(p.appended) == 0
 	if !isOrdered && wr.transfer == nil {
-		last := p.unordered[len(p.unordered)-1]
+		last := p.appended[len(p.appended)-1]
 		isOrdered = !wr.disk.main.contains(last) || wr.barriers.IsOrdered(last.written, wr.disk.main.findHead(), p.host.clock())
 	}
 
