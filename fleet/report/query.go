@@ -30,9 +30,10 @@ func (q Query) compile() (matcher, error) {
 	m.URL = status.HidePasswords(q.URL) // the URLs of targets are redacted too
 
 	var err error
-	if m.labels, err = selector.Parse(q.Matchers); err != nil {
+	if m.labels, err = selector.ParseForTargets(q.Matchers); err != nil {
 		return matcher{}, err
 	}
+	m.Matchers = m.labels.String() // for peers of older versions
 
 	switch q.Health {
 	case "", status.Unknown, status.Up, status.Down:

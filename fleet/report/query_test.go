@@ -120,6 +120,7 @@ func TestInvalidQueriesAreExplained(t *testing.T) {
 	f(Query{Sort: "name"}, `sort "name"`)
 	f(Query{Offset: -1}, "must not be negative")
 	f(Query{Matchers: "{"}, "closing brace")
+	f(Query{Matchers: "api"}, `such as job="api"`)
 }
 
 // Every node reports the actual owner of each target.

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 )
 
-// ParseSearch returns the predicate for a search, which is a selector or a list of words. It
+// ParseSearch returns the predicate for a search of targets, which is a selector or a list of words. It
 // returns nil for an empty or invalid search.
 func ParseSearch(text string) func(labels.Labels) bool {
 	text = strings.TrimSpace(text)
@@ -17,7 +17,7 @@ func ParseSearch(text string) func(labels.Labels) bool {
 		return func(set labels.Labels) bool { return Mentions(set, text) }
 	}
 
-	list, err := Parse(text)
+	list, err := ParseForTargets(text)
 	if err != nil || len(list) == 0 {
 		return nil
 	}

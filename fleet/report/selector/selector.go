@@ -29,6 +29,20 @@ func (s Selector) Matches(set labels.Labels) bool {
 	return true
 }
 
+// String returns the selector in braces, or "" if it is empty. It writes a metric name as a matcher
+// of __name__, which nodes of all versions parse.
+func (s Selector) String() string {
+	if len(s) == 0 {
+		return ""
+	}
+
+	matchers := make([]string, len(s))
+	for i, m := range s {
+		matchers[i] = m.String()
+	}
+	return "{" + strings.Join(matchers, ", ") + "}"
+}
+
 // operators lists each operator before any that is a prefix of it.
 var operators = []struct {
 	text string
@@ -52,10 +66,10 @@ func Parse(text string) (Selector, error) {
 }
 
 // Like reports whether text looks like a selector rather than like text to search
-// for: it begins with a brace, or with a name and an operator.
+// for: it begins with a brace, with a metric name and a brace, or with a name and an operator.
 func Like(text string) bool {
 	text = normalizeSpace(text)
-	if strings.HasPrefix(text, "{") {
+	if _, rest := cutMetricName(text); strings.HasPrefix(rest, "{") {
 		return true
 	}
 

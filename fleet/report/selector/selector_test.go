@@ -82,6 +82,7 @@ func TestLikeDistinguishesSelectorsFromText(t *testing.T) {
 	f(`job=api`, true)
 	f(` job =~ "a.*"`, true)
 	f(`job!=api`, true)
+	f(`up{job="api"}`, true)
 	f(`api`, false)
 	f(`http://host:9100/metrics?match[]=x`, false)
 	f(`?a=b`, false)
@@ -132,4 +133,22 @@ func FuzzSelector(f *testing.F) {
 			list.Matches(labels.FromStrings("a", "x"))
 		}
 	})
+}
+
+func TestTargetsAreSelectedByTheLabelsOfUp(t *testing.T) {
+	f := func(text, want string) {
+		t.Helper()
+		list, err := ParseForTargets(text)
+		got := list.String()
+		if err != nil {
+			got = err.Error()
+		}
+		if got != want {
+			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
+	f(`up{job="a"}`, `{job="a"}`)
+	f(`{__name__="up", "a.b"=~"c\"d"}`, `{"a.b"=~"c\"d"}`)
+	f(`up`, ``)
+	f(`api`, `selector api: targets have no metric name: write a condition such as job="api"`)
 }

@@ -8,8 +8,12 @@ package tap
 import (
 	"errors"
 	"fmt"
+	"path"
+	"strings"
 	"sync"
 	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/report/selector"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -22,6 +26,26 @@ type Request struct {
 	Component string  `json:"component"`
 	Selector  string  `json:"selector,omitempty"`
 	Sample    float64 `json:"sample"` // the share of the items, from 0 to 1
+}
+
+// parseSelector rejects a metric name for a component whose items have none, because no item would
+// match.
+func (r Request) parseSelector() (selector.Selector, error) {
+	matchers, err := selector.Parse(r.Selector)
+	if err != nil {
+		return nil, err
+	}
+
+	id := path.Base(r.Component)
+	kind := strings.TrimSuffix(id, path.Ext(id))
+	hasNames := strings.Contains(kind, "prometheus") || strings.HasPrefix(kind, "pyroscope.")
+	for _, m := range matchers {
+		if !hasNames && m.Name == labels.MetricName && !m.Matches("") {
+			return nil, fmt.Errorf("the items of %s have no label __name__: write a condition such as job=%q or name=%q",
+				r.Component, m.Value, m.Value)
+		}
+	}
+	return matchers, nil
 }
 
 // An Item is one element of the stream.
@@ -107,7 +131,7 @@ func (h *Hub) subscribe(r Request, feed *live.Feed) (*live.Watcher, error) {
 		}
 	}
 
-	matchers, err := selector.Parse(r.Selector)
+	matchers, err := r.parseSelector()
 	if err != nil {
 		return nil, fmt.Errorf("read the selector: %w", err)
 	}

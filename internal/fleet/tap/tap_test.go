@@ -50,3 +50,17 @@ func TestSubscriptionEndsWithoutPolls(t *testing.T) {
 		}
 	})
 }
+
+func TestMetricNameNeedsAComponentWithSeries(t *testing.T) {
+	f := func(component, text string, isValid bool) {
+		t.Helper()
+		if _, err := (Request{Component: component, Selector: text}).parseSelector(); (err == nil) != isValid {
+			t.Errorf("%s %s: %v", component, text, err)
+		}
+	}
+	f("prometheus.relabel.a", `up{job="a"}`, true)
+	f("team.a/otelcol.exporter.prometheus.b", "up", true)
+	f("loki.process.a", "job=a", true)
+	f("loki.process.a", "error", false)
+	f("loki.process.prometheus", "error", false)
+}

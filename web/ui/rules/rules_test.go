@@ -222,3 +222,10 @@ func TestRulesThatMultiplyALabelEndTheTrial(t *testing.T) {
 		}
 	}
 }
+
+func TestLabelsAcceptQuotedMetricName(t *testing.T) {
+	got, err := Labels(`{"http.requests", job="a"} 1`)
+	if want := labels.FromStrings("__name__", "http.requests", "job", "a"); err != nil || !labels.Equal(got, want) {
+		t.Errorf("got %s, %v; want %s", got, err, want)
+	}
+}
