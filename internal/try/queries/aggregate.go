@@ -1,0 +1,127 @@
+package queries
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/promql/parser"
+
+	"github.com/divvy-collector/divvy/fleet/report/selector"
+	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
+)
+
+// An Aggregation is a rule of prometheus.aggregate in its context.
+type Aggregation struct {
+	aggregation.Rule                    // Preview is ignored, and Without must not be empty
+	Earlier          []aggregation.Rule // they take their series first
+	Interval         time.Duration      // between output samples; 0: one minute, as in the component
+}
+
+// Aggregate returns the Effect of an aggregation rule.
+func Aggregate(a Aggregation) Effect {
+	a.Interval = cmp.Or(a.Interval, time.Minute)
+	return Effect{scope: Matching(a.Match), judge: a.judge, changesLabels: true}
+}
+
+func (a Aggregation) judge(u use) outcome {
+	names, areKnown := listValues(slices.Concat(a.Match, u.matchers), labels.MetricName)
+	names = slices.DeleteFunc(names, func(name string) bool { return a.leaves(name, u.matchers) })
+	if areKnown && len(names) == 0 {
+		return notUsed
+	}
+
+	var o outcome
+	if u.listed != "" {
+		o = u.judgeListing(a.Without)
+	} else {
+		o = a.judgePath(u)
+	}
+	o = pickWorse(u.judgeFilters(a.Without), o)
+
+	takesOnlyNative := a.Function == aggregation.ByName && areKnown &&
+		!slices.ContainsFunc(names, aggregation.HasCounterSuffix)
+	if o.verdict == Breaks && takesOnlyNative && !u.readsHistograms() {
+		return unknown("%s, and the rule takes %s if it is a native histogram; leave gauges out of match",
+			o.reason, names[0])
+	}
+	return o
+}
+
+// leaves reports whether the rule takes none of the series of a metric that s selects.
+func (a Aggregation) leaves(name string, s selector.Selector) bool {
+	isFloat := !allowsValue(s, model.QuantileLabel, "") || !allowsValue(s, model.BucketLabel, "")
+	needsFunction := isFloat && !aggregation.HasCounterSuffix(name)
+	if aggregation.IsScrapeReport(name) || (needsFunction && a.Function == aggregation.ByName) {
+		return true
+	}
+
+	s = narrowTo(s, newMetric(name))
+	return slices.ContainsFunc(a.Earlier, func(earlier aggregation.Rule) bool {
+		isMissed := func(m *labels.Matcher) bool { return !implies(s, m) }
+		return !slices.ContainsFunc(earlier.Match, isMissed) && a.hasTypeOf(earlier, name)
+	})
+}
+
+// hasTypeOf reports whether an earlier rule accepts each type of a metric that this rule accepts.
+func (a Aggregation) hasTypeOf(earlier aggregation.Rule, name string) bool {
+	switch earlier.Function {
+	case aggregation.Counter:
+		return true
+	case aggregation.ByName:
+		return a.Function == aggregation.ByName || aggregation.HasCounterSuffix(name)
+	}
+
+	// A rule for gauges that names the metric declares that it is not a native histogram.
+	_, hasNames := listValues(earlier.Match, labels.MetricName)
+	return hasNames || !isForCounters(a.Function)
+}
+
+func isForCounters(f aggregation.Function) bool {
+	return f == aggregation.ByName || f == aggregation.Counter
+}
+
+// readsHistograms reports whether the series go into a function for histograms.
+func (u use) readsHistograms() bool {
+	return slices.ContainsFunc(u.path, func(node parser.Node) bool {
+		c, ok := node.(*parser.Call)
+		return ok && strings.HasPrefix(c.Func.Name, "histogram_")
+	})
+}
+
+// FindFunction returns the function that the queries apply to some series, if they all agree.
+func (s *Set) FindFunction(scope Scope) (function aggregation.Function, ok bool) {
+	functions := map[aggregation.Function]bool{}
+	for _, f := range s.Files {
+		for _, q := range f.queries {
+			for _, u := range q.uses {
+				if applied, ok := u.findFunction(); ok && u.hasOneName && scope.overlaps(u.matchers) {
+					function = applied
+					functions[applied] = true
+				}
+			}
+		}
+	}
+
+	if len(functions) != 1 {
+		return aggregation.ByName, false
+	}
+	return function, true
+}
+
+// findFunction returns the function of a rule that would suit the use, if there is one.
+func (u use) findFunction() (function aggregation.Function, ok bool) {
+	for _, node := range u.path {
+		if isCall(node, "rate", "increase", "irate", "resets") {
+			return aggregation.Counter, true
+		}
+		if a, ok := node.(*parser.AggregateExpr); ok {
+			isFunction := slices.Contains([]parser.ItemType{parser.SUM, parser.MIN, parser.MAX, parser.AVG}, a.Op)
+			return aggregation.Function(a.Op.String()), isFunction
+		}
+	}
+	return aggregation.ByName, false
+}

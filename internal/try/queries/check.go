@@ -1,0 +1,152 @@
+package queries
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// A Verdict tells how a change affects queries.
+type Verdict string
+
+// The verdicts.
+const (
+	NotUsed Verdict = "not used" // no query reads the series
+	Safe    Verdict = "safe"
+	Unknown Verdict = "unknown"
+	Breaks  Verdict = "breaks"
+)
+
+func (v Verdict) rank() int { return slices.Index([]Verdict{Safe, Unknown, Breaks}, v) }
+
+// Passes reports whether the results of all queries are known to stay the same.
+func (v Verdict) Passes() bool { return v == Safe || v == NotUsed }
+
+// A Result describes how a change affects the queries of a Set.
+type Result struct {
+	Verdict   Verdict   `json:"verdict"`             // the worst of any query
+	Queries   int       `json:"queries"`             // that may read the changed series
+	Findings  []Finding `json:"findings"`            // those that break come first
+	Condition string    `json:"condition,omitempty"` // under which the safe queries are safe
+}
+
+// A Finding is a query that breaks, or that may break.
+type Finding struct {
+	Verdict Verdict `json:"verdict"`
+	File    string  `json:"file"`
+	Place   string  `json:"place"` // the panel, rule, variable or line
+	Query   string  `json:"query"`
+	Reason  string  `json:"reason"`
+}
+
+func (f Finding) String() string {
+	if place := joinPlaces(f.File, f.Place); place != "" {
+		return place + ": " + f.Reason
+	}
+	return f.Reason
+}
+
+// An Effect is a change of some series.
+type Effect struct {
+	scope Scope
+	judge func(u use) outcome // of a selector that overlaps the scope
+
+	changesLabels bool // and keeps the data
+}
+
+// An outcome is the verdict on one selector or query.
+type outcome struct {
+	verdict   Verdict
+	reason    string
+	condition string
+}
+
+var (
+	notUsed = outcome{verdict: NotUsed}
+	safe    = outcome{verdict: Safe}
+)
+
+func breaks(format string, args ...any) outcome {
+	return outcome{verdict: Breaks, reason: fmt.Sprintf(format, args...)}
+}
+
+func unknown(format string, args ...any) outcome {
+	return outcome{verdict: Unknown, reason: fmt.Sprintf(format, args...)}
+}
+
+// pickWorse returns the outcome with the worse verdict, or else the first, with either condition.
+func pickWorse(a, b outcome) outcome {
+	condition := cmp.Or(a.condition, b.condition)
+	if b.verdict.rank() > a.verdict.rank() {
+		a = b
+	}
+	a.condition = condition
+	return a
+}
+
+// Drop returns the Effect of dropping series.
+func Drop(scope Scope) Effect {
+	return Effect{scope: scope, judge: func(use) outcome { return breaks("reads series that are dropped") }}
+}
+
+// Doubt returns an Effect that is not known, so that no query for the series is safe.
+func Doubt(scope Scope, reason string) Effect {
+	return Effect{scope: scope, judge: func(use) outcome { return unknown("%s", reason) }}
+}
+
+// Check returns the verdict on a change that has the given effects.
+func (s *Set) Check(effects ...Effect) Result {
+	r := Result{Findings: []Finding{}}
+	worst := notUsed
+	for _, f := range s.Files {
+		for _, q := range slices.Concat(f.queries, f.unread) {
+			o := notUsed
+			for _, e := range effects {
+				o = pickWorse(o, e.judgeQuery(q))
+			}
+
+			worst = pickWorse(worst, o)
+			if o.verdict != NotUsed && q.text != "" {
+				r.Queries++
+			}
+			if !o.verdict.Passes() {
+				r.Findings = append(r.Findings, Finding{o.verdict, f.Path, q.place, q.text, o.reason})
+			}
+		}
+	}
+
+	slices.SortStableFunc(r.Findings, func(a, b Finding) int { return b.Verdict.rank() - a.Verdict.rank() })
+	r.Verdict = worst.verdict
+	r.Condition = worst.condition
+	return r
+}
+
+func (e Effect) judgeQuery(q *query) outcome {
+	if q.unread != nil && e.scope.isNamedIn(q.unread) {
+		return unknown("%s", q.unread.reason)
+	}
+
+	worst := notUsed
+	for _, u := range q.uses {
+		worst = pickWorse(worst, e.judgeUse(u))
+	}
+	return worst
+}
+
+func (e Effect) judgeUse(u use) outcome {
+	if !e.scope.overlaps(u.matchers) {
+		return notUsed
+	}
+	o := e.judge(u)
+
+	// label_values(job) depends on no metric in particular, but on its label.
+	listsAllSeries := u.listed != "" && len(u.matchers)+len(u.filters) == 0
+	if listsAllSeries && (!e.changesLabels || o.verdict == Safe) {
+		return notUsed
+	}
+
+	if o.verdict == Breaks && u.hasVariableName {
+		return unknown("has a variable in its metric name, and %s", o.reason)
+	}
+	return o
+}

@@ -1,0 +1,16 @@
+// Package queries reads users' PromQL queries, and checks whether a change of series alters their
+// results.
+//
+//	dashboards, rules, query logs ─► Read ─► Set ─┬─► Check ─► Result
+//	               Aggregate, Drop, ChangeLabels ─┘
+//
+// The check follows each selector that can select a changed series up its syntax tree, until an
+// aggregation hides the change. Only Read does I/O.
+//
+// Invariant: a safe query has the same result before and after the change, apart from the delay of
+// aggregates and PromQL's extrapolation. A query that is not safe may have the same result too.
+//
+// Invariant: text that is not understood makes every metric unknown whose name it contains.
+//
+// Limitations: the types of metrics and the settings of Grafana's data sources are not known.
+package queries

@@ -1,0 +1,249 @@
+package queries
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// An object is a mapping of JSON or YAML.
+type object = map[string]any
+
+// lookup returns the value below some keys, or the zero value if it is missing or has another type.
+func lookup[T any](node any, keys ...string) T {
+	for _, key := range keys {
+		parent, _ := node.(object)
+		node = parent[key]
+	}
+	value, _ := node.(T)
+	return value
+}
+
+const noQuery = "no query found"
+
+// addText adds the documents of a file, or of the entry of a ConfigMap that entry describes.
+func (f *File) addText(text, entry string) {
+	documents, err := decodeDocuments(text)
+	if err != nil {
+		reason, _, _ := strings.Cut(strings.TrimPrefix(err.Error(), "yaml: "), "\n")
+		f.addUnread(text, entry, "neither JSON nor YAML: "+reason)
+		return
+	}
+	if len(documents) == 0 {
+		f.addProblem(entry, noQuery)
+	}
+
+	for _, d := range documents {
+		f.addDocument(d, entry)
+	}
+}
+
+// decodeDocuments decodes a sequence of JSON values or of YAML documents.
+func decodeDocuments(text string) ([]any, error) {
+	text = strings.TrimPrefix(text, "\ufeff")
+	documents, jsonErr := decodeAll(json.NewDecoder(strings.NewReader(text)).Decode)
+	if jsonErr == nil {
+		return documents, nil
+	}
+
+	documents, err := decodeAll(yaml.NewDecoder(strings.NewReader(text)).Decode)
+	if err != nil && strings.HasPrefix(strings.TrimSpace(text), "{") {
+		return nil, jsonErr
+	}
+	return documents, err
+}
+
+func decodeAll(decode func(any) error) (documents []any, err error) {
+	for {
+		var document any
+		err := decode(&document)
+		if errors.Is(err, io.EOF) {
+			return documents, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+
+		if document != nil {
+			documents = append(documents, document)
+		}
+	}
+}
+
+// addDocument adds the queries of a document, or else its text.
+func (f *File) addDocument(document any, entry string) {
+	kind := lookup[string](document, "kind")
+	if items := lookup[[]any](document, "items"); strings.HasSuffix(kind, "List") && len(items) > 0 {
+		for _, item := range items {
+			f.addDocument(item, entry)
+		}
+		return
+	}
+
+	place := entry
+	if name := lookup[string](document, "metadata", "name"); name != "" {
+		place = joinPlaces(entry, fmt.Sprintf("%s %q", kind, name))
+	}
+	if kind == "ConfigMap" {
+		f.addConfigMap(document, place)
+		return
+	}
+
+	w := walker{file: f}
+	w.walk(document, "", position{entry: entry})
+	if !w.isUnderstood {
+		f.addUnread(fmt.Sprint(document), place, noQuery)
+	}
+}
+
+func (f *File) addConfigMap(document any, place string) {
+	data := lookup[object](document, "data")
+	for _, key := range slices.Sorted(maps.Keys(data)) {
+		f.addText(fmt.Sprint(data[key]), fmt.Sprintf("entry %q", key))
+	}
+
+	switch {
+	case len(lookup[object](document, "binaryData")) > 0:
+		f.addProblem(place, "binaryData is not read")
+	case len(data) == 0:
+		f.addProblem(place, noQuery)
+	}
+}
+
+// A position is the context of a node in a document.
+type position struct {
+	entry     string // of a ConfigMap
+	place     string // the panel, rule or variable
+	templates string // legends and annotations, which may show labels
+
+	dashboard  dashboard
+	source     dataSource
+	panelStep  string // the "Min interval" of the panel
+	queryStep  string // the "Min step" of the query
+	isVariable bool   // the query may use Grafana's functions, such as label_values
+}
+
+func (p position) describe() string { return joinPlaces(p.entry, p.place) }
+
+func joinPlaces(outer, inner string) string {
+	if outer == "" || inner == "" {
+		return outer + inner
+	}
+	return outer + ", " + inner
+}
+
+// A walker finds the queries at any depth of a document, so that it needs no schema of the many
+// versions and wrappers of dashboards and rules.
+type walker struct {
+	file         *File
+	isUnderstood bool // the document has a query for any data source
+}
+
+// walk visits the value of key, or an element of that value.
+func (w *walker) walk(node any, key string, at position) {
+	switch node := node.(type) {
+	case string:
+		w.visitString(node, key, at)
+	case []any:
+		for _, element := range node {
+			w.walk(element, key, at)
+		}
+	case object:
+		w.visitObject(node, key, at)
+	case map[any]any: // YAML with keys that are not strings
+		converted := object{}
+		for name, value := range node {
+			converted[fmt.Sprint(name)] = value
+		}
+		w.visitObject(converted, key, at)
+	}
+}
+
+// embeddedQuery matches a string that is itself a document with queries.
+var embeddedQuery = regexp.MustCompile(`\bexpr"?\s*:\s*\S`)
+
+func (w *walker) visitString(text, key string, at position) {
+	isQuery := key == "expr" || key == "query" || strings.HasSuffix(key, "_query") || key == "__legacyStringValue"
+	switch {
+	case isQuery:
+		w.isUnderstood = true
+		if at.source != otherSource {
+			w.file.addQuery(text, at)
+		}
+	case strings.Contains(text, "expr") && embeddedQuery.MatchString(text):
+		// kubectl apply stores a copy of the object in this annotation.
+		if key != "kubectl.kubernetes.io/last-applied-configuration" {
+			w.isUnderstood = true
+			w.file.addText(text, fmt.Sprintf("entry %q", key))
+		}
+	}
+}
+
+func (w *walker) visitObject(o object, key string, at position) {
+	if key == "panels" { // a panel does not inherit from its row
+		at.source = unknownSource
+	}
+	at.dashboard = at.dashboard.addVariables(o)
+	at.source = at.dashboard.findSource(o, key, at.source)
+	at = at.enter(o, key)
+
+	if kind, spec := splitVariable(o); isVariableList(key) && kind != "" {
+		at.place = fmt.Sprintf("variable %q", lookup[string](spec, "name"))
+		at.source = at.dashboard.findSource(spec, key, at.source)
+		at.isVariable = true
+		if kind == "query" {
+			w.walk(spec["query"], "query", at)
+		}
+		return
+	}
+
+	if w.file.addLibraryPanel(o) {
+		w.isUnderstood = true
+	}
+	for _, name := range slices.Sorted(maps.Keys(o)) {
+		w.walk(o[name], name, at)
+	}
+}
+
+// enter returns the position within an object, which may be a rule, a panel or a query.
+func (p position) enter(o object, key string) position {
+	title := lookup[string](o, "title")
+	_, hasTitle := o["title"]
+	isPanel := o["targets"] != nil || (hasTitle && o["data"] != nil)
+
+	switch {
+	case lookup[string](o, "alert") != "":
+		p.place = "alert " + strconv.Quote(lookup[string](o, "alert"))
+		p.templates = fmt.Sprint(o["annotations"], o["labels"])
+	case lookup[string](o, "record") != "":
+		p.place = "rule " + strconv.Quote(lookup[string](o, "record"))
+	case isPanel && o["condition"] != nil: // an alert rule of Grafana
+		p.place = "alert " + strconv.Quote(title)
+		p.templates = fmt.Sprint(o["annotations"], o["labels"])
+	case isPanel && title == "" && o["id"] != nil:
+		p.place = fmt.Sprintf("panel %v", o["id"])
+	case isPanel:
+		p.place = "panel " + strconv.Quote(title)
+	case key == "annotations" && lookup[string](o, "spec", "name") != "":
+		p.place = "annotation " + strconv.Quote(lookup[string](o, "spec", "name"))
+	case key == "list" && lookup[string](o, "name") != "":
+		p.place = "annotation " + strconv.Quote(lookup[string](o, "name"))
+	}
+
+	if isPanel {
+		p.panelStep = lookup[string](o, "interval")
+	}
+	if o["expr"] != nil {
+		p.queryStep = lookup[string](o, "interval")
+		p.templates += lookup[string](o, "legendFormat")
+	}
+	return p
+}

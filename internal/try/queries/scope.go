@@ -1,0 +1,121 @@
+package queries
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/model/relabel"
+
+	"github.com/divvy-collector/divvy/fleet/report/selector"
+)
+
+// A Scope is a set of series. Its methods err towards true.
+type Scope interface {
+	overlaps(s selector.Selector) bool
+	isNamedIn(t *unreadText) bool
+}
+
+// Matching is the Scope of all series that match a selector.
+type Matching selector.Selector
+
+func (m Matching) overlaps(s selector.Selector) bool { return mayOverlap(selector.Selector(m), s) }
+
+func (m Matching) isNamedIn(t *unreadText) bool { return t.hasMatchingName(selector.Selector(m)) }
+
+// A SeriesList is the Scope of some known series.
+type SeriesList struct {
+	// IncludesSimilar adds the series with the metric name and job of a listed one.
+	IncludesSimilar bool
+
+	// DroppedBy, if set, leaves only the series that this rule may drop.
+	DroppedBy *relabel.Config
+
+	byName map[string][]labels.Labels
+}
+
+// Add adds a series.
+func (l *SeriesList) Add(series labels.Labels) {
+	if l.byName == nil {
+		l.byName = map[string][]labels.Labels{}
+	}
+
+	name := series.Get(labels.MetricName)
+	if l.IncludesSimilar {
+		series = series.MatchLabels(true, labels.MetricName, model.JobLabel)
+		if slices.ContainsFunc(l.byName[name], func(other labels.Labels) bool { return labels.Equal(series, other) }) {
+			return
+		}
+	}
+	l.byName[name] = append(l.byName[name], series)
+}
+
+func (l *SeriesList) overlaps(s selector.Selector) bool {
+	names, ok := listValues(s, labels.MetricName)
+	if !ok {
+		names = slices.Collect(maps.Keys(l.byName))
+	}
+
+	isSelected := func(series labels.Labels) bool {
+		return maySelect(s, series) && (l.DroppedBy == nil || mayDrop(l.DroppedBy, narrowTo(s, series)))
+	}
+	return slices.ContainsFunc(names, func(name string) bool { return slices.ContainsFunc(l.byName[name], isSelected) })
+}
+
+// maySelect ignores the labels that the series lacks, because a receiver may add them.
+func maySelect(s selector.Selector, series labels.Labels) bool {
+	return !slices.ContainsFunc(s, func(m *labels.Matcher) bool {
+		value := series.Get(m.Name)
+		return value != "" && !m.Matches(value)
+	})
+}
+
+// narrowTo returns s with a matcher for each of the given labels.
+func narrowTo(s selector.Selector, lset labels.Labels) selector.Selector {
+	s = slices.Clone(s)
+	lset.Range(func(l labels.Label) { s = append(s, labels.MustNewMatcher(labels.MatchEqual, l.Name, l.Value)) })
+	return s
+}
+
+func (l *SeriesList) isNamedIn(t *unreadText) bool {
+	for name := range l.byName {
+		if t.hasName(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// Unsent is the Scope of the metrics that have no series now, and that a rule would drop.
+type Unsent struct {
+	IsSent    map[string]bool // by metric name
+	DroppedBy *relabel.Config
+}
+
+func (u Unsent) overlaps(s selector.Selector) bool {
+	names, ok := listValues(s, labels.MetricName)
+	if !ok {
+		return u.DroppedBy.Action == relabel.Drop && MayMatch(u.DroppedBy, s)
+	}
+
+	return slices.ContainsFunc(names, func(name string) bool {
+		isFromRule := strings.Contains(name, ":") || strings.HasPrefix(name, "ALERTS")
+		return !u.IsSent[name] && !isFromRule && mayDrop(u.DroppedBy, narrowTo(s, newMetric(name)))
+	})
+}
+
+// isNamedIn considers only drop rules, because a keep rule drops nearly every word.
+func (u Unsent) isNamedIn(t *unreadText) bool {
+	if u.DroppedBy.Action != relabel.Drop {
+		return false
+	}
+
+	words := slices.Compact(slices.Sorted(slices.Values(t.listWords())))
+	return slices.ContainsFunc(words, func(name string) bool {
+		return model.LegacyValidation.IsValidMetricName(name) && u.overlaps(narrowTo(nil, newMetric(name)))
+	})
+}
+
+func newMetric(name string) labels.Labels { return labels.FromStrings(labels.MetricName, name) }

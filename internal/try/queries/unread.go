@@ -1,0 +1,79 @@
+package queries
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/fleet/report/selector"
+)
+
+// An unreadText may contain queries, but is not understood.
+type unreadText struct {
+	text   string
+	reason string
+
+	patterns selector.Selector // each matches the names that one part with a variable or pattern may select
+}
+
+var (
+	word         = regexp.MustCompile(`[a-zA-Z_:][\w:]*`)
+	namePattern  = regexp.MustCompile(`__name__\s*(=~|!~|!=)`)
+	variableName = regexp.MustCompile(`([\w:]*` + placeholder + `[\w:]*)\s*[{[]`)
+	nameless     = regexp.MustCompile(`(^|[(,+*/-])\s*\{`)
+	logPipeline  = regexp.MustCompile(`\}\s*\|`)
+
+	anyName = labels.MustNewMatcher(labels.MatchRegexp, labels.MetricName, ".*")
+)
+
+func newUnreadText(text, reason string) *unreadText {
+	// UTF-16 without a byte order mark has a zero beside each ASCII character.
+	t := &unreadText{text: strings.ReplaceAll(text, "\x00", ""), reason: reason}
+	if namePattern.MatchString(t.text) {
+		t.patterns = selector.Selector{anyName}
+	}
+	return t
+}
+
+// newUnreadQuery describes a query that does not parse.
+func newUnreadQuery(text string, err error) *unreadText {
+	_, cause, found := strings.Cut(err.Error(), "parse error: ")
+	if !found {
+		cause = err.Error()
+	}
+	t := newUnreadText(text, "does not parse: "+strings.ReplaceAll(cause, placeholder, "$variable"))
+
+	marked := markVariables(text)
+	if nameless.MatchString(marked) && !logPipeline.MatchString(marked) {
+		t.patterns = append(t.patterns, anyName)
+	}
+	for _, m := range variableName.FindAllStringSubmatch(marked, -1) {
+		t.patterns = append(t.patterns, widenName(labels.MustNewMatcher(labels.MatchEqual, labels.MetricName, m[1])))
+	}
+	return t
+}
+
+// hasName reports whether the text may refer to a metric.
+func (t *unreadText) hasName(name string) bool {
+	matches := func(m *labels.Matcher) bool { return m.Matches(name) }
+	return strings.Contains(t.text, name) || slices.ContainsFunc(t.patterns, matches)
+}
+
+// hasMatchingName reports whether the text may refer to a metric that a selector selects.
+func (t *unreadText) hasMatchingName(s selector.Selector) bool {
+	if names, ok := listValues(s, labels.MetricName); ok {
+		return slices.ContainsFunc(names, t.hasName)
+	}
+
+	overlaps := func(m *labels.Matcher) bool { return mayOverlap(s, selector.Selector{m}) }
+	isSelected := func(name string) bool { return allowsValue(s, labels.MetricName, name) }
+	return slices.ContainsFunc(t.patterns, overlaps) || slices.ContainsFunc(t.listWords(), isSelected)
+}
+
+// listWords returns the parts of the text that may be metric names.
+func (t *unreadText) listWords() []string {
+	unescaped := strings.NewReplacer(`\n`, " ", `\t`, " ", `\r`, " ", `\"`, `"`).Replace(t.text)
+	return slices.Concat(word.FindAllString(unescaped, -1), strings.Split(unescaped, `"`))
+}
