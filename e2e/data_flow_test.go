@@ -166,6 +166,14 @@ func TestPlanPredictsTheVolume(t *testing.T) {
 	plan([]string{"9009/api", "9010/api", "very-secret", "fourth-secret"}, `remote_write.out has [1-9]\d* samples .* set name = `, "loki.write.out differs in a secret")
 	plan([]string{`scrape "app"`, `scrape "renamed"`}, "0 gained, 0 lost, 2 relabeled", "Series: 0 of 30")
 	plan([]string{"// SERIES RULES", `rule { regex = "user"; action = "labeldrop" }`}, "Series: 18 of 30", "the labels of another series")
+
+	alerts := c.node("a").path("alerts.yaml")
+	if err := os.WriteFile(alerts, []byte("- {alert: Logins, expr: 'sum by (user) (rate(logins_total[5m]))'}"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	c.awaitOutput("plan "+next+" --queries "+alerts, `breaks: .*alerts.yaml, alert "Logins": groups by user`)
+	c.awaitOutput("volume --queries "+alerts, `logins_total +20 +instance +10 +safe: 1 query`, `logins_total +20 +user +2 +breaks`)
+
 	plan([]string{"series_limit = 100", "sample_limit = 1"}, "effect of sample_limit .* is not computed")
 	edits := []string{
 		"// TARGET RULES", `rule { source_labels = ["instance"]; regex = "two"; action = "drop" }`,

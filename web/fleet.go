@@ -33,6 +33,11 @@ type Fleet interface {
 	Node() report.Node
 }
 
+// A shapeSampler is a Fleet that lists the shapes of the series of all nodes.
+type shapeSampler interface {
+	SampleShapes(context.Context) report.Shapes
+}
+
 // registerFleetAPI adds the fleet API to mux: at the root for commands and scripts, and below
 // prefix for the UI.
 func (s *Server) registerFleetAPI(mux *http.ServeMux, prefix string) {
@@ -79,6 +84,9 @@ func (s *Server) registerFleetAPI(mux *http.ServeMux, prefix string) {
 		}
 		if s.cfg.PlanState != nil {
 			get("plan-state", func(r *http.Request) (any, error) { return s.cfg.PlanState(r.Context()), nil })
+		}
+		if sampler, ok := s.cfg.Fleet.(shapeSampler); ok {
+			get("plan-shapes", func(r *http.Request) (any, error) { return sampler.SampleShapes(r.Context()), nil })
 		}
 		if trier, ok := s.cfg.Fleet.(ui.Trier); ok {
 			get("try", withTargetParams(trier.Try))
@@ -191,6 +199,13 @@ func (s *Server) fleetVolume(r *http.Request, accounts ui.Accounts) (any, error)
 	}
 	if err := s.checkComponent(q.Component); err != nil {
 		return nil, err
+	}
+
+	if text := r.FormValue("rules"); text != "" {
+		var err error
+		if q.Propose, err = strconv.ParseBool(text); err != nil {
+			return nil, fmt.Errorf("rules is %q, which is neither true nor false", text)
+		}
 	}
 
 	return accounts.Volume(r.Context(), q)

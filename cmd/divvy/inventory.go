@@ -178,14 +178,28 @@ func (inv *inventory) addVolume(b *volume.Builder, only string) {
 	}
 }
 
+// listSnapshots yields the active series of a component, or of all components.
+func (inv *inventory) listSnapshots(only string) iter.Seq2[string, volume.Snapshot] {
+	return func(yield func(string, volume.Snapshot) bool) {
+		for id, source := range pipeline.ComponentsAs[component.SeriesSource](inv.pipeline) {
+			if only != "" && only != id {
+				continue
+			}
+			for _, snapshot := range source.TakeSnapshots() {
+				if !yield(id, snapshot) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // sampleSeries returns about limit series of each component that sends some.
 func (inv *inventory) sampleSeries(limit int) (samples []volume.Sample) {
-	for id, source := range pipeline.ComponentsAs[component.SeriesSource](inv.pipeline) {
-		for _, snapshot := range source.TakeSnapshots() {
-			sample := snapshot.DrawSample(limit)
-			sample.Component = id
-			samples = append(samples, sample)
-		}
+	for id, snapshot := range inv.listSnapshots("") {
+		sample := snapshot.DrawSample(limit)
+		sample.Component = id
+		samples = append(samples, sample)
 	}
 	return samples
 }

@@ -55,7 +55,7 @@ func (c *Collector) describeState(ctx context.Context) plan.State {
 
 	series, silent := c.reporter.SampleSeries(ctx)
 	for _, n := range silent {
-		state.Notes = append(state.Notes, fmt.Sprintf("The series of node %s are missing: %s.", n.Name, n.Reason))
+		state.Notes = append(state.Notes, fmt.Sprintf("%s%s are missing: %s.", plan.MissingSeriesNote, n.Name, n.Reason))
 	}
 	state.Series = series
 	return state

@@ -47,6 +47,7 @@ func (c *Collector) newReporter() *report.Reporter {
 		AddVolume:    c.inventory.addVolume,
 		Taps:         tap.NewHub(c.cfg.Cluster.Node.Name, c.pipeline.FindFeed),
 		SampleSeries: c.inventory.sampleSeries,
+		Snapshots:    c.inventory.listSnapshots,
 		ConfigText:   c.loader.readConfigText,
 		ReadsLogs:    c.inventory.readsLogs,
 		Try:          c.inventory.tryTarget,

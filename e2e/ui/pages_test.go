@@ -28,6 +28,7 @@ var routes = []route{
 	{"relabel", "/relabel?of=discovery.relabel.shops&from=prometheus.scrape.shops&labels=up%7Bshop%3D%22s1%22%2Carticle%3D%22a2%22%7D", "Arrives at"},
 	{"targets-search", "/targets?q=shop%3Ds6", "dropped by rule 1"},
 	{"volume", "/volume", "Labels with most values"},
+	{"volume-rules", "/volume?rules=true", "Aggregation rules for the largest metrics"},
 	{"manual", "/docs/reference/prometheus.scrape", "series_limit"},
 	{"manual-search", "/docs/?q=series_limit", "prometheus.scrape › Arguments"},
 	{"lost", "/nowhere", "There is no page"},

@@ -52,6 +52,9 @@ type Config struct {
 	ConfigText   func() configdiff.Block // without secrets
 	ReadsLogs    func() bool             // whether a component has Sources
 
+	// Snapshots yields the active series of that component, or of all, with the component's ID.
+	Snapshots func(component string) iter.Seq2[string, volume.Snapshot]
+
 	// HasPartialTargets reports whether a component gets its targets from shared discovery.
 	HasPartialTargets func(component string) bool
 
@@ -130,6 +133,7 @@ type Reporter struct {
 	trials         *trialRunner
 	logs           *logReporter
 	volume         *volumeMeter
+	proposer       *proposer
 	losses         *lossTracker
 	timeline       *timeline
 
@@ -162,6 +166,7 @@ func (r *Reporter) createParts() {
 	r.outages = &outageTracker{}
 	r.losses = &lossTracker{}
 	r.volume = &volumeMeter{cfg: cfg}
+	r.proposer = &proposer{meter: r.volume, poller: r.poller}
 
 	r.local = &localTargets{cfg: cfg, outages: r.outages}
 	r.configDiffs = &configDiffCache{cfg: cfg, poller: r.poller}

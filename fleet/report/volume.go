@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet/report/selector"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -16,6 +17,8 @@ type Volume struct {
 	volume.Report
 	Nodes  int      `json:"nodes"` // number of nodes that responded
 	Silent []Silent `json:"silent"`
+
+	Proposals *Proposals `json:"proposals,omitempty"` // only on request
 }
 
 // Volume returns the volume of data that all nodes send. It fails if q is invalid.
@@ -25,14 +28,24 @@ func (r *Reporter) Volume(ctx context.Context, q volume.Query) (Volume, error) {
 		return Volume{}, fmt.Errorf("read the selector: %w", err)
 	}
 
+	// A peer of an older version would respond to a metric name with an empty report.
+	matchers, _ := selector.Parse(q.Selector)
+	q.Selector = matchers.String()
+
+	var proposals *Proposals
+	if q.Propose {
+		proposals = r.proposer.proposeRules(ctx, q, matchers)
+	}
+
 	q.Limit = 0
+	q.Propose = false
 	req := request{Want: wantVolume, Volume: q}
 	polled := pollAll(ctx, r.poller, req, func() volume.Report { return r.volume.measureVolume(q) })
 
 	for _, part := range polled.values() {
 		b.AddReport(part)
 	}
-	return Volume{Report: b.Build(), Nodes: len(polled.responses), Silent: nonNil(polled.silent)}, nil
+	return Volume{Report: b.Build(), Nodes: len(polled.responses), Silent: nonNil(polled.silent), Proposals: proposals}, nil
 }
 
 // A volumeMeter measures and samples the data that this node sends. It caches the last report, so

@@ -37,6 +37,9 @@ import (
 //	{"want":"dropped","dropped":…}  Dropped
 //	{"want":"balance","balance":…}  []accounting.Balance
 //	{"want":"volume","volume":…}    volume.Report
+//	{"want":"families","volume":…}  []volume.FamilyCount
+//	{"want":"groups","volume":…}    [][]volume.GroupCount
+//	{"want":"shapes"}               []volume.Sample
 //	{"want":"tap","tap":…}          []tap.Item
 //	{"want":"series","limit":…}     []volume.Sample
 //	{"want":"config"}               configdiff.Block
@@ -57,6 +60,8 @@ type request struct {
 	Volume  volume.Query     `json:"volume,omitzero"`
 	Tap     tap.Request      `json:"tap,omitzero"`
 	Limit   int              `json:"limit,omitempty"`
+
+	Candidates []volume.Candidate `json:"candidates,omitempty"` // with groups
 }
 
 // Values of request.Want.
@@ -84,6 +89,9 @@ const (
 	wantConfig  = "config"
 
 	wantLocalLogs = "local-logs"
+	wantFamilies  = "families"
+	wantGroups    = "groups"
+	wantShapes    = "shapes"
 )
 
 // servedTargets lists the targets that a node owns or has scraped recently, with the digests of all
@@ -225,6 +233,12 @@ func (r *Reporter) handleRequest(ctx context.Context, req request) (any, error) 
 		return r.listBalances(req.Balance), nil
 	case wantVolume:
 		return r.volume.measureVolume(req.Volume), nil
+	case wantFamilies:
+		return r.volume.countFamilies(req.Volume), nil
+	case wantGroups:
+		return r.volume.countGroups(req.Volume, req.Candidates), nil
+	case wantShapes:
+		return r.volume.sampleShapes(), nil
 	case wantTap:
 		return r.pollTapHere(req.Tap)
 	case wantSeries:

@@ -2,6 +2,7 @@ package ui
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -45,6 +46,7 @@ func (u *UI) volumeModel(r *http.Request) (any, error) {
 		Selector:  l.Get("l"),
 		Component: l.Get("component"),
 		Limit:     limit,
+		Propose:   l.Get("rules") == "true",
 	}
 
 	var err error
@@ -69,3 +71,13 @@ func (p volumePage) NarrowTo(row volume.Row) string {
 
 // NameComponent returns the type of component that the rules for a signal belong in.
 func (volumePage) NameComponent(signal string) string { return volume.NameComponent(signal) }
+
+// HasSeries reports whether the page shows series, for which rules can be proposed.
+func (p volumePage) HasSeries() bool {
+	return slices.ContainsFunc(p.Tables, func(t volume.Table) bool { return t.Signal == volume.Series })
+}
+
+// HasProposals reports whether any family has an aggregation rule.
+func (p volumePage) HasProposals() bool {
+	return slices.ContainsFunc(p.Proposals.Families, func(f volume.Family) bool { return len(f.Proposals) > 0 })
+}

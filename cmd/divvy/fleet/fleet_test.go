@@ -72,6 +72,7 @@ func TestStoredResponsesMatchTheAPI(t *testing.T) {
 	f("coverage", new([]report.Coverage))
 	f("events", new([]report.Event))
 	f("logs", new(report.LogPage))
+	f("volume", new(report.Volume))
 }
 
 // No response causes a panic.

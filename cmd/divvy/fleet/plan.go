@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,44 +20,75 @@ import (
 
 // newPlan returns divvy fleet plan.
 func newPlan(s *session) *cobra.Command {
-	return &cobra.Command{
+	var queryPaths []string
+	cmd := &cobra.Command{
 		Use:   "plan NEW",
 		Short: "Show what a new configuration would change",
 		Long: "Compare the configuration in NEW, a file or a directory, with the one that a node runs: changed\n" +
-			"arguments, targets gained, lost and relabeled, series dropped, and queues left behind.\n" +
+			"arguments, targets gained, lost and relabeled, series dropped or aggregated, and queues left behind.\n" +
 			"NEW is evaluated here, with this environment. It is not sent to the node, and no server in it is contacted.\n\n" +
-			"The exit code is 1 if queued data would be left behind, and 2 if NEW is invalid.",
+			"The exit code is 1 if queued data would be left behind, or if a query of --queries would or might change.\n" +
+			"It is 2 if NEW is invalid.",
 		Example: "  divvy fleet plan config.alloy\n" +
+			"  divvy fleet plan config.alloy --queries dashboards/ --queries rules/\n" +
 			"  divvy fleet plan config.alloy --json | jq '.targetsLost | length'",
 		Args:              requireArgs(1, "the path of the new configuration"),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if s.Evaluate == nil {
-				return exitFailed(errors.New("this program cannot evaluate configurations"))
-			}
-
-			var running plan.State
-			if _, err := s.client.getJSON(cmd.Context(), apiRequest{path: "plan-state"}, &running); err != nil {
-				return err
-			}
-			next, err := s.Evaluate(args[0], running)
+			result, err := s.computePlan(cmd.Context(), args[0], queryPaths)
 			if err != nil {
 				return exitFailed(err)
 			}
 
-			result := plan.Compare(running, next)
 			if s.json {
 				_ = json.NewEncoder(s.Out).Encode(result)
 			} else {
 				showPlan(s.newPrinter(), result)
 			}
 
-			if slices.ContainsFunc(result.Orphans, func(o plan.Orphan) bool { return o.Items > 0 }) {
+			leavesData := slices.ContainsFunc(result.Orphans, func(o plan.Orphan) bool { return o.Items > 0 })
+			changesQueries := result.Queries != nil && !result.Queries.Passes()
+			if leavesData || changesQueries {
 				return exitUnhealthy()
 			}
 			return nil
 		},
 	}
+
+	addQueriesFlag(cmd, &queryPaths)
+	return cmd
+}
+
+// computePlan compares the configuration at path with the running one.
+func (s *session) computePlan(ctx context.Context, path string, queryPaths []string) (plan.Plan, error) {
+	if s.Evaluate == nil {
+		return plan.Plan{}, errors.New("this program cannot evaluate configurations")
+	}
+	set, err := readQueries(queryPaths)
+	if err != nil {
+		return plan.Plan{}, err
+	}
+
+	var running plan.State
+	if _, err := s.client.getJSON(ctx, apiRequest{path: "plan-state"}, &running); err != nil {
+		return plan.Plan{}, err
+	}
+	next, err := s.Evaluate(path, running)
+	if err != nil {
+		return plan.Plan{}, err
+	}
+
+	result := plan.Compare(running, next)
+	if set == nil {
+		return result, nil
+	}
+
+	shapes, err := s.fetchShapes(ctx, running)
+	if err != nil {
+		return plan.Plan{}, err
+	}
+	result.CheckQueries(set, running, shapes)
+	return result, nil
 }
 
 // shownExamples is the length of the lists in a plan. --json has all elements.
@@ -73,7 +105,13 @@ func showPlan(p printer, result plan.Plan) {
 	showTargetChanges(p, "-", result.Lost)
 	showTargetChanges(p, "~", result.Relabeled)
 
-	showDroppedSeries(p, result)
+	showSeries(p, "dropped", result.Dropped, result.Series)
+	if len(result.Aggregated) > 0 {
+		showSeries(p, "replaced by aggregates", result.Aggregated, result.Series)
+	}
+	if result.Queries != nil {
+		showQueryReport(p, *result.Queries)
+	}
 
 	p.printLine("\nQueues left behind: %d", len(result.Orphans))
 	for _, o := range result.Orphans {
@@ -120,14 +158,14 @@ func showTargetChanges(p printer, sign string, list []plan.TargetChange) {
 	}
 }
 
-func showDroppedSeries(p printer, result plan.Plan) {
-	var dropped int64
-	for _, d := range result.Dropped {
-		dropped += d.Series
+func showSeries(p printer, fate string, causes []plan.SeriesDrop, total int64) {
+	var sum int64
+	for _, d := range causes {
+		sum += d.Series
 	}
-	p.printLine("\nSeries: %s of %s dropped", human.Count(dropped), human.Count(result.Series))
+	p.printLine("\nSeries: %s of %s %s", human.Count(sum), human.Count(total), fate)
 
-	for _, d := range result.Dropped {
+	for _, d := range causes {
 		names := slices.SortedFunc(maps.Keys(d.Metrics), func(a, b string) int {
 			return cmp.Or(cmp.Compare(d.Metrics[b], d.Metrics[a]), cmp.Compare(a, b))
 		})

@@ -1,8 +1,12 @@
 package fleet
 
 import (
+	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -10,43 +14,106 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
+	"github.com/divvy-collector/divvy/internal/try/queries"
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
+// volumeOptions are the flags of divvy fleet volume.
+type volumeOptions struct {
+	volume.Query
+	withRules  bool
+	queryPaths []string
+}
+
 // newVolume returns divvy fleet volume.
 func newVolume(s *session) *cobra.Command {
-	var q volume.Query
-	var withRules bool
+	var o volumeOptions
 	cmd := &cobra.Command{
 		Use:   "volume [SELECTOR]",
 		Short: "Show where series and bytes come from",
 		Long: "Show the data that the fleet sends: active series by metric, job and target, with their growth and\n" +
-			"churn in the last hour; lines by stream label; OTLP by service; and the labels with most values.",
-		Example: "  divvy fleet volume\n  divvy fleet volume '{job=\"api\"}' --by path --limit 3 --rules",
-		Args:    requireArgRange(0, 1, "at most one selector"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if q.Limit < 1 || q.Limit > volume.MaxRows {
-				return exitFailed(fmt.Errorf("--limit must be from 1 to %d", volume.MaxRows))
-			}
-
-			show := func(p printer, _ apiResponse, v report.Volume) bool {
-				if q.By != "" {
-					v.Labels = nil
-				}
-				showVolume(p, v, withRules)
-				return true
-			}
-			params := url.Values{"l": args, "by": {q.By}, "component": {q.Component}, "limit": {strconv.Itoa(q.Limit)}}
-			return fetchAndShow(cmd.Context(), s, apiRequest{"volume", params}, show)
-		},
+			"churn in the last hour; lines by stream label; OTLP by service; and the labels with most values.\n\n" +
+			"--rules proposes aggregation rules for the largest metrics instead, and --queries checks them.",
+		Example: "  divvy fleet volume\n" +
+			"  divvy fleet volume --rules --queries dashboards/ --queries rules/\n" +
+			"  divvy fleet volume '{job=\"api\"}' --by path --limit 3 --rules",
+		Args: requireArgRange(0, 1, "at most one selector"),
+		RunE: func(cmd *cobra.Command, args []string) error { return exitFailed(s.runVolume(cmd.Context(), o, args)) },
 	}
 
 	fs := cmd.Flags()
-	fs.StringVar(&q.By, "by", "", "group by this `label`, or by metric, target or service")
-	fs.StringVar(&q.Component, "component", "", "`ID` of the component that sends the data")
-	fs.IntVar(&q.Limit, "limit", 10, "`number` of rows in each table")
-	fs.BoolVar(&withRules, "rules", false, "print the rule that drops each row")
+	fs.StringVar(&o.By, "by", "", "group by this `label`, or by metric, target or service")
+	fs.StringVar(&o.Component, "component", "", "`ID` of the component that sends the data")
+	fs.IntVar(&o.Limit, "limit", 10, "`number` of rows in each table")
+	fs.BoolVar(&o.withRules, "rules", false, "propose aggregation rules; with --by, print the rule that drops each row")
+	addQueriesFlag(cmd, &o.queryPaths)
 	return cmd
+}
+
+func (s *session) runVolume(ctx context.Context, o volumeOptions, selectors []string) error {
+	hasQueries := len(o.queryPaths) > 0
+	switch {
+	case o.Limit < 1 || o.Limit > volume.MaxRows:
+		return fmt.Errorf("--limit must be from 1 to %d", volume.MaxRows)
+	case hasQueries && o.By != "":
+		return errors.New("--queries checks the rules for whole metrics; leave out --by")
+	}
+
+	params := url.Values{"l": selectors, "by": {o.By}, "component": {o.Component}, "limit": {strconv.Itoa(o.Limit)}}
+	req := apiRequest{"volume", params}
+	if hasQueries || (o.withRules && o.By == "") {
+		params.Set("rules", "true")
+		return s.proposeRules(ctx, req, o.queryPaths)
+	}
+
+	return fetchAndShow(ctx, s, req, func(p printer, _ apiResponse, v report.Volume) bool {
+		if o.By != "" {
+			v.Labels = nil
+		}
+		showVolume(p, v, o.withRules)
+		return true
+	})
+}
+
+// A checkedVolume is the output of --queries with --json.
+type checkedVolume struct {
+	report.Volume
+	Files  []*queries.File `json:"queryFiles"`
+	Checks []proposedRule  `json:"checks"`
+}
+
+// proposeRules prints the proposals of a node, with the verdicts of the queries at the paths.
+func (s *session) proposeRules(ctx context.Context, req apiRequest, queryPaths []string) error {
+	set, err := readQueries(queryPaths)
+	if err != nil {
+		return err
+	}
+
+	var v report.Volume
+	resp, err := s.client.getJSON(ctx, req, &v)
+	switch {
+	case err != nil:
+		return err
+	case s.json && set == nil:
+		return s.writeRawBody(resp)
+	case v.Proposals == nil && set != nil:
+		return errors.New("the node runs an older version, which proposes no rules; name another with --addr")
+	case v.Proposals == nil:
+		s.newPrinter().printLine("The node runs an older version, which proposes only rules that drop data.")
+		showVolume(s.newPrinter(), v, true)
+		return nil
+	}
+
+	byFamily, err := listProposedRules(v.Proposals.Families, set)
+	if err != nil {
+		return err
+	}
+	if s.json {
+		checks := append([]proposedRule{}, slices.Concat(byFamily...)...)
+		return json.NewEncoder(s.Out).Encode(checkedVolume{v, set.Files, checks})
+	}
+	showProposals(s.newPrinter(), v.Proposals.Silent, byFamily, set)
+	return nil
 }
 
 func showVolume(p printer, v report.Volume, withRules bool) {
@@ -81,12 +148,6 @@ func showVolume(p printer, v report.Volume, withRules bool) {
 		t.addRow(newRow(human.Count(l.Values), human.Count(l.Count)+" "+l.Signal, l.Name)...)
 	}
 	t.write(p)
-
-	for _, l := range v.Labels {
-		if withRules {
-			showSaving(p, l.Signal, l.Count, l.Saving)
-		}
-	}
 }
 
 func formatVolume(v volume.Table) *table {
@@ -121,5 +182,5 @@ func showSaving(p printer, signal string, items int64, s volume.Saving) {
 
 	p.printLine("\n// In %s, this saves %s %s (%.1f %% of all %s).",
 		volume.NameComponent(signal), human.Count(items), signal, 100*s.Share, s.ShareOf)
-	p.printRaw(sanitiseText(strings.TrimSpace(strings.ReplaceAll(s.Rule, "\t", "  "))))
+	printRule(p, s.Rule)
 }

@@ -6,6 +6,10 @@
 // Active series are counted on request, from the table that remote write has anyway. Only a series
 // that begins or ends, and each batch of lines or spans, costs an update of a window.
 //
+// Aggregation rules are proposed in two rounds, because their groups span nodes:
+//
+//	CountFamilies of each node ─► ListCandidates ─► CountGroups of each node ─► Propose
+//
 // Limitations: a node reports its largest MaxRows rows, so small rows of the fleet may be too low.
 package volume
 
@@ -40,6 +44,7 @@ type Query struct {
 	Selector  string `json:"selector,omitempty"`  // of series, streams, or the label service
 	Component string `json:"component,omitempty"` // the sending component; empty: all
 	Limit     int    `json:"limit,omitempty"`     // of the rows in each table; 0: 10
+	Propose   bool   `json:"-"`                   // aggregation rules too
 }
 
 // MaxRows is the number of rows that a node reports for each table.

@@ -93,8 +93,13 @@ func (s *seriesScan) examineLabel(id uint32) *scannedLabel {
 	return l
 }
 
+// countRequired returns the number of matchers that reject a series without their label.
+func (s *seriesScan) countRequired() int {
+	return len(slices.DeleteFunc(slices.Clone(s.matchers), func(m *labels.Matcher) bool { return m.Matches("") }))
+}
+
 func (s *seriesScan) countSeries() {
-	required := len(slices.DeleteFunc(slices.Clone(s.matchers), func(m *labels.Matcher) bool { return m.Matches("") }))
+	required := s.countRequired()
 	for ids := range s.Series {
 		var byRole [otherRole + 1]uint32 // the number of a label plus one
 		found := 0

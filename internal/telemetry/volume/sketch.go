@@ -24,3 +24,32 @@ func (s sketch) estimate() int64 {
 	}
 	return int64((sketchSize - 1) * (math.MaxUint64 / float64(s[sketchSize-1])))
 }
+
+// A sketchBuilder collects the hashes that may belong to a sketch.
+type sketchBuilder struct {
+	hashes []uint64
+	limit  uint64 // greater hashes do not belong to it; 0: none is known
+}
+
+func (b *sketchBuilder) add(hash uint64) {
+	if b.limit != 0 && hash >= b.limit {
+		return
+	}
+
+	b.hashes = append(b.hashes, hash)
+	if len(b.hashes) < 8*sketchSize {
+		return
+	}
+
+	b.hashes = newSketch(b.hashes)
+	if len(b.hashes) == sketchSize {
+		b.limit = b.hashes[sketchSize-1]
+	}
+}
+
+// mixHash makes sums of hashes independent of each other. It is the finaliser of SplitMix64.
+func mixHash(h uint64) uint64 {
+	h = (h ^ h>>30) * 0xbf58476d1ce4e5b9
+	h = (h ^ h>>27) * 0x94d049bb133111eb
+	return h ^ h>>31
+}

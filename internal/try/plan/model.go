@@ -3,6 +3,8 @@
 //	a node ─► State ──────────────────────────────┬─► Compare ─► Plan
 //	            └─ discovered targets ─► Model of the new file
 //
+// Plan.CheckQueries then applies the predicted changes of series to users' queries.
+//
 // The client evaluates the new file, so a node never sees it, and no server in it is contacted.
 //
 // Limitations: the new file gets the targets that the running components have found. Series are
@@ -54,6 +56,8 @@ type Component struct {
 	Fetched   sandbox.Fetched    `json:"fetched,omitzero"`
 	Targets   []telemetry.Target `json:"targets,omitempty"` // scraped or read by the component
 
+	Aggregations []Aggregation `json:"aggregations,omitempty"`
+
 	isUnknown bool     // its arguments could not be evaluated
 	fetches   bool     // its exports come from the network
 	lacksURL  bool     // the URL of an endpoint comes from a value that is missing
@@ -84,6 +88,7 @@ func NewModel(text configdiff.Block, instances []Instance) Model {
 		c.addFetched(i)
 		c.addTargets(i)
 		c.addRules(i)
+		c.addAggregations(i)
 		m.Components = append(m.Components, c)
 	}
 	return m

@@ -26,6 +26,12 @@ type Plan struct {
 	Dropped []SeriesDrop `json:"seriesDropped"`
 	Orphans []Orphan     `json:"orphans"`
 	Notes   []string     `json:"notes"` // the limits of this prediction
+
+	Aggregated []SeriesDrop `json:"seriesAggregated"`  // the series that new aggregation rules replace
+	Queries    *QueryReport `json:"queries,omitempty"` // set by CheckQueries
+
+	router router
+	gaps   []string // the notes about rules whose effects are not known
 }
 
 // A TargetChange is a target with its old and new labels. Before is empty for a gained target, and
@@ -56,7 +62,6 @@ func Compare(running State, next Model) Plan {
 		Gained:    []TargetChange{},
 		Lost:      []TargetChange{},
 		Relabeled: []TargetChange{},
-		Dropped:   []SeriesDrop{},
 		Orphans:   []Orphan{},
 	}
 
@@ -65,7 +70,8 @@ func Compare(running State, next Model) Plan {
 	p.noteUnpredictable()
 
 	p.compareTargets(before, after)
-	p.findDropped(running.Series, before, after)
+	p.router = p.newRouter(before, after)
+	p.countSeries(running.Series)
 	p.findOrphans(running, before, after)
 	return p
 }
@@ -73,6 +79,14 @@ func Compare(running State, next Model) Plan {
 func (p *Plan) addNote(format string, args ...any) {
 	if note := fmt.Sprintf(format, args...); !slices.Contains(p.Notes, note) {
 		p.Notes = append(p.Notes, note)
+	}
+}
+
+// addGap adds a note about rules whose effects are not known.
+func (p *Plan) addGap(format string, args ...any) {
+	p.addNote(format, args...)
+	if gap := fmt.Sprintf(format, args...); !slices.Contains(p.gaps, gap) {
+		p.gaps = append(p.gaps, gap)
 	}
 }
 
@@ -89,7 +103,7 @@ func (p *Plan) noteUnpredictable() {
 			p.addNote("The effect of %s in %s is not computed: targets beyond it lose data. "+
 				"divvy fleet targets shows their sizes.", c.Argument, c.Component)
 		case strings.HasPrefix(c.Component, "import.http."), strings.HasPrefix(c.Component, "import.git."):
-			p.addNote("The module of %s is not fetched, so its effects are not known.", c.Component)
+			p.addGap("The module of %s is not fetched, so its effects are not known.", c.Component)
 		}
 	}
 }
@@ -104,6 +118,7 @@ func (p *Plan) fillGaps(before, after graph) {
 		if c.isUnknown && old != nil {
 			c.ForwardTo = old.ForwardTo
 			c.Rules = old.Rules
+			c.Aggregations = old.Aggregations
 			c.Targets = old.Targets
 		}
 
@@ -113,6 +128,8 @@ func (p *Plan) fillGaps(before, after graph) {
 		discovers := c.fetches || strings.HasPrefix(c.Kind, "prometheus.operator.")
 		switch {
 		case isSame && isInRoot, isSame && !isWritten:
+		case c.isUnknown && strings.HasPrefix(c.Kind, "prometheus."):
+			p.addGap("%s needs a value that is missing here, so its effects are not known.", id)
 		case c.isUnknown:
 			p.addNote("%s needs a value that is missing here, so its effects are not known.", id)
 		case c.fetches && old == nil:

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -60,8 +59,7 @@ func (r route) traceSeries(id string, lset telemetry.Labels) (_ telemetry.Labels
 		return lset, notForwarded + r.writer
 	}
 
-	isRenamedWriter := r.graph[r.writer] == nil && c.Kind == "prometheus.remote_write"
-	isWriter := id == r.writer || isRenamedWriter
+	isWriter := r.isWriter(c)
 	if !isWriter && len(c.ForwardTo) == 0 {
 		return lset, notForwarded + r.writer
 	}
@@ -89,6 +87,11 @@ func (r route) traceSeries(id string, lset telemetry.Labels) (_ telemetry.Labels
 	return lset, cause
 }
 
+func (r route) isWriter(c *Component) bool {
+	isRenamedWriter := r.graph[r.writer] == nil && c.Kind == "prometheus.remote_write"
+	return c.ID == r.writer || isRenamedWriter
+}
+
 const notForwarded = "no longer forwarded to "
 
 // applyRules applies the new rules of a list, and returns the name of the one that drops the series.
@@ -96,21 +99,29 @@ func (r route) applyRules(c *Component, list []*rules.Rule, b *labels.Builder) s
 	for i, rule := range list {
 		compiled, ok := r.pending[rule]
 		if !ok && !r.applied[rule.Line()] {
-			isChanged := func(name string) bool { return r.isChangedLater(name, list[i+1:], c) }
-			if at := slices.IndexFunc(rule.SourceLabels, isChanged); at >= 0 {
-				r.plan.addNote("The effect of %s, rule %d is not computed, because a later rule changes %s; use divvy try.",
-					c.ID, i+1, rule.SourceLabels[at])
-			} else {
-				compiled, _ = rule.Compile()
-			}
+			compiled = r.compileNew(c, list, i)
 		}
 		r.pending[rule] = compiled
 
 		if compiled != nil && !relabel.ProcessBuilder(b, compiled) {
-			return fmt.Sprintf("%s, rule %d", c.ID, i+1)
+			return nameRule(c.ID, i)
 		}
 	}
 	return ""
+}
+
+// compileNew returns the i-th rule of a list, or nil if its effect cannot be computed.
+func (r route) compileNew(c *Component, list []*rules.Rule, i int) *relabel.Config {
+	rule := list[i]
+	isChanged := func(name string) bool { return r.isChangedLater(name, list[i+1:], c) }
+	if at := slices.IndexFunc(rule.SourceLabels, isChanged); at >= 0 {
+		r.plan.addGap("The effect of %s is not computed, because a later rule changes %s; use divvy try.",
+			nameRule(c.ID, i), rule.SourceLabels[at])
+		return nil
+	}
+
+	compiled, _ := rule.Compile()
+	return compiled
 }
 
 // isChangedLater reports whether a running rule in rest or downstream of c sets or removes a label,
@@ -185,16 +196,34 @@ type router struct {
 	before, after graph
 	origins       map[[2]string][]seriesOrigin
 	routes        map[[2]string]*route // by source and writer; nil if there is no path
+
+	aggregations map[string][]placedAggregation // by component
+	paths        map[[3]string][][]path         // by origin and writer
+}
+
+func (p *Plan) newRouter(before, after graph) router {
+	return router{
+		plan:         p,
+		before:       before,
+		after:        after,
+		origins:      p.findOrigins(before, after),
+		routes:       map[[2]string]*route{},
+		aggregations: indexAggregations(before, after),
+		paths:        map[[3]string][][]path{},
+	}
+}
+
+// listOrigins returns the components that a series may come from.
+func (r router) listOrigins(lset telemetry.Labels) []seriesOrigin {
+	if origins, ok := r.origins[identifyTarget(lset)]; ok {
+		return origins
+	}
+	return r.origins[[2]string{}]
 }
 
 // findCause returns why a series would end, or "" if it continues from any of its possible origins.
 func (r router) findCause(writer string, lset telemetry.Labels) (cause string) {
-	origins, ok := r.origins[identifyTarget(lset)]
-	if !ok {
-		origins = r.origins[[2]string{}]
-	}
-
-	for _, o := range origins {
+	for _, o := range r.listOrigins(lset) {
 		switch rt := r.findRoute(o.before, writer); {
 		case rt == nil:
 		case o.after == "":
@@ -228,32 +257,43 @@ func (r router) findRoute(source, writer string) *route {
 	return rt
 }
 
-func (p *Plan) findDropped(samples []volume.Sample, before, after graph) {
-	r := router{
-		plan:    p,
-		before:  before,
-		after:   after,
-		origins: p.findOrigins(before, after),
-		routes:  map[[2]string]*route{},
-	}
-
-	byCause := map[string]map[string]float64{}
+// countSeries counts the series that would be dropped or aggregated.
+func (p *Plan) countSeries(samples []volume.Sample) {
+	dropped, aggregated := seriesTally{}, seriesTally{}
 	for _, s := range samples {
 		p.Series += int64(s.Total)
 		if len(s.Series) < s.Total {
 			p.addNote("The numbers of series are estimated from a sample.")
 		}
+
+		weight := float64(s.Total) / float64(len(s.Series))
 		for _, lset := range s.Series {
-			cause := r.findCause(s.Component, lset)
-			if byCause[cause] == nil {
-				byCause[cause] = map[string]float64{}
+			if cause := p.router.findCause(s.Component, lset); cause != "" {
+				dropped.add(cause, lset, weight)
+			} else if rule := p.router.findReplacer(s.Component, lset); rule != "" {
+				aggregated.add(rule, lset, weight)
 			}
-			byCause[cause][lset.Get(model.MetricNameLabel)] += float64(s.Total) / float64(len(s.Series))
 		}
 	}
 
-	delete(byCause, "")
-	for cause, metrics := range byCause {
+	p.Dropped = dropped.listCauses()
+	p.Aggregated = aggregated.listCauses()
+}
+
+// A seriesTally counts series by cause and metric name.
+type seriesTally map[string]map[string]float64
+
+func (t seriesTally) add(cause string, lset telemetry.Labels, weight float64) {
+	if t[cause] == nil {
+		t[cause] = map[string]float64{}
+	}
+	t[cause][lset.Get(model.MetricNameLabel)] += weight
+}
+
+// listCauses returns the counts, the largest first.
+func (t seriesTally) listCauses() []SeriesDrop {
+	list := []SeriesDrop{}
+	for cause, metrics := range t {
 		d := SeriesDrop{Cause: cause, Metrics: map[string]int64{}}
 		sum := 0.0
 		for name, n := range metrics {
@@ -261,10 +301,11 @@ func (p *Plan) findDropped(samples []volume.Sample, before, after graph) {
 			sum += n
 		}
 		d.Series = int64(math.Round(sum))
-		p.Dropped = append(p.Dropped, d)
+		list = append(list, d)
 	}
 
-	slices.SortFunc(p.Dropped, func(a, b SeriesDrop) int {
+	slices.SortFunc(list, func(a, b SeriesDrop) int {
 		return cmp.Or(cmp.Compare(b.Series, a.Series), cmp.Compare(a.Cause, b.Cause))
 	})
+	return list
 }

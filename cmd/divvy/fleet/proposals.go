@@ -1,0 +1,170 @@
+package fleet
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/report/selector"
+	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
+	"github.com/divvy-collector/divvy/internal/telemetry/volume"
+	"github.com/divvy-collector/divvy/internal/try/queries"
+	"github.com/divvy-collector/divvy/web/ui/human"
+)
+
+// A proposedRule is a row of divvy fleet volume --rules. It drops the metric if Without is empty.
+type proposedRule struct {
+	Metric string `json:"metric"`
+	Series int64  `json:"series"`
+	volume.Proposal
+
+	// Function is that of Rule, if the metric needs one and the queries agree on it.
+	Function      aggregation.Function `json:"function,omitempty"`
+	NeedsFunction bool                 `json:"needsFunction"` // the user must choose it
+
+	*queries.Result // nil without queries
+}
+
+func (r proposedRule) passes() bool { return r.Result == nil || r.Verdict.Passes() }
+
+// listProposedRules returns the rules for each family that has any, the best first. set may be nil.
+func listProposedRules(families []volume.Family, set *queries.Set) (byFamily [][]proposedRule, err error) {
+	for _, f := range families {
+		var rules []proposedRule
+		for _, p := range f.Proposals {
+			rules = append(rules, proposedRule{Metric: f.Metric, Series: f.Series, Proposal: p, NeedsFunction: f.NeedsFunction})
+		}
+
+		if set != nil {
+			if rules, err = checkRules(f, rules, set); err != nil {
+				return nil, err
+			}
+		}
+		if len(rules) > 0 {
+			byFamily = append(byFamily, rules)
+		}
+	}
+	return byFamily, nil
+}
+
+// checkRules adds the verdicts to the rules of a family. If no query uses the family, it returns the
+// rule that drops it instead.
+func checkRules(f volume.Family, rules []proposedRule, set *queries.Set) ([]proposedRule, error) {
+	match, err := selector.Parse(f.Match)
+	if err != nil {
+		return nil, fmt.Errorf("read the proposal for %s: %w", f.Metric, err)
+	}
+	scope := queries.Matching(match)
+
+	if result := set.Check(queries.Drop(scope)); result.Verdict == queries.NotUsed && f.DropRule != "" {
+		drop := volume.Proposal{Without: []string{}, Rule: f.DropRule}
+		return []proposedRule{{Metric: f.Metric, Series: f.Series, Proposal: drop, Result: &result}}, nil
+	}
+
+	for i := range rules {
+		r := &rules[i]
+		rule := aggregation.Rule{Match: match, Without: r.Without}
+		if f.NeedsFunction {
+			function, isAgreed := set.FindFunction(scope)
+			r.Function = function
+			r.NeedsFunction = !isAgreed
+			r.Rule = f.FormatRule(r.Without, function)
+			rule.Function = cmp.Or(function, volume.DefaultFunction)
+		}
+		r.Result = new(set.Check(queries.Aggregate(queries.Aggregation{Rule: rule})))
+	}
+
+	isSafe := func(r proposedRule) bool { return r.passes() }
+	if i := slices.IndexFunc(rules, isSafe); i > 0 {
+		rules[0], rules[i] = rules[i], rules[0]
+	}
+	return rules, nil
+}
+
+// showProposals prints the table of rules, and the best rule for each metric. set may be nil.
+func showProposals(p printer, silent []report.Silent, byFamily [][]proposedRule, set *queries.Set) {
+	p.warnSilent(silent)
+	if set != nil {
+		showFiles(p, set.Files)
+		p.printRaw("")
+	}
+	if len(byFamily) == 0 {
+		p.printLine("No aggregation rule would save a fifth of the series of the largest metrics.")
+		p.printLine("With --by, --rules prints rules that drop series, lines or OTLP data.")
+		return
+	}
+
+	all := slices.Concat(byFamily...)
+	formatProposals(all).write(p)
+
+	var conditions []string
+	for _, r := range all {
+		if r.Result != nil && r.passes() {
+			conditions = append(conditions, r.Condition)
+		}
+	}
+	showConditions(p, conditions)
+
+	showRuleTexts(p, byFamily)
+	switch {
+	case set == nil:
+		p.printLine("\n// These rules may break queries. --queries checks them against your dashboards and alerts.")
+	case slices.ContainsFunc(all, func(r proposedRule) bool { return !r.passes() }):
+		p.printLine("\n// Rules that are not safe are left out. --json has them, with all affected queries.")
+	}
+}
+
+func formatProposals(rules []proposedRule) *table {
+	t := &table{columns: []column{
+		{title: "METRIC", minWidth: 30},
+		{title: "SERIES", right: true},
+		{title: "WITHOUT"},
+		{title: "AFTER", right: true},
+		{title: "FUNCTION"},
+		{title: "QUERIES"},
+	}}
+
+	for _, r := range rules {
+		row := newRow(r.Metric, human.Count(r.Series), strings.Join(r.Without, ", "), human.Count(r.After),
+			string(r.Function), "")
+		if r.NeedsFunction {
+			row[4].text = "choose"
+		}
+		if r.Result != nil {
+			row[5] = cell{formatVerdict(*r.Result), badIf(!r.passes())}
+		}
+		t.addRow(row...)
+	}
+	return t
+}
+
+// showRuleTexts prints one rule for each metric, because the first matching rule takes its series.
+func showRuleTexts(p printer, byFamily [][]proposedRule) {
+	for _, component := range []string{"prometheus.aggregate", "prometheus.relabel"} {
+		heading := "\n// In " + component + ":"
+		for _, rules := range byFamily {
+			best := rules[0]
+			drops := len(best.Without) == 0
+			if !best.passes() || drops != (component == "prometheus.relabel") {
+				continue
+			}
+
+			if heading != "" {
+				p.printRaw(heading)
+				heading = ""
+			}
+			for _, other := range rules[1:] {
+				if other.passes() {
+					p.printLine("// The next rule can also have: without = %s", volume.FormatList(other.Without))
+				}
+			}
+			printRule(p, best.Rule)
+		}
+	}
+}
+
+func printRule(p printer, text string) {
+	p.printRaw(sanitiseText(strings.TrimSpace(strings.ReplaceAll(text, "\t", "  "))))
+}

@@ -1,0 +1,55 @@
+package report
+
+import (
+	"context"
+	"slices"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/internal/telemetry/volume"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// Shapes is the response of /api/v0/fleet/plan-shapes. It has one series for each combination of
+// component, metric, job and label names.
+type Shapes struct {
+	Samples    []volume.Sample `json:"samples"`
+	IsComplete bool            `json:"complete"` // all nodes have reported all their shapes
+}
+
+// SampleShapes returns the shapes of the series that all nodes send.
+func (r *Reporter) SampleShapes(ctx context.Context) Shapes {
+	polled := pollAll(ctx, r.poller, request{Want: wantShapes}, r.volume.sampleShapes)
+	shapes := Shapes{Samples: []volume.Sample{}, IsComplete: len(polled.silent) == 0}
+
+	type key struct {
+		component string
+		shape     uint64
+	}
+	seen := map[key]bool{}
+	for _, s := range slices.Concat(polled.values()...) {
+		shapes.IsComplete = shapes.IsComplete && len(s.Series) == s.Total
+
+		s.Series = slices.DeleteFunc(s.Series, func(series labels.Labels) bool {
+			k := key{s.Component, volume.HashShape(series)}
+			isRepeated := seen[k]
+			seen[k] = true
+			return isRepeated
+		})
+		shapes.Samples = append(shapes.Samples, s)
+	}
+	return shapes
+}
+
+// sampleShapes returns the shapes of the series that this node sends.
+func (m *volumeMeter) sampleShapes() (samples []volume.Sample) {
+	m.visitSnapshots("", func(component string, s volume.Snapshot) {
+		sample := s.SampleShapes(maxNodeSample)
+		sample.Component = component
+		for i, series := range sample.Series {
+			sample.Series[i] = status.HideLabels(series)
+		}
+		samples = append(samples, sample)
+	})
+	return samples
+}

@@ -1,0 +1,55 @@
+package report
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"iter"
+	"testing"
+	"testing/synctest"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/internal/telemetry/volume"
+	"github.com/divvy-collector/divvy/metrics/remote/wire"
+)
+
+func TestProposalsNameNodesOfOlderVersions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, "a", "b", "old")
+		for name, node := range w.nodes {
+			table := wire.NewTable(1)
+			for i := range 20 {
+				table.Resolve([]labels.Labels{labels.FromStrings("__name__", "a_total", "pod", name, "code", fmt.Sprint(i))}, nil)
+			}
+			node.volume.cfg.Snapshots = func(string) iter.Seq2[string, volume.Snapshot] {
+				return func(yield func(string, volume.Snapshot) bool) { yield("out", table.TakeSnapshot()) }
+			}
+		}
+
+		a := w.nodes["a"]
+		a.poller.cfg.Ask = func(ctx context.Context, peer string, body []byte) ([]byte, error) {
+			var req request
+			_ = json.Unmarshal(body, &req)
+			if req.Volume.Selector != `{__name__="a_total"}` {
+				t.Errorf("an older version cannot parse the selector %s", req.Volume.Selector)
+			}
+			if peer == "old" && req.Want != wantVolume {
+				body = []byte(`{"want": "unknown"}`)
+			}
+			return a.send(ctx, peer, body)
+		}
+
+		got, err := a.Volume(t.Context(), volume.Query{Selector: "a_total", Propose: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		family := got.Proposals.Families[0]
+		if family.Series != 40 || family.Proposals[0].After != 2 || family.Proposals[1].After != 20 {
+			t.Errorf("got %+v; want 2 and 20 of 40 series", family)
+		}
+		if silent := got.Proposals.Silent; len(silent) != 1 || silent[0].Name != "old" {
+			t.Errorf("the silent nodes are %+v", silent)
+		}
+	})
+}

@@ -1,0 +1,222 @@
+package volume
+
+import (
+	"cmp"
+	"iter"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/fleet/report/selector"
+	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
+)
+
+// A FamilyCount describes the series of a metric family in one Snapshot, or in all.
+type FamilyCount struct {
+	Names  []string         `json:"names"` // sorted
+	Series int64            `json:"series"`
+	Values map[string]int64 `json:"values"` // by label; of several snapshots, the maximum
+}
+
+// partSuffixes end the names of the parts of a classic histogram or summary.
+var partSuffixes = []string{"_bucket", "_sum", "_count"}
+
+// A familyKey identifies a family. The metric x, such as a summary's quantiles, is not a part of
+// the family of x_sum.
+type familyKey struct {
+	stem    string
+	isParts bool
+}
+
+func findFamily(name string) familyKey {
+	for _, suffix := range partSuffixes {
+		if stem, ok := strings.CutSuffix(name, suffix); ok {
+			return familyKey{stem, true}
+		}
+	}
+	return familyKey{stem: name}
+}
+
+// splitSelector separates the matchers that select families from those that select their series. A
+// rule takes whole histograms, so it leaves out the matchers of le.
+func splitSelector(s selector.Selector) (ofNames, ofSeries selector.Selector) {
+	for _, m := range s {
+		switch m.Name {
+		case labels.MetricName:
+			ofNames = append(ofNames, m)
+		case model.BucketLabel:
+		default:
+			ofSeries = append(ofSeries, m)
+		}
+	}
+	return ofNames, ofSeries
+}
+
+// aggregateMark matches the label value by which prometheus.aggregate marks its output.
+var aggregateMark = regexp.MustCompile(`^aggregated(-[0-9a-zA-Z]+)?$`)
+
+// A rawScan lists the selected series of a Snapshot that a new aggregation rule can take.
+type rawScan struct {
+	seriesScan
+	hashes     []uint64 // by the number of a label; 0 until it is examined
+	isName     []bool
+	isExcluded []bool
+}
+
+func newRawScan(s Snapshot, matchers selector.Selector) *rawScan {
+	return &rawScan{
+		seriesScan: seriesScan{Snapshot: s, matchers: matchers, labels: make([]scannedLabel, s.Labels)},
+		hashes:     make([]uint64, s.Labels),
+		isName:     make([]bool, s.Labels),
+		isExcluded: make([]bool, s.Labels),
+	}
+}
+
+func (s *rawScan) classifyLabel(id uint32) {
+	name, value := s.Label(id)
+	s.hashes[id] = mixHash(xxhash.Sum64(name)+3*xxhash.Sum64(value)) | 1
+	s.isName[id] = string(name) == labels.MetricName
+
+	if s.isName[id] {
+		s.isExcluded[id] = aggregation.IsScrapeReport(string(value)) || strings.HasSuffix(string(value), ":aggregated")
+	} else {
+		s.isExcluded[id] = aggregateMark.Match(value)
+	}
+}
+
+// listSeries yields the number of the name of each series, and the numbers of all its labels.
+func (s *rawScan) listSeries() iter.Seq2[uint32, []uint32] {
+	required := s.countRequired()
+	return func(yield func(uint32, []uint32) bool) {
+		for ids := range s.Series {
+			nameAt, found := -1, 0
+			isExcluded := false
+			for i, id := range ids {
+				if s.hashes[id] == 0 {
+					s.classifyLabel(id)
+				}
+				if s.isName[id] {
+					nameAt = i
+				}
+
+				l := s.examineLabel(id)
+				found += int(l.required)
+				isExcluded = isExcluded || l.rejects || s.isExcluded[id]
+			}
+
+			isSelected := nameAt >= 0 && !isExcluded && found >= required
+			if isSelected && !yield(ids[nameAt], ids) {
+				return
+			}
+		}
+	}
+}
+
+func (s *rawScan) readValue(id uint32) string {
+	_, value := s.Label(id)
+	return string(value)
+}
+
+// maxCountedFamilies is the number of families that a node reports for each snapshot.
+const maxCountedFamilies = 100
+
+// CountFamilies returns the largest families that a selector selects.
+func (s Snapshot) CountFamilies(matchers selector.Selector) []FamilyCount {
+	ofNames, ofSeries := splitSelector(matchers)
+	scan := newRawScan(s, ofSeries)
+
+	byName := map[uint32]int64{}
+	for name := range scan.listSeries() {
+		byName[name]++
+	}
+
+	var metrics []FamilyCount
+	for id, n := range byName {
+		metrics = append(metrics, FamilyCount{Names: []string{scan.readValue(id)}, Series: n})
+	}
+
+	isSelected := func(name string) bool { return ofNames.Matches(labels.FromStrings(labels.MetricName, name)) }
+	families := slices.DeleteFunc(mergeFamilies(metrics), func(f FamilyCount) bool {
+		return !slices.ContainsFunc(f.Names, isSelected)
+	})
+	families = families[:min(len(families), maxCountedFamilies)]
+
+	scan.countValues(families)
+	return families
+}
+
+// countValues sets the Values of the families.
+func (s *rawScan) countValues(families []FamilyCount) {
+	index := newFamilyIndex(s)
+	seen := make([][]uint64, len(families)) // a bit for each label
+	for i, f := range families {
+		index.add(i, f.Names)
+		seen[i] = make([]uint64, s.Labels/64+1)
+	}
+
+	for name, ids := range s.listSeries() {
+		i, ok := index.find(name)
+		if !ok {
+			continue
+		}
+
+		for _, id := range ids {
+			if bit := uint64(1) << (id % 64); seen[i][id/64]&bit == 0 {
+				seen[i][id/64] |= bit
+				label, _ := s.Label(id)
+				families[i].Values[string(label)]++
+			}
+		}
+	}
+}
+
+// A familyIndex finds the position of a series' family in a list.
+type familyIndex struct {
+	scan   *rawScan
+	byName map[string]int
+}
+
+func newFamilyIndex(s *rawScan) familyIndex { return familyIndex{s, map[string]int{}} }
+
+func (x familyIndex) add(position int, names []string) {
+	for _, name := range names {
+		x.byName[name] = position
+	}
+}
+
+func (x familyIndex) find(name uint32) (position int, ok bool) {
+	_, value := x.scan.Label(name)
+	position, ok = x.byName[string(value)]
+	return position, ok
+}
+
+// mergeFamilies merges the counts of each family, and sorts the largest first.
+func mergeFamilies(counts []FamilyCount) []FamilyCount {
+	sums := map[familyKey]FamilyCount{}
+	for _, c := range counts {
+		if len(c.Names) == 0 {
+			continue
+		}
+
+		key := findFamily(c.Names[0])
+		sum, ok := sums[key]
+		if !ok {
+			sum.Values = map[string]int64{}
+		}
+		sum.Series += c.Series
+		sum.Names = slices.Compact(slices.Sorted(slices.Values(slices.Concat(sum.Names, c.Names))))
+		for label, n := range c.Values {
+			sum.Values[label] = max(sum.Values[label], n)
+		}
+		sums[key] = sum
+	}
+
+	return slices.SortedFunc(maps.Values(sums), func(a, b FamilyCount) int {
+		return cmp.Or(cmp.Compare(b.Series, a.Series), slices.Compare(a.Names, b.Names))
+	})
+}

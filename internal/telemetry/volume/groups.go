@@ -1,0 +1,118 @@
+package volume
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/prometheus/common/model"
+
+	"github.com/divvy-collector/divvy/fleet/report/selector"
+)
+
+// A Candidate is a family with the sets of labels that a rule might remove from it.
+type Candidate struct {
+	Names   []string   `json:"names"`
+	Without [][]string `json:"without"`
+}
+
+// podLabels are the usual names of labels that identify a pod or its host.
+var podLabels = []string{
+	model.InstanceLabel, "pod", "node", "pod_name", "kubernetes_pod_name", "k8s_pod_name", "k8s.pod.name",
+	"pod_ip", "container_id", "kubernetes_node",
+}
+
+// MaxFamilies is the number of families for which rules can be proposed at once.
+const MaxFamilies = 50
+
+// ListCandidates returns the largest families in the counts of all nodes. A limit of 0 means 10.
+func ListCandidates(counts []FamilyCount, limit int) (candidates []Candidate) {
+	for _, f := range mergeFamilies(counts) {
+		// Quantiles cannot be combined, and a configuration cannot contain invalid UTF-8.
+		if f.Values[model.QuantileLabel] > 0 || !isPrintable(f.Names[0]) {
+			continue
+		}
+
+		c := Candidate{Names: f.Names}
+		if pods := slices.DeleteFunc(slices.Clone(podLabels), f.lacksLabel); len(pods) > 0 {
+			c.Without = append(c.Without, pods)
+		}
+		if label, ok := f.findLargestLabel(); ok {
+			c.Without = append(c.Without, []string{label})
+		}
+		candidates = append(candidates, c)
+	}
+	return candidates[:min(len(candidates), cmp.Or(max(limit, 0), 10), MaxFamilies)]
+}
+
+// isPrintable reports whether a name is valid UTF-8, and was so before it was encoded as JSON.
+func isPrintable(name string) bool { return !strings.ContainsRune(name, utf8.RuneError) }
+
+func (f FamilyCount) lacksLabel(name string) bool { return f.Values[name] == 0 }
+
+// findLargestLabel returns the removable label with most values, apart from podLabels.
+func (f FamilyCount) findLargestLabel() (name string, ok bool) {
+	most := int64(1)
+	for _, label := range slices.Sorted(maps.Keys(f.Values)) {
+		isReserved := label == model.BucketLabel || strings.HasPrefix(label, "__")
+		if !isReserved && isPrintable(label) && !slices.Contains(podLabels, label) && f.Values[label] > most {
+			name, most = label, f.Values[label]
+		}
+	}
+	return name, name != ""
+}
+
+// A GroupCount describes the series of a Candidate in one Snapshot.
+type GroupCount struct {
+	Series   int64    `json:"series"`
+	Sketches []sketch `json:"sketches"` // of the series that remain, for each element of Without
+}
+
+// CountGroups returns a count for each candidate. The groups of different components are distinct,
+// because each component sends its own series.
+func (s Snapshot) CountGroups(component string, matchers selector.Selector, candidates []Candidate) []GroupCount {
+	_, ofSeries := splitSelector(matchers)
+	scan := newRawScan(s, ofSeries)
+
+	index := newFamilyIndex(scan)
+	counts := make([]GroupCount, len(candidates))
+	builders := make([][]sketchBuilder, len(candidates))
+	for i, c := range candidates {
+		index.add(i, c.Names)
+		builders[i] = make([]sketchBuilder, len(c.Without))
+	}
+
+	seed := xxhash.Sum64String(component)
+	for name, ids := range scan.listSeries() {
+		i, ok := index.find(name)
+		if !ok {
+			continue
+		}
+
+		counts[i].Series++
+		for j, without := range candidates[i].Without {
+			builders[i][j].add(mixHash(seed + scan.sumHashes(ids, without)))
+		}
+	}
+
+	for i := range counts {
+		for _, b := range builders[i] {
+			counts[i].Sketches = append(counts[i].Sketches, newSketch(b.hashes))
+		}
+	}
+	return counts
+}
+
+// sumHashes returns the sum of the hashes of the labels that remain.
+func (s *rawScan) sumHashes(ids []uint32, without []string) (sum uint64) {
+	for _, id := range ids {
+		name, _ := s.Label(id)
+		if !slices.ContainsFunc(without, func(removed string) bool { return removed == string(name) }) {
+			sum += s.hashes[id]
+		}
+	}
+	return sum
+}

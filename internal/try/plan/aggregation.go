@@ -1,0 +1,143 @@
+package plan
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/report/selector"
+	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
+	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/web/ui/rules"
+)
+
+// An Aggregation is a rule of prometheus.aggregate, with the interval of its component.
+type Aggregation struct {
+	Match    string               `json:"match"`
+	Without  []string             `json:"without"`
+	Function aggregation.Function `json:"function,omitempty"`
+	Preview  bool                 `json:"preview,omitempty"`
+	Interval time.Duration        `json:"interval"`
+}
+
+func (c *Component) addAggregations(i Instance) {
+	blocks := rules.Field(i.Arguments, "rule")
+	if c.Kind != "prometheus.aggregate" || blocks.Kind() != reflect.Slice {
+		return
+	}
+
+	for _, value := range blocks.Seq2() {
+		block := value.Interface()
+		c.Aggregations = append(c.Aggregations, Aggregation{
+			Match:    readField[string](block, "match"),
+			Without:  readField[[]string](block, "without"),
+			Function: aggregation.Function(readField[string](block, "function")),
+			Preview:  readField[bool](block, "preview"),
+			Interval: readField[time.Duration](i.Arguments, "interval"),
+		})
+	}
+}
+
+// compile returns the rule. The component has validated its selector.
+func (a Aggregation) compile() aggregation.Rule {
+	match, _ := selector.Parse(a.Match)
+	return aggregation.Rule{Match: match, Without: a.Without, Function: a.Function, Preview: a.Preview}
+}
+
+// takesSame reports whether two rules take the same series.
+func (a Aggregation) takesSame(b Aggregation) bool {
+	return a.Function == b.Function && a.compile().Match.String() == b.compile().Match.String()
+}
+
+func (a Aggregation) equals(b Aggregation) bool {
+	hasSameLabels := slices.Equal(slices.Sorted(slices.Values(a.Without)), slices.Sorted(slices.Values(b.Without)))
+	return a.takesSame(b) && hasSameLabels && a.Preview == b.Preview && a.Interval == b.Interval
+}
+
+// A placedAggregation is a rule of the new configuration.
+type placedAggregation struct {
+	aggregation.Rule
+	name     string
+	interval time.Duration
+	isNew    bool // it may take series that the running configuration does not aggregate so
+}
+
+// indexAggregations returns the rules of the new configuration by component.
+func indexAggregations(before, after graph) map[string][]placedAggregation {
+	index := map[string][]placedAggregation{}
+	for id, c := range after {
+		for i, a := range c.Aggregations {
+			index[id] = append(index[id], placedAggregation{
+				Rule:     a.compile(),
+				name:     nameRule(id, i),
+				interval: a.Interval,
+				isNew:    !isRunning(before, after, c, i),
+			})
+		}
+	}
+	return index
+}
+
+func nameRule(component string, index int) string {
+	return fmt.Sprintf("%s, rule %d", component, index+1)
+}
+
+// isRunning reports whether the i-th rule of c is running already, in a component of any name, for
+// the series of all components that forward to c.
+func isRunning(before, after graph, c *Component, i int) bool {
+	holders := slices.DeleteFunc(slices.Collect(maps.Keys(before)), func(id string) bool {
+		return !containsRule(before[id].Aggregations, c.Aggregations[i], c.Aggregations[:i])
+	})
+
+	for source := range after {
+		reachesHolder := func(holder string) bool { return before.reaches(source, holder) }
+		isUpstream := source != c.ID && before[source] != nil && after.reaches(source, c.ID)
+		if isUpstream && !slices.ContainsFunc(holders, reachesHolder) {
+			return false
+		}
+	}
+	return len(holders) > 0
+}
+
+// containsRule reports whether a running list has a rule, and leaves it at least the series that the
+// earlier rules of the new list leave it.
+func containsRule(running []Aggregation, rule Aggregation, earlier []Aggregation) bool {
+	i := slices.IndexFunc(running, rule.equals)
+	isGone := func(a Aggregation) bool { return !slices.ContainsFunc(earlier, a.takesSame) }
+	return i >= 0 && !slices.ContainsFunc(running[:i], isGone)
+}
+
+// reaches reports whether data flows from one component to another.
+func (g graph) reaches(from, to string) bool {
+	if from == to {
+		return true
+	}
+	return g[from] != nil && slices.ContainsFunc(g[from].ForwardTo, func(next string) bool { return g.reaches(next, to) })
+}
+
+// findTaker returns the rule that takes a series, or nil. The type of its samples is not known, and
+// assumed to be float.
+func findTaker(list []placedAggregation, series telemetry.Labels) *placedAggregation {
+	i := slices.IndexFunc(list, func(a placedAggregation) bool { return a.Takes(series, false) })
+	if i < 0 {
+		return nil
+	}
+	return &list[i]
+}
+
+// findReplacer returns the new rule whose aggregate would replace a series, or "".
+func (r router) findReplacer(writer string, series telemetry.Labels) (rule string) {
+	if len(r.aggregations) == 0 {
+		return ""
+	}
+
+	for _, paths := range r.listAlternatives(writer, series) {
+		f := followAll(paths, series)
+		if f.takenBy != nil && !f.takenBy.Preview && !f.arrivesRaw {
+			return f.takenBy.name
+		}
+	}
+	return ""
+}

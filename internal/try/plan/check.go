@@ -1,0 +1,196 @@
+package plan
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/model/relabel"
+
+	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/report/selector"
+	"github.com/divvy-collector/divvy/internal/telemetry/volume"
+	"github.com/divvy-collector/divvy/internal/try/queries"
+	"github.com/divvy-collector/divvy/web/ui/rules"
+)
+
+// A QueryReport describes how a new configuration affects users' queries.
+type QueryReport struct {
+	Files  []*queries.File `json:"files"`
+	Checks []QueryCheck    `json:"checks"`
+}
+
+// A QueryCheck is the verdict on one rule, or on another reason why series change.
+type QueryCheck struct {
+	Change  string `json:"change"`
+	Preview bool   `json:"preview,omitempty"` // the verdict applies once preview is off
+	queries.Result
+}
+
+// Passes reports whether the results of all queries are known to stay the same.
+func (r QueryReport) Passes() bool {
+	return !slices.ContainsFunc(r.Checks, func(c QueryCheck) bool { return !c.Preview && !c.Verdict.Passes() })
+}
+
+// MissingSeriesNote begins the note of a State about a node that has not responded.
+const MissingSeriesNote = "The series of node "
+
+// IsSampled reports whether the state has only some of the series, so that CheckQueries needs shapes.
+func (s State) IsSampled() bool {
+	return slices.ContainsFunc(s.Series, func(sample volume.Sample) bool { return len(sample.Series) < sample.Total })
+}
+
+// CheckQueries sets p.Queries. running is the state that p was computed from.
+func (p *Plan) CheckQueries(set *queries.Set, running State, shapes report.Shapes) {
+	impact := newImpact(p, running.IsSampled())
+	for _, s := range slices.Concat(running.Series, shapes.Samples) {
+		for _, series := range s.Series {
+			impact.addSeries(s.Component, series)
+		}
+	}
+
+	effects := impact.listEffects()
+	hasNewRules := p.addUnsent(effects, impact.isSent)
+	isPreview := p.addAggregations(effects)
+
+	p.Queries = &QueryReport{Files: set.Files, Checks: []QueryCheck{}}
+	for _, change := range slices.Sorted(maps.Keys(effects)) {
+		p.Queries.Checks = append(p.Queries.Checks, QueryCheck{change, isPreview[change], set.Check(effects[change]...)})
+	}
+
+	gaps := p.gaps
+	if hasNewRules || len(p.Lost)+len(p.Relabeled)+len(p.Dropped) > 0 {
+		gaps = slices.Concat(gaps, listMissingSeries(running, shapes))
+	}
+	for _, gap := range gaps {
+		finding := queries.Finding{Verdict: queries.Unknown, Reason: gap}
+		result := queries.Result{Verdict: queries.Unknown, Findings: []queries.Finding{finding}}
+		p.Queries.Checks = append(p.Queries.Checks, QueryCheck{Change: "effects that are not computed", Result: result})
+	}
+}
+
+// listMissingSeries returns the reasons why new rules may affect series that are not known.
+func listMissingSeries(running State, shapes report.Shapes) (reasons []string) {
+	for _, note := range running.Notes {
+		if strings.HasPrefix(note, MissingSeriesNote) {
+			reasons = append(reasons, note)
+		}
+	}
+
+	if running.IsSampled() && !shapes.IsComplete {
+		reasons = append(reasons, "The sample of series may lack some metrics: "+
+			"a node has not listed all of them, or runs an older version.")
+	}
+	return reasons
+}
+
+// An effectIndex has the effects of each change.
+type effectIndex map[string][]queries.Effect
+
+// addUnsent adds the effects of new rules that drop metrics by name on those that have no series now,
+// such as a counter of rare errors. It reports whether any relabelling rule is new.
+func (p *Plan) addUnsent(effects effectIndex, isSent map[string]bool) (hasNewRules bool) {
+	for id, c := range p.router.after {
+		for _, list := range c.Rules {
+			for i, rule := range list {
+				compiled, err := rule.Compile()
+				if err != nil || p.router.hasRun(c, rule) {
+					continue
+				}
+
+				hasNewRules = true
+				if isFilter(compiled) && slices.Contains(rule.SourceLabels, labels.MetricName) {
+					scope := queries.Unsent{IsSent: isSent, DroppedBy: compiled}
+					doubt := queries.Doubt(scope, "may read a metric that has no series now, and that the rule would drop")
+					effects[nameRule(id, i)] = append(effects[nameRule(id, i)], doubt)
+				}
+			}
+		}
+	}
+	return hasNewRules
+}
+
+// hasRun reports whether the running version of c, or a component that c may replace, has a rule.
+func (r router) hasRun(c *Component, rule *rules.Rule) bool {
+	isSame := func(other *rules.Rule) bool { return other.Line() == rule.Line() }
+	for id, running := range r.before {
+		isReplaced := r.after[id] == nil && r.before[c.ID] == nil
+		if (id == c.ID || isReplaced) && slices.ContainsFunc(slices.Concat(running.Rules...), isSame) {
+			return true
+		}
+	}
+	return false
+}
+
+// addAggregations adds the effects of the new aggregation rules and of all previews. It returns the
+// names of the previews.
+func (p *Plan) addAggregations(effects effectIndex) (isPreview map[string]bool) {
+	isPreview = map[string]bool{}
+	for id, list := range p.router.aggregations {
+		var context queries.Aggregation
+		for _, a := range list {
+			context.Rule = a.Rule
+			context.Interval = a.interval
+			if a.isNew || a.Preview {
+				isPreview[a.name] = a.Preview
+				effects[a.name] = append(effects[a.name], queries.Aggregate(context))
+				effects[a.name] = append(effects[a.name], p.router.after.listInterferences(id, a)...)
+			}
+
+			context.Earlier = append(context.Earlier, a.Rule)
+		}
+	}
+	return isPreview
+}
+
+// listInterferences returns a doubt for each rule after a component that reads a label which the
+// aggregation removes, or changes one that the check depends on.
+func (g graph) listInterferences(id string, a placedAggregation) (doubts []queries.Effect) {
+	ofNames := slices.DeleteFunc(slices.Clone(a.Match), func(m *labels.Matcher) bool { return m.Name != labels.MetricName })
+
+	for _, next := range slices.Sorted(maps.Keys(g)) {
+		if !g.reaches(id, next) {
+			continue
+		}
+
+		for _, list := range g[next].Rules {
+			for i, rule := range list {
+				compiled, err := rule.Compile()
+				if err != nil || !a.conflictsWith(compiled, ofNames) {
+					continue
+				}
+
+				scope := queries.Matching(ofNames)
+				if compiled.TargetLabel == labels.MetricName {
+					scope = nil
+				}
+				doubts = append(doubts, queries.Doubt(scope, "may read aggregates that "+nameRule(next, i)+" changes"))
+			}
+		}
+	}
+	return doubts
+}
+
+func (a placedAggregation) conflictsWith(rule *relabel.Config, ofNames selector.Selector) bool {
+	needsMatch := rule.Action == relabel.Replace || rule.Action == relabel.Drop
+	if needsMatch && !queries.MayMatch(rule, ofNames) {
+		return false
+	}
+
+	switch rule.Action {
+	case relabel.LabelDrop, relabel.LabelKeep: // the first label keeps the runs of a counter apart
+		return rule.Regex.MatchString(a.Without[0]) == (rule.Action == relabel.LabelDrop)
+	case relabel.LabelMap:
+		return slices.ContainsFunc(a.Without, rule.Regex.MatchString)
+	}
+
+	for _, source := range rule.SourceLabels {
+		if slices.Contains(a.Without, string(source)) {
+			return true
+		}
+	}
+	isTarget := func(m *labels.Matcher) bool { return m.Name == rule.TargetLabel }
+	return rule.TargetLabel == labels.MetricName || slices.Contains(a.Without, rule.TargetLabel) ||
+		slices.ContainsFunc(a.Match, isTarget)
+}
