@@ -45,7 +45,12 @@ func (r *Reporter) Volume(ctx context.Context, q volume.Query) (Volume, error) {
 	for _, part := range polled.values() {
 		b.AddReport(part)
 	}
-	return Volume{Report: b.Build(), Nodes: len(polled.responses), Silent: nonNil(polled.silent), Proposals: proposals}, nil
+	return Volume{
+		Report:    b.Build(),
+		Nodes:     len(polled.responses),
+		Silent:    nonNil(polled.silent),
+		Proposals: proposals,
+	}, nil
 }
 
 // A volumeMeter measures and samples the data that this node sends. It caches the last report, so

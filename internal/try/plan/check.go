@@ -147,7 +147,8 @@ func (p *Plan) addAggregations(effects effectIndex) (isPreview map[string]bool) 
 // listInterferences returns a doubt for each rule after a component that reads a label which the
 // aggregation removes, or changes one that the check depends on.
 func (g graph) listInterferences(id string, a placedAggregation) (doubts []queries.Effect) {
-	ofNames := slices.DeleteFunc(slices.Clone(a.Match), func(m *labels.Matcher) bool { return m.Name != labels.MetricName })
+	isOther := func(m *labels.Matcher) bool { return m.Name != labels.MetricName }
+	ofNames := slices.DeleteFunc(slices.Clone(a.Match), isOther)
 
 	for _, next := range slices.Sorted(maps.Keys(g)) {
 		if !g.reaches(id, next) {

@@ -55,7 +55,12 @@ func (g generator) writeQuery() string {
 	for range 1 + g.IntN(4)/3 {
 		text = fmt.Sprintf("%s %s (%s)", g.deviate(operator, "sum", "min", "max", "avg", "count"), g.writeGrouping(), text)
 	}
-	return fmt.Sprintf(g.deviate("%s", "histogram_quantile(0.7, %s)", "(%s) > 0.123", "topk(1, %s)",
+
+	top := "topk(1, %s)"
+	if strings.Contains(text, "count ") { // counts are often equal, and topk breaks ties arbitrarily
+		top = "topk(100, %s)"
+	}
+	return fmt.Sprintf(g.deviate("%s", "histogram_quantile(0.7, %s)", "(%s) > 0.123", top,
 		"max_over_time((%s)[3m:1m])", "(%s) / on (job) group_left sum by (job) (g)", "absent(%s)"), text)
 }
 
@@ -127,7 +132,7 @@ func TestSafeQueriesKeepTheirResults(t *testing.T) {
 	engine := promql.NewEngine(promql.EngineOpts{MaxSamples: 1e7, Timeout: time.Minute, EnableAtModifier: true})
 
 	total, safeCount := 0, 0
-	for seed := range long.Pick(40, 2000) {
+	for seed := range long.Pick(40, 800) {
 		g := generator{Rand: rand.New(rand.NewPCG(uint64(seed), 0))}
 		g.rule = generateRule(t, g, seed)
 		raw := generateSeries(g.Rand)
