@@ -172,7 +172,7 @@ func TestPlanPredictsTheVolume(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.awaitOutput("plan "+next+" --queries "+alerts, `breaks: .*alerts.yaml, alert "Logins": groups by user`)
-	c.awaitOutput("volume --queries "+alerts, `logins_total +20 +instance +10 +safe: 1 query`, `logins_total +20 +user +2 +breaks`)
+	c.awaitOutput("volume --queries "+alerts, `logins_total +20 +without instance +10 +safe: 1 query`, `logins_total +20 +without user +2 +breaks`)
 
 	plan([]string{"series_limit = 100", "sample_limit = 1"}, "effect of sample_limit .* is not computed")
 	edits := []string{

@@ -29,12 +29,19 @@ type proposedRule struct {
 
 func (r proposedRule) passes() bool { return r.Result == nil || r.Verdict.Passes() }
 
-// listProposedRules returns the rules for each family that has any, the best first. set may be nil.
+func (r proposedRule) drops() bool { return len(r.Without) == 0 }
+
+// listProposedRules returns the rules for each family that has any: its aggregation rules, the best
+// first, and then its drop rule. set may be nil.
 func listProposedRules(families []volume.Family, set *queries.Set) (byFamily [][]proposedRule, err error) {
 	for _, f := range families {
 		var rules []proposedRule
 		for _, p := range f.Proposals {
 			rules = append(rules, proposedRule{Metric: f.Metric, Series: f.Series, Proposal: p, NeedsFunction: f.NeedsFunction})
+		}
+		if f.DropRule != "" {
+			drop := volume.Proposal{Without: []string{}, Rule: f.DropRule}
+			rules = append(rules, proposedRule{Metric: f.Metric, Series: f.Series, Proposal: drop})
 		}
 
 		if set != nil {
@@ -49,8 +56,8 @@ func listProposedRules(families []volume.Family, set *queries.Set) (byFamily [][
 	return byFamily, nil
 }
 
-// checkRules adds the verdicts to the rules of a family. If no query uses the family, it returns the
-// rule that drops it instead.
+// checkRules adds the verdicts to the rules of a family. If no query uses the family, it returns only
+// the drop rule.
 func checkRules(f volume.Family, rules []proposedRule, set *queries.Set) ([]proposedRule, error) {
 	match, err := selector.Parse(f.Match)
 	if err != nil {
@@ -58,13 +65,16 @@ func checkRules(f volume.Family, rules []proposedRule, set *queries.Set) ([]prop
 	}
 	scope := queries.Matching(match)
 
-	if result := set.Check(queries.Drop(scope)); result.Verdict == queries.NotUsed && f.DropRule != "" {
-		drop := volume.Proposal{Without: []string{}, Rule: f.DropRule}
-		return []proposedRule{{Metric: f.Metric, Series: f.Series, Proposal: drop, Result: &result}}, nil
-	}
-
 	for i := range rules {
 		r := &rules[i]
+		if r.drops() {
+			r.Result = new(set.Check(queries.Drop(scope)))
+			if r.Verdict == queries.NotUsed {
+				return []proposedRule{*r}, nil
+			}
+			continue
+		}
+
 		rule := aggregation.Rule{Match: match, Without: r.Without}
 		if f.NeedsFunction {
 			function, isAgreed := set.FindFunction(scope)
@@ -76,14 +86,13 @@ func checkRules(f volume.Family, rules []proposedRule, set *queries.Set) ([]prop
 		r.Result = new(set.Check(queries.Aggregate(queries.Aggregation{Rule: rule})))
 	}
 
-	isSafe := func(r proposedRule) bool { return r.passes() }
-	if i := slices.IndexFunc(rules, isSafe); i > 0 {
+	if i := slices.IndexFunc(rules, proposedRule.passes); i > 0 {
 		rules[0], rules[i] = rules[i], rules[0]
 	}
 	return rules, nil
 }
 
-// showProposals prints the table of rules, and the best rule for each metric. set may be nil.
+// showProposals prints the table of rules, and the rules to paste. set may be nil.
 func showProposals(p printer, silent []report.Silent, byFamily [][]proposedRule, set *queries.Set) {
 	p.warnSilent(silent)
 	if set != nil {
@@ -91,8 +100,7 @@ func showProposals(p printer, silent []report.Silent, byFamily [][]proposedRule,
 		p.printRaw("")
 	}
 	if len(byFamily) == 0 {
-		p.printLine("No aggregation rule would save a fifth of the series of the largest metrics.")
-		p.printLine("With --by, --rules prints rules that drop series, lines or OTLP data.")
+		p.printLine("No rule can be proposed for the metrics that match this query.")
 		return
 	}
 
@@ -107,7 +115,8 @@ func showProposals(p printer, silent []report.Silent, byFamily [][]proposedRule,
 	}
 	showConditions(p, conditions)
 
-	showRuleTexts(p, byFamily)
+	showAggregationRules(p, byFamily)
+	showDropRules(p, all)
 	switch {
 	case set == nil:
 		p.printLine("\n// These rules may break queries. --queries checks them against your dashboards and alerts.")
@@ -120,15 +129,19 @@ func formatProposals(rules []proposedRule) *table {
 	t := &table{columns: []column{
 		{title: "METRIC", minWidth: 30},
 		{title: "SERIES", right: true},
-		{title: "WITHOUT"},
+		{title: "RULE"},
 		{title: "AFTER", right: true},
 		{title: "FUNCTION"},
 		{title: "QUERIES"},
 	}}
 
 	for _, r := range rules {
-		row := newRow(r.Metric, human.Count(r.Series), strings.Join(r.Without, ", "), human.Count(r.After),
-			string(r.Function), "")
+		action := "without " + strings.Join(r.Without, ", ")
+		if r.drops() {
+			action = "drop"
+		}
+
+		row := newRow(r.Metric, human.Count(r.Series), action, human.Count(r.After), string(r.Function), "")
 		if r.NeedsFunction {
 			row[4].text = "choose"
 		}
@@ -140,28 +153,33 @@ func formatProposals(rules []proposedRule) *table {
 	return t
 }
 
-// showRuleTexts prints one rule for each metric, because the first matching rule takes its series.
-func showRuleTexts(p printer, byFamily [][]proposedRule) {
-	for _, component := range []string{"prometheus.aggregate", "prometheus.relabel"} {
-		heading := "\n// In " + component + ":"
-		for _, rules := range byFamily {
-			best := rules[0]
-			drops := len(best.Without) == 0
-			if !best.passes() || drops != (component == "prometheus.relabel") {
-				continue
-			}
-
-			if heading != "" {
-				p.printRaw(heading)
-				heading = ""
-			}
-			for _, other := range rules[1:] {
-				if other.passes() {
-					p.printLine("// The next rule can also have: without = %s", volume.FormatList(other.Without))
-				}
-			}
-			printRule(p, best.Rule)
+// showAggregationRules prints one rule for each metric, because the first matching rule takes its series.
+func showAggregationRules(p printer, byFamily [][]proposedRule) {
+	hasHeading := false
+	for _, all := range byFamily {
+		rules := slices.DeleteFunc(slices.Clone(all), func(r proposedRule) bool { return r.drops() || !r.passes() })
+		if len(rules) == 0 {
+			continue
 		}
+
+		if !hasHeading {
+			p.printLine("\n// In prometheus.aggregate:")
+			hasHeading = true
+		}
+		for _, other := range rules[1:] {
+			p.printLine("// The next rule can also have: without = %s", volume.FormatList(other.Without))
+		}
+		printRule(p, rules[0].Rule)
+	}
+}
+
+func showDropRules(p printer, all []proposedRule) {
+	rules := slices.DeleteFunc(slices.Clone(all), func(r proposedRule) bool { return !r.drops() || !r.passes() })
+	if len(rules) > 0 {
+		p.printLine("\n// In prometheus.relabel, for the metrics that you do not need:")
+	}
+	for _, r := range rules {
+		printRule(p, r.Rule)
 	}
 }
 

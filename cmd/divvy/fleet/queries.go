@@ -104,7 +104,7 @@ func showQueryReport(p printer, r plan.QueryReport) {
 	showFiles(p, r.Files)
 
 	if len(r.Checks) == 0 {
-		p.printLine("\nQueries: no series changes")
+		p.printLine("\nQueries: no series is dropped, relabeled or newly aggregated")
 		return
 	}
 

@@ -21,6 +21,7 @@ import (
 // volumeOptions are the flags of divvy fleet volume.
 type volumeOptions struct {
 	volume.Query
+	hasLimit   bool
 	withRules  bool
 	queryPaths []string
 }
@@ -33,19 +34,22 @@ func newVolume(s *session) *cobra.Command {
 		Short: "Show where series and bytes come from",
 		Long: "Show the data that the fleet sends: active series by metric, job and target, with their growth and\n" +
 			"churn in the last hour; lines by stream label; OTLP by service; and the labels with most values.\n\n" +
-			"--rules proposes aggregation rules for the largest metrics instead, and --queries checks them.",
+			"--rules proposes rules that aggregate or drop the 20 largest metrics, and --queries checks them.",
 		Example: "  divvy fleet volume\n" +
 			"  divvy fleet volume --rules --queries dashboards/ --queries rules/\n" +
 			"  divvy fleet volume '{job=\"api\"}' --by path --limit 3 --rules",
 		Args: requireArgRange(0, 1, "at most one selector"),
-		RunE: func(cmd *cobra.Command, args []string) error { return exitFailed(s.runVolume(cmd.Context(), o, args)) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.hasLimit = cmd.Flags().Changed("limit")
+			return exitFailed(s.runVolume(cmd.Context(), o, args))
+		},
 	}
 
 	fs := cmd.Flags()
 	fs.StringVar(&o.By, "by", "", "group by this `label`, or by metric, target or service")
 	fs.StringVar(&o.Component, "component", "", "`ID` of the component that sends the data")
 	fs.IntVar(&o.Limit, "limit", 10, "`number` of rows in each table")
-	fs.BoolVar(&o.withRules, "rules", false, "propose aggregation rules; with --by, print the rule that drops each row")
+	fs.BoolVar(&o.withRules, "rules", false, "propose rules that reduce the data; with --by, print the rule that drops each row")
 	addQueriesFlag(cmd, &o.queryPaths)
 	return cmd
 }
@@ -63,6 +67,9 @@ func (s *session) runVolume(ctx context.Context, o volumeOptions, selectors []st
 	req := apiRequest{"volume", params}
 	if hasQueries || (o.withRules && o.By == "") {
 		params.Set("rules", "true")
+		if !o.hasLimit {
+			params.Del("limit") // proposals have another default than tables
+		}
 		return s.proposeRules(ctx, req, o.queryPaths)
 	}
 
@@ -112,7 +119,14 @@ func (s *session) proposeRules(ctx context.Context, req apiRequest, queryPaths [
 		checks := append([]proposedRule{}, slices.Concat(byFamily...)...)
 		return json.NewEncoder(s.Out).Encode(checkedVolume{v, set.Files, checks})
 	}
-	showProposals(s.newPrinter(), v.Proposals.Silent, byFamily, set)
+
+	p := s.newPrinter()
+	showProposals(p, v.Proposals.Silent, byFamily, set)
+	for _, t := range v.Tables {
+		if set == nil && t.Signal != volume.Series {
+			showVolumeTable(p, t, true)
+		}
+	}
 	return nil
 }
 
@@ -126,13 +140,7 @@ func showVolume(p printer, v report.Volume, withRules bool) {
 	p.printLine("Sent by %s. Growth, churn and traffic cover the last %s.",
 		formatCount(v.Nodes, "node"), formatDuration(v.Span))
 	for _, t := range v.Tables {
-		p.printLine("\n%s %s by %s", human.Count(t.Total.Count), t.Signal, t.By)
-		formatVolume(t).write(p)
-		for _, row := range t.Rows {
-			if withRules {
-				showSaving(p, t.Signal, row.Count, row.Saving)
-			}
-		}
+		showVolumeTable(p, t, withRules)
 	}
 	if len(v.Labels) == 0 {
 		return
@@ -148,6 +156,18 @@ func showVolume(p printer, v report.Volume, withRules bool) {
 		t.addRow(newRow(human.Count(l.Values), human.Count(l.Count)+" "+l.Signal, l.Name)...)
 	}
 	t.write(p)
+}
+
+func showVolumeTable(p printer, t volume.Table, withRules bool) {
+	p.printLine("\n%s %s by %s", human.Count(t.Total.Count), t.Signal, t.By)
+	formatVolume(t).write(p)
+	if !withRules {
+		return
+	}
+
+	for _, row := range t.Rows {
+		showSaving(p, t.Signal, row.Count, row.Saving)
+	}
 }
 
 func formatVolume(v volume.Table) *table {

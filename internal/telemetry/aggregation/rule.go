@@ -3,6 +3,7 @@
 package aggregation
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
@@ -43,6 +44,20 @@ func HasCounterSuffix(name string) bool {
 // IsScrapeReport reports whether a metric describes a scrape, as up does. No rule takes it.
 func IsScrapeReport(name string) bool {
 	return name == "up" || strings.HasPrefix(name, "scrape_")
+}
+
+// PreviewSuffix ends the names of the outputs of a rule with Preview.
+const PreviewSuffix = ":aggregated"
+
+var markPattern = regexp.MustCompile(`^aggregated(-[0-9a-zA-Z]+)?$`)
+
+// IsMark reports whether a label value is one that marks the output of a rule.
+func IsMark(value string) bool { return markPattern.MatchString(value) }
+
+// IsOutput reports whether a series is the output of a rule.
+func IsOutput(series labels.Labels) (isOutput bool) {
+	series.Range(func(l labels.Label) { isOutput = isOutput || IsMark(l.Value) })
+	return isOutput
 }
 
 // Takes reports whether the rule takes a series, whose samples are floats or native histograms.

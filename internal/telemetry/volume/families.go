@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"iter"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -57,23 +56,23 @@ func splitSelector(s selector.Selector) (ofNames, ofSeries selector.Selector) {
 	return ofNames, ofSeries
 }
 
-// aggregateMark matches the label value by which prometheus.aggregate marks its output.
-var aggregateMark = regexp.MustCompile(`^aggregated(-[0-9a-zA-Z]+)?$`)
-
 // A rawScan lists the selected series of a Snapshot that a new aggregation rule can take.
 type rawScan struct {
 	seriesScan
 	hashes     []uint64 // by the number of a label; 0 until it is examined
 	isName     []bool
 	isExcluded []bool
+
+	excludedNames map[uint32]bool // of the selected series that listSeries has left out
 }
 
 func newRawScan(s Snapshot, matchers selector.Selector) *rawScan {
 	return &rawScan{
-		seriesScan: seriesScan{Snapshot: s, matchers: matchers, labels: make([]scannedLabel, s.Labels)},
-		hashes:     make([]uint64, s.Labels),
-		isName:     make([]bool, s.Labels),
-		isExcluded: make([]bool, s.Labels),
+		seriesScan:    seriesScan{Snapshot: s, matchers: matchers, labels: make([]scannedLabel, s.Labels)},
+		hashes:        make([]uint64, s.Labels),
+		isName:        make([]bool, s.Labels),
+		isExcluded:    make([]bool, s.Labels),
+		excludedNames: map[uint32]bool{},
 	}
 }
 
@@ -82,10 +81,11 @@ func (s *rawScan) classifyLabel(id uint32) {
 	s.hashes[id] = mixHash(xxhash.Sum64(name)+3*xxhash.Sum64(value)) | 1
 	s.isName[id] = string(name) == labels.MetricName
 
+	text := string(value)
 	if s.isName[id] {
-		s.isExcluded[id] = aggregation.IsScrapeReport(string(value)) || strings.HasSuffix(string(value), ":aggregated")
+		s.isExcluded[id] = aggregation.IsScrapeReport(text) || strings.HasSuffix(text, aggregation.PreviewSuffix)
 	} else {
-		s.isExcluded[id] = aggregateMark.Match(value)
+		s.isExcluded[id] = aggregation.IsMark(text)
 	}
 }
 
@@ -95,7 +95,7 @@ func (s *rawScan) listSeries() iter.Seq2[uint32, []uint32] {
 	return func(yield func(uint32, []uint32) bool) {
 		for ids := range s.Series {
 			nameAt, found := -1, 0
-			isExcluded := false
+			isRejected, isExcluded := false, false
 			for i, id := range ids {
 				if s.hashes[id] == 0 {
 					s.classifyLabel(id)
@@ -106,15 +106,29 @@ func (s *rawScan) listSeries() iter.Seq2[uint32, []uint32] {
 
 				l := s.examineLabel(id)
 				found += int(l.required)
-				isExcluded = isExcluded || l.rejects || s.isExcluded[id]
+				isRejected = isRejected || l.rejects
+				isExcluded = isExcluded || s.isExcluded[id]
 			}
 
-			isSelected := nameAt >= 0 && !isExcluded && found >= required
-			if isSelected && !yield(ids[nameAt], ids) {
+			switch {
+			case nameAt < 0 || isRejected || found < required:
+			case isExcluded:
+				s.excludedNames[ids[nameAt]] = true
+			case !yield(ids[nameAt], ids):
 				return
 			}
 		}
 	}
+}
+
+// listPreviewed returns the metrics of which listSeries has seen a preview.
+func (s *rawScan) listPreviewed() (names []string) {
+	for id := range s.excludedNames {
+		if name, ok := strings.CutSuffix(s.readValue(id), aggregation.PreviewSuffix); ok {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func (s *rawScan) readValue(id uint32) string {

@@ -25,27 +25,37 @@ var podLabels = []string{
 	"pod_ip", "container_id", "kubernetes_node",
 }
 
-// MaxFamilies is the number of families for which rules can be proposed at once.
-const MaxFamilies = 50
+// The number of families for which rules are proposed at once.
+const (
+	defaultFamilies = 20
+	maxFamilies     = 50
+)
 
-// ListCandidates returns the largest families in the counts of all nodes. A limit of 0 means 10.
+// ListCandidates returns the largest families in the counts of all nodes. A limit of 0 means 20.
 func ListCandidates(counts []FamilyCount, limit int) (candidates []Candidate) {
 	for _, f := range mergeFamilies(counts) {
-		// Quantiles cannot be combined, and a configuration cannot contain invalid UTF-8.
-		if f.Values[model.QuantileLabel] > 0 || !isPrintable(f.Names[0]) {
-			continue
+		// A configuration cannot contain invalid UTF-8.
+		if isPrintable(f.Names[0]) {
+			candidates = append(candidates, Candidate{Names: f.Names, Without: f.listRemovable()})
 		}
-
-		c := Candidate{Names: f.Names}
-		if pods := slices.DeleteFunc(slices.Clone(podLabels), f.lacksLabel); len(pods) > 0 {
-			c.Without = append(c.Without, pods)
-		}
-		if label, ok := f.findLargestLabel(); ok {
-			c.Without = append(c.Without, []string{label})
-		}
-		candidates = append(candidates, c)
 	}
-	return candidates[:min(len(candidates), cmp.Or(max(limit, 0), 10), MaxFamilies)]
+	return candidates[:min(len(candidates), cmp.Or(max(limit, 0), defaultFamilies), maxFamilies)]
+}
+
+// listRemovable returns the sets of labels that a rule might remove.
+func (f FamilyCount) listRemovable() (sets [][]string) {
+	// Quantiles cannot be combined.
+	if !f.lacksLabel(model.QuantileLabel) {
+		return nil
+	}
+
+	if pods := slices.DeleteFunc(slices.Clone(podLabels), f.lacksLabel); len(pods) > 0 {
+		sets = append(sets, pods)
+	}
+	if label, ok := f.findLargestLabel(); ok {
+		sets = append(sets, []string{label})
+	}
+	return sets
 }
 
 // isPrintable reports whether a name is valid UTF-8, and was so before it was encoded as JSON.
@@ -69,6 +79,8 @@ func (f FamilyCount) findLargestLabel() (name string, ok bool) {
 type GroupCount struct {
 	Series   int64    `json:"series"`
 	Sketches []sketch `json:"sketches"` // of the series that remain, for each element of Without
+
+	HasPreview bool `json:"hasPreview,omitempty"` // the snapshot has outputs of a preview
 }
 
 // CountGroups returns a count for each candidate. The groups of different components are distinct,
@@ -101,6 +113,12 @@ func (s Snapshot) CountGroups(component string, matchers selector.Selector, cand
 	for i := range counts {
 		for _, b := range builders[i] {
 			counts[i].Sketches = append(counts[i].Sketches, newSketch(b.hashes))
+		}
+	}
+
+	for _, name := range scan.listPreviewed() {
+		if i, ok := index.byName[name]; ok {
+			counts[i].HasPreview = true
 		}
 	}
 	return counts

@@ -40,7 +40,7 @@ const (
 )
 
 // Propose returns the rules for some candidates. counts has the results of CountGroups for all
-// snapshots of the fleet.
+// snapshots of the fleet. A family with a preview is left out, because it has a rule already.
 func Propose(matchers selector.Selector, candidates []Candidate, counts [][]GroupCount) []Family {
 	_, ofSeries := splitSelector(matchers)
 
@@ -48,12 +48,14 @@ func Propose(matchers selector.Selector, candidates []Candidate, counts [][]Grou
 	for i, c := range candidates {
 		f := newFamily(c.Names, ofSeries)
 		sketches := make([]sketch, len(c.Without))
+		hasPreview := false
 		for _, part := range counts {
 			if len(part) != len(candidates) || len(part[i].Sketches) != len(sketches) {
 				continue
 			}
 
 			f.Series += part[i].Series
+			hasPreview = hasPreview || part[i].HasPreview
 			for j, s := range part[i].Sketches {
 				sketches[j] = newSketch(slices.Concat(sketches[j], s))
 			}
@@ -62,7 +64,7 @@ func Propose(matchers selector.Selector, candidates []Candidate, counts [][]Grou
 		for j, s := range sketches {
 			f.addProposal(c.Without[j], s.estimate())
 		}
-		if f.Series > 0 {
+		if f.Series > 0 && !hasPreview {
 			families = append(families, f)
 		}
 	}

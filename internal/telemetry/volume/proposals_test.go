@@ -106,6 +106,40 @@ func TestEachProposalLeavesItsNumberOfSeries(t *testing.T) {
 	f(`h_bucket{le="1", job!="j0"}`, "h[instance] false")
 }
 
+func TestEachRawMetricHasDropRule(t *testing.T) {
+	var series []labels.Labels
+	add := func(name string, more ...string) {
+		series = append(series, labels.FromStrings(append(more, "__name__", name)...))
+	}
+	add("a_total:aggregated", "job", "a", "pod", "aggregated-k3x9f2")
+	for i := range 30 {
+		value := fmt.Sprint(i)
+		add("a_total", "job", "a", "pod", value)
+		add("a_total", "job", "b", "pod", value)
+		add("logins_total", "user_id", value, "session", value)
+		add("s", "quantile", "0.5", "pod", value)
+		add("done_total", "code", value, "pod", "aggregated-k3x9f2")
+		add("up", "pod", value)
+		add("scrape_samples_scraped", "pod", value)
+	}
+
+	f := func(text, want string) {
+		t.Helper()
+		var got []string
+		for _, family := range propose(t, text, series, "out") {
+			got = append(got, fmt.Sprintf("%s %d", family.Metric, len(family.Proposals)))
+			if dropped := countDropped(t, family.DropRule, series...); dropped != family.Series {
+				t.Errorf("%s drops %d series, want %d", family.DropRule, dropped, family.Series)
+			}
+		}
+		if strings.Join(got, "; ") != want {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+	f("", "logins_total 0; s 0")
+	f(`job="b"`, "a_total 1")
+}
+
 func TestGroupsAreCountedOnceForEachComponent(t *testing.T) {
 	var series []labels.Labels
 	for i := range 30_000 {

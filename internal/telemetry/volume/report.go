@@ -43,7 +43,7 @@ type Query struct {
 	By        string `json:"by,omitempty"`        // a label or a grouping; empty: the usual tables
 	Selector  string `json:"selector,omitempty"`  // of series, streams, or the label service
 	Component string `json:"component,omitempty"` // the sending component; empty: all
-	Limit     int    `json:"limit,omitempty"`     // of the rows in each table; 0: 10
+	Limit     int    `json:"limit,omitempty"`     // of the rows in each table; 0: 10, and 20 families
 	Propose   bool   `json:"-"`                   // aggregation rules too
 }
 

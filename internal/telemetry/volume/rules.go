@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/fleet/report/selector"
 )
 
 func (b *Builder) suggestForRow(signal string, lset labels.Labels) Saving {
@@ -25,18 +27,20 @@ func (b *Builder) suggestForRow(signal string, lset labels.Labels) Saving {
 
 // suggestRule returns the relabeling rule that drops the selected items which also match matchers.
 func (b *Builder) suggestRule(matchers ...*labels.Matcher) Saving {
+	all := slices.Concat(matchers, b.selector)
+
 	var names, patterns []string
 	example := labels.NewBuilder(labels.EmptyLabels())
-	for _, m := range slices.Concat(matchers, b.selector) {
+	for _, m := range all {
 		switch {
-		case example.Get(m.Name) != "" && example.Get(m.Name) != anyValue: // the value is fixed already
+		case isImplied(m, all):
 			continue
 		case m.Type == labels.MatchEqual:
 			patterns = append(patterns, regexp.QuoteMeta(m.Value))
 			example.Set(m.Name, m.Value)
 		case m.Type == labels.MatchRegexp && !strings.ContainsAny(m.Value, "^$"):
 			patterns = append(patterns, "("+m.Value+")")
-			example.Set(m.Name, append(m.SetMatches(), m.Prefix()+anyValue)[0])
+			example.Set(m.Name, chooseExample(m.Name, all))
 		default:
 			return Saving{}
 		}
@@ -46,6 +50,28 @@ func (b *Builder) suggestRule(matchers ...*labels.Matcher) Saving {
 	rule := fmt.Sprintf("rule {\n\tsource_labels = [%s]\n\tregex         = %q\n\taction        = \"drop\"\n}\n",
 		strings.Join(names, ", "), strings.Join(patterns, ";"))
 	return Saving{Example: example.Labels().String(), Rule: rule}
+}
+
+// isImplied reports whether another matcher of a list fixes the label of m at a value that m accepts.
+func isImplied(m *labels.Matcher, all []*labels.Matcher) bool {
+	i := slices.IndexFunc(all, func(other *labels.Matcher) bool {
+		return other.Name == m.Name && other.Type == labels.MatchEqual
+	})
+	return i >= 0 && all[i] != m && m.Matches(all[i].Value)
+}
+
+// chooseExample returns a value for a label that has matchers, if possible one that they all accept.
+func chooseExample(label string, all []*labels.Matcher) string {
+	ofLabel := slices.DeleteFunc(slices.Clone(all), func(m *labels.Matcher) bool { return m.Name != label })
+
+	var values []string
+	for _, m := range ofLabel {
+		values = append(values, m.SetMatches()...)
+		values = append(values, m.Prefix()+anyValue)
+	}
+
+	isAccepted := func(value string) bool { return selector.Selector(ofLabel).Matches(labels.FromStrings(label, value)) }
+	return values[max(slices.IndexFunc(values, isAccepted), 0)]
 }
 
 // anyValue stands in an example for the value of a label that a regular expression selects.

@@ -3,6 +3,7 @@ package volume_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -57,7 +58,18 @@ func TestEachRuleSavesItsRow(t *testing.T) {
 		series = append(series, labels.FromStrings("__name__", pick("a", "a_b"), "job", pick("x.y", "x-y", `"q"|`), "instance", pick("[::1]:80", "b:80"),
 			"path", pick("", "/", "/a\n"), "id", fmt.Sprint(i)).WithoutEmpty())
 	}
-	for _, q := range []volume.Query{{}, {By: "path"}, {Selector: `job="x.y"`}, {Selector: `path=""`}, {Selector: `job=~"x.*", path=~"/|/b"`}, {Selector: `path!="/"`}} {
+	queries := []volume.Query{
+		{},
+		{By: "path"},
+		{Selector: `job="x.y"`},
+		{Selector: `path=""`},
+		{Selector: `job=~"x.*", path=~"/|/b"`},
+		{Selector: `path!="/"`},
+		{Selector: `job=~"x.*", job=~"x-y|z"`},
+		{Selector: `job=~"x.*", job!="x-y"`},
+		{Selector: `job!="x-y", job="x.y"`},
+	}
+	for _, q := range queries {
 		report, want := measure(q, newTable(series[:80]), newTable(series[80:])), int64(0)
 		matchers, _ := selector.Parse(q.Selector)
 		for _, lset := range series {
@@ -70,7 +82,8 @@ func TestEachRuleSavesItsRow(t *testing.T) {
 		}
 		for _, table := range report.Tables {
 			for _, row := range table.Rows {
-				if q.Selector == `path!="/"` && row.Rule == "" {
+				needsNegation := q.Selector == `path!="/"` || strings.HasSuffix(q.Selector, `job!="x-y"`)
+				if needsNegation && row.Rule == "" {
 					continue
 				}
 				example, _ := rules.Labels(row.Example)
