@@ -5,7 +5,10 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/report/selector"
 	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
@@ -140,4 +143,34 @@ func (r router) findReplacer(writer string, series telemetry.Labels) (rule strin
 		}
 	}
 	return ""
+}
+
+// selectNames returns the matchers of the metric name.
+func selectNames(s selector.Selector) selector.Selector {
+	return slices.DeleteFunc(slices.Clone(s), func(m *labels.Matcher) bool { return m.Name != labels.MetricName })
+}
+
+// A previewList has the selector of metric names of each rule with preview.
+type previewList []selector.Selector
+
+func (g graph) listPreviews() (list previewList) {
+	for _, c := range g {
+		for _, a := range c.Aggregations {
+			if a.Preview {
+				list = append(list, selectNames(a.compile().Match))
+			}
+		}
+	}
+	return list
+}
+
+// mayWrite reports whether a series may be the output of one of the rules.
+func (l previewList) mayWrite(series telemetry.Labels) bool {
+	name, isPreview := strings.CutSuffix(series.Get(labels.MetricName), aggregation.PreviewSuffix)
+	if !isPreview {
+		return false
+	}
+
+	input := labels.FromStrings(labels.MetricName, name)
+	return slices.ContainsFunc(l, func(s selector.Selector) bool { return s.Matches(input) })
 }

@@ -51,7 +51,11 @@ func (p *Plan) CheckQueries(set *queries.Set, running State, shapes report.Shape
 	}
 
 	effects := impact.listEffects()
-	hasNewRules := p.addUnsent(effects, impact.isSent)
+	newRules := p.router.listNewRules()
+	for _, rule := range newRules {
+		effects.addUnsent(rule, impact.isSent)
+		effects.addHiddenInputs(rule, p.router)
+	}
 	isPreview := p.addAggregations(effects)
 
 	p.Queries = &QueryReport{Files: set.Files, Checks: []QueryCheck{}}
@@ -60,7 +64,7 @@ func (p *Plan) CheckQueries(set *queries.Set, running State, shapes report.Shape
 	}
 
 	gaps := p.gaps
-	if hasNewRules || len(p.Lost)+len(p.Relabeled)+len(p.Dropped) > 0 {
+	if len(newRules)+len(p.Lost)+len(p.Relabeled)+len(p.Dropped) > 0 {
 		gaps = slices.Concat(gaps, listMissingSeries(running, shapes))
 	}
 	for _, gap := range gaps {
@@ -88,27 +92,55 @@ func listMissingSeries(running State, shapes report.Shapes) (reasons []string) {
 // An effectIndex has the effects of each change.
 type effectIndex map[string][]queries.Effect
 
-// addUnsent adds the effects of new rules that drop metrics by name on those that have no series now,
-// such as a counter of rare errors. It reports whether any relabelling rule is new.
-func (p *Plan) addUnsent(effects effectIndex, isSent map[string]bool) (hasNewRules bool) {
-	for id, c := range p.router.after {
+// A newRule is a relabelling rule that is not running yet.
+type newRule struct {
+	*relabel.Config
+	component, name string
+}
+
+func (r router) listNewRules() (found []newRule) {
+	for id, c := range r.after {
 		for _, list := range c.Rules {
 			for i, rule := range list {
-				compiled, err := rule.Compile()
-				if err != nil || p.router.hasRun(c, rule) {
-					continue
-				}
-
-				hasNewRules = true
-				if isFilter(compiled) && slices.Contains(rule.SourceLabels, labels.MetricName) {
-					scope := queries.Unsent{IsSent: isSent, DroppedBy: compiled}
-					doubt := queries.Doubt(scope, "may read a metric that has no series now, and that the rule would drop")
-					effects[nameRule(id, i)] = append(effects[nameRule(id, i)], doubt)
+				if compiled, err := rule.Compile(); err == nil && !r.hasRun(c, rule) {
+					found = append(found, newRule{compiled, id, nameRule(id, i)})
 				}
 			}
 		}
 	}
-	return hasNewRules
+	return found
+}
+
+// addUnsent adds the effect of a rule that drops metrics by name on those that have no series now,
+// such as a counter of rare errors.
+func (e effectIndex) addUnsent(rule newRule, isSent map[string]bool) {
+	if !isFilter(rule.Config) || !slices.Contains(rule.SourceLabels, labels.MetricName) {
+		return
+	}
+
+	scope := queries.Unsent{IsSent: isSent, DroppedBy: rule.Config}
+	doubt := queries.Doubt(scope, "may read a metric that has no series now, and that the rule would drop")
+	e[rule.name] = append(e[rule.name], doubt)
+}
+
+// addHiddenInputs adds the effects of a rule on the inputs of running aggregations. The series that
+// are sent do not show them if the rule depends on a removed label.
+func (e effectIndex) addHiddenInputs(rule newRule, r router) {
+	for id, c := range r.before {
+		mayPrecede := r.after[id] == nil || r.after.reaches(rule.component, id)
+		if !mayPrecede {
+			continue
+		}
+
+		for _, a := range c.Aggregations {
+			running := placedAggregation{Rule: a.compile()}
+			ofNames := selectNames(running.Match)
+			if !a.Preview && running.conflictsWith(rule.Config, ofNames) {
+				doubt := queries.Doubt(queries.Matching(ofNames), "may read aggregates of series that the rule drops or changes")
+				e[rule.name] = append(e[rule.name], doubt)
+			}
+		}
+	}
 }
 
 // hasRun reports whether the running version of c, or a component that c may replace, has a rule.
@@ -147,9 +179,7 @@ func (p *Plan) addAggregations(effects effectIndex) (isPreview map[string]bool) 
 // listInterferences returns a doubt for each rule after a component that reads a label which the
 // aggregation removes, or changes one that the check depends on.
 func (g graph) listInterferences(id string, a placedAggregation) (doubts []queries.Effect) {
-	isOther := func(m *labels.Matcher) bool { return m.Name != labels.MetricName }
-	ofNames := slices.DeleteFunc(slices.Clone(a.Match), isOther)
-
+	ofNames := selectNames(a.Match)
 	for _, next := range slices.Sorted(maps.Keys(g)) {
 		if !g.reaches(id, next) {
 			continue

@@ -6,27 +6,38 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/base/configdiff"
+	"github.com/divvy-collector/divvy/internal/components/prometheus"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/internal/try/queries"
+	"github.com/divvy-collector/divvy/internal/try/sandbox"
+	"github.com/divvy-collector/divvy/metrics/remote/wire"
+	"github.com/divvy-collector/divvy/pipeline"
+	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/web/ui/rules"
 )
 
 type aggregateRule struct {
-	Match    string   `alloy:"match,attr"`
-	Without  []string `alloy:"without,attr"`
-	Function string   `alloy:"function,attr,optional"`
-	Preview  bool     `alloy:"preview,attr,optional"`
+	Match   string
+	Without []string
+	Preview bool
 }
 
-type aggregateArguments struct {
-	Interval time.Duration   `alloy:"interval,attr,optional"`
-	Rules    []aggregateRule `alloy:"rule,block"`
+// loadAggregate evaluates a prometheus.aggregate with the given rule blocks.
+func loadAggregate(t *testing.T, blocks string) *sandbox.Config {
+	t.Helper()
+	text := "prometheus.aggregate \"a\" {\nforward_to = []\ninterval = \"30s\"\n" + blocks + "}\n"
+	cfg := pipeline.Config{Kinds: []component.Kind{prometheus.Aggregate()}}
+
+	config, err := sandbox.Load(cfg, map[string][]byte{"a.alloy": []byte(text)}, nil)
+	if err != nil {
+		t.Fatalf("%s: %v", text, err)
+	}
+	return config
 }
 
 // A chain describes the components in ─► relabel ─► aggregate ─► out. Rules are written in YAML.
@@ -46,7 +57,13 @@ func (c chain) buildModel(t *testing.T) Model {
 		return list
 	}
 
-	arguments := aggregateArguments{Interval: 30 * time.Second, Rules: c.aggregate}
+	blocks := ""
+	for _, r := range c.aggregate {
+		blocks += fmt.Sprintf("rule {\nmatch = %q\nwithout = %s\npreview = %t\n}\n",
+			r.Match, volume.FormatList(r.Without), r.Preview)
+	}
+
+	arguments := loadAggregate(t, blocks).Components[0].Arguments
 	m := NewModel(configdiff.Block{}, []Instance{{ID: "aggregate", Kind: "prometheus.aggregate", Arguments: arguments}})
 	m.Components[0].ForwardTo = []string{"out"}
 
@@ -139,6 +156,89 @@ func TestNewRulesAreCheckedAgainstQueries(t *testing.T) {
 	f(none, chain{endpoints: [2]string{"", dropTotal}}, safeQuery, "false; out, rule 1: breaks")
 	f(chain{endpoints: [2]string{dropTotal}}, chain{endpoints: [2]string{dropTotal, dropTotal}}, safeQuery,
 		"false; out, rule 1: breaks")
+}
+
+func TestRunningAggregatesDoNotHideChanges(t *testing.T) {
+	aggregating := chain{aggregate: []aggregateRule{byPod}}
+	previewing := chain{aggregate: []aggregateRule{{Match: "a_total", Without: []string{"pod"}, Preview: true}}}
+
+	f := func(running, next chain, query, want string) {
+		t.Helper()
+		name := "a_total"
+		if running.aggregate[0].Preview {
+			name += ":aggregated"
+		}
+		output := labels.FromStrings("__name__", name, "job", "j", "pod", "aggregated-k3x9f2", "code", "200")
+		sample := volume.Sample{Component: "out", Total: 1, Series: []labels.Labels{output}}
+
+		state := State{Model: running.buildModel(t), Series: []volume.Sample{sample}}
+		if got := check(t, state, next, report.Shapes{}, query); got != want {
+			t.Errorf("%s: got %q, want %q", query, got, want)
+		}
+	}
+
+	f(aggregating, chain{}, safeQuery, "true")
+	f(aggregating, chain{aggregate: []aggregateRule{{Match: "a_total", Without: []string{"pod", "code"}}}},
+		"sum by (code) (rate(a_total[2m]))", "false; aggregate, rule 1: breaks")
+
+	f(previewing, previewing, "a_total:aggregated", "true")
+	f(previewing, aggregating, "a_total:aggregated", "false; previews that end: breaks")
+	f(previewing, chain{}, "a_total:aggregated", "false; previews that end: breaks")
+
+	dropPod := chain{aggregate: aggregating.aggregate, relabel: "- {source_labels: [pod], regex: '1', action: drop}"}
+	f(aggregating, dropPod, safeQuery, "false; relabel, rule 1: unknown")
+	f(aggregating, dropPod, "g", "true")
+
+	dropPod.relabel = "- {source_labels: [__name__, pod], regex: 'g;1', action: drop}"
+	f(aggregating, dropPod, safeQuery, "true")
+}
+
+func TestLostTargetMayChangeAggregates(t *testing.T) {
+	target := labels.FromStrings("job", "j", "instance", "i")
+	scrape := Component{ID: "in", Kind: "prometheus.scrape", ForwardTo: []string{"out"}, Targets: []labels.Labels{target}}
+	output := labels.FromStrings("__name__", "a_total", "job", "j", "instance", "aggregated-k3x9f2")
+	running := State{
+		Model:  Model{Components: []Component{scrape, {ID: "out"}}},
+		Series: []volume.Sample{{Component: "out", Total: 1, Series: []labels.Labels{output}}},
+	}
+
+	const want = "false; lost targets: unknown"
+	if got := check(t, running, chain{}, report.Shapes{}, safeQuery); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestComponentWritesTheSeriesThatProposalsAnnounce(t *testing.T) {
+	table := wire.NewTable(1)
+	var page strings.Builder
+	for i := range 48 {
+		for _, name := range []string{"a_total", "h_bucket", "h_sum", "h_count", "g", "threads_count", "dotted.name"} {
+			series := labels.FromStrings("__name__", name, "pod", fmt.Sprint(i/4), "code", fmt.Sprint(i%4))
+			table.Resolve([]labels.Labels{series}, nil)
+			fmt.Fprintf(&page, "{%q,pod=\"%d\",code=\"%d\"} 1\n", name, i/4, i%4)
+		}
+	}
+
+	snapshot := table.TakeSnapshot()
+	candidates := volume.ListCandidates(snapshot.CountFamilies(nil), 0)
+	families := volume.Propose(nil, candidates, [][]volume.GroupCount{snapshot.CountGroups("out", nil, candidates)})
+	if len(families) != 5 {
+		t.Fatalf("got %+v, want five families", families)
+	}
+
+	for _, f := range families {
+		if len(f.Proposals) != 2 {
+			t.Errorf("got %+v, want two proposals", f)
+		}
+
+		for _, p := range f.Proposals {
+			input := sandbox.Input{Component: "prometheus.aggregate.a", Text: page.String()}
+			lines, err := loadAggregate(t, p.Rule).Run(t.Context(), input)
+			if want := snapshot.Size - int(f.Series-p.After); err != nil || len(lines) != want {
+				t.Errorf("%s leaves %d series, want %d: %v", p.Rule, len(lines), want, err)
+			}
+		}
+	}
 }
 
 func TestSampleDoesNotHideAffectedSeries(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/internal/try/queries"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -106,7 +107,9 @@ func (m *impact) addTargetChanges(series telemetry.Labels) {
 	for _, label := range m.changedLabels[job] {
 		m.add(effectKey{change: "relabeled targets", label: label}, series)
 	}
-	if m.isSampled && m.losesTargets[job] {
+
+	// Neither a sample nor an aggregate shows the series of each target.
+	if m.losesTargets[job] && (m.isSampled || aggregation.IsOutput(series)) {
 		m.add(effectKey{change: "lost targets", doubt: "may read series of a lost target"}, series)
 	}
 }

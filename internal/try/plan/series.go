@@ -199,6 +199,8 @@ type router struct {
 
 	aggregations map[string][]placedAggregation // by component
 	paths        map[[3]string][][]path         // by origin and writer
+
+	previewsBefore, previewsAfter previewList
 }
 
 func (p *Plan) newRouter(before, after graph) router {
@@ -210,6 +212,9 @@ func (p *Plan) newRouter(before, after graph) router {
 		routes:       map[[2]string]*route{},
 		aggregations: indexAggregations(before, after),
 		paths:        map[[3]string][][]path{},
+
+		previewsBefore: before.listPreviews(),
+		previewsAfter:  after.listPreviews(),
 	}
 }
 
@@ -223,6 +228,10 @@ func (r router) listOrigins(lset telemetry.Labels) []seriesOrigin {
 
 // findCause returns why a series would end, or "" if it continues from any of its possible origins.
 func (r router) findCause(writer string, lset telemetry.Labels) (cause string) {
+	if r.previewsBefore.mayWrite(lset) && !r.previewsAfter.mayWrite(lset) {
+		return "previews that end"
+	}
+
 	for _, o := range r.listOrigins(lset) {
 		switch rt := r.findRoute(o.before, writer); {
 		case rt == nil:

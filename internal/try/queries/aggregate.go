@@ -53,8 +53,12 @@ func (a Aggregation) judge(u use) outcome {
 
 // leaves reports whether the rule takes none of the series of a metric that s selects.
 func (a Aggregation) leaves(name string, s selector.Selector) bool {
-	isFloat := !allowsValue(s, model.QuantileLabel, "") || !allowsValue(s, model.BucketLabel, "")
-	needsFunction := isFloat && !aggregation.HasCounterSuffix(name)
+	isQuantile := !allowsValue(s, model.QuantileLabel, "")
+	isBucket := !allowsValue(s, model.BucketLabel, "")
+	isCounter := aggregation.HasCounterSuffix(name) && !isQuantile
+
+	// A series with one of these labels is not a native histogram.
+	needsFunction := (isQuantile || isBucket) && !isCounter
 	if aggregation.IsScrapeReport(name) || (needsFunction && a.Function == aggregation.ByName) {
 		return true
 	}
@@ -62,17 +66,18 @@ func (a Aggregation) leaves(name string, s selector.Selector) bool {
 	s = narrowTo(s, newMetric(name))
 	return slices.ContainsFunc(a.Earlier, func(earlier aggregation.Rule) bool {
 		isMissed := func(m *labels.Matcher) bool { return !implies(s, m) }
-		return !slices.ContainsFunc(earlier.Match, isMissed) && a.hasTypeOf(earlier, name)
+		return !slices.ContainsFunc(earlier.Match, isMissed) && a.hasTypeOf(earlier, isCounter)
 	})
 }
 
 // hasTypeOf reports whether an earlier rule accepts each type of a metric that this rule accepts.
-func (a Aggregation) hasTypeOf(earlier aggregation.Rule, name string) bool {
+// isCounter is set if a rule without a function takes its floats.
+func (a Aggregation) hasTypeOf(earlier aggregation.Rule, isCounter bool) bool {
 	switch earlier.Function {
 	case aggregation.Counter:
 		return true
 	case aggregation.ByName:
-		return a.Function == aggregation.ByName || aggregation.HasCounterSuffix(name)
+		return a.Function == aggregation.ByName || isCounter
 	}
 
 	// A rule for gauges that names the metric declares that it is not a native histogram.

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prometheus/prometheus/model/labels"
+
 	"github.com/divvy-collector/divvy/fleet/report/selector"
 	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
 )
@@ -120,6 +122,30 @@ func TestGaugeMustGoIntoTheRulesFunction(t *testing.T) {
 	f = newChecker(t, Aggregate(Aggregation{Rule: newRule(t, "g", aggregation.Max), Earlier: earlier}))
 	f(`min(g{job="a"})`, "not used")
 	f(`min(g)`, "breaks")
+}
+
+func TestCheckAgreesWithRuleOnTakenSeries(t *testing.T) {
+	byName := newRule(t, `{job="a"}`, aggregation.ByName)
+	gauges := newRule(t, `{job="a"}`, aggregation.Max)
+
+	for _, name := range []string{"s", "s_count", "h_bucket", "up", "scrape_series_added"} {
+		for _, label := range []string{"le", "quantile"} {
+			series := labels.FromStrings("__name__", name, "job", "a", label, "1")
+			f := func(a Aggregation, isTaken bool) {
+				t.Helper()
+				got := newQuerySet(series.String()).Check(Aggregate(a)).Verdict
+				if isTaken == (got == NotUsed) {
+					t.Errorf("%s is %s with %+v, but Takes returns %t", series, got, a, isTaken)
+				}
+			}
+
+			f(Aggregation{Rule: byName}, byName.Takes(series, false))
+			f(Aggregation{Rule: gauges}, gauges.Takes(series, false))
+
+			isLeftToGauges := !byName.Takes(series, false) && gauges.Takes(series, false)
+			f(Aggregation{Rule: gauges, Earlier: []aggregation.Rule{byName}}, isLeftToGauges)
+		}
+	}
 }
 
 func TestChangedLabelMustBeAggregatedAway(t *testing.T) {
