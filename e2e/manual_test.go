@@ -68,6 +68,7 @@ var manualPages = []manualPage{
 		},
 	},
 	{path: "docs/kubernetes.md"},
+	{path: "docs/aggregation.md"},
 	{
 		path: "docs/clustering.md",
 		results: []pageResult{
