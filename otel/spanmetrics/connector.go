@@ -58,6 +58,7 @@ type spanCounter struct {
 
 	mu        sync.Mutex
 	resources map[string]*resourceSeries
+	isLast    bool // no flush follows the next one
 }
 
 // A resourceSeries holds the series of one resource.
@@ -99,6 +100,11 @@ func (c *spanCounter) Shutdown(ctx context.Context) error {
 
 	c.cancel()
 	c.running.Wait()
+
+	c.mu.Lock()
+	c.isLast = true
+	c.mu.Unlock()
+
 	c.flush(ctx, time.Now())
 	return nil
 }
@@ -316,7 +322,7 @@ func (c *spanCounter) addResource(d pmetric.Metrics, r *resourceSeries, now time
 	r.attributes.CopyTo(out.Resource().Attributes())
 	scope := out.ScopeMetrics().AppendEmpty()
 	scope.Scope().SetName("spanmetricsconnector")
-	return &metricWriter{now: pcommon.NewTimestampFromTime(now), isDelta: c.cfg.isDelta(), to: scope.Metrics()}
+	return &metricWriter{now: now, isDelta: c.cfg.isDelta(), isLast: c.isLast, to: scope.Metrics()}
 }
 
 // dimensions are the configured attributes that metrics have besides the default ones.
@@ -360,7 +366,7 @@ func (c *spanCounter) buildAttributes(o scopedSpan, extra dimensions) (list []at
 	put("span.kind", "SPAN_KIND_"+strings.ToUpper(o.Kind().String()))
 	put("status.code", "STATUS_CODE_"+strings.ToUpper(o.Status().Code().String()))
 	if c.cfg.InstanceID {
-		put("collector.instance.id", c.instanceID)
+		put(instanceAttribute, c.instanceID)
 	}
 
 	if name := o.scope.Name(); name != "" && slices.Contains(c.cfg.Scopes, name) {

@@ -38,6 +38,9 @@ type observation struct {
 // overflow is the attribute of the series that all others go to once there are too many.
 const overflow = "otel.metric.overflow"
 
+// instanceAttribute tells the series of several connectors apart.
+const instanceAttribute = "collector.instance.id"
+
 // estimateSeries returns the memory of a series whose key has the given length. Most of it is the
 // copies that each flush makes, decoded and encoded.
 func estimateSeries(attributes, keyBytes int) int { return 1500 + 200*attributes + 6*keyBytes }
@@ -55,7 +58,7 @@ func (c *spanCounter) findSeries(t seriesTable, list []attribute, now time.Time)
 		isFull := c.cfg.MaxSeries > 0 && len(t) >= c.cfg.MaxSeries
 		if isFull || c.memory.AdmitSeries(estimateSeries(len(list), len(id))) != nil {
 			id = overflow
-			list = []attribute{{overflow, pcommon.NewValueBool(true)}}
+			list = buildOverflowAttributes(list)
 		}
 	}
 
@@ -70,6 +73,12 @@ func (c *spanCounter) findSeries(t seriesTable, list []attribute, now time.Time)
 
 	s.lastSeen = now
 	return s
+}
+
+// buildOverflowAttributes keeps only the instance ID, without which all nodes would write one series.
+func buildOverflowAttributes(list []attribute) []attribute {
+	list = slices.DeleteFunc(list, func(a attribute) bool { return a.name != instanceAttribute })
+	return append(list, attribute{overflow, pcommon.NewValueBool(true)})
 }
 
 func (s *series) add(x observation) {
@@ -204,8 +213,9 @@ func (h *histogram) bucketRange() (first, last int32) {
 
 // A metricWriter converts tables of series to metrics.
 type metricWriter struct {
-	now     pcommon.Timestamp
+	now     time.Time
 	isDelta bool
+	isLast  bool // no flush follows
 	to      pmetric.MetricSlice
 }
 
@@ -217,7 +227,7 @@ func (w metricWriter) temporality() pmetric.AggregationTemporality {
 }
 
 // writeSum writes the counts of a table. The first cumulative sample is 0, so that queries see the
-// initial increase.
+// initial increase, unless no later sample would have the count.
 func (w metricWriter) writeSum(name string, t seriesTable) {
 	if len(t) == 0 {
 		return
@@ -231,7 +241,7 @@ func (w metricWriter) writeSum(name string, t seriesTable) {
 	for _, s := range t {
 		p := m.Sum().DataPoints().AppendEmpty()
 		w.initPoint(s, p)
-		if s.sent || w.isDelta {
+		if s.sent || w.isDelta || w.isLast {
 			p.SetIntValue(roundCount(s.count))
 		} else {
 			p.SetIntValue(0)
@@ -302,8 +312,13 @@ func (w metricWriter) initPoint(s *series, p interface {
 	SetTimestamp(pcommon.Timestamp)
 	Attributes() pcommon.Map
 }) {
+	// A series may begin during a flush. A zero at its start time must precede its first sample.
+	if latest := w.now.Add(-time.Millisecond); s.start.After(latest) {
+		s.start = latest
+	}
+
 	p.SetStartTimestamp(pcommon.NewTimestampFromTime(s.start))
-	p.SetTimestamp(w.now)
+	p.SetTimestamp(pcommon.NewTimestampFromTime(w.now))
 	s.attributes.CopyTo(p.Attributes())
 }
 

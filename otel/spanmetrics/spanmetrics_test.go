@@ -237,3 +237,43 @@ func TestInstanceIDDistinguishesConnectors(t *testing.T) {
 		t.Errorf("an excluded dimension is set: %q", got)
 	}
 }
+
+func TestLastFlushHasTheCountsOfNewSeries(t *testing.T) {
+	got := runConnector(t, func(c *Config) { c.Histogram.Disable = true }, func(consume func(ptrace.Traces)) {
+		consume(newSpan("GET", time.Second))
+		consume(newSpan("GET", time.Second))
+	})
+	if text := fmt.Sprint(got); !strings.HasSuffix(text, "] 2 0]]") {
+		t.Errorf("got %s; want the count 2", text)
+	}
+}
+
+func TestOverflowSeriesHasTheInstanceID(t *testing.T) {
+	limit := func(c *Config) {
+		c.InstanceID = true
+		c.MaxSeries = 1
+	}
+	got := runConnector(t, limit, func(consume func(ptrace.Traces)) {
+		consume(newSpan("a", time.Second))
+		consume(newSpan("b", time.Second))
+	})
+
+	want := regexp.MustCompile(`callsmap\[collector\.instance\.id:[0-9a-f-]{36} otel\.metric\.overflow:true\] 1 `)
+	if !want.MatchString(fmt.Sprint(got)) {
+		t.Errorf("got %s", got)
+	}
+}
+
+// otelcol.exporter.prometheus adds a zero only at a start time before the sample.
+func TestSeriesStartsBeforeItsFirstSampleAndKeepsThatStart(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	s := &series{attributes: pcommon.NewMap(), start: now.Add(time.Microsecond)}
+
+	for _, at := range []time.Time{now, now.Add(time.Minute)} {
+		p := pmetric.NewNumberDataPoint()
+		metricWriter{now: at}.initPoint(s, p)
+		if got := p.StartTimestamp().AsTime().Sub(now); got != -time.Millisecond {
+			t.Errorf("the start is %s after the first sample; want -1ms", got)
+		}
+	}
+}
