@@ -32,7 +32,11 @@ func (m *clusterMember) connectComponents() func(ctx context.Context, node, id s
 }
 
 func (m *clusterMember) askComponent(ctx context.Context, node, id string, request []byte) ([]byte, error) {
-	response, err := m.node.Ask(ctx, node, componentKind, slices.Concat([]byte(id), []byte{0}, request))
+	return decodeComponentResponse(m.node.Ask(ctx, node, componentKind, slices.Concat([]byte(id), []byte{0}, request)))
+}
+
+// decodeComponentResponse returns component.ErrNoComponent only if the response proves it.
+func decodeComponentResponse(response []byte, err error) ([]byte, error) {
 	switch {
 	case errors.Is(err, member.ErrUnknownKind): // an older version
 		return nil, component.ErrNoComponent

@@ -64,6 +64,28 @@ func TestQueriesReachTheirHandler(t *testing.T) {
 }
 
 // A node may have taken over the address of another one.
+// An older version responds like one without a handler.
+func TestOnlyAMissingHandlerIsAnUnknownKind(t *testing.T) {
+	if testing.Short() {
+		t.Skip("real time")
+	}
+	a := startNodeWith(t, "a", func(*Config) {})
+	b := startNodeWith(t, "b", func(*Config) {}, a.addr)
+	waitUntil(t, 15*time.Second, "both serve", agreeOnSize(2, a, b))
+	b.Answer("failing", func(context.Context, string, []byte) ([]byte, error) { return nil, ErrUnknownKind })
+
+	f := func(node, kind string, want bool) {
+		t.Helper()
+		_, err := a.Ask(t.Context(), node, kind, nil)
+		if err == nil || errors.Is(err, ErrUnknownKind) != want {
+			t.Errorf("the query %s to %s has the error %v", kind, node, err)
+		}
+	}
+	f("b", "new", true)
+	f("b", "failing", false)
+	f("absent", "new", false)
+}
+
 func TestQueryForAnotherNodeIsRejected(t *testing.T) {
 	if testing.Short() {
 		t.Skip("real time")

@@ -22,6 +22,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report/selector"
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/cluster"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -51,6 +52,9 @@ type fleet struct {
 	rules []aggregation.Rule
 	disks map[string]vfs.FS
 
+	memory    *memory.Account   // of all nodes; may be nil
+	beforeRun func(n *testNode) // may be nil
+
 	mu      sync.Mutex
 	nodes   map[string]*testNode
 	lacking map[string]bool
@@ -65,18 +69,21 @@ type testNode struct {
 	handles    map[string]telemetry.Handle
 }
 
-// runFleet runs a test in virtual time. Its rules take the gauge g, and the job shop by name.
+// newFleet returns a fleet whose rules take the gauge g, and the job shop by name.
+func newFleet(t *testing.T) *fleet {
+	return &fleet{
+		t:       t,
+		out:     sinktest.NewRecorder(),
+		rules:   []aggregation.Rule{newRule("g", aggregation.Sum), newRule(`{job="shop"}`, aggregation.ByName)},
+		disks:   map[string]vfs.FS{},
+		nodes:   map[string]*testNode{},
+		lacking: map[string]bool{},
+	}
+}
+
+// runFleet runs a test in virtual time.
 func runFleet(t *testing.T, test func(*testing.T, *fleet)) {
-	synctest.Test(t, func(t *testing.T) {
-		test(t, &fleet{
-			t:       t,
-			out:     sinktest.NewRecorder(),
-			rules:   []aggregation.Rule{newRule("g", aggregation.Sum), newRule(`{job="shop"}`, aggregation.ByName)},
-			disks:   map[string]vfs.FS{},
-			nodes:   map[string]*testNode{},
-			lacking: map[string]bool{},
-		})
-	})
+	synctest.Test(t, func(t *testing.T) { test(t, newFleet(t)) })
 }
 
 func (f *fleet) settings(rules ...aggregation.Rule) Settings {
@@ -100,8 +107,12 @@ func (f *fleet) start(name string) *testNode {
 		Dir:            "/data",
 		IsShuttingDown: n.isShutdown.Load,
 		Drain:          30 * time.Second,
+		Memory:         f.memory,
 		Flow:           live.NewFlow(),
 	}, f.settings(f.rules...))
+	if f.beforeRun != nil {
+		f.beforeRun(n)
+	}
 
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
