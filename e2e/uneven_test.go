@@ -238,9 +238,9 @@ func (u *unevenCluster) fetchPauseReason(names ...string) string {
 }
 
 // countLoans returns how many loans nodes have.
-func (u *unevenCluster) countLoans(names ...string) (count int) {
+func (c *cluster) countLoans(names ...string) (count int) {
 	for _, name := range names {
-		_, metrics := u.node(name).get("/metrics")
+		_, metrics := c.node(name).get("/metrics")
 		_, rest, _ := strings.Cut(metrics, "\ndivvy_balance_loans ")
 		n := 0
 		fmt.Sscan(rest, &n)
