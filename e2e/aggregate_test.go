@@ -162,20 +162,28 @@ func (a *aggregateCluster) checkNewRuns() {
 	}
 }
 
-// checkItemCounts waits for an instant without samples in flight, at which the counts of the
-// component agree with those of its neighbours.
+// checkItemCounts waits for two instants without samples in flight, at which the counts of the
+// component agree with those of its neighbours. prometheus.scrape does not count its staleness
+// markers, so the component has received a constant number of additional samples.
 func (a *aggregateCluster) checkItemCounts() {
 	a.t.Helper()
 	var counts map[string]accounting.Counts
 	defer func() { a.t.Logf("item counts: %+v", counts) }()
 
+	firstMerged := map[int64]int64{} // by the number of markers
 	a.waitUntil(30*time.Second, "the item counts balance", func() bool {
 		counts = a.node("a").sumCounts()
 		c := counts["prometheus.aggregate.shop"]
-		received := counts["prometheus.scrape.shop"].Forwarded() + counts["prometheus.receive_http.shop"].Forwarded()
+		sent := counts["prometheus.scrape.shop"].Forwarded() + counts["prometheus.receive_http.shop"].Forwarded()
+		markers := c.In() - c.Created - sent
+		if markers < 0 || c.Created == 0 || c.Forwarded() != counts["prometheus.remote_write.sink"].In() {
+			return false
+		}
 
-		isBalanced := c.In()-c.Created == received && c.Forwarded() == counts["prometheus.remote_write.sink"].In()
-		return isBalanced && c.Merged > 0 && c.Created > 0
+		if firstMerged[markers] == 0 {
+			firstMerged[markers] = c.Merged
+		}
+		return c.Merged-firstMerged[markers] >= int64(2*shopOutputs)
 	})
 
 	if c := counts["prometheus.aggregate.shop"]; c.Dropped+c.Failed+c.Errors > 0 {
