@@ -51,8 +51,7 @@ func (p plan) measureCatchUp(ctx context.Context, s scenario, agent *exec.Cmd) (
 	if err := setFault(testbed.Fault{Status: http.StatusServiceUnavailable}); err != nil {
 		return m, err
 	}
-	noEvent := func(int) error { return nil }
-	usage, err := p.sampleUsage(ctx, agent, p.measuredSeconds(s), noEvent)
+	usage, err := p.sampleUsage(ctx, p.measuredSeconds(s), noEvent, agent)
 	if err != nil {
 		return m, err
 	}
@@ -61,7 +60,7 @@ func (p plan) measureCatchUp(ctx context.Context, s scenario, agent *exec.Cmd) (
 		return m, err
 	}
 	for begin := time.Now(); time.Since(begin) < maxCatchUp; {
-		second, err := p.sampleUsage(ctx, agent, 1, noEvent)
+		second, err := p.sampleUsage(ctx, 1, noEvent, agent)
 		if err != nil {
 			return m, err
 		}

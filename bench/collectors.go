@@ -35,6 +35,7 @@ type collector struct {
 	env        []string      // added to the runner's environment
 	startDelay time.Duration // maximum delay before scraping starts; extends the warm-up
 	buildID    string        // hash of the binary; set by buildCollectors
+	node       string        // name in a cluster; set for each run
 }
 
 // buildCollectors returns the collectors that can be run. Divvy and the testbed are always rebuilt;
@@ -74,7 +75,7 @@ func buildCollectors(ctx context.Context, p plan) ([]collector, error) {
 // ensureBinary builds the binary of c if necessary.
 func ensureBinary(ctx context.Context, c collector) error {
 	switch {
-	case c.name == "divvy":
+	case c.name == "divvy", c.name == withoutAggregation:
 		return compileBinary(ctx, c)
 	case fileSize(c.binary) > 0:
 		return nil
@@ -171,6 +172,10 @@ func listCollectors(p plan) []collector {
 		binary: filepath.Join(p.cache, "otelcol"), dir: filepath.Join(peers, "otel"), source: ".",
 		otlp: collectorConfig, args: func(config, _ string, _ scenario) []string { return []string{"--config=file:" + config} },
 	}}
+	raw := list[0]
+	raw.name = withoutAggregation
+	list = append(list, raw)
+
 	if p.before != "" {
 		before := list[0]
 		before.name = "divvy-before"
@@ -183,6 +188,10 @@ func listCollectors(p plan) []collector {
 
 func (c collector) supportsScenario(s scenario) bool {
 	switch {
+	case s.aggregation != nil:
+		return s.aggregation.isSupportedBy(c)
+	case c.name == withoutAggregation:
+		return false
 	case s.convertsOTLP():
 		return c.otlpWrite != ""
 	case s.logs != nil && s.logs.otlp != nil:
@@ -209,7 +218,7 @@ func alloyArgs(config, storage string, s scenario) []string {
 }
 
 func vmagentArgs(config, storage string, s scenario) []string {
-	return append(s.victoriaCredentialArgs(),
+	return append(slices.Concat(s.victoriaCredentialArgs(), s.streamAggregationArgs(config)),
 		"-httpListenAddr="+collectorAddr, "-promscrape.config="+config,
 		"-remoteWrite.tmpDataPath="+storage, "-remoteWrite.forcePromProto", "-enableMetadata=false",
 		"-promscrape.dropOriginalLabels", "-promscrape.maxScrapeSize=64MB",

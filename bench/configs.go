@@ -15,8 +15,10 @@ type templateData struct {
 	AlloyRules, PrometheusRules string
 	Dir, Stages                 string // for log scenarios
 	Batch                       bool   // for OTLP scenarios
+	IsClustered                 bool
 	HTTPS, Protobuf             bool
 	Receiver, Credentials       string
+	Match                       string // the selector of the aggregation rule; empty: there is none
 }
 
 // renderConfig returns the configuration of c for s. Variants differ in a rule that matches no
@@ -34,6 +36,10 @@ func (c collector) renderConfig(s scenario, variant int) (string, error) {
 		rules := relabelRules(variant)
 		data.AlloyRules, data.PrometheusRules = alloyRules(rules), prometheusRules(rules)
 	}
+	if s.aggregation != nil && c.name != withoutAggregation {
+		data.Match = s.aggregation.selector()
+	}
+	data.IsClustered = c.node != ""
 	text := c.config
 	switch {
 	case s.idle:
@@ -68,7 +74,12 @@ prometheus.scrape "fleet" {
   scrape_interval    = "{{.Interval}}"
   scrape_timeout     = "{{.Timeout}}"
   enable_compression = {{.Gzip}}
-  forward_to         = [prometheus.{{if .Rules}}relabel.rules{{else}}remote_write.sink{{end}}.receiver]
+  forward_to         = [prometheus.{{if .Rules}}relabel.rules{{else if .Match}}aggregate.pods{{else}}remote_write.sink{{end}}.receiver]
+{{- if .IsClustered}}
+  clustering {
+    enabled = true
+  }
+{{- end}}
 {{- if .Protobuf}}
   scrape_protocols         = ["PrometheusProto"]
   scrape_native_histograms = true
@@ -82,6 +93,16 @@ prometheus.relabel "rules" {
   forward_to     = [prometheus.remote_write.sink.receiver]
   max_cache_size = 2000000
 {{.AlloyRules}}}
+{{end}}{{if .Match}}
+prometheus.aggregate "pods" {
+  forward_to = [prometheus.remote_write.sink.receiver]
+  interval   = "{{.Interval}}"
+
+  rule {
+    match   = {{printf "%q" .Match}}
+    without = ["instance", "pod"]
+  }
+}
 {{end}}
 ` + alloyWrite
 

@@ -207,12 +207,12 @@ func (p plan) measureLogs(ctx context.Context, s scenario, c collector) (m measu
 	if err != nil {
 		return m, err
 	}
-	usage, err := p.sampleUsage(ctx, agent, p.measuredSeconds(s), func(second int) error {
+	usage, err := p.sampleUsage(ctx, p.measuredSeconds(s), func(second int) error {
 		if second > 0 || s.logs.burst == 0 {
 			return nil
 		}
 		return postToFarm(fmt.Sprintf("/write?lines=%d", s.logs.burst))
-	})
+	}, agent)
 	if err != nil {
 		return m, err
 	}
@@ -243,7 +243,7 @@ func takeLogSnapshot(agent, farm *exec.Cmd) (r snapshot, err error) {
 	if r.lines, err = fetchFarmReport(); err != nil {
 		return r, err
 	}
-	err = r.readClocks(agent, farm)
+	err = r.readClocks(farm, agent)
 	return r, err
 }
 

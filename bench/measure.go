@@ -55,6 +55,9 @@ func (p plan) measureCollector(ctx context.Context, s scenario, c collector) (m 
 	if s.logs != nil {
 		return p.measureLogs(ctx, s, c)
 	}
+	if s.aggregation != nil {
+		return p.measureAggregation(ctx, s, c)
+	}
 	generator, err := p.startTestbed(s)
 	if err != nil {
 		return m, err
@@ -72,15 +75,15 @@ func (p plan) measureCollector(ctx context.Context, s scenario, c collector) (m 
 		return p.measureCatchUp(ctx, s, agent)
 	}
 
-	before, err := p.takeSnapshot(agent, generator)
+	before, err := p.takeSnapshot(generator, agent)
 	if err != nil {
 		return m, err
 	}
-	usage, err := p.sampleUsage(ctx, agent, p.measuredSeconds(s), p.newReloadHook(s, c))
+	usage, err := p.sampleUsage(ctx, p.measuredSeconds(s), p.newReloadHook(s, c), agent)
 	if err != nil {
 		return m, err
 	}
-	after, err := p.takeSnapshot(agent, generator)
+	after, err := p.takeSnapshot(generator, agent)
 	if err != nil {
 		return m, err
 	}
@@ -138,19 +141,23 @@ type snapshot struct {
 }
 
 // takeSnapshot reads all counters.
-func (p plan) takeSnapshot(agent, generator *exec.Cmd) (r snapshot, err error) {
+func (p plan) takeSnapshot(generator *exec.Cmd, agents ...*exec.Cmd) (r snapshot, err error) {
 	if r.status, err = fetchTestbedStatus(); err != nil {
 		return r, err
 	}
-	err = r.readClocks(agent, generator)
+	err = r.readClocks(generator, agents...)
 	return r, err
 }
 
 // readClocks reads the CPU times of the processes and the machine.
-func (s *snapshot) readClocks(agent, generator *exec.Cmd) (err error) {
+func (s *snapshot) readClocks(generator *exec.Cmd, agents ...*exec.Cmd) (err error) {
 	s.at = time.Now()
-	if s.agentCPU, err = readCPUSeconds(agent.Process.Pid); err != nil {
-		return err
+	for _, agent := range agents {
+		seconds, err := readCPUSeconds(agent.Process.Pid)
+		if err != nil {
+			return err
+		}
+		s.agentCPU += seconds
 	}
 	if s.testbedCPU, err = readCPUSeconds(generator.Process.Pid); err != nil {
 		return err

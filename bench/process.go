@@ -76,7 +76,7 @@ func (p plan) startCollector(s scenario, c collector) (*exec.Cmd, error) {
 }
 
 // runDir returns the directory for the configuration, log and storage of c.
-func (p plan) runDir(c collector) string { return filepath.Join(p.cache, "run", c.name) }
+func (p plan) runDir(c collector) string { return filepath.Join(p.cache, "run", c.name, c.node) }
 
 func (p plan) configPath(c collector) string { return filepath.Join(p.runDir(c), "config") }
 
@@ -85,6 +85,11 @@ func (p plan) writeConfig(s scenario, c collector, variant int) error {
 	text, err := c.renderConfig(s, variant)
 	if err != nil {
 		return err
+	}
+	if s.aggregation != nil {
+		if err := os.WriteFile(p.configPath(c)+streamRulesSuffix, s.renderStreamRules(), 0o644); err != nil {
+			return err
+		}
 	}
 	return os.WriteFile(p.configPath(c), []byte(text), 0o644)
 }

@@ -28,6 +28,8 @@ type scenario struct {
 	dir          string    // directory of the log files; set for each run
 	credentials  string    // directory of the token and the certificate; set for each run
 
+	aggregation *aggregation // if set, a rule removes the labels of pods
+
 	warmup  time.Duration
 	measure time.Duration // duration of the measurement
 	peer    string        // the collector that divvy is compared with
@@ -140,9 +142,10 @@ func newScrapeScenario(name, description string, change func(*scenario)) scenari
 	return s
 }
 
-// allScenarios returns the scenarios for metrics, logs, OTLP and catching up, in that order.
+// allScenarios returns the scenarios for metrics, aggregation, logs, OTLP and catching up, in that
+// order.
 func allScenarios() []scenario {
-	return slices.Concat(metricScenarios(), logScenarios(), otlpScenarios(), catchUpScenarios())
+	return slices.Concat(metricScenarios(), aggregateScenarios(), logScenarios(), otlpScenarios(), catchUpScenarios())
 }
 
 // selectScenarios returns the scenarios with the comma-separated names; "all" selects all of them.

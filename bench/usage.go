@@ -16,8 +16,8 @@ import (
 // /proc/PID/status, and cumulative CPU seconds under "CPU".
 type usageSamples []map[string]float64
 
-// sampleUsage calls event at the start of each second and samples cmd at its end.
-func (p plan) sampleUsage(ctx context.Context, cmd *exec.Cmd, seconds int, event func(second int) error) (usageSamples, error) {
+// sampleUsage calls event at the start of each second and adds up the usage of cmds at its end.
+func (p plan) sampleUsage(ctx context.Context, seconds int, event func(second int) error, cmds ...*exec.Cmd) (usageSamples, error) {
 	var list usageSamples
 	end := time.Now()
 	for second := range seconds {
@@ -28,20 +28,37 @@ func (p plan) sampleUsage(ctx context.Context, cmd *exec.Cmd, seconds int, event
 		if err := sleep(ctx, time.Until(end)); err != nil {
 			return nil, err
 		}
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", cmd.Process.Pid))
-		if err != nil {
-			return nil, fmt.Errorf("read memory: %w", err)
+
+		sum := map[string]float64{}
+		for _, cmd := range cmds {
+			sample, err := p.readUsage(cmd)
+			if err != nil {
+				return nil, err
+			}
+			for name, v := range sample {
+				sum[name] += v
+			}
 		}
-		sample := parseStatus(string(text))
-		if sample["VmRSS"] == 0 {
-			return nil, fmt.Errorf("the collector ended: see the log in %s", filepath.Join(p.cache, "run"))
-		}
-		if sample["CPU"], err = readCPUSeconds(cmd.Process.Pid); err != nil {
-			return nil, err
-		}
-		list = append(list, sample)
+		list = append(list, sum)
 	}
 	return list, nil
+}
+
+func noEvent(int) error { return nil }
+
+// readUsage returns one element of usageSamples.
+func (p plan) readUsage(cmd *exec.Cmd) (map[string]float64, error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", cmd.Process.Pid))
+	if err != nil {
+		return nil, fmt.Errorf("read memory: %w", err)
+	}
+	sample := parseStatus(string(text))
+	if sample["VmRSS"] == 0 {
+		return nil, fmt.Errorf("the collector ended: see the log in %s", filepath.Join(p.cache, "run"))
+	}
+
+	sample["CPU"], err = readCPUSeconds(cmd.Process.Pid)
+	return sample, err
 }
 
 // parseStatus returns the sizes that /proc/PID/status holds, in MiB.

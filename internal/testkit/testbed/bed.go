@@ -41,6 +41,7 @@ type Bed struct {
 type Status struct {
 	Series   int     `json:"series"`   // of the fleet
 	Answered int64   `json:"answered"` // scrapes served by the fleet
+	Increase float64 `json:"increase"` // with FleetConfig.Replicas: of all values, if each target is scraped once
 	Receiver Report  `json:"receiver"`
 	Verdict  Verdict `json:"verdict"`
 }
@@ -82,6 +83,7 @@ func (b *Bed) Status(settle time.Duration) Status {
 	return Status{
 		Series:   b.Fleet.Series(),
 		Answered: b.Fleet.Answered(),
+		Increase: b.Fleet.increasePerRound(),
 		Receiver: b.Receiver.Report(),
 		Verdict:  Check(b.Fleet, b.Receiver, time.Now().Add(-settle)),
 	}

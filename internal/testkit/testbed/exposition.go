@@ -3,6 +3,7 @@ package testbed
 import (
 	"fmt"
 	"hash/fnv"
+	"math"
 	"math/rand/v2"
 	"strconv"
 	"strings"
@@ -18,7 +19,8 @@ import (
 type body struct {
 	text      []byte
 	digitRuns []digitRun
-	lines     []int // offset of every sample line, and of the end
+	lines     []int   // offset of every sample line, and of the end
+	increase  float64 // of all values in one scrape, unless their digits overflow
 }
 
 // A digitRun is a range of width digits at offset at that changes between scrapes. In a sample
@@ -56,6 +58,7 @@ type renderer struct {
 	remaining       int    // series still to be written
 	constantPercent int    // percentage of values that never change
 	renew           uint64 // as FleetConfig.Renew
+	onlyCounters    bool   // no value falls
 }
 
 // renderBody returns the exposition of the target name. Equal arguments give equal
@@ -70,6 +73,7 @@ func renderBody(name string, cfg FleetConfig) *body {
 		remaining:       cfg.Series,
 		constantPercent: 60,
 		renew:           uint64(cfg.Renew),
+		onlyCounters:    cfg.Replicas > 0,
 	}
 	r.pod = fmt.Sprintf("web-%08x-%s", h.Sum64()>>32, name)
 
@@ -91,7 +95,9 @@ func (r *renderer) writeFamily(i int) {
 	case 0:
 		r.writeRequestCounters(fmt.Sprintf("app_http_requests_%d_total", i/4))
 	case 1:
-		r.writeGauges(fmt.Sprintf("app_pool_connections_%d", i/4))
+		if !r.onlyCounters {
+			r.writeGauges(fmt.Sprintf("app_pool_connections_%d", i/4))
+		}
 	case 2:
 		r.writeHistogram(fmt.Sprintf("app_request_duration_%d_seconds", i/4))
 	case 3:
@@ -180,10 +186,18 @@ func (r *renderer) writeValue() {
 	}
 
 	s := digitRun{width: 1 + r.rnd.IntN(6), start: r.rnd.Uint64N(1e6), step: 1 + r.rnd.Uint64N(97), every: 1}
+	if r.onlyCounters { // the digits have room to grow
+		s.width = max(s.width, 5)
+		s.start %= 1e4
+	}
+
+	increase := float64(s.step)
 	r.text = strconv.AppendUint(r.text, 1+r.rnd.Uint64N(9), 10)
 	if r.rnd.IntN(4) == 0 {
 		r.text = append(r.text, '.')
+		increase /= math.Pow10(s.width)
 	}
+	r.increase += increase
 
 	s.at = len(r.text)
 	r.text = append(r.text, "000000"[:s.width]...)

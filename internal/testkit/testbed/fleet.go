@@ -23,6 +23,10 @@ type FleetConfig struct {
 	Precompress bool // with Gzip: compress all pages at the start, so that the first scrapes do not time out
 	Kube        bool // expose pod metrics, like kube-state-metrics, instead of application metrics
 	Renew       int  // with Kube: scrapes in which all pods are replaced, one after the other; 0: never
+
+	// Replicas is the number of targets with the same label service. If it is set, all series are
+	// counters or parts of histograms, and none falls in the first 900 scrapes.
+	Replicas int
 }
 
 // A Fleet is a set of targets behind one http.Handler:
@@ -74,6 +78,14 @@ func (f *Fleet) Series() int {
 	return f.cfg.Targets*(f.cfg.Series+1) + f.cfg.Defective
 }
 
+// increasePerRound returns the sum of the increases of all values if each target is scraped once.
+func (f *Fleet) increasePerRound() (sum float64) {
+	for _, t := range f.targets {
+		sum += t.body.increase + 1 // with testbed_scrapes_total
+	}
+	return sum
+}
+
 // SetMode sets the mode of target n, starting with its next scrape.
 func (f *Fleet) SetMode(n int, m Mode) {
 	t := f.targets[n]
@@ -114,6 +126,9 @@ func (f *Fleet) Groups(addr string) []Group {
 		groups[i] = Group{
 			Targets: []string{f.targetAddress(addr, i)},
 			Labels:  map[string]string{"instance": t.name, "__metrics_path__": metricsPath(i)},
+		}
+		if f.cfg.Replicas > 0 {
+			groups[i].Labels["service"] = fmt.Sprintf("checkout-%03d", i/f.cfg.Replicas)
 		}
 	}
 	return groups

@@ -2,6 +2,7 @@ package testbed
 
 import (
 	"fmt"
+	"math"
 	"math/bits"
 	"slices"
 	"strings"
@@ -35,6 +36,8 @@ type Report struct {
 	Series           int64 `json:"series"`              // distinct series
 	SeriesOutOfOrder int64 `json:"series_out_of_order"` // samples that are older than their series' newest
 	SeriesRepeated   int64 `json:"series_repeated"`     // samples at the time of their series' newest
+
+	Increase float64 `json:"increase"` // with Verify: the sum of the differences between consecutive Samples of a series
 }
 
 // A ledger counts the data that a Receiver accepts.
@@ -43,7 +46,7 @@ type ledger struct {
 	cfg      ReceiverConfig
 	targets  map[string]*targetArrivals
 	lag      [40]int64        // number of scrapes by bits.Len of their lag in ms
-	newest   map[uint64]int64 // hash of labels -> time of the newest sample
+	newest   map[uint64]Point // hash of labels -> the newest time and the latest value
 	recorded map[string][]Point
 	names    map[uint64]string // hash of labels -> key of recorded
 	scratch  []byte
@@ -58,7 +61,7 @@ type targetArrivals struct {
 func (l *ledger) init(cfg ReceiverConfig) {
 	l.cfg = cfg
 	l.targets = map[string]*targetArrivals{}
-	l.newest = map[uint64]int64{}
+	l.newest = map[uint64]Point{}
 	l.recorded = map[string][]Point{}
 	l.names = map[uint64]string{}
 }
@@ -84,7 +87,7 @@ func (l *ledger) countSeries(s *series, now time.Time) {
 		l.countScrapes(string(s.labelValue("target")), s.points, now)
 	}
 	if l.cfg.Verify {
-		l.verifyOrder(s)
+		l.verifySeries(s, isReport)
 	}
 	if l.cfg.Record {
 		l.storeSamples(s)
@@ -154,18 +157,25 @@ func (l *ledger) hashLabels(s *series) uint64 {
 	return xxhash.Sum64(l.scratch)
 }
 
-// verifyOrder counts the out-of-order and repeated timestamps of one series.
-func (l *ledger) verifyOrder(s *series) {
+// verifySeries counts the out-of-order and repeated timestamps of one series, and its increase.
+func (l *ledger) verifySeries(s *series, isReport bool) {
 	key := l.hashLabels(s)
 	newest, known := l.newest[key]
 	for _, p := range s.points {
 		switch {
-		case known && p.T < newest:
+		case known && p.T < newest.T:
 			l.SeriesOutOfOrder++
-		case known && p.T == newest:
+		case known && p.T == newest.T:
 			l.SeriesRepeated++
 		}
-		newest = max(newest, p.T)
+
+		// JSON has no NaN and no infinities.
+		difference := p.V - newest.V
+		if known && !isReport && math.Abs(difference) < math.MaxFloat32 {
+			l.Increase += difference
+		}
+
+		newest = Point{T: max(newest.T, p.T), V: p.V}
 		known = true
 	}
 	l.newest[key] = newest
