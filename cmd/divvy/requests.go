@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"sync"
 
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -21,6 +21,8 @@ const (
 	componentHasAnswered
 )
 
+var componentRequests = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
 // connectComponents lets the components of this node answer those of its peers, and returns the
 // function that sends their own requests. It returns nil without a cluster.
 func (m *clusterMember) connectComponents() func(ctx context.Context, node, id string, request []byte) ([]byte, error) {
@@ -32,7 +34,17 @@ func (m *clusterMember) connectComponents() func(ctx context.Context, node, id s
 }
 
 func (m *clusterMember) askComponent(ctx context.Context, node, id string, request []byte) ([]byte, error) {
-	return decodeComponentResponse(m.node.Ask(ctx, node, componentKind, slices.Concat([]byte(id), []byte{0}, request)))
+	body := componentRequests.Get().(*bytes.Buffer)
+	body.Reset()
+	body.WriteString(id)
+	body.WriteByte(0)
+	body.Write(request)
+
+	response, err := m.node.Ask(ctx, node, componentKind, body.Bytes())
+	if err == nil { // after a failure, the HTTP client may still read the body
+		componentRequests.Put(body)
+	}
+	return decodeComponentResponse(response, err)
 }
 
 // decodeComponentResponse returns component.ErrNoComponent only if the response proves it.

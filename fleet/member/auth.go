@@ -49,15 +49,18 @@ func deriveKey(secret []byte, purpose string) []byte {
 // accepts all unsigned requests.
 type signer struct{ key []byte }
 
-// computeMAC returns the HMAC of the parts, each prefixed with its length.
-func (s signer) computeMAC(parts ...string) string {
+// computeMAC returns the HMAC of the parts and then the body, each prefixed with its length.
+func (s signer) computeMAC(body []byte, parts ...string) string {
 	h := hmac.New(sha256.New, s.key)
-	for _, p := range parts {
-		var size [8]byte
-		binary.BigEndian.PutUint64(size[:], uint64(len(p)))
-		h.Write(size[:])
-		h.Write([]byte(p))
+	write := func(part []byte) {
+		h.Write(binary.BigEndian.AppendUint64(nil, uint64(len(part))))
+		h.Write(part)
 	}
+
+	for _, p := range parts {
+		write([]byte(p))
+	}
+	write(body)
 	return base64.RawURLEncoding.EncodeToString(h.Sum(nil))
 }
 
@@ -69,7 +72,7 @@ func (s signer) signRequest(r *http.Request, cluster string, body []byte) (nonce
 	}
 
 	nonce = rand.Text()
-	r.Header.Set(signatureHeader, nonce+"."+s.computeMAC("request", cluster, r.URL.Path, nonce, string(body)))
+	r.Header.Set(signatureHeader, nonce+"."+s.computeMAC(body, "request", cluster, r.URL.Path, nonce))
 	return nonce
 }
 
@@ -87,7 +90,7 @@ func (s signer) verifyRequest(r *http.Request, cluster string, body []byte) (non
 	}
 
 	nonce, mac, _ := strings.Cut(r.Header.Get(signatureHeader), ".")
-	want := s.computeMAC("request", cluster, r.URL.Path, nonce, string(body))
+	want := s.computeMAC(body, "request", cluster, r.URL.Path, nonce)
 	if !hmac.Equal([]byte(mac), []byte(want)) {
 		return "", errors.New("request is signed with another secret than this cluster's")
 	}
@@ -97,7 +100,7 @@ func (s signer) verifyRequest(r *http.Request, cluster string, body []byte) (non
 // signResponse signs the response to the request with that nonce.
 func (s signer) signResponse(w http.ResponseWriter, r *http.Request, cluster, nonce string, body []byte) {
 	if s.key != nil {
-		w.Header().Set(signatureHeader, s.computeMAC("reply", cluster, r.URL.Path, nonce, string(body)))
+		w.Header().Set(signatureHeader, s.computeMAC(body, "reply", cluster, r.URL.Path, nonce))
 	}
 }
 
@@ -107,7 +110,7 @@ func (s signer) verifyResponse(resp *http.Response, cluster, nonce string, body 
 		return nil
 	}
 
-	want := s.computeMAC("reply", cluster, resp.Request.URL.Path, nonce, string(body))
+	want := s.computeMAC(body, "reply", cluster, resp.Request.URL.Path, nonce)
 	if !hmac.Equal([]byte(resp.Header.Get(signatureHeader)), []byte(want)) {
 		return errors.New("response is not signed with this cluster's secret")
 	}

@@ -145,7 +145,7 @@ func TestEveryPurposeHasItsKey(t *testing.T) {
 // Only the header that was computed for the request passes.
 func FuzzSeal(f *testing.F) {
 	s := newTestSigner("0123456789abcdef")
-	good := "nonce." + s.computeMAC("request", "c", messagePath, "nonce", "x")
+	good := "nonce." + s.computeMAC([]byte("x"), "request", "c", messagePath, "nonce")
 	f.Add(good, []byte("x"))
 	f.Add(good+"=", []byte("x"))
 	f.Add("."+good, []byte("x"))

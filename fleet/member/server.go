@@ -1,11 +1,12 @@
 package member
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
@@ -112,13 +113,20 @@ func (s *peerServer) admitRequest(w http.ResponseWriter, r *http.Request, body [
 // or arrives too slowly.
 func (s *peerServer) readBody(w http.ResponseWriter, r *http.Request, limit int64) (body []byte, ok bool) {
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(messageTimeout))
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
-	if err != nil {
+
+	// A reused buffer leaves less garbage than a growing one, and trusts no announced length.
+	buf := bodyBuffers.Get().(*bytes.Buffer)
+	defer bodyBuffers.Put(buf)
+	buf.Reset()
+
+	if _, err := buf.ReadFrom(http.MaxBytesReader(w, r.Body, limit)); err != nil {
 		s.rejectRequest(w, r, http.StatusRequestEntityTooLarge, err)
 		return nil, false
 	}
-	return body, true
+	return bytes.Clone(buf.Bytes()), true
 }
+
+var bodyBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 // serveMessage serves the message route. A node that has left the cluster and is finishing its work
 // accepts only probes and component messages.

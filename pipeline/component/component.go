@@ -139,7 +139,7 @@ type Env struct {
 	HandOverTimeout time.Duration
 
 	// Ask passes a request of up to 1,000 KiB to the instance with the same ID on another node, and
-	// returns its response: see Answerer. It is nil without a cluster.
+	// returns its response: see Answerer. It does not retain the request. It is nil without a cluster.
 	Ask func(ctx context.Context, node string, request []byte) ([]byte, error)
 
 	// IsShuttingDown reports whether all components are stopping. If it is false when the context of

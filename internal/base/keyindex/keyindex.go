@@ -19,7 +19,7 @@ type Index[K ~uint64] struct {
 
 // New returns an Index for at most capacity keys.
 func New[K ~uint64](capacity int) Index[K] {
-	return Index[K]{keys: make([]K, 0, capacity), slots: make([]int32, 1<<bits.Len(uint(capacity*3/2)))}
+	return Index[K]{keys: make([]K, 0, capacity), slots: make([]int32, countSlots(capacity))}
 }
 
 // Reset makes x an empty Index for at most capacity keys. It reuses the memory of x, which no copy
@@ -33,6 +33,20 @@ func (x *Index[K]) Reset(capacity int) {
 	x.keys = x.keys[:0]
 	clear(x.slots)
 }
+
+// Reuse is like Reset, but never gives up memory. It serves lists of different sizes in turn.
+func (x *Index[K]) Reuse(capacity int) {
+	if cap(x.keys) < capacity || x.slots == nil {
+		*x = New[K](capacity)
+		return
+	}
+
+	x.keys = x.keys[:0]
+	x.slots = x.slots[:countSlots(capacity)]
+	clear(x.slots)
+}
+
+func countSlots(capacity int) int { return 1 << bits.Len(uint(capacity*3/2)) }
 
 // Add gives a new key the next position. It returns false if the key has one already.
 func (x *Index[K]) Add(key K) bool {

@@ -30,9 +30,17 @@ func TestIndexEqualsASearch(t *testing.T) {
 }
 
 func TestResetLeavesAnEmptyIndexWithTheCapacity(t *testing.T) {
+	checkEmptying(t, (*Index[uint64]).Reset)
+}
+
+func TestReuseLeavesAnEmptyIndexWithTheCapacity(t *testing.T) {
+	checkEmptying(t, (*Index[uint64]).Reuse)
+}
+
+func checkEmptying(t *testing.T, empty func(x *Index[uint64], capacity int)) {
 	var x Index[uint64]
-	for _, capacity := range []int{0, 100, 101, 60, 10, 1000, 0} {
-		x.Reset(capacity)
+	for _, capacity := range []int{0, 100, 101, 60, 10, 100, 1000, 0} {
+		empty(&x, capacity)
 		for key := range uint64(capacity) {
 			if !x.Add(key) {
 				t.Fatalf("capacity %d: the key %d is left over", capacity, key)

@@ -34,7 +34,8 @@ type Config struct {
 	Lease *schedule.Lease // may be nil
 
 	// Ask passes a request to Answer on another node. Its error is cluster.ErrNoComponent if that
-	// node has responded that it lacks the component. It may be nil if View has no other nodes.
+	// node has responded that it lacks the component. It must not retain the request. It may be nil
+	// if View has no other nodes.
 	Ask func(ctx context.Context, node string, request []byte) ([]byte, error)
 
 	FS  vfs.FS // nil: the state is not saved
@@ -175,5 +176,5 @@ type Status struct {
 func (a *Aggregator) Status() Status {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return Status{Status: a.node.Status(), Series: len(a.inputs.byKey), Lacking: a.node.Lacking()}
+	return Status{Status: a.node.Status(), Series: a.inputs.count(), Lacking: a.node.Lacking()}
 }

@@ -96,7 +96,7 @@ func (f *benchFleet) advance(r *runner) {
 		plan := r.node.Advance(f.now)
 		r.writeOutputs(plan)
 		for _, request := range plan.Requests {
-			body := request.Encode()
+			body := request.AppendBody(nil)
 			f.sent += len(body)
 			response, err := f.runners[request.Node].node.Receive(f.now, r.cfg.Self, body)
 			r.node.Complete(f.now, request, response, err)

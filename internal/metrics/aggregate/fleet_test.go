@@ -140,7 +140,7 @@ func (f *fleet) ask(from, to string, request []byte) ([]byte, error) {
 	case n == nil || len(request) > 1000<<10:
 		return nil, errors.New("no response")
 	}
-	return n.Answer(from, request)
+	return n.Answer(from, slices.Clone(request))
 }
 
 func (f *fleet) buildView(self string) owner.View {

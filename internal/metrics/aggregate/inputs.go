@@ -1,6 +1,8 @@
 package aggregate
 
 import (
+	"hash/maphash"
+
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/cluster"
@@ -14,6 +16,7 @@ type input struct {
 	cluster.Input
 	epoch telemetry.Epoch // of the policy that has set the flags
 	holds int32
+	next  link // in its bucket
 
 	takesFloats  bool
 	passesFloats bool
@@ -21,6 +24,9 @@ type input struct {
 	passes       bool // its latest sample has passed, so its markers and exemplars pass too
 	needsMarker  bool // the raw series has to end
 }
+
+// A link is the index of an input plus 1, or 0 at the end of a bucket.
+type link int32
 
 // A rawSeries is the hold on an input's own labels in the next sink.
 type rawSeries struct {
@@ -43,9 +49,10 @@ type nativeInput struct {
 type inputTable struct {
 	list    []input
 	free    []int32
-	byKey   map[uint64]int32 // by Series.Key
-	raws    []rawSeries      // by index; may be shorter
+	buckets []link      // a hash table by Series.Key, with a tenth of the memory of a map
+	raws    []rawSeries // by index; may be shorter
 	natives map[int]*nativeInput
+	seed    maphash.Seed
 
 	descriptors sharedTexts[wire.GroupID]
 	sources     sharedTexts[uint64] // the removed labels
@@ -55,7 +62,8 @@ type inputTable struct {
 
 func newInputTable() inputTable {
 	return inputTable{
-		byKey:       map[uint64]int32{},
+		buckets:     make([]link, 1),
+		seed:        maphash.MakeSeed(),
 		natives:     map[int]*nativeInput{},
 		descriptors: sharedTexts[wire.GroupID]{},
 		sources:     sharedTexts[uint64]{},
@@ -73,17 +81,53 @@ func (t *inputTable) find(index int) *input {
 // acquire adds a hold on the input of t.identity, and returns its index.
 func (t *inputTable) acquire() int {
 	id := &t.identity
-	index, isKnown := t.byKey[id.Key()]
-	if !isKnown {
-		index = t.allocate()
-		t.byKey[id.Key()] = index
-		t.list[index].Series = id.Series
-		t.descriptors.acquire(id.Group, id.Descriptor)
-		t.sources.acquire(id.Source, id.Removed)
+	if found := *t.findLink(id.Series); found != 0 {
+		t.list[found-1].holds++
+		return int(found - 1)
 	}
 
-	t.list[index].holds++
-	return int(index)
+	if t.count() == len(t.buckets) {
+		t.growBuckets()
+	}
+	index := int(t.allocate())
+	t.list[index].Series = id.Series
+	t.list[index].holds = 1
+	t.insert(index)
+
+	t.descriptors.acquire(id.Group, id.Descriptor)
+	t.sources.acquire(id.Source, id.Removed)
+	return index
+}
+
+func (t *inputTable) count() int { return len(t.list) - len(t.free) }
+
+func (t *inputTable) findBucket(series wire.Series) *link {
+	hash := maphash.Comparable(t.seed, series.Key())
+	return &t.buckets[hash&uint64(len(t.buckets)-1)]
+}
+
+// findLink returns the link to the input of a series, or else the end of its bucket.
+func (t *inputTable) findLink(series wire.Series) *link {
+	l := t.findBucket(series)
+	for *l != 0 && t.list[*l-1].Series != series {
+		l = &t.list[*l-1].next
+	}
+	return l
+}
+
+func (t *inputTable) insert(index int) {
+	bucket := t.findBucket(t.list[index].Series)
+	t.list[index].next = *bucket
+	*bucket = link(index + 1)
+}
+
+func (t *inputTable) growBuckets() {
+	t.buckets = make([]link, 2*len(t.buckets))
+	for index := range t.list {
+		if t.list[index].holds > 0 {
+			t.insert(index)
+		}
+	}
 }
 
 func (t *inputTable) allocate() int32 {
@@ -99,7 +143,7 @@ func (t *inputTable) allocate() int32 {
 // remove removes an input without holds, and returns the handle of its raw series.
 func (t *inputTable) remove(index int) telemetry.Handle {
 	in := &t.list[index]
-	delete(t.byKey, in.Key())
+	*t.findLink(in.Series) = in.next
 	t.descriptors.release(in.Group)
 	t.sources.release(in.Source)
 
@@ -163,7 +207,7 @@ func mustDecodeDescriptor(text string) wire.Descriptor {
 }
 
 // sharedTexts stores each text once, for as long as it has users.
-type sharedTexts[K comparable] map[K]*sharedText
+type sharedTexts[K comparable] map[K]sharedText
 
 type sharedText struct {
 	text  string
@@ -172,16 +216,29 @@ type sharedText struct {
 
 func (s sharedTexts[K]) acquire(key K, text []byte) {
 	entry := s[key]
-	if entry == nil {
-		entry = &sharedText{text: string(text)}
-		s[key] = entry
+	if entry.users == 0 {
+		entry.text = string(text)
 	}
 	entry.users++
+	s[key] = entry
+}
+
+// replace changes a text that has users, and reports whether it was different.
+func (s sharedTexts[K]) replace(key K, text []byte) bool {
+	entry := s[key]
+	if entry.text == string(text) {
+		return false
+	}
+
+	entry.text = string(text)
+	s[key] = entry
+	return true
 }
 
 func (s sharedTexts[K]) release(key K) {
 	entry := s[key]
 	entry.users--
+	s[key] = entry
 	if entry.users == 0 {
 		delete(s, key)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/cluster"
@@ -185,11 +186,17 @@ func (r *runner) confirmOrder(ctx context.Context, ticket int) {
 
 var errNoCluster = errors.New("this node cannot send requests")
 
+var requestBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
 func (r *runner) sendRequest(ctx context.Context, request *cluster.Request) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
-	body := request.Encode()
+	buf := requestBuffers.Get().(*[]byte)
+	defer requestBuffers.Put(buf)
+	body := request.AppendBody((*buf)[:0])
+	*buf = body
+
 	response, err := []byte(nil), errNoCluster
 	if r.cfg.Ask != nil {
 		response, err = r.cfg.Ask(ctx, request.Node, body)

@@ -51,9 +51,8 @@ func (a *Aggregator) resolveInput(m match, lset telemetry.Labels, md *telemetry.
 
 	// The function or the metadata of a group may change. A caller that only verifies a handle
 	// passes no metadata.
-	descriptor := a.inputs.descriptors[id.Group]
-	if (hasNewRules || md != nil) && descriptor.text != string(id.Descriptor) {
-		descriptor.text = string(id.Descriptor)
+	mayDiffer := hasNewRules || md != nil
+	if mayDiffer && a.inputs.descriptors.replace(id.Group, id.Descriptor) {
 		in.IsDescribed = false
 	}
 	return a.id.Handle(index), true

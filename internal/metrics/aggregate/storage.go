@@ -21,6 +21,7 @@ type storage struct {
 	log      *slog.Logger
 	requests chan struct{}
 
+	file      []byte // the latest content; its memory is reused
 	mayExist  bool
 	isFailing bool
 }
@@ -97,9 +98,10 @@ func (s *storage) write(parts []wire.Part, mustSync bool) {
 	if mustSync {
 		write = atomicfile.Write
 	}
+	s.file = wire.EncodeFileInto(s.file, time.Now().UnixMilli(), parts)
 	err := s.disk.MkdirAll(filepath.Dir(s.name))
 	if err == nil {
-		err = write(s.disk, s.name, wire.EncodeFile(time.Now().UnixMilli(), parts))
+		err = write(s.disk, s.name, s.file)
 	}
 	s.mayExist = true
 
@@ -114,6 +116,7 @@ func (s *storage) write(parts []wire.Part, mustSync bool) {
 }
 
 func (s *storage) remove() {
+	s.file = nil
 	if s.mayExist {
 		err := s.disk.Remove(s.name)
 		s.mayExist = err != nil && !errors.Is(err, fs.ErrNotExist)

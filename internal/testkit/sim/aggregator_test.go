@@ -207,7 +207,7 @@ var errRequestLost = errors.New("the request or its response is lost")
 
 // sendRequest may lose the request or its response, and may deliver it again much later.
 func (p *aggregator) sendRequest(r *cluster.Request) {
-	body := r.Encode()
+	body := r.AppendBody(nil)
 	if p.network.Float64() < p.requestLoss {
 		p.after(time.Duration(p.network.Int64N(int64(20*time.Second))), func() { _, _ = p.deliverRequest(r.Node, body) })
 	}

@@ -125,7 +125,7 @@ func checkStates(t *testing.T, n *testNode) {
 }
 
 func FuzzRequest(f *testing.F) {
-	request := wire.EncodeRequest(listSavedParts())
+	request := wire.AppendRequest(nil, listSavedParts())
 	f.Add(request)
 	f.Add(bytes.Replace(request, []byte{byte(wire.Released)}, []byte{byte(wire.Final)}, 1))
 	for i := 0; i < len(request); i += 3 {
@@ -149,7 +149,7 @@ func FuzzRequest(f *testing.F) {
 
 // FuzzFile also gives its input a valid checksum, which mutations would not find.
 func FuzzFile(f *testing.F) {
-	f.Add(wire.EncodeRequest(listSavedParts()))
+	f.Add(wire.AppendRequest(nil, listSavedParts()))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		parts, _ := wire.DecodeRequest(data)
 		n := newTestNode("new")

@@ -19,7 +19,7 @@ type Input struct {
 
 // Add queues a float, or the staleness marker of any input.
 func (n *Node) Add(in *Input, t int64, v float64) {
-	n.addSample(in, &wire.Sample{Series: in.Series, T: t, V: v})
+	n.prepareQueue(in, t).AddFloat(in.Series, t, v)
 }
 
 // AddHistogram queues a sample of an input whose group is from GroupID.ForHistogram.
@@ -41,16 +41,19 @@ func (n *Node) Withdraw(in *Input) {
 	}
 }
 
-func (n *Node) addSample(in *Input, sample *wire.Sample) {
+func (n *Node) addSample(in *Input, sample *wire.Sample) { n.prepareQueue(in, sample.T).Add(sample) }
+
+// prepareQueue returns the queue to which the caller must add the input's sample at time t.
+func (n *Node) prepareQueue(in *Input, t int64) *shard.Queue {
 	s := n.findSlot(in.Group.Shard())
-	if !in.IsDescribed || in.Last <= s.describeUntil || sample.T-in.Last > describeAfterGap {
+	if !in.IsDescribed || in.Last <= s.describeUntil || t-in.Last > describeAfterGap {
 		s.queue.Describe(in.Group, n.cfg.FindDescriptor(in.Group))
 		in.IsDescribed = true
 	}
-	in.Last = sample.T
+	in.Last = t
 
-	s.queue.Add(sample)
 	n.hasUnsent = n.hasUnsent || !s.isOwned
+	return &s.queue
 }
 
 func (n *Node) findSlot(index int) *slot {
@@ -82,11 +85,11 @@ func (n *Node) sealQueues() {
 	}
 }
 
-// chooseSendPeriod returns the time between two requests to a peer. It is a second, or longer in a
-// large cluster, but always leaves time for retries within the delay.
+// chooseSendPeriod returns the time between two requests to a peer. It is a second, or longer with
+// a long delay or in a large cluster, but always leaves time for retries within the delay.
 func (n *Node) chooseSendPeriod() int64 {
 	const perPeer, shortest = 20, 50
-	wanted := max(1000, perPeer*int64(len(n.peers)))
+	wanted := max(1000, n.delay/6, perPeer*int64(len(n.peers)))
 	return min(wanted, max(n.delay/4, shortest))
 }
 

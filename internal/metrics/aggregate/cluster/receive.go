@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/shard"
@@ -77,7 +78,11 @@ func (n *Node) receivePiece(s *slot, p *wire.Part) wire.Verdict {
 		return wire.Rejected
 	}
 
-	in.Data = append(in.Data, p.Data...)
+	if p.Offset == 0 {
+		in.Data = slices.Clip(p.Data) // most states have one piece, and need no copy
+	} else {
+		in.Data = append(in.Data, p.Data...)
+	}
 	if len(in.Data) < in.Total {
 		return wire.Accepted
 	}

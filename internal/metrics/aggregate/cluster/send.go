@@ -26,8 +26,8 @@ type Request struct {
 	pieces map[int]*transfer // by the index of the part
 }
 
-// Encode returns the body. It does not use the Node.
-func (r *Request) Encode() []byte { return wire.EncodeRequest(r.parts) }
+// AppendBody appends the encoded request. It does not use the Node.
+func (r *Request) AppendBody(b []byte) []byte { return wire.AppendRequest(b, r.parts) }
 
 // sendRequests adds a request to the plan for each idle peer that has parts waiting, or whose
 // component has not been checked for a while.

@@ -100,19 +100,12 @@ func (w *Writer) collectSample(s *Shard, sample *wire.Sample) {
 
 // findInput returns the index of a sample's input, which it adds if necessary.
 func (w *Writer) findInput(s *Shard, sample *wire.Sample) (index int, ok bool) {
-	// Inputs are stored in the order of their first samples, which later scrapes repeat.
-	index = w.expected
-	ok = index < len(s.inputs) && s.seriesOf(&s.inputs[index]) == sample.Series
-	if !ok {
-		index, ok = s.inputIndex.Find(sample.Key())
-	}
-	if !ok {
-		previousWrite := w.At - ((w.Cut-sample.T)/w.Interval+1)*w.Interval
-		index, ok = s.addInput(sample.Series, max(previousWrite, s.Written), w.admit)
+	if index, ok := w.index.find(s, sample.Series); ok {
+		return index, true
 	}
 
-	w.expected = index + 1
-	return index, ok
+	previousWrite := w.At - ((w.Cut-sample.T)/w.Interval+1)*w.Interval
+	return w.index.add(s, sample.Series, max(previousWrite, s.Written), w.admit)
 }
 
 // admit stops asking after the first rejection in a write, because a rejection is expensive.

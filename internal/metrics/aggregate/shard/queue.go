@@ -2,8 +2,9 @@ package shard
 
 import "github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
 
-// segmentBytes is the size at which a segment is sealed.
-const segmentBytes = 16 << 10
+// segmentBytes is the size at which a segment is sealed. It is small, because a write encodes the
+// samples after its cut again if their segment has earlier ones.
+const segmentBytes = 4 << 10
 
 // A Queue holds the samples of a shard that are not applied yet, and the descriptors that travel
 // with them. The zero value is empty.
@@ -23,6 +24,14 @@ type QueuedDescriptor struct {
 // Add appends a sample.
 func (q *Queue) Add(s *wire.Sample) {
 	q.open.Add(s)
+	if q.open.Len() >= segmentBytes {
+		q.Seal()
+	}
+}
+
+// AddFloat is like Add for a float.
+func (q *Queue) AddFloat(series wire.Series, t int64, v float64) {
+	q.open.AddFloat(series, t, v)
 	if q.open.Len() >= segmentBytes {
 		q.Seal()
 	}

@@ -44,8 +44,10 @@ func (s *Shard) End(at int64) (markers []Point) {
 // same increases again. s keeps its run and totals. Merge returns the staleness markers of the
 // other run, which are not earlier than now. other must not be used afterwards.
 func (s *Shard) Merge(other *Shard, now int64) []Point {
+	var inputs inputIndex
+	inputs.build(s)
 	for i := range other.inputs {
-		s.mergeInput(other, i)
+		s.mergeInput(&inputs, other, i)
 	}
 
 	for _, theirs := range other.groups {
@@ -65,12 +67,12 @@ func (s *Shard) Merge(other *Shard, now int64) []Point {
 	return other.endRun(max(now, other.Written+1))
 }
 
-func (s *Shard) mergeInput(other *Shard, index int) {
+func (s *Shard) mergeInput(inputs *inputIndex, other *Shard, index int) {
 	theirs := other.inputs[index]
 	series := other.seriesOf(&theirs)
-	i, ok := s.inputIndex.Find(series.Key())
+	i, ok := inputs.find(s, series)
 	if !ok {
-		i, _ = s.addInput(series, s.Written, func(int) bool { return true }) // the memory of other becomes free
+		i, _ = inputs.add(s, series, s.Written, func(int) bool { return true }) // the memory of other becomes free
 	}
 
 	ours := &s.inputs[i]

@@ -28,7 +28,6 @@ import (
 
 	"github.com/prometheus/prometheus/model/histogram"
 
-	"github.com/divvy-collector/divvy/internal/base/keyindex"
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
 	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
 )
@@ -59,7 +58,6 @@ type Shard struct {
 	groupIndex map[wire.GroupID]int32
 
 	inputs     []input
-	inputIndex keyindex.Index[uint64]      // by Series.Key, with the capacity of inputs
 	histograms []*histogram.FloatHistogram // the baselines of native inputs, by index; may be shorter
 }
 
@@ -107,30 +105,6 @@ func (s *Shard) seriesOf(in *input) wire.Series {
 	return wire.Series{Group: s.groups[in.group].id, Source: in.source}
 }
 
-// addInput adds an input without samples, and its group if that is new. since is the time at which
-// a new group is zero. It returns false if admit rejects the memory.
-func (s *Shard) addInput(series wire.Series, since int64, admit func(bytes int) bool) (index int, ok bool) {
-	if len(s.inputs) == cap(s.inputs) {
-		more := len(s.inputs)/4 + 16
-		if !admit(more * inputBytes) {
-			return 0, false
-		}
-		s.resizeInputs(len(s.inputs) + more)
-	}
-
-	g, isKnown := s.groupIndex[series.Group]
-	if !isKnown {
-		if !admit(groupBytes) {
-			return 0, false
-		}
-		g = s.addGroup(group{id: series.Group, flags: needsZero, since: since})
-	}
-
-	s.inputIndex.Add(series.Key())
-	s.inputs = append(s.inputs, input{source: series.Source, group: g})
-	return len(s.inputs) - 1, true
-}
-
 func (s *Shard) addGroup(g group) int32 {
 	if s.groupIndex == nil {
 		s.groupIndex = map[wire.GroupID]int32{}
@@ -142,20 +116,8 @@ func (s *Shard) addGroup(g group) int32 {
 	return index
 }
 
-// resizeInputs changes the capacity of inputs, and rebuilds their index. It returns false if two
-// inputs are equal.
-func (s *Shard) resizeInputs(capacity int) (areUnique bool) {
-	if capacity != cap(s.inputs) {
-		s.inputs = append(make([]input, 0, capacity), s.inputs...)
-	}
-
-	s.inputIndex.Reset(capacity)
-	for i := range s.inputs {
-		if !s.inputIndex.Add(s.seriesOf(&s.inputs[i]).Key()) {
-			return false
-		}
-	}
-	return true
+func (s *Shard) resizeInputs(capacity int) {
+	s.inputs = append(make([]input, 0, capacity), s.inputs...)
 }
 
 // histogramOf returns the baseline of a native input, or nil.
@@ -215,5 +177,7 @@ func (s *Shard) forget(horizon int64, isNeeded func(group int) bool) {
 
 	s.inputs = kept
 	s.groups = slices.Clip(s.groups)
-	s.resizeInputs(min(cap(kept), 2*len(kept)))
+	if cap(kept) > 2*len(kept) {
+		s.resizeInputs(2 * len(kept))
+	}
 }

@@ -12,14 +12,17 @@ import (
 // Each list begins with its length, and package wire defines numbers and strings.
 //
 //	header  run: string   handovers: uvarint   written, cut, next: varints
-//	groups  ID: 8 bytes   flags: byte   since: varint   descriptor: string   total
-//	inputs  flags: byte   [varint: time − previous time]   [source: 8 bytes]   group: uvarint   baseline
+//	groups  ID: 8 bytes   flags: byte   since: varint   descriptor   total
+//	inputs  flags: byte   [varint: time − previous time   source: 8 bytes]   group: uvarint   baseline
 //
-// A total or baseline is a number, or in a native group a string with a histogram or nothing. The
-// flags of an input say whether its time and source differ from those of the previous one.
+// A total is a number, and a baseline a float. In a native group, both are a string with a histogram
+// or nothing. A descriptor has the lengths of the prefix and the suffix that it shares with the
+// previous one, in a byte each, and a string with the rest. The flags of an input are these bits:
+//
+//	hasScrape (1) │ inputFlags (3) │ the size of the float (4)
 const (
-	hasTime inputFlags = 1 << (iota + 6)
-	hasSource
+	hasScrape  = 1 << 7 // the time or the source differs from that of the previous input
+	flagsShift = 4
 )
 
 // maxTime bounds the times of a state, so that sums of times cannot overflow.
@@ -34,11 +37,14 @@ func (s *Shard) AppendState(b []byte) []byte {
 	}
 
 	b = binary.AppendUvarint(b, uint64(len(s.groups)))
+	previous := ""
 	for i := range s.groups {
 		g := &s.groups[i]
 		b = binary.LittleEndian.AppendUint64(b, uint64(g.id))
 		b = binary.AppendVarint(append(b, byte(g.flags)), g.since)
-		b = wire.AppendString(b, g.descriptor)
+		b = appendDescriptor(b, g.descriptor, previous)
+		previous = g.descriptor
+
 		if g.id.Kind() == wire.Native {
 			b = appendHistogram(b, g.native)
 		} else {
@@ -55,23 +61,24 @@ func (s *Shard) appendInputs(b []byte) []byte {
 	for i := range s.inputs {
 		in := &s.inputs[i]
 		start := len(b)
-		b = append(b, byte(in.flags))
-		if in.t != previous.t {
-			b[start] |= byte(hasTime)
+		b = append(b, 0)
+
+		flags := byte(in.flags) << flagsShift
+		if in.t != previous.t || in.source != previous.source {
+			flags |= hasScrape
 			b = binary.AppendVarint(b, in.t-previous.t)
-		}
-		if in.source != previous.source {
-			b[start] |= byte(hasSource)
 			b = binary.LittleEndian.AppendUint64(b, in.source)
 		}
 		previous = in
 
+		var size byte
 		b = binary.AppendUvarint(b, uint64(in.group))
 		if s.groups[in.group].id.Kind() == wire.Native {
 			b = appendHistogram(b, s.histogramOf(i))
 		} else {
-			b = wire.AppendNumber(b, in.v)
+			b, size = wire.AppendFloat(b, in.v)
 		}
+		b[start] = flags | size
 	}
 	return b
 }
@@ -108,24 +115,28 @@ func Decode(state []byte) (*Shard, error) {
 	d := wire.NewDecoder(state)
 	s := &Shard{Header: decodeHeader(&d)}
 
-	const minGroupBytes = 12
+	const minGroupBytes = 14
+	previous := ""
 	for range d.Count(minGroupBytes) {
-		s.addGroup(decodeGroup(&d))
+		g := decodeGroup(&d, previous)
+		s.addGroup(g)
+		previous = g.descriptor
 	}
 	s.decodeInputs(&d)
 
 	if err := d.Finish(); err != nil {
 		return nil, err
 	}
-	if len(s.groupIndex) < len(s.groups) || !s.resizeInputs(len(s.inputs)) {
+	var index inputIndex
+	if len(s.groupIndex) < len(s.groups) || !index.build(s) {
 		return nil, wire.ErrMalformed
 	}
 	return s, nil
 }
 
-func decodeGroup(d *wire.Decoder) group {
+func decodeGroup(d *wire.Decoder, previousDescriptor string) group {
 	g := group{id: wire.GroupID(d.Uint64()), flags: groupFlags(d.Byte()), since: d.Varint()}
-	g.setDescriptor(d.Text())
+	g.setDescriptor(decodeDescriptor(d, previousDescriptor))
 	if g.id.Kind() == wire.Native {
 		g.native = decodeHistogram(d)
 	} else {
@@ -139,17 +150,15 @@ func decodeGroup(d *wire.Decoder) group {
 }
 
 func (s *Shard) decodeInputs(d *wire.Decoder) {
-	const minInputBytes = 3
+	const minInputBytes = 2
 	s.inputs = make([]input, d.Count(minInputBytes))
 
 	var in input
 	for i := range s.inputs {
-		flags := inputFlags(d.Byte())
-		in.flags = flags &^ (hasTime | hasSource)
-		if flags&hasTime != 0 {
+		flags := d.Byte()
+		in.flags = inputFlags((flags &^ hasScrape) >> flagsShift)
+		if flags&hasScrape != 0 {
 			in.t += d.Varint()
-		}
-		if flags&hasSource != 0 {
 			in.source = d.Uint64()
 		}
 
@@ -163,7 +172,7 @@ func (s *Shard) decodeInputs(d *wire.Decoder) {
 		if s.groups[g].id.Kind() == wire.Native {
 			s.setHistogram(i, decodeHistogram(d))
 		} else {
-			in.v = d.Number()
+			in.v = d.Float(flags & wire.FloatSizeMask)
 		}
 		s.inputs[i] = in
 	}

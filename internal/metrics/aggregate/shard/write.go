@@ -53,7 +53,7 @@ type Writer struct {
 	Window
 	counts     *Counts
 	isFull     bool
-	expected   int // the index of the input that probably has the next sample
+	index      inputIndex
 	due        []dueSample
 	histograms []*histogram.FloatHistogram
 	latest     []int64
@@ -73,7 +73,7 @@ func (w *Writer) Write(s *Shard, q *Queue, window Window, counts *Counts) []Poin
 	w.Window = window
 	w.counts = counts
 	w.isFull = false
-	w.expected = 0
+	w.index.build(s)
 	w.due = w.due[:0]
 
 	s.resetOldTotals(w.At)

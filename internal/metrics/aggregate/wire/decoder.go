@@ -12,6 +12,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"math/bits"
 )
 
 // ErrMalformed is the error of data that is truncated or invalid.
@@ -125,6 +126,41 @@ func AppendNumber(b []byte, v float64) []byte {
 		return binary.AppendUvarint(b, uint64(whole)<<1)
 	}
 	return binary.LittleEndian.AppendUint64(append(b, 1), math.Float64bits(v))
+}
+
+// FloatSizeMask covers the results of AppendFloat, which formats store among their flags.
+const FloatSizeMask = 0x0f
+
+// AppendFloat appends the bytes of a float, big-endian and without the zeros at their end, and
+// returns their number. Unlike AppendNumber, it has no branch that depends on the value.
+func AppendFloat(b []byte, v float64) (result []byte, size byte) {
+	raw := math.Float64bits(v)
+	zeros := bits.TrailingZeros64(raw) / 8
+	b = binary.BigEndian.AppendUint64(b, raw)
+	return b[:len(b)-zeros], byte(8 - zeros)
+}
+
+// Float reads the result of AppendFloat.
+func (d *Decoder) Float(size byte) float64 {
+	if size > 8 || d.Len() < 8 {
+		return d.readLastFloat(int(size))
+	}
+
+	raw := binary.BigEndian.Uint64(d.data[d.pos:])
+	d.pos += int(size)
+	return math.Float64frombits(raw &^ (math.MaxUint64 >> (8 * size)))
+}
+
+// readLastFloat is like Float, and reads no byte after the float.
+func (d *Decoder) readLastFloat(size int) float64 {
+	if size > min(8, d.Len()) {
+		d.Fail()
+		return 0
+	}
+
+	var raw [8]byte
+	d.pos += copy(raw[:size], d.data[d.pos:])
+	return math.Float64frombits(binary.BigEndian.Uint64(raw[:]))
 }
 
 // AppendString appends a string.

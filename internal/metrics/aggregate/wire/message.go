@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"slices"
 )
 
 // version begins every request, response and file:
@@ -60,16 +61,16 @@ const (
 	LacksDescriptors                // like Accepted; the shard has groups without a descriptor
 )
 
-// EncodeRequest encodes a request. One without parts only asks whether the component exists.
-func EncodeRequest(parts []Part) []byte { return appendParts([]byte{version}, parts) }
+// AppendRequest appends a request. One without parts only asks whether the component exists.
+func AppendRequest(b []byte, parts []Part) []byte { return appendParts(append(b, version), parts) }
 
-func appendParts(head []byte, parts []Part) []byte {
-	size := len(head) + crc32.Size
+func appendParts(b []byte, parts []Part) []byte {
+	size := crc32.Size
 	for i := range parts {
 		size += parts[i].Size()
 	}
 
-	b := append(make([]byte, 0, size), head...)
+	b = slices.Grow(b, size)
 	for i := range parts {
 		b = appendPart(b, &parts[i])
 	}
@@ -167,8 +168,12 @@ func DecodeResponse(data []byte, parts int) ([]Verdict, error) {
 }
 
 // EncodeFile encodes the parts that a node saves at the given time.
-func EncodeFile(savedAt int64, parts []Part) []byte {
-	b := appendParts(binary.AppendVarint([]byte{version}, savedAt), parts)
+func EncodeFile(savedAt int64, parts []Part) []byte { return EncodeFileInto(nil, savedAt, parts) }
+
+// EncodeFileInto is like EncodeFile, and overwrites buf if that is large enough.
+func EncodeFileInto(buf []byte, savedAt int64, parts []Part) []byte {
+	b := binary.AppendVarint(append(buf[:0], version), savedAt)
+	b = appendParts(b, parts)
 	return binary.LittleEndian.AppendUint32(b, computeChecksum(b))
 }
 

@@ -8,9 +8,10 @@ import (
 // A Segment is a sequence of samples of one shard. It is immutable. A sample omits the time and the
 // source if they equal those of the previous one, as they do within a scrape:
 //
-//	flags  [varint: time − previous time]  [source: 8 bytes]  group: 8 bytes  [number | string]
+//	flags  [varint: time − previous time]  [source: 8 bytes]  group: 8 bytes  [float | string]
 //
-// The string is a histogram. A withdrawal has no value.
+// The low bits of the flags are the size of the float. The string is a histogram. A withdrawal has
+// no value.
 type Segment struct {
 	Count   int
 	MinTime int64 // Unix ms, like all times of this package
@@ -19,7 +20,7 @@ type Segment struct {
 
 // The flags of a sample.
 const (
-	hasTime = 1 << iota
+	hasTime = (FloatSizeMask + 1) << iota
 	hasSource
 	isHistogram
 	isWithdrawal
@@ -51,35 +52,49 @@ func (e *Encoder) Len() int { return len(e.data) }
 
 // Add appends a sample.
 func (e *Encoder) Add(s *Sample) {
-	if e.count == 0 || s.T < e.minTime {
-		e.minTime = s.T
-	}
-	e.count++
-
 	start := len(e.data)
-	b := append(e.data, 0)
-	if s.T != e.time {
-		b[start] |= hasTime
-		b = binary.AppendVarint(b, s.T-e.time)
-		e.time = s.T
-	}
-	if s.Source != e.source {
-		b[start] |= hasSource
-		b = binary.LittleEndian.AppendUint64(b, s.Source)
-		e.source = s.Source
-	}
-	b = binary.LittleEndian.AppendUint64(b, uint64(s.Group))
-
 	switch {
 	case s.IsWithdrawal:
-		b[start] |= isWithdrawal
+		e.AddFloat(s.Series, s.T, 0) // a zero has no bytes
+		e.data[start] |= isWithdrawal
 	case s.Histogram != nil:
-		b[start] |= isHistogram
-		b = AppendString(b, s.Histogram)
+		e.AddFloat(s.Series, s.T, 0)
+		e.data[start] |= isHistogram
+		e.data = AppendString(e.data, s.Histogram)
 	default:
-		b = AppendNumber(b, s.V)
+		e.AddFloat(s.Series, s.T, s.V)
 	}
+}
+
+// AddFloat is like Add for a float.
+func (e *Encoder) AddFloat(series Series, t int64, v float64) {
+	start := len(e.data)
+	b := append(e.data, 0)
+
+	var flags byte
+	if t != e.time || e.count == 0 {
+		flags |= hasTime
+		b = binary.AppendVarint(b, t-e.time)
+		e.setTime(t)
+	}
+	if series.Source != e.source {
+		flags |= hasSource
+		b = binary.LittleEndian.AppendUint64(b, series.Source)
+		e.source = series.Source
+	}
+
+	b = binary.LittleEndian.AppendUint64(b, uint64(series.Group))
+	b, size := AppendFloat(b, v)
+	b[start] = flags | size
 	e.data = b
+	e.count++
+}
+
+func (e *Encoder) setTime(t int64) {
+	e.time = t
+	if e.count == 0 || t < e.minTime {
+		e.minTime = t
+	}
 }
 
 // Seal returns the open segment, and starts the next one.
@@ -113,16 +128,11 @@ func (r *Reader) Next() bool {
 		r.Source = d.Uint64()
 	}
 	r.Group = GroupID(d.Uint64())
-
-	r.V = 0
-	r.Histogram = nil
+	r.V = d.Float(flags & FloatSizeMask)
 	r.IsWithdrawal = flags&isWithdrawal != 0
-	switch {
-	case r.IsWithdrawal:
-	case flags&isHistogram != 0:
+	r.Histogram = nil
+	if flags&isHistogram != 0 {
 		r.Histogram = d.Bytes()
-	default:
-		r.V = d.Number()
 	}
 	return !d.hasFailed
 }
