@@ -40,14 +40,14 @@ func aggregateScenarios() []scenario {
 	}
 
 	cluster := single
-	cluster.name = "aggregate/cluster"
+	cluster.name = "aggregate-cluster"
 	cluster.description = "the same on three nodes, beside three that send the raw series"
 	cluster.aggregation = &aggregation{nodes: 3, isMatched: true}
 	cluster.peer = withoutAggregation
 	cluster.limits = limits{cpu: 1}
 
 	unmatched := single
-	unmatched.name = "aggregate/unmatched"
+	unmatched.name = "aggregate-unmatched"
 	unmatched.description = "a rule that matches no series, beside no rule"
 	unmatched.aggregation = &aggregation{nodes: 1}
 	unmatched.warmup = 25 * time.Second

@@ -186,7 +186,7 @@ func TestDivvyAndPeerAreMeasuredByDefault(t *testing.T) {
 	f("all", "rw2", "divvy prometheus alloy")
 	f("all", "logs", "divvy alloy vlagent")
 	f("", "aggregate", "divvy vmagent")
-	f("all", "aggregate/cluster", "divvy divvy-raw")
+	f("all", "aggregate-cluster", "divvy divvy-raw")
 	f("", "otlp-spans", "divvy otelcol")
 	f("alloy,divvy", "rules", "divvy alloy")
 }
@@ -280,7 +280,7 @@ func TestScenariosAreChosenByName(t *testing.T) {
 	}
 	f("rw1", "rw1")
 	f("tiny,gzip", "tiny gzip")
-	f("all", "rw1 gzip rw2 https https-small protobuf rules ksm tiny shuffled million reload delay idle aggregate aggregate/cluster aggregate/unmatched "+
+	f("all", "rw1 gzip rw2 https https-small protobuf rules ksm tiny shuffled million reload delay idle aggregate aggregate-cluster aggregate-unmatched "+
 		"logs logs-https logs-json logs-stages logs-drop logs-burst logs-idle otlp-spans otlp-points otlp-batch otlp-batch-points otlp-write "+
 		"catch-up/20ms catch-up/500ms catch-up/2s catch-up-logs/20ms catch-up-logs/500ms catch-up-logs/2s")
 	f("rw3", `find scenario "rw3": use -list to see them`)

@@ -13,14 +13,15 @@ type slot struct {
 	index int
 	key   owner.Key
 
-	isOwned    bool
 	ownedSince int64
 	owner      *peer // nil if this node or no node owns the shard
 	successor  *peer // of an owned shard; may be nil
 
+	// Each sample uses the first three of these fields, so they are adjacent in memory.
+	isOwned       bool
+	describeUntil int64 // the owner may lack the descriptors that were sent until then
 	queue         shard.Queue
 	blockedSince  int64 // since when the owner has accepted no segment; 0: none is waiting
-	describeUntil int64 // the owner may lack the descriptors that were sent until then
 
 	shard            *shard.Shard // nil unless it is running here
 	lacksDescriptors bool

@@ -29,7 +29,8 @@ const (
 func (w *Writer) collectDue(s *Shard, q *Queue) {
 	q.Seal()
 	segments := q.Segments
-	q.Segments = nil
+	q.Segments = make([]wire.Segment, 0, len(segments))
+	q.spare = nil
 
 	for _, segment := range segments {
 		if segment.MinTime > w.Cut && segment.MinTime <= w.At+Lookback {
@@ -38,12 +39,17 @@ func (w *Writer) collectDue(s *Shard, q *Queue) {
 		}
 		w.collectSegment(s, q, segment)
 		q.Seal() // keeps the order
+
+		if segment.IsReusable {
+			q.spare = append(q.spare, segment.Data)
+		}
 	}
 }
 
 func (w *Writer) collectSegment(s *Shard, q *Queue, segment wire.Segment) {
 	read := 0
-	for r := wire.NewReader(segment); r.Next(); read++ {
+	r := wire.NewReader(segment) // as a loop variable it would be copied for each sample
+	for ; r.Next(); read++ {
 		switch {
 		case r.T <= w.Cut-Lookback: // its input may be forgotten, so a repeat would count again
 			if !isStartOrEnd(&r.Sample) {

@@ -1,18 +1,29 @@
 package shard
 
-import "github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
+import (
+	"slices"
 
-// segmentBytes is the size at which a segment is sealed. It is small, because a write encodes the
-// samples after its cut again if their segment has earlier ones.
-const segmentBytes = 4 << 10
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
+)
+
+const (
+	// bufferBytes is the memory of a full segment. It is small, because a write encodes the samples
+	// after its cut again if their segment has earlier ones.
+	bufferBytes = 4 << 10
+
+	// segmentBytes is the size at which a segment is full. It leaves room for one sample of a float.
+	segmentBytes = bufferBytes - 40
+)
 
 // A Queue holds the samples of a shard that are not applied yet, and the descriptors that travel
 // with them. The zero value is empty.
 type Queue struct {
+	open wire.Encoder
+
 	Segments    []wire.Segment
 	Descriptors map[wire.GroupID]QueuedDescriptor
 
-	open wire.Encoder
+	spare [][]byte // the buffers of the segments that the last write has read
 }
 
 // A QueuedDescriptor waits for the first sample of its group to be applied.
@@ -25,7 +36,7 @@ type QueuedDescriptor struct {
 func (q *Queue) Add(s *wire.Sample) {
 	q.open.Add(s)
 	if q.open.Len() >= segmentBytes {
-		q.Seal()
+		q.sealFull()
 	}
 }
 
@@ -33,14 +44,29 @@ func (q *Queue) Add(s *wire.Sample) {
 func (q *Queue) AddFloat(series wire.Series, t int64, v float64) {
 	q.open.AddFloat(series, t, v)
 	if q.open.Len() >= segmentBytes {
-		q.Seal()
+		q.sealFull()
 	}
+}
+
+// sealFull is like Seal, and reuses a buffer.
+func (q *Queue) sealFull() {
+	var buf []byte
+	if last := len(q.spare) - 1; last >= 0 {
+		buf = q.spare[last]
+		q.spare = slices.Delete(q.spare, last, last+1)
+	} else {
+		buf = make([]byte, 0, bufferBytes)
+	}
+
+	segment := q.open.Seal(buf)
+	segment.IsReusable = true
+	q.Segments = append(q.Segments, segment)
 }
 
 // Seal moves the added samples to Segments.
 func (q *Queue) Seal() {
 	if q.open.Len() > 0 {
-		q.Segments = append(q.Segments, q.open.Seal())
+		q.Segments = append(q.Segments, q.open.Seal(nil))
 	}
 }
 

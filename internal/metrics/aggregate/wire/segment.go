@@ -1,12 +1,9 @@
 package wire
 
-import (
-	"encoding/binary"
-	"slices"
-)
+import "encoding/binary"
 
-// A Segment is a sequence of samples of one shard. It is immutable. A sample omits the time and the
-// source if they equal those of the previous one, as they do within a scrape:
+// A Segment is a sequence of samples of one shard. A sample omits the time and the source
+// if they equal those of the previous one, as they do within a scrape:
 //
 //	flags  [varint: time − previous time]  [source: 8 bytes]  group: 8 bytes  [float | string]
 //
@@ -16,6 +13,8 @@ type Segment struct {
 	Count   int
 	MinTime int64 // Unix ms, like all times of this package
 	Data    []byte
+
+	IsReusable bool // nothing else refers to Data, so its queue may overwrite it after reading it
 }
 
 // The flags of a sample.
@@ -97,9 +96,9 @@ func (e *Encoder) setTime(t int64) {
 	}
 }
 
-// Seal returns the open segment, and starts the next one.
-func (e *Encoder) Seal() Segment {
-	s := Segment{Count: e.count, MinTime: e.minTime, Data: slices.Clone(e.data)}
+// Seal returns the open segment, and starts the next one. It overwrites buf if that is large enough.
+func (e *Encoder) Seal(buf []byte) Segment {
+	s := Segment{Count: e.count, MinTime: e.minTime, Data: append(buf[:0], e.data...)}
 	*e = Encoder{data: e.data[:0]}
 	return s
 }
