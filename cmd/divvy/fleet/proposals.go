@@ -110,7 +110,7 @@ func showProposals(p printer, silent []report.Silent, byFamily [][]proposedRule,
 	var conditions []string
 	for _, r := range all {
 		if r.Result != nil && r.passes() {
-			conditions = append(conditions, r.Condition)
+			conditions = append(conditions, r.Conditions...)
 		}
 	}
 	showConditions(p, conditions)

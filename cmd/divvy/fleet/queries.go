@@ -92,9 +92,7 @@ func formatVerdict(r queries.Result) string {
 // showConditions prints each condition once.
 func showConditions(p printer, conditions []string) {
 	for _, c := range slices.Compact(slices.Sorted(slices.Values(conditions))) {
-		if c != "" {
-			p.printLine("%s", c)
-		}
+		p.printLine("%s", c)
 	}
 }
 
@@ -112,7 +110,7 @@ func showQueryReport(p printer, r plan.QueryReport) {
 	var conditions []string
 	for _, c := range r.Checks {
 		showQueryCheck(p, c)
-		conditions = append(conditions, c.Condition)
+		conditions = append(conditions, c.Conditions...)
 	}
 	showConditions(p, conditions)
 }

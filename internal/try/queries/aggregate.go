@@ -48,7 +48,31 @@ func (a Aggregation) judge(u use) outcome {
 		return unknown("%s, and the rule takes %s if it is a native histogram; leave gauges out of match",
 			o.reason, names[0])
 	}
+
+	switch {
+	case o.verdict == Breaks:
+		o.reason += a.suggestNarrowing(u)
+	case o.verdict == Safe && u.showsExemplars:
+		o.conditions = append(o.conditions, exemplarCondition)
+	}
 	return o
+}
+
+// exemplarCondition does not change the verdict, because Grafana has enabled exemplars by default in
+// many dashboards.
+const exemplarCondition = "Queries with exemplars are safe only if you do not need the exemplars: aggregates have none."
+
+// suggestNarrowing returns the end of a reason if the query may be for other series than the rule:
+// it names a job, or another label instead of a metric, and the rule does not.
+func (a Aggregation) suggestNarrowing(u use) string {
+	for _, m := range u.matchers {
+		_, isInRule := listValues(a.Match, m.Name)
+		isScope := m.Type == labels.MatchEqual && (m.Name == model.JobLabel || !u.hasOneName)
+		if isScope && !isInRule && !slices.Contains(a.Without, m.Name) {
+			return "; if the rule is not meant for " + m.String() + ", narrow its match"
+		}
+	}
+	return ""
 }
 
 // leaves reports whether the rule takes none of the series of a metric that s selects.

@@ -1,7 +1,6 @@
 package queries
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 )
@@ -24,10 +23,10 @@ func (v Verdict) Passes() bool { return v == Safe || v == NotUsed }
 
 // A Result describes how a change affects the queries of a Set.
 type Result struct {
-	Verdict   Verdict   `json:"verdict"`             // the worst of any query
-	Queries   int       `json:"queries"`             // that may read the changed series
-	Findings  []Finding `json:"findings"`            // those that break come first
-	Condition string    `json:"condition,omitempty"` // under which the safe queries are safe
+	Verdict    Verdict   `json:"verdict"`              // the worst of any query
+	Queries    int       `json:"queries"`              // that may read the changed series
+	Findings   []Finding `json:"findings"`             // those that break come first
+	Conditions []string  `json:"conditions,omitempty"` // under which the safe queries are safe
 }
 
 // A Finding is a query that breaks, or that may break.
@@ -56,9 +55,9 @@ type Effect struct {
 
 // An outcome is the verdict on one selector or query.
 type outcome struct {
-	verdict   Verdict
-	reason    string
-	condition string
+	verdict    Verdict
+	reason     string
+	conditions []string
 }
 
 var (
@@ -74,13 +73,13 @@ func unknown(format string, args ...any) outcome {
 	return outcome{verdict: Unknown, reason: fmt.Sprintf(format, args...)}
 }
 
-// pickWorse returns the outcome with the worse verdict, or else the first, with either condition.
+// pickWorse returns the outcome with the worse verdict, or else the first, with the conditions of both.
 func pickWorse(a, b outcome) outcome {
-	condition := cmp.Or(a.condition, b.condition)
+	conditions := slices.Concat(a.conditions, subtract(b.conditions, a.conditions))
 	if b.verdict.rank() > a.verdict.rank() {
 		a = b
 	}
-	a.condition = condition
+	a.conditions = conditions
 	return a
 }
 
@@ -117,7 +116,7 @@ func (s *Set) Check(effects ...Effect) Result {
 
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int { return b.Verdict.rank() - a.Verdict.rank() })
 	r.Verdict = worst.verdict
-	r.Condition = worst.condition
+	r.Conditions = worst.conditions
 	return r
 }
 

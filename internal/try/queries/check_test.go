@@ -64,7 +64,7 @@ func TestCounterMustPassRateAndSum(t *testing.T) {
 	f(`sum without (pod) (rate(a_total[5m]))`, "breaks: keeps instance")
 	f(`rate(a_total[5m]) > 1`, "breaks: has a result for each instance")
 	f(`sum(a_total)`, "breaks: reads the counter without rate")
-	f(`sum(irate(a_total[5m]))`, "breaks: applies irate")
+	f(`sum(irate(a_total[5m]))`, "breaks: applies irate, which is not the same on aggregates; use rate")
 	f(`sum(rate(a_total[1m]))`, "breaks: has a range of 1m, but four intervals are 4m")
 	f(`sum(rate(a_total[5m:1m]))`, "breaks")
 	f(`count(rate(a_total[5m]))`, "breaks: applies count")
@@ -80,6 +80,21 @@ func TestCounterMustPassRateAndSum(t *testing.T) {
 	f(`sum({__name__=~"a.+"}) default 0`, "unknown")
 	f(`sum({job="a"}) default 0`, "unknown")
 	f(`sum(${x}_total{}) default 0`, "unknown")
+}
+
+func TestQueryForOtherSeriesSuggestsNarrowerMatch(t *testing.T) {
+	f := func(match, text, want string) {
+		t.Helper()
+		e := Aggregate(Aggregation{Rule: newRule(t, match, aggregation.ByName)})
+		if _, got, _ := strings.Cut(summarise(newQuerySet(text).Check(e)), "; "); got != want {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+	f("a_total", `count({namespace="b"})`, `if the rule is not meant for namespace="b", narrow its match`)
+	f("a_total", `a_total{job="b"}`, `if the rule is not meant for job="b", narrow its match`)
+	f("a_total", `a_total{code="500"}`, "")
+	f("a_total", `{pod="x"}`, "")
+	f(`a_total{job="b"}`, `count({job="b"})`, "")
 }
 
 func TestVariablesMayStandForAnything(t *testing.T) {

@@ -1,6 +1,7 @@
 package queries
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -126,9 +128,16 @@ type position struct {
 
 	dashboard  dashboard
 	source     dataSource
-	panelStep  string // the "Min interval" of the panel
-	queryStep  string // the "Min step" of the query
-	isVariable bool   // the query may use Grafana's functions, such as label_values
+	isVariable bool // the query may use Grafana's functions, such as label_values
+	queryOptions
+}
+
+// queryOptions are the settings of Grafana that affect one query.
+type queryOptions struct {
+	panelStep      string        // the "Min interval" of the panel
+	queryStep      string        // the "Min step" of the query
+	timeRange      time.Duration // 0 if the file sets none; may be unknownRange
+	showsExemplars bool
 }
 
 func (p position) describe() string { return joinPlaces(p.entry, p.place) }
@@ -184,6 +193,8 @@ func (w *walker) visitString(text, key string, at position) {
 			w.isUnderstood = true
 			w.file.addText(text, fmt.Sprintf("entry %q", key))
 		}
+	case templateQuery.MatchString(text):
+		w.file.addUnreadText(newUnreadTemplate(text), at.describe())
 	}
 }
 
@@ -238,11 +249,13 @@ func (p position) enter(o object, key string) position {
 		p.place = "annotation " + strconv.Quote(lookup[string](o, "name"))
 	}
 
+	p.timeRange = cmp.Or(p.dashboard.findTimeRange(o), p.timeRange)
 	if isPanel {
 		p.panelStep = lookup[string](o, "interval")
 	}
 	if o["expr"] != nil {
 		p.queryStep = lookup[string](o, "interval")
+		p.showsExemplars = lookup[bool](o, "exemplar")
 		p.templates += lookup[string](o, "legendFormat")
 	}
 	return p

@@ -29,9 +29,9 @@ type File struct {
 
 	queries     []*query
 	unread      []*query
-	seen        map[[2]string]bool // the place and text of queries
-	libraryUses map[string]string  // the names of library panels without a model, by UID
-	libraryUIDs []string           // of library panels with a model
+	seen        map[queryKey]bool
+	libraryUses map[string]string // the names of library panels without a model, by UID
+	libraryUIDs []string          // of library panels with a model
 }
 
 // Read reads files, and folders with all that is below them. It fails if a file cannot be read, or
@@ -155,7 +155,7 @@ func decodeFile(path string, content io.Reader) (*File, error) {
 		return nil, err
 	}
 
-	f := &File{Path: path, Problems: []string{}, seen: map[[2]string]bool{}, libraryUses: map[string]string{}}
+	f := &File{Path: path, Problems: []string{}, seen: map[queryKey]bool{}, libraryUses: map[string]string{}}
 	if head, _ := text.Peek(headBytes); isQueryLog(head) {
 		return f, f.addQueryLog(text)
 	}
@@ -187,9 +187,15 @@ func openText(content io.Reader) (*bufio.Reader, error) {
 	return bufio.NewReaderSize(transform.NewReader(content, unicode.BOMOverride(transform.Nop)), headBytes), nil
 }
 
+// A queryKey identifies a query in a file. Panels may have the same title, but different options.
+type queryKey struct {
+	place, text string
+	options     queryOptions
+}
+
 // addQuery adds a query, unless the file has it at the same place already.
 func (f *File) addQuery(text string, at position) {
-	key := [2]string{at.describe(), text}
+	key := queryKey{at.describe(), text, at.queryOptions}
 	if strings.TrimSpace(text) == "" || f.seen[key] {
 		return
 	}
@@ -205,8 +211,12 @@ func (f *File) addQuery(text string, at position) {
 
 // addUnread adds text that may contain queries, but is not understood.
 func (f *File) addUnread(text, place, problem string) {
-	f.unread = append(f.unread, &query{place: place, unread: newUnreadText(text, problem)})
-	f.addProblem(place, problem)
+	f.addUnreadText(newUnreadText(text, problem), place)
+}
+
+func (f *File) addUnreadText(t *unreadText, place string) {
+	f.unread = append(f.unread, &query{place: place, unread: t})
+	f.addProblem(place, t.reason)
 }
 
 func (f *File) addProblem(place, problem string) {

@@ -3,11 +3,14 @@ package queries
 import (
 	"bytes"
 	"compress/gzip"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/prometheus/prometheus/model/relabel"
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
@@ -128,6 +131,109 @@ func TestEachFileIsReadOnceAndNamed(t *testing.T) {
 			t.Errorf("%s: got %v, want %s", path, err, want)
 		}
 	}
+}
+
+func newFileChecker(t *testing.T, format string) func(part, want string) {
+	return func(part, want string) {
+		t.Helper()
+		if got := checkTotal(t, newSet(t, fmt.Sprintf(format, part))); !strings.HasPrefix(got, want) {
+			t.Errorf("%s\n got %s\nwant %s", part, got, want)
+		}
+	}
+}
+
+func TestQueryInTemplateMakesItsMetricsUnknown(t *testing.T) {
+	const want = `unknown: f, alert "A": has a query in a template`
+	for _, key := range []string{"annotations", "labels"} {
+		f := newFileChecker(t, "alert: A\nexpr: sum(rate(a_total[5m]))\n"+key+": {d: %q}")
+
+		f(`{{ range query "topk(3, sum by (pod) (rate(a_total[5m])))" }}{{ .Labels.pod }}{{ end }}`, want)
+		f(`{{ with printf "a_total{job=\"%s\"}" $labels.job | query }}{{ . | first | value }}{{ end }}`, want)
+		f("{{ $q := `a_total{}` }}{{query $q}}", want)
+		f(`{{ query (printf "%s_total{}" $labels.name) }}`, want)
+		f(`{{ query "{job='a'}" }}`, want)
+
+		f(`{{ query (printf "b_total{job='%s'}" $labels.job) }}`, "safe")
+		f(`{{ $labels.query }} {{ print " query " }}: the query for a_total is {{ $value }}`, "safe")
+	}
+}
+
+func TestRangeFollowsTheFile(t *testing.T) {
+	const short = `breaks: f, panel "P": has a range of 1m`
+	for _, window := range []string{"$__range", "${__range_s}s", "${__range_ms}ms"} {
+		targets := `"title": "P", "targets": [{"expr": "sum(increase(a_total[` + window + `]))"}]`
+
+		f := newFileChecker(t, `{"time": {"from": "now-6h"}, "panels": [{`+targets+`}, {%s, `+targets+`}]}`)
+		f(`"timeFrom": null`, "safe")
+		f(`"timeFrom": "1h"`, "safe")
+		f(`"timeFrom": "1m"`, short)
+		f(`"timeFrom": "now-1m"`, short)
+		f(`"timeFrom": "$v"`, "unknown")
+		f(`"queryOptions": {"timeFrom": "1m"}`, short)
+		f(`"relativeTimeRange": {"from": 60, "to": 0}`, short)
+
+		f = newFileChecker(t, `{%s, "panels": [{`+targets+`}]}`)
+		f(`"time": {"from": "now-1m", "to": "now"}`, short)
+		f(`"time": {"from": "now-6m", "to": "now-5m"}`, short)
+		f(`"timeSettings": {"from": "now-1m", "to": "now"}`, short)
+		f(`"time": {"from": "now/d", "to": "now/d"}`, "safe")
+	}
+}
+
+func TestConstantsAreResolvedInMatchers(t *testing.T) {
+	f := func(kind, value string, want Verdict) {
+		t.Helper()
+		set := newSet(t, fmt.Sprintf(`{"panels": [{"targets": [{"expr": "a_total{job=~'$j'}"}]}],
+			"templating": {"list": [{"name": "j", "type": %q, "query": %q}]}}`, kind, value))
+		if got := set.Check(Drop(Matching(newRule(t, `{job="a"}`, "").Match))).Verdict; got != want {
+			t.Errorf("%s %s: got %s, want %s", kind, value, got, want)
+		}
+	}
+	f("constant", "b", NotUsed)
+	f("constant", "a", Breaks)
+	f("constant", "${VAR_JOB}", Breaks)
+	f("textbox", "b", Breaks)
+}
+
+func TestExemplarsAreACondition(t *testing.T) {
+	f := func(exemplar bool, want int) {
+		t.Helper()
+		set := newSet(t, fmt.Sprintf(`{"targets": [{"expr": "sum(rate(a_total[$__rate_interval]))"},
+			{"expr": "sum(rate(a_total[$__rate_interval]))", "exemplar": %t}]}`, exemplar))
+
+		r := set.Check(Aggregate(Aggregation{Rule: newRule(t, "a_total", aggregation.ByName)}))
+		if r.Verdict != Safe || len(r.Conditions) != want || slices.Contains(r.Conditions, exemplarCondition) != exemplar {
+			t.Errorf("exemplar is %t: got %+v", exemplar, r)
+		}
+	}
+	f(false, 1)
+	f(true, 2)
+}
+
+func TestMissingLibraryPanelMakesAllMetricsUnknown(t *testing.T) {
+	const uses = `{"panels": [{"libraryPanel": {"uid": "u", "name": "L"}}, {"targets": [{"expr": "up"}]}]}`
+	const model = `{"uid": "u", "model": {"targets": [{"expr": "up"}]}}`
+
+	dropUnsent := &relabel.Config{Action: relabel.Drop, Regex: relabel.MustNewRegexp("rare")}
+	dropUnsent.SourceLabels = append(dropUnsent.SourceLabels, "__name__")
+	effects := []Effect{
+		Aggregate(Aggregation{Rule: newRule(t, "a_total", aggregation.ByName)}),
+		Drop(Matching(newRule(t, `{job="a", __name__!="up"}`, "").Match)),
+		Drop(Unsent{DroppedBy: dropUnsent}),
+	}
+
+	f := func(content, want string) {
+		t.Helper()
+		set := newSet(t, content)
+		noteMissingPanels(set.Files)
+		for i, e := range effects {
+			if got := summarise(set.Check(e)); got != want {
+				t.Errorf("effect %d: got %q, want %q", i, got, want)
+			}
+		}
+	}
+	f(uses, `unknown: f, library panel "L": its queries are in none of these files; export it too`)
+	f(uses+model, "not used")
 }
 
 // No file causes a panic, and each is either used or has a problem that names it.

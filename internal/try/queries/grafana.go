@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/divvy-collector/divvy/fleet/report/selector"
 )
 
 // A dashboard has the definitions that apply to all queries of a Grafana dashboard.
@@ -18,6 +21,7 @@ type dashboard struct {
 type variable struct {
 	plugin   string   // of a variable that selects a data source
 	values   []string // the options that the file lists
+	constant string   // the value of a constant that needs no escaping
 	isResult bool     // its values come from query_result
 }
 
@@ -72,8 +76,15 @@ func (d dashboard) addVariables(o object) dashboard {
 	return next
 }
 
+// plainValue matches text that means the same in a string and in a regular expression.
+var plainValue = regexp.MustCompile(`^[\w/:-]+$`)
+
 func newVariable(kind string, spec object) (v variable) {
 	query := lookup[string](spec, "query")
+	if kind == "constant" && plainValue.MatchString(query) {
+		v.constant = query
+	}
+
 	switch kind {
 	case "datasource":
 		v.plugin = cmp.Or(lookup[string](spec, "pluginId"), query)
@@ -163,7 +174,8 @@ func (f *File) addLibraryPanel(o object) bool {
 	return uid != ""
 }
 
-// noteMissingPanels adds a problem for each library panel whose queries are in none of the files.
+// noteMissingPanels adds each library panel whose queries are in none of the files. It may read any
+// metric.
 func noteMissingPanels(files []*File) {
 	isDefined := map[string]bool{}
 	for _, f := range files {
@@ -172,11 +184,14 @@ func noteMissingPanels(files []*File) {
 		}
 	}
 
+	missing := &unreadText{
+		reason:   "its queries are in none of these files; export it too",
+		patterns: selector.Selector{anyName},
+	}
 	for _, f := range files {
 		for _, uid := range slices.Sorted(maps.Keys(f.libraryUses)) {
 			if !isDefined[uid] {
-				f.addProblem(fmt.Sprintf("library panel %q", f.libraryUses[uid]),
-					"its queries are in none of these files; export it too")
+				f.addUnreadText(missing, fmt.Sprintf("library panel %q", f.libraryUses[uid]))
 			}
 		}
 	}

@@ -35,8 +35,7 @@ func cutReference(text string) (name string, length int) {
 	return cmp.Or(m[1:]...), len(m[0])
 }
 
-// builtinNumbers has the lowest usual values of Grafana's numeric variables. The shortest time range
-// in its menu is five minutes.
+// builtinNumbers has the lowest usual values of Grafana's numeric variables.
 var builtinNumbers = map[string]string{
 	"__range_s": "300", "__range_ms": "300000", "__interval_ms": "1", "__rate_interval_ms": "1",
 	"__from": "1", "__to": "1",
@@ -109,7 +108,7 @@ func (p *interpolation) replaceVariable(name, after string) (replacement, rest s
 
 	switch {
 	case p.quote != 0:
-		return placeholder, after
+		return cmp.Or(p.at.dashboard.variables[name].constant, placeholder), after
 	case p.inRange, isOffset && !continuesName:
 		rest = strings.TrimLeft(after, "smhdwy")
 		return model.Duration(p.findDuration(name, after[:len(after)-len(rest)])).String(), rest
@@ -171,11 +170,30 @@ func (p *interpolation) findDuration(name, unit string) time.Duration {
 	case "__interval":
 		return p.findStep(cmp.Or(p.at.queryStep, p.at.panelStep))
 	case "__range":
-		return 5 * time.Minute
-	case "__range_s", "__range_ms":
-		return findShortest([]string{builtinNumbers[name]}, unit)
+		return p.findRange()
+	case "__range_s":
+		return p.countRange(time.Second, unit)
+	case "__range_ms":
+		return p.countRange(time.Millisecond, unit)
 	}
 	return findShortest(p.at.dashboard.variables[name].values, unit)
+}
+
+// findRange returns the shortest time range that the file sets or that Grafana's menu offers.
+func (p *interpolation) findRange() time.Duration {
+	if p.at.timeRange == unknownRange {
+		return unknownRange
+	}
+	return min(cmp.Or(p.at.timeRange, shortestMenuRange), shortestMenuRange)
+}
+
+// countRange returns the duration that the number of steps in the time range has with a unit.
+func (p *interpolation) countRange(step time.Duration, unit string) time.Duration {
+	d := p.findRange()
+	if d == unknownRange {
+		return unknownRange
+	}
+	return findShortest([]string{strconv.FormatInt(int64(d/step), 10)}, unit)
 }
 
 // findRateInterval follows Grafana, which takes at least four times the query's "Min step", or else

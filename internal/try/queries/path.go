@@ -53,6 +53,9 @@ func (a Aggregation) judgeCounter(u use) outcome {
 	if matrix == nil {
 		return breaks("reads the counter without rate or increase")
 	}
+	if isCall(u.path[1], "irate") {
+		return breaks("applies irate, which is not the same on aggregates; use rate")
+	}
 	if !isCall(u.path[1], "rate", "increase") {
 		return breaks("%s", describeStep(u.path[1]))
 	}
@@ -68,7 +71,7 @@ func (a Aggregation) judgeRange(matrix *parser.MatrixSelector) outcome {
 	case matrix.Range == rateInterval:
 		condition := fmt.Sprintf("Queries with $__rate_interval are safe only if "+
 			"the scrape interval of Grafana's data source is at least %s.", model.Duration(a.Interval))
-		return outcome{verdict: Safe, condition: condition}
+		return outcome{verdict: Safe, conditions: []string{condition}}
 	case matrix.Range < shortest:
 		return breaks("has a range of %s, but four intervals are %s", model.Duration(matrix.Range), model.Duration(shortest))
 	}

@@ -32,6 +32,7 @@ type use struct {
 	hasVariableName bool
 	hasOneName      bool
 	hasExtension    bool // anchored or smoothed
+	showsExemplars  bool
 }
 
 // promParser accepts the experimental syntax too, because the server may have it enabled.
@@ -74,6 +75,7 @@ func parseQuery(text string, at position) *query {
 		u := &q.uses[i]
 		u.filters = append(u.filters, at.dashboard.filters...)
 		u.templates = at.templates
+		u.showsExemplars = at.showsExemplars
 		if len(u.path) == 0 {
 			u.listed = listed
 		}

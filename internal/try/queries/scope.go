@@ -112,6 +112,11 @@ func (u Unsent) isNamedIn(t *unreadText) bool {
 		return false
 	}
 
+	overlaps := func(m *labels.Matcher) bool { return u.overlaps(selector.Selector{m}) }
+	if slices.ContainsFunc(t.patterns, overlaps) {
+		return true
+	}
+
 	words := slices.Compact(slices.Sorted(slices.Values(t.listWords())))
 	return slices.ContainsFunc(words, func(name string) bool {
 		return model.LegacyValidation.IsValidMetricName(name) && u.overlaps(narrowTo(nil, newMetric(name)))

@@ -45,14 +45,34 @@ func newUnreadQuery(text string, err error) *unreadText {
 	}
 	t := newUnreadText(text, "does not parse: "+strings.ReplaceAll(cause, placeholder, "$variable"))
 
-	marked := markVariables(text)
+	t.addPatterns(markVariables(text))
+	return t
+}
+
+var (
+	// templateQuery matches an action of a Go template up to a call of the function query.
+	templateQuery = regexp.MustCompile(`\{\{(?:(?:"(?:\\.|[^"\\])*"|\x60[^\x60]*\x60|[^"\x60}])*[\s(|])?query\b`)
+	printfVerb    = regexp.MustCompile(`%(\[\d+\])?[svd]`)
+)
+
+// newUnreadTemplate describes a template that runs queries, such as the annotation of an alert.
+func newUnreadTemplate(text string) *unreadText {
+	t := newUnreadText(text, "has a query in a template, which is not checked")
+
+	// A selector may begin a string, but the braces of an action are not a selector.
+	marked := strings.NewReplacer("{{", " ", "}}", " ", `"{`, "({", "`{", "({").Replace(text)
+	t.addPatterns(printfVerb.ReplaceAllString(marked, placeholder))
+	return t
+}
+
+// addPatterns adds the selectors that have no metric name, or the placeholder in it.
+func (t *unreadText) addPatterns(marked string) {
 	if nameless.MatchString(marked) && !logPipeline.MatchString(marked) {
 		t.patterns = append(t.patterns, anyName)
 	}
 	for _, m := range variableName.FindAllStringSubmatch(marked, -1) {
 		t.patterns = append(t.patterns, widenName(labels.MustNewMatcher(labels.MatchEqual, labels.MetricName, m[1])))
 	}
-	return t
 }
 
 // hasName reports whether the text may refer to a metric.
