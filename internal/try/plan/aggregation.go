@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/report/selector"
@@ -118,6 +119,25 @@ func (g graph) reaches(from, to string) bool {
 		return true
 	}
 	return g[from] != nil && slices.ContainsFunc(g[from].ForwardTo, func(next string) bool { return g.reaches(next, to) })
+}
+
+// noteSlowScrapes adds a note for each scrape that is less frequent than an aggregation that it feeds.
+func (p *Plan) noteSlowScrapes(g graph) {
+	ids := slices.Sorted(maps.Keys(g))
+	for _, id := range ids {
+		if len(g[id].Aggregations) == 0 {
+			continue
+		}
+
+		interval := g[id].Aggregations[0].Interval
+		for _, source := range ids {
+			if scrape := g[source].scrapeInterval; scrape > interval && g.reaches(source, id) {
+				p.addNote("%s has a scrape_interval of %s, but %s has an interval of %s, so aggregates of its series "+
+					"are uneven. Set interval to at least the scrape interval.",
+					source, model.Duration(scrape), id, model.Duration(interval))
+			}
+		}
+	}
 }
 
 // findTaker returns the rule that takes a series, or nil. The type of its samples is not known, and

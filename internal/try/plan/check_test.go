@@ -272,3 +272,31 @@ func TestPlanCountsSeriesThatAggregatesReplace(t *testing.T) {
 	f(aggregating, aggregating, "[]")
 	f(chain{}, chain{aggregate: []aggregateRule{{Match: "a_total", Without: []string{"pod"}, Preview: true}}}, "[]")
 }
+
+func TestPlanNotesScrapeThatIsSlowerThanAggregation(t *testing.T) {
+	f := func(scrapeInterval, next, want string) {
+		t.Helper()
+		text := fmt.Sprintf("prometheus.scrape \"s\" {\ntargets = []\nforward_to = []\nscrape_interval = %q\n}",
+			scrapeInterval)
+		cfg := pipeline.Config{Kinds: []component.Kind{prometheus.Scrape()}}
+		config, err := sandbox.Load(cfg, map[string][]byte{"s.alloy": []byte(text)}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		instance := Instance{ID: "scrape", Kind: "prometheus.scrape", Arguments: config.Components[0].Arguments}
+		scrape := NewModel(configdiff.Block{}, []Instance{instance}).Components[0]
+		scrape.ForwardTo = []string{next}
+		m := chain{aggregate: []aggregateRule{byPod}}.buildModel(t)
+		m.Components = append(m.Components, scrape)
+
+		got, _, _ := strings.Cut(strings.Join(Compare(State{Model: m}, m).Notes, ""), ", so")
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+
+	f("1m", "relabel", "scrape has a scrape_interval of 1m, but aggregate has an interval of 30s")
+	f("30s", "relabel", "")
+	f("1m", "out", "")
+}

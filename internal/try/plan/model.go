@@ -16,6 +16,7 @@ import (
 	"cmp"
 	"reflect"
 	"strings"
+	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/prometheus/prometheus/model/labels"
@@ -62,6 +63,8 @@ type Component struct {
 	fetches   bool     // its exports come from the network
 	lacksURL  bool     // the URL of an endpoint comes from a value that is missing
 	queues    []string // the keys of its endpoints
+
+	scrapeInterval time.Duration // of a prometheus.scrape
 }
 
 // An Instance is a component with the values of its arguments and exports.
@@ -89,6 +92,9 @@ func NewModel(text configdiff.Block, instances []Instance) Model {
 		c.addTargets(i)
 		c.addRules(i)
 		c.addAggregations(i)
+		if c.Kind == "prometheus.scrape" {
+			c.scrapeInterval = readField[time.Duration](i.Arguments, "scrape_interval")
+		}
 		m.Components = append(m.Components, c)
 	}
 	return m

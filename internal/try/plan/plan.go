@@ -68,6 +68,7 @@ func Compare(running State, next Model) Plan {
 	before, after := running.buildGraph(), next.buildGraph()
 	p.fillGaps(before, after)
 	p.noteUnpredictable()
+	p.noteSlowScrapes(after)
 
 	p.compareTargets(before, after)
 	p.router = p.newRouter(before, after)
