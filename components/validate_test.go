@@ -45,6 +45,7 @@ func TestInvalidArgumentsAreRejected(t *testing.T) {
 	f("prometheus.aggregate", "forward_to = []\ndelay = \"0s\"", "more than the scrape timeout")
 	f("prometheus.aggregate", rule("{}", `["pod"]`, ""), "match is empty")
 	f("prometheus.aggregate", rule("{a", `["pod"]`, ""), "closing brace")
+	f("prometheus.aggregate", rule("up", `["pod"]`, ""), "never aggregated")
 	f("prometheus.aggregate", rule("a", `[]`, ""), "without is empty")
 	f("prometheus.aggregate", rule("a", `["le"]`, ""), "cannot have le")
 	f("prometheus.aggregate", rule("a", `["a,b"]`, ""), "not the name of one label")

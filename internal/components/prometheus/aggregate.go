@@ -75,6 +75,8 @@ func (r *aggregateRule) convert() (aggregation.Rule, error) {
 		return rule, fmt.Errorf("match: %w", err)
 	case len(rule.Match) == 0:
 		return rule, errors.New(`match is empty; write a selector such as {__name__="http_requests_total"}`)
+	case aggregation.SelectsOnlyScrapeReports(rule.Match):
+		return rule, errors.New("match selects only up or scrape_*, which are never aggregated; remove the rule")
 	}
 
 	switch rule.Function {
@@ -210,7 +212,7 @@ func (c *prometheusAggregate) NoteInserted() { c.engine.NoteInserted() }
 func (c *prometheusAggregate) Note() string {
 	lacking := c.engine.Status().Lacking
 	if len(lacking) == 0 {
-		return ""
+		return strings.Join(c.engine.DescribeIneffectiveRules(), "; ")
 	}
 	return "raw series pass, because the component is missing on " + words.List(lacking)
 }

@@ -77,6 +77,7 @@ type Aggregator struct {
 	settings Settings
 	node     *cluster.Node
 	inputs   inputTable
+	usage    usageTable
 	armedFor time.Time // of timer
 	isAsking bool      // raw series pass until the peers have been asked: see NoteInserted
 
@@ -97,6 +98,7 @@ func New(cfg Config, settings Settings) *Aggregator {
 		next:   relabel.New(relabel.Config{Next: settings.Next}),
 		timer:  time.NewTimer(0),
 		inputs: newInputTable(),
+		usage:  usageTable{},
 	}
 
 	a.node = cluster.New(cluster.Config{
@@ -153,6 +155,7 @@ func (a *Aggregator) updatePolicyLocked() {
 	// Every series has a sample within one interval, also if its target moves meanwhile.
 	takeover := 2*a.settings.Interval + a.settings.Delay
 	if p := a.policy.Load(); !areRulesEqual(p.rules, rules) {
+		clear(a.usage)
 		a.policy.Store(p.replace(rules, time.Now(), takeover))
 	}
 }

@@ -32,6 +32,8 @@ func (a *Aggregator) resolveInput(m match, lset telemetry.Labels, md *telemetry.
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
+	a.usage.addSeries(m.rule, lset)
+
 	id := &a.inputs.identity
 	id.Compute(m.rule, lset, md)
 	if len(id.Descriptor) > wire.MaxDescriptorBytes {

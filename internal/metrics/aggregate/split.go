@@ -221,6 +221,8 @@ func (a *Aggregator) findNativeLocked(index int) *nativeInput {
 	rule := p.rules.find(lset, true)
 	native.isTaken = false
 	if rule != nil {
+		a.usage.addNative(rule, lset)
+
 		id := &a.inputs.identity
 		id.Compute(rule, lset, md)
 		native.isTaken = len(id.Descriptor) <= wire.MaxDescriptorBytes

@@ -46,6 +46,33 @@ func IsScrapeReport(name string) bool {
 	return name == "up" || strings.HasPrefix(name, "scrape_")
 }
 
+// SelectsOnlyScrapeReports reports whether a selector can select no other metric. It errs towards
+// false.
+func SelectsOnlyScrapeReports(s selector.Selector) bool {
+	return slices.ContainsFunc(s, func(m *labels.Matcher) bool {
+		switch {
+		case m.Name != labels.MetricName:
+			return false
+		case m.Type == labels.MatchRegexp:
+			matchesOthers := func(pattern string) bool { return !isReportPattern(pattern) }
+			return isReportPattern(m.Value) || !slices.ContainsFunc(strings.Split(m.Value, "|"), matchesOthers)
+		}
+		return m.Type == labels.MatchEqual && IsScrapeReport(m.Value)
+	})
+}
+
+// isReportPattern reports whether the literal prefix of a regular expression allows only the names
+// of scrape reports.
+func isReportPattern(pattern string) bool {
+	re, err := regexp.Compile(pattern)
+	if err != nil {
+		return false
+	}
+
+	prefix, isComplete := re.LiteralPrefix()
+	return IsScrapeReport(prefix) && (isComplete || prefix != "up")
+}
+
 // PreviewSuffix ends the names of the outputs of a rule with Preview.
 const PreviewSuffix = ":aggregated"
 
@@ -71,7 +98,11 @@ func (r Rule) Takes(series labels.Labels, isNative bool) bool {
 		return r.Function == ByName || r.Function == Counter
 	}
 
+	return r.AcceptsFloats(series)
+}
+
+// AcceptsFloats reports whether the rule's function suits the floats of a series.
+func (r Rule) AcceptsFloats(series labels.Labels) bool {
 	// The name of a summary may end like that of a counter.
-	isCounter := HasCounterSuffix(name) && !series.Has("quantile")
-	return r.Function != ByName || isCounter
+	return r.Function != ByName || (HasCounterSuffix(series.Get(labels.MetricName)) && !series.Has("quantile"))
 }

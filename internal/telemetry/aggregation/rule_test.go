@@ -45,3 +45,24 @@ func TestRuleTakesSeriesThatFitItsFunction(t *testing.T) {
 	f(`{job="shop"}`, Sum, "up", float, false)
 	f(`{job="shop"}`, Sum, "scrape_duration_seconds", float, false)
 }
+
+func TestSelectorOfOnlyScrapeReportsIsRecognised(t *testing.T) {
+	f := func(text string, want bool) {
+		t.Helper()
+		s, err := selector.Parse(text)
+		if got := SelectsOnlyScrapeReports(s); err != nil || got != want {
+			t.Errorf("%s: got %t, want %t: %v", text, got, want, err)
+		}
+	}
+	f(`up{job="a"}`, true)
+	f(`scrape_duration_seconds`, true)
+	f(`{__name__=~"up|scrape_.*"}`, true)
+	f(`{__name__=~"scrape_(a|b)"}`, true)
+
+	f(`{job="up"}`, false)
+	f(`{__name__!="up"}`, false)
+	f(`{__name__=~"up.*"}`, false)
+	f(`{__name__=~"up|uptime"}`, false)
+	f(`{__name__=~"scrape_.*|a_total"}`, false)
+	f(`{__name__=~"scrape_?r"}`, false)
+}

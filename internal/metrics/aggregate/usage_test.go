@@ -1,0 +1,63 @@
+package aggregate
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/prometheus/model/histogram"
+
+	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// checkNotes waits until the notes of a node are due. An empty want stands for no note.
+func (f *fleet) checkNotes(n *testNode, want string) {
+	f.t.Helper()
+	f.wait(3 * testInterval)
+
+	got := strings.Join(n.DescribeIneffectiveRules(), "; ")
+	if !strings.HasPrefix(got, want) || (got == "") != (want == "") {
+		f.t.Errorf("the notes are %q; want %q", got, want)
+	}
+}
+
+func TestRuleWithMisspeltLabelIsNoted(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		f.rules[0].Without = []string{"podname", "node"}
+		a := f.startAlone()
+		f.checkNotes(a, "")
+
+		f.add(a, "g/x", 1)
+		f.checkNotes(a, "rule 1 saves nothing on at least one node, because none of its series there has the label podname or node")
+
+		corrected := newRule("g", aggregation.Sum)
+		corrected.Without = []string{"node", "pod"}
+		a.Update(f.settings(corrected))
+		f.add(a, "g/x", 1)
+		f.checkNotes(a, "")
+	})
+}
+
+func TestRuleThatMatchesOnlyGaugesIsNoted(t *testing.T) {
+	f := func(addTaken func(*fleet, *testNode)) {
+		t.Helper()
+		runFleet(t, func(t *testing.T, f *fleet) {
+			a := f.startAlone()
+			f.add(a, "heap/x", 1)
+			if notes := a.DescribeIneffectiveRules(); len(notes) > 0 {
+				t.Errorf("the first series causes the notes %q", notes)
+			}
+			f.checkNotes(a, "rule 2 needs a function")
+
+			addTaken(f, a)
+			f.checkNotes(a, "")
+		})
+	}
+
+	f(func(f *fleet, a *testNode) { f.add(a, "requests_total/x", 1) })
+	f(func(f *fleet, a *testNode) {
+		sample := telemetry.HistogramSample{Handle: a.resolve("native/x"), T: time.Now().UnixMilli(), FH: &histogram.FloatHistogram{}}
+		f.appendBatch(a, telemetry.Batch{Histograms: []telemetry.HistogramSample{sample}})
+	})
+}
