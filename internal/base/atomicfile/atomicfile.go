@@ -16,9 +16,9 @@ import (
 )
 
 // Write replaces the content of a file, and creates its directory if necessary. The new content
-// survives a power cut. Only the owner can read it.
-func Write(disk vfs.FS, name string, content []byte) error {
-	f, err := Create(disk, name, content)
+// survives a power cut. Only the owner can read it. The content may be given in consecutive chunks.
+func Write(disk vfs.FS, name string, content ...[]byte) error {
+	f, err := Create(disk, name, content...)
 	if err != nil {
 		return err
 	}
@@ -26,7 +26,7 @@ func Write(disk vfs.FS, name string, content []byte) error {
 }
 
 // Create is like Write, and returns the file open for further writes.
-func Create(disk vfs.FS, name string, content []byte) (vfs.File, error) {
+func Create(disk vfs.FS, name string, content ...[]byte) (vfs.File, error) {
 	if err := disk.MkdirAll(path.Dir(name)); err != nil {
 		return nil, err
 	}
@@ -44,7 +44,7 @@ func Create(disk vfs.FS, name string, content []byte) (vfs.File, error) {
 
 // WriteUnsynced replaces a file in an existing directory without waiting for the disk. A power cut
 // may leave the file empty.
-func WriteUnsynced(disk vfs.FS, name string, content []byte) error {
+func WriteUnsynced(disk vfs.FS, name string, content ...[]byte) error {
 	f, err := replaceFile(disk, name, content, func(vfs.File) error { return nil })
 	if err != nil {
 		return err
@@ -52,7 +52,7 @@ func WriteUnsynced(disk vfs.FS, name string, content []byte) error {
 	return f.Close()
 }
 
-func replaceFile(disk vfs.FS, name string, content []byte, sync func(vfs.File) error) (vfs.File, error) {
+func replaceFile(disk vfs.FS, name string, content [][]byte, sync func(vfs.File) error) (vfs.File, error) {
 	temp := name + ".new"
 	if err := disk.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -62,9 +62,7 @@ func replaceFile(disk vfs.FS, name string, content []byte, sync func(vfs.File) e
 		return nil, err
 	}
 
-	if len(content) > 0 {
-		_, err = f.WriteAt(content, 0)
-	}
+	err = writeChunks(f, content)
 	if err == nil {
 		err = sync(f)
 	}
@@ -78,6 +76,20 @@ func replaceFile(disk vfs.FS, name string, content []byte, sync func(vfs.File) e
 		return nil, err
 	}
 	return f, nil
+}
+
+func writeChunks(f vfs.File, chunks [][]byte) error {
+	var offset int64
+	for _, chunk := range chunks {
+		if len(chunk) == 0 {
+			continue
+		}
+		if _, err := f.WriteAt(chunk, offset); err != nil {
+			return err
+		}
+		offset += int64(len(chunk))
+	}
+	return nil
 }
 
 // Edit replaces the content of a user's file. It keeps the permissions, follows a symbolic link,

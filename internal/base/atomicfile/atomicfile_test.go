@@ -9,7 +9,7 @@ import (
 
 // The disk fails at each change in turn, for that change only or until the process dies.
 func TestFileHasOldOrNewContentAfterEveryFailure(t *testing.T) {
-	for _, write := range []func(vfs.FS, string, []byte) error{Write, WriteUnsynced} {
+	for _, write := range []func(vfs.FS, string, ...[]byte) error{Write, WriteUnsynced} {
 		for step := range 16 {
 			disk := vfs.NewMem()
 			left := step / 2
@@ -29,7 +29,7 @@ func TestFileHasOldOrNewContentAfterEveryFailure(t *testing.T) {
 				}
 				return nil
 			})
-			failure := write(disk, "dir/a", []byte("new"))
+			failure := write(disk, "dir/a", []byte("ne"), nil, []byte("w"))
 			disk.Intercept(nil)
 			disk = disk.Crash()
 			if got, err := Read(disk, "dir/a"); string(got) != "new" && (string(got) != "old" || failure == nil) {
