@@ -157,6 +157,7 @@ func (a *Aggregator) updatePolicyLocked() {
 	if p := a.policy.Load(); !areRulesEqual(p.rules, rules) {
 		clear(a.usage)
 		a.policy.Store(p.replace(rules, time.Now(), takeover))
+		a.inputs.markOutdated()
 	}
 }
 

@@ -61,7 +61,7 @@ func (a *Aggregator) takeInputs(b *telemetry.Batch, s *split) (unused []telemetr
 	for _, sample := range b.Samples {
 		if index, in := a.findInputLocked(sample.Handle); in != nil {
 			a.takeFloatLocked(index, in, sample)
-			if isWatched && in.takesFloats {
+			if isWatched && in.has(takesFloats) {
 				a.publishInputLocked(in)
 			}
 		}
@@ -74,7 +74,7 @@ func (a *Aggregator) takeInputs(b *telemetry.Batch, s *split) (unused []telemetr
 	}
 
 	for index := range s.marked {
-		a.inputs.list[index].needsMarker = false
+		a.inputs.at(index).set(needsMarker, false)
 		unused = append(unused, a.inputs.replaceRaw(index, rawSeries{}))
 	}
 
@@ -88,10 +88,10 @@ func (a *Aggregator) takeFloatLocked(index int, in *input, s telemetry.Sample) {
 	if value.IsStaleNaN(s.V) {
 		a.endNativeLocked(index, in, s)
 	} else {
-		in.hasFloats = true
+		in.set(hasFloats, true)
 	}
 
-	if in.takesFloats {
+	if in.has(takesFloats) {
 		if a.cfg.IsTrial {
 			s.T = a.advanceTrialLocked(&in.Input, nil)
 		}
@@ -102,7 +102,7 @@ func (a *Aggregator) takeFloatLocked(index int, in *input, s telemetry.Sample) {
 // endNativeLocked queues a staleness marker for the native histograms of an input, if it may have
 // any. Another node may have received them.
 func (a *Aggregator) endNativeLocked(index int, in *input, marker telemetry.Sample) {
-	if in.hasFloats && a.inputs.natives[index] == nil {
+	if in.has(hasFloats) && a.inputs.natives[index] == nil {
 		return
 	}
 
@@ -127,7 +127,7 @@ func (a *Aggregator) takeHistogramLocked(index int, s telemetry.HistogramSample)
 		h = s.H.ToFloat(&a.converted)
 	}
 	if value.IsStaleNaN(h.Sum) {
-		a.endNativeLocked(index, &a.inputs.list[index], telemetry.Sample{T: s.T, V: h.Sum})
+		a.endNativeLocked(index, a.inputs.at(index), telemetry.Sample{T: s.T, V: h.Sum})
 		return
 	}
 
@@ -137,7 +137,7 @@ func (a *Aggregator) takeHistogramLocked(index int, s telemetry.HistogramSample)
 	}
 	a.node.AddHistogram(&native.Input, s.T, h)
 	if a.cfg.Live.Watched() {
-		a.publishInputLocked(&a.inputs.list[index])
+		a.publishInputLocked(a.inputs.at(index))
 	}
 }
 

@@ -102,7 +102,7 @@ func (f *benchFleet) advance(r *runner) {
 			r.node.Complete(f.now, request, response, err)
 		}
 		if plan.MustSave {
-			wire.EncodeFile(0, r.node.ListStates())
+			wire.EncodeFileChunks(0, r.node.ListStates())
 		}
 	}
 }

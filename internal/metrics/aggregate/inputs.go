@@ -2,6 +2,7 @@ package aggregate
 
 import (
 	"hash/maphash"
+	"math"
 
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -14,15 +15,30 @@ import (
 // either, but can be put together from those of its group and its source.
 type input struct {
 	cluster.Input
-	epoch telemetry.Epoch // of the policy that has set the flags
-	holds int32
-	next  link // in its bucket
+	next  link   // in its bucket
+	holds uint16 // further ones are in inputTable.extraHolds
+	flags inputFlags
+}
 
-	takesFloats  bool
-	passesFloats bool
-	hasFloats    bool // it has had a float that is not a marker
-	passes       bool // its latest sample has passed, so its markers and exemplars pass too
-	needsMarker  bool // the raw series has to end
+type inputFlags uint8
+
+const (
+	isCurrent inputFlags = 1 << iota // the current policy has set the flags below
+	takesFloats
+	passesFloats
+	hasFloats   // it has had a float that is not a marker
+	passes      // its latest sample has passed, so its markers and exemplars pass too
+	needsMarker // the raw series has to end
+)
+
+// has reports whether any of the flags is set.
+func (in *input) has(flags inputFlags) bool { return in.flags&flags != 0 }
+
+func (in *input) set(flags inputFlags, on bool) {
+	in.flags &^= flags
+	if on {
+		in.flags |= flags
+	}
 }
 
 // A link is the index of an input plus 1, or 0 at the end of a bucket.
@@ -45,14 +61,21 @@ type nativeInput struct {
 	descriptor string
 }
 
+// chunkInputs is the step in which an inputTable grows. A single slice would have unused capacity,
+// and be in memory twice while it grows.
+const chunkInputs = 1024
+
 // An inputTable holds the inputs of an Aggregator. The index of an input is that of its handle.
 type inputTable struct {
-	list    []input
+	chunks  []*[chunkInputs]input
+	used    int // the indexes below are held or free
 	free    []int32
 	buckets []link      // a hash table by Series.Key, with a tenth of the memory of a map
 	raws    []rawSeries // by index; may be shorter
 	natives map[int]*nativeInput
 	seed    maphash.Seed
+
+	extraHolds map[int]int // by index
 
 	descriptors sharedTexts[wire.GroupID]
 	sources     sharedTexts[uint64] // the removed labels
@@ -64,6 +87,7 @@ func newInputTable() inputTable {
 	return inputTable{
 		buckets:     make([]link, 1),
 		seed:        maphash.MakeSeed(),
+		extraHolds:  map[int]int{},
 		natives:     map[int]*nativeInput{},
 		descriptors: sharedTexts[wire.GroupID]{},
 		sources:     sharedTexts[uint64]{},
@@ -72,17 +96,28 @@ func newInputTable() inputTable {
 
 // find returns the input with an index, or nil if it is not held.
 func (t *inputTable) find(index int) *input {
-	if index >= len(t.list) || t.list[index].holds == 0 {
+	if index >= t.used || t.at(index).holds == 0 {
 		return nil
 	}
-	return &t.list[index]
+	return t.at(index)
+}
+
+func (t *inputTable) at(index int) *input {
+	return &t.chunks[uint(index)/chunkInputs][uint(index)%chunkInputs]
+}
+
+// markOutdated must follow every change of the policy.
+func (t *inputTable) markOutdated() {
+	for index := range t.used {
+		t.at(index).set(isCurrent, false)
+	}
 }
 
 // acquire adds a hold on the input of t.identity, and returns its index.
 func (t *inputTable) acquire() int {
 	id := &t.identity
 	if found := *t.findLink(id.Series); found != 0 {
-		t.list[found-1].holds++
+		t.addHold(int(found - 1))
 		return int(found - 1)
 	}
 
@@ -90,8 +125,8 @@ func (t *inputTable) acquire() int {
 		t.growBuckets()
 	}
 	index := int(t.allocate())
-	t.list[index].Series = id.Series
-	t.list[index].holds = 1
+	t.at(index).Series = id.Series
+	t.at(index).holds = 1
 	t.insert(index)
 
 	t.descriptors.acquire(id.Group, id.Descriptor)
@@ -99,7 +134,29 @@ func (t *inputTable) acquire() int {
 	return index
 }
 
-func (t *inputTable) count() int { return len(t.list) - len(t.free) }
+func (t *inputTable) addHold(index int) {
+	if in := t.at(index); in.holds < math.MaxUint16 {
+		in.holds++
+	} else {
+		t.extraHolds[index]++
+	}
+}
+
+// dropHold reports whether the input has no hold left.
+func (t *inputTable) dropHold(index int) (wasLast bool) {
+	in := t.at(index)
+	switch t.extraHolds[index] {
+	case 0:
+		in.holds--
+	case 1:
+		delete(t.extraHolds, index)
+	default:
+		t.extraHolds[index]--
+	}
+	return in.holds == 0
+}
+
+func (t *inputTable) count() int { return t.used - len(t.free) }
 
 func (t *inputTable) findBucket(series wire.Series) *link {
 	hash := maphash.Comparable(t.seed, series.Key())
@@ -109,22 +166,22 @@ func (t *inputTable) findBucket(series wire.Series) *link {
 // findLink returns the link to the input of a series, or else the end of its bucket.
 func (t *inputTable) findLink(series wire.Series) *link {
 	l := t.findBucket(series)
-	for *l != 0 && t.list[*l-1].Series != series {
-		l = &t.list[*l-1].next
+	for *l != 0 && t.at(int(*l-1)).Series != series {
+		l = &t.at(int(*l - 1)).next
 	}
 	return l
 }
 
 func (t *inputTable) insert(index int) {
-	bucket := t.findBucket(t.list[index].Series)
-	t.list[index].next = *bucket
+	bucket := t.findBucket(t.at(index).Series)
+	t.at(index).next = *bucket
 	*bucket = link(index + 1)
 }
 
 func (t *inputTable) growBuckets() {
 	t.buckets = make([]link, 2*len(t.buckets))
-	for index := range t.list {
-		if t.list[index].holds > 0 {
+	for index := range t.used {
+		if t.at(index).holds > 0 {
 			t.insert(index)
 		}
 	}
@@ -136,13 +193,17 @@ func (t *inputTable) allocate() int32 {
 		t.free = t.free[:last]
 		return index
 	}
-	t.list = append(t.list, input{})
-	return int32(len(t.list) - 1)
+
+	if t.used%chunkInputs == 0 {
+		t.chunks = append(t.chunks, new([chunkInputs]input))
+	}
+	t.used++
+	return int32(t.used - 1)
 }
 
 // remove removes an input without holds, and returns the handle of its raw series.
 func (t *inputTable) remove(index int) telemetry.Handle {
-	in := &t.list[index]
+	in := t.at(index)
 	*t.findLink(in.Series) = in.next
 	t.descriptors.release(in.Group)
 	t.sources.release(in.Source)

@@ -16,7 +16,7 @@ func TestInputTableEqualsAMap(t *testing.T) {
 		series := wire.Series{Group: wire.GroupID(random.IntN(20)), Source: random.Uint64N(20)}
 		table.identity.Series = series
 		index := table.acquire()
-		if known, isKnown := want[series]; (isKnown && index != known) || table.list[index].Series != series {
+		if known, isKnown := want[series]; (isKnown && index != known) || table.at(index).Series != series {
 			t.Fatalf("%v has the index %d; want %d", series, index, known)
 		}
 		want[series] = index
@@ -27,6 +27,20 @@ func TestInputTableEqualsAMap(t *testing.T) {
 		}
 		if table.count() != len(want) {
 			t.Fatalf("the table has %d inputs; want %d", table.count(), len(want))
+		}
+	}
+}
+
+func TestAnInputKeepsAnyNumberOfHolds(t *testing.T) {
+	const holds = 70_000
+	table := newInputTable()
+	for range holds {
+		table.acquire()
+	}
+
+	for left := holds - 1; left >= 0; left-- {
+		if wasLast := table.dropHold(0); wasLast != (left == 0) {
+			t.Fatalf("with %d holds left, dropHold returns %t", left, wasLast)
 		}
 	}
 }

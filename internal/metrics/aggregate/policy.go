@@ -51,7 +51,7 @@ func (l ruleList) find(lset labels.Labels, isNative bool) *aggregation.Rule {
 }
 
 // findAny returns the rule for the floats of a series, or else that for its native histograms.
-func (l ruleList) findAny(lset labels.Labels) (rule *aggregation.Rule, takesFloats bool) {
+func (l ruleList) findAny(lset labels.Labels) (rule *aggregation.Rule, isForFloats bool) {
 	if rule := l.find(lset, false); rule != nil {
 		return rule, true
 	}

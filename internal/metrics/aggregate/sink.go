@@ -12,8 +12,8 @@ import (
 // Resolve returns the handle of an input, or that of the next sink if no rule may take the series.
 func (a *Aggregator) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.Handle {
 	p := a.policy.Load()
-	if rule, takesFloats := p.rules.findAny(lset); rule != nil {
-		if h, ok := a.resolveInput(match{p, rule, takesFloats}, lset, md); ok {
+	if rule, isForFloats := p.rules.findAny(lset); rule != nil {
+		if h, ok := a.resolveInput(match{p, rule, isForFloats}, lset, md); ok {
 			return h
 		}
 	}
@@ -24,7 +24,7 @@ func (a *Aggregator) Resolve(lset telemetry.Labels, md *telemetry.Metadata) tele
 type match struct {
 	policy      *policy
 	rule        *aggregation.Rule
-	takesFloats bool
+	isForFloats bool
 }
 
 // resolveInput returns false if the labels are too large for a request.
@@ -41,21 +41,26 @@ func (a *Aggregator) resolveInput(m match, lset telemetry.Labels, md *telemetry.
 	}
 
 	index := a.inputs.acquire()
-	in := &a.inputs.list[index]
-	hasNewRules := m.policy.epoch > in.epoch
+	in := a.inputs.at(index)
+	hasNewRules := !in.has(isCurrent)
 	if hasNewRules {
-		in.epoch = m.policy.epoch
-		in.takesFloats = m.takesFloats
-		in.passesFloats = !m.takesFloats || m.rule.Preview
-		in.passes = in.passesFloats
-		in.needsMarker = m.policy.wasRaw(lset, !m.takesFloats)
+		in.set(isCurrent, m.policy == a.policy.Load())
+		in.set(takesFloats, m.isForFloats)
+		in.set(passesFloats, !m.isForFloats || m.rule.Preview)
+		in.set(passes, in.has(passesFloats))
+		in.set(needsMarker, m.policy.wasRaw(lset, !m.isForFloats))
 	}
 
 	// The function or the metadata of a group may change. A caller that only verifies a handle
 	// passes no metadata.
 	mayDiffer := hasNewRules || md != nil
-	if mayDiffer && a.inputs.descriptors.replace(id.Group, id.Descriptor) {
-		in.IsDescribed = false
+	if !mayDiffer {
+		return a.id.Handle(index), true
+	}
+
+	hasChanged := a.inputs.descriptors.replace(id.Group, id.Descriptor)
+	if hasChanged && in.Last != 0 {
+		a.node.Describe(id.Group)
 	}
 	return a.id.Handle(index), true
 }
@@ -82,8 +87,8 @@ func (a *Aggregator) releaseInputs(handles []telemetry.Handle) (raws []telemetry
 			continue
 		}
 
-		in.holds--
-		if in.holds > 0 {
+		wasLast := a.inputs.dropHold(index)
+		if !wasLast {
 			continue
 		}
 		a.withdrawIfUnmatchedLocked(index, in)
@@ -108,13 +113,12 @@ func (a *Aggregator) findInputLocked(h telemetry.Handle) (index int, in *input) 
 // withdrawIfUnmatchedLocked withdraws an input if the rules have changed and no longer put it into
 // its group. Any other input may continue, here or on another node. The caller must hold mu.
 func (a *Aggregator) withdrawIfUnmatchedLocked(index int, in *input) {
-	p := a.policy.Load()
-	if in.epoch == p.epoch {
+	if in.has(isCurrent) {
 		return
 	}
 
 	lset, _ := a.inputs.describe(in)
-	if rule, _ := p.rules.findAny(lset); rule != nil {
+	if rule, _ := a.policy.Load().rules.findAny(lset); rule != nil {
 		a.inputs.identity.Compute(rule, lset, nil)
 		if a.inputs.identity.Series == in.Series {
 			return

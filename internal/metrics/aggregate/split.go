@@ -108,7 +108,7 @@ func (a *Aggregator) fillSplit(s *split, b *telemetry.Batch, epoch telemetry.Epo
 	for _, e := range b.Exemplars {
 		if index, in := a.findInputLocked(e.Handle); in != nil {
 			e.Handle = telemetry.Dropped
-			if in.passes {
+			if in.has(passes) {
 				e.Handle = a.findRawLocked(s, index)
 			}
 		}
@@ -125,9 +125,9 @@ func (a *Aggregator) splitFloatsLocked(s *split, b *telemetry.Batch) {
 	for i, sample := range b.Samples {
 		if index, in := a.findInputLocked(sample.Handle); in != nil {
 			if !value.IsStaleNaN(sample.V) {
-				in.passes = in.passesFloats
+				in.set(passes, in.has(passesFloats))
 			}
-			if !in.passes && !in.needsMarker {
+			if !in.has(passes | needsMarker) {
 				continue
 			}
 			sample.Handle = a.routeLocked(s, index, sample.T)
@@ -149,7 +149,7 @@ func (a *Aggregator) splitFloatsLocked(s *split, b *telemetry.Batch) {
 func (a *Aggregator) splitHistogramsLocked(s *split, b *telemetry.Batch) {
 	for _, sample := range b.Histograms {
 		if index, in := a.findInputLocked(sample.Handle); in != nil {
-			in.passes = isGaugeHistogram(sample) || a.findNativeLocked(index).passes
+			in.set(passes, isGaugeHistogram(sample) || a.findNativeLocked(index).passes)
 			sample.Handle = a.routeLocked(s, index, sample.T)
 		}
 		if sample.Handle != telemetry.Dropped {
@@ -168,15 +168,15 @@ func isGaugeHistogram(s telemetry.HistogramSample) bool {
 // routeLocked returns the handle with which an input's sample at time t passes, or Dropped. If the
 // sample ends the raw series, it adds the marker.
 func (a *Aggregator) routeLocked(s *split, index int, t int64) telemetry.Handle {
-	in := &a.inputs.list[index]
-	if in.passes {
+	in := a.inputs.at(index)
+	if in.has(passes) {
 		raw := a.findRawLocked(s, index)
 		if raw == telemetry.Dropped {
 			s.dropped++
 		}
 		return raw
 	}
-	if !in.needsMarker || s.marked[index] {
+	if !in.has(needsMarker) || s.marked[index] {
 		return telemetry.Dropped
 	}
 
@@ -197,7 +197,7 @@ func (a *Aggregator) findRawLocked(s *split, index int) telemetry.Handle {
 	raw := a.inputs.rawOf(index)
 	isNoted := len(s.unresolved) > 0 && s.unresolved[len(s.unresolved)-1].index == index
 	if raw.epoch != s.passing.Epoch && !isNoted {
-		lset, md := a.inputs.describe(&a.inputs.list[index])
+		lset, md := a.inputs.describe(a.inputs.at(index))
 		s.unresolved = append(s.unresolved, unresolvedSeries{index: index, labels: lset, md: md})
 	}
 	return raw.handle
@@ -217,7 +217,7 @@ func (a *Aggregator) findNativeLocked(index int) *nativeInput {
 	}
 	native.epoch = p.epoch
 
-	lset, md := a.inputs.describe(&a.inputs.list[index])
+	lset, md := a.inputs.describe(a.inputs.at(index))
 	rule := p.rules.find(lset, true)
 	native.isTaken = false
 	if rule != nil {

@@ -21,7 +21,6 @@ type storage struct {
 	log      *slog.Logger
 	requests chan struct{}
 
-	file      []byte // the latest content; its memory is reused
 	mayExist  bool
 	isFailing bool
 }
@@ -76,11 +75,13 @@ func (s *storage) saveOnRequest(ctx context.Context, save func()) {
 func (r *runner) saveState(isLast bool) {
 	var parts []wire.Part
 	r.useNode(func(time.Time) {
+		r.node.PinStates(true)
 		parts = r.node.ListStates()
 		if isLast {
 			parts = append(parts, r.node.ListQueued()...)
 		}
 	})
+	defer r.useNode(func(time.Time) { r.node.PinStates(false) })
 
 	if len(parts) == 0 {
 		r.storage.remove()
@@ -98,10 +99,10 @@ func (s *storage) write(parts []wire.Part, mustSync bool) {
 	if mustSync {
 		write = atomicfile.Write
 	}
-	s.file = wire.EncodeFileInto(s.file, time.Now().UnixMilli(), parts)
+	chunks := wire.EncodeFileChunks(time.Now().UnixMilli(), parts)
 	err := s.disk.MkdirAll(filepath.Dir(s.name))
 	if err == nil {
-		err = write(s.disk, s.name, s.file)
+		err = write(s.disk, s.name, chunks...)
 	}
 	s.mayExist = true
 
@@ -116,7 +117,6 @@ func (s *storage) write(parts []wire.Part, mustSync bool) {
 }
 
 func (s *storage) remove() {
-	s.file = nil
 	if s.mayExist {
 		err := s.disk.Remove(s.name)
 		s.mayExist = err != nil && !errors.Is(err, fs.ErrNotExist)

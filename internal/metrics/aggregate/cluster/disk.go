@@ -9,7 +9,8 @@ import (
 )
 
 // ListStates returns the states that this node is responsible for, as parts for wire.EncodeFile.
-// They are Released, because a file may be read twice or restored from a backup.
+// They are Released, because a file may be read twice or restored from a backup. The next Advance
+// or End may overwrite their data, unless they are pinned.
 func (n *Node) ListStates() (parts []wire.Part) {
 	for i := range n.slots {
 		s := &n.slots[i]
@@ -28,8 +29,12 @@ func (n *Node) ListStates() (parts []wire.Part) {
 	return parts
 }
 
+// PinStates sets whether the caller is still reading a result of ListStates.
+func (n *Node) PinStates(arePinned bool) { n.arePinned = arePinned }
+
 // ListQueued is like ListStates for the queues.
 func (n *Node) ListQueued() (parts []wire.Part) {
+	n.queueStaged()
 	for i := range n.slots {
 		s := &n.slots[i]
 		s.queue.Seal()

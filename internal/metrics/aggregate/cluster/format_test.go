@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -161,4 +162,16 @@ func FuzzFile(f *testing.F) {
 		})
 		checkStates(t, n)
 	})
+}
+
+func TestAFileHasLargeAndSmallParts(t *testing.T) {
+	var want []wire.Part
+	for i, size := range []int{20_000, 30_000, 5, 0, 40_000} {
+		want = append(want, wire.Part{Type: wire.Released, Shard: i, Total: size, Data: bytes.Repeat([]byte{byte(i)}, size)})
+	}
+
+	savedAt, got, err := wire.DecodeFile(wire.EncodeFile(7, want))
+	if err != nil || savedAt != 7 || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %d parts of the time %d, and %v; want the same parts", len(got), savedAt, err)
+	}
 }

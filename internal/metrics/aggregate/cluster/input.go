@@ -13,13 +13,16 @@ const describeAfterGap = shard.Lookback / 2
 // An Input is the state that the caller keeps for each series that it adds.
 type Input struct {
 	wire.Series
-	Last        int64 // the time of its last sample; 0: none
-	IsDescribed bool  // the current descriptor of its group has been queued
+	Last int64 // the time of its last sample; 0: none
 }
 
 // Add queues a float, or the staleness marker of any input.
 func (n *Node) Add(in *Input, t int64, v float64) {
-	n.prepareQueue(in, t).AddFloat(in.Series, t, v)
+	n.noteSample(in, t)
+	n.stage.add(in.Series, t, v)
+	if n.stage.isFull() {
+		n.queueStaged()
+	}
 }
 
 // AddHistogram queues a sample of an input whose group is from GroupID.ForHistogram.
@@ -41,19 +44,41 @@ func (n *Node) Withdraw(in *Input) {
 	}
 }
 
-func (n *Node) addSample(in *Input, sample *wire.Sample) { n.prepareQueue(in, sample.T).Add(sample) }
+func (n *Node) addSample(in *Input, sample *wire.Sample) {
+	n.noteSample(in, sample.T)
+	n.findSlot(in.Group.Shard()).queue.Add(sample)
+}
 
-// prepareQueue returns the queue to which the caller must add the input's sample at time t.
-func (n *Node) prepareQueue(in *Input, t int64) *shard.Queue {
-	s := n.findSlot(in.Group.Shard())
-	if !in.IsDescribed || in.Last <= s.describeUntil || t-in.Last > describeAfterGap {
-		s.queue.Describe(in.Group, n.cfg.FindDescriptor(in.Group))
-		in.IsDescribed = true
+// noteSample must precede the input's sample at time t.
+func (n *Node) noteSample(in *Input, t int64) {
+	mayBeLost := in.Last <= n.describeUntil && in.Last <= n.findSlot(in.Group.Shard()).describeUntil
+	if in.Last == 0 || mayBeLost || t-in.Last > describeAfterGap {
+		n.Describe(in.Group)
 	}
-	in.Last = t
 
-	n.hasUnsent = n.hasUnsent || !s.isOwned
-	return &s.queue
+	in.Last = t
+	n.hasUnsent = n.hasUnsent || !n.ownsAll
+}
+
+// Describe queues the descriptor of a group. The caller must call it when the descriptor of a group
+// with earlier samples changes.
+func (n *Node) Describe(id wire.GroupID) {
+	n.findSlot(id.Shard()).queue.Describe(id, n.cfg.FindDescriptor(id))
+}
+
+// repeatDescriptors makes the next sample of each input of a shard queue its descriptor.
+func (n *Node) repeatDescriptors(s *slot) {
+	s.describeUntil = n.now
+	n.describeUntil = max(n.describeUntil, n.now)
+}
+
+// queueStaged must precede any use of the samples in the queues.
+func (n *Node) queueStaged() {
+	for _, i := range n.stage.sortByShard() {
+		f := &n.stage.floats[i]
+		n.findSlot(f.Group.Shard()).queue.AddFloat(f.Series, f.t, f.v)
+	}
+	n.stage.floats = n.stage.floats[:0]
 }
 
 func (n *Node) findSlot(index int) *slot {
@@ -110,5 +135,5 @@ func (n *Node) dropUndeliverable(s *slot) {
 	}
 
 	s.blockedSince = 0
-	s.describeUntil = n.now
+	n.repeatDescriptors(s)
 }

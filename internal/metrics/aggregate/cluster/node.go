@@ -64,8 +64,14 @@ type Node struct {
 	cfg             Config
 	interval, delay int64
 
-	slots   []slot
+	slots         []slot
+	stage         stage
+	describeUntil int64 // not earlier than that of any slot, which most samples therefore need not read
+	ownsAll       bool
+	arePinned     bool // see PinStates
+
 	writer  shard.Writer
+	points  []shard.Point // of the writes since the start of the latest Advance
 	scratch []byte
 
 	view       owner.View
@@ -130,10 +136,13 @@ func (n *Node) Next() time.Time {
 
 func (n *Node) wake(at int64) { n.wakeAt = min(n.wakeAt, at) }
 
-// Advance makes the decisions that are due. The caller must hold the lease of the View.
+// Advance makes the decisions that are due. The caller must hold the lease of the View. The
+// points of the previous Plan become invalid.
 func (n *Node) Advance(at time.Time) Plan {
 	n.setClock(at.UnixMilli())
 	n.wakeAt = n.findNextWrite(n.now)
+	n.points = slices.Delete(n.points, 0, len(n.points))
+	n.queueStaged()
 
 	n.followView()
 	if n.writeShards() {
@@ -163,6 +172,7 @@ func (n *Node) setClock(now int64) {
 
 	n.viewUntil = 0
 	n.sealAt = 0
+	n.describeUntil = min(n.describeUntil, now)
 	for _, p := range n.peers {
 		p.retryAt, p.probeAt = 0, 0
 	}

@@ -204,5 +204,5 @@ func (n *Node) combineStates(s *slot, a, b *state) *state {
 		return b
 	}
 	n.mergeState(s, sh, b)
-	return n.encodeState(sh, wire.Released)
+	return encodeState(sh, wire.Released)
 }

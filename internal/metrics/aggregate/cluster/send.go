@@ -101,11 +101,12 @@ func (n *Node) sendQueue(s *slot) bool {
 
 func (s *slot) newSegmentPart(segment wire.Segment) wire.Part {
 	return wire.Part{
-		Type:    wire.SegmentPart,
-		Shard:   s.index,
-		Count:   segment.Count,
-		MinTime: segment.MinTime,
-		Data:    segment.Data,
+		Type:       wire.SegmentPart,
+		Shard:      s.index,
+		Count:      segment.Count,
+		MinTime:    segment.MinTime,
+		Data:       segment.Data,
+		IsReusable: segment.IsReusable,
 	}
 }
 
@@ -215,9 +216,13 @@ func (n *Node) completeSamples(p *wire.Part, v wire.Verdict) {
 		s.enqueue(p)
 		return
 	case wire.LacksDescriptors:
-		s.describeUntil = n.now
+		n.repeatDescriptors(s)
 	}
+
 	s.blockedSince = 0
+	if p.IsReusable {
+		s.queue.Recycle(p.Data)
+	}
 }
 
 func (n *Node) completePiece(p *wire.Part, t *transfer, v wire.Verdict, hasResponse bool) {

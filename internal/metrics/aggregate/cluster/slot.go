@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"slices"
-
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/shard"
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
@@ -13,12 +11,11 @@ type slot struct {
 	index int
 	key   owner.Key
 
+	isOwned    bool
 	ownedSince int64
 	owner      *peer // nil if this node or no node owns the shard
 	successor  *peer // of an owned shard; may be nil
 
-	// Each sample uses the first three of these fields, so they are adjacent in memory.
-	isOwned       bool
 	describeUntil int64 // the owner may lack the descriptors that were sent until then
 	queue         shard.Queue
 	blockedSince  int64 // since when the owner has accepted no segment; 0: none is waiting
@@ -32,7 +29,8 @@ type slot struct {
 	lastFinal shard.Header // that this node has received
 }
 
-// A state is an encoded shard. It is immutable.
+// A state is an encoded shard. It is immutable, except that the next write of a running shard may
+// overwrite the data of its checkpoint.
 type state struct {
 	shard.Header
 	kind      wire.PartType
@@ -45,10 +43,9 @@ func parseState(kind wire.PartType, data []byte) (*state, error) {
 	return &state{Header: header, kind: kind, hasGroups: hasGroups, data: data}, err
 }
 
-func (n *Node) encodeState(sh *shard.Shard, kind wire.PartType) *state {
-	n.scratch = sh.AppendState(n.scratch[:0])
+func encodeState(sh *shard.Shard, kind wire.PartType) *state {
 	_, groups := sh.Size()
-	return &state{Header: sh.Header, kind: kind, hasGroups: groups > 0, data: slices.Clone(n.scratch)}
+	return &state{Header: sh.Header, kind: kind, hasGroups: groups > 0, data: sh.State()}
 }
 
 // as returns the state with another kind.
@@ -91,7 +88,7 @@ func (n *Node) setOwner(s *slot, isOwned bool, remote *peer) {
 	wasOwned := s.isOwned
 	s.isOwned = isOwned
 	s.owner = remote
-	s.describeUntil = n.now
+	n.repeatDescriptors(s)
 	s.blockedSince = 0
 
 	switch {
@@ -140,7 +137,7 @@ func (n *Node) stopRunning(s *slot) {
 
 // makeCheckpoint must follow every change of a running shard.
 func (n *Node) makeCheckpoint(s *slot) {
-	s.transfer = &transfer{state: n.encodeState(s.shard, wire.Checkpoint)}
+	s.transfer = &transfer{state: encodeState(s.shard, wire.Checkpoint)}
 	n.hasChanged = true
 }
 

@@ -76,6 +76,7 @@ func (n *Node) findPeer(m owner.Member) *peer {
 }
 
 func (n *Node) updateOwners(now time.Time) {
+	n.ownsAll = true
 	for i := range n.slots {
 		s := &n.slots[i]
 		m, hasOwner := n.view.Owner(s.key, now)
@@ -88,6 +89,7 @@ func (n *Node) updateOwners(now time.Time) {
 			n.setOwner(s, false, n.findPeer(m))
 		}
 
+		n.ownsAll = n.ownsAll && s.isOwned
 		s.successor = nil
 		if s.isOwned {
 			if successor, ok := n.view.Heir(s.key, now); ok {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/shard"
@@ -105,14 +106,21 @@ func (n *Node) startRun(s *slot, first int64) {
 	n.makeCheckpoint(s)
 }
 
+// writeShard invalidates the checkpoint in s.transfer, which the caller must replace or remove.
 func (n *Node) writeShard(s *slot, at, cut int64) {
+	if !n.arePinned && !s.transfer.isInFlight {
+		s.shard.ReuseState()
+	}
+
+	start := len(n.points)
 	window := shard.Window{At: at, Cut: cut, Interval: n.interval}
-	n.addOutput(s, n.writer.Write(s.shard, &s.queue, window, &n.plan.Counts))
+	n.points = n.writer.Write(n.points, s.shard, &s.queue, window, &n.plan.Counts)
+	n.addOutput(s, slices.Clip(n.points[start:]))
 	s.shard.Next = n.findNextWrite(at)
 
 	s.lacksDescriptors = s.shard.LacksDescriptors()
 	if s.lacksDescriptors {
-		s.describeUntil = n.now
+		n.repeatDescriptors(s)
 	}
 }
 
@@ -125,6 +133,7 @@ func (n *Node) addOutput(s *slot, points []shard.Point) {
 // End ends the outputs of a component that is removed.
 func (n *Node) End(at time.Time) Plan {
 	n.setClock(at.UnixMilli())
+	n.queueStaged()
 	n.endShards()
 	n.isStopping = true
 	return n.takePlan()
@@ -157,6 +166,6 @@ func (n *Node) clearSlot(s *slot) {
 	s.transfer = nil
 	s.standby = nil
 	s.ownedSince = n.now
-	s.describeUntil = n.now
+	n.repeatDescriptors(s)
 	n.hasChanged = true
 }

@@ -28,11 +28,12 @@ const (
 // collectDue moves the samples up to the cut from q to w.due, and adds their inputs to s.
 func (w *Writer) collectDue(s *Shard, q *Queue) {
 	q.Seal()
-	segments := q.Segments
-	q.Segments = make([]wire.Segment, 0, len(segments))
-	q.spare = nil
+	w.segments = append(w.segments[:0], q.Segments...)
+	defer clear(w.segments)
+	q.Segments = slices.Delete(q.Segments, 0, len(q.Segments))
+	q.spare = slices.Delete(q.spare, 0, len(q.spare))
 
-	for _, segment := range segments {
+	for _, segment := range w.segments {
 		if segment.MinTime > w.Cut && segment.MinTime <= w.At+Lookback {
 			q.Segments = append(q.Segments, segment)
 			continue
@@ -68,7 +69,14 @@ func (w *Writer) collectSegment(s *Shard, q *Queue, segment wire.Segment) {
 
 // isStartOrEnd reports whether a sample may be the zero at a start timestamp, or a withdrawal. Both
 // have earlier times than the samples that are sent with them.
-func isStartOrEnd(sample *wire.Sample) bool { return sample.V == 0 && sample.Histogram == nil }
+func isStartOrEnd(sample *wire.Sample) bool {
+	if sample.Histogram == nil {
+		return sample.V == 0
+	}
+
+	h, err := wire.DecodeHistogram(sample.Histogram)
+	return err == nil && h.Count == 0
+}
 
 func (w *Writer) collectSample(s *Shard, sample *wire.Sample) {
 	due := dueSample{t: sample.T, v: sample.V, native: isFloat}

@@ -8,14 +8,14 @@ import (
 // An inputIndex finds and adds the inputs of one shard. Shards keep no index: building one for each
 // write takes less time than the cache misses in an index that was last used an interval ago.
 type inputIndex struct {
-	byKey    keyindex.Index[uint64] // by Series.Key, with the capacity of the inputs
+	byKey    keyindex.Index[uint64] // by Series.Key, with the capacity of the shard
 	expected int                    // the input that probably has the next sample
 }
 
-// build indexes the inputs of s. It returns false if two are equal.
+// build indexes the inputs of s, which must be unpacked. It returns false if two are equal.
 func (x *inputIndex) build(s *Shard) (areUnique bool) {
 	x.expected = 0
-	x.byKey.Reuse(cap(s.inputs))
+	x.byKey.Reuse(s.capacity)
 	for i := range s.inputs {
 		if !x.byKey.Add(s.seriesOf(&s.inputs[i]).Key()) {
 			return false
@@ -40,12 +40,12 @@ func (x *inputIndex) find(s *Shard, series wire.Series) (index int, ok bool) {
 // add adds an input without samples, and its group if that is new. since is the time at which a new
 // group is zero. It returns false if admit rejects the memory.
 func (x *inputIndex) add(s *Shard, series wire.Series, since int64, admit func(bytes int) bool) (index int, ok bool) {
-	if len(s.inputs) == cap(s.inputs) {
+	if len(s.inputs) == s.capacity {
 		more := len(s.inputs)/4 + 16
 		if !admit(more * inputBytes) {
 			return 0, false
 		}
-		s.resizeInputs(len(s.inputs) + more)
+		s.capacity += more
 		x.build(s)
 	}
 

@@ -23,7 +23,7 @@ type Queue struct {
 	Segments    []wire.Segment
 	Descriptors map[wire.GroupID]QueuedDescriptor
 
-	spare [][]byte // the buffers of the segments that the last write has read
+	spare [][]byte // the buffers of segments that were applied in the last write, or delivered
 }
 
 // A QueuedDescriptor waits for the first sample of its group to be applied.
@@ -36,7 +36,7 @@ type QueuedDescriptor struct {
 func (q *Queue) Add(s *wire.Sample) {
 	q.open.Add(s)
 	if q.open.Len() >= segmentBytes {
-		q.sealFull()
+		q.Seal()
 	}
 }
 
@@ -44,29 +44,38 @@ func (q *Queue) Add(s *wire.Sample) {
 func (q *Queue) AddFloat(series wire.Series, t int64, v float64) {
 	q.open.AddFloat(series, t, v)
 	if q.open.Len() >= segmentBytes {
-		q.sealFull()
+		q.Seal()
 	}
-}
-
-// sealFull is like Seal, and reuses a buffer.
-func (q *Queue) sealFull() {
-	var buf []byte
-	if last := len(q.spare) - 1; last >= 0 {
-		buf = q.spare[last]
-		q.spare = slices.Delete(q.spare, last, last+1)
-	} else {
-		buf = make([]byte, 0, bufferBytes)
-	}
-
-	segment := q.open.Seal(buf)
-	segment.IsReusable = true
-	q.Segments = append(q.Segments, segment)
 }
 
 // Seal moves the added samples to Segments.
 func (q *Queue) Seal() {
-	if q.open.Len() > 0 {
-		q.Segments = append(q.Segments, q.open.Seal(nil))
+	switch {
+	case q.open.Len() >= bufferBytes/2:
+		segment := q.open.Seal(q.takeBuffer())
+		segment.IsReusable = cap(segment.Data) == bufferBytes
+		q.Segments = append(q.Segments, segment)
+	case q.open.Len() > 0:
+		q.Segments = append(q.Segments, q.open.SealCopy())
+	}
+}
+
+func (q *Queue) takeBuffer() []byte {
+	last := len(q.spare) - 1
+	if last < 0 {
+		return make([]byte, 0, bufferBytes)
+	}
+
+	buf := q.spare[last]
+	q.spare = slices.Delete(q.spare, last, last+1)
+	return buf
+}
+
+// Recycle takes back the data of a reusable segment that has been delivered.
+func (q *Queue) Recycle(data []byte) {
+	const maxSpare = 8 // the buffers of a backlog are not needed again
+	if len(q.spare) < maxSpare {
+		q.spare = append(q.spare, data)
 	}
 }
 

@@ -44,6 +44,10 @@ func (s *Shard) End(at int64) (markers []Point) {
 // same increases again. s keeps its run and totals. Merge returns the staleness markers of the
 // other run, which are not earlier than now. other must not be used afterwards.
 func (s *Shard) Merge(other *Shard, now int64) []Point {
+	s.unpack(nil)
+	defer s.pack()
+	other.unpack(nil)
+
 	var inputs inputIndex
 	inputs.build(s)
 	for i := range other.inputs {
@@ -58,7 +62,7 @@ func (s *Shard) Merge(other *Shard, now int64) []Point {
 
 		g := &s.groups[i]
 		if g.descriptor == "" {
-			g.setDescriptor(theirs.descriptor)
+			s.setDescriptor(g, theirs.descriptor)
 		}
 		if g.id.Kind() == wire.Gauge && theirs.flags&isLive != 0 { // both runs write the same series
 			g.flags = isLive

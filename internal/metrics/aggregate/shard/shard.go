@@ -35,9 +35,9 @@ import (
 // Lookback is the time for which an input counts after its last sample, as in PromQL.
 const Lookback = 5 * 60 * 1000
 
-// The approximate memory of an input and a group, including indexes and checkpoints.
+// The approximate memory of an input and a group, including queued samples and checkpoints.
 const (
-	inputBytes = 80
+	inputBytes = 60
 	groupBytes = 600
 )
 
@@ -57,7 +57,11 @@ type Shard struct {
 	groups     []group
 	groupIndex map[wire.GroupID]int32
 
-	inputs     []input
+	// The inputs are stored only in the state, where they have a quarter of the size.
+	state      encodedState
+	inputs     []input // nil except between unpack and pack
+	inputCount int
+	capacity   int                         // the number of inputs whose memory is admitted
 	histograms []*histogram.FloatHistogram // the baselines of native inputs, by index; may be shorter
 }
 
@@ -80,7 +84,6 @@ const (
 	hasReset                         // its total has been reset since its last point
 )
 
-// An input has no pointers, so the garbage collector does not scan inputs.
 type input struct {
 	source uint64
 	t      int64 // of its last sample
@@ -99,7 +102,7 @@ const (
 )
 
 // Size returns the numbers of inputs and groups.
-func (s *Shard) Size() (inputs, groups int) { return len(s.inputs), len(s.groups) }
+func (s *Shard) Size() (inputs, groups int) { return s.inputCount, len(s.groups) }
 
 func (s *Shard) seriesOf(in *input) wire.Series {
 	return wire.Series{Group: s.groups[in.group].id, Source: in.source}
@@ -113,11 +116,8 @@ func (s *Shard) addGroup(g group) int32 {
 	index := int32(len(s.groups))
 	s.groupIndex[g.id] = index
 	s.groups = append(s.groups, g)
+	s.state.hasLayout = false
 	return index
-}
-
-func (s *Shard) resizeInputs(capacity int) {
-	s.inputs = append(make([]input, 0, capacity), s.inputs...)
 }
 
 // histogramOf returns the baseline of a native input, or nil.
@@ -138,13 +138,14 @@ func (s *Shard) setHistogram(index int, h *histogram.FloatHistogram) {
 }
 
 // setDescriptor ignores an invalid descriptor.
-func (g *group) setDescriptor(text string) {
+func (s *Shard) setDescriptor(g *group, text string) {
 	if text == g.descriptor {
 		return
 	}
 	if d, err := wire.DecodeDescriptor(text); err == nil {
 		g.descriptor = text
 		g.function = d.Function
+		s.state.hasLayout = false
 	}
 }
 
@@ -155,6 +156,7 @@ func (s *Shard) forget(horizon int64, isNeeded func(group int) bool) {
 	newIndexes := make([]int32, len(groups))
 	s.groups = nil
 	s.groupIndex = nil
+	s.state.hasLayout = false
 	for i, g := range groups {
 		if isNeeded(i) {
 			newIndexes[i] = s.addGroup(g)
@@ -177,7 +179,5 @@ func (s *Shard) forget(horizon int64, isNeeded func(group int) bool) {
 
 	s.inputs = kept
 	s.groups = slices.Clip(s.groups)
-	if cap(kept) > 2*len(kept) {
-		s.resizeInputs(2 * len(kept))
-	}
+	s.capacity = min(s.capacity, 2*len(kept))
 }

@@ -3,9 +3,11 @@ package shard
 import (
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/value"
 
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
@@ -57,10 +59,99 @@ func TestReusedBuffersLoseNoSample(t *testing.T) {
 			t := round*interval + source*interval/inputs
 			q.AddFloat(wire.Series{Source: uint64(source)}, t, float64((round-1)*source))
 		}
-		w.Write(&s, &q, Window{At: (round + 1) * interval, Cut: round*interval - 1, Interval: interval}, &Counts{})
+		w.Write(nil, &s, &q, Window{At: (round + 1) * interval, Cut: round*interval - 1, Interval: interval}, &Counts{})
 	}
 
 	if got, want := s.groups[0].total, 8.0*inputs*(inputs-1)/2; got != want || len(q.spare) == 0 {
 		t.Errorf("the total is %g, with %d spare buffers; want %g, and some", got, len(q.spare), want)
+	}
+}
+
+func TestOldStartZerosAreNotCounted(t *testing.T) {
+	f := func(sample wire.Sample, want Counts) {
+		t.Helper()
+		var q Queue
+		sample.T = 1
+		q.Add(&sample)
+
+		var got Counts
+		new(Writer).Write(nil, &Shard{}, &q, Window{At: 3 * Lookback, Cut: 2 * Lookback, Interval: 1000}, &got)
+		if got != want {
+			t.Errorf("%+v: got %+v; want %+v", sample, got, want)
+		}
+	}
+	native := func(count float64) wire.Sample {
+		h := &histogram.FloatHistogram{Schema: 3, ZeroThreshold: 0.001, Count: count, ZeroCount: count}
+		return wire.Sample{Series: wire.Series{Group: wire.GroupID(wire.Native)}, Histogram: wire.AppendHistogram(nil, h)}
+	}
+
+	f(wire.Sample{V: 0}, Counts{})
+	f(wire.Sample{V: 1}, Counts{TooOld: 1})
+	f(native(0), Counts{})
+	f(native(1), Counts{TooOld: 1})
+}
+
+func TestInputsSurviveEncoding(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	const groups = 300
+	var want []input
+	var in input
+	for range 5000 {
+		in.group = (in.group + 1) % groups
+		in.flags = inputFlags(random.IntN(8))
+		in.v = float64(random.IntN(1000)) / 10
+		switch random.IntN(8) {
+		case 0:
+			in.source = random.Uint64()
+		case 1:
+			in.t = random.Int64()
+		case 2:
+			in.group = random.Int32N(groups)
+		case 3:
+			in.resets = uint8(random.IntN(maxScore + 1))
+		}
+		want = append(want, in)
+	}
+
+	d := wire.NewDecoder(appendInputs(nil, want))
+	if got := decodeInputs(&d, nil, groups); !slices.Equal(got, want) || d.Finish() != nil {
+		t.Errorf("the inputs differ after decoding: %v", d.Err())
+	}
+}
+
+// Scrapes change their order and lack some series, and every other write reads a decoded shard.
+func TestAnyOrderOfSamplesFindsTheSameInputs(t *testing.T) {
+	const sources, groups, interval, rounds = 20, 5, 1000, 20
+	random := rand.New(rand.NewPCG(1, 2))
+	s := &Shard{}
+	var q Queue
+	var w Writer
+
+	for round := range int64(rounds + 1) {
+		mayOmit := round%3 == 1
+		at := (round + 1) * interval
+		for _, source := range random.Perm(sources) {
+			for g := range groups {
+				if !mayOmit || random.IntN(10) > 0 {
+					q.AddFloat(wire.Series{Group: wire.GroupID(g << 2), Source: uint64(source)}, at, float64(round))
+				}
+			}
+		}
+		w.Write(nil, s, &q, Window{At: at, Cut: at, Interval: interval}, &Counts{})
+
+		s.Next = at + interval
+		decoded, err := Decode(s.State())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if round%2 == 0 {
+			s = decoded
+		}
+	}
+
+	for _, g := range s.groups {
+		if g.total != sources*rounds || s.inputCount != sources*groups {
+			t.Errorf("the total is %g, with %d inputs; want %d and %d", g.total, s.inputCount, sources*rounds, sources*groups)
+		}
 	}
 }

@@ -53,7 +53,9 @@ type Writer struct {
 	Window
 	counts     *Counts
 	isFull     bool
+	inputs     []input
 	index      inputIndex
+	segments   []wire.Segment
 	due        []dueSample
 	histograms []*histogram.FloatHistogram
 	latest     []int64
@@ -67,14 +69,15 @@ type tally struct {
 	value            float64 // of a gauge; the sum for an average
 }
 
-// Write applies the samples of q up to the cut, and returns the points of all groups. It adds to
+// Write applies the samples of q up to the cut, and appends the points of all groups. It adds to
 // counts.
-func (w *Writer) Write(s *Shard, q *Queue, window Window, counts *Counts) []Point {
+func (w *Writer) Write(points []Point, s *Shard, q *Queue, window Window, counts *Counts) []Point {
 	w.Window = window
 	w.counts = counts
 	w.isFull = false
-	w.index.build(s)
 	w.due = w.due[:0]
+	s.unpack(w.inputs)
+	w.index.build(s)
 
 	s.resetOldTotals(w.At)
 	w.collectDue(s, q)
@@ -86,12 +89,11 @@ func (w *Writer) Write(s *Shard, q *Queue, window Window, counts *Counts) []Poin
 
 	for id, d := range q.Descriptors {
 		if i, ok := s.groupIndex[id]; ok {
-			s.groups[i].setDescriptor(d.Text)
+			s.setDescriptor(&s.groups[i], d.Text)
 		}
 	}
 
 	hasExpired := w.tallyInputs(s)
-	points := make([]Point, 0, len(s.groups))
 	for i := range s.groups {
 		points = w.appendPoints(points, s.Run, &s.groups[i], &w.tallies[i])
 		hasExpired = hasExpired || !w.tallies[i].isNeeded
@@ -101,6 +103,9 @@ func (w *Writer) Write(s *Shard, q *Queue, window Window, counts *Counts) []Poin
 		s.forget(w.Cut-Lookback, func(group int) bool { return w.tallies[group].isNeeded })
 	}
 	q.pruneDescriptors(s, w.At)
+
+	w.inputs = s.inputs
+	s.pack()
 	s.Written, s.Cut = w.At, w.Cut
 	return points
 }

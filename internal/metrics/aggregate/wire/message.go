@@ -39,8 +39,9 @@ type Part struct {
 
 	Group GroupID // of a descriptor
 
-	Count   int // of a segment
-	MinTime int64
+	Count      int // of a segment
+	MinTime    int64
+	IsReusable bool // see Segment; it is not encoded
 
 	Offset, Total int // of a piece of a state, in bytes
 }
@@ -62,22 +63,20 @@ const (
 )
 
 // AppendRequest appends a request. One without parts only asks whether the component exists.
-func AppendRequest(b []byte, parts []Part) []byte { return appendParts(append(b, version), parts) }
-
-func appendParts(b []byte, parts []Part) []byte {
-	size := crc32.Size
+func AppendRequest(b []byte, parts []Part) []byte {
+	size := 1
 	for i := range parts {
 		size += parts[i].Size()
 	}
 
-	b = slices.Grow(b, size)
+	b = append(slices.Grow(b, size), version)
 	for i := range parts {
-		b = appendPart(b, &parts[i])
+		b = append(appendPartHeader(b, &parts[i]), parts[i].Data...)
 	}
 	return b
 }
 
-func appendPart(b []byte, p *Part) []byte {
+func appendPartHeader(b []byte, p *Part) []byte {
 	b = append(b, byte(p.Type), byte(p.Shard))
 	switch p.Type {
 	case DescriptorPart:
@@ -87,7 +86,7 @@ func appendPart(b []byte, p *Part) []byte {
 	default:
 		b = binary.AppendVarint(binary.AppendUvarint(b, uint64(p.Offset)), int64(p.Total))
 	}
-	return AppendString(b, p.Data)
+	return binary.AppendUvarint(b, uint64(len(p.Data)))
 }
 
 // DecodeRequest decodes a request. The parts point into data.
@@ -168,19 +167,39 @@ func DecodeResponse(data []byte, parts int) ([]Verdict, error) {
 }
 
 // EncodeFile encodes the parts that a node saves at the given time.
-func EncodeFile(savedAt int64, parts []Part) []byte { return EncodeFileInto(nil, savedAt, parts) }
+func EncodeFile(savedAt int64, parts []Part) []byte {
+	return slices.Concat(EncodeFileChunks(savedAt, parts)...)
+}
 
-// EncodeFileInto is like EncodeFile, and overwrites buf if that is large enough.
-func EncodeFileInto(buf []byte, savedAt int64, parts []Part) []byte {
-	b := binary.AppendVarint(append(buf[:0], version), savedAt)
-	b = appendParts(b, parts)
-	return binary.LittleEndian.AppendUint32(b, computeChecksum(b))
+// EncodeFileChunks is like EncodeFile, and returns consecutive chunks of the file. The data of a
+// large part is a chunk of its own, and is not copied.
+func EncodeFileChunks(savedAt int64, parts []Part) (chunks [][]byte) {
+	const largeBytes = 8 << 10
+
+	b := binary.AppendVarint([]byte{version}, savedAt)
+	for i := range parts {
+		p := &parts[i]
+		b = appendPartHeader(b, p)
+		if len(p.Data) < largeBytes {
+			b = append(b, p.Data...)
+			continue
+		}
+		chunks = append(chunks, b, p.Data)
+		b = nil
+	}
+
+	var checksum uint32
+	for _, chunk := range chunks {
+		checksum = crc32.Update(checksum, castagnoli(), chunk)
+	}
+	checksum = crc32.Update(checksum, castagnoli(), b)
+	return append(chunks, binary.LittleEndian.AppendUint32(b, checksum))
 }
 
 // DecodeFile decodes a file. The parts point into data.
 func DecodeFile(data []byte) (savedAt int64, parts []Part, err error) {
 	end := len(data) - crc32.Size
-	if end < 0 || binary.LittleEndian.Uint32(data[end:]) != computeChecksum(data[:end]) {
+	if end < 0 || binary.LittleEndian.Uint32(data[end:]) != crc32.Checksum(data[:end], castagnoli()) {
 		return 0, nil, ErrMalformed
 	}
 
@@ -193,4 +212,4 @@ func DecodeFile(data []byte) (savedAt int64, parts []Part, err error) {
 	return savedAt, parts, err
 }
 
-func computeChecksum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
+func castagnoli() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) }

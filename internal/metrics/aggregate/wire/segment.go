@@ -1,6 +1,9 @@
 package wire
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // A Segment is a sequence of samples of one shard. A sample omits the time and the source
 // if they equal those of the previous one, as they do within a scrape:
@@ -14,7 +17,7 @@ type Segment struct {
 	MinTime int64 // Unix ms, like all times of this package
 	Data    []byte
 
-	IsReusable bool // nothing else refers to Data, so its queue may overwrite it after reading it
+	IsReusable bool // nothing else refers to Data, so its queue may overwrite it once it is applied or delivered
 }
 
 // The flags of a sample.
@@ -96,10 +99,17 @@ func (e *Encoder) setTime(t int64) {
 	}
 }
 
-// Seal returns the open segment, and starts the next one. It overwrites buf if that is large enough.
+// Seal returns the open segment, and starts the next one in buf.
 func (e *Encoder) Seal(buf []byte) Segment {
-	s := Segment{Count: e.count, MinTime: e.minTime, Data: append(buf[:0], e.data...)}
-	*e = Encoder{data: e.data[:0]}
+	s := Segment{Count: e.count, MinTime: e.minTime, Data: e.data}
+	*e = Encoder{data: buf[:0]}
+	return s
+}
+
+// SealCopy is like Seal, but returns a copy and keeps the buffer.
+func (e *Encoder) SealCopy() Segment {
+	s := e.Seal(e.data)
+	s.Data = slices.Clone(s.Data)
 	return s
 }
 

@@ -1,0 +1,52 @@
+package cluster
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
+)
+
+// runInterval adds values, and makes the writes at the given second.
+func (n *testNode) runInterval(second int) Plan {
+	n.addValues(afterSeconds(second-5), float64(second))
+	return n.Advance(afterSeconds(second))
+}
+
+func TestAWriteOverwritesOnlyUnpinnedStates(t *testing.T) {
+	for _, isPinned := range []bool{false, true} {
+		n := newTestNode("run")
+		n.Advance(testStart)
+		n.runInterval(20)
+		n.runInterval(30)
+
+		parts := n.ListStates()
+		before := wire.EncodeFile(0, parts)
+		n.PinStates(isPinned)
+		n.runInterval(40)
+		if isUnchanged := bytes.Equal(wire.EncodeFile(0, parts), before); isUnchanged != isPinned {
+			t.Errorf("pinned: %t; unchanged: %t", isPinned, isUnchanged)
+		}
+	}
+}
+
+func TestAWriteKeepsTheCheckpointsInARequest(t *testing.T) {
+	n := newTestNode("run")
+	n.SetView(owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"}))
+	plan := n.Advance(testStart)
+	for second := 20; second <= 30; second += 10 {
+		r := plan.Requests[0]
+		verdicts := slices.Repeat([]wire.Verdict{wire.Accepted}, len(r.parts))
+		n.Complete(afterSeconds(second-10), r, wire.EncodeResponse(verdicts), nil)
+		plan = n.runInterval(second)
+	}
+
+	r := plan.Requests[0]
+	before := r.AppendBody(nil)
+	n.runInterval(40)
+	if len(r.pieces) == 0 || !bytes.Equal(r.AppendBody(nil), before) {
+		t.Errorf("the request has %d checkpoints; want some, and no change", len(r.pieces))
+	}
+}
