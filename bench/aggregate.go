@@ -19,11 +19,12 @@ const (
 // An aggregation describes a scenario with a rule that removes the labels instance and pod.
 type aggregation struct {
 	nodes     int
-	isMatched bool // the rule takes all series except for the count of scrapes; otherwise none
+	isMatched bool          // the rule takes all series except for the count of scrapes; otherwise none
+	interval  time.Duration // between two writes; 0: the scrape interval
 }
 
-// aggregateScenarios returns the scenarios for aggregation. Outputs are written as often as targets
-// are scraped, which saves the least. The warm-up ends after divvy's first write.
+// aggregateScenarios returns the scenarios for aggregation. In all but one, outputs are written as
+// often as targets are scraped, which saves the least. The warm-up ends after divvy's first write.
 func aggregateScenarios() []scenario {
 	single := scenario{
 		name:         "aggregate",
@@ -46,6 +47,13 @@ func aggregateScenarios() []scenario {
 	cluster.peer = withoutAggregation
 	cluster.limits = limits{cpu: 1}
 
+	long := cluster
+	long.name = "aggregate-cluster-30s"
+	long.description = "the same with one write for three scrapes"
+	long.aggregation = &aggregation{nodes: 3, isMatched: true, interval: 30 * time.Second}
+	long.warmup = 65 * time.Second
+	long.measure = time.Minute
+
 	unmatched := single
 	unmatched.name = "aggregate-unmatched"
 	unmatched.description = "a rule that matches no series, beside no rule"
@@ -54,7 +62,15 @@ func aggregateScenarios() []scenario {
 	unmatched.peer = withoutAggregation
 	unmatched.limits = limits{cpu: 1.03}
 
-	return []scenario{single, cluster, unmatched}
+	return []scenario{single, cluster, long, unmatched}
+}
+
+// writeInterval returns the time between two samples of a series at the receiver.
+func (s scenario) writeInterval() time.Duration {
+	if s.aggregation == nil {
+		return s.interval
+	}
+	return max(s.interval, s.aggregation.interval)
 }
 
 func (a *aggregation) selector() string {
@@ -84,7 +100,7 @@ func (s scenario) renderStreamRules() []byte {
   outputs: [total]
   keep_metric_names: true
 `
-	return fmt.Appendf(nil, rules, s.aggregation.selector(), s.interval)
+	return fmt.Appendf(nil, rules, s.aggregation.selector(), s.writeInterval())
 }
 
 // measureAggregation runs c in s and measures it. The samples of the result are the scraped ones.
@@ -105,7 +121,7 @@ func (p plan) measureAggregation(ctx context.Context, s scenario, c collector) (
 		return m, err
 	}
 
-	start := findMidInterval(time.Now().Add(p.warmupTime(s, c)), s.interval)
+	start := findMidInterval(time.Now().Add(p.warmupTime(s, c)), s.writeInterval())
 	if err := sleep(ctx, time.Until(start)); err != nil {
 		return m, err
 	}
@@ -157,10 +173,12 @@ func (m *measurement) relateToInputs(inputs float64) {
 // snapshots, and the outputs have grown like the inputs.
 func (s scenario) checkOutputs(before, after snapshot) error {
 	a, b := before.status.Receiver, after.status.Receiver
-	intervals := math.Round(float64(after.at.Sub(before.at)) / float64(s.interval))
+	elapsed := float64(after.at.Sub(before.at))
+	writes := math.Round(elapsed / float64(s.writeInterval()))
+	scrapes := math.Round(elapsed / float64(s.interval))
 
 	services := (s.targets + replicas - 1) / replicas
-	want := int64(intervals) * int64(services*(s.series-1))
+	want := int64(writes) * int64(services*(s.series-1))
 	got := (b.Samples - b.Scrapes - b.Duplicates) - (a.Samples - a.Scrapes - a.Duplicates)
 	if got != want || b.Series != a.Series {
 		return fmt.Errorf("%d samples of outputs arrived, and %d new series; want %d and none", got, b.Series-a.Series, want)
@@ -168,7 +186,7 @@ func (s scenario) checkOutputs(before, after snapshot) error {
 
 	// A scrape at the end of an interval may count in the next one.
 	const tolerance = 0.01
-	share := (b.Increase - a.Increase) / (intervals * after.status.Increase)
+	share := (b.Increase - a.Increase) / (scrapes * after.status.Increase)
 	if math.Abs(share-1) > tolerance {
 		return fmt.Errorf("the outputs have grown by %.1f %% of the increase of the inputs", 100*share)
 	}

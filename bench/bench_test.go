@@ -280,7 +280,7 @@ func TestScenariosAreChosenByName(t *testing.T) {
 	}
 	f("rw1", "rw1")
 	f("tiny,gzip", "tiny gzip")
-	f("all", "rw1 gzip rw2 https https-small protobuf rules ksm tiny shuffled million reload delay idle aggregate aggregate-cluster aggregate-unmatched "+
+	f("all", "rw1 gzip rw2 https https-small protobuf rules ksm tiny shuffled million reload delay idle aggregate aggregate-cluster aggregate-cluster-30s aggregate-unmatched "+
 		"logs logs-https logs-json logs-stages logs-drop logs-burst logs-idle otlp-spans otlp-points otlp-batch otlp-batch-points otlp-write "+
 		"catch-up/20ms catch-up/500ms catch-up/2s catch-up-logs/20ms catch-up-logs/500ms catch-up-logs/2s")
 	f("rw3", `find scenario "rw3": use -list to see them`)

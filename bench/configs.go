@@ -18,7 +18,8 @@ type templateData struct {
 	IsClustered                 bool
 	HTTPS, Protobuf             bool
 	Receiver, Credentials       string
-	Match                       string // the selector of the aggregation rule; empty: there is none
+	Match                       string        // the selector of the aggregation rule; empty: there is none
+	WriteInterval               time.Duration // of the aggregation
 }
 
 // renderConfig returns the configuration of c for s. Variants differ in a rule that matches no
@@ -38,6 +39,7 @@ func (c collector) renderConfig(s scenario, variant int) (string, error) {
 	}
 	if s.aggregation != nil && c.name != withoutAggregation {
 		data.Match = s.aggregation.selector()
+		data.WriteInterval = s.writeInterval()
 	}
 	data.IsClustered = c.node != ""
 	text := c.config
@@ -96,7 +98,7 @@ prometheus.relabel "rules" {
 {{end}}{{if .Match}}
 prometheus.aggregate "pods" {
   forward_to = [prometheus.remote_write.sink.receiver]
-  interval   = "{{.Interval}}"
+  interval   = "{{.WriteInterval}}"
 
   rule {
     match   = {{printf "%q" .Match}}

@@ -104,7 +104,8 @@ func (p plan) measuredSeconds(s scenario) int {
 	if p.measure > 0 {
 		measure = p.measure
 	}
-	return int((measure + s.interval - 1) / s.interval * s.interval / time.Second)
+	interval := s.writeInterval()
+	return int((measure + interval - 1) / interval * interval / time.Second)
 }
 
 // Estimated time that a run needs to start and stop two programs, and to render the testbed's
