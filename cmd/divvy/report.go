@@ -228,10 +228,10 @@ func (inv *inventory) listProblems() []string {
 	return list
 }
 
-// listNotes returns one sentence for each component that has a note.
+// listNotes returns the notes of all components.
 func (inv *inventory) listNotes() (list []string) {
 	for id, c := range pipeline.ComponentsAs[component.Noter](inv.pipeline) {
-		if note := c.Note(); note != "" {
+		for _, note := range c.Notes() {
 			list = append(list, id+": "+note)
 		}
 	}

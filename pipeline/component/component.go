@@ -94,9 +94,9 @@ type (
 	// NoteInserted is then called once, before that data arrives.
 	Insertable interface{ NoteInserted() }
 
-	// A Noter has a state that users should know of, but that is no problem. Note returns a sentence
-	// for the status of the fleet, or "".
-	Noter interface{ Note() string }
+	// A Noter has a state that users should know of, but that is no problem. Notes returns
+	// sentences for the status of the fleet.
+	Noter interface{ Notes() []string }
 )
 
 // ErrNoComponent is the error of Env.Ask if the node has responded that its configuration lacks the

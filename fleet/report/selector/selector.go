@@ -137,7 +137,7 @@ func cutMetricName(text string) (name, rest string) {
 }
 
 func matchMetric(name string) *labels.Matcher {
-	return labels.MustNewMatcher(labels.MatchEqual, labels.MetricName, name)
+	return labels.MustNewMatcher(labels.MatchEqual, model.MetricNameLabel, name)
 }
 
 // parseSeparator skips the separator between two matchers. Only a comma may follow the last

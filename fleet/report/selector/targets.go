@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 )
 
@@ -16,7 +17,7 @@ func ParseForTargets(text string) (Selector, error) {
 		return nil, err
 	}
 
-	isName := func(m *labels.Matcher) bool { return m.Name == labels.MetricName }
+	isName := func(m *labels.Matcher) bool { return m.Name == model.MetricNameLabel }
 	for _, m := range list {
 		if isName(m) && !m.Matches("up") && !m.Matches("") {
 			return nil, fmt.Errorf(`selector %s: targets have no metric name: write a condition such as job=%q`,

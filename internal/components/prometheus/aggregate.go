@@ -208,13 +208,13 @@ func (c *prometheusAggregate) Answer(_ context.Context, from string, request []b
 // NoteInserted implements component.Insertable.
 func (c *prometheusAggregate) NoteInserted() { c.engine.NoteInserted() }
 
-// Note implements component.Noter.
-func (c *prometheusAggregate) Note() string {
+// Notes implements component.Noter.
+func (c *prometheusAggregate) Notes() []string {
 	lacking := c.engine.Status().Lacking
 	if len(lacking) == 0 {
-		return strings.Join(c.engine.DescribeIneffectiveRules(), "; ")
+		return c.engine.DescribeIneffectiveRules()
 	}
-	return "raw series pass, because the component is missing on " + words.List(lacking)
+	return []string{"raw series pass, because the component is missing on " + words.List(lacking)}
 }
 
 // aggregateInfo is the state on the page of the component.

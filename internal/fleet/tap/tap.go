@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/common/model"
 
 	"github.com/divvy-collector/divvy/fleet/report/selector"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -40,7 +40,7 @@ func (r Request) parseSelector() (selector.Selector, error) {
 	kind := strings.TrimSuffix(id, path.Ext(id))
 	hasNames := strings.Contains(kind, "prometheus") || strings.HasPrefix(kind, "pyroscope.")
 	for _, m := range matchers {
-		if !hasNames && m.Name == labels.MetricName && !m.Matches("") {
+		if !hasNames && m.Name == model.MetricNameLabel && !m.Matches("") {
 			return nil, fmt.Errorf("the items of %s have no label __name__: write a condition such as job=%q or name=%q",
 				r.Component, m.Value, m.Value)
 		}

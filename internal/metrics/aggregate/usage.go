@@ -18,19 +18,19 @@ type usageTable map[*aggregation.Rule]*ruleUsage
 type ruleUsage struct {
 	since    time.Time // of the first
 	hasTaken bool      // one has a type that the rule takes
-	hasLabel bool      // one has a label that the rule removes
+	unseen   []string  // the labels that the rule removes and none has
 }
 
 // addSeries records a series that a rule matches.
 func (t usageTable) addSeries(rule *aggregation.Rule, lset labels.Labels) {
 	u := t[rule]
 	if u == nil {
-		u = &ruleUsage{since: time.Now()}
+		u = &ruleUsage{since: time.Now(), unseen: slices.Clone(rule.Without)}
 		t[rule] = u
 	}
 
 	u.hasTaken = u.hasTaken || rule.AcceptsFloats(lset)
-	u.hasLabel = u.hasLabel || slices.ContainsFunc(rule.Without, lset.Has)
+	u.unseen = slices.DeleteFunc(u.unseen, lset.Has)
 }
 
 // addNative records a series whose native histograms a rule takes.
@@ -40,7 +40,7 @@ func (t usageTable) addNative(rule *aggregation.Rule, lset labels.Labels) {
 }
 
 // DescribeIneffectiveRules returns a sentence for each rule that has matched series on this node,
-// but cannot combine any of them.
+// but takes none of them or names a label that none has.
 func (a *Aggregator) DescribeIneffectiveRules() (notes []string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -55,12 +55,10 @@ func (a *Aggregator) DescribeIneffectiveRules() (notes []string) {
 		case u == nil, time.Since(u.since) < warmUp:
 		case !u.hasTaken:
 			notes = append(notes, fmt.Sprintf(
-				"rule %d needs a function, because on at least one node it matches only gauges or other floats "+
-					"without a counter's suffix", i+1))
-		case !u.hasLabel:
+				"rule %d matches no counter on at least one node; gauges need a rule with a function", i+1))
+		case len(u.unseen) > 0:
 			notes = append(notes, fmt.Sprintf(
-				"rule %d saves nothing on at least one node, because none of its series there has the label %s",
-				i+1, strings.Join(rules[i].Without, " or ")))
+				"rule %d finds no label %s on at least one node; check its spelling", i+1, strings.Join(u.unseen, " or ")))
 		}
 	}
 	return notes

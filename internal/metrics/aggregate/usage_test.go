@@ -24,15 +24,15 @@ func (f *fleet) checkNotes(n *testNode, want string) {
 
 func TestRuleWithMisspeltLabelIsNoted(t *testing.T) {
 	runFleet(t, func(t *testing.T, f *fleet) {
-		f.rules[0].Without = []string{"podname", "node"}
+		f.rules[0].Without = []string{"pod", "podname", "node"}
 		a := f.startAlone()
 		f.checkNotes(a, "")
 
 		f.add(a, "g/x", 1)
-		f.checkNotes(a, "rule 1 saves nothing on at least one node, because none of its series there has the label podname or node")
+		f.checkNotes(a, "rule 1 finds no label podname or node on at least one node")
 
 		corrected := newRule("g", aggregation.Sum)
-		corrected.Without = []string{"node", "pod"}
+		corrected.Without = []string{"pod"}
 		a.Update(f.settings(corrected))
 		f.add(a, "g/x", 1)
 		f.checkNotes(a, "")
@@ -48,7 +48,7 @@ func TestRuleThatMatchesOnlyGaugesIsNoted(t *testing.T) {
 			if notes := a.DescribeIneffectiveRules(); len(notes) > 0 {
 				t.Errorf("the first series causes the notes %q", notes)
 			}
-			f.checkNotes(a, "rule 2 needs a function")
+			f.checkNotes(a, "rule 2 matches no counter")
 
 			addTaken(f, a)
 			f.checkNotes(a, "")

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/report/selector"
@@ -51,7 +52,7 @@ func IsScrapeReport(name string) bool {
 func SelectsOnlyScrapeReports(s selector.Selector) bool {
 	return slices.ContainsFunc(s, func(m *labels.Matcher) bool {
 		switch {
-		case m.Name != labels.MetricName:
+		case m.Name != model.MetricNameLabel:
 			return false
 		case m.Type == labels.MatchRegexp:
 			matchesOthers := func(pattern string) bool { return !isReportPattern(pattern) }
@@ -89,7 +90,7 @@ func IsOutput(series labels.Labels) (isOutput bool) {
 
 // Takes reports whether the rule takes a series, whose samples are floats or native histograms.
 func (r Rule) Takes(series labels.Labels, isNative bool) bool {
-	name := series.Get(labels.MetricName)
+	name := series.Get(model.MetricNameLabel)
 	if IsScrapeReport(name) || !r.Match.Matches(series) {
 		return false
 	}
@@ -104,5 +105,5 @@ func (r Rule) Takes(series labels.Labels, isNative bool) bool {
 // AcceptsFloats reports whether the rule's function suits the floats of a series.
 func (r Rule) AcceptsFloats(series labels.Labels) bool {
 	// The name of a summary may end like that of a counter.
-	return r.Function != ByName || (HasCounterSuffix(series.Get(labels.MetricName)) && !series.Has("quantile"))
+	return r.Function != ByName || (HasCounterSuffix(series.Get(model.MetricNameLabel)) && !series.Has("quantile"))
 }

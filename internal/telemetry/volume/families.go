@@ -46,7 +46,7 @@ func findFamily(name string) familyKey {
 func splitSelector(s selector.Selector) (ofNames, ofSeries selector.Selector) {
 	for _, m := range s {
 		switch m.Name {
-		case labels.MetricName:
+		case model.MetricNameLabel:
 			ofNames = append(ofNames, m)
 		case model.BucketLabel:
 		default:
@@ -79,7 +79,7 @@ func newRawScan(s Snapshot, matchers selector.Selector) *rawScan {
 func (s *rawScan) classifyLabel(id uint32) {
 	name, value := s.Label(id)
 	s.hashes[id] = mixHash(xxhash.Sum64(name)+3*xxhash.Sum64(value)) | 1
-	s.isName[id] = string(name) == labels.MetricName
+	s.isName[id] = string(name) == model.MetricNameLabel
 
 	text := string(value)
 	if s.isName[id] {
@@ -154,7 +154,7 @@ func (s Snapshot) CountFamilies(matchers selector.Selector) []FamilyCount {
 		metrics = append(metrics, FamilyCount{Names: []string{scan.readValue(id)}, Series: n})
 	}
 
-	isSelected := func(name string) bool { return ofNames.Matches(labels.FromStrings(labels.MetricName, name)) }
+	isSelected := func(name string) bool { return ofNames.Matches(labels.FromStrings(model.MetricNameLabel, name)) }
 	families := slices.DeleteFunc(mergeFamilies(metrics), func(f FamilyCount) bool {
 		return !slices.ContainsFunc(f.Names, isSelected)
 	})

@@ -78,10 +78,10 @@ func newFamily(names []string, ofSeries selector.Selector) Family {
 	isCounter := len(names) > 1 || strings.HasSuffix(names[0], "_total") || strings.HasSuffix(names[0], "_bucket")
 	f := Family{Metric: names[0], NeedsFunction: !isCounter, Proposals: []Proposal{}}
 
-	name := labels.MustNewMatcher(labels.MatchEqual, labels.MetricName, names[0])
+	name := labels.MustNewMatcher(labels.MatchEqual, model.MetricNameLabel, names[0])
 	if len(names) > 1 {
 		f.Metric = findFamily(names[0]).stem
-		name = labels.MustNewMatcher(labels.MatchRegexp, labels.MetricName,
+		name = labels.MustNewMatcher(labels.MatchRegexp, model.MetricNameLabel,
 			regexp.QuoteMeta(f.Metric)+"("+strings.Join(partSuffixes, "|")+")")
 	}
 

@@ -10,7 +10,7 @@ import (
 // sample misses small metrics, but one series of each shape represents them all.
 
 // IsInShape reports whether the value of a label is part of a series' shape.
-func IsInShape(label string) bool { return label == labels.MetricName || label == model.JobLabel }
+func IsInShape(label string) bool { return label == model.MetricNameLabel || label == model.JobLabel }
 
 func hashForShape(name, value string) uint64 {
 	hash := xxhash.Sum64String(name)

@@ -167,7 +167,7 @@ func (r router) findReplacer(writer string, series telemetry.Labels) (rule strin
 
 // selectNames returns the matchers of the metric name.
 func selectNames(s selector.Selector) selector.Selector {
-	return slices.DeleteFunc(slices.Clone(s), func(m *labels.Matcher) bool { return m.Name != labels.MetricName })
+	return slices.DeleteFunc(slices.Clone(s), func(m *labels.Matcher) bool { return m.Name != model.MetricNameLabel })
 }
 
 // A previewList has the selector of metric names of each rule with preview.
@@ -186,11 +186,11 @@ func (g graph) listPreviews() (list previewList) {
 
 // mayWrite reports whether a series may be the output of one of the rules.
 func (l previewList) mayWrite(series telemetry.Labels) bool {
-	name, isPreview := strings.CutSuffix(series.Get(labels.MetricName), aggregation.PreviewSuffix)
+	name, isPreview := strings.CutSuffix(series.Get(model.MetricNameLabel), aggregation.PreviewSuffix)
 	if !isPreview {
 		return false
 	}
 
-	input := labels.FromStrings(labels.MetricName, name)
+	input := labels.FromStrings(model.MetricNameLabel, name)
 	return slices.ContainsFunc(l, func(s selector.Selector) bool { return s.Matches(input) })
 }

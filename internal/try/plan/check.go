@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
@@ -114,7 +115,7 @@ func (r router) listNewRules() (found []newRule) {
 // addUnsent adds the effect of a rule that drops metrics by name on those that have no series now,
 // such as a counter of rare errors.
 func (e effectIndex) addUnsent(rule newRule, isSent map[string]bool) {
-	if !isFilter(rule.Config) || !slices.Contains(rule.SourceLabels, labels.MetricName) {
+	if !isFilter(rule.Config) || !slices.Contains(rule.SourceLabels, model.MetricNameLabel) {
 		return
 	}
 
@@ -193,7 +194,7 @@ func (g graph) listInterferences(id string, a placedAggregation) (doubts []queri
 				}
 
 				scope := queries.Matching(ofNames)
-				if compiled.TargetLabel == labels.MetricName {
+				if compiled.TargetLabel == model.MetricNameLabel {
 					scope = nil
 				}
 				doubts = append(doubts, queries.Doubt(scope, "may read aggregates that "+nameRule(next, i)+" changes"))
@@ -222,6 +223,6 @@ func (a placedAggregation) conflictsWith(rule *relabel.Config, ofNames selector.
 		}
 	}
 	isTarget := func(m *labels.Matcher) bool { return m.Name == rule.TargetLabel }
-	return rule.TargetLabel == labels.MetricName || slices.Contains(a.Without, rule.TargetLabel) ||
+	return rule.TargetLabel == model.MetricNameLabel || slices.Contains(a.Without, rule.TargetLabel) ||
 		slices.ContainsFunc(a.Match, isTarget)
 }

@@ -85,7 +85,7 @@ func (m *impact) add(key effectKey, series telemetry.Labels) {
 }
 
 func (m *impact) addSeries(writer string, series telemetry.Labels) {
-	m.isSent[series.Get(labels.MetricName)] = true
+	m.isSent[series.Get(model.MetricNameLabel)] = true
 
 	cause := m.router.findCause(writer, series)
 	if cause != "" {
@@ -158,7 +158,7 @@ func (m *impact) addUncertain(paths []path, series telemetry.Labels) bool {
 }
 
 func (m *impact) addLabelChange(rule, label string, series telemetry.Labels) {
-	if label == labels.MetricName {
+	if label == model.MetricNameLabel {
 		m.add(effectKey{change: rule}, series)
 		return
 	}

@@ -28,7 +28,7 @@ func Aggregate(a Aggregation) Effect {
 }
 
 func (a Aggregation) judge(u use) outcome {
-	names, areKnown := listValues(slices.Concat(a.Match, u.matchers), labels.MetricName)
+	names, areKnown := listValues(slices.Concat(a.Match, u.matchers), model.MetricNameLabel)
 	names = slices.DeleteFunc(names, func(name string) bool { return a.leaves(name, u.matchers) })
 	if areKnown && len(names) == 0 {
 		return notUsed
@@ -105,7 +105,7 @@ func (a Aggregation) hasTypeOf(earlier aggregation.Rule, isCounter bool) bool {
 	}
 
 	// A rule for gauges that names the metric declares that it is not a native histogram.
-	_, hasNames := listValues(earlier.Match, labels.MetricName)
+	_, hasNames := listValues(earlier.Match, model.MetricNameLabel)
 	return hasNames || !isForCounters(a.Function)
 }
 

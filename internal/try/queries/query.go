@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql/parser"
 
@@ -150,7 +151,7 @@ func listUses(tree parser.Expr) (uses []use) {
 			uses = append(uses, newUse(node, ancestors))
 		case *parser.Call:
 			if node.Func.Name == "info" { // it reads target_info without naming it
-				name := labels.MustNewMatcher(labels.MatchEqual, labels.MetricName, "target_info")
+				name := labels.MustNewMatcher(labels.MatchEqual, model.MetricNameLabel, "target_info")
 				uses = append(uses, use{matchers: selector.Selector{name}, path: []parser.Node{node}})
 			}
 		}
@@ -174,7 +175,7 @@ func newUse(node *parser.VectorSelector, ancestors []parser.Node) use {
 }
 
 func (u *use) addMatcher(m *labels.Matcher) {
-	isName := m.Name == labels.MetricName
+	isName := m.Name == model.MetricNameLabel
 	hasVariable := strings.Contains(m.Name+m.Value, placeholder)
 	if matchesAll := m.Type == labels.MatchRegexp && m.Value == ".*"; !matchesAll {
 		u.filters = append(u.filters, m.Name)

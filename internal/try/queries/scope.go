@@ -42,9 +42,9 @@ func (l *SeriesList) Add(series labels.Labels) {
 		l.byName = map[string][]labels.Labels{}
 	}
 
-	name := series.Get(labels.MetricName)
+	name := series.Get(model.MetricNameLabel)
 	if l.IncludesSimilar {
-		series = series.MatchLabels(true, labels.MetricName, model.JobLabel)
+		series = series.MatchLabels(true, model.MetricNameLabel, model.JobLabel)
 		if slices.ContainsFunc(l.byName[name], func(other labels.Labels) bool { return labels.Equal(series, other) }) {
 			return
 		}
@@ -53,7 +53,7 @@ func (l *SeriesList) Add(series labels.Labels) {
 }
 
 func (l *SeriesList) overlaps(s selector.Selector) bool {
-	names, ok := listValues(s, labels.MetricName)
+	names, ok := listValues(s, model.MetricNameLabel)
 	if !ok {
 		names = slices.Collect(maps.Keys(l.byName))
 	}
@@ -95,7 +95,7 @@ type Unsent struct {
 }
 
 func (u Unsent) overlaps(s selector.Selector) bool {
-	names, ok := listValues(s, labels.MetricName)
+	names, ok := listValues(s, model.MetricNameLabel)
 	if !ok {
 		return u.DroppedBy.Action == relabel.Drop && MayMatch(u.DroppedBy, s)
 	}
@@ -123,4 +123,4 @@ func (u Unsent) isNamedIn(t *unreadText) bool {
 	})
 }
 
-func newMetric(name string) labels.Labels { return labels.FromStrings(labels.MetricName, name) }
+func newMetric(name string) labels.Labels { return labels.FromStrings(model.MetricNameLabel, name) }

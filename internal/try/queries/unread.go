@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/report/selector"
@@ -25,7 +26,7 @@ var (
 	nameless     = regexp.MustCompile(`(^|[(,+*/-])\s*\{`)
 	logPipeline  = regexp.MustCompile(`\}\s*\|`)
 
-	anyName = labels.MustNewMatcher(labels.MatchRegexp, labels.MetricName, ".*")
+	anyName = labels.MustNewMatcher(labels.MatchRegexp, model.MetricNameLabel, ".*")
 )
 
 func newUnreadText(text, reason string) *unreadText {
@@ -71,7 +72,7 @@ func (t *unreadText) addPatterns(marked string) {
 		t.patterns = append(t.patterns, anyName)
 	}
 	for _, m := range variableName.FindAllStringSubmatch(marked, -1) {
-		t.patterns = append(t.patterns, widenName(labels.MustNewMatcher(labels.MatchEqual, labels.MetricName, m[1])))
+		t.patterns = append(t.patterns, widenName(labels.MustNewMatcher(labels.MatchEqual, model.MetricNameLabel, m[1])))
 	}
 }
 
@@ -83,12 +84,12 @@ func (t *unreadText) hasName(name string) bool {
 
 // hasMatchingName reports whether the text may refer to a metric that a selector selects.
 func (t *unreadText) hasMatchingName(s selector.Selector) bool {
-	if names, ok := listValues(s, labels.MetricName); ok {
+	if names, ok := listValues(s, model.MetricNameLabel); ok {
 		return slices.ContainsFunc(names, t.hasName)
 	}
 
 	overlaps := func(m *labels.Matcher) bool { return mayOverlap(s, selector.Selector{m}) }
-	isSelected := func(name string) bool { return allowsValue(s, labels.MetricName, name) }
+	isSelected := func(name string) bool { return allowsValue(s, model.MetricNameLabel, name) }
 	return slices.ContainsFunc(t.patterns, overlaps) || slices.ContainsFunc(t.listWords(), isSelected)
 }
 

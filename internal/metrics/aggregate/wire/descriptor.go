@@ -95,7 +95,7 @@ func (desc Descriptor) InputLabels(removed string) labels.Labels {
 func (desc Descriptor) OutputLabels(id GroupID, run string) labels.Labels {
 	b := labels.NewBuilder(desc.Labels)
 	if desc.IsPreview {
-		b.Set(labels.MetricName, desc.Labels.Get(labels.MetricName)+aggregation.PreviewSuffix)
+		b.Set(model.MetricNameLabel, desc.Labels.Get(model.MetricNameLabel)+aggregation.PreviewSuffix)
 	}
 
 	switch {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -105,8 +106,8 @@ func (id *Identity) addLabel(rule *aggregation.Rule, l labels.Label) {
 
 	id.Descriptor = appendLabel(id.Descriptor, l.Name, l.Value)
 	switch l.Name {
-	case labels.BucketLabel:
-	case labels.MetricName:
+	case model.BucketLabel:
+	case model.MetricNameLabel:
 		id.family = appendLabel(id.family, l.Name, trimHistogramSuffix(l.Value))
 	default:
 		id.family = appendLabel(id.family, l.Name, l.Value)
