@@ -82,6 +82,12 @@ func decodeAll(decode func(any) error) (documents []any, err error) {
 
 // addDocument adds the queries of a document, or else its text.
 func (f *File) addDocument(document any, entry string) {
+	// Plain text is a valid YAML document. As an embedded document it would be decoded endlessly.
+	if text, ok := document.(string); ok {
+		f.addUnread(text, entry, noQuery)
+		return
+	}
+
 	kind := lookup[string](document, "kind")
 	if items := lookup[[]any](document, "items"); strings.HasSuffix(kind, "List") && len(items) > 0 {
 		for _, item := range items {
