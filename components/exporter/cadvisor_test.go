@@ -2,14 +2,43 @@ package exporter
 
 import (
 	"os"
+	"runtime"
 	"testing"
+	"time"
 )
+
+// waitForKernelLog waits until the process has almost stopped allocating. Each instance of cAdvisor
+// reads the whole kernel log in a goroutine that outlives it, and later tests measure allocations.
+func waitForKernelLog(t *testing.T) {
+	const quietBytes = 256 << 10
+	deadline := time.Now().Add(30 * time.Second)
+
+	previous := readTotalAlloc()
+	for now := range time.Tick(100 * time.Millisecond) {
+		total := readTotalAlloc()
+		if total-previous < quietBytes {
+			return
+		}
+		if now.After(deadline) {
+			t.Fatal("the process keeps allocating after cAdvisor has stopped")
+		}
+		previous = total
+	}
+}
+
+func readTotalAlloc() uint64 {
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return stats.TotalAlloc
+}
 
 // The state that one cAdvisor instance leaves behind does not break the next.
 func TestCadvisorExportsCgroupMetrics(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("cAdvisor wants to be root")
 	}
+	t.Cleanup(func() { waitForKernelLog(t) })
+
 	const noRuntimes = `docker_host = "unix:///none"
 		containerd_host = "/none"
 		`
