@@ -197,7 +197,8 @@ func (r *runner) sendRequest(ctx context.Context, request *cluster.Request) {
 	body := request.AppendBody((*buf)[:0])
 	*buf = body
 
-	response, err := []byte(nil), errNoCluster
+	var response []byte
+	err := errNoCluster
 	if r.cfg.Ask != nil {
 		response, err = r.cfg.Ask(ctx, request.Node, body)
 	}

@@ -94,8 +94,9 @@ func (s *rawScan) listSeries() iter.Seq2[uint32, []uint32] {
 	required := s.countRequired()
 	return func(yield func(uint32, []uint32) bool) {
 		for ids := range s.Series {
-			nameAt, found := -1, 0
-			isRejected, isExcluded := false, false
+			nameAt := -1
+			found := 0
+			var isRejected, isExcluded bool
 			for i, id := range ids {
 				if s.hashes[id] == 0 {
 					s.classifyLabel(id)

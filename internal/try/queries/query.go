@@ -54,7 +54,8 @@ var (
 func parseQuery(text string, at position) *query {
 	q := &query{place: at.describe(), text: text}
 
-	expression, listed := text, ""
+	expression := text
+	listed := ""
 	if at.isVariable {
 		expression, listed = unwrapVariableQuery(text)
 	}

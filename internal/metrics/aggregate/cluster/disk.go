@@ -12,8 +12,8 @@ import (
 // They are Released, because a file may be read twice or restored from a backup. The next Advance
 // or End may overwrite their data, unless they are pinned.
 func (n *Node) ListStates() (parts []wire.Part) {
-	for i := range n.slots {
-		s := &n.slots[i]
+	for i := range n.shards {
+		s := &n.shards[i]
 		st := s.standby
 		if s.transfer != nil {
 			st = s.transfer.state
@@ -35,8 +35,8 @@ func (n *Node) PinStates(arePinned bool) { n.arePinned = arePinned }
 // ListQueued is like ListStates for the queues.
 func (n *Node) ListQueued() (parts []wire.Part) {
 	n.queueStaged()
-	for i := range n.slots {
-		s := &n.slots[i]
+	for i := range n.shards {
+		s := &n.shards[i]
 		s.queue.Seal()
 		for id, d := range s.queue.Descriptors {
 			parts = append(parts, wire.Part{Type: wire.DescriptorPart, Shard: i, Group: id, Data: []byte(d.Text)})
@@ -63,7 +63,7 @@ func (n *Node) Restore(at time.Time, file []byte) error {
 
 	for i := range parts {
 		p := &parts[i]
-		s := n.findSlot(p.Shard)
+		s := n.findShard(p.Shard)
 		if p.Type == wire.DescriptorPart || p.Type == wire.SegmentPart {
 			s.enqueue(p)
 			continue

@@ -46,12 +46,12 @@ func (n *Node) Withdraw(in *Input) {
 
 func (n *Node) addSample(in *Input, sample *wire.Sample) {
 	n.noteSample(in, sample.T)
-	n.findSlot(in.Group.Shard()).queue.Add(sample)
+	n.findShard(in.Group.Shard()).queue.Add(sample)
 }
 
 // noteSample must precede the input's sample at time t.
 func (n *Node) noteSample(in *Input, t int64) {
-	mayBeLost := in.Last <= n.describeUntil && in.Last <= n.findSlot(in.Group.Shard()).describeUntil
+	mayBeLost := in.Last <= n.describeUntil && in.Last <= n.findShard(in.Group.Shard()).describeUntil
 	if in.Last == 0 || mayBeLost || t-in.Last > describeAfterGap {
 		n.Describe(in.Group)
 	}
@@ -63,11 +63,11 @@ func (n *Node) noteSample(in *Input, t int64) {
 // Describe queues the descriptor of a group. The caller must call it when the descriptor of a group
 // with earlier samples changes.
 func (n *Node) Describe(id wire.GroupID) {
-	n.findSlot(id.Shard()).queue.Describe(id, n.cfg.FindDescriptor(id))
+	n.findShard(id.Shard()).queue.Describe(id, n.cfg.FindDescriptor(id))
 }
 
 // repeatDescriptors makes the next sample of each input of a shard queue its descriptor.
-func (n *Node) repeatDescriptors(s *slot) {
+func (n *Node) repeatDescriptors(s *localShard) {
 	s.describeUntil = n.now
 	n.describeUntil = max(n.describeUntil, n.now)
 }
@@ -76,16 +76,16 @@ func (n *Node) repeatDescriptors(s *slot) {
 func (n *Node) queueStaged() {
 	for _, i := range n.stage.sortByShard() {
 		f := &n.stage.floats[i]
-		n.findSlot(f.Group.Shard()).queue.AddFloat(f.Series, f.t, f.v)
+		n.findShard(f.Group.Shard()).queue.AddFloat(f.Series, f.t, f.v)
 	}
 	n.stage.floats = n.stage.floats[:0]
 }
 
-func (n *Node) findSlot(index int) *slot {
-	if index >= len(n.slots) {
-		index %= len(n.slots)
+func (n *Node) findShard(index int) *localShard {
+	if index >= len(n.shards) {
+		index %= len(n.shards)
 	}
-	return &n.slots[index]
+	return &n.shards[index]
 }
 
 // sealQueues periodically prepares the samples of other nodes' shards for sending, and drops those
@@ -98,8 +98,8 @@ func (n *Node) sealQueues() {
 		n.hasUnsent = false
 	}
 
-	for i := range n.slots {
-		s := &n.slots[i]
+	for i := range n.shards {
+		s := &n.shards[i]
 		if s.isOwned {
 			continue
 		}
@@ -118,7 +118,7 @@ func (n *Node) chooseSendPeriod() int64 {
 	return min(wanted, max(n.delay/4, shortest))
 }
 
-func (n *Node) dropUndeliverable(s *slot) {
+func (n *Node) dropUndeliverable(s *localShard) {
 	switch {
 	case s.owner != nil && s.owner.lacks: // the raw series pass from now on
 		s.queue.Clear()

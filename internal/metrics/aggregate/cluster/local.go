@@ -6,8 +6,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
 )
 
-// A slot is the part of a node for one shard.
-type slot struct {
+// A localShard is the part of a node for one shard.
+type localShard struct {
 	index int
 	key   owner.Key
 
@@ -80,7 +80,7 @@ func (t *transfer) redirect(to *peer) {
 }
 
 // setOwner applies a result of the View.
-func (n *Node) setOwner(s *slot, isOwned bool, remote *peer) {
+func (n *Node) setOwner(s *localShard, isOwned bool, remote *peer) {
 	if isOwned == s.isOwned && remote == s.owner {
 		return
 	}
@@ -111,7 +111,7 @@ func (n *Node) setOwner(s *slot, isOwned bool, remote *peer) {
 }
 
 // release prepares the handover of a shard that this node has owned.
-func (n *Node) release(s *slot) {
+func (n *Node) release(s *localShard) {
 	s.queue.Seal()
 	if s.shard == nil {
 		if s.transfer == nil && s.standby != nil {
@@ -129,22 +129,22 @@ func (n *Node) release(s *slot) {
 	n.stopRunning(s)
 }
 
-func (n *Node) stopRunning(s *slot) {
+func (n *Node) stopRunning(s *localShard) {
 	s.shard = nil
 	s.lacksDescriptors = false
 	n.plan.Released = append(n.plan.Released, s.index)
 }
 
 // makeCheckpoint must follow every change of a running shard.
-func (n *Node) makeCheckpoint(s *slot) {
+func (n *Node) makeCheckpoint(s *localShard) {
 	s.transfer = &transfer{state: encodeState(s.shard, wire.Checkpoint)}
 	n.hasChanged = true
 }
 
 // expireStates drops the states that can no longer start a run. A waiting shard keeps its own.
 func (n *Node) expireStates() {
-	for i := range n.slots {
-		s := &n.slots[i]
+	for i := range n.shards {
+		s := &n.shards[i]
 		isWaiting := s.isOwned && s.shard == nil
 		if s.standby != nil && !isWaiting && !n.isUsable(s.standby) {
 			s.standby = nil

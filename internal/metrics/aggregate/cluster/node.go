@@ -64,9 +64,9 @@ type Node struct {
 	cfg             Config
 	interval, delay int64
 
-	slots         []slot
+	shards        []localShard
 	stage         stage
-	describeUntil int64 // not earlier than that of any slot, which most samples therefore need not read
+	describeUntil int64 // not earlier than that of any shard, which most samples therefore need not read
 	ownsAll       bool
 	arePinned     bool // see PinStates
 
@@ -87,7 +87,7 @@ type Node struct {
 	wakeAt     int64
 	sealAt     int64 // when unsent samples are sent next
 	hasUnsent  bool
-	firstSlot  int // of the next request; it rotates, so that no shard starves
+	firstShard int // of the next request; it rotates, so that no shard starves
 	hasChanged bool
 	plan       Plan
 }
@@ -96,13 +96,13 @@ type Node struct {
 func New(cfg Config) *Node {
 	n := &Node{
 		cfg:    cfg,
-		slots:  make([]slot, cmp.Or(cfg.Shards, wire.Shards)),
+		shards: make([]localShard, cmp.Or(cfg.Shards, wire.Shards)),
 		writer: shard.Writer{Admit: cfg.Admit},
 	}
 
-	for i := range n.slots {
-		n.slots[i].index = i
-		n.slots[i].key = ShardKey(cfg.Component, i)
+	for i := range n.shards {
+		n.shards[i].index = i
+		n.shards[i].key = ShardKey(cfg.Component, i)
 	}
 	return n
 }
@@ -174,10 +174,11 @@ func (n *Node) setClock(now int64) {
 	n.sealAt = 0
 	n.describeUntil = min(n.describeUntil, now)
 	for _, p := range n.peers {
-		p.retryAt, p.probeAt = 0, 0
+		p.retryAt = 0
+		p.probeAt = 0
 	}
-	for i := range n.slots {
-		s := &n.slots[i]
+	for i := range n.shards {
+		s := &n.shards[i]
 		s.ownedSince = min(s.ownedSince, now)
 		s.blockedSince = min(s.blockedSince, now)
 		s.describeUntil = min(s.describeUntil, now)
@@ -207,8 +208,8 @@ func (n *Node) IsDone() bool {
 		return false
 	}
 
-	for i := range n.slots {
-		s := &n.slots[i]
+	for i := range n.shards {
+		s := &n.shards[i]
 		if s.owner != nil && s.transfer != nil {
 			return false
 		}
@@ -224,8 +225,8 @@ type Status struct {
 
 // Status returns the current status.
 func (n *Node) Status() (status Status) {
-	for i := range n.slots {
-		switch s := &n.slots[i]; {
+	for i := range n.shards {
+		switch s := &n.shards[i]; {
 		case s.shard != nil:
 			inputs, groups := s.shard.Size()
 			status.Running++

@@ -39,7 +39,7 @@ func (n *Node) Receive(at time.Time, from string, request []byte) ([]byte, error
 }
 
 func (n *Node) receivePart(p *wire.Part, mayForward bool) wire.Verdict {
-	s := n.findSlot(p.Shard)
+	s := n.findShard(p.Shard)
 	isForOwner := p.Type != wire.Checkpoint && !s.isOwned
 	if n.isStopping || (isForOwner && (!mayForward || s.owner == nil)) {
 		return wire.Rejected
@@ -60,7 +60,7 @@ func (n *Node) receivePart(p *wire.Part, mayForward bool) wire.Verdict {
 }
 
 // enqueue adds a descriptor or a segment to the queue.
-func (s *slot) enqueue(p *wire.Part) {
+func (s *localShard) enqueue(p *wire.Part) {
 	if p.Type == wire.DescriptorPart {
 		s.queue.Describe(p.Group, string(p.Data))
 		return
@@ -69,7 +69,7 @@ func (s *slot) enqueue(p *wire.Part) {
 }
 
 // receivePiece adds a piece to the incoming state, which has no effect before it is complete.
-func (n *Node) receivePiece(s *slot, p *wire.Part) wire.Verdict {
+func (n *Node) receivePiece(s *localShard, p *wire.Part) wire.Verdict {
 	in := &s.incoming
 	switch {
 	case p.Offset == 0:
@@ -106,7 +106,7 @@ func (n *Node) receivePiece(s *slot, p *wire.Part) wire.Verdict {
 }
 
 // demoteRepeat returns a Final as Released if this node has accepted it before.
-func (s *slot) demoteRepeat(st *state) *state {
+func (s *localShard) demoteRepeat(st *state) *state {
 	if st.kind != wire.Final {
 		return st
 	}
@@ -119,7 +119,7 @@ func (s *slot) demoteRepeat(st *state) *state {
 }
 
 // adoptState uses a state from another node, or from an earlier time of this one.
-func (n *Node) adoptState(s *slot, st *state) {
+func (n *Node) adoptState(s *localShard, st *state) {
 	isWaiting := s.isOwned && s.shard == nil
 	switch {
 	case !n.isUsable(st):
@@ -139,14 +139,14 @@ func (n *Node) adoptState(s *slot, st *state) {
 }
 
 // keepCheckpoint replaces the standby state, unless that is newer.
-func (s *slot) keepCheckpoint(st *state) {
+func (s *localShard) keepCheckpoint(st *state) {
 	if s.standby == nil || st.Written >= s.standby.Written {
 		s.standby = st
 	}
 }
 
 // tryContinueRun continues the run of a Final, unless it is old or another run has replaced it.
-func (n *Node) tryContinueRun(s *slot, st *state) bool {
+func (n *Node) tryContinueRun(s *localShard, st *state) bool {
 	isReplaced := s.standby != nil && s.standby.Written > st.Written
 	if st.kind != wire.Final || isReplaced || n.isOverdue(st.Next) {
 		return false
@@ -166,7 +166,7 @@ func (n *Node) tryContinueRun(s *slot, st *state) bool {
 	return true
 }
 
-func (n *Node) mergeRunning(s *slot, st *state) {
+func (n *Node) mergeRunning(s *localShard, st *state) {
 	if n.mergeState(s, s.shard, st) {
 		n.makeCheckpoint(s)
 	}
@@ -174,7 +174,7 @@ func (n *Node) mergeRunning(s *slot, st *state) {
 
 // mergeState ends the run of a state, and gives its newer baselines to a shard with another run. It
 // reports whether it has done so.
-func (n *Node) mergeState(s *slot, into *shard.Shard, st *state) bool {
+func (n *Node) mergeState(s *localShard, into *shard.Shard, st *state) bool {
 	if st.Run == into.Run {
 		return false
 	}
@@ -188,7 +188,7 @@ func (n *Node) mergeState(s *slot, into *shard.Shard, st *state) bool {
 }
 
 // combineStates returns the newer of two states, with the newer baselines of both. a may be nil.
-func (n *Node) combineStates(s *slot, a, b *state) *state {
+func (n *Node) combineStates(s *localShard, a, b *state) *state {
 	if a == nil {
 		return b
 	}

@@ -36,9 +36,9 @@ func (n *Node) sendRequests() {
 		p.hasMore = false
 	}
 
-	n.firstSlot = (n.firstSlot + 1) % len(n.slots)
-	for i := range n.slots {
-		s := n.findSlot(n.firstSlot + i)
+	n.firstShard = (n.firstShard + 1) % len(n.shards)
+	for i := range n.shards {
+		s := n.findShard(n.firstShard + i)
 		switch {
 		case s.shard != nil && s.successor != nil:
 			n.sendTransfer(s, s.successor)
@@ -72,9 +72,9 @@ func (n *Node) tryAddPart(p *peer, part wire.Part) bool {
 	return true
 }
 
-// sendQueue moves the descriptors and segments of a slot to the request for its owner. It reports
+// sendQueue moves the descriptors and segments of a shard to the request for its owner. It reports
 // whether no segment is left.
-func (n *Node) sendQueue(s *slot) bool {
+func (n *Node) sendQueue(s *localShard) bool {
 	q := &s.queue
 	if len(q.Segments) == 0 {
 		return true
@@ -99,7 +99,7 @@ func (n *Node) sendQueue(s *slot) bool {
 	return true
 }
 
-func (s *slot) newSegmentPart(segment wire.Segment) wire.Part {
+func (s *localShard) newSegmentPart(segment wire.Segment) wire.Part {
 	return wire.Part{
 		Type:       wire.SegmentPart,
 		Shard:      s.index,
@@ -110,8 +110,8 @@ func (s *slot) newSegmentPart(segment wire.Segment) wire.Part {
 	}
 }
 
-// sendTransfer adds the next piece of a slot's transfer to the request for a peer.
-func (n *Node) sendTransfer(s *slot, to *peer) {
+// sendTransfer adds the next piece of a shard's transfer to the request for a peer.
+func (n *Node) sendTransfer(s *localShard, to *peer) {
 	t := s.transfer
 	if t == nil || t.isInFlight || t.ticket > n.confirmed {
 		return
@@ -210,7 +210,7 @@ func (n *Node) updatePeer(p *peer, hasResponse, lacks, hasFailed bool) {
 
 // completeSamples queues a rejected descriptor or segment again.
 func (n *Node) completeSamples(p *wire.Part, v wire.Verdict) {
-	s := &n.slots[p.Shard]
+	s := &n.shards[p.Shard]
 	switch v {
 	case wire.Rejected:
 		s.enqueue(p)
@@ -235,7 +235,7 @@ func (n *Node) completePiece(p *wire.Part, t *transfer, v wire.Verdict, hasRespo
 	}
 
 	t.offset += len(p.Data)
-	s := &n.slots[p.Shard]
+	s := &n.shards[p.Shard]
 	if !isLast || s.transfer != t || s.shard != nil {
 		return
 	}

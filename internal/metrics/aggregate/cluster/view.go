@@ -77,8 +77,8 @@ func (n *Node) findPeer(m owner.Member) *peer {
 
 func (n *Node) updateOwners(now time.Time) {
 	n.ownsAll = true
-	for i := range n.slots {
-		s := &n.slots[i]
+	for i := range n.shards {
+		s := &n.shards[i]
 		m, hasOwner := n.view.Owner(s.key, now)
 		switch {
 		case !hasOwner:

@@ -13,8 +13,8 @@ const maxWrites = 16
 // writeShards makes the writes that are due. It returns false if some are left.
 func (n *Node) writeShards() bool {
 	writes := 0
-	for i := range n.slots {
-		s := &n.slots[i]
+	for i := range n.shards {
+		s := &n.shards[i]
 		if !s.isOwned {
 			continue
 		}
@@ -39,12 +39,12 @@ func (n *Node) writeShards() bool {
 
 // findWriteTime returns when the next write of a running shard is made. After two changes in quick
 // succession, the state may arrive before the queue that the owner in between passes on.
-func (s *slot) findWriteTime() int64 { return max(s.shard.Next, s.ownedSince+queueTimeout) }
+func (s *localShard) findWriteTime() int64 { return max(s.shard.Next, s.ownedSince+queueTimeout) }
 
 // prepareWrite starts a waiting shard if it is time, and handles a clock that has jumped.
-func (n *Node) prepareWrite(s *slot) {
+func (n *Node) prepareWrite(s *localShard) {
 	if s.shard != nil && s.shard.Written > n.now+maxClockStep {
-		n.clearSlot(s)
+		n.clearShard(s)
 	}
 	if s.shard == nil {
 		n.reclaimTransfer(s)
@@ -64,7 +64,7 @@ func (n *Node) prepareWrite(s *slot) {
 func (n *Node) findWriteAfterGap(t int64) int64 { return n.findNextWrite(t + n.interval + n.delay - 1) }
 
 // reclaimTransfer takes back a state that was on its way to a former owner.
-func (n *Node) reclaimTransfer(s *slot) {
+func (n *Node) reclaimTransfer(s *localShard) {
 	t := s.transfer
 	if t == nil || t.isInFlight {
 		return
@@ -77,7 +77,7 @@ func (n *Node) reclaimTransfer(s *slot) {
 
 // tryStartRun starts a new run when its first write is due. Until then a better state may arrive,
 // also from the disk of a node that starts later than this one.
-func (n *Node) tryStartRun(s *slot) {
+func (n *Node) tryStartRun(s *localShard) {
 	first := n.findWriteAfterGap(s.ownedSince)
 	if st := s.standby; st != nil && s.ownedSince <= st.Next+gracePeriod {
 		// The former owner may have made any earlier write.
@@ -91,7 +91,7 @@ func (n *Node) tryStartRun(s *slot) {
 	n.startRun(s, first)
 }
 
-func (n *Node) startRun(s *slot, first int64) {
+func (n *Node) startRun(s *localShard, first int64) {
 	s.shard = &shard.Shard{}
 	if s.standby != nil {
 		if sh, err := shard.Decode(s.standby.data); err == nil {
@@ -107,7 +107,7 @@ func (n *Node) startRun(s *slot, first int64) {
 }
 
 // writeShard invalidates the checkpoint in s.transfer, which the caller must replace or remove.
-func (n *Node) writeShard(s *slot, at, cut int64) {
+func (n *Node) writeShard(s *localShard, at, cut int64) {
 	if !n.arePinned && !s.transfer.isInFlight {
 		s.shard.ReuseState()
 	}
@@ -124,7 +124,7 @@ func (n *Node) writeShard(s *slot, at, cut int64) {
 	}
 }
 
-func (n *Node) addOutput(s *slot, points []shard.Point) {
+func (n *Node) addOutput(s *localShard, points []shard.Point) {
 	if len(points) > 0 {
 		n.plan.Outputs = append(n.plan.Outputs, Output{Shard: s.index, Points: points})
 	}
@@ -142,8 +142,8 @@ func (n *Node) End(at time.Time) Plan {
 // endShards writes all queued samples, marks the outputs stale, and forgets all baselines, because
 // the raw series have the increases from now on.
 func (n *Node) endShards() {
-	for i := range n.slots {
-		s := &n.slots[i]
+	for i := range n.shards {
+		s := &n.shards[i]
 		if s.isOwned && s.shard == nil {
 			n.startRun(s, n.now)
 		}
@@ -153,11 +153,11 @@ func (n *Node) endShards() {
 			n.writeShard(s, at, at)
 			n.addOutput(s, s.shard.End(at+1))
 		}
-		n.clearSlot(s)
+		n.clearShard(s)
 	}
 }
 
-func (n *Node) clearSlot(s *slot) {
+func (n *Node) clearShard(s *localShard) {
 	if s.shard != nil {
 		n.stopRunning(s)
 	}

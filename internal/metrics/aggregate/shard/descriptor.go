@@ -40,7 +40,8 @@ func measureSuffix(a, b string) (n int) {
 
 // decodeDescriptor reads the result of appendDescriptor.
 func decodeDescriptor(d *wire.Decoder, previous string) string {
-	prefix, suffix := int(d.Byte()), int(d.Byte())
+	prefix := int(d.Byte())
+	suffix := int(d.Byte())
 	if max(prefix, suffix) > len(previous) {
 		d.Fail()
 		return ""

@@ -106,7 +106,8 @@ func (w *Writer) Write(points []Point, s *Shard, q *Queue, window Window, counts
 
 	w.inputs = s.inputs
 	s.pack()
-	s.Written, s.Cut = w.At, w.Cut
+	s.Written = w.At
+	s.Cut = w.Cut
 	return points
 }
 
@@ -133,7 +134,8 @@ func (w *Writer) tallyInputs(s *Shard) (hasExpired bool) {
 			continue
 		}
 
-		g, t := &s.groups[in.group], &w.tallies[in.group]
+		g := &s.groups[in.group]
+		t := &w.tallies[in.group]
 		t.isNeeded = true
 		if h := s.histogramOf(i); h != nil && g.native == nil {
 			g.native = newZeroHistogram(h)

@@ -76,7 +76,8 @@ func DecodeHistogram(data []byte) (*histogram.FloatHistogram, error) {
 func decodeSpans(d *Decoder) (spans []histogram.Span) {
 	var index, end int64 // of the next bucket, and after the last span in the result
 	for range d.Count(2) {
-		offset, length := d.Varint(), d.Uvarint()
+		offset := d.Varint()
+		length := d.Uvarint()
 		isInRange := offset >= -maxBucketIndex && offset <= maxBucketIndex && length <= maxBucketIndex
 		index += offset
 		if !isInRange || index < -maxBucketIndex || index > maxBucketIndex {

@@ -117,7 +117,8 @@ func decodeParts(d *Decoder) (parts []Part, err error) {
 
 func decodePart(d *Decoder) Part {
 	p := Part{Type: PartType(d.Byte()), Shard: int(d.Byte())}
-	first, second := d.Uvarint(), d.Varint()
+	first := d.Uvarint()
+	second := d.Varint()
 	p.Data = d.Bytes()
 
 	isValid := false
@@ -127,10 +128,12 @@ func decodePart(d *Decoder) Part {
 		_, err := DecodeDescriptor(string(p.Data))
 		isValid = err == nil
 	case SegmentPart:
-		p.Count, p.MinTime = int(first), second
+		p.Count = int(first)
+		p.MinTime = second
 		isValid = first <= uint64(len(p.Data))
 	case Checkpoint, Released, Final:
-		p.Offset, p.Total = int(first), int(second)
+		p.Offset = int(first)
+		p.Total = int(second)
 		isValid = p.Offset >= 0 && p.Offset <= p.Total && len(p.Data) <= p.Total-p.Offset
 	}
 
