@@ -134,22 +134,6 @@ type Loan struct {
 	Zone   string    `json:"zone,omitempty"` // see owner.Loan
 }
 
-// A Problem is one entry of the fleet's verdict.
-type Problem struct {
-	Text      string `json:"text"`
-	About     string `json:"about"`               // the category: targets, delivery, component or cluster
-	Component string `json:"component,omitempty"` // ID of the affected component, if any
-	IsLoss    bool   `json:"loss,omitempty"`      // data is lost, and not only late
-}
-
-// Values of Problem.About.
-const (
-	AboutTargets   = "targets"   // targets are down
-	AboutDelivery  = "delivery"  // delivery to a receiver
-	AboutComponent = "component" // a component is unhealthy
-	AboutCluster   = "cluster"   // any other problem
-)
-
 // A Silent is a known node that did not respond.
 type Silent struct {
 	Name   string `json:"name"`

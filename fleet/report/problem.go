@@ -1,0 +1,35 @@
+package report
+
+import "time"
+
+// A Problem is one entry of the fleet's verdict. It has one cause, however many nodes it affects.
+type Problem struct {
+	Text      string `json:"text"`                // one sentence with the nodes, the component and the cause
+	About     string `json:"about"`               // the category: targets, delivery, component or cluster
+	Component string `json:"component,omitempty"` // ID of the affected component, if any
+	IsLoss    bool   `json:"loss,omitempty"`      // data is lost, and not only late
+
+	Severity Severity  `json:"severity"`
+	Cause    string    `json:"cause"`          // a short phrase without the component, the nodes and the time
+	Since    time.Time `json:"since,omitzero"` // the earliest start on any node; zero: not known
+	Nodes    NodeSet   `json:"nodes,omitzero"` // the affected nodes; empty if it concerns none in particular
+	Runbook  string    `json:"runbook"`        // a section of the manual, such as "runbooks#divvybackloggrowing"
+}
+
+// Values of Problem.About.
+const (
+	AboutTargets   = "targets"   // targets are down
+	AboutDelivery  = "delivery"  // delivery to a receiver
+	AboutComponent = "component" // a component is unhealthy
+	AboutCluster   = "cluster"   // any other problem
+)
+
+// A Severity says what a problem does to the data.
+type Severity string
+
+// Values of Severity, the worst first.
+const (
+	SeverityLost    Severity = "lost"    // data is lost
+	SeverityDelayed Severity = "delayed" // data is kept, and arrives late
+	SeverityWarning Severity = "warning" // data is neither lost nor late so far
+)
