@@ -338,7 +338,11 @@ func (b *bubble) runHistory(seed uint64) {
 			b.net.Cut(func(from, to string) bool { return part[from] != part[to] })
 			time.Sleep(time.Duration(rnd.IntN(90)) * time.Second)
 			b.net.Cut(nil)
-			b.awaitConverged(30*time.Second, "healed", size, b.listNodes()...)
+
+			// After a short partition the nodes still agree, but their connections have lost bytes
+			// and stay dead until pings time out. The next fault must not begin before that.
+			time.Sleep(10 * time.Second)
+			b.awaitConverged(20*time.Second, "healed", size, b.listNodes()...)
 			continue
 		default:
 			b.kill(victim)
