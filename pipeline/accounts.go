@@ -80,6 +80,14 @@ func (p *Pipeline) ListBalances(q accounting.Query) (list []accounting.Balance) 
 // Diagnose returns the faults that the ledgers show, one for each cause.
 func (p *Pipeline) Diagnose() (list []accounting.Finding) { return p.store.diagnoseLedgers() }
 
+// ListShares returns the items of each component since the last reload.
+func (p *Pipeline) ListShares() (list []accounting.Share) {
+	for id, ledger := range p.store.listLedgers("") {
+		list = append(list, ledger.ListShares(id, time.Now())...)
+	}
+	return list
+}
+
 // diagnoseLedgers implements Pipeline.Diagnose.
 func (st *store) diagnoseLedgers() (list []accounting.Finding) {
 	for id, ledger := range st.listLedgers("") {
@@ -87,6 +95,9 @@ func (st *store) diagnoseLedgers() (list []accounting.Finding) {
 			// The targets that the rules keep may all be in the parts of other nodes.
 			dropsTargets := f.Kind == accounting.DropsAll && f.Unit == accounting.Targets
 			if dropsTargets && st.hasPartialTargets(id) {
+				continue
+			}
+			if f.Kind == accounting.IsSilent && st.hasQuietInputs(id) {
 				continue
 			}
 

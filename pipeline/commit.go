@@ -3,6 +3,7 @@ package pipeline
 import (
 	"log/slog"
 	"slices"
+	"time"
 
 	"github.com/grafana/alloy/syntax/diag"
 
@@ -18,6 +19,7 @@ import (
 func (p *Pipeline) commit(s *stage) {
 	if p.store.currentTree() != nil {
 		s.tree.recordReload()
+		s.expectItems(time.Now())
 		s.tree.notifyInserted()
 	}
 
@@ -33,6 +35,7 @@ func (p *Pipeline) commit(s *stage) {
 	p.blocks.recordApplied(blocks)
 	old := p.store.replaceTree(s.tree)
 	p.propagator.markHealth(s.tree)
+	s.tree.recordCutOffs(time.Now())
 
 	p.runner.startComponents(s.tree, true)
 	p.runner.stopRemoved(old, s.tree)

@@ -36,6 +36,10 @@ type instance struct {
 	// this ID. A rejected update leaves other arguments there. Pipeline.loadLock guards it.
 	hasCurrentSecrets bool
 
+	// hasReachedWriter is true if its data has led to a writer in any configuration so far.
+	// Pipeline.loadLock guards it.
+	hasReachedWriter bool
+
 	panicsMu sync.Mutex
 	panics   panicRecord
 

@@ -106,9 +106,10 @@ func (d *nodeDescriber) describeNode() report.Node {
 		Started:  d.started,
 		From:     d.started,
 		Config:   d.loader.describeConfig(),
-		Problems: append(d.cluster.listProblems(), d.inventory.listProblems()...),
+		Details:  append(d.cluster.listProblems(), d.inventory.listProblems()...),
 		Notes:    d.inventory.listNotes(),
 		Findings: d.inventory.pipeline.Diagnose(),
+		Shares:   d.inventory.pipeline.ListShares(),
 		Queues:   d.inventory.listEndpoints(),
 	}
 
@@ -200,29 +201,34 @@ func convertEntry(e roster.Entry) report.Peer {
 	}
 }
 
-// listProblems returns the problems of this node in the cluster, one sentence each.
-func (m *clusterMember) listProblems() []string {
+// listProblems returns the problems of this node in the cluster.
+func (m *clusterMember) listProblems() (list []report.NodeProblem) {
 	if m.node == nil {
 		return nil
 	}
 
-	list := splitErrorMessages(m.node.Health())
-	if problem := m.monitor.Problem(); problem != "" {
-		list = append(list, problem)
+	for _, text := range splitErrorMessages(m.node.Health()) {
+		list = append(list, report.NewMembershipProblem(text))
 	}
+	if text := m.monitor.Problem(); text != "" {
+		list = append(list, report.NewFaultProblem(text, m.monitor.DescribeFault()))
+	}
+
 	if m.topology.IsSettled() || m.node.Stage() != roster.Viewing {
-		list = append(list, splitErrorMessages(m.topology.Problem())...)
+		for _, text := range splitErrorMessages(m.topology.Problem()) {
+			list = append(list, report.NewMembershipProblem(text))
+		}
 	}
 	return list
 }
 
-// listProblems returns one sentence for each component that is unhealthy or has exited early.
-func (inv *inventory) listProblems() []string {
-	var list []string
+// listProblems returns a problem for each component that is unhealthy or has exited early.
+func (inv *inventory) listProblems() (list []report.NodeProblem) {
 	for _, s := range inv.pipeline.Components() {
 		hasExitedEarly := s.Health.State == component.Exited && s.Health.Message != pipeline.Stopped
 		if s.Health.State == component.Unhealthy || hasExitedEarly {
-			list = append(list, s.ID+" is "+s.Health.State.String()+": "+formatOneLine(errorText(s.Health.Message)))
+			message := formatOneLine(errorText(s.Health.Message))
+			list = append(list, report.NewHealthProblem(s.ID, s.Health.State.String(), message, s.Health.Since))
 		}
 	}
 	return list

@@ -188,6 +188,10 @@ func planGroup(nodes []Node) Advice {
 // newAdvice returns an Advice with the current loads of p and no moves.
 func (p *plan) newAdvice() Advice {
 	advice := Advice{Giants: p.giants, Loads: p.loads, Full: p.listFullNodes()}
+	if p.targets < len(p.nodes) {
+		advice.Giants = nil // a target of any size exceeds the share of a node
+	}
+
 	if len(p.nodes) > 0 {
 		busiest := p.findBusiest(func(n *node) Load { return n.load })
 		advice.Busiest = busiest.Name

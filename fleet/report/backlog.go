@@ -192,83 +192,31 @@ func mergePeerReports(nodes []Node, state BacklogState, listReports func(status.
 // listBacklogProblems returns a problem for each lost or stranded backlog.
 func listBacklogProblems(backlogs []Backlog) (list []Problem) {
 	for _, b := range backlogs {
+		p := Problem{
+			About:     AboutDelivery,
+			Component: b.Component,
+			Since:     b.Seen,
+			Nodes:     NewNodeSet(b.Node),
+			Runbook:   runbookDeadNode,
+		}
+
 		var fate string
 		switch b.State {
 		case BacklogLost:
 			fate = "it is lost, because the node has returned with an empty disk"
+			p.Severity = SeverityLost
+			p.Cause = "the node returned without its backlog of " + b.FormatItems()
 		case BacklogStranded:
 			fate = "it is stranded until the node returns with its disk"
+			p.Severity = SeverityDelayed
+			p.Cause = "a backlog of " + b.FormatItems() + " is stranded"
 		default:
 			continue
 		}
 
-		text := fmt.Sprintf("node %s last reported a backlog of %s for %s (%s) at %s; %s",
+		p.Text = fmt.Sprintf("node %s last reported a backlog of %s for %s (%s) at %s; %s",
 			b.Node, b.FormatItems(), b.URL, b.Component, words.Time(b.Seen), fate)
-		list = append(list, Problem{About: AboutDelivery, Component: b.Component, Text: text})
+		list = append(list, p)
 	}
 	return list
-}
-
-// listDeliveryProblems describes the endpoints of a node that fail, are behind, or need a relay.
-func listDeliveryProblems(n *Node, now time.Time) (list []string) {
-	for _, e := range n.Queues {
-		if text := describeDelivery(e, now); text != "" {
-			list = append(list, text)
-		}
-	}
-	return list
-}
-
-// waitsForNode identifies the problem of an endpoint that waits for a peer.
-const waitsForNode = " waits for node "
-
-// areDiscarded identifies the problem of an endpoint whose receiver rejects data for good.
-const areDiscarded = "; they are discarded"
-
-// describeDelivery describes the problem of an endpoint, or returns "". The text has no counts, so
-// that mergeNodeProblems can merge the texts of several nodes.
-func describeDelivery(e status.Endpoint, now time.Time) string {
-	failing := !e.FailingSince.IsZero() && now.Sub(e.FailingSince) >= maxFailing
-	behind := fmt.Sprintf("%s is %s behind in sending", e.Component, e.Lag.Round(time.Second))
-
-	text := ""
-	beforeErr := ": "
-	switch b := ExplainLag("", e); {
-	case b.State == BacklogRelayed && e.Lag > maxLag:
-		text = fmt.Sprintf("%s to %s through node %s, and cannot reach the receiver directly", behind, e.URL, b.Peer)
-	case b.State == BacklogRelayed:
-		text = fmt.Sprintf("%s delivers to %s through node %s, and cannot reach the receiver directly",
-			e.Component, e.URL, b.Peer)
-	case failing && e.Refused:
-		text = fmt.Sprintf("%s: receiver %s rejects %s since %s%s",
-			e.Component, e.URL, e.Units(), words.Time(e.FailingSince), areDiscarded)
-	case !failing && e.Lag <= maxLag:
-		return ""
-	case b.State == BacklogWaiting:
-		// A queue that waits sends no data, so its error may be out of date.
-		text = fmt.Sprintf("%s, whose older %s must reach %s first", e.Component+waitsForNode+b.Peer, e.Units(), e.URL)
-		beforeErr = "; last error: "
-	case failing:
-		text = fmt.Sprintf("%s cannot deliver to %s since %s", e.Component, e.URL, words.Time(e.FailingSince))
-	case b.State == BacklogRejected:
-		text = fmt.Sprintf("%s rejected %s to %s; they wait in a side queue, and all other %s are current",
-			behind, NameRejected(e), e.URL, e.Units())
-	case e.Apart > 0:
-		text = fmt.Sprintf("%s to %s, with rejected %s in a side queue", behind, e.URL, NameRejected(e))
-	default:
-		text = fmt.Sprintf("%s to %s", behind, e.URL)
-	}
-
-	if e.Err != "" {
-		text += beforeErr + e.Err
-	}
-	return text + DescribeBackoff(e, now)
-}
-
-// DescribeBackoff returns a clause about the next attempt, unless that is about to be made.
-func DescribeBackoff(e status.Endpoint, now time.Time) string {
-	if wait := e.NextAttempt.Sub(now); wait >= 2*time.Second {
-		return fmt.Sprintf("; next attempt in %.0f s", wait.Seconds())
-	}
-	return ""
 }

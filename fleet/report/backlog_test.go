@@ -131,10 +131,16 @@ func TestRelayingAndWaitingNodesAreNotReportedAsFailing(t *testing.T) {
 			h.node.Problems = []string{"w is unhealthy: endpoint 1: the receiver has accepted no samples since 10:00:00 UTC; they wait on disk: EOF"}
 			h.mu.Unlock()
 		}
-		want := []Problem{
-			{Text: "c: w delivers to U through node a, and cannot reach the receiver directly", About: AboutDelivery, Component: "w"},
-			{Text: "a and b: w waits for node d, whose older samples must reach U first", About: AboutDelivery, Component: "w"},
-		}
+		since := time.Now().Add(-time.Minute).UTC()
+		want := []Problem{{
+			Text: "a and b: w waits for node d, whose older samples must reach U first", About: AboutDelivery, Component: "w",
+			Severity: SeverityDelayed, Cause: "older samples of node d must arrive first",
+			Since: since, Nodes: NewNodeSet("a", "b"), Runbook: "runbooks#divvybackloggrowing",
+		}, {
+			Text: "c: w delivers to U through node a, and cannot reach the receiver directly", About: AboutDelivery, Component: "w",
+			Severity: SeverityWarning, Cause: "the receiver is reachable only through node a",
+			Since: since, Nodes: NewNodeSet("c"), Runbook: "runbooks#divvybackloggrowing",
+		}}
 		if got := w.problemsOf("b"); !slices.Equal(got, want) {
 			t.Errorf("got %+v; want %+v", got, want)
 		}

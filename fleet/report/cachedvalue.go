@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"math"
 	"sync"
 	"time"
@@ -13,7 +14,8 @@ type cachedValue[T any] struct {
 	value    T
 	at       time.Time     // when the computation started; zero: there is no value
 	inFlight chan struct{} // closed when the running computation ends; nil: none is running
-	took     time.Duration // duration of the last computation by getThrottled
+	took     time.Duration // the shorter of the last two computations by getThrottled
+	lastTook time.Duration // the last of them
 }
 
 // throttleFactor is how long a CPU-bound result is reused, as a multiple of its computation time.
@@ -43,7 +45,11 @@ func (v *cachedValue[T]) getThrottled(now time.Time, ttl time.Duration, compute 
 
 		v.mu.Lock()
 		defer v.mu.Unlock()
-		v.took = time.Since(start)
+
+		// One long computation may be a stall of the process.
+		took := time.Since(start)
+		v.took = min(took, cmp.Or(v.lastTook, took))
+		v.lastTook = max(took, time.Nanosecond)
 		return value
 	})
 }
@@ -67,15 +73,23 @@ func (v *cachedValue[T]) get(now time.Time, ttl time.Duration, compute func() T)
 	v.inFlight = done
 	v.mu.Unlock()
 
+	defer v.endComputation(done) // also after a panic
+
 	value := compute()
 
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.value = value
 	v.at = now
+	return value
+}
+
+// endComputation releases the callers that wait for done.
+func (v *cachedValue[T]) endComputation(done chan struct{}) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
 	v.inFlight = nil
 	close(done)
-	return value
 }
 
 // expire drops the value if it is too old to be served, and reports whether it did.

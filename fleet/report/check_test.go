@@ -61,6 +61,12 @@ func TestFaultsAreReportedWithinAnInterval(t *testing.T) {
 				if got := w.metric("b", "divvy_fleet_nodes_disagreeing"); got != float64(len(c.Disagree)) {
 					t.Errorf("divvy_fleet_nodes_disagreeing is %v; coverage has %v", got, c.Disagree)
 				}
+				if name != "label" && c.Multiple == 0 {
+					if verdict := w.nodes["c"].Fleet(t.Context()).Verdict; len(verdict) > 0 {
+						t.Errorf("discovery may only lag, and the verdict is %q", verdict)
+					}
+					time.Sleep(discoveryLag - interval)
+				}
 				if verdict := w.nodes["c"].Fleet(t.Context()).Verdict; len(verdict) == 0 || !strings.Contains(verdict[0], component) {
 					t.Errorf("the verdict is %q", verdict)
 				}
@@ -229,8 +235,8 @@ func TestDriftIsReportedAfterAMinute(t *testing.T) {
 		b.node.Config.Components = map[string]string{"k.a": "1", "k.b": "2", "k.c": "1"}
 		b.mu.Unlock()
 		time.Sleep(55 * time.Second)
-		if f := w.nodes["c"].Fleet(t.Context()); len(f.Drift) > 0 {
-			t.Errorf("after 55 s: %+v", f.Drift)
+		if f := w.nodes["c"].Fleet(t.Context()); len(f.Drift) != 1 || len(f.Problems) > 0 {
+			t.Errorf("after 55 s: %+v with the problems %+v", f.Drift, f.Problems)
 		}
 		time.Sleep(15 * time.Second)
 		for _, node := range w.names {

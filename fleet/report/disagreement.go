@@ -224,10 +224,12 @@ func (d *disagreement) reportFaults(out *Coverage, c *componentDigests, now time
 		}
 
 		p.ByURL = c.view.UsesFetchKeys(now)
+		fault := newFault(p, s.isVolatile())
+		fault.Since = s.since
 		if p.Unowned+p.Multiple > 0 {
-			active = append(active, newFault(p, s.isVolatile()))
+			active = append(active, fault)
 		} else {
-			latent = append(latent, newFault(p, s.isVolatile()))
+			latent = append(latent, fault)
 		}
 	}
 

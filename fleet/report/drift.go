@@ -1,51 +1,94 @@
 package report
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
 )
 
-// driftGracePeriod is how long configurations may differ, because nodes do not all reload at the
-// same moment.
-const driftGracePeriod = time.Minute
+const (
+	// driftGracePeriod is how long configurations may differ after the last step of a rollout.
+	driftGracePeriod = time.Minute
 
-// A driftTracker records when configurations started to differ. Only Run uses it.
+	// maxRollout is how long they may differ at all. New nodes look like steps of a rollout.
+	maxRollout = time.Hour
+)
+
+// A driftTracker records since when configurations differ. Only Run uses it.
 type driftTracker struct {
-	since map[string]time.Time // by configuration hash, except the most common one
+	since     time.Time          // zero: they do not differ
+	seen      map[[2]string]bool // the pairs of node and configuration hash since then
+	steppedAt time.Time          // when the last pair was added to seen
 }
 
-// checkConfigs compares the configuration hashes. It returns the differences that have outlasted
-// the grace period, with Files and Components left empty.
+// checkConfigs compares the configuration hashes. It returns the differences that no rollout
+// explains, with Files and Components left empty.
 func (d *driftTracker) checkConfigs(now time.Time, polled []nodeResponse[brief]) []Drift {
-	nodes := map[string][]string{}
+	hashes := map[string]string{}
 	for _, s := range polled {
-		if s.value.Config != "" {
-			nodes[s.value.Config] = append(nodes[s.value.Config], s.node)
-		}
-	}
-	usual := findMostCommonConfig(nodes)
-
-	since := map[string]time.Time{}
-	list := []Drift{}
-	for _, config := range slices.Sorted(maps.Keys(nodes)) {
-		if config == usual {
-			continue
-		}
-
-		start, known := d.since[config]
-		if !known {
-			start = now
-		}
-		since[config] = start
-
-		if now.Sub(start) > driftGracePeriod {
-			slices.Sort(nodes[config])
-			list = append(list, Drift{Since: start, Nodes: nodes[config], Files: []string{}, Components: []string{}})
-		}
+		hashes[s.node] = s.value.Config
 	}
 
-	d.since = since
+	list := groupDrift(hashes)
+	if len(list) == 0 {
+		*d = driftTracker{}
+		return list
+	}
+	if d.since.IsZero() {
+		*d = driftTracker{since: now, seen: map[[2]string]bool{}}
+	}
+
+	if now.Sub(d.since) < maxRollout {
+		d.recordSteps(hashes, now)
+	}
+	if now.Sub(d.steppedAt) <= driftGracePeriod {
+		return nil
+	}
+	return list
+}
+
+// recordSteps notes the nodes that are new, or have a new configuration.
+func (d *driftTracker) recordSteps(hashes map[string]string, now time.Time) {
+	for node, hash := range hashes {
+		if pair := [2]string{node, hash}; !d.seen[pair] {
+			d.seen[pair] = true
+			d.steppedAt = now
+		}
+	}
+}
+
+// listDrift returns the current differences between the configurations of nodes, with their age
+// according to the last check.
+func listDrift(checked checkResult, nodes []Node, now time.Time) []Drift {
+	hashes := map[string]string{}
+	for i := range nodes {
+		hashes[nodes[i].Name] = nodes[i].Config.Hash
+	}
+
+	list := groupDrift(hashes)
+	for i := range list {
+		hasSameNodes := func(d Drift) bool { return slices.Equal(d.Nodes, list[i].Nodes) }
+		list[i].IsPersistent = slices.ContainsFunc(checked.drift, hasSameNodes)
+		list[i].Since = cmp.Or(checked.differsSince, now)
+	}
+	return list
+}
+
+// groupDrift returns a Drift for each configuration except the most common one. hashes has the
+// configuration of each node.
+func groupDrift(hashes map[string]string) (list []Drift) {
+	nodes := map[string][]string{}
+	for _, node := range slices.Sorted(maps.Keys(hashes)) {
+		if hash := hashes[node]; hash != "" {
+			nodes[hash] = append(nodes[hash], node)
+		}
+	}
+
+	delete(nodes, findMostCommonConfig(nodes))
+	for _, hash := range slices.Sorted(maps.Keys(nodes)) {
+		list = append(list, Drift{Nodes: nodes[hash], Files: []string{}, Components: []string{}})
+	}
 	return list
 }
 

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,14 +26,18 @@ func describeFinding(f accounting.Finding) string {
 
 	switch {
 	case f.Kind == accounting.Discards:
-		return fmt.Sprintf("%s dropped by %s in the last %s: %s", words.Count(int(f.Count), item), f.Component, span, reason)
+		return fmt.Sprintf("%s lost by %s in the last %s: %s", words.Count(int(f.Count), item), f.Component, span, reason)
 	case f.Kind == accounting.DropsAll:
 		return fmt.Sprintf("%s drops %d %% of %s since the reload at %s (%.0f %% before)",
 			subject, 100*f.Count/max(f.Total, 1), f.Unit, words.Time(f.Reloaded), 100*f.ShareBefore)
+	case f.Kind == accounting.IsCutOff:
+		return fmt.Sprintf("%s delivers no %s since the reload at %s: %s", subject, f.Unit, words.Time(f.Reloaded), reason)
+	case f.Kind == accounting.IsSilent:
+		return fmt.Sprintf("%s has had no %s since it was changed by the reload at %s", subject, f.Unit, words.Time(f.Reloaded))
 	case f.Kind == accounting.Fails && f.Unit == accounting.Requests:
 		return subject + " rejected " + counted
 	case f.Kind == accounting.Fails:
-		return subject + " failed for " + counted
+		return subject + " lost " + counted
 	case f.Kind == accounting.Returns:
 		return subject + " could not forward " + counted
 	case f.Kind == accounting.HasErrors:
@@ -64,21 +69,76 @@ func (ff fleetFinding) hasCause(f accounting.Finding) bool {
 	return isSameSource && isSameKind && isSameReason
 }
 
-// isLoss reports whether the finding means that data is lost, and not only late.
-func (ff fleetFinding) isLoss() bool {
+// chooseSeverity returns what the finding does to the data.
+func (ff fleetFinding) chooseSeverity() Severity {
 	switch ff.Kind {
+	case accounting.Returns, accounting.IsLate:
+		return SeverityDelayed
+	case accounting.Grows, accounting.Resets:
+		return SeverityWarning
 	case accounting.HasErrors:
-		return ff.Unit == accounting.Scrapes // the metrics of a failed query are missing
-	case accounting.Returns, accounting.Grows, accounting.IsLate, accounting.Resets:
-		return false
+		if ff.Unit != accounting.Scrapes { // the metrics of a failed query are missing
+			return SeverityWarning
+		}
+	case accounting.DropsAll:
+		if !ff.KeepsNearlyNothing() {
+			return SeverityWarning
+		}
 	}
-	return true
+	return SeverityLost
+}
+
+// describeCause returns the finding as a short phrase.
+func (ff fleetFinding) describeCause() string {
+	switch ff.Kind {
+	case accounting.DropsAll:
+		return fmt.Sprintf("%.40s drops %d %% of %s", cmp.Or(ff.Step, "it"), 100*ff.Count/max(ff.Total, 1), ff.Unit)
+	case accounting.IsSilent:
+		return fmt.Sprintf("no %s since a reload changed it", ff.Unit)
+	case accounting.IsLate:
+		return "samples arrive later than delay allows"
+	case accounting.Resets:
+		return "the inputs of a counter keep falling"
+	case accounting.IsDown:
+		return shortenCause("cannot query its server: " + cutErrorContext(ff.Reason))
+	case accounting.HasErrors:
+		return shortenCause(fmt.Sprintf("%.40s fails: %s", cmp.Or(ff.Step, "it"), ff.Reason))
+	}
+	return shortenCause(cmp.Or(ff.Reason, string(ff.Unit)+" fail"))
+}
+
+// newProblem returns the finding as a problem of the fleet.
+func (ff fleetFinding) newProblem() Problem {
+	p := Problem{
+		Text:      words.List(ff.nodes) + ": " + describeFinding(ff.Finding),
+		About:     AboutComponent,
+		Component: ff.Component,
+		Severity:  ff.chooseSeverity(),
+		Cause:     ff.describeCause(),
+		Since:     ff.Since,
+		Nodes:     NewNodeSet(ff.nodes...),
+		Runbook:   runbookDataFails,
+	}
+
+	switch ff.Kind {
+	case accounting.Discards:
+		p.About = AboutDelivery
+		p.Runbook = findDeliveryRunbooks(ff.Component).lost
+	case accounting.DropsAll, accounting.IsCutOff, accounting.IsSilent:
+		p.Runbook = runbookStopped
+	}
+	return p
 }
 
 // sumFindings adds up the findings of all nodes by cause.
 func sumFindings(nodes []Node) (sums []fleetFinding) {
 	for i := range nodes {
 		for _, f := range nodes[i].Findings {
+			if f.Kind == accounting.IsLate && followsMembershipChange(nodes, f.Latest) {
+				continue
+			}
+
+			f.Since = cmp.Or(f.Since, f.Reloaded)
 			at := slices.IndexFunc(sums, func(s fleetFinding) bool { return s.hasCause(f) })
 			if at < 0 {
 				sums = append(sums, fleetFinding{f, []string{nodes[i].Name}})
@@ -89,35 +149,56 @@ func sumFindings(nodes []Node) (sums []fleetFinding) {
 			s.Count += f.Count
 			s.Total += f.Total
 			s.Span = max(s.Span, f.Span)
+			s.Since = chooseEarlier(s.Since, f.Since)
 			s.nodes = slices.Compact(append(s.nodes, nodes[i].Name))
 		}
 	}
 	return sums
 }
 
-// addFindings adds the findings of all nodes to their other problems. The items that a receiver
-// keeps rejecting extend the problem about that receiver.
-func addFindings(list []Problem, nodes []Node) []Problem {
-	for _, s := range sumFindings(nodes) {
-		p := Problem{
-			Text:      words.List(s.nodes) + ": " + describeFinding(s.Finding),
-			About:     AboutComponent,
-			Component: s.Component,
-			IsLoss:    s.isLoss(),
+// addFindings adds the findings that hold for the fleet to the other problems of its nodes. The items
+// that an endpoint loses extend the problem about its receiver.
+func addFindings(list []Problem, f *Fleet) []Problem {
+	ofNodes := len(list)
+	for _, sum := range sumFindings(f.Nodes) {
+		s, holds := judgeByFleet(sum, f)
+		if !holds {
+			continue
 		}
 
-		if s.Kind == accounting.Discards {
-			p.About = AboutDelivery
-			i := slices.IndexFunc(list, func(p Problem) bool {
-				return p.Component == s.Component && strings.Contains(p.Text, areDiscarded)
-			})
-			if i >= 0 {
-				list[i].Text += fmt.Sprintf(" (%s in the last %s: %s)",
-					words.Number(int(s.Count)), s.Span.Round(time.Second), s.Reason)
-				continue
-			}
+		i := slices.IndexFunc(list[:ofNodes], s.isEffectOf)
+		switch {
+		case i < 0:
+			list = append(list, s.newProblem())
+		case s.Kind == accounting.Discards:
+			list[i] = s.addLossTo(list[i])
 		}
-		list = append(list, p)
 	}
 	return list
+}
+
+// isEffectOf reports whether p has the cause of the finding.
+func (ff fleetFinding) isEffectOf(p Problem) bool {
+	if p.Component != ff.Component {
+		return false
+	}
+
+	switch ff.Kind {
+	case accounting.IsSilent:
+		return p.Runbook == runbookUnhealthy
+	case accounting.Discards:
+		// An outage explains a full queue, but no rejection.
+		isRejection := strings.HasPrefix(ff.Reason, receiverAnswered)
+		return p.About == AboutDelivery && (p.Severity == SeverityLost || !isRejection)
+	}
+	return false
+}
+
+// addLossTo returns the problem of an endpoint with the items that it has lost.
+func (ff fleetFinding) addLossTo(p Problem) Problem {
+	items := words.Count(int(ff.Count), strings.TrimSuffix(string(ff.Unit), "s"))
+	p.Text += fmt.Sprintf(" (%s lost in the last %s: %s)", items, ff.Span.Round(time.Second), ff.Reason)
+	p.Severity = SeverityLost
+	p.Nodes = NewNodeSet(append(p.Nodes.Names(), ff.nodes...)...)
+	return p
 }

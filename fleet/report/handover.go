@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
 )
 
@@ -23,6 +24,9 @@ const (
 
 	// recentRounds is that number for the lists of peers that still respond, and so keep their own.
 	recentRounds = 3
+
+	// recheckOutagesAfter is the time between polls before an announced change.
+	recheckOutagesAfter = time.Second
 
 	// All nodes request their handovers after the same change, so each spreads its requests.
 	handoverSteps = 50
@@ -47,13 +51,18 @@ func (e *outageExchange) shareOutages(ctx context.Context, scanTargets func()) {
 	due := time.After(untilNext(e.cfg.Now(), period))
 
 	for {
-		_, changed := e.cfg.View.Get()
+		view, changed := e.cfg.View.Get()
 		e.maybeRequestHandover(ctx, &handover, period)
 
 		select {
 		case <-ctx.Done():
 			return
 		case <-changed:
+			continue
+		case <-e.scheduleRecheck(view):
+			scanTargets()
+			peers, _ := e.poller.listWatched()
+			e.fetchOutages(ctx, peers)
 			continue
 		case <-due:
 		}
@@ -141,11 +150,7 @@ func (e *outageExchange) listHandover() []Outage {
 
 // pollOutages requests the outages of peers, and keeps the lists for a handover.
 func (e *outageExchange) pollOutages(ctx context.Context, peers []Peer) {
-	if e.arePeersUp() {
-		peers = nil
-	}
-	polled := pollPeers(ctx, e.poller, peers, request{Want: wantOutages}, e.outages.listOwned)
-	e.outages.mergePeerOutages(polled.values()[1:], e.cfg.Now())
+	polled := e.fetchOutages(ctx, peers)
 
 	lists := map[incarnation][]Outage{{}: polled.responses[0].value}
 	for _, s := range polled.responses[1:] {
@@ -153,6 +158,34 @@ func (e *outageExchange) pollOutages(ctx context.Context, peers []Peer) {
 		lists[incarnation{s.node, peers[i].Instance}] = s.value
 	}
 	e.history.addRound(lists)
+}
+
+// fetchOutages requests the outages of peers, and updates the known ones.
+func (e *outageExchange) fetchOutages(ctx context.Context, peers []Peer) pollResult[[]Outage] {
+	var healthy []nodeResponse[[]Outage]
+	if e.arePeersUp() {
+		for _, p := range peers {
+			healthy = append(healthy, nodeResponse[[]Outage]{node: p.Name})
+		}
+		peers = nil
+	}
+
+	polled := pollPeers(ctx, e.poller, peers, request{Want: wantOutages}, e.outages.listOwned)
+	lists := append(healthy, polled.responses[1:]...)
+	e.outages.mergePeerOutages(lists, e.cfg.Now())
+	e.outages.forgetRecovered(lists, e.cfg.Now())
+	return polled
+}
+
+// scheduleRecheck returns a timer for another poll if targets are about to move, and outages of
+// peers may have ended since the last poll. Otherwise it returns nil.
+func (e *outageExchange) scheduleRecheck(view owner.View) <-chan time.Time {
+	now := e.cfg.Now()
+	moves := view.Dates(now.Add(recheckOutagesAfter), now.Add(outagePollInterval))
+	if len(moves) == 0 || !e.outages.hasForeignOutages() {
+		return nil
+	}
+	return time.After(recheckOutagesAfter)
 }
 
 // handoverState records the last request for a handover. It belongs to shareOutages.
@@ -181,9 +214,9 @@ func (e *outageExchange) maybeRequestHandover(ctx context.Context, last *handove
 	for batch := range slices.Chunk(peers, len(peers)/handoverSteps+1) {
 		wg.Go(func() {
 			req := request{Want: wantOutages, Handover: true}
-			lists := pollPeers(ctx, e.poller, batch, req, func() []Outage { return nil }).values()
-			e.outages.mergePeerOutages(lists, e.cfg.Now())
-			e.outages.correctStartTimes(lists)
+			polled := pollPeers(ctx, e.poller, batch, req, func() []Outage { return nil })
+			e.outages.mergePeerOutages(polled.responses, e.cfg.Now())
+			e.outages.correctStartTimes(polled.values())
 		})
 		if !backoff.Sleep(ctx, handoverPause) {
 			return

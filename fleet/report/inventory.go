@@ -192,6 +192,7 @@ func (l *localTargets) measureLoad(targets iter.Seq[*status.Target]) (load Load)
 	outages := l.outages.snapshot()
 
 	var suspects []*status.Target // the owned targets that are or were down
+	var moved []Outage            // of the targets that have a new owner since their scrape failed here
 	for t := range targets {
 		load.Known++
 		isOwned := isOwnedBy(t, view, l.cfg.Self, now)
@@ -207,16 +208,22 @@ func (l *localTargets) measureLoad(targets iter.Seq[*status.Target]) (load Load)
 		if !wasScrapedRecently(t, now) || t.Interval <= 0 {
 			continue
 		}
+		if t.Clustered && !isOwned && t.Health == status.Down {
+			since := cmp.Or(outages[rowKey{component: t.Component, key: t.Key}].Since, t.At)
+			moved = append(moved, Outage{Component: t.Component, Key: t.Key, Since: since, At: t.At, Err: t.Err})
+		}
+
 		load.addServed(t)
 		if t.Clustered && isOwned {
 			load.Traffic.add(view.Distance(l.cfg.Self, t.Place), float64(t.WireBytes)/t.Interval.Seconds())
 		}
 	}
 
-	load.Failing = l.outages.updateOwned(suspects, now)
+	load.Failing = l.outages.updateOwned(suspects, moved, now)
 	if l.cfg.Scrapes != nil {
 		l.outages.resolveStartTimes(l.cfg.Scrapes)
 	}
+	load.FailingSince = l.outages.findOldestStart()
 	return load
 }
 
@@ -239,6 +246,7 @@ func (inv *inventory) copyLoadTo(l *Load) {
 	l.Served = inv.load.Served
 	l.Down = inv.load.Down
 	l.Failing = inv.load.Failing
+	l.FailingSince = inv.load.FailingSince
 
 	l.Series = inv.load.Series
 	l.SamplesPerSecond = inv.load.SamplesPerSecond

@@ -139,7 +139,7 @@ const maxReadLag = time.Minute
 
 // listReadLagProblems describes the components that are behind in reading logs. sources must be
 // sorted with the worst first.
-func listReadLagProblems(sources []status.Source) (list []string) {
+func listReadLagProblems(sources []status.Source, now time.Time) (list []NodeProblem) {
 	worst := map[string]*status.Source{}
 	late := map[string]int{}
 	var order []string
@@ -161,7 +161,7 @@ func listReadLagProblems(sources []status.Source) (list []string) {
 		if n := late[id] - 1; n > 0 {
 			text += fmt.Sprintf(" and %s", words.Count(n, "other"))
 		}
-		list = append(list, text)
+		list = append(list, newReadLagProblem(id, text, now.Add(-worst[id].Lag)))
 	}
 	return list
 }

@@ -76,9 +76,18 @@ func TestSourcesThatAreBehindAreAProblem(t *testing.T) {
 	w := newTestCluster(t, "a")
 	w.nodes["a"].setLogSources(nil, status.Source{Name: "/soon", Lag: maxReadLag / 2}, status.Source{Name: "/slow", Lag: 2 * time.Minute},
 		status.Source{Name: "/slower", Lag: time.Hour}, status.Source{Name: "/gone", Lag: time.Hour, Err: "permission denied"})
-	want := []Problem{{Text: "a: loki.source.file.x is 1h0m0s behind in reading /slower and 1 other", About: AboutDelivery, Component: "loki.source.file.x"}}
-	if diff := cmp.Diff(want, w.nodes["a"].Fleet(t.Context()).Problems); diff != "" || !want[0].IsOfLogs() {
-		t.Errorf("problems (-want +got):\n%s", diff)
+	want := []Problem{{
+		Text: "a: loki.source.file.x is 1h0m0s behind in reading /slower and 1 other", About: AboutDelivery, Component: "loki.source.file.x",
+		Severity: SeverityDelayed, Cause: "logs are written faster than they are read", Nodes: NewNodeSet("a"), Runbook: runbookReadLag,
+	}}
+	got := w.nodes["a"].Fleet(t.Context()).Problems
+	if len(got) != 1 || time.Since(got[0].Since).Round(time.Minute) != time.Hour {
+		t.Fatalf("got %+v; want one problem since an hour ago", got)
+	}
+
+	want[0].Since = got[0].Since
+	if !slices.Equal(got, want) || !want[0].IsOfLogs() {
+		t.Errorf("got %+v; want %+v", got, want)
 	}
 }
 
@@ -101,7 +110,7 @@ func TestDroppedLinesAreNotCalledSamples(t *testing.T) {
 	n := Node{Queues: []status.Endpoint{{Component: "loki.write.x", Name: "e", Unit: status.Lines, Dropped: map[string]int64{}}}}
 	r.sampleCounters(now, func() Node { return n })
 	n.Queues[0].Dropped["too_old"] = 2
-	if got := describeFindings(r.listDiscarded(&n, now.Add(time.Minute))); len(got) != 1 || got[0] != "2 lines dropped by loki.write.x in the last 1m0s: older than the receiver accepts" {
+	if got := describeFindings(r.listDiscarded(&n, now.Add(time.Minute))); len(got) != 1 || got[0] != "2 lines lost by loki.write.x in the last 1m0s: older than the receiver accepts" {
 		t.Errorf("%q", got)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -89,7 +88,7 @@ func (l *lossTracker) setSkippedTargets(urls []string, now time.Time) {
 }
 
 // listSkipProblems reports the scrapes that a node has skipped in the last minutes.
-func (l *lossTracker) listSkipProblems(n *Node, now time.Time) (list []string) {
+func (l *lossTracker) listSkipProblems(n *Node, now time.Time) (list []NodeProblem) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
@@ -105,12 +104,24 @@ func (l *lossTracker) listSkipProblems(n *Node, now time.Time) (list []string) {
 		if len(l.skipped) > 0 && now.Sub(l.skippedAt) <= lossWindow {
 			text += ": " + words.List(l.skipped)
 		}
-		list = append(list, text)
+
+		since := l.findLastSampleLocked(func(c lossCounters) bool { return c.missed == before.missed })
+		list = append(list, newSkipProblem(text, since))
 	}
 	return list
 }
 
-// listDiscarded returns the items that a node's endpoints have dropped in the last minutes.
+// findLastSampleLocked returns the time of the last sample that matches. The caller must hold mu.
+func (l *lossTracker) findLastSampleLocked(matches func(lossCounters) bool) (at time.Time) {
+	for _, c := range l.samples {
+		if matches(c) {
+			at = c.at
+		}
+	}
+	return at
+}
+
+// listDiscarded returns the items that a node's endpoints have lost in the last minutes.
 func (l *lossTracker) listDiscarded(n *Node, now time.Time) (list []accounting.Finding) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -126,7 +137,9 @@ func (l *lossTracker) listDiscarded(n *Node, now time.Time) (list []accounting.F
 
 	for _, q := range queues {
 		for _, reason := range slices.Sorted(maps.Keys(q.Dropped)) {
-			if d := q.Dropped[reason] - before.dropped[dropKey{q.Component, q.Name, reason}]; d > 0 {
+			key := dropKey{q.Component, q.Name, reason}
+			isUnchanged := func(c lossCounters) bool { return c.dropped[key] == before.dropped[key] }
+			if d := q.Dropped[reason] - before.dropped[key]; d > 0 {
 				list = append(list, accounting.Finding{
 					Kind:      accounting.Discards,
 					Component: q.Component,
@@ -134,23 +147,10 @@ func (l *lossTracker) listDiscarded(n *Node, now time.Time) (list []accounting.F
 					Count:     d,
 					Span:      now.Sub(before.at),
 					Reason:    q.DropReason(reason),
+					Since:     l.findLastSampleLocked(isUnchanged),
 				})
 			}
 		}
 	}
 	return list
-}
-
-// dropRedundantProblems omits the problems of components that are unhealthy only because of their
-// receivers, which deliveryProblems describes in more detail.
-func dropRedundantProblems(problems, deliveryProblems []string) []string {
-	return slices.DeleteFunc(slices.Clone(problems), func(text string) bool {
-		id, why, unhealthy := strings.Cut(text, " is unhealthy: ")
-		if !unhealthy || !strings.Contains(why, ": the receiver ") {
-			return false
-		}
-		return slices.ContainsFunc(deliveryProblems, func(s string) bool {
-			return strings.HasPrefix(s, id+" ") || strings.HasPrefix(s, id+": ")
-		})
-	})
 }

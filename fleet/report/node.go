@@ -31,7 +31,9 @@ type Node struct {
 	Problems []string      `json:"problems"`        // one sentence each
 	Notes    []string      `json:"notes,omitempty"` // states of components that are no problems; one sentence each
 
-	Findings []accounting.Finding `json:"findings,omitempty"` // the first Problems, in a form that can be added up
+	Findings []accounting.Finding `json:"findings,omitempty"`       // the first Problems, in a form that can be added up
+	Details  []NodeProblem        `json:"problemDetails,omitempty"` // the other Problems; nil from an older build
+	Shares   []accounting.Share   `json:"shares,omitempty"`         // by which the fleet judges Findings
 
 	Load       Load               `json:"load"`
 	Queues     []status.Endpoint  `json:"queues"`
@@ -75,7 +77,8 @@ type Load struct {
 	SlotsServed      int64   `json:"slotsServed"`         // since the start, like SlotsMissed
 	SlotsMissed      int64   `json:"slotsMissed"`
 
-	Traffic Traffic `json:"traffic,omitzero"`
+	Traffic      Traffic   `json:"traffic,omitzero"`
+	FailingSince time.Time `json:"failingSince,omitzero"` // start of the oldest outage in Failing
 }
 
 // A Digest summarises the targets of one component on one node. Nodes with equal digests have the
@@ -123,7 +126,7 @@ type Fleet struct {
 	Drift    []Drift    `json:"drift"`
 	Backlogs []Backlog  `json:"backlogs"` // stranded first
 	Verdict  []string   `json:"verdict"`  // the text of each problem, the worst first; empty if the fleet is healthy
-	Problems []Problem  `json:"problems"` // the same problems with their categories
+	Problems []Problem  `json:"problems"` // the same problems as structured values
 }
 
 // A Loan is a ring token that a node holds in addition to the tokens derived from its name.
@@ -164,6 +167,7 @@ type Fault struct {
 	Label  string            `json:"label,omitempty"`  // the label that differs between the nodes
 	Values map[string]string `json:"values,omitempty"` // values of that label by node
 	Text   string            `json:"text"`             // the problem and its fix
+	Since  time.Time         `json:"since,omitzero"`   // when it was first observed
 }
 
 // Drift is a difference between the configurations of nodes.
@@ -172,6 +176,8 @@ type Drift struct {
 	Nodes      []string  `json:"nodes"`      // nodes that do not run the most common configuration
 	Files      []string  `json:"files"`      // files that differ
 	Components []string  `json:"components"` // components that differ
+
+	IsPersistent bool `json:"persistent,omitempty"` // no rollout is in progress, so it is a problem
 
 	ComparedWith string              `json:"comparedWith,omitempty"` // a node with the usual configuration
 	Changes      []configdiff.Change `json:"changes,omitempty"`      // the first 20 changes from ComparedWith to Nodes

@@ -20,6 +20,10 @@ const (
 	// next owner to scrape the target.
 	outageRetention = 10 * time.Minute
 
+	// orphanRetention is how long the outage of another node's target is kept if no node lists it,
+	// and the peer that did no longer responds. By then the next owner lists it, if it lasts.
+	orphanRetention = 2 * outagePollInterval
+
 	// maxOutages limits the outages that a node reports. The oldest ones have priority.
 	maxOutages = 10_000
 
@@ -37,6 +41,7 @@ type Outage struct {
 	At        time.Time `json:"a"`           // the latest scrape that failed
 	Err       string    `json:"e,omitempty"` // its error
 	updatedAt time.Time // when this node last observed or received it
+	source    string    // the peer from which it was last received; empty: this node has observed it
 }
 
 // An outageTracker records the failing targets of this node, and of peers from which it may take
@@ -44,8 +49,9 @@ type Outage struct {
 type outageTracker struct {
 	mu         sync.Mutex
 	known      map[rowKey]Outage
-	unresolved []rowKey // keys of known whose exact start is still to be looked up
-	own        []Outage // outages of clustered targets at the last updateOwned
+	unresolved []rowKey        // keys of known whose exact start is still to be looked up
+	own        []Outage        // outages of clustered targets at the last updateOwned
+	failing    map[rowKey]bool // all owned targets that were down then
 }
 
 // updateTargetLocked updates and returns the outage of an owned target, or false if the target is
@@ -71,6 +77,7 @@ func (o *outageTracker) updateTargetLocked(t *status.Target, now time.Time) (Out
 	known.At = t.At
 	known.Err = t.Err
 	known.updatedAt = now
+	known.source = ""
 
 	if o.known == nil {
 		o.known = map[rowKey]Outage{}
@@ -80,18 +87,20 @@ func (o *outageTracker) updateTargetLocked(t *status.Target, now time.Time) (Out
 }
 
 // updateOwned records the outages of the owned targets for peers to request, and returns their
-// number.
-func (o *outageTracker) updateOwned(owned []*status.Target, now time.Time) (down int) {
+// number. Peers also get the outages in moved, because an outage that is not listed has ended.
+func (o *outageTracker) updateOwned(owned []*status.Target, moved []Outage, now time.Time) (down int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
-	o.own = nil
+	o.own = moved
+	o.failing = map[rowKey]bool{}
 	for _, t := range owned {
 		if t.Health != status.Down && len(o.known) == 0 {
 			continue
 		}
 		if out, isDown := o.updateTargetLocked(t, now); isDown {
 			down++
+			o.failing[rowKey{component: t.Component, key: t.Key}] = true
 			if t.Clustered {
 				o.own = append(o.own, out)
 			}
@@ -140,7 +149,7 @@ func firstFailure(scrapes []status.Scrape) (since time.Time) {
 }
 
 // mergePeerOutages merges the outages of peers and expires old ones.
-func (o *outageTracker) mergePeerOutages(lists [][]Outage, now time.Time) {
+func (o *outageTracker) mergePeerOutages(lists []nodeResponse[[]Outage], now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
@@ -148,10 +157,11 @@ func (o *outageTracker) mergePeerOutages(lists [][]Outage, now time.Time) {
 		o.known = map[rowKey]Outage{}
 	}
 	for _, list := range lists {
-		for _, out := range list {
+		for _, out := range list.value {
 			key := rowKey{component: out.Component, key: out.Key}
 			if known, ok := o.known[key]; !ok || out.At.After(known.At) {
 				out.updatedAt = now
+				out.source = list.node
 				o.known[key] = out
 			}
 		}
@@ -162,6 +172,52 @@ func (o *outageTracker) mergePeerOutages(lists [][]Outage, now time.Time) {
 			delete(o.known, key)
 		}
 	}
+}
+
+// forgetRecovered removes the outages that peers no longer list, unless this node observes them
+// itself. Otherwise they would count again when this node takes over the targets.
+func (o *outageTracker) forgetRecovered(lists []nodeResponse[[]Outage], now time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	hasResponded := map[string]bool{}
+	isListed := map[rowKey]bool{}
+	for _, list := range lists {
+		hasResponded[list.node] = true
+		for _, out := range list.value {
+			isListed[rowKey{component: out.Component, key: out.Key}] = true
+		}
+	}
+
+	maps.DeleteFunc(o.known, func(key rowKey, out Outage) bool {
+		isOrphaned := out.source == "" || now.Sub(out.updatedAt) > orphanRetention
+		isOver := hasResponded[out.source] || (isOrphaned && !o.failing[key])
+		return isOver && !isListed[key]
+	})
+}
+
+// hasForeignOutages reports whether any known outage was received from a peer.
+func (o *outageTracker) hasForeignOutages() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	for _, out := range o.known {
+		if out.source != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// findOldestStart returns the start of the oldest outage of an owned target, or zero.
+func (o *outageTracker) findOldestStart() (since time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	for key := range o.failing {
+		since = chooseEarlier(since, o.known[key].Since)
+	}
+	return since
 }
 
 // listOwned returns the outages of the clustered targets that this node owns.

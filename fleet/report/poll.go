@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 )
 
 // maxConcurrentRequests limits the requests of one poll that are in flight.
@@ -66,7 +67,11 @@ func pollPeers[T any](ctx context.Context, p *poller, peers []Peer, req request,
 	result := pollResult[T]{responses: []nodeResponse[T]{{p.cfg.Self, self()}}}
 	wg.Wait()
 
+	listPeers := sync.OnceValue(p.listPeers)
 	for i, peer := range peers {
+		if errs[i] != nil && hasLeft(peer, listPeers(), p.cfg.Now()) {
+			continue
+		}
 		if err := errs[i]; err != nil {
 			result.silent = append(result.silent, Silent{
 				Name:   peer.Name,
@@ -80,6 +85,18 @@ func pollPeers[T any](ctx context.Context, p *poller, peers []Peer, req request,
 		result.responses = append(result.responses, nodeResponse[T]{peer.Name, values[i]})
 	}
 	return result
+}
+
+// hasLeft reports whether the current state of peers shows that a polled peer has left as announced.
+// Its process may end at any time then.
+func hasLeft(polled Peer, peers []Peer, now time.Time) bool {
+	i := slices.IndexFunc(peers, func(p Peer) bool { return p.Name == polled.Name && p.Instance == polled.Instance })
+	if i < 0 || peers[i].Down || peers[i].Foreign || peers[i].Aside != "" {
+		return false
+	}
+
+	hasStoppedServing := !peers[i].Until.IsZero() && !now.Before(peers[i].Until)
+	return peers[i].Gone || hasStoppedServing
 }
 
 // listPeers returns all known nodes, including this one and departed ones.

@@ -1,6 +1,9 @@
 package report
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // A Problem is one entry of the fleet's verdict. It has one cause, however many nodes it affects.
 type Problem struct {
@@ -33,3 +36,16 @@ const (
 	SeverityDelayed Severity = "delayed" // data is kept, and arrives late
 	SeverityWarning Severity = "warning" // data is neither lost nor late so far
 )
+
+// rank returns the position of s in the list of problems.
+func (s Severity) rank() int {
+	return -slices.Index([]Severity{SeverityWarning, SeverityDelayed, SeverityLost}, s)
+}
+
+// chooseEarlier returns the earlier of two times, of which a zero one is not known.
+func chooseEarlier(a, b time.Time) time.Time {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
+		return b
+	}
+	return a
+}

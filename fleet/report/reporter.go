@@ -211,17 +211,10 @@ func (r *Reporter) Node() Node {
 	inv.copyLoadTo(&n.Load)
 	n.Events = r.timeline.listRecentEvents(r.cfg.Now())
 
-	// The findings come first, because mergeNodeProblems skips them by their number.
-	deliveryProblems := listDeliveryProblems(&n, r.cfg.Now())
-	n.Findings = slices.Concat(n.Findings, r.losses.listDiscarded(&n, r.cfg.Now()))
-	n.Problems = nonNil(slices.Concat(
-		describeFindings(n.Findings),
-		dropRedundantProblems(n.Problems, deliveryProblems),
-		r.losses.listSkipProblems(&n, r.cfg.Now()),
-		deliveryProblems,
-		listReadLagProblems(r.logs.listSources()),
-		listConfigProblems(&n),
-	))
+	if n.Config.Hash == "" && r.cfg.ConfigHash != nil {
+		n.Config.Hash = r.cfg.ConfigHash()
+	}
+	r.addProblems(&n, r.cfg.Now())
 
 	n.Queues = nonNil(n.Queues)
 	if n.Skew == nil {
@@ -230,12 +223,20 @@ func (r *Reporter) Node() Node {
 	return n
 }
 
-// listConfigProblems returns a problem if the node rejected its latest configuration.
-func listConfigProblems(n *Node) []string {
-	if n.Config.Err == "" {
-		return nil
-	}
-	return []string{"the latest configuration was rejected, and the previous one still runs: " + n.Config.Err}
+// addProblems adds the problems that the Reporter finds to the ones that n has from Config.Describe.
+func (r *Reporter) addProblems(n *Node, now time.Time) {
+	described := slices.Concat(n.Details, parseProblems(n.Problems, n.Queues, now))
+	delivery := listDeliveryProblems(n, now)
+	n.Details = slices.Concat(
+		dropRedundantProblems(described, delivery),
+		r.losses.listSkipProblems(n, now),
+		delivery,
+		listReadLagProblems(r.logs.listSources(), now),
+		listConfigProblems(n),
+	)
+
+	n.Findings = slices.Concat(n.Findings, r.losses.listDiscarded(n, now))
+	n.Problems = formatProblems(n.Findings, n.Details)
 }
 
 // Fleet returns the status of all nodes and the results derived from it. It takes as long as the
@@ -244,7 +245,7 @@ func (r *Reporter) Fleet(ctx context.Context) Fleet {
 	polled := r.nodes.get(r.cfg.Now(), cacheTTL, func() pollResult[Node] {
 		ctx := detachContext(ctx)
 		polled := pollAll(ctx, r.poller, request{Want: wantNode}, r.Node)
-		r.configDiffs.fetchDifferences(ctx, r.lastCheck.Load().drift, polled.values())
+		r.configDiffs.fetchDifferences(ctx, listDrift(r.lastCheck.Load(), polled.values(), r.cfg.Now()), polled.values())
 		return polled
 	})
 	return r.buildFleet(polled)
@@ -279,7 +280,7 @@ func (r *Reporter) buildFleet(polled pollResult[Node]) Fleet {
 		Silent:   nonNil(polled.silent),
 		Quorum:   quorumOf(r.cfg.View.Load(), r.cfg.Now()),
 		Coverage: nonNil(found.coverage),
-		Drift:    describeDrift(found.drift, polled.values()),
+		Drift:    describeDrift(listDrift(found, polled.values(), r.cfg.Now()), polled.values()),
 		Verdict:  []string{},
 	}
 	slices.SortFunc(f.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })

@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -11,54 +10,149 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report/words"
 )
 
-// listProblems returns the problems of a fleet, the worst first: targets that are not scraped
-// exactly once, lost data, dead or silent nodes, stranded backlogs, targets that are down, the
-// other problems of nodes, and configuration drift.
+// listProblems returns the problems of a fleet by severity. Within one severity, the order is:
+// targets that are not scraped exactly once, dead or silent nodes, their backlogs, targets that are
+// down, the problems of nodes, and configuration drift.
 func listProblems(f *Fleet) []Problem {
-	all := []Problem{}
-	add := func(about, text string) { all = append(all, Problem{Text: text, About: about}) }
+	all := nonNil(slices.Concat(
+		listCoverageProblems(f),
+		listAbsenceProblems(f),
+		listBacklogProblems(f.Backlogs),
+		listTargetProblems(f.Nodes),
+		addFindings(mergeNodeProblems(f), f),
+		listDriftProblems(f.Drift),
+	))
 
-	for i := range f.Coverage {
-		if c := &f.Coverage[i]; c.hasProblem() {
-			add(AboutCluster, c.describeProblem())
+	for i := range all {
+		p := &all[i]
+		p.IsLoss = p.Severity == SeverityLost
+		if p.Since.After(f.At) { // the clock of a node is ahead
+			p.Since = f.At
 		}
 	}
 
-	ofNodes := addFindings(mergeNodeProblems(f.Nodes), f.Nodes)
-	all = append(all, slices.DeleteFunc(slices.Clone(ofNodes), func(p Problem) bool { return !p.IsLoss })...)
-
-	died := findMissingNodes(f)
-	for _, e := range died {
-		add(AboutCluster, fmt.Sprintf("node %s died at %s and has not come back", e.Node, words.Time(e.At)))
-	}
-	for _, s := range f.Silent {
-		gone := slices.ContainsFunc(died, func(e Event) bool { return e.Node == s.Name })
-		if s.Aside != "" {
-			add(AboutCluster, fmt.Sprintf("node %s does not answer at %s, and stands aside because %s", s.Name, s.Addr, s.Aside))
-		} else if s.Reason != errForeign.Error() && !gone {
-			add(AboutCluster, fmt.Sprintf("node %s does not answer: %s", s.Name, s.Reason))
-		}
-	}
-
-	all = append(all, listBacklogProblems(f.Backlogs)...)
-	if down, total := countFailingTargets(f.Nodes); down > 0 {
-		add(AboutTargets, fmt.Sprintf("%s of %s down", words.Number(down), words.Count(total, "target")))
-	}
-
-	all = append(all, slices.DeleteFunc(ofNodes, func(p Problem) bool { return p.IsLoss })...)
-	for i := range f.Drift {
-		add(AboutCluster, f.Drift[i].describeProblem())
-	}
+	slices.SortStableFunc(all, func(a, b Problem) int { return a.Severity.rank() - b.Severity.rank() })
 	return all
 }
 
-// countFailingTargets returns the number of targets that are down, and the total.
-func countFailingTargets(nodes []Node) (down, all int) {
-	for i := range nodes {
-		down += nodes[i].Load.Failing
-		all += nodes[i].Load.Owned
+// listCoverageProblems returns a problem for each component whose coverage has a lasting fault.
+func listCoverageProblems(f *Fleet) (list []Problem) {
+	for i := range f.Coverage {
+		c := &f.Coverage[i]
+		if !c.hasProblem() || isSettling(f, c) {
+			continue
+		}
+
+		p := Problem{
+			Text:      c.describeProblem(),
+			About:     AboutCluster,
+			Component: c.Component,
+			Severity:  SeverityWarning,
+			Cause:     c.describeCause(),
+			Since:     cmp.Or(c.Since, f.Quorum.Since),
+			Nodes:     NewNodeSet(c.Disagree...),
+			Runbook:   runbookNodesDisagree,
+		}
+		switch {
+		case c.Unowned > 0 && len(c.Disagree) == 0 && !f.Quorum.Since.IsZero():
+			p.Severity = SeverityLost
+			p.Runbook = runbookTooSmall
+		case c.Unowned+c.UnlistedHosts > 0:
+			p.Severity = SeverityLost
+			p.Runbook = runbookUnowned
+		case c.Multiple > 0:
+			p.Runbook = runbookMultiplyOwned
+		}
+		list = append(list, p)
 	}
-	return down, all
+	return list
+}
+
+// listAbsenceProblems returns a problem for each node that is dead or does not respond.
+func listAbsenceProblems(f *Fleet) (list []Problem) {
+	died := findMissingNodes(f)
+	for _, e := range died {
+		list = append(list, Problem{
+			Text:     fmt.Sprintf("node %s died at %s and has not come back", e.Node, words.Time(e.At)),
+			About:    AboutCluster,
+			Severity: SeverityWarning,
+			Cause:    "the node died and has not come back",
+			Since:    e.At,
+			Nodes:    NewNodeSet(e.Node),
+			Runbook:  runbookDeadNode,
+		})
+	}
+
+	for _, s := range f.Silent {
+		p := Problem{
+			Text:     fmt.Sprintf("node %s does not answer: %s", s.Name, s.Reason),
+			About:    AboutCluster,
+			Severity: SeverityWarning,
+			Cause:    "the node does not answer",
+			Nodes:    NewNodeSet(s.Name),
+			Runbook:  runbookSilent,
+		}
+
+		isDead := slices.ContainsFunc(died, func(e Event) bool { return e.Node == s.Name })
+		isStarting := s.State == "viewer" // it has no work yet
+		if s.Aside != "" {
+			p.Text = fmt.Sprintf("node %s does not answer at %s, and stands aside because %s", s.Name, s.Addr, s.Aside)
+			p.Cause = "the node does not answer, and stands aside"
+			p.Runbook = runbookNodeFault
+		} else if s.Reason == errForeign.Error() || isDead || isStarting {
+			continue
+		}
+		list = append(list, p)
+	}
+	return list
+}
+
+// listTargetProblems returns one problem if any targets are down.
+func listTargetProblems(nodes []Node) []Problem {
+	p := Problem{About: AboutTargets, Severity: SeverityWarning, Runbook: runbookTargetsDown}
+	var down, total int
+	var owners []string
+	for i := range nodes {
+		load := &nodes[i].Load
+		total += load.Owned
+		if load.Failing > 0 {
+			down += load.Failing
+			owners = append(owners, nodes[i].Name)
+			p.Since = chooseEarlier(p.Since, load.FailingSince)
+		}
+	}
+	if down == 0 {
+		return nil
+	}
+
+	p.Text = fmt.Sprintf("%s of %s down", words.Number(down), words.Count(total, "target"))
+	p.Cause = p.Text
+	p.Nodes = NewNodeSet(owners...)
+	return []Problem{p}
+}
+
+// listDriftProblems returns a problem for each persistent difference between configurations.
+func listDriftProblems(drift []Drift) (list []Problem) {
+	for _, d := range drift {
+		if !d.IsPersistent {
+			continue
+		}
+
+		cause := "the configuration differs from that of " + cmp.Or(d.ComparedWith, "most nodes")
+		if len(d.Components) > 0 {
+			cause += " in " + words.List(d.Components)
+		}
+		list = append(list, Problem{
+			Text:     d.describeProblem(),
+			About:    AboutCluster,
+			Severity: SeverityWarning,
+			Cause:    shortenCause(cause),
+			Since:    d.Since,
+			Nodes:    NewNodeSet(d.Nodes...),
+			Runbook:  runbookDrift,
+		})
+	}
+	return list
 }
 
 // deathReportPeriod is how long a dead node is reported. After that, it counts as removed.
@@ -93,8 +187,8 @@ func listUnresolvedDeaths(events []Event, now time.Time) (deaths []Event) {
 // hasProblem reports whether targets are not scraped exactly once, or nodes disagree about them.
 func (c *Coverage) hasProblem() bool { return c.Unowned+c.Multiple+len(c.Disagree) > 0 }
 
-// describeProblem returns the verdict's sentence about the coverage of a component.
-func (c *Coverage) describeProblem() string {
+// describeCause returns the fault of the coverage without an example.
+func (c *Coverage) describeCause() string {
 	describeShare := func(n int) string {
 		return fmt.Sprintf("%d of %s %s", n, words.Count(c.Targets, "target"), words.Verb(n, "is", "are"))
 	}
@@ -113,8 +207,12 @@ func (c *Coverage) describeProblem() string {
 		verb := words.Verb(len(c.Disagree), " knows other targets than the others", " disagree about which targets there are")
 		parts = append(parts, words.List(c.Disagree)+verb)
 	}
+	return strings.Join(parts, ", ")
+}
 
-	text := c.Component + ": " + strings.Join(parts, ", ")
+// describeProblem returns the verdict's sentence about the coverage of a component.
+func (c *Coverage) describeProblem() string {
+	text := c.Component + ": " + c.describeCause()
 	if len(c.Faults) > 0 {
 		text += ": at " + c.Faults[0].URL + ", " + c.Faults[0].Text
 	}
@@ -140,73 +238,6 @@ func (d *Drift) describeProblem() string {
 		text += ": " + words.List(d.Files)
 	}
 	return text
-}
-
-// nodeSpecificText matches the parts of a problem that vary between nodes: the start time, the lag,
-// the local port and the backoff.
-var nodeSpecificText = regexp.MustCompile(`\bsince \d\d:\d\d:\d\d \w+|\bis \S+ behind\b|\S+:\d+->|; next attempt in \d+ s$`)
-
-// mergeNodeProblems returns the problems of all nodes, without their findings. A problem of several
-// nodes is listed once, in the words of the first. Nodes that wait for a peer come last, after the
-// cause of their wait.
-func mergeNodeProblems(nodes []Node) (all []Problem) {
-	nodesByKey := map[string][]string{}
-	problemByKey := map[string]Problem{}
-	var order []string
-
-	for i := range nodes {
-		delivers := make(map[string]bool, len(nodes[i].Queues))
-		for _, q := range nodes[i].Queues {
-			delivers[q.Component] = true
-		}
-
-		findings := min(len(nodes[i].Findings), len(nodes[i].Problems))
-		for _, text := range nodes[i].Problems[findings:] {
-			key := nodeSpecificText.ReplaceAllString(text, "")
-			if nodesByKey[key] == nil {
-				order = append(order, key)
-				problemByKey[key] = newProblem(text, delivers)
-			}
-			if !slices.Contains(nodesByKey[key], nodes[i].Name) {
-				nodesByKey[key] = append(nodesByKey[key], nodes[i].Name)
-			}
-		}
-	}
-
-	rank := func(key string) int {
-		if strings.Contains(key, waitsForNode) {
-			return 0
-		}
-		return len(nodesByKey[key])
-	}
-	slices.SortStableFunc(order, func(a, b string) int { return rank(b) - rank(a) })
-
-	for _, key := range order {
-		p := problemByKey[key]
-		p.Text = fmt.Sprintf("%s: %s", words.List(nodesByKey[key]), p.Text)
-		all = append(all, p)
-	}
-	return all
-}
-
-// newProblem classifies a problem that a node reports as text. delivers has the IDs of components
-// that deliver to receivers.
-func newProblem(text string, delivers map[string]bool) Problem {
-	id, rest, _ := strings.Cut(text, " ")
-	_, after, isDrop := strings.Cut(text, " dropped by ") // from an older build
-	if isDrop {
-		id, _, _ = strings.Cut(after, " ")
-	}
-	id = strings.TrimSuffix(id, ":")
-
-	switch {
-	case delivers[id], strings.Contains(rest, " behind in reading "):
-		isLoss := isDrop || strings.Contains(text, areDiscarded)
-		return Problem{Text: text, About: AboutDelivery, Component: id, IsLoss: isLoss}
-	case strings.HasPrefix(rest, "is unhealthy:"), strings.HasPrefix(rest, "is exited:"):
-		return Problem{Text: text, About: AboutComponent, Component: id}
-	}
-	return Problem{Text: text, About: AboutCluster}
 }
 
 // FindsTargets reports whether p is about a component that discovers or scrapes targets. If so,

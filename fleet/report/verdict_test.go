@@ -52,7 +52,11 @@ func TestOutageBeginsWithTheFirstFailure(t *testing.T) {
 // problemsOf returns the problems that a node reports after its cache has expired.
 func (tc *testCluster) problemsOf(node string) []Problem {
 	time.Sleep(cacheTTL + time.Millisecond)
-	return tc.nodes[node].Fleet(tc.t.Context()).Problems
+	list := tc.nodes[node].Fleet(tc.t.Context()).Problems
+	for i := range list {
+		list[i].Since = list[i].Since.UTC()
+	}
+	return list
 }
 
 // Failing targets are a problem until they recover. The start of an outage survives a change of
@@ -87,7 +91,11 @@ func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 			}
 			time.Sleep(interval)
 		}
-		check(Problem{Text: "11 of 59 targets down", About: AboutTargets})
+		down := Problem{
+			Text: "11 of 59 targets down", About: AboutTargets, Severity: SeverityWarning, Cause: "11 of 59 targets down",
+			Since: began.UTC(), Nodes: NewNodeSet("a", "b", "c"), Runbook: runbookTargetsDown,
+		}
+		check(down)
 
 		died := time.Now()
 		w.nodes["b"].stopped.Store(true)
@@ -96,8 +104,13 @@ func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 			p.Gone = true
 			p.DownAt = died
 		}, func(m *owner.Member) { m.Until = died })
-		missing := Problem{Text: "node b died at " + words.Time(died) + " and has not come back", About: AboutCluster}
-		check(missing, Problem{Text: "11 of 59 targets down", About: AboutTargets})
+		missing := Problem{
+			Text: "node b died at " + words.Time(died) + " and has not come back", About: AboutCluster,
+			Severity: SeverityWarning, Cause: "the node died and has not come back",
+			Since: died.UTC(), Nodes: NewNodeSet("b"), Runbook: runbookDeadNode,
+		}
+		down.Nodes = NewNodeSet("a", "c")
+		check(missing, down)
 		w.nodes["a"].scrape(11)
 		w.nodes["c"].scrape(11)
 		time.Sleep(2 * time.Second)
@@ -280,8 +293,8 @@ func TestFailingReceiverIsOneProblem(t *testing.T) {
 		for _, p := range w.problemsOf("a") {
 			got = append(got, p.Text)
 		}
-		if len(got) != 2 || !strings.HasPrefix(got[0], "a and b: prometheus.remote_write.y is unhealthy: ") ||
-			!strings.HasPrefix(got[1], "a and b: prometheus.remote_write.x cannot deliver to http://r/push since ") {
+		if len(got) != 2 || !strings.HasPrefix(got[1], "a and b: prometheus.remote_write.y is unhealthy: ") ||
+			!strings.HasPrefix(got[0], "a and b: prometheus.remote_write.x cannot deliver to http://r/push since ") {
 			t.Errorf("%q", got)
 		}
 	})

@@ -213,6 +213,7 @@ func (r *Reporter) handleRequest(ctx context.Context, req request) (any, error) 
 		if req.Handover {
 			return r.outageExchange.listHandover(), nil
 		}
+		r.local.loadSummary() // updates the outages
 		return r.outages.listOwned(), nil
 	case wantLogs:
 		if req.Logs == nil {

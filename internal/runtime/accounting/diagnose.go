@@ -17,7 +17,10 @@ type Finding struct {
 	Span      time.Duration `json:"span,omitempty"`  // in which they were counted
 	Reason    string        `json:"reason,omitempty"`
 
-	Reloaded    time.Time `json:"reloaded,omitzero"`     // with DropsAll
+	Since  time.Time `json:"since,omitzero"`  // zero: since Reloaded, or not known
+	Latest time.Time `json:"latest,omitzero"` // when the component last set the notice
+
+	Reloaded    time.Time `json:"reloaded,omitzero"`     // with DropsAll, IsCutOff and IsSilent
 	ShareBefore float64   `json:"shareBefore,omitempty"` // dropped before Reloaded, from 0 to 1
 }
 
@@ -28,13 +31,15 @@ type Kind string
 const (
 	Fails     Kind = "fails"      // the component loses or rejects items
 	DropsAll  Kind = "drops-all"  // it drops nearly everything since a reload
+	IsCutOff  Kind = "is-cut-off" // its items reach no writer since a reload
+	IsSilent  Kind = "is-silent"  // a source has had no items since a reload that changed it
 	HasErrors Kind = "has-errors" // a step fails for most items, which continue
 	Returns   Kind = "returns"    // it cannot forward most items
 	Grows     Kind = "grows"      // a target has many more series than before
 	IsDown    Kind = "is-down"    // an exporter cannot query its server
 	IsLate    Kind = "is-late"    // samples reach an aggregation after their interval
 	Resets    Kind = "resets"     // the inputs of an aggregation keep falling
-	Discards  Kind = "discards"   // a queue has dropped items; Diagnose leaves that to the status of endpoints
+	Discards  Kind = "discards"   // a queue has lost items; Diagnose leaves that to the status of endpoints
 )
 
 const (
@@ -80,9 +85,8 @@ func (a *account) dropsAll(now time.Time) bool {
 		return false
 	}
 
-	isNearlyAll := kept < maxKeptShare || a.unit == Samples // series such as up usually remain
 	isRecent := !a.reload.at.IsZero() && now.Sub(a.reload.at) < dropReportSpan
-	return isRecent && isNearlyAll && kept*minKeptFactor < keptBefore
+	return isRecent && isSteepDrop(a.unit, kept, keptBefore)
 }
 
 // NoteReload must precede a reload. An account that drops everything since an earlier reload keeps
@@ -136,6 +140,11 @@ func (l *Ledger) SetNotice(f Finding, d time.Duration) {
 	now := time.Now()
 	if f.Count >= l.notice.Count || l.notice.until.Sub(now) < d/2 {
 		f.Reason = truncateText(f.Reason)
+		f.Latest = now
+		f.Since = now
+		if l.notice.Kind == f.Kind && now.Before(l.notice.until) {
+			f.Since = l.notice.Since
+		}
 		l.notice = notice{f, now.Add(d)}
 	}
 }
@@ -150,6 +159,10 @@ func (l *Ledger) Diagnose(id string, now time.Time) (list []Finding) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
+	if f, ok := l.findCutOffLocked(id, now); ok {
+		return []Finding{f} // its drops and failures are effects
+	}
+
 	add := func(kind Kind, a *account, count, total int64) {
 		list = append(list, Finding{
 			Kind:      kind,
@@ -160,6 +173,7 @@ func (l *Ledger) Diagnose(id string, now time.Time) (list []Finding) {
 			Total:     max(total, count),
 			Span:      max(min(now.Sub(a.opened), findingSpan), time.Second),
 			Reason:    a.last.Error,
+			Since:     a.findFailureStart(),
 		})
 	}
 
@@ -204,7 +218,34 @@ func (l *Ledger) Diagnose(id string, now time.Time) (list []Finding) {
 		n.Component = id
 		list = append(list, n.Finding)
 	}
+
+	// Another finding, such as rejected requests, explains the silence better.
+	if f, ok := l.findSilenceLocked(id, now); ok && len(list) == 0 {
+		list = append(list, f)
+	}
 	return list
+}
+
+// findFailureStart returns the start of the latest failures and errors that are less than findingSpan
+// apart, as far as the history shows it.
+func (a *account) findFailureStart() time.Time {
+	start := a.last.At
+	for i, r := range slices.Backward(a.history) {
+		var before Counts
+		if i > 0 {
+			before = a.history[i-1].Counts
+		}
+
+		at := time.Unix(r.at, 0)
+		if start.Sub(at) > findingSpan {
+			break
+		}
+		hasFailures := r.Failed+r.Errors > before.Failed+before.Errors
+		if hasFailures && at.Before(start) {
+			start = at
+		}
+	}
+	return start
 }
 
 func isMajority(n, total int64) bool {
@@ -237,9 +278,11 @@ func (l *Ledger) describeDropLocked(id string, total *account) Finding {
 
 // RemoveEffects removes the findings of a node's components that only pass on another's failure.
 func RemoveEffects(list []Finding) []Finding {
-	hasCause := slices.ContainsFunc(list, func(f Finding) bool { return f.Kind == Fails })
+	hasCause := slices.ContainsFunc(list, func(f Finding) bool { return f.Kind == Fails || f.Kind == IsCutOff })
+	dropsTargets := slices.ContainsFunc(list, func(f Finding) bool { return f.Kind == DropsAll && f.Unit == Targets })
+
 	return slices.DeleteFunc(list, func(f Finding) bool {
-		isEffect := f.Kind == Returns && hasCause
+		isEffect := (f.Kind == Returns && hasCause) || (f.Kind == IsSilent && dropsTargets)
 		hasCause = hasCause || f.Kind == Returns // receivers of data come before their sources
 		return isEffect
 	})

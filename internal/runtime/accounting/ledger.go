@@ -18,6 +18,7 @@ type Ledger struct {
 	recorded time.Time // of the last call of Record
 	reloaded time.Time // of the last call of NoteReload
 	notice   notice
+	cutOff   cutOff
 	creates  Unit // see MarkCreated
 }
 
@@ -31,6 +32,7 @@ type account struct {
 	last    Failure
 	history history
 	reload  baseline
+	watch   silenceWatch
 }
 
 func (a *account) count() Counts { return a.added.Plus(a.copied) }

@@ -1,0 +1,144 @@
+package report
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/report/words"
+)
+
+// A NodeProblem is a problem as one node reports it. Its Text and Nodes do not name the node.
+type NodeProblem struct {
+	Problem
+
+	Key           string `json:"key"`                // equal for the problems that have one cause
+	Rank          int    `json:"rank,omitempty"`     // the highest of one Key describes the cause best
+	MayBeHandover bool   `json:"handover,omitempty"` // a delay so short that a restart can cause it
+}
+
+// nodeSpecificText matches the parts of a message that vary between nodes: the start time, the lag,
+// the local port and the backoff.
+var nodeSpecificText = regexp.MustCompile(
+	`\bsince (\d\d:\d\d:\d\d \w+|\d{4}-\S+)|\bis \S+ behind\b|\S+:\d+->|; next attempt in \d+ s$`)
+
+// newWarning returns a problem whose text identifies its cause.
+func newWarning(text, cause, runbook string) NodeProblem {
+	return NodeProblem{Key: nodeSpecificText.ReplaceAllString(text, ""), Problem: Problem{
+		Text:     text,
+		About:    AboutCluster,
+		Severity: SeverityWarning,
+		Cause:    shortenCause(cause),
+		Runbook:  runbook,
+	}}
+}
+
+// NewHealthProblem returns the problem of a component whose state is unhealthy or exited.
+func NewHealthProblem(id, state, message string, since time.Time) NodeProblem {
+	p := newWarning(id+" is "+state+": "+message, cmp.Or(message, "it is "+state), runbookUnhealthy)
+	p.About = AboutComponent
+	p.Component = id
+	p.Since = since
+	return p
+}
+
+// NewMembershipProblem returns a problem with a node's name, clock, peers or location.
+func NewMembershipProblem(text string) NodeProblem {
+	cause, _, _ := strings.Cut(text, ": ")
+	return newWarning(text, cause, runbookMembership)
+}
+
+// NewFaultProblem returns the problem of a node that cannot do its work. fault is the fault in a
+// few words, or empty if it is over.
+func NewFaultProblem(text, fault string) NodeProblem {
+	return newWarning(text, cmp.Or(fault, text), runbookNodeFault)
+}
+
+// newReadLagProblem returns the problem of a component that is behind in reading logs.
+func newReadLagProblem(id, text string, since time.Time) NodeProblem {
+	return NodeProblem{Key: id + " reading", Problem: Problem{
+		Text:      text,
+		About:     AboutDelivery,
+		Component: id,
+		Severity:  SeverityDelayed,
+		Cause:     "logs are written faster than they are read",
+		Since:     since,
+		Runbook:   runbookReadLag,
+	}}
+}
+
+// newSkipProblem returns the problem of a node that has skipped scrapes.
+func newSkipProblem(text string, since time.Time) NodeProblem {
+	p := newWarning(text, "scrapes were skipped", runbookSlotsMissed)
+	p.Severity = SeverityLost
+	p.Since = since
+	return p
+}
+
+// configRejected begins the text about a node that has rejected its configuration.
+const configRejected = "the latest configuration was rejected"
+
+// listConfigProblems returns a problem if the node rejected its latest configuration.
+func listConfigProblems(n *Node) []NodeProblem {
+	if n.Config.Err == "" {
+		return nil
+	}
+
+	p := newWarning(configRejected+", and the previous one still runs: "+n.Config.Err, configRejected, runbookLoadFailed)
+	for _, e := range n.Events {
+		if e.Kind == eventRefused && e.Node == n.Name {
+			p.Since = e.At
+		}
+	}
+	return []NodeProblem{p}
+}
+
+// A problemGroup has the problems of several nodes that have one key.
+type problemGroup struct {
+	best  NodeProblem // the first one with the highest rank
+	since time.Time
+	nodes []string
+}
+
+// add adds the problem of a node.
+func (g *problemGroup) add(node string, p NodeProblem) {
+	if p.Rank > g.best.Rank {
+		g.best = p
+	}
+	g.since = chooseEarlier(g.since, p.Since)
+	g.nodes = slices.Compact(append(g.nodes, node))
+}
+
+// mergeNodeProblems returns the problems of all nodes, without their findings. Each cause is listed
+// once, and one of more nodes comes first.
+func mergeNodeProblems(f *Fleet) (all []Problem) {
+	isRestarting := hasRecentLeave(f)
+	byKey := map[string]*problemGroup{}
+	var groups []*problemGroup
+
+	for i := range f.Nodes {
+		for _, p := range listNodeProblems(&f.Nodes[i], f.At) {
+			if p.MayBeHandover && isRestarting {
+				continue
+			}
+
+			if byKey[p.Key] == nil {
+				byKey[p.Key] = &problemGroup{best: p}
+				groups = append(groups, byKey[p.Key])
+			}
+			byKey[p.Key].add(f.Nodes[i].Name, p)
+		}
+	}
+
+	slices.SortStableFunc(groups, func(a, b *problemGroup) int { return len(b.nodes) - len(a.nodes) })
+	for _, g := range groups {
+		p := g.best.Problem
+		p.Text = words.List(g.nodes) + ": " + p.Text
+		p.Since = g.since
+		p.Nodes = NewNodeSet(g.nodes...)
+		all = append(all, p)
+	}
+	return all
+}

@@ -1,0 +1,120 @@
+package report
+
+import (
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+)
+
+// This file separates faults from the effects of planned changes: restarts, rollouts, new pods and
+// new rules.
+
+const (
+	// discoveryLag is how long the discovery of some nodes may be behind that of the others.
+	discoveryLag = 15 * time.Second
+
+	// restartEffectTime is how long a join or a leave may delay data.
+	restartEffectTime = 90 * time.Second
+
+	// dropWarningTime is how long a rule that drops most samples, but not all, is reported.
+	dropWarningTime = 5 * time.Minute
+)
+
+// isSettling reports whether a rollout or the lag of discovery explains why the nodes disagree
+// about the targets of a component.
+func isSettling(f *Fleet, c *Coverage) bool {
+	if c.Since.IsZero() || c.UnlistedHosts > 0 {
+		return false
+	}
+
+	isRollingOut := slices.ContainsFunc(f.Drift, func(d Drift) bool { return !d.IsPersistent })
+	// The last check may precede the last step of the rollout.
+	isOutdated := slices.ContainsFunc(f.Nodes, func(n Node) bool {
+		return n.Config.Loaded.After(c.Since) && f.At.Sub(n.Config.Loaded) < discoveryLag
+	})
+	if isRollingOut || isOutdated {
+		return true
+	}
+
+	if len(c.Faults) == 0 {
+		return f.At.Sub(c.Since) < discoveryLag
+	}
+	isLasting := func(fault Fault) bool { return fault.Label != "" || f.At.Sub(fault.Since) >= discoveryLag }
+	return c.Multiple == 0 && !slices.ContainsFunc(c.Faults, isLasting)
+}
+
+// hasRecentLeave reports whether a node is leaving, or has just left.
+func hasRecentLeave(f *Fleet) bool {
+	return hasEventBefore(f.Nodes, f.At, eventLeaving, eventLeft)
+}
+
+// followsMembershipChange reports whether a node joined or left shortly before the time at.
+func followsMembershipChange(nodes []Node, at time.Time) bool {
+	return hasEventBefore(nodes, at, eventLeaving, eventLeft, eventJoining, eventJoined)
+}
+
+// hasEventBefore reports whether a node has observed an event of a peer within restartEffectTime
+// before at, with one of the kinds.
+func hasEventBefore(nodes []Node, at time.Time, kinds ...string) bool {
+	matches := func(e Event) bool {
+		isRecent := !e.At.After(at) && at.Sub(e.At) < restartEffectTime
+		return isRecent && e.Node != e.Seen && slices.Contains(kinds, e.Kind)
+	}
+	return slices.ContainsFunc(nodes, func(n Node) bool { return slices.ContainsFunc(n.Events, matches) })
+}
+
+// judgeByFleet returns a finding about a reload with the counts of all nodes that run the same
+// configuration, and whether it holds for them. Any other finding holds unchanged.
+func judgeByFleet(s fleetFinding, f *Fleet) (_ fleetFinding, holds bool) {
+	if s.Kind == accounting.IsSilent {
+		return s, sumOtherShares(s, f.Nodes).Total == 0
+	}
+	if s.Kind != accounting.DropsAll || s.Unit == accounting.Targets {
+		return s, true
+	}
+
+	others := sumOtherShares(s, f.Nodes)
+	s.Count += others.Dropped
+	s.Total += others.Total
+
+	// The share of samples is known once each target has been scraped.
+	age := f.At.Sub(s.Reloaded)
+	isIncomplete := s.Unit == accounting.Samples && s.Count < s.Total && age < findScrapeInterval(f.Nodes)
+	hasExpired := !s.KeepsNearlyNothing() && age >= dropWarningTime
+	return s, s.IsSteepDrop() && !isIncomplete && !hasExpired
+}
+
+// sumOtherShares adds up the shares of the nodes that lack a finding, although they run the same
+// configuration as a node that has it.
+func sumOtherShares(s fleetFinding, nodes []Node) (sum accounting.Share) {
+	hasFinding := map[string]bool{} // by configuration hash
+	for i := range nodes {
+		if slices.Contains(s.nodes, nodes[i].Name) {
+			hasFinding[nodes[i].Config.Hash] = true
+		}
+	}
+
+	for i := range nodes {
+		if !hasFinding[nodes[i].Config.Hash] || slices.Contains(s.nodes, nodes[i].Name) {
+			continue
+		}
+		for _, share := range nodes[i].Shares {
+			if share.Component == s.Component && share.Unit == s.Unit {
+				sum.Dropped += share.Dropped
+				sum.Total += share.Total
+			}
+		}
+	}
+	return sum
+}
+
+// findScrapeInterval returns the longest scrape interval of the components, at most a minute.
+func findScrapeInterval(nodes []Node) (longest time.Duration) {
+	for i := range nodes {
+		for _, d := range nodes[i].Targets {
+			longest = max(longest, d.Interval)
+		}
+	}
+	return min(longest, time.Minute)
+}
