@@ -77,6 +77,12 @@ func (p *Pipeline) ListBalances(q accounting.Query) (list []accounting.Balance) 
 	return list
 }
 
+// IsRelay reports whether a component sends its items to the nodes of its own cluster.
+func (p *Pipeline) IsRelay(id string) bool {
+	relay, ok := findComponentAs[component.Relay](p.store, id)
+	return ok && relay.SendsToCluster()
+}
+
 // Diagnose returns the faults that the ledgers show, one for each cause.
 func (p *Pipeline) Diagnose() (list []accounting.Finding) { return p.store.diagnoseLedgers() }
 

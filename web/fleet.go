@@ -69,6 +69,10 @@ func (s *Server) registerFleetAPI(mux *http.ServeMux, prefix string) {
 			get("volume", func(r *http.Request) (any, error) { return s.fleetVolume(r, accounts) })
 		}
 
+		if reporter, ok := s.cfg.Fleet.(ui.SignalReporter); ok {
+			get("signals", func(r *http.Request) (any, error) { return reporter.Signals(r.Context()), nil })
+		}
+
 		mux.HandleFunc("GET "+root+fleetAPI+"tap", func(w http.ResponseWriter, r *http.Request) {
 			id := strings.Trim(path.Clean("/"+r.FormValue("component")), "/")
 			target := url.URL{Path: prefix + tapPath + id, RawQuery: r.URL.RawQuery}

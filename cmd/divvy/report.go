@@ -44,6 +44,7 @@ func (c *Collector) newReporter() *report.Reporter {
 		Sources:      c.inventory.listLogSources,
 		Losses:       c.inventory.listLosses,
 		Balances:     c.pipeline.ListBalances,
+		IsRelay:      c.pipeline.IsRelay,
 		AddVolume:    c.inventory.addVolume,
 		Taps:         tap.NewHub(c.cfg.Cluster.Node.Name, c.pipeline.FindFeed),
 		SampleSeries: c.inventory.sampleSeries,

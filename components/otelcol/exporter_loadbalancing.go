@@ -7,6 +7,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/collector/component"
@@ -141,6 +142,8 @@ type balancer struct {
 	finder  *cell.Cell[memberFinder]
 	members *cell.Cell[balance.Members]
 	last    values
+
+	sendsToCluster atomic.Bool
 }
 
 func (k *kind) newBalancer(env kinds.Env, args any) (kinds.Instance[any], error) {
@@ -207,8 +210,12 @@ func (b *balancer) Update(args any) error {
 		b.finder.Set(c.Resolver.newFinder(b.env))
 	}
 	b.last = m
+	b.sendsToCluster.Store(c.Resolver.Cluster.HasValue())
 	return nil
 }
+
+// SendsToCluster implements component.Relay.
+func (b *balancer) SendsToCluster() bool { return b.sendsToCluster.Load() }
 
 // buildBalancerStoreSettings returns the queue and retry settings. Top-level blocks take precedence
 // over the blocks in protocol.otlp.

@@ -123,11 +123,11 @@ func TestFiltersApplyWhileTyped(t *testing.T) {
 	fx := newFixture(t, 5)
 	fx.startNodes("a")
 	p := openTab(t, displayModes[0])
-	p.openURL(fx.nodes["a"].url("/"))
+	p.openURL(fx.nodes["a"].url("/components"))
 	p.awaitText("discovery.http.shops")
 	p.runActions(input.DispatchKeyEvent(input.KeyRawDown).WithKey("/"), input.InsertText("remote"))
 	p.waitUntil("one row is left", `document.querySelectorAll("tbody tr").length === 1`)
-	if url := eval[string](p, "location.href"); !strings.HasSuffix(url, "/?q=remote") {
+	if url := eval[string](p, "location.href"); !strings.HasSuffix(url, "/components?q=remote") {
 		t.Errorf("the URL is %s", url)
 	}
 	if typed := eval[string](p, "document.activeElement.value"); typed != "remote" {
@@ -191,7 +191,7 @@ func TestHealthKeepsItsTimestamp(t *testing.T) {
 	fx := newFixture(t, 5)
 	fx.startNodes("a")
 	p := openTab(t, displayModes[0])
-	p.openURL(fx.nodes["a"].url("/"))
+	p.openURL(fx.nodes["a"].url("/components"))
 	for _, id := range []string{"discovery.http.shops", "prometheus.scrape.shops"} {
 		p.waitUntil(id+" has been healthy for some seconds", `[...document.querySelectorAll("tbody tr")].some(r =>
 			r.innerText.includes("`+id+`") && /\b([6-9]|\d\d) s ago/.test(r.innerText))`)

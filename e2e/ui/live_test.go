@@ -21,8 +21,8 @@ func TestKilledNodeIsShownWithoutAReload(t *testing.T) {
 	fx.nodes["c"].kill()
 	p.waitUntil("the death of c is shown", `document.querySelector("#events").innerText.includes("died")`)
 	t.Logf("the page showed the death %s after the kill", time.Since(began).Round(100*time.Millisecond))
-	p.waitUntil("its death stays a problem", `document.querySelector("#strip").innerText.includes("node c died at ")`)
-	p.waitUntil("c does not serve", `!document.querySelector("#node-c .badge")?.innerText.includes("serving")`)
+	p.waitUntil("its death stays a problem", `document.querySelector("#strip").innerText.includes("died")`)
+	p.waitUntil("c is listed as dead", `document.querySelector("#node-c .badge")?.innerText === "dead"`)
 	if !eval[bool](p, `window.same === true`) {
 		t.Error("the page was loaded again")
 	}

@@ -11,7 +11,8 @@ type route struct{ name, path, text string }
 
 // routes lists every kind of page. TARGET stands for the query of a target.
 var routes = []route{
-	{"components", "/", "discovery.relabel.shops"},
+	{"overview", "/", "Delivered"},
+	{"components", "/components", "discovery.relabel.shops"},
 	{"component", "/component/prometheus.remote_write.store", "password"},
 	{"component-module", "/component/till.first", "Components inside"},
 	{"component-inside", "/component/till.first/prometheus.relabel.article", "source_labels"},

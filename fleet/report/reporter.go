@@ -58,6 +58,9 @@ type Config struct {
 	// HasPartialTargets reports whether a component gets its targets from shared discovery.
 	HasPartialTargets func(component string) bool
 
+	// IsRelay reports whether a component sends its items to the nodes of this cluster.
+	IsRelay func(component string) bool
+
 	// Try fetches a target once from this node, and discards the response.
 	Try func(ctx context.Context, component string, key owner.Key) status.Scrape
 
@@ -139,6 +142,7 @@ type Reporter struct {
 
 	lastCheck  *cell.Cell[checkResult] // set by Run
 	nodes      cachedValue[pollResult[Node]]
+	signals    cachedValue[Signals]
 	eventLists cachedValue[[][]Event] // events of each node
 	refresh    chan struct{}          // signals Run to poll the nodes again
 }

@@ -36,6 +36,7 @@ import (
 //	{"want":"pair","partner":…}     brief
 //	{"want":"dropped","dropped":…}  Dropped
 //	{"want":"balance","balance":…}  []accounting.Balance
+//	the same with "bySignal":true   nodeSignals
 //	{"want":"volume","volume":…}    volume.Report
 //	{"want":"families","volume":…}  []volume.FamilyCount
 //	{"want":"groups","volume":…}    [][]volume.GroupCount
@@ -62,6 +63,8 @@ type request struct {
 	Limit   int              `json:"limit,omitempty"`
 
 	Candidates []volume.Candidate `json:"candidates,omitempty"` // with groups
+
+	BySignal bool `json:"bySignal,omitempty"` // with balance
 }
 
 // Values of request.Want.
@@ -231,6 +234,9 @@ func (r *Reporter) handleRequest(ctx context.Context, req request) (any, error) 
 	case wantDropped:
 		return r.findDropped(*cmp.Or(req.Dropped, &DroppedQuery{})), nil
 	case wantBalance:
+		if req.BySignal {
+			return r.sumLocalSignals(req.Balance), nil
+		}
 		return r.listBalances(req.Balance), nil
 	case wantVolume:
 		return r.volume.measureVolume(req.Volume), nil

@@ -75,6 +75,9 @@ type (
 	// An Accountant has counts that are not in the ledger of Env.Flow: see Ledger.SetCopies.
 	Accountant interface{ ListCounts() []accounting.Entry }
 
+	// A Relay may send its items to the nodes of its own cluster, where they enter again.
+	Relay interface{ SendsToCluster() bool }
+
 	// A VolumeSource reports the series or the traffic that it sends.
 	VolumeSource interface{ AddVolume(*volume.Builder) }
 

@@ -67,34 +67,3 @@ func plotAccount(id string, a accounting.Account) plot {
 	}
 	return p
 }
-
-// failingState replaces "healthy" on the pages for a component whose data fails.
-const failingState = "failing"
-
-// indexProblems returns the worst problem of each component.
-func indexProblems(list []report.Problem) map[string]string {
-	texts := map[string]string{}
-	for _, p := range slices.Backward(list) {
-		texts[p.Component] = p.Text
-	}
-	return texts
-}
-
-// addProblem marks a healthy component for which the fleet reports a problem.
-func (row componentRow) addProblem(problems map[string]string) componentRow {
-	if text := problems[row.ID]; text != "" && row.State == "healthy" {
-		row.State = failingState
-		row.Message = text
-	}
-	return row
-}
-
-// addProblems marks the same components in the drawing and in the list.
-func (p graphPage) addProblems(problems map[string]string) {
-	for i := range p.Rows {
-		p.Rows[i].componentRow = p.Rows[i].addProblem(problems)
-		if p.Nodes != nil {
-			p.Nodes[i].State = p.Rows[i].State
-		}
-	}
-}

@@ -12,10 +12,9 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
-// clusteringView is the model of /clustering: problems, nodes, load distribution and events.
+// clusteringView is the model of /clustering: coverage, nodes, load distribution and events.
 type clusteringView struct {
 	Cluster  string
-	Problems problemList
 	Sentence string // summary shown if coverage is complete
 	Quorum   quorumView
 	Coverage []coverageView // components with faults first
@@ -60,7 +59,7 @@ func (v *clusteringView) truncateNodes() {
 		return
 	}
 
-	slices.SortStableFunc(v.Nodes, func(a, b nodeView) int { return cmp.Compare(a.sortRank(), b.sortRank()) })
+	sortNodesByUrgency(v.Nodes)
 	v.More = len(v.Nodes) - nodeRows
 	v.Nodes = v.Nodes[:nodeRows]
 }
@@ -71,7 +70,6 @@ func newClusteringView(f report.Fleet, events []report.Event) clusteringView {
 	nodes := nodeViews(f)
 	v := clusteringView{
 		Cluster:  f.Cluster,
-		Problems: newProblemList(f.Problems, clusterProblems),
 		Quorum:   newQuorumView(f.Quorum, f.At),
 		Coverage: coverageViews(f),
 		Whole:    f.Quorum.Admits,
@@ -297,7 +295,7 @@ type nodeView struct {
 	Drifts      bool   // its configuration differs from the majority's
 }
 
-// nodeViews returns a row for each node, with unresponsive nodes last.
+// nodeViews returns a row for each node, with unresponsive and dead nodes last.
 func nodeViews(f report.Fleet) []nodeView {
 	drifts := driftPredicate(f)
 	var views []nodeView
@@ -338,6 +336,21 @@ func nodeViews(f report.Fleet) []nodeView {
 		}
 		views = append(views, v)
 	}
+	return addDeadNodes(views, f)
+}
+
+// addDeadNodes adds a row for each node that has died in the last hour. It replaces the row of a
+// node that is also listed as silent.
+func addDeadNodes(views []nodeView, f report.Fleet) []nodeView {
+	for _, death := range f.ListDeaths() {
+		views = slices.DeleteFunc(views, func(v nodeView) bool { return v.Name == death.Node })
+		views = append(views, nodeView{
+			Node:        report.Node{Name: death.Node},
+			Silent:      "since " + human.Clock(f.At, death.At),
+			Tone:        "bad",
+			Description: "dead",
+		})
+	}
 	return views
 }
 
@@ -362,6 +375,10 @@ func nodeState(n report.Node, now time.Time) (tone, text string) {
 	default:
 		return "bad", cmp.Or(n.Stage, n.State)
 	}
+}
+
+func sortNodesByUrgency(nodes []nodeView) {
+	slices.SortStableFunc(nodes, func(a, b nodeView) int { return cmp.Compare(a.sortRank(), b.sortRank()) })
 }
 
 // sortRank orders nodes by urgency; 0 is the most urgent.

@@ -191,13 +191,13 @@ func TestProblemsAreLinked(t *testing.T) {
 			fleet.Status.Problems = list
 			w := httptest.NewRecorder()
 			u.ServeHTTP(w, httptest.NewRequest("GET", "/divvy/", nil))
-			if want := `<a href="/divvy` + path + `">` + p.Text + `</a>`; !strings.Contains(w.Body.String(), want) {
+			if want := `href="/divvy` + path + `" title="` + p.Text + `">` + p.Text + `</a>`; !strings.Contains(w.Body.String(), want) {
 				t.Errorf("%s is not on the page", want)
 			}
 		}
 	}
 	f(report.Problem{Text: "11 of 59 targets down", About: report.AboutTargets}, "/targets?health=down")
-	f(report.Problem{Text: "cannot deliver", About: report.AboutDelivery}, "/remote-write")
+	f(report.Problem{Text: "cannot deliver", About: report.AboutDelivery}, "/delivery")
 	f(report.Problem{Text: "n4 died", About: report.AboutCluster}, "/clustering")
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/pipeline"
 )
 
@@ -31,6 +32,7 @@ type stateCount struct {
 type componentRow struct {
 	ID, Module, State, Message string
 	Since                      time.Time
+	Severity                   report.Severity // of its worst problem, if it has one
 }
 
 // rootModule stands for the root, whose ID is empty, in a query.
@@ -52,10 +54,37 @@ func newComponentRow(c pipeline.ComponentState) componentRow {
 	return componentRow{
 		ID:      c.ID,
 		Module:  cmp.Or(c.ModuleID, rootModule),
-		State:   c.Health.State.String(),
+		State:   describeHealth(c),
 		Message: c.Health.Message,
 		Since:   c.Health.Since,
 	}
+}
+
+// unhealthyState is the only red state of a component on the pages.
+const unhealthyState = "unhealthy"
+
+// describeHealth returns the state of a component on this node.
+func describeHealth(c pipeline.ComponentState) string {
+	if isUnhealthy(c) {
+		return unhealthyState
+	}
+	return c.Health.State.String()
+}
+
+// addProblem marks a component for which any node reports a problem.
+func (row componentRow) addProblem(problems map[string]report.Problem) componentRow {
+	p, ok := problems[row.ID]
+	if !ok {
+		return row
+	}
+
+	row.Severity = p.Severity
+	if row.State != unhealthyState {
+		row.State = unhealthyState
+		row.Message = p.Cause
+		row.Since = cmp.Or(p.Since, row.Since)
+	}
+	return row
 }
 
 // listComponents filters, sorts and paginates the components according to l.
@@ -96,13 +125,18 @@ func (row componentRow) matchesFilters(l pageURL) bool {
 		}
 	}
 
-	matchesHealth := l.Get("health") == "" || l.Get("health") == row.State
+	health := l.Get("health")
+	if health == "failing" || health == "exited" { // in links from released versions
+		health = unhealthyState
+	}
+
+	matchesHealth := health == "" || health == row.State
 	matchesModule := l.Get("module") == "" || l.Get("module") == row.Module
 	return matchesHealth && matchesModule
 }
 
 // healthOrder lists the states, most urgent first.
-var healthOrder = [...]string{"unhealthy", "exited", failingState, "unknown", "healthy"}
+var healthOrder = [...]string{unhealthyState, "unknown", "healthy"}
 
 // sortComponents sorts rows by id, since or health (the default). The prefix "-" reverses the
 // order.
@@ -116,7 +150,8 @@ func sortComponents(rows []componentRow, key string) {
 		byID := compareNatural(a.ID, b.ID)
 		switch key {
 		case "health", "":
-			return cmp.Or(slices.Index(healthOrder[:], a.State)-slices.Index(healthOrder[:], b.State), byID)
+			byState := slices.Index(healthOrder[:], a.State) - slices.Index(healthOrder[:], b.State)
+			return cmp.Or(byState, rankSeverity(a.Severity)-rankSeverity(b.Severity), byID)
 		case "since":
 			return cmp.Or(a.Since.Compare(b.Since), byID)
 		}

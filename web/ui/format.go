@@ -18,6 +18,8 @@ func (u *UI) templateFuncs() template.FuncMap {
 		"below": func(path string) string { return u.cfg.Prefix + path }, // href of a path that is escaped already
 		"asset": u.assets.url,
 		"badge": formatBadge,
+		"icon":  formatIcon,
+		"names": joinNames,
 		"ago":   func(t time.Time) template.HTML { return formatAgo(u.cfg.Now(), t) },
 		"clock": func(t time.Time) template.HTML { return formatClock(u.cfg.Now(), t) },
 		"count": func(n any) string { return human.Count(int64(toFloat(n))) },
@@ -37,6 +39,8 @@ func (u *UI) templateFuncs() template.FuncMap {
 		"pairs":   labelPairs,
 		"typed":   formatLabels,
 		"heading": func(l pageURL, key, name string) sortHeader { return l.newSortHeader(key, name) },
+
+		"problemPath": findProblemPath,
 	}
 }
 

@@ -44,7 +44,14 @@ type graphNode struct {
 	Modules                []string // modules that it created
 	Loss                   string   // the rate of failed or dropped items
 	IsFailing              bool
+	Cause                  graphText // why it is unhealthy
 	X, Y, W, H             float64
+}
+
+// A graphText is a paragraph in a box.
+type graphText struct {
+	Text    string
+	Y, W, H float64
 }
 
 // A graphEdge is a curve from box to box.
@@ -83,8 +90,8 @@ func (u *UI) graphModel(r *http.Request) (any, error) {
 	window := max(time.Duration(seconds)*time.Second, minWindow)
 	balances := u.fetchBalances(r.Context(), accounting.Query{Window: window})
 
-	p := drawGraph(module, all, listTotals(all, balances.Components))
-	p.addProblems(indexProblems(u.listProblems(r.Context())))
+	marked := markProblems(all, u.listProblems(r.Context()))
+	p := drawGraph(module, marked, listTotals(all, balances.Components))
 	p.Fleet = balances
 	p.Windows = windowOptions(balances.Window, minWindow)
 
@@ -132,6 +139,10 @@ func drawGraph(module string, all []pipeline.ComponentState, totals map[string][
 			n.W = max(n.W, 200)
 			n.H += 16
 		}
+		if isUnhealthy(c) {
+			n.addCause(c.Health.Message)
+		}
+
 		p.Nodes = append(p.Nodes, n)
 		g.Sizes = append(g.Sizes, layered.Size{W: n.W, H: n.H})
 	}
@@ -214,21 +225,23 @@ func curveThrough(points []layered.Point) string {
 	return b.String()
 }
 
+// graphNodeHeight is the height of a box that has only its names.
+const graphNodeHeight = 46
+
 // newGraphNode returns the box of a component, which is as wide as its names.
 func newGraphNode(c pipeline.ComponentState) graphNode {
 	const (
 		charWidth = 7.3
 		padding   = 36
-		height    = 46
 	)
 
 	n := graphNode{
 		ID:      c.ID,
 		Kind:    c.Name,
 		Label:   c.Label,
-		State:   c.Health.State.String(),
+		State:   describeHealth(c),
 		Modules: c.ModuleIDs,
-		H:       height,
+		H:       graphNodeHeight,
 	}
 	if n.Label == "" {
 		n.Kind = ""
@@ -240,6 +253,27 @@ func newGraphNode(c pipeline.ComponentState) graphNode {
 		n.W += 44
 	}
 	return n
+}
+
+// addCause enlarges the box by up to three lines of the reason why it is red. The browser wraps the
+// text, because a secret that is split here would not be masked.
+func (n *graphNode) addCause(cause string) {
+	const (
+		minWidth   = 270
+		padding    = 33
+		columns    = 32
+		maxLines   = 3
+		lineHeight = 16
+	)
+
+	n.W = max(n.W, minWidth)
+	if n.Loss == "" {
+		n.H = graphNodeHeight
+	}
+
+	lines := min(maxLines, 1+len(cause)/columns)
+	n.Cause = graphText{Text: cause, Y: n.H - 5, W: n.W - padding, H: float64(lines * lineHeight)}
+	n.H += n.Cause.H
 }
 
 // moduleBreadcrumbs returns the path to a module, outermost first. Enclosing modules link to their

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -21,37 +20,22 @@ type layoutModel struct {
 	Model                  any
 }
 
-// A problemList holds problems, most severe first.
-type problemList struct {
-	Count int
-	First []report.Problem // may be truncated
-}
+// bannerProblems limits the problems in the status banner of each page.
+const bannerProblems = 20
 
-// newProblemList returns a list that shows at most limit problems.
-func newProblemList(all []report.Problem, limit int) problemList {
-	return problemList{len(all), all[:min(len(all), limit)]}
-}
-
-// More returns the number of omitted problems.
-func (l problemList) More() int { return l.Count - len(l.First) }
-
-// Limits for the problems in the status banner of each page, and on the Clustering page.
-const (
-	bannerProblems  = 20
-	clusterProblems = 200
-)
-
+// A navLink is an entry of the navigation bar. Its section is also the name of its icon.
 type navLink struct{ Section, Path, Name string }
 
 // navLinks returns the links of the navigation bar.
 func navLinks() []navLink {
 	return []navLink{
-		{"components", "/", "Components"},
+		{"overview", "/", "Overview"},
+		{"components", "/components", "Components"},
 		{"graph", "/graph", "Graph"},
 		{"clustering", "/clustering", "Clustering"},
 		{"targets", "/targets", "Targets"},
 		{"logs", "/logs", "Logs"},
-		{"remote-write", "/remote-write", "Remote write"},
+		{"delivery", "/delivery", "Delivery"},
 		{"volume", "/volume", "Volume"},
 		{"relabel", "/relabel", "Try rules"},
 	}

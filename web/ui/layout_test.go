@@ -155,7 +155,7 @@ func getPage(u *UI, path string, headers ...string) *httptest.ResponseRecorder {
 
 // partPages are paths of pages that need no fleet.
 var partPages = []string{
-	"/", "/?q=part&health=healthy&sort=-since", "/component/test.part.one", "/component/inner.box",
+	"/", "/components", "/components?q=part&health=healthy&sort=-since", "/component/test.part.one", "/component/inner.box",
 	"/component/inner.box/test.part.deep", "/graph", "/graph/inner.box", "/debug/test.part.one", "/nowhere",
 	"/relabel?labels=job%3Dapi&rules=-+action:+drop&from=test.part.one",
 }
@@ -218,7 +218,7 @@ func TestNoLinkIsBroken(t *testing.T) {
 		for _, m := range links.FindAllStringSubmatch(getPage(u, path).Body.String(), -1) {
 			to := strings.ReplaceAll(m[1], "&amp;", "&")
 			switch to {
-			case "/metrics", "/-/support", "/clustering", "/targets", "/logs", "/remote-write": // served elsewhere, or need a Fleet
+			case "/metrics", "/-/support", "/clustering", "/targets", "/clustering?all=yes", "/logs", "/delivery", "/remote-write": // served elsewhere, or need a Fleet
 				continue
 			}
 			if strings.HasPrefix(to, "/api/") {
@@ -238,7 +238,7 @@ func TestAnUnchangedPageIsNotSentAgain(t *testing.T) {
 	if again.Code != http.StatusNotModified || again.Body.Len() != 0 {
 		t.Errorf("returned %d with %d bytes", again.Code, again.Body.Len())
 	}
-	if other := getPage(u, "/?q=two", "If-None-Match", first.Header().Get("ETag")); other.Code != http.StatusOK {
+	if other := getPage(u, "/components?q=two", "If-None-Match", first.Header().Get("ETag")); other.Code != http.StatusOK {
 		t.Errorf("another page returned %d", other.Code)
 	}
 }

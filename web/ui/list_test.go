@@ -93,7 +93,7 @@ func TestComponentsAreFilteredAndSorted(t *testing.T) {
 		{ID: "b.x", Module: "root", State: "healthy", Message: "fine", Since: noon},
 		{ID: "a.x", Module: "root", State: "unhealthy", Message: "Refused by the store", Since: noon.Add(1)},
 		{ID: "m/c10.x", Module: "m", State: "healthy", Since: noon.Add(3)},
-		{ID: "m/c9.x", Module: "m", State: "exited", Since: noon.Add(2)},
+		{ID: "m/c9.x", Module: "m", State: "unhealthy", Since: noon.Add(2)},
 	}
 	f := func(path, want string) {
 		t.Helper()

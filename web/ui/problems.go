@@ -1,32 +1,152 @@
 package ui
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// listProblems returns the problems for the status banner at the top of each page. They cover the
-// fleet, or only this node if Config.Fleet is nil.
+// listProblems returns the problems, the worst first. They cover the fleet, or only this node if
+// Config.Fleet is nil.
 func (u *UI) listProblems(ctx context.Context) []report.Problem {
 	if u.cfg.Fleet != nil {
-		return u.cfg.Fleet.Problems(ctx)
+		return sortProblems(u.cfg.Fleet.Problems(ctx))
 	}
 
 	var list []report.Problem
-	add := func(text string) { list = append(list, report.Problem{Text: text}) }
 	for _, text := range u.cfg.Notices() {
-		add(text)
+		list = append(list, report.Problem{Text: text})
 	}
 	for _, c := range u.cfg.Pipeline.Components() {
-		if c.Health.State == component.Unhealthy || c.Health.State == component.Exited {
-			add(fmt.Sprintf("Component %s is %s: %s", c.ID, c.Health.State, c.Health.Message))
+		if isUnhealthy(c) {
+			list = append(list, report.Problem{
+				Text:      fmt.Sprintf("Component %s is %s: %s", c.ID, c.Health.State, c.Health.Message),
+				About:     report.AboutComponent,
+				Component: c.ID,
+				Cause:     c.Health.Message,
+				Since:     c.Health.Since,
+			})
 		}
 	}
 	if !u.cfg.Pipeline.Ready() {
-		add("No configuration is loaded yet.")
+		list = append(list, report.Problem{Text: "No configuration is loaded yet."})
 	}
-	return list
+	return sortProblems(list)
+}
+
+func isUnhealthy(c pipeline.ComponentState) bool {
+	return c.Health.State == component.Unhealthy || c.Health.State == component.Exited
+}
+
+// sortProblems returns a copy of list, the worst first, in which each problem has a severity, a
+// cause and a runbook.
+func sortProblems(list []report.Problem) []report.Problem {
+	sorted := make([]report.Problem, len(list))
+	for i, p := range list {
+		p.Severity = cmp.Or(p.Severity, inferSeverity(p))
+		p.Cause = cmp.Or(p.Cause, p.Text)
+		p.Runbook = cmp.Or(p.Runbook, "runbooks")
+		sorted[i] = p
+	}
+
+	slices.SortStableFunc(sorted, func(a, b report.Problem) int { return rankSeverity(a.Severity) - rankSeverity(b.Severity) })
+	return sorted
+}
+
+// inferSeverity returns the severity of a problem that states none.
+func inferSeverity(p report.Problem) report.Severity {
+	switch {
+	case p.IsLoss:
+		return report.SeverityLost
+	case p.About == report.AboutDelivery:
+		return report.SeverityDelayed
+	}
+	return report.SeverityWarning
+}
+
+// rankSeverity is lower for a worse severity.
+func rankSeverity(s report.Severity) int {
+	switch s {
+	case report.SeverityLost:
+		return 0
+	case report.SeverityDelayed:
+		return 1
+	}
+	return 2
+}
+
+// findProblemPath returns the path of the page with the details of a problem that is not about targets.
+func findProblemPath(p report.Problem) string {
+	readsLogs := p.IsOfLogs() && !strings.Contains(p.Component, "loki.write.")
+	switch {
+	case p.About == report.AboutDelivery && readsLogs:
+		return "/logs"
+	case p.About == report.AboutDelivery:
+		return "/delivery"
+	case p.About == report.AboutComponent:
+		return "/component/" + p.Component
+	case p.About == report.AboutCluster:
+		return "/clustering"
+	}
+	return "/"
+}
+
+// A problemList holds problems, the worst first.
+type problemList struct {
+	Count int
+	First []report.Problem // may be truncated
+}
+
+// newProblemList returns a list that shows at most limit problems.
+func newProblemList(all []report.Problem, limit int) problemList {
+	return problemList{len(all), all[:min(len(all), limit)]}
+}
+
+// More returns the number of omitted problems.
+func (l problemList) More() int { return l.Count - len(l.First) }
+
+// Effect describes what the worst problem does to the data. The list must not be empty.
+func (l problemList) Effect() string {
+	switch l.First[0].Severity {
+	case report.SeverityLost:
+		return "Data is being lost."
+	case report.SeverityDelayed:
+		return "Data is delayed. No problem reports a loss."
+	}
+	return "No problem reports a loss or a delay."
+}
+
+// indexProblems returns the worst problem of each component.
+func indexProblems(sorted []report.Problem) map[string]report.Problem {
+	worst := map[string]report.Problem{}
+	for _, p := range slices.Backward(sorted) {
+		worst[p.Component] = p
+	}
+	return worst
+}
+
+// markProblems returns a copy of all in which a component is unhealthy if it, or a component inside
+// it, has a problem on any node. Its message is the cause of the worst one.
+func markProblems(all []pipeline.ComponentState, sorted []report.Problem) []pipeline.ComponentState {
+	causes := map[string]string{}
+	for _, p := range slices.Backward(sorted) {
+		for id := p.Component; id != ""; id = id[:max(0, strings.LastIndexByte(id, '/'))] {
+			causes[id] = p.Cause
+		}
+	}
+
+	marked := slices.Clone(all)
+	for i, c := range marked {
+		if cause, ok := causes[c.ID]; ok {
+			marked[i].Health.State = component.Unhealthy
+			marked[i].Health.Message = cause
+		}
+	}
+	return marked
 }

@@ -76,7 +76,8 @@ type pageRoute struct {
 // pageRoutes lists the pages.
 func (u *UI) pageRoutes() []pageRoute {
 	return []pageRoute{
-		{"/{$}", "components", "components", u.componentsModel},
+		{"/{$}", "overview", "overview", u.overviewModel},
+		{"/components", "components", "components", u.componentsModel},
 		{"/component/{id...}", "component", "components", u.componentModel},
 		{"/graph/{module...}", "graph", "graph", u.graphModel},
 		{"/graph", "graph", "graph", u.graphModel},
@@ -126,6 +127,11 @@ func (u *UI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	path := strings.TrimPrefix(r.URL.Path, u.cfg.Prefix)
 	if strings.HasPrefix(path, "/api/") || strings.HasPrefix(path, "/-/") {
 		http.NotFound(w, r)
+		return
+	}
+
+	if isOldComponentsURL(r, u.cfg.Prefix) {
+		http.Redirect(w, r, u.cfg.Prefix+"/components?"+r.URL.RawQuery, http.StatusFound)
 		return
 	}
 	u.mux.ServeHTTP(w, r)

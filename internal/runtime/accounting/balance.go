@@ -12,6 +12,8 @@ type Query struct {
 	Component string        `json:"component,omitempty"` // selects one balance with steps and history; empty: the totals of all components
 	Window    time.Duration `json:"window,omitempty"`    // over which rates are computed; 0: a minute
 	End       time.Time     `json:"end,omitzero"`        // of the history, so that all nodes return the same times
+
+	WithHistory bool `json:"-"` // adds the history to the totals of all components
 }
 
 // Normalize returns q with a supported window, and with an end that all nodes have recorded.
@@ -54,9 +56,10 @@ func (l *Ledger) Report(id string, q Query, now time.Time) Balance {
 
 	q = q.Normalize(now)
 	b := Balance{Component: id}
+	wantsHistory := q.Component != "" || q.WithHistory
 	for _, a := range l.totals {
 		row := l.describeLocked(a, q.Window, now)
-		if q.Component != "" && a.unit != Targets {
+		if wantsHistory && a.unit != Targets {
 			row.History = a.listPoints(q.End)
 		}
 		b.Totals = append(b.Totals, row)

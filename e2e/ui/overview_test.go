@@ -1,0 +1,119 @@
+package ui
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+// overviewConfig adds lines and spans to the samples of config. It takes the path of a log, the URL
+// of the receiver and the address of the OTLP listener.
+const overviewConfig = `
+loki.source.file "app" {
+  targets    = [{__path__ = %[1]q, job = "app"}]
+  forward_to = [loki.write.logs.receiver]
+}
+
+loki.write "logs" {
+  endpoint {
+    url = "%[2]s/push"
+  }
+}
+
+otelcol.receiver.otlp "apps" {
+  http {
+    endpoint = sys.env("NODE") == "a" ? %[3]q : "127.0.0.1:0"
+  }
+  output {
+    traces = [otelcol.exporter.otlphttp.traces.input]
+  }
+}
+
+otelcol.exporter.otlphttp "traces" {
+  client {
+    endpoint = %[2]q
+  }
+}
+`
+
+// sendSpan sends one span to an OTLP listener.
+func sendSpan(t *testing.T, addr string) {
+	t.Helper()
+	const body = `{"resourceSpans":[{"scopeSpans":[{"spans":[
+		{"name":"pay","traceId":"0102030405060708090a0b0c0d0e0f10","spanId":"0102030405060708"}]}]}]}`
+	resp, err := http.Post("http://"+addr+"/v1/traces", "application/json", strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp.Body.Close()
+}
+
+// awaitTotals waits until the overview shows the totals of a signal: in, delivered and lost.
+func (p *tab) awaitTotals(unit, want string) {
+	p.t.Helper()
+	p.waitUntil("the totals of "+unit+" are "+want, fmt.Sprintf(
+		`[...document.querySelectorAll("#signal-%s dd:last-child")].map(e => e.innerText).join(" ") === %q`, unit, want))
+}
+
+// checkInAllModes checks the open page, and saves a screenshot of each mode.
+func (p *tab) checkInAllModes(name string) {
+	p.t.Helper()
+	for _, mode := range displayModes {
+		p.setDisplayMode(mode)
+		p.checkAccessibility()
+		p.checkWidth()
+		p.checkStatefulElements()
+		p.saveScreenshot(name + "-" + mode.name)
+	}
+}
+
+// The overview of a healthy fleet fits one screen. Without a reload, it then shows a loss and a dead
+// node.
+func TestOverviewShowsHealthAndFaults(t *testing.T) {
+	t.Parallel()
+	var rejects atomic.Bool
+	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if rejects.Load() {
+			http.Error(w, "unknown tenant", http.StatusBadRequest)
+		}
+	}))
+	t.Cleanup(receiver.Close)
+
+	dir := t.TempDir()
+	writeLog(t, dir, "app.log", slices.Repeat([]string{"GET /"}, 40)...)
+	otlp := freeAddr(t)
+	fx := newFixture(t, 12)
+	fx.config += fmt.Sprintf(overviewConfig, dir+"/app.log", receiver.URL, otlp)
+	fx.startNodes("a", "b", "c")
+	sendSpan(t, otlp)
+
+	p := openTab(t, displayMode{"laptop", false, 1280, 800})
+	p.openURL(fx.nodes["b"].url("/"))
+	p.awaitTotals("lines", "120 120 0") // each node reads the file
+	p.awaitTotals("spans", "1 1 0")
+	p.waitUntil("the history is drawn", `document.querySelector("#signal-samples .chart svg") !== null`)
+	p.awaitText("All is well")
+	if over := eval[int](p, "document.documentElement.scrollHeight - innerHeight"); over > 0 {
+		t.Errorf("the page is %d pixels higher than the window", over)
+	}
+	p.saveScreenshot("overview-healthy-laptop")
+	p.checkInAllModes("overview-healthy")
+
+	rejects.Store(true)
+	sendSpan(t, otlp)
+	fx.nodes["c"].kill()
+	p.awaitTotals("spans", "2 1 1")
+	p.waitUntil("c is dead", `document.querySelector("#node-c")?.innerText.includes("dead")`)
+	p.waitUntil("the loss has a row", `[...document.querySelectorAll("#problems tr")].some(r =>
+		["Data lost", "otelcol.exporter.otlphttp.traces", "400", "Runbook"].every(text => r.innerText.includes(text)))`)
+	p.waitUntil("the red box says why", `document.querySelector(".graph .unhealthy .cause")?.innerText.includes("400")`)
+	p.checkInAllModes("overview-faults")
+
+	if eval[bool](p, `(e => e.scrollHeight > e.clientHeight + 1)(document.querySelector("#strip > span"))`) {
+		t.Error("the banner cuts the cause on a phone")
+	}
+}

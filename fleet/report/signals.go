@@ -1,0 +1,89 @@
+package report
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+)
+
+// Signals holds the throughput of each signal that is in use, summed over all nodes. It is the
+// response of /api/v0/fleet/signals.
+type Signals struct {
+	Nodes   int                 `json:"nodes"`  // number of nodes that responded
+	Window  time.Duration       `json:"window"` // of the rates
+	Signals []accounting.Signal `json:"signals"`
+	Silent  []Silent            `json:"silent"`
+
+	// WithoutHistory names the nodes of an older version. They count in all figures but the history.
+	WithoutHistory []string `json:"withoutHistory"`
+}
+
+// signalsTTLPerPeer extends the time for which Signals is cached, so that open pages cause at most
+// about seven requests per second in a cluster of any size.
+const signalsTTLPerPeer = 150 * time.Millisecond
+
+// Signals returns the items that enter and leave the fleet, with an hour of history.
+func (r *Reporter) Signals(ctx context.Context) Signals {
+	peers := r.poller.listLivePeers()
+	ttl := max(cacheTTL, time.Duration(len(peers))*signalsTTLPerPeer)
+	return r.signals.get(r.cfg.Now(), ttl, func() Signals { return r.pollSignals(detachContext(ctx), peers) })
+}
+
+func (r *Reporter) pollSignals(ctx context.Context, peers []Peer) Signals {
+	q := accounting.Query{}.Normalize(r.cfg.Now())
+	req := request{Want: wantBalance, Balance: q, BySignal: true}
+	polled := pollPeers(ctx, r.poller, peers, req, func() nodeSignals { return r.sumLocalSignals(q) })
+
+	var parts [][]accounting.Signal
+	older := []string{}
+	for _, response := range polled.responses {
+		part := response.value.Signals
+		if response.value.isOlder {
+			part = accounting.SumSignals(response.value.balances, r.isRelay)
+			older = append(older, response.node)
+		}
+		parts = append(parts, part)
+	}
+	slices.Sort(older)
+
+	return Signals{
+		Nodes:          len(polled.responses),
+		Window:         q.Window,
+		Signals:        accounting.MergeSignals(parts),
+		Silent:         nonNil(polled.silent),
+		WithoutHistory: older,
+	}
+}
+
+// sumLocalSignals returns this node's part of each signal. Its size does not depend on the number of
+// components.
+func (r *Reporter) sumLocalSignals(q accounting.Query) nodeSignals {
+	q.WithHistory = true
+	return nodeSignals{Signals: accounting.SumSignals(r.listBalances(q), r.isRelay)}
+}
+
+func (r *Reporter) isRelay(id string) bool { return r.cfg.IsRelay != nil && r.cfg.IsRelay(id) }
+
+// nodeSignals is the response to a request for balances by signal. An older node ignores
+// request.BySignal, and responds with the balances of its components.
+type nodeSignals struct {
+	Signals []accounting.Signal `json:"signals"`
+
+	isOlder  bool
+	balances []accounting.Balance // of an older node
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (n *nodeSignals) UnmarshalJSON(data []byte) error {
+	if !bytes.HasPrefix(data, []byte("{")) {
+		n.isOlder = true
+		return json.Unmarshal(data, &n.balances)
+	}
+
+	type fields nodeSignals
+	return json.Unmarshal(data, (*fields)(n))
+}

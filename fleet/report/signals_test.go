@@ -1,0 +1,60 @@
+package report
+
+import (
+	"context"
+	"encoding/json"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+)
+
+// Node c is an older version, and node d is frozen.
+func TestSignalsAreSummedOverNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tc := newTestCluster(t, "a", "b", "c", "d")
+		ledger := accounting.NewLedger()
+		for _, n := range tc.nodes {
+			n.cfg.Balances = func(q accounting.Query) []accounting.Balance {
+				return []accounting.Balance{ledger.Report("loki.source.file.a", q, time.Now())}
+			}
+		}
+		tc.nodes["d"].stopped.Store(true)
+
+		asked := tc.nodes["a"]
+		asked.cfg.Ask = func(ctx context.Context, node string, body []byte) ([]byte, error) {
+			if node == "c" {
+				return json.Marshal(tc.nodes[node].listBalances(accounting.Query{}))
+			}
+			return asked.send(ctx, node, body)
+		}
+
+		for range 2 * time.Hour / accounting.RecordEvery {
+			time.Sleep(accounting.RecordEvery)
+			ledger.AddForwarded(accounting.Lines, 50, nil)
+			ledger.Record(time.Now())
+		}
+		time.Sleep(2 * time.Second)
+
+		got := asked.Signals(t.Context())
+		if got.Nodes != 3 || len(got.Silent) != 1 || !cmp.Equal(got.WithoutHistory, []string{"c"}) {
+			t.Fatalf("%d nodes, silent %v, without history %v", got.Nodes, got.Silent, got.WithoutHistory)
+		}
+
+		lines := got.Signals[0]
+		if lines.Rates.In != 30 || lines.Counts.In != 3*10*7200 {
+			t.Errorf("rates %+v, counts %+v", lines.Rates, lines.Counts)
+		}
+		if span := lines.History[len(lines.History)-1].At.Sub(lines.History[0].At); span != time.Hour {
+			t.Errorf("the history covers %s", span)
+		}
+		for _, p := range lines.History {
+			if p.In != 20 {
+				t.Errorf("%g lines/s at %s; want 20", p.In, p.At)
+			}
+		}
+	})
+}

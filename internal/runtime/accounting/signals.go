@@ -1,0 +1,143 @@
+package accounting
+
+import (
+	"slices"
+	"time"
+)
+
+// A Throughput has the items of a signal that enter and leave the fleet, as counts or as rates.
+type Throughput[N int64 | float64] struct {
+	In        N `json:"in"`        // once, at the component that scrapes, reads or receives them
+	Delivered N `json:"delivered"` // once for each endpoint
+	Dropped   N `json:"dropped"`   // on purpose, by the configuration
+	Lost      N `json:"lost"`
+}
+
+func (t Throughput[N]) plus(u Throughput[N]) Throughput[N] {
+	return Throughput[N]{
+		In:        t.In + u.In,
+		Delivered: t.Delivered + u.Delivered,
+		Dropped:   t.Dropped + u.Dropped,
+		Lost:      t.Lost + u.Lost,
+	}
+}
+
+// A Signal is the sum of the accounts of samples, lines, spans or profiles.
+type Signal struct {
+	Unit    Unit                `json:"unit"`
+	Counts  Throughput[int64]   `json:"counts"` // since the start of each component
+	Rates   Throughput[float64] `json:"rates"`
+	Queued  int64               `json:"queued"`  // items that wait for delivery
+	History []SignalPoint       `json:"history"` // the oldest first
+}
+
+// A SignalPoint has the rates of a signal in the minute before a time.
+type SignalPoint struct {
+	At time.Time `json:"at"`
+	Throughput[float64]
+}
+
+// signalUnits lists the units of the signals, in the order of display.
+var signalUnits = []Unit{Samples, Lines, Spans, Profiles}
+
+// findSignalUnit returns the unit of the signal to which the items of u belong, or else u.
+func findSignalUnit(u Unit) Unit {
+	switch u {
+	case DataPoints:
+		return Samples
+	case LogRecords:
+		return Lines
+	}
+	return u
+}
+
+// SumSignals returns the part that one node has in each signal. isRelay reports whether a component
+// sends to the nodes of its own cluster. If one does, In may be negative until MergeSignals adds the
+// parts of those nodes.
+func SumSignals(balances []Balance, isRelay func(id string) bool) []Signal {
+	var parts []Signal
+	for _, b := range balances {
+		r := findRole(b.Component)
+		if r == roleNone {
+			continue
+		}
+		if r == roleWriter && isRelay(b.Component) {
+			r = roleRelay
+		}
+
+		for _, a := range b.Totals {
+			parts = append(parts, convertAccount(r, a))
+		}
+	}
+	return addSignals(parts)
+}
+
+// convertAccount returns the part that an account has in its signal.
+func convertAccount(r role, a Account) Signal {
+	s := Signal{
+		Unit:   findSignalUnit(a.Unit),
+		Counts: computeThroughput(r, a.Counts),
+		Rates:  computeThroughput(r, a.Rates),
+	}
+	if r == roleWriter || r == roleRelay {
+		s.Queued = a.Counts.Held
+	}
+
+	for _, p := range a.History {
+		s.History = append(s.History, SignalPoint{p.At, computeThroughput(r, p.Rates)})
+	}
+	return s
+}
+
+// MergeSignals adds the results of SumSignals for all nodes.
+func MergeSignals(nodes [][]Signal) []Signal {
+	sums := addSignals(slices.Concat(nodes...))
+
+	// The sum lacks the items that a relay has sent to a node that is silent or has restarted.
+	for i := range sums {
+		s := &sums[i]
+		s.Counts.In = max(0, s.Counts.In)
+		s.Rates.In = max(0, s.Rates.In)
+		for j := range s.History {
+			s.History[j].In = max(0, s.History[j].In)
+		}
+	}
+	return sums
+}
+
+// addSignals returns a sum for each signal that is in use.
+func addSignals(parts []Signal) []Signal {
+	sums := []Signal{}
+	for _, unit := range signalUnits {
+		sum := Signal{Unit: unit, History: []SignalPoint{}}
+		isUsed := false
+		for _, part := range parts {
+			if part.Unit == unit {
+				sum.add(part)
+				isUsed = isUsed || !part.isEmpty()
+			}
+		}
+
+		if isUsed {
+			sums = append(sums, sum)
+		}
+	}
+	return sums
+}
+
+func (s *Signal) isEmpty() bool { return s.Counts == Throughput[int64]{} && s.Queued == 0 }
+
+func (s *Signal) add(part Signal) {
+	s.Counts = s.Counts.plus(part.Counts)
+	s.Rates = s.Rates.plus(part.Rates)
+	s.Queued += part.Queued
+
+	compareTime := func(p SignalPoint, t time.Time) int { return p.At.Compare(t) }
+	for _, p := range part.History {
+		i, found := slices.BinarySearchFunc(s.History, p.At, compareTime)
+		if !found {
+			s.History = slices.Insert(s.History, i, SignalPoint{At: p.At})
+		}
+		s.History[i].Throughput = s.History[i].plus(p.Throughput)
+	}
+}

@@ -1,0 +1,65 @@
+package accounting
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func newBalance(id string, unit Unit, c Counts) Balance {
+	return Balance{Component: id, Totals: []Account{{Unit: unit, Counts: c}}}
+}
+
+func TestSignalsCountEachItemOnce(t *testing.T) {
+	type totals = map[Unit]Throughput[int64]
+	isRelay := func(id string) bool { return id == "otelcol.exporter.loadbalancing.peers" }
+	f := func(name string, want totals, nodes ...[]Balance) {
+		t.Helper()
+		var parts [][]Signal
+		for _, balances := range nodes {
+			parts = append(parts, SumSignals(balances, isRelay))
+		}
+
+		got := totals{}
+		for _, s := range MergeSignals(parts) {
+			got[s.Unit] = s.Counts
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("%s: %s", name, diff)
+		}
+	}
+
+	f("a chain through OTLP", totals{Samples: {In: 100, Delivered: 70, Dropped: 20, Lost: 10}}, []Balance{
+		newBalance("prometheus.scrape.a", Samples, Counts{Out: 100}),
+		newBalance("prometheus.scrape.a", Scrapes, Counts{Out: 1, Failed: 1}),
+		newBalance("module.a/prometheus.relabel.a", Samples, Counts{Out: 80, Dropped: 20}),
+		newBalance("otelcol.receiver.prometheus.a", DataPoints, Counts{Out: 80}),
+		newBalance("otelcol.exporter.otlp.a", DataPoints, Counts{Out: 70, Failed: 10}),
+	})
+	f("spans become samples", totals{Spans: {In: 50}, Samples: {Delivered: 7}}, []Balance{
+		newBalance("otelcol.receiver.otlp.a", Spans, Counts{Out: 50}),
+		newBalance("otelcol.connector.spanmetrics.a", Spans, Counts{Out: 50, Merged: 50}),
+		newBalance("otelcol.exporter.prometheus.a", DataPoints, Counts{Out: 2, Merged: 2}),
+		newBalance("otelcol.exporter.prometheus.a", Samples, Counts{Out: 7, Created: 7}),
+		newBalance("prometheus.remote_write.a", Samples, Counts{Out: 7}),
+	})
+	f("returned lines are read again", totals{Lines: {In: 5, Delivered: 5}}, []Balance{
+		newBalance("loki.source.file.a", Lines, Counts{Out: 5, Failed: 15, Returned: 15}),
+		newBalance("loki.write.a", Lines, Counts{Out: 5, Failed: 15, Returned: 15}),
+	})
+	f("a returned profile is not fetched again", totals{Profiles: {In: 3, Lost: 3}}, []Balance{
+		newBalance("pyroscope.scrape.a", Profiles, Counts{Failed: 3, Returned: 3}),
+		newBalance("pyroscope.write.a", Profiles, Counts{Failed: 3, Returned: 3}),
+	})
+	f("spans are routed to a peer", totals{Spans: {In: 40, Delivered: 40}}, []Balance{
+		newBalance("otelcol.receiver.otlp.front", Spans, Counts{Out: 40}),
+		newBalance("otelcol.exporter.loadbalancing.peers", Spans, Counts{Out: 40}),
+	}, []Balance{
+		newBalance("otelcol.receiver.otlp.back", Spans, Counts{Out: 40}),
+		newBalance("otelcol.exporter.otlp.a", Spans, Counts{Out: 40}),
+	})
+	f("no signal is in use", totals{}, []Balance{
+		newBalance("prometheus.exporter.statsd.a", Lines, Counts{Out: 9, Merged: 9, Failed: 1}),
+		newBalance("loki.write.a", Lines, Counts{}),
+	})
+}

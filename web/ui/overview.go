@@ -1,0 +1,114 @@
+package ui
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+)
+
+// overviewPage is the model of the start page.
+type overviewPage struct {
+	Cluster  string
+	Problems problemList
+	Summary  string // of coverage and configuration, for a fleet without problems
+	Signals  report.Signals
+	Cards    []signalCard
+	Graph    graphPage
+	Nodes    nodeTiles
+}
+
+// overviewProblems limits the rows of problems.
+const overviewProblems = 200
+
+func (u *UI) overviewModel(r *http.Request) (any, error) {
+	ctx := r.Context()
+	all := u.cfg.Pipeline.Components()
+	q := accounting.Query{Window: max(time.Minute, findMinWindow(all))}
+
+	// Each poll waits for a silent node, so they run at the same time.
+	var signals report.Signals
+	var balances report.Balances
+	var polls sync.WaitGroup
+	polls.Go(func() { signals = u.fetchSignals(ctx) })
+	polls.Go(func() { balances = u.fetchBalances(ctx, q) })
+	fleet := u.fetchFleet(ctx)
+	polls.Wait()
+
+	problems := sortProblems(fleet.Problems)
+	p := overviewPage{
+		Cluster:  fleet.Cluster,
+		Problems: newProblemList(problems, overviewProblems),
+		Summary:  summarizeFleet(fleet),
+		Signals:  signals,
+		Graph:    drawGraph("", markProblems(all, problems), listTotals(all, balances.Components)),
+		Nodes:    newNodeTiles(nodeViews(fleet)),
+	}
+	for _, s := range signals.Signals {
+		p.Cards = append(p.Cards, newSignalCard(s))
+	}
+	return p, nil
+}
+
+// fetchFleet returns the status of the fleet. If Config.Fleet is nil, it has only this node's name and
+// problems.
+func (u *UI) fetchFleet(ctx context.Context) report.Fleet {
+	if u.cfg.Fleet != nil {
+		return u.cfg.Fleet.Fleet(ctx)
+	}
+	return report.Fleet{
+		Asked:    u.cfg.Self,
+		Nodes:    []report.Node{{Name: u.cfg.Self, Stage: "serving"}},
+		Problems: u.listProblems(ctx),
+	}
+}
+
+// summarizeFleet describes the coverage and the configuration of a fleet without problems.
+func summarizeFleet(f report.Fleet) string {
+	text := "No problem is reported."
+	isShared := func(c report.Coverage) bool { return c.Clustered && c.Targets > 0 }
+	if f.Quorum.Admits && slices.ContainsFunc(f.Coverage, isShared) {
+		text = coverageSentence(f)
+	}
+
+	if same := describeSameConfig(nodeViews(f)); same != "" {
+		text += " " + same
+	}
+	return text
+}
+
+// Limits for the nodes on the overview, which keep it within one screen.
+const (
+	maxDetailedTiles = 6
+	maxTiles         = 20
+)
+
+// nodeTiles are the nodes on the overview.
+type nodeTiles struct {
+	Tiles     []nodeView // unusual nodes first
+	Total     int
+	More      int  // nodes that are left out
+	IsCompact bool // a serving node shows only its name
+}
+
+func newNodeTiles(nodes []nodeView) nodeTiles {
+	sortNodesByUrgency(nodes)
+	shown := min(len(nodes), maxTiles)
+	return nodeTiles{
+		Tiles:     nodes[:shown],
+		Total:     len(nodes),
+		More:      len(nodes) - shown,
+		IsCompact: len(nodes) > maxDetailedTiles,
+	}
+}
+
+// isOldComponentsURL reports whether r requests the start page with a parameter of the component list.
+// Links from released versions have this form.
+func isOldComponentsURL(r *http.Request, prefix string) bool {
+	parameters := []string{"q", "health", "module", "sort", "offset"}
+	return r.URL.Path == prefix+"/" && slices.ContainsFunc(parameters, r.URL.Query().Has)
+}

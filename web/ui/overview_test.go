@@ -1,0 +1,110 @@
+package ui
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/pipeline"
+)
+
+// checkInOrder fails the test unless page has the texts in this order.
+func checkInOrder(t *testing.T, page string, texts ...string) {
+	t.Helper()
+	rest := page
+	for _, text := range texts {
+		var found bool
+		_, rest, found = strings.Cut(rest, text)
+		if !found {
+			t.Fatalf("%q is missing or out of order in:\n%s", text, page)
+		}
+	}
+}
+
+func TestOverviewListsLossesFirst(t *testing.T) {
+	u, fleet := loadFixture(t, "whole")
+	fleet.Status.Problems = []report.Problem{
+		{Text: "only a <text>", About: report.AboutCluster},
+		{Text: "1", Severity: report.SeverityDelayed, Component: "loki.write.a", Cause: "HTTP 503"},
+		{
+			Text:      "2",
+			Severity:  report.SeverityLost,
+			Component: "loki.write.b",
+			Cause:     "HTTP 400",
+			Since:     fleet.Status.At.Add(-3 * time.Minute),
+			Nodes:     report.NewNodeSet("n2", "n1"),
+			Runbook:   "runbooks#divvydatadropped",
+		},
+	}
+
+	_, main := getMain(t, u, "/")
+	checkInOrder(t, main, "3 problems",
+		"Data lost", `href="/divvy/component/loki.write.b"`, "HTTP 400", "3 min ago", "n1 and n2",
+		`href="/divvy/docs/runbooks#divvydatadropped"`,
+		"Data delayed", "HTTP 503", "Warning", "only a &lt;text&gt;")
+
+	banner, _, _ := strings.Cut(getPage(u, "/divvy/targets").Body.String(), "<details")
+	checkInOrder(t, banner, `id="strip"`, `<a href="/divvy/">`, "Data lost", "loki.write.b", "HTTP 400")
+}
+
+func TestDeadNodeHasARow(t *testing.T) {
+	u, fleet := loadFixture(t, "whole")
+	death := report.Event{At: fleet.Status.At.Add(-time.Minute), Node: "gone", Kind: "died"}
+	fleet.Status.Nodes[0].Events = []report.Event{death}
+	fleet.Status.Silent = []report.Silent{{Name: "gone", Reason: "refused"}, {Name: "frozen", Reason: "timeout"}}
+
+	for _, path := range []string{"/", "/clustering"} {
+		_, main := getMain(t, u, path)
+		checkInOrder(t, main, `id="node-frozen"`, "no answer", `id="node-gone"`, "dead")
+		if n := strings.Count(main, `id="node-gone"`); n != 1 {
+			t.Errorf("%s lists the dead node %d times", path, n)
+		}
+	}
+}
+
+func TestOldLinksLeadToComponents(t *testing.T) {
+	u := partsUI(t, "/x")
+	w := getPage(u, "/x/?health=failing&q=part")
+	if w.Code != http.StatusFound {
+		t.Fatalf("status %d", w.Code)
+	}
+	checkInOrder(t, getPage(u, w.Header().Get("Location")).Body.String(), `id="row-test.part.two"`)
+}
+
+func TestComponentsWithLossesComeFirst(t *testing.T) {
+	problems := map[string]report.Problem{"b": {Severity: report.SeverityDelayed}, "c": {Severity: report.SeverityLost}}
+	var rows []componentRow
+	for _, id := range []string{"a", "b", "c"} {
+		rows = append(rows, newComponentRow(newComponentState(id)).addProblem(problems))
+	}
+
+	sortComponents(rows, "")
+	if got := rows[0].ID + rows[1].ID + rows[2].ID; got != "cba" {
+		t.Errorf("the order is %s", got)
+	}
+}
+
+func TestModuleBoxShowsTheCauseFromInside(t *testing.T) {
+	all := []pipeline.ComponentState{newComponentState("box"), newComponentState("other")}
+	marked := markProblems(all, []report.Problem{{Component: "box/loki.write.a", Cause: "HTTP 401"}})
+
+	nodes := drawGraph("", marked, nil).Nodes
+	if nodes[0].State != unhealthyState || nodes[0].Cause.Text != "HTTP 401" || nodes[1].State != "healthy" {
+		t.Errorf("the boxes are %+v", nodes)
+	}
+}
+
+func TestSignalChartIsScaledByTimeAndPeak(t *testing.T) {
+	type rates = accounting.Throughput[float64]
+	got := drawSignalChart([]accounting.SignalPoint{
+		{At: noon, Throughput: rates{In: 10, Delivered: 10}},
+		{At: noon.Add(45 * time.Second), Throughput: rates{In: 20, Delivered: 15, Lost: 5}},
+		{At: noon.Add(time.Minute)},
+	})
+	if got.In != "M0 50L450 0L600 100" || got.Lost != "M0 100L450 75L600 100" {
+		t.Errorf("got %+v", got)
+	}
+}
