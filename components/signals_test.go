@@ -1,4 +1,4 @@
-package components_test
+package components
 
 import (
 	"cmp"
@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/divvy-collector/divvy/components"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -18,7 +17,7 @@ func TestEachComponentHasItsRoleInTheOverview(t *testing.T) {
 		return ok
 	}
 
-	for _, k := range components.All() {
+	for _, k := range All() {
 		if k.Data == "" || k.Data == live.Targets || strings.HasPrefix(k.Name, "prometheus.exporter.") {
 			continue
 		}

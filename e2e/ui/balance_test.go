@@ -35,7 +35,8 @@ func TestFailuresAndVolumeLeadToTheirCause(t *testing.T) {
 	follow := func(selector string) { p.openURL(eval[string](p, "document.querySelector('"+selector+"').href")) }
 
 	p.openURL(fx.nodes["a"].url("/"))
-	p.awaitText("stage 2 (json), had errors for 100 of 100 lines")
+	p.waitUntil("the stage is a problem",
+		`document.querySelector("#problems .message")?.title.includes("stage 2 (json), had errors for 100 of 100 lines")`)
 	follow(`#strip a[href$="loki.process.app"]`)
 	p.waitUntil("the history is drawn", `document.querySelector("#account-0 canvas") !== null`)
 	check("balance", "Sums of 2 nodes", "the text is not a JSON object", markup+" GET /")

@@ -26,7 +26,7 @@ loki.write "logs" {
 
 otelcol.receiver.otlp "apps" {
   http {
-    endpoint = sys.env("NODE") == "a" ? %[3]q : "127.0.0.1:0"
+    endpoint = coalesce({a = %[3]q}[sys.env("NODE")], "127.0.0.1:0")
   }
   output {
     traces = [otelcol.exporter.otlphttp.traces.input]

@@ -40,6 +40,7 @@ func (u *UI) templateFuncs() template.FuncMap {
 		"typed":   formatLabels,
 		"heading": func(l pageURL, key, name string) sortHeader { return l.newSortHeader(key, name) },
 
+		"rateNumber":  formatRateNumber,
 		"problemPath": findProblemPath,
 	}
 }

@@ -123,5 +123,6 @@ func TestBoxesShowFailuresBeforeDrops(t *testing.T) {
 	}
 	f(accounting.Rates{Out: 1}, "")
 	f(accounting.Rates{Dropped: 20}, "drops 20 spans/s")
+	f(accounting.Rates{Failed: 0.02}, "<0.1 spans/s fail")
 	f(accounting.Rates{Dropped: 20, Failed: 3}, "3 spans/s fail")
 }

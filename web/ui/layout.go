@@ -64,11 +64,10 @@ func pageErrorf(status int, format string, args ...any) error {
 func (u *UI) pageHandler(v pageRoute, tmpl, errorTmpl lazyTemplate) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		f := layoutModel{
-			Self:     u.cfg.Self,
-			Version:  u.cfg.Version,
-			Section:  v.section,
-			Entries:  navLinks(),
-			Problems: newProblemList(u.listProblems(r.Context()), bannerProblems),
+			Self:    u.cfg.Self,
+			Version: u.cfg.Version,
+			Section: v.section,
+			Entries: navLinks(),
 		}
 
 		var err error
@@ -77,6 +76,9 @@ func (u *UI) pageHandler(v pageRoute, tmpl, errorTmpl lazyTemplate) http.Handler
 			attachment.send(w)
 			return
 		}
+
+		// The model may have polled the nodes, and the banner must not be older than the page.
+		f.Problems = newProblemList(u.listProblems(r.Context()), bannerProblems)
 
 		code := http.StatusOK
 		p := tmpl

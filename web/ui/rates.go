@@ -55,10 +55,18 @@ func listTotals(all []pipeline.ComponentState, balances []accounting.Balance) ma
 func formatRates(totals []accounting.Account, choose func(accounting.Account) float64) (texts []string) {
 	for _, a := range totals {
 		if rate := choose(a); rate > 0 {
-			texts = append(texts, human.Short(rate)+" "+string(a.Unit)+"/s")
+			texts = append(texts, formatRateNumber(rate)+" "+string(a.Unit)+"/s")
 		}
 	}
 	return texts
+}
+
+// formatRateNumber abbreviates a rate. A rare loss is not rounded to 0.
+func formatRateNumber(rate float64) string {
+	if rate > 0 && rate < 0.05 {
+		return "<0.1"
+	}
+	return human.Short(rate)
 }
 
 // formatForwarded returns the rates at which a component forwards data.
