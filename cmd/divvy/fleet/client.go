@@ -62,6 +62,16 @@ func (c *apiClient) registerFlags(fs *pflag.FlagSet) {
 	fs.DurationVar(&c.Timeout, "timeout", 10*time.Second, "how long to wait for the response")
 }
 
+// validate returns an error if the flags allow no request.
+func (c *apiClient) validate() error {
+	if _, err := parseAddr(cmp.Or(c.Addr, c.Default)); err != nil {
+		return err
+	}
+
+	_, err := c.newHTTPClient()
+	return err
+}
+
 // An apiRequest is a path of the API with its parameters.
 type apiRequest struct {
 	path   string // below /api/v0/fleet/

@@ -51,8 +51,8 @@ func TestCertificateIsVerifiedAndTokenSent(t *testing.T) {
 	checkOutput(t, 2, "name the authority that signed its certificate with --tls-ca", addr)
 	checkOutput(t, 2, "set the expected name with --tls-server-name", addr, "--tls-ca", ca, "--tls-server-name", "elsewhere")
 	checkOutput(t, 2, "403 Forbidden: no; give --username and --password-file, or --bearer-token-file", addr, "--tls-ca", ca)
-	checkOutput(t, 0, "all is well: 1 node", addr, "--tls-ca", ca, "--bearer-token-file", token)
-	checkOutput(t, 0, "all is well: 1 node", addr, "--tls-insecure-skip-verify", "--bearer-token-file", token)
+	checkOutput(t, 0, "no targets are shared", addr, "--tls-ca", ca, "--bearer-token-file", token)
+	checkOutput(t, 0, "no targets are shared", addr, "--tls-insecure-skip-verify", "--bearer-token-file", token)
 }
 
 func TestRequestTimesOut(t *testing.T) {

@@ -50,8 +50,12 @@ func New(cfg Config) *cobra.Command {
 	cmd.PersistentFlags().BoolVar(&s.json, "json", false, "print the JSON response of the node unchanged")
 
 	cmd.AddCommand(
-		newStatus(s), newTargets(s), newOwner(s), newCoverage(s), newLogs(s), newEvents(s), newSimulate(s),
-		newTop(s), newVolume(s), newTap(s), newPlan(s),
+		newStatus(s), newCoverage(s), newSimulate(s), newTop(s), newTap(s), newPlan(s),
+		s.withProblemCount(newTargets(s)),
+		s.withProblemCount(newOwner(s)),
+		s.withProblemCount(newLogs(s)),
+		s.withProblemCount(newEvents(s)),
+		s.withProblemCount(newVolume(s)),
 	)
 	return cmd
 }

@@ -1,7 +1,7 @@
 package fleet
 
 import (
-	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -32,7 +32,12 @@ func newCoverage(s *session) *cobra.Command {
 			}
 
 			// The status includes the coverage, and also lists unresponsive nodes.
-			return fetchAndShow(cmd.Context(), s, apiRequest{path: "status"}, showCoverage)
+			show := func(p printer, resp apiResponse, f report.Fleet) bool {
+				healthy := showCoverage(p, resp, f)
+				newPrinter(s.Err, s.Getenv).warnProblems(f)
+				return healthy
+			}
+			return fetchAndShow(cmd.Context(), s, apiRequest{path: "status"}, show)
 		},
 	}
 }
@@ -47,12 +52,29 @@ func isFaulty(c report.Coverage) bool {
 	return isUncovered(c) || len(c.Disagree) > 0 || len(c.Faults) > 0
 }
 
+// isBelowQuorum reports whether the cluster has too few members to scrape shared targets.
+func isBelowQuorum(f report.Fleet) bool { return f.Quorum.Needed > 1 && !f.Quorum.Admits }
+
+// describeCoverage summarises a coverage without faults.
+func describeCoverage(f report.Fleet) string {
+	shared := countSharedTargets(f)
+	switch {
+	case isUncompared(f):
+		return "the nodes have not compared their targets yet"
+	case shared == 0:
+		return "no targets are shared between nodes"
+	case shared == 1:
+		return "the only shared target is scraped once"
+	}
+	return fmt.Sprintf("each of %s is scraped once", formatCount(shared, "target"))
+}
+
 // showCoverage shows the coverage of each component and its faults.
 func showCoverage(p printer, resp apiResponse, f report.Fleet) (healthy bool) {
 	p.warnSilent(f.Silent)
 
 	faulty := slices.ContainsFunc(f.Coverage, isFaulty)
-	belowQuorum := f.Quorum.Needed > 1 && !f.Quorum.Admits
+	belowQuorum := isBelowQuorum(f)
 	switch {
 	case belowQuorum:
 		p.printStyled(bad, "shared targets are not scraped: the cluster has %d of the required %s",
@@ -62,8 +84,7 @@ func showCoverage(p printer, resp apiResponse, f report.Fleet) (healthy bool) {
 	case faulty:
 		p.printStyled(bad, "each target has one owner, but nodes do not know the same targets")
 	case len(f.Silent) == 0:
-		summary := cmp.Or(describeCoverage(f), "no targets to share out")
-		p.printStyled(good, "all is well: %s, %s", formatCount(len(f.Nodes), "node"), summary)
+		p.printLine("%s", describeCoverage(f))
 	}
 
 	if len(f.Coverage) > 0 {

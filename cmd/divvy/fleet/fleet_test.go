@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -32,7 +33,7 @@ var now = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 //	node NAME [PREFIX]   start a node with these responses at $ADDR
 //	guard NAME PASSWORD  require these credentials from now on
 //	file NAME            write the text below into a file
-//	asked                print the last request
+//	asked                print the first request of the last command
 //	divvy __complete …   print shell completions
 func TestSessions(t *testing.T) {
 	root, err := filepath.Abs("testdata/api")
@@ -125,12 +126,12 @@ func TestEachCommandHasAnExample(t *testing.T) {
 
 // A shell is one session.
 type shell struct {
-	t           *testing.T
-	root        string
-	addr        string
-	credentials [2]string
-	prefix      string
-	lastRequest string
+	t            *testing.T
+	root         string
+	addr         string
+	credentials  [2]string
+	prefix       string
+	firstRequest string
 }
 
 func (s *shell) run(c script.Command) string {
@@ -148,7 +149,7 @@ func (s *shell) run(c script.Command) string {
 		}
 		return ""
 	case "asked":
-		return s.lastRequest + "\n"
+		return s.firstRequest + "\n"
 	case "fleet":
 		return s.runFleet(c.Words)
 	case "divvy":
@@ -161,7 +162,7 @@ func (s *shell) run(c script.Command) string {
 // startNode starts a fake node that serves the stored responses.
 func (s *shell) startNode(name string) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.lastRequest = r.URL.RequestURI()
+		s.firstRequest = cmp.Or(s.firstRequest, r.URL.RequestURI())
 		w.Header().Set("Date", now.Format(http.TimeFormat))
 		user, password, _ := r.BasicAuth()
 		route, ok := strings.CutPrefix(r.URL.Path, s.prefix+"/api/v0/fleet/")
@@ -182,6 +183,7 @@ func (s *shell) startNode(name string) {
 
 // runFleet runs divvy fleet and returns its output, with $ADDR for the address.
 func (s *shell) runFleet(args []string) string {
+	s.firstRequest = ""
 	var out bytes.Buffer
 	for i := range args {
 		args[i] = strings.ReplaceAll(args[i], "$ADDR", s.addr)

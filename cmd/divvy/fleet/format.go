@@ -10,19 +10,25 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
-// formatAgo returns how long at is before or after now, in one unit or two, such as
-// "3m ago"; "-" for the zero time.
+// formatAgo returns the age of a past event, such as "3m ago"; "-" for the zero time. A time after
+// now, which a peer's clock can cause, is "now".
 func formatAgo(now, at time.Time) string {
-	switch d := now.Sub(at); {
+	switch age := now.Sub(at); {
 	case at.IsZero():
 		return "-"
-	case d.Abs() < time.Second:
+	case age < time.Second:
 		return "now"
-	case d < 0:
-		return "in " + formatDuration((-d).Truncate(time.Second))
 	default:
-		return formatDuration(d.Truncate(time.Second)) + " ago"
+		return formatDuration(age.Truncate(time.Second)) + " ago"
 	}
+}
+
+// formatScheduled is formatAgo for a time that may lie ahead, such as "in 4s".
+func formatScheduled(now, at time.Time) string {
+	if ahead := at.Sub(now); ahead >= time.Second {
+		return "in " + formatDuration(ahead.Truncate(time.Second))
+	}
+	return formatAgo(now, at)
 }
 
 // formatDuration formats d compactly, in the most readable unit.

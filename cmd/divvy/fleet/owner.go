@@ -145,7 +145,7 @@ func (p printer) showPlacement(now time.Time, pl report.Placement) {
 	row("known on", words.List(pl.Known))
 	if !pl.Next.IsZero() {
 		row("next slot", fmt.Sprintf("%s, %s, every %s",
-			human.Stamp(pl.Next), formatAgo(now, pl.Next), formatDuration(pl.Interval)))
+			human.Stamp(pl.Next), formatScheduled(now, pl.Next), formatDuration(pl.Interval)))
 	}
 
 	if pl.At.IsZero() {

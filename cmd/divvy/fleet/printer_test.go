@@ -95,10 +95,10 @@ func TestDurationsAreCompact(t *testing.T) {
 	f(-time.Second, "-1s")
 }
 
-func TestFormatAgoHandlesPastAndFuture(t *testing.T) {
+func TestFormatScheduledHandlesPastAndFuture(t *testing.T) {
 	f := func(at time.Time, want string) {
 		t.Helper()
-		if got := formatAgo(now, at); got != want {
+		if got := formatScheduled(now, at); got != want {
 			t.Errorf("%s is %q; want %q", at, got, want)
 		}
 	}

@@ -2,41 +2,73 @@ package fleet
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/fleet/report/words"
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
 // newStatus returns divvy fleet status.
 func newStatus(s *session) *cobra.Command {
-	return &cobra.Command{
+	g := &gate{session: s}
+	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the health of the fleet and the load of each node",
 		Long: "List the problems of the fleet, if any, and show its nodes.\n\n" +
-			"SINCE is when a node began to serve, or will begin or end; LAG is the age of the oldest sample that is\n" +
+			"SINCE is when a node entered its state; LAG is the age of the oldest sample that is\n" +
 			"not delivered; SKEW is by how much the node's clock is ahead of the others'. The exit code is 1 if\n" +
 			"there is a problem.\n\n" +
 			"A second table lists backlogs that are stranded on a dead node, are held by a peer, are sent through a\n" +
-			"peer, wait for a peer, or were rejected and are in a side queue.",
-		Example: "  divvy fleet status\n  divvy fleet status --json | jq -r '.nodes[] | [.name, .load.owned] | @tsv'",
-		Args:    requireArgs(0, "no arguments"),
+			"peer, wait for a peer, or were rejected and are in a side queue.\n\n" +
+			"With --wait, exit with 0 as soon as all nodes serve, run the same configuration and have no problem.\n" +
+			"If the time runs out, the exit code is 1, or 2 if the node does not respond.",
+		Example: "  divvy fleet status\n" +
+			"  divvy fleet status --wait=5m --settle=1m\n" +
+			"  divvy fleet status --json | jq -r '.nodes[] | [.name, .load.owned] | @tsv'",
+		Args: requireArgs(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			switch {
+			case g.wait < 0:
+				return exitFailed(fmt.Errorf("--wait %s is negative", g.wait))
+			case g.settle < 0:
+				return exitFailed(fmt.Errorf("--settle %s is negative", g.settle))
+			case cmd.Flags().Changed("wait"):
+				return g.run(cmd.Context())
+			case cmd.Flags().Changed("settle"):
+				return exitFailed(errors.New("--settle needs --wait, such as --wait=5m"))
+			}
 			return fetchAndShow(cmd.Context(), s, apiRequest{path: "status"}, showStatus)
 		},
 	}
+
+	cmd.Flags().DurationVar(&g.wait, "wait", 0,
+		"wait at most this `duration` until all nodes run the same configuration without problems")
+	cmd.Flags().DurationVar(&g.settle, "settle", 5*time.Second,
+		"with --wait, the `duration` that must have passed since the last start or reload of any node")
+	return cmd
 }
 
 // showStatus shows the verdict, the nodes and their backlogs.
 func showStatus(p printer, resp apiResponse, f report.Fleet) (healthy bool) {
-	healthy = p.showVerdict(f)
+	problems := listProblems(f)
+	if len(problems) == 0 {
+		p.printStyled(good, "all is well: %s", summariseFleet(f))
+	} else {
+		p.showProblems(resp.at, problems)
+	}
+
+	showNodes(p, resp.at, f)
+	return len(problems) == 0
+}
+
+// showNodes shows the notes, the nodes, their backlogs and their zones.
+func showNodes(p printer, now time.Time, f report.Fleet) {
 	p.showNotes(f.Nodes)
 	p.printLine("")
 
@@ -54,19 +86,29 @@ func showStatus(p printer, resp apiResponse, f report.Fleet) (healthy bool) {
 		{title: "CONFIG"},
 	}}
 	for _, n := range f.Nodes {
-		nodes.addRow(nodeRow(resp.at, n, hasDrifted(f.Drift, n.Name))...)
+		nodes.addRow(nodeRow(now, n, hasDrifted(f.Drift, n.Name))...)
 	}
-	for _, s := range f.Silent {
-		row := make([]cell, len(nodes.columns))
-		row[0] = cell{text: s.Name}
-		row[1] = cell{"silent", bad}
-		nodes.addRow(row...)
+	for _, row := range absentRows(now, f) {
+		nodes.addRow(append(row, make([]cell, len(nodes.columns)-len(row))...)...)
 	}
 	nodes.write(p)
 
-	showBacklogs(p, resp.at, f.Backlogs)
+	showBacklogs(p, now, f.Backlogs)
 	showZones(p, f)
-	return healthy
+}
+
+// absentRows returns the first cells of the rows of dead and silent nodes.
+func absentRows(now time.Time, f report.Fleet) (rows [][]cell) {
+	for _, death := range f.ListDeaths() {
+		if !slices.ContainsFunc(f.Silent, func(s report.Silent) bool { return s.Name == death.Node }) {
+			rows = append(rows, []cell{{text: death.Node}, {"dead", bad}, {text: formatAgo(now, death.At)}})
+		}
+	}
+
+	for _, s := range f.Silent {
+		rows = append(rows, []cell{{text: s.Name}, {"silent", bad}})
+	}
+	return rows
 }
 
 // showNotes prints each note of the nodes once.
@@ -82,39 +124,42 @@ func (p printer) showNotes(nodes []report.Node) {
 	}
 }
 
-// showVerdict prints the problems of the fleet, or a summary if there are none.
-func (p printer) showVerdict(f report.Fleet) (healthy bool) {
-	if len(f.Verdict) == 0 {
-		summary := formatCount(len(f.Nodes), "node") + ", " + describeCoverage(f)
-		p.printStyled(good, "all is well: %s", strings.TrimSuffix(summary, ", "))
-		return true
+// summariseFleet counts the nodes of a healthy fleet, and the targets in their rows.
+func summariseFleet(f report.Fleet) string {
+	owned := 0
+	for _, n := range f.Nodes {
+		owned += n.Load.Owned
 	}
 
-	p.printStyled(bad, "%s %s wrong:", formatCount(len(f.Verdict), "thing"), words.Verb(len(f.Verdict), "is", "are"))
-	for _, text := range f.Verdict {
-		p.printStyled(bad, "- %s", text)
+	nodes := formatCount(len(f.Nodes), "node")
+	counts := nodes + ", " + formatCount(owned, "target")
+	shared := countSharedTargets(f)
+	switch {
+	case owned == 0:
+		return nodes
+	case isUncompared(f):
+		return counts + ", not compared yet"
+	case shared == 0:
+		return counts
+	case shared < owned:
+		return fmt.Sprintf("%s (%s shared, each scraped once)", counts, formatNumber(shared))
 	}
-	return false
+	return counts + ", each scraped once"
 }
 
-// describeCoverage summarises the targets of a fleet in which each has one owner.
-func describeCoverage(f report.Fleet) string {
-	targets := 0
+// countSharedTargets returns the number of targets of the components with clustering.
+func countSharedTargets(f report.Fleet) (targets int) {
 	for _, c := range f.Coverage {
 		if c.Clustered {
 			targets += c.Targets
 		}
 	}
+	return targets
+}
 
-	switch {
-	case targets > 0:
-		return formatCount(targets, "target") + ", each scraped once"
-	case slices.ContainsFunc(f.Nodes, hasClusteredTargets):
-		return "whose targets are not compared yet"
-	case !slices.ContainsFunc(f.Nodes, func(n report.Node) bool { return len(n.Targets) > 0 }):
-		return "" // the fleet has no targets
-	}
-	return "no targets to share out"
+// isUncompared reports whether nodes have shared targets that the coverage does not include yet.
+func isUncompared(f report.Fleet) bool {
+	return countSharedTargets(f) == 0 && slices.ContainsFunc(f.Nodes, hasClusteredTargets)
 }
 
 func hasClusteredTargets(n report.Node) bool {

@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -17,7 +16,6 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
-	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
 // newTop returns divvy fleet top.
@@ -27,15 +25,19 @@ func newTop(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "top [COMPONENT]",
 		Short: "Show the throughput, drops and failures of each component",
-		Long: "Show the items per second that enter, leave, are dropped by or fail in each component, summed over\n" +
-			"all nodes. Components with failed items come first. With a component's ID, show its stages, rules or endpoints.\n\n" +
+		Long: "Show the items per second that enter and leave each component, that its rules drop, and that it loses,\n" +
+			"summed over all nodes. Writers whose receivers fail come first, then other components with failures,\n" +
+			"each with its last error. With a component's ID, show its stages, rules or endpoints.\n\n" +
 			"In a terminal the table is refreshed until Ctrl-C. The exit code does not depend on failures.",
 		Example: "  divvy fleet top\n  divvy fleet top loki.process.app --once --window 15s",
 		Args:    requireArgRange(0, 1, "at most the ID of one component"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			q := apiRequest{"balance", url.Values{"component": args, "window": {window.String()}}}
-			if once || s.json || s.newPrinter().columns == 0 {
-				return fetchAndShow(cmd.Context(), s, q, showBalances)
+			switch {
+			case s.json:
+				return fetchAndShow(cmd.Context(), s, q, func(printer, apiResponse, report.Balances) bool { return true })
+			case once || s.newPrinter().columns == 0:
+				return s.showBalancesOnce(cmd.Context(), q)
 			}
 			return s.followBalances(cmd.Context(), q)
 		},
@@ -53,19 +55,30 @@ func requireArgRange(minArgs, maxArgs int, want string) cobra.PositionalArgs {
 	}
 }
 
+func (s *session) showBalancesOnce(ctx context.Context, q apiRequest) error {
+	v, err := s.fetchTop(ctx, q)
+	if err != nil {
+		return err
+	}
+
+	v.show(s.newPrinter())
+	newPrinter(s.Err, s.Getenv).warnProblems(v.fleet)
+	return nil
+}
+
 // followBalances redraws the terminal until ctx is done. Only the first request must succeed.
 func (s *session) followBalances(ctx context.Context, q apiRequest) error {
 	const clearScreen = "\x1b[H\x1b[J"
 	for isFirst := true; ctx.Err() == nil; isFirst = false {
-		var balances report.Balances
 		var screen bytes.Buffer
 		p := s.newPrinter()
 		p.w = &screen
 
-		resp, err := s.client.getJSON(ctx, q, &balances)
+		v, err := s.fetchTop(ctx, q)
 		switch {
 		case err == nil:
-			showBalances(p, resp, balances)
+			p.warnProblems(v.fleet)
+			v.show(p)
 		case isFirst:
 			return err
 		default:
@@ -90,94 +103,55 @@ func fitToTerminal(terminal *os.File, text string) string {
 	return strings.Join(lines[:height-2], "") + more
 }
 
-func showBalances(p printer, a apiResponse, balances report.Balances) (healthy bool) {
-	p.printLine("Items per second on %s, over the last %s",
-		formatCount(balances.Nodes, "node"), formatDuration(balances.Window))
-	p.warnSilent(balances.Silent)
-	if len(balances.Components) == 0 {
-		p.printLine("Nothing has been counted yet.")
-		return true
+// maxStepRequests limits the requests for the errors of steps in one table.
+const maxStepRequests = 10
+
+// fetchTop returns the balances that q selects, with the errors that they lack.
+func (s *session) fetchTop(ctx context.Context, q apiRequest) (topView, error) {
+	v := topView{stepErrors: map[string]string{}}
+	resp, err := s.client.getJSON(ctx, q, &v.balances)
+	if err != nil {
+		return v, err
 	}
 
-	slices.SortFunc(balances.Components, func(a, b accounting.Balance) int {
-		return cmp.Or(rankFailures(a)-rankFailures(b), cmp.Compare(a.Component, b.Component))
-	})
+	v.at = resp.at
+	v.fleet = s.fetchStatusOrEmpty(ctx)
 
-	t := table{columns: []column{
-		{title: "COMPONENT", minWidth: 14, keepTail: true},
-		{title: "UNIT"},
-		{title: "IN", right: true},
-		{title: "OUT", right: true},
-		{title: "MERGED", right: true},
-		{title: "DROPPED", right: true},
-		{title: "FAILED", right: true},
-		{title: "ERRORS", right: true},
-		{title: "HELD", right: true},
-		{title: "LAST ERROR", minWidth: 12},
-	}}
-	if p.columns > 0 && p.columns < 120 { // too narrow for errors
-		t.columns = t.columns[:len(t.columns)-1]
-	}
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
 
-	for _, b := range balances.Components {
-		for _, account := range slices.Concat(b.Totals, b.Steps) {
-			t.addRow(formatAccount(b.Component, account)[:len(t.columns)]...)
+	lacksError := func(a accounting.Account) bool { return hasFailures(a) && a.Last.Error == "" }
+	for _, b := range v.balances.Components {
+		if slices.ContainsFunc(b.Totals, lacksError) && len(v.stepErrors) < maxStepRequests {
+			v.stepErrors[b.Component] = describeStepError(s.fetchSteps(ctx, b))
 		}
 	}
-
-	p.printLine("")
-	t.write(p)
-	if len(balances.Components) == 1 {
-		showFailures(p, a.at, balances.Components[0])
-	}
-	return true
+	return v, nil
 }
 
-// rankFailures is lower for a component that needs attention.
-func rankFailures(b accounting.Balance) int {
-	if slices.ContainsFunc(b.Totals, func(a accounting.Account) bool { return a.Rates.Failed+a.Rates.Errors > 0 }) {
-		return 0
+// fetchSteps returns the steps of a component, which a list of all components omits. It returns
+// none if the request fails.
+func (s *session) fetchSteps(ctx context.Context, b accounting.Balance) []accounting.Account {
+	if len(b.Steps) > 0 {
+		return b.Steps
 	}
-	return 1
+
+	var detail report.Balances
+	_, err := s.client.getJSON(ctx, apiRequest{"balance", url.Values{"component": {b.Component}}}, &detail)
+	if err != nil || len(detail.Components) == 0 {
+		return nil
+	}
+	return detail.Components[0].Steps
 }
 
-func formatAccount(name string, a accounting.Account) []cell {
-	if a.Step != "" {
-		name = "  " + a.Step
-	}
-
-	r := a.Rates
-	unit := string(a.Unit)
-	if a.Unit == accounting.Targets {
-		r = accounting.Rates{Out: float64(a.Counts.Out), Dropped: float64(a.Counts.Dropped)}
-		unit = "targets now"
-	}
-
-	row := newRow(name, unit)
-	values := []float64{r.In(), r.Forwarded(), r.Merged, r.Dropped, r.Failed, r.Errors, float64(a.Counts.Held)}
-	for _, value := range values {
-		row = append(row, cell{text: human.Short(value)})
-	}
-
-	if r.Failed+r.Errors == 0 {
-		return append(row, cell{})
-	}
-
-	row[0].style = bad
-	return append(row, cell{cmp.Or(a.Last.Error, "in a step; see divvy fleet top "+name), bad})
-}
-
-func showFailures(p printer, now time.Time, b accounting.Balance) {
-	for _, a := range slices.Concat(b.Totals, b.Steps) {
-		f := a.Last
-		if f.Error == "" {
-			continue
-		}
-
-		p.printLine("\nLast error of %s, %s on %s: %s",
-			cmp.Or(a.Step, string(a.Unit)), formatAgo(now, f.At), f.Node, f.Error)
-		if example := strings.TrimSpace(f.Example + " " + f.Content); example != "" {
-			p.printLine("Example: %s", example)
+// describeStepError returns the latest error of any step with the name of that step, or "".
+func describeStepError(steps []accounting.Account) (text string) {
+	var latest time.Time
+	for _, a := range steps {
+		if a.Last.Error != "" && !a.Last.At.Before(latest) {
+			latest = a.Last.At
+			text = a.Step + ": " + a.Last.Error
 		}
 	}
+	return text
 }

@@ -1,0 +1,86 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/report"
+)
+
+// newSettledFleet returns two nodes that have run the same configuration for an hour.
+func newSettledFleet() report.Fleet {
+	f := report.Fleet{At: now}
+	start := now.Add(-time.Hour)
+	for _, name := range []string{"a", "b"} {
+		config := report.Configuration{Hash: "old", Loaded: start}
+		f.Nodes = append(f.Nodes, report.Node{Name: name, Stage: "serving", From: start, Config: config})
+	}
+	return f
+}
+
+func TestGateWaitsForEachCondition(t *testing.T) {
+	f := func(want string, change func(f *report.Fleet, b *report.Node)) {
+		t.Helper()
+		fleet := newSettledFleet()
+		change(&fleet, &fleet.Nodes[1])
+		if got := findAwaited(fleet, time.Minute); got != want {
+			t.Errorf("waits for %q, want %q", got, want)
+		}
+	}
+
+	const settling = "1m0s to pass since the last start or reload"
+	f("", func(*report.Fleet, *report.Node) {})
+	f("a node to report", func(f *report.Fleet, _ *report.Node) { f.Nodes = nil })
+	f("c to respond", func(f *report.Fleet, _ *report.Node) { f.Silent = []report.Silent{{Name: "c"}} })
+	f("the cluster to have 3 members", func(f *report.Fleet, _ *report.Node) { f.Quorum.Needed = 3 })
+	f("b to load a valid configuration", func(_ *report.Fleet, b *report.Node) { b.Config.Err = "syntax" })
+	f("b to load a valid configuration", func(_ *report.Fleet, b *report.Node) { b.Config = report.Configuration{} })
+	f("1 problem to end (cluster)", func(f *report.Fleet, _ *report.Node) { f.Verdict = []string{"c died"} })
+	f(settling, func(_ *report.Fleet, b *report.Node) { b.Config.Loaded = now })
+	f(settling, func(_ *report.Fleet, b *report.Node) { b.From = now })
+	f("a to run the configuration new", func(_ *report.Fleet, b *report.Node) {
+		b.Config = report.Configuration{Hash: "new", Loaded: now}
+	})
+	f("the nodes to compare their targets", func(_ *report.Fleet, b *report.Node) {
+		b.Targets = []report.Digest{{Clustered: true, Count: 1}}
+	})
+	for _, stage := range []string{"viewing", "joining", "leaving", "left", "aside"} {
+		f("b to serve or to leave", func(_ *report.Fleet, b *report.Node) { b.Stage = stage })
+	}
+}
+
+func TestGatePollsUntilItPassesOrTimesOut(t *testing.T) {
+	f := func(wantTime time.Duration, wantProgress string, script ...observation) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			var progress strings.Builder
+			g := &gate{session: &session{Config: Config{Err: &progress}}, wait: time.Minute}
+			start := time.Now()
+
+			g.poll(t.Context(), func(context.Context) observation {
+				return script[min(int(time.Since(start)/gateInterval), len(script)-1)]
+			})
+			if time.Since(start) != wantTime || progress.String() != wantProgress {
+				t.Errorf("took %s and printed %q, want %s and %q", time.Since(start), &progress, wantTime, wantProgress)
+			}
+		})
+	}
+
+	well := observation{fleet: newSettledFleet()}
+	refused := observation{err: errors.New("refused")}
+	starting := observation{err: &statusError{status: 503}}
+	joining := observation{fleet: newSettledFleet()}
+	joining.fleet.Nodes[1].Stage = "joining"
+
+	const forB = "waiting for b to serve or to leave\n"
+	f(time.Second, "", well)
+	f(3*time.Second, forB, well, joining, well) // the first response may come from the cache
+	f(4*time.Second, "waiting for a response: refused\n"+forB, refused, refused, joining, well)
+	f(2*time.Second, "waiting for a response: the server returned 503 Service Unavailable\n", starting, well)
+	f(time.Minute, forB, joining)
+	f(0, "", observation{err: exitFailed(&statusError{status: 401})})
+}
