@@ -6,6 +6,10 @@ import (
 	"strings"
 
 	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/renderer"
+	"github.com/yuin/goldmark/util"
+
+	"github.com/divvy-collector/divvy/internal/web/highlight"
 )
 
 // RenderHTML returns a page as HTML, without the raw HTML of its source. Links and pictures that
@@ -24,11 +28,37 @@ func (m Manual) RenderHTML(p Page) (string, error) {
 		}
 	}
 
+	html := newMarkdown().Renderer()
+	html.AddOptions(renderer.WithNodeRenderers(util.Prioritized(codeRenderer{}, 0)))
+
 	var out strings.Builder
-	if err := newMarkdown().Renderer().Render(&out, p.source, p.root); err != nil {
+	if err := html.Render(&out, p.source, p.root); err != nil {
 		return "", fmt.Errorf("render page %s: %w", p.Name, err)
 	}
 	return out.String(), nil
+}
+
+// A codeRenderer renders fenced code, and colours it if it is configuration.
+type codeRenderer struct{}
+
+// RegisterFuncs implements renderer.NodeRenderer.
+func (codeRenderer) RegisterFuncs(r renderer.NodeRendererFuncRegisterer) {
+	r.Register(ast.KindFencedCodeBlock, renderFencedCode)
+}
+
+func renderFencedCode(w util.BufWriter, source []byte, node ast.Node, entering bool) (ast.WalkStatus, error) {
+	if !entering {
+		return ast.WalkContinue, nil
+	}
+
+	text := node.Lines().Value(source)
+	code := string(util.EscapeHTML(text))
+	if string(node.(*ast.FencedCodeBlock).Language(source)) == "alloy" {
+		code = highlight.HTML(string(text))
+	}
+
+	_, err := w.WriteString("<pre><code>" + code + "</code></pre>\n")
+	return ast.WalkContinue, err
 }
 
 func replaceWithChildren(node ast.Node) {
