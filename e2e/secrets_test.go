@@ -245,7 +245,7 @@ var targetLink = regexp.MustCompile(`href="(/target\?[^"]*)"`)
 // searchPages searches the pages, the API and the metrics of a process.
 func searchPages(t *testing.T, p *sandboxProcess, m *secretMarkers, variants []variant) {
 	paths := []string{
-		"/", "/components", "/api/v0/fleet/signals", "/graph", "/clustering", "/targets", "/dropped", "/relabel", "/remote-write", "/logs", "/metrics", "/-/healthy", "/api/v0/web/components",
+		"/", "/components", "/api/v0/fleet/signals", "/graph", "/clustering", "/targets", "/dropped", "/relabel", "/delivery", "/logs", "/metrics", "/-/healthy", "/api/v0/web/components",
 		"/api/v0/fleet/status", "/api/v0/fleet/node", "/api/v0/fleet/events", "/api/v0/fleet/targets?limit=1000", "/api/v0/fleet/logs",
 	}
 	for _, v := range variants {

@@ -191,7 +191,8 @@ func (s *Server) registerUI(mux *http.ServeMux) {
 		Prefix:   prefix,
 		Notices:  func() []string { return clusterNotices(s.cfg) },
 
-		TrySnippet: s.cfg.TrySnippet,
+		TrySnippet:  s.cfg.TrySnippet,
+		MaskSecrets: s.cfg.Secrets.Mask,
 	})
 	mux.Handle(prefix+"/", gzhttp.GzipHandler(s.maskSecrets(s.ui.ServeHTTP)))
 

@@ -78,7 +78,7 @@ func TestNoOutputShowsASecret(t *testing.T) {
 	if _, list := c.get("/api/v0/web/components"); json.Unmarshal([]byte(list), &components) != nil || len(components) < 10 {
 		t.Fatalf("the components are %s", list)
 	}
-	paths := []string{"/", "/targets", "/remote-write", "/graph", "/metrics", "/api/v0/fleet/status", "/api/v0/fleet/node", "/api/v0/fleet/targets"}
+	paths := []string{"/", "/targets", "/delivery", "/graph", "/metrics", "/api/v0/fleet/status", "/api/v0/fleet/node", "/api/v0/fleet/targets"}
 	for _, one := range components {
 		paths = append(paths, "/component/"+one.LocalID, "/api/v0/web/components/"+one.LocalID)
 	}

@@ -41,7 +41,7 @@ func logsDashboard() Dashboard {
 				{`sum by (component_id) (rate(loki_source_syslog_parsing_errors_total{SEL}[$__rate_interval]))`, "{{component_id}} not parsed, forwarded unchanged"},
 				{`sum by (component_id) (rate(loki_source_syslog_udp_dropped_datagrams_total{SEL}[$__rate_interval]))`, "{{component_id}} dropped by the kernel"},
 			}},
-			newPanel(Lines, "Lines dropped on the way to receivers", "ops", `sum by (instance, host, reason) (rate(loki_write_dropped_entries_total{SEL}[$__rate_interval]))`, "{{instance}} {{host}} {{reason}}", "All should be 0. The Logs page has the reason in words."),
+			newPanel(Lines, "Lines dropped on the way to receivers", "ops", `sum by (instance, host, reason) (rate(loki_write_dropped_entries_total{SEL}[$__rate_interval]))`, "{{instance}} {{host}} {{reason}}", "All should be 0. The Delivery page has the reason in words."),
 		}}, {"Delivery", []Panel{
 			newPanel(Lines, "Lines sent", "ops", `sum by (instance, host) (rate(loki_write_sent_entries_total{SEL}[$__rate_interval]))`, "{{instance}} {{host}}", "Lines that the receiver has accepted."),
 			newPanel(Lines, "Bytes sent", "Bps", `sum by (instance, host) (rate(loki_write_sent_bytes_total{SEL}[$__rate_interval]))`, "{{instance}} {{host}}", "Compressed."),

@@ -145,7 +145,7 @@ func TestRulesAreTriedWhileTyped(t *testing.T) {
 	fx := newFixture(t, 5)
 	fx.startNodes("a")
 	p := openTab(t, displayModes[0])
-	p.openURL(fx.nodes["a"].url("/relabel"))
+	p.openURL(fx.nodes["a"].url("/relabel?language=rules"))
 	p.runActions(chromedp.Focus(`[name="labels"]`), input.InsertText(`up{job=“api”}`), chromedp.Focus(`[name="rules"]`), input.InsertText("rule {\n  source_labels = [\"job\"]\n"))
 	p.waitUntil("half a rule is explained", `document.querySelector("#rules-fault") !== null`)
 	p.runActions(input.InsertText("  target_label = \"team\"\n}"))
@@ -170,19 +170,19 @@ func TestDownTargetsAreFoundFromEachPage(t *testing.T) {
 	p.awaitText("503")
 }
 
-// The remote write page shows how rejected series are handled.
+// The Delivery page shows how rejected series are handled.
 func TestRejectedSeriesAreExplained(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, 10)
 	fx.hasRejectedSeries = true
 	fx.startNodes("a")
 	p := openTab(t, displayModes[0])
-	p.openURL(fx.nodes["a"].url("/remote-write"))
+	p.openURL(fx.nodes["a"].url("/delivery"))
 	p.awaitText("delivering; the receiver rejects some series")
 	p.awaitText("of rejected series wait")
 	p.awaitText("the receiver answered HTTP 400")
 	p.checkAccessibility()
-	p.saveScreenshot("remote-write-rejected-light")
+	p.saveScreenshot("delivery-rejected-light")
 }
 
 // A healthy component keeps the time at which it became healthy.

@@ -95,8 +95,8 @@ func writeLog(t *testing.T, dir, name string, lines ...string) {
 	}
 }
 
-// The Logs page shows which sources are behind and why, the dropped lines, and the state of each
-// endpoint, even with unusual file names.
+// The Logs page shows which sources are behind and why, and the dropped lines,
+// even with unusual file names.
 func TestLogsThatAreBehindAreExplained(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -112,8 +112,6 @@ func TestLogsThatAreBehindAreExplained(t *testing.T) {
 	p.waitUntil("a file is behind", `[...document.querySelectorAll("tbody tr")].some(r => r.innerText.includes("slow.log") && r.innerText.includes("behind"))`)
 	p.awaitText("it is a directory")
 	p.awaitText("dropped by a stage (drop_stage)")
-	p.awaitText("longer than the receiver accepts")
-	p.awaitText("connection refused")
 	p.awaitText(`<b onclick="alert(1)">&'.log`)
 	for _, mode := range displayModes {
 		p.setDisplayMode(mode)

@@ -24,7 +24,7 @@ var routes = []route{
 	{"targets", "/targets", "shop-0001"},
 	{"target", "/target?TARGET", "instance"},
 	{"dropped", "/dropped?component=discovery.relabel.shops", "drop"},
-	{"remote-write", "/remote-write", "store"},
+	{"delivery", "/delivery", "store"},
 	{"logs", "/logs", "No component reads or sends logs"},
 	{"relabel", "/relabel?of=discovery.relabel.shops&from=prometheus.scrape.shops&labels=up%7Bshop%3D%22s1%22%2Carticle%3D%22a2%22%7D", "Arrives at"},
 	{"targets-search", "/targets?q=shop%3Ds6", "dropped by rule 1"},

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // backlogRows is the number of backlogs listed by default.
@@ -25,9 +24,9 @@ func newBacklogList(l pageURL, backlogs []report.Backlog) backlogList {
 	return backlogList{backlogs[:backlogRows], len(backlogs) - backlogRows, l.With("all", "yes")}
 }
 
-// filterBacklogs returns the backlogs of the endpoints that a page shows.
-func filterBacklogs(backlogs []report.Backlog, shows func(status.Endpoint) bool) []report.Backlog {
+// filterBacklogs returns the backlogs of a component, or all if component is "".
+func filterBacklogs(backlogs []report.Backlog, component string) []report.Backlog {
 	return slices.DeleteFunc(slices.Clone(backlogs), func(b report.Backlog) bool {
-		return !shows(status.Endpoint{Component: b.Component, Name: b.Endpoint, URL: b.URL, Unit: b.Unit})
+		return component != "" && b.Component != component
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-func TestPagesListTheBacklogsOfTheirSignal(t *testing.T) {
+func TestPagesListTheBacklogsOfAllSignals(t *testing.T) {
 	u, fleet := loadFixture(t, "broken")
 	fleet.Status.Backlogs = []report.Backlog{
 		{Node: "n7", State: report.BacklogStranded, Unit: "samples", Items: 1200, Seen: fleet.Status.At.Add(-time.Minute)},
@@ -28,8 +28,9 @@ func TestPagesListTheBacklogsOfTheirSignal(t *testing.T) {
 		}
 	}
 	f("/clustering", true, true)
-	f("/remote-write", true, false)
-	f("/logs", false, true)
+	f("/delivery", true, true)
+	f("/remote-write", true, true)
+	f("/logs", false, false)
 }
 
 func TestLongListOfBacklogsIsShortened(t *testing.T) {
@@ -46,7 +47,7 @@ func TestLongListOfBacklogsIsShortened(t *testing.T) {
 	}
 	f("/clustering", backlogRows, true)
 	f("/clustering?all=yes", backlogRows+3, false)
-	f("/remote-write", backlogRows, true)
+	f("/delivery", backlogRows, true)
 }
 
 func TestLagOfANodeNamesItsCause(t *testing.T) {
@@ -68,7 +69,7 @@ func TestEndpointShowsHeldAndHandedOverItems(t *testing.T) {
 	u, fleet := loadFixture(t, "whole")
 	n := &fleet.Status.Nodes[0]
 	n.Queues = []status.Endpoint{{Name: "e", HandedOver: 4500, Held: []status.Backlog{{Node: "gone", Items: 1200}}}}
-	_, page := getMain(t, u, "/remote-write?node="+n.Name)
+	_, page := getMain(t, u, "/delivery?node="+n.Name)
 	for _, want := range []string{"1,200 samples of gone", "4,500 samples to other nodes"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q", want)

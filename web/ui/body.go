@@ -78,6 +78,7 @@ type attributeView struct {
 	ID       string // of its HTML element
 	Name     string
 	Text     string
+	IsString bool         // Text is a string without quotes
 	Summary  string       // shown while a long value is collapsed; "" for a short one
 	Download string       // URL of the full value; "" if Text is complete
 	Capsules []capsuleRef // if present, shown instead of Text
@@ -219,7 +220,7 @@ func (p bodyPrinter) formatCell(s statement, path string) attributeView {
 
 // truncateValue returns the view of s, with text collapsed or truncated if it is long.
 func (p bodyPrinter) truncateValue(s statement, text, path string) attributeView {
-	a := attributeView{Name: s.Name, Text: text}
+	a := attributeView{Name: s.Name, Text: text, IsString: s.Value.Type == "string"}
 	if len(text) > shownBytes {
 		a.Text = strings.ToValidUTF8(text[:shownBytes], "") + " …"
 		a.Download = p.download(path)

@@ -126,7 +126,7 @@ func TestPagesMatchGoldenFiles(t *testing.T) {
 	f("whole", "/targets", "targets")
 	f("broken", "/targets?q=metrics&offset=50&sort=-samples", "targets")
 	f("broken", "/target?component=prometheus.scrape.odd&key=4381249407270660382", "target")
-	f("broken", "/remote-write?node=n1", "remotewrite")
+	f("broken", "/delivery?node=n1", "delivery")
 	f("broken", "/logs?node=n3", "logs")
 }
 

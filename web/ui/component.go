@@ -217,14 +217,15 @@ func fleetPages(kind string) []navLink {
 	case "discovery.relabel":
 		return []navLink{{Path: "/dropped", Name: "Dropped targets"}, {"of", "/relabel", "Try its rules"}}
 	case "loki.process":
-		return []navLink{{Path: "/logs", Name: "Logs"}, {Path: "/relabel", Name: "Try stages"}}
+		return []navLink{{Path: "/logs", Name: "Logs"}, {"of", "/relabel", "Try stages"}}
 	case "otelcol.processor.transform", "otelcol.processor.filter":
-		return []navLink{{Path: "/relabel", Name: "Try statements"}}
+		return []navLink{{"of", "/relabel", "Try statements"}}
 	case "prometheus.relabel":
 		return []navLink{{"of", "/relabel", "Try its rules"}}
-	case "prometheus.remote_write", "pyroscope.write", "otelcol.exporter.otlp", "otelcol.exporter.otlphttp",
+	case "prometheus.remote_write", "loki.write", "pyroscope.write",
+		"otelcol.exporter.otlp", "otelcol.exporter.otlphttp",
 		"otelcol.exporter.loadbalancing", "otelcol.exporter.kafka", "otelcol.exporter.syslog":
-		return []navLink{{Path: "/remote-write", Name: "Remote write"}}
+		return []navLink{{Path: "/delivery", Name: "Delivery"}}
 	}
 
 	if strings.HasPrefix(kind, "loki.") || kind == "faro.receiver" {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/web/highlight"
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
@@ -42,6 +43,7 @@ func (u *UI) templateFuncs() template.FuncMap {
 
 		"rateNumber":  formatRateNumber,
 		"problemPath": findProblemPath,
+		"highlight":   func(source string) template.HTML { return template.HTML(highlight.HTML(source)) },
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 func FuzzPageRequest(f *testing.F) {
 	key := owner.TargetKey(labelsOf("cluster", "west", "env", "prod", "instance", "10.0.0.0:9100", "job", "node", "rack", "r0"))
 	for _, target := range append([]string{
-		"/targets?q=10.&l=%7Benv%3D~%22p.*%22%7D&owner=a&health=up&sort=-duration&offset=1", "/clustering", "/remote-write?node=a",
+		"/targets?q=10.&l=%7Benv%3D~%22p.*%22%7D&owner=a&health=up&sort=-duration&offset=1", "/clustering", "/delivery?node=a",
 		"/logs?q=a&state=reading&offset=1", "/dropped?component=a&q=b", "/remotecfg/a", "/assets/a",
 		fmt.Sprintf("/target?component=prometheus.scrape.nodes&key=%d", key), "/component/test.part.one?value=arguments.0", "/graph?window=5",
 	}, partPages...) {

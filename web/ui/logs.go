@@ -1,10 +1,8 @@
 package ui
 
 import (
-	"cmp"
 	"hash/fnv"
 	"html/template"
-	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -18,11 +16,11 @@ import (
 
 // Page sizes of the list of log sources.
 const (
-	initialSourceRows = 12 // short, so that failing sources and endpoints fit on one screen
+	initialSourceRows = 12 // short, so that failing sources and losses fit on one screen
 	sourceRows        = 50 // after the user filters, pages or expands the list
 )
 
-// logsPage shows the log sources and log endpoints of the fleet.
+// logsPage shows the log sources of the fleet.
 type logsPage struct {
 	Link       pageURL
 	Search     string
@@ -36,10 +34,10 @@ type logsPage struct {
 	Others     report.LogSum // matching sources that are not in Rows; Lag is not valid
 	All        string        // URL of the expanded list; "" if it is already expanded
 	Pager      pager
-	Losses     []lossRow
+	Lost       []lossRow // should have been delivered
+	Dropped    []lossRow // by rules
 	Silent     []report.Silent
 	Unread     []report.Unread
-	Endpoints  remoteWritePage
 }
 
 func (u *UI) logsModel(r *http.Request) (any, error) {
@@ -54,13 +52,7 @@ func (u *UI) logsModel(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, pageErrorf(http.StatusBadRequest, "Logs cannot be listed: %s.", err)
 	}
-
-	histories, err := u.cfg.Fleet.Histories(r.Context(), cmp.Or(q.Node, f.Asked))
-	page := listLogs(l, f, found, histories)
-	if err != nil {
-		page.Endpoints.Fault = err.Error()
-	}
-	return page, nil
+	return listLogs(l, f, found), nil
 }
 
 // logQuery converts the URL parameters to a query.
@@ -79,8 +71,8 @@ func logQuery(l pageURL) report.LogQuery {
 	return q
 }
 
-// listLogs builds the page from the query result and the last hour of one node's endpoints.
-func listLogs(l pageURL, f report.Fleet, found report.LogPage, histories []report.History) logsPage {
+// listLogs builds the page from the query result.
+func listLogs(l pageURL, f report.Fleet, found report.LogPage) logsPage {
 	q := logQuery(l)
 	showsAllReaders := len(found.Components) > 0 && q.Component == ""
 	page := logsPage{
@@ -91,23 +83,17 @@ func listLogs(l pageURL, f report.Fleet, found report.LogPage, histories []repor
 		Reads:  showsAllReaders || slices.Contains(found.Components, q.Component),
 		Pager:  l.newPager(q.Limit, found.Sum.Sources, found.Total),
 		Others: found.Sum,
-		Losses: sumLosses(f, found.Losses, q),
 	}
+	page.Lost, page.Dropped = sumLosses(found.Losses)
 
-	components := slices.Clone(found.Components)
 	nodes := []string{}
 	sends := false
 	for _, n := range f.Nodes {
 		nodes = append(nodes, n.Name)
-		for _, e := range n.Queues {
-			if isLogEndpoint(e) {
-				components = append(components, e.Component)
-				sends = sends || e.Component == q.Component
-			}
-		}
+		sends = sends || slices.ContainsFunc(n.Queues, isLogEndpoint)
 	}
-	page.Idle = len(components)+len(found.Silent) == 0
-	page.Components = l.selectOptions("component", "any", withSelected(components, q.Component))
+	page.Idle = !sends && len(found.Components)+len(found.Silent) == 0
+	page.Components = l.selectOptions("component", "any", withSelected(slices.Clone(found.Components), q.Component))
 	page.Nodes = l.selectOptions("node", "any", withSelected(nodes, q.Node))
 
 	page.States = []selectOption{{"", "any", q.State == ""}}
@@ -127,12 +113,6 @@ func listLogs(l pageURL, f report.Fleet, found report.LogPage, histories []repor
 	if q.Limit == initialSourceRows {
 		page.All = l.With("all", "yes")
 	}
-
-	page.Endpoints = listEndpoints(l, f, histories, func(e status.Endpoint) bool {
-		isSelected := !sends || e.Component == q.Component
-		return isLogEndpoint(e) && isSelected
-	})
-	page.Endpoints.Path = "/logs"
 	return page
 }
 
@@ -171,14 +151,16 @@ type sourceRow struct {
 	Self bool // this node reads it
 }
 
-// ID returns an element ID that is independent of the row's position. It is a hash, because names
-// may be long.
-func (s sourceRow) ID() string {
+// ID returns an element ID that is independent of the row's position.
+func (s sourceRow) ID() string { return "source-" + hashID(s.Node, s.Component, s.Name) }
+
+// hashID returns a part of an element ID for names that may be long or contain any character.
+func hashID(names ...string) string {
 	sum := fnv.New64a()
-	for _, part := range []string{s.Node, s.Component, s.Name} {
+	for _, part := range names {
 		_, _ = sum.Write([]byte(part + "\x00")) // never fails
 	}
-	return "source-" + strconv.FormatUint(sum.Sum64(), 36)
+	return strconv.FormatUint(sum.Sum64(), 36)
 }
 
 // IsBad reports whether the source needs attention: it cannot be read, or its lag is too large to
@@ -203,65 +185,37 @@ func (s sourceRow) ShortName() template.HTML {
 	return withTooltip(string(text[:maxNameLength/4])+" … "+string(text[len(text)-maxNameLength*3/4:]), name)
 }
 
-// A lossRow is the data that a component dropped for one reason, summed over nodes.
+// A lossRow is the data that a component lost or dropped for one reason, summed over nodes.
 type lossRow struct {
 	Component string
 	Text      string // the reason
 	Units     string // unit of Count
 	Count     int64
 	Nodes     []string
-	Wanted    bool // the drop is configured
 }
 
-// sumLosses returns the losses between sources and receivers, unintended ones first.
-func sumLosses(f report.Fleet, read []report.LogLoss, q report.LogQuery) []lossRow {
-	var list []lossRow
-	add := func(row lossRow) {
-		for i := range list {
-			if l := &list[i]; l.Component == row.Component && l.Text == row.Text {
-				l.Count += row.Count
-				l.Nodes = append(l.Nodes, row.Nodes...)
-				return
-			}
-		}
-		list = append(list, row)
-	}
-
-	for _, n := range f.Nodes {
-		for _, e := range n.Queues {
-			isOtherNode := q.Node != "" && q.Node != n.Name
-			isOtherComponent := q.Component != "" && q.Component != e.Component
-			if !isLogEndpoint(e) || isOtherNode || isOtherComponent {
-				continue
-			}
-
-			for _, reason := range slices.Sorted(maps.Keys(e.Dropped)) {
-				if e.Dropped[reason] > 0 {
-					add(lossRow{
-						Component: e.Component,
-						Text:      e.DropReason(reason),
-						Units:     e.Units(),
-						Count:     e.Dropped[reason],
-						Nodes:     []string{n.Name},
-					})
-				}
-			}
+// sumLosses returns the data that did not reach a writer: by accident, and on purpose.
+func sumLosses(losses []report.LogLoss) (lost, dropped []lossRow) {
+	for _, l := range losses {
+		row := lossRow{l.Component, l.Text(), l.Units(), l.Count, slices.Clone(l.Nodes)}
+		if l.Wanted {
+			dropped = addLoss(dropped, row)
+		} else {
+			lost = addLoss(lost, row)
 		}
 	}
+	return lost, dropped
+}
 
-	for _, l := range read {
-		add(lossRow{l.Component, l.Text(), l.Units(), l.Count, l.Nodes, l.Wanted})
+// addLoss adds row to the row with the same component and reason, or else appends it.
+func addLoss(list []lossRow, row lossRow) []lossRow {
+	i := slices.IndexFunc(list, func(l lossRow) bool { return l.Component == row.Component && l.Text == row.Text })
+	if i < 0 {
+		return append(list, row)
 	}
 
-	slices.SortStableFunc(list, func(a, b lossRow) int {
-		if a.Wanted == b.Wanted {
-			return 0
-		}
-		if b.Wanted {
-			return -1
-		}
-		return 1
-	})
+	list[i].Count += row.Count
+	list[i].Nodes = append(list[i].Nodes, row.Nodes...)
 	return list
 }
 

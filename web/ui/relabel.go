@@ -21,13 +21,17 @@ import (
 // relabelPage is the model of the Try rules page. It applies rules to labels, and traces a series
 // to its receivers.
 type relabelPage struct {
+	Languages []ruleLanguage
+	Language  string // ID of the one that the form is for
+
 	Labels, Rules           string        // as typed
 	LabelsFault, RulesFault string        // parse errors
 	Tried                   *relabelTrace // nil: there are no rules, or no labels
 	After                   []labelPair
 
-	Input string // for stages and statements
-	Steps string // result of each stage or statement for Input
+	Input     string // for stages and statements
+	InputNote string // where Input comes from, or why there is none
+	Steps     string // result of each stage or statement for Input
 
 	Starts   []selectOption // components that series come from
 	Start    string         // the one chosen
@@ -43,19 +47,9 @@ type seriesDestination struct {
 	Labels    []labelPair
 }
 
-// relabelModel returns the Try rules page. It uses the rules that the user entered, or else the
-// rules of the component in the parameter "of".
+// relabelModel returns the Try rules page.
 func (u *UI) relabelModel(r *http.Request) (any, error) {
-	l := newPageURL(r)
-	all := u.cfg.Pipeline.Components()
-	param := func(name string) string { return strings.ReplaceAll(l.Get(name), "\r\n", "\n") }
-	p := relabelPage{Labels: param("labels"), Rules: param("rules"), Input: param("input"), Start: l.Get("from")}
-	for _, c := range all {
-		if c.ID == l.Get("of") && p.Rules == "" {
-			p.Rules = rules.Text(rules.Of(c.Arguments, "rule"))
-		}
-	}
-
+	p := u.fillForm(r)
 	ls, err := rules.Labels(p.Labels)
 	if err != nil {
 		p.LabelsFault = err.Error()
@@ -63,7 +57,6 @@ func (u *UI) relabelModel(r *http.Request) (any, error) {
 
 	if snippet.FindKind(p.Rules) != "" && u.cfg.TrySnippet != nil {
 		p.trySnippet(r.Context(), u.cfg)
-		p.traceSeries(ls, all)
 		return p, nil
 	}
 
@@ -78,8 +71,27 @@ func (u *UI) relabelModel(r *http.Request) (any, error) {
 		p.After = labelPairs(status.HideLabels(after))
 	}
 
-	p.traceSeries(ls, all)
+	p.traceSeries(ls, u.cfg.Pipeline.Components())
 	return p, nil
+}
+
+// fillForm returns the page with the fields of its form. They hold what the user has entered, or the
+// rules of the component in the parameter "of", or the example in the parameter "example".
+func (u *UI) fillForm(r *http.Request) relabelPage {
+	l := newPageURL(r)
+	param := func(name string) string { return strings.ReplaceAll(l.Get(name), "\r\n", "\n") }
+	form := snippet.Request{Labels: param("labels"), Rules: param("rules"), Input: param("input")}
+	if r.URL.RawQuery == "" || l.Get("example") != "" {
+		form = findLanguage(l.Get("example")).example
+	}
+
+	p := relabelPage{Languages: ruleLanguages, Labels: form.Labels, Rules: form.Rules, Input: form.Input}
+	p.Language = detectLanguage(p.Rules, l.Get("language"))
+	p.Start = l.Get("from")
+	if c, ok := u.cfg.Pipeline.Component(l.Get("of")); ok && p.Rules == "" {
+		u.fillFromComponent(r.Context(), &p, c)
+	}
+	return p
 }
 
 const maxSnippetBytes = 128 << 10
@@ -88,6 +100,10 @@ func (p *relabelPage) trySnippet(ctx context.Context, cfg Config) {
 	if len(p.Rules)+len(p.Labels)+len(p.Input) > maxSnippetBytes {
 		p.RulesFault = "the text is too long; use divvy try on the command line"
 		return
+	}
+
+	if p.Input == "" && p.InputNote != "" {
+		return // the note asks for an input
 	}
 
 	var err error

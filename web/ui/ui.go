@@ -34,6 +34,10 @@ type Config struct {
 	// nil, Try rules accepts only relabelling rules.
 	TrySnippet func(context.Context, snippet.Request) (string, error)
 
+	// MaskSecrets masks the secrets of the configuration in a text before Try rules runs it, because
+	// rules can change a secret so that it is not recognised in the page. It may be nil.
+	MaskSecrets func([]byte) []byte
+
 	Now func() time.Time // nil: time.Now
 }
 
@@ -58,6 +62,7 @@ type UI struct {
 	cfg          Config
 	assets       assetServer
 	droppedCache droppedSearchCache
+	recentItems  recentItemCache
 	incidents    incidentTracker
 	mux          *http.ServeMux
 }
@@ -89,7 +94,8 @@ func (u *UI) pageRoutes() []pageRoute {
 		{"/relabel", "relabel", "relabel", u.relabelModel},
 		{"/remotecfg/{rest...}", "refusal", "", u.remoteConfigModel},
 		{"/remotecfg", "refusal", "", u.remoteConfigModel},
-		{"/remote-write", "remotewrite", "remote-write", u.remoteWriteModel},
+		{"/delivery", "delivery", "delivery", u.deliveryModel},
+		{"/remote-write", "delivery", "delivery", u.deliveryModel},
 		{"/logs", "logs", "logs", u.logsModel},
 		{"/volume", "volume", "volume", u.volumeModel},
 		{"/docs/{page...}", "manual", "", u.manualModel},
@@ -101,6 +107,9 @@ func New(cfg Config) *UI {
 	cfg.Prefix = strings.TrimSuffix(cfg.Prefix, "/")
 	if cfg.Now == nil {
 		cfg.Now = time.Now
+	}
+	if cfg.MaskSecrets == nil {
+		cfg.MaskSecrets = func(text []byte) []byte { return text }
 	}
 	if cfg.Notices == nil {
 		cfg.Notices = func() []string { return nil }

@@ -16,9 +16,22 @@ let connection = null;
 
 const matchesFilter = (line) => line.toLowerCase().includes(fields.q.value.trim().toLowerCase());
 
+// The parts of an item that get a colour. Group n of the pattern has the nth class.
+const partPattern = /("(?:[^"\\\n]|\\.)*")|(^[a-z]\w*(?=[:{])|\bstage\.\w+|=>)|(\b[A-Za-z_][\w.]{0,99}(?==))|(\bno change\b|\bunchanged\b)|(\bdropped\b|\berror:|\bdoes not match\b)/g;
+const partClasses = ["syntax-string", "syntax-block", "syntax-name", "syntax-comment", "outcome"];
+const maxColoured = 2000; // characters of an item; the rest stays plain
+
 function lineElement(line) {
   const e = document.createElement("pre");
-  e.textContent = line;
+  let written = 0;
+  for (const match of line.slice(0, maxColoured).matchAll(partPattern)) {
+    const part = document.createElement("span");
+    part.className = partClasses[match.slice(1).findIndex(Boolean)];
+    part.textContent = match[0];
+    e.append(line.slice(written, match.index), part);
+    written = match.index + match[0].length;
+  }
+  e.append(line.slice(written));
   return e;
 }
 
@@ -44,7 +57,7 @@ function addItem(item) {
 // renderPending appends the items received since the last frame.
 function renderPending() {
   lines.push(...pending);
-  pane.append(...pending.filter(matchesFilter).map(lineElement));
+  pane.append(...pending.filter(matchesFilter).slice(-maxLines).map(lineElement));
   pending = [];
   if (lines.length > maxLines) lines.splice(0, lines.length - maxLines);
   while (pane.childElementCount > maxLines) pane.firstElementChild.remove();

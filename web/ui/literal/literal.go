@@ -3,6 +3,7 @@
 //
 //	Text     multi-line form
 //	Line     single-line form
+//	Source   a form that the language can parse
 //	Summary  the size of a value that is too long for either
 //
 // Invariant: secrets that the encoder hides stay hidden; its placeholder is printed unchanged.
@@ -35,6 +36,14 @@ func (v Value) Text(limit int) string { return v.format(printer{limit: limit}) }
 
 // Line returns the value as Text does, on one line.
 func (v Value) Line(limit int) string { return v.format(printer{limit: limit, flat: true}) }
+
+// Source formats the value as an expression; lines after the first begin with indent. Opaque values
+// and secrets become strings with their placeholders.
+func (v Value) Source(indent string) string {
+	p := printer{isSource: true}
+	p.writeValue(v, indent)
+	return p.out.String()
+}
 
 // Summary returns how many items a list or an object has, or how long another
 // value is.
@@ -103,6 +112,8 @@ type printer struct {
 	out   strings.Builder
 	limit int  // no item is started after this many bytes; 0: no limit
 	flat  bool // on one line
+
+	isSource bool // see Value.Source
 }
 
 // isFull reports whether the limit is reached.
@@ -125,12 +136,28 @@ func (p *printer) writeValue(v Value, indent string) {
 	case "null":
 		p.out.WriteString("null")
 	case "string":
-		p.out.WriteString(strconv.Quote(v.rawText()))
+		p.writeString(v.rawText())
 	case "capsule":
-		p.out.WriteString(describeCapsule(v.rawText()))
+		p.writeCapsule(describeCapsule(v.rawText()))
 	default:
 		p.out.WriteString(v.rawText())
 	}
+}
+
+// writeString quotes text. In source, a raw string avoids escapes.
+func (p *printer) writeString(text string) {
+	if p.isSource && strings.ContainsAny(text, `"\`) && strconv.CanBackquote(text) {
+		p.out.WriteString("`" + text + "`")
+		return
+	}
+	p.out.WriteString(strconv.Quote(text))
+}
+
+func (p *printer) writeCapsule(description string) {
+	if p.isSource {
+		description = strconv.Quote(description)
+	}
+	p.out.WriteString(description)
 }
 
 // writeList writes n items between brackets, one per line unless p.flat is set or there is only

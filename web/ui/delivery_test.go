@@ -35,32 +35,84 @@ func TestEndpointStateIsDescribed(t *testing.T) {
 	f(status.Endpoint{Err: "HTTP 503", Lag: 3 * time.Minute, FailingSince: now.Add(-3 * time.Minute)},
 		"bad", "behind by 3 min since 14:02:10 UTC: HTTP 503")
 	f(status.Endpoint{Err: "HTTP 400", Refused: true, FailingSince: now.Add(-3 * time.Minute)},
-		"bad", "Receiver rejects samples since 14:02:10 UTC; they are discarded: HTTP 400")
+		"bad", "Receiver rejects samples since 14:02:10 UTC; they are lost: HTTP 400")
 }
 
-func TestFailingEndpointsAreListedFirst(t *testing.T) {
-	var f report.Fleet
+func getDeliveryPage(url string, f report.Fleet) deliveryPage {
+	return newDeliveryPage(newPageURL(httptest.NewRequest("GET", url, nil)), f)
+}
+
+func TestFailingNodesAreListedFirst(t *testing.T) {
+	f := report.Fleet{Asked: "n00"}
 	for i := range 100 {
-		e := status.Endpoint{Name: "e", Sent: 1}
+		e := status.Endpoint{Name: "e", Sent: 1, Dropped: map[string]int64{"http_400": 2, "none": 0}}
 		if i == 70 {
 			e.Err, e.Lag = "no", time.Hour
 		}
 		f.Nodes = append(f.Nodes, report.Node{Name: fmt.Sprintf("n%02d", i), Queues: []status.Endpoint{e}})
 	}
-	page := listEndpoints(newPageURL(httptest.NewRequest("GET", "/remote-write?node=n03", nil)), f, nil, anyEndpoint)
-	if len(page.Rows) != endpointRows || page.More != 100-endpointRows || page.Rows[0].Node != "n70" || page.Rows[1].Node != "n00" {
-		t.Errorf("%d rows, %d more, the first of %s", len(page.Rows), page.More, page.Rows[0].Node)
+
+	page := getDeliveryPage("/delivery", f)
+	e := page.Endpoints[0]
+	if len(e.Rows) != endpointRows || e.More != 100-endpointRows || e.Rows[0].Node != "n70" || e.Rows[1].Node != "n00" {
+		t.Errorf("%d rows, %d more, the first of %s", len(e.Rows), e.More, e.Rows[0].Node)
 	}
-	if len(page.Endpoints) != 1 || page.Node != "n03" {
-		t.Errorf("%d endpoints of %s", len(page.Endpoints), page.Node)
+	if e.Sent != 100 || e.Lost != 200 || len(e.Losses) != 1 || e.On() != "n70" || e.Selected.Node != "n70" {
+		t.Errorf("%d sent, lost %v, failing on %s, plots of %s", e.Sent, e.Losses, e.On(), e.Selected.Node)
 	}
-	page = listEndpoints(newPageURL(httptest.NewRequest("GET", page.All, nil)), f, nil, anyEndpoint)
-	if len(page.Rows) != 100 || page.More != 0 {
-		t.Errorf("%d of all rows", len(page.Rows))
+
+	e = getDeliveryPage(page.All+"&node=n03", f).Endpoints[0]
+	if len(e.Rows) != 100 || e.More != 0 || e.Selected.Node != "n03" {
+		t.Errorf("%d of all rows, plots of %s", len(e.Rows), e.Selected.Node)
 	}
 }
 
-func anyEndpoint(status.Endpoint) bool { return true }
+func TestEndpointsOfAllSignalsAreListedByUrgency(t *testing.T) {
+	fleet := report.Fleet{Nodes: []report.Node{{Queues: []status.Endpoint{
+		{Component: "metrics", Name: "a", Sent: 1},
+		{Component: "metrics", Name: "b"},
+		{Component: "spans", Err: "HTTP 503", Lag: time.Hour},
+		{Component: "logs", Unit: status.Lines, Err: "HTTP 400", Refused: true},
+	}}}}
+	f := func(url, want string) {
+		t.Helper()
+		got := ""
+		for _, e := range getDeliveryPage(url, fleet).Endpoints {
+			got += fmt.Sprintf("%s %s %t; ", e.Worst.Component, e.Worst.State(), e.NeedsName)
+		}
+		if got != want {
+			t.Errorf("%s: got %q; want %q", url, got, want)
+		}
+	}
+	f("/delivery", "logs failing false; spans failing false; metrics delivering true; metrics idle true; ")
+	f("/delivery?component=spans", "spans failing false; ")
+}
+
+func TestEndpointFailsWhileItsLossIsAProblem(t *testing.T) {
+	f := func(lost int64, p report.Problem, want string) {
+		t.Helper()
+		e := status.Endpoint{Component: "a", Sent: 1, Dropped: map[string]int64{"http_400": lost}}
+		if got := newEndpointRow("n", e, noon).withLosses([]report.Problem{p}).State(); got != want {
+			t.Errorf("%d lost, %+v: %s; want %s", lost, p, got, want)
+		}
+	}
+	f(2, report.Problem{Component: "a", IsLoss: true}, "failing")
+	f(0, report.Problem{Component: "a", IsLoss: true}, "delivering")
+	f(2, report.Problem{Component: "b", IsLoss: true}, "delivering")
+	f(2, report.Problem{Component: "a"}, "delivering")
+}
+
+func TestOnlyPlotsThatShowTroubleAreAdded(t *testing.T) {
+	f := func(p status.Point, want int) {
+		t.Helper()
+		if main, _ := endpointPlots(endpointRow{}, []status.Point{p}); len(main) != want {
+			t.Errorf("%+v: %d plots; want %d", p, len(main), want)
+		}
+	}
+	f(status.Point{Sent: 5, Lag: time.Second}, 1)
+	f(status.Point{Lag: time.Minute}, 2)
+	f(status.Point{Lag: time.Minute, Dropped: 1}, 3)
+}
 
 func TestRecentRateIgnoresOldPoints(t *testing.T) {
 	points := []status.Point{{Sent: 1e9}}

@@ -1,0 +1,234 @@
+package ui
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/telemetry/status"
+	"github.com/divvy-collector/divvy/web/ui/human"
+)
+
+// toneOrder lists the tones, most urgent first.
+var toneOrder = [...]string{"bad", "busy", "good", "dim"}
+
+// An endpointRow is an endpoint of a node, in a list.
+type endpointRow struct {
+	Node string
+	status.Endpoint
+	Tone        string // good, busy, bad or dim
+	Description string // of its state
+	IsLosing    bool   // items are lost now
+	Lost        int64  // lost items, summed over all reasons
+}
+
+// ID returns an element ID that is independent of the row's position.
+func (e endpointRow) ID() string { return "endpoint-" + hashID(e.Node, e.Component, e.Name) }
+
+// IsFailing reports whether the endpoint loses data or is far behind.
+func (e endpointRow) IsFailing() bool { return e.Tone == "bad" }
+
+// NeedsAttention reports whether the endpoint is failing or delayed.
+func (e endpointRow) NeedsAttention() bool { return e.IsFailing() || e.Tone == "busy" }
+
+// State returns the state in one word.
+func (e endpointRow) State() string {
+	return map[string]string{"bad": "failing", "busy": "delayed", "dim": "idle", "good": "delivering"}[e.Tone]
+}
+
+// rank is lowest for the most urgent state. Losses come before delays.
+func (e endpointRow) rank() int {
+	if e.IsLosing && e.IsFailing() {
+		return -1
+	}
+	return slices.Index(toneOrder[:], e.Tone)
+}
+
+const (
+	lagWarning  = 30 * time.Second // from this lag on, an endpoint is shown as behind
+	lagCritical = time.Minute
+)
+
+// newEndpointRow returns the row of an endpoint.
+func newEndpointRow(node string, e status.Endpoint, now time.Time) endpointRow {
+	row := endpointRow{Node: node, Endpoint: e, IsLosing: e.Refused}
+	row.Tone, row.Description = endpointState(e, now)
+	row.Description += report.DescribeBackoff(e, now)
+	for _, n := range e.Dropped {
+		row.Lost += n
+	}
+	return row
+}
+
+// withLosses returns e as failing if it has lost items and a problem reports that its component
+// loses data. The endpoint's own state does not show a receiver that rejects only some items.
+func (e endpointRow) withLosses(problems []report.Problem) endpointRow {
+	isReported := slices.ContainsFunc(problems, func(p report.Problem) bool {
+		return p.IsLoss && p.Component == e.Component
+	})
+	if !isReported || e.Lost == 0 {
+		return e
+	}
+
+	if !e.IsFailing() {
+		e.Description = "has recently lost " + e.Units() + "; " + e.Description
+	}
+	e.Tone = "bad"
+	e.IsLosing = true
+	return e
+}
+
+// endpointState describes the state of an endpoint, such as "delivering" or "behind by 3 min since
+// 14:02:10 CET".
+func endpointState(e status.Endpoint, now time.Time) (tone, text string) {
+	behind := ""
+	if e.Lag > 0 {
+		behind = "behind by " + human.Span(e.Lag)
+	}
+	if !e.FailingSince.IsZero() {
+		behind += " since " + human.Clock(now, e.FailingSince)
+	}
+
+	switch b := report.ExplainLag("", e); {
+	case b.State == report.BacklogRelayed:
+		return "busy", "delivering through " + b.Peer + "; cannot reach the receiver directly" + formatError(": ", e)
+	case e.Refused:
+		return "bad", "Receiver rejects " + e.Units() + " since " + human.Clock(now, e.FailingSince) +
+			"; they are lost: " + e.Err
+	case b.State == report.BacklogWaiting:
+		return "busy", "waits for " + b.Peer + ", whose older " + e.Units() + " must arrive first" +
+			formatError("; last error: ", e)
+	case b.State == report.BacklogRejected:
+		return "busy", "delivering; the receiver rejects some " + report.NameRejected(e) +
+			", and only those are " + behind + ", in a side queue"
+	case e.Err != "" && e.Lag >= lagWarning:
+		return "bad", behind + ": " + e.Err
+	case e.Err != "":
+		return "busy", "trying again: " + e.Err
+	case e.Apart > 0 && e.Lag < lagWarning:
+		return "busy", "delivering; the receiver rejects some " + report.NameRejected(e)
+	case e.Apart > 0:
+		return "bad", behind + ", with rejected " + report.NameRejected(e) + " in a side queue"
+	case e.Lag >= lagCritical:
+		return "bad", behind
+	case e.Lag >= lagWarning:
+		return "busy", behind
+	case e.Sent == 0 && e.Backlog == 0:
+		return "dim", "nothing to send yet"
+	default:
+		return "good", "delivering"
+	}
+}
+
+// formatError returns the error of an endpoint after a prefix, or "" if it has none.
+func formatError(prefix string, e status.Endpoint) string {
+	if e.Err == "" {
+		return ""
+	}
+	return prefix + e.Err
+}
+
+// An endpointView is an endpoint with its last hour.
+type endpointView struct {
+	endpointRow
+	Rate      float64 // recent items per second
+	Plots     []plot  // the rate, and the plots that show trouble
+	MorePlots []plot  // shown on request
+}
+
+// addHistory adds the last hour, if that is known.
+func (e *endpointView) addHistory(points []status.Point) {
+	if len(points) > 0 {
+		e.Plots, e.MorePlots = endpointPlots(e.endpointRow, points)
+		e.Rate = recentRate(points)
+	}
+}
+
+// ApartWords explains the handling of samples whose series the receiver rejects.
+func (e endpointView) ApartWords() string {
+	units := e.Units()
+	wait := "wait"
+	if e.Apart == 1 {
+		units = strings.TrimSuffix(units, "s")
+		wait = "waits"
+	}
+
+	return fmt.Sprintf("%s %s of rejected series %s; divvy retries them every minute, "+
+		"and any that are rejected again are lost. All other series are delivered meanwhile.",
+		human.Count(e.Apart), units, wait)
+}
+
+// recentRateWindow covers at least two scrapes at usual intervals.
+const recentRateWindow = 3 * time.Minute
+
+// recentRate returns the samples sent per second during the last recentRateWindow.
+func recentRate(points []status.Point) float64 {
+	points = points[max(0, len(points)-int(recentRateWindow/status.PointEvery)):]
+	if len(points) == 0 {
+		return 0
+	}
+
+	sent := int64(0)
+	for _, p := range points {
+		sent += p.Sent
+	}
+	return float64(sent) / (float64(len(points)) * status.PointEvery.Seconds())
+}
+
+// endpointPlots returns the plots for the last hour of an endpoint. The main ones are the rate, and
+// the lag and the losses if they show trouble.
+func endpointPlots(e endpointRow, points []status.Point) (main, more []plot) {
+	var times []time.Time
+	for _, p := range points {
+		times = append(times, p.At)
+	}
+
+	draw := func(name, title, unit, tone string, value func(status.Point) float64) plot {
+		values := make([]float64, len(points))
+		for i, p := range points {
+			values[i] = value(p)
+		}
+		if !slices.ContainsFunc(values, func(v float64) bool { return v > 0 }) {
+			tone = "" // an all-zero series needs no warning colour
+		}
+		return plot{
+			ID:     e.ID() + "-" + name,
+			Title:  title + " on " + e.Node,
+			Unit:   unit,
+			Times:  times,
+			Curves: []plotSeries{{Name: strings.ToLower(title), Values: values, Tone: tone}},
+		}
+	}
+
+	// Convert the counts per interval to rates per second.
+	every := status.PointEvery.Seconds()
+	sentRate := func(p status.Point) float64 { return float64(p.Sent) / every }
+	byteRate := func(p status.Point) float64 { return float64(p.SentBytes) / every }
+	failureRate := func(p status.Point) float64 { return float64(p.Failed) / every }
+	lossRate := func(p status.Point) float64 { return float64(p.Dropped) / every }
+
+	units := strings.ToUpper(e.Units()[:1]) + e.Units()[1:]
+	main = []plot{draw("sent", units+" delivered", "rate", "", sentRate)}
+	more = []plot{
+		draw("wire", "Bytes sent a second", "bytes", "", byteRate),
+		draw("backlog", units+" waiting", "", "", func(p status.Point) float64 { return float64(p.Backlog) }),
+		draw("bytes", "Bytes waiting", "bytes", "", func(p status.Point) float64 { return float64(p.Bytes) }),
+	}
+
+	lag := draw("lag", "Lag", "seconds", "", func(p status.Point) float64 { return p.Lag.Seconds() })
+	if slices.ContainsFunc(points, func(p status.Point) bool { return p.Lag >= lagWarning }) {
+		main = append(main, lag)
+	} else {
+		more = append(more, lag)
+	}
+
+	if slices.ContainsFunc(points, func(p status.Point) bool { return p.Dropped > 0 }) {
+		main = append(main, draw("lost", units+" lost", "rate", "bad", lossRate))
+	}
+	if slices.ContainsFunc(points, func(p status.Point) bool { return p.Failed > 0 }) {
+		more = append(more, draw("failed", "Failed requests", "rate", "bad", failureRate))
+	}
+	return main, more
+}
