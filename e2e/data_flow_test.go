@@ -151,7 +151,7 @@ func TestPlanPredictsTheVolume(t *testing.T) {
 	t.Parallel()
 	c := newFlowCluster(t)
 	postJSON(t, "http://"+c.host+":50010/v1/traces", flowSpans)
-	c.awaitOutput("volume", `30 series by metric`, `20 +66.7 % +20 +0 +logins_total`, `60 +240 B +100.0 % +job="app"`, `1 spans by service(?s:.*)cart`)
+	c.awaitOutput("volume", `30 series by metric`, `20 .* user \(10\) +66.7 % +0 +0 +logins_total`, `60 +240 B +100.0 % +job="app"`, `1 spans by service(?s:.*)cart`)
 	next := c.node("a").path("next.alloy")
 	plan := func(edits []string, patterns ...string) {
 		t.Helper()
@@ -182,7 +182,7 @@ func TestPlanPredictsTheVolume(t *testing.T) {
 	plan(edits, "0 gained, 1 lost", "Series: 19 of 30", `prometheus.relabel.app, rule 1: 4, of logins_total`)
 	c.reload("a", edits...)
 	c.reload("b", edits...)
-	c.awaitOutput("volume", `11 series by metric`, `6 +54.5 % +6 +14 +logins_total`)
+	c.awaitOutput("volume", `11 series by metric`, `6 .* user \(6\) +54.5 % +-14 +14 +logins_total`)
 
 	rename := `rule { source_labels = ["__name__"]; target_label = "__name__"; replacement = "shop_$1" }`
 	c.reload("a", "// SERIES RULES", rename)

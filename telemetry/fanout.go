@@ -222,7 +222,8 @@ func (f *fanout) translateBatch(b *Batch, k int) *Batch {
 		return f.series[i][k]
 	}
 
-	out := &Batch{Key: b.Key, Scope: b.Scope, Discovery: b.Discovery, Samples: make([]Sample, 0, len(b.Samples))}
+	out := &Batch{Key: b.Key, Scope: b.Scope, Discovery: b.Discovery, Source: b.Source}
+	out.Samples = make([]Sample, 0, len(b.Samples))
 	starts := b.Starts
 	for i, s := range b.Samples {
 		var start int64

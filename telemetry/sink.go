@@ -102,12 +102,23 @@ type Batch struct {
 	Scope string // "job/instance" or sender, for logs and live views only
 
 	Discovery *Discovery // nil unless the batch is from a scrape that forwards metadata
+	Source    Source
 
 	Samples    []Sample
 	Histograms []HistogramSample
 	Exemplars  []ExemplarSample
 	Starts     []Start // start timestamps of some of Samples, ascending by Index
 }
+
+// A Source says how a batch was collected, so that a sink can tell new series from existing ones.
+type Source uint8
+
+// The sources of a batch.
+const (
+	FromOther       Source = iota // received or computed
+	FromScrape                    // a scrape whose new series did not exist before
+	FromFirstScrape               // the first scrape here of a target that existed before, as after a start or a move
+)
 
 // A Sample is one value of one series. A value with the bits of
 // value.StaleNaN is a staleness marker.

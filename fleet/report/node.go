@@ -208,6 +208,8 @@ type Page struct {
 	Offset  int         `json:"offset"`
 	Targets []Placement `json:"targets"`
 	Silent  []Silent    `json:"silent"`
+
+	Jobs map[string]Counts `json:"jobs,omitempty"` // Counts for each job, if Query.ByJob is set
 }
 
 // A Query selects placements.
@@ -221,6 +223,8 @@ type Query struct {
 	URL           string    // exact URL of the target; "": any
 	Key           owner.Key // of the target; 0: any
 	Offset, Limit int       // Limit 0: 50
+
+	ByJob bool `json:",omitempty"` // count the targets of each job, and sort equal ones by job
 }
 
 // A Detail holds the details of one target. It is the response of /api/v0/fleet/target.

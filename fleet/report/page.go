@@ -23,6 +23,7 @@ type pagePart struct {
 	Counts  Counts    `json:"counts"`
 	NoLabel []string  `json:"noLabel,omitempty"`
 	Rows    []wireRow `json:"rows"`
+	Jobs    jobCounts `json:"jobs,omitempty"`
 }
 
 // A wireRow is the encoding of a targetRow between nodes.
@@ -96,6 +97,7 @@ func (p *targetPager) buildPagePart(m matcher) pagePart {
 	now := p.cfg.Now()
 	view := p.cfg.View.Load()
 	part := pagePart{Digests: p.local.markPartial(inv.digests()), View: hashView(view, now)}
+	part.Jobs = newJobCounts(m.Query)
 
 	down := p.outages.snapshot()
 	first := topK{size: m.Offset + m.Limit, compare: m.compareFunc()}
@@ -124,6 +126,7 @@ func (p *targetPager) buildPagePart(m matcher) pagePart {
 				row.applyOutage(out)
 			}
 			part.Counts.add(row.Health, 1)
+			part.Jobs.addTarget(&row.Target)
 
 			l := rowWithOwner{row, p.cfg.Self}
 			if m.matchesHealth(row.Health) && first.isCandidate(l) {
@@ -172,10 +175,12 @@ const maxTableTargets = 50_000
 // needsTable reports whether the parts may lack targets that a table of all would show.
 func needsTable(polled pollResult[pagePart], q Query) bool {
 	isPartial := false
+	lacksJobs := false
 	var total, matched int
 	for i := range polled.responses {
 		p := &polled.responses[i].value
 		isPartial = isPartial || slices.ContainsFunc(p.Digests, func(d Digest) bool { return d.IsPartial })
+		lacksJobs = lacksJobs || p.lacksJobs(q)
 		total += p.Total
 		matched += p.Counts.forHealth("")
 	}
@@ -186,7 +191,7 @@ func needsTable(polled pollResult[pagePart], q Query) bool {
 
 	isSearch := q.Key != 0 || q.URL != "" || q.Text != ""
 	mayBeUnowned := isPartial && matched == 0 && isSearch
-	return len(polled.silent) > 0 || !arePartsConsistent(polled.responses) || mayBeUnowned
+	return len(polled.silent) > 0 || !arePartsConsistent(polled.responses) || mayBeUnowned || lacksJobs
 }
 
 // mergePageParts merges the parts of all nodes into a page.
@@ -204,7 +209,7 @@ func (p *targetPager) mergePageParts(polled pollResult[pagePart], m matcher) Pag
 	}
 	slices.Sort(nodes)
 
-	page := Page{Offset: m.Offset, Targets: []Placement{}, Silent: t.silent}
+	page := Page{Offset: m.Offset, Targets: []Placement{}, Silent: t.silent, Jobs: newJobCounts(m.Query)}
 	page.NoLabel = polled.responses[0].value.NoLabel
 	var found []rowWithOwner
 	for i := range polled.responses {
@@ -234,6 +239,7 @@ func (p *Page) addTotals(part *pagePart) {
 	p.Counts.Up += part.Counts.Up
 	p.Counts.Down += part.Counts.Down
 	p.Counts.Unknown += part.Counts.Unknown
+	jobCounts(p.Jobs).addAll(part.Jobs)
 }
 
 // inferKnownBy returns the sorted names of the nodes that list a target from the part of its owner.

@@ -106,6 +106,9 @@ func (m *matcher) compareFunc() func(a, b rowWithOwner) int {
 		if descending {
 			c = -c
 		}
+		if c == 0 && m.ByJob {
+			c = cmp.Compare(NameJob(&a.Target), NameJob(&b.Target))
+		}
 		return cmp.Or(c, cmp.Compare(a.URL, b.URL), cmp.Compare(a.Component, b.Component), cmp.Compare(a.owner, b.owner))
 	}
 }
@@ -153,6 +156,7 @@ func (t *targetTable) selectPage(m matcher) Page {
 	p := Page{Total: len(t.rows), Offset: m.Offset, Targets: []Placement{}, Silent: t.silent}
 	first := topK{size: m.Offset + m.Limit, compare: m.compareFunc()}
 	p.NoLabel = m.requiredLabels()
+	p.Jobs = newJobCounts(m.Query)
 
 	for i := range t.rows {
 		r := &t.rows[i]
@@ -163,6 +167,7 @@ func (t *targetTable) selectPage(m matcher) Page {
 		}
 
 		p.Counts.add(r.Health, 1)
+		jobCounts(p.Jobs).addTarget(&r.Target)
 		l := rowWithOwner{r, owner}
 		if m.matchesHealth(r.Health) && first.isCandidate(l) {
 			first.add(l)

@@ -8,30 +8,70 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A moveDetector distinguishes a target that moves to another node from one that ends, since only
-// the latter causes churn. Both release all their series together with up, but the last batch of a
-// target that ends has only staleness markers.
+// A moveDetector distinguishes a target that moves to another node from series that end, since only
+// the latter cause churn. Only a target that moves releases the last series of its latest scrape
+// without a staleness marker.
 type moveDetector struct {
-	stale sync.Map // the handles that ended a batch with a marker, until they are released
+	mu      sync.Mutex
+	lastOf  map[uint64]telemetry.Handle // by the key of a target
+	targets map[telemetry.Handle]uint64 // the inverse
 }
 
 func (d *moveDetector) observeBatch(b *telemetry.Batch) {
-	if n := len(b.Samples); n > 0 && value.IsStaleNaN(b.Samples[n-1].V) {
-		d.stale.Store(b.Samples[n-1].Handle, nil)
+	if b.Source == telemetry.FromOther || len(b.Samples) == 0 {
+		return
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	if d.lastOf == nil {
+		d.lastOf = map[uint64]telemetry.Handle{}
+		d.targets = map[telemetry.Handle]uint64{}
+	}
+
+	if previous, ok := d.lastOf[b.Key]; ok {
+		delete(d.targets, previous)
+	}
+	delete(d.lastOf, b.Key)
+	if last := b.Samples[len(b.Samples)-1]; !value.IsStaleNaN(last.V) {
+		d.lastOf[b.Key] = last.Handle
+		d.targets[last.Handle] = b.Key
 	}
 }
 
 // detectMove must be called with each list of handles before it is released.
 func (d *moveDetector) detectMove(st *state, handles []telemetry.Handle) bool {
-	var hasUp, hasMarker bool
-	for _, h := range handles {
-		_, isStale := d.stale.LoadAndDelete(h)
-		hasMarker = hasMarker || isStale
-
-		g, n := st.findGeneration(h)
-		if !hasUp && g != nil {
-			hasUp = g.table.HasName(n, "up")
+	// A scrape that has resolved a series again releases only its earlier hold.
+	hasMoved := false
+	for _, h := range d.selectLast(handles) {
+		if g, n := st.findGeneration(h); g == nil || !g.table.IsShared(n) {
+			d.forgetHandle(h)
+			hasMoved = true
 		}
 	}
-	return hasUp && !hasMarker
+	return hasMoved
+}
+
+// selectLast returns the handles that end the latest scrape of a target.
+func (d *moveDetector) selectLast(handles []telemetry.Handle) (last []telemetry.Handle) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	for _, h := range handles {
+		if _, ok := d.targets[h]; ok {
+			last = append(last, h)
+		}
+	}
+	return last
+}
+
+func (d *moveDetector) forgetHandle(h telemetry.Handle) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	if key, ok := d.targets[h]; ok {
+		delete(d.targets, h)
+		delete(d.lastOf, key)
+	}
 }

@@ -26,13 +26,14 @@ import (
 type Writer struct {
 	engine
 
-	moves   moveDetector
-	cfg     Config
-	metrics *writerMetrics
-	state   atomic.Pointer[state]
-	set     *writer.Set[Endpoint, *endpoint]
-	churn   volume.Churn
-	mu      sync.Mutex // serialises changes of state
+	moves    moveDetector
+	cfg      Config
+	metrics  *writerMetrics
+	state    atomic.Pointer[state]
+	set      *writer.Set[Endpoint, *endpoint]
+	churn    volume.Churn
+	baseline *volume.Baseline
+	mu       sync.Mutex // serialises changes of state
 }
 
 // engine keeps the embedded field unexported.
@@ -52,7 +53,7 @@ var errStopped = errors.New("remote write has stopped")
 // New returns a Writer. It reads only the certificates that cfg names. Until Run opens the queues,
 // the Writer buffers a limited number of samples in memory.
 func New(cfg Config) (*Writer, error) {
-	w := &Writer{cfg: cfg}
+	w := &Writer{cfg: cfg, baseline: volume.NewBaseline()}
 	shared := writer.Config{
 		Dir:     cfg.Dir,
 		FS:      cfg.FS,
@@ -205,6 +206,7 @@ func (w *Writer) Append(b *telemetry.Batch) error {
 	}
 
 	w.moves.observeBatch(b)
+	w.excludeExistingLocked(st, b)
 	w.cfg.Flow.Ledger().ExcludeMarkers(b.CountMarkers)
 	w.metrics.appended.Add(float64(n))
 	w.cfg.Flow.Add(n)

@@ -19,9 +19,10 @@ const keepActive = 15 * time.Minute
 // activeTargets are the targets that this node scrapes or has scraped recently. Every node lists
 // all targets, but keeps state only for these. They are guarded by the pool's mu.
 type activeTargets struct {
-	byKey    map[owner.Key]*target // includes removed targets until their series are marked
-	byLabels map[uint64][]*target  // the listed ones, by the hash of their labels; nil: not made yet
-	swept    time.Time             // when idle targets were last deactivated
+	byKey     map[owner.Key]*target // includes removed targets until their series are marked
+	byLabels  map[uint64][]*target  // the listed ones, by the hash of their labels; nil: not made yet
+	swept     time.Time             // when idle targets were last deactivated
+	additions additions
 
 	deletedKeys []owner.Key     // of deleted targets that the clock still has
 	histories   *deletedTargets // receives the history of each deleted target
@@ -44,6 +45,7 @@ func (a *activeTargets) activate(list *targetList, key owner.Key) *target {
 	}
 
 	t := &target{id: e.buildIdentity(list.set), activated: time.Now()}
+	t.isAdded = a.additions.isRecent(key, t.activated)
 	a.byKey[key] = t
 	a.indexLabels(t)
 	return t
@@ -73,6 +75,7 @@ func (a *activeTargets) deactivateIdle(now time.Time) {
 func (a *activeTargets) applyChanges(before, list *targetList, now time.Time) (updates []schedule.Entry) {
 	a.byLabels = nil
 	changed, removed := list.compare(before)
+	a.additions.recordChanges(before, changed, now)
 
 	for _, e := range changed {
 		if t := a.byKey[e.key]; t != nil {

@@ -39,6 +39,7 @@ type job struct {
 	renew      bool      // net/http may have a connection from before connCutoff
 
 	isNew         bool       // the target was just discovered, and has not moved here
+	isAdded       bool       // see walk.Visit.IsAdded
 	caughtUp      bool       // the slot became ours after it had passed
 	previousOwner string     // live node that scraped the target before this one; empty: none
 	hold          *walk.Hold // holds back the appended samples; may be nil
@@ -63,6 +64,7 @@ func newJob(t *target, d schedule.Due) *job {
 		size:          t.size,
 		contentType:   t.contentType,
 		isNew:         t.served.IsZero() && d.From == "" && !d.CaughtUp,
+		isAdded:       t.isAdded && d.From == "",
 		caughtUp:      d.CaughtUp,
 		previousOwner: t.custody.Former(),
 		hold:          t.hold,

@@ -89,6 +89,7 @@ func (s *scraper) appendPage(j *job, pg fetch.Page) walk.Result {
 		Time:       j.timestamp(j.start),
 		Page:       pg,
 		Err:        j.annotateError(),
+		IsAdded:    j.isAdded,
 		Check:      j.checkOverdue,
 		Live:       j.set.cfg.Live,
 		Budget:     j.set.cfg.Memory,

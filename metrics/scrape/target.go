@@ -19,6 +19,7 @@ type target struct {
 	custody        handover.Custody[noState]
 	served         time.Time     // the last slot that was served here
 	returned       bool          // slots since then were another node's
+	isAdded        bool          // see walk.Visit.IsAdded
 	hold           *walk.Hold    // holds back scraped samples; may be nil
 	pendingScrapes int           // running or waiting
 	lastTask       chan struct{} // closed when the latest task is done; nil: there was none
@@ -96,6 +97,7 @@ func (t *target) endScrape(j *job, err error) {
 		t.failed = time.Now().UnixNano()
 	}
 
+	t.isAdded = j.isAdded && err != nil
 	t.size = j.size
 	t.contentType = j.contentType
 	t.backoff = t.backoff.nextState(err)

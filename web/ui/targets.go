@@ -22,8 +22,10 @@ type targetsPage struct {
 	Components []selectOption
 	Owners     []selectOption
 	Healths    []selectOption
-	Filtered   bool // a filter is active
-	Rows       []targetRow
+	Filtered   bool        // a filter is active
+	Groups     []jobGroup  // the rows of the page
+	OtherJobs  []jobGroup  // the first jobs without a row on the page
+	MoreJobs   int         // that are in neither list
 	Counts     []countLink // by health, after the other filters
 	NoLabel    string      // labels in the search that no target has
 	Pager      pager
@@ -82,6 +84,7 @@ func targetsQuery(l pageURL) report.Query {
 		Matchers:  l.Get("l"),
 		Offset:    l.Offset(),
 		Limit:     targetRows,
+		ByJob:     true,
 	}
 	if text := strings.TrimSpace(l.Get("q")); selector.Like(text) {
 		q.Matchers = text
@@ -131,9 +134,7 @@ func listTargets(l pageURL, f report.Fleet, found report.Page) targetsPage {
 		}
 	}
 
-	for _, p := range found.Targets {
-		page.Rows = append(page.Rows, targetRow{Placement: p, Self: p.Owner == f.Asked, Nodes: len(f.Nodes)})
-	}
+	page.groupByJob(f, found)
 	return page
 }
 

@@ -83,11 +83,13 @@ func (u *UI) droppedModel(r *http.Request) (any, error) {
 
 // listDropped filters, sorts and paginates the traces of dropped targets according to l.
 func listDropped(l pageURL, all []status.Relabelling) droppedPage {
+	matches := parseDroppedSearch(l.Get("q"))
+
 	var rows []relabelTrace
 	counts := map[string]int{}
 	for _, r := range all {
 		trace := newRelabelTrace(r)
-		if !trace.Dropped || !selector.Mentions(r.Before, l.Get("q")) {
+		if !trace.Dropped || !matches(r.Before) {
 			continue
 		}
 		rows = append(rows, trace)
@@ -105,4 +107,15 @@ func listDropped(l pageURL, all []status.Relabelling) droppedPage {
 		return cmp.Or(b.Count-a.Count, strings.Compare(a.Rule, b.Rule))
 	})
 	return page
+}
+
+// parseDroppedSearch returns the predicate for a selector or a list of words.
+func parseDroppedSearch(text string) func(telemetry.Labels) bool {
+	list, err := selector.ParseForTargets(text)
+	isSelector := err == nil && selector.Like(text)
+
+	// What looks like a selector may be part of a value, such as module=http.
+	return func(set telemetry.Labels) bool {
+		return (isSelector && list.Matches(set)) || selector.Mentions(set, text)
+	}
 }

@@ -20,6 +20,7 @@ func TestURLParametersBecomeTargetQuery(t *testing.T) {
 	f := func(query string, want report.Query) {
 		t.Helper()
 		want.Limit = targetRows
+		want.ByJob = true
 		u, fleet := loadFixture(t, "broken")
 		if code, main := getMain(t, u, "/targets"+query); code != 200 {
 			t.Errorf("%s: status %d: %s", query, code, main)
@@ -109,6 +110,8 @@ func TestDroppedTargetsAreCountedByRule(t *testing.T) {
 	f("", []ruleCount{{"drop: x", 2}, {"keep: y", 1}}, "a:1", "b:9", "b:10")
 	f("?q=B:1", []ruleCount{{"drop: x", 1}}, "b:10")
 	f("?q=nothing", nil)
+	f("?q="+url.QueryEscape("up{'__address__'=`a:1`,}"), []ruleCount{{"keep: y", 1}}, "a:1")
+	f("?q={}", []ruleCount{{"drop: x", 2}, {"keep: y", 1}}, "a:1", "b:9", "b:10")
 }
 
 // manyTargets returns a UI for n targets shared by three nodes, with scrape results from this node.

@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strconv"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/report/selector"
+	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -80,4 +82,48 @@ func (p volumePage) HasSeries() bool {
 // HasProposals reports whether any family has an aggregation rule.
 func (p volumePage) HasProposals() bool {
 	return slices.ContainsFunc(p.Proposals.Families, func(f volume.Family) bool { return len(f.Proposals) > 0 })
+}
+
+// A volumeTable is a table with the page that shows it.
+type volumeTable struct {
+	volume.Table
+	Page volumePage
+}
+
+// ListTables returns the tables of the page.
+func (p volumePage) ListTables() (list []volumeTable) {
+	for _, t := range p.Tables {
+		list = append(list, volumeTable{t, p})
+	}
+	return list
+}
+
+// ListTotals returns the first table of each signal.
+func (p volumePage) ListTotals() []volume.Table {
+	return slices.CompactFunc(slices.Clone(p.Tables), func(a, b volume.Table) bool { return a.Signal == b.Signal })
+}
+
+// MeasureLabel returns the width of a label's bar.
+func (p volumePage) MeasureLabel(l volume.Label) string {
+	return formatBarWidth(l.Values, p.Labels[0].Values)
+}
+
+// MeasureRow returns the width of a row's bar.
+func (t volumeTable) MeasureRow(r volume.Row) string {
+	return formatBarWidth(cmp.Or(r.Bytes, r.Count), cmp.Or(t.Rows[0].Bytes, t.Rows[0].Count))
+}
+
+// HasDetails reports whether the rows describe the labels of metrics.
+func (t volumeTable) HasDetails() bool {
+	return slices.ContainsFunc(t.Rows, func(r volume.Row) bool { return r.LabelBytes > 0 })
+}
+
+// OffersRule reports whether a row links to its rule. Alerts need the series that report on scrapes.
+func (volumeTable) OffersRule(r volume.Row) bool {
+	return r.Rule != "" && !aggregation.IsScrapeReport(r.Name(volume.ByMetric))
+}
+
+// formatBarWidth returns part as a percentage of whole, for an attribute of SVG.
+func formatBarWidth(part, whole int64) string {
+	return strconv.FormatFloat(100*float64(part)/float64(max(whole, 1)), 'f', 1, 64) + "%"
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/report/selector"
 	"github.com/divvy-collector/divvy/fleet/report/words"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/web/ui/human"
@@ -53,7 +54,7 @@ func parseTargetArg(q *report.Query, text string) error {
 	switch {
 	case strings.TrimSpace(text) == "":
 		return errors.New("the target is empty; give its URL, labels or instance")
-	case strings.HasPrefix(text, "{"):
+	case strings.Contains(text, "{") && selector.Like(text):
 		q.Matchers = text
 	case strings.Contains(text, "://"):
 		q.URL = status.HidePasswords(text) // nodes compare masked URLs, and the password is not sent

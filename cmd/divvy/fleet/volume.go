@@ -139,10 +139,15 @@ func showVolume(p printer, v report.Volume, withRules bool) {
 
 	p.printLine("Sent by %s. Growth, churn and traffic cover the last %s.",
 		formatCount(v.Nodes, "node"), formatDuration(v.Span))
-	for _, t := range v.Tables {
+	showVolumeTable(p, v.Tables[0], withRules)
+	showLabels(p, v.Labels)
+	for _, t := range v.Tables[1:] {
 		showVolumeTable(p, t, withRules)
 	}
-	if len(v.Labels) == 0 {
+}
+
+func showLabels(p printer, list []volume.Label) {
+	if len(list) == 0 {
 		return
 	}
 
@@ -152,7 +157,7 @@ func showVolume(p printer, v report.Volume, withRules bool) {
 		{title: "USED BY", right: true},
 		{title: "LABEL", minWidth: 20},
 	}}
-	for _, l := range v.Labels {
+	for _, l := range list {
 		t.addRow(newRow(human.Count(l.Values), human.Count(l.Count)+" "+l.Signal, l.Name)...)
 	}
 	t.write(p)
@@ -174,6 +179,8 @@ func formatVolume(v volume.Table) *table {
 	t := &table{columns: []column{
 		{title: strings.ToUpper(v.Signal), right: true},
 		{title: "BYTES", right: true},
+		{title: "LABEL BYTES", right: true},
+		{title: "TOP LABEL", minWidth: 16},
 		{title: "SHARE", right: true},
 		{title: "GROWTH", right: true},
 		{title: "CHURN", right: true},
@@ -181,13 +188,19 @@ func formatVolume(v volume.Table) *table {
 	}}
 
 	for _, r := range v.Rows {
-		row := newRow(human.Count(r.Count), "", fmt.Sprintf("%.1f %%", 100*r.Share), "", "", r.Name(v.By))
+		row := newRow(human.Count(r.Count), "", "", "", fmt.Sprintf("%.1f %%", 100*r.Share), "", "", r.Name(v.By))
 		if v.Total.Bytes > 0 {
 			row[1].text = human.Bytes(r.Bytes)
 		}
+		if r.LabelBytes > 0 {
+			row[2].text = human.Bytes(r.LabelBytes)
+		}
+		if l := r.TopLabel; l != nil {
+			row[3].text = sanitiseLine(l.Name) + " (" + human.Count(l.Values) + ")"
+		}
 		if v.HasChanges {
-			row[3].text = human.Count(r.Growth())
-			row[4].text = human.Count(r.Ended)
+			row[5].text = human.Count(r.Growth())
+			row[6].text = human.Count(r.Ended)
 		}
 		t.addRow(row...)
 	}

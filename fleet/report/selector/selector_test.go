@@ -43,6 +43,9 @@ func TestParseAcceptsPromQLSyntax(t *testing.T) {
 	f(`up {job="web"}`, false)
 	f(`{"up", job="api"}`, true)
 	f(`{job="api","u.p"}`, false)
+	f(`up{}`, true)
+	f(`{'up',}`, true)
+	f("{`up`, `job`='api', 'a.b'!=`c`,}", true)
 }
 
 func TestParseAcceptsInformalSyntax(t *testing.T) {

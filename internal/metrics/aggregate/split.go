@@ -98,6 +98,7 @@ func (a *Aggregator) fillSplit(s *split, b *telemetry.Batch, epoch telemetry.Epo
 	out.Key = b.Key
 	out.Scope = b.Scope
 	out.Discovery = b.Discovery
+	out.Source = b.Source
 
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -70,7 +70,7 @@ type Table struct {
 type Amount struct {
 	Count int64 `json:"count"`
 	Bytes int64 `json:"bytes,omitempty"` // before compression
-	Added int64 `json:"added,omitempty"` // series in Report.Span
+	Added int64 `json:"added,omitempty"` // series that are new to the fleet in Report.Span
 	Ended int64 `json:"ended,omitempty"` // series that ended in Report.Span: the churn
 }
 
@@ -86,6 +86,10 @@ type Row struct {
 	Labels labels.Labels `json:"labels"`
 	Amount
 	Saving
+
+	// Only for the largest metrics:
+	LabelBytes int64  `json:"labelBytes,omitempty"` // of the names and values of the labels of all its series
+	TopLabel   *Label `json:"topLabel,omitempty"`   // its label with most values, if one has several
 }
 
 // A Saving describes how to drop some items.
@@ -124,6 +128,7 @@ type table struct {
 	hasChanges bool
 	total      Amount
 	rows       map[labels.Labels]Amount
+	details    map[labels.Labels]*metricDetail
 }
 
 func (t *table) addRow(lset labels.Labels, a Amount) { t.rows[lset] = t.rows[lset].plus(a) }
@@ -140,7 +145,7 @@ func NewBuilder(q Query) (*Builder, error) {
 func (b *Builder) openTable(signal, by string) *table {
 	key := tableKey{signal, by}
 	if b.tables[key] == nil {
-		b.tables[key] = &table{rows: map[labels.Labels]Amount{}}
+		b.tables[key] = &table{rows: map[labels.Labels]Amount{}, details: map[labels.Labels]*metricDetail{}}
 	}
 	return b.tables[key]
 }
@@ -152,10 +157,14 @@ func (b *Builder) addLabel(l Label) {
 		b.labels[key] = &l
 		return
 	}
+	sum.merge(l)
+}
 
-	sum.Count += l.Count
-	sum.Sketch = newSketch(slices.Concat(sum.Sketch, l.Sketch))
-	sum.Values = min(max(sum.Sketch.estimate(), sum.Values, l.Values), sum.Values+l.Values)
+// merge adds the values and items of the same label elsewhere.
+func (l *Label) merge(other Label) {
+	l.Count += other.Count
+	l.Sketch = newSketch(slices.Concat(l.Sketch, other.Sketch))
+	l.Values = min(max(l.Sketch.estimate(), l.Values, other.Values), l.Values+other.Values)
 }
 
 // AddReport adds the result of another Builder's BuildPart.
@@ -167,6 +176,7 @@ func (b *Builder) AddReport(r Report) {
 		sum.hasChanges = t.HasChanges
 		for _, row := range t.Rows {
 			sum.addRow(row.Labels, row.Amount)
+			sum.addDetail(row.Labels, row.LabelBytes, row.TopLabel)
 		}
 	}
 
@@ -191,6 +201,10 @@ func (b *Builder) Build() Report {
 		totals[t.Signal] = t.Total.Count
 		for i := range t.Rows {
 			row := &t.Rows[i]
+			if row.TopLabel != nil {
+				row.TopLabel.Sketch = nil
+			}
+
 			row.Saving = b.suggestForRow(t.Signal, row.Labels)
 			row.Share = float64(cmp.Or(row.Bytes, row.Count)) / float64(cmp.Or(t.Total.Bytes, t.Total.Count, 1))
 			row.ShareOf = t.Signal
@@ -203,7 +217,9 @@ func (b *Builder) Build() Report {
 	for i := range r.Labels {
 		l := &r.Labels[i]
 		l.Sketch = nil
-		l.Saving = b.suggestRule(labels.MustNewMatcher(labels.MatchRegexp, l.Name, ".+"))
+		if l.Count < totals[l.Signal] && !identifiesTarget(l.Name) {
+			l.Saving = b.suggestRule(labels.MustNewMatcher(labels.MatchRegexp, l.Name, ".+"))
+		}
 		l.Share = float64(l.Count) / float64(max(totals[l.Signal], 1))
 		l.ShareOf = l.Signal
 	}
@@ -217,7 +233,9 @@ func (b *Builder) buildReport(rows, names int) Report {
 	for key, t := range b.tables {
 		out := Table{Signal: key.signal, By: key.by, HasChanges: t.hasChanges, Total: t.total}
 		for lset, a := range t.rows {
-			out.Rows = append(out.Rows, Row{Labels: lset, Amount: a})
+			row := Row{Labels: lset, Amount: a}
+			t.details[lset].fillRow(&row)
+			out.Rows = append(out.Rows, row)
 		}
 		slices.SortFunc(out.Rows, func(a, b Row) int {
 			return cmp.Or(
@@ -258,4 +276,9 @@ func (r Row) Name(by string) string {
 		return text[1 : len(text)-1]
 	}
 	return cmp.Or(r.Labels.Get(by), "(none)")
+}
+
+// identifiesTarget reports whether all scraped series have a label, so that no rule should drop by it.
+func identifiesTarget(label string) bool {
+	return label == model.JobLabel || label == model.InstanceLabel
 }

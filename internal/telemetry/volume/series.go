@@ -101,21 +101,14 @@ func (s *seriesScan) countRequired() int {
 func (s *seriesScan) countSeries() {
 	required := s.countRequired()
 	for ids := range s.Series {
-		var byRole [otherRole + 1]uint32 // the number of a label plus one
-		found := 0
-		rejects := false
-		for _, id := range ids {
-			l := s.examineLabel(id)
-			byRole[l.role] = id + 1
-			found += int(l.required)
-			rejects = rejects || l.rejects
-		}
-		if rejects || found < required {
+		if !s.isSelected(ids, required) {
 			continue
 		}
 
+		var byRole [otherRole + 1]uint32 // the number of a label plus one
 		for _, id := range ids {
 			s.labels[id].series++
+			byRole[s.labels[id].role] = id + 1
 		}
 		s.total++
 		if byRole[jobRole] > 0 && byRole[instanceRole] > 0 {
@@ -162,16 +155,17 @@ func (b *Builder) AddSeries(snapshot Snapshot) {
 				t.addRow(s.ReadLabels(ids[:]...), Amount{Count: n})
 			}
 		case ByMetric:
-			s.addLargest(t, model.MetricNameLabel)
+			names := s.addLargest(t, model.MetricNameLabel)
+			s.addDetails(t, names[:min(len(names), maxDetailedMetrics)])
 		default:
 			s.addLargest(t, by)
 		}
 	}
 }
 
-// addLargest adds rows for the most frequent values of a label, which may have millions.
-func (s *seriesScan) addLargest(t *table, label string) {
-	var ids []uint32
+// addLargest adds rows for the most frequent values of a label, which may have millions. It returns
+// the numbers of all values, the most frequent first.
+func (s *seriesScan) addLargest(t *table, label string) (ids []uint32) {
 	for id, l := range s.labels {
 		if l.series == 0 {
 			continue
@@ -185,6 +179,7 @@ func (s *seriesScan) addLargest(t *table, label string) {
 	for _, id := range ids[:min(len(ids), 20*MaxRows)] {
 		t.addRow(s.ReadLabels(id), Amount{Count: int64(s.labels[id].series)})
 	}
+	return ids
 }
 
 // Churn counts the series that begin and end. The zero value is ready, and is safe for concurrent use.

@@ -153,3 +153,28 @@ func BenchmarkMillionSeries(b *testing.B) {
 		})
 	}
 }
+
+func TestMetricHasItsTopLabelAcrossNodes(t *testing.T) {
+	newNode := func(ids ...string) *wire.Table {
+		var series []labels.Labels
+		for _, id := range ids {
+			series = append(series, labels.FromStrings("__name__", "a", "id", id, "job", "j"))
+		}
+		return newTable(series)
+	}
+
+	report := measure(volume.Query{Selector: `a{id!="5"}`}, newNode("1", "2", "3"), newNode("3", "4", "5"))
+	row := report.Tables[0].Rows[0]
+	if top := row.TopLabel; top == nil || top.Name != "id" || top.Values != 4 {
+		t.Errorf("the top label is %+v; want id with 4 values", top)
+	}
+	if want := int64(5 * len("__name__aid1jobj")); row.LabelBytes != want {
+		t.Errorf("the labels have %d bytes; want %d", row.LabelBytes, want)
+	}
+
+	for _, l := range measure(volume.Query{}, newNode("1", "2")).Labels {
+		if l.Rule != "" {
+			t.Errorf("the rule for %s drops all series", l.Name)
+		}
+	}
+}

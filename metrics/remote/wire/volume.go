@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
@@ -64,6 +65,9 @@ type churnCounter struct {
 	origin volume.Origin // of the last series, whose strings the next one usually shares
 	newest uint32
 	added  time.Time // of newest
+
+	mu        sync.Mutex // guards origin and isPending while the table is only locked for reading
+	isPending []bool     // by series: it counts as added, and ExcludeFromGrowthLocked has not judged it
 }
 
 // wasJustAdded reports whether series i is the newest one, and was added a moment ago.
@@ -74,13 +78,15 @@ func (c *churnCounter) wasJustAdded(i uint32) bool {
 // CountChurn makes t count in c. It must be called before t is used.
 func (t *Table) CountChurn(c *volume.Churn) { t.churn.to = c }
 
-// countChangeLocked counts the series with the given record.
-func (t *Table) countChangeLocked(record []byte, change volume.Amount) {
-	c := &t.churn
-	if c.to == nil {
-		return
+// countChangeLocked counts a change of series i.
+func (t *Table) countChangeLocked(i uint32, change volume.Amount) {
+	if t.churn.to != nil {
+		t.churn.to.Add(t.readOriginLocked(i), change)
 	}
+}
 
+func (t *Table) readOriginLocked(i uint32) volume.Origin {
+	c := &t.churn
 	reuse := func(last string, value []byte) string {
 		if last == string(value) {
 			return last
@@ -90,7 +96,7 @@ func (t *Table) countChangeLocked(record []byte, change volume.Amount) {
 
 	var origin volume.Origin
 	var buffer [32]pair
-	for _, p := range appendFirstPairs(buffer[:0], record) {
+	for _, p := range appendFirstPairs(buffer[:0], t.recordAt(i)) {
 		name, value := t.pairs.decodeLabel(p)
 		switch string(name) {
 		case "__name__":
@@ -103,24 +109,56 @@ func (t *Table) countChangeLocked(record []byte, change volume.Amount) {
 	}
 
 	c.origin = origin
-	c.to.Add(origin, change)
+	return origin
 }
 
 // countAddedLocked counts a new series.
 func (t *Table) countAddedLocked(i uint32) {
 	t.churn.newest = i
 	t.churn.added = time.Now()
-	t.countChangeLocked(t.recordAt(i), volume.Amount{Added: 1})
+	t.countChangeLocked(i, volume.Amount{Added: 1})
+
+	for len(t.churn.isPending) <= int(i) {
+		t.churn.isPending = append(growSlowly(t.churn.isPending, 1), false)
+	}
+	t.churn.isPending[i] = true
 }
 
 // countEndedLocked counts a series that ends. A scrape releases a series beyond its limit as soon as
 // it has resolved it; such a series has never been sent.
 func (t *Table) countEndedLocked(i uint32, hasMoved bool) {
-	change := volume.Amount{Ended: 1}
-	if hasMoved || t.churn.wasJustAdded(i) {
-		change = volume.Amount{Added: -1}
+	switch {
+	case hasMoved:
+	case t.churn.isPending[i] && t.churn.wasJustAdded(i):
+		t.countChangeLocked(i, volume.Amount{Added: -1})
+	default:
+		t.countChangeLocked(i, volume.Amount{Ended: 1})
 	}
-	t.countChangeLocked(t.recordAt(i), change)
+	t.churn.isPending[i] = false
+}
+
+// ExcludeFromGrowthLocked stops counting series n as added if it existed before. Only the first call
+// for a series has an effect. The caller must hold the table's read lock.
+func (t *Table) ExcludeFromGrowthLocked(n int, existed func(volume.Origin) bool) {
+	c := &t.churn
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.to == nil || n >= len(c.isPending) || !c.isPending[n] {
+		return
+	}
+
+	c.isPending[n] = false
+	if origin := t.readOriginLocked(uint32(n)); existed(origin) {
+		c.to.Add(origin, volume.Amount{Added: -1})
+	}
+}
+
+// IsShared reports whether series n has several references.
+func (t *Table) IsShared(n int) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return n < len(t.entries) && t.entries[n].refCount > 1
 }
 
 // HasName reports whether series n exists and has the given metric name.

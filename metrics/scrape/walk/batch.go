@@ -17,6 +17,7 @@ func (b *batchBuilder) setTarget(t *Target) {
 	b.Key = t.Key
 	b.Scope = t.Scope
 	b.Discovery = t.Discovery
+	b.Source = telemetry.FromScrape
 }
 
 // appendStale appends a staleness marker.

@@ -30,6 +30,10 @@ type Visit struct {
 	// UnscrapedSince is set for a newly discovered target. No node has scraped it after that time.
 	UnscrapedSince time.Time
 
+	// IsAdded is set until the first successful scrape of a target that discovery has added after
+	// the start. Its series are new to the fleet.
+	IsAdded bool
+
 	// Check is called before the batch is appended. An error discards the batch, so neither samples
 	// nor staleness markers are written.
 	Check func() error
@@ -99,6 +103,11 @@ func (v *Visit) isProtobuf() bool {
 func (v *Visit) sendBatch(b *batchBuilder, epoch telemetry.Epoch, r *Result) error {
 	b.Epoch = epoch
 	b.setTarget(v.Target)
+
+	isFirst := v.Memory.epoch == 0 // no scrape has succeeded yet
+	if isFirst && !v.IsAdded {
+		b.Source = telemetry.FromFirstScrape
+	}
 
 	var err error
 	if hold := v.Hold; hold != nil {

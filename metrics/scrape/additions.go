@@ -1,0 +1,45 @@
+package scrape
+
+import (
+	"maps"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+)
+
+// initialDiscovery is the time after its first target in which a pool receives the rest of those that
+// existed at its start. A pool that stays empty for emptyDiscovery had none.
+const (
+	initialDiscovery = 6 * time.Second
+	emptyDiscovery   = time.Minute
+)
+
+// additions are the targets that discovery has just added. Their series count as growth, unlike those
+// of a target that existed at the start or comes from another node.
+type additions struct {
+	since time.Time               // earlier targets existed at the start
+	until map[owner.Key]time.Time // if this node is the first owner, it has a slot before then
+}
+
+// recordChanges adds the changed entries that before lacks.
+func (a *additions) recordChanges(before *targetList, changed []listEntry, now time.Time) {
+	if a.since.IsZero() {
+		a.since = now.Add(emptyDiscovery)
+		a.until = map[owner.Key]time.Time{}
+	}
+	if end := now.Add(initialDiscovery); len(changed) > 0 && end.Before(a.since) {
+		a.since = end
+	}
+	if now.Before(a.since) {
+		return
+	}
+
+	maps.DeleteFunc(a.until, func(_ owner.Key, until time.Time) bool { return now.After(until) })
+	for _, e := range changed {
+		if _, wasListed := before.find(e.key); !wasListed {
+			a.until[e.key] = now.Add(2 * e.interval)
+		}
+	}
+}
+
+func (a *additions) isRecent(key owner.Key, now time.Time) bool { return now.Before(a.until[key]) }
