@@ -23,6 +23,7 @@ type stepCounts struct {
 	dropped  int64
 	held     int64 // the change in the number of buffered lines
 	adopted  int64 // were buffered by a replaced program
+	hits     int64 // lines that a matcher has matched
 	errors   int64
 	failure  accounting.Failure
 }
@@ -67,10 +68,13 @@ func (w *workspace) countHeld(b *block, lines int) {
 func (w *workspace) commitCounts() {
 	t := &w.counts
 	accounts := w.prog.main.accounts
-	if w.err == nil && accounts != nil {
+	if w.err == nil {
 		total := t.computeCounts(w.prog.steps)
 		accounts.Add(total, t.results)
 		for i := range t.results {
+			if n := t.results[i].Misses; n > 0 {
+				w.prog.steps[i].misses.Add(float64(n))
+			}
 			if t.steps[i].errors > 0 {
 				accounts.SetFailure(i, t.steps[i].failure)
 			}
@@ -91,6 +95,9 @@ func (l *lineCounts) computeCounts(steps []step) accounting.Counts {
 		lines = in - s.consumed - s.dropped
 
 		c := accounting.Counts{Dropped: s.dropped, Held: s.held, Errors: s.errors}
+		if steps[i].misses != nil {
+			c.Misses = in - s.hits
+		}
 		total = total.Plus(c)
 		c = completeCounts(c, in, lines+l.steps[i+1].entered)
 		c.Held += s.adopted

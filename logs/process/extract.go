@@ -3,9 +3,11 @@ package process
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/base/regexprefix"
 	"github.com/divvy-collector/divvy/logs/process/logfmt"
 	"github.com/divvy-collector/divvy/logs/process/pattern"
 	"github.com/divvy-collector/divvy/logs/process/regex"
@@ -37,7 +39,12 @@ func (r Regex) compile(b *builder) error {
 		return fmt.Errorf("expression: %w", err)
 	}
 
-	d := &regexStage{source: b.findSourceSlot(r.Source), expr: re}
+	d := &regexStage{
+		step:     len(b.steps),
+		source:   b.findSourceSlot(r.Source),
+		expr:     re,
+		prefixes: regexprefix.New(r.Expression),
+	}
 	groups := captureGroups{}
 	for i, name := range re.Names() {
 		if name != "" {
@@ -60,6 +67,7 @@ func (r Regex) compile(b *builder) error {
 
 	d.groups = groups
 	b.addStep(d)
+	b.countMisses()
 	return nil
 }
 
@@ -113,9 +121,11 @@ func (g *captureGroups) changeLabels(b *labels.Builder, l *line) {
 }
 
 type regexStage struct {
-	source int
-	expr   *regex.Regexp
-	groups captureGroups
+	step     int
+	source   int
+	expr     *regex.Regexp
+	prefixes *regexprefix.Finder
+	groups   captureGroups
 }
 
 func (s *regexStage) processLine(l *line) verdict {
@@ -127,6 +137,7 @@ func (s *regexStage) processLine(l *line) verdict {
 	if at == nil {
 		return nextStep
 	}
+	l.countMatch(s.step)
 
 	captures := l.w.captures[:0]
 	for i := 0; i < len(at); i += 2 {
@@ -164,7 +175,7 @@ func (s Pattern) compile(b *builder) error {
 		return fmt.Errorf("pattern: %w", err)
 	}
 
-	d := &patternStage{source: b.findSourceSlot(s.Source), pattern: p}
+	d := &patternStage{step: len(b.steps), source: b.findSourceSlot(s.Source), pattern: p}
 	for n := 1; n <= len(p.Names()); n++ {
 		found := captureGroups{}
 		for i, name := range p.Names()[:n] {
@@ -178,10 +189,12 @@ func (s Pattern) compile(b *builder) error {
 	}
 
 	b.addStep(d)
+	b.countMisses()
 	return nil
 }
 
 type patternStage struct {
+	step    int
 	source  int
 	pattern *pattern.Pattern
 	found   []captureGroups // found[n-1] applies when n values were captured
@@ -196,7 +209,12 @@ func (s *patternStage) processLine(l *line) verdict {
 	for len(l.w.captures) < len(s.found) {
 		l.w.captures = append(l.w.captures, nil)
 	}
-	if n := s.pattern.Find(t, l.w.captures[:len(s.found)]); n > 0 {
+
+	n := s.pattern.Find(t, l.w.captures[:len(s.found)])
+	if n == len(s.found) {
+		l.countMatch(s.step)
+	}
+	if n > 0 {
 		s.found[n-1].applyCaptures(l, l.w.captures)
 	}
 	return nextStep
@@ -221,11 +239,9 @@ func (l Logfmt) compile(b *builder) error {
 		return errors.New(`mapping is empty: name the fields to find, such as {level = ""}, or set regex`)
 	}
 
-	d := &logfmtStage{source: b.findSourceSlot(l.Source)}
+	d := &logfmtStage{step: len(b.steps), source: b.findSourceSlot(l.Source)}
 	for _, name := range sortedKeys(l.Mapping) {
-		if slot := b.findSlot(name); slot != noSlot {
-			d.fields = append(d.fields, logfmtField{[]byte(orDefault(l.Mapping[name], name)), slot})
-		}
+		d.addField(b, orDefault(l.Mapping[name], name), b.findSlot(name))
 	}
 
 	if l.Regex != "" {
@@ -233,31 +249,55 @@ func (l Logfmt) compile(b *builder) error {
 		if err != nil {
 			return fmt.Errorf("regex %q: %w", l.Regex, err)
 		}
-		if b.readsAll {
-			d.nameRegex = re
-		} else {
-			for slot, name := range b.values {
-				if _, mapped := l.Mapping[name]; !mapped && re.MatchString(name) {
-					d.fields = append(d.fields, logfmtField{[]byte(name), slot})
-				}
-			}
-		}
+		d.addMatchingFields(b, re, l.Mapping)
 	}
 
 	b.addStep(d)
+	if d.readsAll || slices.ContainsFunc(d.fields, func(f logfmtField) bool { return f.isRead }) {
+		b.countMisses()
+	}
 	return nil
 }
 
+// A logfmtStage misses a line that has none of the fields that later stages read.
 type logfmtStage struct {
+	step      int
 	source    int
 	fields    []logfmtField
 	nameRegex *regex.Regexp // selects fields whose names are unknown at load; may be nil
+	readsAll  bool          // later stages read the fields of nameRegex
+	wanted    []string      // describes the fields, for a trace
 }
 
 // A logfmtField maps the key of a field to a slot.
 type logfmtField struct {
-	key  []byte
-	slot int
+	key    []byte
+	slot   int
+	isRead bool // false: it only appears in traces
+}
+
+func (ls *logfmtStage) addField(b *builder, key string, slot int) {
+	if slot != noSlot {
+		ls.fields = append(ls.fields, logfmtField{[]byte(key), slot, slot < b.numRead})
+		ls.wanted = append(ls.wanted, key)
+	}
+}
+
+// addMatchingFields registers the fields whose names match re, except for mapped ones.
+func (ls *logfmtStage) addMatchingFields(b *builder, re *regex.Regexp, mapping map[string]string) {
+	ls.readsAll = b.main.readsAll
+	if !ls.readsAll {
+		for slot, name := range b.values[:b.numRead] {
+			if _, mapped := mapping[name]; !mapped && re.MatchString(name) {
+				ls.addField(b, name, slot)
+			}
+		}
+	}
+
+	if b.readsAll {
+		ls.nameRegex = re
+		ls.wanted = append(ls.wanted, "matching `"+re.String()+"`")
+	}
 }
 
 func (ls *logfmtStage) processLine(l *line) verdict {
@@ -267,21 +307,29 @@ func (ls *logfmtStage) processLine(l *line) verdict {
 		return nextStep
 	}
 
+	isMatch := false
 	for s := logfmt.Scan(t); ; {
 		p, ok := s.Next()
 		if !ok {
-			return nextStep
+			break
 		}
 
 		for i := range ls.fields {
-			if string(ls.fields[i].key) == string(p.Key) {
-				l.vals[ls.fields[i].slot] = l.w.decodeLogfmtValue(p)
+			if f := &ls.fields[i]; string(f.key) == string(p.Key) {
+				l.vals[f.slot] = l.w.decodeLogfmtValue(p)
+				isMatch = isMatch || f.isRead
 			}
 		}
 		if ls.nameRegex != nil && ls.nameRegex.Match(p.Key) {
 			l.setNamed(p.Key, l.w.decodeLogfmtValue(p))
+			isMatch = isMatch || ls.readsAll
 		}
 	}
+
+	if isMatch {
+		l.countMatch(ls.step)
+	}
+	return nextStep
 }
 
 func (w *workspace) decodeLogfmtValue(p logfmt.Pair) value {

@@ -15,6 +15,7 @@ type metrics struct {
 	flushed      prometheus.Counter     // partial CRI lines that were forwarded incomplete
 	criTruncated prometheus.Counter
 	rejected     *prometheus.CounterVec // values that stage.metrics could not record
+	missed       *prometheus.CounterVec // by number and type of the stage
 }
 
 // newMetrics returns metrics that are not registered yet.
@@ -40,6 +41,12 @@ func newMetrics() *metrics {
 	m.criTruncated = counter("cri_lines_truncated_total", "Lines that stage.cri truncated at max_partial_line_size.")
 	m.rejected = vec("metric_values_refused_total",
 		"Values that stage.metrics rejected, such as a negative value for a counter.", "metric")
+
+	m.missed = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "divvy_loki_process_missed_lines_total",
+		Help: "Lines that the expression of a stage does not match, by number and type of the stage.",
+	}, []string{"stage", "type"})
+	m.all = append(m.all, m.missed)
 	return m
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
@@ -67,6 +68,7 @@ type step struct {
 	compiledStage
 	after int // the index of the first step that is not nested in this one
 	prefilter
+	misses prometheus.Counter // nil if the step counts none; see matcher
 }
 
 // A joiner is a stage that buffers lines in order to join them. Its name identifies it across

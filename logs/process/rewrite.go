@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/base/regexprefix"
 	"github.com/divvy-collector/divvy/logs/process/fields"
 	"github.com/divvy-collector/divvy/logs/process/regex"
 	"github.com/divvy-collector/divvy/logs/process/templates"
@@ -190,6 +191,7 @@ func (r Replace) compile(b *builder) error {
 	}
 
 	d := &replaceStage{step: len(b.steps), source: b.findSourceSlot(r.Source), expr: re, replacement: t}
+	d.prefixes = regexprefix.New(r.Expression)
 	for _, name := range re.Names() {
 		slot := noSlot
 		if name != "" {
@@ -199,6 +201,7 @@ func (r Replace) compile(b *builder) error {
 	}
 
 	b.addStep(d)
+	b.countMisses()
 	return nil
 }
 
@@ -206,6 +209,7 @@ type replaceStage struct {
 	step        int
 	source      int
 	expr        *regex.Regexp
+	prefixes    *regexprefix.Finder
 	replacement *templates.Template
 	slots       []int // of the groups
 }
@@ -219,6 +223,7 @@ func (r *replaceStage) processLine(l *line) verdict {
 	if len(matches) == 0 {
 		return nextStep
 	}
+	l.countMatch(r.step)
 
 	var out []byte
 	done := 0

@@ -23,7 +23,22 @@ import (
 // While there is a watcher, lines run through the tracing program. It has the same stages and state
 // as the main program, but also extracts values that no stage reads. Watching therefore affects
 // only speed, and has no cost once it has ended.
-type trace struct{ rows []traceRow }
+type trace struct {
+	rows     []traceRow
+	audience audience
+	released []*trace // of the lines that stages have passed on meanwhile
+}
+
+// An audience receives the rows of a trace.
+type audience interface{ Publish(rows ...string) }
+
+// publish sends t to its watchers, followed by the traces of the lines that it has released.
+func (t *trace) publish() {
+	t.audience.Publish(t.formatRows()...)
+	for _, next := range t.released {
+		next.publish()
+	}
+}
 
 // A traceRow is one row of a trace. A line that a stage creates from other lines has its own trace.
 type traceRow struct {
@@ -40,7 +55,8 @@ func (r traceRow) isUnchangedStage(depth int) bool {
 // runTraced replaces runSteps during live debugging. A line that is not sampled takes the normal
 // path.
 func (w *workspace) runTraced(l *line, from int) {
-	if outer := w.trace; outer != nil { // a stage has released l while it processes another line
+	outer := w.trace
+	if outer != nil { // a stage has released l while it processes another line
 		outer.addNote(2*w.depth, "passes on %s %s", l.set.stream.Labels, abbreviateText(l.entry.Line, maxShownLine))
 		w.trace = nil
 		defer func() { w.trace = outer }()
@@ -54,10 +70,14 @@ func (w *workspace) runTraced(l *line, from int) {
 		return
 	}
 
-	w.trace = &trace{}
+	w.trace = &trace{audience: to}
 	w.trace.addNote(2*w.depth, "%s %s", l.set.stream.Labels, l.entry.Line)
 	w.traceSteps(l, from)
-	to.Publish(w.trace.formatRows()...)
+	if outer == nil {
+		w.trace.publish()
+	} else {
+		outer.released = append(outer.released, w.trace)
+	}
 	w.trace = nil
 }
 
@@ -77,15 +97,18 @@ func (w *workspace) traceSteps(l *line, from int) {
 
 		counts := &w.counts.steps[i]
 		errors := counts.errors
+		hits := counts.hits
 		verdict := step.processLine(l)
 		switch {
 		case w.err != nil:
 			s.rows[at].text = w.err.Error()
 			return
 		case verdict == nextStep:
-			s.rows[at].text = l.describeChanges(&before)
+			changes := l.describeChanges(&before) // parses deferred JSON, which may count an error
 			if counts.errors > errors {
-				s.rows[at].text = strings.TrimSuffix("error: "+counts.failure.Error+"; "+s.rows[at].text, "; ")
+				s.rows[at].text = strings.TrimSuffix("error: "+counts.failure.Error+"; "+changes, "; ")
+			} else {
+				s.rows[at].text = w.prog.describeEffect(i, &before, changes, counts.hits > hits)
 			}
 			i++
 		case verdict == skipNested:

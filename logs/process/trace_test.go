@@ -65,24 +65,24 @@ func TestTraceShowsChangesOfEachStage(t *testing.T) {
   1 stage.multiline: waits for more lines
 {a="b"} c
   1 stage.multiline: waits for more lines
+{a="b"} S2
+  1 stage.multiline: waits for more lines
+    passes on {a="b"} S1\nc
 {a="b"} S1\nc
   2 stage.eventlogmessage: no change
 => unchanged
 {a="b"} S2
-  1 stage.multiline: waits for more lines
-    passes on {a="b"} S1\nc
-{a="b"} S2
   2 stage.eventlogmessage: no change
 => unchanged`, "S1", "c", "S2")
 	f([]Stage{SplitJSON{}}, `
-{a="b"} 1
-=> unchanged
-{a="b"} 2
-=> unchanged
 {a="b"} [1,2]
   1 stage.split_json: a line for each element
     passes on {a="b"} 1
     passes on {a="b"} 2
+{a="b"} 1
+=> unchanged
+{a="b"} 2
+=> unchanged
 {a="b"} []
   1 stage.split_json: dropped (split_json_empty): the list is empty`, "[1,2]", "[]")
 }

@@ -115,6 +115,9 @@ type Rule struct {
 	Rule   string           `json:"rule"` // as configured, in one line
 	Labels telemetry.Labels `json:"labels"`
 	Kept   bool             `json:"kept"` // false: the rule dropped it, and no rule follows
+
+	// Miss says why the regex does not match. Only trials set it.
+	Miss string `json:"miss,omitempty"`
 }
 
 // A Relabelling traces one target through the rules of one component.

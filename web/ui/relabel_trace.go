@@ -25,6 +25,7 @@ type relabelStep struct {
 	Number  int // from 1
 	Rule    string
 	Kept    bool
+	Miss    string        // why the regex does not match
 	Changes []labelChange // empty if the rule had no effect
 	After   []labelPair
 }
@@ -40,7 +41,7 @@ func newRelabelTrace(r status.Relabelling) relabelTrace {
 	trace := relabelTrace{Component: r.Component, Before: labelPairs(r.Before)}
 	before := r.Before
 	for i, rule := range r.Steps {
-		s := relabelStep{Number: i + 1, Rule: rule.Rule, Kept: rule.Kept}
+		s := relabelStep{Number: i + 1, Rule: rule.Rule, Kept: rule.Kept, Miss: rule.Miss}
 		if rule.Kept {
 			s.Changes = changedLabels(before, rule.Labels)
 			s.After = labelPairs(rule.Labels)

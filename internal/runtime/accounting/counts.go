@@ -48,6 +48,7 @@ type Amounts[N int64 | float64] struct {
 	Merged   N `json:"merged,omitempty"`   // part of Out: joined with other items, or converted
 	Returned N `json:"returned,omitempty"` // part of Failed: returned to the caller with an error that originated elsewhere
 	Errors   N `json:"errors,omitempty"`   // failures after which the item continues
+	Misses   N `json:"misses,omitempty"`   // items that the expression of a stage does not match; they continue
 }
 
 // Counts are numbers of items, and Rates are items per second.
@@ -77,6 +78,7 @@ func (a Amounts[N]) addMultiple(b Amounts[N], k N) Amounts[N] {
 		Merged:   a.Merged + k*b.Merged,
 		Returned: a.Returned + k*b.Returned,
 		Errors:   a.Errors + k*b.Errors,
+		Misses:   a.Misses + k*b.Misses,
 	}
 }
 
@@ -97,6 +99,7 @@ func computeRates(c Counts, d time.Duration) Rates {
 		Merged:   rate(c.Merged),
 		Returned: rate(c.Returned),
 		Errors:   rate(c.Errors),
+		Misses:   rate(c.Misses),
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
+	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/web/ui/rules"
 )
 
@@ -80,16 +81,24 @@ func explainRules(c Component, in Input) (lines []string, err error) {
 		lines = append(lines, before.String())
 		steps, _ := rules.Apply(before, list, names)
 		for i, step := range steps {
-			change := "dropped"
-			if step.Kept {
-				change = describeChange(listPairs(before), listPairs(step.Labels))
-				before = step.Labels
-			}
-			lines = append(lines, fmt.Sprintf("  %d %s: %s", i+1, step.Rule, change))
+			lines = append(lines, fmt.Sprintf("  %d %s: %s", i+1, step.Rule, describeRule(before, step)))
+			before = step.Labels
 		}
 		lines = append(lines, "")
 	}
 	return lines, err
+}
+
+func describeRule(before telemetry.Labels, step status.Rule) string {
+	switch {
+	case !step.Kept && step.Miss != "":
+		return "dropped: " + step.Miss
+	case !step.Kept:
+		return "dropped"
+	case step.Miss != "" && labels.Equal(status.HideLabels(before), step.Labels):
+		return step.Miss
+	}
+	return describeChange(listPairs(before), listPairs(step.Labels))
 }
 
 func listPairs(lset telemetry.Labels) (pairs []string) {

@@ -13,10 +13,12 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // A Pattern is a parsed pattern. It is safe for concurrent use.
 type Pattern struct {
+	text     string
 	prefix   []byte // before the first capture
 	captures []capture
 	names    []string
@@ -25,6 +27,7 @@ type Pattern struct {
 // A capture is a name and the text that follows it.
 type capture struct {
 	name  int    // index in Pattern.names; -1 for <_>
+	end   int    // of the name in Pattern.text
 	after []byte // empty: the capture takes the rest of the line
 }
 
@@ -35,7 +38,7 @@ func Parse(text string) (*Pattern, error) {
 		return nil, errors.New("there is no capture such as <name> in the pattern")
 	}
 
-	p := &Pattern{prefix: []byte(text[:matches[0][0]])}
+	p := &Pattern{text: text, prefix: []byte(text[:matches[0][0]])}
 	for i, at := range matches {
 		end := len(text)
 		if i+1 < len(matches) {
@@ -46,7 +49,7 @@ func Parse(text string) (*Pattern, error) {
 			}
 		}
 
-		c := capture{name: -1, after: []byte(text[at[1]:end])}
+		c := capture{name: -1, end: at[1], after: []byte(text[at[1]:end])}
 		if name := text[at[2]:at[3]]; name != "_" {
 			if slices.Contains(p.names, name) {
 				return nil, fmt.Errorf("<%s> appears twice", name)
@@ -86,4 +89,24 @@ func (p *Pattern) Find(line []byte, out [][]byte) int {
 		}
 	}
 	return n
+}
+
+// FindPrefix returns the pattern up to the first text that line lacks, and the rest of line, in which
+// that text was expected.
+func (p *Pattern) FindPrefix(line []byte) (prefix string, rest []byte) {
+	for i, c := range p.prefix {
+		if i == len(line) || line[i] != c {
+			return strings.ToValidUTF8(p.text[:i], ""), line[i:]
+		}
+	}
+
+	rest = line[len(p.prefix):]
+	for _, c := range p.captures {
+		_, after, found := bytes.Cut(rest, c.after)
+		if !found {
+			return p.text[:c.end], rest
+		}
+		rest = after
+	}
+	return p.text, rest
 }

@@ -221,8 +221,9 @@ func Apply(before telemetry.Labels, list []*Rule, names model.ValidationScheme) 
 		}
 
 		c.NameValidationScheme = names
+		miss := explainMiss(c, b.Labels())
 		if !relabel.ProcessBuilder(b, c) {
-			return append(steps, status.Rule{Rule: r.Line()}), labels.EmptyLabels()
+			return append(steps, status.Rule{Rule: r.Line(), Miss: miss}), labels.EmptyLabels()
 		}
 
 		lset := b.Labels()
@@ -234,7 +235,7 @@ func Apply(before telemetry.Labels, list []*Rule, names model.ValidationScheme) 
 		}
 
 		b.Reset(lset)
-		steps = append(steps, status.Rule{Rule: r.Line(), Labels: status.HideLabels(lset), Kept: true})
+		steps = append(steps, status.Rule{Rule: r.Line(), Labels: status.HideLabels(lset), Kept: true, Miss: miss})
 	}
 	return steps, b.Labels()
 }

@@ -1,0 +1,23 @@
+package regexprefix
+
+import "testing"
+
+func TestExplainFindsLongestPrefix(t *testing.T) {
+	f := func(finder *Finder, text, prefix, rest string) {
+		t.Helper()
+		got := finder.Explain([]byte(text))
+		if want := Describe(prefix, []byte(rest)); got != want {
+			t.Errorf("got %s\nwant %s", got, want)
+		}
+	}
+
+	f(New(`"(?P<m>\w+) (?P<p>\S+)" (\d+)`), `a "GET /c HTTP" 200`, `"(?P<m>\w+) (?P<p>\S+)`, ` HTTP" 200`)
+	f(New(`^(GET|POST) /\d`), "POST /a", `^(GET|POST) /`, "a")
+	f(New(`^(abcdef)?x{2,3}y`), "xxz", `^(abcdef)?x{2,3}`, "z")
+	f(New(`(?i)[]()[:digit:]]\(\p{Greek}é!`), "1(αÉ?", `(?i)[]()[:digit:]]\(\p{Greek}é`, "?")
+	f(New(`abc|xyz`), "abd", "ab", "d")
+	f(New(`x`), "abc", "", "abc")
+	f(NewAnchored(`(prod-.*)`), "production", "(prod", "uction")
+	f(NewAnchored(`prod`), "production", "prod", "uction")
+	f(NewAnchored(`prod`), "a-prod", "", "a-prod")
+}
