@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/prometheus/procfs"
+
 	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
 
@@ -184,11 +186,27 @@ func (n *node) pollState(client *http.Client) nodeState {
 	s.targets = int(sums["prometheus_scrape_targets_gauge"])
 	s.backlog = int64(sums["prometheus_remote_storage_samples_pending"])
 	s.rss = uint64(sums["divvy_resources_process_resident_memory_bytes"])
+	s.anonymous = n.readAnonymousMemory()
 	s.cpu = n.cpu.perSecond(now, sums["divvy_resources_process_cpu_seconds_total"])
 	s.read = int64(sums["loki_source_file_read_bytes_total"])
 	s.linesLate = time.Duration(sums["divvy_loki_write_backlog_seconds"] * float64(time.Second))
 	s.samples = n.samples.perSecond(now, sums["prometheus_remote_storage_samples_in_total"])
 	return s
+}
+
+// readAnonymousMemory returns the resident memory of the process without file pages, or 0 if it is
+// unavailable.
+func (n *node) readAnonymousMemory() uint64 {
+	proc, err := procfs.NewProc(n.process.Process.Pid)
+	if err != nil {
+		return 0
+	}
+
+	status, err := proc.NewStatus()
+	if err != nil {
+		return 0
+	}
+	return status.RssAnon
 }
 
 // fetchMetrics scrapes the node and returns the sum of each metric by name.

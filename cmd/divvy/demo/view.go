@@ -1,12 +1,14 @@
 package demo
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/testkit/stall"
+	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
 // A state is the data of one frame of the demo. Counts are totals since the start, unless they are
@@ -58,6 +60,7 @@ type nodeState struct {
 
 	linesLate time.Duration // age of the oldest line that was not delivered yet
 	rss       uint64        // bytes
+	anonymous uint64        // the part of rss that divvy fleet status shows; 0: unknown
 	cpu       float64       // cores
 }
 
@@ -197,8 +200,9 @@ func (s state) nodeLines() []string {
 	for _, n := range s.nodes {
 		line := fmt.Sprintf("  %-6s %-9s", n.name, n.stage)
 		if n.responds {
-			line += fmt.Sprintf("%8d %9s %9s %5.1f MB %2.0f %%  ",
-				n.targets, groupDigits(int64(n.samples)), groupDigits(n.backlog), megabytes(n.rss), 100*n.cpu)
+			memory := human.Bytes(int64(cmp.Or(n.anonymous, n.rss)))
+			line += fmt.Sprintf("%8d %9s %9s %8s %2.0f %%  ",
+				n.targets, groupDigits(int64(n.samples)), groupDigits(n.backlog), memory, 100*n.cpu)
 		} else {
 			line += fmt.Sprintf("%8s %9s %9s %8s %4s  ", "-", "-", "-", "-", "-")
 		}

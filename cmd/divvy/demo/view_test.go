@@ -19,7 +19,7 @@ func exampleState() state {
 		nodes: []nodeState{
 			{name: "node1", stage: "killed", addr: "127.0.0.1:1"},
 			{name: "node2", stage: "serving", addr: "127.0.0.1:2", responds: true,
-				targets: 43, samples: 4321.5, backlog: 1155750, rss: 31_400_000, cpu: 0.034},
+				targets: 43, samples: 4321.5, backlog: 1155750, rss: 31_400_000, anonymous: 20 << 20, cpu: 0.034},
 			{name: "node3", stage: "leaving", addr: "127.0.0.1:3", responds: true, targets: 17, samples: 1708, rss: 30_000_000, cpu: 0.02},
 			{name: "node4", stage: "starting", addr: "127.0.0.1:4"},
 		},
@@ -55,8 +55,8 @@ func TestScreenExplainsItself(t *testing.T) {
 
   node   stage     targets samples/s   backlog   memory  cpu
   node1  killed          -         -         -        -    -  a starts it again, with the data on its disk
-  node2  serving        43     4,321 1,155,750  31.4 MB  3 %  127.0.0.1:2
-  node3  leaving        17     1,708         0  30.0 MB  2 %  serves until its announced leave time
+  node2  serving        43     4,321 1,155,750   20 MiB  3 %  127.0.0.1:2
+  node3  leaving        17     1,708         0   29 MiB  2 %  serves until its announced leave time
   node4  starting        -         -         -        -    -  begins
 
   slots    served      2,400   scraped by one node
