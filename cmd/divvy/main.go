@@ -85,6 +85,7 @@ func newRoot(con console) *cobra.Command {
 
 	root.AddCommand(
 		newRunCommand(con),
+		newInitCommand(con),
 		newValidateCommand(con),
 		newTestCommand(con),
 		newTryCommand(con),
@@ -94,10 +95,22 @@ func newRoot(con console) *cobra.Command {
 		newFleetCommand(con),
 		newDocCommand(con),
 		newDemoCommand(con),
+		newVersionCommand(con),
 		newManCommand(),
 		newToolsCommand(),
 	)
 	return root
+}
+
+// newVersionCommand returns divvy version.
+func newVersionCommand(con console) *cobra.Command {
+	return &cobra.Command{
+		Use:               "version",
+		Short:             "Print the version, as --version does",
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		Run:               func(*cobra.Command, []string) { fmt.Fprintln(con.out, currentBuild().String()) },
+	}
 }
 
 // explainFlagError adds a remedy for the flag with which Prometheus and Promtail name their configuration.

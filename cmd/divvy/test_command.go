@@ -8,10 +8,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/divvy-collector/divvy/cmd/divvy/fleet"
 	"github.com/divvy-collector/divvy/internal/base/atomicfile"
+	"github.com/divvy-collector/divvy/internal/try/results"
 	"github.com/divvy-collector/divvy/internal/try/sandbox"
 	"github.com/divvy-collector/divvy/local/text"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -22,8 +25,10 @@ type testRunner struct {
 	con    console
 	cfg    Config
 	update bool
+	json   bool
+	junit  string // path of the report; empty: none
 
-	passed, failed, updated int
+	results results.Run
 }
 
 // newTestCommand returns divvy test.
@@ -34,7 +39,8 @@ func newTestCommand(con console) *cobra.Command {
 		Short: "Compare the output of components with test files",
 		Long: "Run the tests in NAME.test.yaml with the components of NAME.alloy. Nothing is sent or stored.\n" +
 			"PATH is a test file, a configuration, or a directory that is searched; the default is the current one.\n" +
-			"The exit code is 1 if a test fails. divvy doc test-changes describes the files:\n\n" +
+			"The exit code is 1 if a test fails, and 2 if the command line is invalid or a PATH has no tests.\n" +
+			"divvy doc test-changes describes the files:\n\n" +
 			"  tests:\n    - component: loki.process.app\n      labels: {job: app}\n" +
 			"      input: |\n        level=info msg=hello\n      output: |\n        {job=\"app\", level=\"info\"} hello",
 		RunE: func(cmd *cobra.Command, paths []string) error {
@@ -46,38 +52,78 @@ func newTestCommand(con console) *cobra.Command {
 	}
 
 	cmd.Flags().BoolVar(&t.update, "update", false, "write the actual output to the test files")
+	cmd.Flags().BoolVar(&t.json, "json", false, "print the results as JSON")
+	cmd.Flags().StringVar(&t.junit, "junit", "", "also write the results as JUnit XML to this `file`")
 	addLanguageFlags(cmd, &t.cfg)
+	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return exitUsage(explainFlagError(cmd, err)) })
 	return cmd
 }
 
+// exitUsage gives err an exit code that differs from that of a failed test.
+func exitUsage(err error) error { return &fleet.Exit{Code: 2, Err: err} }
+
 func (t *testRunner) runAll(ctx context.Context, paths []string) error {
+	if err := t.cfg.compat.validate(); err != nil {
+		return exitUsage(err)
+	}
+
+	var files []string
 	for _, path := range paths {
-		files, err := findSuites(path)
+		found, err := findSuites(path)
 		if err != nil {
-			return err
+			return exitUsage(err)
 		}
-		for _, file := range files {
-			if err := t.runFile(ctx, file); err != nil {
-				t.failed++
-				t.print("FAIL %s: %v", file, err)
-			}
+		files = append(files, found...)
+	}
+
+	for _, file := range files {
+		if err := t.runFile(ctx, file); err != nil {
+			t.record(results.Test{File: file, Status: results.Failed, Error: err.Error()})
 		}
 	}
 
-	summary := fmt.Sprintf("%d passed, %d failed", t.passed, t.failed)
-	if t.update {
-		summary += fmt.Sprintf(", %d updated", t.updated)
+	if err := errors.Join(t.printSummary(), t.writeJUnit()); err != nil {
+		return exitUsage(err)
 	}
-
-	t.print("%s", summary)
-	if t.failed > 0 {
+	if t.results.Failed > 0 {
 		return errReported
 	}
 	return nil
 }
 
-func (t *testRunner) print(format string, args ...any) {
-	fmt.Fprintln(t.con.out, live.Visible(fmt.Sprintf(format, args...)))
+func (t *testRunner) record(result results.Test) {
+	t.results.Add(result)
+	if !t.json {
+		fmt.Fprintln(t.con.out, live.Visible(result.String()))
+	}
+}
+
+func (t *testRunner) printSummary() error {
+	if t.json {
+		return printJSON(t.con.out, t.results)
+	}
+
+	summary := fmt.Sprintf("%d passed, %d failed", t.results.Passed, t.results.Failed)
+	if t.update {
+		summary += fmt.Sprintf(", %d updated", t.results.Updated)
+	}
+	_, err := fmt.Fprintln(t.con.out, summary)
+	return err
+}
+
+func (t *testRunner) writeJUnit() error {
+	if t.junit == "" {
+		return nil
+	}
+
+	report, err := t.results.EncodeJUnit()
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(t.junit, report, 0o666); err != nil {
+		return fmt.Errorf("write the report of --junit: %w", err)
+	}
+	return nil
 }
 
 // findSuites returns the test files that a path stands for. It skips hidden directories.
@@ -143,11 +189,11 @@ func (t *testRunner) runFile(ctx context.Context, file string) error {
 		return err
 	}
 
-	updatedBefore := t.updated
+	updatedBefore := t.results.Updated
 	for i := range suite.Tests {
-		t.runTest(ctx, file, config, &suite.Tests[i])
+		t.record(t.runTest(ctx, file, config, &suite.Tests[i]))
 	}
-	if t.updated == updatedBefore {
+	if t.results.Updated == updatedBefore {
 		return nil
 	}
 
@@ -158,26 +204,33 @@ func (t *testRunner) runFile(ctx context.Context, file string) error {
 	return atomicfile.Edit(file, content)
 }
 
-func (t *testRunner) runTest(ctx context.Context, file string, config offlineConfig, test *sandbox.Test) {
-	location := fmt.Sprintf("%s:%d: %s", file, test.Line(), test.Name)
+func (t *testRunner) runTest(ctx context.Context, file string, config offlineConfig, test *sandbox.Test) results.Test {
+	start := time.Now()
 	got, err := config.Run(ctx, test.BuildInput())
 	for i, line := range got {
 		got[i] = string(config.secrets.Mask([]byte(line)))
 	}
 
-	switch diff := test.Compare(got); {
-	case err != nil:
-		t.failed++
-		t.print("FAIL %s\n    %v", location, err)
-	case len(diff) == 0:
-		t.passed++
-		t.print("ok   %s", location)
-	case t.update:
-		t.updated++
-		test.SetOutput(got)
-		t.print("new  %s", location)
-	default:
-		t.failed++
-		t.print("FAIL %s (- expected, + actual)\n    %s", location, strings.Join(diff, "\n    "))
+	result := results.Test{
+		File:      file,
+		Line:      test.Line(),
+		Name:      test.Name,
+		Component: test.Component,
+		Status:    results.Failed,
+		Seconds:   time.Since(start).Seconds(),
 	}
+	if err != nil {
+		result.Error = err.Error()
+		return result
+	}
+
+	result.Diff = test.Compare(got)
+	switch {
+	case len(result.Diff) == 0:
+		result.Status = results.Passed
+	case t.update:
+		result.Status = results.Updated
+		test.SetOutput(got)
+	}
+	return result
 }

@@ -25,10 +25,16 @@ func newTryCommand(con console) *cobra.Command {
 		Short: "Pass standard input through a component, step by step",
 		Long: "Read standard input to its end, pass it through a component of the configuration, and show what each\n" +
 			"stage, rule or statement changes. Nothing is sent or stored.\n\n" +
-			"The input is log lines, a metrics page, the labels of one target per line, or OTLP as JSON.",
+			"The input is log lines, a metrics page, the labels of one target per line, a file of discovery.file,\n" +
+			"or OTLP as JSON.",
 		Example: "  head app.log | divvy try config.alloy loki.process.app --labels job=app\n" +
 			"  curl -s localhost:9100/metrics | divvy try config.alloy prometheus.relabel.node --quiet",
-		ValidArgsFunction: completeConfig,
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+			if len(args) == 0 {
+				return completeConfig(cmd, args, word)
+			}
+			return completeRunnable(cfg, args), cobra.ShellCompDirectiveNoFileComp
+		},
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if len(args) != 2 {
 				return errors.New("divvy try takes a CONFIG and the ID of a COMPONENT; see divvy try --help")
@@ -67,6 +73,19 @@ func newTryCommand(con console) *cobra.Command {
 	fs.BoolVarP(&isQuiet, "quiet", "q", false, "print only the output")
 	addLanguageFlags(cmd, &cfg)
 	return cmd
+}
+
+// completeRunnable returns the IDs that may follow the path of a configuration.
+func completeRunnable(cfg Config, args []string) []string {
+	if len(args) != 1 {
+		return nil
+	}
+
+	c, err := loadOffline(console{out: io.Discard, err: io.Discard}, cfg, args[0], nil)
+	if err != nil {
+		return nil
+	}
+	return c.ListRunnable()
 }
 
 const maxInputBytes = 16 << 20

@@ -13,6 +13,7 @@ import (
 // newValidateCommand returns divvy validate.
 func newValidateCommand(con console) *cobra.Command {
 	cfg := DefaultConfig()
+	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "validate [flags] PATH",
 		Short: "Check a configuration for errors",
@@ -26,9 +27,14 @@ func newValidateCommand(con console) *cobra.Command {
 			if err := cfg.compat.validate(); err != nil {
 				return err
 			}
+			if asJSON {
+				return validateAsJSON(args[0], cfg, con)
+			}
 			return validate(args[0], cfg, con)
 		},
 	}
+
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the errors and warnings as JSON")
 	addLanguageFlags(cmd, &cfg)
 	return cmd
 }

@@ -47,6 +47,27 @@ func (s *session) completeFromFleet(cmd *cobra.Command, flag string, valuesOf fu
 	})
 }
 
+// completeComponent completes the first argument with the components that have counted items.
+func (s *session) completeComponent(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+	if len(args) > 0 {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+
+	ctx, cancel := context.WithTimeout(cmd.Context(), completeTimeout)
+	defer cancel()
+
+	var balances report.Balances
+	if _, err := s.client.getJSON(ctx, apiRequest{path: "balance"}, &balances); err != nil {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+
+	var ids []string
+	for _, b := range balances.Components {
+		ids = append(ids, b.Component)
+	}
+	return ids, cobra.ShellCompDirectiveNoFileComp
+}
+
 func registerCompletion(cmd *cobra.Command, flag string, f cobra.CompletionFunc) {
 	if err := cmd.RegisterFlagCompletionFunc(flag, f); err != nil {
 		panic("BUG: " + err.Error())

@@ -32,7 +32,8 @@ func newTap(s *session) *cobra.Command {
 			"A node takes part only if its configuration has livedebugging { enabled = true }.",
 		Example: "  divvy fleet tap loki.process.app '{level=\"error\"}'\n" +
 			"  divvy fleet tap otelcol.processor.filter.noise service.name=cart --dropped --limit 10 --json",
-		Args: requireArgRange(1, 2, "the ID of a component, and optionally a selector"),
+		Args:              requireArgRange(1, 2, "the ID of a component, and optionally a selector"),
+		ValidArgsFunction: s.completeComponent,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !(o.sample > 0 && o.sample <= 1) {
 				return exitFailed(errors.New("--sample must be above 0 and at most 1"))

@@ -129,12 +129,12 @@ func canRun(kind string) bool {
 func (c *Config) findRunnable(id string) (Component, error) {
 	i, ok := c.byID[id]
 	if !ok {
-		return Component{}, fmt.Errorf("there is no component %q; %s", id, c.listRunnable())
+		return Component{}, fmt.Errorf("there is no component %q; %s", id, c.suggestRunnable())
 	}
 
 	switch found := c.Components[i]; {
 	case !canRun(found.Kind.Name):
-		return found, fmt.Errorf("%s reads or sends data itself, so it cannot run here; %s", id, c.listRunnable())
+		return found, fmt.Errorf("%s reads or sends data itself, so it cannot run here; %s", id, c.suggestRunnable())
 	case found.Arguments == nil:
 		return found, fmt.Errorf("the arguments of %s need a value that is missing here: %s", id, found.Missing)
 	default:
@@ -142,10 +142,15 @@ func (c *Config) findRunnable(id string) (Component, error) {
 	}
 }
 
-func (c *Config) listRunnable() string {
-	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(c.byID)), func(id string) bool {
+// ListRunnable returns the IDs of the components that can run here.
+func (c *Config) ListRunnable() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.byID)), func(id string) bool {
 		return !canRun(c.Components[c.byID[id]].Kind.Name)
 	})
+}
+
+func (c *Config) suggestRunnable() string {
+	ids := c.ListRunnable()
 	if len(ids) == 0 {
 		return "the configuration has no component that transforms data"
 	}

@@ -1,7 +1,6 @@
 package sandbox
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -44,12 +43,12 @@ func addTargetLabels(lset, target telemetry.Labels) telemetry.Labels {
 	return b.Labels()
 }
 
-// parseLabelSets reads one set of labels from each line, or a JSON list of them.
+// parseLabelSets reads one set of labels from each line, or a list of targets.
 func parseLabelSets(in Input) (list []telemetry.Labels, err error) {
-	if strings.HasPrefix(strings.TrimSpace(in.Text), "[") {
-		if err := json.Unmarshal([]byte(in.Text), &list); err != nil {
-			const example = `[{"__address__": "a:80", "job": "api"}]`
-			return nil, fmt.Errorf("read the input as a JSON list such as %s: %w", example, err)
+	if isList(in.Text) {
+		list, err = parseList([]byte(in.Text))
+		if err != nil {
+			return nil, err
 		}
 		in.Text = ""
 	}

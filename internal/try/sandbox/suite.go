@@ -110,12 +110,12 @@ func (t *Test) BuildInput() Input {
 }
 
 // Compare returns the difference between the expected output and got, or nil. It ignores spaces
-// at the ends of lines, which editors remove.
+// at the ends of lines, which editors remove, and the differences that normaliseOutput removes.
 func (t *Test) Compare(got []string) []string {
 	if t.Output == nil {
 		return append(Diff(nil, got), "The test has no output yet; --update writes it.")
 	}
-	return Diff(trimLines(splitLines(*t.Output)), trimLines(got))
+	return Diff(normaliseOutput(splitLines(*t.Output)), normaliseOutput(got))
 }
 
 func trimLines(lines []string) (trimmed []string) {

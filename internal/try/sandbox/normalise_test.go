@@ -1,0 +1,55 @@
+package sandbox
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+)
+
+func TestCompareIgnoresOnlyOrderAndSpacingOfLabels(t *testing.T) {
+	f := func(wantEqual bool, expected, actual string) {
+		t.Helper()
+		diff := (&Test{Output: &expected}).Compare(splitLines(actual))
+		if isEqual := len(diff) == 0; isEqual != wantEqual {
+			t.Errorf("%s and %s: got diff %q", expected, actual, diff)
+		}
+	}
+
+	f(true, `m { b = "2" , a="},", }  5`, `m{a="},",b="2"} 5`)
+	f(true, "n{} 1\nm 2", "m 2\nn 1")
+	f(true, `{a="1", "m.x"} 5`, `{"m.x",a="1"} 5`)
+	f(true, `{b="2",a="1"}`, `{a="1", b="2"}`)
+	f(true, `2026-01-02T03:04:05Z {b="2",a="1"} metadata={d="",c="3"} x`,
+		`2026-01-02T03:04:05Z {a="1", b="2"} metadata={c="3", d=""} x`)
+	f(true, `span kind = 2  attributes.a b="x y" name="n"`, `span name="n" attributes.a b="x y" kind=2`)
+
+	f(false, `m{a="2",b="1"} 5`, `m{a="1",b="2"} 5`)
+	f(false, `m{a="1"} 5`, `m{a="1"} 6`)
+	f(false, `{a="x y"}`, `{a="x  y"}`)
+	f(false, `{} {b="2",a="1"}`, `{} {a="1",b="2"}`)
+	f(false, `{} x`, `{}  x`)
+	f(false, "{} x\n{} y", "{} y\n{} x")
+}
+
+func TestDiffShowsOnlyRealDifferences(t *testing.T) {
+	expected := "{b=\"2\",a=\"1\"} x\n{b=\"3\",a=\"1\"} y"
+	got := (&Test{Output: &expected}).Compare([]string{`{a="1", b="2"} x`, `{a="1", b="2"} y`})
+
+	want := []string{`  {a="1", b="2"} x`, `- {a="1", b="3"} y`, `+ {a="1", b="2"} y`}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestInputAcceptsTargetFiles(t *testing.T) {
+	for _, text := range []string{
+		`[{"targets": ["a:80", "b:80"], "labels": {"v": "1.10"}}, {"labels": {}}]`,
+		"# hosts\n- targets: [a:80, b:80]\n  labels: {v: 1.10}\n",
+		`[{"__address__": "a:80", "v": "1.10"}, {"__address__": "b:80", "v": "1.10"}]`,
+	} {
+		got, err := parseLabelSets(Input{Text: text})
+		if fmt.Sprint(got) != `[{__address__="a:80", v="1.10"} {__address__="b:80", v="1.10"}]` {
+			t.Errorf("%s: got %v, %v", text, got, err)
+		}
+	}
+}
