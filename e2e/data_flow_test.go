@@ -174,7 +174,8 @@ func TestPlanPredictsTheVolume(t *testing.T) {
 	c.awaitOutput("plan "+next+" --queries "+alerts, `breaks: .*alerts.yaml, alert "Logins": groups by user`)
 	c.awaitOutput("volume --queries "+alerts, `logins_total +20 +without instance +10 +safe: 1 query`, `logins_total +20 +without user +2 +breaks`)
 
-	plan([]string{"series_limit = 100", "sample_limit = 1"}, "effect of sample_limit .* is not computed")
+	plan([]string{"series_limit = 100", "sample_limit = 1"}, "Series: 20 of 30", "sample_limit of prometheus.scrape.app: 20")
+	plan([]string{"series_limit = 100", "series_limit = 4"}, "Series: 12 of 30")
 	edits := []string{
 		"// TARGET RULES", `rule { source_labels = ["instance"]; regex = "two"; action = "drop" }`,
 		"// SERIES RULES", `rule { source_labels = ["user"]; regex = "[0-3]"; action = "drop" }`,
@@ -187,7 +188,7 @@ func TestPlanPredictsTheVolume(t *testing.T) {
 	rename := `rule { source_labels = ["__name__"]; target_label = "__name__"; replacement = "shop_$1" }`
 	c.reload("a", "// SERIES RULES", rename)
 	plan([]string{"// SERIES RULES", `rule { source_labels = ["__name__"]; regex = "logins_total|up"; action = "keep" }; ` + rename},
-		"Series: 0 of", "rule 1 is not computed, because a later rule changes __name__")
+		"Series: the effect is not known", "rule 1 is not computed, because a later rule changes __name__")
 }
 
 func TestTapShowsDroppedItemsOfOtherNodes(t *testing.T) {

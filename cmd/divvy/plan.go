@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/base/configdiff"
 	"github.com/divvy-collector/divvy/internal/telemetry/redact"
 	"github.com/divvy-collector/divvy/internal/try/plan"
+	"github.com/divvy-collector/divvy/internal/try/sandbox"
 	"github.com/divvy-collector/divvy/web"
 )
 
@@ -49,14 +50,13 @@ func (c *Collector) describeState(ctx context.Context) plan.State {
 			state.Notes = append(state.Notes, fmt.Sprintf("Node %s runs another configuration than %s.", n.Name, state.Node))
 		}
 	}
+	state.SharesDiscovery = fleet.SharesDiscovery
 	if fleet.SharesDiscovery {
 		state.Notes = append(state.Notes, "Discovery is shared, so the plan has only the targets that "+state.Node+" knows.")
 	}
 
 	series, silent := c.reporter.SampleSeries(ctx)
-	for _, n := range silent {
-		state.Notes = append(state.Notes, fmt.Sprintf("%s%s are missing: %s.", plan.MissingSeriesNote, n.Name, n.Reason))
-	}
+	state.SetSilent(silent)
 	state.Series = series
 	return state
 }
@@ -71,23 +71,27 @@ func evaluateForPlan(con console, cfg Config, path string, running plan.State) (
 		return plan.Model{}, err
 	}
 
-	var instances []plan.Instance
-	for _, c := range config.Components {
-		instances = append(instances, plan.Instance{
-			ID:          c.ID,
-			Kind:        c.Kind.Name,
-			Fingerprint: c.Fingerprint,
-			Arguments:   c.Arguments,
-			Exports:     c.Exports,
-		})
-	}
-
-	model := plan.NewModel(parseMasked(config.sources, config.secrets), instances)
+	model := plan.DescribeConfig(parseMasked(config.sources, config.secrets), config.Config)
+	model.Baseline = evaluateBaseline(cfg, path, running)
 	if values := listMissingValues(model.Text.String()); len(values) > 0 {
 		model.Notes = []string{"The node's values of these are not known here, " +
-			"so differences that come from them may not be real: " + strings.Join(values, ", ") + "."}
+			"so the effects of changed expressions that use them may not be real: " + strings.Join(values, ", ") + "."}
 	}
 	return model, nil
+}
+
+// evaluateBaseline evaluates the text of the running configuration as if it were at path. It returns
+// nil if that fails.
+func evaluateBaseline(cfg Config, path string, running plan.State) *plan.Model {
+	language := describeLanguage(path, cfg)
+	language.Secrets = redact.NewSet()
+	sources := map[string][]byte{path: []byte(running.Text.FormatSource())}
+
+	config, err := sandbox.Load(language, sources, running.ListFetched())
+	if err != nil {
+		return nil
+	}
+	return new(plan.DescribeConfig(running.Text, config))
 }
 
 var hostValue = regexp.MustCompile(`\benv\("(\w+)"\)|constants\.hostname`)

@@ -113,7 +113,7 @@ func (f *Feed) SelectAudience() (to Audience) {
 	}
 
 	for _, w := range *list {
-		if w.shouldSample() && w.hasRoom() {
+		if !w.wantsRequests && w.shouldSample() && w.hasRoom() {
 			to = append(to, w)
 		}
 	}
@@ -143,8 +143,29 @@ func (f *Feed) Watch(probability float64) *Watcher { return f.WatchSelected(prob
 // WatchSelected is like Watch, but keeps only lines for which selects returns true. A nil function
 // keeps all lines.
 func (f *Feed) WatchSelected(probability float64, selects func(line string) bool) *Watcher {
-	w := &Watcher{feed: f, probability: probability, selects: selects}
+	return f.addWatcher(&Watcher{feed: f, probability: probability, selects: selects})
+}
 
+// WatchRequests returns a new watcher that receives the requests of PublishRequest instead of lines.
+func (f *Feed) WatchRequests(probability float64) *Watcher {
+	return f.addWatcher(&Watcher{feed: f, probability: probability, wantsRequests: true})
+}
+
+// PublishRequest sends a whole request of OTLP as JSON to the watchers of requests.
+func (f *Feed) PublishRequest(encode func() string) {
+	list := f.watchers.Load()
+	if list == nil {
+		return
+	}
+
+	for _, w := range *list {
+		if w.wantsRequests && w.shouldSample() && w.hasRoom() {
+			w.addLine(encode())
+		}
+	}
+}
+
+func (f *Feed) addWatcher(w *Watcher) *Watcher {
 	f.mu.Lock()
 	list := []*Watcher{w}
 	if old := f.watchers.Load(); old != nil {
@@ -192,6 +213,8 @@ type Watcher struct {
 	feed        *Feed
 	probability float64
 	selects     func(string) bool
+
+	wantsRequests bool // instead of lines
 
 	mu    sync.Mutex
 	lines []string

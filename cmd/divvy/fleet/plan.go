@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,27 +19,41 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
+// planOptions are the flags of divvy fleet plan.
+type planOptions struct {
+	queryPaths []string
+	sampleTime time.Duration
+
+	maxSeries, maxLines, maxSpans plan.Threshold
+}
+
 // newPlan returns divvy fleet plan.
 func newPlan(s *session) *cobra.Command {
-	var queryPaths []string
+	var o planOptions
 	cmd := &cobra.Command{
 		Use:   "plan NEW",
 		Short: "Show what a new configuration would change",
 		Long: "Compare the configuration in NEW, a file or a directory, with the one that a node runs: changed\n" +
 			"arguments, targets gained, lost and relabeled, series dropped or aggregated, and queues left behind.\n" +
+			"For lines and OTLP items it samples live data, which needs livedebugging { enabled = true } on the nodes.\n" +
 			"NEW is evaluated here, with this environment. It is not sent to the node, and no server in it is contacted.\n\n" +
 			"The exit code is 1 if queued data would be left behind, or if a query of --queries would or might change.\n" +
-			"It is 2 if NEW is invalid.",
+			"It is also 1 if a --max flag is exceeded, or if its number cannot be computed. It is 2 if NEW is invalid.",
 		Example: "  divvy fleet plan config.alloy\n" +
 			"  divvy fleet plan config.alloy --queries dashboards/ --queries rules/\n" +
+			"  divvy fleet plan config.alloy --max-series-dropped 5% --max-lines-dropped 20%\n" +
 			"  divvy fleet plan config.alloy --json | jq '.targetsLost | length'",
 		Args:              requireArgs(1, "the path of the new configuration"),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			result, err := s.computePlan(cmd.Context(), args[0], queryPaths)
+			result, err := s.computePlan(cmd.Context(), args[0], o)
 			if err != nil {
 				return exitFailed(err)
 			}
+
+			result.CheckThreshold(plan.Series, o.maxSeries)
+			result.CheckThreshold(plan.Lines, o.maxLines)
+			result.CheckThreshold(plan.Spans, o.maxSpans)
 
 			if s.json {
 				_ = json.NewEncoder(s.Out).Encode(result)
@@ -48,23 +63,28 @@ func newPlan(s *session) *cobra.Command {
 
 			leavesData := slices.ContainsFunc(result.Orphans, func(o plan.Orphan) bool { return o.Items > 0 })
 			changesQueries := result.Queries != nil && !result.Queries.Passes()
-			if leavesData || changesQueries {
+			if leavesData || changesQueries || len(result.Exceeded) > 0 {
 				return exitUnhealthy()
 			}
 			return nil
 		},
 	}
 
-	addQueriesFlag(cmd, &queryPaths)
+	addQueriesFlag(cmd, &o.queryPaths)
+	fs := cmd.Flags()
+	fs.DurationVar(&o.sampleTime, "sample-time", 5*time.Second, "how long to sample lines and OTLP items; 0: not at all")
+	fs.Var(&o.maxSeries, "max-series-dropped", "exit with 1 if more series would be dropped, such as 100 or 5%")
+	fs.Var(&o.maxLines, "max-lines-dropped", "exit with 1 if more of the sampled lines would be dropped, such as 0 or 5%")
+	fs.Var(&o.maxSpans, "max-spans-dropped", "exit with 1 if more of the sampled spans would be dropped, such as 0 or 5%")
 	return cmd
 }
 
 // computePlan compares the configuration at path with the running one.
-func (s *session) computePlan(ctx context.Context, path string, queryPaths []string) (plan.Plan, error) {
+func (s *session) computePlan(ctx context.Context, path string, o planOptions) (plan.Plan, error) {
 	if s.Evaluate == nil {
 		return plan.Plan{}, errors.New("this program cannot evaluate configurations")
 	}
-	set, err := readQueries(queryPaths)
+	set, err := readQueries(o.queryPaths)
 	if err != nil {
 		return plan.Plan{}, err
 	}
@@ -79,6 +99,8 @@ func (s *session) computePlan(ctx context.Context, path string, queryPaths []str
 	}
 
 	result := plan.Compare(running, next)
+	samples := s.sampleSources(ctx, result.ListSources(), o.sampleTime)
+	result.ReplaySamples(ctx, next, samples, o.sampleTime)
 	if set == nil {
 		return result, nil
 	}
@@ -105,10 +127,15 @@ func showPlan(p printer, result plan.Plan) {
 	showTargetChanges(p, "-", result.Lost)
 	showTargetChanges(p, "~", result.Relabeled)
 
-	showSeries(p, "dropped", result.Dropped, result.Series)
+	p.printLine("\nSeries: %s", describeDropped(result, plan.Series))
+	showCauses(p, result.Dropped)
 	if len(result.Aggregated) > 0 {
-		showSeries(p, "replaced by aggregates", result.Aggregated, result.Series)
+		replaced := plan.SumSeries(result.Aggregated)
+		p.printLine("\nSeries: %s of %s replaced by aggregates", human.Count(replaced), human.Count(result.Series))
+		showCauses(p, result.Aggregated)
 	}
+	showItems(p, result)
+	showUncomputed(p, result.Uncomputed)
 	if result.Queries != nil {
 		showQueryReport(p, *result.Queries)
 	}
@@ -123,6 +150,11 @@ func showPlan(p printer, result plan.Plan) {
 	}
 	for _, note := range result.Notes {
 		p.printLine("  %s", note)
+	}
+
+	for _, failure := range result.Exceeded {
+		p.printLine("")
+		p.printStyled(bad, "Failed: %s", failure)
 	}
 }
 
@@ -158,13 +190,46 @@ func showTargetChanges(p printer, sign string, list []plan.TargetChange) {
 	}
 }
 
-func showSeries(p printer, fate string, causes []plan.SeriesDrop, total int64) {
-	var sum int64
-	for _, d := range causes {
-		sum += d.Series
+// describeDropped returns the summary of one unit. It has no zero unless all changes are computed.
+func describeDropped(result plan.Plan, unit string) string {
+	dropped, total := result.CountDropped(unit)
+	text := fmt.Sprintf("%s of %s dropped", human.Count(dropped), human.Count(total))
+	switch {
+	case result.IsComputed(unit):
+		return text
+	case dropped == 0:
+		return "the effect is not known; see Not computed"
 	}
-	p.printLine("\nSeries: %s of %s %s", human.Count(sum), human.Count(total), fate)
+	return text + ", and other effects are not known; see Not computed"
+}
 
+func showItems(p printer, result plan.Plan) {
+	for _, unit := range plan.ItemUnits {
+		effects := slices.DeleteFunc(slices.Clone(result.Items), func(e plan.ItemEffect) bool { return e.Unit != unit })
+		title := strings.ToUpper(unit[:1]) + unit[1:]
+		if len(effects) > 0 {
+			p.printLine("\n%s, in a sample of %g s: %s", title, result.Sampled, describeDropped(result, unit))
+		} else if !result.IsComputed(unit) {
+			p.printLine("\n%s: %s", title, describeDropped(result, unit))
+		}
+
+		for _, e := range effects {
+			p.printLine("  ~ %s to %s: %s => %s, of which %s modified",
+				e.Source, e.Destination, human.Count(e.Before), human.Count(e.After), human.Count(e.Modified))
+		}
+	}
+}
+
+func showUncomputed(p printer, list []plan.Uncomputed) {
+	if len(list) > 0 {
+		p.printLine("\nNot computed:")
+	}
+	for _, u := range list {
+		p.printLine("  ? %s", u.Reason)
+	}
+}
+
+func showCauses(p printer, causes []plan.SeriesDrop) {
 	for _, d := range causes {
 		names := slices.SortedFunc(maps.Keys(d.Metrics), func(a, b string) int {
 			return cmp.Or(cmp.Compare(d.Metrics[b], d.Metrics[a]), cmp.Compare(a, b))

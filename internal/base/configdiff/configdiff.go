@@ -20,6 +20,7 @@ import (
 // A Block is the text of a configuration, or of a block in it, without layout and comments.
 type Block struct {
 	Name       string            `json:"name,omitempty"` // with its label, as in the ID of a component
+	Label      string            `json:"label,omitempty"`
 	Attributes map[string]string `json:"attributes,omitempty"`
 	Blocks     []Block           `json:"blocks,omitempty"`
 }
@@ -45,7 +46,9 @@ func convertBody(name string, body ast.Body) Block {
 		case *ast.AttributeStmt:
 			b.Attributes[s.Name.Name] = formatValue(s.Value)
 		case *ast.BlockStmt:
-			b.Blocks = append(b.Blocks, convertBody(strings.TrimSuffix(s.GetBlockName()+"."+s.Label, "."), s.Body))
+			inner := convertBody(strings.TrimSuffix(s.GetBlockName()+"."+s.Label, "."), s.Body)
+			inner.Label = s.Label
+			b.Blocks = append(b.Blocks, inner)
 		}
 	}
 
@@ -91,6 +94,23 @@ func (b Block) formatBody() string {
 		parts = append(parts, inner.String())
 	}
 	return "{ " + strings.Join(parts, "; ") + " }"
+}
+
+// FormatSource returns the body of the block in the configuration language.
+func (b Block) FormatSource() string {
+	var text strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(b.Attributes)) {
+		fmt.Fprintf(&text, "%s = %s\n", name, b.Attributes[name])
+	}
+
+	for _, inner := range b.Blocks {
+		header := inner.Name
+		if inner.Label != "" {
+			header = fmt.Sprintf("%s %q", strings.TrimSuffix(inner.Name, "."+inner.Label), inner.Label)
+		}
+		fmt.Fprintf(&text, "%s {\n%s}\n", header, inner.FormatSource())
+	}
+	return text.String()
 }
 
 // A Change is an argument or a block that differs. A value is empty where it is not set.

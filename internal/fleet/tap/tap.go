@@ -26,6 +26,9 @@ type Request struct {
 	Component string  `json:"component"`
 	Selector  string  `json:"selector,omitempty"`
 	Sample    float64 `json:"sample"` // the share of the items, from 0 to 1
+
+	// AsOTLP asks for the requests that an otelcol component forwards, as JSON. Selector is ignored.
+	AsOTLP bool `json:"asOTLP,omitempty"`
 }
 
 // parseSelector rejects a metric name for a component whose items have none, because no item would
@@ -107,6 +110,11 @@ func (h *Hub) Poll(r Request) ([]Item, error) {
 	var items []Item
 	for _, text := range texts {
 		text = status.HidePasswords(text)
+		if r.AsOTLP {
+			items = append(items, Item{Node: h.node, Outcome: Passed, Text: text})
+			continue
+		}
+
 		_, after := parseLabels(text)
 		items = append(items, Item{Node: h.node, Outcome: findOutcome(text), Labels: after.Map(), Text: text})
 	}
@@ -139,7 +147,13 @@ func (h *Hub) subscribe(r Request, feed *live.Feed) (*live.Watcher, error) {
 		return nil, errors.New("too many taps are open; close one")
 	}
 
-	watcher := feed.WatchSelected(r.Sample, func(text string) bool { return matchesText(matchers, text) })
+	var watcher *live.Watcher
+	if r.AsOTLP {
+		watcher = feed.WatchRequests(r.Sample)
+	} else {
+		watcher = feed.WatchSelected(r.Sample, func(text string) bool { return matchesText(matchers, text) })
+	}
+
 	s := &subscription{feed: feed, watcher: watcher}
 	s.expiry = time.AfterFunc(idleTimeout, func() {
 		s.watcher.Close()

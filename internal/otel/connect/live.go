@@ -21,7 +21,29 @@ func ReportLive(feed *live.Feed, flow *live.Flow, data any) {
 	flow.Add(MeasureItems(data).Items)
 	if feed.Watched() {
 		describeItems(data, feed.Publish)
+		feed.PublishRequest(func() string { return encodeJSON(data) })
 	}
+}
+
+// encodeJSON returns data as a request of OTLP in JSON.
+func encodeJSON(data any) (text string) {
+	var encoded []byte
+	switch d := data.(type) {
+	case wire.Request:
+		_ = Consumers{ // the request is valid
+			Metrics: func(_ context.Context, d pmetric.Metrics) error { text = encodeJSON(d); return nil },
+			Logs:    func(_ context.Context, d plog.Logs) error { text = encodeJSON(d); return nil },
+			Traces:  func(_ context.Context, d ptrace.Traces) error { text = encodeJSON(d); return nil },
+		}.Decode(context.Background(), d)
+		return text
+	case pmetric.Metrics:
+		encoded, _ = new(pmetric.JSONMarshaler).MarshalMetrics(d)
+	case plog.Logs:
+		encoded, _ = new(plog.JSONMarshaler).MarshalLogs(d)
+	case ptrace.Traces:
+		encoded, _ = new(ptrace.JSONMarshaler).MarshalTraces(d)
+	}
+	return string(encoded)
 }
 
 // describeItems calls emit for each metric, log record or span.

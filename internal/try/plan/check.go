@@ -34,8 +34,26 @@ func (r QueryReport) Passes() bool {
 	return !slices.ContainsFunc(r.Checks, func(c QueryCheck) bool { return !c.Preview && !c.Verdict.Passes() })
 }
 
-// MissingSeriesNote begins the note of a State about a node that has not responded.
-const MissingSeriesNote = "The series of node "
+// silenceNote begins the note about a silent node, which is all that older versions send and read.
+const silenceNote = "The series of node "
+
+// SetSilent records the nodes that have not responded.
+func (s *State) SetSilent(nodes []report.Silent) {
+	s.Silent = append([]report.Silent{}, nodes...)
+	s.Notes = append(s.Notes, s.describeSilent()...)
+}
+
+// describeSilent returns a sentence for each node that has not responded.
+func (s State) describeSilent() (reasons []string) {
+	if s.Silent == nil {
+		return slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return !strings.HasPrefix(note, silenceNote) })
+	}
+
+	for _, n := range s.Silent {
+		reasons = append(reasons, silenceNote+n.Name+" are missing: "+n.Reason+".")
+	}
+	return reasons
+}
 
 // IsSampled reports whether the state has only some of the series, so that CheckQueries needs shapes.
 func (s State) IsSampled() bool {
@@ -77,12 +95,7 @@ func (p *Plan) CheckQueries(set *queries.Set, running State, shapes report.Shape
 
 // listMissingSeries returns the reasons why new rules may affect series that are not known.
 func listMissingSeries(running State, shapes report.Shapes) (reasons []string) {
-	for _, note := range running.Notes {
-		if strings.HasPrefix(note, MissingSeriesNote) {
-			reasons = append(reasons, note)
-		}
-	}
-
+	reasons = running.describeSilent()
 	if running.IsSampled() && !shapes.IsComplete {
 		reasons = append(reasons, "The sample of series may lack some metrics: "+
 			"a node has not listed all of them, or runs an older version.")

@@ -1,9 +1,10 @@
-// Package plan predicts the effects of a new configuration on a running fleet. It is pure.
+// Package plan predicts the effects of a new configuration on a running fleet. It does no I/O.
 //
 //	a node ─► State ──────────────────────────────┬─► Compare ─► Plan
 //	            └─ discovered targets ─► Model of the new file
 //
 // Plan.CheckQueries then applies the predicted changes of series to users' queries.
+// Plan.ReplaySamples sends live lines and OTLP items through both configurations.
 //
 // The client evaluates the new file, so a node never sees it, and no server in it is contacted.
 //
@@ -23,6 +24,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/base/configdiff"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/internal/try/sandbox"
@@ -36,6 +38,11 @@ type Model struct {
 	Text       configdiff.Block `json:"text"`
 	Components []Component      `json:"components"` // in dependency order
 	Notes      []string         `json:"notes"`      // about missing input
+
+	// Config is the evaluated new configuration, and Baseline the text of the running one, evaluated in
+	// the same environment. Only the client has them. Baseline is nil if the evaluation fails.
+	Config   *sandbox.Config `json:"-"`
+	Baseline *Model          `json:"-"`
 }
 
 // A State is a running fleet, as one node reports it.
@@ -44,6 +51,9 @@ type State struct {
 	Node   string            `json:"node"`
 	Queues []status.Endpoint `json:"queues"` // of all nodes
 	Series []volume.Sample   `json:"series"` // of all nodes
+
+	Silent          []report.Silent `json:"silent"` // the nodes whose series are missing; nil from older versions
+	SharesDiscovery bool            `json:"sharesDiscovery,omitempty"`
 }
 
 // A Component is one component of a Model.
@@ -58,13 +68,17 @@ type Component struct {
 	Targets   []telemetry.Target `json:"targets,omitempty"` // scraped or read by the component
 
 	Aggregations []Aggregation `json:"aggregations,omitempty"`
+	Limits       Limits        `json:"limits,omitzero"`
 
 	isUnknown bool     // its arguments could not be evaluated
 	fetches   bool     // its exports come from the network
 	lacksURL  bool     // the URL of an endpoint comes from a value that is missing
 	queues    []string // the keys of its endpoints
 
+	keepsQueues bool // its endpoints are written as in the running configuration
+
 	scrapeInterval time.Duration // of a prometheus.scrape
+	honoursLabels  bool
 }
 
 // An Instance is a component with the values of its arguments and exports.
@@ -94,9 +108,30 @@ func NewModel(text configdiff.Block, instances []Instance) Model {
 		c.addAggregations(i)
 		if c.Kind == "prometheus.scrape" {
 			c.scrapeInterval = readField[time.Duration](i.Arguments, "scrape_interval")
+			c.honoursLabels = readField[bool](i.Arguments, "honor_labels")
+			c.Limits.Series = readField[uint](i.Arguments, "series_limit")
+			c.Limits.Samples = readField[uint](i.Arguments, "sample_limit")
 		}
 		m.Components = append(m.Components, c)
 	}
+	return m
+}
+
+// DescribeConfig describes a configuration that is evaluated but not running.
+func DescribeConfig(text configdiff.Block, config *sandbox.Config) Model {
+	var instances []Instance
+	for _, c := range config.Components {
+		instances = append(instances, Instance{
+			ID:          c.ID,
+			Kind:        c.Kind.Name,
+			Fingerprint: c.Fingerprint,
+			Arguments:   c.Arguments,
+			Exports:     c.Exports,
+		})
+	}
+
+	m := NewModel(text, instances)
+	m.Config = config
 	return m
 }
 

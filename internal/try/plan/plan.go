@@ -30,8 +30,14 @@ type Plan struct {
 	Aggregated []SeriesDrop `json:"seriesAggregated"`  // the series that new aggregation rules replace
 	Queries    *QueryReport `json:"queries,omitempty"` // set by CheckQueries
 
-	router router
-	gaps   []string // the notes about rules whose effects are not known
+	Items      []ItemEffect `json:"items"` // set by ReplaySamples
+	Sampled    float64      `json:"sampleSeconds,omitempty"`
+	Uncomputed []Uncomputed `json:"notComputed"`
+	Exceeded   []string     `json:"thresholdsFailed,omitempty"` // set by CheckThreshold
+
+	sources []string // the components whose output the change affects
+	router  router
+	gaps    []string // the notes about rules whose effects are not known
 }
 
 // A TargetChange is a target with its old and new labels. Before is empty for a gained target, and
@@ -56,16 +62,19 @@ type Orphan struct {
 // Compare returns the effects of replacing the running configuration by next.
 func Compare(running State, next Model) Plan {
 	p := Plan{
-		Node:      running.Node,
-		Changes:   configdiff.Compare(running.Text, next.Text),
-		Notes:     append([]string{}, slices.Concat(running.Notes, next.Notes)...),
-		Gained:    []TargetChange{},
-		Lost:      []TargetChange{},
-		Relabeled: []TargetChange{},
-		Orphans:   []Orphan{},
+		Node:       running.Node,
+		Changes:    configdiff.Compare(running.Text, next.Text),
+		Notes:      append([]string{}, slices.Concat(running.Notes, next.Notes)...),
+		Gained:     []TargetChange{},
+		Lost:       []TargetChange{},
+		Relabeled:  []TargetChange{},
+		Orphans:    []Orphan{},
+		Items:      []ItemEffect{},
+		Uncomputed: []Uncomputed{},
 	}
 
 	before, after := running.buildGraph(), next.buildGraph()
+	p.keepHostValues(before, after, next)
 	p.fillGaps(before, after)
 	p.noteUnpredictable()
 	p.noteSlowScrapes(after)
@@ -74,6 +83,9 @@ func Compare(running State, next Model) Plan {
 	p.router = p.newRouter(before, after)
 	p.countSeries(running.Series)
 	p.findOrphans(running, before, after)
+
+	p.findSources(before, after)
+	p.listUncomputed(running, before, after)
 	return p
 }
 
@@ -98,12 +110,8 @@ func (p *Plan) hasChange(id string) bool {
 // noteUnpredictable adds a note for each change whose effect on data is not computed.
 func (p *Plan) noteUnpredictable() {
 	for _, c := range p.Changes {
-		switch {
-		case c.After == "":
-		case strings.HasSuffix(c.Argument, "_limit"):
-			p.addNote("The effect of %s in %s is not computed: targets beyond it lose data. "+
-				"divvy fleet targets shows their sizes.", c.Argument, c.Component)
-		case strings.HasPrefix(c.Component, "import.http."), strings.HasPrefix(c.Component, "import.git."):
+		isFetched := strings.HasPrefix(c.Component, "import.http.") || strings.HasPrefix(c.Component, "import.git.")
+		if isFetched && c.After != "" {
 			p.addGap("The module of %s is not fetched, so its effects are not known.", c.Component)
 		}
 	}
@@ -121,6 +129,7 @@ func (p *Plan) fillGaps(before, after graph) {
 			c.Rules = old.Rules
 			c.Aggregations = old.Aggregations
 			c.Targets = old.Targets
+			c.Limits = old.Limits
 		}
 
 		isInRoot := id == findRoot(id)
@@ -247,7 +256,7 @@ func (p *Plan) findOrphans(running State, before, after graph) {
 			continue
 		case c == nil:
 			remedy = "keep the name of the component until its queue is empty"
-		case c == before[c.ID], !strings.HasSuffix(c.Kind, "write"):
+		case c == before[c.ID], c.keepsQueues, !strings.HasSuffix(c.Kind, "write"):
 			continue
 		case slices.Contains(c.queues, q.Name), strings.HasPrefix(q.Name, "without-url-"):
 			continue

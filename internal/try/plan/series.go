@@ -276,13 +276,17 @@ func (p *Plan) countSeries(samples []volume.Sample) {
 		}
 
 		weight := float64(s.Total) / float64(len(s.Series))
+		limited := limitedTargets{}
 		for _, lset := range s.Series {
 			if cause := p.router.findCause(s.Component, lset); cause != "" {
 				dropped.add(cause, lset, weight)
 			} else if rule := p.router.findReplacer(s.Component, lset); rule != "" {
 				aggregated.add(rule, lset, weight)
+			} else {
+				limited.add(p.router, s.Component, lset)
 			}
 		}
+		limited.countDropped(dropped, weight)
 	}
 
 	p.Dropped = dropped.listCauses()

@@ -101,6 +101,36 @@ func parseRequest(body []byte) (sendFunc, error) {
 	case metrics.MetricCount() > 0:
 		return func(ctx context.Context, gate *otel.Gate) error { return gate.Metrics(ctx, metrics) }, nil
 	}
-	return nil, errors.New(`it has no items; ` +
-		`write for example {"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "a"}]}]}]}`)
+	return nil, errNoItems
+}
+
+var errNoItems = errors.New(`it has no items; ` +
+	`write for example {"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "a"}]}]}]}`)
+
+// replayOTLP sends requests to the inputs of their signal. A rejected request does not arrive, as on a node.
+func replayOTLP(ctx context.Context, inputs map[string][]any, requests []string) error {
+	for _, request := range requests {
+		for _, input := range inputs[findOutputPath(request)] {
+			send, err := parseRequest([]byte(request)) // a component may modify its input
+			if errors.Is(err, errNoItems) {
+				break
+			}
+			if err != nil {
+				return fmt.Errorf("read a sampled request: %w", err)
+			}
+			_ = send(ctx, input.(otelcol.Consumer).Door)
+		}
+	}
+	return nil
+}
+
+// findOutputPath returns the argument that lists the receivers of a request.
+func findOutputPath(request string) string {
+	switch {
+	case strings.HasPrefix(request, `{"resourceSpans"`):
+		return "output.traces"
+	case strings.HasPrefix(request, `{"resourceLogs"`):
+		return "output.logs"
+	}
+	return "output.metrics"
 }

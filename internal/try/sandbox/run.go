@@ -40,6 +40,9 @@ type run struct {
 	recorder *recorder
 	started  []*instance // receivers of data come before their sources
 
+	// outputs has a recorder for each component at which a replay ends. It is nil in other runs.
+	outputs map[string]*recorder
+
 	// afterLine is called after each line that is fed to a component. It may be nil.
 	afterLine func()
 }
@@ -198,6 +201,10 @@ func (r *run) startComponent(ctx context.Context, c Component) (_ *instance, err
 
 // connectOutputs replaces a list of placeholders by inputs that lead to the recorder, or discard their data.
 func (r *run) connectOutputs(ctx context.Context, placeholders reflect.Value) (reflect.Value, error) {
+	if r.outputs != nil {
+		return r.connectAll(ctx, placeholders)
+	}
+
 	list := reflect.Zero(placeholders.Type())
 	inputType := placeholders.Type().Elem()
 	if r.until == "" {

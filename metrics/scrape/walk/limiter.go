@@ -182,3 +182,18 @@ func divideQuota(quota int, demands []*familyDemand) seriesLimiter {
 	}
 	return seriesLimiter{quota: quota, shares: shares}
 }
+
+// PredictAdmission reports for each series of a new target whether a limit of series admits it.
+func PredictAdmission(series []telemetry.Labels, limit int) []bool {
+	var counter seriesLimiter
+	for _, lset := range series {
+		counter.admitSeries(lset)
+	}
+
+	limiter := divideQuota(limit, counter.listDemands())
+	isAdmitted := make([]bool, len(series))
+	for i, lset := range series {
+		isAdmitted[i] = len(series) <= limit || limiter.admitSeries(lset)
+	}
+	return isAdmitted
+}

@@ -1,0 +1,236 @@
+package plan
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/try/sandbox"
+)
+
+// An ItemEffect counts the sampled items of one source that reach one destination.
+type ItemEffect struct {
+	Source      string `json:"source"`
+	Destination string `json:"destination"`
+	Unit        string `json:"unit"`
+	Before      int64  `json:"before"`
+	After       int64  `json:"after"`
+	Modified    int64  `json:"modified"` // of After: with another text, or other labels or attributes
+}
+
+// A Source is a component whose output a plan needs.
+type Source struct {
+	ID     string
+	IsOTLP bool
+}
+
+// A Sample is the output of a Source.
+type Sample struct {
+	sandbox.Sample
+	Err error // why all or some of the output is missing
+}
+
+// replayTimeout limits the time of one sample in both configurations.
+const replayTimeout = time.Minute
+
+// findSources finds the running components whose lines or OTLP items pass a change.
+func (p *Plan) findSources(before, after graph) {
+	for _, id := range slices.Sorted(maps.Keys(before)) {
+		c := before[id]
+		family := findFamily(c)
+		hasItems := (family == "loki" || family == "otelcol") && len(c.ForwardTo) > 0
+		if hasItems && !isReplayed(c) && len(p.listChangesAfter(id, before, after)) > 0 {
+			p.sources = append(p.sources, id)
+		}
+	}
+}
+
+// listChangesAfter returns the changed components that the output of a source passes, and the source
+// itself if it gets other receivers.
+func (p *Plan) listChangesAfter(source string, before, after graph) (ids []string) {
+	isRewired := after[source] == nil || !slices.Equal(before[source].ForwardTo, after[source].ForwardTo)
+	for _, change := range p.Changes {
+		isRewired = isRewired || (change.Component == source && strings.HasPrefix(change.Argument, "output"))
+	}
+	if isRewired {
+		ids = append(ids, source)
+	}
+
+	for _, id := range after.listReplayed(source) {
+		if p.isChanged(before[id], after[id]) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// listReplayed returns the components that run in a replay of a source.
+func (g graph) listReplayed(source string) (ids []string) {
+	if g[source] == nil {
+		return nil
+	}
+
+	for _, id := range g[source].ForwardTo {
+		if g[id] != nil && isReplayed(g[id]) {
+			ids = append(append(ids, id), g.listReplayed(id)...)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// ListSources returns the components that ReplaySamples needs samples of.
+func (p *Plan) ListSources() (list []Source) {
+	for _, id := range p.sources {
+		list = append(list, Source{ID: id, IsOTLP: findFamily(p.router.before[id]) == "otelcol"})
+	}
+	return list
+}
+
+// ReplaySamples sets p.Items. It has a sample for each element of ListSources, taken in the given time.
+func (p *Plan) ReplaySamples(ctx context.Context, next Model, samples []Sample, taken time.Duration) {
+	before, after := p.router.before, p.router.after
+	for i, source := range p.sources {
+		p.Sampled = taken.Seconds()
+		err := p.replaySample(ctx, next, source, samples[i])
+		if samples[i].Err != nil {
+			err = samples[i].Err
+		}
+		if err == nil {
+			continue
+		}
+
+		units := slices.DeleteFunc(before.listUnits(before[source]), func(unit string) bool { return unit == Series })
+		for _, id := range p.listChangesAfter(source, before, after) {
+			p.addUncomputed(id, units, "%s: the effect on the data of %s is not computed: %s.", id, source, err)
+		}
+	}
+}
+
+func (p *Plan) replaySample(ctx context.Context, next Model, source string, sample Sample) error {
+	if err := p.checkReplay(next, source); err != nil {
+		return err
+	}
+	if len(sample.Lines)+len(sample.Requests) == 0 {
+		return errors.New("it sent nothing during the sample; raise --sample-time, or use divvy try")
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, replayTimeout)
+	defer cancel()
+	old, err := next.Baseline.Config.Replay(ctx, source, sample.Sample)
+	if err != nil {
+		return fmt.Errorf("run the old components: %w", err)
+	}
+	predicted, err := next.Config.Replay(ctx, source, sample.Sample)
+	if err != nil {
+		return fmt.Errorf("run the new components: %w", err)
+	}
+
+	p.compareOutputs(source, old, predicted)
+	return nil
+}
+
+// rateLimit matches the stages and sampling policies whose results depend on when items arrive.
+var rateLimit = regexp.MustCompile(`(stage\.limit|rate_limiting|bytes_limiting|composite) \{`)
+
+// checkReplay returns the reason why a replay would not show the effect of the change.
+func (p *Plan) checkReplay(next Model, source string) error {
+	before, after := p.router.before, p.router.after
+	if next.Baseline == nil {
+		return errors.New("the running configuration cannot be evaluated here, or the node is older; use divvy try")
+	}
+	if after[source] == nil && p.findSuccessor(source) != "" {
+		return errors.New("another source replaces it; rename it in a change of its own")
+	}
+
+	baseline := next.Baseline.buildGraph()
+	passed := slices.Concat(before.listReplayed(source), after.listReplayed(source))
+	for _, id := range passed {
+		if after[id] != nil && hasChangedImport(before[id], baseline[id], after[id]) {
+			return errors.New("the running version of its module is not known here; use divvy try")
+		}
+	}
+
+	for _, block := range slices.Concat(next.Text.Blocks, next.Baseline.Text.Blocks) {
+		if slices.Contains(passed, block.Name) && rateLimit.MatchString(block.String()) {
+			return fmt.Errorf("%s limits a rate, which a sample cannot reproduce; use divvy try", block.Name)
+		}
+	}
+	return nil
+}
+
+// findSuccessor returns a new component of the type of a removed one, or "".
+func (p *Plan) findSuccessor(id string) string {
+	before, after := p.router.before, p.router.after
+	if before[id] == nil || after[id] != nil {
+		return ""
+	}
+
+	for _, other := range slices.Sorted(maps.Keys(after)) {
+		if before[other] == nil && after[other].Kind == before[id].Kind {
+			return other
+		}
+	}
+	return ""
+}
+
+// compareOutputs adds the effects for the items that reach each destination.
+func (p *Plan) compareOutputs(source string, old, predicted map[string][]string) {
+	for _, id := range slices.Sorted(maps.Keys(old)) {
+		if successor := p.findSuccessor(id); successor != "" && old[successor] == nil {
+			old[successor] = old[id]
+			delete(old, id)
+		}
+	}
+
+	destinations := maps.Clone(old)
+	maps.Copy(destinations, predicted)
+	for _, id := range slices.Sorted(maps.Keys(destinations)) {
+		for _, unit := range ItemUnits {
+			e := compareItems(selectUnit(id, old[id], unit), selectUnit(id, predicted[id], unit))
+			e.Source = source
+			e.Destination = id
+			e.Unit = unit
+			if e.Before+e.After > 0 {
+				p.Items = append(p.Items, e)
+			}
+		}
+	}
+}
+
+// selectUnit returns the items of one unit among those that have reached a destination.
+func selectUnit(destination string, items []string, unit string) []string {
+	name := destination[strings.LastIndex(destination, "/")+1:]
+	unitByPrefix := map[string]string{"span": Spans, "log": LogRecords, "metric": DataPoints}
+
+	return slices.DeleteFunc(slices.Clone(items), func(item string) bool {
+		if strings.HasPrefix(name, "loki.") {
+			return unit != Lines
+		}
+		prefix, _, _ := strings.Cut(item, " ")
+		return unitByPrefix[prefix] != unit
+	})
+}
+
+func compareItems(before, after []string) ItemEffect {
+	counts := map[string]int{}
+	for _, item := range before {
+		counts[item]++
+	}
+
+	unchanged := 0
+	for _, item := range after {
+		if counts[item] > 0 {
+			counts[item]--
+			unchanged++
+		}
+	}
+
+	modified := min(len(before), len(after)) - unchanged
+	return ItemEffect{Before: int64(len(before)), After: int64(len(after)), Modified: int64(modified)}
+}

@@ -1,0 +1,135 @@
+package sandbox
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/divvy-collector/divvy/components/loki"
+	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// A Sample is data that a source has forwarded.
+type Sample struct {
+	Lines    []Line
+	Requests []string // OTLP as JSON
+}
+
+// A Line is a log line with its labels.
+type Line struct {
+	Labels telemetry.Labels
+	Text   string
+}
+
+// CanReplay reports whether a replay runs the components of a type. It ends at all others.
+func CanReplay(kind string) bool {
+	return canRun(kind) && kind != "otelcol.exporter.prometheus" && kind != "otelcol.receiver.prometheus"
+}
+
+// Replay sends a sample to the receivers of a source, which does not run itself. It returns the items
+// that reach each component that cannot run, by ID.
+func (c *Config) Replay(ctx context.Context, source string, sample Sample) (map[string][]string, error) {
+	r := c.newRun("")
+	r.outputs = map[string]*recorder{}
+
+	inputs, err := r.connectSource(ctx, source)
+	if err == nil {
+		err = cmp.Or(r.replayLines(ctx, inputs, sample.Lines), replayOTLP(ctx, inputs, sample.Requests))
+	}
+	for _, i := range slices.Backward(r.started) {
+		i.stop()
+	}
+
+	items := map[string][]string{}
+	for id, output := range r.outputs {
+		items[id] = output.listItems()
+	}
+	return items, cmp.Or(err, ctx.Err())
+}
+
+// connectSource starts the components after a source. It returns their inputs by the path of the
+// argument that lists them.
+func (r *run) connectSource(ctx context.Context, id string) (inputs map[string][]any, err error) {
+	at, exists := r.config.byID[id]
+	if !exists {
+		return nil, nil
+	}
+	source := r.config.Components[at]
+	if source.Arguments == nil {
+		return nil, fmt.Errorf("the arguments of %s need a value that is missing here: %s", id, source.Missing)
+	}
+
+	inputs = map[string][]any{}
+	rewriteArguments(source.Arguments, func(path string, value reflect.Value) reflect.Value {
+		if !isInputList(value) || err != nil {
+			return value
+		}
+
+		var list reflect.Value
+		list, err = r.connectAll(ctx, value)
+		for _, input := range list.Seq2() {
+			inputs[path] = append(inputs[path], input.Interface())
+		}
+		return value
+	})
+	return inputs, err
+}
+
+// connectAll replaces each placeholder by the input of a running component, or else of a recorder.
+func (r *run) connectAll(ctx context.Context, placeholders reflect.Value) (reflect.Value, error) {
+	list := reflect.Zero(placeholders.Type())
+	for _, placeholder := range placeholders.Seq2() {
+		input, err := r.connectInput(ctx, placeholder)
+		if err != nil {
+			return list, err
+		}
+		list = reflect.Append(list, reflect.ValueOf(input))
+	}
+	return list, nil
+}
+
+func (r *run) connectInput(ctx context.Context, placeholder reflect.Value) (any, error) {
+	id, isKnown := r.config.byInput[placeholder.Interface()]
+	if !isKnown {
+		return nil, errors.New("a receiver is in a module that is not available here")
+	}
+
+	if !CanReplay(r.config.Components[r.config.byID[id]].Kind.Name) {
+		if r.outputs[id] == nil {
+			r.outputs[id] = &recorder{start: r.recorder.start}
+		}
+		return r.outputs[id].newInput(placeholder.Type()), nil
+	}
+
+	next, err := r.config.findRunnable(id)
+	if err != nil {
+		return nil, err
+	}
+	i, err := r.startComponent(ctx, next)
+	if err != nil {
+		return nil, err
+	}
+	return ListInputs(i.exports)[0], nil
+}
+
+func (r *run) replayLines(ctx context.Context, inputs map[string][]any, lines []Line) error {
+	streams := map[string]*logs.Stream{}
+	for _, line := range lines {
+		key := line.Labels.String()
+		if streams[key] == nil {
+			streams[key] = &logs.Stream{Labels: line.Labels}
+		}
+
+		for _, input := range inputs["forward_to"] {
+			entry := logs.Entry{Stream: streams[key], Time: r.recorder.start.UnixNano(), Line: []byte(line.Text)}
+			if err := input.(loki.Receiver).Sink.Append(ctx, []logs.Entry{entry}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
