@@ -191,6 +191,31 @@ func TestPlanPredictsTheVolume(t *testing.T) {
 		"Series: the effect is not known", "rule 1 is not computed, because a later rule changes __name__")
 }
 
+func TestPlanPredictsLinesAndSpans(t *testing.T) {
+	t.Parallel()
+	c := newFlowCluster(t)
+	next := c.node("a").path("next.alloy")
+	if err := os.WriteFile(next, []byte(c.formatConfig(`"debug"`, `"debug|info"`, "health", `health\" or name == \"pay`)), 0o644); err != nil {
+		t.Fatal(err)
+	}
+
+	done := make(chan string, 1)
+	go func() {
+		text, _ := c.node("a").runFleet("plan", next, "--sample-time=3s", "--max-lines-dropped=99%")
+		done <- text
+	}()
+	c.waitUntil(30*time.Second, "the plan ends", func() bool {
+		c.appendLines("b", "info\ndebug\n", 1)
+		postJSON(t, "http://"+c.host+":50010/v1/traces", flowSpans)
+		return len(done) > 0
+	})
+
+	want := `(?s)0 gained, 0 lost.*loki.write.out: [1-9]\d* => 0,.*otlphttp.out: [1-9]\d* => 0,.*exceeds --max-lines-dropped`
+	if got := <-done; !regexp.MustCompile(want).MatchString(got) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestTapShowsDroppedItemsOfOtherNodes(t *testing.T) {
 	t.Parallel()
 	c := newFlowCluster(t)

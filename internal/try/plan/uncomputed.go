@@ -61,6 +61,13 @@ func (p *Plan) listUncomputed(running State, before, after graph) {
 				"%s: the components that it fetches are not known; run plan with a local copy of them.", c.Component)
 		}
 	}
+
+	for _, id := range p.sources {
+		if slices.Contains(before.listUnits(before[id]), Series) {
+			p.addUncomputed(id, []string{Series}, "%s: the effect on the series that come from its data is not "+
+				"computed; check it with divvy try --until.", id)
+		}
+	}
 	for _, t := range slices.Concat(p.Lost, p.Relabeled) {
 		p.checkLostTarget(before[t.Component])
 	}
@@ -86,15 +93,11 @@ func (p *Plan) checkComponent(old, c *Component, after graph) {
 		return
 	}
 
-	units := after.listUnits(c)
 	if isReplayed(c) {
-		if slices.Contains(units, Series) {
-			p.addUncomputed(c.ID, []string{Series}, "%s: its effect on the series that come from its data is not "+
-				"computed; check it with divvy try --until.", c.ID)
-		}
 		return
 	}
 
+	units := after.listUnits(c)
 	what := strings.Join(p.listOtherArguments(c), ", ")
 	switch {
 	case old == nil && c.Kind == "prometheus.scrape":
