@@ -74,7 +74,7 @@ func (v topView) buildTable(p printer) *table {
 			t.addRow(accountRow(b.Component, a, v.describeError(b, a, outages[b.Component]))...)
 		}
 		for _, a := range b.Steps {
-			t.addRow(accountRow("  "+p.fitStep(a.Step), a, v.describeError(b, a, ""))...)
+			t.addRow(accountRow("  "+p.fitStep(a.Step)+formatMisses(a.Rates), a, v.describeError(b, a, ""))...)
 		}
 	}
 	return t
