@@ -216,6 +216,35 @@ func TestPlanPredictsLinesAndSpans(t *testing.T) {
 	}
 }
 
+func TestPlanFailsAThresholdWithoutASample(t *testing.T) {
+	t.Parallel()
+	c := newFlowCluster(t)
+	next := c.node("a").path("next.alloy")
+	withLogs := []string{"output { traces = [otelcol.processor", "output { logs = [otelcol.processor.filter.app.input]; traces = [otelcol.processor"}
+	c.reload("a", withLogs...)
+	c.reload("b", withLogs...)
+	if err := os.WriteFile(next, []byte(c.formatConfig(append(withLogs, "health", "pay")...)), 0o644); err != nil {
+		t.Fatal(err)
+	}
+
+	done := make(chan string, 1)
+	go func() {
+		text, _ := c.node("a").runFleet("plan", next, "--sample-time=2s", "--max-spans-dropped=100%")
+		done <- text
+	}()
+	c.waitUntil(30*time.Second, "the plan ends", func() bool {
+		postJSON(t, "http://"+c.host+":50010/v1/logs", `{"resourceLogs": [{"scopeLogs": [{"logRecords": [{}]}]}]}`)
+		return len(done) > 0
+	})
+	if got := <-done; !strings.Contains(got, "otelcol.receiver.otlp.in sent no spans") {
+		t.Errorf("got %q", got)
+	}
+
+	c.reload("b", append(withLogs, "livedebugging { enabled = true }", "")...)
+	c.awaitOutput("plan "+next+" --sample-time=1s --max-spans-dropped=100%",
+		"node b: .*live debugging is off", "--max-spans-dropped cannot be checked")
+}
+
 func TestTapShowsDroppedItemsOfOtherNodes(t *testing.T) {
 	t.Parallel()
 	c := newFlowCluster(t)

@@ -45,8 +45,8 @@ func TestResultsAsJSONAndJUnit(t *testing.T) {
 		t.Errorf("got %s, %v", text, err)
 	}
 
-	executeExpecting(t, 2, "test", "--unknown")
-	executeExpecting(t, 2, "test", "missing")
+	executeExpecting(t, 1, "test", "--unknown")
+	executeExpecting(t, 1, "test", "missing")
 }
 
 func TestValidateAsJSON(t *testing.T) {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/divvy-collector/divvy/cmd/divvy/fleet"
 	"github.com/divvy-collector/divvy/internal/base/atomicfile"
 	"github.com/divvy-collector/divvy/internal/try/results"
 	"github.com/divvy-collector/divvy/internal/try/sandbox"
@@ -39,8 +38,7 @@ func newTestCommand(con console) *cobra.Command {
 		Short: "Compare the output of components with test files",
 		Long: "Run the tests in NAME.test.yaml with the components of NAME.alloy. Nothing is sent or stored.\n" +
 			"PATH is a test file, a configuration, or a directory that is searched; the default is the current one.\n" +
-			"The exit code is 1 if a test fails, and 2 if the command line is invalid or a PATH has no tests.\n" +
-			"divvy doc test-changes describes the files:\n\n" +
+			"The exit code is 1 if a test fails or a PATH has none. divvy doc test-changes describes the files:\n\n" +
 			"  tests:\n    - component: loki.process.app\n      labels: {job: app}\n" +
 			"      input: |\n        level=info msg=hello\n      output: |\n        {job=\"app\", level=\"info\"} hello",
 		RunE: func(cmd *cobra.Command, paths []string) error {
@@ -55,23 +53,19 @@ func newTestCommand(con console) *cobra.Command {
 	cmd.Flags().BoolVar(&t.json, "json", false, "print the results as JSON")
 	cmd.Flags().StringVar(&t.junit, "junit", "", "also write the results as JUnit XML to this `file`")
 	addLanguageFlags(cmd, &t.cfg)
-	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return exitUsage(explainFlagError(cmd, err)) })
 	return cmd
 }
 
-// exitUsage gives err an exit code that differs from that of a failed test.
-func exitUsage(err error) error { return &fleet.Exit{Code: 2, Err: err} }
-
 func (t *testRunner) runAll(ctx context.Context, paths []string) error {
 	if err := t.cfg.compat.validate(); err != nil {
-		return exitUsage(err)
+		return err
 	}
 
 	var files []string
 	for _, path := range paths {
 		found, err := findSuites(path)
 		if err != nil {
-			return exitUsage(err)
+			return err
 		}
 		files = append(files, found...)
 	}
@@ -83,7 +77,7 @@ func (t *testRunner) runAll(ctx context.Context, paths []string) error {
 	}
 
 	if err := errors.Join(t.printSummary(), t.writeJUnit()); err != nil {
-		return exitUsage(err)
+		return err
 	}
 	if t.results.Failed > 0 {
 		return errReported

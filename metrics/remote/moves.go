@@ -22,19 +22,27 @@ func (d *moveDetector) observeBatch(b *telemetry.Batch) {
 		return
 	}
 
+	last := b.Samples[len(b.Samples)-1]
+	hasEnded := value.IsStaleNaN(last.V)
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
+	previous, isKnown := d.lastOf[b.Key]
+	if isKnown && previous == last.Handle && !hasEnded {
+		return
+	}
 
 	if d.lastOf == nil {
 		d.lastOf = map[uint64]telemetry.Handle{}
 		d.targets = map[telemetry.Handle]uint64{}
 	}
 
-	if previous, ok := d.lastOf[b.Key]; ok {
+	if isKnown {
 		delete(d.targets, previous)
 	}
 	delete(d.lastOf, b.Key)
-	if last := b.Samples[len(b.Samples)-1]; !value.IsStaleNaN(last.V) {
+	if !hasEnded {
 		d.lastOf[b.Key] = last.Handle
 		d.targets[last.Handle] = b.Key
 	}

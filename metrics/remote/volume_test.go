@@ -71,5 +71,13 @@ func TestOnlyNewSeriesAreGrowth(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		send(telemetry.FromOther, resolve("c", 0, 3), 1)
 		check("a new metric", volume.Amount{Count: 15, Added: 10, Ended: 15})
+
+		held = resolve("d", 0, 5)
+		send(telemetry.FromFirstScrape, held, 1)
+		endpoints := r.state.Load().endpoints
+		r.setEndpoints(r.state.Load().current.external, append(endpoints, endpoints[0]))
+		send(telemetry.FromScrape, resolve("d", 0, 5), 1)
+		r.Release(held)
+		check("another endpoint", volume.Amount{Count: 20, Added: 10, Ended: 15})
 	})
 }

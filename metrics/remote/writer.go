@@ -117,6 +117,11 @@ func (w *Writer) setEndpoints(external labels.Labels, endpoints []*endpoint) {
 	old := w.state.Load()
 	next := &state{epoch: old.epoch, endpoints: endpoints, current: old.current, older: old.older}
 	if old.current == nil || !old.current.matchesConfig(external, endpoints) {
+		// Other external labels end every series at the receivers.
+		if old.current != nil && labels.Equal(old.current.external, external) {
+			old.current.table.MarkReplaced()
+		}
+
 		next.current = newGeneration(external, endpoints)
 		next.current.table.CountChurn(&w.churn)
 		next.epoch = telemetry.NextEpoch()

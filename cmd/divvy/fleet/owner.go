@@ -3,6 +3,7 @@ package fleet
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -49,12 +50,14 @@ func newOwner(s *session) *cobra.Command {
 	return cmd
 }
 
+var urlScheme = regexp.MustCompile(`^\s*\w+://`)
+
 // parseTargetArg sets the URL or the matchers of q from a URL, a selector or an instance.
 func parseTargetArg(q *report.Query, text string) error {
 	switch {
 	case strings.TrimSpace(text) == "":
 		return errors.New("the target is empty; give its URL, labels or instance")
-	case strings.Contains(text, "{") && selector.Like(text):
+	case selector.Like(text) && !urlScheme.MatchString(text):
 		q.Matchers = text
 	case strings.Contains(text, "://"):
 		q.URL = status.HidePasswords(text) // nodes compare masked URLs, and the password is not sent

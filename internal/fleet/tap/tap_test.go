@@ -2,6 +2,7 @@ package tap
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -63,4 +64,26 @@ func TestMetricNameNeedsAComponentWithSeries(t *testing.T) {
 	f("loki.process.a", "job=a", true)
 	f("loki.process.a", "error", false)
 	f("loki.process.prometheus", "error", false)
+}
+
+func TestRequestsGoOnlyToTapsOfOTLP(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var feed live.Feed
+		h := NewHub("a", func(string) (*live.Feed, error) { return &feed, nil })
+		lines, requests := Request{Sample: 1}, Request{Sample: 1, AsOTLP: true}
+		_, _ = h.Poll(lines)
+		_, _ = h.Poll(requests)
+
+		feed.Publish(func() string { return "line" })
+		feed.PublishRequest(func() string { return `{"url":"http://me:hunter2@a/"}` })
+		feed.PublishRequest(func() string { return strings.Repeat("x", 4<<20) })
+
+		if items, _ := h.Poll(lines); len(items) != 1 || items[0].Text != "line" {
+			t.Errorf("got %v", items)
+		}
+		items, _ := h.Poll(requests)
+		if len(items) != 2 || items[0].Text != `{"url":"http://me:(redacted)@a/"}` || items[1].Outcome != Notice {
+			t.Errorf("got %.100v", items)
+		}
+	})
 }

@@ -2,6 +2,7 @@ package volume
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -15,7 +16,8 @@ const (
 // A Baseline decides which received series existed before a start, since nothing marks a sender's
 // first request. It is safe for concurrent use.
 type Baseline struct {
-	end time.Time
+	end      time.Time
+	isClosed atomic.Bool
 
 	mu        sync.Mutex
 	firstSeen map[Origin]time.Time
@@ -28,6 +30,9 @@ func NewBaseline() *Baseline {
 
 // IsOpen reports whether b still admits series. If not, it frees the memory of b.
 func (b *Baseline) IsOpen() bool {
+	if b.isClosed.Load() {
+		return false
+	}
 	if time.Now().Before(b.end) {
 		return true
 	}
@@ -35,6 +40,7 @@ func (b *Baseline) IsOpen() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.firstSeen = nil
+	b.isClosed.Store(true)
 	return false
 }
 

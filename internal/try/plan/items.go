@@ -70,12 +70,16 @@ func (p *Plan) listChangesAfter(source string, before, after graph) (ids []strin
 }
 
 // listReplayed returns the components that run in a replay of a source.
-func (g graph) listReplayed(source string) (ids []string) {
+func (g graph) listReplayed(source string) []string {
 	if g[source] == nil {
 		return nil
 	}
+	return g.listReplayedFrom(g[source].ForwardTo)
+}
 
-	for _, id := range g[source].ForwardTo {
+// listReplayedFrom returns the components that run in a replay that begins at the given receivers.
+func (g graph) listReplayedFrom(receivers []string) (ids []string) {
+	for _, id := range receivers {
 		if g[id] != nil && isReplayed(g[id]) {
 			ids = append(append(ids, id), g.listReplayed(id)...)
 		}
@@ -132,7 +136,29 @@ func (p *Plan) replaySample(ctx context.Context, next Model, source string, samp
 	}
 
 	p.compareOutputs(source, old, predicted)
+	p.checkSignals(next, source, sample.Sample)
 	return nil
+}
+
+// checkSignals names each signal of OTLP that would pass the change, and that the sample lacks.
+func (p *Plan) checkSignals(next Model, source string, sample sandbox.Sample) {
+	before, after := p.router.before, p.router.after
+	isChanged := func(id string) bool { return p.isChanged(before[id], after[id]) }
+
+	for _, signal := range []struct{ path, unit string }{
+		{"output.traces", Spans}, {"output.logs", LogRecords}, {"output.metrics", DataPoints},
+	} {
+		old := next.Baseline.Config.ListReceivers(source, signal.path)
+		if len(old) == 0 || sample.HasRequests(signal.path) {
+			continue
+		}
+
+		receivers := next.Config.ListReceivers(source, signal.path)
+		if !slices.Equal(old, receivers) || slices.ContainsFunc(after.listReplayedFrom(receivers), isChanged) {
+			p.addUncomputed(source, []string{signal.unit},
+				"%s sent no %s during the sample; raise --sample-time, or use divvy try.", source, signal.unit)
+		}
+	}
 }
 
 // rateLimit matches the stages and sampling policies whose results depend on when items arrive.

@@ -161,6 +161,7 @@ func (p *Plan) fillGaps(before, after graph) {
 		if root != id && !evaluated[root] && !isRemoved {
 			after[id] = before[id]
 			p.addNote("The components in %s cannot be evaluated here; the plan assumes that they stay.", root)
+			p.checkUnknownModule(root)
 		}
 	}
 }

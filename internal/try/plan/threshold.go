@@ -45,14 +45,23 @@ func (t *Threshold) isExceeded(dropped, total int64) bool {
 }
 
 // CheckThreshold adds to p.Exceeded if too much of a unit is dropped, or if the amount is not known.
+// Log records count as lines, because a pipeline can convert one into the other.
 func (p *Plan) CheckThreshold(unit string, t Threshold) {
 	dropped, total := p.CountDropped(unit)
+	isComputed := p.IsComputed(unit)
+	if unit == Lines {
+		droppedRecords, totalRecords := p.CountDropped(LogRecords)
+		dropped += droppedRecords
+		total += totalRecords
+		isComputed = isComputed && p.IsComputed(LogRecords)
+	}
+
 	switch {
 	case t.text == "":
 	case t.isExceeded(dropped, total):
 		p.Exceeded = append(p.Exceeded, fmt.Sprintf("%d of %d %s would be dropped, which exceeds --max-%s-dropped %s.",
 			dropped, total, unit, unit, t.text))
-	case !p.IsComputed(unit):
+	case !isComputed:
 		p.Exceeded = append(p.Exceeded, fmt.Sprintf(
 			"--max-%s-dropped cannot be checked, because the effect on %s is not computed.", unit, unit))
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/base/configdiff"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -76,5 +77,34 @@ func TestUnchangedExpressionKeepsTheValueOfTheNode(t *testing.T) {
 	p := Compare(newScrapeState(), next)
 	if len(p.Gained)+len(p.Lost)+len(p.Relabeled) > 0 {
 		t.Errorf("gained %v, lost %v, relabelled %v", p.Gained, p.Lost, p.Relabeled)
+	}
+}
+
+func TestLogRecordsCountAsLines(t *testing.T) {
+	for _, p := range []Plan{
+		{Items: []ItemEffect{{Unit: LogRecords, Before: 2, After: 1}}},
+		{Uncomputed: []Uncomputed{{Units: []string{LogRecords}}}},
+	} {
+		p.CheckThreshold(Lines, Threshold{text: "0"})
+		if len(p.Exceeded) != 1 {
+			t.Errorf("%+v passes", p)
+		}
+	}
+}
+
+func TestArgumentsOfAnUnknownModuleAreNotComputed(t *testing.T) {
+	newText := func(level string) configdiff.Block {
+		return configdiff.Parse(map[string][]byte{"a.alloy": fmt.Appendf(nil, `lib.logs "a" { drop = %q }`, level)})
+	}
+	running := State{Model: Model{
+		Text:       newText("debug"),
+		Components: []Component{{ID: "lib.logs.a/loki.write.out", Kind: "loki.write"}},
+	}}
+
+	for level, want := range map[string]bool{"debug": true, "info": false} {
+		p := Compare(running, Model{Text: newText(level)})
+		if p.IsComputed(Lines) != want {
+			t.Errorf("%s: not computed: %v", level, p.Uncomputed)
+		}
 	}
 }

@@ -73,6 +73,15 @@ func (p *Plan) listUncomputed(running State, before, after graph) {
 	}
 }
 
+// checkUnknownModule names a module that cannot be evaluated here, if it has other arguments.
+func (p *Plan) checkUnknownModule(id string) {
+	isNamed := slices.ContainsFunc(p.Uncomputed, func(u Uncomputed) bool { return u.Component == id })
+	if p.hasChange(id) && !isNamed {
+		p.addUncomputed(id, append([]string{Series}, ItemUnits...),
+			"%s: the effect of its arguments is not computed; run plan with a local copy of its module.", id)
+	}
+}
+
 // isChanged reports whether a component is new or has another text.
 func (p *Plan) isChanged(old, c *Component) bool {
 	if old == nil || p.hasChange(findRoot(c.ID)) {

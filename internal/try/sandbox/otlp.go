@@ -123,14 +123,3 @@ func replayOTLP(ctx context.Context, inputs map[string][]any, requests []string)
 	}
 	return nil
 }
-
-// findOutputPath returns the argument that lists the receivers of a request.
-func findOutputPath(request string) string {
-	switch {
-	case strings.HasPrefix(request, `{"resourceSpans"`):
-		return "output.traces"
-	case strings.HasPrefix(request, `{"resourceLogs"`):
-		return "output.logs"
-	}
-	return "output.metrics"
-}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/divvy-collector/divvy/components/loki"
 	"github.com/divvy-collector/divvy/logs"
@@ -19,6 +20,22 @@ type Sample struct {
 	Requests []string // OTLP as JSON
 }
 
+// HasRequests reports whether s has a request for the receivers in an argument such as output.traces.
+func (s Sample) HasRequests(path string) bool {
+	return slices.ContainsFunc(s.Requests, func(request string) bool { return findOutputPath(request) == path })
+}
+
+// findOutputPath returns the argument that lists the receivers of a request.
+func findOutputPath(request string) string {
+	switch {
+	case strings.HasPrefix(request, `{"resourceSpans"`):
+		return "output.traces"
+	case strings.HasPrefix(request, `{"resourceLogs"`):
+		return "output.logs"
+	}
+	return "output.metrics"
+}
+
 // A Line is a log line with its labels.
 type Line struct {
 	Labels telemetry.Labels
@@ -28,6 +45,24 @@ type Line struct {
 // CanReplay reports whether a replay runs the components of a type. It ends at all others.
 func CanReplay(kind string) bool {
 	return canRun(kind) && kind != "otelcol.exporter.prometheus" && kind != "otelcol.receiver.prometheus"
+}
+
+// ListReceivers returns the IDs of the components in an argument of a source, such as output.traces.
+func (c *Config) ListReceivers(source, path string) (ids []string) {
+	at, exists := c.byID[source]
+	if !exists {
+		return nil
+	}
+
+	rewriteArguments(c.Components[at].Arguments, func(other string, value reflect.Value) reflect.Value {
+		if other == path && isInputList(value) {
+			for _, input := range value.Seq2() {
+				ids = append(ids, c.byInput[input.Interface()])
+			}
+		}
+		return value
+	})
+	return ids
 }
 
 // Replay sends a sample to the receivers of a source, which does not run itself. It returns the items

@@ -66,6 +66,8 @@ type churnCounter struct {
 	newest uint32
 	added  time.Time // of newest
 
+	isReplaced bool // see MarkReplaced
+
 	mu        sync.Mutex // guards origin and isPending while the table is only locked for reading
 	isPending []bool     // by series: it counts as added, and ExcludeFromGrowthLocked has not judged it
 }
@@ -77,6 +79,14 @@ func (c *churnCounter) wasJustAdded(i uint32) bool {
 
 // CountChurn makes t count in c. It must be called before t is used.
 func (t *Table) CountChurn(c *volume.Churn) { t.churn.to = c }
+
+// MarkReplaced declares that the series of t continue in another table, which counts them as added.
+// Each series that t releases then cancels one addition, and is not churn.
+func (t *Table) MarkReplaced() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.churn.isReplaced = true
+}
 
 // countChangeLocked counts a change of series i.
 func (t *Table) countChangeLocked(i uint32, change volume.Amount) {
@@ -129,7 +139,7 @@ func (t *Table) countAddedLocked(i uint32) {
 func (t *Table) countEndedLocked(i uint32, hasMoved bool) {
 	switch {
 	case hasMoved:
-	case t.churn.isPending[i] && t.churn.wasJustAdded(i):
+	case t.churn.isReplaced, t.churn.isPending[i] && t.churn.wasJustAdded(i):
 		t.countChangeLocked(i, volume.Amount{Added: -1})
 	default:
 		t.countChangeLocked(i, volume.Amount{Ended: 1})
