@@ -183,7 +183,7 @@ func TestPlanPredictsTheVolume(t *testing.T) {
 	plan(edits, "0 gained, 1 lost", "Series: 19 of 30", `prometheus.relabel.app, rule 1: 4, of logins_total`)
 	c.reload("a", edits...)
 	c.reload("b", edits...)
-	c.awaitOutput("volume", `11 series by metric`, `6 .* user \(6\) +54.5 % +-14 +14 +logins_total`)
+	c.awaitOutput("volume", `11 series by metric`, `6 .* user \(6\) +54.5 % +−14 +14 +logins_total`)
 
 	rename := `rule { source_labels = ["__name__"]; target_label = "__name__"; replacement = "shop_$1" }`
 	c.reload("a", "// SERIES RULES", rename)
@@ -243,6 +243,43 @@ func TestPlanFailsAThresholdWithoutASample(t *testing.T) {
 	c.reload("b", append(withLogs, "livedebugging { enabled = true }", "")...)
 	c.awaitOutput("plan "+next+" --sample-time=1s --max-spans-dropped=100%",
 		"node b: .*live debugging is off", "--max-spans-dropped cannot be checked")
+}
+
+func TestPlanFollowsLinesThroughAModule(t *testing.T) {
+	t.Parallel()
+	c := newFlowCluster(t)
+	useModule := func(level string) []string {
+		return []string{"forward_to = [loki.process.app.receiver] }", `forward_to = [clean.a.in] }
+			declare "clean" { argument "drop" {}; argument "to" {}; export "in" { value = loki.process.p.receiver }
+				loki.process "p" { stage.drop { expression = argument.drop.value }; forward_to = argument.to.value } }
+			clean "a" { drop = "` + level + `"; to = [loki.process.app.receiver] }`}
+	}
+	c.reload("a", useModule("warn")...)
+	c.reload("b", useModule("warn")...)
+
+	next := c.node("a").path("next.alloy")
+	plan := func(edits []string, want string) {
+		t.Helper()
+		if err := os.WriteFile(next, []byte(c.formatConfig(edits...)), 0o644); err != nil {
+			t.Fatal(err)
+		}
+
+		done := make(chan string, 1)
+		go func() {
+			text, _ := c.node("a").runFleet("plan", next, "--sample-time=2s", "--max-lines-dropped=0")
+			done <- text
+		}()
+		c.waitUntil(30*time.Second, "the plan ends", func() bool {
+			c.appendLines("a", "info\nwarn\n", 1)
+			return len(done) > 0
+		})
+		if got := <-done; !regexp.MustCompile(want).MatchString(got) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+
+	plan(append(useModule("warn"), `"debug"`, `"info"`), `loki.write.out: [1-9]\d* => 0,`)
+	plan(useModule("info"), "--max-lines-dropped cannot be checked")
 }
 
 func TestTapShowsDroppedItemsOfOtherNodes(t *testing.T) {

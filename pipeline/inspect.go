@@ -7,9 +7,11 @@ import (
 	"iter"
 	"strings"
 
+	"github.com/grafana/alloy/syntax/ast"
 	"github.com/grafana/alloy/syntax/printer"
 
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
 // ComponentsAs yields the built components that implement T, such as component.Scraper, with their IDs,
@@ -83,9 +85,29 @@ func computeFingerprints(t *tree) map[string]string {
 }
 
 // computeFingerprint returns "" for a node without text.
-func computeFingerprint(n *node) string {
+func computeFingerprint(n *node) string { return hashBlock(n.Block) }
+
+// ComputeFingerprints is like Pipeline.Fingerprints, for the top-level blocks of sources that do not run.
+func ComputeFingerprints(sources map[string][]byte) map[string]string {
+	hashes := map[string]string{}
+	for name, text := range sources {
+		file, errs := graph.ParseFile(name, text)
+		if len(errs) > 0 {
+			continue
+		}
+
+		for _, statement := range file.Body {
+			if block, ok := statement.(*ast.BlockStmt); ok {
+				hashes[strings.TrimSuffix(block.GetBlockName()+"."+block.Label, ".")] = hashBlock(block)
+			}
+		}
+	}
+	return hashes
+}
+
+func hashBlock(block *ast.BlockStmt) string {
 	var text strings.Builder
-	if n.Block == nil || printer.Fprint(&text, n.Block) != nil {
+	if block == nil || printer.Fprint(&text, block) != nil {
 		return ""
 	}
 

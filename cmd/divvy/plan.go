@@ -14,6 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/telemetry/redact"
 	"github.com/divvy-collector/divvy/internal/try/plan"
 	"github.com/divvy-collector/divvy/internal/try/sandbox"
+	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/web"
 )
 
@@ -42,6 +43,7 @@ func (c *Collector) describeState(ctx context.Context) plan.State {
 		})
 	}
 	state := plan.State{Model: plan.NewModel(c.loader.readConfigText(), instances), Node: c.cfg.Cluster.Node.Name}
+	state.Fingerprints = c.pipeline.Fingerprints()
 
 	fleet := c.reporter.Fleet(ctx)
 	for _, n := range fleet.Nodes {
@@ -72,7 +74,8 @@ func evaluateForPlan(con console, cfg Config, path string, running plan.State) (
 	}
 
 	model := plan.DescribeConfig(parseMasked(config.sources, config.secrets), config.Config)
-	model.Baseline = evaluateBaseline(cfg, path, running)
+	model.Fingerprints = pipeline.ComputeFingerprints(config.sources)
+	model.Baseline = evaluateBaseline(cfg, path, running, unmaskUnchanged(running, model, config.sources))
 	if values := listMissingValues(model.Text.String()); len(values) > 0 {
 		model.Notes = []string{"The node's values of these are not known here, " +
 			"so the effects of changed expressions that use them may not be real: " + strings.Join(values, ", ") + "."}
@@ -80,12 +83,26 @@ func evaluateForPlan(con console, cfg Config, path string, running plan.State) (
 	return model, nil
 }
 
+// unmaskUnchanged returns the running text, in which the blocks that next shares have their real strings.
+func unmaskUnchanged(running plan.State, next plan.Model, sources map[string][]byte) configdiff.Block {
+	text := running.Text
+	text.Blocks = slices.Clone(text.Blocks)
+	for _, block := range configdiff.Parse(sources).Blocks {
+		hash := running.Fingerprints[block.Name]
+		at := slices.IndexFunc(text.Blocks, func(b configdiff.Block) bool { return b.Name == block.Name })
+		if at >= 0 && hash != "" && hash == next.Fingerprints[block.Name] {
+			text.Blocks[at] = block
+		}
+	}
+	return text
+}
+
 // evaluateBaseline evaluates the text of the running configuration as if it were at path. It returns
 // nil if that fails.
-func evaluateBaseline(cfg Config, path string, running plan.State) *plan.Model {
+func evaluateBaseline(cfg Config, path string, running plan.State, text configdiff.Block) *plan.Model {
 	language := describeLanguage(path, cfg)
 	language.Secrets = redact.NewSet()
-	sources := map[string][]byte{path: []byte(running.Text.FormatSource())}
+	sources := map[string][]byte{path: []byte(text.FormatSource())}
 
 	config, err := sandbox.Load(language, sources, running.ListFetched())
 	if err != nil {

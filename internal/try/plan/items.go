@@ -164,6 +164,9 @@ func (p *Plan) checkSignals(next Model, source string, sample sandbox.Sample) {
 // rateLimit matches the stages and sampling policies whose results depend on when items arrive.
 var rateLimit = regexp.MustCompile(`(stage\.limit|rate_limiting|bytes_limiting|composite) \{`)
 
+// maskedString matches the start of a string that the text of a Model hides.
+var maskedString = regexp.MustCompile("[\"`]\\*")
+
 // checkReplay returns the reason why a replay would not show the effect of the change.
 func (p *Plan) checkReplay(next Model, source string) error {
 	before, after := p.router.before, p.router.after
@@ -179,6 +182,13 @@ func (p *Plan) checkReplay(next Model, source string) error {
 	for _, id := range passed {
 		if after[id] != nil && hasChangedImport(before[id], baseline[id], after[id]) {
 			return errors.New("the running version of its module is not known here; use divvy try")
+		}
+	}
+
+	for _, block := range next.Baseline.Text.Blocks {
+		isPassed := slices.ContainsFunc(passed, func(id string) bool { return strings.HasPrefix(id, block.Name+"/") })
+		if isPassed && p.hasChange(block.Name) && maskedString.MatchString(block.String()) {
+			return fmt.Errorf("the node does not show the strings that %s passes to its module; use divvy try", block.Name)
 		}
 	}
 

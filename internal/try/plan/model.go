@@ -39,6 +39,10 @@ type Model struct {
 	Components []Component      `json:"components"` // in dependency order
 	Notes      []string         `json:"notes"`      // about missing input
 
+	// Fingerprints covers at least the instances of modules, whose strings Text masks. It is nil from
+	// older versions.
+	Fingerprints map[string]string `json:"fingerprints,omitempty"`
+
 	// Config is the evaluated new configuration, and Baseline the text of the running one, evaluated in
 	// the same environment. Only the client has them. Baseline is nil if the evaluation fails.
 	Config   *sandbox.Config `json:"-"`

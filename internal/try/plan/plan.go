@@ -36,6 +36,7 @@ type Plan struct {
 	Exceeded   []string     `json:"thresholdsFailed,omitempty"` // set by CheckThreshold
 
 	sources []string // the components whose output the change affects
+	modules []string // the instances of modules with other arguments, which Changes may not show
 	router  router
 	gaps    []string // the notes about rules whose effects are not known
 }
@@ -74,6 +75,7 @@ func Compare(running State, next Model) Plan {
 	}
 
 	before, after := running.buildGraph(), next.buildGraph()
+	p.findChangedModules(running.Model, next)
 	p.keepHostValues(before, after, next)
 	p.fillGaps(before, after)
 	p.noteUnpredictable()
@@ -104,7 +106,21 @@ func (p *Plan) addGap(format string, args ...any) {
 }
 
 func (p *Plan) hasChange(id string) bool {
-	return slices.ContainsFunc(p.Changes, func(c configdiff.Change) bool { return c.Component == id })
+	isListed := slices.ContainsFunc(p.Changes, func(c configdiff.Change) bool { return c.Component == id })
+	return isListed || slices.Contains(p.modules, id)
+}
+
+// findChangedModules sets p.modules.
+func (p *Plan) findChangedModules(running, next Model) {
+	for _, c := range running.Components {
+		root := findRoot(c.ID)
+		old, hash := running.Fingerprints[root], next.Fingerprints[root]
+		isChanged := old != "" && hash != "" && old != hash
+		if root != c.ID && isChanged && !p.hasChange(root) {
+			p.modules = append(p.modules, root)
+			p.addNote("%s differs in a string that is passed to its module, or in its layout.", root)
+		}
+	}
 }
 
 // noteUnpredictable adds a note for each change whose effect on data is not computed.
