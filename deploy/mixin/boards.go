@@ -22,7 +22,7 @@ func fleetDashboard() Dashboard {
 			newPanel(Bad, "Targets without owner", "", `sum(max by (component_id) (divvy_fleet_targets_unowned{SEL}))`, "", "No node scrapes these. divvy fleet coverage names them."),
 			newPanel(Bad, "Targets with several owners", "", `sum(max by (component_id) (divvy_fleet_targets_multiple{SEL}))`, "", "Several nodes scrape these. divvy fleet coverage names them."),
 			newPanel(Bad, "Slots missed, 15 min", "", `sum(increase(divvy_scrape_slots_missed_total{SEL}[15m]))`, "", "Slots that their owner did not serve. A crash causes a few."),
-			newPanel(Bad, "Samples lost, 15 min", "", `sum(increase(prometheus_remote_storage_samples_failed_total{SEL}[15m])) + sum(increase(divvy_remote_log_dropped_samples_total{SEL}[15m])) + sum(increase(prometheus_remote_storage_samples_dropped_total{SEL}[15m]))`, "", "Rejected by a receiver, too old, or dropped from a full queue."),
+			newPanel(Bad, "Samples lost, 15 min", "", `sum(increase(prometheus_remote_storage_samples_failed_total{SEL}[15m])) + sum(increase(divvy_remote_log_dropped_samples_total{SEL}[15m])) + sum(increase(prometheus_remote_storage_samples_dropped_total{SEL}[15m]))`, "", "Rejected by a receiver, too old, or beyond the size of the queue."),
 			newPanel(Good, "Samples per second", "", `sum(rate(prometheus_remote_storage_samples_in_total{SEL}[$__rate_interval]))`, "", "Samples queued by all nodes."),
 		}}, {"Nodes", []Panel{{
 			Kind: Table, Title: "Nodes", Description: "One line for each node.",

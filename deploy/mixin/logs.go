@@ -9,7 +9,7 @@ func logsDashboard() Dashboard {
 			newPanel(Good, "Lines sent per second", "", `sum(rate(loki_write_sent_entries_total{SEL}[$__rate_interval]))`, "", "Lines that receivers have accepted from all nodes."),
 			newPanel(Bad, "Files behind", "", `sum(loki_source_file_behind_seconds{SEL} > bool 60)`, "", "Files with data that has been unread for more than a minute. The Logs page names them."),
 			newPanel(Bad, "Receivers behind", "", `sum(divvy_loki_write_backlog_seconds{SEL} > bool 60)`, "", "Endpoints whose oldest line is older than a minute. Lines wait on disk."),
-			newPanel(Bad, "Lines dropped, 15 min", "", `sum(increase(loki_write_dropped_entries_total{SEL}[15m]))`, "", "Rejected by a receiver, or dropped from a full queue."),
+			newPanel(Bad, "Lines lost, 15 min", "", `sum(increase(loki_write_dropped_entries_total{SEL}[15m]))`, "", "Rejected by a receiver, or beyond the size of the queue."),
 			newPanel(Bad, "Never read, 15 min", "bytes", `sum(increase(loki_source_file_given_up_bytes_total{SEL}[15m]))`, "", "Unread bytes of deleted files that were closed because they held too much disk space."),
 		}}, {"Reading", []Panel{
 			{Kind: Stack, Title: "Lines read", Unit: "ops", Description: "By source type.", Queries: []Query{
@@ -39,9 +39,9 @@ func logsDashboard() Dashboard {
 				{`sum by (component_id, error) (rate(loki_source_journal_target_parsing_errors_total{SEL}[$__rate_interval]))`, "{{component_id}} {{error}}"},
 				{`sum by (component_id) (rate(loki_source_docker_target_parsing_errors_total{SEL}[$__rate_interval]))`, "{{component_id}} damaged"},
 				{`sum by (component_id) (rate(loki_source_syslog_parsing_errors_total{SEL}[$__rate_interval]))`, "{{component_id}} not parsed, forwarded unchanged"},
-				{`sum by (component_id) (rate(loki_source_syslog_udp_dropped_datagrams_total{SEL}[$__rate_interval]))`, "{{component_id}} dropped by the kernel"},
+				{`sum by (component_id) (rate(loki_source_syslog_udp_dropped_datagrams_total{SEL}[$__rate_interval]))`, "{{component_id}} lost in the kernel"},
 			}},
-			newPanel(Lines, "Lines dropped on the way to receivers", "ops", `sum by (instance, host, reason) (rate(loki_write_dropped_entries_total{SEL}[$__rate_interval]))`, "{{instance}} {{host}} {{reason}}", "All should be 0. The Delivery page has the reason in words."),
+			newPanel(Lines, "Lines lost on the way to receivers", "ops", `sum by (instance, host, reason) (rate(loki_write_dropped_entries_total{SEL}[$__rate_interval]))`, "{{instance}} {{host}} {{reason}}", "All should be 0. The Delivery page has the reason in words."),
 		}}, {"Delivery", []Panel{
 			newPanel(Lines, "Lines sent", "ops", `sum by (instance, host) (rate(loki_write_sent_entries_total{SEL}[$__rate_interval]))`, "{{instance}} {{host}}", "Lines that the receiver has accepted."),
 			newPanel(Lines, "Bytes sent", "Bps", `sum by (instance, host) (rate(loki_write_sent_bytes_total{SEL}[$__rate_interval]))`, "{{instance}} {{host}}", "Compressed."),
