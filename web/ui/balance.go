@@ -3,6 +3,7 @@ package ui
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 
 	"github.com/divvy-collector/divvy/fleet/report"
@@ -36,7 +37,7 @@ type balanceSection struct {
 func newBalanceSection(balances report.Balances) balanceSection {
 	s := balanceSection{Balances: balances}
 	for _, b := range balances.Components {
-		s.Rows = slices.Concat(b.Totals, b.Steps)
+		s.Rows = slices.Concat(b.Totals, hideEndpointHashes(b.Steps))
 	}
 
 	for i, a := range s.Rows {
@@ -50,13 +51,33 @@ func newBalanceSection(balances report.Balances) balanceSection {
 	return s
 }
 
+// endpointHash matches the step of an endpoint without a name, which ends with a hash of its arguments.
+var endpointHash = regexp.MustCompile(`^(.+ to \S+) \([0-9a-f]{6}\)$`)
+
+// hideEndpointHashes returns a copy of steps that has hashes only where endpoints share a URL.
+func hideEndpointHashes(steps []accounting.Account) []accounting.Account {
+	shorten := func(a accounting.Account) string { return endpointHash.ReplaceAllString(a.Step, "$1") }
+	uses := map[string]int{}
+	for _, a := range steps {
+		uses[shorten(a)]++
+	}
+
+	shown := slices.Clone(steps)
+	for i, a := range steps {
+		if name := shorten(a); uses[name] == 1 {
+			shown[i].Step = name
+		}
+	}
+	return shown
+}
+
 func plotAccount(id string, a accounting.Account) plot {
 	p := plot{ID: id, Title: fmt.Sprintf("Rate of %s in the last hour", a.Unit), Unit: "rate"}
 	p.Curves = []plotSeries{
 		{Name: "in"},
 		{Name: "out", Tone: "good"},
 		{Name: "dropped", Tone: "busy"},
-		{Name: "failed", Tone: "bad"},
+		{Name: "lost or returned", Tone: "bad"},
 	}
 
 	for _, point := range a.History {

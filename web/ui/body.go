@@ -79,6 +79,7 @@ type attributeView struct {
 	Name     string
 	Text     string
 	IsString bool         // Text is a string without quotes
+	IsPlain  bool         // Text is not coloured
 	Summary  string       // shown while a long value is collapsed; "" for a short one
 	Download string       // URL of the full value; "" if Text is complete
 	Capsules []capsuleRef // if present, shown instead of Text
@@ -116,6 +117,7 @@ const (
 	foldedBytes   = 240  // longer values are collapsed
 	shownBytes    = 8000 // longer values are truncated and offered for download
 	shownBlocks   = 100  // per block name and body
+	colouredRows  = 20   // a longer table has no colours, which would double its elements
 	pathSeparator = "/"
 )
 
@@ -201,7 +203,9 @@ func (p bodyPrinter) formatTable(list []statement, indices []int, path string) b
 		row := make([]attributeView, len(t.Columns))
 		for j, s := range list[i].Body {
 			at := strings.Join([]string{path, strconv.Itoa(i), strconv.Itoa(j)}, pathSeparator)
-			row[slices.Index(t.Columns, s.Name)] = p.formatCell(s, at)
+			cell := p.formatCell(s, at)
+			cell.IsPlain = len(indices) > colouredRows
+			row[slices.Index(t.Columns, s.Name)] = cell
 		}
 		t.Rows = append(t.Rows, row)
 	}

@@ -123,6 +123,8 @@ func TestBoxesShowFailuresBeforeDrops(t *testing.T) {
 	}
 	f(accounting.Rates{Out: 1}, "")
 	f(accounting.Rates{Dropped: 20}, "drops 20 spans/s")
-	f(accounting.Rates{Failed: 0.02}, "<0.1 spans/s fail")
-	f(accounting.Rates{Dropped: 20, Failed: 3}, "3 spans/s fail")
+	f(accounting.Rates{Failed: 0.02}, "loses <0.1 spans/s")
+	f(accounting.Rates{Dropped: 20, Failed: 3}, "loses 3 spans/s")
+	f(accounting.Rates{Failed: 3, Returned: 1}, "loses 2 spans/s")
+	f(accounting.Rates{Failed: 3, Returned: 3}, "returns 3 spans/s")
 }

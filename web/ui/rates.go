@@ -55,10 +55,14 @@ func listTotals(all []pipeline.ComponentState, balances []accounting.Balance) ma
 func formatRates(totals []accounting.Account, choose func(accounting.Account) float64) (texts []string) {
 	for _, a := range totals {
 		if rate := choose(a); rate > 0 {
-			texts = append(texts, formatRateNumber(rate)+" "+string(a.Unit)+"/s")
+			texts = append(texts, formatUnitRate(rate, a.Unit))
 		}
 	}
 	return texts
+}
+
+func formatUnitRate(rate float64, unit accounting.Unit) string {
+	return formatRateNumber(rate) + " " + string(unit) + "/s"
 }
 
 // formatRateNumber abbreviates a rate. A rare loss is not rounded to 0.
@@ -81,13 +85,27 @@ func formatForwarded(totals []accounting.Account) []string {
 
 // describeLoss returns the first rate of failed items, or else of dropped ones.
 func describeLoss(totals []accounting.Account) (text string, isFailure bool) {
-	if list := formatRates(totals, func(a accounting.Account) float64 { return a.Rates.Failed }); len(list) > 0 {
-		return list[0] + " fail", true
+	for _, a := range totals {
+		if a.Rates.Failed > 0 {
+			return describeFailure(a), true
+		}
 	}
+
 	if list := formatRates(totals, func(a accounting.Account) float64 { return a.Rates.Dropped }); len(list) > 0 {
 		return "drops " + list[0], false
 	}
 	return "", false
+}
+
+// describeFailure returns the rate and the outcome of the failed items of a.
+func describeFailure(a accounting.Account) string {
+	switch {
+	case !a.Unit.IsData():
+		return formatUnitRate(a.Rates.Failed, a.Unit) + " fail"
+	case a.Rates.Lost() > 0:
+		return "loses " + formatUnitRate(a.Rates.Lost(), a.Unit)
+	}
+	return "returns " + formatUnitRate(a.Rates.Returned, a.Unit)
 }
 
 // scrapeInterval returns the argument scrape_interval; 0: there is none.

@@ -40,8 +40,7 @@ func (u *UI) fillFromComponent(ctx context.Context, p *relabelPage, c pipeline.C
 		return
 	}
 	p.Input = chooseOTLPExample(p.Rules)
-	p.InputNote = "The input is an example, because live debugging has only summaries of OTLP data. " +
-		"Edit it, or paste a request."
+	p.InputNote = "The input is an example. Edit it, or paste a request."
 }
 
 // fillRecentLine puts a line that has entered a loki.process into the form, or says why it cannot.

@@ -63,6 +63,9 @@ func (a Amounts[N]) In() N { return max(0, a.Out+a.Dropped+a.Failed+a.Held) }
 // Forwarded returns the items that the next component has received.
 func (a Amounts[N]) Forwarded() N { return a.Out - a.Merged }
 
+// Lost returns the failed items that have not gone back to their sender.
+func (a Amounts[N]) Lost() N { return max(0, a.Failed-a.Returned) }
+
 // Plus returns a + b.
 func (a Amounts[N]) Plus(b Amounts[N]) Amounts[N] { return a.addMultiple(b, 1) }
 

@@ -52,7 +52,7 @@ func findRole(id string) role {
 // computeThroughput returns the part that a component with role r has in the throughput of a signal.
 func computeThroughput[N int64 | float64](r role, a Amounts[N]) Throughput[N] {
 	// A returned item is still with its sender, which may try again.
-	t := Throughput[N]{Dropped: a.Dropped, Lost: max(0, a.Failed-a.Returned)}
+	t := Throughput[N]{Dropped: a.Dropped, Lost: a.Lost()}
 
 	switch r {
 	case roleSource:

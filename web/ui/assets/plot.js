@@ -66,7 +66,7 @@ function plotOptions(spec, width, height) {
     series: [
       { label: "at", value: (u, v) => (v == null ? "now" : clock(utcDate(v))) },
       ...spec.curves.map((c, i) => {
-        const stroke = colour(c.tone && c.tone !== "dim" ? c.tone : c.tone || `curve${(i % 4) + 1}`);
+        const stroke = colour(c.tone === "good" ? "curve4" : c.tone || `curve${(i % 4) + 1}`); // good text has no colour
         return {
           label: c.name,
           stroke,
