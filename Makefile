@@ -111,7 +111,7 @@ update: ## rewrite golden files; read the diff before committing it
 
 pictures: build ## rewrite the pictures in docs/images; needs Chromium
 	rm -f e2e/ui/screenshots/manual-*.png
-	cd e2e/ui && $(GO) test -count=1 -v -run PicturesOfTheManual . -binary=../../divvy
+	cd e2e/ui && $(GO) test -count=1 -v -run PicturesOfTheManual . -binary=../../divvy -history=3m
 	for path in e2e/ui/screenshots/manual-*.png; do cp "$$path" "docs/images/$${path##*/manual-}" || exit 1; done
 
 cover: ## coverage of the short tests, in cover.html

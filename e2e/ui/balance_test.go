@@ -19,25 +19,20 @@ func TestFailuresAndVolumeLeadToTheirCause(t *testing.T) {
 		stage.labels { values = {level = ""} }
 		forward_to = [loki.write.store.receiver]`, 1)
 	fx.startNodes("a", "b")
-	p := openTab(t, displayModes[0])
+	p := openTab(t, lightMode)
 	check := func(name string, texts ...string) {
 		t.Helper()
 		for _, text := range texts {
 			p.awaitText(text)
 		}
-		for _, mode := range displayModes {
-			p.setDisplayMode(mode)
-			p.checkAccessibility()
-			p.checkWidth()
-			p.saveScreenshot(name + "-" + mode.name)
-		}
+		p.checkInAllModes(name)
 	}
 	follow := func(selector string) { p.openURL(eval[string](p, "document.querySelector('"+selector+"').href")) }
 
 	p.openURL(fx.nodes["a"].url("/"))
 	p.waitUntil("the stage is a problem",
-		`document.querySelector("#problems .message")?.title.includes("stage 2 (json), had errors for 100 of 100 lines")`)
-	follow(`#strip a[href$="loki.process.app"]`)
+		`[...document.querySelectorAll("#problems .message")].some(e => e.title.includes("stage 2 (json), had errors for 100 of 100 lines"))`)
+	follow(`#problems a[href$="loki.process.app"]`)
 	p.waitUntil("the history is drawn", `document.querySelector("#account-0 canvas") !== null`)
 	check("balance", "Sums of 2 nodes", "the text is not a JSON object", markup+" GET /")
 	p.openURL(fx.nodes["a"].url("/graph?window=300"))

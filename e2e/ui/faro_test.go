@@ -74,7 +74,7 @@ func TestFaroReceivesEverySignalOfTheWebSDK(t *testing.T) {
 	_, port, _ := net.SplitHostPort(address)
 	fx.config = fmt.Sprintf(faroConfig, port, site.URL)
 	fx.startNodes("a")
-	openTab(t, displayModes[0]).runActions(chromedp.Navigate(site.URL))
+	openTab(t, lightMode).runActions(chromedp.Navigate(site.URL))
 
 	deadline := time.After(30 * time.Second)
 	for _, want := range []string{

@@ -25,7 +25,7 @@ func TestRefreshPreservesPageState(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, 30)
 	fx.startNodes("a")
-	p := openTab(t, displayModes[0])
+	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/component/prometheus.scrape.shops"))
 	p.awaitText("Debug information")
 	p.runActions(chromedp.Evaluate(`
@@ -60,7 +60,7 @@ func TestRefreshPreservesStateBelowANewSection(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, 30)
 	fx.startNodes("a")
-	p := openTab(t, displayModes[0])
+	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/component/prometheus.scrape.shops"))
 	p.waitUntil("the page is complete", `["#balance", "main details", ".block tr:nth-child(20)"].every(s => document.querySelector(s))`)
 	p.runActions(chromedp.Evaluate(`
@@ -91,7 +91,7 @@ func TestFocusedContentIsRefreshed(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, 5)
 	fx.startNodes("a")
-	p := openTab(t, displayModes[0])
+	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/targets"))
 	p.awaitText("shop-0001")
 	for _, selector := range []string{"#main", ".scroll"} {
@@ -105,7 +105,7 @@ func TestChangedSelectGetsNewOptions(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, 30)
 	fx.startNodes("a")
-	p := openTab(t, displayModes[0])
+	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/targets"))
 	p.waitUntil("node a is offered", `document.querySelector("[name=owner] [value=a]") !== null`)
 	p.runActions(chromedp.SetValue("[name=owner]", "a", chromedp.ByQuery))
@@ -122,7 +122,7 @@ func TestFiltersApplyWhileTyped(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, 5)
 	fx.startNodes("a")
-	p := openTab(t, displayModes[0])
+	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/components"))
 	p.awaitText("discovery.http.shops")
 	p.runActions(input.DispatchKeyEvent(input.KeyRawDown).WithKey("/"), input.InsertText("remote"))
@@ -144,7 +144,7 @@ func TestRulesAreTriedWhileTyped(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, 5)
 	fx.startNodes("a")
-	p := openTab(t, displayModes[0])
+	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/relabel?language=rules"))
 	p.runActions(chromedp.Focus(`[name="labels"]`), input.InsertText(`up{job=“api”}`), chromedp.Focus(`[name="rules"]`), input.InsertText("rule {\n  source_labels = [\"job\"]\n"))
 	p.waitUntil("half a rule is explained", `document.querySelector("#rules-fault") !== null`)
@@ -156,27 +156,13 @@ func TestRulesAreTriedWhileTyped(t *testing.T) {
 	}
 }
 
-// A target that is down is counted at the top of each page, which leads to it.
-func TestDownTargetsAreFoundFromEachPage(t *testing.T) {
-	t.Parallel()
-	fx := newFixture(t, 120) // of which one fails, and another is dropped
-	fx.startNodes("a")
-	p := openTab(t, displayModes[0])
-	p.openURL(fx.nodes["a"].url("/graph"))
-	p.waitUntil("the strip counts them", `document.querySelector("#strip").innerText.includes("1 of 103 targets down")`)
-	p.runActions(chromedp.Click(`#strip span a[href*="/targets"]`), chromedp.WaitVisible("#counts"))
-	p.waitUntil("only the failing target is listed", `document.querySelectorAll("tbody tr").length === 1`)
-	p.awaitText("shop-0113")
-	p.awaitText("503")
-}
-
 // The Delivery page shows how rejected series are handled.
 func TestRejectedSeriesAreExplained(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, 10)
 	fx.hasRejectedSeries = true
 	fx.startNodes("a")
-	p := openTab(t, displayModes[0])
+	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/delivery"))
 	p.awaitText("delivering; the receiver rejects some series")
 	p.awaitText("of rejected series wait")
@@ -190,7 +176,7 @@ func TestHealthKeepsItsTimestamp(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, 5)
 	fx.startNodes("a")
-	p := openTab(t, displayModes[0])
+	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/components"))
 	for _, id := range []string{"discovery.http.shops", "prometheus.scrape.shops"} {
 		p.waitUntil(id+" has been healthy for some seconds", `[...document.querySelectorAll("tbody tr")].some(r =>
@@ -203,7 +189,7 @@ func TestPauseAndThemeAreKept(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, 5)
 	fx.startNodes("a")
-	p := openTab(t, displayModes[0])
+	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/"))
 	p.runActions(chromedp.Click("#pause"), chromedp.Click("#theme"))
 	p.waitUntil("the page is dark", `document.documentElement.dataset.theme === "dark"`)
@@ -224,7 +210,7 @@ func TestLiveDataStream(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, 30)
 	fx.startNodes("a")
-	p := openTab(t, displayModes[0])
+	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/debug/prometheus.scrape.shops"))
 	p.waitUntil("lines come", `document.querySelectorAll("#stream pre").length > 5`)
 	p.saveScreenshot("debug-lines-light")
@@ -249,7 +235,7 @@ func TestGraphShowsRates(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, 60)
 	fx.startNodes("a")
-	p := openTab(t, displayModes[0])
+	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/graph"))
 	p.waitUntil("samples flow along both edges", `[...document.querySelectorAll(".rate")].filter(e => /^[1-9]/.test(e.textContent)).length === 2`)
 	p.saveScreenshot("graph-rates-light")

@@ -12,7 +12,7 @@ func TestKilledNodeIsShownWithoutAReload(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, 60)
 	fx.startNodes("a", "b", "c")
-	p := openTab(t, displayModes[0])
+	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/clustering"))
 	p.waitUntil("all nodes serve", `["a", "b", "c"].every(n => document.querySelector("#node-" + n)?.innerText.includes("serving"))`)
 	p.saveScreenshot("alive")
@@ -43,17 +43,12 @@ func TestBrokenCoverageIsShown(t *testing.T) {
     replacement  = sys.env("NODE")
   }`, 1)
 	fx.startNodes("a", "b", "c")
-	p := openTab(t, displayModes[0])
+	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["b"].url("/"))
 	p.waitUntil("the strip is red", `document.querySelector("#strip.bad") !== null`)
 	p.openURL(fx.nodes["b"].url("/clustering"))
 	p.waitUntil("the label is named", `document.querySelector("#coverage").innerText.includes("collector")`)
-	for _, mode := range displayModes {
-		p.setDisplayMode(mode)
-		p.checkAccessibility()
-		p.checkWidth()
-		p.saveScreenshot("broken-" + mode.name)
-	}
+	p.checkInAllModes("broken")
 }
 
 // Size limits of a page, regardless of the size of the fleet. A page with a hundred rows uses half
@@ -69,7 +64,7 @@ func TestTenThousandTargetsFitOnAPage(t *testing.T) {
 	fx := newFixture(t, 11700) // a seventh is dropped by a rule
 	fx.config = strings.Replace(fx.config, `"2s"`, `"60s"`, 1)
 	fx.startNodes("a", "b", "c")
-	p := openTab(t, displayModes[0])
+	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["b"].url("/targets"))
 	p.waitUntil("all targets are known", `document.querySelector("main").innerText.includes("of 10,0")`)
 	f := func(path string) {

@@ -96,7 +96,7 @@ func writeLog(t *testing.T, dir, name string, lines ...string) {
 }
 
 // The Logs page shows which sources are behind and why, and the dropped lines,
-// even with unusual file names.
+// even with unusual file names. The Delivery page has the responses and losses of their endpoints.
 func TestLogsThatAreBehindAreExplained(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -107,25 +107,25 @@ func TestLogsThatAreBehindAreExplained(t *testing.T) {
 	writeLog(t, dir, "slow.log", strings.Split(strings.Repeat("a line that has to wait\n", 1000), "\n")...)
 	fx := newLogsFixture(t, dir)
 	fx.startNodes("a", "b")
-	p := openTab(t, displayModes[0])
+	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/logs"))
 	p.waitUntil("a file is behind", `[...document.querySelectorAll("tbody tr")].some(r => r.innerText.includes("slow.log") && r.innerText.includes("behind"))`)
 	p.awaitText("it is a directory")
 	p.awaitText("dropped by a stage (drop_stage)")
 	p.awaitText(`<b onclick="alert(1)">&'.log`)
-	for _, mode := range displayModes {
-		p.setDisplayMode(mode)
-		p.checkAccessibility()
-		p.checkWidth()
-		p.saveScreenshot("logs-behind-" + mode.name)
-	}
-	if strings.Contains(eval[string](p, "document.documentElement.outerHTML"), "not-for-your-eyes") {
-		t.Error("the page holds a password")
-	}
+	p.checkInAllModes("logs-behind")
+
 	p.openURL(fx.nodes["a"].url("/logs?q=SLOW&node=b"))
 	p.waitUntil("one source is left", `document.querySelectorAll('[aria-label="Log sources"] tbody tr').length === 1`)
 	p.openURL(fx.nodes["a"].url("/component/loki.source.file.slow"))
 	p.awaitText("Logs")
+
+	p.openURL(fx.nodes["a"].url("/remote-write"))
+	p.awaitText("lines lost: longer than the receiver accepts")
+	p.awaitText("connection refused")
+	p.waitUntil("the loss is first, and red", `document.querySelector(".endpoint").matches(".is-bad") &&
+		document.querySelector(".endpoint h2").innerText.includes("loki.write.store")`)
+	p.checkInAllModes("delivery-faults")
 }
 
 // The page is as small with ten thousand files as with fifty, and lists lagging files first.
@@ -137,7 +137,7 @@ func TestTenThousandLogsFitOnAPage(t *testing.T) {
 	writeLog(t, dir, "slow.log", strings.Split(strings.Repeat("a line that has to wait\n", 1000), "\n")...)
 	fx := newLogsFixture(t, dir)
 	fx.startNodes("a")
-	p := openTab(t, displayModes[0])
+	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/logs"))
 	p.waitUntil("all files are found", `document.querySelector(".pager")?.innerText.includes("of 10,003")`)
 	p.waitUntil("all files are read", `document.querySelector("#counts").innerText.includes("10,001 current")`)

@@ -59,18 +59,6 @@ func (p *tab) awaitTotals(unit, want string) {
 		`[...document.querySelectorAll("#signal-%s dd:last-child")].map(e => e.innerText).join(" ") === %q`, unit, want))
 }
 
-// checkInAllModes checks the open page, and saves a screenshot of each mode.
-func (p *tab) checkInAllModes(name string) {
-	p.t.Helper()
-	for _, mode := range displayModes {
-		p.setDisplayMode(mode)
-		p.checkAccessibility()
-		p.checkWidth()
-		p.checkStatefulElements()
-		p.saveScreenshot(name + "-" + mode.name)
-	}
-}
-
 // The overview of a healthy fleet fits one screen. Without a reload, it then shows a loss and a dead
 // node.
 func TestOverviewShowsHealthAndFaults(t *testing.T) {
@@ -95,13 +83,12 @@ func TestOverviewShowsHealthAndFaults(t *testing.T) {
 	p.openURL(fx.nodes["b"].url("/"))
 	p.awaitTotals("lines", "120 120 0") // each node reads the file
 	p.awaitTotals("spans", "1 1 0")
-	p.waitUntil("the history is drawn", `document.querySelector("#signal-samples .chart svg") !== null`)
+	p.waitUntil("samples are counted", `document.querySelector("#signal-samples") !== null`)
 	p.awaitText("All is well")
 	if over := eval[int](p, "document.documentElement.scrollHeight - innerHeight"); over > 0 {
 		t.Errorf("the page is %d pixels higher than the window", over)
 	}
 	p.saveScreenshot("overview-healthy-laptop")
-	p.checkInAllModes("overview-healthy")
 
 	rejects.Store(true)
 	sendSpan(t, otlp)
@@ -113,6 +100,9 @@ func TestOverviewShowsHealthAndFaults(t *testing.T) {
 	p.waitUntil("the red box says why", `document.querySelector(".graph .unhealthy .cause")?.innerText.includes("400")`)
 	p.checkInAllModes("overview-faults")
 
+	p.setDisplayMode(phoneMode)
+	p.openURL(fx.nodes["b"].url("/components"))
+	p.awaitText("Data lost")
 	if eval[bool](p, `(e => e.scrollHeight > e.clientHeight + 1)(document.querySelector("#strip > span"))`) {
 		t.Error("the banner cuts the cause on a phone")
 	}

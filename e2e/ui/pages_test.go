@@ -41,28 +41,29 @@ func TestEachPageLoadsAndIsAccessible(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, 60)
 	fx.startNodes("a", "b", "c")
-	for _, mode := range displayModes {
-		t.Run(mode.name, func(t *testing.T) {
+	for _, r := range routes {
+		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
-			for _, r := range routes {
-				t.Run(r.name, func(t *testing.T) {
-					p := openTab(t, mode)
-					if r.name == "lost" {
-						p.expectError("404")
-					}
-					p.openURL(fx.nodes["a"].url(strings.Replace(r.path, "TARGET", fx.fetchTargetQuery(), 1)))
-					p.awaitText(r.text)
-					p.checkAccessibility()
-					p.checkWidth()
-					p.checkStatefulElements()
-					p.saveScreenshot(r.name + "-" + mode.name)
-					if strings.Contains(eval[string](p, "document.documentElement.outerHTML"), "not-for-your-eyes") {
-						t.Error("the page holds a password")
-					}
-				})
+			p := openTab(t, phoneMode)
+			if r.name == "lost" {
+				p.expectError("404")
 			}
+
+			p.openURL(fx.nodes["a"].url(strings.Replace(r.path, "TARGET", fx.fetchTargetQuery(), 1)))
+			p.awaitText(r.text)
+			if r.name == "debug" {
+				p.pauseStream()
+			}
+			p.checkInAllModes(r.name)
 		})
 	}
+}
+
+// pauseStream pauses live debugging after its first items, because each item slows the checks down.
+func (p *tab) pauseStream() {
+	p.t.Helper()
+	p.waitUntil("items arrive", `document.querySelector("#stream pre") !== null`)
+	eval[bool](p, `document.querySelector('[data-do="pause"]').click(); true`)
 }
 
 // fetchTargetQuery returns the query string for the page of an arbitrary target.

@@ -2,6 +2,7 @@ package ui
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -16,6 +17,8 @@ import (
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 )
+
+var minHistory = flag.Duration("history", 0, "run the cluster for this long before the picture of the overview")
 
 // picturesConfig scrapes the services of a shop, and parses its log. SERVICES, LOG and SINK are
 // placeholders.
@@ -83,7 +86,7 @@ var services = []service{
 // docs/images.
 func TestPicturesOfTheManualShowAWorkingCluster(t *testing.T) {
 	t.Parallel()
-	p := openTab(t, displayMode{"light", false, 1100, 900})
+	p := openTab(t, displayMode{"light", false, 1200, 900})
 
 	replicas, targets := startServices(t)
 	fx := newFixture(t, 0)
@@ -91,6 +94,7 @@ func TestPicturesOfTheManualShowAWorkingCluster(t *testing.T) {
 	fx.flags = []string{"--cluster.balance-interval=10s"}
 	fx.startNodes("alpha", "bravo", "charlie")
 	n := fx.nodes["alpha"]
+	hasHistory := time.After(*minHistory)
 
 	p.openURL(n.url("/clustering"))
 	p.awaitText("All is well")
@@ -103,6 +107,13 @@ func TestPicturesOfTheManualShowAWorkingCluster(t *testing.T) {
 	p.awaitText("stage 4 (output)")
 	p.hideElements("aside > :nth-last-child(-n+2)") // the edge of the picture would cut this list
 	p.savePicture("component", "#balance-table")
+
+	<-hasHistory
+	p.openURL(n.url("/"))
+	p.awaitText("All is well")
+	p.waitUntil("the history of both signals is drawn", `document.querySelectorAll(".signal .chart svg").length === 2`)
+	p.checkAccessibility()
+	p.savePicture("overview", "#nodes")
 
 	replicas["checkout-2"].Close()
 	p.openURL(n.url("/targets?" + url.Values{"q": {"job=checkout"}}.Encode()))

@@ -35,12 +35,12 @@ type displayMode struct {
 	width, height int64
 }
 
-// displayModes lists the modes in which each page is tested.
-var displayModes = []displayMode{
-	{"light", false, 1280, 900},
-	{"dark", true, 1280, 900},
-	{"phone", false, 360, 740},
-}
+// The modes in which each page is tested.
+var (
+	lightMode = displayMode{"light", false, 1280, 900}
+	darkMode  = displayMode{"dark", true, 1280, 900}
+	phoneMode = displayMode{"phone", false, 360, 740}
+)
 
 // A tab is a browser page. Its errors and warnings fail the test.
 type tab struct {
@@ -187,12 +187,42 @@ func (p *tab) saveScreenshot(name string) {
 	}
 }
 
+// checkInAllModes checks the open page, and saves a screenshot of each mode. It ends in lightMode.
+func (p *tab) checkInAllModes(name string) {
+	p.t.Helper()
+	for _, mode := range []displayMode{phoneMode, darkMode, lightMode} {
+		p.setDisplayMode(mode)
+		if mode.dark {
+			p.checkAxeRules("color-contrast", "link-in-text-block") // only the colours differ from lightMode
+		} else {
+			p.checkAccessibility()
+		}
+		p.checkWidth()
+		p.saveScreenshot(name + "-" + mode.name)
+	}
+
+	p.checkStatefulElements()
+	if strings.Contains(eval[string](p, "document.documentElement.outerHTML"), "not-for-your-eyes") {
+		p.t.Error("the page holds a password")
+	}
+}
+
 // checkAccessibility fails the test for each violation that axe finds.
 func (p *tab) checkAccessibility() {
 	p.t.Helper()
-	found := eval[[]string](p, axe+`;
-		axe.run(document, {runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"]})
-			.then(r => r.violations.map(v => v.id + ": " + v.help + "\n" + v.nodes.slice(0, 3).map(n => "  " + n.html + "\n  " + n.failureSummary).join("\n")))`)
+	p.checkAxeRules("wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice")
+}
+
+// checkAxeRules fails the test for each violation of the rules with the given IDs or tags.
+func (p *tab) checkAxeRules(names ...string) {
+	p.t.Helper()
+	if !eval[bool](p, `"axe" in window`) {
+		eval[bool](p, axe+"; true")
+	}
+
+	quoted, _ := json.Marshal(names)
+	found := eval[[]string](p, `axe.run(document, {runOnly: `+string(quoted)+`, resultTypes: ["violations"]})
+		.then(r => r.violations.map(v => v.id + ": " + v.help + "\n" + v.nodes.slice(0, 3).map(n => "  " + n.html + "\n  " + n.failureSummary).join("\n")))`)
 	for _, f := range found {
 		p.t.Errorf("not accessible: %s", f)
 	}

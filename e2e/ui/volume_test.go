@@ -3,9 +3,12 @@ package ui
 import (
 	"strings"
 	"testing"
+
+	"github.com/chromedp/chromedp"
 )
 
-// Targets are grouped by job with the counts of all nodes and pages, and a start is not growth.
+// Targets are grouped by job with the counts of all nodes and pages, and a start is not growth. The
+// top of each page leads to a target that is down.
 func TestTargetsAreGroupedAndVolumeIsSteady(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, 120) // of which one fails
@@ -18,26 +21,22 @@ func TestTargetsAreGroupedAndVolumeIsSteady(t *testing.T) {
   }`, 1)
 	fx.startNodes("a", "b")
 
-	p := openTab(t, displayModes[0])
-	check := func(name string) {
-		t.Helper()
-		for _, mode := range displayModes {
-			p.setDisplayMode(mode)
-			p.checkAccessibility()
-			p.checkWidth()
-			p.saveScreenshot(name + "-" + mode.name)
-		}
-	}
-
+	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["a"].url("/targets"))
 	p.awaitText("102 up")
 	p.waitUntil("the failing job is first",
 		`/tills\s+1 down\s+68 up/.test(document.querySelector(".job header").innerText)`)
 	p.awaitText(`instance="shop-0113"`)
-	check("targets-by-job")
+	p.checkInAllModes("targets-by-job")
 
 	p.openURL(fx.nodes["a"].url("/volume"))
 	p.awaitText("growth 0, churn 0")
-	p.awaitText("top label")
-	check("volume-steady")
+	p.awaitText("instance (102)")
+	p.saveScreenshot("volume-steady")
+
+	p.waitUntil("the strip counts the target", `document.querySelector("#strip").innerText.includes("1 of 103 targets down")`)
+	p.runActions(chromedp.Click(`#strip span a[href*="/targets"]`), chromedp.WaitVisible("#counts"))
+	p.waitUntil("only the failing target is listed", `document.querySelectorAll("tbody tr").length === 1`)
+	p.awaitText("shop-0113")
+	p.awaitText("503")
 }

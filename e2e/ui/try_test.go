@@ -4,41 +4,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 )
-
-// checkInEachMode checks the open page and saves its screenshots.
-func checkInEachMode(p *tab, name string) {
-	for _, mode := range displayModes {
-		p.setDisplayMode(mode)
-		p.checkAccessibility()
-		p.checkWidth()
-		p.saveScreenshot(name + "-" + mode.name)
-	}
-	p.setDisplayMode(displayModes[0])
-}
-
-// The Delivery page has the endpoints for logs, with their responses and losses.
-func TestDeliveryOfLogsIsExplained(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	writeLog(t, dir, "app/odd.log", "fine", rejectedSeries, rejectedSeries)
-	fx := newLogsFixture(t, dir)
-	fx.startNodes("a")
-
-	p := openTab(t, displayModes[0])
-	p.openURL(fx.nodes["a"].url("/remote-write"))
-	p.awaitText("lines lost: longer than the receiver accepts")
-	p.awaitText("connection refused")
-	p.waitUntil("the loss is first, and red", `document.querySelector(".endpoint").matches(".is-bad") &&
-		document.querySelector(".endpoint h2").innerText.includes("loki.write.store")`)
-	checkInEachMode(p, "delivery-faults")
-	if strings.Contains(eval[string](p, "document.documentElement.outerHTML"), "not-for-your-eyes") {
-		t.Error("the page holds a password")
-	}
-}
 
 const statementsConfig = `
 otelcol.processor.transform "team" {
@@ -77,7 +45,8 @@ func appendLines(t *testing.T, path, line string) {
 	}()
 }
 
-// Try rules opens with a result: of an example, or of the rules of a component.
+// Try rules opens with a result: of an example, or of the rules of a component. The node has no
+// clustering.
 func TestTryRulesOpensWithAResult(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -85,9 +54,10 @@ func TestTryRulesOpensWithAResult(t *testing.T) {
 	appendLines(t, filepath.Join(dir, "app/web.log"), "GET /healthz <b>")
 	fx := newLogsFixture(t, dir)
 	fx.config += statementsConfig
+	fx.flags = []string{"--cluster.enabled=false"}
 	fx.startNodes("a")
 
-	p := openTab(t, displayModes[0])
+	p := openTab(t, lightMode)
 	f := func(path, want string) {
 		t.Helper()
 		p.openURL(fx.nodes["a"].url(path))
@@ -102,10 +72,15 @@ func TestTryRulesOpensWithAResult(t *testing.T) {
 	f("/relabel?of=otelcol.processor.transform.team", "tills")
 	f("/relabel?of=otelcol.processor.filter.queues", "Output: none")
 	f("/relabel?of=loki.process.app", "GET /healthz <b>")
-	checkInEachMode(p, "try-component")
+	p.checkInAllModes("try-component")
 
 	p.openURL(fx.nodes["a"].url("/debug/loki.process.app"))
 	p.waitUntil("items are coloured", `document.querySelector("#stream .syntax-block")?.innerText === "stage.drop"`)
 	p.awaitText("GET /healthz <b>")
 	p.saveScreenshot("debug-lines")
+
+	p.openURL(fx.nodes["a"].url("/"))
+	p.waitUntil("the overview has lines", `document.querySelector("#signal-lines") !== null`)
+	p.awaitText("1 node")
+	p.saveScreenshot("overview-without-clustering")
 }
