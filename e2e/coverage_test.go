@@ -169,11 +169,12 @@ func TestLabelThatDiffersPerNodeIsReported(t *testing.T) {
 			t.Errorf("%s: %d targets, %d unowned, %d multiple; %v disagree", node, v.Targets, v.Unowned, v.Multiple, v.Disagree)
 		}
 	}
-	var f report.Fleet
-	_, body := c.node("b").get("/api/v0/fleet/status")
-	if err := json.Unmarshal([]byte(body), &f); err != nil || len(f.Verdict) == 0 || !strings.Contains(f.Verdict[0], coverageComponent) {
-		t.Errorf("the verdict is %q, %v", f.Verdict, err)
-	}
+
+	// For 15 seconds after a reload, the difference may be that of a rollout.
+	c.waitUntil(20*time.Second, "the verdict names the component", func() bool {
+		verdict := c.node("b").readFleet().Verdict
+		return len(verdict) > 0 && strings.Contains(verdict[0], coverageComponent)
+	})
 }
 
 // A URL parameter that changes with every discovery response creates new targets each time. Nodes

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -96,4 +97,35 @@ func causeIncident(c *cluster) {
 	setTargets(testbed.Mode{})
 	c.startReceiver()
 	c.waitUntil(time.Minute, "the incident ends", func() bool { return countProblems() == 0 })
+}
+
+func TestGateFailsAfterAReloadCutsOffSpansAndProfiles(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
+	d := fx.newDivvy()
+	configure := func(traces, profiles string) {
+		d.configure(strings.NewReplacer("; ", "\n", "HOST", fx.host, "TRACES", traces, "PROFILES", profiles).Replace(`
+			otelcol.receiver.otlp "in" { http { endpoint = "HOST:5001" }; output { traces = [TRACES] } }
+			otelcol.exporter.debug "out" { }
+			pyroscope.receive_http "in" { http { listen_address = "HOST"; listen_port = 5002 }; forward_to = [PROFILES] }
+			pyroscope.write "out" { endpoint { url = "http://HOST:4418" } }`))
+	}
+
+	sink := fx.serve(fx.host+":4418", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer sink.Close()
+	configure("otelcol.exporter.debug.out.input", "pyroscope.write.out.receiver")
+	d.args = append(d.args, "--stability.level=experimental")
+	d.start()
+
+	postJSON(t, "http://"+fx.host+":5001/v1/traces", flowSpans)
+	postJSON(t, "http://"+fx.host+":5002/ingest?name=app&format=folded", "main;work 1\n")
+	d.checkFleetOutput(0, "status --wait=30s --settle=0s", "^all is well")
+
+	configure("", "")
+	if code, body := d.get("/-/reload"); code != http.StatusOK {
+		t.Fatal(body)
+	}
+	d.checkFleetOutput(1, "status --wait=2s --settle=0s",
+		`^lost .*otelcol.receiver.otlp.in delivers no spans since the reload`,
+		`^lost .*pyroscope.receive_http.in delivers no profiles since the reload`)
 }

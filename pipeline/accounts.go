@@ -94,6 +94,17 @@ func (p *Pipeline) ListShares() (list []accounting.Share) {
 	return list
 }
 
+// ListAwaited returns the sources that a recent reload has changed, and that are soon reported as
+// silent unless items arrive.
+func (p *Pipeline) ListAwaited() (ids []string) {
+	for id, ledger := range p.store.listLedgers("") {
+		if ledger.MayBecomeSilent(time.Now()) && !p.store.hasQuietInputs(id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // diagnoseLedgers implements Pipeline.Diagnose.
 func (st *store) diagnoseLedgers() (list []accounting.Finding) {
 	for id, ledger := range st.listLedgers("") {

@@ -5,6 +5,7 @@ import (
 	"path"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
@@ -39,6 +40,9 @@ type instance struct {
 	// hasReachedWriter is true if its data has led to a writer in any configuration so far.
 	// Pipeline.loadLock guards it.
 	hasReachedWriter bool
+
+	// isUnconnected is true if it forwards to no component, and has never reached a writer.
+	isUnconnected atomic.Bool
 
 	panicsMu sync.Mutex
 	panics   panicRecord

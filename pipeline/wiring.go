@@ -52,6 +52,7 @@ func (t *tree) recordCutOffs(now time.Time) {
 		deadEnds := slices.DeleteFunc(n.listReceivers(), func(r *node) bool { return !isDeadEnd[r] })
 		isDeadEnd[n] = len(deadEnds) >= count
 		n.inst.hasReachedWriter = n.inst.hasReachedWriter || !isDeadEnd[n]
+		n.inst.isUnconnected.Store(count == 0 && !n.inst.hasReachedWriter)
 		isExplained[n] = slices.ContainsFunc(deadEnds, func(r *node) bool { return isExplained[r] })
 
 		reason := ""
@@ -61,6 +62,17 @@ func (t *tree) recordCutOffs(now time.Time) {
 		}
 		n.inst.flow.Ledger().SetCutOff(reason, now)
 	}
+}
+
+// ListUnconnected returns the components that have forwarded to no component since they started. That
+// may be intended, so Diagnose omits them.
+func (p *Pipeline) ListUnconnected() (ids []string) {
+	for _, n := range p.store.currentTree().listComponents() {
+		if n.inst != nil && n.inst.isUnconnected.Load() {
+			ids = append(ids, n.id)
+		}
+	}
+	return ids
 }
 
 // describeDeadEnd returns why the data of a component with these receivers is not delivered.

@@ -36,9 +36,13 @@ func TestReloadThatStopsAPipelineIsFound(t *testing.T) {
 			if err := p.Load(mainSource(strings.Replace(config, old, edited, 1))); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(time.Minute)
+			time.Sleep(5 * time.Second)
+			if awaited := p.ListAwaited(); (len(awaited) > 0) != strings.HasSuffix(want, "is-silent") {
+				t.Errorf("with %q: awaits %q", edited, awaited)
+			}
 
-			got := ""
+			time.Sleep(time.Minute)
+			got := strings.Join(p.ListAwaited(), " ")
 			for _, finding := range p.Diagnose() {
 				got += finding.Component + " " + string(finding.Kind)
 			}
@@ -55,4 +59,29 @@ func TestReloadThatStopsAPipelineIsFound(t *testing.T) {
 	f(time.Minute, source, changedSource, "")
 	f(steady, source, "", "")
 	f(steady, `"out" { }`, `"out" { name = "other" }`, "")
+}
+
+func TestComponentWithoutReceiversFromTheStartIsListed(t *testing.T) {
+	const config = `test.source "s" { forward_to = [test.filter.f.receiver] }
+		test.filter "f" { forward_to = [] }
+		test.sink "out" { }`
+
+	synctest.Test(t, func(t *testing.T) {
+		rec := newRecorder()
+		cfg := newTestConfig(rec, nil)
+		cfg.Kinds = append(cfg.Kinds, newFilterKind(rec))
+		p, stop := startPipeline(t, cfg, config)
+		defer stop()
+
+		if got := strings.Join(p.ListUnconnected(), " "); got != "test.filter.f" {
+			t.Errorf("got %q; want test.filter.f", got)
+		}
+
+		if err := p.Load(mainSource(strings.Replace(config, "[]", "[test.sink.out.receiver]", 1))); err != nil {
+			t.Fatal(err)
+		}
+		if got := p.ListUnconnected(); len(got) > 0 {
+			t.Errorf("got %q after the reload; want none", got)
+		}
+	})
 }

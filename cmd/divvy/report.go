@@ -111,6 +111,7 @@ func (d *nodeDescriber) describeNode() report.Node {
 		Notes:    d.inventory.listNotes(),
 		Findings: d.inventory.pipeline.Diagnose(),
 		Shares:   d.inventory.pipeline.ListShares(),
+		Awaited:  d.inventory.pipeline.ListAwaited(),
 		Queues:   d.inventory.listEndpoints(),
 	}
 
@@ -241,6 +242,10 @@ func (inv *inventory) listNotes() (list []string) {
 		for _, note := range c.Notes() {
 			list = append(list, id+": "+note)
 		}
+	}
+
+	for _, id := range inv.pipeline.ListUnconnected() {
+		list = append(list, id+": it forwards to no component, so its items are not delivered")
 	}
 	return list
 }

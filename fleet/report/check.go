@@ -22,12 +22,11 @@ const (
 
 // A checkResult is the result of checkFleet.
 type checkResult struct {
-	at           time.Time
-	coverage     []Coverage
-	silent       int       // number of divvy nodes that did not respond
-	drift        []Drift   // the persistent differences
-	differsSince time.Time // zero: all nodes run the same configuration
-	pairs        []PairCoverage
+	at       time.Time
+	coverage []Coverage
+	silent   int     // number of divvy nodes that did not respond
+	drift    []Drift // the persistent differences
+	pairs    []PairCoverage
 }
 
 // A checker derives coverage and drift from the briefs of the nodes. It belongs to one call of Run.
@@ -61,7 +60,6 @@ func (c *checker) checkFleet(ctx context.Context) (result checkResult, next time
 	view := c.cfg.View.Load()
 	result = checkResult{at: now, coverage: []Coverage{}, silent: countSilent(polled.silent)}
 	result.drift = c.drift.checkConfigs(now, polled.responses)
-	result.differsSince = c.drift.since
 
 	digests := groupDigests(polled.responses, view, now)
 	addPeaks(digests, c.briefs.overview.Load().Peaks)

@@ -235,7 +235,7 @@ func TestDriftIsReportedAfterAMinute(t *testing.T) {
 		b.node.Config.Components = map[string]string{"k.a": "1", "k.b": "2", "k.c": "1"}
 		b.mu.Unlock()
 		time.Sleep(55 * time.Second)
-		if f := w.nodes["c"].Fleet(t.Context()); len(f.Drift) != 1 || len(f.Problems) > 0 {
+		if f := w.nodes["c"].Fleet(t.Context()); len(f.Drift) > 0 || len(f.Problems) > 0 {
 			t.Errorf("after 55 s: %+v with the problems %+v", f.Drift, f.Problems)
 		}
 		time.Sleep(15 * time.Second)

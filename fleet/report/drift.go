@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -30,7 +29,7 @@ func (d *driftTracker) checkConfigs(now time.Time, polled []nodeResponse[brief])
 		hashes[s.node] = s.value.Config
 	}
 
-	list := groupDrift(hashes)
+	list := groupDrift(hashes, d.since)
 	if len(list) == 0 {
 		*d = driftTracker{}
 		return list
@@ -58,26 +57,32 @@ func (d *driftTracker) recordSteps(hashes map[string]string, now time.Time) {
 	}
 }
 
-// listDrift returns the current differences between the configurations of nodes, with their age
-// according to the last check.
-func listDrift(checked checkResult, nodes []Node, now time.Time) []Drift {
+// updateDrift returns the current differences between the configurations of nodes, if the last check
+// has found any that no rollout explains.
+func updateDrift(checked []Drift, nodes []Node) []Drift {
+	if len(checked) == 0 {
+		return nil
+	}
+	return groupDrift(collectHashes(nodes), checked[0].Since)
+}
+
+// collectHashes returns the configuration hash of each node.
+func collectHashes(nodes []Node) map[string]string {
 	hashes := map[string]string{}
 	for i := range nodes {
 		hashes[nodes[i].Name] = nodes[i].Config.Hash
 	}
+	return hashes
+}
 
-	list := groupDrift(hashes)
-	for i := range list {
-		hasSameNodes := func(d Drift) bool { return slices.Equal(d.Nodes, list[i].Nodes) }
-		list[i].IsPersistent = slices.ContainsFunc(checked.drift, hasSameNodes)
-		list[i].Since = cmp.Or(checked.differsSince, now)
-	}
-	return list
+// isRollingOut reports whether the configurations of nodes differ without being a drift yet.
+func isRollingOut(f *Fleet) bool {
+	return len(f.Drift) == 0 && len(groupDrift(collectHashes(f.Nodes), f.At)) > 0
 }
 
 // groupDrift returns a Drift for each configuration except the most common one. hashes has the
 // configuration of each node.
-func groupDrift(hashes map[string]string) (list []Drift) {
+func groupDrift(hashes map[string]string, since time.Time) (list []Drift) {
 	nodes := map[string][]string{}
 	for _, node := range slices.Sorted(maps.Keys(hashes)) {
 		if hash := hashes[node]; hash != "" {
@@ -87,7 +92,7 @@ func groupDrift(hashes map[string]string) (list []Drift) {
 
 	delete(nodes, findMostCommonConfig(nodes))
 	for _, hash := range slices.Sorted(maps.Keys(nodes)) {
-		list = append(list, Drift{Nodes: nodes[hash], Files: []string{}, Components: []string{}})
+		list = append(list, Drift{Since: since, Nodes: nodes[hash], Files: []string{}, Components: []string{}})
 	}
 	return list
 }

@@ -103,8 +103,20 @@ func (ff fleetFinding) describeCause() string {
 		return shortenCause("cannot query its server: " + cutErrorContext(ff.Reason))
 	case accounting.HasErrors:
 		return shortenCause(fmt.Sprintf("%.40s fails: %s", cmp.Or(ff.Step, "it"), ff.Reason))
+	case accounting.Returns:
+		return ff.prefixReason("cannot be forwarded")
+	case accounting.Fails, accounting.Discards:
+		if ff.Unit == accounting.Requests {
+			return ff.prefixReason("are rejected")
+		}
+		return ff.prefixReason("are lost")
 	}
-	return shortenCause(cmp.Or(ff.Reason, string(ff.Unit)+" fail"))
+	return shortenCause(ff.Reason)
+}
+
+// prefixReason returns the reason after the fate of the items, such as "lines are lost: REASON".
+func (ff fleetFinding) prefixReason(fate string) string {
+	return strings.TrimSuffix(fmt.Sprintf("%s %s: %s", ff.Unit, fate, shortenCause(ff.Reason)), ": ")
 }
 
 // newProblem returns the finding as a problem of the fleet.
@@ -198,7 +210,11 @@ func (ff fleetFinding) isEffectOf(p Problem) bool {
 func (ff fleetFinding) addLossTo(p Problem) Problem {
 	items := words.Count(int(ff.Count), strings.TrimSuffix(string(ff.Unit), "s"))
 	p.Text += fmt.Sprintf(" (%s lost in the last %s: %s)", items, ff.Span.Round(time.Second), ff.Reason)
-	p.Severity = SeverityLost
+	if p.Severity != SeverityLost {
+		p.Severity = SeverityLost
+		p.Cause += "; " + ff.describeCause()
+	}
+
 	p.Nodes = NewNodeSet(append(p.Nodes.Names(), ff.nodes...)...)
 	return p
 }

@@ -165,10 +165,15 @@ func (inv inventory) allTargets(yield func(*status.Target) bool) {
 
 // isOwnedBy reports whether the node self serves the next slot of t according to view.
 func isOwnedBy(t *status.Target, view owner.View, self string, now time.Time) bool {
+	return !t.Clustered || isOwnedAt(t, view, self, nextSlot(t, now))
+}
+
+// isOwnedAt reports whether the node self owns t at the given time according to view.
+func isOwnedAt(t *status.Target, view owner.View, self string, at time.Time) bool {
 	if !t.Clustered {
 		return true
 	}
-	m, ok := t.Owner(view, nextSlot(t, now))
+	m, ok := t.Owner(view, at)
 	return ok && m.Name == self && !m.Peer
 }
 
@@ -198,18 +203,22 @@ func (l *localTargets) measureLoad(targets iter.Seq[*status.Target]) (load Load)
 		isOwned := isOwnedBy(t, view, l.cfg.Self, now)
 		if isOwned {
 			load.Owned++
-			_, wasDown := outages[rowKey{component: t.Component, key: t.Key}]
-			if wasDown || t.Health == status.Down {
-				// The iterator may reuse t, so it is copied.
-				suspects = append(suspects, dropFormerFailure(new(*t), view, now))
-			}
+		}
+
+		// An outage moves at the effective time of a change. When the change is announced, the next
+		// owner may not know yet that the outage has ended.
+		known, wasDown := outages[rowKey{component: t.Component, key: t.Key}]
+		isSuspect := (wasDown || t.Health == status.Down) && isOwnedAt(t, view, l.cfg.Self, now)
+		if isSuspect {
+			// The iterator may reuse t, so it is copied.
+			suspects = append(suspects, dropFormerFailure(new(*t), view, now))
 		}
 
 		if !wasScrapedRecently(t, now) || t.Interval <= 0 {
 			continue
 		}
-		if t.Clustered && !isOwned && t.Health == status.Down {
-			since := cmp.Or(outages[rowKey{component: t.Component, key: t.Key}].Since, t.At)
+		if !isSuspect && t.Health == status.Down {
+			since := cmp.Or(known.Since, t.At)
 			moved = append(moved, Outage{Component: t.Component, Key: t.Key, Since: since, At: t.At, Err: t.Err})
 		}
 

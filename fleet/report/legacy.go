@@ -58,7 +58,7 @@ func parseProblem(text string, queues []status.Endpoint, now time.Time) NodeProb
 	case strings.Contains(rest, " behind in reading "):
 		return newReadLagProblem(id, text, time.Time{})
 	case strings.HasPrefix(text, configRejected):
-		return newWarning(text, configRejected, runbookLoadFailed)
+		return newRejectionProblem(strings.TrimPrefix(text, configRejected))
 	case strings.Contains(rest, " skipped in the last "):
 		return newSkipProblem(text, time.Time{})
 	case strings.Contains(rest, " dropped by "):

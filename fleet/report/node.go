@@ -34,6 +34,7 @@ type Node struct {
 	Findings []accounting.Finding `json:"findings,omitempty"`       // the first Problems, in a form that can be added up
 	Details  []NodeProblem        `json:"problemDetails,omitempty"` // the other Problems; nil from an older build
 	Shares   []accounting.Share   `json:"shares,omitempty"`         // by which the fleet judges Findings
+	Awaited  []string             `json:"awaited,omitempty"`        // sources that have had no items since a recent reload changed them
 
 	Load       Load               `json:"load"`
 	Queues     []status.Endpoint  `json:"queues"`
@@ -170,14 +171,12 @@ type Fault struct {
 	Since  time.Time         `json:"since,omitzero"`   // when it was first observed
 }
 
-// Drift is a difference between the configurations of nodes.
+// Drift is a difference between the configurations of nodes that no rollout explains.
 type Drift struct {
 	Since      time.Time `json:"since"`
 	Nodes      []string  `json:"nodes"`      // nodes that do not run the most common configuration
 	Files      []string  `json:"files"`      // files that differ
 	Components []string  `json:"components"` // components that differ
-
-	IsPersistent bool `json:"persistent,omitempty"` // no rollout is in progress, so it is a problem
 
 	ComparedWith string              `json:"comparedWith,omitempty"` // a node with the usual configuration
 	Changes      []configdiff.Change `json:"changes,omitempty"`      // the first 20 changes from ComparedWith to Nodes

@@ -46,6 +46,11 @@ func NewHealthProblem(id, state, message string, since time.Time) NodeProblem {
 
 // NewMembershipProblem returns a problem with a node's name, clock, peers or location.
 func NewMembershipProblem(text string) NodeProblem {
+	if strings.HasPrefix(text, "fewer than ") {
+		shortfall, _, _ := strings.Cut(text, " since ")
+		return newWarning(text, "the cluster has "+shortfall, runbookTooSmall)
+	}
+
 	cause, _, _ := strings.Cut(text, ": ")
 	return newWarning(text, cause, runbookMembership)
 }
@@ -77,8 +82,15 @@ func newSkipProblem(text string, since time.Time) NodeProblem {
 	return p
 }
 
-// configRejected begins the text about a node that has rejected its configuration.
-const configRejected = "the latest configuration was rejected"
+// configRejected precedes the error in the text about a node that has rejected its configuration.
+const configRejected = "the latest configuration was rejected, and the previous one still runs: "
+
+// newRejectionProblem returns the problem of a node that has rejected its configuration with err.
+func newRejectionProblem(err string) NodeProblem {
+	p := newWarning(configRejected+err, err, runbookLoadFailed)
+	p.Cause = "the configuration was rejected: " + p.Cause
+	return p
+}
 
 // listConfigProblems returns a problem if the node rejected its latest configuration.
 func listConfigProblems(n *Node) []NodeProblem {
@@ -86,7 +98,7 @@ func listConfigProblems(n *Node) []NodeProblem {
 		return nil
 	}
 
-	p := newWarning(configRejected+", and the previous one still runs: "+n.Config.Err, configRejected, runbookLoadFailed)
+	p := newRejectionProblem(n.Config.Err)
 	for _, e := range n.Events {
 		if e.Kind == eventRefused && e.Node == n.Name {
 			p.Since = e.At

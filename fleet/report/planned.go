@@ -28,12 +28,11 @@ func isSettling(f *Fleet, c *Coverage) bool {
 		return false
 	}
 
-	isRollingOut := slices.ContainsFunc(f.Drift, func(d Drift) bool { return !d.IsPersistent })
 	// The last check may precede the last step of the rollout.
 	isOutdated := slices.ContainsFunc(f.Nodes, func(n Node) bool {
 		return n.Config.Loaded.After(c.Since) && f.At.Sub(n.Config.Loaded) < discoveryLag
 	})
-	if isRollingOut || isOutdated {
+	if isRollingOut(f) || isOutdated {
 		return true
 	}
 

@@ -123,7 +123,7 @@ func TestSlowRolloutIsAProblemOnlyIfItStalls(t *testing.T) {
 
 			for range 45 {
 				time.Sleep(cacheTTL)
-				if f := w.nodes["e"].Fleet(t.Context()); len(f.Problems) > 0 || len(f.Drift) != 1 {
+				if f := w.nodes["e"].Fleet(t.Context()); len(f.Problems) > 0 || len(f.Drift) > 0 {
 					t.Fatalf("after %s: %q with the drift %+v", name, f.Verdict, f.Drift)
 				}
 			}
@@ -151,10 +151,17 @@ func TestLeaveAfterAnOutageIsNoProblem(t *testing.T) {
 			scrape(20)
 		}
 		scrape(0)
+		time.Sleep(2 * cacheTTL)
 
 		until := time.Now().Add(5 * time.Second)
 		w.changeMember("b", func(p *Peer) { p.Until = until }, func(m *owner.Member) { m.Until = until })
-		time.Sleep(time.Until(until))
+		for time.Now().Before(until) {
+			if got := w.nodes["a"].Node().Load.Failing; got > 0 {
+				t.Fatalf("%d targets fail %s before the leave", got, time.Until(until))
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+
 		w.nodes["b"].stopped.Store(true)
 		if got := w.problemsOf("a"); len(got) > 0 {
 			t.Errorf("got %+v", got)

@@ -249,7 +249,7 @@ func (r *Reporter) Fleet(ctx context.Context) Fleet {
 	polled := r.nodes.get(r.cfg.Now(), cacheTTL, func() pollResult[Node] {
 		ctx := detachContext(ctx)
 		polled := pollAll(ctx, r.poller, request{Want: wantNode}, r.Node)
-		r.configDiffs.fetchDifferences(ctx, listDrift(r.lastCheck.Load(), polled.values(), r.cfg.Now()), polled.values())
+		r.configDiffs.fetchDifferences(ctx, updateDrift(r.lastCheck.Load().drift, polled.values()), polled.values())
 		return polled
 	})
 	return r.buildFleet(polled)
@@ -284,7 +284,7 @@ func (r *Reporter) buildFleet(polled pollResult[Node]) Fleet {
 		Silent:   nonNil(polled.silent),
 		Quorum:   quorumOf(r.cfg.View.Load(), r.cfg.Now()),
 		Coverage: nonNil(found.coverage),
-		Drift:    describeDrift(listDrift(found, polled.values(), r.cfg.Now()), polled.values()),
+		Drift:    describeDrift(updateDrift(found.drift, polled.values()), polled.values()),
 		Verdict:  []string{},
 	}
 	slices.SortFunc(f.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })

@@ -16,12 +16,12 @@ import (
 func listProblems(f *Fleet) []Problem {
 	all := nonNil(slices.Concat(
 		listCoverageProblems(f),
-		listAbsenceProblems(f),
-		listBacklogProblems(f.Backlogs),
+		mergeStrandedBacklogs(listAbsenceProblems(f), listBacklogProblems(f.Backlogs)),
 		listTargetProblems(f.Nodes),
 		addFindings(mergeNodeProblems(f), f),
 		listDriftProblems(f.Drift),
 	))
+	all = mergeQuorumProblems(all, f.Quorum)
 
 	for i := range all {
 		p := &all[i]
@@ -37,6 +37,7 @@ func listProblems(f *Fleet) []Problem {
 
 // listCoverageProblems returns a problem for each component whose coverage has a lasting fault.
 func listCoverageProblems(f *Fleet) (list []Problem) {
+	isBlocked := f.Quorum.Needed > 1 && !f.Quorum.Admits
 	for i := range f.Coverage {
 		c := &f.Coverage[i]
 		if !c.hasProblem() || isSettling(f, c) {
@@ -53,8 +54,12 @@ func listCoverageProblems(f *Fleet) (list []Problem) {
 			Nodes:     NewNodeSet(c.Disagree...),
 			Runbook:   runbookNodesDisagree,
 		}
+		if len(c.Faults) > 0 && c.Faults[0].Label != "" {
+			p.Cause += ", and the label " + c.Faults[0].Label + " differs"
+		}
+
 		switch {
-		case c.Unowned > 0 && len(c.Disagree) == 0 && !f.Quorum.Since.IsZero():
+		case c.Unowned > 0 && len(c.Disagree) == 0 && isBlocked:
 			p.Severity = SeverityLost
 			p.Runbook = runbookTooSmall
 		case c.Unowned+c.UnlistedHosts > 0:
@@ -131,13 +136,9 @@ func listTargetProblems(nodes []Node) []Problem {
 	return []Problem{p}
 }
 
-// listDriftProblems returns a problem for each persistent difference between configurations.
+// listDriftProblems returns a problem for each difference between configurations.
 func listDriftProblems(drift []Drift) (list []Problem) {
 	for _, d := range drift {
-		if !d.IsPersistent {
-			continue
-		}
-
 		cause := "the configuration differs from that of " + cmp.Or(d.ComparedWith, "most nodes")
 		if len(d.Components) > 0 {
 			cause += " in " + words.List(d.Components)

@@ -124,7 +124,7 @@ func isPermanent(err error) bool {
 // findAwaited returns what a deployment must wait for, or "" if it may continue. The text has no
 // times or rates, so that it changes only with the state of the fleet.
 func findAwaited(f report.Fleet, settle time.Duration) string {
-	return cmp.Or(awaitMembers(f), awaitConfiguration(f), awaitProblems(f), awaitJudgement(f, settle))
+	return cmp.Or(awaitMembers(f), awaitConfiguration(f), awaitProblems(f), awaitJudgement(f, settle), awaitData(f))
 }
 
 func awaitMembers(f report.Fleet) string {
@@ -189,6 +189,25 @@ func awaitJudgement(f report.Fleet, settle time.Duration) string {
 		return "the nodes to compare their targets"
 	}
 	return ""
+}
+
+// awaitData waits for components that are about to have a problem, unless data flows again.
+func awaitData(f report.Fleet) string {
+	var ids []string
+	for _, n := range f.Nodes {
+		ids = append(ids, n.Awaited...)
+		for _, q := range n.Queues {
+			if !q.FailingSince.IsZero() {
+				ids = append(ids, q.Component)
+			}
+		}
+	}
+	if len(ids) == 0 {
+		return ""
+	}
+
+	slices.Sort(ids)
+	return "data to pass through " + words.List(slices.Compact(ids))
 }
 
 // selectNames returns the names of the nodes that match.

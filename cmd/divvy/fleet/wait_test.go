@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // newSettledFleet returns two nodes that have run the same configuration for an hour.
@@ -47,6 +48,10 @@ func TestGateWaitsForEachCondition(t *testing.T) {
 	})
 	f("the nodes to compare their targets", func(_ *report.Fleet, b *report.Node) {
 		b.Targets = []report.Digest{{Clustered: true, Count: 1}}
+	})
+	f("data to pass through source and writer", func(_ *report.Fleet, b *report.Node) {
+		b.Awaited = []string{"source"}
+		b.Queues = []status.Endpoint{{Component: "writer", FailingSince: now}, {Component: "other"}}
 	})
 	for _, stage := range []string{"viewing", "joining", "leaving", "left", "aside"} {
 		f("b to serve or to leave", func(_ *report.Fleet, b *report.Node) { b.Stage = stage })

@@ -15,6 +15,9 @@ const (
 	silenceFactor = 4
 	minSilence    = 30 * time.Second
 	minReadings   = 3
+
+	// maxAwaitTime limits how long a deployment waits for the first items of a changed source.
+	maxAwaitTime = time.Minute + silenceFactor*RecordEvery
 )
 
 // A silenceWatch expects an account to count further items after a reload.
@@ -74,6 +77,19 @@ func (a *account) findLongestPause(now time.Time) (longest time.Duration, isRegu
 func (a *account) isAwaitingItems(now time.Time) bool {
 	isRecent := !a.watch.at.IsZero() && now.Sub(a.watch.at) < dropReportSpan
 	return isRecent && a.count().In() <= a.history.findCounts(a.watch.at.Add(settleTime)).In()
+}
+
+// MayBecomeSilent reports whether a reload expects items that have not arrived, and will soon be
+// overdue.
+func (l *Ledger) MayBecomeSilent(now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	return slices.ContainsFunc(l.totals, func(a *account) bool {
+		age := now.Sub(a.watch.at)
+		isDueSoon := age < a.watch.timeout && a.watch.timeout <= maxAwaitTime
+		return isDueSoon && (age < settleTime || a.isAwaitingItems(now))
+	})
 }
 
 // findSilenceLocked returns a finding if the items that a reload expects are overdue. The caller

@@ -1,0 +1,31 @@
+package report
+
+import (
+	"testing"
+	"time"
+)
+
+func TestDeadNodeAndItsBacklogsAreOneProblem(t *testing.T) {
+	now := time.Now()
+	died := Event{At: now, Seen: "a", Node: "b", Kind: eventDied}
+	f := Fleet{At: now, Nodes: []Node{{Name: "a", Events: []Event{died}}}, Backlogs: []Backlog{
+		{Node: "b", State: BacklogStranded, Items: 2, Unit: "samples"},
+		{Node: "b", State: BacklogStranded, Items: 3, Unit: "lines"},
+		{Node: "c", State: BacklogStranded, Items: 4, Unit: "lines"},
+	}}
+	checkRows(t, f, "delayed [b] the node died and has not come back; its backlog is stranded; "+
+		"delayed [c] a backlog of 4 lines is stranded")
+}
+
+func TestTooFewMembersAreOneProblem(t *testing.T) {
+	f := Fleet{
+		Quorum:   Quorum{Needed: 3, Serving: 1},
+		Nodes:    []Node{{Name: "a", Problems: []string{"fewer than 3 members since 2026-01-01T12:00:00Z"}}},
+		Coverage: []Coverage{{Component: "x", Targets: 2, Unowned: 2}, {Component: "y", Targets: 1, Unowned: 1}},
+	}
+	checkRows(t, f, "lost [a] the cluster has 1 of 3 required members, so shared targets are not scraped")
+
+	f.Quorum.Admits = true
+	f.Coverage = nil
+	checkRows(t, f, "warning [a] the cluster has fewer than 3 members")
+}

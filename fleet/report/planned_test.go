@@ -1,0 +1,75 @@
+package report
+
+import (
+	"testing"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// checkRows compares the problems of a fleet with want, in the form of formatRows.
+func checkRows(t *testing.T, f Fleet, want string) {
+	t.Helper()
+	if got := formatRows(listProblems(&f)); got != want {
+		t.Errorf("got %q; want %q", got, want)
+	}
+}
+
+func TestLeaveExplainsOnlyAShortLag(t *testing.T) {
+	now := time.Now()
+	f := func(sinceLeave time.Duration, e status.Endpoint, want string) {
+		t.Helper()
+		left := Event{At: now.Add(-sinceLeave), Seen: "a", Node: "b", Kind: eventLeft}
+		n := Node{Name: "a", Queues: []status.Endpoint{e}, Events: []Event{left}}
+		n.Details = listDeliveryProblems(&n, now)
+		checkRows(t, Fleet{At: now, Nodes: []Node{n}}, want)
+	}
+
+	const waits = "delayed [a] older samples of node b must arrive first"
+	f(time.Second, status.Endpoint{WaitsFor: "b", Lag: 2 * maxLag}, "")
+	f(time.Second, status.Endpoint{WaitsFor: "b", Lag: maxHandoverLag}, waits)
+	f(restartEffectTime, status.Endpoint{WaitsFor: "b", Lag: 2 * maxLag}, waits)
+	f(time.Second, status.Endpoint{FailingSince: now.Add(-maxFailing), Err: "HTTP 503"},
+		"delayed [a] the receiver answered HTTP 503")
+}
+
+func TestJoinExplainsOnlyTheLateSamplesAfterIt(t *testing.T) {
+	now := time.Now()
+	f := func(sinceJoin time.Duration, want string) {
+		t.Helper()
+		late := accounting.Finding{Kind: accounting.IsLate, Latest: now.Add(-time.Minute)}
+		joined := Event{At: late.Latest.Add(-sinceJoin), Seen: "a", Node: "b", Kind: eventJoined}
+		n := Node{Name: "a", Findings: []accounting.Finding{late}, Events: []Event{joined}}
+		checkRows(t, Fleet{At: now, Nodes: []Node{n}}, want)
+	}
+
+	const late = "delayed [a] samples arrive later than delay allows"
+	f(time.Second, "")
+	f(restartEffectTime, late)
+	f(-time.Second, late)
+}
+
+func TestShareOfSamplesIsJudgedAfterAnInterval(t *testing.T) {
+	now := time.Now()
+	f := func(dropped int64, age time.Duration, want string) {
+		t.Helper()
+		drop := accounting.Finding{Kind: accounting.DropsAll, Unit: accounting.Samples, Count: dropped, Total: 100}
+		drop.Reloaded = now.Add(-age)
+		n := Node{Name: "a", Findings: []accounting.Finding{drop}, Targets: []Digest{{Interval: 15 * time.Second}}}
+		checkRows(t, Fleet{At: now, Nodes: []Node{n}}, want)
+	}
+
+	f(95, time.Second, "")
+	f(95, 15*time.Second, "warning [a] it drops 95 % of samples")
+	f(100, time.Second, "lost [a] it drops 100 % of samples")
+}
+
+func TestSourceIsSilentOnlyIfNoNodeHasItems(t *testing.T) {
+	silence := accounting.Finding{Kind: accounting.IsSilent, Component: "s", Unit: accounting.Spans}
+	f := Fleet{Nodes: []Node{{Name: "a", Findings: []accounting.Finding{silence}}, {Name: "b"}}}
+	checkRows(t, f, "lost [a] no spans since a reload changed it")
+
+	f.Nodes[1].Shares = []accounting.Share{{Component: "s", Unit: accounting.Spans, Total: 1}}
+	checkRows(t, f, "")
+}
