@@ -54,6 +54,7 @@ func (r Regex) compile(b *builder) error {
 	if len(groups.list) == 0 {
 		b.warn("stage.regex has no named group, so it extracts no values; name one, such as (?P<level>\\w+)",
 			"expression", r.Expression)
+		b.addStep(&unnamedRegexStage{d})
 		return nil
 	}
 
@@ -152,6 +153,11 @@ func (s *regexStage) processLine(l *line) verdict {
 	s.groups.applyCaptures(l, captures)
 	return nextStep
 }
+
+// An unnamedRegexStage has no named group, and thus no effect. It is a step so that traces show it.
+type unnamedRegexStage struct{ regex *regexStage }
+
+func (*unnamedRegexStage) processLine(*line) verdict { return nextStep }
 
 // Pattern extracts values from a line or a value with a pattern; see package pattern.
 type Pattern struct {

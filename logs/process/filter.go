@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/base/regexprefix"
 	"github.com/divvy-collector/divvy/logs/process/regex"
 	"github.com/divvy-collector/divvy/logs/process/selector"
 )
@@ -60,6 +61,7 @@ func (s Drop) compile(b *builder) error {
 			return fmt.Errorf("expression: %w", err)
 		}
 		d.expr = re
+		d.prefixes = regexprefix.New(s.Expression)
 	}
 
 	d.simple = len(d.slots) == 1 && s.Value != "" && !hasThreshold
@@ -72,7 +74,8 @@ type dropStage struct {
 	slots      []int
 	value      string
 	separator  string
-	expr       *regex.Regexp // nil: none
+	expr       *regex.Regexp       // nil: none
+	prefixes   *regexprefix.Finder // of expr
 	olderThan  time.Duration
 	longerThan int
 	simple     bool // the only condition compares one value

@@ -6,8 +6,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/base/regexprefix"
 )
 
-// A matcher is a stage that has no effect on a line that does not match. It counts its matches,
-// and all other lines are its misses, so a step that a prefilter skips has no cost.
+// A matcher is a stage that has no effect on a line that does not match. If it counts its matches,
+// all other lines are its misses, so a step that a prefilter skips has no cost.
 type matcher interface {
 	// explainMiss describes why l, as it entered the stage, does not match. It returns "" if the
 	// source value is missing.
@@ -27,6 +27,29 @@ func (l *line) countMatch(step int) { l.w.counts.steps[step].hits++ }
 func (s *regexStage) explainMiss(l *line) string { return explainRegexMiss(l, s.source, s.prefixes) }
 
 func (r *replaceStage) explainMiss(l *line) string { return explainRegexMiss(l, r.source, r.prefixes) }
+
+func (s *unnamedRegexStage) explainMiss(l *line) string {
+	if t, ok := l.getText(s.regex.source); ok && s.regex.expr.Match(t) {
+		return "matches, but has no named group"
+	}
+	return s.regex.explainMiss(l)
+}
+
+// explainMiss returns "" unless the expression is a reason why the line is kept.
+func (d *dropStage) explainMiss(l *line) string {
+	if d.expr == nil || d.matchesText(l) {
+		return ""
+	}
+	if len(d.slots) == 0 {
+		return d.prefixes.Explain(l.entry.Line)
+	}
+
+	t, _ := d.joinValues(l)
+	if len(t) == 0 {
+		return ""
+	}
+	return d.prefixes.Explain(t)
+}
 
 func explainRegexMiss(l *line, source int, prefixes *regexprefix.Finder) string {
 	t, ok := l.getText(source)

@@ -28,6 +28,11 @@ func TestTraceExplainsMisses(t *testing.T) {
 	f(Pattern{Pattern: "<m> <_> - <n>"}, "GET / 200", miss+"`<m> <_>`, before \"/ 200\"; m=\"GET\"")
 	f(Logfmt{Mapping: map[string]string{"n": "id"}}, "a=1", "does not match; the text has no field id")
 	f(Regex{Expression: `(?P<n>.)`, Source: "s"}, "x", "1 stage.regex: value s is missing")
+	f(Regex{Expression: `(\w+)`}, "x", "1 stage.regex: matches, but has no named group")
+	f(Regex{Expression: `id=(\d+)`}, "id=x", miss+"`id=`, before \"x\"")
+	f(Drop{Expression: `id=\d`}, "id=x", miss+"`id=`, before \"x\"")
+	f(Drop{Expression: `b;c`, Source: "a,a", Separator: ";"}, "x", miss+"`b;`, before \"b\"")
+	f(Drop{Expression: `id=\d`, LongerThan: 9}, "id=1", "1 stage.drop: no change")
 	f(extractJSON("n"), "x", "error: the text is not a JSON object")
 }
 

@@ -174,7 +174,7 @@ func abbreviateText(text []byte, limit int) string {
 
 // snapshot returns a copy of the current state of l.
 func (l *line) snapshot() line {
-	p := line{entry: l.entry, set: l.set, vals: make([]value, len(l.vals)), extra: slices.Clone(l.extra)}
+	p := line{w: l.w, entry: l.entry, set: l.set, vals: make([]value, len(l.vals)), extra: slices.Clone(l.extra)}
 	for slot := range l.vals {
 		p.vals[slot] = *l.getValue(slot)
 	}

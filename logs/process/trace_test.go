@@ -36,7 +36,7 @@ func TestTraceShowsChangesOfEachStage(t *testing.T) {
 			t.Errorf("got trace\n%s\nwant%s", text, want)
 		}
 	}
-	f([]Stage{extractJSON("level", "n", "none"), asLabels("level"), Drop{Expression: "x"}, LabelDrop{Values: []string{"c"}}, Output{Source: "n"}}, `
+	f([]Stage{extractJSON("level", "n", "none"), asLabels("level"), Drop{Source: "level", Value: "x"}, LabelDrop{Values: []string{"c"}}, Output{Source: "n"}}, `
 {a="b"} {"level":"info","n":1}
   1 stage.json: level="info" n=1 none=null
   2 stage.labels: +{level="info"}
@@ -47,7 +47,7 @@ func TestTraceShowsChangesOfEachStage(t *testing.T) {
 {a="b"} GET /healthz
   1 stage.drop: dropped (probes): expression = "health|ready"
 {a="b"} GET /
-  1 stage.drop: no change
+  1 stage.drop: does not match "GET /"
 => unchanged`, "GET /healthz", "GET /")
 	f([]Stage{
 		Match{Selector: `{a="c"}`, Action: "keep", Stages: []Stage{Decolorize{}}},

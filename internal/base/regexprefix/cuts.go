@@ -2,17 +2,20 @@ package regexprefix
 
 import (
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 )
 
-// A cut is the end of a prefix, with the number of groups that are open there.
-type cut struct{ end, depth int }
-
-// A group is an open parenthesis.
-type group struct {
-	firstCut        int
-	hasAlternatives bool
+// A cut is the end of a prefix: the place after a character, class or group, and its quantifier.
+type cut struct {
+	prefix       string
+	compile      func() (*regexp.Regexp, error)
+	alternatives []branch // of the group that ends here
 }
+
+// A branch lists the cuts of one alternative, without those inside its groups.
+type branch []cut
 
 var (
 	token = regexp.MustCompile(`(?s)` + strings.Join([]string{
@@ -25,35 +28,69 @@ var (
 	quantifier = regexp.MustCompile(`^(?:[*+?]|\{\d+(?:,\d*)?\})`)
 )
 
-// listCuts returns the places at which a prefix of a valid expression may end. If the whole
-// expression consists of alternatives, they are within the first one.
-func listCuts(expr string) (cuts []cut) {
-	var open []group
-	for _, at := range token.FindAllStringIndex(expr, -1) {
-		text := expr[at[0]:at[1]]
-		isQuantified := quantifier.MatchString(expr[at[1]:])
-		last := len(open) - 1
+// A parser finds the cuts of a valid expression.
+type parser struct {
+	expr   string
+	tokens []string // from offset on
+	offset int
+}
 
-		switch {
-		case text == "|" && last < 0:
-			return cuts
-		case text == "|":
-			open[last].hasAlternatives = true
-		case text == ")" && last >= 0:
-			if isQuantified || open[last].hasAlternatives {
-				cuts = cuts[:open[last].firstCut]
-			}
-			open = open[:last]
-		case text[0] == '(':
-			if !strings.HasSuffix(text, ")") { // not just flags
-				open = append(open, group{firstCut: len(cuts)})
-			}
+// parseExpression returns the alternatives of expr. The opening begins a group around it.
+func parseExpression(opening, expr string) []branch {
+	p := parser{expr: expr, tokens: token.FindAllString(expr, -1)}
+	return p.parseAlternatives([]string{opening}, 1)
+}
+
+// readToken returns "" at the end of the expression.
+func (p *parser) readToken() string {
+	if len(p.tokens) == 0 {
+		return ""
+	}
+
+	text := p.tokens[0]
+	p.tokens = p.tokens[1:]
+	p.offset += len(text)
+	return text
+}
+
+// parseAlternatives reads the rest of a group. The parts of head lead to the group, without the
+// earlier alternatives of the groups that are open, and depth is the number of those groups.
+func (p *parser) parseAlternatives(head []string, depth int) (list []branch) {
+	for {
+		b, flags := p.parseBranch(head, depth)
+		list = append(list, b)
+		if p.readToken() != "|" {
+			return list
+		}
+
+		// Flags such as (?i) also apply to the later alternatives.
+		head = slices.Concat(head, flags)
+	}
+}
+
+func (p *parser) parseBranch(head []string, depth int) (b branch, flags []string) {
+	start := p.offset
+	for len(p.tokens) > 0 && p.tokens[0] != "|" && p.tokens[0] != ")" {
+		text := p.readToken()
+		if text[0] == '(' && strings.HasSuffix(text, ")") {
+			flags = append(flags, text)
 			continue
 		}
 
-		if !isQuantified {
-			cuts = append(cuts, cut{at[1], len(open)})
+		var c cut
+		if text[0] == '(' {
+			c.alternatives = p.parseAlternatives(append(slices.Clip(head), p.expr[start:p.offset]), depth+1)
 		}
+		for len(p.tokens) > 0 && quantifier.MatchString(p.tokens[0]) {
+			p.readToken()
+		}
+
+		tail := p.expr[start:p.offset]
+		c.prefix = p.expr[:p.offset]
+		c.compile = sync.OnceValues(func() (*regexp.Regexp, error) {
+			return regexp.Compile(strings.Join(head, "") + tail + strings.Repeat(")", depth))
+		})
+		b = append(b, c)
 	}
-	return cuts
+	return b, flags
 }

@@ -1,27 +1,19 @@
 // Package regexprefix explains why a regular expression does not match a text: it finds the longest
 // prefix of the expression that does.
 //
-// Invariant: a text that matches a prefix also matches all shorter ones, which allows a binary
-// search. A prefix therefore never ends before a quantifier, nor inside a group that has
-// alternatives or a quantifier.
+// Invariant: a text that matches a prefix also matches the shorter ones of the same alternative, which
+// allows a binary search. If the search ends before a group, it continues in each alternative of that group.
 package regexprefix
 
 import (
 	"fmt"
-	"regexp"
 	"sort"
-	"strings"
 	"sync"
 )
 
 // A Finder holds the prefixes of an expression, which it compiles on demand. It is safe for
 // concurrent use.
-type Finder struct{ prefixes func() []prefix }
-
-type prefix struct {
-	text    string
-	compile func() (*regexp.Regexp, error)
-}
+type Finder struct{ alternatives func() []branch }
 
 // New returns a Finder for a valid expression that may match anywhere in a text.
 func New(expr string) *Finder { return newFinder("(?:", expr) }
@@ -31,31 +23,58 @@ func New(expr string) *Finder { return newFinder("(?:", expr) }
 func NewAnchored(expr string) *Finder { return newFinder("^(?s:", expr) }
 
 func newFinder(opening, expr string) *Finder {
-	return &Finder{sync.OnceValue(func() (list []prefix) {
-		for _, c := range listCuts(expr) {
-			compile := func() (*regexp.Regexp, error) {
-				return regexp.Compile(opening + expr[:c.end] + strings.Repeat(")", c.depth+1))
-			}
-			list = append(list, prefix{expr[:c.end], sync.OnceValues(compile)})
-		}
-		return list
-	})}
+	return &Finder{sync.OnceValue(func() []branch { return parseExpression(opening, expr) })}
 }
 
 // Explain describes how far the expression matches text.
 func (f *Finder) Explain(text []byte) string {
-	prefixes := f.prefixes()
-	n := sort.Search(len(prefixes), func(i int) bool { return prefixes[i].find(text) == nil })
-	if n == 0 {
-		return Describe("", text)
-	}
-
-	longest := prefixes[n-1]
-	return Describe(longest.text, text[longest.find(text)[1]:])
+	longest := searchAlternatives(f.alternatives(), text)
+	return Describe(longest.prefix, text[longest.end:])
 }
 
-func (p prefix) find(text []byte) []int {
-	re, err := p.compile()
+// A match is a prefix and the part of the text that it matches. The zero value is no match.
+type match struct {
+	prefix     string
+	start, end int
+}
+
+// maxAlternatives limits the cost of a search, which compiles prefixes of each alternative. A longer
+// list, such as one of metric names, matches as a whole or not at all.
+const maxAlternatives = 16
+
+// searchAlternatives returns the prefix that matches the most text.
+func searchAlternatives(list []branch, text []byte) (longest match) {
+	if len(list) > maxAlternatives {
+		return match{}
+	}
+
+	for _, b := range list {
+		m := b.search(text)
+		if longest.prefix == "" || m.end-m.start > longest.end-longest.start {
+			longest = m
+		}
+	}
+	return longest
+}
+
+// search returns the longest prefix that ends in b and matches text.
+func (b branch) search(text []byte) match {
+	n := sort.Search(len(b), func(i int) bool { return b[i].find(text) == nil })
+	if n < len(b) {
+		if inner := searchAlternatives(b[n].alternatives, text); inner.prefix != "" {
+			return inner
+		}
+	}
+	if n == 0 {
+		return match{}
+	}
+
+	at := b[n-1].find(text)
+	return match{b[n-1].prefix, at[0], at[1]}
+}
+
+func (c cut) find(text []byte) []int {
+	re, err := c.compile()
 	if err != nil {
 		return nil
 	}

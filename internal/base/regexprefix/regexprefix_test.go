@@ -16,6 +16,13 @@ func TestExplainFindsLongestPrefix(t *testing.T) {
 	f(New(`^(abcdef)?x{2,3}y`), "xxz", `^(abcdef)?x{2,3}`, "z")
 	f(New(`(?i)[]()[:digit:]]\(\p{Greek}é!`), "1(αÉ?", `(?i)[]()[:digit:]]\(\p{Greek}é`, "?")
 	f(New(`abc|xyz`), "abd", "ab", "d")
+	f(New(`abc|xyz`), "a xy!", "abc|xy", "!")
+	f(New(`^(?:foo=(?P<a>\d+) bar|baz=(?P<b>\d+) qux)$`), "baz=12 quux",
+		`^(?:foo=(?P<a>\d+) bar|baz=(?P<b>\d+) qu`, "ux")
+	f(New(`^(a|b(cd|ef)g)`), "bex", `^(a|b(cd|e`, "x")
+	f(New(`^(ab=\d,)+?$`), "ab=x", `^(ab=`, "x")
+	f(New(`(?i)abc|xyz`), "XY!", "(?i)abc|xy", "!")
+	f(New(`^a(b|c)`), "ad", "^a", "d")
 	f(New(`x`), "abc", "", "abc")
 	f(NewAnchored(`(prod-.*)`), "production", "(prod", "uction")
 	f(NewAnchored(`prod`), "production", "prod", "uction")
