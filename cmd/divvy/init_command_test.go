@@ -54,6 +54,13 @@ func TestInitWritesWorkingConfigurations(t *testing.T) {
 			if code, body := startCollector(t, string(text)).get("/-/ready"); code != http.StatusOK {
 				t.Errorf("got %d: %s", code, body)
 			}
+
+			before, after, found := strings.Cut(string(text), "// livedebugging")
+			if !found {
+				t.Fatal("no comment has the livedebugging block")
+			}
+			writeWorkingFiles(t, map[string]string{"live.alloy": before + "livedebugging" + after})
+			executeExpecting(t, 0, "validate", "live.alloy")
 		})
 	}
 }
