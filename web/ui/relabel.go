@@ -2,6 +2,7 @@ package ui
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"reflect"
 	"slices"
@@ -88,8 +89,15 @@ func (u *UI) fillForm(r *http.Request) relabelPage {
 	p := relabelPage{Languages: ruleLanguages, Labels: form.Labels, Rules: form.Rules, Input: form.Input}
 	p.Language = detectLanguage(p.Rules, l.Get("language"))
 	p.Start = l.Get("from")
-	if c, ok := u.cfg.Pipeline.Component(l.Get("of")); ok && p.Rules == "" {
+
+	id := l.Get("of")
+	if id == "" || p.Rules != "" {
+		return p
+	}
+	if c, ok := u.cfg.Pipeline.Component(id); ok {
 		u.fillFromComponent(r.Context(), &p, c)
+	} else {
+		p.RulesFault = fmt.Sprintf("this node has no component %q; the Components page lists them", id)
 	}
 	return p
 }

@@ -2,6 +2,7 @@ package ui
 
 import (
 	"bytes"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -62,4 +63,14 @@ func TestExampleHasTheSignalOfTheStatements(t *testing.T) {
 	f("error_mode = \"ignore\"\nlog_statements {\n}", exampleRecord)
 	f("statements {\n  metric = []\n}", exampleMetric)
 	f("traces {\n}", exampleSpan)
+}
+
+func TestTryRulesNamesUnknownComponent(t *testing.T) {
+	model, err := partsUI(t, "").relabelModel(httptest.NewRequest("GET", "/relabel?of=nope", nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := model.(relabelPage).RulesFault; !strings.Contains(got, `no component "nope"`) {
+		t.Errorf("got %q", got)
+	}
 }
