@@ -64,15 +64,15 @@ func redactSources(sources map[string][]byte) map[string][]byte {
 // assignment matches a name and the text after its equals sign or colon, which may lack its last quote.
 var assignment = regexp.MustCompile(`([\w-]+)"?[ \t]*[=:]+[ \t]*\[?["']((?:[^"\\\n]|\\.)*)`)
 
-// reportErrors prints the errors of the configuration at path, and their number. An error without
-// diagnostics is returned unchanged.
+// reportErrors prints the errors of the configuration at path, and their number, and returns err
+// joined with errReported. An error without diagnostics is returned unchanged.
 func reportErrors(con console, path string, sources map[string][]byte, err error) error {
 	if len(extractDiagnostics(err)) == 0 {
 		return err
 	}
 	fmt.Fprintf(con.err, "%s\n%s%s has %s.\n",
 		renderErrors(sources, err), formatDocHints(sources, err), path, formatErrorCount(err))
-	return errReported
+	return errors.Join(errReported, err)
 }
 
 // extractDiagnostics returns the diagnostics in err, or nil.

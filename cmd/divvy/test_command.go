@@ -25,7 +25,7 @@ type testRunner struct {
 	cfg    Config
 	update bool
 	json   bool
-	junit  string // path of the report; empty: none
+	junit  string // path of the report; empty: none; "-": standard output
 
 	results results.Run
 }
@@ -45,13 +45,16 @@ func newTestCommand(con console) *cobra.Command {
 			if len(paths) == 0 {
 				paths = []string{"."}
 			}
+			if err := t.checkJUnitPath(); err != nil {
+				return err
+			}
 			return t.runAll(cmd.Context(), paths)
 		},
 	}
 
 	cmd.Flags().BoolVar(&t.update, "update", false, "write the actual output to the test files")
 	cmd.Flags().BoolVar(&t.json, "json", false, "print the results as JSON")
-	cmd.Flags().StringVar(&t.junit, "junit", "", "also write the results as JUnit XML to this `file`")
+	cmd.Flags().StringVar(&t.junit, "junit", "", "also write the results as JUnit XML to this `file`; - prints only the XML")
 	addLanguageFlags(cmd, &t.cfg)
 	return cmd
 }
@@ -87,12 +90,15 @@ func (t *testRunner) runAll(ctx context.Context, paths []string) error {
 
 func (t *testRunner) record(result results.Test) {
 	t.results.Add(result)
-	if !t.json {
+	if !t.json && t.junit != "-" {
 		fmt.Fprintln(t.con.out, live.Visible(result.String()))
 	}
 }
 
 func (t *testRunner) printSummary() error {
+	if t.junit == "-" {
+		return nil
+	}
 	if t.json {
 		return printJSON(t.con.out, t.results)
 	}
@@ -105,6 +111,31 @@ func (t *testRunner) printSummary() error {
 	return err
 }
 
+// checkJUnitPath returns an error if the report would replace anything but an earlier report.
+func (t *testRunner) checkJUnitPath() error {
+	if t.junit == "-" {
+		if t.json {
+			return errors.New("--json and --junit - both write to standard output; give --junit a file")
+		}
+		return nil
+	}
+
+	info, err := os.Stat(t.junit)
+	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
+		return nil
+	}
+
+	content, err := os.ReadFile(t.junit)
+	if err != nil {
+		return fmt.Errorf("check the file of --junit: %w", err)
+	}
+	if !results.IsJUnit(content) {
+		return fmt.Errorf("--junit would overwrite %s, which is not a JUnit report; "+
+			"name the report first, as in divvy test --junit report.xml PATH", t.junit)
+	}
+	return nil
+}
+
 func (t *testRunner) writeJUnit() error {
 	if t.junit == "" {
 		return nil
@@ -112,6 +143,11 @@ func (t *testRunner) writeJUnit() error {
 
 	report, err := t.results.EncodeJUnit()
 	if err != nil {
+		return err
+	}
+
+	if t.junit == "-" {
+		_, err := t.con.out.Write(report)
 		return err
 	}
 	if err := os.WriteFile(t.junit, report, 0o666); err != nil {
@@ -177,7 +213,7 @@ func (t *testRunner) runFile(ctx context.Context, file string) error {
 
 	config, err := loadOffline(t.con, t.cfg, findConfig(file, suite), nil)
 	if errors.Is(err, errReported) {
-		return errors.New("its configuration is invalid")
+		return fmt.Errorf("its configuration is invalid: %s", formatOneLine(err))
 	}
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/xml"
 	"fmt"
+	"regexp"
 	"strings"
 )
 
@@ -99,6 +100,11 @@ type junitMessage struct {
 	Message string `xml:"message,attr"`
 	Text    string `xml:",chardata"`
 }
+
+var junitStart = regexp.MustCompile(`^\s*(?:<\?xml[^>]*>\s*)?<testsuites?[\s/>]`)
+
+// IsJUnit reports whether content begins as a JUnit report does.
+func IsJUnit(content []byte) bool { return junitStart.Match(content) }
 
 // EncodeJUnit returns a report with a suite for each file. Characters that XML forbids become U+FFFD.
 func (r *Run) EncodeJUnit() ([]byte, error) {

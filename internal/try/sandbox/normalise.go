@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -16,14 +17,18 @@ var (
 	// A line, a target or a profile: an optional time, labels, optional metadata, and any text.
 	labelledItem = regexp.MustCompile(`^\s*(?:(\d{4}-\S+Z)\s+)?` + labelSet + `(?:\s+metadata=` + labelSet + `)?(.*)$`)
 	sampleItem   = regexp.MustCompile(`^\s*([a-zA-Z_:][\w:]*)\s*(?:` + labelSet + `\s*|\s)(\S.*)$`)
+	targetItem   = regexp.MustCompile(`^` + labelSet + `$`)
 	otlpItem     = regexp.MustCompile(`^\s*(span|log|metric)\s+([^{].*=.*)$`)
 
 	labelPair = regexp.MustCompile(`^\s*(` + quotedText + `|[^\s=,"]+)\s*(?:=\s*(` + quotedText + `)\s*)?(?:,\s*|$)`)
 	otlpField = regexp.MustCompile(`^\s*([^=]+?)\s*=\s*(` + quotedText + `|\S*)`)
+
+	needlessQuotes = regexp.MustCompile(`^"([a-zA-Z_:][\w:]*)"$`)
 )
 
 // normaliseOutput returns lines in the form that Run prints, so that the order and spacing of labels
-// and attributes do not matter, nor does the order of samples and data points.
+// and attributes do not matter, nor do the spelling of numbers and the order of samples, data points
+// and targets.
 func normaliseOutput(lines []string) []string {
 	var ordered, unordered, failures []string
 	for _, line := range trimLines(lines) {
@@ -40,6 +45,11 @@ func normaliseOutput(lines []string) []string {
 		}
 	}
 
+	hasOtherItems := slices.ContainsFunc(ordered, func(item string) bool { return !targetItem.MatchString(item) })
+	if !hasOtherItems {
+		slices.Sort(ordered)
+	}
+
 	slices.Sort(unordered)
 	return slices.Concat(ordered, unordered, failures)
 }
@@ -47,12 +57,11 @@ func normaliseOutput(lines []string) []string {
 // normaliseItem leaves the text of a log line, and anything that it cannot parse, unchanged.
 func normaliseItem(line string) (_ string, isSample bool) {
 	if m := otlpItem.FindStringSubmatch(line); m != nil {
-		return m[1] + " " + sortFields(m[2]), m[1] == "metric"
+		return m[1] + " " + normaliseFields(m[2]), m[1] == "metric"
 	}
 
 	if m := sampleItem.FindStringSubmatch(line); m != nil {
-		series := m[1] + sortLabels(m[2], ",")
-		return strings.TrimSuffix(series, "{}") + " " + m[3], true
+		return formatSample(`"`+m[1]+`",`+m[2], m[3]), true
 	}
 
 	m := labelledItem.FindStringSubmatch(line)
@@ -61,8 +70,11 @@ func normaliseItem(line string) (_ string, isSample bool) {
 	}
 
 	pairs, _ := splitPairs(labelPair, m[2])
-	if slices.ContainsFunc(pairs, pair.isMetricName) {
-		return sortLabels(m[2], ",") + " " + strings.TrimSpace(m[4]), true
+	_, err := strconv.ParseFloat(strings.TrimSpace(m[4]), 64)
+	hasOnlyNumber := err == nil && m[1] == "" && m[3] == ""
+	hasNameLabel := slices.ContainsFunc(pairs, pair.isNameLabel)
+	if slices.ContainsFunc(pairs, pair.isMetricName) || (hasNameLabel && hasOnlyNumber) {
+		return formatSample(m[2], strings.TrimSpace(m[4])), true
 	}
 
 	item := strings.TrimSpace(m[1] + " " + sortLabels(m[2], ", "))
@@ -72,11 +84,55 @@ func normaliseItem(line string) (_ string, isSample bool) {
 	return item + m[4], false
 }
 
+// formatSample returns a sample as prometheus.echo prints it. The labels include the metric name.
+func formatSample(labels, value string) string {
+	value = formatNumber(value, 'g')
+	pairs, ok := splitPairs(labelPair, labels)
+	if !ok {
+		return "{" + labels + "} " + value
+	}
+
+	name := ""
+	var others []pair
+	for _, p := range pairs {
+		if p.isNameLabel() {
+			p = pair{name: p.value}
+		}
+
+		unquoted := needlessQuotes.ReplaceAllString(p.name, "$1")
+		switch {
+		case !p.isMetricName():
+			others = append(others, pair{unquoted, p.value})
+		case name == "" && unquoted != p.name:
+			name = unquoted
+		default:
+			others = append(others, p)
+		}
+	}
+
+	series := name + formatLabels(others, ",")
+	return strings.TrimSuffix(series, "{}") + " " + value
+}
+
+// formatNumber returns a number in a format of strconv.FormatFloat, and any other text unchanged.
+func formatNumber(text string, format byte) string {
+	number, err := strconv.ParseFloat(text, 64)
+	switch {
+	case err != nil:
+		return text
+	case number == 0:
+		return "0" // also for -0
+	}
+	return strconv.FormatFloat(number, format, -1, 64)
+}
+
 // A pair is a label or a field as it is written, with its quotes.
 type pair struct{ name, value string }
 
 // isMetricName reports whether p is the quoted name of a series, as in {"http.requests",code="200"}.
 func (p pair) isMetricName() bool { return p.value == "" }
+
+func (p pair) isNameLabel() bool { return p.sortKey() == "__name__" }
 
 func (p pair) String() string {
 	if p.value == "" {
@@ -115,17 +171,28 @@ func formatPairs(pairs []pair) (texts []string) {
 // sortLabels returns the labels in text sorted by name, in braces.
 func sortLabels(text, separator string) string {
 	if pairs, ok := splitPairs(labelPair, text); ok {
-		slices.SortStableFunc(pairs, func(a, b pair) int { return cmp.Compare(a.sortKey(), b.sortKey()) })
-		text = strings.Join(formatPairs(pairs), separator)
+		return formatLabels(pairs, separator)
 	}
 	return "{" + text + "}"
 }
 
-// sortFields sorts the fields of an OTLP item.
-func sortFields(text string) string {
+func formatLabels(pairs []pair, separator string) string {
+	slices.SortStableFunc(pairs, func(a, b pair) int { return cmp.Compare(a.sortKey(), b.sortKey()) })
+	return "{" + strings.Join(formatPairs(pairs), separator) + "}"
+}
+
+// normaliseFields sorts the fields of an OTLP item, and gives their numbers one spelling.
+func normaliseFields(text string) string {
 	pairs, ok := splitPairs(otlpField, text)
 	if !ok {
 		return text
+	}
+
+	for i, p := range pairs {
+		// A float64 cannot hold every integer.
+		if _, err := strconv.ParseInt(p.value, 10, 64); err != nil {
+			pairs[i].value = formatNumber(p.value, 'f')
+		}
 	}
 
 	fields := formatPairs(pairs)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestCompareIgnoresOnlyOrderAndSpacingOfLabels(t *testing.T) {
+func TestCompareIgnoresOnlyOrderAndSpelling(t *testing.T) {
 	f := func(wantEqual bool, expected, actual string) {
 		t.Helper()
 		diff := (&Test{Output: &expected}).Compare(splitLines(actual))
@@ -22,7 +22,22 @@ func TestCompareIgnoresOnlyOrderAndSpacingOfLabels(t *testing.T) {
 	f(true, `2026-01-02T03:04:05Z {b="2",a="1"} metadata={d="",c="3"} x`,
 		`2026-01-02T03:04:05Z {a="1", b="2"} metadata={c="3", d=""} x`)
 	f(true, `span kind = 2  attributes.a b="x y" name="n"`, `span name="n" attributes.a b="x y" kind=2`)
+	f(true, `m{a="1"} 12345678901`, `m{a="1"} 1.2345678901e+10`)
+	f(true, "a 1.0\nb nan\nc Inf\nd -0", "a 1\nb NaN\nc +Inf\nd 0")
+	f(true, `{a="1", __name__="m"} 1.0`, `m{a="1"} 1`)
+	f(true, `{"m", "a"="1"} 1`, `m{a="1"} 1`)
+	f(true, `{__name__="m.x"} 1e0`, `{"m.x"} 1`)
+	f(true, "{c=\"1\"}\n{a=\"2\"}", "{a=\"2\"}\n{c=\"1\"}")
+	f(true, `metric name="m" asDouble=1.50 sum=1e3`, `metric name="m" asDouble=1.5 sum=1000`)
 
+	f(false, `m 12345678902`, `m 1.2345678901e+10`)
+	f(false, `m -Inf`, `m +Inf`)
+	f(false, `m{a="1.0"} 1`, `m{a="1"} 1`)
+	f(false, `m{__name__="n"} 1`, `m 1`)
+	f(false, `{a="1"} 1.0`, `{a="1"} 1`)
+	f(false, "{}\n{} x", "{} x\n{}")
+	f(false, `span attributes.n=9007199254740993`, `span attributes.n=9007199254740992`)
+	f(false, `log body="1.0"`, `log body="1"`)
 	f(false, `m{a="2",b="1"} 5`, `m{a="1",b="2"} 5`)
 	f(false, `m{a="1"} 5`, `m{a="1"} 6`)
 	f(false, `{a="x y"}`, `{a="x  y"}`)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -50,7 +51,7 @@ func ParseSuite(text []byte) (*Suite, error) {
 	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	if err := decoder.Decode(&s.root); err != nil && err != io.EOF {
-		return nil, textfile.ExplainError(text, true, err)
+		return nil, cmp.Or(findUnquotedText(text), textfile.ExplainError(text, true, err))
 	}
 	if decoder.Decode(new(yaml.Node)) != io.EOF {
 		return nil, errors.New("the file has several documents; put all tests in one list")
@@ -65,6 +66,36 @@ func ParseSuite(text []byte) (*Suite, error) {
 		return nil, errors.New("the file has no tests; divvy doc test-changes describes the format")
 	}
 	return s, nil
+}
+
+// textField matches the key input or output, and the first line of its value.
+var textField = regexp.MustCompile(`(?m)^ *(?:- +)?(input|output):\s+\S.*`)
+
+// findUnquotedText returns an error for an input or output that is the first syntax error of a file,
+// or nil. The parser's own error names the start of the enclosing block instead.
+func findUnquotedText(text []byte) error {
+	parse := func(part []byte) error { return yaml.Unmarshal(part, new(yaml.Node)) }
+
+	for _, at := range textField.FindAllSubmatchIndex(text, -1) {
+		start, end := at[0], at[1]
+		if parse(text[start:end]) == nil || parse(text[:start]) != nil {
+			continue
+		}
+
+		// A quoted text may continue on the next line.
+		err := parse(text[:end])
+		if err == nil || strings.Contains(err.Error(), "unexpected end of stream") {
+			continue
+		}
+
+		line := 1 + bytes.Count(text[:start], []byte("\n"))
+		return newNotTextError(line, string(text[at[2]:at[3]]))
+	}
+	return nil
+}
+
+func newNotTextError(line int, key string) error {
+	return fmt.Errorf(`line %d: %s must be text; write "%[2]s: |" and indent the lines below it`, line, key)
 }
 
 // UnmarshalYAML implements yaml.Unmarshaler.
@@ -95,7 +126,7 @@ func checkKeys(node *yaml.Node, known ...string) error {
 		case !slices.Contains(known, key.Value) && key.Value != "<<":
 			return fmt.Errorf("line %d: unknown key %q; use %s", key.Line, key.Value, strings.Join(known, ", "))
 		case isText && len(value.Content) > 0:
-			return fmt.Errorf(`line %d: %s must be text; write "%[2]s: |" and indent the lines below it`, key.Line, key.Value)
+			return newNotTextError(key.Line, key.Value)
 		}
 	}
 	return nil
