@@ -20,6 +20,7 @@ var closingBrackets = map[token.Token]token.Token{
 func (t tokenizedSource) findUnmatchedBracket() (syntaxError, bool) {
 	var open []lexeme
 	var guess syntaxError
+	var guessedKind token.Token
 	guessed := false
 
 	for i, w := range t.tokens {
@@ -27,6 +28,7 @@ func (t tokenizedSource) findUnmatchedBracket() (syntaxError, bool) {
 		canGuess := last >= 0 && !guessed
 		if canGuess && t.startsLine(w) && t.isOutsideBracket(i, open[last]) {
 			guess = t.describeUnclosed(open[last], w)
+			guessedKind = open[last].tok
 			guessed = true
 		}
 
@@ -38,6 +40,9 @@ func (t tokenizedSource) findUnmatchedBracket() (syntaxError, bool) {
 			switch {
 			case last >= 0 && matches(open[last]):
 				open = open[:last]
+
+				// If all brackets of its kind are closed, only the indentation was unusual.
+				guessed = guessed && slices.ContainsFunc(open, func(o lexeme) bool { return o.tok == guessedKind })
 			case slices.ContainsFunc(open, matches) && guessed:
 				return guess, true
 			case slices.ContainsFunc(open, matches):
@@ -73,12 +78,12 @@ func (t tokenizedSource) isOutsideBracket(i int, o lexeme) bool {
 	}
 
 	line, _ := t.lineRange(o.offset)
-	here, _ := t.lineRange(w.offset)
+	here, end := t.lineRange(w.offset)
 	indent := len(t.source[line:]) - len(bytes.TrimLeft(t.source[line:], " \t"))
 	if w.tok == closingBrackets[o.tok] {
 		return w.offset-here < indent
 	}
-	return w.offset-here <= indent && blockHeaderPattern.Match(t.source[w.offset:])
+	return w.offset-here <= indent && blockHeaderPattern.Match(t.source[w.offset:end])
 }
 
 // blockTitlePattern matches the name and label before a block's opening bracket.

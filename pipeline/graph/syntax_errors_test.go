@@ -37,6 +37,9 @@ func TestSyntaxErrorsSuggestFix(t *testing.T) {
 	f("a {\n\tb = [1\n\tc = 2\n}", `2:6-6 this [ is not closed; write ] before line 3`)
 	f("a {\n\tb = [{c = 1]\n}", `2:7-7 this { is not closed; write } before this ]`)
 	f("a {\n}\n}\n", `3:1-1 this } is unmatched; remove it, or add the opening bracket`)
+	f("a {\n b = [{c = 1},\n{c = 2},\n]\n}\nbogus {", `6:1-7 the block bogus is not closed; write } at its end`)
+	f("a {\n b {\n}\n}\nbogus {", `5:1-7 the block bogus is not closed; write } at its end`)
+	f("a {\n b = [{c = 1},\n{c = 2},\n]\n\nd {\n}", `1:1-3 the block a is not closed; write } before line 6`)
 	// Syntax from other languages.
 	f("a {\n\tb = 1,\n\tc = 2;\n}", `2:7-7 remove this comma; arguments in a block are separated by line breaks`,
 		`3:7-7 remove the semicolon; an argument ends with its line`)
