@@ -50,7 +50,7 @@ func (m *clusterMember) awaitReadyToJoin(ctx context.Context) {
 			log.Warn("waiting to join the cluster: some components are not ready here, but run on other nodes",
 				"components", strings.Join(elsewhere, ", "))
 		case m.lacksOnlyTargets(missing):
-			log.Info("joining the cluster although discovery has found no targets for some components",
+			log.Info("joining the cluster although some components have no targets",
 				"components", strings.Join(missing, ", "))
 			return
 		default:
@@ -64,20 +64,18 @@ func (m *clusterMember) awaitReadyToJoin(ctx context.Context) {
 	}
 }
 
-// lacksOnlyTargets reports whether discovery has finished, and the components with these IDs are
-// not primed only because it has found no targets for them.
+// lacksOnlyTargets reports whether all discovery has finished, and the components with these IDs
+// are not primed only because their lists of targets are empty.
 func (m *clusterMember) lacksOnlyTargets(ids []string) bool {
-	hasDiscovery := false
 	for _, d := range pipeline.ComponentsAs[discoverer](m.inventory.pipeline) {
 		if !d.HasFoundAll() {
 			return false
 		}
-		hasDiscovery = true
 	}
 
 	readers := maps.Collect(pipeline.ComponentsAs[targetReader](m.inventory.pipeline))
 	hasOtherReason := func(id string) bool { return readers[id] == nil || !readers[id].AwaitsTargets() }
-	return hasDiscovery && !slices.ContainsFunc(ids, hasOtherReason)
+	return !slices.ContainsFunc(ids, hasOtherReason)
 }
 
 // awaitPrimed returns nil when unprimed returns no IDs or ctx is done. It returns the remaining IDs

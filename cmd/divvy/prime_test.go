@@ -48,3 +48,18 @@ prometheus.scrape "f" {
 `, file), asNode("a"))
 	waitFor(t, primeTimeout*3/4, "it serves", c.isReady)
 }
+
+func TestNodeIsReadyIfTheListOfTargetsIsEmpty(t *testing.T) {
+	t.Parallel()
+	c := startCollector(t, `
+prometheus.scrape "none" {
+	targets    = []
+	forward_to = []
+
+	clustering {
+		enabled = true
+	}
+}
+`, asNode("a"))
+	waitFor(t, primeTimeout*3/4, "it serves", c.isReady)
+}
