@@ -127,9 +127,15 @@ func accountRow(name string, a accounting.Account, lastError string) []cell {
 		unit = "targets now"
 	}
 
-	row := []cell{{name, badIf(lastError != "")}, {text: unit}}
 	lost := max(r.Failed-r.Returned, 0)
-	values := []float64{r.In(), r.Forwarded(), r.Merged, r.Dropped, lost, r.Returned, r.Errors, float64(a.Counts.Held)}
+	failures := r.Errors
+	if a.Unit == accounting.Scrapes { // a failed scrape yields no data that could be lost
+		failures += lost
+		lost = 0
+	}
+
+	row := []cell{{name, badIf(lastError != "")}, {text: unit}}
+	values := []float64{r.In(), r.Forwarded(), r.Merged, r.Dropped, lost, r.Returned, failures, float64(a.Counts.Held)}
 	for _, value := range values {
 		row = append(row, cell{text: human.Short(value)})
 	}
