@@ -85,9 +85,14 @@ func newSkipProblem(text string, since time.Time) NodeProblem {
 // configRejected precedes the error in the text about a node that has rejected its configuration.
 const configRejected = "the latest configuration was rejected, and the previous one still runs: "
 
+// configPath matches the names of files in the error of a configuration, which may differ between
+// nodes: before a position, as an absolute path, or by their extension.
+var configPath = regexp.MustCompile(`(?:^|; )[^;]*?(:\d+:\d+: )|(?:^|[\s"])/[^\s":]*|[^\s"]+\.alloy\b`)
+
 // newRejectionProblem returns the problem of a node that has rejected its configuration with err.
 func newRejectionProblem(err string) NodeProblem {
 	p := newWarning(configRejected+err, err, runbookLoadFailed)
+	p.Key = configRejected + configPath.ReplaceAllString(err, "$1")
 	p.Cause = "the configuration was rejected: " + p.Cause
 	return p
 }
