@@ -44,7 +44,7 @@
 //	checker          derives coverage and drift from briefs, with a targetComparer and a pairChecker
 //	configDiffCache  fetches and keeps the differences between configurations
 //	outageTracker    records since when targets fail
-//	outageExchange   shares these outages with peers
+//	outageExchange   shares these outages and their ends with peers
 //	targetPager      builds pages of targets from the parts that the nodes send
 //	tableLoader      builds the table of all targets, if the nodes disagree
 //	trialRunner      fetches a target from several nodes on request

@@ -41,6 +41,7 @@ type outageExchange struct {
 	arePeersUp func() bool // whether the last briefs have ruled out failing targets
 
 	history outageHistory
+	readers outageReaders
 }
 
 // shareOutages updates this node's outages by calling scanTargets, and polls its peers for theirs,
@@ -133,7 +134,7 @@ func (e *outageExchange) listHandover() []Outage {
 	add := func(list []Outage) {
 		for _, out := range list {
 			key := rowKey{component: out.Component, key: out.Key}
-			if !latest[key].At.After(out.At) {
+			if !latest[key].At.After(out.At) && !e.outages.hasEnded(out) {
 				latest[key] = out
 			}
 		}

@@ -194,10 +194,9 @@ func wasScrapedRecently(t *status.Target, now time.Time) bool {
 func (l *localTargets) measureLoad(targets iter.Seq[*status.Target]) (load Load) {
 	view := l.cfg.View.Load()
 	now := l.cfg.Now()
-	outages := l.outages.snapshot()
+	scan := outageScan{self: l.cfg.Self, view: view, now: now, before: l.outages.snapshot()}
+	scan.superseded = map[rowKey]time.Time{}
 
-	var suspects []*status.Target // the owned targets that are or were down
-	var moved []Outage            // of the targets that have a new owner since their scrape failed here
 	for t := range targets {
 		load.Known++
 		isOwned := isOwnedBy(t, view, l.cfg.Self, now)
@@ -205,21 +204,9 @@ func (l *localTargets) measureLoad(targets iter.Seq[*status.Target]) (load Load)
 			load.Owned++
 		}
 
-		// An outage moves at the effective time of a change. When the change is announced, the next
-		// owner may not know yet that the outage has ended.
-		known, wasDown := outages[rowKey{component: t.Component, key: t.Key}]
-		isSuspect := (wasDown || t.Health == status.Down) && isOwnedAt(t, view, l.cfg.Self, now)
-		if isSuspect {
-			// The iterator may reuse t, so it is copied.
-			suspects = append(suspects, dropFormerFailure(new(*t), view, now))
-		}
-
+		scan.add(t)
 		if !wasScrapedRecently(t, now) || t.Interval <= 0 {
 			continue
-		}
-		if !isSuspect && t.Health == status.Down {
-			since := cmp.Or(known.Since, t.At)
-			moved = append(moved, Outage{Component: t.Component, Key: t.Key, Since: since, At: t.At, Err: t.Err})
 		}
 
 		load.addServed(t)
@@ -228,7 +215,8 @@ func (l *localTargets) measureLoad(targets iter.Seq[*status.Target]) (load Load)
 		}
 	}
 
-	load.Failing = l.outages.updateOwned(suspects, moved, now)
+	l.outages.recordRecoveries(scan.recoveries, now)
+	load.Failing = l.outages.updateOwned(&scan)
 	if l.cfg.Scrapes != nil {
 		l.outages.resolveStartTimes(l.cfg.Scrapes)
 	}
@@ -261,18 +249,4 @@ func (inv *inventory) copyLoadTo(l *Load) {
 	l.SamplesPerSecond = inv.load.SamplesPerSecond
 	l.BytesPerSecond = inv.load.BytesPerSecond
 	l.Traffic = inv.load.Traffic
-}
-
-// dropFormerFailure returns t without a failure from an earlier time as its owner.
-func dropFormerFailure(t *status.Target, view owner.View, now time.Time) *status.Target {
-	if t.Health != status.Down || !t.Clustered || wasScrapedRecently(t, now) {
-		return t
-	}
-	if since, _ := view.ReignOf(t.Spot(), nextSlot(t, now)); !since.After(t.At) {
-		return t
-	}
-
-	unknown := *t
-	unknown.Health = status.Unknown
-	return &unknown
 }

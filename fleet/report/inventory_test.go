@@ -33,10 +33,14 @@ func TestLocalTargetsAreNotCompared(t *testing.T) {
 func TestFailureFromBeforeAReturnDoesNotCount(t *testing.T) {
 	view := owner.NewView(
 		owner.Member{Name: "a", From: at(0), Until: at(10)}, owner.Member{Name: "b", From: at(10), Until: at(100)}, owner.Member{Name: "a", From: at(100)})
-	for scraped, want := range map[int]string{9: status.Unknown, 101: status.Down} {
+	for scraped, want := range map[int]int{9: 0, 101: 1} {
 		target := status.Target{Clustered: true, Interval: interval, Health: status.Down, Scrape: status.Scrape{At: at(scraped)}}
-		if got := dropFormerFailure(&target, view, at(120)).Health; got != want {
-			t.Errorf("a target that failed at %d is %s", scraped, got)
+		r := New(Config{
+			Self: "a", View: cell.New(view), Now: func() time.Time { return at(120) },
+			Targets: func() []status.Target { return []status.Target{target} },
+		})
+		if got := r.local.loadSummary().load.Failing; got != want {
+			t.Errorf("after a failure at %d, %d targets are down", scraped, got)
 		}
 	}
 }

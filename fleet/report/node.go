@@ -43,6 +43,8 @@ type Node struct {
 	Targets    []Digest           `json:"targets"`
 	Events     []Event            `json:"events"` // the latest, oldest first
 
+	Down []DownGroup `json:"down,omitempty"` // the largest groups of Load.Failing; nil from an older build
+
 	Locality owner.Locality `json:"locality,omitzero"` // the value of its flag
 	Pairs    []PairCoverage `json:"pairs,omitempty"`   // its disagreements with peers about shared discovery
 

@@ -37,6 +37,7 @@ const (
 type Outage struct {
 	Component string    `json:"c"`
 	Key       owner.Key `json:"k,string"`
+	Job       string    `json:"j,omitempty"` // empty from an older build
 	Since     time.Time `json:"s"`           // the first scrape that failed
 	At        time.Time `json:"a"`           // the latest scrape that failed
 	Err       string    `json:"e,omitempty"` // its error
@@ -52,7 +53,18 @@ type outageTracker struct {
 	unresolved []rowKey        // keys of known whose exact start is still to be looked up
 	own        []Outage        // outages of clustered targets at the last updateOwned
 	failing    map[rowKey]bool // all owned targets that were down then
+	groups     []DownGroup     // of failing; immutable
+
+	// superseded has the start of each failed scrape of this node whose next slot was another node's.
+	// The View does not keep former owners for long enough to tell. The map is immutable.
+	superseded map[rowKey]time.Time
+
+	recoveredAt map[rowKey]time.Time // the latest known recovery of each target
+	unannounced []recovery           // observed here, and not yet sent to peers
+	updated     chan struct{}        // receives a value after updateOwned
 }
+
+func newOutageTracker() *outageTracker { return &outageTracker{updated: make(chan struct{}, 1)} }
 
 // updateTargetLocked updates and returns the outage of an owned target, or false if the target is
 // not down. A more recent observation by a peer takes precedence. The caller must hold mu.
@@ -74,6 +86,7 @@ func (o *outageTracker) updateTargetLocked(t *status.Target, now time.Time) (Out
 		}
 	}
 
+	known.Job = NameJob(t)
 	known.At = t.At
 	known.Err = t.Err
 	known.updatedAt = now
@@ -87,19 +100,21 @@ func (o *outageTracker) updateTargetLocked(t *status.Target, now time.Time) (Out
 }
 
 // updateOwned records the outages of the owned targets for peers to request, and returns their
-// number. Peers also get the outages in moved, because an outage that is not listed has ended.
-func (o *outageTracker) updateOwned(owned []*status.Target, moved []Outage, now time.Time) (down int) {
+// number. Peers also get the moved outages, because an outage that is not listed has ended.
+func (o *outageTracker) updateOwned(scan *outageScan) int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
-	o.own = moved
+	var down []Outage
+	o.own = scan.moved
+	o.superseded = scan.superseded
 	o.failing = map[rowKey]bool{}
-	for _, t := range owned {
+	for _, t := range scan.suspects {
 		if t.Health != status.Down && len(o.known) == 0 {
 			continue
 		}
-		if out, isDown := o.updateTargetLocked(t, now); isDown {
-			down++
+		if out, isDown := o.updateTargetLocked(t, scan.now); isDown {
+			down = append(down, out)
 			o.failing[rowKey{component: t.Component, key: t.Key}] = true
 			if t.Clustered {
 				o.own = append(o.own, out)
@@ -113,7 +128,13 @@ func (o *outageTracker) updateOwned(owned []*status.Target, moved []Outage, now 
 		})
 		o.own = o.own[:maxOutages]
 	}
-	return down
+	o.groups = groupOutages(down)
+
+	select {
+	case o.updated <- struct{}{}:
+	default:
+	}
+	return len(down)
 }
 
 // resolveStartTimes looks up the first failed scrape of each new outage. Several scrapes may have
@@ -159,6 +180,9 @@ func (o *outageTracker) mergePeerOutages(lists []nodeResponse[[]Outage], now tim
 	for _, list := range lists {
 		for _, out := range list.value {
 			key := rowKey{component: out.Component, key: out.Key}
+			if o.recoveredAt[key].After(out.At) {
+				continue
+			}
 			if known, ok := o.known[key]; !ok || out.At.After(known.At) {
 				out.updatedAt = now
 				out.source = list.node
@@ -196,7 +220,8 @@ func (o *outageTracker) forgetRecovered(lists []nodeResponse[[]Outage], now time
 	})
 }
 
-// hasForeignOutages reports whether any known outage was received from a peer.
+// hasForeignOutages reports whether any known outage was received from a peer, or may have
+// continued there.
 func (o *outageTracker) hasForeignOutages() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -206,7 +231,7 @@ func (o *outageTracker) hasForeignOutages() bool {
 			return true
 		}
 	}
-	return false
+	return len(o.superseded) > 0
 }
 
 // findOldestStart returns the start of the oldest outage of an owned target, or zero.
@@ -234,11 +259,11 @@ func (o *outageTracker) isEmpty() bool {
 	return len(o.own) == 0
 }
 
-// snapshot returns a copy of all known outages.
-func (o *outageTracker) snapshot() map[rowKey]Outage {
+// snapshot returns a copy of what is known about outages.
+func (o *outageTracker) snapshot() outageSnapshot {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return maps.Clone(o.known)
+	return outageSnapshot{known: maps.Clone(o.known), recoveredAt: maps.Clone(o.recoveredAt), superseded: o.superseded}
 }
 
 // correctStartTimes corrects the start of outages that this node found before the handover arrived.

@@ -99,7 +99,7 @@ func (p *targetPager) buildPagePart(m matcher) pagePart {
 	part := pagePart{Digests: p.local.markPartial(inv.digests()), View: hashView(view, now)}
 	part.Jobs = newJobCounts(m.Query)
 
-	down := p.outages.snapshot()
+	outages := p.outages.snapshot()
 	first := topK{size: m.Offset + m.Limit, compare: m.compareFunc()}
 	row := new(targetRow) // reused until first retains it
 	absent := m.requiredLabels()
@@ -122,9 +122,7 @@ func (p *targetPager) buildPagePart(m matcher) pagePart {
 			}
 
 			*row = targetRow{Target: *t}
-			if out, ok := down[rowKey{component: t.Component, key: t.Key}]; ok {
-				row.applyOutage(out)
-			}
+			outages.applyTo(row)
 			part.Counts.add(row.Health, 1)
 			part.Jobs.addTarget(&row.Target)
 

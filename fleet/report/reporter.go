@@ -167,7 +167,7 @@ func (r *Reporter) createParts() {
 	cfg := &r.cfg
 	r.poller = &poller{cfg: cfg}
 	r.timeline = &timeline{busy: cfg.Busy}
-	r.outages = &outageTracker{}
+	r.outages = newOutageTracker()
 	r.losses = &lossTracker{}
 	r.volume = &volumeMeter{cfg: cfg}
 	r.proposer = &proposer{meter: r.volume, poller: r.poller}
@@ -213,6 +213,7 @@ func (r *Reporter) Node() Node {
 	n.Targets = r.local.markPartial(inv.digests())
 	n.Pairs = r.lastCheck.Load().pairs
 	inv.copyLoadTo(&n.Load)
+	n.Down = r.outages.groupFailing()
 	n.Events = r.timeline.listRecentEvents(r.cfg.Now())
 
 	if n.Config.Hash == "" && r.cfg.ConfigHash != nil {

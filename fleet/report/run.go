@@ -14,6 +14,7 @@ func (r *Reporter) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { r.runRefreshLoop(ctx) })
 	wg.Go(func() { r.outageExchange.shareOutages(ctx, r.scanTargets) })
+	wg.Go(func() { r.outageExchange.announceRecoveries(ctx, r.scanTargets) })
 	wg.Go(func() { r.logs.followPeerLogs(ctx) })
 	defer wg.Wait()
 

@@ -112,30 +112,6 @@ func listAbsenceProblems(f *Fleet) (list []Problem) {
 	return list
 }
 
-// listTargetProblems returns one problem if any targets are down.
-func listTargetProblems(nodes []Node) []Problem {
-	p := Problem{About: AboutTargets, Severity: SeverityWarning, Runbook: runbookTargetsDown}
-	var down, total int
-	var owners []string
-	for i := range nodes {
-		load := &nodes[i].Load
-		total += load.Owned
-		if load.Failing > 0 {
-			down += load.Failing
-			owners = append(owners, nodes[i].Name)
-			p.Since = chooseEarlier(p.Since, load.FailingSince)
-		}
-	}
-	if down == 0 {
-		return nil
-	}
-
-	p.Text = fmt.Sprintf("%s of %s down", words.Number(down), words.Count(total, "target"))
-	p.Cause = p.Text
-	p.Nodes = NewNodeSet(owners...)
-	return []Problem{p}
-}
-
 // listDriftProblems returns a problem for each difference between configurations.
 func listDriftProblems(drift []Drift) (list []Problem) {
 	for _, d := range drift {

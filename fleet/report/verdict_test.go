@@ -91,8 +91,9 @@ func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 			}
 			time.Sleep(interval)
 		}
+		const text = "11 of 59 targets down in job j: connection refused"
 		down := Problem{
-			Text: "11 of 59 targets down", About: AboutTargets, Severity: SeverityWarning, Cause: "11 of 59 targets down",
+			Text: text, About: AboutTargets, Severity: SeverityWarning, Cause: text,
 			Since: began.UTC(), Nodes: NewNodeSet("a", "b", "c"), Runbook: runbookTargetsDown,
 		}
 		check(down)

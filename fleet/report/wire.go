@@ -31,6 +31,7 @@ import (
 //	{"want":"marks","component":…}  []coverage.Mark
 //	{"want":"history"}              []History
 //	{"want":"outages"}              []Outage
+//	{"want":"recovered",…}          {}
 //	{"want":"logs","logs":…}        LogPage
 //	{"want":"trial","component":…}  status.Scrape
 //	{"want":"pair","partner":…}     brief
@@ -63,6 +64,7 @@ type request struct {
 	Limit   int              `json:"limit,omitempty"`
 
 	Candidates []volume.Candidate `json:"candidates,omitempty"` // with groups
+	Recoveries []recovery         `json:"recoveries,omitempty"` // with recovered
 
 	BySignal bool `json:"bySignal,omitempty"` // with balance
 }
@@ -92,6 +94,7 @@ const (
 	wantConfig  = "config"
 
 	wantLocalLogs = "local-logs"
+	wantRecovered = "recovered"
 	wantFamilies  = "families"
 	wantGroups    = "groups"
 	wantShapes    = "shapes"
@@ -149,7 +152,7 @@ func (l *localTargets) listServed() servedTargets {
 	inv := l.loadInventory()
 	view := l.cfg.View.Load()
 	now := l.cfg.Now()
-	down := l.outages.snapshot()
+	outages := l.outages.snapshot()
 
 	out := servedTargets{Digests: inv.digests(), Targets: []servedTarget{}}
 	for i := range inv.sets {
@@ -161,9 +164,7 @@ func (l *localTargets) listServed() servedTargets {
 			}
 
 			row := targetRow{Target: *t}
-			if outage, ok := down[rowKey{component: t.Component, key: t.Key}]; ok {
-				row.applyOutage(outage)
-			}
+			outages.applyTo(&row)
 			s.setLastScrape(&row)
 			out.Targets = append(out.Targets, s)
 		}
@@ -172,10 +173,14 @@ func (l *localTargets) listServed() servedTargets {
 }
 
 // Answer handles a peer's request and returns the encoded response. See Config.Ask.
-func (r *Reporter) Answer(ctx context.Context, _ string, body []byte) ([]byte, error) {
+func (r *Reporter) Answer(ctx context.Context, peer string, body []byte) ([]byte, error) {
 	var req request
 	if err := json.Unmarshal(body, &req); err != nil {
 		return nil, fmt.Errorf("decode request: %w", err)
+	}
+
+	if req.Want == wantOutages && !req.Handover {
+		r.outageExchange.readers.add(peer, r.cfg.Now())
 	}
 
 	response, err := r.handleRequest(ctx, req)
@@ -218,6 +223,9 @@ func (r *Reporter) handleRequest(ctx context.Context, req request) (any, error) 
 		}
 		r.local.loadSummary() // updates the outages
 		return r.outages.listOwned(), nil
+	case wantRecovered:
+		r.outages.endOutages(req.Recoveries)
+		return struct{}{}, nil
 	case wantLogs:
 		if req.Logs == nil {
 			return nil, errors.New("a list of logs needs a query")

@@ -1,0 +1,126 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/divvy-collector/divvy/fleet/report/words"
+)
+
+// maxDownGroups limits the groups that a node reports. The largest ones have priority.
+const maxDownGroups = 20
+
+// A DownGroup counts the targets of one job that are down with the same error.
+type DownGroup struct {
+	Job   string `json:"job"`   // empty: not known
+	Err   string `json:"error"` // without the parts that differ between targets
+	Count int    `json:"count"`
+}
+
+// groupFailing returns the largest groups of the owned targets that are down.
+func (o *outageTracker) groupFailing() []DownGroup {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.groups
+}
+
+// groupOutages returns the largest groups of outages, the largest first.
+func groupOutages(list []Outage) (groups []DownGroup) {
+	counts := map[DownGroup]int{}
+	for _, out := range list {
+		counts[DownGroup{Job: out.Job, Err: summariseScrapeError(out.Err)}]++
+	}
+
+	for g, count := range counts {
+		g.Count = count
+		groups = append(groups, g)
+	}
+	slices.SortFunc(groups, func(a, b DownGroup) int {
+		return cmp.Or(b.Count-a.Count, cmp.Compare(a.Job, b.Job), cmp.Compare(a.Err, b.Err))
+	})
+	return groups[:min(len(groups), maxDownGroups)]
+}
+
+// summariseScrapeError returns the error of a scrape without the address of its target.
+func summariseScrapeError(err string) string {
+	if _, status, ok := strings.Cut(err, "HTTP status "); ok {
+		return fmt.Sprintf("HTTP %.3s", status)
+	}
+	return shortenCause(cutErrorContext(err))
+}
+
+// listTargetProblems returns one problem if any targets are down.
+func listTargetProblems(nodes []Node) []Problem {
+	p := Problem{About: AboutTargets, Severity: SeverityWarning, Runbook: runbookTargetsDown}
+	var down, total int
+	var owners []string
+	var groups []DownGroup
+	for i := range nodes {
+		load := &nodes[i].Load
+		total += load.Owned
+		if load.Failing > 0 {
+			down += load.Failing
+			owners = append(owners, nodes[i].Name)
+			groups = append(groups, nodes[i].Down...)
+			p.Since = chooseEarlier(p.Since, load.FailingSince)
+		}
+	}
+	if down == 0 {
+		return nil
+	}
+
+	share := fmt.Sprintf("%s of %s down", words.Number(down), words.Count(total, "target"))
+	p.Text = share + describeDownJobs(groups, down) + describeCommonError(groups, down)
+	p.Cause = shortenCause(p.Text)
+	p.Nodes = NewNodeSet(owners...)
+	return []Problem{p}
+}
+
+// describeDownJobs returns a phrase such as " in job db". The groups may not cover all targets that
+// are down.
+func describeDownJobs(groups []DownGroup, down int) string {
+	jobs := map[string]bool{}
+	covered := 0
+	for _, g := range groups {
+		if g.Job != "" {
+			jobs[g.Job] = true
+			covered += g.Count
+		}
+	}
+
+	names := slices.Collect(maps.Keys(jobs))
+	switch {
+	case len(names) == 0:
+		return ""
+	case len(names) == 1 && covered < down:
+		return fmt.Sprintf(", %s of them in job %.100s", words.Number(covered), names[0])
+	case len(names) == 1:
+		return fmt.Sprintf(" in job %.100s", names[0])
+	case covered < down:
+		return " in at least " + words.Count(len(names), "job")
+	}
+	return " in " + words.Count(len(names), "job")
+}
+
+// describeCommonError returns the most common error, with its frequency unless all targets have it.
+func describeCommonError(groups []DownGroup, down int) string {
+	counts := map[string]int{}
+	for _, g := range groups {
+		if g.Err != "" {
+			counts[g.Err] += g.Count
+		}
+	}
+	if len(counts) == 0 {
+		return ""
+	}
+
+	byCount := func(a, b string) int { return counts[a] - counts[b] }
+	common := slices.MaxFunc(slices.Sorted(maps.Keys(counts)), byCount)
+	if counts[common] < down {
+		return fmt.Sprintf(", %s with: %s", words.Number(counts[common]), common)
+	}
+	return ": " + common
+}

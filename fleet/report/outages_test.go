@@ -1,0 +1,89 @@
+package report
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// expectNoTargetDown checks the status and the list of targets of a node.
+func (tn *testNode) expectNoTargetDown(t *testing.T) {
+	t.Helper()
+	time.Sleep(2 * cacheTTL)
+	if got := tn.Node().Load.Failing; got > 0 {
+		t.Errorf("%d targets fail", got)
+	}
+
+	page, err := tn.Targets(t.Context(), Query{Health: status.Down})
+	if err != nil || page.Matched > 0 {
+		t.Errorf("%d targets are listed as down: %v", page.Matched, err)
+	}
+}
+
+// The owner dies between two polls, and nobody has asked for its status.
+func TestDeathAfterAnOutageRevivesNoOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, "a", "b")
+		w.setTargets(func(string) []string { return newAddresses(20) })
+		defer w.run()()
+
+		for range 2*outagePollInterval/time.Second + 1 {
+			time.Sleep(time.Second)
+			w.nodes["b"].scrape(20)
+		}
+		time.Sleep(time.Second)
+		w.nodes["b"].scrape(0)
+		time.Sleep(3 * cacheTTL)
+
+		died := time.Now()
+		w.nodes["b"].stopped.Store(true)
+		w.changeMember("b", func(p *Peer) {
+			p.Down = true
+			p.Gone = true
+			p.DownAt = died
+		}, func(m *owner.Member) { m.Until = died })
+		w.nodes["a"].expectNoTargetDown(t)
+	})
+}
+
+func TestFormerFailureDoesNotCountAfterTheViewHasForgottenTheOtherOwner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, "a")
+		w.setTargets(func(string) []string { return newAddresses(20) })
+		defer w.run()()
+
+		a := w.nodes["a"]
+		a.scrape(20)
+		time.Sleep(time.Millisecond)
+		start := time.Now()
+		a.view.Set(owner.NewView(owner.Member{Name: "b"}))
+		time.Sleep(2 * outagePollInterval)
+
+		a.view.Set(owner.NewView(owner.Member{Name: "a", From: start.Add(-time.Hour)}))
+		a.expectNoTargetDown(t)
+	})
+}
+
+func TestTargetProblemNamesJobsAndTheCommonError(t *testing.T) {
+	f := func(want string, down int, outages ...Outage) {
+		t.Helper()
+		node := Node{Name: "a", Load: Load{Owned: 9, Failing: down}, Down: groupOutages(outages)}
+		if got := listTargetProblems([]Node{node})[0]; got.Text != want || got.Cause != want {
+			t.Errorf("got %+v; want %q", got, want)
+		}
+	}
+	db := Outage{Job: "db", Err: "server returned HTTP status 500 Internal Server Error"}
+	api1 := Outage{Job: "api", Err: `Get "http://h1/": dial tcp h1:80: connect: connection refused`}
+	api2 := Outage{Job: "api", Err: `Get "http://h2/": dial tcp h2:80: connect: connection refused`}
+
+	f("2 of 9 targets down in job db: HTTP 500", 2, db, db)
+	f("3 of 9 targets down in 2 jobs, 2 with: connection refused", 3, db, api1, api2)
+
+	// Older builds report no groups.
+	f("3 of 9 targets down", 3)
+	f("3 of 9 targets down, 1 of them in job db, 1 with: HTTP 500", 3, db)
+	f("3 of 9 targets down in at least 2 jobs, 1 with: HTTP 500", 3, db, api1)
+}
