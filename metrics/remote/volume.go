@@ -23,28 +23,27 @@ func (w *Writer) AddVolume(b *volume.Builder) {
 	b.AddChurn(&w.churn)
 }
 
-// excludeExistingLocked removes the series of b from the growth if they existed before this node
-// first sent them. The caller must hold the read locks of the tables.
-func (w *Writer) excludeExistingLocked(st *state, b *telemetry.Batch) {
-	var existed func(volume.Origin) bool
-	switch {
-	case b.Source == telemetry.FromFirstScrape:
-		existed = func(volume.Origin) bool { return true }
-	case b.Source == telemetry.FromOther && w.baseline.IsOpen():
-		existed = w.baseline.Admit
-	default:
+// countGrowthLocked counts the series that have their first sample in b, unless they existed before
+// this node sent them. The caller must hold the read locks of the tables.
+func (w *Writer) countGrowthLocked(st *state, b *telemetry.Batch) {
+	isInBaseline := b.Source == telemetry.FromOther && w.baseline.IsOpen()
+	if len(st.older) == 0 && !st.current.table.HasUnsent() {
 		return
 	}
 
-	exclude := func(h telemetry.Handle) {
+	existed := func(o volume.Origin) bool {
+		return b.Source == telemetry.FromFirstScrape || (isInBaseline && w.baseline.Admit(o))
+	}
+	markSent := func(h telemetry.Handle) {
 		if g, n := st.findGeneration(h); g != nil {
-			g.table.ExcludeFromGrowthLocked(n, existed)
+			g.table.MarkSentLocked(n, existed)
 		}
 	}
+
 	for _, s := range b.Samples {
-		exclude(s.Handle)
+		markSent(s.Handle)
 	}
 	for _, s := range b.Histograms {
-		exclude(s.Handle)
+		markSent(s.Handle)
 	}
 }

@@ -56,7 +56,11 @@ func TestOnlyNewSeriesAreGrowth(t *testing.T) {
 		r.Release(held)
 		check("a move to another node", volume.Amount{Added: 5})
 
+		r.Release(resolve("a", 0, 15))
+		check("a scrape that fails", volume.Amount{Added: 5})
+
 		held = resolve("a", 0, 15)
+		check("a scrape that waits for the previous owner", volume.Amount{Count: 15, Added: 5})
 		send(telemetry.FromFirstScrape, held, 1)
 		check("a move back", volume.Amount{Count: 15, Added: 5})
 

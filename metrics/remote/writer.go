@@ -211,7 +211,7 @@ func (w *Writer) Append(b *telemetry.Batch) error {
 	}
 
 	w.moves.observeBatch(b)
-	w.excludeExistingLocked(st, b)
+	w.countGrowthLocked(st, b)
 	w.cfg.Flow.Ledger().ExcludeMarkers(b.CountMarkers)
 	w.metrics.appended.Add(float64(n))
 	w.cfg.Flow.Add(n)

@@ -190,6 +190,9 @@ func (e *statusError) Error() string {
 	if e.text == "" {
 		return "the server returned " + statusText(e.status)
 	}
+	if text := strings.TrimPrefix(e.text, "read the selector: "); strings.HasPrefix(text, "selector ") {
+		return text
+	}
 	return fmt.Sprintf("the server returned %s: %s", statusText(e.status), e.text)
 }
 

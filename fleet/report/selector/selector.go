@@ -7,6 +7,7 @@ package selector
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
@@ -58,12 +59,20 @@ var operators = []struct {
 // or && may replace the comma, == may replace =, and typographic quotes may replace ASCII ones. An
 // empty selector matches all label sets.
 func Parse(text string) (Selector, error) {
-	list, err := parse(normalizeSpace(text))
-	if err != nil {
-		return nil, fmt.Errorf("selector %s: %w", strings.TrimSpace(text), err)
+	plain := normalizeSpace(text)
+	list, err := parse(plain)
+	if err == nil {
+		return list, nil
 	}
-	return list, nil
+
+	if match := trailingText.FindStringSubmatch(plain); match != nil {
+		err = fmt.Errorf("remove %s after the closing brace; only labels can be selected", match[1])
+	}
+	return nil, fmt.Errorf("selector %s: %w", strings.TrimSpace(text), err)
 }
+
+// trailingText matches a selector in braces that is followed by more, such as a line filter or a range.
+var trailingText = regexp.MustCompile(`^[\w: ]*\{(?:[^{}"]|"(?:[^"\\]|\\.)*")*\} *([^} ].*)$`)
 
 // Like reports whether text looks like a selector rather than like text to search
 // for: it begins with a brace, with a metric name and a brace, or with a name and an operator.

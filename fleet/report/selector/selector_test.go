@@ -101,6 +101,9 @@ func TestInvalidSelectorsAreExplained(t *testing.T) {
 		}
 	}
 	f(`{job="api"`, "closing brace")
+	f(`{job="api"} |= "x"`, `remove |= "x" after the closing brace`)
+	f(`up{job="}"}[5m]`, "remove [5m] after")
+	f(`{job="api"} or {job="web"}`, "after the closing brace")
 	f(`{job="api}`, "no closing quote")
 	f(`{job}`, "is not a condition")
 	f(`{="x"}`, "not begin with the name of a label")

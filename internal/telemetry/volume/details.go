@@ -12,13 +12,16 @@ import (
 // maxDetailedMetrics is the number of metrics of a snapshot whose labels are counted.
 const maxDetailedMetrics = 100
 
+// maxOtherValues limits the values of the labels that a node reports beside the top label of a metric.
+const maxOtherValues = 64
+
 // A metricDetail describes the labels of one metric.
 type metricDetail struct {
 	labelBytes int64
-	candidates map[string]*Label // the label with most values of each snapshot or node
+	candidates map[string]*Label // by name
 }
 
-func (t *table) addDetail(row labels.Labels, labelBytes int64, top *Label) {
+func (t *table) addDetail(row labels.Labels, labelBytes int64, candidates []*Label) {
 	if labelBytes == 0 {
 		return
 	}
@@ -30,20 +33,30 @@ func (t *table) addDetail(row labels.Labels, labelBytes int64, top *Label) {
 	}
 	d.labelBytes += labelBytes
 
-	if top == nil {
-		return
+	for _, l := range candidates {
+		if l == nil {
+			continue
+		}
+		if d.candidates[l.Name] == nil {
+			d.candidates[l.Name] = &Label{Signal: Series, Name: l.Name}
+		}
+		d.candidates[l.Name].merge(*l)
 	}
-	if d.candidates[top.Name] == nil {
-		d.candidates[top.Name] = &Label{Signal: Series, Name: top.Name}
-	}
-	d.candidates[top.Name].merge(*top)
 }
 
 // fillRow sets the details of a row. d may be nil.
 func (d *metricDetail) fillRow(row *Row) {
-	if d != nil {
-		row.LabelBytes = d.labelBytes
-		row.TopLabel = findTopLabel(d.candidates)
+	if d == nil {
+		return
+	}
+	row.LabelBytes = d.labelBytes
+	row.TopLabel = findTopLabel(d.candidates)
+
+	for _, name := range slices.Sorted(maps.Keys(d.candidates)) {
+		isTop := row.TopLabel != nil && row.TopLabel.Name == name
+		if l := d.candidates[name]; !isTop && l.Values <= maxOtherValues {
+			row.OtherLabels = append(row.OtherLabels, l)
+		}
 	}
 }
 
@@ -103,7 +116,7 @@ func (s *seriesScan) addDetails(t *table, names []uint32) {
 
 	for i, m := range tallies {
 		delete(m.values, model.MetricNameLabel)
-		t.addDetail(s.ReadLabels(names[i]), m.labelBytes, findTopLabel(m.values))
+		t.addDetail(s.ReadLabels(names[i]), m.labelBytes, slices.Collect(maps.Values(m.values)))
 	}
 }
 

@@ -90,6 +90,9 @@ type Row struct {
 	// Only for the largest metrics:
 	LabelBytes int64  `json:"labelBytes,omitempty"` // of the names and values of the labels of all its series
 	TopLabel   *Label `json:"topLabel,omitempty"`   // its label with most values, if one has several
+
+	// OtherLabels is only sent between nodes. One of them may have most values in the fleet.
+	OtherLabels []*Label `json:"otherLabels,omitempty"`
 }
 
 // A Saving describes how to drop some items.
@@ -176,7 +179,7 @@ func (b *Builder) AddReport(r Report) {
 		sum.hasChanges = t.HasChanges
 		for _, row := range t.Rows {
 			sum.addRow(row.Labels, row.Amount)
-			sum.addDetail(row.Labels, row.LabelBytes, row.TopLabel)
+			sum.addDetail(row.Labels, row.LabelBytes, slices.Concat(row.OtherLabels, []*Label{row.TopLabel}))
 		}
 	}
 
@@ -201,6 +204,7 @@ func (b *Builder) Build() Report {
 		totals[t.Signal] = t.Total.Count
 		for i := range t.Rows {
 			row := &t.Rows[i]
+			row.OtherLabels = nil
 			if row.TopLabel != nil {
 				row.TopLabel.Sketch = nil
 			}

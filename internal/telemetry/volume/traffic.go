@@ -21,10 +21,13 @@ func (t *Traffic) Add(lset labels.Labels, items, bytes int) {
 // AddTraffic adds a row for each label of the selected items, except for internal labels.
 func (b *Builder) AddTraffic(signal string, traffic *Traffic) {
 	by := ByService
+	wanted := b.query.By
 	if signal == Lines {
 		by = ByStream
+	} else if wanted == serviceAttribute {
+		wanted = ByService
 	}
-	t := b.openTable(signal, cmp.Or(b.query.By, by))
+	t := b.openTable(signal, cmp.Or(wanted, by))
 
 	sums, total := traffic.window.readSums(b)
 	if len(b.selector) == 0 {
@@ -33,7 +36,7 @@ func (b *Builder) AddTraffic(signal string, traffic *Traffic) {
 
 	byLabel := map[labels.Label]Amount{}
 	for lset, a := range sums {
-		if !b.selector.Matches(lset) {
+		if !b.selectsTraffic(signal, lset) {
 			continue
 		}
 		if len(b.selector) > 0 {
@@ -48,7 +51,7 @@ func (b *Builder) AddTraffic(signal string, traffic *Traffic) {
 
 	names := labelTally{}
 	for l, a := range byLabel {
-		if b.query.By == "" || b.query.By == l.Name {
+		if wanted == "" || wanted == l.Name {
 			t.addRow(labels.New(l), a)
 		}
 		if signal == Lines {
@@ -56,6 +59,16 @@ func (b *Builder) AddTraffic(signal string, traffic *Traffic) {
 		}
 	}
 	names.addToBuilder(b, signal)
+}
+
+// serviceAttribute is another name of the label service of OTLP.
+const serviceAttribute = "service.name"
+
+func (b *Builder) selectsTraffic(signal string, lset labels.Labels) bool {
+	if signal != Lines && len(b.selector) > 0 {
+		lset = labels.NewBuilder(lset).Set(serviceAttribute, lset.Get(ByService)).Labels()
+	}
+	return b.selector.Matches(lset)
 }
 
 // A labelTally counts values by the name of their label.

@@ -120,11 +120,17 @@ func TestChangesAndTrafficCoverAnHour(t *testing.T) {
 			n, _, _ := table.Resolve([]labels.Labels{labels.FromStrings("__name__", "a", "id", id)}, nil)
 			return n
 		}
+		send := func(n int) int {
+			table.RLock()
+			defer table.RUnlock()
+			table.MarkSentLocked(n, func(volume.Origin) bool { return false })
+			return n
+		}
 		for minute := range 180 {
 			time.Sleep(time.Minute)
 			table.Release(last)
-			resolve(fmt.Sprint("stays", minute))
-			last = resolve(fmt.Sprint("ends", minute))
+			send(resolve(fmt.Sprint("stays", minute)))
+			last = send(resolve(fmt.Sprint("ends", minute)))
 			table.Release(resolve("beyond a limit"))
 			traffic.Add(labels.FromStrings("job", "j", "__tenant_id__", "t"), 2, 100)
 		}
@@ -175,6 +181,38 @@ func TestMetricHasItsTopLabelAcrossNodes(t *testing.T) {
 	for _, l := range measure(volume.Query{}, newNode("1", "2")).Labels {
 		if l.Rule != "" {
 			t.Errorf("the rule for %s drops all series", l.Name)
+		}
+	}
+}
+
+func TestTopLabelCountsTheSingleValueOfANode(t *testing.T) {
+	newNode := func(instances ...string) *wire.Table {
+		var series []labels.Labels
+		for _, instance := range instances {
+			series = append(series, labels.FromStrings("__name__", "up", "env", "e", "instance", instance))
+		}
+		return newTable(series)
+	}
+
+	for want, first := range map[int64]*wire.Table{4: newNode("a", "b", "c"), 2: newNode("a")} {
+		row := measure(volume.Query{}, first, newNode("d")).Tables[0].Rows[0]
+		if top := row.TopLabel; top == nil || top.Name != "instance" || top.Values != want || row.OtherLabels != nil {
+			t.Errorf("got %+v and %v; want only instance with %d values", top, row.OtherLabels, want)
+		}
+	}
+}
+
+func TestServiceHasTwoNames(t *testing.T) {
+	var traffic volume.Traffic
+	traffic.Add(labels.FromStrings(volume.ByService, "cart"), 2, 100)
+	traffic.Add(labels.FromStrings(volume.ByService, "shop"), 3, 100)
+
+	for _, name := range []string{"service", "service.name"} {
+		b, _ := volume.NewBuilder(volume.Query{Selector: name + "=cart", By: name})
+		b.AddTraffic("spans", &traffic)
+		tables := b.Build().Tables
+		if len(tables) != 1 || tables[0].Total.Count != 2 || tables[0].Rows[0].Name(tables[0].By) != "cart" {
+			t.Errorf("%s: got %+v", name, tables)
 		}
 	}
 }

@@ -74,7 +74,7 @@ func (t *Table) Resolve(variants []telemetry.Labels, md *telemetry.Metadata) (n 
 	if !known {
 		i = t.addLocked(record)
 		t.index.add(hash, i, t.hashOf)
-		t.countAddedLocked(i)
+		t.churn.markUnsent(i)
 		isAudited := i < 64 || hash>>58 == 0
 		if isAudited {
 			t.storeLabelHashesLocked(i, variants)

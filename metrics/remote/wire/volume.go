@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 	"sync"
-	"time"
+	"sync/atomic"
 
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 )
@@ -59,22 +59,40 @@ func appendFirstPairs(ids []pair, record []byte) []pair {
 	return ids
 }
 
-// A churnCounter passes the series that begin and end in a table to a volume.Churn.
+// A churnCounter passes the series that begin and end in a table to a volume.Churn. A series begins
+// with its first sample, because a scrape that fails or exceeds a limit resolves series without any.
 type churnCounter struct {
-	to     *volume.Churn
-	origin volume.Origin // of the last series, whose strings the next one usually shares
-	newest uint32
-	added  time.Time // of newest
-
+	to         *volume.Churn
 	isReplaced bool // see MarkReplaced
 
-	mu        sync.Mutex // guards origin and isPending while the table is only locked for reading
-	isPending []bool     // by series: it counts as added, and ExcludeFromGrowthLocked has not judged it
+	unsent      []uint32 // a bit for each series without a sample; atomic under the table's read lock
+	unsentCount atomic.Int64
+
+	mu     sync.Mutex    // guards origin while the table is only locked for reading
+	origin volume.Origin // of the last series, whose strings the next one usually shares
 }
 
-// wasJustAdded reports whether series i is the newest one, and was added a moment ago.
-func (c *churnCounter) wasJustAdded(i uint32) bool {
-	return i == c.newest && time.Since(c.added) < 50*time.Millisecond
+// markUnsent records a new series. The caller must hold the table's lock.
+func (c *churnCounter) markUnsent(i uint32) {
+	for len(c.unsent) <= int(i/32) {
+		c.unsent = append(growSlowly(c.unsent, 1), 0)
+	}
+	c.unsent[i/32] |= 1 << (i % 32)
+	c.unsentCount.Add(1)
+}
+
+// clearUnsent reports whether series i has had no sample. Only the first call returns true.
+func (c *churnCounter) clearUnsent(i uint32) bool {
+	bit := uint32(1) << (i % 32)
+	if int(i/32) >= len(c.unsent) || atomic.LoadUint32(&c.unsent[i/32])&bit == 0 {
+		return false
+	}
+
+	wasUnsent := atomic.AndUint32(&c.unsent[i/32], ^bit)&bit != 0
+	if wasUnsent {
+		c.unsentCount.Add(-1)
+	}
+	return wasUnsent
 }
 
 // CountChurn makes t count in c. It must be called before t is used.
@@ -122,45 +140,34 @@ func (t *Table) readOriginLocked(i uint32) volume.Origin {
 	return origin
 }
 
-// countAddedLocked counts a new series.
-func (t *Table) countAddedLocked(i uint32) {
-	t.churn.newest = i
-	t.churn.added = time.Now()
-	t.countChangeLocked(i, volume.Amount{Added: 1})
-
-	for len(t.churn.isPending) <= int(i) {
-		t.churn.isPending = append(growSlowly(t.churn.isPending, 1), false)
-	}
-	t.churn.isPending[i] = true
-}
-
-// countEndedLocked counts a series that ends. A scrape releases a series beyond its limit as soon as
-// it has resolved it; such a series has never been sent.
+// countEndedLocked counts a series that ends.
 func (t *Table) countEndedLocked(i uint32, hasMoved bool) {
+	wasUnsent := t.churn.clearUnsent(i)
 	switch {
-	case hasMoved:
-	case t.churn.isReplaced, t.churn.isPending[i] && t.churn.wasJustAdded(i):
+	case wasUnsent, hasMoved:
+	case t.churn.isReplaced:
 		t.countChangeLocked(i, volume.Amount{Added: -1})
 	default:
 		t.countChangeLocked(i, volume.Amount{Ended: 1})
 	}
-	t.churn.isPending[i] = false
 }
 
-// ExcludeFromGrowthLocked stops counting series n as added if it existed before. Only the first call
-// for a series has an effect. The caller must hold the table's read lock.
-func (t *Table) ExcludeFromGrowthLocked(n int, existed func(volume.Origin) bool) {
-	c := &t.churn
-	c.mu.Lock()
-	defer c.mu.Unlock()
+// HasUnsent reports whether MarkSentLocked has not been called for some series.
+func (t *Table) HasUnsent() bool { return t.churn.unsentCount.Load() > 0 }
 
-	if c.to == nil || n >= len(c.isPending) || !c.isPending[n] {
+// MarkSentLocked counts series n as added at its first sample, unless it existed before. The caller
+// must hold the table's read lock.
+func (t *Table) MarkSentLocked(n int, existed func(volume.Origin) bool) {
+	c := &t.churn
+	wasUnsent := c.clearUnsent(uint32(n))
+	if !wasUnsent || c.to == nil {
 		return
 	}
 
-	c.isPending[n] = false
-	if origin := t.readOriginLocked(uint32(n)); existed(origin) {
-		c.to.Add(origin, volume.Amount{Added: -1})
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if origin := t.readOriginLocked(uint32(n)); !existed(origin) {
+		c.to.Add(origin, volume.Amount{Added: 1})
 	}
 }
 
