@@ -1,6 +1,11 @@
 package pipeline
 
 import (
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/grafana/alloy/syntax/ast"
 	"github.com/grafana/alloy/syntax/diag"
 
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -14,6 +19,9 @@ type Evaluated struct {
 	Fingerprint string // see Fingerprints
 	Arguments   any    // nil if they depend on a value that is missing
 	Missing     string // the error that such a value causes
+
+	// Wiring is set instead of Arguments, if possible. It has only forward_to and output.
+	Wiring any
 }
 
 // Evaluate is like Validate, and calls export for each component in dependency order. The result is
@@ -33,6 +41,48 @@ func (s *stage) exportEvaluated(n *node, args any, ds diag.Diagnostics) {
 	if len(ds) > 0 {
 		e.Arguments = nil
 		e.Missing = ds[0].Message
+		e.Wiring = s.evaluator.evaluateWiring(n)
 	}
 	n.inst.exports = s.export(e)
+}
+
+// evaluateWiring returns a struct with the arguments that list the receivers of n, or nil.
+func (e evaluator) evaluateWiring(n *node) any {
+	fields := listWiringFields(n.Kind.Arguments())
+	if len(fields) == 0 {
+		return nil
+	}
+
+	block := *n.Block
+	block.Body = slices.DeleteFunc(slices.Clone(block.Body), func(stmt ast.Stmt) bool {
+		if inner, ok := stmt.(*ast.BlockStmt); ok {
+			return !isWiring(inner.GetBlockName())
+		}
+		attribute, ok := stmt.(*ast.AttributeStmt)
+		return !ok || !isWiring(attribute.Name.Name)
+	})
+
+	wiring, _ := graph.Decode(&block, reflect.StructOf(fields), e.buildScope(n))
+	return wiring
+}
+
+func isWiring(name string) bool { return name == "forward_to" || name == "output" }
+
+func listWiringFields(t reflect.Type) (fields []reflect.StructField) {
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	if t.Kind() != reflect.Struct {
+		return nil
+	}
+
+	for field := range t.Fields() {
+		name, flags, _ := strings.Cut(field.Tag.Get("alloy"), ",")
+		if flags == "squash" {
+			fields = append(fields, listWiringFields(field.Type)...)
+		} else if isWiring(name) {
+			fields = append(fields, reflect.StructField{Name: field.Name, Type: field.Type, Tag: field.Tag})
+		}
+	}
+	return fields
 }

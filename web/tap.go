@@ -26,7 +26,7 @@ type tapper interface {
 func (s *Server) serveTap(w http.ResponseWriter, r *http.Request, fleet tapper) {
 	sample, err := parseProbability(r.FormValue("sampleProb"))
 	req := tap.Request{ID: rand.Text(), Component: r.PathValue("id"), Selector: r.FormValue("l"), Sample: sample}
-	req.AsOTLP = r.FormValue("format") == "otlp"
+	req.IsWhole = r.FormValue("format") == "otlp" || r.FormValue("format") == "entries"
 
 	var first []tap.Item
 	if err == nil {

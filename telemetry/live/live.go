@@ -151,7 +151,7 @@ func (f *Feed) WatchRequests(probability float64) *Watcher {
 	return f.addWatcher(&Watcher{feed: f, probability: probability, wantsRequests: true})
 }
 
-// PublishRequest sends a whole request of OTLP as JSON to the watchers of requests.
+// PublishRequest sends a whole OTLP request or log entry to the watchers of requests. It is not truncated.
 func (f *Feed) PublishRequest(encode func() string) {
 	list := f.watchers.Load()
 	if list == nil {

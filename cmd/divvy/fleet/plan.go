@@ -38,7 +38,8 @@ func newPlan(s *session) *cobra.Command {
 			"For lines and OTLP items it samples live data, which needs livedebugging { enabled = true } on the nodes.\n" +
 			"NEW is evaluated here, with this environment. It is not sent to the node, and no server in it is contacted.\n\n" +
 			"The exit code is 1 if queued data would be left behind, or if a query of --queries would or might change.\n" +
-			"It is also 1 if a --max flag is exceeded, or if its number cannot be computed. It is 2 if NEW is invalid.",
+			"It is also 1 if a --max flag is exceeded, or if its number cannot be computed. It is 2 if NEW is invalid.\n" +
+			"OTLP log records count as lines. No --max flag covers OTLP data points or profiles.",
 		Example: "  divvy fleet plan config.alloy\n" +
 			"  divvy fleet plan config.alloy --queries dashboards/ --queries rules/\n" +
 			"  divvy fleet plan config.alloy --max-series-dropped 5% --max-lines-dropped 20%\n" +
@@ -84,6 +85,10 @@ func (s *session) computePlan(ctx context.Context, path string, o planOptions) (
 	if s.Evaluate == nil {
 		return plan.Plan{}, errors.New("this program cannot evaluate configurations")
 	}
+	if o.sampleTime < 0 {
+		return plan.Plan{}, fmt.Errorf("--sample-time %s is negative; 0 takes no sample", o.sampleTime)
+	}
+
 	set, err := readQueries(o.queryPaths)
 	if err != nil {
 		return plan.Plan{}, err

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,8 +10,11 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/internal/fleet/tap"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
@@ -41,7 +45,7 @@ func (s *session) sampleSource(ctx context.Context, source plan.Source, duration
 		return plan.Sample{Err: errors.New("sampling is off; set --sample-time")}
 	}
 
-	params := url.Values{"component": {source.ID}, "sampleProb": {"1"}}
+	params := url.Values{"component": {source.ID}, "sampleProb": {"1"}, "format": {"entries"}}
 	if source.IsOTLP {
 		params.Set("format", "otlp")
 	}
@@ -76,8 +80,13 @@ func readSample(stream io.Reader, source plan.Source) (sample plan.Sample) {
 	return sample
 }
 
-// sourceLine matches a line as a source shows it: its time, its labels and its text.
-var sourceLine = regexp.MustCompile(`^\S+ (\{(?:[^"}]|"(?:[^"\\]|\\.)*")*\}) (.*)$`)
+const labelsPattern = `(\{(?:[^"}]|"(?:[^"\\]|\\.)*")*\})`
+
+// wholeEntry matches the time, the labels, the structured metadata and the quoted text of a line.
+var wholeEntry = regexp.MustCompile(`^(-?\d+) ` + labelsPattern + ` ` + labelsPattern + ` (".*")$`)
+
+// maskMarker replaces each secret in the items of a tap.
+const maskMarker = "(redacted)"
 
 func addToSample(sample *sandbox.Sample, item tap.Item, source plan.Source) error {
 	switch {
@@ -85,6 +94,8 @@ func addToSample(sample *sandbox.Sample, item tap.Item, source plan.Source) erro
 		return nil // the sample is only smaller
 	case item.Outcome == tap.Notice:
 		return errors.New(item.Text)
+	case strings.Contains(item.Text, maskMarker):
+		return errors.New("it masks secrets in some items, so a rule may treat the real ones differently; use divvy try")
 	case source.IsOTLP && !strings.HasPrefix(item.Text, "{"):
 		return errors.New("its version cannot sample OTLP requests; upgrade it")
 	case source.IsOTLP:
@@ -92,15 +103,34 @@ func addToSample(sample *sandbox.Sample, item tap.Item, source plan.Source) erro
 		return nil
 	}
 
-	match := sourceLine.FindStringSubmatch(item.Text)
-	if match == nil {
-		return errors.New("the source does not show whole lines; use divvy try")
-	}
-	lset, err := rules.Labels(match[1])
+	line, err := parseWholeEntry(item.Text)
 	if err != nil {
-		return fmt.Errorf("read the labels of a line: %w", err)
+		return err
 	}
 
-	sample.Lines = append(sample.Lines, sandbox.Line{Labels: lset, Text: match[2]})
+	sample.Lines = append(sample.Lines, line)
 	return nil
+}
+
+func parseWholeEntry(text string) (sandbox.Line, error) {
+	match := wholeEntry.FindStringSubmatch(text)
+	if match == nil {
+		return sandbox.Line{}, errors.New("its version cannot sample whole lines; upgrade it")
+	}
+
+	at, timeErr := strconv.ParseInt(match[1], 10, 64)
+	lset, labelsErr := parseLabelSet(match[2])
+	meta, metaErr := parseLabelSet(match[3])
+	line, lineErr := strconv.Unquote(match[4])
+	if err := cmp.Or(timeErr, labelsErr, metaErr, lineErr); err != nil {
+		return sandbox.Line{}, fmt.Errorf("read a sampled line: %w", err)
+	}
+	return sandbox.Line{Time: at, Labels: lset, Meta: meta, Text: line}, nil
+}
+
+func parseLabelSet(text string) (labels.Labels, error) {
+	if text == "{}" {
+		return labels.EmptyLabels(), nil
+	}
+	return rules.Labels(text)
 }

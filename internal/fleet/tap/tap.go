@@ -27,8 +27,8 @@ type Request struct {
 	Selector  string  `json:"selector,omitempty"`
 	Sample    float64 `json:"sample"` // the share of the items, from 0 to 1
 
-	// AsOTLP asks for the requests that an otelcol component forwards, as JSON. Selector is ignored.
-	AsOTLP bool `json:"asOTLP,omitempty"`
+	// IsWhole asks for the whole OTLP requests or log entries that a source forwards. Selector is ignored.
+	IsWhole bool `json:"whole,omitempty"`
 }
 
 // parseSelector rejects a metric name for a component whose items have none, because no item would
@@ -110,7 +110,7 @@ func (h *Hub) Poll(r Request) ([]Item, error) {
 	var items []Item
 	for _, text := range texts {
 		text = status.HidePasswords(text)
-		if r.AsOTLP {
+		if r.IsWhole {
 			items = append(items, Item{Node: h.node, Outcome: Passed, Text: text})
 			continue
 		}
@@ -148,7 +148,7 @@ func (h *Hub) subscribe(r Request, feed *live.Feed) (*live.Watcher, error) {
 	}
 
 	var watcher *live.Watcher
-	if r.AsOTLP {
+	if r.IsWhole {
 		watcher = feed.WatchRequests(r.Sample)
 	} else {
 		watcher = feed.WatchSelected(r.Sample, func(text string) bool { return matchesText(matchers, text) })

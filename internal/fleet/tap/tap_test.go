@@ -70,7 +70,7 @@ func TestRequestsGoOnlyToTapsOfOTLP(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var feed live.Feed
 		h := NewHub("a", func(string) (*live.Feed, error) { return &feed, nil })
-		lines, requests := Request{Sample: 1}, Request{Sample: 1, AsOTLP: true}
+		lines, requests := Request{Sample: 1}, Request{Sample: 1, IsWhole: true}
 		_, _ = h.Poll(lines)
 		_, _ = h.Poll(requests)
 

@@ -9,6 +9,7 @@ package logsource
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -103,6 +104,7 @@ func (f *Forwarder) TryForward(ctx context.Context, entries []logs.Entry) error 
 
 	for i := 0; i < len(entries) && f.cfg.Live.Watched(); i++ {
 		f.cfg.Live.Publish(func() string { return formatEntry(&entries[i]) })
+		f.cfg.Live.PublishRequest(func() string { return formatWholeEntry(&entries[i]) })
 	}
 	return nil
 }
@@ -122,6 +124,12 @@ func (f *Forwarder) recordRejection(err error) {
 
 func formatEntry(e *logs.Entry) string {
 	return time.Unix(0, e.Time).UTC().Format(time.RFC3339Nano) + " " + e.Stream.Labels.String() + " " + string(e.Line)
+}
+
+// formatWholeEntry returns all that a replay needs: the time in Unix ns, the labels, the structured
+// metadata and the quoted line.
+func formatWholeEntry(e *logs.Entry) string {
+	return fmt.Sprintf("%d %s %s %q", e.Time, e.Stream.Labels.String(), e.Meta.String(), e.Line)
 }
 
 // Lines returns the number of accepted lines.

@@ -55,7 +55,8 @@ func (p *Plan) findSources(before, after graph) {
 func (p *Plan) listChangesAfter(source string, before, after graph) (ids []string) {
 	isRewired := after[source] == nil || !slices.Equal(before[source].ForwardTo, after[source].ForwardTo)
 	for _, change := range p.Changes {
-		isRewired = isRewired || (change.Component == source && strings.HasPrefix(change.Argument, "output"))
+		isWiring := strings.HasPrefix(change.Argument, "output") || change.Argument == "forward_to"
+		isRewired = isRewired || (change.Component == source && isWiring)
 	}
 	if isRewired {
 		ids = append(ids, source)

@@ -125,6 +125,10 @@ func NewModel(text configdiff.Block, instances []Instance) Model {
 func DescribeConfig(text configdiff.Block, config *sandbox.Config) Model {
 	var instances []Instance
 	for _, c := range config.Components {
+		if c.Missing != "" {
+			c.Arguments = nil // they are incomplete
+		}
+
 		instances = append(instances, Instance{
 			ID:          c.ID,
 			Kind:        c.Kind.Name,

@@ -62,9 +62,14 @@ type Orphan struct {
 
 // Compare returns the effects of replacing the running configuration by next.
 func Compare(running State, next Model) Plan {
+	changes := configdiff.Compare(running.Text, next.Text)
+	if len(changes) == 0 {
+		next.Notes = nil // they are about changed expressions
+	}
+
 	p := Plan{
 		Node:       running.Node,
-		Changes:    configdiff.Compare(running.Text, next.Text),
+		Changes:    changes,
 		Notes:      append([]string{}, slices.Concat(running.Notes, next.Notes)...),
 		Gained:     []TargetChange{},
 		Lost:       []TargetChange{},
@@ -88,6 +93,7 @@ func Compare(running State, next Model) Plan {
 
 	p.findSources(before, after)
 	p.listUncomputed(running, before, after)
+	p.listReturning(before, after)
 	return p
 }
 

@@ -55,6 +55,10 @@ func Load(cfg pipeline.Config, sources map[string][]byte, fetched map[string]Fet
 	c := &Config{byID: map[string]int{}, byInput: map[any]string{}}
 	err := pipeline.Evaluate(cfg, sources, func(e pipeline.Evaluated) any {
 		exports := c.makeExports(e, fetched[e.ID])
+		if e.Arguments == nil && !canRun(e.Kind.Name) {
+			e.Arguments = e.Wiring // a replay needs no more of a source
+		}
+
 		c.byID[e.ID] = len(c.Components)
 		c.Components = append(c.Components, Component{e, exports})
 		return exports

@@ -24,6 +24,8 @@ type recorder struct {
 	mu      sync.Mutex
 	items   []string
 	samples strings.Builder // as prometheus.echo prints them
+
+	sampledTimes map[int64]bool // of the input of a replay; they do not come from the clock
 }
 
 func isInput(t reflect.Type) bool {
@@ -65,7 +67,7 @@ func (r *recorder) Write(p []byte) (int, error) {
 
 // isCurrent reports whether a time in Unix ns comes from the clock during the run.
 func (r *recorder) isCurrent(ns int64) bool {
-	return ns >= r.start.Add(-time.Second).UnixNano() && ns <= time.Now().UnixNano()
+	return !r.sampledTimes[ns] && ns >= r.start.Add(-time.Second).UnixNano() && ns <= time.Now().UnixNano()
 }
 
 // listItems returns the output. Samples and data points are sorted, since their order is not defined.

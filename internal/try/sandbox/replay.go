@@ -39,6 +39,8 @@ func findOutputPath(request string) string {
 // A Line is a log line with its labels.
 type Line struct {
 	Labels telemetry.Labels
+	Meta   telemetry.Labels
+	Time   int64 // Unix ns
 	Text   string
 }
 
@@ -71,6 +73,11 @@ func (c *Config) Replay(ctx context.Context, source string, sample Sample) (map[
 	r := c.newRun("")
 	r.outputs = map[string]*recorder{}
 
+	r.recorder.sampledTimes = map[int64]bool{}
+	for _, line := range sample.Lines {
+		r.recorder.sampledTimes[line.Time] = true
+	}
+
 	inputs, err := r.connectSource(ctx, source)
 	if err == nil {
 		err = cmp.Or(r.replayLines(ctx, inputs, sample.Lines), replayOTLP(ctx, inputs, sample.Requests))
@@ -95,7 +102,7 @@ func (r *run) connectSource(ctx context.Context, id string) (inputs map[string][
 	}
 	source := r.config.Components[at]
 	if source.Arguments == nil {
-		return nil, fmt.Errorf("the arguments of %s need a value that is missing here: %s", id, source.Missing)
+		return nil, fmt.Errorf("the receivers of %s need a value that is missing here; set the node's variables", id)
 	}
 
 	inputs = map[string][]any{}
@@ -135,7 +142,7 @@ func (r *run) connectInput(ctx context.Context, placeholder reflect.Value) (any,
 
 	if !CanReplay(r.config.Components[r.config.byID[id]].Kind.Name) {
 		if r.outputs[id] == nil {
-			r.outputs[id] = &recorder{start: r.recorder.start}
+			r.outputs[id] = &recorder{start: r.recorder.start, sampledTimes: r.recorder.sampledTimes}
 		}
 		return r.outputs[id].newInput(placeholder.Type()), nil
 	}
@@ -160,7 +167,7 @@ func (r *run) replayLines(ctx context.Context, inputs map[string][]any, lines []
 		}
 
 		for _, input := range inputs["forward_to"] {
-			entry := logs.Entry{Stream: streams[key], Time: r.recorder.start.UnixNano(), Line: []byte(line.Text)}
+			entry := logs.Entry{Stream: streams[key], Time: line.Time, Meta: line.Meta, Line: []byte(line.Text)}
 			if err := input.(loki.Receiver).Sink.Append(ctx, []logs.Entry{entry}); err != nil {
 				return err
 			}
