@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -26,7 +27,7 @@ func TestEachComponentHasItsRoleInTheOverview(t *testing.T) {
 		hasOutput := !hasInput || hasField(k.Arguments(), "ForwardTo", "Output") // some sources nest forward_to
 		account := accounting.Account{Unit: accounting.Spans, Counts: accounting.Counts{Out: 1, Dropped: 1}}
 		balance := accounting.Balance{Component: k.Name + ".a", Totals: []accounting.Account{account}}
-		got := accounting.SumSignals([]accounting.Balance{balance}, func(string) bool { return false })[0].Counts
+		got := accounting.SumSignals([]accounting.Balance{balance}, time.Time{}, func(string) bool { return false })[0].Counts
 		if (got.In > 0) == hasInput || (got.Delivered > 0) == hasOutput {
 			t.Errorf("%s (input %t, output %t) counts %+v; see rolePrefixes in package accounting", k.Name, hasInput, hasOutput, got)
 		}

@@ -93,6 +93,8 @@ func (i *instance) build(args any) error {
 		return err
 	}
 
+	i.flow.Ledger().SetDeadEnds(listDeadEnds(args))
+
 	i.host.store.mu.Lock()
 	defer i.host.store.mu.Unlock()
 
@@ -129,6 +131,7 @@ func (i *instance) update(args any) error {
 	if err := i.generation.supervisor.Call(func() error { return i.running.Update(args) }); err != nil {
 		return err
 	}
+	i.flow.Ledger().SetDeadEnds(listDeadEnds(args))
 
 	i.host.store.mu.Lock()
 	defer i.host.store.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -111,13 +112,35 @@ func countReceivers(args any) (count int, forwards bool) {
 	}
 
 	output := reflect.Indirect(findField(reflect.ValueOf(args), "output,block"))
-	for _, signal := range []string{"metrics", "logs", "traces", "profiles"} {
+	for signal := range outputUnits {
 		if list := findField(output, signal+",attr"); list.Kind() == reflect.Slice {
 			count += list.Len()
 			forwards = true
 		}
 	}
 	return count, forwards
+}
+
+// listDeadEnds returns the signals for which args has an empty list of receivers.
+func listDeadEnds(args any) (signals []accounting.Unit) {
+	isEmpty := func(list reflect.Value) bool { return list.Kind() == reflect.Slice && list.Len() == 0 }
+	forwardTo := findField(reflect.ValueOf(args), "forward_to,attr")
+	output := findField(reflect.ValueOf(args), "output,block")
+
+	for name, unit := range outputUnits {
+		if isEmpty(forwardTo) || isEmpty(findField(output, name+",attr")) {
+			signals = append(signals, unit)
+		}
+	}
+	return signals
+}
+
+// outputUnits has the signal of each list in an output block.
+var outputUnits = map[string]accounting.Unit{
+	"metrics":  accounting.Samples,
+	"logs":     accounting.Lines,
+	"traces":   accounting.Spans,
+	"profiles": accounting.Profiles,
 }
 
 // findField returns the field of a struct whose alloy tag begins with prefix, or the zero Value.

@@ -297,6 +297,8 @@ func (c *Collector) Run(ctx context.Context) error {
 		cancel()
 	}()
 
+	c.removeHistory()
+
 	var background, workers sync.WaitGroup
 	background.Go(func() { c.pipeline.RecordBalances(gossip) })
 	if m := c.cluster; m.node != nil {
@@ -320,6 +322,7 @@ func (c *Collector) Run(ctx context.Context) error {
 	c.log.Info("divvy is running", "addr", c.Addr(), "path", c.path)
 	err := c.pipeline.Run(work)
 	workers.Wait()
+	c.saveHistory()
 
 	stopGossip()
 	background.Wait()

@@ -52,6 +52,7 @@ func (c *Collector) newReporter() *report.Reporter {
 		ConfigText:   c.loader.readConfigText,
 		ReadsLogs:    c.inventory.readsLogs,
 		Try:          c.inventory.tryTarget,
+		History:      c.readHistory(),
 		Registry:     c.registry,
 
 		HasPartialTargets: c.inventory.hasPartialTargets,

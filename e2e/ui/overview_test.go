@@ -98,6 +98,9 @@ func TestOverviewShowsHealthAndFaults(t *testing.T) {
 	p.waitUntil("the loss has a row", `[...document.querySelectorAll("#problems tr")].some(r =>
 		["Data lost", "otelcol.exporter.otlphttp.traces", "400", "Runbook"].every(text => r.innerText.includes(text)))`)
 	p.waitUntil("the red box says why", `document.querySelector(".graph .unhealthy .cause")?.innerText.includes("400")`)
+	if over := eval[float64](p, `document.querySelector("#node-c").getBoundingClientRect().bottom - innerHeight`); over > 0 {
+		t.Errorf("the dead node ends %g pixels below the window", over)
+	}
 	p.checkInAllModes("overview-faults")
 
 	p.setDisplayMode(phoneMode)

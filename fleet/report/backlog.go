@@ -38,7 +38,7 @@ const (
 	BacklogHeld     BacklogState = "held"     // its node has handed it over to Peer
 	BacklogRelayed  BacklogState = "relayed"  // its node cannot reach the receiver and sends through Peer
 	BacklogWaiting  BacklogState = "waiting"  // older data of Peer must arrive first
-	BacklogRejected BacklogState = "rejected" // it is in a side queue, and all other data is current
+	BacklogRejected BacklogState = "rejected" // it is in a side queue
 )
 
 // backlogOrder is the order of the states in Fleet.Backlogs.
@@ -131,7 +131,7 @@ func mergeBacklogs(nodes []Node) []Backlog {
 				b.Peer = nodes[i].Name
 				list = append(list, b)
 			}
-			if b := ExplainLag(nodes[i].Name, e); b.State != "" {
+			if b := findOwnBacklog(nodes[i].Name, e); b.State != "" {
 				list = append(list, b)
 			}
 		}
@@ -147,6 +147,17 @@ func mergeBacklogs(nodes []Node) []Backlog {
 		)
 	})
 	return nonNil(list)
+}
+
+// findOwnBacklog is like ExplainLag, and also returns the side queue of an endpoint whose receiver
+// rejects everything.
+func findOwnBacklog(node string, e status.Endpoint) Backlog {
+	b := ExplainLag(node, e)
+	if b.State == "" && e.Refused && e.Apart > 0 {
+		b = newBacklog(e, status.Backlog{Node: node, Items: e.Apart, Lag: e.Lag})
+		b.State = BacklogRejected
+	}
+	return b
 }
 
 // mergeLost returns the latest report of each lost backlog.

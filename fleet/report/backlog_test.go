@@ -152,3 +152,11 @@ func TestNodeThatHoldsItsOwnBacklogIsNotNamedAsAPeer(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestSideQueueIsListedWhileTheReceiverRejectsEverything(t *testing.T) {
+	e := status.Endpoint{Unit: status.Lines, Apart: 160, Refused: true, Err: "HTTP 400"}
+	got := mergeBacklogs([]Node{{Name: "a", Queues: []status.Endpoint{e}}})
+	if len(got) != 1 || got[0].State != BacklogRejected || got[0].Items != 160 {
+		t.Errorf("got %+v", got)
+	}
+}

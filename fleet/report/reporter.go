@@ -80,6 +80,9 @@ type Config struct {
 	// Busy returns the nodes that the loans with the given effective time relieve, busiest first.
 	Busy func(date time.Time) []string
 
+	// History is the result of EncodeHistory in the previous process of this node, if there is one.
+	History []byte
+
 	Registry prometheus.Registerer // of divvy_fleet_…; nil: there are no metrics
 	Now      func() time.Time      // wall clock; nil: time.Now
 }
@@ -140,6 +143,8 @@ type Reporter struct {
 	losses         *lossTracker
 	timeline       *timeline
 
+	earlier savedHistory // of the previous process
+
 	lastCheck  *cell.Cell[checkResult] // set by Run
 	nodes      cachedValue[pollResult[Node]]
 	signals    cachedValue[Signals]
@@ -154,6 +159,7 @@ func New(cfg Config) *Reporter {
 	}
 
 	r := &Reporter{cfg: cfg, lastCheck: cell.New(checkResult{}), refresh: make(chan struct{}, 1)}
+	r.earlier = decodeHistory(cfg.History, cfg.Now())
 	r.createParts()
 
 	if cfg.Registry != nil {

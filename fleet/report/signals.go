@@ -39,21 +39,26 @@ func (r *Reporter) pollSignals(ctx context.Context, peers []Peer) Signals {
 	polled := pollPeers(ctx, r.poller, peers, req, func() nodeSignals { return r.sumLocalSignals(q) })
 
 	var parts [][]accounting.Signal
+	var sizes []clusterSize
 	older := []string{}
 	for _, response := range polled.responses {
 		part := response.value.Signals
 		if response.value.isOlder {
-			part = accounting.SumSignals(response.value.balances, r.isRelay)
+			part = accounting.SumSignals(response.value.balances, q.End, r.isRelay)
 			older = append(older, response.node)
 		}
 		parts = append(parts, part)
+		sizes = append(sizes, response.value.Sizes...)
 	}
 	slices.Sort(older)
+
+	sums := accounting.MergeSignals(parts)
+	markMissing(sums, sizes)
 
 	return Signals{
 		Nodes:          len(polled.responses),
 		Window:         q.Window,
-		Signals:        accounting.MergeSignals(parts),
+		Signals:        sums,
 		Silent:         nonNil(polled.silent),
 		WithoutHistory: older,
 	}
@@ -62,8 +67,14 @@ func (r *Reporter) pollSignals(ctx context.Context, peers []Peer) Signals {
 // sumLocalSignals returns this node's part of each signal. Its size does not depend on the number of
 // components.
 func (r *Reporter) sumLocalSignals(q accounting.Query) nodeSignals {
-	q.WithHistory = true
-	return nodeSignals{Signals: accounting.SumSignals(r.listBalances(q), r.isRelay)}
+	q.WithIntervals = true
+	current := accounting.SumSignals(r.listBalances(q), q.End, r.isRelay)
+
+	signals := accounting.AddEarlier(current, r.earlier.Signals, q.End)
+	for i := range signals {
+		signals[i].RemoveBefore(r.earlier.Since)
+	}
+	return nodeSignals{Signals: signals, Sizes: r.listClusterSizes(q.End)}
 }
 
 func (r *Reporter) isRelay(id string) bool { return r.cfg.IsRelay != nil && r.cfg.IsRelay(id) }
@@ -72,6 +83,7 @@ func (r *Reporter) isRelay(id string) bool { return r.cfg.IsRelay != nil && r.cf
 // request.BySignal, and responds with the balances of its components.
 type nodeSignals struct {
 	Signals []accounting.Signal `json:"signals"`
+	Sizes   []clusterSize       `json:"sizes"` // of the intervals in which the node served
 
 	isOlder  bool
 	balances []accounting.Balance // of an older node

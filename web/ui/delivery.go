@@ -31,12 +31,12 @@ type deliveryPage struct {
 // A fleetEndpoint is an endpoint on all nodes that send to it.
 type fleetEndpoint struct {
 	Worst     endpointRow   // of the node in the most urgent state
-	Affected  []string      // nodes with the same tone as Worst
+	Affected  []string      // nodes with the same state as Worst
 	Rows      []endpointRow // most urgent first
 	More      int           // rows that are left out
 	NeedsName bool          // another endpoint has the same component and URL
 
-	Sent, Backlog, Lost int64
+	Sent, Waiting, Lost int64
 	Lag                 time.Duration    // the longest
 	Losses              map[string]int64 // by the description of the reason
 
@@ -156,12 +156,12 @@ func (p *deliveryPage) addHistories(histories []report.History) {
 
 func (e *fleetEndpoint) add(row endpointRow) {
 	e.Rows = append(e.Rows, row)
-	if row.Tone == e.Worst.Tone {
+	if row.State() == e.Worst.State() {
 		e.Affected = append(e.Affected, row.Node)
 	}
 
 	e.Sent += row.Sent
-	e.Backlog += row.Backlog
+	e.Waiting += row.Waiting()
 	e.Lost += row.Lost
 	e.Lag = max(e.Lag, row.Lag)
 	for reason, n := range row.Dropped {

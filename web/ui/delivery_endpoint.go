@@ -21,6 +21,7 @@ type endpointRow struct {
 	Tone        string // good, busy, bad or dim
 	Description string // of its state
 	IsLosing    bool   // items are lost now
+	HasOnlyLost bool   // it has recently lost items, and its own state is not failing
 	Lost        int64  // lost items, summed over all reasons
 }
 
@@ -33,15 +34,24 @@ func (e endpointRow) IsFailing() bool { return e.Tone == "bad" }
 // NeedsAttention reports whether the endpoint is failing or delayed.
 func (e endpointRow) NeedsAttention() bool { return e.IsFailing() || e.Tone == "busy" }
 
-// State returns the state in one word.
+// Waiting returns the undelivered items, including those in the side queue.
+func (e endpointRow) Waiting() int64 { return e.Backlog + e.Apart }
+
+// State returns the state in a word or two.
 func (e endpointRow) State() string {
+	if e.HasOnlyLost {
+		return "recent loss"
+	}
 	return map[string]string{"bad": "failing", "busy": "delayed", "dim": "idle", "good": "delivering"}[e.Tone]
 }
 
 // rank is lowest for the most urgent state. Losses come before delays.
 func (e endpointRow) rank() int {
-	if e.IsLosing && e.IsFailing() {
+	switch {
+	case e.HasOnlyLost:
 		return -1
+	case e.IsLosing && e.IsFailing():
+		return -2
 	}
 	return slices.Index(toneOrder[:], e.Tone)
 }
@@ -73,7 +83,8 @@ func (e endpointRow) withLosses(problems []report.Problem) endpointRow {
 	}
 
 	if !e.IsFailing() {
-		e.Description = "has recently lost " + e.Units() + "; " + e.Description
+		e.Description = "has recently lost " + e.Units() + "; current state: " + e.Description
+		e.HasOnlyLost = true
 	}
 	e.Tone = "bad"
 	e.IsLosing = true
@@ -146,7 +157,18 @@ func (e *endpointView) addHistory(points []status.Point) {
 	}
 }
 
-// ApartWords explains the handling of samples whose series the receiver rejects.
+// ApartGroups returns the noun for the groups of items that the side queue holds, in the plural.
+func (e endpointView) ApartGroups() string {
+	switch e.Units() {
+	case "samples", "profiles":
+		return "series"
+	case status.Lines:
+		return "streams"
+	}
+	return "requests"
+}
+
+// ApartWords explains the handling of the items in the side queue.
 func (e endpointView) ApartWords() string {
 	units := e.Units()
 	wait := "wait"
@@ -155,9 +177,12 @@ func (e endpointView) ApartWords() string {
 		wait = "waits"
 	}
 
-	return fmt.Sprintf("%s %s of rejected series %s; divvy retries them every minute, "+
-		"and any that are rejected again are lost. All other series are delivered meanwhile.",
-		human.Count(e.Apart), units, wait)
+	text := fmt.Sprintf("%s %s of rejected %s %s; divvy retries them every minute, and any that are rejected again are lost.",
+		human.Count(e.Apart), units, e.ApartGroups(), wait)
+	if e.FailingSince.IsZero() && !e.Refused {
+		text += " All other " + e.ApartGroups() + " are delivered meanwhile."
+	}
+	return text
 }
 
 // recentRateWindow covers at least two scrapes at usual intervals.

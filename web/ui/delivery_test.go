@@ -88,7 +88,7 @@ func TestEndpointsOfAllSignalsAreListedByUrgency(t *testing.T) {
 	f("/delivery?component=spans", "spans failing false; ")
 }
 
-func TestEndpointFailsWhileItsLossIsAProblem(t *testing.T) {
+func TestEndpointShowsItsLossWhileThatIsAProblem(t *testing.T) {
 	f := func(lost int64, p report.Problem, want string) {
 		t.Helper()
 		e := status.Endpoint{Component: "a", Sent: 1, Dropped: map[string]int64{"http_400": lost}}
@@ -96,7 +96,7 @@ func TestEndpointFailsWhileItsLossIsAProblem(t *testing.T) {
 			t.Errorf("%d lost, %+v: %s; want %s", lost, p, got, want)
 		}
 	}
-	f(2, report.Problem{Component: "a", IsLoss: true}, "failing")
+	f(2, report.Problem{Component: "a", IsLoss: true}, "recent loss")
 	f(0, report.Problem{Component: "a", IsLoss: true}, "delivering")
 	f(2, report.Problem{Component: "b", IsLoss: true}, "delivering")
 	f(2, report.Problem{Component: "a"}, "delivering")
@@ -137,4 +137,20 @@ func TestSamplesOfRejectedSeriesAreExplained(t *testing.T) {
 	f(status.Endpoint{Apart: 1}, "1 sample of rejected series waits; divvy retries")
 	f(status.Endpoint{Apart: 1200}, "1,200 samples of rejected series wait; divvy retries them every minute")
 	f(status.Endpoint{Apart: 2, Unit: "profiles"}, "2 profiles of rejected series wait;")
+	f(status.Endpoint{Apart: 2, Unit: status.Lines}, "2 lines of rejected streams wait;")
+}
+
+func TestRejectedItemsCountAsWaiting(t *testing.T) {
+	f := func(refused bool) {
+		t.Helper()
+		n := report.Node{Queues: []status.Endpoint{{Backlog: 5, Apart: 160, Refused: refused}}}
+		e := getDeliveryPage("/delivery", report.Fleet{Nodes: []report.Node{n, n}}).Endpoints[0]
+
+		text := e.Selected.ApartWords()
+		if e.Waiting != 330 || strings.Contains(text, "delivered meanwhile") == refused {
+			t.Errorf("refused %t: %d waiting; %s", refused, e.Waiting, text)
+		}
+	}
+	f(false)
+	f(true)
 }

@@ -22,6 +22,11 @@ type overviewPage struct {
 	Nodes    nodeTiles
 }
 
+// HasEstimates reports whether a chart has intervals for which nodes are missing.
+func (p overviewPage) HasEstimates() bool {
+	return slices.ContainsFunc(p.Cards, func(c signalCard) bool { return c.Chart.Estimated != "" })
+}
+
 // overviewProblems limits the rows of problems.
 const overviewProblems = 200
 

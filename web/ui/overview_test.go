@@ -2,6 +2,7 @@ package ui
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -97,14 +98,67 @@ func TestModuleBoxShowsTheCauseFromInside(t *testing.T) {
 	}
 }
 
+type signalRates = accounting.Throughput[float64]
+
+// newSignalPoints returns consecutive short intervals with these rates of incoming items.
+func newSignalPoints(rates ...float64) []accounting.SignalPoint {
+	points := make([]accounting.SignalPoint, len(rates))
+	for i, rate := range rates {
+		points[i].At = noon.Truncate(time.Minute).Add(time.Duration(i) * accounting.ShortInterval)
+		points[i].Window = accounting.ShortInterval
+		points[i].In = rate
+	}
+	return points
+}
+
 func TestSignalChartIsScaledByTimeAndPeak(t *testing.T) {
-	type rates = accounting.Throughput[float64]
-	got := drawSignalChart([]accounting.SignalPoint{
-		{At: noon, Throughput: rates{In: 10, Delivered: 10}},
-		{At: noon.Add(45 * time.Second), Throughput: rates{In: 20, Delivered: 15, Lost: 5}},
-		{At: noon.Add(time.Minute)},
-	})
-	if got.In != "M0 50L450 0L600 100" || got.Lost != "M0 100L450 75L600 100" {
+	points := slices.Delete(newSignalPoints(10, 0, 0, 20, 0), 1, 3)
+	points[1].Lost = 5
+
+	got := drawSignalChart(points, signalRates{In: 8})
+	if got.In != "M0 50L450 0L600 100" || got.Lost != "M0 100L450 75L600 100" || got.Estimated != "" {
 		t.Errorf("got %+v", got)
 	}
+	if got := drawSignalChart(points, signalRates{In: 25}); got.Peak != 25 {
+		t.Errorf("the peak is %g", got.Peak)
+	}
+}
+
+func TestMissingNodesAreNotDrawnAsLessTraffic(t *testing.T) {
+	points := newSignalPoints(10, 20, 20)
+	points[0].Missing = 0.5
+
+	got := newSignalCard(accounting.Signal{History: points}).Chart
+	if got.In != "M0 0L300 0L600 0" || got.Estimated != "M0 0v100H300V0z" {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestOnlyBurstsAreSmoothed(t *testing.T) {
+	f := func(rates, want []float64) {
+		t.Helper()
+		var got []float64
+		for _, p := range smoothBursts(newSignalPoints(rates...)) {
+			got = append(got, p.In)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("got %v; want %v", got, want)
+		}
+	}
+	f([]float64{0, 40, 0, 0, 0, 40, 0}, []float64{10, 10, 10, 10})
+	f([]float64{10, 10, 10, 5, 0}, []float64{10, 10, 10, 5, 0})
+}
+
+func TestCardSaysThatAllIsDropped(t *testing.T) {
+	f := func(latest signalRates, want bool) {
+		t.Helper()
+		s := accounting.Signal{History: []accounting.SignalPoint{{Throughput: latest}}}
+		if got := (signalCard{Signal: s}).DropsAll(); got != want {
+			t.Errorf("%+v: got %t", latest, got)
+		}
+	}
+	f(signalRates{In: 10, Dropped: 10}, true)
+	f(signalRates{In: 10, Dropped: 10, Delivered: 10}, false) // one of two branches drops them
+	f(signalRates{In: 10, Dropped: 5}, false)
+	f(signalRates{}, false)
 }

@@ -117,9 +117,9 @@ func (l problemList) Effect() string {
 	case report.SeverityLost:
 		return "Data is being lost."
 	case report.SeverityDelayed:
-		return "Data is delayed. No problem reports a loss."
+		return "Data is waiting to be delivered."
 	}
-	return "No problem reports a loss or a delay."
+	return "The fleet needs attention."
 }
 
 // indexProblems returns the worst problem of each component.

@@ -132,6 +132,9 @@ func (o OutputCounter) CountResult(out Amount, err error) error {
 	if err != nil {
 		e.Counts = accounting.Counts{Failed: n, Returned: n}
 		e.Failure = accounting.Failure{Error: err.Error()}
+		if consumererror.IsPermanent(err) {
+			e.Refused = n
+		}
 	}
 
 	switch o.Role {

@@ -13,7 +13,7 @@ type Query struct {
 	Window    time.Duration `json:"window,omitempty"`    // over which rates are computed; 0: a minute
 	End       time.Time     `json:"end,omitzero"`        // of the history, so that all nodes return the same times
 
-	WithHistory bool `json:"-"` // adds the history to the totals of all components
+	WithIntervals bool `json:"-"` // sets Account.Intervals of all totals
 }
 
 // Normalize returns q with a supported window, and with an end that all nodes have recorded.
@@ -38,6 +38,8 @@ type Account struct {
 	Rates   Rates   `json:"rates"`
 	Last    Failure `json:"lastFailure,omitzero"`
 	History []Point `json:"history,omitempty"`
+
+	Intervals []Rates `json:"-"` // one element for each result of ListIntervals
 }
 
 // MarshalJSON adds the field "in".
@@ -56,11 +58,13 @@ func (l *Ledger) Report(id string, q Query, now time.Time) Balance {
 
 	q = q.Normalize(now)
 	b := Balance{Component: id}
-	wantsHistory := q.Component != "" || q.WithHistory
 	for _, a := range l.totals {
 		row := l.describeLocked(a, q.Window, now)
-		if wantsHistory && a.unit != Targets {
+		if q.Component != "" && a.unit != Targets {
 			row.History = a.listPoints(q.End)
+		}
+		if q.WithIntervals {
+			row.Intervals = l.listRatesLocked(a, ListIntervals(q.End))
 		}
 		b.Totals = append(b.Totals, row)
 	}

@@ -47,6 +47,7 @@ type Amounts[N int64 | float64] struct {
 	Created  N `json:"created,omitempty"`  // part of In: made by splitting or converting other items
 	Merged   N `json:"merged,omitempty"`   // part of Out: joined with other items, or converted
 	Returned N `json:"returned,omitempty"` // part of Failed: returned to the caller with an error that originated elsewhere
+	Refused  N `json:"refused,omitempty"`  // part of Returned: the error is permanent, so the caller does not retry
 	Errors   N `json:"errors,omitempty"`   // failures after which the item continues
 	Misses   N `json:"misses,omitempty"`   // items that the expression of a stage does not match; they continue
 }
@@ -80,6 +81,7 @@ func (a Amounts[N]) addMultiple(b Amounts[N], k N) Amounts[N] {
 		Created:  a.Created + k*b.Created,
 		Merged:   a.Merged + k*b.Merged,
 		Returned: a.Returned + k*b.Returned,
+		Refused:  a.Refused + k*b.Refused,
 		Errors:   a.Errors + k*b.Errors,
 		Misses:   a.Misses + k*b.Misses,
 	}
@@ -101,6 +103,7 @@ func computeRates(c Counts, d time.Duration) Rates {
 		Created:  rate(c.Created),
 		Merged:   rate(c.Merged),
 		Returned: rate(c.Returned),
+		Refused:  rate(c.Refused),
 		Errors:   rate(c.Errors),
 		Misses:   rate(c.Misses),
 	}

@@ -19,7 +19,8 @@ type Ledger struct {
 	reloaded time.Time // of the last call of NoteReload
 	notice   notice
 	cutOff   cutOff
-	creates  Unit // see MarkCreated
+	creates  Unit   // see MarkCreated
+	deadEnds []Unit // see SetDeadEnds
 }
 
 type account struct {
@@ -85,8 +86,29 @@ func (l *Ledger) Add(e Entry) {
 	if e.Unit == l.creates {
 		e.Created = e.In()
 	}
-	a.added = a.added.Plus(e.Counts)
+	l.addLocked(a, e.Counts)
 	a.setFailure(e.Failure)
+}
+
+// addLocked adds c to an account. The caller must hold mu.
+func (l *Ledger) addLocked(a *account, c Counts) {
+	a.added = a.added.Plus(c)
+
+	if a.step == "" && slices.Contains(l.deadEnds, findSignalUnit(a.unit)) {
+		correction := Counts{Out: -c.Forwarded(), Dropped: c.Forwarded()}
+		a.added = a.added.Plus(correction)
+		a.reload.counts = a.reload.counts.Plus(correction) // the finding for these is IsCutOff, not DropsAll
+	}
+}
+
+// SetDeadEnds names the signals for which the component has no receiver. The items that it forwards
+// then count as dropped.
+func (l *Ledger) SetDeadEnds(signals []Unit) {
+	if l != nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.deadEnds = signals
+	}
 }
 
 // MarkCreated makes all later items of a unit count as created. It is for a component that converts

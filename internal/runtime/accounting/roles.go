@@ -56,7 +56,7 @@ func computeThroughput[N int64 | float64](r role, a Amounts[N]) Throughput[N] {
 
 	switch r {
 	case roleSource:
-		t.In = a.In() - a.Returned
+		t.In = a.In() - a.Returned + a.Refused // the component that refuses an item counts it as lost
 	case roleSampler:
 		t.In = a.In()
 		t.Lost = a.Failed

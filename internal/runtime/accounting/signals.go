@@ -22,19 +22,26 @@ func (t Throughput[N]) plus(u Throughput[N]) Throughput[N] {
 	}
 }
 
+// Times returns t multiplied by k.
+func (t Throughput[N]) Times(k N) Throughput[N] {
+	return Throughput[N]{In: k * t.In, Delivered: k * t.Delivered, Dropped: k * t.Dropped, Lost: k * t.Lost}
+}
+
 // A Signal is the sum of the accounts of samples, lines, spans or profiles.
 type Signal struct {
 	Unit    Unit                `json:"unit"`
 	Counts  Throughput[int64]   `json:"counts"` // since the start of each component
 	Rates   Throughput[float64] `json:"rates"`
-	Queued  int64               `json:"queued"`  // items that wait for delivery
+	Queued  int64               `json:"queued"`  // items that wait in any component
 	History []SignalPoint       `json:"history"` // the oldest first
 }
 
-// A SignalPoint has the rates of a signal in the minute before a time.
+// A SignalPoint has the rates of a signal in an interval.
 type SignalPoint struct {
-	At time.Time `json:"at"`
+	Interval
 	Throughput[float64]
+
+	Missing float64 `json:"missing,omitempty"` // share of the nodes of that time whose items the rates lack; below 1
 }
 
 // signalUnits lists the units of the signals, in the order of display.
@@ -53,8 +60,10 @@ func findSignalUnit(u Unit) Unit {
 
 // SumSignals returns the part that one node has in each signal. isRelay reports whether a component
 // sends to the nodes of its own cluster. If one does, In may be negative until MergeSignals adds the
-// parts of those nodes.
-func SumSignals(balances []Balance, isRelay func(id string) bool) []Signal {
+// parts of those nodes. end is that of the Query for the balances.
+func SumSignals(balances []Balance, end time.Time, isRelay func(id string) bool) []Signal {
+	intervals := ListIntervals(end)
+
 	var parts []Signal
 	for _, b := range balances {
 		r := findRole(b.Component)
@@ -66,25 +75,22 @@ func SumSignals(balances []Balance, isRelay func(id string) bool) []Signal {
 		}
 
 		for _, a := range b.Totals {
-			parts = append(parts, convertAccount(r, a))
+			parts = append(parts, convertAccount(r, a, intervals))
 		}
 	}
 	return addSignals(parts)
 }
 
 // convertAccount returns the part that an account has in its signal.
-func convertAccount(r role, a Account) Signal {
+func convertAccount(r role, a Account, intervals []Interval) Signal {
 	s := Signal{
 		Unit:   findSignalUnit(a.Unit),
 		Counts: computeThroughput(r, a.Counts),
 		Rates:  computeThroughput(r, a.Rates),
+		Queued: a.Counts.Held,
 	}
-	if r == roleWriter || r == roleRelay {
-		s.Queued = a.Counts.Held
-	}
-
-	for _, p := range a.History {
-		s.History = append(s.History, SignalPoint{p.At, computeThroughput(r, p.Rates)})
+	for k, rates := range a.Intervals {
+		s.History = append(s.History, SignalPoint{Interval: intervals[k], Throughput: computeThroughput(r, rates)})
 	}
 	return s
 }
@@ -125,7 +131,15 @@ func addSignals(parts []Signal) []Signal {
 	return sums
 }
 
-func (s *Signal) isEmpty() bool { return s.Counts == Throughput[int64]{} && s.Queued == 0 }
+func (s *Signal) isEmpty() bool {
+	hasItems := func(p SignalPoint) bool { return p.Throughput != Throughput[float64]{} }
+	return s.Counts == Throughput[int64]{} && s.Queued == 0 && !slices.ContainsFunc(s.History, hasItems)
+}
+
+// RemoveBefore removes the points that begin before t.
+func (s *Signal) RemoveBefore(t time.Time) {
+	s.History = slices.DeleteFunc(s.History, func(p SignalPoint) bool { return p.Start().Before(t) })
+}
 
 func (s *Signal) add(part Signal) {
 	s.Counts = s.Counts.plus(part.Counts)
@@ -136,7 +150,7 @@ func (s *Signal) add(part Signal) {
 	for _, p := range part.History {
 		i, found := slices.BinarySearchFunc(s.History, p.At, compareTime)
 		if !found {
-			s.History = slices.Insert(s.History, i, SignalPoint{At: p.At})
+			s.History = slices.Insert(s.History, i, SignalPoint{Interval: p.Interval})
 		}
 		s.History[i].Throughput = s.History[i].plus(p.Throughput)
 	}

@@ -2,6 +2,8 @@ package accounting
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 )
@@ -17,7 +19,7 @@ func TestSignalsCountEachItemOnce(t *testing.T) {
 		t.Helper()
 		var parts [][]Signal
 		for _, balances := range nodes {
-			parts = append(parts, SumSignals(balances, isRelay))
+			parts = append(parts, SumSignals(balances, time.Time{}, isRelay))
 		}
 
 		got := totals{}
@@ -47,6 +49,10 @@ func TestSignalsCountEachItemOnce(t *testing.T) {
 		newBalance("loki.source.file.a", Lines, Counts{Out: 5, Failed: 15, Returned: 15}),
 		newBalance("loki.write.a", Lines, Counts{Out: 5, Failed: 15, Returned: 15}),
 	})
+	f("refused spans are not sent again", totals{Spans: {In: 4, Lost: 4}}, []Balance{
+		newBalance("otelcol.receiver.otlp.a", Spans, Counts{Failed: 4, Returned: 4, Refused: 4}),
+		newBalance("otelcol.processor.filter.a", Spans, Counts{Failed: 4}),
+	})
 	f("a returned profile is not fetched again", totals{Profiles: {In: 3, Lost: 3}}, []Balance{
 		newBalance("pyroscope.scrape.a", Profiles, Counts{Failed: 3, Returned: 3}),
 		newBalance("pyroscope.write.a", Profiles, Counts{Failed: 3, Returned: 3}),
@@ -61,5 +67,42 @@ func TestSignalsCountEachItemOnce(t *testing.T) {
 	f("no signal is in use", totals{}, []Balance{
 		newBalance("prometheus.exporter.statsd.a", Lines, Counts{Out: 9, Merged: 9, Failed: 1}),
 		newBalance("loki.write.a", Lines, Counts{}),
+	})
+}
+
+func TestItemsAtADeadEndAreInTheSum(t *testing.T) {
+	l := NewLedger()
+	l.NoteReload(time.Now())
+	l.SetDeadEnds([]Unit{Lines})
+	l.SetSteps(Lines, nil).Add(Counts{Out: 600, Held: 10}, nil)
+	l.AddForwarded(LogRecords, 390, nil)
+
+	balances := []Balance{
+		newBalance("loki.source.file.a", Lines, Counts{Out: 1000}),
+		l.Report("loki.process.a", Query{}, time.Now()),
+	}
+	got := SumSignals(balances, time.Now(), nil)[0]
+	if want := (Throughput[int64]{In: 1000, Dropped: 990}); got.Counts != want || got.Queued != 10 {
+		t.Errorf("got %+v", got)
+	}
+
+	// A new component without receivers may exist only for its metrics.
+	if findings := l.Diagnose("loki.process.a", time.Now()); len(findings) > 0 {
+		t.Errorf("got %+v", findings)
+	}
+}
+
+func TestLastPointShowsAnOutageInFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := NewLedger()
+		simulate(l, 5*time.Minute+10*time.Second, func(time.Duration) { l.AddForwarded(Lines, 50, nil) })
+		simulate(l, ShortInterval, func(time.Duration) {})
+
+		q := Query{End: time.Now(), WithIntervals: true}
+		points := SumSignals([]Balance{l.Report("loki.source.file.a", q, q.End)}, q.End, nil)[0].History
+		before, last := points[len(points)-3], points[len(points)-1]
+		if before.In != 10 || last.In != 0 || !last.At.Equal(q.End) {
+			t.Errorf("%+v is followed by %+v", before, last)
+		}
 	})
 }

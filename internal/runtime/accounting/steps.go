@@ -53,7 +53,7 @@ func (s *Steps) Add(total Counts, steps []Counts) {
 	s.ledger.mu.Lock()
 	defer s.ledger.mu.Unlock()
 
-	s.total.added = s.total.added.Plus(total)
+	s.ledger.addLocked(s.total, total)
 	for i, c := range steps {
 		s.accounts[i].added = s.accounts[i].added.Plus(c)
 	}

@@ -1,0 +1,86 @@
+package report
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+)
+
+// A savedHistory is the history of signals that a node keeps across a restart.
+type savedHistory struct {
+	Since   time.Time           `json:"since"` // from when it is complete
+	Stopped time.Time           `json:"stopped"`
+	Signals []accounting.Signal `json:"signals"`
+	Sizes   []clusterSize       `json:"sizes"`
+}
+
+// maxDowntime is the age at which a savedHistory is ignored. After a shorter time, the node is assumed
+// to have had no items since it stopped.
+const maxDowntime = 10 * time.Minute
+
+// EncodeHistory returns Config.History for the next process. The components must have stopped.
+func (r *Reporter) EncodeHistory() ([]byte, error) {
+	now := r.cfg.Now()
+	end := now.Truncate(accounting.ShortInterval).Add(accounting.ShortInterval)
+	own := r.sumLocalSignals(accounting.Query{End: end})
+	return json.Marshal(savedHistory{Since: r.earlier.Since, Stopped: now, Signals: own.Signals, Sizes: own.Sizes})
+}
+
+// decodeHistory returns a history that begins now if data is empty, damaged or out of date.
+func decodeHistory(data []byte, now time.Time) savedHistory {
+	var h savedHistory
+	err := json.Unmarshal(data, &h)
+
+	downtime := now.Sub(h.Stopped)
+	if err != nil || downtime < 0 || downtime > maxDowntime {
+		return savedHistory{Since: now}
+	}
+	return h
+}
+
+// A clusterSize is the number of nodes that served at a time.
+type clusterSize struct {
+	At    int64 `json:"at"` // Unix seconds
+	Nodes int   `json:"nodes"`
+}
+
+// listClusterSizes returns the size of the cluster at the end of each interval for which this node has
+// a history, and at whose end it served.
+func (r *Reporter) listClusterSizes(end time.Time) (list []clusterSize) {
+	view := r.timeline.historyView()
+	for _, i := range accounting.ListIntervals(end) {
+		saved := slices.IndexFunc(r.earlier.Sizes, func(s clusterSize) bool { return s.At == i.At.Unix() })
+		serves := slices.ContainsFunc(view.Members(), func(m owner.Member) bool { return m.Name == r.cfg.Self && m.Serves(i.At) })
+
+		switch {
+		case i.Start().Before(r.earlier.Since):
+		case saved >= 0:
+			list = append(list, r.earlier.Sizes[saved])
+		case serves:
+			list = append(list, clusterSize{i.At.Unix(), view.Size(i.At)})
+		}
+	}
+	return list
+}
+
+// markMissing sets the share of missing nodes in each point, from the sizes that all nodes report.
+func markMissing(signals []accounting.Signal, sizes []clusterSize) {
+	reported := map[int64]int{}
+	expected := map[int64]int{}
+	for _, s := range sizes {
+		reported[s.At]++
+		expected[s.At] = max(expected[s.At], s.Nodes)
+	}
+
+	for _, s := range signals {
+		for i, p := range s.History {
+			at := p.At.Unix()
+			if reported[at] < expected[at] {
+				s.History[i].Missing = float64(expected[at]-reported[at]) / float64(expected[at])
+			}
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package report
+
+import (
+	"math"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+)
+
+// A steadyCluster has nodes that each read 10 lines per second.
+type steadyCluster struct {
+	*testCluster
+	ledgers map[string]*accounting.Ledger
+}
+
+// restart replaces the process of a node.
+func (c steadyCluster) restart(name string, history []byte) {
+	ledger := accounting.NewLedger()
+	c.ledgers[name] = ledger
+
+	n := c.nodes[name]
+	cfg := n.cfg
+	cfg.Registry = nil
+	cfg.History = history
+	cfg.Balances = func(q accounting.Query) []accounting.Balance {
+		return []accounting.Balance{ledger.Report("loki.source.file.a", q, time.Now())}
+	}
+
+	n.Reporter = New(cfg)
+	n.timeline.update(name, nil, n.view.Load(), time.Now(), func() []owner.Spot { return nil })
+}
+
+func (c steadyCluster) readFor(d time.Duration) {
+	for range d / accounting.RecordEvery {
+		time.Sleep(accounting.RecordEvery)
+		for _, ledger := range c.ledgers {
+			ledger.AddForwarded(accounting.Lines, 50, nil)
+			ledger.Record(time.Now())
+		}
+	}
+}
+
+func TestHistorySurvivesRestarts(t *testing.T) {
+	// Node b restarts with the result of edit in place of its saved history.
+	f := func(name string, edit func([]byte) []byte, wantMissing float64) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			c := steadyCluster{newTestCluster(t, "a", "b"), map[string]*accounting.Ledger{}}
+			c.restart("a", nil)
+			c.restart("b", nil)
+			c.readFor(20 * time.Minute)
+
+			for _, node := range []string{"a", "b", "a"} {
+				c.readFor(95 * time.Second)
+				saved, err := c.nodes[node].EncodeHistory()
+				if err != nil {
+					t.Fatal(err)
+				}
+				if node == "b" {
+					saved = edit(saved)
+				}
+				c.restart(node, saved)
+			}
+			c.readFor(2 * time.Minute)
+
+			points := c.nodes["a"].Signals(t.Context()).Signals[0].History
+			first, last := points[0], points[len(points)-1]
+			if last.At.Sub(first.At) < 25*time.Minute || first.Missing != wantMissing || last.Missing != 0 {
+				t.Errorf("%s: the history is from %+v to %+v", name, first, last)
+			}
+			for _, p := range points {
+				if math.Abs(p.In-20*(1-p.Missing)) > 1e-9 {
+					t.Errorf("%s: got %+v", name, p)
+				}
+			}
+		})
+	}
+
+	f("intact", slices.Clone, 0)
+	f("missing", func([]byte) []byte { return nil }, 0.5)
+	f("truncated", func(data []byte) []byte { return data[:len(data)/2] }, 0.5)
+	f("out of date", func([]byte) []byte { return []byte(`{"stopped":"2000-01-01T00:01:00Z"}`) }, 0.5)
+}
