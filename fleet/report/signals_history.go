@@ -41,29 +41,39 @@ func decodeHistory(data []byte, now time.Time) savedHistory {
 	return h
 }
 
-// A clusterSize is the number of nodes that served at a time.
+// A clusterSize is the number of nodes that served in an interval.
 type clusterSize struct {
-	At    int64 `json:"at"` // Unix seconds
+	At    int64 `json:"at"` // its end, in Unix seconds
 	Nodes int   `json:"nodes"`
 }
 
-// listClusterSizes returns the size of the cluster at the end of each interval for which this node has
-// a history, and at whose end it served.
+// listClusterSizes returns the size of the cluster in each interval for which this node has a history,
+// and in which it served.
 func (r *Reporter) listClusterSizes(end time.Time) (list []clusterSize) {
 	view := r.timeline.historyView()
 	for _, i := range accounting.ListIntervals(end) {
 		saved := slices.IndexFunc(r.earlier.Sizes, func(s clusterSize) bool { return s.At == i.At.Unix() })
-		serves := slices.ContainsFunc(view.Members(), func(m owner.Member) bool { return m.Name == r.cfg.Self && m.Serves(i.At) })
+		serving := listServing(view, i)
 
 		switch {
 		case i.Start().Before(r.earlier.Since):
 		case saved >= 0:
 			list = append(list, r.earlier.Sizes[saved])
-		case serves:
-			list = append(list, clusterSize{i.At.Unix(), view.Size(i.At)})
+		case slices.Contains(serving, r.cfg.Self):
+			list = append(list, clusterSize{i.At.Unix(), len(serving)})
 		}
 	}
 	return list
+}
+
+// listServing returns the names of the nodes that served in any part of an interval.
+func listServing(view owner.View, i accounting.Interval) (names []string) {
+	for _, m := range view.Members() { // sorted by name
+		if m.Serves(i.Start()) || i.Contains(m.From) {
+			names = append(names, m.Name)
+		}
+	}
+	return slices.Compact(names)
 }
 
 // markMissing sets the share of missing nodes in each point, from the sizes that all nodes report.

@@ -85,3 +85,17 @@ func TestHistorySurvivesRestarts(t *testing.T) {
 	f("truncated", func(data []byte) []byte { return data[:len(data)/2] }, 0.5)
 	f("out of date", func([]byte) []byte { return []byte(`{"stopped":"2000-01-01T00:01:00Z"}`) }, 0.5)
 }
+
+func TestNodeThatRestartsInAnIntervalCountsOnce(t *testing.T) {
+	view := owner.NewView(
+		owner.Member{Name: "left", Until: at(-1)},
+		owner.Member{Name: "restarts", Until: at(3)},
+		owner.Member{Name: "restarts", From: at(9)},
+		owner.Member{Name: "stops", Until: at(12)},
+	)
+
+	got := listServing(view, accounting.Interval{At: at(15), Window: accounting.ShortInterval})
+	if !slices.Equal(got, []string{"restarts", "stops"}) {
+		t.Errorf("got %q", got)
+	}
+}
