@@ -3,6 +3,7 @@ package pipeline
 import (
 	"context"
 	"iter"
+	"slices"
 	"strings"
 	"time"
 
@@ -92,6 +93,22 @@ func (p *Pipeline) ListShares() (list []accounting.Share) {
 		list = append(list, ledger.ListShares(id, time.Now())...)
 	}
 	return list
+}
+
+// TracePassage returns how far the items have come since the start.
+func (p *Pipeline) TracePassage() *accounting.Passage {
+	unconnected := p.ListUnconnected()
+
+	var stations []accounting.Station
+	for id, ledger := range p.store.listLedgers("") {
+		stations = append(stations, accounting.Station{
+			ID:            id,
+			Ledger:        ledger,
+			IsRelay:       p.IsRelay(id),
+			IsUnconnected: slices.Contains(unconnected, id),
+		})
+	}
+	return accounting.TracePassage(stations, time.Now())
 }
 
 // ListAwaited returns the sources that a recent reload has changed, and that are soon reported as

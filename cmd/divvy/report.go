@@ -40,6 +40,7 @@ func (c *Collector) newReporter() *report.Reporter {
 		Discovered:   c.inventory.findDiscoveredLabels,
 		Origins:      c.inventory.listOrigins,
 		Explain:      c.inventory.explainRelabelling,
+		Queues:       c.inventory.listEndpoints,
 		Histories:    c.inventory.listHistories,
 		Sources:      c.inventory.listLogSources,
 		Losses:       c.inventory.listLosses,
@@ -113,6 +114,7 @@ func (d *nodeDescriber) describeNode() report.Node {
 		Findings: d.inventory.pipeline.Diagnose(),
 		Shares:   d.inventory.pipeline.ListShares(),
 		Awaited:  d.inventory.pipeline.ListAwaited(),
+		Passage:  d.inventory.pipeline.TracePassage(),
 		Queues:   d.inventory.listEndpoints(),
 	}
 

@@ -41,25 +41,43 @@ func isFailing(e status.Endpoint, now time.Time) bool {
 	return !e.FailingSince.IsZero() && now.Sub(e.FailingSince) >= maxFailing
 }
 
+// formatDeliveryKey returns the NodeProblem.Key for the receiver of an endpoint.
+func formatDeliveryKey(e status.Endpoint) string { return e.Component + " " + e.URL }
+
+// relayedSuffix ends the key of an endpoint that sends through a peer.
+const relayedSuffix = " relayed"
+
+// listBlockedNodes returns the nodes that deliver nothing to the receiver with the key, however briefly.
+func listBlockedNodes(nodes []Node, key string) (names []string) {
+	isBlocked := func(e status.Endpoint) bool {
+		failsOrWaits := !e.FailingSince.IsZero() || e.WaitsFor != ""
+		return failsOrWaits && e.Via == "" && formatDeliveryKey(e) == key
+	}
+
+	for i := range nodes {
+		if slices.ContainsFunc(nodes[i].Queues, isBlocked) {
+			names = append(names, nodes[i].Name)
+		}
+	}
+	return names
+}
+
 // newDeliveryProblem returns the problem of an endpoint. All effects of one receiver have one key.
 func newDeliveryProblem(e status.Endpoint, text string, now time.Time) NodeProblem {
-	p := NodeProblem{Key: e.Component + " " + e.URL, Rank: rankBehind, Problem: Problem{
+	p := NodeProblem{Key: formatDeliveryKey(e), Rank: rankBehind, Problem: Problem{
 		Text:      text,
 		About:     AboutDelivery,
 		Component: e.Component,
 		Severity:  SeverityDelayed,
 		Cause:     fmt.Sprintf("sending is %s behind", e.Lag.Round(time.Second)),
-		Since:     e.FailingSince,
+		Since:     estimateDelayStart(e, now),
 		Runbook:   findDeliveryRunbooks(e.Component).delayed,
 	}}
-	if e.FailingSince.IsZero() && e.Lag > 0 {
-		p.Since = now.Add(-e.Lag)
-	}
 
 	failing := isFailing(e, now)
 	switch b := ExplainLag("", e); {
 	case b.State == BacklogRelayed:
-		p.Key += " relayed" // the cause is the network of the node
+		p.Key += relayedSuffix // the cause is the network of the node
 		p.Cause = "the receiver is reachable only through node " + b.Peer
 		if e.Lag <= maxLag {
 			p.Severity = SeverityWarning
@@ -71,6 +89,7 @@ func newDeliveryProblem(e status.Endpoint, text string, now time.Time) NodeProbl
 		p.Runbook = findDeliveryRunbooks(e.Component).lost
 	case b.State == BacklogWaiting:
 		p.Rank = rankWaiting
+		p.WaitsFor = b.Peer
 		p.Cause = fmt.Sprintf("older %s of node %s must arrive first", e.Units(), b.Peer)
 	case failing:
 		p.Rank = rankFailing
@@ -87,11 +106,14 @@ func newDeliveryProblem(e status.Endpoint, text string, now time.Time) NodeProbl
 }
 
 // dropRedundantProblems omits the problems of components that are unhealthy only because of their
-// receivers, which delivery describes in more detail.
-func dropRedundantProblems(problems, delivery []NodeProblem) []NodeProblem {
+// receivers. The endpoints describe these in more detail, at the latest after maxFailing.
+func dropRedundantProblems(problems []NodeProblem, queues []status.Endpoint, now time.Time) []NodeProblem {
 	return slices.DeleteFunc(problems, func(p NodeProblem) bool {
 		isAboutReceiver := p.About == AboutComponent && strings.Contains(p.Text, ": the receiver ")
-		return isAboutReceiver && slices.ContainsFunc(delivery, func(d NodeProblem) bool { return d.Component == p.Component })
+		return isAboutReceiver && slices.ContainsFunc(queues, func(e status.Endpoint) bool {
+			hasFault := !e.FailingSince.IsZero() || describeDelivery(e, now) != ""
+			return hasFault && e.Component == p.Component
+		})
 	})
 }
 

@@ -50,7 +50,8 @@
 //	trialRunner      fetches a target from several nodes on request
 //	logReporter      lists log sources, and the logs that dead nodes leave unread
 //	volumeMeter      measures and samples the data that this node sends
-//	lossTracker      samples the counters of skipped scrapes and dropped items
+//	lossTracker      records when scrapes are skipped and endpoints lose items
+//	delayTracker     records since when endpoints fail or are behind
 //	timeline         records cluster events and past owners
 //
 // # Invariants

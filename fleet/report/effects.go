@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -9,25 +10,50 @@ import (
 
 // This file merges the effects of a fault of the cluster into one problem.
 
-// mergeStrandedBacklogs returns the problems of absent nodes and of backlogs. A stranded backlog
-// extends the problem of its node.
-func mergeStrandedBacklogs(absences, backlogs []Problem) []Problem {
-	var others []Problem
+// mergeBacklogProblems adds the problems of backlogs to those of absent nodes. All stranded backlogs
+// of a node are one problem with its absence, and all its lost backlogs are another.
+func mergeBacklogProblems(absences, backlogs []Problem) []Problem {
+	list := absences
 	for _, b := range backlogs {
-		i := slices.IndexFunc(absences, func(p Problem) bool { return p.Nodes == b.Nodes })
-		if i < 0 || b.Severity != SeverityDelayed {
-			others = append(others, b)
+		i := slices.IndexFunc(list, func(p Problem) bool { return p.Nodes == b.Nodes && p.isOfLoss() == b.isOfLoss() })
+		if i < 0 {
+			list = append(list, b)
 			continue
 		}
 
-		p := &absences[i]
-		if p.Severity != SeverityDelayed {
+		p := &list[i]
+		switch {
+		case p.Severity == SeverityWarning:
 			p.Severity = SeverityDelayed
 			p.Cause += "; its backlog is stranded"
+		case b.isOfLoss():
+			p.Cause = "the node returned without its backlogs"
+		case p.About == AboutDelivery:
+			p.Cause = "the backlogs of the node are stranded"
 		}
-		p.Text += "; " + b.Text
+
+		b.Since = cmp.Or(p.Since, b.Since)
+		p.absorb(b)
 	}
-	return append(absences, others...)
+	return list
+}
+
+func (p Problem) isOfLoss() bool { return p.Severity == SeverityLost }
+
+// mergeWaitingNodes adds the groups that only wait for an absent node to its problem, and returns the
+// other groups.
+func mergeWaitingNodes(absences []Problem, groups []*problemGroup) (_ []Problem, others []*problemGroup) {
+	for _, g := range groups {
+		i := slices.IndexFunc(absences, func(p Problem) bool { return !p.isOfLoss() && slices.Contains(g.awaited, p.Nodes) })
+		if i < 0 || g.best.Rank != rankWaiting {
+			others = append(others, g)
+			continue
+		}
+
+		absences[i].Severity = SeverityDelayed
+		absences[i].Text += "; " + g.describe().Text
+	}
+	return absences, others
 }
 
 // mergeQuorumProblems merges the reports of too few members and the targets that are not scraped for

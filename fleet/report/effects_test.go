@@ -3,6 +3,8 @@ package report
 import (
 	"testing"
 	"time"
+
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 func TestDeadNodeAndItsBacklogsAreOneProblem(t *testing.T) {
@@ -28,4 +30,25 @@ func TestTooFewMembersAreOneProblem(t *testing.T) {
 	f.Quorum.Admits = true
 	f.Coverage = nil
 	checkRows(t, f, "warning [a] the cluster has fewer than 3 members")
+}
+
+func TestNodesThatWaitForADeadOneArePartOfItsProblem(t *testing.T) {
+	now := time.Now()
+	f := func(peer string, want string) {
+		t.Helper()
+		a := Node{Name: "a", Events: []Event{{At: now, Seen: "a", Node: "c", Kind: eventDied}}}
+		a.Queues = []status.Endpoint{{WaitsFor: peer, Lag: time.Minute}}
+		a.Details = listDeliveryProblems(&a, now)
+		checkRows(t, Fleet{At: now, Nodes: []Node{a}}, want)
+	}
+	f("c", "delayed [c] the node died and has not come back")
+	f("b", "delayed [a] older samples of node b must arrive first; warning [c] the node died and has not come back")
+}
+
+func TestBacklogsOfOneNodeAreOneProblem(t *testing.T) {
+	f := Fleet{Backlogs: []Backlog{
+		{Node: "b", State: BacklogLost}, {Node: "b", State: BacklogLost},
+		{Node: "c", State: BacklogStranded}, {Node: "c", State: BacklogStranded},
+	}}
+	checkRows(t, f, "lost [b] the node returned without its backlogs; delayed [c] the backlogs of the node are stranded")
 }

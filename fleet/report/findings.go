@@ -32,6 +32,8 @@ func describeFinding(f accounting.Finding) string {
 			subject, 100*f.Count/max(f.Total, 1), f.Unit, words.Time(f.Reloaded), 100*f.ShareBefore)
 	case f.Kind == accounting.IsCutOff:
 		return fmt.Sprintf("%s delivers no %s since the reload at %s: %s", subject, f.Unit, words.Time(f.Reloaded), reason)
+	case f.Kind == accounting.IsDeadEnd:
+		return fmt.Sprintf("%s has had %s since the start, but %s", f.Component, words.Count(int(f.Count), item), describeDeadEnd(f))
 	case f.Kind == accounting.IsSilent:
 		return fmt.Sprintf("%s has had no %s since it was changed by the reload at %s", subject, f.Unit, words.Time(f.Reloaded))
 	case f.Kind == accounting.Fails && f.Unit == accounting.Requests:
@@ -59,6 +61,9 @@ func describeFindings(list []accounting.Finding) (texts []string) {
 type fleetFinding struct {
 	accounting.Finding
 	nodes []string
+
+	hasEnded  bool // the last loss is some time ago
+	isPartial bool // nodes with another configuration keep the items that these drop
 }
 
 // hasCause ignores the text of an error, which differs between items.
@@ -74,14 +79,14 @@ func (ff fleetFinding) chooseSeverity() Severity {
 	switch ff.Kind {
 	case accounting.Returns, accounting.IsLate:
 		return SeverityDelayed
-	case accounting.Grows, accounting.Resets:
+	case accounting.Grows, accounting.Resets, accounting.IsDeadEnd:
 		return SeverityWarning
 	case accounting.HasErrors:
 		if ff.Unit != accounting.Scrapes { // the metrics of a failed query are missing
 			return SeverityWarning
 		}
 	case accounting.DropsAll:
-		if !ff.KeepsNearlyNothing() {
+		if !ff.KeepsNearlyNothing() || ff.isPartial {
 			return SeverityWarning
 		}
 	}
@@ -95,6 +100,8 @@ func (ff fleetFinding) describeCause() string {
 		return fmt.Sprintf("%.40s drops %d %% of %s", cmp.Or(ff.Step, "it"), 100*ff.Count/max(ff.Total, 1), ff.Unit)
 	case accounting.IsSilent:
 		return fmt.Sprintf("no %s since a reload changed it", ff.Unit)
+	case accounting.IsDeadEnd:
+		return describeDeadEnd(ff.Finding)
 	case accounting.IsLate:
 		return "samples arrive later than delay allows"
 	case accounting.Resets:
@@ -106,12 +113,30 @@ func (ff fleetFinding) describeCause() string {
 	case accounting.Returns:
 		return ff.prefixReason("cannot be forwarded")
 	case accounting.Fails, accounting.Discards:
-		if ff.Unit == accounting.Requests {
-			return ff.prefixReason("are rejected")
-		}
-		return ff.prefixReason("are lost")
+		return ff.prefixReason(ff.describeLoss())
 	}
 	return shortenCause(ff.Reason)
+}
+
+// describeLoss returns the fate of the items that fail.
+func (ff fleetFinding) describeLoss() string {
+	fate := "lost"
+	if ff.Unit == accounting.Requests {
+		fate = "rejected"
+	}
+
+	if ff.hasEnded {
+		return "were " + fate + ", which has ended"
+	}
+	return "are " + fate
+}
+
+// describeEnd returns a clause about the end of a loss, or "".
+func (ff fleetFinding) describeEnd() string {
+	if !ff.hasEnded {
+		return ""
+	}
+	return "; this ended at " + words.Time(ff.Latest)
 }
 
 // prefixReason returns the reason after the fate of the items, such as "lines are lost: REASON".
@@ -122,7 +147,7 @@ func (ff fleetFinding) prefixReason(fate string) string {
 // newProblem returns the finding as a problem of the fleet.
 func (ff fleetFinding) newProblem() Problem {
 	p := Problem{
-		Text:      words.List(ff.nodes) + ": " + describeFinding(ff.Finding),
+		Text:      words.List(ff.nodes) + ": " + describeFinding(ff.Finding) + ff.describeEnd(),
 		About:     AboutComponent,
 		Component: ff.Component,
 		Severity:  ff.chooseSeverity(),
@@ -136,7 +161,7 @@ func (ff fleetFinding) newProblem() Problem {
 	case accounting.Discards:
 		p.About = AboutDelivery
 		p.Runbook = findDeliveryRunbooks(ff.Component).lost
-	case accounting.DropsAll, accounting.IsCutOff, accounting.IsSilent:
+	case accounting.DropsAll, accounting.IsCutOff, accounting.IsSilent, accounting.IsDeadEnd:
 		p.Runbook = runbookStopped
 	}
 	return p
@@ -151,21 +176,45 @@ func sumFindings(nodes []Node) (sums []fleetFinding) {
 			}
 
 			f.Since = cmp.Or(f.Since, f.Reloaded)
-			at := slices.IndexFunc(sums, func(s fleetFinding) bool { return s.hasCause(f) })
-			if at < 0 {
-				sums = append(sums, fleetFinding{f, []string{nodes[i].Name}})
-				continue
-			}
-
-			s := &sums[at]
-			s.Count += f.Count
-			s.Total += f.Total
-			s.Span = max(s.Span, f.Span)
-			s.Since = chooseEarlier(s.Since, f.Since)
-			s.nodes = slices.Compact(append(s.nodes, nodes[i].Name))
+			sums = addToSums(sums, f, nodes[i].Name)
 		}
 	}
 	return sums
+}
+
+// addToSums adds the finding of a node to the sum with its cause, or appends one.
+func addToSums(sums []fleetFinding, f accounting.Finding, node string) []fleetFinding {
+	i := slices.IndexFunc(sums, func(s fleetFinding) bool { return s.hasCause(f) })
+	if i < 0 {
+		return append(sums, fleetFinding{Finding: f, nodes: []string{node}})
+	}
+
+	s := &sums[i]
+	s.Count += f.Count
+	s.Total += f.Total
+	s.Span = max(s.Span, f.Span)
+	s.Since = chooseEarlier(s.Since, f.Since)
+	s.nodes = slices.Compact(append(s.nodes, node))
+
+	isUnknown := f.Latest.IsZero()
+	if isUnknown || (!s.Latest.IsZero() && f.Latest.After(s.Latest)) {
+		s.Latest = f.Latest
+	}
+	return sums
+}
+
+// lossPause is the time without a loss after which it has ended. Samples also get a scrape interval.
+const lossPause = 15 * time.Second
+
+// hasLossEnded reports whether a finding is about a loss that has not recurred for a while.
+func hasLossEnded(loss accounting.Finding, f *Fleet) bool {
+	pause := lossPause
+	if loss.Unit == accounting.Samples {
+		pause += findScrapeInterval(f.Nodes)
+	}
+
+	isLoss := loss.Kind == accounting.Fails || loss.Kind == accounting.Discards
+	return isLoss && !loss.Latest.IsZero() && f.At.Sub(loss.Latest) >= pause
 }
 
 // addFindings adds the findings that hold for the fleet to the other problems of its nodes. The items
@@ -178,6 +227,7 @@ func addFindings(list []Problem, f *Fleet) []Problem {
 			continue
 		}
 
+		s.hasEnded = hasLossEnded(s.Finding, f)
 		i := slices.IndexFunc(list[:ofNodes], s.isEffectOf)
 		switch {
 		case i < 0:
@@ -209,12 +259,13 @@ func (ff fleetFinding) isEffectOf(p Problem) bool {
 // addLossTo returns the problem of an endpoint with the items that it has lost.
 func (ff fleetFinding) addLossTo(p Problem) Problem {
 	items := words.Count(int(ff.Count), strings.TrimSuffix(string(ff.Unit), "s"))
-	p.Text += fmt.Sprintf(" (%s lost in the last %s: %s)", items, ff.Span.Round(time.Second), ff.Reason)
+	p.Text += fmt.Sprintf(" (%s lost in the last %s: %s%s)", items, ff.Span.Round(time.Second), ff.Reason, ff.describeEnd())
 	if p.Severity != SeverityLost {
 		p.Severity = SeverityLost
 		p.Cause += "; " + ff.describeCause()
 	}
 
+	p.Since = chooseEarlier(p.Since, ff.Since)
 	p.Nodes = NewNodeSet(append(p.Nodes.Names(), ff.nodes...)...)
 	return p
 }

@@ -30,7 +30,9 @@ func listNodeProblems(n *Node, now time.Time) []NodeProblem {
 	if len(n.Details) > 0 {
 		return n.Details
 	}
-	return parseProblems(n.Problems[min(len(n.Findings), len(n.Problems)):], n.Queues, now)
+
+	parsed := parseProblems(n.Problems[min(len(n.Findings), len(n.Problems)):], n.Queues, now)
+	return dropRedundantProblems(parsed, n.Queues, now)
 }
 
 // parseProblems classifies the sentences of a node with the given endpoints.

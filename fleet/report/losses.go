@@ -14,8 +14,7 @@ import (
 )
 
 const (
-	sampleInterval = time.Minute     // adding up all metrics takes milliseconds
-	lossWindow     = 5 * time.Minute // how long a loss is reported
+	sampleInterval = time.Minute // of skipped scrapes; adding up all metrics takes milliseconds
 
 	// An endpoint is a problem when its receiver has accepted no data for maxFailing, or when it is
 	// behind by maxLag. Including the time for which responses are cached, an outage shows within
@@ -24,58 +23,92 @@ const (
 	maxLag     = 8 * time.Second
 )
 
-// lossCounters is a snapshot of the counters that do not increase on a healthy node.
-type lossCounters struct {
-	at      time.Time
-	missed  int64 // slots
-	dropped map[dropKey]int64
+// A lossCounter finds the episodes in which a counter increases.
+type lossCounter struct {
+	accounting.Episode
+	value    int64
+	observed time.Time
 }
 
-// A dropKey identifies where and why items are dropped.
-type dropKey struct{ component, endpoint, reason string }
+// observe records the current value. began is the start of the failures, if it is known.
+func (c *lossCounter) observe(value int64, began, now time.Time) {
+	if now.Before(c.observed) && value <= c.value { // a concurrent caller has read the counter later
+		return
+	}
 
-// A lossTracker keeps the lossCounters of the last lossWindow. It is safe for concurrent use.
-type lossTracker struct {
-	mu        sync.Mutex
-	samples   []lossCounters // oldest first
-	skipped   []string       // URLs of targets that were not scraped when they were due
-	skippedAt time.Time      // when skipped was set
-}
-
-func readLossCounters(n *Node, at time.Time) lossCounters {
-	t := lossCounters{at: at, missed: n.Load.SlotsMissed, dropped: map[dropKey]int64{}}
-	for _, q := range n.Queues {
-		for reason, count := range q.Dropped {
-			t.dropped[dropKey{q.Component, q.Name, reason}] = count
+	if n := value - c.value; n > 0 {
+		isNew := !c.IsRecent(now)
+		c.Add(n, now)
+		if isNew && began.After(c.observed) {
+			c.Since = began
 		}
 	}
-	return t
+	c.value = value
+	c.observed = now
 }
 
-// sampleCounters records the node's counters, at most once per sampleInterval. It returns the
+// A dropKey identifies where and why items are lost.
+type dropKey struct{ component, endpoint, reason string }
+
+// A lossTracker records the losses of a node. It is safe for concurrent use.
+type lossTracker struct {
+	mu       sync.Mutex
+	dropped  map[dropKey]lossCounter
+	observed time.Time // of the last call of observeQueues
+
+	missed        lossCounter // slots
+	sampled       time.Time   // zero: there is no sample yet
+	sampledMissed int64
+	skipped       []string  // URLs of targets that were not scraped when they were due
+	skippedAt     time.Time // when skipped was set
+}
+
+// observeQueues records the counters of all endpoints.
+func (l *lossTracker) observeQueues(queues []status.Endpoint, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	dropped := map[dropKey]lossCounter{}
+	for _, q := range queues {
+		for reason, count := range q.Dropped {
+			key := dropKey{q.Component, q.Name, reason}
+			c, isKnown := l.dropped[key]
+			if !isKnown {
+				c.observed = l.observed
+			}
+			c.observe(count, q.FailingSince, now)
+			dropped[key] = c
+		}
+	}
+
+	l.dropped = dropped
+	l.observed = now
+}
+
+// sampleCounters records the node's skipped scrapes, at most once per sampleInterval. It returns the
 // number of scrapes skipped since the previous sample, and the time of that sample.
 func (l *lossTracker) sampleCounters(now time.Time, describe func() Node) (skipped int, since time.Time) {
 	l.mu.Lock()
-	due := len(l.samples) == 0 || now.Sub(l.samples[len(l.samples)-1].at) >= sampleInterval
+	since = l.sampled
 	l.mu.Unlock()
-	if !due {
+	if now.Sub(since) < sampleInterval {
 		return 0, now
 	}
 
-	n := describe()
+	missed := describe().Load.SlotsMissed
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	latest := readLossCounters(&n, now)
-	if len(l.samples) > 0 {
-		before := l.samples[len(l.samples)-1]
-		skipped = int(latest.missed - before.missed)
-		since = before.at
+	if since.IsZero() {
+		l.missed.value = missed
+		l.sampledMissed = missed
 	}
+	l.missed.observe(missed, time.Time{}, now)
 
-	l.samples = append(l.samples, latest)
-	l.samples = slices.DeleteFunc(l.samples, func(t lossCounters) bool { return now.Sub(t.at) > lossWindow })
+	skipped = int(missed - l.sampledMissed)
+	l.sampled = now
+	l.sampledMissed = missed
 	return skipped, since
 }
 
@@ -87,69 +120,55 @@ func (l *lossTracker) setSkippedTargets(urls []string, now time.Time) {
 	l.skippedAt = now
 }
 
-// listSkipProblems reports the scrapes that a node has skipped in the last minutes.
-func (l *lossTracker) listSkipProblems(n *Node, now time.Time) (list []NodeProblem) {
+// listSkipProblems reports the scrapes that a node has recently skipped.
+func (l *lossTracker) listSkipProblems(n *Node, now time.Time) []NodeProblem {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if len(l.samples) == 0 {
+	if l.sampled.IsZero() {
+		return nil
+	}
+	l.missed.observe(n.Load.SlotsMissed, time.Time{}, now)
+
+	// One skipped scrape is a gap of an interval; the timeline names its target.
+	if l.missed.Count < 2 || !l.missed.IsRecent(now) {
 		return nil
 	}
 
-	before := l.samples[0]
-	span := now.Sub(before.at).Round(time.Second)
-	// One skipped scrape is a gap of an interval; the timeline names its target.
-	if d := n.Load.SlotsMissed - before.missed; d > 1 {
-		text := fmt.Sprintf("%s skipped in the last %s", words.Count(int(d), "scrape"), span)
-		if len(l.skipped) > 0 && now.Sub(l.skippedAt) <= lossWindow {
-			text += ": " + words.List(l.skipped)
-		}
-
-		since := l.findLastSampleLocked(func(c lossCounters) bool { return c.missed == before.missed })
-		list = append(list, newSkipProblem(text, since))
+	span := max(now.Sub(l.missed.Since), sampleInterval).Round(time.Second)
+	text := fmt.Sprintf("%s skipped in the last %s", words.Count(int(l.missed.Count), "scrape"), span)
+	if len(l.skipped) > 0 && !l.skippedAt.Before(l.missed.Since) {
+		text += ": " + words.List(l.skipped)
 	}
-	return list
+	return []NodeProblem{newSkipProblem(text, l.missed.Since)}
 }
 
-// findLastSampleLocked returns the time of the last sample that matches. The caller must hold mu.
-func (l *lossTracker) findLastSampleLocked(matches func(lossCounters) bool) (at time.Time) {
-	for _, c := range l.samples {
-		if matches(c) {
-			at = c.at
-		}
-	}
-	return at
-}
-
-// listDiscarded returns the items that a node's endpoints have lost in the last minutes.
+// listDiscarded returns the items that a node's endpoints have recently lost.
 func (l *lossTracker) listDiscarded(n *Node, now time.Time) (list []accounting.Finding) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if len(l.samples) == 0 {
-		return nil
-	}
-
-	before := l.samples[0]
 	queues := slices.SortedFunc(slices.Values(n.Queues), func(a, b status.Endpoint) int {
 		return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Name, b.Name))
 	})
 
 	for _, q := range queues {
 		for _, reason := range slices.Sorted(maps.Keys(q.Dropped)) {
-			key := dropKey{q.Component, q.Name, reason}
-			isUnchanged := func(c lossCounters) bool { return c.dropped[key] == before.dropped[key] }
-			if d := q.Dropped[reason] - before.dropped[key]; d > 0 {
-				list = append(list, accounting.Finding{
-					Kind:      accounting.Discards,
-					Component: q.Component,
-					Unit:      accounting.Unit(q.Units()),
-					Count:     d,
-					Span:      now.Sub(before.at),
-					Reason:    q.DropReason(reason),
-					Since:     l.findLastSampleLocked(isUnchanged),
-				})
+			c := l.dropped[dropKey{q.Component, q.Name, reason}]
+			if !c.IsRecent(now) {
+				continue
 			}
+
+			list = append(list, accounting.Finding{
+				Kind:      accounting.Discards,
+				Component: q.Component,
+				Unit:      accounting.Unit(q.Units()),
+				Count:     c.Count,
+				Span:      max(now.Sub(c.Since), time.Second),
+				Reason:    q.DropReason(reason),
+				Since:     c.Since,
+				Latest:    c.Latest,
+			})
 		}
 	}
 	return list

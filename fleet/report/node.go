@@ -35,6 +35,7 @@ type Node struct {
 	Details  []NodeProblem        `json:"problemDetails,omitempty"` // the other Problems; nil from an older build
 	Shares   []accounting.Share   `json:"shares,omitempty"`         // by which the fleet judges Findings
 	Awaited  []string             `json:"awaited,omitempty"`        // sources that have had no items since a recent reload changed them
+	Passage  *accounting.Passage  `json:"passage,omitempty"`        // nil from an older build
 
 	Load       Load               `json:"load"`
 	Queues     []status.Endpoint  `json:"queues"`

@@ -17,6 +17,7 @@ type NodeProblem struct {
 	Key           string `json:"key"`                // equal for the problems that have one cause
 	Rank          int    `json:"rank,omitempty"`     // the highest of one Key describes the cause best
 	MayBeHandover bool   `json:"handover,omitempty"` // a delay so short that a restart can cause it
+	WaitsFor      string `json:"waitsFor,omitempty"` // the node whose older items must arrive first
 }
 
 // nodeSpecificText matches the parts of a message that vary between nodes: the start time, the lag,
@@ -114,9 +115,12 @@ func listConfigProblems(n *Node) []NodeProblem {
 
 // A problemGroup has the problems of several nodes that have one key.
 type problemGroup struct {
-	best  NodeProblem // the first one with the highest rank
-	since time.Time
-	nodes []string
+	best    NodeProblem // the first one with the highest rank
+	since   time.Time
+	nodes   []string
+	awaited []NodeSet // each has one node for which these wait
+
+	mayBeHandover bool // a restart can cause all of the problems
 }
 
 // add adds the problem of a node.
@@ -124,38 +128,53 @@ func (g *problemGroup) add(node string, p NodeProblem) {
 	if p.Rank > g.best.Rank {
 		g.best = p
 	}
+	if p.WaitsFor != "" {
+		g.awaited = append(g.awaited, NewNodeSet(p.WaitsFor))
+	}
+
 	g.since = chooseEarlier(g.since, p.Since)
-	g.nodes = slices.Compact(append(g.nodes, node))
+	g.nodes = append(g.nodes, node)
+	g.mayBeHandover = g.mayBeHandover && p.MayBeHandover
 }
 
-// mergeNodeProblems returns the problems of all nodes, without their findings. Each cause is listed
-// once, and one of more nodes comes first.
-func mergeNodeProblems(f *Fleet) (all []Problem) {
-	isRestarting := hasRecentLeave(f)
-	byKey := map[string]*problemGroup{}
-	var groups []*problemGroup
+// describe returns the group as one problem.
+func (g *problemGroup) describe() Problem {
+	p := g.best.Problem
+	p.Since = g.since
+	p.Nodes = NewNodeSet(g.nodes...)
+	p.Text = words.List(p.Nodes.Names()) + ": " + p.Text
+	return p
+}
 
+// groupNodeProblems returns the problems of all nodes by cause, without their findings.
+func groupNodeProblems(f *Fleet) (groups []*problemGroup) {
+	byKey := map[string]*problemGroup{}
 	for i := range f.Nodes {
 		for _, p := range listNodeProblems(&f.Nodes[i], f.At) {
-			if p.MayBeHandover && isRestarting {
-				continue
-			}
-
 			if byKey[p.Key] == nil {
-				byKey[p.Key] = &problemGroup{best: p}
+				byKey[p.Key] = &problemGroup{best: p, mayBeHandover: true}
 				groups = append(groups, byKey[p.Key])
 			}
 			byKey[p.Key].add(f.Nodes[i].Name, p)
 		}
 	}
 
+	for _, g := range groups {
+		if g.best.Rank >= rankFailing {
+			g.nodes = append(g.nodes, listBlockedNodes(f.Nodes, g.best.Key)...)
+		}
+		g.nodes = NewNodeSet(g.nodes...).Names()
+	}
+
+	isRestarting := hasRecentLeave(f)
+	return slices.DeleteFunc(groups, func(g *problemGroup) bool { return g.mayBeHandover && isRestarting })
+}
+
+// describeGroups returns a problem for each group. One of more nodes comes first.
+func describeGroups(groups []*problemGroup) (list []Problem) {
 	slices.SortStableFunc(groups, func(a, b *problemGroup) int { return len(b.nodes) - len(a.nodes) })
 	for _, g := range groups {
-		p := g.best.Problem
-		p.Text = words.List(g.nodes) + ": " + p.Text
-		p.Since = g.since
-		p.Nodes = NewNodeSet(g.nodes...)
-		all = append(all, p)
+		list = append(list, g.describe())
 	}
-	return all
+	return list
 }

@@ -64,29 +64,46 @@ func hasEventBefore(nodes []Node, at time.Time, kinds ...string) bool {
 }
 
 // judgeByFleet returns a finding about a reload with the counts of all nodes that run the same
-// configuration, and whether it holds for them. Any other finding holds unchanged.
+// configuration, and whether it holds for the fleet. Any other finding holds unchanged.
 func judgeByFleet(s fleetFinding, f *Fleet) (_ fleetFinding, holds bool) {
-	if s.Kind == accounting.IsSilent {
-		return s, sumOtherShares(s, f.Nodes).Total == 0
+	switch {
+	case s.Kind == accounting.IsSilent:
+		alike, _ := listOtherShares(s, f.Nodes)
+		return s, !slices.ContainsFunc(alike, func(share accounting.Share) bool { return share.Total > 0 })
+	case s.Kind == accounting.DropsAll && s.Unit != accounting.Targets:
+		return judgeDrop(s, f)
 	}
-	if s.Kind != accounting.DropsAll || s.Unit == accounting.Targets {
-		return s, true
-	}
+	return s, true
+}
 
-	others := sumOtherShares(s, f.Nodes)
-	s.Count += others.Dropped
-	s.Total += others.Total
-
-	// The share of samples is known once each target has been scraped.
+// judgeDrop implements judgeByFleet for a DropsAll finding.
+func judgeDrop(s fleetFinding, f *Fleet) (_ fleetFinding, holds bool) {
 	age := f.At.Sub(s.Reloaded)
-	isIncomplete := s.Unit == accounting.Samples && s.Count < s.Total && age < findScrapeInterval(f.Nodes)
+	alike, different := listOtherShares(s, f.Nodes)
+	for _, share := range alike {
+		// A node that has reloaded later has counted for a shorter time.
+		weight := 1.0
+		if share.Span > 0 {
+			weight = max(1, age.Seconds()/max(share.Span.Seconds(), 1))
+		}
+		s.Count += int64(weight * float64(share.Dropped))
+		s.Total += int64(weight * float64(share.Total))
+	}
+
+	// The share of the fleet is known once all nodes have the rule, and items have met it.
+	s.isPartial = slices.ContainsFunc(different, func(share accounting.Share) bool { return share.Total > share.Dropped })
+	awaitsNodes := s.isPartial && isRollingOut(f)
+	awaitsItems := slices.ContainsFunc(alike, func(share accounting.Share) bool { return share.Total == 0 })
+	awaitsScrapes := s.Unit == accounting.Samples && s.Count < s.Total && age < findScrapeInterval(f.Nodes)
+	isIncomplete := awaitsNodes || awaitsItems || awaitsScrapes
+
 	hasExpired := !s.KeepsNearlyNothing() && age >= dropWarningTime
 	return s, s.IsSteepDrop() && !isIncomplete && !hasExpired
 }
 
-// sumOtherShares adds up the shares of the nodes that lack a finding, although they run the same
+// listOtherShares returns the shares of the nodes that lack a finding. The nodes of alike run the same
 // configuration as a node that has it.
-func sumOtherShares(s fleetFinding, nodes []Node) (sum accounting.Share) {
+func listOtherShares(s fleetFinding, nodes []Node) (alike, different []accounting.Share) {
 	hasFinding := map[string]bool{} // by configuration hash
 	for i := range nodes {
 		if slices.Contains(s.nodes, nodes[i].Name) {
@@ -95,17 +112,20 @@ func sumOtherShares(s fleetFinding, nodes []Node) (sum accounting.Share) {
 	}
 
 	for i := range nodes {
-		if !hasFinding[nodes[i].Config.Hash] || slices.Contains(s.nodes, nodes[i].Name) {
-			continue
-		}
-		for _, share := range nodes[i].Shares {
-			if share.Component == s.Component && share.Unit == s.Unit {
-				sum.Dropped += share.Dropped
-				sum.Total += share.Total
-			}
+		n := &nodes[i]
+		at := slices.IndexFunc(n.Shares, func(share accounting.Share) bool {
+			return share.Component == s.Component && share.Unit == s.Unit
+		})
+
+		switch {
+		case at < 0 || slices.Contains(s.nodes, n.Name):
+		case hasFinding[n.Config.Hash]:
+			alike = append(alike, n.Shares[at])
+		default:
+			different = append(different, n.Shares[at])
 		}
 	}
-	return sum
+	return alike, different
 }
 
 // findScrapeInterval returns the longest scrape interval of the components, at most a minute.

@@ -73,3 +73,23 @@ func TestSourceIsSilentOnlyIfNoNodeHasItems(t *testing.T) {
 	f.Nodes[1].Shares = []accounting.Share{{Component: "s", Unit: accounting.Spans, Total: 1}}
 	checkRows(t, f, "")
 }
+
+// Node c has only items that the new rule drops, and gets that rule first.
+func TestIntendedDropIsNoProblemDuringARollout(t *testing.T) {
+	now := time.Now()
+	f := func(peerConfig string, peer accounting.Share, want string) {
+		t.Helper()
+		drop := accounting.Finding{Kind: accounting.DropsAll, Unit: accounting.Lines, Count: 300, Total: 300}
+		drop.Reloaded = now.Add(-time.Minute)
+		peer.Unit = accounting.Lines
+		checkRows(t, Fleet{At: now, Nodes: []Node{
+			{Name: "b", Shares: []accounting.Share{peer}, Config: Configuration{Hash: peerConfig}},
+			{Name: "c", Findings: []accounting.Finding{drop}, Config: Configuration{Hash: "new"}},
+		}}, want)
+	}
+
+	f("old", accounting.Share{Total: 900, Span: time.Hour}, "")
+	f("new", accounting.Share{Span: time.Second}, "")
+	f("new", accounting.Share{Dropped: 1, Total: 5, Span: time.Second}, "")
+	f("new", accounting.Share{Dropped: 5, Total: 5, Span: time.Second}, "lost [c] it drops 100 % of lines")
+}

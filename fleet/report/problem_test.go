@@ -105,7 +105,7 @@ func TestDropIsJudgedByTheShareOfTheFleet(t *testing.T) {
 	f(51, "", time.Minute, "")
 	f(89, "", time.Minute, "warning [a] rule 1 drops 94 % of samples")
 	f(89, "", dropWarningTime, "")
-	f(0, "previous", dropWarningTime, "lost [a] rule 1 drops 99 % of samples")
+	f(0, "previous", dropWarningTime, "warning [a] rule 1 drops 99 % of samples")
 }
 
 func TestSlowRolloutIsAProblemOnlyIfItStalls(t *testing.T) {

@@ -41,9 +41,10 @@ type Config struct {
 	Discovered func(component string, key owner.Key) (telemetry.Labels, bool)
 	Origins    func(component string, wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels
 	Explain    func(wanted func(before, after telemetry.Labels) bool) []status.Relabelling
-	Histories  func() []History       // of all endpoints
-	Sources    func() []status.Source // of logs
-	Losses     func() []status.Loss   // of logs
+	Queues     func() []status.Endpoint // as in Describe, but cheaper
+	Histories  func() []History         // of all endpoints
+	Sources    func() []status.Source   // of logs
+	Losses     func() []status.Loss     // of logs
 
 	Balances     func(accounting.Query) []accounting.Balance
 	AddVolume    func(b *volume.Builder, component string) // of that component, or of all
@@ -141,6 +142,7 @@ type Reporter struct {
 	volume         *volumeMeter
 	proposer       *proposer
 	losses         *lossTracker
+	delays         *delayTracker
 	timeline       *timeline
 
 	earlier savedHistory // of the previous process
@@ -175,6 +177,7 @@ func (r *Reporter) createParts() {
 	r.timeline = &timeline{busy: cfg.Busy}
 	r.outages = newOutageTracker()
 	r.losses = &lossTracker{}
+	r.delays = &delayTracker{}
 	r.volume = &volumeMeter{cfg: cfg}
 	r.proposer = &proposer{meter: r.volume, poller: r.poller}
 
@@ -236,10 +239,13 @@ func (r *Reporter) Node() Node {
 
 // addProblems adds the problems that the Reporter finds to the ones that n has from Config.Describe.
 func (r *Reporter) addProblems(n *Node, now time.Time) {
-	described := slices.Concat(n.Details, parseProblems(n.Problems, n.Queues, now))
+	r.observeQueues(n.Queues, now)
 	delivery := listDeliveryProblems(n, now)
+	r.delays.setStarts(delivery)
+
+	described := slices.Concat(n.Details, parseProblems(n.Problems, n.Queues, now))
 	n.Details = slices.Concat(
-		dropRedundantProblems(described, delivery),
+		dropRedundantProblems(described, n.Queues, now),
 		r.losses.listSkipProblems(n, now),
 		delivery,
 		listReadLagProblems(r.logs.listSources(), now),

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // Run periodically checks whether each target has one owner and whether all nodes run the same
@@ -72,8 +73,17 @@ func (r *Reporter) dropInventories(now time.Time) {
 	}
 }
 
-// sampleLosses samples this node's loss counters if that is due, and records skipped scrapes.
+// observeQueues records the losses and delays of this node's endpoints.
+func (r *Reporter) observeQueues(queues []status.Endpoint, now time.Time) {
+	r.losses.observeQueues(queues, now)
+	r.delays.observeQueues(queues, now)
+}
+
+// sampleLosses observes this node's endpoints, and records skipped scrapes if a sample is due.
 func (r *Reporter) sampleLosses() {
+	if r.cfg.Queues != nil {
+		r.observeQueues(r.cfg.Queues(), r.cfg.Now())
+	}
 	if r.cfg.Describe == nil {
 		return
 	}

@@ -14,11 +14,14 @@ import (
 // targets that are not scraped exactly once, dead or silent nodes, their backlogs, targets that are
 // down, the problems of nodes, and configuration drift.
 func listProblems(f *Fleet) []Problem {
+	absences := mergeBacklogProblems(listAbsenceProblems(f), listBacklogProblems(f.Backlogs))
+	absences, groups := mergeWaitingNodes(absences, groupNodeProblems(f))
+
 	all := nonNil(slices.Concat(
 		listCoverageProblems(f),
-		mergeStrandedBacklogs(listAbsenceProblems(f), listBacklogProblems(f.Backlogs)),
+		absences,
 		listTargetProblems(f.Nodes),
-		addFindings(mergeNodeProblems(f), f),
+		addDeadEnds(addFindings(describeGroups(groups), f), f),
 		listDriftProblems(f.Drift),
 	))
 	all = mergeQuorumProblems(all, f.Quorum)

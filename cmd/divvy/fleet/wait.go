@@ -193,7 +193,7 @@ func awaitJudgement(f report.Fleet, settle time.Duration) string {
 
 // awaitData waits for components that are about to have a problem, unless data flows again.
 func awaitData(f report.Fleet) string {
-	var ids []string
+	ids := f.ListSuspectedDeadEnds()
 	for _, n := range f.Nodes {
 		ids = append(ids, n.Awaited...)
 		for _, q := range n.Queues {

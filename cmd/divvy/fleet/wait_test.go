@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -52,6 +53,10 @@ func TestGateWaitsForEachCondition(t *testing.T) {
 	f("data to pass through source and writer", func(_ *report.Fleet, b *report.Node) {
 		b.Awaited = []string{"source"}
 		b.Queues = []status.Endpoint{{Component: "writer", FailingSince: now}, {Component: "other"}}
+	})
+	f("data to pass through filter", func(f *report.Fleet, b *report.Node) {
+		f.Nodes[0].Passage = &accounting.Passage{}
+		b.Passage = &accounting.Passage{DeadEnds: []accounting.Finding{{Component: "filter"}}}
 	})
 	for _, stage := range []string{"viewing", "joining", "leaving", "left", "aside"} {
 		f("b to serve or to leave", func(_ *report.Fleet, b *report.Node) { b.Stage = stage })

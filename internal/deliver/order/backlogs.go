@@ -8,7 +8,7 @@ import (
 )
 
 // lossTTL is the time for which a lost backlog is reported.
-const lossTTL = 15 * time.Minute
+const lossTTL = 2 * time.Minute
 
 // A Backlog is the last known backlog of a peer.
 type Backlog struct {

@@ -18,7 +18,7 @@ type Finding struct {
 	Reason    string        `json:"reason,omitempty"`
 
 	Since  time.Time `json:"since,omitzero"`  // zero: since Reloaded, or not known
-	Latest time.Time `json:"latest,omitzero"` // when the component last set the notice
+	Latest time.Time `json:"latest,omitzero"` // of the last failure or notice; zero: not known
 
 	Reloaded    time.Time `json:"reloaded,omitzero"`     // with DropsAll, IsCutOff and IsSilent
 	ShareBefore float64   `json:"shareBefore,omitempty"` // dropped before Reloaded, from 0 to 1
@@ -29,21 +29,22 @@ type Kind string
 
 // The kinds.
 const (
-	Fails     Kind = "fails"      // the component loses or rejects items
-	DropsAll  Kind = "drops-all"  // it drops nearly everything since a reload
-	IsCutOff  Kind = "is-cut-off" // its items reach no writer since a reload
-	IsSilent  Kind = "is-silent"  // a source has had no items since a reload that changed it
-	HasErrors Kind = "has-errors" // a step fails for most items, which continue
-	Returns   Kind = "returns"    // it cannot forward most items
-	Grows     Kind = "grows"      // a target has many more series than before
-	IsDown    Kind = "is-down"    // an exporter cannot query its server
-	IsLate    Kind = "is-late"    // samples reach an aggregation after their interval
-	Resets    Kind = "resets"     // the inputs of an aggregation keep falling
-	Discards  Kind = "discards"   // a queue has lost items; Diagnose leaves that to the status of endpoints
+	Fails     Kind = "fails"       // the component loses or rejects items
+	DropsAll  Kind = "drops-all"   // it drops nearly everything since a reload
+	IsCutOff  Kind = "is-cut-off"  // its items reach no writer since a reload
+	IsSilent  Kind = "is-silent"   // a source has had no items since a reload that changed it
+	IsDeadEnd Kind = "is-dead-end" // it has forwarded no item since its start; only a Passage has it
+	HasErrors Kind = "has-errors"  // a step fails for most items, which continue
+	Returns   Kind = "returns"     // it cannot forward most items
+	Grows     Kind = "grows"       // a target has many more series than before
+	IsDown    Kind = "is-down"     // an exporter cannot query its server
+	IsLate    Kind = "is-late"     // samples reach an aggregation after their interval
+	Resets    Kind = "resets"      // the inputs of an aggregation keep falling
+	Discards  Kind = "discards"    // a queue has lost items; Diagnose leaves that to the status of endpoints
 )
 
 const (
-	findingSpan = 2 * time.Minute // holds two scrapes at the default interval
+	findingSpan = LossPeriod // holds two scrapes at the default interval
 
 	// Some errors are normal, such as a plain line among JSON, or a retry during a reload.
 	minErrors     = 3
@@ -164,17 +165,7 @@ func (l *Ledger) Diagnose(id string, now time.Time) (list []Finding) {
 	}
 
 	add := func(kind Kind, a *account, count, total int64) {
-		list = append(list, Finding{
-			Kind:      kind,
-			Component: id,
-			Step:      a.step,
-			Unit:      a.unit,
-			Count:     count,
-			Total:     max(total, count),
-			Span:      max(min(now.Sub(a.opened), findingSpan), time.Second),
-			Reason:    a.last.Error,
-			Since:     a.findFailureStart(),
-		})
+		list = append(list, a.describeFailures(kind, id, count, total, now))
 	}
 
 	var all Counts
@@ -226,26 +217,25 @@ func (l *Ledger) Diagnose(id string, now time.Time) (list []Finding) {
 	return list
 }
 
-// findFailureStart returns the start of the latest failures and errors that are less than findingSpan
-// apart, as far as the history shows it.
-func (a *account) findFailureStart() time.Time {
-	start := a.last.At
-	for i, r := range slices.Backward(a.history) {
-		var before Counts
-		if i > 0 {
-			before = a.history[i-1].Counts
-		}
-
-		at := time.Unix(r.at, 0)
-		if start.Sub(at) > findingSpan {
-			break
-		}
-		hasFailures := r.Failed+r.Errors > before.Failed+before.Errors
-		if hasFailures && at.Before(start) {
-			start = at
-		}
+// describeFailures returns a finding about count of total recent items.
+func (a *account) describeFailures(kind Kind, id string, count, total int64, now time.Time) Finding {
+	episode := a.faults
+	if kind == Fails {
+		episode = a.losses
 	}
-	return start
+
+	return Finding{
+		Kind:      kind,
+		Component: id,
+		Step:      a.step,
+		Unit:      a.unit,
+		Count:     count,
+		Total:     max(total, count),
+		Span:      max(min(now.Sub(a.opened), findingSpan), time.Second),
+		Reason:    a.last.Error,
+		Since:     episode.Since,
+		Latest:    episode.Latest,
+	}
 }
 
 func isMajority(n, total int64) bool {
@@ -256,24 +246,29 @@ func isMajority(n, total int64) bool {
 // input. The caller must hold mu.
 func (l *Ledger) describeDropLocked(id string, total *account) Finding {
 	c := total.countSinceReload()
-	f := Finding{
+	return Finding{
 		Kind:        DropsAll,
 		Component:   id,
+		Step:        l.findDroppingStepLocked(),
 		Unit:        total.unit,
 		Count:       c.Dropped,
 		Total:       max(c.In()-c.Merged, c.Dropped),
 		Reloaded:    total.reload.at,
 		ShareBefore: total.reload.share,
 	}
+}
 
+// findDroppingStepLocked returns the step that drops the highest share of its input, if any. The
+// caller must hold mu.
+func (l *Ledger) findDroppingStepLocked() (step string) {
 	highest := 0.0
 	for _, a := range l.steps {
 		if share := computeDropShare(a.count()); share > highest {
-			f.Step = a.step
+			step = a.step
 			highest = share
 		}
 	}
-	return f
+	return step
 }
 
 // RemoveEffects removes the findings of a node's components that only pass on another's failure.

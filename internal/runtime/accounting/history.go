@@ -66,6 +66,9 @@ func (l *Ledger) Record(now time.Time) {
 	l.recorded = now.Truncate(RecordEvery)
 	for _, a := range l.totals {
 		a.history = a.history.addReading(l.recorded, a.count(), historySpan)
+		if a.firstItem.IsZero() && a.count().In() > 0 {
+			a.firstItem = now.Round(0)
+		}
 	}
 	for _, a := range l.steps {
 		a.history = a.history.addReading(l.recorded, a.count(), MaxWindow)

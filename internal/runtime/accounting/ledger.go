@@ -34,6 +34,25 @@ type account struct {
 	history history
 	reload  baseline
 	watch   silenceWatch
+
+	firstItem time.Time // of the first reading with items
+	losses    Episode
+	faults    Episode // returned items and errors
+}
+
+func (a *account) add(c Counts) {
+	a.added = a.added.Plus(c)
+	a.recordFailures(c)
+}
+
+// recordFailures extends the episodes by the failures in a change of the counts.
+func (a *account) recordFailures(change Counts) {
+	if n := change.Failed - change.Returned; n > 0 {
+		a.losses.Add(n, time.Now().Round(0))
+	}
+	if n := change.Returned + change.Errors; n > 0 {
+		a.faults.Add(n, time.Now().Round(0))
+	}
 }
 
 func (a *account) count() Counts { return a.added.Plus(a.copied) }
@@ -92,9 +111,9 @@ func (l *Ledger) Add(e Entry) {
 
 // addLocked adds c to an account. The caller must hold mu.
 func (l *Ledger) addLocked(a *account, c Counts) {
-	a.added = a.added.Plus(c)
+	a.add(c)
 
-	if a.step == "" && slices.Contains(l.deadEnds, findSignalUnit(a.unit)) {
+	if a.step == "" && slices.Contains(l.deadEnds, a.unit.Signal()) {
 		correction := Counts{Out: -c.Forwarded(), Dropped: c.Forwarded()}
 		a.added = a.added.Plus(correction)
 		a.reload.counts = a.reload.counts.Plus(correction) // the finding for these is IsCutOff, not DropsAll
@@ -172,6 +191,7 @@ func (l *Ledger) SetCopies(list []Entry) {
 		if hasMoreFailures || truncateText(e.Failure.Error) != a.last.Error {
 			a.setFailure(e.Failure)
 		}
+		a.recordFailures(e.Counts.minus(a.copied))
 		a.copied = e.Counts
 		a.isCopy = true
 	}

@@ -40,13 +40,18 @@ var rolePrefixes = []struct {
 
 // findRole returns the role of the component with the given ID.
 func findRole(id string) role {
-	local := id[strings.LastIndexByte(id, '/')+1:]
 	for _, r := range rolePrefixes {
-		if slices.ContainsFunc(r.prefixes, func(prefix string) bool { return strings.HasPrefix(local, prefix) }) {
+		if hasPrefix(id, r.prefixes...) {
 			return r.role
 		}
 	}
 	return roleProcessor
+}
+
+// hasPrefix reports whether the local part of a component's ID has one of the prefixes.
+func hasPrefix(id string, prefixes ...string) bool {
+	local := id[strings.LastIndexByte(id, '/')+1:]
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(local, prefix) })
 }
 
 // computeThroughput returns the part that a component with role r has in the throughput of a signal.

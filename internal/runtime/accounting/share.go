@@ -1,6 +1,9 @@
 package accounting
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // A Share has the items of a component since the last reload, or since its start. The shares of all
 // nodes show whether a finding of one node holds for the fleet.
@@ -8,7 +11,9 @@ type Share struct {
 	Component string `json:"component"`
 	Unit      Unit   `json:"unit"`
 	Dropped   int64  `json:"dropped,omitempty"`
-	Total     int64  `json:"total"`
+	Total     int64  `json:"total"` // 0: the component has had items, but none since a reload that was just now
+
+	Span time.Duration `json:"span,omitempty"` // in which the items were counted
 }
 
 // ListShares returns a Share for each unit of data that the component with the given ID receives.
@@ -16,14 +21,16 @@ func (l *Ledger) ListShares(id string, now time.Time) (list []Share) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
+	span := now.Sub(cmp.Or(l.reloaded, l.started))
 	for _, a := range l.totals {
 		c := a.countSinceReload()
 		total := max(c.In()-c.Merged, c.Dropped)
 		hasEnded := a.isAwaitingItems(now) && now.Sub(a.watch.at) > settleTime
-		if !a.unit.IsData() || a.unit == Targets || total == 0 || hasEnded {
+		isIdle := total == 0 && (span >= RecordEvery || a.count().In() == 0)
+		if !a.unit.IsData() || a.unit == Targets || isIdle || hasEnded {
 			continue
 		}
-		list = append(list, Share{Component: id, Unit: a.unit, Dropped: c.Dropped, Total: total})
+		list = append(list, Share{Component: id, Unit: a.unit, Dropped: c.Dropped, Total: total, Span: span})
 	}
 	return list
 }

@@ -47,8 +47,8 @@ type SignalPoint struct {
 // signalUnits lists the units of the signals, in the order of display.
 var signalUnits = []Unit{Samples, Lines, Spans, Profiles}
 
-// findSignalUnit returns the unit of the signal to which the items of u belong, or else u.
-func findSignalUnit(u Unit) Unit {
+// Signal returns the unit of the signal to which the items of u belong, or else u.
+func (u Unit) Signal() Unit {
 	switch u {
 	case DataPoints:
 		return Samples
@@ -84,7 +84,7 @@ func SumSignals(balances []Balance, end time.Time, isRelay func(id string) bool)
 // convertAccount returns the part that an account has in its signal.
 func convertAccount(r role, a Account, intervals []Interval) Signal {
 	s := Signal{
-		Unit:   findSignalUnit(a.Unit),
+		Unit:   a.Unit.Signal(),
 		Counts: computeThroughput(r, a.Counts),
 		Rates:  computeThroughput(r, a.Rates),
 		Queued: a.Counts.Held,

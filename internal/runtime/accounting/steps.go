@@ -55,7 +55,7 @@ func (s *Steps) Add(total Counts, steps []Counts) {
 
 	s.ledger.addLocked(s.total, total)
 	for i, c := range steps {
-		s.accounts[i].added = s.accounts[i].added.Plus(c)
+		s.accounts[i].add(c)
 	}
 }
 

@@ -1,0 +1,96 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+)
+
+// This file finds the signals that have input and a writer, but of which no node has passed an item
+// to a writer since its start.
+
+const (
+	// passageTime is how long an item may need to reach a writer, for example in a batch.
+	passageTime = 10 * time.Second
+
+	// minDeadEndDrops is the number of items of which a filter is expected to keep one.
+	minDeadEndDrops = 100
+)
+
+// sumDeadEnds returns the dead ends of the signals that pass on no node. It returns none if a node
+// that may deliver them is dead or has an older build.
+func sumDeadEnds(f *Fleet) (sums []fleetFinding) {
+	var passing []accounting.Unit
+	for i := range f.Nodes {
+		p := f.Nodes[i].Passage
+		if p == nil {
+			return nil
+		}
+
+		passing = append(passing, p.Passing...)
+		for _, end := range p.DeadEnds {
+			sums = addToSums(sums, end, f.Nodes[i].Name)
+		}
+	}
+
+	sums = slices.DeleteFunc(sums, func(s fleetFinding) bool { return slices.Contains(passing, s.Unit.Signal()) })
+	if len(sums) == 0 || len(findMissingNodes(f)) > 0 {
+		return nil
+	}
+	return sums
+}
+
+// isTooEarlyToJudge reports whether items of the dead end's signal may be on their way, or belong to
+// a node that restarts.
+func isTooEarlyToJudge(end fleetFinding, f *Fleet) bool {
+	wait := passageTime
+	if end.Unit.Signal() == accounting.Samples {
+		wait += findScrapeInterval(f.Nodes)
+	}
+
+	isNew := func(n Node) bool { return n.From.IsZero() || f.At.Sub(n.From) < wait }
+	isRecent := end.Since.IsZero() || f.At.Sub(end.Since) < passageTime
+	return isRecent || slices.ContainsFunc(f.Nodes, isNew) || isNodeAway(f)
+}
+
+// isNodeAway reports whether a node does not respond, or has just left and may return.
+func isNodeAway(f *Fleet) bool {
+	isAway := func(e Event) bool {
+		hasLeft := e.Kind == eventLeft && f.At.Sub(e.At) < restartEffectTime
+		return hasLeft && !slices.ContainsFunc(f.Nodes, func(n Node) bool { return n.Name == e.Node })
+	}
+	hasSeenLeave := func(n Node) bool { return slices.ContainsFunc(n.Events, isAway) }
+	return len(f.Silent) > 0 || slices.ContainsFunc(f.Nodes, hasSeenLeave)
+}
+
+// ListSuspectedDeadEnds returns the components that may soon be a problem, because no item of their
+// signal has reached a writer yet.
+func (f *Fleet) ListSuspectedDeadEnds() (ids []string) {
+	for _, end := range sumDeadEnds(f) {
+		if isTooEarlyToJudge(end, f) {
+			ids = append(ids, end.Component)
+		}
+	}
+	return ids
+}
+
+// addDeadEnds adds a problem for each dead end whose component has no other.
+func addDeadEnds(list []Problem, f *Fleet) []Problem {
+	for _, end := range sumDeadEnds(f) {
+		isListed := slices.ContainsFunc(list, func(p Problem) bool { return p.Component == end.Component })
+		mayBeChance := end.Reason == "" && end.Count < minDeadEndDrops
+		if !isListed && !mayBeChance && !isTooEarlyToJudge(end, f) {
+			list = append(list, end.newProblem())
+		}
+	}
+	return list
+}
+
+// describeDeadEnd returns the cause of an IsDeadEnd finding.
+func describeDeadEnd(f accounting.Finding) string {
+	drop := fmt.Sprintf("%.40s drops all of them", cmp.Or(f.Step, "it"))
+	return fmt.Sprintf("no %s have reached a writer: %s", f.Unit, cmp.Or(f.Reason, drop))
+}

@@ -1,0 +1,51 @@
+package report
+
+import (
+	"cmp"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// A delayTracker remembers since when endpoints fail or are behind. Their lag does not show that
+// once they catch up. It is safe for concurrent use.
+type delayTracker struct {
+	mu     sync.Mutex
+	starts map[string]time.Time // by formatDeliveryKey
+}
+
+// observeQueues records the state of all endpoints.
+func (d *delayTracker) observeQueues(queues []status.Endpoint, now time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	starts := map[string]time.Time{}
+	for _, e := range queues {
+		if !e.FailingSince.IsZero() || e.Lag > maxLag {
+			key := formatDeliveryKey(e)
+			starts[key] = cmp.Or(e.FailingSince, d.starts[key], estimateDelayStart(e, now))
+		}
+	}
+	d.starts = starts
+}
+
+// setStarts sets the start of each problem of an endpoint, if it is known.
+func (d *delayTracker) setStarts(list []NodeProblem) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	for i := range list {
+		p := &list[i]
+		p.Since = cmp.Or(d.starts[strings.TrimSuffix(p.Key, relayedSuffix)], p.Since)
+	}
+}
+
+// estimateDelayStart returns since when an endpoint fails or is behind, by its current state.
+func estimateDelayStart(e status.Endpoint, now time.Time) time.Time {
+	if e.FailingSince.IsZero() && e.Lag > 0 {
+		return now.Add(-e.Lag)
+	}
+	return e.FailingSince
+}

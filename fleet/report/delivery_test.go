@@ -1,0 +1,83 @@
+package report
+
+import (
+	"testing"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// newEndpointChecker returns a function that shows the successive states of an endpoint to one
+// Reporter. It checks the problem, which must have begun at start.
+func newEndpointChecker(t *testing.T, start time.Time) func(time.Duration, status.Endpoint, string) {
+	r := New(Config{})
+	return func(elapsed time.Duration, e status.Endpoint, want string) {
+		t.Helper()
+		e.Unit = status.Lines
+		f := Fleet{At: start.Add(elapsed), Nodes: []Node{{Name: "a", Queues: []status.Endpoint{e}}}}
+		r.addProblems(&f.Nodes[0], f.At)
+
+		checkRows(t, f, want)
+		for _, p := range listProblems(&f) {
+			if !p.Since.Equal(start) {
+				t.Errorf("after %s, the start is off by %s", elapsed, p.Since.Sub(start))
+			}
+		}
+	}
+}
+
+func TestLossKeepsItsStartAndEnds(t *testing.T) {
+	start := time.Now()
+	f := newEndpointChecker(t, start)
+	lost := func(n int64) status.Endpoint { return status.Endpoint{Dropped: map[string]int64{"too_old": n}} }
+	rejecting := func(n int64) status.Endpoint {
+		e := lost(n)
+		e.FailingSince = start
+		e.Refused = true
+		e.Err = "HTTP 400"
+		return e
+	}
+
+	const reason = "older than the receiver accepts"
+	const end = 45 * time.Second
+	f(-time.Second, status.Endpoint{}, "")
+	f(time.Second, rejecting(1), "lost [a] lines are lost: "+reason)
+	f(end, rejecting(9), "lost [a] the receiver answered HTTP 400")
+	f(end+time.Second, lost(9), "lost [a] lines are lost: "+reason)
+	f(end+lossPause, lost(9), "lost [a] lines were lost, which has ended: "+reason)
+	f(end+accounting.LossPeriod, lost(9), "")
+}
+
+func TestDelayKeepsItsStartDuringTheRecovery(t *testing.T) {
+	start := time.Now()
+	f := newEndpointChecker(t, start)
+	f(-time.Hour, status.Endpoint{FailingSince: start.Add(-time.Hour)}, "")
+	f(-time.Second, status.Endpoint{}, "")
+	f(time.Minute, status.Endpoint{FailingSince: start, Err: "HTTP 503"}, "delayed [a] the receiver answered HTTP 503")
+	f(time.Minute+time.Second, status.Endpoint{Lag: 20 * time.Second}, "delayed [a] sending is 20s behind")
+	f(2*time.Minute, status.Endpoint{}, "")
+}
+
+func TestDeniedAccessIsOneProblemOfAllBlockedNodes(t *testing.T) {
+	now := time.Now()
+	newNode := func(name string, e status.Endpoint) Node {
+		e.Component = "w"
+		n := Node{Name: name, Queues: []status.Endpoint{e}}
+		if e.Err != "" {
+			n.Details = []NodeProblem{NewHealthProblem("w", "unhealthy", "endpoint 1: the receiver has accepted no samples", now)}
+		}
+		New(Config{}).addProblems(&n, now)
+		return n
+	}
+
+	f := Fleet{At: now, Nodes: []Node{
+		newNode("a", status.Endpoint{FailingSince: now, Err: "HTTP 401"}),
+		newNode("b", status.Endpoint{WaitsFor: "d", Lag: time.Second}),
+		newNode("c", status.Endpoint{}),
+	}}
+	checkRows(t, f, "")
+
+	f.Nodes = append(f.Nodes, newNode("d", status.Endpoint{FailingSince: now.Add(-maxFailing), Err: "HTTP 401"}))
+	checkRows(t, f, "delayed [a b d] the receiver answered HTTP 401")
+}
