@@ -91,6 +91,6 @@ func addDeadEnds(list []Problem, f *Fleet) []Problem {
 
 // describeDeadEnd returns the cause of an IsDeadEnd finding.
 func describeDeadEnd(f accounting.Finding) string {
-	drop := fmt.Sprintf("%.40s drops all of them", cmp.Or(f.Step, "it"))
+	drop := fmt.Sprintf("%.40s has dropped all of them", cmp.Or(f.Step, "it"))
 	return fmt.Sprintf("no %s have reached a writer: %s", f.Unit, cmp.Or(f.Reason, drop))
 }

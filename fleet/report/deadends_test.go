@@ -26,7 +26,7 @@ func TestSignalThatReachesNoWriterIsAWarning(t *testing.T) {
 	}
 
 	const cause = "warning [a] no log records have reached a writer: "
-	f(cause+"it drops all of them", false, func(*accounting.Finding, *Node) {})
+	f(cause+"it has dropped all of them", false, func(*accounting.Finding, *Node) {})
 	f(cause+"it is unconnected", false, func(end *accounting.Finding, _ *Node) {
 		end.Count = 1
 		end.Reason = "it is unconnected"

@@ -92,13 +92,21 @@ func judgeDrop(s fleetFinding, f *Fleet) (_ fleetFinding, holds bool) {
 
 	// The share of the fleet is known once all nodes have the rule, and items have met it.
 	s.isPartial = slices.ContainsFunc(different, func(share accounting.Share) bool { return share.Total > share.Dropped })
-	awaitsNodes := s.isPartial && isRollingOut(f)
+	awaitsNodes := (s.isPartial && isRollingOut(f)) || isAloneDuringRestart(s, f)
 	awaitsItems := slices.ContainsFunc(alike, func(share accounting.Share) bool { return share.Total == 0 })
 	awaitsScrapes := s.Unit == accounting.Samples && s.Count < s.Total && age < findScrapeInterval(f.Nodes)
 	isIncomplete := awaitsNodes || awaitsItems || awaitsScrapes
 
 	hasExpired := !s.KeepsNearlyNothing() && age >= dropWarningTime
 	return s, s.IsSteepDrop() && !isIncomplete && !hasExpired
+}
+
+// isAloneDuringRestart reports whether only one node has a finding, while a peer that may keep its
+// items restarts.
+func isAloneDuringRestart(s fleetFinding, f *Fleet) bool {
+	isNewPeer := func(n Node) bool { return n.Name != s.nodes[0] && f.At.Sub(n.From) < passageTime }
+	isRestarting := isNodeAway(f) || slices.ContainsFunc(f.Nodes, isNewPeer)
+	return len(s.nodes) == 1 && isRestarting
 }
 
 // listOtherShares returns the shares of the nodes that lack a finding. The nodes of alike run the same

@@ -93,3 +93,14 @@ func TestIntendedDropIsNoProblemDuringARollout(t *testing.T) {
 	f("new", accounting.Share{Dropped: 1, Total: 5, Span: time.Second}, "")
 	f("new", accounting.Share{Dropped: 5, Total: 5, Span: time.Second}, "lost [c] it drops 100 % of lines")
 }
+
+func TestIntendedDropIsNoProblemWhileThePeerRestarts(t *testing.T) {
+	now := time.Now()
+	drop := accounting.Finding{Kind: accounting.DropsAll, Unit: accounting.Lines, Count: 9, Total: 9, Reloaded: now}
+	left := Event{At: now, Seen: "c", Node: "b", Kind: eventLeft}
+	c := Node{Name: "c", Findings: []accounting.Finding{drop}, Events: []Event{left}}
+
+	checkRows(t, Fleet{At: now, Nodes: []Node{c}}, "")
+	checkRows(t, Fleet{At: now, Nodes: []Node{{Name: "b", From: now}, c}}, "")
+	checkRows(t, Fleet{At: now.Add(restartEffectTime), Nodes: []Node{c}}, "lost [c] it drops 100 % of lines")
+}
