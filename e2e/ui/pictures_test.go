@@ -113,7 +113,7 @@ func TestPicturesOfTheManualShowAWorkingCluster(t *testing.T) {
 	p.awaitText("All is well")
 	p.waitUntil("the history of both signals is drawn", `document.querySelectorAll(".signal .chart svg").length === 2`)
 	p.checkAccessibility()
-	p.savePicture("overview", "#nodes")
+	p.savePicture("overview", "#pipeline")
 
 	replicas["checkout-2"].Close()
 	p.openURL(n.url("/targets?" + url.Values{"q": {"job=checkout"}}.Encode()))
