@@ -57,11 +57,31 @@ func (e *Endpoint) Status(t Totals, now time.Time) Status {
 		}
 	}
 
+	if stats.Records > 0 {
+		s.Waited = e.measureWait(stats.OldestTime, now)
+	}
+	if side.OldestTime != 0 { // the side queue stores no write times
+		s.Waited = max(s.Waited, now.Sub(time.UnixMilli(side.OldestTime)))
+	}
+
 	if stats.Degraded != nil {
 		s.Err = stats.Degraded.Error()
 	}
 	e.health.addErrors(&s, now)
 	return s
+}
+
+// measureWait returns how long the first record of the queue has waited. If its write time is unknown,
+// it uses oldest, the timestamp of its items in Unix ms. The result is positive, because 0 means unknown.
+func (e *Endpoint) measureWait(oldest int64, now time.Time) time.Duration {
+	head := e.Head()
+	switch {
+	case e.cfg.Came == nil, head.Equal(time.UnixMilli(1)):
+		head = time.UnixMilli(cmp.Or(oldest, now.UnixMilli()))
+	case head.IsZero(): // the record has just been delivered
+		head = now
+	}
+	return max(time.Millisecond, now.Sub(head))
 }
 
 // isNewerThan reports whether s has no undelivered item from t or before.
@@ -80,6 +100,7 @@ func (s Status) Plus(o Status) Status {
 
 	s.NextAttempt = cmp.Or(s.NextAttempt, o.NextAttempt)
 	s.Behind = max(s.Behind, o.Behind)
+	s.Waited = max(s.Waited, o.Waited)
 	s.WaitsFor = cmp.Or(s.WaitsFor, o.WaitsFor)
 	s.Via = cmp.Or(s.Via, o.Via)
 

@@ -46,6 +46,35 @@ func TestDeliveryProblemNamesTheCauseOfTheLag(t *testing.T) {
 		"w is 5m0s behind in sending rejected lines to U; they wait in a side queue, and all other lines are current")
 }
 
+func TestQueueIsAProblemOnlyIfItsItemsHaveWaited(t *testing.T) {
+	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+	f := func(lag, waited, want time.Duration) {
+		t.Helper()
+		n := Node{Queues: []status.Endpoint{{Component: "w", URL: "U", Backlog: 1, Lag: lag, Waited: waited}}}
+		var tracker delayTracker
+		tracker.observeQueues(n.Queues, now)
+		got := listDeliveryProblems(&n, now)
+		tracker.setStarts(got)
+
+		if want == 0 {
+			if len(got)+len(tracker.starts) > 0 {
+				t.Errorf("lag %s, waited %s: got %+v and the starts %v", lag, waited, got, tracker.starts)
+			}
+			return
+		}
+
+		text := fmt.Sprintf("w is %s behind in sending to U", want)
+		if len(got) != 1 || got[0].Text != text || !got[0].Since.Equal(now.Add(-want)) {
+			t.Errorf("lag %s, waited %s: got %+v; want %q", lag, waited, got, text)
+		}
+	}
+
+	f(2*time.Hour, time.Second, 0)
+	f(2*time.Hour, time.Minute, time.Minute)
+	f(0, time.Minute, time.Minute) // timestamps in the future
+	f(time.Minute, 0, time.Minute) // a node of an older version
+}
+
 func TestBacklogsAreMergedAndSorted(t *testing.T) {
 	now := time.Now()
 	stranded := func(node string, items int64, age time.Duration) status.Backlog {

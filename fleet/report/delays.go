@@ -9,7 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A delayTracker remembers since when endpoints fail or are behind. Their lag does not show that
+// A delayTracker remembers since when endpoints fail or are behind. Their delay does not show that
 // once they catch up. It is safe for concurrent use.
 type delayTracker struct {
 	mu     sync.Mutex
@@ -23,7 +23,7 @@ func (d *delayTracker) observeQueues(queues []status.Endpoint, now time.Time) {
 
 	starts := map[string]time.Time{}
 	for _, e := range queues {
-		if !e.FailingSince.IsZero() || e.Lag > maxLag {
+		if !e.FailingSince.IsZero() || e.Delay() > maxLag {
 			key := formatDeliveryKey(e)
 			starts[key] = cmp.Or(e.FailingSince, d.starts[key], estimateDelayStart(e, now))
 		}
@@ -44,8 +44,8 @@ func (d *delayTracker) setStarts(list []NodeProblem) {
 
 // estimateDelayStart returns since when an endpoint fails or is behind, by its current state.
 func estimateDelayStart(e status.Endpoint, now time.Time) time.Time {
-	if e.FailingSince.IsZero() && e.Lag > 0 {
-		return now.Add(-e.Lag)
+	if e.FailingSince.IsZero() && e.Delay() > 0 {
+		return now.Add(-e.Delay())
 	}
 	return e.FailingSince
 }

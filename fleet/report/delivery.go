@@ -69,7 +69,7 @@ func newDeliveryProblem(e status.Endpoint, text string, now time.Time) NodeProbl
 		About:     AboutDelivery,
 		Component: e.Component,
 		Severity:  SeverityDelayed,
-		Cause:     fmt.Sprintf("sending is %s behind", e.Lag.Round(time.Second)),
+		Cause:     fmt.Sprintf("sending is %s behind", e.Delay().Round(time.Second)),
 		Since:     estimateDelayStart(e, now),
 		Runbook:   findDeliveryRunbooks(e.Component).delayed,
 	}}
@@ -79,7 +79,7 @@ func newDeliveryProblem(e status.Endpoint, text string, now time.Time) NodeProbl
 	case b.State == BacklogRelayed:
 		p.Key += relayedSuffix // the cause is the network of the node
 		p.Cause = "the receiver is reachable only through node " + b.Peer
-		if e.Lag <= maxLag {
+		if e.Delay() <= maxLag {
 			p.Severity = SeverityWarning
 		}
 	case failing && e.Refused:
@@ -101,7 +101,7 @@ func newDeliveryProblem(e status.Endpoint, text string, now time.Time) NodeProbl
 		}
 	}
 
-	p.MayBeHandover = p.Rank <= rankBehind && e.Via == "" && e.Lag < maxHandoverLag
+	p.MayBeHandover = p.Rank <= rankBehind && e.Via == "" && e.Delay() < maxHandoverLag
 	return p
 }
 
@@ -121,12 +121,12 @@ func dropRedundantProblems(problems []NodeProblem, queues []status.Endpoint, now
 // because it may stand for several nodes.
 func describeDelivery(e status.Endpoint, now time.Time) string {
 	failing := isFailing(e, now)
-	behind := fmt.Sprintf("%s is %s behind in sending", e.Component, e.Lag.Round(time.Second))
+	behind := fmt.Sprintf("%s is %s behind in sending", e.Component, e.Delay().Round(time.Second))
 
 	text := ""
 	beforeErr := ": "
 	switch b := ExplainLag("", e); {
-	case b.State == BacklogRelayed && e.Lag > maxLag:
+	case b.State == BacklogRelayed && e.Delay() > maxLag:
 		text = fmt.Sprintf("%s to %s through node %s, and cannot reach the receiver directly", behind, e.URL, b.Peer)
 	case b.State == BacklogRelayed:
 		text = fmt.Sprintf("%s delivers to %s through node %s, and cannot reach the receiver directly",
@@ -134,7 +134,7 @@ func describeDelivery(e status.Endpoint, now time.Time) string {
 	case failing && e.Refused:
 		text = fmt.Sprintf("%s: receiver %s rejects %s since %s%s",
 			e.Component, e.URL, e.Units(), words.Time(e.FailingSince), areLost)
-	case !failing && e.Lag <= maxLag:
+	case !failing && e.Delay() <= maxLag:
 		return ""
 	case b.State == BacklogWaiting:
 		// A queue that waits sends no data, so its error may be out of date.

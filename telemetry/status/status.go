@@ -141,6 +141,8 @@ type Endpoint struct {
 	Apart   int64         `json:"apart,omitempty"` // quarantined samples of rejected series, retried periodically; not in Backlog
 	Err     string        `json:"error,omitempty"`
 
+	Waited time.Duration `json:"waited,omitempty"` // see Delay; 0: no item waits, or the node does not report it
+
 	FailingSince time.Time `json:"failingSince,omitzero"` // since when no request has been accepted; zero: the last one was
 	Refused      bool      `json:"refused,omitempty"`     // the receiver responds, but rejects the data permanently: see Dropped
 
@@ -178,6 +180,15 @@ func (e Endpoint) Units() string {
 		return "samples"
 	}
 	return e.Unit
+}
+
+// Delay returns how long the oldest undelivered item has been queued. Unlike Lag, it does not depend
+// on the item's timestamp, unless the time of queuing is unknown.
+func (e Endpoint) Delay() time.Duration {
+	if e.Waited > 0 {
+		return e.Waited
+	}
+	return e.Lag
 }
 
 // PointEvery is the time between two points of an endpoint's history.

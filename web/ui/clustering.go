@@ -309,11 +309,11 @@ func nodeViews(f report.Fleet) []nodeView {
 
 		for _, q := range n.Queues {
 			b := report.ExplainLag(n.Name, q)
-			if q.Lag >= v.Behind {
-				v.Behind = q.Lag
+			if q.Delay() >= v.Behind {
+				v.Behind = q.Delay()
 				v.Cause = b.DescribeState()
 			}
-			if q.Lag >= lagCritical && b.State != report.BacklogWaiting {
+			if q.Delay() >= lagCritical && b.State != report.BacklogWaiting {
 				v.Late = true
 			}
 		}

@@ -95,8 +95,8 @@ func (e endpointRow) withLosses(problems []report.Problem) endpointRow {
 // 14:02:10 CET".
 func endpointState(e status.Endpoint, now time.Time) (tone, text string) {
 	behind := ""
-	if e.Lag > 0 {
-		behind = "behind by " + human.Span(e.Lag)
+	if e.Delay() > 0 {
+		behind = "behind by " + human.Span(e.Delay())
 	}
 	if !e.FailingSince.IsZero() {
 		behind += " since " + human.Clock(now, e.FailingSince)
@@ -114,17 +114,17 @@ func endpointState(e status.Endpoint, now time.Time) (tone, text string) {
 	case b.State == report.BacklogRejected:
 		return "busy", "delivering; the receiver rejects some " + report.NameRejected(e) +
 			", and only those are " + behind + ", in a side queue"
-	case e.Err != "" && e.Lag >= lagWarning:
+	case e.Err != "" && e.Delay() >= lagWarning:
 		return "bad", behind + ": " + e.Err
 	case e.Err != "":
 		return "busy", "trying again: " + e.Err
-	case e.Apart > 0 && e.Lag < lagWarning:
+	case e.Apart > 0 && e.Delay() < lagWarning:
 		return "busy", "delivering; the receiver rejects some " + report.NameRejected(e)
 	case e.Apart > 0:
 		return "bad", behind + ", with rejected " + report.NameRejected(e) + " in a side queue"
-	case e.Lag >= lagCritical:
+	case e.Delay() >= lagCritical:
 		return "bad", behind
-	case e.Lag >= lagWarning:
+	case e.Delay() >= lagWarning:
 		return "busy", behind
 	case e.Sent == 0 && e.Backlog == 0:
 		return "dim", "nothing to send yet"

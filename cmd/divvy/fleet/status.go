@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
@@ -191,7 +192,7 @@ func nodeRow(now time.Time, n report.Node, drifts bool) []cell {
 		{text: formatNumber(int(n.Load.SamplesPerSecond + 0.5))},
 		{text: fmt.Sprintf("%.2f", n.Load.CPU)},
 		{text: human.Bytes(cmp.Or(n.Load.Anonymous, n.Load.RSS))},
-		{lagText, badIf(lag > longLag)},
+		{lagText, badIf(slices.ContainsFunc(n.Queues, hasLongDelay))},
 		{skewText, badIf(ahead.Abs() > longSkew)},
 		{text: n.Version},
 		{shortHash(n.Config.Hash), badIf(drifts)},
@@ -216,6 +217,8 @@ const (
 	longLag  = time.Minute
 	longSkew = 100 * time.Millisecond
 )
+
+func hasLongDelay(e status.Endpoint) bool { return e.Delay() > longLag }
 
 // maxLag returns the greatest lag of a node's endpoints.
 func maxLag(n report.Node) (lag time.Duration) {

@@ -68,6 +68,41 @@ func TestHundredsOfRejectedTenantsDelayNoOtherAndLoseNothing(t *testing.T) {
 	})
 }
 
+func TestDelayIsTheTimeInTheQueueWhateverTheTimestamps(t *testing.T) {
+	for _, age := range []time.Duration{2 * time.Hour, -2 * time.Hour} {
+		runFleet(t, func(t *testing.T, f *fleet) {
+			n := f.start("a", nil)
+			f.startOutage()
+			check := func(when string, from, to time.Duration) {
+				t.Helper()
+				if got := n.status().Delay(); got < from || got > to {
+					t.Errorf("age %s, %s: the delay is %s; want %s to %s", age, when, got, from, to)
+				}
+			}
+
+			at := time.Now().Add(-age).UnixMilli()
+			rec := queue.Record{Kind: 1, Lanes: 1, Items: 1, MinTime: at, MaxTime: at, Payload: []byte("/0 0")}
+			if err := n.Handlers()[0].Append(t.Context(), rec); err != nil {
+				t.Fatal(err)
+			}
+			check("at once", 0, time.Millisecond)
+			if got := n.status().Lag; got != max(0, age) {
+				t.Errorf("age %s: the lag is %s", age, got)
+			}
+
+			f.wait(time.Minute)
+			check("in an outage", time.Minute, time.Minute)
+
+			n = f.start("a", f.kill("a"))
+			check("after a restart", time.Minute, 2*time.Minute)
+
+			f.setFault(nil)
+			f.wait(time.Minute)
+			check("after the outage", 0, 0)
+		})
+	}
+}
+
 func TestOneBudgetCoversAllQueues(t *testing.T) {
 	runFleet(t, func(t *testing.T, f *fleet) {
 		const budget = 2 << 20
