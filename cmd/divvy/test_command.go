@@ -111,13 +111,21 @@ func (t *testRunner) printSummary() error {
 	return err
 }
 
-// checkJUnitPath returns an error if the report would replace anything but an earlier report.
+// checkJUnitPath returns an error if the report would replace anything but an earlier report,
+// or would be read as a test file or configuration.
 func (t *testRunner) checkJUnitPath() error {
 	if t.junit == "-" {
 		if t.json {
 			return errors.New("--json and --junit - both write to standard output; give --junit a file")
 		}
 		return nil
+	}
+
+	for _, suffix := range []string{sandbox.SuiteSuffix, ".test.yml", ".alloy"} {
+		if strings.HasSuffix(t.junit, suffix) {
+			return fmt.Errorf("--junit %s has the name of a test file or configuration; "+
+				"name the report first, as in divvy test --junit report.xml PATH", t.junit)
+		}
 	}
 
 	info, err := os.Stat(t.junit)

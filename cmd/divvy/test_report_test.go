@@ -18,7 +18,7 @@ func TestJUnitReplacesOnlyReports(t *testing.T) {
 		"empty.xml":   "",
 	})
 
-	for _, name := range []string{"a.test.yaml", "a.alloy", "pom.xml"} {
+	for _, name := range []string{"a.test.yaml", "a.alloy", "pom.xml", "new.test.yaml", "new.test.yml", "new.alloy"} {
 		executeExpecting(t, 1, "test", "--junit", name)
 		if text, _ := os.ReadFile(name); results.IsJUnit(text) {
 			t.Errorf("%s is overwritten", name)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 const (
@@ -27,8 +28,8 @@ var (
 )
 
 // normaliseOutput returns lines in the form that Run prints, so that the order and spacing of labels
-// and attributes do not matter, nor do the spelling of numbers and the order of samples, data points
-// and targets.
+// and attributes do not matter, nor do the spelling of numbers and times, empty labels of samples,
+// and the order of samples, data points and targets.
 func normaliseOutput(lines []string) []string {
 	var ordered, unordered, failures []string
 	for _, line := range trimLines(lines) {
@@ -77,7 +78,7 @@ func normaliseItem(line string) (_ string, isSample bool) {
 		return formatSample(m[2], strings.TrimSpace(m[4])), true
 	}
 
-	item := strings.TrimSpace(m[1] + " " + sortLabels(m[2], ", "))
+	item := strings.TrimSpace(formatTime(m[1]) + " " + sortLabels(m[2], ", "))
 	if m[3] != "" {
 		item += " metadata=" + sortLabels(m[3], ", ")
 	}
@@ -101,6 +102,9 @@ func formatSample(labels, value string) string {
 
 		unquoted := needlessQuotes.ReplaceAllString(p.name, "$1")
 		switch {
+		case p.value == `""`: // a series has no empty labels
+		case !p.isMetricName() && (unquoted == "le" || unquoted == "quantile"):
+			others = append(others, pair{unquoted, `"` + formatNumber(p.value[1:len(p.value)-1], 'g') + `"`})
 		case !p.isMetricName():
 			others = append(others, pair{unquoted, p.value})
 		case name == "" && unquoted != p.name:
@@ -124,6 +128,15 @@ func formatNumber(text string, format byte) string {
 		return "0" // also for -0
 	}
 	return strconv.FormatFloat(number, format, -1, 64)
+}
+
+// formatTime returns a time without trailing zeros, and any other text unchanged.
+func formatTime(text string) string {
+	at, err := time.Parse(time.RFC3339Nano, text)
+	if err != nil {
+		return text
+	}
+	return at.Format(time.RFC3339Nano)
 }
 
 // A pair is a label or a field as it is written, with its quotes.

@@ -29,7 +29,12 @@ func TestCompareIgnoresOnlyOrderAndSpelling(t *testing.T) {
 	f(true, `{__name__="m.x"} 1e0`, `{"m.x"} 1`)
 	f(true, "{c=\"1\"}\n{a=\"2\"}", "{a=\"2\"}\n{c=\"1\"}")
 	f(true, `metric name="m" asDouble=1.50 sum=1e3`, `metric name="m" asDouble=1.5 sum=1000`)
+	f(true, `m{a=""} 1`, `m 1`)
+	f(true, `m{le="1",quantile="0.50"} 1`, `m{le="1.0",quantile="0.5"} 1`)
+	f(true, `2026-01-02T03:04:05.120Z {} x`, `2026-01-02T03:04:05.12Z {} x`)
 
+	f(false, `m{le="1"} 1`, `m{le="10.0"} 1`)
+	f(false, `2026-01-02T03:04:05.012Z {} x`, `2026-01-02T03:04:05.12Z {} x`)
 	f(false, `m 12345678902`, `m 1.2345678901e+10`)
 	f(false, `m -Inf`, `m +Inf`)
 	f(false, `m{a="1.0"} 1`, `m{a="1"} 1`)
