@@ -161,7 +161,7 @@ func TestPlanPredictsTheVolume(t *testing.T) {
 		}
 		c.awaitOutput("plan "+next, patterns...)
 	}
-	plan(nil, ": 1 change ", `not known here.*env\("PORT"\)`, "0 gained, 0 lost, 0 relabeled", "Series: 0 of 30", "left behind: 0")
+	plan(nil, ": 1 change ", `not known here.*: env\("LOG"\)\.`, "0 gained, 0 lost, 0 relabeled", "Series: 0 of 30", "left behind: 0")
 	c.stopReceiver()
 	plan([]string{"9009/api", "9010/api", "very-secret", "fourth-secret"}, `remote_write.out has [1-9]\d* samples .* set name = `, "loki.write.out differs in a secret")
 	plan([]string{`scrape "app"`, `scrape "renamed"`}, "0 gained, 0 lost, 2 relabeled", "Series: 0 of 30")

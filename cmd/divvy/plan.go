@@ -76,7 +76,7 @@ func evaluateForPlan(con console, cfg Config, path string, running plan.State) (
 	model := plan.DescribeConfig(parseMasked(config.sources, config.secrets), config.Config)
 	model.Fingerprints = pipeline.ComputeFingerprints(config.sources)
 	model.Baseline = evaluateBaseline(cfg, path, running, unmaskUnchanged(running, model, config.sources))
-	if values := listMissingValues(model.Text.String()); len(values) > 0 {
+	if values := listMissingValues(configdiff.Compare(running.Text, model.Text)); len(values) > 0 {
 		model.Notes = []string{"The node's values of these are not known here, " +
 			"so the effects of changed expressions that use them may not be real: " + strings.Join(values, ", ") + "."}
 	}
@@ -113,11 +113,13 @@ func evaluateBaseline(cfg Config, path string, running plan.State, text configdi
 
 var hostValue = regexp.MustCompile(`\benv\("(\w+)"\)|constants\.hostname`)
 
-// listMissingValues returns the expressions that read the host name or an unset environment variable.
-func listMissingValues(text string) (list []string) {
-	for _, m := range hostValue.FindAllStringSubmatch(text, -1) {
-		if os.Getenv(m[1]) == "" && !slices.Contains(list, m[0]) {
-			list = append(list, m[0])
+// listMissingValues returns the expressions in changes that read the host name or an unset environment variable.
+func listMissingValues(changes []configdiff.Change) (list []string) {
+	for _, change := range changes {
+		for _, m := range hostValue.FindAllStringSubmatch(change.Before+" "+change.After, -1) {
+			if os.Getenv(m[1]) == "" && !slices.Contains(list, m[0]) {
+				list = append(list, m[0])
+			}
 		}
 	}
 	return list

@@ -43,6 +43,7 @@ func newProcess(env component.Env, a processArguments) (component.Instance[proce
 	cfg.Flow = env.Flow
 	cfg.Drain = env.Drain
 	cfg.Memory = env.Memory
+	cfg.ReplayTime = env.ReplayTime
 
 	pipeline, err := process.New(cfg)
 	if err != nil {

@@ -94,11 +94,19 @@ func (d *dropStage) processLine(l *line) verdict {
 		return nextStep
 	}
 
-	isTooRecent := d.olderThan > 0 && l.w.now().UnixNano()-l.entry.Time <= int64(d.olderThan)
+	isTooRecent := d.olderThan > 0 && l.measureAge() <= int64(d.olderThan)
 	if isTooRecent || !d.matchesText(l) {
 		return nextStep
 	}
 	return d.dropLine()
+}
+
+// measureAge returns the age of the line in nanoseconds.
+func (l *line) measureAge() int64 {
+	if replayTime := l.w.prog.p.replayTime; replayTime != nil {
+		return replayTime() - l.entry.Time
+	}
+	return l.w.now().UnixNano() - l.entry.Time
 }
 
 // matchesText reports whether the source, value and expression conditions hold.

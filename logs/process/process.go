@@ -54,6 +54,8 @@ type Config struct {
 	Live     *live.Feed            // receives traces for live debugging; may be nil
 	Flow     *live.Flow            // counts lines; may be nil
 	Drain    time.Duration         // timeout for flushing buffered lines when Run stops
+
+	ReplayTime func() int64 // the time in Unix ns at which older_than measures the age of lines; nil: now
 }
 
 // Pipeline is a logs.Sink that runs stages. It is safe for concurrent use.
@@ -66,6 +68,8 @@ type Pipeline struct {
 	custom  *customCollector
 	buffer  *blockBuffer
 	state   atomic.Pointer[pipelineState]
+
+	replayTime func() int64 // may be nil
 }
 
 // A pipelineState is the immutable configuration that Append uses.
@@ -85,6 +89,8 @@ func New(cfg Config) (*Pipeline, error) {
 		metrics: newMetrics(),
 		custom:  &customCollector{memory: cfg.Memory},
 		buffer:  newBlockBuffer(),
+
+		replayTime: cfg.ReplayTime,
 	}
 	if p.log == nil {
 		p.log = slog.New(slog.DiscardHandler)

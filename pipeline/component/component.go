@@ -150,6 +150,10 @@ type Env struct {
 	// instance that writes periodically writes its results when it stops.
 	IsTrial bool
 
+	// ReplayTime returns the time in Unix ns at which the current input was recorded, from which its
+	// age is measured. It is nil unless recorded data is replayed.
+	ReplayTime func() int64
+
 	// Leaving is closed when the node begins to leave the cluster, before the components stop. It
 	// may be nil.
 	Leaving <-chan struct{}

@@ -145,10 +145,7 @@ func showPlan(p printer, result plan.Plan) {
 		showQueryReport(p, *result.Queries)
 	}
 
-	p.printLine("\nQueues left behind: %d", len(result.Orphans))
-	for _, o := range result.Orphans {
-		p.printStyled(bad, "  ! %s has %s %s for %s; %s", o.Component, human.Count(o.Items), o.Unit, o.URL, o.Remedy)
-	}
+	showOrphans(p, result.Orphans)
 
 	if len(result.Notes) > 0 {
 		p.printLine("\nNotes:")
@@ -160,6 +157,18 @@ func showPlan(p printer, result plan.Plan) {
 	for _, failure := range result.Exceeded {
 		p.printLine("")
 		p.printStyled(bad, "Failed: %s", failure)
+	}
+}
+
+func showOrphans(p printer, orphans []plan.Orphan) {
+	limit := ""
+	if slices.ContainsFunc(orphans, func(o plan.Orphan) bool { return o.IsUncertain }) {
+		limit = "up to "
+	}
+
+	p.printLine("\nQueues left behind: %s%d", limit, len(orphans))
+	for _, o := range orphans {
+		p.printStyled(bad, "  ! %s has %s %s for %s; %s", o.Component, human.Count(o.Items), o.Unit, o.URL, o.Remedy)
 	}
 }
 

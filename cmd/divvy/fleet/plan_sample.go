@@ -82,8 +82,8 @@ func readSample(stream io.Reader, source plan.Source) (sample plan.Sample) {
 
 const labelsPattern = `(\{(?:[^"}]|"(?:[^"\\]|\\.)*")*\})`
 
-// wholeEntry matches the time, the labels, the structured metadata and the quoted text of a line.
-var wholeEntry = regexp.MustCompile(`^(-?\d+) ` + labelsPattern + ` ` + labelsPattern + ` (".*")$`)
+// wholeEntry matches the node's time, and the time, labels, structured metadata and quoted text of a line.
+var wholeEntry = regexp.MustCompile(`^(\d+) (-?\d+) ` + labelsPattern + ` ` + labelsPattern + ` (".*")$`)
 
 // maskMarker replaces each secret in the items of a tap.
 const maskMarker = "(redacted)"
@@ -99,7 +99,7 @@ func addToSample(sample *sandbox.Sample, item tap.Item, source plan.Source) erro
 	case source.IsOTLP && !strings.HasPrefix(item.Text, "{"):
 		return errors.New("its version cannot sample OTLP requests; upgrade it")
 	case source.IsOTLP:
-		sample.Requests = append(sample.Requests, item.Text)
+		sample.Requests = append(sample.Requests, sandbox.Request{Tapped: time.Now().UnixNano(), JSON: item.Text})
 		return nil
 	}
 
@@ -118,14 +118,15 @@ func parseWholeEntry(text string) (sandbox.Line, error) {
 		return sandbox.Line{}, errors.New("its version cannot sample whole lines; upgrade it")
 	}
 
-	at, timeErr := strconv.ParseInt(match[1], 10, 64)
-	lset, labelsErr := parseLabelSet(match[2])
-	meta, metaErr := parseLabelSet(match[3])
-	line, lineErr := strconv.Unquote(match[4])
-	if err := cmp.Or(timeErr, labelsErr, metaErr, lineErr); err != nil {
+	tapped, tappedErr := strconv.ParseInt(match[1], 10, 64)
+	at, timeErr := strconv.ParseInt(match[2], 10, 64)
+	lset, labelsErr := parseLabelSet(match[3])
+	meta, metaErr := parseLabelSet(match[4])
+	line, lineErr := strconv.Unquote(match[5])
+	if err := cmp.Or(tappedErr, timeErr, labelsErr, metaErr, lineErr); err != nil {
 		return sandbox.Line{}, fmt.Errorf("read a sampled line: %w", err)
 	}
-	return sandbox.Line{Time: at, Labels: lset, Meta: meta, Text: line}, nil
+	return sandbox.Line{Tapped: tapped, Time: at, Labels: lset, Meta: meta, Text: line}, nil
 }
 
 func parseLabelSet(text string) (labels.Labels, error) {

@@ -11,13 +11,16 @@ import (
 
 func TestSampleHasWholeLines(t *testing.T) {
 	var sample sandbox.Sample
-	err := addToSample(&sample, tap.Item{Text: `12 {job="a} {b"} {"trace.id"="1"} "x\n\x1b\xff"`}, plan.Source{})
+	err := addToSample(&sample, tap.Item{Text: `15 12 {job="a} {b"} {"trace.id"="1"} "x\n\x1b\xff"`}, plan.Source{})
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	line := sample.Lines[0]
-	if line.Time != 12 || line.Labels.Get("job") != "a} {b" || line.Meta.Get("trace.id") != "1" || line.Text != "x\n\x1b\xff" {
+	if line.Tapped != 15 || line.Time != 12 {
+		t.Errorf("got %+v", line)
+	}
+	if line.Labels.Get("job") != "a} {b" || line.Meta.Get("trace.id") != "1" || line.Text != "x\n\x1b\xff" {
 		t.Errorf("got %+v", line)
 	}
 }
@@ -31,7 +34,7 @@ func TestSampleRejectsAlteredItems(t *testing.T) {
 			t.Errorf("%s: got %+v, %v", text, sample, err)
 		}
 	}
-	f(`12 {job="a"} {} "GET /?token=(redacted)"`, false, "masks secrets")
+	f(`15 12 {job="a"} {} "GET /?token=(redacted)"`, false, "masks secrets")
 	f(`{"resourceSpans":[{"schemaUrl":"/?token=(redacted)"}]}`, true, "masks secrets")
 	f(`2026-01-02T03:04:05Z {job="a"} text`, false, "upgrade it")
 }

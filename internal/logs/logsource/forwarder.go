@@ -126,10 +126,10 @@ func formatEntry(e *logs.Entry) string {
 	return time.Unix(0, e.Time).UTC().Format(time.RFC3339Nano) + " " + e.Stream.Labels.String() + " " + string(e.Line)
 }
 
-// formatWholeEntry returns all that a replay needs: the time in Unix ns, the labels, the structured
-// metadata and the quoted line.
+// formatWholeEntry returns all that a replay needs: the current time and that of the entry in Unix
+// ns, the labels, the structured metadata and the quoted line.
 func formatWholeEntry(e *logs.Entry) string {
-	return fmt.Sprintf("%d %s %s %q", e.Time, e.Stream.Labels.String(), e.Meta.String(), e.Line)
+	return fmt.Sprintf("%d %d %s %s %q", time.Now().UnixNano(), e.Time, e.Stream.Labels.String(), e.Meta.String(), e.Line)
 }
 
 // Lines returns the number of accepted lines.

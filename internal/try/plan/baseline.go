@@ -40,7 +40,7 @@ func (p *Plan) keepHostValues(before, after graph, next Model) {
 
 		p.keepTargets(old, local, after[c.ID])
 		keepRules(old, local, after[c.ID])
-		after[c.ID].keepsQueues = slices.Equal(local.queues, c.queues) && !p.hasChangedEndpoint(c.ID)
+		after[c.ID].keepsQueues = slices.Equal(local.queues, c.queues) && !p.hasChangedEndpoint(old, &c)
 	}
 }
 
@@ -53,9 +53,24 @@ func hasChangedImport(old, local, c *Component) bool {
 	return old == nil || (local.Fingerprint == c.Fingerprint && old.Fingerprint != c.Fingerprint)
 }
 
-func (p *Plan) hasChangedEndpoint(id string) bool {
-	return slices.ContainsFunc(p.Changes, func(c configdiff.Change) bool {
-		return c.Component == id && strings.HasSuffix(c.Argument, "url")
+// queueArgument matches an endpoint, and those of its arguments that name its queue.
+var queueArgument = regexp.MustCompile(`^endpoint(?: \d+)?( > url| > name)?$`)
+
+// hasChangedEndpoint reports whether a change in the text may rename or remove a queue of c. In a
+// module, any change may affect a URL that is missing.
+func (p *Plan) hasChangedEndpoint(old, c *Component) bool {
+	if c.ID != findRoot(c.ID) {
+		return (c.isUnknown || c.lacksURL) && p.isChanged(old, c)
+	}
+
+	return slices.ContainsFunc(p.Changes, func(change configdiff.Change) bool {
+		match := queueArgument.FindStringSubmatch(change.Argument)
+		if change.Component != c.ID || match == nil {
+			return false
+		}
+
+		isNewEndpoint := match[1] == "" && change.Before == ""
+		return !isNewEndpoint
 	})
 }
 

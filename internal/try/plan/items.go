@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/base/configdiff"
 	"github.com/divvy-collector/divvy/internal/try/sandbox"
 )
 
@@ -55,8 +56,7 @@ func (p *Plan) findSources(before, after graph) {
 func (p *Plan) listChangesAfter(source string, before, after graph) (ids []string) {
 	isRewired := after[source] == nil || !slices.Equal(before[source].ForwardTo, after[source].ForwardTo)
 	for _, change := range p.Changes {
-		isWiring := strings.HasPrefix(change.Argument, "output") || change.Argument == "forward_to"
-		isRewired = isRewired || (change.Component == source && isWiring)
+		isRewired = isRewired || (change.Component == source && isWiring(change))
 	}
 	if isRewired {
 		ids = append(ids, source)
@@ -68,6 +68,20 @@ func (p *Plan) listChangesAfter(source string, before, after graph) (ids []strin
 		}
 	}
 	return ids
+}
+
+func isWiring(change configdiff.Change) bool {
+	return strings.HasPrefix(change.Argument, "output") || change.Argument == "forward_to"
+}
+
+// isRewiredSource reports whether c is a source of lines or OTLP items that changes only its receivers.
+func (p *Plan) isRewiredSource(c *Component) bool {
+	family := findFamily(c)
+	isSource := (family == "loki" || family == "otelcol") && !isReplayed(c) && len(c.ForwardTo) > 0
+	hasOtherChange := slices.ContainsFunc(p.Changes, func(change configdiff.Change) bool {
+		return change.Component == c.ID && !isWiring(change)
+	})
+	return isSource && p.hasChange(c.ID) && !hasOtherChange
 }
 
 // listReplayed returns the components that run in a replay of a source.

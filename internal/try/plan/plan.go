@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -58,18 +59,15 @@ type Orphan struct {
 	Items     int64  `json:"items"` // on all nodes now
 	Unit      string `json:"unit"`
 	Remedy    string `json:"remedy"`
+
+	IsUncertain bool `json:"uncertain,omitempty"` // its new URL cannot be evaluated here
 }
 
 // Compare returns the effects of replacing the running configuration by next.
 func Compare(running State, next Model) Plan {
-	changes := configdiff.Compare(running.Text, next.Text)
-	if len(changes) == 0 {
-		next.Notes = nil // they are about changed expressions
-	}
-
 	p := Plan{
 		Node:       running.Node,
-		Changes:    changes,
+		Changes:    configdiff.Compare(running.Text, next.Text),
 		Notes:      append([]string{}, slices.Concat(running.Notes, next.Notes)...),
 		Gained:     []TargetChange{},
 		Lost:       []TargetChange{},
@@ -89,7 +87,7 @@ func Compare(running State, next Model) Plan {
 	p.compareTargets(before, after)
 	p.router = p.newRouter(before, after)
 	p.countSeries(running.Series)
-	p.findOrphans(running, before, after)
+	p.findOrphans(running, next.Text, before, after)
 
 	p.findSources(before, after)
 	p.listUncomputed(running, before, after)
@@ -162,6 +160,7 @@ func (p *Plan) fillGaps(before, after graph) {
 		case isSame && isInRoot, isSame && !isWritten:
 		case c.isUnknown && strings.HasPrefix(c.Kind, "prometheus."):
 			p.addGap("%s needs a value that is missing here, so its effects are not known.", id)
+		case c.isUnknown && old != nil && p.isRewiredSource(c): // the replay needs only its receivers
 		case c.isUnknown:
 			p.addNote("%s needs a value that is missing here, so its effects are not known.", id)
 		case c.fetches && old == nil:
@@ -270,10 +269,11 @@ func (p *Plan) compareTargets(before, after graph) {
 }
 
 // findOrphans also lists empty queues, which may fill before the change is applied.
-func (p *Plan) findOrphans(running State, before, after graph) {
+func (p *Plan) findOrphans(running State, text configdiff.Block, before, after graph) {
 	for _, q := range running.Queues {
 		c := after[q.Component]
 		remedy := ""
+		isUncertain := false
 		switch {
 		case before[q.Component] == nil: // only another node has it
 			continue
@@ -283,6 +283,12 @@ func (p *Plan) findOrphans(running State, before, after graph) {
 			continue
 		case slices.Contains(c.queues, q.Name), strings.HasPrefix(q.Name, "without-url-"):
 			continue
+		case hasNamedEndpoint(text, c.ID, q.Name):
+			continue
+		case (c.isUnknown || c.lacksURL) && p.hasChangedEndpoint(before[c.ID], c):
+			isUncertain = true
+			remedy = fmt.Sprintf("the effect on this queue is not known, because the changed endpoint needs a value "+
+				"that is missing here; set the node's variables, or set name = %q in the endpoint that is to send it", q.Name)
 		case c.isUnknown || c.lacksURL:
 			p.addNote("The URL of %s needs a value that is missing here; the plan assumes that it stays.", c.ID)
 			continue
@@ -299,8 +305,20 @@ func (p *Plan) findOrphans(running State, before, after graph) {
 				URL:       q.URL,
 				Unit:      q.Units(),
 				Remedy:    remedy,
+
+				IsUncertain: isUncertain,
 			})
 		}
 		p.Orphans[i].Items += q.Backlog + q.Apart
 	}
+}
+
+// hasNamedEndpoint reports whether the text of a component gives an endpoint a name.
+func hasNamedEndpoint(text configdiff.Block, id, name string) bool {
+	hasName := func(b configdiff.Block) bool {
+		return b.Name == "endpoint" && b.Attributes["name"] == strconv.Quote(name)
+	}
+	return slices.ContainsFunc(text.Blocks, func(b configdiff.Block) bool {
+		return b.Name == id && slices.ContainsFunc(b.Blocks, hasName)
+	})
 }

@@ -34,10 +34,3 @@ func TestReturningSeriesAreNamed(t *testing.T) {
 	f(0, drop, "will return. ")
 	f(80, nil, "rule drops now may return")
 }
-
-func TestNoChangeHasNoNoteAboutValues(t *testing.T) {
-	p := Compare(State{}, Model{Notes: []string{"values are not known"}})
-	if len(p.Notes) > 0 {
-		t.Errorf("got %q", p.Notes)
-	}
-}

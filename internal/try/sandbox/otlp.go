@@ -107,19 +107,17 @@ func parseRequest(body []byte) (sendFunc, error) {
 var errNoItems = errors.New(`it has no items; ` +
 	`write for example {"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "a"}]}]}]}`)
 
-// replayOTLP sends requests to the inputs of their signal. A rejected request does not arrive, as on a node.
-func replayOTLP(ctx context.Context, inputs map[string][]any, requests []string) error {
-	for _, request := range requests {
-		for _, input := range inputs[findOutputPath(request)] {
-			send, err := parseRequest([]byte(request)) // a component may modify its input
-			if errors.Is(err, errNoItems) {
-				break
-			}
-			if err != nil {
-				return fmt.Errorf("read a sampled request: %w", err)
-			}
-			_ = send(ctx, input.(otelcol.Consumer).Door)
+// replayOTLP sends a request to the inputs of its signal. A rejected request does not arrive, as on a node.
+func replayOTLP(ctx context.Context, inputs map[string][]any, request string) error {
+	for _, input := range inputs[findOutputPath(request)] {
+		send, err := parseRequest([]byte(request)) // a component may modify its input
+		if errors.Is(err, errNoItems) {
+			break
 		}
+		if err != nil {
+			return fmt.Errorf("read a sampled request: %w", err)
+		}
+		_ = send(ctx, input.(otelcol.Consumer).Door)
 	}
 	return nil
 }

@@ -17,4 +17,4 @@ func (*recorder) newOTLPInput() any { return noOTLPInput{} }
 
 func (*run) feedOTLP(context.Context, any, Input) error { return errors.ErrUnsupported }
 
-func replayOTLP(context.Context, map[string][]any, []string) error { return errors.ErrUnsupported }
+func replayOTLP(context.Context, map[string][]any, string) error { return errors.ErrUnsupported }

@@ -17,12 +17,18 @@ import (
 // A Sample is data that a source has forwarded.
 type Sample struct {
 	Lines    []Line
-	Requests []string // OTLP as JSON
+	Requests []Request
+}
+
+// A Request is an OTLP request.
+type Request struct {
+	Tapped int64 // when the client received it, Unix ns
+	JSON   string
 }
 
 // HasRequests reports whether s has a request for the receivers in an argument such as output.traces.
 func (s Sample) HasRequests(path string) bool {
-	return slices.ContainsFunc(s.Requests, func(request string) bool { return findOutputPath(request) == path })
+	return slices.ContainsFunc(s.Requests, func(r Request) bool { return findOutputPath(r.JSON) == path })
 }
 
 // findOutputPath returns the argument that lists the receivers of a request.
@@ -41,6 +47,7 @@ type Line struct {
 	Labels telemetry.Labels
 	Meta   telemetry.Labels
 	Time   int64 // Unix ns
+	Tapped int64 // when the source forwarded it, by the node's clock; Unix ns
 	Text   string
 }
 
@@ -80,7 +87,7 @@ func (c *Config) Replay(ctx context.Context, source string, sample Sample) (map[
 
 	inputs, err := r.connectSource(ctx, source)
 	if err == nil {
-		err = cmp.Or(r.replayLines(ctx, inputs, sample.Lines), replayOTLP(ctx, inputs, sample.Requests))
+		err = cmp.Or(r.replayLines(ctx, inputs, sample.Lines), r.replayRequests(ctx, inputs, sample.Requests))
 	}
 	for _, i := range slices.Backward(r.started) {
 		i.stop()
@@ -166,11 +173,22 @@ func (r *run) replayLines(ctx context.Context, inputs map[string][]any, lines []
 			streams[key] = &logs.Stream{Labels: line.Labels}
 		}
 
+		r.tapped.Store(line.Tapped)
 		for _, input := range inputs["forward_to"] {
 			entry := logs.Entry{Stream: streams[key], Time: line.Time, Meta: line.Meta, Line: []byte(line.Text)}
 			if err := input.(loki.Receiver).Sink.Append(ctx, []logs.Entry{entry}); err != nil {
 				return err
 			}
+		}
+	}
+	return nil
+}
+
+func (r *run) replayRequests(ctx context.Context, inputs map[string][]any, requests []Request) error {
+	for _, request := range requests {
+		r.tapped.Store(request.Tapped)
+		if err := replayOTLP(ctx, inputs, request.JSON); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/components/args"
@@ -42,6 +43,7 @@ type run struct {
 
 	// outputs has a recorder for each component at which a replay ends. It is nil in other runs.
 	outputs map[string]*recorder
+	tapped  atomic.Int64 // when the latest item of a replay was tapped, Unix ns
 
 	// afterLine is called after each line that is fed to a component. It may be nil.
 	afterLine func()
@@ -175,6 +177,10 @@ func (r *run) startComponent(ctx context.Context, c Component) (_ *instance, err
 
 	i := &instance{}
 	i.env = newEnv(c.ID, &i.exports)
+	if r.outputs != nil {
+		i.env.ReplayTime = r.tapped.Load
+	}
+
 	if c.Kind.Name == "otelcol.processor.tail_sampling" && err == nil {
 		i.env.Dir, err = os.MkdirTemp("", "divvy-sampler-") // it accepts spans only after storing them
 	}
