@@ -200,6 +200,25 @@ func mergePeerReports(nodes []Node, state BacklogState, listReports func(status.
 	return list
 }
 
+// Parts of the text about a backlog.
+const (
+	reportedBacklog = " last reported a backlog of "
+	fateLost        = "; it is lost, because the node has returned with an empty disk"
+	fateStranded    = "; it is stranded until the node returns with its disk"
+)
+
+// joinBacklogTexts returns the text about a node with that about one more backlog. It names the node
+// and the fate of its backlogs once.
+func joinBacklogTexts(text, next string) string {
+	_, backlog, _ := strings.Cut(next, reportedBacklog)
+	for _, fate := range []string{fateLost, fateStranded} {
+		if start, ok := strings.CutSuffix(text, fate); ok {
+			return start + ", and of " + backlog
+		}
+	}
+	return text + "; " + next
+}
+
 // listBacklogProblems returns a problem for each lost or stranded backlog.
 func listBacklogProblems(backlogs []Backlog) (list []Problem) {
 	for _, b := range backlogs {
@@ -214,19 +233,19 @@ func listBacklogProblems(backlogs []Backlog) (list []Problem) {
 		var fate string
 		switch b.State {
 		case BacklogLost:
-			fate = "it is lost, because the node has returned with an empty disk"
+			fate = fateLost
 			p.Severity = SeverityLost
 			p.Cause = "the node returned without its backlog of " + b.FormatItems()
 		case BacklogStranded:
-			fate = "it is stranded until the node returns with its disk"
+			fate = fateStranded
 			p.Severity = SeverityDelayed
 			p.Cause = "a backlog of " + b.FormatItems() + " is stranded"
 		default:
 			continue
 		}
 
-		p.Text = fmt.Sprintf("node %s last reported a backlog of %s for %s (%s) at %s; %s",
-			b.Node, b.FormatItems(), b.URL, b.Component, words.Time(b.Seen), fate)
+		p.Text = fmt.Sprintf("node %s%s%s for %s (%s) at %s%s",
+			b.Node, reportedBacklog, b.FormatItems(), b.URL, b.Component, words.Time(b.Seen), fate)
 		list = append(list, p)
 	}
 	return list

@@ -27,6 +27,8 @@ type checkResult struct {
 	silent   int     // number of divvy nodes that did not respond
 	drift    []Drift // the persistent differences
 	pairs    []PairCoverage
+
+	hasSeenRollout bool // the configurations have differed in this check or an earlier one
 }
 
 // A checker derives coverage and drift from the briefs of the nodes. It belongs to one call of Run.
@@ -34,10 +36,11 @@ type checker struct {
 	cfg    *Config
 	briefs *briefExchange
 
-	coverage      coverageTracker
-	pairs         pairChecker
-	drift         driftTracker
-	viewChangedAt time.Time
+	coverage       coverageTracker
+	pairs          pairChecker
+	drift          driftTracker
+	viewChangedAt  time.Time
+	hasSeenRollout bool
 }
 
 func newChecker(cfg *Config, p *poller, local *localTargets, briefs *briefExchange) *checker {
@@ -60,6 +63,8 @@ func (c *checker) checkFleet(ctx context.Context) (result checkResult, next time
 	view := c.cfg.View.Load()
 	result = checkResult{at: now, coverage: []Coverage{}, silent: countSilent(polled.silent)}
 	result.drift = c.drift.checkConfigs(now, polled.responses)
+	c.hasSeenRollout = c.hasSeenRollout || !c.drift.since.IsZero()
+	result.hasSeenRollout = c.hasSeenRollout
 
 	digests := groupDigests(polled.responses, view, now)
 	addPeaks(digests, c.briefs.overview.Load().Peaks)

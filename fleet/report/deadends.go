@@ -20,9 +20,21 @@ const (
 	minDeadEndDrops = 100
 )
 
-// sumDeadEnds returns the dead ends of the signals that pass on no node. It returns none if a node
-// that may deliver them is dead or has an older build.
+// followsChange returns Node.FollowsChange for this node. One without a persistent disk learns of the
+// change from the peers that have not restarted yet.
+func (r *Reporter) followsChange(n *Node) bool {
+	differsFromSaved := r.earlier.Config != "" && r.earlier.Config != n.Config.Hash
+	isChanged := differsFromSaved || r.lastCheck.Load().hasSeenRollout
+	return isChanged && r.cfg.Now().Sub(n.Started) < maxRollout
+}
+
+// sumDeadEnds returns the dead ends of the signals that pass on no node. It returns none if the
+// configuration is unchanged, or if a node that may deliver them is dead or has an older build.
 func sumDeadEnds(f *Fleet) (sums []fleetFinding) {
+	if !slices.ContainsFunc(f.Nodes, func(n Node) bool { return n.FollowsChange }) {
+		return nil
+	}
+
 	var passing []accounting.Unit
 	for i := range f.Nodes {
 		p := f.Nodes[i].Passage

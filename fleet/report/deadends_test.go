@@ -2,6 +2,7 @@ package report
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
@@ -15,7 +16,7 @@ func TestSignalThatReachesNoWriterIsAWarning(t *testing.T) {
 		ends := []accounting.Finding{{Kind: accounting.IsDeadEnd, Unit: accounting.LogRecords, Count: minDeadEndDrops, Since: start}}
 		fleet := Fleet{At: now, Nodes: []Node{
 			{Name: "a", From: start, Passage: &accounting.Passage{DeadEnds: ends}},
-			{Name: "b", From: start, Passage: &accounting.Passage{Passing: []accounting.Unit{accounting.Spans}}},
+			{Name: "b", From: start, FollowsChange: true, Passage: &accounting.Passage{Passing: []accounting.Unit{accounting.Spans}}},
 		}}
 		change(&ends[0], &fleet.Nodes[1])
 
@@ -34,8 +35,45 @@ func TestSignalThatReachesNoWriterIsAWarning(t *testing.T) {
 	f("", false, func(end *accounting.Finding, _ *Node) { end.Count-- })
 	f("", false, func(_ *accounting.Finding, b *Node) { b.Passage.Passing[0] = accounting.Lines })
 	f("", false, func(_ *accounting.Finding, b *Node) { b.Passage = nil })
+	f("", false, func(_ *accounting.Finding, b *Node) { b.FollowsChange = false })
 
 	f("", true, func(end *accounting.Finding, _ *Node) { end.Since = now })
 	f("", true, func(_ *accounting.Finding, b *Node) { b.From = now })
 	f("", true, func(_ *accounting.Finding, b *Node) { b.Events = []Event{{At: now, Node: "c", Kind: eventLeft}} })
+}
+
+func TestNodeLearnsOfAChangeFromItsDiskOrItsPeers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, "a", "b")
+		a := w.nodes["a"]
+		a.node.Started = time.Now()
+		defer w.run()()
+
+		f := func(r *Reporter, want bool) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			if got := r.Node().FollowsChange; got != want {
+				t.Errorf("got %t; want %t", got, want)
+			}
+		}
+		configure := func(n *testNode) {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			n.config = "next"
+		}
+
+		cfg := a.cfg
+		cfg.Registry = nil
+		cfg.History, _ = a.EncodeHistory()
+		f(a.Reporter, false)
+		f(New(cfg), false)
+
+		configure(a)
+		f(New(cfg), true)
+		configure(w.nodes["b"])
+		f(a.Reporter, true)
+
+		time.Sleep(maxRollout)
+		f(a.Reporter, false)
+	})
 }

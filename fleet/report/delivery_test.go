@@ -81,3 +81,18 @@ func TestDeniedAccessIsOneProblemOfAllBlockedNodes(t *testing.T) {
 	f.Nodes = append(f.Nodes, newNode("d", status.Endpoint{FailingSince: now.Add(-maxFailing), Err: "HTTP 401"}))
 	checkRows(t, f, "delayed [a b d] the receiver answered HTTP 401")
 }
+
+func TestTextOfAnOutageHasItsEarliestStart(t *testing.T) {
+	f := Fleet{At: time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)}
+	for i, name := range []string{"a", "b"} {
+		since := f.At.Add(-time.Duration(i+1) * time.Minute)
+		n := Node{Name: name, Queues: []status.Endpoint{{Component: "w", URL: "U", FailingSince: since}}}
+		New(Config{}).addProblems(&n, f.At)
+		f.Nodes = append(f.Nodes, n)
+	}
+
+	const want = "a and b: w cannot deliver to U since 11:58:00 UTC"
+	if got := listProblems(&f)[0].Text; got != want {
+		t.Errorf("got %q; want %q", got, want)
+	}
+}

@@ -13,6 +13,9 @@ import (
 // maxDownGroups limits the groups that a node reports. The largest ones have priority.
 const maxDownGroups = 20
 
+// maxNamedJobs is the number of jobs up to which a problem names them.
+const maxNamedJobs = 3
+
 // A DownGroup counts the targets of one job that are down with the same error.
 type DownGroup struct {
 	Job   string `json:"job"`   // empty: not known
@@ -86,19 +89,20 @@ func describeDownJobs(groups []DownGroup, down int) string {
 	covered := 0
 	for _, g := range groups {
 		if g.Job != "" {
-			jobs[g.Job] = true
+			jobs[fmt.Sprintf("%.100s", g.Job)] = true
 			covered += g.Count
 		}
 	}
 
-	names := slices.Collect(maps.Keys(jobs))
+	names := slices.Sorted(maps.Keys(jobs))
+	named := words.Verb(len(names), "job ", "jobs ") + words.List(names)
 	switch {
 	case len(names) == 0:
 		return ""
-	case len(names) == 1 && covered < down:
-		return fmt.Sprintf(", %s of them in job %.100s", words.Number(covered), names[0])
-	case len(names) == 1:
-		return fmt.Sprintf(" in job %.100s", names[0])
+	case len(names) <= maxNamedJobs && covered < down:
+		return fmt.Sprintf(", %s of them in %s", words.Number(covered), named)
+	case len(names) <= maxNamedJobs:
+		return " in " + named
 	case covered < down:
 		return " in at least " + words.Count(len(names), "job")
 	}

@@ -33,7 +33,9 @@ func mergeBacklogProblems(absences, backlogs []Problem) []Problem {
 		}
 
 		b.Since = cmp.Or(p.Since, b.Since)
+		text := joinBacklogTexts(p.Text, b.Text)
 		p.absorb(b)
+		p.Text = text
 	}
 	return list
 }

@@ -52,3 +52,16 @@ func TestBacklogsOfOneNodeAreOneProblem(t *testing.T) {
 	}}
 	checkRows(t, f, "lost [b] the node returned without its backlogs; delayed [c] the backlogs of the node are stranded")
 }
+
+func TestFateOfSeveralBacklogsIsStatedOnce(t *testing.T) {
+	f := Fleet{Backlogs: []Backlog{
+		{Node: "b", State: BacklogStranded, Items: 2, Unit: "samples", URL: "U", Component: "v"},
+		{Node: "b", State: BacklogStranded, Items: 3, Unit: "lines", URL: "V", Component: "w"},
+	}}
+
+	const want = "node b last reported a backlog of 2 samples for U (v) at 00:00:00 UTC, and of 3 lines for V (w) at 00:00:00 UTC; " +
+		"it is stranded until the node returns with its disk"
+	if got := listProblems(&f)[0].Text; got != want {
+		t.Errorf("got %q; want %q", got, want)
+	}
+}

@@ -37,6 +37,10 @@ type Node struct {
 	Awaited  []string             `json:"awaited,omitempty"`        // sources that have had no items since a recent reload changed them
 	Passage  *accounting.Passage  `json:"passage,omitempty"`        // nil from an older build
 
+	// FollowsChange is true in the first hour of a process if its predecessor or a peer has run another
+	// configuration.
+	FollowsChange bool `json:"followsChange,omitempty"`
+
 	Load       Load               `json:"load"`
 	Queues     []status.Endpoint  `json:"queues"`
 	Skew       map[string]float64 `json:"skew"`                 // seconds by which each peer's clock is ahead of its own

@@ -140,6 +140,7 @@ func (g *problemGroup) add(node string, p NodeProblem) {
 // describe returns the group as one problem.
 func (g *problemGroup) describe() Problem {
 	p := g.best.Problem
+	p.Text = strings.Replace(p.Text, " since "+words.Time(p.Since), " since "+words.Time(g.since), 1)
 	p.Since = g.since
 	p.Nodes = NewNodeSet(g.nodes...)
 	p.Text = words.List(p.Nodes.Names()) + ": " + p.Text
@@ -166,13 +167,11 @@ func groupNodeProblems(f *Fleet) (groups []*problemGroup) {
 		g.nodes = NewNodeSet(g.nodes...).Names()
 	}
 
-	isRestarting := hasRecentLeave(f)
-	return slices.DeleteFunc(groups, func(g *problemGroup) bool { return g.mayBeHandover && isRestarting })
+	return slices.DeleteFunc(groups, func(g *problemGroup) bool { return g.mayBeHandover && isExplainedByLeave(f, g.since) })
 }
 
-// describeGroups returns a problem for each group. One of more nodes comes first.
+// describeGroups returns a problem for each group.
 func describeGroups(groups []*problemGroup) (list []Problem) {
-	slices.SortStableFunc(groups, func(a, b *problemGroup) int { return len(b.nodes) - len(a.nodes) })
 	for _, g := range groups {
 		list = append(list, g.describe())
 	}

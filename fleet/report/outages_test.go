@@ -80,10 +80,15 @@ func TestTargetProblemNamesJobsAndTheCommonError(t *testing.T) {
 	api2 := Outage{Job: "api", Err: `Get "http://h2/": dial tcp h2:80: connect: connection refused`}
 
 	f("2 of 9 targets down in job db: HTTP 500", 2, db, db)
-	f("3 of 9 targets down in 2 jobs, 2 with: connection refused", 3, db, api1, api2)
+	f("3 of 9 targets down in jobs api and db, 2 with: connection refused", 3, db, api1, api2)
+
+	four := []Outage{{Job: "d"}, {Job: "c"}, {Job: "b"}, {Job: "a"}}
+	f("3 of 9 targets down in jobs b, c and d", 3, four[:3]...)
+	f("4 of 9 targets down in 4 jobs", 4, four...)
 
 	// Older builds report no groups.
 	f("3 of 9 targets down", 3)
 	f("3 of 9 targets down, 1 of them in job db, 1 with: HTTP 500", 3, db)
-	f("3 of 9 targets down in at least 2 jobs, 1 with: HTTP 500", 3, db, api1)
+	f("3 of 9 targets down, 2 of them in jobs api and db, 1 with: HTTP 500", 3, db, api1)
+	f("5 of 9 targets down in at least 4 jobs", 5, four...)
 }

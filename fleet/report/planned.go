@@ -43,9 +43,11 @@ func isSettling(f *Fleet, c *Coverage) bool {
 	return c.Multiple == 0 && !slices.ContainsFunc(c.Faults, isLasting)
 }
 
-// hasRecentLeave reports whether a node is leaving, or has just left.
-func hasRecentLeave(f *Fleet) bool {
-	return hasEventBefore(f.Nodes, f.At, eventLeaving, eventLeft)
+// isExplainedByLeave reports whether a node has just left or is leaving, and a delay that began at
+// since was not a problem before a leave.
+func isExplainedByLeave(f *Fleet, since time.Time) bool {
+	followsLeave := func(at time.Time) bool { return hasEventBefore(f.Nodes, at, eventLeaving, eventLeft) }
+	return followsLeave(f.At) && followsLeave(since.Add(maxLag))
 }
 
 // followsMembershipChange reports whether a node joined or left shortly before the time at.

@@ -27,8 +27,9 @@ func TestLeaveExplainsOnlyAShortLag(t *testing.T) {
 	}
 
 	const waits = "delayed [a] older samples of node b must arrive first"
-	f(time.Second, status.Endpoint{WaitsFor: "b", Lag: 2 * maxLag}, "")
-	f(time.Second, status.Endpoint{WaitsFor: "b", Lag: maxHandoverLag}, waits)
+	f(maxLag, status.Endpoint{WaitsFor: "b", Lag: 2 * maxLag}, "")
+	f(time.Second, status.Endpoint{WaitsFor: "b", Lag: 2 * maxLag}, waits) // a problem before the leave
+	f(maxHandoverLag, status.Endpoint{WaitsFor: "b", Lag: maxHandoverLag}, waits)
 	f(restartEffectTime, status.Endpoint{WaitsFor: "b", Lag: 2 * maxLag}, waits)
 	f(time.Second, status.Endpoint{FailingSince: now.Add(-maxFailing), Err: "HTTP 503"},
 		"delayed [a] the receiver answered HTTP 503")

@@ -191,3 +191,24 @@ func TestCacheSurvivesAPanicAndAStall(t *testing.T) {
 		}
 	})
 }
+
+func TestHealthyFleetHasEmptyListsInJSON(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, "a", "b")
+		defer w.run()()
+
+		text, _ := json.Marshal(w.nodes["a"].Fleet(t.Context()))
+		for _, null := range regexp.MustCompile(`"(\w+)":null`).FindAllStringSubmatch(string(text), -1) {
+			if null[1] != "files" && null[1] != "components" { // maps that Config.Describe provides
+				t.Errorf("%s is null", null[1])
+			}
+		}
+	})
+}
+
+func TestOrderOfProblemsDoesNotDependOnTheirNodes(t *testing.T) {
+	x := NewHealthProblem("x", "unhealthy", "first", time.Time{})
+	y := NewHealthProblem("y", "unhealthy", "second", time.Time{})
+	f := Fleet{Nodes: []Node{{Name: "a", Details: []NodeProblem{y}}, {Name: "b", Details: []NodeProblem{y, x}}}}
+	checkRows(t, f, "warning [b] first; warning [a b] second")
+}

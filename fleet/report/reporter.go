@@ -228,6 +228,7 @@ func (r *Reporter) Node() Node {
 	if n.Config.Hash == "" && r.cfg.ConfigHash != nil {
 		n.Config.Hash = r.cfg.ConfigHash()
 	}
+	n.FollowsChange = r.followsChange(&n)
 	r.addProblems(&n, r.cfg.Now())
 
 	n.Queues = nonNil(n.Queues)

@@ -15,6 +15,7 @@ type savedHistory struct {
 	Stopped time.Time           `json:"stopped"`
 	Signals []accounting.Signal `json:"signals"`
 	Sizes   []clusterSize       `json:"sizes"`
+	Config  string              `json:"config,omitempty"` // hash of the last configuration
 }
 
 // maxDowntime is the age at which a savedHistory is ignored. After a shorter time, the node is assumed
@@ -26,7 +27,12 @@ func (r *Reporter) EncodeHistory() ([]byte, error) {
 	now := r.cfg.Now()
 	end := now.Truncate(accounting.ShortInterval).Add(accounting.ShortInterval)
 	own := r.sumLocalSignals(accounting.Query{End: end})
-	return json.Marshal(savedHistory{Since: r.earlier.Since, Stopped: now, Signals: own.Signals, Sizes: own.Sizes})
+
+	h := savedHistory{Since: r.earlier.Since, Stopped: now, Signals: own.Signals, Sizes: own.Sizes}
+	if r.cfg.ConfigHash != nil {
+		h.Config = r.cfg.ConfigHash()
+	}
+	return json.Marshal(h)
 }
 
 // decodeHistory returns a history that begins now if data is empty, damaged or out of date.

@@ -12,18 +12,21 @@ import (
 
 // listProblems returns the problems of a fleet by severity. Within one severity, the order is:
 // targets that are not scraped exactly once, dead or silent nodes, their backlogs, targets that are
-// down, the problems of nodes, and configuration drift.
+// down, the problems of nodes by component, and configuration drift.
 func listProblems(f *Fleet) []Problem {
 	absences := mergeBacklogProblems(listAbsenceProblems(f), listBacklogProblems(f.Backlogs))
 	absences, groups := mergeWaitingNodes(absences, groupNodeProblems(f))
 
-	all := nonNil(slices.Concat(
+	ofNodes := addDeadEnds(addFindings(describeGroups(groups), f), f)
+	slices.SortStableFunc(ofNodes, compareSubjects)
+
+	all := slices.Concat(
 		listCoverageProblems(f),
 		absences,
 		listTargetProblems(f.Nodes),
-		addDeadEnds(addFindings(describeGroups(groups), f), f),
+		ofNodes,
 		listDriftProblems(f.Drift),
-	))
+	)
 	all = mergeQuorumProblems(all, f.Quorum)
 
 	for i := range all {
@@ -35,7 +38,12 @@ func listProblems(f *Fleet) []Problem {
 	}
 
 	slices.SortStableFunc(all, func(a, b Problem) int { return a.Severity.rank() - b.Severity.rank() })
-	return all
+	return nonNil(all)
+}
+
+// compareSubjects orders problems by what they concern, and not by the nodes that report them.
+func compareSubjects(a, b Problem) int {
+	return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Runbook, b.Runbook), cmp.Compare(a.Cause, b.Cause))
 }
 
 // listCoverageProblems returns a problem for each component whose coverage has a lasting fault.

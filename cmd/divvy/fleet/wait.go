@@ -196,6 +196,11 @@ func awaitData(f report.Fleet) string {
 	ids := f.ListSuspectedDeadEnds()
 	for _, n := range f.Nodes {
 		ids = append(ids, n.Awaited...)
+		for _, p := range n.Details {
+			if p.MayBeHandover { // not listed after a leave
+				ids = append(ids, p.Component)
+			}
+		}
 		for _, q := range n.Queues {
 			if !q.FailingSince.IsZero() {
 				ids = append(ids, q.Component)

@@ -54,7 +54,11 @@ func TestGateWaitsForEachCondition(t *testing.T) {
 		b.Awaited = []string{"source"}
 		b.Queues = []status.Endpoint{{Component: "writer", FailingSince: now}, {Component: "other"}}
 	})
+	f("data to pass through writer", func(_ *report.Fleet, b *report.Node) {
+		b.Details = []report.NodeProblem{{Problem: report.Problem{Component: "writer"}, MayBeHandover: true}}
+	})
 	f("data to pass through filter", func(f *report.Fleet, b *report.Node) {
+		b.FollowsChange = true
 		f.Nodes[0].Passage = &accounting.Passage{}
 		b.Passage = &accounting.Passage{DeadEnds: []accounting.Finding{{Component: "filter"}}}
 	})
