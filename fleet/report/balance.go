@@ -35,9 +35,32 @@ func (r *Reporter) listBalances(q accounting.Query) []accounting.Balance {
 		return nil
 	}
 
+	now := r.cfg.Now()
+	span := r.findRateSpan(q, now)
+	share := min(1, r.findUptime(now).Seconds()/span.Seconds())
+
 	list := r.cfg.Balances(q)
 	for _, b := range list {
+		b.ScaleRates(share)
 		b.EditFailures(func(f *accounting.Failure) { f.Node = r.cfg.Self })
 	}
 	return list
+}
+
+// findRateSpan returns the time over which this node averages its rates: the window, unless no node has
+// served for that long. All nodes use about the same time, so that the sum does not overstate the
+// backlog that a new process works off in its first seconds.
+func (r *Reporter) findRateSpan(q accounting.Query, now time.Time) time.Duration {
+	longest := r.findUptime(now)
+	for _, m := range r.timeline.historyView().Members() {
+		if m.Serves(now) && !m.From.IsZero() {
+			longest = max(longest, now.Sub(m.From))
+		}
+	}
+	return min(longest, q.Normalize(now).Window)
+}
+
+// findUptime returns the age of this process, and at least a second.
+func (r *Reporter) findUptime(now time.Time) time.Duration {
+	return max(now.Sub(r.started), time.Second)
 }

@@ -146,6 +146,7 @@ type Reporter struct {
 	timeline       *timeline
 
 	earlier savedHistory // of the previous process
+	started time.Time
 
 	lastCheck  *cell.Cell[checkResult] // set by Run
 	nodes      cachedValue[pollResult[Node]]
@@ -161,6 +162,7 @@ func New(cfg Config) *Reporter {
 	}
 
 	r := &Reporter{cfg: cfg, lastCheck: cell.New(checkResult{}), refresh: make(chan struct{}, 1)}
+	r.started = cfg.Now()
 	r.earlier = decodeHistory(cfg.History, cfg.Now())
 	r.createParts()
 

@@ -70,7 +70,9 @@ func (r *Reporter) sumLocalSignals(q accounting.Query) nodeSignals {
 	q.WithIntervals = true
 	current := accounting.SumSignals(r.listBalances(q), q.End, r.isRelay)
 
-	signals := accounting.AddEarlier(current, r.earlier.Signals, q.End)
+	now := r.cfg.Now()
+	recent := accounting.Interval{At: now, Window: r.findRateSpan(q, now)}
+	signals := accounting.AddEarlier(current, r.earlier.Signals, q.End, recent, r.earlier.Stopped)
 	for i := range signals {
 		signals[i].RemoveBefore(r.earlier.Since)
 	}

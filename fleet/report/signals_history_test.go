@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 )
@@ -84,6 +85,47 @@ func TestHistorySurvivesRestarts(t *testing.T) {
 	f("missing", func([]byte) []byte { return nil }, 0.5)
 	f("truncated", func(data []byte) []byte { return data[:len(data)/2] }, 0.5)
 	f("out of date", func([]byte) []byte { return []byte(`{"stopped":"2000-01-01T00:01:00Z"}`) }, 0.5)
+}
+
+func TestRatesOfANewProcess(t *testing.T) {
+	// Both nodes run for a time. Then b restarts, reads a backlog, and runs for five seconds.
+	f := func(name string, before time.Duration, isKilled bool, backlog int, want float64) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			c := steadyCluster{newTestCluster(t, "a", "b"), map[string]*accounting.Ledger{}}
+			view := owner.NewView(owner.Member{Name: "a", From: time.Now()}, owner.Member{Name: "b"})
+			for _, node := range c.names {
+				c.nodes[node].view = cell.New(view)
+				c.restart(node, nil)
+			}
+			c.readFor(before)
+
+			saved, err := c.nodes["b"].EncodeHistory()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if isKilled {
+				saved = nil
+			}
+			c.restart("b", saved)
+			for range backlog {
+				c.ledgers["b"].AddForwarded(accounting.Lines, 1, nil)
+			}
+			c.readFor(5 * time.Second)
+
+			for _, node := range c.names {
+				got := c.nodes[node].Signals(t.Context()).Signals[0].Rates.In
+				if math.Abs(got-want) > 0.01 {
+					t.Errorf("%s: %s reports %g lines/s; want %g", name, node, got, want)
+				}
+			}
+		})
+	}
+
+	f("new fleet", 0, true, 0, 20)
+	f("killed", 2*time.Minute, true, 550, 20)
+	f("stopped", 125*time.Second, false, 0, 20)
+	f("stopped in a new fleet", 20*time.Second, false, 0, 20)
 }
 
 func TestNodeThatRestartsInAnIntervalCountsOnce(t *testing.T) {

@@ -98,6 +98,15 @@ func (l *Ledger) describeLocked(a *account, window time.Duration, now time.Time)
 	return row
 }
 
+// ScaleRates multiplies the current rates of all accounts by k.
+func (b Balance) ScaleRates(k float64) {
+	for _, list := range [][]Account{b.Totals, b.Steps} {
+		for i := range list {
+			list[i].Rates = list[i].Rates.times(k)
+		}
+	}
+}
+
 // EditFailures calls edit for the last failure of each account that has one.
 func (b Balance) EditFailures(edit func(*Failure)) {
 	for _, list := range [][]Account{b.Totals, b.Steps} {

@@ -70,6 +70,8 @@ func (a Amounts[N]) Lost() N { return max(0, a.Failed-a.Returned) }
 // Plus returns a + b.
 func (a Amounts[N]) Plus(b Amounts[N]) Amounts[N] { return a.addMultiple(b, 1) }
 
+func (a Amounts[N]) times(k N) Amounts[N] { return Amounts[N]{}.addMultiple(a, k) }
+
 func (a Amounts[N]) minus(b Amounts[N]) Amounts[N] { return a.addMultiple(b, -1) }
 
 func (a Amounts[N]) addMultiple(b Amounts[N], k N) Amounts[N] {

@@ -57,18 +57,32 @@ func (l *Ledger) listRatesLocked(a *account, intervals []Interval) []Rates {
 	return list
 }
 
-// AddEarlier adds the history of a node's earlier process to the signals of the current one. The
-// intervals of earlier must not overlap.
-func AddEarlier(signals, earlier []Signal, end time.Time) []Signal {
+// AddEarlier adds the history of a node's earlier process to the signals of the current one. Its
+// items in recent count in the rates. The intervals of earlier must not overlap.
+func AddEarlier(signals, earlier []Signal, end time.Time, recent Interval, stopped time.Time) []Signal {
 	parts := slices.Clone(signals)
 	for _, s := range earlier {
-		part := Signal{Unit: s.Unit}
+		part := Signal{Unit: s.Unit, Rates: sumRecent(s.History, recent, stopped)}
 		for _, i := range ListIntervals(end) {
 			part.History = append(part.History, SignalPoint{Interval: i, Throughput: AverageRates(s.History, i)})
 		}
 		parts = append(parts, part)
 	}
 	return addSignals(parts)
+}
+
+// sumRecent returns the rates in recent, from the points of a process that has stopped. A point that
+// begins before recent counts in proportion.
+func sumRecent(points []SignalPoint, recent Interval, stopped time.Time) (sum Throughput[float64]) {
+	for _, p := range points {
+		active := min(p.Window, stopped.Sub(p.Start()))
+		overlap := min(active, p.Start().Add(active).Sub(recent.Start()))
+		if overlap > 0 {
+			share := overlap.Seconds() / active.Seconds()
+			sum = sum.plus(p.Times(share * p.Window.Seconds() / recent.Window.Seconds()))
+		}
+	}
+	return sum
 }
 
 // AverageRates returns the rates in an interval, from the points that end in it.
