@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -51,7 +52,7 @@ func (u *UI) overviewModel(r *http.Request) (any, error) {
 		Summary:  summarizeFleet(fleet),
 		Signals:  signals,
 		Graph:    drawGraph("", markProblems(all, problems), listTotals(all, balances.Components)),
-		Nodes:    newNodeTiles(nodeViews(fleet)),
+		Nodes:    newNodeTiles(nodeViews(fleet), problems),
 	}
 	for _, s := range signals.Signals {
 		p.Cards = append(p.Cards, newSignalCard(s))
@@ -94,14 +95,14 @@ const (
 
 // nodeTiles are the nodes on the overview.
 type nodeTiles struct {
-	Tiles     []nodeView // unusual nodes first
+	Tiles     []nodeView // nodes with problems first, then by name
 	Total     int
 	More      int  // nodes that are left out
 	IsCompact bool // a serving node shows only its name
 }
 
-func newNodeTiles(nodes []nodeView) nodeTiles {
-	sortNodesByUrgency(nodes)
+func newNodeTiles(nodes []nodeView, problems []report.Problem) nodeTiles {
+	sortTiles(nodes, problems)
 	shown := min(len(nodes), maxTiles)
 	return nodeTiles{
 		Tiles:     nodes[:shown],
@@ -109,6 +110,27 @@ func newNodeTiles(nodes []nodeView) nodeTiles {
 		More:      len(nodes) - shown,
 		IsCompact: len(nodes) > maxDetailedTiles,
 	}
+}
+
+// sortTiles puts failing nodes first, then those that a problem names, and sorts each group by name.
+func sortTiles(nodes []nodeView, problems []report.Problem) {
+	isNamed := map[string]bool{}
+	for _, p := range problems {
+		for _, name := range p.Nodes.Names() {
+			isNamed[name] = true
+		}
+	}
+
+	rank := func(n nodeView) int {
+		switch {
+		case n.sortRank() == 0:
+			return 0
+		case isNamed[n.Name]:
+			return 1
+		}
+		return 2
+	}
+	slices.SortFunc(nodes, func(a, b nodeView) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Name, b.Name)) })
 }
 
 // isOldComponentsURL reports whether r requests the start page with a parameter of the component list.

@@ -10,12 +10,26 @@ import (
 )
 
 // estimateMissing returns a copy of points in which each missing node has the average rates of the
-// others. Losses are not estimated.
+// others, up to the rates of the complete points on both sides. Losses are not estimated.
 func estimateMissing(points []accounting.SignalPoint) []accounting.SignalPoint {
+	complete := slices.DeleteFunc(slices.Clone(points), func(p accounting.SignalPoint) bool { return p.Missing > 0 })
 	estimated := slices.Clone(points)
+	if len(complete) == 0 {
+		return estimated
+	}
+
+	passed := 0
 	for i, p := range points {
-		estimated[i].Throughput = p.Times(1 / (1 - p.Missing))
-		estimated[i].Lost = p.Lost
+		if p.Missing == 0 {
+			passed++
+			continue
+		}
+
+		before := complete[max(passed-1, 0)]
+		after := complete[min(passed, len(complete)-1)]
+		scaled := p.Times(1 / (1 - p.Missing))
+		estimated[i].In = max(p.In, min(scaled.In, before.In, after.In))
+		estimated[i].Delivered = max(p.Delivered, min(scaled.Delivered, before.Delivered, after.Delivered))
 	}
 	return estimated
 }
@@ -37,10 +51,21 @@ func smoothBursts(points []accounting.SignalPoint) []accounting.SignalPoint {
 		p.Window = time.Minute
 		if !p.Start().Before(short[0].Start()) {
 			p.Throughput = accounting.AverageRates(short, p.Interval)
+			p.Missing = findMostMissing(short, p.Interval)
 			smooth = append(smooth, p)
 		}
 	}
 	return smooth
+}
+
+// findMostMissing returns the highest share of missing nodes of the points that end in an interval.
+func findMostMissing(points []accounting.SignalPoint, i accounting.Interval) (share float64) {
+	for _, p := range points {
+		if i.Contains(p.At) {
+			share = max(share, p.Missing)
+		}
+	}
+	return share
 }
 
 // hasBursts reports whether the rate of incoming items falls steeply and rises again, more than once.

@@ -31,7 +31,7 @@ type signalCard struct {
 }
 
 func newSignalCard(s accounting.Signal) signalCard {
-	points := smoothBursts(estimateMissing(s.History))
+	points := estimateMissing(smoothBursts(s.History))
 	return signalCard{Signal: s, Name: string(s.Unit), Chart: drawSignalChart(points, s.Rates)}
 }
 

@@ -134,6 +134,47 @@ func TestMissingNodesAreNotDrawnAsLessTraffic(t *testing.T) {
 	}
 }
 
+func TestEstimatesStayBelowTheCompletePoints(t *testing.T) {
+	// A quarter of the nodes are missing in the second and third point.
+	f := func(rates []float64, want float64) {
+		t.Helper()
+		points := newSignalPoints(rates...)
+		for i := range points {
+			points[i].Delivered = points[i].In
+		}
+		points[1].Missing = 0.25
+		points[2].Missing = 0.25
+
+		got := estimateMissing(points)[2]
+		if got.In != want || got.Delivered != want {
+			t.Errorf("%v: got %+v; want %g", rates, got, want)
+		}
+	}
+	f([]float64{15, 15, 15}, 15)
+	f([]float64{15, 15, 15, 70}, 15)
+	f([]float64{15, 12, 12, 15}, 15)
+	f([]float64{15, 15, 30, 15}, 30) // what the other nodes have measured stays
+}
+
+func TestNodesAreSortedByProblemsAndName(t *testing.T) {
+	var nodes []nodeView
+	for _, name := range []string{"c", "d", "b", "a", "e"} {
+		nodes = append(nodes, nodeView{Node: report.Node{Name: name}, Tone: "good"})
+	}
+	nodes[0].Self = true
+	nodes[1].Tone = "bad"
+	nodes[2].Problems = []string{"one that the fleet does not list"}
+	problems := []report.Problem{{Nodes: report.NewNodeSet("e")}}
+
+	got := ""
+	for _, tile := range newNodeTiles(nodes, problems).Tiles {
+		got += tile.Name
+	}
+	if got != "deabc" {
+		t.Errorf("the order is %s", got)
+	}
+}
+
 func TestOnlyBurstsAreSmoothed(t *testing.T) {
 	f := func(rates, want []float64) {
 		t.Helper()
