@@ -134,7 +134,8 @@ func TestOverviewNamesFaultsBeforeTheQueues(t *testing.T) {
 	postJSON(t, "http://"+c.host+":50001/v1/traces", flowSpans)
 	postJSON(t, "http://"+c.host+":50011/v1/traces", flowSpans)
 	c.awaitOutput("status",
-		`b: loki.process.app, stage 1 \(drop\), drops 100 % of lines since the reload at .* \(25 % before\)(?s:.*)cannot deliver`,
+		`(?m)^lost .*exceeds series_limit(?s:.*)^delayed .*cannot deliver(?s:.*)^warning .*b: loki.process.app, stage 1`,
+		`b: loki.process.app, stage 1 \(drop\), drops 100 % of lines since the reload at .* \(25 % before\)`,
 		`a and b: otelcol.receiver.otlp.guarded rejected 2 of 2 requests .* HTTP 401`,
 		`exceeds series_limit 100 because of the label user of logins_total`,
 		`prometheus.exporter.postgres.db cannot query its server: .*connection refused`)

@@ -88,7 +88,7 @@ func TestCommandLineReportsTheWholeFleet(t *testing.T) {
 		break
 	}
 	a.checkFleetOutput(1, "owner nobody:1", "^no node knows a target nobody:1")
-	a.checkFleetOutput(2, "targets -l {", `400 Bad Request`)
+	a.checkFleetOutput(2, "targets -l {", `selector \{: the closing brace is missing`)
 
 	var predicted simulate.Result
 	a.decodeFleetOutput(&predicted, "simulate", "--events", "0s:kill:b")

@@ -127,7 +127,7 @@ func accountRow(name string, a accounting.Account, lastError string) []cell {
 		unit = "targets now"
 	}
 
-	lost := max(r.Failed-r.Returned, 0)
+	lost := r.Lost()
 	failures := r.Errors
 	if a.Unit == accounting.Scrapes { // a failed scrape yields no data that could be lost
 		failures += lost

@@ -47,7 +47,7 @@ func (a *account) add(c Counts) {
 
 // recordFailures extends the episodes by the failures in a change of the counts.
 func (a *account) recordFailures(change Counts) {
-	if n := change.Failed - change.Returned; n > 0 {
+	if n := change.Lost(); n > 0 {
 		a.losses.Add(n, time.Now().Round(0))
 	}
 	if n := change.Returned + change.Errors; n > 0 {
