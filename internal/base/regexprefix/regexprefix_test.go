@@ -1,6 +1,10 @@
 package regexprefix
 
-import "testing"
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
 
 func TestExplainFindsLongestPrefix(t *testing.T) {
 	f := func(finder *Finder, text, prefix, rest string) {
@@ -27,4 +31,21 @@ func TestExplainFindsLongestPrefix(t *testing.T) {
 	f(NewAnchored(`(prod-.*)`), "production", "(prod", "uction")
 	f(NewAnchored(`prod`), "production", "prod", "uction")
 	f(NewAnchored(`prod`), "a-prod", "", "a-prod")
+}
+
+func FuzzPrefixIsPartOfExpression(f *testing.F) {
+	f.Add(`^(?:foo=(?P<a>\d+) bar|baz)$`, "foo=1 b")
+	f.Add(`(?i)[]()[:digit:]]\(\p{Greek}\Q(|\E{2,3}?`, "1(α")
+	f.Fuzz(func(t *testing.T, expr, text string) {
+		if _, err := regexp.Compile(expr); err != nil {
+			return
+		}
+
+		for _, finder := range []*Finder{New(expr), NewAnchored(expr)} {
+			m := searchAlternatives(finder.alternatives(), []byte(text))
+			if !strings.HasPrefix(expr, m.prefix) || m.end > len(text) {
+				t.Errorf("got %+v", m)
+			}
+		}
+	})
 }

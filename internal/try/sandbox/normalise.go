@@ -22,7 +22,7 @@ var (
 	otlpItem     = regexp.MustCompile(`^\s*(span|log|metric)\s+([^{].*=.*)$`)
 
 	labelPair = regexp.MustCompile(`^\s*(` + quotedText + `|[^\s=,"]+)\s*(?:=\s*(` + quotedText + `)\s*)?(?:,\s*|$)`)
-	otlpField = regexp.MustCompile(`^\s*([^=]+?)\s*=\s*(` + quotedText + `|\S*)`)
+	otlpField = regexp.MustCompile(`^\s*([^=\s][^=]*?)\s*=\s*(` + quotedText + `|\S*)`)
 
 	needlessQuotes = regexp.MustCompile(`^"([a-zA-Z_:][\w:]*)"$`)
 )
@@ -79,7 +79,7 @@ func normaliseItem(line string) (_ string, isSample bool) {
 	}
 
 	item := strings.TrimSpace(formatTime(m[1]) + " " + sortLabels(m[2], ", "))
-	if m[3] != "" {
+	if strings.TrimSpace(m[3]) != "" {
 		item += " metadata=" + sortLabels(m[3], ", ")
 	}
 	return item + m[4], false

@@ -3,6 +3,7 @@ package sandbox
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -72,4 +73,19 @@ func TestInputAcceptsTargetFiles(t *testing.T) {
 			t.Errorf("%s: got %v, %v", text, got, err)
 		}
 	}
+}
+
+// The lines that a diff shows can be pasted into a test, which then passes.
+func FuzzNormalisedOutputIsAccepted(f *testing.F) {
+	f.Add(`m { b = "2" , le="1.0", }  5e0`)
+	f.Add(`2026-01-02T03:04:05.10Z {b="2",a="1"} metadata={d="",c="3"} x`)
+	f.Add(`span kind = 2  attributes.a b="x y" name="n"`)
+	f.Fuzz(func(t *testing.T, output string) {
+		lines := splitLines(output)
+		expected := strings.Join(normaliseOutput(lines), "\n")
+
+		if diff := (&Test{Output: &expected}).Compare(lines); len(diff) > 0 {
+			t.Errorf("got diff %q", diff)
+		}
+	})
 }

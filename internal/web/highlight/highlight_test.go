@@ -32,10 +32,18 @@ func TestAnyTextIsKeptAndEscaped(t *testing.T) {
 		for range random.IntN(12) {
 			source += parts[random.IntN(len(parts))]
 		}
+		checkKeptAndEscaped(t, source)
+	}
+}
 
-		text := span.ReplaceAllString(HTML(source), "$2")
-		if strings.ContainsAny(text, `<>"`) || html.UnescapeString(text) != source {
-			t.Fatalf("%q becomes %q", source, HTML(source))
-		}
+func FuzzTextIsKeptAndEscaped(f *testing.F) {
+	f.Add("a.b \"<c>\" {\n  d = [1, `&`] /* e */\n}")
+	f.Fuzz(checkKeptAndEscaped)
+}
+
+func checkKeptAndEscaped(t *testing.T, source string) {
+	text := span.ReplaceAllString(HTML(source), "$2")
+	if strings.ContainsAny(text, `<>"`) || html.UnescapeString(text) != source {
+		t.Fatalf("%q becomes %q", source, HTML(source))
 	}
 }
