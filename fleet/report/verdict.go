@@ -86,7 +86,7 @@ func listCoverageProblems(f *Fleet) (list []Problem) {
 
 // listAbsenceProblems returns a problem for each node that is dead or does not respond.
 func listAbsenceProblems(f *Fleet) (list []Problem) {
-	died := findMissingNodes(f)
+	died := f.ListDeaths()
 	for _, e := range died {
 		list = append(list, Problem{
 			Text:     fmt.Sprintf("node %s died at %s and has not come back", e.Node, words.Time(e.At)),
@@ -146,8 +146,9 @@ func listDriftProblems(drift []Drift) (list []Problem) {
 // deathReportPeriod is how long a dead node is reported. After that, it counts as removed.
 const deathReportPeriod = time.Hour
 
-// findMissingNodes returns the deaths of nodes that have not come back, the oldest first.
-func findMissingNodes(f *Fleet) (deaths []Event) {
+// ListDeaths returns the deaths of the last hour after which the node has not come back, the oldest
+// first.
+func (f *Fleet) ListDeaths() (deaths []Event) {
 	lists := make([][]Event, len(f.Nodes))
 	for i := range f.Nodes {
 		lists[i] = f.Nodes[i].Events

@@ -5,10 +5,12 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 )
 
-// lossTTL is the time for which a lost backlog is reported.
-const lossTTL = 2 * time.Minute
+// lossTTL is the time for which a lost backlog is reported, like any other loss.
+const lossTTL = accounting.LossPeriod
 
 // A Backlog is the last known backlog of a peer.
 type Backlog struct {
