@@ -50,6 +50,7 @@ func TestSoakLosesNoAcceptableSamples(t *testing.T) {
 			s.injectFaults(cmp.Or(*soakSeed, uint64(time.Now().UnixNano())))
 			s.awaitBacklog()
 			s.d.stop()
+			s.deliverDivertedSeries()
 			s.checkAllSamples()
 		})
 	}
@@ -97,6 +98,7 @@ type soakRun struct {
 	server   *receivers.Server
 	db       *prom.DB // nil: the receiver keeps samples in memory
 	killed   []killWindow
+	writer   string // the part of the configuration that scrapes nothing
 }
 
 // A killWindow is the period around a kill in which scrapes may be lost.
@@ -139,8 +141,8 @@ func newSoak(t *testing.T, i int) *soakRun {
 	for n := range soakTargets {
 		config.WriteString(s.startTarget(n))
 	}
-	fmt.Fprintf(&config, "prometheus.remote_write \"sink\" {\n%s}\n", s.formatEndpoint(9009, to.endpoint+smallRequests))
-	s.d.configure(config.String())
+	s.writer = fmt.Sprintf("prometheus.remote_write \"sink\" {\n%s}\n", s.formatEndpoint(9009, to.endpoint+smallRequests))
+	s.d.configure(config.String() + s.writer)
 	return s
 }
 
@@ -260,6 +262,23 @@ func (s *soakRun) awaitBacklog() {
 		}
 	}
 	s.t.Logf("%s after the last fault %d samples are missing", time.Since(before).Round(time.Second), least)
+}
+
+// deliverDivertedSeries runs the writer alone if samples are missing after a stop. The requests that
+// are repeated after a kill can divert hundreds of series. A stop retries them with a limited number
+// of requests, and leaves the rest on disk for the next process.
+func (s *soakRun) deliverDivertedSeries() {
+	s.t.Helper()
+	missing := len(s.findLostSamples(time.Now()))
+	if missing == 0 {
+		return
+	}
+	s.t.Logf("%d samples are missing after the stop, and must be on disk", missing)
+
+	s.d.configure(s.writer)
+	s.d.start()
+	s.awaitBacklog()
+	s.d.stop()
 }
 
 // A lostSample is a missing sample that a target served and the receiver would accept.
