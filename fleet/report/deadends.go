@@ -70,12 +70,24 @@ func isTooEarlyToJudge(end fleetFinding, f *Fleet) bool {
 
 // isNodeAway reports whether a node does not respond, or has just left and may return.
 func isNodeAway(f *Fleet) bool {
-	isAway := func(e Event) bool {
-		hasLeft := e.Kind == eventLeft && f.At.Sub(e.At) < restartEffectTime
-		return hasLeft && !slices.ContainsFunc(f.Nodes, func(n Node) bool { return n.Name == e.Node })
+	return len(f.Silent) > 0 || len(f.ListDeparted(restartEffectTime)) > 0
+}
+
+// ListDeparted returns the sorted names of the nodes that have left within the period and have not
+// returned.
+func (f *Fleet) ListDeparted(period time.Duration) (names []string) {
+	for i := range f.Nodes {
+		for _, e := range f.Nodes[i].Events {
+			if e.Kind == eventLeft && f.At.Sub(e.At) < period {
+				names = append(names, e.Node)
+			}
+		}
 	}
-	hasSeenLeave := func(n Node) bool { return slices.ContainsFunc(n.Events, isAway) }
-	return len(f.Silent) > 0 || slices.ContainsFunc(f.Nodes, hasSeenLeave)
+
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+		return slices.ContainsFunc(f.Nodes, func(n Node) bool { return n.Name == name })
+	})
 }
 
 // ListSuspectedDeadEnds returns the components that may soon be a problem, because no item of their

@@ -19,6 +19,10 @@ import (
 // the second response is newer than the start of the command.
 const gateInterval = time.Second
 
+// handoverTime is how long after its leave a node may have a backlog that no peer reports: it stops
+// its sources for up to 10 seconds, delivers for 3, and then hands over the rest.
+const handoverTime = 15 * time.Second
+
 // A gate waits until a rollout is complete and the fleet is healthy.
 type gate struct {
 	*session
@@ -134,6 +138,7 @@ func awaitMembers(f report.Fleet) string {
 	}
 
 	changing := selectNames(f.Nodes, func(n report.Node) bool { return n.Stage != "serving" })
+	departed := f.ListDeparted(handoverTime)
 	switch {
 	case len(f.Nodes) == 0:
 		return "a node to report"
@@ -141,6 +146,8 @@ func awaitMembers(f report.Fleet) string {
 		return words.List(silent) + " to respond"
 	case len(changing) > 0:
 		return words.List(changing) + " to serve or to leave"
+	case len(departed) > 0:
+		return words.List(departed) + " to deliver or hand over the queued data"
 	case isBelowQuorum(f):
 		return fmt.Sprintf("the cluster to have %s", formatCount(f.Quorum.Needed, "member"))
 	}
@@ -194,6 +201,10 @@ func awaitJudgement(f report.Fleet, settle time.Duration) string {
 // awaitData waits for components that are about to have a problem, unless data flows again.
 func awaitData(f report.Fleet) string {
 	ids := f.ListSuspectedDeadEnds()
+	for _, b := range f.Backlogs {
+		ids = append(ids, b.Component)
+	}
+
 	for _, n := range f.Nodes {
 		ids = append(ids, n.Awaited...)
 		for _, p := range n.Details {

@@ -62,6 +62,23 @@ func TestGateWaitsForEachCondition(t *testing.T) {
 		f.Nodes[0].Passage = &accounting.Passage{}
 		b.Passage = &accounting.Passage{DeadEnds: []accounting.Finding{{Component: "filter"}}}
 	})
+
+	leave := func(node string, age time.Duration) func(*report.Fleet, *report.Node) {
+		return func(f *report.Fleet, b *report.Node) {
+			b.Events = []report.Event{{Kind: "left", Node: node, At: now.Add(-age)}}
+			f.Nodes[0].Events = b.Events
+		}
+	}
+	f("c to deliver or hand over the queued data", leave("c", 14*time.Second))
+	f("", leave("c", 15*time.Second))
+	f("", leave("a", time.Second)) // it has returned
+
+	for _, state := range []report.BacklogState{report.BacklogHeld, report.BacklogWaiting} {
+		f("data to pass through writer", func(f *report.Fleet, _ *report.Node) {
+			f.Backlogs = []report.Backlog{{Node: "c", State: state, Component: "writer"}}
+		})
+	}
+
 	for _, stage := range []string{"viewing", "joining", "leaving", "left", "aside"} {
 		f("b to serve or to leave", func(_ *report.Fleet, b *report.Node) { b.Stage = stage })
 	}
