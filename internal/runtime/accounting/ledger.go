@@ -35,6 +35,8 @@ type account struct {
 	reload  baseline
 	watch   silenceWatch
 
+	watchStarts []time.Time // of the watches within the history
+
 	firstItem time.Time // of the first reading with items
 	losses    Episode
 	faults    Episode // returned items and errors

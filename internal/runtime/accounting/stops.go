@@ -40,18 +40,34 @@ func (l *Ledger) ExpectItems(now time.Time) {
 		a.watch = silenceWatch{}
 		if pause, isRegular := a.findLongestPause(now); isRegular {
 			a.watch = silenceWatch{at: now, timeout: max(silenceFactor*pause, minSilence)}
+			a.addWatchStart(now)
 		}
 	}
 }
 
-// findLongestPause returns the longest time without items in the history. isRegular is false if
-// there are too few readings, or if the items have already ended.
+// addWatchStart records the start of a watch, and removes those that precede the history.
+func (a *account) addWatchStart(now time.Time) {
+	isOld := func(start time.Time) bool { return now.Sub(start) > historySpan+settleTime }
+	a.watchStarts = slices.DeleteFunc(a.watchStarts, isOld)
+	a.watchStarts = append(a.watchStarts, now)
+}
+
+// beganWithReload reports whether a pause began with a reload that expected items.
+func (a *account) beganWithReload(from, to time.Time) bool {
+	return slices.ContainsFunc(a.watchStarts, func(start time.Time) bool {
+		return to.After(start) && from.Sub(start) <= settleTime
+	})
+}
+
+// findLongestPause returns the longest time without items in the history that no reload has
+// caused. isRegular is false if there are too few readings, or if the items have already ended.
 func (a *account) findLongestPause(now time.Time) (longest time.Duration, isRegular bool) {
 	last := a.opened
 	var in int64
 	readings := 0
 
-	for _, r := range a.history {
+	current := reading{now.Truncate(RecordEvery).Unix(), a.count()}
+	for _, r := range slices.Concat(a.history, history{current}) {
 		if r.In() <= in {
 			continue
 		}
@@ -60,7 +76,7 @@ func (a *account) findLongestPause(now time.Time) (longest time.Duration, isRegu
 		pause := at.Sub(last)
 		mayBeThinned := now.Sub(last) > MaxWindow && pause <= time.Minute+RecordEvery
 		isBeforeHistory := now.Sub(last) > historySpan
-		if !mayBeThinned && !isBeforeHistory {
+		if !mayBeThinned && !isBeforeHistory && !a.beganWithReload(last, at) {
 			longest = max(longest, pause)
 		}
 
