@@ -235,6 +235,41 @@ func TestHangingRequestKeepsItsPlaceInTheOrder(t *testing.T) {
 	}
 }
 
+// The nodes begin their requests at the same time, or the given time apart.
+func TestSlowReceiverIsNoFailure(t *testing.T) {
+	for offset := time.Duration(0); offset <= 12*time.Second; offset += 2 * time.Second {
+		runFleet(t, func(t *testing.T, f *fleet) {
+			nodes := []*node{f.start("a", nil), f.start("b", nil), f.start("c", nil)}
+			f.wait(time.Minute)
+
+			f.slowness.Store(int64(20 * time.Second))
+			for _, n := range nodes {
+				if err := f.write(t.Context(), n.name, "/"+n.name); err != nil {
+					t.Fatal(err)
+				}
+				f.wait(offset)
+			}
+
+			for i := range 24 {
+				f.scrape(5 * time.Second)
+				for _, n := range nodes {
+					s := n.status()
+					hasError := s.Err != "" && s.WaitsFor == "" // a waiting node names its unanswered probes
+					isFailing := hasError || !s.FailingSince.IsZero()
+					mayRelay := offset >= 8*time.Second // a peer succeeds long before this node
+					if isFailing || (s.Via != "" && !mayRelay) {
+						t.Fatalf("offset %s, scrape %d, node %s: %+v", offset, i, n.name, s.Endpoint)
+					}
+				}
+			}
+
+			f.slowness.Store(0)
+			f.scrape(time.Minute)
+			f.checkComplete()
+		})
+	}
+}
+
 func TestOutageOfAllNodesMovesNothing(t *testing.T) {
 	runFleet(t, func(t *testing.T, f *fleet) {
 		f.startInOutage("a", "b")

@@ -44,6 +44,7 @@ type fleet struct {
 	maxBackoff   time.Duration
 	orderTimeout time.Duration // 0: the default
 	hangs        atomic.Bool   // requests time out, even if the receiver recovers meanwhile
+	slowness     atomic.Int64  // nanoseconds that are added to each request
 	afterCall    func()        // may be nil
 
 	mu       sync.Mutex
@@ -304,7 +305,7 @@ func (s *testSignal) Post(ctx context.Context, recs []queue.Record, _ deliver.Tr
 	if len(recs) > 0 {
 		tenant, _ = readTestTenant(recs[0])
 	}
-	delay := 20 * time.Millisecond
+	delay := 20*time.Millisecond + time.Duration(f.slowness.Load())
 	if url == "http://hangs" {
 		delay = time.Hour
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/deliver/order"
 )
 
+// probeTimeout is short, so that relaying starts soon. A receiver that works may take longer.
 const probeTimeout = 4 * time.Second
 
 // A route tracks how an endpoint reaches its receiver: directly or through a peer. It is safe for
@@ -21,6 +22,7 @@ type route struct {
 	probing         bool
 	quietUntil      time.Time // the end of the latest Retry-After, which also applies to probes
 	probeError      string    // of the latest failed probe
+	probeTimedOut   bool      // that probe was ended by probeTimeout
 	probeFailsSince time.Time
 	successors      []string // peers to relay through; none: send directly
 	via             string   // the peer that is in use; empty: none
@@ -67,9 +69,9 @@ func (r *route) sendProbe(ctx context.Context, probe func(context.Context) deliv
 		return
 	}
 
+	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	start := time.Now()
 	a := probe(ctx)
 
 	r.mu.Lock()
@@ -83,6 +85,7 @@ func (r *route) sendProbe(ctx context.Context, probe func(context.Context) deliv
 	r.contact.RecordProbe(result, start, time.Now())
 	if result == order.ProbeUnknown {
 		r.probeError = a.Text
+		r.probeTimedOut = time.Since(start) >= probeTimeout
 		if r.contact.ProbeFailures == 1 {
 			r.probeFailsSince = start
 		}
@@ -117,7 +120,8 @@ func (r *route) loadSuccessors() []string {
 }
 
 // addStatus adds the relay to s, and the failure of probes if no request has failed: a queue that
-// waits or hangs has no error of its own.
+// waits or hangs has no error of its own. A probe that has timed out is not a failure to deliver,
+// because requests with data have more time. s.WaitsFor must be set.
 func (r *route) addStatus(s *deliver.Status) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -125,9 +129,16 @@ func (r *route) addStatus(s *deliver.Status) {
 	s.Via = r.via
 
 	probesFail := r.contact.ProbeFailures >= 2 && time.Since(r.contact.ProbeFailed) < 4*probeTimeout
-	if s.Err == "" && s.Backlog > 0 && probesFail {
+	if s.Err != "" || s.Backlog == 0 || !probesFail {
+		return
+	}
+
+	switch {
+	case !r.probeTimedOut, r.via != "":
 		s.Err = r.probeError
 		s.FailingSince = r.probeFailsSince
+	case s.WaitsFor != "":
+		s.Err = "no response to an empty request within " + probeTimeout.String()
 	}
 }
 

@@ -41,8 +41,8 @@ func (e *Endpoint) Status(now time.Time) deliver.Status {
 	}
 
 	if c := e.main.coordinator; c != nil {
-		e.route.addStatus(&s)
 		c.addStatus(&s.Endpoint, now)
+		e.route.addStatus(&s)
 	}
 	return s
 }
