@@ -63,6 +63,36 @@ func TestPlanDoubtsQueuesOfChangedURLs(t *testing.T) {
 	}
 }
 
+func TestPlanOfChangedDestinations(t *testing.T) {
+	f := func(text, wantUnits string, edits ...string) {
+		t.Helper()
+		p, _ := planEdit(t, text, edits...)
+
+		var units []string
+		for _, u := range p.Uncomputed {
+			units = append(units, u.Units...)
+		}
+		if got := strings.Join(units, ", "); got != wantUnits {
+			t.Errorf("%s, %q: not computed: %q; want %q", text, edits, got, wantUnits)
+		}
+	}
+
+	for _, kind := range []string{"prometheus.remote_write", "loki.write", "pyroscope.write"} {
+		text := kind + ` "out" { endpoint { url = "http://a:1" }; }`
+		f(text, "", "a:1", "b:1")
+		f(text, "", `a:1"`, `b:1"; name = "q"`)
+	}
+	f(`loki.write "out" { endpoint { url = "http://a:1" }; }`, "lines", `a:1"`, `b:1"; tenant_id = "t"`)
+
+	const otlp = `otelcol.receiver.otlp "in" { http { endpoint = sys.env("NODE_ADDRESS") }; ` +
+		`output { traces = [otelcol.exporter.otlphttp.out.input] }; }; ` +
+		`otelcol.exporter.otlphttp "out" { client { endpoint = "http://a:1" }; }`
+	withLogs := strings.Replace(otlp, "output {", "output { logs = [otelcol.exporter.otlphttp.out.input];", 1)
+	f(otlp, "", "a:1", "b:1")
+	f(otlp, "spans", `a:1"`, `a:1"; timeout = "1s"`)
+	f(withLogs, "log records, spans", `a:1"`, `a:1"; timeout = "1s"`)
+}
+
 func TestPlanNotesOnlyValuesOfChanges(t *testing.T) {
 	const text = `otelcol.receiver.otlp "in" { http { endpoint = sys.env("NODE_ADDRESS") }; ` +
 		`output { traces = [otelcol.exporter.otlphttp.out.input] }; }; ` +

@@ -160,15 +160,23 @@ func showPlan(p printer, result plan.Plan) {
 	}
 }
 
+// showOrphans counts and marks only the queues that have data.
 func showOrphans(p printer, orphans []plan.Orphan) {
+	withData := slices.DeleteFunc(slices.Clone(orphans), func(o plan.Orphan) bool { return o.Items == 0 })
 	limit := ""
-	if slices.ContainsFunc(orphans, func(o plan.Orphan) bool { return o.IsUncertain }) {
+	if slices.ContainsFunc(withData, func(o plan.Orphan) bool { return o.IsUncertain }) {
 		limit = "up to "
 	}
 
-	p.printLine("\nQueues left behind: %s%d", limit, len(orphans))
-	for _, o := range orphans {
+	p.printLine("\nQueues left behind: %s%d", limit, len(withData))
+	for _, o := range withData {
 		p.printStyled(bad, "  ! %s has %s %s for %s; %s", o.Component, human.Count(o.Items), o.Unit, o.URL, o.Remedy)
+	}
+
+	for _, o := range orphans {
+		if o.Items == 0 {
+			p.printLine("  The queue of %s for %s is empty. In case it fills before the change: %s", o.Component, o.URL, o.Remedy)
+		}
 	}
 }
 

@@ -71,6 +71,9 @@ type Component struct {
 	Fetched   sandbox.Fetched    `json:"fetched,omitzero"`
 	Targets   []telemetry.Target `json:"targets,omitempty"` // scraped or read by the component
 
+	// OutputUnits has the units that an output block sends to each of ForwardTo. It is nil from older versions.
+	OutputUnits map[string][]string `json:"outputUnits,omitempty"`
+
 	Aggregations []Aggregation `json:"aggregations,omitempty"`
 	Limits       Limits        `json:"limits,omitzero"`
 
@@ -106,6 +109,7 @@ func NewModel(text configdiff.Block, instances []Instance) Model {
 		for _, input := range sandbox.ListInputs(i.Arguments) {
 			c.ForwardTo = append(c.ForwardTo, byInput[input])
 		}
+		c.OutputUnits = listOutputUnits(i, byInput)
 		c.addFetched(i)
 		c.addTargets(i)
 		c.addRules(i)
@@ -119,6 +123,28 @@ func NewModel(text configdiff.Block, instances []Instance) Model {
 		m.Components = append(m.Components, c)
 	}
 	return m
+}
+
+// listOutputUnits returns Component.OutputUnits. byInput has the ID of the component of each input.
+func listOutputUnits(i Instance, byInput map[any]string) map[string][]string {
+	output := rules.Field(i.Arguments, "output")
+	if !output.IsValid() {
+		return nil
+	}
+
+	byID := map[string][]string{}
+	for _, signal := range [][2]string{{"traces", Spans}, {"logs", LogRecords}, {"metrics", DataPoints}} {
+		inputs := rules.Field(output.Interface(), signal[0])
+		if inputs.Kind() != reflect.Slice {
+			continue
+		}
+
+		for _, input := range inputs.Seq2() {
+			id := byInput[input.Interface()]
+			byID[id] = append(byID[id], signal[1])
+		}
+	}
+	return byID
 }
 
 // DescribeConfig describes a configuration that is evaluated but not running.

@@ -146,6 +146,7 @@ func (p *Plan) fillGaps(before, after graph) {
 		evaluated[findRoot(id)] = true
 		if c.isUnknown && old != nil {
 			c.ForwardTo = old.ForwardTo
+			c.OutputUnits = old.OutputUnits
 			c.Rules = old.Rules
 			c.Aggregations = old.Aggregations
 			c.Targets = old.Targets

@@ -126,11 +126,28 @@ func (p *Plan) listOtherArguments(c *Component) (names []string) {
 	for _, change := range p.Changes {
 		name, _, _ := strings.Cut(change.Argument, " ")
 		isComputed := slices.Contains(computedArguments, name) && (name != "targets" || readsTargets)
-		if change.Component == c.ID && (!isComputed || strings.HasPrefix(c.Kind, "pyroscope.")) {
+		if change.Component != c.ID || isDestinationAddress(c.Kind, change.Argument) {
+			continue
+		}
+
+		if !isComputed || strings.HasPrefix(c.Kind, "pyroscope.") {
 			names = append(names, name)
 		}
 	}
 	return slices.Compact(names)
+}
+
+// isDestinationAddress reports whether an argument is the URL or the name of a destination. These drop
+// nothing, and findOrphans covers their queues.
+func isDestinationAddress(kind, argument string) bool {
+	if strings.HasPrefix(kind, "otelcol.exporter.") {
+		addresses := []string{"client > endpoint", "traces_endpoint", "logs_endpoint", "metrics_endpoint"}
+		return slices.Contains(addresses, argument)
+	}
+
+	block, name, _ := strings.Cut(argument, " > ")
+	isEndpoint := strings.HasSuffix(kind, ".write") && strings.HasPrefix(block, "endpoint")
+	return isEndpoint && (name == "url" || name == "name")
 }
 
 // checkTargets names a scrape whose changes cannot be applied to the series of each target.
@@ -180,12 +197,37 @@ func (g graph) listUnits(c *Component) (units []string) {
 	isInput := len(c.ForwardTo) == 0 && !g.hasSenders(c.ID) // other components read its exports
 	for id, other := range g {
 		if g.reaches(c.ID, id) || (isInput && mayRead(other, c)) {
-			units = append(units, unitsByFamily[findFamily(other)]...)
+			units = append(units, g.listOwnUnits(other)...)
 		}
 	}
 
 	slices.Sort(units)
 	return slices.Compact(units)
+}
+
+// listOwnUnits returns the units that a component receives or sends. It returns all units of its family
+// if they are not known.
+func (g graph) listOwnUnits(c *Component) (units []string) {
+	all := unitsByFamily[findFamily(c)]
+	if findFamily(c) != "otelcol" {
+		return all
+	}
+
+	for _, sender := range g {
+		sent := sender.OutputUnits[c.ID]
+		if len(sent) == 0 && slices.Contains(sender.ForwardTo, c.ID) {
+			return all
+		}
+		units = append(units, sent...)
+	}
+	for _, sent := range c.OutputUnits {
+		units = append(units, sent...)
+	}
+
+	if len(units) == 0 {
+		return all
+	}
+	return units
 }
 
 // mayRead reports whether a component may use the exports of one that handles no data itself.
