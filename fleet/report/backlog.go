@@ -22,6 +22,9 @@ type Backlog struct {
 	URL       string `json:"url"`
 	Unit      string `json:"unit"` // of Items, in the plural
 
+	// SignalUnit is more precise than Unit, if all OpenTelemetry items are known to have one signal.
+	SignalUnit string `json:"signalUnit,omitempty"`
+
 	Items int64         `json:"items"`
 	Bytes int64         `json:"bytes"`         // 0 in the state rejected, where the size is not known
 	Lag   time.Duration `json:"lag"`           // age of the oldest item
@@ -66,16 +69,18 @@ func (b Backlog) DescribeState() string {
 
 // FormatItems returns the number of items with their unit, such as "1,200 samples".
 func (b Backlog) FormatItems() string {
+	unit := cmp.Or(b.SignalUnit, b.Unit)
 	if b.Items == 1 {
-		return "1 " + strings.TrimSuffix(b.Unit, "s")
+		return "1 " + strings.TrimSuffix(unit, "s")
 	}
-	return words.Number(int(b.Items)) + " " + b.Unit
+	return words.Number(int(b.Items)) + " " + unit
 }
 
 // ExplainLag returns the backlog that explains the lag of a node's endpoint. Its State is relayed,
 // waiting or rejected, or empty if the endpoint sends to the receiver in the ordinary way.
 func ExplainLag(node string, e status.Endpoint) Backlog {
 	b := newBacklog(e, status.Backlog{Node: node, Items: e.Backlog, Bytes: e.Bytes, Lag: e.Lag})
+	b.SignalUnit = findSignalUnit(e)
 
 	// Behind is 0 for a backlog whose age a node does not report.
 	isSlightlyBehind := e.Behind > 0 && e.Behind <= maxLag
@@ -95,6 +100,21 @@ func ExplainLag(node string, e status.Endpoint) Backlog {
 		b.Bytes = 0
 	}
 	return b
+}
+
+// findSignalUnit returns the unit of the only signal that can be in an endpoint's queues, or "".
+func findSignalUnit(e status.Endpoint) string {
+	var units []string
+	for _, s := range e.Signals {
+		if s.Backlog > 0 || e.Apart > 0 { // a side queue is not counted by signal
+			units = append(units, s.Unit)
+		}
+	}
+
+	if len(units) != 1 {
+		return ""
+	}
+	return units[0]
 }
 
 // NameRejected returns the noun for the contents of an endpoint's side queue, in the plural.
@@ -117,6 +137,8 @@ func newBacklog(e status.Endpoint, b status.Backlog) Backlog {
 		Bytes:     b.Bytes,
 		Lag:       b.Lag,
 		Seen:      b.Seen,
+
+		SignalUnit: b.SignalUnit,
 	}
 }
 
@@ -154,7 +176,7 @@ func mergeBacklogs(nodes []Node) []Backlog {
 func findOwnBacklog(node string, e status.Endpoint) Backlog {
 	b := ExplainLag(node, e)
 	if b.State == "" && e.Refused && e.Apart > 0 {
-		b = newBacklog(e, status.Backlog{Node: node, Items: e.Apart, Lag: e.Lag})
+		b = newBacklog(e, status.Backlog{Node: node, Items: e.Apart, Lag: e.Lag, SignalUnit: b.SignalUnit})
 		b.State = BacklogRejected
 	}
 	return b

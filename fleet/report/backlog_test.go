@@ -189,3 +189,25 @@ func TestSideQueueIsListedWhileTheReceiverRejectsEverything(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestBacklogNamesItsOnlySignal(t *testing.T) {
+	f := func(e status.Endpoint, want string) {
+		t.Helper()
+		e.Unit = "items"
+		b := mergeBacklogs([]Node{{Name: "a", Queues: []status.Endpoint{e}}})[0]
+		if got := b.FormatItems(); got != want || b.Unit != "items" {
+			t.Errorf("got %q with the unit %q; want %q", got, b.Unit, want)
+		}
+	}
+
+	counts := func(logs int64) []status.SignalCounts {
+		return []status.SignalCounts{{Unit: "log records", Sent: 5, Backlog: logs}, {Unit: "spans", Backlog: 36}}
+	}
+	f(status.Endpoint{Via: "b", Backlog: 36, Signals: counts(0)}, "36 spans")
+	f(status.Endpoint{Via: "b", Backlog: 37, Signals: counts(1)}, "37 items")
+
+	points := []status.Backlog{{Node: "b", Items: 1, SignalUnit: "data points"}}
+	mixed := status.AddBacklog(points, status.Backlog{Node: "b", Items: 2, SignalUnit: "spans"})
+	f(status.Endpoint{Stranded: points, Signals: counts(0)}, "1 data point")
+	f(status.Endpoint{Held: mixed}, "3 items")
+}

@@ -13,6 +13,8 @@ type Backlog struct {
 	Bytes int64         `json:"bytes"`
 	Lag   time.Duration `json:"lag"`           // age of the oldest item
 	Seen  time.Time     `json:"seen,omitzero"` // when a silent node last reported it
+
+	SignalUnit string `json:"signalUnit,omitempty"` // of OpenTelemetry items that all have one signal, such as "spans"
 }
 
 // AddBacklog returns list, which is sorted by node, with b added to the entry of its node.
@@ -34,5 +36,8 @@ func AddBacklog(list []Backlog, b Backlog) []Backlog {
 	x.Items += b.Items
 	x.Bytes += b.Bytes
 	x.Lag = max(x.Lag, b.Lag)
+	if x.SignalUnit != b.SignalUnit {
+		x.SignalUnit = ""
+	}
 	return list
 }

@@ -14,7 +14,7 @@ import (
 
 // Status returns the state of all queues, combined into one endpoint.
 func (s *Set) Status(now time.Time) deliver.Status {
-	sum := s.primary.endpoint.Status(now)
+	sum := s.primary.loadStatus(now)
 	totals := s.counters.counter.Totals()
 
 	for _, q := range s.listQueues() {
@@ -22,7 +22,7 @@ func (s *Set) Status(now time.Time) deliver.Status {
 			continue
 		}
 
-		other := q.endpoint.Status(now)
+		other := q.loadStatus(now)
 		if q.isQuarantine() {
 			other.Apart += other.Backlog
 			other.Backlog = 0
@@ -37,6 +37,21 @@ func (s *Set) Status(now time.Time) deliver.Status {
 	sum.Signals = s.countSignals()
 	counted := status.Endpoint{Sent: totals.Sent, SentBytes: totals.SentBytes, Dropped: totals.Dropped}
 	return sum.Plus(deliver.Status{Endpoint: counted})
+}
+
+// loadStatus returns the state of one queue, with its signal in the backlogs of other nodes.
+func (q *signalQueue) loadStatus(now time.Time) deliver.Status {
+	s := q.endpoint.Status(now)
+	if q.isQuarantine() {
+		return s
+	}
+
+	for _, backlogs := range [][]status.Backlog{s.Held, s.Stranded, s.Lost} {
+		for i := range backlogs {
+			backlogs[i].SignalUnit = string(connect.FindUnit(q.signal))
+		}
+	}
+	return s
 }
 
 // countSignals returns the counts of the signals that have any. The quarantine mixes signals, so
