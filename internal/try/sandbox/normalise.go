@@ -19,10 +19,10 @@ var (
 	labelledItem = regexp.MustCompile(`^\s*(?:(\d{4}-\S+Z)\s+)?` + labelSet + `(?:\s+metadata=` + labelSet + `)?(.*)$`)
 	sampleItem   = regexp.MustCompile(`^\s*([a-zA-Z_:][\w:]*)\s*(?:` + labelSet + `\s*|\s)(\S.*)$`)
 	targetItem   = regexp.MustCompile(`^` + labelSet + `$`)
-	otlpItem     = regexp.MustCompile(`^\s*(span|log|metric)\s+([^{].*=.*)$`)
+	otlpItem     = regexp.MustCompile(`^\s*(span|log|metric)\s+([^{\s].*=.*)$`)
 
-	labelPair = regexp.MustCompile(`^\s*(` + quotedText + `|[^\s=,"]+)\s*(?:=\s*(` + quotedText + `)\s*)?(?:,\s*|$)`)
-	otlpField = regexp.MustCompile(`^\s*([^=\s][^=]*?)\s*=\s*(` + quotedText + `|\S*)`)
+	labelPair = regexp.MustCompile(`^\s*(` + quotedText + `|[^\s=,"{]+)\s*(?:=\s*(` + quotedText + `)\s*)?(?:,\s*|$)`)
+	otlpField = regexp.MustCompile(`^\s*([^={\s][^=]*?)\s*=\s*(` + quotedText + `|[^"\s]\S*)`)
 
 	needlessQuotes = regexp.MustCompile(`^"([a-zA-Z_:][\w:]*)"$`)
 )
@@ -115,7 +115,10 @@ func formatSample(labels, value string) string {
 	}
 
 	series := name + formatLabels(others, ",")
-	return strings.TrimSuffix(series, "{}") + " " + value
+	if !strings.ContainsAny(value, "={") { // otherwise it could be read as fields or as labels
+		series = strings.TrimSuffix(series, "{}")
+	}
+	return strings.TrimSpace(series + " " + value)
 }
 
 // formatNumber returns a number in a format of strconv.FormatFloat, and any other text unchanged.
