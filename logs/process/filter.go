@@ -103,7 +103,7 @@ func (d *dropStage) processLine(l *line) verdict {
 
 // measureAge returns the age of the line in nanoseconds.
 func (l *line) measureAge() int64 {
-	if replayTime := l.w.prog.p.replayTime; replayTime != nil {
+	if replayTime := *l.w.prog.p.replayTime; replayTime != nil {
 		return replayTime() - l.entry.Time
 	}
 	return l.w.now().UnixNano() - l.entry.Time

@@ -69,7 +69,7 @@ type Pipeline struct {
 	buffer  *blockBuffer
 	state   atomic.Pointer[pipelineState]
 
-	replayTime func() int64 // may be nil
+	replayTime *func() int64 // may point to nil; a pointer keeps Pipeline comparable
 }
 
 // A pipelineState is the immutable configuration that Append uses.
@@ -90,7 +90,7 @@ func New(cfg Config) (*Pipeline, error) {
 		custom:  &customCollector{memory: cfg.Memory},
 		buffer:  newBlockBuffer(),
 
-		replayTime: cfg.ReplayTime,
+		replayTime: new(cfg.ReplayTime),
 	}
 	if p.log == nil {
 		p.log = slog.New(slog.DiscardHandler)
