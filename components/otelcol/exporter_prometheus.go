@@ -47,6 +47,7 @@ type prometheusArguments struct {
 	NativeHistograms    bool          `alloy:"convert_classic_histograms_to_nhcb,attr,optional"`
 	IdentifyingResource bool          `alloy:"keep_identifying_resource_attributes,attr,optional"`
 
+	Namespace  string        `alloy:"namespace,attr,optional"`
 	StartZeros bool          `alloy:"start_timestamp_zero_ingestion,attr,optional"`
 	Debug      *debugMetrics `alloy:"debug_metrics,block,optional"` // no effect: the component has no debug metrics
 }
@@ -74,6 +75,7 @@ func (a *prometheusArguments) buildSettings() otlp.Settings {
 		ScopeLabels:      a.ScopeLabels != nil && *a.ScopeLabels,
 		IdentifyingInfo:  a.IdentifyingResource,
 		NativeHistograms: a.NativeHistograms,
+		Namespace:        a.Namespace,
 	}
 }
 

@@ -133,3 +133,20 @@ func TestZeroIsWrittenOncePerStartTime(t *testing.T) {
 	export = exportSamples(t, prometheusArguments{}, sink)
 	f(80, 90, false)
 }
+
+func TestNamespacePrefixesAllNames(t *testing.T) {
+	d := pmetric.NewMetrics()
+	r := d.ResourceMetrics().AppendEmpty()
+	r.Resource().Attributes().PutStr("service.name", "a")
+	r.Resource().Attributes().PutStr("os", "b")
+	m := r.ScopeMetrics().AppendEmpty().Metrics().AppendEmpty()
+	m.SetName("cart.size")
+	m.SetUnit("By")
+	m.SetEmptyGauge().DataPoints().AppendEmpty().SetTimestamp(5e6)
+
+	a := prometheusArguments{Namespace: "shop", TargetInfo: true, MetricSuffixes: true}
+	const want = `{"shop_cart_size_bytes", job="a"} 0 @5; {"shop_target_info", job="a", os="b"} 1 @5`
+	if got, err := exportSamples(t, a, sinktest.NewRecorder())(d); err != nil || got != want {
+		t.Errorf("got  %s, %v\nwant %s", got, err, want)
+	}
+}

@@ -2,6 +2,7 @@ package otlp
 
 import (
 	"math"
+	"strings"
 	"time"
 
 	"go.opentelemetry.io/collector/pdata/pcommon"
@@ -15,6 +16,9 @@ const (
 	// data point. It covers one day at the default lookback.
 	extraInfoSamples = 576
 )
+
+// isTargetInfo reports whether a metric is target_info, with or without a namespace.
+func isTargetInfo(name string) bool { return strings.HasSuffix(name, infoName) }
 
 // chooseLookback returns the translator's LookbackDelta for metrics.
 //

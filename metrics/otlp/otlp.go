@@ -32,6 +32,8 @@ type Settings struct {
 	ScopeInfo        bool // a series otel_scope_info with the attributes of each scope
 	IdentifyingInfo  bool // service name, namespace and instance on target_info, too
 	NativeHistograms bool // convert explicit-bucket histograms to native histograms
+
+	Namespace string // prefix of all metric names, including target_info
 }
 
 // Convert returns the samples of metrics. The error describes items that cannot be converted,
@@ -70,6 +72,7 @@ func convertPoints(ctx context.Context, metrics pmetric.Metrics, s Settings, add
 func (s Settings) translatorSettings(o origin) prometheusremotewrite.Settings {
 	promoted := config.OTLPConfig{PromoteAllResourceAttributes: s.ResourceLabels}
 	t := prometheusremotewrite.Settings{
+		Namespace:                         s.Namespace,
 		DisableTargetInfo:                 !s.TargetInfo,
 		AddMetricSuffixes:                 s.Suffixes,
 		PromoteScopeMetadata:              s.ScopeLabels,
