@@ -2,6 +2,9 @@ package otelcol
 
 import (
 	"context"
+	"fmt"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -26,6 +29,20 @@ func exporterLoki() kinds.Kind {
 // lokiArguments are the arguments of otelcol.exporter.loki.
 type lokiArguments struct {
 	ForwardTo []loki.Receiver `alloy:"forward_to,attr"`
+
+	DefaultLabels map[string]bool `alloy:"default_labels_enabled,attr,optional"`
+	TenantHint    bool            `alloy:"honor_tenant_hint,attr,optional"`
+	LegacyNames   bool            `alloy:"legacy_label_names,attr,optional"`
+}
+
+// Validate reports an unknown default label.
+func (a *lokiArguments) Validate() error {
+	for _, name := range slices.Sorted(maps.Keys(a.DefaultLabels)) {
+		if !slices.Contains([]string{"exporter", "job", "instance", "level"}, name) {
+			return fmt.Errorf("default_labels_enabled: %q is not a default label; use exporter, job, instance or level", name)
+		}
+	}
+	return nil
 }
 
 // A lokiExporter forwards log records as lines.
@@ -34,6 +51,8 @@ type lokiExporter struct {
 	gate   *otel.Gate
 	tables arrival.Tables
 	next   atomic.Pointer[logs.Sink]
+
+	settings atomic.Pointer[otlp.Settings]
 }
 
 func newLokiExporter(env kinds.Env, a lokiArguments) (kinds.Instance[lokiArguments], error) {
@@ -43,8 +62,10 @@ func newLokiExporter(env kinds.Env, a lokiArguments) (kinds.Instance[lokiArgumen
 	return l, l.Update(a)
 }
 
-// Update replaces the receivers. Requests in progress use the previous receivers.
+// Update replaces the arguments. Requests in progress use the previous ones.
 func (l *lokiExporter) Update(a lokiArguments) error {
+	l.settings.Store(&otlp.Settings{DefaultLabels: a.DefaultLabels, TenantHint: a.TenantHint, LegacyNames: a.LegacyNames})
+
 	next := logs.Fanout(loki.Sinks(a.ForwardTo))
 	l.next.Store(&next)
 	return nil
@@ -67,7 +88,7 @@ func (l *lokiExporter) consumeLogs(ctx context.Context, d plog.Logs) error {
 	table := l.tables.Take()
 	defer l.tables.Give(table)
 
-	list, err := otlp.Lines(d, table, time.Now().UnixNano())
+	list, err := l.settings.Load().Lines(d, table, time.Now().UnixNano())
 	if err != nil {
 		l.env.Log.Warn("log records dropped", "err", err)
 		dropped := d.LogRecordCount() - len(list)

@@ -9,6 +9,7 @@
 //	loki.attribute.labels  names of its attributes that are labels
 //	loki.resource.labels   names of attributes of the resource that are labels
 //	loki.format            json, logfmt or raw
+//	loki.tenant            name of the attribute that has the tenant; see Settings
 //
 // An attribute that becomes a label is omitted from the text. These functions are pure.
 package otlp
@@ -38,13 +39,33 @@ const (
 // hints lists the hint attributes, which are omitted from the text.
 var hints = []string{recordHint, resourceHint, tenantHint, formatHint}
 
+// Settings controls the labels of lines.
+type Settings struct {
+	// DefaultLabels disables the labels exporter, job, instance and level that it maps to false.
+	DefaultLabels map[string]bool
+	// TenantHint enables the hint loki.tenant.
+	TenantHint bool
+	// LegacyNames keeps repeated underscores in label names, and prefixes a single leading one with "key".
+	LegacyNames bool
+}
+
+func (s Settings) isEnabled(label string) bool {
+	enabled, isSet := s.DefaultLabels[label]
+	return enabled || !isSet
+}
+
+// Lines is Settings.Lines with the default settings.
+func Lines(data plog.Logs, table *arrival.Table, now int64) (list []logs.Entry, err error) {
+	return Settings{}.Lines(data, table, now)
+}
+
 // Lines returns a line for each record, with the streams of table. Records without a time get now,
 // in Unix ns. An error means that some records were skipped.
-func Lines(data plog.Logs, table *arrival.Table, now int64) (list []logs.Entry, err error) {
+func (s Settings) Lines(data plog.Logs, table *arrival.Table, now int64) (list []logs.Entry, err error) {
 	for _, rs := range data.ResourceLogs().All() {
 		for _, ss := range rs.ScopeLogs().All() {
 			for _, r := range ss.LogRecords().All() {
-				e, convertErr := convertRecord(record{r, rs.Resource().Attributes(), ss.Scope()}, table, now)
+				e, convertErr := s.convertRecord(record{r, rs.Resource().Attributes(), ss.Scope()}, table, now)
 				if convertErr != nil {
 					err = convertErr
 					continue
@@ -64,8 +85,8 @@ type record struct {
 }
 
 // convertRecord returns one record as a line.
-func convertRecord(r record, table *arrival.Table, now int64) (logs.Entry, error) {
-	found := r.collectLabels()
+func (s Settings) convertRecord(r record, table *arrival.Table, now int64) (logs.Entry, error) {
+	found := r.collectLabels(s)
 	write, known := formats[r.format()]
 	if !known {
 		return logs.Entry{}, fmt.Errorf("%s is %q; use json, logfmt or raw", formatHint, r.format())
@@ -81,24 +102,32 @@ func convertRecord(r record, table *arrival.Table, now int64) (logs.Entry, error
 			now = int64(t)
 		}
 	}
-	return logs.Entry{Stream: table.Stream(normalizeLabels(found)), Time: now, Line: text}, nil
+
+	b := s.normalizeLabels(found)
+	if s.TenantHint {
+		b.Set(logs.LabelTenant, telemetry.Text(r.findTenant()))
+	}
+	return logs.Entry{Stream: table.Stream(b.Labels()), Time: now, Line: text}, nil
 }
 
 // normalizeLabels returns labels with names that Loki accepts. It skips names that cannot be
 // converted.
-func normalizeLabels(found map[string]string) telemetry.Labels {
-	namer := otlptranslator.LabelNamer{}
+func (s Settings) normalizeLabels(found map[string]string) *labels.Builder {
+	//lint:ignore SA1019 The Collector's Loki exporter used this rule until it was removed.
+	namer := otlptranslator.LabelNamer{UnderscoreLabelSanitization: s.LegacyNames}
+	namer.PreserveMultipleUnderscores = s.LegacyNames
+
 	b := labels.NewBuilder(labels.EmptyLabels())
 	for name, value := range found {
 		if name, err := namer.Build(name); err == nil {
 			b.Set(name, telemetry.Text(value))
 		}
 	}
-	return b.Labels()
+	return b
 }
 
 // collectLabels returns the labels of r, by the names of their attributes.
-func (r record) collectLabels() map[string]string {
+func (r record) collectLabels(s Settings) map[string]string {
 	found := map[string]string{"exporter": "OTLP"}
 	if service, ok := r.resource.Get("service.name"); ok {
 		found["job"] = service.AsString()
@@ -109,12 +138,17 @@ func (r record) collectLabels() map[string]string {
 	if instance, ok := r.resource.Get("service.instance.id"); ok {
 		found["instance"] = instance.AsString()
 	}
+	for name := range s.DefaultLabels {
+		if !s.isEnabled(name) {
+			delete(found, name)
+		}
+	}
 
 	promoteAttributes(found, r.resource, r.resource, resourceHint)
 	promoteAttributes(found, r.resource, r.Attributes(), resourceHint)
 	promoteAttributes(found, r.Attributes(), r.Attributes(), recordHint)
 
-	if n := r.SeverityNumber(); n != plog.SeverityNumberUnspecified {
+	if n := r.SeverityNumber(); n != plog.SeverityNumberUnspecified && s.isEnabled("level") {
 		found["level"] = strings.ToUpper(n.String())
 		if level, ok := r.Attributes().Get("level"); ok {
 			found["level"] = level.AsString()
@@ -167,10 +201,29 @@ func findAttribute(m pcommon.Map, name string) (pcommon.Value, bool) {
 
 // format returns the output format of r.
 func (r record) format() string {
-	for _, m := range []pcommon.Map{r.resource, r.Attributes()} {
-		if v, ok := m.Get(formatHint); ok {
-			return v.AsString()
-		}
+	if v, ok := r.findHint(formatHint); ok {
+		return v.AsString()
 	}
 	return "json"
+}
+
+// findTenant returns the value of the attribute that the hint loki.tenant names, or "".
+func (r record) findTenant() string {
+	name, ok := r.findHint(tenantHint)
+	if !ok {
+		return ""
+	}
+
+	if tenant, ok := r.findHint(name.Str()); ok {
+		return tenant.Str()
+	}
+	return ""
+}
+
+// findHint returns an attribute of the resource, or else of the record.
+func (r record) findHint(name string) (pcommon.Value, bool) {
+	if v, ok := r.resource.Get(name); ok {
+		return v, true
+	}
+	return r.Attributes().Get(name)
 }

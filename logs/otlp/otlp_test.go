@@ -121,3 +121,21 @@ func FuzzLines(f *testing.F) {
 		}
 	})
 }
+
+func TestSettingsSelectLabelsAndTenant(t *testing.T) {
+	const record = `"severityNumber": 9, "attributes": [{"key": "loki.tenant", "value": {"stringValue": "service.name"}},
+		{"key": "loki.attribute.labels", "value": {"stringValue": "_a__b"}}, {"key": "_a__b", "value": {"stringValue": "c"}}]`
+	f := func(s Settings, want string) {
+		t.Helper()
+		list, err := s.Lines(newSingleRecord(t, shop, record), &arrival.Table{}, 7)
+		if err != nil || len(list) != 1 {
+			t.Fatalf("%d lines, %v", len(list), err)
+		}
+		if got := list[0].Stream.Labels.String(); got != want {
+			t.Errorf("labels are %s; want %s", got, want)
+		}
+	}
+	f(Settings{}, `{_a_b="c", exporter="OTLP", job="shop", level="INFO"}`)
+	f(Settings{TenantHint: true, LegacyNames: true}, `{__tenant_id__="shop", exporter="OTLP", job="shop", key_a__b="c", level="INFO"}`)
+	f(Settings{DefaultLabels: map[string]bool{"exporter": false, "job": true, "level": false}}, `{_a_b="c", job="shop"}`)
+}
