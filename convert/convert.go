@@ -9,7 +9,8 @@
 // Invariant: the result produces the same series as the source. A setting whose default differs is
 // written explicitly.
 //
-// Invariant: every omitted setting has a Note.
+// Invariant: every omitted setting has a Note. In the components of a Collector, only the settings
+// in omittedSettings are omitted, and any other that cannot be converted is an error.
 //
 // A Result maps each part of its text to a source position, so that errors can be shown in the
 // original file.
@@ -210,11 +211,15 @@ type writer struct {
 	labels map[string]bool          // labels in use, keyed by component type and label
 	quote  func(text string) string // converts a string to an expression
 
-	validated bool // the original program's own code reports misspelled settings
+	source Source
+
+	validated  bool // the original program's own code reports misspelled settings
+	strict     bool // an unsupported setting is an error instead of a note
+	keepsPaths bool // relative paths refer to the working directory, not to the source's
 }
 
 func newWriter(from Source, kinds []component.Kind) *writer {
-	w := &writer{kinds: map[string]reflect.Type{}, labels: map[string]bool{}, quote: strconv.Quote}
+	w := &writer{kinds: map[string]reflect.Type{}, labels: map[string]bool{}, quote: strconv.Quote, source: from}
 	w.lines.addFile(sourceFile{name: from.Name, dir: from.resolveDir(from.Name)}, from.Text)
 	for _, k := range kinds {
 		w.kinds[k.Name] = k.Arguments()
@@ -233,13 +238,22 @@ var unsupportedSettings = []string{
 }
 
 // reportUnknown adds a note for an unsupported setting, or an error if it is a misspelling of a
-// known one.
+// known one or the writer is strict.
 func (w *writer) reportUnknown(key *yaml.Node, known []string, format string, args ...any) {
 	if !w.validated && !slices.Contains(known, key.Value) && !slices.Contains(unsupportedSettings, key.Value) {
 		if suggestion := graph.DidYouMean(key.Value, known); suggestion != "" {
 			w.addError(key, "unknown setting %q%s", key.Value, suggestion)
 			return
 		}
+	}
+	w.reportUnsupported(key, format, args...)
+}
+
+// reportUnsupported adds the note for an omitted setting, or an error if the writer is strict.
+func (w *writer) reportUnsupported(key *yaml.Node, format string, args ...any) {
+	if w.strict {
+		w.addError(key, "the setting %q is unknown or not supported here; remove it", key.Value)
+		return
 	}
 	w.addNote(key, format, args...)
 }
@@ -387,6 +401,16 @@ func get(n *yaml.Node, name string) *yaml.Node {
 	return nil
 }
 
+// getKey returns a key of a mapping, or nil.
+func getKey(n *yaml.Node, name string) *yaml.Node {
+	for key := range mappingPairs(n) {
+		if key.Value == name {
+			return key
+		}
+	}
+	return nil
+}
+
 // writeBody writes the settings of n as arguments of type t. It skips the settings in done, which
 // the caller handles.
 func (w *writer) writeBody(n *yaml.Node, t reflect.Type, done ...string) {
@@ -441,7 +465,7 @@ func (w *writer) writeHeaders(n *yaml.Node) {
 	w.out.WriteString("http_headers = {\n")
 	for name, header := range mappingPairs(n) {
 		if files := get(header, "files"); len(listOf(files)) > 0 {
-			w.addNote(files, "http_headers > %s > files has no counterpart: use local.file", name.Value)
+			w.reportUnsupported(getKey(header, "files"), "http_headers > %s > files has no counterpart: use local.file", name.Value)
 		}
 
 		var values []string
@@ -468,6 +492,9 @@ func (w *writer) formatValue(n *yaml.Node, t reflect.Type) string {
 // formatPaths is like formatValue, but makes paths absolute, so that they do not depend on the
 // working directory.
 func (w *writer) formatPaths(n *yaml.Node, t reflect.Type) string {
+	if w.keepsPaths {
+		return w.formatValue(n, t)
+	}
 	f, _ := w.lines.findFile(n.Line)
 
 	quote := w.quote

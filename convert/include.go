@@ -18,14 +18,31 @@ type File struct {
 
 // includeFiles appends the jobs from scrape_config_files to scrape_configs.
 func (p *prometheusConverter) includeFiles(from Source) error {
-	var jobs []*yaml.Node
+	jobs, err := p.readIncludedJobs(from, filepath.Dir(from.Name))
+	if err != nil || len(jobs) == 0 {
+		return err
+	}
+
+	list := get(p.root, "scrape_configs")
+	if list == nil {
+		list = &yaml.Node{Kind: yaml.SequenceNode}
+		p.root.Content = append(p.root.Content, newScalar("scrape_configs", p.root), list)
+	} else if list.Tag == "!!null" {
+		*list = yaml.Node{Kind: yaml.SequenceNode, Line: list.Line, Column: list.Column}
+	}
+	list.Content = slices.Concat(list.Content, jobs)
+	return nil
+}
+
+// readIncludedJobs returns the jobs from scrape_config_files, whose patterns are relative to dir.
+func (p *prometheusConverter) readIncludedJobs(from Source, dir string) (jobs []*yaml.Node, err error) {
 	for _, pattern := range listOf(get(p.root, "scrape_config_files")) {
 		path := pattern.Value
 		if path == "" || from.Files == nil {
 			continue
 		}
 		if !filepath.IsAbs(path) {
-			path = filepath.Join(filepath.Dir(from.Name), path)
+			path = filepath.Join(dir, path)
 		}
 
 		files := from.Files(path)
@@ -40,24 +57,12 @@ func (p *prometheusConverter) includeFiles(from Source) error {
 			}
 			more, err := p.parseIncludedJobs(f, from, pattern)
 			if err != nil {
-				return err
+				return nil, err
 			}
 			jobs = append(jobs, more...)
 		}
 	}
-	if len(jobs) == 0 {
-		return nil
-	}
-
-	list := get(p.root, "scrape_configs")
-	if list == nil {
-		list = &yaml.Node{Kind: yaml.SequenceNode}
-		p.root.Content = append(p.root.Content, newScalar("scrape_configs", p.root), list)
-	} else if list.Tag == "!!null" {
-		*list = yaml.Node{Kind: yaml.SequenceNode, Line: list.Line, Column: list.Column}
-	}
-	list.Content = slices.Concat(list.Content, jobs)
-	return nil
+	return jobs, nil
 }
 
 // parseIncludedJobs returns the jobs of a file that matches pattern.

@@ -12,6 +12,7 @@ import (
 // component and block.
 var collectorDefaults = map[string]string{
 	"auth.oauth2":                                "expiry_buffer: 5m",
+	"connector.spanmetrics":                      "include_collector_instance_id: true",
 	"processor.batch":                            "{send_batch_size: 8192, send_batch_max_size: 0}",
 	"processor.cumulativetodelta":                "max_staleness: 1h",
 	"processor.k8sattributes filter label":       `value: ""`,
@@ -25,12 +26,14 @@ var collectorDefaults = map[string]string{
 	"receiver.otlp grpc":                         "endpoint: localhost:4317",
 	"receiver.otlp http":                         "endpoint: localhost:4318",
 	"receiver.zipkin":                            "endpoint: localhost:9411",
+
+	"processor.resourcedetection hetzner":                     "resource_attributes: {}",
+	"processor.resourcedetection hetzner resource_attributes": "cloud.platform: {enabled: false}",
 }
 
 // collectorKeys are the keys that divvy's own implementations name as Alloy does.
 var collectorKeys = map[string]map[string]string{
 	"exporter.loadbalancing resolver": {"k8s": "kubernetes"},
-	"exporter.prometheus tls":         {"server_name_override": "server_name"},
 	"processor.k8sattributes exclude": {"pods": "pod"},
 	"processor.k8sattributes extract": {"labels": "label", "annotations": "annotation"},
 	"processor.k8sattributes filter":  {"labels": "label", "fields": "field"},
@@ -41,7 +44,15 @@ var collectorKeys = map[string]map[string]string{
 	},
 
 	"processor.k8sattributes pod_association": {"sources": "source"},
+	"processor.resourcedetection gcp resource_attributes": {
+		"gcp.gce.instance_group_manager.name":   "gcp.gce.instance.group_manager.name",
+		"gcp.gce.instance_group_manager.region": "gcp.gce.instance.group_manager.region",
+		"gcp.gce.instance_group_manager.zone":   "gcp.gce.instance.group_manager.zone",
+	},
 }
+
+// verbosities maps each loglevel of the exporter logging to a verbosity.
+var verbosities = map[string]string{"debug": "detailed", "info": "normal", "warn": "basic", "error": "basic"}
 
 // adaptSettings returns a copy of a mapping with the keys, values and defaults that the block at path needs.
 func adaptSettings(n *yaml.Node, path string) *yaml.Node {
@@ -61,7 +72,15 @@ func adaptSettings(n *yaml.Node, path string) *yaml.Node {
 		case "processor.resourcedetection detectors":
 			for _, item := range value.Content {
 				item.Value = cmp.Or(keys[item.Value], item.Value)
+				if item.Value == "hetzner" && get(n, "hetzner") == nil { // for its defaults
+					out = withSetting(out, "hetzner", onlyKeys(item))
+				}
 			}
+		case "processor.resourcedetection consul meta":
+			value = listKeys(value)
+		case "exporter.debug loglevel": // of its predecessor, the exporter logging
+			name = "verbosity"
+			value = newScalar(cmp.Or(verbosities[strings.ToLower(value.Value)], value.Value), value)
 		case "exporter.kafka producer required_acks":
 			value = newScalar(strings.Replace(value.Value, "all", "-1", 1), value)
 		case "exporter.kafka record_partitioner round_robin", "exporter.kafka record_partitioner least_backup":
@@ -78,6 +97,28 @@ func adaptSettings(n *yaml.Node, path string) *yaml.Node {
 		}
 	}
 	return out
+}
+
+// listKeys returns the keys of a mapping as a list, and any other node as it is.
+func listKeys(n *yaml.Node) *yaml.Node {
+	if n.Kind != yaml.MappingNode {
+		return n
+	}
+
+	list := &yaml.Node{Kind: yaml.SequenceNode}
+	for key := range mappingPairs(n) {
+		list.Content = append(list.Content, key)
+	}
+	return list
+}
+
+// checkCombinations reports the settings at path that divvy supports only together with others.
+func (c *otelcolConverter) checkCombinations(n *yaml.Node, path string) {
+	hasTags := path == "processor.resourcedetection ec2" && len(listOf(getSet(n, "tags"))) > 0
+	if hasTags && !isTrue(get(n, "tags_from_imds")) {
+		c.addError(getKey(n, "tags"), "divvy reads tags from the instance metadata, not from the API of EC2; "+
+			"allow tags in the metadata of the instance, and set tags_from_imds: true")
+	}
 }
 
 // isEnabledByNull reports whether a key without a value enables its block, as "grpc:" does.

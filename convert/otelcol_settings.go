@@ -50,16 +50,18 @@ func (c *otelcolConverter) writeSettings(n *yaml.Node, t reflect.Type, path stri
 		return
 	}
 
+	c.checkCombinations(n, path)
 	rest, known := c.writeArguments(adaptSettings(n, path), t, path)
+
 	kind, _, _ := strings.Cut(path, " ")
-	for key := range mappingPairs(rest) {
-		// A misplaced setting may configure authentication or TLS, so it must not be dropped.
-		if hasKey(c.kinds["otelcol."+kind], key.Value) {
+	for key, value := range mappingPairs(rest) {
+		switch {
+		case c.applyDecision(key, value, path):
+		case hasKey(c.kinds["otelcol."+kind], key.Value):
 			c.addError(key, "%s belongs to another level of this component; check its indentation", key.Value)
-			continue
+		default:
+			c.rejectUnknown(key, path, known)
 		}
-		c.reportUnknown(key, known, "%s has no counterpart in otelcol.%s and is left out",
-			key.Value, strings.ReplaceAll(path, " ", " > "))
 	}
 }
 
@@ -137,11 +139,7 @@ func (c *otelcolConverter) convertArgument(a argument, n *yaml.Node) string {
 	mayBeNumber := n.Tag == "!!int" || strings.HasSuffix(n.Value, "}")
 	switch {
 	case t.Name() == "Handler":
-		c.checkKeys(n, "authenticator")
-		if in := c.findInstance("extensions", cmp.Or(get(n, "authenticator"), n), ""); in != nil {
-			return in.kind + "." + in.label + ".handler"
-		}
-		return "null"
+		return c.convertHandler(n)
 	case t.Kind() == reflect.Interface && len(n.Value) > 2 && collectorReference.FindString(n.Value) == n.Value:
 		c.addNote(n, "%s is always text here; for a number or a boolean, wrap it in encoding.from_yaml", a.key)
 	case isText && strings.HasSuffix(a.key, "_mib"):
@@ -151,6 +149,63 @@ func (c *otelcolConverter) convertArgument(a argument, n *yaml.Node) string {
 	}
 	return c.convertValue(n, t)
 }
+
+// convertHandler returns the expression for the extension that n names.
+func (c *otelcolConverter) convertHandler(n *yaml.Node) string {
+	in := c.findExtension(n)
+	if in == nil {
+		return "null"
+	}
+
+	if !slices.Contains(c.instances, in) {
+		c.instances = append(c.instances, in)
+	}
+	return in.kind + "." + in.label + ".handler"
+}
+
+// findExtension returns the extension that n names, or nil after reporting an error. The extension
+// counts as used, but this does not make it a component of the result.
+func (c *otelcolConverter) findExtension(n *yaml.Node) *instance {
+	if n.Kind == yaml.MappingNode {
+		c.checkSettings(n, "auth", "authenticator")
+	}
+
+	count := len(c.instances)
+	in := c.findInstance("extensions", cmp.Or(get(n, "authenticator"), n), "")
+	c.instances = c.instances[:count]
+	return in
+}
+
+// writeRenamed writes the settings of n that are keys of names, as the arguments of t that they map to.
+func (c *otelcolConverter) writeRenamed(n *yaml.Node, t reflect.Type, names map[string]string) {
+	for key, value := range mappingPairs(n) {
+		if name := names[key.Value]; name != "" {
+			c.writeAttribute(t, name, value)
+		}
+	}
+}
+
+// writeAttribute writes an argument of t, unless value is absent or null.
+func (c *otelcolConverter) writeAttribute(t reflect.Type, name string, value *yaml.Node) {
+	if value != nil && value.Tag != "!!null" {
+		fmt.Fprintf(&c.out, "%s%s = %s\n", c.markOrigin(value), name, c.convertValue(value, fieldsOf(t)[name].t))
+	}
+}
+
+// getSet is like get, but returns nil for a null or an empty string.
+func getSet(n *yaml.Node, name string) *yaml.Node {
+	value := get(n, name)
+	if value == nil || value.Tag == "!!null" {
+		return nil
+	}
+	if value.Kind == yaml.ScalarNode && value.Value == "" {
+		return nil
+	}
+	return value
+}
+
+// isTrue reports whether n is the literal true.
+func isTrue(n *yaml.Node) bool { return n != nil && strings.EqualFold(n.Value, "true") }
 
 // convertValue returns the expression for a value of type t. The language reports a wrong type.
 func (c *otelcolConverter) convertValue(n *yaml.Node, t reflect.Type) string {
@@ -169,6 +224,7 @@ func (c *otelcolConverter) convertValue(n *yaml.Node, t reflect.Type) string {
 		}
 	case t.Kind() == reflect.Map: // headers may be a list
 		for _, item := range n.Content {
+			c.checkSettings(item, "headers", "name", "value")
 			name := getText(item, "name", "")
 			value := getText(item, "value", "")
 			parts = append(parts, fmt.Sprintf("%q = %s", name, c.quote(value)))

@@ -93,6 +93,7 @@ type prometheusConverter struct {
 	*writer
 	root, global *yaml.Node
 	sink         string // expression for the receiver of samples; "" if there is none
+	isCollector  bool   // the jobs belong to the Collector's receiver prometheus
 }
 
 // inheritedIfZero are settings for which zero or "" selects the global value or the default.
@@ -195,13 +196,18 @@ func (p *prometheusConverter) writeJob(s *yaml.Node) {
 	if p.getSetting(s, "metric_name_validation_scheme") == "" {
 		p.out.WriteString("metric_name_validation_scheme = \"utf8\"\n")
 	}
-	if p.getSetting(s, "fallback_scrape_protocol") == "" {
+	if p.isCollector {
+		p.out.WriteString("honor_metadata = true\n")
+	} else if p.getSetting(s, "fallback_scrape_protocol") == "" {
 		p.out.WriteString("scrape_fallback_protocol = \"\"\n")
 	}
 
 	p.writeBody(s, p.kinds[kind], done...)
 	p.writeInheritedSettings(s, done)
-	p.out.WriteString("clustering {\nenabled = true\n}\n}\n\n")
+	if !p.isCollector || !isNodeLocal(s) {
+		p.out.WriteString("clustering {\nenabled = true\n}\n")
+	}
+	p.out.WriteString("}\n\n")
 }
 
 // writeInheritedSettings writes the global settings that the job does not override.
