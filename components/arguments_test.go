@@ -71,6 +71,10 @@ var divvyOnlyArguments = map[string]bool{
 	"prometheus.scrape argument clustering . excluded_labels":                      true, // in later versions of Alloy too
 	"pyroscope.scrape argument clustering . excluded_labels":                       true,
 	"prometheus.scrape argument . series_limit":                                    true,
+	"otelcol.exporter.prometheus argument . namespace":                             true, // for the Collector's configurations
+	"otelcol.exporter.loki argument . default_labels_enabled":                      true,
+	"otelcol.exporter.loki argument . honor_tenant_hint":                           true,
+	"otelcol.exporter.loki argument . legacy_label_names":                          true,
 	"pyroscope.echo export . receiver":                                             true, // the whole component
 	"pyroscope.write argument . wal":                                               true,
 	"pyroscope.write argument wal . max_bytes":                                     true, // size limit of the queue

@@ -39,7 +39,7 @@ func (a *appender) Append(
 	v float64, h *histogram.Histogram, fh *histogram.FloatHistogram, o storage.AppendV2Options,
 ) (storage.SeriesRef, error) {
 	ls = repairLabels(ls)
-	if o.MetricFamilyName == infoName {
+	if isTargetInfo(o.MetricFamilyName) {
 		key := infoSample{ls, t}
 		if a.seenInfos[key] {
 			return 0, nil

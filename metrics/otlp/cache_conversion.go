@@ -192,7 +192,7 @@ func (c *Conversion) convertRest(ctx context.Context) []receive.Point {
 		return nil
 	}
 
-	isInfo := func(p receive.Point) bool { return p.Metadata.Family == infoName } // Convert removes its duplicates
+	isInfo := func(p receive.Point) bool { return isTargetInfo(p.Metadata.Family) } // Convert removes its duplicates
 	if len(samples) != expected || slices.ContainsFunc(samples, isInfo) {
 		return nil
 	}
