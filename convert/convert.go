@@ -48,6 +48,7 @@ import (
 type Note struct {
 	Line int // of the source
 	Text string
+	File string // name of the overlay that has the line; "" for the source's own text
 }
 
 // String returns the line number and the text.
@@ -64,6 +65,9 @@ type Source struct {
 	// Files returns the files that match a pattern, in order. If it is nil, included files are not
 	// read.
 	Files func(pattern string) []File
+	// Overlays are further files of a Collector's configuration, which are merged into Text in order.
+	// The other formats ignore them.
+	Overlays []File
 
 	omitted []omission
 }

@@ -64,7 +64,7 @@ var manualPages = []manualPage{
 			{"the trial prints log lines", "trial.alloy", isPrinted(hostLogLine)},
 			{"the samples of prometheus.yml arrive", "prometheus.yml", hasSeries(`job="agent"`)},
 			{"the Collector's pipeline is converted", "", hasFile("converted.alloy", "otelcol.receiver.otlp")},
-			{"the differences are reported", "", hasFile("differences.txt", "health_check")},
+			{"the differences are reported", "", hasFile("differences.txt", "zpages")},
 		},
 	},
 	{path: "docs/kubernetes.md"},

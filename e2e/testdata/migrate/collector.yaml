@@ -1,5 +1,6 @@
 extensions:
   health_check:
+  zpages:
 receivers:
   otlp:
     protocols:
@@ -10,7 +11,7 @@ processors:
 exporters:
   debug:
 service:
-  extensions: [health_check]
+  extensions: [health_check, zpages]
   pipelines:
     traces:
       receivers: [otlp]
