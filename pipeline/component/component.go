@@ -146,6 +146,13 @@ type Env struct {
 	// Run is done, only this instance ends. It may be nil.
 	IsShuttingDown func() bool
 
+	// IsReady reports whether /-/ready responds with 200. It must not be called during build. If it
+	// is nil, the process counts as ready.
+	IsReady func() bool
+
+	// IsPprofDisabled says that the process must not serve its own profiles.
+	IsPprofDisabled bool
+
 	// IsTrial says that the instance gets a given input and is then stopped, as in divvy try. An
 	// instance that writes periodically writes its results when it stops.
 	IsTrial bool
