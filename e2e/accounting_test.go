@@ -65,6 +65,7 @@ var accountingArguments = map[string]string{
 	"otelcol.exporter.otlp":          `client { endpoint = "SINK" }`,
 	"otelcol.exporter.loadbalancing": `resolver { static { hostnames = ["SINK"] } }; protocol { otlp { client { } } }`,
 
+	"otelcol.exporter.prometheus_server":      `endpoint = "127.0.0.1:0"`,
 	"otelcol.connector.spanmetrics":           `histogram { explicit { } }; metrics_flush_interval = "1s"`,
 	"otelcol.connector.spanlogs":              `spans = true`,
 	"otelcol.processor.attributes":            `action { key = "a"; action = "delete" }`,

@@ -139,12 +139,14 @@ func chooseSecret(hints configgen.Hints, kind string, a reference.Argument) stri
 	}
 	isText := strings.HasSuffix(a.Type.String(), "string") || strings.HasSuffix(a.Type.String(), "URL")
 	isMap := strings.Contains(a.Type.String(), "map[") || a.Type.Kind() == reflect.Map
+	hasOwnPort := strings.HasPrefix(kind, "otelcol.receiver.") || strings.HasPrefix(kind, "otelcol.extension.") ||
+		kind == "otelcol.exporter.prometheus_server"
 	switch {
 	case isSecret && strings.HasSuffix(name, "_pem"): // the Collector has certificates as secrets
 		return `"$SECRET\n$CERT"`
 	case isSecret, isMap && (strings.HasSuffix(name, "headers") || strings.HasSuffix(name, "params")):
 		return write(a.Type, "$SECRET")
-	case isText && urlName.MatchString(name) && name != "listen_address" && !strings.HasPrefix(kind, "otelcol.receiver."):
+	case isText && urlName.MatchString(name) && name != "listen_address" && !hasOwnPort:
 		return write(a.Type, "http://user:$URLSECRET@$SERVER:80/x?token=$URLSECRET")
 	}
 	return ""

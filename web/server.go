@@ -213,16 +213,29 @@ func (s *Server) registerUI(mux *http.ServeMux) {
 // Neither does a cluster with too few nodes, because nodes that start one at a time would never
 // reach the minimum.
 func (s *Server) serveReady(w http.ResponseWriter, _ *http.Request) {
+	isReady, message := s.checkReadiness()
+	if !isReady {
+		http.Error(w, message, http.StatusServiceUnavailable)
+		return
+	}
+	fmt.Fprintln(w, message)
+}
+
+// IsReady reports whether /-/ready responds with 200.
+func (s *Server) IsReady() bool {
+	isReady, _ := s.checkReadiness()
+	return isReady
+}
+
+func (s *Server) checkReadiness() (isReady bool, message string) {
 	node := s.cfg.Node
 	switch {
 	case !s.cfg.Pipeline.Ready() || !s.cfg.Pipeline.HasStarted():
-		http.Error(w, "divvy is not ready.", http.StatusServiceUnavailable)
+		return false, "divvy is not ready."
 	case node != nil && !node.IsReady():
-		message := fmt.Sprintf("divvy is not ready. Its state in the cluster is %s.", node.Stage())
-		http.Error(w, message, http.StatusServiceUnavailable)
-	default:
-		fmt.Fprintln(w, "divvy is ready.")
+		return false, fmt.Sprintf("divvy is not ready. Its state in the cluster is %s.", node.Stage())
 	}
+	return true, "divvy is ready."
 }
 
 // serveReload reloads the configuration and responds with 200, or with 400 and the error. It

@@ -145,6 +145,8 @@ func (c *Collector) buildPipeline(view *cell.Cell[owner.View]) {
 		HandOverTimeout: c.cfg.ShutdownDeadline / 10 * 8,
 		Leaving:         c.cluster.leaving,
 		OrderTimeout:    c.cfg.Cluster.OrderTimeout,
+		IsReady:         func() bool { return c.server.IsReady() }, // the server is created later
+		IsPprofDisabled: !c.cfg.HTTP.Pprof,
 	}
 	blocks := newConfigBlocks(
 		c.output.Apply, c.listener.Apply, c.applyLiveDebugging, warnAboutTracing(c.log), c.loader.applyRemote)

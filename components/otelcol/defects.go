@@ -47,6 +47,9 @@ func (k *kind) findDefects(arguments any) []kinds.Defect {
 }
 
 func (k *kind) opensPorts() bool {
+	if k.name == prometheusServerName {
+		return true
+	}
 	return k.isInNamespace("receiver") && k.name != "otelcol.receiver.filelog" && k.name != "otelcol.receiver.kafka"
 }
 

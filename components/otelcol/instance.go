@@ -122,7 +122,8 @@ func (i *instance) setHealth(err error) {
 
 // HasStarted implements component.Listener.
 func (i *instance) HasStarted() bool {
-	return !i.kind.isInNamespace("receiver") || i.runner.HasStarted()
+	delaysReadiness := i.kind.isInNamespace("receiver") || i.kind.opensPorts()
+	return !delaysReadiness || i.runner.HasStarted()
 }
 
 // Run runs the component.

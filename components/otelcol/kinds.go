@@ -90,6 +90,7 @@ func listCollectorKinds() []*kind {
 		{name: "otelcol.exporter.loadbalancing", factory: adaptFactory(newBalancerFactory), isBalancer: true},
 		{name: "otelcol.exporter.otlp", factory: export.GRPC, hasQueue: true},
 		{name: "otelcol.exporter.otlphttp", factory: export.HTTP, hasQueue: true},
+		describePrometheusServer(),
 		{name: "otelcol.exporter.syslog", factory: otelexporter.Syslog, hasQueue: true, check: checkSyslogEndpoint},
 		{name: "otelcol.processor.attributes", factory: adaptFactory(attributesprocessor.NewFactory), compiles: true},
 		{name: "otelcol.processor.batch", factory: adaptFactory(batch.NewFactory), preservesDeltas: true},
@@ -167,6 +168,9 @@ func Kinds() []kinds.Kind {
 	all := []kinds.Kind{
 		exporterLoki(),
 		exporterPrometheus(),
+		extensionHealthCheck(),
+		extensionPprof(),
+		extensionTelemetry(),
 		processorDiscovery(),
 		processorK8sAttributes(),
 		receiverLoki(),
@@ -243,6 +247,8 @@ func (k *kind) toComponentKind() kinds.Kind {
 	switch k.name {
 	case "otelcol.exporter.otlphttp":
 		described.Lint = k.lintHTTPEndpoint
+	case prometheusServerName:
+		described.Lint = k.lintMetricSuffixes
 	case "otelcol.auth.headers":
 		described.Lint = k.lintHeaders
 	case "otelcol.receiver.otlp":

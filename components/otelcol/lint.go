@@ -16,8 +16,8 @@ import (
 // listSignals returns the signals that a type of component accepts, or nil for all.
 func listSignals(name string) []string {
 	switch strings.TrimPrefix(name, "otelcol.") {
-	case "exporter.prometheus", "processor.cumulativetodelta", "processor.deltatocumulative",
-		"processor.interval", "processor.metric_start_time":
+	case "exporter.prometheus", "exporter.prometheus_server", "processor.cumulativetodelta",
+		"processor.deltatocumulative", "processor.interval", "processor.metric_start_time":
 		return []string{"metrics"}
 	case "exporter.loki", "exporter.syslog":
 		return []string{"logs"}
