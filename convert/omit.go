@@ -41,17 +41,22 @@ func (s *Source) Omit(errs diag.Diagnostics) {
 func (w *writer) applyOmissions(root *yaml.Node, all []omission) {
 	file, _ := w.lines.findFile(root.Line)
 	for _, o := range all {
-		if o.pos.Filename != file.name {
-			continue
+		if o.pos.Filename == file.name {
+			w.notes = append(w.notes, w.applyOmission(root, file, o))
 		}
-
-		c := pruner{omission: o, lines: w.lines, results: map[*yaml.Node]int{}}
-		c.pruneNode(root, "", 0)
-		if c.removed != "" {
-			o.message += "; left out: " + c.removed
-		}
-		w.notes = append(w.notes, Note{Line: file.lineOffset + o.pos.Line, Text: o.message})
 	}
+}
+
+// applyOmission removes one omission in file from the tree below root, and returns its note.
+func (w *writer) applyOmission(root *yaml.Node, file sourceFile, o omission) Note {
+	p := pruner{omission: o, lines: w.lines, results: map[*yaml.Node]int{}}
+	p.pruneNode(root, "", 0)
+
+	note := Note{Line: file.lineOffset + o.pos.Line, Text: o.message}
+	if p.removed != "" {
+		note.Text += "; left out: " + p.removed
+	}
+	return note
 }
 
 // A pruner removes one omission from a YAML tree.

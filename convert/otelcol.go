@@ -3,7 +3,6 @@ package convert
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -15,45 +14,58 @@ import (
 
 // Collector converts an OpenTelemetry Collector configuration. As in the Collector, receivers,
 // exporters and connectors are shared, each pipeline has its own processors, and unused components
-// are not created.
+// are not created. The overlays of the source are merged as by the Collector's flag --config.
 func Collector(from Source, kinds []component.Kind) (Result, error) {
-	root, err := parseYAML(from.Name, from.Text)
-	if err != nil {
-		return Result{}, err
-	}
-
 	c := &otelcolConverter{
 		writer:    newWriter(from, kinds),
-		root:      root,
 		available: kinds,
 		byKey:     map[string]*instance{},
 	}
 	c.quote = c.quoteText
-	c.applyOmissions(root, from.omitted)
+
+	root, err := c.mergeFiles(from)
+	if err != nil {
+		return Result{}, err
+	}
+	c.root = root
+
+	pipelines, err := c.selectPipelines(from.omitted)
+	if err != nil {
+		return Result{}, err
+	}
+
 	c.checkProviders(root)
-	expandKeys(root)
-
-	service := cmp.Or(get(root, "service"), root)
-	c.checkKeys(root, "receivers", "processors", "exporters", "connectors", "extensions", "service")
-	c.checkKeys(get(root, "service"), "pipelines", "extensions", "telemetry")
-	c.checkKind(root, yaml.MappingNode, "receivers", "processors", "exporters", "connectors", "extensions")
-	c.checkKind(get(root, "service"), yaml.MappingNode, "telemetry")
-	pipelines := get(service, "pipelines")
-	if pipelines == nil || pipelines.Kind != yaml.MappingNode || len(pipelines.Content) == 0 {
-		c.addError(service, "service has no pipelines, so nothing would run")
+	c.checkSections()
+	for _, p := range pipelines {
+		c.connectPipeline(p)
 	}
 
-	for name, pipeline := range mappingPairs(get(service, "pipelines")) {
-		c.connectPipeline(name, pipeline)
-	}
-
+	service := getService(root)
 	c.writeLogging(get(service, "telemetry"))
 	for i := 0; i < len(c.instances); i++ { // a reference to an extension appends it
 		c.writeInstance(c.instances[i])
 	}
 	c.noteExtensions(get(service, "extensions"))
 	c.writeFiles()
-	return c.finish()
+
+	result, err := c.finish()
+	result.Notes = c.locateNotes(result.Notes)
+	return result, err
+}
+
+// getService returns the section service, or the root if there is none.
+func getService(root *yaml.Node) *yaml.Node { return cmp.Or(get(root, "service"), root) }
+
+// checkSections reports errors in the two outermost levels of the configuration.
+func (c *otelcolConverter) checkSections() {
+	c.checkKeys(c.root, "receivers", "processors", "exporters", "connectors", "extensions", "service")
+	c.checkKeys(get(c.root, "service"), "pipelines", "extensions", "telemetry")
+	c.checkKind(c.root, yaml.MappingNode, "receivers", "processors", "exporters", "connectors", "extensions")
+	c.checkKind(get(c.root, "service"), yaml.MappingNode, "telemetry")
+
+	if len(parsePipelines(c.root)) == 0 {
+		c.addError(getService(c.root), "service has no pipelines, so nothing would run")
+	}
 }
 
 // An otelcolConverter holds the state of one Collector conversion.
@@ -126,14 +138,19 @@ func (c *otelcolConverter) findKind(section, typ string) string {
 	return ""
 }
 
+// resolveSection returns the section that defines a component, given that in which a pipeline lists it.
+func (c *otelcolConverter) resolveSection(section, id string) string {
+	mayBeConnector := section == "receivers" || section == "exporters"
+	if mayBeConnector && get(get(c.root, "connectors"), id) != nil {
+		return "connectors"
+	}
+	return section
+}
+
 // findInstance returns the component that a reference names, or nil after reporting an error. The
 // scope of a processor is its pipeline.
 func (c *otelcolConverter) findInstance(section string, reference *yaml.Node, scope string) *instance {
-	mayBeConnector := section == "receivers" || section == "exporters"
-	if mayBeConnector && get(get(c.root, "connectors"), reference.Value) != nil {
-		section = "connectors"
-	}
-
+	section = c.resolveSection(section, reference.Value)
 	key := section + " " + reference.Value + " " + scope
 	if in := c.byKey[key]; in != nil {
 		return in
@@ -165,83 +182,6 @@ func (c *otelcolConverter) findInstance(section string, reference *yaml.Node, sc
 		return in
 	}
 	return nil
-}
-
-var signals = []string{"metrics", "logs", "traces"}
-
-// connectPipeline sets the outputs of the receivers and processors of a pipeline.
-func (c *otelcolConverter) connectPipeline(name, pipeline *yaml.Node) {
-	signal, _, _ := strings.Cut(name.Value, "/")
-	if !slices.Contains(signals, signal) {
-		c.addError(name, "the name of a pipeline must be metrics, logs or traces, optionally followed by /NAME")
-		return
-	}
-	c.checkKeys(pipeline, "receivers", "processors", "exporters")
-
-	listInstances := func(section, scope string) (list []*instance) {
-		references := listOf(get(pipeline, section))
-		if len(references) == 0 && section != "processors" {
-			c.addError(name, "the pipeline %s has no %s", name.Value, section)
-		}
-
-		for _, reference := range references {
-			if in := c.findInstance(section, reference, scope); slices.Contains(list, in) {
-				c.addError(reference, "the pipeline %s lists %s twice", name.Value, reference.Value)
-			} else if in != nil && !c.supportsSignal(in.kind, section, signal) {
-				c.addError(reference, "%s does not support %s; move it to another pipeline", reference.Value, signal)
-			} else if in != nil && in.kind != nopKind {
-				list = append(list, in)
-			}
-		}
-		return list
-	}
-
-	receivers := listInstances("receivers", "")
-	processors := listInstances("processors", name.Value)
-	next := listInstances("exporters", "")
-
-	for _, p := range slices.Backward(processors) {
-		p.outputs[signal] = next
-		next = []*instance{p}
-	}
-	for _, r := range receivers {
-		r.outputs[signal] = append(r.outputs[signal], next...)
-	}
-}
-
-// supportsSignal reports whether a kind may be in a section of a pipeline for a signal.
-func (c *otelcolConverter) supportsSignal(kind, section, signal string) bool {
-	if section != "receivers" {
-		i := slices.IndexFunc(c.available, func(k component.Kind) bool { return k.Name == kind })
-		return i < 0 || c.available[i].Signals == nil || slices.Contains(c.available[i].Signals, signal)
-	}
-
-	switch kind[strings.LastIndex(kind, ".")+1:] {
-	case "jaeger", "zipkin":
-		return signal == "traces"
-	case "filelog", "fluentforward", "spanlogs", "syslog", "tcplog":
-		return signal == "logs"
-	case "count", "host_info", "prometheus", "servicegraph", "spanmetrics":
-		return signal == "metrics"
-	}
-	return true
-}
-
-// listInputs returns the expressions for the outputs of the last instance of a path, with each
-// forward connector replaced by its own outputs.
-func (c *otelcolConverter) listInputs(signal string, path ...*instance) (inputs []string) {
-	for _, to := range path[len(path)-1].outputs[signal] {
-		switch {
-		case to.kind != forwardKind:
-			inputs = append(inputs, to.kind+"."+to.label+".input")
-		case slices.Contains(path, to) || len(to.outputs[signal]) == 0:
-			c.addError(to.id, "the connector %s must be the receiver of a pipeline for %s that does not lead back to it",
-				to.id.Value, signal)
-		default:
-			inputs = append(inputs, c.listInputs(signal, append(path, to)...)...)
-		}
-	}
-	return inputs
 }
 
 func (c *otelcolConverter) writeInstance(in *instance) {
@@ -287,7 +227,7 @@ func (c *otelcolConverter) noteExtensions(enabled *yaml.Node) {
 		"pprof":        "/debug/pprof",
 		"zpages":       "its own pages",
 	}
-	for _, id := range listOf(enabled) {
+	for _, id := range listReferences(enabled) {
 		if typ, _, _ := strings.Cut(id.Value, "/"); routes[typ] != "" {
 			c.addNote(id, "the extension %s is left out: divvy serves %s at --server.http.listen-addr",
 				id.Value, routes[typ])
