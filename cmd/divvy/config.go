@@ -25,6 +25,7 @@ type Config struct {
 	ShutdownDeadline time.Duration       // how long components may take to stop and drain
 
 	compat compatFlags
+	merged mergedConfig
 }
 
 // HTTPConfig holds the settings of the HTTP server.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 
@@ -22,29 +23,32 @@ import (
 func newConvertCommand(con console) *cobra.Command {
 	var format, output, report string
 	var bypass bool
+	var locations []string
 	cmd := &cobra.Command{
-		Use:   "convert [--source-format=prometheus|promtail|otelcol] [-o FILE] [FILE]",
+		Use:   "convert [--source-format=prometheus|promtail|otelcol] [-o FILE] [FILE...]",
 		Short: "Convert a configuration of Prometheus, Promtail or the OpenTelemetry Collector",
 		Long: "Write a configuration of Prometheus, its agent, Promtail or the OpenTelemetry Collector\n" +
 			"in divvy's language to standard output.\n" +
-			"Without a file, or with -, it reads standard input.\n" +
+			"Without a file, or with -, it reads standard input. Several files of the Collector are merged in order.\n" +
 			"Settings without an equivalent are listed on standard error, with their line numbers.\n" +
 			"If Prometheus or divvy's components would reject the configuration, the command fails and lists all errors.",
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) > 1 {
-				return fmt.Errorf("divvy convert takes one FILE, got %d; see divvy convert --help", len(args))
-			}
-			return nil
-		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkFormat(format); err != nil {
 				return err
 			}
 			if !cmd.Flags().Changed("source-format") {
-				format = "" // detect it from the file
+				format = "" // detect it from the files
 			}
 
-			from := sourceFile{format: format, name: append(args, "-")[0], bypass: bypass}
+			if len(args)+len(locations) == 0 {
+				args = []string{"-"}
+			}
+			name, merged, err := parseLocations(args, locations)
+			if err != nil {
+				return err
+			}
+
+			from := sourceFile{format: format, name: name, merged: merged, bypass: bypass}
 			return convertFile(from, output, report, con)
 		},
 	}
@@ -56,6 +60,7 @@ func newConvertCommand(con console) *cobra.Command {
 	fs.StringVarP(&output, "output", "o", "", "write the result into this file")
 	fs.StringVarP(&report, "report", "r", "", "also write the list of differences into this file")
 	fs.BoolVarP(&bypass, "bypass-errors", "b", false, "convert despite errors, omitting the invalid rules and blocks")
+	addConfigFlag(cmd, &locations)
 	return cmd
 }
 
@@ -75,9 +80,10 @@ func checkFormat(format string) error {
 	return nil
 }
 
-// A sourceFile is a file to convert.
+// A sourceFile is a file to convert, with those that are merged into it.
 type sourceFile struct {
 	format, name string
+	merged       mergedConfig
 	bypass       bool // continue despite errors
 }
 
@@ -86,30 +92,35 @@ type sourceFile struct {
 type convertedConfig struct {
 	convert.Result
 	name  string
-	texts map[string][]byte // the original file and the files that it includes, by name
+	texts map[string][]byte // the original files and the files that they include, by name
 }
 
 // convertFile converts a file ("-" for con.in) into the file output, or onto con.out.
 func convertFile(from sourceFile, output, report string, con console) error {
-	read := func() ([]byte, error) { return os.ReadFile(from.name) }
-	if from.name == "-" {
-		read = func() ([]byte, error) { return io.ReadAll(con.in) }
-	}
-	text, err := read()
-	if err != nil {
-		return fmt.Errorf("read configuration: %w", err)
-	}
-	if isSameFile(from.name, output) || isSameFile(from.name, report) {
-		return fmt.Errorf("the output would replace the input %s; write to another file", from.name)
+	files := map[string][]byte{}
+	for _, name := range from.merged.listNames(from.name) {
+		if isSameFile(name, output) || isSameFile(name, report) {
+			return fmt.Errorf("the output would replace the input %s; write to another file", name)
+		}
+
+		content, err := from.readPart(name, con.in)
+		if err != nil {
+			return fmt.Errorf("read configuration: %w", err)
+		}
+		files[name] = content
 	}
 
-	from.format = cmp.Or(from.format, convert.Format(text))
-	f, err := from.convert(text)
+	from.format = cmp.Or(from.format, detectFormat(from.name, files))
+	if count := len(from.merged.overlays) + 1; count > 1 && from.format != "otelcol" {
+		return fmt.Errorf("divvy convert takes one FILE, got %d; only files of the format otelcol are merged", count)
+	}
+
+	f, err := from.convert(files)
 	if err != nil {
 		if report != "" {
 			_ = os.WriteFile(report, []byte(err.Error()+"\n"), 0o600) // the command fails in any case
 		}
-		return reportErrors(con, from.name, nil, err)
+		return reportErrors(con, from.merged.describe(from.name), nil, err)
 	}
 
 	f.writeNotes(con.err)
@@ -131,6 +142,27 @@ func convertFile(from sourceFile, output, report string, con console) error {
 	return os.WriteFile(output, f.Text, 0o600) // it may contain passwords
 }
 
+// readPart returns the content of one part of the configuration. The name "-" stands for stdin.
+func (s sourceFile) readPart(name string, stdin io.Reader) ([]byte, error) {
+	if content, isInline := s.merged.inline[name]; isInline {
+		return content, nil
+	}
+	if name == "-" {
+		return io.ReadAll(stdin)
+	}
+	return os.ReadFile(name)
+}
+
+// detectFormat returns "otelcol" if any of the files has that format, or else the format of the first.
+func detectFormat(first string, files map[string][]byte) string {
+	for _, content := range files {
+		if convert.Format(content) == "otelcol" {
+			return "otelcol"
+		}
+	}
+	return convert.Format(files[first])
+}
+
 func isSameFile(a, b string) bool {
 	if a == "-" {
 		a = os.Stdin.Name()
@@ -147,24 +179,34 @@ func isSameFile(a, b string) bool {
 // writeNotes lists the differences between the original and the converted configuration.
 func (c *convertedConfig) writeNotes(w io.Writer) {
 	for _, n := range c.Notes {
-		fmt.Fprintf(w, "%s, %s\n", c.name, n)
+		fmt.Fprintf(w, "%s, %s\n", c.nameFileOf(n), n)
 	}
 }
 
-// convert decodes and converts the content of the file. An invalid configuration is an error,
+// nameFileOf returns the name of the file that a note refers to.
+func (c *convertedConfig) nameFileOf(n convert.Note) string { return cmp.Or(n.File, c.name) }
+
+// convert decodes and converts the content of the files. An invalid configuration is an error,
 // unless s.bypass allows omitting the invalid parts.
-func (s sourceFile) convert(encoded []byte) (*convertedConfig, error) {
-	plain, err := text.Decode(encoded)
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", s.name, err)
+func (s sourceFile) convert(files map[string][]byte) (*convertedConfig, error) {
+	f := &convertedConfig{name: s.name, texts: map[string][]byte{}}
+	for _, name := range s.merged.listNames(s.name) {
+		plain, err := text.Decode(files[name])
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", name, err)
+		}
+		f.texts[name] = plain
 	}
+
 	dir, err := os.Getwd()
 	if err != nil {
 		return nil, fmt.Errorf("find the base directory for relative paths in %s: %w", s.name, err)
 	}
 
-	f := &convertedConfig{name: s.name, texts: map[string][]byte{s.name: plain}}
-	from := convert.Source{Text: plain, Name: s.name, Dir: dir, Files: f.readGlob}
+	from := convert.Source{Text: f.texts[s.name], Name: s.name, Dir: dir, Files: f.readGlob}
+	for _, name := range s.merged.overlays {
+		from.Overlays = append(from.Overlays, convert.File{Name: name, Text: f.texts[name]})
+	}
 
 	var original diag.Diagnostics
 	for tries := 0; ; tries++ { // omitting one part can invalidate another
@@ -174,7 +216,7 @@ func (s sourceFile) convert(encoded []byte) (*convertedConfig, error) {
 		case err == nil:
 			diags = f.findErrors()
 		case diags == nil:
-			return nil, fmt.Errorf("convert %s: %w", s.name, err)
+			return nil, fmt.Errorf("convert %s: %w", s.merged.describe(s.name), err)
 		}
 		if len(diags) == 0 {
 			return f, nil
@@ -182,7 +224,10 @@ func (s sourceFile) convert(encoded []byte) (*convertedConfig, error) {
 
 		if tries == 0 {
 			original = diags
+		} else if err != nil { // the omissions have left nothing to run
+			original = append(original, diags...)
 		}
+
 		if err != nil || !s.bypass || tries == 100 {
 			return nil, &pipeline.Problems{Diagnostics: original, Sources: f.texts}
 		}
@@ -238,29 +283,44 @@ func (c *Config) readConfig(path string) (map[string][]byte, *convertedConfig, e
 	return c.convertSnapshot(path, c.readSnapshot(path))
 }
 
-// readSnapshot reads the files of the configuration at path.
+// readSnapshot reads the files of the configuration at path, and those that are merged into it.
 func (c *Config) readSnapshot(path string) snapshot {
-	stat, err := statSource(path)
-	if err != nil {
-		return snapshot{err: err}
+	s := snapshot{files: map[string][]byte{}}
+	for _, name := range c.merged.listNames(path) {
+		files, err := c.readPart(name)
+		maps.Copy(s.files, files)
+		s.err = cmp.Or(s.err, err)
 	}
-	if stat.IsDir() && c.compat.needsConversion() {
-		err := fmt.Errorf("--config.format=%s needs a file, not a directory: %s", c.compat.format, filepath.Clean(path))
-		return snapshot{err: err}
+	return s
+}
+
+// readPart returns the files of one part of the configuration.
+func (c *Config) readPart(name string) (map[string][]byte, error) {
+	if content, isInline := c.merged.inline[name]; isInline {
+		return map[string][]byte{name: content}, nil
 	}
 
-	files, err := readSources(path)
-	return snapshot{files: files, err: err}
+	stat, err := statSource(name)
+	if err != nil {
+		return nil, err
+	}
+	if stat.IsDir() && c.compat.needsConversion() {
+		return nil, fmt.Errorf("--config.format=%s needs a file, not a directory: %s", c.compat.format, filepath.Clean(name))
+	}
+	return readSources(name)
 }
 
 // convertSnapshot is readConfig for files that have been read already.
 func (c *Config) convertSnapshot(path string, s snapshot) (map[string][]byte, *convertedConfig, error) {
-	if err := s.validate(); err != nil || !c.compat.needsConversion() {
-		return s.files, nil, err
+	if err := s.validate(); err != nil {
+		return nil, nil, err
+	}
+	if !c.compat.needsConversion() {
+		return s.files, nil, nil
 	}
 
-	source := sourceFile{format: c.compat.format, name: path, bypass: c.compat.bypass}
-	f, err := source.convert(s.files[path])
+	source := sourceFile{format: c.compat.format, name: path, merged: c.merged, bypass: c.compat.bypass}
+	f, err := source.convert(s.files)
 	if err != nil {
 		return nil, nil, err
 	}

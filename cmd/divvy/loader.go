@@ -64,7 +64,8 @@ func (l *configLoader) load(read func() snapshot) (err error) {
 	}
 	if from != nil {
 		for _, n := range from.Notes {
-			l.log.Warn("the configuration was converted with a difference", "line", n.Line, "difference", n.Text)
+			l.log.Warn("the configuration was converted with a difference",
+				"file", from.nameFileOf(n), "line", n.Line, "difference", n.Text)
 		}
 	}
 

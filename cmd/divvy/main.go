@@ -113,13 +113,18 @@ func newVersionCommand(con console) *cobra.Command {
 	}
 }
 
-// explainFlagError adds a remedy for the flag with which Prometheus and Promtail name their configuration.
+// explainFlagError adds a remedy for flags of Prometheus, Promtail and the Collector.
 func explainFlagError(_ *cobra.Command, err error) error {
-	if !strings.Contains(err.Error(), "config.file") {
-		return err
+	switch text := err.Error(); {
+	case strings.Contains(text, "config.file"):
+		return fmt.Errorf("%w; the configuration is an argument: divvy run FILE, "+
+			"with --config.format=prometheus, promtail or otelcol for their YAML", err)
+	case text == "unknown flag: --set":
+		return fmt.Errorf("%w; in place of --set=a.b=value, write --config='yaml:a::b: value'", err)
+	case text == "unknown flag: --feature-gates":
+		return fmt.Errorf("%w; divvy does not have the Collector's feature gates, so remove the flag", err)
 	}
-	return fmt.Errorf("%w; the configuration is an argument: divvy run FILE, "+
-		"with --config.format=prometheus, promtail or otelcol for their YAML", err)
+	return err
 }
 
 // newToolsCommand names the replacement of alloy tools, which reads a format that divvy does not write.

@@ -17,14 +17,20 @@ import (
 // newRunCommand returns divvy run.
 func newRunCommand(con console) *cobra.Command {
 	cfg := DefaultConfig()
+	var locations []string
 	cmd := &cobra.Command{
-		Use:   "run [flags] PATH",
+		Use:   "run [flags] PATH...",
 		Short: "Run a configuration",
 		Long: "Run the configuration in PATH: a file, or a directory whose *.alloy files are read together.\n" +
-			"SIGHUP reads it again. SIGINT and SIGTERM stop; a second one stops at once.",
-		Args:              requireOnePath,
+			mergeHelp +
+			"SIGHUP reads the configuration again. SIGINT and SIGTERM stop; a second one stops at once.",
 		ValidArgsFunction: completeConfig,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			path, err := cfg.selectConfig(cmd, args, locations)
+			if err != nil {
+				return err
+			}
+
 			if !cmd.Flags().Changed("config.watch") {
 				watch, err := parseWatchVariable(os.Getenv(watchVariable))
 				if err != nil {
@@ -33,10 +39,11 @@ func newRunCommand(con console) *cobra.Command {
 				cfg.WatchConfig = watch
 			}
 
-			return run(cmd.Context(), cfg, args[0], con)
+			return run(cmd.Context(), cfg, path, con)
 		},
 	}
 	cfg.RegisterFlags(cmd.Flags())
+	addConfigFlag(cmd, &locations)
 	return cmd
 }
 
@@ -79,7 +86,7 @@ func run(ctx context.Context, cfg Config, path string, con console) error {
 		if len(extractDiagnostics(err)) == 0 {
 			return err
 		}
-		fmt.Fprintf(con.err, "%s\ndivvy has not started: %s has %s.\n", err, path, formatErrorCount(err))
+		fmt.Fprintf(con.err, "%s\ndivvy has not started: %s has %s.\n", err, cfg.merged.describe(path), formatErrorCount(err))
 		return errReported
 	}
 

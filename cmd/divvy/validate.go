@@ -14,28 +14,35 @@ import (
 func newValidateCommand(con console) *cobra.Command {
 	cfg := DefaultConfig()
 	var asJSON bool
+	var locations []string
 	cmd := &cobra.Command{
-		Use:   "validate [flags] PATH",
+		Use:   "validate [flags] PATH...",
 		Short: "Check a configuration for errors",
 		Long: "Check the configuration in PATH, a file or a directory of *.alloy files, without running it.\n" +
+			mergeHelp +
 			"Every error is shown with its line; the exit code is then 1.\n" +
 			"Files, modules and environment variables that are missing here may exist where divvy runs;\n" +
 			"they cause warnings, and the exit code stays 0.",
-		Args:              requireOnePath,
 		ValidArgsFunction: completeConfig,
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			path, err := cfg.selectConfig(cmd, args, locations)
+			if err != nil {
+				return err
+			}
 			if err := cfg.compat.validate(); err != nil {
 				return err
 			}
+
 			if asJSON {
-				return validateAsJSON(args[0], cfg, con)
+				return validateAsJSON(path, cfg, con)
 			}
-			return validate(args[0], cfg, con)
+			return validate(path, cfg, con)
 		},
 	}
 
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the errors and warnings as JSON")
 	addLanguageFlags(cmd, &cfg)
+	addConfigFlag(cmd, &locations)
 	return cmd
 }
 
@@ -58,9 +65,10 @@ func describeLanguage(path string, cfg Config) pipeline.Config {
 
 // validate checks the configuration at path.
 func validate(path string, cfg Config, con console) error {
+	name := cfg.merged.describe(path)
 	sources, from, err := cfg.readConfig(path)
 	if err != nil {
-		return reportErrors(con, path, nil, err)
+		return reportErrors(con, name, nil, err)
 	}
 	if from != nil {
 		from.writeNotes(con.err)
@@ -68,16 +76,16 @@ func validate(path string, cfg Config, con console) error {
 
 	warnings, err := pipeline.Check(describeLanguage(path, cfg), sources)
 	if err != nil {
-		return reportErrors(con, path, sources, from.mapErrorPositions(err))
+		return reportErrors(con, name, sources, from.mapErrorPositions(err))
 	}
 
 	if warnings != nil {
 		fmt.Fprintln(con.err, renderErrors(sources, from.mapErrorPositions(warnings)))
 		fmt.Fprintf(con.out, "%s is valid. The warnings above say what cannot be checked here, or is probably wrong.\n",
-			path)
+			name)
 		return nil
 	}
 
-	fmt.Fprintf(con.out, "%s is valid.\n", path)
+	fmt.Fprintf(con.out, "%s is valid.\n", name)
 	return nil
 }

@@ -126,16 +126,24 @@ func (w configWatcher) awaitSettled(ctx context.Context, s snapshot) bool {
 
 // watchConfig reloads the configuration after each change of its files, until ctx is done.
 func (c *Collector) watchConfig(ctx context.Context) {
-	cfg := local.Config{Path: c.path, Every: watchInterval, Log: c.log}
-	info, err := os.Stat(c.path)
-	switch {
-	case err != nil: // the file is being replaced
-	case info.IsDir():
-		cfg.Path = ""
-		cfg.Patterns = []string{filepath.Join(escapeGlob(c.path), "*.alloy")}
-	case !info.Mode().IsRegular():
-		c.log.Warn("--config.watch has no effect, because the configuration is not in a regular file", "path", c.path)
-		return
+	cfg := local.Config{Every: watchInterval, Log: c.log}
+	for _, path := range c.cfg.merged.listNames(c.path) {
+		if _, isInline := c.cfg.merged.inline[path]; isInline {
+			continue
+		}
+
+		info, err := os.Stat(path) // it fails while the file is being replaced
+		switch {
+		case err == nil && info.IsDir():
+			cfg.Patterns = append(cfg.Patterns, filepath.Join(escapeGlob(path), "*.alloy"))
+		case err == nil && !info.Mode().IsRegular():
+			c.log.Warn("--config.watch has no effect, because the configuration is not in a regular file", "path", path)
+			return
+		case cfg.Path == "":
+			cfg.Path = path
+		default:
+			cfg.Patterns = append(cfg.Patterns, escapeGlob(path))
+		}
 	}
 
 	watcher := configWatcher{read: c.loader.readSnapshot, attempted: c.loader.lastAttempt, reload: c.reloadSnapshot}

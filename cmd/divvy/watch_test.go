@@ -6,9 +6,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 func TestWatcherLoadsOnlySettledFiles(t *testing.T) {
@@ -100,5 +104,37 @@ func TestInvalidWatchVariableIsAnError(t *testing.T) {
 	_, err := parseWatchVariable("yes")
 	if err == nil || !strings.Contains(err.Error(), watchVariable) {
 		t.Errorf("got %v; want an error that names the variable", err)
+	}
+}
+
+func TestWatchReloadsAMergedFile(t *testing.T) {
+	overlay := filepath.Join(t.TempDir(), "site.yaml")
+	setLevel := func(level string) {
+		t.Helper()
+		if err := os.WriteFile(overlay, []byte("service::telemetry::logs::level: "+level), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	setLevel("info")
+
+	const base = `{receivers: {nop: }, exporters: {debug: },
+  service: {telemetry: {metrics: {level: none}}, pipelines: {logs: {receivers: [nop], exporters: [debug]}}}}`
+	c := startCollector(t, base, func(cfg *Config) {
+		cfg.compat.format = "otelcol"
+		cfg.Stability = component.Experimental
+		cfg.merged.overlays = []string{overlay}
+	})
+
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer cancel()
+	watching.Go(func() { c.watchConfig(ctx) })
+
+	setLevel("error")
+	for !strings.Contains(string(c.loader.loadedSources()[c.configPath()]), `level = "error"`) {
+		if !backoff.Sleep(ctx, 20*time.Millisecond) {
+			t.Fatal("the change was not loaded")
+		}
 	}
 }

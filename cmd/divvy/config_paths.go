@@ -1,0 +1,97 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// A mergedConfig describes the parts of a Collector's configuration that a single path cannot. Its
+// zero value describes a configuration that is only that path.
+type mergedConfig struct {
+	overlays []string          // names of the parts after the first, in order
+	inline   map[string][]byte // content of the parts that are not files, by name
+}
+
+// listNames returns the names of all parts, given that of the first.
+func (m mergedConfig) listNames(first string) []string {
+	return append([]string{first}, m.overlays...)
+}
+
+// describe returns the name of the whole configuration for messages.
+func (m mergedConfig) describe(first string) string {
+	return strings.Join(m.listNames(first), " + ")
+}
+
+// mergeHelp is the help text of the commands that call selectConfig.
+const mergeHelp = "Several files of the OpenTelemetry Collector are merged in order. Name them with --config,\n" +
+	"or as arguments with --config.format=otelcol.\n"
+
+// addConfigFlag adds the flag with which the Collector names its configuration.
+func addConfigFlag(cmd *cobra.Command, locations *[]string) {
+	cmd.Flags().StringArrayVar(locations, "config", nil,
+		"`location` of a Collector's configuration: PATH, file:PATH, env:VARIABLE or yaml:TEXT; repeat it to merge several")
+}
+
+// locationScheme matches the scheme of a location. As in the Collector, a single letter is a drive.
+var locationScheme = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+.-]+):`)
+
+// parseLocations returns the name of the first part of a configuration, and its other parts. They
+// are given either as paths or as values of --config; one of the two must not be empty.
+func parseLocations(paths, locations []string) (first string, m mergedConfig, err error) {
+	if len(paths) > 0 && len(locations) > 0 {
+		return "", m, errors.New("the order of the files is ambiguous; name all of them with --config, or none")
+	}
+
+	names := paths
+	m.inline = map[string][]byte{}
+	for i, location := range locations {
+		prefix := locationScheme.FindString(location)
+		name := strings.TrimPrefix(location, prefix)
+
+		switch prefix {
+		case "", "file:":
+		case "env:":
+			m.inline[location] = []byte(os.Getenv(name))
+			name = location
+		case "yaml:":
+			text := name
+			name = fmt.Sprintf("--config #%d", i+1) // the text may contain a password
+			m.inline[name] = []byte(text)
+		default:
+			return "", m, fmt.Errorf("--config does not support the scheme %q; use a path, file:, env: or yaml:", prefix)
+		}
+		names = append(names, name)
+	}
+
+	m.overlays = names[1:]
+	return names[0], m, nil
+}
+
+// selectConfig records in c the configuration that the command line names, and returns the name of
+// its first part. --config implies the format otelcol, unless it names a file in divvy's language.
+func (c *Config) selectConfig(cmd *cobra.Command, paths, locations []string) (path string, err error) {
+	if len(paths)+len(locations) == 0 {
+		return "", requireOnePath(cmd, paths)
+	}
+
+	path, c.merged, err = parseLocations(paths, locations)
+	if err != nil {
+		return "", err
+	}
+
+	hasDefaultFormat := !cmd.Flags().Changed("config.format")
+	if len(locations) > 0 && hasDefaultFormat && !strings.HasSuffix(path, ".alloy") {
+		c.compat.format = "otelcol"
+	}
+
+	if count := len(c.merged.overlays) + 1; count > 1 && c.compat.format != "otelcol" {
+		return "", fmt.Errorf("%s takes exactly one PATH, got %d; only --config.format=otelcol merges several files",
+			cmd.CommandPath(), count)
+	}
+	return path, nil
+}
