@@ -3,7 +3,6 @@ package convert
 import (
 	"cmp"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -41,11 +40,15 @@ func Collector(from Source, kinds []component.Kind) (Result, error) {
 	}
 
 	service := getService(root)
-	c.writeLogging(get(service, "telemetry"))
+	telemetry := get(service, "telemetry")
+	c.checkKeys(telemetry, "logs", "metrics")
+	c.writeLogging(get(telemetry, "logs"))
+
 	for i := 0; i < len(c.instances); i++ { // a reference to an extension appends it
 		c.writeInstance(c.instances[i])
 	}
-	c.noteExtensions(get(service, "extensions"))
+	c.writeExtensions(get(service, "extensions"))
+	c.writeOwnMetrics(get(telemetry, "metrics"))
 	c.writeFiles()
 
 	result, err := c.finish()
@@ -109,6 +112,7 @@ var collectorKinds = map[string]string{
 	"extension.basicauth":            "otelcol.auth.basic",
 	"extension.bearertokenauth":      "otelcol.auth.bearer",
 	"extension.headerssetter":        "otelcol.auth.headers",
+	"extension.healthcheckv2":        healthCheckKind,
 	"extension.oauth2client":         "otelcol.auth.oauth2",
 	"extension.sigv4auth":            "otelcol.auth.sigv4",
 	"extension.filestorage":          "otelcol.storage.file",
@@ -218,40 +222,4 @@ func (c *otelcolConverter) writeInstance(in *instance) {
 		c.out.WriteString("}\n")
 	}
 	c.out.WriteString("}\n\n")
-}
-
-// noteExtensions reports the enabled extensions to which no component refers.
-func (c *otelcolConverter) noteExtensions(enabled *yaml.Node) {
-	routes := map[string]string{
-		"health_check": "/-/ready and /-/healthy",
-		"pprof":        "/debug/pprof",
-		"zpages":       "its own pages",
-	}
-	for _, id := range listReferences(enabled) {
-		if typ, _, _ := strings.Cut(id.Value, "/"); routes[typ] != "" {
-			c.addNote(id, "the extension %s is left out: divvy serves %s at --server.http.listen-addr",
-				id.Value, routes[typ])
-		} else if c.byKey["extensions "+id.Value+" "] == nil {
-			c.addNote(id, "the extension %s is left out: no component uses it", id.Value)
-		}
-	}
-}
-
-// writeLogging converts the Collector's own telemetry. Only the log level is kept.
-func (c *otelcolConverter) writeLogging(telemetry *yaml.Node) {
-	for key := range mappingPairs(telemetry) {
-		if key.Value != "logs" {
-			c.addNote(key, "telemetry > %s is left out: divvy serves its own metrics at /metrics of "+
-				"--server.http.listen-addr, not on port 8888", key.Value)
-		}
-	}
-
-	c.checkKeys(get(telemetry, "logs"), "level")
-	if level := get(get(telemetry, "logs"), "level"); level != nil {
-		value := strconv.Quote(strings.ToLower(level.Value))
-		if strings.Contains(level.Value, "$") {
-			value = "string.to_lower(" + c.quote(level.Value) + ")"
-		}
-		fmt.Fprintf(&c.out, "%slogging {\nlevel = %s\n}\n\n", c.markOrigin(level), value)
-	}
 }

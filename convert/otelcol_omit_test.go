@@ -18,7 +18,7 @@ service:
 `
 
 var (
-	componentHeader = regexp.MustCompile(`(?m)^otelcol\.(\S+) "`)
+	componentHeader = regexp.MustCompile(`(?m)^otelcol\.((?:receiver|processor|connector|exporter)\.\S+) "`)
 	missingRemedy   = regexp.MustCompile(`; remove it, or keep it in a Collector that exchanges OTLP with divvy`)
 )
 
