@@ -94,17 +94,17 @@ const (
 	scrapeKind      = "otelcol.receiver.prometheus"
 	remoteWriteKind = "otelcol.exporter.prometheus"
 	nopKind         = "nop"
-	transformKind   = "otelcol.processor.transform"
+	filterKind      = "otelcol.processor.filter"
 )
 
 // collectorKinds are the types with another name. Underscores in a type are ignored.
 var collectorKinds = map[string]string{
 	"receiver.nop":                   nopKind,
-	"processor.resource":             transformKind,
+	"exporter.nop":                   filterKind, // see writeDiscard
 	"exporter.logging":               "otelcol.exporter.debug",
 	"exporter.otlpgrpc":              "otelcol.exporter.otlp",
 	"exporter.prometheusremotewrite": remoteWriteKind,
-	"exporter.prometheus":            "", // it serves a scrape endpoint, unlike divvy's
+	"exporter.prometheus":            "otelcol.exporter.prometheus_server",
 	"exporter.loki":                  "", // these two use the network, unlike divvy's
 	"receiver.loki":                  "",
 	"connector.forward":              forwardKind,
@@ -120,10 +120,9 @@ var collectorKinds = map[string]string{
 
 // replacements suggests alternatives to common components that divvy lacks.
 var replacements = map[string]string{
-	"receivers hostmetrics":  "convert without it, and scrape prometheus.exporter.unix, whose metrics have other names",
-	"receivers kubeletstats": "scrape the kubelet with the receiver prometheus, which gives other metrics",
-	"exporters prometheus":   "send the metrics with prometheusremotewrite or otlphttp",
-	"exporters nop":          "use the exporter debug, or remove the pipeline",
+	"receivers k8sevents":    "watch the events with the receiver k8sobjects",
+	"processors spanmetrics": "use the connector spanmetrics",
+	"exporters jaeger":       "send the traces to Jaeger with the exporter otlp",
 	"exporters loki":         "send the logs to Loki's path /otlp with otlphttp",
 }
 
@@ -180,6 +179,9 @@ func (c *otelcolConverter) findInstance(section string, reference *yaml.Node, sc
 			"remove it, or keep it in a Collector that exchanges OTLP with divvy")
 		c.addError(reference, "divvy has no %s %s; %s", strings.TrimSuffix(section, "s"), typ, remedy)
 	default:
+		if typ == "nop" {
+			name = "nop_" + name
+		}
 		in.label = c.allocateLabel(in.kind, cmp.Or(strings.Trim(scope+"_"+name, "_"), "default"))
 		c.byKey[key] = in
 		c.instances = append(c.instances, in)
@@ -196,9 +198,16 @@ func (c *otelcolConverter) writeInstance(in *instance) {
 	case remoteWriteKind:
 		c.writeRemoteWrite(in)
 		return
+	case filterKind:
+		if strings.HasPrefix(in.id.Value, "nop") {
+			c.writeDiscard(in)
+			return
+		}
 	case scrapeKind:
 		c.writeScrapes(in)
 		settings = withoutKeys(settings, "config")
+	case "otelcol.receiver.hostmetrics":
+		settings = enableScrapers(settings)
 	}
 
 	if strings.HasPrefix(in.kind, "otelcol.connector.") && len(in.outputs) == 0 {
@@ -206,11 +215,7 @@ func (c *otelcolConverter) writeInstance(in *instance) {
 	}
 
 	fmt.Fprintf(&c.out, "%s%s %q {\n", c.markOrigin(in.id), in.kind, in.label)
-	if in.kind == transformKind && strings.HasPrefix(in.id.Value, "resource") {
-		c.writeResourceActions(in)
-	} else {
-		c.writeSettings(settings, c.kinds[in.kind], strings.TrimPrefix(in.kind, "otelcol."))
-	}
+	c.writeSettings(settings, c.kinds[in.kind], strings.TrimPrefix(in.kind, "otelcol."))
 
 	if fieldsOf(c.kinds[in.kind])["output"].block {
 		c.out.WriteString(c.markOrigin(in.id) + "output {\n")
@@ -222,4 +227,55 @@ func (c *otelcolConverter) writeInstance(in *instance) {
 		c.out.WriteString("}\n")
 	}
 	c.out.WriteString("}\n\n")
+}
+
+// enableScrapers returns the settings of the receiver hostmetrics with an empty mapping for each
+// scraper without a value, such as "cpu:".
+func enableScrapers(settings *yaml.Node) *yaml.Node {
+	scrapers := get(settings, "scrapers")
+	if scrapers == nil || scrapers.Kind != yaml.MappingNode {
+		return settings
+	}
+
+	enabled := onlyKeys(scrapers)
+	for name, scraper := range mappingPairs(scrapers) {
+		if scraper.Tag == "!!null" {
+			scraper = onlyKeys(name)
+		}
+		enabled.Content = append(enabled.Content, name, scraper)
+	}
+	return withSetting(settings, "scrapers", enabled)
+}
+
+// discardTemplate is the text for the exporter nop. Its arguments are the two labels.
+const discardTemplate = `// This filter drops all data, as the Collector's exporter nop does.
+otelcol.processor.filter %[1]q {
+metrics {
+metric = ["true"]
+}
+
+logs {
+log_record = ["true"]
+}
+
+traces {
+span = ["true"]
+}
+
+output {
+metrics = [otelcol.exporter.debug.%[2]s.input]
+logs = [otelcol.exporter.debug.%[2]s.input]
+traces = [otelcol.exporter.debug.%[2]s.input]
+}
+}
+
+otelcol.exporter.debug %[2]q { }
+
+`
+
+// writeDiscard writes the exporter nop as a filter that drops everything. An empty output would not
+// do, because a component rejects the signals for which it has no output.
+func (c *otelcolConverter) writeDiscard(in *instance) {
+	c.out.WriteString(c.markOrigin(in.id))
+	fmt.Fprintf(&c.out, discardTemplate, in.label, c.allocateLabel("otelcol.exporter.debug", in.label))
 }

@@ -103,10 +103,12 @@ func (c *otelcolConverter) supportsSignal(kind, section, signal string) bool {
 	switch kind[strings.LastIndex(kind, ".")+1:] {
 	case "jaeger", "zipkin":
 		return signal == "traces"
-	case "filelog", "fluentforward", "spanlogs", "syslog", "tcplog":
+	case "filelog", "fluentforward", "journald", "k8sobjects", "spanlogs", "syslog", "tcplog":
 		return signal == "logs"
-	case "count", "host_info", "prometheus", "servicegraph", "spanmetrics":
+	case "count", "host_info", "hostmetrics", "kubeletstats", "prometheus", "servicegraph", "spanmetrics":
 		return signal == "metrics"
+	case "k8s_cluster":
+		return signal != "traces"
 	}
 	return true
 }
