@@ -61,8 +61,8 @@ func getService(root *yaml.Node) *yaml.Node { return cmp.Or(get(root, "service")
 
 // checkSections reports errors in the two outermost levels of the configuration.
 func (c *otelcolConverter) checkSections() {
-	c.checkKeys(c.root, "receivers", "processors", "exporters", "connectors", "extensions", "service")
-	c.checkKeys(get(c.root, "service"), "pipelines", "extensions", "telemetry")
+	c.checkSettings(c.root, "configuration", "receivers", "processors", "exporters", "connectors", "extensions", "service")
+	c.checkSettings(get(c.root, "service"), "service", "pipelines", "extensions", "telemetry")
 	c.checkKind(c.root, yaml.MappingNode, "receivers", "processors", "exporters", "connectors", "extensions")
 	c.checkKind(get(c.root, "service"), yaml.MappingNode, "telemetry")
 
@@ -94,19 +94,17 @@ const (
 	scrapeKind      = "otelcol.receiver.prometheus"
 	remoteWriteKind = "otelcol.exporter.prometheus"
 	nopKind         = "nop"
-	filterKind      = "otelcol.processor.filter"
 )
 
 // collectorKinds are the types with another name. Underscores in a type are ignored.
 var collectorKinds = map[string]string{
 	"receiver.nop":                   nopKind,
-	"exporter.nop":                   filterKind, // see writeDiscard
 	"exporter.logging":               "otelcol.exporter.debug",
 	"exporter.otlpgrpc":              "otelcol.exporter.otlp",
 	"exporter.prometheusremotewrite": remoteWriteKind,
 	"exporter.prometheus":            "otelcol.exporter.prometheus_server",
-	"exporter.loki":                  "", // these two use the network, unlike divvy's
-	"receiver.loki":                  "",
+	"exporter.loki":                  lokiKind,
+	"receiver.loki":                  "", // it uses the network, unlike divvy's
 	"connector.forward":              forwardKind,
 	"connector.grafanacloud":         "otelcol.connector.host_info",
 	"extension.basicauth":            "otelcol.auth.basic",
@@ -123,7 +121,6 @@ var replacements = map[string]string{
 	"receivers k8sevents":    "watch the events with the receiver k8sobjects",
 	"processors spanmetrics": "use the connector spanmetrics",
 	"exporters jaeger":       "send the traces to Jaeger with the exporter otlp",
-	"exporters loki":         "send the logs to Loki's path /otlp with otlphttp",
 }
 
 // findKind returns the kind for a type in a section such as "receivers", or "".
@@ -179,9 +176,6 @@ func (c *otelcolConverter) findInstance(section string, reference *yaml.Node, sc
 			"remove it, or keep it in a Collector that exchanges OTLP with divvy")
 		c.addError(reference, "divvy has no %s %s; %s", strings.TrimSuffix(section, "s"), typ, remedy)
 	default:
-		if typ == "nop" {
-			name = "nop_" + name
-		}
 		in.label = c.allocateLabel(in.kind, cmp.Or(strings.Trim(scope+"_"+name, "_"), "default"))
 		c.byKey[key] = in
 		c.instances = append(c.instances, in)
@@ -198,11 +192,9 @@ func (c *otelcolConverter) writeInstance(in *instance) {
 	case remoteWriteKind:
 		c.writeRemoteWrite(in)
 		return
-	case filterKind:
-		if strings.HasPrefix(in.id.Value, "nop") {
-			c.writeDiscard(in)
-			return
-		}
+	case lokiKind:
+		c.writeLoki(in)
+		return
 	case scrapeKind:
 		c.writeScrapes(in)
 		settings = withoutKeys(settings, "config")
@@ -245,37 +237,4 @@ func enableScrapers(settings *yaml.Node) *yaml.Node {
 		enabled.Content = append(enabled.Content, name, scraper)
 	}
 	return withSetting(settings, "scrapers", enabled)
-}
-
-// discardTemplate is the text for the exporter nop. Its arguments are the two labels.
-const discardTemplate = `// This filter drops all data, as the Collector's exporter nop does.
-otelcol.processor.filter %[1]q {
-metrics {
-metric = ["true"]
-}
-
-logs {
-log_record = ["true"]
-}
-
-traces {
-span = ["true"]
-}
-
-output {
-metrics = [otelcol.exporter.debug.%[2]s.input]
-logs = [otelcol.exporter.debug.%[2]s.input]
-traces = [otelcol.exporter.debug.%[2]s.input]
-}
-}
-
-otelcol.exporter.debug %[2]q { }
-
-`
-
-// writeDiscard writes the exporter nop as a filter that drops everything. An empty output would not
-// do, because a component rejects the signals for which it has no output.
-func (c *otelcolConverter) writeDiscard(in *instance) {
-	c.out.WriteString(c.markOrigin(in.id))
-	fmt.Fprintf(&c.out, discardTemplate, in.label, c.allocateLabel("otelcol.exporter.debug", in.label))
 }

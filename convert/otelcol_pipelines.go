@@ -54,7 +54,7 @@ func (c *otelcolConverter) connectPipeline(p *collectorPipeline) {
 		c.addError(p.name, "the name of a pipeline must be metrics, logs or traces, optionally followed by /NAME")
 		return
 	}
-	c.checkKeys(p.settings, pipelineSections...)
+	c.checkSettings(p.settings, "pipeline", pipelineSections...)
 
 	receivers := c.listInstances(p, "receivers")
 	processors := c.listInstances(p, "processors")

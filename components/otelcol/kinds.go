@@ -88,6 +88,7 @@ func listCollectorKinds() []*kind {
 			check:    checkKafkaSignals,
 		},
 		{name: "otelcol.exporter.loadbalancing", factory: adaptFactory(newBalancerFactory), isBalancer: true},
+		{name: "otelcol.exporter.nop", factory: otelexporter.Nop},
 		{name: "otelcol.exporter.otlp", factory: export.GRPC, hasQueue: true},
 		{name: "otelcol.exporter.otlphttp", factory: export.HTTP, hasQueue: true},
 		describePrometheusServer(),
