@@ -33,6 +33,12 @@ $(KUBESERVER)/%: e2e/kubeserver/go.mod e2e/kubeserver/%/main.go
 .cache/otelcol: bench/peers/otel/go.mod $(wildcard bench/peers/otel/*.go)
 	cd bench/peers/otel && $(BUILD_TARGET) .
 
+.cache/otelcol-contrib: e2e/otelcol/go.mod $(wildcard e2e/otelcol/*.go)
+	cd e2e/otelcol && $(BUILD_TARGET) .
+
+.cache/otelcol-loki: e2e/otelcol/loki/go.mod $(wildcard e2e/otelcol/loki/*.go)
+	cd e2e/otelcol/loki && $(BUILD_TARGET) .
+
 .cache/mongodb:
 	micromamba create -y -q -p '$(CURDIR)/$@' -c conda-forge mongodb
 
