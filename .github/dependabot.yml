@@ -35,6 +35,8 @@ updates:
       - /e2e/ckit
       - /e2e/cortex
       - /e2e/kubeserver
+      - /e2e/otelcol
+      - /e2e/otelcol/loki
       - /e2e/prometheus
       - /e2e/ui
       - /internal/dev/tools

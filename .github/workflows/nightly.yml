@@ -24,6 +24,7 @@ jobs:
           - seeds-cluster
           - seeds-data
           - cortex
+          - otelcol
           - debian
           - old-releases
           - soak-slots
