@@ -18,7 +18,7 @@ faro: .cache/ci .cache/faro build ## faro.receiver with Faro's web SDK in Chromi
 	@cd e2e/ui && $(TEST) -- . -count=1 -run Faro -binary=../../divvy -faro=../../.cache/faro
 
 lint-heavy: ## vet and staticcheck for the modules that build servers
-	@$(call LINT,e2e/kubeserver bench/peers/otel)
+	@$(call LINT,e2e/kubeserver e2e/otelcol e2e/otelcol/loki bench/peers/otel)
 
 race-rest: .cache/ci ## the race detector for the packages and tests that make race leaves out
 	@$(RACE) -run '$(LARGE)' $(RACED)
@@ -44,6 +44,9 @@ debian: package ## install the package on a bare Debian, and upgrade the first v
 
 LONG_E2E = DIVVY_LONG=1 $(E2E) -timeout 60m -alloy='$(abspath $(ALLOY))'
 
+otelcol: .cache/ci build .cache/otelcol-contrib .cache/otelcol-loki ## the same files and input in the real Collector and in divvy
+	@$(LONG_E2E) -run '^TestContribCollector'
+
 # These tests need the older releases.
 WITH_RELEASES = Upgrade|Rollback|Released|FirstVersion|UnreachableTargets
 
@@ -58,7 +61,7 @@ soak-slots: .cache/ci programs $(DEMO_PROGRAM) ## the tests that count slots, wi
 	@$(LONG_E2E) -run 'Kubernetes.*Slot' -at-once 8 -api-outage 2m
 
 soak: .cache/ci package programs .cache/otelcol ## make e2e with outages of ten minutes, and more kills and reloads
-	@$(LONG_E2E) -skip 'Slot|Kubernetes|Debian|$(WITH_RELEASES)' -image='$(IMAGE)' -at-once 8 -outage 10m -soak 10m -kills 50 -reloads 200
+	@$(LONG_E2E) -skip 'Slot|Kubernetes|Debian|ContribCollector|$(WITH_RELEASES)' -image='$(IMAGE)' -at-once 8 -outage 10m -soak 10m -kills 50 -reloads 200
 
 soak-kube: .cache/ci programs ## make kube with long faults
 	@$(LONG_E2E) -run Kubernetes -skip 'Slot|$(WITH_RELEASES)' -at-once 12 -long-trouble
