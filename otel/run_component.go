@@ -82,9 +82,10 @@ func (r *Runner) Run(ctx context.Context) error {
 	retry := backoff.Backoff{Min: listener.MinBackoff, Max: listener.MaxBackoff}
 	for ctx.Err() == nil {
 		b, changed := r.desired.Get()
-		next, err := replacer.StartNext(func() (lifecycle.Instance, error) { return r.startInstance(ctx, b) })
+		status := &lifecycle.Status{Report: r.cfg.Report}
+		next, err := replacer.StartNext(func() (lifecycle.Instance, error) { return r.startInstance(ctx, b, status) })
 		r.hasStarted.Store(true)
-		r.cfg.Report(err)
+		status.FinishStart(err)
 
 		var retryTimer <-chan time.Time
 		if err == nil {
@@ -110,10 +111,10 @@ func (r *Runner) Run(ctx context.Context) error {
 }
 
 // startInstance waits for the extensions of b, and then creates and starts its component.
-func (r *Runner) startInstance(ctx context.Context, b Blueprint) (lifecycle.Instance, error) {
+func (r *Runner) startInstance(ctx context.Context, b Blueprint, status *lifecycle.Status) (lifecycle.Instance, error) {
 	h := lifecycle.Host{
 		Extensions: map[component.ID]component.Component{},
-		OnStatus:   r.cfg.Report,
+		OnStatus:   status.Set,
 		Listeners:  &r.sockets,
 		Memory:     r.cfg.Memory,
 	}

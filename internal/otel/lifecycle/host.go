@@ -6,6 +6,7 @@ import (
 
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/component/componentstatus"
+	"go.opentelemetry.io/collector/pipeline"
 
 	"github.com/divvy-collector/divvy/internal/runtime/listener"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
@@ -27,6 +28,9 @@ func (h Host) Sockets() *listener.Sockets { return h.Listeners }
 
 // GetExtensions returns the extensions that the configuration names.
 func (h Host) GetExtensions() map[component.ID]component.Component { return h.Extensions }
+
+// GetExporters returns no exporters. The receiver k8s_cluster does not start without this method.
+func (Host) GetExporters() map[pipeline.Signal]map[component.ID]component.Component { return nil }
 
 // Report receives a change of the component's status.
 func (h Host) Report(e *componentstatus.Event) {
