@@ -132,7 +132,8 @@ func (k *kind) evaluateBlock(path []string, text string) (any, error) {
 	if _, sends := k.schema().typ.FieldByName("Output"); sends {
 		text += "\noutput {}"
 	}
-	if strings.HasPrefix(k.name, "otelcol.exporter.otlp") && (len(path) == 0 || path[0] != "client") {
+	needsClient := strings.HasPrefix(k.name, "otelcol.exporter.otlp") || k.name == "otelcol.exporter.zipkin"
+	if needsClient && (len(path) == 0 || path[0] != "client") {
 		text += "\nclient {}"
 	}
 	file, err := parser.ParseFile("test", []byte(text))

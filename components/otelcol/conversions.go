@@ -23,6 +23,14 @@ func requirePositive(v any) (any, error) {
 	return v, nil
 }
 
+// rejectNegative is like requirePositive, for a duration whose zero value has a meaning.
+func rejectNegative(v any) (any, error) {
+	if v.(time.Duration) < 0 {
+		return nil, errors.New("must not be negative")
+	}
+	return v, nil
+}
+
 // ignoreTimeLimit clears a retry time limit, which upstream would validate against the backoff
 // intervals.
 func ignoreTimeLimit(any) (any, error) { return time.Duration(0), nil }
@@ -32,6 +40,18 @@ func requireOneOf(known ...string) func(any) (any, error) {
 	return func(v any) (any, error) {
 		if !slices.Contains(known, v.(string)) {
 			return nil, fmt.Errorf("%q is not known; use one of %q", v, known)
+		}
+		return v, nil
+	}
+}
+
+// requireEachOneOf is like requireOneOf, for a list.
+func requireEachOneOf(known ...string) func(any) (any, error) {
+	return func(v any) (any, error) {
+		for _, element := range v.([]string) {
+			if _, err := requireOneOf(known...)(element); err != nil {
+				return nil, err
+			}
 		}
 		return v, nil
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/grafana/alloy/syntax/ast"
 	"github.com/grafana/alloy/syntax/parser"
 	"github.com/grafana/alloy/syntax/vm"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/hostmetricsreceiver"
 	"go.opentelemetry.io/collector/confmap"
 	"go.yaml.in/yaml/v3"
 
@@ -85,6 +86,12 @@ func flattenConfig(t *testing.T, cfg any) map[string]string {
 	}
 	for _, key := range slices.DeleteFunc(c.AllKeys(), overriddenSettings.MatchString) {
 		flat[key] = fmt.Sprint(c.Get(key))
+	}
+
+	if host, ok := cfg.(*hostmetricsreceiver.Config); ok { // Marshal omits the scrapers
+		for name, scraper := range host.Scrapers {
+			flat[name.String()] = fmt.Sprint(flattenConfig(t, scraper))
+		}
 	}
 	return flat
 }

@@ -38,7 +38,7 @@ func (k *kind) findDefects(arguments any) []kinds.Defect {
 	}
 
 	switch k.name {
-	case "otelcol.exporter.otlphttp":
+	case "otelcol.exporter.otlphttp", "otelcol.exporter.zipkin":
 		defects = append(defects, findHeaderDefects(m)...)
 	case "otelcol.receiver.otlp":
 		defects = append(defects, findSharedEndpoint(m)...)
@@ -47,10 +47,8 @@ func (k *kind) findDefects(arguments any) []kinds.Defect {
 }
 
 func (k *kind) opensPorts() bool {
-	if k.name == prometheusServerName {
-		return true
-	}
-	return k.isInNamespace("receiver") && k.name != "otelcol.receiver.filelog" && k.name != "otelcol.receiver.kafka"
+	isServer := k.isInNamespace("receiver") && !k.isClient
+	return isServer || k.name == prometheusServerName
 }
 
 // findInBlocks calls find for m and each block in it.

@@ -12,6 +12,7 @@ type exception struct {
 	name         string                 // the argument's name
 	hidden       bool                   // the field has no argument
 	hoisted      bool                   // its fields move to the enclosing block
+	hasSwitches  bool                   // the argument is a map: see switchesType
 	defaultValue any                    // the argument's default, if it differs from upstream
 	typ          reflect.Type           // the argument's type
 	convert      func(any) (any, error) // converts the argument to the upstream value
@@ -71,6 +72,9 @@ var exceptions = map[string]exception{
 	"helper.BasicConfig.id":        {hidden: true},
 	"helper.BasicConfig.type":      {hidden: true},
 	"helper.WriterConfig.output":   {hidden: true},
+
+	"metadata.MetricsBuilderConfig.metrics":             {hasSwitches: true},
+	"metadata.MetricsBuilderConfig.resource_attributes": {hasSwitches: true},
 
 	// middlewares and profiles are not supported: see listCollectorKinds
 	"configgrpc.ClientConfig.middlewares":       {hidden: true},
@@ -163,6 +167,29 @@ var exceptions = map[string]exception{
 	"otelcol.receiver.jaeger protocols.thrift_http.endpoint":    {defaultValue: "0.0.0.0:14268", convert: requirePort},
 	"otelcol.receiver.jaeger protocols.thrift_binary.endpoint":  {defaultValue: "0.0.0.0:6832", convert: requirePort},
 	"otelcol.receiver.jaeger protocols.thrift_compact.endpoint": {defaultValue: "0.0.0.0:6831", convert: requirePort},
+
+	"otelcol.exporter.zipkin format":                            {convert: requireOneOf("json", "proto")},
+	"otelcol.receiver.hostmetrics metadata_collection_interval": {convert: rejectNegative},
+	"otelcol.receiver.journald start_at":                        {convert: requireOneOf("beginning", "end")},
+
+	"otelcol.receiver.kubeletstats endpoint": {}, // may also be a URL, or the name of a node
+	"otelcol.receiver.kubeletstats metric_groups": {
+		convert: requireEachOneOf("container", "pod", "node", "volume"),
+	},
+	"otelcol.receiver.kubeletstats extra_metadata_labels": {
+		convert: requireEachOneOf("container.id", "k8s.volume.type"),
+	},
+
+	"k8sclusterreceiver.Config.collection_interval":          {convert: requirePositive},
+	"k8sclusterreceiver.Config.metadata_collection_interval": {convert: rejectNegative},
+	"k8sclusterreceiver.Config.metadata_exporters":           {convert: rejectMetadataExporters},
+	"k8sclusterreceiver.Config.k8s_leader_elector":           {typ: stringType, convert: rejectLeaderElector},
+	"k8sobjectsreceiver.Config.k8s_leader_elector":           {typ: stringType, convert: rejectLeaderElector},
+	"k8sobjectsreceiver.K8sObjectsConfig.interval":           {convert: rejectNegative},
+	"k8sobjectsreceiver.K8sObjectsConfig.exclude_namespaces": {convert: convertNamespaceFilters},
+	"k8sobjectsreceiver.K8sObjectsConfig.exclude_watch_type": {
+		convert: requireEachOneOf("ADDED", "MODIFIED", "DELETED", "BOOKMARK", "ERROR"),
+	},
 }
 
 // An extraAttribute is an attribute that the upstream configuration lacks or has in another block.
@@ -195,6 +222,7 @@ var extraAttributes = map[string][]extraAttribute{
 	"otelcol.exporter.loadbalancing sending_queue": {maxBytes},
 	"otelcol.exporter.kafka sending_queue":         {maxBytes},
 	"otelcol.exporter.syslog sending_queue":        {maxBytes},
+	"otelcol.exporter.zipkin sending_queue":        {maxBytes},
 	"otelcol.exporter.kafka ": {
 		{"topic", []string{"topic"}, stringType, nil},
 		{"encoding", []string{"encoding"}, stringType, nil},

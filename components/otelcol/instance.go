@@ -94,6 +94,8 @@ func (k *kind) newInstance(env kinds.Env, args any) (kinds.Instance[any], error)
 	case k.isTailSampler:
 		s.addJournal(env)
 		return s, nil
+	case k.isSingleton:
+		return newSingleton(env, i, args), nil
 	case !k.isInNamespace("receiver"):
 		exportInput(env, i.runner.Gate(), k.findRole())
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/filterprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/probabilisticsamplerprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/redactionprocessor"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/resourceprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/spanprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/tailsamplingprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/transformprocessor"
@@ -58,15 +59,18 @@ type kind struct {
 	adjust        func(values)       // rewrites arguments that have another form upstream; may be nil
 	schema        func() *schema
 
+	describeConfig func() reflect.Type // replaces the type of the upstream configuration in schema; may be nil
+	isClient       bool                // a receiver that fetches its data, and opens no port
+	isSingleton    bool                // has a clustering block: see singleton
+
 	delegatesDeltas bool // has a deltaBypass
 	preservesDeltas bool // passes metrics on unchanged, so a deltaBypass may precede it
 }
 
-// listCollectorKinds returns the component types with derived arguments, in the order of the
-// manual.
+// listCollectorKinds returns the component types with derived arguments.
 func listCollectorKinds() []*kind {
 	openedFiles := new(sync.Map)
-	return []*kind{
+	return append([]*kind{
 		{name: "otelcol.auth.basic", factory: adaptFactory(newBasicAuthFactory)},
 		{name: "otelcol.auth.bearer", factory: adaptFactory(bearertokenauthextension.NewFactory)},
 		{name: "otelcol.auth.headers", factory: adaptFactory(headerssetterextension.NewFactory)},
@@ -93,6 +97,7 @@ func listCollectorKinds() []*kind {
 		{name: "otelcol.exporter.otlphttp", factory: export.HTTP, hasQueue: true},
 		describePrometheusServer(),
 		{name: "otelcol.exporter.syslog", factory: otelexporter.Syslog, hasQueue: true, check: checkSyslogEndpoint},
+		{name: "otelcol.exporter.zipkin", factory: otelexporter.Zipkin, hasQueue: true},
 		{name: "otelcol.processor.attributes", factory: adaptFactory(attributesprocessor.NewFactory), compiles: true},
 		{name: "otelcol.processor.batch", factory: adaptFactory(batch.NewFactory), preservesDeltas: true},
 		{name: "otelcol.processor.cumulativetodelta", factory: newCumulativeToDelta},
@@ -108,6 +113,7 @@ func listCollectorKinds() []*kind {
 			compiles: true,
 		},
 		{name: "otelcol.processor.redaction", factory: adaptFactory(redactionprocessor.NewFactory), compiles: true},
+		{name: "otelcol.processor.resource", factory: adaptFactory(resourceprocessor.NewFactory), compiles: true},
 		{name: "otelcol.processor.resourcedetection", factory: newDetectionFactory},
 		{name: "otelcol.processor.span", factory: adaptFactory(spanprocessor.NewFactory), compiles: true},
 		{
@@ -118,15 +124,52 @@ func listCollectorKinds() []*kind {
 			check:         checkPolicies,
 		},
 		{name: "otelcol.processor.transform", factory: adaptFactory(transformprocessor.NewFactory), compiles: true},
-		{name: "otelcol.receiver.filelog", factory: adaptLogFactory(filelogreceiver.NewFactory), compiles: true},
+		{name: "otelcol.storage.file", factory: adaptFactory(newFileStorageFactory)},
+	}, listReceiverKinds()...)
+}
+
+func listReceiverKinds() []*kind {
+	return []*kind{
+		{
+			name:     "otelcol.receiver.filelog",
+			factory:  adaptLogFactory(filelogreceiver.NewFactory),
+			compiles: true,
+			isClient: true,
+		},
 		{name: "otelcol.receiver.fluentforward", factory: adaptFactory(otel.FluentForward)},
+		{
+			name:           "otelcol.receiver.hostmetrics",
+			factory:        adaptFactory(otelreceiver.HostMetrics),
+			describeConfig: describeHostMetrics,
+			compiles:       true,
+			isClient:       true,
+		},
 		{name: "otelcol.receiver.jaeger", factory: adaptFactory(otelreceiver.Jaeger)},
-		{name: "otelcol.receiver.kafka", factory: adaptFactory(otelreceiver.Kafka), compiles: true},
+		{name: "otelcol.receiver.journald", factory: adaptLogFactory(otelreceiver.Journald), compiles: true, isClient: true},
+		{
+			name:        "otelcol.receiver.k8s_cluster",
+			factory:     adaptFactory(otelreceiver.KubernetesCluster),
+			isClient:    true,
+			isSingleton: true,
+		},
+		{
+			name:        "otelcol.receiver.k8sobjects",
+			factory:     adaptFactory(otelreceiver.KubernetesObjects),
+			check:       checkObjects,
+			isClient:    true,
+			isSingleton: true,
+		},
+		{name: "otelcol.receiver.kafka", factory: adaptFactory(otelreceiver.Kafka), compiles: true, isClient: true},
+		{
+			name:     "otelcol.receiver.kubeletstats",
+			factory:  adaptFactory(otelreceiver.KubeletStats),
+			check:    checkKubeletStats,
+			isClient: true,
+		},
 		{name: "otelcol.receiver.otlp", factory: adaptFactory(otel.OTLP)},
 		{name: "otelcol.receiver.syslog", factory: adaptLogFactory(otelreceiver.Syslog), compiles: true},
 		{name: "otelcol.receiver.tcplog", factory: adaptLogFactory(otelreceiver.TCPLog), compiles: true},
 		{name: "otelcol.receiver.zipkin", factory: adaptFactory(otelreceiver.Zipkin)},
-		{name: "otelcol.storage.file", factory: adaptFactory(newFileStorageFactory)},
 	}
 }
 
@@ -200,6 +243,13 @@ func (k *kind) buildSchema() *schema {
 	more := []reflect.StructField{
 		{Name: "Metrics", Type: reflect.TypeFor[*debugMetrics](), Tag: `alloy:"debug_metrics,block,optional"`},
 	}
+	if k.isSingleton {
+		more = append(more, reflect.StructField{
+			Name: "Clustering",
+			Type: reflect.TypeFor[*clustering](),
+			Tag:  `alloy:"clustering,block,optional"`,
+		})
+	}
 	if !k.isInNamespace("auth") && !k.isInNamespace("storage") && !k.isInNamespace("exporter") {
 		more = append(more, reflect.StructField{
 			Name: "Output",
@@ -209,6 +259,9 @@ func (k *kind) buildSchema() *schema {
 	}
 
 	t, _ := unwrapType(reflect.TypeOf(k.factory().CreateDefaultConfig()))
+	if k.describeConfig != nil {
+		t = k.describeConfig()
+	}
 	return deriveSchema(k.name, "", t, nil, more...)
 }
 

@@ -23,7 +23,7 @@ func listSignals(name string) []string {
 		return []string{"logs"}
 	case "processor.probabilistic_sampler":
 		return []string{"logs", "traces"}
-	case "processor.discovery", "processor.span", "processor.tail_sampling",
+	case "exporter.zipkin", "processor.discovery", "processor.span", "processor.tail_sampling",
 		"connector.host_info", "connector.servicegraph", "connector.spanlogs", "connector.spanmetrics":
 		return []string{"traces"}
 	}

@@ -157,6 +157,9 @@ func (b *schemaBuilder) addConfigField(f field, t reflect.Type, optional bool, x
 	case x.hidden:
 	case x.hoisted:
 		b.addStructFields(t, f.key)
+	case x.hasSwitches:
+		f.convert = convertSwitches(t, strings.Split(b.path+f.name, "."))
+		b.appendField(f, reflect.PointerTo(switchesType), "attr,optional")
 	case x.typ != nil:
 		b.appendField(f, reflect.PointerTo(x.typ), "attr,optional")
 	case t == reflect.TypeFor[configauth.Config]():

@@ -75,6 +75,9 @@ func (f field) translateAttribute(argument any, m values) error {
 	if f.convert != nil {
 		var err error
 		value, err = f.convert(value)
+		if _, hasPath := errors.AsType[kinds.Mistake](err); hasPath {
+			return err
+		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", f.name, err)
 		}
@@ -142,7 +145,12 @@ func (k *kind) buildConfig(args any) (component.Config, values, error) {
 		k.adjust(m)
 	}
 
-	cfg, err := k.decodeConfig(m)
+	// Validation must not depend on this machine. The upstream check of root_path also stores the path
+	// in a global variable, and rejects any other path afterwards.
+	portable := maps.Clone(m)
+	delete(portable, "root_path")
+
+	cfg, err := k.decodeConfig(portable)
 	if err == nil && k.hasQueue {
 		withoutQueue := maps.Clone(m)
 		withoutQueue["sending_queue"] = values{"enabled": false}
@@ -156,6 +164,9 @@ func (k *kind) buildConfig(args any) (component.Config, values, error) {
 	if err == nil && k.compiles {
 		err = otel.Check(k.factory, cfg, findOutput(args).listSignals()...)
 	}
+	if err == nil && m["root_path"] != nil {
+		cfg, err = k.unmarshalConfig(m)
+	}
 	return cfg, m, k.schema().translateError(err)
 }
 
@@ -167,8 +178,8 @@ func (k *kind) decodeConfig(m values) (component.Config, error) {
 		m["sending_queue"] = queue
 	}
 
-	cfg := k.factory().CreateDefaultConfig()
-	if err := confmap.NewFromStringMap(m).Unmarshal(cfg); err != nil {
+	cfg, err := k.unmarshalConfig(m)
+	if err != nil {
 		return nil, err
 	}
 
@@ -176,6 +187,11 @@ func (k *kind) decodeConfig(m values) (component.Config, error) {
 		return cfg, nil // a no-op processor, as Grafana's chart configures it
 	}
 	return cfg, confmap.Validate(cfg)
+}
+
+func (k *kind) unmarshalConfig(m values) (component.Config, error) {
+	cfg := k.factory().CreateDefaultConfig()
+	return cfg, confmap.NewFromStringMap(m).Unmarshal(cfg)
 }
 
 // findExtensions returns the extensions that the arguments refer to.
@@ -214,6 +230,8 @@ var (
 
 // messageReplacer rewrites upstream messages that use Go field names or omit the remedy.
 var messageReplacer = strings.NewReplacer(
+	"must specify at least one scraper when using host_metrics receiver",
+	"add at least one scraper, such as scrapers { cpu { } }",
 	"no TokenURL", "no token_url",
 	"no ClientID", "no client_id",
 	"no ClientSecret", "no client_secret",

@@ -20,6 +20,43 @@ receivers:
     auth: {sasl: {mechanism: PLAIN, username: u, password: "123"}}
     logs: {topics: [a, ^b], encoding: text}
     message_marking: {after: true}
+  hostmetrics:
+    root_path: /
+    collection_interval: 30s
+    scrapers:
+      cpu:
+        metrics: {system.cpu.utilization: {enabled: true}, system.cpu.time: {attributes: [state]}}
+      memory: {}
+      filesystem:
+        exclude_mount_points: {mount_points: [/dev/*, /proc/*], match_type: regexp}
+      process:
+        include: {names: [divvy], match_type: strict}
+        mute_process_exe_error: true
+        resource_attributes: {process.owner: {enabled: false}, process.pid: {metrics_exclude: [{strict: "1"}]}}
+  journald:
+    directory: /var/log/journal
+    units: [ssh, kubelet]
+    priority: warning
+    matches: [{_SYSTEMD_UNIT: ssh, _UID: "1000"}, {_TRANSPORT: kernel}]
+    operators: [{type: move, from: body.MESSAGE, to: body}]
+  kubeletstats:
+    auth_type: serviceAccount
+    endpoint: https://node:10250
+    insecure_skip_verify: true
+    node: node
+    k8s_api_config: {auth_type: serviceAccount}
+    metric_groups: [pod, volume]
+    extra_metadata_labels: [container.id]
+    collect_all_network_interfaces: {pod: true}
+    metrics: {k8s.pod.cpu.node.utilization: {enabled: true}}
+  k8s_cluster:
+    node_conditions_to_report: [Ready, MemoryPressure]
+    allocatable_types_to_report: [cpu, memory]
+    resource_attributes: {container.id: {enabled: false}}
+  k8sobjects:
+    objects:
+      - {name: pods, mode: pull, interval: 15m, label_selector: a=b, exclude_namespaces: [{regexp: ^kube-}]}
+      - {name: events, group: events.k8s.io, mode: watch, namespaces: [default], exclude_watch_type: [DELETED]}
 processors:
   batch:
   batch/large: {send_batch_size: 10000, timeout: 0}
@@ -58,6 +95,7 @@ exporters:
   otlphttp: {endpoint: "https://example.org", timeout: 7s, headers: {a: b}, sending_queue: {num_consumers: 2}}
   file: {path: /data/a.json, rotation: null}
   syslog: {endpoint: example.org, network: udp}
+  zipkin: {endpoint: "http://zipkin:9411/api/v2/spans", format: proto, tls: {insecure: true}}
   kafka:
     producer: {required_acks: all}
     record_partitioner: {round_robin: {}}
