@@ -13,6 +13,8 @@ import (
 	"go.opentelemetry.io/collector/pdata/plog"
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/receiver"
+
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
 // KubeletStats returns the factory of the Collector's receiver for the statistics of a kubelet. The
@@ -48,7 +50,7 @@ type kubeletReceiver struct{ component.Component }
 // timeout and cannot be cancelled; the goroutine ends with that request.
 func (r kubeletReceiver) Shutdown(ctx context.Context) error {
 	done := make(chan error, 1)
-	go func() { done <- r.Component.Shutdown(ctx) }()
+	supervise.NewGroup(ctx).Go(func() { done <- r.Component.Shutdown(ctx) })
 
 	select {
 	case err := <-done:

@@ -25,12 +25,13 @@ type monitor struct {
 	messages  []string       // that report a failure
 	host      component.Host // set by Start
 	hasFailed atomic.Bool
+	isStopped atomic.Bool
 }
 
 // newMonitor returns a monitor, and the settings with which its receiver must be created.
 func newMonitor(set receiver.Settings, messages ...string) (*monitor, receiver.Settings) {
 	m := &monitor{messages: messages}
-	set.Logger = zap.New(zapcore.NewTee(set.Logger.Core(), monitorCore{m}))
+	set.Logger = zap.New(monitorCore{m, set.Logger.Core()})
 	return m, set
 }
 
@@ -40,29 +41,48 @@ func (m *monitor) Start(ctx context.Context, host component.Host) error {
 	return m.Component.Start(ctx, host)
 }
 
+// Shutdown stops the receiver and discards its further messages, which report cancelled requests
+// and the killed journalctl as errors.
+func (m *monitor) Shutdown(ctx context.Context) error {
+	m.isStopped.Store(true)
+	return m.Component.Shutdown(ctx)
+}
+
 func (m *monitor) reportFailure(err error) {
 	m.hasFailed.Store(true)
 	componentstatus.ReportStatus(m.host, componentstatus.NewRecoverableErrorEvent(err))
 }
 
 func (m *monitor) reportData() {
-	if m.hasFailed.Swap(false) {
+	if m.hasFailed.Swap(false) && !m.isStopped.Load() {
 		componentstatus.ReportStatus(m.host, componentstatus.NewEvent(componentstatus.StatusOK))
 	}
 }
 
-// A monitorCore passes the log messages that report a failure to a monitor.
-type monitorCore struct{ monitor *monitor }
+// A monitorCore passes log messages to next, and those that report a failure also to a monitor.
+type monitorCore struct {
+	monitor *monitor
+	next    zapcore.Core
+}
 
-func (monitorCore) Enabled(l zapcore.Level) bool        { return l >= zapcore.WarnLevel }
-func (c monitorCore) With([]zapcore.Field) zapcore.Core { return c }
-func (monitorCore) Sync() error                         { return nil }
+func (c monitorCore) Enabled(l zapcore.Level) bool {
+	return l >= zapcore.WarnLevel || c.next.Enabled(l)
+}
+func (c monitorCore) Sync() error { return c.next.Sync() }
+
+func (c monitorCore) With(fields []zapcore.Field) zapcore.Core {
+	return monitorCore{c.monitor, c.next.With(fields)}
+}
 
 func (c monitorCore) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
-	if slices.Contains(c.monitor.messages, e.Message) {
-		return to.AddCore(e, c)
+	if c.monitor.isStopped.Load() {
+		return to
 	}
-	return to
+
+	if slices.Contains(c.monitor.messages, e.Message) {
+		to = to.AddCore(e, c)
+	}
+	return c.next.Check(e, to)
 }
 
 func (c monitorCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
