@@ -198,8 +198,6 @@ func (c *otelcolConverter) writeInstance(in *instance) {
 	case scrapeKind:
 		c.writeScrapes(in)
 		settings = withoutKeys(settings, "config")
-	case "otelcol.receiver.hostmetrics":
-		settings = enableScrapers(settings)
 	}
 
 	if strings.HasPrefix(in.kind, "otelcol.connector.") && len(in.outputs) == 0 {
@@ -219,22 +217,4 @@ func (c *otelcolConverter) writeInstance(in *instance) {
 		c.out.WriteString("}\n")
 	}
 	c.out.WriteString("}\n\n")
-}
-
-// enableScrapers returns the settings of the receiver hostmetrics with an empty mapping for each
-// scraper without a value, such as "cpu:".
-func enableScrapers(settings *yaml.Node) *yaml.Node {
-	scrapers := get(settings, "scrapers")
-	if scrapers == nil || scrapers.Kind != yaml.MappingNode {
-		return settings
-	}
-
-	enabled := onlyKeys(scrapers)
-	for name, scraper := range mappingPairs(scrapers) {
-		if scraper.Tag == "!!null" {
-			scraper = onlyKeys(name)
-		}
-		enabled.Content = append(enabled.Content, name, scraper)
-	}
-	return withSetting(settings, "scrapers", enabled)
 }

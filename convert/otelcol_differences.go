@@ -125,7 +125,8 @@ func (c *otelcolConverter) checkCombinations(n *yaml.Node, path string) {
 func isEnabledByNull(path string) bool {
 	name := path[strings.LastIndex(path, " ")+1:]
 	isListed := slices.Contains([]string{"grpc", "http", "rotation", "exponential"}, name)
-	return isListed || strings.HasPrefix(name, "thrift_")
+	isScraper := path == "receiver.hostmetrics scrapers "+name
+	return isListed || isScraper || strings.HasPrefix(name, "thrift_")
 }
 
 // listBlockItems returns a mapping for each of the blocks at path.

@@ -92,6 +92,16 @@ func mergeValues(earlier, later *yaml.Node) *yaml.Node {
 	return &merged
 }
 
+// findKey returns a key of a mapping, or nil.
+func findKey(n *yaml.Node, name string) *yaml.Node {
+	for key := range mappingPairs(n) {
+		if key.Value == name {
+			return key
+		}
+	}
+	return nil
+}
+
 // locateNotes returns the notes with the name and the line numbers of the overlay that they refer to.
 func (c *otelcolConverter) locateNotes(notes []Note) []Note {
 	located := slices.Clone(notes)

@@ -105,9 +105,9 @@ func (c *otelcolConverter) supportsSignal(kind, section, signal string) bool {
 		return signal == "traces"
 	case "filelog", "fluentforward", "journald", "k8sobjects", "spanlogs", "syslog", "tcplog":
 		return signal == "logs"
-	case "count", "host_info", "hostmetrics", "kubeletstats", "prometheus", "servicegraph", "spanmetrics":
+	case "count", "host_info", "kubeletstats", "prometheus", "servicegraph", "spanmetrics":
 		return signal == "metrics"
-	case "k8s_cluster":
+	case "hostmetrics", "k8s_cluster":
 		return signal != "traces"
 	}
 	return true

@@ -40,6 +40,8 @@ var sourceTypes = map[string]string{
 var countedElsewhere = []string{
 	"prometheus.scrape", "prometheus.operator.", "pyroscope.scrape", "otelcol.processor.k8sattributes",
 	"loki.source.docker", "loki.source.journal", "loki.source.kubernetes", "loki.source.podlogs",
+	// The tests of components/otelcol check these.
+	"otelcol.receiver.hostmetrics", "otelcol.receiver.journald", "otelcol.receiver.k8s", "otelcol.receiver.kubeletstats",
 	// The callers of awaitForwarded check these.
 	"faro.receiver", "loki.source.awsfirehose", "loki.source.azure_event_hubs", "loki.source.heroku", "loki.source.kafka",
 	"otelcol.receiver.kafka", "pyroscope.ebpf",
@@ -62,6 +64,7 @@ var accountingArguments = map[string]string{
 	"otelcol.exporter.file":          `path = "/dev/null"`,
 	"otelcol.exporter.kafka":         `brokers = ["SINK"]`,
 	"otelcol.exporter.syslog":        `endpoint = "/dev/null"; network = "unix"`,
+	"otelcol.exporter.zipkin":        `client { endpoint = "http://SINK/reject" }`,
 	"otelcol.exporter.otlp":          `client { endpoint = "SINK" }`,
 	"otelcol.exporter.loadbalancing": `resolver { static { hostnames = ["SINK"] } }; protocol { otlp { client { } } }`,
 
@@ -73,6 +76,7 @@ var accountingArguments = map[string]string{
 	"otelcol.processor.filter":                `traces { span = ["IsMatch(name, \"1\")"] }`,
 	"otelcol.processor.memory_limiter":        `check_interval = "1s"; limit = "4GiB"`,
 	"otelcol.processor.probabilistic_sampler": `sampling_percentage = 50`,
+	"otelcol.processor.resource":              `attribute { key = "a"; action = "delete" }`,
 	"otelcol.processor.resourcedetection":     `detectors = ["env"]`,
 	"otelcol.processor.span":                  `status { code = "Ok" }`,
 	"otelcol.processor.tail_sampling":         `decision_wait = "1s"; policy { name = "half"; type = "probabilistic"; probabilistic { sampling_percentage = 50 } }`,

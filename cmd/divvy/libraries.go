@@ -3,6 +3,8 @@
 package main
 
 import (
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+
 	"github.com/divvy-collector/divvy/internal/exporters/sqlguard"
 	"github.com/divvy-collector/divvy/internal/otel/otelserver"
 	"github.com/divvy-collector/divvy/otel/export"
@@ -14,4 +16,7 @@ func init() {
 	sqlguard.ReplaceDrivers()
 	otelserver.LimitZstdWindow()
 	export.RegisterGzip()
+
+	// The Collector's Kubernetes package turns this off, which would hide the panics of watches.
+	utilruntime.ReallyCrash = true
 }

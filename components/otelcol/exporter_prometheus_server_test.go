@@ -44,16 +44,6 @@ func awaitPage(t *testing.T, client *http.Client, url, want string) (page string
 	return page
 }
 
-// awaitHealth waits until a component has a state, with a message that contains want.
-func (n *node) awaitHealth(id string, state kinds.HealthState, want string) {
-	n.t.Helper()
-	var c pipeline.ComponentState
-	waitFor(n.t, func() bool {
-		c, _ = n.Component(id)
-		return c.Health.State == state && strings.Contains(c.Health.Message, want)
-	}, func() string { return fmt.Sprintf("%s is %v; want %s with %q", id, c.Health, state, want) })
-}
-
 // occupyPort listens on addr until the test ends, or the listener is closed.
 func occupyPort(t *testing.T, addr any) net.Listener {
 	t.Helper()

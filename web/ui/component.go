@@ -223,7 +223,7 @@ func fleetPages(kind string) []navLink {
 	case "prometheus.relabel":
 		return []navLink{{"of", "/relabel", "Try its rules"}}
 	case "prometheus.remote_write", "loki.write", "pyroscope.write",
-		"otelcol.exporter.otlp", "otelcol.exporter.otlphttp",
+		"otelcol.exporter.otlp", "otelcol.exporter.otlphttp", "otelcol.exporter.zipkin",
 		"otelcol.exporter.loadbalancing", "otelcol.exporter.kafka", "otelcol.exporter.syslog":
 		return []navLink{{Path: "/delivery", Name: "Delivery"}}
 	}

@@ -26,7 +26,7 @@ receivers:
     scrapers:
       cpu:
         metrics: {system.cpu.utilization: {enabled: true}, system.cpu.time: {attributes: [state]}}
-      memory: {}
+      memory:
       filesystem:
         exclude_mount_points: {mount_points: [/dev/*, /proc/*], match_type: regexp}
       process:
