@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/bits"
 	"sync"
+	"sync/atomic"
 
 	"go.opentelemetry.io/collector/pdata/pmetric"
 
@@ -24,23 +25,36 @@ type Cache struct {
 	collisions *Collisions
 
 	mu      sync.Mutex
-	entries *cache.Cache[uint64, cachedPoint]
+	entries *cache.Cache[uint64, *cachedPoint]
+	version uint64 // changes when entries are rotated, which invalidates all links
 }
 
 // A cachedPoint has the series of a data point, or the target_info of a resource.
 type cachedPoint struct {
-	labels []telemetry.Labels
+	series []receive.Series
 	metric *cachedMetric
+	next   pointLink // guarded by Cache.mu
+}
+
+// A pointLink leads to the point that followed another one in its last request. Most senders keep
+// the order of their points, and following a link is several times cheaper than a map lookup.
+type pointLink struct {
+	key, version uint64
+	point        *cachedPoint // nil: no link
 }
 
 type cachedMetric struct {
 	metadata telemetry.Metadata
 	source   metricSource
+
+	soleSourceAt atomic.Uint64 // the version of Collisions at which it had no other source
 }
 
 // NewCache returns a Cache of about maxBytes, which reports the sources of known metrics to collisions.
 func NewCache(maxBytes int, collisions *Collisions) *Cache {
-	return &Cache{collisions: collisions, entries: cache.New[uint64, cachedPoint](math.MaxInt, maxBytes)}
+	c := &Cache{collisions: collisions, entries: cache.New[uint64, *cachedPoint](math.MaxInt, maxBytes)}
+	c.entries.OnEvict = func(uint64) { c.version++ }
+	return c
 }
 
 // Expire removes the points that have not arrived since its last call.
@@ -48,25 +62,69 @@ func (c *Cache) Expire() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.entries.Rotate()
+	c.version++
 }
 
-func (c *Cache) findPoint(key uint64) (cachedPoint, bool) {
+func (c *Cache) findPoint(key uint64) (*cachedPoint, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.entries.Get(key)
 }
 
+// findPoints sets the entry of each point, and reports whether the Cache can convert all of them.
+// previous is the point before them in the request, or nil.
+func (c *Cache) findPoints(previous *cachedPoint, points []encodedPoint) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for i := range points {
+		p := &points[i]
+		if p.isComplex {
+			return false
+		}
+
+		p.cached = c.findNextLocked(previous, p.key)
+		if p.cached == nil || len(p.cached.series) != p.samples {
+			return false
+		}
+		previous = p.cached
+	}
+	return true
+}
+
+// findNextLocked returns the point with a key, or nil, and links previous to it. After a rotation
+// each point is looked up again, which keeps it in the cache. The caller must hold mu.
+func (c *Cache) findNextLocked(previous *cachedPoint, key uint64) *cachedPoint {
+	if previous != nil {
+		if link := &previous.next; link.key == key && link.version == c.version {
+			return link.point
+		}
+	}
+
+	p, ok := c.entries.Get(key)
+	if !ok {
+		return nil
+	}
+
+	if p.next.version != c.version {
+		p.next = pointLink{} // it could keep evicted points in memory
+	}
+	if previous != nil {
+		previous.next = pointLink{key: key, version: c.version, point: p}
+	}
+	return p
+}
+
 // addPoint stores the labels of samples, unless the key is known.
-func (c *Cache) addPoint(key uint64, metric *cachedMetric, samples []receive.Point) cachedPoint {
+func (c *Cache) addPoint(key uint64, metric *cachedMetric, samples []receive.Point) *cachedPoint {
 	if p, ok := c.findPoint(key); ok {
 		return p
 	}
 
-	p := cachedPoint{labels: make([]telemetry.Labels, len(samples)), metric: metric}
+	p := &cachedPoint{series: receive.NewSeries(samples, &metric.metadata), metric: metric}
 	bytes := 128 + len(metric.metadata.Help) + len(metric.metadata.Unit)
-	for i, s := range samples {
-		p.labels[i] = s.Labels
-		bytes += 16 + int(s.Labels.ByteSize())
+	for _, s := range samples {
+		bytes += 48 + int(s.Labels.ByteSize())
 	}
 
 	c.mu.Lock()
@@ -76,7 +134,7 @@ func (c *Cache) addPoint(key uint64, metric *cachedMetric, samples []receive.Poi
 }
 
 // loadTargetInfo returns the target_info of encoded ResourceMetrics, which may have no series.
-func (c *Cache) loadTargetInfo(key uint64, resource []byte, s Settings) (_ cachedPoint, ok bool) {
+func (c *Cache) loadTargetInfo(key uint64, resource []byte, s Settings) (_ *cachedPoint, ok bool) {
 	if p, ok := c.findPoint(key); ok {
 		return p, true
 	}
@@ -84,7 +142,7 @@ func (c *Cache) loadTargetInfo(key uint64, resource []byte, s Settings) (_ cache
 	request := protofield.Append(nil, 1, replaceChildren(resource, nil))
 	d, err := new(pmetric.ProtoUnmarshaler).UnmarshalMetrics(request)
 	if err != nil {
-		return cachedPoint{}, false
+		return nil, false
 	}
 
 	probe := d.ResourceMetrics().At(0).ScopeMetrics().AppendEmpty().Metrics().AppendEmpty()
@@ -93,7 +151,7 @@ func (c *Cache) loadTargetInfo(key uint64, resource []byte, s Settings) (_ cache
 
 	samples, err := listSamples(context.Background(), d, s)
 	if err != nil {
-		return cachedPoint{}, false
+		return nil, false
 	}
 	return c.addPoint(key, &cachedMetric{metadata: *samples[len(samples)-1].Metadata}, samples[1:]), true
 }
@@ -107,8 +165,13 @@ var keySeed = maphash.MakeSeed()
 
 // mixField combines hash with a field.
 func mixField(hash, tag uint64, content []byte) uint64 {
+	return mixHashes(hash, tag, maphash.Bytes(keySeed, content))
+}
+
+// mixHashes is like mixField for the hash of a field's content.
+func mixHashes(hash, tag, content uint64) uint64 {
 	const odd = 0x9E3779B97F4A7C15
-	return (bits.RotateLeft64(hash*odd, 31)+tag)*odd ^ maphash.Bytes(keySeed, content)
+	return (bits.RotateLeft64(hash*odd, 31)+tag)*odd ^ content
 }
 
 // childTag is the field with the scopes of a resource, and with the metrics of a scope.

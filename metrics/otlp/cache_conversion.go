@@ -24,12 +24,21 @@ type Conversion struct {
 	cache    *Cache
 	settings Settings
 	now      time.Time
-	known    []receive.Point
-	gaps     []gap      // one for each metric of Rest
-	keys     []pointKey // one for each point of Rest
-	times    timeRange  // of the current resource
+	known    []knownSample
+	points   []encodedPoint // of the current metric
+	previous *cachedPoint   // the last known point
+	gaps     []gap          // one for each metric of Rest
+	keys     []pointKey     // one for each point of Rest
+	times    timeRange      // of the current resource
 	infos    map[infoSample]bool
 	request  receive.Request
+}
+
+// A knownSample is a sample of a point that is in the Cache. Times are Unix milliseconds.
+type knownSample struct {
+	series   *receive.Series
+	start, t int64
+	value    float64
 }
 
 // A gap is the position among the known samples at which a metric of Rest belongs.
@@ -48,6 +57,8 @@ func (c *Cache) Begin(body []byte, s Settings, now time.Time) *Conversion {
 	if s.ScopeInfo {
 		return nil
 	}
+
+	c.collisions.expire(now)
 
 	v := conversions.Get().(*Conversion)
 	v.cache = c
@@ -116,19 +127,15 @@ func (c *Conversion) addTargetInfo(key uint64, resource []byte) bool {
 	}
 
 	target, ok := c.cache.loadTargetInfo(key, resource, c.settings)
-	if first > last || len(target.labels) == 0 {
+	if !ok || first > last || len(target.series) == 0 {
 		return ok
 	}
 
+	series := &target.series[0]
 	for _, t := range [...]int64{int64(first) / 1e6, int64(last) / 1e6} {
-		if sample := (infoSample{target.labels[0], t}); !c.infos[sample] {
+		if sample := (infoSample{series.Labels(), t}); !c.infos[sample] {
 			c.infos[sample] = true
-			c.known = append(c.known, receive.Point{
-				Labels:   sample.labels,
-				Metadata: &target.metric.metadata,
-				T:        t,
-				V:        1,
-			})
+			c.known = append(c.known, knownSample{series: series, t: t, value: 1})
 		}
 	}
 	return true
@@ -137,7 +144,7 @@ func (c *Conversion) addTargetInfo(key uint64, resource []byte) bool {
 // MeasureKnown returns the number of the known samples, and the bytes of their labels.
 func (c *Conversion) MeasureKnown() (samples, bytes int) {
 	for i := range c.known {
-		bytes += int(c.known[i].Labels.ByteSize())
+		bytes += int(c.known[i].series.Labels().ByteSize())
 	}
 	return len(c.known), bytes
 }
@@ -159,9 +166,9 @@ func (c *Conversion) Finish(ctx context.Context) *receive.Request {
 	keys := c.keys
 	next := 0
 	for i, g := range c.gaps {
-		c.addSamples(c.known[next:g.index])
+		c.addKnown(c.known[next:g.index])
 
-		metric := &cachedMetric{*samples[0].Metadata, sources[i]}
+		metric := &cachedMetric{metadata: *samples[0].Metadata, source: sources[i]}
 		for _, key := range keys[:g.points] {
 			c.addSamples(samples[:key.samples])
 			if key.hash != 0 {
@@ -174,7 +181,7 @@ func (c *Conversion) Finish(ctx context.Context) *receive.Request {
 		next = g.index
 	}
 
-	c.addSamples(c.known[next:])
+	c.addKnown(c.known[next:])
 	return &c.request
 }
 
@@ -205,15 +212,30 @@ func (c *Conversion) addSamples(list []receive.Point) {
 	}
 }
 
+func (c *Conversion) addKnown(list []knownSample) {
+	for _, s := range list {
+		c.request.AddSample(s.series, s.start, s.t, s.value)
+	}
+}
+
 // maxPooledPoints is the size of the largest request whose memory is reused.
 const maxPooledPoints = 20_000
 
 // Release recycles c, which must not be used afterwards.
 func (c *Conversion) Release() {
-	if cap(c.known)+cap(c.keys) <= maxPooledPoints {
-		c.request.Reset()
-		clear(c.infos)
-		*c = Conversion{known: c.known[:0], gaps: c.gaps[:0], keys: c.keys[:0], infos: c.infos, request: c.request}
-		conversions.Put(c)
+	if cap(c.known)+cap(c.keys)+cap(c.points) > maxPooledPoints {
+		return
 	}
+
+	c.request.Reset()
+	clear(c.infos)
+	*c = Conversion{
+		known:   c.known[:0],
+		points:  c.points[:0],
+		gaps:    c.gaps[:0],
+		keys:    c.keys[:0],
+		infos:   c.infos,
+		request: c.request,
+	}
+	conversions.Put(c)
 }

@@ -10,7 +10,6 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 
 	"github.com/divvy-collector/divvy/internal/base/protofield"
-	"github.com/divvy-collector/divvy/metrics/receive"
 )
 
 // The fields of the message Metric.
@@ -32,7 +31,7 @@ type encodedMetric struct {
 	data []byte
 }
 
-// parseMetric fails for deltas, and for metrics that a Sink has made.
+// parseMetric fails for metrics that a Sink has made.
 func parseMetric(key uint64, b []byte) (m encodedMetric, ok bool) {
 	for tag, content := range protofield.All(b) {
 		switch tag >> 3 {
@@ -48,72 +47,80 @@ func parseMetric(key uint64, b []byte) (m encodedMetric, ok bool) {
 		key = mixField(key, tag, content)
 	}
 
+	m.key = key
+	return m, true
+}
+
+// readPoints reads the points of m into c.points. It fails for deltas.
+func (c *Conversion) readPoints(m encodedMetric) bool {
+	c.points = c.points[:0]
 	isCumulative := false
 	for tag, content := range protofield.All(m.data) {
+		if tag == pointTag {
+			c.points = append(c.points, encodedPoint{})
+			c.points[len(c.points)-1].parse(m.kind, content, c.settings.NativeHistograms)
+			continue
+		}
+
 		if tag == 2<<3|protofield.Varint {
 			isCumulative = protofield.Uint(content) == uint64(pmetric.AggregationTemporalityCumulative)
 		}
-		if tag != pointTag {
-			key = mixField(key, tag, content)
-		}
+		m.key = mixField(m.key, tag, content)
 	}
 
-	m.key = mixField(key, pointTag, nil)
-	return m, isCumulative || m.kind == gaugeField || m.kind == summaryField
+	// The key of the metric is complete only now, because its fields may follow the points.
+	for i := range c.points {
+		p := &c.points[i]
+		p.key = mixHashes(m.key, pointTag, p.key)
+		c.times.addTime(p.time)
+	}
+	return isCumulative || m.kind == gaugeField || m.kind == summaryField
 }
 
 // readMetric converts a metric if all its points are known, and returns it otherwise.
 func (c *Conversion) readMetric(key uint64, b []byte) (rest []byte, ok bool) {
 	m, ok := parseMetric(key, b)
-	if !ok {
+	if !ok || !c.readPoints(m) {
 		return nil, false
 	}
-
-	firstSample, firstKey := len(c.known), len(c.keys)
-	isKnown := true
-	var cached cachedPoint
-	for tag, content := range protofield.All(m.data) {
-		if tag != pointTag {
-			continue
-		}
-
-		p := encodedPoint{key: m.key}
-		key := p.parse(m.kind, content, c.settings)
-		c.keys = append(c.keys, key)
-		c.times.addTime(p.time)
-
-		isKnown = isKnown && !p.isComplex
-		if isKnown {
-			cached, _ = c.cache.findPoint(p.key)
-			isKnown = len(cached.labels) == key.samples
-		}
-		if isKnown {
-			c.known = p.appendSamples(c.known, cached)
-		}
-	}
-
-	if len(c.keys) == firstKey {
+	if len(c.points) == 0 {
 		return nil, false // the translator reports an empty metric
 	}
 
-	if isKnown {
-		// A metric with several sources is decoded, so that Collisions can examine its points.
-		source := cached.metric.source
-		hasSeveralSources := source.isCumulative && c.cache.collisions.addSource(source, c.now)
-		if !hasSeveralSources {
-			c.keys = c.keys[:firstKey]
-			return nil, true
-		}
+	if c.tryConvertPoints() {
+		return nil, true
 	}
 
-	c.known = c.known[:firstSample]
-	c.gaps = append(c.gaps, gap{index: firstSample, points: len(c.keys) - firstKey})
+	for i := range c.points {
+		c.keys = append(c.keys, c.points[i].toKey())
+	}
+	c.gaps = append(c.gaps, gap{index: len(c.known), points: len(c.points)})
 	return b, true
+}
+
+// tryConvertPoints adds the samples of c.points, unless their metric needs the translator.
+func (c *Conversion) tryConvertPoints() bool {
+	if !c.cache.findPoints(c.previous, c.points) {
+		return false
+	}
+	c.previous = c.points[len(c.points)-1].cached
+
+	// A metric with several sources is decoded, so that Collisions can examine its points.
+	if c.cache.collisions.hasSeveralSources(c.previous.metric, c.now) {
+		return false
+	}
+
+	for i := range c.points {
+		c.known = c.points[i].appendSamples(c.known)
+	}
+	return true
 }
 
 // An encodedPoint is a data point without its attributes.
 type encodedPoint struct {
 	key         uint64
+	cached      *cachedPoint // set by Cache.findPoints
+	samples     int
 	start, time pcommon.Timestamp
 	value       float64 // or the sum
 	hasValue    bool
@@ -125,16 +132,26 @@ type encodedPoint struct {
 	buckets, bounds int    // bounds also counts quantiles
 }
 
+func (p *encodedPoint) toKey() pointKey {
+	if p.isComplex {
+		return pointKey{samples: p.samples}
+	}
+	return pointKey{p.key, p.samples}
+}
+
 // parse reads a point of the given kind of metric.
-func (p *encodedPoint) parse(kind uint64, b []byte, s Settings) pointKey {
+func (p *encodedPoint) parse(kind uint64, b []byte, nativeHistograms bool) {
+	if kind == gaugeField || kind == sumField {
+		p.parseNumber(b)
+		return
+	}
+
 	for tag, content := range protofield.All(b) {
 		switch field := tag >> 3; {
 		case field == 2:
 			p.start = pcommon.Timestamp(binary.LittleEndian.Uint64(content))
 		case field == 3:
 			p.time = pcommon.Timestamp(binary.LittleEndian.Uint64(content))
-		case kind == gaugeField || kind == sumField:
-			p.readNumberField(field, content)
 		case kind == histogramField:
 			p.readHistogramField(field, content)
 		case kind == summaryField && field == 6:
@@ -142,40 +159,68 @@ func (p *encodedPoint) parse(kind uint64, b []byte, s Settings) pointKey {
 		}
 	}
 
-	samples := 1
 	switch {
-	case kind == gaugeField || kind == sumField:
-		p.hasValue = true
-	case kind == histogramField && !s.NativeHistograms:
-		samples = 2 + min(p.buckets, p.bounds)
+	case kind == histogramField && !nativeHistograms:
+		p.samples = 2 + min(p.buckets, p.bounds)
 		if p.hasValue {
-			samples++
+			p.samples++
 		}
 	case kind == summaryField:
-		samples = 2 + p.bounds
+		p.samples = 2 + p.bounds
 		p.isComplex = true
 	default:
+		p.samples = 1
 		p.isComplex = true
 	}
-
-	if p.isComplex {
-		return pointKey{samples: samples}
-	}
-	return pointKey{p.key, samples}
 }
 
-func (p *encodedPoint) readNumberField(field uint64, content []byte) {
-	switch field {
-	case 4:
-		p.value = protofield.Float(content)
-	case 5: // exemplars
-		p.isComplex = true
-	case 6:
-		p.value = float64(int64(binary.LittleEndian.Uint64(content)))
-	case 7: // attributes
-		p.key = mixField(p.key, field, content)
-	case 8:
-		p.isStale = pmetric.DataPointFlags(protofield.Uint(content)).NoRecordedValue()
+// The tags of the message NumberDataPoint.
+const (
+	startTag     = 2<<3 | protofield.Fixed64
+	timeTag      = 3<<3 | protofield.Fixed64
+	doubleTag    = 4<<3 | protofield.Fixed64
+	exemplarTag  = 5<<3 | protofield.Bytes
+	integerTag   = 6<<3 | protofield.Fixed64
+	attributeTag = 7<<3 | protofield.Bytes
+	flagsTag     = 8<<3 | protofield.Varint
+)
+
+// parseNumber reads a point of a gauge or sum.
+func (p *encodedPoint) parseNumber(b []byte) {
+	p.samples = 1
+	p.hasValue = true
+
+	for len(b) > 0 {
+		// Consecutive short attributes are hashed at once, with their tags and lengths.
+		end := 0
+		for end+1 < len(b) && b[end] == attributeTag && b[end+1] < 0x80 {
+			end += 2 + int(b[end+1])
+		}
+		if end > 0 {
+			p.key = mixField(p.key, 0, b[:end])
+			b = b[end:]
+			continue
+		}
+
+		tag, content, rest := protofield.Next(b)
+		b = rest
+
+		switch tag {
+		case startTag:
+			p.start = pcommon.Timestamp(binary.LittleEndian.Uint64(content))
+		case timeTag:
+			p.time = pcommon.Timestamp(binary.LittleEndian.Uint64(content))
+		case doubleTag:
+			p.value = protofield.Float(content)
+		case integerTag:
+			p.value = float64(int64(binary.LittleEndian.Uint64(content)))
+		case exemplarTag:
+			p.isComplex = true
+		case attributeTag:
+			p.key = mixField(p.key, tag, content)
+		case flagsTag:
+			p.isStale = pmetric.DataPointFlags(protofield.Uint(content)).NoRecordedValue()
+		}
 	}
 }
 
@@ -203,19 +248,13 @@ func (p *encodedPoint) readHistogramField(field uint64, content []byte) {
 }
 
 // appendSamples appends the value or the sum, and for a histogram the count and the buckets.
-func (p *encodedPoint) appendSamples(list []receive.Point, cached cachedPoint) []receive.Point {
-	series := cached.labels
+func (p *encodedPoint) appendSamples(list []knownSample) []knownSample {
+	series := p.cached.series
 	add := func(v float64) {
 		if p.isStale {
 			v = math.Float64frombits(value.StaleNaN)
 		}
-		list = append(list, receive.Point{
-			Labels:   series[0],
-			Metadata: &cached.metric.metadata,
-			Start:    int64(p.start) / 1e6,
-			T:        int64(p.time) / 1e6,
-			V:        v,
-		})
+		list = append(list, knownSample{series: &series[0], start: int64(p.start) / 1e6, t: int64(p.time) / 1e6, value: v})
 		series = series[1:]
 	}
 

@@ -4,6 +4,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/pcommon"
 	"go.opentelemetry.io/collector/pdata/pmetric"
 
+	"github.com/divvy-collector/divvy/metrics/receive"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -57,6 +59,14 @@ func generateRequest(seed uint64, r *rand.Rand) []byte {
 	return body
 }
 
+// removeKnownSeries clears the references to a receive.Series in r, which Convert does not have.
+func removeKnownSeries(r *receive.Request) {
+	list := reflect.ValueOf(r).Elem().FieldByName("series")
+	for i := range list.Len() {
+		*(**receive.Series)(list.Index(i).FieldByName("known").Addr().UnsafePointer()) = nil
+	}
+}
+
 // compareConversions returns the number of points that the cache has converted by itself.
 func compareConversions(t *testing.T, c *Cache, body []byte, s Settings) int {
 	r, _, ok := wire.Validate(wire.Metrics, body)
@@ -72,6 +82,7 @@ func compareConversions(t *testing.T, c *Cache, body []byte, s Settings) int {
 	if got == nil {
 		return 0
 	}
+	removeKnownSeries(got)
 	d, _ := new(pmetric.ProtoUnmarshaler).UnmarshalMetrics(body)
 	want, err := Convert(t.Context(), d, s)
 	if err == nil && reflect.DeepEqual(want, got) {
@@ -108,12 +119,74 @@ func TestCacheMatchesConvert(t *testing.T) {
 	}
 }
 
+// encodeGauges returns a request with a point for each id. Some points have a long attribute between
+// two short ones.
+func encodeGauges(ids ...int) []byte {
+	d := pmetric.NewMetrics()
+	m := d.ResourceMetrics().AppendEmpty().ScopeMetrics().AppendEmpty().Metrics().AppendEmpty()
+	m.SetName("a")
+
+	points := m.SetEmptyGauge().DataPoints()
+	for _, id := range ids {
+		p := points.AppendEmpty()
+		p.SetIntValue(int64(id))
+		p.Attributes().PutInt("first", int64(id%2))
+		p.Attributes().PutStr("second", strings.Repeat("x", 70*(id/2%4)))
+		p.Attributes().PutInt("third", int64(id/8))
+	}
+
+	body, _ := new(pmetric.ProtoMarshaler).MarshalMetrics(d)
+	return body
+}
+
+func TestCacheConvertsPointsInAnyOrder(t *testing.T) {
+	c := NewCache(1<<20, new(Collisions))
+	r := rand.New(rand.NewPCG(1, 2))
+	compareConversions(t, c, encodeGauges(r.Perm(16)...), Settings{})
+
+	for range 20 {
+		ids := r.Perm(16)[r.IntN(16):]
+		for range 2 {
+			if n := compareConversions(t, c, encodeGauges(ids...), Settings{}); n != len(ids) {
+				t.Fatalf("%d points of %v came from the cache", n, ids)
+			}
+		}
+	}
+}
+
+func TestLinkedPointsExpireOnlyIfIdle(t *testing.T) {
+	c := NewCache(1<<20, new(Collisions))
+	f := func(body []byte, want int) {
+		t.Helper()
+		if got := compareConversions(t, c, body, Settings{}); got != want {
+			t.Errorf("%d points came from the cache, want %d", got, want)
+		}
+	}
+
+	f(encodeGauges(0, 1, 2), 0)
+	for range 4 {
+		f(encodeGauges(0, 1, 2), 3)
+		c.Expire()
+	}
+
+	f(encodeGauges(0), 1)
+	c.Expire()
+	f(encodeGauges(0, 1, 2), 0)
+}
+
 func TestCollisionOfCachedPointsIsDetected(t *testing.T) {
+	checkCachedCollision(t, 0)
+	checkCachedCollision(t, 4)
+}
+
+// checkCachedCollision sends one source for some minutes, and then two in turn.
+func checkCachedCollision(t *testing.T, minutesAlone int) {
+	t.Helper()
 	var collisions Collisions
 	c, now := NewCache(1<<20, &collisions), time.Unix(1e9, 0)
 	for i := range 30 {
 		d := newDeltaCounter(1, 1)
-		d.ResourceMetrics().At(0).Resource().Attributes().PutInt("process.pid", int64(i%2))
+		d.ResourceMetrics().At(0).Resource().Attributes().PutInt("process.pid", int64(max(0, i-minutesAlone)%2))
 		for m := range allMetrics(d) {
 			if m.Type() == pmetric.MetricTypeSum {
 				m.Sum().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)
@@ -125,7 +198,7 @@ func TestCollisionOfCachedPointsIsDetected(t *testing.T) {
 		v.Finish(t.Context())
 		collisions.Observe(v.Rest, Settings{}, now)
 		v.Release()
-		if i >= 3 && collisions.FindRecent(now) == "" {
+		if i >= minutesAlone+3 && collisions.FindRecent(now) == "" {
 			t.Fatalf("no collision after %d minutes", i)
 		}
 	}
@@ -136,6 +209,7 @@ func FuzzCache(f *testing.F) {
 		r := rand.New(rand.NewPCG(seed, 2))
 		f.Add(generateRequest(seed, r), generateRequest(seed, r))
 	}
+	f.Add(encodeGauges(0, 1, 4, 6, 12), encodeGauges(12, 0, 1, 6))
 	f.Fuzz(func(t *testing.T, first, second []byte) {
 		c := NewCache(1<<20, new(Collisions))
 		for _, body := range [][]byte{first, second, first} {

@@ -2,6 +2,7 @@ package otlp
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -16,6 +17,8 @@ import (
 // A metric with one source per job and instance costs one map lookup. Only the data points of
 // other metrics are examined. Collisions is safe for concurrent use, and its zero value is empty.
 type Collisions struct {
+	version atomic.Uint64 // changes when a result of addSource may have changed
+
 	mu       sync.Mutex
 	cleared  time.Time
 	metrics  sourceTable // by job, instance and name
@@ -97,14 +100,45 @@ func (c *Collisions) addSource(s metricSource, now time.Time) (isShared bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
+	c.expireLocked(now)
+	wasShared := c.metrics[s.key].isShared
+	isShared, _ = c.metrics.add(s.key, s.source)
+	if isShared != wasShared {
+		c.version.Add(1)
+	}
+	return isShared
+}
+
+// hasSeveralSources is addSource for a cached metric. It skips a metric that had one source at the
+// current version, so the caller must call expire for each request.
+func (c *Collisions) hasSeveralSources(m *cachedMetric, now time.Time) bool {
+	version := c.version.Load()
+	if !m.source.isCumulative || m.soleSourceAt.Load() == version {
+		return false
+	}
+
+	if c.addSource(m.source, now) {
+		return true
+	}
+	m.soleSourceAt.Store(version)
+	return false
+}
+
+// expire creates the tables, or clears them at the end of their window. The version is then above 0.
+func (c *Collisions) expire(now time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.expireLocked(now)
+}
+
+// expireLocked is expire for a caller that holds mu.
+func (c *Collisions) expireLocked(now time.Time) {
 	if c.metrics == nil || now.Sub(c.cleared) >= collisionWindow {
 		c.metrics = sourceTable{}
 		c.series = sourceTable{}
 		c.cleared = now
+		c.version.Add(1)
 	}
-
-	isShared, _ = c.metrics.add(s.key, s.source)
-	return isShared
 }
 
 // observeMetric records the source of m, and reports whether a series of m has a collision.

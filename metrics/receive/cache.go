@@ -82,13 +82,16 @@ type shard struct {
 // appended with a released handle. The shard's mutex guards the fields.
 type cacheEntry struct {
 	handle   telemetry.Handle // may be Dropped
-	drop     accounting.Drop  // for a handle that is Dropped
 	epoch    telemetry.Epoch  // when it was resolved
-	md       telemetry.Metadata
-	lastUsed time.Time // start of the last request that used it
-	latest   int64     // Unix ms of the last sample; only with Config.StartZeros
-	pins     int       // requests that are using it
-	isCached bool      // is in shard.series; otherwise the last unpin releases it
+	shard    *shard           // never changes, so it may be read without a mutex
+	lastUsed time.Time        // start of the last request that used it
+	pins     int              // requests that are using it
+	isCached bool             // is in shard.series; otherwise the last unpin releases it
+
+	// Most samples do not need these fields, so they are in other cache lines.
+	drop   accounting.Drop // for a handle that is Dropped
+	md     telemetry.Metadata
+	latest int64 // Unix ms of the last sample; only with Config.StartZeros
 }
 
 // newCache returns a cache for at most limit series.
@@ -103,6 +106,7 @@ func newCache(sink telemetry.Sink, limit int, account *memory.Account) *handleCa
 // A handleQuery describes the series for which a handle is needed.
 type handleQuery struct {
 	labels telemetry.Labels
+	known  *Series             // may be nil
 	md     *telemetry.Metadata // nil: no metadata to forward
 	epoch  telemetry.Epoch     // the handle must be of this epoch
 	now    time.Time
@@ -120,7 +124,7 @@ func (e *cacheEntry) isValidFor(q handleQuery) bool {
 func (c *handleCache) pin(lane int, q handleQuery) *cacheEntry {
 	s := &c.shards[lane]
 	s.mu.Lock()
-	e := s.series[q.labels]
+	e := s.findLocked(q)
 	if e.isValidFor(q) {
 		e.pins++
 		e.lastUsed = q.now
@@ -129,7 +133,7 @@ func (c *handleCache) pin(lane int, q handleQuery) *cacheEntry {
 	}
 	s.mu.Unlock()
 
-	fresh := &cacheEntry{handle: c.sink.Resolve(q.labels, q.md), epoch: q.epoch, lastUsed: q.now, pins: 1}
+	fresh := &cacheEntry{handle: c.sink.Resolve(q.labels, q.md), epoch: q.epoch, shard: s, lastUsed: q.now, pins: 1}
 	if fresh.handle == telemetry.Dropped {
 		fresh.drop = accounting.FindDrop(c.sink, q.labels)
 	}

@@ -28,6 +28,7 @@ type series struct {
 	samples    []sample
 	histograms []telemetry.HistogramSample // without handles
 	exemplars  []exemplar.Exemplar
+	known      *Series // nil unless the source keeps the series
 }
 
 // A sample is one value of a series.

@@ -201,7 +201,7 @@ func (r *Receiver) storeSeries(s *receiverState, list []series) (writeStats, err
 
 	w.list = list
 	for i := range list {
-		lane := laneOf(list[i].labels, &w.labels)
+		lane := list[i].findLane(&w.labels)
 		w.byLane[lane] = append(w.byLane[lane], i)
 	}
 
@@ -263,7 +263,8 @@ func (r *Receiver) tryStoreLane(s *receiverState, lane int, w *workspace) (write
 
 	for _, i := range indexes {
 		item := &list[i]
-		e := s.cache.pin(lane, handleQuery{labels: item.labels, md: r.findMetadata(s, item), epoch: b.Epoch, now: now})
+		query := handleQuery{labels: item.labels, known: item.known, md: r.findMetadata(s, item), epoch: b.Epoch, now: now}
+		e := s.cache.pin(lane, query)
 		w.pinned = append(w.pinned, e)
 
 		n.samples += len(item.samples)
