@@ -42,6 +42,12 @@ func (v *validator) checkMessage(t fieldType, b []byte, depth int) bool {
 			}
 		}
 
+		// Times and values are the next most frequent fields.
+		if len(b) > 8 && b[0]&0x87 == protofield.Fixed64 && fields[b[0]>>3&15] == fixed64 {
+			b = b[9:]
+			continue
+		}
+
 		tag, content, rest := protofield.Next(b)
 		b = rest
 		number := tag >> 3
