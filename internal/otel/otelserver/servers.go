@@ -19,6 +19,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
+	"github.com/divvy-collector/divvy/internal/otel/instrument"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/listener"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
@@ -111,13 +112,7 @@ func (s *Servers) logError(err error) {
 func (s *Servers) ServeHTTP(
 	cfg *confighttp.ServerConfig, handler http.Handler, options ...confighttp.ToServerOption,
 ) error {
-	limited := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.Body = memory.LimitBody(w, r, findMaxBodyBytes(cfg))
-		handler.ServeHTTP(w, r)
-	})
-
-	options = append(s.listDecoders(cfg), options...)
-	server, err := cfg.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry, limited, options...)
+	server, err := s.newHTTPServer(cfg, handler, options...)
 	if err != nil {
 		return err
 	}
@@ -128,6 +123,31 @@ func (s *Servers) ServeHTTP(
 	}
 	s.running.Go(func() { s.logError(listener.ServeHTTP(s.ctx, l, requestGrace, server)) })
 	return nil
+}
+
+func (s *Servers) newHTTPServer(
+	cfg *confighttp.ServerConfig, handler http.Handler, options ...confighttp.ToServerOption,
+) (*http.Server, error) {
+	limited := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Body = memory.LimitBody(w, r, findMaxBodyBytes(cfg))
+		handler.ServeHTTP(w, r)
+	})
+
+	options = append(s.listDecoders(cfg), options...)
+	server, err := cfg.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry, limited, options...)
+	if err != nil {
+		return nil, err
+	}
+	if needsMiddleware(cfg) || !instrument.DropsPeerAttributes(s.Telemetry.MeterProvider) {
+		return server, nil
+	}
+
+	metrics, err := newRequestMetrics(s.Telemetry.MeterProvider)
+	if err != nil {
+		return nil, fmt.Errorf("create the metrics of requests: %w", err)
+	}
+	server.Handler = &directHandler{handler: limited, middleware: server.Handler, metrics: metrics}
+	return server, nil
 }
 
 // ServeGRPC serves methods, each of which must belong to a different service.
