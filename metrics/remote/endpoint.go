@@ -42,6 +42,7 @@ type endpoint struct {
 	commitToken chan struct{} // semaphore of size 1, held during a commit
 	commitBuf   commitBuffer  // guarded by commitToken
 	commits     commitTimes
+	flushes     flushTimes
 
 	mu      sync.Mutex
 	blocks  blockSet
@@ -98,7 +99,7 @@ func buildSettings(c Endpoint) writer.Settings {
 func (e *endpoint) Protocol() writer.Protocol {
 	return writer.Protocol{
 		Signal: e,
-		Queue:  deliver.Config{Merges: wire.KindWrite1, Splitter: splitter{}},
+		Queue:  deliver.Config{Merges: wire.KindWrite1, Splitter: splitter{}, Wait: e.chooseWait},
 		Probe:  e.probe,
 		Totals: e.metrics.readTotals,
 		Run:    e.run,

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -265,6 +266,7 @@ func (w *Writer) Flush(ctx context.Context) error {
 		if err != nil {
 			errs = append(errs, fmt.Errorf("commit to endpoint %q: %w", e.key, err))
 		}
+		e.flushes.add(time.Now())
 	}
 	return errors.Join(errs...)
 }
