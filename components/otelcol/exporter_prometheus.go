@@ -47,9 +47,10 @@ type prometheusArguments struct {
 	NativeHistograms    bool          `alloy:"convert_classic_histograms_to_nhcb,attr,optional"`
 	IdentifyingResource bool          `alloy:"keep_identifying_resource_attributes,attr,optional"`
 
-	Namespace  string        `alloy:"namespace,attr,optional"`
-	StartZeros bool          `alloy:"start_timestamp_zero_ingestion,attr,optional"`
-	Debug      *debugMetrics `alloy:"debug_metrics,block,optional"` // no effect: the component has no debug metrics
+	Namespace     string        `alloy:"namespace,attr,optional"`
+	LikeCollector bool          `alloy:"collector_compatibility,attr,optional"`
+	StartZeros    bool          `alloy:"start_timestamp_zero_ingestion,attr,optional"`
+	Debug         *debugMetrics `alloy:"debug_metrics,block,optional"` // no effect: the component has no debug metrics
 }
 
 // SetToDefault sets the documented defaults.
@@ -76,6 +77,7 @@ func (a *prometheusArguments) buildSettings() otlp.Settings {
 		IdentifyingInfo:  a.IdentifyingResource,
 		NativeHistograms: a.NativeHistograms,
 		Namespace:        a.Namespace,
+		CollectorLabels:  a.LikeCollector,
 	}
 }
 

@@ -19,6 +19,8 @@ func receiverPrometheus() kinds.Kind {
 
 // prometheusReceiverArguments are the arguments of otelcol.receiver.prometheus.
 type prometheusReceiverArguments struct {
+	LikeCollector bool `alloy:"collector_compatibility,attr,optional"`
+
 	Output output        `alloy:"output,block"`
 	Debug  *debugMetrics `alloy:"debug_metrics,block,optional"` // no effect: the component has no debug metrics
 }
@@ -42,8 +44,9 @@ func newPrometheusReceiver(
 	return p, p.Update(a)
 }
 
-// Update replaces the outputs.
+// Update replaces the arguments.
 func (p *prometheusReceiver) Update(a prometheusReceiverArguments) error {
+	p.sink.SetCollectorCompatibility(a.LikeCollector)
 	p.outlet.Set(a.Output.buildTargets())
 	return nil
 }

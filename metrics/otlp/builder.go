@@ -35,11 +35,22 @@ type Point struct {
 // separate metrics under their own names. The points of each series must be in order. dropped
 // counts native histograms that have too many buckets or are gauge histograms.
 func Metrics(points []Point) (all pmetric.Metrics, dropped int) {
+	return buildMetrics(points, false)
+}
+
+// collectorScope is the scope that the Collector gives to scraped series without one.
+const collectorScope = "github.com/open-telemetry/opentelemetry-collector-contrib/receiver/prometheusreceiver"
+
+// buildMetrics is like Metrics. See Sink.SetCollectorCompatibility for likeCollector.
+func buildMetrics(points []Point, likeCollector bool) (all pmetric.Metrics, dropped int) {
 	b := metricsBuilder{
 		out:       pmetric.NewMetrics(),
 		resources: map[target]pmetric.ResourceMetrics{},
 		scopes:    map[scopeKey]pmetric.ScopeMetrics{},
 		metrics:   map[metricKey]pmetric.Metric{},
+	}
+	if likeCollector {
+		b.defaultScope = collectorScope
 	}
 
 	var infos []Point
@@ -89,7 +100,7 @@ func Metrics(points []Point) (all pmetric.Metrics, dropped int) {
 		b.addTargetInfo(p)
 	}
 	for t, r := range b.resources {
-		addTargetAttributes(r.Resource().Attributes(), t.instance, discovered[t])
+		addTargetAttributes(r.Resource().Attributes(), t.instance, discovered[t], !likeCollector)
 	}
 	return b.out, dropped
 }
@@ -100,6 +111,8 @@ type metricsBuilder struct {
 	resources map[target]pmetric.ResourceMetrics
 	scopes    map[scopeKey]pmetric.ScopeMetrics
 	metrics   map[metricKey]pmetric.Metric
+
+	defaultScope string // name of the scope of series without otel_scope_name
 }
 
 type scopeKey struct {
@@ -171,6 +184,7 @@ func (b *metricsBuilder) getOrCreateScope(key scopeKey) pmetric.ScopeMetrics {
 	}
 
 	s := r.ScopeMetrics().AppendEmpty()
+	s.Scope().SetName(b.defaultScope)
 	b.scopes[key] = s
 	key.scope.Range(func(l labels.Label) {
 		switch name := strings.TrimPrefix(l.Name, scopePrefix); name {

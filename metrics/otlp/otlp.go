@@ -33,12 +33,17 @@ type Settings struct {
 	IdentifyingInfo  bool // service name, namespace and instance on target_info, too
 	NativeHistograms bool // convert explicit-bucket histograms to native histograms
 
+	// CollectorLabels selects the labels of the Collector's exporter for remote write: an attribute
+	// of the resource replaces that of a point, and repeated underscores in names become one.
+	CollectorLabels bool
+
 	Namespace string // prefix of all metric names, including target_info
 }
 
 // Convert returns the samples of metrics. The error describes items that cannot be converted,
 // such as deltas; all other items are converted. Convert removes invalid points, exemplars and
-// resource attributes from metrics, unless metrics is read-only.
+// resource attributes from metrics, and may change the attributes of its points, unless metrics
+// is read-only.
 func Convert(ctx context.Context, metrics pmetric.Metrics, s Settings) (*receive.Request, error) {
 	request := new(receive.Request)
 	return request, convertPoints(ctx, metrics, s, request.Add)
@@ -53,13 +58,24 @@ func convertPoints(ctx context.Context, metrics pmetric.Metrics, s Settings, add
 	}
 	errs := []error{removeInvalid(metrics)}
 
+	hasSeparateInfo := false
+	if s.CollectorLabels {
+		s.adaptPoints(metrics)
+		hasSeparateInfo = s.TargetInfo && hasDistinctInfoLabels(metrics)
+	}
+
 	a := appender{add: add, seenInfos: map[infoSample]bool{}}
 	for o, part := range splitByOrigin(metrics) {
 		a.origin = o
 		settings := s.translatorSettings(o)
 		settings.LookbackDelta = chooseLookback(part)
+		settings.DisableTargetInfo = settings.DisableTargetInfo || hasSeparateInfo
 		_, err := prometheusremotewrite.NewPrometheusConverter(&a).FromMetrics(ctx, part, settings)
 		errs = append(errs, err)
+
+		if hasSeparateInfo {
+			s.addCollectorInfo(ctx, part, a)
+		}
 	}
 
 	if s.ScopeInfo {
@@ -80,16 +96,15 @@ func (s Settings) translatorSettings(o origin) prometheusremotewrite.Settings {
 		ConvertHistogramsToNHCB:           s.NativeHistograms,
 		PromoteResourceAttributes:         prometheusremotewrite.NewPromoteResourceAttributes(promoted),
 
-		// As in the OpenTelemetry Collector, so that the series are identical.
 		LabelNameUnderscoreSanitization:      true,
-		LabelNamePreserveMultipleUnderscores: true,
+		LabelNamePreserveMultipleUnderscores: !s.CollectorLabels,
 	}
 
 	// Metrics that were converted from Prometheus series get their original names back.
 	if o != originOTLP {
 		t.AddMetricSuffixes = false
 		t.PromoteScopeMetadata = true
-		t.LabelNameUnderscoreSanitization = false
+		t.LabelNameUnderscoreSanitization = s.CollectorLabels
 		t.ConvertHistogramsToNHCB = s.NativeHistograms || o == originNative
 	}
 	return t

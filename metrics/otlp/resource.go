@@ -25,11 +25,18 @@ var kubernetesAttributes = []struct{ label, attribute string }{
 }
 
 // addTargetAttributes adds the address of an instance and the data of its discovery to a resource.
-// The address has the current and the deprecated names of the semantic conventions, as in Alloy.
-// Alloy also assumes the scheme http if d is nil.
-func addTargetAttributes(to pcommon.Map, instance string, d *telemetry.Discovery) {
+// withDeprecated adds the address under the deprecated names of the semantic conventions too, as
+// Alloy does. Alloy also assumes the scheme http if d is nil.
+func addTargetAttributes(to pcommon.Map, instance string, d *telemetry.Discovery, withDeprecated bool) {
 	if instance == "" {
 		return
+	}
+
+	put := func(value, name, deprecated string) {
+		putMissing(to, value, name)
+		if withDeprecated {
+			putMissing(to, value, deprecated)
+		}
 	}
 
 	host, port, err := net.SplitHostPort(instance)
@@ -37,16 +44,16 @@ func addTargetAttributes(to pcommon.Map, instance string, d *telemetry.Discovery
 		host = instance
 	}
 	if !isLocalHost(host) {
-		putMissing(to, host, "server.address", "net.host.name")
+		put(host, "server.address", "net.host.name")
 	}
-	putMissing(to, port, "server.port", "net.host.port")
+	put(port, "server.port", "net.host.port")
 
 	scheme := "http"
 	if d != nil {
 		scheme = d.Scheme
 		addKubernetesAttributes(to, d.Labels)
 	}
-	putMissing(to, scheme, "url.scheme", "http.scheme")
+	put(scheme, "url.scheme", "http.scheme")
 }
 
 func addKubernetesAttributes(to pcommon.Map, from telemetry.Target) {
@@ -77,14 +84,12 @@ func isLocalHost(host string) bool {
 	return ip.IsLoopback() || ip.IsUnspecified()
 }
 
-// putMissing sets the named attributes, unless target_info has supplied them. A label with
+// putMissing sets the named attribute, unless target_info has supplied it. A label with
 // underscores counts as the attribute with dots, because Convert would join the two values.
-func putMissing(to pcommon.Map, value string, names ...string) {
-	for _, name := range names {
-		_, hasAttribute := to.Get(name)
-		_, hasLabel := to.Get(strings.ReplaceAll(name, ".", "_"))
-		if !hasAttribute && !hasLabel {
-			to.PutStr(name, value)
-		}
+func putMissing(to pcommon.Map, value, name string) {
+	_, hasAttribute := to.Get(name)
+	_, hasLabel := to.Get(strings.ReplaceAll(name, ".", "_"))
+	if !hasAttribute && !hasLabel {
+		to.PutStr(name, value)
 	}
 }

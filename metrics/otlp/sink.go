@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/prometheus/model/exemplar"
@@ -33,6 +34,8 @@ type Sink struct {
 	id    telemetry.SinkID
 	epoch telemetry.Epoch
 	wake  chan struct{} // signals that samples are pending
+
+	likeCollector atomic.Bool
 
 	mu       sync.Mutex
 	series   []seriesEntry // index 0 is never used
@@ -63,17 +66,7 @@ var (
 
 // NewSink returns a Sink that sends to next while it runs.
 func NewSink(next func(context.Context, pmetric.Metrics) error, log *slog.Logger) *Sink {
-	send := func(ctx context.Context, list []Point) error {
-		all, dropped := Metrics(list)
-		if dropped > 0 {
-			log.Warn("native histograms dropped: they are gauge histograms or have too many buckets",
-				"histograms", dropped)
-		}
-		return next(ctx, all)
-	}
-
-	return &Sink{
-		send:     send,
+	s := &Sink{
 		log:      log,
 		id:       telemetry.NewSinkID(),
 		epoch:    telemetry.NextEpoch(),
@@ -82,7 +75,21 @@ func NewSink(next func(context.Context, pmetric.Metrics) error, log *slog.Logger
 		byLabels: map[telemetry.Labels]int{},
 		attempt:  make(chan struct{}),
 	}
+
+	s.send = func(ctx context.Context, list []Point) error {
+		all, dropped := buildMetrics(list, s.likeCollector.Load())
+		if dropped > 0 {
+			log.Warn("native histograms dropped: they are gauge histograms or have too many buckets",
+				"histograms", dropped)
+		}
+		return next(ctx, all)
+	}
+	return s
 }
+
+// SetCollectorCompatibility selects the output of the Collector's receiver prometheus: resources
+// have no deprecated attributes, and series without a scope get the name of that receiver.
+func (s *Sink) SetCollectorCompatibility(enabled bool) { s.likeCollector.Store(enabled) }
 
 // Epoch returns a constant, because a Sink has no rules that could change.
 func (s *Sink) Epoch() telemetry.Epoch { return s.epoch }
