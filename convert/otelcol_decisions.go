@@ -25,6 +25,8 @@ const (
 	clientPaths = writerPaths + ",processor.resourcedetection"
 	tlsPaths    = "exporter.prometheusremotewrite tls,exporter.loki tls,auth.oauth2 tls"
 
+	healthTLSPath = "extension.health_check tls"
+
 	queuesOnDisk   = "divvy always queues data on disk"
 	tunesResources = "it only tunes the use of resources"
 	hasNoEffect    = "it has no effect in the Collector either"
@@ -71,6 +73,7 @@ var omittedSettings = []decision{
 		text:  tunesResources,
 	},
 	{paths: tlsPaths, names: "reload_interval", text: "divvy reads certificates again when they change"},
+	{paths: healthTLSPath, names: "ca_pem include_system_ca_certs_pool", text: hasNoEffect},
 	{paths: "auth.oauth2", names: "timeout expiry_buffer", text: "it only tunes the renewal of tokens"},
 	{paths: "auth.sigv4 assume_role", names: "sts_region", text: "the role is assumed in the region of the endpoint"},
 	{
@@ -169,6 +172,22 @@ var rejectedSettings = []decision{
 		neutral: "false",
 	},
 
+	{paths: "extension.health_check", names: "auth", text: "remove it, or require certificates with tls > client_ca_file"},
+	{
+		paths: healthTLSPath,
+		names: "cipher_suites include_insecure_cipher_suites curve_preferences tpm",
+		text:  "remove it to use the defaults of Go",
+
+		neutral: "false",
+	},
+	{
+		paths: healthTLSPath,
+		names: "reload_interval client_ca_file_reload",
+		text:  "remove it, and restart divvy when the certificates change",
+
+		neutral: "false",
+	},
+
 	{paths: "processor.k8sattributes", names: "context", text: "make it the current context of the kubeconfig file"},
 	{paths: "processor.k8sattributes extract *", names: "regex", text: "extract the part with the processor transform"},
 	{
@@ -193,7 +212,7 @@ var rejectedSettings = []decision{
 
 	{paths: "receiver.jaeger", names: "remote_sampling", text: "serve the sampling strategies with Jaeger"},
 	{paths: "receiver.kafka *", names: "exclude_topic", text: "use exclude_topics"},
-	{paths: "receiver.filelog,receiver.syslog,receiver.tcplog", names: "id type output", text: removeSetting},
+	{paths: "receiver.filelog,receiver.journald,receiver.syslog,receiver.tcplog", names: "id type output", text: removeSetting},
 	{
 		paths: "receiver.prometheus",
 		names: "target_allocator",

@@ -12,7 +12,9 @@ import (
 	"github.com/open-telemetry/opentelemetry-collector-contrib/connector/countconnector"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/connector/servicegraphconnector"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/exporter/kafkaexporter"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/exporter/prometheusexporter"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/exporter/syslogexporter"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/exporter/zipkinexporter"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/basicauthextension"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/bearertokenauthextension"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/headerssetterextension"
@@ -29,11 +31,17 @@ import (
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/metricstarttimeprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/probabilisticsamplerprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/redactionprocessor"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/resourceprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/spanprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/tailsamplingprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/transformprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/filelogreceiver"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/hostmetricsreceiver"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/jaegerreceiver"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/journaldreceiver"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/k8sclusterreceiver"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/k8sobjectsreceiver"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/kubeletstatsreceiver"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/syslogreceiver"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/tcplogreceiver"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/zipkinreceiver"
@@ -42,6 +50,7 @@ import (
 	"go.opentelemetry.io/collector/config/confighttp"
 	"go.opentelemetry.io/collector/config/configretry"
 	"go.opentelemetry.io/collector/config/configtls"
+	"go.opentelemetry.io/collector/confmap"
 	"go.opentelemetry.io/collector/exporter/debugexporter"
 	"go.opentelemetry.io/collector/exporter/exporterhelper"
 	"go.opentelemetry.io/collector/exporter/otlpexporter"
@@ -60,7 +69,8 @@ func linkedFactories() map[string][]upstream.Factory {
 		"connectors": {countconnector.NewFactory(), servicegraphconnector.NewFactory()},
 		"exporters": {
 			debugexporter.NewFactory(), kafkaexporter.NewFactory(), otlpexporter.NewFactory(),
-			otlphttpexporter.NewFactory(), syslogexporter.NewFactory(),
+			otlphttpexporter.NewFactory(), prometheusexporter.NewFactory(), syslogexporter.NewFactory(),
+			zipkinexporter.NewFactory(),
 		},
 		"extensions": {
 			basicauthextension.NewFactory(), bearertokenauthextension.NewFactory(), filestorage.NewFactory(),
@@ -71,11 +81,13 @@ func linkedFactories() map[string][]upstream.Factory {
 			deltatocumulativeprocessor.NewFactory(), filterprocessor.NewFactory(), groupbyattrsprocessor.NewFactory(),
 			intervalprocessor.NewFactory(), memorylimiterprocessor.NewFactory(), metricstarttimeprocessor.NewFactory(),
 			probabilisticsamplerprocessor.NewFactory(), redactionprocessor.NewFactory(), spanprocessor.NewFactory(),
-			tailsamplingprocessor.NewFactory(), transformprocessor.NewFactory(),
+			resourceprocessor.NewFactory(), tailsamplingprocessor.NewFactory(), transformprocessor.NewFactory(),
 		},
 		"receivers": {
 			filelogreceiver.NewFactory(), jaegerreceiver.NewFactory(), otlpreceiver.NewFactory(),
 			syslogreceiver.NewFactory(), tcplogreceiver.NewFactory(), zipkinreceiver.NewFactory(),
+			hostmetricsreceiver.NewFactory(), journaldreceiver.NewFactory(), k8sclusterreceiver.NewFactory(),
+			k8sobjectsreceiver.NewFactory(), kubeletstatsreceiver.NewFactory(),
 		},
 	}
 }
@@ -88,6 +100,7 @@ var sharedSettings = map[string]reflect.Type{
 	"otlp":     reflect.TypeFor[otlpexporter.Config](),
 	"queue":    reflect.TypeFor[exporterhelper.QueueBatchConfig](),
 	"retry":    reflect.TypeFor[configretry.BackOffConfig](),
+	"server":   reflect.TypeFor[confighttp.ServerConfig](),
 	"tls":      reflect.TypeFor[configtls.ClientConfig](),
 }
 
@@ -136,6 +149,27 @@ func listLinkedSettings() (all []upstreamSetting) {
 	return all
 }
 
+// listScraperSettings returns the settings of the scrapers of hostmetrics, whose types only a
+// decoded configuration reveals.
+func listScraperSettings(t *testing.T) (all []upstreamSetting) {
+	enabled := map[string]any{}
+	for name := range strings.FieldsSeq("cpu disk filesystem load memory network nfs paging process processes system") {
+		enabled[name] = map[string]any{}
+	}
+
+	var cfg hostmetricsreceiver.Config
+	if err := cfg.Unmarshal(confmap.NewFromStringMap(map[string]any{"scrapers": enabled})); err != nil {
+		t.Fatal(err)
+	}
+
+	for name, scraper := range cfg.Scrapers {
+		for _, key := range listUpstreamKeys(reflect.TypeOf(scraper), "scrapers::"+name.String()+"::") {
+			all = append(all, upstreamSetting{"receivers", "hostmetrics", key})
+		}
+	}
+	return all
+}
+
 func readListedSettings(t *testing.T) (all []upstreamSetting) {
 	text, err := os.ReadFile("testdata/otelcol-settings.list")
 	if err != nil {
@@ -176,21 +210,22 @@ func (s upstreamSetting) buildFile(exporter string) string {
 		value = fmt.Sprintf("{%s: %s}", key, value)
 	}
 
+	isScraper := s.section == "receivers" && s.typ == "prometheus"
 	const job = "scrape_configs: [{job_name: a}]"
 	switch {
-	case s.typ == "prometheus" && strings.HasPrefix(s.key, "config::"):
+	case isScraper && strings.HasPrefix(s.key, "config::"):
 		value = strings.Replace(value, "{config: {", "{config: {"+job+", ", 1)
-	case s.typ == "prometheus":
+	case isScraper:
 		value = "{config: {" + job + "}, " + value[1:]
 	case s.typ == "headers_setter":
 		value = strings.Replace(value, "{key: "+marker+"}", "{key: "+marker+", value: v}", 1)
 	}
 
 	signal := "traces"
-	if slices.Contains(strings.Fields("file_log filelog loki syslog tcp_log tcplog"), s.typ) {
+	if slices.Contains(strings.Fields("file_log filelog journald k8s_objects k8sobjects loki syslog tcp_log tcplog"), s.typ) {
 		signal = "logs"
 	}
-	for _, part := range []string{"prometheus", "delta", "interval", "metric"} {
+	for _, part := range []string{"prometheus", "delta", "interval", "metric", "kubelet", "cluster"} {
 		if strings.Contains(s.typ+exporter, part) && s.section != "connectors" {
 			signal = "metrics"
 		}
@@ -204,6 +239,9 @@ func (s upstreamSetting) buildFile(exporter string) string {
 		"extensions": "receivers: {kafka: }\nexporters: {EXPORTER: {endpoint: 'http://a', auth: {authenticator: TYPE}}}\n" +
 			"service: {extensions: [TYPE], pipelines: {SIGNAL: {receivers: [kafka], exporters: [EXPORTER]}}}",
 	}[s.section]
+	if s.typ == "health_check" {
+		rest = strings.Replace(rest, ", auth: {authenticator: TYPE}", "", 1)
+	}
 	rest = strings.NewReplacer("SIGNAL", signal, "TYPE", s.typ, "EXPORTER", exporter).Replace(rest)
 	return fmt.Sprintf("%s: {%s:\n  %s}\n%s", s.section, s.typ, value, rest)
 }
@@ -240,7 +278,7 @@ var silentSettings = []string{
 
 func TestEveryUpstreamSettingIsDecided(t *testing.T) {
 	kinds := sharedKinds()
-	all := append(listLinkedSettings(), readListedSettings(t)...)
+	all := slices.Concat(listLinkedSettings(), listScraperSettings(t), readListedSettings(t))
 	for _, s := range all {
 		if s.section != "extensions" {
 			s.checkDecided(t, kinds, "")
@@ -248,7 +286,7 @@ func TestEveryUpstreamSettingIsDecided(t *testing.T) {
 		}
 
 		s.checkDecided(t, kinds, "otlphttp")
-		if s.typ != "file_storage" {
+		if s.typ != "file_storage" && s.typ != "health_check" {
 			s.checkDecided(t, kinds, "prometheusremotewrite")
 		}
 	}

@@ -71,14 +71,26 @@ func (c *otelcolConverter) selectHealthSettings(typ string, n *yaml.Node) *yaml.
 	server := get(n, "http")
 	allowsVersion2 := !strings.HasSuffix(typ, "v2") || getText(n, "use_v2", "") == "true"
 	if server == nil || !allowsVersion2 {
-		return c.selectSettings(n, "endpoint", "path", "response_body", "tls")
+		return c.selectSettings(c.rejectHealthAuth(n), "endpoint", "path", "response_body", "tls")
 	}
 
 	c.checkKeys(n, "http", "use_v2")
-	c.checkKeys(server, "endpoint", "tls", "status")
+	c.checkKeys(c.rejectHealthAuth(server), "endpoint", "tls", "status")
 	c.checkKeys(get(server, "status"), "enabled", "path")
 	c.addNote(findKey(n, "http"), "the health check reports whether divvy is ready, not the status of each component")
 
 	path := cmp.Or(get(get(server, "status"), "path"), newScalar("/status", server))
 	return withSetting(onlyKeys(server, "endpoint", "tls"), "path", path)
+}
+
+// rejectHealthAuth returns the settings of a health check's server without auth. That setting is an
+// error, because leaving it out would open the port to all clients.
+func (c *otelcolConverter) rejectHealthAuth(server *yaml.Node) *yaml.Node {
+	key := getKey(server, "auth")
+	if key == nil {
+		return server
+	}
+
+	c.applyDecision(key, get(server, "auth"), "extension.health_check")
+	return withoutKeys(server, "auth")
 }
