@@ -205,6 +205,9 @@ func (c *otelcolConverter) writeInstance(in *instance) {
 	}
 
 	fmt.Fprintf(&c.out, "%s%s %q {\n", c.markOrigin(in.id), in.kind, in.label)
+	if in.kind == "otelcol.receiver.prometheus" {
+		c.out.WriteString("collector_compatibility = true\n")
+	}
 	c.writeSettings(settings, c.kinds[in.kind], strings.TrimPrefix(in.kind, "otelcol."))
 
 	if fieldsOf(c.kinds[in.kind])["output"].block {

@@ -46,6 +46,7 @@ func (c *otelcolConverter) writeTranslation(in *instance) {
 	fmt.Fprintf(&c.out, "%s%s %q {\nforward_to = [prometheus.remote_write.%[3]s.receiver]\n",
 		c.markOrigin(in.id), in.kind, in.label)
 
+	c.out.WriteString("collector_compatibility = true\n")
 	c.writeAttribute(t, "namespace", getSet(n, "namespace"))
 	c.writeAttribute(t, "add_metric_suffixes", c.readSuffixes(n))
 	c.writeAttribute(t, "include_target_info", c.readSwitch(n, "target_info"))

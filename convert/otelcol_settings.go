@@ -34,8 +34,8 @@ func listArguments(t reflect.Type) (list []argument) {
 		}
 
 		isBareStatements := name == "statements" && key == ""
-		isOnlyInLanguage := name == "output" || name == "debug_metrics" || isBareStatements
-		if !isOnlyInLanguage {
+		isOnlyInLanguage := name == "output" || name == "debug_metrics" || name == "collector_compatibility"
+		if !isOnlyInLanguage && !isBareStatements {
 			list = append(list, argument{fields[name], key})
 		}
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // collectorReference matches $$, and ${provider:name} with an optional provider.
-var collectorReference = regexp.MustCompile(`\$\$|\$\{(?:([A-Za-z][\w+.-]+):([^-}][^}]*)|([A-Za-z_]\w*(?::-[^}]*)?))\}`)
+var collectorReference = regexp.MustCompile(`\$\$|\$\{(?:([A-Za-z_][\w+.-]*):([^-}][^}]*)|([A-Za-z_]\w*(?::-[^}]*)?))\}`)
 
 // quoteText returns an expression that expands references as the Collector does.
 func (c *otelcolConverter) quoteText(text string) string {
@@ -52,7 +52,12 @@ func (c *otelcolConverter) checkProviders(n *yaml.Node) {
 	for _, m := range collectorReference.FindAllStringSubmatch(n.Value, -1) {
 		isOtherProvider := m[1] != "" && m[1] != "env" && m[1] != "file"
 		isNested := strings.Contains(m[0][1:], "${")
-		if isOtherProvider || isNested {
+		isVariable := m[1] != strings.ToLower(m[1]) || strings.Contains(m[1], "_")
+
+		switch {
+		case isVariable:
+			c.addError(n, "%q is not a provider, and the Collector rejects it too; for a default, write ${env:%[1]s:-default}", m[1])
+		case isOtherProvider || isNested:
 			c.addError(n, "divvy expands only ${env:NAME}, ${env:NAME:-default} and ${file:PATH}, without nesting")
 		}
 	}

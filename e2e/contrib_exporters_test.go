@@ -80,6 +80,12 @@ func TestContribCollectorWritesTheSameSamples(t *testing.T) {
 		return newExporterCase(name, "metrics", exporter, required...)
 	}
 
+	names := f("label names", "", `a_b="1"`, `c_d="2"`, `host_name="point"`, `rack__id="7"`)
+	names.signal = "metrics-labels"
+
+	conflicts := f("label conflicts", "resource_to_telemetry_conversion: {enabled: true}", `rack_id="7"`, `zone_name="north;south"`)
+	conflicts.signal = "metrics-labels"
+
 	auth := f("auth", "auth: {authenticator: basicauth}, headers: {X-Scope-OrgID: shop}", `auth="Basic YW5uOnNlY3JldA==" tenant="shop"`)
 	auth.files[0] += `
   extensions: [basicauth]
@@ -92,6 +98,8 @@ extensions:
 		f("namespace", "namespace: shop, external_labels: {site: north}", `"shop_http_requests_total"`, `site="north"`),
 		f("resource", "resource_to_telemetry_conversion: {enabled: true}", `"http_requests_total" code="200" host_name="web-1"`),
 		f("no suffixes", "translation_strategy: UnderscoreEscapingWithoutSuffixes", `"http_requests"`, `"queue_size"`),
+		names,
+		conflicts,
 		auth,
 	})
 }
