@@ -31,10 +31,35 @@ func (m mergedConfig) describe(first string) string {
 const mergeHelp = "Several files of the OpenTelemetry Collector are merged in order. Name them with --config,\n" +
 	"or as arguments with --config.format=otelcol.\n"
 
-// addConfigFlag adds the flag with which the Collector names its configuration.
+// addConfigFlag adds the flags with which the Collector names and changes its configuration.
 func addConfigFlag(cmd *cobra.Command, locations *[]string) {
 	cmd.Flags().StringArrayVar(locations, "config", nil,
 		"`location` of a Collector's configuration: PATH, file:PATH, env:VARIABLE or yaml:TEXT; repeat it to merge several")
+	cmd.Flags().StringArray("set", nil,
+		"`KEY=VALUE` that overrides the Collector's files, such as processors.batch.timeout=2s; repeat it to set several")
+	cmd.Flags().StringSlice("feature-gates", nil, "the Collector's feature gates; only an empty `list` is accepted")
+}
+
+// applyCollectorFlags adds a part for each --set, and rejects feature gates.
+func (m *mergedConfig) applyCollectorFlags(cmd *cobra.Command) error {
+	gates, _ := cmd.Flags().GetStringSlice("feature-gates") // addConfigFlag has defined both flags
+	if len(gates) > 0 {
+		return errors.New("divvy does not have the Collector's feature gates; remove --feature-gates")
+	}
+
+	settings, _ := cmd.Flags().GetStringArray("set")
+	for i, setting := range settings {
+		name := fmt.Sprintf("--set #%d", i+1) // the value may be a password
+		key, value, ok := strings.Cut(setting, "=")
+		if !ok {
+			return fmt.Errorf("%s has no equals sign; write for example --set=processors.batch.timeout=2s", name)
+		}
+
+		key = strings.ReplaceAll(strings.TrimSpace(key), ".", "::")
+		m.inline[name] = []byte(key + ": " + strings.TrimSpace(value))
+		m.overlays = append(m.overlays, name)
+	}
+	return nil
 }
 
 // locationScheme matches the scheme of a location. As in the Collector, a single letter is a drive.
@@ -84,11 +109,18 @@ func (c *Config) selectConfig(cmd *cobra.Command, paths, locations []string) (pa
 		return "", err
 	}
 
+	if err := c.merged.applyCollectorFlags(cmd); err != nil {
+		return "", err
+	}
+
 	hasDefaultFormat := !cmd.Flags().Changed("config.format")
 	if len(locations) > 0 && hasDefaultFormat && !strings.HasSuffix(path, ".alloy") {
 		c.compat.format = "otelcol"
 	}
 
+	if cmd.Flags().Changed("set") && c.compat.format != "otelcol" {
+		return "", errors.New("--set applies only to the Collector's files; name them with --config")
+	}
 	if count := len(c.merged.overlays) + 1; count > 1 && c.compat.format != "otelcol" {
 		return "", fmt.Errorf("%s takes exactly one PATH, got %d; only --config.format=otelcol merges several files",
 			cmd.CommandPath(), count)
