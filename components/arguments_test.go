@@ -72,6 +72,8 @@ var divvyOnlyArguments = map[string]bool{
 	"pyroscope.scrape argument clustering . excluded_labels":                       true,
 	"prometheus.scrape argument . series_limit":                                    true,
 	"otelcol.exporter.prometheus argument . namespace":                             true, // for the Collector's configurations
+	"otelcol.exporter.prometheus argument . collector_compatibility":               true,
+	"otelcol.receiver.prometheus argument . collector_compatibility":               true,
 	"otelcol.exporter.loki argument . default_labels_enabled":                      true,
 	"otelcol.exporter.loki argument . honor_tenant_hint":                           true,
 	"otelcol.exporter.loki argument . legacy_label_names":                          true,

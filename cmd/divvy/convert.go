@@ -48,6 +48,10 @@ func newConvertCommand(con console) *cobra.Command {
 				return err
 			}
 
+			if err := merged.applyCollectorFlags(cmd); err != nil {
+				return err
+			}
+
 			from := sourceFile{format: format, name: name, merged: merged, bypass: bypass}
 			return convertFile(from, output, report, con)
 		},

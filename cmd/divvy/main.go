@@ -113,16 +113,11 @@ func newVersionCommand(con console) *cobra.Command {
 	}
 }
 
-// explainFlagError adds a remedy for flags of Prometheus, Promtail and the Collector.
+// explainFlagError adds a remedy for a flag of Prometheus and Promtail.
 func explainFlagError(_ *cobra.Command, err error) error {
-	switch text := err.Error(); {
-	case strings.Contains(text, "config.file"):
+	if strings.Contains(err.Error(), "config.file") {
 		return fmt.Errorf("%w; the configuration is an argument: divvy run FILE, "+
 			"with --config.format=prometheus, promtail or otelcol for their YAML", err)
-	case text == "unknown flag: --set":
-		return fmt.Errorf("%w; in place of --set=a.b=value, write --config='yaml:a::b: value'", err)
-	case text == "unknown flag: --feature-gates":
-		return fmt.Errorf("%w; divvy does not have the Collector's feature gates, so remove the flag", err)
 	}
 	return err
 }

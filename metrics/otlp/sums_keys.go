@@ -21,6 +21,7 @@ import (
 // labels follow the rules of Prometheus' translator, which does not export them.
 type seriesKeys struct {
 	scopedMetric
+	settings  Settings
 	namer     otlptranslator.LabelNamer
 	defaults  map[string]string // labels that the attributes of a point override
 	overrides map[string]string // labels that override the attributes of a point
@@ -33,6 +34,7 @@ type seriesKeys struct {
 func newSeriesKeys(in scopedMetric, settings Settings) *seriesKeys {
 	t := settings.translatorSettings(originOf(in.metric))
 	k := &seriesKeys{scopedMetric: in, defaults: map[string]string{}, overrides: map[string]string{}}
+	k.settings = settings
 	k.namer = otlptranslator.LabelNamer{
 		//lint:ignore SA1019 The translator sets this field, and the keys must match its labels.
 		UnderscoreLabelSanitization: t.LabelNameUnderscoreSanitization,
@@ -92,6 +94,13 @@ func (k *seriesKeys) setLabels(labels map[string]string, prefix string, attribut
 func (k *seriesKeys) buildKey(attributes pcommon.Map) (string, error) {
 	if k.err != nil {
 		return "", k.err
+	}
+
+	if k.settings.CollectorLabels {
+		original := attributes
+		attributes = pcommon.NewMap()
+		original.CopyTo(attributes)
+		k.settings.adaptAttributes(attributes, k.resource.Resource().Attributes())
 	}
 
 	labels := map[string]string{}
