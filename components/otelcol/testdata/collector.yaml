@@ -84,6 +84,7 @@ connectors:
   spanmetrics:
     dimensions: [{name: http.method, default: GET}]
     histogram: {explicit: {buckets: [100us, 1s]}}
+    include_collector_instance_id: false # the default of divvy's factory is not the Collector's
 exporters:
   debug: {verbosity: detailed}
   otlp:
