@@ -53,7 +53,7 @@ func (c *receiverClient) waitBackoff(ctx context.Context, a Answer, attempt int)
 
 	wait := computeBackoff(*c.settings.Load(), a, attempt)
 	c.health.recordBackoff(wait)
-	if a.Throttled {
+	if a.Throttled && !c.hasTenantLanes { // each tenant has a rate limit of its own
 		// The other senders wait too, but not for a long backoff of one request that alone is limited.
 		sharedWait := min(wait, computeBackoff(*c.settings.Load(), a, streak-1))
 		endThrottle := c.gate.throttle(sharedWait)

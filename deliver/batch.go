@@ -73,7 +73,9 @@ func (c *batchCodec) cutBatch(b batch) []Piece {
 
 // dropPieces counts p, which must not be empty, as dropped.
 func (c *batchCodec) dropPieces(p []Piece, reason string) {
-	c.signal.Dropped([]queue.Record{c.signal.Join(p)}, reason)
+	for _, ofTenant := range splitByTenant(p) {
+		c.signal.Dropped([]queue.Record{c.signal.Join(ofTenant)}, reason)
+	}
 }
 
 // dropExpired returns b without the items that are older than maxAge; see Settings.MaxAge.

@@ -25,15 +25,20 @@ type receiverClient struct {
 
 	settings atomic.Pointer[Settings]
 	retries  *cell.Cell[struct{}] // set by RetryNow
+	hurried  *cell.Cell[uint64]   // earlier records do not wait for others; set by Hurry
 	gate     *gate
 	size     sizeLimit
 	load     senderStats
+
+	hasTenantLanes bool
+	senders        atomic.Pointer[chan struct{}] // semaphore for the requests of tenant lanes
 }
 
 // configure replaces the settings, and forgets the size limit that was learned with the old ones.
 func (c *receiverClient) configure(s Settings) {
 	c.settings.Store(&s)
 	c.size.reset()
+	c.senders.Store(new(make(chan struct{}, max(1, s.MaxSenders))))
 }
 
 // maxRequestItems returns how many items a request may have.
@@ -88,6 +93,15 @@ func (c *receiverClient) postGated(ctx context.Context, b batch, j job, try Try)
 	}
 	defer c.gate.leave()
 
+	// This follows the gate, so that requests that are held back leave the senders to earlier ones.
+	release, err := c.acquireSender(ctx)
+	if err != nil {
+		return Answer{}, err
+	}
+	defer release()
+
+	try.Written = j.written
+	try.Barrier = j.barrier
 	a := c.postBatch(ctx, b, try)
 	if a.Unheard && ctx.Err() != nil {
 		return a, ctx.Err()

@@ -1,6 +1,7 @@
 package deliver
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -41,6 +42,11 @@ const (
 // dispatch delivers records until ctx is done. When the number of lanes changes, all earlier
 // records are delivered first, because a series may move to another lane.
 func (d *dispatcher) dispatch(ctx context.Context, start dispatchStart) {
+	if d.cfg.TenantLanes {
+		d.runTenantLanes(ctx)
+		return
+	}
+
 	var repeats []savedWindow
 	if start == startRepeat && d.cfg.Splitter != nil {
 		repeats = d.loadWindows()
@@ -100,11 +106,11 @@ func (d *dispatcher) popRecord() queuedRecord {
 func (d *dispatcher) readRecord(ctx context.Context) (queuedRecord, bool) {
 	if len(d.replay) > 0 {
 		rec := d.popRecord()
-		return rec, d.limiter.acquire(ctx, len(rec.Payload))
+		return rec, d.limiter.acquire(ctx, d.measureRecord(rec))
 	}
 
 	rec, ok := d.backlog.read(ctx)
-	return rec, ok && d.limiter.acquire(ctx, len(rec.Payload))
+	return rec, ok && d.limiter.acquire(ctx, d.measureRecord(rec))
 }
 
 // runLanes delivers first and the following records with the same number of lanes.
@@ -151,7 +157,7 @@ func (d *dispatcher) serveLane(ctx context.Context, ln *lane) error {
 	resent := true
 	for {
 		if d.cfg.Wait != nil {
-			ln.waitForBatch(ctx, d.client.maxRequestItems(), d.client.drain.started)
+			ln.waitForBatch(ctx, d.client)
 		}
 		list := ln.nextBatch(ctx, d.newMergeRule)
 		if len(list) == 0 {
@@ -183,6 +189,7 @@ func (d *dispatcher) serveLane(ctx context.Context, ln *lane) error {
 			resent = !hasRepeatedSeries(d.codec.cutBatch(batch{records: toRecords(list)}))
 		}
 		d.finishBatch(list, whole)
+		ln.finishSending()
 	}
 }
 
@@ -190,7 +197,7 @@ func (d *dispatcher) serveLane(ctx context.Context, ln *lane) error {
 // too slow. whole is the result of deliverBatch.
 func (d *dispatcher) finishBatch(list []queuedRecord, whole bool) {
 	for _, rec := range list {
-		d.limiter.release(len(rec.Payload))
+		d.limiter.release(d.measureRecord(rec))
 	}
 
 	isTooSlow := whole && d.needsCatchUp(list)
@@ -206,7 +213,7 @@ func (d *dispatcher) finishBatch(list []queuedRecord, whole bool) {
 // newMergeRule returns the rule for the next request.
 func (d *dispatcher) newMergeRule() mergeRule {
 	return mergeRule{
-		kind:    d.cfg.Merges,
+		kinds:   [2]uint8{d.cfg.Merges, cmp.Or(d.cfg.AlsoMerges, d.cfg.Merges)},
 		items:   d.client.maxRequestItems(),
 		written: d.client.gate.loadLimit().written,
 	}

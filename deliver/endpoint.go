@@ -41,6 +41,13 @@ type Config struct {
 	// Tenant returns the tenant of a record. A request has records of one tenant. It may be nil.
 	Tenant func(queue.Record) string
 
+	// TenantLanes gives each tenant one lane instead of the lanes of its records, and makes at most
+	// Settings.MaxSenders requests at a time. It needs Tenant and MaxFlight, and excludes Splitter.
+	TenantLanes bool
+
+	// AlsoMerges is a second kind like Merges. A request has records of one kind.
+	AlsoMerges uint8
+
 	// Isolate stores a single item that makes the receiver fail, so that its series can continue.
 	// If it is nil, the items of a series never overtake each other.
 	Isolate func(queue.Record) error
@@ -104,7 +111,10 @@ func New(cfg Config, signal Signal, s Settings) *Endpoint {
 		searchBudget: &budget{capacity: searchBudget},
 		sideBudget:   &budget{capacity: sideBudget},
 		retries:      cell.New(struct{}{}),
+		hurried:      cell.New[uint64](0),
 		gate:         newGate(),
+
+		hasTenantLanes: cfg.TenantLanes,
 	}
 	e.client.configure(s)
 

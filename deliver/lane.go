@@ -2,6 +2,7 @@ package deliver
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,6 +27,8 @@ type lane struct {
 	items   int
 	due     time.Time // the earliest due time since the lane was last empty
 	closed  bool
+
+	isSending bool // the consumer has removed records that are not settled
 
 	filled chan struct{} // wakes the consumer: a record was added, or the lane was closed
 	freed  chan struct{} // wakes the producer: there is space again
@@ -84,29 +87,37 @@ func (ln *lane) closeInput() {
 	notify(ln.filled)
 }
 
-// waitForBatch waits until a record is due or limit items wait. It returns early when the lane or
-// draining is closed, or ctx is done.
-func (ln *lane) waitForBatch(ctx context.Context, limit int, draining <-chan struct{}) {
+// waitForBatch waits until a record is due or the items of a full request wait. It returns early
+// when the lane is closed, a drain starts, or ctx is done.
+func (ln *lane) waitForBatch(ctx context.Context, c *receiverClient) {
+	limit := c.maxRequestItems()
 	for {
+		hurryBelow, hurried := c.hurried.Get()
+
 		ln.mu.Lock()
 		isEmpty := len(ln.waiting) == 0
 		isComplete := ln.closed || ln.items >= limit
+		isHurried := !isEmpty && ln.waiting[0].Seq < hurryBelow
 		wait := time.Until(ln.due)
 		ln.mu.Unlock()
 
 		isDue := !isEmpty && wait <= 0
-		if isComplete || isDue {
+		if isComplete || isDue || isHurried {
 			return
 		}
 
 		var due <-chan time.Time
-		if !isEmpty {
+		if isEmpty {
+			hurried = nil
+		} else {
 			due = time.After(wait)
 		}
+
 		select {
 		case <-ln.filled:
 		case <-due:
-		case <-draining:
+		case <-hurried:
+		case <-c.drain.started:
 			return
 		case <-ctx.Done():
 			return
@@ -116,14 +127,14 @@ func (ln *lane) waitForBatch(ctx context.Context, limit int, draining <-chan str
 
 // A mergeRule determines which records go into one request.
 type mergeRule struct {
-	kind    uint8 // records of other kinds are sent alone
-	items   int   // maximum of a request with several records
-	written int64 // later records are held back
+	kinds   [2]uint8 // records of other kinds are sent alone
+	items   int      // maximum of a request with several records
+	written int64    // later records are held back
 }
 
 // canMerge reports whether p may follow first in a request. A request never spans a barrier.
 func (r mergeRule) canMerge(first, p queuedRecord) bool {
-	isMergeable := first.Kind == r.kind && p.Kind == r.kind && p.tenant == first.tenant
+	isMergeable := slices.Contains(r.kinds[:], first.Kind) && p.Kind == first.Kind && p.tenant == first.tenant
 	return isMergeable && p.barrier == first.barrier && p.written <= r.written
 }
 
@@ -171,6 +182,14 @@ func (ln *lane) tryNextBatch(rule mergeRule, behind *queuedRecord) (list []queue
 	list = ln.waiting[:n:n]
 	ln.waiting = ln.waiting[n:]
 	ln.items -= items
+	ln.isSending = true
 	notify(ln.freed)
 	return list, false
+}
+
+// finishSending records that the removed records are settled.
+func (ln *lane) finishSending() {
+	ln.mu.Lock()
+	defer ln.mu.Unlock()
+	ln.isSending = false
 }

@@ -65,8 +65,8 @@ func seriesOf(lists ...[]Piece) map[uint64]bool {
 func splitBySeries(p []Piece) [][]Piece { return splitBy(p, func(q Piece) uint64 { return q.Series }) }
 
 // splitBy returns the pieces with each key, in the order in which the keys first occur.
-func splitBy(p []Piece, key func(Piece) uint64) (lists [][]Piece) {
-	at := map[uint64]int{}
+func splitBy[K comparable](p []Piece, key func(Piece) K) (lists [][]Piece) {
+	at := map[K]int{}
 	for _, q := range p {
 		i, known := at[key(q)]
 		if !known {

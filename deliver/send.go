@@ -59,7 +59,7 @@ func (s *batchSender) deliver(ctx context.Context, b batch, j job) (whole bool, 
 			return false, s.deliverInParts(ctx, s.codec.cutBatch(d.batch), j)
 		}
 
-		a, err := s.client.postGated(ctx, d.batch, j, Try{d.attempt, start})
+		a, err := s.client.postGated(ctx, d.batch, j, Try{Before: d.attempt, Since: start})
 		if err != nil {
 			return false, err
 		}

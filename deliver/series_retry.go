@@ -10,9 +10,9 @@ import (
 // This file has the methods of seriesTracker that select the next pieces of the side queue, and
 // that apply the result of their request.
 
-// listDue returns the pieces of h to retry now. They belong to at most maxSeries due series, or
-// fewer once limit pieces are reached. Rejected series come last, and contested ones are left to
-// the sweep.
+// listDue returns the pieces of h to retry now. They belong to at most maxSeries due series of one
+// tenant, or fewer once limit pieces are reached. Rejected series come last, and contested ones are
+// left to the sweep.
 func (t *seriesTracker) listDue(h pieceBuffer, maxSeries, limit int, now time.Time) (p []Piece) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -36,6 +36,9 @@ func (t *seriesTracker) listDue(h pieceBuffer, maxSeries, limit int, now time.Ti
 	for _, series := range list[:min(maxSeries, len(list))] {
 		if len(p) >= limit {
 			break
+		}
+		if len(p) > 0 && h.series[series][0].Tenant != p[0].Tenant {
+			continue
 		}
 		p = append(p, t.series[series].selectSendable(h.series[series])...)
 	}

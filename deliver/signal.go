@@ -34,6 +34,10 @@ type Signal interface {
 type Try struct {
 	Before int       // number of earlier attempts
 	Since  time.Time // time of the first attempt
+
+	// The position of the request among the queues of a cluster, for a Signal that moves it to
+	// another queue. Both are Unix ms, or 0 if they are unknown.
+	Written, Barrier int64
 }
 
 // A Piece is the smallest part of a record that can be sent alone, such as one sample of one
@@ -45,6 +49,7 @@ type Piece struct {
 	Group  uint64 // equal for series that move between writers together, such as a target's; 0: unknown
 	Report bool   // the piece describes the group itself, as up does
 	Canary bool   // two writers of the group never agree on this piece's value
+	Tenant string // if set, Join gets only pieces of one tenant; Series must differ between tenants
 
 	seq uint64 // sequence number of its record in the side queue
 }

@@ -33,7 +33,13 @@ func (sq *sideQueue) sweepContested(ctx context.Context) {
 	for {
 		hasMore := sq.buffer.n >= maxBuffered
 		p := slices.Concat(sq.listContested(sq.buffer)...)
-		if len(p) == 0 || !sq.sendSlices(ctx, p) || !hasMore {
+		for _, ofTenant := range splitByTenant(p) {
+			if !sq.sendSlices(ctx, ofTenant) {
+				return
+			}
+		}
+
+		if len(p) == 0 || !hasMore {
 			return
 		}
 		sq.fillBuffer()
