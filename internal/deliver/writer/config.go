@@ -33,6 +33,8 @@ type Config struct {
 	Drain   time.Duration // how long delivery continues after Run's context is done
 	Dial    httpsend.DialFunc
 	Cluster *Cluster // nil: there are no other nodes
+
+	isCompanion bool
 }
 
 func (c Config) withDefaults() Config {
@@ -196,6 +198,10 @@ type Protocol struct {
 
 	// Stop makes the signal reject further data. The last Flush follows.
 	Stop func()
+
+	// Companion returns the Protocol of a second endpoint, for records that name their tenant and
+	// must stay in order: see companion.go. That Protocol needs Tenant, Stop and Queue.MaxFlight.
+	Companion func(*Endpoint) Protocol
 }
 
 // A Quota limits the resources that one or more endpoints share.

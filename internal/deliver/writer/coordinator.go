@@ -68,11 +68,14 @@ func ReceiveMessage(from string, data []byte, find func(key string, needed bool)
 	}
 
 	var r *queueRunner
-	key, _, ofTenant := strings.Cut(m.Queue, tenantInfix)
+	key, tenant, ofTenant := strings.Cut(m.Queue, tenantInfix)
 	if e := find(m.Queue, !ofTenant && !m.Oldest.IsZero()); e != nil {
 		r = e.main
 	} else if e := find(key, false); e != nil {
-		r = e.side.findQueue(m.Queue)
+		r = e.side.findTenantQueue(tenant)
+		if e.cfg.isCompanion && !m.Head.IsZero() {
+			e.diversions.add(tenant) // only its own queue waits for the sender
+		}
 	}
 	if r == nil || r.coordinator == nil {
 		return nil
@@ -152,11 +155,17 @@ func (c *coordinator) takePendingWork() (plan order.Plan, recipients []string, p
 
 // listQueues returns the open queues that the coordinator covers.
 func (c *coordinator) listQueues() []*queueRunner {
-	if c.queue.role != mainRole {
-		return []*queueRunner{c.queue}
+	isExcluded := func(r *queueRunner) bool {
+		return !r.isReady() || r.unordered || r.tenantHash != c.queue.tenantHash
 	}
 
-	isExcluded := func(r *queueRunner) bool { return !r.isReady() || r.unordered }
+	if c.queue.role != mainRole {
+		guests := slices.DeleteFunc(c.endpoint.listRunnersOf(guestRole), isExcluded)
+		if c.queue.tenantHash == "" {
+			guests = nil
+		}
+		return append(guests, c.queue)
+	}
 	return slices.DeleteFunc(c.endpoint.listRunnersOf(mainRole, guestRole), isExcluded)
 }
 
@@ -304,13 +313,21 @@ func (c *coordinator) sendMessage(m order.Message, nodes []string) {
 		return
 	}
 
-	m.Queue = c.queue.name
+	m.Queue = c.endpoint.qualifyName(c.queue.name)
 	data := m.Encode()
 	for i, node := range nodes {
 		if i > 0 && i%messageBurst == 0 {
 			time.Sleep(100 * time.Millisecond)
 		}
 		c.endpoint.cfg.Cluster.Send(node, data)
+	}
+}
+
+// announceChange applies a change of the queues to the plan, and has its message sent. c may be nil.
+func (c *coordinator) announceChange() {
+	if c != nil {
+		c.updatePlan()
+		notifyWaiter(c.wake)
 	}
 }
 

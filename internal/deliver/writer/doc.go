@@ -11,6 +11,7 @@
 //	KEY.tenants/KEY, tenant T/            that queue; T is "*retry*" for the retry queue
 //	KEY.guests/ID NODE.guest              marks a guest queue: a backlog that NODE has handed over
 //	KEY-from-ID/                          that queue; older versions report it as orphaned
+//	tenants.v1/                           the same for the companion, which has samples with a tenant
 //
 // At shutdown an Endpoint drains its queues and hands the rest to a peer. It does the same
 // continuously while only its peers reach the receiver.

@@ -49,6 +49,10 @@ type Endpoint struct {
 	route   route
 	inbox   inbox
 
+	companion  *Endpoint  // may be nil
+	demand     demand     // of a companion
+	diversions diversions // of a companion
+
 	stopping     atomic.Bool
 	handedOver   atomic.Int64 // items
 	lastHandover atomictime.Time
@@ -116,6 +120,10 @@ func (e *Endpoint) Configure(s Settings) {
 			r.RetryNow()
 		}
 	}
+
+	if e.companion != nil {
+		e.companion.Configure(s.forCompanion())
+	}
 }
 
 // listRunners returns all queues, the main one first.
@@ -134,6 +142,10 @@ func (e *Endpoint) Opened() <-chan struct{} { return e.main.ready }
 // IsOpen reports whether all queues are open, so that appended records survive a crash and
 // Status is complete.
 func (e *Endpoint) IsOpen() bool {
+	// A companion that starts later does not make a running component unready.
+	if c := e.companion; c != nil && c.demand.isRecovered.Load() && !c.IsOpen() {
+		return false
+	}
 	return !slices.ContainsFunc(e.listRunners(), func(r *queueRunner) bool { return !r.isReady() })
 }
 
@@ -202,6 +214,10 @@ const pollInterval = 20 * time.Millisecond
 // records, except for records in side queues. If written is not zero, only the records up to that
 // write time matter, and it is enough that the peers' newer records will wait for them.
 func (e *Endpoint) WaitOrdered(ctx context.Context, written time.Time) error {
+	if e.protocol.Queue.Wait != nil {
+		e.main.Hurry()
+	}
+
 	end := e.main.End()
 	for e.main.Stats().Watermark < end && !e.stamper.isOrdered(written, e.main) {
 		if !backoff.Sleep(ctx, pollInterval) {
@@ -228,6 +244,7 @@ func (e *Endpoint) WaitDurable(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, durableTimeout)
 	defer cancel()
 
+	e.main.Hurry()
 	end := e.main.End()
 	for !e.main.Kept(end) {
 		if !backoff.Sleep(ctx, pollInterval) {
@@ -237,9 +254,8 @@ func (e *Endpoint) WaitDurable(ctx context.Context) error {
 	return nil
 }
 
-// Run opens the queues and delivers them until ctx is done. Then it drains them and, if
-// handOver returns true, hands the rest to a peer. It must be called once.
-func (e *Endpoint) Run(ctx context.Context, handOver func() bool) {
+// runQueues is Run without the companion.
+func (e *Endpoint) runQueues(ctx context.Context, handOver func() bool) {
 	defer e.closeClient()
 	e.supervisor.Store(supervise.FromContext(ctx))
 	e.main.attachContext(ctx)
@@ -284,6 +300,7 @@ func (e *Endpoint) removeIdleState(ctx context.Context) {
 		case now := <-tick:
 			e.side.removeIdleQueues(now)
 			e.inbox.expireStreams(now)
+			e.diversions.expire(now)
 		}
 	}
 }

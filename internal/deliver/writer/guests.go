@@ -161,15 +161,20 @@ func (e *Endpoint) storeGuestRecords(ctx context.Context, h header, recs []queue
 	if err := r.waitReady(ctx); err != nil {
 		return err
 	}
+	if r.tenantHash != "" && len(recs) > 0 {
+		tenant, _ := e.protocol.Tenant(recs[0])
+		own, err := e.ensureTenantQueue(tenant)
+		if err != nil {
+			return err
+		}
+		own.appended.Store(time.Now()) // its coordinator is needed, so it is not idle
+	}
 	if err := r.appendRecords(recs, true); err != nil {
 		return err
 	}
 
 	// The local queues must wait for these records before the sender stops announcing them.
-	if c := e.main.coordinator; c != nil {
-		c.updatePlan()
-		notifyWaiter(c.wake)
-	}
+	e.findCoordinator(r.tenantHash).announceChange()
 
 	return errors.Join(r.Sync(), e.cfg.FS.SyncDir(e.cfg.Dir))
 }

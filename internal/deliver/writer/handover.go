@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/base/backoff"
@@ -40,7 +39,8 @@ type handover struct {
 // An outgoingStream is the transfer of consecutive records of one queue to one guest queue.
 type outgoingStream struct {
 	header
-	successor string
+	successor   string
+	coordinator *coordinator // announces the handover; nil: the records are unordered
 }
 
 func newHandover(e *Endpoint) *handover {
@@ -174,7 +174,7 @@ func (h *handover) exportQueue(ctx context.Context, r *queueRunner, successor st
 
 	s := h.streams[r]
 	if s == nil || s.successor != successor {
-		prefix := orderedPrefix
+		prefix := cmp.Or(r.tenantHash, orderedPrefix)
 		if r.role == retryRole || r.unordered {
 			prefix = unorderedPrefix
 		}
@@ -194,7 +194,7 @@ func (h *handover) exportQueue(ctx context.Context, r *queueRunner, successor st
 func (h *handover) openStream(ctx context.Context, r *queueRunner, successor, prefix string) (*outgoingStream, error) {
 	e := h.endpoint
 	s := &outgoingStream{successor: successor, header: header{
-		Queue:       e.key,
+		Queue:       e.qualifyName(e.key),
 		Destination: e.settings.Load().Destination,
 		Tenant:      h.tenant,
 		Stream:      (prefix + rand.Text())[:streamIDLength],
@@ -202,6 +202,9 @@ func (h *handover) openStream(ctx context.Context, r *queueRunner, successor, pr
 	}}
 	if r.role == guestRole {
 		s.Origin = r.label
+	}
+	if prefix != unorderedPrefix {
+		s.coordinator = e.findCoordinator(r.tenantHash)
 	}
 
 	return s, h.sendFragment(ctx, s, nil, offerTimeout)
@@ -227,8 +230,8 @@ func (h *handover) sendBatch(ctx context.Context, s *outgoingStream, recs []queu
 	e := h.endpoint
 	e.handedOver.Add(items)
 	e.lastHandover.Store(time.Now())
-	if strings.HasPrefix(s.Stream, orderedPrefix) {
-		e.main.coordinator.recordHandover(s.successor, time.UnixMilli(max(1, recs[0].Written)))
+	if s.coordinator != nil {
+		s.coordinator.recordHandover(s.successor, time.UnixMilli(max(1, recs[0].Written)))
 	}
 	return nil
 }

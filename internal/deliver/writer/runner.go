@@ -7,6 +7,7 @@ import (
 	"path"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
@@ -35,6 +36,8 @@ type queueRunner struct {
 	label       string       // the tenant, or the node that the backlog came from
 	coordinator *coordinator // nil without a cluster, and for the guest and retry roles
 	unordered   bool         // a guest queue that waits for no other, and for which none waits
+	tenantHash  string       // set if a companion's queue has one tenant: see hashTenantName
+	lastBarrier atomic.Int64 // the latest one that such a queue has received from another
 	progress    queueProgress
 	load        func(context.Context, *queue.Log)
 	openTimeout time.Duration
@@ -72,6 +75,11 @@ func (e *Endpoint) newRunner(role queueRole, name, root string, log *slog.Logger
 	r.attachContext(supervise.NewContext(context.Background(), e.supervisor.Load()))
 	r.appended.Store(time.Now())
 
+	if e.cfg.isCompanion {
+		r.tenantHash = e.findTenantHash(role, name)
+		adaptToTenants(&cfg, r.tenantHash == "")
+	}
+
 	cfg.Came = e.findWriteTime
 	if e.protocol.Tenant != nil {
 		cfg.Tenant = e.tenants.observeTenant
@@ -98,7 +106,7 @@ func (e *Endpoint) newRunner(role queueRole, name, root string, log *slog.Logger
 // newTenantQueue returns the queue of a tenant, or the retry queue. It is not open yet.
 func (e *Endpoint) newTenantQueue(tenant string) *queueRunner {
 	role := tenantRole
-	if tenant == retryTenant {
+	if tenant == retryTenant && !e.cfg.isCompanion {
 		role = retryRole
 	}
 

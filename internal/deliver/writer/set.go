@@ -3,6 +3,7 @@ package writer
 import (
 	"context"
 	"fmt"
+	"path"
 	"reflect"
 	"slices"
 	"sync"
@@ -152,6 +153,9 @@ func (s *Set[C, H]) reconfigureEndpoint(c C, change endpointChange) (*Endpoint, 
 	h := s.Handlers()[change.previous]
 
 	replaced := e.client.Swap(change.client)
+	if e.companion != nil {
+		e.companion.client.Store(change.client)
+	}
 	if replaced != change.client {
 		replaced.Close()
 	}
@@ -168,6 +172,9 @@ func (s *Set[C, H]) createEndpoint(c C, settings Settings, client *httpsend.Clie
 	s.mu.Lock()
 	if predecessor := s.removed[settings.Place.Key()]; predecessor != nil {
 		predecessor.abortDrain()
+		if predecessor.companion != nil {
+			predecessor.companion.abortDrain()
+		}
 	}
 	s.mu.Unlock()
 
@@ -185,6 +192,7 @@ func (s *Set[C, H]) createEndpoint(c C, settings Settings, client *httpsend.Clie
 	})
 	e.client.Store(client)
 	e.placeholder = placeholder
+	e.addCompanion()
 	return e, h
 }
 
@@ -227,15 +235,22 @@ func (s *Set[C, H]) reportOrphanedQueues() {
 	for _, e := range s.endpoints.Load() {
 		used = append(used, e.settings.Load().Place, deliver.Place{Name: e.placeholder})
 		used = append(used, e.side.listGuestPlaces()...)
+		if e.companion != nil {
+			used = append(used, e.companion.side.listGuestPlaces()...)
+		}
 	}
 
 	deliver.WarnOrphanedQueues(s.cfg.FS, s.cfg.Dir, used, s.cfg.Log, s.cfg.Items)
+	deliver.WarnOrphanedQueues(s.cfg.FS, path.Join(s.cfg.Dir, companionDir), used, s.cfg.Log, s.cfg.Items)
 }
 
-func (s *Set[C, H]) findEndpoint(key string, _ bool) *Endpoint {
+func (s *Set[C, H]) findEndpoint(key string, needed bool) *Endpoint {
 	for _, e := range s.endpoints.Load() {
 		if e.key == key {
 			return e
+		}
+		if c := e.findCompanion(key, needed); c != nil {
+			return c
 		}
 	}
 	return nil

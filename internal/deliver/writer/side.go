@@ -243,7 +243,7 @@ func (s *sideQueues) removeIdleQueues(now time.Time) {
 	defer s.mu.Unlock()
 
 	for _, r := range s.list() {
-		if now.Sub(r.appended.Load()) < idleQueueTTL || !r.rejectAppendsIfEmpty() {
+		if now.Sub(r.appended.Load()) < idleQueueTTL || !s.isDrained(r) || !r.rejectAppendsIfEmpty() {
 			continue
 		}
 
@@ -260,7 +260,7 @@ func (s *sideQueues) removeEmptyQueues() {
 	defer s.mu.Unlock()
 
 	for _, r := range s.list() {
-		if r.isEmpty() {
+		if s.isDrained(r) {
 			s.removeQueueLocked(r)
 		}
 	}

@@ -35,7 +35,7 @@ func (e *Endpoint) Status(now time.Time) deliver.Status {
 	for _, r := range e.listRunnersOf(mainRole, guestRole) {
 		head := r.Head()
 		isKnown := head.After(time.UnixMilli(1))
-		if isKnown && !r.unordered {
+		if isKnown && !r.unordered && r.tenantHash == "" {
 			s.Behind = max(s.Behind, now.Sub(head))
 		}
 	}
@@ -43,6 +43,10 @@ func (e *Endpoint) Status(now time.Time) deliver.Status {
 	if c := e.main.coordinator; c != nil {
 		c.addStatus(&s.Endpoint, now)
 		e.route.addStatus(&s)
+	}
+
+	if e.companion.IsRequired() {
+		s = s.Plus(e.companion.Status(now))
 	}
 	return s
 }
@@ -87,6 +91,14 @@ func (e *Endpoint) Stats() queue.Stats {
 		mergeDiskStats(&sum, s)
 		mergeDiskStats(&sum, r.Apart())
 	}
+
+	if e.companion.IsRequired() {
+		s := e.companion.Stats()
+		sum.Records += s.Records
+		sum.Items += s.Items
+		sum.Bytes += s.Bytes
+		mergeDiskStats(&sum, s)
+	}
 	return sum
 }
 
@@ -107,6 +119,19 @@ func mergeDiskStats(sum *queue.Stats, s queue.Stats) {
 // Trouble returns why the endpoint is unhealthy, or "", and the time at which that state began.
 // side is true if the reason concerns only a tenant or a guest queue.
 func (e *Endpoint) Trouble() (reason string, since time.Time, side bool) {
+	reason, since, side = e.findOwnTrouble()
+	if reason != "" || !e.companion.IsRequired() {
+		return reason, since, side
+	}
+
+	if reason, at, side := e.companion.Trouble(); reason != "" {
+		return reason, at, side
+	}
+	return "", since, false
+}
+
+// findOwnTrouble is Trouble without the companion.
+func (e *Endpoint) findOwnTrouble() (reason string, since time.Time, side bool) {
 	reason, since = e.main.Trouble()
 	if e.route.loadVia() != "" && e.main.Stats().Degraded == nil {
 		return "", since, false // a peer delivers

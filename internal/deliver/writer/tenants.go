@@ -159,6 +159,10 @@ func isTenantRejection(a deliver.Answer) bool { return a.Outcome == deliver.Barr
 
 // Post sends recs, or moves them to a side queue if their tenant is rejected.
 func (s queueSender) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
+	if s.endpoint.cfg.isCompanion {
+		return s.postInOrder(ctx, recs, try)
+	}
+
 	t := &s.endpoint.tenants
 	if s.queue.role == retryRole {
 		return t.postRetry(ctx, recs, try)
