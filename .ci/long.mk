@@ -34,8 +34,8 @@ seeds-cluster: .cache/ci ## thousands of random histories of clusters, in virtua
 seeds-data: .cache/ci ## more seeds and larger sizes for the other packages
 	@$(SEEDS) $(filter-out ./internal/testkit/sim,$(SEEDED))
 
-cortex: .cache/ci .cache/cortex ## rules and alert routes with a real Cortex
-	@$(TEST) -- ./rules -count=1 -run Cortex -cortex='$(CURDIR)/.cache/cortex'
+cortex: .cache/ci .cache/cortex ## rules, alert routes and tenants of remote write with a real Cortex
+	@$(TEST) -- ./rules ./metrics/remote -count=1 -run Cortex -cortex='$(CURDIR)/.cache/cortex'
 
 debian: package ## install the package on a bare Debian, and upgrade the first version; needs root
 	@./packaging/debian

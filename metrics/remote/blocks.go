@@ -1,6 +1,10 @@
 package remote
 
-import "github.com/divvy-collector/divvy/metrics/remote/wire"
+import (
+	"slices"
+
+	"github.com/divvy-collector/divvy/metrics/remote/wire"
+)
 
 const (
 	// maxSealed is the number of full blocks that triggers an immediate commit.
@@ -18,6 +22,7 @@ type blockSet struct {
 	free    []*wire.Block
 	pending int // bytes that wait for a commit
 	audit   wire.Audit
+	tenants *tenantBlocks // nil: the samples have no tenant
 }
 
 // newBlockSet returns a set that verifies one in auditEvery pieces, or none if auditEvery is 0.
@@ -52,6 +57,9 @@ func (s *blockSet) getOpenBlock(kind uint8, lane, maxItems int) *wire.Block {
 
 	b.Reset(kind, uint16(lane), uint16(len(s.open)))
 	b.WatchedBy(&s.audit)
+	if s.tenants != nil {
+		b.Tenant = s.tenants.current
+	}
 	if last != nil {
 		b.Follow(last)
 	}
@@ -73,6 +81,9 @@ func (s *blockSet) sealAll() {
 	for lane := range s.open {
 		s.sealLane(lane)
 	}
+	if s.tenants != nil {
+		s.sealed = s.tenants.sealAll(s.sealed)
+	}
 }
 
 // removeAll moves all blocks to list. The blocks of each lane stay in the order in which they were
@@ -87,7 +98,13 @@ func (s *blockSet) removeAll(list []*wire.Block) []*wire.Block {
 
 // recycle keeps some of the blocks for reuse, and clears list.
 func (s *blockSet) recycle(list []*wire.Block) {
-	s.free = append(s.free, list[:min(len(list), maxFree-len(s.free))]...)
+	limit := maxFree
+	if s.tenants != nil {
+		limit = s.tenants.countReusable()
+		s.free = slices.Delete(s.free, min(limit, len(s.free)), len(s.free))
+	}
+
+	s.free = append(s.free, list[:min(len(list), limit-len(s.free))]...)
 	clear(list)
 }
 
@@ -100,6 +117,9 @@ func (s *blockSet) sumSizes() (size int) {
 		if b != nil {
 			size += b.Size()
 		}
+	}
+	if s.tenants != nil {
+		size += s.tenants.sumSizes()
 	}
 	return size
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
+	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 	"github.com/divvy-collector/divvy/plainhttp"
 )
@@ -56,6 +57,7 @@ func (s cloudSigner) WrapTransport(next http.RoundTripper) (http.RoundTripper, e
 type message struct {
 	wire.Record
 	buffer *httpsend.Buffer // holds the body; may be nil
+	tenant string           // empty: that of the endpoint's headers
 }
 
 // A response is the result of one request.
@@ -92,6 +94,9 @@ func postMessage(ctx context.Context, client *httpsend.Client, r message, attemp
 	}
 	if r.Kind == wire.KindWrite2 {
 		request.Header = header2
+	}
+	if r.tenant != "" {
+		request.Header = append(request.Header, httpsend.Field{Name: tenancy.Header, Value: r.tenant})
 	}
 	if attempt > 0 {
 		request.Header = append(request.Header, httpsend.Field{Name: "Retry-Attempt", Value: strconv.Itoa(attempt)})

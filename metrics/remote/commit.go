@@ -111,9 +111,15 @@ func countItems(recs []queue.Record) (n int) {
 // addBlock compresses b into a record.
 func (c *commitBuffer) addBlock(b *wire.Block) {
 	at := len(c.arena)
+	kind := b.Kind
+	if b.Tenant != "" {
+		kind |= kindTenant
+		c.arena = appendTenantHeader(c.arena, b.Tenant)
+	}
+
 	c.arena = b.Compress(c.arena)
 	c.records = append(c.records, queue.Record{
-		Kind:    b.Kind,
+		Kind:    kind,
 		Lane:    b.Lane,
 		Lanes:   b.Lanes,
 		Items:   uint32(b.Samples + b.Histograms),
@@ -182,7 +188,7 @@ func (e *endpoint) waitDelivered(ctx context.Context) error {
 }
 
 // addMetadata encodes list into separate metadata blocks.
-func (e *endpoint) addMetadata(list []telemetry.Metadata) {
+func (e *endpoint) addMetadata(tenant string, list []telemetry.Metadata) {
 	cfg := e.config.Load()
 	now := time.Now().UnixMilli()
 
@@ -193,6 +199,7 @@ func (e *endpoint) addMetadata(list []telemetry.Metadata) {
 		n := min(len(list), cfg.Metadata.MaxEntries)
 		b := new(wire.Block)
 		b.Reset(wire.KindMetadata1, 0, uint16(len(e.blocks.open)))
+		b.Tenant = tenant
 		for _, md := range list[:n] {
 			b.AddMetadata(md, now)
 		}

@@ -21,6 +21,7 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/deliver/writer"
+	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -59,6 +60,7 @@ type Endpoint struct {
 	MaxBytes         int64             // size limit of the queue on disk; 0: the default of package queue
 	Window           time.Duration     // the receiver's out-of-order window; 0: any age and order
 	RoundRobinDNS    bool              // connect to a random address of the host, not the first
+	MaxTenants       int               // that have recent samples; those of further ones are dropped; 0: 5,000
 
 	Queue    Queue
 	Metadata Metadata
@@ -85,6 +87,10 @@ type Queue struct {
 	Retry429     bool          // retry after 429; otherwise the samples are dropped
 	DropBarred   bool          // drop samples after 401, 403, 404 and similar; otherwise they are kept
 	SampleMaxAge time.Duration // samples that are older at send time are dropped; 0: no limit
+
+	// BatchDeadline is how long the samples of a tenant may wait on disk for a full request; 0: 5 s.
+	// Samples without a tenant do not wait.
+	BatchDeadline time.Duration
 }
 
 // Metadata configures how type, unit and help are sent with remote write 1.0. With 2.0 they are
@@ -99,6 +105,7 @@ type Metadata struct {
 func (e Endpoint) withDefaults() Endpoint {
 	setDefault(&e.Timeout, 30*time.Second)
 	setDefault(&e.Message, Message1)
+	setDefault(&e.MaxTenants, 5000)
 
 	setDefault(&e.Queue.Capacity, 10_000)
 	setDefault(&e.Queue.MinLanes, 1)
@@ -106,6 +113,7 @@ func (e Endpoint) withDefaults() Endpoint {
 	setDefault(&e.Queue.MaxSamples, 2000)
 	setDefault(&e.Queue.MinBackoff, 30*time.Millisecond)
 	setDefault(&e.Queue.MaxBackoff, 5*time.Second)
+	setDefault(&e.Queue.BatchDeadline, 5*time.Second)
 
 	setDefault(&e.Metadata.Interval, time.Minute)
 	setDefault(&e.Metadata.MaxEntries, 2000)
@@ -149,6 +157,10 @@ func (c Config) validateLabels() (errs []error) {
 			errs = append(errs, fmt.Errorf("external_labels must not have the name %q: use a label name in UTF-8", l.Name))
 		case !utf8.ValidString(l.Value):
 			errs = append(errs, fmt.Errorf("external_labels has a value that is not UTF-8: %q", l.Value))
+		case l.Name == tenancy.Label && l.Value != "":
+			if err := tenancy.Validate(l.Value); err != nil {
+				errs = append(errs, fmt.Errorf("external_labels: %w", err))
+			}
 		}
 	})
 	return errs
@@ -166,6 +178,9 @@ func (e Endpoint) validate() (errs []error) {
 	}
 	if err := e.validateDurations(); err != nil {
 		addError("%w", err)
+	}
+	if e.MaxTenants < 0 {
+		addError("max_tenants is %d: it must not be negative", e.MaxTenants)
 	}
 
 	q := e.Queue

@@ -11,7 +11,8 @@ import (
 // current copies to the held file of the endpoint.
 type batchCopy struct {
 	records   []queue.Record
-	discarded bool // guarded by endpoint.mu
+	discarded bool       // guarded by endpoint.mu
+	ofTenants *batchCopy // the part that the companion has; may be nil
 }
 
 // SaveCopy implements telemetry.Saver.
@@ -34,16 +35,35 @@ func (w *Writer) SaveCopy(b *telemetry.Batch) (discard func()) {
 
 // addCopy encodes b for the held file. The caller must hold the read locks of st.
 func (e *endpoint) addCopy(st *state, b *telemetry.Batch) *batchCopy {
-	blocks := newBlockSet(1, 0)
-	if e.auditFailed.Load() {
-		blocks = newBlockSet(1, 1)
+	enc := newEncoder(e, st, e.config.Load(), 0)
+	enc.blocks = e.newCopyBlocks()
+	enc.uncounted = true
+	if !st.hasTenantsLocked() {
+		enc.addLocked(b)
+		return e.storeCopy(enc.blocks)
 	}
 
-	enc := newEncoder(e, st, e.config.Load(), 0)
-	enc.blocks = &blocks
-	enc.uncounted = true
-	enc.addLocked(b)
+	blocks := e.companion.newCopyBlocks()
+	blocks.tenants = newTenantBlocks()
+	e.companion.encodeByTenant(&enc, b, blocks)
 
+	c := e.storeCopy(enc.blocks)
+	if blocks.pending > 0 {
+		c.ofTenants = e.companion.storeCopy(blocks)
+		e.companion.Require()
+	}
+	return c
+}
+
+func (e *endpoint) newCopyBlocks() *blockSet {
+	if e.auditFailed.Load() {
+		return new(newBlockSet(1, 1))
+	}
+	return new(newBlockSet(1, 0))
+}
+
+// storeCopy makes the next commit write blocks to the held file.
+func (e *endpoint) storeCopy(blocks *blockSet) *batchCopy {
 	var w commitBuffer
 	for _, block := range blocks.removeAll(nil) {
 		w.addBlock(block)
@@ -60,6 +80,10 @@ func (e *endpoint) addCopy(st *state, b *telemetry.Batch) *batchCopy {
 }
 
 func (e *endpoint) discardCopy(c *batchCopy) {
+	if c.ofTenants != nil {
+		e.companion.discardCopy(c.ofTenants)
+	}
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	c.discarded = true

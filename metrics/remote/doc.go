@@ -17,6 +17,9 @@
 // for, and when that number changes, delivery waits until all earlier records have arrived. A
 // backlog that needs more senders than it has lanes is divided by series (split.go).
 //
+// The label __tenant_id__ selects the tenant of a series. Such samples go to a companion of the
+// endpoint, which has a block for each tenant and a queue of its own (tenants.go).
+//
 // classifyResponse maps each response to an outcome, which package deliver acts on.
 //
 // A fraction of the pieces is verified before it is written to the queue (wire.Audit), since a
@@ -33,6 +36,6 @@
 // Invariant: appending a sample neither processes labels nor allocates.
 //
 // Limitations: requests are built when samples are appended, not when they are sent. Therefore
-// batch_send_deadline is an upper bound that always holds, 2.0 requests are merged only in a
+// only samples with a tenant wait for batch_send_deadline, other 2.0 requests are merged only in a
 // backlog, and new external labels or rules do not apply to queued samples.
 package remote

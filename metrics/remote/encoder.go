@@ -24,6 +24,7 @@ type encoder struct {
 	startSize int         // bytes of block already counted as pending
 
 	uncounted bool // omitted items are not counted, because the batch is a copy
+	isSmall   bool // the batch is not worth the large buffer that runs of samples need
 }
 
 // newEncoder returns an encoder for one batch.
@@ -121,7 +122,7 @@ func (e seriesExemplars) pop(h telemetry.Handle) []exemplar.Exemplar {
 // one block. It returns the number of samples consumed, or 0 if the first one needs
 // addSampleLocked.
 func (e *encoder) addRunLocked(list []telemetry.Sample) (n int) {
-	if _, ok := e.lookupSeries(list[0].Handle); !ok || !e.known {
+	if _, ok := e.lookupSeries(list[0].Handle); !ok || !e.known || e.isSmall {
 		return 0 // avoid opening a block that stays empty
 	}
 

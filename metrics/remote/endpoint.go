@@ -26,14 +26,17 @@ import (
 // order.
 //
 // Invariant: mu guards the fields below it. It is never held during disk or network I/O, or while
-// compressing more than a hundred kilobytes.
+// compressing more than a hundred kilobytes. An endpoint's mu is locked before its companion's.
 type endpoint struct {
 	*writer.Endpoint
 	key          string
 	config       atomic.Pointer[Endpoint]
 	metrics      *metrics
 	version      versionState
-	listMetadata func() []telemetry.Metadata
+	listMetadata func() map[string][]telemetry.Metadata // by tenant; "": none
+
+	companion *endpoint       // has the samples with a tenant; nil in the companion itself
+	tenants   *tenantCounters // nil except in a companion
 
 	dataPending chan struct{} // signals that there is data to commit
 	commitNow   chan struct{} // signals that the commit should not wait
@@ -62,14 +65,14 @@ var errBusy = errors.New("too many samples are waiting to be written to disk")
 // newEndpoint returns an endpoint that accepts samples and does not send yet.
 func (w *Writer) newEndpoint(shared *writer.Endpoint, c Endpoint) *endpoint {
 	e := &endpoint{
-		Endpoint:     shared,
-		key:          c.toPlace().Key(),
-		listMetadata: w.listMetadata,
-		dataPending:  make(chan struct{}, 1),
-		commitNow:    make(chan struct{}, 1),
-		commitToken:  make(chan struct{}, 1),
-		blocks:       newBlockSet(c.Queue.MinLanes, auditEvery),
+		Endpoint:    shared,
+		key:         c.toPlace().Key(),
+		dataPending: make(chan struct{}, 1),
+		commitNow:   make(chan struct{}, 1),
+		commitToken: make(chan struct{}, 1),
+		blocks:      newBlockSet(c.Queue.MinLanes, auditEvery),
 	}
+	e.listMetadata = func() map[string][]telemetry.Metadata { return w.listMetadata(e) }
 	e.config.Store(&c)
 	e.metrics = newMetrics(e)
 	return e
@@ -105,6 +108,8 @@ func (e *endpoint) Protocol() writer.Protocol {
 		Run:    e.run,
 		Flush:  func() error { return e.commit(context.Background()) },
 		Stop:   e.stop,
+
+		Companion: e.newCompanion,
 	}
 }
 
@@ -113,7 +118,9 @@ func (e *endpoint) Configure(c Endpoint) {
 	old := e.config.Swap(&c)
 	if !equalIgnoringRules(*old, c) {
 		e.version.reset()
+		e.companion.version.reset()
 	}
+	e.companion.config.Store(&c)
 
 	e.setLanes(max(c.Queue.MinLanes, min(e.laneCount(), c.Queue.MaxLanes)))
 }
@@ -147,17 +154,25 @@ func (e *endpoint) appendBatch(st *state, b *telemetry.Batch) error {
 		return errBusy
 	}
 
-	before := e.blocks.pending
+	defer e.scheduleCommitLocked(e.blocks.pending)
 	enc := newEncoder(e, st, cfg, int(b.Key%uint64(len(e.blocks.open))))
-	enc.addLocked(b)
+	if st.hasTenantsLocked() {
+		return e.companion.appendByTenant(&enc, b)
+	}
 
+	enc.addLocked(b)
+	return nil
+}
+
+// scheduleCommitLocked signals new data to the commit loop. before is the earlier number of pending
+// bytes. The caller must hold e.mu.
+func (e *endpoint) scheduleCommitLocked(before int) {
 	if before == 0 && e.blocks.pending > 0 {
 		notify(e.dataPending)
 	}
 	if len(e.blocks.sealed) >= maxSealed {
 		notify(e.commitNow)
 	}
-	return nil
 }
 
 // notify signals c without blocking. Pending signals are coalesced.

@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -99,9 +100,34 @@ func addExternalLabels(lset, external labels.Labels) labels.Labels {
 
 // resolveSeries returns the handle of a series, and whether it is a new one.
 func (g *generation) resolveSeries(lset telemetry.Labels, md *telemetry.Metadata) (h telemetry.Handle, created bool) {
-	n, created, ok := g.table.Resolve(g.applyRules(lset), md)
+	variants := g.applyRules(lset)
+	tenants := removeTenantLabels(variants)
+
+	n, created, ok := g.table.ResolveForTenants(variants, tenants, md)
 	if !ok {
 		return telemetry.Dropped, false
 	}
 	return g.id.Handle(n), created
+}
+
+// removeTenantLabels removes the tenant's label from each variant, and returns its values. The
+// result is nil if no variant has a tenant.
+func removeTenantLabels(variants []telemetry.Labels) (tenants []string) {
+	for i, lset := range variants {
+		name := lset.Get(tenancy.Label)
+		if name == "" {
+			continue
+		}
+
+		variants[i] = labels.NewBuilder(lset).Del(tenancy.Label).Labels()
+		if variants[i].IsEmpty() {
+			continue
+		}
+
+		if tenants == nil {
+			tenants = make([]string, len(variants))
+		}
+		tenants[i] = name
+	}
+	return tenants
 }

@@ -41,6 +41,7 @@ func newMetrics(e *endpoint) *metrics {
 	m.addThroughputMetrics()
 	m.addStateMetrics(e)
 	m.addDivvyMetrics(e)
+	m.all = append(m.all, tenantCollector{e})
 	return m
 }
 

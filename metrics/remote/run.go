@@ -30,7 +30,7 @@ func (e *endpoint) run(ctx context.Context) {
 		case <-metadata.C:
 			c := e.config.Load()
 			if c.Metadata.Send && e.recordKind() == wire.KindWrite1 {
-				e.addMetadata(e.listMetadata())
+				e.addMetadata("", e.listMetadata()[""])
 			}
 			metadata.Reset(c.Metadata.Interval)
 		}

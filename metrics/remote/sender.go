@@ -48,6 +48,11 @@ func (e *endpoint) Open(rec queue.Record) (items int, err error) {
 // Post sends recs in the version that the receiver supports. If the response suggests an
 // unsupported version, Post tries the other version once.
 func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
+	return e.postForTenant(ctx, "", recs, try)
+}
+
+// postForTenant is Post with a tenant, which may be empty.
+func (e *endpoint) postForTenant(ctx context.Context, tenant string, recs []queue.Record, try deliver.Try) deliver.Answer {
 	buffer := httpsend.NewBuffer()
 	defer buffer.Release()
 
@@ -56,10 +61,11 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 		return deliver.Answer{Outcome: deliver.Rejected, Code: "unreadable", Text: err.Error()}
 	}
 
+	r.tenant = tenant
 	resp := postMessage(ctx, e.Client(), r, try.Before)
 	if e.shouldTryOtherVersion(resp, r.Kind) {
 		if other, err := r.As(otherKind(r.Kind)); err == nil {
-			second := postMessage(ctx, e.Client(), message{Record: other}, try.Before)
+			second := postMessage(ctx, e.Client(), message{Record: other, tenant: tenant}, try.Before)
 			switched := e.recordFallback(resp, second, other.Kind)
 			if switched {
 				r.Record = other
@@ -86,6 +92,10 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 	a.Conflict = outcome == deliver.Refused && isConflict(resp.Text, blame)
 	a.Partial = a.Conflict && storesValidPart(resp.Text)
 	a.Size, _ = s2.DecodedLen(r.Body) // 0 if it is unknown
+
+	if tenant != "" {
+		e.tenants.countResponse(tenant, a, r.Samples+r.Histograms, resp.written)
+	}
 	return a
 }
 
@@ -93,6 +103,10 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 func (e *endpoint) probe(ctx context.Context) deliver.Answer {
 	emptySnappyBlock := []byte{0}
 	empty := message{Record: wire.Record{Kind: wire.KindWrite1, Body: emptySnappyBlock}}
+	if e.tenants != nil {
+		empty.tenant = e.tenants.pickAdmitted()
+	}
+
 	resp := postMessage(ctx, e.Client(), empty, 0)
 	return resp.Answer(resp.Outcome(), deliver.Unnamed)
 }

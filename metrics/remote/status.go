@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -20,9 +21,26 @@ func (w *Writer) Status() (list []Status) {
 		s := e.Status(now)
 		s.Unit = "" // an empty unit means samples
 		s.Lanes = e.laneCount()
+		e.companion.addTenantStatus(&s.Endpoint, now)
 		list = append(list, s)
 	}
 	return list
+}
+
+// Health returns an error if an endpoint is unhealthy or drops the samples of a tenant, and the time
+// at which the current state began.
+func (w *Writer) Health() (since time.Time, err error) {
+	since, err = w.set.Health()
+	if err != nil {
+		return since, err
+	}
+
+	for _, e := range w.set.Handlers() {
+		if text, at := e.companion.tenants.findProblem(time.Now()); text != "" {
+			return at, fmt.Errorf("endpoint %s: %s", e.key, text)
+		}
+	}
+	return since, nil
 }
 
 // readTotals returns the counts since the start.

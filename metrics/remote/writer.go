@@ -22,7 +22,7 @@ import (
 // A Writer sends samples to the endpoints of its Config. It implements telemetry.Sink. It is safe
 // for concurrent use, except as documented for Update and Run.
 //
-// Its methods Run, History, Opened, Health, ReceiveMessage and ReceiveBacklog come from
+// Its methods Run, History, Opened, ReceiveMessage and ReceiveBacklog come from
 // [writer.Engine]. Run must be called once; it opens the queues and sends until its context is done.
 type Writer struct {
 	engine
@@ -154,9 +154,14 @@ func deleteEmptyGenerations(list []*generation) []*generation {
 	return slices.DeleteFunc(list, func(g *generation) bool { return g == nil || g.table.Size() == 0 })
 }
 
-// listMetadata returns the metadata of the active series.
-func (w *Writer) listMetadata() []telemetry.Metadata {
-	return w.state.Load().current.table.Families()
+// listMetadata returns the metadata of the active series of e, by tenant.
+func (w *Writer) listMetadata(e *endpoint) map[string][]telemetry.Metadata {
+	g := w.state.Load().current
+	variant, known := g.endpointVariant[e]
+	if !known {
+		return nil
+	}
+	return g.table.ListFamiliesByTenant(variant)
 }
 
 // Resolve returns the handle of a series: see telemetry.Sink.
@@ -258,7 +263,7 @@ func (st *state) findGeneration(h telemetry.Handle) (g *generation, n int) {
 // sender that retries, a queue in memory is not enough.
 func (w *Writer) Flush(ctx context.Context) error {
 	var errs []error
-	for _, e := range w.state.Load().endpoints {
+	for _, e := range w.state.Load().listWithCompanions() {
 		err := e.commit(ctx)
 		if err == nil && retrying.HasSender(ctx) {
 			err = e.WaitDurable(ctx)
@@ -273,7 +278,7 @@ func (w *Writer) Flush(ctx context.Context) error {
 
 // CommitSoon makes every endpoint commit its pending samples without the usual delay.
 func (w *Writer) CommitSoon() {
-	for _, e := range w.state.Load().endpoints {
+	for _, e := range w.state.Load().listWithCompanions() {
 		e.commitSoon()
 	}
 }
@@ -281,7 +286,7 @@ func (w *Writer) CommitSoon() {
 // Delivered returns nil once the receivers have accepted or rejected all previously appended
 // samples: see telemetry.Deliverer.
 func (w *Writer) Delivered(ctx context.Context) error {
-	endpoints := w.state.Load().endpoints
+	endpoints := w.state.Load().listWithCompanions()
 	errs := make([]error, len(endpoints))
 	var wg supervise.Parallel
 	for i, e := range endpoints {

@@ -25,6 +25,9 @@ var dropDescriptions = map[string]string{
 	"too_old":    "older than sample_age_limit",
 	"log_full":   "the queue on disk was full",
 	"unreadable": "damaged on disk",
+
+	"invalid_tenant":   "their __tenant_id__ cannot be sent in a header",
+	"too_many_tenants": "their tenant exceeded max_tenants",
 }
 
 var lineDropDescriptions = map[string]string{

@@ -150,6 +150,11 @@ type Endpoint struct {
 
 	Signals []SignalCounts `json:"signals,omitempty"` // OpenTelemetry items, by signal
 
+	// The tenants that the label __tenant_id__ of samples has selected.
+	Tenants     []Tenant `json:"tenants,omitempty"`     // at most MaxTenants: those with problems, then the largest
+	TenantCount int      `json:"tenantCount,omitempty"` // including those that are not listed
+	TenantErr   string   `json:"tenantError,omitempty"` // why the samples of some tenant are not queued
+
 	// The state of the endpoint in a cluster.
 	Behind     time.Duration `json:"behind,omitempty"`     // time that the oldest item of Backlog has been queued, without rejected tenants
 	WaitsFor   string        `json:"waitsFor,omitempty"`   // node whose older items must arrive first
@@ -164,6 +169,21 @@ type Endpoint struct {
 	SentBytes int64            `json:"sentBytes"` // compressed, on the wire
 	Dropped   map[string]int64 `json:"dropped"`   // samples, by reason
 	Retried   int64            `json:"retried"`   // requests that failed and were retried
+}
+
+// MaxTenants is the number of tenants that an Endpoint lists.
+const MaxTenants = 20
+
+// A Tenant is the part of an Endpoint that concerns one tenant. Its totals begin again after the
+// tenant has been idle.
+type Tenant struct {
+	Name    string        `json:"name"`
+	Sent    int64         `json:"sent"`              // samples
+	Dropped int64         `json:"dropped,omitempty"` // samples that were rejected or too old
+	Retried int64         `json:"retried,omitempty"` // requests
+	Backlog int64         `json:"backlog,omitempty"` // samples in its own queue, which it has while it fails or lags
+	Lag     time.Duration `json:"lag,omitempty"`     // age of the oldest of them
+	Err     string        `json:"error,omitempty"`   // of the last request
 }
 
 // SignalCounts are the counts of an Endpoint for one signal.

@@ -34,6 +34,7 @@ type Block struct {
 	Kind       uint8
 	Lane       uint16
 	Lanes      uint16
+	Tenant     string         // empty: none
 	series     []byte         // encoded TimeSeries
 	compressed []byte         // snappy elements of the earlier pieces
 	rawSize    int            // uncompressed length of the earlier pieces
@@ -200,6 +201,16 @@ func (b *Block) Follow(last *Block) {
 	b.series, last.series = last.series[:0], b.series
 	b.scratch, last.scratch = last.scratch, b.scratch
 }
+
+// PackWith is like Pack, and uses the compression buffer of spare, so that b needs none.
+func (b *Block) PackWith(spare *Block) {
+	b.scratch, spare.scratch = spare.scratch, b.scratch
+	b.Pack()
+	b.scratch, spare.scratch = spare.scratch, b.scratch
+}
+
+// CountUnpacked returns the bytes that Pack would compress.
+func (b *Block) CountUnpacked() int { return len(b.series) }
 
 // AddSample writes one sample. start is its start timestamp, or 0 if unknown. Both start and
 // exemplars are for 2.0 only.

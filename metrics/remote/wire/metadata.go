@@ -82,7 +82,11 @@ func (t *metadataTable) listSorted() []telemetry.Metadata {
 	for md := range t.byKey {
 		list = append(list, md)
 	}
+	return sortFamilies(list)
+}
 
+// sortFamilies sorts list by name, and keeps one entry per family.
+func sortFamilies(list []telemetry.Metadata) []telemetry.Metadata {
 	slices.SortFunc(list, func(a, b telemetry.Metadata) int {
 		return strings.Compare(a.Family+"\xff"+a.Help, b.Family+"\xff"+b.Help)
 	})

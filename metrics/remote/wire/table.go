@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"hash/maphash"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -33,9 +34,11 @@ type Table struct {
 	garbage  int           // bytes of slab that no entry refers to
 	entries  []seriesEntry // unreferenced entries are listed in free
 	familyOf []uint32      // numbers in families, by entry; it ends with the last entry that has metadata
+	tenantOf []Tenant      // by entry * variants + variant; it ends with the last entry that has a tenant
 	free     []uint32
 	index    hashIndex
 	live     int
+	tenanted int // series that have a tenant in some variant
 	scratch  []byte
 	churn    churnCounter
 
@@ -61,6 +64,13 @@ func NewTable(variants int) *Table {
 // Resolve adds a reference to the series with the given labels per variant and returns its number.
 // ok is false if every variant drops the series. Labels with an empty value are ignored.
 func (t *Table) Resolve(variants []telemetry.Labels, md *telemetry.Metadata) (n int, created, ok bool) {
+	return t.ResolveForTenants(variants, nil, md)
+}
+
+// ResolveForTenants is like Resolve for a series that has a tenant in some variants. Series with
+// different tenants are different. names is nil, or has a name or "" for each variant; it must be ""
+// for a variant without labels.
+func (t *Table) ResolveForTenants(variants []telemetry.Labels, names []string, md *telemetry.Metadata) (n int, created, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -69,10 +79,14 @@ func (t *Table) Resolve(variants []telemetry.Labels, md *telemetry.Metadata) (n 
 		return 0, false, false
 	}
 
-	hash := maphash.Bytes(t.pairs.seed, record)
-	i, known := t.index.find(hash, func(n uint32) bool { return string(t.recordAt(n)) == string(record) })
+	tenants := t.internTenantsLocked(names)
+	hash := maphash.Bytes(t.pairs.seed, record) + hashTenants(tenants)
+	i, known := t.index.find(hash, func(n uint32) bool {
+		return string(t.recordAt(n)) == string(record) && slices.Equal(t.listTenants(n), tenants)
+	})
 	if !known {
 		i = t.addLocked(record)
+		t.addTenantsLocked(i, tenants)
 		t.index.add(hash, i, t.hashOf)
 		t.churn.markUnsent(i)
 		isAudited := i < 64 || hash>>58 == 0
@@ -164,7 +178,9 @@ func (t *Table) recordAt(i uint32) []byte {
 }
 
 // hashOf returns the hash of the record of entry i.
-func (t *Table) hashOf(i uint32) uint64 { return maphash.Bytes(t.pairs.seed, t.recordAt(i)) }
+func (t *Table) hashOf(i uint32) uint64 {
+	return maphash.Bytes(t.pairs.seed, t.recordAt(i)) + hashTenants(t.listTenants(i))
+}
 
 // Release removes one reference to series n and reports whether it was the last.
 func (t *Table) Release(n int) (gone bool) { return t.ReleaseSeries(n, false) }
@@ -188,6 +204,7 @@ func (t *Table) ReleaseSeries(n int, hasMoved bool) (gone bool) {
 	t.countEndedLocked(i, hasMoved)
 	t.index.remove(t.hashOf(i), i)
 	eachPair(record, t.pairs.release)
+	t.releaseTenantsLocked(i)
 	if family := t.findFamily(n); family != 0 {
 		t.families.release(family)
 		t.familyOf[n] = 0

@@ -1,0 +1,226 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/deliver/writer"
+	"github.com/divvy-collector/divvy/vfs"
+)
+
+var clusterTenants = []string{"", "a", "throttled"}
+
+// A tenantCluster is a set of Writers with one receiver. It must be used in a synctest bubble.
+type tenantCluster struct {
+	t      *testing.T
+	rcv    *receiver
+	store  *tenantStore
+	view   *cell.Cell[owner.View]
+	rounds int
+
+	mu    sync.Mutex
+	nodes map[string]*Writer
+}
+
+func newTenantCluster(t *testing.T) *tenantCluster {
+	rcv := newReceiver(t)
+	return &tenantCluster{t: t, rcv: rcv, store: newTenantStore(rcv), view: cell.New(owner.NewView()), nodes: map[string]*Writer{}}
+}
+
+func (c *tenantCluster) find(name string) *Writer {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.nodes[name]
+}
+
+func (c *tenantCluster) listNames() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Sorted(maps.Keys(c.nodes))
+}
+
+// setNode adds a node, or removes it if w is nil.
+func (c *tenantCluster) setNode(name string, w *Writer) {
+	c.mu.Lock()
+	c.nodes[name] = w
+	if w == nil {
+		delete(c.nodes, name)
+	}
+	c.mu.Unlock()
+
+	var members []owner.Member
+	for _, name := range c.listNames() {
+		members = append(members, owner.Member{Name: name})
+	}
+	c.view.Set(owner.NewView(members...))
+}
+
+func (c *tenantCluster) start(name string, disk *vfs.Mem) *rig {
+	cluster := &writer.Cluster{
+		Self:            name,
+		View:            c.view,
+		HandoverTimeout: time.Minute,
+		Peers: func() []string {
+			return slices.DeleteFunc(c.listNames(), func(other string) bool { return other == name })
+		},
+		Send: func(to string, message []byte) {
+			if w := c.find(to); w != nil {
+				time.AfterFunc(5*time.Millisecond, func() { w.ReceiveMessage(name, message) })
+			}
+		},
+		Call: func(ctx context.Context, to string, request []byte) error {
+			if w := c.find(to); w != nil {
+				return w.ReceiveBacklog(ctx, request)
+			}
+			return errors.New("no such node")
+		},
+	}
+
+	g := &rig{t: c.t, rcv: c.rcv, disk: disk}
+	g.cfg = Config{
+		Endpoints: []Endpoint{{Name: "out", URL: c.rcv.url, Window: time.Hour, Queue: Queue{Retry429: true}}},
+		Dir:       "log",
+		FS:        disk,
+		Drain:     10 * time.Second,
+		Dial:      c.rcv.dial,
+		Cluster:   cluster,
+	}
+	g.start()
+	c.setNode(name, g.Writer)
+	return g
+}
+
+func (c *tenantCluster) stop(g *rig) {
+	c.setNode(g.cfg.Cluster.Self, nil)
+	g.stop()
+}
+
+// collect makes a node append a round every five seconds.
+func (c *tenantCluster) collect(g *rig, rounds int) {
+	for range rounds {
+		advance(5 * time.Second)
+		g.appendRound(c.rounds, 3, clusterTenants...)
+		c.rounds++
+	}
+	advance(time.Second)
+}
+
+func TestTenantsStayInOrderThroughOutageReloadRestartAndHandover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTenantCluster(t)
+		defer c.rcv.close()
+
+		a := c.start("a", vfs.NewMem())
+		c.collect(a, 2)
+		c.store.setFault("throttled", failWith(429))
+		c.collect(a, 4)
+		c.store.setFault(everyTenant, failWith(503))
+		c.collect(a, 4)
+
+		a.cfg.Endpoints[0].Timeout = time.Minute
+		if err := a.Update(a.cfg); err != nil {
+			t.Fatal(err)
+		}
+		c.collect(a, 2)
+
+		c.stop(a)
+		a = c.start("a", a.disk)
+		c.collect(a, 2)
+
+		b := c.start("b", vfs.NewMem())
+		c.collect(b, 4)
+		c.stop(a)
+		if s := a.Status()[0]; s.Backlog > 0 || s.HandedOver == 0 {
+			t.Errorf("a keeps %d samples, and has handed over %d", s.Backlog, s.HandedOver)
+		}
+		c.collect(b, 2)
+
+		c.stop(b)
+		b = c.start("b", b.disk)
+		defer c.stop(b)
+		c.store.setFault(everyTenant, nil)
+		c.collect(b, 4)
+		advance(6 * time.Second)
+		c.store.check(t, 3, c.rounds, "", "a")
+
+		c.store.setFault("throttled", nil)
+		c.collect(b, 2)
+		advance(2 * time.Minute)
+		c.store.check(t, 3, c.rounds, clusterTenants...)
+
+		for _, dir := range []string{"log/tenants.v1/out.guests", "log/tenants.v1/out.tenants"} {
+			if left, _ := b.disk.List(dir); len(left) > 0 {
+				t.Errorf("%s still has %q", dir, left)
+			}
+		}
+	})
+}
+
+// The new owner of the series is never throttled, so only its peer can make it wait.
+func TestOnlyAThrottledTenantWaitsForItsBacklogOnAPeer(t *testing.T) {
+	for _, handsOver := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newTenantCluster(t)
+			defer c.rcv.close()
+
+			a := c.start("a", vfs.NewMem())
+			c.store.setFault("throttled", failWith(429, "Retry-After", "90"))
+			c.collect(a, 4)
+			advance(5 * time.Second)
+			c.store.setFault("throttled", nil)
+
+			b := c.start("b", vfs.NewMem())
+			defer c.stop(b)
+			c.collect(b, 4)
+			advance(6 * time.Second)
+			c.store.check(t, 3, c.rounds, "", "a")
+
+			if handsOver {
+				c.stop(a)
+			} else {
+				defer c.stop(a)
+			}
+			c.collect(b, 16)
+			advance(10 * time.Second)
+			c.store.check(t, 3, c.rounds, clusterTenants...)
+		})
+	}
+}
+
+func TestAPeerWithoutTenantsReceivesOnlySamplesWithoutATenant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTenantCluster(t)
+		defer c.rcv.close()
+		c.store.setFault(everyTenant, failWith(503))
+
+		old := c.start("old", vfs.NewMem())
+		defer c.stop(old)
+		a := c.start("a", vfs.NewMem())
+		c.stop(a)
+
+		// An older version has no companion. This one even takes any key for its only endpoint.
+		a.cfg.Cluster.Call = func(ctx context.Context, _ string, request []byte) error {
+			return writer.ReceiveBacklog(ctx, request, func(string, bool) *writer.Endpoint { return old.endpoint().Endpoint })
+		}
+		a.start()
+		c.collect(a, 3)
+		a.stop()
+
+		c.store.setFault(everyTenant, nil)
+		advance(time.Minute)
+		c.store.check(t, 3, c.rounds, "")
+
+		a.start()
+		advance(time.Minute)
+		a.stop()
+		c.store.check(t, 3, c.rounds, clusterTenants...)
+	})
+}

@@ -1,0 +1,229 @@
+package remote
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+const (
+	// problemTTL is how long a dropped tenant is reported. It exceeds usual scrape intervals.
+	problemTTL = 3 * time.Minute
+
+	problemLogInterval = 10 * time.Minute
+)
+
+// tenantCounters holds the results of each tenant's requests. It is safe for concurrent use.
+type tenantCounters struct {
+	mu       sync.Mutex
+	byName   map[string]*tenantCounts
+	admitted string                    // a tenant that the receiver is likely to accept
+	problems map[string]*tenantProblem // by reason
+}
+
+type tenantCounts struct {
+	status.Tenant
+	updated time.Time
+}
+
+// A tenantProblem is a reason for which the samples of some tenants are not queued.
+type tenantProblem struct {
+	text                string
+	since, last, logged time.Time
+}
+
+func newTenantCounters() *tenantCounters {
+	return &tenantCounters{byName: map[string]*tenantCounts{}, problems: map[string]*tenantProblem{}}
+}
+
+// touchLocked returns the counts of a tenant, and postpones their expiry. The caller must hold c.mu.
+func (c *tenantCounters) touchLocked(tenant string) *tenantCounts {
+	n := c.byName[tenant]
+	if n == nil {
+		n = &tenantCounts{Tenant: status.Tenant{Name: tenant}}
+		c.byName[tenant] = n
+	}
+
+	n.updated = time.Now()
+	return n
+}
+
+// countResponse counts the response to a request with that many samples. written is the number that
+// the receiver reports for a partial write.
+func (c *tenantCounters) countResponse(tenant string, a deliver.Answer, samples, written int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	n := c.touchLocked(tenant)
+	n.Err = a.Text
+	if a.Outcome == deliver.Taken || c.admitted == "" {
+		c.admitted = tenant
+	}
+
+	switch a.Outcome {
+	case deliver.Taken:
+		n.Sent += int64(samples)
+	case deliver.Stored:
+		n.Sent += int64(min(written, samples))
+		n.Dropped += int64(max(0, samples-written))
+	case deliver.Failed, deliver.Barred:
+		n.Retried++
+	}
+}
+
+// countDropped counts samples that have left the queue for a reason of deliver.Signal.Dropped.
+func (c *tenantCounters) countDropped(tenant, reason string, samples int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	n := c.touchLocked(tenant)
+	if reason == deliver.KnownReason {
+		n.Sent += samples
+	} else {
+		n.Dropped += samples
+	}
+}
+
+// pickAdmitted returns a tenant for probes, or "" if none is known.
+func (c *tenantCounters) pickAdmitted() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.admitted
+}
+
+// expire removes the tenants that have been idle for tenantTTL.
+func (c *tenantCounters) expire(now time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.byName, func(_ string, n *tenantCounts) bool { return now.Sub(n.updated) > tenantTTL })
+}
+
+// recordProblem records that samples were dropped. It returns the message if it is time to log it.
+func (c *tenantCounters) recordProblem(reason string, describe func() string) (toLog string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	now := time.Now()
+	p := c.problems[reason]
+	if p == nil || now.Sub(p.last) >= problemTTL {
+		p = &tenantProblem{since: now}
+		c.problems[reason] = p
+	}
+	p.last = now
+
+	if now.Sub(p.logged) < problemLogInterval {
+		return ""
+	}
+	p.logged = now
+	p.text = describe()
+	return p.text
+}
+
+// findProblem returns the message of a recent problem and the time at which it began, or "".
+func (c *tenantCounters) findProblem(now time.Time) (text string, since time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for _, reason := range []string{tooManyTenants, invalidTenant} {
+		if p := c.problems[reason]; p != nil && now.Sub(p.last) < problemTTL {
+			return p.text, p.since
+		}
+	}
+	return "", time.Time{}
+}
+
+// listTenants returns the state of all tenants of the companion e, in no order.
+func (e *endpoint) listTenants(now time.Time) (list []status.Tenant) {
+	if !e.IsRequired() {
+		return nil
+	}
+	queues := e.ListTenantQueues(now)
+
+	e.tenants.mu.Lock()
+	defer e.tenants.mu.Unlock()
+
+	for name := range queues {
+		e.tenants.touchLocked(name) // a tenant with a backlog is not idle
+	}
+	for name, n := range e.tenants.byName {
+		t := n.Tenant
+		t.Backlog = queues[name].Backlog
+		t.Lag = queues[name].Lag
+		list = append(list, t)
+	}
+	return list
+}
+
+// addTenantStatus adds the tenants of the companion e to s.
+func (e *endpoint) addTenantStatus(s *status.Endpoint, now time.Time) {
+	list := e.listTenants(now)
+	slices.SortFunc(list, compareTenants)
+
+	s.TenantErr, _ = e.tenants.findProblem(now)
+	s.TenantCount = len(list)
+	s.Tenants = slices.Clone(list[:min(len(list), status.MaxTenants)])
+	for i := range s.Tenants {
+		s.Tenants[i].Err = status.HidePasswords(s.Tenants[i].Err)
+	}
+}
+
+// compareTenants orders tenants with problems first, and then by size.
+func compareTenants(a, b status.Tenant) int {
+	return cmp.Or(
+		cmp.Compare(b.Backlog, a.Backlog),
+		cmp.Compare(min(len(b.Err), 1), min(len(a.Err), 1)),
+		cmp.Compare(b.Dropped, a.Dropped),
+		cmp.Compare(b.Sent, a.Sent),
+		strings.Compare(a.Name, b.Name),
+	)
+}
+
+func newTenantDesc(name, help string) *prometheus.Desc {
+	return prometheus.NewDesc(name, help, []string{"tenant"}, nil)
+}
+
+var (
+	tenantSent    = newTenantDesc("divvy_remote_tenant_sent_samples_total", "Samples of a tenant that the receiver accepted.")
+	tenantDropped = newTenantDesc("divvy_remote_tenant_dropped_samples_total", "Samples of a tenant that were rejected or too old.")
+	tenantRetries = newTenantDesc("divvy_remote_tenant_retries_total", "Requests of a tenant that failed and are sent again.")
+	tenantBacklog = newTenantDesc("divvy_remote_tenant_backlog_samples", "Samples in the queue of a tenant that fails or lags.")
+	tenantLag     = newTenantDesc("divvy_remote_tenant_backlog_seconds", "Age of the oldest sample in the queue of a tenant.")
+)
+
+// A tenantCollector reports the metrics of an endpoint's tenants. Except for the sent samples, it
+// omits values that are 0, so that a healthy tenant costs one series.
+type tenantCollector struct{ e *endpoint }
+
+// Describe implements prometheus.Collector.
+func (tenantCollector) Describe(ch chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{tenantSent, tenantDropped, tenantRetries, tenantBacklog, tenantLag} {
+		ch <- d
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (c tenantCollector) Collect(ch chan<- prometheus.Metric) {
+	for _, t := range c.e.companion.listTenants(time.Now()) {
+		collect := func(d *prometheus.Desc, kind prometheus.ValueType, value float64) {
+			m, err := prometheus.NewConstMetric(d, kind, value, t.Name) // it fails if the name is not UTF-8
+			isWanted := value != 0 || d == tenantSent
+			if err == nil && isWanted {
+				ch <- m
+			}
+		}
+
+		collect(tenantSent, prometheus.CounterValue, float64(t.Sent))
+		collect(tenantDropped, prometheus.CounterValue, float64(t.Dropped))
+		collect(tenantRetries, prometheus.CounterValue, float64(t.Retried))
+		collect(tenantBacklog, prometheus.GaugeValue, float64(t.Backlog))
+		collect(tenantLag, prometheus.GaugeValue, t.Lag.Seconds())
+	}
+}
