@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,6 +26,8 @@ type tenantCluster struct {
 	store  *tenantStore
 	view   *cell.Cell[owner.View]
 	rounds int
+
+	messages atomic.Int64
 
 	mu    sync.Mutex
 	nodes map[string]*Writer
@@ -72,6 +75,7 @@ func (c *tenantCluster) start(name string, disk *vfs.Mem) *rig {
 			return slices.DeleteFunc(c.listNames(), func(other string) bool { return other == name })
 		},
 		Send: func(to string, message []byte) {
+			c.messages.Add(1)
 			if w := c.find(to); w != nil {
 				time.AfterFunc(5*time.Millisecond, func() { w.ReceiveMessage(name, message) })
 			}
@@ -221,6 +225,27 @@ func TestAPeerWithoutTenantsReceivesOnlySamplesWithoutATenant(t *testing.T) {
 		a.start()
 		advance(time.Minute)
 		a.stop()
+		c.store.check(t, 3, c.rounds, clusterTenants...)
+	})
+}
+
+func TestWaitingForFullRequestsCausesNoMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTenantCluster(t)
+		defer c.rcv.close()
+
+		a := c.start("a", vfs.NewMem())
+		defer c.stop(a)
+		b := c.start("b", vfs.NewMem())
+		defer c.stop(b)
+		c.collect(a, 18)
+
+		before := c.messages.Load()
+		c.collect(a, 6)
+		advance(6 * time.Second)
+		if n := c.messages.Load() - before; n > 0 {
+			t.Errorf("%d messages were sent", n)
+		}
 		c.store.check(t, 3, c.rounds, clusterTenants...)
 	})
 }

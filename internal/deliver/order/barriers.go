@@ -125,6 +125,15 @@ func (b *Barriers) IsOrdered(written, head, now time.Time) bool {
 	return separated && announced
 }
 
+// IsSettled reports whether no barrier is at or after a write time, and none is due before the peers
+// could receive a head. No peer then has to wait for a record with that time.
+func (b *Barriers) IsSettled(written, now time.Time) bool {
+	b.applyDueChanges(now)
+
+	isChangeNear := len(b.scheduled) > 0 && b.scheduled[0].Sub(now) <= knownAfter
+	return !isChangeNear && written.After(b.change.Add(barrierSpan))
+}
+
 // Repeat makes Next return the latest barrier again, because its record was not stored.
 func (b *Barriers) Repeat() { b.last = time.Time{} }
 

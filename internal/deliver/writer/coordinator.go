@@ -196,7 +196,7 @@ func (c *coordinator) collectState(queues []*queueRunner) (l order.Local, heads 
 		heads = append(heads, head)
 		l.Items += stats.Items
 		l.Bytes += stats.Bytes
-		if isOlderHead(head, l.Head) {
+		if isOlderHead(head, l.Head) && !e.isOnlyBatching(r, head) {
 			l.Head = head
 			l.HeldBack = r.IsHeldBack()
 			l.Active = r.progress.findActive(time.Now())

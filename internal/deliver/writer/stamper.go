@@ -88,3 +88,17 @@ func (s *stamper) isOrdered(written time.Time, r *queueRunner) bool {
 	defer s.mu.Unlock()
 	return s.barriers.IsOrdered(written, head, time.Now())
 }
+
+// isSettled reports whether no change of ownership concerns a record with the given write time.
+func (s *stamper) isSettled(written time.Time) bool {
+	if !s.placesBarriers() {
+		return true
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	now := time.Now().Truncate(time.Millisecond)
+	s.followViewLocked(now)
+	return s.barriers.IsSettled(written, now)
+}

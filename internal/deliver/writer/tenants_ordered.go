@@ -293,3 +293,15 @@ func adaptToTenants(cfg *deliver.Config, isShared bool) {
 		cfg.Wait = nil // the records have waited in the shared queue
 	}
 }
+
+// isOnlyBatching reports whether the head of r just waits for a full request, while no source moves.
+// Such a head is not announced, or a healthy cluster would exchange messages all the time.
+func (e *Endpoint) isOnlyBatching(r *queueRunner, head time.Time) bool {
+	wait := e.protocol.Queue.Wait
+	if !e.cfg.isCompanion || r != e.main || wait == nil || e.stopping.Load() {
+		return false
+	}
+
+	isOnTime := wait(queue.Record{Written: head.UnixMilli()}) > -failureGrace
+	return isOnTime && e.stamper.isSettled(head)
+}
