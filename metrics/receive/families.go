@@ -14,11 +14,14 @@ const maxFamilies = 50_000
 // requests.
 type familyTable struct {
 	mu     sync.RWMutex
-	byName map[string]*telemetry.Metadata
+	byName map[familyKey]*telemetry.Metadata
 }
 
+// A familyKey identifies a family. The tenant is that of the request, and may be empty.
+type familyKey struct{ tenant, name string }
+
 // storeMetadata adds or updates families. New families beyond maxFamilies are ignored.
-func (f *familyTable) storeMetadata(list []telemetry.Metadata) {
+func (f *familyTable) storeMetadata(tenant string, list []telemetry.Metadata) {
 	if len(list) == 0 {
 		return
 	}
@@ -28,28 +31,37 @@ func (f *familyTable) storeMetadata(list []telemetry.Metadata) {
 
 	for i := range list {
 		md := &list[i]
-		old := f.byName[md.Family]
+		old := f.byName[familyKey{tenant, md.Family}]
 		isUnchanged := old != nil && *old == *md
 		exceedsLimit := old == nil && len(f.byName) >= maxFamilies
 		if isUnchanged || exceedsLimit {
 			continue
 		}
-		f.byName[md.Family] = md
+		f.byName[familyKey{tenant, md.Family}] = md
 	}
 }
 
-// lookup returns the metadata for a metric name, or nil.
-func (f *familyTable) lookup(name string) *telemetry.Metadata {
+// lookup returns the metadata for a metric of a tenant, or nil. Metadata from requests without a
+// tenant applies to all.
+func (f *familyTable) lookup(tenant, name string) *telemetry.Metadata {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 
-	if md := f.byName[name]; md != nil || len(f.byName) == 0 {
+	if md := f.lookupLocked(tenant, name); md != nil || tenant == "" {
+		return md
+	}
+	return f.lookupLocked("", name)
+}
+
+// lookupLocked returns the metadata that one tenant has sent. The caller must hold f.mu.
+func (f *familyTable) lookupLocked(tenant, name string) *telemetry.Metadata {
+	if md := f.byName[familyKey{tenant, name}]; md != nil || len(f.byName) == 0 {
 		return md
 	}
 
 	for _, suffix := range familySuffixes {
 		if family, has := strings.CutSuffix(name, suffix); has {
-			return f.byName[family]
+			return f.byName[familyKey{tenant, family}]
 		}
 	}
 	return nil

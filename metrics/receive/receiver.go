@@ -18,6 +18,7 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -37,6 +38,10 @@ type Config struct {
 	Messages []string // accepted messages; empty: MessageV1
 	Metadata bool     // forward metric metadata
 	Typed    bool     // add __type__ and __unit__ to series of version 2.0
+
+	// KeepTenant makes the header X-Scope-OrgID the label __tenant_id__ of a request's series. A
+	// request without the header may have that label itself. If it is false, the label is removed.
+	KeepTenant bool
 
 	// StartZeros adds a zero sample at each new start time of a counter, histogram or summary.
 	StartZeros bool
@@ -113,7 +118,7 @@ func New(cfg Config, sink telemetry.Sink) (*Receiver, error) {
 		metrics:  newMetrics(),
 		logLimit: rate.Sometimes{First: 10, Interval: 10 * time.Second},
 		decoding: make(chan struct{}, 2*runtime.GOMAXPROCS(0)),
-		families: familyTable{byName: map[string]*telemetry.Metadata{}},
+		families: familyTable{byName: map[familyKey]*telemetry.Metadata{}},
 	}
 	if err := r.metrics.register(cfg.Registry); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
@@ -306,7 +311,7 @@ func (r *Receiver) findMetadata(s *receiverState, item *series) *telemetry.Metad
 	case item.md != nil:
 		return item.md
 	default:
-		return r.families.lookup(item.labels.Get(model.MetricNameLabel))
+		return r.families.lookup(item.labels.Get(tenancy.Label), item.labels.Get(model.MetricNameLabel))
 	}
 }
 

@@ -103,6 +103,11 @@ func checkHeaders(req *http.Request, s *receiverState) (string, error) {
 func (r *Receiver) handleWrite(
 	s *receiverState, message string, w http.ResponseWriter, req *http.Request,
 ) (writeStats, error) {
+	tenant, err := readTenant(s.conf, req)
+	if err != nil {
+		return writeStats{}, err
+	}
+
 	reserved := s.conf.Memory.ReserveForRequest()
 	defer reserved.Release()
 
@@ -125,9 +130,12 @@ func (r *Receiver) handleWrite(
 	if err != nil {
 		return writeStats{}, statusErrorf(http.StatusBadRequest, "%w", err)
 	}
+	if err := assignTenant(s.conf, tenant, in.series, &reserved); err != nil {
+		return writeStats{}, err
+	}
 
 	if s.conf.Metadata {
-		r.families.storeMetadata(in.families)
+		r.families.storeMetadata(tenant, in.families)
 	}
 	n, err := r.storeSeries(s, in.series)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/local/text"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -311,14 +312,14 @@ func (id *identity) readFlags(lb *labels.Builder) error {
 	return errors.Join(errs...)
 }
 
-// publicLabels returns the labels that do not begin with two underscores. It rejects a target with
-// a label value that is not UTF-8.
+// publicLabels returns the labels that do not begin with two underscores, and the tenant. It
+// rejects a target with a label value that is not UTF-8.
 func publicLabels(lb *labels.Builder) (telemetry.Labels, error) {
 	all := lb.Labels()
 	lb.Reset(labels.EmptyLabels())
 
 	err := all.Validate(func(l labels.Label) error {
-		if !strings.HasPrefix(l.Name, model.ReservedLabelPrefix) {
+		if !strings.HasPrefix(l.Name, model.ReservedLabelPrefix) || l.Name == tenancy.Label {
 			lb.Set(l.Name, l.Value)
 		}
 		return validateValue(l)

@@ -108,6 +108,8 @@ func endpointState(e status.Endpoint, now time.Time) (tone, text string) {
 	case e.Refused:
 		return "bad", "Receiver rejects " + e.Units() + " since " + human.Clock(now, e.FailingSince) +
 			"; they are lost: " + e.Err
+	case e.TenantErr != "":
+		return "bad", e.TenantErr
 	case b.State == report.BacklogWaiting:
 		return "busy", "waits for " + b.Peer + ", whose older " + e.Units() + " must arrive first" +
 			formatError("; last error: ", e)

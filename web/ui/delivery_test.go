@@ -22,6 +22,7 @@ func TestEndpointStateIsDescribed(t *testing.T) {
 	f(status.Endpoint{}, "dim", "nothing to send yet")
 	f(status.Endpoint{Sent: 1, Lag: time.Second}, "good", "delivering")
 	f(status.Endpoint{Sent: 1, Lag: 40 * time.Second}, "busy", "behind by 40 s")
+	f(status.Endpoint{Sent: 1, TenantErr: "too many"}, "bad", "too many")
 	f(status.Endpoint{Sent: 1, Apart: 7}, "busy", "delivering; the receiver rejects some series")
 	f(status.Endpoint{Sent: 1, Apart: 7, Lag: 3 * time.Minute, Backlog: 9, Behind: time.Second},
 		"busy", "delivering; the receiver rejects some series, and only those are behind by 3 min, in a side queue")

@@ -16,6 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate"
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/cluster"
 	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
+	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -95,6 +96,9 @@ func checkRemovedLabels(names []string) error {
 		switch {
 		case name == model.MetricNameLabel:
 			return errors.New("without cannot have __name__; rename metrics with prometheus.relabel")
+		case name == tenancy.Label:
+			return errors.New("without cannot have __tenant_id__, because tenants are never combined; " +
+				"to combine them, remove the label with prometheus.relabel first")
 		case name == model.BucketLabel, name == model.QuantileLabel:
 			return fmt.Errorf("without cannot have %s, because its series cannot be combined; "+
 				"drop those that you do not need with prometheus.relabel", name)

@@ -41,6 +41,9 @@ type receiveArguments struct {
 	// 1.0 sends metadata separately from the series.
 	TypeAndUnit bool `alloy:"enable_type_and_unit_labels,attr,optional"`
 
+	// KeepTenant forwards the tenant of a request. The argument is specific to divvy.
+	KeepTenant bool `alloy:"keep_tenant,attr,optional"`
+
 	// Messages are the accepted protocol versions.
 	Messages []string `alloy:"accepted_remote_write_protobuf_messages,attr,optional"`
 }
@@ -107,15 +110,16 @@ func newReceiveHTTP(env component.Env, a receiveArguments) (component.Instance[r
 
 func (r *receiveHTTP) receiverConfig(a receiveArguments) receive.Config {
 	return receive.Config{
-		Name:     r.env.ID,
-		Messages: a.Messages,
-		Metadata: a.AppendMetadata,
-		Typed:    a.TypeAndUnit,
-		Log:      r.env.Log,
-		Registry: r.env.Registry,
-		Live:     r.env.Live,
-		Flow:     r.env.Flow,
-		Memory:   r.env.Memory,
+		Name:       r.env.ID,
+		Messages:   a.Messages,
+		Metadata:   a.AppendMetadata,
+		Typed:      a.TypeAndUnit,
+		KeepTenant: a.KeepTenant,
+		Log:        r.env.Log,
+		Registry:   r.env.Registry,
+		Live:       r.env.Live,
+		Flow:       r.env.Flow,
+		Memory:     r.env.Memory,
 	}
 }
 

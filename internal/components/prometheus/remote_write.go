@@ -50,6 +50,9 @@ type remoteWriteEndpoint struct {
 	// receiver accepts any order, and nodes do not wait for each other's older samples.
 	Window time.Duration `alloy:"order_window,attr,optional"`
 
+	// MaxTenants limits the values of __tenant_id__. The argument is specific to divvy.
+	MaxTenants int `alloy:"max_tenants,attr,optional"`
+
 	Queue    remoteWriteQueue    `alloy:"queue_config,block,optional"`
 	Metadata remoteWriteMetadata `alloy:"metadata_config,block,optional"`
 	Rules    []*args.Rule        `alloy:"write_relabel_config,block,optional"`
@@ -60,7 +63,13 @@ type remoteWriteEndpoint struct {
 
 // SetToDefault sets the documented defaults.
 func (e *remoteWriteEndpoint) SetToDefault() {
-	*e = remoteWriteEndpoint{Timeout: 30 * time.Second, Exemplars: true, Message: remote.Message1, Window: time.Hour}
+	*e = remoteWriteEndpoint{
+		Timeout:    30 * time.Second,
+		Exemplars:  true,
+		Message:    remote.Message1,
+		Window:     time.Hour,
+		MaxTenants: 5000,
+	}
 	e.HTTP.SetToDefault()
 	e.HTTP.EnableHTTP2 = false
 	e.Queue.SetToDefault()
@@ -84,8 +93,8 @@ type remoteWriteQueue struct {
 	MinShards  int `alloy:"min_shards,attr,optional"`
 	MaxSamples int `alloy:"max_samples_per_send,attr,optional"`
 
-	// BatchDeadline is an upper bound that always holds: appended samples are sent after 250 ms, if
-	// a sender is free.
+	// BatchDeadline applies to samples with a tenant. The others are sent after 250 ms, if a sender
+	// is free.
 	BatchDeadline time.Duration `alloy:"batch_send_deadline,attr,optional"`
 
 	MinBackoff   time.Duration `alloy:"min_backoff,attr,optional"`
@@ -291,6 +300,7 @@ func (e *remoteWriteEndpoint) buildEndpoint(maxBytes int64) remote.Endpoint {
 		MaxBytes:         maxBytes,
 		AllowDefects:     true,
 		Window:           e.Window,
+		MaxTenants:       e.MaxTenants,
 		Queue: remote.Queue{
 			Capacity:     q.Capacity,
 			MinLanes:     q.MinShards,
@@ -301,6 +311,8 @@ func (e *remoteWriteEndpoint) buildEndpoint(maxBytes int64) remote.Endpoint {
 			Retry429:     q.Retry429,
 			DropBarred:   !q.Retry4xx,
 			SampleMaxAge: q.SampleMaxAge,
+
+			BatchDeadline: max(q.BatchDeadline, time.Millisecond), // 0 would select the default
 		},
 		Metadata: remote.Metadata{Send: m.Send, Interval: m.Interval, MaxEntries: m.MaxSamples},
 		Rules:    seriesRules(e.Rules),
@@ -408,12 +420,32 @@ type remoteWriteStatus struct {
 	OldestPending  time.Time `alloy:"oldest_pending,attr,optional"`
 	FailingSince   time.Time `alloy:"failing_since,attr,optional"`
 	LastError      string    `alloy:"last_error,attr,optional"`
+
+	TenantCount int                 `alloy:"tenants,attr,optional"`
+	TenantError string              `alloy:"tenant_error,attr,optional"`
+	Tenants     []remoteWriteTenant `alloy:"tenant,block,optional"`
+}
+
+// remoteWriteTenant has the fields of status.Tenant.
+type remoteWriteTenant struct {
+	Name    string        `alloy:"name,attr"`
+	Sent    int64         `alloy:"sent_samples,attr"`
+	Dropped int64         `alloy:"dropped_samples,attr,optional"`
+	Retried int64         `alloy:"retries,attr,optional"`
+	Backlog int64         `alloy:"pending_samples,attr,optional"`
+	Lag     time.Duration `alloy:"lag,attr,optional"`
+	Err     string        `alloy:"last_error,attr,optional"`
 }
 
 // DebugInfo shows the backlog of each endpoint.
 func (w *remoteWrite) DebugInfo() any {
 	var out remoteWriteDebug
 	for _, s := range w.writer.Status() {
+		var tenants []remoteWriteTenant
+		for _, t := range s.Tenants {
+			tenants = append(tenants, remoteWriteTenant(t))
+		}
+
 		out.Endpoints = append(out.Endpoints, remoteWriteStatus{
 			Name:           s.Name,
 			URL:            s.URL,
@@ -423,6 +455,9 @@ func (w *remoteWrite) DebugInfo() any {
 			OldestPending:  s.Oldest,
 			FailingSince:   s.FailingSince,
 			LastError:      s.LastError,
+			TenantCount:    s.TenantCount,
+			TenantError:    s.TenantErr,
+			Tenants:        tenants,
 		})
 	}
 	return out

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -31,10 +32,17 @@ func (r *Rules) completeLabels(lset, target telemetry.Labels) (telemetry.Labels,
 }
 
 // addTargetLabels merges target into lset. On a conflict, the series' label wins if honor is set,
-// and is renamed to exported_… otherwise.
+// and is renamed to exported_… otherwise. Its tenant label is always renamed, so that a target
+// cannot write to another tenant.
 func addTargetLabels(lset, target telemetry.Labels, honor bool) telemetry.Labels {
 	lb := labels.NewBuilder(lset)
 	var renamed []labels.Label
+	if own := lset.Get(tenancy.Label); own != "" {
+		renamed = append(renamed, labels.Label{Name: tenancy.Label, Value: own})
+		lset = lb.Del(tenancy.Label).Labels()
+		lb.Reset(lset)
+	}
+
 	target.Range(func(l labels.Label) {
 		if honor && lset.Has(l.Name) {
 			return
