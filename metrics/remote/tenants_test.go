@@ -319,6 +319,37 @@ func TestMoreThrottledTenantsThanQueuesStayInOrder(t *testing.T) {
 	})
 }
 
+func TestAnOutageGivesFewTenantsAQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t, func(c *Config) { c.Endpoints[0].Queue.MinBackoff = time.Second })
+		defer g.close()
+		store := newTenantStore(g.rcv)
+
+		// The outage begins between the requests of one round.
+		store.setFault(everyTenant, func(w http.ResponseWriter, r request) bool {
+			if r.header.Get(tenancy.Header) != "last" {
+				return failWith(503)(w, r)
+			}
+			time.Sleep(time.Millisecond)
+			return false
+		})
+
+		var tenants []string
+		for i := range 40 {
+			tenants = append(tenants, fmt.Sprint("t", i))
+		}
+		g.appendRound(0, 1, append(tenants, "last")...)
+		advance(30 * time.Second)
+		if n := len(g.endpoint().companion.ListTenantQueues(time.Now())); n > 10 {
+			t.Errorf("%d tenants have a queue", n)
+		}
+
+		store.setFault(everyTenant, nil)
+		advance(10 * time.Second)
+		store.check(t, 1, 1, tenants...)
+	})
+}
+
 func TestALargeTenantGetsConcurrentRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, func(c *Config) { c.Endpoints[0].Queue.MaxSamples = 20 })

@@ -53,6 +53,8 @@ type Endpoint struct {
 	demand     demand     // of a companion
 	diversions diversions // of a companion
 
+	failureStreak atomic.Int64 // consecutive failed requests of a companion's shared queues
+
 	stopping     atomic.Bool
 	handedOver   atomic.Int64 // items
 	lastHandover atomictime.Time

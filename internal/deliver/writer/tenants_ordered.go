@@ -27,7 +27,9 @@ import (
 // guest queues that came from them. A tenant that can get no queue stays in its lane.
 const (
 	// A tenant moves after failing for failureGrace while other requests are accepted.
-	failureGrace = 2 * time.Second
+	// More than maxFailureStreak failures in a row, of any tenants, indicate an outage instead.
+	failureGrace     = 2 * time.Second
+	maxFailureStreak = 20
 
 	// Failing tenants may fill the lanes, so that no other is tried. maxSuspects of them therefore
 	// move after suspectAfter, although the receiver may be down.
@@ -102,6 +104,12 @@ func (s queueSender) postInOrder(ctx context.Context, recs []queue.Record, try d
 		return a
 	}
 
+	if a.Outcome == deliver.Failed && !a.Throttled {
+		e.failureStreak.Add(1)
+	} else {
+		e.failureStreak.Store(0)
+	}
+
 	if e.isTenantAtFault(a, try) && e.divertInOrder(ctx, tenant, recs, try) == nil {
 		return deliver.Answer{Outcome: deliver.Taken}
 	}
@@ -137,7 +145,7 @@ func (e *Endpoint) isTenantAtFault(a deliver.Answer, try deliver.Try) bool {
 		return true
 	case a.Outcome != deliver.Failed || failing < failureGrace:
 		return false
-	case e.route.hasAcceptedWithin(failing):
+	case e.route.hasAcceptedWithin(failing) && e.failureStreak.Load() <= maxFailureStreak:
 		return true
 	}
 	return failing >= suspectAfter && e.quota.tenantQueues.Load() < maxSuspects
