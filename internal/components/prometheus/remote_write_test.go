@@ -29,6 +29,7 @@ func TestRemoteWritePassesArguments(t *testing.T) {
 			round_robin_dns        = true
 			protobuf_message       = "io.prometheus.write.v2.Request"
 			order_window = "11m"
+			max_tenants  = 12
 			queue_config {
 				capacity             = 1
 				min_shards           = 2
@@ -39,6 +40,7 @@ func TestRemoteWritePassesArguments(t *testing.T) {
 				retry_on_http_429    = false
 				retry_on_http_4xx    = false
 				sample_age_limit     = "7h"
+				batch_send_deadline  = "13s"
 			}
 			metadata_config {
 				send                 = false
@@ -69,8 +71,10 @@ func TestRemoteWritePassesArguments(t *testing.T) {
 		NativeHistograms: true, RoundRobinDNS: true, Message: remote.Message2, MaxBytes: 10, AllowDefects: true, Window: 11 * 60e9,
 		Queue: remote.Queue{
 			Capacity: 1, MinLanes: 2, MaxLanes: 3, MaxSamples: 4, MinBackoff: 5e6, MaxBackoff: 6e6, DropBarred: true, SampleMaxAge: 7 * 3600e9,
+			BatchDeadline: 13e9,
 		},
-		Metadata: remote.Metadata{Interval: 8 * 60e9, MaxEntries: 9},
+		MaxTenants: 12,
+		Metadata:   remote.Metadata{Interval: 8 * 60e9, MaxEntries: 9},
 	}
 	e.Rules = nil
 	e.SigV4 = nil
