@@ -183,6 +183,7 @@ func TestDivvyAndPeerAreMeasuredByDefault(t *testing.T) {
 	f("", "rw2", "divvy prometheus")
 	f("", "logs", "divvy vlagent")
 	f("all", "rw1", "divvy vmagent vmagent-tuned prometheus alloy")
+	f("all", "rw1-tenants", "divvy")
 	f("all", "rw2", "divvy prometheus alloy")
 	f("all", "logs", "divvy alloy vlagent")
 	f("", "aggregate", "divvy vmagent")
@@ -280,7 +281,7 @@ func TestScenariosAreChosenByName(t *testing.T) {
 	}
 	f("rw1", "rw1")
 	f("tiny,gzip", "tiny gzip")
-	f("all", "rw1 gzip rw2 https https-small protobuf rules ksm tiny shuffled million reload delay idle aggregate aggregate-cluster aggregate-cluster-30s aggregate-unmatched "+
+	f("all", "rw1 rw1-tenants gzip rw2 https https-small protobuf rules ksm tiny shuffled million reload delay idle aggregate aggregate-cluster aggregate-cluster-30s aggregate-unmatched "+
 		"logs logs-https logs-json logs-stages logs-drop logs-burst logs-idle otlp-spans otlp-points otlp-batch otlp-batch-points otlp-write "+
 		"catch-up/20ms catch-up/500ms catch-up/2s catch-up-logs/20ms catch-up-logs/500ms catch-up-logs/2s")
 	f("rw3", `find scenario "rw3": use -list to see them`)
@@ -346,7 +347,7 @@ func TestTableRowsMatchHeadings(t *testing.T) {
 			t.Errorf("%d cells in %s", n-1, line)
 		}
 	}
-	if want := 2 + 14*5 - 4; len(lines) != want { // vmagent cannot do rw2 and protobuf
+	if want := 2 + 14*5 - 4 + 1; len(lines) != want { // vmagent cannot do rw2 and protobuf; only divvy has tenants
 		t.Errorf("%d lines; want %d", len(lines), want)
 	}
 	f := func(line int, want string) {

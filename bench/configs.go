@@ -15,7 +15,7 @@ type templateData struct {
 	AlloyRules, PrometheusRules string
 	Dir, Stages                 string // for log scenarios
 	Batch                       bool   // for OTLP scenarios
-	IsClustered                 bool
+	IsClustered, HasTenants     bool
 	HTTPS, Protobuf             bool
 	Receiver, Credentials       string
 	Match                       string        // the selector of the aggregation rule; empty: there is none
@@ -42,6 +42,7 @@ func (c collector) renderConfig(s scenario, variant int) (string, error) {
 		data.WriteInterval = s.writeInterval()
 	}
 	data.IsClustered = c.node != ""
+	data.HasTenants = s.hasTenants
 	text := c.config
 	switch {
 	case s.idle:
@@ -120,6 +121,19 @@ const alloyWrite = `prometheus.remote_write "sink" {
       max_samples_per_send = 10000
       capacity             = 20000
     }
+{{- if .HasTenants}}
+    write_relabel_config {
+      action        = "hashmod"
+      source_labels = ["__name__"]
+      modulus       = 5
+      target_label  = "__tenant_id__"
+    }
+    write_relabel_config {
+      source_labels = ["instance", "__tenant_id__"]
+      separator     = "-"
+      target_label  = "__tenant_id__"
+    }
+{{- end}}
   }
 }
 `

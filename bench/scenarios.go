@@ -22,6 +22,7 @@ type scenario struct {
 	rules        bool // apply relabelRules between scrape and write
 	reload       bool // a rule changes every three intervals while measured
 	idle         bool // the quickstart's configuration instead of the fleet
+	hasTenants   bool // rules divide each target among five tenants, which only divvy can do
 	testbedFlags []string
 	mode         string    // query for the testbed's /mode endpoint
 	logs         *workload // if set, logs or OTLP replace the targets
@@ -63,6 +64,9 @@ func metricScenarios() []scenario {
 	return []scenario{
 		newScrapeScenario("rw1", "remote write 1.0, no compression of scrapes", func(s *scenario) {
 			s.limits = limits{cpu: 0.2, memory: 0.8}
+		}),
+		newScrapeScenario("rw1-tenants", "rw1 for 1,000 tenants, five in each target", func(s *scenario) {
+			s.hasTenants = true
 		}),
 		newScrapeScenario("gzip", "the same, targets respond with gzip", func(s *scenario) {
 			s.gzip, s.limits = true, limits{cpu: 0.3}
