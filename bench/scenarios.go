@@ -67,6 +67,7 @@ func metricScenarios() []scenario {
 		}),
 		newScrapeScenario("rw1-tenants", "rw1 for 1,000 tenants, five in each target", func(s *scenario) {
 			s.hasTenants = true
+			s.warmup += 2 * s.interval // the first samples wait for a full request
 		}),
 		newScrapeScenario("gzip", "the same, targets respond with gzip", func(s *scenario) {
 			s.gzip, s.limits = true, limits{cpu: 0.3}

@@ -14,7 +14,7 @@ const (
 	// minLargeBatch is the number of a tenant's samples from which they are encoded in the shared
 	// buffer and compressed at once. Fewer samples are collected in the block's own buffer, up to
 	// maxUnpacked bytes.
-	minLargeBatch = 64
+	minLargeBatch = 32
 	maxUnpacked   = 32 << 10
 )
 
@@ -31,6 +31,8 @@ type tenantBlocks struct {
 	active  []*tenantEntry // those with an open block
 	current string
 	spare   wire.Block // has the large buffers between batches
+
+	splitter batchSplitter
 
 	peak, lastPeak int // most open blocks at a commit, in this minute and the previous one
 }

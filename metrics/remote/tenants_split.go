@@ -1,6 +1,8 @@
 package remote
 
 import (
+	"slices"
+
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -32,70 +34,83 @@ func (e *encoder) findTenant(h telemetry.Handle) tenantRef {
 	return tenantRef{g.table, tenant}
 }
 
-// visitByTenant calls visit with parts of b that have one tenant each. The items of a series stay
-// in order.
-func (e *encoder) visitByTenant(b *telemetry.Batch, visit func(tenantRef, telemetry.Batch)) {
-	if len(b.Histograms)+len(b.Exemplars)+len(b.Starts) > 0 {
-		refs, parts := e.groupByTenant(b)
-		for _, ref := range refs {
-			visit(ref, *parts[ref])
-		}
-		return
+// A batchSplitter divides batches by tenant. It reuses its memory, and is not safe for concurrent use.
+type batchSplitter struct {
+	parts   []tenantPart // in the order of their first items
+	indexOf map[tenantRef]int
+}
+
+// A tenantPart has the items of one tenant in a batch, in order.
+type tenantPart struct {
+	ref   tenantRef
+	batch telemetry.Batch
+}
+
+// maxReusedSamples limits the memory that a batchSplitter keeps.
+const maxReusedSamples = 100_000
+
+// findPart returns the part of a tenant, which is valid until the next call.
+func (s *batchSplitter) findPart(ref tenantRef) *telemetry.Batch {
+	i, known := s.indexOf[ref]
+	if known {
+		return &s.parts[i].batch
 	}
 
-	// Plain samples need no copy.
-	for rest := b.Samples; len(rest) > 0; {
-		ref := e.findTenant(rest[0].Handle)
-		n := 1
-		for n < len(rest) && e.findTenant(rest[n].Handle) == ref {
-			n++
+	if s.indexOf == nil {
+		s.indexOf = map[tenantRef]int{}
+	}
+	i = len(s.parts)
+	s.indexOf[ref] = i
+	s.parts = slices.Grow(s.parts, 1)[:i+1]
+	s.parts[i].ref = ref
+	return &s.parts[i].batch
+}
+
+// split fills s.parts with the items of b, by their tenants at the endpoint of e.
+func (s *batchSplitter) split(e *encoder, b *telemetry.Batch) {
+	starts := b.Starts
+	for from := 0; from < len(b.Samples); {
+		ref := e.findTenant(b.Samples[from].Handle)
+		to := from + 1
+		for to < len(b.Samples) && e.findTenant(b.Samples[to].Handle) == ref {
+			to++
 		}
 
-		visit(ref, telemetry.Batch{Samples: rest[:n]})
-		rest = rest[n:]
+		part := s.findPart(ref)
+		for len(starts) > 0 && starts[0].Index < to {
+			index := len(part.Samples) + starts[0].Index - from
+			part.Starts = append(part.Starts, telemetry.Start{Index: index, T: starts[0].T})
+			starts = starts[1:]
+		}
+		part.Samples = append(part.Samples, b.Samples[from:to]...)
+		from = to
+	}
+
+	for _, h := range b.Histograms {
+		part := s.findPart(e.findTenant(h.Handle))
+		part.Histograms = append(part.Histograms, h)
+	}
+	for _, x := range b.Exemplars {
+		part := s.findPart(e.findTenant(x.Handle))
+		part.Exemplars = append(part.Exemplars, x)
 	}
 }
 
-// groupByTenant returns the tenants of b in the order of their first items, and the items of each.
-func (e *encoder) groupByTenant(b *telemetry.Batch) (refs []tenantRef, parts map[tenantRef]*telemetry.Batch) {
-	parts = map[tenantRef]*telemetry.Batch{}
-	var last *telemetry.Batch
-	var lastRef tenantRef
+// reset removes the parts.
+func (s *batchSplitter) reset() {
+	budget := maxReusedSamples
+	for i := range s.parts {
+		part := &s.parts[i]
+		delete(s.indexOf, part.ref)
 
-	findPart := func(h telemetry.Handle) *telemetry.Batch {
-		ref := e.findTenant(h)
-		if last != nil && ref == lastRef {
-			return last
+		budget -= cap(part.batch.Samples)
+		part.ref = tenantRef{}
+		part.batch.Reset()
+		if budget < 0 {
+			part.batch = telemetry.Batch{}
 		}
-
-		if parts[ref] == nil {
-			parts[ref] = &telemetry.Batch{}
-			refs = append(refs, ref)
-		}
-		last = parts[ref]
-		lastRef = ref
-		return last
 	}
-
-	starts := b.Starts
-	for i, s := range b.Samples {
-		part := findPart(s.Handle)
-		if len(starts) > 0 && starts[0].Index <= i {
-			part.Starts = append(part.Starts, telemetry.Start{Index: len(part.Samples), T: starts[0].T})
-			starts = starts[1:]
-		}
-		part.Samples = append(part.Samples, s)
-	}
-
-	for _, s := range b.Histograms {
-		part := findPart(s.Handle)
-		part.Histograms = append(part.Histograms, s)
-	}
-	for _, s := range b.Exemplars {
-		part := findPart(s.Handle)
-		part.Exemplars = append(part.Exemplars, s)
-	}
-	return refs, parts
+	s.parts = s.parts[:0]
 }
 
 // appendByTenant encodes the items of b that have a tenant into the blocks of the companion e, and
@@ -128,20 +143,25 @@ func (e *endpoint) encodeByTenant(plain *encoder, b *telemetry.Batch, blocks *bl
 	enc.lane = 0
 	enc.kind = e.recordKind()
 
-	plain.visitByTenant(b, func(ref tenantRef, part telemetry.Batch) {
+	splitter := &blocks.tenants.splitter
+	splitter.split(plain, b)
+	defer splitter.reset()
+
+	for i := range splitter.parts {
+		ref, part := splitter.parts[i].ref, &splitter.parts[i].batch
 		if ref == (tenantRef{}) {
-			plain.addLocked(&part)
-			return
+			plain.addLocked(part)
+			continue
 		}
 
 		name := ref.table.NameTenantLocked(ref.tenant)
 		entry, reason := blocks.tenants.admit(name, enc.cfg.MaxTenants)
 		if entry != nil {
-			enc.addForTenantLocked(entry, &part)
+			enc.addForTenantLocked(entry, part)
 		} else if !enc.uncounted {
-			e.dropForTenant(reason, name, &part)
+			e.dropForTenant(reason, name, part)
 		}
-	})
+	}
 }
 
 // dropForTenant counts the items of a tenant that is not admitted, and reports the reason.

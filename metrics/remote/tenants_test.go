@@ -201,6 +201,44 @@ func TestEveryItemGoesToItsTenant(t *testing.T) {
 	}
 }
 
+func TestInterleavedTenantsKeepTheirStartTimestamps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t, func(c *Config) { c.Endpoints[0].Message = Message2 })
+		store := newTenantStore(g.rcv)
+
+		tenants := []string{"a", "a", "b"}
+		b := telemetry.Batch{Epoch: g.Epoch()}
+		for i := range 150 {
+			h := g.Resolve(withTenant(tenants[i%3], seriesLabels(i)), nil)
+			b.Samples = append(b.Samples, telemetry.Sample{Handle: h, T: 1_700_000_000_000, V: float64(i)})
+			if i%7 == 1 {
+				b.Starts = append(b.Starts, telemetry.Start{Index: i, T: int64(i)})
+			}
+		}
+		if err := g.Append(&b); err != nil {
+			t.Fatal(err)
+		}
+		g.close()
+
+		for tenant, want := range map[string]int{"a": 100, "b": 50} {
+			points := store.list(tenant)
+			if len(points) != want {
+				t.Errorf("%s has %d samples; want %d", tenant, len(points), want)
+			}
+
+			for _, p := range points {
+				i, start := int(p.V), int64(0)
+				if i%7 == 1 {
+					start = int64(i)
+				}
+				if tenants[i%3] != tenant || p.ST != start || p.Series != seriesLabels(i).String() {
+					t.Errorf("%s has %+v", tenant, p)
+				}
+			}
+		}
+	})
+}
+
 func TestRulesAndExternalLabelsSelectTheTenantOfEachEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rule := relabel.DefaultRelabelConfig
