@@ -140,10 +140,11 @@ func (c *tenantCounters) findProblem(now time.Time) (text string, since time.Tim
 	return "", time.Time{}
 }
 
-// listTenants returns the state of all tenants of the companion e, in no order.
-func (e *endpoint) listTenants(now time.Time) (list []status.Tenant) {
+// visitTenants calls visit with the state of each tenant of the companion e, in no order. visit must
+// not block.
+func (e *endpoint) visitTenants(now time.Time, visit func(status.Tenant)) {
 	if !e.IsRequired() {
-		return nil
+		return
 	}
 	queues := e.ListTenantQueues(now)
 
@@ -155,21 +156,28 @@ func (e *endpoint) listTenants(now time.Time) (list []status.Tenant) {
 	}
 	for name, n := range e.tenants.byName {
 		t := n.Tenant
-		t.Backlog = queues[name].Backlog
-		t.Lag = queues[name].Lag
-		list = append(list, t)
+		own := queues[name]
+		t.Backlog = own.Backlog
+		t.Lag = own.Lag
+		visit(t)
 	}
-	return list
 }
 
 // addTenantStatus adds the tenants of the companion e to s.
 func (e *endpoint) addTenantStatus(s *status.Endpoint, now time.Time) {
-	list := e.listTenants(now)
-	slices.SortFunc(list, compareTenants)
+	// The status is read often, so only the first tenants are kept and sorted.
+	e.visitTenants(now, func(t status.Tenant) {
+		s.TenantCount++
+		if len(s.Tenants) == status.MaxTenants && compareTenants(t, s.Tenants[status.MaxTenants-1]) > 0 {
+			return
+		}
+
+		at, _ := slices.BinarySearchFunc(s.Tenants, t, compareTenants)
+		s.Tenants = slices.Insert(s.Tenants, at, t)
+		s.Tenants = s.Tenants[:min(len(s.Tenants), status.MaxTenants)]
+	})
 
 	s.TenantErr, _ = e.tenants.findProblem(now)
-	s.TenantCount = len(list)
-	s.Tenants = slices.Clone(list[:min(len(list), status.MaxTenants)])
 	for i := range s.Tenants {
 		s.Tenants[i].Err = status.HidePasswords(s.Tenants[i].Err)
 	}
@@ -211,7 +219,10 @@ func (tenantCollector) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c tenantCollector) Collect(ch chan<- prometheus.Metric) {
-	for _, t := range c.e.companion.listTenants(time.Now()) {
+	var list []status.Tenant
+	c.e.companion.visitTenants(time.Now(), func(t status.Tenant) { list = append(list, t) })
+
+	for _, t := range list {
 		collect := func(d *prometheus.Desc, kind prometheus.ValueType, value float64) {
 			m, err := prometheus.NewConstMetric(d, kind, value, t.Name) // it fails if the name is not UTF-8
 			isWanted := value != 0 || d == tenantSent

@@ -349,6 +349,10 @@ func TestMoreThrottledTenantsThanQueuesStayInOrder(t *testing.T) {
 			store.check(t, 1, n+1, "a")
 		}
 
+		if s := g.Status()[0]; s.TenantCount != 106 || len(s.Tenants) != 20 || s.Tenants[19].Backlog != 2 {
+			t.Errorf("the status lists %+v of %d tenants", s.Tenants, s.TenantCount)
+		}
+
 		for _, tenant := range tenants {
 			store.setFault(tenant, nil)
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -54,6 +55,7 @@ type Endpoint struct {
 	diversions diversions // of a companion
 
 	failureStreak atomic.Int64 // consecutive failed requests of a companion's shared queues
+	openingQueue  sync.Mutex   // serialises its decisions to give a tenant a queue; held during disk I/O
 
 	stopping     atomic.Bool
 	handedOver   atomic.Int64 // items

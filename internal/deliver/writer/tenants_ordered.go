@@ -110,7 +110,7 @@ func (s queueSender) postInOrder(ctx context.Context, recs []queue.Record, try d
 		e.failureStreak.Store(0)
 	}
 
-	if e.isTenantAtFault(a, try) && e.divertInOrder(ctx, tenant, recs, try) == nil {
+	if e.tryOpenQueueAfter(a, tenant, try) && e.divertInOrder(ctx, tenant, recs, try) == nil {
 		return deliver.Answer{Outcome: deliver.Taken}
 	}
 	if a.Outcome == deliver.Taken && e.isTenantSlow(recs, time.Since(start)) {
@@ -135,6 +135,24 @@ func (s queueSender) postOwnQueue(ctx context.Context, recs []queue.Record, try 
 		s.endpoint.route.recordResult(a)
 	}
 	return a
+}
+
+// tryOpenQueueAfter gives a tenant a queue if it may be the cause of a response, and reports whether
+// it has one for that reason.
+func (e *Endpoint) tryOpenQueueAfter(a deliver.Answer, tenant string, try deliver.Try) bool {
+	if !e.isTenantAtFault(a, try) {
+		return false
+	}
+
+	// Tenants that fail together must not all pass the limit on suspects.
+	e.openingQueue.Lock()
+	defer e.openingQueue.Unlock()
+	if !e.isTenantAtFault(a, try) {
+		return false
+	}
+
+	_, err := e.ensureTenantQueue(tenant)
+	return err == nil
 }
 
 // isTenantAtFault reports whether a response is a failure that may concern only its tenant.
