@@ -27,8 +27,9 @@ $(KUBESERVER)/%: e2e/kubeserver/go.mod e2e/kubeserver/%/main.go
 .cache/victoria-logs: bench/peers/logs/go.mod
 	cd bench/peers/logs && $(BUILD_TARGET) github.com/VictoriaMetrics/VictoriaLogs/app/victoria-logs
 
-.cache/cortex: e2e/cortex/go.mod
-	cd e2e/cortex && $(BUILD_TARGET) github.com/cortexproject/cortex/cmd/cortex
+# Cortex needs this tag, as in its own Makefile. Without it the ingester panics at the first sample.
+.cache/cortex: e2e/cortex/go.mod .ci/programs.mk
+	cd e2e/cortex && $(BUILD_TARGET) -tags slicelabels github.com/cortexproject/cortex/cmd/cortex
 
 .cache/otelcol: bench/peers/otel/go.mod $(wildcard bench/peers/otel/*.go)
 	cd bench/peers/otel && $(BUILD_TARGET) .

@@ -188,6 +188,8 @@ func listCollectors(p plan) []collector {
 
 func (c collector) supportsScenario(s scenario) bool {
 	switch {
+	case s.hasTenants:
+		return c.name == "divvy"
 	case s.aggregation != nil:
 		return s.aggregation.isSupportedBy(c)
 	case c.name == withoutAggregation:
