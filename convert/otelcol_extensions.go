@@ -49,7 +49,7 @@ func (c *otelcolConverter) writeExtension(kind, id string, settings *yaml.Node) 
 	_, name, _ := strings.Cut(id, "/")
 	label := c.allocateLabel(kind, cmp.Or(name, "default"))
 
-	fmt.Fprintf(&c.out, "%s%s %q {\n", c.markOrigin(findKey(get(c.root, "extensions"), id)), kind, label)
+	fmt.Fprintf(&c.out, "%s%s %q {\n", c.markOrigin(getKey(get(c.root, "extensions"), id)), kind, label)
 	c.writeSettings(settings, c.kinds[kind], strings.TrimPrefix(kind, "otelcol."))
 	c.out.WriteString("}\n\n")
 }
@@ -77,7 +77,7 @@ func (c *otelcolConverter) selectHealthSettings(typ string, n *yaml.Node) *yaml.
 	c.checkKeys(n, "http", "use_v2")
 	c.checkKeys(c.rejectHealthAuth(server), "endpoint", "tls", "status")
 	c.checkKeys(get(server, "status"), "enabled", "path")
-	c.addNote(findKey(n, "http"), "the health check reports whether divvy is ready, not the status of each component")
+	c.addNote(getKey(n, "http"), "the health check reports whether divvy is ready, not the status of each component")
 
 	path := cmp.Or(get(get(server, "status"), "path"), newScalar("/status", server))
 	return withSetting(onlyKeys(server, "endpoint", "tls"), "path", path)

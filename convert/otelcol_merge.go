@@ -74,7 +74,7 @@ func mergeValues(earlier, later *yaml.Node) *yaml.Node {
 	merged := *earlier
 	merged.Content = nil
 	for key, value := range mappingPairs(earlier) {
-		if laterKey := findKey(later, key.Value); laterKey != nil {
+		if laterKey := getKey(later, key.Value); laterKey != nil {
 			laterValue := get(later, key.Value)
 			value = mergeValues(value, laterValue)
 			if value == laterValue {
@@ -90,16 +90,6 @@ func mergeValues(earlier, later *yaml.Node) *yaml.Node {
 		}
 	}
 	return &merged
-}
-
-// findKey returns a key of a mapping, or nil.
-func findKey(n *yaml.Node, name string) *yaml.Node {
-	for key := range mappingPairs(n) {
-		if key.Value == name {
-			return key
-		}
-	}
-	return nil
 }
 
 // locateNotes returns the notes with the name and the line numbers of the overlay that they refer to.
