@@ -31,20 +31,26 @@ func (m mergedConfig) describe(first string) string {
 const mergeHelp = "Several files of the OpenTelemetry Collector are merged in order. Name them with --config,\n" +
 	"or as arguments with --config.format=otelcol.\n"
 
+// profilesGate is the feature gate that the Collector needs for pipelines of profiles. It changes
+// nothing in divvy, which leaves those pipelines out.
+const profilesGate = "service.profilesSupport"
+
 // addConfigFlag adds the flags with which the Collector names and changes its configuration.
 func addConfigFlag(cmd *cobra.Command, locations *[]string) {
 	cmd.Flags().StringArrayVar(locations, "config", nil,
 		"`location` of a Collector's configuration: PATH, file:PATH, env:VARIABLE or yaml:TEXT; repeat it to merge several")
 	cmd.Flags().StringArray("set", nil,
 		"`KEY=VALUE` that overrides the Collector's files, such as processors.batch.timeout=2s; repeat it to set several")
-	cmd.Flags().StringSlice("feature-gates", nil, "the Collector's feature gates; only an empty `list` is accepted")
+	cmd.Flags().StringSlice("feature-gates", nil, "`list` of the Collector's feature gates; only "+profilesGate+" is accepted")
 }
 
-// applyCollectorFlags adds a part for each --set, and rejects feature gates.
+// applyCollectorFlags adds a part for each --set, and checks the feature gates.
 func (m *mergedConfig) applyCollectorFlags(cmd *cobra.Command) error {
 	gates, _ := cmd.Flags().GetStringSlice("feature-gates") // addConfigFlag has defined both flags
-	if len(gates) > 0 {
-		return errors.New("divvy does not have the Collector's feature gates; remove --feature-gates")
+	for _, gate := range gates {
+		if strings.TrimLeft(gate, "+-") != profilesGate {
+			return fmt.Errorf("divvy does not have the Collector's feature gate %q; remove it from --feature-gates", gate)
+		}
 	}
 
 	settings, _ := cmd.Flags().GetStringArray("set")

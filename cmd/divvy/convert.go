@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/grafana/alloy/syntax/diag"
 	"github.com/spf13/cobra"
@@ -212,7 +213,7 @@ func (s sourceFile) convert(files map[string][]byte) (*convertedConfig, error) {
 		from.Overlays = append(from.Overlays, convert.File{Name: name, Text: f.texts[name]})
 	}
 
-	var original diag.Diagnostics
+	var all diag.Diagnostics
 	for tries := 0; ; tries++ { // omitting one part can invalidate another
 		f.Result, err = converters[s.format](from, components.All())
 		diags := extractDiagnostics(err)
@@ -226,14 +227,15 @@ func (s sourceFile) convert(files map[string][]byte) (*convertedConfig, error) {
 			return f, nil
 		}
 
-		if tries == 0 {
-			original = diags
-		} else if err != nil { // the omissions have left nothing to run
-			original = append(original, diags...)
+		// If the omissions leave nothing to run, the cause can be among the errors of any round.
+		for _, d := range diags {
+			if !slices.Contains(all, d) {
+				all = append(all, d)
+			}
 		}
 
 		if err != nil || !s.bypass || tries == 100 {
-			return nil, &pipeline.Problems{Diagnostics: original, Sources: f.texts}
+			return nil, &pipeline.Problems{Diagnostics: all, Sources: f.texts}
 		}
 		from.Omit(diags)
 	}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
@@ -25,6 +26,10 @@ func requirePort(v any) (any, error) {
 			return v, nil
 		}
 		return nil, fmt.Errorf("%q has no valid port: use a number up to 65535", addr)
+	}
+
+	if _, err := strconv.ParseUint(addr, 10, 16); err == nil {
+		return nil, fmt.Errorf("%q has no host; write for example %q", addr, "0.0.0.0:"+addr)
 	}
 
 	if host == "" {
