@@ -154,7 +154,6 @@ func (d *dispatcher) runLanes(ctx context.Context, first queuedRecord) (_ queued
 // serveLane sends the records of a lane in order until the lane ends. After an error the
 // remaining records stay pending.
 func (d *dispatcher) serveLane(ctx context.Context, ln *lane) error {
-	resent := true
 	for {
 		if d.cfg.Wait != nil {
 			ln.waitForBatch(ctx, d.client)
@@ -163,34 +162,43 @@ func (d *dispatcher) serveLane(ctx context.Context, ln *lane) error {
 		if len(list) == 0 {
 			return nil
 		}
-		resent = resent && list[0].Seq < d.resentBelow
 
-		readMore := func() []queue.Record {
-			more, _ := ln.tryNextBatch(d.newMergeRule(), &list[0])
-			list = slices.Concat(list, more)
-			return toRecords(more)
-		}
-		isFull := func() bool {
-			items := 0
-			for _, rec := range list {
-				items += rec.items
-			}
-			return items >= d.client.maxRequestItems()
-		}
-
-		j := job{position: list[0].position, resent: resent, readMore: readMore, isFull: isFull}
-		whole, err := d.sender.deliverBatch(ctx, batch{records: toRecords(list)}, j)
+		err := d.sendBatch(ctx, ln, list)
 		if err != nil {
 			return err
 		}
-
-		// A repeated request with several pieces of a series would have been out of order.
-		if resent && whole && len(list) > 1 {
-			resent = !hasRepeatedSeries(d.codec.cutBatch(batch{records: toRecords(list)}))
-		}
-		d.finishBatch(list, whole)
-		ln.finishSending()
 	}
+}
+
+// sendBatch delivers and acknowledges list, which was removed from ln and must not be empty.
+func (d *dispatcher) sendBatch(ctx context.Context, ln *lane, list []queuedRecord) error {
+	ln.isResent = ln.isResent && list[0].Seq < d.resentBelow
+
+	readMore := func() []queue.Record {
+		more, _ := ln.tryNextBatch(d.newMergeRule(), &list[0])
+		list = slices.Concat(list, more)
+		return toRecords(more)
+	}
+	isFull := func() bool {
+		items := 0
+		for _, rec := range list {
+			items += rec.items
+		}
+		return items >= d.client.maxRequestItems()
+	}
+
+	j := job{position: list[0].position, resent: ln.isResent, readMore: readMore, isFull: isFull}
+	whole, err := d.sender.deliverBatch(ctx, batch{records: toRecords(list)}, j)
+	if err != nil {
+		return err
+	}
+
+	// A repeated request with several pieces of a series would have been out of order.
+	if ln.isResent && whole && len(list) > 1 {
+		ln.isResent = !hasRepeatedSeries(d.codec.cutBatch(batch{records: toRecords(list)}))
+	}
+	d.finishBatch(list, whole)
+	return nil
 }
 
 // finishBatch acknowledges the settled records of a lane, and requests a catch-up if the lanes are

@@ -32,6 +32,7 @@
 //	backlog           the queue, and the records that were read from it and are not acknowledged
 //	senderControl     replaces the dispatcher for a suspension, an interrupt or a catch-up
 //	  dispatcher      passes records to lanes, or to the parts of a window
+//	  tenantSchedule  starts the lanes of tenants when they are due, in a senderPool
 //	batchSender       retries, halves or divides one batch until it is settled
 //	searcher          runs searches within a budget
 //	  conflictFinder  finds the groups of series with a second writer, for a conflictSet

@@ -28,7 +28,7 @@ type lane struct {
 	due     time.Time // the earliest due time since the lane was last empty
 	closed  bool
 
-	isSending bool // the consumer has removed records that are not settled
+	isResent bool // the receiver may have stored the next records; belongs to the consumer
 
 	filled chan struct{} // wakes the consumer: a record was added, or the lane was closed
 	freed  chan struct{} // wakes the producer: there is space again
@@ -36,7 +36,7 @@ type lane struct {
 
 // newLane returns an empty lane.
 func newLane() *lane {
-	return &lane{filled: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
+	return &lane{isResent: true, filled: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
 }
 
 // notify signals c without blocking. The signal stays pending until it is received.
@@ -71,12 +71,23 @@ func (ln *lane) tryPut(p queuedRecord, capacity int) bool {
 		return false
 	}
 
+	ln.addLocked(p)
+	return true
+}
+
+// add adds p regardless of the lane's size, and does not wake the consumer.
+func (ln *lane) add(p queuedRecord) {
+	ln.mu.Lock()
+	defer ln.mu.Unlock()
+	ln.addLocked(p)
+}
+
+func (ln *lane) addLocked(p queuedRecord) {
 	if len(ln.waiting) == 0 || p.due.Before(ln.due) {
 		ln.due = p.due
 	}
 	ln.waiting = append(ln.waiting, p)
 	ln.items += p.items
-	return true
 }
 
 // closeInput signals that no more records will be added.
@@ -87,30 +98,39 @@ func (ln *lane) closeInput() {
 	notify(ln.filled)
 }
 
+// findDue returns the time of the next request, which is zero if the lane is full or hurried.
+// ok is false if the lane is empty and may get more records.
+func (ln *lane) findDue(c *receiverClient, hurryBelow uint64) (due time.Time, ok bool) {
+	ln.mu.Lock()
+	defer ln.mu.Unlock()
+
+	if len(ln.waiting) == 0 {
+		return time.Time{}, ln.closed
+	}
+
+	isComplete := ln.closed || ln.items >= c.maxRequestItems()
+	if isComplete || ln.waiting[0].Seq < hurryBelow {
+		return time.Time{}, true
+	}
+	return ln.due, true
+}
+
 // waitForBatch waits until a record is due or the items of a full request wait. It returns early
 // when the lane is closed, a drain starts, or ctx is done.
 func (ln *lane) waitForBatch(ctx context.Context, c *receiverClient) {
-	limit := c.maxRequestItems()
 	for {
 		hurryBelow, hurried := c.hurried.Get()
-
-		ln.mu.Lock()
-		isEmpty := len(ln.waiting) == 0
-		isComplete := ln.closed || ln.items >= limit
-		isHurried := !isEmpty && ln.waiting[0].Seq < hurryBelow
-		wait := time.Until(ln.due)
-		ln.mu.Unlock()
-
-		isDue := !isEmpty && wait <= 0
-		if isComplete || isDue || isHurried {
+		dueAt, isWaiting := ln.findDue(c, hurryBelow)
+		wait := time.Until(dueAt)
+		if isWaiting && wait <= 0 {
 			return
 		}
 
 		var due <-chan time.Time
-		if isEmpty {
-			hurried = nil
-		} else {
+		if isWaiting {
 			due = time.After(wait)
+		} else {
+			hurried = nil
 		}
 
 		select {
@@ -182,14 +202,6 @@ func (ln *lane) tryNextBatch(rule mergeRule, behind *queuedRecord) (list []queue
 	list = ln.waiting[:n:n]
 	ln.waiting = ln.waiting[n:]
 	ln.items -= items
-	ln.isSending = true
 	notify(ln.freed)
 	return list, false
-}
-
-// finishSending records that the removed records are settled.
-func (ln *lane) finishSending() {
-	ln.mu.Lock()
-	defer ln.mu.Unlock()
-	ln.isSending = false
 }

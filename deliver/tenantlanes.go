@@ -2,57 +2,46 @@ package deliver
 
 import (
 	"context"
-	"time"
 
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
-const (
-	// idleLaneTime is the interval at which the lanes of idle tenants are closed.
-	idleLaneTime = time.Minute
-
-	// recordOverhead is the memory of a pending record besides its payload. It matters for tenants,
-	// whose records may have one item.
-	recordOverhead = 400
-)
+// recordOverhead is the memory of a pending record besides its payload. It matters for tenants,
+// whose records may have one item.
+const recordOverhead = 400
 
 // runTenantLanes delivers the records of each tenant in a lane of its own until ctx is done. Only
 // Config.MaxFlight limits the lanes, so a tenant that is not served does not block the reader.
 func (d *dispatcher) runTenantLanes(ctx context.Context) {
-	senders := supervise.NewGroup(ctx)
-	defer senders.Wait()
+	group := supervise.NewGroup(ctx)
+	defer group.Wait()
 
-	lanes := map[string]*lane{}
-	sweptAt := time.Now()
+	senders := &senderPool{group: group, client: d.client}
+	defer senders.close()
+
+	var schedule *tenantSchedule
+	schedule = newTenantSchedule(d.client, func(ln *tenantLane) {
+		senders.run(func() { d.serveTenant(ctx, schedule, ln) })
+	})
+	group.Go(func() { schedule.run(ctx) })
+
 	for {
 		rec, ok := d.readRecord(ctx)
 		if !ok {
 			return
 		}
-
-		if time.Since(sweptAt) >= idleLaneTime {
-			closeIdleLanes(lanes)
-			sweptAt = time.Now()
-		}
-
-		ln := lanes[rec.tenant]
-		if ln == nil {
-			ln = newLane()
-			lanes[rec.tenant] = ln
-
-			// After an error the lane stays busy, so that no later record overtakes it.
-			senders.Go(func() { _ = d.serveLane(ctx, ln) })
-		}
-		ln.add(rec, d.client.maxRequestItems())
+		schedule.add(rec)
 	}
 }
 
-// closeIdleLanes removes the lanes that have no record and no request.
-func closeIdleLanes(lanes map[string]*lane) {
-	for tenant, ln := range lanes {
-		if ln.isIdle() {
-			ln.closeInput()
-			delete(lanes, tenant)
+// serveTenant sends the requests of a lane that are due. After an error the lane stays busy, so
+// that no later record overtakes it.
+func (d *dispatcher) serveTenant(ctx context.Context, schedule *tenantSchedule, ln *tenantLane) {
+	for ctx.Err() == nil {
+		list, _ := ln.tryNextBatch(d.newMergeRule(), nil)
+		err := d.sendBatch(ctx, ln.lane, list)
+		if err != nil || schedule.tryRelease(ln) {
+			return
 		}
 	}
 }
@@ -63,30 +52,6 @@ func (d *dispatcher) measureRecord(rec queuedRecord) int {
 		return len(rec.Payload) + recordOverhead
 	}
 	return len(rec.Payload)
-}
-
-// add adds p regardless of the lane's size. It wakes the consumer only if p changes the time of the
-// next request, which is full at limit items.
-func (ln *lane) add(p queuedRecord, limit int) {
-	ln.mu.Lock()
-	defer ln.mu.Unlock()
-
-	isDueEarlier := len(ln.waiting) == 0 || p.due.Before(ln.due)
-	if isDueEarlier {
-		ln.due = p.due
-	}
-	ln.waiting = append(ln.waiting, p)
-	ln.items += p.items
-
-	if isDueEarlier || ln.items >= limit {
-		notify(ln.filled)
-	}
-}
-
-func (ln *lane) isIdle() bool {
-	ln.mu.Lock()
-	defer ln.mu.Unlock()
-	return len(ln.waiting) == 0 && !ln.isSending
 }
 
 // acquireSender waits until fewer than Settings.MaxSenders requests of tenant lanes are in progress.
