@@ -31,13 +31,27 @@ func (l *inflightList) add(h recordHeader, g *recordGroup) {
 // findUnacked returns the unacked record with seq, or nil.
 func (l *inflightList) findUnacked(seq uint64) *inflightRecord {
 	live := l.records()
-	i, ok := slices.BinarySearchFunc(live, seq, func(x inflightRecord, seq uint64) int {
-		return cmp.Compare(x.h.seq, seq)
-	})
+	i, ok := findInflight(live, seq)
 	if !ok || live[i].acked {
 		return nil
 	}
 	return &live[i]
+}
+
+// findInflight returns the index of seq in list. It searches only if the numbers have gaps.
+func findInflight(list []inflightRecord, seq uint64) (i int, ok bool) {
+	if len(list) == 0 {
+		return 0, false
+	}
+
+	offset := seq - list[0].h.seq
+	if offset < uint64(len(list)) && list[offset].h.seq == seq {
+		return int(offset), true
+	}
+
+	return slices.BinarySearchFunc(list, seq, func(x inflightRecord, seq uint64) int {
+		return cmp.Compare(x.h.seq, seq)
+	})
 }
 
 // markAcked marks x, a result of findUnacked, and removes the acked records at the front.
