@@ -34,6 +34,19 @@ func (e *encoder) findTenant(h telemetry.Handle) tenantRef {
 	return tenantRef{g.table, tenant}
 }
 
+// countLeading returns the number of leading samples of list that have the tenant ref, or fewer:
+// it only examines series of the current generation.
+func (e *encoder) countLeading(list []telemetry.Sample, ref tenantRef) int {
+	g := e.st.current
+	isCurrent := ref.table == g.table || ref == tenantRef{}
+	if !e.known || !isCurrent {
+		return 0
+	}
+
+	view := wire.View{Table: g.table, ID: g.id, Variant: e.variant}
+	return view.CountLeadingLocked(list, ref.tenant)
+}
+
 // A batchSplitter divides batches by tenant. It reuses its memory, and is not safe for concurrent use.
 type batchSplitter struct {
 	parts   []tenantPart // in the order of their first items
@@ -71,10 +84,7 @@ func (s *batchSplitter) split(e *encoder, b *telemetry.Batch) {
 	starts := b.Starts
 	for from := 0; from < len(b.Samples); {
 		ref := e.findTenant(b.Samples[from].Handle)
-		to := from + 1
-		for to < len(b.Samples) && e.findTenant(b.Samples[to].Handle) == ref {
-			to++
-		}
+		to := from + 1 + e.countLeading(b.Samples[from+1:], ref)
 
 		part := s.findPart(ref)
 		for len(starts) > 0 && starts[0].Index < to {

@@ -2,7 +2,6 @@ package remote
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -24,7 +23,8 @@ const (
 // tenantCounters holds the results of each tenant's requests. It is safe for concurrent use.
 type tenantCounters struct {
 	mu       sync.Mutex
-	byName   map[string]*tenantCounts
+	list     []tenantCounts // contiguous, because the status reads all of it every second
+	indexOf  map[string]int
 	admitted string                    // a tenant that the receiver is likely to accept
 	problems map[string]*tenantProblem // by reason
 }
@@ -41,17 +41,20 @@ type tenantProblem struct {
 }
 
 func newTenantCounters() *tenantCounters {
-	return &tenantCounters{byName: map[string]*tenantCounts{}, problems: map[string]*tenantProblem{}}
+	return &tenantCounters{indexOf: map[string]int{}, problems: map[string]*tenantProblem{}}
 }
 
 // touchLocked returns the counts of a tenant, and postpones their expiry. The caller must hold c.mu.
+// The result is valid until the next call.
 func (c *tenantCounters) touchLocked(tenant string) *tenantCounts {
-	n := c.byName[tenant]
-	if n == nil {
-		n = &tenantCounts{Tenant: status.Tenant{Name: tenant}}
-		c.byName[tenant] = n
+	i, known := c.indexOf[tenant]
+	if !known {
+		i = len(c.list)
+		c.indexOf[tenant] = i
+		c.list = append(c.list, tenantCounts{Tenant: status.Tenant{Name: tenant}})
 	}
 
+	n := &c.list[i]
 	n.updated = time.Now()
 	return n
 }
@@ -103,7 +106,13 @@ func (c *tenantCounters) pickAdmitted() string {
 func (c *tenantCounters) expire(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	maps.DeleteFunc(c.byName, func(_ string, n *tenantCounts) bool { return now.Sub(n.updated) > tenantTTL })
+
+	c.list = slices.DeleteFunc(c.list, func(n tenantCounts) bool { return now.Sub(n.updated) > tenantTTL })
+
+	clear(c.indexOf)
+	for i, n := range c.list {
+		c.indexOf[n.Name] = i
+	}
 }
 
 // recordProblem records that samples were dropped. It returns the message if it is time to log it.
@@ -154,9 +163,9 @@ func (e *endpoint) visitTenants(now time.Time, visit func(status.Tenant)) {
 	for name := range queues {
 		e.tenants.touchLocked(name) // a tenant with a backlog is not idle
 	}
-	for name, n := range e.tenants.byName {
-		t := n.Tenant
-		own := queues[name]
+	for i := range e.tenants.list {
+		t := e.tenants.list[i].Tenant
+		own := queues[t.Name]
 		t.Backlog = own.Backlog
 		t.Lag = own.Lag
 		visit(t)
@@ -185,13 +194,16 @@ func (e *endpoint) addTenantStatus(s *status.Endpoint, now time.Time) {
 
 // compareTenants orders tenants with problems first, and then by size.
 func compareTenants(a, b status.Tenant) int {
-	return cmp.Or(
+	order := cmp.Or(
 		cmp.Compare(b.Backlog, a.Backlog),
 		cmp.Compare(min(len(b.Err), 1), min(len(a.Err), 1)),
 		cmp.Compare(b.Dropped, a.Dropped),
 		cmp.Compare(b.Sent, a.Sent),
-		strings.Compare(a.Name, b.Name),
 	)
+	if order != 0 {
+		return order
+	}
+	return strings.Compare(a.Name, b.Name)
 }
 
 func newTenantDesc(name, help string) *prometheus.Desc {

@@ -97,6 +97,18 @@ func (t *Table) FindTenantLocked(n, variant int) Tenant {
 	return 0
 }
 
+// CountLeadingLocked returns the number of leading samples of list that belong to v and have the
+// given tenant. The caller must hold the table's read lock.
+func (v View) CountLeadingLocked(list []telemetry.Sample, tenant Tenant) int {
+	for i := range list {
+		n, ours := v.ID.Index(list[i].Handle)
+		if !ours || v.Table.FindTenantLocked(n, v.Variant) != tenant {
+			return i
+		}
+	}
+	return len(list)
+}
+
 // NameTenantLocked returns the name of a tenant, which must not be modified. The caller must hold the
 // table's read lock.
 func (t *Table) NameTenantLocked(tenant Tenant) []byte {
