@@ -49,6 +49,7 @@ type prometheusArguments struct {
 
 	Namespace     string        `alloy:"namespace,attr,optional"`
 	LikeCollector bool          `alloy:"collector_compatibility,attr,optional"`
+	KeepTenant    bool          `alloy:"keep_tenant,attr,optional"`
 	StartZeros    bool          `alloy:"start_timestamp_zero_ingestion,attr,optional"`
 	Debug         *debugMetrics `alloy:"debug_metrics,block,optional"` // no effect: the component has no debug metrics
 }
@@ -77,6 +78,7 @@ func (a *prometheusArguments) buildSettings() otlp.Settings {
 		IdentifyingInfo:  a.IdentifyingResource,
 		NativeHistograms: a.NativeHistograms,
 		Namespace:        a.Namespace,
+		KeepTenant:       a.KeepTenant,
 		CollectorLabels:  a.LikeCollector,
 	}
 }

@@ -37,6 +37,10 @@ type Settings struct {
 	// of the resource replaces that of a point, and repeated underscores in names become one.
 	CollectorLabels bool
 
+	// KeepTenant lets an attribute become the label __tenant_id__. Otherwise that label gets the
+	// prefix exported_, so that a sender cannot write to another tenant.
+	KeepTenant bool
+
 	Namespace string // prefix of all metric names, including target_info
 }
 
@@ -57,6 +61,10 @@ func convertPoints(ctx context.Context, metrics pmetric.Metrics, s Settings, add
 		shared.CopyTo(metrics)
 	}
 	errs := []error{removeInvalid(metrics)}
+
+	if !s.KeepTenant {
+		add = withoutTenants(add)
+	}
 
 	hasSeparateInfo := false
 	if s.CollectorLabels {
