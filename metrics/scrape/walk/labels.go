@@ -44,7 +44,8 @@ func addTargetLabels(lset, target telemetry.Labels, honor bool) telemetry.Labels
 	}
 
 	target.Range(func(l labels.Label) {
-		if honor && lset.Has(l.Name) {
+		// An empty value must not remove the target's tenant either.
+		if honor && lset.Has(l.Name) && l.Name != tenancy.Label {
 			return
 		}
 		if val := lset.Get(l.Name); val != "" {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
+	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/metrics/exposition"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -101,7 +102,8 @@ func (r *revisionFilter) affectsLine(l *exposition.Line, f *family) bool {
 // labelValue returns the value that a label of the line has after addTargetLabels.
 func (r *revisionFilter) labelValue(l *exposition.Line, f *family, name string) string {
 	targetValue := r.target.Get(name)
-	if targetValue != "" && !r.honorLabels {
+	overridesLine := targetValue != "" && !r.honorLabels
+	if overridesLine || name == tenancy.Label {
 		return targetValue
 	}
 
