@@ -75,6 +75,7 @@ var divvyOnlyArguments = map[string]bool{
 	"prometheus.scrape argument . series_limit":                                    true,
 	"otelcol.exporter.prometheus argument . namespace":                             true, // for the Collector's configurations
 	"otelcol.exporter.prometheus argument . collector_compatibility":               true,
+	"otelcol.exporter.prometheus argument . keep_tenant":                           true,
 	"otelcol.receiver.prometheus argument . collector_compatibility":               true,
 	"otelcol.exporter.loki argument . default_labels_enabled":                      true,
 	"otelcol.exporter.loki argument . honor_tenant_hint":                           true,

@@ -108,7 +108,7 @@ func translateJob(j *operator.Job, previous *translatedJob, o scrapeOptions) *jo
 	if previous.from != nil && previous.from.Scrape == j.Scrape {
 		out.Settings = previous.to.Settings
 	} else {
-		out.Settings = &jobs.Settings{Scrape: buildScrapeConfig(j.Scrape, o), Rules: j.Scrape.MetricRelabelConfigs}
+		out.Settings = &jobs.Settings{Scrape: buildScrapeConfig(j.Scrape, o), Rules: withoutTenant(j.Scrape.MetricRelabelConfigs)}
 	}
 
 	own := targetlist.ResetBuffer(previous.own, len(j.Targets))[:len(j.Targets)]

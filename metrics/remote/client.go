@@ -25,6 +25,7 @@ func (e Endpoint) buildClientConfig() *httpsend.Config {
 		Timeout:       e.Timeout,
 		Headers:       e.Headers,
 		HTTP:          e.HTTP,
+		Replaceable:   tenancy.Header,
 		RoundRobinDNS: e.RoundRobinDNS,
 		PreferHTTP2:   e.HTTP.EnableHTTP2, // off by default, so true is an explicit choice
 	}

@@ -34,6 +34,9 @@ type Config struct {
 	RoundRobinDNS bool   // connect to a random address of the host
 	PreferHTTP2   bool   // use it also if the receiver supports HTTP/1.1
 
+	// Replaceable names a field of HTTP.HTTPHeaders that Request.Header replaces. It may be empty.
+	Replaceable string
+
 	AllowDefects bool // a missing or invalid certificate fails the requests instead of New
 }
 
@@ -73,6 +76,8 @@ type Client struct {
 	pool    *http.Client // without the Signer, which does not forward CloseIdleConnections
 	plain   *plainClient // nil: the endpoint needs net/http
 	renewal Renewal
+
+	replacing *Client // for requests with the field Config.Replaceable; nil: they need no other client
 }
 
 // New returns a Client. It reads the files that cfg names. An unusable URL fails each request.
@@ -110,6 +115,10 @@ func New(cfg Config, dial DialFunc) (*Client, error) {
 	c.header.Set("User-Agent", deliver.UserAgent())
 
 	c.plain = newPlainClient(c, dial)
+	c.replacing, err = newReplacingClient(cfg, dial)
+	if err != nil {
+		return nil, err
+	}
 	return c, nil
 }
 
@@ -135,6 +144,10 @@ func (c *Client) Post(ctx context.Context, r Request) deliver.Reply {
 		return deliver.Reply{Err: errors.New("url must be http://host/path or https://host/path")}
 	}
 
+	if c.replacing != nil && r.hasField(c.cfg.Replaceable) {
+		return c.replacing.Post(ctx, r)
+	}
+
 	if c.renewal.IsDue(r.Attempt) {
 		c.pool.CloseIdleConnections()
 		if c.plain != nil {
@@ -153,6 +166,9 @@ func (c *Client) Close() {
 	c.pool.CloseIdleConnections()
 	if c.plain != nil {
 		c.plain.Close()
+	}
+	if c.replacing != nil {
+		c.replacing.Close()
 	}
 }
 
