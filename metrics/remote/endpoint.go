@@ -37,6 +37,7 @@ type endpoint struct {
 
 	companion *endpoint       // has the samples with a tenant; nil in the companion itself
 	tenants   *tenantCounters // nil except in a companion
+	failures  *failureTracker // shared with the companion
 
 	dataPending chan struct{} // signals that there is data to commit
 	commitNow   chan struct{} // signals that the commit should not wait
@@ -67,6 +68,7 @@ func (w *Writer) newEndpoint(shared *writer.Endpoint, c Endpoint) *endpoint {
 	e := &endpoint{
 		Endpoint:    shared,
 		key:         c.toPlace().Key(),
+		failures:    newFailureTracker(),
 		dataPending: make(chan struct{}, 1),
 		commitNow:   make(chan struct{}, 1),
 		commitToken: make(chan struct{}, 1),
@@ -123,6 +125,11 @@ func (e *endpoint) Configure(c Endpoint) {
 	e.companion.config.Store(&c)
 
 	e.setLanes(max(c.Queue.MinLanes, min(e.laneCount(), c.Queue.MaxLanes)))
+
+	// setLanes has waited for any append that uses the old limit.
+	if c.MaxTenants > old.MaxTenants {
+		e.companion.tenants.endProblem(tooManyTenants)
+	}
 }
 
 // laneCount returns the number of lanes for new samples. Records being delivered may have a
@@ -142,7 +149,6 @@ func (e *endpoint) setLanes(n int) {
 
 // appendBatch encodes b. The caller must hold the read locks of st.
 func (e *endpoint) appendBatch(st *state, b *telemetry.Batch) error {
-	cfg := e.config.Load()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
@@ -155,7 +161,7 @@ func (e *endpoint) appendBatch(st *state, b *telemetry.Batch) error {
 	}
 
 	defer e.scheduleCommitLocked(e.blocks.pending)
-	enc := newEncoder(e, st, cfg, int(b.Key%uint64(len(e.blocks.open))))
+	enc := newEncoder(e, st, e.config.Load(), int(b.Key%uint64(len(e.blocks.open))))
 	if st.hasTenantsLocked() {
 		return e.companion.appendByTenant(&enc, b)
 	}

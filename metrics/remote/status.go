@@ -22,6 +22,9 @@ func (w *Writer) Status() (list []Status) {
 		s.Unit = "" // an empty unit means samples
 		s.Lanes = e.laneCount()
 		e.companion.addTenantStatus(&s.Endpoint, now)
+		if s.Backlog+s.Apart > 0 {
+			s.FailingTenants = e.failures.summarise(now)
+		}
 		list = append(list, s)
 	}
 	return list

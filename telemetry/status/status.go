@@ -155,6 +155,8 @@ type Endpoint struct {
 	TenantCount int      `json:"tenantCount,omitempty"` // including those that are not listed
 	TenantErr   string   `json:"tenantError,omitempty"` // why the samples of some tenant are not queued
 
+	FailingTenants *FailingTenants `json:"failingTenants,omitempty"` // nil if no tenant fails, or all do
+
 	// The state of the endpoint in a cluster.
 	Behind     time.Duration `json:"behind,omitempty"`     // time that the oldest item of Backlog has been queued, without rejected tenants
 	WaitsFor   string        `json:"waitsFor,omitempty"`   // node whose older items must arrive first
