@@ -85,7 +85,7 @@ func ExplainLag(node string, e status.Endpoint) Backlog {
 	// Behind is 0 for a backlog whose age a node does not report.
 	isSlightlyBehind := e.Behind > 0 && e.Behind <= maxLag
 	isCurrent := e.Backlog == 0 || isSlightlyBehind
-	lagsWithSideQueue := e.Apart > 0 && e.Delay() > maxLag
+	lagsWithSideQueue := e.Apart > 0 && e.Delay() > maxLag && e.FailingTenants == nil
 
 	switch {
 	case e.Via != "":

@@ -30,7 +30,9 @@ const (
 // listDeliveryProblems describes the endpoints of a node that fail, are behind, or need a relay.
 func listDeliveryProblems(n *Node, now time.Time) (list []NodeProblem) {
 	for _, e := range n.Queues {
-		if text := describeDelivery(e, now); text != "" {
+		if HasFailingTenants(e) {
+			list = append(list, newTenantProblem(e))
+		} else if text := describeDelivery(e, now); text != "" {
 			list = append(list, newDeliveryProblem(e, text, now))
 		}
 	}
@@ -51,7 +53,7 @@ const relayedSuffix = " relayed"
 func listBlockedNodes(nodes []Node, key string) (names []string) {
 	isBlocked := func(e status.Endpoint) bool {
 		failsOrWaits := !e.FailingSince.IsZero() || e.WaitsFor != ""
-		return failsOrWaits && e.Via == "" && formatDeliveryKey(e) == key
+		return failsOrWaits && e.Via == "" && !HasFailingTenants(e) && formatDeliveryKey(e) == key
 	}
 
 	for i := range nodes {
@@ -111,7 +113,7 @@ func dropRedundantProblems(problems []NodeProblem, queues []status.Endpoint, now
 	return slices.DeleteFunc(problems, func(p NodeProblem) bool {
 		isAboutReceiver := p.About == AboutComponent && strings.Contains(p.Text, ": the receiver ")
 		return isAboutReceiver && slices.ContainsFunc(queues, func(e status.Endpoint) bool {
-			hasFault := !e.FailingSince.IsZero() || describeDelivery(e, now) != ""
+			hasFault := !e.FailingSince.IsZero() || HasFailingTenants(e) || describeDelivery(e, now) != ""
 			return hasFault && e.Component == p.Component
 		})
 	})

@@ -16,6 +16,7 @@ const (
 	runbookSlotsMissed    = "runbooks#divvyslotsmissed"
 	runbookStopped        = "runbooks#a-reload-has-stopped-a-pipeline"
 	runbookTargetsDown    = "runbooks#targets-are-down"
+	runbookTenantsFail    = "runbooks#some-tenants-fail"
 	runbookTooSmall       = "runbooks#divvyclustertoosmall"
 	runbookUnhealthy      = "runbooks#divvycomponentunhealthy"
 	runbookUnowned        = "runbooks#divvytargetsunowned"
