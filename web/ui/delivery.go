@@ -94,11 +94,16 @@ func listEndpointRows(f report.Fleet, component string) []endpointRow {
 	return rows
 }
 
-// chooseNode returns self, unless an endpoint fails and none does on self.
+// chooseNode returns self, unless an endpoint fails and none does on self. If no endpoint fails, the
+// same applies to tenants.
 func chooseNode(rows []endpointRow, self string) string {
-	failsHere := slices.ContainsFunc(rows, func(r endpointRow) bool { return r.Node == self && r.IsFailing() })
-	if len(rows) > 0 && rows[0].IsFailing() && !failsHere {
-		return rows[0].Node
+	for _, fails := range []func(endpointRow) bool{endpointRow.IsFailing, endpointRow.HasFailingTenants} {
+		if slices.ContainsFunc(rows, func(r endpointRow) bool { return r.Node == self && fails(r) }) {
+			return self
+		}
+		if first := slices.IndexFunc(rows, fails); first >= 0 {
+			return rows[first].Node
+		}
 	}
 	return self
 }

@@ -34,6 +34,15 @@ func (e endpointRow) IsFailing() bool { return e.Tone == "bad" }
 // NeedsAttention reports whether the endpoint is failing or delayed.
 func (e endpointRow) NeedsAttention() bool { return e.IsFailing() || e.Tone == "busy" }
 
+// HasFailingTenants reports whether some tenants fail while the others are delivered.
+func (e endpointRow) HasFailingTenants() bool { return report.HasFailingTenants(e.Endpoint) }
+
+// HasTenantProblem reports whether a tenant fails, lags or has had samples discarded.
+func (e endpointRow) HasTenantProblem() bool {
+	hasProblem := func(t status.Tenant) bool { return t.Err != "" || t.Backlog > 0 || t.Dropped > 0 }
+	return e.TenantErr != "" || slices.ContainsFunc(e.Tenants, hasProblem)
+}
+
 // Waiting returns the undelivered items, including those in the side queue.
 func (e endpointRow) Waiting() int64 { return e.Backlog + e.Apart }
 
@@ -41,6 +50,9 @@ func (e endpointRow) Waiting() int64 { return e.Backlog + e.Apart }
 func (e endpointRow) State() string {
 	if e.HasOnlyLost {
 		return "recent loss"
+	}
+	if e.HasFailingTenants() {
+		return "some tenants fail"
 	}
 	return map[string]string{"bad": "failing", "busy": "delayed", "dim": "idle", "good": "delivering"}[e.Tone]
 }
@@ -65,7 +77,10 @@ const (
 func newEndpointRow(node string, e status.Endpoint, now time.Time) endpointRow {
 	row := endpointRow{Node: node, Endpoint: e, IsLosing: e.Refused}
 	row.Tone, row.Description = endpointState(e, now)
-	row.Description += report.DescribeBackoff(e, now)
+	if !row.HasFailingTenants() { // each tenant has its own backoff
+		row.Description += report.DescribeBackoff(e, now)
+	}
+
 	for _, n := range e.Dropped {
 		row.Lost += n
 	}
@@ -110,6 +125,8 @@ func endpointState(e status.Endpoint, now time.Time) (tone, text string) {
 			"; they are lost: " + e.Err
 	case e.TenantErr != "":
 		return "bad", e.TenantErr
+	case report.HasFailingTenants(e):
+		return "busy", report.DescribeFailingTenants(e.FailingTenants)
 	case b.State == report.BacklogWaiting:
 		return "busy", "waits for " + b.Peer + ", whose older " + e.Units() + " must arrive first" +
 			formatError("; last error: ", e)
