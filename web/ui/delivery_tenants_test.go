@@ -35,7 +35,7 @@ func TestTenantsAreVisibleWhileOneHasAProblem(t *testing.T) {
 	visible, details = render(e)
 
 	checkInOrder(t, visible, "some tenants fail", "1 tenant fails; others are delivered", "HTTP 500",
-		"Rejected or too old", row, "not counted by tenant")
+		"Rejected or too old", row, "unknown", "not counted by tenant")
 	if strings.Contains(visible, "Rejected series") || strings.Contains(details, row) {
 		t.Error("the page shows rejected series, or the tenants twice")
 	}
