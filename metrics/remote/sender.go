@@ -5,6 +5,7 @@ import (
 	"context"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/klauspost/compress/s2"
 
@@ -93,6 +94,9 @@ func (e *endpoint) postForTenant(ctx context.Context, tenant string, recs []queu
 	a.Partial = a.Conflict && storesValidPart(resp.Text)
 	a.Size, _ = s2.DecodedLen(r.Body) // 0 if it is unknown
 
+	if r.Samples+r.Histograms > 0 && ctx.Err() == nil {
+		e.failures.record(tenant, a, time.Now())
+	}
 	if tenant != "" {
 		e.tenants.countResponse(tenant, a, r.Samples+r.Histograms, resp.written)
 	}

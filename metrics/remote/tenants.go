@@ -38,6 +38,7 @@ func (e *endpoint) newCompanion(shared *writer.Endpoint) writer.Protocol {
 		metrics:      e.metrics,
 		listMetadata: e.listMetadata,
 		tenants:      newTenantCounters(),
+		failures:     e.failures,
 		dataPending:  make(chan struct{}, 1),
 		commitNow:    make(chan struct{}, 1),
 		commitToken:  make(chan struct{}, 1),
@@ -110,6 +111,7 @@ func (e *endpoint) expireTenants(now time.Time) {
 	e.mu.Unlock()
 
 	e.tenants.expire(now)
+	e.failures.expire(now)
 }
 
 // addTenantMetadata encodes the metadata of each tenant whose samples are accepted.
