@@ -40,6 +40,8 @@ type coordinator struct {
 	probe    bool            // a probe is due
 	waitFrom time.Time       // start of the current wait
 	logged   time.Time
+	head     time.Time // of the latest plan
+	moved    time.Time // when head last changed
 }
 
 // newCoordinator returns nil if there is no cluster.
@@ -62,6 +64,17 @@ func newCoordinator(e *Endpoint, r *queueRunner) *coordinator {
 // ReceiveMessage passes a message of the node from to the endpoint that find returns for a key.
 // find may return nil. needed is true if the sender has a backlog for that endpoint.
 func ReceiveMessage(from string, data []byte, find func(key string, needed bool) *Endpoint) error {
+	for _, message := range order.SplitBundle(data) {
+		err := receiveOneMessage(from, message, find)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// receiveOneMessage is ReceiveMessage for a message that is not a bundle.
+func receiveOneMessage(from string, data []byte, find func(key string, needed bool) *Endpoint) error {
 	m, err := order.Decode(data)
 	if err != nil {
 		return err
@@ -160,10 +173,12 @@ func (c *coordinator) listQueues() []*queueRunner {
 	}
 
 	if c.queue.role != mainRole {
-		guests := slices.DeleteFunc(c.endpoint.listRunnersOf(guestRole), isExcluded)
 		if c.queue.tenantHash == "" {
-			guests = nil
+			return []*queueRunner{c.queue}
 		}
+
+		isNoGuest := func(r *queueRunner) bool { return r.role != guestRole || isExcluded(r) }
+		guests := slices.DeleteFunc(c.endpoint.side.listByTenant(c.queue.tenantHash), isNoGuest)
 		return append(guests, c.queue)
 	}
 	return slices.DeleteFunc(c.endpoint.listRunnersOf(mainRole, guestRole), isExcluded)
@@ -232,6 +247,7 @@ func (c *coordinator) updatePlan() {
 	local, heads := c.collectState(queues)
 	plan := c.tracker.Update(local, now)
 	applyLimits(&plan, local, queues, heads)
+	c.limitUpdates(&plan, local.Head, now)
 
 	// The successor in the last message may not have been sent yet.
 	if plan.Message.Successor == "" {
@@ -249,6 +265,19 @@ func (c *coordinator) updatePlan() {
 
 	if c.queue.role == mainRole && c.endpoint.cfg.Cluster.Call != nil {
 		c.endpoint.route.setSuccessors(plan.Relay)
+	}
+}
+
+// limitUpdates clears plan.Busy for a tenant whose head does not move. There may be a thousand of
+// them, throttled for hours. The caller must hold c.mu.
+func (c *coordinator) limitUpdates(plan *order.Plan, head, now time.Time) {
+	if !head.Equal(c.head) {
+		c.head = head
+		c.moved = now
+	}
+
+	if c.queue.tenantHash != "" && now.Sub(c.moved) >= updateInterval {
+		plan.Busy = false
 	}
 }
 
@@ -315,11 +344,17 @@ func (c *coordinator) sendMessage(m order.Message, nodes []string) {
 
 	m.Queue = c.endpoint.qualifyName(c.queue.name)
 	data := m.Encode()
+
+	send := c.endpoint.cfg.Cluster.Send
+	if c.endpoint.cfg.isCompanion {
+		send = c.endpoint.bundler.send
+	}
+
 	for i, node := range nodes {
 		if i > 0 && i%messageBurst == 0 {
 			time.Sleep(100 * time.Millisecond)
 		}
-		c.endpoint.cfg.Cluster.Send(node, data)
+		send(node, data)
 	}
 }
 

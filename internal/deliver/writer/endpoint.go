@@ -53,6 +53,7 @@ type Endpoint struct {
 	companion  *Endpoint  // may be nil
 	demand     demand     // of a companion
 	diversions diversions // of a companion
+	bundler    bundler    // of a companion
 
 	failureStreak atomic.Int64 // consecutive failed requests of a companion's shared queues
 	openingQueue  sync.Mutex   // serialises its decisions to give a tenant a queue; held during disk I/O
@@ -84,6 +85,7 @@ func NewEndpoint(cfg Config, s Settings, quota *Quota, newProtocol func(*Endpoin
 		disk:           e.cfg.FS,
 		log:            e.log,
 		quota:          quota,
+		maxTenants:     e.cfg.findTenantQueueLimit(),
 		settings:       &e.settings,
 		newTenantQueue: e.newTenantQueue,
 		newGuestQueue:  e.newGuestQueue,
@@ -98,6 +100,7 @@ func NewEndpoint(cfg Config, s Settings, quota *Quota, newProtocol func(*Endpoin
 	}
 	e.stamper = stamper{cluster: e.cfg.Cluster, settings: &e.settings}
 	e.route = route{relayWanted: make(chan struct{}, 1)}
+	e.bundler = bundler{cluster: e.cfg.Cluster}
 	e.inbox = inbox{store: e.storeGuestRecords}
 	return e
 }
@@ -287,9 +290,9 @@ func (e *Endpoint) runQueues(ctx context.Context, handOver func() bool) {
 	})
 	e.removeIdleState(ctx)
 
-	e.inbox.mu.Lock() // a batch that is being stored must be handed over too
+	e.inbox.receiving.Lock() // a batch that is being stored must be handed over too
 	e.stopping.Store(true)
-	e.inbox.mu.Unlock()
+	e.inbox.receiving.Unlock()
 
 	wg.Wait()
 	e.emptyQueues(handOver(), early)

@@ -24,13 +24,18 @@ type inbox struct {
 	// store writes a complete batch to its guest queue.
 	store func(context.Context, header, []queue.Record) error
 
-	mu      sync.Mutex // held while a batch is stored
+	receiving sync.RWMutex // held for reading during a request
+
+	mu      sync.Mutex // not held while a batch is stored
 	streams map[string]*incomingStream
 }
 
 // An incomingStream is the receiving side of one handover stream.
 type incomingStream struct {
-	stored int    // number of the latest stored batch
+	storing sync.Mutex // held while a fragment is added and its batch is stored
+	stored  int        // number of the latest stored batch
+
+	// These fields are guarded by inbox.mu, which is acquired after storing.
 	batch  int    // number of the batch in data
 	data   []byte // its fragments so far
 	active time.Time
@@ -70,12 +75,13 @@ func ReceiveBacklog(ctx context.Context, request []byte, find func(key string, n
 		return err
 	}
 
-	e.inbox.mu.Lock()
-	defer e.inbox.mu.Unlock()
+	e.inbox.receiving.RLock()
+	defer e.inbox.receiving.RUnlock()
 
-	s := e.inbox.streams[h.Stream]
+	// A repeated request waits here for the result of the first.
+	s := e.inbox.findStream(h.Stream)
 	switch {
-	case s != nil && h.Batch > 0 && h.Batch <= s.stored:
+	case s != nil && s.hasStored(h.Batch):
 		return nil // the response was lost
 	case !e.settings.Load().accepts(h):
 		return fmt.Errorf("the endpoint %.100q has a different URL or tenant", h.Queue)
@@ -83,12 +89,12 @@ func ReceiveBacklog(ctx context.Context, request []byte, find func(key string, n
 		return errors.New("this node is stopping too")
 	case e.quota.disk.Free() < int64(h.Total)+1 || e.main.Stats().Degraded != nil:
 		return errors.New("not enough disk space on this node")
-	case s == nil && len(e.listRunnersOf(guestRole)) >= maxGuestQueues:
+	case s == nil && len(e.listRunnersOf(guestRole)) >= e.findGuestQueueLimit():
 		return errors.New("this node holds too many backlogs")
 	case h.Batch == 0:
 		return nil
 	}
-	return e.inbox.addFragmentLocked(ctx, h, fragment)
+	return e.inbox.receiveFragment(ctx, h, fragment)
 }
 
 // accepts reports whether the records of a stream may be sent to the receiver of s.
@@ -97,16 +103,58 @@ func (s *Settings) accepts(h header) bool {
 	return h.Destination == s.Destination || hasSameTenant
 }
 
-// addFragmentLocked adds a fragment to its batch, and stores a complete batch.
-// The caller holds in.mu.
-func (in *inbox) addFragmentLocked(ctx context.Context, h header, fragment []byte) error {
+// findStream returns the stream with the given name, or nil.
+func (in *inbox) findStream(name string) *incomingStream {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.streams[name]
+}
+
+// hasStored reports whether a batch is stored. It waits for one that is being stored.
+func (s *incomingStream) hasStored(batch int) bool {
+	s.storing.Lock()
+	defer s.storing.Unlock()
+	return batch > 0 && batch <= s.stored
+}
+
+// receiveFragment adds a fragment to its batch, and stores a complete batch. Different streams are
+// stored in parallel.
+func (in *inbox) receiveFragment(ctx context.Context, h header, fragment []byte) error {
+	s := in.ensureStream(h.Stream)
+	s.storing.Lock()
+	defer s.storing.Unlock()
+	if h.Batch <= s.stored {
+		return nil
+	}
+
+	data, isComplete, err := in.addFragment(s, h, fragment)
+	if !isComplete {
+		return err
+	}
+	defer in.releaseBatch(s)
+
+	recs, err := decodeRecords(data)
+	if err != nil {
+		return err
+	}
+	if err := in.store(ctx, h, recs); err != nil {
+		return err
+	}
+
+	s.stored = h.Batch
+	return nil
+}
+
+// addFragment adds a fragment to the batch of s, and returns the data of that batch.
+func (in *inbox) addFragment(s *incomingStream, h header, fragment []byte) (data []byte, isComplete bool, err error) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+
 	buffered := len(fragment)
 	for _, s := range in.streams {
 		buffered += len(s.data)
 	}
 
-	s := in.ensureStreamLocked(h.Stream)
-	s.active = time.Now()
 	if s.batch != h.Batch {
 		s.batch = h.Batch
 		s.data = nil
@@ -114,43 +162,42 @@ func (in *inbox) addFragmentLocked(ctx context.Context, h header, fragment []byt
 
 	switch {
 	case h.Offset > len(s.data):
-		return errors.New("an earlier fragment is missing")
+		return nil, false, errors.New("an earlier fragment is missing")
 	case buffered > maxInboxBytes:
-		return errors.New("too many backlogs are arriving at once")
+		return nil, false, errors.New("too many backlogs are arriving at once")
 	}
 
 	s.data = append(s.data[:h.Offset], fragment...)
-	if len(s.data) < h.Total {
-		return nil
-	}
-
-	recs, err := decodeRecords(s.data)
-	s.data = nil
-	if err != nil {
-		return err
-	}
-	if err := in.store(ctx, h, recs); err != nil {
-		return err
-	}
-	s.stored = h.Batch
-	return nil
+	return s.data, len(s.data) >= h.Total, nil
 }
 
-// ensureStreamLocked returns the stream with the given name. It creates a missing one. The caller
-// holds in.mu.
-func (in *inbox) ensureStreamLocked(name string) *incomingStream {
+// releaseBatch frees the batch of s, which counts towards maxInboxBytes until then.
+func (in *inbox) releaseBatch(s *incomingStream) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	s.data = nil
+}
+
+// ensureStream returns the stream with the given name, and marks it as active. It creates a missing
+// one.
+func (in *inbox) ensureStream(name string) *incomingStream {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+
 	if in.streams == nil {
 		in.streams = map[string]*incomingStream{}
 	}
 	if in.streams[name] == nil {
 		in.streams[name] = &incomingStream{}
 	}
+
+	in.streams[name].active = time.Now()
 	return in.streams[name]
 }
 
 // storeGuestRecords appends records to the guest queue of their stream and syncs it.
 func (e *Endpoint) storeGuestRecords(ctx context.Context, h header, recs []queue.Record) error {
-	r, err := e.side.ensureQueue(e.side.nameGuestQueue(h.Stream), func() *queueRunner {
+	r, err := e.side.ensureQueueForPeer(e.side.nameGuestQueue(h.Stream), func() *queueRunner {
 		e.log.Info("taking over undelivered "+e.cfg.Items+" of a peer", "node", h.Origin)
 		return e.newGuestQueue(h.Stream, h.Origin)
 	})
@@ -163,7 +210,9 @@ func (e *Endpoint) storeGuestRecords(ctx context.Context, h header, recs []queue
 	}
 	if r.tenantHash != "" && len(recs) > 0 {
 		tenant, _ := e.protocol.Tenant(recs[0])
-		own, err := e.ensureTenantQueue(tenant)
+		own, err := e.side.ensureQueueForPeer(e.side.nameTenantQueue(tenant), func() *queueRunner {
+			return e.newTenantQueue(tenant)
+		})
 		if err != nil {
 			return err
 		}

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
-	"fmt"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/base/backoff"
@@ -26,14 +26,17 @@ const (
 	earlyHandoverLag = 5 * time.Second
 )
 
-// A handover moves the records of some queues to peers. It is used by one goroutine.
+// A handover moves the records of some queues to peers. It is used by one goroutine, for which
+// exportAll starts others.
 type handover struct {
-	endpoint  *Endpoint
+	endpoint *Endpoint
+	resumes  map[*queueRunner]func() // of the suspended queues
+	tenant   string                  // for the headers; empty while only peers with the same URL qualify
+
+	mu        sync.Mutex                       // guards the fields below during exportAll
 	successor string                           // the peer that most recently stored records
 	streams   map[*queueRunner]*outgoingStream // to successor
-	resumes   map[*queueRunner]func()          // of the suspended queues
 	items     int64                            // handed over so far
-	tenant    string                           // for the headers; empty while only peers with the same URL qualify
 }
 
 // An outgoingStream is the transfer of consecutive records of one queue to one guest queue.
@@ -130,6 +133,9 @@ func (h *handover) resumeQueues() {
 
 // exportAll moves the records of queues to the first of successors that stores them, starting with
 // the queue that has the oldest record. It prefers the most recently used peer.
+//
+// The tenants of a companion are independent, so their queues move in parallel. They precede the
+// shared queues, which have their newer records.
 func (h *handover) exportAll(ctx context.Context, queues []*queueRunner, successors []string) error {
 	h.suspendQueues(queues)
 	queues = slices.DeleteFunc(queues, func(r *queueRunner) bool { return h.resumes[r] == nil || r.isEmpty() })
@@ -139,24 +145,53 @@ func (h *handover) exportAll(ctx context.Context, queues []*queueRunner, success
 		successors = slices.Concat(successors[i:], successors[:i])
 	}
 
-	var errs []error
-	for _, r := range queues {
-		for ; len(successors) > 0; successors = successors[1:] {
-			err := h.exportQueue(ctx, r, successors[0])
-			if err == nil {
-				break
-			}
+	peers := &successorList{names: successors}
+	tenants, others := groupByTenant(queues)
 
-			delete(h.streams, r)
-			if len(errs) < maxPeerErrors {
-				errs = append(errs, fmt.Errorf("%s: %w", successors[0], err))
-			}
+	var failure atomic.Pointer[error]
+	forEachInParallel(tenants, func(group []*queueRunner) {
+		err := h.exportInOrder(ctx, group, peers)
+		if err != nil {
+			failure.Store(&err)
 		}
-		if len(successors) == 0 {
-			return cmp.Or(errors.Join(errs...), errors.New("no peer is known"))
+	})
+	if err := failure.Load(); err != nil {
+		return *err
+	}
+
+	return h.exportInOrder(ctx, others, peers)
+}
+
+// exportInOrder moves the records of suspended queues, one queue after the other.
+func (h *handover) exportInOrder(ctx context.Context, queues []*queueRunner, peers *successorList) error {
+	for len(queues) > 0 {
+		successor, err := peers.findBest()
+		if err != nil {
+			return err
 		}
+
+		err = h.exportQueue(ctx, queues[0], successor)
+		if err != nil {
+			h.setStream(queues[0], nil)
+			peers.remove(successor, err)
+			continue
+		}
+		queues = queues[1:]
 	}
 	return nil
+}
+
+// findStream returns the stream of a queue, or nil.
+func (h *handover) findStream(r *queueRunner) *outgoingStream {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.streams[r]
+}
+
+func (h *handover) setStream(r *queueRunner, s *outgoingStream) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.streams[r] = s
 }
 
 // exportQueue moves the records of a suspended queue to one peer.
@@ -172,7 +207,7 @@ func (h *handover) exportQueue(ctx context.Context, r *queueRunner, successor st
 		}
 	}
 
-	s := h.streams[r]
+	s := h.findStream(r)
 	if s == nil || s.successor != successor {
 		prefix := cmp.Or(r.tenantHash, orderedPrefix)
 		if r.role == retryRole || r.unordered {
@@ -184,7 +219,7 @@ func (h *handover) exportQueue(ctx context.Context, r *queueRunner, successor st
 		if err != nil {
 			return err
 		}
-		h.streams[r] = s
+		h.setStream(r, s)
 	}
 
 	return r.Export(func(recs []queue.Record) error { return h.sendBatch(ctx, s, recs) })
@@ -224,8 +259,10 @@ func (h *handover) sendBatch(ctx context.Context, s *outgoingStream, recs []queu
 	}
 
 	items := countItems(recs)
+	h.mu.Lock()
 	h.successor = s.successor
 	h.items += items
+	h.mu.Unlock()
 
 	e := h.endpoint
 	e.handedOver.Add(items)

@@ -99,6 +99,10 @@ func (e *Endpoint) newRunner(role queueRole, name, root string, log *slog.Logger
 		cfg.MaxFlight /= 4 // there may be many side queues
 	}
 
+	if r.tenantHash != "" && len(e.side.list()) >= maxTenantQueues {
+		cfg.MaxFlight /= 32 // the next thousand queues get a third of the memory of the first hundred
+	}
+
 	r.Endpoint = deliver.New(cfg, queueSender{e.protocol.Signal, e, r}, s.Delivery)
 	return r
 }

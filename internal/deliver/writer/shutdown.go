@@ -53,10 +53,9 @@ func (e *Endpoint) closeQueues() {
 	for _, r := range all {
 		r.coordinator.sendFinalMessage()
 	}
+	e.bundler.flush()
 
-	for _, r := range all {
-		r.close()
-	}
+	forEachInParallel(all, (*queueRunner).close)
 	e.side.removeEmptyQueues()
 }
 

@@ -3,8 +3,10 @@ package writer
 import (
 	"context"
 	"errors"
+	"hash/crc32"
 	"io/fs"
 	"log/slog"
+	"math"
 	"net/url"
 	"path"
 	"slices"
@@ -73,22 +75,26 @@ func createMarker(disk vfs.FS, name string) error {
 // sideQueues holds the tenant, retry and guest queues of an endpoint. It creates, recovers and
 // removes them together with their markers. It is safe for concurrent use.
 type sideQueues struct {
-	key      string // of the endpoint
-	mainDir  string // of the main queue
-	disk     vfs.FS
-	log      *slog.Logger
-	quota    *Quota
-	settings *atomic.Pointer[Settings]
+	key        string // of the endpoint
+	mainDir    string // of the main queue
+	disk       vfs.FS
+	log        *slog.Logger
+	quota      *Quota
+	maxTenants int32 // limit of quota.tenantQueues
+	settings   *atomic.Pointer[Settings]
 
 	// These functions return a queue that is not open yet.
 	newTenantQueue func(tenant string) *queueRunner
 	newGuestQueue  func(id, origin string) *queueRunner
 
-	// mu guards changes of the fields below it, and is held during disk I/O.
-	mu      sync.Mutex
-	queues  atomic.Pointer[[]*queueRunner]
-	retired atomic.Pointer[deliver.Status] // the totals of removed queues
-	frozen  bool                           // no queue may be added any more
+	// mu guards changes of the fields below it, and is held during disk I/O. ensureQueueForPeer holds
+	// it only for reading, together with the element of creating that the queue's name selects.
+	mu       sync.RWMutex
+	creating [64]sync.Mutex
+	adding   sync.Mutex // held while a queue is added to queues
+	queues   atomic.Pointer[[]*queueRunner]
+	retired  atomic.Pointer[deliver.Status] // the totals of removed queues
+	frozen   bool                           // no queue may be added any more
 }
 
 func (s *sideQueues) nameTenantQueue(tenant string) string { return s.key + tenantInfix + tenant }
@@ -162,9 +168,33 @@ var errTooManyTenants = errors.New("too many tenants have queues of their own")
 
 // ensureQueue returns the queue with the given name. It creates a missing one.
 func (s *sideQueues) ensureQueue(name string, create func() *queueRunner) (*queueRunner, error) {
+	s.mu.RLock() // waits for the end of a removal
+	r := s.findQueue(name)
+	s.mu.RUnlock()
+	if r != nil {
+		return r, nil
+	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.ensureQueueLocked(name, create, s.maxTenants)
+}
 
+// ensureQueueForPeer is like ensureQueue for the queues that a peer's backlog needs. The Quota does
+// not limit them, and several are created in parallel.
+func (s *sideQueues) ensureQueueForPeer(name string, create func() *queueRunner) (*queueRunner, error) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+
+	creating := &s.creating[crc32.ChecksumIEEE([]byte(name))%uint32(len(s.creating))]
+	creating.Lock()
+	defer creating.Unlock()
+	return s.ensureQueueLocked(name, create, math.MaxInt32)
+}
+
+// ensureQueueLocked returns the queue with the given name. It creates a missing one, unless that
+// would exceed maxTenants. The caller holds s.mu.
+func (s *sideQueues) ensureQueueLocked(name string, create func() *queueRunner, maxTenants int32) (*queueRunner, error) {
 	if r := s.findQueue(name); r != nil {
 		return r, nil
 	}
@@ -173,7 +203,7 @@ func (s *sideQueues) ensureQueue(name string, create func() *queueRunner) (*queu
 	}
 
 	r := create()
-	if r.role == tenantRole && s.quota.tenantQueues.Load() >= maxTenantQueues {
+	if r.role == tenantRole && s.quota.tenantQueues.Load() >= maxTenants {
 		return nil, errTooManyTenants
 	}
 	if err := createMarker(s.disk, r.marker); err != nil {
@@ -210,7 +240,10 @@ func (s *sideQueues) startQueueLocked(r *queueRunner) {
 	if r.role == tenantRole {
 		s.quota.tenantQueues.Add(1)
 	}
+
+	s.adding.Lock()
 	s.queues.Store(new(append(slices.Clone(s.list()), r)))
+	s.adding.Unlock()
 	r.Configure(s.settings.Load().Delivery) // a reload may have missed it
 
 	// The lock of the main queue covers the side queues, so the first attempt usually succeeds.

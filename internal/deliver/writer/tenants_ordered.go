@@ -24,7 +24,8 @@ import (
 //   - a peer has older records of it in such a queue.
 //
 // The coordinator of that queue orders it among the peers' queues of the same tenant, and covers the
-// guest queues that came from them. A tenant that can get no queue stays in its lane.
+// guest queues that came from them. A tenant that can get no queue stays in its lane. The main
+// queue then keeps all later records, and the next process sends them again.
 const (
 	// A tenant moves after failing for failureGrace while other requests are accepted.
 	// More than maxFailureStreak failures in a row, of any tenants, indicate an outage instead.
@@ -140,7 +141,7 @@ func (s queueSender) postOwnQueue(ctx context.Context, recs []queue.Record, try 
 // tryOpenQueueAfter gives a tenant a queue if it may be the cause of a response, and reports whether
 // it has one for that reason.
 func (e *Endpoint) tryOpenQueueAfter(a deliver.Answer, tenant string, try deliver.Try) bool {
-	if !e.isTenantAtFault(a, try) {
+	if !e.isTenantAtFault(a, try) || !e.side.hasRoomFor(tenant) {
 		return false
 	}
 
@@ -160,7 +161,8 @@ func (e *Endpoint) isTenantAtFault(a deliver.Answer, try deliver.Try) bool {
 	failing := time.Since(try.Since)
 	switch {
 	case isTenantRejection(a):
-		return true
+		// Many rejections without an accepted request have a common cause, such as a wrong password.
+		return e.quota.tenantQueues.Load() < maxTenantQueues || e.route.hasAcceptedWithin(failing)
 	case a.Outcome != deliver.Failed || failing < failureGrace:
 		return false
 	case e.route.hasAcceptedWithin(failing) && e.failureStreak.Load() <= maxFailureStreak:
@@ -170,7 +172,7 @@ func (e *Endpoint) isTenantAtFault(a deliver.Answer, try deliver.Try) bool {
 }
 
 // isTenantSlow reports whether the tenant of an accepted request needs the concurrent requests that
-// only a queue of its own has. Half of the queues are reserved for failing tenants.
+// only a queue of its own has. Most of the queues are reserved for failing tenants.
 func (e *Endpoint) isTenantSlow(recs []queue.Record, latency time.Duration) bool {
 	wait := e.protocol.Queue.Wait
 	if latency < slowLatency || wait == nil || recs[0].Written == 0 {
@@ -202,7 +204,7 @@ func (e *Endpoint) divertInOrder(ctx context.Context, tenant string, recs []queu
 		recs[0].Barrier = try.Barrier
 	}
 
-	wasEmpty := r.isEmpty()
+	wasEmpty := r.isEmpty() || !r.isReady() // a handover may be creating it
 	if err := e.side.appendToTenantQueue(ctx, tenant, recs); err != nil {
 		return err
 	}
@@ -235,6 +237,11 @@ const (
 func hashTenantName(tenant string) string {
 	sum := sha256.Sum256([]byte(tenant))
 	return (tenantPrefix + base32.StdEncoding.EncodeToString(sum[:5]))[:tenantHashLength]
+}
+
+// hasRoomFor reports whether a tenant has a queue or may get one. It does not block.
+func (s *sideQueues) hasRoomFor(tenant string) bool {
+	return s.quota.tenantQueues.Load() < s.maxTenants || s.findTenantQueue(tenant) != nil
 }
 
 // listByTenant returns the queue of a tenant and its guest queues.
