@@ -18,7 +18,7 @@ import (
 func (s *tenantStore) throttle(n int) (tenants []string) {
 	for i := range n {
 		tenants = append(tenants, fmt.Sprint("t", i))
-		s.setFault(tenants[i], failWith(429, "Retry-After", "7"))
+		s.setFault(tenants[i], failWith(429, "Retry-After", "4"))
 	}
 	return tenants
 }
@@ -49,7 +49,7 @@ func TestManyTenantQueuesAreHandedOverQuickly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTenantCluster(t)
 		defer c.rcv.close()
-		tenants := c.store.throttle(210)
+		tenants := c.store.throttle(130)
 
 		a := c.start("a", vfs.NewMem())
 		call := a.cfg.Cluster.Call
@@ -62,6 +62,7 @@ func TestManyTenantQueuesAreHandedOverQuickly(t *testing.T) {
 			a.appendRound(n, 1, append(tenants, "healthy")...)
 			advance(6 * time.Second)
 		}
+		advance(time.Second)
 		if n := a.countTenantQueues(); n != len(tenants) {
 			t.Fatalf("%d tenants have a queue", n)
 		}
@@ -69,14 +70,14 @@ func TestManyTenantQueuesAreHandedOverQuickly(t *testing.T) {
 		b := c.start("b", vfs.NewMem())
 		defer c.stop(b)
 		advance(time.Second)
-		if n := c.messages.Load(); n > 100 {
+		if n := c.messages.Load(); n > 40 {
 			t.Errorf("%d messages were sent within a second", n)
 		}
 
-		// One queue after the other would need 42 s.
+		// One queue after the other would need 26 s.
 		start := time.Now()
 		c.stop(a)
-		if s := a.Status()[0]; s.Backlog > 0 || time.Since(start) > 8*time.Second {
+		if s := a.Status()[0]; s.Backlog > 0 || time.Since(start) > 7*time.Second {
 			t.Errorf("a keeps %d samples after %s", s.Backlog, time.Since(start))
 		}
 

@@ -11,7 +11,7 @@ import (
 // buffers only a few hundred, for all components together.
 const (
 	bundleInterval    = 100 * time.Millisecond
-	maxSingleMessages = 20 // in one interval
+	maxSingleMessages = 4 // in one interval
 	maxBundleBytes    = 256 << 10
 )
 

@@ -210,5 +210,18 @@ type Quota struct {
 	tenantQueues atomic.Int32
 }
 
+// tryAddTenantQueue counts a tenant queue, unless there are limit of them.
+func (q *Quota) tryAddTenantQueue(limit int32) bool {
+	for {
+		n := q.tenantQueues.Load()
+		if n >= limit {
+			return false
+		}
+		if q.tenantQueues.CompareAndSwap(n, n+1) {
+			return true
+		}
+	}
+}
+
 // NewQuota returns a Quota. Its disk budget is the Place.MaxBytes of the latest Settings.
 func NewQuota() *Quota { return &Quota{disk: queue.NewBudget(0)} }

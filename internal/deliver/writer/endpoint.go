@@ -53,6 +53,7 @@ type Endpoint struct {
 	companion  *Endpoint  // may be nil
 	demand     demand     // of a companion
 	diversions diversions // of a companion
+	opener     opener     // of a companion
 	bundler    bundler    // of a companion
 
 	failureStreak atomic.Int64 // consecutive failed requests of a companion's shared queues
@@ -101,6 +102,7 @@ func NewEndpoint(cfg Config, s Settings, quota *Quota, newProtocol func(*Endpoin
 	e.stamper = stamper{cluster: e.cfg.Cluster, settings: &e.settings}
 	e.route = route{relayWanted: make(chan struct{}, 1)}
 	e.bundler = bundler{cluster: e.cfg.Cluster}
+	e.opener = opener{slots: make(chan struct{}, maxParallelOpens)}
 	e.inbox = inbox{store: e.storeGuestRecords}
 	return e
 }

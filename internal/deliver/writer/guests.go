@@ -216,6 +216,9 @@ func (e *Endpoint) storeGuestRecords(ctx context.Context, h header, recs []queue
 		if err != nil {
 			return err
 		}
+		if err := own.waitReady(ctx); err != nil {
+			return err
+		}
 		own.appended.Store(time.Now()) // its coordinator is needed, so it is not idle
 	}
 	if err := r.appendRecords(recs, true); err != nil {

@@ -87,8 +87,8 @@ type sideQueues struct {
 	newTenantQueue func(tenant string) *queueRunner
 	newGuestQueue  func(id, origin string) *queueRunner
 
-	// mu guards changes of the fields below it, and is held during disk I/O. ensureQueueForPeer holds
-	// it only for reading, together with the element of creating that the queue's name selects.
+	// mu guards changes of the fields below it, and is held during disk I/O. A queue is created with a
+	// read lock and the element of creating that its name selects.
 	mu       sync.RWMutex
 	creating [64]sync.Mutex
 	adding   sync.Mutex // held while a queue is added to queues
@@ -136,7 +136,11 @@ func (s *sideQueues) recoverQueues() {
 	tenants, _ := s.disk.List(s.mainDir + tenantsSuffix) // without the directory there are none
 	for _, name := range tenants {
 		if tenant, ok := parseTenantMarker(name); ok {
-			s.startQueueLocked(s.newTenantQueue(tenant))
+			r := s.newTenantQueue(tenant)
+			if r.role == tenantRole {
+				s.quota.tenantQueues.Add(1)
+			}
+			s.startQueueLocked(r)
 		}
 	}
 
@@ -166,35 +170,31 @@ func (s *sideQueues) findTenantQueue(tenant string) *queueRunner {
 // errTooManyTenants means that the Quota allows no more tenant queues.
 var errTooManyTenants = errors.New("too many tenants have queues of their own")
 
-// ensureQueue returns the queue with the given name. It creates a missing one.
+// ensureQueue returns the queue with the given name, which may not be open yet. It creates a missing
+// one.
 func (s *sideQueues) ensureQueue(name string, create func() *queueRunner) (*queueRunner, error) {
-	s.mu.RLock() // waits for the end of a removal
-	r := s.findQueue(name)
-	s.mu.RUnlock()
-	if r != nil {
-		return r, nil
-	}
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.ensureQueueLocked(name, create, s.maxTenants)
+	return s.ensureQueueWithin(s.maxTenants, name, create)
 }
 
 // ensureQueueForPeer is like ensureQueue for the queues that a peer's backlog needs. The Quota does
-// not limit them, and several are created in parallel.
+// not limit them.
 func (s *sideQueues) ensureQueueForPeer(name string, create func() *queueRunner) (*queueRunner, error) {
+	return s.ensureQueueWithin(math.MaxInt32, name, create)
+}
+
+// ensureQueueWithin is ensureQueue with a limit on tenant queues. Different queues are created in
+// parallel.
+func (s *sideQueues) ensureQueueWithin(maxTenants int32, name string, create func() *queueRunner) (*queueRunner, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+	if r := s.findQueue(name); r != nil {
+		return r, nil
+	}
 
 	creating := &s.creating[crc32.ChecksumIEEE([]byte(name))%uint32(len(s.creating))]
 	creating.Lock()
 	defer creating.Unlock()
-	return s.ensureQueueLocked(name, create, math.MaxInt32)
-}
 
-// ensureQueueLocked returns the queue with the given name. It creates a missing one, unless that
-// would exceed maxTenants. The caller holds s.mu.
-func (s *sideQueues) ensureQueueLocked(name string, create func() *queueRunner, maxTenants int32) (*queueRunner, error) {
 	if r := s.findQueue(name); r != nil {
 		return r, nil
 	}
@@ -203,10 +203,15 @@ func (s *sideQueues) ensureQueueLocked(name string, create func() *queueRunner, 
 	}
 
 	r := create()
-	if r.role == tenantRole && s.quota.tenantQueues.Load() >= maxTenants {
+	if r.role == tenantRole && !s.quota.tryAddTenantQueue(maxTenants) {
 		return nil, errTooManyTenants
 	}
-	if err := createMarker(s.disk, r.marker); err != nil {
+
+	err := createMarker(s.disk, r.marker)
+	if err != nil {
+		if r.role == tenantRole {
+			s.quota.tenantQueues.Add(-1)
+		}
 		return nil, err
 	}
 
@@ -235,12 +240,8 @@ func (s *sideQueues) appendToTenantQueue(ctx context.Context, tenant string, rec
 	return err
 }
 
-// startQueueLocked opens and starts a queue. The caller holds s.mu.
+// startQueueLocked opens and starts a queue. The caller holds s.mu, at least for reading.
 func (s *sideQueues) startQueueLocked(r *queueRunner) {
-	if r.role == tenantRole {
-		s.quota.tenantQueues.Add(1)
-	}
-
 	s.adding.Lock()
 	s.queues.Store(new(append(slices.Clone(s.list()), r)))
 	s.adding.Unlock()

@@ -111,7 +111,7 @@ func (s queueSender) postInOrder(ctx context.Context, recs []queue.Record, try d
 		e.failureStreak.Store(0)
 	}
 
-	if e.tryOpenQueueAfter(a, tenant, try) && e.divertInOrder(ctx, tenant, recs, try) == nil {
+	if e.tryOpenQueueAfter(s.queue, a, tenant, try) && e.divertInOrder(ctx, tenant, recs, try) == nil {
 		return deliver.Answer{Outcome: deliver.Taken}
 	}
 	if a.Outcome == deliver.Taken && e.isTenantSlow(recs, time.Since(start)) {
@@ -139,16 +139,28 @@ func (s queueSender) postOwnQueue(ctx context.Context, recs []queue.Record, try 
 }
 
 // tryOpenQueueAfter gives a tenant a queue if it may be the cause of a response, and reports whether
-// it has one for that reason.
-func (e *Endpoint) tryOpenQueueAfter(a deliver.Answer, tenant string, try deliver.Try) bool {
-	if !e.isTenantAtFault(a, try) || !e.side.hasRoomFor(tenant) {
+// it has one for that reason. source is the queue that has its records.
+func (e *Endpoint) tryOpenQueueAfter(source *queueRunner, a deliver.Answer, tenant string, try deliver.Try) bool {
+	if !e.isTenantAtFault(a, try) {
+		return false
+	}
+	if r := e.side.findTenantQueue(tenant); r != nil {
+		return r.isReady()
+	}
+
+	count := e.quota.tenantQueues.Load()
+	if count >= e.side.maxTenants {
+		return false
+	}
+	if count >= maxTenantQueues {
+		e.openInBackground(source, tenant, a.RetryAfter)
 		return false
 	}
 
 	// Tenants that fail together must not all pass the limit on suspects.
 	e.openingQueue.Lock()
 	defer e.openingQueue.Unlock()
-	if !e.isTenantAtFault(a, try) {
+	if !e.isTenantAtFault(a, try) || e.quota.tenantQueues.Load() >= maxTenantQueues {
 		return false
 	}
 
@@ -237,11 +249,6 @@ const (
 func hashTenantName(tenant string) string {
 	sum := sha256.Sum256([]byte(tenant))
 	return (tenantPrefix + base32.StdEncoding.EncodeToString(sum[:5]))[:tenantHashLength]
-}
-
-// hasRoomFor reports whether a tenant has a queue or may get one. It does not block.
-func (s *sideQueues) hasRoomFor(tenant string) bool {
-	return s.quota.tenantQueues.Load() < s.maxTenants || s.findTenantQueue(tenant) != nil
 }
 
 // listByTenant returns the queue of a tenant and its guest queues.
