@@ -72,13 +72,20 @@ func (c *receiverClient) postBatch(ctx context.Context, b batch, try Try) Answer
 		c.sideBudget.addCredit(sideCreditPerAccept)
 
 		wasLogged := c.health.recordAccept()
-		if wasLogged {
+		if wasLogged && c.showsRecovery(a, try) {
 			c.log.Info("the receiver accepts " + c.items + " again")
 		}
 	case Refused, TooLarge, Rejected, Divide, Kept:
 		c.load.rejected.Add(1)
 	}
 	return a
+}
+
+// showsRecovery reports whether an accepted request shows that a logged failure has ended. With
+// tenant lanes it may be of another tenant, or may only have moved to the queue of its tenant.
+func (c *receiverClient) showsRecovery(a Answer, try Try) bool {
+	wasSent := a.Size > 0
+	return !c.hasTenantLanes || (try.Before > 0 && wasSent)
 }
 
 // postProbe sends a single piece once. The caller must have entered the gate.
