@@ -38,6 +38,7 @@ var unservedComponents = []string{
 	"discovery.openstack", "discovery.ovhcloud", "discovery.puppetdb", "discovery.serverset", "discovery.uyuni",
 	"loki.source.journal", "mimir.alerts.kubernetes", "prometheus.exporter.kafka", "prometheus.exporter.snmp",
 	"loki.source.azure_event_hubs", "loki.source.kafka", "otelcol.receiver.kafka", "pyroscope.ebpf",
+	"otelcol.receiver.k8s_cluster", "otelcol.receiver.k8sobjects", "otelcol.receiver.kubeletstats",
 }
 
 // taggedExamples has the pages whose components are only in builds with a tag.

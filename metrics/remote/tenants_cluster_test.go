@@ -27,7 +27,8 @@ type tenantCluster struct {
 	view   *cell.Cell[owner.View]
 	rounds int
 
-	messages atomic.Int64
+	callDelay time.Duration // of each call to a peer; set before a node starts
+	messages  atomic.Int64
 
 	mu    sync.Mutex
 	nodes map[string]*Writer
@@ -81,6 +82,7 @@ func (c *tenantCluster) start(name string, disk *vfs.Mem) *rig {
 			}
 		},
 		Call: func(ctx context.Context, to string, request []byte) error {
+			time.Sleep(c.callDelay)
 			if w := c.find(to); w != nil {
 				return w.ReceiveBacklog(ctx, request)
 			}

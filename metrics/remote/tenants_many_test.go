@@ -2,7 +2,6 @@ package remote
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -51,12 +50,8 @@ func TestManyTenantQueuesAreHandedOverQuickly(t *testing.T) {
 		defer c.rcv.close()
 		tenants := c.store.throttle(130)
 
+		c.callDelay = 100 * time.Millisecond
 		a := c.start("a", vfs.NewMem())
-		call := a.cfg.Cluster.Call
-		a.cfg.Cluster.Call = func(ctx context.Context, to string, request []byte) error {
-			time.Sleep(100 * time.Millisecond)
-			return call(ctx, to, request)
-		}
 
 		for n := range 3 {
 			a.appendRound(n, 1, append(tenants, "healthy")...)
