@@ -67,8 +67,8 @@ func (e *endpoint) postForTenant(ctx context.Context, tenant string, recs []queu
 	if e.shouldTryOtherVersion(resp, r.Kind) {
 		if other, err := r.As(otherKind(r.Kind)); err == nil {
 			second := postMessage(ctx, e.Client(), message{Record: other, tenant: tenant}, try.Before)
-			switched := e.recordFallback(resp, second, other.Kind)
-			if switched {
+			isDecisive := e.recordFallback(resp, second, other.Kind)
+			if isDecisive {
 				r.Record = other
 				resp = second
 			}
@@ -165,10 +165,20 @@ func (e *endpoint) shouldTryOtherVersion(r response, kind uint8) bool {
 	return kind == wire.KindWrite2 && r.Status/100 == 2 && !r.confirmed
 }
 
-// recordFallback records the second response, to the request in the other version. If that request
-// was accepted, it switches the endpoint to that version and returns true.
+// recordFallback records the second response, to the request in the other version, and reports
+// whether it replaces the first. If the receiver supports that version, the endpoint switches to it.
 func (e *endpoint) recordFallback(first, second response, kind uint8) bool {
-	if second.Outcome() != deliver.Taken {
+	outcome := second.Outcome()
+
+	// A temporary error says nothing about the version, so the next attempt tries both again.
+	isTemporary := outcome == deliver.Failed || outcome == deliver.Barred
+	if isTemporary && first.Outcome() != deliver.Taken {
+		return true
+	}
+
+	// A receiver that rejects single samples has decoded the request.
+	rejectsSamples := first.Status == 415 && matchErrorPattern(strings.ToLower(second.Text)).receivers != ""
+	if outcome != deliver.Taken && !rejectsSamples {
 		if second.Status/100 == 4 {
 			e.version.fallbackRejected.Store(true)
 		}
