@@ -94,7 +94,7 @@ func parseLocations(paths, locations []string) (first string, m mergedConfig, er
 			name = fmt.Sprintf("--config #%d", i+1) // the text may contain a password
 			m.inline[name] = []byte(text)
 		default:
-			return "", m, fmt.Errorf("--config does not support the scheme %q; use a path, file:, env: or yaml:", prefix)
+			return "", m, fmt.Errorf("--config does not support the scheme %q; use PATH, file:PATH, env:VARIABLE or yaml:TEXT", prefix)
 		}
 		names = append(names, name)
 	}

@@ -52,7 +52,7 @@ func formatFailingTenants(f *status.FailingTenants, named int, shorten func(stri
 	}
 
 	verb := words.Verb(f.Count, "fails", "fail")
-	return fmt.Sprintf("%s %s; others are delivered: %s", words.Count(f.Count, "tenant"), verb, list)
+	return fmt.Sprintf("%s %s: %s; others are delivered", words.Count(f.Count, "tenant"), verb, list)
 }
 
 // newTenantProblem returns the problem of an endpoint for which HasFailingTenants is true.

@@ -34,7 +34,7 @@ func TestTenantsAreVisibleWhileOneHasAProblem(t *testing.T) {
 	e.FailingTenants = &status.FailingTenants{Count: 1, First: []status.TenantFailure{{Name: "shop", Err: "HTTP 500"}}}
 	visible, details = render(e)
 
-	checkInOrder(t, visible, "some tenants fail", "1 tenant fails; others are delivered", "HTTP 500",
+	checkInOrder(t, visible, "some tenants fail", "1 tenant fails", "HTTP 500", "others are delivered",
 		"Rejected or too old", row, "unknown", "not counted by tenant")
 	if strings.Contains(visible, "Rejected series") || strings.Contains(details, row) {
 		t.Error("the page shows rejected series, or the tenants twice")
