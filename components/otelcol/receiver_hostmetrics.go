@@ -15,7 +15,7 @@ var scraperNames = []string{
 }
 
 // describeHostMetrics returns the upstream configuration with a field for the scrapers. Upstream
-// decodes those by hand into internal types, which only a decoded configuration reveals.
+// decodes scrapers by hand into internal types, which only a decoded configuration reveals.
 func describeHostMetrics() reflect.Type {
 	enabled := values{}
 	for _, name := range scraperNames {

@@ -58,7 +58,7 @@ func (e *endpoint) newCompanion(shared *writer.Endpoint) writer.Protocol {
 			Splitter:   tenantSplitter{},
 		},
 		Probe:  c.probe,
-		Totals: func() deliver.Totals { return deliver.Totals{} }, // those of e include them
+		Totals: func() deliver.Totals { return deliver.Totals{} }, // the totals of e include the companion
 		Tenant: readTenant,
 		Run:    c.runCompanion,
 		Flush:  func() error { return c.commit(context.Background()) },
@@ -127,7 +127,7 @@ func (e *endpoint) addTenantMetadata() {
 	}
 }
 
-// listWithCompanions returns the endpoints, and those of their companions that are in use.
+// listWithCompanions returns the endpoints, and the companions that are in use.
 func (st *state) listWithCompanions() []*endpoint {
 	list := st.endpoints[:len(st.endpoints):len(st.endpoints)]
 	for _, e := range st.endpoints {

@@ -28,7 +28,7 @@ const (
 // has the block of the current tenant while its samples are encoded.
 type tenantBlocks struct {
 	byName  map[string]*tenantEntry
-	active  []*tenantEntry // those with an open block
+	active  []*tenantEntry // the entries with an open block
 	current string
 	spare   wire.Block // has the large buffers between batches
 

@@ -24,6 +24,17 @@ const (
 	companionPrefix = companionDir + "/"
 )
 
+// A companionState is the part of an Endpoint that only a companion uses.
+type companionState struct {
+	demand     demand
+	diversions diversions
+	opener     opener
+	bundler    bundler
+
+	failureStreak atomic.Int64 // consecutive failed requests of the shared queues
+	openingQueue  sync.Mutex   // serialises the decisions to give a tenant a queue; held during disk I/O
+}
+
 // A demand tracks whether a companion has to run.
 type demand struct {
 	once        sync.Once

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -50,14 +49,8 @@ type Endpoint struct {
 	route   route
 	inbox   inbox
 
-	companion  *Endpoint  // may be nil
-	demand     demand     // of a companion
-	diversions diversions // of a companion
-	opener     opener     // of a companion
-	bundler    bundler    // of a companion
-
-	failureStreak atomic.Int64 // consecutive failed requests of a companion's shared queues
-	openingQueue  sync.Mutex   // serialises its decisions to give a tenant a queue; held during disk I/O
+	companion *Endpoint // may be nil
+	companionState
 
 	stopping     atomic.Bool
 	handedOver   atomic.Int64 // items

@@ -129,7 +129,7 @@ func (s queueSender) postOwnQueue(ctx context.Context, recs []queue.Record, try 
 		return a
 	}
 
-	// A failure says nothing about the receiver as a whole.
+	// The failure of one tenant does not indicate an outage of the receiver.
 	s.queue.progress.recordActivity(a)
 	failed := s.queue.progress.recordResult(a)
 	if !failed {
