@@ -18,6 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/components"
 	"github.com/divvy-collector/divvy/docs"
 	"github.com/divvy-collector/divvy/internal/dev/reference"
+	"github.com/divvy-collector/divvy/internal/web/refpage"
 	"github.com/divvy-collector/divvy/internal/testkit/mmdb"
 	"github.com/divvy-collector/divvy/internal/try/sandbox"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -43,7 +44,7 @@ var stageExamplePattern = regexp.MustCompile("(?s)^[^\n]+\n\n" +
 
 func TestEveryStageHasAnExampleWithItsResult(t *testing.T) {
 	page, _ := docs.ReadPage("reference/loki.process")
-	texts := reference.ParsePage(page).BlockTexts
+	texts := refpage.Parse(page).BlockTexts
 
 	t.Chdir(t.TempDir())
 	writeCityDatabase(t)

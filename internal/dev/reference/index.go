@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/divvy-collector/divvy/internal/web/refpage"
 )
 
 const indexIntro = "# Reference\n\n" +
@@ -20,7 +22,7 @@ type Index struct {
 
 // Add lists a page, with the first sentence of its text.
 func (i *Index) Add(name, page string) {
-	row := fmt.Sprintf("| %s | %s |\n", formatPageLink(name), ParsePage(page).summarise())
+	row := fmt.Sprintf("| %s | %s |\n", formatPageLink(name), refpage.Parse(page).Summarise())
 
 	namespace, _, isComponent := strings.Cut(name, ".")
 	if !isComponent {

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/divvy-collector/divvy/internal/web/refpage"
 )
 
 const (
@@ -47,30 +49,30 @@ type noEffectEntry struct {
 // Add lists the arguments that a page marks. It returns an error for each description that mentions
 // the lack of an effect in another form, because the list would miss it.
 func (l *NoEffectList) Add(name, page string) error {
-	prose := ParsePage(page)
-	if reason, isInert := strings.CutPrefix(prose.summarise(), inertPrefix); isInert {
+	prose := refpage.Parse(page)
+	if reason, isInert := strings.CutPrefix(prose.Summarise(), inertPrefix); isInert {
 		l.inertRows += fmt.Sprintf("| %s | %s |\n", formatPageLink(name), reason)
 		return nil
 	}
 
 	var errs []error
 	var listed []string
-	for _, r := range prose.rows {
-		isInListedBlock := slices.ContainsFunc(listed, func(block string) bool { return strings.HasPrefix(r.path, block+" > ") })
-		whole := wholeMarker.FindStringSubmatch(r.meaning)
-		partial := partialMarker.FindStringSubmatch(r.meaning)
+	for _, r := range prose.Rows {
+		isInListedBlock := slices.ContainsFunc(listed, func(block string) bool { return strings.HasPrefix(r.Path, block+" > ") })
+		whole := wholeMarker.FindStringSubmatch(r.Meaning)
+		partial := partialMarker.FindStringSubmatch(r.Meaning)
 
 		switch {
 		case isInListedBlock:
 		case whole != nil:
-			l.addEntry(name, r.path, whole[1])
-			listed = append(listed, r.path)
+			l.addEntry(name, r.Path, whole[1])
+			listed = append(listed, r.Path)
 		case partial != nil:
 			for argument := range strings.SplitSeq(partial[1], ", ") {
-				l.addEntry(name, r.path+" > "+strings.Trim(argument, "`"), partial[2])
+				l.addEntry(name, r.Path+" > "+strings.Trim(argument, "`"), partial[2])
 			}
-		case anyMarker.MatchString(r.meaning):
-			errs = append(errs, fmt.Errorf(`describe %s of %s as "No effect: REASON.", or as "ignored" if that depends on other arguments`, r.path, name))
+		case anyMarker.MatchString(r.Meaning):
+			errs = append(errs, fmt.Errorf(`describe %s of %s as "No effect: REASON.", or as "ignored" if that depends on other arguments`, r.Path, name))
 		}
 	}
 	return errors.Join(errs...)

@@ -15,6 +15,8 @@ import (
 	"reflect"
 	"strings"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/web/refpage"
 )
 
 // A Page documents a component type, or arguments that several types share.
@@ -28,27 +30,19 @@ type Page struct {
 	Defaults map[string]string
 }
 
-const (
-	argumentsHeading = "## Arguments"
-	exportsHeading   = "## Exports"
-
-	tableHeaderPrefix     = "| name | type |"
-	sharedArgumentsPrefix = "It also accepts the arguments of"
-)
-
 // Update regenerates the page with the descriptions from old, and returns the names that lack a
 // description. Types in shared are shown as links to their own pages.
 func (p Page) Update(old string, shared map[reflect.Type]string) (text string, missing []string) {
-	w := pageWriter{shared: shared, old: ParsePage(old), defaults: p.Defaults}
+	w := pageWriter{shared: shared, old: refpage.Parse(old), defaults: p.Defaults}
 	if w.old.Intro == "" {
 		w.old.Intro = "# " + p.Name
 		w.missing = append(w.missing, "introduction")
 	}
 
 	w.WriteString(w.old.Intro + "\n")
-	w.writeSection(argumentsHeading, p.Arguments)
+	w.writeSection(refpage.ArgumentsHeading, p.Arguments)
 	if p.Exports != nil {
-		w.writeSection(exportsHeading, p.Exports)
+		w.writeSection(refpage.ExportsHeading, p.Exports)
 	}
 	return w.String(), w.missing
 }
@@ -56,7 +50,7 @@ func (p Page) Update(old string, shared map[reflect.Type]string) (text string, m
 type pageWriter struct {
 	strings.Builder
 	shared   map[reflect.Type]string
-	old      Prose
+	old      refpage.Page
 	defaults map[string]string
 	missing  []string
 }
@@ -81,7 +75,7 @@ func (w *pageWriter) writeSection(heading string, t reflect.Type) {
 func (w *pageWriter) writeBlock(heading, path string, byParent map[string][]Argument) {
 	list := byParent[path]
 	text := ""
-	if heading == argumentsHeading {
+	if heading == refpage.ArgumentsHeading {
 		text = w.old.BlockTexts[path]
 	}
 
@@ -95,7 +89,7 @@ func (w *pageWriter) writeBlock(heading, path string, byParent map[string][]Argu
 
 	for _, a := range list {
 		if a.Name == "" {
-			fmt.Fprintf(w, "\n%s %s.\n", sharedArgumentsPrefix, w.formatLink(a.Type))
+			fmt.Fprintf(w, "\n%s %s.\n", refpage.SharedArgumentsPrefix, w.formatLink(a.Type))
 		}
 	}
 
@@ -119,20 +113,20 @@ func (w *pageWriter) writeTable(heading string, list []Argument) {
 			hasHeader = true
 		}
 
-		meaning := w.old.findMeaning(heading, a.Path())
-		if meaning == "" {
+		old, _ := w.old.FindRow(heading, a.Path())
+		if old.Meaning == "" {
 			w.missing = append(w.missing, strings.ToLower(strings.Trim(heading, "# "))+": "+a.Path())
 		}
-		fmt.Fprintf(w, "| `%s` | %s | %s | %s |\n", a.Name, w.formatType(a), w.formatDefault(heading, a), meaning)
+		fmt.Fprintf(w, "| `%s` | %s | %s | %s |\n", a.Name, w.formatType(a), w.formatDefault(heading, a), old.Meaning)
 	}
 }
 
 func (w *pageWriter) writeTableHeader(heading string) {
-	if heading == exportsHeading {
-		w.WriteString("\n" + tableHeaderPrefix + " | meaning |\n|---|---|---|---|\n")
+	if heading == refpage.ExportsHeading {
+		w.WriteString("\n" + refpage.TableHeaderPrefix + " | meaning |\n|---|---|---|---|\n")
 		return
 	}
-	w.WriteString("\n" + tableHeaderPrefix + " default | meaning |\n|---|---|---|---|\n")
+	w.WriteString("\n" + refpage.TableHeaderPrefix + " default | meaning |\n|---|---|---|---|\n")
 }
 
 func (w *pageWriter) formatLink(t reflect.Type) string {
@@ -143,7 +137,7 @@ func (w *pageWriter) formatLink(t reflect.Type) string {
 // formatType returns the type column for a.
 func (w *pageWriter) formatType(a Argument) string {
 	if !a.Block {
-		return typeName(a.Type)
+		return refpage.TypeName(a.Type)
 	}
 	text := "block"
 	if a.Type.Kind() == reflect.Slice {
@@ -159,7 +153,7 @@ func (w *pageWriter) formatType(a Argument) string {
 func (w *pageWriter) formatDefault(heading string, a Argument) string {
 	innermost := Argument{Parent: a.Parent[strings.LastIndex(a.Parent, " ")+1:], Name: a.Name}
 	switch {
-	case heading == exportsHeading:
+	case heading == refpage.ExportsHeading:
 		return ""
 	case a.Required:
 		return "required"

@@ -1,4 +1,4 @@
-package reference
+package refpage
 
 import (
 	"cmp"
@@ -10,11 +10,11 @@ import (
 	"github.com/grafana/alloy/syntax"
 )
 
-// typeName returns the name of t in the configuration language.
-func typeName(t reflect.Type) string {
+// TypeName returns the name of t in the configuration language.
+func TypeName(t reflect.Type) string {
 	switch {
 	case t.Kind() == reflect.Pointer:
-		return typeName(t.Elem())
+		return TypeName(t.Elem())
 	case t == reflect.TypeFor[time.Duration]():
 		return "duration"
 	case t.Implements(reflect.TypeFor[syntax.Capsule]()):
@@ -28,9 +28,9 @@ func typeName(t reflect.Type) string {
 	case reflect.String:
 		return "string"
 	case reflect.Slice, reflect.Array:
-		return "list of " + pluralise(typeName(t.Elem()))
+		return "list of " + pluralise(TypeName(t.Elem()))
 	case reflect.Map:
-		return "map of " + pluralise(typeName(t.Elem()))
+		return "map of " + pluralise(TypeName(t.Elem()))
 	case reflect.Struct:
 		return "object"
 	case reflect.Interface:
