@@ -113,7 +113,7 @@ func (s *stage) deferForAddress(n *node, ds diag.Diagnostics) bool {
 		switch {
 		case lacksScheme(d.Message):
 			d.Message += schemeHint
-		case !n.HasUnsetAddress() || isTypeError(d) || !n.Blame(&d):
+		case !n.HasUnsetAddress() || graph.IsTypeError(d) || !n.Blame(&d):
 			return false
 		}
 		found = append(found, d)

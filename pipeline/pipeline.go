@@ -47,6 +47,10 @@ type Config struct {
 	Path        string // directory of the configuration, for module_path
 	ClusterName string // label of divvy_config_hash
 
+	// Overlay replaces the content of imported files in Check, for example with the unsaved text
+	// of an editor. Its keys are the absolute forms of the names in diagnostics.
+	Overlay map[string][]byte
+
 	// ShutdownDeadline bounds how long Run waits for components to stop.
 	// 0: 10 minutes.
 	ShutdownDeadline time.Duration

@@ -39,6 +39,7 @@ type stage struct {
 
 	warnings diag.Diagnostics    // dry run only
 	export   func(Evaluated) any // dry run only: see Evaluate
+	overlay  map[string][]byte   // dry run only: see Config
 
 	rootSources map[string][]byte // the files of the configuration itself
 	rootPath    string            // module_path of the configuration itself

@@ -74,7 +74,7 @@ func (s *stage) checkExportTypes(n *node) diag.Diagnostics {
 	}
 
 	ds := graph.Attempt(n.Block, n.Kind.Arguments(), vars)
-	return slices.DeleteFunc(ds, func(d diag.Diagnostic) bool { return !isTypeError(d) })
+	return slices.DeleteFunc(ds, func(d diag.Diagnostic) bool { return !graph.IsTypeError(d) })
 }
 
 // warnIfFileMissing warns, in a dry run, if a file that n reads does not exist on this machine.

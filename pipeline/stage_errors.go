@@ -46,7 +46,7 @@ func (s *stage) reportOrWait(n *node, ds diag.Diagnostics) {
 // mayAwaitExport reports whether a later export may fix d, an error of n. For an error of the whole
 // block that takes a reference to a value.
 func mayAwaitExport(n *node, d diag.Diagnostic) bool {
-	if isTypeError(d) || !n.Depends(d) {
+	if graph.IsTypeError(d) || !n.Depends(d) {
 		return false
 	}
 
@@ -89,9 +89,4 @@ func (s *stage) addWarning(d diag.Diagnostic) {
 func rejectsAnyString(d diag.Diagnostic) bool {
 	_, expected, _ := strings.Cut(d.Message, "should be ")
 	return expected != "" && !strings.HasPrefix(expected, "a number") && !strings.HasPrefix(expected, "true or false")
-}
-
-// isTypeError reports whether d is a type error, which later exports cannot fix.
-func isTypeError(d diag.Diagnostic) bool {
-	return strings.Contains(d.Message, "should be ") || strings.Contains(d.Message, "is a secret")
 }

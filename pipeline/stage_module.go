@@ -3,6 +3,7 @@ package pipeline
 import (
 	"cmp"
 	"maps"
+	"path/filepath"
 
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
@@ -68,6 +69,7 @@ func (s *stage) stageImport(n *node, args any) {
 	if !ok {
 		return
 	}
+	s.applyOverlay(content)
 	maps.Copy(s.allSources, content.files)
 
 	body, ds := graph.Parse(sortedNames(content.files), content.files)
@@ -79,6 +81,16 @@ func (s *stage) stageImport(n *node, args any) {
 	plan, ds := s.lang.Library(body)
 	s.reportErrors(ds)
 	s.stageLibrary(n, &frame{plan: plan, id: n.id, path: cmp.Or(content.path, n.frame.path)}, content)
+}
+
+// applyOverlay replaces the files of content that the overlay has.
+func (s *stage) applyOverlay(content importContent) {
+	for name := range content.files {
+		path, _ := filepath.Abs(name)
+		if text, ok := s.overlay[path]; ok {
+			content.files[name] = text
+		}
+	}
 }
 
 // loadImport returns the content that n imports, or false if it is not available. Each load reads

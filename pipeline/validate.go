@@ -24,6 +24,7 @@ func checkSources(cfg Config, sources map[string][]byte, export func(Evaluated) 
 	s := New(cfg).newStage(sources)
 	s.dryRun = true
 	s.export = export
+	s.overlay = cfg.Overlay
 
 	s.stageRoot()
 	if len(s.ds) > 0 {

@@ -24,7 +24,8 @@ import (
 type schema struct {
 	attrs    map[string]schemaEntry
 	blocks   map[string]schemaEntry
-	hasLabel bool // the block requires a label
+	hasLabel bool     // the block requires a label
+	order    []string // the names of attrs and blocks, in the order of the struct
 
 	requiredAttrs, requiredBlocks []string // sorted
 }
@@ -91,6 +92,7 @@ func (s *schema) addFields(t reflect.Type) {
 		case "attr":
 			e.typ = f.Type
 			s.attrs[name] = e
+			s.order = append(s.order, name)
 		case "block":
 			s.addBlock(name, e)
 		case "enum":
@@ -110,6 +112,7 @@ func (s *schema) addBlock(name string, e schemaEntry) {
 		e.typ = derefType(e.typ.Elem())
 	}
 	s.blocks[name] = e
+	s.order = append(s.order, name)
 }
 
 // addEnum adds the blocks of an enumeration: a slice of structs of which each
@@ -123,14 +126,15 @@ func (s *schema) addEnum(name string, e schemaEntry) {
 		return
 	}
 
-	for block, b := range inner.blocks {
-		s.blocks[name+"."+block] = schemaEntry{typ: b.typ, optional: true, repeatable: true}
+	for _, block := range inner.order {
+		s.blocks[name+"."+block] = schemaEntry{typ: inner.blocks[block].typ, optional: true, repeatable: true}
+		s.order = append(s.order, name+"."+block)
 	}
 }
 
 // names returns the names of all arguments and blocks.
 func (s schema) names() []string {
-	return append(slices.Collect(maps.Keys(s.attrs)), slices.Collect(maps.Keys(s.blocks))...)
+	return slices.Clone(s.order)
 }
 
 // derefType removes all pointer indirections from t.
