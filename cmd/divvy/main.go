@@ -91,6 +91,7 @@ func newRoot(con console) *cobra.Command {
 		newTryCommand(con),
 		newSnippetCommand(con),
 		newFormatCommand(con),
+		newLSPCommand(con),
 		newConvertCommand(con),
 		newFleetCommand(con),
 		newDocCommand(con),

@@ -48,12 +48,18 @@ func newValidateCommand(con console) *cobra.Command {
 
 // addLanguageFlags adds the flags of divvy run that determine which configurations are valid.
 func addLanguageFlags(cmd *cobra.Command, cfg *Config) {
-	all := pflag.NewFlagSet("", pflag.ContinueOnError)
-	cfg.RegisterFlags(all)
-	for _, name := range []string{
+	addRunFlags(cmd, cfg,
 		"stability.level", "config.format", "config.bypass-conversion-errors", "config.extra-args",
 		"feature.community-components.enabled",
-	} {
+	)
+}
+
+// addRunFlags adds the flags of divvy run with these names.
+func addRunFlags(cmd *cobra.Command, cfg *Config, names ...string) {
+	all := pflag.NewFlagSet("", pflag.ContinueOnError)
+	cfg.RegisterFlags(all)
+
+	for _, name := range names {
 		cmd.Flags().AddFlag(all.Lookup(name))
 	}
 }

@@ -18,7 +18,7 @@ type subject struct {
 const (
 	shared  = "base runtime telemetry clients "
 	engines = "deliver fleet discovery metrics logs profiles otel exporters rules "
-	product = shared + engines + "pipeline components convert remotecfg web try "
+	product = shared + engines + "pipeline components convert remotecfg web try editor "
 )
 
 // A subject imports only earlier ones, so there is no cycle.
@@ -45,6 +45,7 @@ var subjects = []subject{
 	{"remotecfg", "", shared},
 	{"web", "docs", shared + "fleet pipeline"},
 	{"try", "", shared + engines + "pipeline components web"},
+	{"editor", "", shared + "pipeline web"},
 
 	{"testkit", "internal/dev", product},
 	{"cmd", "bench deploy e2e examples", product + "testkit"},
@@ -55,6 +56,7 @@ var (
 	pure = []string{
 		"deliver/turn", "fleet/balance", "fleet/handover", "fleet/owner", "fleet/simulate",
 		"internal/deliver/order", "internal/fleet/ownership", "internal/runtime/decodesize", "internal/web/manual",
+		"internal/editor/help", "internal/editor/outline", "internal/web/refpage",
 		"internal/metrics/aggregate/cluster", "internal/metrics/aggregate/shard", "internal/metrics/aggregate/wire",
 		"metrics/exposition", "metrics/scrape/inflate", "profiles/scrape/wire",
 	}

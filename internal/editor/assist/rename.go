@@ -1,0 +1,86 @@
+package assist
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/grafana/alloy/syntax/scanner"
+
+	"github.com/divvy-collector/divvy/internal/editor/outline"
+)
+
+// FindLabel returns the span of the label that a rename at an offset of an open file would change.
+func (w Workspace) FindLabel(f *outline.File, offset int) (outline.Span, bool) {
+	m, ok := w.newResolver().findMention(f, offset)
+	return m.Span, ok
+}
+
+// Rename returns the edits that change the label at an offset of an open file, and warnings about
+// the effects on a running collector.
+func (w Workspace) Rename(f *outline.File, offset int, label string) (edits []Edit, warnings []string, err error) {
+	r := w.newResolver()
+	start, ok := r.findMention(f, offset)
+	if !ok {
+		return nil, nil, errors.New("only the label of a block can be renamed; put the cursor on one, or on a reference")
+	}
+	if label == start.target.Label.Text {
+		return nil, nil, nil
+	}
+
+	mentions := r.searchMentions(start, w.roots)
+	if err := r.checkLabel(label, start.target, mentions); err != nil {
+		return nil, nil, err
+	}
+
+	for _, m := range mentions {
+		edits = append(edits, Edit{m.location(), label})
+	}
+	return edits, r.listEffects(mentions), nil
+}
+
+// checkLabel returns an error if a block cannot get a label, or if its mentions would then refer to
+// another block.
+func (r *resolver) checkLabel(label string, block *outline.Statement, mentions []mention) error {
+	if !scanner.IsValidIdentifier(label) {
+		return fmt.Errorf("label %q is not valid; use letters, digits and underscores, and do not start with a digit", label)
+	}
+
+	isDefinition := isDeclare(block) || isImport(block)
+	isBuiltIn := func(name string) bool { return name == label || strings.HasPrefix(name, label+".") }
+	if isDefinition && slices.ContainsFunc(r.lang.names, isBuiltIn) {
+		return fmt.Errorf("the label %q would hide a built-in block; choose another", label)
+	}
+
+	for _, m := range mentions {
+		if other := r.findModule(m.statement).findConflict(block, label); other != nil {
+			line := other.File.ToPosition(other.Start).Line + 1
+			return fmt.Errorf("%s %q exists at %s:%d; choose another label",
+				other.Name.Text, label, filepath.Base(other.File.Name), line)
+		}
+	}
+	return nil
+}
+
+// findConflict returns a block that m can refer to, and whose name block would have with that
+// label. It returns nil if m can use block only through an import or an instance.
+func (m *module) findConflict(block *outline.Statement, label string) *outline.Statement {
+	if !isDeclare(block) && !isImport(block) {
+		if m.findByID(block.ID()) != block {
+			return nil
+		}
+		return m.findByID(block.Name.Text + "." + label)
+	}
+
+	// Declare and import blocks share their labels.
+	findByLabel := func(label string) *outline.Statement {
+		return cmp.Or(m.findDefinition(label), m.findDefinition(label+".type"))
+	}
+	if findByLabel(block.Label.Text) != block {
+		return nil
+	}
+	return findByLabel(label)
+}

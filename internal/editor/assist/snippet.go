@@ -1,0 +1,118 @@
+package assist
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+
+	"github.com/divvy-collector/divvy/internal/web/refpage"
+	"github.com/divvy-collector/divvy/pipeline/graph"
+)
+
+// A snippet builds the text of a completion in two forms: with the tab stops of the Language Server
+// Protocol, and plain for the editors that lack them.
+type snippet struct {
+	withStops, plain strings.Builder
+	stops            int
+}
+
+var escapeSnippet = strings.NewReplacer(`\`, `\\`, `$`, `\$`, `}`, `\}`)
+
+// write adds fixed text. A brace needs no escape outside a tab stop.
+func (s *snippet) write(text string) {
+	s.withStops.WriteString(strings.ReplaceAll(escapeSnippet.Replace(text), `\}`, "}"))
+	s.plain.WriteString(text)
+}
+
+// writeStop adds a tab stop with its initial text, between two fixed texts.
+func (s *snippet) writeStop(before, initial, after string) {
+	s.write(before)
+
+	s.stops++
+	if initial == "" {
+		fmt.Fprintf(&s.withStops, "$%d", s.stops)
+	} else {
+		fmt.Fprintf(&s.withStops, "${%d:%s}", s.stops, escapeSnippet.Replace(initial))
+	}
+	s.plain.WriteString(initial)
+
+	s.write(after)
+}
+
+// writeBlock adds a block with the required ones of its fields. An empty label stands for none.
+func (s *snippet) writeBlock(name, label string, fields []graph.Field, indent string) {
+	s.write(name)
+	if label != "" {
+		s.writeStop(` "`, label, `"`)
+	}
+
+	var required []graph.Field
+	width := 0
+	for _, f := range fields {
+		if f.IsRequired {
+			required = append(required, f)
+		}
+		if f.IsRequired && !f.IsBlock {
+			width = max(width, len(f.Name))
+		}
+	}
+
+	s.write(" {\n")
+	inner := indent + "\t"
+	for _, f := range required {
+		if !f.IsBlock {
+			s.write(fmt.Sprintf("%s%-*s = ", inner, width, f.Name))
+			s.writeValue(f.Type, "")
+			s.write("\n")
+		}
+	}
+	for _, f := range required {
+		if f.IsBlock {
+			s.write(inner)
+			s.writeNestedBlock(f, inner)
+			s.write("\n")
+		}
+	}
+
+	if len(required) == 0 {
+		s.writeStop(inner, "", "\n")
+	}
+	s.write(indent + "}")
+}
+
+func (s *snippet) writeNestedBlock(f graph.Field, indent string) {
+	label := ""
+	if f.HasLabel {
+		label = defaultLabel
+	}
+	s.writeBlock(f.Name, label, graph.ListFields(f.Type), indent)
+}
+
+// writeValue adds the default of an argument, or else an empty value of its type.
+func (s *snippet) writeValue(t reflect.Type, defaultValue string) {
+	typeName := refpage.TypeName(t)
+	isText := strings.HasPrefix(typeName, "string") || typeName == "duration" || typeName == "secret"
+
+	switch {
+	case isText && strings.HasPrefix(defaultValue, `"`) && strings.HasSuffix(defaultValue, `"`):
+		s.writeStop(`"`, defaultValue[1:len(defaultValue)-1], `"`)
+	case isText:
+		s.writeStop(`"`, "", `"`)
+	case typeName == "boolean" && defaultValue == "true":
+		s.writeStop("", "false", "")
+	case typeName == "boolean":
+		s.writeStop("", "true", "")
+	case typeName == "number" && defaultValue != "":
+		s.writeStop("", defaultValue, "")
+	case typeName == "number":
+		s.writeStop("", "0", "")
+	case typeName == "list of targets": // usually a reference, which needs no brackets
+		s.writeStop("", "[]", "")
+	case strings.HasPrefix(typeName, "list"):
+		s.writeStop("[", "", "]")
+	case strings.HasPrefix(typeName, "map"), typeName == "object":
+		s.writeStop("{", "", "}")
+	default:
+		s.writeStop("", "null", "")
+	}
+}
