@@ -43,7 +43,8 @@ const (
 	sinkAddress       = "192.0.2.3" // accepts and records all requests
 )
 
-const zooKeeperPort = 2181
+// zooKeeperGreeting starts the first request of ZooKeeper's client: its length and its version.
+var zooKeeperGreeting = []byte{0, 0, 0, 44, 0, 0, 0, 0}
 
 // A fakeServer replaces all servers in a sandbox. It serves DNS, the APIs of Kubernetes and Docker,
 // and on its TCP ports HTTP and gRPC with or without TLS. Other protocols fail.
@@ -250,7 +251,7 @@ func (s *fakeServer) serveConn(conn net.Conn, listener httpListener) {
 			return
 		case <-listener.ctx.Done():
 		}
-	case conn.LocalAddr().(*net.TCPAddr).Port == zooKeeperPort:
+	case bytes.HasPrefix(first, zooKeeperGreeting):
 		// Its client would take "-ERR" for a length, and allocate 760 MB at each attempt.
 	case len(first) > 0:
 		fmt.Fprintf(conn, "-ERR %s\r\n", bytes.Join(bytes.Fields(first), []byte(" ")))
