@@ -8,7 +8,7 @@ import (
 
 // outsideComponents lists the packages whose goroutines belong to the process, or to tools.
 var outsideComponents = []string{
-	"bench/", "cmd/", "deploy/", "e2e/", "fleet/balance/", "fleet/lookup/", "fleet/member/", "fleet/report/",
+	"bench/", "cmd/", "deploy/", "e2e/", "fleet/balance/", "fleet/lookup/", "fleet/member/", "fleet/report/", "internal/editor/lsp",
 	"internal/fleet/aside", "internal/fleet/scale", "internal/dev/ci/", "internal/testkit/kubefake", "internal/testkit/kubeletfake", "internal/runtime/supervise", "internal/testkit/testbed/", "pipeline", "remotecfg", "web/",
 }
 
