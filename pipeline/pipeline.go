@@ -47,9 +47,9 @@ type Config struct {
 	Path        string // directory of the configuration, for module_path
 	ClusterName string // label of divvy_config_hash
 
-	// Overlay replaces the content of imported files in Check, for example with the unsaved text
-	// of an editor. Its keys are the absolute forms of the names in diagnostics.
-	Overlay map[string][]byte
+	// Overlay returns the content that Check uses for an imported file, for example the unsaved
+	// text of an editor. The name is that in diagnostics. It may be nil.
+	Overlay func(name string, content []byte) []byte
 
 	// ShutdownDeadline bounds how long Run waits for components to stop.
 	// 0: 10 minutes.

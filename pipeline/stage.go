@@ -37,9 +37,9 @@ type stage struct {
 	ds         diag.Diagnostics
 	reported   graph.Places // start positions of ds
 
-	warnings diag.Diagnostics    // dry run only
-	export   func(Evaluated) any // dry run only: see Evaluate
-	overlay  map[string][]byte   // dry run only: see Config
+	warnings diag.Diagnostics            // dry run only
+	export   func(Evaluated) any         // dry run only: see Evaluate
+	overlay  func(string, []byte) []byte // dry run only: see Config
 
 	rootSources map[string][]byte // the files of the configuration itself
 	rootPath    string            // module_path of the configuration itself

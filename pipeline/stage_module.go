@@ -3,7 +3,6 @@ package pipeline
 import (
 	"cmp"
 	"maps"
-	"path/filepath"
 
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
@@ -69,7 +68,12 @@ func (s *stage) stageImport(n *node, args any) {
 	if !ok {
 		return
 	}
-	s.applyOverlay(content)
+
+	if s.overlay != nil {
+		for name, text := range content.files {
+			content.files[name] = s.overlay(name, text)
+		}
+	}
 	maps.Copy(s.allSources, content.files)
 
 	body, ds := graph.Parse(sortedNames(content.files), content.files)
@@ -81,16 +85,6 @@ func (s *stage) stageImport(n *node, args any) {
 	plan, ds := s.lang.Library(body)
 	s.reportErrors(ds)
 	s.stageLibrary(n, &frame{plan: plan, id: n.id, path: cmp.Or(content.path, n.frame.path)}, content)
-}
-
-// applyOverlay replaces the files of content that the overlay has.
-func (s *stage) applyOverlay(content importContent) {
-	for name := range content.files {
-		path, _ := filepath.Abs(name)
-		if text, ok := s.overlay[path]; ok {
-			content.files[name] = text
-		}
-	}
 }
 
 // loadImport returns the content that n imports, or false if it is not available. Each load reads

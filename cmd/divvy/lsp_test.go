@@ -24,7 +24,8 @@ const cursorMark = "‸"
 //	file NAME           write the input to the disk
 //	open NAME           open the input, or else the file on the disk; it may contain the cursor
 //	at NAME TEXT        put the cursor into the first occurrence of a text
-//	close NAME, cat NAME, setenv NAME VALUE
+//	close NAME, link NAME TARGET, setenv NAME VALUE
+//	flags FLAG..., plain               set the flags of the server; turn snippets off
 //	diagnostics, hover, definition, references, symbols
 //	complete [PREFIX]   list the items whose labels have that prefix
 //	accept LABEL, fix TITLE, rename LABEL, format      request edits, and apply them
@@ -51,8 +52,10 @@ func (e *testEditor) runCommand(c script.Command) string {
 		e.moveCursor(c.Words[1], strings.Join(c.Words[2:], " "))
 	case "close":
 		delete(e.buffers, argument)
-	case "cat":
-		return e.read(argument)
+	case "link":
+		if err := os.Symlink(c.Words[2], c.Words[1]); err != nil {
+			e.t.Fatal(err)
+		}
 	case "setenv":
 		e.t.Setenv(c.Words[1], c.Words[2])
 	case "flags":

@@ -69,7 +69,7 @@ func (w Workspace) Complete(f *outline.File, offset int) Completion {
 	}
 
 	if hasModule(block) {
-		c.Items = r.listTypeItems(r.loadModule(block))
+		c.Items = r.listTypeItems(block)
 	} else {
 		c.Items = r.listFieldItems(block, current)
 	}
@@ -84,17 +84,17 @@ func (w Workspace) Complete(f *outline.File, offset int) Completion {
 	return c
 }
 
-// listTypeItems returns the blocks that a module may contain, the declared types first.
-func (r *resolver) listTypeItems(m *module) []Item {
+// listTypeItems returns the types that the module in a block may contain, the declared ones first.
+func (r *resolver) listTypeItems(block *outline.Statement) []Item {
+	m := r.loadModule(block)
+
 	var items []Item
 	declares := r.listDeclares(m)
 	for _, name := range slices.Sorted(maps.Keys(declares)) {
-		var s snippet
-		s.writeBlock(name, m.findFreeLabel(name), listDeclared(declares[name], "argument"), "")
-
-		item := Item{Label: name, Kind: ComponentItem, Detail: "declared type", Help: describeDeclare(declares[name])}
-		item.setText(&s)
-		items = append(items, item)
+		isRecursive := declares[name].File == block.File && declares[name].Touches(block.Start)
+		if block.Parent == nil || !isRecursive {
+			items = append(items, newDeclaredItem(m, name, declares[name]))
+		}
 	}
 
 	for _, name := range r.lang.names {
@@ -104,6 +104,22 @@ func (r *resolver) listTypeItems(m *module) []Item {
 		}
 	}
 	return items
+}
+
+func newDeclaredItem(m *module, name string, declare *outline.Statement) Item {
+	var body []skeleton
+	for _, f := range listDeclared(declare, "argument") {
+		if f.IsRequired {
+			body = append(body, skeleton{Field: f})
+		}
+	}
+
+	var s snippet
+	s.writeBlock(name, m.findFreeLabel(name), body, "")
+
+	item := Item{Label: name, Kind: ComponentItem, Detail: "declared type", Help: describeDeclare(declare)}
+	item.setText(&s)
+	return item
 }
 
 func (r *resolver) newTypeItem(m *module, t blockType) Item {
@@ -122,7 +138,7 @@ func (r *resolver) newTypeItem(m *module, t blockType) Item {
 	}
 
 	var s snippet
-	s.writeBlock(t.Name, label, graph.ListFields(t.Arguments()), "")
+	s.writeBlock(t.Name, label, r.lang.listSkeletons(t.Arguments(), t.Name, nil), "")
 	item.setText(&s)
 	return item
 }
@@ -186,7 +202,8 @@ func (r *resolver) newFieldItem(block *outline.Statement, f graph.Field) Item {
 	var s snippet
 	if f.IsBlock {
 		item.Kind = BlockItem
-		s.writeNestedBlock(f, "")
+		owner, path := findPath(block, f.Name)
+		s.writeNestedBlock(r.lang.newSkeleton(f, owner, path), "")
 	} else {
 		s.write(f.Name + " = ")
 		s.writeValue(f.Type, entry.Default)

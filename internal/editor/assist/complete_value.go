@@ -51,7 +51,7 @@ func (r *resolver) completeValue(argument *outline.Statement, offset int) Comple
 	c.Items = v.listAllowedValues()
 	if operand.Kind != token.STRING {
 		hasArguments := strings.HasPrefix(argument.File.Text[operand.End:], "(")
-		c.Items = slices.Concat(c.Items, v.listReferences(), v.listVariables(), v.listFunctions(hasArguments))
+		c.Items = slices.Concat(c.Items, v.listReferences(operand.Span), v.listVariables(), v.listFunctions(hasArguments))
 	}
 	return c
 }
@@ -77,7 +77,7 @@ func (v *valueCompleter) listAllowedValues() []Item {
 	case "boolean":
 		literals = []string{"true", "false"}
 	case "string":
-		for _, value := range entry.ListValues() {
+		for _, value := range entry.ListValues(v.listBlockNames()) {
 			literals = append(literals, strconv.Quote(value))
 		}
 	}
@@ -93,10 +93,30 @@ func (v *valueCompleter) listAllowedValues() []Item {
 	return items
 }
 
-// listReferences returns the exports that fit, and that would not form a cycle.
-func (v *valueCompleter) listReferences() []Item {
+// listBlockNames returns the names of the blocks that may stand beside the argument.
+func (v *valueCompleter) listBlockNames() []string {
+	var names []string
+	for _, f := range v.listFields(v.argument.Parent) {
+		if f.IsBlock {
+			names = append(names, f.Name)
+		}
+	}
+	return names
+}
+
+// listReferences returns the exports that fit, and that would not form a cycle. operand is the text
+// that they replace.
+func (v *valueCompleter) listReferences(operand outline.Span) []Item {
 	blocks := v.findModule(v.argument).listVisible()
 	dependants := v.findDependants(blocks)
+
+	// A list needs each receiver only once.
+	isListed := map[string]bool{}
+	if len(v.brackets) == 1 && v.brackets[0].Role == outline.List {
+		for _, reference := range v.argument.References {
+			isListed[reference.Text] = isListed[reference.Text] || reference.Span != operand
+		}
+	}
 
 	var items []Item
 	for _, block := range blocks {
@@ -105,7 +125,9 @@ func (v *valueCompleter) listReferences() []Item {
 		}
 
 		for _, export := range v.listExports(block) {
-			if f := v.findExportForm(block, export); f != noForm {
+			f := v.findExportForm(block, export)
+			isRepeated := f == plainForm && isListed[block.ID()+"."+export.Name]
+			if f != noForm && !isRepeated {
 				items = append(items, v.newReferenceItem(block, export, f))
 			}
 		}

@@ -47,9 +47,11 @@ func (w Workspace) Diagnose() map[string][]Diagnostic {
 func (r *resolver) diagnose(files []*outline.File) []Diagnostic {
 	cfg := r.lang.config
 	cfg.Path = filepath.Dir(files[0].Name)
-	cfg.Overlay = map[string][]byte{}
-	for name, f := range r.files.open {
-		cfg.Overlay[name] = []byte(f.Text)
+	cfg.Overlay = func(name string, content []byte) []byte {
+		if f := r.files.readImported(name); f != nil {
+			return []byte(f.Text)
+		}
+		return content
 	}
 
 	sources := map[string][]byte{}
@@ -58,11 +60,11 @@ func (r *resolver) diagnose(files []*outline.File) []Diagnostic {
 	}
 
 	problems := check(cfg, sources)
-	hideEnvironment(problems, cfg, sources)
+	hideValues(problems, cfg, sources)
 
 	list := make([]Diagnostic, len(problems.Diagnostics))
 	for i, d := range problems.Diagnostics {
-		list[i] = r.locateDiagnostic(d, problems.Sources, files)
+		list[i] = r.locateDiagnostic(d, files)
 	}
 	return list
 }
@@ -77,24 +79,28 @@ func check(cfg pipeline.Config, sources map[string][]byte) *pipeline.Problems {
 }
 
 // locateDiagnostic converts a diagnostic of a configuration that consists of files.
-func (r *resolver) locateDiagnostic(d diag.Diagnostic, sources map[string][]byte, files []*outline.File) Diagnostic {
+func (r *resolver) locateDiagnostic(d diag.Diagnostic, files []*outline.File) Diagnostic {
 	converted := Diagnostic{Message: d.Message, IsWarning: d.Severity == diag.SeverityLevelWarn}
 
 	name := d.StartPos.Filename
-	f := r.files.open[name]
-	if path, err := filepath.Abs(name); f == nil && err == nil {
-		f = r.files.readFile(path)
+	var f *outline.File
+	if i := slices.IndexFunc(files, func(f *outline.File) bool { return f.Name == name }); i >= 0 {
+		f = files[i]
+	} else {
+		f = r.files.readImported(name)
 	}
-	if f == nil {
+
+	switch {
+	case f == nil:
 		converted.Location = findImport(files, name)
 		converted.Message = d.Error()
 		return converted
+	case r.files.open[f.Name] == nil && filepath.Ext(f.Name) != extension: // it may hold a password
+		converted.Message = "this imported file is not a valid module; divvy validate shows why"
 	}
 
-	// The check may have read a byte-order mark that f lacks.
-	shift := len(sources[name]) - len(f.Text)
-	start := min(max(0, d.StartPos.Offset-shift), len(f.Text))
-	last := min(max(start, d.EndPos.Offset-shift), len(f.Text))
+	start := min(d.StartPos.Offset, len(f.Text))
+	last := min(max(start, d.EndPos.Offset), len(f.Text))
 
 	// The parser's end is inclusive, and may be any byte of the last character.
 	end := min(last+1, len(f.Text))

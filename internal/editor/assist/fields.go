@@ -79,11 +79,16 @@ func (r *resolver) describeField(block *outline.Statement, name string) help.Ent
 		return describeArgumentBlock(findLabelled(declare, "argument", name))
 	}
 
+	return r.lang.help.DescribeArgument(findPath(block, name))
+}
+
+// findPath returns the type of the top-level block around a field of a block, and the field's path in it.
+func findPath(block *outline.Statement, name string) (string, []string) {
 	path := []string{name}
 	for owner := findOwner(block); block != owner; block = block.Parent {
 		path = slices.Insert(path, 0, block.Name.Text)
 	}
-	return r.lang.help.DescribeArgument(block.Name.Text, path)
+	return block.Name.Text, path
 }
 
 // describeArgumentBlock returns the comment of an argument block, as it is written. The default is
@@ -92,7 +97,12 @@ func describeArgumentBlock(b *outline.Statement) help.Entry {
 	if b == nil {
 		return help.Entry{}
 	}
-	return help.Entry{Meaning: escapeMarkdown(strings.Trim(b.Find("comment").Value(), "\"`"))}
+
+	text := escapeMarkdown(strings.Trim(b.Find("comment").Value(), "\"`"))
+	if b.Find("optional").Value() == "true" {
+		text = joinParagraphs(text, "It is optional.")
+	}
+	return help.Entry{Meaning: text}
 }
 
 // escapeMarkdown returns Markdown that is displayed as text.

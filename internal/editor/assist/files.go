@@ -2,6 +2,7 @@ package assist
 
 import (
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,6 +21,35 @@ const extension = ".alloy"
 type fileCache struct {
 	open map[string]*outline.File
 	disk map[string]*outline.File // nil for a file that cannot be read
+
+	imported map[string]*outline.File // by the path without symbolic links
+}
+
+func newFileCache(open map[string]*outline.File) fileCache {
+	c := fileCache{open: open, disk: map[string]*outline.File{}, imported: map[string]*outline.File{}}
+	for _, name := range slices.Sorted(maps.Keys(open)) {
+		c.imported[resolvePath(name)] = open[name]
+	}
+	return c
+}
+
+// resolvePath returns an absolute path, without symbolic links if the file exists.
+func resolvePath(name string) string {
+	path, _ := filepath.Abs(name)
+	if resolved, err := filepath.EvalSymlinks(path); err == nil {
+		return resolved
+	}
+	return path
+}
+
+// readImported is like readFile, but returns the same file for all paths that lead to it.
+func (c fileCache) readImported(name string) *outline.File {
+	key := resolvePath(name)
+	if c.imported[key] == nil {
+		path, _ := filepath.Abs(name)
+		c.imported[key] = c.readFile(path)
+	}
+	return c.imported[key]
 }
 
 // readFile returns an open file, or else that on the disk, or nil.
@@ -90,10 +120,15 @@ func (c fileCache) readImport(block *outline.Statement) []*outline.File {
 		path = filepath.Join(dir, name)
 	}
 
-	if f := c.readFile(path); f != nil {
+	if f := c.readImported(path); f != nil {
 		return []*outline.File{f}
 	}
-	return c.readFolder(path)
+
+	files := c.readFolder(path)
+	for i, f := range files {
+		files[i] = c.readImported(f.Name)
+	}
+	return files
 }
 
 // evaluate returns the value of an expression.

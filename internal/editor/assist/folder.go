@@ -10,9 +10,7 @@ import (
 type folder struct {
 	files []*outline.File
 
-	// isOne is true if the files are one configuration: they refer to each other, and not fewer of
-	// their names are shared in this way than are defined twice.
-	isOne bool
+	isOne bool // the files are one configuration
 }
 
 // loadFolder returns the folder of a file, and creates the top-level module of each of its files.
@@ -43,6 +41,9 @@ func (r *resolver) loadFolder(f *outline.File) *folder {
 
 // joinFiles lets the files of d see each other's names, unless they are separate configurations.
 // Unrelated files without a conflict see them too, so that the first reference can be completed.
+//
+// A name that is defined twice is an error in one configuration, and so is a reference to another
+// file in separate ones. The more frequent of the two is taken to be intended.
 func (r *resolver) joinFiles(d *folder) {
 	setParents := func(parent *module) {
 		for _, f := range d.files {
@@ -52,37 +53,58 @@ func (r *resolver) joinFiles(d *folder) {
 
 	merged := mergeFiles(d.files)
 	setParents(merged)
-	shared := r.countSharedBlocks(d.files, merged)
+	shared, linked := r.findLinks(d.files, merged)
 
 	conflicts := merged.duplicates
 	for _, f := range d.files {
 		conflicts -= r.modules[f.Root].duplicates
 	}
 
-	if shared < conflicts {
+	isMostlyLinked := 2*linked > len(d.files)
+	if shared < conflicts && !isMostlyLinked {
 		setParents(nil)
 		return
 	}
 	d.isOne = shared > 0
 }
 
-// countSharedBlocks returns the number of blocks that are used in another file than their own. A
-// reference with a wrong label counts for the last block of its type.
-func (r *resolver) countSharedBlocks(files []*outline.File, merged *module) int {
+// findLinks returns the number of blocks that are used in another file than their own, and the
+// number of files that such uses link without a conflict. A reference with a wrong label counts for
+// the last block of its type.
+func (r *resolver) findLinks(files []*outline.File, merged *module) (shared, linked int) {
 	byType := map[string]*outline.Statement{}
 	for _, b := range merged.blocks {
 		byType[b.Name.Text] = b
 	}
 
-	shared := map[*outline.Statement]bool{}
+	isShared := map[*outline.Statement]bool{}
+	isLinked := map[*outline.File]bool{}
 	for _, f := range files {
+		providers := map[*outline.File]bool{}
 		for _, used := range r.listUsedBlocks(f, byType) {
 			if used != nil && used.File != f {
-				shared[used] = true
+				isShared[used] = true
+				providers[used.File] = true
+			}
+		}
+
+		for provider := range providers {
+			if !r.modules[f.Root].conflictsWith(r.modules[provider.Root]) {
+				isLinked[f] = true
+				isLinked[provider] = true
 			}
 		}
 	}
-	return len(shared)
+	return len(isShared), len(isLinked)
+}
+
+func (m *module) conflictsWith(other *module) bool {
+	for id := range m.byID {
+		if other.byID[id] != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // listUsedBlocks returns the blocks that the types and references in f name, and nil for other names.

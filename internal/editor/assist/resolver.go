@@ -19,7 +19,7 @@ type resolver struct {
 func (w Workspace) newResolver() *resolver {
 	return &resolver{
 		lang:      w.lang,
-		files:     fileCache{open: w.open, disk: map[string]*outline.File{}},
+		files:     newFileCache(w.open),
 		folders:   map[string]*folder{},
 		modules:   map[*outline.Statement]*module{},
 		libraries: map[*outline.Statement]*module{},

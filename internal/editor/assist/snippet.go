@@ -3,6 +3,7 @@ package assist
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/divvy-collector/divvy/internal/web/refpage"
@@ -39,53 +40,79 @@ func (s *snippet) writeStop(before, initial, after string) {
 	s.write(after)
 }
 
-// writeBlock adds a block with the required ones of its fields. An empty label stands for none.
-func (s *snippet) writeBlock(name, label string, fields []graph.Field, indent string) {
+// A skeleton is an argument or a block, with the fields that are inserted into the block.
+type skeleton struct {
+	graph.Field
+	body []skeleton
+}
+
+// newSkeleton returns the skeleton of a field at a path in a top-level block.
+func (l *Language) newSkeleton(f graph.Field, block string, path []string) skeleton {
+	s := skeleton{Field: f}
+	if f.IsBlock {
+		s.body = l.listSkeletons(f.Type, block, path)
+	}
+	return s
+}
+
+// listSkeletons returns the fields of t without which a block at that path would not work.
+func (l *Language) listSkeletons(t reflect.Type, block string, path []string) []skeleton {
+	var list []skeleton
+	for _, f := range graph.ListFields(t) {
+		inner := append(slices.Clone(path), f.Name)
+
+		// A writer is valid without an endpoint, but has no use.
+		isDestination := f.Name == "endpoint" && (f.IsRepeatable || slices.Equal(path, []string{"client"}))
+		if f.IsRequired || isDestination || l.help.DescribeArgument(block, inner).IsRequired() {
+			list = append(list, l.newSkeleton(f, block, inner))
+		}
+	}
+	return list
+}
+
+// writeBlock adds a block. An empty label stands for none.
+func (s *snippet) writeBlock(name, label string, body []skeleton, indent string) {
 	s.write(name)
 	if label != "" {
 		s.writeStop(` "`, label, `"`)
 	}
 
-	var required []graph.Field
+	var arguments, blocks []skeleton
 	width := 0
-	for _, f := range fields {
-		if f.IsRequired {
-			required = append(required, f)
+	for _, f := range body {
+		if f.IsBlock {
+			blocks = append(blocks, f)
+			continue
 		}
-		if f.IsRequired && !f.IsBlock {
-			width = max(width, len(f.Name))
-		}
+		arguments = append(arguments, f)
+		width = max(width, len(f.Name))
 	}
 
 	s.write(" {\n")
 	inner := indent + "\t"
-	for _, f := range required {
-		if !f.IsBlock {
-			s.write(fmt.Sprintf("%s%-*s = ", inner, width, f.Name))
-			s.writeValue(f.Type, "")
-			s.write("\n")
-		}
+	for _, f := range arguments {
+		s.write(fmt.Sprintf("%s%-*s = ", inner, width, f.Name))
+		s.writeValue(f.Type, "")
+		s.write("\n")
 	}
-	for _, f := range required {
-		if f.IsBlock {
-			s.write(inner)
-			s.writeNestedBlock(f, inner)
-			s.write("\n")
-		}
+	for _, f := range blocks {
+		s.write(inner)
+		s.writeNestedBlock(f, inner)
+		s.write("\n")
 	}
 
-	if len(required) == 0 {
+	if len(body) == 0 {
 		s.writeStop(inner, "", "\n")
 	}
 	s.write(indent + "}")
 }
 
-func (s *snippet) writeNestedBlock(f graph.Field, indent string) {
+func (s *snippet) writeNestedBlock(f skeleton, indent string) {
 	label := ""
 	if f.HasLabel {
 		label = defaultLabel
 	}
-	s.writeBlock(f.Name, label, graph.ListFields(f.Type), indent)
+	s.writeBlock(f.Name, label, f.body, indent)
 }
 
 // writeValue adds the default of an argument, or else an empty value of its type.

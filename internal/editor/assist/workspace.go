@@ -6,7 +6,7 @@
 //
 // Invariant: no component is built, and nothing is written or sent.
 //
-// Invariant: no result contains the value of an expression.
+// Invariant: no result contains a value that the text of the files does not show.
 package assist
 
 import (

@@ -13,7 +13,7 @@ import (
 func TestValuesOfADescription(t *testing.T) {
 	f := func(meaning string, want ...string) {
 		t.Helper()
-		if got := (Entry{Meaning: meaning}).ListValues(); !slices.Equal(got, want) {
+		if got := (Entry{Meaning: meaning}).ListValues([]string{"block"}); !slices.Equal(got, want) {
 			t.Errorf("%s: got %q", meaning, got)
 		}
 	}
@@ -22,6 +22,7 @@ func TestValuesOfADescription(t *testing.T) {
 	f("Unit of `min_size`: `items` or `bytes`; empty: `none`.", "items", "bytes")
 	f("Policy: `lru` (see `size`) or `random`. It needs `a` or `b`.", "lru", "random")
 	f("`\"logfmt\"` or `\"json\"`", "logfmt", "json")
+	f("`env`, and names of the blocks below.", "env", "block")
 	f("Mutually exclusive with `a` or `b`.")
 	f("Address; empty: `CONSUL_HTTP_ADDR`, or `localhost`.")
 }
@@ -36,7 +37,7 @@ func TestValuesOfTheReference(t *testing.T) {
 func listAllValues(x *Index) string {
 	lines := map[string]bool{}
 	add := func(path string, row refpage.Row) {
-		values := newEntry(row).ListValues()
+		values := newEntry(row).ListValues([]string{"BLOCKS"})
 		isText := row.Type == "" || row.Type == "string" || row.Type == "list of strings"
 		if isText && values != nil {
 			name := path[strings.LastIndex(path, " ")+1:]

@@ -22,8 +22,9 @@ var (
 
 // ListValues returns the allowed values of a string, if its description enumerates them in the form
 // of the reference: "Format of requests: `json` or `proto`." The code has no such lists, because
-// many belong to libraries.
-func (e Entry) ListValues() []string {
+// many belong to libraries. A description may also refer to the names of the blocks beside the
+// argument, which are in blocks.
+func (e Entry) ListValues(blocks []string) []string {
 	text := aside.ReplaceAllString(e.Meaning, "$2")
 	start := firstValue.FindStringIndex(text)
 	if start == nil {
@@ -38,8 +39,16 @@ func (e Entry) ListValues() []string {
 		}
 	}
 
+	if strings.Contains(sentence, "of the blocks below") {
+		values = append(values, blocks...)
+	}
 	if len(values) < 2 {
 		return nil
 	}
 	return values
 }
+
+var requirement = regexp.MustCompile(`(\bRequired|at least one is required|It is required)\.`)
+
+// IsRequired reports whether the description requires an argument that is optional for the decoder.
+func (e Entry) IsRequired() bool { return requirement.MatchString(e.Meaning) }

@@ -25,6 +25,7 @@ type server struct {
 	state  *cell.Cell[*snapshot]
 
 	hasSnippets bool // the editor supports them
+	canWatch    bool // the editor can report changes on the disk
 	isShutDown  bool
 }
 
@@ -83,6 +84,7 @@ type handler func(s *server, params []byte) (any, error)
 
 var handlers = map[string]handler{
 	protocol.MethodInitialize:                     newHandler((*server).initialize),
+	protocol.MethodInitialized:                    (*server).watchFiles,
 	protocol.MethodShutdown:                       (*server).shutDown,
 	protocol.MethodTextDocumentDidOpen:            newHandler((*server).didOpen),
 	protocol.MethodTextDocumentDidChange:          newHandler((*server).didChange),
@@ -147,6 +149,11 @@ func (s *server) initialize(p *protocol.InitializeParams) (any, error) {
 		supported := d.Completion.CompletionItem.SnippetSupport
 		s.hasSnippets = supported != nil && *supported
 	}
+	if w := p.Capabilities.Workspace; w != nil && w.DidChangeWatchedFiles != nil {
+		supported := w.DidChangeWatchedFiles.DynamicRegistration
+		s.canWatch = supported != nil && *supported
+	}
+
 	s.state.Set(newSnapshot(assist.NewWorkspace(s.cfg.Language, listRoots(p)), map[string]document{}))
 
 	return &protocol.InitializeResult{
@@ -182,6 +189,17 @@ func listRoots(p *protocol.InitializeParams) []string {
 		roots = append(roots, toName(*root))
 	}
 	return roots
+}
+
+// watchFiles asks the editor to report changes of the files that are not open. Its response is ignored.
+func (s *server) watchFiles([]byte) (any, error) {
+	const params = `{"registrations":[{"id":"files","method":"workspace/didChangeWatchedFiles",` +
+		`"registerOptions":{"watchers":[{"globPattern":"**/*.alloy"}]}}]}`
+
+	if s.canWatch {
+		s.send(jsonrpc2.NewCall(jsonrpc2.NewNumberID(1), protocol.MethodClientRegisterCapability, []byte(params)))
+	}
+	return nil, nil
 }
 
 func (s *server) shutDown([]byte) (any, error) {

@@ -39,7 +39,8 @@ func startServer(t *testing.T, format func(string, []byte) ([]byte, error)) *tes
 		}
 	})
 
-	c.send(`"id":1,"method":"initialize","params":{"capabilities":{}}`)
+	c.send(`"id":1,"method":"initialize","params":{"capabilities":` +
+		`{"workspace":{"didChangeWatchedFiles":{"dynamicRegistration":true}}}}`)
 	c.expect(`"id":1,"result"`)
 	return c
 }
@@ -130,5 +131,22 @@ func TestServerSurvivesAPanic(t *testing.T) {
 		c.send(`"id":2,"method":"textDocument/formatting","params":{"textDocument":{"uri":"untitled:1"},"options":{}}`)
 		c.send(`"id":3,"method":"shutdown"`)
 		c.expect(`"id":2,"error".*please report it: test`, `"id":3,"result":null`)
+	})
+}
+
+func TestChangeOnTheDiskStartsACheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startServer(t, nil)
+		c.send(`"method":"initialized","params":{}`)
+		c.expect(`"client/registerCapability".*\*\.alloy`)
+
+		c.send(`"id":1,"result":null`)
+		c.send(openDocument)
+		time.Sleep(checkDelay)
+		c.expect(`"diagnostics":\[\]`)
+
+		c.send(`"method":"workspace/didChangeWatchedFiles","params":{"changes":[]}`)
+		time.Sleep(checkDelay)
+		c.expect(`"diagnostics":\[\]`)
 	})
 }

@@ -140,25 +140,3 @@ func (s *Statement) isTypedAt(t Token, offset int) bool {
 
 	return offset <= s.File.trimQuotes(t).End
 }
-
-// FindArguments returns the span between the parentheses that follow the name of a function.
-func (s *Statement) FindArguments(function Name) (Span, bool) {
-	i := slices.IndexFunc(s.value, func(t Token) bool { return t.Start >= function.End })
-	if i < 0 || s.value[i].Kind != token.LPAREN {
-		return Span{}, false
-	}
-
-	depth := 0
-	for _, t := range s.value[i:] {
-		switch t.Kind {
-		case token.LPAREN:
-			depth++
-		case token.RPAREN:
-			depth--
-		}
-		if depth == 0 {
-			return Span{s.value[i].End, t.Start}, true
-		}
-	}
-	return Span{}, false
-}
