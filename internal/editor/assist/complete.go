@@ -49,6 +49,18 @@ func (i *Item) setText(s *snippet) {
 	}
 }
 
+func (i *Item) endLine() {
+	i.Text += "\n"
+	if i.Snippet != "" {
+		i.Snippet += "\n"
+	}
+}
+
+func (i *Item) keepName() {
+	i.Text = i.Label
+	i.Snippet = ""
+}
+
 // Complete returns the choices at an offset of an open file.
 func (w Workspace) Complete(f *outline.File, offset int) Completion {
 	c := Completion{Span: outline.Span{Start: offset, End: offset}}
@@ -73,13 +85,24 @@ func (w Workspace) Complete(f *outline.File, offset int) Completion {
 	} else {
 		c.Items = r.listFieldItems(block, current)
 	}
+	if current == nil || current.End == current.Name.End {
+		return c
+	}
 
-	// A statement that has more than its name keeps the rest.
-	if current != nil && current.End > current.Name.End {
-		for i, item := range c.Items {
-			c.Items[i].Text = item.Label
-			c.Items[i].Snippet = ""
+	// A statement that has more than its name keeps the rest. If the text after the cursor is a
+	// whole name, a new statement is being typed before it.
+	following := f.Text[offset:c.End]
+	isBeforeStatement := slices.ContainsFunc(c.Items, func(i Item) bool { return i.Label == following })
+	for i := range c.Items {
+		if isBeforeStatement {
+			c.Items[i].endLine()
+		} else {
+			c.Items[i].keepName()
 		}
+	}
+
+	if isBeforeStatement {
+		c.End = offset
 	}
 	return c
 }

@@ -1,9 +1,12 @@
 package assist
 
 import (
+	"bytes"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -59,21 +62,18 @@ func formatUnset(string) string { return `sys.env("")` }
 func checkWithSubstitutes(
 	problems *pipeline.Problems, cfg pipeline.Config, sources map[string][]byte, substitute func(string) string,
 ) (map[string][]string, bool) {
-	replaced := map[string][]byte{}
-	hasValues := false
-	for name, source := range problems.Sources {
-		text := substituteValues(string(source), substitute)
-		replaced[name] = []byte(text)
-		hasValues = hasValues || text != string(source)
-	}
-	if !hasValues {
+	replace := func(source []byte) []byte { return []byte(substituteValues(string(source), substitute)) }
+	hasValues := func(source []byte) bool { return !bytes.Equal(replace(source), source) }
+	if !slices.ContainsFunc(slices.Collect(maps.Values(problems.Sources)), hasValues) {
 		return nil, false
 	}
 
-	cfg.Overlay = func(name string, _ []byte) []byte { return replaced[name] }
+	overlay := cfg.Overlay
+	cfg.Overlay = func(name string, content []byte) []byte { return replace(overlay(name, content)) }
+
 	own := map[string][]byte{}
-	for name := range sources {
-		own[name] = replaced[name]
+	for name, source := range sources {
+		own[name] = replace(source)
 	}
 
 	byPattern := map[string][]string{}
@@ -114,11 +114,13 @@ var harmlessNames = map[string]string{
 	"base64_decode":           "string.trim_space",
 	"encoding.from_base64":    "string.trim_space",
 	"encoding.from_URLbase64": "string.trim_space",
+	"encoding":                "{from_base64 = string.trim_space}",
+	"constants":               `{hostname = "HOSTNAME"}`,
 	"constants.hostname":      `"HOSTNAME"`,
 }
 
 // substituteValues returns a text in which no expression yields a value that the text does not
-// show. Its lines keep their numbers. substitute returns the expression for a variable that is set.
+// show. Its lines keep their numbers. substitute returns the expression for a variable with a value.
 func substituteValues(text string, substitute func(variable string) string) string {
 	var out strings.Builder
 	copied := 0
@@ -129,7 +131,7 @@ func substituteValues(text string, substitute func(variable string) string) stri
 			end := reference.End
 
 			if variable, callEnd, ok := parseEnvCall(text, reference); ok {
-				_, isHarmful = os.LookupEnv(variable)
+				isHarmful = os.Getenv(variable) != ""
 				replacement = substitute(variable)
 				end = callEnd
 			}

@@ -31,6 +31,10 @@ func (w Workspace) Rename(f *outline.File, offset int, label string) (edits []Ed
 		return nil, nil, nil
 	}
 
+	if err := r.checkUnambiguous(start); err != nil {
+		return nil, nil, err
+	}
+
 	mentions := r.searchMentions(start, w.roots)
 	if err := r.checkLabel(label, start.target, mentions); err != nil {
 		return nil, nil, err
@@ -40,6 +44,32 @@ func (w Workspace) Rename(f *outline.File, offset int, label string) (edits []Ed
 		edits = append(edits, Edit{m.location(), label})
 	}
 	return edits, r.listEffects(mentions), nil
+}
+
+// checkUnambiguous returns an error if a rename could miss references, or change those of another block.
+func (r *resolver) checkUnambiguous(start mention) error {
+	block := start.target
+	files := r.listConfiguration(block.File)
+	for _, f := range append(slices.Clone(files), start.statement.File) {
+		if offset, ok := f.FindUnclosedText(); ok {
+			return fmt.Errorf("the string or comment at %s is not closed, and may hide references", formatPlace(f, offset))
+		}
+	}
+
+	// Within one file, the references belong to the first block of a name.
+	for _, f := range files {
+		hasID := func(other *outline.Statement) bool { return other.ID() == block.ID() }
+		i := slices.IndexFunc(f.Root.Body, hasID)
+		if i >= 0 && f != block.File && block.Parent.Parent == nil {
+			return fmt.Errorf("%s is also defined at %s; change one of the labels by hand",
+				block.ID(), formatPlace(f, f.Root.Body[i].Start))
+		}
+	}
+	return nil
+}
+
+func formatPlace(f *outline.File, offset int) string {
+	return fmt.Sprintf("%s:%d", filepath.Base(f.Name), f.ToPosition(offset).Line+1)
 }
 
 // checkLabel returns an error if a block cannot get a label, or if its mentions would then refer to
@@ -57,9 +87,8 @@ func (r *resolver) checkLabel(label string, block *outline.Statement, mentions [
 
 	for _, m := range mentions {
 		if other := r.findModule(m.statement).findConflict(block, label); other != nil {
-			line := other.File.ToPosition(other.Start).Line + 1
-			return fmt.Errorf("%s %q exists at %s:%d; choose another label",
-				other.Name.Text, label, filepath.Base(other.File.Name), line)
+			return fmt.Errorf("%s %q exists at %s; choose another label",
+				other.Name.Text, label, formatPlace(other.File, other.Start))
 		}
 	}
 	return nil

@@ -50,6 +50,7 @@ type File struct {
 	Text string
 	Root *Statement // a block without a name, whose body is the whole file
 
+	tokens   []Token
 	comments []Token
 	lines    []int // the offset of each line
 }
@@ -151,4 +152,17 @@ func (f *File) IsInComment(offset int) bool {
 		}
 		return c.Start < offset && offset <= c.End
 	})
+}
+
+// FindUnclosedText returns the offset of a raw string or a comment that takes the rest of the file.
+func (f *File) FindUnclosedText() (int, bool) {
+	for _, t := range slices.Concat(f.comments, f.tokens) {
+		text := f.Text[t.Start:t.End]
+		isOpenString := strings.HasPrefix(text, "`") && !strings.HasSuffix(text[1:], "`")
+		isOpenComment := strings.HasPrefix(text, "/*") && !strings.HasSuffix(text[2:], "*/")
+		if isOpenString || isOpenComment {
+			return t.Start, true
+		}
+	}
+	return 0, false
 }

@@ -12,9 +12,9 @@ func Read(name, text string) *File {
 	f := &File{Name: name, Text: text, lines: findLines(text)}
 	whole := Span{0, len(text)}
 	f.Root = &Statement{Span: whole, File: f, HasBody: true, Inner: whole}
+	f.tokens, f.comments = scanTokens(text)
 
-	r := reader{file: f, block: f.Root}
-	r.tokens, f.comments = scanTokens(text)
+	r := reader{file: f, tokens: f.tokens, block: f.Root}
 	for _, t := range r.tokens {
 		switch t.Kind {
 		case token.LCURLY:
