@@ -53,6 +53,13 @@ updates:
       test-other:
         patterns: ["*"]
 
+  - package-ecosystem: npm
+    directory: /editors/vscode
+    schedule:
+      interval: monthly
+    commit-message:
+      prefix: deps
+
   - package-ecosystem: github-actions
     directory: /
     schedule:
