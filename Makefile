@@ -83,7 +83,8 @@ FULL = $(filter linux/%,$(RELEASED))
 # All packaged files get the time of the commit, so that packages are reproducible.
 PACK = cd packaging && $(GO) run . -version '$(VERSION)' -time $(shell git show -s --format=%ct 2>/dev/null || echo 0) -source .. -native ../divvy
 
-release: build ## packages, archives, the image and the chart in dist, for all platforms; see docs/install.md
+release: build ## packages, archives, the image, the chart and the extension for VS Code in dist; needs npm; see docs/install.md
+	cd editors/vscode && npm ci --ignore-scripts --no-audit --no-fund
 	@mkdir -p $(PACKAGING)
 	@cp divvy $(PACKAGING)/divvy-$$($(GO) env GOHOSTOS)-$$($(GO) env GOHOSTARCH) # Go need not link it again
 	@for platform in $(RELEASED); do \
@@ -95,10 +96,11 @@ release: build ## packages, archives, the image and the chart in dist, for all p
 	  GOOS=$${platform%/*} GOARCH=$${platform#*/} $(BUILD) -tags=mongodb,cloudwatch -ldflags '$(LDFLAGS)' -o $(PACKAGING)/divvy-full-$${platform%/*}-$${platform#*/} ./cmd/divvy || exit 1; \
 	done
 	rm -rf $(DIST)
-	$(PACK) -out '$(abspath $(DIST))' $(foreach p,$(RELEASED),$(p)=.cache/divvy-$(subst /,-,$(p))) \
+	$(PACK) -out '$(abspath $(DIST))' -extension ../editors/vscode \
+	  $(foreach p,$(RELEASED),$(p)=.cache/divvy-$(subst /,-,$(p))) \
 	  $(foreach p,$(FULL),$(p)=.cache/divvy-full-$(subst /,-,$(p)))
 
-package: build .cache/ci ## the same for this machine only; make e2e then runs the image as Alloy's chart does
+package: build .cache/ci ## the same for this machine only, without the extension; make e2e then runs the image as Alloy's chart does
 	rm -rf $(PACKAGING)/dist
 	$(PACK) -out .cache/dist $$($(GO) env GOOS)/$$($(GO) env GOARCH)=../divvy
 	cd packaging && $(TEST) -- -count=1 ./...
@@ -128,4 +130,4 @@ goflags: ## print the GOFLAGS with which your own go commands share the build ca
 	@echo "$$GOFLAGS"
 
 clean: ## remove build outputs
-	rm -rf divvy dist cover.out cover.html .cache bench/.cache e2e/kubeserver/.cache packaging/.cache
+	rm -rf divvy dist cover.out cover.html .cache bench/.cache e2e/kubeserver/.cache packaging/.cache editors/vscode/node_modules

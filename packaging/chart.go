@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strings"
 )
 
 // chartDir is the directory of the Helm chart in divvy's module.
@@ -16,7 +15,7 @@ const chartDir = "deploy/helm/divvy"
 // are the tag of the image.
 func (r *Release) writeChart() error {
 	dir := filepath.Join(r.Source, chartDir)
-	files, err := listChartFiles(dir, "divvy")
+	files, err := listFiles(dir, "divvy")
 	if err != nil {
 		return err
 	}
@@ -38,39 +37,6 @@ func (r *Release) writeChart() error {
 	return writeCompressed(filepath.Join(r.Out, "divvy-"+r.imageTag()+".tgz"), func(w io.Writer) error {
 		return writeTar(w, files, r.Time)
 	})
-}
-
-// listChartFiles returns the files below dir, with paths below prefix. It omits hidden files, and
-// follows symbolic links, whose targets lie outside the archive.
-func listChartFiles(dir, prefix string) ([]File, error) {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, err
-	}
-
-	var files []File
-	for _, entry := range entries {
-		if strings.HasPrefix(entry.Name(), ".") {
-			continue
-		}
-
-		f := File{Path: prefix + "/" + entry.Name(), Source: filepath.Join(dir, entry.Name())}
-		info, err := os.Stat(f.Source)
-		if err != nil {
-			return nil, err
-		}
-		if !info.IsDir() {
-			files = append(files, f)
-			continue
-		}
-
-		below, err := listChartFiles(f.Source, f.Path)
-		if err != nil {
-			return nil, err
-		}
-		files = append(files, below...)
-	}
-	return files, nil
 }
 
 // setChartVersions returns the text of a Chart.yaml with another version and appVersion.

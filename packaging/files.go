@@ -38,6 +38,39 @@ func (f File) mode() int64 {
 	}
 }
 
+// listFiles returns the files below dir, with paths below prefix. It omits hidden files, and
+// follows symbolic links, whose targets lie outside the archive.
+func listFiles(dir, prefix string) ([]File, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+
+	var files []File
+	for _, entry := range entries {
+		if strings.HasPrefix(entry.Name(), ".") {
+			continue
+		}
+
+		f := File{Path: prefix + "/" + entry.Name(), Source: filepath.Join(dir, entry.Name())}
+		info, err := os.Stat(f.Source)
+		if err != nil {
+			return nil, err
+		}
+		if !info.IsDir() {
+			files = append(files, f)
+			continue
+		}
+
+		below, err := listFiles(f.Source, f.Path)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, below...)
+	}
+	return files, nil
+}
+
 // writeTar writes files and their parent directories, sorted by path.
 func writeTar(w io.Writer, files []File, at time.Time) error {
 	files = slices.Clone(files)

@@ -22,7 +22,7 @@ import (
 // text.
 var allowedLicences = map[string]bool{
 	"0BSD": true, "Apache-2.0": true, "BSD-2-Clause": true, "BSD-2-Clause-FreeBSD": true, "BSD-2-Clause-Views": true, "BSD-3-Clause": true, "BSL-1.0": true, "CC0-1.0": true,
-	"ISC": true, "MIT": true, "MIT-0": true, "MPL-2.0": true, "Unlicense": true, "Zlib": true,
+	"BlueOak-1.0.0": true, "ISC": true, "MIT": true, "MIT-0": true, "MPL-2.0": true, "Unlicense": true, "Zlib": true,
 }
 
 // licenceName matches licence files and other notices that must be redistributed.

@@ -1,6 +1,6 @@
 // Packaging turns built divvy binaries into release files: archives, Debian and Red Hat packages, a
-// container image, the Helm chart, software bills of materials, licences and checksums. make
-// release runs it.
+// container image, the Helm chart, the extension for VS Code, software bills of materials, licences
+// and checksums. make release runs it.
 //
 //	packaging -version v1.2.3 -time 1800000000 -source .. -out ../dist linux/amd64=divvy …
 //
@@ -29,6 +29,10 @@ type Release struct {
 	Source  string    // the directory of divvy's own module
 	Out     string    // where files are written; made if missing
 	Native  string    // a divvy that runs here, which writes manuals and completions
+
+	// Extension is the directory of the extension for VS Code, after npm ci. If it is empty, the
+	// release has no extension.
+	Extension string
 
 	common []File // manuals, completions and licences
 }
@@ -66,6 +70,7 @@ func run(args []string) error {
 	fs.StringVar(&r.Source, "source", "..", "`directory` of divvy's module")
 	fs.StringVar(&r.Out, "out", "dist", "`directory` to write into")
 	fs.StringVar(&r.Native, "native", "../divvy", "a `divvy` that runs on this machine")
+	fs.StringVar(&r.Extension, "extension", "", "`directory` of the extension for VS Code, after npm ci")
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
@@ -140,6 +145,11 @@ func (r *Release) Pack(binaries []Binary) error {
 	}
 	if err := r.writeChart(); err != nil {
 		return fmt.Errorf("pack the chart: %w", err)
+	}
+	if r.Extension != "" {
+		if err := r.writeExtension(); err != nil {
+			return fmt.Errorf("pack the extension for VS Code: %w", err)
+		}
 	}
 	return r.writeSums()
 }

@@ -28,6 +28,7 @@ func TestPackingTwiceGivesTheSameBytes(t *testing.T) {
 	pack := func() string {
 		t.Helper()
 		r := Release{Version: "v1.2.3-rc.1", Time: time.Unix(1800000000, 0), Source: "..", Out: t.TempDir(), Native: native}
+		r.Extension = newExtensionRelease(t, "MIT", "a/LICENSE").Extension
 		if err := r.Pack([]Binary{b}); err != nil {
 			t.Fatal(err)
 		}
@@ -47,7 +48,7 @@ func TestPackingTwiceGivesTheSameBytes(t *testing.T) {
 			t.Errorf("%s differs: %v %v", f.Name(), errA, errB)
 		}
 	}
-	if got, want := strings.Join(kinds, " "), " .tar .json .gz .tgz .rpm .deb"; runtime.GOOS == "linux" && got != want {
+	if got, want := strings.Join(kinds, " "), " .tar .json .gz .tgz .vsix .rpm .deb"; runtime.GOOS == "linux" && got != want {
 		t.Errorf("there are files of the kinds%s; want%s", got, want)
 	}
 }

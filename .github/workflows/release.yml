@@ -24,6 +24,7 @@ jobs:
           go-version: 1.26.x
           check-latest: true
           cache: false # A release must not contain files that another workflow has cached.
+      # The runner has npm, which installs the dependencies of the extension for VS Code.
       - run: make release VERSION="$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v6
         with:
