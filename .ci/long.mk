@@ -17,6 +17,9 @@ tagged: .cache/ci .cache/mongodb ## the tests of the exporters of the full varia
 faro: .cache/ci .cache/faro build ## faro.receiver with Faro's web SDK in Chromium; needs npm
 	@cd e2e/ui && $(TEST) -- . -count=1 -run Faro -binary=../../divvy -faro=../../.cache/faro
 
+neovim: .cache/ci .cache/neovim build ## divvy lsp in a real Neovim, with the settings of the manual; needs micromamba
+	@$(TEST) -- ./editors -count=1 -binary=../divvy -nvim='$(CURDIR)/.cache/neovim/bin/nvim'
+
 lint-heavy: ## vet and staticcheck for the modules that build servers
 	@$(call LINT,e2e/kubeserver e2e/otelcol e2e/otelcol/loki bench/peers/otel)
 

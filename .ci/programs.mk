@@ -43,6 +43,9 @@ $(KUBESERVER)/%: e2e/kubeserver/go.mod e2e/kubeserver/%/main.go
 .cache/mongodb:
 	micromamba create -y -q -p '$(CURDIR)/$@' -c conda-forge mongodb
 
+.cache/neovim:
+	micromamba create -y -q -p '$(CURDIR)/$@' -c conda-forge nvim=0.12.2
+
 HELM := $(or $(shell command -v helm),$(CURDIR)/.cache/helm/bin/helm)
 
 $(CURDIR)/.cache/helm/bin/helm:

@@ -19,6 +19,7 @@ jobs:
           - typecheck
           - tagged
           - faro
+          - neovim
           - lint-heavy
           - race-rest
           - seeds-cluster

@@ -48,7 +48,7 @@ var subjects = []subject{
 	{"editor", "", shared + "pipeline web"},
 
 	{"testkit", "internal/dev", product},
-	{"cmd", "bench deploy e2e examples", product + "testkit"},
+	{"cmd", "bench deploy e2e editors examples", product + "testkit"},
 }
 
 // pure lists the packages without side effects. They must not import the impure ones.
