@@ -142,15 +142,12 @@ func (c *receiverClient) postWithRetries(ctx context.Context, s *search, p []Pie
 	const maxRetries = 4
 	for try := (Try{Since: time.Now()}); ; try.Before++ {
 		a := c.postBatch(ctx, batch{pieces: p}, try)
+		if a.isFailure() || a.Repeated {
+			s.recordLostResponse(p)
+		}
 		if !a.isFailure() {
 			s.clearEnds(p, a)
 			return a
-		}
-
-		// The receiver may have stored p despite the failure.
-		s.certain = false
-		if !s.uneven {
-			s.recordPossibleEnds(p)
 		}
 
 		isStillBroken := a.Broken && try.Before > 0

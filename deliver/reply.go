@@ -21,6 +21,7 @@ type Reply struct {
 	Err        error
 	Text       string        // beginning of the body
 	RetryAfter time.Duration // delay that the receiver requests; 0: none
+	Repeated   bool          // the client has sent the request twice, and the first response was lost
 }
 
 // Post sends a request and reads the response. It passes the response header to onHeader, which may
@@ -144,6 +145,7 @@ func (r Reply) Answer(o Outcome, b Blame) Answer {
 		return a
 	}
 
+	a.Repeated = r.Repeated
 	a.Code = "http_" + strconv.Itoa(r.Status)
 	a.Text = Reason(r.Status, r.Text, r.Err)
 	if r.IsMisdirected() {

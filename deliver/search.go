@@ -172,6 +172,14 @@ func (s *search) recordFailing(p []Piece) {
 	s.badSeries++
 }
 
+// recordLostResponse records that the receiver may have stored p without confirming it.
+func (s *search) recordLostResponse(p []Piece) {
+	s.certain = false
+	if !s.uneven {
+		s.recordPossibleEnds(p)
+	}
+}
+
 // recordPossibleEnds records that the receiver may have stored p: the response was lost, or the
 // request was rejected because of other pieces.
 func (s *search) recordPossibleEnds(p []Piece) {

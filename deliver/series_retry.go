@@ -93,6 +93,7 @@ type seriesResult struct {
 	accepted bool
 	failed   bool // it makes the receiver fail
 	unsent   bool // the search did not reach it
+	hasEnd   bool // the search has not ruled out an end of the receiver's data among the open pieces
 
 	dropped  int    // pieces that were rejected alone
 	newest   int64  // time of the last of them
@@ -111,6 +112,7 @@ func (s *search) listResults(p []Piece) map[uint64]*seriesResult {
 	}
 	for _, q := range s.unsettled {
 		results[q.Series].open++
+		results[q.Series].hasEnd = len(s.ends[q.Series]) > 0
 	}
 	for _, q := range s.unsent {
 		results[q.Series].unsent = true
@@ -164,6 +166,9 @@ func (t *seriesTracker) applyFailureLocked(m *trackedSeries, r *seriesResult, ce
 	case r.dropped > 0 && r.response.Blame != TooOld:
 		hasLaterEnd := len(m.ends) > 0 && m.ends[len(m.ends)-1] > r.newest
 		mayBeOwn := !certain || m.state == unsure || hasLaterEnd
+		if mayBeOwn && r.hasEnd && r.response.Blame == OutOfOrder {
+			break // the piece at that end decides, and the budget has not sufficed to send it
+		}
 		m.repeats += r.dropped
 
 		event := classifyRejection(r.response, mayBeOwn && m.repeats < maxRepeats)

@@ -41,6 +41,10 @@ type Request struct {
 type Answer struct {
 	Code int    // 200 to 299, or 400 and more
 	Body []byte // the received prefix of the body: up to about 64 KiB
+
+	// Repeated is true if the request was sent twice, because the server closed a kept connection.
+	// The server may have processed both.
+	Repeated bool
 }
 
 // A Client posts to one address. It is safe for concurrent use.
@@ -139,6 +143,7 @@ func (c *Client) Post(ctx context.Context, r Request) (Answer, error) {
 	a, err := c.postOnce(ctx, &r, deadline, k)
 	if errors.Is(err, errServerClosed) {
 		a, err = c.postOnce(ctx, &r, deadline, nil)
+		a.Repeated = true
 	}
 
 	switch {

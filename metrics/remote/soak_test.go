@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"math/rand/v2"
@@ -17,7 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-var soakSeeds = flag.Uint64("soak-seeds", 0, "how many histories TestRandomHistoryLosesNoSamples runs; 0: a few")
+var soakSeeds = flag.Uint64("soak-seeds", 0, "how many random histories each test runs; 0: a few")
 
 // A history simulates a collector under frequent faults and kills. Four targets with 60 series each
 // are scraped every second.
@@ -72,6 +73,12 @@ func (h *history) scrape() {
 		time.Sleep(100 * time.Millisecond)
 	}
 	time.Sleep(600 * time.Millisecond)
+}
+
+func (h *history) scrapeFor(seconds int) {
+	for range seconds {
+		h.scrape()
+	}
 }
 
 // runHistory injects faults for the given duration and returns the samples missing at the end. The
@@ -155,17 +162,12 @@ func TestBacklogOfRejectedSeriesArrivesSoonAfterKill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &history{t: t, model: receivers.New(receivers.Config{Kind: receivers.Mimir}), disk: vfs.NewMem(), edit: func(*Config) {}}
 		h.start()
-		scrapeFor := func(seconds int) {
-			for range seconds {
-				h.scrape()
-			}
-		}
-		scrapeFor(5)
+		h.scrapeFor(5)
 		h.model.Reject(receivers.Rejection{Series: func(s string) bool { return strings.Contains(s, `9"`) }})
 		h.model.Reject(receivers.Rejection{Series: func(s string) bool { return !strings.Contains(s, `0"`) }, Until: time.Now().Add(time.Minute), Cause: receivers.BadLabel})
-		scrapeFor(50)
+		h.scrapeFor(50)
 		h.model.SetFault(receivers.Fault{Status: http.StatusBadGateway, LoseResponse: true, Every: 2})
-		scrapeFor(20)
+		h.scrapeFor(20)
 		h.kill()
 		h.model.SetFault(receivers.Fault{})
 		h.start()
@@ -186,10 +188,68 @@ func TestBacklogOfRejectedSeriesArrivesSoonAfterKill(t *testing.T) {
 		if missing() < 1000 {
 			t.Error("the backlog is too small for a meaningful test")
 		}
-		scrapeFor(60)
+		h.scrapeFor(60)
 		if n := missing(); n > 0 {
 			t.Errorf("%d samples are still missing after a minute", n)
 		}
 		h.rig.close()
 	})
+}
+
+// Series recover while others stay in conflict, and the responses to their backlog are lost. They
+// must not be taken to have a second writer, because a sweep would then drop their samples.
+func TestRecoveredSeriesLoseNothingToLostResponses(t *testing.T) {
+	seeds := []uint64{3, 12}
+	for seed := range cmp.Or(*soakSeeds, long.Pick[uint64](0, 40)) {
+		seeds = append(seeds, seed)
+	}
+
+	for _, seed := range seeds {
+		if list := runRecovery(t, seed); len(list) > 0 {
+			t.Errorf("seed %d: %d samples are missing, the first is %+v", seed, len(list), list[0])
+		}
+	}
+}
+
+func runRecovery(t *testing.T, seed uint64) (missing []receivers.Sample) {
+	rnd := rand.New(rand.NewPCG(seed, 1))
+	rejectedSeconds := 20 + rnd.IntN(30)
+	slowSeconds := rnd.IntN(25)
+	loss := receivers.Fault{LoseResponse: true, Every: 2 + rnd.IntN(3)}
+	isKilled := rnd.IntN(2) == 0
+	if seed%3 == 2 {
+		loss.Status = http.StatusBadGateway
+	}
+
+	synctest.Test(t, func(t *testing.T) {
+		model := receivers.New(receivers.Config{Kind: receivers.Prometheus})
+		h := &history{t: t, model: model, disk: vfs.NewMem(), edit: func(*Config) {}}
+		h.start()
+		h.scrapeFor(3)
+
+		model.Reject(receivers.Rejection{Series: func(s string) bool { return strings.Contains(s, `9"`) }})
+		model.Reject(receivers.Rejection{
+			Series: func(s string) bool { return strings.Contains(s, `1"`) || strings.Contains(s, `2"`) },
+			Until:  time.Now().Add(time.Duration(rejectedSeconds) * time.Second),
+		})
+		h.scrapeFor(rejectedSeconds)
+
+		model.SetFault(receivers.Fault{Delay: 900 * time.Millisecond})
+		h.scrapeFor(slowSeconds / 2)
+		if isKilled {
+			h.kill()
+			h.start()
+		}
+		h.scrapeFor(slowSeconds - slowSeconds/2)
+
+		model.SetFault(loss)
+		h.scrapeFor(20)
+		model.SetFault(receivers.Fault{})
+		h.scrapeFor(70)
+
+		time.Sleep(2 * time.Minute)
+		h.rig.close()
+		missing = model.Missing()
+	})
+	return missing
 }

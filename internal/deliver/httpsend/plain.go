@@ -127,6 +127,7 @@ func (c *Client) postPlain(ctx context.Context, r Request) (reply deliver.Reply,
 	}
 
 	reply.Status = resp.Code
+	reply.Repeated = resp.Repeated
 	reply.Text = shortenBody(resp.Body)
 	return reply, true
 }
