@@ -80,11 +80,12 @@ DIST     ?= dist
 RELEASED  = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # The full variant also has the exporters for CloudWatch and MongoDB.
 FULL = $(filter linux/%,$(RELEASED))
+EXTENSION = $(if $(shell command -v npm),editors/vscode)
 # All packaged files get the time of the commit, so that packages are reproducible.
 PACK = cd packaging && $(GO) run . -version '$(VERSION)' -time $(shell git show -s --format=%ct 2>/dev/null || echo 0) -source .. -native ../divvy
 
-release: build ## packages, archives, the image, the chart and the extension for VS Code in dist; needs npm; see docs/install.md
-	cd editors/vscode && npm ci --ignore-scripts --no-audit --no-fund
+release: build ## packages, archives, the image, the chart and the extension for VS Code in dist; see docs/install.md
+	$(if $(EXTENSION),cd $(EXTENSION) && npm ci --ignore-scripts --no-audit --no-fund,@echo "npm is missing; the extension for VS Code is left out")
 	@mkdir -p $(PACKAGING)
 	@cp divvy $(PACKAGING)/divvy-$$($(GO) env GOHOSTOS)-$$($(GO) env GOHOSTARCH) # Go need not link it again
 	@for platform in $(RELEASED); do \
@@ -96,7 +97,7 @@ release: build ## packages, archives, the image, the chart and the extension for
 	  GOOS=$${platform%/*} GOARCH=$${platform#*/} $(BUILD) -tags=mongodb,cloudwatch -ldflags '$(LDFLAGS)' -o $(PACKAGING)/divvy-full-$${platform%/*}-$${platform#*/} ./cmd/divvy || exit 1; \
 	done
 	rm -rf $(DIST)
-	$(PACK) -out '$(abspath $(DIST))' -extension ../editors/vscode \
+	$(PACK) -out '$(abspath $(DIST))' $(if $(EXTENSION),-extension ../$(EXTENSION)) \
 	  $(foreach p,$(RELEASED),$(p)=.cache/divvy-$(subst /,-,$(p))) \
 	  $(foreach p,$(FULL),$(p)=.cache/divvy-full-$(subst /,-,$(p)))
 

@@ -384,7 +384,7 @@ func BenchmarkEditor(b *testing.B) {
 	})
 
 	for _, c := range [][2]string{
-		{"components", "prometheus."},
+		{"components", "prom"},
 		{"arguments", "prometheus.scrape \"new\" {\n\t"},
 		{"references", "prometheus.scrape \"new\" {\n\tforward_to = ["},
 	} {

@@ -11,11 +11,13 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
-// A Completion lists the texts that may replace a span, the most likely first. They are not
-// filtered by the text in the span, because editors do that.
+// A Completion lists the texts that may replace a span, the most likely first. Editors filter them
+// by the text in the span, but some only by the part after the last dot.
 type Completion struct {
 	outline.Span
 	Items []Item
+
+	IsFiltered bool // only the items that start with the text up to that dot are listed
 }
 
 // An Item is one choice of a Completion.
@@ -63,12 +65,26 @@ func (i *Item) keepName() {
 
 // Complete returns the choices at an offset of an open file.
 func (w Workspace) Complete(f *outline.File, offset int) Completion {
+	c := w.newResolver().complete(f, offset)
+
+	typed := f.Text[c.Start:offset]
+	namespace := typed[:strings.LastIndexByte(typed, '.')+1]
+	isOutside := func(i Item) bool { return !strings.HasPrefix(i.Label, namespace) }
+
+	// If no item remains, the namespace may be abbreviated.
+	if inside := slices.DeleteFunc(slices.Clone(c.Items), isOutside); namespace != "" && len(inside) > 0 {
+		c.Items = inside
+		c.IsFiltered = true
+	}
+	return c
+}
+
+func (r *resolver) complete(f *outline.File, offset int) Completion {
 	c := Completion{Span: outline.Span{Start: offset, End: offset}}
 	if f.IsInComment(offset) {
 		return c
 	}
 
-	r := w.newResolver()
 	block, current := f.Locate(offset)
 	switch {
 	case current == nil:

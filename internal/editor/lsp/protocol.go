@@ -284,7 +284,7 @@ func (s *server) complete(p *protocol.CompletionParams) (any, error) {
 	c := w.Complete(f, toOffset(f, p.Position))
 	replaced := toRange(f, c.Span)
 
-	list := &protocol.CompletionList{Items: []protocol.CompletionItem{}}
+	list := &protocol.CompletionList{IsIncomplete: c.IsFiltered, Items: []protocol.CompletionItem{}}
 	for i, item := range c.Items {
 		edit := &protocol.TextEdit{Range: replaced, NewText: item.IndentText(f.Indentation(c.Start))}
 		converted := protocol.CompletionItem{
