@@ -16,6 +16,6 @@ func newLSPCommand(con console) *cobra.Command {
 	}
 
 	addRunFlags(cmd, &cfg, "stability.level")
-	cmd.Flags().Bool("stdio", true, "has no effect; some editors pass it")
+	cmd.Flags().Bool("stdio", false, "has no effect; some editors pass it")
 	return cmd
 }
