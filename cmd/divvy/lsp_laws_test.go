@@ -5,7 +5,6 @@ package main
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -40,7 +39,7 @@ func forEachExample(t *testing.T, test func(*testing.T, editedExample)) {
 	if err != nil || len(names) == 0 {
 		t.Fatalf("no examples: %v", err)
 	}
-	workspace := assist.NewWorkspace(newEditorLanguage(experimentalConfig()), nil)
+	workspace := newEditorWorkspace()
 
 	for _, name := range names {
 		source, err := os.ReadFile(name)
@@ -62,6 +61,10 @@ func experimentalConfig() Config {
 	cfg := DefaultConfig()
 	cfg.Stability = component.Experimental
 	return cfg
+}
+
+func newEditorWorkspace() assist.Workspace {
+	return assist.NewWorkspace(newEditorLanguage(experimentalConfig()), nil)
 }
 
 func (x editedExample) open(text string) (assist.Workspace, *outline.File) {
@@ -276,7 +279,7 @@ func FuzzEditor(f *testing.F) {
 	f.Add("foreach \"f\" {\n\tvar = \"v\"\n\ttemplate { loki.echo \"\" { } loki.relabel { forward_to = [ } }", 84)
 	f.Add("import.file \"é\" { filename = sys.env(\"\" }\né.x \"😀\" { = {", 45)
 
-	workspace := assist.NewWorkspace(newEditorLanguage(experimentalConfig()), nil)
+	workspace := newEditorWorkspace()
 	f.Fuzz(func(t *testing.T, text string, cursor int) {
 		if cursor >= 0 && cursor <= len(text) && utf8.ValidString(text) {
 			useAllFeatures(t, editedExample{name: "untitled:1", workspace: workspace}, text, cursor)
@@ -313,7 +316,7 @@ func useAllFeatures(t *testing.T, x editedExample, text string, cursor int) {
 
 // Each completed block parses, and has all that the checker requires.
 func TestCompletedBlocksHaveTheirRequiredArguments(t *testing.T) {
-	x := editedExample{name: "untitled:1", workspace: assist.NewWorkspace(newEditorLanguage(experimentalConfig()), nil)}
+	x := editedExample{name: "untitled:1", workspace: newEditorWorkspace()}
 	w, f := x.open("")
 
 	items := w.Complete(f, 0).Items
@@ -355,88 +358,20 @@ func TestEveryArgumentOfAComponentHasHelp(t *testing.T) {
 	}
 }
 
-// BenchmarkEditor measures the time from a change of a file with 1,000 components to each result,
-// beside divvy validate.
-func BenchmarkEditor(b *testing.B) {
-	text := generateComponents(1000)
-	name := filepath.Join(b.TempDir(), "main.alloy")
-	if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
-		b.Fatal(err)
-	}
-	x := editedExample{name: name, workspace: assist.NewWorkspace(newEditorLanguage(DefaultConfig()), nil)}
+func TestRenameOfEachComponentWithAQueueWarns(t *testing.T) {
+	x := editedExample{name: "untitled:1", workspace: newEditorWorkspace()}
+	ignoresItsQueue := []string{"otelcol.exporter.debug", "otelcol.exporter.prometheus_server"}
+	isQueue := func(f graph.Field) bool { return f.Name == "wal" || f.Name == "sending_queue" }
 
-	b.Run("validate", func(b *testing.B) {
-		for b.Loop() {
-			var out bytes.Buffer
-			if execute([]string{"validate", name}, console{out: &out, err: &out}) != 0 {
-				b.Fatal(&out)
-			}
+	for _, k := range components.All() {
+		if !slices.ContainsFunc(graph.ListFields(k.Arguments()), isQueue) || slices.Contains(ignoresItsQueue, k.Name) {
+			continue
 		}
-	})
 
-	b.Run("diagnostics", func(b *testing.B) {
-		wrong := strings.Replace(text, "forward_to", "forwad_to", 1)
-		for b.Loop() {
-			if messages := x.listErrors(wrong); len(messages) != 1 {
-				b.Fatal(messages)
-			}
+		w, f := x.open(k.Name + ` "old" { }`)
+		_, warnings, err := w.Rename(f, 0, "new")
+		if err != nil || !strings.Contains(strings.Join(warnings, ""), "its queue stays on disk") {
+			t.Errorf("%s: got %q, %v; add it to internal/editor/assist/effects.go", k.Name, warnings, err)
 		}
-	})
-
-	for _, c := range [][2]string{
-		{"components", "prom"},
-		{"arguments", "prometheus.scrape \"new\" {\n\t"},
-		{"references", "prometheus.scrape \"new\" {\n\tforward_to = ["},
-	} {
-		b.Run("completion of "+c[0], func(b *testing.B) {
-			for b.Loop() {
-				w, f := x.open(text + c[1])
-				if items := w.Complete(f, len(f.Text)).Items; len(items) < 20 {
-					b.Fatal(items)
-				}
-			}
-		})
 	}
-}
-
-// generateComponents returns a valid configuration with pipelines of four components.
-func generateComponents(count int) string {
-	const pipeline = `
-discovery.relabel "p%[1]d" {
-	targets = [{__address__ = "host-%[1]d:9100"}]
-
-	rule {
-		source_labels = ["__address__"]
-		regex         = "(.+):.*"
-		target_label  = "host"
-	}
-}
-
-prometheus.scrape "p%[1]d" {
-	targets         = discovery.relabel.p%[1]d.output
-	forward_to      = [prometheus.relabel.p%[1]d.receiver]
-	scrape_interval = "15s"
-}
-
-prometheus.relabel "p%[1]d" {
-	forward_to = [prometheus.remote_write.p%[1]d.receiver]
-
-	rule {
-		source_labels = ["__name__"]
-		regex         = "go_.*"
-		action        = "drop"
-	}
-}
-
-prometheus.remote_write "p%[1]d" {
-	endpoint {
-		url = "https://metrics.example.org/%[1]d/write"
-	}
-}
-`
-	var text strings.Builder
-	for i := range count / 4 {
-		fmt.Fprintf(&text, pipeline, i)
-	}
-	return text.String()
 }
