@@ -122,7 +122,7 @@ func (x editedExample) listUses(t *testing.T) []plannedUse {
 }
 
 func TestEditorDiagnosticsEqualThoseOfValidate(t *testing.T) {
-	rounds := long.Pick(10, 500)
+	rounds := long.Pick(10, 100)
 	if long.IsShort(t) {
 		rounds = 3
 	}

@@ -145,7 +145,7 @@ func substituteValues(text string, substitute func(variable string) string) stri
 	return out.String() + text[copied:]
 }
 
-var literalArgument = regexp.MustCompile(`^\("(\w+)"\)`)
+var literalArgument = regexp.MustCompile(`^\("([^"\\\n]*)"\)`)
 
 // parseEnvCall returns the variable and the end of a call such as sys.env("NAME").
 func parseEnvCall(text string, function outline.Name) (variable string, end int, ok bool) {
