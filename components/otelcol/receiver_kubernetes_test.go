@@ -55,14 +55,16 @@ var apiResponses = map[string]string{
 	"/api/v1/pods": `{"apiVersion": "v1", "kind": "PodList", "metadata": {"resourceVersion": "1"}, "items": [` + shopPod + `]}`,
 }
 
-// startAPIServer starts an apiServer, and makes it the one of the kubeconfig file.
+// startAPIServer starts an apiServer, and makes it the one of the kubeconfig file. Without TLS
+// settings, the Collector's client would change http.DefaultTransport while others use it.
 func startAPIServer(t *testing.T) *apiServer {
 	s := &apiServer{}
-	server := httptest.NewServer(s)
+	server := httptest.NewTLSServer(s)
 	t.Cleanup(server.Close)
 
 	file := filepath.Join(t.TempDir(), "kubeconfig")
-	writeTestFile(t, file, fmt.Appendf(nil, `{"current-context": "a", "clusters": [{"name": "a", "cluster": {"server": %q}}],
+	writeTestFile(t, file, fmt.Appendf(nil, `{"current-context": "a",
+		"clusters": [{"name": "a", "cluster": {"server": %q, "insecure-skip-tls-verify": true}}],
 		"contexts": [{"name": "a", "context": {"cluster": "a"}}]}`, server.URL))
 	t.Setenv("KUBECONFIG", file)
 	return s
