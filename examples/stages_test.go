@@ -18,9 +18,9 @@ import (
 	"github.com/divvy-collector/divvy/components"
 	"github.com/divvy-collector/divvy/docs"
 	"github.com/divvy-collector/divvy/internal/dev/reference"
-	"github.com/divvy-collector/divvy/internal/web/refpage"
 	"github.com/divvy-collector/divvy/internal/testkit/mmdb"
 	"github.com/divvy-collector/divvy/internal/try/sandbox"
+	"github.com/divvy-collector/divvy/internal/web/refpage"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/web/ui/rules"
 )

@@ -110,12 +110,13 @@ func (x *Index) findRow(name string, path []string) (refpage.Row, bool) {
 	return refpage.Row{}, false
 }
 
+func unescapeCell(text string) string { return strings.ReplaceAll(text, `\|`, "|") }
+
 func newEntry(row refpage.Row) Entry {
-	unescape := strings.NewReplacer(`\|`, "|")
-	e := Entry{Meaning: removeLinks(unescape.Replace(row.Meaning))}
+	e := Entry{Meaning: removeLinks(unescapeCell(row.Meaning))}
 
 	if strings.HasPrefix(row.Default, "`") {
-		e.Default = strings.Trim(unescape.Replace(row.Default), "`")
+		e.Default = strings.Trim(unescapeCell(row.Default), "`")
 	}
 	return e
 }
@@ -123,5 +124,8 @@ func newEntry(row refpage.Row) Entry {
 var link = regexp.MustCompile(`\[([^\[\]]+)\]\((?:https?://[^()\s]+|[\w./-]*\.md(?:#[\w-]+)?|#[\w-]+)\)`)
 
 func removeLinks(markdown string) string {
-	return strings.TrimSpace(link.ReplaceAllString(markdown, "$1"))
+	if strings.Contains(markdown, "](") { // the expression is slow
+		markdown = link.ReplaceAllString(markdown, "$1")
+	}
+	return strings.TrimSpace(markdown)
 }

@@ -48,7 +48,8 @@ func (e Entry) ListValues(blocks []string) []string {
 	return values
 }
 
-var requirement = regexp.MustCompile(`(\bRequired|at least one is required|It is required)\.`)
-
 // IsRequired reports whether the description requires an argument that is optional for the decoder.
-func (e Entry) IsRequired() bool { return requirement.MatchString(e.Meaning) }
+func (e Entry) IsRequired() bool {
+	contains := func(phrase string) bool { return strings.Contains(e.Meaning, phrase) }
+	return slices.ContainsFunc([]string{"Required.", "It is required.", "at least one is required."}, contains)
+}
