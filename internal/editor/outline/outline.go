@@ -4,7 +4,9 @@
 // package therefore only matches the brackets among the scanner's tokens. It has no grammar of
 // expressions, and reports no errors. If a brace is missing, the indentation decides.
 //
-// Invariant: for a file that parses, the statements and their names are those of the parser.
+// Invariant: for a file that parses, the statements and their names are those of the parser. The
+// exception is a block whose name continues on a second line: that is read as a half-typed name
+// above another block.
 //
 // Invariant: a File is immutable.
 package outline

@@ -185,13 +185,23 @@ func FuzzRead(f *testing.F) {
 		}
 
 		tree, err := parser.ParseFile("", []byte(text))
-		if err != nil {
+		if err != nil || hasHalfTypedName(file) {
 			return
 		}
 		if got, want := listStatements(file.Root), listParsed(tree.Body); !slices.Equal(got, want) {
 			t.Errorf("got\n%s\nthe parser has\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 	})
+}
+
+// hasHalfTypedName reports whether the name of a statement ends in a dot.
+func hasHalfTypedName(f *File) bool {
+	for s := range f.Root.Descendants() {
+		if strings.HasSuffix(f.Text[s.Name.Start:s.Name.End], ".") {
+			return true
+		}
+	}
+	return false
 }
 
 func checkSpans(t *testing.T, s *Statement) {

@@ -82,7 +82,7 @@ func (r *reader) closeOutdentedBlocks(t Token) {
 			return
 		}
 
-		end := r.findPreviousLineEnd(t)
+		end := r.findPreviousLineEnd()
 		r.closeBlock(Span{end, end})
 		r.missingBraces--
 	}
@@ -172,7 +172,7 @@ func (r *reader) readValue(s *Statement) {
 	s.End = r.tokens[r.next-1].End
 	s.Inner.End = r.peek().Start
 	if r.peek().Kind == token.IDENT {
-		s.Inner.End = max(s.End, r.findPreviousLineEnd(r.peek()))
+		s.Inner.End = r.findPreviousLineEnd()
 	}
 }
 
@@ -226,8 +226,12 @@ func (r *reader) startsLine(t Token) bool {
 	return r.file.findLineStart(t.Start)+len(r.file.Indentation(t.Start)) == t.Start
 }
 
-// findPreviousLineEnd returns the offset of the line break before t.
-func (r *reader) findPreviousLineEnd(t Token) int { return max(0, r.file.findLineStart(t.Start)-1) }
+// findPreviousLineEnd returns the offset of the line break before the next token, unless that is
+// part of the previous one.
+func (r *reader) findPreviousLineEnd() int {
+	lineBreak := r.file.findLineStart(r.peek().Start) - 1
+	return max(lineBreak, r.tokens[r.next-1].End)
+}
 
 func findLast(kinds []token.Token, kind token.Token) int {
 	for i, k := range slices.Backward(kinds) {
