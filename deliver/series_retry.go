@@ -93,7 +93,8 @@ type seriesResult struct {
 	accepted bool
 	failed   bool // it makes the receiver fail
 	unsent   bool // the search did not reach it
-	hasEnd   bool // the search has not ruled out an end of the receiver's data among the open pieces
+
+	hasPossibleEnd bool // the receiver may already have some of the open pieces; see search.ends
 
 	dropped  int    // pieces that were rejected alone
 	newest   int64  // time of the last of them
@@ -112,7 +113,7 @@ func (s *search) listResults(p []Piece) map[uint64]*seriesResult {
 	}
 	for _, q := range s.unsettled {
 		results[q.Series].open++
-		results[q.Series].hasEnd = len(s.ends[q.Series]) > 0
+		results[q.Series].hasPossibleEnd = len(s.ends[q.Series]) > 0
 	}
 	for _, q := range s.unsent {
 		results[q.Series].unsent = true
@@ -166,11 +167,15 @@ func (t *seriesTracker) applyFailureLocked(m *trackedSeries, r *seriesResult, ce
 	case r.dropped > 0 && r.response.Blame != TooOld:
 		hasLaterEnd := len(m.ends) > 0 && m.ends[len(m.ends)-1] > r.newest
 		mayBeOwn := !certain || m.state == unsure || hasLaterEnd
-		if mayBeOwn && r.hasEnd && r.response.Blame == OutOfOrder {
-			break // the piece at that end decides, and the budget has not sufficed to send it
-		}
-		m.repeats += r.dropped
 
+		// Only the last piece of a request whose response was lost can show a second writer. If the
+		// budget has ended before that piece, the series keeps its state until the next retry.
+		isUndecided := mayBeOwn && r.hasPossibleEnd && r.response.Blame == OutOfOrder
+		if isUndecided {
+			break
+		}
+
+		m.repeats += r.dropped
 		event := classifyRejection(r.response, mayBeOwn && m.repeats < maxRepeats)
 		t.applyLocked(m, event, now)
 		if event == onRepeat {

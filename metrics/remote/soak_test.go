@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -201,7 +202,9 @@ func TestBacklogOfRejectedSeriesArrivesSoonAfterKill(t *testing.T) {
 func TestRecoveredSeriesLoseNothingToLostResponses(t *testing.T) {
 	seeds := []uint64{3, 12}
 	for seed := range cmp.Or(*soakSeeds, long.Pick[uint64](0, 40)) {
-		seeds = append(seeds, seed)
+		if !slices.Contains(seeds, seed) {
+			seeds = append(seeds, seed)
+		}
 	}
 
 	for _, seed := range seeds {

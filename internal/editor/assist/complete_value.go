@@ -17,7 +17,7 @@ import (
 type valueCompleter struct {
 	*inferrer
 	argument *outline.Statement
-	brackets []outline.Bracket // those that enclose the place
+	brackets []outline.Bracket // the open brackets at the place
 	expected expectation
 
 	forms map[reflect.Type]form // the results of findForm for built-in exports
@@ -135,8 +135,8 @@ func (v *valueCompleter) listReferences(operand outline.Span) []Item {
 	return items
 }
 
-// findDependants returns the blocks that contain the argument, and those among blocks that refer to
-// them directly or through others.
+// findDependants returns the blocks that contain the argument, and the blocks that refer to these
+// directly or indirectly.
 func (v *valueCompleter) findDependants(blocks []*outline.Statement) map[*outline.Statement]bool {
 	users := map[*outline.Statement][]*outline.Statement{}
 	for _, block := range blocks {
@@ -237,7 +237,7 @@ func (v *valueCompleter) listVariables() []Item {
 	return items
 }
 
-// listFunctions returns the functions and constants, except those whose result cannot fit.
+// listFunctions returns the functions and constants whose result may fit.
 func (v *valueCompleter) listFunctions(hasArguments bool) []Item {
 	var items []Item
 	for _, f := range v.lang.help.Functions() {

@@ -69,7 +69,7 @@ func (c fileCache) readFile(name string) *outline.File {
 	return c.disk[name]
 }
 
-// readFolder returns the configuration files of a directory, including those that are not saved yet.
+// readFolder returns the configuration files of a directory, saved or not.
 func (c fileCache) readFolder(dir string) []*outline.File {
 	var names []string
 	entries, _ := os.ReadDir(dir) // a missing directory has only unsaved files
@@ -142,7 +142,7 @@ func evaluate(expression string, vars graph.Vars) (any, bool) {
 	return value, len(ds) == 0
 }
 
-// readTree returns the configuration files below a directory, except those in hidden directories.
+// readTree returns the configuration files below a directory. It skips hidden directories.
 func (c fileCache) readTree(root string) []*outline.File {
 	var names []string
 	_ = filepath.WalkDir(root, func(name string, e fs.DirEntry, err error) error {

@@ -59,23 +59,27 @@ func mergeFiles(files []*outline.File) *module {
 }
 
 func (m *module) addBlock(b *outline.Statement) {
-	index, key := m.byID, b.ID()
 	switch {
 	case isDeclare(b):
-		index, key = m.declares, b.Label.Text
+		m.tryAdd(m.declares, b.Label.Text, b)
 	case isImport(b):
-		index, key = m.imports, b.Label.Text
+		m.tryAdd(m.imports, b.Label.Text, b)
+	default:
+		if m.tryAdd(m.byID, b.ID(), b) {
+			m.blocks = append(m.blocks, b)
+		}
 	}
+}
 
-	if index[key] != nil {
+// tryAdd adds b to an index, unless its name is a duplicate.
+func (m *module) tryAdd(index map[string]*outline.Statement, name string, b *outline.Statement) bool {
+	if index[name] != nil {
 		m.duplicates++
-		return
+		return false
 	}
-	index[key] = b
 
-	if !isDeclare(b) && !isImport(b) {
-		m.blocks = append(m.blocks, b)
-	}
+	index[name] = b
+	return true
 }
 
 // outer returns the enclosing module if expressions in m can refer to its blocks, or else nil.

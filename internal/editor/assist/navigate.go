@@ -22,7 +22,7 @@ func (m mention) location() Location { return Location{m.statement.File, m.Span}
 // isDefinition reports whether m is the label itself.
 func (m mention) isDefinition() bool { return m.statement == m.target && m.Span == m.target.Label.Span }
 
-// listMentions returns the mentions in a statement, without those in its body.
+// listMentions returns the mentions in the header or the value of a statement.
 func (r *resolver) listMentions(s *outline.Statement) []mention {
 	var found []mention
 	add := func(w outline.Word, target *outline.Statement) {
@@ -82,7 +82,8 @@ func (r *resolver) findMention(f *outline.File, offset int) (mention, bool) {
 		return mentions[i], true
 	}
 
-	block, extent := s, s.Header()
+	block := s
+	extent := s.Header()
 	if reference, ok := s.FindReference(offset); ok {
 		block, _ = r.findModule(s).findBlock(reference)
 		extent = reference.Span
@@ -151,7 +152,7 @@ func canBeImported(block *outline.Statement) bool {
 	return isDeclare(block) && block.Parent.Parent == nil
 }
 
-// listPossibleImporters returns the files near a library, those below roots, and the open ones.
+// listPossibleImporters returns the open files, and the files below roots or near a library.
 func (r *resolver) listPossibleImporters(library *outline.File, roots []string) []*outline.File {
 	files := slices.Collect(maps.Values(r.files.open))
 	for _, root := range roots {

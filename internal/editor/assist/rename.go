@@ -56,11 +56,15 @@ func (r *resolver) checkUnambiguous(start mention) error {
 		}
 	}
 
-	// Within one file, the references belong to the first block of a name.
+	if block.Parent != block.File.Root {
+		return nil // other files cannot define its name
+	}
+
+	// A duplicate in the same file is not ambiguous, because the references belong to the first.
+	hasID := func(other *outline.Statement) bool { return other.ID() == block.ID() }
 	for _, f := range files {
-		hasID := func(other *outline.Statement) bool { return other.ID() == block.ID() }
 		i := slices.IndexFunc(f.Root.Body, hasID)
-		if i >= 0 && f != block.File && block.Parent.Parent == nil {
+		if i >= 0 && f != block.File {
 			return fmt.Errorf("%s is also defined at %s; change one of the labels by hand",
 				block.ID(), formatPlace(f, f.Root.Body[i].Start))
 		}

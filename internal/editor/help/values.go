@@ -7,8 +7,8 @@ import (
 )
 
 var (
-	// aside matches the parts of a description that name something other than the argument's values.
-	aside = regexp.MustCompile(`(?i) \([^()]*\)|\b(empty|not set|by default|such as)\b.*?([.;] |$)`)
+	// nonValues matches the parts of a description that name something other than the argument's values.
+	nonValues = regexp.MustCompile(`(?i) \([^()]*\)|\b(empty|not set|by default|such as)\b.*?([.;] |$)`)
 
 	// firstValue matches the start of an enumeration: a code span that opens the description or
 	// follows a colon.
@@ -25,7 +25,7 @@ var (
 // many belong to libraries. A description may also refer to the names of the blocks beside the
 // argument, which are in blocks.
 func (e Entry) ListValues(blocks []string) []string {
-	text := aside.ReplaceAllString(e.Meaning, "$2")
+	text := nonValues.ReplaceAllString(e.Meaning, "$2")
 	start := firstValue.FindStringIndex(text)
 	if start == nil {
 		return nil

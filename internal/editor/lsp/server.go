@@ -88,8 +88,8 @@ func (s *server) runChecks(ctx context.Context, checked *snapshot) {
 	}
 }
 
-// publishAll sends the diagnostics of the open files, of the others that have some, and of those in
-// previous, whose diagnostics may have to be cleared. It returns the files for the next call.
+// publishAll sends the diagnostics of all open files and of closed files that have some. It clears
+// the other files in previous, which is the result of the last call.
 func (s *server) publishAll(state *snapshot, previous []string) []string {
 	var diagnostics map[string][]assist.Diagnostic
 	err := recoverPanic(func() error {

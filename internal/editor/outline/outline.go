@@ -147,9 +147,8 @@ func (f *File) Locate(offset int) (block, statement *Statement) {
 // IsInComment reports whether a character that is typed at offset becomes part of a comment.
 func (f *File) IsInComment(offset int) bool {
 	return slices.ContainsFunc(f.comments, func(c Token) bool {
-		text := f.Text[c.Start:c.End]
-		isClosed := strings.HasPrefix(text, "/*") && strings.HasSuffix(text, "*/")
-		if isClosed {
+		hasEndMark := strings.HasPrefix(f.Text[c.Start:], "/*") && !f.isUnclosed(c)
+		if hasEndMark {
 			return c.Start < offset && offset < c.End
 		}
 		return c.Start < offset && offset <= c.End
@@ -159,12 +158,20 @@ func (f *File) IsInComment(offset int) bool {
 // FindUnclosedText returns the offset of a raw string or a comment that takes the rest of the file.
 func (f *File) FindUnclosedText() (int, bool) {
 	for _, t := range slices.Concat(f.comments, f.tokens) {
-		text := f.Text[t.Start:t.End]
-		isOpenString := strings.HasPrefix(text, "`") && !strings.HasSuffix(text[1:], "`")
-		isOpenComment := strings.HasPrefix(text, "/*") && !strings.HasSuffix(text[2:], "*/")
-		if isOpenString || isOpenComment {
+		if f.isUnclosed(t) {
 			return t.Start, true
 		}
 	}
 	return 0, false
+}
+
+// isUnclosed reports whether t is a raw string or a block comment without its end.
+func (f *File) isUnclosed(t Token) bool {
+	text := f.Text[t.Start:t.End]
+	if rest, ok := strings.CutPrefix(text, "`"); ok {
+		return !strings.HasSuffix(rest, "`")
+	}
+
+	rest, ok := strings.CutPrefix(text, "/*")
+	return ok && !strings.HasSuffix(rest, "*/")
 }

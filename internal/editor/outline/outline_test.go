@@ -111,6 +111,7 @@ func TestCursorInComment(t *testing.T) {
 	f("/* a\r\n\r\n‸*/", true)
 	f("/* a */‸", false)
 	f("/* a ‸", true)
+	f("/*/‸", true)
 	f("// a\n‸", false)
 }
 
