@@ -206,7 +206,7 @@ func (s *batchSender) filterBatch(b batch) batch {
 // A responseStreak counts the consecutive responses with the same outcome to one batch.
 type responseStreak struct {
 	resent    bool // see job
-	lost      bool // a request has failed, so the receiver may have stored it
+	lost      bool // a response was lost, so the receiver may have stored the request
 	outcome   Outcome
 	responses int
 	searches  int // searches that found no acceptable piece
@@ -223,7 +223,9 @@ func (s *responseStreak) add(a Answer) (last bool) {
 		*s = responseStreak{outcome: a.Outcome, resent: s.resent, lost: s.lost, ends: s.ends}
 	}
 
-	s.lost = s.lost || a.Outcome == Failed
+	mayBeStored := a.Outcome == Failed || a.Repeated
+	s.lost = s.lost || mayBeStored
+
 	if !a.Unheard {
 		s.responses++
 	}

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"strings"
@@ -23,6 +24,13 @@ type modelRig struct {
 	interval time.Duration // between scrapes
 }
 
+func newModelRig(t *testing.T, c receivers.Config, message string) *modelRig {
+	r := &modelRig{model: receivers.New(c), interval: 15 * time.Second}
+	r.rig = newRig(t, func(c *Config) { c.Endpoints[0].Message = message })
+	r.rcv.setHandler(func(w http.ResponseWriter, q request) bool { return r.model.Respond(w, q.header, q.points) })
+	return r
+}
+
 // scrape appends the series 0 to n-1 the given number of times, sleeping one interval after each.
 func (r *modelRig) scrape(times, n int) {
 	for range times {
@@ -43,9 +51,7 @@ func forEachReceiver(t *testing.T, c receivers.Config, f func(t *testing.T, r *m
 				synctest.Test(t, func(t *testing.T) {
 					c := c
 					c.Kind = kind
-					r := &modelRig{model: receivers.New(c), interval: 15 * time.Second}
-					r.rig = newRig(t, func(c *Config) { c.Endpoints[0].Message = message })
-					r.rcv.setHandler(func(w http.ResponseWriter, q request) bool { return r.model.Respond(w, q.header, q.points) })
+					r := newModelRig(t, c, message)
 					f(t, r)
 					r.close()
 					if list := r.model.Missing(); len(list) > 0 {
@@ -94,6 +100,40 @@ func TestLostResponseLosesNoSamples(t *testing.T) {
 		r.model.SetFault(receivers.Fault{})
 		r.scrape(4, 50)
 	})
+}
+
+// The client repeats a request at once if the server closes a kept connection. As after a 502, the
+// receiver may then reject samples because it has stored them the first time.
+func TestClosedConnectionCountsAsLostResponse(t *testing.T) {
+	afterStatus := countDropsAfterLostResponses(t, http.StatusBadGateway)
+	afterClose := countDropsAfterLostResponses(t, 0)
+
+	if !maps.Equal(afterClose, afterStatus) {
+		t.Errorf("dropped %v after closed connections, but %v after the status 502", afterClose, afterStatus)
+	}
+}
+
+func countDropsAfterLostResponses(t *testing.T, status int) (dropped map[string]int64) {
+	const delay = 3 * time.Second // so that a request has several samples of each series
+
+	synctest.Test(t, func(t *testing.T) {
+		r := newModelRig(t, receivers.Config{Kind: receivers.Prometheus}, Message1)
+		defer r.close()
+
+		r.interval = time.Second
+		r.scrape(2, 200)
+		r.model.SetFault(receivers.Fault{Delay: delay})
+		r.scrape(10, 200)
+
+		r.model.SetFault(receivers.Fault{Delay: delay, Status: status, LoseResponse: true, Every: 2})
+		r.scrape(60, 200)
+
+		r.model.SetFault(receivers.Fault{})
+		r.scrape(40, 200)
+		time.Sleep(time.Minute)
+		dropped = r.Status()[0].Dropped
+	})
+	return dropped
 }
 
 func TestOutageBeyondWindowLosesOnlyTooOldSamples(t *testing.T) {

@@ -63,6 +63,13 @@ func (h *history) kill() {
 	h.rig.close()
 }
 
+// reload changes a setting of the endpoint, which keeps its queue.
+func (h *history) reload() {
+	endpoint := h.rig.cfg.Endpoints[0]
+	endpoint.Queue.MaxSamples = 300
+	h.rig.updateEndpoints(endpoint)
+}
+
 // scrape scrapes every target once, which takes one second.
 func (h *history) scrape() {
 	for target := range 4 {
@@ -220,6 +227,8 @@ func runRecovery(t *testing.T, seed uint64) (missing []receivers.Sample) {
 	slowSeconds := rnd.IntN(25)
 	loss := receivers.Fault{LoseResponse: true, Every: 2 + rnd.IntN(3)}
 	isKilled := rnd.IntN(2) == 0
+	isReloaded := rnd.IntN(2) == 0
+	secondsBeforeReload := rnd.IntN(20)
 	if seed%3 == 2 {
 		loss.Status = http.StatusBadGateway
 	}
@@ -246,7 +255,12 @@ func runRecovery(t *testing.T, seed uint64) (missing []receivers.Sample) {
 		h.scrapeFor(slowSeconds - slowSeconds/2)
 
 		model.SetFault(loss)
-		h.scrapeFor(20)
+		h.scrapeFor(secondsBeforeReload)
+		if isReloaded {
+			h.reload()
+		}
+		h.scrapeFor(20 - secondsBeforeReload)
+
 		model.SetFault(receivers.Fault{})
 		h.scrapeFor(70)
 
