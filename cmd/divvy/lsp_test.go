@@ -7,6 +7,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -283,4 +286,42 @@ func TestEditorGetsErrorsForBadMessages(t *testing.T) {
 	f(frameMessage("textDocument/hover", 1, []int{1}), 0, `"code":-32602`)
 	f(frameMessage("textDocument/hover", 1, position), 0, "a.alloy is not open")
 	f("prometheus.scrape \"a\" { }\n", 1, "an editor must start this command")
+}
+
+func TestEditorOpensNoConnection(t *testing.T) {
+	server := httptest.NewUnstartedServer(http.NotFoundHandler())
+	server.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		if state == http.StateNew {
+			t.Error("the language server has opened a connection")
+		}
+	}
+	server.Start()
+	defer server.Close()
+
+	e := newTestEditor(t)
+	e.open("main.alloy", strings.ReplaceAll(`
+import.http "web" { url = "SERVER/module.alloy" }
+import.git "git" {
+	repository = "SERVER/modules.git"
+	path       = "module.alloy"
+}
+
+web.first "a" { }
+git.second "b" { }
+
+remote.http "address" { url = "SERVER/address" }
+discovery.http "targets" { url = remote.http.address.content }
+`, "SERVER", server.URL))
+
+	for _, cursor := range []string{"web.‸first", "git.‸second", "address.‸content"} {
+		e.moveCursor("main.alloy", cursor)
+		for _, request := range []string{"complete", "hover", "definition", "references"} {
+			e.runRequest(request, "")
+		}
+	}
+
+	// An invalid file would not be evaluated.
+	if diagnostics := e.showDiagnostics(); strings.Contains(diagnostics, "error") {
+		t.Errorf("the configuration is invalid:\n%s", diagnostics)
+	}
 }
