@@ -131,7 +131,11 @@ func countDropsAfterLostResponses(t *testing.T, status int) (dropped map[string]
 		r.model.SetFault(receivers.Fault{})
 		r.scrape(40, 200)
 		time.Sleep(time.Minute)
+
 		dropped = r.Status()[0].Dropped
+		if list := r.model.Missing(); len(list) > 0 {
+			t.Errorf("status %d: %d samples are missing, the first is %+v", status, len(list), list[0])
+		}
 	})
 	return dropped
 }

@@ -207,7 +207,7 @@ func TestBacklogOfRejectedSeriesArrivesSoonAfterKill(t *testing.T) {
 // Series recover while others stay in conflict, and the responses to their backlog are lost. They
 // must not be taken to have a second writer, because a sweep would then drop their samples.
 func TestRecoveredSeriesLoseNothingToLostResponses(t *testing.T) {
-	seeds := []uint64{3, 12}
+	seeds := []uint64{3, 12, 14} // the last has a kill and a reload
 	for seed := range cmp.Or(*soakSeeds, long.Pick[uint64](0, 40)) {
 		if !slices.Contains(seeds, seed) {
 			seeds = append(seeds, seed)
