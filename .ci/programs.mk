@@ -2,7 +2,7 @@
 
 KUBESERVER = e2e/kubeserver/.cache
 
-LATEST_RELEASE = a1fd3128
+LATEST_RELEASE = c0057338
 
 .PHONY: programs kubeserver
 

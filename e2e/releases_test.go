@@ -12,12 +12,13 @@ const (
 	release010 = "0358601"
 	release020 = "c98868d"
 	release030 = "a1fd3128"
+	release040 = "c0057338"
 
-	latestRelease = release030
+	latestRelease = release040
 )
 
 // releases lists the released builds, oldest first.
-var releases = []string{release010, release020, release030}
+var releases = []string{release010, release020, release030, release040}
 
 // isAtLeast reports whether a release is not older than oldest. An empty oldest allows all.
 func isAtLeast(release, oldest string) bool {
