@@ -81,6 +81,8 @@ type savedHead struct {
 	Seen  time.Time `json:"seen"`
 	Items int64     `json:"items"`
 	Bytes int64     `json:"bytes"`
+
+	Stopped bool `json:"stopped,omitempty"`
 }
 
 // SaveHeads returns the heads of the peers for RestoreHeads, or nil if no peer has one.
@@ -88,7 +90,9 @@ func (t *Tracker) SaveHeads() []byte {
 	heads := map[string]savedHead{}
 	for name, p := range t.peers {
 		if !p.Head.IsZero() && p.bypassed.IsZero() {
-			heads[name] = savedHead{Head: p.Head, Seen: p.lastSeen, Items: p.Items, Bytes: p.Bytes}
+			// If all nodes stop together, the first one misses the last messages of the others.
+			stopped := p.Stopped || (t.isFinished && !p.isSilent(t.reviewed))
+			heads[name] = savedHead{Head: p.Head, Seen: p.lastSeen, Items: p.Items, Bytes: p.Bytes, Stopped: stopped}
 		}
 	}
 	if len(heads) == 0 {
@@ -109,7 +113,7 @@ func (t *Tracker) RestoreHeads(data []byte) error {
 
 	for name, h := range heads {
 		if t.peers[name] == nil {
-			m := Message{Head: h.Head, Oldest: h.Head, Items: h.Items, Bytes: h.Bytes}
+			m := Message{Head: h.Head, Oldest: h.Head, Items: h.Items, Bytes: h.Bytes, Stopped: h.Stopped}
 			t.peers[name] = &peer{Message: m, lastSeen: h.Seen, restored: true, waited: t.started}
 		}
 	}

@@ -21,12 +21,12 @@
 //
 // A node waits for a peer's older data as long as the peer is active: the receiver accepts its
 // requests or has told it to wait, or it waits for a third node. Otherwise the node waits until it
-// has reached the receiver for Policy.PeerTimeout, and then bypasses the peer. That includes a
-// peer that is silent, or that only an earlier process has heard of. A peer's first restart counts
-// as activity.
+// has reached the receiver for Policy.PeerTimeout in total, and then bypasses the peer. For a peer
+// that has fallen silent without a clean stop, it waits no longer than that peer's backlog was old.
+// A peer's first restart counts as activity.
 //
-// A bypass is a trial, because some receivers accept the empty probes during an outage. The wait
-// begins again if the node's own data fails, and when the peer is active again.
+// The bypass of a living peer is a trial, because some receivers accept the empty probes during an
+// outage. The wait begins again if the node's own data fails, and when the peer is active again.
 //
 // The order is exact while the clocks of two nodes differ by less than half a second.
 package order

@@ -21,6 +21,7 @@ type Message struct {
 	Stalled  bool   // the sender makes no progress; peers reply with whether they reach the receiver
 	Query    bool   // the sender requests a reply
 	Failing  bool   // the sender reaches the receiver, which fails its requests
+	Stopped  bool   // the sender has stopped cleanly, and keeps its backlog on disk
 
 	Probe ProbeResult // of the sender's latest probe
 
@@ -65,6 +66,7 @@ const (
 	fieldStarted
 	fieldIsNew
 	fieldClusterStarted
+	fieldStopped
 )
 
 // Encode returns the bytes of m.
@@ -109,6 +111,7 @@ func (m Message) Encode() (b []byte) {
 	putTime(fieldStarted, m.Started)
 	putTime(fieldClusterStarted, m.ClusterStarted)
 	putNumber(fieldIsNew, int64(protowire.EncodeBool(m.IsNew)))
+	putNumber(fieldStopped, int64(protowire.EncodeBool(m.Stopped)))
 	return b
 }
 
@@ -188,6 +191,8 @@ func (m *Message) setNumber(field protowire.Number, n int64) {
 		m.ClusterStarted = time.UnixMilli(n)
 	case fieldIsNew:
 		m.IsNew = true
+	case fieldStopped:
+		m.Stopped = true
 	case fieldProbe:
 		if n <= int64(ProbeRejected) {
 			m.Probe = ProbeResult(n)

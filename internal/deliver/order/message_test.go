@@ -16,7 +16,7 @@ var fullMessage = Message{
 	Queue: "remote", Head: time.UnixMilli(1001), Sent: time.UnixMicro(2_000_002), Oldest: time.UnixMilli(3003),
 	Items: 4, Bytes: 5 << 40, WaitsFor: "b", Stalled: true, Query: true, Failing: true, Probe: ProbeRejected,
 	Reached: time.UnixMilli(6006), Successor: "c", SuccessorHead: time.UnixMilli(7007),
-	Active: time.UnixMilli(8008), Failed: time.UnixMilli(9009), Started: time.UnixMilli(10_010), IsNew: true,
+	Active: time.UnixMilli(8008), Failed: time.UnixMilli(9009), Started: time.UnixMilli(10_010), Stopped: true, IsNew: true,
 	ClusterStarted: time.UnixMilli(11_011),
 }
 

@@ -6,6 +6,10 @@ import "time"
 // one. If an outage has ended since the failure, their newer data overtakes its older data.
 const FreshFailure = 200 * time.Millisecond
 
+// contactTTL is the time for which a successful request shows that the receiver is reachable. It spans
+// one failed probe.
+const contactTTL = 2 * probeInterval
+
 // A peer is the latest state of another node. The times outside Message are of the local clock.
 type peer struct {
 	Message
@@ -16,9 +20,10 @@ type peer struct {
 	active    time.Time // its latest activity, or the end of a wait that the receiver has asked for
 	restarted bool      // it has restarted at this head; further restarts are no activity
 
-	waited   time.Time // start of the wait for it
-	bypassed time.Time // when it timed out; zero: it has not
-	reached  time.Time // when it first reported a contact during this node's stall
+	waited   time.Time     // start of the wait for it
+	idle     time.Duration // part of that wait, since its last activity, in which the receiver was reachable
+	bypassed time.Time     // when it timed out; zero: it has not
+	reached  time.Time     // when it first reported a contact during this node's stall
 }
 
 // recordMessage replaces the state of p. self is the name of this node.
@@ -61,13 +66,37 @@ func (p *peer) isObsolete(now time.Time) bool {
 	return silence > silentBacklogTTL
 }
 
-// hasTimedOut reports whether p has been inactive for the timeout while this node reached the
+// isDead reports whether p has fallen silent without a clean stop.
+func (p *peer) isDead(now time.Time) bool { return p.isSilent(now) && !p.Stopped }
+
+// restartWait makes the wait for p begin now.
+func (p *peer) restartWait(now time.Time) {
+	p.waited = now
+	p.idle = 0
+}
+
+// countIdleTime adds the time since the last review to p.idle if the receiver was reachable. An outage
+// pauses the count. It must not reset it, or one failed request a minute would prolong the wait for ever.
+func (p *peer) countIdleTime(l Local, reviewed, now time.Time) {
+	if now.Sub(latest(l.Accepted, l.ProbeOK)) <= contactTTL {
+		p.idle += now.Sub(reviewed)
+	}
+	p.idle = max(0, min(p.idle, now.Sub(latest(p.waited, p.active))))
+}
+
+// findTimeout returns how long to wait for p. The wait delays the data of all nodes, so for a node that
+// may never return it is no longer than the period of data that it could save.
+func (p *peer) findTimeout(l Local, now time.Time) time.Duration {
+	if p.isDead(now) {
+		return min(l.PeerTimeout, p.lastSeen.Sub(p.Head))
+	}
+	return l.PeerTimeout
+}
+
+// hasTimedOut reports whether p has been inactive for its timeout while this node reached the
 // receiver.
 func (p *peer) hasTimedOut(l Local, now time.Time) bool {
-	if reached := l.lastSuccess(); reached.IsZero() || now.Sub(reached) > 2*probeInterval {
-		return false
-	}
-	if now.Sub(latest(p.waited, p.active, l.lastFailure())) < l.PeerTimeout {
+	if now.Sub(l.lastSuccess()) > contactTTL || p.idle < p.findTimeout(l, now) {
 		return false
 	}
 
@@ -79,15 +108,17 @@ func (p *peer) hasTimedOut(l Local, now time.Time) bool {
 }
 
 // reviewBypass resumes the wait for p if p is active again, or if this node's own requests have
-// only failed since the bypass, which means that the receiver is down.
+// only failed since the bypass, which means that the receiver is down. A silent peer gets no second
+// wait for that reason, because the receiver was not the cause of its silence.
 func (p *peer) reviewBypass(l Local, now time.Time) {
 	if p.bypassed.IsZero() {
 		return
 	}
 
 	isDown := l.Accepted.Before(p.bypassed) && l.Failed.After(p.bypassed)
-	if isDown || p.active.After(p.bypassed) {
+	mayRecover := isDown && !p.isSilent(now)
+	if mayRecover || p.active.After(p.bypassed) {
 		p.bypassed = time.Time{}
-		p.waited = now
+		p.restartWait(now)
 	}
 }

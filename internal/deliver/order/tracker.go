@@ -99,6 +99,7 @@ type Tracker struct {
 	self       string
 	started    time.Time
 	isNew      bool // this process has created the queue
+	isFinished bool // Finish was called
 	peers      map[string]*peer
 	successors map[string]successorHead
 
@@ -106,6 +107,7 @@ type Tracker struct {
 
 	head     time.Time // of the last Update
 	advanced time.Time // when the head last changed or had to wait
+	reviewed time.Time // of the last reviewPeers
 	probed   time.Time
 	retried  time.Time
 	resumed  bool // a peer has begun to advance since the last Update
@@ -123,6 +125,7 @@ func NewTracker(self string, now time.Time) *Tracker {
 		started:        now,
 		clusterStarted: now,
 		advanced:       now,
+		reviewed:       now,
 		peers:          map[string]*peer{},
 		successors:     map[string]successorHead{},
 	}
@@ -218,17 +221,20 @@ func (t *Tracker) reviewPeers(l Local, now time.Time) (bypassed string) {
 	_, awaited := t.findOldestHead(l)
 	for name, p := range t.peers {
 		p.reviewBypass(l, now)
+		p.countIdleTime(l, t.reviewed, now)
 
 		// The other peers may themselves be waiting, unless they are silent.
 		isTimed := !p.Head.IsZero() && p.bypassed.IsZero() && (name == awaited || p.isSilent(now))
 		switch {
 		case !isTimed:
-			p.waited = now
+			p.restartWait(now)
 		case p.hasTimedOut(l, now):
 			p.bypassed = now
 			bypassed = max(bypassed, name)
 		}
 	}
+
+	t.reviewed = now
 	return bypassed
 }
 

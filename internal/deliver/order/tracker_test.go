@@ -106,7 +106,12 @@ func TestPeerWithoutProgressIsBypassed(t *testing.T) {
 	f("told to wait, by a clock that is behind", 420, func(s int, m *Message, _ *Local) { m.Sent, m.Active = at(float64(s-60)), at(240) })
 	f("a limit of 10 s", 10, func(_ int, _ *Message, l *Local) { l.PeerTimeout = 10 * time.Second })
 	f("not in the way", -1, func(_ int, _ *Message, l *Local) { l.HeldBack = false })
-	f("outage until second 100", 220, func(s int, _ *Message, l *Local) { l.ProbeFailed = at(float64(min(s, 100))) })
+	f("outage until second 100", 220, func(s int, m *Message, l *Local) {
+		if s <= 100 {
+			l.Contact = Contact{ProbeFailed: m.Sent}
+		}
+	})
+	f("a request fails every 50 s", 120, func(s int, _ *Message, l *Local) { l.ProbeFailed = at(float64(s - s%50)) })
 	f("all probes fail", -1, func(_ int, m *Message, l *Local) { l.Contact = Contact{ProbeFailed: m.Sent} })
 	f("failing every 7 s", 126, func(s int, m *Message, _ *Local) { m.Failing, m.Failed = true, at(float64(s-s%7)) })
 	f("failing, in a build that sends no time", 120, func(_ int, m *Message, _ *Local) { m.Failing = true })
@@ -115,10 +120,35 @@ func TestPeerWithoutProgressIsBypassed(t *testing.T) {
 	f("restarting every 8 s", 127, func(s int, m *Message, _ *Local) { m.Query = s%8 == 7 })
 }
 
+func TestDeadPeerIsAwaitedNoLongerThanItsBacklogWasOld(t *testing.T) {
+	f := func(name string, last Message, want int) {
+		t.Helper()
+		tracker := NewTracker("a", at(-100))
+		tracker.Receive("b", last, epoch)
+
+		for second := range 300 {
+			now := at(float64(second))
+			l := waitingState(now)
+			l.Head = now
+			l.Failed = at(float64(second - second%7)) // the receiver is flaky
+
+			waits := !tracker.Update(l, now).Head.IsZero()
+			if waits != (second < want) {
+				t.Fatalf("%s: waits is %t in second %d, want a wait of %d s", name, waits, second, want)
+			}
+		}
+	}
+
+	f("until its silence is noticed", Message{Head: at(-4), Items: 1}, 10)
+	f("the age of its backlog", Message{Head: at(-45), Items: 1}, 45)
+	f("at most the timeout", Message{Head: at(-3600), Items: 1}, 120)
+	f("a clean stop is no death", Message{Head: at(-4), Items: 1, Stopped: true}, 120)
+}
+
 func TestSilentPeersTimeOutTogether(t *testing.T) {
 	tracker := NewTracker("a", at(-100))
-	tracker.Receive("b", Message{Head: at(-60), Items: 1}, epoch)
-	tracker.Receive("c", Message{Head: at(-50), Items: 1}, epoch)
+	tracker.Receive("b", Message{Head: at(-600), Items: 1}, epoch)
+	tracker.Receive("c", Message{Head: at(-500), Items: 1}, epoch)
 
 	for second := range 131 {
 		now := at(float64(second))
@@ -131,6 +161,7 @@ func TestSilentPeersTimeOutTogether(t *testing.T) {
 func TestNextProcessWaitsForRememberedBacklogs(t *testing.T) {
 	old := NewTracker("a", at(-100))
 	old.Receive("b", Message{Head: at(-60), Oldest: at(-60), Items: 7}, at(-5))
+	old.Finish(waitingState(at(-4)), at(-4))
 	restart := func() *Tracker {
 		tracker := NewTracker("a", epoch)
 		if err := tracker.RestoreHeads(old.SaveHeads()); err != nil {
@@ -215,7 +246,8 @@ func TestBypassEnds(t *testing.T) {
 	}
 	f("data is accepted", Contact{Accepted: at(21)}, []Message{{Head: head}}, false)
 	f("data is accepted, then fails", Contact{Accepted: at(21), Failed: at(22)}, nil, false)
-	f("data only fails", Contact{Failed: at(21)}, nil, true)
+	f("data only fails", Contact{Failed: at(21)}, []Message{{Head: head}}, true)
+	f("data only fails, and the peer is dead", Contact{Failed: at(21)}, nil, false)
 	f("the peer restarts", Contact{}, []Message{{Head: head, Query: true}}, true)
 	f("the peer advances", Contact{Accepted: at(21)}, []Message{{Head: at(-30)}}, true)
 	f("the peer is told to wait", Contact{Accepted: at(21)}, []Message{{Head: head, Sent: at(22), Active: at(50)}}, true)
