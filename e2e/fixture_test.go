@@ -37,8 +37,11 @@ func newFixture(t *testing.T, cfg testbed.FleetConfig) *fixture {
 	if testing.Short() {
 		t.Skip("runs processes for seconds")
 	}
-	n := fixtureCount.Add(1)
-	return openFixture(t, cfg, fmt.Sprintf("127.%d.%d.%d", 64+os.Getpid()%128, os.Getpid()/128%256, n))
+
+	// The process ID selects a network. A run with more than 254 fixtures continues in the next one.
+	n := int(fixtureCount.Add(1)) - 1
+	network := (os.Getpid()/128 + n/254) % 256
+	return openFixture(t, cfg, fmt.Sprintf("127.%d.%d.%d", 64+os.Getpid()%128, network, 1+n%254))
 }
 
 // openFixture starts a fixture at an address of this machine.

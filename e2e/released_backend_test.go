@@ -8,9 +8,11 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/klauspost/compress/s2"
@@ -37,6 +39,17 @@ func (d deliveries) countItems() (n int) {
 	return n
 }
 
+// joinDeliveries returns the items of all parts, in the order of the parts.
+func joinDeliveries(parts ...deliveries) deliveries {
+	all := deliveries{}
+	for _, part := range parts {
+		for key, items := range part {
+			all[key] = append(all[key], items...)
+		}
+	}
+	return all
+}
+
 // A backendFault returns the status with which a request is rejected, or 0 to accept it.
 type backendFault func(tenant string, body []byte) int
 
@@ -53,19 +66,38 @@ func failOn(words ...string) backendFault {
 	}
 }
 
+// throttle returns a fault that rejects all requests of the tenants with 429.
+func throttle(tenants ...string) backendFault {
+	return func(tenant string, _ []byte) int {
+		if slices.Contains(tenants, tenant) {
+			return http.StatusTooManyRequests
+		}
+		return 0
+	}
+}
+
+// A requestHold delays requests until released is closed.
+type requestHold struct {
+	released   chan struct{}
+	hasRequest atomic.Bool
+}
+
 // A storageBackend accepts all signals over HTTP on port 3100, and traces over gRPC on port 5317.
+// It records the tenant of a request with a login as USER:PASSWORD@TENANT.
 type storageBackend struct {
 	ptraceotlp.UnimplementedGRPCServer
 
 	fixture *fixture
-	stop    func() // closes the servers
+	stop    func()                      // closes the servers
+	hold    atomic.Pointer[requestHold] // for new HTTP requests; nil: none
 
 	mu       sync.Mutex
 	fault    backendFault // nil: none
 	loki     *loki.Loki
-	metrics  *writeRecorder
+	metrics  map[string]*writeRecorder // by tenant
 	profiles *profileserver.Server
 	otlp     deliveries
+	earlier  deliveries // accepted from the first program
 }
 
 // startStorageBackend starts a backend that ends with the test.
@@ -108,7 +140,9 @@ func (b *storageBackend) reset() {
 	defer b.mu.Unlock()
 	b.fault, b.otlp = nil, deliveries{}
 	b.loki = loki.New(loki.Config{MaxAge: anyAge, MaxAhead: anyAge})
-	b.metrics, b.profiles = &writeRecorder{lines: map[string][]string{}}, profileserver.New()
+	b.metrics = map[string]*writeRecorder{}
+	b.profiles = profileserver.New()
+	b.earlier = nil
 }
 
 func (b *storageBackend) setFault(f backendFault) {
@@ -124,19 +158,37 @@ func (b *storageBackend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
+
+	if hold := b.hold.Load(); hold != nil {
+		hold.hasRequest.Store(true)
+		<-hold.released
+	}
+
+	if user, password, ok := r.BasicAuth(); ok {
+		r.Header.Set("X-Scope-OrgID", user+":"+password+"@"+r.Header.Get("X-Scope-OrgID"))
+	}
 	tenant, plain := r.Header.Get("X-Scope-OrgID"), body
 	if strings.HasPrefix(r.URL.Path, "/loki/") || strings.HasPrefix(r.URL.Path, "/write/") {
 		plain, _ = s2.Decode(nil, body) // the receiver reports an invalid body
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	status := 0
+	if b.fault != nil {
+		status = b.fault(tenant, plain)
+	}
+
 	switch {
-	case b.fault != nil && b.fault(tenant, plain) != 0:
-		http.Error(w, "injected fault", b.fault(tenant, plain))
+	case status != 0:
+		http.Error(w, "injected fault", status)
 	case strings.HasPrefix(r.URL.Path, "/loki/"):
 		b.loki.ServeHTTP(w, r)
 	case strings.HasPrefix(r.URL.Path, "/write/"):
-		b.metrics.ServeHTTP(w, r)
+		if b.metrics[tenant] == nil {
+			b.metrics[tenant] = &writeRecorder{lines: map[string][]string{}}
+		}
+		b.metrics[tenant].ServeHTTP(w, r)
 	case strings.HasPrefix(r.URL.Path, "/v1/"):
 		if err := b.recordOTLPLocked(strings.TrimPrefix(r.URL.Path, "/v1/"), tenant, body); err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
@@ -182,12 +234,19 @@ func (b *storageBackend) recordOTLPLocked(signal, tenant string, body []byte) er
 	if err := json.Unmarshal(text, &fields); err != nil {
 		return err
 	}
-	key := strings.TrimSpace(signal + " " + tenant)
 	for _, resource := range fields[otlpResourceFields[signal]] {
-		b.otlp[key] = append(b.otlp[key], normalizeJSON(string(resource)))
+		item := normalizeJSON(string(resource))
+		key := strings.TrimSpace(signal + " " + tenant)
+		if match := instancePattern.FindStringSubmatch(item); match != nil {
+			key += " from " + match[1]
+		}
+		b.otlp[key] = append(b.otlp[key], item)
 	}
 	return nil
 }
+
+// instancePattern finds the instance of a resource. Different instances have no common order.
+var instancePattern = regexp.MustCompile(`"service.instance.id","value":{"stringValue":"([^"]*)"`)
 
 // otlpResourceFields names the list of resources in a request of each signal.
 var otlpResourceFields = map[string]string{"traces": "resourceSpans", "metrics": "resourceMetrics", "logs": "resourceLogs"}
@@ -225,21 +284,29 @@ func (b *storageBackend) listDeliveries() deliveries {
 	for range b.loki.Duplicates() {
 		add("duplicates", "a line arrived again")
 	}
-	for _, path := range []string{"/write/v1", "/write/v2"} {
-		for _, line := range b.metrics.listLines(path) {
-			series, value, _ := strings.Cut(line, "} ")
-			if exemplar, ok := strings.CutPrefix(value, "exemplar "); ok {
-				add(path+" "+series+"} exemplars", exemplar)
-			} else {
-				add(path+" "+series+"}", value)
-			}
-		}
+	for tenant, recorder := range b.metrics {
+		maps.Copy(all, listSampleDeliveries(tenant, recorder))
 	}
 	for _, p := range b.profiles.Pushes() {
 		add(strings.TrimSpace(p.URL+" "+p.Labels.String()), formatProfile(p))
 	}
-	for key, items := range b.otlp {
-		all[key] = slices.Clone(items)
+	return joinDeliveries(b.earlier, all, b.otlp)
+}
+
+// listSampleDeliveries returns the samples and exemplars of one tenant.
+func listSampleDeliveries(tenant string, recorder *writeRecorder) deliveries {
+	all := deliveries{}
+	for _, path := range []string{"/write/v1", "/write/v2"} {
+		for _, line := range recorder.listLines(path) {
+			series, item, _ := strings.Cut(line, "} ")
+			key := strings.TrimSpace(tenant + " " + path + " " + series + "}")
+
+			item, isExemplar := strings.CutPrefix(item, "exemplar ")
+			if isExemplar {
+				key += " exemplars"
+			}
+			all[key] = append(all[key], item)
+		}
 	}
 	return all
 }

@@ -3,8 +3,6 @@ package e2e
 import (
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -12,7 +10,6 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 	"github.com/divvy-collector/divvy/queue"
-	"github.com/divvy-collector/divvy/vfs"
 )
 
 // clusterCases has the formats that only a member of a cluster writes. The second program runs alone.
@@ -197,27 +194,8 @@ func writeBarrier(s *storageFixture) {
 	s.kill()
 	peer.kill()
 
-	if !s.hasBarrier("prometheus.remote_write.out/v1") {
+	hasBarrier := func(e queue.Entry) bool { return e.Barrier != 0 }
+	if !s.hasRecord("prometheus.remote_write.out/v1", hasBarrier) {
 		s.t.Fatal("the release has not written a barrier")
-	}
-}
-
-// hasBarrier reports whether a record of a queue below the storage path has a barrier.
-func (s *storageFixture) hasBarrier(dir string) bool {
-	s.t.Helper()
-	copied := filepath.Join(s.t.TempDir(), "queue") // opening a queue adds a segment
-	s.must(os.CopyFS(copied, os.DirFS(filepath.Join(s.storage, dir))))
-	q, err := queue.Open(queue.Config{FS: vfs.OS(), Dir: copied})
-	s.must(err)
-	defer q.Close()
-
-	for {
-		entry, ok := q.TryNext()
-		if !ok {
-			return false
-		}
-		if entry.Barrier != 0 {
-			return true
-		}
 	}
 }

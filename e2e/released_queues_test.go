@@ -3,7 +3,6 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 
@@ -183,12 +182,7 @@ func writeLokiQueue(s *storageFixture) {
 // writeLokiTenantQueue leaves lines in the queue of a rate-limited tenant, behind a line that
 // was delivered from that queue.
 func writeLokiTenantQueue(s *storageFixture) {
-	limitBank := func(tenant string, _ []byte) int {
-		if tenant == "bank.eu" {
-			return http.StatusTooManyRequests
-		}
-		return 0
-	}
+	limitBank := throttle("bank.eu")
 	s.configure(lokiAPIConfig + lokiWriteConfig("out"))
 	s.start()
 	s.backend.setFault(limitBank)
@@ -339,9 +333,15 @@ func newStoredSeries(name string, second int) prompb.TimeSeries {
 // pushSeries sends series to prometheus.receive_http.
 func (s *storageFixture) pushSeries(series ...prompb.TimeSeries) {
 	s.t.Helper()
+	s.pushTenantSeries("", series...)
+}
+
+// pushTenantSeries is like pushSeries with a tenant in the header.
+func (s *storageFixture) pushTenantSeries(tenant string, series ...prompb.TimeSeries) {
+	s.t.Helper()
 	body, err := (&prompb.WriteRequest{Timeseries: series}).Marshal()
 	s.must(err)
-	s.post(storageRequest{path: "/api/v1/metrics/write", contentType: "application/x-protobuf", body: s2.EncodeSnappy(nil, body)})
+	s.post(storageRequest{path: "/api/v1/metrics/write", contentType: "application/x-protobuf", tenant: tenant, body: s2.EncodeSnappy(nil, body)})
 }
 
 // writeRemoteWriteQueue leaves samples, an exemplar and a histogram behind an acknowledged sample.

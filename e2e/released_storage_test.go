@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"bytes"
 	"flag"
+	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
@@ -17,12 +18,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/divvy-collector/divvy/internal/testkit/testbed"
+	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/vfs"
 )
 
 var writeStorage = flag.String("write-storage", "", "let the release with this commit write testdata/storage-COMMIT in TestReleasedStorageIsRead")
 
 // storageReleases lists the releases whose data for storageCases is in testdata.
-var storageReleases = []string{release020, release030}
+var storageReleases = []string{release020, release030, release040}
 
 // storageTimeout bounds each wait of a storageCase.
 const storageTimeout = 30 * time.Second
@@ -45,16 +48,24 @@ type storageCase struct {
 	// write has produced the format that the case is about.
 	files []string
 
+	// backlogs has patterns of the queues in which a release must have left undelivered records.
+	backlogs []string
+
 	// prepare configures the second program and sets up its sources.
 	prepare func(*storageFixture)
 
-	// want is everything that the second program must deliver.
+	// sendNew sends data to the second program while its first requests have no response yet, so
+	// this data overtakes every backlog that it does not wait for. It may be nil.
+	sendNew func(*storageFixture)
+
+	// want is everything that the second program must deliver, after the items in acceptedFile.
 	want deliveries
 }
 
 // storageCases returns the cases of all formats.
 func storageCases() []storageCase {
-	return slices.Concat(queueCases, otlpCases, positionCases, moduleCases, clusterCases)
+	return slices.Concat(queueCases, otlpCases, positionCases, moduleCases, clusterCases,
+		tenantCases, failingCases, windowCases, peerCases, foreachCases)
 }
 
 // The binary under test delivers all data that a release has left in testdata, exactly once
@@ -98,6 +109,7 @@ func TestReleasedStorageSurvivesUpgrade(t *testing.T) {
 				s.program = old.program
 				c.write(s)
 				s.checkFiles(c.files)
+				s.checkBacklogs(c.backlogs)
 				s.checkDelivery(c, "")
 			})
 		}
@@ -129,6 +141,7 @@ func generateStorage(t *testing.T, c storageCase, program, archive string) {
 	s.program = program
 	c.write(s)
 	s.checkFiles(c.files)
+	s.checkBacklogs(c.backlogs)
 	var out bytes.Buffer
 	w, storage := zip.NewWriter(&out), os.DirFS(s.storage)
 	s.must(fs.WalkDir(storage, ".", func(name string, e fs.DirEntry, err error) error {
@@ -174,14 +187,15 @@ func writeFileWithParents(t *testing.T, name string, data []byte) {
 type storageFixture struct {
 	*fixture
 	*divvy
-	backend *storageBackend
+	backend   *storageBackend
+	inputPort int // of the receiver of divvy to which post sends
 }
 
 // newStorageFixture returns a fixture whose backend listens. Its divvy does not run yet.
 func newStorageFixture(t *testing.T) *storageFixture {
 	t.Helper()
 	fx := newFixture(t, testbed.FleetConfig{Targets: 1})
-	s := &storageFixture{fixture: fx, divvy: fx.newDivvy(), backend: startStorageBackend(fx)}
+	s := &storageFixture{fixture: fx, divvy: fx.newDivvy(), backend: startStorageBackend(fx), inputPort: 3500}
 	s.args = []string{"--stability.level=experimental"}
 	s.env = []string{"HOST=" + fx.host, "DIR=" + s.dir}
 	return s
@@ -201,19 +215,45 @@ func (s *storageFixture) checkDelivery(c storageCase, program string) {
 	s.t.Helper()
 	s.program = program
 	s.backend.reset()
+	s.restoreAccepted()
 	c.prepare(s)
 	defer func() {
 		if diff := cmp.Diff(c.want, s.backend.listDeliveries()); diff != "" {
 			s.t.Errorf("deliveries (-want +got):\n%s", diff)
 		}
 	}()
-	s.start()
+
+	if c.sendNew == nil {
+		s.start()
+	} else {
+		s.startWithNewData(c.sendNew)
+	}
 	s.waitForItems(c.want.countItems())
 	s.stop() // the queues are drained, so duplicates have arrived too
 
 	// A second run has no data to deliver, unless the first one has left the old data unchanged.
 	s.start()
 	s.stop()
+}
+
+// overtakeTime is the time that new data gets to overtake a backlog. It is twice the longest time
+// for which the configurations of these tests let an item wait for a full request.
+const overtakeTime = 500 * time.Millisecond
+
+// startWithNewData starts divvy and calls send. The backend processes the requests from before that
+// call only when the new data has had time to arrive.
+func (s *storageFixture) startWithNewData(send func(*storageFixture)) {
+	s.t.Helper()
+	hold := &requestHold{released: make(chan struct{})}
+	defer close(hold.released)
+
+	s.backend.hold.Store(hold)
+	s.start()
+	s.waitUntil(storageTimeout, "divvy sends its backlog", hold.hasRequest.Load)
+	s.backend.hold.Store(nil)
+
+	send(s)
+	s.wait(overtakeTime)
 }
 
 // waitForItems waits until the backend has accepted n items in total.
@@ -254,7 +294,37 @@ func (s *storageFixture) checkFiles(patterns []string) {
 	}
 }
 
-// A storageRequest is a request to the receiver of divvy, which listens on port 3500.
+// checkBacklogs fails the test unless each pattern matches a queue with undelivered records.
+func (s *storageFixture) checkBacklogs(patterns []string) {
+	s.t.Helper()
+	for _, pattern := range patterns {
+		if !s.hasRecord(pattern, func(queue.Entry) bool { return true }) {
+			s.t.Fatalf("the release has left no record in %s", pattern)
+		}
+	}
+}
+
+// hasRecord reports whether a queue that matches the pattern has an undelivered record for which
+// isWanted returns true. divvy must not run.
+func (s *storageFixture) hasRecord(pattern string, isWanted func(queue.Entry) bool) bool {
+	s.t.Helper()
+	return slices.ContainsFunc(s.findFiles(pattern), func(dir string) bool {
+		copied := filepath.Join(s.t.TempDir(), "queue") // opening a queue adds a segment
+		s.must(os.CopyFS(copied, os.DirFS(dir)))
+		q, err := queue.Open(queue.Config{FS: vfs.OS(), Dir: copied})
+		s.must(err)
+		defer q.Close()
+
+		for entry, ok := q.TryNext(); ok; entry, ok = q.TryNext() {
+			if isWanted(entry) {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// A storageRequest is a request to the receiver of divvy.
 type storageRequest struct {
 	path, contentType, tenant string
 	body                      []byte
@@ -263,9 +333,10 @@ type storageRequest struct {
 // post sends a request to divvy, which must accept it.
 func (s *storageFixture) post(r storageRequest) {
 	s.t.Helper()
+	url := fmt.Sprintf("http://%s:%d%s", s.host, s.inputPort, r.path)
 	var resp *http.Response
 	s.waitUntil(storageTimeout, "the receiver of divvy listens", func() bool {
-		req, err := http.NewRequestWithContext(s.t.Context(), http.MethodPost, "http://"+s.host+":3500"+r.path, bytes.NewReader(r.body))
+		req, err := http.NewRequestWithContext(s.t.Context(), http.MethodPost, url, bytes.NewReader(r.body))
 		s.must(err)
 		req.Header.Set("Content-Type", r.contentType)
 		if r.tenant != "" {

@@ -75,10 +75,10 @@ func TestTenantsSurviveRollback(t *testing.T) {
 	s.stop()
 
 	want := deliveries{
-		`/write/v1 {__name__="orders"}`:             {"1.5 @1767225601123"},
-		`/write/v2 {__name__="orders"}`:             {"1.5 @1767225601123"},
-		`/write/v1 {__name__="loans", team="bank"}`: {"1.5 @1767225601123"},
-		`/write/v2 {__name__="loans", team="bank"}`: {"1.5 @1767225601123"},
+		`/write/v1 {__name__="orders"}`:                  {"1.5 @1767225601123"},
+		`/write/v2 {__name__="orders"}`:                  {"1.5 @1767225601123"},
+		`bank /write/v1 {__name__="loans", team="bank"}`: {"1.5 @1767225601123"},
+		`bank /write/v2 {__name__="loans", team="bank"}`: {"1.5 @1767225601123"},
 	}
 	if diff := cmp.Diff(want, s.backend.listDeliveries()); diff != "" {
 		t.Errorf("deliveries (-want +got):\n%s", diff)
