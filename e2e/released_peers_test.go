@@ -1,7 +1,7 @@
 package e2e
 
 import (
-	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -33,7 +33,7 @@ var peerCases = []storageCase{
 	},
 	{
 		name: "remote-write-lost-peer", since: release040, static: true,
-		write: func(s *storageFixture) { writePeerBacklog(s) },
+		write: func(s *storageFixture) { writePeerBacklog(s, shortBacklogAge) },
 		files: peersFiles,
 		prepare: func(s *storageFixture) {
 			sampleSignal.configure(s)
@@ -57,33 +57,37 @@ var peersFiles = []string{
 	"*.out/v1/peers.v1", "*.out/v2/peers.v1", "*.out/tenants.v1/v1/peers.v1", "*.out/tenants.v1/v2/peers.v1",
 }
 
-// peerBacklogAge puts a barrier between the samples of two nodes, since barriers are four seconds
-// apart. It is below the ten seconds after which failing tenants leave the shared queue.
-const peerBacklogAge = 7 * time.Second
+const (
+	// barrierDistance puts a barrier between the samples of two nodes. Barriers are four seconds apart.
+	barrierDistance = 5 * time.Second
+
+	// Failing tenants move to queues of their own after ten seconds. The age also limits the wait for
+	// a dead peer, which must outlast peerAbsence.
+	shortBacklogAge = 7 * time.Second
+	longBacklogAge  = 25 * time.Second
+
+	// peerAbsence exceeds the five seconds for which a node waits at its start even without peers.v1.
+	peerAbsence = 7 * time.Second
+)
 
 // writePeerBacklog kills both nodes of a cluster during an outage, and returns the peer. The peer
-// has oldItems, and s has newItems.
-func writePeerBacklog(s *storageFixture) *divvy {
+// has oldItems of the given age, and s has newItems.
+func writePeerBacklog(s *storageFixture, age time.Duration) *divvy {
 	g := sampleSignal
 	s.backend.setFault(rejectAll)
-	s.configure(g.output)
+	s.configure(strings.Replace(g.input, "3500", "3501", 1) + g.output)
 	peer := s.formCluster(g.input + g.output)
 
 	g.push(s, oldItems...)
-	s.wait(peerBacklogAge)
-	for _, pattern := range peersFiles {
-		s.waitForRecord(pattern, "peer")
-	}
-	peer.kill()
-	peer.configure(g.output)
+	s.wait(barrierDistance)
 
-	// The port of the input is now free.
-	g.configure(s)
-	if status, body := s.get("/-/reload"); status != http.StatusOK {
-		s.t.Fatalf("reload: %d %s", status, body)
-	}
+	// 0.4.0 saves a peer's backlog in a tenant's queue only if it has samples of that tenant itself.
+	s.inputPort = 3501
 	g.push(s, newItems...)
+	s.wait(age - barrierDistance)
+
 	s.kill()
+	peer.kill()
 	return peer
 }
 
@@ -93,13 +97,14 @@ func TestReleasedStorageKeepsOrderAcrossNodes(t *testing.T) {
 	forEachRelease(t, release040, func(t *testing.T, old release) {
 		s := newStorageFixture(t)
 		s.program = old.program
-		peer := writePeerBacklog(s)
+		peer := writePeerBacklog(s, longBacklogAge)
+		s.checkFiles([]string{"*.out/v1/peers.v1", "*.out/tenants.v1/v1.tenants/*/peers.v1"})
 
 		s.backend.reset()
 		s.program = ""
 		s.args = append(s.args, "--cluster.enabled", "--cluster.node-name=self")
 		s.start()
-		s.wait(overtakeTime)
+		s.wait(peerAbsence)
 
 		peer.program = ""
 		peer.start()
