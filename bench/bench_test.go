@@ -283,7 +283,13 @@ func TestScenariosAreChosenByName(t *testing.T) {
 	f("tiny,gzip", "tiny gzip")
 	f("all", "rw1 rw1-tenants gzip rw2 https https-small protobuf rules ksm tiny shuffled million reload delay idle aggregate aggregate-cluster aggregate-cluster-30s aggregate-unmatched "+
 		"logs logs-https logs-json logs-stages logs-drop logs-burst logs-idle otlp-spans otlp-points otlp-batch otlp-batch-points otlp-write "+
-		"catch-up/20ms catch-up/500ms catch-up/2s catch-up-logs/20ms catch-up-logs/500ms catch-up-logs/2s")
+		"catch-up/20ms catch-up/500ms catch-up/2s catch-up-logs/20ms catch-up-logs/500ms catch-up-logs/2s "+
+		"incidents/series-limit/cortex/50ms incidents/series-limit/cortex/500ms "+
+		"incidents/invalid-labels/cortex/50ms incidents/invalid-labels/cortex/500ms "+
+		"incidents/second-writer/cortex/50ms incidents/second-writer/cortex/500ms "+
+		"incidents/second-writer/prometheus/50ms incidents/second-writer/prometheus/500ms "+
+		"incidents/outage/cortex/50ms incidents/outage/cortex/500ms "+
+		"incidents/outage/prometheus/50ms incidents/outage/prometheus/500ms")
 	f("rw3", `find scenario "rw3": use -list to see them`)
 }
 

@@ -36,6 +36,7 @@ type collector struct {
 	startDelay time.Duration // maximum delay before scraping starts; extends the warm-up
 	buildID    string        // hash of the binary; set by buildCollectors
 	node       string        // name in a cluster; set for each run
+	subdir     string        // separates the files of concurrent runs; set for each run
 }
 
 // buildCollectors returns the collectors that can be run. Divvy and the testbed are always rebuilt;
@@ -206,8 +207,8 @@ func (c collector) supportsScenario(s scenario) bool {
 	return c.name != "vlagent" && c.name != "otelcol" && !lacksProtocol
 }
 
-func divvyArgs(config, storage string, _ scenario) []string {
-	return []string{"run", "--server.http.listen-addr=" + collectorAddr, "--storage.path=" + storage, config}
+func divvyArgs(config, storage string, s scenario) []string {
+	return []string{"run", "--server.http.listen-addr=" + s.listenAddr(), "--storage.path=" + storage, config}
 }
 
 // alloyArgs extends divvy's arguments. Remote write 2.0 is experimental in Alloy.
@@ -221,7 +222,7 @@ func alloyArgs(config, storage string, s scenario) []string {
 
 func vmagentArgs(config, storage string, s scenario) []string {
 	return append(slices.Concat(s.victoriaCredentialArgs(), s.streamAggregationArgs(config)),
-		"-httpListenAddr="+collectorAddr, "-promscrape.config="+config,
+		"-httpListenAddr="+s.listenAddr(), "-promscrape.config="+config,
 		"-remoteWrite.tmpDataPath="+storage, "-remoteWrite.forcePromProto", "-enableMetadata=false",
 		"-promscrape.dropOriginalLabels", "-promscrape.maxScrapeSize=64MB",
 		fmt.Sprintf("-promscrape.disableCompression=%t", !s.gzip),
@@ -235,9 +236,9 @@ func vmagentTunedArgs(config, storage string, s scenario) []string {
 	return append(vmagentArgs(config, storage, s), "-memory.allowedBytes=1GiB")
 }
 
-func prometheusArgs(config, storage string, _ scenario) []string {
+func prometheusArgs(config, storage string, s scenario) []string {
 	return []string{
 		"--agent", "--config.file=" + config, "--storage.agent.path=" + storage,
-		"--web.listen-address=" + collectorAddr, "--web.enable-lifecycle", "--web.enable-otlp-receiver",
+		"--web.listen-address=" + s.listenAddr(), "--web.enable-lifecycle", "--web.enable-otlp-receiver",
 	}
 }

@@ -16,6 +16,7 @@ type templateData struct {
 	Dir, Stages                 string // for log scenarios
 	Batch                       bool   // for OTLP scenarios
 	IsClustered, HasTenants     bool
+	HasDefaultQueue             bool
 	HTTPS, Protobuf             bool
 	Receiver, Credentials       string
 	Match                       string        // the selector of the aggregation rule; empty: there is none
@@ -26,7 +27,7 @@ type templateData struct {
 // series.
 func (c collector) renderConfig(s scenario, variant int) (string, error) {
 	data := templateData{
-		SD: "http://" + testbedAddr + "/sd", Write: s.receiverURL() + writePath, Addr: collectorAddr, Message: "prometheus.WriteRequest",
+		SD: s.testbedURL() + "/sd", Write: s.receiverURL() + writePath, Addr: collectorAddr, Message: "prometheus.WriteRequest",
 		Gzip: s.gzip, Rules: s.rules, HTTPS: s.https, Protobuf: s.protobuf, Receiver: s.receiverURL(), Credentials: s.credentials,
 		Interval: s.interval.String(), Timeout: min(s.interval, 10*time.Second).String(),
 	}
@@ -43,6 +44,7 @@ func (c collector) renderConfig(s scenario, variant int) (string, error) {
 	}
 	data.IsClustered = c.node != ""
 	data.HasTenants = s.hasTenants
+	data.HasDefaultQueue = s.incident != nil
 	text := c.config
 	switch {
 	case s.idle:
@@ -117,10 +119,12 @@ const alloyWrite = `prometheus.remote_write "sink" {
     metadata_config {
       send = false
     }
+{{- if not .HasDefaultQueue}}
     queue_config {
       max_samples_per_send = 10000
       capacity             = 20000
     }
+{{- end}}
 {{- if .HasTenants}}
     write_relabel_config {
       action        = "hashmod"
@@ -188,7 +192,9 @@ const promWrite = `remote_write:
     send_native_histograms: {{.Protobuf}}{{template "yaml credentials" .}}
     metadata_config:
       send: false
+{{- if not .HasDefaultQueue}}
     queue_config:
       max_samples_per_send: 10000
       capacity: 20000
+{{- end}}
 `

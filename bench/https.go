@@ -22,7 +22,7 @@ func (s scenario) receiverURL() string {
 	if s.https {
 		return "https://" + testbedTLSAddr
 	}
-	return "http://" + testbedAddr
+	return s.testbedURL()
 }
 
 // victoriaCredentialArgs returns the flags that vmagent and vlagent need for the receiver.

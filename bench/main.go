@@ -15,6 +15,9 @@
 // The collectors differ in durability: divvy, the Prometheus agent and Alloy write samples to disk
 // before sending them, while vmagent keeps them in memory.
 //
+// The scenario incidents measures the age of data in real receivers instead, and runs the
+// collectors at the same time; see package incident.
+//
 // Invariant: no download or build runs during a measurement.
 //
 // Invariant: the collectors of a row group did the same work: each is checked for lost scrapes and

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/divvy-collector/divvy/bench/internal/incident"
 	"github.com/divvy-collector/divvy/bench/logfarm"
 	"github.com/divvy-collector/divvy/internal/testkit/testbed"
 )
@@ -36,10 +37,16 @@ type measurement struct {
 	// The only results of catchUpScenarios.
 	CatchUp       time.Duration `json:",omitempty"`
 	PeakAnonymous float64       `json:",omitempty"` // MiB
+
+	// The result of incidentScenarios, in which Others includes all processes.
+	Incident incident.Result `json:",omitzero"`
 }
 
 // String formats the measurement as a log line.
 func (m measurement) String() string {
+	if r := m.Incident; r.Healthy > 0 {
+		return fmt.Sprintf("at most %.1f s old, %d of %d samples lost, %d requests", r.MaxAge.Seconds(), r.Lost, r.Healthy, r.Requests)
+	}
 	if m.CatchUp > 0 {
 		return fmt.Sprintf("current after %.0f s, at most %.0f MiB of anonymous memory", m.CatchUp.Seconds(), m.PeakAnonymous)
 	}
@@ -51,6 +58,9 @@ func (m measurement) String() string {
 func (p plan) measureCollector(ctx context.Context, s scenario, c collector) (m measurement, err error) {
 	if s.credentials, err = filepath.Abs(p.cache); err != nil {
 		return m, err
+	}
+	if s.incident != nil {
+		return p.measureIncident(ctx, s, c)
 	}
 	if s.logs != nil {
 		return p.measureLogs(ctx, s, c)

@@ -35,15 +35,20 @@ func (p plan) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := p.buildReceivers(ctx); err != nil {
+		return err
+	}
+
 	allRuns, err := p.loadEarlierRuns(list)
 	if err != nil {
 		return err
 	}
 	fmt.Print(p.formatEstimates(list))
 	var failures []error
-	for _, s := range p.scenarios {
+	batches := batchScenarios(p.scenarios)
+	for _, batch := range batches {
 		for round := range p.rounds {
-			runs, err := p.runRound(ctx, s, round, list)
+			runs, err := p.runBatch(ctx, batch, round, list)
 			allRuns = append(allRuns, runs...)
 			if ctx.Err() != nil {
 				failures = append(failures, errors.New("interrupted"))
@@ -55,13 +60,25 @@ func (p plan) run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			break
 		}
-		if len(p.scenarios) == 1 {
+		if len(batches) == 1 {
 			continue
 		}
-		fmt.Printf("\n%s\n", formatTables(slices.DeleteFunc(slices.Clone(allRuns), func(r run) bool { return r.Scenario != s.name })))
+
+		isOfOtherBatch := func(r run) bool {
+			return !slices.ContainsFunc(batch, func(s scenario) bool { return s.name == r.Scenario })
+		}
+		fmt.Printf("\n%s\n", formatTables(slices.DeleteFunc(slices.Clone(allRuns), isOfOtherBatch)))
 	}
 	fmt.Printf("\n%s", formatTables(allRuns))
 	return errors.Join(failures...)
+}
+
+// runBatch measures one round of a result of batchScenarios.
+func (p plan) runBatch(ctx context.Context, batch []scenario, round int, list []collector) ([]run, error) {
+	if batch[0].incident != nil {
+		return p.runIncidents(ctx, batch, round, list)
+	}
+	return p.runRound(ctx, batch[0], round, list)
 }
 
 // runRound measures every collector once in s. The order rotates with round.
@@ -120,23 +137,35 @@ func (p plan) estimateDuration(s scenario, c collector) time.Duration {
 	return p.warmupTime(s, c) + time.Duration(p.measuredSeconds(s))*time.Second + overhead + time.Duration(s.targets*s.series)*perSeries
 }
 
+// estimateRound returns the collectors that are measured in s, and how long a round takes.
+func (p plan) estimateRound(s scenario, list []collector) (names []string, round time.Duration) {
+	for _, c := range list {
+		if p.shouldMeasure(s, c) {
+			names = append(names, c.name)
+			round += p.estimateDuration(s, c)
+		}
+	}
+
+	if s.incident != nil {
+		return names, p.configureIncident(s).Duration() // the collectors run at the same time
+	}
+	return names, round
+}
+
 // formatEstimates lists the estimated duration of each scenario, and the total.
 func (p plan) formatEstimates(list []collector) string {
 	var text string
 	var total time.Duration
-	for _, s := range p.scenarios {
-		var names []string
-		var round time.Duration
-		for _, c := range list {
-			if p.shouldMeasure(s, c) {
-				names = append(names, c.name)
-				round += p.estimateDuration(s, c)
-			}
+	for _, batch := range batchScenarios(p.scenarios) {
+		var longest time.Duration
+		for _, s := range batch {
+			names, round := p.estimateRound(s, list)
+			duration := time.Duration(p.rounds) * round
+			longest = max(longest, duration)
+			text += fmt.Sprintf("%s\n          %d × %s, %d s each: about %s\n",
+				s, p.rounds, strings.Join(names, ", "), p.measuredSeconds(s), duration.Round(10*time.Second))
 		}
-		duration := time.Duration(p.rounds) * round
-		total += duration
-		text += fmt.Sprintf("%s\n          %d × %s, %d s each: about %s\n",
-			s, p.rounds, strings.Join(names, ", "), p.measuredSeconds(s), duration.Round(10*time.Second))
+		total += longest
 	}
 	return fmt.Sprintf("%stogether about %s, until %s\n\n", text, total.Round(10*time.Second), time.Now().Add(total).Format(time.TimeOnly))
 }

@@ -76,7 +76,9 @@ func (p plan) startCollector(s scenario, c collector) (*exec.Cmd, error) {
 }
 
 // runDir returns the directory for the configuration, log and storage of c.
-func (p plan) runDir(c collector) string { return filepath.Join(p.cache, "run", c.name, c.node) }
+func (p plan) runDir(c collector) string {
+	return filepath.Join(p.cache, "run", c.name, c.subdir, c.node)
+}
 
 func (p plan) configPath(c collector) string { return filepath.Join(p.runDir(c), "config") }
 

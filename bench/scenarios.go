@@ -1,10 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/divvy-collector/divvy/bench/internal/incident"
 )
 
 // A scenario defines the targets and the work, which is the same for all collectors.
@@ -30,6 +33,10 @@ type scenario struct {
 	credentials  string    // directory of the token and the certificate; set for each run
 
 	aggregation *aggregation // if set, a rule removes the labels of pods
+
+	incident  *incident.Config // if set, a real receiver rejects a part of the data
+	bedAddr   string           // replaces testbedAddr; set for each run of an incident
+	freeAddrs []string         // one for the collector and two for the receiver; set for each run of an incident
 
 	warmup  time.Duration
 	measure time.Duration // duration of the measurement
@@ -147,10 +154,10 @@ func newScrapeScenario(name, description string, change func(*scenario)) scenari
 	return s
 }
 
-// allScenarios returns the scenarios for metrics, aggregation, logs, OTLP and catching up, in that
-// order.
+// allScenarios returns the scenarios for metrics, aggregation, logs, OTLP, catching up and
+// incidents, in that order.
 func allScenarios() []scenario {
-	return slices.Concat(metricScenarios(), aggregateScenarios(), logScenarios(), otlpScenarios(), catchUpScenarios())
+	return slices.Concat(metricScenarios(), aggregateScenarios(), logScenarios(), otlpScenarios(), catchUpScenarios(), incidentScenarios())
 }
 
 // selectScenarios returns the scenarios with the comma-separated names; "all" selects all of them.
@@ -173,6 +180,32 @@ func selectScenarios(names string) ([]scenario, error) {
 		}
 	}
 	return chosen, nil
+}
+
+// batchScenarios groups the scenarios that run at the same time.
+func batchScenarios(list []scenario) (batches [][]scenario) {
+	for len(list) > 0 {
+		limit := list[0].concurrency()
+		size := 1
+		for size < min(len(list), limit) && list[size].concurrency() == limit {
+			size++
+		}
+
+		batches = append(batches, list[:size])
+		list = list[size:]
+	}
+	return batches
+}
+
+// testbedURL returns the URL of the targets and the receiver, without TLS.
+func (s scenario) testbedURL() string { return "http://" + cmp.Or(s.bedAddr, testbedAddr) }
+
+// listenAddr returns the address of the collector.
+func (s scenario) listenAddr() string {
+	if s.freeAddrs != nil {
+		return s.freeAddrs[0]
+	}
+	return collectorAddr
 }
 
 // samplesPerScrape returns the number of samples in a scrape after relabelling.

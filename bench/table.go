@@ -70,8 +70,8 @@ func metricColumns() []string {
 	}
 }
 
-// formatTables returns a caption and one Markdown table each for metrics, aggregation, logs, OTLP
-// and catching up. Tables without runs are omitted.
+// formatTables returns a caption and one Markdown table each for metrics, aggregation, logs, OTLP,
+// catching up and incidents. Tables without runs are omitted.
 func formatTables(runs []run) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Medians (least to most). Binaries: %s.\n", formatBinaries(runs))
@@ -94,6 +94,11 @@ func formatTables(runs []run) string {
 	table(groupRuns(logScenarios(), runs), logColumns("line"), rowGroup.logCells)
 	table(groupRuns(otlpScenarios(), runs), logColumns("item"), rowGroup.logCells)
 	table(groupRuns(catchUpScenarios(), runs), catchUpColumns(), rowGroup.catchUpCells)
+
+	if incidents := groupRuns(incidentScenarios(), runs); incidents != nil {
+		table(incidents, incidentColumns(), rowGroup.incidentCells)
+		b.WriteString(formatIncidentNotes())
+	}
 	return b.String()
 }
 
