@@ -68,6 +68,9 @@ var divvyOnlyArguments = map[string]bool{
 	"prometheus.remote_write argument wal . max_bytes":                             true, // size limit of the queue
 	"prometheus.remote_write argument endpoint . order_window":                     true, // for clusters with a backlog
 	"prometheus.remote_write argument endpoint > queue_config . retry_on_http_4xx": true, // whether 401, 403 and 404 drop samples
+	"prometheus.remote_write argument endpoint . ha_cluster_label":                 true,
+	"prometheus.remote_write argument endpoint . ha_replica_label":                 true,
+	"prometheus.remote_write argument endpoint . tenant_header":                    true,
 	"prometheus.remote_write argument endpoint . max_tenants":                      true,
 	"prometheus.receive_http argument . keep_tenant":                               true,
 	"prometheus.scrape argument clustering . excluded_labels":                      true, // in later versions of Alloy too

@@ -3,6 +3,7 @@ package deliver
 import (
 	"context"
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/queue"
@@ -19,8 +20,9 @@ type backlog struct {
 	firstSeq  uint64 // number of the first record that no other process has sent
 	endAtOpen uint64 // number of the first record that this process has written
 
-	pending *pendingRecords
-	acked   chan struct{} // signal: more records are acknowledged
+	resentBelow atomic.Uint64 // earlier records may have been sent by this process
+	pending     *pendingRecords
+	acked       chan struct{} // signal: more records are acknowledged
 }
 
 func newBacklog(cfg *Config, signal Signal) *backlog {
@@ -47,6 +49,18 @@ func (b *backlog) openQueue() error {
 		b.firstSeq = math.MaxUint64
 	}
 	return nil
+}
+
+// markResent records that the receiver may have items of the records below end.
+func (b *backlog) markResent(end uint64) {
+	for old := b.resentBelow.Load(); old < end; old = b.resentBelow.Load() {
+		b.resentBelow.CompareAndSwap(old, end)
+	}
+}
+
+// isResent reports whether the receiver may have items of rec.
+func (b *backlog) isResent(rec queuedRecord) bool {
+	return rec.Seq < max(b.firstSeq, b.resentBelow.Load())
 }
 
 // noteAppend keeps Head accurate until the first of recs is read.

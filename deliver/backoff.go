@@ -20,12 +20,10 @@ const (
 
 // waitBackoff waits before the next attempt. Unless the receiver has requested the delay, it ends
 // early when the drain starts, after RetryNow, and when another lane reaches the receiver.
-func (c *receiverClient) waitBackoff(ctx context.Context, a Answer, attempt int) error {
+// It also ends when check returns true.
+func (c *receiverClient) waitBackoff(ctx context.Context, a Answer, attempt int, check func() bool) error {
 	c.load.retried.Add(1)
-	streak, elapsed, shouldLog := c.health.recordFailure(a)
-	if shouldLog {
-		c.logFailure(a)
-	}
+	streak, elapsed := c.recordFailure(a)
 
 	draining := c.drain.started
 	recovered := c.health.watchRecovery()
@@ -53,7 +51,7 @@ func (c *receiverClient) waitBackoff(ctx context.Context, a Answer, attempt int)
 
 	wait := computeBackoff(*c.settings.Load(), a, attempt)
 	c.health.recordBackoff(wait)
-	if a.Throttled && !c.hasTenantLanes { // each tenant has a rate limit of its own
+	if a.Throttled && a.Limited == 0 && !c.hasManyTenants.Load() { // each tenant has a rate limit of its own
 		// The other senders wait too, but not for a long backoff of one request that alone is limited.
 		sharedWait := min(wait, computeBackoff(*c.settings.Load(), a, streak-1))
 		endThrottle := c.gate.throttle(sharedWait)
@@ -65,15 +63,34 @@ func (c *receiverClient) waitBackoff(ctx context.Context, a Answer, attempt int)
 	start := time.Now()
 	defer func() { c.load.busy.Add(int64(time.Since(start))) }()
 
-	select {
-	case <-timer.C:
-	case <-recovered:
-	case <-retry:
-	case <-draining:
-	case <-ctx.Done():
-		return ctx.Err()
+	for checks := time.Tick(checkInterval); ; {
+		select {
+		case <-checks:
+			if !check() {
+				continue
+			}
+		case <-timer.C:
+		case <-recovered:
+		case <-retry:
+		case <-draining:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		return nil
 	}
-	return nil
+}
+
+// checkInterval is small beside the ten seconds by which a failing batch may delay others.
+const checkInterval = time.Second
+
+// recordFailure records a failed request in the health and the log. It returns the length and the
+// duration of the streak.
+func (c *receiverClient) recordFailure(a Answer) (streak int, elapsed time.Duration) {
+	streak, elapsed, shouldLog := c.health.recordFailure(a)
+	if shouldLog {
+		c.logFailure(a)
+	}
+	return streak, elapsed
 }
 
 // RetryNow ends the backoff of all lanes, except delays that the receiver has requested.
@@ -82,11 +99,11 @@ func (e *Endpoint) RetryNow() { e.client.retries.Set(struct{}{}) }
 // logFailure logs that the receiver fails.
 func (c *receiverClient) logFailure(a Answer) {
 	if a.Outcome == Barred {
-		c.log.Error("the receiver does not accept requests from here; "+
-			c.items+" wait on disk: check url, credentials and tenant", "reason", a.Text)
+		c.cfg.Log.Error("the receiver does not accept requests from here; "+
+			c.cfg.Items+" wait on disk: check url, credentials and tenant", "reason", a.Text)
 		return
 	}
-	c.log.Warn("delivery failed; "+c.items+" stay in the queue and will be retried", "reason", a.Text)
+	c.cfg.Log.Warn("delivery failed; "+c.cfg.Items+" stay in the queue and will be retried", "reason", a.Text)
 }
 
 const (

@@ -68,13 +68,28 @@ func (c *batchCodec) cutBatch(b batch) []Piece {
 		c.log.Error("discard unreadable records of the queue", "err", err)
 		c.signal.Dropped(b.records, UnreadableReason)
 	}
+
+	for i := range p {
+		p[i].index = i
+	}
 	return p
 }
 
-// dropPieces counts p, which must not be empty, as dropped.
+// reduceBatch returns the part of b that is in rest, which has some of its series.
+func (c *batchCodec) reduceBatch(b batch, rest []queue.Record) batch {
+	if b.records != nil {
+		return batch{records: rest}
+	}
+
+	remains := seriesOf(c.cutBatch(batch{records: rest}))
+	p, _ := partition(b.pieces, func(q Piece) bool { return remains[q.Series] })
+	return batch{pieces: p}
+}
+
+// dropPieces counts p as dropped.
 func (c *batchCodec) dropPieces(p []Piece, reason string) {
-	for _, ofTenant := range splitByTenant(p) {
-		c.signal.Dropped([]queue.Record{c.signal.Join(ofTenant)}, reason)
+	if len(p) > 0 {
+		c.signal.Dropped([]queue.Record{c.signal.Join(p)}, reason)
 	}
 }
 
@@ -90,22 +105,18 @@ func (c *batchCodec) dropExpired(b batch, maxAge time.Duration) batch {
 		return b
 	}
 
-	old, young := splitAt(c.cutBatch(b), cutoff-1)
-	if len(old) > 0 {
-		c.dropPieces(old, TooOldReason)
+	hasCurrent := func(r queue.Record) bool { return r.MaxTime >= cutoff }
+	if b.records != nil && !slices.ContainsFunc(b.records, hasCurrent) {
+		c.signal.Dropped(b.records, TooOldReason)
+		return batch{}
 	}
+
+	old, young := splitAt(c.cutBatch(b), cutoff-1)
+	c.dropPieces(old, TooOldReason)
 	return batch{pieces: young}
 }
 
 // isolatePiece passes a piece to Config.Isolate and reports whether that has stored it.
 func (c *batchCodec) isolatePiece(p Piece) bool {
 	return c.isolate != nil && c.isolate(c.signal.Join([]Piece{p})) == nil
-}
-
-// newIsolator returns the value of search.isolate.
-func (c *batchCodec) newIsolator() func(Piece) bool {
-	if c.isolate == nil {
-		return nil
-	}
-	return c.isolatePiece
 }

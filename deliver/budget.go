@@ -5,70 +5,64 @@ import (
 	"time"
 )
 
-// A budget limits the requests that search for rejected pieces. It is large enough for one thorough
-// search and is refilled by accepted requests, so that in the long run searches are only a fraction
-// of all requests.
-type budget struct {
-	capacity   float64 // requests
-	mu         sync.Mutex
-	spent      float64   // requests
-	refilledAt time.Time // time of the last refill by creditPerMinute
-}
+// A priority says how likely the search of a part is to find valid series.
+type priority uint8
 
 const (
-	creditPerAccept = 0.4 // requests earned by each accepted request
-	creditPerMinute = 0.3 // requests earned per minute
+	doubtful  priority = iota // the series are new or were rejected before, or many beside them are
+	promising                 // the receiver has accepted the series until now
+	mixed                     // a sample has shown that some of the series are valid
+	free                      // the search is cheap or protects other targets; it needs no budget
 )
 
-// trySpend takes one request from the budget, or returns false.
-func (b *budget) trySpend(now time.Time) bool {
+const (
+	// maxBudget protects a fast receiver. It is enough to examine each series of two full requests.
+	maxBudget = 4000
+
+	// refillPerSecond is the load of searches in a lasting incident, in requests.
+	refillPerSecond = 4
+)
+
+// shareOf is the part of the budget that each priority may use. Searches that probably find nothing thus
+// cause little delay, and leave requests for a second fault.
+var shareOf = [...]float64{doubtful: 0.25, promising: 0.4, mixed: 1}
+
+// A budget limits the requests of all searches of a queue. It is safe for concurrent use.
+type budget struct {
+	mu         sync.Mutex
+	spent      float64 // requests
+	refilledAt time.Time
+}
+
+// findCapacity returns the size of the budget for a receiver with the given latency. All senders
+// together spend it in the time of one search, which bounds the delay when many batches are searched.
+func findCapacity(senders int, latency time.Duration) float64 {
+	rounds := max(searchRounds, float64(searchTime)/float64(max(1, latency)))
+	return min(maxBudget, rounds*float64(max(senders, fanOut)))
+}
+
+// spend takes up to n requests from the budget, and returns their number.
+func (b *budget) spend(n int, p priority, capacity float64, now time.Time) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	if !b.refilledAt.IsZero() {
-		b.addCreditLocked(creditPerMinute * now.Sub(b.refilledAt).Minutes())
-	}
+	refill := refillPerSecond * now.Sub(b.refilledAt).Seconds()
+	b.spent = max(0, min(b.spent, capacity)-refill)
 	b.refilledAt = now
 
-	if b.spent+1 > b.capacity {
-		return false
+	// Fewer requests than a division needs would be taken, and then not be used.
+	granted := min(n, int(shareOf[p]*capacity-b.spent))
+	if granted < min(n, fanOut) {
+		return 0
 	}
-	b.spent++
-	return true
+	b.spent += float64(granted)
+	return granted
 }
 
-// creditAccepted adds the credit for an accepted request.
-func (b *budget) creditAccepted() { b.addCredit(creditPerAccept) }
-
-// creditSkipped adds the credit for a request that a lane skips because all its pieces were
-// diverted.
-func (b *budget) creditSkipped() { b.addCredit(1 + creditPerAccept) }
-
-// refundRequest returns one request to the budget.
-func (b *budget) refundRequest() { b.addCredit(1) }
-
-// reset refills the budget and sets its capacity.
-func (b *budget) reset(capacity float64) {
+// refund returns requests that have delivered data, so that a search that makes progress can continue
+// with the next scrape.
+func (b *budget) refund(requests int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.capacity = capacity
-	b.spent = 0
-}
-
-// keepOnly reduces the remaining budget to at most the given number of requests.
-func (b *budget) keepOnly(requests float64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.spent = max(b.spent, b.capacity-requests)
-}
-
-func (b *budget) addCredit(requests float64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.addCreditLocked(requests)
-}
-
-// addCreditLocked refills the budget, at most to its capacity. The caller must hold b.mu.
-func (b *budget) addCreditLocked(requests float64) {
-	b.spent = max(0, b.spent-requests)
+	b.spent = max(0, b.spent-float64(requests))
 }

@@ -16,7 +16,8 @@ import (
 //
 // Two small windows or one large one are in flight at a time. Their size follows the backlog and the
 // receiver's latency. The lanes take over again when the records are recent, or when a part keeps
-// making the receiver fail, because only a lane can look ahead for the cause.
+// making the receiver fail, because only a lane can look ahead for the cause. A window waits for its
+// slowest part, so it has the records of one tenant.
 const (
 	// behindAge is the age of a record, in addition to the receiver's latency, from which the queue
 	// is behind.
@@ -44,12 +45,14 @@ func countSenders(requests float64, latency time.Duration, maxSenders int) int {
 // needsCatchUp reports whether the lanes are too slow. sent is the request that one of them has just
 // delivered.
 func (d *dispatcher) needsCatchUp(sent []queuedRecord) bool {
-	if d.cfg.Splitter == nil || d.cfg.Came == nil {
+	if d.cfg.Splitter == nil || d.cfg.Came == nil || d.client.hasManyTenants.Load() {
 		return false
 	}
 
 	latency := d.client.latency()
-	isBehind := time.Since(time.UnixMilli(sent[len(sent)-1].written)) > behindAge+2*latency
+	last := sent[len(sent)-1]
+	isBatching := time.Since(last.due) < behindAge && !d.client.load.isReaderBlocked.Load()
+	isBehind := last.isLate(latency) && !isBatching
 	isHealthy := d.client.load.retrying.Load() == 0 && !d.client.gate.isThrottled()
 	if !isBehind || !isHealthy || time.Now().Before(d.lanesUntil) {
 		return false
@@ -82,6 +85,9 @@ func (d *dispatcher) catchUp(ctx context.Context, repeats []savedWindow) {
 	slots := make(chan struct{}, max(1, d.client.settings.Load().MaxSenders))
 	d.client.load.catchUps.Add(1)
 
+	d.client.load.isReaderBlocked.Store(true)
+	defer d.client.load.isReaderBlocked.Store(false)
+
 	previous := &flight{acked: make(chan struct{})}
 	close(previous.acked)
 	for count := 0; ctx.Err() == nil; count++ {
@@ -101,8 +107,14 @@ func (d *dispatcher) catchUp(ctx context.Context, repeats []savedWindow) {
 		senders.Go(func() { d.ackWindow(ctx, f) })
 
 		// Data from before the start may have been sent beyond the windows that are repeated.
-		resent := count < 2 && f.records[0].Seq < d.resentBelow
-		d.startParts(ctx, senders, f, slots, resent)
+		d.startParts(ctx, senders, f, slots, job{
+			position: f.records[0].position,
+			resent:   count < 2 && d.backlog.isResent(f.records[0]),
+			isRepeat: f.isRepeat,
+			evidence: d.sender.loadEvidence(f.records[0].tenant),
+			onStuck:  func() { d.requestRestart(startLanes) },
+			trySkip:  d.trySkip,
+		})
 
 		if !awaitClose(ctx, previous.acked) {
 			return
@@ -141,6 +153,9 @@ func (d *dispatcher) readWindow(previous *window) *window {
 	if !ok || time.Since(time.UnixMilli(first.written)) < behindAge+latency {
 		return nil
 	}
+	if previous != nil && first.tenant != previous.records[0].tenant {
+		return nil
+	}
 
 	maxItems := d.client.maxRequestItems()
 	requestBytes := float64(len(first.Payload)) * float64(maxItems) / float64(max(1, first.items))
@@ -160,6 +175,9 @@ func (d *dispatcher) readWindow(previous *window) *window {
 		isFastEnough := bytes > smallWindowBytes && rec.written-first.written > minSpeedUp*latency.Milliseconds()
 		isLater := rec.barrier != first.barrier || rec.written > limit.written
 		endsWindow := isTooLarge || isFastEnough || isLater
+		if rec.tenant != first.tenant {
+			break
+		}
 		if len(b.records) > 0 && endsWindow {
 			break
 		}
@@ -195,7 +213,7 @@ func (d *dispatcher) buildWindow(b *windowBuilder, maxItems int, previous *windo
 
 // startParts starts the senders of f in order, each when its predecessors are delivered and a slot
 // is free. A part that waits at the gate therefore never takes the slot of an earlier one.
-func (d *dispatcher) startParts(ctx context.Context, senders *supervise.Group, f *flight, slots chan struct{}, resent bool) {
+func (d *dispatcher) startParts(ctx context.Context, senders *supervise.Group, f *flight, slots chan struct{}, j job) {
 	for _, p := range f.parts {
 		for _, earlier := range p.after {
 			if !awaitClose(ctx, earlier) {
@@ -209,7 +227,6 @@ func (d *dispatcher) startParts(ctx context.Context, senders *supervise.Group, f
 			return
 		}
 
-		j := job{position: f.records[0].position, resent: resent, isRepeat: f.isRepeat, onStuck: d.leaveToLanes}
 		senders.Go(func() {
 			defer func() { <-slots }()
 			d.sendPart(ctx, p, f.maxItems, j)
@@ -221,16 +238,13 @@ func (d *dispatcher) startParts(ctx context.Context, senders *supervise.Group, f
 func (d *dispatcher) sendPart(ctx context.Context, p *part, maxItems int, j job) {
 	for len(p.records) > 0 {
 		n := p.countJoinable(maxItems)
-		if _, err := d.sender.deliverBatch(ctx, batch{records: toRecords(p.records[:n])}, j); err != nil {
+		if err := d.sender.deliverRecords(ctx, toRecords(p.records[:n]), j); err != nil {
 			return
 		}
 		p.markDelivered(n)
 	}
 	close(p.done)
 }
-
-// leaveToLanes ends the catch-up.
-func (d *dispatcher) leaveToLanes() { notify(d.stuck) }
 
 // ackWindow acknowledges the records of f when all its parts are delivered.
 func (d *dispatcher) ackWindow(ctx context.Context, f *flight) {

@@ -1,7 +1,6 @@
 package deliver
 
 import (
-	"context"
 	"encoding/json"
 	"slices"
 
@@ -125,32 +124,4 @@ func (w *window) skipDelivered(saved []partProgress) {
 			p.markDelivered(n)
 		}
 	}
-}
-
-// repeatProbes is the number of series that show that the receiver has a repeated request.
-const repeatProbes = 3
-
-// settleRepeat reports whether an earlier process has delivered b, a repeated request to which the
-// response a is "out of order". It then counts b as sent.
-func (s *batchSender) settleRepeat(ctx context.Context, b batch, j job, a Answer) (bool, error) {
-	p := s.codec.cutBatch(b)
-	if !a.Partial {
-		// The newest piece of a series is accepted again, so the oldest of several is the better probe.
-		oldest, later := splitOldest(p)
-		if hasLater := seriesOf(later); len(hasLater) > 0 {
-			oldest = slices.DeleteFunc(oldest, func(q Piece) bool { return !hasLater[q.Series] })
-		}
-
-		for _, probe := range sampleEvenly(oldest, repeatProbes) {
-			response, err := s.client.postUntilAnswered(ctx, []Piece{probe}, j)
-			if err != nil || response.Blame != OutOfOrder {
-				return false, err
-			}
-		}
-	}
-
-	if len(p) > 0 {
-		s.codec.dropPieces(p, KnownReason)
-	}
-	return true, nil
 }

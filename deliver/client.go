@@ -2,12 +2,11 @@ package deliver
 
 import (
 	"context"
-	"log/slog"
 	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/queue"
 )
 
 // A receiverClient makes all requests of an endpoint, and waits between attempts. It keeps the limits
@@ -16,12 +15,7 @@ type receiverClient struct {
 	codec  *batchCodec
 	health *health
 	drain  *drainState
-	log    *slog.Logger
-	items  string // see Config.Items
-
-	// Each accepted request adds credit to both budgets.
-	searchBudget *budget
-	sideBudget   *budget
+	cfg    *Config
 
 	settings atomic.Pointer[Settings]
 	retries  *cell.Cell[struct{}] // set by RetryNow
@@ -30,16 +24,26 @@ type receiverClient struct {
 	size     sizeLimit
 	load     senderStats
 
-	hasTenantLanes bool
-	senders        atomic.Pointer[chan struct{}] // semaphore for the requests of tenant lanes
+	hasManyTenants atomic.Bool                   // the lanes are of several tenants
+	senders        atomic.Pointer[chan struct{}] // semaphore for requests
 }
 
 // configure replaces the settings, and forgets the size limit that was learned with the old ones.
 func (c *receiverClient) configure(s Settings) {
 	c.settings.Store(&s)
 	c.size.reset()
-	c.senders.Store(new(make(chan struct{}, max(1, s.MaxSenders))))
+
+	senders := s.MaxSenders
+	hasLanesByTenant := c.cfg.Tenant != nil && !c.cfg.TenantLanes
+	if senders <= 0 || hasLanesByTenant {
+		senders = max(senders, sharedSenders)
+	}
+	c.senders.Store(new(make(chan struct{}, senders)))
 }
+
+// sharedSenders is the limit on requests where each tenant has several lanes. It leaves senders for the
+// others while the requests of some tenants hang.
+const sharedSenders = 256
 
 // maxRequestItems returns how many items a request may have.
 func (c *receiverClient) maxRequestItems() int {
@@ -50,112 +54,95 @@ func (c *receiverClient) maxRequestItems() int {
 	return maxItems
 }
 
-// latency returns the duration of the latest accepted request.
+// latency returns the duration of the latest request that the receiver has processed.
 func (c *receiverClient) latency() time.Duration { return time.Duration(c.load.latency.Load()) }
 
-// postBatch sends b once and records the result.
-func (c *receiverClient) postBatch(ctx context.Context, b batch, try Try) Answer {
-	start := time.Now()
-	recs := c.codec.joinBatch(b)
-	a := c.codec.signal.Post(ctx, recs, try)
-	elapsed := time.Since(start)
-	c.load.busy.Add(int64(elapsed))
-
-	switch a.Outcome {
-	case Taken, Stored:
-		c.load.latency.Store(int64(elapsed))
-		c.gate.recordAccept()
-		c.size.recordAccept(b.countItems(), a.Size)
-		c.load.delivered.Add(sumItems(recs))
-
-		c.searchBudget.creditAccepted()
-		c.sideBudget.addCredit(sideCreditPerAccept)
-
-		wasLogged := c.health.recordAccept()
-		if wasLogged && c.showsRecovery(a, try) {
-			c.log.Info("the receiver accepts " + c.items + " again")
-		}
-	case Refused, TooLarge, Rejected, Divide, Kept:
-		c.load.rejected.Add(1)
-	}
-	return a
-}
-
-// showsRecovery reports whether an accepted request shows that a logged failure has ended. With
-// tenant lanes it may be of another tenant, or may only have moved to the queue of its tenant.
-func (c *receiverClient) showsRecovery(a Answer, try Try) bool {
-	wasSent := a.Size > 0
-	return !c.hasTenantLanes || (try.Before > 0 && wasSent)
-}
-
-// postProbe sends a single piece once. The caller must have entered the gate.
-func (c *receiverClient) postProbe(ctx context.Context, probe Piece) Answer {
-	return c.postBatch(ctx, batch{pieces: []Piece{probe}}, Try{Since: time.Now()})
-}
-
-// postGated waits at the gate and sends b once. The error is that of ctx.
-func (c *receiverClient) postGated(ctx context.Context, b batch, j job, try Try) (Answer, error) {
-	if err := c.gate.enter(ctx, j.position); err != nil {
-		return Answer{}, err
+// postGated waits at the gate, and sends once the part of b that the Router leaves. The error is that
+// of ctx.
+func (c *receiverClient) postGated(ctx context.Context, b batch, j job, try Try) (result, error) {
+	if err := c.gate.enter(ctx, j); err != nil {
+		return result{}, err
 	}
 	defer c.gate.leave()
 
-	// This follows the gate, so that requests that are held back leave the senders to earlier ones.
-	release, err := c.acquireSender(ctx)
-	if err != nil {
-		return Answer{}, err
-	}
-	defer release()
+	// This follows the gate, because another queue does not wait for the same peers.
+	recs := c.codec.joinBatch(b)
+	if c.cfg.Router != nil {
+		rest, err := c.cfg.Router.Route(ctx, recs, try)
+		if len(rest) == 0 {
+			return result{Answer: Answer{Outcome: Kept}}, nil
+		}
 
-	try.Written = j.written
-	try.Barrier = j.barrier
-	a := c.postBatch(ctx, b, try)
+		if isChanged := &rest[0] != &recs[0]; isChanged {
+			recs = rest
+			b = c.codec.reduceBatch(b, rest)
+		}
+		if err != nil {
+			return result{batch: b, Answer: Answer{Outcome: Failed, Unheard: true, Code: "apart", Text: err.Error()}}, nil
+		}
+	}
+
+	r, err := c.postRecords(ctx, recs, j, try)
+	r.batch = b
+	return r, err
+}
+
+// postUnrouted is like postGated for a piece that stays in its record.
+func (c *receiverClient) postUnrouted(ctx context.Context, b batch, j job) (result, error) {
+	if err := c.gate.enter(ctx, j); err != nil {
+		return result{}, err
+	}
+	defer c.gate.leave()
+
+	return c.postRecords(ctx, c.codec.joinBatch(b), j, j.newTry(0))
+}
+
+// postRecords waits for a sender, makes one request and records its result. The caller has entered the
+// gate, so that requests that are held back leave the senders to earlier ones.
+func (c *receiverClient) postRecords(ctx context.Context, recs []queue.Record, j job, try Try) (result, error) {
+	queued := time.Now()
+	senders := *c.senders.Load()
+	select {
+	case senders <- struct{}{}:
+		defer func() { <-senders }()
+	case <-ctx.Done():
+		return result{}, ctx.Err()
+	}
+
+	start := time.Now()
+	a := c.codec.signal.Post(ctx, recs, try)
 	if a.Unheard && ctx.Err() != nil {
-		return a, ctx.Err()
+		return result{}, ctx.Err()
 	}
-	return a, nil
-}
 
-// postUntilAnswered sends p until the response may be about its content.
-func (c *receiverClient) postUntilAnswered(ctx context.Context, p []Piece, j job) (Answer, error) {
-	for try := (Try{Since: time.Now()}); ; try.Before++ {
-		a, err := c.postGated(ctx, batch{pieces: p}, j, try)
-		if err != nil || !a.isFailure() {
-			return a, err
-		}
-
-		if err := c.waitBackoff(ctx, a, try.Before); err != nil {
-			return a, err
-		}
-
-		mayConcernContent := a.Broken || a.Throttled
-		if mayConcernContent && try.Before >= 2 {
-			return a, nil
+	// The small requests of a search say nothing about the lanes.
+	if elapsed := time.Since(start); j.cause == nil {
+		c.load.busy.Add(int64(elapsed))
+		if a.isAccepted() || a.isFromReceiver() {
+			c.load.latency.Store(int64(elapsed))
 		}
 	}
+
+	if items := sumItems(recs); a.isAccepted() {
+		c.recordAccept(a, items, try)
+		if items > 0 {
+			j.evidence.accepted.Store(start)
+		}
+	}
+	if a.Outcome != Taken && !a.isFailure() {
+		c.load.rejected.Add(1)
+	}
+	return result{Answer: a, elapsed: time.Since(queued)}, nil
 }
 
-// postWithRetries sends p for s until the receiver accepts or rejects it, or has failed several
-// times. The search needs a definite result, because the next response depends on whether p was
-// stored.
-func (c *receiverClient) postWithRetries(ctx context.Context, s *search, p []Piece) Answer {
-	const maxRetries = 4
-	for try := (Try{Since: time.Now()}); ; try.Before++ {
-		a := c.postBatch(ctx, batch{pieces: p}, try)
-		if a.isFailure() || a.Repeated {
-			s.recordLostResponse(p)
-		}
-		if !a.isFailure() {
-			s.clearEnds(p, a)
-			return a
-		}
+func (c *receiverClient) recordAccept(a Answer, items int64, try Try) {
+	c.gate.recordAccept()
+	c.size.recordAccept(int(items), a.Size)
+	c.load.delivered.Add(items)
 
-		isStillBroken := a.Broken && try.Before > 0
-		if a.RetryAfter > 0 || isStillBroken || try.Before == maxRetries {
-			return a
-		}
-		if !backoff.Sleep(ctx, computeBackoff(*c.settings.Load(), a, try.Before)) {
-			return a
-		}
+	// The first attempt of one tenant does not show that the failure of another has ended.
+	wasLogged := c.health.recordAccept(a)
+	if wasLogged && (try.Before > 0 || !c.hasManyTenants.Load()) {
+		c.cfg.Log.Info("the receiver accepts " + c.cfg.Items + " again")
 	}
 }

@@ -3,6 +3,7 @@ package deliver
 import (
 	"log/slog"
 
+	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -12,3 +13,8 @@ import (
 func TellOfStrays(disk vfs.FS, root string, used []Place, log *slog.Logger, items string) {
 	WarnOrphanedQueues(disk, root, used, log, items)
 }
+
+// Apart returns zeros.
+//
+// Deprecated: An Endpoint has no side queue; see [Router].
+func (e *Endpoint) Apart() queue.Stats { return queue.Stats{} }

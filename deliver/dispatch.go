@@ -3,30 +3,27 @@ package deliver
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
-	"github.com/divvy-collector/divvy/queue"
 )
 
 // A dispatcher passes the records of the queue to senders. It lives until the senders are
 // interrupted; the next one starts with the records that are still pending.
 type dispatcher struct {
-	cfg     *Config
-	backlog *backlog
-	codec   *batchCodec
-	client  *receiverClient
-	sender  *batchSender
-	windows windowStore
-	behind  chan struct{} // see senderControl
-	stuck   chan struct{}
+	cfg      *Config
+	backlog  *backlog
+	codec    *batchCodec
+	client   *receiverClient
+	sender   *batchSender
+	windows  windowStore
+	restarts chan dispatchStart // see senderControl
 
-	resentBelow uint64    // earlier records may have been sent already
-	lanesUntil  time.Time // no catch-up begins before
+	skips      *skipState // changed only while no sender runs
+	lanesUntil time.Time  // no catch-up begins before
 
 	replay  []queuedRecord // read from the queue, and not yet passed on
-	limiter byteLimiter
+	limiter *readLimiter
 	flights []*flight // the last two windows of a catch-up
 }
 
@@ -37,14 +34,22 @@ const (
 	startLanes   dispatchStart = iota
 	startCatchUp               // the lanes were too slow
 	startRepeat                // with the windows of an earlier process, if it had some
+	startSkip                  // the oldest records were too old for the receiver
 )
 
-// dispatch delivers records until ctx is done. When the number of lanes changes, all earlier
-// records are delivered first, because a series may move to another lane.
+// requestRestart has d replaced by a dispatcher with another first step.
+func (d *dispatcher) requestRestart(start dispatchStart) {
+	d.client.gate.setClosed(true) // at once, or the next dispatcher would wait for further requests
+	select {
+	case d.restarts <- start:
+	default:
+	}
+}
+
+// dispatch delivers records until ctx is done.
 func (d *dispatcher) dispatch(ctx context.Context, start dispatchStart) {
-	if d.cfg.TenantLanes {
-		d.runTenantLanes(ctx)
-		return
+	if start == startSkip {
+		d.skipExpired(ctx)
 	}
 
 	var repeats []savedWindow
@@ -52,17 +57,15 @@ func (d *dispatcher) dispatch(ctx context.Context, start dispatchStart) {
 		repeats = d.loadWindows()
 	}
 
-	if start == startCatchUp || len(repeats) > 0 {
+	isBehind := start == startCatchUp || start == startSkip || len(repeats) > 0
+	if isBehind && d.cfg.Splitter != nil {
 		d.catchUp(ctx, repeats)
 		if !d.awaitFlights(ctx) {
 			return
 		}
 	}
 
-	next, ok := d.readRecord(ctx)
-	for ok {
-		next, ok = d.runLanes(ctx, next)
-	}
+	d.runLanes(ctx)
 }
 
 // awaitFlights waits until the windows are delivered, and releases them. It returns false if ctx is
@@ -105,117 +108,77 @@ func (d *dispatcher) popRecord() queuedRecord {
 // readRecord returns the next record for a lane, or false when ctx is done.
 func (d *dispatcher) readRecord(ctx context.Context) (queuedRecord, bool) {
 	if len(d.replay) > 0 {
-		rec := d.popRecord()
-		return rec, d.limiter.acquire(ctx, d.measureRecord(rec))
+		return d.popRecord(), true
 	}
-
-	rec, ok := d.backlog.read(ctx)
-	return rec, ok && d.limiter.acquire(ctx, d.measureRecord(rec))
+	return d.backlog.read(ctx)
 }
 
-// runLanes delivers first and the following records with the same number of lanes.
-// It returns the first record with another number.
-func (d *dispatcher) runLanes(ctx context.Context, first queuedRecord) (_ queuedRecord, ok bool) {
+// runLanes passes the records to their lanes until ctx is done.
+func (d *dispatcher) runLanes(ctx context.Context) {
 	senders := supervise.NewGroup(ctx)
 	defer senders.Wait()
 
-	lanes := make([]*lane, first.countLanes())
-	defer func() {
-		for _, ln := range lanes {
-			if ln != nil {
-				ln.closeInput()
-			}
-		}
-	}()
-	d.client.load.senders.Store(int64(len(lanes)))
+	var schedule *laneSchedule
+	schedule = newLaneSchedule(d.sender, func(ln *lane) {
+		senders.Go(func() { d.serveLane(ctx, schedule, ln) })
+	})
+	senders.Go(func() { schedule.run(ctx) })
 
-	for rec := first; ; {
-		i := int(rec.Lane) % len(lanes)
-		if lanes[i] == nil {
-			lanes[i] = newLane()
-			senders.Go(func() {
-				if d.serveLane(ctx, lanes[i]) != nil {
-					<-ctx.Done() // later records must not overtake this lane
-				}
-			})
-		}
-
-		if !lanes[i].put(ctx, rec, d.client.settings.Load().Capacity) {
-			return queuedRecord{}, false
-		}
-
-		rec, ok = d.readRecord(ctx)
-		if !ok || rec.countLanes() != len(lanes) {
-			return rec, ok
-		}
-	}
-}
-
-// serveLane sends the records of a lane in order until the lane ends. After an error the
-// remaining records stay pending.
-func (d *dispatcher) serveLane(ctx context.Context, ln *lane) error {
+	var maxItems int64
 	for {
-		if d.cfg.Wait != nil {
-			ln.waitForBatch(ctx, d.client)
-		}
-		list := ln.nextBatch(ctx, d.newMergeRule)
-		if len(list) == 0 {
-			return nil
+		rec, ok := d.readRecord(ctx)
+		rec.charge = charge{bytes: int64(len(rec.Payload) + recordOverhead), items: int64(rec.items)}
+		if !ok || !d.limiter.acquire(ctx, rec.charge, maxItems) {
+			return
 		}
 
-		err := d.sendBatch(ctx, ln, list)
-		if err != nil {
-			return err
+		lanes := rec.countLanes()
+		if d.cfg.TenantLanes {
+			lanes = 1
+		}
+		d.client.load.senders.Store(int64(lanes))
+		maxItems = schedule.add(rec, laneKey{tenant: rec.tenant, index: int(rec.Lane) % lanes})
+	}
+}
+
+// serveLane sends the requests of a lane that are due. After an error the lane stays busy, so that no
+// later record overtakes the failed ones.
+func (d *dispatcher) serveLane(ctx context.Context, schedule *laneSchedule, ln *lane) {
+	for ctx.Err() == nil {
+		err := d.sendBatch(ctx, ln, ln.nextBatch(d.newMergeRule()))
+		if err != nil || schedule.tryRelease(ln) {
+			return
 		}
 	}
 }
 
-// sendBatch delivers and acknowledges list, which was removed from ln and must not be empty.
+// sendBatch delivers and acknowledges list, which was removed from ln. It requests a catch-up if the
+// lanes are too slow.
 func (d *dispatcher) sendBatch(ctx context.Context, ln *lane, list []queuedRecord) error {
-	ln.isResent = ln.isResent && list[0].Seq < d.resentBelow
-
-	readMore := func() []queue.Record {
-		more, _ := ln.tryNextBatch(d.newMergeRule(), &list[0])
-		list = slices.Concat(list, more)
-		return toRecords(more)
+	recs := toRecords(list)
+	j := job{
+		position: list[0].position,
+		resent:   d.backlog.isResent(list[0]),
+		evidence: ln.evidence,
+		ahead:    &lookahead{dispatcher: d, lane: ln, batch: recs},
+		trySkip:  d.trySkip,
 	}
-	isFull := func() bool {
-		items := 0
-		for _, rec := range list {
-			items += rec.items
-		}
-		return items >= d.client.maxRequestItems()
-	}
-
-	j := job{position: list[0].position, resent: ln.isResent, readMore: readMore, isFull: isFull}
-	whole, err := d.sender.deliverBatch(ctx, batch{records: toRecords(list)}, j)
-	if err != nil {
+	if err := d.sender.deliverRecords(ctx, recs, j); err != nil {
 		return err
 	}
 
-	// A repeated request with several pieces of a series would have been out of order.
-	if ln.isResent && whole && len(list) > 1 {
-		ln.isResent = !hasRepeatedSeries(d.codec.cutBatch(batch{records: toRecords(list)}))
+	if d.needsCatchUp(list) {
+		d.requestRestart(startCatchUp)
 	}
-	d.finishBatch(list, whole)
+	d.ackRecords(list)
+	clear(list) // the lane still has the array
 	return nil
 }
 
-// finishBatch acknowledges the settled records of a lane, and requests a catch-up if the lanes are
-// too slow. whole is the result of deliverBatch.
-func (d *dispatcher) finishBatch(list []queuedRecord, whole bool) {
-	for _, rec := range list {
-		d.limiter.release(d.measureRecord(rec))
-	}
-
-	isTooSlow := whole && d.needsCatchUp(list)
+// ackRecords acknowledges records of a lane.
+func (d *dispatcher) ackRecords(list []queuedRecord) {
+	d.limiter.release(list)
 	d.backlog.ackRecords(list, false)
-	if isTooSlow {
-		d.client.gate.setClosed(true) // at once, or the catch-up would wait for this lane's next request
-		notify(d.behind)
-	}
-
-	clear(list) // the lane still has the array
 }
 
 // newMergeRule returns the rule for the next request.

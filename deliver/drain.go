@@ -21,8 +21,7 @@ func newDrainState() *drainState {
 }
 
 // Drain waits until all records are delivered, for Config.Drain at most. It returns early if the
-// receiver keeps failing. It calls flush before each check. The series in the side queue are
-// retried one last time.
+// receiver keeps failing. It calls flush before each check.
 func (e *Endpoint) Drain(flush func() error) { e.DrainFor(context.Background(), e.cfg.Drain, flush) }
 
 // DrainFor is like Drain with another time limit, and also ends with ctx. It may be called again.
@@ -41,7 +40,7 @@ func (e *Endpoint) DrainFor(ctx context.Context, limit time.Duration, flush func
 			return
 		}
 		if e.backlog.queue.Stats().Records == 0 {
-			break
+			return
 		}
 
 		select {
@@ -57,11 +56,5 @@ func (e *Endpoint) DrainFor(ctx context.Context, limit time.Duration, flush func
 		case <-ctx.Done():
 			return
 		}
-	}
-
-	e.side.startLastRound()
-	select {
-	case <-e.side.done:
-	case <-ctx.Done():
 	}
 }

@@ -2,13 +2,14 @@ package deliver
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"time"
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/base/cache"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -23,7 +24,7 @@ type Config struct {
 	Log       *slog.Logger // receives log messages
 	Items     string       // name of the delivered items, in the plural: "samples"
 	Merges    uint8        // kind of records that may share a request; 0: none
-	MaxFlight int64        // bytes of records that wait in lanes; 0: only Settings.Capacity counts
+	MaxFlight int64        // bytes of records that wait in lanes; 0: 16 MiB
 	Drain     time.Duration
 
 	// Came returns the time at which a record was appended, in Unix ms, or 0 if it is unknown.
@@ -42,7 +43,7 @@ type Config struct {
 	Tenant func(queue.Record) string
 
 	// TenantLanes gives each tenant one lane instead of the lanes of its records, and makes at most
-	// Settings.MaxSenders requests at a time. It needs Tenant and MaxFlight, and excludes Splitter.
+	// Settings.MaxSenders requests at a time. It needs Tenant.
 	TenantLanes bool
 
 	// AlsoMerges is a second kind like Merges. A request has records of one kind.
@@ -51,6 +52,16 @@ type Config struct {
 	// Isolate stores a single item that makes the receiver fail, so that its series can continue.
 	// If it is nil, the items of a series never overtake each other.
 	Isolate func(queue.Record) error
+
+	// Router moves failing tenants and series to other queues. If it is nil, they are retried in place.
+	Router Router
+
+	// FindNew returns the series that have their very first piece in p. It may be nil.
+	FindNew func(p []Piece) map[uint64]bool
+
+	// Separate divides the records of a request into groups of series that must not share one. It may
+	// be nil.
+	Separate func([]queue.Record) [][]queue.Record
 
 	// Splitter lets a backlog be sent with up to Settings.MaxSenders concurrent requests. It needs
 	// Came. If it is nil, a backlog has as many senders as it has lanes.
@@ -81,7 +92,6 @@ type Endpoint struct {
 
 	backlog *backlog
 	control *senderControl
-	side    *sideQueue
 	client  *receiverClient
 	drain   *drainState
 	health  *health
@@ -103,51 +113,23 @@ func New(cfg Config, signal Signal, s Settings) *Endpoint {
 
 	codec := &batchCodec{signal: signal, isolate: cfg.Isolate, log: cfg.Log}
 	e.client = &receiverClient{
-		codec:        codec,
-		health:       e.health,
-		drain:        e.drain,
-		log:          cfg.Log,
-		items:        cfg.Items,
-		searchBudget: &budget{capacity: searchBudget},
-		sideBudget:   &budget{capacity: sideBudget},
-		retries:      cell.New(struct{}{}),
-		hurried:      cell.New[uint64](0),
-		gate:         newGate(),
-
-		hasTenantLanes: cfg.TenantLanes,
+		cfg:     &e.cfg,
+		codec:   codec,
+		health:  e.health,
+		drain:   e.drain,
+		retries: cell.New(struct{}{}),
+		hurried: cell.New[uint64](0),
+		gate:    newGate(),
 	}
 	e.client.configure(s)
 
-	// The senders and the side queue share the state of series and groups.
-	tracker := &seriesTracker{series: map[uint64]*trackedSeries{}}
-	conflicts := newConflictSet()
-	logger := &rejectionLogger{log: cfg.Log, items: cfg.Items}
-	rejections := &rejectionHandler{
-		codec:      codec,
-		health:     e.health,
-		tracker:    tracker,
-		conflicts:  conflicts,
-		sideBudget: e.client.sideBudget,
-		logger:     logger,
-	}
-	e.side = newSideQueue(&e.cfg, e.client, rejections)
-
-	searches := &searcher{
-		client:     e.client,
-		codec:      codec,
-		side:       e.side,
-		rejections: rejections,
-		finder:     &conflictFinder{conflicts: conflicts, tracker: tracker, signal: signal, logger: logger},
-		budget:     e.client.searchBudget,
-	}
 	sender := &batchSender{
-		client:     e.client,
-		codec:      codec,
-		side:       e.side,
-		searcher:   searches,
-		rejections: rejections,
-		conflicts:  conflicts,
-		noSearch:   cfg.NoSearch,
+		cfg:      &e.cfg,
+		client:   e.client,
+		codec:    codec,
+		suspects: &suspectSet{},
+		evidence: cache.New[string, *evidence](maxEvidence, math.MaxInt),
+		logger:   rejectionLogger{log: cfg.Log, items: cfg.Items},
 	}
 	e.control = newSenderControl(&e.cfg, e.backlog, e.client, sender)
 	return e
@@ -171,7 +153,6 @@ func (e *Endpoint) Open(ctx context.Context) *queue.Log {
 		}
 	}
 
-	e.side.restoreState()
 	close(e.opened)
 	e.Disk(nil)
 	return e.backlog.queue
@@ -225,25 +206,20 @@ func (e *Endpoint) Stats() queue.Stats {
 	return e.backlog.queue.Stats()
 }
 
-// Apart returns the statistics of the side queue, which holds rejected series.
-func (e *Endpoint) Apart() queue.Stats { return e.side.stats() }
-
 // Run maintains the queue and delivers its records until ctx is done.
 func (e *Endpoint) Run(ctx context.Context) {
 	wg := supervise.NewGroup(ctx)
 	wg.Go(func() { e.backlog.queue.Run(ctx) })
-	wg.Go(func() { e.side.maintainQueue(ctx) })
-	wg.Go(func() { e.side.run(supervise.FromContext(ctx)) })
 	defer wg.Wait()
-	defer e.side.stop()
 
+	e.adoptSideQueue()
 	e.control.runSenders(ctx)
 }
 
-// Close closes the queue and the side queue. Run must have returned.
+// Close closes the queue. Run must have returned.
 func (e *Endpoint) Close() {
 	left := e.backlog.queue.Stats()
-	err := errors.Join(e.backlog.queue.Close(), e.side.close())
+	err := e.backlog.queue.Close()
 	if err != nil {
 		e.cfg.Log.Error(e.cfg.Items+" may be lost: the queue could not be closed", "err", err)
 	}
@@ -268,7 +244,7 @@ func (e *Endpoint) Kept(end uint64) bool {
 // settlePollInterval is the interval at which Settled checks the backlog.
 const settlePollInterval = 20 * time.Millisecond
 
-// Settled waits until all previously appended records are delivered, dropped or in the side queue.
+// Settled waits until all previously appended records are delivered, dropped or in another queue.
 func (e *Endpoint) Settled(ctx context.Context) error {
 	ticker := time.NewTicker(settlePollInterval)
 	defer ticker.Stop()

@@ -1,8 +1,6 @@
 package deliver
 
 import (
-	"time"
-
 	"github.com/divvy-collector/divvy/queue"
 )
 
@@ -59,37 +57,5 @@ func (b *backlog) readExportBatch(list []queuedRecord) (_ []queuedRecord, n int)
 			return list, n
 		}
 		size += len(list[n].Payload)
-	}
-}
-
-// ExportApart is like Export for the side queue. It stops the side queue permanently, so it is for
-// the shutdown only. The records get the given write time.
-func (e *Endpoint) ExportApart(written time.Time, store func([]queue.Record) error) error {
-	return e.side.exportRecords(written, store)
-}
-
-// exportRecords implements Endpoint.ExportApart.
-func (sq *sideQueue) exportRecords(written time.Time, store func([]queue.Record) error) error {
-	sq.stop()
-	<-sq.done
-
-	for {
-		sq.fillBuffer()
-		all := sq.buffer.listAll()
-		if len(all) == 0 {
-			return nil
-		}
-
-		recs := sq.joinBySeries(all, func(uint64) uint16 { return 0 })
-		for i := range recs {
-			recs[i].Written = written.UnixMilli()
-		}
-		if err := store(recs); err != nil {
-			return err
-		}
-
-		sq.buffer = pieceBuffer{}
-		sq.removeWaiting(all, time.Now())
-		sq.queue.Load().Ack(listSettledRecords(all, nil)...)
 	}
 }

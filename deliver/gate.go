@@ -23,6 +23,7 @@ type gate struct {
 	closed  bool          // no request may be sent
 	changed chan struct{} // closed and replaced when a waiter may be able to continue
 	active  int           // attempts in progress
+	divided int           // batches that are being sent in parts
 	entered time.Time     // start of the latest attempt
 
 	// After a rate limit, attempts and pauses together may not exceed maxActive. It starts at one and
@@ -60,12 +61,13 @@ func (g *gate) loadLimit() position {
 	return g.limit
 }
 
-// enter waits until a request at p may be sent. After a nil error the caller must call leave.
-func (g *gate) enter(ctx context.Context, p position) error {
+// enter waits until a request of j may be sent. After a nil error the caller must call leave. The parts
+// of a batch pass a closed gate, because an interrupted batch would be repeated as a whole.
+func (g *gate) enter(ctx context.Context, j job) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	for g.closed || g.limit.holdsBack(p) || g.isFullLocked() {
+	for (g.closed && !j.isPart) || g.limit.holdsBack(j.position) || g.isFullLocked() {
 		changed := g.changed
 		g.mu.Unlock()
 		isChanged := awaitClose(ctx, changed)
@@ -88,6 +90,27 @@ func (g *gate) leave() {
 	g.active--
 	isDrained := g.active == 0 && g.closed
 	if g.maxActive > 0 || isDrained {
+		g.wakeLocked()
+	}
+}
+
+// beginParts waits until the batch of j may be sent. After a nil error, closeAndWait waits for endParts.
+func (g *gate) beginParts(ctx context.Context, j job) error {
+	if err := g.enter(ctx, j); err != nil {
+		return err
+	}
+	defer g.leave()
+
+	g.update(func() { g.divided++ })
+	return nil
+}
+
+func (g *gate) endParts() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	g.divided--
+	if g.closed {
 		g.wakeLocked()
 	}
 }
@@ -154,13 +177,13 @@ func (g *gate) closeAndWait(grace time.Duration) bool {
 	ctx, cancel := context.WithDeadline(context.Background(), g.entered.Add(grace))
 	defer cancel()
 
-	for g.active > 0 && ctx.Err() == nil {
+	for g.active+g.divided > 0 && ctx.Err() == nil {
 		changed := g.changed
 		g.mu.Unlock()
 		awaitClose(ctx, changed)
 		g.mu.Lock()
 	}
-	return g.active == 0
+	return g.active+g.divided == 0
 }
 
 // findAttemptStart returns the start of the latest attempt in progress, or the zero time.

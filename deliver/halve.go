@@ -12,8 +12,12 @@ import (
 // that keeps failing is halved, regardless of the text of the response, unless the receiver has
 // accepted one of its size.
 const (
-	largeRequest = 2 << 20  // bytes; gRPC accepts 4 MiB by default
-	largeItem    = 64 << 10 // bytes; a smaller item fits any burst size
+	largeRequest = 2 << 20 // bytes; gRPC accepts 4 MiB by default
+
+	// These are the retries before a request is halved. A rate limit often passes within two backoffs, and
+	// other failures are rarely about the size.
+	retriesIfThrottled = 2
+	retriesIfFailed    = 5
 
 	// maxLearnedDepth bounds the halvings from which a limit is learned. More of them suggest an
 	// outage rather than a size limit.
@@ -32,53 +36,53 @@ func (c *receiverClient) mayBeTooLarge(b batch, a Answer, before int) bool {
 	case c.size.wasAccepted(b.countItems(), a.Size):
 		return false
 	case a.Throttled:
-		return before >= 2 || a.Size > largeRequest
+		return before >= retriesIfThrottled || a.Size > largeRequest
 	}
-	return before >= 5 && a.Size > largeRequest
+	return before >= retriesIfFailed && a.Size > largeRequest
 }
 
-// deliverHalves sends b in two parts after the failure a. A single large item is isolated
-// instead. If done is false, b is unchanged and must be retried.
-func (s *batchSender) deliverHalves(ctx context.Context, b batch, j job, a Answer, attempt int) (done bool, err error) {
-	p := s.codec.cutBatch(b)
-	switch len(p) {
-	case 0:
-		return true, nil
-	case 1:
-		mayExceedBurst := a.Throttled && a.Size > largeItem && attempt-j.attempts >= 5
-		return mayExceedBurst && s.codec.isolatePiece(p[0]), nil
+// deliverHalves sends the failed batch in two parts. If done is false, it is a single item, and must
+// be retried.
+func (d *delivery) deliverHalves(ctx context.Context) (done bool, err error) {
+	a := d.result.Answer
+	p := d.codec.cutBatch(d.result.batch)
+	if len(p) == 0 {
+		return d.settle(nil)
+	}
+	if len(p) == 1 {
+		return false, nil
 	}
 
 	if a.RetryAfter > 0 || a.Size <= largeRequest {
-		if err := s.client.waitBackoff(ctx, a, attempt); err != nil {
-			return true, err
+		if done, err := d.waitForRetry(ctx); done || err != nil {
+			return done, err
 		}
 	}
 
-	second := j.forPart()
+	second := d.job
 	second.depth++
-	second.resent = j.resent || !a.Throttled
+	second.attempts = 0
+	second.resent = d.job.resent || !a.Throttled
 	first := second
-	first.attempts = attempt + 1
+	first.attempts = d.attempt + 1
 
-	retried := s.client.load.retried.Load()
-	if _, err := s.deliver(ctx, s.newPart(p[:len(p)/2]), first); err != nil {
-		return true, err
+	retried := d.client.load.retried.Load()
+	if err := d.deliver(ctx, d.newPart(p[:len(p)/2]), first); err != nil {
+		return false, err
 	}
 
 	// A half that needs no retry suggests that the size was the cause.
-	neededNoRetry := s.client.load.retried.Load() == retried
-	if neededNoRetry && j.depth < maxLearnedDepth && !s.noSearch {
-		s.client.size.shrinkToAccepted(len(p)+1, growAfterThrottling)
+	neededNoRetry := d.client.load.retried.Load() == retried
+	if neededNoRetry && d.job.depth < maxLearnedDepth && !d.cfg.NoSearch {
+		d.client.size.shrinkToAccepted(len(p)+1, growAfterThrottling)
 	}
 
-	_, err = s.deliver(ctx, s.newPart(p[len(p)/2:]), second)
-	return true, err
+	return d.settle(d.deliver(ctx, d.newPart(p[len(p)/2:]), second))
 }
 
 // newPart returns a batch of p. Without searches it is a record, which Signal.Cut can divide again.
 func (s *batchSender) newPart(p []Piece) batch {
-	if s.noSearch {
+	if s.cfg.NoSearch {
 		return batch{records: []queue.Record{s.codec.signal.Join(p)}}
 	}
 	return batch{pieces: p[:len(p):len(p)]}

@@ -97,12 +97,15 @@ func (h *health) endStreakLocked() {
 
 // recordAccept records an accepted request, which clears all errors of the receiver. It reports
 // whether the errors had been logged.
-func (h *health) recordAccept() (wasLogged bool) {
+func (h *health) recordAccept(a Answer) (wasLogged bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
 	now := time.Now()
 	h.acceptedAt = now
+	if a.Outcome == Stored {
+		h.lastError = a.Text
+	}
 	if h.failingSince.IsZero() {
 		return false
 	}
@@ -120,11 +123,17 @@ func (h *health) recordAccept() (wasLogged bool) {
 	return wasLogged
 }
 
-// hasAcceptedRecently reports whether the receiver has accepted a request within quietPeriod.
-func (h *health) hasAcceptedRecently() bool {
+// recordRejectedItems is like recordRejection for some items. That is no fault of a receiver that
+// accepts others.
+func (h *health) recordRejectedItems(a Answer) {
 	h.mu.Lock()
-	defer h.mu.Unlock()
-	return time.Since(h.acceptedAt) < quietPeriod
+	h.lastError = a.Text
+	acceptsOthers := time.Since(h.acceptedAt) < quietPeriod
+	h.mu.Unlock()
+
+	if !acceptsOthers {
+		h.recordRejection(a)
+	}
 }
 
 // isUnhealthyLocked reports whether requests have been unsuccessful for longer than unhealthyAfter.

@@ -1,7 +1,7 @@
 package deliver
 
 import (
-	"context"
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -16,27 +16,24 @@ type queuedRecord struct {
 	items  int
 	tenant string    // see Config.Tenant
 	due    time.Time // see Config.Wait
+	charge charge    // set while it is in a lane
 
 	isRemainder bool // it has only some of the items of the record on disk
 }
 
-// A lane buffers the records for one sender, in queue order. It has one producer and one consumer.
+// A lane buffers the records for one sender, in queue order.
 type lane struct {
+	evidence *evidence // of its tenant
+
+	// These fields are guarded by the lock of the laneSchedule.
+	isBusy  bool      // it has a sender
+	alarmAt time.Time // of its first alarm; zero: unknown
+	usedAt  time.Time
+
 	mu      sync.Mutex
 	waiting []queuedRecord
 	items   int
 	due     time.Time // the earliest due time since the lane was last empty
-	closed  bool
-
-	isResent bool // the receiver may have stored the next records; belongs to the consumer
-
-	filled chan struct{} // wakes the consumer: a record was added, or the lane was closed
-	freed  chan struct{} // wakes the producer: there is space again
-}
-
-// newLane returns an empty lane.
-func newLane() *lane {
-	return &lane{isResent: true, filled: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
 }
 
 // notify signals c without blocking. The signal stays pending until it is received.
@@ -47,42 +44,10 @@ func notify(c chan struct{}) {
 	}
 }
 
-// put adds p once fewer than capacity items wait. It returns false if ctx is
-// done before that.
-func (ln *lane) put(ctx context.Context, p queuedRecord, capacity int) bool {
-	for !ln.tryPut(p, capacity) {
-		select {
-		case <-ln.freed:
-		case <-ctx.Done():
-			return false
-		}
-	}
-
-	notify(ln.filled)
-	return true
-}
-
-// tryPut adds p unless capacity items wait already. An empty lane accepts a record of any size.
-func (ln *lane) tryPut(p queuedRecord, capacity int) bool {
-	ln.mu.Lock()
-	defer ln.mu.Unlock()
-
-	if ln.items >= capacity || len(ln.waiting) >= capacity {
-		return false
-	}
-
-	ln.addLocked(p)
-	return true
-}
-
-// add adds p regardless of the lane's size, and does not wake the consumer.
 func (ln *lane) add(p queuedRecord) {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
-	ln.addLocked(p)
-}
 
-func (ln *lane) addLocked(p queuedRecord) {
 	if len(ln.waiting) == 0 || p.due.Before(ln.due) {
 		ln.due = p.due
 	}
@@ -90,59 +55,21 @@ func (ln *lane) addLocked(p queuedRecord) {
 	ln.items += p.items
 }
 
-// closeInput signals that no more records will be added.
-func (ln *lane) closeInput() {
-	ln.mu.Lock()
-	ln.closed = true
-	ln.mu.Unlock()
-	notify(ln.filled)
-}
-
 // findDue returns the time of the next request, which is zero if the lane is full or hurried.
-// ok is false if the lane is empty and may get more records.
+// ok is false if the lane is empty.
 func (ln *lane) findDue(c *receiverClient, hurryBelow uint64) (due time.Time, ok bool) {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
 
 	if len(ln.waiting) == 0 {
-		return time.Time{}, ln.closed
+		return time.Time{}, false
 	}
 
-	isComplete := ln.closed || ln.items >= c.maxRequestItems()
+	isComplete := ln.items >= c.maxRequestItems()
 	if isComplete || ln.waiting[0].Seq < hurryBelow {
 		return time.Time{}, true
 	}
 	return ln.due, true
-}
-
-// waitForBatch waits until a record is due or the items of a full request wait. It returns early
-// when the lane is closed, a drain starts, or ctx is done.
-func (ln *lane) waitForBatch(ctx context.Context, c *receiverClient) {
-	for {
-		hurryBelow, hurried := c.hurried.Get()
-		dueAt, isWaiting := ln.findDue(c, hurryBelow)
-		wait := time.Until(dueAt)
-		if isWaiting && wait <= 0 {
-			return
-		}
-
-		var due <-chan time.Time
-		if isWaiting {
-			due = time.After(wait)
-		} else {
-			hurried = nil
-		}
-
-		select {
-		case <-ln.filled:
-		case <-due:
-		case <-hurried:
-		case <-c.drain.started:
-			return
-		case <-ctx.Done():
-			return
-		}
-	}
 }
 
 // A mergeRule determines which records go into one request.
@@ -154,39 +81,14 @@ type mergeRule struct {
 
 // canMerge reports whether p may follow first in a request. A request never spans a barrier.
 func (r mergeRule) canMerge(first, p queuedRecord) bool {
-	isMergeable := slices.Contains(r.kinds[:], first.Kind) && p.Kind == first.Kind && p.tenant == first.tenant
+	isMergeable := slices.Contains(r.kinds[:], first.Kind) && p.Kind == first.Kind
 	return isMergeable && p.barrier == first.barrier && p.written <= r.written
 }
 
-// nextBatch removes and returns the records of the next request. It returns none when the lane is
-// closed and empty, or ctx is done.
-func (ln *lane) nextBatch(ctx context.Context, rule func() mergeRule) []queuedRecord {
-	for {
-		list, closed := ln.tryNextBatch(rule(), nil)
-		if len(list) > 0 || closed {
-			return list
-		}
-
-		select {
-		case <-ln.filled:
-		case <-ctx.Done():
-			return nil
-		}
-	}
-}
-
-// tryNextBatch is like nextBatch, but does not wait. If behind is not nil, the records must be able
-// to follow it in a request.
-func (ln *lane) tryNextBatch(rule mergeRule, behind *queuedRecord) (list []queuedRecord, closed bool) {
+// nextBatch removes and returns the records of the next request. The lane must not be empty.
+func (ln *lane) nextBatch(rule mergeRule) (list []queuedRecord) {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
-
-	if len(ln.waiting) == 0 {
-		return nil, ln.closed
-	}
-	if behind != nil && !rule.canMerge(*behind, ln.waiting[0]) {
-		return nil, ln.closed
-	}
 
 	n := 1
 	items := ln.waiting[0].items
@@ -202,6 +104,30 @@ func (ln *lane) tryNextBatch(rule mergeRule, behind *queuedRecord) (list []queue
 	list = ln.waiting[:n:n]
 	ln.waiting = ln.waiting[n:]
 	ln.items -= items
-	notify(ln.freed)
-	return list, false
+	return list
+}
+
+// listFrom returns the waiting records from the number seq on.
+func (ln *lane) listFrom(seq uint64) []queuedRecord {
+	ln.mu.Lock()
+	defer ln.mu.Unlock()
+	return slices.Clone(ln.waiting[ln.findLocked(seq):])
+}
+
+// replace replaces the waiting record with the number seq.
+func (ln *lane) replace(seq uint64, with ...queuedRecord) {
+	ln.mu.Lock()
+	defer ln.mu.Unlock()
+
+	i := ln.findLocked(seq)
+	ln.items -= ln.waiting[i].items
+	for _, rec := range with {
+		ln.items += rec.items
+	}
+	ln.waiting = slices.Replace(ln.waiting, i, i+1, with...)
+}
+
+func (ln *lane) findLocked(seq uint64) int {
+	i, _ := slices.BinarySearchFunc(ln.waiting, seq, func(r queuedRecord, seq uint64) int { return cmp.Compare(r.Seq, seq) })
+	return i
 }

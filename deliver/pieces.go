@@ -1,21 +1,40 @@
 package deliver
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // This file has the functions that select and divide lists of pieces.
 
-// splitAfterSeries returns the pieces of the first n series, and the others.
-func splitAfterSeries(p []Piece, n int) (head, tail []Piece) {
-	in := map[uint64]bool{}
-	for _, q := range p {
-		if in[q.Series] || len(in) < n {
-			in[q.Series] = true
-			head = append(head, q)
+// partition returns the elements that match, and the others.
+func partition[T any](list []T, matches func(T) bool) (yes, no []T) {
+	for _, x := range list {
+		if matches(x) {
+			yes = append(yes, x)
 		} else {
-			tail = append(tail, q)
+			no = append(no, x)
 		}
 	}
-	return head, tail
+	return yes, no
+}
+
+// sampleSeries returns up to n pieces of p. The choice follows no pattern of labels, and differs with salt.
+func sampleSeries(p []Piece, n int, salt uint64) []Piece {
+	const mixer = 0x9E3779B97F4A7C15 // Fibonacci hashing
+	rank := func(q Piece) uint64 { return (q.Series ^ salt*mixer) * mixer }
+
+	sorted := slices.SortedStableFunc(slices.Values(p), func(a, b Piece) int { return cmp.Compare(rank(a), rank(b)) })
+	return sorted[:min(n, len(sorted))]
+}
+
+// splitNewest returns all but the last piece of each series, and the last ones.
+func splitNewest(p []Piece) (older, newest []Piece) {
+	last := map[uint64]int{}
+	for _, q := range p {
+		last[q.Series] = q.index
+	}
+	return partition(p, func(q Piece) bool { return q.index != last[q.Series] })
 }
 
 // splitOldest returns the first piece of each series, and the others.
@@ -34,29 +53,19 @@ func splitOldest(p []Piece) (first, rest []Piece) {
 
 // splitAt returns the pieces up to and including time t, and the later ones.
 func splitAt(p []Piece, t int64) (old, young []Piece) {
-	for _, q := range p {
-		if q.Time <= t {
-			old = append(old, q)
-		} else {
-			young = append(young, q)
-		}
-	}
-	return old, young
+	return partition(p, func(q Piece) bool { return q.Time <= t })
 }
 
-// withoutPiece returns p without the first piece of the series of one.
+// withoutPiece returns a copy of p without one of its pieces.
 func withoutPiece(p []Piece, one Piece) []Piece {
-	i := slices.IndexFunc(p, func(q Piece) bool { return q.Series == one.Series })
-	return slices.Delete(slices.Clone(p), i, i+1)
+	return slices.DeleteFunc(slices.Clone(p), func(q Piece) bool { return q.index == one.index })
 }
 
-// seriesOf returns the set of series in lists.
-func seriesOf(lists ...[]Piece) map[uint64]bool {
+// seriesOf returns the set of series in p.
+func seriesOf(p []Piece) map[uint64]bool {
 	in := map[uint64]bool{}
-	for _, p := range lists {
-		for _, q := range p {
-			in[q.Series] = true
-		}
+	for _, q := range p {
+		in[q.Series] = true
 	}
 	return in
 }
@@ -88,3 +97,8 @@ func isOneSeries(p []Piece) bool {
 
 // hasRepeatedSeries reports whether p has several pieces of a series.
 func hasRepeatedSeries(p []Piece) bool { return countSeries(p) < len(p) }
+
+// isOneGroup reports whether all of p is of one group.
+func isOneGroup(p []Piece) bool {
+	return !slices.ContainsFunc(p, func(q Piece) bool { return q.Group != p[0].Group })
+}

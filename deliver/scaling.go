@@ -13,8 +13,10 @@ type senderStats struct {
 	catchUps  atomic.Int64 // times that the lanes were too slow
 
 	senders  atomic.Int64 // lanes that are being delivered, or concurrent requests of a catch-up
-	latency  atomic.Int64 // nanoseconds of the latest accepted request
+	latency  atomic.Int64 // nanoseconds of the latest request that the receiver has processed
 	retrying atomic.Int64 // batches that are being delivered after an unsuccessful attempt
+
+	isReaderBlocked atomic.Bool // records stay on disk until others are delivered
 
 	// These are totals.
 	retried  atomic.Int64 // failed requests that were scheduled for a retry

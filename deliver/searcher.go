@@ -2,168 +2,195 @@ package deliver
 
 import (
 	"context"
-	"sync/atomic"
+	"maps"
+	"slices"
 	"time"
 )
 
-const (
-	// maxProbes is the number of series that are probed after a rejection without a reason, before
-	// the receiver is assumed to reject all data.
-	maxProbes = 5
+// This file connects a search to the receiver, and applies its result.
 
-	// maxFailures is the number of consecutive failed requests after which a search assumes an
-	// outage.
-	maxFailures = 20
-
-	// searchBudget is the capacity of a searcher's budget, in requests.
-	searchBudget = 2000
-)
-
-// A searcher runs the searches for the rejected requests of an endpoint's senders, within a budget,
-// and applies their results. It is safe for concurrent use.
-type searcher struct {
-	client     *receiverClient
-	codec      *batchCodec
-	side       *sideQueue
-	rejections *rejectionHandler
-	finder     *conflictFinder
-
-	budget       *budget
-	tooOldStreak atomic.Int64 // see search
-}
-
-// newSearch returns a search that sends its requests to the receiver and spends the budget of r.
-// interrupted reports whether an outage or ctx has ended the search.
-func (r *searcher) newSearch(ctx context.Context, streak *responseStreak) (s *search, interrupted func() bool) {
-	s = &search{
-		now:          time.Now().UnixMilli(),
-		tooOldStreak: int(r.tooOldStreak.Load()),
-		isolate:      r.codec.newIsolator(),
-		uneven:       streak.resent,
-		certain:      !streak.resent && !streak.lost,
-		ends:         streak.ends,
+// searchBatch settles the batch of r, which is the cause of its response. It returns the failing pieces
+// that no other queue has accepted.
+func (s *batchSender) searchBatch(ctx context.Context, r result, j job) (rest batch, err error) {
+	root := rejection{pieces: s.codec.cutBatch(r.batch), response: r.Answer, lost: r.lost}
+	if j.standing == deferred && r.Outcome == Refused {
+		s.codec.dropPieces(root.pieces, r.Code)
+		s.client.health.recordRejectedItems(r.Answer)
+		return batch{}, nil
 	}
 
-	var failed int
-	var unavailable, spent bool
-	s.send = func(p []Piece) Answer {
-		a := r.client.postWithRetries(ctx, s, p)
-		if !a.isFailure() {
-			failed = 0
-			return a
+	if err := s.client.gate.beginParts(ctx, j); err != nil {
+		return batch{}, err
+	}
+	defer s.client.gate.endParts()
+
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+
+	search := s.newSearch(root.pieces, r, j)
+	search.send = func(p []Piece, cause Answer) result {
+		sent, err := s.postPart(ctx, p, j, cause)
+		if err != nil {
+			abort(err)
+			return result{Answer: Answer{Outcome: Kept}}
 		}
-
-		failed++
-		unavailable = a.Unheard || a.RetryAfter > 0
-		return a
-	}
-	s.trySpend = func() bool {
-		spent = !r.budget.trySpend(time.Now())
-		return !spent
+		return sent
 	}
 
-	interrupted = func() bool { return unavailable || ctx.Err() != nil }
-	s.shouldStop = func() bool { return spent || failed > maxFailures || interrupted() }
-	return s, interrupted
+	search.run(root, j)
+	s.budget.refund(search.accepted)
+	if ctx.Err() != nil {
+		return batch{}, context.Cause(ctx)
+	}
+	return batch{pieces: s.applySearch(ctx, search, j)}, nil
 }
 
-// searchGated waits at the gate and settles b, which has got the response a, in parts. Pieces that
-// are rejected alone are dropped. Series that make the receiver fail are diverted, and so is the
-// rest when the budget is spent. The result must be retried after a backoff, because the receiver
-// currently accepts no data.
-func (r *searcher) searchGated(ctx context.Context, b batch, j job, a Answer, streak *responseStreak) (again batch, err error) {
-	if err := r.client.gate.enter(ctx, j.position); err != nil {
-		return b, err
+// newSearch returns a search for the pieces p of r, without its send function.
+func (s *batchSender) newSearch(p []Piece, r result, j job) *search {
+	latency := s.client.latency()
+	capacity := findCapacity(s.client.settings.Load().MaxSenders, latency)
+	if r.isFailure() {
+		capacity /= 2 // a failing part may be sent twice, and is not lost if the search gives it up
 	}
-	defer r.client.gate.leave()
 
-	return r.runSearch(ctx, r.codec.cutBatch(b), a, streak), nil
+	search := &search{
+		spend:      func(n int, p priority) int { return s.budget.spend(n, p, capacity, time.Now()) },
+		latency:    latency,
+		salt:       uint64(time.Now().UnixMilli()),
+		resent:     j.resent,
+		isLate:     j.isLate(latency),
+		mayReorder: s.cfg.Isolate != nil,
+		alone:      map[uint64]Blame{},
+		working:    map[uint64]bool{},
+	}
+	maps.Copy(search.working, r.working)
+
+	if s.cfg.FindNew != nil {
+		search.isNew = s.cfg.FindNew(p)
+	}
+	return search
 }
 
-// runSearch does the work of searchGated.
-func (r *searcher) runSearch(ctx context.Context, p []Piece, a Answer, streak *responseStreak) (again batch) {
-	s, interrupted := r.newSearch(ctx, streak)
-	defer func() { streak.ends = s.ends }()
-	if !streak.resent {
-		s.recordPossibleEnds(p)
-	}
-
-	if !r.probeReceiver(ctx, s, &p, a, streak.searches) {
-		streak.searches++
-		return batch{pieces: p}
-	}
-
-	hasValidPart := a.Conflict && a.Partial
-	if a.Conflict && s.certain {
-		var changed bool
-		p, changed = r.finder.findConflicts(s, p, a)
-		if changed && len(p) > 0 {
-			a = s.send(p)
+// run searches a whole request.
+func (s *search) run(root rejection, j job) {
+	isExactRepeat := j.isRepeat || (root.lost && !j.resent)
+	if isExactRepeat && root.response.Blame == OutOfOrder {
+		rest, ok := s.trySettleRepeat(root, j.isRepeat)
+		if ok {
+			return
 		}
+		root.pieces = rest
 	}
 
-	mayBePartlyStored := !streak.resent && a.Outcome == Refused && hasRepeatedSeries(p)
+	// The response may have been about a probe that is no longer a part of the request.
+	if len(s.working) > 0 {
+		root = s.sendPart(root, root.pieces)
+	}
+
 	switch {
-	case len(p) == 0:
-	case mayBePartlyStored && s.probePartialWrite(&p):
-		s.settleByNewest(p)
+	case j.standing == trusted:
+		root.priority = s.findFirstPriority(root.pieces)
+		s.settle(root)
+	case !isOneGroup(root.pieces):
+		s.settleAll(s.sendParts(root, s.divide(root.pieces))) // a target recovers without a budget
+	case countSeries(root.pieces) <= maxExactSeries && !isOneSeries(root.pieces):
+		s.settleAll(s.sampleParts([]rejection{root})) // most suspects are invalid, so parts would be too
 	default:
-		s.handleResponse(p, a)
+		s.settle(root)
 	}
-	if hasValidPart { // the receiver will never accept the rest
-		s.alreadyStored = append(s.alreadyStored, s.unsettled...)
-		s.unsettled = nil
-	}
-
-	r.tooOldStreak.Store(int64(s.tooOldStreak))
-	r.rejections.dropRejected(s)
-	r.side.addSeries(s.failing, s)
-
-	if interrupted() {
-		return batch{pieces: s.unsettled}
-	}
-	r.side.addSeries(s.unsettled, s)
-	return batch{}
 }
 
-// probeReceiver reports whether the receiver, whose response to all of p was a, may accept parts of
-// p. It sends the oldest pieces of some series, and removes an accepted piece from p. before is the
-// number of earlier unsuccessful searches; each one probes different series.
-func (r *searcher) probeReceiver(ctx context.Context, s *search, p *[]Piece, a Answer, before int) bool {
-	series := countSeries(*p)
-	canIsolate := a.Broken && s.isolate != nil
+// postPart sends a part of a search that examines the response cause.
+func (s *batchSender) postPart(ctx context.Context, p []Piece, j job, cause Answer) (result, error) {
+	j = j.forPart()
+	j.cause = &cause
+	j.isRepeat = false
 
-	tries := maxProbes
-	switch {
-	case a.Outcome != Refused && series < 2:
-		if a.Broken && r.client.health.hasAcceptedRecently() {
-			return true
-		}
-		return canIsolate && series == 1 && r.probeLaterPieces(ctx, s, p, (*p)[0].Series)
-	case a.Outcome != Refused:
-		tries = 2 // keeps the number of requests low in an outage
-	case a.Blame != Unnamed || series <= maxProbes:
-		return true
+	// A second attempt keeps the search from spreading at a receiver that fails at random. It is made
+	// only if the search has the time.
+	r, err := s.post(ctx, batch{pieces: p}, j)
+	hasTime := 2*searchRounds*r.elapsed < searchTime
+	if err != nil || !r.isFailure() || !hasTime {
+		return r, err
 	}
 
-	first, _ := splitOldest(*p)
-	for i := range tries {
-		if !s.allowRequest() {
-			return false
+	r, err = s.post(ctx, r.batch, j)
+	r.elapsed *= 2
+	r.lost = true
+	return r, err
+}
+
+// applySearch drops the rejected pieces of a search, and moves the failing ones to other queues. It
+// returns the pieces that could not move.
+func (s *batchSender) applySearch(ctx context.Context, search *search, j job) []Piece {
+	s.suspects.remove(search.working)
+
+	var failing, invalid rejection
+	for _, r := range search.rejected {
+		if r.response.isFailure() {
+			failing.pieces = append(failing.pieces, r.pieces...)
+			failing.response = r.response
+			continue
 		}
 
-		probe := first[(before*tries+i)*(len(first)/tries+1)%len(first)]
-		response := r.client.postProbe(ctx, probe)
-		switch {
-		case response.Outcome == Taken:
-			s.recordAccepted([]Piece{probe})
-			*p = withoutPiece(*p, probe)
-			return true
-		case response.Outcome != a.Outcome || response.Blame != a.Blame:
-			return true
-		case canIsolate && r.probeLaterPieces(ctx, s, p, probe.Series):
-			return true
+		// The receiver had these pieces from an earlier attempt, since it has accepted later ones.
+		mayBeRepeated := r.response.Blame == OutOfOrder && (r.lost || j.resent)
+		known, lost := partition(r.pieces, func(q Piece) bool { return mayBeRepeated && search.working[q.Series] })
+		s.codec.dropPieces(known, KnownReason)
+		s.codec.dropPieces(lost, r.response.Code)
+
+		if len(lost) > 0 {
+			invalid.pieces = append(invalid.pieces, lost...)
+			invalid.response = r.response
 		}
 	}
-	return false
+
+	if !invalid.isEmpty() {
+		s.recordInvalid(invalid, search, j)
+	}
+
+	slices.SortFunc(failing.pieces, func(a, b Piece) int { return a.index - b.index })
+	return s.moveFailing(ctx, failing, search.working, j)
+}
+
+// recordInvalid records dropped pieces in the suspects, the health and the log.
+func (s *batchSender) recordInvalid(r rejection, search *search, j job) {
+	a := r.response
+	lasting, passing := partition(r.pieces, func(q Piece) bool {
+		hasExpiredInQueue := a.Blame == TooOld && search.isLate && isTimely(q.Time, j.written)
+		isAboutItem := search.mayReorder && a.Blame != OfSeries // the lines of a stream have little in common
+		return !search.working[q.Series] && !hasExpiredInQueue && !isAboutItem
+	})
+
+	added := s.suspects.add(lasting, search.judgeSeries, time.Now())
+	passing, _ = splitOldest(passing)
+	s.logger.logSeries(append(added, passing...), s.codec.signal.Name, a.Text)
+	s.client.health.recordRejectedItems(a)
+}
+
+// moveFailing moves pieces that make the receiver fail to other queues, and returns those that stay.
+// The pieces of working series are at fault themselves; the other series fail as a whole.
+func (s *batchSender) moveFailing(ctx context.Context, r rejection, working map[uint64]bool, j job) []Piece {
+	var ofSeries []Piece
+	for _, q := range r.pieces {
+		if !working[q.Series] || !s.codec.isolatePiece(q) {
+			ofSeries = append(ofSeries, q)
+		}
+	}
+	return s.divert(ctx, ofSeries, j, r.response)
+}
+
+// divert calls Router.Divert if there is a Router.
+func (s *batchSender) divert(ctx context.Context, p []Piece, j job, a Answer) (rest []Piece) {
+	if s.cfg.Router == nil || len(p) == 0 {
+		return p
+	}
+	return s.cfg.Router.Divert(ctx, p, j.newTry(0), a)
+}
+
+// dropRequest drops a batch that the receiver rejects regardless of its content.
+func (s *batchSender) dropRequest(b batch, a Answer) {
+	s.codec.signal.Dropped(s.codec.joinBatch(b), a.Code)
+	s.client.health.recordRejection(a)
+	s.logger.logRequest(a.Text)
 }

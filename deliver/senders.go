@@ -24,13 +24,11 @@ type senderControl struct {
 	sender  *batchSender
 
 	// These belong to runSenders, which passes them to each dispatcher.
-	resentBelow uint64
-	lanesUntil  time.Time
+	skips      skipState
+	lanesUntil time.Time
 
 	suspensions chan suspension
 	interrupts  chan struct{}
-	behind      chan struct{} // signal: the lanes are too slow
-	stuck       chan struct{} // signal: a part of a catch-up keeps failing
 	finished    chan struct{} // closed when the senders have ended for good
 
 	// keepRemainders calls that method of the last dispatcher, once. It is set before finished is closed.
@@ -46,8 +44,6 @@ func newSenderControl(cfg *Config, backlog *backlog, client *receiverClient, sen
 
 		suspensions: make(chan suspension),
 		interrupts:  make(chan struct{}, 1),
-		behind:      make(chan struct{}, 1),
-		stuck:       make(chan struct{}, 1),
 		finished:    make(chan struct{}),
 
 		keepRemainders: func() {},
@@ -81,7 +77,6 @@ func (e *Endpoint) Interrupt() { notify(e.control.interrupts) }
 func (c *senderControl) runSenders(ctx context.Context) {
 	defer close(c.finished)
 
-	c.resentBelow = c.backlog.firstSeq
 	for start := startRepeat; ctx.Err() == nil; {
 		d := c.newDispatcher()
 		stop := d.start(ctx, start)
@@ -92,13 +87,12 @@ func (c *senderControl) runSenders(ctx context.Context) {
 		select {
 		case s = <-c.suspensions:
 			c.finishRequests()
-		case <-c.behind:
-			start = startCatchUp
+		case start = <-d.restarts:
+			if start == startLanes {
+				c.lanesUntil = time.Now().Add(laneTrialTime)
+			}
 			haveEnded := c.finishRequests()
 			mayRepeat = !haveEnded || c.client.load.retrying.Load() > 0
-		case <-c.stuck:
-			c.lanesUntil = time.Now().Add(laneTrialTime)
-			c.finishRequests()
 		case <-c.interrupts:
 		case <-ctx.Done():
 		}
@@ -119,7 +113,7 @@ func (c *senderControl) runSenders(ctx context.Context) {
 
 		// The receiver may have stored the records of a request that was cancelled or has failed.
 		if list := c.backlog.pending.list(); mayRepeat && len(list) > 0 {
-			c.resentBelow = max(c.resentBelow, list[len(list)-1].Seq+1)
+			c.backlog.markResent(list[len(list)-1].Seq + 1)
 		}
 	}
 }
@@ -127,18 +121,17 @@ func (c *senderControl) runSenders(ctx context.Context) {
 // newDispatcher returns a dispatcher that starts with the pending records.
 func (c *senderControl) newDispatcher() *dispatcher {
 	return &dispatcher{
-		cfg:         c.cfg,
-		backlog:     c.backlog,
-		codec:       c.client.codec,
-		client:      c.client,
-		sender:      c.sender,
-		windows:     windowStore{fs: c.cfg.FS, path: path.Join(c.cfg.Dir(c.cfg.Root), windowsFile)},
-		behind:      c.behind,
-		stuck:       c.stuck,
-		resentBelow: c.resentBelow,
-		lanesUntil:  c.lanesUntil,
-		replay:      c.backlog.pending.list(),
-		limiter:     newByteLimiter(c.cfg.MaxFlight),
+		cfg:        c.cfg,
+		backlog:    c.backlog,
+		codec:      c.client.codec,
+		client:     c.client,
+		sender:     c.sender,
+		windows:    windowStore{fs: c.cfg.FS, path: path.Join(c.cfg.Dir(c.cfg.Root), windowsFile)},
+		restarts:   make(chan dispatchStart, 1),
+		skips:      &c.skips,
+		lanesUntil: c.lanesUntil,
+		replay:     c.backlog.pending.list(),
+		limiter:    newReadLimiter(c.cfg.MaxFlight, &c.client.load.isReaderBlocked),
 	}
 }
 

@@ -20,7 +20,7 @@ type Signal interface {
 	// Cut splits recs into pieces, in order. A record that cannot be divided is one Piece.
 	Cut(recs []queue.Record) ([]Piece, error)
 
-	// Join is the inverse of Cut. It must accept any pieces that may be in the side queue together.
+	// Join is the inverse of Cut. It gets pieces of one tenant.
 	Join(pieces []Piece) queue.Record
 
 	// Name returns a human-readable name of the series of p.
@@ -34,8 +34,9 @@ type Signal interface {
 type Try struct {
 	Before int       // number of earlier attempts
 	Since  time.Time // time of the first attempt
+	Resent bool      // an earlier process or another node may have sent the items
 
-	// The position of the request among the queues of a cluster, for a Signal that moves it to
+	// The position of the request among the queues of a cluster, for a Router that moves it to
 	// another queue. Both are Unix ms, or 0 if they are unknown.
 	Written, Barrier int64
 }
@@ -47,18 +48,19 @@ type Piece struct {
 	Time   int64  // Unix ms
 	Of     any    // the content, in the Signal's representation
 	Group  uint64 // equal for series that move between writers together, such as a target's; 0: unknown
+	Family uint64 // equal for series with the same metric name; 0: unknown
 	Report bool   // the piece describes the group itself, as up does
-	Canary bool   // two writers of the group never agree on this piece's value
-	Tenant string // if set, Join gets only pieces of one tenant; Series must differ between tenants
+	Canary bool   // has no effect
+	Tenant string // for Join; Series must differ between tenants
 
-	seq uint64 // sequence number of its record in the side queue
+	index int // in its batch
 }
 
 // Reasons for Dropped that do not come from a response.
 const (
 	TooOldReason     = "too_old"    // by Settings.MaxAge
 	UnreadableReason = "unreadable" // the record is damaged, or of another program
-	FullReason       = "log_full"   // the side queue cannot store the record
+	FullReason       = "log_full"   // a queue has reached its size limit
 	KnownReason      = "known"      // no loss: the receiver already has the items
 )
 
@@ -88,8 +90,7 @@ func (o Outcome) isAccepted() bool { return o == Taken || o == Stored }
 // isFailure reports whether the request has failed without a decision about its items.
 func (o Outcome) isFailure() bool { return o == Failed || o == Barred }
 
-// A Blame is the cause of a rejection, as reported by the receiver. It shortens a search, and never
-// affects items outside the request.
+// A Blame is the cause of a rejection, as reported by the receiver. It shortens a search.
 type Blame uint8
 
 const (
@@ -112,7 +113,8 @@ type Answer struct {
 	Repeated   bool          // see Reply
 	Broken     bool          // the receiver itself has failed, not a proxy or the network
 	Throttled  bool          // a rate limit or quota has failed the request
+	Limited    uint64        // the Piece.Series to which that rate limit applies; 0: it applies to the tenant
 	Conflict   bool          // a sample is a duplicate or out of order: its series may have another writer
-	Partial    bool          // the receiver has stored the samples that are not in conflict
+	Partial    bool          // has no effect; see Stored
 	Size       int           // bytes of the request before compression; 0: unknown
 }

@@ -36,7 +36,8 @@ func (s *sizeLimit) loadAcceptedLocked() acceptedSize {
 	return s.accepted
 }
 
-// wasAccepted reports whether the receiver has recently accepted a request of about that size.
+// wasAccepted reports whether the receiver has recently accepted a request of about that size. Full
+// requests vary by a tenth, because they consist of whole records.
 func (s *sizeLimit) wasAccepted(items, bytes int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -69,13 +70,16 @@ func (s *sizeLimit) shrink(n int, ttl time.Duration) {
 	}
 }
 
+// maxOversizeStreak is more than the oversize items that follow each other by chance.
+const maxOversizeStreak = 5
+
 // recordOversizeItem records that a single item was too large. It reports whether the item is the
 // likely cause; many such items in a row indicate a problem of the receiver.
 func (s *sizeLimit) recordOversizeItem() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.oversizeStreak++
-	return s.oversizeStreak <= maxProbes
+	return s.oversizeStreak <= maxOversizeStreak
 }
 
 // recordAccept records an accepted request. It removes a limit that resulted from single oversize

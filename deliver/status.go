@@ -28,7 +28,6 @@ type Status struct {
 // Status returns the state of the endpoint.
 func (e *Endpoint) Status(t Totals, now time.Time) Status {
 	stats := e.Stats()
-	side := e.side.stats()
 	s := Status{
 		Endpoint: status.Endpoint{
 			Name:      e.cfg.Key(),
@@ -36,7 +35,6 @@ func (e *Endpoint) Status(t Totals, now time.Time) Status {
 			Unit:      e.cfg.Items,
 			Backlog:   stats.Items,
 			Bytes:     stats.Bytes,
-			Apart:     side.Items,
 			Sent:      t.Sent,
 			SentBytes: t.SentBytes,
 			Dropped:   map[string]int64{},
@@ -46,22 +44,15 @@ func (e *Endpoint) Status(t Totals, now time.Time) Status {
 	}
 
 	maps.Copy(s.Dropped, t.Dropped)
-	s.Dropped[FullReason] += stats.DroppedItems + side.DroppedItems
+	s.Dropped[FullReason] += stats.DroppedItems
 	maps.DeleteFunc(s.Dropped, func(_ string, n int64) bool { return n == 0 })
 
-	for _, ms := range []int64{stats.OldestTime, side.OldestTime} {
-		oldest := time.UnixMilli(ms)
-		if ms != 0 && s.isNewerThan(oldest) {
-			s.Oldest = oldest
-			s.Lag = max(0, now.Sub(oldest))
-		}
+	if stats.OldestTime != 0 {
+		s.Oldest = time.UnixMilli(stats.OldestTime)
+		s.Lag = max(0, now.Sub(s.Oldest))
 	}
-
 	if stats.Records > 0 {
 		s.Waited = e.measureWait(stats.OldestTime, now)
-	}
-	if side.OldestTime != 0 { // the side queue stores no write times
-		s.Waited = max(s.Waited, now.Sub(time.UnixMilli(side.OldestTime)))
 	}
 
 	if stats.Degraded != nil {

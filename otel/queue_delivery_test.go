@@ -17,6 +17,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/internal/otel/backlog"
 	"github.com/divvy-collector/divvy/internal/testkit/long"
 	"github.com/divvy-collector/divvy/vfs"
@@ -188,7 +189,7 @@ func TestFailingRequestsAreQuarantinedAndDroppedAfterADay(t *testing.T) {
 			g.sendAll([]string{"bad", name})
 		}
 		g.checkDelivered(2*time.Minute, numberNames("span ", 30), numberNames("metric ", 30))
-		time.Sleep(backlog.QuarantineRetention + time.Hour)
+		time.Sleep(writer.QuarantineRetention + time.Hour)
 		g.sendSpanAndMetric("good")
 		time.Sleep(time.Second)
 		if _, err := g.Health(); err != nil || g.Status()[0].Dropped[deliver.TooOldReason] != 60 {

@@ -17,7 +17,7 @@
 // authentication problem, lines stay queued indefinitely. If it rejects individual lines, these are
 // dropped and the rest count as stored.
 //
-// Package writer owns the queues, rejected tenants, and the order among the nodes of a cluster.
+// Package writer owns the queues, failing tenants and streams, and the order among the nodes of a cluster.
 //
 // Delivery is at least once: requests in flight when the process is killed are sent again. Their
 // timestamps are identical to the nanosecond, so Loki stores the lines once.
@@ -29,12 +29,12 @@
 // Invariant: a line that Append accepted is dropped only because of the receiver's response or the
 // queue's size limit, and is always counted.
 //
-// Invariant: lines of a Stream arrive in the order in which they were appended.
+// Invariant: lines of a Stream arrive in the order in which they were appended, except around a
+// line that makes the receiver fail.
 //
 // Invariant: each queue holds at most maxFlight bytes of its backlog, or a single record, in
 // memory.
 //
 // Limitations: external labels are fixed when a line is appended. Lines are sent unchanged,
-// regardless of their encoding. A stream that makes the receiver fail may delay the others in its
-// lane for many minutes, until it is quarantined.
+// regardless of their encoding.
 package push

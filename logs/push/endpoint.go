@@ -31,10 +31,9 @@ type endpoint struct {
 	counter writer.Counter
 	tenants *tenantSet
 	metrics *metrics
-	pacer   lanePacer
+	births  *writer.BirthLog
 	dedup   atomic.Pointer[dedupIndex]
 
-	awaited  atomic.Int32           // appends that wait for delivery because disk writes fail
 	moves    atomic.Bool            // lines of a source that moves between nodes have arrived
 	logged   atomictime.Time        // last warning about rejected lines
 	accepted atomic.Pointer[string] // tenant of the latest accepted request
@@ -59,6 +58,7 @@ func buildSettings(c Endpoint) writer.Settings {
 			Headers: c.Headers,
 			HTTP:    c.HTTP,
 		},
+		BatchWait:   c.BatchWait,
 		Order:       order.Policy{Window: c.Window, PeerTimeout: order.DefaultTimeout},
 		Destination: writer.HashDestination(c.URL, c.Headers, c.Tenant, writer.FindUsername(c.HTTP)),
 		Tenant:      writer.HashTenant(c.Name, c.URL, c.Headers, c.Tenant, writer.FindUsername(c.HTTP)),
@@ -69,8 +69,7 @@ func buildSettings(c Endpoint) writer.Settings {
 func toItems(bytes int) int { return max(1, (bytes+lineBytes-1)/lineBytes) }
 
 func (w *Writer) newEndpoint(shared *writer.Endpoint, c Endpoint) *endpoint {
-	e := &endpoint{Endpoint: shared, tenants: &w.tenants, metrics: w.metrics}
-	e.pacer.draining = make(chan struct{})
+	e := &endpoint{Endpoint: shared, tenants: &w.tenants, metrics: w.metrics, births: &w.streams.births}
 	e.Configure(c)
 	return e
 }
@@ -78,12 +77,19 @@ func (w *Writer) newEndpoint(shared *writer.Endpoint, c Endpoint) *endpoint {
 // Protocol implements writer.Handler.
 func (e *endpoint) Protocol() writer.Protocol {
 	return writer.Protocol{
-		Signal:   e,
-		Queue:    deliver.Config{Merges: kindPush, MaxFlight: maxFlight, Came: readArrival, Splitter: splitter{}},
+		Signal: e,
+		Queue: deliver.Config{
+			Merges:    kindPush,
+			MaxFlight: maxFlight,
+			Came:      readArrival,
+			Wait:      e.computeWait,
+			Tenant:    readTenant,
+			Splitter:  splitter{},
+			FindNew:   e.births.FindNew,
+		},
 		Isolates: true,
 		Probe:    e.probe,
 		Totals:   e.counter.Totals,
-		Tenant:   readTenant,
 		IsShared: e.moves.Load,
 		Load:     func(log *queue.Log) { e.dedup.Store(loadDedupIndex(log)) },
 		Run:      e.run,
@@ -99,19 +105,25 @@ func readArrival(rec queue.Record) int64 {
 	return b.arrival
 }
 
-// readTenant returns the tenant of a record, or false if it has several.
-func readTenant(rec queue.Record) (string, bool) {
-	b, err := readBlock(rec)
-	return b.tenant, err == nil
+func readTenant(rec queue.Record) string {
+	b, _ := readBlock(rec) // an unreadable record is dropped
+	return b.tenant
 }
 
-// run discards the dedupIndex after dedupLifetime, and stops pacing when ctx is done.
+// computeWait returns how long a record may still wait for others. Half of batch_wait leaves the other
+// half for a request of its lane that is in progress.
+func (e *endpoint) computeWait(rec queue.Record) time.Duration {
+	wait := e.config.Load().BatchWait / 2
+
+	// The clock may have been set back since the record was written.
+	return min(wait, time.Until(time.UnixMilli(rec.Written).Add(wait)))
+}
+
+// run discards the dedupIndex after dedupLifetime.
 func (e *endpoint) run(ctx context.Context) {
-	defer close(e.pacer.draining)
 	select {
 	case <-time.After(dedupLifetime):
 		e.dedup.Store(nil)
-		<-ctx.Done()
 	case <-ctx.Done():
 	}
 }
@@ -125,30 +137,4 @@ func (e *endpoint) tenantLabel(tenant string) string {
 		return tenant
 	}
 	return otherTenants
-}
-
-// A lanePacer keeps each lane from sending many small requests.
-type lanePacer struct {
-	sent     [lanes]atomictime.Time // last request of each lane
-	draining chan struct{}          // closed when the drain begins
-}
-
-// wait blocks until batchWait/2 after the lane's last request. Lines that arrive meanwhile wait at
-// most as long again.
-func (p *lanePacer) wait(ctx context.Context, lane uint16, batchWait time.Duration) {
-	sent := &p.sent[lane%lanes]
-	defer func() { sent.Store(time.Now()) }()
-
-	left := time.Until(sent.Load().Add(batchWait / 2))
-	if left <= 0 {
-		return
-	}
-
-	timer := time.NewTimer(left)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-p.draining:
-	case <-ctx.Done():
-	}
 }

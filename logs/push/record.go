@@ -26,10 +26,7 @@ import (
 // uint32.
 const hasLineRefs = 1 << 31
 
-const (
-	kindPush  = 1
-	kindMixed = 2 // a sequence of such records, one per tenant; never on disk
-)
+const kindPush = 1
 
 // appendHeader starts a payload. putRawSize fills in the length later.
 func appendHeader(b []byte, arrival int64, tenant string) []byte {
@@ -120,9 +117,6 @@ func mergeRecords(recs []queue.Record, buf []byte) (r request, err error) {
 func readRequest(recs []queue.Record) (r request, err error) {
 	r.blocks = make([]block, 0, len(recs))
 	for i, rec := range recs {
-		if rec.Kind == kindMixed {
-			return r, errMixedTenants
-		}
 		b, err := readBlock(rec)
 		if err != nil {
 			return r, err
@@ -239,58 +233,6 @@ func timeOf(entry []byte) (ms int64, err error) {
 
 // joinPieces is the inverse of cutRecord.
 func joinPieces(pieces []deliver.Piece) queue.Record {
-	at := map[string]int{}
-	var tenants [][]deliver.Piece
-	for _, p := range pieces {
-		tenant := p.Of.(decodedLine).tenant
-		i, known := at[tenant]
-		if !known {
-			i = len(tenants)
-			at[tenant] = i
-			tenants = append(tenants, nil)
-		}
-		tenants[i] = append(tenants[i], p)
-	}
-	if len(tenants) == 1 {
-		return joinSingleTenant(pieces)
-	}
-
-	mixed := queue.Record{Kind: kindMixed, Lanes: 1, MinTime: pieces[0].Time, MaxTime: pieces[0].Time}
-	for _, list := range tenants {
-		one := joinSingleTenant(list)
-		mixed.Items += one.Items
-		mixed.MinTime = min(mixed.MinTime, one.MinTime)
-		mixed.MaxTime = max(mixed.MaxTime, one.MaxTime)
-		mixed.Payload = binary.AppendUvarint(mixed.Payload, uint64(one.Items))
-		mixed.Payload = protowire.AppendBytes(mixed.Payload, one.Payload)
-	}
-	return mixed
-}
-
-// splitByTenant returns one record for each tenant in rec.
-func splitByTenant(rec queue.Record) (list []queue.Record) {
-	if rec.Kind != kindMixed {
-		return []queue.Record{rec}
-	}
-
-	for b := rec.Payload; len(b) > 0; {
-		items, n := binary.Uvarint(b)
-		payload, m := protowire.ConsumeBytes(b[n:])
-		list = append(list, queue.Record{
-			Kind:    kindPush,
-			Lanes:   1,
-			Items:   uint32(items),
-			MinTime: rec.MinTime,
-			MaxTime: rec.MaxTime,
-			Payload: payload,
-		})
-		b = b[n+m:]
-	}
-	return list
-}
-
-// joinSingleTenant returns the record of lines of one tenant.
-func joinSingleTenant(pieces []deliver.Piece) queue.Record {
 	rec := queue.Record{
 		Kind:    kindPush,
 		Lanes:   1,

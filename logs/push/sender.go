@@ -3,7 +3,6 @@ package push
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
@@ -22,20 +21,11 @@ func (e *endpoint) Open(rec queue.Record) (items int, err error) {
 // Post sends recs in one request.
 func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
 	r, err := readRequest(recs)
-	switch {
-	case errors.Is(err, errMixedTenants):
-		return e.postEach(ctx, recs, try)
-	case err != nil:
+	if err != nil {
 		return deliver.Answer{Outcome: deliver.Rejected, Code: deliver.UnreadableReason, Text: err.Error()}
 	}
 
 	c := e.config.Load()
-	isUntried := try.Before == 0 && recs[0].Lanes == lanes
-	isSmall := 2*r.raw < c.BatchBytes
-	if isUntried && isSmall && e.awaited.Load() == 0 {
-		e.pacer.wait(ctx, recs[0].Lane, c.BatchWait)
-	}
-
 	buffer := httpsend.NewBuffer()
 	defer buffer.Release()
 	r.joinBlocks(buffer.Bytes)
@@ -53,6 +43,9 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 
 	a := reply.Answer(v.Outcome, v.Blame)
 	a.Size = r.raw
+	if a.Throttled {
+		a.Limited = e.findLimitedStream(recs, reply.Text)
+	}
 	return a
 }
 
@@ -76,21 +69,6 @@ func (e *endpoint) probe(ctx context.Context) deliver.Answer {
 	emptySnappyBlock := []byte{0}
 	reply := e.Client().Post(ctx, httpsend.Request{Header: e.config.Load().buildHeader(*tenant), Body: emptySnappyBlock})
 	return reply.Answer(reply.Outcome(), deliver.Unnamed)
-}
-
-// postEach sends a separate request for each tenant in recs. Tenants are mixed when streams are
-// quarantined together. If one request fails, the retry also repeats the earlier ones, which is
-// safe.
-func (e *endpoint) postEach(ctx context.Context, recs []queue.Record, try deliver.Try) (a deliver.Answer) {
-	for _, mixed := range recs {
-		for _, rec := range splitByTenant(mixed) {
-			a = e.Post(ctx, []queue.Record{rec}, try)
-			if a.Outcome != deliver.Taken && a.Outcome != deliver.Stored {
-				return a
-			}
-		}
-	}
-	return a
 }
 
 // countResult counts the result of a request.
@@ -145,10 +123,8 @@ func (e *endpoint) Name(p deliver.Piece) string {
 
 // Dropped counts dropped lines.
 func (e *endpoint) Dropped(recs []queue.Record, reason string) {
-	for _, mixed := range recs {
-		for _, rec := range splitByTenant(mixed) {
-			b, _ := readBlock(rec) // an unreadable record has no tenant
-			e.counter.AddDropped(e.tenantLabel(b.tenant), reason, int(rec.Items), len(rec.Payload))
-		}
+	for _, rec := range recs {
+		b, _ := readBlock(rec) // an unreadable record has no tenant
+		e.counter.AddDropped(e.tenantLabel(b.tenant), reason, int(rec.Items), len(rec.Payload))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/common/model"
@@ -13,12 +14,13 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/divvy-collector/divvy/internal/base/cache"
+	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Lanes are partitioned among tenants, so that one tenant does not delay another. Tenants are
-// hashed to slots, so some may share one.
+// Each tenant has lanes of its own. The slots separate tenants for older versions, which may get the
+// records after a rollback or in a handover.
 const (
 	lanesPerTenant = 4 // concurrent requests per tenant
 	tenantSlots    = 64
@@ -30,6 +32,7 @@ type stream struct {
 	head   []byte // the labels, encoded as the first field of a Stream message
 	tenant string // empty: the endpoint's tenant
 	lane   uint16
+	key    uint64 // see streamKey
 }
 
 // A streamCache maps each logs.Stream to its stream. It is safe for concurrent use.
@@ -38,6 +41,7 @@ type stream struct {
 type streamCache struct {
 	log     *slog.Logger
 	tenants *tenantSet
+	births  writer.BirthLog
 
 	mu          sync.Mutex
 	external    map[string]string
@@ -76,6 +80,7 @@ func (c *streamCache) get(s *logs.Stream) *stream {
 	lset, renamed := buildLabels(s.Labels, external)
 	known = newStream(lset, tenantOf(s.Labels, external))
 	c.tenants.add(known.tenant)
+	c.births.Add(known.key, time.Now())
 	c.warnRenamed(renamed)
 
 	c.mu.Lock()
@@ -113,6 +118,7 @@ func newStream(lset telemetry.Labels, tenant string) *stream {
 	text := lset.String()
 	s := &stream{head: protowire.AppendTag(nil, fieldLabels, protowire.BytesType), tenant: tenant}
 	s.head = protowire.AppendString(s.head, text)
+	s.key = decodedLine{tenant: tenant, labels: text}.streamKey()
 
 	slot := uint64(0)
 	if tenant != "" {

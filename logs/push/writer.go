@@ -201,8 +201,7 @@ func awaitDurable(ctx context.Context, endpoints []*endpoint) error {
 	ends := make([]uint64, len(endpoints))
 	for i, e := range endpoints {
 		ends[i] = e.Main().End()
-		e.awaited.Add(1)
-		defer e.awaited.Add(-1)
+		e.Main().Hurry()
 	}
 
 	ticker := time.NewTicker(durablePollInterval)

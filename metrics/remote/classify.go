@@ -2,7 +2,9 @@ package remote
 
 import (
 	"net/http"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/divvy-collector/divvy/deliver"
@@ -27,11 +29,13 @@ var errorPatterns = []errorPattern{
 	{"larger than max", deliver.TooLarge, 0, "Cortex 1.21, Mimir 2"},
 	{"larger than the allowed limit", deliver.TooLarge, 0, "Mimir 3"},
 	{"bytes limit", deliver.TooLarge, 0, "Prometheus 3.14"},
+	{"too big data size", deliver.TooLarge, 0, "VictoriaMetrics 1.150"},
 	{"too big unpacked request", deliver.TooLarge, 0, "VictoriaMetrics 1.150"},
 
 	// Errors of the tenant or of the whole receiver.
 	{"too many ha", deliver.Rejected, 0, "Cortex 1.21, Mimir 3, Amazon's service"},
 	{"too-many-ha", deliver.Rejected, 0, "Mimir 3"},
+	{"tenant is above active series limit", deliver.Failed, 0, "Thanos 0.42"}, // it rejects existing series too
 	{"circuitbreaker", deliver.Failed, 0, "OpenObserve 0.93"},
 	{"memorytableoverflow", deliver.Failed, 0, "OpenObserve 0.93"},
 	{"not an ingester", deliver.Failed, 0, "OpenObserve 0.93"},
@@ -52,11 +56,14 @@ var errorPatterns = []errorPattern{
 
 	// Errors of series.
 	{"series limit", deliver.Refused, deliver.OfSeries, "Cortex 1.21, Mimir 3, Amazon's service"},
-	{"active series", deliver.Refused, deliver.OfSeries, "Thanos 0.43"},
+	{"active series", deliver.Refused, deliver.OfSeries, "Mimir 3"},
 	{"max-series", deliver.Refused, deliver.OfSeries, "Mimir 2"},
 	{"max-active-series", deliver.Refused, deliver.OfSeries, "Mimir 3"},
 	{"label", deliver.Refused, deliver.OfSeries, "Prometheus 3.14, Cortex 1.21, Thanos 0.43, Mimir 3"},
 	{"metric name", deliver.Refused, deliver.OfSeries, "Prometheus 3.14, Cortex 1.21"},
+
+	// This comes last, because errors of series may mention histograms.
+	{"histogram", deliver.Refused, deliver.OfValue, "Prometheus 3.16, Cortex 1.21, Mimir 3"},
 }
 
 // requestErrorTexts occur in responses that reject the whole request without a reason.
@@ -75,7 +82,7 @@ func classifyResponse(r response, kind uint8, q Queue) (deliver.Outcome, deliver
 		// Some receivers return 429 at their series limit and still accept samples of existing
 		// series.
 		if p := matchErrorPattern(text); p.Blame == deliver.OfSeries {
-			return deliver.Refused, p.Blame
+			return classifyRejection(r, kind, p)
 		}
 		if !q.Retry429 {
 			return deliver.Rejected, 0
@@ -83,13 +90,24 @@ func classifyResponse(r response, kind uint8, q Queue) (deliver.Outcome, deliver
 	case o != deliver.Refused:
 	case kind == wire.KindMetadata1:
 		return deliver.Rejected, 0 // metadata is resent periodically
-	case kind == wire.KindWrite2 && r.written > 0:
-		return deliver.Stored, 0
 	default:
-		p := matchErrorPattern(text)
-		return p.Outcome, p.Blame
+		return classifyRejection(r, kind, matchErrorPattern(text))
 	}
 	return o, 0
+}
+
+// classifyRejection is classifyResponse for a rejection whose text matches p.
+func classifyRejection(r response, kind uint8, p errorPattern) (deliver.Outcome, deliver.Blame) {
+	// Mimir reports the received samples as written, even if it rejects the whole request.
+	if p.Outcome != deliver.Refused && p.receivers != "" {
+		return p.Outcome, p.Blame
+	}
+
+	hasWrittenSome := kind == wire.KindWrite2 && r.written > 0
+	if hasWrittenSome || storesValidPart(r, kind) {
+		return deliver.Stored, p.Blame
+	}
+	return p.Outcome, p.Blame
 }
 
 // isConflict reports whether a rejection with the given text and blame suggests a second writer.
@@ -100,19 +118,77 @@ func isConflict(text string, blame deliver.Blame) bool {
 	return strings.Contains(matchErrorPattern(strings.ToLower(text)).text, "duplicate")
 }
 
-// partialTexts occur in the conflict errors of receivers that store the rest of the request: Mimir,
-// Thanos and Cortex.
-var partialTexts = []string{"err-mimir-", "store locally for endpoint", ". timestamp="}
+// partialTexts occur in errors after which the receiver has stored the rest of the request. Each was
+// checked against the source of the named version.
+var partialTexts = []string{
+	// Mimir 3.0. Its IDs for whole requests begin with "distributor-", "tenant-" or "ingester-".
+	"err-mimir-max-", "err-mimir-sample-", "err-mimir-label", "err-mimir-duplicate-label", "err-mimir-metric-name",
+	"err-mimir-missing-metric-name", "err-mimir-too-far-", "err-mimir-exemplar-", "err-mimir-native-histogram",
+	"err-mimir-invalid-native-histogram", "err-mimir-not-reducible",
 
-// storesValidPart reports whether a rejection comes from a receiver that stores the rest of the
-// request.
-func storesValidPart(text string) bool {
-	return slices.ContainsFunc(partialTexts, func(part string) bool { return strings.Contains(text, part) })
+	// The same, if a long text is cut before its ID.
+	"received a series", "received a native histogram", "failed pushing to ingester",
+
+	// The distributor of Cortex 1.21.
+	"label name too long", "label value too long for metric", "series has too many labels", "labels size bytes exceeded",
+	"sample invalid label", "duplicate label name: ", "sample missing metric name", "sample invalid metric name",
+	"labels not sorted", "timestamp too old: ", "timestamp too new: ", "native histogram bucket count exceeded",
+	"native histogram sample size bytes exceeded", "invalid native histogram", "exemplar missing ", "exemplar combined labelset",
+
+	// The ingester of Cortex 1.21.
+	"per-user series limit", "per-metric series limit", "per-labelset series limit", "native histogram series limit",
+	". timestamp=", ". series=",
 }
+
+// partialThanos matches the texts with which Thanos 0.32 to 0.42 rejects a part of a request.
+var partialThanos = regexp.MustCompile(`add \d+ (samples|series|exemplars): |remote write: data already exists`)
+
+// storesValidPart reports whether a rejection comes from a receiver that has stored the rest of the
+// request. Prometheus does so only with 2.0, where it names the series.
+func storesValidPart(r response, kind uint8) bool {
+	contains := func(part string) bool { return strings.Contains(r.Text, part) }
+	if kind == wire.KindWrite2 && r.confirmed && (contains(" for series") || contains("invalid metric name or labels")) {
+		return true
+	}
+
+	isThanos := r.Status == http.StatusConflict && partialThanos.MatchString(r.Text)
+	return isThanos || slices.ContainsFunc(partialTexts, contains)
+}
+
+// rejectedCount matches the numbers of rejected samples in the texts of Thanos and Mimir.
+var rejectedCount = regexp.MustCompile(`add (\d+) s|(\d+) series were rejected`)
+
+// countRejected returns a lower bound of the items that the receiver has rejected while it stored the rest
+// of a request. Most responses name only the first.
+func countRejected(sent wire.Counts, r response) (rejected wire.Counts) {
+	total := sent.Samples + sent.Histograms
+	isExemplar := matchErrorPattern(strings.ToLower(r.Text)).text == "exemplar"
+
+	n := 1
+	match := rejectedCount.FindStringSubmatch(r.Text)
+	switch {
+	// Cortex reports no written samples after an error of its ingester, although it has stored some.
+	case r.confirmed && r.written < total && (r.written > 0 || strings.Contains(r.Text, " for series")):
+		n = total - r.written
+		rejected.Exemplars = max(0, sent.Exemplars-r.exemplars)
+	case isExemplar:
+		return wire.Counts{Exemplars: min(1, sent.Exemplars)}
+	case match != nil:
+		n, _ = strconv.Atoi(match[1] + match[2]) // it has only digits
+	}
+
+	rejected.Samples = min(n, sent.Samples)
+	rejected.Histograms = min(n-rejected.Samples, sent.Histograms)
+	return rejected
+}
+
+// quotedSeries matches the labels in an error text, which may contain any word. They may be cut off.
+var quotedSeries = regexp.MustCompile(`[\w:]*\{\w+=[^}]*`)
 
 // matchErrorPattern returns the first pattern that text contains. An unknown text is attributed to
 // some of the samples, unless it matches requestErrorTexts.
 func matchErrorPattern(text string) errorPattern {
+	text = quotedSeries.ReplaceAllString(text, "")
 	for _, p := range errorPatterns {
 		if strings.Contains(text, p.text) {
 			return p

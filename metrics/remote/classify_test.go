@@ -39,7 +39,7 @@ func TestClassify(t *testing.T) {
 	}
 	f(withText(400, "out of order sample"), md, keep, deliver.Rejected)
 	f(withText(429, "ingestion rate limit (25000) exceeded while adding 500 samples"), rw1, keep, deliver.Failed)
-	f(withText(429, "per-user series limit (local limit: 0 global limit: 3000000) exceeded"), rw1, keep, deliver.Refused)
+	f(withText(429, "per-user series limit (local limit: 0 global limit: 3000000) exceeded"), rw1, keep, deliver.Stored)
 	f(withText(400, "received message larger than max (5 vs 4)"), rw1, keep, deliver.TooLarge)
 	f(withText(400, "Bad Request"), rw1, keep, deliver.Rejected)
 	f(withText(400, `{"code":400,"message":"Bad Request"}`), rw1, keep, deliver.Rejected)
@@ -49,15 +49,15 @@ func TestClassify(t *testing.T) {
 	f(withText(400, "<html>\r\n<head><title>400 Bad Request</title></head>"), rw1, keep, deliver.Barred)
 	f(withText(400, "MemoryCircuitBreakerError"), rw1, keep, deliver.Failed)
 	f(response{Reply: deliver.Reply{Status: 400, Text: "out of order sample for series {}"}, confirmed: true, written: 3}, rw2, keep, deliver.Stored)
-	f(response{Reply: deliver.Reply{Status: 400, Text: "out of order sample for series {}"}, confirmed: true}, rw2, keep, deliver.Refused)
+	f(response{Reply: deliver.Reply{Status: 400, Text: "out of order sample for series {}"}, confirmed: true}, rw2, keep, deliver.Stored)
 }
 
 // Receivers word the same cause differently.
 func TestErrorTextDeterminesRejectionCause(t *testing.T) {
 	f := func(text string, want deliver.Blame) {
 		t.Helper()
-		if o, b := classifyResponse(response{Reply: deliver.Reply{Status: 400, Text: text}}, wire.KindWrite1, Queue{}); o != deliver.Refused || b != want {
-			t.Errorf("%q is %s with blame %d; want Refused with blame %d", text, o, b, want)
+		if o, b := classifyResponse(response{Reply: deliver.Reply{Status: 400, Text: text}}, wire.KindWrite1, Queue{}); b != want {
+			t.Errorf("%q is %s with blame %d; want blame %d", text, o, b, want)
 		}
 	}
 	f("out of order sample", deliver.OutOfOrder)
@@ -82,4 +82,40 @@ func TestErrorPatternsAreLowerCase(t *testing.T) {
 			t.Errorf("%+v", p)
 		}
 	}
+}
+
+// The texts follow the receivers' sources. A wrong "stored" would lose the valid samples of a request.
+func TestTextShowsWhetherTheValidPartIsStored(t *testing.T) {
+	f := func(status int, text string, want deliver.Outcome) {
+		t.Helper()
+		r := response{Reply: deliver.Reply{Status: status, Text: text}}
+		if got, _ := classifyResponse(r, wire.KindWrite1, Queue{Retry429: true}); got != want {
+			t.Errorf("%d %q is %s, want %s", status, text, got, want)
+		}
+	}
+
+	// Mimir
+	f(400, "per-metric series limit of 10 exceeded (err-mimir-max-series-per-metric)", deliver.Stored)
+	f(429, "the request has been rejected because of the active series limit (err-mimir-max-active-series)", deliver.Stored)
+	f(400, "received a series whose label value length exceeds the limit, label: 'a', value: 'xxxx", deliver.Stored)
+	f(400, "too many HA clusters (err-mimir-tenant-too-many-ha-clusters)", deliver.Rejected)
+	f(400, "it is larger than the allowed limit (err-mimir-distributor-max-write-message-size)", deliver.TooLarge)
+	f(429, "the tenant exceeded the ingestion rate limit (err-mimir-tenant-max-ingestion-rate)", deliver.Failed)
+	f(503, "failed pushing to ingester a: (err-mimir-ingester-max-series)", deliver.Failed)
+
+	// Cortex
+	f(400, `series has too many labels (actual: 40, limit: 30) series: 'errors{reason="quota exceeded"}'`, deliver.Stored)
+	f(400, "maxFailure (quorum) on a given error family, user=a: per-labelset series limit of 5 exceeded", deliver.Stored)
+	f(400, `user=a: err: duplicate sample for timestamp 1; overrides not allowed. series={a="b"}`, deliver.Stored)
+	f(400, "empty labels found", deliver.Refused)
+
+	// Thanos
+	f(409, "add 12 samples: out of order sample", deliver.Stored)
+	f(429, "tenant is above active series limit", deliver.Failed)
+	f(503, "2 errors: add 12 samples: out of order sample; not ready", deliver.Failed)
+
+	// Prometheus
+	f(400, "out of order sample", deliver.Refused)
+	f(400, "out of bounds", deliver.Refused)
+	f(400, "duplicate sample for timestamp 1; overrides not allowed: existing 1, new value 2", deliver.Refused)
 }

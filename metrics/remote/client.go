@@ -12,7 +12,6 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
-	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 	"github.com/divvy-collector/divvy/plainhttp"
 )
@@ -25,7 +24,7 @@ func (e Endpoint) buildClientConfig() *httpsend.Config {
 		Timeout:       e.Timeout,
 		Headers:       e.Headers,
 		HTTP:          e.HTTP,
-		Replaceable:   tenancy.Header,
+		Replaceable:   e.TenantHeader,
 		RoundRobinDNS: e.RoundRobinDNS,
 		PreferHTTP2:   e.HTTP.EnableHTTP2, // off by default, so true is an explicit choice
 	}
@@ -85,7 +84,7 @@ var (
 )
 
 // postMessage sends one request. attempt is the number of earlier requests with the same samples.
-func postMessage(ctx context.Context, client *httpsend.Client, r message, attempt int) (out response) {
+func (e *endpoint) postMessage(ctx context.Context, r message, attempt int) (out response) {
 	request := httpsend.Request{
 		Header:   header1,
 		Body:     r.Body,
@@ -97,14 +96,14 @@ func postMessage(ctx context.Context, client *httpsend.Client, r message, attemp
 		request.Header = header2
 	}
 	if r.tenant != "" {
-		request.Header = append(request.Header, httpsend.Field{Name: tenancy.Header, Value: r.tenant})
+		request.Header = append(request.Header, httpsend.Field{Name: e.config.Load().TenantHeader, Value: r.tenant})
 	}
 	if attempt > 0 {
 		request.Header = append(request.Header, httpsend.Field{Name: "Retry-Attempt", Value: strconv.Itoa(attempt)})
 	}
 
 	start := time.Now()
-	out.Reply = client.Post(ctx, request)
+	out.Reply = e.Client().Post(ctx, request)
 	out.duration = time.Since(start)
 	return out
 }

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
@@ -19,7 +20,7 @@ type commitBuffer struct {
 	copiesFail bool // its last write has failed
 }
 
-// commit writes all previously appended samples to the queue in one Append. If that fails, the
+// commit writes all previously appended samples to the queue. If that fails, the
 // records are kept for the next commit. Commits are serialised by a token rather than a mutex, so
 // that a caller waiting for a slow disk can cancel.
 func (e *endpoint) commit(ctx context.Context) error {
@@ -49,6 +50,8 @@ func (e *endpoint) commit(ctx context.Context) error {
 func (c *commitBuffer) commit(e *endpoint) error {
 	e.mu.Lock()
 	c.blocks = e.blocks.removeAll(c.blocks[:0])
+	plain := len(c.blocks)
+	c.blocks = e.ofTenants.removeAll(c.blocks)
 	copies := e.listCopiesLocked() // the batches of discarded copies are in the blocks
 	e.mu.Unlock()
 	defer c.saveCopies(e, copies)
@@ -67,23 +70,37 @@ func (c *commitBuffer) commit(e *endpoint) error {
 	e.reportAudit(verdict)
 
 	e.mu.Lock()
-	e.blocks.recycle(c.blocks)
+	e.blocks.recycle(c.blocks[:plain])
+	e.ofTenants.recycle(c.blocks[plain:])
 	e.mu.Unlock()
 
 	if len(c.records) == 0 {
 		return nil
 	}
-	if err := e.Append(context.Background(), c.records...); err != nil {
-		c.arena = nil // the kept records refer to it
-		e.updatePendingBytes(c.records)
-		return err
-	}
 
-	e.metrics.committed.Add(float64(countItems(c.records)))
-	clear(c.records)
-	c.records = c.records[:0]
+	err := c.appendRecords(e)
 	c.arena = c.arena[:0]
-	e.updatePendingBytes(nil)
+	if err != nil {
+		c.arena = nil // the kept records refer to it
+	}
+	e.updatePendingBytes(c.records)
+	return err
+}
+
+// appendRecords moves c.records to the queue. Those with a tenant need a write of their own.
+func (c *commitBuffer) appendRecords(e *endpoint) error {
+	for len(c.records) > 0 {
+		n := slices.IndexFunc(c.records, func(rec queue.Record) bool { return hasTenant(rec) != hasTenant(c.records[0]) })
+		if n < 0 {
+			n = len(c.records)
+		}
+
+		if err := e.Append(context.Background(), c.records[:n]...); err != nil {
+			return err
+		}
+		e.metrics.committed.Add(float64(countItems(c.records[:n])))
+		c.records = slices.Delete(c.records, 0, n)
+	}
 	return nil
 }
 
@@ -135,11 +152,12 @@ func (e *endpoint) updatePendingBytes(recs []queue.Record) {
 	defer e.mu.Unlock()
 
 	e.blocks.pending = e.blocks.sumSizes()
+	e.ofTenants.pending = e.ofTenants.sumSizes()
 	for _, r := range recs {
 		e.blocks.pending += len(r.Payload)
 	}
 
-	if e.blocks.pending > 0 {
+	if e.countPendingLocked() > 0 {
 		notify(e.dataPending)
 	}
 }
@@ -148,7 +166,7 @@ func (e *endpoint) updatePendingBytes(recs []queue.Record) {
 func (e *endpoint) commitSoon() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.blocks.pending > 0 {
+	if e.countPendingLocked() > 0 {
 		notify(e.commitNow)
 	}
 }
@@ -195,17 +213,25 @@ func (e *endpoint) addMetadata(tenant string, list []telemetry.Metadata) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
+	blocks := &e.blocks
+	if tenant != "" {
+		blocks = &e.ofTenants
+		if isAdmitted := blocks.tenants.byName[tenant] != nil; !isAdmitted {
+			return
+		}
+	}
+
 	for len(list) > 0 {
 		n := min(len(list), cfg.Metadata.MaxEntries)
 		b := new(wire.Block)
-		b.Reset(wire.KindMetadata1, 0, uint16(len(e.blocks.open)))
+		b.Reset(wire.KindMetadata1, 0, uint16(len(blocks.open)))
 		b.Tenant = tenant
 		for _, md := range list[:n] {
 			b.AddMetadata(md, now)
 		}
 
-		e.blocks.pending += b.Size()
-		e.blocks.sealed = append(e.blocks.sealed, b)
+		blocks.pending += b.Size()
+		blocks.sealed = append(blocks.sealed, b)
 		list = list[n:]
 	}
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
 	"reflect"
 	"strings"
 	"time"
@@ -61,6 +62,11 @@ type Endpoint struct {
 	Window           time.Duration     // the receiver's out-of-order window; 0: any age and order
 	RoundRobinDNS    bool              // connect to a random address of the host, not the first
 	MaxTenants       int               // that have recent samples; those of further ones are dropped; 0: 5,000
+	TenantHeader     string            // carries the tenant of a series; empty: X-Scope-OrgID
+
+	// These labels identify the Prometheus server that has sent a series; see replicas.go.
+	ClusterLabel string // empty: cluster
+	ReplicaLabel string // empty: __replica__
 
 	Queue    Queue
 	Metadata Metadata
@@ -106,6 +112,10 @@ func (e Endpoint) withDefaults() Endpoint {
 	setDefault(&e.Timeout, 30*time.Second)
 	setDefault(&e.Message, Message1)
 	setDefault(&e.MaxTenants, 5000)
+	setDefault(&e.TenantHeader, tenancy.Header)
+	e.TenantHeader = http.CanonicalHeaderKey(e.TenantHeader) // the client compares names exactly
+	setDefault(&e.ClusterLabel, "cluster")
+	setDefault(&e.ReplicaLabel, "__replica__")
 
 	setDefault(&e.Queue.Capacity, 10_000)
 	setDefault(&e.Queue.MinLanes, 1)
@@ -197,6 +207,9 @@ func (e Endpoint) validate() (errs []error) {
 
 	if err := deliver.CheckHeaders(e.Headers, reservedHeaders...); err != nil {
 		addError("%w", err)
+	}
+	if deliver.CheckHeaders(map[string]string{e.TenantHeader: ""}, append(reservedHeaders, "Host", "Authorization")...) != nil {
+		addError("tenant_header is %q: use the name of the header from which the receiver reads the tenant, such as THANOS-TENANT", e.TenantHeader)
 	}
 	if err := e.validateAuth(); err != nil {
 		addError("%w", err)

@@ -239,9 +239,11 @@ func TestSingleSeriesRecoverAfterASecondFault(t *testing.T) {
 	f("conflict ends in an outage", func(c *conflictRig) []int64 {
 		c.scrapeRepeatedly(6, true)
 		c.startOutage()
-		defer c.useStrictReceiver()
 		c.scrapeRepeatedly(6, true)
-		return c.scrapeRepeatedly(6, false)
+		c.scrapeRepeatedly(6, false) // they share requests with rejected samples of their series
+		c.useStrictReceiver()
+		time.Sleep(c.interval)
+		return nil
 	})
 	f("conflict begins in an outage", func(c *conflictRig) []int64 {
 		c.scrapeRepeatedly(2, false)
@@ -306,7 +308,7 @@ func TestSeriesRecoversWhileAnotherStaysInConflict(t *testing.T) {
 	forEachReceiver(t, receivers.Config{}, func(t *testing.T, r *modelRig) {
 		r.scrape(2, 30)
 		r.model.Reject(receivers.Rejection{Series: isOneOf(3), Cause: receivers.OutOfOrder})
-		r.model.Reject(receivers.Rejection{Series: isOneOf(7), Cause: receivers.OutOfOrder, Until: time.Now().Add(time.Minute)})
+		r.model.Reject(receivers.Rejection{Series: isOneOf(7), Cause: receivers.OutOfOrder, Until: time.Now().Add(time.Minute), Recovery: r.recovery})
 		r.scrape(12, 30)
 		before, at := r.Status()[0], time.Now().UnixMilli()
 		r.scrape(1, 30)
@@ -383,8 +385,13 @@ func TestRejectedSeriesAreFoundWithFewRequests(t *testing.T) {
 					r.interval = every
 					scrapes := int(30 * time.Second / every)
 					r.scrape(scrapes, 500)
-					if n := len(r.rcv.listRequests()); n > 50*scrapes {
-						t.Errorf("%d requests for %d scrapes; want at most 50 for each", n, scrapes)
+
+					most := scrapes
+					if r.recovery > 0 {
+						most = 2*scrapes + 500 // all searches together are cheaper than a request for each series
+					}
+					if n := len(r.rcv.listRequests()); n > most {
+						t.Errorf("%d requests for %d scrapes; want at most %d", n, scrapes, most)
 					}
 				})
 			})

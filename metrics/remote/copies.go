@@ -11,8 +11,7 @@ import (
 // current copies to the held file of the endpoint.
 type batchCopy struct {
 	records   []queue.Record
-	discarded bool       // guarded by endpoint.mu
-	ofTenants *batchCopy // the part that the companion has; may be nil
+	discarded bool // guarded by endpoint.mu
 }
 
 // SaveCopy implements telemetry.Saver.
@@ -43,16 +42,11 @@ func (e *endpoint) addCopy(st *state, b *telemetry.Batch) *batchCopy {
 		return e.storeCopy(enc.blocks)
 	}
 
-	blocks := e.companion.newCopyBlocks()
+	blocks := e.newCopyBlocks()
 	blocks.tenants = newTenantBlocks()
-	e.companion.encodeByTenant(&enc, b, blocks)
+	e.encodeByTenant(&enc, b, blocks)
 
-	c := e.storeCopy(enc.blocks)
-	if blocks.pending > 0 {
-		c.ofTenants = e.companion.storeCopy(blocks)
-		e.companion.Require()
-	}
-	return c
+	return e.storeCopy(enc.blocks, blocks)
 }
 
 func (e *endpoint) newCopyBlocks() *blockSet {
@@ -63,16 +57,18 @@ func (e *endpoint) newCopyBlocks() *blockSet {
 }
 
 // storeCopy makes the next commit write blocks to the held file.
-func (e *endpoint) storeCopy(blocks *blockSet) *batchCopy {
+func (e *endpoint) storeCopy(sets ...*blockSet) *batchCopy {
 	var w commitBuffer
-	for _, block := range blocks.removeAll(nil) {
-		w.addBlock(block)
+	for _, blocks := range sets {
+		for _, block := range blocks.removeAll(nil) {
+			w.addBlock(block)
+		}
 	}
 	c := &batchCopy{records: w.records}
 
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !e.stopped && e.blocks.pending <= maxPending {
+	if !e.stopped && e.countPendingLocked() <= maxPending {
 		e.copies = append(e.copies, c)
 		notify(e.dataPending)
 	}
@@ -80,10 +76,6 @@ func (e *endpoint) storeCopy(blocks *blockSet) *batchCopy {
 }
 
 func (e *endpoint) discardCopy(c *batchCopy) {
-	if c.ofTenants != nil {
-		e.companion.discardCopy(c.ofTenants)
-	}
-
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	c.discarded = true

@@ -419,7 +419,10 @@ func TestHealthDistinguishesRejectionFromFailure(t *testing.T) {
 		g.rcv.setHandler(respondWith(500))
 		send(0, 3)
 		status(true, false)
-		g.rcv.setHandler(respondWith(400))
+		g.rcv.setHandler(func(w http.ResponseWriter, _ request) bool {
+			http.Error(w, "invalid label", http.StatusBadRequest)
+			return false
+		})
 		send(3, 20)
 		status(true, true)
 		if _, err := g.Health(); err == nil || !strings.Contains(err.Error(), "rejects samples") {
@@ -429,7 +432,7 @@ func TestHealthDistinguishesRejectionFromFailure(t *testing.T) {
 			t.Errorf("%d failures, though the receiver responds", n)
 		}
 		g.rcv.setHandler(nil)
-		send(20, 34) // a series that was always rejected is retried once a minute
+		send(20, 34)
 		status(false, false)
 		if _, err := g.Health(); err != nil {
 			t.Errorf("health when all samples are accepted: %v", err)

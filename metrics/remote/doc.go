@@ -17,8 +17,9 @@
 // for, and when that number changes, delivery waits until all earlier records have arrived. A
 // backlog that needs more senders than it has lanes is divided by series (split.go).
 //
-// The label __tenant_id__ selects the tenant of a series. Such samples go to a companion of the
-// endpoint, which has a block for each tenant and a queue of its own (tenants.go).
+// The label __tenant_id__ selects the tenant of a series. Such samples have a block for each tenant,
+// and share a second queue (tenants.go). A request has the samples of one tenant and one replica
+// (replicas.go).
 //
 // classifyResponse maps each response to an outcome, which package deliver acts on.
 //

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/base/atomictime"
 	"github.com/divvy-collector/divvy/internal/deliver/order"
 	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
@@ -26,7 +27,7 @@ import (
 // order.
 //
 // Invariant: mu guards the fields below it. It is never held during disk or network I/O, or while
-// compressing more than a hundred kilobytes. An endpoint's mu is locked before its companion's.
+// compressing more than a hundred kilobytes.
 type endpoint struct {
 	*writer.Endpoint
 	key          string
@@ -35,9 +36,11 @@ type endpoint struct {
 	version      versionState
 	listMetadata func() map[string][]telemetry.Metadata // by tenant; "": none
 
-	companion *endpoint       // has the samples with a tenant; nil in the companion itself
-	tenants   *tenantCounters // nil except in a companion
-	failures  *failureTracker // shared with the companion
+	tenants         *tenantCounters
+	failures        *failureTracker
+	replicas        replicaDetector
+	births          *writer.BirthLog
+	rejectionLogged atomictime.Time
 
 	dataPending chan struct{} // signals that there is data to commit
 	commitNow   chan struct{} // signals that the commit should not wait
@@ -48,10 +51,11 @@ type endpoint struct {
 	commits     commitTimes
 	flushes     flushTimes
 
-	mu      sync.Mutex
-	blocks  blockSet
-	copies  []*batchCopy
-	stopped bool
+	mu        sync.Mutex
+	blocks    blockSet // of the samples without a tenant
+	ofTenants blockSet
+	copies    []*batchCopy
+	stopped   bool
 }
 
 const (
@@ -73,7 +77,11 @@ func (w *Writer) newEndpoint(shared *writer.Endpoint, c Endpoint) *endpoint {
 		commitNow:   make(chan struct{}, 1),
 		commitToken: make(chan struct{}, 1),
 		blocks:      newBlockSet(c.Queue.MinLanes, auditEvery),
+		ofTenants:   newBlockSet(1, tenantAuditEvery),
+		tenants:     newTenantCounters(),
+		births:      &w.births,
 	}
+	e.ofTenants.tenants = newTenantBlocks()
 	e.listMetadata = func() map[string][]telemetry.Metadata { return w.listMetadata(e) }
 	e.config.Store(&c)
 	e.metrics = newMetrics(e)
@@ -94,6 +102,7 @@ func buildSettings(c Endpoint) writer.Settings {
 			MaxAge:     q.SampleMaxAge,
 		},
 		HTTP:        c.buildClientConfig(),
+		BatchWait:   q.BatchDeadline,
 		Order:       order.ForSamples(c.Window),
 		Destination: writer.HashDestination(c.URL, c.Headers, writer.FindUsername(c.HTTP)),
 		Tenant:      writer.HashTenant(c.Name, c.URL, c.Headers, writer.FindUsername(c.HTTP)),
@@ -104,14 +113,15 @@ func buildSettings(c Endpoint) writer.Settings {
 func (e *endpoint) Protocol() writer.Protocol {
 	return writer.Protocol{
 		Signal: e,
-		Queue:  deliver.Config{Merges: wire.KindWrite1, Splitter: splitter{}, Wait: e.chooseWait},
-		Probe:  e.probe,
+		Queue:  deliver.Config{Merges: wire.KindWrite1, Splitter: splitter{}, Wait: e.chooseWait, FindNew: e.births.FindNew},
+		Probe:  func(ctx context.Context) deliver.Answer { return e.probe(ctx, "") },
 		Totals: e.metrics.readTotals,
 		Run:    e.run,
 		Flush:  func() error { return e.commit(context.Background()) },
 		Stop:   e.stop,
 
-		Companion: e.newCompanion,
+		Separate: e.separateReplicas,
+		Tenants:  e.describeTenantRecords(),
 	}
 }
 
@@ -120,15 +130,16 @@ func (e *endpoint) Configure(c Endpoint) {
 	old := e.config.Swap(&c)
 	if !equalIgnoringRules(*old, c) {
 		e.version.reset()
-		e.companion.version.reset()
 	}
-	e.companion.config.Store(&c)
+	if c.ClusterLabel != old.ClusterLabel || c.ReplicaLabel != old.ReplicaLabel {
+		e.replicas.hasMany.Store(true) // the present series were examined for other labels
+	}
 
 	e.setLanes(max(c.Queue.MinLanes, min(e.laneCount(), c.Queue.MaxLanes)))
 
 	// setLanes has waited for any append that uses the old limit.
 	if c.MaxTenants > old.MaxTenants {
-		e.companion.tenants.endProblem(tooManyTenants)
+		e.tenants.endProblem(tooManyTenants)
 	}
 }
 
@@ -155,28 +166,31 @@ func (e *endpoint) appendBatch(st *state, b *telemetry.Batch) error {
 	switch {
 	case e.stopped:
 		return errStopped
-	case e.blocks.pending > maxPending:
+	case e.countPendingLocked() > maxPending:
 		e.metrics.droppedSamples.WithLabelValues("full").Add(float64(len(b.Samples)))
 		return errBusy
 	}
 
-	defer e.scheduleCommitLocked(e.blocks.pending)
+	defer e.scheduleCommitLocked(e.countPendingLocked())
 	enc := newEncoder(e, st, e.config.Load(), int(b.Key%uint64(len(e.blocks.open))))
 	if st.hasTenantsLocked() {
-		return e.companion.appendByTenant(&enc, b)
+		e.encodeByTenant(&enc, b, &e.ofTenants)
+	} else {
+		enc.addLocked(b)
 	}
-
-	enc.addLocked(b)
 	return nil
 }
+
+// countPendingLocked returns the bytes that wait for a commit. The caller must hold e.mu.
+func (e *endpoint) countPendingLocked() int { return e.blocks.pending + e.ofTenants.pending }
 
 // scheduleCommitLocked signals new data to the commit loop. before is the earlier number of pending
 // bytes. The caller must hold e.mu.
 func (e *endpoint) scheduleCommitLocked(before int) {
-	if before == 0 && e.blocks.pending > 0 {
+	if before == 0 && e.countPendingLocked() > 0 {
 		notify(e.dataPending)
 	}
-	if len(e.blocks.sealed) >= maxSealed {
+	if len(e.blocks.sealed)+len(e.ofTenants.sealed) >= maxSealed {
 		notify(e.commitNow)
 	}
 }

@@ -1,9 +1,12 @@
 package remote
 
 import (
+	"time"
+
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -99,7 +102,7 @@ func addExternalLabels(lset, external labels.Labels) labels.Labels {
 }
 
 // resolveSeries returns the handle of a series, and whether it is a new one.
-func (g *generation) resolveSeries(lset telemetry.Labels, md *telemetry.Metadata) (h telemetry.Handle, created bool) {
+func (g *generation) resolveSeries(lset telemetry.Labels, md *telemetry.Metadata, births *writer.BirthLog) (h telemetry.Handle, created bool) {
 	variants := g.applyRules(lset)
 	tenants := removeTenantLabels(variants)
 
@@ -107,7 +110,27 @@ func (g *generation) resolveSeries(lset telemetry.Labels, md *telemetry.Metadata
 	if !ok {
 		return telemetry.Dropped, false
 	}
+
+	if created {
+		g.observeNewSeries(variants, tenants, births)
+	}
 	return g.id.Handle(n), created
+}
+
+// observeNewSeries records a series for the search of rejected requests, and for separateReplicas.
+func (g *generation) observeNewSeries(variants []telemetry.Labels, tenants []string, births *writer.BirthLog) {
+	now := time.Now()
+	for v, lset := range variants {
+		key := wire.HashLabels(lset)
+		if tenants != nil {
+			key ^= hashTenant(tenants[v])
+		}
+		births.Add(key, now)
+	}
+
+	for e, v := range g.endpointVariant {
+		e.replicas.observe(variants[v], e.config.Load())
+	}
 }
 
 // removeTenantLabels removes the tenant's label from each variant, and returns its values. The

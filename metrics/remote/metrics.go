@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -159,7 +158,7 @@ func (m *metrics) addDivvyMetrics(e *endpoint) {
 		"Samples and native histograms committed to the queue, where they survive a crash.")
 	m.rejected = m.addCounterVec("divvy_remote_refused_samples_total",
 		"Samples that were dropped as undeliverable, by reason: http_<status> of the receiver's response, "+
-			"log_full if the queue of rejected series was full, or unreadable.")
+			"or unreadable. It is a lower bound.")
 
 	m.checked = m.addCounter("divvy_remote_checked_pieces_total",
 		"Pieces of requests that were decoded again and compared with a second encoding.")
@@ -170,7 +169,7 @@ func (m *metrics) addDivvyMetrics(e *endpoint) {
 
 	m.addGaugeFunc("divvy_remote_backlog_bytes", "Bytes in the queue that the receiver has not accepted.",
 		func() float64 { return float64(e.Stats().Bytes) })
-	m.addGaugeFunc("divvy_remote_backlog_seconds", "Age of the oldest undelivered sample, including those of rejected series.",
+	m.addGaugeFunc("divvy_remote_backlog_seconds", "Age of the oldest undelivered sample, including those of failing series.",
 		func() float64 {
 			if t := e.Stats().OldestTime; t != 0 {
 				return max(0, time.Since(time.UnixMilli(t)).Seconds())
@@ -187,7 +186,7 @@ func (m *metrics) addDivvyMetrics(e *endpoint) {
 	})
 
 	m.addGaugeFunc("divvy_remote_apart_samples",
-		"Samples of series that the receiver rejects. They stay in the queue and will be retried about once a minute.",
+		"Samples of series that make the receiver fail. They wait on disk and are retried.",
 		func() float64 { return float64(e.Status(time.Now()).Apart) })
 	m.addCounterFunc("divvy_remote_log_dropped_samples_total", "Samples dropped because the queue reached its size limit.",
 		func() float64 { return float64(e.Stats().DroppedItems) })
@@ -229,17 +228,6 @@ func (m *metrics) countSent(c wire.Counts) {
 	m.exemplarsSent.Add(float64(c.Exemplars))
 	m.histogramsSent.Add(float64(c.Histograms))
 	m.metadataSent.Add(float64(c.Metadata))
-}
-
-// observePartialWrite records a request that the receiver accepted in part, using the counts in its
-// response.
-func (m *metrics) observePartialWrite(r wire.Record, resp response, recs []queue.Record) {
-	accepted := wire.Counts{Exemplars: min(resp.exemplars, r.Exemplars)}
-	accepted.Samples = min(resp.written, r.Samples)
-	accepted.Histograms = min(resp.written-accepted.Samples, r.Histograms)
-
-	m.observeRequest(accepted, r, resp.duration, recs)
-	m.countFailed(r.Counts.Minus(accepted), "http_"+strconv.Itoa(resp.Status))
 }
 
 func (m *metrics) countRetried(c wire.Counts) {

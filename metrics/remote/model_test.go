@@ -22,13 +22,19 @@ type modelRig struct {
 	*rig
 	model    *receivers.Receiver
 	interval time.Duration // between scrapes
+	recovery time.Duration // see receivers.Rejection
 }
 
 func newModelRig(t *testing.T, c receivers.Config, message string) *modelRig {
 	r := &modelRig{model: receivers.New(c), interval: 15 * time.Second}
+	r.recovery = findRecovery(c.Kind, message)
 	r.rig = newRig(t, func(c *Config) { c.Endpoints[0].Message = message })
 	r.rcv.setHandler(func(w http.ResponseWriter, q request) bool { return r.model.Respond(w, q.header, q.points) })
 	return r
+}
+
+func findRecovery(kind receivers.Kind, message string) time.Duration {
+	return kind.FindRecovery(map[string]int{Message1: 1, Message2: 2}[message])
 }
 
 // scrape appends the series 0 to n-1 the given number of times, sleeping one interval after each.
@@ -174,21 +180,20 @@ func TestLateExemplarLosesNoSamples(t *testing.T) {
 	})
 }
 
-// A tenth of the series is always rejected. After the first minute that costs few requests, and the
-// other series are written once. A rejection that a second writer may have caused can end at any
-// time, for any series. So it costs one more request for each scrape, a probe for each sweep, and
-// one for every second series if the receiver rejects requests whole.
+// A tenth of the series is always rejected. After the first minute the other series are written once, and
+// a receiver that stores the valid part gets no further request. Prometheus 1.0 gets one for each scrape,
+// and one for each series at each examination. A conflict can end at any time, so these are more frequent.
 func TestPermanentlyRejectedSeriesDoNotDelayOthers(t *testing.T) {
 	const scrapes = 36
-	f := func(cause receivers.Cause, maxRequests int) {
+	f := func(cause receivers.Cause, examinations int) {
 		t.Run(string(cause), func(t *testing.T) {
 			forEachReceiver(t, receivers.Config{Rejections: []receivers.Rejection{{Series: everyTenth, Cause: cause}}}, func(t *testing.T, r *modelRig) {
 				r.scrape(4, 600)
 				before, minute := len(r.rcv.listRequests()), time.Now().UnixMilli()
 				r.scrape(scrapes, 600)
-				most := maxRequests
-				if cause == receivers.OutOfOrder && strings.HasSuffix(t.Name(), "/prometheus/1.0") {
-					most += scrapes*60/2 + 60 // the first probe of a series takes two
+				most := scrapes
+				if r.recovery > 0 {
+					most += scrapes + examinations*60
 				}
 				if n := len(r.rcv.listRequests()) - before; n > most {
 					t.Errorf("%d requests for %d scrapes", n, scrapes)
@@ -203,11 +208,11 @@ func TestPermanentlyRejectedSeriesDoNotDelayOthers(t *testing.T) {
 			})
 		})
 	}
-	f(receivers.BadLabel, scrapes*3/2)
-	f(receivers.OutOfOrder, scrapes*3/2+scrapes+scrapes/2)
+	f(receivers.BadLabel, 2)
+	f(receivers.OutOfOrder, scrapes/2)
 }
 
-// Rejected samples and all later ones arrive once the receiver accepts their series again.
+// Samples arrive again as soon as the receiver accepts their series.
 func TestTemporarilyRejectedSeriesArrive(t *testing.T) {
 	forEachReceiver(t, receivers.Config{}, func(t *testing.T, r *modelRig) {
 		r.scrape(4, 100)
@@ -276,7 +281,7 @@ func TestRandomTemporaryRejectionsLoseNoSamples(t *testing.T) {
 			for range 6 {
 				from, first := time.Now().Add(time.Duration(rnd.Int64N(int64(length/2)))), rnd.IntN(90)
 				r.model.Reject(receivers.Rejection{
-					Series: isOneOf(first, first+2, first+4, first+6), Cause: receivers.OutOfOrder,
+					Series: isOneOf(first, first+2, first+4, first+6), Cause: receivers.OutOfOrder, Recovery: r.recovery,
 					From: from, Until: from.Add(time.Minute + time.Duration(rnd.Int64N(int64(length/4)))),
 				})
 			}
@@ -290,4 +295,27 @@ func TestRandomTemporaryRejectionsLoseNoSamples(t *testing.T) {
 			r.scrape(30, 100)
 		})
 	}
+}
+
+func TestSeriesThatWereAcceptedBeforeAreSentFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newModelRig(t, receivers.Config{Kind: receivers.Prometheus, Series: 1000}, Message1)
+		defer g.close()
+
+		// The series have one name and alternate, so only their age tells them apart in time.
+		var even, all []int
+		for i := range 1000 {
+			even = append(even, 2*i)
+			all = append(all, 2*i, 2*i+1)
+		}
+		g.model.SetFault(receivers.Fault{Delay: 500 * time.Millisecond})
+		g.appendSamples(1, int(time.Now().UnixMilli()), even...)
+		advance(g.interval)
+		g.appendSamples(1, int(time.Now().UnixMilli()), all...)
+		advance(2 * time.Second)
+
+		if n := len(g.rcv.points()); n != 2*len(even) {
+			t.Errorf("%d samples have arrived after two requests, want %d", n, 2*len(even))
+		}
+	})
 }

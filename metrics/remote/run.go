@@ -19,6 +19,7 @@ func (e *endpoint) run(ctx context.Context) {
 	defer laneTicker.Stop()
 	metadata := time.NewTimer(e.config.Load().Metadata.Interval)
 	defer metadata.Stop()
+	expiry := time.Tick(time.Minute)
 
 	var backlog int64
 	for {
@@ -27,10 +28,15 @@ func (e *endpoint) run(ctx context.Context) {
 			return
 		case <-laneTicker.C:
 			backlog = e.adaptLanes(backlog)
+		case now := <-expiry:
+			e.expireTenants(now)
+			e.births.Expire(now)
 		case <-metadata.C:
 			c := e.config.Load()
 			if c.Metadata.Send && e.recordKind() == wire.KindWrite1 {
-				e.addMetadata("", e.listMetadata()[""])
+				for tenant, list := range e.listMetadata() {
+					e.addMetadata(tenant, list)
+				}
 			}
 			metadata.Reset(c.Metadata.Interval)
 		}

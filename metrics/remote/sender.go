@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"bytes"
 	"context"
 	"strings"
 	"sync/atomic"
@@ -42,18 +41,13 @@ func (e *endpoint) recordKind() uint8 {
 
 // Open validates a queue record and returns its number of items.
 func (e *endpoint) Open(rec queue.Record) (items int, err error) {
-	r, err := wire.OpenRecord(rec)
+	_, r, err := openRecord(rec)
 	return r.Items(), err
 }
 
 // Post sends recs in the version that the receiver supports. If the response suggests an
 // unsupported version, Post tries the other version once.
 func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
-	return e.postForTenant(ctx, "", recs, try)
-}
-
-// postForTenant is Post with a tenant, which may be empty.
-func (e *endpoint) postForTenant(ctx context.Context, tenant string, recs []queue.Record, try deliver.Try) deliver.Answer {
 	buffer := httpsend.NewBuffer()
 	defer buffer.Release()
 
@@ -62,11 +56,10 @@ func (e *endpoint) postForTenant(ctx context.Context, tenant string, recs []queu
 		return deliver.Answer{Outcome: deliver.Rejected, Code: "unreadable", Text: err.Error()}
 	}
 
-	r.tenant = tenant
-	resp := postMessage(ctx, e.Client(), r, try.Before)
+	resp := e.postMessage(ctx, r, try.Before)
 	if e.shouldTryOtherVersion(resp, r.Kind) {
 		if other, err := r.As(otherKind(r.Kind)); err == nil {
-			second := postMessage(ctx, e.Client(), message{Record: other, tenant: tenant}, try.Before)
+			second := e.postMessage(ctx, message{Record: other, tenant: r.tenant}, try.Before)
 			isDecisive := e.recordFallback(resp, second, other.Kind)
 			if isDecisive {
 				r.Record = other
@@ -76,42 +69,54 @@ func (e *endpoint) postForTenant(ctx context.Context, tenant string, recs []queu
 	}
 
 	outcome, blame := classifyResponse(resp, r.Kind, e.config.Load().Queue)
-	switch outcome {
-	case deliver.Taken:
-		e.version.accepted.Store(true)
-		e.metrics.observeRequest(r.Counts, r.Record, resp.duration, recs)
-	case deliver.Stored:
-		e.metrics.observePartialWrite(r.Record, resp, recs)
-	case deliver.Failed, deliver.Barred:
-		e.metrics.countRetried(r.Counts)
-	}
-
 	a := resp.Answer(outcome, blame)
 	if r.Kind == wire.KindMetadata1 {
 		a.Tries = 3 // metadata is resent periodically
 	}
 	a.Conflict = outcome == deliver.Refused && isConflict(resp.Text, blame)
-	a.Partial = a.Conflict && storesValidPart(resp.Text)
 	a.Size, _ = s2.DecodedLen(r.Body) // 0 if it is unknown
 
-	if r.Samples+r.Histograms > 0 && ctx.Err() == nil {
-		e.failures.record(tenant, a, time.Now())
+	// The receiver rejects the samples that it has from an earlier attempt. They are not lost.
+	mayBeRepeated := try.Resent || try.Before > 0 || resp.Repeated
+	isKnown := blame == deliver.OutOfOrder && mayBeRepeated
+
+	var rejected wire.Counts
+	if outcome == deliver.Stored && !isKnown {
+		rejected = countRejected(r.Counts, resp)
+		e.recordRejected(rejected, a)
 	}
-	if tenant != "" {
-		e.tenants.countResponse(tenant, a, r.Samples+r.Histograms, resp.written)
+
+	switch outcome {
+	case deliver.Taken, deliver.Stored:
+		e.version.accepted.Store(true)
+		e.metrics.observeRequest(r.Counts.Minus(rejected), r.Record, resp.duration, recs)
+	case deliver.Failed, deliver.Barred:
+		e.metrics.countRetried(r.Counts)
+	}
+
+	if r.Samples+r.Histograms > 0 && ctx.Err() == nil {
+		e.failures.record(r.tenant, a, time.Now())
+	}
+	if r.tenant != "" {
+		e.tenants.countResponse(r.tenant, a, r.Samples+r.Histograms, rejected.Samples+rejected.Histograms)
 	}
 	return a
 }
 
-// probe sends a request without samples.
-func (e *endpoint) probe(ctx context.Context) deliver.Answer {
-	emptySnappyBlock := []byte{0}
-	empty := message{Record: wire.Record{Kind: wire.KindWrite1, Body: emptySnappyBlock}}
-	if e.tenants != nil {
-		empty.tenant = e.tenants.pickAdmitted()
+// recordRejected counts the rejected part of a request whose rest is stored, and logs it once a minute.
+func (e *endpoint) recordRejected(rejected wire.Counts, a deliver.Answer) {
+	e.metrics.countFailed(rejected, a.Code)
+	if e.rejectionLogged.StoreIfOlder(time.Minute) {
+		e.Logger().Warn("the receiver rejects samples; they are discarded, the others are stored", "reason", a.Text)
 	}
+}
 
-	resp := postMessage(ctx, e.Client(), empty, 0)
+// probe sends a request without samples. tenant may be empty.
+func (e *endpoint) probe(ctx context.Context, tenant string) deliver.Answer {
+	emptySnappyBlock := []byte{0}
+	empty := message{Record: wire.Record{Kind: wire.KindWrite1, Body: emptySnappyBlock}, tenant: tenant}
+
+	resp := e.postMessage(ctx, empty, 0)
 	return resp.Answer(resp.Outcome(), deliver.Unnamed)
 }
 
@@ -119,9 +124,15 @@ func (e *endpoint) probe(ctx context.Context) deliver.Answer {
 func (e *endpoint) buildRequest(recs []queue.Record, buffer *httpsend.Buffer) (r message, err error) {
 	list := make([]wire.Record, len(recs))
 	for i, rec := range recs {
-		list[i], err = wire.OpenRecord(rec)
-		if err != nil {
+		var tenant []byte
+		tenant, list[i], err = openRecord(rec)
+		switch {
+		case err != nil:
 			return r, err
+		case i == 0:
+			r.tenant = string(tenant)
+		case string(tenant) != r.tenant:
+			panic("BUG: a request has records of several tenants")
 		}
 	}
 
@@ -205,74 +216,4 @@ func protobufMessageName(kind uint8) string {
 		return Message2
 	}
 	return Message1
-}
-
-// Cut splits records into series, usually with one sample each.
-func (e *endpoint) Cut(recs []queue.Record) (list []deliver.Piece, err error) {
-	for _, rec := range recs {
-		if rec.Kind == wire.KindMetadata1 {
-			list = append(list, deliver.Piece{Time: rec.MaxTime, Of: rec})
-			continue
-		}
-
-		r, err := wire.OpenRecord(rec)
-		if err != nil {
-			return list, err
-		}
-		series, err := wire.Cut(r.Kind, r.Body)
-		if err != nil {
-			return list, err
-		}
-
-		for _, one := range series {
-			target, name := one.Target()
-			list = append(list, deliver.Piece{
-				Series: one.Key(),
-				Time:   one.Newest(),
-				Of:     one,
-				Group:  target,
-				Report: string(name) == "up" || bytes.HasPrefix(name, []byte("scrape_")),
-				Canary: string(name) == "scrape_duration_seconds",
-			})
-		}
-	}
-	return list, nil
-}
-
-// Join is the inverse of Cut.
-func (e *endpoint) Join(pieces []deliver.Piece) queue.Record {
-	if rec, whole := pieces[0].Of.(queue.Record); whole {
-		return rec
-	}
-
-	list := make([]wire.Series, len(pieces))
-	for i, p := range pieces {
-		list[i] = p.Of.(wire.Series)
-	}
-	return wire.Join(list)
-}
-
-// Name returns the labels of a series.
-func (e *endpoint) Name(p deliver.Piece) string {
-	if one, ok := p.Of.(wire.Series); ok {
-		return one.String()
-	}
-	return "metadata"
-}
-
-// Dropped counts records that are removed from the queue for the given reason.
-func (e *endpoint) Dropped(recs []queue.Record, reason string) {
-	for _, rec := range recs {
-		r, err := wire.OpenRecord(rec)
-		switch {
-		case err != nil:
-			e.metrics.rejected.WithLabelValues(reason).Add(float64(rec.Items))
-		case reason == deliver.KnownReason:
-			e.metrics.countSent(r.Counts)
-		case reason == deliver.TooOldReason:
-			e.metrics.countDropped(reason, r.Counts)
-		default:
-			e.metrics.countFailed(r.Counts, reason)
-		}
-	}
 }

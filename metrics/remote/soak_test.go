@@ -102,6 +102,7 @@ func runHistory(t *testing.T, kind receivers.Kind, message string, seed uint64, 
 				f.Until = from.Add(time.Duration(rnd.Int64N(int64(length / 2))))
 			}
 			f.Cause = []receivers.Cause{"", receivers.Duplicate, receivers.Crash}[rnd.IntN(3)]
+			f.Recovery = findRecovery(kind, message)
 			h.model.Reject(f)
 		}
 		h.start()
@@ -150,7 +151,7 @@ func TestRandomHistoryLosesNoSamples(t *testing.T) {
 	}
 }
 
-// A long history builds up a large backlog of rejected series.
+// A long history builds up a large backlog of failing series.
 func TestLongHistoryLosesNoSamples(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes half a minute")
@@ -164,48 +165,8 @@ func TestLongHistoryLosesNoSamples(t *testing.T) {
 	}
 }
 
-// A killed process leaves a backlog of many rejected series without a record of how far each was
-// sent. The next process catches up quickly, although some series are still rejected.
-func TestBacklogOfRejectedSeriesArrivesSoonAfterKill(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h := &history{t: t, model: receivers.New(receivers.Config{Kind: receivers.Mimir}), disk: vfs.NewMem(), edit: func(*Config) {}}
-		h.start()
-		h.scrapeFor(5)
-		h.model.Reject(receivers.Rejection{Series: func(s string) bool { return strings.Contains(s, `9"`) }})
-		h.model.Reject(receivers.Rejection{Series: func(s string) bool { return !strings.Contains(s, `0"`) }, Until: time.Now().Add(time.Minute), Cause: receivers.BadLabel})
-		h.scrapeFor(50)
-		h.model.SetFault(receivers.Fault{Status: http.StatusBadGateway, LoseResponse: true, Every: 2})
-		h.scrapeFor(20)
-		h.kill()
-		h.model.SetFault(receivers.Fault{})
-		h.start()
-		begin := time.Now()
-		missing := func() (n int) {
-			for target := range 4 {
-				for _, at := range h.model.Samples(seriesLabels(100 * target).String()) {
-					for i := range 60 {
-						series := seriesLabels(100*target + i).String()
-						if at.T < begin.UnixMilli() && h.model.Written(series, at.T) == 0 && h.model.IsExpected(series, at.T) {
-							n++
-						}
-					}
-				}
-			}
-			return n
-		}
-		if missing() < 1000 {
-			t.Error("the backlog is too small for a meaningful test")
-		}
-		h.scrapeFor(60)
-		if n := missing(); n > 0 {
-			t.Errorf("%d samples are still missing after a minute", n)
-		}
-		h.rig.close()
-	})
-}
-
-// Series recover while others stay in conflict, and the responses to their backlog are lost. They
-// must not be taken to have a second writer, because a sweep would then drop their samples.
+// Series recover while others stay in conflict, and responses are lost. A repeated request is out of
+// order too, which must not be taken for a second writer.
 func TestRecoveredSeriesLoseNothingToLostResponses(t *testing.T) {
 	seeds := []uint64{3, 12, 14} // the last has a kill and a reload
 	for seed := range cmp.Or(*soakSeeds, long.Pick[uint64](0, 40)) {
@@ -241,8 +202,9 @@ func runRecovery(t *testing.T, seed uint64) (missing []receivers.Sample) {
 
 		model.Reject(receivers.Rejection{Series: func(s string) bool { return strings.Contains(s, `9"`) }})
 		model.Reject(receivers.Rejection{
-			Series: func(s string) bool { return strings.Contains(s, `1"`) || strings.Contains(s, `2"`) },
-			Until:  time.Now().Add(time.Duration(rejectedSeconds) * time.Second),
+			Series:   func(s string) bool { return strings.Contains(s, `1"`) || strings.Contains(s, `2"`) },
+			Until:    time.Now().Add(time.Duration(rejectedSeconds) * time.Second),
+			Recovery: receivers.Prometheus.FindRecovery(1),
 		})
 		h.scrapeFor(rejectedSeconds)
 

@@ -11,11 +11,11 @@ type splitter struct{}
 
 // ListRuns returns a run for each sample. Metadata is one run, so it keeps its order.
 func (splitter) ListRuns(list []deliver.Run, rec queue.Record) ([]deliver.Run, error) {
-	if rec.Kind == wire.KindMetadata1 {
+	if rec.Kind&^kindTenant == wire.KindMetadata1 {
 		return append(list, deliver.Run{}), nil
 	}
 
-	r, err := wire.OpenRecord(rec)
+	_, r, err := openRecord(rec)
 	if err != nil {
 		return list, err
 	}
@@ -25,9 +25,14 @@ func (splitter) ListRuns(list []deliver.Run, rec queue.Record) ([]deliver.Run, e
 
 // Split implements deliver.Splitter.
 func (splitter) Split(rec queue.Record, targets []int, n int) ([]queue.Record, error) {
-	r, err := wire.OpenRecord(rec)
+	tenant, r, err := openRecord(rec)
 	if err != nil {
 		return nil, err
 	}
-	return r.Split(targets, n)
+
+	parts, err := r.Split(targets, n)
+	for i := range parts {
+		parts[i] = addTenant(string(tenant), parts[i])
+	}
+	return parts, err
 }

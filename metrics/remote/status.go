@@ -21,7 +21,7 @@ func (w *Writer) Status() (list []Status) {
 		s := e.Status(now)
 		s.Unit = "" // an empty unit means samples
 		s.Lanes = e.laneCount()
-		e.companion.addTenantStatus(&s.Endpoint, now)
+		e.addTenantStatus(&s.Endpoint, now)
 		if s.Backlog+s.Apart > 0 {
 			s.FailingTenants = e.failures.summarise(now)
 		}
@@ -39,7 +39,7 @@ func (w *Writer) Health() (since time.Time, err error) {
 	}
 
 	for _, e := range w.set.Handlers() {
-		if text, at := e.companion.tenants.findProblem(time.Now()); text != "" {
+		if text, at := e.tenants.findProblem(time.Now()); text != "" {
 			return at, fmt.Errorf("endpoint %s: %s", e.key, text)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"net"
+	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
 	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -27,7 +30,8 @@ type tenantCluster struct {
 	view   *cell.Cell[owner.View]
 	rounds int
 
-	callDelay time.Duration // of each call to a peer; set before a node starts
+	dial      httpsend.DialFunc // of the nodes that start next
+	callDelay time.Duration     // of each call to a peer; set before a node starts
 	messages  atomic.Int64
 
 	mu    sync.Mutex
@@ -36,7 +40,7 @@ type tenantCluster struct {
 
 func newTenantCluster(t *testing.T) *tenantCluster {
 	rcv := newReceiver(t)
-	return &tenantCluster{t: t, rcv: rcv, store: newTenantStore(rcv), view: cell.New(owner.NewView()), nodes: map[string]*Writer{}}
+	return &tenantCluster{t: t, rcv: rcv, dial: rcv.dial, store: newTenantStore(rcv), view: cell.New(owner.NewView()), nodes: map[string]*Writer{}}
 }
 
 func (c *tenantCluster) find(name string) *Writer {
@@ -96,7 +100,7 @@ func (c *tenantCluster) start(name string, disk *vfs.Mem) *rig {
 		Dir:       "log",
 		FS:        disk,
 		Drain:     10 * time.Second,
-		Dial:      c.rcv.dial,
+		Dial:      c.dial,
 		Cluster:   cluster,
 	}
 	g.start()
@@ -212,7 +216,7 @@ func TestAPeerWithoutTenantsReceivesOnlySamplesWithoutATenant(t *testing.T) {
 		a := c.start("a", vfs.NewMem())
 		c.stop(a)
 
-		// An older version has no companion. This one even takes any key for its only endpoint.
+		// An older version has no queue for tenants. This one even takes any key for its only endpoint.
 		a.cfg.Cluster.Call = func(ctx context.Context, _ string, request []byte) error {
 			return writer.ReceiveBacklog(ctx, request, func(string, bool) *writer.Endpoint { return old.endpoint().Endpoint })
 		}
@@ -249,5 +253,55 @@ func TestWaitingForFullRequestsCausesNoMessages(t *testing.T) {
 			t.Errorf("%d messages were sent", n)
 		}
 		c.store.check(t, 3, c.rounds, clusterTenants...)
+	})
+}
+
+// After a change of the cluster, the head of one node holds back the samples of the others.
+func TestAHangingTenantDelaysNoTenantOfAPeer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTenantCluster(t)
+		defer c.rcv.close()
+		a, b := c.start("a", vfs.NewMem()), c.start("b", vfs.NewMem())
+		defer c.stop(a)
+		defer c.stop(b)
+
+		c.store.setFault("hanging", func(w http.ResponseWriter, r request) bool {
+			time.Sleep(time.Minute)
+			return failWith(504)(w, r)
+		})
+
+		const maxAge = 10 // seconds, including the wait for a full request
+		for second := range 40 {
+			a.appendRound(second, 1, "hanging")
+			b.appendRound(second, 1, "healthy")
+			advance(time.Second)
+
+			if n := len(c.store.list("healthy")); n < second-maxAge {
+				t.Fatalf("%d samples have arrived after %d s", n, second)
+			}
+		}
+	})
+}
+
+func TestTenantsOfANodeWithoutARouteAreSentThroughAPeer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTenantCluster(t)
+		defer c.rcv.close()
+		b := c.start("b", vfs.NewMem())
+		defer c.stop(b)
+
+		c.dial = func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("no route to host") }
+		a := c.start("a", vfs.NewMem())
+		defer c.stop(a)
+
+		const rounds = 8
+		for round := range rounds {
+			a.appendRound(round, 1, "x", "yy")
+			b.appendRound(round, 1, "zzz")
+			advance(5 * time.Second)
+		}
+
+		advance(2 * time.Second)
+		c.store.check(t, 1, rounds, "x", "yy", "zzz")
 	})
 }

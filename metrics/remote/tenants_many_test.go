@@ -41,7 +41,7 @@ func (s *tenantStore) checkOnce(t *testing.T, rounds int, tenants ...string) {
 }
 
 func (r *rig) countTenantQueues() int {
-	return len(r.endpoint().companion.ListTenantQueues(time.Now()))
+	return len(r.endpoint().ListTenantQueues(time.Now()))
 }
 
 func TestManyTenantQueuesAreHandedOverQuickly(t *testing.T) {

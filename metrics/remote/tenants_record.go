@@ -1,14 +1,12 @@
 package remote
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
-	"strconv"
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/metrics/remote/wire"
 	"github.com/divvy-collector/divvy/queue"
 )
 
@@ -23,8 +21,12 @@ func appendTenantHeader(dst []byte, tenant string) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(tenant))), tenant...)
 }
 
-// addTenant returns rec with a tenant.
+// addTenant returns rec with a tenant, unless that is empty.
 func addTenant(tenant string, rec queue.Record) queue.Record {
+	if tenant == "" {
+		return rec
+	}
+
 	payload := make([]byte, 0, binary.MaxVarintLen16+len(tenant)+len(rec.Payload))
 	rec.Payload = append(appendTenantHeader(payload, tenant), rec.Payload...)
 	rec.Kind |= kindTenant
@@ -45,116 +47,32 @@ func cutTenant(rec queue.Record) (tenant []byte, rest queue.Record, err error) {
 	return tenant, rec, nil
 }
 
-// readTenant implements writer.Protocol.Tenant.
-func readTenant(rec queue.Record) (string, bool) {
-	tenant, _, err := cutTenant(rec)
-	return string(tenant), err == nil
+func hasTenant(rec queue.Record) bool { return rec.Kind&kindTenant != 0 }
+
+// readTenant implements deliver.Config.Tenant.
+func readTenant(rec queue.Record) string {
+	tenant, _, _ := cutTenant(rec) // an unreadable record is dropped
+	return string(tenant)
 }
 
-// A tenantSignal is the deliver.Signal of a companion. It adds tenants to that of an endpoint.
-type tenantSignal struct{ e *endpoint }
-
-// Open implements deliver.Signal.
-func (s tenantSignal) Open(rec queue.Record) (items int, err error) {
-	_, rest, err := cutTenant(rec)
-	if err != nil {
-		return 0, err
-	}
-	return s.e.Open(rest)
-}
-
-// Post sends records of one tenant.
-func (s tenantSignal) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
-	first, _ := readTenant(recs[0])
-	list := make([]queue.Record, len(recs))
-	for i, rec := range recs {
-		tenant, rest, err := cutTenant(rec)
+// openRecord parses a record with or without a tenant. The results share the memory of rec.
+func openRecord(rec queue.Record) (tenant []byte, r wire.Record, err error) {
+	if hasTenant(rec) {
+		tenant, rec, err = cutTenant(rec)
 		if err != nil {
-			return deliver.Answer{Outcome: deliver.Rejected, Code: deliver.UnreadableReason, Text: err.Error()}
+			return nil, r, err
 		}
-		if string(tenant) != first {
-			panic("BUG: a request has records of several tenants")
-		}
-		list[i] = rest
 	}
 
-	return s.e.postForTenant(ctx, first, list, try)
+	r, err = wire.OpenRecord(rec)
+	return tenant, r, err
 }
 
-// Cut splits records into series. Equal labels of different tenants are different series.
-func (s tenantSignal) Cut(recs []queue.Record) (list []deliver.Piece, err error) {
-	for _, rec := range recs {
-		tenant, rest, err := cutTenant(rec)
-		if err != nil {
-			return list, err
-		}
-		pieces, err := s.e.Cut([]queue.Record{rest})
-		if err != nil {
-			return list, err
-		}
-
-		name := string(tenant)
-		salt := xxhash.Sum64(tenant) << 1 // the lowest bit keeps a group from becoming 0
-		for _, p := range pieces {
-			p.Tenant = name
-			p.Series ^= salt
-			if p.Group != 0 {
-				p.Group ^= salt
-			}
-			list = append(list, p)
-		}
+// hashTenant returns the mask that distinguishes equal labels of different tenants. Its lowest bit is
+// clear, so that it cannot turn a group into 0.
+func hashTenant(tenant string) uint64 {
+	if tenant == "" {
+		return 0
 	}
-	return list, nil
-}
-
-// Join is the inverse of Cut.
-func (s tenantSignal) Join(pieces []deliver.Piece) queue.Record {
-	for _, p := range pieces {
-		if p.Tenant != pieces[0].Tenant {
-			panic("BUG: a record has series of several tenants")
-		}
-	}
-	return addTenant(pieces[0].Tenant, s.e.Join(pieces))
-}
-
-// Name returns the labels and the tenant of a series.
-func (s tenantSignal) Name(p deliver.Piece) string {
-	return s.e.Name(p) + " of tenant " + strconv.Quote(p.Tenant)
-}
-
-// Dropped implements deliver.Signal.
-func (s tenantSignal) Dropped(recs []queue.Record, reason string) {
-	for _, rec := range recs {
-		tenant, rest, err := cutTenant(rec)
-		s.e.Dropped([]queue.Record{rest}, reason)
-		if err == nil {
-			s.e.tenants.countDropped(string(tenant), reason, int64(rec.Items))
-		}
-	}
-}
-
-// A tenantSplitter is the deliver.Splitter of queues that have one tenant.
-type tenantSplitter struct{}
-
-// ListRuns implements deliver.Splitter.
-func (tenantSplitter) ListRuns(list []deliver.Run, rec queue.Record) ([]deliver.Run, error) {
-	_, rest, err := cutTenant(rec)
-	if err != nil {
-		return list, err
-	}
-	return splitter{}.ListRuns(list, rest)
-}
-
-// Split implements deliver.Splitter.
-func (tenantSplitter) Split(rec queue.Record, targets []int, n int) ([]queue.Record, error) {
-	tenant, rest, err := cutTenant(rec)
-	if err != nil {
-		return nil, err
-	}
-
-	parts, err := splitter{}.Split(rest, targets, n)
-	for i := range parts {
-		parts[i] = addTenant(string(tenant), parts[i])
-	}
-	return parts, err
+	return xxhash.Sum64String(tenant) << 1
 }

@@ -123,35 +123,11 @@ func (s *batchSplitter) reset() {
 	s.parts = s.parts[:0]
 }
 
-// appendByTenant encodes the items of b that have a tenant into the blocks of the companion e, and
-// the others with plain. The caller must hold the locks that plain needs.
-func (e *endpoint) appendByTenant(plain *encoder, b *telemetry.Batch) error {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-
-	switch {
-	case e.stopped:
-		return errStopped
-	case e.blocks.pending > maxPending:
-		e.metrics.droppedSamples.WithLabelValues("full").Add(float64(len(b.Samples)))
-		return errBusy
-	}
-
-	defer e.scheduleCommitLocked(e.blocks.pending)
-	e.encodeByTenant(plain, b, &e.blocks)
-	if e.blocks.pending > 0 {
-		e.Require()
-	}
-	return nil
-}
-
-// encodeByTenant encodes the items of b that have a tenant into blocks, for the companion e, and the
-// others with plain.
+// encodeByTenant encodes the items of b that have a tenant into blocks, and the others with plain.
 func (e *endpoint) encodeByTenant(plain *encoder, b *telemetry.Batch, blocks *blockSet) {
 	enc := *plain
 	enc.blocks = blocks
 	enc.lane = 0
-	enc.kind = e.recordKind()
 
 	splitter := &blocks.tenants.splitter
 	splitter.split(plain, b)

@@ -59,9 +59,9 @@ func (c *tenantCounters) touchLocked(tenant string) *tenantCounts {
 	return n
 }
 
-// countResponse counts the response to a request with that many samples. written is the number that
-// the receiver reports for a partial write.
-func (c *tenantCounters) countResponse(tenant string, a deliver.Answer, samples, written int) {
+// countResponse counts the response to a request with that many samples, some of which a partial write
+// has rejected.
+func (c *tenantCounters) countResponse(tenant string, a deliver.Answer, samples, rejected int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -75,8 +75,8 @@ func (c *tenantCounters) countResponse(tenant string, a deliver.Answer, samples,
 	case deliver.Taken:
 		n.Sent += int64(samples)
 	case deliver.Stored:
-		n.Sent += int64(min(written, samples))
-		n.Dropped += int64(max(0, samples-written))
+		n.Sent += int64(samples - rejected)
+		n.Dropped += int64(rejected)
 	case deliver.Failed, deliver.Barred:
 		n.Retried++
 	}
@@ -149,12 +149,9 @@ func (c *tenantCounters) findProblem(now time.Time) (text string, since time.Tim
 	return "", time.Time{}
 }
 
-// visitTenants calls visit with the state of each tenant of the companion e, in no order. visit must
+// visitTenants calls visit with the state of each tenant, in no order. visit must
 // not block.
 func (e *endpoint) visitTenants(now time.Time, visit func(status.Tenant)) {
-	if !e.IsRequired() {
-		return
-	}
 	queues := e.ListTenantQueues(now)
 
 	e.tenants.mu.Lock()
@@ -172,7 +169,7 @@ func (e *endpoint) visitTenants(now time.Time, visit func(status.Tenant)) {
 	}
 }
 
-// addTenantStatus adds the tenants of the companion e to s.
+// addTenantStatus adds the tenants to s.
 func (e *endpoint) addTenantStatus(s *status.Endpoint, now time.Time) {
 	// The status is read often, so only the first tenants are kept and sorted.
 	e.visitTenants(now, func(t status.Tenant) {
@@ -232,7 +229,7 @@ func (tenantCollector) Describe(ch chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (c tenantCollector) Collect(ch chan<- prometheus.Metric) {
 	var list []status.Tenant
-	c.e.companion.visitTenants(time.Now(), func(t status.Tenant) { list = append(list, t) })
+	c.e.visitTenants(time.Now(), func(t status.Tenant) { list = append(list, t) })
 
 	for _, t := range list {
 		collect := func(d *prometheus.Desc, kind prometheus.ValueType, value float64) {

@@ -265,7 +265,7 @@ func TestAnOutageGivesFewTenantsAQueue(t *testing.T) {
 		}
 		g.appendRound(0, 1, append(tenants, "last")...)
 		advance(30 * time.Second)
-		if n := len(g.endpoint().companion.ListTenantQueues(time.Now())); n > 10 {
+		if n := len(g.endpoint().ListTenantQueues(time.Now())); n > 10 {
 			t.Errorf("%d tenants have a queue", n)
 		}
 
@@ -304,7 +304,7 @@ func TestARejectedSeriesOfOneTenantIsDeliveredForAnother(t *testing.T) {
 		rejectSeries := func(w http.ResponseWriter, r request) bool {
 			hasSeries := slices.ContainsFunc(r.points, func(p sinktest.Point) bool { return !strings.Contains(p.Series, `n="0"`) })
 			if hasSeries {
-				http.Error(w, "per-user series limit exceeded", 400)
+				http.Error(w, "series limit exceeded", 400)
 			}
 			return hasSeries
 		}
@@ -317,9 +317,7 @@ func TestARejectedSeriesOfOneTenantIsDeliveredForAnother(t *testing.T) {
 			advance(6 * time.Second)
 			store.check(t, 4, n+1, "a")
 		}
-		if apart := g.Status()[0].Apart; apart == 0 {
-			t.Fatal("no series is in the side queue")
-		}
+		store.check(t, 1, rounds, "bb", "ccc")
 
 		store.setFault("bb", nil)
 		store.setFault("ccc", nil)
@@ -341,6 +339,7 @@ func TestAThrottledTenantLosesOnlyItsOwnSamplesToTheDiskBudget(t *testing.T) {
 		g := newRig(t, func(c *Config) {
 			c.Endpoints[0].MaxBytes = budget
 			c.Endpoints[0].Queue.Capacity = 10
+			c.Endpoints[0].Queue.MaxSamples = 300 // records in memory survive the budget
 			c.Endpoints[0].Queue.BatchDeadline = time.Second
 		})
 		defer g.close()

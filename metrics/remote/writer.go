@@ -28,6 +28,7 @@ type Writer struct {
 	engine
 
 	moves    moveDetector
+	births   writer.BirthLog
 	cfg      Config
 	metrics  *writerMetrics
 	state    atomic.Pointer[state]
@@ -166,7 +167,7 @@ func (w *Writer) listMetadata(e *endpoint) map[string][]telemetry.Metadata {
 
 // Resolve returns the handle of a series: see telemetry.Sink.
 func (w *Writer) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.Handle {
-	h, created := w.state.Load().current.resolveSeries(lset, md)
+	h, created := w.state.Load().current.resolveSeries(lset, md, &w.births)
 	if created {
 		w.metrics.created.Inc()
 	}
@@ -263,7 +264,7 @@ func (st *state) findGeneration(h telemetry.Handle) (g *generation, n int) {
 // sender that retries, a queue in memory is not enough.
 func (w *Writer) Flush(ctx context.Context) error {
 	var errs []error
-	for _, e := range w.state.Load().listWithCompanions() {
+	for _, e := range w.state.Load().endpoints {
 		err := e.commit(ctx)
 		if err == nil && retrying.HasSender(ctx) {
 			err = e.WaitDurable(ctx)
@@ -278,7 +279,7 @@ func (w *Writer) Flush(ctx context.Context) error {
 
 // CommitSoon makes every endpoint commit its pending samples without the usual delay.
 func (w *Writer) CommitSoon() {
-	for _, e := range w.state.Load().listWithCompanions() {
+	for _, e := range w.state.Load().endpoints {
 		e.commitSoon()
 	}
 }
@@ -286,7 +287,7 @@ func (w *Writer) CommitSoon() {
 // Delivered returns nil once the receivers have accepted or rejected all previously appended
 // samples: see telemetry.Deliverer.
 func (w *Writer) Delivered(ctx context.Context) error {
-	endpoints := w.state.Load().listWithCompanions()
+	endpoints := w.state.Load().endpoints
 	errs := make([]error, len(endpoints))
 	var wg supervise.Parallel
 	for i, e := range endpoints {

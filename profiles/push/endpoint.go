@@ -64,10 +64,11 @@ func (w *Writer) newEndpoint(shared *writer.Endpoint, c Endpoint) *endpoint {
 // Protocol implements writer.Handler.
 func (e *endpoint) Protocol() writer.Protocol {
 	return writer.Protocol{
-		Signal: e,
-		Queue:  deliver.Config{MaxFlight: maxFlight},
-		Probe:  e.sendProbe,
-		Totals: e.counter.Totals,
+		Signal:   e,
+		Queue:    deliver.Config{MaxFlight: maxFlight, NoSearch: true},
+		Isolates: true,
+		Probe:    e.sendProbe,
+		Totals:   e.counter.Totals,
 	}
 }
 

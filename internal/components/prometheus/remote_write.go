@@ -53,6 +53,11 @@ type remoteWriteEndpoint struct {
 	// MaxTenants limits the values of __tenant_id__. The argument is specific to divvy.
 	MaxTenants int `alloy:"max_tenants,attr,optional"`
 
+	// These arguments are specific to divvy too, because Alloy neither routes tenants nor separates replicas.
+	TenantHeader string `alloy:"tenant_header,attr,optional"`
+	ClusterLabel string `alloy:"ha_cluster_label,attr,optional"`
+	ReplicaLabel string `alloy:"ha_replica_label,attr,optional"`
+
 	Queue    remoteWriteQueue    `alloy:"queue_config,block,optional"`
 	Metadata remoteWriteMetadata `alloy:"metadata_config,block,optional"`
 	Rules    []*args.Rule        `alloy:"write_relabel_config,block,optional"`
@@ -64,11 +69,14 @@ type remoteWriteEndpoint struct {
 // SetToDefault sets the documented defaults.
 func (e *remoteWriteEndpoint) SetToDefault() {
 	*e = remoteWriteEndpoint{
-		Timeout:    30 * time.Second,
-		Exemplars:  true,
-		Message:    remote.Message1,
-		Window:     time.Hour,
-		MaxTenants: 5000,
+		Timeout:      30 * time.Second,
+		Exemplars:    true,
+		Message:      remote.Message1,
+		Window:       time.Hour,
+		MaxTenants:   5000,
+		TenantHeader: "X-Scope-OrgID",
+		ClusterLabel: "cluster",
+		ReplicaLabel: "__replica__",
 	}
 	e.HTTP.SetToDefault()
 	e.HTTP.EnableHTTP2 = false
@@ -301,6 +309,9 @@ func (e *remoteWriteEndpoint) buildEndpoint(maxBytes int64) remote.Endpoint {
 		AllowDefects:     true,
 		Window:           e.Window,
 		MaxTenants:       e.MaxTenants,
+		TenantHeader:     e.TenantHeader,
+		ClusterLabel:     e.ClusterLabel,
+		ReplicaLabel:     e.ReplicaLabel,
 		Queue: remote.Queue{
 			Capacity:     q.Capacity,
 			MinLanes:     q.MinShards,

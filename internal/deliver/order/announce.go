@@ -113,8 +113,6 @@ func (m *Message) setBacklog(l Local) {
 // Finish returns the last message of a queue that is being closed, and its recipients. Each of them
 // is listed finalCopies times.
 func (t *Tracker) Finish(l Local, now time.Time) (Message, []string) {
-	t.isFinished = true
-
 	m := t.composeMessage(l, "", false, now)
 	m.Sent = now.Add(time.Microsecond) // an earlier message of the same instant must not replace it
 	m.Reached = time.Time{}

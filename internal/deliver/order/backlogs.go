@@ -82,7 +82,9 @@ type savedHead struct {
 	Items int64     `json:"items"`
 	Bytes int64     `json:"bytes"`
 
-	Stopped bool `json:"stopped,omitempty"`
+	// IsDead is set if the peer had failed while this node was running. Otherwise all nodes may have
+	// stopped together, and the peer gets the full timeout to return.
+	IsDead bool `json:"dead,omitempty"`
 }
 
 // SaveHeads returns the heads of the peers for RestoreHeads, or nil if no peer has one.
@@ -90,9 +92,7 @@ func (t *Tracker) SaveHeads() []byte {
 	heads := map[string]savedHead{}
 	for name, p := range t.peers {
 		if !p.Head.IsZero() && p.bypassed.IsZero() {
-			// If all nodes stop together, the first one misses the last messages of the others.
-			stopped := p.Stopped || (t.isFinished && !p.isSilent(t.reviewed))
-			heads[name] = savedHead{Head: p.Head, Seen: p.lastSeen, Items: p.Items, Bytes: p.Bytes, Stopped: stopped}
+			heads[name] = savedHead{Head: p.Head, Seen: p.lastSeen, Items: p.Items, Bytes: p.Bytes, IsDead: p.isDead(t.reviewed)}
 		}
 	}
 	if len(heads) == 0 {
@@ -113,7 +113,7 @@ func (t *Tracker) RestoreHeads(data []byte) error {
 
 	for name, h := range heads {
 		if t.peers[name] == nil {
-			m := Message{Head: h.Head, Oldest: h.Head, Items: h.Items, Bytes: h.Bytes, Stopped: h.Stopped}
+			m := Message{Head: h.Head, Oldest: h.Head, Items: h.Items, Bytes: h.Bytes, Stopped: !h.IsDead}
 			t.peers[name] = &peer{Message: m, lastSeen: h.Seen, restored: true, waited: t.started}
 		}
 	}

@@ -55,6 +55,7 @@ type Local struct {
 	HeldBack     bool // the oldest record waits because of the last Plan
 	MayRelay     bool
 	Relaying     bool
+	IsCutOff     bool // the records wait in other queues, none of which gets a response
 	Contact
 
 	// Active is when the receiver last accepted a request of the queue that has the head. While
@@ -99,7 +100,6 @@ type Tracker struct {
 	self       string
 	started    time.Time
 	isNew      bool // this process has created the queue
-	isFinished bool // Finish was called
 	peers      map[string]*peer
 	successors map[string]successorHead
 
@@ -172,7 +172,8 @@ func (t *Tracker) Receive(from string, m Message, now time.Time) {
 // Update returns the plan for the state of the local queue.
 func (t *Tracker) Update(l Local, now time.Time) (plan Plan) {
 	// The head of a queue that relays changes without any progress towards the receiver.
-	isDelivering := !l.Relaying && (l.Head.IsZero() || !l.Head.Equal(t.head))
+	hasMoved := l.Head.IsZero() || !l.Head.Equal(t.head)
+	isDelivering := hasMoved && !l.Relaying && !l.IsCutOff
 	if isDelivering || l.HeldBack {
 		t.advanced = now
 	}

@@ -161,7 +161,6 @@ func TestSilentPeersTimeOutTogether(t *testing.T) {
 func TestNextProcessWaitsForRememberedBacklogs(t *testing.T) {
 	old := NewTracker("a", at(-100))
 	old.Receive("b", Message{Head: at(-60), Oldest: at(-60), Items: 7}, at(-5))
-	old.Finish(waitingState(at(-4)), at(-4))
 	restart := func() *Tracker {
 		tracker := NewTracker("a", epoch)
 		if err := tracker.RestoreHeads(old.SaveHeads()); err != nil {

@@ -17,17 +17,17 @@ const adoptBatchBytes = 4 << 20
 
 // adoptBacklog moves the records that were collected while the endpoint had no usable URL to the
 // end of the main queue. It runs before any other append, so the order is preserved.
-func (e *Endpoint) adoptBacklog(ctx context.Context) {
-	if e.placeholder == "" || e.placeholder == e.key {
+func (qs *queueSet) adoptBacklog(ctx context.Context) {
+	if qs.placeholder == "" || qs.placeholder == qs.key {
 		return
 	}
 
-	dir := deliver.Place{Name: e.placeholder}.Dir(e.cfg.Dir)
-	if names, _ := e.cfg.FS.List(dir); len(names) == 0 {
+	dir := deliver.Place{Name: qs.placeholder}.Dir(qs.root)
+	if names, _ := qs.cfg.FS.List(dir); len(names) == 0 {
 		return
 	}
 
-	config := queue.Config{FS: e.cfg.FS, Dir: dir, MaxBytes: e.settings.Load().Place.MaxBytes, Log: e.log}
+	config := queue.Config{FS: qs.cfg.FS, Dir: dir, MaxBytes: qs.settings.Load().Place.MaxBytes, Log: qs.log}
 	source, err := queue.Open(config)
 	for err != nil { // the predecessor is still stopping
 		if !backoff.Sleep(ctx, pollInterval) {
@@ -37,19 +37,19 @@ func (e *Endpoint) adoptBacklog(ctx context.Context) {
 	}
 
 	items := source.Stats().Items
-	err = errors.Join(e.moveRecords(ctx, source), source.Close())
+	err = errors.Join(qs.moveRecords(ctx, source), source.Close())
 	if err == nil {
-		e.log.Info("delivering the "+e.cfg.Items+" that have waited for a usable url", e.cfg.Items, items)
-		err = removeQueueFiles(e.cfg.FS, dir)
+		qs.log.Info("delivering the "+qs.cfg.Items+" that have waited for a usable url", qs.cfg.Items, items)
+		err = removeQueueFiles(qs.cfg.FS, dir)
 	}
 	if err != nil && ctx.Err() == nil {
-		e.log.Error("cannot move the "+e.cfg.Items+" that have waited for a usable url; the next start retries",
+		qs.log.Error("cannot move the "+qs.cfg.Items+" that have waited for a usable url; the next start retries",
 			"dir", dir, "err", err)
 	}
 }
 
 // moveRecords appends all records of source to the main queue.
-func (e *Endpoint) moveRecords(ctx context.Context, source *queue.Log) error {
+func (qs *queueSet) moveRecords(ctx context.Context, source *queue.Log) error {
 	for ctx.Err() == nil {
 		var batch []queue.Record
 		var seqs []uint64
@@ -59,7 +59,7 @@ func (e *Endpoint) moveRecords(ctx context.Context, source *queue.Log) error {
 				break
 			}
 
-			e.tenants.observeTenant(entry.Record)
+			qs.readTenant(entry.Record)
 			batch = append(batch, entry.Record)
 			seqs = append(seqs, entry.Seq)
 			bytes += len(entry.Payload)
@@ -68,10 +68,10 @@ func (e *Endpoint) moveRecords(ctx context.Context, source *queue.Log) error {
 			return nil
 		}
 
-		if err := e.main.appendRecords(batch, true); err != nil {
+		if err := qs.main.appendRecords(batch, true); err != nil {
 			return err
 		}
-		if err := e.main.Sync(); err != nil {
+		if err := qs.main.Sync(); err != nil {
 			return err
 		}
 		source.Ack(seqs...)

@@ -7,7 +7,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/deliver/order"
 )
 
-// Each tenant queue of a companion sends messages, often at the same time as the others. The cluster
+// Each tenant queue sends messages, often at the same time as the others. The cluster
 // buffers only a few hundred, for all components together.
 const (
 	bundleInterval    = 100 * time.Millisecond

@@ -33,8 +33,6 @@ type Config struct {
 	Drain   time.Duration // how long delivery continues after Run's context is done
 	Dial    httpsend.DialFunc
 	Cluster *Cluster // nil: there are no other nodes
-
-	isCompanion bool
 }
 
 func (c Config) withDefaults() Config {
@@ -107,6 +105,9 @@ type Settings struct {
 	HTTP     *httpsend.Config // nil: the Protocol has a client of its own
 	Order    order.Policy
 
+	// BatchWait is the longest time for which the records of a tenant wait for a full request.
+	BatchWait time.Duration
+
 	// Destination is equal on two nodes if one may send the other's data: see HashDestination.
 	Destination string
 
@@ -163,13 +164,17 @@ type Protocol struct {
 	// Signal encodes requests and interprets responses, for all queues of the endpoint.
 	Signal deliver.Signal
 
-	// Queue has the fields that depend on the signal: Merges, MaxFlight, Wait, NoSearch, and
-	// Came for records without a write time.
+	// Queue has the fields that depend on the signal: Merges, MaxFlight, Wait, NoSearch, Tenant,
+	// Splitter, FindNew, and Came for records without a write time.
 	Queue deliver.Config
 
-	// Isolates allows an item that makes the receiver fail to be moved to the retry queue, out of
+	// Isolates allows an item that makes the receiver fail to be moved to the quarantine, out of
 	// order with its series.
 	Isolates bool
+
+	// MaxDeniedAge is the age at which a request is quarantined if the receiver denies access. It is for
+	// records with their sender's token, which may have expired. 0: never.
+	MaxDeniedAge time.Duration
 
 	// SkipsDrain stops delivery immediately at shutdown. The queue is still handed over.
 	SkipsDrain bool
@@ -180,8 +185,8 @@ type Protocol struct {
 	// Totals returns the counters of the signal.
 	Totals func() deliver.Totals
 
-	// Tenant returns the tenant of a record, or false if the record has several.
-	Tenant func(queue.Record) (tenant string, ok bool)
+	// Separate is like deliver.Config.Separate. isForeign is set unless this process has appended the records.
+	Separate func(recs []queue.Record, isForeign bool) [][]queue.Record
 
 	// IsShared reports whether data has arrived whose source can move to another node.
 	// Only then is Settings.Order applied. Nil means always.
@@ -199,9 +204,15 @@ type Protocol struct {
 	// Stop makes the signal reject further data. The last Flush follows.
 	Stop func()
 
-	// Companion returns the Protocol of a second endpoint, for records that name their tenant and
-	// must stay in order: see companion.go. That Protocol needs Tenant, Stop and Queue.MaxFlight.
-	Companion func(*Endpoint) Protocol
+	// Tenants describes the records that must be hidden from older versions: see tenantsDir.
+	Tenants *TenantRecords
+}
+
+// TenantRecords has the parts of a Protocol that differ for the records in tenantsDir.
+type TenantRecords struct {
+	Has   func(queue.Record) bool // reports whether a record is one of them
+	Queue deliver.Config
+	Probe func(context.Context) deliver.Answer
 }
 
 // A Quota limits the resources that one or more endpoints share.

@@ -27,11 +27,11 @@ const (
 // queue also covers the guest queues. updatePlan and sendFinalMessage are no-ops on a nil
 // coordinator.
 type coordinator struct {
-	endpoint *Endpoint
-	queue    *queueRunner
-	started  time.Time
-	wake     chan struct{}
-	heads    savedHeads
+	set     *queueSet
+	queue   *queueRunner
+	started time.Time
+	wake    chan struct{}
+	heads   savedHeads
 
 	mu       sync.Mutex
 	tracker  *order.Tracker
@@ -45,19 +45,19 @@ type coordinator struct {
 }
 
 // newCoordinator returns nil if there is no cluster.
-func newCoordinator(e *Endpoint, r *queueRunner) *coordinator {
-	if e.cfg.Cluster == nil {
+func newCoordinator(qs *queueSet, r *queueRunner) *coordinator {
+	if qs.cfg.Cluster == nil {
 		return nil
 	}
 
 	now := time.Now()
 	return &coordinator{
-		endpoint: e,
-		queue:    r,
-		started:  now,
-		wake:     make(chan struct{}, 1),
-		tracker:  order.NewTracker(e.cfg.Cluster.Self, now),
-		unsent:   map[string]bool{},
+		set:     qs,
+		queue:   r,
+		started: now,
+		wake:    make(chan struct{}, 1),
+		tracker: order.NewTracker(qs.cfg.Cluster.Self, now),
+		unsent:  map[string]bool{},
 	}
 }
 
@@ -82,12 +82,12 @@ func receiveOneMessage(from string, data []byte, find func(key string, needed bo
 
 	var r *queueRunner
 	key, tenant, ofTenant := strings.Cut(m.Queue, tenantInfix)
-	if e := find(m.Queue, !ofTenant && !m.Oldest.IsZero()); e != nil {
-		r = e.main
-	} else if e := find(key, false); e != nil {
-		r = e.side.findTenantQueue(tenant)
-		if e.cfg.isCompanion && !m.Head.IsZero() {
-			e.diversions.add(tenant) // only its own queue waits for the sender
+	if qs := findSet(m.Queue, !ofTenant && !m.Oldest.IsZero(), find); qs != nil {
+		r = qs.main
+	} else if qs := findSet(key, false, find); qs != nil {
+		r = qs.side.findTenantQueue(tenant)
+		if !m.Head.IsZero() {
+			qs.tenants.divert(tenant, qs.side.maxTenants) // only its own queue waits for the sender
 		}
 	}
 	if r == nil || r.coordinator == nil {
@@ -122,12 +122,12 @@ func (c *coordinator) run(ctx context.Context) {
 		select {
 		case <-timer.C:
 		case <-c.wake:
-		case <-c.endpoint.stamper.followView():
+		case <-c.set.stamper.followView():
 		case <-ctx.Done():
 			return
 		}
 
-		c.endpoint.stamper.followView()
+		c.set.stamper.followView()
 		c.updatePlan()
 		plan, recipients, probe := c.takePendingWork()
 
@@ -137,7 +137,7 @@ func (c *coordinator) run(ctx context.Context) {
 		}
 		if probe {
 			probes.Go(func() {
-				c.endpoint.route.sendProbe(ctx, c.endpoint.protocol.Probe)
+				c.set.route.sendProbe(ctx, c.set.probe)
 				notifyWaiter(c.wake)
 			})
 		}
@@ -173,33 +173,30 @@ func (c *coordinator) listQueues() []*queueRunner {
 	}
 
 	if c.queue.role != mainRole {
-		if c.queue.tenantHash == "" {
-			return []*queueRunner{c.queue}
-		}
-
 		isNoGuest := func(r *queueRunner) bool { return r.role != guestRole || isExcluded(r) }
-		guests := slices.DeleteFunc(c.endpoint.side.listByTenant(c.queue.tenantHash), isNoGuest)
+		guests := slices.DeleteFunc(c.set.side.listByTenant(c.queue.tenantHash), isNoGuest)
 		return append(guests, c.queue)
 	}
-	return slices.DeleteFunc(c.endpoint.listRunnersOf(mainRole, guestRole), isExcluded)
+	return slices.DeleteFunc(c.set.listRunnersOf(mainRole, guestRole), isExcluded)
 }
 
 // collectState returns the combined state of the queues and the head of each, which is zero for a
 // stuck queue. The caller must hold c.mu.
 func (c *coordinator) collectState(queues []*queueRunner) (l order.Local, heads []time.Time) {
-	e := c.endpoint
+	qs := c.set
 	l = order.Local{
-		Policy:   e.settings.Load().Order,
-		Peers:    e.cfg.Cluster.Peers(),
+		Policy:   qs.settings.Load().Order,
+		Peers:    qs.cfg.Cluster.Peers(),
 		MayRelay: c.queue.role == mainRole,
 	}
 	if l.PeerTimeout > 0 {
-		l.PeerTimeout = cmp.Or(e.cfg.Cluster.OrderTimeout, l.PeerTimeout)
+		l.PeerTimeout = cmp.Or(qs.cfg.Cluster.OrderTimeout, l.PeerTimeout)
 	}
 
-	contact, relaying := e.route.loadContact()
+	contact, relaying := qs.route.loadContact()
 	l.Contact = contact
 	l.Relaying = l.MayRelay && relaying
+	l.IsCutOff = l.MayRelay && qs.route.isSilent() && slices.ContainsFunc(qs.side.list(), (*queueRunner).hasTenantBacklog)
 
 	for _, r := range queues {
 		head := r.Head()
@@ -211,7 +208,7 @@ func (c *coordinator) collectState(queues []*queueRunner) (l order.Local, heads 
 		heads = append(heads, head)
 		l.Items += stats.Items
 		l.Bytes += stats.Bytes
-		if isOlderHead(head, l.Head) && !e.isOnlyBatching(r, head) {
+		if isOlderHead(head, l.Head) && !qs.isOnlyBatching(r, head) {
 			l.Head = head
 			l.HeldBack = r.IsHeldBack()
 			l.Active = r.progress.findActive(time.Now())
@@ -221,7 +218,7 @@ func (c *coordinator) collectState(queues []*queueRunner) (l order.Local, heads 
 	// The records of an earlier process or of another node may be of a source that has moved.
 	predatesProcess := !l.Head.IsZero() && l.Head.Before(c.started)
 	inherited := len(queues) > 1 || predatesProcess
-	if isShared := e.protocol.IsShared; isShared != nil && !isShared() && !inherited {
+	if isShared := qs.protocol.IsShared; isShared != nil && !isShared() && !inherited {
 		l.Window = 0
 	}
 
@@ -263,8 +260,8 @@ func (c *coordinator) updatePlan() {
 	c.logWait(now)
 	c.logLosses()
 
-	if c.queue.role == mainRole && c.endpoint.cfg.Cluster.Call != nil {
-		c.endpoint.route.setSuccessors(plan.Relay)
+	if c.queue.role == mainRole && c.set.cfg.Cluster.Call != nil {
+		c.set.route.setSuccessors(plan.Relay)
 	}
 }
 
@@ -313,26 +310,26 @@ func applyLimits(plan *order.Plan, local order.Local, queues []*queueRunner, hea
 
 // logWait periodically logs that the queue waits for a peer. The caller must hold c.mu.
 func (c *coordinator) logWait(now time.Time) {
-	e := c.endpoint
+	qs := c.set
 	if c.plan.Bypassed != "" {
-		e.log.Warn("no longer waiting for a node that has delivered nothing within --cluster.order-timeout; "+
-			"the receiver may reject its older "+e.cfg.Items, "node", c.plan.Bypassed)
+		qs.log.Warn("no longer waiting for a node that has delivered nothing within --cluster.order-timeout; "+
+			"the receiver may reject its older "+qs.cfg.Items, "node", c.plan.Bypassed)
 	}
 
 	if c.plan.WaitsFor == "" {
 		c.waitFrom = now
 	} else if now.Sub(c.waitFrom) >= logWaitAfter && now.Sub(c.logged) >= logWaitInterval {
 		c.logged = now
-		e.log.Info(e.cfg.Items+" wait on disk for older ones of another node, which have to arrive first",
+		qs.log.Info(qs.cfg.Items+" wait on disk for older ones of another node, which have to arrive first",
 			"node", c.plan.WaitsFor)
 	}
 }
 
 // logLosses logs the lost backlogs of the latest plan. The caller must hold c.mu.
 func (c *coordinator) logLosses() {
-	items := c.endpoint.cfg.Items
+	items := c.set.cfg.Items
 	for _, b := range c.plan.Lost {
-		c.endpoint.log.Error(items+" are lost: a node has returned without its backlog; keep --storage.path on a persistent volume",
+		c.set.log.Error(items+" are lost: a node has returned without its backlog; keep --storage.path on a persistent volume",
 			"node", b.Node, items, b.Items)
 	}
 }
@@ -342,12 +339,12 @@ func (c *coordinator) sendMessage(m order.Message, nodes []string) {
 		return
 	}
 
-	m.Queue = c.endpoint.qualifyName(c.queue.name)
+	m.Queue = c.set.qualify(c.queue.name)
 	data := m.Encode()
 
-	send := c.endpoint.cfg.Cluster.Send
-	if c.endpoint.cfg.isCompanion {
-		send = c.endpoint.bundler.send
+	send := c.set.cfg.Cluster.Send
+	if c.queue.role == tenantRole {
+		send = c.set.bundler.send
 	}
 
 	for i, node := range nodes {
@@ -377,7 +374,7 @@ func (c *coordinator) recordHandover(successor string, oldest time.Time) {
 func (c *coordinator) rankSuccessors() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.tracker.RankSuccessors(c.endpoint.cfg.Cluster.Peers())
+	return c.tracker.RankSuccessors(c.set.cfg.Cluster.Peers())
 }
 
 // sendFinalMessage announces the remaining backlog to the peers after delivery has stopped.

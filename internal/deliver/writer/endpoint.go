@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -13,7 +14,6 @@ import (
 	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
-	"github.com/divvy-collector/divvy/internal/telemetry/retrying"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -32,6 +32,13 @@ var (
 
 // An Endpoint delivers the data of one component to one receiver. It is safe for concurrent use.
 type Endpoint struct {
+	sharedState
+	client atomic.Pointer[httpsend.Client]
+	sets   []*queueSet // the first one, and that of Protocol.Tenants
+}
+
+// sharedState is the state that all queues of an endpoint use.
+type sharedState struct {
 	supervisor  atomic.Pointer[supervise.Supervisor] // set by Run
 	cfg         Config
 	key         string
@@ -40,21 +47,11 @@ type Endpoint struct {
 	quota       *Quota
 	protocol    Protocol
 	settings    atomic.Pointer[Settings]
-	client      atomic.Pointer[httpsend.Client]
-
-	main    *queueRunner
-	side    sideQueues
-	tenants tenantRouter
-	stamper stamper
-	route   route
-	inbox   inbox
-
-	companion *Endpoint // may be nil
-	companionState
 
 	stopping     atomic.Bool
 	handedOver   atomic.Int64 // items
 	lastHandover atomictime.Time
+	divertLogged atomictime.Time
 
 	drainCtx   context.Context // cancelled when a replacement endpoint needs the queue
 	abortDrain func()
@@ -63,41 +60,60 @@ type Endpoint struct {
 // NewEndpoint returns an Endpoint that does not run yet. newProtocol may keep its argument, but
 // can only call Logger on it.
 func NewEndpoint(cfg Config, s Settings, quota *Quota, newProtocol func(*Endpoint) Protocol) *Endpoint {
-	e := &Endpoint{cfg: cfg.withDefaults(), key: s.Place.Key(), quota: quota}
+	e := &Endpoint{sharedState: sharedState{cfg: cfg.withDefaults(), key: s.Place.Key(), quota: quota}}
 	e.log = e.cfg.Log
 	e.drainCtx, e.abortDrain = context.WithCancel(context.Background())
 	e.settings.Store(&s)
 	quota.disk.SetLimit(s.Place.MaxBytes)
 
 	e.protocol = newProtocol(e)
-	e.main = e.newRunner(mainRole, e.key, e.cfg.Dir, e.log)
-	e.main.coordinator = newCoordinator(e, e.main)
-
-	e.side = sideQueues{
-		key:            e.key,
-		mainDir:        e.main.dir,
-		disk:           e.cfg.FS,
-		log:            e.log,
-		quota:          quota,
-		maxTenants:     e.cfg.findTenantQueueLimit(),
-		settings:       &e.settings,
-		newTenantQueue: e.newTenantQueue,
-		newGuestQueue:  e.newGuestQueue,
+	e.sets = []*queueSet{newQueueSet(&e.sharedState, "", e.protocol.Queue, e.protocol.Probe)}
+	if t := e.protocol.Tenants; t != nil {
+		e.sets = append(e.sets, newQueueSet(&e.sharedState, tenantsPrefix, t.Queue, t.Probe))
 	}
-	e.tenants = tenantRouter{
-		signal:     e.protocol.Signal,
-		readTenant: e.protocol.Tenant,
-		items:      e.cfg.Items,
-		side:       &e.side,
-		route:      &e.route,
-		retryMain:  e.main.RetryNow,
-	}
-	e.stamper = stamper{cluster: e.cfg.Cluster, settings: &e.settings}
-	e.route = route{relayWanted: make(chan struct{}, 1)}
-	e.bundler = bundler{cluster: e.cfg.Cluster}
-	e.opener = opener{slots: make(chan struct{}, maxParallelOpens)}
-	e.inbox = inbox{store: e.storeGuestRecords}
 	return e
+}
+
+// listSets returns the first set, and the second if it is open.
+func (e *Endpoint) listSets() []*queueSet {
+	if e.sets[len(e.sets)-1].main.isReady() {
+		return e.sets
+	}
+	return e.sets[:1]
+}
+
+// chooseSet returns the set that stores a record.
+func (e *Endpoint) chooseSet(rec queue.Record) *queueSet {
+	if t := e.protocol.Tenants; t != nil && t.Has(rec) {
+		return e.sets[1]
+	}
+	return e.sets[0]
+}
+
+// findSet returns the set that has the given name in messages, or nil. If needed is true, it is opened.
+func findSet(name string, needed bool, find func(key string, needed bool) *Endpoint) *queueSet {
+	if e := find(name, needed); e != nil {
+		return e.sets[0]
+	}
+
+	key, hasPrefix := strings.CutPrefix(name, tenantsPrefix)
+	e := find(key, false)
+	if !hasPrefix || e == nil || len(e.sets) == 1 {
+		return nil
+	}
+
+	if needed {
+		e.sets[1].require()
+	}
+	return e.sets[1]
+}
+
+// listRunners returns the queues of all sets.
+func (e *Endpoint) listRunners() (list []*queueRunner) {
+	for _, qs := range e.sets {
+		list = append(list, qs.listRunners()...)
+	}
+	return list
 }
 
 // Logger returns the logger of the endpoint.
@@ -107,7 +123,7 @@ func (e *Endpoint) Logger() *slog.Logger { return e.log }
 func (e *Endpoint) Client() *httpsend.Client { return e.client.Load() }
 
 // Main returns the delivery of the main queue.
-func (e *Endpoint) Main() *deliver.Endpoint { return e.main.Endpoint }
+func (e *Endpoint) Main() *deliver.Endpoint { return e.sets[0].main.Endpoint }
 
 // Configure replaces the settings. The queues stay open, and their records go to the new URL.
 func (e *Endpoint) Configure(s Settings) {
@@ -122,88 +138,28 @@ func (e *Endpoint) Configure(s Settings) {
 			r.RetryNow()
 		}
 	}
-
-	if e.companion != nil {
-		e.companion.Configure(s.forCompanion())
-	}
-}
-
-// listRunners returns all queues, the main one first.
-func (e *Endpoint) listRunners() []*queueRunner {
-	return slices.Concat([]*queueRunner{e.main}, e.side.list())
-}
-
-// listRunnersOf returns the queues that have one of the roles.
-func (e *Endpoint) listRunnersOf(roles ...queueRole) []*queueRunner {
-	return slices.DeleteFunc(e.listRunners(), func(r *queueRunner) bool { return !slices.Contains(roles, r.role) })
 }
 
 // Opened is closed once Append no longer waits.
-func (e *Endpoint) Opened() <-chan struct{} { return e.main.ready }
+func (e *Endpoint) Opened() <-chan struct{} { return e.sets[0].main.ready }
 
 // IsOpen reports whether all queues are open, so that appended records survive a crash and
 // Status is complete.
 func (e *Endpoint) IsOpen() bool {
-	// A companion that starts later does not make a running component unready.
-	if c := e.companion; c != nil && c.demand.isRecovered.Load() && !c.IsOpen() {
-		return false
-	}
-	return !slices.ContainsFunc(e.listRunners(), func(r *queueRunner) bool { return !r.isReady() })
+	isClosed := func(r *queueRunner) bool { return !r.isReady() }
+	return !slices.ContainsFunc(e.listSets(), func(qs *queueSet) bool { return slices.ContainsFunc(qs.listRunners(), isClosed) })
 }
 
 // WaitOpen waits until the main queue is open.
-func (e *Endpoint) WaitOpen(ctx context.Context) error { return e.main.waitReady(ctx) }
+func (e *Endpoint) WaitOpen(ctx context.Context) error { return e.sets[0].main.waitReady(ctx) }
 
-// Append writes recs to the main queue, all or none. It overwrites their Written and Barrier.
+// Append writes recs to the queue, all or none. It overwrites their Written and Barrier. Either all or
+// none of them must belong to Protocol.Tenants.
 func (e *Endpoint) Append(ctx context.Context, recs ...queue.Record) error {
 	if len(recs) == 0 {
 		return nil
 	}
-
-	if err := e.main.waitReady(ctx); err != nil {
-		return err
-	}
-
-	for _, rec := range recs {
-		e.tenants.observeTenant(rec)
-	}
-	e.stamper.stampRecords(recs)
-
-	diskOnly := retrying.HasSender(ctx)
-	err := e.main.appendRecords(recs, diskOnly)
-	if err != nil && recs[0].Barrier != 0 {
-		e.stamper.repeatBarrier()
-	}
-	if diskOnly && errors.Is(err, queue.ErrDisk) {
-		return e.sendDirectly(ctx, recs)
-	}
-	return err
-}
-
-// errRetryLater is the result of sendDirectly if the sender must keep the data.
-var errRetryLater = errors.New("cannot write to the disk or deliver to the receiver: retry later")
-
-// sendDirectly delivers records that could not be written to disk.
-func (e *Endpoint) sendDirectly(ctx context.Context, recs []queue.Record) error {
-	if e.main.Failures() > 0 {
-		return errRetryLater
-	}
-	// A strict receiver would reject the queued records after these newer ones.
-	if e.settings.Load().Order.Strict && e.Stats().Records > 0 {
-		return errRetryLater
-	}
-
-	for i := range recs {
-		a := e.protocol.Signal.Post(ctx, recs[i:i+1], deliver.Try{Since: time.Now()})
-		switch a.Outcome {
-		case deliver.Taken, deliver.Stored:
-		case deliver.Rejected:
-			e.protocol.Signal.Dropped(recs[i:i+1], a.Code)
-		default:
-			return errRetryLater
-		}
-	}
-	return nil
+	return e.chooseSet(recs[0]).appendRecords(ctx, recs)
 }
 
 // errRelayed is the result of WaitOrdered for records that a peer may still have.
@@ -216,15 +172,11 @@ const pollInterval = 20 * time.Millisecond
 // records, except for records in side queues. If written is not zero, only the records up to that
 // write time matter, and it is enough that the peers' newer records will wait for them.
 func (e *Endpoint) WaitOrdered(ctx context.Context, written time.Time) error {
-	if e.protocol.Queue.Wait != nil {
-		e.main.Hurry()
-	}
-
-	end := e.main.End()
-	for e.main.Stats().Watermark < end && !e.stamper.isOrdered(written, e.main) {
-		if !backoff.Sleep(ctx, pollInterval) {
-			return ctx.Err()
-		}
+	isOrdered := e.waitForQueues(ctx, func(qs *queueSet, end uint64) bool {
+		return qs.main.Stats().Watermark >= end || qs.stamper.isOrdered(written, qs.main)
+	})
+	if !isOrdered {
+		return ctx.Err()
 	}
 
 	if time.Since(e.lastHandover.Load()) < 2*relayBackoff {
@@ -239,71 +191,100 @@ const durableTimeout = 2 * time.Second
 // WaitDurable returns nil once the appended records are on disk or delivered. It is for signals
 // that append later than their senders' requests, and so cannot use retrying.WithSender there.
 func (e *Endpoint) WaitDurable(ctx context.Context) error {
-	if e.main.Stats().MemoryBytes == 0 {
+	isInMemory := func(qs *queueSet) bool { return qs.main.Stats().MemoryBytes > 0 }
+	if !slices.ContainsFunc(e.listSets(), isInMemory) {
 		return nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, durableTimeout)
 	defer cancel()
 
-	e.main.Hurry()
-	end := e.main.End()
-	for !e.main.Kept(end) {
-		if !backoff.Sleep(ctx, pollInterval) {
-			return errRetryLater
-		}
+	if !e.waitForQueues(ctx, func(qs *queueSet, end uint64) bool { return qs.main.Kept(end) }) {
+		return errRetryLater
 	}
 	return nil
 }
 
-// runQueues is Run without the companion.
-func (e *Endpoint) runQueues(ctx context.Context, handOver func() bool) {
-	defer e.closeClient()
-	e.supervisor.Store(supervise.FromContext(ctx))
-	e.main.attachContext(ctx)
-
-	if !e.main.open(ctx) {
-		e.stopIntake()
-		return
+// waitForQueues hurries the main queues, and waits until isDone holds for the present end of each. It
+// returns false if ctx is done first.
+func (e *Endpoint) waitForQueues(ctx context.Context, isDone func(qs *queueSet, end uint64) bool) bool {
+	sets := e.listSets()
+	ends := make([]uint64, len(sets))
+	for i, qs := range sets {
+		ends[i] = qs.main.End()
+		qs.main.Hurry()
 	}
+
+	for i, qs := range sets {
+		for !isDone(qs, ends[i]) {
+			if !backoff.Sleep(ctx, pollInterval) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// Run opens the queues and delivers them until ctx is done. Then it drains them and, if
+// handOver returns true, hands the rest to a peer. It must be called once.
+func (e *Endpoint) Run(ctx context.Context, handOver func() bool) {
+	e.supervisor.Store(supervise.FromContext(ctx))
+	defer e.closeClient()
 	defer e.closeQueues() // after a panic too, since the next Endpoint needs their locks
 
-	e.side.recoverQueues()
-	close(e.main.ready)
-	e.main.startDelivery()
+	// The first set opens last, so that the endpoint is complete once that one is ready.
+	for i, qs := range slices.Backward(e.sets) {
+		isNeeded := i == 0 || qs.isOnDisk()
+		if isNeeded && !qs.open(ctx) {
+			e.stopIntake()
+			return
+		}
+	}
+
+	stopOpening := e.openOnDemand(ctx)
+	defer stopOpening() // the last flush may have the first record of a tenant
 
 	wg := supervise.NewGroup(ctx)
 	if e.protocol.Run != nil {
 		wg.Go(func() { e.protocol.Run(ctx) })
 	}
-	var early *handover
-	wg.Go(func() {
-		e.runRelay(ctx)
-		if e.cfg.Cluster.isLeaving() && ctx.Err() == nil {
-			early = e.handOverEarly(ctx)
+	for _, qs := range e.sets {
+		wg.Go(func() { qs.serve(ctx) })
+	}
+	for backoff.Sleep(ctx, status.PointEvery) {
+		for _, qs := range e.listSets() {
+			qs.removeIdleState(time.Now())
 		}
-	})
-	e.removeIdleState(ctx)
+	}
 
-	e.inbox.receiving.Lock() // a batch that is being stored must be handed over too
-	e.stopping.Store(true)
-	e.inbox.receiving.Unlock()
+	for _, qs := range e.sets {
+		qs.inbox.receiving.Lock() // a batch that is being stored must be handed over too
+		e.stopping.Store(true)
+		qs.inbox.receiving.Unlock()
+	}
 
 	wg.Wait()
-	e.emptyQueues(handOver(), early)
+	e.emptyQueues(handOver())
 }
 
-// removeIdleState periodically removes idle side queues and inactive streams until ctx is done.
-func (e *Endpoint) removeIdleState(ctx context.Context) {
-	tick := time.Tick(status.PointEvery)
-	for ctx.Err() == nil {
-		select {
-		case <-ctx.Done():
-		case now := <-tick:
-			e.side.removeIdleQueues(now)
-			e.inbox.expireStreams(now)
-			e.diversions.expire(now)
-		}
+// openOnDemand opens the closed sets when they are required, until stop is called.
+func (e *Endpoint) openOnDemand(ctx context.Context) (stop func()) {
+	stopped := make(chan struct{})
+	wg := supervise.NewGroup(ctx)
+
+	for _, qs := range e.sets[len(e.listSets()):] {
+		wg.Go(func() {
+			select {
+			case <-qs.required:
+				qs.open(ctx)
+			case <-stopped:
+			}
+		})
+	}
+
+	return func() {
+		close(stopped)
+		wg.Wait()
 	}
 }
 

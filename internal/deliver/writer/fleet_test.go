@@ -287,14 +287,14 @@ func (s *testSignal) Configure(testConfig) {}
 
 func (s *testSignal) Protocol() Protocol {
 	return Protocol{
-		Signal: s, Queue: deliver.Config{Merges: 1, NoSearch: true}, Totals: s.counter.Totals, Tenant: readTestTenant,
+		Signal: s, Queue: deliver.Config{Merges: 1, NoSearch: true, Tenant: readTestTenant}, Totals: s.counter.Totals,
 		Probe: func(ctx context.Context) deliver.Answer { return s.Post(ctx, nil, deliver.Try{}) },
 	}
 }
 
-func readTestTenant(rec queue.Record) (string, bool) {
+func readTestTenant(rec queue.Record) string {
 	tenant, _, _ := strings.Cut(string(rec.Payload[:min(len(rec.Payload), 40)]), "/")
-	return tenant, true
+	return tenant
 }
 
 // Post takes 20 ms. The receiver rejects out-of-order samples, unless they have a tenant.
@@ -303,7 +303,7 @@ func (s *testSignal) Post(ctx context.Context, recs []queue.Record, _ deliver.Tr
 	tenant := ""
 	url := s.settings.Load().Place.URL
 	if len(recs) > 0 {
-		tenant, _ = readTestTenant(recs[0])
+		tenant = readTestTenant(recs[0])
 	}
 	delay := 20*time.Millisecond + time.Duration(f.slowness.Load())
 	if url == "http://hangs" {

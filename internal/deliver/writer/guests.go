@@ -67,40 +67,41 @@ func ReceiveBacklog(ctx context.Context, request []byte, find func(key string, n
 		return fmt.Errorf("the request is %s old: check the clocks of the nodes", age.Round(time.Second))
 	}
 
-	e := find(h.Queue, true)
-	if e == nil {
+	qs := findSet(h.Queue, true, find)
+	if qs == nil {
 		return fmt.Errorf("there is no endpoint %.100q", h.Queue)
 	}
-	if err := e.WaitOpen(ctx); err != nil {
+	if err := qs.main.waitReady(ctx); err != nil {
 		return err
 	}
 
-	e.inbox.receiving.RLock()
-	defer e.inbox.receiving.RUnlock()
+	qs.inbox.receiving.RLock()
+	defer qs.inbox.receiving.RUnlock()
 
 	// A repeated request waits here for the result of the first.
-	s := e.inbox.findStream(h.Stream)
+	s := qs.inbox.findStream(h.Stream)
 	switch {
 	case s != nil && s.hasStored(h.Batch):
 		return nil // the response was lost
-	case !e.settings.Load().accepts(h):
+	case !qs.accepts(h):
 		return fmt.Errorf("the endpoint %.100q has a different URL or tenant", h.Queue)
-	case e.stopping.Load(), e.cfg.Cluster.isLeaving():
+	case qs.stopping.Load(), qs.cfg.Cluster.isLeaving():
 		return errors.New("this node is stopping too")
-	case e.quota.disk.Free() < int64(h.Total)+1 || e.main.Stats().Degraded != nil:
+	case qs.quota.disk.Free() < int64(h.Total)+1 || qs.main.Stats().Degraded != nil:
 		return errors.New("not enough disk space on this node")
-	case s == nil && len(e.listRunnersOf(guestRole)) >= e.findGuestQueueLimit():
+	case s == nil && len(qs.listRunnersOf(guestRole)) >= qs.findGuestQueueLimit():
 		return errors.New("this node holds too many backlogs")
 	case h.Batch == 0:
 		return nil
 	}
-	return e.inbox.receiveFragment(ctx, h, fragment)
+	return qs.inbox.receiveFragment(ctx, h, fragment)
 }
 
-// accepts reports whether the records of a stream may be sent to the receiver of s.
-func (s *Settings) accepts(h header) bool {
-	hasSameTenant := h.Tenant != "" && h.Tenant == s.Tenant
-	return h.Destination == s.Destination || hasSameTenant
+// accepts reports whether the records of a stream may be sent to the receiver of qs.
+func (qs *queueSet) accepts(h header) bool {
+	s := qs.settings.Load()
+	hasSameTenant := h.Tenant != "" && h.Tenant == qs.qualify(s.Tenant)
+	return h.Destination == qs.qualify(s.Destination) || hasSameTenant
 }
 
 // findStream returns the stream with the given name, or nil.
@@ -196,10 +197,10 @@ func (in *inbox) ensureStream(name string) *incomingStream {
 }
 
 // storeGuestRecords appends records to the guest queue of their stream and syncs it.
-func (e *Endpoint) storeGuestRecords(ctx context.Context, h header, recs []queue.Record) error {
-	r, err := e.side.ensureQueueForPeer(e.side.nameGuestQueue(h.Stream), func() *queueRunner {
-		e.log.Info("taking over undelivered "+e.cfg.Items+" of a peer", "node", h.Origin)
-		return e.newGuestQueue(h.Stream, h.Origin)
+func (qs *queueSet) storeGuestRecords(ctx context.Context, h header, recs []queue.Record) error {
+	r, err := qs.side.ensureQueue(qs.side.nameGuestQueue(h.Stream), anyQueue, func() *queueRunner {
+		qs.log.Info("taking over undelivered "+qs.cfg.Items+" of a peer", "node", h.Origin)
+		return qs.newGuestQueue(h.Stream, h.Origin)
 	})
 	if err != nil {
 		return err
@@ -209,24 +210,20 @@ func (e *Endpoint) storeGuestRecords(ctx context.Context, h header, recs []queue
 		return err
 	}
 	if r.tenantHash != "" && len(recs) > 0 {
-		tenant, _ := e.protocol.Tenant(recs[0])
-		own, err := e.side.ensureQueueForPeer(e.side.nameTenantQueue(tenant), func() *queueRunner {
-			return e.newTenantQueue(tenant)
-		})
+		own, err := qs.ensureSideQueue(qs.readTenant(recs[0]), anyQueue)
 		if err != nil {
 			return err
 		}
 		if err := own.waitReady(ctx); err != nil {
 			return err
 		}
-		own.appended.Store(time.Now()) // its coordinator is needed, so it is not idle
 	}
 	if err := r.appendRecords(recs, true); err != nil {
 		return err
 	}
 
 	// The local queues must wait for these records before the sender stops announcing them.
-	e.findCoordinator(r.tenantHash).announceChange()
+	qs.findCoordinator(r.tenantHash).announceChange()
 
-	return errors.Join(r.Sync(), e.cfg.FS.SyncDir(e.cfg.Dir))
+	return errors.Join(r.Sync(), qs.cfg.FS.SyncDir(qs.root))
 }

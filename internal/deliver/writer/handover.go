@@ -29,9 +29,9 @@ const (
 // A handover moves the records of some queues to peers. It is used by one goroutine, for which
 // exportAll starts others.
 type handover struct {
-	endpoint *Endpoint
-	resumes  map[*queueRunner]func() // of the suspended queues
-	tenant   string                  // for the headers; empty while only peers with the same URL qualify
+	set     *queueSet
+	resumes map[*queueRunner]func() // of the suspended queues
+	tenant  string                  // for the headers; empty while only peers with the same URL qualify
 
 	mu        sync.Mutex                       // guards the fields below during exportAll
 	successor string                           // the peer that most recently stored records
@@ -46,28 +46,28 @@ type outgoingStream struct {
 	coordinator *coordinator // announces the handover; nil: the records are unordered
 }
 
-func newHandover(e *Endpoint) *handover {
+func newHandover(qs *queueSet) *handover {
 	return &handover{
-		endpoint: e,
-		streams:  map[*queueRunner]*outgoingStream{},
-		resumes:  map[*queueRunner]func(){},
+		set:     qs,
+		streams: map[*queueRunner]*outgoingStream{},
+		resumes: map[*queueRunner]func(){},
 	}
 }
 
 // handOverEarly hands a backlog, and the records that follow it, to peers while the node still
 // collects. It returns when ctx is done. The result continues the handover; it is nil if the queues
 // deliver by themselves.
-func (e *Endpoint) handOverEarly(ctx context.Context) *handover {
-	hasBacklog := slices.ContainsFunc(e.listRunnersOf(mainRole, guestRole), func(r *queueRunner) bool {
+func (qs *queueSet) handOverEarly(ctx context.Context) *handover {
+	hasBacklog := slices.ContainsFunc(qs.listRunnersOf(mainRole, guestRole, tenantRole), func(r *queueRunner) bool {
 		return r.isReady() && !r.Head().IsZero() && time.Since(r.Head()) >= earlyHandoverLag
 	})
-	if !hasBacklog || !e.cfg.Cluster.canHandOver() {
+	if !hasBacklog || !qs.cfg.Cluster.canHandOver() {
 		return nil
 	}
 
-	h := newHandover(e)
+	h := newHandover(qs)
 	for {
-		if err := h.exportToAny(e.listRunnersOf(mainRole, guestRole)); err != nil {
+		if err := h.exportToAny(qs.listRunnersOf(mainRole, guestRole, tenantRole)); err != nil {
 			h.resumeQueues()
 			return nil // handOverAll tries again, and reports the error
 		}
@@ -78,31 +78,34 @@ func (e *Endpoint) handOverEarly(ctx context.Context) *handover {
 }
 
 // handOverAll hands all queues to peers at shutdown, and reports whether that has succeeded.
-func (e *Endpoint) handOverAll(h *handover) bool {
+func (qs *queueSet) handOverAll(h *handover) bool {
 	defer h.resumeQueues()
-	h.suspendQueues(e.listRunnersOf(mainRole, guestRole))
-	h.suspendQueues(e.listRunners()) // the first ones may have added side queues
+	h.suspendQueues(qs.listRunnersOf(mainRole, guestRole))
 
-	err := h.exportToAny(e.listRunners())
+	for role := tenantRole; role <= quarantineRole; role++ {
+		h.suspendQueues(qs.listRunnersOf(role)) // the earlier ones may have added queues
+	}
+
+	err := h.exportToAny(qs.listRunners())
 	if h.items > 0 {
-		e.log.Info("handed undelivered "+e.cfg.Items+" to a peer", "node", h.successor, e.cfg.Items, h.items)
+		qs.log.Info("handed undelivered "+qs.cfg.Items+" to a peer", "node", h.successor, qs.cfg.Items, h.items)
 	}
 	if err != nil {
-		e.log.Warn("no peer accepts the undelivered "+e.cfg.Items, "err", err)
+		qs.log.Warn("no peer accepts the undelivered "+qs.cfg.Items, "err", err)
 	}
 	return err == nil
 }
 
 // exportToAny moves the records of queues to any peer. It prefers those with the same URL.
 func (h *handover) exportToAny(queues []*queueRunner) error {
-	e := h.endpoint
-	ctx, cancel := context.WithTimeout(e.drainCtx, e.cfg.Cluster.HandoverTimeout)
+	qs := h.set
+	ctx, cancel := context.WithTimeout(qs.drainCtx, qs.cfg.Cluster.HandoverTimeout)
 	defer cancel()
 
-	err := h.exportAll(ctx, slices.Clone(queues), e.main.coordinator.rankSuccessors())
-	if tenant := e.settings.Load().Tenant; err != nil && h.tenant != tenant {
+	err := h.exportAll(ctx, slices.Clone(queues), qs.main.coordinator.rankSuccessors())
+	if tenant := qs.settings.Load().Tenant; err != nil && h.tenant != tenant {
 		h.tenant = tenant
-		err = h.exportAll(ctx, queues, e.main.coordinator.rankSuccessors())
+		err = h.exportAll(ctx, queues, qs.main.coordinator.rankSuccessors())
 	}
 	return err
 }
@@ -134,7 +137,7 @@ func (h *handover) resumeQueues() {
 // exportAll moves the records of queues to the first of successors that stores them, starting with
 // the queue that has the oldest record. It prefers the most recently used peer.
 //
-// The tenants of a companion are independent, so their queues move in parallel. They precede the
+// Tenants are independent, so their queues move in parallel. They precede the
 // shared queues, which have their newer records.
 func (h *handover) exportAll(ctx context.Context, queues []*queueRunner, successors []string) error {
 	h.suspendQueues(queues)
@@ -196,21 +199,10 @@ func (h *handover) setStream(r *queueRunner, s *outgoingStream) {
 
 // exportQueue moves the records of a suspended queue to one peer.
 func (h *handover) exportQueue(ctx context.Context, r *queueRunner, successor string) error {
-	if h.endpoint.stopping.Load() && r.Apart().Records > 0 {
-		// The older items of rejected series are in their side queue.
-		s, err := h.openStream(ctx, r, successor, unorderedPrefix)
-		if err == nil {
-			err = r.ExportApart(time.Now(), func(recs []queue.Record) error { return h.sendBatch(ctx, s, recs) })
-		}
-		if err != nil {
-			return err
-		}
-	}
-
 	s := h.findStream(r)
 	if s == nil || s.successor != successor {
 		prefix := cmp.Or(r.tenantHash, orderedPrefix)
-		if r.role == retryRole || r.unordered {
+		if r.role >= seriesRole || r.unordered {
 			prefix = unorderedPrefix
 		}
 
@@ -227,19 +219,19 @@ func (h *handover) exportQueue(ctx context.Context, r *queueRunner, successor st
 
 // openStream checks that a peer accepts the records of a queue, and returns a stream to it.
 func (h *handover) openStream(ctx context.Context, r *queueRunner, successor, prefix string) (*outgoingStream, error) {
-	e := h.endpoint
+	qs := h.set
 	s := &outgoingStream{successor: successor, header: header{
-		Queue:       e.qualifyName(e.key),
-		Destination: e.settings.Load().Destination,
-		Tenant:      h.tenant,
+		Queue:       qs.qualify(qs.key),
+		Destination: qs.qualify(qs.settings.Load().Destination),
+		Tenant:      qs.qualify(h.tenant),
 		Stream:      (prefix + rand.Text())[:streamIDLength],
-		Origin:      e.cfg.Cluster.Self,
+		Origin:      qs.cfg.Cluster.Self,
 	}}
 	if r.role == guestRole {
 		s.Origin = r.label
 	}
 	if prefix != unorderedPrefix {
-		s.coordinator = e.findCoordinator(r.tenantHash)
+		s.coordinator = qs.findCoordinator(r.tenantHash)
 	}
 
 	return s, h.sendFragment(ctx, s, nil, offerTimeout)
@@ -264,9 +256,9 @@ func (h *handover) sendBatch(ctx context.Context, s *outgoingStream, recs []queu
 	h.items += items
 	h.mu.Unlock()
 
-	e := h.endpoint
-	e.handedOver.Add(items)
-	e.lastHandover.Store(time.Now())
+	qs := h.set
+	qs.handedOver.Add(items)
+	qs.lastHandover.Store(time.Now())
 	if s.coordinator != nil {
 		s.coordinator.recordHandover(s.successor, time.UnixMilli(max(1, recs[0].Written)))
 	}
@@ -290,7 +282,7 @@ func (h *handover) sendFragment(ctx context.Context, s *outgoingStream, fragment
 	defer cancel()
 
 	s.Sent = time.Now().UnixMilli()
-	return h.endpoint.cfg.Cluster.Call(ctx, s.successor, encodeRequest(s.header, fragment))
+	return h.set.cfg.Cluster.Call(ctx, s.successor, encodeRequest(s.header, fragment))
 }
 
 func countItems(recs []queue.Record) (n int64) {

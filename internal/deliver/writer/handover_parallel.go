@@ -28,7 +28,7 @@ func forEachInParallel[T any](items []T, f func(T)) {
 	wg.Wait()
 }
 
-// groupByTenant returns the queues of each tenant of a companion, and the other queues. It keeps
+// groupByTenant returns the queues of each tenant, and the other queues. It keeps
 // their order.
 func groupByTenant(queues []*queueRunner) (groups [][]*queueRunner, others []*queueRunner) {
 	indexes := map[string]int{}

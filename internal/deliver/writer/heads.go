@@ -25,7 +25,7 @@ type savedHeads struct {
 
 // restoreState passes the state of an earlier process to the tracker, before the queue is opened.
 func (c *coordinator) restoreState() {
-	disk := c.endpoint.cfg.FS
+	disk := c.set.cfg.FS
 	names, _ := disk.List(c.queue.dir)
 	data, err := atomicfile.Read(disk, path.Join(c.queue.dir, headsFile))
 
@@ -43,7 +43,7 @@ func (c *coordinator) restoreState() {
 		err = c.tracker.RestoreHeads(data)
 	}
 	if err != nil {
-		c.endpoint.log.Warn("cannot read the backlogs of the peers; not waiting for nodes that are still down", "err", err)
+		c.set.log.Warn("cannot read the backlogs of the peers; not waiting for nodes that are still down", "err", err)
 	}
 }
 
@@ -53,7 +53,7 @@ func (c *coordinator) saveHeads() {
 	data := c.tracker.SaveHeads()
 	c.mu.Unlock()
 
-	disk := c.endpoint.cfg.FS
+	disk := c.set.cfg.FS
 	name := path.Join(c.queue.dir, headsFile)
 	switch {
 	case data != nil:

@@ -2,9 +2,11 @@ package writer
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/base/atomicfile"
@@ -23,10 +25,24 @@ const heldSuffix = ".held"
 
 // SaveHeld replaces the held file, or removes it if recs is empty. It overwrites their Written.
 // The file survives a kill, but not a power cut. Calls must not be concurrent.
-func (e *Endpoint) SaveHeld(recs []queue.Record) error {
-	name := e.main.dir + heldSuffix
+func (e *Endpoint) SaveHeld(recs []queue.Record) (err error) {
+	for _, qs := range e.sets {
+		own := slices.DeleteFunc(slices.Clone(recs), func(rec queue.Record) bool { return e.chooseSet(rec) != qs })
+		err = errors.Join(err, qs.saveHeld(own))
+	}
+	return err
+}
+
+func (qs *queueSet) saveHeld(recs []queue.Record) error {
+	name := qs.main.dir + heldSuffix
 	if len(recs) == 0 {
-		return removeFile(e.cfg.FS, name)
+		return removeFile(qs.cfg.FS, name)
+	}
+
+	// The next process reads the file only if it finds the queue.
+	qs.require()
+	if err := qs.main.waitReady(context.Background()); err != nil {
+		return err
 	}
 
 	now := time.Now().UnixMilli()
@@ -35,17 +51,17 @@ func (e *Endpoint) SaveHeld(recs []queue.Record) error {
 	}
 
 	data := append([]byte{transferVersion}, encodeRecords(recs)...)
-	if err := atomicfile.WriteUnsynced(e.cfg.FS, name, data); err != nil {
+	if err := atomicfile.WriteUnsynced(qs.cfg.FS, name, data); err != nil {
 		// The old content may be in the queue by now.
-		return errors.Join(err, removeFile(e.cfg.FS, name))
+		return errors.Join(err, removeFile(qs.cfg.FS, name))
 	}
 	return nil
 }
 
 // recoverHeld moves the held records of an earlier process to the main queue q.
-func (e *Endpoint) recoverHeld(q *queue.Log) {
-	name := e.main.dir + heldSuffix
-	recs, err := readHeld(e.cfg.FS, name)
+func (qs *queueSet) recoverHeld(q *queue.Log) {
+	name := qs.main.dir + heldSuffix
+	recs, err := readHeld(qs.cfg.FS, name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
@@ -59,16 +75,16 @@ func (e *Endpoint) recoverHeld(q *queue.Log) {
 		}
 		recs[0].Barrier = written
 
-		err = e.main.appendRecords(recs, false)
+		err = qs.main.appendRecords(recs, false)
 	}
 
 	if err == nil {
-		err = removeFile(e.cfg.FS, name)
+		err = removeFile(qs.cfg.FS, name)
 	} else {
-		err = errors.Join(err, e.cfg.FS.Rename(name, name+".damaged"))
+		err = errors.Join(err, qs.cfg.FS.Rename(name, name+".damaged"))
 	}
 	if err != nil {
-		e.log.Error("cannot recover the "+e.cfg.Items+" that the last process held", "file", name, "err", err)
+		qs.log.Error("cannot recover the "+qs.cfg.Items+" that the last process held", "file", name, "err", err)
 	}
 }
 

@@ -1,9 +1,8 @@
 package writer
 
 const (
-	// maxCompanionQueues replaces maxTenantQueues for a companion, which has no retry queue. A tenant
-	// that fails without a queue keeps the delivered records of all others in the main queue.
-	maxCompanionQueues = 1000
+	// maxTenantQueues bounds the goroutines and messages that senders can cause by choosing tenants.
+	maxTenantQueues = 1000
 
 	// filesPerTenantQueue is the part of the limit on open files that allows one tenant queue. A queue
 	// needs four files and a connection, so the queues take a quarter of the limit.
@@ -11,20 +10,16 @@ const (
 )
 
 // findTenantQueueLimit returns the number of tenant queues from which only a handover adds more.
-func (c Config) findTenantQueueLimit() int32 {
-	if !c.isCompanion {
-		return maxTenantQueues
-	}
-
+func findTenantQueueLimit() int32 {
 	affordable := readFileLimit() / filesPerTenantQueue
-	return int32(min(max(affordable, maxTenantQueues), maxCompanionQueues))
+	return int32(min(max(affordable, trialQueues), maxTenantQueues))
 }
 
-// findGuestQueueLimit returns the number of guest queues from which backlogs are rejected. A
-// companion has room for all tenant queues of two peers.
-func (e *Endpoint) findGuestQueueLimit() int {
-	if !e.cfg.isCompanion {
+// findGuestQueueLimit returns the number of guest queues from which backlogs are rejected. There is room
+// for all tenant queues of two peers.
+func (qs *queueSet) findGuestQueueLimit() int {
+	if qs.queue.Tenant == nil {
 		return maxGuestQueues
 	}
-	return maxGuestQueues + 2*int(e.side.maxTenants)
+	return maxGuestQueues + 2*int(qs.side.maxTenants)
 }

@@ -19,6 +19,8 @@ type route struct {
 
 	mu              sync.Mutex
 	contact         order.Contact
+	accepted        acceptedRequest
+	unanswered      time.Time // start of the latest request of a side queue that got no response
 	probing         bool
 	quietUntil      time.Time // the end of the latest Retry-After, which also applies to probes
 	probeError      string    // of the latest failed probe
@@ -29,10 +31,21 @@ type route struct {
 	relaying        bool
 }
 
-// recordResult records the response to a request with data.
-func (r *route) recordResult(a deliver.Answer) {
+// An acceptedRequest is the latest request with data that the receiver has accepted.
+type acceptedRequest struct {
+	start   time.Time
+	latency time.Duration
+}
+
+// recordResult records the response to a request with data that began at start.
+func (r *route) recordResult(a deliver.Answer, start time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
+	isAccepted := a.Outcome == deliver.Taken || a.Outcome == deliver.Stored
+	if isAccepted && !start.Before(r.accepted.start) {
+		r.accepted = acceptedRequest{start: start, latency: time.Since(start)}
+	}
 
 	switch a.Outcome {
 	case deliver.Kept:
@@ -46,10 +59,34 @@ func (r *route) recordResult(a deliver.Answer) {
 	}
 }
 
-func (r *route) hasAcceptedWithin(d time.Duration) bool {
+func (r *route) loadAccepted() acceptedRequest {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return time.Since(r.contact.Accepted) < d
+	return r.accepted
+}
+
+func (r *route) recordSilence(start time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.unanswered = start
+}
+
+// isSilent reports whether no request has succeeded since one of a side queue got no response.
+func (r *route) isSilent() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.unanswered.After(r.contact.Accepted)
+}
+
+// acceptsProbeSince reports whether the receiver accepts empty requests, and has not failed one since t.
+// It sends one unless it has a result from that period.
+func (r *route) acceptsProbeSince(ctx context.Context, t time.Time, probe func(context.Context) deliver.Answer) bool {
+	c, _ := r.loadContact()
+	if c.ProbeOK.Before(t) && c.ProbeFailed.Before(t) {
+		r.sendProbe(ctx, probe)
+		c, _ = r.loadContact()
+	}
+	return !c.ProbeOK.Before(t) && c.ProbeFailed.Before(t) && c.ProbeRejected.Before(t)
 }
 
 // loadContact returns the latest contacts with the receiver, and whether the records are relayed.

@@ -16,14 +16,15 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// A queueRole is the purpose of a queue.
+// A queueRole is the purpose of a queue. Failing data moves only to queues with a later role.
 type queueRole uint8
 
 const (
-	mainRole   queueRole = iota
-	guestRole            // a backlog of another node
-	tenantRole           // the records of a rejected tenant
-	retryRole            // records that are retried in rotation
+	mainRole       queueRole = iota
+	guestRole                // a backlog of another node
+	tenantRole               // the records of a failing tenant
+	seriesRole               // failing series of one target, or a stream
+	quarantineRole           // records that are retried in rotation
 )
 
 // A queueRunner is one queue of an endpoint with its delivery.
@@ -34,10 +35,11 @@ type queueRunner struct {
 	dir         string       // of the queue
 	marker      string       // the file that makes the next process open a side queue
 	label       string       // the tenant, or the node that the backlog came from
-	coordinator *coordinator // nil without a cluster, and for the guest and retry roles
+	coordinator *coordinator // only for the main and tenant roles in a cluster
 	unordered   bool         // a guest queue that waits for no other, and for which none waits
-	tenantHash  string       // set if a companion's queue has one tenant: see hashTenantName
+	tenantHash  string       // set for the queue of a tenant and its guest queues: see hashTenantName
 	lastBarrier atomic.Int64 // the latest one that such a queue has received from another
+	series      seriesIndex  // of a queue of series
 	progress    queueProgress
 	load        func(context.Context, *queue.Log)
 	openTimeout time.Duration
@@ -54,15 +56,15 @@ type queueRunner struct {
 }
 
 // newRunner returns a queue with the given name below root. It is not open yet.
-func (e *Endpoint) newRunner(role queueRole, name, root string, log *slog.Logger) *queueRunner {
-	s := e.settings.Load()
-	cfg := e.protocol.Queue
+func (qs *queueSet) newRunner(role queueRole, name, root string, log *slog.Logger) *queueRunner {
+	s := qs.settings.Load()
+	cfg := qs.queue
 	cfg.Place = deliver.Place{Name: name, URL: s.Place.URL}
 	cfg.Root = root
-	cfg.FS = e.cfg.FS
+	cfg.FS = qs.cfg.FS
 	cfg.Log = log
-	cfg.Items = e.cfg.Items
-	cfg.Budget = e.quota.disk
+	cfg.Items = qs.cfg.Items
+	cfg.Budget = qs.quota.disk
 	cfg.Resent = role == guestRole
 
 	r := &queueRunner{
@@ -70,69 +72,102 @@ func (e *Endpoint) newRunner(role queueRole, name, root string, log *slog.Logger
 		name:        name,
 		dir:         cfg.Dir(root),
 		ready:       make(chan struct{}),
-		openTimeout: e.cfg.Drain + openGrace,
+		openTimeout: qs.cfg.Drain + openGrace,
 	}
-	r.attachContext(supervise.NewContext(context.Background(), e.supervisor.Load()))
+	r.attachContext(supervise.NewContext(context.Background(), qs.supervisor.Load()))
 	r.appended.Store(time.Now())
 
-	if e.cfg.isCompanion {
-		r.tenantHash = e.findTenantHash(role, name)
-		adaptToTenants(&cfg, r.tenantHash == "")
-	}
-
-	cfg.Came = e.findWriteTime
-	if e.protocol.Tenant != nil {
-		cfg.Tenant = e.tenants.observeTenant
-	}
-	if e.protocol.Isolates {
-		cfg.Isolate = func(rec queue.Record) error { return e.tenants.appendToRetryQueue(r.ctx, []queue.Record{rec}) }
-	}
-
+	r.tenantHash = qs.findTenantHash(role, name)
 	switch role {
 	case mainRole:
-		r.load = e.loadMainQueue
-	case retryRole:
-		cfg.Merges = 0
-		cfg.Wait = nil
-		fallthrough
-	default:
-		cfg.MaxFlight /= 4 // there may be many side queues
+		r.load = qs.loadMainQueue
+	case seriesRole:
+		r.load = func(_ context.Context, q *queue.Log) {
+			q.Last(seriesTailBytes, func(rec queue.Record) { qs.indexRecord(r, rec) })
+		}
 	}
 
-	if r.tenantHash != "" && len(e.side.list()) >= maxTenantQueues {
-		cfg.MaxFlight /= 32 // the next thousand queues get a third of the memory of the first hundred
-	}
-
-	r.Endpoint = deliver.New(cfg, queueSender{e.protocol.Signal, e, r}, s.Delivery)
+	sender := queueSender{Signal: qs.protocol.Signal, set: qs, queue: r}
+	sender.completeConfig(&cfg)
+	r.Endpoint = deliver.New(cfg, sender, s.Delivery)
 	return r
 }
 
-// newTenantQueue returns the queue of a tenant, or the retry queue. It is not open yet.
-func (e *Endpoint) newTenantQueue(tenant string) *queueRunner {
-	role := tenantRole
-	if tenant == retryTenant && !e.cfg.isCompanion {
-		role = retryRole
+// completeConfig sets the callbacks and limits that depend on the queue.
+func (s queueSender) completeConfig(cfg *deliver.Config) {
+	qs, r := s.set, s.queue
+	cfg.Came = qs.findWriteTime
+	if cfg.Tenant != nil {
+		cfg.Tenant = qs.readTenant
 	}
 
-	root := e.main.dir + tenantsSuffix
-	r := e.newRunner(role, e.side.nameTenantQueue(tenant), root, e.log.With("tenant", tenant))
-	r.label = tenant
-	r.marker = path.Join(root, formatTenantMarker(tenant))
+	if separate := qs.protocol.Separate; separate != nil {
+		created := time.Now().UnixMilli()
+		cfg.Separate = func(recs []queue.Record) [][]queue.Record {
+			return separate(recs, r.role != mainRole || recs[0].Written <= created)
+		}
+	}
+
+	if r.role != mainRole {
+		cfg.Wait = nil     // the records have waited in the main queue
+		cfg.MaxFlight /= 4 // there may be many side queues
+	}
+	if r.tenantHash != "" && len(qs.side.list()) >= trialQueues {
+		cfg.MaxFlight /= 32 // the next thousand queues get a third of the memory of the first hundred
+	}
+
+	if r.role == quarantineRole {
+		cfg.Merges = 0
+		cfg.AlsoMerges = 0
+		cfg.Splitter = nil
+		cfg.Tenant = nil // one lane keeps the pace of a round
+		return
+	}
+
+	cfg.Router = s
+	if qs.protocol.Isolates {
+		cfg.Isolate = func(rec queue.Record) error { return qs.appendToQuarantine(r.ctx, []queue.Record{rec}, deliver.Try{}) }
+	}
+}
+
+// findRole returns the role of the queue with a label.
+func findRole(label string) queueRole {
+	switch {
+	case label == quarantineLabel:
+		return quarantineRole
+	case strings.HasPrefix(label, seriesPrefix):
+		return seriesRole
+	}
+	return tenantRole
+}
+
+// newSideQueue returns the queue of the tenant label, a queue of series, or the quarantine. It is not open yet.
+func (qs *queueSet) newSideQueue(label string) *queueRunner {
+	role := findRole(label)
+	log := qs.log.With("queue", label)
 	if role == tenantRole {
-		r.coordinator = newCoordinator(e, r)
+		log = qs.log.With("tenant", label)
+	}
+
+	root := qs.main.dir + tenantsSuffix
+	r := qs.newRunner(role, qs.side.nameTenantQueue(label), root, log)
+	r.label = label
+	r.marker = path.Join(root, formatTenantMarker(label))
+	if role == tenantRole {
+		r.coordinator = newCoordinator(qs, r)
 	}
 	return r
 }
 
 // newGuestQueue returns a queue for a backlog of the node origin. It is not open yet, and does not
 // send until the coordinator has included it in a plan.
-func (e *Endpoint) newGuestQueue(id, origin string) *queueRunner {
-	r := e.newRunner(guestRole, e.side.nameGuestQueue(id), e.cfg.Dir, e.log.With("backlog_of", origin))
+func (qs *queueSet) newGuestQueue(id, origin string) *queueRunner {
+	r := qs.newRunner(guestRole, qs.side.nameGuestQueue(id), qs.root, qs.log.With("backlog_of", origin))
 	r.label = origin
-	r.marker = path.Join(e.main.dir+guestsSuffix, formatGuestMarker(id, origin))
+	r.marker = path.Join(qs.main.dir+guestsSuffix, formatGuestMarker(id, origin))
 	r.unordered = strings.HasPrefix(id, unorderedPrefix)
 
-	if e.cfg.Cluster != nil && !r.unordered {
+	if qs.cfg.Cluster != nil && !r.unordered {
 		r.Until(time.UnixMilli(0))
 	}
 	return r
@@ -145,18 +180,18 @@ func (r *queueRunner) attachContext(ctx context.Context) {
 }
 
 // loadMainQueue runs when the main queue has been opened, before anything is appended.
-func (e *Endpoint) loadMainQueue(ctx context.Context, q *queue.Log) {
-	e.adoptBacklog(ctx)
-	if e.protocol.Load != nil {
-		e.protocol.Load(q)
+func (qs *queueSet) loadMainQueue(ctx context.Context, q *queue.Log) {
+	qs.adoptBacklog(ctx)
+	if qs.protocol.Load != nil {
+		qs.protocol.Load(q)
 	}
-	e.recoverHeld(q)
+	qs.recoverHeld(q)
 }
 
 // findWriteTime returns the write time of a record. Records of older versions lack one.
-func (e *Endpoint) findWriteTime(rec queue.Record) int64 {
-	if rec.Written == 0 && e.protocol.Queue.Came != nil {
-		return e.protocol.Queue.Came(rec)
+func (qs *queueSet) findWriteTime(rec queue.Record) int64 {
+	if rec.Written == 0 && qs.queue.Came != nil {
+		return qs.queue.Came(rec)
 	}
 	return cmp.Or(rec.Written, max(0, min(rec.MaxTime, time.Now().UnixMilli())))
 }
@@ -245,7 +280,9 @@ func (r *queueRunner) rejectAppendsIfEmpty() bool {
 }
 
 // isEmpty reports whether the queue is open and has no records.
-func (r *queueRunner) isEmpty() bool { return r.isReady() && r.Stats().Records+r.Apart().Records == 0 }
+func (r *queueRunner) isEmpty() bool { return r.isReady() && r.Stats().Records == 0 }
+
+func (r *queueRunner) hasTenantBacklog() bool { return r.tenantHash != "" && !r.isEmpty() }
 
 // stopDelivery stops the delivery and waits for it.
 func (r *queueRunner) stopDelivery() {

@@ -153,9 +153,6 @@ func (s *Set[C, H]) reconfigureEndpoint(c C, change endpointChange) (*Endpoint, 
 	h := s.Handlers()[change.previous]
 
 	replaced := e.client.Swap(change.client)
-	if e.companion != nil {
-		e.companion.client.Store(change.client)
-	}
 	if replaced != change.client {
 		replaced.Close()
 	}
@@ -172,9 +169,6 @@ func (s *Set[C, H]) createEndpoint(c C, settings Settings, client *httpsend.Clie
 	s.mu.Lock()
 	if predecessor := s.removed[settings.Place.Key()]; predecessor != nil {
 		predecessor.abortDrain()
-		if predecessor.companion != nil {
-			predecessor.companion.abortDrain()
-		}
 	}
 	s.mu.Unlock()
 
@@ -192,7 +186,6 @@ func (s *Set[C, H]) createEndpoint(c C, settings Settings, client *httpsend.Clie
 	})
 	e.client.Store(client)
 	e.placeholder = placeholder
-	e.addCompanion()
 	return e, h
 }
 
@@ -222,8 +215,8 @@ func RecordHistory(ctx context.Context, e *Endpoint, statusAt func(time.Time) de
 		case <-ctx.Done():
 			return
 		case now := <-tick:
-			if e.main.isReady() {
-				e.main.Remember(statusAt(now), now)
+			if e.sets[0].main.isReady() {
+				e.sets[0].main.Remember(statusAt(now), now)
 			}
 		}
 	}
@@ -234,23 +227,19 @@ func (s *Set[C, H]) reportOrphanedQueues() {
 	var used []deliver.Place
 	for _, e := range s.endpoints.Load() {
 		used = append(used, e.settings.Load().Place, deliver.Place{Name: e.placeholder})
-		used = append(used, e.side.listGuestPlaces()...)
-		if e.companion != nil {
-			used = append(used, e.companion.side.listGuestPlaces()...)
+		for _, qs := range e.sets {
+			used = append(used, qs.side.listGuestPlaces()...)
 		}
 	}
 
 	deliver.WarnOrphanedQueues(s.cfg.FS, s.cfg.Dir, used, s.cfg.Log, s.cfg.Items)
-	deliver.WarnOrphanedQueues(s.cfg.FS, path.Join(s.cfg.Dir, companionDir), used, s.cfg.Log, s.cfg.Items)
+	deliver.WarnOrphanedQueues(s.cfg.FS, path.Join(s.cfg.Dir, tenantsDir), used, s.cfg.Log, s.cfg.Items)
 }
 
-func (s *Set[C, H]) findEndpoint(key string, needed bool) *Endpoint {
+func (s *Set[C, H]) findEndpoint(key string, _ bool) *Endpoint {
 	for _, e := range s.endpoints.Load() {
 		if e.key == key {
 			return e
-		}
-		if c := e.findCompanion(key, needed); c != nil {
-			return c
 		}
 	}
 	return nil

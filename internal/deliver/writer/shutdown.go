@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -11,9 +12,8 @@ import (
 // drainBeforeHandover is the drain timeout if the remaining records can be handed over to a peer.
 const drainBeforeHandover = 3 * time.Second
 
-// emptyQueues delivers or hands over as much as possible, and stops the intake. early is the result
-// of handOverEarly.
-func (e *Endpoint) emptyQueues(handOver bool, early *handover) {
+// emptyQueues delivers or hands over as much as possible, and stops the intake.
+func (e *Endpoint) emptyQueues(handOver bool) {
 	deadline := time.Now().Add(e.cfg.Drain)
 	s := e.settings.Load()
 	hasUnusableURL := s.HTTP != nil && !s.Place.HasUsableURL()
@@ -21,47 +21,58 @@ func (e *Endpoint) emptyQueues(handOver bool, early *handover) {
 		deadline = time.Now()
 	}
 
-	h := early
-	if h == nil && handOver && e.cfg.Cluster.canHandOver() {
-		e.drain(min(drainBeforeHandover, time.Until(deadline)))
-		h = newHandover(e)
-	}
-	if h == nil {
-		e.drain(time.Until(deadline))
-		e.stopIntake()
-		return
-	}
+	_ = e.flush() // it may open a set; stopIntake reports the error
+	canHandOver := handOver && e.cfg.Cluster.canHandOver()
+	forEachInParallel(e.listSets(), func(qs *queueSet) {
+		switch {
+		case qs.handover != nil:
+		case canHandOver:
+			qs.drain(min(drainBeforeHandover, time.Until(deadline)), e.flush)
+		default:
+			qs.drain(time.Until(deadline), e.flush)
+		}
+	})
 
 	e.stopIntake()
-	if !e.handOverAll(h) {
-		e.drain(time.Until(deadline))
+	forEachInParallel(e.listSets(), func(qs *queueSet) {
+		hasHandover := canHandOver || qs.handover != nil
+		if hasHandover && !qs.handOverAll(cmp.Or(qs.handover, newHandover(qs))) {
+			qs.drain(time.Until(deadline), e.flush)
+		}
+	})
+}
+
+// closeQueues closes the sets. The first one is last, because the next Endpoint waits for its lock.
+func (e *Endpoint) closeQueues() {
+	for _, qs := range slices.Backward(e.listSets()) {
+		qs.closeQueues()
 	}
 }
 
 // closeQueues stops the delivery and closes all queues.
-func (e *Endpoint) closeQueues() {
+func (qs *queueSet) closeQueues() {
 	// The main and guest queues close first, since they pass records to the others.
-	for _, r := range e.listRunnersOf(mainRole, guestRole) {
+	for _, r := range qs.listRunnersOf(mainRole, guestRole) {
 		r.stopDelivery()
 	}
-	e.side.freeze()
+	qs.side.freeze()
 
-	all := e.listRunners()
+	all := qs.listRunners()
 	for _, r := range all {
 		r.stopDelivery()
 	}
 	for _, r := range all {
 		r.coordinator.sendFinalMessage()
 	}
-	e.bundler.flush()
+	qs.bundler.flush()
 
 	forEachInParallel(all, (*queueRunner).close)
-	e.side.removeEmptyQueues()
+	qs.side.removeEmptyQueues()
 }
 
 // flush appends the data that the signal holds in memory.
 func (e *Endpoint) flush() error {
-	if e.protocol.Flush == nil || !e.main.isReady() {
+	if e.protocol.Flush == nil || !e.sets[0].main.isReady() {
 		return nil
 	}
 	return e.protocol.Flush()
@@ -75,26 +86,29 @@ func (e *Endpoint) stopIntake() {
 	if err := e.flush(); err != nil {
 		e.log.Error(e.cfg.Items+" are lost: cannot write to the queue", "err", err)
 	}
-	e.main.rejectAppends()
+
+	for _, qs := range e.sets {
+		qs.main.rejectAppends()
+	}
 }
 
-// drain delivers the queues for at most limit, except for the retry queue.
-func (e *Endpoint) drain(limit time.Duration) {
-	ctx, cancel := context.WithTimeout(e.drainCtx, limit)
+// drain delivers the queues for at most limit, except for the quarantine.
+func (qs *queueSet) drain(limit time.Duration, flushMain func() error) {
+	ctx, cancel := context.WithTimeout(qs.drainCtx, limit)
 	defer cancel()
 
 	drainAll := func(list []*queueRunner) {
 		var wg supervise.Parallel
 		for _, r := range slices.DeleteFunc(list, func(r *queueRunner) bool { return !r.isReady() }) {
 			flush := func() error { return nil }
-			if r == e.main {
-				flush = e.flush
+			if r == qs.main {
+				flush = flushMain
 			}
 			wg.Go(func() { r.DrainFor(ctx, limit, flush) })
 		}
 		wg.Wait()
 	}
 
-	drainAll(e.listRunnersOf(mainRole, guestRole, tenantRole))
-	drainAll(e.listRunnersOf(tenantRole)) // they may have received more records meanwhile
+	drainAll(qs.listRunnersOf(mainRole, guestRole, tenantRole, seriesRole))
+	drainAll(qs.listRunnersOf(tenantRole, seriesRole)) // they may have received more records meanwhile
 }

@@ -6,7 +6,6 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"log/slog"
-	"math"
 	"net/url"
 	"path"
 	"slices"
@@ -16,7 +15,6 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
-	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -72,7 +70,7 @@ func createMarker(disk vfs.FS, name string) error {
 	return errors.Join(f.Sync(), f.Close(), disk.SyncDir(dir))
 }
 
-// sideQueues holds the tenant, retry and guest queues of an endpoint. It creates, recovers and
+// sideQueues holds the queues of a set other than the main one. It creates and
 // removes them together with their markers. It is safe for concurrent use.
 type sideQueues struct {
 	key        string // of the endpoint
@@ -82,10 +80,6 @@ type sideQueues struct {
 	quota      *Quota
 	maxTenants int32 // limit of quota.tenantQueues
 	settings   *atomic.Pointer[Settings]
-
-	// These functions return a queue that is not open yet.
-	newTenantQueue func(tenant string) *queueRunner
-	newGuestQueue  func(id, origin string) *queueRunner
 
 	// mu guards changes of the fields below it, and is held during disk I/O. A queue is created with a
 	// read lock and the element of creating that its name selects.
@@ -128,28 +122,15 @@ func (s *sideQueues) listGuestPlaces() (places []deliver.Place) {
 	return places
 }
 
-// recoverQueues opens the queues that an earlier process has left.
-func (s *sideQueues) recoverQueues() {
+// addRecovered starts a queue that an earlier process has left.
+func (s *sideQueues) addRecovered(r *queueRunner) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	tenants, _ := s.disk.List(s.mainDir + tenantsSuffix) // without the directory there are none
-	for _, name := range tenants {
-		if tenant, ok := parseTenantMarker(name); ok {
-			r := s.newTenantQueue(tenant)
-			if r.role == tenantRole {
-				s.quota.tenantQueues.Add(1)
-			}
-			s.startQueueLocked(r)
-		}
+	if r.role == tenantRole {
+		s.quota.tenantQueues.Add(1)
 	}
-
-	guests, _ := s.disk.List(s.mainDir + guestsSuffix)
-	for _, name := range guests {
-		if id, origin, ok := parseGuestMarker(name); ok {
-			s.startQueueLocked(s.newGuestQueue(id, origin))
-		}
-	}
+	s.startQueueLocked(r)
 }
 
 // findQueue returns the queue with the given name, or nil.
@@ -170,24 +151,18 @@ func (s *sideQueues) findTenantQueue(tenant string) *queueRunner {
 // errTooManyTenants means that the Quota allows no more tenant queues.
 var errTooManyTenants = errors.New("too many tenants have queues of their own")
 
-// ensureQueue returns the queue with the given name, which may not be open yet. It creates a missing
-// one.
-func (s *sideQueues) ensureQueue(name string, create func() *queueRunner) (*queueRunner, error) {
-	return s.ensureQueueWithin(s.maxTenants, name, create)
+// hasRoomFor reports whether a tenant has a queue, or can get one within limit.
+func (s *sideQueues) hasRoomFor(tenant string, limit int32) bool {
+	return s.quota.tenantQueues.Load() < min(limit, s.maxTenants) || s.findTenantQueue(tenant) != nil
 }
 
-// ensureQueueForPeer is like ensureQueue for the queues that a peer's backlog needs. The Quota does
-// not limit them.
-func (s *sideQueues) ensureQueueForPeer(name string, create func() *queueRunner) (*queueRunner, error) {
-	return s.ensureQueueWithin(math.MaxInt32, name, create)
-}
-
-// ensureQueueWithin is ensureQueue with a limit on tenant queues. Different queues are created in
-// parallel.
-func (s *sideQueues) ensureQueueWithin(maxTenants int32, name string, create func() *queueRunner) (*queueRunner, error) {
+// ensureQueue returns the queue with the given name, which may not be open yet. It creates a missing one,
+// but that of a tenant only if fewer than maxTenants have one. Different queues are created in parallel.
+func (s *sideQueues) ensureQueue(name string, maxTenants int32, create func() *queueRunner) (*queueRunner, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if r := s.findQueue(name); r != nil {
+		r.appended.Store(time.Now()) // it must not be removed as idle before the caller has used it
 		return r, nil
 	}
 
@@ -217,27 +192,6 @@ func (s *sideQueues) ensureQueueWithin(maxTenants int32, name string, create fun
 
 	s.startQueueLocked(r)
 	return r, nil
-}
-
-// appendToTenantQueue writes records to a tenant's queue, which it creates if necessary. They must
-// reach the disk, because the source queue then deletes them.
-func (s *sideQueues) appendToTenantQueue(ctx context.Context, tenant string, recs []queue.Record) error {
-	tryAppend := func() error {
-		r, err := s.ensureQueue(s.nameTenantQueue(tenant), func() *queueRunner { return s.newTenantQueue(tenant) })
-		if err != nil {
-			return err
-		}
-		if err := r.waitReady(ctx); err != nil {
-			return err
-		}
-		return r.appendRecords(recs, true)
-	}
-
-	err := tryAppend()
-	if errors.Is(err, ErrStopped) { // an idle queue may just have been removed
-		return tryAppend()
-	}
-	return err
 }
 
 // startQueueLocked opens and starts a queue. The caller holds s.mu, at least for reading.

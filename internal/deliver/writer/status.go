@@ -14,25 +14,33 @@ import (
 
 // Status returns the state of all queues of the endpoint together.
 func (e *Endpoint) Status(now time.Time) deliver.Status {
-	s := e.main.Status(e.protocol.Totals(), now).Plus(e.side.loadRetired())
+	s := e.sets[0].sumStatus(e.protocol.Totals(), now)
+	for _, qs := range e.listSets()[1:] {
+		s = s.Plus(qs.sumStatus(deliver.Totals{}, now))
+	}
+
 	s.URL = e.settings.Load().Place.Redacted()
 	s.HandedOver = e.handedOver.Load()
+	return s
+}
 
-	for _, r := range e.side.list() {
+func (qs *queueSet) sumStatus(totals deliver.Totals, now time.Time) deliver.Status {
+	s := qs.main.Status(totals, now).Plus(qs.side.loadRetired())
+	for _, r := range qs.side.list() {
 		side := r.Status(deliver.Totals{}, now)
 		switch r.role {
-		case retryRole:
+		case seriesRole, quarantineRole:
 			side.Apart += side.Backlog
 			side.Backlog = 0
 			side.Bytes = 0
 		case guestRole:
-			held := status.Backlog{Node: r.label, Items: side.Backlog + side.Apart, Bytes: side.Bytes, Lag: side.Lag}
+			held := status.Backlog{Node: r.label, Items: side.Backlog, Bytes: side.Bytes, Lag: side.Lag}
 			s.Held = status.AddBacklog(s.Held, held)
 		}
 		s = s.Plus(side)
 	}
 
-	for _, r := range e.listRunnersOf(mainRole, guestRole) {
+	for _, r := range qs.listRunnersOf(mainRole, guestRole) {
 		head := r.Head()
 		isKnown := head.After(time.UnixMilli(1))
 		if isKnown && !r.unordered && r.tenantHash == "" {
@@ -40,13 +48,9 @@ func (e *Endpoint) Status(now time.Time) deliver.Status {
 		}
 	}
 
-	if c := e.main.coordinator; c != nil {
+	if c := qs.main.coordinator; c != nil {
 		c.addStatus(&s.Endpoint, now)
-		e.route.addStatus(&s)
-	}
-
-	if e.companion.IsRequired() {
-		s = s.Plus(e.companion.Status(now))
+		qs.route.addStatus(&s)
 	}
 	return s
 }
@@ -77,29 +81,33 @@ func convertBacklogs(backlogs []order.Backlog, now time.Time) (list []status.Bac
 // Stats returns the sums of the main, guest and tenant queues. OldestTime and the loss counters
 // also cover quarantined data.
 func (e *Endpoint) Stats() queue.Stats {
-	sum := e.main.Stats()
-	sum.DroppedItems += e.side.loadRetired().Dropped[deliver.FullReason]
-	mergeDiskStats(&sum, e.main.Apart())
-
-	for _, r := range e.side.list() {
-		s := r.Stats()
-		if r.role != retryRole {
-			sum.Records += s.Records
-			sum.Items += s.Items
-			sum.Bytes += s.Bytes
-		}
-		mergeDiskStats(&sum, s)
-		mergeDiskStats(&sum, r.Apart())
-	}
-
-	if e.companion.IsRequired() {
-		s := e.companion.Stats()
-		sum.Records += s.Records
-		sum.Items += s.Items
-		sum.Bytes += s.Bytes
+	sum := e.sets[0].sumStats()
+	for _, qs := range e.listSets()[1:] {
+		s := qs.sumStats()
+		mergeBacklog(&sum, s)
 		mergeDiskStats(&sum, s)
 	}
 	return sum
+}
+
+func (qs *queueSet) sumStats() queue.Stats {
+	sum := qs.main.Stats()
+	sum.DroppedItems += qs.side.loadRetired().Dropped[deliver.FullReason]
+
+	for _, r := range qs.side.list() {
+		s := r.Stats()
+		if r.role < seriesRole {
+			mergeBacklog(&sum, s)
+		}
+		mergeDiskStats(&sum, s)
+	}
+	return sum
+}
+
+func mergeBacklog(sum *queue.Stats, s queue.Stats) {
+	sum.Records += s.Records
+	sum.Items += s.Items
+	sum.Bytes += s.Bytes
 }
 
 // mergeDiskStats merges the disk usage, the loss counters and the other fields of s that do not count the
@@ -119,36 +127,34 @@ func mergeDiskStats(sum *queue.Stats, s queue.Stats) {
 // Trouble returns why the endpoint is unhealthy, or "", and the time at which that state began.
 // side is true if the reason concerns only a tenant or a guest queue.
 func (e *Endpoint) Trouble() (reason string, since time.Time, side bool) {
-	reason, since, side = e.findOwnTrouble()
-	if reason != "" || !e.companion.IsRequired() {
-		return reason, since, side
+	for _, qs := range slices.Backward(e.listSets()) {
+		if text, at, isSide := qs.findTrouble(); text != "" || reason == "" {
+			reason = text
+			since = at
+			side = isSide
+		}
 	}
-
-	if reason, at, side := e.companion.Trouble(); reason != "" {
-		return reason, at, side
-	}
-	return "", since, false
+	return reason, since, side
 }
 
-// findOwnTrouble is Trouble without the companion.
-func (e *Endpoint) findOwnTrouble() (reason string, since time.Time, side bool) {
-	reason, since = e.main.Trouble()
-	if e.route.loadVia() != "" && e.main.Stats().Degraded == nil {
+func (qs *queueSet) findTrouble() (reason string, since time.Time, side bool) {
+	reason, since = qs.main.Trouble()
+	if qs.route.loadVia() != "" && qs.main.Stats().Degraded == nil {
 		return "", since, false // a peer delivers
 	}
 	if reason != "" {
 		return reason, since, false
 	}
 
-	for _, r := range slices.DeleteFunc(slices.Clone(e.side.list()), (*queueRunner).isEmpty) {
+	for _, r := range slices.DeleteFunc(slices.Clone(qs.side.list()), (*queueRunner).isEmpty) {
 		reason, at := r.Trouble()
-		last := e.tenants.findRecentRejection()
+		tenantError, first := qs.quarantine.findTenantError()
 		switch {
-		case r.role == retryRole && last != nil:
-			reason = fmt.Sprintf("the receiver rejects more than %d tenants; their %s wait on disk: %s",
-				maxTenantQueues, e.cfg.Items, last.text)
-			return reason, last.since, true
+		case r.role == quarantineRole && tenantError != "":
+			return fmt.Sprintf("the receiver rejects some tenants; their %s wait on disk: %s", qs.cfg.Items, tenantError), first, true
 		case reason == "":
+		case r.role >= seriesRole:
+			return "some series: " + reason, at, true
 		case r.role == guestRole:
 			return fmt.Sprintf("backlog of %s: %s", r.label, reason), at, true
 		default:

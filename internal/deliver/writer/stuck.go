@@ -23,6 +23,9 @@ type queueProgress struct {
 	active    atomictime.Time // see order.Local.Active
 	throttled atomic.Bool     // the latest response was a rate limit
 
+	accepted atomictime.Time // the latest accepted request
+	trials   atomic.Int32    // requests that were quarantined since
+
 	// These fields belong to the coordinator.
 	head     time.Time
 	since    time.Time // when the head last changed or had to wait
@@ -49,12 +52,15 @@ func (p *queueProgress) findActive(now time.Time) time.Time {
 
 // recordResult records a response, and reports whether it was a failure.
 func (p *queueProgress) recordResult(a deliver.Answer) (failed bool) {
-	unexplained := a.Outcome == deliver.Refused && a.Blame == deliver.Unnamed
-	if a.Outcome != deliver.Failed && a.Outcome != deliver.Barred && !unexplained {
+	if a.Outcome == deliver.Taken || a.Outcome == deliver.Stored {
+		p.accepted.Store(time.Now())
+		p.trials.Store(0)
+	}
+	if !isRetried(a) {
 		return false
 	}
 
-	p.suspect.Store(a.Broken || unexplained)
+	p.suspect.Store(a.Broken || a.Outcome == deliver.Refused)
 	p.failed.Store(time.Now())
 	return true
 }

@@ -1,9 +1,12 @@
 package writer
 
 import (
-	"context"
-	"errors"
+	"crypto/sha256"
+	"encoding/base32"
+	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,200 +15,194 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// A tenant that the receiver throttles or denies gets its own queue, so that the other tenants can
-// continue. Senders choose their tenants, so the number of such queues is limited. Further rejected
-// tenants share the retry queue.
+// A tenant has lanes in the main queue. It uses a queue of its own while the tenant policy says so, and
+// while a peer has older records of it in such a queue. The coordinator of that queue orders it among the
+// peers' queues of the same tenant, and covers the guest queues that came from them.
 const (
-	maxTenantQueues = 100
-	tenantInfix     = ", tenant " // between the endpoint's key and the tenant in a queue's name
+	tenantInfix = ", tenant " // between the endpoint's key and the tenant in a queue's name
 
-	// rejectionTTL is the time for which a tenant without a queue is not tried after a rejection.
-	rejectionTTL  = 5 * time.Second
-	maxRejections = 100_000
+	// diversionTTL covers three heartbeats of a peer's backlog.
+	diversionTTL = 15 * time.Second
+
+	// maxFileName leaves room for a suffix within the 255 bytes of a file's name.
+	maxFileName = 240
 )
 
-// A tenantRouter moves the records of rejected tenants to side queues, and rotates the retry queue.
-// It is safe for concurrent use.
-type tenantRouter struct {
-	signal     deliver.Signal
-	readTenant func(queue.Record) (tenant string, ok bool) // Protocol.Tenant; may be nil
-	items      string                                      // Config.Items
-	side       *sideQueues
-	route      *route
-	retryMain  func() // ends the backoff of the main queue
-
-	first         atomic.Pointer[string]
-	many          atomic.Bool // a second tenant was seen
-	lastRejection atomic.Pointer[rejection]
+// tenantState holds the decisions about the tenants of a set. It is safe for concurrent use.
+type tenantState struct {
+	first   atomic.Pointer[string]
+	hasMany atomic.Bool // a second tenant was seen
 
 	mu       sync.Mutex
-	rejected map[string]time.Time // tenants without a queue
+	diverted map[string]diversion
 }
 
-// observeTenant returns the tenant of a record, and detects when a second tenant appears.
-func (t *tenantRouter) observeTenant(rec queue.Record) string {
-	if t.readTenant == nil {
+// A diversion makes a tenant use a queue of its own although that is empty.
+type diversion struct {
+	until time.Time
+	limit int32 // see findQueueLimit
+}
+
+// divert diverts a tenant for diversionTTL.
+func (t *tenantState) divert(tenant string, limit int32) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if t.diverted == nil {
+		t.diverted = map[string]diversion{}
+	}
+	t.diverted[tenant] = diversion{until: time.Now().Add(diversionTTL), limit: limit}
+}
+
+func (t *tenantState) hasDiverted() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.diverted) > 0
+}
+
+// findLimit returns the limit of a tenant's diversion, or 0 if it has none.
+func (t *tenantState) findLimit(tenant string) int32 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if d := t.diverted[tenant]; time.Now().Before(d.until) {
+		return d.limit
+	}
+	return 0
+}
+
+func (t *tenantState) expire(now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.diverted, func(_ string, d diversion) bool { return now.After(d.until) })
+}
+
+// readTenant returns the tenant of a record as the label of its queue. It also detects a second tenant.
+func (qs *queueSet) readTenant(rec queue.Record) string {
+	if qs.queue.Tenant == nil {
 		return ""
 	}
 
-	tenant, _ := t.readTenant(rec)
+	tenant := qs.queue.Tenant(rec)
+	if !qs.isValidLabel(tenant) {
+		tenant = fmt.Sprintf("%.16x", sha256.Sum256([]byte(tenant)))
+	}
+
+	t := &qs.tenants
 	if t.first.Load() == nil {
 		t.first.CompareAndSwap(nil, new(tenant))
 	}
-
-	if *t.first.Load() != tenant && t.many.CompareAndSwap(false, true) {
-		t.retryMain() // the first tenant may be rejected, and must now move to a side queue
+	if !t.hasMany.Load() && *t.first.Load() != tenant {
+		t.hasMany.Store(true)
 	}
 	return tenant
 }
 
-// A rejection is the latest response to a tenant in the retry queue.
-type rejection struct {
-	text      string
-	since, at time.Time
+// isValidLabel reports whether a tenant can name the directory of its queue.
+func (qs *queueSet) isValidLabel(tenant string) bool {
+	const maxEscape = len("%2E")
+	isShort := maxEscape*(len(qs.key)+len(tenantInfix)+len(tenant)) <= maxFileName
+	fits := isShort || len(escapeName(qs.side.nameTenantQueue(tenant))) <= maxFileName
+	return fits && findRole(tenant) == tenantRole
 }
 
-// recordRejection records the response to a tenant, if the tenant has no queue that would show it.
-func (t *tenantRouter) recordRejection(tenant string, a deliver.Answer) {
-	if t.side.findTenantQueue(tenant) != nil {
-		return
-	}
-	t.markRejected(tenant)
+// The ID of a guest queue that came from a tenant's queue begins with tenantPrefix and a hash of
+// the tenant.
+const (
+	tenantPrefix     = "T"
+	tenantHashLength = 7 // with the prefix
+)
 
-	now := time.Now()
-	next := rejection{text: a.Text, since: now, at: now}
-	if last := t.findRecentRejection(); last != nil {
-		next.since = last.since
-	}
-	t.lastRejection.Store(&next)
+// hashTenantName returns the beginning of the IDs of a tenant's guest queues.
+func hashTenantName(tenant string) string {
+	sum := sha256.Sum256([]byte(tenant))
+	return (tenantPrefix + base32.StdEncoding.EncodeToString(sum[:5]))[:tenantHashLength]
 }
 
-// findRecentRejection returns the latest rejection, or nil if the last two rounds had none.
-func (t *tenantRouter) findRecentRejection() *rejection {
-	last := t.lastRejection.Load()
-	if last == nil || time.Since(last.at) >= 2*maxRound {
-		return nil
+// listByTenant returns the queue of a tenant and its guest queues.
+func (s *sideQueues) listByTenant(hash string) (list []*queueRunner) {
+	for _, r := range s.list() {
+		if r.tenantHash == hash {
+			list = append(list, r)
+		}
 	}
-	return last
+	return list
 }
 
-// markRejected makes wasJustRejected return true for rejectionTTL.
-func (t *tenantRouter) markRejected(tenant string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
-	if t.rejected == nil || len(t.rejected) >= maxRejections {
-		t.rejected = map[string]time.Time{} // each evicted tenant causes one extra request
-	}
-	t.rejected[tenant] = time.Now()
-}
-
-func (t *tenantRouter) wasJustRejected(tenant string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
-	at, known := t.rejected[tenant]
-	if known && time.Since(at) >= rejectionTTL {
-		delete(t.rejected, tenant)
+// hasTenantBacklog reports whether the queue of a tenant or one of its guest queues has records.
+func (s *sideQueues) hasTenantBacklog(tenant string) bool {
+	if len(s.list()) == 0 {
 		return false
 	}
-	return known
+
+	r := s.findTenantQueue(tenant)
+	return r != nil && !s.isDrained(r)
 }
 
-// hasWaitingRecords reports whether new records of a tenant must follow older ones to a side queue.
-func (t *tenantRouter) hasWaitingRecords(tenant string) bool {
-	if len(t.side.list()) == 0 {
+// isDrained reports whether r is empty, and so are the guest queues that its coordinator covers.
+func (s *sideQueues) isDrained(r *queueRunner) bool {
+	if r.role != tenantRole {
+		return r.isEmpty()
+	}
+	return !slices.ContainsFunc(s.listByTenant(r.tenantHash), func(q *queueRunner) bool { return !q.isEmpty() })
+}
+
+// findCoordinator returns the coordinator that covers a queue with the given tenantHash, or nil.
+func (qs *queueSet) findCoordinator(tenantHash string) *coordinator {
+	if tenantHash == "" {
+		return qs.main.coordinator
+	}
+
+	for _, r := range qs.side.listByTenant(tenantHash) {
+		if r.role == tenantRole {
+			return r.coordinator
+		}
+	}
+	return nil
+}
+
+// A TenantQueue is the state of the records of a tenant that has a queue of its own.
+type TenantQueue struct {
+	Backlog int64         // items
+	Lag     time.Duration // age of the oldest item
+}
+
+// ListTenantQueues returns the tenants that have a queue of their own.
+func (e *Endpoint) ListTenantQueues(now time.Time) map[string]TenantQueue {
+	qs := e.sets[len(e.sets)-1]
+	queues := map[string]TenantQueue{}
+	for _, own := range qs.listRunnersOf(tenantRole) {
+		var sum deliver.Status
+		for _, r := range qs.side.listByTenant(own.tenantHash) {
+			sum = sum.Plus(r.Status(deliver.Totals{}, now))
+		}
+		queues[own.label] = TenantQueue{Backlog: sum.Backlog, Lag: sum.Lag}
+	}
+	return queues
+}
+
+// findTenantHash returns the tenantHash of a queue.
+func (qs *queueSet) findTenantHash(role queueRole, name string) string {
+	id := strings.TrimPrefix(name, qs.side.nameGuestQueue(""))
+	switch {
+	case role == tenantRole:
+		return hashTenantName(strings.TrimPrefix(name, qs.side.nameTenantQueue("")))
+	case role == guestRole && strings.HasPrefix(id, tenantPrefix) && len(id) == streamIDLength:
+		return id[:tenantHashLength]
+	}
+	return ""
+}
+
+// isOnlyBatching reports whether the head of r just waits for a full request, while no source moves.
+// Such a head is not announced, or a healthy cluster would exchange messages all the time.
+func (qs *queueSet) isOnlyBatching(r *queueRunner, head time.Time) bool {
+	if qs.queue.Tenant == nil || r != qs.main || qs.stopping.Load() {
 		return false
 	}
-	if r := t.side.findTenantQueue(tenant); r != nil && r.role == tenantRole {
-		return !r.isEmpty()
-	}
-	return t.wasJustRejected(tenant)
+	return qs.findOverdue(head) < failureGrace && qs.stamper.isSettled(head)
 }
 
-// divertRecords moves records to the queue of their tenant, or else to the retry queue.
-func (t *tenantRouter) divertRecords(ctx context.Context, tenant string, recs []queue.Record) deliver.Answer {
-	recs = slices.Clone(recs)
-	for i := range recs {
-		if recs[i].Written == 0 {
-			recs[i].Written = time.Now().UnixMilli()
-		}
-	}
-
-	err := t.side.appendToTenantQueue(ctx, tenant, recs)
-	if err != nil && !errors.Is(err, queue.ErrDisk) {
-		err = t.appendToRetryQueue(ctx, recs)
-	}
-	if err != nil {
-		return deliver.Answer{
-			Outcome: deliver.Failed,
-			Unheard: true,
-			Code:    "apart",
-			Text:    "move a tenant's " + t.items + " to a side queue: " + err.Error(),
-		}
-	}
-	return deliver.Answer{Outcome: deliver.Taken}
-}
-
-// A queueSender is the deliver.Signal of one queue. It adds the handling of tenants to the signal's own.
-type queueSender struct {
-	deliver.Signal
-	endpoint *Endpoint
-	queue    *queueRunner
-}
-
-// isTenantRejection reports whether a response may concern only the tenant of the request.
-func isTenantRejection(a deliver.Answer) bool { return a.Outcome == deliver.Barred || a.Throttled }
-
-// Post sends recs, or moves them to a side queue if their tenant is rejected.
-func (s queueSender) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
-	if s.endpoint.cfg.isCompanion {
-		return s.postInOrder(ctx, recs, try)
-	}
-
-	t := &s.endpoint.tenants
-	if s.queue.role == retryRole {
-		return t.postRetry(ctx, recs, try)
-	}
-
-	var tenant string
-	var divertible bool
-	if t.readTenant != nil && s.queue.role != tenantRole {
-		tenant, divertible = t.readTenant(recs[0])
-	}
-	if divertible && t.hasWaitingRecords(tenant) {
-		return t.divertRecords(ctx, tenant, recs)
-	}
-
-	a := s.Signal.Post(ctx, recs, try)
-
-	// The only tenant of an endpoint blocks no other, so its records stay in their queue.
-	if divertible && isTenantRejection(a) && t.many.Load() {
-		diverted := t.divertRecords(ctx, tenant, recs)
-		if diverted.Outcome == deliver.Taken {
-			t.recordRejection(tenant, a)
-			return deliver.Answer{Outcome: deliver.Taken}
-		}
-	}
-
-	if ctx.Err() == nil {
-		s.recordResponse(a)
-	}
-	return a
-}
-
-// recordResponse passes a response to the progress of the queue and to the route.
-func (s queueSender) recordResponse(a deliver.Answer) {
-	s.queue.progress.recordActivity(a)
-
-	// The rejection of one tenant does not indicate a failure of the receiver.
-	if s.queue.role == tenantRole && isTenantRejection(a) {
-		return
-	}
-
-	s.endpoint.route.recordResult(a)
-	failed := s.queue.progress.recordResult(a)
-	if c := s.endpoint.main.coordinator; failed && c != nil {
-		notifyWaiter(c.wake)
-	}
+// findOverdue returns the time since a record of a tenant with the given write time was due.
+func (qs *queueSet) findOverdue(written time.Time) time.Duration {
+	return time.Since(written) - qs.settings.Load().BatchWait
 }

@@ -13,14 +13,16 @@ import (
 // Directories of the queues that are not named after their signal.
 const (
 	metricsDir    = "otlp"
-	quarantineDir = "failing"
+	quarantineDir = "failing" // of versions up to 0.4.0; it is only drained
 )
 
 // selectDir returns the directory of the queue for a signal and an origin.
 func selectDir(signal wire.Signal, o record.Origin) string {
 	switch {
+	case o != "" && signal != wire.Metrics:
+		return signal.String() + "-0"
 	case o != "":
-		return fmt.Sprintf("%s-%d", signal, xxhash.Sum64String(string(o))%buckets)
+		return fmt.Sprintf("%s-%d", signal, findBucket(o))
 	case signal == wire.Metrics:
 		return metricsDir
 	}
@@ -49,6 +51,9 @@ func listDirs() []string {
 	return list
 }
 
-// buckets is how many queues the origins of one signal share. Senders choose their origins,
-// so there cannot be one for each.
+// buckets is the number of queues over which older versions spread the origins of one signal. Metrics
+// keep that layout: after an upgrade or a rollback, new points in another queue would overtake the
+// backlog, which the receiver would then reject.
 const buckets = 64
+
+func findBucket(o record.Origin) uint64 { return xxhash.Sum64String(string(o)) % buckets }

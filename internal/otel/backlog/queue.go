@@ -20,11 +20,10 @@ import (
 
 // Limits of queues and requests.
 const (
-	maxFlight           = 16 << 20 // bytes that wait in the lanes of one queue
-	maxJoined           = 2 << 20  // bytes of a request of several records; half the default limit of gRPC
-	DefaultMaxItems     = 3000     // of such a request, unless a Batch sets another limit
-	fullRequest         = 1 << 20  // size of a full request, in the units that Open returns
-	QuarantineRetention = 24 * time.Hour
+	maxFlight       = 16 << 20 // bytes that wait in the lanes of one queue
+	maxJoined       = 2 << 20  // bytes of a request of several records; half the default limit of gRPC
+	DefaultMaxItems = 3000     // of such a request, unless a Batch sets another limit
+	fullRequest     = 1 << 20  // size of a full request, in the units that Open returns
 )
 
 // joinAbove is the number of queued requests from which spans and log records without a Batch are
@@ -32,32 +31,24 @@ const (
 // stored.
 const joinAbove = 256
 
-// A quarantine keeps the records that would otherwise block their queue.
-type quarantine interface {
-	quarantineRecord(context.Context, queue.Record) error
-	countQuarantined() int64
-}
-
 // A signalQueue is one queue of a Set, and its deliver.Signal. Metrics use one lane, since receivers
 // reject samples that are older than their newest. Only their backlog is sent concurrently.
 type signalQueue struct {
-	shared     *sharedState
-	quarantine quarantine
-	dir        string
-	signal     wire.Signal // 0 for the quarantine
-	endpoint   *writer.Endpoint
-	bodies     memory.BufferPool // of joined requests
+	shared   *sharedState
+	dir      string
+	signal   wire.Signal // 0 for the quarantine
+	endpoint *writer.Endpoint
+	bodies   memory.BufferPool // of joined requests
 
-	laneCounter          atomic.Uint64                 // picks the lane of data without a Batch
+	laneCounters         [buckets]atomic.Uint64        // pick the lane of data without a Batch, so that each origin uses all
 	itemLimit, byteLimit atomic.Int64                  // of a request of several records
-	quarantined          atomic.Int32                  // requests quarantined since the receiver last accepted one
 	batched              atomic.Bool                   // data with a Batch has been appended
 	behind               atomic.Bool                   // joinAbove was exceeded since the queue was last empty
 	origin               atomic.Pointer[record.Origin] // of the latest accepted request, or else of the first one
 }
 
-func newSignalQueue(s *sharedState, failing quarantine, dir string) *signalQueue {
-	q := &signalQueue{shared: s, quarantine: failing, dir: dir, signal: parseDirSignal(dir)}
+func newSignalQueue(s *sharedState, dir string) *signalQueue {
+	q := &signalQueue{shared: s, dir: dir, signal: parseDirSignal(dir)}
 	q.itemLimit.Store(DefaultMaxItems)
 	q.byteLimit.Store(maxJoined)
 
@@ -90,21 +81,22 @@ func (q *signalQueue) buildProtocol() writer.Protocol {
 			NoSearch:  true,
 		},
 		SkipsDrain: q.isQuarantine(),
-		Isolates:   !q.isQuarantine(),
+		Isolates:   true,
 		Probe:      q.sendProbe,
 		Totals:     func() deliver.Totals { return deliver.Totals{} },
 	}
 
 	isMainQueue := q.dir == selectDir(q.signal, "")
 	if !isMainQueue {
-		p.Queue.MaxFlight /= 8 // there may be many
+		p.Queue.Tenant = hashOrigin
+		p.MaxDeniedAge = MaxBarredAge
 	}
-	if !isMainQueue && !q.isQuarantine() {
-		p.Tenant = hashOrigin
+	if !isMainQueue && q.signal == wire.Metrics {
+		p.Queue.MaxFlight /= 8 // there may be many
 	}
 
 	if q.signal == wire.Metrics {
-		p.Queue.Splitter = metricsSplitter{hasTenants: p.Tenant != nil}
+		p.Queue.Splitter = metricsSplitter{hasTenants: !isMainQueue}
 	}
 	return p
 }
@@ -112,9 +104,9 @@ func (q *signalQueue) buildProtocol() writer.Protocol {
 func (q *signalQueue) isQuarantine() bool { return q.dir == quarantineDir }
 
 // hashOrigin returns the name of a record's tenant. An origin may contain secrets.
-func hashOrigin(rec queue.Record) (tenant string, ok bool) {
-	e, err := record.Decode(rec)
-	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(e.Origin))), err == nil
+func hashOrigin(rec queue.Record) string {
+	e, _ := record.Decode(rec)
+	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(e.Origin)))
 }
 
 // buildSettings returns the settings of the shared writer.
@@ -135,7 +127,7 @@ func (q *signalQueue) buildSettings(from Settings) writer.Settings {
 
 	switch {
 	case q.isQuarantine():
-		s.Delivery.MaxAge = QuarantineRetention
+		s.Delivery.MaxAge = writer.QuarantineRetention
 	case q.signal == wire.Metrics && !q.shared.cfg.Unordered:
 		s.Order = order.ForSamples(time.Hour)
 	}
@@ -164,7 +156,7 @@ func (q *signalQueue) appendEntry(ctx context.Context, e record.Entry) error {
 	}
 
 	if !batched || e.Origin != "" { // such records are not joined
-		batch.Number = q.laneCounter.Add(1)
+		batch.Number = q.laneCounters[findBucket(e.Origin)].Add(1)
 		batch.Wait = 0
 	}
 	if q.signal == wire.Metrics {
@@ -214,10 +206,9 @@ func (q *signalQueue) Post(ctx context.Context, recs []queue.Record, try deliver
 	r := q.shared.cfg.Post(e.Origin.RestoreContext(ctx), e.Request)
 	r.Size = len(e.Body)
 	if r.Outcome != deliver.Taken {
-		return q.handleFailure(ctx, recs, try, r)
+		return q.handleFailure(recs, r)
 	}
 
-	q.quarantined.Store(0)
 	if e.Origin != "" {
 		q.origin.Store(new(e.Origin))
 	}

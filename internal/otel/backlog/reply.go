@@ -1,7 +1,6 @@
 package backlog
 
 import (
-	"context"
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
@@ -34,13 +33,9 @@ const (
 // origin.
 const MaxBarredAge = 10 * time.Minute
 
-// handleFailure decides whether records that the receiver has not accepted are retried, split,
-// dropped or quarantined.
-//
-// An internal error may be caused by an outage or by the request, and an authentication failure by
-// an outage or by a sender's expired token. Responses do not distinguish these, so each such record
-// is sent alone and then quarantined: it is kept, and the other records continue.
-func (q *signalQueue) handleFailure(ctx context.Context, recs []queue.Record, try deliver.Try, r Reply) deliver.Answer {
+// handleFailure decides whether records that the receiver has not accepted are retried, split or dropped.
+// After an internal error each is sent alone, so that package writer can quarantine the cause.
+func (q *signalQueue) handleFailure(recs []queue.Record, r Reply) deliver.Answer {
 	e, _ := record.Decode(recs[0])
 	a := r.Answer
 
@@ -53,17 +48,12 @@ func (q *signalQueue) handleFailure(ctx context.Context, recs []queue.Record, tr
 		q.byteLimit.Store(min(q.byteLimit.Load(), int64(len(record.Join(recs).Body)/2+1)))
 		a.Outcome = deliver.Divide
 	case isJoined && a.Outcome == deliver.Rejected && q.mayRepeatParts(r.Stored),
-		isJoined && a.Broken && try.Before > 0:
+		isJoined && a.Broken:
 		a.Outcome = deliver.Divide
 	case a.Outcome == deliver.TooLarge && len(e.Halve()) > 1:
 		a.Outcome = deliver.Divide
 	case a.Outcome == deliver.TooLarge:
 		a.Outcome = deliver.Rejected
-	case len(recs) == 1 && q.shouldQuarantine(recs[0], e.Origin, try, a):
-		if err := q.quarantine.quarantineRecord(ctx, recs[0]); err == nil {
-			q.quarantined.Add(1)
-			a.Outcome = deliver.Kept
-		}
 	}
 	return a
 }
@@ -76,30 +66,4 @@ func (q *signalQueue) mayRepeatParts(stored Extent) bool {
 		return stored == StoredNothing
 	}
 	return q.signal == wire.Metrics || !q.batched.Load()
-}
-
-// shouldQuarantine reports whether a record has blocked the queue for too long.
-func (q *signalQueue) shouldQuarantine(rec queue.Record, o record.Origin, try deliver.Try, a deliver.Answer) bool {
-	switch {
-	case q.isQuarantine():
-		isFailing := a.Broken || a.Outcome == deliver.Barred
-		return isFailing && try.Before >= 3 // it moves to the end of the quarantine
-	case a.Outcome == deliver.Barred:
-		return o != "" && time.Since(time.UnixMilli(rec.MinTime)) > MaxBarredAge
-	}
-	return a.Broken && try.Before >= q.maxRetries()
-}
-
-// maxRetries returns how often a request is retried after internal errors before it is quarantined.
-// The number doubles until a request is accepted, so an outage reorders only a few metrics.
-func (q *signalQueue) maxRetries() int {
-	doubled := 1<<min(q.quarantined.Load(), 6) - 1
-	if q.signal != wire.Metrics {
-		doubled = min(doubled, 2)
-	}
-
-	if q.quarantine.countQuarantined() > 0 {
-		return doubled // the receiver is known to fail on some requests
-	}
-	return 4 + doubled
 }

@@ -1,13 +1,14 @@
 // Package backlog keeps the OTLP requests of one exporter on disk, and delivers them. It joins
-// small requests, splits oversized ones, and quarantines requests that keep failing.
+// small requests and splits oversized ones. Package writer isolates failing tenants and requests.
 //
 // A [Set] has one queue in each of these directories, which it opens on first use:
 //
 //	otlp/       metrics; from older versions, records of any signal
 //	logs/
 //	traces/
-//	traces-17/  traces with sender metadata, by its hash; likewise for the other signals
-//	failing/    the quarantine: requests of any signal that keep failing
+//	traces-0/   traces with sender metadata; likewise for logs. Other numbers are only drained
+//	metrics-17/ metrics with sender metadata, by its hash
+//	failing/    the quarantine of older versions, for any signal; it is only drained
 package backlog
 
 import (
@@ -27,7 +28,6 @@ import (
 	"github.com/divvy-collector/divvy/internal/otel/record"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/otel/wire"
-	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -89,7 +89,7 @@ func NewSet(cfg Config, settings Settings) *Set {
 
 	s := &Set{sharedState: sharedState{cfg: cfg}}
 	s.settings.Store(&settings)
-	s.primary = newSignalQueue(&s.sharedState, s, metricsDir)
+	s.primary = newSignalQueue(&s.sharedState, metricsDir)
 	s.queues = map[string]*signalQueue{metricsDir: s.primary}
 	s.counters = newDeliveryCounters(cfg.Registry, s.listQueues)
 	return s
@@ -109,7 +109,7 @@ func (s *Set) ensureQueue(dir string) *signalQueue {
 	defer s.mu.Unlock()
 
 	if s.queues[dir] == nil {
-		s.queues[dir] = newSignalQueue(&s.sharedState, s, dir)
+		s.queues[dir] = newSignalQueue(&s.sharedState, dir)
 		s.startQueue(s.queues[dir])
 	}
 	return s.queues[dir]
@@ -123,7 +123,7 @@ func (s *Set) findEndpoint(dir string, create bool) *writer.Endpoint {
 
 	mayCreate := create && s.serving
 	if s.queues[dir] == nil && mayCreate && slices.Contains(listDirs(), dir) {
-		s.queues[dir] = newSignalQueue(&s.sharedState, s, dir)
+		s.queues[dir] = newSignalQueue(&s.sharedState, dir)
 		s.startQueue(s.queues[dir])
 	}
 
@@ -161,23 +161,6 @@ func (s *Set) listQueues() []*signalQueue {
 	})
 }
 
-// quarantineRecord appends a record to the quarantine.
-func (s *Set) quarantineRecord(ctx context.Context, rec queue.Record) error {
-	return s.ensureQueue(quarantineDir).endpoint.Append(ctx, rec)
-}
-
-// countQuarantined returns the number of items in the quarantine.
-func (s *Set) countQuarantined() int64 {
-	s.mu.Lock()
-	q := s.queues[quarantineDir]
-	s.mu.Unlock()
-
-	if q == nil {
-		return 0
-	}
-	return q.endpoint.Stats().Items
-}
-
 // Configure replaces the settings, and ends the backoff of failed requests.
 func (s *Set) Configure(to Settings) {
 	s.settings.Store(&to)
@@ -190,18 +173,9 @@ func (s *Set) Configure(to Settings) {
 // Append may be used, and closeInput before it drains. closeInput must wait for all calls of
 // Append.
 func (s *Set) Run(ctx context.Context, openInput, closeInput func()) {
-	startQuarantine, stopQuarantine := newStoppableGroup(ctx)
-	defer stopQuarantine() // last: the other queues add to it while they drain
 	start, stop := newStoppableGroup(ctx)
 	defer stop()
-
-	s.startQueue = func(q *signalQueue) {
-		if q.isQuarantine() {
-			startQuarantine(q.run)
-		} else {
-			start(q.run)
-		}
-	}
+	s.startQueue = func(q *signalQueue) { start(q.run) }
 
 	for _, dir := range listDirs() {
 		if files, _ := s.cfg.FS.List(path.Join(s.cfg.Dir, dir)); len(files) > 0 {

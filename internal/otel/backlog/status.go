@@ -74,7 +74,7 @@ func (s *Set) countSignals() (list []status.SignalCounts) {
 
 		stats := q.endpoint.Stats()
 		c := byUnit[unit]
-		c.Backlog += stats.Items
+		c.Backlog += stats.Items + q.endpoint.Status(time.Now()).Apart
 		c.Dropped += stats.DroppedItems
 		byUnit[unit] = c
 	}

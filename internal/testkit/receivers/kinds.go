@@ -88,11 +88,11 @@ var (
 	// Thanos writes the valid part, responds with 409 and reports only the number of rejected
 	// points.
 	Thanos = Kind{Name: "thanos", defaultCause: OutOfOrder, responses: map[Cause]errorResponse{
-		OutOfOrder:   {status: 409, text: "store locally for endpoint 127.0.0.1:10901: add {n} samples: out of order sample"},
-		Duplicate:    {status: 409, text: "store locally for endpoint 127.0.0.1:10901: add {n} samples: duplicate sample for timestamp"},
-		OutOfBounds:  {status: 409, text: "store locally for endpoint 127.0.0.1:10901: add {n} samples: out of bounds"},
-		LateExemplar: {status: 409, text: "store locally for endpoint 127.0.0.1:10901: add {n} exemplars: out of order exemplar"},
-		BadLabel:     {status: 409, text: "store locally for endpoint 127.0.0.1:10901: add {n} series: label set contains a label with empty name or value"},
+		OutOfOrder:   {status: 409, text: "forwarding request to endpoint 127.0.0.1:10901: writing locally: add {n} samples: out of order sample"},
+		Duplicate:    {status: 409, text: "forwarding request to endpoint 127.0.0.1:10901: writing locally: add {n} samples: duplicate sample for timestamp"},
+		OutOfBounds:  {status: 409, text: "forwarding request to endpoint 127.0.0.1:10901: writing locally: add {n} samples: out of bounds"},
+		LateExemplar: {status: 409, text: "forwarding request to endpoint 127.0.0.1:10901: writing locally: add {n} exemplars: out of order exemplar"},
+		BadLabel:     {status: 409, text: "forwarding request to endpoint 127.0.0.1:10901: writing locally: add {n} series: label set contains a label with empty name or value"},
 		SeriesLimit:  {status: 429, text: "tenant is above its limit of active series"},
 	}}
 
@@ -115,7 +115,7 @@ const (
 func cortexResponses(seriesLimit errorResponse) map[Cause]errorResponse {
 	return map[Cause]errorResponse{
 		OutOfOrder:   {status: 400, text: "user=anonymous: err: out of order sample. timestamp={time}, series={series}"},
-		Duplicate:    {status: 400, text: "user=anonymous: err: duplicate sample for timestamp. timestamp={time}, series={series}"},
+		Duplicate:    {status: 400, text: "user=anonymous: err: duplicate sample for timestamp {time}; overrides not allowed. series={series}"},
 		OutOfBounds:  {status: 400, text: "user=anonymous: err: out of bounds. timestamp={time}, series={series}"},
 		LateExemplar: {status: 400, text: "user=anonymous: err: out of order exemplar. timestamp={time}, series={series}, exemplar={}"},
 		BadLabel:     {status: 400, text: "label value too long for metric: {series} label value: 'x'"},
@@ -198,4 +198,13 @@ func (w *writeResult) formatError(r rejectedPoint) string {
 		"{series}", r.point.Series,
 		"{n}", fmt.Sprint(n),
 	).Replace(w.kind.responses[r.cause].text)
+}
+
+// FindRecovery returns Rejection.Recovery for a version of remote write. A receiver that rejects whole
+// requests hides the recovery of a series among others, until the sender examines them again.
+func (k Kind) FindRecovery(version int) time.Duration {
+	if k.atomicV1 && version == 1 {
+		return time.Minute
+	}
+	return 0
 }

@@ -136,7 +136,7 @@ func (s *rejectionState) isActive(now time.Time) bool {
 // coversSample reports whether s would have rejected a sample: the sample had not arrived when s
 // started, and its timestamp precedes the end of s.
 func (s *rejectionState) coversSample(series string, t int64) bool {
-	hasEnded := !s.Until.IsZero() && t >= s.Until.UnixMilli()
+	hasEnded := !s.Until.IsZero() && t >= s.Until.Add(s.Recovery).UnixMilli()
 	if !s.started || !s.Series(series) || hasEnded {
 		return false
 	}

@@ -51,6 +51,9 @@ type Rejection struct {
 	Cause  Cause                    // zero: the default of the Kind; see also Crash
 	From   time.Time                // start, by the receiver's clock; zero: active from the beginning
 	Until  time.Time                // end; zero: never
+
+	// Recovery is the time after Until in which the samples of the series are not yet expected.
+	Recovery time.Duration
 }
 
 // A Request is a decoded remote write request.

@@ -6,9 +6,12 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/klauspost/compress/s2"
+	"github.com/prometheus/prometheus/model/labels"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/divvy-collector/divvy/internal/base/protofield"
 	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // A Series is one TimeSeries of a split request, usually one sample with its labels.
@@ -244,4 +247,35 @@ func (s Series) String() string {
 		list = list[n:]
 	}
 	return "{" + string(b) + "}"
+}
+
+// FindLabel returns the value of a label, or "".
+func (s Series) FindLabel(name string) string {
+	_, list, _ := protofield.Next(s.encoded)
+	if s.Kind == KindWrite2 {
+		list = s.encodeLabels()
+	}
+
+	for tag, label := range protofield.All(list) {
+		_, key, rest := protofield.Next(label)
+		if tag == labelTag1 && string(key) == name {
+			_, value, _ := protofield.Next(rest)
+			return string(value)
+		}
+	}
+	return ""
+}
+
+// HashLabels returns the Series.Key of the samples with the given labels.
+func HashLabels(lset telemetry.Labels) uint64 {
+	var buffer [512]byte
+	b := buffer[:0]
+
+	lset.Range(func(l labels.Label) {
+		size := 2 + protowire.SizeBytes(len(l.Name)) + protowire.SizeBytes(len(l.Value))
+		b = appendVarint(append(b, labelTag1), uint64(size))
+		b = protowire.AppendString(append(b, makeTag(1, wireBytes)), l.Name)
+		b = protowire.AppendString(append(b, makeTag(2, wireBytes)), l.Value)
+	})
+	return xxhash.Sum64(b)
 }

@@ -155,3 +155,12 @@ func Combine(list []Record) (Record, error) {
 	}
 	return OpenRecord(Join(all))
 }
+
+// Contains reports whether text occurs in the uncompressed request.
+func (r Record) Contains(text string) (found bool) {
+	_ = r.withRequest(func(request []byte) error { // an unreadable request contains nothing
+		found = bytes.Contains(request, []byte(text))
+		return nil
+	})
+	return found
+}

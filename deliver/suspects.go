@@ -1,0 +1,168 @@
+package deliver
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/base/backoff"
+)
+
+// A standing determines the request in which a piece is sent.
+type standing uint8
+
+const (
+	trusted   standing = iota // its series has no known fault
+	due                       // its series was rejected, and is searched if it is rejected again
+	deferred                  // the same, but it is dropped without a search
+	probed                    // the receiver has it already, as a probe
+	overtaken                 // a later piece of its series was such a probe
+	numStandings
+)
+
+// A finding determines when a suspect is searched again.
+type finding uint8
+
+const (
+	foundUnexamined finding = iota // the search has ended while it still found valid series
+	foundRejected                  // alone, or with all that were examined
+	foundInvalid                   // alone, for its labels or a limit
+)
+
+const (
+	// A series that recovers while other suspects do not loses its samples until its next search.
+	minSuspectBackoff = 15 * time.Second
+	maxSuspectBackoff = 30 * time.Second
+
+	// invalidBackoff is for series that are proven invalid. These rarely recover one by one.
+	invalidBackoff = 5 * time.Minute
+
+	// suspectTTL exceeds usual scrape intervals, so only series that have ended expire.
+	suspectTTL = 5 * time.Minute
+
+	// maxSuspects take about 25 MiB. Further series are found again in each request.
+	maxSuspects = 500_000
+)
+
+// A suspectSet holds the series that a search has given up. They get requests of their own, so they
+// delay no others, and recover with their first sample after the cause has ended for all of them. It is
+// safe for concurrent use.
+type suspectSet struct {
+	mu      sync.Mutex
+	series  map[uint64]suspect
+	probes  map[uint64]acceptedProbe // by series
+	sweptAt time.Time
+}
+
+type suspect struct {
+	searchAt int64 // Unix ms
+	searches int
+}
+
+// An acceptedProbe is a piece that has overtaken the earlier ones of its series; see expiry.go.
+type acceptedProbe struct {
+	time   int64 // of the piece
+	sentAt time.Time
+}
+
+// isEmpty reports whether all pieces are trusted. It also removes expired entries.
+func (s *suspectSet) isEmpty(now time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if now.Sub(s.sweptAt) >= maxSuspectBackoff {
+		s.sweptAt = now
+		s.sweepLocked(now)
+	}
+	return len(s.series)+len(s.probes) == 0
+}
+
+func (s *suspectSet) sweepLocked(now time.Time) {
+	ttl := suspectTTL
+	if len(s.series) >= maxSuspects/2 {
+		ttl = maxSuspectBackoff // the series churn
+	}
+
+	maps.DeleteFunc(s.series, func(_ uint64, x suspect) bool { return now.Sub(time.UnixMilli(x.searchAt)) > ttl })
+	maps.DeleteFunc(s.probes, func(_ uint64, p acceptedProbe) bool { return now.Sub(p.sentAt) > suspectTTL })
+	if len(s.series) == 0 {
+		s.series = nil // a map does not shrink
+	}
+}
+
+// classify returns the pieces with each standing. In a resent batch all suspects are due, because their
+// only fault may be that the receiver had their earlier pieces.
+func (s *suspectSet) classify(p []Piece, resent bool, now time.Time) (byStanding [numStandings][]Piece) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for _, q := range p {
+		x, isSuspect := s.series[q.Series]
+		probe, hasProbe := s.probes[q.Series]
+
+		st := deferred
+		switch {
+		case hasProbe && q.Time < probe.time:
+			st = overtaken
+		case hasProbe && q.Time == probe.time:
+			st = probed
+			delete(s.probes, q.Series)
+		case !isSuspect:
+			st = trusted
+		case resent || now.UnixMilli() >= x.searchAt:
+			st = due
+		}
+		byStanding[st] = append(byStanding[st], q)
+	}
+	return byStanding
+}
+
+// add records that a search has given up the series of p. It returns a piece of each new suspect.
+func (s *suspectSet) add(p []Piece, judge func(series uint64) finding, now time.Time) (added []Piece) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.series == nil {
+		s.series = map[uint64]suspect{}
+	}
+
+	oldest, _ := splitOldest(p)
+	for _, q := range oldest {
+		x, isKnown := s.series[q.Series]
+		if !isKnown && len(s.series) >= maxSuspects {
+			continue
+		}
+		if !isKnown {
+			added = append(added, q)
+		}
+
+		var delay time.Duration // the first fault may be that of one sample
+		if f := judge(q.Series); f == foundInvalid {
+			delay = invalidBackoff
+		} else if f == foundRejected && isKnown {
+			delay = backoff.Delay(minSuspectBackoff, maxSuspectBackoff, x.searches-1)
+		}
+		s.series[q.Series] = suspect{searchAt: now.Add(delay).UnixMilli(), searches: x.searches + 1}
+	}
+	return added
+}
+
+// remove makes series trusted again.
+func (s *suspectSet) remove(series map[uint64]bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for one := range series {
+		delete(s.series, one)
+	}
+}
+
+// addProbe records that the receiver has accepted q ahead of its turn.
+func (s *suspectSet) addProbe(q Piece, now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.probes == nil {
+		s.probes = map[uint64]acceptedProbe{}
+	}
+	s.probes[q.Series] = acceptedProbe{time: q.Time, sentAt: now}
+}
