@@ -1,0 +1,130 @@
+package incidents
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/internal/testkit/receivers"
+)
+
+// writeFor writes the given series of several targets every step, and returns all items.
+func writeFor(write func([]item), d, step time.Duration, series map[string]int) (all []item) {
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		for _, name := range slices.Sorted(maps.Keys(series)) {
+			var scrape []item
+			for id := range series[name] {
+				scrape = append(scrape, item{target: name, name: name, id: id, time: time.Now().UnixMilli()})
+			}
+
+			write(scrape)
+			all = append(all, scrape...)
+			time.Sleep(step / time.Duration(len(series)))
+		}
+	}
+	return all
+}
+
+func TestOutageBeyondTheWindowLosesOnlyExpiredSamples(t *testing.T) {
+	f := func(kind receivers.Kind, series int, step, window, outage, latency time.Duration) {
+		t.Run(fmt.Sprint(kind.Name, "/", series, "/", window, "/", latency), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newReceiver(rejectAs(kind, receivers.OutOfBounds, samples1), latency, true)
+				write := samples1.start(t, r)
+				targets := map[string]int{"a": series / 2, "b": series / 2}
+
+				writeFor(write, 2*step, step, targets)
+				r.beginOutage()
+				backlog := writeFor(write, outage, step, targets)
+
+				returned := time.Now()
+				r.setFailing(func(i item) bool { return time.Since(time.UnixMilli(i.time)) > window })
+				fresh := writeFor(write, time.Minute, step, targets)
+
+				// The window moves on during the backoff of 5 s and the bisection, which takes up to 20 requests.
+				slack := 7*time.Second + 25*latency
+				missing, age := r.measure(fresh)
+				if missing > 0 || age > slack+window/200 {
+					t.Errorf("%d samples from after the outage are missing, and the others were up to %s old", missing, age)
+				}
+
+				// The probes overtake samples of a few series.
+				hasExpired := func(i item) bool { return returned.Sub(time.UnixMilli(i.time)) > window-slack }
+				acceptable := slices.DeleteFunc(backlog, hasExpired)
+				if missing, _ := r.measure(acceptable); missing > len(acceptable)/series {
+					t.Errorf("%d of %d acceptable samples are missing", missing, len(acceptable))
+				}
+
+				usual := 2*int(time.Minute/step) + (len(acceptable)+len(fresh))/2000
+				if n := r.countRequests(); n > 2*usual+100 {
+					t.Errorf("%d requests, where the accepted samples need %d", n, usual)
+				}
+			})
+		})
+	}
+
+	for _, kind := range []receivers.Kind{receivers.Prometheus, receivers.Mimir} {
+		for _, latency := range []time.Duration{50 * time.Millisecond, 500 * time.Millisecond} {
+			f(kind, 800, 2*time.Second, 30*time.Second, 75*time.Second, latency)
+			f(kind, long.Pick(4000, 100_000), interval, 30*time.Second, 75*time.Second, latency)
+			f(kind, long.Pick(100, 1000), interval, time.Hour, long.Pick(90*time.Minute, 5*time.Hour), latency)
+		}
+	}
+}
+
+// Data that fails, but is not rejected, waits on disk. It keeps its order, or the strict receiver would
+// reject it.
+func TestFailingSeriesArriveInOrderAfterTheIncident(t *testing.T) {
+	f := func(s signal, f fault, failing int) {
+		t.Run(s.name+"/"+f.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newReceiver(f, 50*time.Millisecond, true)
+				write := s.start(t, r)
+				targets := map[string]int{"requests": 10, failingName: failing}
+
+				r.beginIncident()
+				all := writeFor(write, 5*time.Minute, 5*time.Second, targets)
+				r.setFailing(func(item) bool { return false })
+				all = append(all, writeFor(write, 6*time.Minute, 5*time.Second, targets)...)
+				if missing, _ := r.measure(all); missing > 0 {
+					t.Errorf("%d of %d items are missing", missing, len(all))
+				}
+
+				missing, age := r.measure(writeFor(write, time.Minute, 5*time.Second, targets))
+				if missing > 0 || age > time.Second {
+					t.Errorf("afterwards %d items are missing, and the others were up to %s old", missing, age)
+				}
+			})
+		})
+	}
+
+	f(samples1, internalError, 300)
+	f(lines, internalError, 2)
+	f(lines, streamRate, 2)
+}
+
+func TestTenantObeysRetryAfterWhenItMoves(t *testing.T) {
+	for _, s := range []signal{samples1, lines, spans, points} {
+		t.Run(s.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newReceiver(fault{reply: receivers.Reply{Status: 429, RetryAfter: time.Minute}}, 0, s.isStrict)
+				write := s.start(t, r)
+				write([]item{{tenant: "good", target: "a", name: "up", time: time.Now().UnixMilli()}})
+				time.Sleep(maxDelay)
+
+				r.beginIncident()
+				for range 5 {
+					write([]item{{tenant: "bad", target: "a", name: failingName, time: time.Now().UnixMilli()}})
+					time.Sleep(maxDelay)
+				}
+				if n := r.countRequests(); n != 1 {
+					t.Errorf("%d requests within the wait, want 1", n)
+				}
+			})
+		})
+	}
+}
