@@ -30,9 +30,10 @@ type tenantCluster struct {
 	view   *cell.Cell[owner.View]
 	rounds int
 
-	dial      httpsend.DialFunc // of the nodes that start next
-	callDelay time.Duration     // of each call to a peer; set before a node starts
-	messages  atomic.Int64
+	dial            httpsend.DialFunc // of the nodes that start next
+	callDelay       time.Duration     // of each call to a peer; set before a node starts
+	rejectsBacklogs atomic.Bool
+	messages        atomic.Int64
 
 	mu    sync.Mutex
 	nodes map[string]*Writer
@@ -87,7 +88,7 @@ func (c *tenantCluster) start(name string, disk *vfs.Mem) *rig {
 		},
 		Call: func(ctx context.Context, to string, request []byte) error {
 			time.Sleep(c.callDelay)
-			if w := c.find(to); w != nil {
+			if w := c.find(to); w != nil && !c.rejectsBacklogs.Load() {
 				return w.ReceiveBacklog(ctx, request)
 			}
 			return errors.New("no such node")
@@ -303,5 +304,28 @@ func TestTenantsOfANodeWithoutARouteAreSentThroughAPeer(t *testing.T) {
 
 		advance(2 * time.Second)
 		c.store.check(t, 1, rounds, "x", "yy", "zzz")
+	})
+}
+
+// The successor gets its queue for the tenant only after the last message about the backlog.
+func TestATenantWaitsForItsBacklogOnARestartingPeer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTenantCluster(t)
+		defer c.rcv.close()
+		a, b := c.start("a", vfs.NewMem()), c.start("b", vfs.NewMem())
+		defer c.stop(b)
+
+		c.store.setFault("throttled", failWith(429))
+		c.collect(a, 12)
+		c.rejectsBacklogs.Store(true)
+		c.stop(a)
+
+		c.store.setFault("throttled", nil)
+		advance(20 * time.Second)
+		c.collect(b, 4)
+
+		defer c.stop(c.start("a", a.disk))
+		advance(20 * time.Second)
+		c.store.check(t, 3, c.rounds, clusterTenants...)
 	})
 }

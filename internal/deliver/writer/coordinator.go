@@ -85,10 +85,8 @@ func receiveOneMessage(from string, data []byte, find func(key string, needed bo
 	if qs := findSet(m.Queue, !ofTenant && !m.Oldest.IsZero(), find); qs != nil {
 		r = qs.main
 	} else if qs := findSet(key, false, find); qs != nil {
+		qs.tenants.recordPeer(tenant, from, m)
 		r = qs.side.findTenantQueue(tenant)
-		if !m.Head.IsZero() {
-			qs.tenants.divert(tenant, qs.side.maxTenants) // only its own queue waits for the sender
-		}
 	}
 	if r == nil || r.coordinator == nil {
 		return nil

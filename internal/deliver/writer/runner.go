@@ -155,6 +155,7 @@ func (qs *queueSet) newSideQueue(label string) *queueRunner {
 	r.marker = path.Join(root, formatTenantMarker(label))
 	if role == tenantRole {
 		r.coordinator = newCoordinator(qs, r)
+		qs.tenants.replayPeers(label, r.coordinator.tracker)
 	}
 	return r
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/deliver/order"
 	"github.com/divvy-collector/divvy/queue"
 )
 
@@ -21,7 +22,7 @@ import (
 const (
 	tenantInfix = ", tenant " // between the endpoint's key and the tenant in a queue's name
 
-	// diversionTTL covers three heartbeats of a peer's backlog.
+	// diversionTTL keeps a tenant in its queue until its next scrape.
 	diversionTTL = 15 * time.Second
 
 	// maxFileName leaves room for a suffix within the 255 bytes of a file's name.
@@ -35,6 +36,45 @@ type tenantState struct {
 
 	mu       sync.Mutex
 	diverted map[string]diversion
+	onPeers  map[string]map[string]peerBacklog // by tenant and node
+}
+
+// A peerBacklog is the latest message about a tenant's queue on a peer.
+type peerBacklog struct {
+	message  order.Message
+	received time.Time
+}
+
+// recordPeer records a peer's message about a tenant. The tenant may get its queue here only after that
+// peer has stopped.
+func (t *tenantState) recordPeer(tenant, node string, m order.Message) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	// A message about a handover may precede that of the successor.
+	if m.Head.IsZero() && m.Successor == "" {
+		delete(t.onPeers[tenant], node)
+		return
+	}
+
+	if t.onPeers == nil {
+		t.onPeers = map[string]map[string]peerBacklog{}
+	}
+	if t.onPeers[tenant] == nil {
+		t.onPeers[tenant] = map[string]peerBacklog{}
+	}
+	t.onPeers[tenant][node] = peerBacklog{message: m, received: time.Now()}
+}
+
+// replayPeers passes these messages to the tracker of a new queue.
+func (t *tenantState) replayPeers(tenant string, to *order.Tracker) {
+	t.mu.Lock()
+	backlogs := maps.Clone(t.onPeers[tenant])
+	t.mu.Unlock()
+
+	for node, b := range backlogs {
+		to.Receive(node, b.message, b.received)
+	}
 }
 
 // A diversion makes a tenant use a queue of its own although that is empty.
@@ -57,7 +97,7 @@ func (t *tenantState) divert(tenant string, limit int32) {
 func (t *tenantState) hasDiverted() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return len(t.diverted) > 0
+	return len(t.diverted)+len(t.onPeers) > 0
 }
 
 // findLimit returns the limit of a tenant's diversion, or 0 if it has none.
@@ -65,16 +105,26 @@ func (t *tenantState) findLimit(tenant string) int32 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	if d := t.diverted[tenant]; time.Now().Before(d.until) {
-		return d.limit
+	var limit int32
+	if len(t.onPeers[tenant]) > 0 {
+		limit = maxTenantQueues // only its own queue waits for the peer
 	}
-	return 0
+	if d := t.diverted[tenant]; time.Now().Before(d.until) {
+		limit = max(limit, d.limit)
+	}
+	return limit
 }
 
 func (t *tenantState) expire(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.diverted, func(_ string, d diversion) bool { return now.After(d.until) })
+
+	// A tenant that has moved here has had a scrape by then, and its queue knows the backlog.
+	maps.DeleteFunc(t.onPeers, func(_ string, nodes map[string]peerBacklog) bool {
+		maps.DeleteFunc(nodes, func(_ string, b peerBacklog) bool { return now.Sub(b.received) > order.DefaultTimeout })
+		return len(nodes) == 0
+	})
 }
 
 // readTenant returns the tenant of a record as the label of its queue. It also detects a second tenant.
