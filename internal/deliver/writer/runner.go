@@ -153,7 +153,7 @@ func (qs *queueSet) newSideQueue(label string) *queueRunner {
 	r := qs.newRunner(role, qs.side.nameTenantQueue(label), root, log)
 	r.label = label
 	r.marker = path.Join(root, formatTenantMarker(label))
-	if role == tenantRole {
+	if role == tenantRole && qs.cfg.Cluster != nil {
 		r.coordinator = newCoordinator(qs, r)
 		qs.tenants.replayPeers(label, r.coordinator.tracker)
 	}
