@@ -257,7 +257,7 @@ func playPlannedAggregation(seed uint64) string {
 	}
 
 	end := a.now.Add(-2 * aggregateInterval).UnixMilli()
-	return cmp.Or(a.failure, a.checkExact(end), a.checkNoSpike(), a.checkBuckets(), a.FindLoss())
+	return cmp.Or(a.failure, a.checkExact(end), a.checkNoSpike(), a.checkBuckets(), a.checkLaws())
 }
 
 // killNode returns the time for which the crash may miscount, which is 0 unless it hits a write.
@@ -286,7 +286,7 @@ func playCrashedAggregation(seed uint64) string {
 	}
 
 	end := a.settle()
-	return cmp.Or(a.failure, a.checkTotals(end, tolerance), a.checkNoSpike(), a.checkBuckets())
+	return cmp.Or(a.failure, a.checkTotals(end, tolerance), a.checkNoSpike(), a.checkBuckets(), a.FindDelay())
 }
 
 // All nodes stop or are killed together, and start one after the other with their disks.
@@ -313,7 +313,7 @@ func playRestartedAggregation(seed uint64) string {
 	}
 
 	end := a.settle()
-	return cmp.Or(a.failure, a.checkTotals(end, tolerance), a.checkNoSpike(), a.checkBuckets())
+	return cmp.Or(a.failure, a.checkTotals(end, tolerance), a.checkNoSpike(), a.checkBuckets(), a.FindDelay())
 }
 
 func playFaultyAggregation(seed uint64) string {
@@ -349,7 +349,7 @@ func playFaultyAggregation(seed uint64) string {
 	}
 
 	a.settle()
-	return cmp.Or(a.failure, a.checkNoSpike())
+	return cmp.Or(a.failure, a.checkNoSpike(), a.FindDelay())
 }
 
 func TestAggregatesObeyTheirLaws(t *testing.T) {

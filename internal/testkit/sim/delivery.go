@@ -15,6 +15,7 @@ type DeliveryConfig struct {
 	Policy  order.Policy
 	Speedup int     // capacity of the receiver, as a multiple of the rate of samples
 	Drop    float64 // share of the order messages that is lost without a retry
+	Flaky   float64 // share of the requests that fails while the receiver is up
 
 	Latency   time.Duration // of each request, in addition to the time for its samples
 	RateLimit float64       // requests with samples per second, of all nodes; 0: no limit
@@ -62,6 +63,9 @@ type Delivery struct {
 	stored    map[sampleID]bool
 	rejected  []*sample // that the receiver did not have
 
+	longestDelay time.Duration // see delay.go
+	mostDelayed  *sample
+
 	HandedOver int // samples stored in guest queues
 }
 
@@ -82,6 +86,8 @@ type sample struct {
 	committed bool
 	written   time.Time // by the node's clock
 	arrived   time.Time // zero: it has not
+
+	delay time.Duration // the part of its wait that the first law limits
 }
 
 // Deliver begins the delivery. It must be called before the first node starts.
@@ -99,11 +105,17 @@ func (w *World) Deliver(cfg DeliveryConfig) *Delivery {
 	if cfg.RateLimit > 0 {
 		w.delivery.limiter = rate.NewLimiter(rate.Limit(cfg.RateLimit), 4)
 	}
+
+	w.delivery.measureDelays()
 	return w.delivery
 }
 
 // SetOutage begins an outage of the receiver, or ends it.
 func (d *Delivery) SetOutage(o Outage) {
+	if o != NoOutage {
+		d.resetDelays()
+	}
+
 	d.outage = o
 	d.tracef("outage %d", o)
 }
@@ -146,6 +158,9 @@ func (r response) toProbeResult() order.ProbeResult {
 func (d *Delivery) postSamples(from *writer, samples []*sample, timeout time.Duration, done func(response)) {
 	w := d.w
 	if d.blocked[from.node.Host] {
+		if len(samples) > 0 {
+			from.hangsUntil = w.now.Add(timeout)
+		}
 		from.after(timeout, func() { done(response{}) })
 		return
 	}
@@ -156,6 +171,11 @@ func (d *Delivery) postSamples(from *writer, samples []*sample, timeout time.Dur
 		if r.ok {
 			wait += d.cfg.Latency + d.ingestSamples(samples)
 		}
+		if r.ok && len(samples) > 0 {
+			from.disk.delivered = samples[0].written
+			from.disk.roundEnds = w.now.Add(wait + roundTime)
+		}
+
 		from.after(wait, func() { done(r) })
 	})
 }
@@ -167,7 +187,8 @@ func (d *Delivery) chooseResponse(host string, samples int) response {
 	r.internalError = r.answered && isBroken
 	isEmptySpared := d.outage == FailsSamples && samples == 0
 	isSpared := d.outage == NoOutage || isEmptySpared
-	r.ok = !r.internalError && isSpared
+	failsAtRandom := d.cfg.Flaky > 0 && d.w.rnd.Float64() < d.cfg.Flaky
+	r.ok = !r.internalError && isSpared && !failsAtRandom
 
 	isLimited := r.ok && samples > 0 && d.limiter != nil
 	isOverLimit := isLimited && !d.limiter.AllowN(d.w.now, 1)

@@ -43,6 +43,9 @@ func newDeliveryRun(seed uint64, edit func(*DeliveryConfig)) *deliveryRun {
 	return r
 }
 
+// checkLaws describes the first sample that is late or lost, or returns "".
+func (r *deliveryRun) checkLaws() string { return cmp.Or(r.FindDelay(), r.FindLoss()) }
+
 func (r *deliveryRun) beginOutage() {
 	outage := Refusing + Outage(r.random.IntN(3))
 	if outage == Unavailable && r.World.cfg.Seed%2 == 0 {
@@ -140,7 +143,7 @@ func TestChangesDuringAnOutageLoseNoSample(t *testing.T) {
 	playSeeds(t, budget{seeds: 30, divisor: 2}, func(seed uint64) string {
 		r := newDeliveryRun(seed, nil)
 		r.playOutage()
-		return r.FindLoss()
+		return r.checkLaws()
 	}, 99, 239, 240, 824)
 }
 
@@ -166,7 +169,7 @@ func TestSteppingAsideDuringAnOutageLosesNoSample(t *testing.T) {
 		r.runUpTo(r.random, 20*time.Second)
 		r.SetOutage(NoOutage)
 		r.Run(time.Minute)
-		return r.FindLoss()
+		return r.checkLaws()
 	}, 285)
 }
 
@@ -229,7 +232,7 @@ func TestPlannedChangesAroundOutagesLoseNoSample(t *testing.T) {
 		}
 		r.SetOutage(NoOutage)
 		r.catchUp(r.now.Sub(begin))
-		return r.FindLoss()
+		return r.checkLaws()
 	}, 3, 79, 129, 210, 405, 492, 699)
 }
 
@@ -244,12 +247,12 @@ func TestNoQueueWaitsWithAHealthyReceiver(t *testing.T) {
 		if wait := r.FindLongestWait(); wait > 0 {
 			return fmt.Sprintf("a node has waited for %s", wait)
 		}
-		return r.FindLoss()
+		return r.checkLaws()
 	})
 }
 
 // playFaultyNode ends an outage in which a node with a backlog has developed a lasting fault. It
-// returns the time that the other nodes need to catch up, and the first loss that the fault does
+// returns the time that the other nodes need to catch up, and the first delay or loss that the fault does
 // not explain.
 func playFaultyNode(seed uint64, fault string) (catchUp time.Duration, loss string) {
 	r := newDeliveryRun(seed, nil)
@@ -279,7 +282,9 @@ func playFaultyNode(seed uint64, fault string) (catchUp time.Duration, loss stri
 			catchUp = max(catchUp, s.arrived.Sub(end))
 		}
 	}
-	return catchUp, r.findMissing(func(s *sample) bool { return r.stored[s.sampleID] || (s.node == faulty && !faulty.isRunning()) })
+
+	loss = r.findMissing(func(s *sample) bool { return r.stored[s.sampleID] || (s.node == faulty && !faulty.isRunning()) })
+	return catchUp, cmp.Or(r.FindDelay(), loss)
 }
 
 // The delay is measured against the same history without the fault.
@@ -319,7 +324,7 @@ func TestABlockedNodeRelaysAndLosesNoSample(t *testing.T) {
 		if r.HandedOver != handedOver {
 			return "the node still relays although it reaches the receiver"
 		}
-		return cmp.Or(loss, r.FindLoss())
+		return cmp.Or(loss, r.checkLaws())
 	}, 84, 202)
 }
 
@@ -355,7 +360,10 @@ func TestAllQueuesDrainAfterAnyFaults(t *testing.T) {
 			}
 		}
 		r.Run(order.DefaultTimeout + 2*time.Minute)
-		return r.FindUnsent()
+
+		// The delays of overlapping faults add up. A node that has missed the last message of a peer also
+		// waits for it as for a dead one, although the backlog is gone.
+		return cmp.Or(r.findDelayAbove(order.DefaultTimeout+maxDelay), r.FindUnsent())
 	})
 }
 

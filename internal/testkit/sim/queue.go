@@ -18,6 +18,7 @@ type disk struct {
 	main   *queue
 	guests []*queue
 	heads  []byte // from order.Tracker.SaveHeads
+	diskState
 }
 
 // A record is an entry of a queue.

@@ -156,6 +156,8 @@ func TestBacklogsDrainInOrderWhileSomeNodeIsAlwaysJoiningOrSilent(t *testing.T) 
 		if len(r.rejected) > 0 {
 			return r.FindLoss()
 		}
-		return r.findMissing(func(s *sample) bool { return r.stored[s.sampleID] || s.node.paused })
+
+		loss := r.findMissing(func(s *sample) bool { return r.stored[s.sampleID] || s.node.paused })
+		return cmp.Or(r.FindDelay(), loss)
 	})
 }

@@ -26,13 +26,13 @@ func newSlowRun(seed uint64) *deliveryRun {
 	})
 }
 
-// finishDelivery makes the receiver fast, and returns the first loss after the queues have drained.
+// finishDelivery makes the receiver fast, and returns the first delay or loss after the queues have drained.
 func (r *deliveryRun) finishDelivery(begin time.Time) string {
 	r.Delivery.cfg.Latency = 0
 	r.limiter = nil
 	r.Run(order.DefaultTimeout * 5 / 4)
 	r.catchUp(r.now.Sub(begin))
-	return r.FindLoss()
+	return r.checkLaws()
 }
 
 func TestChangesWithASlowReceiverLoseNoSample(t *testing.T) {

@@ -43,6 +43,7 @@ type writer struct {
 
 	waitingSince time.Time // zero: the process is not held back
 	waited       time.Duration
+	hangsUntil   time.Time // the timeout of its latest blocked request with samples
 }
 
 // handleRound passes a node's round to its scraper.
@@ -59,6 +60,8 @@ func (d *Delivery) openWriter(n *Node) {
 	if d.disks[n.Host] == nil {
 		d.disks[n.Host] = &disk{main: &queue{}}
 	}
+
+	d.recordRestart(d.disks[n.Host])
 
 	wr := &writer{
 		d:           d,
@@ -248,16 +251,20 @@ func (wr *writer) measureWait() {
 		wr.waitingSince = time.Time{}
 	}
 
+	if wr.d.outage == NoOutage && wr.findOldestQueue().isHeldBack() {
+		wr.waitingSince = now
+	}
+}
+
+// findOldestQueue returns the queue with the oldest record, or the main queue if all are empty.
+func (wr *writer) findOldestQueue() *queue {
 	oldest := wr.disk.main
 	for _, q := range wr.disk.guests {
 		if isOlder(q.findHead(), oldest.findHead()) {
 			oldest = q
 		}
 	}
-
-	if wr.d.outage == NoOutage && oldest.isHeldBack() {
-		wr.waitingSince = now
-	}
+	return oldest
 }
 
 // sendOrderMessage sends an order message to some nodes.
