@@ -32,6 +32,7 @@ type Kind struct {
 	defaultCause   Cause // typical cause for which a series is rejected repeatedly
 	atomicV1       bool  // accepts a version 1 request completely or not at all
 	listsAllErrors bool  // a version 2 response lists every rejected point, not only the first
+	limitsTenant   bool  // at its series limit it rejects whole requests, also those of existing series
 	responses      map[Cause]errorResponse
 }
 
@@ -43,7 +44,7 @@ type errorResponse struct {
 
 // The kinds and their responses. The texts of Prometheus come from its write handler. For the
 // others, the texts about late or old samples are quoted from user reports. The texts about
-// duplicates, and the label and series limit texts of Cortex and Thanos, are approximations.
+// duplicates, and the label texts of Cortex and Thanos, are approximations.
 var (
 	// Prometheus accepts a version 1 request completely or not at all, and reports the first error
 	// without its series. It writes the valid part of a version 2 request.
@@ -86,14 +87,14 @@ var (
 	})}
 
 	// Thanos writes the valid part, responds with 409 and reports only the number of rejected
-	// points.
-	Thanos = Kind{Name: "thanos", defaultCause: OutOfOrder, responses: map[Cause]errorResponse{
+	// points. It checks its series limit before it reads a request.
+	Thanos = Kind{Name: "thanos", defaultCause: OutOfOrder, limitsTenant: true, responses: map[Cause]errorResponse{
 		OutOfOrder:   {status: 409, text: "forwarding request to endpoint 127.0.0.1:10901: writing locally: add {n} samples: out of order sample"},
 		Duplicate:    {status: 409, text: "forwarding request to endpoint 127.0.0.1:10901: writing locally: add {n} samples: duplicate sample for timestamp"},
 		OutOfBounds:  {status: 409, text: "forwarding request to endpoint 127.0.0.1:10901: writing locally: add {n} samples: out of bounds"},
 		LateExemplar: {status: 409, text: "forwarding request to endpoint 127.0.0.1:10901: writing locally: add {n} exemplars: out of order exemplar"},
 		BadLabel:     {status: 409, text: "forwarding request to endpoint 127.0.0.1:10901: writing locally: add {n} series: label set contains a label with empty name or value"},
-		SeriesLimit:  {status: 429, text: "tenant is above its limit of active series"},
+		SeriesLimit:  {status: 429, text: "tenant is above active series limit"},
 	}}
 
 	// Kinds lists them all.

@@ -161,8 +161,7 @@ func (r *Receiver) isExpectedLocked(series string, t int64) bool {
 		}
 	}
 
-	isOverLimit := r.isAtSeriesLimit() && !r.ledger.admitted[series]
-	return !isOverLimit && !r.ledger.isExpired(series, t)
+	return !r.isOverSeriesLimit(series) && !r.ledger.isExpired(series, t)
 }
 
 // Written returns how often a sample of series at t was written.

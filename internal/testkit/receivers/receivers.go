@@ -24,6 +24,7 @@
 package receivers
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -119,6 +120,13 @@ func (r *Receiver) Reject(f Rejection) {
 	r.rejections = append(r.rejections, &rejectionState{Rejection: f})
 }
 
+// SetSeriesLimit replaces Config.Series.
+func (r *Receiver) SetSeriesLimit(series int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.cfg.Series = series
+}
+
 // SetFault replaces the fault of the gateway in front of the receiver.
 func (r *Receiver) SetFault(f Fault) {
 	r.mu.Lock()
@@ -176,6 +184,11 @@ func (r *Receiver) writePoints(req Request) Reply {
 	now := time.Now()
 	r.advanceTime(now)
 
+	if r.isTenantLimited(now) {
+		response := r.cfg.Kind.responses[SeriesLimit]
+		return Reply{Status: response.status, Text: response.text}
+	}
+
 	result := writeResult{kind: r.cfg.Kind, version: req.Version}
 	var accepted []Point
 	for _, p := range req.Points {
@@ -229,10 +242,21 @@ func (r *Receiver) checkPoint(p Point, now time.Time) error {
 			return f.Cause
 		}
 	}
-	if r.isAtSeriesLimit() && !r.ledger.admitted[p.Series] {
+	if r.isOverSeriesLimit(p.Series) {
 		return SeriesLimit
 	}
 	return nil
+}
+
+// isTenantLimited reports whether the series limit, or a rule with that cause, excludes all requests.
+func (r *Receiver) isTenantLimited(now time.Time) bool {
+	isLimit := func(f *rejectionState) bool { return f.Cause == SeriesLimit && f.isActive(now) }
+	return r.cfg.Kind.limitsTenant && (r.isAtSeriesLimit() || slices.ContainsFunc(r.rejections, isLimit))
+}
+
+// isOverSeriesLimit reports whether the series limit excludes a series while others are accepted.
+func (r *Receiver) isOverSeriesLimit(series string) bool {
+	return !r.cfg.Kind.limitsTenant && r.isAtSeriesLimit() && !r.ledger.admitted[series]
 }
 
 func (r *Receiver) isAtSeriesLimit() bool {

@@ -252,6 +252,19 @@ func TestSeriesOverLimitAreNotExpected(t *testing.T) {
 	}
 }
 
+func TestThanosRejectsExistingSeriesAtItsLimit(t *testing.T) {
+	r := receivers.New(receivers.Config{Kind: receivers.Thanos, Series: 2})
+	r.Write(receivers.Request{Version: 1, Points: parsePoints("a 1, b 1, c 1")})
+
+	reply := r.Write(receivers.Request{Version: 1, Points: parsePoints("a 2")})
+	if reply.Status != 429 || reply.Text != "tenant is above active series limit" {
+		t.Errorf("the response is %+v", reply)
+	}
+	if got := formatWritten(r); got != "a 1, b 1, c 1" || len(r.Missing()) != 1 {
+		t.Errorf("the receiver has %s, and lacks %v", got, r.Missing())
+	}
+}
+
 // The in-memory store responds like the Prometheus TSDB, and the ledger matches the contents of the
 // TSDB.
 func TestMemoryStoreMatchesTSDB(t *testing.T) {
