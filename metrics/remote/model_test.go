@@ -225,6 +225,12 @@ func TestExistingSeriesArriveAtSeriesLimit(t *testing.T) {
 	forEachReceiver(t, receivers.Config{Series: 80}, func(t *testing.T, r *modelRig) {
 		r.scrape(4, 80)
 		r.scrape(40, 100)
+
+		// Thanos accepts no series at its limit, so all samples must have waited.
+		if strings.Contains(t.Name(), receivers.Thanos.Name) {
+			r.model.SetSeriesLimit(0)
+			r.scrape(2, 100)
+		}
 		r.checkOnlyRejectedSeriesWait()
 	})
 }
@@ -235,8 +241,16 @@ func TestSeriesCausing500DoesNotBlockOthers(t *testing.T) {
 	forEachReceiver(t, receivers.Config{Rejections: []receivers.Rejection{{Series: isOneOf(33), Cause: receivers.Crash}}}, func(t *testing.T, r *modelRig) {
 		r.scrape(40, 100)
 		r.checkOnlyRejectedSeriesWait()
+		if s := r.Status()[0]; s.Apart == 0 || s.Err != "" || !s.FailingSince.IsZero() || s.LastError == "" {
+			t.Errorf("the status does not show that only a series fails: %+v", s)
+		}
+
 		r.model.SetFault(receivers.Fault{Status: 500})
 		r.scrape(1, 100)
+		if s := r.Status()[0]; s.Err == "" || s.FailingSince.IsZero() {
+			t.Errorf("the status does not show the outage: %+v", s)
+		}
+
 		before := len(r.rcv.listRequests())
 		r.scrape(40, 100)
 		if n := len(r.rcv.listRequests()) - before; n > 250 {

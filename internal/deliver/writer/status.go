@@ -28,6 +28,10 @@ func (qs *queueSet) sumStatus(totals deliver.Totals, now time.Time) deliver.Stat
 	s := qs.main.Status(totals, now).Plus(qs.side.loadRetired())
 	for _, r := range qs.side.list() {
 		side := r.Status(deliver.Totals{}, now)
+		if r.role == seriesRole {
+			clearReceiverError(&side)
+		}
+
 		switch r.role {
 		case seriesRole, quarantineRole:
 			side.Apart += side.Backlog
@@ -53,6 +57,18 @@ func (qs *queueSet) sumStatus(totals deliver.Totals, now time.Time) deliver.Stat
 		qs.route.addStatus(&s)
 	}
 	return s
+}
+
+// clearReceiverError keeps the failure of some series from appearing as an outage of the endpoint.
+// LastError still has the response, and an error of the disk stays.
+func clearReceiverError(s *deliver.Status) {
+	if s.Err == s.LastError {
+		s.Err = ""
+	}
+
+	s.FailingSince = time.Time{}
+	s.NextAttempt = time.Time{}
+	s.Refused = false
 }
 
 // addStatus adds the awaited peer and the backlogs of silent peers to s.
