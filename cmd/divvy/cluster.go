@@ -116,8 +116,8 @@ func (c *ClusterConfig) registerFlags(fs *pflag.FlagSet) {
 		"whether undelivered data moves to a peer when this node stops or cannot reach a receiver, "+
 			"and from peers to this node: on or off")
 	fs.DurationVar(&c.OrderTimeout, "cluster.order-timeout", c.OrderTimeout,
-		"how long new data waits for the older data of a peer that is down or delivers nothing, "+
-			"while the receiver is reachable")
+		"the longest time for which new data waits for the older data of a peer that delivers nothing, "+
+			"while the receiver is reachable; for a crashed peer, no longer than its backlog was old")
 
 	fs.StringVar(&c.SecretFile, "cluster.secret-file", c.SecretFile,
 		"`file` with a secret that all nodes share; nodes without it are rejected, and so is other software")

@@ -132,6 +132,7 @@ func (c Component) Endpoints() []status.Endpoint {
 	var out []status.Endpoint
 	for _, s := range c.Status() {
 		s.Component = c.ID
+		s.LastFailure = s.LastError
 		out = append(out, s.Endpoint)
 	}
 	return out

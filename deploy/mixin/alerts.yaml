@@ -205,7 +205,7 @@ groups:
   # Whether collected data is delivered.
   - name: divvy-delivery
     rules:
-      # The age of the backlog includes the side queue of rejected series. While the
+      # The age of the backlog includes the side queues of failing series. While the
       # receiver accepts current samples of the other series, DivvySeriesRejected applies.
       - alert: DivvyBacklogGrowing
         expr: |
@@ -223,6 +223,7 @@ groups:
           description: 'The oldest sample that was not delivered is {{ $value | humanizeDuration }} old. Nothing is lost while the queue has room.'
           runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvybackloggrowing'
 
+      # Rejected samples, as at a series limit, do not wait. They cause DivvyDataDropped.
       - alert: DivvySeriesRejected
         expr: |
           divvy_remote_backlog_seconds > 300
@@ -232,7 +233,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.url }} keeps rejecting some series of {{ $labels.instance }}.'
+          summary: '{{ $labels.url }} keeps failing for some series of {{ $labels.instance }}.'
           description: 'Their samples wait in a side queue, and the oldest undelivered sample is {{ $value | humanizeDuration }} old. The receiver accepts current samples of other series.'
           runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyseriesrejected'
 
@@ -264,7 +265,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.instance }} loses samples for {{ $labels.url }}.'
-          description: '{{ $value | humanize }} samples a second are permanently lost: rejected by the receiver, too old, or dropped from a full queue.'
+          description: 'At least {{ $value | humanize }} samples a second are permanently lost: beyond a series limit, invalid, too old, or dropped from a full queue.'
           runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvydatadropped'
 
       - alert: DivvyLogsBehind

@@ -434,7 +434,7 @@ tests:
           - {labels: 'ALERTS{alertname="DivvyBacklogGrowing",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r",severity="warning"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 56m}
 
-  - name: rejected series wait in the side queue while all others are current
+  - name: failing series wait in the side queue while all others are current
     interval: 1m
     input_series:
       - {series: 'divvy_remote_backlog_seconds{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r"}', values: '0x10 60+60x30 0x20'}
@@ -460,7 +460,7 @@ tests:
           - {labels: 'ALERTS{alertname="DivvyMemoryExhausted",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="s",kind="scrape",severity="warning"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 50m}
 
-  - name: a receiver goes down while rejected series wait
+  - name: a receiver goes down while failing series wait
     interval: 1m
     input_series:
       - {series: 'divvy_remote_backlog_seconds{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r"}', values: '0+60x60'}
@@ -476,7 +476,7 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="DivvyBacklogGrowing",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r",severity="warning"}', value: 1}
 
-  - name: the backlog of one queue grows while current samples arrive, and no series is rejected
+  - name: the backlog of one queue grows while current samples arrive, and no series fails
     interval: 1m
     input_series:
       - {series: 'divvy_remote_backlog_seconds{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r"}', values: '0+60x30'}
@@ -512,10 +512,10 @@ tests:
           - {labels: 'ALERTS{alertname="DivvyLogLinesDropped",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="w",host="u",reason="ingester_error",severity="critical"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 50m}
 
-  - name: samples that the receiver rejects
+  - name: a series limit, at which each request counts one rejected sample
     interval: 1m
     input_series:
-      - {series: 'prometheus_remote_storage_samples_failed_total{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r"}', values: '0x10 60+60x20 1260x30'}
+      - {series: 'prometheus_remote_storage_samples_failed_total{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r"}', values: '0x10 1+1x20 21x30'}
       - {series: 'prometheus_remote_storage_histograms_failed_total{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r"}', values: '0x60'}
       - {series: 'divvy_remote_log_dropped_samples_total{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r"}', values: '0x60'}
       - {series: 'prometheus_remote_storage_samples_dropped_total{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r",reason="full"}', values: '0x60'}

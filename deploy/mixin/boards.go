@@ -160,7 +160,7 @@ func scrapingDashboard() Dashboard {
 				{`sum by (instance) (rate(prometheus_target_scrapes_sample_out_of_bounds_total{SEL}[$__rate_interval]))`, "{{instance}} too far ahead"},
 			}},
 		}}, {"Backlog", []Panel{
-			newPanel(Lines, "Behind by", "s", `max by (instance, url) (divvy_remote_backlog_seconds{SEL})`, "{{instance}} {{url}}", "Age of the oldest undelivered sample, including those of rejected series in the side queue."),
+			newPanel(Lines, "Behind by", "s", `max by (instance, url) (divvy_remote_backlog_seconds{SEL})`, "{{instance}} {{url}}", "Age of the oldest undelivered sample, including those of failing series in side queues."),
 			newPanel(Lines, "Queued samples", "", `sum by (instance, url) (prometheus_remote_storage_samples_pending{SEL})`, "{{instance}} {{url}}", "Samples that the receiver has not accepted yet."),
 			{Kind: Lines, Title: "Queue size", Unit: "bytes", Description: "Undelivered bytes, and the disk usage of the queue.", Queries: []Query{
 				{`sum by (instance, url) (divvy_remote_backlog_bytes{SEL})`, "{{instance}} {{url}} undelivered"},

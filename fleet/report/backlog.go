@@ -41,7 +41,7 @@ const (
 	BacklogHeld     BacklogState = "held"     // its node has handed it over to Peer
 	BacklogRelayed  BacklogState = "relayed"  // its node cannot reach the receiver and sends through Peer
 	BacklogWaiting  BacklogState = "waiting"  // older data of Peer must arrive first
-	BacklogRejected BacklogState = "rejected" // it is in a side queue
+	BacklogRejected BacklogState = "rejected" // it fails or is throttled, and waits in a side queue or the quarantine
 )
 
 // backlogOrder is the order of the states in Fleet.Backlogs.
@@ -62,7 +62,7 @@ func (b Backlog) DescribeState() string {
 	case BacklogWaiting:
 		return "waits for " + b.Peer
 	case BacklogRejected:
-		return "rejected, in a side queue"
+		return "failing, in a side queue"
 	}
 	return string(b.State)
 }

@@ -34,16 +34,17 @@ func TestDeliveryProblemNamesTheCauseOfTheLag(t *testing.T) {
 	f(status.Endpoint{WaitsFor: "b", Lag: time.Minute}, "w waits for node b, whose older samples must reach U first")
 	f(status.Endpoint{WaitsFor: "b", FailingSince: since, Err: "EOF"}, "w waits for node b, whose older samples must reach U first; last error: EOF")
 
-	const rejected = "w is 5m0s behind in sending rejected series to U; they wait in a side queue, and all other samples are current"
-	const mixed = "w is 5m0s behind in sending to U, with rejected series in a side queue"
+	const rejected = "w is 5m0s behind in sending failing series to U; they wait in a side queue, and all other samples are current"
+	const mixed = "w is 5m0s behind in sending to U, with failing series in a side queue"
 	f(status.Endpoint{Apart: 7, Lag: time.Second}, "")
+	f(status.Endpoint{Apart: 7, Lag: 5 * time.Minute, LastFailure: "HTTP 500"}, rejected+"; last error: HTTP 500")
 	f(status.Endpoint{Apart: 7, Lag: 5 * time.Minute, Unit: "samples"}, rejected)
 	f(status.Endpoint{Apart: 7, Lag: 5 * time.Minute, Backlog: 5, Behind: time.Second}, rejected)
 	f(status.Endpoint{Apart: 7, Lag: 5 * time.Minute, Backlog: 5, Behind: time.Minute}, mixed)
 	f(status.Endpoint{Apart: 7, Lag: 5 * time.Minute, Backlog: 5}, mixed)
 	f(status.Endpoint{Apart: 7, Lag: 5 * time.Minute, FailingSince: since, Err: "EOF"}, "w cannot deliver to U since 11:59:00 UTC: EOF")
 	f(status.Endpoint{Apart: 7, Lag: 5 * time.Minute, Unit: status.Lines},
-		"w is 5m0s behind in sending rejected lines to U; they wait in a side queue, and all other lines are current")
+		"w is 5m0s behind in sending failing lines to U; they wait in a side queue, and all other lines are current")
 }
 
 func TestQueueIsAProblemOnlyIfItsItemsHaveWaited(t *testing.T) {
@@ -104,7 +105,7 @@ func TestBacklogsAreMergedAndSorted(t *testing.T) {
 		"left x: 4 samples held by b",
 		"c x: 5 samples sent through b",
 		"a x: 1 sample waits for b",
-		"a y: 2 samples rejected, in a side queue",
+		"a y: 2 samples failing, in a side queue",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)

@@ -25,6 +25,20 @@ func summariseReceiverError(err string) string {
 	return shortenCause("requests to the receiver fail: " + cutErrorContext(err))
 }
 
+// findRejectionText returns the receiver's text in the last failure of an endpoint, if that has the
+// status of a reason in Endpoint.Dropped. Otherwise a later failure has replaced the rejection.
+func findRejectionText(failure, reason string) string {
+	match := httpError.FindStringSubmatch(failure)
+	if match == nil || reason != "http_"+match[1] {
+		return ""
+	}
+	return ingesterContext.ReplaceAllString(strings.TrimPrefix(match[2], ": "), "")
+}
+
+// ingesterContext matches the addresses and codes with which Cortex and Mimir begin the error of an
+// ingester. They would fill a row before the reason begins.
+var ingesterContext = regexp.MustCompile(`^[^{]*\buser=[^ :]*: `)
+
 // cutErrorContext returns the innermost message of a wrapped error.
 func cutErrorContext(err string) string {
 	messages := strings.Split(err, ": ")

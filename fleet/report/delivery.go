@@ -97,7 +97,10 @@ func newDeliveryProblem(e status.Endpoint, text string, now time.Time) NodeProbl
 		p.Rank = rankFailing
 		p.Cause = summariseReceiverError(e.Err)
 	case b.State == BacklogRejected:
-		p.Cause = fmt.Sprintf("rejected %s wait in a side queue", NameRejected(e))
+		p.Cause = fmt.Sprintf("failing %s wait in a side queue", NameRejected(e))
+		if e.LastFailure != "" {
+			p.Cause += "; " + summariseReceiverError(e.LastFailure)
+		}
 		if e.Units() == "samples" {
 			p.Runbook = runbookSeriesRejected
 		}
@@ -145,10 +148,12 @@ func describeDelivery(e status.Endpoint, now time.Time) string {
 	case failing:
 		text = fmt.Sprintf("%s cannot deliver to %s since %s", e.Component, e.URL, words.Time(e.FailingSince))
 	case b.State == BacklogRejected:
-		text = fmt.Sprintf("%s rejected %s to %s; they wait in a side queue, and all other %s are current",
+		text = fmt.Sprintf("%s failing %s to %s; they wait in a side queue, and all other %s are current",
 			behind, NameRejected(e), e.URL, e.Units())
+		beforeErr = "; last error: "
+		e.Err = e.LastFailure
 	case e.Apart > 0:
-		text = fmt.Sprintf("%s to %s, with rejected %s in a side queue", behind, e.URL, NameRejected(e))
+		text = fmt.Sprintf("%s to %s, with failing %s in a side queue", behind, e.URL, NameRejected(e))
 	default:
 		text = fmt.Sprintf("%s to %s", behind, e.URL)
 	}

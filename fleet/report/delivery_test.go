@@ -1,6 +1,7 @@
 package report
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -47,6 +48,28 @@ func TestLossKeepsItsStartAndEnds(t *testing.T) {
 	f(end+time.Second, lost(9), "lost [a] lines are lost: "+reason)
 	f(end+lossPause, lost(9), "lost [a] lines were lost, which has ended: "+reason)
 	f(end+accounting.LossPeriod, lost(9), "")
+}
+
+func TestLossNamesTheReasonOfTheReceiver(t *testing.T) {
+	f := func(want string, failures ...string) {
+		t.Helper()
+		fleet := Fleet{At: time.Now()}
+		for i, failure := range failures {
+			e := status.Endpoint{Dropped: map[string]int64{"http_400": 3}, LastFailure: failure}
+			n := Node{Name: string(rune('a' + i)), Queues: []status.Endpoint{e}}
+			New(Config{}).addProblems(&n, fleet.At)
+			fleet.Nodes = append(fleet.Nodes, n)
+		}
+		checkRows(t, fleet, want)
+	}
+
+	const lost = "samples are lost: the receiver answered HTTP 400"
+	const limit = "per-user series limit of 100 exceeded"
+	f("lost [a] "+lost, "400 Bad Request")
+	f("lost [a] "+lost, "503 Service Unavailable: no healthy upstream")
+	f("lost [a] "+lost+": "+limit, "400 Bad Request: failed pushing to ingester i-0: user=shop: "+limit)
+	f("lost [a] "+lost+": "+strings.Repeat("ä", 80)+"…", "400 Bad Request: "+strings.Repeat("ä", 200))
+	f("lost [a b c] "+lost+": series b", "", "400 Bad Request: series b\nseries d", "400 Bad Request: series c")
 }
 
 func TestDelayKeepsItsStartDuringTheRecovery(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/divvy-collector/divvy/fleet/report/words"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
@@ -25,6 +26,9 @@ func describeFinding(f accounting.Finding) string {
 		words.Number(int(f.Count)), words.Count(int(f.Total), item), span, reason)
 
 	switch {
+	case f.Kind == accounting.Discards && f.Response != "":
+		return fmt.Sprintf("at least %s lost by %s in the last %s: %s: %s",
+			words.Count(int(f.Count), item), f.Component, span, reason, f.Response)
 	case f.Kind == accounting.Discards:
 		return fmt.Sprintf("%s lost by %s in the last %s: %s", words.Count(int(f.Count), item), f.Component, span, reason)
 	case f.Kind == accounting.DropsAll:
@@ -113,9 +117,21 @@ func (ff fleetFinding) describeCause() string {
 	case accounting.Returns:
 		return ff.prefixReason("cannot be forwarded")
 	case accounting.Fails, accounting.Discards:
-		return ff.prefixReason(ff.describeLoss())
+		return ff.prefixReason(ff.describeLoss()) + ff.summariseResponse()
 	}
 	return shortenCause(ff.Reason)
+}
+
+// summariseResponse returns a clause with the receiver's text, or "". It keeps the beginning, because a
+// rejection ends with advice or with the labels of a series.
+func (ff fleetFinding) summariseResponse() string {
+	switch {
+	case ff.Response == "":
+		return ""
+	case utf8.RuneCountInString(ff.Response) > maxCauseLength:
+		return fmt.Sprintf(": %.*s…", maxCauseLength, ff.Response)
+	}
+	return ": " + ff.Response
 }
 
 // describeLoss returns the fate of the items that fail.
@@ -192,6 +208,7 @@ func addToSums(sums []fleetFinding, f accounting.Finding, node string) []fleetFi
 	s := &sums[i]
 	s.Count += f.Count
 	s.Total += f.Total
+	s.Response = cmp.Or(s.Response, f.Response)
 	s.Span = max(s.Span, f.Span)
 	s.Since = chooseEarlier(s.Since, f.Since)
 	s.nodes = slices.Compact(append(s.nodes, node))

@@ -166,6 +166,7 @@ func (l *lossTracker) listDiscarded(n *Node, now time.Time) (list []accounting.F
 				Count:     c.Count,
 				Span:      max(now.Sub(c.Since), time.Second),
 				Reason:    q.DropReason(reason),
+				Response:  findRejectionText(q.LastFailure, reason),
 				Since:     c.Since,
 				Latest:    c.Latest,
 			})

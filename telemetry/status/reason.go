@@ -22,7 +22,7 @@ func (e Endpoint) DropReason(reason string) string {
 const Lines = "lines"
 
 var dropDescriptions = map[string]string{
-	"too_old":    "older than sample_age_limit",
+	"too_old":    "older than sample_age_limit, or than the receiver accepts",
 	"log_full":   "the queue on disk was full",
 	"unreadable": "damaged on disk",
 

@@ -10,7 +10,7 @@ func TestDropReasonDescriptions(t *testing.T) {
 		}
 	}
 	f("", "http_400", "the receiver answered HTTP 400")
-	f("", "too_old", "older than sample_age_limit")
+	f("", "too_old", "older than sample_age_limit, or than the receiver accepts")
 	f("", "log_full", "the queue on disk was full")
 	f("", "unreadable", "damaged on disk")
 	f("", "of_next_year", "of next year")

@@ -138,8 +138,11 @@ type Endpoint struct {
 	Lag     time.Duration `json:"lag"`             // age of the oldest undelivered sample, including Apart; 0: there is none
 	Backlog int64         `json:"backlog"`         // undelivered samples
 	Bytes   int64         `json:"bytes"`           // size of the backlog, on disk and in memory
-	Apart   int64         `json:"apart,omitempty"` // quarantined samples of rejected series, retried periodically; not in Backlog
+	Apart   int64         `json:"apart,omitempty"` // failing samples in side queues and the quarantine; not in Backlog
 	Err     string        `json:"error,omitempty"`
+
+	// LastFailure is the latest response that was no success. Unlike Err, it stays while other data is accepted.
+	LastFailure string `json:"lastFailure,omitempty"`
 
 	Waited time.Duration `json:"waited,omitempty"` // see Delay; 0: no item waits, or the node does not report it
 
@@ -169,7 +172,7 @@ type Endpoint struct {
 	// Totals since the start of the process.
 	Sent      int64            `json:"sent"`      // samples
 	SentBytes int64            `json:"sentBytes"` // compressed, on the wire
-	Dropped   map[string]int64 `json:"dropped"`   // samples, by reason
+	Dropped   map[string]int64 `json:"dropped"`   // samples, by reason; a lower bound for rejections
 	Retried   int64            `json:"retried"`   // requests that failed and were retried
 }
 

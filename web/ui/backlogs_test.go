@@ -62,7 +62,7 @@ func TestLagOfANodeNamesItsCause(t *testing.T) {
 	f("", true, status.Endpoint{Lag: time.Hour})
 	f("waits for b", false, waiting, status.Endpoint{Lag: time.Second})
 	f("waits for b", true, status.Endpoint{Lag: time.Minute}, waiting)
-	f("rejected, in a side queue", true, status.Endpoint{Lag: time.Hour, Apart: 1})
+	f("failing, in a side queue", true, status.Endpoint{Lag: time.Hour, Apart: 1})
 }
 
 func TestEndpointShowsHeldAndHandedOverItems(t *testing.T) {

@@ -131,16 +131,16 @@ func endpointState(e status.Endpoint, now time.Time) (tone, text string) {
 		return "busy", "waits for " + b.Peer + ", whose older " + e.Units() + " must arrive first" +
 			formatError("; last error: ", e)
 	case b.State == report.BacklogRejected:
-		return "busy", "delivering; the receiver rejects some " + report.NameRejected(e) +
-			", and only those are " + behind + ", in a side queue"
+		return "busy", "delivering; some " + report.NameRejected(e) +
+			" fail, and only those are " + behind + ", in a side queue"
 	case e.Err != "" && e.Delay() >= lagWarning:
 		return "bad", behind + ": " + e.Err
 	case e.Err != "":
 		return "busy", "trying again: " + e.Err
 	case e.Apart > 0 && e.Delay() < lagWarning:
-		return "busy", "delivering; the receiver rejects some " + report.NameRejected(e)
+		return "busy", "delivering; some " + report.NameRejected(e) + " fail"
 	case e.Apart > 0:
-		return "bad", behind + ", with rejected " + report.NameRejected(e) + " in a side queue"
+		return "bad", behind + ", with failing " + report.NameRejected(e) + " in a side queue"
 	case e.Delay() >= lagCritical:
 		return "bad", behind
 	case e.Delay() >= lagWarning:
@@ -176,6 +176,12 @@ func (e *endpointView) addHistory(points []status.Point) {
 	}
 }
 
+// ShowsLastFailure reports whether items are lost or wait for a reason that the state does not name.
+func (e endpointView) ShowsLastFailure() bool {
+	isAffected := e.IsLosing || e.Apart > 0
+	return isAffected && e.Err == "" && e.LastFailure != ""
+}
+
 // ApartGroups returns the noun for the groups of items that the side queue holds, in the plural.
 func (e endpointView) ApartGroups() string {
 	switch e.Units() {
@@ -196,7 +202,7 @@ func (e endpointView) ApartWords() string {
 		wait = "waits"
 	}
 
-	text := fmt.Sprintf("%s %s of rejected %s %s; divvy retries them every minute, and any that are rejected again are lost.",
+	text := fmt.Sprintf("%s %s of failing or throttled %s %s on disk for a retry.",
 		human.Count(e.Apart), units, e.ApartGroups(), wait)
 	if e.FailingSince.IsZero() && !e.Refused {
 		text += " All other " + e.ApartGroups() + " are delivered meanwhile."

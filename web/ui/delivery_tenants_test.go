@@ -36,7 +36,7 @@ func TestTenantsAreVisibleWhileOneHasAProblem(t *testing.T) {
 
 	checkInOrder(t, visible, "some tenants fail", "1 tenant fails", "HTTP 500", "others are delivered",
 		"Rejected or too old", row, "unknown", "not counted by tenant")
-	if strings.Contains(visible, "Rejected series") || strings.Contains(details, row) {
-		t.Error("the page shows rejected series, or the tenants twice")
+	if strings.Contains(visible, "Failing series") || strings.Contains(details, row) {
+		t.Error("the page shows failing series, or the tenants twice")
 	}
 }

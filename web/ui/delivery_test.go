@@ -23,11 +23,11 @@ func TestEndpointStateIsDescribed(t *testing.T) {
 	f(status.Endpoint{Sent: 1, Lag: time.Second}, "good", "delivering")
 	f(status.Endpoint{Sent: 1, Lag: 40 * time.Second}, "busy", "behind by 40 s")
 	f(status.Endpoint{Sent: 1, TenantErr: "too many"}, "bad", "too many")
-	f(status.Endpoint{Sent: 1, Apart: 7}, "busy", "delivering; the receiver rejects some series")
+	f(status.Endpoint{Sent: 1, Apart: 7}, "busy", "delivering; some series fail")
 	f(status.Endpoint{Sent: 1, Apart: 7, Lag: 3 * time.Minute, Backlog: 9, Behind: time.Second},
-		"busy", "delivering; the receiver rejects some series, and only those are behind by 3 min, in a side queue")
+		"busy", "delivering; some series fail, and only those are behind by 3 min, in a side queue")
 	f(status.Endpoint{Sent: 1, Apart: 7, Lag: 3 * time.Minute, Backlog: 9, Behind: time.Minute},
-		"bad", "behind by 3 min, with rejected series in a side queue")
+		"bad", "behind by 3 min, with failing series in a side queue")
 	f(status.Endpoint{Via: "b", Err: "EOF", FailingSince: now.Add(-time.Hour)}, "busy", "delivering through b; cannot reach the receiver directly: EOF")
 	f(status.Endpoint{WaitsFor: "b", Lag: time.Hour}, "busy", "waits for b, whose older samples must arrive first")
 	f(status.Endpoint{WaitsFor: "b", Lag: time.Hour, Err: "EOF"}, "busy", "waits for b, whose older samples must arrive first; last error: EOF")
@@ -128,20 +128,20 @@ func TestRecentRateIgnoresOldPoints(t *testing.T) {
 	}
 }
 
-func TestSamplesOfRejectedSeriesAreExplained(t *testing.T) {
+func TestSamplesOfFailingSeriesAreExplained(t *testing.T) {
 	f := func(e status.Endpoint, want string) {
 		t.Helper()
 		if got := (endpointView{endpointRow: endpointRow{Endpoint: e}}).ApartWords(); !strings.HasPrefix(got, want) {
 			t.Errorf("%q; want it to begin with %q", got, want)
 		}
 	}
-	f(status.Endpoint{Apart: 1}, "1 sample of rejected series waits; divvy retries")
-	f(status.Endpoint{Apart: 1200}, "1,200 samples of rejected series wait; divvy retries them every minute")
-	f(status.Endpoint{Apart: 2, Unit: "profiles"}, "2 profiles of rejected series wait;")
-	f(status.Endpoint{Apart: 2, Unit: status.Lines}, "2 lines of rejected streams wait;")
+	f(status.Endpoint{Apart: 1}, "1 sample of failing or throttled series waits on disk")
+	f(status.Endpoint{Apart: 1200}, "1,200 samples of failing or throttled series wait on disk for a retry")
+	f(status.Endpoint{Apart: 2, Unit: "profiles"}, "2 profiles of failing or throttled series wait on")
+	f(status.Endpoint{Apart: 2, Unit: status.Lines}, "2 lines of failing or throttled streams wait on")
 }
 
-func TestRejectedItemsCountAsWaiting(t *testing.T) {
+func TestFailingItemsCountAsWaiting(t *testing.T) {
 	f := func(refused bool) {
 		t.Helper()
 		n := report.Node{Queues: []status.Endpoint{{Backlog: 5, Apart: 160, Refused: refused}}}

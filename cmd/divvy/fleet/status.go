@@ -26,7 +26,7 @@ func newStatus(s *session) *cobra.Command {
 			"not delivered; SKEW is by how much the node's clock is ahead of the others'. The exit code is 1 if\n" +
 			"there is a problem.\n\n" +
 			"A second table lists backlogs that are stranded on a dead node, are held by a peer, are sent through a\n" +
-			"peer, wait for a peer, or were rejected and are in a side queue.\n\n" +
+			"peer, wait for a peer, or keep failing and are in a side queue.\n\n" +
 			"With --wait, exit with 0 as soon as all nodes serve, run the same configuration and have no problem.\n" +
 			"If the time runs out, the exit code is 1, or 2 if the node does not respond.",
 		Example: "  divvy fleet status\n" +

@@ -16,6 +16,7 @@ type Finding struct {
 	Total     int64         `json:"total,omitempty"` // of all items in the same time
 	Span      time.Duration `json:"span,omitempty"`  // in which they were counted
 	Reason    string        `json:"reason,omitempty"`
+	Response  string        `json:"response,omitempty"` // with Discards: the text of the receiver's latest rejection
 
 	Since  time.Time `json:"since,omitzero"`  // zero: since Reloaded, or not known
 	Latest time.Time `json:"latest,omitzero"` // of the last failure or notice; zero: not known
