@@ -30,6 +30,9 @@ func TestRemoteWritePassesArguments(t *testing.T) {
 			protobuf_message       = "io.prometheus.write.v2.Request"
 			order_window = "11m"
 			max_tenants  = 12
+			tenant_header    = "THANOS-TENANT"
+			ha_cluster_label = "pair"
+			ha_replica_label = "server"
 			queue_config {
 				capacity             = 1
 				min_shards           = 2
@@ -73,8 +76,11 @@ func TestRemoteWritePassesArguments(t *testing.T) {
 			Capacity: 1, MinLanes: 2, MaxLanes: 3, MaxSamples: 4, MinBackoff: 5e6, MaxBackoff: 6e6, DropBarred: true, SampleMaxAge: 7 * 3600e9,
 			BatchDeadline: 13e9,
 		},
-		MaxTenants: 12,
-		Metadata:   remote.Metadata{Interval: 8 * 60e9, MaxEntries: 9},
+		MaxTenants:   12,
+		TenantHeader: "THANOS-TENANT",
+		ClusterLabel: "pair",
+		ReplicaLabel: "server",
+		Metadata:     remote.Metadata{Interval: 8 * 60e9, MaxEntries: 9},
 	}
 	e.Rules = nil
 	e.SigV4 = nil
