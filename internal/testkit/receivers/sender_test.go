@@ -55,7 +55,7 @@ func runLosslessSender(t *testing.T, kind receivers.Kind, seed uint64) {
 	rnd := rand.New(rand.NewPCG(seed, 2))
 	start := time.Now()
 	cfg := receivers.Config{Kind: kind, Busy: seed%3 == 1, Window: 20 * time.Second}
-	if seed%3 == 2 {
+	if seed%3 == 2 && kind.Name != receivers.Thanos.Name { // at its limit no sender delivers anything
 		cfg.Series = series - 3
 	}
 	for i, cause := range []receivers.Cause{"", receivers.Duplicate, receivers.Crash} {

@@ -42,15 +42,19 @@ func TestADeadNodeDelaysTheOthersNoLongerThanItsBacklogWasOld(t *testing.T) {
 	})
 }
 
-func TestChangesWithAFlakyReceiverDelayAndLoseNoSample(t *testing.T) {
+func TestPlannedChangesWithAFlakyReceiverDelayAndLoseNoSample(t *testing.T) {
 	playSeeds(t, budget{seeds: 10, divisor: 4}, func(seed uint64) string {
 		r := newDeliveryRun(seed, func(c *DeliveryConfig) { c.Flaky = 0.05 })
-		for range 6 {
+		for step := range 12 {
+			if step == 6 {
+				r.beginOutage()
+			}
 			r.changeCluster()
 			r.runUpTo(r.random, 12*time.Second)
 		}
 
-		r.playOutage()
+		r.SetOutage(NoOutage)
+		r.Run(time.Minute)
 		return r.checkLaws()
 	})
 }
