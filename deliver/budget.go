@@ -31,6 +31,7 @@ var shareOf = [...]float64{doubtful: 0.25, promising: 0.4, mixed: 1}
 type budget struct {
 	mu         sync.Mutex
 	spent      float64 // requests
+	capacity   float64 // of the last call of spend
 	refilledAt time.Time
 }
 
@@ -46,8 +47,15 @@ func (b *budget) spend(n int, p priority, capacity float64, now time.Time) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
+	// The spent share stays the same when the latency changes. Otherwise the cheap requests to a fast
+	// receiver would exceed the whole budget of a slow one.
+	if b.capacity > 0 {
+		b.spent *= capacity / b.capacity
+	}
+	b.capacity = capacity
+
 	refill := refillPerSecond * now.Sub(b.refilledAt).Seconds()
-	b.spent = max(0, min(b.spent, capacity)-refill)
+	b.spent = max(0, b.spent-refill)
 	b.refilledAt = now
 
 	// Fewer requests than a division needs would be taken, and then not be used.

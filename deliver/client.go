@@ -115,10 +115,16 @@ func (c *receiverClient) postRecords(ctx context.Context, recs []queue.Record, j
 		return result{}, ctx.Err()
 	}
 
+	elapsed := time.Since(start)
+	isProcessed := a.isAccepted() || a.isFromReceiver()
+	if isProcessed {
+		c.load.partLatency.Store(int64(elapsed))
+	}
+
 	// The small requests of a search say nothing about the lanes.
-	if elapsed := time.Since(start); j.cause == nil {
+	if j.cause == nil {
 		c.load.busy.Add(int64(elapsed))
-		if a.isAccepted() || a.isFromReceiver() {
+		if isProcessed {
 			c.load.latency.Store(int64(elapsed))
 		}
 	}

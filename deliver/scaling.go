@@ -16,6 +16,8 @@ type senderStats struct {
 	latency  atomic.Int64 // nanoseconds of the latest request that the receiver has processed
 	retrying atomic.Int64 // batches that are being delivered after an unsuccessful attempt
 
+	partLatency atomic.Int64 // like latency, including the requests of searches
+
 	isReaderBlocked atomic.Bool // records stay on disk until others are delivered
 
 	// These are totals.

@@ -48,13 +48,17 @@ func (s *batchSender) searchBatch(ctx context.Context, r result, j job) (rest ba
 // newSearch returns a search for the pieces p of r, without its send function.
 func (s *batchSender) newSearch(p []Piece, r result, j job) *search {
 	latency := s.client.latency()
-	capacity := findCapacity(s.client.settings.Load().MaxSenders, latency)
-	if r.isFailure() {
-		capacity /= 2 // a failing part may be sent twice, and is not lost if the search gives it up
+	spend := func(n int, p priority) int {
+		// The latest response counts, because the receiver may have been slow for only a moment.
+		capacity := findCapacity(s.client.settings.Load().MaxSenders, time.Duration(s.client.load.partLatency.Load()))
+		if r.isFailure() {
+			capacity /= 2 // a failing part may be sent twice, and is not lost if the search gives it up
+		}
+		return s.budget.spend(n, p, capacity, time.Now())
 	}
 
 	search := &search{
-		spend:      func(n int, p priority) int { return s.budget.spend(n, p, capacity, time.Now()) },
+		spend:      spend,
 		latency:    latency,
 		salt:       uint64(time.Now().UnixMilli()),
 		resent:     j.resent,

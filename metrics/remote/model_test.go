@@ -235,6 +235,29 @@ func TestExistingSeriesArriveAtSeriesLimit(t *testing.T) {
 	})
 }
 
+// The budget of searches depends on the latency. Neither an earlier search at a fast receiver nor two
+// slow seconds may use it up.
+func TestSearchSurvivesABrieflySlowReceiver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newModelRig(t, receivers.Config{Kind: receivers.Prometheus}, Message1)
+		r.interval = time.Second
+		r.scrape(2, 1000)
+		r.model.Reject(receivers.Rejection{Series: everyTenth})
+		r.scrape(4, 1000)
+
+		r.model.SetFault(receivers.Fault{Delay: 800 * time.Millisecond})
+		r.model.Reject(receivers.Rejection{Series: func(s string) bool { return strings.HasSuffix(s, `3"}`) }})
+		r.scrape(2, 1000)
+		r.model.SetFault(receivers.Fault{})
+		r.scrape(4, 1000)
+
+		r.close()
+		if missing := r.model.Missing(); len(missing) > 0 {
+			t.Errorf("%d samples are missing, the first is %+v", len(missing), missing[0])
+		}
+	})
+}
+
 // One series makes the receiver return 500, and the others arrive. A full outage still causes only
 // one request per backoff.
 func TestSeriesCausing500DoesNotBlockOthers(t *testing.T) {
