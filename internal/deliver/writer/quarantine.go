@@ -120,7 +120,7 @@ func (qs *queueSet) postQuarantined(ctx context.Context, recs []queue.Record, tr
 		switch {
 		case a.Tries == 0 && qs.isHopeless(a, age):
 			return deliver.Answer{Outcome: deliver.Rejected, Code: deliver.TooOldReason, Text: a.Text}
-		case qs.isOversize(recs, a), qs.isHopeless(a, age):
+		case qs.isOversize(recs, try, a), qs.isHopeless(a, age):
 			a.Outcome = deliver.Rejected
 			return a
 		case mayExceedBurst && isDivisible && a.Size > maxBurstSafe:

@@ -42,7 +42,7 @@ func (s queueSender) Post(ctx context.Context, recs []queue.Record, try deliver.
 	case isShared:
 		isDiverted := s.applyTenantPolicy(recs, try, &a, start)
 		isOfEndpoint = isOfEndpoint && !isDiverted
-	case s.queue.role == seriesRole && s.set.isOversize(recs, a):
+	case s.queue.role == seriesRole && s.set.isOversize(recs, try, a):
 		a.Outcome = deliver.Rejected
 	case s.queue.role == tenantRole && time.Since(start) >= hangGrace:
 		s.set.tenants.divert(s.queue.label, anyQueue) // or each return would end with a cancelled request

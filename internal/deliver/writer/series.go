@@ -202,13 +202,14 @@ func (s queueSender) labelSeriesQueue(key uint64) string {
 }
 
 // isOversize reports whether a single item is too large for a receiver that has accepted a later one.
-func (qs *queueSet) isOversize(recs []queue.Record, a deliver.Answer) bool {
+// The write time is that of try, because a part of a divided request has none.
+func (qs *queueSet) isOversize(recs []queue.Record, try deliver.Try, a deliver.Answer) bool {
 	if a.Outcome != deliver.TooLarge || countItems(recs) > 1 {
 		return false
 	}
 
 	accepted := qs.route.loadAccepted().start
-	return accepted.UnixMilli() > recs[0].Written && time.Since(accepted) < recentAccept
+	return accepted.UnixMilli() > try.Written && time.Since(accepted) < recentAccept
 }
 
 // adoptRejectedSeries moves the side queue that versions up to 0.4.0 kept next to r to a queue of series.
