@@ -4,9 +4,7 @@ import (
 	"maps"
 	"net/http"
 	"os"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -72,7 +70,6 @@ func TestAggregatesAreExactThroughLoansReloadsAndARestartOfAllNodes(t *testing.T
 
 	a.node("c").start()
 	a.awaitMembers()
-	a.awaitOvertakenQueue("c")
 	a.checkWrites(writePeriod{recovered.Add(a.interval), a.findNextWrite(time.Now()).Add(a.interval)})
 
 	a.stopNodes()
@@ -152,24 +149,6 @@ func (a *aggregateCluster) killBetweenWrites(name string) (last, recovered time.
 
 	killed := a.node(name).kill()
 	return last, a.findNextWrite(killed.Add(a.scrape + takeoverTime + a.delay))
-}
-
-// awaitOvertakenQueue waits until a node has tried the samples that it had not delivered when it was
-// killed. Prometheus rejects them by now, which takes a slow request for each series.
-func (a *aggregateCluster) awaitOvertakenQueue(name string) {
-	a.t.Helper()
-	backlog := regexp.MustCompile(`(?m)^divvy_remote_backlog_seconds\{.*\} (\S+)$`)
-
-	a.waitUntil(10*time.Minute, "the queue of the killed node is current", func() bool {
-		_, metrics := a.node(name).get("/metrics")
-		match := backlog.FindStringSubmatch(metrics)
-		if match == nil {
-			return false
-		}
-
-		seconds, err := strconv.ParseFloat(match[1], 64)
-		return err == nil && seconds < a.interval.Seconds()
-	})
 }
 
 // checkNewRuns fails the test unless the kill has affected some outputs of each counter, but not all.

@@ -31,12 +31,12 @@ var (
 var soakReceivers = []struct {
 	name     string
 	kind     receivers.Kind
-	database bool   // in Prometheus' own database
-	endpoint string // more arguments
+	database bool // in Prometheus' own database
+	version  int  // of remote write
 }{
-	{"prometheus", receivers.Prometheus, true, ""},
-	{"prometheus-2.0", receivers.Prometheus, true, "    protobuf_message = \"io.prometheus.write.v2.Request\"\n"},
-	{"mimir", receivers.Mimir, false, ""},
+	{"prometheus", receivers.Prometheus, true, 1},
+	{"prometheus-2.0", receivers.Prometheus, true, 2},
+	{"mimir", receivers.Mimir, false, 1},
 }
 
 // Every sample that the receiver would accept arrives, despite failed requests, rejected series and
@@ -98,7 +98,8 @@ type soakRun struct {
 	server   *receivers.Server
 	db       *prom.DB // nil: the receiver keeps samples in memory
 	killed   []killWindow
-	writer   string // the part of the configuration that scrapes nothing
+	recovery time.Duration // see receivers.Rejection
+	writer   string        // the part of the configuration that scrapes nothing
 }
 
 // A killWindow is the period around a kill in which scrapes may be lost.
@@ -141,7 +142,13 @@ func newSoak(t *testing.T, i int) *soakRun {
 	for n := range soakTargets {
 		config.WriteString(s.startTarget(n))
 	}
-	s.writer = fmt.Sprintf("prometheus.remote_write \"sink\" {\n%s}\n", s.formatEndpoint(9009, to.endpoint+smallRequests))
+
+	endpoint := smallRequests
+	if to.version == 2 {
+		endpoint += "    protobuf_message = \"io.prometheus.write.v2.Request\"\n"
+	}
+	s.recovery = to.kind.FindRecovery(to.version)
+	s.writer = fmt.Sprintf("prometheus.remote_write \"sink\" {\n%s}\n", s.formatEndpoint(9009, endpoint))
 	s.d.configure(config.String() + s.writer)
 	return s
 }
@@ -175,13 +182,14 @@ func selectSeries(seed uint64, percent int) func(series string) bool {
 // planRejections returns the rejections for a soak that starts now. Some series are always
 // rejected, others for a sixth to a third of the soak, and one series temporarily makes whole
 // requests fail.
-func planRejections(rnd *rand.Rand) (list []receivers.Rejection) {
+func (s *soakRun) planRejections(rnd *rand.Rand) (list []receivers.Rejection) {
 	causes := []receivers.Cause{"", receivers.Duplicate}
 	for i := range 2 + int(*soak/time.Minute) {
 		f := receivers.Rejection{Series: selectSeries(rnd.Uint64(), 1+rnd.IntN(20)), Cause: causes[rnd.IntN(len(causes))]}
 		if i > 0 {
 			f.From = time.Now().Add(time.Duration(rnd.Int64N(int64(*soak * 2 / 3))))
 			f.Until = f.From.Add(*soak/6 + time.Duration(rnd.Int64N(int64(*soak/6))))
+			f.Recovery = s.recovery
 		}
 		list = append(list, f)
 	}
@@ -201,7 +209,7 @@ func (s *soakRun) injectFaults(seed uint64) {
 	s.t.Logf("to reproduce: -soak-seed=%d -soak=%s -soak-with=%s", seed, *soak, *soakWith)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	start := time.Now()
-	for _, f := range planRejections(rnd) {
+	for _, f := range s.planRejections(rnd) {
 		if isFaultEnabled("refusals") {
 			when := "always"
 			if !f.From.IsZero() {
@@ -246,7 +254,7 @@ func (s *soakRun) planKills(start time.Time, rnd *rand.Rand) (list []time.Time) 
 }
 
 // progressTimeout is how long a soak waits without progress. It is long because a sender may retry
-// a rejected series only rarely.
+// a failing series only rarely.
 const progressTimeout = 90 * time.Second
 
 // awaitBacklog waits until all acceptable samples served so far have arrived, or until
@@ -264,9 +272,8 @@ func (s *soakRun) awaitBacklog() {
 	s.t.Logf("%s after the last fault %d samples are missing", time.Since(before).Round(time.Second), least)
 }
 
-// deliverDivertedSeries runs the writer alone if samples are missing after a stop. The requests that
-// are repeated after a kill can divert hundreds of series. A stop retries them with a limited number
-// of requests, and leaves the rest on disk for the next process.
+// deliverDivertedSeries runs the writer alone if samples are missing after a stop. A stop may leave
+// the side queue of a failing series on disk for the next process.
 func (s *soakRun) deliverDivertedSeries() {
 	s.t.Helper()
 	missing := len(s.findLostSamples(time.Now()))
