@@ -13,8 +13,10 @@ type position struct {
 	barrier int64 // the latest queue.Record.Barrier up to this record
 }
 
-// holdsBack reports whether a request at p exceeds the limit l.
-func (l position) holdsBack(p position) bool { return p.written > l.written || p.barrier > l.barrier }
+// holdsBack reports whether a request exceeds the limit p.
+func (p position) holdsBack(request position) bool {
+	return request.written > p.written || request.barrier > p.barrier
+}
 
 // A gate decides whether a request may be sent now. It is safe for concurrent use.
 type gate struct {
