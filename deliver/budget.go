@@ -19,8 +19,11 @@ const (
 	// maxBudget protects a fast receiver. It is enough to examine each series of two full requests.
 	maxBudget = 4000
 
-	// refillPerSecond is the load of searches in a lasting incident, in requests.
+	// refillPerSecond is the load of doubtful searches in a lasting incident, in requests.
 	refillPerSecond = 4
+
+	// refillTime applies to the share of the others. They then occupy the senders for a third of the time at most.
+	refillTime = 3 * searchTime
 )
 
 // shareOf is the part of the budget that each priority may use. Searches that probably find nothing thus
@@ -54,8 +57,10 @@ func (b *budget) spend(n int, p priority, capacity float64, now time.Time) int {
 	}
 	b.capacity = capacity
 
-	refill := refillPerSecond * now.Sub(b.refilledAt).Seconds()
-	b.spent = max(0, b.spent-refill)
+	elapsed := now.Sub(b.refilledAt)
+	slow := b.spent - refillPerSecond*elapsed.Seconds()
+	fast := max(shareOf[doubtful]*capacity, b.spent-capacity*float64(elapsed)/float64(refillTime))
+	b.spent = max(0, min(slow, fast))
 	b.refilledAt = now
 
 	// Fewer requests than a division needs would be taken, and then not be used.
@@ -67,8 +72,7 @@ func (b *budget) spend(n int, p priority, capacity float64, now time.Time) int {
 	return granted
 }
 
-// refund returns requests that have delivered data, so that a search that makes progress can continue
-// with the next scrape.
+// refund returns requests to the budget.
 func (b *budget) refund(requests int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -53,6 +53,6 @@
 // Invariant: a receiver that accepts no data gets one request of each lane after each backoff, and a
 // few probes.
 //
-// Limitations: a receiver that rejects whole requests reveals one invalid series with each. If thousands
-// are interleaved with valid series of the same target, a search gives up some valid ones too.
+// Limitations: a receiver that rejects whole requests reveals one invalid series with each. Valid series
+// that are interleaved with dozens of invalid ones may be late, and with thousands some are given up.
 package deliver

@@ -39,6 +39,9 @@ type Config struct {
 	// items at a receiver that does not deduplicate.
 	NoSearch bool
 
+	// Thorough lets searches delay the queue by two minutes, for a queue that has only affected series.
+	Thorough bool
+
 	// Tenant returns the tenant of a record. A request has records of one tenant. It may be nil.
 	Tenant func(queue.Record) string
 

@@ -26,6 +26,13 @@ const (
 	// stepsPerAge keeps the probes within the oldest quarter of the receiver's window.
 	stepsPerAge = 4
 
+	// marginRequests is the data that is discarded beyond the known limit, in the time of that many requests.
+	// The limit is known to within two, and moves on during the next two.
+	marginRequests = 4
+
+	// maxDoublings only prevents an overflow.
+	maxDoublings = 10
+
 	// maxSkipBytes bounds the records that are in memory between two probes.
 	maxSkipBytes = 16 << 20
 
@@ -99,9 +106,8 @@ func (d *dispatcher) skipExpired(ctx context.Context) {
 		return
 	}
 
-	// The limit is known to within two requests, and moves on during the next two. If that margin was too
-	// small last time, it doubles.
-	margin := min(4*latency<<min(d.skips.streak, 10), limit.tooOld/stepsPerAge)
+	// If the margin was too small last time, it doubles.
+	margin := min(marginRequests*latency<<min(d.skips.streak, maxDoublings), limit.tooOld/stepsPerAge)
 	d.readUpTo(limit.tooOld - margin)
 	d.discardOlder(limit.tooOld-margin, first.tenant, cause)
 
@@ -120,11 +126,12 @@ func (d *dispatcher) findAgeLimit(ctx context.Context, first queuedRecord, laten
 			return limit, cause
 		}
 
-		age := rec.findAge()
+		age := rec.findAge() // before the request, for both bounds
+		gap := limit.tooOld - limit.accepted
 		a := d.probeAge(ctx, *rec, first.position, witnesses)
 		switch {
 		case a.Blame == TooOld:
-			limit.tooOld = rec.findAge()
+			limit.tooOld = age
 			cause = a
 			d.discardOlder(limit.tooOld, first.tenant, a)
 		case isOldest || a.isFailure():
@@ -134,7 +141,9 @@ func (d *dispatcher) findAgeLimit(ctx context.Context, first queuedRecord, laten
 		}
 
 		// A further probe would take longer than the data that it could save.
-		if limit.tooOld-limit.accepted <= 2*latency {
+		isPrecise := limit.tooOld-limit.accepted <= 2*latency
+		isStuck := limit.accepted > 0 && limit.tooOld-limit.accepted >= gap
+		if isPrecise || isStuck {
 			return limit, cause
 		}
 	}

@@ -29,6 +29,7 @@ type delivery struct {
 	job     job
 	result  result
 	attempt int
+	hurried int // attempts that have cut a backoff short, and so do not double it
 	streak  responseStreak
 }
 
@@ -169,9 +170,13 @@ func (d *delivery) handleOversizeItem(ctx context.Context) (done bool, err error
 // batch has begun to delay other data. done is true if the batch has moved for that reason.
 func (d *delivery) waitForRetry(ctx context.Context) (done bool, err error) {
 	hasMoved := false
-	err = d.client.waitBackoff(ctx, d.result.Answer, d.attempt, func() bool {
+	err = d.client.waitBackoff(ctx, d.result.Answer, d.attempt-d.hurried, func() bool {
 		hasMoved = d.tryMove(ctx)
-		return hasMoved || d.mayFindEvidence()
+		if !hasMoved && d.mayFindEvidence() {
+			d.hurried++
+			return true
+		}
+		return hasMoved
 	})
 
 	if hasMoved {

@@ -17,7 +17,8 @@ type Router interface {
 	// has moved recs.
 	Move(ctx context.Context, recs []queue.Record, try Try, a Answer) bool
 
-	// Divert moves series that fail while the receiver accepts others. It returns the pieces that stay.
+	// Divert moves series that fail while the receiver accepts others, or that a search has had no time
+	// for. It returns the pieces that stay.
 	Divert(ctx context.Context, p []Piece, try Try, a Answer) (rest []Piece)
 }
 
@@ -27,7 +28,9 @@ func (e *Endpoint) InheritFailure(n int, a Answer) {
 	if a.isFailure() {
 		e.client.load.retried.Add(1)
 	}
-	e.backlog.markResent(e.End() + uint64(n))
+	if a.Outcome != Refused {
+		e.backlog.markResent(e.End() + uint64(n))
+	}
 
 	if a.RetryAfter > 0 {
 		e.client.gate.throttle(a.RetryAfter)

@@ -40,14 +40,19 @@ type search struct {
 	latency    time.Duration   // of the request
 	salt       uint64          // makes successive searches sample different series
 	resent     bool            // see job
+	ofSuspects bool            // its series were rejected before
+	isThorough bool            // see Config.Thorough
 	isLate     bool            // the request has waited in the queue
 	mayReorder bool            // a piece may overtake a failing one of its series
 
-	mu       sync.Mutex
-	working  map[uint64]bool  // series with an accepted piece
-	alone    map[uint64]Blame // series that were rejected alone
-	accepted int              // requests
-	rejected []rejection
+	mu         sync.Mutex
+	working    map[uint64]bool  // series with an accepted piece
+	alone      map[uint64]Blame // series that were rejected alone
+	requests   int
+	accepted   int         // of these requests
+	hasMixed   bool        // an unexamined part is from one with valid series
+	unexamined []rejection // the time or the budget has ended
+	rejected   []rejection
 }
 
 // A rejection is a part of a request with the response that it got.
@@ -65,10 +70,14 @@ type rejection struct {
 func (s *search) settle(r rejection) {
 	switch {
 	case len(r.pieces) == 0:
-	case len(r.pieces) == 1 || s.isOverdue(r):
+	case len(r.pieces) == 1:
 		s.giveUp(r)
+	case s.isOverdue(r):
+		s.postpone(r)
 	case isOneSeries(r.pieces):
 		s.settleSeries(r)
+	case s.ofSuspects && isOneGroup(r.pieces) && countSeries(r.pieces) <= maxExactSeries:
+		s.settleAll(s.sampleParts([]rejection{r})) // most suspects are invalid, so all parts would be too
 	default:
 		s.settleParts(r)
 	}
@@ -85,16 +94,19 @@ func (s *search) hasOldPrefix(r rejection) bool {
 	return (isRepeated || isExpired) && hasRepeatedSeries(r.pieces)
 }
 
+// isUnhurried reports whether r has backlogSearchTime, and needs no budget.
+func (s *search) isUnhurried(r rejection) bool { return s.isThorough || s.hasOldPrefix(r) }
+
 func (s *search) isOverdue(r rejection) bool {
 	if r.elapsed < max(searchTime, searchRounds*s.latency) {
 		return false
 	}
-	return !s.hasOldPrefix(r) || r.elapsed >= backlogSearchTime
+	return !s.isUnhurried(r) || r.elapsed >= backlogSearchTime
 }
 
 // allow returns how many of n requests for r may be sent.
 func (s *search) allow(r rejection, n int) int {
-	if r.priority == free || s.hasOldPrefix(r) {
+	if r.priority == free || s.isUnhurried(r) {
 		return n
 	}
 	return s.spend(n, r.priority)
@@ -104,7 +116,7 @@ func (s *search) allow(r rejection, n int) int {
 func (s *search) settleParts(r rejection) {
 	parts := s.divide(r.pieces)
 	if s.allow(r, len(parts)) < len(parts) {
-		s.giveUp(r)
+		s.postpone(r)
 		return
 	}
 
@@ -234,6 +246,7 @@ func (s *search) recordResponse(p []Piece, a Answer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
+	s.requests++
 	switch {
 	case a.isAccepted():
 		s.accepted++
@@ -248,6 +261,23 @@ func (s *search) isWorking(series uint64) bool {
 	defer s.mu.Unlock()
 	return s.working[series]
 }
+
+// postpone is like giveUp for a part that may have valid pieces.
+func (s *search) postpone(r rejection) {
+	// Failing pieces are kept anyway, and the later pieces of a single series may have been sent.
+	if r.response.isFailure() || isOneSeries(r.pieces) {
+		s.giveUp(r)
+		return
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unexamined = append(s.unexamined, r)
+	s.hasMixed = s.hasMixed || r.priority >= mixed
+}
+
+// isProductive reports whether the finished search has had an accepted part in an average division.
+func (s *search) isProductive() bool { return s.accepted > 0 && s.accepted*fanOut >= s.requests }
 
 // giveUp ends the search for the pieces of r.
 func (s *search) giveUp(r rejection) {
@@ -264,7 +294,7 @@ func (s *search) judgeSeries(series uint64) finding {
 	switch {
 	case blame == OfSeries:
 		return foundInvalid
-	case !wasAlone && s.accepted > 0:
+	case !wasAlone && s.isProductive():
 		return foundUnexamined
 	}
 	return foundRejected

@@ -38,7 +38,13 @@ func (s *search) sampleParts(parts []rejection) []rejection {
 
 		witnesses := s.chooseWitnesses(parts, whole, layer)
 		if len(witnesses) == 0 {
-			s.giveUpAll(parts)
+			end := s.giveUp
+			if layer == 0 {
+				end = s.postpone
+			}
+			for _, part := range parts {
+				end(part)
+			}
 			return nil
 		}
 
@@ -69,12 +75,6 @@ func joinRejections(parts []rejection) (whole rejection) {
 
 	whole.pieces = pieces
 	return whole
-}
-
-func (s *search) giveUpAll(parts []rejection) {
-	for _, part := range parts {
-		s.giveUp(part)
-	}
 }
 
 // chooseWitnesses returns the witnesses for the oldest layer of parts, or none if the search ends.

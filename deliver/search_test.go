@@ -132,5 +132,5 @@ func TestDoubtfulSearchesLeaveABudgetForOthers(t *testing.T) {
 
 	now = now.Add(time.Minute)
 	f(doubtful, 0)
-	f(mixed, 60*refillPerSecond)
+	f(mixed, 750)
 }

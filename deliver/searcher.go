@@ -38,7 +38,11 @@ func (s *batchSender) searchBatch(ctx context.Context, r result, j job) (rest ba
 	}
 
 	search.run(root, j)
-	s.budget.refund(search.accepted)
+
+	// A search that delivers data may continue with the next scrape, as long as the queue keeps up.
+	if search.isProductive() && !search.isLate {
+		s.budget.refund(search.requests)
+	}
 	if ctx.Err() != nil {
 		return batch{}, context.Cause(ctx)
 	}
@@ -57,11 +61,15 @@ func (s *batchSender) newSearch(p []Piece, r result, j job) *search {
 		return s.budget.spend(n, p, capacity, time.Now())
 	}
 
+	isFirstRejection := r.Outcome == Refused && j.standing == trusted
+	keepsUp := time.Since(time.UnixMilli(j.written)) < backlogSearchTime
 	search := &search{
 		spend:      spend,
 		latency:    latency,
 		salt:       uint64(time.Now().UnixMilli()),
 		resent:     j.resent,
+		ofSuspects: j.standing != trusted,
+		isThorough: s.cfg.Thorough && isFirstRejection && keepsUp,
 		isLate:     j.isLate(latency),
 		mayReorder: s.cfg.Isolate != nil,
 		alone:      map[uint64]Blame{},
@@ -86,6 +94,10 @@ func (s *search) run(root rejection, j job) {
 		root.pieces = rest
 	}
 
+	if s.isLate && j.standing == trusted {
+		root = s.trimExpired(root, j.written)
+	}
+
 	// The response may have been about a probe that is no longer a part of the request.
 	if len(s.working) > 0 {
 		root = s.sendPart(root, root.pieces)
@@ -97,8 +109,6 @@ func (s *search) run(root rejection, j job) {
 		s.settle(root)
 	case !isOneGroup(root.pieces):
 		s.settleAll(s.sendParts(root, s.divide(root.pieces))) // a target recovers without a budget
-	case countSeries(root.pieces) <= maxExactSeries && !isOneSeries(root.pieces):
-		s.settleAll(s.sampleParts([]rejection{root})) // most suspects are invalid, so parts would be too
 	default:
 		s.settle(root)
 	}
@@ -129,6 +139,8 @@ func (s *batchSender) postPart(ctx context.Context, p []Piece, j job, cause Answ
 func (s *batchSender) applySearch(ctx context.Context, search *search, j job) []Piece {
 	s.suspects.remove(search.working)
 
+	s.divertUnexamined(ctx, search, j)
+
 	var failing, invalid rejection
 	for _, r := range search.rejected {
 		if r.response.isFailure() {
@@ -157,16 +169,32 @@ func (s *batchSender) applySearch(ctx context.Context, search *search, j job) []
 	return s.moveFailing(ctx, failing, search.working, j)
 }
 
+// divertUnexamined moves the parts for which a search had no time to another queue, where it continues
+// without delaying this one. That is worthwhile only if they are likely to have valid series.
+func (s *batchSender) divertUnexamined(ctx context.Context, search *search, j job) {
+	r := joinRejections(search.unexamined)
+	slices.SortFunc(r.pieces, func(a, b Piece) int { return a.index - b.index })
+
+	// The next scrapes of these series may find the budget spent, and so learn nothing themselves.
+	if search.hasMixed {
+		s.mixedAt.Store(time.Now())
+	}
+	if search.isProductive() || time.Since(s.mixedAt.Load()) < searchPause {
+		r.pieces = s.divert(ctx, r.pieces, j, r.response)
+	}
+	search.giveUp(r)
+}
+
 // recordInvalid records dropped pieces in the suspects, the health and the log.
 func (s *batchSender) recordInvalid(r rejection, search *search, j job) {
 	a := r.response
 	lasting, passing := partition(r.pieces, func(q Piece) bool {
-		hasExpiredInQueue := a.Blame == TooOld && search.isLate && isTimely(q.Time, j.written)
+		hasExpiredInQueue := a.Blame == TooOld && search.isLate && wasCurrent(q, j.written)
 		isAboutItem := search.mayReorder && a.Blame != OfSeries // the lines of a stream have little in common
 		return !search.working[q.Series] && !hasExpiredInQueue && !isAboutItem
 	})
 
-	added := s.suspects.add(lasting, search.judgeSeries, time.Now())
+	added := s.suspects.add(lasting, a.Code, search.judgeSeries, time.Now())
 	passing, _ = splitOldest(passing)
 	s.logger.logSeries(append(added, passing...), s.codec.signal.Name, a.Text)
 	s.client.health.recordRejectedItems(a)

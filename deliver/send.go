@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/base/atomictime"
 	"github.com/divvy-collector/divvy/internal/base/cache"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/queue"
@@ -20,6 +21,7 @@ type batchSender struct {
 	suspects *suspectSet
 	evidence *cache.Cache[string, *evidence] // by tenant
 	budget   budget
+	mixedAt  atomictime.Time // when a search last ended with search.hasMixed
 	logger   rejectionLogger
 }
 
@@ -106,11 +108,12 @@ func (s *batchSender) separateSuspects(b batch, resent bool) (requests []planned
 	}
 
 	all := s.codec.cutBatch(b)
-	byStanding := s.suspects.classify(all, resent, time.Now())
+	byStanding, code := s.suspects.classify(all, resent, time.Now())
 	if len(all) > 0 && len(byStanding[trusted]) == len(all) {
 		return []plannedRequest{{batch: b}}
 	}
 
+	s.codec.dropPieces(byStanding[withheld], code)
 	s.codec.dropPieces(byStanding[overtaken], TooOldReason)
 	for _, st := range []standing{trusted, due, deferred} {
 		if p := byStanding[st]; len(p) > 0 {

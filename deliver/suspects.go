@@ -15,6 +15,7 @@ const (
 	trusted   standing = iota // its series has no known fault
 	due                       // its series was rejected, and is searched if it is rejected again
 	deferred                  // the same, but it is dropped without a search
+	withheld                  // its series is invalid and was sent recently; it is dropped without a request
 	probed                    // the receiver has it already, as a probe
 	overtaken                 // a later piece of its series was such a probe
 	numStandings
@@ -37,10 +38,13 @@ const (
 	// invalidBackoff is for series that are proven invalid. These rarely recover one by one.
 	invalidBackoff = 5 * time.Minute
 
+	// invalidInterval limits the requests for these series where scrapes are frequent.
+	invalidInterval = 10 * time.Second
+
 	// suspectTTL exceeds usual scrape intervals, so only series that have ended expire.
 	suspectTTL = 5 * time.Minute
 
-	// maxSuspects take about 25 MiB. Further series are found again in each request.
+	// maxSuspects take about 30 MiB. Further series are found again in each request.
 	maxSuspects = 500_000
 )
 
@@ -52,10 +56,12 @@ type suspectSet struct {
 	series  map[uint64]suspect
 	probes  map[uint64]acceptedProbe // by series
 	sweptAt time.Time
+	code    string // of the latest rejection
 }
 
 type suspect struct {
 	searchAt int64 // Unix ms
+	sentAt   int64 // Unix ms; 0 unless it is invalid
 	searches int
 }
 
@@ -92,7 +98,7 @@ func (s *suspectSet) sweepLocked(now time.Time) {
 
 // classify returns the pieces with each standing. In a resent batch all suspects are due, because their
 // only fault may be that the receiver had their earlier pieces.
-func (s *suspectSet) classify(p []Piece, resent bool, now time.Time) (byStanding [numStandings][]Piece) {
+func (s *suspectSet) classify(p []Piece, resent bool, now time.Time) (byStanding [numStandings][]Piece, code string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -111,17 +117,24 @@ func (s *suspectSet) classify(p []Piece, resent bool, now time.Time) (byStanding
 			st = trusted
 		case resent || now.UnixMilli() >= x.searchAt:
 			st = due
+		case x.sentAt == 0 || x.sentAt == now.UnixMilli():
+		case now.Sub(time.UnixMilli(x.sentAt)) < invalidInterval:
+			st = withheld
+		default:
+			x.sentAt = now.UnixMilli()
+			s.series[q.Series] = x
 		}
 		byStanding[st] = append(byStanding[st], q)
 	}
-	return byStanding
+	return byStanding, s.code
 }
 
 // add records that a search has given up the series of p. It returns a piece of each new suspect.
-func (s *suspectSet) add(p []Piece, judge func(series uint64) finding, now time.Time) (added []Piece) {
+func (s *suspectSet) add(p []Piece, code string, judge func(series uint64) finding, now time.Time) (added []Piece) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
+	s.code = code
 	if s.series == nil {
 		s.series = map[uint64]suspect{}
 	}
@@ -136,13 +149,17 @@ func (s *suspectSet) add(p []Piece, judge func(series uint64) finding, now time.
 			added = append(added, q)
 		}
 
+		next := suspect{searches: x.searches + 1}
 		var delay time.Duration // the first fault may be that of one sample
 		if f := judge(q.Series); f == foundInvalid {
 			delay = invalidBackoff
+			next.sentAt = now.UnixMilli()
 		} else if f == foundRejected && isKnown {
 			delay = backoff.Delay(minSuspectBackoff, maxSuspectBackoff, x.searches-1)
 		}
-		s.series[q.Series] = suspect{searchAt: now.Add(delay).UnixMilli(), searches: x.searches + 1}
+
+		next.searchAt = now.Add(delay).UnixMilli()
+		s.series[q.Series] = next
 	}
 	return added
 }

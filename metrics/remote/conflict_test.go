@@ -5,6 +5,7 @@ import (
 	"hash/fnv"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -423,4 +424,28 @@ func TestRequestAboveTheBurstSizeArrivesInParts(t *testing.T) {
 		g.close()
 		checkInOrder(t, g.rcv.points(), 2000, 8)
 	})
+}
+
+// At a slow receiver one search cannot examine all series, so the rest waits in a side queue.
+func TestSecondConflictLosesNoHealthySeries(t *testing.T) {
+	for _, latency := range []time.Duration{50 * time.Millisecond, 500 * time.Millisecond, time.Second} {
+		t.Run(latency.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newModelRig(t, receivers.Config{Kind: receivers.Prometheus}, Message1)
+				r.model.SetFault(receivers.Fault{Delay: latency})
+				r.scrape(2, 1000)
+
+				r.model.Reject(receivers.Rejection{Series: everyTenth})
+				r.scrape(2, 1000)
+
+				r.model.Reject(receivers.Rejection{Series: func(s string) bool { return strings.HasSuffix(s, `3"}`) }})
+				r.scrape(12, 1000)
+
+				r.close()
+				if missing := r.model.Missing(); len(missing) > 0 {
+					t.Errorf("%d healthy samples are missing, over %d s", len(missing), (missing[len(missing)-1].T-missing[0].T)/1000)
+				}
+			})
+		})
+	}
 }

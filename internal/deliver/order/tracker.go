@@ -173,8 +173,8 @@ func (t *Tracker) Receive(from string, m Message, now time.Time) {
 func (t *Tracker) Update(l Local, now time.Time) (plan Plan) {
 	// The head of a queue that relays changes without any progress towards the receiver.
 	hasMoved := l.Head.IsZero() || !l.Head.Equal(t.head)
-	isDelivering := hasMoved && !l.Relaying && !l.IsCutOff
-	if isDelivering || l.HeldBack {
+	isDelivering := hasMoved && !l.Relaying
+	if (isDelivering || l.HeldBack) && !l.IsCutOff {
 		t.advanced = now
 	}
 	t.head = l.Head

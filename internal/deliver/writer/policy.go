@@ -117,7 +117,7 @@ const (
 
 	// These limit the requests that are quarantined in a row, because the receiver may be down instead. A
 	// strict receiver may reject those that later ones have overtaken.
-	maxTrials       = 100
+	maxTrials       = 32
 	maxStrictTrials = 3
 
 	// shortRetries is half the delay that a failure may cause.

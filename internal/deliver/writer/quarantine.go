@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
@@ -25,8 +26,11 @@ const (
 
 	// A round through the queue takes this fraction of its records' age, as an exponential backoff would,
 	// within these bounds.
-	roundsPerAge       = 8
+	roundsPerAge       = 2
 	minRound, maxRound = 2 * time.Second, time.Minute
+
+	// quarantineLanes retry 4,000 records in one round at a receiver that takes 500 ms.
+	quarantineLanes = 32
 
 	// rotationSpeed, in bytes per second, keeps a large quarantine from occupying the disk.
 	rotationSpeed = 8 << 20
@@ -38,6 +42,7 @@ const (
 // quarantineState holds the recent failures of quarantined records. It is safe for concurrent use.
 type quarantineState struct {
 	failedAt atomictime.Time // when an item last failed again
+	appended atomic.Uint32   // records
 
 	mu          sync.Mutex
 	pausedUntil map[string]time.Time // by tenant
@@ -98,8 +103,8 @@ func (qs *queueSet) appendToQuarantine(ctx context.Context, recs []queue.Record,
 
 	recs = slices.Clone(recs)
 	for i := range recs {
-		recs[i].Lane = 0
-		recs[i].Lanes = 1
+		recs[i].Lane = uint16(qs.quarantine.appended.Add(1) % quarantineLanes)
+		recs[i].Lanes = quarantineLanes
 		recs[i].Barrier = 0
 	}
 	return r.adoptRecords(ctx, recs, deliver.Try{Written: try.Written}, nil)
@@ -169,7 +174,8 @@ func (qs *queueSet) computeRotationDelay(age time.Duration, bytes int) time.Dura
 	}
 
 	round := min(max(age/roundsPerAge, minRound), maxRound)
-	return round/time.Duration(records) + time.Duration(bytes)*time.Second/rotationSpeed
+	lanes := time.Duration(min(records, quarantineLanes))
+	return lanes * (round/time.Duration(records) + time.Duration(bytes)*time.Second/rotationSpeed)
 }
 
 // sumBackoffs returns the time that some retries take, up to QuarantineRetention.

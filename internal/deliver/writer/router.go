@@ -118,6 +118,11 @@ func (qs *queueSet) moveTenant(ctx context.Context, recs []queue.Record, try del
 		return err
 	}
 
+	if failure != nil && qs.divertLogged.StoreIfOlder(time.Minute) {
+		qs.log.Warn("requests of a tenant fail; its "+qs.cfg.Items+" wait on disk, and other tenants continue",
+			"tenant", tenant, "reason", failure.Text)
+	}
+
 	// The peers must receive this backlog before the main queue stops announcing it.
 	if wasEmpty {
 		r.coordinator.announceChange()

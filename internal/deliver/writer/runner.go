@@ -120,11 +120,12 @@ func (s queueSender) completeConfig(cfg *deliver.Config) {
 		cfg.Merges = 0
 		cfg.AlsoMerges = 0
 		cfg.Splitter = nil
-		cfg.Tenant = nil // one lane keeps the pace of a round
+		cfg.Tenant = nil // the pace of a round assumes quarantineLanes
 		return
 	}
 
 	cfg.Router = s
+	cfg.Thorough = r.role == seriesRole
 	if qs.protocol.Isolates {
 		cfg.Isolate = func(rec queue.Record) error { return qs.appendToQuarantine(r.ctx, []queue.Record{rec}, deliver.Try{}) }
 	}

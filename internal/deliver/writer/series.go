@@ -163,14 +163,18 @@ func (s queueSender) routeSeries(ctx context.Context, recs []queue.Record, try d
 // Divert implements deliver.Router.
 func (s queueSender) Divert(ctx context.Context, p []deliver.Piece, try deliver.Try, a deliver.Answer) (rest []deliver.Piece) {
 	// These responses do not show that another series of the queue has recovered.
-	isNamed := a.Throttled || a.Outcome == deliver.TooLarge
+	isNamed := a.Throttled || a.Outcome == deliver.TooLarge || a.Outcome == deliver.Refused
 	if level := s.queue.findLevel(); level >= maxLevel || (level > 0 && isNamed) {
 		return p
 	}
 
+	isUnexamined := a.Outcome == deliver.Refused
 	groups := map[uint64][]deliver.Piece{}
 	for _, q := range p {
 		key := cmp.Or(q.Group, q.Series)
+		if isUnexamined {
+			key = 0 // one queue bounds the concurrent requests of their searches
+		}
 		groups[key] = append(groups[key], q)
 	}
 
@@ -181,7 +185,7 @@ func (s queueSender) Divert(ctx context.Context, p []deliver.Piece, try deliver.
 		}
 	}
 
-	if len(rest) < len(p) && s.set.divertLogged.StoreIfOlder(time.Minute) {
+	if len(rest) < len(p) && !isUnexamined && s.set.divertLogged.StoreIfOlder(time.Minute) {
 		s.set.log.Warn("the receiver fails or limits some series; their "+s.set.cfg.Items+" wait on disk, and the others continue",
 			"series", s.Name(p[0]), "reason", a.Text)
 	}

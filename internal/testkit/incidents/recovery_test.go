@@ -44,6 +44,7 @@ func TestOutageBeyondTheWindowLosesOnlyExpiredSamples(t *testing.T) {
 				returned := time.Now()
 				r.setFailing(func(i item) bool { return time.Since(time.UnixMilli(i.time)) > window })
 				fresh := writeFor(write, time.Minute, step, targets)
+				time.Sleep(maxDelay)
 
 				// The window moves on during the backoff of 5 s and the bisection, which takes up to 20 requests.
 				slack := 7*time.Second + 25*latency
@@ -69,6 +70,7 @@ func TestOutageBeyondTheWindowLosesOnlyExpiredSamples(t *testing.T) {
 
 	for _, kind := range []receivers.Kind{receivers.Prometheus, receivers.Mimir} {
 		for _, latency := range []time.Duration{50 * time.Millisecond, 500 * time.Millisecond} {
+			f(kind, 100, 200*time.Millisecond, 2*time.Minute, 160*time.Second, latency) // records expire during each probe
 			f(kind, 800, 2*time.Second, 30*time.Second, 75*time.Second, latency)
 			f(kind, long.Pick(4000, 100_000), interval, 30*time.Second, 75*time.Second, latency)
 			f(kind, long.Pick(100, 1000), interval, time.Hour, long.Pick(90*time.Minute, 5*time.Hour), latency)
@@ -127,4 +129,49 @@ func TestTenantObeysRetryAfterWhenItMoves(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestOutageBeyondTheWindowWithTenants(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const window = 40 * time.Second
+		r := newReceiver(rejectAs(receivers.Prometheus, receivers.OutOfBounds, samples1), 500*time.Millisecond, true)
+		writeSamples := samples1.start(t, r)
+		write := func(scrape []item) {
+			for i := range scrape {
+				scrape[i].tenant = scrape[i].target
+			}
+			writeSamples(scrape)
+		}
+		targets := map[string]int{"a": 20, "b": 200, "c": 1000}
+
+		r.beginOutage()
+		backlog := writeFor(write, 2*window, 2*time.Second, targets)
+		r.setFailing(func(i item) bool { return time.Since(time.UnixMilli(i.time)) > window })
+		fresh := writeFor(write, window, 2*time.Second, targets)
+		time.Sleep(maxDelay)
+
+		lastHalfOfWindow := backlog[len(backlog)*3/4:]
+		missing, _ := r.measure(slices.Concat(lastHalfOfWindow, fresh))
+		if n := r.countRequests(); missing > 0 || n > 200 {
+			t.Errorf("%d samples are missing after %d requests", missing, n)
+		}
+	})
+}
+
+// The probes for a failing line must not lengthen the backoff.
+func TestLinesArriveSoonAfterInternalErrors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const outage = 40 * time.Second
+		r := newReceiver(internalError, 50*time.Millisecond, false)
+		write := lines.start(t, r)
+
+		r.beginIncident()
+		all := writeFor(write, outage, time.Second, map[string]int{failingName: 1})
+		r.setFailing(func(item) bool { return false })
+		time.Sleep(outage)
+
+		if missing, _ := r.measure(all); missing > 0 {
+			t.Errorf("%d lines are missing", missing)
+		}
+	})
 }
