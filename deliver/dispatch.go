@@ -8,6 +8,10 @@ import (
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
 
+// idleSenderTime is how long a goroutine waits for another lane. A new goroutine has to grow its stack,
+// which is a measurable cost only with many small requests in a second.
+const idleSenderTime = time.Second
+
 // A dispatcher passes the records of the queue to senders. It lives until the senders are
 // interrupted; the next one starts with the records that are still pending.
 type dispatcher struct {
@@ -119,8 +123,13 @@ func (d *dispatcher) runLanes(ctx context.Context) {
 	defer senders.Wait()
 
 	var schedule *laneSchedule
+	idle := make(chan *lane)
 	schedule = newLaneSchedule(d.sender, func(ln *lane) {
-		senders.Go(func() { d.serveLane(ctx, schedule, ln) })
+		select {
+		case idle <- ln:
+		default:
+			senders.Go(func() { d.serveLanes(ctx, schedule, ln, idle) })
+		}
 	})
 	senders.Go(func() { schedule.run(ctx) })
 
@@ -138,6 +147,25 @@ func (d *dispatcher) runLanes(ctx context.Context) {
 		}
 		d.client.load.senders.Store(int64(lanes))
 		maxItems = schedule.add(rec, laneKey{tenant: rec.tenant, index: int(rec.Lane) % lanes})
+	}
+}
+
+// serveLanes serves ln, and then the lanes from next, until none has come for idleSenderTime.
+func (d *dispatcher) serveLanes(ctx context.Context, schedule *laneSchedule, ln *lane, next <-chan *lane) {
+	timer := time.NewTimer(idleSenderTime)
+	defer timer.Stop()
+
+	for {
+		d.serveLane(ctx, schedule, ln)
+
+		timer.Reset(idleSenderTime)
+		select {
+		case ln = <-next:
+		case <-timer.C:
+			return
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 
