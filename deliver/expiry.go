@@ -61,7 +61,8 @@ type skipState struct {
 	streak  int // consecutive skips that have discarded records
 }
 
-// trySkip implements job.trySkip. Each tenant has a limit of its own, so a queue of several is not skipped.
+// trySkip implements job.trySkip. Each tenant has a limit of its own, so a queue of several is not skipped;
+// the Router moves its large tenants to queues that are.
 func (d *dispatcher) trySkip(p position) bool {
 	isPaused := d.skips.streak == 0 && time.Since(d.skips.endedAt) < skipPause
 	if isPaused || !p.isLate(d.client.latency()) || d.client.hasManyTenants.Load() {
@@ -89,6 +90,15 @@ func (l ageLimit) findNextAge(latency time.Duration) time.Duration {
 	return (l.tooOld + l.accepted) / 2
 }
 
+// findMargin returns the data that is discarded beyond the limit, given the latencies of a probe and of a
+// full request. It doubles with each of the preceding skips, whose margins were too small. The second
+// latency does not, since a receiver that a catch-up has slowed down already explains that.
+func (l ageLimit) findMargin(probe, request time.Duration, streak int) time.Duration {
+	measured := marginRequests * (probe + request) / 2
+	doubled := marginRequests * probe << min(streak, maxDoublings)
+	return min(max(measured, doubled), l.tooOld/stepsPerAge)
+}
+
 // skipExpired discards the records that are too old for the receiver.
 func (d *dispatcher) skipExpired(ctx context.Context) {
 	first, ok := d.peekRecord()
@@ -106,8 +116,7 @@ func (d *dispatcher) skipExpired(ctx context.Context) {
 		return
 	}
 
-	// If the margin was too small last time, it doubles.
-	margin := min(marginRequests*latency<<min(d.skips.streak, maxDoublings), limit.tooOld/stepsPerAge)
+	margin := limit.findMargin(d.client.latency(), latency, d.skips.streak)
 	d.readUpTo(limit.tooOld - margin)
 	d.discardOlder(limit.tooOld-margin, first.tenant, cause)
 
@@ -141,7 +150,7 @@ func (d *dispatcher) findAgeLimit(ctx context.Context, first queuedRecord, laten
 		}
 
 		// A further probe would take longer than the data that it could save.
-		isPrecise := limit.tooOld-limit.accepted <= 2*latency
+		isPrecise := limit.tooOld-limit.accepted <= 2*d.client.latency()
 		isStuck := limit.accepted > 0 && limit.tooOld-limit.accepted >= gap
 		if isPrecise || isStuck {
 			return limit, cause

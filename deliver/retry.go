@@ -93,6 +93,9 @@ func (d *delivery) sendOnce(ctx context.Context) (done bool, err error) {
 	if r.isSettled() {
 		return true, nil
 	}
+	if mayBeExpired && d.tryMove(ctx) {
+		return d.settle(nil)
+	}
 	return d.handleFailure(ctx)
 }
 

@@ -28,7 +28,7 @@ const (
 // A search finds the acceptable pieces of a request of which the receiver has stored nothing. It
 // divides the request, sends the parts concurrently, and continues with the rejected ones:
 //
-//	request ─► old and new series ─► targets ─► reports ─► metric names ─► series ─► pieces
+//	request ─► own timestamps ─► old and new series ─► targets ─► reports ─► metric names ─► series ─► pieces
 //
 // It gives up a part when its time or the budget has ended, and when a sample of the part's series is
 // rejected throughout (search_sample.go). It does I/O only through its callbacks.
@@ -37,6 +37,7 @@ type search struct {
 	spend func(requests int, p priority) int   // returns how many of the requests may be sent
 
 	isNew      map[uint64]bool // series that the receiver has never accepted
+	hasOwnTime map[uint64]bool // series with timestamps of their own, if the response is about time
 	latency    time.Duration   // of the request
 	salt       uint64          // makes successive searches sample different series
 	resent     bool            // see job
@@ -163,6 +164,7 @@ func (s *search) findFirstPriority(p []Piece) priority {
 func (s *search) divide(p []Piece) [][]Piece {
 	toKey := map[bool]uint64{false: 0, true: 1}
 	properties := []func(Piece) uint64{
+		func(q Piece) uint64 { return toKey[s.hasOwnTime[q.Series]] },
 		func(q Piece) uint64 { return toKey[s.isNew[q.Series]] },
 		func(q Piece) uint64 { return q.Group },
 		func(q Piece) uint64 { return toKey[q.Report] },

@@ -7,7 +7,7 @@ import (
 )
 
 // trimExpired gives up the pieces of r that have expired in the queue, without dividing it. It serves the
-// requests that skipExpired does not: those of several tenants, and those at the very limit. It returns
+// requests that skipExpired does not: those of small tenants, and those at the very limit. It returns
 // the part that is still rejected. written is the write time of the request.
 func (s *search) trimExpired(r rejection, written int64) rejection {
 	for round := 0; !r.isEmpty() && r.response.Blame == TooOld; round++ {

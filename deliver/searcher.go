@@ -80,6 +80,10 @@ func (s *batchSender) newSearch(p []Piece, r result, j job) *search {
 	if s.cfg.FindNew != nil {
 		search.isNew = s.cfg.FindNew(p)
 	}
+	if r.Blame == TooOld {
+		_, others := partition(p, func(q Piece) bool { return wasCurrent(q, j.written) })
+		search.hasOwnTime = seriesOf(others)
+	}
 	return search
 }
 

@@ -63,6 +63,8 @@ func (f tenantFacts) findQueueLimit() int32 {
 		return trialQueues
 	case a.Outcome == deliver.Taken, a.Outcome == deliver.Stored:
 		return f.findLimitForSpeed()
+	case a.Blame == deliver.TooOld && f.overdue > maxOverdue:
+		return anyQueue // only there can it skip its expired records
 	case !isRetried(*a) || f.failing < failureGrace:
 		return 0
 	case f.othersAccepted:

@@ -135,13 +135,7 @@ func TestOutageBeyondTheWindowWithTenants(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const window = 40 * time.Second
 		r := newReceiver(rejectAs(receivers.Prometheus, receivers.OutOfBounds, samples1), 500*time.Millisecond, true)
-		writeSamples := samples1.start(t, r)
-		write := func(scrape []item) {
-			for i := range scrape {
-				scrape[i].tenant = scrape[i].target
-			}
-			writeSamples(scrape)
-		}
+		write := withTenantPerTarget(samples1.start(t, r))
 		targets := map[string]int{"a": 20, "b": 200, "c": 1000}
 
 		r.beginOutage()
@@ -154,6 +148,82 @@ func TestOutageBeyondTheWindowWithTenants(t *testing.T) {
 		missing, _ := r.measure(slices.Concat(lastHalfOfWindow, fresh))
 		if n := r.countRequests(); missing > 0 || n > 200 {
 			t.Errorf("%d samples are missing after %d requests", missing, n)
+		}
+	})
+}
+
+func TestTenantsAreCurrentAfterALongOutageOfASlowReceiver(t *testing.T) {
+	const window = 40 * time.Second
+
+	f := func(kind receivers.Kind, tenants, series int) {
+		t.Run(fmt.Sprint(kind.Name, "/", tenants), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newReceiver(rejectAs(kind, receivers.OutOfBounds, samples1), time.Second, true)
+				write := withTenantPerTarget(samples1.start(t, r))
+				targets := map[string]int{}
+				for i := range tenants {
+					targets[fmt.Sprint("t", i)] = series
+				}
+
+				r.beginOutage()
+				writeFor(write, 3*window, 2*time.Second, targets)
+				r.setFailing(func(i item) bool { return time.Since(time.UnixMilli(i.time)) > window })
+				fresh := writeFor(write, window, 2*time.Second, targets)
+				time.Sleep(maxDelay)
+
+				if missing, age := r.measure(fresh); missing > 0 || age > 3*maxDelay {
+					t.Errorf("%d of %d fresh samples are missing, and the others were up to %s old", missing, len(fresh), age)
+				}
+			})
+		})
+	}
+
+	for _, kind := range []receivers.Kind{receivers.Prometheus, receivers.Mimir} {
+		f(kind, 3, 800)
+		f(kind, long.Pick(10, 120), 200)
+	}
+}
+
+// withTenantPerTarget makes each target a tenant.
+func withTenantPerTarget(write func([]item)) func([]item) {
+	return func(scrape []item) {
+		for i := range scrape {
+			scrape[i].tenant = scrape[i].target
+		}
+		write(scrape)
+	}
+}
+
+// A target replaces its series in each scrape, and gives some of them old timestamps.
+func TestNewSeriesArriveBesideOthersWithOldTimestamps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newReceiver(rejectAs(receivers.Prometheus, receivers.OutOfBounds, samples1), 200*time.Millisecond, true)
+		write := samples1.start(t, r)
+		r.beginIncident()
+
+		var healthy []item
+		for turn := range 400 {
+			target, round, now := fmt.Sprint("t", turn%10), turn/10, time.Now()
+
+			var scrape []item
+			for id := range 50 {
+				if id < 10 {
+					id += 100 * (round / 3)
+				}
+				scrape = append(scrape, item{target: target, name: fmt.Sprint("m", id%5), id: id, time: now.UnixMilli()})
+			}
+			healthy = append(healthy, scrape...)
+
+			for id := range 5 {
+				scrape = append(scrape, item{target: target, name: failingName, id: 5*round + id, time: now.Add(-2 * time.Hour).UnixMilli()})
+			}
+			write(scrape)
+			time.Sleep(200 * time.Millisecond)
+		}
+		time.Sleep(maxDelay)
+
+		if missing, age := r.measure(healthy); missing > 0 || age > maxDelay {
+			t.Errorf("%d of %d healthy samples are missing, and the others were up to %s old", missing, len(healthy), age)
 		}
 	})
 }
