@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"path"
 	"time"
 
 	"github.com/divvy-collector/divvy/cell"
@@ -131,6 +132,7 @@ func New(cfg Config, signal Signal, s Settings) *Endpoint {
 		client:   e.client,
 		codec:    codec,
 		suspects: &suspectSet{},
+		mixed:    loadMixedState(e.cfg.FS, path.Join(e.cfg.Dir(e.cfg.Root), mixedFile)),
 		evidence: cache.New[string, *evidence](maxEvidence, math.MaxInt),
 		logger:   rejectionLogger{log: cfg.Log, items: cfg.Items},
 	}

@@ -31,10 +31,11 @@ const (
 //	request ─► own timestamps ─► old and new series ─► targets ─► reports ─► metric names ─► series ─► pieces
 //
 // It gives up a part when its time or the budget has ended, and when a sample of the part's series is
-// rejected throughout (search_sample.go). It does I/O only through its callbacks.
+// rejected throughout (search_sample.go). It does I/O only through its first three fields.
 type search struct {
 	send  func(p []Piece, cause Answer) result // is called concurrently
 	spend func(requests int, p priority) int   // returns how many of the requests may be sent
+	mixed *mixedState
 
 	isNew      map[uint64]bool // series that the receiver has never accepted
 	hasOwnTime map[uint64]bool // series with timestamps of their own, if the response is about time
@@ -51,7 +52,6 @@ type search struct {
 	alone      map[uint64]Blame // series that were rejected alone
 	requests   int
 	accepted   int         // of these requests
-	hasMixed   bool        // an unexamined part is from one with valid series
 	unexamined []rejection // the time or the budget has ended
 	rejected   []rejection
 }
@@ -229,6 +229,10 @@ func (r rejection) isEmpty() bool { return len(r.pieces) == 0 }
 
 // sendPart sends a part of r. The result is empty unless it is rejected.
 func (s *search) sendPart(r rejection, p []Piece) rejection {
+	if r.priority == mixed {
+		s.mixed.record()
+	}
+
 	sent := s.send(p, r.response)
 	r.elapsed += sent.elapsed
 	s.recordResponse(p, sent.Answer)
@@ -272,10 +276,13 @@ func (s *search) postpone(r rejection) {
 		return
 	}
 
+	if r.priority >= mixed {
+		s.mixed.record()
+	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.unexamined = append(s.unexamined, r)
-	s.hasMixed = s.hasMixed || r.priority >= mixed
 }
 
 // isProductive reports whether the finished search has had an accepted part in an average division.
@@ -296,7 +303,7 @@ func (s *search) judgeSeries(series uint64) finding {
 	switch {
 	case blame == OfSeries:
 		return foundInvalid
-	case !wasAlone && s.isProductive():
+	case s.resent, !wasAlone && s.isProductive(): // the receiver may only have had the pieces already
 		return foundUnexamined
 	}
 	return foundRejected

@@ -39,7 +39,7 @@ func (s *search) sampleParts(parts []rejection) []rejection {
 		witnesses := s.chooseWitnesses(parts, whole, layer)
 		if len(witnesses) == 0 {
 			end := s.giveUp
-			if layer == 0 {
+			if layer == 0 || s.needsProof(whole) {
 				end = s.postpone
 			}
 			for _, part := range parts {
@@ -85,6 +85,13 @@ func (s *search) chooseWitnesses(parts []rejection, whole rejection, layer int) 
 	}
 
 	oldest, _ := splitOldest(whole.pieces)
+	if s.needsProof(whole) {
+		isAllowed := s.isThorough || len(oldest) <= laterWitnesses || s.spend(len(oldest), mixed) == len(oldest)
+		if !isAllowed {
+			return nil
+		}
+		return oldest
+	}
 	if layer > 0 {
 		return sampleSeries(oldest, laterWitnesses, s.salt+uint64(layer))
 	}
@@ -102,6 +109,13 @@ func (s *search) chooseWitnesses(parts []rejection, whole rejection, layer int) 
 		witnesses = append(witnesses, sampleSeries(oldest, max(1, count/len(parts)), s.salt)...)
 	}
 	return sampleSeries(witnesses, s.allow(whole, len(witnesses)), s.salt)
+}
+
+// needsProof reports whether all series of r must be witnesses. The receiver may have most of them from an
+// earlier attempt, and a sample would miss the rest; see mixedState.
+func (s *search) needsProof(r rejection) bool {
+	mayBeRepeated := r.response.Outcome == Refused && (s.resent || r.lost)
+	return mayBeRepeated && (s.isThorough || s.mixed.isRecent())
 }
 
 // findMaxLayers returns how many layers are worth examining after the response a.

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/vfs"
+
 	"github.com/divvy-collector/divvy/internal/testkit/long"
 )
 
@@ -48,6 +50,7 @@ func (r *strictReceiver) send(p []Piece, _ Answer) result {
 func (r *strictReceiver) deliver(p []Piece, j job, lost bool) (missing []Piece) {
 	var b budget
 	s := &search{
+		mixed:   loadMixedState(vfs.NewMem(), mixedFile),
 		send:    r.send,
 		spend:   func(n int, p priority) int { return b.spend(n, p, maxBudget, time.Time{}) },
 		latency: testLatency,

@@ -61,15 +61,16 @@ func (s *batchSender) newSearch(p []Piece, r result, j job) *search {
 		return s.budget.spend(n, p, capacity, time.Now())
 	}
 
-	isFirstRejection := r.Outcome == Refused && j.standing == trusted
+	mayHaveValid := r.Outcome == Refused && (j.standing == trusted || j.resent || r.lost)
 	keepsUp := time.Since(time.UnixMilli(j.written)) < backlogSearchTime
 	search := &search{
 		spend:      spend,
+		mixed:      s.mixed,
 		latency:    latency,
 		salt:       uint64(time.Now().UnixMilli()),
 		resent:     j.resent,
 		ofSuspects: j.standing != trusted,
-		isThorough: s.cfg.Thorough && isFirstRejection && keepsUp,
+		isThorough: s.cfg.Thorough && mayHaveValid && keepsUp,
 		isLate:     j.isLate(latency),
 		mayReorder: s.cfg.Isolate != nil,
 		alone:      map[uint64]Blame{},
@@ -90,7 +91,7 @@ func (s *batchSender) newSearch(p []Piece, r result, j job) *search {
 // run searches a whole request.
 func (s *search) run(root rejection, j job) {
 	isExactRepeat := j.isRepeat || (root.lost && !j.resent)
-	if isExactRepeat && root.response.Blame == OutOfOrder {
+	if isExactRepeat && root.response.Blame == OutOfOrder && !s.needsProof(root) {
 		rest, ok := s.trySettleRepeat(root, j.isRepeat)
 		if ok {
 			return
@@ -179,11 +180,8 @@ func (s *batchSender) divertUnexamined(ctx context.Context, search *search, j jo
 	r := joinRejections(search.unexamined)
 	slices.SortFunc(r.pieces, func(a, b Piece) int { return a.index - b.index })
 
-	// The next scrapes of these series may find the budget spent, and so learn nothing themselves.
-	if search.hasMixed {
-		s.mixedAt.Store(time.Now())
-	}
-	if search.isProductive() || time.Since(s.mixedAt.Load()) < searchPause {
+	// A search may find the budget spent, and so learn nothing itself.
+	if search.isProductive() || s.mixed.isRecent() {
 		r.pieces = s.divert(ctx, r.pieces, j, r.response)
 	}
 	search.giveUp(r)
@@ -198,7 +196,7 @@ func (s *batchSender) recordInvalid(r rejection, search *search, j job) {
 		return !search.working[q.Series] && !hasExpiredInQueue && !isAboutItem
 	})
 
-	added := s.suspects.add(lasting, a.Code, search.judgeSeries, time.Now())
+	added := s.suspects.add(lasting, a.Code, search.judgeSeries, j.findDataTime(lasting))
 	passing, _ = splitOldest(passing)
 	s.logger.logSeries(append(added, passing...), s.codec.signal.Name, a.Text)
 	s.client.health.recordRejectedItems(a)

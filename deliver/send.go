@@ -1,12 +1,12 @@
 package deliver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"time"
 
-	"github.com/divvy-collector/divvy/internal/base/atomictime"
 	"github.com/divvy-collector/divvy/internal/base/cache"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/queue"
@@ -21,7 +21,7 @@ type batchSender struct {
 	suspects *suspectSet
 	evidence *cache.Cache[string, *evidence] // by tenant
 	budget   budget
-	mixedAt  atomictime.Time // when a search last ended with search.hasMixed
+	mixed    *mixedState
 	logger   rejectionLogger
 }
 
@@ -56,12 +56,23 @@ func (j job) forPart() job {
 	return j
 }
 
+// findDataTime returns about when the newest of p was written. The backoff of suspects follows this time,
+// or a few seconds of it would cover minutes of a backlog.
+func (j job) findDataTime(p []Piece) time.Time {
+	now := time.Now().UnixMilli()
+	newest := cmp.Or(j.written, now)
+	for _, q := range p {
+		newest = max(newest, q.Time)
+	}
+	return time.UnixMilli(min(newest, now))
+}
+
 // deliverRecords sends recs until each of their items is accepted, rejected or in another queue. An
 // error means that the dispatcher or the drain has ended; recs are then sent again later.
 func (s *batchSender) deliverRecords(ctx context.Context, recs []queue.Record, j job) error {
 	j.since = time.Now()
 
-	requests := s.planRequests(recs, j.resent)
+	requests := s.planRequests(recs, j)
 	if len(requests) == 1 {
 		j.standing = requests[0].standing
 		return s.deliver(ctx, requests[0].batch, j)
@@ -89,26 +100,26 @@ type plannedRequest struct {
 }
 
 // planRequests divides recs into the parts that must not share a request. Usually there is one.
-func (s *batchSender) planRequests(recs []queue.Record, resent bool) (requests []plannedRequest) {
+func (s *batchSender) planRequests(recs []queue.Record, j job) (requests []plannedRequest) {
 	groups := [][]queue.Record{recs}
 	if s.cfg.Separate != nil {
 		groups = s.cfg.Separate(recs)
 	}
 
 	for _, group := range groups {
-		requests = append(requests, s.separateSuspects(batch{records: group}, resent)...)
+		requests = append(requests, s.separateSuspects(batch{records: group}, j)...)
 	}
 	return requests
 }
 
 // separateSuspects returns a request for each standing that the series of b have.
-func (s *batchSender) separateSuspects(b batch, resent bool) (requests []plannedRequest) {
+func (s *batchSender) separateSuspects(b batch, j job) (requests []plannedRequest) {
 	if s.suspects.isEmpty(time.Now()) {
 		return []plannedRequest{{batch: b}}
 	}
 
 	all := s.codec.cutBatch(b)
-	byStanding, code := s.suspects.classify(all, resent, time.Now())
+	byStanding, code := s.suspects.classify(all, j.resent, j.findDataTime(all))
 	if len(all) > 0 && len(byStanding[trusted]) == len(all) {
 		return []plannedRequest{{batch: b}}
 	}
