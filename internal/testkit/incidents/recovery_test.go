@@ -203,7 +203,9 @@ func TestNewSeriesArriveBesideOthersWithOldTimestamps(t *testing.T) {
 
 		var healthy []item
 		for turn := range 400 {
-			target, round, now := fmt.Sprint("t", turn%10), turn/10, time.Now()
+			target := fmt.Sprint("t", turn%10)
+			round := turn / 10
+			now := time.Now()
 
 			var scrape []item
 			for id := range 50 {
