@@ -129,6 +129,7 @@ type rejectionState struct {
 }
 
 func (s *rejectionState) isActive(now time.Time) bool {
+	now = now.Round(0) // the wall clock, like the timestamps in coversSample; the monotonic one may drift
 	hasEnded := !s.Until.IsZero() && !now.Before(s.Until)
 	return s.started && !hasEnded
 }
