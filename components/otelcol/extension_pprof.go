@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/pprof"
 
+	"github.com/divvy-collector/divvy/internal/telemetry/redact"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -30,7 +31,7 @@ func (a *pprofArguments) Validate() error {
 func newPprof(env kinds.Env, args pprofArguments) (kinds.Instance[pprofArguments], error) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
-	mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
+	mux.HandleFunc("/debug/pprof/cmdline", redact.ServeCmdline)
 	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
 	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)

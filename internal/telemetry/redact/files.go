@@ -11,7 +11,7 @@ const maxFileBytes = 64 << 10
 // request, so each call of Mask checks whether it has changed.
 type credentialFile struct {
 	info     os.FileInfo // of the latest version; nil: none was read
-	versions [][]string  // the latest is last
+	versions history
 }
 
 // reload reads the file if it has changed, and reports whether it has. The component itself
@@ -33,7 +33,7 @@ func (f *credentialFile) reload(path string) bool {
 	var found findings
 	found.addSecret(string(content))
 	f.info = info
-	f.versions = append(f.versions[max(0, len(f.versions)-maxVersions+1):], found.secrets)
+	f.versions = f.versions.add(found.secrets)
 	return true
 }
 

@@ -37,19 +37,37 @@ type Set struct {
 	mu         sync.Mutex
 	components map[string]*componentSecrets
 	files      map[string]*credentialFile // by path
+	derived    map[string]history         // by ID: see Tracker
 	nodeName   string
 	matcher    *matcher // nil: to be computed
 }
 
+// A history holds up to maxVersions sets of secrets. The latest is last.
+type history [][]string
+
+func (h history) endsWith(secrets []string) bool {
+	return len(h) > 0 && slices.Equal(h[len(h)-1], secrets)
+}
+
+func (h history) add(secrets []string) history {
+	h = slices.DeleteFunc(h, func(v []string) bool { return slices.Equal(v, secrets) })
+	h = append(h, secrets)
+	return h[max(0, len(h)-maxVersions):]
+}
+
 type componentSecrets struct {
-	versions [][]string // the latest is last
-	words    []string   // non-secret words in its arguments
-	files    []string   // paths of its credentials
+	versions history
+	words    []string // non-secret words in its arguments
+	files    []string // paths of its credentials
 }
 
 // NewSet returns an empty Set.
 func NewSet() *Set {
-	return &Set{components: map[string]*componentSecrets{}, files: map[string]*credentialFile{}}
+	return &Set{
+		components: map[string]*componentSecrets{},
+		files:      map[string]*credentialFile{},
+		derived:    map[string]history{},
+	}
 }
 
 // SetNodeName exempts the name of this node and its parts from masking. Configurations send it in
@@ -83,13 +101,11 @@ func (s *Set) Add(id string, arguments any) {
 	c.files = found.files
 	s.addFilesLocked(found.files)
 
-	isSame := func(v []string) bool { return slices.Equal(v, found.secrets) }
-	if slices.Equal(c.words, found.words) && len(c.versions) > 0 && isSame(c.versions[len(c.versions)-1]) {
+	if slices.Equal(c.words, found.words) && c.versions.endsWith(found.secrets) {
 		return
 	}
 
-	c.versions = append(slices.DeleteFunc(c.versions, isSame), found.secrets)
-	c.versions = c.versions[max(0, len(c.versions)-maxVersions):]
+	c.versions = c.versions.add(found.secrets)
 	c.words = found.words
 	s.matcher = nil
 }
@@ -103,6 +119,7 @@ func (s *Set) Retain(keep func(id string) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.components, func(id string, _ *componentSecrets) bool { return !keep(id) })
+	maps.DeleteFunc(s.derived, func(id string, _ history) bool { return !keep(id) })
 	s.removeUnusedFilesLocked()
 	s.matcher = nil
 }
@@ -140,14 +157,16 @@ func (s *Set) loadMatcher() *matcher {
 		}
 	}
 
-	maps.DeleteFunc(secrets, func(secret string, _ bool) bool { return strings.Contains(s.nodeName, secret) })
-	for _, word := range commonWords {
-		delete(secrets, word)
-	}
 	for _, c := range s.components {
 		for _, word := range c.words {
 			delete(secrets, word)
 		}
+	}
+	s.addDerivedLocked(secrets)
+
+	maps.DeleteFunc(secrets, func(secret string, _ bool) bool { return strings.Contains(s.nodeName, secret) })
+	for _, word := range commonWords {
+		delete(secrets, word)
 	}
 
 	s.matcher = newMatcher(maps.Keys(secrets))
