@@ -22,7 +22,7 @@ var foreachCases = []storageCase{
 		want:    newCustomerLines,
 	},
 	{
-		name: "foreach-file-positions", since: release040, upgrade: true, // they contain inodes and absolute paths
+		name: "foreach-file-positions", since: release040, upgrade: true, rollback: true, // they contain inodes and absolute paths
 		write:   readSource(readCustomerLines, func(s *storageFixture) { configureCustomerFiles(s, "before", 0) }),
 		files:   listCustomerPaths("loki.source.file.in/positions"),
 		prepare: func(s *storageFixture) { configureCustomerFiles(s, "out", 1) },
@@ -109,7 +109,7 @@ func newForeachCase(name, queueName string, g storedSignal) storageCase {
 	}
 
 	return storageCase{
-		name: name, since: release040, static: true,
+		name: name, since: release040, static: true, rollback: true,
 		write: func(s *storageFixture) {
 			s.configure(config)
 			s.backend.setFault(rejectAll)

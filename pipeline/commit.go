@@ -39,6 +39,8 @@ func (p *Pipeline) commit(s *stage) {
 
 	p.runner.startComponents(s.tree, true)
 	p.runner.stopRemoved(old, s.tree)
+	p.saveLoops(s.tree)
+
 	// A removed component may still log while it stops.
 	p.cfg.Secrets.Retain(func(id string) bool { return s.tree.byID(id) != nil || old.byID(id) != nil })
 	p.runner.startComponents(s.tree, false)
@@ -68,6 +70,10 @@ func (s *stage) applyUpdates(undo *undoLog) bool {
 		inst := u.n.inst
 		last := inst.args
 		if err := inst.update(u.args); err != nil {
+			if s.tryIsolateRejection(u.n, err) {
+				continue
+			}
+
 			s.reportRejection(u.n, u.n.ID(), err)
 			return false
 		}

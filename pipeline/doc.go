@@ -42,7 +42,8 @@
 //
 // A module is a declare block, a foreach template, or an imported file. Its nodes are in the same
 // tree as all others. A structural change, that is, a change to an imported file or a foreach
-// collection, reloads the same sources. Unchanged components are not affected.
+// collection, reloads the same sources. Unchanged components are not affected. An invalid item of a
+// foreach is unhealthy, and does not fail the load.
 //
 // # Stopping
 //
@@ -75,7 +76,7 @@
 // Invariant: a component is stopped only after all its dependants have exited, so that it receives
 // their remaining data.
 //
-// Invariant: an unchanged component is not updated.
+// Invariant: a component is updated only if its arguments, or the files that they name, have changed.
 //
 // Package graph implements the parts without side effects: the language and planning.
 package pipeline

@@ -15,12 +15,15 @@ import (
 type evaluator struct {
 	store   *store
 	secrets *redact.Set // may be nil
+	tracker *redact.Tracker
 }
 
 // evaluateArguments evaluates the arguments of a component, and reports whether it is built with
 // equal ones. It registers their secrets before they can be logged. The search for secrets costs
 // more than the evaluation, so it is skipped for unchanged arguments.
 func (e evaluator) evaluateArguments(n *node) (args any, unchanged bool, ds diag.Diagnostics) {
+	defer e.tracker.Commit(n.id)
+
 	args, ds = n.Arguments(e.buildScope(n))
 	if len(ds) > 0 {
 		return args, false, ds
@@ -39,6 +42,8 @@ func (e evaluator) evaluateArguments(n *node) (args any, unchanged bool, ds diag
 // configuration block, the value of an argument or export block, or the arguments of a custom
 // component by name.
 func (e evaluator) evaluateValue(n *node) (any, diag.Diagnostics) {
+	defer e.tracker.Commit(n.id)
+
 	switch n.Role {
 	case graph.Config:
 		args, ds := graph.Decode(n.Block, n.Kind.Arguments(), e.buildScope(n))
@@ -83,6 +88,8 @@ var foreachArguments = reflect.TypeFor[graph.ForeachArguments]()
 
 // evaluateForeach evaluates the arguments of a foreach.
 func (e evaluator) evaluateForeach(n *node) (graph.ForeachArguments, diag.Diagnostics) {
+	defer e.tracker.Commit(n.id)
+
 	v, ds := graph.Decode(graph.Without(n.Block, "template"), foreachArguments, e.buildScope(n))
 	if len(ds) > 0 {
 		return graph.ForeachArguments{}, ds
@@ -90,11 +97,17 @@ func (e evaluator) evaluateForeach(n *node) (graph.ForeachArguments, diag.Diagno
 	return v.(graph.ForeachArguments), nil
 }
 
-// buildScope returns the variables and exports that the expressions of n may use.
+// buildScope returns the variables, exports and functions that the expressions of n may use.
 func (e evaluator) buildScope(n *node) graph.Vars {
 	vars := n.frame.collectVariables()
 	for _, ref := range n.Refs {
 		setVariable(vars, ref.To.ID(), e.store.loadExports(n.frame.findNode(ref.To)))
+	}
+
+	for name, function := range n.ListFunctions() {
+		if _, isHidden := vars[name]; !isHidden {
+			vars[name] = e.tracker.Wrap(name, function)
+		}
 	}
 	return vars
 }

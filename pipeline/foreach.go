@@ -2,16 +2,25 @@ package pipeline
 
 import (
 	"fmt"
-	"hash/fnv"
-	"strings"
+	"path/filepath"
+	"reflect"
+	"slices"
 
-	"github.com/grafana/alloy/syntax"
-
+	"github.com/divvy-collector/divvy/internal/pipeline/items"
+	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
-// stageForeach evaluates the collection of n and stages the template once for each
-// item.
+// A loop is the state of a foreach block. Pipeline.loadLock guards it.
+type loop struct {
+	dir    items.Dir
+	items  []items.Item
+	owners []items.Owner // include the items only after the commit
+
+	problem string // describes the invalid items; immutable after the stage
+}
+
+// stageForeach evaluates the collection of n and stages the template once for each item.
 func (s *stage) stageForeach(n *node) {
 	if n.pending != "" {
 		return
@@ -22,71 +31,145 @@ func (s *stage) stageForeach(n *node) {
 	if len(ds) > 0 {
 		return
 	}
+
+	// Old directories are assigned by position, which needs the whole collection.
+	l := s.openLoop(n)
+	if source := s.store.findMissingExport(n, s.dryRun); source != "" && len(l.dir.ListUnmigrated(l.owners)) > 0 {
+		n.pending = source
+		return
+	}
+
+	naming := items.Config{
+		Field:       v.ID,
+		HashStrings: v.HashStringID,
+		IsSecret:    s.evaluator.secrets.IsDerived,
+		NameHandle:  s.findExporter,
+	}
+	l.items = items.Identify(naming, v.Collection, l.owners)
 	n.value = v
+	n.loop = l
 
-	seen := map[string]int{}
-	for _, item := range v.Collection {
-		id := itemID(v, item)
-		seen[id]++
+	if i := slices.IndexFunc(l.items, func(item items.Item) bool { return item.LacksField }); i >= 0 {
+		s.warn(n, component.Mistake{
+			Path: []string{"id"},
+			Text: fmt.Sprintf("%s has no field %q, so all its fields identify it", l.items[i].Description, v.ID),
+		})
+	}
+	s.stageItems(n, v)
+}
 
+// openLoop returns the state of n without its items.
+func (s *stage) openLoop(n *node) *loop {
+	if old := s.store.currentTree().byID(n.id); old != nil && old.loop != nil {
+		return &loop{dir: old.loop.dir, owners: old.loop.owners}
+	}
+	if s.dryRun || s.host.env.Dir == "" {
+		return &loop{}
+	}
+
+	dir := items.Dir(filepath.Join(s.host.env.Dir, filepath.FromSlash(n.id)))
+	owners, err := dir.LoadOwners()
+	if err != nil { // only items with equal names need the owners
+		s.log.Warn("cannot read the names of the items", "component", n.id, "err", err)
+	}
+	return &loop{dir: dir, owners: owners}
+}
+
+// findExporter returns the ID of the staged component that exports handle, or "".
+func (s *stage) findExporter(handle any) string {
+	for _, n := range s.tree.nodes {
+		if n.Role != graph.Component {
+			continue
+		}
+		exports := reflect.ValueOf(s.store.loadExports(n))
+		if exports.Kind() != reflect.Struct {
+			continue
+		}
+
+		for _, field := range exports.Fields() {
+			field = reflect.Indirect(field)
+			if field.IsValid() && field.CanInterface() && graph.Equal(field.Interface(), handle) {
+				return n.id
+			}
+		}
+	}
+	return ""
+}
+
+// stageItems stages the template for each item, and decides whether invalid items fail the load.
+func (s *stage) stageItems(n *node, v graph.ForeachArguments) {
+	old := s.store.currentTree().byID(n.id)
+	isEdited := old != nil && computeFingerprint(old) != computeFingerprint(n)
+	isDiscovered := len(n.dependencies) > 0 && !isEdited
+
+	var invalid []invalidItem
+	for i, item := range n.loop.items {
 		f := &frame{
-			plan:   n.Template,
-			id:     joinID(n.id, fmt.Sprintf("foreach_%s_%d", id, seen[id])),
-			path:   n.frame.path,
-			vars:   map[string]any{v.Var: item},
-			outer:  n.frame,
-			caller: n,
+			plan:         n.Template,
+			id:           joinID(n.id, item.Name),
+			path:         n.frame.path,
+			vars:         map[string]any{v.Var: v.Collection[i]},
+			outer:        n.frame,
+			caller:       n,
+			item:         &item,
+			isDiscovered: isDiscovered,
 		}
+		if err := n.loop.dir.Prepare(item, n.loop.owners); err != nil {
+			s.reportErrors(graph.At(n.Block, "%s: move the data of %s: %v", n.ID(), item.Description, err))
+			return
+		}
+
 		n.children = append(n.children, f)
-		s.stageNodes(f)
+		if result := s.stageItem(f); len(result.errors) > 0 {
+			invalid = append(invalid, result)
+		}
+	}
+
+	// If the text that the user has just written works for no item, it is an error like any other.
+	isTemplateInvalid := len(invalid) == len(n.children) && !isDiscovered
+	if s.dryRun || s.nesting.endless || isTemplateInvalid {
+		s.reportItems(invalid)
+	} else {
+		s.isolateItems(n, invalid)
 	}
 }
 
-// itemID returns a stable ID for an item of a collection, so that its components survive a reload.
-// It uses the field that the id argument names, or else the item's value.
-func itemID(v graph.ForeachArguments, item any) string {
-	key := item
-	if v.ID != "" {
-		key = lookupField(item, v.ID)
+// saveLoops records the items of the foreach blocks of t, which is running.
+func (p *Pipeline) saveLoops(t *tree) {
+	for _, n := range t.nodes {
+		if n.loop == nil {
+			continue
+		}
+
+		var err error
+		n.loop.owners, err = n.loop.dir.Save(n.loop.items, n.loop.owners)
+		if err != nil {
+			p.log.Warn("cannot record the names of the items", "component", n.id, "err", err)
+		}
+	}
+}
+
+// resolveOldID returns the ID of the component that a peer of version 0.4.0 or older calls id.
+func (t *tree) resolveOldID(id string) string {
+	if t.byID(id) != nil {
+		return id
 	}
 
-	switch key.(type) {
-	case string, bool, int, int64, uint64, float64:
+	for _, n := range t.listComponents() {
+		if n.oldID() == id {
+			return n.id
+		}
+	}
+	return id
+}
+
+func (n *node) oldID() string {
+	switch f := n.frame; {
+	case f.caller == nil:
+		return n.id
+	case f.item == nil:
+		return joinID(f.caller.oldID(), n.ID())
 	default:
-		return "0"
+		return joinID(joinID(f.caller.oldID(), f.item.OldName), n.ID())
 	}
-
-	text := fmt.Sprint(key)
-	if _, isText := key.(string); isText && v.HashStringID {
-		h := fnv.New64a()
-		h.Write([]byte(text))
-		return fmt.Sprintf("%016x", h.Sum64())
-	}
-	return strings.Map(sanitizeIDRune, text)
-}
-
-// lookupField returns a field of an object, or of a capsule that converts to an object.
-func lookupField(item any, name string) any {
-	switch item := item.(type) {
-	case map[string]any:
-		return item[name]
-	case syntax.ConvertibleIntoCapsule:
-		var fields map[string]syntax.Value
-		if err := item.ConvertInto(&fields); err != nil {
-			return nil
-		}
-		if v, ok := fields[name]; ok {
-			return v.Interface()
-		}
-	}
-	return nil
-}
-
-// sanitizeIDRune replaces a rune that is invalid in an ID with an underscore.
-func sanitizeIDRune(r rune) rune {
-	switch {
-	case r >= '0' && r <= '9', r >= 'a' && r <= 'z', r >= 'A' && r <= 'Z', r == '_':
-		return r
-	}
-	return '_'
 }

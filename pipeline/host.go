@@ -54,6 +54,7 @@ func (h *instanceHost) newEnv(i *instance, g *generation) component.Env {
 	env.Flow = i.flow
 	env.Stamps = h.store.listAddedLabels
 	env.IsShuttingDown = h.isShuttingDown.Load
+	env.HaveReceiversListened = h.store.haveReceiversListened
 
 	// These belong to the generation, so that a component that has panicked cannot affect its
 	// replacement.

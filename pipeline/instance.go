@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/base/namedfiles"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -36,6 +37,9 @@ type instance struct {
 	// hasCurrentSecrets is true only if args are the latest arguments added to Config.Secrets for
 	// this ID. A rejected update leaves other arguments there. Pipeline.loadLock guards it.
 	hasCurrentSecrets bool
+
+	// files is the version of the named files before the latest build or update. Pipeline.loadLock guards it.
+	files namedfiles.Version
 
 	// hasReachedWriter is true if its data has led to a writer in any configuration so far.
 	// Pipeline.loadLock guards it.
@@ -77,6 +81,7 @@ func componentPath(id string) string { return "/" + moduleID(id) }
 func (i *instance) build(args any) error {
 	i.unregisterMetrics()
 	i.hasCurrentSecrets = false // a rejected load may have staged another instance with this ID
+	i.files = namedfiles.Stat(args)
 
 	g := i.newGeneration()
 	i.host.store.mu.Lock()
@@ -128,9 +133,12 @@ func (i *instance) setExports(g *generation, exports any) {
 
 // update replaces the arguments of a component that is built.
 func (i *instance) update(args any) error {
+	files := namedfiles.Stat(args) // first, so that the next reload notices a concurrent write
 	if err := i.generation.supervisor.Call(func() error { return i.running.Update(args) }); err != nil {
 		return err
 	}
+
+	i.files = files
 	i.flow.Ledger().SetDeadEnds(listDeadEnds(args))
 
 	i.host.store.mu.Lock()

@@ -12,8 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// lint warns of valid arguments that are probably not intended: in the result of a dry run, or else
-// in the log.
+// lint warns of valid arguments that are probably not intended.
 func (s *stage) lint(n *node, args any) {
 	found := findLostSignals(n)
 	if n.Kind.Lint != nil {
@@ -21,11 +20,16 @@ func (s *stage) lint(n *node, args any) {
 	}
 
 	for _, m := range found {
-		if s.dryRun {
-			s.addWarning(n.Locate(component.Defect{Mistake: m}))
-		} else {
-			s.log.Warn("the configuration is probably wrong", "component", n.id, "reason", m.Text)
-		}
+		s.warn(n, m)
+	}
+}
+
+// warn adds a warning to the result of a dry run, or else logs it.
+func (s *stage) warn(n *node, m component.Mistake) {
+	if s.dryRun {
+		s.addWarning(n.Locate(component.Defect{Mistake: m}))
+	} else {
+		s.log.Warn("the configuration is probably wrong", "component", n.id, "reason", m.Text)
 	}
 }
 

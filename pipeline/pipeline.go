@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/grafana/alloy/syntax/ast"
+	"github.com/grafana/alloy/syntax/diag"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
@@ -50,6 +52,9 @@ type Config struct {
 	// Overlay returns the content that Check uses for an imported file, for example the unsaved
 	// text of an editor. The name is that in diagnostics. It may be nil.
 	Overlay func(name string, content []byte) []byte
+
+	// Lint returns further warnings of Check for the configuration or an imported module. It may be nil.
+	Lint func(ast.Body) diag.Diagnostics
 
 	// ShutdownDeadline bounds how long Run waits for components to stop.
 	// 0: 10 minutes.
@@ -116,7 +121,7 @@ func New(cfg Config) *Pipeline {
 		blocks:   newBlockSet(cfg.Blocks, cfg.Env.Log),
 	}
 	p.metrics = newMetrics(cfg.Env.Registry, p.store, cfg.Memory)
-	p.evaluator = evaluator{store: p.store, secrets: cfg.Secrets}
+	p.evaluator = evaluator{store: p.store, secrets: cfg.Secrets, tracker: cfg.Secrets.NewTracker()}
 	p.starts = &startTracker{store: p.store}
 	p.runner = newRunner(p.starts)
 
@@ -168,7 +173,11 @@ func (p *Pipeline) Load(sources map[string][]byte) error {
 	p.loadLock.Lock()
 	defer p.loadLock.Unlock()
 
-	err := p.loadLocked(sources)
+	// Only a requested load does this, because a half-edited file must not block the changes of a collection.
+	s := p.newStage(sources)
+	s.readsFiles = true
+
+	err := p.loadLocked(s)
 	p.metrics.recordLoad(err)
 	if err != nil {
 		return err
@@ -178,8 +187,8 @@ func (p *Pipeline) Load(sources map[string][]byte) error {
 	return nil
 }
 
-// loadLocked stages and commits sources. The caller must hold loadLock.
-func (p *Pipeline) loadLocked(sources map[string][]byte) error {
+// loadLocked runs and commits a new stage. The caller must hold loadLock.
+func (p *Pipeline) loadLocked(s *stage) error {
 	if p.runner.phase == stopped {
 		return errStopped
 	}
@@ -187,7 +196,6 @@ func (p *Pipeline) loadLocked(sources map[string][]byte) error {
 	p.metrics.evaluating.Set(1)
 	defer p.metrics.evaluating.Set(0)
 
-	s := p.newStage(sources)
 	s.stageRoot()
 	if len(s.ds) == 0 {
 		p.commit(s)
@@ -197,7 +205,7 @@ func (p *Pipeline) loadLocked(sources map[string][]byte) error {
 		return &Problems{Diagnostics: graph.Summary(s.ds), Sources: s.allSources}
 	}
 
-	p.sources = maps.Clone(sources)
+	p.sources = maps.Clone(s.rootSources)
 	return nil
 }
 
@@ -220,7 +228,7 @@ func (p *Pipeline) ReceiveMessage(component, from string, message []byte) {
 
 // ReceiveBacklog passes a request from another node to the component with the given ID.
 func (p *Pipeline) ReceiveBacklog(ctx context.Context, component string, request []byte) error {
-	r, supervisor, ok := p.store.findRunning(component)
+	r, supervisor, ok := p.store.findRunning(p.store.currentTree().resolveOldID(component))
 	if !ok {
 		return fmt.Errorf("there is no component %.100q", component)
 	}

@@ -70,7 +70,13 @@ func (pr *propagator) reevaluateTimed(n *node) (changed bool) {
 // reevaluate evaluates n again and reports whether its dependants must be evaluated too. A
 // component reports changes to its exports separately, through Env.Export.
 func (pr *propagator) reevaluate(n *node) (changed bool) {
-	if id := pr.store.findUnbuiltDependency(n); id != "" {
+	id := pr.store.findUnbuiltDependency(n)
+	if n.itemError != "" {
+		// A dependency that has failed to build exports in every load, which must not cause the next one.
+		pr.needsReload = pr.needsReload || id == ""
+		return false
+	}
+	if id != "" {
 		if n.inst != nil {
 			n.inst.setEvalError("waiting for " + id)
 		}

@@ -44,7 +44,7 @@ func (p *Pipeline) propagateExports() {
 // reloadModules reloads the current sources after a structural change. If that fails, the running
 // components continue, and the import and foreach blocks become unhealthy with the error.
 func (p *Pipeline) reloadModules() {
-	if err := p.loadLocked(p.sources); err != nil {
+	if err := p.loadLocked(p.newStage(p.sources)); err != nil {
 		p.log.Error("cannot reload the changed modules", "err", err)
 		p.store.setReloadError(err)
 	}

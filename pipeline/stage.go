@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/grafana/alloy/syntax/ast"
 	"github.com/grafana/alloy/syntax/diag"
 
 	"github.com/divvy-collector/divvy/pipeline/graph"
@@ -32,8 +33,10 @@ type stage struct {
 	log       *slog.Logger
 
 	dryRun     bool // validate without building components
+	readsFiles bool // update the components whose named files have changed
 	tree       *tree
 	allSources map[string][]byte // all files, including imported ones
+	bodies     []ast.Body        // of the configuration and of each import
 	ds         diag.Diagnostics
 	reported   graph.Places // start positions of ds
 
@@ -83,6 +86,7 @@ func (s *stage) stageRoot() {
 		return
 	}
 
+	s.bodies = append(s.bodies, body)
 	plan, ds := s.lang.Root(body)
 	s.reportErrors(ds)
 	s.stageNodes(&frame{plan: plan, path: s.rootPath})
@@ -193,6 +197,8 @@ func (s *stage) findBlockingDependency(n *node) string {
 // stageNode evaluates n, whose dependencies have been evaluated. If n has a structural error,
 // stageNode only checks it for further errors.
 func (s *stage) stageNode(n *node) {
+	defer s.evaluator.tracker.Commit(n.id) // the search for errors evaluates expressions too
+
 	if s.reported.In(n.Block) {
 		ds := n.Examine(s.evaluator.buildScope(n), s.reported)
 		ds.Merge(s.checkExportTypes(n))

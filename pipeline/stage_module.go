@@ -82,6 +82,7 @@ func (s *stage) stageImport(n *node, args any) {
 		return
 	}
 
+	s.bodies = append(s.bodies, body)
 	plan, ds := s.lang.Library(body)
 	s.reportErrors(ds)
 	s.stageLibrary(n, &frame{plan: plan, id: n.id, path: cmp.Or(content.path, n.frame.path)}, content)

@@ -2,9 +2,11 @@ package pipeline
 
 import (
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
@@ -62,7 +64,8 @@ func (t *startTracker) isWaitingListener(n *node) bool {
 	defer t.store.mu.Unlock()
 
 	isListener := n.inst != nil && n.Kind.OpensPorts
-	return isListener && !n.inst.built && len(n.defects) == 0
+	isValid := len(n.defects) == 0 && n.itemError == ""
+	return isListener && isValid && !n.inst.built
 }
 
 // isWaitingModule reports whether n is a module or a foreach whose content is still being fetched.
@@ -78,4 +81,23 @@ func (t *startTracker) isWaitingModule(n *node) bool {
 func (t *startTracker) isStarting(n *node) bool {
 	r, _, built := t.store.findRunning(n.id)
 	return built && !r.HasStarted()
+}
+
+// haveReceiversListened implements component.Env.HaveReceiversListened.
+func (st *store) haveReceiversListened() bool {
+	for _, n := range st.currentTree().listComponents() {
+		isReceiver := n.Kind.OpensPorts && strings.HasPrefix(n.Name, "otelcol.receiver.")
+		if !isReceiver || n.itemError != "" {
+			continue
+		}
+
+		r, _, isBuilt := st.findRunning(n.id)
+		if !isBuilt {
+			return false
+		}
+		if l, ok := component.As[interface{ HasListened() bool }](r); ok && !l.HasListened() {
+			return false
+		}
+	}
+	return true
 }

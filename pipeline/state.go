@@ -93,6 +93,8 @@ func (st *store) snapshotNode(t *tree, n *node) ComponentState {
 	switch misuse := findBoundaryMisuse(n); {
 	case misuse != "":
 		s.Health = component.Health{State: component.Unhealthy, Message: misuse}
+	case n.loop != nil && n.loop.problem != "" && n.evalError == "":
+		s.Health = component.Health{State: component.Unhealthy, Message: n.loop.problem}
 	case n.evalError != "":
 		s.Health = component.Health{State: component.Unhealthy, Message: n.evalError}
 	case n.pending != "":
@@ -106,6 +108,9 @@ func (st *store) snapshotNode(t *tree, n *node) ComponentState {
 
 // formatWaitMessage returns the health message of a pending node.
 func formatWaitMessage(n *node) string {
+	if n.itemError != "" {
+		return n.itemError
+	}
 	if n.evalError != "" {
 		return "waiting for " + n.pending + ": " + n.evalError
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/pipeline/items"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
@@ -41,6 +42,9 @@ type node struct {
 	inst         *instance // of a Component or an Import, built or not; nil for others
 	children     []*frame  // modules that it instantiates: Custom, Foreach, Import
 
+	loop      *loop  // of a Foreach that does not wait
+	itemError string // why it does not run for its item of a foreach; immutable after the commit
+
 	partial partialLists // Pipeline.loadLock guards it
 
 	// store.mu guards the following fields.
@@ -66,6 +70,10 @@ type frame struct {
 	nodes  map[*graph.Node]*node
 
 	exports map[string]*node // the export blocks among nodes, by name
+
+	// These fields are set for the template of a foreach.
+	item         *items.Item
+	isDiscovered bool // the collection comes from other nodes, and this load has not changed the block
 }
 
 func newTree() *tree {

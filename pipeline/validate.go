@@ -32,6 +32,11 @@ func checkSources(cfg Config, sources map[string][]byte, export func(Evaluated) 
 	}
 
 	s.warnOfMissingImports()
+	if cfg.Lint != nil {
+		for _, body := range s.bodies {
+			s.warnings.Merge(cfg.Lint(body))
+		}
+	}
 	if len(s.warnings) == 0 {
 		return nil, nil
 	}

@@ -150,6 +150,10 @@ type Env struct {
 	// is nil, the process counts as ready.
 	IsReady func() bool
 
+	// HaveReceiversListened reports whether each OpenTelemetry receiver has opened its ports at least once.
+	// IsReady only requires an attempt. It must not be called during build, and may be nil.
+	HaveReceiversListened func() bool
+
 	// IsPprofDisabled says that the process must not serve its own profiles.
 	IsPprofDisabled bool
 

@@ -10,7 +10,10 @@ import (
 // A checker statically checks bodies against the types that they will be decoded to. It reports
 // unknown, missing and duplicate names, and invalid constant arguments. Constants are evaluated one
 // by one, so that each gets its own diagnostic.
-type checker struct{ *reporter }
+type checker struct {
+	*reporter
+	module *Module
+}
 
 // checkBody checks the arguments and nested blocks of b against type t.
 func (c checker) checkBody(b *ast.BlockStmt, t reflect.Type) {
@@ -45,7 +48,7 @@ func (c checker) checkAttribute(s schema, a *ast.AttributeStmt, seen map[string]
 		seen[findNearest(name, s.names())] = true // not missing, but misspelt
 	case seen[name]:
 		c.errorAtNode(a.Name, "argument %q is given twice; remove one", name)
-	case isConstant(a.Value) && len(findUnsetVariables(a.Value)) == 0:
+	case c.module.isConstant(a.Value) && len(findUnsetVariables(a.Value)) == 0:
 		c.list.Merge(checkExpression(a.Value, e.typ, nil))
 	}
 	seen[name] = true

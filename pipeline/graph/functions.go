@@ -67,3 +67,15 @@ func formatValues(format string, values ...any) any {
 	}
 	return result
 }
+
+// ListFunctions returns the functions and namespaces of the standard library that the block of n uses. A
+// variable with the same name replaces one.
+func (n *Node) ListFunctions() Vars { return n.functions }
+
+// addFunction records that n uses a name of the standard library.
+func (n *Node) addFunction(name string) {
+	if n.functions == nil {
+		n.functions = Vars{}
+	}
+	n.functions[name], _ = vm.NewScope(ownFunctions).Lookup(name)
+}

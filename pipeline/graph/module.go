@@ -46,6 +46,8 @@ type Node struct {
 	// Unsound is true if a reported error prevents any evaluation of the node, even to find further
 	// errors.
 	Unsound bool
+
+	functions Vars // see ListFunctions
 }
 
 // ID returns the name of n within its module.
@@ -79,6 +81,7 @@ type Module struct {
 	declares map[string]*Declare
 	imports  map[string]*Node // by label
 	vars     []string         // names that expressions may use
+	blockIDs map[string]bool  // of labelled blocks; unlike byID, it is complete while declare blocks are planned
 	unknown  map[string]bool  // IDs of invalid blocks that have been reported
 }
 
@@ -88,7 +91,7 @@ type scope uint8
 const (
 	rootScope     scope = iota // a configuration: all blocks except argument and export
 	declareScope               // inside declare: all except global configuration blocks
-	templateScope              // inside the template of a foreach block: components
+	templateScope              // inside the template of a foreach block: components, declare and import
 	libraryScope               // an imported file: declare and import
 )
 

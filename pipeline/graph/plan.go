@@ -29,6 +29,7 @@ func (p *planner) planModule(body ast.Body, parent *Module, s scope, vars ...str
 		byID:     map[string]*Node{},
 		declares: map[string]*Declare{},
 		imports:  map[string]*Node{},
+		blockIDs: map[string]bool{},
 		unknown:  map[string]bool{},
 	}
 	if parent != nil && s == templateScope {
@@ -42,11 +43,11 @@ func (p *planner) planModule(body ast.Body, parent *Module, s scope, vars ...str
 			p.errorAtNode(stmt.Name, "argument %q is outside of any block; move it into the block that it belongs to",
 				stmt.Name.Name)
 		case *ast.BlockStmt:
-			if !p.addDefinition(m, stmt) {
-				blocks = append(blocks, stmt)
-			}
+			blocks = append(blocks, stmt)
+			m.blockIDs[stmt.GetBlockName()+"."+stmt.Label] = true
 		}
 	}
+	blocks = slices.DeleteFunc(blocks, func(b *ast.BlockStmt) bool { return p.addDefinition(m, b) })
 
 	for _, d := range slices.SortedFunc(maps.Values(m.declares), bySource) {
 		p.planDeclare(d)
@@ -57,6 +58,9 @@ func (p *planner) planModule(body ast.Body, parent *Module, s scope, vars ...str
 
 	nodes := slices.SortedFunc(maps.Values(m.byID), func(a, b *Node) int { return compareBlocks(a.Block, b.Block) })
 	for _, n := range nodes {
+		if n.Role == Foreach {
+			p.planForeach(n) // only now, because its template may refer to any node of m
+		}
 		p.resolveReferences(n)
 	}
 	p.sortNodes(m, nodes)
@@ -82,10 +86,8 @@ func (p *planner) addDefinition(m *Module, b *ast.BlockStmt) bool {
 		return false
 	}
 
-	c := checker{p.reporter}
+	c := checker{p.reporter, m}
 	switch {
-	case m.scope == templateScope:
-		p.errorAtHeader(b, "%s is not allowed in a template; move it out of foreach", formatTitle(b))
 	case !c.validateLabel(b):
 	case slices.Contains(keywords, b.Label) || b.Label == "import":
 		p.errorAtHeader(b, "the name %q is reserved; choose another label", b.Label)
@@ -142,15 +144,12 @@ func (p *planner) addNode(m *Module, b *ast.BlockStmt) {
 	}
 
 	if t := typeOf(n); t != nil {
-		checker{p.reporter}.checkBody(b, t)
+		checker{p.reporter, m}.checkBody(b, t)
 	}
 	m.byID[n.ID()] = n
 
-	switch n.Role {
-	case Custom:
+	if n.Role == Custom {
 		p.planCustom(n)
-	case Foreach:
-		p.planForeach(n)
 	}
 }
 
@@ -193,7 +192,9 @@ func (p *planner) classifyBlock(m *Module, b *ast.BlockStmt) *Node {
 		p.errorAtHeader(b, "%s is %s; to use it, start with --stability.level=%s", name, level, level)
 		return nil
 	}
-	if !(checker{p.reporter}).validateLabel(b) {
+
+	mayLackLabel := n.Role == Foreach && b.Label == ""
+	if !mayLackLabel && !(checker{p.reporter, m}).validateLabel(b) {
 		return nil
 	}
 	return n
@@ -205,7 +206,7 @@ func (p *planner) classifyArgumentOrExport(n *Node) *Node {
 		p.errorAtHeader(n.Block, "%s is allowed in a declare block only", formatTitle(n.Block))
 		return nil
 	}
-	if !(checker{p.reporter}).validateLabel(n.Block) {
+	if !(checker{p.reporter, n.Module}).validateLabel(n.Block) {
 		return nil
 	}
 

@@ -76,6 +76,29 @@ func isConstant(expr ast.Expr) bool {
 	return true
 }
 
+// isConstant reports whether expr refers only to functions and constants that exist, and that no variable or
+// block hides in m.
+func (m *Module) isConstant(expr ast.Expr) bool {
+	for _, c := range findSelectors(expr) {
+		isHidden := slices.Contains(m.vars, c.names[0]) || m.findBlockID(c) != ""
+		if isHidden || !c.isStdlib() || c.findNamespaceWithout() != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// findNamespaceWithout returns the namespace of the standard library that s selects, if that lacks the
+// selected member.
+func (s selector) findNamespaceWithout() map[string]any {
+	value, _ := stdlib.Lookup(s.names[0])
+	namespace, _ := value.(map[string]any)
+	if len(s.names) == 1 || namespace[s.names[1]] != nil {
+		return nil
+	}
+	return namespace
+}
+
 // findStringLiterals returns the string literals in n, in source order.
 func findStringLiterals(n ast.Node) []*ast.LiteralExpr {
 	var found literalFinder

@@ -43,11 +43,8 @@ func (p *planner) resolveSelector(from *Node, c selector) (Ref, bool) {
 	}
 
 	for s := m; s != nil; s = s.parent {
-		for i := 1; i <= len(c.names); i++ {
-			if n := s.byID[strings.Join(c.names[:i], ".")]; n != nil {
-				ref := Ref{To: n, Path: c.names[i:]}
-				return ref, p.checkExport(ref, c)
-			}
+		if ref, ok := s.findRef(c); ok {
+			return ref, p.checkExport(ref, c)
 		}
 		if s.scope != templateScope {
 			break
@@ -55,7 +52,8 @@ func (p *planner) resolveSelector(from *Node, c selector) (Ref, bool) {
 	}
 
 	if c.isStdlib() {
-		return Ref{}, p.checkStability(c)
+		from.addFunction(c.names[0])
+		return Ref{}, p.checkFunction(c) && p.checkStability(c)
 	}
 
 	if m.refersToUnknownBlock(c) {
@@ -63,8 +61,48 @@ func (p *planner) resolveSelector(from *Node, c selector) (Ref, bool) {
 		p.list[len(p.list)-1].Value = secondaryError
 		return Ref{}, false
 	}
+	if id := m.parent.findBlockID(c); id != "" {
+		p.errorAt(c.start, c.end, "%s is outside this declare block; add an argument block, and pass %s to it", id, c)
+		return Ref{}, false
+	}
+
 	p.errorAt(c.start, c.end, "%q does not exist%s", c, p.suggestReference(from, c))
 	return Ref{}, false
+}
+
+// findRef returns the reference to the node of m that c selects.
+func (m *Module) findRef(c selector) (Ref, bool) {
+	for i := 1; i <= len(c.names); i++ {
+		if n := m.byID[strings.Join(c.names[:i], ".")]; n != nil {
+			return Ref{To: n, Path: c.names[i:]}, true
+		}
+	}
+	return Ref{}, false
+}
+
+// findBlockID returns the ID of the block that c selects in m or a module around it, or "".
+func (m *Module) findBlockID(c selector) string {
+	for s := m; s != nil; s = s.parent {
+		for i := range c.names {
+			if id := strings.Join(c.names[:i+1], "."); s.blockIDs[id] {
+				return id
+			}
+		}
+	}
+	return ""
+}
+
+// checkFunction reports whether the standard library has the name c, and adds a diagnostic if not.
+// An evaluation would find that too, but it may have to wait for a variable or an export.
+func (p *planner) checkFunction(c selector) bool {
+	namespace := c.findNamespaceWithout()
+	if namespace == nil {
+		return true
+	}
+
+	hint := didYouMean(c.names[1], slices.Collect(maps.Keys(namespace)))
+	p.errorAt(c.start, c.end, "%s has no function %q%s", c.names[0], c.names[1], hint)
+	return false
 }
 
 // refersToUnknownBlock reports whether c refers to an invalid block that has been reported.
