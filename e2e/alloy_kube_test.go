@@ -33,7 +33,7 @@ func TestAlloyProducesSameSeriesFromCustomResources(t *testing.T) {
 	kubeconfig := k.api.Kubeconfig(token)
 	for name, program := range map[string]string{"a": *alloy, "b": ""} {
 		d := k.node(name)
-		d.program, d.args = program, []string{"--stability.level=experimental"}
+		d.program, d.args = program, []string{"--stability.level=experimental", "--disable-reporting"}
 		d.env = append(d.env, "KUBECONFIG="+kubeconfig)
 		d.configure(fmt.Sprintf("%s\nprometheus.remote_write \"sink\" {\n  endpoint {\n    url = %q\n  }\n}\n", formatOperatorConfig(k.namespace), k.writeURLs[name]))
 		d.start()
@@ -72,6 +72,7 @@ func TestAlloySharesSlotsOfCustomResources(t *testing.T) {
 	k.applyPodMonitor("web", "web", "    port: http\n")
 	k.createPods(0, pods)
 	k.node("a").program = *alloy
+	k.node("a").args = append(k.node("a").args, "--disable-reporting")
 	k.node("a").start()
 	k.start("a", "b", "c")
 	k.wait(watchDelay + 2*slotInterval)

@@ -3,6 +3,7 @@ package loki
 import (
 	"context"
 
+	"github.com/divvy-collector/divvy/internal/base/namedfiles"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/process"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -44,6 +45,7 @@ func newProcess(env component.Env, a processArguments) (component.Instance[proce
 	cfg.Drain = env.Drain
 	cfg.Memory = env.Memory
 	cfg.ReplayTime = env.ReplayTime
+	cfg.IsShuttingDown = env.IsShuttingDown
 
 	pipeline, err := process.New(cfg)
 	if err != nil {
@@ -55,7 +57,11 @@ func newProcess(env component.Env, a processArguments) (component.Instance[proce
 }
 
 func (a processArguments) buildConfig() process.Config {
-	return process.Config{Stages: convertStages(a.Stages), Next: logs.Fanout(Sinks(a.ForwardTo))}
+	return process.Config{
+		Stages: convertStages(a.Stages),
+		Next:   logs.Fanout(Sinks(a.ForwardTo)),
+		Files:  namedfiles.Stat(a),
+	}
 }
 
 // Run flushes the lines that stages have buffered.

@@ -146,7 +146,9 @@ func (s *luhnStage) processLine(l *line) verdict {
 	out = s.redactCards(out, rest)
 	l.w.scratch = out
 
-	if bytes.Equal(out, t) && s.source == lineSlot {
+	// As in Alloy, a string replaces the line even without a card number.
+	isString := s.source != lineSlot && l.getValue(s.source).kind == kindString
+	if bytes.Equal(out, t) && !isString {
 		return nextStep
 	}
 	clean := l.w.copyText(out)

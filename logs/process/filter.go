@@ -160,7 +160,8 @@ func (d *dropStage) joinValues(l *line) ([]byte, bool) {
 }
 
 // Match sends the lines that match a selector through nested stages, or drops them. Other lines
-// skip the nested stages. The order of lines is preserved.
+// skip the nested stages. The order of lines is preserved. As at the start of a pipeline, the labels of a
+// matching line replace the values with their names.
 type Match struct {
 	Selector string
 	Action   string // keep or drop
@@ -242,6 +243,7 @@ func (m *matchStage) processLine(l *line) verdict {
 	}
 
 	l.w.counts.steps[m.step].matched++
+	l.copyLabelsToValues()
 	return nextStep
 }
 

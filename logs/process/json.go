@@ -70,7 +70,10 @@ type jsonStage struct {
 
 // A jsonField is the value at a path, or at fallback if the path is missing. The two are equal
 // for a field without a fallback.
-type jsonField struct{ slot, path, fallback int }
+type jsonField struct {
+	slot, path, fallback int
+	isOptional           bool // a regex selects it, so a missing field sets no value
+}
 
 // A computedField is a value that needs the JMESPath interpreter.
 type computedField struct {
@@ -99,7 +102,7 @@ func (s *jsonStage) addExpression(b *builder, name, expr string) error {
 	}
 	if simple {
 		at := s.paths.Add(path...)
-		f := jsonField{slot, at, at}
+		f := jsonField{slot: slot, path: at, fallback: at}
 		if expr == "" { // a name such as log.level is a path, but may also be a literal key
 			f.fallback = s.paths.Add(name)
 		}
@@ -131,9 +134,11 @@ func (s *jsonStage) addMatchingFields(b *builder, expr string) error {
 	}
 
 	for slot, name := range b.values {
-		if re.MatchString(name) && !slices.ContainsFunc(s.simple, func(f jsonField) bool { return f.slot == slot }) {
+		hasExpression := slices.ContainsFunc(s.simple, func(f jsonField) bool { return f.slot == slot }) ||
+			slices.ContainsFunc(s.computed, func(f computedField) bool { return f.slot == slot })
+		if re.MatchString(name) && !hasExpression {
 			at := s.paths.Add(name)
-			s.simple = append(s.simple, jsonField{slot, at, at})
+			s.simple = append(s.simple, jsonField{slot: slot, path: at, fallback: at, isOptional: true})
 		}
 	}
 	return nil
@@ -230,12 +235,17 @@ func (s *jsonStage) extractFields(l *line, t []byte, deferred bool) bool {
 		return l.vals[slot].kind == kindDeferred && l.vals[slot].from == s.textIndex
 	}
 	for _, f := range s.simple {
-		if shouldSet(f.slot) {
-			v := found[f.path]
-			if v.Kind == fields.Missing {
-				v = found[f.fallback]
-			}
+		v := found[f.path]
+		if v.Kind == fields.Missing {
+			v = found[f.fallback]
+		}
+
+		switch {
+		case !shouldSet(f.slot):
+		case v.Kind != fields.Missing || !f.isOptional:
 			l.vals[f.slot] = w.decodeJSONValue(v)
+		case deferred:
+			l.vals[f.slot] = value{}
 		}
 	}
 

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"golang.org/x/time/rate"
 
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/base/cache"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -80,11 +82,39 @@ func (s *limitStage) processLine(l *line) verdict {
 
 	// Lines that have passed the limit need not wait for this one.
 	l.w.flush()
-	if err := s.rate.Wait(l.w.ctx); err != nil {
+	if err := s.waitForTurn(l.w); err != nil {
 		l.w.setError("wait for stage.limit: %w", err)
 		return consumed
 	}
 	return nextStep
+}
+
+// limitCheckInterval is how soon a waiting line notices a reload or a stop.
+const limitCheckInterval = 100 * time.Millisecond
+
+// waitForTurn waits until a line may pass. A stop ends the wait, so the last batch of each source reaches the
+// queue at once. Rejecting it would lose the lines of syslog, and repeat lines of files.
+func (s *limitStage) waitForTurn(w *workspace) error {
+	reservation := s.rate.Reserve()
+	for reservation.Delay() > 0 {
+		w.isOutdated = w.state != nil && w.state != w.p.state.Load()
+		isReplaced := w.prog.main != w.p.state.Load().prog
+		if w.isOutdated || isReplaced || w.p.isStopping() {
+			return nil
+		}
+
+		if !backoff.Sleep(w.ctx, min(reservation.Delay(), limitCheckInterval)) {
+			reservation.Cancel()
+			return w.ctx.Err()
+		}
+	}
+	return nil
+}
+
+// isStopping reports whether the pipeline or the process stops. In the latter case the sources stop first.
+func (p *Pipeline) isStopping() bool {
+	isShuttingDown := *p.isShuttingDown
+	return p.hasStopped.Load() || (isShuttingDown != nil && isShuttingDown())
 }
 
 // labelLimitStage has a limit for each value of a label.

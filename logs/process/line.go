@@ -3,6 +3,8 @@ package process
 import (
 	"bytes"
 
+	"github.com/prometheus/prometheus/model/labels"
+
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/process/fields"
 )
@@ -108,6 +110,20 @@ func (l *line) setNamed(name []byte, v value) {
 		}
 	}
 	l.extra = append(l.extra, namedValue{string(name), v})
+}
+
+// copyLabelsToValues sets a value for each current label that a stage may read.
+func (l *line) copyLabelsToValues() {
+	w := l.w
+	l.set.stream.Labels.Range(func(label labels.Label) {
+		if _, isRead := w.prog.slots[label.Name]; !isRead && !w.prog.readsAll {
+			return
+		}
+
+		from := len(w.mem)
+		w.mem = append(w.mem, label.Value...)
+		l.setNamed([]byte(label.Name), value{kind: kindString, text: w.textSince(from)})
+	})
 }
 
 // decodeJSONValue converts a JSON field to a value. Numbers are written without an exponent, and

@@ -147,8 +147,17 @@ func (s StructuredMetadataDrop) compile(b *builder) error {
 type dropMetadataStage struct{ values []string }
 
 func (s *dropMetadataStage) processLine(l *line) verdict {
-	if slices.ContainsFunc(s.values, l.entry.Meta.Has) {
-		l.entry.Meta = labels.NewBuilder(l.entry.Meta).Del(s.values...).Labels()
+	if !slices.ContainsFunc(s.values, l.entry.Meta.Has) {
+		return nextStep
 	}
+
+	// A labels.Builder would also remove the empty values.
+	kept := labels.NewScratchBuilder(l.entry.Meta.Len())
+	l.entry.Meta.Range(func(m labels.Label) {
+		if !slices.Contains(s.values, m.Name) {
+			kept.Add(m.Name, m.Value)
+		}
+	})
+	l.entry.Meta = kept.Labels()
 	return nextStep
 }

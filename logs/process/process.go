@@ -35,6 +35,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/internal/base/namedfiles"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/logs"
@@ -43,8 +44,9 @@ import (
 
 // Config holds the stages and the destination of a Pipeline.
 type Config struct {
-	Stages []Stage   // in order
-	Next   logs.Sink // nil: lines are dropped
+	Stages []Stage            // in order
+	Next   logs.Sink          // nil: lines are dropped
+	Files  namedfiles.Version // a change opens the databases of stage.geoip again
 
 	// Update ignores the following fields.
 	Memory *memory.Account // admits the series of stage.metrics; may be nil
@@ -56,6 +58,8 @@ type Config struct {
 	Drain    time.Duration         // timeout for flushing buffered lines when Run stops
 
 	ReplayTime func() int64 // the time in Unix ns at which older_than measures the age of lines; nil: now
+
+	IsShuttingDown func() bool // lines then no longer wait for stage.limit; may be nil
 }
 
 // Pipeline is a logs.Sink that runs stages. It is safe for concurrent use.
@@ -69,12 +73,15 @@ type Pipeline struct {
 	buffer  *blockBuffer
 	state   atomic.Pointer[pipelineState]
 
-	replayTime *func() int64 // may point to nil; a pointer keeps Pipeline comparable
+	replayTime     *func() int64 // may point to nil; a pointer keeps Pipeline comparable
+	isShuttingDown *func() bool  // likewise
+	hasStopped     atomic.Bool   // the context of Run is done
 }
 
 // A pipelineState is the immutable configuration that Append uses.
 type pipelineState struct {
 	stages []Stage
+	files  namedfiles.Version
 	prog   *program
 	next   logs.Sink
 }
@@ -90,7 +97,8 @@ func New(cfg Config) (*Pipeline, error) {
 		custom:  &customCollector{memory: cfg.Memory},
 		buffer:  newBlockBuffer(),
 
-		replayTime: new(cfg.ReplayTime),
+		replayTime:     new(cfg.ReplayTime),
+		isShuttingDown: new(cfg.IsShuttingDown),
 	}
 	if p.log == nil {
 		p.log = slog.New(slog.DiscardHandler)
@@ -116,8 +124,8 @@ func (p *Pipeline) Update(cfg Config) error {
 	}
 
 	old := p.state.Load()
-	if old != nil && reflect.DeepEqual(old.stages, cfg.Stages) {
-		p.state.Store(&pipelineState{stages: old.stages, prog: old.prog, next: next})
+	if old != nil && old.files == cfg.Files && reflect.DeepEqual(old.stages, cfg.Stages) {
+		p.state.Store(&pipelineState{stages: old.stages, files: old.files, prog: old.prog, next: next})
 		return nil
 	}
 
@@ -128,7 +136,7 @@ func (p *Pipeline) Update(cfg Config) error {
 
 	prog.accounts = p.flow.Ledger().SetSteps(accounting.Lines, prog.nameSteps())
 	p.custom.setFamilies(prog.families)
-	p.state.Store(&pipelineState{stages: cfg.Stages, prog: prog, next: next})
+	p.state.Store(&pipelineState{stages: cfg.Stages, files: cfg.Files, prog: prog, next: next})
 	return nil
 }
 
@@ -145,24 +153,41 @@ func (p *Pipeline) Delivered(ctx context.Context) error {
 
 // Append passes list through the stages and appends the result to the next sink.
 func (p *Pipeline) Append(ctx context.Context, list []logs.Entry) error {
-	st := p.state.Load()
+	for {
+		rest, err := p.appendWith(ctx, p.state.Load(), list)
+		if err != nil || len(rest) == 0 {
+			return err
+		}
+		list = rest
+	}
+}
+
+// appendWith processes list with the configuration st. If that is replaced while a line waits for stage.limit,
+// it returns the entries after that line, because the batch may take hours at the old rate.
+func (p *Pipeline) appendWith(ctx context.Context, st *pipelineState, list []logs.Entry) (rest []logs.Entry, err error) {
 	if len(st.prog.steps) == 0 && p.buffer.isEmpty() && !p.live.Watched() {
 		err := st.next.Append(ctx, list)
 		p.flow.AddForwarded(accounting.Lines, len(list), err)
-		return err
+		return nil, err
 	}
 
 	w := st.prog.acquireWorkspace(ctx, st.next)
 	defer w.release()
+	w.state = st
 	if len(st.prog.joiners) > 0 || !p.buffer.isEmpty() {
 		if err := w.lockPartitions(list); err != nil {
-			return err
+			return nil, err
 		}
 		w.adoptBlocks()
 	}
 
 	committed := 0
 	for i := 0; i < len(list) && w.err == nil; i++ {
+		if w.isOutdated {
+			rest = list[i:]
+			break
+		}
+
 		w.processEntry(&list[i])
 		if len(w.out) >= maxBatch || len(w.mem) >= maxMemory {
 			w.flush()
@@ -179,7 +204,7 @@ func (p *Pipeline) Append(ctx context.Context, list []logs.Entry) error {
 	if w.err != nil {
 		p.flow.AddForwarded(accounting.Lines, len(list)-committed, w.err)
 	}
-	return w.err
+	return rest, w.err
 }
 
 // The output is flushed at these limits. The results of a single line may exceed them.

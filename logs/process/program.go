@@ -263,6 +263,9 @@ type workspace struct {
 	next logs.Sink
 	err  error // the first error, which aborts the Append
 
+	state      *pipelineState // with which the Append began; nil in a flush of the buffer
+	isOutdated bool           // stage.limit has noticed that state was replaced
+
 	out       []logs.Entry
 	undated   []undatedLine // entries of out that have no parsed timestamp
 	mem       []byte        // backs the texts that stages produce
@@ -313,6 +316,8 @@ func (w *workspace) release() {
 	clear(w.out)
 	w.ctx = nil
 	w.next = nil
+	w.state = nil
+	w.isOutdated = false
 	w.stream = nil
 	w.source = nil
 	w.cachedNow = time.Time{}

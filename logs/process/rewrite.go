@@ -225,32 +225,53 @@ func (r *replaceStage) processLine(l *line) verdict {
 	}
 	l.countMatch(r.step)
 
-	var out []byte
+	groups := make([]value, len(r.slots))
+	out, ok := r.replaceGroups(l, t, matches, groups)
+	if !ok {
+		return nextStep
+	}
+
+	l.setText(r.source, out)
+	for i, v := range groups {
+		if v.kind != kindMissing {
+			l.setValue(r.slots[i], v)
+		}
+	}
+	return nextStep
+}
+
+// replaceGroups returns t with the outermost groups of all matches replaced. It stores the replacements for
+// the first match in groups, including those of nested groups. It returns false if the template fails.
+func (r *replaceStage) replaceGroups(l *line, t []byte, matches [][]int, groups []value) (out []byte, ok bool) {
 	done := 0
-	for _, at := range matches {
+	for n, at := range matches {
 		for i := 2; i < len(at); i += 2 {
-			if at[i] < done { // an unmatched or nested group
+			isReplaced := at[i] >= done
+			isExtracted := n == 0 && at[i] >= 0 && r.slots[i/2] != noSlot
+			if !isReplaced && !isExtracted {
 				continue
 			}
 
 			replacement, ok := l.executeTemplate(r.step, r.replacement, value{kind: kindString, text: t[at[i]:at[i+1]]})
 			if !ok {
-				return nextStep
+				return nil, false
 			}
 
-			out = append(out, t[done:at[i]]...)
-			out = append(out, replacement...)
-			done = at[i+1]
-			l.setValue(r.slots[i/2], value{kind: kindString, text: replacement})
+			if isExtracted {
+				groups[i/2] = value{kind: kindString, text: replacement}
+			}
+			if isReplaced {
+				out = append(out, t[done:at[i]]...)
+				out = append(out, replacement...)
+				done = at[i+1]
+			}
 		}
 	}
-
-	l.setText(r.source, append(out, t[done:]...))
-	return nextStep
+	return append(out, t[done:]...), true
 }
 
-// Pack wraps the line in a JSON object, together with labels and values. The labels are removed
-// from the stream.
+// Pack wraps the line in a JSON object, together with labels and values. Packed labels are removed
+// from the stream. A value takes precedence over a label of the same name.
 type Pack struct {
 	Labels          []string
 	IngestTimestamp bool // sets the timestamp to the time of processing
@@ -263,10 +284,10 @@ func (p Pack) compile(b *builder) error {
 		labels:          slices.Compact(slices.Sorted(slices.Values(p.Labels))),
 		ingestTimestamp: p.IngestTimestamp,
 	}
-	d.drop = staticRelabeler{b.registerRelabeler(), func(lb *labels.Builder) { lb.Del(d.labels...) }}
 
 	for _, name := range d.labels {
 		d.slots = append(d.slots, b.findSlot(name))
+		d.drops = append(d.drops, staticRelabeler{b.registerRelabeler(), func(lb *labels.Builder) { lb.Del(name) }})
 	}
 
 	b.addStep(d)
@@ -277,14 +298,14 @@ type packStage struct {
 	labels          []string // sorted
 	slots           []int
 	ingestTimestamp bool
-	drop            staticRelabeler // removes the labels from the stream
+	drops           []staticRelabeler // each removes one label from the stream
 }
 
 func (p *packStage) processLine(l *line) verdict {
 	out := append(l.w.scratch[:0], '{')
 	for i, name := range p.labels {
 		t, ok := l.getText(p.slots[i])
-		if v := l.set.stream.Labels.Get(name); v != "" {
+		if v := l.set.stream.Labels.Get(name); v != "" && l.getValue(p.slots[i]).kind == kindMissing {
 			t, ok = []byte(v), true
 		}
 		if !ok {
@@ -293,6 +314,7 @@ func (p *packStage) processLine(l *line) verdict {
 
 		out = append(fields.Quote(out, []byte(name)), ':')
 		out = append(fields.Quote(out, t), ',')
+		p.drops[i].processLine(l)
 	}
 	out = append(out, `"_entry":`...)
 	out = append(fields.Quote(out, l.entry.Line), '}')
@@ -303,5 +325,5 @@ func (p *packStage) processLine(l *line) verdict {
 	if p.ingestTimestamp {
 		l.entry.Time = l.w.nextTimestamp()
 	}
-	return p.drop.processLine(l)
+	return nextStep
 }

@@ -11,6 +11,8 @@ const flushInterval = 100 * time.Millisecond
 // Run flushes buffered lines as they expire, until ctx is done. It then flushes the lines that
 // cannot be read again, and leaves the rest to the next start.
 func (p *Pipeline) Run(ctx context.Context) error {
+	context.AfterFunc(ctx, func() { p.hasStopped.Store(true) }) // Run itself may be waiting for stage.limit
+
 	t := time.NewTicker(flushInterval)
 	defer t.Stop()
 
