@@ -4,27 +4,27 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/alecthomas/units"
 )
 
-// A Size is a number of bytes, written as such or with a unit: 8KB, 1MiB, 10mb. Both kinds
+// A Size is a number of bytes, written as such or with units: 1.5MB, 10mb, 9KiB784B. Both kinds
 // of units are powers of 1024, as in Alloy.
 type Size int64
 
 // UnmarshalText parses a size.
 func (s *Size) UnmarshalText(text []byte) error {
-	upper := strings.ToUpper(string(text))
-	digits := strings.TrimRight(upper, "BKMGTI")
-	n, err := strconv.ParseInt(digits, 10, 64)
-	shift, known := map[string]int{
-		"": 0, "B": 0, "KB": 10, "KIB": 10, "MB": 20, "MIB": 20, "GB": 30, "GIB": 30, "TB": 40, "TIB": 40,
-	}[upper[len(digits):]]
-
-	isInRange := n >= 0 && n<<shift>>shift == n
-	if err != nil || !known || !isInRange {
+	n, err := strconv.ParseInt(string(text), 10, 64)
+	if err != nil {
+		var parsed units.Base2Bytes
+		parsed, err = units.ParseBase2Bytes(strings.ReplaceAll(strings.ToUpper(string(text)), "IB", "iB"))
+		n = int64(parsed)
+	}
+	if err != nil || n < 0 {
 		return fmt.Errorf(`%q is not a size: use a number of bytes or a unit, such as "10MiB"`, text)
 	}
 
-	*s = Size(n << shift)
+	*s = Size(n)
 	return nil
 }
 

@@ -167,7 +167,7 @@ func TestInvalidArgumentsAreRejected(t *testing.T) {
 		}
 	}
 	f(Write(), "endpoint {\n url = \"http://a\"\n}\nendpoint {\n url = \"http://a\"\n}", "is there twice")
-	f(Write(), "endpoint {\n url = \"http://a\"\n max_backoff_period = \"1ms\"\n}", "min_backoff_period")
+	f(Write(), "endpoint {\n url = \"http://a\"\n min_backoff_period = \"-1ms\"\n}", "min_backoff_period")
 	f(Write(), `wal { max_bytes = -1 }`, "max_bytes must not be negative")
 	f(Write(), `external_labels = {a = "\xff"}`, "external_labels")
 	f(Relabel(), "forward_to = []\nmax_cache_size = 0", "max_cache_size")

@@ -108,7 +108,7 @@ func parseSource(source string) (*url.URL, error) {
 	}
 
 	if host := q.Get("host"); host != "" && !strings.ContainsAny(host, "/@,") {
-		u.Host = host + ":" + cmp.Or(q.Get("port"), "5432")
+		u.Host = net.JoinHostPort(strings.Trim(host, "[]"), cmp.Or(q.Get("port"), "5432"))
 		q.Del("host")
 		q.Del("port")
 	}

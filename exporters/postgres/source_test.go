@@ -17,6 +17,8 @@ func TestInstanceHasNoSecret(t *testing.T) {
 	f("postgresql://", "postgresql://localhost:5432/")
 	f("postgresql:///shop", "postgresql://localhost:5432/shop")
 	f("host=db  user = me password='it\\'s hush' dbname=shop", "postgresql://db:5432/shop")
+	f("host=::1 dbname=shop", "postgresql://[::1]:5432/shop")
+	f("host=[::1] port=1", "postgresql://[::1]:1/")
 	f("host=db port=1 sslmode=disable ", "postgresql://db:1/")
 	f("postgresql://me:hush@/shop?host=/run/sql/north", "postgresql:///run/sql/north/shop")
 	f("postgresql://?host=db&port=5433&dbname=shop", "postgresql://db:5433/shop")

@@ -69,7 +69,7 @@ type Endpoint struct {
 func (e Endpoint) withDefaults() Endpoint {
 	e.Timeout = cmp.Or(e.Timeout, 10*time.Second)
 	e.MinBackoff = cmp.Or(e.MinBackoff, 500*time.Millisecond)
-	e.MaxBackoff = cmp.Or(e.MaxBackoff, 5*time.Minute)
+	e.MaxBackoff = max(cmp.Or(e.MaxBackoff, 5*time.Minute), e.MinBackoff)
 	e.BatchBytes = cmp.Or(e.BatchBytes, 1<<20)
 	return e
 }
@@ -118,10 +118,8 @@ func (e Endpoint) validate() (errs []error) {
 	if e.BatchBytes < 0 {
 		errs = append(errs, errors.New("batch_size must not be negative"))
 	}
-	if e.MinBackoff < 0 || e.MaxBackoff < e.MinBackoff {
-		errs = append(errs, fmt.Errorf(
-			"min_backoff_period is %s and max_backoff_period %s: use min_backoff_period ≤ max_backoff_period",
-			e.MinBackoff, e.MaxBackoff))
+	if e.MinBackoff < 0 {
+		errs = append(errs, errors.New("min_backoff_period must not be negative"))
 	}
 
 	if err := deliver.CheckHeaders(e.Headers); err != nil {

@@ -123,6 +123,7 @@ func (e Endpoint) withDefaults() Endpoint {
 	setDefault(&e.Queue.MaxSamples, 2000)
 	setDefault(&e.Queue.MinBackoff, 30*time.Millisecond)
 	setDefault(&e.Queue.MaxBackoff, 5*time.Second)
+	e.Queue.MaxBackoff = max(e.Queue.MaxBackoff, e.Queue.MinBackoff)
 	setDefault(&e.Queue.BatchDeadline, 5*time.Second)
 
 	setDefault(&e.Metadata.Interval, time.Minute)
@@ -201,8 +202,8 @@ func (e Endpoint) validate() (errs []error) {
 	if q.MaxSamples < 1 || q.Capacity < 1 || e.Metadata.MaxEntries < 1 {
 		addError("max_samples_per_send and capacity must be at least 1")
 	}
-	if q.MinBackoff < 0 || q.MaxBackoff < q.MinBackoff {
-		addError("min_backoff is %s and max_backoff %s: use min_backoff ≤ max_backoff", q.MinBackoff, q.MaxBackoff)
+	if q.MinBackoff < 0 {
+		addError("min_backoff must not be negative")
 	}
 
 	if err := deliver.CheckHeaders(e.Headers, reservedHeaders...); err != nil {

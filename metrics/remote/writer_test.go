@@ -452,7 +452,7 @@ func TestValidateEndpoints(t *testing.T) {
 	f(true, Endpoint{URL: "http://a/", Headers: map[string]string{"content-type": "x"}})
 	f(true, Endpoint{URL: "http://a/", Queue: Queue{MinLanes: 5, MaxLanes: 2}})
 	f(true, Endpoint{URL: "http://a/", Queue: Queue{MaxSamples: -1}})
-	f(true, Endpoint{URL: "http://a/", Queue: Queue{MinBackoff: time.Minute}})
+	f(true, Endpoint{URL: "http://a/", Queue: Queue{MinBackoff: -time.Minute}})
 }
 
 // These settings would make every request fail or hang.

@@ -56,7 +56,7 @@ type Endpoint struct {
 func (e Endpoint) withDefaults() Endpoint {
 	e.Timeout = cmp.Or(e.Timeout, 10*time.Second)
 	e.MinBackoff = cmp.Or(e.MinBackoff, 500*time.Millisecond)
-	e.MaxBackoff = cmp.Or(e.MaxBackoff, 5*time.Minute)
+	e.MaxBackoff = max(cmp.Or(e.MaxBackoff, 5*time.Minute), e.MinBackoff)
 	return e
 }
 
@@ -94,10 +94,8 @@ func (e Endpoint) validate() (errs []error) {
 	if e.Timeout < 0 {
 		errs = append(errs, fmt.Errorf("remote_timeout is %s: it must not be negative", e.Timeout))
 	}
-	if e.MinBackoff < 0 || e.MaxBackoff < e.MinBackoff {
-		errs = append(errs, fmt.Errorf(
-			"min_backoff_period is %s and max_backoff_period %s: use min_backoff_period ≤ max_backoff_period",
-			e.MinBackoff, e.MaxBackoff))
+	if e.MinBackoff < 0 {
+		errs = append(errs, errors.New("min_backoff_period must not be negative"))
 	}
 	if e.MaxRetries < 0 {
 		errs = append(errs, errors.New("max_backoff_retries must not be negative; 0 means unlimited"))

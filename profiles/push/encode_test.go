@@ -170,7 +170,7 @@ func TestValidateReportsErrors(t *testing.T) {
 	f("there twice", Config{Endpoints: []Endpoint{{URL: "http://a"}, {URL: "http://a"}}})
 	f("", Config{Endpoints: []Endpoint{{URL: "http://a"}, {URL: "http://a", Name: "b"}}})
 	f("max_backoff_retries", withEndpoint(Endpoint{URL: "http://a", MaxRetries: -1}))
-	f("min_backoff_period", withEndpoint(Endpoint{URL: "http://a", MinBackoff: time.Hour}))
+	f("min_backoff_period", withEndpoint(Endpoint{URL: "http://a", MinBackoff: -time.Hour}))
 	f("remote_timeout", withEndpoint(Endpoint{URL: "http://a", Timeout: -1}))
 	f("headers must not set", withEndpoint(Endpoint{URL: "http://a", Headers: map[string]string{"content-type": "x"}}))
 	f("cannot be sent", withEndpoint(Endpoint{URL: "http://a", Headers: map[string]string{"X Scope": "x"}}))
