@@ -136,6 +136,21 @@ func (f *fanout) addLocked(list []Handle) int {
 	return len(f.series) - 1
 }
 
+// Route implements rename.Router.
+func (f *fanout) Route(h Handle, visit func(Sink, Handle)) bool {
+	var list []Handle
+	f.mu.RLock()
+	if i, ours := f.id.Index(h); ours && i < len(f.series) {
+		list = f.series[i]
+	}
+	f.mu.RUnlock()
+
+	for k, next := range list {
+		visit(f.sinks[k], next)
+	}
+	return list != nil
+}
+
 // CommitSoon implements Committer.
 func (f *fanout) CommitSoon() {
 	for _, s := range f.sinks {

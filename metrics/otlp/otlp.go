@@ -61,6 +61,7 @@ func convertPoints(ctx context.Context, metrics pmetric.Metrics, s Settings, add
 		shared.CopyTo(metrics)
 	}
 	errs := []error{removeInvalid(metrics)}
+	sortExemplars(metrics)
 
 	if !s.KeepTenant {
 		add = withoutTenants(add)

@@ -126,6 +126,11 @@ func (s *Series) hasMetadata(md *telemetry.Metadata) bool {
 	return s.typ == md.Type && s.help == md.Help && s.unit == md.Unit
 }
 
+// EndSeries implements rename.Ender. A series has only one handle here.
+func (s *Sink) EndSeries(markers *telemetry.Batch, _ map[telemetry.Handle]bool) error {
+	return s.Append(markers)
+}
+
 // Release releases handles and removes series that are no longer referenced.
 func (s *Sink) Release(handles []telemetry.Handle) {
 	s.mu.Lock()

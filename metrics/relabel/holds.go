@@ -57,11 +57,15 @@ func (t *holdTable) addHold(h telemetry.Handle, next telemetry.Sink) {
 	t.total++
 }
 
-// findIssuer returns the sink that has created h, which must be held.
+// findIssuer returns the sink that has created h, or nil if h is not held.
 func (t *holdTable) findIssuer(h telemetry.Handle) telemetry.Sink {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return t.byID[h.Sink()].sink
+
+	if i := t.byID[h.Sink()]; i != nil {
+		return i.sink
+	}
+	return nil
 }
 
 // listOtherIssuers returns the issuers of the handles in b, except for current.

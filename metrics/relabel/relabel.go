@@ -258,6 +258,15 @@ func (r *Rules) invalidateHandles() {
 	r.epoch = telemetry.NextEpoch()
 }
 
+// Route implements rename.Router.
+func (r *Rules) Route(h telemetry.Handle, visit func(telemetry.Sink, telemetry.Handle)) bool {
+	sink := r.holds.findIssuer(h)
+	if sink != nil {
+		visit(sink, h)
+	}
+	return sink != nil
+}
+
 // Flush flushes the next sink.
 func (r *Rules) Flush(ctx context.Context) error {
 	return r.loadNext().Flush(ctx)

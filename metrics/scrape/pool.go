@@ -139,7 +139,7 @@ func (p *Pool) Update(cfg Config) error {
 	return nil
 }
 
-// SetSink replaces the sink for future scrapes. Series are not marked stale in the old sink.
+// SetSink replaces the sink for future scrapes. Only renamed series are marked stale: see package rename.
 func (p *Pool) SetSink(s telemetry.Sink) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

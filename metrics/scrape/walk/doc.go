@@ -36,8 +36,8 @@
 //   - Without a configured limit, the body size is bounded by Limits.Room.
 //   - A zero sample at the start timestamp of a series is written only if no earlier scrape can
 //     have written a later sample.
-//   - When the sink's rules change, a series that continues gets no staleness marker, even if
-//     the new rules give it different labels.
+//   - The staleness markers for series that a reload has renamed follow the scrape in a batch of
+//     their own: see package rename.
 //
 // Invariant: a scrape is one batch, including its report series, and is appended completely or not
 // at all. The cached entries change only after the sink has accepted the batch.

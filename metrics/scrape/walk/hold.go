@@ -1,8 +1,10 @@
 package walk
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/divvy-collector/divvy/internal/telemetry/rename"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -10,11 +12,12 @@ import (
 // the scrapes of a target are sequential.
 type Hold struct{ calls []delayedCall }
 
-// A delayedCall appends a batch or, without one, releases handles.
+// A delayedCall appends a batch, ends renamed series, or releases handles.
 type delayedCall struct {
 	sink        telemetry.Sink
 	batch       *telemetry.Batch
 	discardCopy func() // of the batch
+	change      *rename.Change
 	handles     []telemetry.Handle
 }
 
@@ -45,6 +48,10 @@ func (h *Hold) delayRelease(sink telemetry.Sink, handles []telemetry.Handle) {
 // The result is the last error.
 func (h *Hold) LetGo() (err error) {
 	for _, c := range h.calls {
+		if c.change != nil {
+			err = cmp.Or(c.change.EndRenamed(), err)
+			continue
+		}
 		if c.batch == nil {
 			c.sink.Release(c.handles)
 			continue

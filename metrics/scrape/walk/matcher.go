@@ -30,12 +30,12 @@ type matcher struct {
 
 	// State of a rebuild:
 	rebuilding bool
-	next       []entry                   // the new entries
-	replaced   int                       // index in old of the line being resolved again, or -1
-	seen       []bool                    // per entry of old
-	index      map[uint64]int32          // hash to index in old; built on demand
-	handles    map[telemetry.Handle]bool // of next; true: tracked
-	continued  map[telemetry.Handle]bool // old handles whose series continue in a new epoch
+	next       []entry                               // the new entries
+	replaced   int                                   // index in old of the line being resolved again, or -1
+	seen       []bool                                // per entry of old
+	index      map[uint64]int32                      // hash to index in old; built on demand
+	handles    map[telemetry.Handle]bool             // of next; true: tracked
+	continued  map[telemetry.Handle]telemetry.Handle // from old to new, for series that continue in a new epoch
 
 	resolved []telemetry.Handle  // references acquired in this pass
 	released []telemetry.Handle  // references to release after commit
@@ -51,7 +51,7 @@ func newMatcher(seed maphash.Seed) matcher {
 		mask:      math.MaxUint64,
 		index:     map[uint64]int32{},
 		handles:   map[telemetry.Handle]bool{},
-		continued: map[telemetry.Handle]bool{},
+		continued: map[telemetry.Handle]telemetry.Handle{},
 	}
 }
 
@@ -237,16 +237,18 @@ func (m *matcher) setTracked(e *entry, on bool) (ended bool) {
 
 	e.setFlags(e.flags ^ tracked)
 	m.handles[e.handle] = on
-	if on && m.epochChanged && m.replaced >= 0 {
-		m.continued[m.old[m.replaced].handle] = true
+
+	old := m.replacedEntry()
+	wasTracked := old != nil && old.flags&(tracked|alias) != 0 && old.isIntact()
+	if on && m.epochChanged && wasTracked {
+		m.continued[old.handle] = e.handle
 	}
 	return !on && e.flags&alias == 0
 }
 
 // finishPage appends staleness markers for the cached series that the page did not have. A handle
-// from before a change of the sink's rules gets none if its series continues under another handle,
-// because a series must not have a marker and a sample with the same timestamp. finishPage returns
-// the number of corrupt entries.
+// from before a change of the sink's rules is left to endRenamed if its series continues under
+// another handle. finishPage returns the number of corrupt entries.
 func (m *matcher) finishPage(b *batchBuilder, now int64) (damaged int) {
 	if !m.rebuilding && m.pos < len(m.old) {
 		m.startRebuild()
@@ -265,7 +267,8 @@ func (m *matcher) finishPage(b *batchBuilder, now int64) (damaged int) {
 		}
 
 		m.released = append(m.released, e.handle)
-		if e.flags&(tracked|alias) == tracked && !m.handles[e.handle] && !m.continued[e.handle] {
+		_, continues := m.continued[e.handle]
+		if e.flags&(tracked|alias) == tracked && !m.handles[e.handle] && !continues {
 			b.appendStale(e.handle, now)
 		}
 	}

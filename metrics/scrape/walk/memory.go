@@ -16,7 +16,8 @@ type Memory struct {
 	entries    []entry         // in the order of the last exposition
 	lastT      int64           // timestamp of the last scrape; 0: none
 
-	reports reportCache
+	reports  reportCache
+	previous *Memory // the cache for the previous sink, until the first commit
 
 	pageBytes uint32 // of the last page, decompressed; see growthMeter
 	drops     dropTable
@@ -37,15 +38,34 @@ func (m *Memory) Forget() {
 	if m.sink != nil {
 		m.sink.Release(m.Holds())
 	}
+	if m.previous != nil {
+		m.previous.Forget()
+	}
 	*m = Memory{lastT: m.lastT}
+}
+
+// switchSink empties the cache for another sink. The old handles stay held for endRenamed.
+func (m *Memory) switchSink(sink telemetry.Sink) {
+	if m.sink != nil && m.previous == nil {
+		*m = Memory{lastT: m.lastT, previous: new(*m)}
+	} else {
+		m.Forget()
+	}
+	m.sink = sink
 }
 
 // Holds lists the handles that m holds, once per reference.
 func (m *Memory) Holds() []telemetry.Handle {
-	list := slices.Clone(m.reports.handles)
+	list := m.listCurrent()
 	for _, r := range m.reports.old {
 		list = append(list, r.handle)
 	}
+	return list
+}
+
+// listCurrent returns the handles of the entries and of the report series.
+func (m *Memory) listCurrent() []telemetry.Handle {
+	list := slices.Clone(m.reports.handles)
 	for _, e := range m.entries {
 		if e.handle != telemetry.Dropped && e.isIntact() {
 			list = append(list, e.handle)

@@ -153,8 +153,7 @@ func (w *Walk) startScrape(wall int64) {
 		if v.Hold != nil { // the delayed batches belong to the previous sink
 			w.lost = v.Hold.LetGo()
 		}
-		m.Forget()
-		m.sink = v.Sink
+		m.switchSink(v.Sink)
 	}
 
 	w.epoch = v.Sink.Epoch()
@@ -217,9 +216,11 @@ func (w *Walk) failScrape() {
 // commit updates the target's cache after the sink has accepted the batch.
 func (w *Walk) commit(failed bool) {
 	m := w.visit.Memory
+	wasScraped := m.lastT != 0
 	m.lastT = w.now
 	w.auditor.saveProgress(m)
 
+	var released []telemetry.Handle
 	if failed {
 		m.untrackAll()
 		m.isCorrupt = m.isCorrupt || w.auditor.failed
@@ -228,9 +229,15 @@ func (w *Walk) commit(failed bool) {
 		m.generation = w.visit.Generation
 		m.isCorrupt = false
 		m.storeLatest(w.timestamps.latest, w.exemplars.latest)
-		w.visit.releaseHandles(w.matcher.commit(m))
+		released = w.matcher.commit(m)
 		w.growth.commit(m)
 	}
+
+	if wasScraped {
+		w.endRenamed(failed)
+	}
+	w.visit.releaseHandles(released)
+	w.visit.releasePrevious()
 
 	for _, r := range m.reports.old {
 		w.visit.releaseHandles([]telemetry.Handle{r.handle})
