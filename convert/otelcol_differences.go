@@ -89,7 +89,36 @@ func adaptSettings(n *yaml.Node, path string) *yaml.Node {
 		out.Content = append(out.Content, newScalar(name, key), value)
 	}
 
-	defaults, _ := parseYAML("", []byte(collectorDefaults[path])) // nil if there are none
+	if strings.HasSuffix(path, "queue") {
+		out = completeBatch(out)
+	}
+	return withDefaults(out, collectorDefaults[path])
+}
+
+// completeBatch adds the Collector's defaults to the batch of a sending_queue, which inherits the queue's sizer.
+func completeBatch(queue *yaml.Node) *yaml.Node {
+	for key, batch := range mappingPairs(queue) {
+		if key.Value != "batch" {
+			continue
+		}
+		if batch == nil || batch.Tag == "!!null" {
+			batch = &yaml.Node{Kind: yaml.MappingNode}
+		}
+		if batch.Kind != yaml.MappingNode {
+			break // the caller reports it
+		}
+
+		if sizer := get(queue, "sizer"); sizer != nil && sizer.Value == "bytes" {
+			batch = withDefaults(batch, "sizer: bytes")
+		}
+		return withSetting(queue, "batch", withDefaults(batch, "{min_size: 8192, max_size: 0}"))
+	}
+	return queue
+}
+
+// withDefaults returns out with those settings of a YAML text that it lacks.
+func withDefaults(out *yaml.Node, text string) *yaml.Node {
+	defaults, _ := parseYAML("", []byte(text)) // nil if there are none
 	for key, value := range mappingPairs(defaults) {
 		if given := get(out, key.Value); given == nil || given.Tag == "!!null" {
 			value.Line = 0 // it is not in the source

@@ -222,3 +222,14 @@ service: {pipelines: {traces: {receivers: [zipkin], processors: [resourcedetecti
 	f("ec2: {tags: [a], tags_from_imds: true}", `tags = ["a"]`)
 	f("ec2: {tags: [a]}", "error", "set tags_from_imds")
 }
+
+func TestBatchOfAnExporterGetsTheCollectorsDefaults(t *testing.T) {
+	f := func(queue string, parts ...string) {
+		t.Helper()
+		checkCollector(t, newExporterSource("otlp", "endpoint: 'a:4317', sending_queue: {"+queue+"}", ""), parts...)
+	}
+	f("batch: ", "min_size = 8192", "max_size = 0")
+	f("batch: {min_size: 10}", "min_size = 10", "max_size = 0")
+	f("sizer: bytes, queue_size: 100000, batch: {}", `batch { sizer = "bytes"`)
+	f("num_consumers: 2", "!min_size")
+}

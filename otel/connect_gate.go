@@ -21,6 +21,7 @@ import (
 // A Gate routes calls to an Input that may be replaced at any time. It is safe for concurrent use.
 type Gate struct {
 	name       string                // of the component behind it
+	exporterID string                // of that component in its metrics, if it is behind a Store
 	supervisor *supervise.Supervisor // of that component; nil: the caller's
 	counter    connect.InputCounter
 	input      *connect.Switch[Input]

@@ -2,6 +2,7 @@ package otel
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/otel/backlog"
@@ -23,13 +24,16 @@ func WithBatch(ctx context.Context, b Batch) context.Context {
 // Needs lists the metadata of a sender that an exporter requires, such as the tenant header. A
 // Store keeps only this metadata with the data.
 type Needs struct {
-	Headers    []string // of the sender's request
-	Attributes []string // set by the authenticator
+	Headers    []string          // of the sender's request
+	Attributes []string          // set by the authenticator
+	Defaults   map[string]string // for the Attributes that a sender lacks
 }
 
 // NeedsOf returns the combined Needs of extensions.
 func NeedsOf(list []*Extension) (all Needs) {
+	all.Defaults = map[string]string{}
 	for _, e := range list {
+		maps.Copy(all.Defaults, e.Needs.Defaults)
 		all.Headers = append(all.Headers, e.Needs.Headers...)
 		all.Attributes = append(all.Attributes, e.Needs.Attributes...)
 	}

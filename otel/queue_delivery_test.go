@@ -299,3 +299,41 @@ func TestQueueOfOlderVersionIsDelivered(t *testing.T) {
 		g.checkDelivered(time.Second, numberNames("span ", 12), numberNames("metric ", 12))
 	})
 }
+
+func TestExporterFormsItsOwnBatches(t *testing.T) {
+	runWithReceiver(t, deliver.Answer{}, nil, func(g *storeFixture) {
+		configure := func(b backlog.Batching) {
+			g.Configure(StoreSettings{Lanes: 10, MinBackoff: time.Second, MaxBackoff: time.Second, Batching: b})
+		}
+		f := func(items int, after time.Duration, want ...int) {
+			g.t.Helper()
+			g.sendSpans(g.t.Context(), numberNames("", items)...)
+			time.Sleep(after)
+
+			g.mu.Lock()
+			defer g.mu.Unlock()
+			if !slices.Equal(g.sizes, want) {
+				g.t.Errorf("requests have %v items; want %v", g.sizes, want)
+			}
+			g.sizes = nil
+		}
+
+		configure(backlog.Batching{Timeout: time.Minute, MinSize: 5, MaxSize: 6})
+		f(2, time.Second)
+		f(3, time.Second, 5)
+		f(2, 50*time.Second)
+		f(2, 11*time.Second, 4)
+		f(20, time.Second, 5, 5, 5, 5)
+
+		configure(backlog.Batching{Timeout: time.Minute, MaxSize: 1, InBytes: true})
+		f(3, time.Second, 1, 1, 1)
+
+		// A limit also applies to the requests that are already queued.
+		configure(backlog.Batching{})
+		g.setError(errUnreachable)
+		f(20, time.Second)
+		configure(backlog.Batching{Timeout: time.Minute, MaxSize: 6})
+		g.setError(nil)
+		f(0, time.Minute, 5, 5, 5, 5)
+	})
+}

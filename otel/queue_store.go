@@ -1,6 +1,7 @@
 package otel
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"time"
@@ -43,11 +44,12 @@ type StoreConfig struct {
 type StoreSettings struct {
 	Lanes                  int // concurrent requests of each signal
 	MinBackoff, MaxBackoff time.Duration
-	Needs                  Needs  // the metadata of senders that is stored
-	MaxBytes               int64  // limit of all queues together on disk; 0: 10 GiB
-	URL                    string // replaces StoreConfig.URL
-	Destination            string // equal on nodes that may send each other's data; empty: the URL decides
-	Tenant                 string // equal on nodes that may take over a backlog at shutdown; empty: Destination decides
+	Needs                  Needs            // the metadata of senders that is stored
+	MaxBytes               int64            // limit of all queues together on disk; 0: 10 GiB
+	URL                    string           // replaces StoreConfig.URL
+	Destination            string           // equal on nodes that may send each other's data; empty: the URL decides
+	Tenant                 string           // equal on nodes that may take over a backlog at shutdown; empty: Destination decides
+	Batching               backlog.Batching // of sending_queue > batch
 }
 
 // A Store keeps data on disk until an exporter has delivered it. Each signal has its own queue, and
@@ -65,6 +67,7 @@ type Store struct {
 func NewStore(cfg StoreConfig, next *Gate, settings StoreSettings) *Store {
 	queues := backlog.NewSet(backlog.Config{
 		URL:       cfg.URL,
+		Exporter:  cmp.Or(next.exporterID, next.name),
 		Dir:       cfg.Dir,
 		FS:        cfg.FS,
 		Log:       cfg.Log,
@@ -92,10 +95,12 @@ func convertSettings(s StoreSettings) backlog.Settings {
 		MaxBackoff:  s.MaxBackoff,
 		Headers:     s.Needs.Headers,
 		Attributes:  s.Needs.Attributes,
+		Defaults:    s.Needs.Defaults,
 		MaxBytes:    s.MaxBytes,
 		URL:         s.URL,
 		Destination: s.Destination,
 		Tenant:      s.Tenant,
+		Batching:    s.Batching,
 	}
 }
 

@@ -49,7 +49,11 @@ type Runner struct {
 
 // NewRunner returns a Runner that does not run yet.
 func NewRunner(cfg Config, b Blueprint) *Runner {
-	return &Runner{cfg: cfg, desired: cell.New(b), gate: NewGate(cfg.Name)}
+	r := &Runner{cfg: cfg, desired: cell.New(b), gate: NewGate(cfg.Name)}
+	if cfg.Stored {
+		r.gate.exporterID = component.NewIDWithName(cfg.Factory().Type(), cfg.Name).String()
+	}
+	return r
 }
 
 // Gate returns the Gate of the component. It stays the same when the component is replaced.

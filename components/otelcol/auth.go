@@ -8,6 +8,7 @@ import (
 	"go.opentelemetry.io/collector/component"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/base/namedfiles"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
@@ -19,6 +20,7 @@ type extension struct {
 	kind    *kind
 	env     kinds.Env
 	last    values
+	files   namedfiles.Version
 	desired *cell.Cell[*otel.Extension]
 }
 
@@ -27,11 +29,12 @@ func (k *kind) newExtension(env kinds.Env, args any) (kinds.Instance[any], error
 	return e, e.Update(args)
 }
 
-// Update exports a new extension if the arguments have changed, so that the components that use it
+// Update exports a new extension if the arguments or files have changed, so that the components that use it
 // are updated too.
 func (e *extension) Update(args any) error {
 	cfg, m, err := e.kind.buildConfig(args)
-	isUnchanged := e.last != nil && reflect.DeepEqual(m, e.last)
+	files := namedfiles.Stat(args)
+	isUnchanged := e.last != nil && reflect.DeepEqual(m, e.last) && files == e.files
 	if err != nil || isUnchanged {
 		return err
 	}
@@ -43,6 +46,7 @@ func (e *extension) Update(args any) error {
 	}
 
 	e.last = m
+	e.files = files
 	next.Needs = findClientInfoNeeds(cfg)
 	e.desired.Set(next)
 	e.env.Export(handlerExports{Handler{next}})
@@ -57,12 +61,16 @@ func findClientInfoNeeds(cfg component.Config) (needs otel.Needs) {
 		return needs
 	}
 
+	needs.Defaults = map[string]string{}
 	for _, h := range setter.HeadersConfig {
 		if h.FromContext != nil {
 			needs.Headers = append(needs.Headers, *h.FromContext)
 		}
 		if h.FromAttribute != nil {
 			needs.Attributes = append(needs.Attributes, *h.FromAttribute)
+		}
+		if h.FromAttribute != nil && h.DefaultValue != nil {
+			needs.Defaults[*h.FromAttribute] = string(*h.DefaultValue)
 		}
 	}
 	return needs

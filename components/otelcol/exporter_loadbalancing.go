@@ -1,6 +1,7 @@
 package otelcol
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -235,7 +236,9 @@ func buildBalancerStoreSettings(m, otlp values, extensions []*otel.Extension) ot
 		}
 	}
 
-	return p.buildStoreSettings()
+	settings := p.buildStoreSettings()
+	settings.Batching = cmp.Or(readBatching(otlp), settings.Batching) // the inner one forms the requests
+	return settings
 }
 
 // Run discovers members and distributes data among them until ctx is done.

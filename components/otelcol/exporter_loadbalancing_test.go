@@ -8,6 +8,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/otel/wire"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -74,5 +75,5 @@ otelcol.exporter.loadbalancing "many" {
 	resolver { static { hostnames = [%q] } }
 	protocol { otlp { client { tls { insecure = true } } } }
 }`, sinks...))
-	waitFor(t, func() bool { return n.countSeries("otelcol_exporter_queue_size") == 2 }, func() string { return "a queue is not counted" })
+	waitFor(t, func() bool { return n.countSeries("otelcol_exporter_queue_size") == 2*len(wire.Signals) }, func() string { return "a queue is not counted" })
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
@@ -49,9 +50,20 @@ func (a *healthCheckArguments) Validate() error {
 
 func newHealthCheck(env kinds.Env, args healthCheckArguments) (kinds.Instance[healthCheckArguments], error) {
 	started := time.Now()
+
+	// The Collector exits if a receiver cannot start, and rollouts rely on that. A receiver that a reload adds
+	// must not fail the probes of all running pods.
+	var hasListened atomic.Bool
 	isReady := func() bool {
 		isStopping := env.IsShuttingDown != nil && env.IsShuttingDown()
-		return !isStopping && (env.IsReady == nil || env.IsReady())
+		if isStopping || (env.IsReady != nil && !env.IsReady()) {
+			return false
+		}
+
+		if env.HaveReceiversListened == nil || env.HaveReceiversListened() {
+			hasListened.Store(true)
+		}
+		return hasListened.Load()
 	}
 
 	return newExtensionServer(env, args, func(a healthCheckArguments) portSettings {

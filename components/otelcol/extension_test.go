@@ -2,6 +2,7 @@ package otelcol
 
 import (
 	"fmt"
+	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -78,4 +79,26 @@ func TestTelemetryToleratesAPortInUseOnlyIfOptional(t *testing.T) {
 
 	other.Close()
 	awaitPage(t, pageClient, fmt.Sprint("http://", addr, "/metrics"), "\notelcol_receiver_accepted_spans 0\n")
+}
+
+func TestHealthCheckWaitsUntilReceiversListen(t *testing.T) {
+	addrs := reserveAddrs(t, 2)
+	busy, err := net.Listen("tcp", fmt.Sprint(addrs[1]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer busy.Close()
+
+	n := startNode(t, t.TempDir(), buildExtensionConfig("health_check", addrs[0], "")+fmt.Sprintf(`
+		otelcol.exporter.debug "x" { }
+		otelcol.receiver.otlp "x" {
+			http { endpoint = %q }
+			output { traces = [otelcol.exporter.debug.x.input] }
+		}`, addrs[1]))
+	waitFor(t, n.HasStarted, func() string { return "the receiver has not tried to listen" })
+
+	url := fmt.Sprint("http://", addrs[0])
+	awaitPage(t, pageClient, url, "503 ")
+	busy.Close()
+	awaitPage(t, pageClient, url, "200 ")
 }

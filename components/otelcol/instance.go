@@ -8,9 +8,11 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/components/delivery"
+	"github.com/divvy-collector/divvy/internal/base/namedfiles"
 	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/otel"
@@ -24,18 +26,22 @@ type instance struct {
 	outlet *otel.Outlet
 	runner *otel.Runner
 	last   instanceSpec
+
+	hasRun atomic.Bool // a start has succeeded
 }
 
 // An instanceSpec holds the translated arguments without the outputs. A change of it replaces the
 // upstream component.
 type instanceSpec struct {
 	values     values
+	files      namedfiles.Version
 	extensions []*otel.Extension
 	signals    [3]bool // whether metrics, logs and traces have a target
 }
 
 func (i instanceSpec) equals(other instanceSpec) bool {
 	return reflect.DeepEqual(i.values, other.values) &&
+		i.files == other.files &&
 		slices.Equal(i.extensions, other.extensions) &&
 		i.signals == other.signals
 }
@@ -46,6 +52,7 @@ func (k *kind) buildSpec(args any) (otel.Blueprint, instanceSpec, otel.Targets, 
 	to := findOutput(args).buildTargets()
 	p := instanceSpec{
 		values:     m,
+		files:      namedfiles.Stat(args),
 		extensions: findExtensions(reflect.ValueOf(args)),
 		signals:    [3]bool{len(to.Metrics) > 0, len(to.Logs) > 0, len(to.Traces) > 0},
 	}
@@ -119,8 +126,13 @@ func (i *instance) setHealth(err error) {
 		i.Fail(err)
 		return
 	}
+
+	i.hasRun.Store(true)
 	i.Set(kinds.Healthy, "running")
 }
+
+// HasListened reports whether the component has opened its ports at least once.
+func (i *instance) HasListened() bool { return i.hasRun.Load() }
 
 // HasStarted implements component.Listener.
 func (i *instance) HasStarted() bool {
@@ -234,6 +246,7 @@ func (i instanceSpec) buildStoreSettings() otel.StoreSettings {
 		MinBackoff: 5 * time.Second,
 		MaxBackoff: 30 * time.Second,
 		Needs:      otel.NeedsOf(i.extensions),
+		Batching:   readBatching(i.values),
 	}
 	s.Needs.Headers = append(s.Needs.Headers, listKafkaHeaders(i.values)...)
 	s.URL = i.describeEndpoint()

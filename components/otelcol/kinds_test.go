@@ -161,6 +161,7 @@ func TestExportersAuthenticate(t *testing.T) {
 	f("basic", `client_auth { username = "u"; password = "p" }; htpasswd { inline = "other:secret" }`, "Authorization:[Basic dTpw]")
 	f("oauth2", `client_id = "a"; client_secret = "b"; token_url = URL`, "Authorization:[Bearer ticket]")
 	f("sigv4", `region = "eu-west-1"; service = "xray"`, "/eu-west-1/xray/aws4_request")
+	f("headers", `header { key = "X-Scope-OrgID"; from_attribute = "user"; default_value = "anonymous" }`, "X-Scope-Orgid:[anonymous]")
 	f("headers", `header { key = "X-Scope-OrgID"; from_context = "user-agent" }`, "X-Scope-Orgid:[Go-http-client/1.1]")
 }
 

@@ -55,12 +55,16 @@ func unpackJournal(t *testing.T) string {
 	return name
 }
 
-// newLogSinkKind returns the component type test.sink, which passes the body of each record to accept.
-func newLogSinkKind(accept func(body string) error) kinds.Kind {
+// newLogSinkKind returns the component type test.sink, which passes the bodies of each request to accept.
+func newLogSinkKind(accept func(bodies []string) error) kinds.Kind {
 	return kinds.Of[struct{}, consumerExports]("test.sink", func(env kinds.Env, _ struct{}) (kinds.Instance[struct{}], error) {
 		gate := otel.NewGate(env.ID)
 		gate.Open(otel.Input{Logs: func(_ context.Context, d plog.Logs) error {
-			return accept(d.ResourceLogs().At(0).ScopeLogs().At(0).LogRecords().At(0).Body().AsString())
+			var bodies []string
+			for _, r := range d.ResourceLogs().At(0).ScopeLogs().At(0).LogRecords().All() {
+				bodies = append(bodies, r.Body().AsString())
+			}
+			return accept(bodies)
 		}})
 		env.Export(consumerExports{Consumer{gate}})
 		return idleComponent{}, nil
@@ -83,26 +87,34 @@ func TestJournaldResumesAfterTheLastForwardedEntry(t *testing.T) {
 			output { logs = [test.sink.x.input] }
 		}`, unpackJournal(t))
 
-	// read runs a node whose sink accepts two entries, and returns these.
-	read := func() []string {
-		var accepted, rejected recorder
-		n := startNode(t, dir, config, newLogSinkKind(func(body string) error {
-			if len(accepted.list()) == 2 {
-				rejected.add(body)
-				return errors.New("the disk is full")
+	// read runs a node whose sink returns err, until that has received count entries.
+	read := func(grep string, count int, err error) (names []string, requests int) {
+		var entries, batches recorder
+		text := strings.Replace(config, "start_at", fmt.Sprintf("grep = %q\nstart_at", grep), 1)
+		n := startNode(t, dir, text, newLogSinkKind(func(bodies []string) error {
+			batches.add("")
+			for _, body := range bodies {
+				name, _, _ := strings.Cut(body, " <")
+				entries.add(name)
 			}
-			name, _, _ := strings.Cut(body, " <")
-			accepted.add(name)
-			return nil
+			return err
 		}))
 		defer n.stop()
 
-		waitFor(t, func() bool { return len(rejected.list()) > 0 }, func() string { return fmt.Sprint("got ", accepted.list()) })
-		n.awaitSent("otelcol.receiver.journald.x", 2)
-		return accepted.list()
+		waitFor(t, func() bool { return len(entries.list()) >= count }, func() string { return fmt.Sprint("got ", entries.list()) })
+		if err == nil {
+			n.awaitSent("otelcol.receiver.journald.x", 2)
+		}
+		return entries.list(), len(batches.list())
 	}
 
-	got := append(read(), read()...)
+	first, _ := read("^message [12] ", 2, nil)
+	if rejected, requests := read("", 20, errors.New("the disk is full")); requests > len(rejected)/4 {
+		t.Errorf("%d entries took %d requests", len(rejected), requests)
+	}
+	second, _ := read(`^message [1-7] `, 2, nil)
+
+	got := append(first, second...)
 	if want := []string{"message 1", "message 2", "message 3", "message 7"}; !slices.Equal(got, want) {
 		t.Errorf("got %q; want %q", got, want)
 	}

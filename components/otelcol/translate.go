@@ -141,6 +141,11 @@ func (k *kind) buildConfig(args any) (component.Config, values, error) {
 		return nil, nil, err
 	}
 	replaceUnusable(m)
+	completeBatch(m)
+	if protocol, ok := m["protocol"].(values); ok { // of otelcol.exporter.loadbalancing
+		otlp, _ := protocol["otlp"].(values)
+		completeBatch(otlp)
+	}
 	if k.adjust != nil {
 		k.adjust(m)
 	}

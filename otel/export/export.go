@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"go.opentelemetry.io/collector/exporter"
@@ -23,6 +24,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/otel/instrument"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
@@ -33,6 +35,7 @@ type reporter struct {
 	set      exporter.Settings
 	inFlight metric.Int64UpDownCounter
 	sent     map[wire.Signal]metric.Int64Counter
+	initOnce map[wire.Signal]*sync.Once
 	logLimit rate.Sometimes
 }
 
@@ -40,12 +43,14 @@ func newReporter(set exporter.Settings) (*reporter, error) {
 	r := &reporter{
 		set:      set,
 		sent:     map[wire.Signal]metric.Int64Counter{},
+		initOnce: map[wire.Signal]*sync.Once{},
 		logLimit: rate.Sometimes{Interval: time.Minute},
 	}
 
 	meter := set.MeterProvider.Meter("divvy")
 	var err error
 	for _, s := range wire.Signals {
+		r.initOnce[s] = new(sync.Once)
 		r.sent[s], err = meter.Int64Counter(otel.SentPrefix + s.Items())
 		if err != nil {
 			return nil, err
@@ -62,6 +67,9 @@ func (r *reporter) sendAndCount(
 ) otel.Reply {
 	id := attribute.String("exporter", r.set.ID.String())
 	bySignal := metric.WithAttributes(id, attribute.String("data_type", request.Signal.String()))
+	r.initOnce[request.Signal].Do(func() {
+		instrument.InitCounters(r.set.MeterProvider, request.Signal.Items(), describeDestination(id, to))
+	})
 
 	r.inFlight.Add(ctx, 1, bySignal)
 	answer, partial := send()
@@ -84,6 +92,12 @@ func (r *reporter) sendAndCount(
 		})
 	}
 
+	r.sent[request.Signal].Add(ctx, int64(request.Items-rejected), describeDestination(id, to))
+	return otel.Reply{Rejected: rejected}
+}
+
+// describeDestination returns the attributes of the sent items.
+func describeDestination(id attribute.KeyValue, to *url.URL) metric.AddOption {
 	labels := []attribute.KeyValue{id, attribute.String("server.address", to.Hostname())}
 	if to.Port() != "" {
 		labels = append(labels, attribute.String("server.port", to.Port()))
@@ -91,8 +105,7 @@ func (r *reporter) sendAndCount(
 	if to.Path != "" {
 		labels = append(labels, attribute.String("url.path", to.Path))
 	}
-	r.sent[request.Signal].Add(ctx, int64(request.Items-rejected), metric.WithAttributes(labels...))
-	return otel.Reply{Rejected: rejected}
+	return metric.WithAttributes(labels...)
 }
 
 // Error texts that show whether a receiver has stored the valid items of a rejected request, or no

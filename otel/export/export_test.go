@@ -77,3 +77,10 @@ func FuzzHTTPResponse(f *testing.F) {
 		}
 	})
 }
+
+func TestGRPCToAnHTTPPortNamesTheOtherExporter(t *testing.T) {
+	err := status.Error(codes.Unavailable, "error reading server preface: http2: frame too large")
+	if a := classifyGRPCError(err); a.Outcome != deliver.Failed || !strings.Contains(a.Text, "otelcol.exporter.otlphttp") {
+		t.Errorf("got %+v", a)
+	}
+}

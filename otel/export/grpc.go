@@ -124,6 +124,8 @@ func classifyGRPCError(err error) deliver.Answer {
 		a.Outcome = deliver.Barred
 		a.Broken = false
 		a.Text = "the endpoint does not speak gRPC: check its port, tls and any proxy: " + a.Text
+	case containsAny(s.Message(), "http2: frame too large"): // the client has read "HTTP/1.1" as a frame header
+		a.Text += ": use otelcol.exporter.otlphttp, or a gRPC port"
 	}
 	return a
 }

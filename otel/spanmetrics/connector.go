@@ -66,6 +66,7 @@ type resourceSeries struct {
 	attributes               pcommon.Map
 	calls, durations, events seriesTable
 	lastSeen                 time.Time
+	isEvicted                bool // the current flush is its last
 }
 
 // Start sends metrics until Shutdown.
@@ -136,9 +137,8 @@ func (c *spanCounter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 	return nil
 }
 
-// findResourceLocked returns the series of a resource. At the limit, a new resource evicts the
-// least recently seen. The result is nil if there is no memory for a new one. The caller must hold
-// mu.
+// findResourceLocked returns the series of a resource. The result is nil if there is no memory for a
+// new one. The caller must hold mu.
 func (c *spanCounter) findResourceLocked(attributes pcommon.Map, now time.Time) *resourceSeries {
 	key := ""
 	for _, name := range sortedNames(attributes) {
@@ -152,9 +152,6 @@ func (c *spanCounter) findResourceLocked(attributes pcommon.Map, now time.Time) 
 	if r == nil {
 		if c.memory.AdmitSeries(estimateSeries(attributes.Len(), len(key))) != nil {
 			return nil
-		}
-		if len(c.resources) >= max(1, c.cfg.MaxResources) {
-			c.evictOldestLocked()
 		}
 
 		r = &resourceSeries{
@@ -171,15 +168,19 @@ func (c *spanCounter) findResourceLocked(attributes pcommon.Map, now time.Time) 
 	return r
 }
 
-// evictOldestLocked removes the resource that was least recently seen. The caller must hold mu.
-func (c *spanCounter) evictOldestLocked() {
-	oldest := ""
-	for key, r := range c.resources {
-		if oldest == "" || r.lastSeen.Before(c.resources[oldest].lastSeen) {
-			oldest = key
-		}
+// evictLocked removes the least recently seen resources above the limit. Only a flush may do that, because
+// their counts must still be sent. The caller must hold mu.
+func (c *spanCounter) evictLocked() {
+	excess := len(c.resources) - max(1, c.cfg.MaxResources)
+	if excess <= 0 {
+		return
 	}
-	delete(c.resources, oldest)
+
+	byAge := func(a, b string) int { return c.resources[a].lastSeen.Compare(c.resources[b].lastSeen) }
+	for _, key := range slices.SortedFunc(maps.Keys(c.resources), byAge)[:excess] {
+		c.resources[key].isEvicted = true
+		delete(c.resources, key)
+	}
 }
 
 // isKeyAttribute reports whether an attribute tells resources apart. By default those that change
@@ -277,6 +278,8 @@ func (c *spanCounter) collectMetrics(now time.Time, send func(pmetric.Metrics)) 
 	if c.cfg.isDelta() {
 		clear(c.resources)
 	}
+	c.evictLocked()
+
 	for key, r := range resources {
 		var w *metricWriter // nil: the part does not have the resource yet
 		write := func(t seriesTable, add func(seriesTable)) {
@@ -322,7 +325,7 @@ func (c *spanCounter) addResource(d pmetric.Metrics, r *resourceSeries, now time
 	r.attributes.CopyTo(out.Resource().Attributes())
 	scope := out.ScopeMetrics().AppendEmpty()
 	scope.Scope().SetName("spanmetricsconnector")
-	return &metricWriter{now: now, isDelta: c.cfg.isDelta(), isLast: c.isLast, to: scope.Metrics()}
+	return &metricWriter{now: now, isDelta: c.cfg.isDelta(), isLast: c.isLast || r.isEvicted, to: scope.Metrics()}
 }
 
 // dimensions are the configured attributes that metrics have besides the default ones.

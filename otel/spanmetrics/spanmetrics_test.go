@@ -277,3 +277,25 @@ func TestSeriesStartsBeforeItsFirstSampleAndKeepsThatStart(t *testing.T) {
 		}
 	}
 }
+
+func TestEvictedResourcesSendTheirCounts(t *testing.T) {
+	limit := func(c *Config) {
+		c.MaxResources = 2
+		c.Histogram.Disable = true
+		c.Every = time.Minute
+	}
+	got := runConnector(t, limit, func(consume func(ptrace.Traces)) {
+		for _, service := range []string{"a", "b", "c", "d"} {
+			d := newSpan("get", time.Second)
+			d.ResourceSpans().At(0).Resource().Attributes().PutStr("service.name", service)
+			consume(d)
+			time.Sleep(time.Second)
+		}
+		time.Sleep(time.Minute)
+	})
+
+	counted := slices.DeleteFunc(slices.Concat(got...), func(point string) bool { return !strings.HasSuffix(point, " 1 0") })
+	if len(counted) != 4 || len(got) != 2 || len(got[1]) != 2 {
+		t.Errorf("got %q; want one call of each service, and two services in the second flush", got)
+	}
+}

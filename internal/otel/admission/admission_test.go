@@ -220,3 +220,27 @@ func TestLargeFlushIsSentInParts(t *testing.T) {
 		t.Errorf("parts: %v, %v", sizes, err)
 	}
 }
+
+func TestExporterKeepsOnlyKnownSeriesAtTheLimit(t *testing.T) {
+	var got []string
+	e := LimitExported(struct {
+		component.StartFunc
+		component.ShutdownFunc
+		consumer.Metrics
+	}{Metrics: collectSums(&got, "id")}, time.Hour)
+	h := newTestHost()
+	h.start(t, e, nil)
+
+	for _, ids := range []string{"a", "a b"} {
+		data := pmetric.NewMetrics()
+		sum := data.ResourceMetrics().AppendEmpty().ScopeMetrics().AppendEmpty().Metrics().AppendEmpty().SetEmptySum()
+		for id := range strings.FieldsSeq(ids) {
+			sum.DataPoints().AppendEmpty().Attributes().PutStr("id", id)
+		}
+
+		if err := e.ConsumeMetrics(t.Context(), data); err != nil || !slices.Equal(got, []string{"a"}) {
+			t.Errorf("%s: got %v, %v; want a", ids, got, err)
+		}
+		h.setLive(limit)
+	}
+}

@@ -6,6 +6,7 @@ import (
 
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/consumer"
+	"go.opentelemetry.io/collector/exporter"
 	"go.opentelemetry.io/collector/pdata/pcommon"
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/processor"
@@ -16,6 +17,8 @@ type MetricRule struct {
 	Keeps     func(pmetric.Metric) bool // whether the series of a metric have state
 	Retention time.Duration             // of an idle series; 0: forever
 	Flushes   bool                      // all series are sent at intervals
+
+	copiesResource bool // the attributes of the resource may become labels of each series
 }
 
 // LimitSeries returns a factory whose processors drop the data points of new series while the
@@ -36,6 +39,16 @@ func LimitSeries[C component.Config](f processor.Factory, describe func(C) Metri
 	return processor.NewFactory(f.Type(), f.CreateDefaultConfig, processor.WithMetrics(create, f.MetricsStability()))
 }
 
+// LimitExported is like LimitSeries for an exporter that keeps all its series in order to serve them.
+func LimitExported(inner exporter.Metrics, retention time.Duration) exporter.Metrics {
+	rule := MetricRule{
+		Keeps:          func(pmetric.Metric) bool { return true },
+		Flushes:        true,
+		copiesResource: true,
+	}
+	return &seriesFilter{Metrics: inner, rule: rule, known: keySet{retention: retention}}
+}
+
 // FindTemporality returns the temporality of a metric, which is unspecified for gauges and summaries.
 func FindTemporality(m pmetric.Metric) pmetric.AggregationTemporality {
 	switch m.Type() {
@@ -53,6 +66,11 @@ type seriesFilter struct {
 	processor.Metrics
 	rule  MetricRule
 	known keySet
+}
+
+// Capabilities reports that the filter removes data points.
+func (f *seriesFilter) Capabilities() consumer.Capabilities {
+	return consumer.Capabilities{MutatesData: true}
 }
 
 func (f *seriesFilter) Start(ctx context.Context, host component.Host) error {
@@ -82,7 +100,11 @@ func (f *seriesFilter) removeRejected(data pmetric.Metrics) {
 	f.known.expireKeys()
 
 	for _, r := range data.ResourceMetrics().All() {
-		resource, _ := hashAttributes(r.Resource().Attributes())
+		resource, resourceBytes := hashAttributes(r.Resource().Attributes())
+		if !f.rule.copiesResource {
+			resourceBytes = 0
+		}
+
 		for _, s := range r.ScopeMetrics().All() {
 			scope, _ := hashAttributes(s.Scope().Attributes())
 			scope = combineHash(combineHash(resource, scope), [2]string{s.Scope().Name(), s.Scope().Version()})
@@ -96,7 +118,7 @@ func (f *seriesFilter) removeRejected(data pmetric.Metrics) {
 				return removePoints(m, func(attributes pcommon.Map, buckets int) bool {
 					hash, bytes := hashAttributes(attributes)
 					key := combineHash(metric, hash)
-					stateBytes := seriesBytes + len(m.Name()) + bytes + 16*buckets
+					stateBytes := seriesBytes + len(m.Name()) + resourceBytes + bytes + 16*buckets
 					return !f.known.touch(key) && !f.known.admitKey(key, stateBytes, f.rule.Flushes)
 				})
 			})

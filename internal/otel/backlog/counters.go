@@ -21,14 +21,21 @@ type deliveryCounters struct {
 }
 
 // newDeliveryCounters registers the metrics of a Set that has these queues.
-func newDeliveryCounters(reg prometheus.Registerer, queues func() []*signalQueue) *deliveryCounters {
+func newDeliveryCounters(cfg Config, queues func() []*signalQueue) *deliveryCounters {
 	t := &deliveryCounters{failed: map[wire.Signal]*prometheus.CounterVec{}}
-	metrics := promauto.With(reg)
+	metrics := promauto.With(cfg.Registry)
 	for _, signal := range wire.Signals {
 		t.failed[signal] = metrics.NewCounterVec(prometheus.CounterOpts{
-			Name: instrument.FailedPrefix + signal.Items() + "_total",
-			Help: "Items that were dropped, by reason: the receiver's response, or unreadable.",
+			Name:        instrument.FailedPrefix + signal.Items() + "_total",
+			Help:        instrument.FailedHelp,
+			ConstLabels: prometheus.Labels{"exporter": cfg.Exporter},
 		}, []string{"reason"})
+
+		metrics.NewGaugeFunc(prometheus.GaugeOpts{
+			Name:        "otelcol_exporter_queue_size",
+			Help:        "Requests that wait on disk for the receiver.",
+			ConstLabels: prometheus.Labels{"exporter": cfg.Exporter, "data_type": signal.String()},
+		}, func() float64 { return float64(countRecords(queues(), signal)) })
 	}
 
 	sum := func(of func(queue.Stats) int64) func() float64 {
@@ -40,10 +47,6 @@ func newDeliveryCounters(reg prometheus.Registerer, queues func() []*signalQueue
 		}
 	}
 
-	metrics.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "otelcol_exporter_queue_size",
-		Help: "Requests that wait on disk for the receiver.",
-	}, sum(func(s queue.Stats) int64 { return s.Records }))
 	metrics.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "divvy_otel_backlog_seconds",
 		Help: "Age of the oldest undelivered request.",
@@ -73,6 +76,16 @@ func newDeliveryCounters(reg prometheus.Registerer, queues func() []*signalQueue
 	}, sum(func(s queue.Stats) int64 { return s.DamagedRecords }))
 
 	return t
+}
+
+// countRecords returns the queued requests of a signal. The mixed queues of older versions count as metrics.
+func countRecords(queues []*signalQueue, signal wire.Signal) (n int64) {
+	for _, q := range queues {
+		if cmp.Or(q.signal, wire.Metrics) == signal {
+			n += q.endpoint.Stats().Records
+		}
+	}
+	return n
 }
 
 // addSent counts an accepted request. Items that the reply rejects count as dropped.

@@ -39,6 +39,7 @@ type signalQueue struct {
 	signal   wire.Signal // 0 for the quarantine
 	endpoint *writer.Endpoint
 	bodies   memory.BufferPool // of joined requests
+	open     openBatch         // for Settings.Batching
 
 	laneCounters         [buckets]atomic.Uint64        // pick the lane of data without a Batch, so that each origin uses all
 	itemLimit, byteLimit atomic.Int64                  // of a request of several records
@@ -50,7 +51,7 @@ type signalQueue struct {
 func newSignalQueue(s *sharedState, dir string) *signalQueue {
 	q := &signalQueue{shared: s, dir: dir, signal: parseDirSignal(dir)}
 	q.itemLimit.Store(DefaultMaxItems)
-	q.byteLimit.Store(maxJoined)
+	q.resetLimits(s.settings.Load().Batching)
 
 	cfg := writer.Config{
 		Dir:     s.cfg.Dir,
@@ -135,9 +136,24 @@ func (q *signalQueue) buildSettings(from Settings) writer.Settings {
 }
 
 // configure replaces the settings, and resets the size limit learnt from oversized requests.
-func (q *signalQueue) configure(to Settings) {
-	q.byteLimit.Store(maxJoined)
+func (q *signalQueue) configure(from, to Settings) {
+	if from.Batching.isEnabled() {
+		q.itemLimit.Store(DefaultMaxItems)
+		q.batched.Store(false)
+	}
+	q.resetLimits(to.Batching)
 	q.endpoint.Configure(q.buildSettings(to))
+}
+
+// resetLimits sets the limits of joined requests. They also apply to a backlog.
+func (q *signalQueue) resetLimits(b Batching) {
+	items, bytes := b.limits()
+	q.byteLimit.Store(int64(min(bytes, maxJoined)))
+
+	if b.isEnabled() {
+		q.itemLimit.Store(int64(items))
+		q.batched.Store(true)
+	}
 }
 
 // run delivers until ctx is done, and then drains the queue.
@@ -149,6 +165,11 @@ func (q *signalQueue) appendEntry(ctx context.Context, e record.Entry) error {
 	now := time.Now().UnixMilli()
 
 	batch, batched := ctx.Value(batchKey{}).(Batch)
+	if settings.Batching.isEnabled() {
+		batch = q.open.add(settings.Batching, e.Request, time.Now())
+		batched = true
+	}
+
 	batch.MaxItems = cmp.Or(batch.MaxItems, math.MaxInt32)
 	if batched {
 		q.itemLimit.Store(int64(batch.MaxItems))
@@ -170,7 +191,8 @@ func (q *signalQueue) appendEntry(ctx context.Context, e record.Entry) error {
 		MinTime: now,
 		MaxTime: now + batch.Wait.Milliseconds(),
 	}
-	return q.endpoint.Append(ctx, e.EncodeParts(head, batch.MaxItems)...)
+	_, maxBytes := settings.Batching.limits()
+	return q.endpoint.Append(ctx, e.EncodeWithin(head, batch.MaxItems, maxBytes)...)
 }
 
 // Open returns the size of a record as a share of fullRequest: see deliver.Signal.
@@ -203,7 +225,11 @@ func (q *signalQueue) mayJoin() bool {
 // Post sends records to the exporter as one request.
 func (q *signalQueue) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
 	e := record.JoinInto(recs, q.bodies.Get)
-	r := q.shared.cfg.Post(e.Origin.RestoreContext(ctx), e.Request)
+	if q.shared.settings.Load().Batching.mustSplit(e.Request) { // it was queued under other limits
+		return deliver.Answer{Outcome: deliver.TooLarge, Size: len(e.Body), Text: "the request exceeds max_size"}
+	}
+
+	r := q.shared.cfg.Post(q.restoreOrigin(ctx, e.Origin), e.Request)
 	r.Size = len(e.Body)
 	if r.Outcome != deliver.Taken {
 		return q.handleFailure(recs, r)
@@ -220,11 +246,14 @@ func (q *signalQueue) Post(ctx context.Context, recs []queue.Record, try deliver
 	return r.Answer
 }
 
+func (q *signalQueue) restoreOrigin(ctx context.Context, o record.Origin) context.Context {
+	return o.RestoreWithDefaults(ctx, q.shared.settings.Load().Defaults)
+}
+
 // sendProbe sends a request without items to the exporter.
 func (q *signalQueue) sendProbe(ctx context.Context) deliver.Answer {
-	if o := q.origin.Load(); o != nil {
-		ctx = o.RestoreContext(ctx)
-	}
+	origin := cmp.Or(q.origin.Load(), new(record.Origin))
+	ctx = q.restoreOrigin(ctx, *origin)
 	return q.shared.cfg.Post(ctx, wire.Request{Signal: cmp.Or(q.signal, wire.Traces)}).Answer
 }
 

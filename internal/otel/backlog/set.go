@@ -34,6 +34,7 @@ import (
 // Config holds the settings that are fixed while a Set runs.
 type Config struct {
 	URL       string // of the receiver, for display
+	Exporter  string // the label of the metrics
 	Dir       string
 	FS        vfs.FS                // nil: the disk
 	Log       *slog.Logger          // may be nil
@@ -51,11 +52,13 @@ type Config struct {
 type Settings struct {
 	Lanes                  int // concurrent requests of each signal
 	MinBackoff, MaxBackoff time.Duration
-	Headers, Attributes    []string // the metadata of senders that is stored
-	MaxBytes               int64    // limit of all queues together on disk; 0: 10 GiB
-	URL                    string   // replaces Config.URL
-	Destination            string   // equal on nodes that may send each other's data; empty: the URL decides
-	Tenant                 string   // see writer.Settings
+	Headers, Attributes    []string          // the metadata of senders that is stored
+	Defaults               map[string]string // for the Attributes that a sender lacks
+	MaxBytes               int64             // limit of all queues together on disk; 0: 10 GiB
+	URL                    string            // replaces Config.URL
+	Destination            string            // equal on nodes that may send each other's data; empty: the URL decides
+	Tenant                 string            // see writer.Settings
+	Batching               Batching          // takes precedence over the Batch of a request
 }
 
 // sharedState is the state that all queues of a Set use.
@@ -91,7 +94,7 @@ func NewSet(cfg Config, settings Settings) *Set {
 	s.settings.Store(&settings)
 	s.primary = newSignalQueue(&s.sharedState, metricsDir)
 	s.queues = map[string]*signalQueue{metricsDir: s.primary}
-	s.counters = newDeliveryCounters(cfg.Registry, s.listQueues)
+	s.counters = newDeliveryCounters(cfg, s.listQueues)
 	return s
 }
 
@@ -163,9 +166,9 @@ func (s *Set) listQueues() []*signalQueue {
 
 // Configure replaces the settings, and ends the backoff of failed requests.
 func (s *Set) Configure(to Settings) {
-	s.settings.Store(&to)
+	from := s.settings.Swap(&to)
 	for _, q := range s.listQueues() {
-		q.configure(to)
+		q.configure(*from, to)
 	}
 }
 

@@ -3,6 +3,7 @@
 package instrument
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/pcommon"
 	"go.opentelemetry.io/otel/attribute"
 	bridge "go.opentelemetry.io/otel/exporters/prometheus"
+	api "go.opentelemetry.io/otel/metric"
 	nometrics "go.opentelemetry.io/otel/metric/noop"
 	"go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/resource"
@@ -36,6 +38,22 @@ type Config struct {
 // count each failed attempt, which would fire alerts while the data is safe on disk. A Store counts
 // only dropped items.
 const FailedPrefix = "otelcol_exporter_send_failed_"
+
+// FailedHelp describes the metrics with FailedPrefix.
+const FailedHelp = "Items that were dropped, by reason: the receiver's response, or unreadable."
+
+// ownScope is the name of the meter of divvy's exporters.
+const ownScope = "divvy"
+
+// InitCounters creates the series of sent and of failed items with equal attributes. Alloy's alerts add their
+// rates, so they have no result without this pair. The failures themselves are in series with a reason.
+func InitCounters(provider api.MeterProvider, items string, attributes api.AddOption) {
+	for _, prefix := range []string{SentPrefix, FailedPrefix} {
+		if counter, err := provider.Meter(ownScope).Int64Counter(prefix + items); err == nil {
+			counter.Add(context.Background(), 0, attributes)
+		}
+	}
+}
 
 // NewNopTelemetry returns settings that discard a component's logs, metrics and traces.
 func NewNopTelemetry() component.TelemetrySettings {
@@ -68,13 +86,16 @@ func newMetricView(c Config) metric.View {
 		if !c.Detail {
 			s.AttributeFilter = dropPeerAttributes
 		}
-		if c.Stored && strings.HasPrefix(i.Name, FailedPrefix) {
+		if c.Stored && strings.HasPrefix(i.Name, FailedPrefix) && i.Scope.Name != ownScope {
 			s.Aggregation = metric.AggregationDrop{}
 		}
 
-		if strings.HasPrefix(i.Name, SentPrefix) {
+		switch {
+		case strings.HasPrefix(i.Name, SentPrefix):
 			s.Description = "Items that the receiver has accepted."
-		} else if i.Name == InFlight {
+		case strings.HasPrefix(i.Name, FailedPrefix):
+			s.Description = FailedHelp
+		case i.Name == InFlight:
 			s.Description = "Requests in flight."
 		}
 		return s, true

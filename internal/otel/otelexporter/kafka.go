@@ -31,7 +31,7 @@ import (
 // login, and writes a part of a request before it notices a missing topic or an oversized record.
 func Kafka() component.Factory {
 	return otel.Posting{Factory: kafkaexporter.NewFactory(), Create: func(set exporter.Settings, c component.Config) (otel.Poster, error) {
-		e := &kafkaExporter{reporter: reporter{set}, cfg: c.(*kafkaexporter.Config)}
+		e := &kafkaExporter{reporter: newReporter(set, wire.Signals[:]...), cfg: c.(*kafkaexporter.Config)}
 		return e, kgo.ValidateOpts(e.buildOptions()...)
 	}}
 }

@@ -16,6 +16,7 @@ import (
 	"go.opentelemetry.io/collector/exporter"
 	"go.opentelemetry.io/collector/extension/extensionmiddleware"
 
+	"github.com/divvy-collector/divvy/internal/otel/admission"
 	"github.com/divvy-collector/divvy/internal/otel/otelserver"
 )
 
@@ -36,7 +37,7 @@ func PrometheusServer() exporter.Factory {
 		if err != nil {
 			return nil, fmt.Errorf("create exporter: %w", err)
 		}
-		return e, nil
+		return admission.LimitExported(e, 2*cfg.MetricExpiration), nil // upstream sweeps at that interval
 	}
 
 	return exporter.NewFactory(upstream.Type(), upstream.CreateDefaultConfig,

@@ -17,12 +17,21 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/otel/instrument"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
 // A reporter counts the items of an exporter under the Collector's names.
 type reporter struct{ exporter.Settings }
+
+func newReporter(set exporter.Settings, signals ...wire.Signal) reporter {
+	id := metric.WithAttributes(attribute.String("exporter", set.ID.String()))
+	for _, s := range signals {
+		instrument.InitCounters(set.MeterProvider, s.Items(), id)
+	}
+	return reporter{set}
+}
 
 // acceptRequest returns the reply for a request that was sent without its dropped items.
 func (r reporter) acceptRequest(ctx context.Context, request wire.Request, dropped int, reason error) otel.Reply {

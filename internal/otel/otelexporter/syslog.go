@@ -27,7 +27,7 @@ import (
 // timeout and does not escape field and message delimiters in values.
 func Syslog() component.Factory {
 	create := func(set exporter.Settings, c component.Config) (otel.Poster, error) {
-		return &syslogExporter{reporter: reporter{set}, cfg: c.(*syslogexporter.Config)}, nil
+		return &syslogExporter{reporter: newReporter(set, wire.Logs), cfg: c.(*syslogexporter.Config)}, nil
 	}
 	return otel.Posting{Factory: syslogexporter.NewFactory(), Create: create}
 }

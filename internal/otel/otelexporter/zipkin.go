@@ -27,7 +27,7 @@ import (
 // every status as temporary, so one rejected request would block the queue.
 func Zipkin() component.Factory {
 	create := func(set exporter.Settings, c component.Config) (otel.Poster, error) {
-		e := &zipkinExporter{reporter: reporter{set}, cfg: c.(*zipkinexporter.Config)}
+		e := &zipkinExporter{reporter: newReporter(set, wire.Traces), cfg: c.(*zipkinexporter.Config)}
 		e.serializer = zipkinreporter.JSONSerializer{}
 		if e.cfg.Format == "proto" {
 			e.serializer = zipkin_proto3.SpanSerializer{}

@@ -2,7 +2,6 @@ package otelreceiver
 
 import (
 	"context"
-	"fmt"
 	"sync"
 
 	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/stanza/adapter"
@@ -11,7 +10,6 @@ import (
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/journaldreceiver"
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/consumer"
-	"go.opentelemetry.io/collector/consumer/consumererror"
 	"go.opentelemetry.io/collector/pdata/plog"
 	"go.opentelemetry.io/collector/receiver"
 )
@@ -28,7 +26,7 @@ func Journald() receiver.Factory {
 		cursor := &journalCursor{}
 		forward, err := consumer.NewLogs(func(ctx context.Context, d plog.Logs) error {
 			m.reportData()
-			return cursor.forwardAndSave(ctx, d, next)
+			return cursor.forward(ctx, d, next)
 		})
 		if err != nil {
 			return nil, err
@@ -67,39 +65,47 @@ func (c *journalInputConfig) Build(set component.TelemetrySettings) (operator.Op
 	if err != nil {
 		return nil, err
 	}
-	return journalInput{library, c.cursor}, nil
+	return journalInput{library, &journalBatcher{cursor: c.cursor}}, nil
 }
 
-// A journalInput is the library's input with a journalCursor in front of its storage.
+// A journalInput is the library's input with a journalCursor in front of its storage, and a journalBatcher in
+// front of its output.
 type journalInput struct {
 	operator.Operator
-	cursor *journalCursor
+	batcher *journalBatcher
+}
+
+// SetOutputs implements operator.Operator. The input has one output, which is the next operator.
+func (in journalInput) SetOutputs(all []operator.Operator) error {
+	if err := in.Operator.SetOutputs(all); err != nil {
+		return err
+	}
+
+	in.batcher.Operator = in.Outputs()[0]
+	return in.Operator.SetOutputs([]operator.Operator{in.batcher})
 }
 
 // Start implements operator.Operator.
 func (in journalInput) Start(storage operator.Persister) error {
-	in.cursor.Persister = storage
-	return in.Operator.Start(in.cursor)
+	in.batcher.cursor.Persister = storage
+	return in.Operator.Start(in.batcher.cursor)
 }
 
-// Stop waits until the current entry has been forwarded, because the storage is closed next.
+// Stop waits until the current batch has been forwarded, because the storage is closed next.
 func (in journalInput) Stop() error {
-	err := in.Operator.Stop()
-
-	in.cursor.forwarding.Lock()
-	defer in.cursor.forwarding.Unlock()
-	return err
+	defer in.batcher.close()
+	return in.Operator.Stop()
 }
 
-// A journalCursor is an operator.Persister that delays a write until an entry has been forwarded.
-// The input calls Set and then passes the entry through the pipeline, on one goroutine.
+// A journalCursor is an operator.Persister that delays a write until the entries have been forwarded.
+// The input calls Set and then passes the entry to its output, on one goroutine.
 type journalCursor struct {
 	operator.Persister
-	forwarding sync.Mutex // held while an entry is forwarded and its cursor is saved
 
-	mu     sync.Mutex
-	key    string
-	latest []byte // the cursor of the entry that was read last
+	mu          sync.Mutex
+	key         string
+	latest      []byte // the cursor of the entry that was read last
+	hasAccepted bool   // the next component has accepted the last request, and no cursor was saved since
 }
 
 // Get returns the cursor after which a new journalctl starts.
@@ -127,22 +133,25 @@ func (c *journalCursor) getLatest() (key string, cursor []byte) {
 	return c.key, c.latest
 }
 
-// forwardAndSave passes d to next, and saves the latest cursor if next accepts it.
-func (c *journalCursor) forwardAndSave(ctx context.Context, d plog.Logs, next consumer.Logs) error {
-	c.forwarding.Lock()
-	defer c.forwarding.Unlock()
+// forward passes d to next, and records the result for save.
+func (c *journalCursor) forward(ctx context.Context, d plog.Logs, next consumer.Logs) error {
+	err := next.ConsumeLogs(ctx, d)
 
-	if ctx.Err() != nil {
-		return nil // the input has stopped; the next one reads this entry again
-	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.hasAccepted = err == nil
+	return err
+}
 
-	key, cursor := c.getLatest()
-	if err := next.ConsumeLogs(ctx, d); err != nil {
-		return err
-	}
+// save stores the cursor of a batch that has passed the operators, if its last request was accepted.
+func (c *journalCursor) save(cursor []byte) error {
+	c.mu.Lock()
+	key, hasAccepted := c.key, c.hasAccepted
+	c.hasAccepted = false
+	c.mu.Unlock()
 
-	if err := c.Persister.Set(context.WithoutCancel(ctx), key, cursor); err != nil {
-		return consumererror.NewPermanent(fmt.Errorf("save cursor: %w", err)) // a retry would repeat the entry
+	if !hasAccepted {
+		return nil
 	}
-	return nil
+	return c.Persister.Set(context.Background(), key, cursor)
 }

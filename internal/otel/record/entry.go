@@ -96,10 +96,15 @@ func (e Entry) Encode(head queue.Record) queue.Record {
 // EncodeParts is like Encode, but splits e into records of at most the given number of
 // items and maxRecord bytes.
 func (e Entry) EncodeParts(head queue.Record, items int) []queue.Record {
-	if e.Items > items || len(e.Body) > maxRecord {
+	return e.EncodeWithin(head, items, maxRecord)
+}
+
+// EncodeWithin is like EncodeParts with a lower limit of bytes.
+func (e Entry) EncodeWithin(head queue.Record, items, bytes int) []queue.Record {
+	if e.Items > items || len(e.Body) > min(bytes, maxRecord) {
 		if h := e.Halve(); len(h) == 2 {
-			first := Entry{h[0], e.Origin}.EncodeParts(head, items)
-			second := Entry{h[1], e.Origin}.EncodeParts(head, items)
+			first := Entry{h[0], e.Origin}.EncodeWithin(head, items, bytes)
+			second := Entry{h[1], e.Origin}.EncodeWithin(head, items, bytes)
 			return append(first, second...)
 		}
 	}

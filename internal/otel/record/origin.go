@@ -17,6 +17,8 @@ type Origin string
 type senderInfo struct {
 	Headers    map[string][]string `json:"headers,omitempty"`
 	Attributes map[string]any      `json:"attributes,omitempty"`
+
+	defaults map[string]string // of Attributes
 }
 
 // ExtractOrigin returns the named headers and authentication attributes of the request that ctx
@@ -46,17 +48,31 @@ func ExtractOrigin(ctx context.Context, headers, attributes []string) Origin {
 	return Origin(text)
 }
 
-// RestoreContext returns ctx with the sender's metadata from o.
+// RestoreContext returns ctx with the sender's metadata from o. The result always has authentication data,
+// because the extension that sets headers panics without.
 func (o Origin) RestoreContext(ctx context.Context) context.Context {
-	var s senderInfo
-	if o == "" || json.Unmarshal([]byte(o), &s) != nil {
-		return ctx
+	return o.RestoreWithDefaults(ctx, nil)
+}
+
+// RestoreWithDefaults is like RestoreContext, and adds the attributes that the sender lacks. This can go when
+// headerssetterextension applies default_value to from_attribute.
+func (o Origin) RestoreWithDefaults(ctx context.Context, attributes map[string]string) context.Context {
+	s := senderInfo{defaults: attributes}
+	if o != "" {
+		_ = json.Unmarshal([]byte(o), &s) // ExtractOrigin has written it
 	}
 	return client.NewContext(ctx, client.Info{Metadata: client.NewMetadata(s.Headers), Auth: s})
 }
 
 // GetAttribute implements client.AuthData.
-func (s senderInfo) GetAttribute(name string) any { return s.Attributes[name] }
+func (s senderInfo) GetAttribute(name string) any {
+	value := s.Attributes[name]
+	isMissing := value == nil || value == ""
+	if fallback, ok := s.defaults[name]; ok && isMissing {
+		return fallback
+	}
+	return value
+}
 
 // GetAttributeNames implements client.AuthData.
 func (s senderInfo) GetAttributeNames() []string { return slices.Sorted(maps.Keys(s.Attributes)) }

@@ -17,3 +17,12 @@ func TestOriginKeepsOnlyNamedHeaders(t *testing.T) {
 		t.Errorf("the restored tenant is %q", got)
 	}
 }
+
+func TestUnauthenticatedOriginHasNoAttributes(t *testing.T) {
+	o := ExtractOrigin(t.Context(), nil, []string{"username"})
+
+	auth := client.FromContext(o.RestoreContext(t.Context())).Auth
+	if auth == nil || auth.GetAttribute("username") != nil {
+		t.Errorf("the authentication data is %v; want it to be empty", auth)
+	}
+}

@@ -1,0 +1,86 @@
+package otelreceiver
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/stanza/entry"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/stanza/operator"
+	"go.uber.org/zap"
+)
+
+// The limits of a batch are those of the Collector's emitter.
+const (
+	maxJournalBatch = 100
+	maxJournalWait  = 100 * time.Millisecond
+)
+
+// journalStopTimeout limits the retries of the last batch. With a storage, the next start reads it again.
+const journalStopTimeout = time.Second
+
+// A journalBatcher collects the entries for an operator, because a request and a write of the cursor for each
+// entry cost ten times the CPU time of reading it.
+type journalBatcher struct {
+	operator.Operator
+	cursor *journalCursor
+
+	mu      sync.Mutex // held during a flush, which blocks the input
+	entries []*entry.Entry
+	last    []byte      // the cursor of the last entry
+	timer   *time.Timer // flushes entries
+}
+
+// Process adds an entry to the batch. ctx is done when the input stops.
+func (b *journalBatcher) Process(ctx context.Context, e *entry.Entry) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	if ctx.Err() != nil {
+		return nil // the next input reads this entry again
+	}
+	b.entries = append(b.entries, e)
+	_, b.last = b.cursor.getLatest()
+
+	switch len(b.entries) {
+	case 1:
+		b.timer = time.AfterFunc(maxJournalWait, func() { b.flushUnlessStopped(ctx) })
+	case maxJournalBatch:
+		b.flushLocked(ctx)
+	}
+	return nil
+}
+
+func (b *journalBatcher) flushUnlessStopped(ctx context.Context) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	if ctx.Err() == nil {
+		b.flushLocked(ctx)
+	}
+}
+
+// close forwards the remaining entries after the input has stopped.
+func (b *journalBatcher) close() {
+	ctx, cancel := context.WithTimeout(context.Background(), journalStopTimeout)
+	defer cancel()
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.flushLocked(ctx)
+}
+
+// flushLocked forwards the batch and saves its cursor. The caller must hold mu.
+func (b *journalBatcher) flushLocked(ctx context.Context) {
+	if len(b.entries) > 0 {
+		b.timer.Stop()
+		if err := b.ProcessBatch(ctx, b.entries); err != nil {
+			b.Logger().Error("cannot process entries", zap.Error(err))
+		}
+		b.entries = nil
+	}
+
+	if err := b.cursor.save(b.last); err != nil {
+		b.Logger().Error("cannot save the cursor", zap.Error(err))
+	}
+}
