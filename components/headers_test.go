@@ -42,3 +42,22 @@ func TestSettingsThatWouldNotWorkAsWrittenCauseAWarning(t *testing.T) {
 	f(fmt.Sprintf(`otelcol.auth.headers "a" { header { key = "a"; value_file = %q } }`, file), "byte-order mark")
 	f(`otelcol.receiver.otlp "a" { http { logs_url_path = "/v1/traces" }; output { } }`, "are both /v1/traces")
 }
+
+func TestMinimumBackoffRaisesTheMaximum(t *testing.T) {
+	for kind, backoff := range map[string]string{
+		"prometheus.remote_write": `queue_config { min_backoff = "30s" }`,
+		"loki.write":              `min_backoff_period = "10m"`,
+		"pyroscope.write":         `min_backoff_period = "10m"`,
+	} {
+		if _, err := checkConfig(t, kind+` "a" { endpoint { url = "http://a"; `+backoff+` } }`); err != nil {
+			t.Errorf("%s: %v", kind, err)
+		}
+	}
+}
+
+func TestRuleForTargetsWithAMetricNameCausesAWarning(t *testing.T) {
+	warnings, err := checkConfig(t, `discovery.relabel "a" { targets = []; rule { source_labels = ["__name__"]; action = "drop" } }`)
+	if err != nil || warnings == nil || !strings.Contains(warnings.Error(), "use prometheus.relabel") {
+		t.Errorf("got %v, and the warnings %v", err, warnings)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/divvy-collector/divvy/components"
+	"github.com/divvy-collector/divvy/internal/editor/help"
 	"github.com/divvy-collector/divvy/pipeline"
 )
 
@@ -22,7 +23,7 @@ func newValidateCommand(con console) *cobra.Command {
 			mergeHelp +
 			"Every error is shown with its line; the exit code is then 1.\n" +
 			"Files, modules and environment variables that are missing here may exist where divvy runs;\n" +
-			"they cause warnings, and the exit code stays 0.",
+			"they cause warnings, as do arguments without effect, and the exit code stays 0.",
 		ValidArgsFunction: completeConfig,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			path, err := cfg.selectConfig(cmd, args, locations)
@@ -69,6 +70,13 @@ func describeLanguage(path string, cfg Config) pipeline.Config {
 	return pipeline.Config{Kinds: components.All(), Blocks: newNopBlocks(), Level: cfg.Stability, Path: configDir(path)}
 }
 
+// checkSources returns the errors of a configuration, or its warnings.
+func checkSources(path string, cfg Config, sources map[string][]byte) (warnings *pipeline.Problems, err error) {
+	language := describeLanguage(path, cfg)
+	language.Lint = help.Load().ListIgnored
+	return pipeline.Check(language, sources)
+}
+
 // validate checks the configuration at path.
 func validate(path string, cfg Config, con console) error {
 	name := cfg.merged.describe(path)
@@ -80,7 +88,7 @@ func validate(path string, cfg Config, con console) error {
 		from.writeNotes(con.err)
 	}
 
-	warnings, err := pipeline.Check(describeLanguage(path, cfg), sources)
+	warnings, err := checkSources(path, cfg, sources)
 	if err != nil {
 		return reportErrors(con, name, sources, from.mapErrorPositions(err))
 	}

@@ -32,7 +32,7 @@ func validateAsJSON(path string, cfg Config, con console) error {
 		if from != nil {
 			from.writeNotes(con.err)
 		}
-		warnings, err = pipeline.Check(describeLanguage(path, cfg), sources)
+		warnings, err = checkSources(path, cfg, sources)
 	}
 
 	result := validation{Path: path, Valid: err == nil, Diagnostics: []diagnostic{}}

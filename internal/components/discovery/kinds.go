@@ -39,7 +39,7 @@ func Kinds() []component.Kind {
 		newRegistryKind[finders.OVHCloud]("discovery.ovhcloud"),
 		newRegistryKind[finders.Process]("discovery.process"),
 		newRegistryKind[finders.PuppetDB]("discovery.puppetdb"),
-		component.Of[targetRules, targetRulesExport]("discovery.relabel", newDiscoveryRelabel).Shows(live.Targets),
+		describeRelabel(),
 		newRegistryKind[finders.Scaleway]("discovery.scaleway"),
 		newRegistryKind[finders.Serverset]("discovery.serverset"),
 		newRegistryKind[finders.Triton]("discovery.triton"),

@@ -3,6 +3,7 @@ package discovery
 import (
 	"context"
 	"reflect"
+	"slices"
 	"sync/atomic"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -14,8 +15,32 @@ import (
 	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
+
+// describeRelabel returns the component type discovery.relabel.
+func describeRelabel() component.Kind {
+	kind := component.Of[targetRules, targetRulesExport]("discovery.relabel", newDiscoveryRelabel).Shows(live.Targets)
+	kind.Lint = func(a any) []component.Mistake { return lintMetricName(a.(targetRules)) }
+	return kind
+}
+
+// lintMetricName finds a rule that is meant for series.
+func lintMetricName(a targetRules) []component.Mistake {
+	const name = "__name__"
+	for _, r := range a.Rules {
+		if r.TargetLabel == name {
+			break // as for the targets of profiles
+		}
+
+		hasName := func(t args.Target) bool { return t.Target.Has(name) }
+		if slices.Contains(r.SourceLabels, name) && !slices.ContainsFunc(a.Targets, hasName) {
+			return []component.Mistake{{Text: `targets have no label "__name__"; to select metrics, use prometheus.relabel`}}
+		}
+	}
+	return nil
+}
 
 // targetRules are the arguments of discovery.relabel: rules for targets.
 type targetRules struct {

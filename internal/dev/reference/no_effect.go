@@ -13,26 +13,17 @@ import (
 
 const (
 	inertHeading = "## Components that do nothing"
-	inertPrefix  = "Does nothing: "
 
 	// minSharedPages is the number of pages from which an argument is listed once for all of them.
 	minSharedPages = 3
 )
 
-var (
-	wholeMarker   = regexp.MustCompile(`^No effect: (.+)\.$`)
-	partialMarker = regexp.MustCompile("\\. No effect for (`.+`): (.+)\\.$")
-	anyMarker     = regexp.MustCompile(`(?i)\b(no|without( any)?) effect\b`)
-)
+var anyMarker = regexp.MustCompile(`(?i)\b(no|without( any)?) effect\b`)
 
 // A NoEffectList is the page of the arguments that divvy accepts but does not use: no-effect.md of
-// the reference. The other pages mark them in one of three ways:
+// the reference. The other pages mark them: see package refpage.
 //
-//	No effect: REASON.                  is the description of an argument, or of a whole block
-//	No effect for `A`, `B`: REASON.     ends the description of a block whose table is on another page
-//	Does nothing: REASON.               begins the page of a component
-//
-// The arguments in such a block or component need no reason. An argument that has no effect only in
+// The arguments in a marked block or component need no reason. An argument that has no effect only in
 // combination with another one is described as "ignored", and is not listed.
 type NoEffectList struct {
 	inertRows string // components that do nothing
@@ -50,7 +41,7 @@ type noEffectEntry struct {
 // the lack of an effect in another form, because the list would miss it.
 func (l *NoEffectList) Add(name, page string) error {
 	prose := refpage.Parse(page)
-	if reason, isInert := strings.CutPrefix(prose.Summarise(), inertPrefix); isInert {
+	if reason := prose.ExplainInert(); reason != "" {
 		l.inertRows += fmt.Sprintf("| %s | %s |\n", formatPageLink(name), reason)
 		return nil
 	}
@@ -59,17 +50,17 @@ func (l *NoEffectList) Add(name, page string) error {
 	var listed []string
 	for _, r := range prose.Rows {
 		isInListedBlock := slices.ContainsFunc(listed, func(block string) bool { return strings.HasPrefix(r.Path, block+" > ") })
-		whole := wholeMarker.FindStringSubmatch(r.Meaning)
-		partial := partialMarker.FindStringSubmatch(r.Meaning)
+		whole := r.ExplainNoEffect()
+		partial, reason := r.ListWithoutEffect()
 
 		switch {
 		case isInListedBlock:
-		case whole != nil:
-			l.addEntry(name, r.Path, whole[1])
+		case whole != "":
+			l.addEntry(name, r.Path, whole)
 			listed = append(listed, r.Path)
 		case partial != nil:
-			for argument := range strings.SplitSeq(partial[1], ", ") {
-				l.addEntry(name, r.Path+" > "+strings.Trim(argument, "`"), partial[2])
+			for _, argument := range partial {
+				l.addEntry(name, r.Path+" > "+argument, reason)
 			}
 		case anyMarker.MatchString(r.Meaning):
 			errs = append(errs, fmt.Errorf(`describe %s of %s as "No effect: REASON.", or as "ignored" if that depends on other arguments`, r.Path, name))

@@ -28,6 +28,8 @@ type blockType struct {
 // NewLanguage returns the language that pipeline.Check accepts with cfg.
 func NewLanguage(cfg pipeline.Config) *Language {
 	l := &Language{config: cfg, types: map[string]blockType{}, help: help.Load()}
+	l.config.Lint = l.help.ListIgnored
+
 	for _, k := range cfg.Kinds {
 		l.types[k.Name] = blockType{k, graph.Component}
 	}
@@ -68,8 +70,6 @@ func (t blockType) isAllowedIn(m *module) bool {
 		return m.kind == fileModule
 	case graph.Argument, graph.Export:
 		return m.kind == declareModule
-	case graph.Custom, graph.Import:
-		return m.kind != templateModule
 	}
 	return true
 }
