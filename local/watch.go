@@ -88,8 +88,14 @@ func Watch(ctx context.Context, cfg Config, check func()) {
 	}
 
 	last := fingerprintFiles(cfg.listFiles())
-	var debounce <-chan time.Time
 	debounces := 0
+
+	// A change between the caller's first read and the start of the watch has caused no event.
+	var debounce <-chan time.Time
+	if dirs != nil {
+		debounce = time.After(debounceDelay)
+	}
+
 	for {
 		select {
 		case <-ctx.Done():

@@ -26,15 +26,19 @@ func newEventRecorder(client kubernetes.Interface, log *slog.Logger, kind string
 	return &eventRecorder{client: client, log: log, kind: kind, reported: map[[2]string]string{}}
 }
 
-// recordErrors logs each new error and creates an Event for it.
+// recordErrors logs each new error and creates an Event for it. list has all objects.
 func (r *eventRecorder) recordErrors(ctx context.Context, list []Object) {
+	before := r.reported
+	r.reported = map[[2]string]string{}
+
 	for _, o := range list {
-		key := [2]string{o.Namespace, o.Name}
-		if r.reported[key] == o.Err {
+		if o.Err == "" {
 			continue
 		}
+
+		key := [2]string{o.Namespace, o.Name}
 		r.reported[key] = o.Err
-		if o.Err == "" {
+		if before[key] == o.Err {
 			continue
 		}
 

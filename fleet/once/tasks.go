@@ -218,7 +218,9 @@ func (t *Tasks) performLocked(acts []Act) {
 		case Begin:
 			t.startTaskLocked(a)
 		case End:
-			t.cancels[a.Key](Moved{At: a.Since, To: a.Peer})
+			if cancel := t.cancels[a.Key]; cancel != nil { // nil if the task has returned early
+				cancel(Moved{At: a.Since, To: a.Peer})
+			}
 		case Send:
 			t.outbox.Send(a.Peer, a.Word)
 		}
@@ -247,6 +249,7 @@ func (t *Tasks) finishTask(key owner.Key, state []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
+	delete(t.cancels, key) // first, because the agenda may begin the next turn
 	t.performLocked(t.agenda.Ended(key, state))
 	t.wakeRun()
 }

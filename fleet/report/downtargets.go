@@ -52,6 +52,8 @@ func summariseScrapeError(err string) string {
 	if _, status, ok := strings.Cut(err, "HTTP status "); ok {
 		return fmt.Sprintf("HTTP %.3s", status)
 	}
+
+	err, _, _ = strings.Cut(err, ": {") // the labels of a series follow the reason
 	return shortenCause(cutErrorContext(err))
 }
 

@@ -193,3 +193,15 @@ func TestRepoDigestComesFromContainerStatus(t *testing.T) {
 	f(imageDigests, "docker-pullable://web@sha256:ab", nil)
 	f(imageName, "docker.io/library/web@sha256:ab", nil)
 }
+
+func TestPodThatOptsOutLaterIsDropped(t *testing.T) {
+	table := NewTable(Wanted{})
+	pod := newWebPod("1", "10.0.0.1")
+	table.Put(pod)
+
+	pod.Annotations[ignoreAnnotation] = "true"
+	table.Put(pod)
+	if pods, _, _ := table.Usage(); pods != 0 {
+		t.Errorf("%d pods are known", pods)
+	}
+}

@@ -110,17 +110,20 @@ func (p *podInfo) sourceValues(s Source) (list []string) {
 	return []string{p.all[s.Name]}
 }
 
-// Put adds or updates a pod.
+// Put adds or updates a pod, or drops it if it is now excluded.
 func (t *Table) Put(from *corev1.Pod) {
-	if !t.wanted.includesPod(from) {
-		return
+	var p *podInfo
+	if t.wanted.includesPod(from) {
+		p = t.wanted.newPodInfo(from)
 	}
-	p := t.wanted.newPodInfo(from)
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	t.dropLocked(from.UID)
+	if p == nil {
+		return
+	}
 	t.pods[from.UID] = p
 
 	for _, k := range t.listLookupKeys(p) {

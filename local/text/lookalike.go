@@ -99,6 +99,9 @@ func findInLine(line []byte, isYAML bool) (column int, what string) {
 	if tab := bytes.IndexByte(line[:indent], '\t'); isYAML && tab >= 0 {
 		return tab + 1, "a tab; indent YAML with spaces"
 	}
+	if bytes.HasPrefix(line, []byte("```")) {
+		return 1, "the character ` of a Markdown code fence; remove the lines with ```"
+	}
 
 	quote := rune(0)
 	for _, r := range string(line) {

@@ -17,6 +17,7 @@ func TestLookAlikesAreNamedWithTheirPlace(t *testing.T) {
 	f("[\n\t{“a”: 1}]", false, "line 2 is bad", `line 2, column 3 has a curly quote (U+201C); write "`)
 	f("a\u200b: 1\n", true, "unknown field", "line 1, column 2 has an invisible character (U+200B); remove it")
 	f("a: \"x – y\" # “z”\nb: größe\n", true, "line 1: bad", "")
+	f("```yaml\na: 1\n```\n", true, "bad", "line 1, column 1 has the character ` of a Markdown code fence; remove the lines with ```")
 	f("a: x – y\n\n\n\n\nb: [\n", true, "line 6: bad", "")
 }
 
