@@ -110,6 +110,7 @@ func completeBatch(queue *yaml.Node) *yaml.Node {
 
 		if sizer := get(queue, "sizer"); sizer != nil && sizer.Value == "bytes" {
 			batch = withDefaults(batch, "sizer: bytes")
+			queue = withoutKeys(queue, "sizer")
 		}
 		return withSetting(queue, "batch", withDefaults(batch, "{min_size: 8192, max_size: 0}"))
 	}

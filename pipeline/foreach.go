@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"reflect"
-	"slices"
 
 	"github.com/divvy-collector/divvy/internal/pipeline/items"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -49,13 +48,26 @@ func (s *stage) stageForeach(n *node) {
 	n.value = v
 	n.loop = l
 
-	if i := slices.IndexFunc(l.items, func(item items.Item) bool { return item.LacksField }); i >= 0 {
-		s.warn(n, component.Mistake{
-			Path: []string{"id"},
-			Text: fmt.Sprintf("%s has no field %q, so all its fields identify it", l.items[i].Description, v.ID),
-		})
-	}
+	s.lintItems(n, v.ID)
 	s.stageItems(n, v)
+}
+
+// lintItems warns of the first item that a change would separate from its data.
+func (s *stage) lintItems(n *node, field string) {
+	for _, item := range n.loop.items {
+		var text string
+		switch {
+		case item.LacksField:
+			text = fmt.Sprintf(" has no field %q, so all its fields identify it", field)
+		case item.IsAmbiguous:
+			text = " cannot be told from other items once it changes; set id to a unique field that is not a secret"
+		default:
+			continue
+		}
+
+		s.warn(n, component.Mistake{Path: []string{"id"}, Text: item.Description + text})
+		return
+	}
 }
 
 // openLoop returns the state of n without its items.

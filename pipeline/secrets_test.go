@@ -121,6 +121,7 @@ func TestNoFunctionRevealsASecret(t *testing.T) {
 		f(secret, expr, masked)
 	}
 
+	f(secret, `string.join(string.split(DERIVED, ""), ".")`, masked)
 	f("swordfish", `DERIVED`, masked)
 	f(`{"a":["walrus-4711"]}`, `encoding.from_json(DERIVED).a[0]`, masked)
 	f(`{"a":"walrus-4711"}`, `json_path(DERIVED, "$.a")[0]`, masked)

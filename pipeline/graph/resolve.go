@@ -1,6 +1,7 @@
 package graph
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -152,8 +153,11 @@ func (p *planner) suggestReference(from *Node, c selector) string {
 			return p.suggestLabels(name, c.names[i], ids)
 		}
 	}
-	return form
+	return cmp.Or(didYouMean(c.names[0], commonFunctions), form)
 }
+
+// commonFunctions are names at the top of the standard library, which has no list of them.
+var commonFunctions = strings.Fields("array coalesce concat constants convert encoding format json_path string")
 
 // literalSpellings maps the spellings of other languages to true, false and null.
 var literalSpellings = map[string]string{

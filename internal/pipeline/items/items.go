@@ -46,6 +46,7 @@ type Item struct {
 	OldName     string // its name in versions up to 0.4.0, which depends on its position
 	Description string // for messages
 	LacksField  bool   // it does not have Config.Field
+	IsAmbiguous bool   // a different item has the same key, or the key has only secrets
 
 	stem   string // the name without a hash and a number
 	hash   string // of the whole item
@@ -73,6 +74,7 @@ func Identify(cfg Config, collection []any, owners []Owner) []Item {
 		list[i] = item
 	}
 
+	markAmbiguous(list)
 	keepNames(list, owners)
 	assignNewNames(list, owners)
 	return list
@@ -97,10 +99,21 @@ func (c Config) newItem(value any) Item {
 	}
 
 	return Item{
-		Owner:      Owner{Key: hashValue(public)[:shortHashLength]},
-		LacksField: c.Field != "" && field == nil,
-		stem:       "foreach_" + stem,
-		hash:       hashValue(c.normalize(value, true))[:shortHashLength],
+		Owner:       Owner{Key: hashValue(public)[:shortHashLength]},
+		LacksField:  c.Field != "" && field == nil,
+		IsAmbiguous: hasOnlySecrets(c.normalize(key, false)),
+		stem:        "foreach_" + stem,
+		hash:        hashValue(c.normalize(value, true))[:shortHashLength],
+	}
+}
+
+func markAmbiguous(list []Item) {
+	previous := map[string]string{}
+	for i, item := range list {
+		if hash, ok := previous[item.Key]; ok && hash != item.hash {
+			list[i].IsAmbiguous = true
+		}
+		previous[item.Key] = item.hash
 	}
 }
 

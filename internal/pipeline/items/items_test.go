@@ -176,3 +176,17 @@ func TestItemsWithoutDataLeaveNothing(t *testing.T) {
 		t.Errorf("got %v and %v; want only the last item", entries, owners)
 	}
 }
+
+func TestItemsThatDifferOnlyInSecretsAreAmbiguous(t *testing.T) {
+	f := func(want bool, collection ...any) {
+		t.Helper()
+		if list := Identify(Config{}, collection, nil); list[len(list)-1].IsAmbiguous != want {
+			t.Errorf("%v: want %t", collection, want)
+		}
+	}
+	a, b := alloytypes.Secret("a"), alloytypes.Secret("b")
+	f(true, object{"key": a})
+	f(true, object{"url": "x", "key": a}, object{"url": "x", "key": b})
+	f(false, object{"url": "x", "key": a}, object{"url": "y", "key": b})
+	f(false, "a", "a")
+}

@@ -100,3 +100,14 @@ func isScalar(value any) bool {
 	}
 	return false
 }
+
+// hasOnlySecrets reports whether a normalized value is a secret, or an object of secrets.
+func hasOnlySecrets(value any) bool {
+	fields, _ := value.(map[string]any)
+	for _, field := range fields {
+		if !hasOnlySecrets(field) {
+			return false
+		}
+	}
+	return len(fields) > 0 || value == omitted{}
+}

@@ -16,12 +16,15 @@ import (
 // A Tracker finds the strings that functions derive from secrets. It is not safe for concurrent use.
 type Tracker struct {
 	set     *Set
-	found   findings       // since the last Commit
-	wrapped map[string]any // the results of Wrap
+	found   findings        // since the last Commit
+	parts   map[string]bool // derived strings that are too short to mask, but may be joined; likewise
+	wrapped map[string]any  // the results of Wrap
 }
 
 // NewTracker returns a Tracker that adds to s.
-func (s *Set) NewTracker() *Tracker { return &Tracker{set: s, wrapped: map[string]any{}} }
+func (s *Set) NewTracker() *Tracker {
+	return &Tracker{set: s, parts: map[string]bool{}, wrapped: map[string]any{}}
+}
 
 // errSecretInput replaces the error of a function, which may quote any part of its input.
 var errSecretInput = errors.New("failed; the reason is hidden because an argument contains a secret")
@@ -67,10 +70,17 @@ func (t *Tracker) wrapFunction(f reflect.Value) any {
 		case len(results) == 2 && !results[1].IsNil():
 			results[1] = reflect.ValueOf(new(errSecretInput)).Elem()
 		default:
-			visitStrings(results[0], func(text string, _ bool) { t.found.addLiteral(text) })
+			visitStrings(results[0], t.addResult)
 		}
 		return results
 	}).Interface()
+}
+
+func (t *Tracker) addResult(text string, _ bool) {
+	t.found.addLiteral(text)
+	if text != "" && len(text) < minLength {
+		t.parts[text] = true
+	}
 }
 
 // trackArguments records the secrets in args, and reports whether args have a secret or a derived string.
@@ -81,7 +91,9 @@ func (t *Tracker) trackArguments(args []reflect.Value) (hasSecret bool) {
 				t.found.addSecret(text)
 				hasSecret = true
 			}
-			hasSecret = hasSecret || containsAny(text, t.found.secrets) || t.set.IsDerived(text)
+
+			isDerived := t.parts[text] || containsAny(text, t.found.secrets) || t.set.IsDerived(text)
+			hasSecret = hasSecret || isDerived
 		})
 	}
 	return hasSecret
@@ -113,6 +125,7 @@ func visitStrings(v reflect.Value, visit func(text string, isSecret bool)) {
 func (t *Tracker) Commit(id string) {
 	derived := slices.Compact(slices.Sorted(slices.Values(t.found.secrets)))
 	t.found = findings{}
+	clear(t.parts)
 	if t.set == nil || len(derived) == 0 {
 		return
 	}
