@@ -40,6 +40,7 @@ func TestFilesAsPeopleSaveThemAreExplainedBriefly(t *testing.T) {
 	f("// logs\rloki.echo \"a\" { }\r", "a:1:8: the lines of the file end in a carriage return")
 	f("a {\n\u00a0b = 1\n}\n", "a:2:1: this is a no-break space (U+00A0); write a space")
 	f("a {\n b\u200b = 1\n}\n", "this is an invisible character (U+200B); remove it")
+	f("```yaml\na: 1\n```\n", "a:1:1: this is a Markdown code fence")
 	f(strings.Repeat("\xff", 1<<20), "not UTF-8")
 }
 

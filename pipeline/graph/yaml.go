@@ -1,6 +1,7 @@
 package graph
 
 import (
+	"bytes"
 	"fmt"
 	"regexp"
 	"slices"
@@ -29,9 +30,15 @@ var (
 	yamlKeys = regexp.MustCompile(`(?m)^(\w+):`)
 )
 
-// diagnoseYAML returns an error if source is YAML, and nil otherwise. The parser's own errors for
+// diagnoseYAML returns an error if source is YAML or Markdown, and nil otherwise. The parser's own errors for
 // YAML are not useful.
 func diagnoseYAML(name string, source []byte) diag.Diagnostics {
+	if bytes.HasPrefix(source, []byte("```")) {
+		const message = "this is a Markdown code fence; remove the lines with ```"
+		from, to := positionIn(name, source, 0), positionIn(name, source, 2)
+		return diag.Diagnostics{{Severity: diag.SeverityLevelError, StartPos: from, EndPos: to, Message: message}}
+	}
+
 	found := yamlStart.FindSubmatchIndex(source)
 	if found == nil {
 		return nil

@@ -90,10 +90,12 @@ func (c Config) newItem(value any) Item {
 		key = field
 	}
 
-	// A key that is only a secret has nothing else to identify it.
 	public := c.normalize(key, false)
 	stem := c.formatStem(public)
-	if public == (omitted{}) {
+
+	// Without another field, a new secret may be that of another customer.
+	isSecret := hasOnlySecrets(public)
+	if isSecret {
 		public = c.normalize(key, true)
 		stem = hashValue(public)
 	}
@@ -101,7 +103,7 @@ func (c Config) newItem(value any) Item {
 	return Item{
 		Owner:       Owner{Key: hashValue(public)[:shortHashLength]},
 		LacksField:  c.Field != "" && field == nil,
-		IsAmbiguous: hasOnlySecrets(c.normalize(key, false)),
+		IsAmbiguous: isSecret,
 		stem:        "foreach_" + stem,
 		hash:        hashValue(c.normalize(value, true))[:shortHashLength],
 	}

@@ -65,7 +65,7 @@ func TestNames(t *testing.T) {
 	f(Config{Field: "name"}, object{"name": "bakery"}, "foreach_bakery_1", "foreach_bakery_1")
 	f(Config{}, object{"name": "bakery"}, bakery, "foreach_0_1")
 	f(Config{Field: "nmae"}, object{"name": "bakery"}, bakery, "foreach_0_1")
-	f(Config{}, object{"key": alloytypes.Secret("hush")}, "foreach_86a7e69f85bed3e377aa5f60108d1a9952ef112559778d8d3f51f01d5bdb20ff_1", "foreach_0_1")
+	f(Config{}, object{"key": alloytypes.Secret("hush"), "n": 1}, "foreach_ff90a7089c0415a094d17a8b94710a7ae049ff5c1359039ff4f1f58f8166f335_1", "foreach_0_1")
 }
 
 func TestNamesAndDescriptionsHaveNoSecrets(t *testing.T) {
@@ -97,6 +97,7 @@ func TestChangedItemKeepsItsName(t *testing.T) {
 func TestDataStaysWithItsItem(t *testing.T) {
 	all := []any{
 		object{"id": "x", "port": 1}, object{"id": "x", "port": 2},
+		object{"n": 1, "key": alloytypes.Secret("a")}, object{"n": 1, "key": alloytypes.Secret("b")},
 		object{"key": alloytypes.Secret("a")}, object{"key": alloytypes.Secret("b")},
 		"a-b", "a.b", "a_b", "東京", "大阪", 0, "0", true, "true", []any{1}, []any{2},
 		object{"name": "bakery"}, object{"name": "cinema"},
