@@ -1,20 +1,24 @@
 // Package cache provides a map that is bounded in entries and in bytes, and keeps recently used
-// entries.
+// entries. Unused entries can also expire.
 package cache
 
 import (
 	"maps"
 	"slices"
+	"time"
 )
 
 // A Cache has two generations. New and used entries go to the young one. When that is full, it
 // replaces the old one. A Cache is not safe for concurrent use.
 type Cache[K comparable, V any] struct {
-	OnEvict func(K) // is called for each evicted entry; may be nil
+	OnEvict     func(K) // is called for each evicted entry; may be nil
+	OnPromote   func(V) // is called before a used entry returns to the young generation; may be nil
+	AfterExpiry func()  // is called after each rotation by time, with the lock held; may be nil
 
 	maxEntries, maxBytes int // of one generation
 	young, old           map[K]entry[V]
-	bytes                int // of young
+	bytes                int     // of young
+	expiry               *expiry // nil: entries do not expire
 }
 
 type entry[V any] struct {
@@ -33,6 +37,9 @@ func (c *Cache[K, V]) Get(key K) (V, bool) {
 	if !ok {
 		if e, ok = c.old[key]; ok {
 			delete(c.old, key) // Put must not report it as evicted
+			if c.OnPromote != nil {
+				c.OnPromote(e.value)
+			}
 			c.Put(key, e.value, e.bytes)
 		}
 	}
@@ -59,6 +66,8 @@ func (c *Cache[K, V]) Put(key K, value V, bytes int) (evicted bool) {
 	delete(c.old, key)
 	c.young[key] = entry[V]{value, bytes}
 	c.bytes += bytes
+
+	c.ensureTimer()
 	return evicted
 }
 
@@ -73,6 +82,9 @@ func (c *Cache[K, V]) Rotate() {
 	c.old = c.young
 	c.young = map[K]entry[V]{}
 	c.bytes = 0
+	if c.expiry != nil {
+		c.expiry.rotatedAt = time.Now()
+	}
 }
 
 // Len returns the number of entries.
