@@ -133,7 +133,7 @@ func New(cfg Config, signal Signal, s Settings) *Endpoint {
 		codec:    codec,
 		suspects: &suspectSet{},
 		mixed:    loadMixedState(e.cfg.FS, path.Join(e.cfg.Dir(e.cfg.Root), mixedFile)),
-		evidence: cache.New[string, *evidence](maxEvidence, math.MaxInt),
+		evidence: cache.New[string, *evidence](maxEvidence, math.MaxInt).WithExpiry(cache.Period, nil),
 		logger:   rejectionLogger{log: cfg.Log, items: cfg.Items},
 	}
 	e.control = newSenderControl(&e.cfg, e.backlog, e.client, sender)

@@ -25,6 +25,7 @@ const maxEvidence = 10_000
 func (s *batchSender) loadEvidence(tenant string) *evidence {
 	facts, ok := s.evidence.Get(tenant)
 	if !ok {
+		s.evidence.Expire()
 		facts = &evidence{}
 		s.evidence.Put(tenant, facts, 0)
 	}

@@ -120,6 +120,7 @@ func (s *laneSchedule) removeIdleLocked(now time.Time) {
 		_, isWaiting := ln.findDue(s.client, 0)
 		if isWaiting || ln.isBusy || now.Sub(ln.usedAt) < idleLaneTime {
 			s.tenants[key.tenant] = true
+			s.sender.evidence.Get(key.tenant) // it must not expire, because all lanes of a tenant share it
 		} else {
 			delete(s.lanes, key)
 		}

@@ -61,11 +61,13 @@ type Table struct{ known *cache.Cache[string, Found] }
 // Find returns the cached result for key, or else calls compute.
 func (t *Table) Find(key []byte, compute func() Found) Found {
 	if t.known == nil {
-		t.known = cache.New[string, Found](tableSize, tableBytes)
+		t.known = cache.New[string, Found](tableSize, tableBytes).WithExpiry(cache.Period, nil)
+		t.known.OnPromote = t.keepStream
 	}
 
 	f, known := cache.GetBytes(t.known, key)
 	if !known {
+		t.known.Expire()
 		f = compute()
 		if len(key) <= maxKey {
 			t.known.Put(string(key), f, 2*len(key))
@@ -77,8 +79,20 @@ func (t *Table) Find(key []byte, compute func() Found) Found {
 // Stream returns the stream with these labels, which stays the same while it is cached. Different
 // inputs, such as two process IDs, may result in the same labels.
 func (t *Table) Stream(lset telemetry.Labels) *logs.Stream {
-	key := append([]byte(streamKeyPrefix), lset.Bytes(nil)...)
+	key := buildStreamKey(lset)
 	return t.Find(key, func() Found { return Found{Stream: &logs.Stream{Labels: lset}} }).Stream
+}
+
+// keepStream marks the entry of Stream as used, so that it does not expire before the keys that
+// resulted in it.
+func (t *Table) keepStream(f Found) {
+	if f.Stream != nil {
+		cache.GetBytes(t.known, buildStreamKey(f.Stream.Labels))
+	}
+}
+
+func buildStreamKey(lset telemetry.Labels) []byte {
+	return append([]byte(streamKeyPrefix), lset.Bytes(nil)...)
 }
 
 // streamKeyPrefix starts the keys of Stream. Other keys must not start with it.
@@ -86,8 +100,9 @@ const streamKeyPrefix = "\xff\xff"
 
 // Tables is a pool of tables. It is safe for concurrent use. The zero value is ready to use.
 type Tables struct {
-	mu   sync.Mutex
-	free []*Table
+	mu          sync.Mutex
+	free        []*Table
+	isScheduled bool // expireStreams will be called
 }
 
 // maxFree limits the number of idle tables.
@@ -114,6 +129,30 @@ func (t *Tables) Give(table *Table) {
 	defer t.mu.Unlock()
 	if len(t.free) < maxFree {
 		t.free = append(t.free, table)
+	}
+
+	if !t.isScheduled {
+		t.isScheduled = true
+		cache.Schedule(t, cache.Period, (*Tables).expireStreams)
+	}
+}
+
+// expireStreams expires the streams of the idle tables. A table in use does that after a miss.
+func (t *Tables) expireStreams() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	remaining := 0
+	for _, table := range t.free {
+		if table.known != nil {
+			table.known.Expire()
+			remaining += table.known.Len()
+		}
+	}
+
+	t.isScheduled = remaining > 0
+	if t.isScheduled {
+		cache.Schedule(t, cache.Period, (*Tables).expireStreams)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/internal/base/cache"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -44,9 +46,9 @@ type converter struct {
 
 	reads    labelFilter
 	fields   map[string]*field
-	streams  map[string]*logs.Stream // by key
-	byLabels map[string]*logs.Stream // so that equal label sets share a stream
-	keyBytes int                     // bytes of the keys in both
+	streams  *cache.Cache[string, *logs.Stream] // by key
+	byLabels map[string]*logs.Stream            // so that equal label sets share a stream
+	keyBytes int                                // bytes of the keys in both
 
 	// The state of the current entry.
 	key    []byte // input of the rules: the length-prefixed label and value of each field
@@ -76,9 +78,25 @@ func newConverter(lset telemetry.Labels, rules []*relabel.Config, matches []fiel
 }
 
 func (c *converter) resetStreams() {
-	c.streams = map[string]*logs.Stream{}
+	// lookUpStream applies the limits, because they include byLabels.
+	c.streams = cache.New[string, *logs.Stream](math.MaxInt, math.MaxInt).WithExpiry(cache.Period, nil)
+	c.streams.AfterExpiry = c.expireLabels
 	c.byLabels = map[string]*logs.Stream{}
 	c.keyBytes = 0
+}
+
+// expireLabels removes the streams that no key results in any more.
+func (c *converter) expireLabels() {
+	isUsed := map[*logs.Stream]bool{}
+	for s := range c.streams.Values {
+		isUsed[s] = true
+	}
+	maps.DeleteFunc(c.byLabels, func(_ string, s *logs.Stream) bool { return !isUsed[s] })
+
+	c.keyBytes = 0
+	for _, key := range slices.AppendSeq(c.streams.Keys(), maps.Keys(c.byLabels)) {
+		c.keyBytes += len(key)
+	}
 }
 
 // convertEntry appends the line of the loaded entry of f to buf. It returns buf and, if there is a
@@ -185,15 +203,16 @@ func (c *converter) lookUpField(name []byte) *field {
 
 // lookUpStream returns the stream of the current entry, or one of sentinelStreams.
 func (c *converter) lookUpStream() *logs.Stream {
-	if s := c.streams[string(c.key)]; s != nil {
+	if s, ok := cache.GetBytes(c.streams, c.key); ok {
 		return s
 	}
 
-	if len(c.streams) >= maxStreams || c.keyBytes > maxKeys {
+	c.streams.Expire()
+	if c.streams.Len() >= maxStreams || c.keyBytes > maxKeys {
 		c.resetStreams()
 	}
 	s := c.applyRules()
-	c.streams[string(c.key)] = s
+	c.streams.Put(string(c.key), s, 0)
 	c.keyBytes += len(c.key)
 	return s
 }

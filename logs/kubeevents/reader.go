@@ -12,6 +12,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/once"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/base/cache"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -37,7 +38,7 @@ type namespaceReader struct {
 	set       Settings
 	at        cursor
 	origin    *logs.Origin
-	streams   map[string]*logs.Stream // by the namespace of the objects
+	streams   *cache.Cache[string, *logs.Stream] // by the namespace of the objects
 
 	// A successor can resume from checkpoint once delivered yields true. delivered is nil if no
 	// checkpoint is pending.
@@ -111,7 +112,7 @@ var errSettingsChanged = errors.New("settings have changed")
 func (r *namespaceReader) runSession(ctx context.Context) error {
 	set, changed := r.settings.Get()
 	r.set = set
-	r.streams = map[string]*logs.Stream{}
+	r.streams = cache.New[string, *logs.Stream](math.MaxInt, math.MaxInt).WithExpiry(cache.Period, nil)
 	r.checkpoint = cursor{}
 	r.delivered = nil
 
@@ -136,8 +137,9 @@ func (r *namespaceReader) runSession(ctx context.Context) error {
 
 // streamFor returns the stream of events about the objects of a namespace.
 func (r *namespaceReader) streamFor(namespace string) *logs.Stream {
-	s := r.streams[namespace]
-	if s == nil {
+	s, ok := r.streams.Get(namespace)
+	if !ok {
+		r.streams.Expire()
 		s = &logs.Stream{Labels: labels.FromMap(map[string]string{
 			"namespace": namespace,
 			"job":       telemetry.Text(r.set.Job),
@@ -146,7 +148,7 @@ func (r *namespaceReader) streamFor(namespace string) *logs.Stream {
 		if namespace == "" {
 			s.Labels = labels.FromStrings("job", telemetry.Text(r.set.Job), "instance", r.conf.ID)
 		}
-		r.streams[namespace] = s
+		r.streams.Put(namespace, s, 0)
 	}
 	return s
 }

@@ -35,6 +35,7 @@ func partitionKeyOf(e *logs.Entry) partitionKey {
 type blockBuffer struct {
 	mu         sync.Mutex
 	partitions map[partitionKey]*partition
+	quiet      map[uint64]partitionKey // by the hash of the labels; see indexQuietPartitions
 
 	bytes      atomic.Int64  // of all blocks
 	numPartial atomic.Int64  // blocks of partial CRI lines after flushSeq
@@ -58,7 +59,11 @@ type blockKey struct {
 }
 
 func newBlockBuffer() *blockBuffer {
-	return &blockBuffer{partitions: map[partitionKey]*partition{}, wake: make(chan struct{}, 1)}
+	return &blockBuffer{
+		partitions: map[partitionKey]*partition{},
+		quiet:      map[uint64]partitionKey{},
+		wake:       make(chan struct{}, 1),
+	}
 }
 
 // isEmpty reports whether there are no blocks and no locked partitions.
@@ -101,7 +106,7 @@ func (bb *blockBuffer) tryLockPartitions(want map[partitionKey]*partition, busy 
 
 	for p := range want {
 		if bb.partitions[p] == nil {
-			bb.partitions[p] = &partition{}
+			bb.partitions[p] = bb.openPartitionLocked(p)
 		}
 		bb.partitions[p].busy = busy
 		want[p] = bb.partitions[p]

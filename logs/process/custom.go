@@ -209,7 +209,9 @@ type seriesStore struct {
 }
 
 func newSeriesStore() *seriesStore {
-	return &seriesStore{all: map[string]*series{}, bySet: cache.New[*labelSet, *series](maxSets, maxSetBytes)}
+	s := &seriesStore{all: map[string]*series{}}
+	s.bySet = cache.New[*labelSet, *series](maxSets, maxSetBytes).WithExpiry(cache.Period, &s.mu)
+	return s
 }
 
 // A series is a metric with one label set.

@@ -51,6 +51,7 @@ func (l Limit) compile(b *builder) error {
 			cfg:         l,
 			limiters:    cache.New[string, *rate.Limiter](capacity, maxSourceBytes),
 		}
+		d.limiters.WithExpiry(cache.RefillPeriod(l.Rate, l.Burst), &d.mu)
 		d.limiters.OnEvict = d.deleteCounter
 		if b.p != nil {
 			d.metrics = b.p.metrics
@@ -154,4 +155,36 @@ func (s *labelLimitStage) getLimiter(v string) *rate.Limiter {
 	r := rate.NewLimiter(rate.Limit(s.cfg.Rate), s.cfg.Burst)
 	s.limiters.Put(v, r, len(v))
 	return r
+}
+
+// transferLimitCounters makes the stages of next expire the counters of those in old. It deletes
+// the counters of labels that are no longer limited.
+func transferLimitCounters(old, next *program) {
+	successors := map[string]*labelLimitStage{}
+	for _, state := range next.stageStates {
+		if s, ok := state.(*labelLimitStage); ok {
+			successors[s.cfg.ByLabelName] = s
+		}
+	}
+
+	for _, state := range old.stageStates {
+		if s, ok := state.(*labelLimitStage); ok {
+			s.transferCounters(successors[s.cfg.ByLabelName])
+		}
+	}
+}
+
+func (s *labelLimitStage) transferCounters(successor *labelLimitStage) {
+	s.mu.Lock()
+	values := s.limiters.Keys()
+	s.limiters.OnEvict = nil // the timer of s may still fire
+	s.mu.Unlock()
+
+	for _, v := range values {
+		if successor == nil {
+			s.deleteCounter(v)
+		} else {
+			successor.getLimiter(v)
+		}
+	}
 }

@@ -137,6 +137,9 @@ func (p *Pipeline) Update(cfg Config) error {
 	prog.accounts = p.flow.Ledger().SetSteps(accounting.Lines, prog.nameSteps())
 	p.custom.setFamilies(prog.families)
 	p.state.Store(&pipelineState{stages: cfg.Stages, files: cfg.Files, prog: prog, next: next})
+	if old != nil {
+		transferLimitCounters(old.prog, prog)
+	}
 	return nil
 }
 

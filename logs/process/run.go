@@ -67,6 +67,7 @@ func (p *Pipeline) flushExpired(ctx context.Context) {
 		}
 		return p.buffer.isExpired(b, now)
 	})
+	p.buffer.indexQuietPartitions(now)
 }
 
 // isIdle reports whether no partition is locked.

@@ -33,11 +33,15 @@ type sourceCache struct {
 	prog        *program
 	mu          sync.Mutex
 	all         *cache.Cache[*logs.Stream, *source]
+	histories   *historyStore
 	lastWarning atomictime.Time // when a label with too many values was last reported
 }
 
 func newSourceCache(prog *program) *sourceCache {
-	return &sourceCache{prog: prog, all: cache.New[*logs.Stream, *source](maxSources, maxSourceBytes)}
+	s := &sourceCache{prog: prog, histories: newHistoryStore()}
+	s.all = cache.New[*logs.Stream, *source](maxSources, maxSourceBytes).WithExpiry(cache.Period, &s.mu)
+	s.all.AfterExpiry = s.expireSetsLocked
+	return s
 }
 
 // get returns the source of a stream, creating it if necessary.
@@ -49,7 +53,7 @@ func (s *sourceCache) get(stream *logs.Stream) *source {
 		return src
 	}
 
-	src := &source{table: s, vals: make([]value, len(s.prog.values))}
+	src := &source{table: s, hash: stream.Labels.Hash(), vals: make([]value, len(s.prog.values))}
 	stream.Labels.Range(func(l labels.Label) {
 		if slot, ok := s.prog.slots[l.Name]; ok {
 			src.vals[slot] = value{kind: kindString, text: []byte(l.Value)}
@@ -72,6 +76,7 @@ func (s *sourceCache) get(stream *logs.Stream) *source {
 // and lines with the same labels share a Stream.
 type source struct {
 	table   *sourceCache
+	hash    uint64 // of the incoming labels
 	initial *labelSet
 	vals    []value      // the initial values of a line, which are its labels
 	extra   []namedValue // labels that have no slot
@@ -109,7 +114,7 @@ type relabeler interface {
 func (s *source) newSet(stream *logs.Stream, key string) *labelSet {
 	p := s.table.prog
 	s.count++
-	return &labelSet{
+	set := &labelSet{
 		source:          s,
 		stream:          stream,
 		id:              s.count,
@@ -118,6 +123,9 @@ func (s *source) newSet(stream *logs.Stream, key string) *labelSet {
 		selectorResults: make([]atomic.Int32, p.numSelectors),
 		timestamps:      make([]timestampHistory, p.numTimestamps),
 	}
+
+	s.table.histories.restore(set)
+	return set
 }
 
 // startTransitionKey returns the prefix of a transition key, to which the caller appends the values

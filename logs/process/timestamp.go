@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/divvy-collector/divvy/internal/logs/tiebreak"
 	"github.com/divvy-collector/divvy/logs/process/times"
@@ -67,6 +68,7 @@ type timestampStage struct {
 type timestampHistory struct {
 	mu      sync.Mutex
 	history tiebreak.History
+	usedAt  time.Time
 }
 
 func (t *timestampStage) processLine(l *line) verdict {
@@ -77,6 +79,7 @@ func (t *timestampStage) processLine(l *line) verdict {
 	}
 
 	last.mu.Lock()
+	last.usedAt = l.w.now()
 	first := last.history.Empty()
 	switch {
 	case ok && t.keep:

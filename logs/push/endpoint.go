@@ -119,12 +119,22 @@ func (e *endpoint) computeWait(rec queue.Record) time.Duration {
 	return min(wait, time.Until(time.UnixMilli(rec.Written).Add(wait)))
 }
 
-// run discards the dedupIndex after dedupLifetime.
+// run discards the dedupIndex after dedupLifetime, and expires tenants and new streams.
 func (e *endpoint) run(ctx context.Context) {
-	select {
-	case <-time.After(dedupLifetime):
-		e.dedup.Store(nil)
-	case <-ctx.Done():
+	dedupEnd := time.After(dedupLifetime)
+	ticker := time.NewTicker(expiryInterval)
+	defer ticker.Stop()
+
+	for {
+		select {
+		case <-dedupEnd:
+			e.dedup.Store(nil)
+		case now := <-ticker.C:
+			e.expireTenants(now)
+			e.births.Expire(now)
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 

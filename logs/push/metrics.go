@@ -3,6 +3,7 @@ package push
 import (
 	"net/url"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -19,7 +20,13 @@ type metrics struct {
 	size     *prometheus.HistogramVec
 	duration *prometheus.HistogramVec
 	latency  *prometheus.HistogramVec
+
+	mu         sync.Mutex
+	observedAt map[destination]time.Time // of the latest request in the histograms
 }
+
+// A destination has the labels that the histograms share.
+type destination struct{ host, tenant string }
 
 func newMetrics(w *Writer) *metrics {
 	histogram := func(name, help string, buckets []float64, labels ...string) *prometheus.HistogramVec {
@@ -28,7 +35,8 @@ func newMetrics(w *Writer) *metrics {
 	}
 
 	return &metrics{
-		writer: w,
+		writer:     w,
+		observedAt: map[destination]time.Time{},
 		size: histogram("loki_write_request_size_bytes",
 			"Bytes of requests, compressed.",
 			prometheus.ExponentialBuckets(256, 4, 8)),
@@ -68,6 +76,10 @@ func (m *metrics) observeRequest(url, tenant string, r request, reply deliver.Re
 		code = strconv.Itoa(reply.Status)
 	}
 
+	m.mu.Lock()
+	m.observedAt[destination{host, tenant}] = time.Now()
+	m.mu.Unlock()
+
 	m.size.WithLabelValues(host, tenant).Observe(float64(len(r.body)))
 	m.duration.WithLabelValues(host, tenant, code).Observe(duration.Seconds())
 }
@@ -80,6 +92,30 @@ func (m *metrics) observeLatency(url, tenant string, r request) {
 		if b.arrival != 0 {
 			latency.Observe(now.Sub(time.UnixMilli(b.arrival)).Seconds())
 		}
+	}
+}
+
+// expireHistograms removes the series of destinations that are not in the configuration, and have
+// had no request since cutoff.
+func (m *metrics) expireHistograms(cutoff time.Time) {
+	isConfigured := map[destination]bool{}
+	for _, e := range m.writer.set.Handlers() {
+		c := e.config.Load()
+		isConfigured[destination{hostOf(c.URL), c.Tenant}] = true
+	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	for d, at := range m.observedAt {
+		if isConfigured[d] || !at.Before(cutoff) {
+			continue
+		}
+
+		delete(m.observedAt, d)
+		m.size.DeleteLabelValues(d.host, d.tenant)
+		m.latency.DeleteLabelValues(d.host, d.tenant)
+		m.duration.DeletePartialMatch(prometheus.Labels{"host": d.host, "tenant": d.tenant})
 	}
 }
 

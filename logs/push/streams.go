@@ -63,7 +63,8 @@ func (c *streamCache) setExternalLabels(external map[string]string) {
 	defer c.mu.Unlock()
 
 	c.external = maps.Clone(external)
-	c.known = cache.New[*logs.Stream, *stream](maxStreams, maxStreamBytes)
+	c.known = cache.New[*logs.Stream, *stream](maxStreams, maxStreamBytes).WithExpiry(cache.Period, &c.mu)
+	c.known.AfterExpiry = func() { c.added = c.known.Len() } // ended streams do not add to the cardinality
 	c.added = 0
 }
 
@@ -197,40 +198,4 @@ func sanitizeName(name string) string {
 		return "_" + clean
 	}
 	return clean
-}
-
-// A tenantSet holds the tenants seen so far. It is safe for concurrent use.
-type tenantSet struct {
-	mu      sync.Mutex
-	tenants map[string]bool
-}
-
-const (
-	maxTenants   = 1000 // that have metrics of their own
-	otherTenants = "other"
-)
-
-// add adds the tenant of a record unless the set is full. It reports whether the tenant is in the
-// set, and thus has its own metrics.
-func (s *tenantSet) add(tenant string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	if s.tenants == nil {
-		s.tenants = map[string]bool{}
-	}
-	if len(s.tenants) < maxTenants {
-		s.tenants[tenant] = true
-	}
-	return s.tenants[tenant]
-}
-
-// pickAny returns an arbitrary tenant, or "" if the set is empty.
-func (s *tenantSet) pickAny() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for tenant := range s.tenants {
-		return tenant
-	}
-	return ""
 }

@@ -25,7 +25,9 @@ type result struct {
 
 // newResultCache returns a cache for about size streams.
 func newResultCache(size int) *resultCache {
-	return &resultCache{results: cache.New[*logs.Stream, result](size, min(size, 1<<30)*entryBytes)}
+	c := &resultCache{results: cache.New[*logs.Stream, result](size, min(size, 1<<30)*entryBytes)}
+	c.results.WithExpiry(cache.Period, &c.mu)
+	return c
 }
 
 // get returns the result for a stream, or false if that is not known.

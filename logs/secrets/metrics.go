@@ -1,12 +1,14 @@
 package secrets
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/internal/base/cache"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -18,7 +20,7 @@ type metrics struct {
 	byCategory *prometheus.CounterVec
 
 	mu     sync.Mutex
-	series map[[2]string]bool // of byCategory, with an origin
+	series *cache.Cache[[2]string, struct{}] // of byCategory, with an origin
 }
 
 // maxSeries limits the series that have an origin. Further origins are counted with an empty label.
@@ -29,8 +31,7 @@ func newMetrics() *metrics {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: "loki_secretfilter_" + name, Help: help})
 	}
 
-	return &metrics{
-		series:   map[[2]string]bool{},
+	m := &metrics{
 		redacted: counter("secrets_redacted_total", "Secrets that were replaced."),
 		bypassed: counter("entries_bypassed_total", "Lines that were not searched, by rate."),
 		timedOut: counter("lines_timed_out_total",
@@ -44,6 +45,11 @@ func newMetrics() *metrics {
 		duration: &durationSummary{desc: prometheus.NewDesc("loki_secretfilter_processing_duration_seconds",
 			"Time that the search took, for each line.", nil, nil)},
 	}
+
+	// Secrets are rare, and increase() misses the first one of a series, so the series stay for long.
+	m.series = cache.New[[2]string, struct{}](math.MaxInt, math.MaxInt).WithExpiry(cache.LongPeriod, &m.mu)
+	m.series.OnEvict = func(key [2]string) { m.byCategory.DeleteLabelValues(key[:]...) }
+	return m
 }
 
 // register adds the metrics to registry, which may be nil.
@@ -64,9 +70,10 @@ func (m *metrics) countSecret(rule, origin string) {
 	m.redacted.Inc()
 
 	m.mu.Lock()
-	if key := [2]string{rule, origin}; origin != "" && !m.series[key] {
-		if len(m.series) < maxSeries {
-			m.series[key] = true
+	key := [2]string{rule, origin}
+	if _, isKnown := m.series.Get(key); origin != "" && !isKnown {
+		if m.series.Len() < maxSeries {
+			m.series.Put(key, struct{}{}, 0)
 		} else {
 			origin = ""
 		}

@@ -15,6 +15,7 @@ package secrets
 import (
 	"context"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -24,6 +25,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/internal/base/atomictime"
+	"github.com/divvy-collector/divvy/internal/base/cache"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/secrets/rules"
@@ -69,7 +71,7 @@ type Filter struct {
 	pool        sync.Pool       // of *workspace
 
 	mu              sync.Mutex
-	timedOutStreams map[*logs.Stream]*logs.Stream // streams with LabelLate
+	timedOutStreams *cache.Cache[*logs.Stream, *logs.Stream] // streams with LabelLate
 }
 
 // New returns the filter that cfg describes.
@@ -79,8 +81,9 @@ func New(cfg Config) *Filter {
 		live:            cfg.Live,
 		flow:            cfg.Flow,
 		metrics:         newMetrics(),
-		timedOutStreams: map[*logs.Stream]*logs.Stream{},
+		timedOutStreams: cache.New[*logs.Stream, *logs.Stream](maxStreams, math.MaxInt),
 	}
+	f.timedOutStreams.WithExpiry(cache.Period, &f.mu)
 	if f.log == nil {
 		f.log = slog.New(slog.DiscardHandler)
 	}
@@ -203,15 +206,12 @@ func (f *Filter) getTimedOutStream(s *logs.Stream) *logs.Stream {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	if known := f.timedOutStreams[s]; known != nil {
+	if known, ok := f.timedOutStreams.Get(s); ok {
 		return known
 	}
 
-	if len(f.timedOutStreams) >= maxStreams {
-		clear(f.timedOutStreams)
-	}
 	out := &logs.Stream{Labels: labels.NewBuilder(s.Labels).Set(LabelLate, valueTimedOut).Labels()}
-	f.timedOutStreams[s] = out
+	f.timedOutStreams.Put(s, out, 0)
 	return out
 }
 

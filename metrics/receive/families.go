@@ -1,9 +1,11 @@
 package receive
 
 import (
+	"math"
 	"strings"
 	"sync"
 
+	"github.com/divvy-collector/divvy/internal/base/cache"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -15,6 +17,14 @@ const maxFamilies = 50_000
 type familyTable struct {
 	mu     sync.RWMutex
 	byName map[familyKey]*telemetry.Metadata
+	sent   *cache.Cache[familyKey, struct{}] // expires the families that are no longer sent
+}
+
+func newFamilyTable() *familyTable {
+	f := &familyTable{byName: map[familyKey]*telemetry.Metadata{}}
+	f.sent = cache.New[familyKey, struct{}](math.MaxInt, math.MaxInt).WithExpiry(cache.LongPeriod, &f.mu)
+	f.sent.OnEvict = func(key familyKey) { delete(f.byName, key) }
+	return f
 }
 
 // A familyKey identifies a family. The tenant is that of the request, and may be empty.
@@ -31,13 +41,16 @@ func (f *familyTable) storeMetadata(tenant string, list []telemetry.Metadata) {
 
 	for i := range list {
 		md := &list[i]
-		old := f.byName[familyKey{tenant, md.Family}]
-		isUnchanged := old != nil && *old == *md
-		exceedsLimit := old == nil && len(f.byName) >= maxFamilies
-		if isUnchanged || exceedsLimit {
+		key := familyKey{tenant, md.Family}
+		old := f.byName[key]
+		if old == nil && len(f.byName) >= maxFamilies {
 			continue
 		}
-		f.byName[familyKey{tenant, md.Family}] = md
+
+		f.sent.Put(key, struct{}{}, 0)
+		if old == nil || *old != *md {
+			f.byName[key] = md
+		}
 	}
 }
 

@@ -96,7 +96,7 @@ func (c Config) Validate() error {
 type Receiver struct {
 	metrics  forwardMetrics
 	decoding chan struct{} // semaphore that limits concurrent decoding
-	families familyTable
+	families *familyTable
 	logLimit rate.Sometimes
 	state    atomic.Pointer[receiverState]
 }
@@ -118,7 +118,7 @@ func New(cfg Config, sink telemetry.Sink) (*Receiver, error) {
 		metrics:  newMetrics(),
 		logLimit: rate.Sometimes{First: 10, Interval: 10 * time.Second},
 		decoding: make(chan struct{}, 2*runtime.GOMAXPROCS(0)),
-		families: familyTable{byName: map[familyKey]*telemetry.Metadata{}},
+		families: newFamilyTable(),
 	}
 	if err := r.metrics.register(cfg.Registry); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)

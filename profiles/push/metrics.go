@@ -1,6 +1,7 @@
 package push
 
 import (
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -14,6 +15,7 @@ import (
 type metrics struct {
 	writer  *Writer
 	latency *prometheus.HistogramVec
+	urls    []string // of the configured endpoints; only Update uses it
 }
 
 func newMetrics(w *Writer) *metrics {
@@ -52,6 +54,21 @@ func (m *metrics) newObservers(url string) latencyObservers {
 			kindIngest: m.latency.WithLabelValues(url, "ingest_downstream"),
 		},
 	}
+}
+
+// removeOtherEndpoints deletes the histograms of the URLs that are no longer configured.
+func (m *metrics) removeOtherEndpoints(configs []Endpoint) {
+	var urls []string
+	for _, c := range configs {
+		urls = append(urls, c.toPlace().Redacted())
+	}
+
+	for _, url := range m.urls {
+		if !slices.Contains(urls, url) {
+			m.latency.DeletePartialMatch(prometheus.Labels{"endpoint": url})
+		}
+	}
+	m.urls = urls
 }
 
 // observeAppend records the duration of an Append.

@@ -76,6 +76,7 @@ func (w *Writer) Update(cfg Config) error {
 		return err
 	}
 
+	w.metrics.removeOtherEndpoints(configs)
 	w.external.Store(new(maps.Clone(cfg.ExternalLabels)))
 	return nil
 }

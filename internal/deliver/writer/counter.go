@@ -22,11 +22,24 @@ type Counts struct {
 	Retries int64
 }
 
+func (n *Counts) add(other Counts) {
+	n.Sent = n.Sent.Plus(other.Sent)
+	n.Retries += other.Retries
+
+	if n.Dropped == nil {
+		n.Dropped = map[string]Amount{}
+	}
+	for reason, amount := range other.Dropped {
+		n.Dropped[reason] = n.Dropped[reason].Plus(amount)
+	}
+}
+
 // A Counter counts the results of deliveries by tenant. The zero value is ready, and safe for
 // concurrent use.
 type Counter struct {
 	mu       sync.Mutex
 	byTenant map[string]*Counts
+	retired  Counts // the sum of the tenants that were removed
 }
 
 func (c *Counter) updateTenant(tenant string, change func(*Counts)) {
@@ -60,13 +73,20 @@ func (c *Counter) AddRetry(tenant string) { c.updateTenant(tenant, func(n *Count
 // AddAll adds the counts of another Counter.
 func (c *Counter) AddAll(other *Counter) {
 	for tenant, o := range other.ByTenant() {
-		c.updateTenant(tenant, func(n *Counts) {
-			n.Sent = n.Sent.Plus(o.Sent)
-			n.Retries += o.Retries
-			for reason, amount := range o.Dropped {
-				n.Dropped[reason] = n.Dropped[reason].Plus(amount)
-			}
-		})
+		c.updateTenant(tenant, func(n *Counts) { n.add(o) })
+	}
+}
+
+// RetireTenants removes the idle tenants. Their counts remain in Totals. isIdle must not use c.
+func (c *Counter) RetireTenants(isIdle func(tenant string) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for tenant, n := range c.byTenant {
+		if isIdle(tenant) {
+			c.retired.add(*n)
+			delete(c.byTenant, tenant)
+		}
 	}
 }
 
@@ -84,13 +104,18 @@ func (c *Counter) ByTenant() map[string]Counts {
 
 // Totals returns the counts of all tenants together.
 func (c *Counter) Totals() deliver.Totals {
-	sum := deliver.Totals{Dropped: map[string]int64{}}
-	for _, n := range c.ByTenant() {
-		sum.Sent += n.Sent.Items
-		sum.SentBytes += n.Sent.Bytes
-		for reason, amount := range n.Dropped {
-			sum.Dropped[reason] += amount.Items
-		}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	var all Counts
+	all.add(c.retired)
+	for _, n := range c.byTenant {
+		all.add(*n)
+	}
+
+	sum := deliver.Totals{Sent: all.Sent.Items, SentBytes: all.Sent.Bytes, Dropped: map[string]int64{}}
+	for reason, amount := range all.Dropped {
+		sum.Dropped[reason] = amount.Items
 	}
 	return sum
 }

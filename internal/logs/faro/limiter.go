@@ -29,8 +29,10 @@ type limiter struct {
 	buckets *cache.Cache[uint64, *rate.Limiter]
 }
 
-func newLimiter(l RateLimit) *limiter {
-	return &limiter{RateLimit: l, buckets: cache.New[uint64, *rate.Limiter](maxApps, math.MaxInt32)}
+func newLimiter(limit RateLimit) *limiter {
+	l := &limiter{RateLimit: limit, buckets: cache.New[uint64, *rate.Limiter](maxApps, math.MaxInt32)}
+	l.buckets.WithExpiry(cache.RefillPeriod(l.PerSecond, l.Burst), &l.mu)
+	return l
 }
 
 // admitRequest removes a token from the bucket of a key.

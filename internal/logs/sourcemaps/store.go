@@ -79,7 +79,14 @@ func (e *cacheEntry) isExpired() bool { return e.ttl > 0 && time.Since(e.since) 
 // NewStore returns an empty Store.
 func NewStore(cfg Config) *Store {
 	cacheBytes := int(min(maxCacheBytes, cfg.Memory.Limit()/4))
-	return &Store{cfg: cfg, maps: cache.New[string, *cacheEntry](maxCacheMaps, cacheBytes)}
+	s := &Store{cfg: cfg, maps: cache.New[string, *cacheEntry](maxCacheMaps, cacheBytes)}
+
+	// Without a TTL, maps stay until the cache is full: the server may no longer have those of old releases.
+	if cfg.TTL > 0 {
+		s.maps.WithExpiry(max(cache.Period, cfg.TTL, cfg.ErrorTTL), &s.mu)
+		s.maps.AfterExpiry = func() { cfg.Metrics.cached.Set(float64(s.maps.Len())) }
+	}
+	return s
 }
 
 // ResolveStacks replaces frames in minified scripts with their positions in the sources. A frame

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/base/cache"
 )
 
 const (
@@ -36,6 +38,7 @@ func (w *slidingWindow[K]) add(now time.Time, key K, keyBytes int, a Amount) {
 	if n := len(w.buckets); n == 0 || now.Sub(w.buckets[n-1].start) >= bucketSpan {
 		w.expireLocked(now)
 		w.buckets = append(w.buckets, bucket[K]{start: now, sums: map[K]Amount{}})
+		cache.Schedule(w, windowSpan, (*slidingWindow[K]).expire)
 	}
 
 	b := &w.buckets[len(w.buckets)-1]
@@ -49,6 +52,13 @@ func (w *slidingWindow[K]) add(now time.Time, key K, keyBytes int, a Amount) {
 		}
 	}
 	b.sums[key] = sum.plus(a)
+}
+
+// expire frees the old buckets of a window that is neither written nor read.
+func (w *slidingWindow[K]) expire() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.expireLocked(time.Now())
 }
 
 func (w *slidingWindow[K]) expireLocked(now time.Time) {
