@@ -3,6 +3,7 @@ package e2e
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -26,11 +27,12 @@ type divvy struct {
 	dir         string // config.alloy, storage/, log
 	storage     string
 	addr        string
-	args        []string // extra flags
-	currentArgs []string // extra flags for the binary under test only
-	env         []string // extra variables, as NAME=value
-	wrap        []string // prefix of the command line; nil: none
-	program     string   // a program with the same flags; empty: the binary under test
+	args        []string    // extra flags
+	currentArgs []string    // extra flags for the binary under test only
+	env         []string    // extra variables, as NAME=value
+	wrap        []string    // prefix of the command line; nil: none
+	program     string      // a program with the same flags; empty: the binary under test
+	tls         *tls.Config // for requests to it; nil: plain HTTP
 
 	cmd  *exec.Cmd
 	exit chan error // receives the result of cmd.Wait, once
@@ -218,7 +220,12 @@ func (d *divvy) get(path string) (status int, body string) {
 		d.fx.t.Fatal(err)
 	}
 	req.Close = true
-	resp, err := directTransport.RoundTrip(req)
+	transport := directTransport
+	if d.tls != nil {
+		req.URL.Scheme = "https"
+		transport = &http.Transport{DisableKeepAlives: true, TLSClientConfig: d.tls}
+	}
+	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return 0, ""
 	}

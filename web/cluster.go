@@ -39,8 +39,12 @@ func (s *Server) rootHandler() http.Handler {
 
 // AdmitPeers makes the listener request client certificates and accept any that are signed by
 // authorities (PEM; nil requests none), regardless of the http block's client settings. The cluster
-// decides whether a peer must present one. AdmitPeers must be called before Apply.
-func (l *Listener) AdmitPeers(authorities []byte) { l.peerCAs = authorities }
+// decides whether a peer must present one. It takes effect with Apply or Refresh.
+func (l *Listener) AdmitPeers(authorities []byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.peerCAs = authorities
+}
 
 // admitPeers adds the peers' CAs to the TLS configuration of the http block. Users are still
 // verified against the block's CAs only: see acceptsClientCert.

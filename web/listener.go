@@ -1,6 +1,7 @@
 package web
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -16,6 +17,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/divvy-collector/divvy/internal/base/namedfiles"
 	"github.com/divvy-collector/divvy/internal/runtime/listener"
 )
 
@@ -26,16 +28,20 @@ import (
 // Enabling TLS therefore does not close the port, and a new password takes effect immediately, also
 // on open connections.
 type Listener struct {
-	public  net.Listener
-	memory  *memoryListener
-	addr    string // the address that Dial maps to the memory listener
-	peerCAs []byte // PEM; nil if peers present no certificates
-	access  atomic.Pointer[accessConfig]
+	public net.Listener
+	memory *memoryListener
+	addr   string // the address that Dial maps to the memory listener
+	access atomic.Pointer[accessConfig]
+
+	mu      sync.Mutex // serialises the changes of access
+	peerCAs []byte     // PEM; nil if peers present no certificates
 }
 
 // An accessConfig is the loaded form of the http block. It is immutable.
 type accessConfig struct {
-	opts    Options        // as applied, for Refresh
+	opts    Options            // as applied, for Refresh
+	files   namedfiles.Version // of opts
+	peerCAs []byte
 	tls     *tls.Config    // nil: plain HTTP
 	userCAs *x509.CertPool // nil: the TLS handshake alone verifies users' certificates
 	basic   *BasicOptions
@@ -88,7 +94,14 @@ func (l *Listener) Dial(ctx context.Context, network, addr string) (net.Conn, er
 // Apply uses opts, which must be valid, for future connections and requests. If a file cannot be
 // loaded, it returns an error and keeps the previous settings.
 func (l *Listener) Apply(opts Options) error {
-	next := &accessConfig{opts: opts}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.applyLocked(opts)
+}
+
+// applyLocked implements Apply. The caller must hold mu.
+func (l *Listener) applyLocked(opts Options) error {
+	next := &accessConfig{opts: opts, files: namedfiles.Stat(opts), peerCAs: l.peerCAs}
 	if opts.TLS != nil {
 		cfg, err := opts.TLS.loadConfig()
 		if err != nil {
@@ -114,7 +127,24 @@ func (l *Listener) Apply(opts Options) error {
 
 // Refresh rereads the TLS files, since a certificate may have been renewed in place. If a file
 // cannot be loaded, it returns an error and keeps the previous settings.
-func (l *Listener) Refresh() error { return l.Apply(l.access.Load().opts) }
+func (l *Listener) Refresh() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.applyLocked(l.access.Load().opts)
+}
+
+// IsOutdated reports whether the TLS files or the peers' authorities have changed since they were applied.
+func (l *Listener) IsOutdated() bool {
+	a := l.access.Load()
+	files := namedfiles.Stat(a.opts)
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return files != a.files || !bytes.Equal(l.peerCAs, a.peerCAs)
+}
+
+// HasPassword reports whether the http block sets a password.
+func (l *Listener) HasPassword() bool { return l.access.Load().basic != nil }
 
 // authenticate passes a request to next if it is authenticated, needs no authentication, or is
 // divvy's own scrape of a component.
@@ -126,7 +156,7 @@ func (l *Listener) authenticate(next http.Handler) http.Handler {
 			return
 		}
 
-		if !a.acceptsClientCert(r) {
+		if !listener.AdmitClient(w, r, listener.User, a.acceptsClientCert(r)) {
 			http.Error(w, "the http block does not accept this client certificate", http.StatusForbidden)
 			return
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/fleet/scale"
+	"github.com/divvy-collector/divvy/internal/runtime/listener"
 	"github.com/divvy-collector/divvy/internal/telemetry/redact"
 	"github.com/divvy-collector/divvy/internal/web/snippet"
 	"github.com/divvy-collector/divvy/panics"
@@ -87,6 +88,7 @@ func New(cfg Config) *Server {
 	s.http = &http.Server{
 		Handler:           panics.Log(s.rootHandler(), cfg.Log),
 		Protocols:         protocols,
+		ConnContext:       listener.TrackClient,
 		ReadHeaderTimeout: 30 * time.Second,
 		IdleTimeout:       3 * time.Minute,
 		ErrorLog:          slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),

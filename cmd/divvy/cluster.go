@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
@@ -200,8 +199,8 @@ func (c *ClusterConfig) Validate() error {
 	if c.Enabled && c.TLS.Enabled {
 		errs = append(errs, c.TLS.validate())
 	}
-	if c.Enabled {
-		_, err := c.readSecret()
+	if c.Enabled && c.SecretFile != "" {
+		_, err := c.readSecrets()
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
@@ -261,30 +260,6 @@ func (c *ClusterConfig) validatePeers() []error {
 	return errs
 }
 
-// minSecretBytes is the minimum length of the cluster secret. A shorter one could be guessed.
-const minSecretBytes = 16
-
-// readSecret returns the cluster secret, or nil if there is none. It trims surrounding white space,
-// which editors add.
-func (c *ClusterConfig) readSecret() ([]byte, error) {
-	if c.SecretFile == "" {
-		return nil, nil
-	}
-
-	text, err := os.ReadFile(c.SecretFile)
-	if err != nil {
-		return nil, fmt.Errorf("read --cluster.secret-file: %w", err)
-	}
-
-	secret := bytes.TrimSpace(text)
-	if len(secret) < minSecretBytes {
-		return nil, fmt.Errorf(
-			"--cluster.secret-file %s holds %d bytes; a secret needs %d, such as: head -c 32 /dev/urandom | base64",
-			c.SecretFile, len(secret), minSecretBytes)
-	}
-	return secret, nil
-}
-
 // isValidAdvertiseAddr reports whether addr is empty, or an IP address or host name with an
 // optional port. It checks only the syntax: reachability is unknown until peers connect.
 func isValidAdvertiseAddr(addr string) bool {
@@ -326,26 +301,4 @@ func (c *ClusterTLS) validate() error {
 		errs = append(errs, fmt.Errorf("--cluster.tls-ca-path %s holds no certificate", c.CAPath))
 	}
 	return errors.Join(errs...)
-}
-
-// loadClientConfig returns the TLS configuration for connecting to peers, and the CA certificates
-// in PEM. This node's certificate is read at every handshake, so it can be renewed in place; the CA
-// certificates are read once.
-func (c *ClusterTLS) loadClientConfig() (*tls.Config, []byte, error) {
-	authorities, err := os.ReadFile(c.CAPath)
-	if err != nil {
-		return nil, nil, fmt.Errorf("read --cluster.tls-ca-path: %w", err)
-	}
-
-	pool := x509.NewCertPool()
-	pool.AppendCertsFromPEM(authorities)
-	return &tls.Config{
-		RootCAs:    pool,
-		ServerName: c.ServerName,
-		MinVersion: tls.VersionTLS12,
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			cert, err := tls.LoadX509KeyPair(c.CertPath, c.KeyPath)
-			return &cert, err
-		},
-	}, authorities, nil
 }

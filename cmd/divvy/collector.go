@@ -303,6 +303,7 @@ func (c *Collector) Run(ctx context.Context) error {
 
 	var background, workers sync.WaitGroup
 	background.Go(func() { c.pipeline.RecordBalances(gossip) })
+	background.Go(func() { c.cluster.followCredentials(gossip) })
 	if m := c.cluster; m.node != nil {
 		background.Go(func() { m.node.Run(gossip) })
 		background.Go(func() { m.adviser.Run(gossip) })

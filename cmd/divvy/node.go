@@ -45,6 +45,10 @@ type clusterMember struct {
 	budget           *memory.Budget
 	shutdownDeadline time.Duration
 
+	listener     *web.Listener
+	certificates peerCertificates
+	isOpen       bool // the node admits peers without credentials
+
 	node      *member.Node // nil without a cluster
 	closeOnce sync.Once
 	leaving   chan struct{} // closed when the node begins to leave
@@ -59,6 +63,7 @@ type clusterMember struct {
 // openNode creates the cluster node. Without --cluster.enabled it is a no-op. No peer is contacted
 // before the node runs.
 func (m *clusterMember) openNode(listener *web.Listener, storagePath string) error {
+	m.listener = listener
 	if !m.cfg.Enabled {
 		return nil
 	}
@@ -76,18 +81,8 @@ func (m *clusterMember) openNode(listener *web.Listener, storagePath string) err
 		return err
 	}
 
-	node.Secret, err = m.cfg.readSecret()
-	if err != nil {
+	if err := m.configureTrust(&node); err != nil {
 		return err
-	}
-	if m.cfg.TLS.Enabled {
-		client, authorities, err := m.cfg.TLS.loadClientConfig()
-		if err != nil {
-			return err
-		}
-		node.TLS = client
-		node.PeerCAs = client.RootCAs
-		listener.AdmitPeers(authorities)
 	}
 
 	m.configureLookup(&node, listen.Port())

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
 )
 
 // A peerClient sends signed requests to peers, and records their responses in the clusterState.
@@ -18,17 +19,17 @@ type peerClient struct {
 	state    *clusterState
 	liveness *liveness
 
-	http   *http.Client
-	signer signer
+	http *http.Client
+	keys *keyring
 }
 
-func newPeerClient(cfg *Config, state *clusterState, live *liveness) *peerClient {
+func newPeerClient(cfg *Config, state *clusterState, live *liveness, keys *keyring) *peerClient {
 	return &peerClient{
 		cfg:      cfg,
 		state:    state,
 		liveness: live,
 		http:     newHTTPClient(cfg),
-		signer:   signer{deriveKey(cfg.Secret, routesKey)},
+		keys:     keys,
 	}
 }
 
@@ -36,12 +37,11 @@ func newPeerClient(cfg *Config, state *clusterState, live *liveness) *peerClient
 // connections within four seconds.
 func newHTTPClient(cfg *Config) *http.Client {
 	t := &http.Transport{
-		DialContext:         cfg.Dial,
-		TLSClientConfig:     cfg.TLS,
-		TLSHandshakeTimeout: dialTimeout,
-		IdleConnTimeout:     idleTimeout,
-		Protocols:           new(http.Protocols),
-		HTTP2:               &http.HTTP2Config{SendPingTimeout: 2 * time.Second, PingTimeout: 2 * time.Second},
+		DialContext:     cfg.Dial,
+		DialTLSContext:  tlsclient.NewHTTP2Dialer(cfg.Dial, cfg.TLS, cfg.CurrentCAs, dialTimeout),
+		IdleConnTimeout: idleTimeout,
+		Protocols:       new(http.Protocols),
+		HTTP2:           &http.HTTP2Config{SendPingTimeout: 2 * time.Second, PingTimeout: 2 * time.Second},
 	}
 	t.Protocols.SetHTTP2(true)
 	t.Protocols.SetUnencryptedHTTP2(cfg.TLS == nil)
@@ -58,24 +58,28 @@ type rejectionError struct{ status, text string }
 // Error returns the status and the peer's reason.
 func (r rejectionError) Error() string { return "peer returned " + r.status + ": " + r.text }
 
-// newRequest returns a signed request to a route of a peer, and its nonce.
-func (c *peerClient) newRequest(ctx context.Context, addr, path string, body []byte) (*http.Request, string, error) {
+// newRequest returns a request to a route of a peer, signed by s.
+func (c *peerClient) newRequest(ctx context.Context, s signer, route string, body []byte) (*http.Request, signature, error) {
 	scheme := "http://"
 	if c.cfg.TLS != nil {
 		scheme = "https://"
 	}
 
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, scheme+addr+path, bytes.NewReader(body))
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, scheme+route, bytes.NewReader(body))
 	if err != nil {
-		return nil, "", err
+		return nil, signature{}, err
 	}
-	nonce := c.signer.signRequest(r, c.cfg.Cluster, body)
-	return r, nonce, nil
+	return r, signature{s, s.signRequest(r, c.cfg.Cluster, body)}, nil
 }
 
 // roundTrip sends a message and returns the response, after passing its entries and pulse to the
 // roster.
 func (c *peerClient) roundTrip(ctx context.Context, addr string, msg roster.Message) (roster.Message, error) {
+	return c.roundTripAs(ctx, c.keys.primary(), addr, msg)
+}
+
+// roundTripAs is like roundTrip with the given key.
+func (c *peerClient) roundTripAs(ctx context.Context, s signer, addr string, msg roster.Message) (roster.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
 	defer cancel()
 	if c.liveness.isStalled() {
@@ -84,7 +88,7 @@ func (c *peerClient) roundTrip(ctx context.Context, addr string, msg roster.Mess
 
 	msg.Sender = c.cfg.Name
 	msg.Instance = c.state.self
-	req, nonce, err := c.newRequest(ctx, addr, messagePath, roster.EncodeMessage(msg))
+	req, sig, err := c.newRequest(ctx, s, addr+messagePath, roster.EncodeMessage(msg))
 	if err != nil {
 		return roster.Message{}, err
 	}
@@ -96,7 +100,7 @@ func (c *peerClient) roundTrip(ctx context.Context, addr string, msg roster.Mess
 	}
 	defer resp.Body.Close()
 
-	reply, err := c.readReply(resp, nonce)
+	reply, err := c.readReply(resp, sig)
 	if err != nil {
 		return reply, err
 	}
@@ -109,8 +113,8 @@ func (c *peerClient) roundTrip(ctx context.Context, addr string, msg roster.Mess
 	return reply, nil
 }
 
-// readReply reads, verifies and decodes the response to the message with that nonce.
-func (c *peerClient) readReply(resp *http.Response, nonce string) (roster.Message, error) {
+// readReply reads, verifies and decodes the response to the message with that signature.
+func (c *peerClient) readReply(resp *http.Response, sig signature) (roster.Message, error) {
 	b, err := io.ReadAll(io.LimitReader(resp.Body, maxMessageBytes))
 	if err != nil {
 		return roster.Message{}, err
@@ -123,7 +127,7 @@ func (c *peerClient) readReply(resp *http.Response, nonce string) (roster.Messag
 		return roster.Message{}, rejectionError{resp.Status, firstLine(b)}
 	}
 
-	if err := c.signer.verifyResponse(resp, c.cfg.Cluster, nonce, b); err != nil {
+	if err := sig.verifyResponse(resp, c.cfg.Cluster, sig.nonce, b); err != nil {
 		return roster.Message{}, err
 	}
 	return roster.DecodeMessage(b)

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/fleet/secrets"
 )
 
 // Config configures a Node.
@@ -38,6 +39,10 @@ type Config struct {
 	TLS     *tls.Config    // for connections to peers; nil: plain HTTP/2
 	PeerCAs *x509.CertPool // if set, peers need a certificate from these CAs; the listener must request it
 	Secret  []byte         // shared by all nodes, 16 bytes or more; nil: none. It excludes nodes of other software
+
+	// These functions let the credentials change while the node runs. They may be nil.
+	CurrentCAs  func() *x509.CertPool        // replaces PeerCAs and the RootCAs of TLS
+	ReadSecrets func() (secrets.List, error) // replaces Secret; it is called every few seconds
 
 	Version string // of the program
 	Zone    string // where the node is; see also Node.SetLocation

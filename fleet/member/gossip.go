@@ -30,20 +30,25 @@ type gossiper struct {
 	leaving   sync.Once
 }
 
-// openGossiper starts memberlist. The caller must call close.
-func openGossiper(cfg *Config, state *clusterState, live *liveness, c *counters) (*gossiper, error) {
-	g := &gossiper{cfg: cfg, state: state, liveness: live, counters: c, renew: make(chan struct{}, 1)}
+// openGossiper starts memberlist with the configuration, state and keys of client. The caller must call close.
+func openGossiper(client *peerClient, c *counters) (*gossiper, error) {
+	cfg := client.cfg
+	g := &gossiper{cfg: cfg, state: client.state, liveness: client.liveness, counters: c, renew: make(chan struct{}, 1)}
 	g.transport = gossip.New(gossip.Config{
-		Advertise: cfg.Advertise,
-		TLS:       cfg.TLS,
-		Dial:      cfg.Dial,
-		Stale:     live.isStalled,
-		Log:       cfg.Log,
-		Registry:  cfg.Registry,
+		Advertise:  cfg.Advertise,
+		TLS:        cfg.TLS,
+		CurrentCAs: cfg.CurrentCAs,
+		Dial:       cfg.Dial,
+		Stale:      g.liveness.isStalled,
+		Log:        cfg.Log,
+		Registry:   cfg.Registry,
 	})
 
+	settings := g.gossipConfig()
+	client.keys.configureGossip(settings)
+
 	var err error
-	g.list, err = memberlist.Create(g.gossipConfig())
+	g.list, err = memberlist.Create(settings)
 	if err != nil {
 		g.transport.Shutdown()
 		return nil, fmt.Errorf("start gossip: %w", err)
@@ -64,7 +69,6 @@ func (g *gossiper) gossipConfig() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = g.cfg.Name
 	c.Label = g.cfg.Cluster
-	c.SecretKey = deriveKey(g.cfg.Secret, gossipKey)
 	c.Transport = g.transport
 	c.AdvertiseAddr = g.cfg.Advertise.Addr().String()
 	c.AdvertisePort = int(g.cfg.Advertise.Port())

@@ -1,7 +1,9 @@
 package member
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -13,11 +15,13 @@ import (
 // again without DNS.
 func (j *joiner) healPartitions(ctx context.Context) {
 	saved := j.file.loadPeers()
+	missing := missingPeers{}
 	for round := 0; backoff.Sleep(ctx, healInterval); round++ {
 		living := j.state.listLiving()
 		hasLost := addLostPeers(saved, j.state.listEntries(), time.Now())
 		hasNew := addPeers(saved, living)
-		if hasLost || hasNew {
+		hasExpired := missing.expire(saved, living, time.Now())
+		if hasLost || hasNew || hasExpired {
 			j.file.savePeers(saved)
 		}
 
@@ -55,6 +59,37 @@ func addLostPeers(saved map[string]string, entries []roster.Entry, now time.Time
 		return !hasJustDied || !isUnknownPeer
 	})
 	return addPeers(saved, lost)
+}
+
+// maxPeerAbsence is how long the address of a missing peer is tried. A longer partition needs the lookup of peers
+// to heal.
+const maxPeerAbsence = 24 * time.Hour
+
+// missingPeers has the time since which this process has missed each saved peer.
+type missingPeers map[string]time.Time
+
+// expire removes the missing peers from saved that are too old, that exceed maxSavedPeers, or whose address a live
+// peer has. One address is enough to heal a partition. It reports whether it has removed any.
+func (m missingPeers) expire(saved map[string]string, living []roster.Entry, now time.Time) bool {
+	for name := range saved {
+		m[name] = cmp.Or(m[name], now)
+	}
+
+	isTaken := map[string]bool{}
+	for _, e := range living {
+		delete(m, e.Name)
+		isTaken[e.Addr] = true
+	}
+
+	before := len(saved)
+	newestFirst := slices.SortedFunc(maps.Keys(m), func(a, b string) int { return m[b].Compare(m[a]) })
+	for i, name := range newestFirst {
+		if i >= maxSavedPeers || isTaken[saved[name]] || now.Sub(m[name]) >= maxPeerAbsence {
+			delete(saved, name)
+			delete(m, name)
+		}
+	}
+	return len(saved) < before
 }
 
 // pickMissing returns the address of a saved peer that is not alive, a different one each round, or

@@ -21,20 +21,35 @@ import (
 // errOtherInstance ends a lifeline whose pulses come from another incarnation.
 var errOtherInstance = errors.New("another instance responds at this address")
 
-// serveLifeline sends pulses until the peer disconnects, or this node stalls or leaves.
+// verifyInterval is how often a lifeline checks its certificate, which costs as much as many pulses.
+const verifyInterval = 30 * time.Second
+
+// errRetiredSecret ends a lifeline whose peer has only proved that it knows an old secret.
+var errRetiredSecret = errors.New("the secret of the lifeline is retired")
+
+// serveLifeline sends pulses until the peer disconnects, or this node stalls or leaves. It also ends with
+// the credentials of the request; the peer then opens another with its current ones.
 func (s *peerServer) serveLifeline(w http.ResponseWriter, r *http.Request) {
-	nonce, ok := s.admitRequest(w, r, nil)
+	sig, ok := s.admitRequest(w, r, nil)
 	if !ok {
 		return
 	}
-	s.signer.signResponse(w, r, s.cfg.Cluster, nonce, nil)
+	sig.signResponse(w, r, s.cfg.Cluster, sig.nonce, nil)
 
 	rc := http.NewResponseController(w)
 	timer := time.NewTimer(pulseInterval)
 	defer timer.Stop()
 
 	var deadline time.Time
-	for !s.liveness.isStalled() {
+	verifiedAt := time.Now()
+	for !s.liveness.isStalled() && s.keys.accepts(sig.signer) {
+		if time.Since(verifiedAt) > verifyInterval {
+			if s.verifyPeer(r) != nil {
+				return
+			}
+			verifiedAt = time.Now()
+		}
+
 		b := roster.EncodePulse(s.state.currentPulse())
 		if time.Until(deadline) < messageTimeout { // a new deadline costs as much as a write
 			deadline = time.Now().Add(2 * messageTimeout)
@@ -124,7 +139,7 @@ func (c *peerClient) keepLifeline(ctx context.Context, e roster.Entry) {
 func (c *peerClient) readPulses(ctx context.Context, e roster.Entry) (pulses int, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	req, nonce, err := c.newRequest(ctx, e.Addr, lifelinePath, nil)
+	req, sig, err := c.newRequest(ctx, c.keys.primary(), e.Addr+lifelinePath, nil)
 	if err != nil {
 		return 0, err
 	}
@@ -138,7 +153,7 @@ func (c *peerClient) readPulses(ctx context.Context, e roster.Entry) (pulses int
 	if resp.StatusCode != http.StatusOK {
 		return 0, fmt.Errorf("peer %s returned %s", e.Addr, resp.Status)
 	}
-	if err := c.signer.verifyResponse(resp, c.cfg.Cluster, nonce, nil); err != nil {
+	if err := sig.verifyResponse(resp, c.cfg.Cluster, sig.nonce, nil); err != nil {
 		return 0, fmt.Errorf("peer %s: %w", e.Addr, err)
 	}
 
@@ -158,6 +173,8 @@ func (c *peerClient) readPulses(ctx context.Context, e roster.Entry) (pulses int
 			return pulses, err
 		case p.Instance != e.Instance:
 			return pulses, errOtherInstance
+		case !c.keys.accepts(sig.signer):
+			return pulses, errRetiredSecret
 		case !c.liveness.isStalled():
 			c.recordPulse(e.Name, p)
 		}

@@ -42,6 +42,11 @@ func Open(cfg Config) (*Node, error) {
 	}
 	cfg = cfg.withDefaults()
 
+	keys, err := openKeyring(&cfg)
+	if err != nil {
+		return nil, err
+	}
+
 	n := &Node{
 		cfg:      &cfg,
 		counters: newCounters(cfg.Cluster),
@@ -54,12 +59,11 @@ func Open(cfg Config) (*Node, error) {
 	needsSearch := cfg.Peers != nil || len(file.loadPeers()) > 0
 	var initial ckit.Statement
 	n.state, initial = newClusterState(n.cfg, n.counters, needsSearch)
-	n.client = newPeerClient(n.cfg, n.state, n.liveness)
+	n.client = newPeerClient(n.cfg, n.state, n.liveness, keys)
 	n.server = newPeerServer(n.client, n.counters)
 	n.queue = newMessageQueue(cfg.Log, n.state.view, n.client.trySend)
 
-	var err error
-	n.gossip, err = openGossiper(n.cfg, n.state, n.liveness, n.counters)
+	n.gossip, err = openGossiper(n.client, n.counters)
 	if err != nil {
 		return nil, err
 	}

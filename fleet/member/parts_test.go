@@ -19,6 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/ckit"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/fleet/secrets"
 	"github.com/divvy-collector/divvy/internal/testkit/memnet"
 )
 
@@ -50,9 +51,9 @@ func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // newTestPair returns the client of node-0, whose requests all go to the server of node-1.
 func newTestPair() (*peerClient, *peerServer) {
 	state, live := newTestState("node-1")
-	server := newPeerServer(newPeerClient(state.cfg, state, live), state.counters)
+	server := newPeerServer(newPeerClient(state.cfg, state, live, newKeyring(secrets.List{secrets.Secret(state.cfg.Secret)})), state.counters)
 	state, live = newTestState("node-0")
-	client := newPeerClient(state.cfg, state, live)
+	client := newPeerClient(state.cfg, state, live, newKeyring(secrets.List{secrets.Secret(state.cfg.Secret)}))
 	client.http.Transport = handlerTransport{server.newHandler(http.NotFoundHandler())}
 	return client, server
 }

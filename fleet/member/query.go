@@ -80,7 +80,7 @@ func (s *peerServer) serveQuery(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	nonce, ok := s.admitQuery(w, r, query)
+	sig, ok := s.admitQuery(w, r, query)
 	if !ok {
 		return
 	}
@@ -115,25 +115,25 @@ func (s *peerServer) serveQuery(w http.ResponseWriter, r *http.Request) {
 
 	body := deflate(response)
 	w.Header().Set("Content-Encoding", "gzip")
-	s.signer.signResponse(w, r, s.cfg.Cluster, nonce, body)
+	sig.signResponse(w, r, s.cfg.Cluster, sig.nonce, body)
 	_, _ = w.Write(body) // fails only if the client has gone
 }
 
 // admitQuery is like admitRequest, but also admits requests while this node is stalled or has left.
-func (s *peerServer) admitQuery(w http.ResponseWriter, r *http.Request, query []byte) (nonce string, ok bool) {
+func (s *peerServer) admitQuery(w http.ResponseWriter, r *http.Request, query []byte) (sig signature, ok bool) {
 	if cluster := r.Header.Get(clusterHeader); cluster != s.cfg.Cluster {
 		s.rejectRequest(w, r, http.StatusConflict, fmt.Errorf("this is cluster %q, not %.100q", s.cfg.Cluster, cluster))
-		return "", false
+		return signature{}, false
 	}
 
-	nonce, err := s.signer.verifyRequest(r, s.cfg.Cluster, query)
+	sig, err := s.keys.verifyRequest(r, s.cfg.Cluster, query)
 	if err != nil {
 		s.rejectRequest(w, r, http.StatusUnauthorized, err)
-		return "", false
+		return signature{}, false
 	}
 
 	s.state.recordRequest()
-	return nonce, true
+	return sig, true
 }
 
 // sendQuery implements [Node.Ask].
@@ -144,7 +144,7 @@ func (c *peerClient) sendQuery(ctx context.Context, node, kind string, query []b
 	}
 
 	path := queryPath + url.PathEscape(kind) + "/" + url.PathEscape(c.cfg.Name)
-	req, nonce, err := c.newRequest(ctx, addr, path, query)
+	req, sig, err := c.newRequest(ctx, c.keys.primary(), addr+path, query)
 	if err != nil {
 		return nil, err
 	}
@@ -169,7 +169,7 @@ func (c *peerClient) sendQuery(ctx context.Context, node, kind string, query []b
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("peer returned %s: %s", resp.Status, firstLine(b))
 	}
-	if err := c.signer.verifyResponse(resp, c.cfg.Cluster, nonce, b); err != nil {
+	if err := sig.verifyResponse(resp, c.cfg.Cluster, sig.nonce, b); err != nil {
 		return nil, err
 	}
 	return inflate(b, maxResponseBytes)

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/fleet/secrets"
 )
 
 func TestQueriesReachTheirHandler(t *testing.T) {
@@ -94,7 +96,7 @@ func TestQueryForAnotherNodeIsRejected(t *testing.T) {
 	n.Answer("echo", func(context.Context, string, []byte) ([]byte, error) { return nil, nil })
 	f := func(asked string, want int) {
 		t.Helper()
-		req, _, err := n.client.newRequest(t.Context(), n.addr, queryPath+"echo/c", nil)
+		req, _, err := n.client.newRequest(t.Context(), n.client.keys.primary(), n.addr+queryPath+"echo/c", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -124,8 +126,8 @@ func TestUnauthenticatedQueriesAreRejected(t *testing.T) {
 	})
 	f := func(cluster, secret string, want int) {
 		t.Helper()
-		client := newPeerClient(&Config{Cluster: cluster, Secret: []byte(secret)}, nil, nil)
-		req, _, err := client.newRequest(t.Context(), n.addr, queryPath+"echo/b", nil)
+		client := newPeerClient(&Config{Cluster: cluster}, nil, nil, newKeyring(secrets.List{secrets.Secret(secret)}))
+		req, _, err := client.newRequest(t.Context(), client.keys.primary(), n.addr+queryPath+"echo/b", nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -26,6 +26,9 @@ func (n *Node) Run(ctx context.Context) {
 	wg.Go(func() { n.client.keepLifelines(ctx) })
 	wg.Go(func() { n.warnOfSkew(ctx) })
 	wg.Go(func() { n.queue.run(ctx) })
+	if n.cfg.ReadSecrets != nil {
+		wg.Go(func() { n.client.followSecrets(ctx) })
+	}
 
 	timer := time.NewTimer(untilTick(time.Now(), tickInterval))
 	defer timer.Stop()

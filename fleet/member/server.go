@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/internal/runtime/listener"
 )
 
 // Routes between divvy nodes. The gossip has its own.
@@ -37,7 +38,7 @@ type peerServer struct {
 	counters *counters
 	client   *peerClient // for probes on behalf of peers
 
-	signer       signer
+	keys         *keyring
 	queries      queryHandlers
 	messageSlots chan struct{} // has an item for each message in progress
 	querySlots   chan struct{} // has an item for each query in progress
@@ -51,7 +52,7 @@ func newPeerServer(client *peerClient, c *counters) *peerServer {
 		liveness:     client.liveness,
 		counters:     c,
 		client:       client,
-		signer:       client.signer,
+		keys:         client.keys,
 		messageSlots: make(chan struct{}, maxActiveMessages),
 		querySlots:   make(chan struct{}, maxActiveQueries),
 	}
@@ -67,15 +68,23 @@ func (s *peerServer) newHandler(gossipRoutes http.Handler) http.Handler {
 	return s.requireClientCert(mux)
 }
 
-// requireClientCert rejects requests that fail verifyClientCert.
+// requireClientCert rejects the connections whose certificate is invalid.
 func (s *peerServer) requireClientCert(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := verifyClientCert(r, s.cfg.PeerCAs); err != nil {
+		if err := s.verifyPeer(r); !listener.AdmitClient(w, r, listener.Peer, err == nil) {
 			s.rejectRequest(w, r, http.StatusForbidden, err)
 			return
 		}
 		next.ServeHTTP(w, r)
 	})
+}
+
+// verifyPeer checks the certificate of a connection against the current time and authorities.
+func (s *peerServer) verifyPeer(r *http.Request) error {
+	if s.cfg.CurrentCAs != nil {
+		return verifyClientCert(r, s.cfg.CurrentCAs())
+	}
+	return verifyClientCert(r, s.cfg.PeerCAs)
 }
 
 // rejectRequest writes an error response, and counts and logs it.
@@ -85,16 +94,16 @@ func (s *peerServer) rejectRequest(w http.ResponseWriter, r *http.Request, statu
 	http.Error(w, reason.Error(), status)
 }
 
-// admitRequest authenticates a request and returns the nonce of its signature, or writes an error
+// admitRequest authenticates a request and returns its signature, or writes an error
 // response. A stalled node admits no request. A node that has left admits only messages, which
 // serveMessage restricts further.
-func (s *peerServer) admitRequest(w http.ResponseWriter, r *http.Request, body []byte) (nonce string, ok bool) {
+func (s *peerServer) admitRequest(w http.ResponseWriter, r *http.Request, body []byte) (sig signature, ok bool) {
 	if cluster := r.Header.Get(clusterHeader); cluster != s.cfg.Cluster {
 		s.rejectRequest(w, r, http.StatusConflict, fmt.Errorf("this is cluster %q, not %.100q", s.cfg.Cluster, cluster))
-		return "", false
+		return signature{}, false
 	}
 
-	nonce, err := s.signer.verifyRequest(r, s.cfg.Cluster, body)
+	sig, err := s.keys.verifyRequest(r, s.cfg.Cluster, body)
 	switch {
 	case err != nil:
 		s.rejectRequest(w, r, http.StatusUnauthorized, err)
@@ -104,9 +113,9 @@ func (s *peerServer) admitRequest(w http.ResponseWriter, r *http.Request, body [
 		s.rejectRequest(w, r, http.StatusServiceUnavailable, errEnded)
 	default:
 		s.state.recordRequest()
-		return nonce, true
+		return sig, true
 	}
-	return "", false
+	return signature{}, false
 }
 
 // readBody reads the body of a request. It writes an error response if the body exceeds limit bytes
@@ -143,7 +152,7 @@ func (s *peerServer) serveMessage(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	nonce, ok := s.admitRequest(w, r, b)
+	sig, ok := s.admitRequest(w, r, b)
 	if !ok {
 		return
 	}
@@ -159,7 +168,7 @@ func (s *peerServer) serveMessage(w http.ResponseWriter, r *http.Request) {
 	}
 
 	reply := roster.EncodeMessage(s.handleMessage(r.Context(), msg))
-	s.signer.signResponse(w, r, s.cfg.Cluster, nonce, reply)
+	sig.signResponse(w, r, s.cfg.Cluster, sig.nonce, reply)
 	w.Write(reply)
 }
 

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/divvy-collector/divvy/internal/clients/tlsclient"
 )
 
 // The silence after which a connection is pinged, and the time after which an unused one is closed.
@@ -34,19 +36,16 @@ func (t *Transport) newClient(ping, idle time.Duration) *http.Client {
 	protocols.SetUnencryptedHTTP2(t.cfg.TLS == nil)
 
 	tr := &http.Transport{
-		DialContext:         t.dialTCP,
-		Protocols:           &protocols,
-		TLSHandshakeTimeout: dialTimeout,
-		IdleConnTimeout:     idle,
-		DisableCompression:  true,
+		DialContext:        t.dialTCP,
+		Protocols:          &protocols,
+		DialTLSContext:     tlsclient.NewHTTP2Dialer(t.dialTCP, t.cfg.TLS, t.cfg.CurrentCAs, dialTimeout),
+		IdleConnTimeout:    idle,
+		DisableCompression: true,
 		HTTP2: &http.HTTP2Config{
 			SendPingTimeout:  ping,
 			PingTimeout:      2 * time.Second,
 			WriteByteTimeout: 4 * time.Second,
 		},
-	}
-	if t.cfg.TLS != nil {
-		tr.TLSClientConfig = t.cfg.TLS.Clone()
 	}
 
 	return &http.Client{

@@ -3,6 +3,7 @@ package gossip
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -52,6 +53,8 @@ type Config struct {
 
 	Log      *slog.Logger          // nil: none
 	Registry prometheus.Registerer // nil: metrics are not registered
+
+	CurrentCAs func() *x509.CertPool // replaces the RootCAs of TLS for each connection; may be nil
 }
 
 // withDefaults returns c with defaults in its zero fields.

@@ -16,13 +16,13 @@ import (
 // ServerName is a name for which every Certificate is valid, besides localhost and 127.0.0.1.
 const ServerName = "server.test"
 
-// A Certificate is self-signed, and valid for servers and clients.
+// A Certificate is valid for servers and clients.
 type Certificate struct {
 	CertPEM, KeyPEM []byte
 	Pair            tls.Certificate
 }
 
-// New returns a Certificate with a new key.
+// New returns a self-signed Certificate with a new key.
 func New(commonName string) Certificate {
 	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	template := &x509.Certificate{
@@ -30,7 +30,10 @@ func New(commonName string) Certificate {
 		DNSNames: []string{ServerName, "localhost"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 		IsCA: true, BasicConstraintsValid: true,
 	}
-	der := must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))
+	return encode(must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)), key)
+}
+
+func encode(der []byte, key *ecdsa.PrivateKey) Certificate {
 	c := Certificate{
 		CertPEM: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
 		KeyPEM:  pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(key))}),

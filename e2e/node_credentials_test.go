@@ -1,0 +1,138 @@
+package e2e
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net/http"
+	"os"
+	"regexp"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/base/atomicfile"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
+	"github.com/divvy-collector/divvy/internal/testkit/testcert"
+	"github.com/divvy-collector/divvy/vfs"
+)
+
+const (
+	firstSecret  = "first-secret-of-this-cluster"
+	secondSecret = "second-secret-of-this-cluster"
+)
+
+// replaceFile replaces a file beside the configuration at once, as Kubernetes does.
+func (d *divvy) replaceFile(name, content string) {
+	d.fx.t.Helper()
+	if err := atomicfile.WriteUnsynced(vfs.OS(), d.path(name), []byte(content)); err != nil {
+		d.fx.t.Fatal(err)
+	}
+}
+
+// setSecret writes the file with the secrets, and adds its flag for the next start.
+func (d *divvy) setSecret(content string) {
+	d.replaceFile("secret", content)
+	if flag := "--cluster.secret-file=" + d.path("secret"); !slices.Contains(d.args, flag) {
+		d.args = append(d.args, flag)
+	}
+}
+
+// enableTLS adds the flags for the files of setCertificates, and returns the block that the configuration needs.
+func (d *divvy) enableTLS() string {
+	d.args = append(d.args, "--cluster.enable-tls", "--cluster.tls-server-name="+testcert.ServerName,
+		"--cluster.tls-ca-path="+d.path("ca.pem"),
+		"--cluster.tls-cert-path="+d.path("cert.pem"),
+		"--cluster.tls-key-path="+d.path("key.pem"))
+	return fmt.Sprintf("http {\ntls {\ncert_file = %q\nkey_file = %q\n}\n}\n", d.path("cert.pem"), d.path("key.pem"))
+}
+
+func (d *divvy) setCertificates(own testcert.Certificate, authorities ...testcert.Certificate) {
+	d.tls = &tls.Config{ServerName: testcert.ServerName, RootCAs: x509.NewCertPool()}
+	var bundle []byte
+	for _, ca := range authorities {
+		d.tls.RootCAs.AddCert(ca.Pair.Leaf)
+		bundle = append(bundle, ca.CertPEM...)
+	}
+
+	d.replaceFile("ca.pem", string(bundle))
+	d.replaceFile("cert.pem", string(own.CertPEM))
+	d.replaceFile("key.pem", string(own.KeyPEM))
+}
+
+// checkNoRejections fails the test if a node has responded to a peer with this status.
+func (d *divvy) checkNoRejections(status int) {
+	d.fx.t.Helper()
+	code, page := d.get("/metrics")
+	pattern := regexp.MustCompile(`(?m)^divvy_cluster_refused_requests_total.*"` + http.StatusText(status) + `".* [1-9].*`)
+	if line := pattern.FindString(page); line != "" || code != http.StatusOK {
+		d.fx.t.Errorf("%s responds with %d: %s", d.addr, code, line)
+	}
+}
+
+// Without a restart or a reload, the nodes get a new authority, new certificates and, at different times, a new
+// secret. The old certificates expire meanwhile.
+func TestNewCredentialsCostNoSlot(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 4)
+	names := []string{"a", "b", "c"}
+	oldCA, newCA := testcert.New("old"), testcert.New("new")
+	short := oldCA.Issue(40 * time.Second)
+	for _, name := range nameNodes(4) {
+		d := c.node(name)
+		config, _ := os.ReadFile(d.path("config.alloy")) // node has just written it
+		d.configure(string(config) + d.enableTLS())
+		d.setSecret(firstSecret)
+		d.setCertificates(short, oldCA)
+	}
+	c.node("a").start()
+	from := c.startAndWarmUp(names...)
+
+	renewed := newCA.Issue(time.Hour)
+	for i, files := range [][]testcert.Certificate{{short, oldCA, newCA}, {renewed, oldCA, newCA}, {renewed, newCA}} {
+		for _, d := range c.nodes {
+			d.setCertificates(files[0], files[1:]...)
+		}
+		c.node(names[i]).setSecret(secondSecret)
+		c.wait(slotInterval)
+	}
+
+	c.waitUntil(time.Minute, "the old credentials have ended", func() bool {
+		hasOldSecret := func(name string) bool { return len(c.node(name).grepLog("secrets have changed.*accepted=1")) == 0 }
+		return !slices.ContainsFunc(names, hasOldSecret) && time.Now().After(short.Pair.Leaf.NotAfter)
+	})
+	c.node("c").stop()
+	c.node("c").start()
+	c.wait(slotInterval + slotLate)
+	c.checkExactlyOnce(from)
+	c.node("a").checkNoRejections(http.StatusForbidden)
+
+	c.node("d").launch()
+	c.waitUntil(30*time.Second, "the old secret is rejected", func() bool { return len(c.node("d").grepLog("another secret")) > 0 })
+	if !c.hasConverged(names...) {
+		t.Errorf("the members are %v", c.node("a").listPeers())
+	}
+}
+
+// These are the three rolling restarts of the manual.
+func TestAddingASecretCostsNoSlot(t *testing.T) {
+	long.Require(t)
+	names := []string{"a", "b", "c"}
+	c, from := startCluster(t, names...)
+
+	for _, content := range []string{"none\naccept: " + firstSecret, firstSecret + "\naccept: none", firstSecret} {
+		for _, name := range names {
+			c.node(name).setSecret(content)
+		}
+		for _, name := range names {
+			c.node(name).stop()
+			c.node(name).start()
+		}
+	}
+
+	c.wait(2 * slotInterval)
+	c.checkExactlyOnce(from)
+	if code, text := c.node("a").postBacklog("b"); code != http.StatusUnauthorized {
+		t.Errorf("an unsigned request gets %d: %s", code, text)
+	}
+}
