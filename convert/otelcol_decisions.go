@@ -183,7 +183,7 @@ var rejectedSettings = []decision{
 	{
 		paths: healthTLSPath,
 		names: "reload_interval client_ca_file_reload",
-		text:  "remove it, and restart divvy when the certificates change",
+		text:  "remove it; divvy reads certificates again when they change",
 
 		neutral: "false",
 	},

@@ -24,7 +24,6 @@ import (
 	"github.com/prometheus/common/config"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
 )
 
 // Config holds the address of the API server and the settings for connecting to it.
@@ -64,7 +63,7 @@ func (c Config) REST() (*rest.Config, error) {
 func (c Config) loadRESTConfig() (*rest.Config, error) {
 	switch {
 	case c.File != "":
-		restConfig, err := clientcmd.BuildConfigFromFlags("", c.File)
+		restConfig, err := followKubeconfig(c.File)
 		if err != nil {
 			return nil, fmt.Errorf("read kubeconfig file: %w", err)
 		}

@@ -26,6 +26,9 @@
 // fails the load only if it is new for a component that is already built. A defect that may pass
 // without a reload, such as a missing file, is checked again every two seconds.
 //
+// A component that caches credentials is updated when their files change, without a reload: see
+// component.Kind.CachesCredentials.
+//
 // # Exports and modules
 //
 // When a component exports a new value, its dependants are evaluated again.

@@ -40,7 +40,7 @@ func Imports(kinds []component.Kind) []component.Kind {
 	list := []component.Kind{
 		component.Of[stringArguments, importContent]("import.string", newImport),
 		component.Of[fileArguments, importContent]("import.file", newImport),
-		component.Of[gitArguments, importContent]("import.git", newGitImport),
+		newGitKind(),
 	}
 	for _, k := range kinds {
 		if k.Name == "remote.http" {

@@ -168,6 +168,12 @@ type checkout struct {
 	files clone.Copy
 }
 
+func newGitKind() component.Kind {
+	k := component.Of[gitArguments, importContent]("import.git", newGitImport)
+	k.CachesCredentials = func(args any) bool { return args.(gitArguments).Every > 0 } // an update pulls
+	return k
+}
+
 func newGitImport(env component.Env, args gitArguments) (component.Instance[gitArguments], error) {
 	g := &gitImport{env: env}
 	c, err := g.newCheckout(args)

@@ -41,6 +41,9 @@ type instance struct {
 	// files is the version of the named files before the latest build or update. Pipeline.loadLock guards it.
 	files namedfiles.Version
 
+	// credentials watches the files that the latest build or update has cached. It is nil if there are none.
+	credentials atomic.Pointer[credentialWatch]
+
 	// hasReachedWriter is true if its data has led to a writer in any configuration so far.
 	// Pipeline.loadLock guards it.
 	hasReachedWriter bool
@@ -82,6 +85,7 @@ func (i *instance) build(args any) error {
 	i.unregisterMetrics()
 	i.hasCurrentSecrets = false // a rejected load may have staged another instance with this ID
 	i.files = namedfiles.Stat(args)
+	i.credentials.Store(i.newCredentialWatch(args))
 
 	g := i.newGeneration()
 	i.host.store.mu.Lock()
@@ -133,18 +137,31 @@ func (i *instance) setExports(g *generation, exports any) {
 
 // update replaces the arguments of a component that is built.
 func (i *instance) update(args any) error {
-	files := namedfiles.Stat(args) // first, so that the next reload notices a concurrent write
-	if err := i.generation.supervisor.Call(func() error { return i.running.Update(args) }); err != nil {
+	if err := i.callUpdate(args); err != nil {
 		return err
 	}
 
-	i.files = files
 	i.flow.Ledger().SetDeadEnds(listDeadEnds(args))
 
 	i.host.store.mu.Lock()
 	defer i.host.store.mu.Unlock()
 	i.args = args
 	i.evalError = component.Health{}
+	return nil
+}
+
+// callUpdate passes args to the component, and records the versions of the files that they name.
+func (i *instance) callUpdate(args any) error {
+	// These come first, so that the next check notices a concurrent write.
+	files := namedfiles.Stat(args)
+	credentials := i.newCredentialWatch(args)
+
+	if err := i.generation.supervisor.Call(func() error { return i.running.Update(args) }); err != nil {
+		return err
+	}
+
+	i.files = files
+	i.credentials.Store(credentials)
 	return nil
 }
 

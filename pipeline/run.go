@@ -10,6 +10,8 @@ func (p *Pipeline) Run(ctx context.Context) error {
 		return err
 	}
 
+	go p.followCredentials(ctx)
+
 	for {
 		select {
 		case <-ctx.Done():

@@ -69,7 +69,7 @@ func (l *configLoader) applyRemote(a RemoteConfigArguments) error {
 		return nil
 	}
 
-	client, err := httpauth.NewClient(a.HTTP.Prometheus(), "remotecfg")
+	client, err := httpauth.NewPollingClient(a.HTTP.Prometheus(), "remotecfg")
 	if err != nil {
 		return fmt.Errorf("set up HTTP client: %w", err)
 	}

@@ -62,7 +62,7 @@ func newKind[A any](name string, open func(component.Env, A) (*source, error)) c
 		}
 		e.first = e.latest
 		return e, nil
-	})
+	}).WatchCredentials()
 }
 
 // An adapter is a component instance that opens a source for each set of arguments.

@@ -2,7 +2,9 @@ package exporter
 
 import (
 	"errors"
+	"net/url"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -94,4 +96,18 @@ func openMongoDB(env component.Env, a mongodbArguments) (*source, error) {
 		Collectors:    enabled,
 		SlowOperation: a.SlowTime,
 	}, env.Log)}, nil
+}
+
+// ListCredentialFiles implements namedfiles.Lister, for options of the URI such as tlsCAFile.
+func (a mongodbArguments) ListCredentialFiles() (paths []string) {
+	_, query, _ := strings.Cut(string(a.URI), "?")
+	options, _ := url.ParseQuery(query) // the driver reports errors
+	for name, values := range options {
+		if strings.HasSuffix(strings.ToLower(name), "file") {
+			paths = append(paths, values...)
+		}
+	}
+
+	slices.Sort(paths)
+	return paths
 }

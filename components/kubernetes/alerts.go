@@ -96,7 +96,7 @@ func (a mimirAlerts) newWriter(env component.Env) (writer, error) {
 		return nil, err
 	}
 
-	client, err := httpauth.NewClient(a.HTTP.Prometheus(), env.ID)
+	client, err := httpauth.NewPollingClient(a.HTTP.Prometheus(), env.ID)
 	if err != nil {
 		return nil, fmt.Errorf("set up HTTP client: %w", err)
 	}

@@ -324,7 +324,7 @@ func buildRulesConfig(env component.Env, a rulerArguments) (rules.Config, error)
 		return rules.Config{}, err
 	}
 
-	client, err := httpauth.NewClient(common.HTTP.Prometheus(), env.ID)
+	client, err := httpauth.NewPollingClient(common.HTTP.Prometheus(), env.ID)
 	if err != nil {
 		return rules.Config{}, fmt.Errorf("set up HTTP client: %w", err)
 	}

@@ -9,8 +9,6 @@ package listen
 
 import (
 	"context"
-	"crypto/tls"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -112,7 +110,7 @@ func (sv *serverVersion) serve(ctx context.Context) error {
 	s := sv.settings
 	cfg := listener.Config{Address: sv.Address(), MaxConnections: s.HTTP.ConnLimit, Memory: v.Memory}
 	if s.HTTP.TLS != nil {
-		cfg.TLS = listener.ReloadTLS(sv.loadTLS)
+		cfg.TLS = listener.ReloadTLS(s.HTTP.TLS.loadConfig, v.log.Warn)
 	}
 
 	l, err := v.sockets.Listen(ctx, cfg)
@@ -123,15 +121,6 @@ func (sv *serverVersion) serve(ctx context.Context) error {
 	v.state.Set(component.Healthy, "listening on "+l.Addr().String())
 	v.metrics.limit.Set(float64(s.HTTP.ConnLimit))
 	return listener.ServeHTTP(ctx, l, s.Graceful, v.newHTTPServer(s))
-}
-
-func (sv *serverVersion) loadTLS() (*tls.Config, error) {
-	cfg, err := sv.settings.HTTP.TLS.loadConfig()
-	if err != nil {
-		sv.server.log.Error("cannot use TLS files", "err", err)
-		return nil, errors.New("TLS files cannot be used")
-	}
-	return cfg, nil
 }
 
 func (v *Server) newHTTPServer(s Settings) *http.Server {

@@ -33,7 +33,7 @@ func (k *kind) newExtension(env kinds.Env, args any) (kinds.Instance[any], error
 // are updated too.
 func (e *extension) Update(args any) error {
 	cfg, m, err := e.kind.buildConfig(args)
-	files := namedfiles.Stat(args)
+	files := namedfiles.Stat(args) + namedfiles.FindCredentials(args).Stat()
 	isUnchanged := e.last != nil && reflect.DeepEqual(m, e.last) && files == e.files
 	if err != nil || isUnchanged {
 		return err

@@ -114,7 +114,7 @@ func (p *extensionPort) serve(ctx context.Context) error {
 	env := p.state.env
 	cfg := listener.Config{Address: p.Address(), Memory: env.Memory}
 	if p.tls != nil {
-		cfg.TLS = listener.ReloadTLS(func() (*tls.Config, error) { return p.tls.loadConfig(ctx) })
+		cfg.TLS = listener.ReloadTLS(func() (*tls.Config, error) { return p.tls.loadConfig(ctx) }, env.Log.Warn)
 	}
 
 	// The port comes first, because HasStarted waits for an attempt to open it.

@@ -223,6 +223,9 @@ func Kinds() []kinds.Kind {
 	for _, k := range listCollectorKinds() {
 		kind := k.toComponentKind()
 		kind.OpensPorts = k.opensPorts()
+		if k.cachesCredentials() {
+			kind = kind.WatchCredentials()
+		}
 		all = append(all, kind)
 	}
 
@@ -231,6 +234,13 @@ func Kinds() []kinds.Kind {
 	}
 	slices.SortFunc(all, func(a, b kinds.Kind) int { return strings.Compare(a.Name, b.Name) })
 	return all
+}
+
+// cachesCredentials reports whether the component needs an update to read its credentials again.
+// Servers read theirs in each handshake. Authenticators watch some of their files, but lose track
+// of one that is deleted and created again.
+func (k *kind) cachesCredentials() bool {
+	return k.hasQueue || k.isBalancer || k.isClient || k.isInNamespace("auth")
 }
 
 // isInNamespace reports whether the component is in a namespace, such as "exporter".

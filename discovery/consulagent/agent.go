@@ -80,7 +80,7 @@ func (m *rpcMetrics) Unregister() {
 
 // NewDiscoverer returns a discoverer without contacting the agent.
 func (c *Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) {
-	client, err := httpauth.NewClient(c.HTTP, "consulagent")
+	client, err := httpauth.NewPollingClient(c.HTTP, "consulagent")
 	if err != nil {
 		return nil, fmt.Errorf("set up HTTP client: %w", err)
 	}

@@ -67,7 +67,7 @@ func (c *Config) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error)
 	if err != nil {
 		return nil, fmt.Errorf("parse URL: %w", err)
 	}
-	client, err := httpauth.NewClient(c.HTTP, "kubelet")
+	client, err := httpauth.NewPollingClient(c.HTTP, "kubelet")
 	if err != nil {
 		return nil, fmt.Errorf("set up HTTP client: %w", err)
 	}

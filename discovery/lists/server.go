@@ -73,7 +73,7 @@ func (s *Server) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error)
 		panic(fmt.Sprintf("BUG: metrics of %T are not those of an HTTP server", opts.Metrics))
 	}
 
-	client, err := httpauth.NewClient(s.HTTP, "http", opts.HTTPClientOptions...)
+	client, err := httpauth.NewPollingClient(s.HTTP, "http", opts.HTTPClientOptions...)
 	if err != nil {
 		return nil, fmt.Errorf("set up HTTP client: %w", err)
 	}

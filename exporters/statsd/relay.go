@@ -2,13 +2,20 @@ package statsd
 
 import (
 	"net"
+	"slices"
+	"time"
 )
+
+// resolveInterval is how often the relay's name is resolved. It is short because nothing shows that
+// packets go to an outdated address.
+const resolveInterval = 30 * time.Second
 
 // A relay forwards lines in UDP packets. Receiver.mu guards it.
 type relay struct {
 	address        string
 	maxPacketBytes int
 	conn           net.Conn
+	resolvedAt     time.Time // only Receiver.Run uses it
 	packet         []byte
 }
 
@@ -47,13 +54,14 @@ func (r *Receiver) updateRelay(s Settings) error {
 	previous := r.relay
 	r.mu.Unlock()
 	if previous != nil && previous.address == s.Relay && previous.maxPacketBytes == s.RelayLength {
+		r.resolveRelay(previous)
 		return nil
 	}
 
 	var next *relay
 	var err error
 	if s.Relay != "" {
-		next = &relay{address: s.Relay, maxPacketBytes: s.RelayLength}
+		next = &relay{address: s.Relay, maxPacketBytes: s.RelayLength, resolvedAt: time.Now()}
 		if next.conn, err = net.Dial("udp", s.Relay); err != nil {
 			next = nil
 		}
@@ -67,4 +75,30 @@ func (r *Receiver) updateRelay(s Settings) error {
 		previous.conn.Close()
 	}
 	return err
+}
+
+// resolveRelay moves a relay to the current address of its name, if that is due. It keeps the socket
+// if the lookup fails or the address is the same, because load balancers choose a server by the source port.
+func (r *Receiver) resolveRelay(current *relay) {
+	if time.Since(current.resolvedAt) < resolveInterval {
+		return
+	}
+	current.resolvedAt = time.Now()
+
+	host, _, _ := net.SplitHostPort(current.address)
+	addresses, err := net.LookupIP(host)
+	connected := current.conn.RemoteAddr().(*net.UDPAddr)
+	if err != nil || slices.ContainsFunc(addresses, connected.IP.Equal) {
+		return
+	}
+
+	conn, err := net.Dial("udp", current.address)
+	if err != nil {
+		return
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	current.conn.Close()
+	current.conn = conn
 }

@@ -26,7 +26,7 @@ const (
 func (l *Listener) serveTCP(ctx, graceCtx context.Context) error {
 	cfg := listener.Config{Address: l.Address(), OneWay: true, Memory: l.cfg.Memory, Report: l.reportAccept}
 	if l.cfg.TLS != nil {
-		cfg.TLS = listener.ReloadTLS(l.cfg.TLS)
+		cfg.TLS = listener.ReloadTLS(l.cfg.TLS, l.cfg.Log.Warn)
 	}
 	socket, err := l.cfg.Sockets.Listen(ctx, cfg)
 	if err != nil {

@@ -32,9 +32,9 @@ func GRPC() component.Factory {
 
 type grpcExporter struct {
 	*reporter
-	cfg  *otlpexporter.Config
-	conn *grpc.ClientConn
-	auth tokenRenewer // nil unless the exporter uses OAuth2
+	cfg     *otlpexporter.Config
+	channel *channel
+	auth    tokenRenewer // nil unless the exporter uses OAuth2
 }
 
 // A tokenRenewer is an authenticator whose token may be revoked before it expires.
@@ -50,18 +50,20 @@ func (e *grpcExporter) Start(ctx context.Context, host component.Host) (err erro
 	redial.MaxDelay = 5 * time.Second // gRPC would notice the end of an outage two minutes late
 	params := grpc.ConnectParams{Backoff: redial, MinConnectTimeout: 20 * time.Second}
 
-	e.conn, err = e.cfg.ClientConfig.ToClientConn(ctx, host.GetExtensions(), e.set.TelemetrySettings,
-		configgrpc.WithGrpcDialOption(grpc.WithUserAgent(deliver.UserAgent())),
-		configgrpc.WithGrpcDialOption(grpc.WithConnectParams(params)))
+	e.channel, err = openChannel(func() (*grpc.ClientConn, error) {
+		return e.cfg.ClientConfig.ToClientConn(context.WithoutCancel(ctx), host.GetExtensions(), e.set.TelemetrySettings,
+			configgrpc.WithGrpcDialOption(grpc.WithUserAgent(deliver.UserAgent())),
+			configgrpc.WithGrpcDialOption(grpc.WithConnectParams(params)))
+	})
 	return err
 }
 
 // Shutdown closes the connection.
 func (e *grpcExporter) Shutdown(context.Context) error {
-	if e.conn == nil {
-		return nil
+	if e.channel != nil {
+		e.channel.close()
 	}
-	return e.conn.Close()
+	return nil
 }
 
 // Post sends a request once.
@@ -73,8 +75,11 @@ func (e *grpcExporter) Post(ctx context.Context, r wire.Request) otel.Reply {
 	}
 
 	return e.sendAndCount(ctx, r, &url.URL{Host: e.cfg.ClientConfig.Endpoint}, func() (deliver.Answer, partialSuccess) {
+		conn := e.channel.acquire()
+		defer e.channel.release(conn)
+
 		var body []byte
-		err := e.conn.Invoke(ctx, r.Signal.Method(), r.Body, &body,
+		err := conn.Invoke(ctx, r.Signal.Method(), r.Body, &body,
 			grpc.ForceCodecV2(rawCodec{}), grpc.WaitForReady(e.cfg.ClientConfig.WaitForReady))
 		if e.auth != nil && status.Code(err) == codes.Unauthenticated {
 			e.auth.RenewToken()

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/collector/component"
@@ -38,18 +37,13 @@ func HTTP() component.Factory {
 	return otel.Posting{Factory: otlphttpexporter.NewFactory(), Create: create}
 }
 
-// renewedConnections is the number of connections that a renewal closes. An exporter usually has
-// fewer.
-const renewedConnections = 32
-
 type httpExporter struct {
 	component.ShutdownFunc
 	*reporter
 	cfg    *otlphttpexporter.Config
 	client *http.Client
 
-	renewal httpsend.Renewal
-	closing atomic.Int32 // requests that are still to close their connections
+	renewal httpsend.RequestRenewal
 }
 
 // Start creates the client.
@@ -81,16 +75,12 @@ func (e *httpExporter) Post(ctx context.Context, r wire.Request) otel.Reply {
 		return otel.Reply{Answer: answer}
 	}
 
-	// The collector's transport hides its connections, so the next requests close theirs.
-	if e.renewal.IsDue(0) {
-		e.closing.Store(renewedConnections)
-	}
-	req.Close = e.closing.Load() > 0 && e.closing.Add(-1) >= 0
+	req.Close = e.renewal.ShouldClose()
 
 	return e.sendAndCount(ctx, r, req.URL, func() (deliver.Answer, partialSuccess) {
 		resp, err := e.client.Do(req)
 		if err != nil || resp.StatusCode >= http.StatusInternalServerError {
-			e.closing.Store(max(1, e.closing.Load()))
+			e.renewal.RecordFailure()
 		}
 		if err != nil {
 			return deliver.Reply{Err: err}.Answer(deliver.Failed, deliver.Unnamed), partialSuccess{}

@@ -266,6 +266,10 @@ type Kind struct {
 	// Lint finds valid arguments that are probably not intended. It may be nil.
 	Lint func(args any) []Mistake
 
+	// CachesCredentials reports whether an instance reads the credential files in args only when it is
+	// built or updated. The pipeline then updates it when they change. Nil means false.
+	CachesCredentials func(args any) bool
+
 	// Signals lists the signals that an OpenTelemetry input accepts, by their names in the output
 	// block. Nil means all signals.
 	Signals []string
@@ -318,6 +322,12 @@ func (k Kind) Fetches() Kind {
 // Listens returns a copy of k whose instances open ports.
 func (k Kind) Listens() Kind {
 	k.OpensPorts = true
+	return k
+}
+
+// WatchCredentials returns a copy of k whose instances are updated when their credential files change.
+func (k Kind) WatchCredentials() Kind {
+	k.CachesCredentials = func(any) bool { return true }
 	return k
 }
 

@@ -1,5 +1,5 @@
-// Package namedfiles detects changes of the files that the arguments of a component name, so that a reload
-// can update a component whose arguments are the same.
+// Package namedfiles detects changes of the files that the arguments of a component name, so that the
+// pipeline can update a component whose arguments are the same.
 package namedfiles
 
 import (
@@ -14,20 +14,32 @@ import (
 type Version string
 
 // Stat returns the version of the files in arguments, a struct with alloy tags.
-func Stat(arguments any) Version {
-	var version []byte
-	visitBlock(reflect.ValueOf(arguments), func(paths string) {
+func Stat(arguments any) (version Version) {
+	addFiles := func(paths string) {
 		for path := range strings.SplitSeq(paths, ",") { // as in script_path
-			if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
-				version = fmt.Appendf(version, "%q %d %d\n", path, info.Size(), info.ModTime().UnixNano())
-			}
+			version += StatFile(path)
+		}
+	}
+
+	visitBlock(reflect.ValueOf(arguments), func(name string, tag reflect.StructTag, value reflect.Value) {
+		if isSettingsFile(name) || tag.Get("check") == "file" {
+			visitStrings(value, addFiles)
 		}
 	})
-	return Version(version)
+	return version
 }
 
-// visitBlock calls visit for each argument with a path in a block or a list of blocks.
-func visitBlock(v reflect.Value, visit func(string)) {
+// StatFile returns the version of one file. It is empty unless that is a regular file.
+func StatFile(path string) Version {
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() {
+		return ""
+	}
+	return Version(fmt.Sprintf("%q %d %d\n", path, info.Size(), info.ModTime().UnixNano()))
+}
+
+// visitBlock calls visit for each attribute in a block or a list of blocks.
+func visitBlock(v reflect.Value, visit func(name string, tag reflect.StructTag, value reflect.Value)) {
 	v = reflect.Indirect(v)
 	if v.Kind() == reflect.Slice {
 		for i := range v.Len() {
@@ -45,8 +57,8 @@ func visitBlock(v reflect.Value, visit func(string)) {
 		case !isTagged:
 		case !strings.HasPrefix(flags, "attr"):
 			visitBlock(v.Field(i), visit)
-		case isSettingsFile(name) || tag.Get("check") == "file":
-			visitStrings(v.Field(i), visit)
+		default:
+			visit(name, tag, v.Field(i))
 		}
 	}
 }

@@ -28,23 +28,35 @@ func Kinds() []component.Kind {
 		HTTP(),
 		newRegistryKind[finders.IONOS]("discovery.ionos"),
 		newTargetsKind("discovery.kubelet", newFinder(kubeletSDArguments.buildConfig)),
-		newTargetsKind("discovery.kubernetes", newDiscoveryKubernetes),
+		newKubernetesKind(),
 		newRegistryKind[finders.Kuma]("discovery.kuma"),
 		newRegistryKind[finders.Lightsail]("discovery.lightsail"),
 		newRegistryKind[finders.Linode]("discovery.linode"),
 		newRegistryKind[finders.Marathon]("discovery.marathon"),
 		newRegistryKind[finders.Nerve]("discovery.nerve"),
 		newRegistryKind[finders.Nomad]("discovery.nomad"),
-		newRegistryKind[finders.OpenStack]("discovery.openstack"),
+		newRegistryKind[finders.OpenStack]("discovery.openstack").WatchCredentials(),
 		newRegistryKind[finders.OVHCloud]("discovery.ovhcloud"),
 		newRegistryKind[finders.Process]("discovery.process"),
 		newRegistryKind[finders.PuppetDB]("discovery.puppetdb"),
 		describeRelabel(),
 		newRegistryKind[finders.Scaleway]("discovery.scaleway"),
 		newRegistryKind[finders.Serverset]("discovery.serverset"),
-		newRegistryKind[finders.Triton]("discovery.triton"),
+		newRegistryKind[finders.Triton]("discovery.triton").WatchCredentials(),
 		newRegistryKind[finders.Uyuni]("discovery.uyuni"),
 	}
+}
+
+// newKubernetesKind returns discovery.kubernetes. Some roles use the client of Prometheus, which reads
+// a kubeconfig file once.
+func newKubernetesKind() component.Kind {
+	k := newTargetsKind("discovery.kubernetes", newDiscoveryKubernetes)
+	k.CachesCredentials = func(args any) bool {
+		a := args.(kubernetesSDArguments)
+		usesPrometheusClient := a.Role == "node" || a.Role == "service" || a.Role == "ingress"
+		return usesPrometheusClient && a.Client.KubeConfig != ""
+	}
+	return k
 }
 
 // newRegistryKind returns a component type whose arguments are declared in package finders.

@@ -10,7 +10,6 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"math/big"
 	"net"
@@ -274,9 +273,8 @@ func TestReceiveHTTPSpeaksTLS(t *testing.T) {
 	if err := r.Update(body(`cipher_suites = "TLS_AES_128_GCM_SHA256"`)); err == nil {
 		t.Error("an invalid key is accepted")
 	}
-	var alert net.Error
-	if _, err := newTLSClient(pool, pair).Get(base); err == nil || (errors.As(err, &alert) && alert.Timeout()) {
-		t.Errorf("with a broken key: %v", err)
+	if status := pushSample(t, newTLSClient(pool, pair), base, "m"); status != http.StatusNoContent {
+		t.Errorf("status %d with a broken key; want the previous certificate to work", status)
 	}
 }
 

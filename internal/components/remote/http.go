@@ -114,7 +114,7 @@ func newRemoteHTTP(env component.Env, a remoteHTTPArguments) (component.Instance
 
 // newHTTPPoll returns an error if a file of the client is unusable.
 func newHTTPPoll(a remoteHTTPArguments) (httpPoll, error) {
-	client, err := httpauth.NewClient(a.Client.HTTP.Prometheus(), "remote.http")
+	client, err := httpauth.NewPollingClient(a.Client.HTTP.Prometheus(), "remote.http")
 	if err != nil {
 		return httpPoll{}, fmt.Errorf("set up HTTP client: %w", err)
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/prometheus/common/config"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
 	"github.com/divvy-collector/divvy/local"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -141,7 +142,7 @@ func newS3Poll(a s3Arguments) (*s3Poll, error) {
 // newS3HTTPClient returns a client that trusts the certificates in caFile, or those of the system
 // if caFile is empty.
 func newS3HTTPClient(c s3Client, caFile string) (*http.Client, error) {
-	client, err := config.NewClientFromConfig(config.HTTPClientConfig{
+	client, err := httpauth.NewPollingClient(config.HTTPClientConfig{
 		FollowRedirects: true,
 		EnableHTTP2:     true,
 		ProxyConfig:     config.ProxyConfig{ProxyFromEnvironment: true},

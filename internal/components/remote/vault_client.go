@@ -21,6 +21,7 @@ import (
 	"github.com/prometheus/common/config"
 
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/internal/clients/vaultlogin"
 )
 
@@ -50,7 +51,7 @@ func newVaultClient(a vaultArguments) (*vaultClient, error) {
 		options = append(options, config.WithDialContextFunc(newSocketDialer(socket)))
 	}
 
-	client, err := config.NewClientFromConfig(config.HTTPClientConfig{
+	client, err := httpauth.NewPollingClient(config.HTTPClientConfig{
 		FollowRedirects: true,
 		EnableHTTP2:     true,
 		ProxyConfig:     config.ProxyConfig{ProxyFromEnvironment: true},

@@ -19,6 +19,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
@@ -43,6 +44,7 @@ type zipkinExporter struct {
 	cfg        *zipkinexporter.Config
 	serializer zipkinreporter.SpanSerializer
 	client     *http.Client // set by Start
+	renewal    httpsend.RequestRenewal
 }
 
 // Start implements component.Component.
@@ -110,6 +112,7 @@ func (e *zipkinExporter) sendSpans(ctx context.Context, body []byte) deliver.Rep
 	}
 	req.Header.Set("Content-Type", e.serializer.ContentType())
 	req.Header.Set("User-Agent", deliver.UserAgent())
+	req.Close = e.renewal.ShouldClose()
 
 	resp, err := e.client.Do(req)
 	if err != nil {

@@ -21,8 +21,8 @@ import (
 
 // listCountingOptions returns the options with which a server counts its requests and handshakes.
 // They include the credentials for tlsConfig, unless it is nil.
-func listCountingOptions(ctx context.Context, tlsConfig *configtls.ServerConfig) ([]configgrpc.ToServerOption, error) {
-	ledger := accounting.FromContext(ctx)
+func (s *Servers) listCountingOptions(tlsConfig *configtls.ServerConfig) ([]configgrpc.ToServerOption, error) {
+	ledger := accounting.FromContext(s.ctx)
 	options := []configgrpc.ToServerOption{
 		configgrpc.WithGrpcServerOption(grpc.StatsHandler(requestCounter{ledger})),
 		configgrpc.WithGrpcServerOption(grpc.UnknownServiceHandler(rejectUnknown)),
@@ -31,9 +31,13 @@ func listCountingOptions(ctx context.Context, tlsConfig *configtls.ServerConfig)
 		return options, nil
 	}
 
-	loaded, err := tlsConfig.LoadTLSConfig(ctx)
-	counted := handshakeCounter{credentials.NewTLS(loaded), ledger}
-	return append(options, configgrpc.WithGrpcServerOption(grpc.Creds(counted))), err
+	current, err := s.followTLS(*tlsConfig, "h2")
+	if err != nil {
+		return nil, err
+	}
+
+	counted := handshakeCounter{credentials.NewTLS(current()), ledger}
+	return append(options, configgrpc.WithGrpcServerOption(grpc.Creds(counted))), nil
 }
 
 // A handshakeCounter counts the TLS handshakes that fail.

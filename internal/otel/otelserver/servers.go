@@ -4,7 +4,6 @@ package otelserver
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"net"
 	"net/http"
@@ -87,12 +86,11 @@ func (s *Servers) listen(
 ) (*listener.Listener, error) {
 	cfg.Memory = s.Memory()
 	if tlsConfig != nil {
-		loaded, err := tlsConfig.LoadTLSConfig(s.ctx)
+		var err error
+		cfg.TLS, err = s.followTLS(*tlsConfig, protocols...)
 		if err != nil {
 			return nil, err
 		}
-		loaded.NextProtos = protocols
-		cfg.TLS = func() *tls.Config { return loaded }
 	}
 
 	return s.host.Sockets().Listen(s.ctx, cfg)
@@ -156,7 +154,7 @@ func (s *Servers) ServeGRPC(cfg *configgrpc.ServerConfig, methods ...Method) err
 	limited.ReadBufferSize = min(cfg.ReadBufferSize, maxReadBuffer)
 	limited.TLS = configgrpc.ServerConfig{}.TLS
 
-	options, err := listCountingOptions(s.ctx, cfg.TLS.Get())
+	options, err := s.listCountingOptions(cfg.TLS.Get())
 	if err != nil {
 		return err
 	}

@@ -156,10 +156,3 @@ func (l *Listener) acceptWithRetry() (net.Conn, error) {
 		backoff.Sleep(l.open, acceptBackoff)
 	}
 }
-
-// ReloadTLS returns a value for Config.TLS that calls load in each handshake, so that certificates
-// can be replaced.
-func ReloadTLS(load func() (*tls.Config, error)) func() *tls.Config {
-	cfg := &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return load() }}
-	return func() *tls.Config { return cfg }
-}

@@ -1,0 +1,38 @@
+package namedfiles
+
+// A Watch compares credentials with their content at its creation. It is not safe for concurrent use.
+type Watch struct {
+	files     Credentials
+	hash      string  // of the original content; empty if that was unusable
+	unchanged Version // the latest version with the original content
+	polled    Version // at the latest call of Poll
+}
+
+// NewWatch reads the files and returns a Watch of them.
+func NewWatch(files Credentials) *Watch {
+	version := files.Stat()
+	hash, _ := files.hashContent() // the component reports files that are unusable from the start
+	return &Watch{files: files, hash: hash, unchanged: version, polled: version}
+}
+
+// Poll reports whether the files have new content, and were not written since the previous call.
+// It returns an error if that content is unusable.
+func (w *Watch) Poll() (hasChanged bool, err error) {
+	version := w.files.Stat()
+	isSettled := version == w.polled
+	w.polled = version
+	if !isSettled || version == w.unchanged {
+		return false, nil
+	}
+
+	hash, err := w.files.hashContent()
+	if err != nil {
+		return false, err
+	}
+
+	if hash == w.hash { // Kubernetes rewrites all files of a volume when one of them changes
+		w.unchanged = version
+		return false, nil
+	}
+	return true, nil
+}
