@@ -7,6 +7,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/balance/advice"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/fleet/scale"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -27,7 +28,7 @@ func (m *clusterMember) newAdviser(configHash func() string) *advice.Adviser {
 		Interval:   m.cfg.balanceInterval,
 		View:       m.node.View(),
 		Costs:      m.inventory.listCosts,
-		Behind:     m.inventory.measureBacklog,
+		Behind:     m.inventory.measureMoveBacklog,
 		Fault:      m.describeFault,
 		Census:     m.inventory.listSharedCensuses,
 		Capacity:   containerMemory,
@@ -51,12 +52,12 @@ func (m *clusterMember) newAdviser(configHash func() string) *advice.Adviser {
 	return a
 }
 
-// measureBacklog returns how long the oldest undelivered item of this node has been queued.
-func (inv *inventory) measureBacklog() (behind time.Duration) {
-	for _, e := range inv.listEndpoints() {
-		behind = max(behind, e.Behind)
-	}
-	return behind
+func (inv *inventory) measureMoveBacklog() time.Duration {
+	return scale.MeasureMoveBacklog(inv.listEndpoints(), time.Now())
+}
+
+func (inv *inventory) measureRemovalBacklog() time.Duration {
+	return scale.MeasureRemovalBacklog(inv.listEndpoints(), time.Now())
 }
 
 // listBalancePeers returns the live nodes, and whether each supports loans.

@@ -23,7 +23,7 @@ func (m *clusterMember) newScaleMonitor() *scale.Monitor {
 		Collect: runtime.GC,
 		Costs:   m.inventory.listCosts,
 		Listed:  m.inventory.countListedTargets,
-		Behind:  m.inventory.measureBacklog,
+		Behind:  m.inventory.measureRemovalBacklog,
 		Settle:  m.adviser.SettleTime,
 		Peers:   m.node.PeerNames,
 		Ask: func(ctx context.Context, node string, request []byte) ([]byte, error) {

@@ -56,7 +56,7 @@ type Config struct {
 	Interval   time.Duration // between plans; 0: a minute. Only tests need another one
 	View       *cell.Cell[owner.View]
 	Costs      func() []status.Cost                // of the targets that this node has scraped, and the logs that it reads
-	Behind     func() time.Duration                // how long the oldest undelivered item has been queued here; may be nil
+	Behind     func() time.Duration                // the age of the oldest backlog here that moves wait for; may be nil
 	Fault      func() string                       // why this node cannot do its work, or ""; may be nil
 	Census     func() []status.Census              // of the components that share targets or logs; may be nil
 	Capacity   func() int64                        // bytes of memory that this node may use; 0: there is no limit

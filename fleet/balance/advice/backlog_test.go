@@ -5,6 +5,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/fleet/scale"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 func TestNothingMovesWhileANodeHasABacklog(t *testing.T) {
@@ -32,4 +35,29 @@ func TestNothingMovesWhileANodeHasABacklog(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestBalancingResumesWhileAnEndpointStaysDead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(5, 300, On)
+		died := time.Now().Add(-time.Minute)
+		for _, a := range w.advisers {
+			a.cfg.Behind = func() time.Duration {
+				endpoints := []status.Endpoint{{Sent: 1}, {Behind: time.Since(died), FailingSince: died}}
+				return scale.MeasureMoveBacklog(endpoints, time.Now())
+			}
+		}
+
+		w.runDuring(t, func() {
+			time.Sleep(13 * time.Minute)
+			if n := len(w.view.Load().Loans()); n > 0 {
+				t.Errorf("%d loans were made early in the outage", n)
+			}
+
+			time.Sleep(time.Minute + 2*planInterval)
+			if len(w.view.Load().Loans()) == 0 {
+				t.Errorf("nothing moves: %+v", w.advisers["node-0"].State())
+			}
+		})
+	})
 }

@@ -36,7 +36,7 @@ type Config struct {
 	Collect func()               // collects garbage
 	Costs   func() []status.Cost // of the targets that this node has scraped or rejected
 	Listed  func() int           // number of targets that it has discovered
-	Behind  func() time.Duration // how long the oldest undelivered item has been queued here
+	Behind  func() time.Duration // see MeasureRemovalBacklog
 	Settle  func() time.Duration // from a move until the new owners have scraped their targets
 
 	Peers func() []string // names of the other live nodes
