@@ -147,12 +147,22 @@ func (c *Custody[S]) Receive(slot time.Time, state S) Step[S] {
 func (c *Custody[S]) Copy(at time.Time, state S) {
 	isOlder := c.freshness != stateNone && at.UnixNano() < c.stateTime
 	isLeavingWithState := c.stage == Leaving && c.freshness >= stateGiven
-	hasBetterState := isOlder || c.stage == Serving || isLeavingWithState
+	repeatsGiven := c.freshness == stateGiven && at.UnixNano() == c.stateTime
+	hasBetterState := isOlder || repeatsGiven || c.stage == Serving || isLeavingWithState
 	if !c.AtLeastOnce || hasBetterState {
 		return
 	}
 
 	c.storeState(state, stateCopied, at)
+}
+
+// Stored returns the state that this node keeps between its terms, and the time of that state. It
+// returns false if there is none, or if this node has resumed from it.
+func (c *Custody[S]) Stored() (state S, at time.Time, ok bool) {
+	if c.freshness == stateNone || c.freshness == stateOwned {
+		return state, time.Time{}, false
+	}
+	return c.state, time.Unix(0, c.stateTime), true
 }
 
 func (c *Custody[S]) storeState(state S, f freshness, at time.Time) {
@@ -222,8 +232,12 @@ func (c *Custody[S]) Finished() Step[S] {
 	switch {
 	case c.stage != Leaving:
 		return Step[S]{}
-	case c.freshness >= stateGiven || c.peer == "":
+	case c.freshness >= stateGiven:
 		return c.sendState()
+	case c.peer == "":
+		// A checkpoint keeps its time, so that the state that was awaited can still replace it.
+		c.endTerm(Left)
+		return Step[S]{}
 	}
 
 	c.stage = Passing

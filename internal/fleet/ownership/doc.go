@@ -16,6 +16,8 @@
 //   - A state that arrives for an item that has moved again is forwarded, at most
 //     handover.MaxHops times.
 //   - A node that stops sends each state to the next owner.
+//   - Below the quorum no item has an owner. Tables then pass their states on as checkpoints, so
+//     that the next owners have them (pause.go).
 //
 // Any message may be lost, late or duplicated.
 //

@@ -24,9 +24,23 @@ type earlyKey struct {
 	kind handover.Kind
 }
 
+// An earlyMessage waits for its item to be listed.
+type earlyMessage struct {
+	handover.Message
+	keptSince time.Time // zero until the next Turn; Slot may be much older
+}
+
 // Receive handles a message from a peer. It keeps an early message until its item is listed, and
 // ignores a message with an invalid state.
 func (t *Table[S]) Receive(m handover.Message) {
+	if !t.tryReceive(m) {
+		m.State = bytes.Clone(m.State)
+		t.keepEarly(earlyMessage{Message: m})
+	}
+}
+
+// tryReceive handles a message, or returns false if its item is unknown.
+func (t *Table[S]) tryReceive(m handover.Message) bool {
 	var x *row[S]
 	if at, ok := t.listings.byKey.Find(m.Key); ok {
 		x = t.ensureRow(t.listings.all[at].ID)
@@ -34,27 +48,54 @@ func (t *Table[S]) Receive(m handover.Message) {
 		x = t.ensureRow(id)
 	}
 
-	if x != nil {
-		_, _ = t.driver.Receive(x, m)
-		return
+	if x == nil {
+		return false
 	}
 
+	if t.isPaused() {
+		t.receiveInPause(x, m)
+	} else {
+		_, _ = t.driver.Receive(x, m)
+	}
+	return true
+}
+
+// keepEarly stores m, unless a later message is stored or there is no room.
+func (t *Table[S]) keepEarly(m earlyMessage) {
 	k := earlyKey{m.Key, m.Kind}
-	if len(t.early) < maxEarly && !m.Slot.Before(t.early[k].Slot) {
-		m.State = bytes.Clone(m.State)
+	old, replaces := t.early[k]
+	hasRoom := replaces || len(t.early) < maxEarly
+	if hasRoom && !m.Slot.Before(old.Slot) {
 		t.early[k] = m
 	}
 }
 
-// replayEarly receives the early messages again, oldest first.
-func (t *Table[S]) replayEarly() {
-	messages := slices.SortedFunc(maps.Values(t.early), func(a, b handover.Message) int {
+// expireEarly deletes old early messages. None ages in a pause, when it may be the only copy of a
+// state.
+func (t *Table[S]) expireEarly(now time.Time) {
+	for k, m := range t.early {
+		if m.keptSince.IsZero() || t.isPaused() {
+			m.keptSince = now
+			t.early[k] = m
+		} else if now.Sub(m.keptSince).Abs() > maxEarlyAge {
+			delete(t.early, k)
+		}
+	}
+}
+
+// sortEarly returns the early messages, oldest first.
+func (t *Table[S]) sortEarly() []earlyMessage {
+	return slices.SortedFunc(maps.Values(t.early), func(a, b earlyMessage) int {
 		return cmp.Or(a.Slot.Compare(b.Slot), cmp.Compare(a.Key, b.Key), cmp.Compare(b.Kind, a.Kind))
 	})
-	clear(t.early)
+}
 
-	for _, m := range messages {
-		t.Receive(m)
+// replayEarly receives the early messages whose items are now listed.
+func (t *Table[S]) replayEarly() {
+	for _, m := range t.sortEarly() {
+		if t.tryReceive(m.Message) {
+			delete(t.early, earlyKey{m.Key, m.Kind})
+		}
 	}
 }
 
@@ -75,7 +116,7 @@ func (t *Table[S]) Checkpoint(id uint64, state S) bool {
 	return !t.copyAt.Equal(before)
 }
 
-// sendCheckpoint sends the checkpoint of x to its successor, unless that node has it.
+// sendCheckpoint sends the checkpoint of x to its successor and backups, unless they have it.
 func (t *Table[S]) sendCheckpoint(x *row[S]) {
 	if x.isCopied || x.checkpoint == nil || x.custody.Stage() != handover.Serving {
 		return
@@ -88,11 +129,15 @@ func (t *Table[S]) sendCheckpoint(x *row[S]) {
 	}
 
 	x.isCopied = true
-	d.cfg.Send(successor.Name, handover.Message{
+	x.copiedAt = d.now
+
+	m := handover.Message{
 		Kind:  handover.Copied,
 		Key:   x.Spot.Key,
 		Part:  x.part,
 		Slot:  d.now,
 		State: x.checkpoint,
-	})
+	}
+	d.cfg.Send(successor.Name, m)
+	t.sendToPeers(t.chooseBackups(x, successor.Name), m)
 }

@@ -73,8 +73,9 @@ type row[S any] struct {
 
 	graceEnd time.Time // of a removed item; zero: it is listed
 
-	checkpoint []byte // encoded; nil: there is none
-	isCopied   bool   // the successor has the checkpoint
+	checkpoint []byte    // encoded; nil: there is none
+	isCopied   bool      // the successor has the checkpoint
+	copiedAt   time.Time // when a checkpoint was last sent
 }
 
 func (r *row[S]) toItem() Item[S] { return Item[S]{Custody: &r.custody, Spot: r.Spot, Part: r.part} }
@@ -207,8 +208,18 @@ func (t *Table[S]) dropRemoved(now time.Time) {
 
 		t.releaseItem(x, now, "")
 		if !x.isRunning {
-			delete(t.rows, x.ID)
+			t.deleteRow(x)
 		}
+	}
+}
+
+// deleteRow deletes the row of an unlisted item. In a pause its state is kept as an early message,
+// because nodes that share discovery list only the items that they own.
+func (t *Table[S]) deleteRow(x *row[S]) {
+	delete(t.rows, x.ID)
+
+	if state, at, ok := x.custody.Stored(); ok && t.isPaused() {
+		t.keepEarly(earlyMessage{Message: t.driver.buildMessage(x.toItem(), handover.Copied, at, state)})
 	}
 }
 

@@ -1,7 +1,6 @@
 package ownership
 
 import (
-	"maps"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/handover"
@@ -48,6 +47,9 @@ type Table[S any] struct {
 	// Load returns the state of a new item that this node has stored, and its time. It may be nil.
 	Load func(id uint64) (state S, at time.Time, ok bool)
 
+	// Store gets the states that this node keeps in a pause, for Load in a later process. It may be nil.
+	Store func(id uint64, state S, at time.Time)
+
 	policy    Policy
 	driver    *Driver[*row[S], S]
 	listings  listingIndex
@@ -58,13 +60,16 @@ type Table[S any] struct {
 	firstTurn time.Time          // zero: there has been none
 	isChanged bool               // Set was called after the last Turn
 	copyAt    time.Time          // when checkpoints are sent; zero: the successors have all of them
-	early     map[earlyKey]handover.Message
+	early     map[earlyKey]earlyMessage
 	actions   []Action[S]
+
+	lacksQuorum bool      // at the last Turn, or at an effective time after Close
+	resumeAt    time.Time // the end of a pause whose quorum has returned; zero: there is none
 }
 
 // NewTable returns a Table without entries. Items have a state, so cfg needs Encode and Decode.
 func NewTable[S any](cfg Config[S], policy Policy) *Table[S] {
-	t := &Table[S]{policy: policy, rows: map[uint64]*row[S]{}, early: map[earlyKey]handover.Message{}}
+	t := &Table[S]{policy: policy, rows: map[uint64]*row[S]{}, early: map[earlyKey]earlyMessage{}}
 	cfg.Timeout = policy.Timeout
 	t.driver = NewDriver(cfg, (*row[S]).toItem, t.applyStep)
 	return t
@@ -78,6 +83,12 @@ func (t *Table[S]) Turn(now time.Time, view owner.View, isNewView bool) {
 	mayMove := isNewView || len(effectiveTimes) > 0 || now.Before(d.now)
 	d.Observe(now, view)
 	t.firstTurn = earliest(t.firstTurn, now)
+
+	hasResumed := t.updatePause()
+	mayMove = mayMove || hasResumed
+	if t.isPaused() && (mayMove || t.isChanged) {
+		t.shareStates(mayMove)
+	}
 
 	if mayMove || t.isChanged {
 		t.releaseUnstartedItems(now)
@@ -102,9 +113,7 @@ func (t *Table[S]) Turn(now time.Time, view owner.View, isNewView bool) {
 		}
 	}
 
-	maps.DeleteFunc(t.early, func(_ earlyKey, m handover.Message) bool {
-		return now.Sub(m.Slot).Abs() > maxEarlyAge
-	})
+	t.expireEarly(now)
 }
 
 func isDue(at, now time.Time) bool { return !at.IsZero() && !now.Before(at) }
@@ -115,7 +124,7 @@ func (t *Table[S]) releaseUnstartedItems(now time.Time) {
 	// The owner may have listed an item up to discoveryLag before this node. An earlier process may
 	// have run the items that moved before the first Turn.
 	recent := latest(now.Add(-2*discoveryLag), t.firstTurn)
-	if len(t.added) == 0 || len(t.driver.view.Dates(recent, now)) == 0 {
+	if len(t.added) == 0 || t.isPaused() || len(t.driver.view.Dates(recent, now)) == 0 {
 		return
 	}
 
@@ -172,7 +181,8 @@ func (t *Table[S]) updateOwner(x *row[S], effectiveTimes []time.Time) {
 	}
 
 	isSelf := releaseIfMoved(d.now)
-	if isSelf && !x.isOwned && t.isListed(x) {
+	mayAcquire := t.isListed(x) && !t.isPaused()
+	if isSelf && !x.isOwned && mayAcquire {
 		x.isOwned = true
 		t.acquireItem(x)
 	}
@@ -188,7 +198,7 @@ func (t *Table[S]) acquireItem(x *row[S]) {
 	since, before := t.driver.view.ReignOf(x.Spot, t.driver.now)
 	known := x.listed.Add(-discoveryLag)
 	former := x.former
-	if former == "" && known.Before(since) {
+	if former == "" && known.Before(since) && !isResuming(t.driver.view, since) {
 		former = before.Name
 	}
 	if former == t.driver.cfg.Self { // an earlier process
@@ -239,8 +249,17 @@ func (t *Table[S]) Stopped(id uint64, state S) {
 	x.custody.Put(x.term, state)
 	t.driver.Finish(x)
 
+	if t.isPaused() {
+		// A crash is noticed after its effective time, so checkpoints may be dated after the release.
+		// The final state must supersede them.
+		if !x.copiedAt.IsZero() {
+			x.custody.Copy(x.copiedAt.Add(1), state)
+		}
+		t.shareState(x)
+	}
+
 	if !x.isOwned && !t.isListed(x) {
-		delete(t.rows, id)
+		t.deleteRow(x)
 	} else if x.isOwned && !x.custody.Ours() {
 		t.acquireItem(x)
 	}
@@ -266,6 +285,13 @@ func (t *Table[S]) Close(now time.Time) {
 		}
 		t.releaseItem(x, now, "")
 	}
+
+	// If the quorum is about to be lost, the next owner may stop before a state reaches it.
+	t.lacksQuorum = willLackQuorum(t.driver.view, now)
+	if t.isPaused() {
+		t.shareStates(true)
+		t.shareEarly()
+	}
 }
 
 // TakeActions returns the actions since its previous call, in their order.
@@ -279,6 +305,7 @@ func (t *Table[S]) TakeActions() []Action[S] {
 func (t *Table[S]) Next() time.Time {
 	d := t.driver
 	at := earliest(d.Next(), earliest(t.copyAt, t.dropAt))
+	at = earliest(at, t.resumeAt)
 	if effectiveTimes := d.view.Dates(d.now, d.now.Add(horizon)); len(effectiveTimes) > 0 {
 		return earliest(at, effectiveTimes[0])
 	}
