@@ -1,11 +1,34 @@
 {{- include "divvy.check" . -}}
 {{- $parts := include "divvy.parts" . | fromYaml -}}
 {{- $type := .Values.controller.type -}}
+
+{{- /*
+An upgrade that removes replicas resets it to 1. The upgrade that turns autoscaling on therefore
+repeats the present number, and the annotation makes the later ones do so too.
+*/ -}}
+{{- $presentReplicas := 0 -}}
+{{- if $parts.autoscaled -}}
+{{- $name := include "divvy.name" . -}}
+{{- $present := lookup "apps/v1" (include "divvy.kind" .) .Release.Namespace $name -}}
+{{- $hpa := lookup "autoscaling/v2" "HorizontalPodAutoscaler" .Release.Namespace $name -}}
+{{- $kedaHPA := lookup "autoscaling/v2" "HorizontalPodAutoscaler" .Release.Namespace (print "keda-hpa-" $name) -}}
+{{- $isKept := dig "metadata" "annotations" "divvy/keep-replicas" "" $present -}}
+{{- if or $isKept (not (or $hpa $kedaHPA)) -}}
+{{- $presentReplicas = dig "spec" "replicas" 0 $present -}}
+{{- end -}}
+{{- end -}}
+
 apiVersion: apps/v1
 kind: {{ include "divvy.kind" . }}
 {{ include "divvy.metadata" (list . "") }}
+  {{- if $presentReplicas }}
+  annotations:
+    divvy/keep-replicas: "true"
+  {{- end }}
 spec:
-  {{- if not (or $parts.daemonSet $parts.autoscaled) }}
+  {{- if $presentReplicas }}
+  replicas: {{ int $presentReplicas }}
+  {{- else if not (or $parts.daemonSet $parts.autoscaled) }}
   replicas: {{ int .Values.controller.replicas }}
   {{- end }}
   {{- if eq $type "daemonset" }}
