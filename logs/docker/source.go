@@ -96,6 +96,10 @@ func (s *Source) Run(ctx context.Context) error {
 	s.positions = p
 	s.mu.Unlock()
 
+	syncLines := func() error { return logs.Sync(s.settings.Load().Next) }
+	stopSync := p.StartSync(ctx, syncLines, s.log)
+	defer stopSync()
+
 	for ctx.Err() == nil {
 		s.runSession(ctx)
 	}

@@ -148,6 +148,9 @@ func (j *Journal) Run(ctx context.Context) error {
 	}
 	j.pos = pos
 
+	stopSync := j.positions.log.StartSync(ctx, j.forwarder.Sync, j.fixed.Log)
+	defer stopSync()
+
 	for ctx.Err() == nil {
 		cfg, changed := j.loadConfig()
 		newReadSession(j, cfg, changed).run(ctx)

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -352,4 +353,27 @@ func TestStatusReportsReadErrors(t *testing.T) {
 	future[12] |= 1 << 5
 	f(nil, map[string][]byte{"a.journal": future}, "newer than this version of divvy")
 	f(fmt.Errorf("read: %w", fs.ErrPermission), nil, "group systemd-journal")
+}
+
+// A syncingSink counts the calls of Sync.
+type syncingSink struct {
+	*recordingSink
+	syncs atomic.Int64
+}
+
+func (s *syncingSink) Sync() error {
+	s.syncs.Add(1)
+	return nil
+}
+
+func TestLinesAreSyncedWithThePosition(t *testing.T) {
+	dir, want := createSampleDir(t, "compact")
+	sink := &syncingSink{recordingSink: newRecordingSink()}
+	stop := startJournal(t, New(Config{Path: dir, Dir: t.TempDir(), Labels: labelsOf("job", "j"), Next: []logs.Sink{sink}}))
+	sink.waitForLines(t, len(want))
+	stop()
+
+	if sink.syncs.Load() == 0 {
+		t.Error("the sink was not synced")
+	}
 }

@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,6 +42,8 @@ type fleet struct {
 	targets    []telemetry.Target
 	job        string // label of the targets of new nodes
 	upgraded   bool   // new nodes support fetch keys
+	quorum     owner.Quorum
+	disks      map[string]vfs.FS // of new nodes, by name; the default is an empty one
 
 	mu      sync.Mutex
 	members map[string]owner.Member
@@ -105,7 +108,7 @@ func (f *fleet) startNode(name string, from time.Time) {
 	n.set.Targets = f.listTargets()
 	var err error
 	n.source, err = New(Config{
-		Settings: n.set, Self: name, Disk: vfs.NewMem(), Log: slog.New(slog.DiscardHandler),
+		Settings: n.set, Self: name, Disk: cmp.Or[vfs.FS](f.disks[name], vfs.NewMem()), Log: slog.New(slog.DiscardHandler),
 		SendMessage: func(to string, message []byte) {
 			time.AfterFunc(messageDelay, func() { f.deliverMessage(n, name, to, message) })
 		},
@@ -155,7 +158,7 @@ func (f *fleet) deliverMessage(sender *node, from, to string, message []byte) {
 func (f *fleet) announce() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	view := owner.NewView(slices.Collect(maps.Values(f.members))...).WithLoans(f.loans)
+	view := owner.NewView(slices.Collect(maps.Values(f.members))...).WithLoans(f.loans).WithQuorum(f.quorum)
 	for _, n := range f.nodes {
 		n.set.View.Set(view)
 	}
@@ -425,4 +428,83 @@ func TestKillDuplicatesOnlyLinesSinceLastCheckpoint(t *testing.T) {
 			t.Errorf("%d lines lost, %d of %d duplicated", lost, duplicated, total)
 		}
 	})
+}
+
+// runBelowQuorum lets shrink take three nodes below a quorum of two, and then adds two nodes with
+// empty disks.
+func runBelowQuorum(t *testing.T, shrink, verify func(f *fleet)) {
+	t.Helper()
+	runFleet(t, 20, func(f *fleet) {
+		f.quorum = owner.Quorum{Size: 2}
+		f.announce()
+		f.writeFor(time.Minute)
+
+		shrink(f)
+
+		f.startNode("d", time.Now().Add(leadTime))
+		f.startNode("e", time.Now().Add(leadTime+10*time.Millisecond))
+	}, verify)
+}
+
+// leaveTogether shuts down b, and c after gap.
+func (f *fleet) leaveTogether(gap time.Duration) {
+	until := time.Now().Add(leadTime).Round(0)
+	f.members["b"] = owner.Member{Name: "b", Until: until}
+	f.members["c"] = owner.Member{Name: "c", Until: until.Add(gap)}
+	f.announce()
+
+	f.writeFor(leadTime)
+	f.stopNode("b")
+	time.Sleep(time.Until(until.Add(gap)))
+	f.stopNode("c")
+}
+
+func TestPositionsSurviveBelowTheQuorum(t *testing.T) {
+	run := func(name string, shrink func(f *fleet)) {
+		t.Run(name, func(t *testing.T) { runBelowQuorum(t, shrink, (*fleet).checkExactlyOnce) })
+	}
+
+	for _, gap := range []time.Duration{0, 5 * time.Millisecond, 80 * time.Millisecond, 10 * time.Second} {
+		run("leaves apart by "+gap.String(), func(f *fleet) { f.leaveTogether(gap) })
+	}
+	run("for an hour", func(f *fleet) {
+		f.leaveTogether(0)
+		time.Sleep(time.Hour)
+	})
+	run("until the timeout", func(f *fleet) {
+		f.quorum.Patience = 10 * time.Second
+		f.leaveTogether(0)
+		f.writeFor(20 * time.Second)
+	})
+	run("the last node is replaced", func(f *fleet) {
+		f.quorum.Size = 3
+		f.leaveTogether(0)
+		f.startNode("x", time.Now().Add(leadTime))
+		f.leave("a")
+	})
+	run("the last node restarts", func(f *fleet) {
+		f.leaveTogether(0)
+		f.disks = map[string]vfs.FS{"a": f.nodes["a"].source.conf.Disk}
+		f.leave("a")
+		f.startNode("a", time.Now())
+	})
+	run("no log is listed meanwhile", func(f *fleet) {
+		f.leaveTogether(0)
+		a := f.nodes["a"]
+		a.source.updateTargets(f.t, a.set)
+		time.Sleep(10 * time.Minute)
+		time.AfterFunc(2*leadTime, func() { _ = a.source.Update(a.set) })
+	})
+}
+
+func TestCheckpointsSurviveCrashOfOwnerAndSuccessor(t *testing.T) {
+	runBelowQuorum(t, func(f *fleet) {
+		time.Sleep(10 * time.Second) // the checkpoints now cover all lines
+
+		f.mu.Lock()
+		f.nodes["c"].dead = true
+		f.mu.Unlock()
+		f.kill("b")
+		f.kill("c")
+	}, (*fleet).checkExactlyOnce)
 }

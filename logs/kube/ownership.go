@@ -48,7 +48,25 @@ func (s *Source) newTable() *ownership.Table[Cursor] {
 		p, ok := s.positions.Get(id)
 		return p.cursor, time.Unix(0, p.saved), ok
 	}
+	table.Store = func(id uint64, c Cursor, at time.Time) {
+		s.unsaved[id] = savedPosition{cursor: c, saved: at.UnixNano()}
+	}
 	return table
+}
+
+// saveUnownedPositions saves the positions that the table keeps while logs have no owners. The nodes
+// that have read these logs may be gone with their disks.
+func (s *Source) saveUnownedPositions() {
+	s.mu.Lock()
+	unsaved := maps.Clone(s.unsaved)
+	clear(s.unsaved)
+	s.mu.Unlock()
+
+	for id, p := range unsaved {
+		if before, _ := s.positions.Get(id); before.saved < p.saved {
+			s.reportSaveError(s.positions.Put(id, p))
+		}
+	}
 }
 
 // setTargets replaces the listed logs. A log whose labels have changed keeps its reader.

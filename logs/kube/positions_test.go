@@ -3,6 +3,7 @@ package kube
 import (
 	"encoding/hex"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -126,4 +127,26 @@ func TestPositionFilesOfEarlierBuildsAreRead(t *testing.T) {
 	if got, _ := p.Get(77); got != want {
 		t.Errorf("got %+v; want %+v", got, want)
 	}
+}
+
+func TestPositionOfAnIdleLogSurvivesPowerCut(t *testing.T) {
+	runSource(t, func(api *kubeletfake.Server, s *Source, set Settings, sink *recordingSink) {
+		c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
+		c.Start()
+		c.Write("line")
+		s.updateTargets(t, set, targetOf(c))
+		time.Sleep(3 * time.Second)
+		sink.expect(t, "line")
+
+		id := logID(string(c.Pod().UID), "app")
+		for seed := range uint64(20) {
+			file, err := openPositions(s.conf.Disk.(*vfs.Mem).PowerCut(rand.New(rand.NewPCG(seed, 0))), s.conf.Dir)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if p, _ := file.Get(id); !p.cursor.hasLastLine() {
+				t.Errorf("seed %d: the position is lost", seed)
+			}
+		}
+	})
 }

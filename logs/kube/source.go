@@ -77,10 +77,11 @@ type Source struct {
 
 	mu          sync.Mutex
 	table       *ownership.Table[Cursor]
-	list        *List                 // the targets in table
-	sharedLogs  map[uint64]*sharedLog // the items of table that this node has owned, by Target.id
-	viewChanged <-chan struct{}       // identifies the View that table has
-	saveError   string                // why positions cannot be saved; empty if they can
+	list        *List                    // the targets in table
+	sharedLogs  map[uint64]*sharedLog    // the items of table that this node has owned, by Target.id
+	unsaved     map[uint64]savedPosition // from table.Store
+	viewChanged <-chan struct{}          // identifies the View that table has
+	saveError   string                   // why positions cannot be saved; empty if they can
 }
 
 // New returns a source, which starts reading in Run. It fails if cfg.API is invalid.
@@ -100,6 +101,7 @@ func New(cfg Config) (*Source, error) {
 		created:    time.Now(),
 		wake:       make(chan struct{}, 1),
 		sharedLogs: map[uint64]*sharedLog{},
+		unsaved:    map[uint64]savedPosition{},
 		list:       &List{},
 	}
 	s.table = s.newTable()
@@ -132,6 +134,9 @@ func (s *Source) Run(ctx context.Context) error {
 		return nil
 	}
 
+	stopSync := s.positions.StartSync(ctx, s.forwarder.Sync, s.log)
+	defer stopSync()
+
 	forwardCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	forwarding := supervise.NewGroup(ctx)
@@ -147,6 +152,8 @@ func (s *Source) Run(ctx context.Context) error {
 	s.outbox.Flush()
 	stop()
 	forwarding.Wait()
+
+	s.saveUnownedPositions()
 	if err := s.positions.Close(); err != nil {
 		return fmt.Errorf("close positions: %w", err)
 	}
@@ -232,6 +239,7 @@ func (s *Source) runSession(ctx context.Context) (isLast bool, err error) {
 			s.setTargets(set)
 		}
 
+		s.saveUnownedPositions()
 		next, viewChanged := c.assignReaders(set)
 		s.saveHeldPositions()
 		if ctx.Err() != nil {

@@ -133,6 +133,7 @@ func (s *Source) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	cursors.SyncLines = s.forwarder.Sync
 	s.cursors = cursors
 
 	saving, stop := context.WithCancel(context.WithoutCancel(ctx))

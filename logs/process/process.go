@@ -154,6 +154,9 @@ func (p *Pipeline) Delivered(ctx context.Context) error {
 	return logs.Delivered(ctx, p.state.Load().next)
 }
 
+// Sync implements logs.Syncer.
+func (p *Pipeline) Sync() error { return logs.Sync(p.state.Load().next) }
+
 // Append passes list through the stages and appends the result to the next sink.
 func (p *Pipeline) Append(ctx context.Context, list []logs.Entry) error {
 	for {

@@ -112,3 +112,24 @@ func crashOnce(t *testing.T, seed uint64) (accepted int) {
 	}
 	return accepted
 }
+
+func TestSyncedLinesSurvivePowerCut(t *testing.T) {
+	for seed := range uint64(5) {
+		synctest.Test(t, func(t *testing.T) {
+			fx := newFixture(t, nil)
+			defer fx.close()
+			fx.appendLine("line", "job", "a")
+			if err := logs.Sync(logs.Fanout([]logs.Sink{logs.Fanout(nil), fx.Writer})); err != nil {
+				t.Fatal(err)
+			}
+
+			disk := fx.cfg.FS.(*vfs.Mem).PowerCut(rand.New(rand.NewPCG(seed, 0)))
+			next := newFixture(t, func(c *Config) { c.FS = disk })
+			defer next.close()
+			time.Sleep(5 * time.Second)
+			if got := next.receivedLines(); len(got) != 1 {
+				t.Errorf("seed %d: got %q", seed, got)
+			}
+		})
+	}
+}

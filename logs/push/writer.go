@@ -121,6 +121,18 @@ func (w *Writer) Delivered(ctx context.Context) error {
 	return nil
 }
 
+// Sync syncs the queue of each endpoint: see logs.Syncer.
+func (w *Writer) Sync() (err error) {
+	for _, e := range w.set.Handlers() {
+		select {
+		case <-e.Opened():
+			err = errors.Join(err, e.Main().Sync())
+		default: // no line has been appended
+		}
+	}
+	return err
+}
+
 // Append returns nil once list is queued and thus survives a crash. It waits for queues that are
 // not open yet. If only some queues accept the lines, the other endpoints count them as dropped.
 //

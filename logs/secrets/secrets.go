@@ -107,6 +107,9 @@ func (f *Filter) Delivered(ctx context.Context) error {
 	return logs.Delivered(ctx, f.state.Load().Next)
 }
 
+// Sync implements logs.Syncer.
+func (f *Filter) Sync() error { return logs.Sync(f.state.Load().Next) }
+
 // A workspace holds the buffers of one Append. Workspaces are pooled.
 type workspace struct {
 	out        []logs.Entry

@@ -20,6 +20,9 @@ func (t *Tailer) Run(ctx context.Context) error {
 	t.start()
 	defer t.stop()
 
+	stopSync := t.store.log.StartSync(ctx, t.forwarder.Sync, t.cfg.Log)
+	defer stopSync()
+
 	work, cancel := listener.WithGrace(ctx, t.cfg.Drain)
 	defer cancel()
 

@@ -227,3 +227,27 @@ func BenchmarkIdleFiles(b *testing.B) {
 	_ = tailer
 	stop()
 }
+
+// A syncingSink counts the calls of Sync.
+type syncingSink struct {
+	countingSink
+	syncs atomic.Int64
+}
+
+func (s *syncingSink) Sync() error {
+	s.syncs.Add(1)
+	return nil
+}
+
+func TestLinesAreSyncedWithThePosition(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "app.log")
+	appendTo(t, path, "line\n")
+	sink := &syncingSink{}
+	_, stop := startTailer(t, sink, t.TempDir(), path)
+	sink.waitForLines(t, 1)
+	stop()
+
+	if sink.syncs.Load() == 0 {
+		t.Error("the sink was not synced")
+	}
+}

@@ -132,6 +132,9 @@ func formatWholeEntry(e *logs.Entry) string {
 	return fmt.Sprintf("%d %d %s %s %q", time.Now().UnixNano(), e.Time, e.Stream.Labels.String(), e.Meta.String(), e.Line)
 }
 
+// Sync returns nil once the accepted lines survive a power cut.
+func (f *Forwarder) Sync() error { return logs.Sync(f.cfg.Sink()) }
+
 // Lines returns the number of accepted lines.
 func (f *Forwarder) Lines() int64 { return f.lines.Load() }
 

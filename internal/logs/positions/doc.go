@@ -10,4 +10,10 @@
 // ReadAlloy reads the file of Alloy, Promtail and Grafana Agent.
 //
 // Invariant: a position whose write has returned nil survives the death of the process.
+//
+// Invariant: positions are synced after the lines before them. Only a file that is being replaced
+// is synced even if its lines cannot be.
+//
+// Limitation: the kernel may write a position to the disk before it is synced. A power cut in the
+// next second then loses lines.
 package positions

@@ -20,10 +20,10 @@ type Log struct {
 	codec    codec
 	minBytes int64 // IsLarge is false up to this size
 
-	file      vfs.File // nil: Rewrite must come first
-	end       int64    // of the last whole record
-	compacted int64    // size after the last Rewrite
-	buf       []byte
+	syncedFile       // Rewrite opens it
+	end        int64 // of the last whole record
+	compacted  int64 // size after the last Rewrite
+	buf        []byte
 }
 
 // NewFileLog returns the Log of loki.source.file in dir.
@@ -69,7 +69,7 @@ func (l *Log) IsLost() bool {
 // Append adds a record. After an error the next record overwrites it.
 func (l *Log) Append(record []byte) error {
 	l.buf = l.codec.appendRecord(l.buf[:0], record)
-	if _, err := l.file.WriteAt(l.buf, l.end); err != nil {
+	if err := l.writeAt(l.buf, l.end); err != nil {
 		return fmt.Errorf("write positions: %w", err)
 	}
 	l.end += int64(len(l.buf))
@@ -83,29 +83,22 @@ func (l *Log) Rewrite(snapshot []byte) error {
 		content = l.codec.appendRecord(content, snapshot)
 	}
 
+	// The new file is synced. An error must not prevent it, or the old one would grow without limit.
+	if l.syncLines != nil {
+		_ = l.syncLines()
+	}
+
 	file, err := atomicfile.Create(l.disk, l.name, content)
 	if err != nil {
 		l.compacted = max(l.compacted, l.end) // IsLarge delays the next attempt
 		if l.IsLost() {
-			_ = l.Close()
+			l.replaceFile(nil)
 		}
 		return fmt.Errorf("write positions: %w", err)
 	}
 
-	_ = l.Close() // the old file is already unlinked
-	l.file = file
+	l.replaceFile(file)
 	l.end = int64(len(content))
 	l.compacted = l.end
 	return nil
-}
-
-// Close closes the file. Rewrite opens it again.
-func (l *Log) Close() error {
-	file := l.file
-	if file == nil {
-		return nil
-	}
-
-	l.file = nil
-	return file.Close()
 }

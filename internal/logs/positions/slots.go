@@ -39,7 +39,7 @@ type SlotFormat[K, P comparable] struct {
 // An invalid slot is free. A slot never crosses a sector, so a power cut leaves the old or the new one.
 type Slots[K, P comparable] struct {
 	format SlotFormat[K, P]
-	file   vfs.File
+	syncedFile
 
 	mu    sync.Mutex // also held during writes
 	known map[K]slot[P]
@@ -137,7 +137,7 @@ func (s *Slots[K, P]) Put(name K, position P) error {
 	if !ok {
 		known.index = s.allocateLocked()
 	}
-	if _, err := s.file.WriteAt(s.encodeSlot(name, position), int64(known.index)*slotBytes); err != nil {
+	if err := s.writeAt(s.encodeSlot(name, position), int64(known.index)*slotBytes); err != nil {
 		if !ok {
 			s.free = append(s.free, known.index)
 		}
@@ -185,7 +185,7 @@ func (s *Slots[K, P]) Drop(name K) error {
 		return nil
 	}
 
-	if _, err := s.file.WriteAt(make([]byte, slotBytes), int64(known.index)*slotBytes); err != nil {
+	if err := s.writeAt(make([]byte, slotBytes), int64(known.index)*slotBytes); err != nil {
 		return fmt.Errorf("remove position: %w", err)
 	}
 
@@ -193,6 +193,3 @@ func (s *Slots[K, P]) Drop(name K) error {
 	s.free = append(s.free, known.index)
 	return nil
 }
-
-// Close syncs the positions to the disk.
-func (s *Slots[K, P]) Close() error { return errors.Join(s.file.Sync(), s.file.Close()) }

@@ -16,6 +16,9 @@ import (
 // A Table has a position for each namespace, and stores all of them as one JSON document. It is
 // safe for concurrent use.
 type Table[P comparable] struct {
+	// SyncLines makes the forwarded lines survive a power cut. It may be nil.
+	SyncLines func() error
+
 	disk    vfs.FS
 	name    string
 	writing sync.Mutex // held during Save
@@ -84,6 +87,11 @@ func (t *Table[P]) Save() error {
 	t.mu.Unlock()
 	if !changed {
 		return nil
+	}
+
+	// An error must not prevent the write, or a restart would repeat all lines since then.
+	if t.SyncLines != nil {
+		_ = t.SyncLines()
 	}
 
 	text, err := json.Marshal(tableFile[P]{Version: 1, Namespaces: known})
