@@ -64,10 +64,13 @@ soak-slots: .cache/ci programs $(DEMO_PROGRAM) ## the tests that count slots, wi
 	@$(LONG_E2E) -run 'Kubernetes.*Slot' -at-once 8 -api-outage 2m
 
 soak: .cache/ci package programs .cache/otelcol ## make e2e with outages of ten minutes, and more kills and reloads
-	@$(LONG_E2E) -skip 'Slot|Kubernetes|Debian|ContribCollector|$(WITH_RELEASES)' -image='$(IMAGE)' -at-once 8 -outage 10m -soak 10m -kills 50 -reloads 200
+	@$(LONG_E2E) -skip 'Slot|Kubernetes|Debian|Ageing|ContribCollector|$(WITH_RELEASES)' -image='$(IMAGE)' -at-once 8 -outage 10m -soak 10m -kills 50 -reloads 200
 
 soak-kube: .cache/ci programs ## make kube with long faults
 	@$(LONG_E2E) -run Kubernetes -skip 'Slot|$(WITH_RELEASES)' -at-once 12 -long-trouble
+
+ageing: .cache/ci build ## three nodes for 45 minutes, while all names and credentials change
+	@$(LONG_E2E) -run '^TestAgeing$$'
 
 # These commands differ between clusters; the defaults are for kind. The first gets the path of an
 # image archive as its last argument, and the others get the name of a node.

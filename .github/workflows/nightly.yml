@@ -31,6 +31,7 @@ jobs:
           - soak-slots
           - soak
           - soak-kube
+          - ageing
           - fuzz-1
           - fuzz-2
           - fuzz-3
