@@ -19,6 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/components"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/deliver/sweep"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/remotecfg"
@@ -45,6 +46,7 @@ type Collector struct {
 	inventory *inventory
 	loader    *configLoader
 	cluster   *clusterMember
+	sweeper   *sweep.Sweeper
 }
 
 // Open validates cfg, locks the storage path and binds the HTTP address. No component exists and no
@@ -151,8 +153,10 @@ func (c *Collector) buildPipeline(view *cell.Cell[owner.View]) {
 	blocks := newConfigBlocks(
 		c.output.Apply, c.listener.Apply, c.applyLiveDebugging, warnAboutTracing(c.log), c.loader.applyRemote)
 	c.cluster.budget = newMemoryBudget()
+	kinds := components.All()
+	c.sweeper = c.newSweeper(kinds)
 	c.pipeline = pipeline.New(pipeline.Config{
-		Kinds:            components.All(),
+		Kinds:            kinds,
 		Blocks:           blocks,
 		Level:            c.cfg.Stability,
 		Env:              env,
@@ -269,6 +273,7 @@ func (c *Collector) reloadFrom(read func() snapshot) error {
 		return redactLoadError(err)
 	}
 
+	c.sweeper.NoteReload()
 	c.log.Info("configuration reloaded", "path", c.path)
 	return nil
 }
@@ -314,6 +319,7 @@ func (c *Collector) Run(ctx context.Context) error {
 		background.Go(func() { m.intervals.run(work, c.inventory.listCensuses) })
 	}
 	background.Go(func() { c.reporter.Run(gossip) })
+	background.Go(func() { c.sweeper.Run(ctx) })
 
 	workers.Go(func() {
 		c.cluster.joinAndLeave(ctx)

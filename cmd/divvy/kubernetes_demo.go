@@ -24,6 +24,9 @@ func (w *zoneWatcher) Location() owner.Location { return w.location }
 // IsSettled reports that the location is final.
 func (*zoneWatcher) IsSettled() bool { return true }
 
+// IsDeleted reports that no host is known to be deleted.
+func (*zoneWatcher) IsDeleted(owner.Key) bool { return false }
+
 // Problem returns nil.
 func (*zoneWatcher) Problem() error { return nil }
 

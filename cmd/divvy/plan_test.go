@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/try/plan"
 	"github.com/divvy-collector/divvy/internal/try/sandbox"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -60,6 +61,20 @@ func TestPlanDoubtsQueuesOfChangedURLs(t *testing.T) {
 		f(1, `A")`, `B")`)
 		f(1, `A")`, `A") + "?x=1"`)
 		f(1, `A")`, `A"); name = "other"`)
+	}
+}
+
+func TestPlanKnowsThatANamedEndpointInheritsItsQueue(t *testing.T) {
+	const text = `loki.write "out" { endpoint { url = "http://a/push" }; }`
+	_, before := planEdit(t, text)
+	key := deliver.Place{URL: "http://a/push"}.Key()
+	running := plan.State{Model: before, Queues: []status.Endpoint{{Component: "loki.write.out", Name: key, Backlog: 7}}}
+
+	for edit, want := range map[string]int{`a/push"; name = "n"`: 0, `b/push"; name = "n"`: 1} {
+		_, next := planEdit(t, text, `a/push"`, edit)
+		if got := plan.Compare(running, next).Orphans; len(got) != want {
+			t.Errorf("%s: got %+v", edit, got)
+		}
 	}
 }
 

@@ -3,11 +3,13 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/deliver/sweep"
 	"github.com/divvy-collector/divvy/internal/fleet/aside"
 	"github.com/divvy-collector/divvy/internal/fleet/tap"
 	"github.com/divvy-collector/divvy/pipeline"
@@ -24,6 +26,7 @@ func (c *Collector) newReporter() *report.Reporter {
 		inventory: c.inventory,
 		loader:    c.loader,
 		cluster:   c.cluster,
+		sweeper:   c.sweeper,
 	}
 	cfg := report.Config{
 		Self:    c.cfg.Cluster.Node.Name,
@@ -62,6 +65,7 @@ func (c *Collector) newReporter() *report.Reporter {
 	node := c.cluster.node
 	if node != nil {
 		cfg.Busy = c.cluster.adviser.Busy
+		cfg.IsHostDeleted = c.cluster.topology.IsDeleted
 		cfg.Peers = func() []report.Peer { return listPeers(node) }
 		cfg.Watched = node.Watched
 		cfg.PublishChecksum = node.PublishChecksum
@@ -93,6 +97,7 @@ type nodeDescriber struct {
 	inventory *inventory
 	loader    *configLoader
 	cluster   *clusterMember
+	sweeper   *sweep.Sweeper
 
 	usage usageMeter
 }
@@ -118,6 +123,10 @@ func (d *nodeDescriber) describeNode() report.Node {
 		Queues:   d.inventory.listEndpoints(),
 	}
 
+	unused := d.sweeper.Result()
+	n.Abandoned = unused.Abandoned
+	n.Awaited = slices.Concat(n.Awaited, unused.Draining)
+
 	n.Load.CPU, n.Load.RSS = d.usage.read(time.Now())
 	n.Load.Capacity = containerMemory()
 	n.Load.Anonymous = usedMemory()
@@ -138,6 +147,11 @@ func (m *clusterMember) describeMember(n *report.Node) {
 	n.Locality = m.cfg.Node.Locality
 	n.Balance = m.adviser.State()
 	n.UnlistedHosts = m.listUnlistedHosts()
+
+	if m.isOpenDespitePassword() {
+		n.Notes = append(n.Notes, "the password of the http block does not protect the routes for peers, "+
+			"so anyone who reaches the port can read labels and log lines: set --cluster.secret-file on all nodes")
+	}
 
 	if result, err := m.scale.Result(); err == nil {
 		n.Scale = &result

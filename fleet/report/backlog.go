@@ -29,6 +29,9 @@ type Backlog struct {
 	Bytes int64         `json:"bytes"`         // 0 in the state rejected, where the size is not known
 	Lag   time.Duration `json:"lag"`           // age of the oldest item
 	Seen  time.Time     `json:"seen,omitzero"` // time of the last report of a lost or stranded backlog
+
+	IsLoss bool   `json:"loss,omitempty"`   // it is stranded, and no node waits for it any more
+	Remedy string `json:"remedy,omitempty"` // for an abandoned backlog
 }
 
 // A BacklogState describes where a Backlog is, or why it is not sent.
@@ -42,9 +45,11 @@ const (
 	BacklogRelayed  BacklogState = "relayed"  // its node cannot reach the receiver and sends through Peer
 	BacklogWaiting  BacklogState = "waiting"  // older data of Peer must arrive first
 	BacklogRejected BacklogState = "rejected" // it fails or is throttled, and waits in a side queue or the quarantine
+
+	BacklogAbandoned BacklogState = "abandoned" // its endpoint or component is no longer configured
 )
 
-// backlogOrder is the order of the states in Fleet.Backlogs.
+// backlogOrder is the order of the states in Fleet.Backlogs. Abandoned ones follow.
 var backlogOrder = [...]BacklogState{
 	BacklogLost, BacklogStranded, BacklogHeld, BacklogRelayed, BacklogWaiting, BacklogRejected,
 }
@@ -241,6 +246,12 @@ func joinBacklogTexts(text, next string) string {
 	return text + "; " + next
 }
 
+// describeLastReport returns a sentence about a lost or stranded backlog, without its fate.
+func (b Backlog) describeLastReport() string {
+	return fmt.Sprintf("node %s%s%s for %s (%s) at %s",
+		b.Node, reportedBacklog, b.FormatItems(), b.URL, b.Component, words.Time(b.Seen))
+}
+
 // listBacklogProblems returns a problem for each lost or stranded backlog.
 func listBacklogProblems(backlogs []Backlog) (list []Problem) {
 	for _, b := range backlogs {
@@ -266,8 +277,7 @@ func listBacklogProblems(backlogs []Backlog) (list []Problem) {
 			continue
 		}
 
-		p.Text = fmt.Sprintf("node %s%s%s for %s (%s) at %s%s",
-			b.Node, reportedBacklog, b.FormatItems(), b.URL, b.Component, words.Time(b.Seen), fate)
+		p.Text = b.describeLastReport() + fate
 		list = append(list, p)
 	}
 	return list

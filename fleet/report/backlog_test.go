@@ -112,7 +112,6 @@ func TestBacklogsAreMergedAndSorted(t *testing.T) {
 	}
 }
 
-// The death of a node is no longer reported after an hour, but its backlog still is.
 func TestStrandedBacklogIsOneProblemOnEveryNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b")
@@ -123,7 +122,7 @@ func TestStrandedBacklogIsOneProblemOnEveryNode(t *testing.T) {
 				h.mu.Lock()
 				h.node.Queues = []status.Endpoint{{
 					Component: "loki.write.x", URL: "http://r/push", Unit: status.Lines,
-					Stranded: []status.Backlog{{Node: node, Items: 1200, Seen: time.Now().Add(-2 * deathReportPeriod)}},
+					Stranded: []status.Backlog{{Node: node, Items: 1200, Seen: time.Now().Add(-time.Minute)}},
 				}}
 				h.mu.Unlock()
 			}

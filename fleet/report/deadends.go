@@ -49,7 +49,7 @@ func sumDeadEnds(f *Fleet) (sums []fleetFinding) {
 	}
 
 	sums = slices.DeleteFunc(sums, func(s fleetFinding) bool { return slices.Contains(passing, s.Unit.Signal()) })
-	if len(sums) == 0 || len(f.ListDeaths()) > 0 {
+	if len(sums) == 0 || len(f.listRecentDeaths()) > 0 {
 		return nil
 	}
 	return sums

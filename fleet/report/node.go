@@ -34,7 +34,7 @@ type Node struct {
 	Findings []accounting.Finding `json:"findings,omitempty"`       // the first Problems, in a form that can be added up
 	Details  []NodeProblem        `json:"problemDetails,omitempty"` // the other Problems; nil from an older build
 	Shares   []accounting.Share   `json:"shares,omitempty"`         // by which the fleet judges Findings
-	Awaited  []string             `json:"awaited,omitempty"`        // sources that have had no items since a recent reload changed them
+	Awaited  []string             `json:"awaited,omitempty"`        // sources that have had no items since a recent reload changed them, and writers that drain a removed queue
 	Passage  *accounting.Passage  `json:"passage,omitempty"`        // nil from an older build
 
 	// FollowsChange is true in the first hour of a process if its predecessor or a peer has run another
@@ -47,6 +47,9 @@ type Node struct {
 	ClockAhead *float64           `json:"clockAhead,omitempty"` // seconds by which its clock is ahead of the cluster's; nil from an older build
 	Targets    []Digest           `json:"targets"`
 	Events     []Event            `json:"events"` // the latest, oldest first
+
+	Abandoned []status.AbandonedQueue `json:"abandoned,omitempty"`
+	Removed   []string                `json:"removed,omitempty"` // former peers whose Kubernetes nodes have been deleted
 
 	Down []DownGroup `json:"down,omitempty"` // the largest groups of Load.Failing; nil from an older build
 
@@ -135,6 +138,8 @@ type Fleet struct {
 	Backlogs []Backlog  `json:"backlogs"` // stranded first
 	Verdict  []string   `json:"verdict"`  // the text of each problem, the worst first; empty if the fleet is healthy
 	Problems []Problem  `json:"problems"` // the same problems as structured values
+
+	Notes []string `json:"notes,omitempty"` // deaths and lost backlogs that are no longer problems
 }
 
 // A Loan is a ring token that a node holds in addition to the tokens derived from its name.

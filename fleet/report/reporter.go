@@ -59,6 +59,9 @@ type Config struct {
 	// HasPartialTargets reports whether a component gets its targets from shared discovery.
 	HasPartialTargets func(component string) bool
 
+	// IsHostDeleted reports whether the Kubernetes node with an owner.HostKey has been deleted.
+	IsHostDeleted func(owner.Key) bool
+
 	// IsRelay reports whether a component sends its items to the nodes of this cluster.
 	IsRelay func(component string) bool
 
@@ -226,6 +229,7 @@ func (r *Reporter) Node() Node {
 	inv.copyLoadTo(&n.Load)
 	n.Down = r.outages.groupFailing()
 	n.Events = r.timeline.listRecentEvents(r.cfg.Now())
+	n.Removed = r.listRemovedNodes()
 
 	if n.Config.Hash == "" && r.cfg.ConfigHash != nil {
 		n.Config.Hash = r.cfg.ConfigHash()
@@ -251,6 +255,7 @@ func (r *Reporter) addProblems(n *Node, now time.Time) {
 		dropRedundantProblems(described, n.Queues, now),
 		r.losses.listSkipProblems(n, now),
 		delivery,
+		listAbandonedProblems(n.Abandoned),
 		listReadLagProblems(r.logs.listSources(), now),
 		listConfigProblems(n),
 	)
@@ -311,7 +316,8 @@ func (r *Reporter) buildFleet(polled pollResult[Node]) Fleet {
 	}
 
 	f.Coverage = mergePartial(f.Coverage, f.Nodes)
-	f.Backlogs = mergeBacklogs(f.Nodes)
+	f.Backlogs = append(mergeBacklogs(f.Nodes), listAbandonedBacklogs(f.Nodes, f.At)...)
+	judgeLostNodes(&f)
 	r.configDiffs.addTo(&f)
 
 	f.Problems = listProblems(&f)

@@ -2,6 +2,7 @@ package report
 
 // Values of Problem.Runbook. A test checks each string of this file that begins with "runbooks#".
 const (
+	runbookAbandoned      = "runbooks#a-queue-is-abandoned"
 	runbookDataFails      = "runbooks#divvydatafails"
 	runbookDeadNode       = "runbooks#a-node-has-died"
 	runbookDrift          = "runbooks#divvyclusterconfigurationdrift"

@@ -76,8 +76,7 @@ func (t *timeline) listEvents() []Event {
 // maxNodeEvents is the number of recent events in Node.Events.
 const maxNodeEvents = 50
 
-// listRecentEvents returns the latest events, preceded by earlier deaths that are still reported as
-// problems.
+// listRecentEvents returns the latest events, preceded by earlier deaths that are still reported.
 func (t *timeline) listRecentEvents(now time.Time) []Event {
 	list := t.listEvents()
 	earlier := list[:max(len(list)-maxNodeEvents, 0)]

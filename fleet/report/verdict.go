@@ -15,6 +15,7 @@ import (
 // down, the problems of nodes by component, and configuration drift.
 func listProblems(f *Fleet) []Problem {
 	absences := mergeBacklogProblems(listAbsenceProblems(f), listBacklogProblems(f.Backlogs))
+	markLosses(absences, f.Backlogs)
 	absences, groups := mergeWaitingNodes(absences, groupNodeProblems(f))
 
 	ofNodes := addDeadEnds(addFindings(describeGroups(groups), f), f)
@@ -84,12 +85,12 @@ func listCoverageProblems(f *Fleet) (list []Problem) {
 	return list
 }
 
-// listAbsenceProblems returns a problem for each node that is dead or does not respond.
+// listAbsenceProblems returns a problem for each node that has just died or does not respond.
 func listAbsenceProblems(f *Fleet) (list []Problem) {
-	died := f.ListDeaths()
+	died := f.listRecentDeaths()
 	for _, e := range died {
 		list = append(list, Problem{
-			Text:     fmt.Sprintf("node %s died at %s and has not come back", e.Node, words.Time(e.At)),
+			Text:     describeDeath(e),
 			About:    AboutCluster,
 			Severity: SeverityWarning,
 			Cause:    "the node died and has not come back",
@@ -109,7 +110,7 @@ func listAbsenceProblems(f *Fleet) (list []Problem) {
 			Runbook:  runbookSilent,
 		}
 
-		isDead := slices.ContainsFunc(died, func(e Event) bool { return e.Node == s.Name })
+		isDead := f.isRemoved(s.Name) || slices.ContainsFunc(died, func(e Event) bool { return e.Node == s.Name })
 		isStarting := s.State == "viewer" // it has no work yet
 		if s.Aside != "" {
 			p.Text = fmt.Sprintf("node %s does not answer at %s, and stands aside because %s", s.Name, s.Addr, s.Aside)
@@ -147,7 +148,7 @@ func listDriftProblems(drift []Drift) (list []Problem) {
 const deathReportPeriod = time.Hour
 
 // ListDeaths returns the deaths of the last hour after which the node has not come back, the oldest
-// first.
+// first. It omits nodes whose hosts have been deleted.
 func (f *Fleet) ListDeaths() (deaths []Event) {
 	lists := make([][]Event, len(f.Nodes))
 	for i := range f.Nodes {
@@ -156,7 +157,7 @@ func (f *Fleet) ListDeaths() (deaths []Event) {
 
 	deaths = listUnresolvedDeaths(mergeEvents(lists...), f.At)
 	return slices.DeleteFunc(deaths, func(d Event) bool {
-		return slices.ContainsFunc(f.Nodes, func(n Node) bool { return n.Name == d.Node })
+		return f.isRemoved(d.Node) || slices.ContainsFunc(f.Nodes, func(n Node) bool { return n.Name == d.Node })
 	})
 }
 

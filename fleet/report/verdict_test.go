@@ -127,9 +127,9 @@ func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 		w.nodes["a"].scrape(0)
 		w.nodes["c"].scrape(0)
 		check(missing)
-		time.Sleep(50 * time.Minute)
+		time.Sleep(time.Until(died.Add(90 * time.Second)))
 		check(missing)
-		time.Sleep(10 * time.Minute)
+		time.Sleep(30 * time.Second)
 		check()
 	})
 }

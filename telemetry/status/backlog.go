@@ -14,6 +14,8 @@ type Backlog struct {
 	Lag   time.Duration `json:"lag"`           // age of the oldest item
 	Seen  time.Time     `json:"seen,omitzero"` // when a silent node last reported it
 
+	Awaited time.Time `json:"awaited,omitzero"` // when newer data last waited for that of a silent node
+
 	SignalUnit string `json:"signalUnit,omitempty"` // of OpenTelemetry items that all have one signal, such as "spans"
 }
 
@@ -36,6 +38,9 @@ func AddBacklog(list []Backlog, b Backlog) []Backlog {
 	x.Items += b.Items
 	x.Bytes += b.Bytes
 	x.Lag = max(x.Lag, b.Lag)
+	if b.Awaited.After(x.Awaited) {
+		x.Awaited = b.Awaited
+	}
 	if x.SignalUnit != b.SignalUnit {
 		x.SignalUnit = ""
 	}

@@ -9,7 +9,7 @@ import (
 // backlogRows is the number of backlogs listed by default.
 const backlogRows = 12
 
-// A backlogList is the table of backlogs that are stranded, held, relayed, waiting or rejected.
+// A backlogList is the table of backlogs that are stranded, held, relayed, waiting, rejected or abandoned.
 type backlogList struct {
 	Rows []report.Backlog
 	More int    // rows that are left out

@@ -17,6 +17,7 @@ type overviewPage struct {
 	Cluster  string
 	Problems problemList
 	Summary  string // of coverage and configuration, for a fleet without problems
+	Notes    []string
 	Signals  report.Signals
 	Cards    []signalCard
 	Graph    graphPage
@@ -50,6 +51,7 @@ func (u *UI) overviewModel(r *http.Request) (any, error) {
 		Cluster:  fleet.Cluster,
 		Problems: newProblemList(problems, overviewProblems),
 		Summary:  summarizeFleet(fleet),
+		Notes:    fleet.ListNotes(),
 		Signals:  signals,
 		Graph:    drawGraph("", markProblems(all, problems), listTotals(all, balances.Components)),
 		Nodes:    newNodeTiles(nodeViews(fleet), problems),

@@ -7,7 +7,7 @@ import (
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
 
-// showBacklogs shows the backlogs that are lost, stranded, held, relayed, waiting or rejected, if any.
+// showBacklogs shows the backlogs that are lost, stranded, held, relayed, waiting, rejected or abandoned.
 func showBacklogs(p printer, now time.Time, backlogs []report.Backlog) {
 	if len(backlogs) == 0 {
 		return
@@ -28,6 +28,9 @@ func showBacklogs(p printer, now time.Time, backlogs []report.Backlog) {
 		switch b.State {
 		case report.BacklogLost, report.BacklogStranded:
 			row[1] = cell{row[1].text + ", seen " + formatAgo(now, b.Seen), bad}
+		case report.BacklogAbandoned:
+			row[1] = cell{row[1].text, bad}
+			row[6].text = "-"
 		case report.BacklogRejected:
 			row[3].text = "-"
 		}

@@ -26,7 +26,7 @@ func newStatus(s *session) *cobra.Command {
 			"not delivered; SKEW is by how much the node's clock is ahead of the others'. The exit code is 1 if\n" +
 			"there is a problem.\n\n" +
 			"A second table lists backlogs that are stranded on a dead node, are held by a peer, are sent through a\n" +
-			"peer, wait for a peer, or keep failing and are in a side queue.\n\n" +
+			"peer, wait for a peer, keep failing and are in a side queue, or are abandoned.\n\n" +
 			"With --wait, exit with 0 as soon as all nodes serve, run the same configuration and have no problem.\n" +
 			"If the time runs out, the exit code is 1, or 2 if the node does not respond.",
 		Example: "  divvy fleet status\n" +
@@ -70,7 +70,9 @@ func showStatus(p printer, resp apiResponse, f report.Fleet) (healthy bool) {
 
 // showNodes shows the notes, the nodes, their backlogs and their zones.
 func showNodes(p printer, now time.Time, f report.Fleet) {
-	p.showNotes(f.Nodes)
+	for _, note := range f.ListNotes() {
+		p.printLine("note: %s", note)
+	}
 	p.printLine("")
 
 	nodes := table{columns: []column{
@@ -110,19 +112,6 @@ func absentRows(now time.Time, f report.Fleet) (rows [][]cell) {
 		rows = append(rows, []cell{{text: s.Name}, {"silent", bad}})
 	}
 	return rows
-}
-
-// showNotes prints each note of the nodes once.
-func (p printer) showNotes(nodes []report.Node) {
-	var notes []string
-	for _, n := range nodes {
-		notes = append(notes, n.Notes...)
-	}
-
-	slices.Sort(notes)
-	for _, note := range slices.Compact(notes) {
-		p.printLine("note: %s", note)
-	}
 }
 
 // summariseFleet counts the nodes of a healthy fleet, and the targets in their rows.

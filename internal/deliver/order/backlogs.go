@@ -17,10 +17,11 @@ type Backlog struct {
 	Node             string
 	Oldest, LastSeen time.Time
 	Items, Bytes     int64
+	Awaited          time.Time // when it last held back this queue; zero: never
 }
 
 func (p *peer) toBacklog(name string) Backlog {
-	return Backlog{Node: name, Oldest: p.Oldest, LastSeen: p.lastSeen, Items: p.Items, Bytes: p.Bytes}
+	return Backlog{Node: name, Oldest: p.Oldest, LastSeen: p.lastSeen, Items: p.Items, Bytes: p.Bytes, Awaited: p.awaited}
 }
 
 // ListSilent returns the backlogs of the peers that have stopped reporting them, by name. A backlog

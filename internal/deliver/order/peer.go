@@ -22,6 +22,7 @@ type peer struct {
 
 	waited   time.Time     // start of the wait for it
 	idle     time.Duration // part of that wait, since its last activity, in which the receiver was reachable
+	awaited  time.Time     // when it last held back this queue
 	bypassed time.Time     // when it timed out; zero: it has not
 	reached  time.Time     // when it first reported a contact during this node's stall
 }

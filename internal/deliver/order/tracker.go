@@ -221,6 +221,9 @@ func (t *Tracker) isListening(l Local, now time.Time) bool {
 func (t *Tracker) reviewPeers(l Local, now time.Time) (bypassed string) {
 	_, awaited := t.findOldestHead(l)
 	for name, p := range t.peers {
+		if name == awaited {
+			p.awaited = now
+		}
 		p.reviewBypass(l, now)
 		p.countIdleTime(l, t.reviewed, now)
 

@@ -176,6 +176,9 @@ func TestNextProcessWaitsForRememberedBacklogs(t *testing.T) {
 	if !waits(absent, 119) || len(absent.ListSilent(at(119))) != 1 {
 		t.Error("the backlog is not awaited and listed within the timeout")
 	}
+	if got := absent.ListSilent(at(119))[0].Awaited; !got.Equal(at(119)) {
+		t.Errorf("the peer was last awaited at %v", got)
+	}
 	if waits(absent, 120) || len(absent.ListSilent(at(120))) != 0 || absent.SaveHeads() != nil {
 		t.Error("the backlog is awaited, listed or saved after the timeout")
 	}

@@ -22,6 +22,8 @@
 //	KEY-from-ID/                  that queue; older versions report it as orphaned
 //	tenants.v1/                   a second set of these, for samples with a tenant
 //
+// KEY is the endpoint's name, or else a hash of its URL. An endpoint that gets a name renames its files.
+//
 // At shutdown an Endpoint drains its queues and hands the rest to a peer. It does the same
 // continuously while only its peers reach the receiver.
 //

@@ -35,6 +35,8 @@ type Endpoint struct {
 	sharedState
 	client atomic.Pointer[httpsend.Client]
 	sets   []*queueSet // the first one, and that of Protocol.Tenants
+
+	isRunning atomic.Bool // its Set has started it, and it has not closed all queues
 }
 
 // sharedState is the state that all queues of an endpoint use.

@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -62,6 +63,8 @@ type Set[C any, H Handler[C]] struct {
 	endpoints *cell.Cell[[]*Endpoint]
 	handlers  *cell.Cell[[]H]
 	configs   []C
+
+	closedQueues sync.Mutex // held while queues without an endpoint are read or renamed
 
 	mu      sync.Mutex
 	removed map[string]*Endpoint // removed endpoints that are still draining, by key
@@ -193,6 +196,10 @@ func (s *Set[C, H]) createEndpoint(c C, settings Settings, client *httpsend.Clie
 // once.
 func (s *Set[C, H]) Run(ctx context.Context) error {
 	deliver.Keep(ctx, s.endpoints, func(endpointCtx context.Context, e *Endpoint) {
+		e.isRunning.Store(true)
+		defer e.isRunning.Store(false)
+		s.inheritQueues(endpointCtx, e)
+
 		history := supervise.NewGroup(ctx)
 		history.Go(func() { RecordHistory(endpointCtx, e, e.Status) })
 		e.Run(endpointCtx, func() bool { return ctx.Err() != nil })
@@ -224,11 +231,18 @@ func RecordHistory(ctx context.Context, e *Endpoint, statusAt func(time.Time) de
 
 // reportOrphanedQueues warns of queues on disk that no endpoint delivers.
 func (s *Set[C, H]) reportOrphanedQueues() {
+	s.closedQueues.Lock()
+	defer s.closedQueues.Unlock()
+
 	var used []deliver.Place
 	for _, e := range s.endpoints.Load() {
-		used = append(used, e.settings.Load().Place, deliver.Place{Name: e.placeholder})
+		key := cmp.Or(s.findInheritedKey(e), e.key)
+		used = append(used, deliver.Place{Name: e.key}, deliver.Place{Name: key}, deliver.Place{Name: e.placeholder})
+
 		for _, qs := range e.sets {
-			used = append(used, qs.side.listGuestPlaces()...)
+			for _, id := range listGuestIDs(s.cfg.FS, path.Join(qs.root, escapeName(key))) {
+				used = append(used, deliver.Place{Name: key + guestInfix + id})
+			}
 		}
 	}
 

@@ -24,6 +24,8 @@ const (
 	tenantSuffix  = ".tenant" // no queue's directory has a name with a dot
 	guestsSuffix  = ".guests"
 	guestSuffix   = ".guest"
+	guestInfix    = "-from-" // between the endpoint's key and the ID in a guest queue's name
+	apartSuffix   = ".apart" // the side queue of versions up to 0.4.0
 
 	// idleQueueTTL is the time after the last append at which an empty side queue is removed.
 	idleQueueTTL = time.Minute
@@ -93,7 +95,7 @@ type sideQueues struct {
 
 func (s *sideQueues) nameTenantQueue(tenant string) string { return s.key + tenantInfix + tenant }
 
-func (s *sideQueues) nameGuestQueue(id string) string { return s.key + "-from-" + id }
+func (s *sideQueues) nameGuestQueue(id string) string { return s.key + guestInfix + id }
 
 // list returns the queues. The caller must not modify the result.
 func (s *sideQueues) list() []*queueRunner {
@@ -109,17 +111,6 @@ func (s *sideQueues) loadRetired() deliver.Status {
 		return *totals
 	}
 	return deliver.Status{}
-}
-
-// listGuestPlaces returns the guest queues on disk, so that they are not reported as orphaned.
-func (s *sideQueues) listGuestPlaces() (places []deliver.Place) {
-	names, _ := s.disk.List(s.mainDir + guestsSuffix) // without the directory there are none
-	for _, name := range names {
-		if id, _, ok := parseGuestMarker(name); ok {
-			places = append(places, deliver.Place{Name: s.nameGuestQueue(id)})
-		}
-	}
-	return places
 }
 
 // addRecovered starts a queue that an earlier process has left.
@@ -267,7 +258,7 @@ func (s *sideQueues) removeQueueLocked(r *queueRunner) {
 	}
 
 	err := errors.Join(
-		removeQueueFiles(s.disk, r.dir+".apart"),
+		removeQueueFiles(s.disk, r.dir+apartSuffix),
 		removeQueueFiles(s.disk, r.dir),
 		s.disk.Remove(r.marker),
 	)

@@ -84,11 +84,12 @@ func (c *coordinator) addStatus(s *status.Endpoint, now time.Time) {
 func convertBacklogs(backlogs []order.Backlog, now time.Time) (list []status.Backlog) {
 	for _, b := range backlogs {
 		list = append(list, status.Backlog{
-			Node:  b.Node,
-			Items: b.Items,
-			Bytes: b.Bytes,
-			Lag:   now.Sub(b.Oldest),
-			Seen:  b.LastSeen,
+			Node:    b.Node,
+			Items:   b.Items,
+			Bytes:   b.Bytes,
+			Lag:     now.Sub(b.Oldest),
+			Seen:    b.LastSeen,
+			Awaited: b.Awaited,
 		})
 	}
 	return list

@@ -50,8 +50,9 @@ const (
 
 // A Watcher passes the zones to a Node. It is safe for concurrent use.
 type Watcher struct {
-	cfg    Config
-	status *cell.Cell[status]
+	cfg     Config
+	status  *cell.Cell[status]
+	deleted *cell.Cell[deletions]
 }
 
 type status struct {
@@ -62,7 +63,7 @@ type status struct {
 
 // New returns a Watcher that has not connected yet.
 func New(cfg Config) *Watcher {
-	return &Watcher{cfg: cfg, status: cell.New(status{location: cfg.Location})}
+	return &Watcher{cfg: cfg, status: cell.New(status{location: cfg.Location}), deleted: cell.New(deletions{})}
 }
 
 // Location returns the zone and the host of this node, as far as they are known.
@@ -171,12 +172,16 @@ func (w *Watcher) watchNodes(ctx context.Context, api kube.Config) error {
 	defer check.Stop()
 
 	var topology owner.Topology
+	var previous map[string]string
 	for w.isCurrent(api) {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-store.changed:
 			zones := store.copyZones()
+			w.deleted.Set(w.deleted.Load().follow(previous, zones, time.Now()))
+			previous = zones
+
 			topology = topology.Follow(zones)
 			w.cfg.Node.SetTopology(topology)
 			w.status.Set(w.resolveLocation(ctx, watches, zones, &api))

@@ -95,6 +95,11 @@ func TestZonesFollowTheNodes(t *testing.T) {
 	await(t, func() bool {
 		return node.topology.Load().Equal(owner.NewTopology(map[string]string{"h1": "c", "h3": "a"}))
 	})
+	for host, want := range map[string]bool{"h1": false, "h2": true, "never listed": false} {
+		if w.IsDeleted(owner.HostKey(host)) != want {
+			t.Errorf("%s is deleted: %t", host, !want)
+		}
+	}
 	if got := w.Location().Zone; got != "b" {
 		t.Errorf("the zone of this node has changed to %q", got)
 	}

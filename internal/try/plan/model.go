@@ -26,6 +26,7 @@ import (
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/base/configdiff"
+	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/internal/try/sandbox"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -77,10 +78,11 @@ type Component struct {
 	Aggregations []Aggregation `json:"aggregations,omitempty"`
 	Limits       Limits        `json:"limits,omitzero"`
 
-	isUnknown bool     // its arguments could not be evaluated
-	fetches   bool     // its exports come from the network
-	lacksURL  bool     // the URL of an endpoint comes from a value that is missing
-	queues    []string // the keys of its endpoints
+	isUnknown bool              // its arguments could not be evaluated
+	fetches   bool              // its exports come from the network
+	lacksURL  bool              // the URL of an endpoint comes from a value that is missing
+	queues    []string          // the keys of its endpoints
+	inherits  map[string]string // the names of its endpoints, by the keys that they would have without them
 
 	keepsQueues bool // its endpoints are written as in the running configuration
 
@@ -259,6 +261,7 @@ func (c *Component) addRules(i Instance) {
 		c.Rules = [][]*rules.Rule{rules.Of(i.Arguments, "rule")}
 	}
 
+	var places []deliver.Place
 	if endpoints := rules.Field(i.Arguments, "endpoint"); endpoints.Kind() == reflect.Slice {
 		for _, value := range endpoints.Seq2() {
 			e := value.Interface()
@@ -266,7 +269,15 @@ func (c *Component) addRules(i Instance) {
 
 			url := readField[string](e, "url")
 			c.lacksURL = c.lacksURL || !strings.Contains(url, "://") || strings.Contains(url, secretPlaceholder)
-			c.queues = append(c.queues, deliver.Place{Name: readField[string](e, "name"), URL: url}.Key())
+			places = append(places, deliver.Place{Name: readField[string](e, "name"), URL: url})
+		}
+	}
+
+	c.inherits = map[string]string{}
+	for _, p := range places {
+		c.queues = append(c.queues, p.Key())
+		if former := writer.FindFormerKey(p, places); former != "" {
+			c.inherits[former] = p.Key()
 		}
 	}
 }

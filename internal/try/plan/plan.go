@@ -12,6 +12,7 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/base/configdiff"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // A Plan lists the effects of a new configuration.
@@ -284,7 +285,7 @@ func (p *Plan) findOrphans(running State, text configdiff.Block, before, after g
 			continue
 		case slices.Contains(c.queues, q.Name), strings.HasPrefix(q.Name, "without-url-"):
 			continue
-		case hasNamedEndpoint(text, c.ID, q.Name):
+		case hasNamedEndpoint(text, c.ID, q.Name), isInherited(q, c, running.Queues):
 			continue
 		case (c.isUnknown || c.lacksURL) && p.hasChangedEndpoint(before[c.ID], c):
 			isUncertain = true
@@ -312,6 +313,12 @@ func (p *Plan) findOrphans(running State, text configdiff.Block, before, after g
 		}
 		p.Orphans[i].Items += q.Backlog + q.Apart
 	}
+}
+
+// isInherited reports whether the endpoint of q only gets a name in c, and so keeps its queue.
+func isInherited(q status.Endpoint, c *Component, running []status.Endpoint) bool {
+	name, ok := c.inherits[q.Name]
+	return ok && !slices.ContainsFunc(running, func(e status.Endpoint) bool { return e.Component == c.ID && e.Name == name })
 }
 
 // hasNamedEndpoint reports whether the text of a component gives an endpoint a name.

@@ -1,0 +1,135 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+)
+
+// This file decides how long a node that does not return is a problem:
+//
+//	its death     warning ─────────────────────────────► note
+//	its backlog   delayed, while peers wait ─► lost ───► note
+
+const (
+	// lostNodePeriod is how long a death or the loss of a backlog is a problem, like any other loss.
+	lostNodePeriod = accounting.LossPeriod
+
+	// restartGrace is the time for a node to restart before its backlog counts as lost, even if no
+	// peer waits for it.
+	restartGrace = 30 * time.Second
+)
+
+// listRemovedNodes returns the past members whose last host has been deleted.
+func (r *Reporter) listRemovedNodes() (names []string) {
+	if r.cfg.IsHostDeleted == nil {
+		return nil
+	}
+
+	latest := map[string]owner.Member{}
+	for _, m := range r.timeline.historyView().Members() {
+		if !m.From.Before(latest[m.Name].From) {
+			latest[m.Name] = m
+		}
+	}
+
+	for name, m := range latest {
+		if !m.Until.IsZero() && r.cfg.IsHostDeleted(m.Host) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// isRemoved reports whether any node has seen that the host of the named one was deleted.
+func (f *Fleet) isRemoved(name string) bool {
+	return slices.ContainsFunc(f.Nodes, func(n Node) bool { return slices.Contains(n.Removed, name) })
+}
+
+func (f *Fleet) isRecent(t time.Time) bool { return f.At.Sub(t) < lostNodePeriod }
+
+// listRecentDeaths returns the deaths that are problems.
+func (f *Fleet) listRecentDeaths() []Event {
+	return slices.DeleteFunc(f.ListDeaths(), func(e Event) bool { return !f.isRecent(e.At) })
+}
+
+// findWaitEnds returns, for each node with a stranded backlog, when it last reported or was last waited
+// for. It omits the nodes that are still waited for, or are still members.
+func findWaitEnds(f *Fleet) map[string]time.Time {
+	ends := map[string]time.Time{}
+	var awaited []string
+	for i := range f.Nodes {
+		for _, e := range f.Nodes[i].Queues {
+			awaited = append(awaited, e.WaitsFor)
+			for _, b := range e.Stranded {
+				ends[b.Node] = slices.MaxFunc([]time.Time{ends[b.Node], b.Seen, b.Awaited}, time.Time.Compare)
+			}
+		}
+	}
+
+	for _, name := range awaited {
+		delete(ends, name)
+	}
+	for _, s := range f.Silent {
+		delete(ends, s.Name)
+	}
+	return ends
+}
+
+// judgeLostNodes marks the stranded backlogs of f that count as lost. It replaces the older ones with
+// notes, and adds a note for each older death.
+func judgeLostNodes(f *Fleet) {
+	for _, e := range f.ListDeaths() {
+		if !f.isRecent(e.At) {
+			f.Notes = append(f.Notes, describeDeath(e))
+		}
+	}
+
+	ends := findWaitEnds(f)
+	current := []Backlog{}
+	for _, b := range f.Backlogs {
+		end, hasEnded := ends[b.Node]
+		mayRestart := f.At.Sub(b.Seen) < restartGrace && !f.isRemoved(b.Node)
+		b.IsLoss = b.State == BacklogStranded && hasEnded && !mayRestart
+
+		if b.IsLoss && !f.isRecent(end) {
+			f.Notes = append(f.Notes, b.describeLastReport()+"; it is lost unless the node returns with its disk")
+		} else {
+			current = append(current, b)
+		}
+	}
+	f.Backlogs = current
+}
+
+func describeDeath(e Event) string {
+	return fmt.Sprintf("node %s died at %s and has not come back", e.Node, words.Time(e.At))
+}
+
+// markLosses raises the severity of the problems of absent nodes whose backlogs count as lost.
+func markLosses(absences []Problem, backlogs []Backlog) {
+	for i := range absences {
+		p := &absences[i]
+		hasLoss := slices.ContainsFunc(backlogs, func(b Backlog) bool { return b.IsLoss && p.Nodes == NewNodeSet(b.Node) })
+		if hasLoss && p.Severity == SeverityDelayed {
+			p.Severity = SeverityLost
+			p.Cause = "the node is gone, and its backlog is lost unless it returns with its disk"
+			p.Text += ", and counts as lost"
+		}
+	}
+}
+
+// ListNotes returns the notes of the fleet and of its nodes, each once.
+func (f *Fleet) ListNotes() []string {
+	notes := slices.Clone(f.Notes)
+	for i := range f.Nodes {
+		notes = append(notes, f.Nodes[i].Notes...)
+	}
+
+	slices.Sort(notes)
+	return slices.Compact(notes)
+}
