@@ -27,7 +27,7 @@ const (
 )
 
 // moduleName matches the directories that can contain those of components.
-var moduleName = regexp.MustCompile(`^([\pL\pN_]+(\.[\pL\pN_]+)+|foreach_.*|remotecfg)$`)
+var moduleName = regexp.MustCompile(`^([\pL\pN_]+(\.[\pL\pN_]+)+|foreach(_.*)?|remotecfg)$`)
 
 // findLeftovers returns the leftovers in the directory of a module, which is "" for the root.
 func (s *Sweeper) findLeftovers(module string, claims Claims) (list []leftover) {
