@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -18,6 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
 	"github.com/divvy-collector/divvy/internal/fleet/aside"
+	"github.com/divvy-collector/divvy/internal/fleet/certs"
 	"github.com/divvy-collector/divvy/internal/fleet/scale"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/pipeline"
@@ -45,9 +47,10 @@ type clusterMember struct {
 	budget           *memory.Budget
 	shutdownDeadline time.Duration
 
-	listener     *web.Listener
-	certificates peerCertificates
-	isOpen       bool // the node admits peers without credentials
+	listener         *web.Listener
+	certificates     certs.Store
+	certificateError atomic.Pointer[error] // for the status; nil if there is none
+	isOpen           bool                  // the node admits peers without credentials
 
 	node      *member.Node // nil without a cluster
 	closeOnce sync.Once

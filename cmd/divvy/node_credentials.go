@@ -1,13 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"os"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -15,7 +14,6 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/fleet/secrets"
-	"github.com/divvy-collector/divvy/web"
 )
 
 // readSecrets reads the file of --cluster.secret-file.
@@ -32,14 +30,9 @@ func (c *ClusterConfig) readSecrets() (secrets.List, error) {
 	return list, nil
 }
 
-// peerCertificates holds the latest valid content of the files for TLS between nodes.
-type peerCertificates struct {
-	own         atomic.Pointer[tls.Certificate]
-	authorities atomic.Pointer[x509.CertPool]
-}
-
-// load reads the files, and passes the authorities to the listener.
-func (p *peerCertificates) load(cfg ClusterTLS, listener *web.Listener) error {
+// loadCertificates reads the files for TLS between nodes, and passes the authorities to the listener.
+func (m *clusterMember) loadCertificates() error {
+	cfg := m.cfg.TLS
 	text, err := os.ReadFile(cfg.CAPath)
 	if err != nil {
 		return fmt.Errorf("read --cluster.tls-ca-path: %w", err)
@@ -54,9 +47,8 @@ func (p *peerCertificates) load(cfg ClusterTLS, listener *web.Listener) error {
 		return fmt.Errorf("load --cluster.tls-cert-path and --cluster.tls-key-path: %w", err)
 	}
 
-	p.own.Store(&own)
-	p.authorities.Store(authorities)
-	listener.AdmitPeers(text)
+	m.certificates.Set(&own, authorities)
+	m.listener.AdmitPeers(text)
 	return nil
 }
 
@@ -75,15 +67,14 @@ func (m *clusterMember) configureTrust(node *member.Config) error {
 		return nil
 	}
 
-	node.CurrentCAs = m.certificates.authorities.Load
+	node.CurrentCAs = m.certificates.Authorities
+	node.TLSGeneration = m.certificates.Generation
 	node.TLS = &tls.Config{
-		ServerName: m.cfg.TLS.ServerName,
-		MinVersion: tls.VersionTLS12,
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			return m.certificates.own.Load(), nil
-		},
+		ServerName:           m.cfg.TLS.ServerName,
+		MinVersion:           tls.VersionTLS12,
+		GetClientCertificate: m.certificates.Own,
 	}
-	return m.certificates.load(m.cfg.TLS, m.listener)
+	return m.loadCertificates()
 }
 
 // isOpenDespitePassword reports whether the routes for peers give anyone the data that the password of the http
@@ -96,7 +87,7 @@ const certificateInterval = 2 * time.Second
 // followCredentials applies renewed certificates, and warns of an open cluster, until ctx is done.
 func (m *clusterMember) followCredentials(ctx context.Context) {
 	failure := rate.Sometimes{Interval: time.Minute}
-	wasOpen := false
+	var wasOpen, hasFailed bool
 	for wait := time.Duration(0); backoff.Sleep(ctx, wait); wait = certificateInterval {
 		isOpen := m.isOpenDespitePassword()
 		if isOpen && !wasOpen {
@@ -105,18 +96,35 @@ func (m *clusterMember) followCredentials(ctx context.Context) {
 		}
 		wasOpen = isOpen
 
-		if err := m.renewCertificates(); err != nil {
-			failure.Do(func() { m.log.Warn("cannot renew a certificate; keeping the previous one", "err", err) })
+		// One failure is normal, because a certificate and its key are two files.
+		err := m.renewCertificates()
+		if err != nil && hasFailed {
+			m.certificateError.Store(&err)
+			failure.Do(func() { m.log.Warn("a certificate needs attention", "err", err) })
+		} else {
+			m.certificateError.Store(nil)
 		}
+		hasFailed = err != nil
 	}
 }
 
-func (m *clusterMember) renewCertificates() (err error) {
+// renewCertificates applies the current files, and checks this node's certificate.
+func (m *clusterMember) renewCertificates() error {
+	var unread, invalid error
 	if m.cfg.Enabled && m.cfg.TLS.Enabled {
-		err = m.certificates.load(m.cfg.TLS, m.listener)
+		unread = m.loadCertificates()
+		invalid = m.certificates.Verify()
 	}
 	if m.listener.IsOutdated() {
-		err = errors.Join(err, m.listener.Refresh())
+		unread = cmp.Or(unread, m.listener.Refresh())
 	}
-	return err
+
+	switch {
+	case unread != nil:
+		return fmt.Errorf("the previous certificate stays in use: %w", unread)
+	case invalid != nil:
+		return fmt.Errorf("its certificate is not valid for the cluster: renew --cluster.tls-cert-path %s: %w",
+			m.cfg.TLS.CertPath, invalid)
+	}
+	return nil
 }

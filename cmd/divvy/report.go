@@ -222,8 +222,11 @@ func convertEntry(e roster.Entry) report.Peer {
 
 // listProblems returns the problems of this node in the cluster.
 func (m *clusterMember) listProblems() (list []report.NodeProblem) {
+	if err := m.certificateError.Load(); err != nil {
+		list = append(list, report.NewMembershipProblem((*err).Error()))
+	}
 	if m.node == nil {
-		return nil
+		return list
 	}
 
 	for _, text := range splitErrorMessages(m.node.Health()) {

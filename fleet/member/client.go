@@ -47,7 +47,7 @@ func newHTTPClient(cfg *Config) *http.Client {
 	t.Protocols.SetUnencryptedHTTP2(cfg.TLS == nil)
 
 	return &http.Client{
-		Transport:     t,
+		Transport:     tlsclient.Reconnecting(t, cfg.TLSGeneration),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
@@ -239,4 +239,12 @@ func (c *peerClient) trySend(ctx context.Context, msg componentMessage) bool {
 			"peer", msg.node, "component", msg.component, "tries", msg.failures+1, "err", err)
 	}
 	return err == nil
+}
+
+// tlsGeneration returns the result of Config.TLSGeneration, or 0.
+func (c *peerClient) tlsGeneration() uint64 {
+	if c.cfg.TLSGeneration == nil {
+		return 0
+	}
+	return c.cfg.TLSGeneration()
 }

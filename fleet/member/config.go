@@ -41,8 +41,9 @@ type Config struct {
 	Secret  []byte         // shared by all nodes, 16 bytes or more; nil: none. It excludes nodes of other software
 
 	// These functions let the credentials change while the node runs. They may be nil.
-	CurrentCAs  func() *x509.CertPool        // replaces PeerCAs and the RootCAs of TLS
-	ReadSecrets func() (secrets.List, error) // replaces Secret; it is called every few seconds
+	CurrentCAs    func() *x509.CertPool        // replaces PeerCAs and the RootCAs of TLS
+	TLSGeneration func() uint64                // changes when the connections to peers need a new handshake
+	ReadSecrets   func() (secrets.List, error) // replaces Secret; it is called every few seconds
 
 	Version string // of the program
 	Zone    string // where the node is; see also Node.SetLocation

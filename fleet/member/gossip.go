@@ -35,13 +35,14 @@ func openGossiper(client *peerClient, c *counters) (*gossiper, error) {
 	cfg := client.cfg
 	g := &gossiper{cfg: cfg, state: client.state, liveness: client.liveness, counters: c, renew: make(chan struct{}, 1)}
 	g.transport = gossip.New(gossip.Config{
-		Advertise:  cfg.Advertise,
-		TLS:        cfg.TLS,
-		CurrentCAs: cfg.CurrentCAs,
-		Dial:       cfg.Dial,
-		Stale:      g.liveness.isStalled,
-		Log:        cfg.Log,
-		Registry:   cfg.Registry,
+		Advertise:     cfg.Advertise,
+		TLS:           cfg.TLS,
+		CurrentCAs:    cfg.CurrentCAs,
+		TLSGeneration: cfg.TLSGeneration,
+		Dial:          cfg.Dial,
+		Stale:         g.liveness.isStalled,
+		Log:           cfg.Log,
+		Registry:      cfg.Registry,
 	})
 
 	settings := g.gossipConfig()

@@ -30,7 +30,7 @@ func (n *Node) Peers() []Peer { return n.state.listPeers() }
 func (n *Node) PeerNames() []string { return n.state.listPeerNames() }
 
 // Health returns the problems that prevent this node from participating, or nil: a name conflict,
-// clock skew, missing peers, a withdrawal, or too few members.
+// clock skew, missing peers, a withdrawal, too few members, or a secret that cannot be applied.
 func (n *Node) Health() error { return n.state.checkHealth() }
 
 // listPeers implements [Node.Peers].
@@ -120,7 +120,14 @@ func (s *clusterState) checkHealth() error {
 	if since, below := s.view.Load().Below(now); below {
 		errs = append(errs, fmt.Errorf("fewer than %d members since %s", s.cfg.Quorum.Size, since.Format(time.RFC3339)))
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, s.secretError)...)
+}
+
+// recordSecretProblem sets or, with nil, clears a problem of [Node.Health].
+func (s *clusterState) recordSecretProblem(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.secretError = err
 }
 
 // errWrongClock describes the size and direction of skew, which is the peers' median clock minus

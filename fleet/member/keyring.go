@@ -3,23 +3,15 @@ package member
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"crypto/hmac"
 	"net/http"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/memberlist"
-	"golang.org/x/time/rate"
 
-	"github.com/divvy-collector/divvy/fleet/member/roster"
-	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/fleet/secrets"
 )
-
-// secretInterval is how often a node reads its secrets, and asks its peers about a new one.
-const secretInterval = 2 * time.Second
 
 // A keyring holds the keys of the secrets in use. It is safe for concurrent use.
 type keyring struct {
@@ -104,45 +96,4 @@ func (k *keyring) verifyRequest(r *http.Request, cluster string, body []byte) (_
 		first = cmp.Or(first, err)
 	}
 	return signature{}, first
-}
-
-// followSecrets applies the changes of Config.ReadSecrets until ctx is done.
-func (c *peerClient) followSecrets(ctx context.Context) {
-	installed := c.keys.initial
-	rotation := secrets.NewRotation(installed)
-	install := func() {
-		if list := rotation.InUse(time.Now()); !slices.Equal(list, installed) {
-			c.keys.install(list)
-			c.cfg.Log.Info("the cluster's secrets have changed", "accepted", len(list), "new_signature", list[0] != installed[0])
-			installed = list
-		}
-	}
-
-	warning := rate.Sometimes{Interval: time.Minute}
-	for backoff.Sleep(ctx, secretInterval) {
-		file, err := c.cfg.ReadSecrets()
-		if err == nil {
-			err = rotation.SetFile(file, time.Now())
-		}
-		if err != nil {
-			warning.Do(func() { c.cfg.Log.Warn("cannot apply the cluster's secrets; keeping the previous ones", "err", err) })
-		}
-		install() // before the requests below, because the peers are asking this node too
-
-		if next, isPending := rotation.Pending(); isPending {
-			rotation.TrySwitch(c.isAcceptedByAll(ctx, newSigner(next)), time.Now())
-			install()
-		}
-	}
-}
-
-// isAcceptedByAll reports whether all live peers accept a request from s.
-func (c *peerClient) isAcceptedByAll(ctx context.Context, s signer) bool {
-	for _, peer := range c.state.listLiving() {
-		probe := roster.Message{Kind: roster.Ask, Suspect: peer.Name, SuspectInstance: peer.Instance}
-		if _, err := c.roundTripAs(ctx, s, peer.Addr, probe); err != nil {
-			return false
-		}
-	}
-	return true
 }

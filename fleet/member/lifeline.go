@@ -24,8 +24,8 @@ var errOtherInstance = errors.New("another instance responds at this address")
 // verifyInterval is how often a lifeline checks its certificate, which costs as much as many pulses.
 const verifyInterval = 30 * time.Second
 
-// errRetiredSecret ends a lifeline whose peer has only proved that it knows an old secret.
-var errRetiredSecret = errors.New("the secret of the lifeline is retired")
+// errOldCredentials ends a lifeline that was opened with a retired secret or with previous certificates.
+var errOldCredentials = errors.New("the credentials of the lifeline have changed")
 
 // serveLifeline sends pulses until the peer disconnects, or this node stalls or leaves. It also ends with
 // the credentials of the request; the peer then opens another with its current ones.
@@ -144,6 +144,7 @@ func (c *peerClient) readPulses(ctx context.Context, e roster.Entry) (pulses int
 		return 0, err
 	}
 
+	generation := c.tlsGeneration()
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return 0, err
@@ -173,8 +174,8 @@ func (c *peerClient) readPulses(ctx context.Context, e roster.Entry) (pulses int
 			return pulses, err
 		case p.Instance != e.Instance:
 			return pulses, errOtherInstance
-		case !c.keys.accepts(sig.signer):
-			return pulses, errRetiredSecret
+		case !c.keys.accepts(sig.signer), generation != c.tlsGeneration():
+			return pulses, errOldCredentials
 		case !c.liveness.isStalled():
 			c.recordPulse(e.Name, p)
 		}

@@ -45,7 +45,10 @@ type handlerTransport struct{ http.Handler }
 func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, r)
-	return w.Result(), nil
+
+	resp := w.Result()
+	resp.Request = r
+	return resp, nil
 }
 
 // newTestPair returns the client of node-0, whose requests all go to the server of node-1.

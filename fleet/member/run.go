@@ -27,7 +27,7 @@ func (n *Node) Run(ctx context.Context) {
 	wg.Go(func() { n.warnOfSkew(ctx) })
 	wg.Go(func() { n.queue.run(ctx) })
 	if n.cfg.ReadSecrets != nil {
-		wg.Go(func() { n.client.followSecrets(ctx) })
+		wg.Go(func() { newRotator(n.client).run(ctx) })
 	}
 
 	timer := time.NewTimer(untilTick(time.Now(), tickInterval))

@@ -36,6 +36,7 @@ type clusterState struct {
 	isReady     bool                    // the node can serve and is not leaving
 	hasSearched bool                    // the first search for peers has finished
 	joinError   string                  // why the expected peers were not found, or ""
+	secretError error                   // why the file with the secrets is not applied
 }
 
 // newClusterState returns the state of a cluster of one, and the node's initial ckit statement.

@@ -49,7 +49,7 @@ func (t *Transport) newClient(ping, idle time.Duration) *http.Client {
 	}
 
 	return &http.Client{
-		Transport:     tr,
+		Transport:     tlsclient.Reconnecting(tr, t.cfg.TLSGeneration),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }

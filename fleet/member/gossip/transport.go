@@ -54,7 +54,8 @@ type Config struct {
 	Log      *slog.Logger          // nil: none
 	Registry prometheus.Registerer // nil: metrics are not registered
 
-	CurrentCAs func() *x509.CertPool // replaces the RootCAs of TLS for each connection; may be nil
+	CurrentCAs    func() *x509.CertPool // replaces the RootCAs of TLS for each connection; may be nil
+	TLSGeneration func() uint64         // changes when the connections need a new handshake; may be nil
 }
 
 // withDefaults returns c with defaults in its zero fields.

@@ -56,8 +56,11 @@ func Parse(content []byte) (List, error) {
 func (l List) IsOpen() bool { return slices.Contains(l, None) }
 
 const (
-	// MaxWait limits the wait for peers to accept a new secret. Kubernetes updates a mounted Secret within two
-	// minutes. A peer that takes longer may be the one that the change is meant to exclude.
+	// Propagation is how long a file may take to reach all nodes. Kubernetes updates a mounted Secret within it.
+	Propagation = 2 * time.Minute
+
+	// MaxWait limits the wait for peers to accept a new secret. A peer that takes longer may be the one that the
+	// change is meant to exclude.
 	MaxWait = 5 * time.Minute
 
 	// Overlap is how long a node accepts a removed secret after it has stopped signing with it. Its peers need a
@@ -99,6 +102,12 @@ func (r *Rotation) SetFile(file List, now time.Time) error {
 
 // Pending returns the secret with which the node should sign, if it does not yet.
 func (r *Rotation) Pending() (Secret, bool) { return r.file[0], r.file[0] != r.signing }
+
+// Deadline returns when the node signs with the pending secret at the latest, and whether all peers should have it
+// by now.
+func (r *Rotation) Deadline(now time.Time) (_ time.Time, isLate bool) {
+	return r.changedAt.Add(MaxWait), now.Sub(r.changedAt) > Propagation
+}
 
 // TrySwitch begins to sign with the pending secret if the wait is over.
 func (r *Rotation) TrySwitch(isAcceptedByAll bool, now time.Time) {
