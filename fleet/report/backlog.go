@@ -30,6 +30,8 @@ type Backlog struct {
 	Lag   time.Duration `json:"lag"`           // age of the oldest item
 	Seen  time.Time     `json:"seen,omitzero"` // time of the last report of a lost or stranded backlog
 
+	Awaited time.Time `json:"awaited,omitzero"` // when newer data last waited for a stranded backlog
+
 	IsLoss bool   `json:"loss,omitempty"`   // it is stranded, and no node waits for it any more
 	Remedy string `json:"remedy,omitempty"` // for an abandoned backlog
 }
@@ -142,6 +144,7 @@ func newBacklog(e status.Endpoint, b status.Backlog) Backlog {
 		Bytes:     b.Bytes,
 		Lag:       b.Lag,
 		Seen:      b.Seen,
+		Awaited:   b.Awaited,
 
 		SignalUnit: b.SignalUnit,
 	}
@@ -189,7 +192,7 @@ func findOwnBacklog(node string, e status.Endpoint) Backlog {
 
 // mergeLost returns the latest report of each lost backlog.
 func mergeLost(nodes []Node) []Backlog {
-	return mergePeerReports(nodes, BacklogLost, func(e status.Endpoint) []status.Backlog { return e.Lost })
+	return mergePeerReports(nodes, func(n *Node) []Backlog { return listPeerReports(n.Queues, BacklogLost) })
 }
 
 // mergeStranded returns the latest report of each stranded backlog. A node that responds has none,
@@ -200,28 +203,40 @@ func mergeStranded(nodes []Node) []Backlog {
 		responded[nodes[i].Name] = true
 	}
 
-	list := mergePeerReports(nodes, BacklogStranded, func(e status.Endpoint) []status.Backlog { return e.Stranded })
+	list := mergePeerReports(nodes, (*Node).listStranded)
 	return slices.DeleteFunc(list, func(b Backlog) bool { return responded[b.Node] })
 }
 
 // mergePeerReports returns the latest of the reports that nodes make about each backlog of a peer.
-func mergePeerReports(nodes []Node, state BacklogState, listReports func(status.Endpoint) []status.Backlog) (list []Backlog) {
+func mergePeerReports(nodes []Node, listReports func(*Node) []Backlog) (list []Backlog) {
 	index := map[[3]string]int{} // into list, by node, component and endpoint
 	for i := range nodes {
-		for _, e := range nodes[i].Queues {
-			for _, report := range listReports(e) {
-				b := newBacklog(e, report)
-				b.State = state
-
-				key := [3]string{b.Node, e.Component, e.Name}
-				switch at, known := index[key]; {
-				case !known:
-					index[key] = len(list)
-					list = append(list, b)
-				case b.Seen.After(list[at].Seen):
-					list[at] = b
-				}
+		for _, b := range listReports(&nodes[i]) {
+			key := [3]string{b.Node, b.Component, b.Endpoint}
+			switch at, known := index[key]; {
+			case !known:
+				index[key] = len(list)
+				list = append(list, b)
+			case b.Seen.After(list[at].Seen):
+				list[at] = b
 			}
+		}
+	}
+	return list
+}
+
+// listPeerReports returns the backlogs of peers that the endpoints list in a state, lost or stranded.
+func listPeerReports(queues []status.Endpoint, state BacklogState) (list []Backlog) {
+	for _, e := range queues {
+		reports := e.Stranded
+		if state == BacklogLost {
+			reports = e.Lost
+		}
+
+		for _, report := range reports {
+			b := newBacklog(e, report)
+			b.State = state
+			list = append(list, b)
 		}
 	}
 	return list

@@ -52,6 +52,7 @@
 //	volumeMeter      measures and samples the data that this node sends
 //	lossTracker      records when scrapes are skipped and endpoints lose items
 //	delayTracker     records since when endpoints fail or are behind
+//	strandedTracker  remembers the backlogs of absent nodes across reloads
 //	timeline         records cluster events and past owners
 //
 // # Invariants

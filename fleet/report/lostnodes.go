@@ -66,9 +66,9 @@ func findWaitEnds(f *Fleet) map[string]time.Time {
 	for i := range f.Nodes {
 		for _, e := range f.Nodes[i].Queues {
 			awaited = append(awaited, e.WaitsFor)
-			for _, b := range e.Stranded {
-				ends[b.Node] = slices.MaxFunc([]time.Time{ends[b.Node], b.Seen, b.Awaited}, time.Time.Compare)
-			}
+		}
+		for _, b := range f.Nodes[i].listStranded() {
+			ends[b.Node] = slices.MaxFunc([]time.Time{ends[b.Node], b.Seen, b.Awaited}, time.Time.Compare)
 		}
 	}
 

@@ -49,7 +49,8 @@ type Node struct {
 	Events     []Event            `json:"events"` // the latest, oldest first
 
 	Abandoned []status.AbandonedQueue `json:"abandoned,omitempty"`
-	Removed   []string                `json:"removed,omitempty"` // former peers whose Kubernetes nodes have been deleted
+	Stranded  []Backlog               `json:"stranded,omitempty"` // of absent peers, even if Queues no longer lists them
+	Removed   []string                `json:"removed,omitempty"`  // former peers whose Kubernetes nodes have been deleted
 
 	Down []DownGroup `json:"down,omitempty"` // the largest groups of Load.Failing; nil from an older build
 

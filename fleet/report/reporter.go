@@ -146,6 +146,7 @@ type Reporter struct {
 	proposer       *proposer
 	losses         *lossTracker
 	delays         *delayTracker
+	stranded       *strandedTracker
 	timeline       *timeline
 
 	earlier savedHistory // of the previous process
@@ -183,6 +184,7 @@ func (r *Reporter) createParts() {
 	r.outages = newOutageTracker()
 	r.losses = &lossTracker{}
 	r.delays = &delayTracker{}
+	r.stranded = &strandedTracker{poller: r.poller, started: r.started}
 	r.volume = &volumeMeter{cfg: cfg}
 	r.proposer = &proposer{meter: r.volume, poller: r.poller}
 
@@ -236,6 +238,7 @@ func (r *Reporter) Node() Node {
 	}
 	n.FollowsChange = r.followsChange(&n)
 	r.addProblems(&n, r.cfg.Now())
+	n.Stranded = r.stranded.listBacklogs()
 
 	n.Queues = nonNil(n.Queues)
 	if n.Skew == nil {

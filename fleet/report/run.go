@@ -73,10 +73,11 @@ func (r *Reporter) dropInventories(now time.Time) {
 	}
 }
 
-// observeQueues records the losses and delays of this node's endpoints.
+// observeQueues records the losses, delays and stranded backlogs of this node's endpoints.
 func (r *Reporter) observeQueues(queues []status.Endpoint, now time.Time) {
 	r.losses.observeQueues(queues, now)
 	r.delays.observeQueues(queues, now)
+	r.stranded.observeQueues(queues, now)
 }
 
 // sampleLosses observes this node's endpoints, and records skipped scrapes if a sample is due.

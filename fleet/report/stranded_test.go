@@ -1,0 +1,73 @@
+package report
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+func TestStrandedBacklogOutlivesItsEndpoint(t *testing.T) {
+	now := time.Now()
+	dead := Peer{Name: "b", Gone: true, Down: true}
+	peer := dead
+	var queues []status.Endpoint
+	r := New(Config{
+		Self:     "a",
+		View:     cell.New(owner.View{}),
+		Now:      func() time.Time { return now },
+		Peers:    func() []Peer { return []Peer{peer} },
+		Describe: func() Node { return Node{Name: "a", Queues: queues} },
+	})
+
+	newEndpoint := func(name string, seen time.Time) status.Endpoint {
+		return status.Endpoint{Name: name, Stranded: []status.Backlog{{Node: "b", Items: 306, Seen: seen}}}
+	}
+	f := func(event string, after time.Duration, want string, endpoints ...status.Endpoint) {
+		t.Helper()
+		now = now.Add(after)
+		queues = endpoints
+
+		nodes := []Node{r.Node()}
+		fleet := Fleet{At: now, Nodes: nodes, Backlogs: mergeBacklogs(nodes)}
+		judgeLostNodes(&fleet)
+
+		got := fmt.Sprintf("notes=%d", len(fleet.Notes))
+		for _, b := range fleet.Backlogs {
+			got += fmt.Sprintf(" items=%d loss=%t", b.Items, b.IsLoss)
+		}
+		if got != want {
+			t.Errorf("%s: got %q; want %q", event, got, want)
+		}
+	}
+	const (
+		delayed = "notes=0 items=306 loss=false"
+		lost    = "notes=0 items=306 loss=true"
+		noted   = "notes=1"
+		absent  = "notes=0"
+	)
+
+	f("report to an earlier process", 0, delayed, newEndpoint("old", now.Add(-time.Second)))
+	f("end of the wait for it", 0, absent)
+
+	died := now
+	f("death", 10*time.Second, delayed, newEndpoint("old", died))
+	f("another URL", 10*time.Second, delayed, status.Endpoint{Name: "new"})
+	f("no endpoint", 10*time.Second, lost)
+	f("reopened endpoint", time.Second, lost, status.Endpoint{Name: "old"})
+	f("restored report", 10*time.Second, lost, newEndpoint("old", died))
+	f("renamed endpoint", time.Second, lost, newEndpoint("named", died))
+	f("old loss", lostNodePeriod, noted)
+	f("expiry", strandedTTL, absent)
+
+	for _, returned := range []Peer{{Name: "b"}, {Name: "b", Gone: true, From: now.Add(time.Second)}} {
+		f("another death", 0, delayed, newEndpoint("old", now))
+		peer = returned
+		f("return", 0, absent)
+		peer = dead
+		f("death without a backlog", 0, absent)
+	}
+}
