@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -16,10 +17,32 @@ const startTimeout = 5 * time.Second
 // moduleTimeout limits the wait for modules, which may or may not have listeners.
 const moduleTimeout = 20 * time.Second
 
+// startPollInterval is short, because a port usually opens within milliseconds.
+const startPollInterval = 5 * time.Millisecond
+
 // HasStarted reports whether the components of the first configuration have tried to open their
 // ports. That includes those that still wait for a value, however long that takes. Once it is true,
 // it stays true.
 func (p *Pipeline) HasStarted() bool { return p.starts.hasStarted() }
+
+// WaitForListeners waits until new components have tried to open their ports, for at most five
+// seconds or until ctx is done. It does not wait for components that still lack a value.
+func (p *Pipeline) WaitForListeners(ctx context.Context) {
+	if p.starts.since.Load() == nil { // no component runs yet
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+
+	for slices.ContainsFunc(p.store.currentTree().listComponents(), p.starts.isStarting) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(startPollInterval):
+		}
+	}
+}
 
 // A startTracker decides when the first components have started. It is safe for concurrent use.
 type startTracker struct {

@@ -253,5 +253,7 @@ func (s *Server) serveReload(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+
+	s.cfg.Pipeline.WaitForListeners(r.Context())
 	fmt.Fprintln(w, "config reloaded")
 }
