@@ -98,6 +98,11 @@ func (c Credentials) hashContent() (string, error) {
 	return string(hash.Sum(nil)), nil
 }
 
+func (f credentialFile) isEmptyUserList() bool {
+	info, err := os.Stat(f.path)
+	return f.role == userList && err == nil && info.Size() == 0
+}
+
 func (f credentialFile) read() ([]byte, error) {
 	if StatFile(f.path) == "" { // reading a pipe would take its content from the component
 		return nil, fmt.Errorf("%s is missing or not a regular file", f.path)

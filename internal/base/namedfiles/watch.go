@@ -1,11 +1,22 @@
 package namedfiles
 
+import (
+	"slices"
+	"time"
+)
+
+// emptyUserListDelay is how long a list of users must be empty before it applies. A shell truncates
+// the file before it runs the command that fills it, and senders discard their data after a 401.
+// The delay is limited, because removing the last user must revoke that user's access.
+const emptyUserListDelay = 30 * time.Second
+
 // A Watch compares credentials with their content at its creation. It is not safe for concurrent use.
 type Watch struct {
 	files     Credentials
-	hash      string  // of the original content; empty if that was unusable
-	unchanged Version // the latest version with the original content
-	polled    Version // at the latest call of Poll
+	hash      string    // of the original content; empty if that was unusable
+	unchanged Version   // the latest version with the original content
+	polled    Version   // at the latest call of Poll
+	written   time.Time // when polled last changed
 }
 
 // NewWatch reads the files and returns a Watch of them.
@@ -19,9 +30,17 @@ func NewWatch(files Credentials) *Watch {
 // It returns an error if that content is unusable.
 func (w *Watch) Poll() (hasChanged bool, err error) {
 	version := w.files.Stat()
-	isSettled := version == w.polled
-	w.polled = version
-	if !isSettled || version == w.unchanged {
+	if version != w.polled {
+		w.polled = version
+		w.written = time.Now()
+		return false, nil
+	}
+	if version == w.unchanged {
+		return false, nil
+	}
+
+	isRecent := time.Since(w.written) < emptyUserListDelay
+	if isRecent && slices.ContainsFunc(w.files, credentialFile.isEmptyUserList) {
 		return false, nil
 	}
 
