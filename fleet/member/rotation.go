@@ -22,6 +22,7 @@ type rotator struct {
 	client    *peerClient
 	rotation  secrets.Rotation
 	installed secrets.List
+	lagging   *roster.Entry // a peer that did not accept the latest secret, or nil
 }
 
 func newRotator(c *peerClient) *rotator {
@@ -73,28 +74,48 @@ func (r *rotator) install() {
 func (r *rotator) trySwitch(ctx context.Context) error {
 	next, isPending := r.rotation.Pending()
 	if !isPending {
-		return nil
+		return r.checkSplit(ctx)
 	}
 
-	peer, isRejected := r.findRejecting(ctx, newSigner(next))
-	r.rotation.TrySwitch(!isRejected, time.Now())
+	r.lagging = r.findRejecting(ctx, newSigner(next))
+	r.rotation.TrySwitch(r.lagging == nil, time.Now())
 	r.install()
 
 	deadline, isLate := r.rotation.Deadline(time.Now())
-	if !isRejected || !isLate {
+	if r.lagging == nil || !isLate {
 		return nil
 	}
 	return fmt.Errorf("node %s does not accept the new secret: give all nodes the same --cluster.secret-file, "+
-		"or the cluster splits at %s UTC", peer, deadline.UTC().Format(time.TimeOnly))
+		"or the cluster splits at %s UTC", r.lagging.Name, deadline.UTC().Format(time.TimeOnly))
 }
 
-// findRejecting returns the name of a live peer that does not accept a request from s.
-func (r *rotator) findRejecting(ctx context.Context, s signer) (name string, found bool) {
+// checkSplit returns an error while the peer that missed the switch is still running with another secret.
+func (r *rotator) checkSplit(ctx context.Context) error {
+	if r.lagging == nil {
+		return nil
+	}
+
+	err := r.probe(ctx, r.client.keys.primary(), *r.lagging)
+	if _, isRejected := errors.AsType[rejectionError](err); !isRejected {
+		r.lagging = nil
+		return nil
+	}
+	return fmt.Errorf("node %s runs with another secret, so the cluster is split: "+
+		"give all nodes the same --cluster.secret-file, or stop that node", r.lagging.Name)
+}
+
+// findRejecting returns a live peer that does not accept a request from s, or nil.
+func (r *rotator) findRejecting(ctx context.Context, s signer) *roster.Entry {
 	for _, peer := range r.client.state.listLiving() {
-		probe := roster.Message{Kind: roster.Ask, Suspect: peer.Name, SuspectInstance: peer.Instance}
-		if _, err := r.client.roundTripAs(ctx, s, peer.Addr, probe); err != nil {
-			return peer.Name, true
+		if r.probe(ctx, s, peer) != nil {
+			return &peer
 		}
 	}
-	return "", false
+	return nil
+}
+
+func (r *rotator) probe(ctx context.Context, s signer, peer roster.Entry) error {
+	request := roster.Message{Kind: roster.Ask, Suspect: peer.Name, SuspectInstance: peer.Instance}
+	_, err := r.client.roundTripAs(ctx, s, peer.Addr, request)
+	return err
 }

@@ -45,6 +45,7 @@ func TestASecretThatCannotBeAppliedIsAProblem(t *testing.T) {
 		file.Set(next)
 		f(secrets.Propagation, "<nil>")
 		f(time.Minute, "node node-1 does not accept the new secret")
+		f(secrets.MaxWait, "node node-1 runs with another secret")
 
 		server.keys.install(next)
 		f(secretInterval, "<nil>")
