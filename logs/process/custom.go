@@ -204,12 +204,13 @@ type seriesStore struct {
 	mu      sync.Mutex
 	all     map[string]*series // by labels
 	bySet   *cache.Cache[*labelSet, *series]
+	saved   savedValues // of idle counters and gauges, which are not in all
 	memory  *memory.Account
 	hasIdle bool // a collection has found idle series since they were last removed
 }
 
 func newSeriesStore() *seriesStore {
-	s := &seriesStore{all: map[string]*series{}}
+	s := &seriesStore{all: map[string]*series{}, saved: savedValues{}}
 	s.bySet = cache.New[*labelSet, *series](maxSets, maxSetBytes).WithExpiry(cache.Period, &s.mu)
 	return s
 }
@@ -222,16 +223,13 @@ type series struct {
 	removed atomic.Bool       // deleted from the store
 }
 
-// idleRetention is how long an idle series is retained. When it changes again, it resumes from its
-// last value, so that increase() also detects events that occur once an hour.
-const idleRetention = 24 * time.Hour
-
 // getOrCreate returns the series for a label set.
 func (s *seriesStore) getOrCreate(f *metricFamily, set *labelSet) *series {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	if ser, ok := s.bySet.Get(set); ok && !ser.removed.Load() {
+		ser.idle = false // so that it is not removed before its update
 		return ser
 	}
 
@@ -241,17 +239,18 @@ func (s *seriesStore) getOrCreate(f *metricFamily, set *labelSet) *series {
 	if ser == nil {
 		if len(s.all) >= maxSeries && s.hasIdle {
 			s.hasIdle = false
-			s.deleteSeries(func(ser *series) bool { return ser.idle })
+			s.deleteSeries(func(_ string, ser *series) bool { return ser.idle })
 		}
 
 		ser = new(series)
 		if s.admitSeries(ser, len(key), len(f.Buckets)) != nil {
 			return ser
 		}
-		ser.metric = f.newMetric(lset)
+		ser.metric = s.saved.restore(key, f.newMetric(lset))
 		s.all[key] = ser
 	}
 
+	ser.idle = false
 	s.bySet.Put(set, ser, 2*len(set.key))
 	return ser
 }
@@ -377,15 +376,10 @@ func (c *customCollector) Collect(ch chan<- prometheus.Metric) {
 
 	now := int64(time.Since(epoch))
 	for _, f := range families {
+		f.store.removeIdle(now)
 		for _, m := range f.store.collect(now - int64(f.MaxIdleDuration)) {
 			ch <- m
 		}
-
-		f.store.mu.Lock()
-		f.store.deleteSeries(func(ser *series) bool {
-			return ser.idle && ser.changed.Load() < now-int64(idleRetention)
-		})
-		f.store.mu.Unlock()
 	}
 }
 
@@ -407,9 +401,9 @@ func (s *seriesStore) collect(since int64) (out []prometheus.Metric) {
 }
 
 // deleteSeries removes the series for which shouldDelete is true. The caller must hold s.mu.
-func (s *seriesStore) deleteSeries(shouldDelete func(*series) bool) {
+func (s *seriesStore) deleteSeries(shouldDelete func(key string, ser *series) bool) {
 	for key, ser := range s.all {
-		if shouldDelete(ser) {
+		if shouldDelete(key, ser) {
 			ser.removed.Store(true)
 			delete(s.all, key)
 		}

@@ -123,11 +123,40 @@ func TestIdleCountersResume(t *testing.T) {
 			if seen != 7 { // max_idle_duration is 5m
 				t.Errorf("shown in %d minutes", seen)
 			}
+			if n := len(p.custom.families[0].store.all); n != 0 {
+				t.Errorf("%d hidden series take their full memory", n)
+			}
 		}
 		time.Sleep(2 * idleRetention)
 		gatherText(t, registry)
-		if n := len(p.custom.families[0].store.all); n != 0 {
+		store := p.custom.families[0].store
+		if n := len(store.all) + len(store.saved); n != 0 {
 			t.Errorf("%d series are retained", n)
+		}
+	})
+}
+
+func TestIdleGaugesAndHistogramsResume(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gauge, histogram := newTestMetric(Gauge, "level", "sub"), newTestMetric(Histogram, "size", "")
+		histogram.Buckets = []float64{1}
+		registry := prometheus.NewRegistry()
+		stages := []Stage{extractJSON("level"), extractJSON("size"), Metrics{List: []Metric{gauge, histogram}}}
+		p, err := New(Config{Stages: stages, Registry: registry})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		for range 2 {
+			time.Sleep(time.Hour)
+			gatherText(t, registry)
+			gatherText(t, registry)
+			appendAll(t, p, newEntries(streamOf("a", "b"), `{"level":2,"size":3}`))
+		}
+
+		got := gatherText(t, registry)
+		if !strings.Contains(got, `level{a="b"} -4`) || !strings.Contains(got, `size_sum{a="b"} 6`) {
+			t.Errorf("got\n%s", got)
 		}
 	})
 }
