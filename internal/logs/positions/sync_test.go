@@ -83,10 +83,10 @@ func (f *syncFixture) checkPowerCut() {
 
 func TestPositionsOfASecondAreSyncedOnce(t *testing.T) {
 	runSyncFixture(t, func(f *syncFixture) {
-		f.duringSync <- f.forwardLine
 		for range 100 {
 			f.forwardLine()
 		}
+		f.duringSync <- f.forwardLine // last, because a Log has one writer at a time
 		time.Sleep(time.Second)
 		f.checkPowerCut()
 
