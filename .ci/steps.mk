@@ -16,6 +16,9 @@ RACE = CGO_ENABLED=1 $(TEST) -- -race -short -cpu 1
 LARGE := EveryNodeOfALargeCluster|ChangingLargeCluster|OwnersInALargeCluster|Beyond16Nodes|ClusterAtRest
 LARGE := $(LARGE)|HundredsOfSingleSeries|HundredsOfRejectedTenants|CoverageOfSharedDiscovery|IdleTraffic
 LARGE := $(LARGE)|LoadIsEvenAgain|RebalancedRepeatedly|OthersStayInConflict|CacheIsBoundedInBytes
+LARGE := $(LARGE)|MergedIntoFewRequests|FoundWithFewRequests|FreshSamplesArriveAfterAConflict|SecondConflictLoses
+LARGE := $(LARGE)|PoisonStreamsArrive|RecoveredSeriesLoseNothing|RateLimitsDoNotShrink|LokiDecodesEncodedRecords
+LARGE := $(LARGE)|RejectedTenantDoesNotDelay|SamplesOfOneReplica|OutageBeyondWindow|RandomTemporaryRejections
 
 E2E   = $(TEST) -v -repeat-after-stall -- ./e2e -count=1 -binary=../divvy
 IMAGE = $(wildcard $(abspath $(PACKAGING))/dist/*-image.tar)
