@@ -37,7 +37,7 @@ func (inv *inventory) listClaims(users pipeline.StorageUsers) sweep.Claims {
 	}
 
 	for _, id := range users.Components {
-		// An OpenTelemetry exporter sends all queues in its directory, whatever its URL is.
+		// An OpenTelemetry exporter sends all queues in its directory, regardless of its URL.
 		writer, isWriter := pipeline.ComponentAs[component.Deliverer](inv.pipeline, id)
 		if !isWriter || strings.HasPrefix(path.Base(id), "otelcol.") {
 			claims.Add(id, sweep.Whole)

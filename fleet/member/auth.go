@@ -13,6 +13,8 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+
+	"github.com/divvy-collector/divvy/internal/fleet/certs"
 )
 
 // Two keys are derived from the secret. memberlist encrypts and authenticates the gossip with the
@@ -138,18 +140,7 @@ func verifyClientCert(r *http.Request, authorities *x509.CertPool) error {
 	if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
 		return errors.New("cluster routes require a client certificate")
 	}
-
-	intermediates := x509.NewCertPool()
-	for _, c := range r.TLS.PeerCertificates[1:] {
-		intermediates.AddCert(c)
-	}
-
-	_, err := r.TLS.PeerCertificates[0].Verify(x509.VerifyOptions{
-		Roots:         authorities,
-		Intermediates: intermediates,
-		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
-	})
-	return err
+	return certs.VerifyChain(r.TLS.PeerCertificates, authorities)
 }
 
 // firstLine returns the first line of b, at most 200 bytes.

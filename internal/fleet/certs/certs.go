@@ -4,6 +4,7 @@ package certs
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"slices"
 	"sync"
 	"time"
 
@@ -68,19 +69,25 @@ func (s *Store) Generation() uint64 {
 // Verify returns the reason why a peer with the same authorities rejects this node's certificate, or nil.
 func (s *Store) Verify() error {
 	s.mu.Lock()
-	own, authorities := s.own, s.authorities
+	der := slices.Concat(s.own.Certificate...)
+	authorities := s.authorities
 	s.mu.Unlock()
 
+	chain, err := x509.ParseCertificates(der)
+	if err != nil {
+		return err
+	}
+	return VerifyChain(chain, authorities)
+}
+
+// VerifyChain verifies a node's certificate, which is the first of chain, at the current time.
+func VerifyChain(chain []*x509.Certificate, authorities *x509.CertPool) error {
 	intermediates := x509.NewCertPool()
-	for _, der := range own.Certificate[1:] {
-		cert, err := x509.ParseCertificate(der)
-		if err != nil {
-			return err
-		}
+	for _, cert := range chain[1:] {
 		intermediates.AddCert(cert)
 	}
 
-	_, err := own.Leaf.Verify(x509.VerifyOptions{
+	_, err := chain[0].Verify(x509.VerifyOptions{
 		Roots:         authorities,
 		Intermediates: intermediates,
 		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
