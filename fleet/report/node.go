@@ -140,7 +140,8 @@ type Fleet struct {
 	Verdict  []string   `json:"verdict"`  // the text of each problem, the worst first; empty if the fleet is healthy
 	Problems []Problem  `json:"problems"` // the same problems as structured values
 
-	Notes []string `json:"notes,omitempty"` // deaths and lost backlogs that are no longer problems
+	Notes       []string  `json:"notes,omitempty"`       // deaths and lost backlogs that are no longer problems
+	NoteDetails []Problem `json:"noteDetails,omitempty"` // the notes of the fleet and of its nodes as structured values
 }
 
 // A Loan is a ring token that a node holds in addition to the tokens derived from its name.

@@ -3,6 +3,8 @@ package report
 import (
 	"slices"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
 
 // A Problem is one entry of the fleet's verdict. It has one cause, however many nodes it affects.
@@ -17,6 +19,12 @@ type Problem struct {
 	Since    time.Time `json:"since,omitzero"` // the earliest start on any node; zero: not known
 	Nodes    NodeSet   `json:"nodes,omitzero"` // the affected nodes; empty if it concerns none in particular
 	Runbook  string    `json:"runbook"`        // a section of the manual, such as "runbooks#divvybackloggrowing"
+
+	// Code, Component, Endpoint and Status identify a problem, also across restarts.
+	Code     condition.Code `json:"code,omitempty"`     // empty from an older build
+	Endpoint string         `json:"endpoint,omitempty"` // the receiver, path, object or absent node; empty: none or several
+	Status   int            `json:"status,omitempty"`   // of the receiver's response
+	Count    int            `json:"count,omitempty"`    // of the affected targets, logs, objects or tenants
 }
 
 // Values of Problem.About.
@@ -35,6 +43,7 @@ const (
 	SeverityLost    Severity = "lost"    // data is lost
 	SeverityDelayed Severity = "delayed" // data is kept, and arrives late
 	SeverityWarning Severity = "warning" // data is neither lost nor late so far
+	SeverityNote    Severity = "note"    // the state may be normal; only in Fleet.NoteDetails
 )
 
 // rank returns the position of s in the list of problems.

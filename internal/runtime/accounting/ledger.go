@@ -5,12 +5,15 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
 
 // A Ledger holds the accounts of one component. It is safe for concurrent use, and a nil Ledger
 // counts nothing.
 type Ledger struct {
-	started time.Time
+	started    time.Time
+	conditions condition.Set
 
 	mu       sync.Mutex
 	totals   []*account
@@ -72,6 +75,14 @@ func (a *account) setFailure(f Failure) {
 
 // NewLedger returns a Ledger without accounts.
 func NewLedger() *Ledger { return &Ledger{started: time.Now()} }
+
+// Conditions returns the faults that the component reports itself. It is nil if l is nil.
+func (l *Ledger) Conditions() *condition.Set {
+	if l == nil {
+		return nil
+	}
+	return &l.conditions
+}
 
 type contextKey struct{}
 
