@@ -11,7 +11,9 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -101,14 +103,34 @@ func (p *Pipeline) TracePassage() *accounting.Passage {
 
 	var stations []accounting.Station
 	for id, ledger := range p.store.listLedgers("") {
+		kind := p.FindKind(id)
 		stations = append(stations, accounting.Station{
 			ID:            id,
 			Ledger:        ledger,
 			IsRelay:       p.IsRelay(id),
 			IsUnconnected: slices.Contains(unconnected, id),
+			MayDefer:      kind.Traits.Has(trait.Defers),
+			UsesOTLP:      kind.Data == live.OpenTelemetry || kind.Role == accounting.RoleConverter,
+			Exit:          findExit(kind),
 		})
 	}
 	return accounting.TracePassage(stations, time.Now())
+}
+
+// findExit returns the signal that a component type takes out of a pipeline of Prometheus, Loki or
+// Pyroscope, or "".
+func findExit(k component.Kind) accounting.Unit {
+	writes := func(data string) bool { return k.Role == accounting.RoleWriter && k.Data == data }
+
+	switch {
+	case writes(live.Metrics), k.Traits.Has(trait.ConvertsSamples):
+		return accounting.Samples
+	case writes(live.Logs), k.Traits.Has(trait.ConvertsLines):
+		return accounting.Lines
+	case writes(live.Profiles):
+		return accounting.Profiles
+	}
+	return ""
 }
 
 // ListAwaited returns the sources that a recent reload has changed, and that are soon reported as

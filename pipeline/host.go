@@ -31,12 +31,15 @@ type instanceHost struct {
 
 // newInstance returns an instance for n that is not built.
 func (h *instanceHost) newInstance(n *node) *instance {
+	flow := live.NewFlow()
+	flow.Ledger().SetRole(n.Kind.Role)
+
 	return &instance{
 		host:   h,
 		id:     n.id,
 		kind:   n.Kind,
 		memory: h.memory.NewAccount(),
-		flow:   live.NewFlow(),
+		flow:   flow,
 		done:   make(chan struct{}),
 		health: component.Health{State: component.Unknown, Message: "not evaluated yet", Since: time.Now()},
 	}

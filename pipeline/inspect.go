@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"iter"
+	"path"
 	"strings"
 
 	"github.com/grafana/alloy/syntax/ast"
@@ -38,6 +39,18 @@ func findComponentAs[T any](st *store, id string) (T, bool) {
 		return none, false
 	}
 	return component.As[T](r)
+}
+
+// FindKind returns the component type that an ID names, or the zero Kind if it is not built in. The
+// component need not be in the configuration of this node.
+func (p *Pipeline) FindKind(id string) component.Kind {
+	name := strings.TrimSuffix(localID(id), path.Ext(id))
+	for _, k := range p.cfg.Kinds {
+		if k.Name == name {
+			return k
+		}
+	}
+	return component.Kind{}
 }
 
 // listAddedLabels maps each label that running components add to all data of the given type to the

@@ -9,6 +9,7 @@ import (
 	"github.com/grafana/alloy/syntax/ast"
 	"github.com/grafana/alloy/syntax/printer"
 
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -44,7 +45,7 @@ func findLostSignals(n *node) (found []component.Mistake) {
 				continue
 			case to.Kind.Signals != nil && !slices.Contains(to.Kind.Signals, signal):
 				reason = "it accepts only " + strings.Join(to.Kind.Signals, " and ")
-			case strings.HasPrefix(to.Name, "otelcol.processor.") && readOutputs(to.Block)[signal] == "":
+			case to.Kind.Role == accounting.RoleProcessor && readOutputs(to.Block)[signal] == "":
 				reason = "its block output has no " + signal
 			default:
 				continue

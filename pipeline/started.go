@@ -3,12 +3,12 @@ package pipeline
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
+	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // startTimeout limits the wait for a component whose start hangs.
@@ -109,7 +109,7 @@ func (t *startTracker) isStarting(n *node) bool {
 // haveReceiversListened implements component.Env.HaveReceiversListened.
 func (st *store) haveReceiversListened() bool {
 	for _, n := range st.currentTree().listComponents() {
-		isReceiver := n.Kind.OpensPorts && strings.HasPrefix(n.Name, "otelcol.receiver.")
+		isReceiver := n.Kind.OpensPorts && n.Kind.Role.IsSource() && n.Kind.Data == live.OpenTelemetry
 		if !isReceiver || n.itemError != "" {
 			continue
 		}

@@ -17,11 +17,12 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Blackbox returns the component type prometheus.exporter.blackbox.
-func Blackbox() component.Kind { return newKind("blackbox", openBlackbox) }
+func Blackbox() component.Kind { return newKind("blackbox", openBlackbox, trait.NamesInstance) }
 
 type blackboxArguments struct {
 	// The modules, in blackbox_exporter's format. The file is read when the arguments change.

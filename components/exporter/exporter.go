@@ -24,7 +24,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -52,7 +54,7 @@ const maxInFlightScrapes = 3
 const stopTimeout = time.Second
 
 // newKind returns the component type prometheus.exporter.NAME.
-func newKind[A any](name string, open func(component.Env, A) (*source, error)) component.Kind {
+func newKind[A any](name string, open func(component.Env, A) (*source, error), traits ...trait.Set) component.Kind {
 	return component.Of[A, Exports]("prometheus.exporter."+name, func(env component.Env, a A) (component.Instance[A], error) {
 		e := &adapter[A]{env: env, name: name, open: open}
 		e.env.Log = slog.New(errorRecorder{env.Log.Handler(), &e.outcome})
@@ -62,7 +64,7 @@ func newKind[A any](name string, open func(component.Env, A) (*source, error)) c
 		}
 		e.first = e.latest
 		return e, nil
-	}).WatchCredentials()
+	}).As(accounting.RoleExporter, traits...).WatchCredentials()
 }
 
 // An adapter is a component instance that opens a source for each set of arguments.

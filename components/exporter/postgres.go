@@ -12,11 +12,12 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 
 	"github.com/divvy-collector/divvy/exporters/postgres"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Postgres returns the component type prometheus.exporter.postgres.
-func Postgres() component.Kind { return newKind("postgres", openPostgres) }
+func Postgres() component.Kind { return newKind("postgres", openPostgres, trait.NamesSharedInstance) }
 
 type postgresArguments struct {
 	// Sources are URLs or "key=value …". The collectors in Collectors query only the first source.

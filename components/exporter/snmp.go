@@ -14,11 +14,12 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/exporters/snmp"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // SNMP returns the component type prometheus.exporter.snmp.
-func SNMP() component.Kind { return newKind("snmp", openSNMP) }
+func SNMP() component.Kind { return newKind("snmp", openSNMP, trait.NamesInstance) }
 
 type snmpArguments struct {
 	// Modules and auths, in snmp_exporter's format; if neither field is set, the built-in ones

@@ -8,12 +8,15 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Static returns the component type prometheus.exporter.static, which serves metrics written in the
 // configuration.
-func Static() component.Kind { return newKind("static", openStatic).At(component.Experimental) }
+func Static() component.Kind {
+	return newKind("static", openStatic, trait.NamesInstance).At(component.Experimental)
+}
 
 type staticArguments struct {
 	Text string `alloy:"text,attr"` // in Prometheus' text format

@@ -15,13 +15,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors/version"
 
 	"github.com/divvy-collector/divvy/exporters/statsd"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Statsd returns the component type prometheus.exporter.statsd.
 func Statsd() component.Kind {
-	return component.Of[statsdArguments, Exports]("prometheus.exporter.statsd", newStatsd).Listens()
+	return component.Of[statsdArguments, Exports]("prometheus.exporter.statsd", newStatsd).
+		As(accounting.RoleExporter, trait.NamesInstance).Listens()
 }
 
 type statsdArguments struct {

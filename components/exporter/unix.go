@@ -16,6 +16,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/divvy-collector/divvy/exporters/node"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/metrics/textfile"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -23,7 +24,8 @@ import (
 // Unix returns the component type prometheus.exporter.unix, which exposes the host metrics of
 // node_exporter.
 func Unix() component.Kind {
-	return component.Of[unixArguments, Exports]("prometheus.exporter.unix", newUnix)
+	return component.Of[unixArguments, Exports]("prometheus.exporter.unix", newUnix).
+		As(accounting.RoleExporter)
 }
 
 // A unixExporter serves the metrics of node_exporter. It has its own textfile collector, which is

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -14,7 +15,7 @@ func Windows() component.Kind {
 		func(env component.Env, _ windowsArguments) (component.Instance[windowsArguments], error) {
 			env.Export(Exports{Targets: []args.Target{}})
 			return component.Inactive[windowsArguments]("exports no targets: this component works only in Alloy on Windows"), nil
-		})
+		}).As(accounting.RoleExporter)
 }
 
 type windowsArguments struct {

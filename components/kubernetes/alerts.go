@@ -10,6 +10,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/internal/clients/httpauth"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/rules"
@@ -18,7 +19,7 @@ import (
 // MimirAlerts returns the component type mimir.alerts.kubernetes.
 func MimirAlerts() component.Kind {
 	return component.Of[mimirAlerts, component.None]("mimir.alerts.kubernetes", newObjectWriter[mimirAlerts]).
-		At(component.Experimental)
+		As(accounting.RoleAuxiliary).At(component.Experimental)
 }
 
 // mimirAlerts are the arguments of mimir.alerts.kubernetes.

@@ -13,7 +13,9 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
 	"github.com/divvy-collector/divvy/internal/fleet/hostshare"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/kube/operator"
 	"github.com/divvy-collector/divvy/metrics/scrape"
@@ -32,7 +34,8 @@ func PodMonitors() component.Kind {
 		}
 		return podMonitorScraper{f}, nil
 	}
-	return component.Of[podArgs, component.None]("prometheus.operator.podmonitors", build).Shows(live.Metrics)
+	return component.Of[podArgs, component.None]("prometheus.operator.podmonitors", build).
+		As(accounting.RoleSource, trait.Discovers, trait.Scrapes).Shows(live.Metrics)
 }
 
 // A podMonitorScraper is an operatorScraper that can share discovery.
@@ -59,13 +62,13 @@ func (p podMonitorScraper) Primed() bool {
 // Probes returns the component type prometheus.operator.probes.
 func Probes() component.Kind {
 	return component.Of[operatorArgs, component.None]("prometheus.operator.probes", newBuildFunc(operator.Probes)).
-		Shows(live.Metrics)
+		As(accounting.RoleSource, trait.Discovers, trait.Scrapes).Shows(live.Metrics)
 }
 
 // ScrapeConfigs returns the component type prometheus.operator.scrapeconfigs.
 func ScrapeConfigs() component.Kind {
 	return component.Of[operatorArgs, component.None]("prometheus.operator.scrapeconfigs", newBuildFunc(operator.ScrapeConfigs)).
-		At(component.Experimental).Shows(live.Metrics)
+		As(accounting.RoleSource, trait.Discovers, trait.Scrapes).At(component.Experimental).Shows(live.Metrics)
 }
 
 // ServiceMonitors returns the component type prometheus.operator.servicemonitors.
@@ -77,7 +80,8 @@ func ServiceMonitors() component.Kind {
 		}
 		return f, nil
 	}
-	return component.Of[serviceArgs, component.None]("prometheus.operator.servicemonitors", build).Shows(live.Metrics)
+	return component.Of[serviceArgs, component.None]("prometheus.operator.servicemonitors", build).
+		As(accounting.RoleSource, trait.Discovers, trait.Scrapes).Shows(live.Metrics)
 }
 
 // newBuildFunc returns the build function of a component that watches one resource kind.

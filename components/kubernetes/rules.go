@@ -17,6 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/once"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/clients/httpauth"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/rules"
@@ -25,12 +26,14 @@ import (
 
 // MimirRules returns the component type mimir.rules.kubernetes.
 func MimirRules() component.Kind {
-	return component.Of[mimirRules, component.None]("mimir.rules.kubernetes", newObjectWriter[mimirRules])
+	return component.Of[mimirRules, component.None]("mimir.rules.kubernetes", newObjectWriter[mimirRules]).
+		As(accounting.RoleAuxiliary)
 }
 
 // LokiRules returns the component type loki.rules.kubernetes.
 func LokiRules() component.Kind {
-	return component.Of[lokiRules, component.None]("loki.rules.kubernetes", newObjectWriter[lokiRules])
+	return component.Of[lokiRules, component.None]("loki.rules.kubernetes", newObjectWriter[lokiRules]).
+		As(accounting.RoleAuxiliary)
 }
 
 // ruleArguments are shared by mimir.rules.kubernetes and loki.rules.kubernetes.

@@ -11,7 +11,8 @@ import (
 
 // Echo returns the component type loki.echo.
 func Echo() component.Kind {
-	return component.Of[echoArguments, echoExports]("loki.echo", newEcho)
+	return component.Of[echoArguments, echoExports]("loki.echo", newEcho).
+		As(accounting.RoleWriter)
 }
 
 // echoArguments are the arguments of loki.echo: none.

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/relabel"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -14,7 +16,7 @@ import (
 // Enrich returns the component type loki.enrich.
 func Enrich() component.Kind {
 	return component.Of[enrichArguments, enrichExports]("loki.enrich", newEnrich).
-		At(component.Experimental).Shows(live.Logs)
+		As(accounting.RoleProcessor, trait.RunsOffline).At(component.Experimental).Shows(live.Logs)
 }
 
 // enrichArguments are the arguments of loki.enrich.

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/divvy-collector/divvy/internal/base/namedfiles"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/process"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -12,7 +14,8 @@ import (
 
 // Process returns the component type loki.process.
 func Process() component.Kind {
-	kind := component.Of[processArguments, processExports]("loki.process", newProcess).Shows(live.Logs)
+	kind := component.Of[processArguments, processExports]("loki.process", newProcess).
+		As(accounting.RoleProcessor, trait.RunsOffline, trait.HasStages).Shows(live.Logs)
 	kind.Lint = func(args any) (found []component.Mistake) {
 		for _, text := range process.Lint(convertStages(args.(processArguments).Stages)) {
 			found = append(found, component.Mistake{Text: text})

@@ -3,6 +3,8 @@ package loki
 import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/relabel"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -11,7 +13,8 @@ import (
 
 // Relabel returns the component type loki.relabel.
 func Relabel() component.Kind {
-	return component.Of[relabelArguments, relabelExports]("loki.relabel", newRelabel).Shows(live.Logs)
+	return component.Of[relabelArguments, relabelExports]("loki.relabel", newRelabel).
+		As(accounting.RoleProcessor, trait.RunsOffline, trait.HasRules).Shows(live.Logs)
 }
 
 type (

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/secrets"
 	"github.com/divvy-collector/divvy/logs/secrets/rules"
@@ -18,7 +20,7 @@ import (
 // SecretFilter returns the component type loki.secretfilter.
 func SecretFilter() component.Kind {
 	return component.Of[secretFilterArguments, secretFilterExports]("loki.secretfilter", newSecretFilter).
-		At(component.PublicPreview).Shows(live.Logs)
+		As(accounting.RoleProcessor, trait.RunsOffline).At(component.PublicPreview).Shows(live.Logs)
 }
 
 // secretFilterArguments are the arguments of loki.secretfilter.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/listen"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/receive"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -17,7 +18,8 @@ import (
 
 // SourceAPI returns the component type loki.source.api.
 func SourceAPI() component.Kind {
-	return component.Of[apiArguments, component.None]("loki.source.api", newSourceAPI).Shows(live.Logs).Listens()
+	return component.Of[apiArguments, component.None]("loki.source.api", newSourceAPI).
+		As(accounting.RoleSource).Shows(live.Logs).Listens()
 }
 
 // apiArguments are the arguments of loki.source.api.

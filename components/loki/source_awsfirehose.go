@@ -8,13 +8,15 @@ import (
 	"github.com/divvy-collector/divvy/components/listen"
 	"github.com/divvy-collector/divvy/internal/logs/logbatch"
 	"github.com/divvy-collector/divvy/internal/logs/logdrain"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // SourceFirehose returns the component type loki.source.awsfirehose.
 func SourceFirehose() component.Kind {
-	return component.Of[firehoseArguments, component.None]("loki.source.awsfirehose", newSourceFirehose).Shows(live.Logs).Listens()
+	return component.Of[firehoseArguments, component.None]("loki.source.awsfirehose", newSourceFirehose).
+		As(accounting.RoleSource).Shows(live.Logs).Listens()
 }
 
 type firehoseArguments struct {

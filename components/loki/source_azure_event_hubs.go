@@ -10,13 +10,15 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 
 	"github.com/divvy-collector/divvy/internal/logs/kafka"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // SourceEventHubs returns the component type loki.source.azure_event_hubs.
 func SourceEventHubs() component.Kind {
-	return component.Of[eventHubsArguments, component.None]("loki.source.azure_event_hubs", newSourceEventHubs).Shows(live.Logs)
+	return component.Of[eventHubsArguments, component.None]("loki.source.azure_event_hubs", newSourceEventHubs).
+		As(accounting.RoleSource).Shows(live.Logs)
 }
 
 type eventHubsArguments struct {

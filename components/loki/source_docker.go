@@ -17,6 +17,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/local/dockerd"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/docker"
@@ -28,7 +29,8 @@ import (
 
 // SourceDocker returns the component type loki.source.docker.
 func SourceDocker() component.Kind {
-	return component.Of[dockerArguments, component.None]("loki.source.docker", newSourceDocker).Shows(live.Logs)
+	return component.Of[dockerArguments, component.None]("loki.source.docker", newSourceDocker).
+		As(accounting.RoleSource, trait.StoresPositions).Shows(live.Logs)
 }
 
 // dockerArguments are the arguments of loki.source.docker.

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/match"
 	"github.com/divvy-collector/divvy/logs/tail"
@@ -27,7 +29,8 @@ func SourceFile() component.Kind {
 		return newSourceFile(env, a, tailers)
 	}
 
-	kind := component.Of[fileArguments, component.None]("loki.source.file", build).Shows(live.Logs)
+	kind := component.Of[fileArguments, component.None]("loki.source.file", build).
+		As(accounting.RoleSource, trait.StoresPositions).Shows(live.Logs)
 	kind.Lint = func(args any) []component.Mistake { return lintPatterns(args.(fileArguments)) }
 	return kind
 }

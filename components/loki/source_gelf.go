@@ -7,7 +7,9 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/listener"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/gelf"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -17,7 +19,8 @@ import (
 
 // SourceGELF returns the component type loki.source.gelf.
 func SourceGELF() component.Kind {
-	return component.Of[gelfArguments, component.None]("loki.source.gelf", newSourceGELF).Shows(live.Logs).Listens()
+	return component.Of[gelfArguments, component.None]("loki.source.gelf", newSourceGELF).
+		As(accounting.RoleSource, trait.NamesLogJob).Shows(live.Logs).Listens()
 }
 
 // gelfArguments are the arguments of loki.source.gelf.

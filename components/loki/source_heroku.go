@@ -7,13 +7,15 @@ import (
 	"github.com/divvy-collector/divvy/components/listen"
 	"github.com/divvy-collector/divvy/internal/logs/logbatch"
 	"github.com/divvy-collector/divvy/internal/logs/logdrain"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // SourceHeroku returns the component type loki.source.heroku.
 func SourceHeroku() component.Kind {
-	return component.Of[herokuArguments, component.None]("loki.source.heroku", newSourceHeroku).Shows(live.Logs).Listens()
+	return component.Of[herokuArguments, component.None]("loki.source.heroku", newSourceHeroku).
+		As(accounting.RoleSource).Shows(live.Logs).Listens()
 }
 
 type herokuArguments struct {

@@ -9,6 +9,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs/journal"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -17,7 +19,8 @@ import (
 
 // SourceJournal returns the component type loki.source.journal.
 func SourceJournal() component.Kind {
-	return component.Of[journalArguments, component.None]("loki.source.journal", newSourceJournal).Shows(live.Logs)
+	return component.Of[journalArguments, component.None]("loki.source.journal", newSourceJournal).
+		As(accounting.RoleSource, trait.NamesLogJob, trait.StoresPositions).Shows(live.Logs)
 }
 
 // journalArguments are the arguments of loki.source.journal.

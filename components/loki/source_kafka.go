@@ -6,13 +6,15 @@ import (
 	"errors"
 
 	"github.com/divvy-collector/divvy/internal/logs/kafka"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // SourceKafka returns the component type loki.source.kafka.
 func SourceKafka() component.Kind {
-	return component.Of[kafkaArguments, component.None]("loki.source.kafka", newSourceKafka).Shows(live.Logs)
+	return component.Of[kafkaArguments, component.None]("loki.source.kafka", newSourceKafka).
+		As(accounting.RoleSource).Shows(live.Logs)
 }
 
 type kafkaArguments struct {

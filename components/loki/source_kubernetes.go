@@ -17,6 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/components/kubernetes"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/kube"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -27,7 +28,8 @@ import (
 
 // SourceKubernetes returns the component type loki.source.kubernetes.
 func SourceKubernetes() component.Kind {
-	return component.Of[podsArguments, component.None]("loki.source.kubernetes", newSourceKubernetes).Shows(live.Logs)
+	return component.Of[podsArguments, component.None]("loki.source.kubernetes", newSourceKubernetes).
+		As(accounting.RoleSource, trait.NamesLogJob, trait.StoresPositions).Shows(live.Logs)
 }
 
 // podsArguments are the arguments of loki.source.kubernetes.

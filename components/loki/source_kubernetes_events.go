@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components/kubernetes"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/kubeevents"
@@ -24,7 +26,7 @@ import (
 // SourceKubernetesEvents returns the component type loki.source.kubernetes_events.
 func SourceKubernetesEvents() component.Kind {
 	return component.Of[eventsArguments, component.None]("loki.source.kubernetes_events", newSourceEvents).
-		Shows(live.Logs)
+		As(accounting.RoleSource, trait.StoresPositions).Shows(live.Logs)
 }
 
 // eventsArguments are the arguments of loki.source.kubernetes_events.

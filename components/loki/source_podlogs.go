@@ -12,7 +12,9 @@ import (
 	"sync/atomic"
 
 	"github.com/divvy-collector/divvy/components/kubernetes"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/kube"
 	"github.com/divvy-collector/divvy/logs/podlogs"
@@ -23,7 +25,8 @@ import (
 
 // SourcePodLogs returns the component type loki.source.podlogs.
 func SourcePodLogs() component.Kind {
-	return component.Of[podLogsArguments, component.None]("loki.source.podlogs", newSourcePodLogs).Shows(live.Logs)
+	return component.Of[podLogsArguments, component.None]("loki.source.podlogs", newSourcePodLogs).
+		As(accounting.RoleSource, trait.StoresPositions).Shows(live.Logs)
 }
 
 // podLogsArguments are the arguments of loki.source.podlogs.

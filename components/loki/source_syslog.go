@@ -11,6 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/listener"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/syslog"
@@ -21,7 +22,7 @@ import (
 // SourceSyslog returns the component type loki.source.syslog.
 func SourceSyslog() component.Kind {
 	return component.Of[syslogArguments, component.None]("loki.source.syslog", newSourceSyslog).
-		Shows(live.Logs).Listens()
+		As(accounting.RoleSource).Shows(live.Logs).Listens()
 }
 
 // syslogArguments are the arguments of loki.source.syslog.

@@ -3,6 +3,7 @@ package loki
 import (
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -13,7 +14,8 @@ func SourceWindowsEvent() component.Kind {
 		const reason = "reads no events: this component works only in Alloy on Windows"
 		return component.Inactive[windowsEventArguments](reason), nil
 	}
-	return component.Of[windowsEventArguments, component.None]("loki.source.windowsevent", build)
+	return component.Of[windowsEventArguments, component.None]("loki.source.windowsevent", build).
+		As(accounting.RoleSource)
 }
 
 type windowsEventArguments struct {

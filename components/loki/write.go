@@ -10,6 +10,8 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/delivery"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs/push"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -17,7 +19,8 @@ import (
 
 // Write returns the component type loki.write.
 func Write() component.Kind {
-	return component.Of[writeArguments, writeExports]("loki.write", newWrite).Shows(live.Logs)
+	return component.Of[writeArguments, writeExports]("loki.write", newWrite).
+		As(accounting.RoleWriter, trait.StoresQueue).Shows(live.Logs)
 }
 
 // writeArguments are the arguments of loki.write.

@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/components/loki"
 	"github.com/divvy-collector/divvy/internal/otel/admission"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/arrival"
 	"github.com/divvy-collector/divvy/logs/otlp"
@@ -23,7 +24,8 @@ import (
 
 // exporterLoki returns the component type otelcol.exporter.loki.
 func exporterLoki() kinds.Kind {
-	return kinds.Of[lokiArguments, consumerExports]("otelcol.exporter.loki", newLokiExporter).Shows(live.Logs)
+	return kinds.Of[lokiArguments, consumerExports]("otelcol.exporter.loki", newLokiExporter).
+		As(accounting.RoleConverter, trait.RunsOffline).Shows(live.Logs)
 }
 
 // lokiArguments are the arguments of otelcol.exporter.loki.

@@ -16,6 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/metrics/otlp"
 	"github.com/divvy-collector/divvy/metrics/receive"
 	"github.com/divvy-collector/divvy/otel"
@@ -27,7 +28,7 @@ import (
 // exporterPrometheus returns the component type otelcol.exporter.prometheus.
 func exporterPrometheus() kinds.Kind {
 	return kinds.Of[prometheusArguments, consumerExports]("otelcol.exporter.prometheus", newPrometheusExporter).
-		Shows(live.Metrics)
+		As(accounting.RoleConverter, trait.RunsOffline).Shows(live.Metrics)
 }
 
 // prometheusArguments are the arguments of otelcol.exporter.prometheus.

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -17,7 +18,8 @@ const defaultHealthCheckEndpoint = "localhost:13133"
 
 // extensionHealthCheck returns the component type otelcol.extension.health_check.
 func extensionHealthCheck() kinds.Kind {
-	return kinds.Of[healthCheckArguments, kinds.None]("otelcol.extension.health_check", newHealthCheck).Listens()
+	return kinds.Of[healthCheckArguments, kinds.None]("otelcol.extension.health_check", newHealthCheck).
+		As(accounting.RoleAuxiliary).Listens()
 }
 
 // healthCheckArguments are the arguments of otelcol.extension.health_check.

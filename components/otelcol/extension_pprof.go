@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/pprof"
 
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/telemetry/redact"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -12,7 +13,8 @@ const defaultPprofEndpoint = "localhost:1777"
 
 // extensionPprof returns the component type otelcol.extension.pprof.
 func extensionPprof() kinds.Kind {
-	return kinds.Of[pprofArguments, kinds.None]("otelcol.extension.pprof", newPprof).Listens()
+	return kinds.Of[pprofArguments, kinds.None]("otelcol.extension.pprof", newPprof).
+		As(accounting.RoleAuxiliary).Listens()
 }
 
 // pprofArguments are the arguments of otelcol.extension.pprof.

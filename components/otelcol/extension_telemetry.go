@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/divvy-collector/divvy/internal/otel/instrument"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -14,7 +15,8 @@ const defaultTelemetryEndpoint = "localhost:8888"
 
 // extensionTelemetry returns the component type otelcol.extension.telemetry.
 func extensionTelemetry() kinds.Kind {
-	return kinds.Of[telemetryArguments, kinds.None]("otelcol.extension.telemetry", newTelemetry).Listens()
+	return kinds.Of[telemetryArguments, kinds.None]("otelcol.extension.telemetry", newTelemetry).
+		As(accounting.RoleAuxiliary).Listens()
 }
 
 // telemetryArguments are the arguments of otelcol.extension.telemetry.

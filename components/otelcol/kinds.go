@@ -36,6 +36,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/otel/admission"
 	"github.com/divvy-collector/divvy/internal/otel/otelexporter"
 	"github.com/divvy-collector/divvy/internal/otel/otelreceiver"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/batch"
 	"github.com/divvy-collector/divvy/otel/detect"
@@ -61,6 +63,8 @@ type kind struct {
 
 	describeConfig func() reflect.Type // replaces the type of the upstream configuration in schema; may be nil
 	isClient       bool                // a receiver that fetches its data, and opens no port
+	traits         trait.Set           // in addition to those that declareRole derives
+	needsNetwork   bool                // a processor that queries other services
 	isSingleton    bool                // has a clustering block: see singleton
 
 	delegatesDeltas bool // has a deltaBypass
@@ -102,7 +106,12 @@ func listCollectorKinds() []*kind {
 		{name: "otelcol.processor.batch", factory: adaptFactory(batch.NewFactory), preservesDeltas: true},
 		{name: "otelcol.processor.cumulativetodelta", factory: newCumulativeToDelta},
 		{name: "otelcol.processor.deltatocumulative", factory: newDeltaToCumulative, delegatesDeltas: true},
-		{name: "otelcol.processor.filter", factory: adaptFactory(filterprocessor.NewFactory), compiles: true},
+		{
+			name:     "otelcol.processor.filter",
+			factory:  adaptFactory(filterprocessor.NewFactory),
+			compiles: true,
+			traits:   trait.HasStatements,
+		},
 		{name: "otelcol.processor.groupbyattrs", factory: adaptFactory(admission.GroupByAttributes)},
 		{name: "otelcol.processor.interval", factory: newInterval},
 		{name: "otelcol.processor.memory_limiter", factory: adaptFactory(memorylimiterprocessor.NewFactory)},
@@ -114,7 +123,7 @@ func listCollectorKinds() []*kind {
 		},
 		{name: "otelcol.processor.redaction", factory: adaptFactory(redactionprocessor.NewFactory), compiles: true},
 		{name: "otelcol.processor.resource", factory: adaptFactory(resourceprocessor.NewFactory), compiles: true},
-		{name: "otelcol.processor.resourcedetection", factory: newDetectionFactory},
+		{name: "otelcol.processor.resourcedetection", factory: newDetectionFactory, needsNetwork: true},
 		{name: "otelcol.processor.span", factory: adaptFactory(spanprocessor.NewFactory), compiles: true},
 		{
 			name:          "otelcol.processor.tail_sampling",
@@ -123,8 +132,13 @@ func listCollectorKinds() []*kind {
 			isTailSampler: true,
 			check:         checkPolicies,
 		},
-		{name: "otelcol.processor.transform", factory: adaptFactory(transformprocessor.NewFactory), compiles: true},
-		{name: "otelcol.storage.file", factory: adaptFactory(newFileStorageFactory)},
+		{
+			name:     "otelcol.processor.transform",
+			factory:  adaptFactory(transformprocessor.NewFactory),
+			compiles: true,
+			traits:   trait.HasStatements,
+		},
+		{name: "otelcol.storage.file", factory: adaptFactory(newFileStorageFactory), traits: trait.StoresPositions},
 	}, listReceiverKinds()...)
 }
 
@@ -248,6 +262,28 @@ func (k *kind) isInNamespace(namespace string) bool {
 	return strings.HasPrefix(k.name, "otelcol."+namespace+".")
 }
 
+// declareRole returns described with its role, which follows from the upstream class, and its traits.
+func (k *kind) declareRole(described kinds.Kind) kinds.Kind {
+	traits := k.traits
+	if k.hasQueue || k.isBalancer || k.isTailSampler {
+		traits |= trait.StoresQueue
+	}
+
+	switch {
+	case k.isInNamespace("receiver"):
+		return described.As(accounting.RoleSource, traits)
+	case k.isInNamespace("processor") && k.needsNetwork:
+		return described.As(accounting.RoleProcessor, traits, trait.Defers)
+	case k.isInNamespace("processor"):
+		return described.As(accounting.RoleProcessor, traits, trait.Defers, trait.RunsOffline)
+	case k.isInNamespace("connector"):
+		return described.As(accounting.RoleConverter, traits, trait.Defers, trait.RunsOffline)
+	case k.isInNamespace("exporter"):
+		return described.As(accounting.RoleWriter, traits)
+	}
+	return described.As(accounting.RoleAuxiliary, traits)
+}
+
 // buildSchema derives the type of the arguments.
 func (k *kind) buildSchema() *schema {
 	more := []reflect.StructField{
@@ -303,7 +339,7 @@ func (k *kind) toComponentKind() kinds.Kind {
 		d.Build = k.newBalancer
 	}
 
-	described := d.Kind()
+	described := k.declareRole(d.Kind())
 	if !isExtension {
 		described = described.Shows(live.OpenTelemetry)
 	}

@@ -16,6 +16,8 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -25,7 +27,7 @@ import (
 // processorDiscovery returns the component type otelcol.processor.discovery.
 func processorDiscovery() kinds.Kind {
 	return kinds.Of[discoveryArguments, consumerExports]("otelcol.processor.discovery", newDiscoveryProcessor).
-		Shows(live.OpenTelemetry)
+		As(accounting.RoleProcessor, trait.RunsOffline).Shows(live.OpenTelemetry)
 }
 
 // discoveryArguments are the arguments of otelcol.processor.discovery.

@@ -15,7 +15,9 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/kube/attributes"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
@@ -27,7 +29,7 @@ import (
 // report missing metadata.
 func processorK8sAttributes() kinds.Kind {
 	return kinds.Of[podArguments, consumerExports]("otelcol.processor.k8sattributes", newPodAttributes).
-		Shows(live.OpenTelemetry)
+		As(accounting.RoleProcessor, trait.Defers).Shows(live.OpenTelemetry)
 }
 
 // podAttributes adds the Kubernetes metadata of the source pod to each resource.

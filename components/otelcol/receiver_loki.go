@@ -7,6 +7,8 @@ import (
 	"go.opentelemetry.io/collector/consumer/consumererror"
 
 	"github.com/divvy-collector/divvy/components/loki"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/otlp"
 	"github.com/divvy-collector/divvy/otel"
@@ -17,7 +19,7 @@ import (
 // receiverLoki returns the component type otelcol.receiver.loki.
 func receiverLoki() kinds.Kind {
 	return kinds.Of[lokiReceiverArguments, lokiReceiverExports]("otelcol.receiver.loki", newLokiReceiver).
-		Shows(live.OpenTelemetry)
+		As(accounting.RoleConverter, trait.RunsOffline, trait.ConvertsLines).Shows(live.OpenTelemetry)
 }
 
 // lokiReceiverArguments are the arguments of otelcol.receiver.loki.

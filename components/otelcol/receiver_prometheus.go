@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/metrics/otlp"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
@@ -14,7 +16,7 @@ import (
 func receiverPrometheus() kinds.Kind {
 	const name = "otelcol.receiver.prometheus"
 	return kinds.Of[prometheusReceiverArguments, prometheusReceiverExports](name, newPrometheusReceiver).
-		Shows(live.OpenTelemetry)
+		As(accounting.RoleConverter, trait.RunsOffline, trait.ConvertsSamples).Shows(live.OpenTelemetry)
 }
 
 // prometheusReceiverArguments are the arguments of otelcol.receiver.prometheus.

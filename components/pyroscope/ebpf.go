@@ -9,6 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/internal/profiles/hostprofile"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -16,7 +17,8 @@ import (
 
 // EBPF returns the component type pyroscope.ebpf.
 func EBPF() component.Kind {
-	return component.Of[ebpfArguments, component.None]("pyroscope.ebpf", newEBPF).Shows(live.Profiles)
+	return component.Of[ebpfArguments, component.None]("pyroscope.ebpf", newEBPF).
+		As(accounting.RoleSampler).Shows(live.Profiles)
 }
 
 type ebpfProfiler struct {

@@ -13,7 +13,8 @@ import (
 // Echo returns the component type pyroscope.echo, a divvy extension. It prints a line for each
 // profile, as prometheus.echo does for samples.
 func Echo() component.Kind {
-	return component.Of[echoArguments, echoExports]("pyroscope.echo", newEcho)
+	return component.Of[echoArguments, echoExports]("pyroscope.echo", newEcho).
+		As(accounting.RoleWriter)
 }
 
 // echoArguments are the arguments of pyroscope.echo: none.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/telemetry/enrich"
@@ -18,7 +19,7 @@ import (
 // Enrich returns the component type pyroscope.enrich.
 func Enrich() component.Kind {
 	return component.Of[enrichArguments, enrichExports]("pyroscope.enrich", newEnrich).
-		At(component.Experimental).Shows(live.Profiles)
+		As(accounting.RoleProcessor, trait.RunsOffline).At(component.Experimental).Shows(live.Profiles)
 }
 
 type enrichArguments struct {

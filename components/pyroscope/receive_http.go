@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components/listen"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/profiles/receive"
@@ -16,7 +17,7 @@ import (
 // ReceiveHTTP returns the component type pyroscope.receive_http.
 func ReceiveHTTP() component.Kind {
 	return component.Of[receiveArguments, component.None]("pyroscope.receive_http", newReceiveHTTP).
-		Shows(live.Profiles).Listens()
+		As(accounting.RoleSource).Shows(live.Profiles).Listens()
 }
 
 // receiveArguments are the arguments of pyroscope.receive_http.

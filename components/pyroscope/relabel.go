@@ -3,6 +3,8 @@ package pyroscope
 import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/profiles/relabel"
@@ -11,7 +13,8 @@ import (
 
 // Relabel returns the component type pyroscope.relabel.
 func Relabel() component.Kind {
-	return component.Of[relabelArguments, relabelExports]("pyroscope.relabel", newRelabel).Shows(live.Profiles)
+	return component.Of[relabelArguments, relabelExports]("pyroscope.relabel", newRelabel).
+		As(accounting.RoleProcessor, trait.RunsOffline, trait.HasRules).Shows(live.Profiles)
 }
 
 type (

@@ -15,6 +15,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/clients/probe"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/profiles/scrape"
@@ -25,7 +27,8 @@ import (
 
 // Scrape returns the component type pyroscope.scrape.
 func Scrape() component.Kind {
-	return component.Of[scrapeArguments, component.None]("pyroscope.scrape", newScrape).Shows(live.Profiles)
+	return component.Of[scrapeArguments, component.None]("pyroscope.scrape", newScrape).
+		As(accounting.RoleSampler, trait.Scrapes, trait.NamesScrapeJob).Shows(live.Profiles)
 }
 
 // defaultDeltaDuration is the default of delta_profiling_duration. This value always means one

@@ -7,6 +7,8 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/delivery"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/profiles/push"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -14,7 +16,8 @@ import (
 
 // Write returns the component type pyroscope.write.
 func Write() component.Kind {
-	return component.Of[writeArguments, writeExports]("pyroscope.write", newWrite).Shows(live.Profiles)
+	return component.Of[writeArguments, writeExports]("pyroscope.write", newWrite).
+		As(accounting.RoleWriter, trait.StoresQueue).Shows(live.Profiles)
 }
 
 // writeArguments are the arguments of pyroscope.write.

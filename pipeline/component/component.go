@@ -32,8 +32,10 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
 	"github.com/divvy-collector/divvy/internal/fleet/hostshare"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -257,6 +259,9 @@ type Kind struct {
 	Exports   reflect.Type        // struct with alloy tags; nil if there are none
 	Data      string              // data type published to Env.Live: a constant of package live, or "" for none
 
+	Role   accounting.Role // its position on the way of items: see As
+	Traits trait.Set       // its other properties, such as the effects of renaming it
+
 	IsRemote   bool // its export is fetched, and its users wait for the first one
 	OpensPorts bool // its instances are Listeners
 	IsMissing  bool // this build lacks it, so its errors do not depend on the machine
@@ -296,6 +301,15 @@ func Of[A, X any](name string, build func(Env, A) (Instance[A], error)) Kind {
 
 	if k.Exports == reflect.TypeFor[None]() {
 		k.Exports = nil
+	}
+	return k
+}
+
+// As returns a copy of k with the given role and additional traits. Every component type needs a role.
+func (k Kind) As(role accounting.Role, traits ...trait.Set) Kind {
+	k.Role = role
+	for _, t := range traits {
+		k.Traits |= t
 	}
 	return k
 }

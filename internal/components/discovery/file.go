@@ -10,6 +10,8 @@ import (
 
 	"github.com/divvy-collector/divvy/discovery/lists"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -17,7 +19,8 @@ import (
 // File returns the component type discovery.file.
 func File() component.Kind {
 	build := newFinder(fileSDArguments.buildConfig)
-	return component.Of[fileSDArguments, adapter.TargetsExport]("discovery.file", build).Shows(live.Targets)
+	return component.Of[fileSDArguments, adapter.TargetsExport]("discovery.file", build).
+		As(accounting.RoleDiscovery, trait.Discovers).Shows(live.Targets)
 }
 
 // fileSDArguments are the arguments of discovery.file: target groups in JSON

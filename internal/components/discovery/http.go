@@ -9,6 +9,8 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/discovery/lists"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -16,7 +18,8 @@ import (
 // HTTP returns the component type discovery.http.
 func HTTP() component.Kind {
 	build := newFinder(httpSDArguments.buildConfig)
-	return component.Of[httpSDArguments, adapter.TargetsExport]("discovery.http", build).Shows(live.Targets)
+	return component.Of[httpSDArguments, adapter.TargetsExport]("discovery.http", build).
+		As(accounting.RoleDiscovery, trait.Discovers).Shows(live.Targets)
 }
 
 // httpSDArguments are the arguments of discovery.http: target groups in JSON from a URL. A request

@@ -5,6 +5,8 @@ package discovery
 import (
 	"github.com/divvy-collector/divvy/components/finders"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -66,5 +68,6 @@ func newRegistryKind[A finders.Arguments](name string) component.Kind {
 
 // newTargetsKind returns a component type that exports targets.
 func newTargetsKind[A any](name string, build func(component.Env, A) (component.Instance[A], error)) component.Kind {
-	return component.Of[A, adapter.TargetsExport](name, build).Shows(live.Targets)
+	return component.Of[A, adapter.TargetsExport](name, build).
+		As(accounting.RoleDiscovery, trait.Discovers).Shows(live.Targets)
 }

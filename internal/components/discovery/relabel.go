@@ -12,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -21,7 +22,8 @@ import (
 
 // describeRelabel returns the component type discovery.relabel.
 func describeRelabel() component.Kind {
-	kind := component.Of[targetRules, targetRulesExport]("discovery.relabel", newDiscoveryRelabel).Shows(live.Targets)
+	kind := component.Of[targetRules, targetRulesExport]("discovery.relabel", newDiscoveryRelabel).
+		As(accounting.RoleProcessor, trait.RunsOffline, trait.ExportsOnBuild, trait.HasRules).Shows(live.Targets)
 	kind.Lint = func(a any) []component.Mistake { return lintMetricName(a.(targetRules)) }
 	return kind
 }

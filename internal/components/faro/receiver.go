@@ -14,6 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/logs/logbatch"
 	"github.com/divvy-collector/divvy/internal/logs/logsource"
 	"github.com/divvy-collector/divvy/internal/logs/sourcemaps"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -23,7 +24,8 @@ import (
 
 // Receiver returns the component type faro.receiver.
 func Receiver() component.Kind {
-	return component.Of[receiverArguments, component.None]("faro.receiver", newReceiver).Shows(live.Logs).Listens()
+	return component.Of[receiverArguments, component.None]("faro.receiver", newReceiver).
+		As(accounting.RoleSource).Shows(live.Logs).Listens()
 }
 
 // A receiver is an HTTP server for the telemetry of browsers.

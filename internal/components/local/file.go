@@ -13,7 +13,9 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/local"
 	textfile "github.com/divvy-collector/divvy/local/text"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -21,7 +23,8 @@ import (
 
 // File returns the component type local.file.
 func File() component.Kind {
-	return component.Of[localFileArguments, adapter.ContentExport]("local.file", newLocalFile)
+	return component.Of[localFileArguments, adapter.ContentExport]("local.file", newLocalFile).
+		As(accounting.RoleAuxiliary, trait.ExportsOnBuild)
 }
 
 // localFileArguments are the arguments of local.file.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/logs/match"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -19,7 +20,8 @@ import (
 
 // FileMatch returns the component type local.file_match.
 func FileMatch() component.Kind {
-	return component.Of[fileMatchArguments, adapter.TargetsExport]("local.file_match", newFileMatch).Shows(live.Targets)
+	return component.Of[fileMatchArguments, adapter.TargetsExport]("local.file_match", newFileMatch).
+		As(accounting.RoleDiscovery).Shows(live.Targets)
 }
 
 // fileMatchArguments are the arguments of local.file_match.

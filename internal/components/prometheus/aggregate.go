@@ -15,6 +15,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report/words"
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate"
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/cluster"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/internal/telemetry/aggregation"
 	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -25,7 +27,8 @@ import (
 
 // Aggregate returns the component type prometheus.aggregate.
 func Aggregate() component.Kind {
-	return component.Of[aggregateArguments, aggregateExports]("prometheus.aggregate", newAggregate).Shows(live.Metrics)
+	return component.Of[aggregateArguments, aggregateExports]("prometheus.aggregate", newAggregate).
+		As(accounting.RoleProcessor, trait.RunsOffline, trait.Defers, trait.StoresState).Shows(live.Metrics)
 }
 
 // aggregateArguments are the arguments of prometheus.aggregate.

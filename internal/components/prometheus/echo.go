@@ -14,7 +14,8 @@ import (
 
 // Echo returns the component type prometheus.echo.
 func Echo() component.Kind {
-	return component.Of[echoArguments, echoExport]("prometheus.echo", newPrometheusEcho)
+	return component.Of[echoArguments, echoExport]("prometheus.echo", newPrometheusEcho).
+		As(accounting.RoleWriter)
 }
 
 // echoArguments are the arguments of prometheus.echo.

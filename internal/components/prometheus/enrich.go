@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/metrics/relabel"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -17,7 +19,7 @@ import (
 // Enrich returns the component type prometheus.enrich.
 func Enrich() component.Kind {
 	return component.Of[enrichArguments, enrichExports]("prometheus.enrich", newEnrich).
-		At(component.Experimental).Shows(live.Metrics)
+		As(accounting.RoleProcessor, trait.RunsOffline).At(component.Experimental).Shows(live.Metrics)
 }
 
 // enrichArguments are the arguments of prometheus.enrich.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/listen"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/metrics/receive"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -19,7 +20,7 @@ import (
 // ReceiveHTTP returns the component type prometheus.receive_http.
 func ReceiveHTTP() component.Kind {
 	return component.Of[receiveArguments, component.None]("prometheus.receive_http", newReceiveHTTP).
-		Shows(live.Metrics).Listens()
+		As(accounting.RoleSource).Shows(live.Metrics).Listens()
 }
 
 // receiveArguments are the arguments of prometheus.receive_http.

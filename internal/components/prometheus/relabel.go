@@ -11,6 +11,8 @@ import (
 	prometheus "github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/metrics/relabel"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -19,7 +21,8 @@ import (
 
 // Relabel returns the component type prometheus.relabel.
 func Relabel() component.Kind {
-	return component.Of[relabelArguments, relabelExports]("prometheus.relabel", newPrometheusRelabel).Shows(live.Metrics)
+	return component.Of[relabelArguments, relabelExports]("prometheus.relabel", newPrometheusRelabel).
+		As(accounting.RoleProcessor, trait.RunsOffline, trait.HasRules).Shows(live.Metrics)
 }
 
 // relabelArguments are the arguments of prometheus.relabel.

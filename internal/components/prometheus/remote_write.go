@@ -15,6 +15,8 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/delivery"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/metrics/remote"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -24,7 +26,7 @@ import (
 // RemoteWrite returns the component type prometheus.remote_write.
 func RemoteWrite() component.Kind {
 	return component.Of[remoteWriteArguments, remoteWriteExports]("prometheus.remote_write", newRemoteWrite).
-		Shows(live.Metrics)
+		As(accounting.RoleWriter, trait.StoresQueue).Shows(live.Metrics)
 }
 
 // remoteWriteArguments are the arguments of prometheus.remote_write.

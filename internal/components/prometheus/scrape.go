@@ -18,6 +18,8 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/metrics/scrape"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -28,7 +30,8 @@ import (
 
 // Scrape returns the component type prometheus.scrape.
 func Scrape() component.Kind {
-	return component.Of[scrapeArgs, component.None]("prometheus.scrape", newScrape).Shows(live.Metrics)
+	return component.Of[scrapeArgs, component.None]("prometheus.scrape", newScrape).
+		As(accounting.RoleSource, trait.Scrapes, trait.NamesScrapeJob).Shows(live.Metrics)
 }
 
 // scrapeArgs are the arguments of prometheus.scrape.

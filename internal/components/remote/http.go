@@ -19,13 +19,15 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/local"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // HTTP returns the component type remote.http.
 func HTTP() component.Kind {
-	return component.Of[remoteHTTPArguments, adapter.ContentExport]("remote.http", newRemoteHTTP).Fetches()
+	return component.Of[remoteHTTPArguments, adapter.ContentExport]("remote.http", newRemoteHTTP).
+		As(accounting.RoleAuxiliary).Fetches()
 }
 
 // remoteHTTPArguments are the arguments of remote.http.

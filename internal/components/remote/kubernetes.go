@@ -14,6 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	kubeargs "github.com/divvy-collector/divvy/components/kubernetes"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -21,13 +22,15 @@ import (
 // KubernetesConfigMap returns the component type remote.kubernetes.configmap.
 func KubernetesConfigMap() component.Kind {
 	build := newRemoteKubernetes(kubernetesConfigMap())
-	return component.Of[remoteKubernetesArguments, kubernetesExport]("remote.kubernetes.configmap", build).Fetches()
+	return component.Of[remoteKubernetesArguments, kubernetesExport]("remote.kubernetes.configmap", build).
+		As(accounting.RoleAuxiliary).Fetches()
 }
 
 // KubernetesSecret returns the component type remote.kubernetes.secret.
 func KubernetesSecret() component.Kind {
 	build := newRemoteKubernetes(kubernetesSecret())
-	return component.Of[remoteKubernetesArguments, kubernetesExport]("remote.kubernetes.secret", build).Fetches()
+	return component.Of[remoteKubernetesArguments, kubernetesExport]("remote.kubernetes.secret", build).
+		As(accounting.RoleAuxiliary).Fetches()
 }
 
 // remoteKubernetesArguments are the arguments of remote.kubernetes.secret and

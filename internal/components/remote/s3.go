@@ -24,13 +24,15 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/internal/clients/httpauth"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/local"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // S3 returns the component type remote.s3.
 func S3() component.Kind {
-	return component.Of[s3Arguments, adapter.ContentExport]("remote.s3", newRemoteS3).Fetches()
+	return component.Of[s3Arguments, adapter.ContentExport]("remote.s3", newRemoteS3).
+		As(accounting.RoleAuxiliary).Fetches()
 }
 
 // s3Arguments are the arguments of remote.s3.

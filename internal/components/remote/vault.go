@@ -16,12 +16,14 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // Vault returns the component type remote.vault.
 func Vault() component.Kind {
-	return component.Of[vaultArguments, vaultExport]("remote.vault", newRemoteVault).Fetches()
+	return component.Of[vaultArguments, vaultExport]("remote.vault", newRemoteVault).
+		As(accounting.RoleAuxiliary).Fetches()
 }
 
 // vaultExport is the entries of a secret, by name.

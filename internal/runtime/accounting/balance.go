@@ -28,6 +28,8 @@ type Balance struct {
 	Component string    `json:"component"`
 	Totals    []Account `json:"totals"`
 	Steps     []Account `json:"steps,omitempty"`
+
+	Role Role `json:"-"` // known only for a balance of this node
 }
 
 // An Account is one row of a Balance.
@@ -57,7 +59,7 @@ func (l *Ledger) Report(id string, q Query, now time.Time) Balance {
 	defer l.mu.Unlock()
 
 	q = q.Normalize(now)
-	b := Balance{Component: id}
+	b := Balance{Component: id, Role: l.role}
 	for _, a := range l.totals {
 		row := l.describeLocked(a, q.Window, now)
 		if q.Component != "" && a.unit != Targets {

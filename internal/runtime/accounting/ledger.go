@@ -13,6 +13,7 @@ import (
 // counts nothing.
 type Ledger struct {
 	started    time.Time
+	role       Role
 	conditions condition.Set
 
 	mu       sync.Mutex
@@ -75,6 +76,17 @@ func (a *account) setFailure(f Failure) {
 
 // NewLedger returns a Ledger without accounts.
 func NewLedger() *Ledger { return &Ledger{started: time.Now()} }
+
+// SetRole records the role of the component. It must be called before l is shared.
+func (l *Ledger) SetRole(r Role) { l.role = r }
+
+// Role returns the role of the component. It is empty if l is nil.
+func (l *Ledger) Role() Role {
+	if l == nil {
+		return ""
+	}
+	return l.role
+}
 
 // Conditions returns the faults that the component reports itself. It is nil if l is nil.
 func (l *Ledger) Conditions() *condition.Set {

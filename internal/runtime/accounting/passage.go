@@ -18,26 +18,25 @@ type Station struct {
 	Ledger        *Ledger
 	IsRelay       bool // it sends to the nodes of its own cluster
 	IsUnconnected bool // it has forwarded to no component since its start
-}
 
-// exitPrefixes lists the components whose presence shows that a signal is meant to be delivered.
-var exitPrefixes = map[Unit][]string{
-	Samples:  {"prometheus.remote_write.", "otelcol.receiver.prometheus."},
-	Lines:    {"loki.write.", "otelcol.receiver.loki."},
-	Profiles: {"pyroscope.write."},
+	MayDefer bool // it may forward its items later, or as part of other items
+	UsesOTLP bool // it accepts or forwards OTLP
+	Exit     Unit // its presence shows that this signal is meant to be delivered; may be empty
 }
 
 // TracePassage returns the Passage through all components of a node.
 func TracePassage(stations []Station, now time.Time) *Passage {
 	p := &Passage{}
+	byID := map[string]Station{}
 	for _, s := range stations {
 		p.addStation(s, now)
+		byID[s.ID] = s
 	}
 
 	slices.Sort(p.Passing)
 	p.Passing = slices.Compact(p.Passing)
 	p.DeadEnds = slices.DeleteFunc(p.DeadEnds, func(f Finding) bool {
-		hasWriter := slices.ContainsFunc(stations, func(s Station) bool { return s.isExitFor(f) })
+		hasWriter := slices.ContainsFunc(stations, func(s Station) bool { return s.isExitFor(byID[f.Component], f.Unit) })
 		return !hasWriter || slices.Contains(p.Passing, f.Unit.Signal())
 	})
 	return p
@@ -73,16 +72,15 @@ func (p *Passage) addStation(s Station, now time.Time) {
 // passes reports whether the counts show items that have reached a writer, or may reach it later or
 // as part of other items.
 func (s Station) passes(c Counts) bool {
-	mayDefer := hasPrefix(s.ID, "otelcol.connector.", "otelcol.processor.", "prometheus.aggregate.")
-	defers := mayDefer && !s.IsUnconnected && c.Held+c.Merged > 0
+	defers := s.MayDefer && !s.IsUnconnected && c.Held+c.Merged > 0
 	return s.isWriter() || defers
 }
 
-func (s Station) isWriter() bool { return findRole(s.ID) == roleWriter && !s.IsRelay }
+func (s Station) isWriter() bool { return s.Ledger.Role() == RoleWriter && !s.IsRelay }
 
 // isExitFor reports whether s could deliver the items of a dead end. An exporter of OpenTelemetry
 // accepts any signal, but only from components of its own kind.
-func (s Station) isExitFor(f Finding) bool {
-	areOpenTelemetry := hasPrefix(s.ID, "otelcol.") && hasPrefix(f.Component, "otelcol.")
-	return (areOpenTelemetry && s.isWriter()) || hasPrefix(s.ID, exitPrefixes[f.Unit.Signal()]...)
+func (s Station) isExitFor(from Station, unit Unit) bool {
+	shareOTLP := s.UsesOTLP && from.UsesOTLP
+	return (shareOTLP && s.isWriter()) || s.Exit == unit.Signal()
 }

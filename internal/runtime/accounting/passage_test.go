@@ -9,14 +9,29 @@ import (
 )
 
 func TestDeadEndNeedsAnIdleWriterOfItsSignal(t *testing.T) {
+	declared := map[string]Station{
+		"loki.process.unconnected":   {IsUnconnected: true},
+		"loki.write.rare":            {Exit: Lines},
+		"loki.write.w":               {Exit: Lines},
+		"module/loki.write.w":        {Exit: Lines},
+		"otelcol.exporter.otlp.w":    {UsesOTLP: true},
+		"otelcol.processor.filter.f": {UsesOTLP: true, MayDefer: true},
+		"prometheus.aggregate.a":     {MayDefer: true},
+		"prometheus.remote_write.w":  {Exit: Samples},
+		"pyroscope.write.w":          {Exit: Profiles},
+	}
+
 	type entries = map[string]Entry
 	f := func(want string, components entries) {
 		t.Helper()
 		var stations []Station
 		for _, id := range slices.Sorted(maps.Keys(components)) {
-			l := NewLedger()
-			l.Add(components[id])
-			stations = append(stations, Station{ID: id, Ledger: l, IsUnconnected: id == "loki.process.unconnected"})
+			s := declared[id]
+			s.ID = id
+			s.Ledger = NewLedger()
+			s.Ledger.SetRole(Balance{Component: id}.findRole())
+			s.Ledger.Add(components[id])
+			stations = append(stations, s)
 		}
 
 		if got := formatFindings(TracePassage(stations, time.Now()).DeadEnds); got != want {

@@ -1,71 +1,38 @@
 package accounting
 
-import (
-	"slices"
-	"strings"
-)
+// A Role is the position of a component on the way of an item through the fleet. Each component
+// type declares one.
+type Role string
 
-// A role is the position of a component on the way of an item through the fleet.
-type role uint8
-
+// The roles.
 const (
-	roleProcessor role = iota // passes items from one component to another
-	roleSource                // accepts items from outside, and keeps or returns those that it cannot forward
-	roleSampler               // is a source that loses the items that it cannot forward
-	roleWriter                // delivers items to a receiver
-	roleRelay                 // sends items to a source of the same cluster
-	roleNone                  // counts items that are not part of a signal
+	RoleSource    Role = "source"    // accepts items from outside, and keeps or returns those that it cannot forward
+	RoleSampler   Role = "sampler"   // is a source that loses the items that it cannot forward
+	RoleProcessor Role = "processor" // passes items or targets from one component to another
+	RoleConverter Role = "converter" // is a processor whose output has another signal or format than its input
+	RoleWriter    Role = "writer"    // delivers items to a receiver
+	RoleDiscovery Role = "discovery" // finds targets
+	RoleExporter  Role = "exporter"  // serves samples, which enter the fleet when they are scraped
+	RoleAuxiliary Role = "auxiliary" // handles neither items nor targets
+
+	roleRelay Role = "relay" // is a writer whose arguments make it send to a source of the same cluster
 )
 
-// rolePrefixes assigns roles by the start of a component's local ID. The first match applies.
-var rolePrefixes = []struct {
-	role     role
-	prefixes []string
-}{
-	{roleProcessor, []string{
-		"otelcol.receiver.loki.", "otelcol.receiver.prometheus.",
-		"otelcol.exporter.loki.", "otelcol.exporter.prometheus.",
-	}},
-	{roleSource, []string{
-		"prometheus.scrape.", "prometheus.operator.", "prometheus.receive_http.",
-		"loki.source.", "faro.receiver.", "otelcol.receiver.", "pyroscope.receive_http.",
-	}},
-	{roleSampler, []string{"pyroscope.scrape.", "pyroscope.ebpf."}},
-	{roleWriter, []string{
-		"prometheus.remote_write.", "loki.write.", "pyroscope.write.", "otelcol.exporter.",
-		"prometheus.echo.", "loki.echo.", "pyroscope.echo.",
-	}},
-	{roleNone, []string{"prometheus.exporter."}}, // their samples enter when they are scraped
-}
-
-// findRole returns the role of the component with the given ID.
-func findRole(id string) role {
-	for _, r := range rolePrefixes {
-		if hasPrefix(id, r.prefixes...) {
-			return r.role
-		}
-	}
-	return roleProcessor
-}
-
-// hasPrefix reports whether the local part of a component's ID has one of the prefixes.
-func hasPrefix(id string, prefixes ...string) bool {
-	local := id[strings.LastIndexByte(id, '/')+1:]
-	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(local, prefix) })
-}
+// IsSource reports whether items enter the fleet at a component with role r. Targets are not items.
+func (r Role) IsSource() bool { return r == RoleSource || r == RoleSampler }
 
 // computeThroughput returns the part that a component with role r has in the throughput of a signal.
-func computeThroughput[N int64 | float64](r role, a Amounts[N]) Throughput[N] {
+func computeThroughput[N int64 | float64](r Role, a Amounts[N]) Throughput[N] {
 	// A returned item is still with its sender, which may try again.
 	t := Throughput[N]{Dropped: a.Dropped, Lost: a.Lost()}
 
 	switch r {
-	case roleSource:
+	case RoleSource:
 		t.In = a.In() - a.Returned + a.Refused // the component that refuses an item counts it as lost
-	case roleSampler:
+	case RoleSampler:
 		t.In = a.In()
 		t.Lost = a.Failed
-	case roleWriter:
+	case RoleWriter:
 		t.Delivered = a.Out
 	case roleRelay:
 		t.In = -a.Out // the source that receives them counts them again

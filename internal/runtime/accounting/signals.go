@@ -66,11 +66,11 @@ func SumSignals(balances []Balance, end time.Time, isRelay func(id string) bool)
 
 	var parts []Signal
 	for _, b := range balances {
-		r := findRole(b.Component)
-		if r == roleNone {
+		r := b.findRole()
+		if r == RoleExporter {
 			continue
 		}
-		if r == roleWriter && isRelay(b.Component) {
+		if r == RoleWriter && isRelay(b.Component) {
 			r = roleRelay
 		}
 
@@ -82,7 +82,7 @@ func SumSignals(balances []Balance, end time.Time, isRelay func(id string) bool)
 }
 
 // convertAccount returns the part that an account has in its signal.
-func convertAccount(r role, a Account, intervals []Interval) Signal {
+func convertAccount(r Role, a Account, intervals []Interval) Signal {
 	s := Signal{
 		Unit:   a.Unit.Signal(),
 		Counts: computeThroughput(r, a.Counts),

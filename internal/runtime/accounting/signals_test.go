@@ -70,6 +70,17 @@ func TestSignalsCountEachItemOnce(t *testing.T) {
 	})
 }
 
+func TestDeclaredRoleAppliesToAnyName(t *testing.T) {
+	l := NewLedger()
+	l.SetRole(RoleSource)
+	l.AddForwarded(Lines, 7, nil)
+
+	balances := []Balance{l.Report("acme.reader.a", Query{}, time.Now())}
+	if got := SumSignals(balances, time.Now(), nil); len(got) != 1 || got[0].Counts.In != 7 {
+		t.Errorf("got %+v; want an input of 7 lines", got)
+	}
+}
+
 func TestItemsAtADeadEndAreInTheSum(t *testing.T) {
 	l := NewLedger()
 	l.NoteReload(time.Now())

@@ -1,0 +1,39 @@
+// Package trait lists the properties that a component type declares besides its role: see
+// component.Kind. Code that treats some types differently tests a trait instead of their names.
+package trait
+
+// A Set holds traits. Each constant is a Set with one element.
+type Set uint32
+
+// The uses of a component's ID, which are the effects of renaming it. The ID names the component's
+// directory in the storage path, and is the default of some labels.
+const (
+	StoresQueue     Set = 1 << iota // keeps undelivered items on disk
+	StoresPositions                 // keeps its reading progress on disk, in files with any names
+	StoresState                     // keeps its counters on disk, in the file "state"
+
+	NamesScrapeJob      // the ID is the default of the argument job_name
+	NamesLogJob         // the ID is the default of the job label of its lines
+	NamesInstance       // the ID is the instance label of its targets
+	NamesSharedInstance // like NamesInstance, but only if it has several data sources
+)
+
+// The behaviour of a component.
+const (
+	Discovers Set = 1 << (iota + 16) // finds targets with a service discovery
+	Scrapes                          // scrapes targets
+	Defers                           // may forward its items later, or as part of other items
+
+	ConvertsSamples // accepts the samples of Prometheus, and forwards OTLP
+	ConvertsLines   // accepts the lines of Loki, and forwards OTLP
+
+	RunsOffline    // transforms data without the network, so divvy try may run it
+	ExportsOnBuild // has its final exports as soon as it is built, without the network
+
+	HasRules      // its steps are relabeling rules
+	HasStages     // its steps are stages for lines
+	HasStatements // its steps are OTTL statements or conditions
+)
+
+// Has reports whether s contains the trait t.
+func (s Set) Has(t Set) bool { return s&t != 0 }
