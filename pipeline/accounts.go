@@ -172,7 +172,7 @@ var (
 		"Errors of a stage or statement after which the item has continued.",
 		[]string{"component_path", "component_id", "step"}, nil)
 	dataFaults = prometheus.NewDesc("divvy_component_data_faults",
-		"Faults in a component's data that the overview lists as problems.",
+		"Faults in a component's data that the overview lists as problems or notes.",
 		[]string{"component_path", "component_id", "kind"}, nil)
 )
 
@@ -208,6 +208,9 @@ func (c accountCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 	for _, f := range c.store.diagnoseLedgers() {
 		values[series{dataFaults, f.Component, string(f.Kind)}]++
+	}
+	for _, fault := range c.store.listConditions() {
+		values[series{dataFaults, fault.Component, string(fault.Code)}]++
 	}
 
 	for s, value := range values {

@@ -106,21 +106,22 @@ type nodeDescriber struct {
 func (d *nodeDescriber) describeNode() report.Node {
 	// These values describe a node without a cluster; describeMember replaces some of them.
 	n := report.Node{
-		Name:     d.name,
-		Addr:     d.listener.Addr(),
-		Version:  currentBuild().Version,
-		State:    "participant",
-		Stage:    "serving",
-		Started:  d.started,
-		From:     d.started,
-		Config:   d.loader.describeConfig(),
-		Details:  append(d.cluster.listProblems(), d.inventory.listProblems()...),
-		Notes:    d.inventory.listNotes(),
-		Findings: d.inventory.pipeline.Diagnose(),
-		Shares:   d.inventory.pipeline.ListShares(),
-		Awaited:  d.inventory.pipeline.ListAwaited(),
-		Passage:  d.inventory.pipeline.TracePassage(),
-		Queues:   d.inventory.listEndpoints(),
+		Name:       d.name,
+		Addr:       d.listener.Addr(),
+		Version:    currentBuild().Version,
+		State:      "participant",
+		Stage:      "serving",
+		Started:    d.started,
+		From:       d.started,
+		Config:     d.loader.describeConfig(),
+		Details:    append(d.cluster.listProblems(), d.inventory.listProblems()...),
+		Notes:      d.inventory.listNotes(),
+		Conditions: d.inventory.pipeline.ListConditions(),
+		Findings:   d.inventory.pipeline.Diagnose(),
+		Shares:     d.inventory.pipeline.ListShares(),
+		Awaited:    d.inventory.pipeline.ListAwaited(),
+		Passage:    d.inventory.pipeline.TracePassage(),
+		Queues:     d.inventory.listEndpoints(),
 	}
 
 	unused := d.sweeper.Result()

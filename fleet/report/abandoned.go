@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -13,14 +14,13 @@ import (
 func listAbandonedProblems(queues []status.AbandonedQueue) (list []NodeProblem) {
 	for _, q := range queues {
 		fault := fmt.Sprintf("a queue of %s with undelivered %s is abandoned: ", q.Component, q.Unit)
-		list = append(list, NodeProblem{Key: q.Component + " abandoned " + q.Endpoint, Problem: Problem{
-			Text:     fault + describeRemedies(q),
-			About:    AboutDelivery,
-			Severity: SeverityDelayed,
-			Cause:    fault + q.Remedy,
+		list = append(list, newNodeProblem(Problem{
+			Code:     condition.QueueAbandoned,
+			Endpoint: q.Component + " " + q.Endpoint,
 			Since:    q.Since,
-			Runbook:  runbookAbandoned,
-		}})
+			Text:     fault + describeRemedies(q),
+			Cause:    fault + q.Remedy,
+		}))
 	}
 	return list
 }

@@ -3,11 +3,13 @@ package report
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -242,58 +244,55 @@ func listPeerReports(queues []status.Endpoint, state BacklogState) (list []Backl
 	return list
 }
 
-// Parts of the text about a backlog.
-const (
-	reportedBacklog = " last reported a backlog of "
-	fateLost        = "; it is lost, because the node has returned with an empty disk"
-	fateStranded    = "; it is stranded until the node returns with its disk"
-)
-
-// joinBacklogTexts returns the text about a node with that about one more backlog. It names the node
-// and the fate of its backlogs once.
-func joinBacklogTexts(text, next string) string {
-	_, backlog, _ := strings.Cut(next, reportedBacklog)
-	for _, fate := range []string{fateLost, fateStranded} {
-		if start, ok := strings.CutSuffix(text, fate); ok {
-			return start + ", and of " + backlog
-		}
-	}
-	return text + "; " + next
-}
-
-// describeLastReport returns a sentence about a lost or stranded backlog, without its fate.
-func (b Backlog) describeLastReport() string {
-	return fmt.Sprintf("node %s%s%s for %s (%s) at %s",
-		b.Node, reportedBacklog, b.FormatItems(), b.URL, b.Component, words.Time(b.Seen))
-}
-
-// listBacklogProblems returns a problem for each lost or stranded backlog.
-func listBacklogProblems(backlogs []Backlog) (list []Problem) {
+// describeLastReports returns a sentence about lost or stranded backlogs of one node, without their fate.
+func describeLastReports(backlogs ...Backlog) string {
+	var parts []string
 	for _, b := range backlogs {
-		p := Problem{
-			About:     AboutDelivery,
-			Component: b.Component,
-			Since:     b.Seen,
-			Nodes:     NewNodeSet(b.Node),
-			Runbook:   runbookDeadNode,
-		}
-
-		var fate string
-		switch b.State {
-		case BacklogLost:
-			fate = fateLost
-			p.Severity = SeverityLost
-			p.Cause = "the node returned without its backlog of " + b.FormatItems()
-		case BacklogStranded:
-			fate = fateStranded
-			p.Severity = SeverityDelayed
-			p.Cause = "a backlog of " + b.FormatItems() + " is stranded"
-		default:
-			continue
-		}
-
-		p.Text = b.describeLastReport() + fate
-		list = append(list, p)
+		parts = append(parts, fmt.Sprintf("%s for %s (%s) at %s", b.FormatItems(), b.URL, b.Component, words.Time(b.Seen)))
 	}
-	return list
+	return fmt.Sprintf("node %s last reported a backlog of %s", backlogs[0].Node, strings.Join(parts, ", and of "))
+}
+
+// groupBacklogs returns the backlogs with a state by node.
+func groupBacklogs(backlogs []Backlog, state BacklogState) (groups [][]Backlog) {
+	byNode := map[string][]Backlog{}
+	for _, b := range backlogs {
+		if b.State == state {
+			byNode[b.Node] = append(byNode[b.Node], b)
+		}
+	}
+
+	for _, node := range slices.Sorted(maps.Keys(byNode)) {
+		groups = append(groups, byNode[node])
+	}
+	return groups
+}
+
+// newLostBacklogProblem returns the problem of a node that has returned without its backlogs.
+func newLostBacklogProblem(backlogs []Backlog) Problem {
+	first := backlogs[0]
+	p := newAbsenceProblem(condition.BacklogLost, first.Node, first.Seen)
+	p.Text = describeLastReports(backlogs...) + "; it is lost, because the node has returned with an empty disk"
+	p.Cause = "the node returned without its backlogs"
+	if len(backlogs) == 1 {
+		p.Component = first.Component
+		p.Cause = "the node returned without its backlog of " + first.FormatItems()
+	}
+	return p
+}
+
+// newStrandedProblem returns the problem of an absent node with backlogs. It has the code of the
+// node's death, which it may outlast.
+func newStrandedProblem(backlogs []Backlog) Problem {
+	first := backlogs[0]
+	p := newAbsenceProblem(condition.NodeGone, first.Node, first.Seen)
+	p.Severity = SeverityDelayed
+	p.About = AboutDelivery
+	p.Text = describeLastReports(backlogs...) + "; it is stranded until the node returns with its disk"
+	p.Cause = "the backlogs of the node are stranded"
+	if len(backlogs) == 1 {
+		p.Component = first.Component
+		p.Cause = "a backlog of " + first.FormatItems() + " is stranded"
+	}
+	return p
 }

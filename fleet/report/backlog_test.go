@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -19,7 +20,11 @@ func TestDeliveryProblemNamesTheCauseOfTheLag(t *testing.T) {
 	f := func(e status.Endpoint, want string) {
 		t.Helper()
 		e.Component, e.URL = "w", "U"
-		if got := describeDelivery(e, now); got != want {
+		got := ""
+		for _, p := range listDeliveryProblems(&Node{Queues: []status.Endpoint{e}}, now) {
+			got += p.Text
+		}
+		if got != want {
 			t.Errorf("got  %q\nwant %q", got, want)
 		}
 	}
@@ -164,10 +169,12 @@ func TestRelayingAndWaitingNodesAreNotReportedAsFailing(t *testing.T) {
 		want := []Problem{{
 			Text: "a and b: w waits for node d, whose older samples must reach U first", About: AboutDelivery, Component: "w",
 			Severity: SeverityDelayed, Cause: "older samples of node d must arrive first",
+			Code: condition.QueueWaiting, Endpoint: "U",
 			Since: since, Nodes: NewNodeSet("a", "b"), Runbook: "runbooks#divvybackloggrowing",
 		}, {
 			Text: "c: w delivers to U through node a, and cannot reach the receiver directly", About: AboutDelivery, Component: "w",
 			Severity: SeverityWarning, Cause: "the receiver is reachable only through node a",
+			Code: condition.QueueRelayed, Endpoint: "U",
 			Since: since, Nodes: NewNodeSet("c"), Runbook: "runbooks#divvybackloggrowing",
 		}}
 		if got := w.problemsOf("b"); !slices.Equal(got, want) {

@@ -1,66 +1,77 @@
 package report
 
 import (
+	"fmt"
+	"net/http"
 	"regexp"
+	"strconv"
 	"strings"
+	"unicode/utf8"
+
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// maxCauseLength is the number of characters of Problem.Cause that fit into a row.
-const maxCauseLength = 80
+// maxCauseLength bounds text from other programs. It holds a receiver's response with a remedy.
+const maxCauseLength = 1000
 
-// receiverAnswered begins a cause that is the response of a receiver.
-const receiverAnswered = "the receiver answered "
-
-// httpError matches the status and the body in the error of a request.
-var httpError = regexp.MustCompile(`(?:^|HTTP (?:status )?|answered )([345]\d\d)\b[^:]*(: .+)?`)
-
-// summariseReceiverError returns the last error of an endpoint as a cause.
-func summariseReceiverError(err string) string {
-	if match := httpError.FindStringSubmatch(err); match != nil {
-		return shortenCause(receiverAnswered + "HTTP " + match[1] + match[2])
+// formatCause returns text on one line. Terminals and pages wrap it.
+func formatCause(text string) string {
+	text = strings.Join(strings.Fields(text), " ")
+	if utf8.RuneCountInString(text) > maxCauseLength {
+		return fmt.Sprintf("%.*s…", maxCauseLength, text)
 	}
-	if err == "" {
+	return text
+}
+
+func isHTTP(f condition.Failure) bool { return f.Status >= http.StatusContinue }
+
+// describeFailure returns the last failure of an endpoint as a cause.
+func describeFailure(f condition.Failure) string {
+	switch {
+	case isHTTP(f):
+		return strings.TrimSuffix(fmt.Sprintf("the receiver answered HTTP %d: %s", f.Status, formatResponse(f)), ": ")
+	case f.Detail == "":
 		return "the receiver accepts no data"
+	case f.Status != 0:
+		return "the receiver answered " + formatResponse(f)
 	}
-	return shortenCause("requests to the receiver fail: " + cutErrorContext(err))
+	return "requests to the receiver fail: " + formatCause(f.Detail)
 }
 
 // findRejectionText returns the receiver's text in the last failure of an endpoint, if that has the
 // status of a reason in Endpoint.Dropped. Otherwise a later failure has replaced the rejection.
-func findRejectionText(failure, reason string) string {
-	match := httpError.FindStringSubmatch(failure)
-	if match == nil || reason != "http_"+match[1] {
+func findRejectionText(e status.Endpoint, reason string) string {
+	f := findFailure(e)
+	if f.Status == 0 || f.Status != findRejectionStatus(reason) {
 		return ""
 	}
-	return ingesterContext.ReplaceAllString(strings.TrimPrefix(match[2], ": "), "")
+	return formatResponse(f)
+}
+
+// grpcRejections has the status for each reason with which a gRPC receiver rejects data.
+var grpcRejections = map[string]int{"otlp_InvalidArgument": 3, "otlp_AlreadyExists": 6, "otlp_FailedPrecondition": 9}
+
+// findRejectionStatus returns the status that a reason in Endpoint.Dropped stands for, or 0.
+func findRejectionStatus(reason string) int {
+	if code, err := strconv.Atoi(strings.TrimPrefix(reason, "http_")); err == nil {
+		return code
+	}
+	return grpcRejections[reason]
 }
 
 // ingesterContext matches the addresses and codes with which Cortex and Mimir begin the error of an
-// ingester. They would fill a row before the reason begins.
+// ingester.
 var ingesterContext = regexp.MustCompile(`^[^{]*\buser=[^ :]*: `)
 
-// cutErrorContext returns the innermost message of a wrapped error.
-func cutErrorContext(err string) string {
-	messages := strings.Split(err, ": ")
-	return strings.Trim(messages[len(messages)-1], `"`)
+func formatResponse(f condition.Failure) string {
+	return formatCause(ingesterContext.ReplaceAllString(f.Detail, ""))
 }
 
-// shortenCause returns text on one line. It removes the middle of a long text, because an error
-// begins with the operation and ends with the reason.
-func shortenCause(text string) string {
-	runes := []rune(strings.Join(strings.Fields(text), " "))
-	if len(runes) <= maxCauseLength {
-		return string(runes)
+// summariseFailure returns the HTTP status of a failure, or else its detail.
+func summariseFailure(f condition.Failure) string {
+	if isHTTP(f) {
+		return fmt.Sprintf("HTTP %d", f.Status)
 	}
-
-	head := string(runes[:maxCauseLength/2])
-	if i := strings.LastIndexByte(head, ' '); i > 0 {
-		head = head[:i]
-	}
-
-	tail := string(runes[len(runes)-maxCauseLength/2+len(" … "):])
-	if _, words, ok := strings.Cut(tail, " "); ok {
-		tail = words
-	}
-	return head + " … " + tail
+	return formatCause(f.Detail)
 }

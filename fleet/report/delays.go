@@ -2,10 +2,10 @@ package report
 
 import (
 	"cmp"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -13,18 +13,20 @@ import (
 // once they catch up. It is safe for concurrent use.
 type delayTracker struct {
 	mu     sync.Mutex
-	starts map[string]time.Time // by formatDeliveryKey
+	starts map[receiverKey]time.Time
 }
+
+type receiverKey struct{ component, url string }
 
 // observeQueues records the state of all endpoints.
 func (d *delayTracker) observeQueues(queues []status.Endpoint, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	starts := map[string]time.Time{}
+	starts := map[receiverKey]time.Time{}
 	for _, e := range queues {
 		if !e.FailingSince.IsZero() || e.Delay() > maxLag {
-			key := formatDeliveryKey(e)
+			key := receiverKey{e.Component, e.URL}
 			starts[key] = cmp.Or(e.FailingSince, d.starts[key], estimateDelayStart(e, now))
 		}
 	}
@@ -37,8 +39,9 @@ func (d *delayTracker) setStarts(list []NodeProblem) {
 	defer d.mu.Unlock()
 
 	for i := range list {
-		p := &list[i]
-		p.Since = cmp.Or(d.starts[strings.TrimSuffix(p.Key, relayedSuffix)], p.Since)
+		if p := &list[i]; p.Code != condition.TenantsFailing {
+			p.Since = cmp.Or(d.starts[receiverKey{p.Component, p.Endpoint}], p.Since)
+		}
 	}
 }
 

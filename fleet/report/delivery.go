@@ -3,57 +3,62 @@ package report
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// Parts of the texts about an endpoint that waits for a peer, and whose receiver rejects data.
-const (
-	waitsForNode = " waits for node "
-	areLost      = "; they are lost"
-)
+// areLost ends the text about a receiver that rejects data.
+const areLost = "; they are lost"
 
 // maxHandoverLag is the lag that a planned change may cause while the receiver works.
 const maxHandoverLag = 30 * time.Second
 
-// Values of NodeProblem.Rank for one receiver. A higher one is closer to the cause.
-const (
-	rankWaiting = iota - 1
-	rankBehind
-	rankFailing
-	rankRejecting
-)
-
 // listDeliveryProblems describes the endpoints of a node that fail, are behind, or need a relay.
 func listDeliveryProblems(n *Node, now time.Time) (list []NodeProblem) {
 	for _, e := range n.Queues {
-		if HasFailingTenants(e) {
-			list = append(list, newTenantProblem(e))
-		} else if text := describeDelivery(e, now); text != "" {
-			list = append(list, newDeliveryProblem(e, text, now))
+		if code := classifyDelivery(e, now); code != "" {
+			list = append(list, newDeliveryProblem(code, e, now))
 		}
 	}
 	return list
 }
 
-func isFailing(e status.Endpoint, now time.Time) bool {
-	return !e.FailingSince.IsZero() && now.Sub(e.FailingSince) >= maxFailing
+// classifyDelivery returns the code for the problem of an endpoint, or "".
+func classifyDelivery(e status.Endpoint, now time.Time) condition.Code {
+	isFailing := !e.FailingSince.IsZero() && now.Sub(e.FailingSince) >= maxFailing
+
+	switch state := ExplainLag("", e).State; {
+	case HasFailingTenants(e):
+		return condition.TenantsFailing
+	case state == BacklogRelayed:
+		return condition.QueueRelayed
+	case isFailing && e.Refused:
+		return condition.ReceiverRejects
+	case !isFailing && e.Delay() <= maxLag:
+		return ""
+	case state == BacklogWaiting:
+		return condition.QueueWaiting
+	case isFailing:
+		return condition.ReceiverFailing
+	case state == BacklogRejected:
+		return condition.ItemsFailing
+	}
+	return condition.QueueBehind
 }
 
-// formatDeliveryKey returns the NodeProblem.Key for the receiver of an endpoint.
-func formatDeliveryKey(e status.Endpoint) string { return e.Component + " " + e.URL }
+// isAbout reports whether p concerns the receiver of an endpoint.
+func (p Problem) isAbout(e status.Endpoint) bool {
+	return p.Component == e.Component && p.Endpoint == e.URL
+}
 
-// relayedSuffix ends the key of an endpoint that sends through a peer.
-const relayedSuffix = " relayed"
-
-// listBlockedNodes returns the nodes that deliver nothing to the receiver with the key, however briefly.
-func listBlockedNodes(nodes []Node, key string) (names []string) {
+// listBlockedNodes returns the nodes that deliver nothing to the receiver of p, however briefly.
+func listBlockedNodes(nodes []Node, p Problem) (names []string) {
 	isBlocked := func(e status.Endpoint) bool {
 		failsOrWaits := !e.FailingSince.IsZero() || e.WaitsFor != ""
-		return failsOrWaits && e.Via == "" && !HasFailingTenants(e) && formatDeliveryKey(e) == key
+		return failsOrWaits && e.Via == "" && !HasFailingTenants(e) && p.isAbout(e)
 	}
 
 	for i := range nodes {
@@ -64,49 +69,52 @@ func listBlockedNodes(nodes []Node, key string) (names []string) {
 	return names
 }
 
-// newDeliveryProblem returns the problem of an endpoint. All effects of one receiver have one key.
-func newDeliveryProblem(e status.Endpoint, text string, now time.Time) NodeProblem {
-	p := NodeProblem{Key: formatDeliveryKey(e), Rank: rankBehind, Problem: Problem{
-		Text:      text,
-		About:     AboutDelivery,
-		Component: e.Component,
-		Severity:  SeverityDelayed,
-		Cause:     fmt.Sprintf("sending is %s behind", e.Delay().Round(time.Second)),
-		Since:     estimateDelayStart(e, now),
-		Runbook:   findDeliveryRunbooks(e.Component).delayed,
-	}}
+// newDeliveryProblem returns the problem of an endpoint, for a result of classifyDelivery.
+func newDeliveryProblem(code condition.Code, e status.Endpoint, now time.Time) NodeProblem {
+	p := newNodeProblem(Problem{Code: code, Component: e.Component, Endpoint: e.URL, Since: estimateDelayStart(e, now)})
+	p.MayBeHandover = explains(condition.ReceiverFailing, code) && e.Delay() < maxHandoverLag
 
-	failing := isFailing(e, now)
-	switch b := ExplainLag("", e); {
-	case b.State == BacklogRelayed:
-		p.Key += relayedSuffix // the cause is the network of the node
-		p.Cause = "the receiver is reachable only through node " + b.Peer
-		if e.Delay() <= maxLag {
-			p.Severity = SeverityWarning
+	switch failure := findFailure(e); code {
+	case condition.ReceiverRejects, condition.ReceiverFailing:
+		p.Status = failure.Status
+		p.Cause = describeFailure(failure)
+	case condition.TenantsFailing:
+		p.Count = e.FailingTenants.Count
+		p.Since = e.FailingTenants.Since
+		p.Cause = summariseFailingTenants(e.FailingTenants)
+	case condition.QueueRelayed:
+		p.Cause = "the receiver is reachable only through node " + e.Via
+		if e.Delay() > maxLag {
+			p.Severity = SeverityDelayed
 		}
-	case failing && e.Refused:
-		p.Rank = rankRejecting
-		p.Severity = SeverityLost
-		p.Cause = summariseReceiverError(e.Err)
-		p.Runbook = findDeliveryRunbooks(e.Component).lost
-	case b.State == BacklogWaiting:
-		p.Rank = rankWaiting
-		p.WaitsFor = b.Peer
-		p.Cause = fmt.Sprintf("older %s of node %s must arrive first", e.Units(), b.Peer)
-	case failing:
-		p.Rank = rankFailing
-		p.Cause = summariseReceiverError(e.Err)
-	case b.State == BacklogRejected:
+	case condition.QueueWaiting:
+		p.WaitsFor = e.WaitsFor
+		p.Cause = fmt.Sprintf("older %s of node %s must arrive first", e.Units(), e.WaitsFor)
+	case condition.ItemsFailing:
 		p.Cause = fmt.Sprintf("failing %s wait in a side queue", NameRejected(e))
 		if e.LastFailure != "" {
-			p.Cause += "; " + summariseReceiverError(e.LastFailure)
+			p.Cause += "; " + describeFailure(failure)
 		}
 		if e.Units() == "samples" {
 			p.Runbook = runbookSeriesRejected
 		}
+	default:
+		p.Cause = fmt.Sprintf("sending is %s behind", e.Delay().Round(time.Second))
 	}
 
-	p.MayBeHandover = p.Rank <= rankBehind && e.Via == "" && e.Delay() < maxHandoverLag
+	p.Text = describeDelivery(p.Problem, e, now)
+	return p
+}
+
+// restateOutage writes the text of p again, because another node may have seen an earlier start.
+// queues belong to the node that has reported p.
+func restateOutage(p Problem, queues []status.Endpoint, now time.Time) Problem {
+	for _, e := range queues {
+		if p.isAbout(e) && classifyDelivery(e, now) == p.Code {
+			p.Text = describeDelivery(p, e, now)
+			break
+		}
+	}
 	return p
 }
 
@@ -114,48 +122,48 @@ func newDeliveryProblem(e status.Endpoint, text string, now time.Time) NodeProbl
 // receivers. The endpoints describe these in more detail, at the latest after maxFailing.
 func dropRedundantProblems(problems []NodeProblem, queues []status.Endpoint, now time.Time) []NodeProblem {
 	return slices.DeleteFunc(problems, func(p NodeProblem) bool {
-		isAboutReceiver := p.About == AboutComponent && strings.Contains(p.Text, ": the receiver ")
-		return isAboutReceiver && slices.ContainsFunc(queues, func(e status.Endpoint) bool {
-			hasFault := !e.FailingSince.IsZero() || HasFailingTenants(e) || describeDelivery(e, now) != ""
+		return p.Code == condition.WriterBlocked && slices.ContainsFunc(queues, func(e status.Endpoint) bool {
+			hasFault := !e.FailingSince.IsZero() || explains(classifyDelivery(e, now), p.Code)
 			return hasFault && e.Component == p.Component
 		})
 	})
 }
 
-// describeDelivery describes the problem of an endpoint, or returns "". The text has no counts,
+// describeDelivery returns the text for the problem of an endpoint. It has no counts of items,
 // because it may stand for several nodes.
-func describeDelivery(e status.Endpoint, now time.Time) string {
-	failing := isFailing(e, now)
+func describeDelivery(p Problem, e status.Endpoint, now time.Time) string {
 	behind := fmt.Sprintf("%s is %s behind in sending", e.Component, e.Delay().Round(time.Second))
+	since := words.Time(p.Since)
 
-	text := ""
+	var text string
 	beforeErr := ": "
-	switch b := ExplainLag("", e); {
-	case b.State == BacklogRelayed && e.Delay() > maxLag:
-		text = fmt.Sprintf("%s to %s through node %s, and cannot reach the receiver directly", behind, e.URL, b.Peer)
-	case b.State == BacklogRelayed:
-		text = fmt.Sprintf("%s delivers to %s through node %s, and cannot reach the receiver directly",
-			e.Component, e.URL, b.Peer)
-	case failing && e.Refused:
-		text = fmt.Sprintf("%s: receiver %s rejects %s since %s%s",
-			e.Component, e.URL, e.Units(), words.Time(e.FailingSince), areLost)
-	case !failing && e.Delay() <= maxLag:
-		return ""
-	case b.State == BacklogWaiting:
+	switch p.Code {
+	case condition.TenantsFailing:
+		return fmt.Sprintf("%s delivers only in part to %s since %s: %s", e.Component, e.URL, since, DescribeFailingTenants(e.FailingTenants))
+	case condition.QueueRelayed:
+		text = e.Component + " delivers"
+		if e.Delay() > maxLag {
+			text = behind
+		}
+		text += fmt.Sprintf(" to %s through node %s, and cannot reach the receiver directly", e.URL, e.Via)
+	case condition.ReceiverRejects:
+		text = fmt.Sprintf("%s: receiver %s rejects %s since %s%s", e.Component, e.URL, e.Units(), since, areLost)
+	case condition.QueueWaiting:
 		// A queue that waits sends no data, so its error may be out of date.
-		text = fmt.Sprintf("%s, whose older %s must reach %s first", e.Component+waitsForNode+b.Peer, e.Units(), e.URL)
+		text = fmt.Sprintf("%s waits for node %s, whose older %s must reach %s first", e.Component, e.WaitsFor, e.Units(), e.URL)
 		beforeErr = "; last error: "
-	case failing:
-		text = fmt.Sprintf("%s cannot deliver to %s since %s", e.Component, e.URL, words.Time(e.FailingSince))
-	case b.State == BacklogRejected:
+	case condition.ReceiverFailing:
+		text = fmt.Sprintf("%s cannot deliver to %s since %s", e.Component, e.URL, since)
+	case condition.ItemsFailing:
 		text = fmt.Sprintf("%s failing %s to %s; they wait in a side queue, and all other %s are current",
 			behind, NameRejected(e), e.URL, e.Units())
 		beforeErr = "; last error: "
 		e.Err = e.LastFailure
-	case e.Apart > 0:
-		text = fmt.Sprintf("%s to %s, with failing %s in a side queue", behind, e.URL, NameRejected(e))
 	default:
 		text = fmt.Sprintf("%s to %s", behind, e.URL)
+		if e.Apart > 0 {
+			text += fmt.Sprintf(", with failing %s in a side queue", NameRejected(e))
+		}
 	}
 
 	if e.Err != "" {

@@ -68,7 +68,7 @@ func TestLossNamesTheReasonOfTheReceiver(t *testing.T) {
 	f("lost [a] "+lost, "400 Bad Request")
 	f("lost [a] "+lost, "503 Service Unavailable: no healthy upstream")
 	f("lost [a] "+lost+": "+limit, "400 Bad Request: failed pushing to ingester i-0: user=shop: "+limit)
-	f("lost [a] "+lost+": "+strings.Repeat("ä", 80)+"…", "400 Bad Request: "+strings.Repeat("ä", 200))
+	f("lost [a] "+lost+": "+strings.Repeat("ä", 200), "400 Bad Request: "+strings.Repeat("ä", 200))
 	f("lost [a b c] "+lost+": series b", "", "400 Bad Request: series b\nseries d", "400 Bad Request: series c")
 }
 

@@ -5,13 +5,17 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
 
-// maxDownGroups limits the groups that a node reports. The largest ones have priority.
-const maxDownGroups = 20
+// Limits of the groups that a node reports. The largest ones have priority. Those beyond maxDownErrors
+// lose their errors, so that the count of each job stays complete.
+const (
+	maxDownErrors = 20
+	maxDownGroups = 1000
+)
 
 // maxNamedJobs is the number of jobs up to which a problem names them.
 const maxNamedJobs = 3
@@ -19,7 +23,7 @@ const maxNamedJobs = 3
 // A DownGroup counts the targets of one job that are down with the same error.
 type DownGroup struct {
 	Job   string `json:"job"`   // empty: not known
-	Err   string `json:"error"` // without the parts that differ between targets
+	Err   string `json:"error"` // without the parts that differ between targets; empty: various
 	Count int    `json:"count"`
 }
 
@@ -30,36 +34,45 @@ func (o *outageTracker) groupFailing() []DownGroup {
 	return o.groups
 }
 
-// groupOutages returns the largest groups of outages, the largest first.
-func groupOutages(list []Outage) (groups []DownGroup) {
+// groupOutages returns the largest groups of outages.
+func groupOutages(list []Outage) []DownGroup {
 	counts := map[DownGroup]int{}
 	for _, out := range list {
-		counts[DownGroup{Job: out.Job, Err: summariseScrapeError(out.Err)}]++
+		if out.Cause == "" {
+			out.Cause = summariseScrapeError(out.Err)
+		}
+		counts[DownGroup{Job: out.Job, Err: formatCause(out.Cause)}]++
 	}
 
+	groups := sortDownGroups(counts)
+	if len(groups) <= maxDownErrors {
+		return groups
+	}
+
+	rest := map[DownGroup]int{}
+	for _, g := range groups[maxDownErrors:] {
+		rest[DownGroup{Job: g.Job}] += g.Count
+	}
+	groups = slices.Concat(groups[:maxDownErrors], sortDownGroups(rest))
+	return groups[:min(len(groups), maxDownGroups)]
+}
+
+// sortDownGroups returns the groups with their counts, the largest first.
+func sortDownGroups(counts map[DownGroup]int) (groups []DownGroup) {
 	for g, count := range counts {
 		g.Count = count
 		groups = append(groups, g)
 	}
+
 	slices.SortFunc(groups, func(a, b DownGroup) int {
 		return cmp.Or(b.Count-a.Count, cmp.Compare(a.Job, b.Job), cmp.Compare(a.Err, b.Err))
 	})
-	return groups[:min(len(groups), maxDownGroups)]
-}
-
-// summariseScrapeError returns the error of a scrape without the address of its target.
-func summariseScrapeError(err string) string {
-	if _, status, ok := strings.Cut(err, "HTTP status "); ok {
-		return fmt.Sprintf("HTTP %.3s", status)
-	}
-
-	err, _, _ = strings.Cut(err, ": {") // the labels of a series follow the reason
-	return shortenCause(cutErrorContext(err))
+	return groups
 }
 
 // listTargetProblems returns one problem if any targets are down.
 func listTargetProblems(nodes []Node) []Problem {
-	p := Problem{About: AboutTargets, Severity: SeverityWarning, Runbook: runbookTargetsDown}
+	p := applyRule(Problem{Code: condition.TargetsDown})
 	var down, total int
 	var owners []string
 	var groups []DownGroup
@@ -79,7 +92,8 @@ func listTargetProblems(nodes []Node) []Problem {
 
 	share := fmt.Sprintf("%s of %s down", words.Number(down), words.Count(total, "target"))
 	p.Text = share + describeDownJobs(groups, down) + describeCommonError(groups, down)
-	p.Cause = shortenCause(p.Text)
+	p.Cause = p.Text
+	p.Count = down
 	p.Nodes = NewNodeSet(owners...)
 	return []Problem{p}
 }

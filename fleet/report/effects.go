@@ -6,54 +6,50 @@ import (
 	"slices"
 
 	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
 
-// This file merges the effects of a fault of the cluster into one problem.
+// This file merges the effects of a fault into one problem.
 
 // mergeBacklogProblems adds the problems of backlogs to those of absent nodes. All stranded backlogs
 // of a node are one problem with its absence, and all its lost backlogs are another.
-func mergeBacklogProblems(absences, backlogs []Problem) []Problem {
+func mergeBacklogProblems(absences []Problem, backlogs []Backlog) []Problem {
 	list := absences
-	for _, b := range backlogs {
-		i := slices.IndexFunc(list, func(p Problem) bool { return p.Nodes == b.Nodes && p.isOfLoss() == b.isOfLoss() })
+	for _, group := range groupBacklogs(backlogs, BacklogStranded) {
+		stranded := newStrandedProblem(group)
+		i := slices.IndexFunc(list, func(p Problem) bool { return p.Endpoint == stranded.Endpoint })
 		if i < 0 {
-			list = append(list, b)
+			list = append(list, stranded)
 			continue
 		}
 
 		p := &list[i]
-		switch {
-		case p.Severity == SeverityWarning:
-			p.Severity = SeverityDelayed
-			p.Cause += "; its backlog is stranded"
-		case b.isOfLoss():
-			p.Cause = "the node returned without its backlogs"
-		case p.About == AboutDelivery:
-			p.Cause = "the backlogs of the node are stranded"
-		}
+		p.Severity = stranded.Severity
+		p.Since = cmp.Or(p.Since, stranded.Since)
+		p.Text += "; " + stranded.Text
+		p.Cause += "; its backlog is stranded"
+	}
 
-		b.Since = cmp.Or(p.Since, b.Since)
-		text := joinBacklogTexts(p.Text, b.Text)
-		p.absorb(b)
-		p.Text = text
+	for _, group := range groupBacklogs(backlogs, BacklogLost) {
+		list = append(list, newLostBacklogProblem(group))
 	}
 	return list
 }
 
-func (p Problem) isOfLoss() bool { return p.Severity == SeverityLost }
-
 // mergeWaitingNodes adds the groups that only wait for an absent node to its problem, and returns the
 // other groups.
-func mergeWaitingNodes(absences []Problem, groups []*problemGroup) (_ []Problem, others []*problemGroup) {
+func mergeWaitingNodes(absences []Problem, groups []*problemGroup, f *Fleet) (_ []Problem, others []*problemGroup) {
 	for _, g := range groups {
-		i := slices.IndexFunc(absences, func(p Problem) bool { return !p.isOfLoss() && slices.Contains(g.awaited, p.Nodes) })
-		if i < 0 || g.best.Rank != rankWaiting {
+		i := slices.IndexFunc(absences, func(p Problem) bool {
+			return p.Severity != SeverityLost && explains(p.Code, g.best.Code) && g.waitsFor(p.Endpoint)
+		})
+		if i < 0 {
 			others = append(others, g)
 			continue
 		}
 
 		absences[i].Severity = SeverityDelayed
-		absences[i].Text += "; " + g.describe().Text
+		absences[i].Text += "; " + g.describe(f).Text
 	}
 	return absences, others
 }
@@ -64,7 +60,7 @@ func mergeQuorumProblems(list []Problem, q Quorum) (merged []Problem) {
 	first := -1
 	for _, p := range list {
 		switch {
-		case p.Runbook != runbookTooSmall:
+		case p.Code != condition.ClusterTooSmall:
 			merged = append(merged, p)
 		case first < 0:
 			first = len(merged)
@@ -84,9 +80,19 @@ func mergeQuorumProblems(list []Problem, q Quorum) (merged []Problem) {
 // absorb adds a problem that has the same cause and is no more severe.
 func (p *Problem) absorb(other Problem) {
 	p.Text += "; " + other.Text
+	p.Count += other.Count
 	p.Since = chooseEarlier(p.Since, other.Since)
 	p.Nodes = NewNodeSet(append(p.Nodes.Names(), other.Nodes.Names()...)...)
 	if p.Component != other.Component {
 		p.Component = ""
 	}
+}
+
+// dropExplained omits each problem of a component that another one of that component explains. The
+// problems of delivery have been merged by receiver before.
+func dropExplained(list []Problem) []Problem {
+	return slices.DeleteFunc(slices.Clone(list), func(effect Problem) bool {
+		isCause := func(p Problem) bool { return p.Component == effect.Component && explains(p.Code, effect.Code) }
+		return effect.About == AboutComponent && slices.ContainsFunc(list, isCause)
+	})
 }

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/divvy-collector/divvy/fleet/report/words"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
 
 // describeFinding returns a finding as a sentence.
@@ -21,7 +21,7 @@ func describeFinding(f accounting.Finding) string {
 
 	item := strings.TrimSuffix(string(f.Unit), "s")
 	span := f.Span.Round(time.Second)
-	reason := fmt.Sprintf("%.400s", strings.Join(strings.Fields(f.Reason), " "))
+	reason := formatCause(f.Reason)
 	counted := fmt.Sprintf("%s of %s in the last %s: %s",
 		words.Number(int(f.Count)), words.Count(int(f.Total), item), span, reason)
 
@@ -72,36 +72,29 @@ type fleetFinding struct {
 
 // hasCause ignores the text of an error, which differs between items.
 func (ff fleetFinding) hasCause(f accounting.Finding) bool {
-	isSameSource := ff.Component == f.Component && ff.Step == f.Step
+	isSameSource := ff.Component == f.Component && ff.Step == f.Step && ff.Endpoint == f.Endpoint
 	isSameKind := ff.Kind == f.Kind && ff.Unit == f.Unit
 	isSameReason := f.Kind != accounting.Discards || ff.Reason == f.Reason
 	return isSameSource && isSameKind && isSameReason
 }
 
-// chooseSeverity returns what the finding does to the data.
-func (ff fleetFinding) chooseSeverity() Severity {
-	switch ff.Kind {
-	case accounting.Returns, accounting.IsLate:
-		return SeverityDelayed
-	case accounting.Grows, accounting.Resets, accounting.IsDeadEnd:
+// overrideSeverity returns the severity of the finding if it differs from that of its rule, or "".
+func (ff fleetFinding) overrideSeverity() Severity {
+	keepsSome := !ff.KeepsNearlyNothing() || ff.isPartial
+	switch {
+	case ff.Kind == accounting.HasErrors && ff.Unit == accounting.Scrapes: // the metrics of a failed query are missing
+		return SeverityLost
+	case ff.Kind == accounting.DropsAll && keepsSome:
 		return SeverityWarning
-	case accounting.HasErrors:
-		if ff.Unit != accounting.Scrapes { // the metrics of a failed query are missing
-			return SeverityWarning
-		}
-	case accounting.DropsAll:
-		if !ff.KeepsNearlyNothing() || ff.isPartial {
-			return SeverityWarning
-		}
 	}
-	return SeverityLost
+	return ""
 }
 
-// describeCause returns the finding as a short phrase.
+// describeCause returns the finding without its component and its counts.
 func (ff fleetFinding) describeCause() string {
 	switch ff.Kind {
 	case accounting.DropsAll:
-		return fmt.Sprintf("%.40s drops %d %% of %s", cmp.Or(ff.Step, "it"), 100*ff.Count/max(ff.Total, 1), ff.Unit)
+		return fmt.Sprintf("%.120s drops %d %% of %s", cmp.Or(ff.Step, "it"), 100*ff.Count/max(ff.Total, 1), ff.Unit)
 	case accounting.IsSilent:
 		return fmt.Sprintf("no %s since a reload changed it", ff.Unit)
 	case accounting.IsDeadEnd:
@@ -111,27 +104,15 @@ func (ff fleetFinding) describeCause() string {
 	case accounting.Resets:
 		return "the inputs of a counter keep falling"
 	case accounting.IsDown:
-		return shortenCause("cannot query its server: " + cutErrorContext(ff.Reason))
+		return formatCause("cannot query its server: " + ff.Reason)
 	case accounting.HasErrors:
-		return shortenCause(fmt.Sprintf("%.40s fails: %s", cmp.Or(ff.Step, "it"), ff.Reason))
+		return formatCause(fmt.Sprintf("%.120s fails: %s", cmp.Or(ff.Step, "it"), ff.Reason))
 	case accounting.Returns:
 		return ff.prefixReason("cannot be forwarded")
 	case accounting.Fails, accounting.Discards:
-		return ff.prefixReason(ff.describeLoss()) + ff.summariseResponse()
+		return joinClauses(ff.prefixReason(ff.describeLoss()), ff.Response)
 	}
-	return shortenCause(ff.Reason)
-}
-
-// summariseResponse returns a clause with the receiver's text, or "". It keeps the beginning, because a
-// rejection ends with advice or with the labels of a series.
-func (ff fleetFinding) summariseResponse() string {
-	switch {
-	case ff.Response == "":
-		return ""
-	case utf8.RuneCountInString(ff.Response) > maxCauseLength:
-		return fmt.Sprintf(": %.*s…", maxCauseLength, ff.Response)
-	}
-	return ": " + ff.Response
+	return formatCause(ff.Reason)
 }
 
 // describeLoss returns the fate of the items that fail.
@@ -157,30 +138,29 @@ func (ff fleetFinding) describeEnd() string {
 
 // prefixReason returns the reason after the fate of the items, such as "lines are lost: REASON".
 func (ff fleetFinding) prefixReason(fate string) string {
-	return strings.TrimSuffix(fmt.Sprintf("%s %s: %s", ff.Unit, fate, shortenCause(ff.Reason)), ": ")
+	return strings.TrimSuffix(fmt.Sprintf("%s %s: %s", ff.Unit, fate, formatCause(ff.Reason)), ": ")
+}
+
+// identifyFinding returns a problem with the fields that identify a finding.
+func identifyFinding(f accounting.Finding) Problem {
+	p := Problem{Code: condition.Code(f.Kind), Component: f.Component, Endpoint: cmp.Or(f.Endpoint, f.Step), Status: f.Status}
+
+	// A receiver may reject some requests at one time and all at another, which is the same problem.
+	if f.Kind == accounting.Discards && f.Status != 0 {
+		p.Code = condition.ReceiverRejects
+	}
+	return p
 }
 
 // newProblem returns the finding as a problem of the fleet.
 func (ff fleetFinding) newProblem() Problem {
-	p := Problem{
-		Text:      words.List(ff.nodes) + ": " + describeFinding(ff.Finding) + ff.describeEnd(),
-		About:     AboutComponent,
-		Component: ff.Component,
-		Severity:  ff.chooseSeverity(),
-		Cause:     ff.describeCause(),
-		Since:     ff.Since,
-		Nodes:     NewNodeSet(ff.nodes...),
-		Runbook:   runbookDataFails,
-	}
-
-	switch ff.Kind {
-	case accounting.Discards:
-		p.About = AboutDelivery
-		p.Runbook = findDeliveryRunbooks(ff.Component).lost
-	case accounting.DropsAll, accounting.IsCutOff, accounting.IsSilent, accounting.IsDeadEnd:
-		p.Runbook = runbookStopped
-	}
-	return p
+	p := identifyFinding(ff.Finding)
+	p.Severity = ff.overrideSeverity()
+	p.Since = ff.Since
+	p.Nodes = NewNodeSet(ff.nodes...)
+	p.Text = words.List(ff.nodes) + ": " + describeFinding(ff.Finding) + ff.describeEnd()
+	p.Cause = ff.describeCause()
+	return applyRule(p)
 }
 
 // sumFindings adds up the findings of all nodes by cause.
@@ -192,7 +172,7 @@ func sumFindings(nodes []Node) (sums []fleetFinding) {
 			}
 
 			f.Since = cmp.Or(f.Since, f.Reloaded)
-			sums = addToSums(sums, f, nodes[i].Name)
+			sums = addToSums(sums, upgradeFinding(f, nodes[i].Queues), nodes[i].Name)
 		}
 	}
 	return sums
@@ -245,32 +225,21 @@ func addFindings(list []Problem, f *Fleet) []Problem {
 		}
 
 		s.hasEnded = hasLossEnded(s.Finding, f)
-		i := slices.IndexFunc(list[:ofNodes], s.isEffectOf)
-		switch {
-		case i < 0:
-			list = append(list, s.newProblem())
-		case s.Kind == accounting.Discards:
+		if i := slices.IndexFunc(list[:ofNodes], s.isLossOf); i >= 0 {
 			list[i] = s.addLossTo(list[i])
+		} else {
+			list = append(list, s.newProblem())
 		}
 	}
 	return list
 }
 
-// isEffectOf reports whether p has the cause of the finding.
-func (ff fleetFinding) isEffectOf(p Problem) bool {
-	if p.Component != ff.Component {
-		return false
-	}
-
-	switch ff.Kind {
-	case accounting.IsSilent:
-		return p.Runbook == runbookUnhealthy
-	case accounting.Discards:
-		// An outage explains a full queue, but no rejection.
-		isRejection := strings.HasPrefix(ff.Reason, receiverAnswered)
-		return p.About == AboutDelivery && (p.Severity == SeverityLost || !isRejection)
-	}
-	return false
+// isLossOf reports whether the finding counts the items that are lost because of p.
+func (ff fleetFinding) isLossOf(p Problem) bool {
+	loss := identifyFinding(ff.Finding)
+	isSameReceiver := p.Component == loss.Component && (loss.Endpoint == "" || p.Endpoint == loss.Endpoint)
+	isCause := p.Code == loss.Code || explains(p.Code, loss.Code)
+	return ff.Kind == accounting.Discards && isSameReceiver && isCause
 }
 
 // addLossTo returns the problem of an endpoint with the items that it has lost.

@@ -161,7 +161,7 @@ func listReadLagProblems(sources []status.Source, now time.Time) (list []NodePro
 		if n := late[id] - 1; n > 0 {
 			text += fmt.Sprintf(" and %s", words.Count(n, "other"))
 		}
-		list = append(list, newReadLagProblem(id, text, now.Add(-worst[id].Lag)))
+		list = append(list, newReadLagProblem(id, text, late[id], now.Add(-worst[id].Lag)))
 	}
 	return list
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -79,6 +80,7 @@ func TestSourcesThatAreBehindAreAProblem(t *testing.T) {
 	want := []Problem{{
 		Text: "a: loki.source.file.x is 1h0m0s behind in reading /slower and 1 other", About: AboutDelivery, Component: "loki.source.file.x",
 		Severity: SeverityDelayed, Cause: "logs are written faster than they are read", Nodes: NewNodeSet("a"), Runbook: runbookReadLag,
+		Code: condition.ReadingBehind, Count: 2,
 	}}
 	got := w.nodes["a"].Fleet(t.Context()).Problems
 	if len(got) != 1 || time.Since(got[0].Since).Round(time.Minute) != time.Hour {

@@ -166,7 +166,9 @@ func (l *lossTracker) listDiscarded(n *Node, now time.Time) (list []accounting.F
 				Count:     c.Count,
 				Span:      max(now.Sub(c.Since), time.Second),
 				Reason:    q.DropReason(reason),
-				Response:  findRejectionText(q.LastFailure, reason),
+				Endpoint:  q.URL,
+				Status:    findRejectionStatus(reason),
+				Response:  findRejectionText(q, reason),
 				Since:     c.Since,
 				Latest:    c.Latest,
 			})

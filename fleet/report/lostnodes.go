@@ -8,6 +8,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report/words"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
 
 // This file decides how long a node that does not return is a problem:
@@ -86,7 +87,9 @@ func findWaitEnds(f *Fleet) map[string]time.Time {
 func judgeLostNodes(f *Fleet) {
 	for _, e := range f.ListDeaths() {
 		if !f.isRecent(e.At) {
-			f.Notes = append(f.Notes, describeDeath(e))
+			note := newDeathProblem(e)
+			note.Severity = SeverityNote
+			f.addToVerdict(note)
 		}
 	}
 
@@ -98,7 +101,10 @@ func judgeLostNodes(f *Fleet) {
 		b.IsLoss = b.State == BacklogStranded && hasEnded && !mayRestart
 
 		if b.IsLoss && !f.isRecent(end) {
-			f.Notes = append(f.Notes, b.describeLastReport()+"; it is lost unless the node returns with its disk")
+			note := newStrandedProblem([]Backlog{b})
+			note.Severity = SeverityNote
+			note.Text = describeLastReports(b) + "; it is lost unless the node returns with its disk"
+			f.addToVerdict(note)
 		} else {
 			current = append(current, b)
 		}
@@ -106,8 +112,16 @@ func judgeLostNodes(f *Fleet) {
 	f.Backlogs = current
 }
 
-func describeDeath(e Event) string {
-	return fmt.Sprintf("node %s died at %s and has not come back", e.Node, words.Time(e.At))
+// newAbsenceProblem returns a problem about an absent node, without its text.
+func newAbsenceProblem(code condition.Code, node string, since time.Time) Problem {
+	return applyRule(Problem{Code: code, Endpoint: node, Since: since, Nodes: NewNodeSet(node)})
+}
+
+func newDeathProblem(e Event) Problem {
+	p := newAbsenceProblem(condition.NodeGone, e.Node, e.At)
+	p.Text = fmt.Sprintf("node %s died at %s and has not come back", e.Node, words.Time(e.At))
+	p.Cause = "the node died and has not come back"
+	return p
 }
 
 // markLosses raises the severity of the problems of absent nodes whose backlogs count as lost.
@@ -126,8 +140,14 @@ func markLosses(absences []Problem, backlogs []Backlog) {
 // ListNotes returns the notes of the fleet and of its nodes, each once.
 func (f *Fleet) ListNotes() []string {
 	notes := slices.Clone(f.Notes)
-	for i := range f.Nodes {
-		notes = append(notes, f.Nodes[i].Notes...)
+	for _, note := range f.NoteDetails {
+		notes = append(notes, note.Text)
+	}
+
+	if len(f.NoteDetails) == 0 { // an older build does not merge the notes of the nodes
+		for i := range f.Nodes {
+			notes = append(notes, f.Nodes[i].Notes...)
+		}
 	}
 
 	slices.Sort(notes)

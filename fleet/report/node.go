@@ -8,6 +8,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/base/configdiff"
 	"github.com/divvy-collector/divvy/internal/fleet/scale"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -31,6 +32,10 @@ type Node struct {
 	Problems []string      `json:"problems"`        // one sentence each
 	Notes    []string      `json:"notes,omitempty"` // states of components that are no problems; one sentence each
 
+	// Conditions are the faults and notes that components and the membership report. Details and Notes
+	// summarise them.
+	Conditions []condition.Condition `json:"conditions,omitempty"`
+
 	Findings []accounting.Finding `json:"findings,omitempty"`       // the first Problems, in a form that can be added up
 	Details  []NodeProblem        `json:"problemDetails,omitempty"` // the other Problems; nil from an older build
 	Shares   []accounting.Share   `json:"shares,omitempty"`         // by which the fleet judges Findings
@@ -52,7 +57,7 @@ type Node struct {
 	Stranded  []Backlog               `json:"stranded,omitempty"` // of absent peers, even if Queues no longer lists them
 	Removed   []string                `json:"removed,omitempty"`  // former peers whose Kubernetes nodes have been deleted
 
-	Down []DownGroup `json:"down,omitempty"` // the largest groups of Load.Failing; nil from an older build
+	Down []DownGroup `json:"down,omitempty"` // Load.Failing by job and cause; nil from an older build
 
 	Locality owner.Locality `json:"locality,omitzero"` // the value of its flag
 	Pairs    []PairCoverage `json:"pairs,omitempty"`   // its disagreements with peers about shared discovery
@@ -140,7 +145,7 @@ type Fleet struct {
 	Verdict  []string   `json:"verdict"`  // the text of each problem, the worst first; empty if the fleet is healthy
 	Problems []Problem  `json:"problems"` // the same problems as structured values
 
-	Notes       []string  `json:"notes,omitempty"`       // deaths and lost backlogs that are no longer problems
+	Notes       []string  `json:"notes,omitempty"`       // the text of each of NoteDetails
 	NoteDetails []Problem `json:"noteDetails,omitempty"` // the notes of the fleet and of its nodes as structured values
 }
 

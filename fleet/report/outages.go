@@ -41,6 +41,7 @@ type Outage struct {
 	Since     time.Time `json:"s"`           // the first scrape that failed
 	At        time.Time `json:"a"`           // the latest scrape that failed
 	Err       string    `json:"e,omitempty"` // its error
+	Cause     string    `json:"u,omitempty"` // as in status.Target; empty from an older build
 	updatedAt time.Time // when this node last observed or received it
 	source    string    // the peer from which it was last received; empty: this node has observed it
 }
@@ -89,6 +90,7 @@ func (o *outageTracker) updateTargetLocked(t *status.Target, now time.Time) (Out
 	known.Job = NameJob(t)
 	known.At = t.At
 	known.Err = t.Err
+	known.Cause = t.Cause
 	known.updatedAt = now
 	known.source = ""
 

@@ -80,7 +80,7 @@ func (s *outageScan) add(t *status.Target) {
 
 	hasEnded := s.before.recoveredAt[key].After(t.At)
 	if isDown && !hasEnded && wasScrapedRecently(t, s.now) {
-		out := Outage{Component: t.Component, Key: t.Key, Job: NameJob(t), At: t.At, Err: t.Err}
+		out := Outage{Component: t.Component, Key: t.Key, Job: NameJob(t), At: t.At, Err: t.Err, Cause: t.Cause}
 		out.Since = cmp.Or(known.Since, t.At)
 		s.moved = append(s.moved, out)
 	}

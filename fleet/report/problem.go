@@ -15,7 +15,7 @@ type Problem struct {
 	IsLoss    bool   `json:"loss,omitempty"`      // data is lost, and not only late
 
 	Severity Severity  `json:"severity"`
-	Cause    string    `json:"cause"`          // a short phrase without the component, the nodes and the time
+	Cause    string    `json:"cause"`          // the fault without the component, the nodes and the time
 	Since    time.Time `json:"since,omitzero"` // the earliest start on any node; zero: not known
 	Nodes    NodeSet   `json:"nodes,omitzero"` // the affected nodes; empty if it concerns none in particular
 	Runbook  string    `json:"runbook"`        // a section of the manual, such as "runbooks#divvybackloggrowing"

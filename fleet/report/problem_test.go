@@ -39,17 +39,17 @@ func TestEveryRunbookExists(t *testing.T) {
 	}
 }
 
-func TestReceiverErrorsBecomeShortCauses(t *testing.T) {
+func TestReceiverErrorsOfOlderBuildsBecomeCauses(t *testing.T) {
 	f := func(err, want string) {
 		t.Helper()
-		if got := summariseReceiverError(err); got != want {
+		if got := describeFailure(parseFailure(err)); got != want {
 			t.Errorf("got %q; want %q", got, want)
 		}
 	}
 	f("HTTP 401: no org id", "the receiver answered HTTP 401: no org id")
 	f("server returned HTTP status 503 Service Unavailable: busy", "the receiver answered HTTP 503: busy")
 	f(`Post "http://r:443/": dial tcp 10.0.0.1:443: connect: connection refused`, "requests to the receiver fail: connection refused")
-	f("HTTP 400: "+strings.Repeat("ä", 200)+" is too long", "the receiver answered HTTP 400: … is too long")
+	f("HTTP 400: "+strings.Repeat("ä", 200)+" is too long", "the receiver answered HTTP 400: "+strings.Repeat("ä", 200)+" is too long")
 }
 
 // Node c runs an older build, which reports only sentences.

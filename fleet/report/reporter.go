@@ -253,7 +253,11 @@ func (r *Reporter) addProblems(n *Node, now time.Time) {
 	delivery := listDeliveryProblems(n, now)
 	r.delays.setStarts(delivery)
 
-	described := slices.Concat(n.Details, parseProblems(n.Problems, n.Queues, now))
+	n.Conditions = slices.Concat(n.Conditions, parseNotes(n.Notes))
+	summaries, notes := summariseConditions(n, now)
+	n.Notes = notes
+
+	described := slices.Concat(summaries, n.Details, parseProblems(n.Problems, n.Queues, now))
 	n.Details = slices.Concat(
 		dropRedundantProblems(described, n.Queues, now),
 		r.losses.listSkipProblems(n, now),
@@ -310,6 +314,7 @@ func (r *Reporter) buildFleet(polled pollResult[Node]) Fleet {
 		Coverage: nonNil(found.coverage),
 		Drift:    describeDrift(updateDrift(found.drift, polled.values()), polled.values()),
 		Verdict:  []string{},
+		Problems: []Problem{},
 	}
 	slices.SortFunc(f.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 
@@ -323,10 +328,7 @@ func (r *Reporter) buildFleet(polled pollResult[Node]) Fleet {
 	judgeLostNodes(&f)
 	r.configDiffs.addTo(&f)
 
-	f.Problems = listProblems(&f)
-	for _, p := range f.Problems {
-		f.Verdict = append(f.Verdict, p.Text)
-	}
+	f.addToVerdict(listProblems(&f)...)
 	return f
 }
 

@@ -9,9 +9,6 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// tenantsSuffix ends the key of an endpoint of which only some tenants fail.
-const tenantsSuffix = " tenants"
-
 // HasFailingTenants reports whether the state of an endpoint is explained by some tenants that fail.
 // A relay, a wait for a peer and lost samples take precedence.
 func HasFailingTenants(e status.Endpoint) bool {
@@ -20,30 +17,27 @@ func HasFailingTenants(e status.Endpoint) bool {
 
 // DescribeFailingTenants returns the number of failing tenants, and the first ones with their errors.
 func DescribeFailingTenants(f *status.FailingTenants) string {
-	return formatFailingTenants(f, len(f.First), shortenCause)
+	return formatFailingTenants(f, len(f.First), func(t status.TenantFailure) string { return formatCause(t.Err) })
 }
 
 // summariseFailingTenants is like DescribeFailingTenants, and short enough for Problem.Cause.
 func summariseFailingTenants(f *status.FailingTenants) string {
-	return shortenCause(formatFailingTenants(f, min(1, len(f.First)), summariseTenantError))
+	return formatFailingTenants(f, min(1, len(f.First)), summariseTenantError)
 }
 
-func summariseTenantError(err string) string {
-	if match := httpError.FindStringSubmatch(err); match != nil {
-		return "HTTP " + match[1]
-	}
-	return cutErrorContext(err)
+func summariseTenantError(t status.TenantFailure) string {
+	return summariseFailure(upgradeFailure(t.Failure, t.Err))
 }
 
 // formatFailingTenants describes f, and names that many tenants.
-func formatFailingTenants(f *status.FailingTenants, named int, shorten func(string) string) string {
+func formatFailingTenants(f *status.FailingTenants, named int, describe func(status.TenantFailure) string) string {
 	var parts []string
 	for _, t := range f.First[:named] {
 		name := strconv.Quote(t.Name)
 		if t.Name == "" {
 			name = "the default tenant"
 		}
-		parts = append(parts, fmt.Sprintf("%s (%s)", name, shorten(t.Err)))
+		parts = append(parts, fmt.Sprintf("%s (%s)", name, describe(t)))
 	}
 
 	list := strings.Join(parts, ", ")
@@ -53,20 +47,4 @@ func formatFailingTenants(f *status.FailingTenants, named int, shorten func(stri
 
 	verb := words.Verb(f.Count, "fails", "fail")
 	return fmt.Sprintf("%s %s: %s; others are delivered", words.Count(f.Count, "tenant"), verb, list)
-}
-
-// newTenantProblem returns the problem of an endpoint for which HasFailingTenants is true.
-func newTenantProblem(e status.Endpoint) NodeProblem {
-	f := e.FailingTenants
-	text := fmt.Sprintf("%s delivers only in part to %s since %s: %s", e.Component, e.URL, words.Time(f.Since), DescribeFailingTenants(f))
-
-	return NodeProblem{Key: formatDeliveryKey(e) + tenantsSuffix, Problem: Problem{
-		Text:      text,
-		About:     AboutDelivery,
-		Component: e.Component,
-		Severity:  SeverityDelayed,
-		Cause:     summariseFailingTenants(f),
-		Since:     f.Since,
-		Runbook:   runbookTenantsFail,
-	}}
 }

@@ -8,17 +8,32 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
 
-// listProblems returns the problems of a fleet by severity. Within one severity, the order is:
+// addToVerdict appends problems and notes to their lists.
+func (f *Fleet) addToVerdict(list ...Problem) {
+	for _, p := range list {
+		if p.isNote() {
+			f.NoteDetails = append(f.NoteDetails, p)
+			f.Notes = append(f.Notes, p.Text)
+		} else {
+			f.Problems = append(f.Problems, p)
+			f.Verdict = append(f.Verdict, p.Text)
+		}
+	}
+}
+
+// listProblems returns the problems and notes of a fleet by severity. Within one severity, the order is:
 // targets that are not scraped exactly once, dead or silent nodes, their backlogs, targets that are
 // down, the problems of nodes by component, and configuration drift.
 func listProblems(f *Fleet) []Problem {
-	absences := mergeBacklogProblems(listAbsenceProblems(f), listBacklogProblems(f.Backlogs))
+	absences := mergeBacklogProblems(listAbsenceProblems(f), f.Backlogs)
 	markLosses(absences, f.Backlogs)
-	absences, groups := mergeWaitingNodes(absences, groupNodeProblems(f))
+	absences, groups := mergeWaitingNodes(absences, groupNodeProblems(f), f)
 
-	ofNodes := addDeadEnds(addFindings(describeGroups(groups), f), f)
+	ofNodes, notes := describeGroups(groups, f)
+	ofNodes = append(addDeadEnds(addFindings(ofNodes, f), f), notes...)
 	slices.SortStableFunc(ofNodes, compareSubjects)
 
 	all := slices.Concat(
@@ -28,7 +43,7 @@ func listProblems(f *Fleet) []Problem {
 		ofNodes,
 		listDriftProblems(f.Drift),
 	)
-	all = mergeQuorumProblems(all, f.Quorum)
+	all = dropExplained(mergeQuorumProblems(all, f.Quorum))
 
 	for i := range all {
 		p := &all[i]
@@ -44,7 +59,7 @@ func listProblems(f *Fleet) []Problem {
 
 // compareSubjects orders problems by what they concern, and not by the nodes that report them.
 func compareSubjects(a, b Problem) int {
-	return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Runbook, b.Runbook), cmp.Compare(a.Cause, b.Cause))
+	return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Code, b.Code), cmp.Compare(a.Cause, b.Cause))
 }
 
 // listCoverageProblems returns a problem for each component whose coverage has a lasting fault.
@@ -58,13 +73,12 @@ func listCoverageProblems(f *Fleet) (list []Problem) {
 
 		p := Problem{
 			Text:      c.describeProblem(),
-			About:     AboutCluster,
+			Code:      condition.TargetsDiffer,
 			Component: c.Component,
-			Severity:  SeverityWarning,
+			Count:     c.Unowned + c.Multiple,
 			Cause:     c.describeCause(),
 			Since:     cmp.Or(c.Since, f.Quorum.Since),
 			Nodes:     NewNodeSet(c.Disagree...),
-			Runbook:   runbookNodesDisagree,
 		}
 		if len(c.Faults) > 0 && c.Faults[0].Label != "" {
 			p.Cause += ", and the label " + c.Faults[0].Label + " differs"
@@ -73,14 +87,13 @@ func listCoverageProblems(f *Fleet) (list []Problem) {
 		switch {
 		case c.Unowned > 0 && len(c.Disagree) == 0 && isBlocked:
 			p.Severity = SeverityLost
-			p.Runbook = runbookTooSmall
+			p.Code = condition.ClusterTooSmall
 		case c.Unowned+c.UnlistedHosts > 0:
-			p.Severity = SeverityLost
-			p.Runbook = runbookUnowned
+			p.Code = condition.TargetsUnowned
 		case c.Multiple > 0:
-			p.Runbook = runbookMultiplyOwned
+			p.Code = condition.TargetsMultiplyOwned
 		}
-		list = append(list, p)
+		list = append(list, applyRule(p))
 	}
 	return list
 }
@@ -89,33 +102,20 @@ func listCoverageProblems(f *Fleet) (list []Problem) {
 func listAbsenceProblems(f *Fleet) (list []Problem) {
 	died := f.listRecentDeaths()
 	for _, e := range died {
-		list = append(list, Problem{
-			Text:     describeDeath(e),
-			About:    AboutCluster,
-			Severity: SeverityWarning,
-			Cause:    "the node died and has not come back",
-			Since:    e.At,
-			Nodes:    NewNodeSet(e.Node),
-			Runbook:  runbookDeadNode,
-		})
+		list = append(list, newDeathProblem(e))
 	}
 
 	for _, s := range f.Silent {
-		p := Problem{
-			Text:     fmt.Sprintf("node %s does not answer: %s", s.Name, s.Reason),
-			About:    AboutCluster,
-			Severity: SeverityWarning,
-			Cause:    "the node does not answer",
-			Nodes:    NewNodeSet(s.Name),
-			Runbook:  runbookSilent,
-		}
+		p := newAbsenceProblem(condition.NodeSilent, s.Name, time.Time{})
+		p.Text = fmt.Sprintf("node %s does not answer: %s", s.Name, s.Reason)
+		p.Cause = "the node does not answer"
 
 		isDead := f.isRemoved(s.Name) || slices.ContainsFunc(died, func(e Event) bool { return e.Node == s.Name })
 		isStarting := s.State == "viewer" // it has no work yet
 		if s.Aside != "" {
+			p = newAbsenceProblem(condition.NodeFault, s.Name, time.Time{})
 			p.Text = fmt.Sprintf("node %s does not answer at %s, and stands aside because %s", s.Name, s.Addr, s.Aside)
 			p.Cause = "the node does not answer, and stands aside"
-			p.Runbook = runbookNodeFault
 		} else if s.Reason == errForeign.Error() || isDead || isStarting {
 			continue
 		}
@@ -131,15 +131,13 @@ func listDriftProblems(drift []Drift) (list []Problem) {
 		if len(d.Components) > 0 {
 			cause += " in " + words.List(d.Components)
 		}
-		list = append(list, Problem{
-			Text:     d.describeProblem(),
-			About:    AboutCluster,
-			Severity: SeverityWarning,
-			Cause:    shortenCause(cause),
-			Since:    d.Since,
-			Nodes:    NewNodeSet(d.Nodes...),
-			Runbook:  runbookDrift,
-		})
+		list = append(list, applyRule(Problem{
+			Code:  condition.ConfigDrift,
+			Since: d.Since,
+			Nodes: NewNodeSet(d.Nodes...),
+			Text:  d.describeProblem(),
+			Cause: cause,
+		}))
 	}
 	return list
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -95,6 +96,7 @@ func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 		down := Problem{
 			Text: text, About: AboutTargets, Severity: SeverityWarning, Cause: text,
 			Since: began.UTC(), Nodes: NewNodeSet("a", "b", "c"), Runbook: runbookTargetsDown,
+			Code: condition.TargetsDown, Count: 11,
 		}
 		check(down)
 
@@ -109,6 +111,7 @@ func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 			Text: "node b died at " + words.Time(died) + " and has not come back", About: AboutCluster,
 			Severity: SeverityWarning, Cause: "the node died and has not come back",
 			Since: died.UTC(), Nodes: NewNodeSet("b"), Runbook: runbookDeadNode,
+			Code: condition.NodeGone, Endpoint: "b",
 		}
 		down.Nodes = NewNodeSet("a", "c")
 		check(missing, down)

@@ -33,6 +33,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/schedule"
 	"github.com/divvy-collector/divvy/internal/fleet/hostshare"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
@@ -217,7 +218,8 @@ type Env struct {
 type Health struct {
 	State   HealthState
 	Message string
-	Since   time.Time // when the state was reported
+	Since   time.Time      // when the state was reported
+	Code    condition.Code // why the component is unhealthy; empty: only Message says that
 }
 
 // HealthState is one of the four states that a component can be in.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -39,6 +40,7 @@ type Target struct {
 	Own       bool             `json:"own,omitempty"` // an in-process exporter, which other nodes cannot scrape
 
 	Health    string `json:"health"`
+	Cause     string `json:"-"` // Err without the parts that differ between targets
 	WireBytes int    `json:"-"` // size of the last body before decompression; not sent to other nodes
 	Scrape
 }
@@ -142,7 +144,8 @@ type Endpoint struct {
 	Err     string        `json:"error,omitempty"`
 
 	// LastFailure is the latest response that was no success. Unlike Err, it stays while other data is accepted.
-	LastFailure string `json:"lastFailure,omitempty"`
+	LastFailure string            `json:"lastFailure,omitempty"`
+	Failure     condition.Failure `json:"failure,omitzero"` // the same as a value; zero from an older build
 
 	Waited time.Duration `json:"waited,omitempty"` // see Delay; 0: no item waits, or the node does not report it
 

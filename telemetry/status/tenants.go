@@ -1,6 +1,10 @@
 package status
 
-import "time"
+import (
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+)
 
 // MaxNamedFailures is the number of tenants that FailingTenants names.
 const MaxNamedFailures = 3
@@ -17,4 +21,6 @@ type FailingTenants struct {
 type TenantFailure struct {
 	Name string `json:"name"` // empty: the samples without a tenant
 	Err  string `json:"error"`
+
+	Failure condition.Failure `json:"failure,omitzero"` // Err as a value; zero from an older build
 }

@@ -17,6 +17,8 @@ type Finding struct {
 	Span      time.Duration `json:"span,omitempty"`  // in which they were counted
 	Reason    string        `json:"reason,omitempty"`
 	Response  string        `json:"response,omitempty"` // with Discards: the text of the receiver's latest rejection
+	Endpoint  string        `json:"endpoint,omitempty"` // with Discards: the receiver's URL
+	Status    int           `json:"status,omitempty"`   // with Discards: of the rejection; 0: the loss has another reason
 
 	Since  time.Time `json:"since,omitzero"`  // zero: since Reloaded, or not known
 	Latest time.Time `json:"latest,omitzero"` // of the last failure or notice; zero: not known

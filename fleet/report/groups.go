@@ -1,0 +1,200 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+)
+
+// This file merges the problems that the nodes report, by their fields.
+
+// maxExamples is the number of endpoints or different errors that a problem describes.
+const maxExamples = 3
+
+// A problemKey is equal for the problems that have one cause.
+type problemKey struct {
+	code                condition.Code
+	component, endpoint string
+}
+
+func findProblemKey(p Problem) problemKey {
+	switch {
+	case p.Code == condition.Remark: // it is only a text
+		return problemKey{code: p.Code, endpoint: p.Text}
+	case p.About != AboutDelivery: // the endpoints are counted
+		return problemKey{code: p.Code, component: p.Component}
+	case explains(condition.ReceiverRejects, p.Code): // all effects of one receiver
+		return problemKey{condition.ReceiverRejects, p.Component, p.Endpoint}
+	}
+	return problemKey{p.Code, p.Component, p.Endpoint}
+}
+
+// A groupMember is a problem with the node that reports it.
+type groupMember struct {
+	NodeProblem
+	node *Node
+}
+
+// A problemGroup has the problems with one problemKey.
+type problemGroup struct {
+	members []groupMember
+	best    groupMember // the first one that no other explains
+	since   time.Time
+	nodes   []string
+}
+
+// groupProblems returns the groups in the order of their first members.
+func groupProblems(nodes []Node, list func(*Node) []NodeProblem) (groups []*problemGroup) {
+	byKey := map[problemKey]*problemGroup{}
+	for i := range nodes {
+		for _, p := range list(&nodes[i]) {
+			key := findProblemKey(p.Problem)
+			if byKey[key] == nil {
+				byKey[key] = &problemGroup{}
+				groups = append(groups, byKey[key])
+			}
+			byKey[key].add(groupMember{p, &nodes[i]})
+		}
+	}
+	return groups
+}
+
+func (g *problemGroup) add(m groupMember) {
+	isWorse := m.Code == g.best.Code && m.Severity.rank() < g.best.Severity.rank()
+	if len(g.members) == 0 || isWorse || explains(m.Code, g.best.Code) {
+		g.best = m
+	}
+
+	g.members = append(g.members, m)
+	g.since = chooseEarlier(g.since, m.Since)
+	g.nodes = append(g.nodes, m.node.Name)
+}
+
+// waitsFor reports whether a member waits for the older items of a node.
+func (g *problemGroup) waitsFor(node string) bool {
+	return slices.ContainsFunc(g.members, func(m groupMember) bool { return m.WaitsFor == node })
+}
+
+// groupNodeProblems returns the problems and notes of all nodes by cause, without their findings.
+func groupNodeProblems(f *Fleet) []*problemGroup {
+	groups := groupProblems(f.Nodes, func(n *Node) []NodeProblem { return listNodeProblems(n, f.At) })
+	for _, g := range groups {
+		if slices.Contains(receiverFaults, g.best.Code) {
+			g.nodes = append(g.nodes, listBlockedNodes(f.Nodes, g.best.Problem)...)
+		}
+	}
+
+	return slices.DeleteFunc(groups, func(g *problemGroup) bool {
+		isLasting := slices.ContainsFunc(g.members, func(m groupMember) bool { return !m.MayBeHandover })
+		return !isLasting && isExplainedByLeave(f, g.since)
+	})
+}
+
+// describeGroups returns a problem or a note for each group.
+func describeGroups(groups []*problemGroup, f *Fleet) (problems, notes []Problem) {
+	for _, g := range groups {
+		if p := g.describe(f); p.isNote() {
+			notes = append(notes, p)
+		} else {
+			problems = append(problems, p)
+		}
+	}
+	return problems, notes
+}
+
+// describe returns the group as a problem of the fleet. A note of all nodes does not name them.
+func (g *problemGroup) describe(f *Fleet) Problem {
+	p := g.merge(f.At)
+	p.Nodes = NewNodeSet(g.nodes...)
+	if names := p.Nodes.Names(); !p.isNote() || len(names) < len(f.Nodes) {
+		p.Text = words.List(names) + ": " + p.Text
+	}
+	return p
+}
+
+// merge returns the group as one problem, without its nodes.
+func (g *problemGroup) merge(now time.Time) Problem {
+	p := g.best.Problem
+	p.Since = g.since
+	p.Count = g.countAffected()
+
+	switch {
+	case p.About == AboutDelivery:
+		return restateOutage(p, g.best.node.Queues, now)
+	case p.Count > 1:
+		return g.addEndpoints(p)
+	}
+	return g.addOtherCauses(p)
+}
+
+// countAffected returns Problem.Count.
+func (g *problemGroup) countAffected() (count int) {
+	if g.best.About != AboutDelivery {
+		return len(g.listByEndpoint())
+	}
+
+	for _, m := range g.members {
+		if m.Code == condition.TenantsFailing { // most tenants have series on every node
+			count = max(count, m.Count)
+		} else {
+			count += m.Count
+		}
+	}
+	return count
+}
+
+// listByEndpoint returns the first member for each endpoint, sorted by endpoint.
+func (g *problemGroup) listByEndpoint() (list []*groupMember) {
+	first := map[string]*groupMember{}
+	for i := range g.members {
+		if m := &g.members[i]; m.Endpoint != "" && first[m.Endpoint] == nil {
+			first[m.Endpoint] = m
+			list = append(list, m)
+		}
+	}
+
+	slices.SortFunc(list, func(a, b *groupMember) int { return cmp.Compare(a.Endpoint, b.Endpoint) })
+	return list
+}
+
+// addEndpoints returns p as the problem of several endpoints, of which it describes the first ones.
+func (g *problemGroup) addEndpoints(p Problem) Problem {
+	var causes []string
+	for i, m := range g.listByEndpoint() {
+		if i < maxExamples {
+			causes = append(causes, m.Cause)
+		}
+		if m.Status != p.Status {
+			p.Status = 0
+		}
+	}
+	if more := p.Count - maxExamples; more > 0 {
+		causes = append(causes, "and "+words.Number(more)+" more")
+	}
+
+	p.Endpoint = ""
+	p.Cause = strings.Join(causes, "; ")
+	p.Text = joinClauses(p.Component, p.Cause)
+	return p
+}
+
+// addOtherCauses returns p with the errors that differ from its own, so that no node is said to have
+// the error of another.
+func (g *problemGroup) addOtherCauses(p Problem) Problem {
+	causes := []string{p.Cause}
+	for _, m := range g.members {
+		isNew := m.Text != g.best.Text && !slices.Contains(causes, m.Cause)
+		if isNew && len(causes) < maxExamples {
+			causes = append(causes, m.Cause)
+			clause := fmt.Sprintf("; on %s: %s", m.node.Name, m.Cause)
+			p.Text += clause
+			p.Cause += clause
+		}
+	}
+	return p
+}

@@ -1,0 +1,58 @@
+package condition
+
+// The table in docs/data-flow.md says when each code is reported. The values of accounting.Kind are
+// codes too.
+
+// Codes of components and their configuration.
+const (
+	ComponentUnhealthy Code = "component-unhealthy"
+	ComponentExited    Code = "component-exited"
+	WriterBlocked      Code = "writer-blocked" // the component is unhealthy only because of its receiver
+	NotConnected       Code = "not-connected"
+	Remark             Code = "remark"
+	ConfigRejected     Code = "config-rejected"
+	ConfigDrift        Code = "config-drift"
+	ReadingBehind      Code = "reading-behind"
+	VolumeCollapsed    Code = "volume-collapsed"
+	VolumeMultiplied   Code = "volume-multiplied"
+)
+
+// Codes of targets.
+const (
+	TargetsDown          Code = "targets-down"
+	TargetsUnowned       Code = "targets-unowned"
+	TargetsMultiplyOwned Code = "targets-multiply-owned"
+	TargetsDiffer        Code = "targets-differ"
+	TargetsDuplicated    Code = "targets-duplicated"
+	ScrapesSkipped       Code = "scrapes-skipped"
+)
+
+// Codes of delivery.
+const (
+	ReceiverRejects Code = "receiver-rejects"
+	ReceiverFailing Code = "receiver-failing"
+	TenantsFailing  Code = "tenants-failing"
+	ItemsFailing    Code = "items-failing"
+	QueueBehind     Code = "queue-behind"
+	QueueWaiting    Code = "queue-waiting"
+	QueueRelayed    Code = "queue-relayed"
+	QueueAbandoned  Code = "queue-abandoned"
+	BacklogLost     Code = "backlog-lost"
+)
+
+// Codes of the cluster.
+const (
+	NodeGone           Code = "node-gone"
+	NodeSilent         Code = "node-silent"
+	NodeFault          Code = "node-fault"
+	NodeWithdrawn      Code = "node-withdrawn"
+	NameConflict       Code = "name-conflict"
+	ClockSkew          Code = "clock-skew"
+	PeersMissing       Code = "peers-missing"
+	ClusterTooSmall    Code = "cluster-too-small"
+	LocationUnknown    Code = "location-unknown"
+	SecretFailing      Code = "secret-failing"
+	CertificateFailing Code = "certificate-failing"
+	PeerRejected       Code = "peer-rejected"
+	PeerRoutesOpen     Code = "peer-routes-open"
+)
