@@ -371,7 +371,7 @@ func TestRenameOfEachComponentWithAQueueWarns(t *testing.T) {
 		w, f := x.open(k.Name + ` "old" { }`)
 		_, warnings, err := w.Rename(f, 0, "new")
 		if err != nil || !strings.Contains(strings.Join(warnings, ""), "its queue stays on disk") {
-			t.Errorf("%s: got %q, %v; add it to internal/editor/assist/effects.go", k.Name, warnings, err)
+			t.Errorf("%s: got %q, %v; declare trait.StoresQueue", k.Name, warnings, err)
 		}
 	}
 }

@@ -56,7 +56,7 @@ func (r *resolver) completeValue(argument *outline.Statement, offset int) Comple
 	return c
 }
 
-// listAllowedValues returns the values of an enumeration or a boolean.
+// listAllowedValues returns the values of an enumeration or a boolean, or the names of labels.
 func (v *valueCompleter) listAllowedValues() []Item {
 	field, ok := v.findField(v.argument)
 	if !ok || field.IsBlock {
@@ -69,6 +69,10 @@ func (v *valueCompleter) listAllowedValues() []Item {
 		typeName = "string"
 	} else if len(v.brackets) > 0 {
 		return nil
+	}
+
+	if typeName == "string" && field.Name == "source_labels" {
+		return v.listLabelItems(findOwner(v.argument))
 	}
 
 	var literals []string

@@ -2,15 +2,14 @@ package assist
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/divvy-collector/divvy/internal/editor/outline"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 )
 
-// An effect is a consequence of a new ID for some component types. The ID is the default of some
-// labels, and names the component's directory in the storage path.
+// An effect is a consequence of a new ID for the component types with a trait.
 type effect struct {
-	types   []string
+	trait   trait.Set
 	warning string
 
 	// keptBy names the argument that avoids the effect if it is set to the present ID.
@@ -19,39 +18,33 @@ type effect struct {
 
 var effects = []effect{
 	{
-		types:   []string{"prometheus.scrape", "pyroscope.scrape"},
+		trait:   trait.NamesScrapeJob,
 		warning: "the job label changes for the targets that have none",
 		keptBy:  "job_name",
 	},
 	{
-		types:   []string{"loki.source.gelf", "loki.source.journal", "loki.source.kubernetes"},
+		trait:   trait.NamesLogJob,
 		warning: "the job label of its lines changes, unless a target, labels or a rule sets it",
 	},
 	{
-		types: []string{
-			"prometheus.exporter.blackbox", "prometheus.exporter.snmp",
-			"prometheus.exporter.static", "prometheus.exporter.statsd",
-		},
+		trait:   trait.NamesInstance,
 		warning: "the instance label of its targets changes",
 	},
 	{
-		types: []string{
-			"loki.write", "prometheus.remote_write", "pyroscope.write", "otelcol.processor.tail_sampling",
-			"otelcol.exporter.kafka", "otelcol.exporter.loadbalancing", "otelcol.exporter.otlp",
-			"otelcol.exporter.otlphttp", "otelcol.exporter.syslog", "otelcol.exporter.zipkin",
-		},
+		trait:   trait.NamesSharedInstance,
+		warning: "the instance label of its target changes if it has several data sources",
+	},
+	{
+		trait: trait.StoresQueue,
 		warning: "its queue stays on disk under the old name, and is not delivered; " +
 			"apply the change when the queue is empty, which divvy fleet plan shows",
 	},
 	{
-		types: []string{
-			"loki.source.docker", "loki.source.file", "loki.source.journal", "loki.source.kubernetes",
-			"loki.source.kubernetes_events", "loki.source.podlogs", "otelcol.storage.file",
-		},
+		trait:   trait.StoresPositions,
 		warning: "its positions stay on disk under the old name, so lines may be sent again or skipped",
 	},
 	{
-		types:   []string{"prometheus.aggregate"},
+		trait:   trait.StoresState,
 		warning: "its state stays on disk under the old name, so its counters start again",
 	},
 }
@@ -69,7 +62,7 @@ func (r *resolver) listEffects(mentions []mention) []string {
 		}
 
 		for _, block := range r.listComponents(renamed, visited) {
-			warnings = append(warnings, describeEffects(block, renamed)...)
+			warnings = append(warnings, r.describeEffects(block, renamed)...)
 		}
 	}
 	return warnings
@@ -99,7 +92,7 @@ func (r *resolver) listComponents(block *outline.Statement, visited map[*outline
 }
 
 // describeEffects returns the warnings for a component whose ID contains that of a renamed block.
-func describeEffects(block, renamed *outline.Statement) []string {
+func (r *resolver) describeEffects(block, renamed *outline.Statement) []string {
 	subject := block.ID()
 	if block != renamed {
 		subject += " in " + renamed.ID()
@@ -108,7 +101,7 @@ func describeEffects(block, renamed *outline.Statement) []string {
 	var warnings []string
 	for _, e := range effects {
 		isAvoided := e.keptBy != "" && block.Find(e.keptBy) != nil
-		if isAvoided || !slices.Contains(e.types, block.Name.Text) {
+		if isAvoided || !r.lang.types[block.Name.Text].Traits.Has(e.trait) {
 			continue
 		}
 

@@ -24,6 +24,8 @@ type Index struct {
 type Entry struct {
 	Default string // as it is written in a configuration
 	Meaning string
+
+	table string // of the introduction, if it lists the allowed values
 }
 
 // A Function is a function or a constant of the standard library.
@@ -82,7 +84,9 @@ func (x *Index) DescribeArgument(block string, path []string) Entry {
 
 	for _, page := range []string{block, s.shared} {
 		if row, ok := x.findRow(page, path); ok {
-			return newEntry(row)
+			e := newEntry(row)
+			e.table = findValueTable(x.pages[page].Intro, path[len(path)-1])
+			return e
 		}
 	}
 	return Entry{}

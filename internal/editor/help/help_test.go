@@ -2,6 +2,7 @@ package help
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -63,6 +64,29 @@ func TestOtherBlocksHaveSections(t *testing.T) {
 	for _, name := range otherBlocks {
 		if text, topic := x.DescribeBlock(name); !strings.Contains(text, "`"+name+"`") || topic == "" {
 			t.Errorf("%s has the description %q and the topic %q", name, text, topic)
+		}
+	}
+}
+
+func TestEachDiscoveryHasLabels(t *testing.T) {
+	x := Load()
+	wellFormed := regexp.MustCompile(`^__meta_\w+(<\w+>)?$`)
+
+	// The page of discovery.aws only links to the list of Prometheus.
+	without := []string{"discovery.aws", "discovery.relabel"}
+	for name := range x.pages {
+		if !strings.HasPrefix(name, "discovery.") {
+			continue
+		}
+
+		labels := x.ListLabels(name, "")
+		if (len(labels) == 0) != slices.Contains(without, name) {
+			t.Errorf("%s has the labels %q", name, labels)
+		}
+		for _, label := range labels {
+			if !wellFormed.MatchString(label) {
+				t.Errorf("%s has the label %s", name, label)
+			}
 		}
 	}
 }
