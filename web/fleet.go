@@ -33,6 +33,11 @@ type Fleet interface {
 	Node() report.Node
 }
 
+// A dropFinder is a Fleet that finds the targets that rules drop.
+type dropFinder interface {
+	FindDropped(context.Context, report.Query) report.Dropped
+}
+
 // A shapeSampler is a Fleet that lists the shapes of the series of all nodes.
 type shapeSampler interface {
 	SampleShapes(context.Context) report.Shapes
@@ -150,7 +155,15 @@ func (s *Server) fleetOwner(r *http.Request) (any, error) {
 		return nil, fmt.Errorf("name a target: ?url=http://… or ?l={job=\"…\"}")
 	}
 
-	return s.cfg.Fleet.Targets(r.Context(), q)
+	page, err := s.cfg.Fleet.Targets(r.Context(), q)
+	if err != nil {
+		return nil, err
+	}
+
+	if finder, ok := s.cfg.Fleet.(dropFinder); ok && page.Matched == 0 {
+		page.Dropped = finder.FindDropped(r.Context(), q)
+	}
+	return page, nil
 }
 
 // withTargetParams passes the parameters component and key to query.

@@ -53,6 +53,12 @@ func TestFleetAPIIsServedAtRootAndPrefix(t *testing.T) {
 			{Component: "x", Key: 7, Job: "j", Labels: labels.FromStrings("job", "j"), URL: "http://h:1/metrics", Interval: time.Minute, Clustered: true, Health: status.Unknown},
 			{Component: "x", Key: 8, Job: "j", Labels: labels.FromStrings("job", "j"), URL: "http://u:secret@h:2/metrics", Interval: time.Minute, Clustered: true, Health: status.Unknown},
 		}
+	}, Explain: func(wanted func(before, after labels.Labels) bool) []status.Relabelling {
+		before := labels.FromStrings("__address__", "h:3")
+		if !wanted(before, labels.EmptyLabels()) {
+			return nil
+		}
+		return []status.Relabelling{{Before: before}}
 	}})
 	s := New(cfg)
 	f := func(path string, code int, want string) {
@@ -77,6 +83,7 @@ func TestFleetAPIIsServedAtRootAndPrefix(t *testing.T) {
 	f("targets?sort=age", 400, `sort "age"`)
 	f("owner", 400, "name a target")
 	f("owner?url=http://h:1/metrics", 200, `"matched":1`)
+	f("owner?url=http://h:3/metrics", 200, `"dropped":{"count":1,`)
 	f("owner?l=job=j", 200, `"matched":2`)
 	f("target?component=x&key=7", 200, `"why":"the only node that serves"`)
 	f("target?component=x&key=9", 404, "no node knows a target")

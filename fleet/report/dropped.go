@@ -1,7 +1,14 @@
 package report
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"net/url"
+	"slices"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report/selector"
@@ -19,6 +26,9 @@ const maxDropped = 200
 type DroppedQuery struct {
 	Text  string `json:"text"`  // see selector.ParseSearch
 	Limit int    `json:"limit"` // maximum number of targets from each node
+
+	// WithMonitors includes the rules of prometheus.operator.*, whose jobs drop most targets.
+	WithMonitors bool `json:"withMonitors,omitempty"`
 }
 
 // Dropped is the result of a DroppedQuery.
@@ -26,6 +36,53 @@ type Dropped struct {
 	Count   int                  `json:"count"`
 	Targets []status.Relabelling `json:"targets"` // the first ones
 	Silent  []Silent             `json:"silent,omitempty"`
+}
+
+// FindDropped returns the targets with the URL or the labels of q that rules drop on any node.
+func (r *Reporter) FindDropped(ctx context.Context, q Query) Dropped {
+	limit := cmp.Or(max(q.Limit, 0), maxDropped)
+	isLocal := func(before telemetry.Labels) bool { return !r.IsReportedByPeer(before) }
+
+	for _, text := range listDroppedSearches(q) {
+		search := DroppedQuery{Text: text, Limit: limit, WithMonitors: true}
+		local := r.searchDropped(search, isLocal)
+
+		all := r.FindDroppedByPeers(ctx, search)
+		all.Count += local.Count
+		all.Targets = append(local.Targets, all.Targets...)
+		if all.Count > 0 {
+			all.Targets = all.Targets[:min(len(all.Targets), limit)]
+			return all
+		}
+	}
+	return Dropped{}
+}
+
+// listDroppedSearches returns selectors for the targets of q, the most exact first. Before the rules
+// a target has no URL, and usually neither job nor instance, so its address stands for these.
+func listDroppedSearches(q Query) (searches []string) {
+	addAddress := func(address string) {
+		if address != "" {
+			searches = append(searches, fmt.Sprintf("{%s=%q}", model.AddressLabel, address))
+		}
+	}
+
+	if u, err := url.Parse(q.URL); err == nil {
+		addAddress(u.Host)
+	}
+
+	matchers, err := selector.ParseForTargets(q.Matchers)
+	if err != nil || len(matchers) == 0 {
+		return searches
+	}
+
+	searches = append(searches, q.Matchers)
+	for _, m := range matchers {
+		if m.Name == model.InstanceLabel && m.Type == labels.MatchEqual {
+			addAddress(m.Value)
+		}
+	}
+	return searches
 }
 
 // FindDroppedByPeers returns the dropped targets that other nodes report.
@@ -61,22 +118,32 @@ func (r *Reporter) findHostOwner(target telemetry.Labels) (owner.Member, bool) {
 }
 
 // findDropped returns the dropped targets of the hosts that this node owns.
-func (r *Reporter) findDropped(q DroppedQuery) (d Dropped) {
+func (r *Reporter) findDropped(q DroppedQuery) Dropped {
+	return r.searchDropped(q, func(before telemetry.Labels) bool {
+		m, ok := r.findHostOwner(before)
+		return ok && m.Name == r.cfg.Self
+	})
+}
+
+// searchDropped returns the dropped targets of this node that match q and isIncluded.
+func (r *Reporter) searchDropped(q DroppedQuery, isIncluded func(before telemetry.Labels) bool) (d Dropped) {
 	matches := selector.ParseSearch(q.Text)
 	if matches == nil || r.cfg.Explain == nil {
 		return d
 	}
 
 	d.Targets = r.cfg.Explain(func(before, after telemetry.Labels) bool {
-		if !after.IsEmpty() || !matches(status.HideLabels(before)) {
-			return false
+		if before.IsEmpty() { // monitors ask in this way whether to compute their dropped targets
+			return q.WithMonitors
 		}
-		if m, ok := r.findHostOwner(before); !ok || m.Name != r.cfg.Self {
+		if !after.IsEmpty() || !matches(status.HideLabels(before)) || !isIncluded(before) {
 			return false
 		}
 
 		d.Count++
 		return d.Count <= min(q.Limit, maxDropped)
 	})
+
+	d.Targets = slices.DeleteFunc(d.Targets, func(t status.Relabelling) bool { return t.Before.IsEmpty() })
 	return d
 }

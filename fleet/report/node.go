@@ -228,6 +228,8 @@ type Page struct {
 	Silent  []Silent    `json:"silent"`
 
 	Jobs map[string]Counts `json:"jobs,omitempty"` // Counts for each job, if Query.ByJob is set
+
+	Dropped Dropped `json:"dropped,omitzero"` // only in a response of /api/v0/fleet/owner without a match
 }
 
 // A Query selects placements.

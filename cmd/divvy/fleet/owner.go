@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -72,6 +73,10 @@ func parseTargetArg(q *report.Query, text string) error {
 // showOwners shows the owner and the details of each target.
 func showOwners(p printer, resp apiResponse, arg string, page report.Page) (healthy bool) {
 	p.warnSilent(page.Silent)
+	if page.Dropped.Count > 0 {
+		p.showDroppingRules(arg, page.Dropped)
+		return false
+	}
 	if page.Matched == 0 {
 		p.printStyled(bad, "no node knows a target %s; there are %s, see divvy fleet targets",
 			arg, formatNumber(page.Total))
@@ -93,6 +98,27 @@ func showOwners(p printer, resp apiResponse, arg string, page report.Page) (heal
 		p.printLine("\n%s more; --limit 0 shows all", formatNumber(left))
 	}
 	return healthy
+}
+
+// showDroppingRules shows the rule that drops each target.
+func (p printer) showDroppingRules(arg string, dropped report.Dropped) {
+	p.printStyled(bad, "no node scrapes a target %s", arg)
+
+	for _, t := range dropped.Targets {
+		name := cmp.Or(t.Before.Get("__address__"), "a target")
+		i := slices.IndexFunc(t.Steps, func(r status.Rule) bool { return !r.Kept })
+		if i < 0 { // for example, its rules have removed all labels
+			p.printLine("\n%s is dropped by %s", name, t.Component)
+		} else {
+			p.printLine("\n%s is dropped by rule %d of %s", name, i+1, t.Component)
+			p.printLine("  %-10s %s", "rule", t.Steps[i].Rule)
+		}
+		p.printLine("  %-10s %s", "labels", t.Before.String())
+	}
+
+	if left := dropped.Count - len(dropped.Targets); left > 0 {
+		p.printLine("\n%s more", formatNumber(left))
+	}
 }
 
 // placementKey identifies a target by component and URL.

@@ -1,0 +1,57 @@
+package report
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+func TestDroppedTargetIsFoundByURLInstanceOrLabels(t *testing.T) {
+	none := labels.EmptyLabels()
+	explain := func(wanted func(before, after telemetry.Labels) bool) (list []status.Relabelling) {
+		add := func(before, after telemetry.Labels) {
+			if wanted(before, after) {
+				list = append(list, status.Relabelling{Before: before})
+			}
+		}
+
+		add(labels.FromStrings("__address__", "a:1", "env", "dev"), none)
+		add(labels.FromStrings("__address__", "a:10", "env", "dev", "instance", "db"), none)
+		add(labels.FromStrings("__address__", "kept:1"), labels.FromStrings("__address__", "kept:1"))
+		add(none, none)
+		if wanted(none, none) { // as prometheus.operator.* does
+			add(labels.FromStrings("__address__", "pod:1"), none)
+		}
+		return list
+	}
+	r := New(Config{Self: "me", View: cell.New(owner.Alone("me")), Explain: explain})
+
+	f := func(q Query, count int, want ...string) {
+		t.Helper()
+		found := r.FindDropped(t.Context(), q)
+
+		var got []string
+		for _, target := range found.Targets {
+			got = append(got, target.Before.Get("__address__"))
+		}
+		if found.Count != count || !slices.Equal(got, want) {
+			t.Errorf("%+v: got %q of %d; want %q of %d", q, got, found.Count, want, count)
+		}
+	}
+
+	f(Query{URL: "http://a:1/metrics"}, 1, "a:1")
+	f(Query{URL: "http://me:(redacted)@a:1/metrics"}, 1, "a:1")
+	f(Query{Matchers: `instance="a:1"`}, 1, "a:1")
+	f(Query{Matchers: `{job="api",instance="a:1"}`}, 1, "a:1")
+	f(Query{Matchers: "instance=db"}, 1, "a:10")
+	f(Query{Matchers: "env=dev", Limit: 1}, 2, "a:1")
+	f(Query{Matchers: `instance="pod:1"`}, 1, "pod:1")
+	f(Query{Matchers: `instance="kept:1"`}, 0)
+	f(Query{URL: "http://%"}, 0)
+}
