@@ -28,6 +28,10 @@ func execute(args []string, con console) int {
 	root := newRoot(con)
 	root.SetArgs(args)
 	command, err := root.ExecuteC()
+	if err != nil && command == root {
+		err = suggestFleetCommand(root, args, err)
+	}
+
 	if isDemoBuild && err != nil && command.Name() != "demo" {
 		defer fmt.Fprintln(con.err,
 			"This small build is for the demo, and lacks most components. make build builds the complete ./divvy.")
@@ -49,6 +53,15 @@ func execute(args []string, con console) int {
 		fmt.Fprintf(con.err, "Error: %s\n", strings.TrimSuffix(e.Error(), "\n"))
 	}
 	return code
+}
+
+// suggestFleetCommand replaces the error for a command line that lacks the word fleet.
+func suggestFleetCommand(root *cobra.Command, args []string, err error) error {
+	meant, _, findErr := root.Find(append([]string{"fleet"}, args...))
+	if findErr != nil || meant.Parent() == root {
+		return err
+	}
+	return fmt.Errorf("unknown command %q for %q; did you mean %s?", meant.Name(), root.Name(), meant.CommandPath())
 }
 
 // flattenErrors returns the errors that err joins, or err itself.

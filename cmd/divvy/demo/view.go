@@ -191,8 +191,8 @@ func (s state) headerLines() []string {
 	return append(lines, "  no node serves the UI yet")
 }
 
-// pageURL returns the URL of the cluster page of the node at addr.
-func pageURL(addr string) string { return "http://" + addr + "/clustering" }
+// pageURL returns the URL of the overview of the node at addr.
+func pageURL(addr string) string { return "http://" + addr + "/" }
 
 // nodeLines is a table of the nodes.
 func (s state) nodeLines() []string {

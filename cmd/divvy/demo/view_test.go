@@ -51,7 +51,7 @@ func TestScreenExplainsItself(t *testing.T) {
 	}
 	f(exampleState(), 40, `
   divvy demo 1m23s   60 targets; each is due every 2s at one node: a slot
-  in a browser: http://127.0.0.1:2/clustering   any node shows the whole fleet
+  in a browser: http://127.0.0.1:2/   any node shows the whole fleet
 
   node   stage     targets samples/s   backlog   memory  cpu
   node1  killed          -         -         -        -    -  a starts it again, with the data on its disk
