@@ -4,14 +4,13 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"path"
-	"strings"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/clients/probe"
 	"github.com/divvy-collector/divvy/internal/fleet/aside"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -46,8 +45,7 @@ func (inv *inventory) describeDiscovery(configHash string) aside.Report {
 	}
 
 	for id, h := range pipeline.ComponentsAs[interface{ Health() component.Health }](inv.pipeline) {
-		name := path.Base(id) // without its module
-		discovers := strings.HasPrefix(name, "discovery.") || strings.HasPrefix(name, "prometheus.operator.")
+		discovers := inv.pipeline.FindKind(id).Traits.Has(trait.Discovers)
 		if discovers && h.Health().State == component.Unhealthy {
 			r.Failing = append(r.Failing, id)
 		}

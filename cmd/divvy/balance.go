@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/balance/advice"
@@ -10,6 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/fleet/scale"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -82,7 +82,7 @@ func (inv *inventory) describeKey(key owner.Key) (name, unit string) {
 		case owner.HostKey(t.Place.Location().Host) == key:
 			return "the set of pods on " + t.Place.Location().Host, ""
 		case t.Key != key && t.Fetch != key:
-		case strings.HasPrefix(t.Component, "pyroscope."):
+		case inv.pipeline.FindKind(t.Component).Data == live.Profiles:
 			return t.URL, "profiles"
 		default:
 			return t.URL, ""

@@ -1,24 +1,22 @@
 package main
 
 import (
-	"path"
-	"strings"
-
 	"github.com/divvy-collector/divvy/internal/deliver/sweep"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // newSweeper returns the Sweeper of the storage path.
 func (c *Collector) newSweeper(kinds []component.Kind) *sweep.Sweeper {
-	names := map[string]bool{"import.git": true} // the only import that stores files
+	byName := map[string]sweep.Kind{"import.git": {IsCache: true}} // the only import that stores files
 	for _, kind := range kinds {
-		names[kind.Name] = true
+		byName[kind.Name] = sweep.Kind{Data: kind.Data, Traits: kind.Traits}
 	}
 
 	return sweep.New(sweep.Config{
 		Dir:   c.cfg.StoragePath,
-		Kinds: names,
+		Kinds: byName,
 		Log:   c.log,
 		Lock: func(f func(sweep.Claims)) {
 			c.pipeline.LockStorage(func(users pipeline.StorageUsers) { f(c.inventory.listClaims(users)) })
@@ -39,7 +37,7 @@ func (inv *inventory) listClaims(users pipeline.StorageUsers) sweep.Claims {
 	for _, id := range users.Components {
 		// An OpenTelemetry exporter sends all queues in its directory, regardless of its URL.
 		writer, isWriter := pipeline.ComponentAs[component.Deliverer](inv.pipeline, id)
-		if !isWriter || strings.HasPrefix(path.Base(id), "otelcol.") {
+		if !isWriter || inv.pipeline.FindKind(id).Data == live.OpenTelemetry {
 			claims.Add(id, sweep.Whole)
 			continue
 		}

@@ -143,7 +143,7 @@ func loadOffline(con console, cfg Config, path string, fetched map[string]sandbo
 	}
 
 	for _, found := range config.Components {
-		if fetched == nil && strings.HasPrefix(found.Kind.Name, "remote.") {
+		if fetched == nil && found.Kind.IsRemote {
 			fmt.Fprintf(con.err, "Warning: %s does not run here, so its exports are empty.\n", found.ID)
 		}
 	}

@@ -11,18 +11,29 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/deliver/writer"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
+	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
+
+// A Kind describes the files of a component type.
+type Kind struct {
+	Data    string // the type of its items: a constant of package live
+	Traits  trait.Set
+	IsCache bool // all its files can be fetched again
+
+	isLoop bool // a foreach block or one of its items
+}
 
 // A leftover is the files of an owner that is not in the configuration.
 type leftover struct {
 	owner
-	kind  string   // the component type, or loopKind
+	kind  Kind
 	paths []string // relative to the storage path
 }
 
 const (
-	loopKind   = "foreach" // a foreach block or one of its items
+	loopName   = "foreach"
 	itemPrefix = "foreach_"
 )
 
@@ -41,7 +52,8 @@ func (s *Sweeper) findLeftovers(module string, claims Claims) (list []leftover) 
 	for _, entry := range entries {
 		name := entry.Name()
 		id := path.Join(module, name)
-		kind := strings.TrimSuffix(name, path.Ext(name))
+		typeName := strings.TrimSuffix(name, path.Ext(name))
+		kind, isComponent := s.cfg.Kinds[typeName]
 
 		switch use := claims[id].use; {
 		case !entry.IsDir(), use == Whole:
@@ -49,17 +61,17 @@ func (s *Sweeper) findLeftovers(module string, claims Claims) (list []leftover) 
 			list = append(list, s.findRemovedEndpoints(id, kind, claims)...)
 		case use == Module:
 			list = append(list, s.findLeftovers(id, claims)...)
-		case s.cfg.Kinds[kind]:
+		case isComponent:
 			list = append(list, leftover{owner{id: id}, kind, []string{id}})
 		case moduleName.MatchString(name):
 			inner := s.findLeftovers(id, claims)
 			list = append(list, inner...)
 
 			// The names of the items are needed as long as a component has files.
-			isLoop := kind == loopKind || strings.HasPrefix(name, itemPrefix)
-			hasComponents := slices.ContainsFunc(inner, func(l leftover) bool { return l.kind != loopKind })
+			isLoop := typeName == loopName || strings.HasPrefix(name, itemPrefix)
+			hasComponents := slices.ContainsFunc(inner, func(l leftover) bool { return !l.kind.isLoop })
 			if isLoop && !hasComponents {
-				list = append(list, leftover{owner{id: id}, loopKind, []string{id}})
+				list = append(list, leftover{owner{id: id}, Kind{isLoop: true}, []string{id}})
 			}
 		}
 	}
@@ -67,7 +79,7 @@ func (s *Sweeper) findLeftovers(module string, claims Claims) (list []leftover) 
 }
 
 // findRemovedEndpoints returns the leftovers in the directory of a running writer.
-func (s *Sweeper) findRemovedEndpoints(id, kind string, claims Claims) (list []leftover) {
+func (s *Sweeper) findRemovedEndpoints(id string, kind Kind, claims Claims) (list []leftover) {
 	stored := writer.ListStored(path.Join(s.cfg.Dir, id))
 	for _, key := range slices.Sorted(maps.Keys(stored)) {
 		l := leftover{owner: owner{id, key}, kind: kind}
@@ -114,12 +126,12 @@ func (l leftover) suggestRemedy() string {
 }
 
 func (l leftover) findUnit() string {
-	switch namespace, _, _ := strings.Cut(l.kind, "."); namespace {
-	case "prometheus":
+	switch l.kind.Data {
+	case live.Metrics:
 		return "samples"
-	case "loki":
+	case live.Logs:
 		return "lines"
-	case "pyroscope":
+	case live.Profiles:
 		return "profiles"
 	}
 	return "items"
@@ -129,12 +141,12 @@ func (l leftover) findUnit() string {
 func (l leftover) isDerived(file os.FileInfo) bool {
 	name := strings.TrimSuffix(file.Name(), ".new") // a crash can leave the temporary file
 
-	switch l.kind {
-	case "import.git":
+	switch {
+	case l.kind.IsCache:
 		return true
-	case "prometheus.aggregate":
+	case l.kind.Traits.Has(trait.StoresState):
 		return name == "state"
-	case loopKind:
+	case l.kind.isLoop:
 		isItemLink := file.Mode().Type() == os.ModeSymlink && strings.HasPrefix(name, itemPrefix)
 		return isItemLink || name == "items.v1"
 	}
@@ -143,5 +155,5 @@ func (l leftover) isDerived(file os.FileInfo) bool {
 
 // mayHaveQueues is false for the types whose files can have any name, such as that of a queue's cursor.
 func (l leftover) mayHaveQueues() bool {
-	return l.kind != "import.git" && l.kind != "otelcol.storage.file" && !strings.HasPrefix(l.kind, "loki.source.")
+	return !l.kind.IsCache && !l.kind.Traits.Has(trait.StoresPositions)
 }

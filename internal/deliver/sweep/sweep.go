@@ -33,7 +33,7 @@ const (
 // Config configures a Sweeper.
 type Config struct {
 	Dir   string          // the storage path
-	Kinds map[string]bool // the names of all component types
+	Kinds map[string]Kind // all component types, by name
 	Log   *slog.Logger
 
 	// Lock calls its argument, unless no configuration runs. No claim is added during the call.

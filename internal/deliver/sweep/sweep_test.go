@@ -11,7 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -25,10 +27,15 @@ type storage struct {
 func newStorage(t *testing.T) *storage {
 	s := &storage{t: t, claims: Claims{}}
 	s.Sweeper = New(Config{
-		Dir:   t.TempDir(),
-		Kinds: map[string]bool{"loki.write": true, "loki.source.file": true, "otelcol.exporter.otlp": true, "import.git": true},
-		Log:   slog.New(slog.DiscardHandler),
-		Lock:  func(f func(Claims)) { f(s.claims) },
+		Dir: t.TempDir(),
+		Kinds: map[string]Kind{
+			"loki.write":            {Data: live.Logs},
+			"loki.source.file":      {Data: live.Logs, Traits: trait.StoresPositions},
+			"otelcol.exporter.otlp": {Data: live.OpenTelemetry},
+			"import.git":            {IsCache: true},
+		},
+		Log:  slog.New(slog.DiscardHandler),
+		Lock: func(f func(Claims)) { f(s.claims) },
 	})
 	return s
 }
