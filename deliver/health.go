@@ -1,10 +1,13 @@
 package deliver
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -22,21 +25,22 @@ const (
 //	  └──────── a request is accepted ────────┘
 type health struct {
 	mu              sync.Mutex
-	streak          int           // consecutive failures
-	streakStart     time.Time     // time of the first failure in the streak
-	acceptedAt      time.Time     // time of the last accepted request
-	failingSince    time.Time     // first error since then; zero: the last request was accepted
-	retryAt         time.Time     // the end of the backoff that began last
-	rejecting       bool          // the last response was a rejection
-	barred          bool          // the receiver denies access
-	lastError       string        // why the last request failed or was rejected
-	loggedAt        time.Time     // when a streak was last logged
-	logged          bool          // this streak was logged
-	queueError      string        // why the queue is not writable; empty: it is
-	queueErrorSince time.Time     // start of queueError
-	degraded        bool          // disk writes were failing at the last check
-	healthySince    time.Time     // valid while the endpoint is healthy
-	recovered       chan struct{} // closed, and replaced, when a streak ends
+	streak          int               // consecutive failures
+	streakStart     time.Time         // time of the first failure in the streak
+	acceptedAt      time.Time         // time of the last accepted request
+	failingSince    time.Time         // first error since then; zero: the last request was accepted
+	retryAt         time.Time         // the end of the backoff that began last
+	rejecting       bool              // the last response was a rejection
+	barred          bool              // the receiver denies access
+	lastError       string            // why the last request failed or was rejected
+	lastFailure     condition.Failure // the same as a value
+	loggedAt        time.Time         // when a streak was last logged
+	logged          bool              // this streak was logged
+	queueError      string            // why the queue is not writable; empty: it is
+	queueErrorSince time.Time         // start of queueError
+	degraded        bool              // disk writes were failing at the last check
+	healthySince    time.Time         // valid while the endpoint is healthy
+	recovered       chan struct{}     // closed, and replaced, when a streak ends
 }
 
 // recordFailure records a failed request. It returns the length and duration of the streak, and
@@ -82,8 +86,13 @@ func (h *health) recordErrorLocked(a Answer, now time.Time) {
 	if h.failingSince.IsZero() {
 		h.failingSince = now
 	}
-	h.lastError = a.Text
+	h.setLastErrorLocked(a)
 	h.barred = a.Outcome == Barred
+}
+
+func (h *health) setLastErrorLocked(a Answer) {
+	h.lastError = a.Text
+	h.lastFailure = cmp.Or(a.Failure, condition.Failure{Detail: a.Text})
 }
 
 // endStreakLocked ends the streak and wakes the lanes that wait for its end.
@@ -104,7 +113,7 @@ func (h *health) recordAccept(a Answer) (wasLogged bool) {
 	now := time.Now()
 	h.acceptedAt = now
 	if a.Outcome == Stored {
-		h.lastError = a.Text
+		h.setLastErrorLocked(a)
 	}
 	if h.failingSince.IsZero() {
 		return false
@@ -127,7 +136,7 @@ func (h *health) recordAccept(a Answer) (wasLogged bool) {
 // accepts others.
 func (h *health) recordRejectedItems(a Answer) {
 	h.mu.Lock()
-	h.lastError = a.Text
+	h.setLastErrorLocked(a)
 	acceptsOthers := time.Since(h.acceptedAt) < quietPeriod
 	h.mu.Unlock()
 
@@ -190,9 +199,9 @@ func (h *health) setQueueError(err error) (changed bool) {
 	return wasFailing != (err != nil)
 }
 
-// describeProblem returns the reason why an endpoint with cfg and a queue with stats is unhealthy,
-// or "" if it is healthy, and the start of that state.
-func (h *health) describeProblem(cfg *Config, stats queue.Stats, now time.Time) (reason string, since time.Time) {
+// findProblem returns the reason why an endpoint with cfg and a queue with stats is unhealthy,
+// or nil if it is healthy, and the start of that state.
+func (h *health) findProblem(cfg *Config, stats queue.Stats, now time.Time) (since time.Time, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
@@ -203,20 +212,20 @@ func (h *health) describeProblem(cfg *Config, stats queue.Stats, now time.Time) 
 
 	switch {
 	case h.queueError != "":
-		return h.queueError, h.queueErrorSince
+		return h.queueErrorSince, errors.New(h.queueError)
 	case stats.Degraded != nil:
-		return fmt.Sprintf("cannot write to %s: %v", cfg.Dir(cfg.Root), stats.Degraded), stats.DegradedSince
+		return stats.DegradedSince, fmt.Errorf("cannot write to %s: %w", cfg.Dir(cfg.Root), stats.Degraded)
 	case !h.isUnhealthyLocked(now):
-		return "", h.healthySince
+		return h.healthySince, nil
 	}
 
 	at := h.failingSince.Format("15:04:05 MST")
 	if h.rejecting {
-		reason = fmt.Sprintf("the receiver rejects %s since %s: %s", cfg.Items, at, h.lastError)
+		err = fmt.Errorf("the receiver rejects %s since %s: %s", cfg.Items, at, h.lastError)
 	} else {
-		reason = fmt.Sprintf("the receiver has accepted no %s since %s; they wait on disk: %s", cfg.Items, at, h.lastError)
+		err = fmt.Errorf("the receiver has accepted no %s since %s; they wait on disk: %s", cfg.Items, at, h.lastError)
 	}
-	return reason, h.failingSince
+	return h.failingSince, condition.Wrap(err, condition.Condition{Code: condition.WriterBlocked})
 }
 
 // addErrors adds the current errors to s. An error of the queue takes precedence.
@@ -225,6 +234,8 @@ func (h *health) addErrors(s *Status, now time.Time) {
 	defer h.mu.Unlock()
 
 	s.LastError = status.HidePasswords(h.lastError)
+	s.Failure = h.lastFailure
+	s.Failure.Detail = status.HidePasswords(s.Failure.Detail)
 	if !h.failingSince.IsZero() {
 		s.FailingSince = h.failingSince
 		s.Err = s.LastError

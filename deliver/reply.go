@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/common/version"
 
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -122,20 +123,29 @@ func (r Reply) reportsUnknownPath() bool {
 
 // describeMisdirection returns the cause and the remedy for a reply that IsMisdirected.
 func (r Reply) describeMisdirection() string {
-	statusLine := Reason(r.Status, "", nil)
 	excerpt := Text([]byte(r.Text[:min(len(r.Text), 200)]))
 	if r.reportsUnknownPath() {
-		return statusLine + ": check the URL's path: " + excerpt
+		return "check the URL's path: " + excerpt
 	}
 
 	text := strings.ToLower(r.Text)
 	mentionsTLS := strings.Contains(text, "https") || strings.Contains(text, "tls") || strings.Contains(text, "ssl")
 	if r.Status == http.StatusBadRequest && mentionsTLS {
-		return statusLine + ": plain HTTP was sent to a TLS port: use https:// in the URL"
+		return "plain HTTP was sent to a TLS port: use https:// in the URL"
 	}
 
-	return statusLine + " with a web page instead of an acknowledgement: " +
-		"check the URL's path, and any proxy or login portal: " + excerpt
+	return "a web page instead of an acknowledgement: check the URL's path, and any proxy or login portal: " + excerpt
+}
+
+// classifyFailure returns the reason why the request has failed.
+func (r Reply) classifyFailure() condition.Failure {
+	switch {
+	case r.Err != nil:
+		return condition.Failure{Detail: condition.Summarise(r.Err)}
+	case r.IsMisdirected():
+		return condition.Failure{Status: r.Status, Detail: r.describeMisdirection()}
+	}
+	return condition.Failure{Status: r.Status, Detail: r.Text}
 }
 
 // Answer converts r to an Answer with the given outcome and blame.
@@ -147,10 +157,8 @@ func (r Reply) Answer(o Outcome, b Blame) Answer {
 
 	a.Repeated = r.Repeated
 	a.Code = "http_" + strconv.Itoa(r.Status)
-	a.Text = Reason(r.Status, r.Text, r.Err)
-	if r.IsMisdirected() {
-		a.Text = r.describeMisdirection()
-	}
+	a.Failure = r.classifyFailure()
+	a.Text = Reason(r.Status, a.Failure.Detail, r.Err)
 
 	a.Throttled = o == Failed && r.Status == http.StatusTooManyRequests
 	if o.isFailure() {

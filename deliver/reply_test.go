@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"testing"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
 
 func TestRetryAfterIsReadAndBounded(t *testing.T) {
@@ -48,4 +50,12 @@ func TestMisdirectedRequestsAreRetried(t *testing.T) {
 	f(400, `label value too long: "<html>"`, Refused)
 	f(413, "<html>Request Entity Too Large", TooLarge)
 	f(502, "<html>Bad Gateway", Failed)
+}
+
+func TestAnswerHasItsFailureAsAValue(t *testing.T) {
+	const text = `unsupported path requested: "/push"`
+	want := condition.Failure{Status: 400, Detail: "check the URL's path: " + text}
+	if got := (Reply{Status: 400, Text: text}).Answer(Barred, Unnamed).Failure; got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/queue"
 )
 
@@ -104,17 +105,18 @@ const (
 // An Answer is the result of one request.
 type Answer struct {
 	Outcome
-	Blame      Blame         // cause of a rejection
-	Code       string        // reason in metrics, e.g. http_400
-	Text       string        // human-readable reason
-	RetryAfter time.Duration // delay that the receiver requests; 0: none
-	Tries      int           // drop the request after this many such responses; 0: never
-	Unheard    bool          // there was no response
-	Repeated   bool          // see Reply
-	Broken     bool          // the receiver itself has failed, not a proxy or the network
-	Throttled  bool          // a rate limit or quota has failed the request
-	Limited    uint64        // the Piece.Series to which that rate limit applies; 0: it applies to the tenant
-	Conflict   bool          // a sample is a duplicate or out of order: its series may have another writer
-	Partial    bool          // has no effect; see Stored
-	Size       int           // bytes of the request before compression; 0: unknown
+	Blame      Blame             // cause of a rejection
+	Code       string            // reason in metrics, e.g. http_400
+	Text       string            // human-readable reason
+	Failure    condition.Failure // Text as a value; zero: Text is its Detail
+	RetryAfter time.Duration     // delay that the receiver requests; 0: none
+	Tries      int               // drop the request after this many such responses; 0: never
+	Unheard    bool              // there was no response
+	Repeated   bool              // see Reply
+	Broken     bool              // the receiver itself has failed, not a proxy or the network
+	Throttled  bool              // a rate limit or quota has failed the request
+	Limited    uint64            // the Piece.Series to which that rate limit applies; 0: it applies to the tenant
+	Conflict   bool              // a sample is a duplicate or out of order: its series may have another writer
+	Partial    bool              // has no effect; see Stored
+	Size       int               // bytes of the request before compression; 0: unknown
 }

@@ -122,6 +122,7 @@ func (s Status) Plus(o Status) Status {
 		s.FailingSince = o.FailingSince
 		s.Refused = o.Refused
 		s.LastError = cmp.Or(o.LastError, s.LastError)
+		s.Failure = cmp.Or(o.Failure, s.Failure)
 	}
 	return s
 }
@@ -144,10 +145,9 @@ func (e *Endpoint) Remember(s Status, now time.Time) {
 	e.history.Add(p)
 }
 
-// Trouble returns the reason why the endpoint is unhealthy, or "", and the start of that state.
-func (e *Endpoint) Trouble() (reason string, since time.Time) {
-	now := time.Now()
-	return e.health.describeProblem(&e.cfg, e.Stats(), now)
+// Health returns the reason why the endpoint is unhealthy, or nil, and the start of that state.
+func (e *Endpoint) Health() (since time.Time, err error) {
+	return e.health.findProblem(&e.cfg, e.Stats(), time.Now())
 }
 
 // Endpoints reports the combined state of the endpoints of one component.
@@ -173,9 +173,9 @@ func (list Endpoints) Opened() bool {
 // since is zero for an empty list.
 func (list Endpoints) Health() (since time.Time, err error) {
 	for _, e := range list {
-		reason, at := e.Trouble()
-		if reason != "" {
-			return at, fmt.Errorf("endpoint %s: %s", e.cfg.Key(), reason)
+		at, err := e.Health()
+		if err != nil {
+			return at, fmt.Errorf("endpoint %s: %w", e.cfg.Key(), err)
 		}
 		if at.After(since) {
 			since = at

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/deliver/sweep"
 	"github.com/divvy-collector/divvy/internal/fleet/aside"
 	"github.com/divvy-collector/divvy/internal/fleet/tap"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/web"
@@ -114,9 +116,7 @@ func (d *nodeDescriber) describeNode() report.Node {
 		Started:    d.started,
 		From:       d.started,
 		Config:     d.loader.describeConfig(),
-		Details:    append(d.cluster.listProblems(), d.inventory.listProblems()...),
-		Notes:      d.inventory.listNotes(),
-		Conditions: d.inventory.pipeline.ListConditions(),
+		Conditions: append(d.cluster.listConditions(), d.inventory.listConditions()...),
 		Findings:   d.inventory.pipeline.Diagnose(),
 		Shares:     d.inventory.pipeline.ListShares(),
 		Awaited:    d.inventory.pipeline.ListAwaited(),
@@ -149,9 +149,8 @@ func (m *clusterMember) describeMember(n *report.Node) {
 	n.Balance = m.adviser.State()
 	n.UnlistedHosts = m.listUnlistedHosts()
 
-	if m.isOpenDespitePassword() {
-		n.Notes = append(n.Notes, "the password of the http block does not protect the routes for peers, "+
-			"so anyone who reaches the port can read labels and log lines: set --cluster.secret-file on all nodes")
+	if text := m.monitor.Problem(); text != "" {
+		n.Details = append(n.Details, report.NewFaultProblem(text, m.monitor.DescribeFault()))
 	}
 
 	if result, err := m.scale.Result(); err == nil {
@@ -221,54 +220,60 @@ func convertEntry(e roster.Entry) report.Peer {
 	}
 }
 
-// listProblems returns the problems of this node in the cluster.
-func (m *clusterMember) listProblems() (list []report.NodeProblem) {
+// listConditions returns the faults and notes of this node in the cluster.
+func (m *clusterMember) listConditions() (list []condition.Condition) {
 	if err := m.certificateError.Load(); err != nil {
-		list = append(list, report.NewMembershipProblem((*err).Error()))
+		list = append(list, condition.Condition{Code: condition.CertificateFailing, Detail: (*err).Error()})
 	}
 	if m.node == nil {
 		return list
 	}
 
-	for _, text := range splitErrorMessages(m.node.Health()) {
-		list = append(list, report.NewMembershipProblem(text))
-	}
-	if text := m.monitor.Problem(); text != "" {
-		list = append(list, report.NewFaultProblem(text, m.monitor.DescribeFault()))
+	isSearching := !m.topology.IsSettled() && m.node.Stage() == roster.Viewing
+	if err := m.topology.Problem(); err != nil && !isSearching {
+		list = append(list, condition.Condition{Code: condition.LocationUnknown, Detail: err.Error()})
 	}
 
-	if m.topology.IsSettled() || m.node.Stage() != roster.Viewing {
-		for _, text := range splitErrorMessages(m.topology.Problem()) {
-			list = append(list, report.NewMembershipProblem(text))
-		}
+	if m.isOpenDespitePassword() {
+		const detail = "the password of the http block does not protect the routes for peers, " +
+			"so anyone who reaches the port can read labels and log lines: set --cluster.secret-file on all nodes"
+		list = append(list, condition.Condition{Code: condition.PeerRoutesOpen, Detail: detail})
 	}
-	return list
+	return append(list, m.node.Conditions()...)
 }
 
-// listProblems returns a problem for each component that is unhealthy or has exited early.
-func (inv *inventory) listProblems() (list []report.NodeProblem) {
+// listConditions returns the faults and notes of all components.
+func (inv *inventory) listConditions() []condition.Condition {
+	list := inv.pipeline.ListConditions()
 	for _, s := range inv.pipeline.Components() {
-		hasExitedEarly := s.Health.State == component.Exited && s.Health.Message != pipeline.Stopped
-		if s.Health.State == component.Unhealthy || hasExitedEarly {
+		if code := classifyHealth(s.Health); code != "" {
 			message := formatOneLine(errorText(s.Health.Message))
-			list = append(list, report.NewHealthProblem(s.ID, s.Health.State.String(), message, s.Health.Since))
+			list = append(list, condition.Condition{Code: code, Component: s.ID, Since: s.Health.Since, Detail: message})
 		}
 	}
-	return list
-}
 
-// listNotes returns the notes of all components.
-func (inv *inventory) listNotes() (list []string) {
 	for id, c := range pipeline.ComponentsAs[component.Noter](inv.pipeline) {
 		for _, note := range c.Notes() {
-			list = append(list, id+": "+note)
+			list = append(list, condition.Condition{Code: condition.Remark, Component: id, Detail: note})
 		}
 	}
 
 	for _, id := range inv.pipeline.ListUnconnected() {
-		list = append(list, id+": it forwards to no component, so its items are not delivered")
+		const detail = "it forwards to no component, so its items are not delivered"
+		list = append(list, condition.Condition{Code: condition.NotConnected, Component: id, Detail: detail})
 	}
 	return list
+}
+
+// classifyHealth returns the code for a component that is unhealthy or has exited early, or "".
+func classifyHealth(h component.Health) condition.Code {
+	switch {
+	case h.State == component.Unhealthy:
+		return cmp.Or(h.Code, condition.ComponentUnhealthy)
+	case h.State == component.Exited && h.Message != pipeline.Stopped:
+		return condition.ComponentExited
+	}
+	return ""
 }
 
 // errorText is a message as an error.
@@ -276,19 +281,3 @@ type errorText string
 
 // Error returns the text.
 func (e errorText) Error() string { return string(e) }
-
-// splitErrorMessages returns the message of each error that err joins.
-func splitErrorMessages(err error) []string {
-	if err == nil {
-		return nil
-	}
-
-	if joined, ok := err.(interface{ Unwrap() []error }); ok {
-		var list []string
-		for _, e := range joined.Unwrap() {
-			list = append(list, splitErrorMessages(e)...)
-		}
-		return list
-	}
-	return []string{err.Error()}
-}

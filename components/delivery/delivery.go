@@ -15,6 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -104,7 +105,7 @@ func (c Component) Primed() bool { return c.Opened() }
 func (c Component) Health() component.Health {
 	since, err := c.Engine.Health()
 	if err != nil {
-		return component.Health{State: component.Unhealthy, Message: err.Error(), Since: since}
+		return component.Health{State: component.Unhealthy, Message: err.Error(), Since: since, Code: condition.FromError(err).Code}
 	}
 
 	// A short outage is not unhealthy.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/member/ckit"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
 
 // A Peer is a node of the cluster as this one sees it.
@@ -31,7 +32,15 @@ func (n *Node) PeerNames() []string { return n.state.listPeerNames() }
 
 // Health returns the problems that prevent this node from participating, or nil: a name conflict,
 // clock skew, missing peers, a withdrawal, too few members, or a secret that cannot be applied.
-func (n *Node) Health() error { return n.state.checkHealth() }
+func (n *Node) Health() error { return errors.Join(n.state.listFaults()...) }
+
+// Conditions returns the problems of [Node.Health] as values, and the peers that this node keeps rejecting.
+func (n *Node) Conditions() (list []condition.Condition) {
+	for _, err := range n.state.listFaults() {
+		list = append(list, condition.FromError(err))
+	}
+	return append(list, n.server.rejections.list(time.Now())...)
+}
 
 // listPeers implements [Node.Peers].
 func (s *clusterState) listPeers() []Peer {
@@ -88,8 +97,8 @@ func (s *clusterState) listPeerNames() []string {
 	return names
 }
 
-// checkHealth implements [Node.Health].
-func (s *clusterState) checkHealth() error {
+// listFaults returns the errors of [Node.Health], each of which carries a condition.
+func (s *clusterState) listFaults() []error {
 	now := time.Now().Round(0)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -98,16 +107,18 @@ func (s *clusterState) checkHealth() error {
 	skew := s.roster.Skew(now)
 	switch s.roster.Stage() {
 	case roster.Displaced:
-		errs = append(errs, fmt.Errorf("another node has the name %q: give each its own with --cluster.node-name (%s)",
+		errs = append(errs, condition.Errorf(condition.NameConflict,
+			"another node has the name %q: give each its own with --cluster.node-name (%s)",
 			s.cfg.Name, cmp.Or(s.roster.Rival(), "address not known")))
 	case roster.Fenced:
 		if skew.Abs() <= skewWarning {
-			errs = append(errs, errors.New("withdrawn after a pause; joining again"))
+			errs = append(errs, condition.Errorf(condition.NodeWithdrawn, "withdrawn after a pause; joining again"))
 		}
 	}
 
 	if a, b, found := s.roster.FindTwins(now); found && a.Name != s.cfg.Name {
-		errs = append(errs, fmt.Errorf("two nodes have the name %q: give each its own with --cluster.node-name (%s and %s)",
+		errs = append(errs, condition.Errorf(condition.NameConflict,
+			"two nodes have the name %q: give each its own with --cluster.node-name (%s and %s)",
 			a.Name, a.Addr, b.Addr))
 	}
 
@@ -115,12 +126,17 @@ func (s *clusterState) checkHealth() error {
 		errs = append(errs, errWrongClock(skew))
 	}
 	if s.joinError != "" {
-		errs = append(errs, fmt.Errorf("peers were expected and none was found: %s", s.joinError))
+		errs = append(errs, condition.Errorf(condition.PeersMissing, "peers were expected and none was found: %s", s.joinError))
 	}
 	if since, below := s.view.Load().Below(now); below {
-		errs = append(errs, fmt.Errorf("fewer than %d members since %s", s.cfg.Quorum.Size, since.Format(time.RFC3339)))
+		shortfall := fmt.Sprintf("fewer than %d members", s.cfg.Quorum.Size)
+		err := fmt.Errorf("%s since %s", shortfall, since.Format(time.RFC3339))
+		errs = append(errs, condition.Wrap(err, condition.Condition{Code: condition.ClusterTooSmall, Since: since, Detail: shortfall}))
 	}
-	return errors.Join(append(errs, s.secretError)...)
+	if s.secretError != nil {
+		errs = append(errs, condition.Errorf(condition.SecretFailing, "%w", s.secretError))
+	}
+	return errs
 }
 
 // recordSecretProblem sets or, with nil, clears a problem of [Node.Health].
@@ -137,7 +153,7 @@ func errWrongClock(skew time.Duration) error {
 	if skew < 0 {
 		way = "ahead of"
 	}
-	return fmt.Errorf("clock is %s %s the median of the peers'", skew.Abs().Round(time.Millisecond), way)
+	return condition.Errorf(condition.ClockSkew, "clock is %s %s the median of the peers'", skew.Abs().Round(time.Millisecond), way)
 }
 
 // stateOf returns the ckit state that corresponds to an entry.

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"strings"
@@ -36,7 +37,7 @@ func TestASecretThatCannotBeAppliedIsAProblem(t *testing.T) {
 			t.Helper()
 			time.Sleep(after)
 			synctest.Wait()
-			if got := fmt.Sprint(client.state.checkHealth()); !strings.HasPrefix(got, want) {
+			if got := fmt.Sprint(errors.Join(client.state.listFaults()...)); !strings.HasPrefix(got, want) {
 				t.Errorf("got %q; want %q", got, want)
 			}
 		}

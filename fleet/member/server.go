@@ -39,6 +39,7 @@ type peerServer struct {
 	client   *peerClient // for probes on behalf of peers
 
 	keys         *keyring
+	rejections   rejectionTracker
 	queries      queryHandlers
 	messageSlots chan struct{} // has an item for each message in progress
 	querySlots   chan struct{} // has an item for each query in progress
@@ -72,6 +73,7 @@ func (s *peerServer) newHandler(gossipRoutes http.Handler) http.Handler {
 func (s *peerServer) requireClientCert(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := s.verifyPeer(r); !listener.AdmitClient(w, r, listener.Peer, err == nil) {
+			s.rejections.record(r.RemoteAddr, err, time.Now())
 			s.rejectRequest(w, r, http.StatusForbidden, err)
 			return
 		}
@@ -106,6 +108,7 @@ func (s *peerServer) admitRequest(w http.ResponseWriter, r *http.Request, body [
 	sig, err := s.keys.verifyRequest(r, s.cfg.Cluster, body)
 	switch {
 	case err != nil:
+		s.rejections.record(r.RemoteAddr, err, time.Now())
 		s.rejectRequest(w, r, http.StatusUnauthorized, err)
 	case s.liveness.isStalled():
 		s.rejectRequest(w, r, http.StatusServiceUnavailable, errStalled)

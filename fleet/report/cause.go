@@ -34,7 +34,7 @@ func describeFailure(f condition.Failure) string {
 	case f.Detail == "":
 		return "the receiver accepts no data"
 	case f.Status != 0:
-		return "the receiver answered " + formatResponse(f)
+		return "the receiver answered: " + formatResponse(f)
 	}
 	return "requests to the receiver fail: " + formatCause(f.Detail)
 }

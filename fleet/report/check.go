@@ -95,7 +95,7 @@ func (c *checker) checkFleet(ctx context.Context) (result checkResult, next time
 // countSilent returns the number of silent nodes that run divvy.
 func countSilent(silent []Silent) (n int) {
 	for _, s := range silent {
-		if s.Reason != errForeign.Error() {
+		if !s.IsForeign {
 			n++
 		}
 	}

@@ -184,13 +184,13 @@ func (g *problemGroup) addEndpoints(p Problem) Problem {
 }
 
 // addOtherCauses returns p with the errors that differ from its own, so that no node is said to have
-// the error of another.
+// the error of another. The keys are equal if two errors differ only in times, ports or paths.
 func (g *problemGroup) addOtherCauses(p Problem) Problem {
-	causes := []string{p.Cause}
+	keys := []string{g.best.Key}
 	for _, m := range g.members {
-		isNew := m.Text != g.best.Text && !slices.Contains(causes, m.Cause)
-		if isNew && len(causes) < maxExamples {
-			causes = append(causes, m.Cause)
+		isNew := m.Cause != g.best.Cause && !slices.Contains(keys, m.Key)
+		if isNew && len(keys) < maxExamples {
+			keys = append(keys, m.Key)
 			clause := fmt.Sprintf("; on %s: %s", m.node.Name, m.Cause)
 			p.Text += clause
 			p.Cause += clause

@@ -164,6 +164,8 @@ type Silent struct {
 	State  string `json:"state"`
 	Reason string `json:"reason"`
 	Aside  string `json:"aside,omitempty"` // the reason why it stands aside
+
+	IsForeign bool `json:"foreign,omitempty"` // it does not run divvy
 }
 
 // Coverage describes whether each target of a component has exactly one owner.

@@ -74,11 +74,12 @@ func pollPeers[T any](ctx context.Context, p *poller, peers []Peer, req request,
 		}
 		if err := errs[i]; err != nil {
 			result.silent = append(result.silent, Silent{
-				Name:   peer.Name,
-				Addr:   peer.Addr,
-				State:  peer.State,
-				Reason: describeRequestError(err),
-				Aside:  peer.Aside,
+				Name:      peer.Name,
+				Addr:      peer.Addr,
+				State:     peer.State,
+				IsForeign: peer.Foreign,
+				Reason:    describeRequestError(err),
+				Aside:     peer.Aside,
 			})
 			continue
 		}
@@ -135,6 +136,7 @@ func (p *poller) newSilent(node string, err error) Silent {
 	for _, peer := range p.listLivePeers() {
 		if peer.Name == node {
 			s.Addr = peer.Addr
+			s.IsForeign = peer.Foreign
 			s.State = peer.State
 		}
 	}

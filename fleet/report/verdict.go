@@ -116,7 +116,7 @@ func listAbsenceProblems(f *Fleet) (list []Problem) {
 			p = newAbsenceProblem(condition.NodeFault, s.Name, time.Time{})
 			p.Text = fmt.Sprintf("node %s does not answer at %s, and stands aside because %s", s.Name, s.Addr, s.Aside)
 			p.Cause = "the node does not answer, and stands aside"
-		} else if s.Reason == errForeign.Error() || isDead || isStarting {
+		} else if s.IsForeign || isDead || isStarting {
 			continue
 		}
 		list = append(list, p)

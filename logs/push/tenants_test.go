@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -43,6 +44,9 @@ func TestRejectedTenantDoesNotDelayOthers(t *testing.T) {
 					step(2 * time.Minute)
 				}
 				fx.checkHealth(": the receiver has accepted no lines")
+				if _, err := fx.Health(); condition.FromError(err).Code != condition.WriterBlocked {
+					t.Errorf("%v lacks its code", err)
+				}
 				fx.SetFault(nil)
 				step(10 * time.Minute)
 				fx.close()

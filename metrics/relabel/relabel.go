@@ -267,6 +267,18 @@ func (r *Rules) Route(h telemetry.Handle, visit func(telemetry.Sink, telemetry.H
 	return sink != nil
 }
 
+// ListRules returns the rules and the ledger of their component, so that a scrape can name the rule
+// that makes its series collide.
+func (r *Rules) ListRules() (list []*relabel.Config, ledger *accounting.Ledger) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+
+	for _, rule := range r.rules {
+		list = append(list, rule.Config)
+	}
+	return list, r.flow.Ledger()
+}
+
 // Flush flushes the next sink.
 func (r *Rules) Flush(ctx context.Context) error {
 	return r.loadNext().Flush(ctx)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -27,6 +28,7 @@ type tenantFailure struct {
 	since time.Time
 	until time.Time // when it is forgotten, unless another request fails
 	text  string
+	cause condition.Failure
 }
 
 func newFailureTracker() *failureTracker {
@@ -46,6 +48,7 @@ func (t *failureTracker) record(tenant string, a deliver.Answer, now time.Time) 
 		}
 		f.until = now.Add(a.RetryAfter + problemTTL)
 		f.text = a.Text
+		f.cause = a.Failure
 
 		t.failing[tenant] = f
 		delete(t.accepted, tenant)
@@ -89,7 +92,8 @@ func (t *failureTracker) summarise(now time.Time) *status.FailingTenants {
 			summary.Since = f.since
 		}
 		if i < status.MaxNamedFailures {
-			summary.First = append(summary.First, status.TenantFailure{Name: name, Err: status.HidePasswords(f.text)})
+			f.cause.Detail = status.HidePasswords(f.cause.Detail)
+			summary.First = append(summary.First, status.TenantFailure{Name: name, Err: status.HidePasswords(f.text), Failure: f.cause})
 		}
 	}
 	return summary

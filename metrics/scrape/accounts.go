@@ -34,9 +34,11 @@ func (s *settings) recordInLedger(id *identity, r *walk.Result) {
 		return
 	}
 
-	if r.Duplicates > 0 {
-		fail(r.Duplicates, "%s has several series with the same labels, before or after relabeling: %.200s",
-			id.Shown, r.Refused)
+	if c := r.Collision; c != nil {
+		cmp.Or(c.Ledger, ledger).AddFailed(accounting.Samples, r.Duplicates, accounting.Failure{Error: c.Reason, Example: id.Shown})
+		if c.Ledger != nil { // a later component has lost them
+			ledger.AddForwarded(accounting.Samples, r.Duplicates, nil)
+		}
 	}
 	if r.OutOfBounds > 0 {
 		fail(r.OutOfBounds, "%s has timestamps over 10 minutes in the future: %.200s", id.Shown, r.Refused)

@@ -1,6 +1,7 @@
 package scrape
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -8,6 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -23,7 +26,10 @@ func (s *settings) observeScrape(t *target, j *job, start time.Time, r walk.Resu
 		Samples:  r.Total,
 		Kept:     r.Added,
 	}
+
+	var cause string
 	if r.Err != nil {
+		cause = status.HidePasswords(summariseError(r.Err, j.id.Timeout))
 		record.Err = status.HidePasswords(r.Err.Error())
 		s.log.Debug("scrape failed", "target", j.id.Shown, "err", record.Err)
 		s.failures.logFailure(s.cfg.JobName, j.id.Shown, record.Err)
@@ -33,6 +39,7 @@ func (s *settings) observeScrape(t *target, j *job, start time.Time, r walk.Resu
 	last := t.lastStart
 	t.lastStart = start
 	t.recent.Add(record)
+	t.cause = cause
 	t.statusMu.Unlock()
 
 	m := s.metrics
@@ -124,4 +131,15 @@ func (s *settings) countSlot(j *job, r *walk.Result) {
 	if j.caughtUp {
 		m.slotsCaughtUp.Inc()
 	}
+}
+
+// summariseError returns the error of a scrape without the parts that differ between targets.
+func summariseError(err error, timeout time.Duration) string {
+	if line, ok := errors.AsType[fetch.StatusError](err); ok {
+		return fmt.Sprintf("HTTP %.3s", string(line))
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Sprintf("the scrape timed out after %s (scrape_timeout)", timeout)
+	}
+	return condition.Summarise(err)
 }

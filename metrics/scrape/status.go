@@ -63,6 +63,7 @@ func (a targetSnapshot) status() status.Target {
 	s := a.id.status()
 	a.statusMu.Lock()
 	s.Scrape = a.recent.Last()
+	s.Cause = a.cause
 	a.statusMu.Unlock()
 
 	if s.Err != "" {

@@ -43,6 +43,7 @@ type target struct {
 	statusMu  sync.Mutex // guards the fields below
 	lastStart time.Time  // start of the last scrape; zero: never
 	recent    status.Past
+	cause     string // of the last scrape: see status.Target
 
 	loggedRejection bool // rejected samples were logged
 }

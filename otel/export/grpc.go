@@ -132,6 +132,11 @@ func classifyGRPCError(err error) deliver.Answer {
 	case containsAny(s.Message(), "http2: frame too large"): // the client has read "HTTP/1.1" as a frame header
 		a.Text += ": use otelcol.exporter.otlphttp, or a gRPC port"
 	}
+
+	a.Failure.Detail = a.Text
+	if !a.Unheard { // otherwise the client may have made up the status
+		a.Failure.Status = int(s.Code())
+	}
 	return a
 }
 

@@ -90,7 +90,9 @@ func (e *httpExporter) Post(ctx context.Context, r wire.Request) otel.Reply {
 		body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // the status decides
 		answer, partial := classifyHTTPResponse(resp.StatusCode, resp.Header, body)
 		if resp.StatusCode == http.StatusNotFound { // the configured URL lacks the path of the signal
-			answer.Text += " (POST " + req.URL.Path + ")"
+			request := " (POST " + req.URL.Path + ")"
+			answer.Text += request
+			answer.Failure.Detail += request
 		}
 		return answer, partial
 	})

@@ -51,8 +51,9 @@ type target struct {
 	sources []*profileSource // one for each of id.requests, in the same order
 	isOwned bool             // this node owned the last slot
 
-	historyMu sync.Mutex // guards history
+	historyMu sync.Mutex // guards the fields below
 	history   status.Past
+	cause     string // of the last scrape: see status.Target
 }
 
 // New returns a pool without targets and with a sink that drops everything.

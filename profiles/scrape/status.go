@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -41,6 +42,7 @@ func (p *Pool) finishJobLocked(j *job, r jobResult) {
 	if j.scrape.remaining == 0 {
 		j.t.historyMu.Lock()
 		j.t.history.Add(j.scrape.summariseResults())
+		j.t.cause = j.scrape.summariseError()
 		j.t.historyMu.Unlock()
 	}
 
@@ -87,6 +89,16 @@ func (s *profileSource) recordResult(j *job, r jobResult) {
 		last.Err = status.HidePasswords(r.err.Error())
 	}
 	s.last = last
+}
+
+// summariseError returns the first error of a slot without the target's address, or "".
+func (tn *slotScrape) summariseError() string {
+	for _, r := range tn.results {
+		if r.err != nil {
+			return status.HidePasswords(condition.Summarise(r.err))
+		}
+	}
+	return ""
 }
 
 // summariseResults adds up the profiles of a slot. The error lists the failed types, grouped by
@@ -141,6 +153,7 @@ func (p *Pool) Targets() []status.Target {
 
 		t.historyMu.Lock()
 		s.Scrape = t.history.Last()
+		s.Cause = t.cause
 		t.historyMu.Unlock()
 		s.WireBytes = s.Bytes
 		if !s.At.IsZero() {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -98,10 +99,12 @@ func runbookCommand(problem report.Problem) string {
 // breaks lines only between words, and prints nothing if text is empty.
 func (p printer) printWrapped(style textStyle, prefix, text string) {
 	indent := utf8.RuneCountInString(prefix)
+	width := cmp.Or(p.columns, math.MaxInt)
+
 	var lines []string
 	for _, word := range strings.Fields(text) {
 		last := len(lines) - 1
-		if last >= 0 && indent+utf8.RuneCountInString(lines[last]+" "+word) <= p.columns {
+		if last >= 0 && indent+utf8.RuneCountInString(lines[last]+" "+word) <= width {
 			lines[last] += " " + word
 		} else {
 			lines = append(lines, word)

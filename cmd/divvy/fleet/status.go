@@ -71,7 +71,7 @@ func showStatus(p printer, resp apiResponse, f report.Fleet) (healthy bool) {
 // showNodes shows the notes, the nodes, their backlogs and their zones.
 func showNodes(p printer, now time.Time, f report.Fleet) {
 	for _, note := range f.ListNotes() {
-		p.printLine("note: %s", note)
+		p.printWrapped(plain, "note: ", note)
 	}
 	p.printLine("")
 

@@ -124,7 +124,7 @@ func (qs *queueSet) postQuarantined(ctx context.Context, recs []queue.Record, tr
 		mayExceedBurst := a.Throttled && a.Size > largeItem
 		switch {
 		case a.Tries == 0 && qs.isHopeless(a, age):
-			return deliver.Answer{Outcome: deliver.Rejected, Code: deliver.TooOldReason, Text: a.Text}
+			return deliver.Answer{Outcome: deliver.Rejected, Code: deliver.TooOldReason, Text: a.Text, Failure: a.Failure}
 		case qs.isOversize(recs, try, a), qs.isHopeless(a, age):
 			a.Outcome = deliver.Rejected
 			return a

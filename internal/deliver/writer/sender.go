@@ -92,6 +92,7 @@ func (s queueSender) postUnlessHanging(ctx context.Context, recs []queue.Record,
 
 	if a.Unheard && errors.Is(context.Cause(ctx), errHanging) {
 		a.Text = errHanging.Error()
+		a.Failure.Detail = a.Text
 	}
 	return a
 }

@@ -297,12 +297,12 @@ func (s *Set[C, H]) Opened() bool {
 // began.
 func (s *Set[C, H]) Health() (since time.Time, err error) {
 	for _, e := range s.endpoints.Load() {
-		reason, at, side := e.Trouble()
+		at, side, reason := e.Trouble()
 		switch {
 		case side:
-			return at, fmt.Errorf("endpoint %s, %s", e.key, reason)
-		case reason != "":
-			return at, fmt.Errorf("endpoint %s: %s", e.key, reason)
+			return at, fmt.Errorf("endpoint %s, %w", e.key, reason)
+		case reason != nil:
+			return at, fmt.Errorf("endpoint %s: %w", e.key, reason)
 		case at.After(since):
 			since = at
 		}

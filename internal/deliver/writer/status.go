@@ -8,6 +8,7 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/deliver/order"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -141,42 +142,43 @@ func mergeDiskStats(sum *queue.Stats, s queue.Stats) {
 	}
 }
 
-// Trouble returns why the endpoint is unhealthy, or "", and the time at which that state began.
+// Trouble returns why the endpoint is unhealthy, or nil, and the time at which that state began.
 // side is true if the reason concerns only a tenant or a guest queue.
-func (e *Endpoint) Trouble() (reason string, since time.Time, side bool) {
+func (e *Endpoint) Trouble() (since time.Time, side bool, reason error) {
 	for _, qs := range slices.Backward(e.listSets()) {
-		if text, at, isSide := qs.findTrouble(); text != "" || reason == "" {
-			reason = text
+		if at, isSide, err := qs.findTrouble(); err != nil || reason == nil {
+			reason = err
 			since = at
 			side = isSide
 		}
 	}
-	return reason, since, side
+	return since, side, reason
 }
 
-func (qs *queueSet) findTrouble() (reason string, since time.Time, side bool) {
-	reason, since = qs.main.Trouble()
+func (qs *queueSet) findTrouble() (since time.Time, side bool, reason error) {
+	since, reason = qs.main.Health()
 	if qs.route.loadVia() != "" && qs.main.Stats().Degraded == nil {
-		return "", since, false // a peer delivers
+		return since, false, nil // a peer delivers
 	}
-	if reason != "" {
-		return reason, since, false
+	if reason != nil {
+		return since, false, reason
 	}
 
 	for _, r := range slices.DeleteFunc(slices.Clone(qs.side.list()), (*queueRunner).isEmpty) {
-		reason, at := r.Trouble()
+		at, reason := r.Health()
 		tenantError, first := qs.quarantine.findTenantError()
 		switch {
 		case r.role == quarantineRole && tenantError != "":
-			return fmt.Sprintf("the receiver rejects some tenants; their %s wait on disk: %s", qs.cfg.Items, tenantError), first, true
-		case reason == "":
+			return first, true, condition.Errorf(condition.WriterBlocked,
+				"the receiver rejects some tenants; their %s wait on disk: %s", qs.cfg.Items, tenantError)
+		case reason == nil:
 		case r.role >= seriesRole:
-			return "some series: " + reason, at, true
+			return at, true, fmt.Errorf("some series: %w", reason)
 		case r.role == guestRole:
-			return fmt.Sprintf("backlog of %s: %s", r.label, reason), at, true
+			return at, true, fmt.Errorf("backlog of %s: %w", r.label, reason)
 		default:
-			return fmt.Sprintf("tenant %s: %s", r.label, reason), at, true
+			return at, true, fmt.Errorf("tenant %s: %w", r.label, reason)
 		}
 	}
-	return "", since, false
+	return since, false, nil
 }

@@ -103,19 +103,19 @@ func (s *Set) Opened() bool {
 // Health returns the error that blocks delivery, or nil, and the time since which that state holds.
 func (s *Set) Health() (since time.Time, err error) {
 	for _, q := range s.listQueues() {
-		reason, at, side := q.endpoint.Trouble()
+		at, side, reason := q.endpoint.Trouble()
 		switch {
-		case reason == "" && at.After(since):
+		case reason == nil && at.After(since):
 			since = at
-		case reason == "":
+		case reason == nil:
 		case q.dir == selectDir(q.signal, ""):
-			return at, fmt.Errorf("%s: %s", q.signal, reason)
+			return at, fmt.Errorf("%s: %w", q.signal, reason)
 		case !side && q.endpoint.IsOpen() && q.endpoint.Stats().Records == 0:
 			// An empty queue may never get a request that clears its error.
 		case q.isQuarantine():
-			return at, fmt.Errorf("quarantined requests: %s", reason)
+			return at, fmt.Errorf("quarantined requests: %w", reason)
 		default:
-			return at, fmt.Errorf("%s of a tenant: %s", q.signal, reason)
+			return at, fmt.Errorf("%s of a tenant: %w", q.signal, reason)
 		}
 	}
 	return since, nil

@@ -18,6 +18,7 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/otel/instrument"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
@@ -53,6 +54,7 @@ func (r reporter) acceptRequest(ctx context.Context, request wire.Request, dropp
 func newNetworkReply(err error) otel.Reply {
 	r := newReply(deliver.Failed, "network", err)
 	r.Unheard = true
+	r.Failure.Detail = condition.Summarise(err)
 	return r
 }
 

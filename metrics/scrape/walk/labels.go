@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -23,12 +24,28 @@ func (r *Rules) completeLabels(lset, target telemetry.Labels) (telemetry.Labels,
 		return lset, errNoName
 	}
 	if !lset.IsValid(r.ValidationScheme) {
-		return lset, fmt.Errorf("metric name or label name is invalid: %s", lset)
+		err := fmt.Errorf("metric name or label name is invalid: %s", lset)
+		return lset, condition.Wrap(err, condition.Condition{Detail: r.describeInvalid(lset)})
 	}
 	if name, twice := lset.HasDuplicateLabelNames(); twice {
-		return lset, fmt.Errorf("label %q is given twice: %s", name, lset)
+		cause := fmt.Sprintf("label %q is given twice", name)
+		return lset, condition.Wrap(fmt.Errorf("%s: %s", cause, lset), condition.Condition{Detail: cause})
 	}
 	return lset, nil
+}
+
+// describeInvalid names the part of lset that is invalid.
+func (r *Rules) describeInvalid(lset telemetry.Labels) string {
+	cause := fmt.Sprintf("the metric name %.100q is invalid", lset.Get(model.MetricNameLabel))
+	lset.Range(func(l labels.Label) {
+		switch {
+		case !r.ValidationScheme.IsValidLabelName(l.Name):
+			cause = fmt.Sprintf("the label name %.100q is invalid", l.Name)
+		case !model.LabelValue(l.Value).IsValid():
+			cause = fmt.Sprintf("the value of the label %.100q is invalid UTF-8", l.Name)
+		}
+	})
+	return cause
 }
 
 // addTargetLabels merges target into lset. On a conflict, the series' label wins if honor is set,

@@ -21,6 +21,7 @@ type Memory struct {
 
 	pageBytes uint32 // of the last page, decompressed; see growthMeter
 	drops     dropTable
+	collision *Collision // of the last page
 	cardinality
 
 	unaudited int32 // lines read that count towards the next audit

@@ -59,6 +59,8 @@ type Result struct {
 	Dropped      int // samples that the sink drops without counting them
 	DroppedLater int // samples that it drops and counts: see accounting.Drop
 
+	Collision *Collision // the cause of Duplicates; nil if there are none, or the scrape has failed
+
 	GrownFrom   int    // the series before a sudden growth; 0: there is none
 	GrowthCause string // of that growth or of Limited, such as "the label id of requests_total"; may be empty
 

@@ -134,6 +134,7 @@ func (w *Walk) attemptScrape(body []byte, r *Result) (retry bool) {
 
 	w.commit(r.Ended)
 	v.Memory.drops.countDrops(r)
+	v.explainDuplicates(body, r)
 	if !r.Ended {
 		v.Memory.commitCardinality(r, w.now, w.limiter.byMetric)
 	}

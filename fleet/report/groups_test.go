@@ -1,0 +1,124 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// judgeNodes returns the fleet of the nodes, which are named a, b and so on.
+func judgeNodes(nodes ...Node) Fleet {
+	f := Fleet{At: time.Now(), Nodes: nodes}
+	for i := range nodes {
+		nodes[i].Name = string(rune('a' + i))
+		New(Config{}).addProblems(&nodes[i], f.At)
+	}
+
+	f.addToVerdict(listProblems(&f)...)
+	return f
+}
+
+func newFaultyNode(code condition.Code, detail string, endpoints ...string) (n Node) {
+	for _, e := range endpoints {
+		n.Conditions = append(n.Conditions, condition.Condition{Code: code, Component: "w", Endpoint: e, Detail: detail})
+	}
+	return n
+}
+
+func TestEndpointsOfOneCodeAreCountedOnce(t *testing.T) {
+	f := judgeNodes(
+		newFaultyNode(condition.InputUnreadable, "denied", "/3", "/4", "/5"),
+		newFaultyNode(condition.InputUnreadable, "denied", "/1", "/2", "/3"))
+
+	checkRows(t, f, "warning [a b] /1: denied; /2: denied; /3: denied; and 2 more")
+	if p := f.Problems[0]; p.Count != 5 || p.Endpoint != "" {
+		t.Errorf("got %+v", p)
+	}
+	if a, b := f.Nodes[0].Details, f.Nodes[1].Details; len(a) != 1 || a[0].Key != b[0].Key {
+		t.Errorf("an older build does not merge %+v and %+v", a, b)
+	}
+}
+
+func TestNoteIsNoProblemInAnyBuild(t *testing.T) {
+	n := newFaultyNode(condition.InputInvalid, "no port", "shop/db")
+	f := judgeNodes(n, n)
+	if len(f.Problems)+len(f.Nodes[0].Problems) > 0 {
+		t.Errorf("got the problems %q and %q", f.Verdict, f.Nodes[0].Problems)
+	}
+
+	want := []string{"w: shop/db: no port"}
+	if !slices.Equal(f.ListNotes(), want) || !slices.Equal(f.Nodes[0].Notes, want) {
+		t.Fatalf("got the notes %q and %q", f.ListNotes(), f.Nodes[0].Notes)
+	}
+	if note := f.NoteDetails[0]; note.Code != condition.InputInvalid || note.Endpoint != "shop/db" {
+		t.Errorf("got %+v", note)
+	}
+}
+
+func TestVerdictDoesNotDependOnWording(t *testing.T) {
+	f := func(code condition.Code, message, want string) {
+		t.Helper()
+		n := newFaultyNode(code, message, "")
+		failure := condition.Failure{Status: 503, Detail: "a: b"}
+		n.Queues = []status.Endpoint{{Component: "w", FailingSince: time.Now().Add(-time.Hour), Err: "HTTP 404", Failure: failure}}
+		checkRows(t, judgeNodes(n), "delayed [a] the receiver answered HTTP 503: a: b"+want)
+	}
+	f(condition.WriterBlocked, "any text", "")
+	f(condition.ComponentUnhealthy, "disk: the receiver is fine", "; warning [a] disk: the receiver is fine")
+
+	a := newFaultyNode(condition.ComponentUnhealthy, "x", "")
+	b := newFaultyNode(condition.ComponentUnhealthy, "y", "")
+	checkRows(t, judgeNodes(a, b, a), "warning [a b c] x; on b: y")
+}
+
+func TestRejectionOfSomeOrAllRequestsHasOneIdentity(t *testing.T) {
+	some := status.Endpoint{URL: "U", Dropped: map[string]int64{"http_400": 1}, Failure: condition.Failure{Status: 400, Detail: "out of order"}}
+	all := some
+	all.FailingSince = time.Now().Add(-time.Hour)
+	all.Refused = true
+
+	for _, e := range []status.Endpoint{some, all} {
+		list := judgeNodes(Node{Queues: []status.Endpoint{e}}).Problems
+		p := list[0]
+		if got := fmt.Sprint(len(list), " ", p.Code, " ", p.Endpoint, " ", p.Status); got != "1 receiver-rejects U 400" {
+			t.Errorf("got %q", got)
+		}
+		if !strings.HasSuffix(p.Cause, "HTTP 400: out of order") {
+			t.Errorf("the cause is %q", p.Cause)
+		}
+	}
+}
+
+// The texts and keys are those of 0.4.0.
+func TestOlderBuildsMergeInBothDirections(t *testing.T) {
+	f := func(n Node, text, key string) {
+		t.Helper()
+		fleet := judgeNodes(n)
+		if got := fleet.Nodes[0].Details[0].Key; got != key {
+			t.Errorf("got the key %q, want %q", got, key)
+		}
+
+		fleet.Nodes = append(fleet.Nodes,
+			Node{Name: "b", Queues: n.Queues, Details: []NodeProblem{{Key: key, Problem: Problem{Text: text}}}},
+			Node{Name: "c", Queues: n.Queues, Problems: []string{text}})
+		if got := listProblems(&fleet); len(got) != 1 || got[0].Nodes != NewNodeSet("a", "b", "c") {
+			t.Errorf("got %+v", got)
+		}
+	}
+	member := func(code condition.Code, detail string) Node {
+		return Node{Conditions: []condition.Condition{{Code: code, Detail: detail}}}
+	}
+
+	const alone = "peers were expected and none was found: another secret"
+	f(member(condition.PeersMissing, alone), alone, alone)
+	f(member(condition.ClusterTooSmall, "fewer than 4 members"), "fewer than 4 members since 2026-01-01T12:00:00Z", "fewer than 4 members ")
+	f(newFaultyNode(condition.ComponentUnhealthy, "x", ""), "w is unhealthy: x", "w is unhealthy: x")
+	f(Node{Config: Configuration{Err: "/a:2:1: x"}}, configRejected+"/b:2:1: x", configRejected+":2:1: x")
+	f(Node{Queues: []status.Endpoint{{Component: "w", URL: "U", Lag: time.Hour}}}, "w is 1h0m0s behind in sending to U", "w U")
+	f(Node{Queues: []status.Endpoint{{Component: "w", URL: "U", Via: "d"}}}, "w delivers to U through node d", "w U relayed")
+}
