@@ -100,6 +100,8 @@ type Endpoint struct {
 	drain   *drainState
 	health  *health
 	history status.Hour
+
+	isSideDamaged bool // set by ExportApart
 }
 
 // openRetryInterval is the time between attempts to open a queue that another process has locked.
@@ -217,7 +219,7 @@ func (e *Endpoint) Run(ctx context.Context) {
 	wg.Go(func() { e.backlog.queue.Run(ctx) })
 	defer wg.Wait()
 
-	e.adoptSideQueue()
+	e.adoptSideQueue(ctx)
 	e.control.runSenders(ctx)
 }
 

@@ -2,12 +2,15 @@ package deliver
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/queue"
 )
 
@@ -39,6 +42,10 @@ func (e *Endpoint) ExportApart(written time.Time, store func([]queue.Record) err
 	recs, seqs := e.client.codec.readSideQueue(side)
 	for i := range recs {
 		recs[i].Written = written.UnixMilli()
+	}
+
+	if side.Stats().DamagedRecords > 0 {
+		e.isSideDamaged = true
 	}
 
 	if len(recs) > 0 {
@@ -77,9 +84,17 @@ func (c *batchCodec) readSideQueue(side *queue.Log) (recs []queue.Record, seqs [
 }
 
 // adoptSideQueue moves the items of a side queue to the queue.
-func (e *Endpoint) adoptSideQueue() {
+func (e *Endpoint) adoptSideQueue(ctx context.Context) {
 	err := e.ExportApart(time.Now(), func(recs []queue.Record) error { return e.AppendToDisk(recs...) })
 	if err != nil {
 		e.cfg.Log.Error("cannot move the "+e.cfg.Items+" of a side queue; the next start retries", "err", err)
+	}
+
+	if e.isSideDamaged {
+		accounting.FromContext(ctx).Conditions().Record(condition.Condition{
+			Code:     condition.StorageDamaged,
+			Endpoint: e.cfg.Dir(e.cfg.Root) + sideQueueSuffix,
+			Detail:   "corrupt records were skipped; check the disk",
+		})
 	}
 }

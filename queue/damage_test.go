@@ -2,13 +2,19 @@ package queue
 
 import (
 	"bytes"
+	"context"
 	"log/slog"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/internal/testkit/conditiontest"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -237,4 +243,50 @@ func TestFormatIsFixed(t *testing.T) {
 	if d := cmp.Diff("0000000001.log cursor lock", listFiles(t, newFilledDisk(t, 1))); d != "" {
 		t.Error(d)
 	}
+}
+
+func TestOnlyLostRecordsAreReported(t *testing.T) {
+	// f damages one of several segments, after the first records were acked. -1 is the last segment.
+	f := func(name string, segment, acked int, damage func([]byte) []byte, want ...string) {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				disk := newFilledDisk(t, 20)
+				l := openQueue(t, smallConfig(disk))
+				_, seqs := l.drain()
+				l.Ack(seqs[:acked]...)
+				l.close()
+
+				files := segmentFiles(t, disk)
+				editFile(t, disk, "q/"+files[(segment+len(files))%len(files)], damage)
+
+				ledger := accounting.NewLedger()
+				ctx, cancel := context.WithCancel(accounting.NewContext(t.Context(), ledger))
+				l = openQueue(t, smallConfig(disk))
+				go l.Run(ctx)
+				synctest.Wait()
+
+				l.drain()
+				time.Sleep(2 * time.Second)
+				conditiontest.Check(t, ledger.Conditions(), want...)
+
+				time.Sleep(condition.EventPeriod)
+				conditiontest.Check(t, ledger.Conditions())
+
+				cancel()
+				synctest.Wait()
+				l.close()
+			})
+		})
+	}
+	flip := func(at int) func([]byte) []byte { return func(b []byte) []byte { b[at]++; return b } }
+
+	const lost = "storage-damaged q: "
+	f("record header", 0, 0, flip(segmentHeaderBytes), lost)
+	f("payload", 0, 0, flip(segmentHeaderBytes+headerBytes), lost)
+	f("emptied", 1, 0, func([]byte) []byte { return nil }, lost)
+	f("last emptied", -1, 0, func([]byte) []byte { return nil }, lost)
+	f("zeroed", 1, 0, func(b []byte) []byte { clear(b); return b }, lost)
+	f("segment header", 1, 0, flip(0))
+	f("delivered record", 0, 1, flip(segmentHeaderBytes))
+	f("torn last record", -1, 0, func(b []byte) []byte { return b[:len(b)-5] })
 }

@@ -61,6 +61,7 @@ type Log struct {
 	index  *index
 
 	reader *reader // used only by Next
+	damage damageReporter
 }
 
 // Open recovers the queue in cfg.Dir. Damaged records are skipped when they are read, files that
@@ -92,6 +93,7 @@ func Open(cfg Config) (*Log, error) {
 		syncer: &syncer{dir: dir, index: x, writer: w},
 		cursor: newCursorFile(dir, x, found),
 		reader: &reader{dir: dir, index: x},
+		damage: damageReporter{dir: cfg.Dir, isPending: found.hasLoss, counted: found.lost.DamagedRecords},
 	}
 
 	if lock.acquire() == nil {
@@ -204,6 +206,7 @@ const deletionCheckRounds = 4
 
 // Run maintains the queue until ctx is done. Every SyncEvery it writes the records that are
 // buffered in memory, syncs the segments, persists the cursor and deletes fully acked segments.
+// If ctx is that of a component, damage appears in its status.
 func (l *Log) Run(ctx context.Context) {
 	every := l.cfg.SyncEvery
 	if every < 0 {
@@ -212,7 +215,12 @@ func (l *Log) Run(ctx context.Context) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 
+	// A short queue may be delivered and removed before the first round.
+	defer func() { l.damage.reportLosses(ctx, l.Stats()) }()
+
 	for round := 1; ; round++ {
+		l.damage.reportLosses(ctx, l.Stats())
+
 		select {
 		case <-ctx.Done():
 			return

@@ -24,6 +24,7 @@ type recovery struct {
 	segs          segmentList
 	backlog       recordTotals
 	lost          Stats  // only the damage counters are used
+	hasLoss       bool   // the damage affects undelivered records
 	nextSeq       uint64 // of the next record to append
 	nextID        uint64 // of the next segment to create
 }
@@ -148,6 +149,13 @@ func (r *recovery) loadSegments(list []foundSegment) {
 			r.segs = append(r.segs, f.seg)
 			r.backlog.addTotals(f.seg.unacked)
 			last = f.seg.last
+		}
+
+		if f.mayHaveLostRecords(list[i+1:], r.watermark) {
+			r.hasLoss = true
+			if f.status == headerTruncated { // inspectSegment has logged all other damage
+				r.dir.log.Error("a queue file was emptied", "dir", r.dir.name, "file", f.seg.fileName())
+			}
 		}
 	}
 }

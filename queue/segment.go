@@ -51,8 +51,8 @@ func (t *recordTotals) addTotals(b recordTotals) {
 	t.bytes += b.bytes
 }
 
-// A segment is a file of records. index.mu guards all fields except id and gaps, which are
-// constant after Open, and readOffset.
+// A segment is a file of records. index.mu guards all fields except id, gaps and hasUnackedGap,
+// which are constant after Open, and readOffset.
 type segment struct {
 	id          uint64
 	start       int64  // offset of the first record
@@ -68,6 +68,8 @@ type segment struct {
 	deleted     bool          // the file was deleted externally
 	open        bool          // Next has the file open
 	retained    segmentSource // the readable data of a deleted file, unless Next has borrowed it
+
+	hasUnackedGap bool // a gap before the last record held undelivered records
 }
 
 // needsQuarantine reports whether the file is damaged and not yet renamed.
@@ -159,6 +161,10 @@ func (s *segment) scanHeaders(f vfs.File, watermark uint64) {
 			return
 		}
 
+		// A shorter gap, such as a damaged segment header, had no room for a record.
+		if at-off >= headerBytes && h.seq > watermark {
+			s.hasUnackedGap = true
+		}
 		if h.seq > s.last {
 			s.countRecord(h, watermark)
 		}

@@ -25,6 +25,7 @@ import (
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/deliver/writer"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -70,6 +71,7 @@ type Settings struct {
 // A Balancer distributes data among members.
 type Balancer struct {
 	supervisor atomic.Pointer[supervise.Supervisor] // set by Run
+	ledger     atomic.Pointer[accounting.Ledger]    // set by Run
 	cfg        Config
 	gate       *otel.Gate
 	collector  *memberCollector
@@ -133,6 +135,7 @@ const checkInterval = time.Second
 // Run distributes data until ctx is done, and then drains the queues.
 func (b *Balancer) Run(ctx context.Context) error {
 	b.supervisor.Store(supervise.FromContext(ctx))
+	b.ledger.Store(accounting.FromContext(ctx))
 	defer b.drainAndStop()
 	b.restoreMembers()
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/otel"
 )
@@ -57,6 +58,7 @@ func (b *Balancer) startMember(name string) *member {
 	}, m.gate, b.settings.Store)
 
 	root := supervise.NewContext(context.Background(), b.supervisor.Load())
+	root = accounting.NewContext(root, b.ledger.Load())
 	ctx, cancel := context.WithCancel(root)
 	exporterCtx, cancelExporter := context.WithCancel(root)
 	store := supervise.NewGroup(root)

@@ -37,7 +37,12 @@ func (qs *queueSet) adoptBacklog(ctx context.Context) {
 	}
 
 	items := source.Stats().Items
-	err = errors.Join(qs.moveRecords(ctx, source), source.Close())
+	err = qs.moveRecords(ctx, source)
+	if source.Stats().DamagedRecords > 0 {
+		qs.reportDamage(dir, "corrupt records were skipped; check the disk")
+	}
+
+	err = errors.Join(err, source.Close())
 	if err == nil {
 		qs.log.Info("delivering the "+qs.cfg.Items+" that have waited for a usable url", qs.cfg.Items, items)
 		err = removeQueueFiles(qs.cfg.FS, dir)

@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/base/atomictime"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/deliver/httpsend"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -42,6 +43,7 @@ type Endpoint struct {
 // sharedState is the state that all queues of an endpoint use.
 type sharedState struct {
 	supervisor  atomic.Pointer[supervise.Supervisor] // set by Run
+	ledger      atomic.Pointer[accounting.Ledger]    // set by Run
 	cfg         Config
 	key         string
 	placeholder string // the key under which data has waited for a usable URL; may be empty
@@ -231,6 +233,7 @@ func (e *Endpoint) waitForQueues(ctx context.Context, isDone func(qs *queueSet, 
 // handOver returns true, hands the rest to a peer. It must be called once.
 func (e *Endpoint) Run(ctx context.Context, handOver func() bool) {
 	e.supervisor.Store(supervise.FromContext(ctx))
+	e.ledger.Store(accounting.FromContext(ctx))
 	defer e.closeClient()
 	defer e.closeQueues() // after a panic too, since the next Endpoint needs their locks
 

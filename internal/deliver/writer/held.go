@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/base/atomicfile"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -81,11 +82,17 @@ func (qs *queueSet) recoverHeld(q *queue.Log) {
 	if err == nil {
 		err = removeFile(qs.cfg.FS, name)
 	} else {
+		qs.reportDamage(name, err.Error())
 		err = errors.Join(err, qs.cfg.FS.Rename(name, name+".damaged"))
 	}
 	if err != nil {
 		qs.log.Error("cannot recover the "+qs.cfg.Items+" that the last process held", "file", name, "err", err)
 	}
+}
+
+// reportDamage reports a loss outside the running queues, which report their own.
+func (qs *queueSet) reportDamage(path, detail string) {
+	qs.ledger.Load().Conditions().Record(condition.Condition{Code: condition.StorageDamaged, Endpoint: path, Detail: detail})
 }
 
 func readHeld(disk vfs.FS, name string) ([]queue.Record, error) {

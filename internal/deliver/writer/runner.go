@@ -12,6 +12,7 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/base/atomictime"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/queue"
 )
@@ -74,7 +75,8 @@ func (qs *queueSet) newRunner(role queueRole, name, root string, log *slog.Logge
 		ready:       make(chan struct{}),
 		openTimeout: qs.cfg.Drain + openGrace,
 	}
-	r.attachContext(supervise.NewContext(context.Background(), qs.supervisor.Load()))
+	ctx := accounting.NewContext(context.Background(), qs.ledger.Load())
+	r.attachContext(supervise.NewContext(ctx, qs.supervisor.Load()))
 	r.appended.Store(time.Now())
 
 	r.tenantHash = qs.findTenantHash(role, name)
