@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/components/adapter"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/local/dockerd"
@@ -145,6 +146,12 @@ func (d *sourceDocker) buildSettings(a dockerArguments) (docker.Settings, error)
 				"targets", len(a.Targets))
 		}
 	}
+
+	reason := ""
+	if d.noContainers && len(docker.Targets(args.Targets(a.Targets), nil, nil)) == 0 { // rules drop on purpose
+		reason = "none names a container; use targets of discovery.docker"
+	}
+	adapter.ReportIgnoredTargets(d.env.Flow, reason)
 	return settings, nil
 }
 

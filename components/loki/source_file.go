@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/components/adapter"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
@@ -146,6 +147,7 @@ func (a *fileArguments) buildMatchConfig() match.Config {
 // A sourceFile implements loki.source.file.
 type sourceFile struct {
 	log    *slog.Logger
+	flow   *live.Flow
 	tailer *tail.Tailer
 	finder *match.Finder
 
@@ -169,7 +171,7 @@ func newSourceFile(env component.Env, a fileArguments, tailers *tail.Circle) (co
 		return nil, err
 	}
 
-	c := &sourceFile{log: env.Log, tailer: tailer}
+	c := &sourceFile{log: env.Log, flow: env.Flow, tailer: tailer}
 	c.finder = match.NewFinder(env.Log, a.buildMatchConfig(), c.setMatchedFiles)
 	c.applyArguments(a)
 	return c, nil
@@ -215,6 +217,7 @@ func (f *sourceFile) applyArguments(a fileArguments) {
 	if f.missingPath.Set(args.Targets(a.Targets)) {
 		f.log.Warn(f.missingPath.Text)
 	}
+	adapter.ReportIgnoredTargets(f.flow, f.missingPath.Text)
 
 	f.matchEnabled = a.Match.Enabled
 	f.finder.Update(a.buildMatchConfig())

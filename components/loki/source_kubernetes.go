@@ -16,6 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/kubernetes"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/components/adapter"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs"
@@ -80,6 +81,12 @@ func (k *sourceKubernetes) Update(a podsArguments) error {
 			"targets", ignored)
 	}
 	k.ignored = ignored
+
+	reason := ""
+	if ignored > 0 {
+		reason = `some name no container; use targets from discovery.kubernetes with role = "pod"`
+	}
+	adapter.ReportIgnoredTargets(k.env.Flow, reason)
 
 	settings := kube.Settings{List: list, Next: logs.Fanout(Sinks(a.ForwardTo))}
 	return k.applySettings(a.Client, a.Clustering.isEnabled(), settings)

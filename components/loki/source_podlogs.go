@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/divvy-collector/divvy/components/kubernetes"
+	"github.com/divvy-collector/divvy/internal/components/adapter"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
@@ -169,7 +170,7 @@ func (l *sourcePodLogs) discoverContainers(ctx context.Context) {
 
 	if err := l.finder.Run(ctx, cfg); err != nil {
 		l.env.Log.Error("cannot discover containers", "err", err)
-		<-ctx.Done()
+		adapter.ReportUntilDone(ctx, l.env.Flow, "the Kubernetes API", err)
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 
 // This file implements component.Reader and component.LossReporter for the components of this package.
 
-// Sources returns the files.
+// Sources returns the files, and the directories that cannot be searched.
 func (f *sourceFile) Sources() []status.Source {
 	all := f.tailer.Status()
 	list := make([]status.Source, len(all))
@@ -33,7 +33,7 @@ func (f *sourceFile) Sources() []status.Source {
 			list[i].Err = s.Problem
 		}
 	}
-	return list
+	return append(list, f.finder.FailingSources()...)
 }
 
 // Losses counts the unread bytes of deleted files.

@@ -2,6 +2,8 @@ package docker
 
 import (
 	"maps"
+
+	"github.com/divvy-collector/divvy/internal/logs/positions"
 )
 
 // savePosition stores the position from which a container's log resumes after a restart.
@@ -11,7 +13,7 @@ func (s *Source) savePosition(id string, p *progress) {
 	s.reportSaveError(s.positions.Put(id, p.safePosition()))
 }
 
-// reportSaveError logs an error of the positions file unless it repeats the previous one. A nil err
+// reportSaveError reports an error of the positions file, and logs it if it is new. A nil err
 // clears it.
 func (s *Source) reportSaveError(err error) {
 	text := ""
@@ -24,6 +26,7 @@ func (s *Source) reportSaveError(err error) {
 	s.saveError = text
 	s.mu.Unlock()
 
+	positions.ReportSave(s.conf.Flow.Ledger().Conditions(), s.conf.Dir, err)
 	if isNew && text != "" {
 		s.log.Error("cannot save positions: lines will be sent again after a restart", "err", text)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/schedule"
 	"github.com/divvy-collector/divvy/internal/fleet/ownership"
 	"github.com/divvy-collector/divvy/internal/logs/logsource"
+	"github.com/divvy-collector/divvy/internal/logs/positions"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -178,7 +179,7 @@ func (s *Source) loadPositions(ctx context.Context) {
 	}
 }
 
-// reportSaveError logs an error of the positions file unless it repeats the previous one. A nil err
+// reportSaveError reports an error of the positions file, and logs it if it is new. A nil err
 // clears it.
 func (s *Source) reportSaveError(err error) {
 	text := ""
@@ -191,6 +192,7 @@ func (s *Source) reportSaveError(err error) {
 	s.saveError = text
 	s.mu.Unlock()
 
+	positions.ReportSave(s.conf.Flow.Ledger().Conditions(), s.conf.Dir, err)
 	if isNew && text != "" {
 		s.log.Error("cannot save positions: lines will be sent again after a restart", "err", text)
 	}

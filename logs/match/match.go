@@ -27,6 +27,8 @@ import (
 	"github.com/bmatcuk/doublestar/v4"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/logs/notice"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -62,6 +64,9 @@ type Found struct {
 	Targets []telemetry.Target // one for each file
 	Dirs    []string           // scanned directories
 	Denied  []string           // directories without read permission, whose files are missed
+
+	// Unreadable has the reason for each path that cannot be searched and is not excluded.
+	Unreadable map[string]string
 }
 
 // Expand returns the files that match c.
@@ -82,6 +87,9 @@ func searchFiles(c Config, now time.Time) (Found, snapshot) {
 		}
 
 		exclude := t.Get(Exclude)
+		search.pattern = pattern
+		search.exclude = exclude
+
 		b := labels.NewBuilder(t)
 		for _, path := range search.findFiles(pattern) {
 			isExcluded := exclude != "" && doublestar.PathMatchUnvalidated(exclude, path)
@@ -94,6 +102,7 @@ func searchFiles(c Config, now time.Time) (Found, snapshot) {
 
 	out.Dirs = slices.Sorted(maps.Keys(search.dirs))
 	out.Denied = slices.Sorted(maps.Keys(search.denied))
+	out.Unreadable = search.unreadable
 	return out, search.snapshot
 }
 
@@ -111,6 +120,9 @@ type searchLog struct {
 	dirs, denied map[string]bool
 	snapshot     snapshot
 	listings     map[string]listing // by directory, which the patterns of all pods have in common
+	unreadable   map[string]string  // see Found
+
+	pattern, exclude string // of the current target
 }
 
 // A listing is the result of reading a directory.
@@ -164,6 +176,7 @@ func (s recordingFS) ReadDir(name string) ([]fs.DirEntry, error) {
 		l = s.readListing(name, dir)
 		s.search.listings[dir] = l
 	}
+	s.search.recordError(dir, l.err)
 
 	if !s.isRecursive {
 		return l.entries, l.err
@@ -218,6 +231,7 @@ func (s recordingFS) Stat(name string) (fs.FileInfo, error) {
 	if errors.Is(err, fs.ErrPermission) {
 		s.search.denied[filepath.Dir(path)] = true
 	}
+	s.search.recordError(path, err)
 	return info, err
 }
 
@@ -268,7 +282,7 @@ func (f *Finder) storeResult(found Found) {
 	}
 }
 
-// Run finds files until ctx is done.
+// Run finds files until ctx is done. If ctx is that of a component, unreadable paths appear in its status.
 func (f *Finder) Run(ctx context.Context) {
 	watcher, _ := notice.Open() // without notifications, periodic scans remain
 	defer watcher.Close()
@@ -286,6 +300,7 @@ func (f *Finder) Run(ctx context.Context) {
 	watched := watchSet{watcher: watcher, ids: map[string]notice.Dir{}}
 	var last []telemetry.Target
 	files := scanner{search: f.search}
+	conditions := accounting.FromContext(ctx).Conditions()
 
 	for first := true; ctx.Err() == nil; first = false {
 		f.mu.Lock()
@@ -301,6 +316,7 @@ func (f *Finder) Run(ctx context.Context) {
 			watcher.Wake()
 		}
 
+		conditions.Replace(condition.InputUnreadable, listLastingFaults(f.Found(), files.found))
 		f.storeResult(files.found)
 		if first || !slices.EqualFunc(files.found.Targets, last, labels.Equal) {
 			last = files.found.Targets

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"testing/fstest"
 	"time"
@@ -17,6 +18,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"go.uber.org/goleak"
 
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/testkit/conditiontest"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -190,4 +193,53 @@ func TestTargetsWithoutAPathAreNoted(t *testing.T) {
 	f(false, "1 of 1 targets have no label __path__, so no file is read for them", labels.FromStrings("job", "x"))
 	f(false, "")
 	f(true, `1 of 1 targets have no label __path__, so no file is read for them; write __path__ = "/b" instead of path`, bad)
+}
+
+func TestOnlyWantedDirectoriesAreFaults(t *testing.T) {
+	tree := deniedFS{fstest.MapFS{"open/a.log": {}, "closed/b.log": {}}}
+	f := func(pattern, exclude, want string) {
+		t.Helper()
+		l := searchLog{dirs: map[string]bool{}, denied: map[string]bool{}, pattern: pattern, exclude: exclude}
+		l.glob(tree, "/log", pattern)
+		if got := strings.Join(slices.Sorted(maps.Keys(l.unreadable)), " "); got != want {
+			t.Errorf("%s without %q: got %q, want %q", pattern, exclude, got, want)
+		}
+	}
+
+	f("*/*.log", "", "/log/closed")
+	f("**/*.log", "/log/**/*.gz", "/log/closed")
+	f("closed/b.log", "", "/log/closed/b.log")
+	f("**/*.log", "/log/closed/**", "")
+	f("*/*.log", "{/other,/log/closed/*.log}", "")
+	f("none/*.log", "", "")
+}
+
+func TestUnreadableDirectoryIsReportedWhileItIsSelected(t *testing.T) {
+	lists := make(chan []telemetry.Target)
+	f := NewFinder(slog.New(slog.DiscardHandler), Config{Every: time.Hour}, func(l []telemetry.Target) { lists <- l })
+	f.search = func(c Config, _ time.Time) (Found, snapshot) {
+		if c.Targets[0].Get(Path) == "/closed/*" {
+			return Found{Unreadable: map[string]string{"/closed": "denied"}}, nil
+		}
+		return Found{Targets: c.Targets}, nil
+	}
+	selectFiles := func(pattern string) {
+		f.Update(Config{Targets: []telemetry.Target{labels.FromStrings(Path, pattern)}, Every: time.Hour})
+	}
+	selectFiles("/closed/*")
+
+	ledger := accounting.NewLedger()
+	var running sync.WaitGroup
+	running.Go(func() { f.Run(accounting.NewContext(t.Context(), ledger)) })
+	t.Cleanup(running.Wait)
+
+	<-lists
+	conditiontest.Check(t, ledger.Conditions(), "input-unreadable /closed: denied")
+	if got := f.FailingSources(); len(got) != 1 || got[0].Err != "denied" {
+		t.Errorf("got sources %v", got)
+	}
+
+	selectFiles("/open/a")
+	<-lists
+	conditiontest.Check(t, ledger.Conditions())
 }

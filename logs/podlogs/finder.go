@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -22,6 +23,9 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/internal/runtime/lasting"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/kube/watch"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -104,6 +108,13 @@ func (f *Finder) Run(ctx context.Context, cfg Config) error {
 		}
 	}
 
+	reporting := supervise.NewGroup(ctx)
+	defer reporting.Wait()
+	reporting.Go(func() { lasting.Poll(ctx, condition.InputInvalid, f.listInvalid, nil) })
+	reporting.Go(func() {
+		lasting.Poll(ctx, condition.InputUnreadable, func() map[string]string { return f.listWatchErrors(leases) }, nil)
+	})
+
 	for {
 		wait := time.Hour
 		if !f.publishContainers(cfg, leases, list) {
@@ -124,6 +135,24 @@ func (f *Finder) Run(ctx context.Context, cfg Config) error {
 		case <-time.After(debounceDelay):
 		}
 	}
+}
+
+// listInvalid returns the errors by object.
+func (f *Finder) listInvalid() map[string]string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return maps.Clone(f.invalid)
+}
+
+// listWatchErrors returns the failure of a watch that Problem lacks, because no object has changed since.
+func (f *Finder) listWatchErrors(leases [3]*watch.Lease) map[string]string {
+	known, _ := f.Problem()
+	for _, l := range leases {
+		if err := l.Err(); err != nil && known == "" {
+			return map[string]string{"the Kubernetes API": err.Error()}
+		}
+	}
+	return nil
 }
 
 // publishContainers publishes the current containers. It returns false if a watch has not finished

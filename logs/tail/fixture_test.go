@@ -19,6 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/logs/match"
 	"github.com/divvy-collector/divvy/logs/notice"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -135,7 +136,7 @@ func (r *fixture) restart() {
 		r.config.MinPoll, r.config.MaxPoll = 250*time.Millisecond, 250*time.Millisecond
 	}
 	r.must(r.config.Validate())
-	cfg := Config{Dir: "data", FS: r.disk, Log: slog.New(slog.DiscardHandler), Circle: r.circle}
+	cfg := Config{Dir: "data", FS: r.disk, Log: slog.New(slog.DiscardHandler), Circle: r.circle, Flow: live.NewFlow()}
 	r.Tailer = newTailer(cfg, r.config, func() time.Time { return r.clock })
 	r.opener.findBirthTime = func(f *os.File) int64 {
 		info, _ := statFile(f)

@@ -118,6 +118,8 @@ func (c *contentTracker) matchBefore(f *file, current []byte) bool {
 
 	c.logger.Warn("zeros in a file were filled in after they had been skipped; those lines are not read",
 		"path", f.path, "timeout", holeTimeout)
+	reportLoss(c.faults, f.path, "lines were written over zeros that had been skipped after "+holeTimeout.String())
+
 	copy(f.before, current)
 	if before, err := readBefore(f.src, f.pos.off); err == nil {
 		f.pos.tail = xxhash.Sum64(before)

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"slices"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
 
 // This file decides where reading begins in a selected file. The first rule that applies counts:
@@ -31,6 +33,7 @@ var errCompressed = errors.New("it is compressed: set the block decompression to
 // A contentTracker matches the content of files with positions, when a file is opened and whenever
 // its content is replaced.
 type contentTracker struct {
+	faults   *condition.Set
 	logger   *slog.Logger
 	now      func() time.Time
 	settings *Settings

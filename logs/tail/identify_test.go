@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/divvy-collector/divvy/internal/testkit/conditiontest"
 )
 
 // expectFiles waits until every file is identified, and compares the number of lines by file name.
@@ -235,6 +237,7 @@ func TestUnsupportedArchiveIsReported(t *testing.T) {
 	var logged bytes.Buffer
 	r.logTo(&logged)
 	r.advance(tick)
+	conditiontest.Check(t, r.cfg.Flow.Ledger().Conditions(), "input-invalid "+r.path("app.log.1.xz"))
 	if !strings.Contains(logged.String(), "compression is not supported") {
 		t.Errorf("the log is %q", logged.String())
 	}

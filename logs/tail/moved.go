@@ -50,6 +50,8 @@ func (c *contentTracker) findMovedFile(l *log, p *position, now time.Time) {
 	if len(archives) > 0 && l.searched == 0 && c.needsFile(p) {
 		c.logger.Warn("a rotated log may have unread lines, but its compression is not supported; "+
 			"use gzip or delaycompress", "path", archives[0], "log", l.path)
+		reportSuspectedLoss(c.faults, archives[0],
+			"it may have unread lines, but its compression is not supported; use gzip or delaycompress")
 	}
 }
 

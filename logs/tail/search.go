@@ -5,11 +5,14 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
 
 // A rotationSearch examines the rotated files of logs on disk. It changes neither positions nor
 // open files.
 type rotationSearch struct {
+	faults  *condition.Set
 	logger  *slog.Logger
 	opener  *fileOpener
 	store   *positionStore
@@ -82,6 +85,7 @@ func (s *rotationSearch) reportUnreadFiles(l *log, paths []string, since int64, 
 		if s.opener.inspectFile(path, now, isNew) {
 			s.logger.Warn("a new file looks like a rotated log, but no target selects it, so it is not read; "+
 				"use a pattern to read it", "path", path, "log", l.path)
+			reportSuspectedLoss(s.faults, path, "it looks like a rotated log, but no target selects it; use a pattern to read it")
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/logs/positions"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -19,6 +20,7 @@ type importedPositions map[string]map[string]string
 
 // A startPolicy decides where reading starts in content that has no position.
 type startPolicy struct {
+	faults   *condition.Set
 	logger   *slog.Logger
 	settings *Settings
 	store    *positionStore
@@ -43,6 +45,11 @@ func (s *startPolicy) importPositions(dir string) {
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.logger.Warn("cannot import positions; files may be read from their beginning", "path", name, "err", err)
+		s.faults.Record(condition.Condition{
+			Code:     condition.StorageFailing,
+			Endpoint: name,
+			Detail:   err.Error() + "; files may be read from their beginning",
+		})
 	}
 
 	imported := importedPositions{}

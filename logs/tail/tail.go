@@ -167,8 +167,9 @@ func newTailer(cfg Config, s Settings, now func() time.Time) *Tailer {
 	t.files = newFileTable(t.logs, now)
 	b := &batch{cutLines: t.metrics.cutLines}
 
-	search := &rotationSearch{logger: cfg.Log, opener: t.opener, store: t.store, targets: t.targets}
-	t.policy = &startPolicy{logger: cfg.Log, settings: t.settings, store: t.store}
+	faults := cfg.Flow.Ledger().Conditions()
+	search := &rotationSearch{faults: faults, logger: cfg.Log, opener: t.opener, store: t.store, targets: t.targets}
+	t.policy = &startPolicy{faults: faults, logger: cfg.Log, settings: t.settings, store: t.store}
 	t.member = &circleMember{
 		circle:  cfg.Circle,
 		inbox:   t.inbox,
@@ -182,6 +183,7 @@ func newTailer(cfg Config, s Settings, now func() time.Time) *Tailer {
 	}
 
 	tracker := &contentTracker{
+		faults:   faults,
 		logger:   cfg.Log,
 		now:      now,
 		settings: t.settings,

@@ -16,6 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // FileMatch returns the component type local.file_match.
@@ -56,6 +57,7 @@ func (a *fileMatchArguments) buildConfig() match.Config {
 // A fileMatch is one local.file_match.
 type fileMatch struct {
 	log    *slog.Logger
+	flow   *live.Flow
 	finder *match.Finder
 
 	mu           sync.Mutex
@@ -72,12 +74,12 @@ func newFileMatch(env component.Env, a fileMatchArguments) (component.Instance[f
 	}
 	publish(match.Expand(a.buildConfig(), time.Now()).Targets)
 
-	f := &fileMatch{log: env.Log, finder: match.NewFinder(env.Log, a.buildConfig(), publish)}
+	f := &fileMatch{log: env.Log, flow: env.Flow, finder: match.NewFinder(env.Log, a.buildConfig(), publish)}
 	f.warnOfMissingPaths(a)
 	return f, nil
 }
 
-// warnOfMissingPaths logs a warning, once, if targets have no path.
+// warnOfMissingPaths reports targets that have no path, and logs them once.
 func (f *fileMatch) warnOfMissingPaths(a fileMatchArguments) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -85,6 +87,7 @@ func (f *fileMatch) warnOfMissingPaths(a fileMatchArguments) {
 	if f.missingPaths.Set(args.Targets(a.PathTargets)) {
 		f.log.Warn(f.missingPaths.Text)
 	}
+	adapter.ReportIgnoredTargets(f.flow, f.missingPaths.Text)
 }
 
 // Run scans for files until ctx is done.
@@ -99,6 +102,9 @@ func (f *fileMatch) Update(a fileMatchArguments) error {
 	f.warnOfMissingPaths(a)
 	return nil
 }
+
+// Sources returns the directories that cannot be searched, which the readers of the files never see.
+func (f *fileMatch) Sources() []status.Source { return f.finder.FailingSources() }
 
 // Health reports the number of matching files and the unreadable directories. The component is
 // unhealthy if no target has a path, or if no file matches and a directory is unreadable.

@@ -73,6 +73,7 @@ type consumer struct {
 
 	mu         sync.Mutex
 	partitions map[partitionKey]*Partition // the partitions from which records were polled
+	assigned   offsetMap                   // where each partition was to start; negative: nothing was committed
 }
 
 type partitionKey struct {
@@ -92,6 +93,7 @@ func Consume(ctx context.Context, cfg Config) {
 			health:     &healthCheck{report: cfg.Report},
 			topics:     topics,
 			partitions: map[partitionKey]*Partition{},
+			assigned:   offsetMap{},
 		}
 		if err := c.runClient(ctx); err != nil {
 			cfg.Report(err)
@@ -172,6 +174,7 @@ func (c *consumer) pollRecords(ctx context.Context, client *kgo.Client) (err err
 		}
 
 		if len(f.Records) > 0 {
+			c.reportExpired(ctx, f)
 			p := c.findPartition(f.Records[0])
 			p.MemberID = memberID
 			c.storeRecords(ctx, p, f.Records)

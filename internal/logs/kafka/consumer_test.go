@@ -19,8 +19,10 @@ import (
 	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/logs/kafka/kafkatest"
 	"github.com/divvy-collector/divvy/internal/logs/logbatch/logbatchtest"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/internal/runtime/memory/memorytest"
+	"github.com/divvy-collector/divvy/internal/testkit/conditiontest"
 	"github.com/divvy-collector/divvy/internal/testkit/fuzztest"
 	"github.com/divvy-collector/divvy/internal/testkit/testport"
 	"github.com/divvy-collector/divvy/logs"
@@ -42,12 +44,13 @@ type member struct {
 	*logbatchtest.Sink
 	problem *cell.Cell[error]
 	stop    func()
+	ledger  *accounting.Ledger
 }
 
 // startMember consumes the topic "logs". change may be nil.
 func startMember(t *testing.T, b *kafkatest.Broker, change func(*Config)) *member {
 	source, sink := logbatchtest.NewSource(nil)
-	m := &member{Sink: sink, problem: cell.New[error](nil)}
+	m := &member{Sink: sink, problem: cell.New[error](nil), ledger: accounting.NewLedger()}
 	cfg := Config{Topics: []string{"logs"}, Group: "g", Handle: NewLineHandler(source, "g", DecodeLine), Report: m.problem.Set}
 	cfg.LoadOptions = func(context.Context) ([]kgo.Opt, error) {
 		return []kgo.Opt{kgo.SeedBrokers(b.Address), kgo.Balancers(kgo.RangeBalancer()), kgo.HeartbeatInterval(100 * time.Millisecond)}, nil
@@ -55,7 +58,7 @@ func startMember(t *testing.T, b *kafkatest.Broker, change func(*Config)) *membe
 	if change != nil {
 		change(&cfg)
 	}
-	ctx, cancel := context.WithCancel(t.Context())
+	ctx, cancel := context.WithCancel(accounting.NewContext(t.Context(), m.ledger))
 	var running sync.WaitGroup
 	running.Go(func() { Consume(ctx, cfg) })
 	m.stop = func() { cancel(); running.Wait() }
@@ -256,4 +259,30 @@ func TestStartAtEndSkipsNothingIfOffsetsCannotBeListed(t *testing.T) {
 			return loadOptions(ctx)
 		}
 	}).awaitLines(t, "before the join")
+}
+
+func TestRecordsThatExpireUnreadAreReported(t *testing.T) {
+	t.Parallel()
+	b := kafkatest.StartBroker(t, kfake.SeedTopics(1, "logs"))
+	client := b.Connect()
+	f := func(firstKept int64, want ...string) {
+		t.Helper()
+		for _, value := range []string{"a", "b", "c"} {
+			client.ProduceValues("logs", value)
+		}
+
+		var offsets kadm.Offsets
+		offsets.AddOffset("logs", 0, firstKept, -1)
+		if _, err := kadm.NewClient(client.Client).DeleteRecords(t.Context(), offsets); err != nil {
+			t.Fatal(err)
+		}
+
+		m := startMember(t, b, nil)
+		m.awaitLines(t, "c")
+		m.stop()
+		conditiontest.Check(t, m.ledger.Conditions(), want...)
+	}
+
+	f(2) // a new group misses nothing
+	f(5, "input-lost topic logs: the broker has deleted the unread offsets 3 to 4")
 }

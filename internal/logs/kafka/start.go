@@ -47,6 +47,7 @@ func (c *consumer) commitStartOffsets(ctx context.Context, offsets map[string]ma
 		client.CommitOffsetsSync(ctx, starts, c.health.checkCommit)
 	}
 	c.topics.recordIDs(details)
+	c.recordAssigned(offsets)
 	return offsets, nil
 }
 
