@@ -207,6 +207,7 @@ func (s *operatorScraper) Run(ctx context.Context) error {
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	wg.Go(func() { s.engine.Run(ctx) })
+	wg.Go(func() { s.reportInvalidObjects(ctx) })
 	return s.pools.Run(ctx)
 }
 

@@ -17,7 +17,11 @@ import (
 	"github.com/divvy-collector/divvy/fleet/once"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/clients/httpauth"
+	"github.com/divvy-collector/divvy/internal/components/adapter"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/internal/runtime/lasting"
+	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/rules"
@@ -308,7 +312,7 @@ func (w *objectWriter[A]) runWriter(ctx context.Context, turn *once.Turn) []byte
 
 		if err := writer.Write(writeCtx, turn.Mine); err != nil {
 			w.env.Log.Error("cannot sync objects to the server", "err", err)
-			<-writeCtx.Done()
+			adapter.ReportUntilDone(writeCtx, w.env.Flow, "the Kubernetes API", err)
 		}
 		cancel()
 	}
@@ -373,6 +377,10 @@ func findKubeconfig() string {
 
 // Run writes whenever this node owns the task, until ctx is done.
 func (w *objectWriter[A]) Run(ctx context.Context) error {
+	wg := supervise.NewGroup(ctx)
+	defer wg.Wait()
+	wg.Go(func() { lasting.Poll(ctx, condition.InputInvalid, w.listInvalidObjects, nil) })
+
 	w.tasks.Run(ctx)
 	return nil
 }

@@ -18,6 +18,9 @@ import (
 // because users have no Prometheus resource to consult.
 const fileAccessDeniedText = "which Prometheus specification prohibits"
 
+// fileAccessRemedy replaces it. Only ServiceMonitors have fields that cause this error.
+const fileAccessRemedy = "which objects may not do; use a Secret, or set allow_arbitrary_file_access = true"
+
 // selectionError returns the reason why the only object of a selection was rejected, or nil. The
 // operator stores the reason in the object's status conditions.
 func selectionError[T operator.ConfigurationResource](found operator.TypedResourcesSelection[T], err error) error {
@@ -28,7 +31,7 @@ func selectionError[T operator.ConfigurationResource](found operator.TypedResour
 	for _, r := range found {
 		for _, c := range r.Conditions() {
 			if c.Status != monitoringv1.ConditionTrue {
-				return errors.New(strings.ReplaceAll(c.Message, fileAccessDeniedText, "which objects may not do"))
+				return errors.New(strings.ReplaceAll(c.Message, fileAccessDeniedText, fileAccessRemedy))
 			}
 		}
 	}
