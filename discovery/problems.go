@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
 
 // Problems lists the errors that prevent a component from finding all of its targets.
@@ -37,6 +39,9 @@ type problemTracker struct {
 	errors           []string // errors of the current attempt
 	state            Problems
 	awaitingResponse bool // state only reports a missing first response, which is not logged
+
+	conditions   *condition.Set // for errors that recur within one attempt; may be nil
+	firstErrorAt time.Time      // of the current attempt
 }
 
 // WithAttrs returns a handler that shares the tracker.
@@ -75,6 +80,10 @@ func (tracker *problemTracker) addRecord(r *slog.Record) bool {
 	tracker.mu.Lock()
 	defer tracker.mu.Unlock()
 
+	if r.Level >= slog.LevelError {
+		tracker.reportRetryLocked(text, r.Time)
+	}
+
 	isNew := !slices.Contains(tracker.last, key) && !slices.Contains(tracker.current, key)
 	if !slices.Contains(tracker.current, key) {
 		tracker.current = append(tracker.current, key)
@@ -87,6 +96,27 @@ func (tracker *problemTracker) addRecord(r *slog.Record) bool {
 		tracker.endAttemptLocked(r.Time)
 	}
 	return isNew
+}
+
+// minRetryTime separates a failed retry from the simultaneous errors of several watches.
+const minRetryTime = 5 * time.Second
+
+// reportRetryLocked reports a discoverer that keeps failing without ending its attempt, as those for
+// Consul and Kuma do when their server goes down. The caller must hold mu.
+func (tracker *problemTracker) reportRetryLocked(text string, now time.Time) {
+	if len(tracker.errors) == 0 {
+		tracker.firstErrorAt = now
+	}
+	if len(tracker.state.List) == 0 && now.Sub(tracker.firstErrorAt) >= minRetryTime {
+		tracker.conditions.Record(condition.Condition{Code: condition.InputUnreadable, Endpoint: "the list of targets", Detail: text})
+	}
+}
+
+// reportTo sets the destination of conditions.
+func (tracker *problemTracker) reportTo(conditions *condition.Set) {
+	tracker.mu.Lock()
+	defer tracker.mu.Unlock()
+	tracker.conditions = conditions
 }
 
 // endAttempt ends the current attempt. It reports whether discovery has recovered from a logged
@@ -114,6 +144,7 @@ func (tracker *problemTracker) endAttemptLocked(now time.Time) {
 	tracker.last = tracker.current
 	tracker.current = nil
 	tracker.errors = nil
+	tracker.conditions.Replace(condition.InputUnreadable, nil)
 }
 
 // markNoResponse records that the discoverer has not responded yet, unless there is another

@@ -35,6 +35,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/internal/discovery/sdguard"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -174,6 +175,10 @@ func (p *Provider) Update(source sd.Config) error {
 
 // Run runs the latest discoverer until ctx is done.
 func (p *Provider) Run(ctx context.Context) {
+	if p.conf.Access == nil { // otherwise that function has the lasting errors
+		p.tracker.reportTo(accounting.FromContext(ctx).Conditions())
+	}
+
 	for ctx.Err() == nil {
 		d, replaced := p.current.Get()
 		p.runDiscoverer(ctx, d, replaced)

@@ -20,7 +20,9 @@ import (
 	sd "github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/telemetry/targetlist"
+	"github.com/divvy-collector/divvy/internal/testkit/conditiontest"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -318,4 +320,23 @@ func TestErrorOfADiscovererThatKeepsRetryingIsReported(t *testing.T) {
 	if got := tracker.problems().String(); got != "401 Unauthorized" {
 		t.Errorf("the problem is %q", got)
 	}
+}
+
+func TestFailingRetriesWithinAnAttemptAreReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tracker := &problemTracker{conditions: &condition.Set{}}
+		log := slog.New(problemHandler{slog.NewTextHandler(io.Discard, nil), tracker})
+		tracker.endAttempt(time.Now())
+
+		log.Error("Error refreshing service list", "err", "refused")
+		log.Error("Error refreshing service", "err", "refused")
+		conditiontest.Check(t, tracker.conditions)
+
+		time.Sleep(15 * time.Second)
+		log.Error("Error refreshing service", "err", "refused")
+		conditiontest.Check(t, tracker.conditions, "input-unreadable the list of targets: refused")
+
+		tracker.endAttempt(time.Now())
+		conditiontest.Check(t, tracker.conditions)
+	})
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/fsnotify/fsnotify"
 	"github.com/grafana/alloy/syntax/alloytypes"
 
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/internal/runtime/lasting"
 	textfile "github.com/divvy-collector/divvy/local/text"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -236,6 +238,14 @@ func (i *importer[A]) watchFile(ctx context.Context, args *A) {
 		}
 	}
 
+	reading := lasting.Operation{
+		Conditions: i.env.Flow.Ledger().Conditions(),
+		Code:       condition.InputUnreadable,
+		Endpoint:   file,
+		Effect:     "its last content is kept",
+	}
+	defer reading.Observe(nil)
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -245,7 +255,7 @@ func (i *importer[A]) watchFile(ctx context.Context, args *A) {
 		case <-tick:
 		case <-fileEvents:
 		}
-		i.exportIfChanged(*args)
+		reading.Observe(i.exportIfChanged(*args))
 	}
 }
 
@@ -260,15 +270,16 @@ func (i *importer[A]) addWatches(w *fsnotify.Watcher, file string) {
 
 // exportIfChanged exports the content if it has changed. A file that cannot be read
 // keeps its last content.
-func (i *importer[A]) exportIfChanged(args A) {
+func (i *importer[A]) exportIfChanged(args A) error {
 	content, err := args.fetch()
 	if err != nil {
 		i.env.Log.Warn("cannot read the import; its last content is kept", "err", err)
-		return
+		return err
 	}
 
 	if !reflect.DeepEqual(content, i.last) {
 		i.last = content
 		i.env.Export(content)
 	}
+	return nil
 }

@@ -30,6 +30,8 @@ import (
 	"github.com/grafana/alloy-remote-config/api/gen/proto/go/collector/v1/collectorv1connect"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/internal/runtime/lasting"
 )
 
 // Server holds the address of a server and the identity under which the collector polls it.
@@ -57,6 +59,7 @@ type Follower struct {
 	log     *slog.Logger
 	metrics *metrics
 	server  *cell.Cell[*Server]
+	faults  condition.Set
 }
 
 // New returns a Follower that has no server yet.
@@ -66,6 +69,24 @@ func New(store Store, load func(text string) error, log *slog.Logger) *Follower 
 
 // Set replaces the server to poll. Nil disables remote configuration.
 func (f *Follower) Set(s *Server) { f.server.Set(s) }
+
+// Conditions returns the reasons why the server's configuration may not be the one that runs.
+func (f *Follower) Conditions() []condition.Condition { return f.faults.List() }
+
+// The endpoints of conditions.
+const (
+	serverName = "the remotecfg server"
+	configName = "the configuration from the remotecfg server"
+)
+
+// setFault reports why the configuration cannot be loaded or stored. A nil err ends the report.
+func (f *Follower) setFault(code condition.Code, err error) {
+	if err == nil {
+		f.faults.Clear(code, configName)
+		return
+	}
+	f.faults.Raise(condition.Condition{Code: code, Endpoint: configName, Detail: err.Error()})
+}
 
 // Run polls the current server until ctx is done, and then unregisters the collector there.
 func (f *Follower) Run(ctx context.Context) {
@@ -126,6 +147,15 @@ func (f *Follower) pollLoop(ctx context.Context, s *Server) {
 		f.log.Error("cannot load the stored configuration from the remotecfg server", "err", err)
 	}
 
+	polling := lasting.Operation{
+		Conditions: &f.faults,
+		Code:       condition.InputUnreadable,
+		Endpoint:   serverName,
+		Effect:     "the running components stay as they are",
+	}
+	defer f.faults.Replace(condition.InputUnreadable, nil)
+	defer f.faults.Replace(condition.StorageFailing, nil)
+
 	lastErr := ""
 	for ctx.Err() == nil {
 		err := c.pollOnce(ctx)
@@ -137,6 +167,11 @@ func (f *Follower) pollLoop(ctx context.Context, s *Server) {
 				"err", err)
 		case err == nil && lastErr != "":
 			f.log.Info("the remotecfg server is responding again")
+		}
+
+		polling.Observe(err)
+		if err != nil && c.effective == nil { // no configuration runs, so the first failure counts
+			f.faults.Raise(condition.Condition{Code: condition.InputUnreadable, Endpoint: serverName, Detail: err.Error()})
 		}
 
 		lastErr = ""
@@ -258,7 +293,10 @@ func (p *pollSession) applyConfig(next storedConfig) {
 	if p.status.Status != collectorv1.RemoteConfigStatuses_RemoteConfigStatuses_APPLIED {
 		return
 	}
-	if err := p.store.writeConfig(p.server, next); err != nil {
+
+	err := p.store.writeConfig(p.server, next)
+	p.setFault(condition.StorageFailing, err)
+	if err != nil {
 		p.log.Warn("the configuration from the remotecfg server cannot be stored; the next start needs the server",
 			"err", err)
 	}
@@ -268,6 +306,7 @@ func (p *pollSession) applyConfig(next storedConfig) {
 func (p *pollSession) loadConfig(next storedConfig) {
 	err := p.load(next.Content)
 	p.metrics.recordLoad(err)
+	p.setFault(condition.InputUnreadable, err)
 	if err != nil {
 		p.log.Error("the configuration from the remotecfg server is invalid; the running components stay as they are",
 			"err", err)

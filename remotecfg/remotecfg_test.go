@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -19,6 +20,8 @@ import (
 	collectorv1 "github.com/grafana/alloy-remote-config/api/gen/proto/go/collector/v1"
 	"github.com/grafana/alloy-remote-config/api/gen/proto/go/collector/v1/collectorv1connect"
 	"go.uber.org/goleak"
+
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -234,4 +237,24 @@ func TestFilesOnDisk(t *testing.T) {
 	if id, err := ID(dir); id != "of-alloy" || err != nil {
 		t.Errorf("%q %v", id, err)
 	}
+}
+
+func TestFaultsAreConditionsUntilTheyEnd(t *testing.T) {
+	t.Parallel()
+	server, s := startFakeServer(t, "one")
+	_, follower, _ := startCollector(t, t.TempDir(), s)
+	f := func(change func(), endpoints ...string) {
+		t.Helper()
+		server.set(change)
+		await(t, fmt.Sprint("conditions of ", endpoints), func() bool {
+			return slices.EqualFunc(follower.Conditions(), endpoints, func(c condition.Condition, e string) bool { return c.Endpoint == e })
+		})
+	}
+
+	f(func() { server.text = "wrong" }, configName)
+	f(func() { server.text = "two" })
+	f(func() { server.down = true }, serverName)
+	f(func() { server.down = false })
+	f(func() { server.down = true }, serverName)
+	f(func() { follower.Set(nil) })
 }

@@ -9,6 +9,10 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/internal/runtime/lasting"
 )
 
 // newFetchHandler returns a handler that calls fetchResult for each scrape and serves the result.
@@ -42,8 +46,18 @@ func (p *poller) run(ctx context.Context, interval time.Duration, log *slog.Logg
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 
+	fetching := lasting.Operation{
+		Conditions: accounting.FromContext(ctx).Conditions(),
+		Code:       condition.InputUnreadable,
+		Endpoint:   "new metrics",
+		Effect:     "scrapes get the last result",
+	}
+	defer fetching.Observe(nil)
+
 	for ctx.Err() == nil {
-		if g, err := p.fetch(ctx); err == nil {
+		g, err := p.fetch(ctx)
+		fetching.Observe(err)
+		if err == nil {
 			p.result.Store(&g)
 		} else if ctx.Err() == nil {
 			log.Error("cannot fetch metrics; keeping the last result", "err", err)

@@ -12,6 +12,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
 
 // An outcome collects the evidence that an exporter's scrape has failed. Exporters respond with
@@ -21,6 +22,8 @@ type outcome struct {
 	symptom string // the metric that shows the outage
 	logged  string // the first error since the last scrape
 	cause   string // the cause of the current outage
+
+	incompleteAt time.Time // of the last scrape, if it had errors but was no outage
 }
 
 type outcomeKey struct{}
@@ -88,6 +91,31 @@ func (o *outcome) commit(ledger *accounting.Ledger) {
 
 	ledger.Add(e)
 	ledger.SetNotice(accounting.Finding{Kind: accounting.IsDown, Reason: cause}, span)
+	o.reportIncomplete(ledger.Conditions(), e)
+}
+
+// minRareInterval is the scrape interval from which the ledger may have too few recent scrapes to
+// report their errors: it needs three.
+const minRareInterval = accounting.LossPeriod / 3
+
+// reportIncomplete reports errors in two successive scrapes that are too far apart for the ledger.
+func (o *outcome) reportIncomplete(to *condition.Set, scrape accounting.Entry) {
+	const endpoint = "some metrics"
+
+	o.mu.Lock()
+	previous := o.incompleteAt
+	o.incompleteAt = time.Time{}
+	if scrape.Errors > 0 {
+		o.incompleteAt = time.Now()
+	}
+	o.mu.Unlock()
+
+	switch {
+	case scrape.Errors == 0:
+		to.Clear(condition.InputUnreadable, endpoint)
+	case !previous.IsZero() && time.Since(previous) >= minRareInterval:
+		to.Record(condition.Condition{Code: condition.InputUnreadable, Endpoint: endpoint, Detail: scrape.Failure.Error})
+	}
 }
 
 // An errorRecorder is a log handler that also passes errors to an outcome.

@@ -17,6 +17,8 @@ import (
 
 	"github.com/divvy-collector/divvy/exporters/node"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/internal/runtime/lasting"
 	"github.com/divvy-collector/divvy/metrics/textfile"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -77,9 +79,36 @@ func (e *unixExporter) Update(a unixArguments) error {
 		return err
 	}
 
+	e.watchCollectors(next.node, a.Collectors)
 	e.source.Store(next)
 	e.warnAboutArguments(a)
 	return nil
+}
+
+// watchCollectors reports the collectors that the arguments name, and that are unknown or fail. The
+// default collectors are left out, because some of them fail on most machines.
+func (e *unixExporter) watchCollectors(n *node.Node, lists collectorLists) {
+	named := lists.listEnabled("")
+	unknown := map[string]string{}
+	for _, name := range named {
+		if !node.Has(name) {
+			unknown["collector "+name] = "there is no such collector on this system"
+		}
+	}
+
+	conditions := e.env.Flow.Ledger().Conditions()
+	conditions.Replace(condition.InputInvalid, lasting.Convert(unknown))
+	conditions.Replace(condition.InputUnreadable, nil)
+
+	n.OnResult = func(name string, err error) {
+		switch {
+		case !slices.Contains(named, name):
+		case err == nil:
+			conditions.Clear(condition.InputUnreadable, "collector "+name)
+		default: // it expires, because the scrapes may move to another node
+			conditions.Record(condition.Condition{Code: condition.InputUnreadable, Endpoint: "collector " + name, Detail: err.Error()})
+		}
+	}
 }
 
 // warnAboutArguments logs arguments that have no effect or probably an unintended one.

@@ -27,7 +27,6 @@ import (
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/spanprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/tailsamplingprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/transformprocessor"
-	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/filelogreceiver"
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/exporter/debugexporter"
 	"go.opentelemetry.io/collector/featuregate"
@@ -146,7 +145,7 @@ func listReceiverKinds() []*kind {
 	return []*kind{
 		{
 			name:     "otelcol.receiver.filelog",
-			factory:  adaptLogFactory(filelogreceiver.NewFactory),
+			factory:  adaptLogFactory(otelreceiver.FileLog),
 			compiles: true,
 			isClient: true,
 		},

@@ -170,7 +170,7 @@ func (c *Client) Ask(ctx context.Context) (prometheus.Gatherer, error) {
 				defer func() { <-semaphore }()
 				result, err := c.fetchMetrics(ctx, sc, names)
 				if err != nil {
-					c.log.Warn("cannot read metrics from Azure", "of", sc.path, "region", sc.region, "err", err)
+					c.log.Error("cannot read metrics from Azure", "of", sc.path, "region", sc.region, "err", err)
 					return
 				}
 				mu.Lock()

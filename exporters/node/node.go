@@ -36,6 +36,10 @@ type Settings struct {
 
 // A Node collects host metrics. It is safe for concurrent use.
 type Node struct {
+	// OnResult is called for each collector of a scrape. err is nil unless the collector has failed in
+	// the previous scrape too. It may be set before the first scrape.
+	OnResult func(collector string, err error)
+
 	flags      map[string][]string
 	collectors []*namedCollector
 	log        *slog.Logger
@@ -43,7 +47,8 @@ type Node struct {
 
 // A namedCollector is one collector of a Node.
 type namedCollector struct {
-	name string
+	hasFailed atomic.Bool // in the last scrape
+	name      string
 	Collector
 	running atomic.Int32 // collections that have not returned
 }
@@ -162,6 +167,20 @@ func (c *namedCollector) collect() outcome {
 	return o
 }
 
+// reportResult calls OnResult.
+func (n *Node) reportResult(o outcome) {
+	hasFailed := o.err != nil && !isNoDataError(o.err)
+	hadFailed := o.hasFailed.Swap(hasFailed)
+
+	switch {
+	case n.OnResult == nil:
+	case hasFailed && hadFailed:
+		n.OnResult(o.name, o.err)
+	default:
+		n.OnResult(o.name, nil)
+	}
+}
+
 // sendOutcome sends the metrics, duration and success of a collection, and logs its error.
 func (s scrapeCollector) sendOutcome(o outcome, ch chan<- prometheus.Metric) {
 	for _, m := range o.metrics {
@@ -176,6 +195,7 @@ func (s scrapeCollector) sendOutcome(o outcome, ch chan<- prometheus.Metric) {
 		s.log.Error("collector failed", "collector", o.name, "err", o.err)
 	}
 
+	s.reportResult(o)
 	Took{Name: o.name, Duration: o.duration, Failed: o.err != nil}.Collect(ch)
 }
 

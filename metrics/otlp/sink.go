@@ -13,6 +13,8 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 
 	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -81,6 +83,11 @@ func NewSink(next func(context.Context, pmetric.Metrics) error, log *slog.Logger
 		if dropped > 0 {
 			log.Warn("native histograms dropped: they are gauge histograms or have too many buckets",
 				"histograms", dropped)
+			accounting.FromContext(ctx).Conditions().Record(condition.Condition{
+				Code:     condition.InputLost,
+				Endpoint: "native histograms",
+				Detail:   "gauge histograms and those with too many buckets cannot be converted to OTLP",
+			})
 		}
 		return next(ctx, all)
 	}

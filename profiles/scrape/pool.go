@@ -13,6 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
 	"github.com/divvy-collector/divvy/internal/fleet/ownership"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/internal/runtime/lasting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -169,6 +171,7 @@ func (p *Pool) syncTargetsLocked() {
 	p.order = p.order[:0]
 	entries := make([]schedule.Entry, 0, len(p.discovered))
 
+	invalid := map[string]string{}
 	for _, f := range p.discovered {
 		key := targetKey(&p.set.cfg, f)
 		if p.targets[key] != nil {
@@ -177,6 +180,7 @@ func (p *Pool) syncTargetsLocked() {
 		id, err := newIdentity(&p.set.cfg, f)
 		if err != nil {
 			p.set.log.Error("target is left out", "target", status.HideLabels(f).String(), "err", err)
+			invalid["target "+status.HideLabels(f).Get("__address__")] = err.Error()
 			continue
 		}
 
@@ -197,6 +201,7 @@ func (p *Pool) syncTargetsLocked() {
 		})
 	}
 
+	p.set.cfg.Flow.Ledger().Conditions().Replace(condition.InputInvalid, lasting.Convert(invalid))
 	p.clock.Set(entries)
 	p.updateDigestLocked(time.Now())
 }

@@ -10,28 +10,38 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/base/atomicfile"
 	"github.com/divvy-collector/divvy/internal/metrics/aggregate/wire"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/internal/runtime/lasting"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
 // A storage keeps the state of a node in one file. Without the file, a restart loses only the
-// increases while the node was down, so failures are logged and not returned.
+// increases while the node was down, so failures are reported and not returned.
 type storage struct {
 	disk     vfs.FS // nil: nothing is stored
 	name     string
 	log      *slog.Logger
 	requests chan struct{}
 
+	saving    lasting.Operation
 	mayExist  bool
 	isFailing bool
 }
 
 func newStorage(cfg *Config) storage {
+	name := filepath.Join(cfg.Dir, "state")
 	return storage{
 		disk:     cfg.FS,
-		name:     filepath.Join(cfg.Dir, "state"),
+		name:     name,
 		log:      cfg.Log,
 		requests: make(chan struct{}, 1),
 		mayExist: cfg.FS != nil,
+		saving: lasting.Operation{
+			Conditions: cfg.Flow.Ledger().Conditions(),
+			Code:       condition.StorageFailing,
+			Endpoint:   name,
+			Effect:     "if all nodes stop, the increases until they start are not counted",
+		},
 	}
 }
 
@@ -48,6 +58,11 @@ func (s *storage) load(restore func(file []byte) error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.log.Warn("cannot read the saved state; the increases since it was saved are not counted",
 			"path", s.name, "err", err)
+		s.saving.Conditions.Record(condition.Condition{
+			Code:     condition.StorageFailing,
+			Endpoint: filepath.Dir(s.name), // the next save would end a condition of the file
+			Detail:   err.Error() + "; the increases since the state was saved are not counted",
+		})
 	}
 }
 
@@ -114,6 +129,7 @@ func (s *storage) write(parts []wire.Part, mustSync bool) {
 		s.remove() // the next process would count the increases since an older file again
 	}
 	s.isFailing = err != nil
+	s.saving.Observe(err)
 }
 
 func (s *storage) remove() {

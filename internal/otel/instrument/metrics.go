@@ -29,7 +29,7 @@ import (
 type Config struct {
 	Log      *slog.Logger
 	Registry prometheus.Registerer
-	Ledger   *accounting.Ledger // counts ignored OTTL errors; may be nil
+	Ledger   *accounting.Ledger // receives the errors that libraries only log; may be nil
 	Detail   bool               // request metrics have a series for each peer
 	Stored   bool               // the metrics with FailedPrefix are omitted
 }
@@ -106,7 +106,7 @@ func newMetricView(c Config) metric.View {
 // metrics from the registry.
 func NewTelemetry(c Config) (t component.TelemetrySettings, unregister func(), err error) {
 	t = NewNopTelemetry()
-	t.Logger = zap.New(zapcore.NewTee(NewZapLogger(c.Log).Core(), statementCounter{c.Ledger}))
+	t.Logger = zap.New(zapcore.NewTee(NewZapLogger(c.Log).Core(), statementCounter{c.Ledger}, newFaultRecorder(c.Ledger)))
 
 	p := &collectorProxy{Registerer: c.Registry}
 	reader, err := bridge.New(bridge.WithRegisterer(p), bridge.WithoutScopeInfo(), bridge.WithoutTargetInfo())

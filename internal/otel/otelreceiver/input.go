@@ -152,6 +152,9 @@ func (in *input) readLines(r io.Reader, split bufio.SplitFunc, local, peer net.A
 
 	err := lines.Err()
 	isClosed := errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed)
+	if errors.Is(err, bufio.ErrTooLong) { // other errors, such as a reset by a probe, lose no line
+		in.cfg.servers.CountMessage(peer, errors.New("a line is longer than max_log_size, so its connection was closed"))
+	}
 	if err != nil && !isClosed {
 		in.Logger().Error("cannot read the sender's lines", zap.Stringer("peer", peer), zap.Error(err))
 	}

@@ -8,6 +8,8 @@ import (
 	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/stanza/entry"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/stanza/operator"
 	"go.uber.org/zap"
+
+	"github.com/divvy-collector/divvy/internal/otel/instrument"
 )
 
 // The limits of a batch are those of the Collector's emitter.
@@ -81,6 +83,6 @@ func (b *journalBatcher) flushLocked(ctx context.Context) {
 	}
 
 	if err := b.cursor.save(b.last); err != nil {
-		b.Logger().Error("cannot save the cursor", zap.Error(err))
+		b.Logger().Error(instrument.SaveFailed, zap.Error(err))
 	}
 }
