@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -9,11 +10,13 @@ import (
 	"testing"
 	"time"
 
+	monitoringv1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/textparse"
 
 	"github.com/divvy-collector/divvy/deploy/mixin"
+	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
 	"github.com/divvy-collector/divvy/internal/testkit/receivers/loki"
 )
 
@@ -38,6 +41,7 @@ discovery.http "fleet" {
 `, c.targets.Addr()) + fmt.Sprintf(mixinLogs, d.path("config.alloy"), d.path("no.sock"), d.dir, c.host, 3500+i, c.host) +
 			fmt.Sprintf(mixinOTLP, c.host, 4318+i))
 	}
+	addMixinFaults(t, c.node("a"))
 	c.start("a")
 	c.startAndWarmUp(names...)
 	for signal, body := range map[string]string{
@@ -51,6 +55,10 @@ discovery.http "fleet" {
 	c.waitUntil(30*time.Second, "all signals of OTLP are delivered", func() bool {
 		_, body := c.node("a").get("/metrics")
 		return strings.Count(body, "# TYPE otelcol_exporter_sent_") == 3
+	})
+	c.waitUntil(30*time.Second, "the status has the faults", func() bool {
+		_, body := c.node("a").get("/api/v0/fleet/status")
+		return strings.Contains(body, "allow_arbitrary_file_access") && strings.Contains(body, "storage-damaged")
 	})
 	exposed := mixin.Metrics{}
 	for _, name := range names {
@@ -72,6 +80,39 @@ discovery.http "fleet" {
 	}
 	if len(exposed["cluster_node_peers"]) != 9 {
 		t.Errorf("%d series of cluster_node_peers; want 3 states on 3 nodes", len(exposed["cluster_node_peers"]))
+	}
+}
+
+// addMixinFaults gives a node an invalid monitor and a damaged queue, since only faults have some of the series.
+func addMixinFaults(t *testing.T, d *divvy) {
+	monitor := &monitoringv1.ServiceMonitor{}
+	err := json.Unmarshal([]byte(`{
+		"metadata": {"namespace": "shop", "name": "cart"},
+		"spec": {"endpoints": [{"port": "http", "bearerTokenFile": "/token"}]}
+	}`), monitor)
+	if err != nil {
+		t.Fatal(err)
+	}
+	api := kubefake.Start(t)
+	api.Set("servicemonitors", monitor)
+
+	text, err := os.ReadFile(d.path("config.alloy"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.configure(string(text) + fmt.Sprintf(`
+prometheus.operator.servicemonitors "all" {
+  client { api_server = %q }
+  forward_to = []
+}
+`, api.Config().Host))
+
+	queue := d.storage + "/loki.write.logs/out"
+	if err := os.MkdirAll(queue, 0o750); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(queue+"/0000000001.log", []byte("overwritten"), 0o600); err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -140,7 +181,8 @@ loki.process "logs" {
 
 loki.write "logs" {
   endpoint {
-    url = "http://%s:3100/loki/api/v1/push"
+    name = "out"
+    url  = "http://%s:3100/loki/api/v1/push"
   }
 }
 `

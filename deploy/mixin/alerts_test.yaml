@@ -659,5 +659,40 @@ tests:
           - exp_labels: {job: divvy, instance: a, component_path: /, component_id: w, kind: fails, severity: warning}
             exp_annotations:
               summary: 'Data fails in w on a: fails.'
-              description: Data is rejected, dropped or not processed before it reaches a queue. The page of the component has the last error.
+              description: Data is unreadable, rejected, dropped or not processed before it reaches a queue. The page of the component has the last error.
               runbook_url: http://a:12345/docs/runbooks#divvydatafails
+
+  - name: a single loss, and a note
+    interval: 1m
+    input_series:
+      - {series: 'divvy_component_data_faults{job="divvy",instance="a",component_id="w",kind="storage-damaged"}', values: '_x10 1 1 stale'}
+      - {series: 'divvy_component_data_faults{job="divvy",instance="a",component_id="m",kind="input-invalid"}', values: '1x50'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 9m}
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="DivvyDataLost",alertstate="firing",job="divvy",instance="a",component_id="w",kind="storage-damaged",severity="critical"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 40m}
+
+  - name: an invalid monitor fires once for all nodes
+    interval: 1m
+    input_series:
+      - {series: 'divvy_operator_invalid_object_info{instance="a",component_id="m",namespace="divvy",exported_namespace="shop",name="cart",reason="no port"}', values: '1x20 stale'}
+      - {series: 'divvy_operator_invalid_object_info{instance="b",component_id="m",namespace="divvy",exported_namespace="shop",name="cart",reason="no port"}', values: '1x20 stale'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 14m}
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 18m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="DivvyMonitorInvalid",alertstate="firing",component_id="m",namespace="divvy",exported_namespace="shop",name="cart",reason="no port",severity="warning"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 30m}
+    alert_rule_test:
+      - alertname: DivvyMonitorInvalid
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: {component_id: m, namespace: divvy, exported_namespace: shop, name: cart, reason: no port, severity: warning}
+            exp_annotations:
+              summary: m ignores shop/cart.
+              description: no port
+              runbook_url: http://localhost:12345/docs/runbooks#divvymonitorinvalid

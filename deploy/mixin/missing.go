@@ -15,7 +15,7 @@ import (
 type Metrics map[string][]labels.Labels
 
 // targetLabels are added by the scraper that monitors divvy.
-var targetLabels = [...]string{"cluster", "namespace", "job", "instance"}
+var targetLabels = [...]string{"cluster", "namespace", "exported_namespace", "job", "instance"}
 
 // Missing returns one sentence for each metric, label or matched value that the mixin uses and
 // exposed lacks.

@@ -56,6 +56,9 @@ metrics:
     # Namespaces in which divvy may read any Secret and ConfigMap by name. Monitors that
     # refer to credentials or certificates need that. ["*"]: all.
     readSecretsIn: []
+    # Lets ServiceMonitors name files, as in bearerTokenFile. Anyone who can create one can
+    # then obtain divvy's token and any other file of its pods.
+    allowArbitraryFileAccess: false
   # divvy's own metrics, with the name of the workload as job. The mixin needs them.
   self:
     enabled: true

@@ -341,14 +341,40 @@ groups:
 
       - alert: DivvyDataFails
         expr: |
-          divvy_component_data_faults > 0
+          divvy_component_data_faults{kind!~"input-invalid|input-lost|storage-damaged"} > 0
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: 'Data fails in {{ $labels.component_id }} on {{ $labels.instance }}: {{ $labels.kind }}.'
-          description: 'Data is rejected, dropped or not processed before it reaches a queue. The page of the component has the last error.'
+          description: 'Data is unreadable, rejected, dropped or not processed before it reaches a queue. The page of the component has the last error.'
           runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvydatafails'
+
+      # A loss is exposed for two minutes, so the range makes a single one fire.
+      - alert: DivvyDataLost
+        expr: |
+          max_over_time(divvy_component_data_faults{kind=~"input-lost|storage-damaged"}[15m]) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.component_id }} on {{ $labels.instance }} has lost data: {{ $labels.kind }}.'
+          description: 'A queue on disk is damaged, or input has disappeared before it was read.'
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvydatalost'
+
+      # A scraper that adds its own namespace label renames that of the object to exported_namespace.
+      - alert: DivvyMonitorInvalid
+        expr: |
+          max by (cluster, namespace, job, component_path, component_id, exported_namespace, name, reason) (
+            divvy_operator_invalid_object_info
+          )
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.component_id }} ignores {{ or $labels.exported_namespace $labels.namespace }}/{{ $labels.name }}.'
+          description: '{{ $labels.reason }}'
+          runbook_url: 'http://localhost:12345/docs/runbooks#divvymonitorinvalid'
 
       - alert: DivvyDiskRefuses
         expr: divvy_remote_log_degraded == 1

@@ -160,6 +160,10 @@ prometheus.operator.{{ $kind }} "all" {
 	{{- if eq $kind "servicemonitors" }}
 
 	kubernetes_role = "endpointslice"
+	{{- if $.Values.metrics.monitors.allowArbitraryFileAccess }}
+
+	allow_arbitrary_file_access = true
+	{{- end }}
 	{{- end }}
 	{{- if and (eq $kind "podmonitors") $.Parts.shareDiscovery }}
 
