@@ -11,6 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/base/configdiff"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/remotecfg"
@@ -29,7 +30,8 @@ type configLoader struct {
 	remote   *remotecfg.Follower             // polls the remotecfg server
 	onLoad   func(sources map[string][]byte) // called with each local configuration that starts to run
 
-	status loadStatus
+	status    loadStatus
+	conflicts condition.Set // of the remote configuration with the local one
 
 	mu         sync.Mutex        // guards the fields below and serialises loads
 	sources    map[string][]byte // files of the running configuration

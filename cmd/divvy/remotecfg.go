@@ -11,9 +11,11 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/internal/clients/httpauth"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 	"github.com/divvy-collector/divvy/remotecfg"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // RemoteConfigArguments are the arguments of the remotecfg block, which fetches additional
@@ -120,6 +122,7 @@ func (l *configLoader) loadRemote(text string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
+	l.conflicts.Replace(condition.InputUnreadable, nil) // the Follower reports the result of this load
 	if text == l.remoteText {
 		return nil
 	}
@@ -152,5 +155,19 @@ func (l *configLoader) loadWithRemote(sources map[string][]byte) error {
 	l.remoteText = ""
 	l.log.Error("the configuration from the remotecfg server conflicts with the new local one and was stopped",
 		"err", redactLoadError(err))
+	l.conflicts.Raise(condition.Condition{
+		Code:     condition.InputUnreadable,
+		Endpoint: "the remote configuration",
+		Detail:   "it conflicts with the local one, and was stopped: " + redactLoadError(err).Error(),
+	})
 	return nil
+}
+
+// listRemoteConditions returns the reasons why the configuration of the remotecfg server may not run.
+func (l *configLoader) listRemoteConditions() []condition.Condition {
+	list := append(l.remote.Conditions(), l.conflicts.List()...)
+	for i, c := range list {
+		list[i].Detail = status.HidePasswords(c.Detail)
+	}
+	return list
 }
