@@ -128,6 +128,8 @@ func (d *nodeDescriber) describeNode() report.Node {
 	n.Abandoned = unused.Abandoned
 	n.Awaited = slices.Concat(n.Awaited, unused.Draining)
 
+	n.Conditions = append(n.Conditions, d.loader.listRemoteConditions()...)
+
 	n.Load.CPU, n.Load.RSS = d.usage.read(time.Now())
 	n.Load.Capacity = containerMemory()
 	n.Load.Anonymous = usedMemory()

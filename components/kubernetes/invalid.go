@@ -12,7 +12,7 @@ import (
 // It polls, because their errors arise in the translation, in discovery and in the scrape pools.
 func (s *operatorScraper) reportInvalidObjects(ctx context.Context) {
 	lasting.Poll(ctx, condition.InputInvalid, s.listInvalidObjects, func(c condition.Condition) {
-		s.env.Log.Warn("an object is invalid; its targets are not all scraped", "object", c.Endpoint, "err", c.Detail)
+		s.env.Log.Warn("targets of an object are not scraped", "object", c.Endpoint, "err", c.Detail)
 	})
 }
 
@@ -25,7 +25,7 @@ func (s *operatorScraper) listInvalidObjects() map[string]string {
 	invalid := map[string]string{}
 	for _, o := range s.listObjects() {
 		if o.Err != nil {
-			invalid[o.Namespace+"/"+o.Name] = status.HidePasswords(o.Err.Error())
+			invalid[o.Namespace+"/"+o.Name] = "invalid object: " + status.HidePasswords(o.Err.Error())
 		}
 	}
 	return invalid
@@ -41,7 +41,7 @@ func (w *objectWriter[A]) listInvalidObjects() map[string]string {
 	invalid := map[string]string{}
 	for _, o := range s.Objects {
 		if o.Err != "" {
-			invalid[o.Namespace+"/"+o.Name] = o.Err
+			invalid[o.Namespace+"/"+o.Name] = "rejected object: " + o.Err
 		}
 	}
 	return invalid

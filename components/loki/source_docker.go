@@ -149,7 +149,7 @@ func (d *sourceDocker) buildSettings(a dockerArguments) (docker.Settings, error)
 
 	reason := ""
 	if d.noContainers && len(docker.Targets(args.Targets(a.Targets), nil, nil)) == 0 { // rules drop on purpose
-		reason = "none names a container; use targets of discovery.docker"
+		reason = "ignoring all targets, because none names a container; use targets of discovery.docker"
 	}
 	adapter.ReportIgnoredTargets(d.env.Flow, reason)
 	return settings, nil

@@ -84,7 +84,7 @@ func (k *sourceKubernetes) Update(a podsArguments) error {
 
 	reason := ""
 	if ignored > 0 {
-		reason = `some name no container; use targets from discovery.kubernetes with role = "pod"`
+		reason = `ignoring targets that name no container; use targets from discovery.kubernetes with role = "pod"`
 	}
 	adapter.ReportIgnoredTargets(k.env.Flow, reason)
 

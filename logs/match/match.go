@@ -44,6 +44,9 @@ type Config struct {
 	Targets   []telemetry.Target
 	Every     time.Duration // scan interval in the absence of notifications; greater than 0
 	OlderThan time.Duration // files that have not changed for so long are left out; 0: none
+
+	// CallerReportsDenial leaves it to the caller to report denied directories if no file is found.
+	CallerReportsDenial bool
 }
 
 // Validate returns the errors of all invalid patterns, joined.
@@ -316,7 +319,7 @@ func (f *Finder) Run(ctx context.Context) {
 			watcher.Wake()
 		}
 
-		conditions.Replace(condition.InputUnreadable, listLastingFaults(f.Found(), files.found))
+		conditions.Replace(condition.InputUnreadable, c.listLastingFaults(f.Found(), files.found))
 		f.storeResult(files.found)
 		if first || !slices.EqualFunc(files.found.Targets, last, labels.Equal) {
 			last = files.found.Targets

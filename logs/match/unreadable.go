@@ -49,11 +49,14 @@ func (l *searchLog) recordError(path string, err error) {
 
 // listLastingFaults returns the unreadable paths to report. A new directory may get its permissions
 // just after a scan, so a path must fail twice, unless there is no file to read at all.
-func listLastingFaults(previous, current Found) []condition.Condition {
-	if len(current.Targets) == 0 {
-		return lasting.Convert(current.Unreadable)
+func (c Config) listLastingFaults(previous, current Found) []condition.Condition {
+	switch {
+	case len(current.Targets) > 0:
+		return lasting.Convert(lasting.Intersect(previous.Unreadable, current.Unreadable))
+	case c.CallerReportsDenial && len(current.Denied) > 0:
+		return nil
 	}
-	return lasting.Convert(lasting.Intersect(previous.Unreadable, current.Unreadable))
+	return lasting.Convert(current.Unreadable)
 }
 
 // FailingSources returns a source for each path that the last scan could not search.

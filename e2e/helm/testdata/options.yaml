@@ -7,7 +7,7 @@ metrics:
   auth: {existingSecret: one, usernameKey: u, passwordKey: p, tenantKey: t, caKey: c}
   kubelet: {verifyCertificate: true}
   hosts: {mountRoot: false}
-  monitors: {detect: false, readSecretsIn: [shop]}
+  monitors: {detect: false, readSecretsIn: [shop], allowArbitraryFileAccess: true}
 logs:
   url: https://logs/push
   tenant: shop

@@ -51,7 +51,12 @@ func (a *fileMatchArguments) Validate() error {
 
 // buildConfig translates the arguments for the engine.
 func (a *fileMatchArguments) buildConfig() match.Config {
-	return match.Config{Targets: args.Targets(a.PathTargets), Every: a.SyncPeriod, OlderThan: a.IgnoreOlderThan}
+	return match.Config{
+		Targets:             args.Targets(a.PathTargets),
+		Every:               a.SyncPeriod,
+		OlderThan:           a.IgnoreOlderThan,
+		CallerReportsDenial: true, // see Health
+	}
 }
 
 // A fileMatch is one local.file_match.
