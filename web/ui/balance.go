@@ -77,7 +77,7 @@ func plotAccount(id string, a accounting.Account) plot {
 		{Name: "in"},
 		{Name: "out", Tone: "good"},
 		{Name: "dropped", Tone: "busy"},
-		{Name: "lost or returned", Tone: "bad"},
+		{Name: "lost or returned", Tone: "loss"},
 	}
 
 	for _, point := range a.History {

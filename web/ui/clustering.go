@@ -284,12 +284,13 @@ func describeSameConfig(nodes []nodeView) string {
 type nodeView struct {
 	report.Node
 	Self        bool
-	Silent      string        // why it sent no report
-	Tone        string        // of its state: good, busy, bad or dim
-	Description string        // of its state
-	Behind      time.Duration // of its slowest endpoint
-	Cause       string        // of that lag, if it is a peer or rejected data
-	Late        bool          // the lag has reached lagCritical and is not caused by a peer
+	Silent      string          // why it sent no report
+	Tone        string          // of its state: good, busy, bad or dim
+	Description string          // of its state
+	Severity    report.Severity // of the problem that explains a bad state
+	Behind      time.Duration   // of its slowest endpoint
+	Cause       string          // of that lag, if it is a peer or rejected data
+	Late        bool            // the lag has reached lagCritical and is not caused by a peer
 	Clock       clockView
 	Hash        string // abbreviated configuration hash
 	Drifts      bool   // its configuration differs from the majority's
@@ -336,7 +337,15 @@ func nodeViews(f report.Fleet) []nodeView {
 		}
 		views = append(views, v)
 	}
-	return addDeadNodes(views, f)
+	views = addDeadNodes(views, f)
+
+	severities := indexNodeSeverities(f.Problems)
+	for i, v := range views {
+		if v.Tone == "bad" {
+			views[i].Severity = severities[v.Name]
+		}
+	}
+	return views
 }
 
 // addDeadNodes adds a row for each node that has died in the last hour. It replaces the row of a

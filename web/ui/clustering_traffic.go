@@ -13,7 +13,7 @@ import (
 const secondsPerMonth = 30 * 24 * 3600
 
 // A trafficView shows how far the scraped bytes travel. It has no rows if there is no scrape
-// traffic.
+// traffic, or if the fleet uses no zones.
 type trafficView struct {
 	Rows        []trafficRow
 	Tone        string
@@ -32,7 +32,11 @@ type trafficRow struct {
 func newTrafficView(f report.Fleet) (v trafficView) {
 	sum := report.SumTraffic(f.Nodes)
 	total := sum.Total()
-	if total == 0 {
+	usesZones := slices.ContainsFunc(f.Nodes, func(n report.Node) bool {
+		return n.Zone != "" || n.Locality != owner.LocalityOff
+	})
+	isRelevant := usesZones || sum.Zone+sum.Across > 0 || f.SharesDiscovery
+	if total == 0 || !isRelevant {
 		return v
 	}
 

@@ -23,7 +23,8 @@ func TestThePageShowsHowFarScrapesTravel(t *testing.T) {
 	}
 	off, zone := owner.LocalityOff, owner.LocalityZone
 	f(off, off, report.Traffic{}, "", "")
-	f(off, off, report.Traffic{Unknown: 1}, "host 0 %, zone 0 %, across 0 %, unknown 100 %", "are not known")
+	f(off, off, report.Traffic{Host: 1, Unknown: 1}, "", "")
+	f(zone, zone, report.Traffic{Unknown: 1}, "host 0 %, zone 0 %, across 0 %, unknown 100 %", "are not known")
 	f(off, off, report.Traffic{Zone: 1 << 19, Across: 1 << 19}, "host 0 %, zone 50 %, across 50 %", "2.5 TiB a month cross zones. With --cluster.locality=zone")
 	f(off, zone, report.Traffic{Across: 1}, "host 0 %, zone 0 %, across 100 %", "It is missing on b.")
 	f(zone, zone, report.Traffic{Host: 1, Zone: 3}, "host 25 %, zone 75 %, across 0 %", "No scrape is known to cross zones")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/docs"
+	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -19,7 +20,8 @@ type componentPage struct {
 	ID, LocalID, Kind, Module string // Module "": the root
 	State, Message            string
 	Since                     time.Time
-	API                       string // path of the component in the JSON API
+	Severity                  report.Severity // of its worst problem, if it has one
+	API                       string          // path of the component in the JSON API
 
 	Balance      balanceSection
 	Sections     []sectionView
@@ -68,6 +70,7 @@ func (u *UI) componentModel(r *http.Request) (any, error) {
 	u.incidents.recordHealth(all, u.cfg.Now())
 	p := newComponentPage(c, all)
 	problems := indexProblems(u.listProblems(r.Context()))
+	p.Severity = problems[id].Severity
 	if row := newComponentRow(c).addProblem(problems); row.State != p.State {
 		p.State = row.State
 		p.Message = row.Message

@@ -60,8 +60,11 @@ func newComponentRow(c pipeline.ComponentState) componentRow {
 	}
 }
 
-// unhealthyState is the only red state of a component on the pages.
-const unhealthyState = "unhealthy"
+// States of a component on the pages.
+const (
+	healthyState   = "healthy"
+	unhealthyState = "unhealthy" // also if it has exited, or has a problem on another node
+)
 
 // describeHealth returns the state of a component on this node.
 func describeHealth(c pipeline.ComponentState) string {
@@ -136,7 +139,7 @@ func (row componentRow) matchesFilters(l pageURL) bool {
 }
 
 // healthOrder lists the states, most urgent first.
-var healthOrder = [...]string{unhealthyState, "unknown", "healthy"}
+var healthOrder = [...]string{unhealthyState, "unknown", healthyState}
 
 // sortComponents sorts rows by id, since or health (the default). The prefix "-" reverses the
 // order.

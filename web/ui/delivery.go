@@ -183,3 +183,6 @@ func (e fleetEndpoint) ID() string {
 
 // On names the affected nodes.
 func (e fleetEndpoint) On() string { return joinNames(e.Affected) }
+
+// CountNodes returns the number of nodes in the sums.
+func (e fleetEndpoint) CountNodes() int { return len(e.Rows) + e.More }

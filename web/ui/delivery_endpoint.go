@@ -31,6 +31,17 @@ func (e endpointRow) ID() string { return "endpoint-" + hashID(e.Node, e.Compone
 // IsFailing reports whether the endpoint loses data or is far behind.
 func (e endpointRow) IsFailing() bool { return e.Tone == "bad" }
 
+// Severity returns the effect of a failing endpoint on the data, and otherwise "".
+func (e endpointRow) Severity() report.Severity {
+	switch {
+	case e.IsFailing() && e.IsLosing:
+		return report.SeverityLost
+	case e.IsFailing(), e.HasFailingTenants():
+		return report.SeverityDelayed
+	}
+	return ""
+}
+
 // NeedsAttention reports whether the endpoint is failing or delayed.
 func (e endpointRow) NeedsAttention() bool { return e.IsFailing() || e.Tone == "busy" }
 
@@ -275,7 +286,7 @@ func endpointPlots(e endpointRow, points []status.Point) (main, more []plot) {
 	}
 
 	if slices.ContainsFunc(points, func(p status.Point) bool { return p.Dropped > 0 }) {
-		main = append(main, draw("lost", units+" lost", "rate", "bad", lossRate))
+		main = append(main, draw("lost", units+" lost", "rate", "loss", lossRate))
 	}
 	if slices.ContainsFunc(points, func(p status.Point) bool { return p.Failed > 0 }) {
 		more = append(more, draw("failed", "Failed requests", "rate", "bad", failureRate))

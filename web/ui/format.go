@@ -19,6 +19,7 @@ func (u *UI) templateFuncs() template.FuncMap {
 		"below": func(path string) string { return u.cfg.Prefix + path }, // href of a path that is escaped already
 		"asset": u.assets.url,
 		"badge": formatBadge,
+		"tone":  stateTone,
 		"icon":  formatIcon,
 		"names": joinNames,
 		"ago":   func(t time.Time) template.HTML { return formatAgo(u.cfg.Now(), t) },

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
@@ -26,6 +27,7 @@ type graphPage struct {
 	Nodes   []graphNode
 	Edges   []graphEdge
 	TooMany int // components, if there are too many to draw
+	Omitted int // healthy components for which the overview has no room
 	Rows    []graphRow
 	Pager   pager // of Rows
 	Fleet   report.Balances
@@ -38,15 +40,20 @@ type breadcrumb struct {
 	Path string // of its page; "": it has none
 }
 
-// A graphNode is a component as a box.
+// A graphNode is a box for a component, or for a group of healthy ones.
 type graphNode struct {
 	ID, Kind, Label, State string
 	Modules                []string // modules that it created
 	Loss                   string   // the rate of failed or dropped items
-	IsFailing              bool
-	Cause                  graphText // why it is unhealthy
+	IsFailing, IsLosing    bool
+	Members                []string        // of a group: the number of components of each type
+	Severity               report.Severity // of its worst problem, if it has one
+	Cause                  graphText       // why it is unhealthy
 	X, Y, W, H             float64
 }
+
+// Name returns the ID of a component, or the size of a group.
+func (n graphNode) Name() string { return cmp.Or(n.ID, n.Label) }
 
 // A graphText is a paragraph in a box.
 type graphText struct {
@@ -56,11 +63,39 @@ type graphText struct {
 
 // A graphEdge is a curve from box to box.
 type graphEdge struct {
-	Name       string   // "source to destination"
-	Path       string   // of the SVG element
-	Rates      []string // one for each unit
-	X, Y       float64
-	Idle, Data bool // Idle: the rate is zero; Data: carries telemetry, not targets
+	Name string // "source to destination"
+	Path string // of the SVG element
+	X, Y float64
+	Data bool // it carries telemetry
+
+	from, to   int                  // indices of nodes
+	totals     []accounting.Account // of its source, if it carries telemetry
+	hasTargets bool
+	targets    int
+}
+
+// add adds the telemetry and the targets of another edge to e.
+func (e *graphEdge) add(other graphEdge) {
+	e.Data = e.Data || other.Data
+	e.totals = accounting.Merge([][]accounting.Balance{{{Totals: e.totals}, {Totals: other.totals}}})[0].Totals
+
+	e.hasTargets = e.hasTargets || other.hasTargets
+	e.targets += other.targets
+}
+
+// IsIdle reports whether the edge is for telemetry, and its rate is zero.
+func (e graphEdge) IsIdle() bool { return e.Data && len(formatForwarded(e.totals)) == 0 }
+
+// Labels returns the rate of each unit, and the number of targets.
+func (e graphEdge) Labels() []string {
+	labels := formatForwarded(e.totals)
+	if e.IsIdle() {
+		labels = append(labels, "0/s")
+	}
+	if e.hasTargets {
+		labels = append(labels, plural(e.targets, "target"))
+	}
+	return labels
 }
 
 // A graphRow is a component with its downstream components.
@@ -90,8 +125,7 @@ func (u *UI) graphModel(r *http.Request) (any, error) {
 	window := max(time.Duration(seconds)*time.Second, minWindow)
 	balances := u.fetchBalances(r.Context(), accounting.Query{Window: window})
 
-	marked := markProblems(all, u.listProblems(r.Context()))
-	p := drawGraph(module, marked, listTotals(all, balances.Components))
+	p := buildGraph(module, all, listTotals(all, balances.Components), u.listProblems(r.Context())).layOut()
 	p.Fleet = balances
 	p.Windows = windowOptions(balances.Window, minWindow)
 
@@ -122,29 +156,34 @@ func windowOptions(selected, minWindow time.Duration) (list []selectOption) {
 	return list
 }
 
-// drawGraph returns the page of a module. totals are the accounts by ID.
-func drawGraph(module string, all []pipeline.ComponentState, totals map[string][]accounting.Account) graphPage {
+// buildGraph returns the page of a module without positions. totals are the accounts by ID, and
+// problems are sorted.
+func buildGraph(
+	module string, all []pipeline.ComponentState, totals map[string][]accounting.Account, problems []report.Problem,
+) graphPage {
 	p := graphPage{Module: module, Crumbs: moduleBreadcrumbs(module, all)}
-	inside := slices.DeleteFunc(slices.Clone(all), func(c pipeline.ComponentState) bool { return c.ModuleID != module })
+	worst := indexNestedProblems(problems)
+	inside := slices.DeleteFunc(markProblems(all, worst), func(c pipeline.ComponentState) bool { return c.ModuleID != module })
 	slices.SortFunc(inside, func(a, b pipeline.ComponentState) int { return compareNatural(a.ID, b.ID) })
 
 	index := map[string]int{}
-	g := layered.Graph{Gap: layered.Size{W: 130, H: 18}} // leaves room for the rates between the columns
 	for i, c := range inside {
 		index[c.LocalID] = i
 		n := newGraphNode(c)
 		n.Loss, n.IsFailing = describeLoss(totals[c.ID])
+		n.IsLosing = slices.ContainsFunc(totals[c.ID], isLosing)
+		n.Severity = worst[c.ID].Severity
+
 		passesData := c.Data != "" && c.Data != live.Targets
 		if passesData || n.Loss != "" {
 			n.W = max(n.W, 200)
-			n.H += 16
+			n.H += graphLineHeight
 		}
 		if isUnhealthy(c) {
 			n.addCause(c.Health.Message)
 		}
 
 		p.Nodes = append(p.Nodes, n)
-		g.Sizes = append(g.Sizes, layered.Size{W: n.W, H: n.H})
 	}
 
 	for i, c := range inside {
@@ -155,26 +194,40 @@ func drawGraph(module string, all []pipeline.ComponentState, totals map[string][
 				continue
 			}
 
-			f := dataFlow{ID: inside[to].ID, Local: local}
-			e := graphEdge{Name: c.LocalID + " to " + local, Data: slices.Contains(c.ReferencesTo, local)}
+			e := graphEdge{from: i, to: to, Data: slices.Contains(c.ReferencesTo, local)}
 			if e.Data {
-				e.Rates = formatForwarded(totals[c.ID])
-				e.Idle = len(e.Rates) == 0
-				f.Rate = cmp.Or(strings.Join(e.Rates, ", "), "0/s")
+				e.totals = totals[c.ID]
+			} else {
+				e.targets, e.hasTargets = countTargets(c.Exports)
 			}
 
-			row.To = append(row.To, f)
+			row.To = append(row.To, dataFlow{ID: inside[to].ID, Local: local, Rate: strings.Join(e.Labels(), ", ")})
 			p.Edges = append(p.Edges, e)
-			g.Edges = append(g.Edges, [2]int{i, to})
 		}
 		p.Rows = append(p.Rows, row)
 	}
+	return p
+}
 
+// layOut returns a copy of p with the positions of its nodes and edges.
+func (p graphPage) layOut() graphPage {
 	if len(p.Nodes) > maxDrawn {
 		p.TooMany = len(p.Nodes)
 		p.Nodes = nil
 		p.Edges = nil
 		return p
+	}
+
+	p.Nodes = slices.Clone(p.Nodes)
+	p.Edges = slices.Clone(p.Edges)
+
+	g := layered.Graph{Gap: layered.Size{W: 130, H: 18}} // leaves room for the rates between the columns
+	for _, n := range p.Nodes {
+		g.Sizes = append(g.Sizes, layered.Size{W: n.W, H: n.H})
+	}
+	for i, e := range p.Edges {
+		g.Edges = append(g.Edges, [2]int{e.from, e.to})
+		p.Edges[i].Name = p.Nodes[e.from].Name() + " to " + p.Nodes[e.to].Name()
 	}
 
 	p.applyLayout(g)
@@ -225,16 +278,28 @@ func curveThrough(points []layered.Point) string {
 	return b.String()
 }
 
-// graphNodeHeight is the height of a box that has only its names.
-const graphNodeHeight = 46
+const (
+	graphNodeHeight = 46 // of a box that has only its names
+	graphLineHeight = 16 // of each further line
+)
+
+// measureBox returns the width of a box with these lines.
+func measureBox(lines ...string) float64 {
+	const (
+		charWidth  = 7.3
+		padding    = 36
+		minColumns = 12
+	)
+
+	columns := minColumns
+	for _, line := range lines {
+		columns = max(columns, len(line))
+	}
+	return padding + charWidth*float64(columns)
+}
 
 // newGraphNode returns the box of a component, which is as wide as its names.
 func newGraphNode(c pipeline.ComponentState) graphNode {
-	const (
-		charWidth = 7.3
-		padding   = 36
-	)
-
 	n := graphNode{
 		ID:      c.ID,
 		Kind:    c.Name,
@@ -248,22 +313,20 @@ func newGraphNode(c pipeline.ComponentState) graphNode {
 		n.Label = c.LocalID
 	}
 
-	n.W = padding + charWidth*float64(max(len(n.Kind), len(n.Label), 12))
+	n.W = measureBox(n.Kind, n.Label)
 	if len(n.Modules) > 0 {
 		n.W += 44
 	}
 	return n
 }
 
-// addCause enlarges the box by up to three lines of the reason why it is red. The browser wraps the
-// text, because a secret that is split here would not be masked.
+// addCause enlarges the box by the reason why it is unhealthy. The browser wraps the text, because a
+// secret that is split here would not be masked.
 func (n *graphNode) addCause(cause string) {
 	const (
-		minWidth   = 270
-		padding    = 33
-		columns    = 32
-		maxLines   = 3
-		lineHeight = 16
+		minWidth  = 300
+		padding   = 33
+		charWidth = 7.3 // the font is monospaced, so that the number of lines is predictable
 	)
 
 	n.W = max(n.W, minWidth)
@@ -271,9 +334,26 @@ func (n *graphNode) addCause(cause string) {
 		n.H = graphNodeHeight
 	}
 
-	lines := min(maxLines, 1+len(cause)/columns)
-	n.Cause = graphText{Text: cause, Y: n.H - 5, W: n.W - padding, H: float64(lines * lineHeight)}
+	width := n.W - padding
+	lines := countLines(cause, int(width/charWidth))
+	n.Cause = graphText{Text: cause, Y: n.H - 5, W: width, H: float64(lines * graphLineHeight)}
 	n.H += n.Cause.H
+}
+
+// countLines returns the number of lines of a text that is wrapped at spaces, and within words that
+// are longer than a line.
+func countLines(text string, columns int) int {
+	lines, free := 0, 0
+	for word := range strings.FieldsSeq(text) {
+		length := utf8.RuneCountInString(word)
+		if length > free {
+			added := (length + columns - 1) / columns
+			lines += added
+			free = added * columns
+		}
+		free -= length + 1
+	}
+	return lines
 }
 
 // moduleBreadcrumbs returns the path to a module, outermost first. Enclosing modules link to their

@@ -27,7 +27,7 @@ func TestModuleGraphShowsOnlyItsComponents(t *testing.T) {
 	box := newComponentState("box", "z")
 	box.ModuleIDs = []string{"box"}
 	all := []pipeline.ComponentState{newComponentState("z"), newComponentState("a", "box", "gone"), box, inner}
-	root := drawGraph("", all, map[string][]accounting.Account{"a": newTotals(accounting.Lines, accounting.Rates{Out: 2000, Merged: 500})})
+	root := buildGraph("", all, map[string][]accounting.Account{"a": newTotals(accounting.Lines, accounting.Rates{Out: 2000, Merged: 500})}, nil)
 	got := ""
 	for _, r := range root.Rows {
 		got += r.Local + ":"
@@ -39,10 +39,10 @@ func TestModuleGraphShowsOnlyItsComponents(t *testing.T) {
 	if want := "a: box (1.5k lines/s); box: z (0/s); z:; "; got != want {
 		t.Errorf("the root has %q; want %q", got, want)
 	}
-	if len(root.Edges) != 2 || root.Edges[0].Idle || !root.Edges[1].Idle {
+	if len(root.Edges) != 2 || root.Edges[0].IsIdle() || !root.Edges[1].IsIdle() {
 		t.Errorf("edges %+v", root.Edges)
 	}
-	if only := drawGraph("box", all, nil); len(only.Nodes) != 1 || only.Nodes[0].ID != "box/in" {
+	if only := buildGraph("box", all, nil, nil); len(only.Nodes) != 1 || only.Nodes[0].ID != "box/in" {
 		t.Errorf("the module has %+v", only)
 	}
 }
@@ -116,7 +116,7 @@ func TestWindowsAreNotShorterThanTwoScrapes(t *testing.T) {
 func TestBoxesShowFailuresBeforeDrops(t *testing.T) {
 	f := func(rates accounting.Rates, want string) {
 		t.Helper()
-		p := drawGraph("", []pipeline.ComponentState{newComponentState("a")}, map[string][]accounting.Account{"a": newTotals(accounting.Spans, rates)})
+		p := buildGraph("", []pipeline.ComponentState{newComponentState("a")}, map[string][]accounting.Account{"a": newTotals(accounting.Spans, rates)}, nil)
 		if got := p.Nodes[0].Loss; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
@@ -127,4 +127,17 @@ func TestBoxesShowFailuresBeforeDrops(t *testing.T) {
 	f(accounting.Rates{Dropped: 20, Failed: 3}, "loses 3 spans/s")
 	f(accounting.Rates{Failed: 3, Returned: 1}, "loses 2 spans/s")
 	f(accounting.Rates{Failed: 3, Returned: 3}, "returns 3 spans/s")
+}
+
+func TestCausesAreWrapped(t *testing.T) {
+	f := func(text string, want int) {
+		t.Helper()
+		if got := countLines(text, 5); got != want {
+			t.Errorf("%q has %d lines; want %d", text, got, want)
+		}
+	}
+	f("ab cd", 1)
+	f("ab cde", 2)
+	f("a bcdefghijkl mn", 4)
+	f(strings.Repeat("abc ", 100), 100)
 }

@@ -17,7 +17,7 @@ type overviewPage struct {
 	Cluster  string
 	Problems problemList
 	Summary  string // of coverage and configuration, for a fleet without problems
-	Notes    []string
+	Notes    []report.Problem
 	Signals  report.Signals
 	Cards    []signalCard
 	Graph    graphPage
@@ -51,9 +51,9 @@ func (u *UI) overviewModel(r *http.Request) (any, error) {
 		Cluster:  fleet.Cluster,
 		Problems: newProblemList(problems, overviewProblems),
 		Summary:  summarizeFleet(fleet),
-		Notes:    fleet.ListNotes(),
+		Notes:    listNotes(fleet),
 		Signals:  signals,
-		Graph:    drawGraph("", markProblems(all, problems), listTotals(all, balances.Components)),
+		Graph:    buildGraph("", all, listTotals(all, balances.Components), problems).fitOverview(),
 		Nodes:    newNodeTiles(nodeViews(fleet), problems),
 	}
 	for _, s := range signals.Signals {

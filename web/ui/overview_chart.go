@@ -143,11 +143,13 @@ func (c signalChart) drawLine(points []accounting.SignalPoint, choose func(accou
 	return "M" + strings.Join(coordinates, "L")
 }
 
-// shadeEstimates returns a rectangle for each part of the lines that begins or ends at an estimate.
+// shadeEstimates returns a rectangle for each part of the lines that begins or ends at an estimate, or
+// that spans a time for which no node has a history.
 func (c signalChart) shadeEstimates(points []accounting.SignalPoint) string {
 	var path strings.Builder
 	for i := 1; i < len(points); i++ {
-		if points[i-1].Missing > 0 || points[i].Missing > 0 {
+		isGap := points[i].Start().After(points[i-1].At)
+		if isGap || points[i-1].Missing > 0 || points[i].Missing > 0 {
 			fmt.Fprintf(&path, "M%.0f 0v%dH%.0fV0z", c.findX(points, i-1), signalChartHeight, c.findX(points, i))
 		}
 	}

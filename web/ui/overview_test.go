@@ -90,9 +90,9 @@ func TestComponentsWithLossesComeFirst(t *testing.T) {
 
 func TestModuleBoxShowsTheCauseFromInside(t *testing.T) {
 	all := []pipeline.ComponentState{newComponentState("box"), newComponentState("other")}
-	marked := markProblems(all, []report.Problem{{Component: "box/loki.write.a", Cause: "HTTP 401"}})
+	problems := []report.Problem{{Component: "box/loki.write.a", Cause: "HTTP 401"}}
 
-	nodes := drawGraph("", marked, nil).Nodes
+	nodes := buildGraph("", all, nil, problems).Nodes
 	if nodes[0].State != unhealthyState || nodes[0].Cause.Text != "HTTP 401" || nodes[1].State != "healthy" {
 		t.Errorf("the boxes are %+v", nodes)
 	}
@@ -116,7 +116,7 @@ func TestSignalChartIsScaledByTimeAndPeak(t *testing.T) {
 	points[1].Lost = 5
 
 	got := drawSignalChart(points, signalRates{In: 8})
-	if got.In != "M0 50L450 0L600 100" || got.Lost != "M0 100L450 75L600 100" || got.Estimated != "" {
+	if got.In != "M0 50L450 0L600 100" || got.Lost != "M0 100L450 75L600 100" || got.Estimated != "M0 0v100H450V0z" {
 		t.Errorf("got %+v", got)
 	}
 	if got := drawSignalChart(points, signalRates{In: 25}); got.Peak != 25 {
@@ -202,4 +202,22 @@ func TestCardSaysThatAllIsDropped(t *testing.T) {
 	f(signalRates{In: 10, Dropped: 10, Delivered: 10}, false) // one of two branches drops them
 	f(signalRates{In: 10, Dropped: 5}, false)
 	f(signalRates{}, false)
+}
+
+func TestBannerHasTheWorstSeverity(t *testing.T) {
+	u, fleet := loadFixture(t, "whole")
+	for _, severity := range []report.Severity{report.SeverityWarning, report.SeverityDelayed, report.SeverityLost} {
+		fleet.Status.Problems = append(fleet.Status.Problems, report.Problem{Text: "a fault", Severity: severity})
+
+		attribute := ` bad" data-severity="` + string(severity)
+		checkInOrder(t, getPage(u, "/divvy/").Body.String(), "strip"+attribute, "verdict"+attribute)
+	}
+}
+
+func TestNotesHaveARunbookAndAreNoProblems(t *testing.T) {
+	u, fleet := loadFixture(t, "whole")
+	fleet.Status.NoteDetails = []report.Problem{{Text: "fewer lines", Severity: report.SeverityNote, Runbook: "runbooks#volume"}}
+
+	_, main := getMain(t, u, "/")
+	checkInOrder(t, main, "All is well", "1 note", "fewer lines", `href="/divvy/docs/runbooks#volume"`)
 }

@@ -22,7 +22,7 @@ type plot struct {
 type plotSeries struct {
 	Name   string     `json:"name"`
 	Values plotValues `json:"values"`
-	Tone   string     `json:"tone"` // see stateTone; "" is neutral
+	Tone   string     `json:"tone"` // see stateTone; "loss" is red, and "" is neutral
 	Points bool       `json:"points,omitempty"`
 }
 

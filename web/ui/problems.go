@@ -111,9 +111,12 @@ func newProblemList(all []report.Problem, limit int) problemList {
 // More returns the number of omitted problems.
 func (l problemList) More() int { return l.Count - len(l.First) }
 
+// Severity returns the worst severity. The list must not be empty.
+func (l problemList) Severity() report.Severity { return l.First[0].Severity }
+
 // Effect describes what the worst problem does to the data. The list must not be empty.
 func (l problemList) Effect() string {
-	switch l.First[0].Severity {
+	switch l.Severity() {
 	case report.SeverityLost:
 		return "Data is being lost."
 	case report.SeverityDelayed:
@@ -131,22 +134,53 @@ func indexProblems(sorted []report.Problem) map[string]report.Problem {
 	return worst
 }
 
-// markProblems returns a copy of all in which a component is unhealthy if it, or a component inside
-// it, has a problem on any node. Its message is the cause of the worst one.
-func markProblems(all []pipeline.ComponentState, sorted []report.Problem) []pipeline.ComponentState {
-	causes := map[string]string{}
+// indexNestedProblems is like indexProblems, but a module also has the problems of its components.
+func indexNestedProblems(sorted []report.Problem) map[string]report.Problem {
+	worst := map[string]report.Problem{}
 	for _, p := range slices.Backward(sorted) {
 		for id := p.Component; id != ""; id = id[:max(0, strings.LastIndexByte(id, '/'))] {
-			causes[id] = p.Cause
+			worst[id] = p
 		}
 	}
+	return worst
+}
 
+// markProblems returns a copy of all in which each component with a problem is unhealthy, and has
+// the cause as its message.
+func markProblems(all []pipeline.ComponentState, worst map[string]report.Problem) []pipeline.ComponentState {
 	marked := slices.Clone(all)
 	for i, c := range marked {
-		if cause, ok := causes[c.ID]; ok {
+		if p, ok := worst[c.ID]; ok {
 			marked[i].Health.State = component.Unhealthy
-			marked[i].Health.Message = cause
+			marked[i].Health.Message = p.Cause
 		}
 	}
 	return marked
+}
+
+// indexNodeSeverities returns the worst severity of the problems that concern each node itself, and
+// not one of its components.
+func indexNodeSeverities(problems []report.Problem) map[string]report.Severity {
+	worst := map[string]report.Severity{}
+	for _, p := range slices.Backward(sortProblems(problems)) {
+		worst[p.Endpoint] = p.Severity // it may name an absent node
+		if p.Component == "" {
+			for _, name := range p.Nodes.Names() {
+				worst[name] = p.Severity
+			}
+		}
+	}
+	return worst
+}
+
+// listNotes returns the notes of the fleet. They have no runbook if f has only their texts.
+func listNotes(f report.Fleet) (list []report.Problem) {
+	if len(f.NoteDetails) > 0 {
+		return f.NoteDetails
+	}
+
+	for _, text := range f.ListNotes() {
+		list = append(list, report.Problem{Text: text})
+	}
+	return list
 }

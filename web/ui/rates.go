@@ -97,6 +97,8 @@ func describeLoss(totals []accounting.Account) (text string, isFailure bool) {
 	return "", false
 }
 
+func isLosing(a accounting.Account) bool { return a.Unit.IsData() && a.Rates.Lost() > 0 }
+
 // describeFailure returns the rate and the outcome of the failed items of a.
 func describeFailure(a accounting.Account) string {
 	switch {
@@ -110,18 +112,39 @@ func describeFailure(a accounting.Account) string {
 
 // scrapeInterval returns the argument scrape_interval; 0: there is none.
 func scrapeInterval(arguments any) time.Duration {
-	v := reflect.Indirect(reflect.ValueOf(arguments))
+	if v := findAttribute(arguments, "scrape_interval"); v.CanInt() {
+		return time.Duration(v.Int())
+	}
+	return 0
+}
+
+// countTargets returns the number of targets in the exports of a component, or false if it exports none.
+func countTargets(exports any) (int, bool) {
+	for _, name := range []string{"targets", "output"} {
+		if v := findAttribute(exports, name); v.Kind() == reflect.Slice {
+			return v.Len(), true
+		}
+	}
+	return 0, false
+}
+
+// findAttribute returns one of the arguments or exports of a component or module, or the zero Value.
+func findAttribute(body any, name string) reflect.Value {
+	if values, ok := body.(map[string]any); ok {
+		return reflect.ValueOf(values[name])
+	}
+
+	v := reflect.Indirect(reflect.ValueOf(body))
 	if v.Kind() != reflect.Struct {
-		return 0
+		return reflect.Value{}
 	}
 
 	for i := range v.NumField() {
-		name, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("alloy"), ",")
-		if name == "scrape_interval" && v.Field(i).CanInt() {
-			return time.Duration(v.Field(i).Int())
+		if tag, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("alloy"), ","); tag == name {
+			return v.Field(i)
 		}
 	}
-	return 0
+	return reflect.Value{}
 }
 
 // sendsOut reports whether a component of a module sends to one of its arguments.

@@ -10,10 +10,8 @@ function applyZoom() {
   const svg = graph();
   if (!svg) return;
   const box = svg.viewBox.baseVal;
-  const fitsHeight = "fitHeight" in pane().dataset;
-  const maxHeight = fitsHeight ? parseFloat(getComputedStyle(pane()).maxHeight) : Infinity;
-  const fitScale = Math.min(1, (pane().clientWidth - 2) / box.width, maxHeight / box.height);
-  const scale = zoom === "fit" ? Math.max(fitScale, fitsHeight ? 0.65 : 0.75) : zoom;
+  const fitScale = Math.min(1, (pane().clientWidth - 2) / box.width);
+  const scale = zoom === "fit" ? Math.max(fitScale, 0.75) : zoom;
   svg.setAttribute("width", box.width * scale);
   svg.setAttribute("height", box.height * scale);
   return scale;
