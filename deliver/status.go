@@ -23,6 +23,10 @@ type Status struct {
 	LastError       string    // of the last failed request
 	Rejected        int64     // requests that were not retried
 	Lanes           int       // lanes for new items; 0: the signal does not scale them
+
+	// Removed has the sums of the endpoints that the writer no longer has. It is set only in the
+	// Status of the first endpoint.
+	Removed status.SignalCounts
 }
 
 // Status returns the state of the endpoint.

@@ -45,6 +45,7 @@ func (p *Pipeline) RecordBalances(ctx context.Context) {
 		for _, ledger := range p.store.listLedgers("") {
 			ledger.Record(now)
 		}
+		p.store.updateArchive(now)
 
 		next := time.Now().Truncate(accounting.RecordEvery).Add(accounting.RecordEvery)
 		backoff.Sleep(ctx, time.Until(next))
@@ -60,7 +61,8 @@ func (t *tree) recordReload() {
 	}
 }
 
-// ListBalances returns the balances of the components that have any counts.
+// ListBalances returns the balances of the components that have any counts. With q.WithIntervals, it
+// adds the sums of the removed components, which have no ID.
 func (p *Pipeline) ListBalances(q accounting.Query) (list []accounting.Balance) {
 	showsContent := p.LiveShown()
 	for id, ledger := range p.store.listLedgers(q.Component) {
@@ -76,6 +78,11 @@ func (p *Pipeline) ListBalances(q accounting.Query) (list []accounting.Balance) 
 		if len(b.Totals) > 0 {
 			list = append(list, b)
 		}
+	}
+
+	if q.WithIntervals {
+		now := time.Now()
+		list = append(list, p.store.updateArchive(now).ListBalances(q.Normalize(now).End)...)
 	}
 	return list
 }

@@ -39,6 +39,7 @@ func (p *Pipeline) commit(s *stage) {
 
 	p.runner.startComponents(s.tree, true)
 	p.runner.stopRemoved(old, s.tree)
+	p.store.updateArchive(time.Now())
 	p.saveLoops(s.tree)
 
 	// A removed component may still log while it stops.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/grafana/alloy/syntax/diag"
 
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
@@ -19,6 +20,9 @@ type store struct {
 	// briefly, and never across a call into a component.
 	mu   sync.Mutex
 	tree *tree // the running configuration; nil before the first load
+
+	removed []*instance // have left the tree, and are not in the archive yet
+	archive accounting.Archive
 }
 
 // currentTree returns the running tree, or nil.
@@ -36,6 +40,7 @@ func (st *store) replaceTree(t *tree) (old *tree) {
 
 	old = st.tree
 	st.tree = t
+	st.removed = append(st.removed, listRemovedInstances(old, t)...)
 	return old
 }
 

@@ -165,6 +165,16 @@ func (c Component) ListCounts() []accounting.Entry {
 			list = append(list, e)
 			totals[e.Unit] = totals[e.Unit].Plus(e.Counts)
 		}
+
+		if n := s.Removed; n != (status.SignalCounts{}) {
+			e := accounting.Entry{
+				Step:   c.Items + " to removed endpoints",
+				Unit:   accounting.Unit(c.Items),
+				Counts: accounting.Counts{Out: n.Sent, Held: n.Backlog, Failed: n.Dropped},
+			}
+			list = append(list, e)
+			totals[e.Unit] = totals[e.Unit].Plus(e.Counts)
+		}
 	}
 
 	for unit, counts := range totals {

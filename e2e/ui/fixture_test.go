@@ -255,3 +255,25 @@ func (n *node) get(path string) string {
 	text, _ := io.ReadAll(resp.Body)
 	return string(text)
 }
+
+// editConfig replaces a text in the node's configuration, and reloads it.
+func (n *node) editConfig(old, replacement string) {
+	n.t.Helper()
+	path := filepath.Join(n.dir, "config.alloy")
+	text, err := os.ReadFile(path)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(strings.ReplaceAll(string(text), old, replacement)), 0o600); err != nil {
+		n.t.Fatal(err)
+	}
+
+	resp, err := http.Post(n.url("/-/reload"), "", nil)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		n.t.Fatalf("reload %s: %s", n.name, resp.Status)
+	}
+}

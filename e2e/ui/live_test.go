@@ -32,7 +32,7 @@ func TestKilledNodeIsShownWithoutAReload(t *testing.T) {
 	p.awaitText("none matched of 52")
 }
 
-// If a label differs between nodes, every page shows a red warning, and the Clustering page names
+// If a label differs between nodes, every page shows a problem, and the Clustering page names
 // the label.
 func TestBrokenCoverageIsShown(t *testing.T) {
 	t.Parallel()
@@ -45,7 +45,7 @@ func TestBrokenCoverageIsShown(t *testing.T) {
 	fx.startNodes("a", "b", "c")
 	p := openTab(t, lightMode)
 	p.openURL(fx.nodes["b"].url("/"))
-	p.waitUntil("the strip is red", `document.querySelector("#strip.bad") !== null`)
+	p.waitUntil("the strip shows a problem", `document.querySelector("#strip.bad") !== null`)
 	p.openURL(fx.nodes["b"].url("/clustering"))
 	p.waitUntil("the label is named", `document.querySelector("#coverage").innerText.includes("collector")`)
 	p.checkInAllModes("broken")

@@ -123,7 +123,7 @@ func TestLogsThatAreBehindAreExplained(t *testing.T) {
 	p.openURL(fx.nodes["a"].url("/remote-write"))
 	p.awaitText("lines lost: longer than the receiver accepts")
 	p.awaitText("connection refused")
-	p.waitUntil("the loss is first, and red", `document.querySelector(".endpoint").matches(".is-bad") &&
+	p.waitUntil("the loss is first, and red", `document.querySelector(".endpoint").matches(".is-bad[data-severity=lost]") &&
 		document.querySelector(".endpoint h2").innerText.includes("loki.write.store")`)
 	p.checkInAllModes("delivery-faults")
 }

@@ -90,14 +90,21 @@ func TestOverviewShowsHealthAndFaults(t *testing.T) {
 	}
 	p.saveScreenshot("overview-healthy-laptop")
 
+	// A new URL and a new name leave the totals as they are.
+	fx.nodes["b"].editConfig("/push", "/other")
+	fx.nodes["b"].editConfig("/other", "/push")
+	fx.nodes["a"].editConfig(`otlp "apps"`, `otlp "renamed"`)
+	fx.nodes["a"].editConfig(`otlp "renamed"`, `otlp "apps"`)
+
 	rejects.Store(true)
 	sendSpan(t, otlp)
 	fx.nodes["c"].kill()
 	p.awaitTotals("spans", "2 1 1")
+	p.awaitTotals("lines", "80 80 0")
 	p.waitUntil("c is dead", `document.querySelector("#node-c")?.innerText.includes("dead")`)
 	p.waitUntil("the loss has a row", `[...document.querySelectorAll("#problems tr")].some(r =>
 		["Data lost", "otelcol.exporter.otlphttp.traces", "400", "Runbook"].every(text => r.innerText.includes(text)))`)
-	p.waitUntil("the red box says why", `document.querySelector(".graph .unhealthy .cause")?.innerText.includes("400")`)
+	p.waitUntil("the red box says why", `document.querySelector(".graph [data-severity=lost] .cause")?.innerText.includes("400")`)
 	if over := eval[float64](p, `document.querySelector("#node-c").getBoundingClientRect().bottom - innerHeight`); over > 0 {
 		t.Errorf("the dead node ends %g pixels below the window", over)
 	}

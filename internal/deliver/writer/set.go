@@ -68,6 +68,10 @@ type Set[C any, H Handler[C]] struct {
 
 	mu      sync.Mutex
 	removed map[string]*Endpoint // removed endpoints that are still draining, by key
+
+	// A removed endpoint is in uncounted until it has stopped, and then in removedCounts.
+	uncounted     []*Endpoint
+	removedCounts status.SignalCounts
 }
 
 // NewSet returns a Set without endpoints. newHandler can only call Logger on its endpoint.
@@ -112,12 +116,13 @@ func (s *Set[C, H]) Update(configs []C) error {
 	}
 
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, e := range old {
 		if !slices.Contains(endpoints, e) {
 			s.removed[e.key] = e
+			s.uncounted = append(s.uncounted, e)
 		}
 	}
-	s.mu.Unlock()
 
 	s.configs = slices.Clone(configs)
 	s.handlers.Set(handlers)
@@ -204,11 +209,16 @@ func (s *Set[C, H]) Run(ctx context.Context) error {
 		history.Go(func() { RecordHistory(endpointCtx, e, e.Status) })
 		e.Run(endpointCtx, func() bool { return ctx.Err() != nil })
 		history.Wait()
+		final := e.Status(time.Now())
 
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.removed[e.key] == e {
 			delete(s.removed, e.key)
+		}
+		if i := slices.Index(s.uncounted, e); i >= 0 {
+			s.uncounted = slices.Delete(s.uncounted, i, i+1)
+			addOutcomes(&s.removedCounts, final)
 		}
 	}, s.reportOrphanedQueues)
 	return nil
@@ -273,11 +283,34 @@ func (s *Set[C, H]) ReceiveBacklog(ctx context.Context, request []byte) error {
 
 // Status returns the state of each endpoint, in the order of the configuration.
 func (s *Set[C, H]) Status() (list []deliver.Status) {
+	s.mu.Lock()
+	endpoints := s.endpoints.Load()
+	draining := slices.Clone(s.uncounted)
+	removed := s.removedCounts
+	s.mu.Unlock()
+
 	now := time.Now()
-	for _, e := range s.endpoints.Load() {
+	for _, e := range draining {
+		current := e.Status(now)
+		addOutcomes(&removed, current)
+		removed.Backlog += current.Backlog + current.Apart
+	}
+
+	for _, e := range endpoints {
 		list = append(list, e.Status(now))
 	}
+	if len(list) > 0 {
+		list[0].Removed = removed
+	}
 	return list
+}
+
+// addOutcomes adds the delivered and the lost items of s to sum.
+func addOutcomes(sum *status.SignalCounts, s deliver.Status) {
+	sum.Sent += s.Sent
+	for _, n := range s.Dropped {
+		sum.Dropped += n
+	}
 }
 
 // History returns the last hour of the endpoint with the given key.
