@@ -326,6 +326,7 @@ func (c *Collector) Run(ctx context.Context) error {
 		stopWork()
 	})
 	workers.Go(func() { c.output.forwarder.Run(work) })
+	workers.Go(func() { c.writeCheckpoints(work) })
 	workers.Go(func() { c.loader.remote.Run(ctx) })
 
 	c.log.Info("divvy is running", "addr", c.Addr(), "path", c.path)

@@ -1,10 +1,13 @@
 package main
 
 import (
+	"context"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/divvy-collector/divvy/internal/base/atomicfile"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -22,17 +25,34 @@ func (c *Collector) removeHistory() {
 	_ = os.Remove(c.historyPath()) // a file that remains is soon out of date, and then ignored
 }
 
-// saveHistory writes the file, unless the storage path is not writable.
-func (c *Collector) saveHistory() {
-	if c.lock.file == nil {
-		return
-	}
+// checkpointEvery is the resolution of the older part of the charts.
+const checkpointEvery = time.Minute
 
-	data, err := c.reporter.EncodeHistory()
-	if err == nil {
-		err = atomicfile.WriteUnsynced(vfs.OS(), c.historyPath(), data)
+// writeCheckpoints saves the history for the case of a crash, until ctx is done.
+func (c *Collector) writeCheckpoints(ctx context.Context) {
+	for backoff.Sleep(ctx, checkpointEvery) {
+		if err := c.writeHistory(c.reporter.EncodeCheckpoint); err != nil {
+			c.log.Debug("checkpoint of the overview not saved", "err", err)
+		}
 	}
-	if err != nil {
+}
+
+// saveHistory saves the complete history after the components have stopped.
+func (c *Collector) saveHistory() {
+	if err := c.writeHistory(c.reporter.EncodeHistory); err != nil {
 		c.log.Info("history of the overview not saved", "err", err)
 	}
+}
+
+// writeHistory writes the file, unless the storage path is not writable.
+func (c *Collector) writeHistory(encode func() ([]byte, error)) error {
+	if c.lock.file == nil {
+		return nil
+	}
+
+	data, err := encode()
+	if err != nil {
+		return err
+	}
+	return atomicfile.WriteUnsynced(vfs.OS(), c.historyPath(), data)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/web"
 )
 
@@ -61,6 +62,7 @@ func (c *Collector) newReporter() *report.Reporter {
 		History:      c.readHistory(),
 		Registry:     c.registry,
 
+		Abandoned:         func() []status.AbandonedQueue { return c.sweeper.Result().Abandoned },
 		HasPartialTargets: c.inventory.hasPartialTargets,
 	}
 

@@ -53,6 +53,7 @@
 //	lossTracker      records when scrapes are skipped and endpoints lose items
 //	delayTracker     records since when endpoints fail or are behind
 //	strandedTracker  remembers the backlogs of absent nodes across reloads
+//	copyStore        keeps the history of the signals of nodes that crash or leave
 //	timeline         records cluster events and past owners
 //
 // # Invariants

@@ -62,6 +62,9 @@ type Config struct {
 	// IsHostDeleted reports whether the Kubernetes node with an owner.HostKey has been deleted.
 	IsHostDeleted func(owner.Key) bool
 
+	// Abandoned returns Node.Abandoned, and is cheaper than Describe.
+	Abandoned func() []status.AbandonedQueue
+
 	// IsRelay reports whether a component sends its items to the nodes of this cluster.
 	IsRelay func(component string) bool
 
@@ -84,7 +87,7 @@ type Config struct {
 	// Busy returns the nodes that the loans with the given effective time relieve, busiest first.
 	Busy func(date time.Time) []string
 
-	// History is the result of EncodeHistory in the previous process of this node, if there is one.
+	// History is the result of EncodeHistory or EncodeCheckpoint in the previous process of this node.
 	History []byte
 
 	Registry prometheus.Registerer // of divvy_fleet_…; nil: there are no metrics
@@ -151,6 +154,7 @@ type Reporter struct {
 
 	earlier savedHistory // of the previous process
 	started time.Time
+	copies  copyStore
 
 	lastCheck  *cell.Cell[checkResult] // set by Run
 	nodes      cachedValue[pollResult[Node]]
@@ -168,6 +172,7 @@ func New(cfg Config) *Reporter {
 	r := &Reporter{cfg: cfg, lastCheck: cell.New(checkResult{}), refresh: make(chan struct{}, 1)}
 	r.started = cfg.Now()
 	r.earlier = decodeHistory(cfg.History, cfg.Now())
+	r.copies.copies = keepLatestCopies(r.earlier.Copies, cfg.Now())
 	r.createParts()
 
 	if cfg.Registry != nil {

@@ -17,6 +17,7 @@ func (r *Reporter) Run(ctx context.Context) {
 	wg.Go(func() { r.outageExchange.shareOutages(ctx, r.scanTargets) })
 	wg.Go(func() { r.outageExchange.announceRecoveries(ctx, r.scanTargets) })
 	wg.Go(func() { r.logs.followPeerLogs(ctx) })
+	wg.Go(func() { r.followNeighbour(ctx) })
 	defer wg.Wait()
 
 	check := newChecker(&r.cfg, r.poller, r.local, r.briefs)

@@ -52,6 +52,16 @@ func (r *Reporter) pollSignals(ctx context.Context, peers []Peer) Signals {
 	}
 	slices.Sort(older)
 
+	// A large cluster relies on the copies of the neighbours, which take less memory.
+	if len(peers) <= maxSmallPeers {
+		r.copies.addResponses(peers, polled.responses, q.End)
+	}
+	for _, c := range selectCopies(r.copies.list(), polled.responses, q.End) {
+		part, partSizes := c.resample(q.End)
+		parts = append(parts, part)
+		sizes = append(sizes, partSizes...)
+	}
+
 	sums := accounting.MergeSignals(parts)
 	markMissing(sums, sizes)
 
@@ -69,6 +79,7 @@ func (r *Reporter) pollSignals(ctx context.Context, peers []Peer) Signals {
 func (r *Reporter) sumLocalSignals(q accounting.Query) nodeSignals {
 	q.WithIntervals = true
 	current := accounting.SumSignals(r.listBalances(q), q.End, r.isRelay)
+	current = append(current, r.countAbandoned()...)
 
 	now := r.cfg.Now()
 	recent := accounting.Interval{At: now, Window: r.findRateSpan(q, now)}
@@ -76,7 +87,25 @@ func (r *Reporter) sumLocalSignals(q accounting.Query) nodeSignals {
 	for i := range signals {
 		signals[i].RemoveBefore(r.earlier.Since)
 	}
-	return nodeSignals{Signals: signals, Sizes: r.listClusterSizes(q.End)}
+
+	return nodeSignals{
+		Signals: signals,
+		Sizes:   r.listClusterSizes(q.End),
+		Since:   r.earlier.Since.Round(0),
+		Copies:  r.copies.listDeparted(r.poller.listLivePeers()),
+	}
+}
+
+// countAbandoned returns the items of the abandoned queues, which no component counts, as queued.
+func (r *Reporter) countAbandoned() (parts []accounting.Signal) {
+	if r.cfg.Abandoned == nil {
+		return nil
+	}
+
+	for _, q := range r.cfg.Abandoned() {
+		parts = append(parts, accounting.Signal{Unit: accounting.Unit(q.Unit).Signal(), Queued: q.Items})
+	}
+	return parts
 }
 
 func (r *Reporter) isRelay(id string) bool { return r.cfg.IsRelay != nil && r.cfg.IsRelay(id) }
@@ -86,6 +115,10 @@ func (r *Reporter) isRelay(id string) bool { return r.cfg.IsRelay != nil && r.cf
 type nodeSignals struct {
 	Signals []accounting.Signal `json:"signals"`
 	Sizes   []clusterSize       `json:"sizes"` // of the intervals in which the node served
+
+	// Versions up to 0.4.0 lack these fields.
+	Since  time.Time     `json:"since,omitzero"`   // the start of the history
+	Copies []historyCopy `json:"copies,omitempty"` // from departed processes
 
 	isOlder  bool
 	balances []accounting.Balance // of an older node

@@ -16,6 +16,7 @@ type savedHistory struct {
 	Signals []accounting.Signal `json:"signals"`
 	Sizes   []clusterSize       `json:"sizes"`
 	Config  string              `json:"config,omitempty"` // hash of the last configuration
+	Copies  []historyCopy       `json:"copies,omitempty"`
 }
 
 // maxDowntime is the age at which a savedHistory is ignored. After a shorter time, the node is assumed
@@ -28,21 +29,31 @@ func (r *Reporter) EncodeHistory() ([]byte, error) {
 	end := now.Truncate(accounting.ShortInterval).Add(accounting.ShortInterval)
 	own := r.sumLocalSignals(accounting.Query{End: end})
 
-	h := savedHistory{Since: r.earlier.Since, Stopped: now, Signals: own.Signals, Sizes: own.Sizes}
+	h := savedHistory{Since: own.Since, Stopped: now, Signals: own.Signals, Sizes: own.Sizes, Copies: own.Copies}
 	if r.cfg.ConfigHash != nil {
 		h.Config = r.cfg.ConfigHash()
 	}
 	return json.Marshal(h)
 }
 
+// EncodeCheckpoint returns Config.History for the next process, in case this one crashes. It has only
+// copies, because the next process cannot continue a history whose end is missing.
+func (r *Reporter) EncodeCheckpoint() ([]byte, error) {
+	q := accounting.Query{}.Normalize(r.cfg.Now())
+	own := r.sumLocalSignals(q)
+	return json.Marshal(savedHistory{Copies: append(own.Copies, newHistoryCopy(r.cfg.Self, own, q.End))})
+}
+
 // decodeHistory returns a history that begins now if data is empty, damaged or out of date.
 func decodeHistory(data []byte, now time.Time) savedHistory {
 	var h savedHistory
-	err := json.Unmarshal(data, &h)
+	if err := json.Unmarshal(data, &h); err != nil {
+		return savedHistory{Since: now}
+	}
 
 	downtime := now.Sub(h.Stopped)
-	if err != nil || downtime < 0 || downtime > maxDowntime {
-		return savedHistory{Since: now}
+	if downtime < 0 || downtime > maxDowntime {
+		return savedHistory{Since: now, Copies: h.Copies}
 	}
 	return h
 }

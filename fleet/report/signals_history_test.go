@@ -1,8 +1,10 @@
 package report
 
 import (
+	"context"
 	"math"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -140,4 +142,79 @@ func TestNodeThatRestartsInAnIntervalCountsOnce(t *testing.T) {
 	if !slices.Equal(got, []string{"restarts", "stops"}) {
 		t.Errorf("got %q", got)
 	}
+}
+
+// checkHistory checks that a node reports a rate for each of the first ten minutes after start.
+func (c steadyCluster) checkHistory(node string, start time.Time, want float64) {
+	c.t.Helper()
+	var covered time.Duration
+	for _, p := range c.nodes[node].Signals(c.t.Context()).Signals[0].History {
+		if p.At.Sub(start) > 10*time.Minute {
+			break
+		}
+
+		covered += p.Window
+		if math.Abs(p.In-want) > 1e-9 || p.Missing != 0 {
+			c.t.Errorf("%s reports %+v; want %g lines/s", node, p, want)
+		}
+	}
+	if covered != 10*time.Minute {
+		c.t.Errorf("the history of %s covers %s", node, covered)
+	}
+}
+
+// No page is open before the crash, so only b, the neighbour of c, has a copy.
+func TestCrashDoesNotRewriteTheHistory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		c := steadyCluster{newTestCluster(t, "a", "b", "c"), map[string]*accounting.Ledger{}}
+		for _, node := range c.names {
+			c.restart(node, nil)
+		}
+
+		ctx, cancel := context.WithCancel(t.Context())
+		var followers sync.WaitGroup
+		for _, n := range c.nodes {
+			followers.Go(func() { n.followNeighbour(ctx) })
+		}
+		c.readFor(10*time.Minute + 40*time.Second)
+		cancel()
+		followers.Wait()
+
+		for _, n := range c.nodes {
+			n.peers[2].Gone = true
+		}
+		c.readFor(time.Minute)
+		c.checkHistory("a", start, 30)
+		c.checkHistory("b", start, 30)
+
+		// The copy survives a restart of b, and c returns without its disk.
+		saved, err := c.nodes["b"].EncodeHistory()
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.restart("b", saved)
+		c.restart("c", nil)
+		c.readFor(10 * time.Minute)
+		for _, node := range c.names {
+			c.checkHistory(node, start, 30)
+		}
+	})
+}
+
+func TestSingleNodeKeepsItsHistoryAfterACrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		c := steadyCluster{newTestCluster(t, "a"), map[string]*accounting.Ledger{}}
+		c.restart("a", nil)
+		c.readFor(10*time.Minute + 10*time.Second)
+
+		checkpoint, err := c.nodes["a"].EncodeCheckpoint()
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.readFor(40 * time.Second)
+		c.restart("a", checkpoint)
+		c.checkHistory("a", start, 10)
+	})
 }

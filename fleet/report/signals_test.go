@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // Node c is an older version, and node d is frozen.
@@ -57,4 +58,13 @@ func TestSignalsAreSummedOverNodes(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestAbandonedItemsCountAsQueued(t *testing.T) {
+	n := newTestCluster(t, "a").nodes["a"]
+	n.cfg.Abandoned = func() []status.AbandonedQueue { return []status.AbandonedQueue{{Unit: "lines", Items: 7}} }
+
+	if got := n.Signals(t.Context()).Signals; len(got) != 1 || got[0].Queued != 7 {
+		t.Errorf("got %+v", got)
+	}
 }

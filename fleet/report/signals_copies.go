@@ -1,0 +1,163 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/base/backoff"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+)
+
+const (
+	// copyEvery is the interval at which a node copies its neighbour's history. About this much of the
+	// history before a crash has to be estimated.
+	copyEvery = 30 * time.Second
+
+	// copyRetention is the span of the charts.
+	copyRetention = time.Hour
+
+	// maxDepartedCopies bounds the size of a response while nodes are replaced. A copy takes about
+	// 10 kB for each signal.
+	maxDepartedCopies = 8
+)
+
+// A historyCopy is the history of a node's signals, kept for the time after its process has ended.
+// Node and Since identify a history, which continues across orderly restarts.
+type historyCopy struct {
+	Node    string              `json:"node"`
+	Since   time.Time           `json:"since"`
+	End     time.Time           `json:"end"`
+	Signals []accounting.Signal `json:"signals"`
+	Sizes   []clusterSize       `json:"sizes"`
+
+	instance string // of the peer's process; empty if the copy was read from disk
+}
+
+// newHistoryCopy returns the history in a node's response, without the last point if that overlaps
+// the one before it.
+func newHistoryCopy(node string, n nodeSignals, end time.Time) historyCopy {
+	c := historyCopy{Node: node, Since: n.Since, End: end.Truncate(accounting.ShortInterval), Sizes: n.Sizes}
+	isAfterEnd := func(p accounting.SignalPoint) bool { return p.At.After(c.End) }
+
+	for _, s := range n.Signals {
+		points := slices.DeleteFunc(slices.Clone(s.History), isAfterEnd)
+		c.Signals = append(c.Signals, accounting.Signal{Unit: s.Unit, History: points})
+	}
+	return c
+}
+
+// resample returns the node's part in those intervals before end that the copy covers completely.
+func (c historyCopy) resample(end time.Time) (signals []accounting.Signal, sizes []clusterSize) {
+	covered := slices.DeleteFunc(accounting.ListIntervals(end), func(i accounting.Interval) bool {
+		return i.Start().Before(c.Since) || i.At.After(c.End)
+	})
+
+	for _, s := range c.Signals {
+		part := accounting.Signal{Unit: s.Unit}
+		for _, i := range covered {
+			rates := accounting.AverageRates(s.History, i)
+			part.History = append(part.History, accounting.SignalPoint{Interval: i, Throughput: rates})
+		}
+		signals = append(signals, part)
+	}
+
+	for _, size := range c.Sizes {
+		if slices.ContainsFunc(covered, func(i accounting.Interval) bool { return i.At.Unix() == size.At }) {
+			sizes = append(sizes, size)
+		}
+	}
+	return signals, sizes
+}
+
+// keepLatestCopies returns the latest copy of each history that has not expired, the latest first.
+func keepLatestCopies(copies []historyCopy, now time.Time) (list []historyCopy) {
+	latestFirst := func(a, b historyCopy) int { return b.End.Compare(a.End) }
+	for _, c := range slices.SortedStableFunc(slices.Values(copies), latestFirst) {
+		isSame := func(other historyCopy) bool { return other.Node == c.Node && other.Since.Equal(c.Since) }
+		if now.Sub(c.End).Abs() < copyRetention && !slices.ContainsFunc(list, isSame) {
+			list = append(list, c)
+		}
+	}
+	return list
+}
+
+// selectCopies returns a copy of each history that is in none of the responses.
+func selectCopies(own []historyCopy, responses []nodeResponse[nodeSignals], now time.Time) []historyCopy {
+	copies := slices.Clone(own)
+	starts := map[string]time.Time{}
+	for _, response := range responses {
+		copies = append(copies, response.value.Copies...)
+		starts[response.node] = response.value.Since
+	}
+
+	// After a rollback the start is zero, and the node may have continued any of its histories.
+	copies = slices.DeleteFunc(copies, func(c historyCopy) bool {
+		since, hasResponded := starts[c.Node]
+		return hasResponded && since.Before(c.End)
+	})
+	return keepLatestCopies(copies, now)
+}
+
+// A copyStore holds copies of histories. It is safe for concurrent use.
+type copyStore struct {
+	mu     sync.Mutex
+	copies []historyCopy // the latest first
+}
+
+// addResponses stores the histories of the peers that have responded to a query that ends at end.
+func (s *copyStore) addResponses(peers []Peer, responses []nodeResponse[nodeSignals], end time.Time) {
+	var added []historyCopy
+	for _, response := range responses {
+		i := slices.IndexFunc(peers, func(p Peer) bool { return p.Name == response.node })
+		if i >= 0 && !response.value.Since.IsZero() {
+			c := newHistoryCopy(response.node, response.value, end)
+			c.instance = peers[i].Instance
+			added = append(added, c)
+		}
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.copies = keepLatestCopies(append(added, s.copies...), end)
+}
+
+func (s *copyStore) list() []historyCopy {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.copies)
+}
+
+// listDeparted returns the latest copies from processes that are not among the live peers.
+func (s *copyStore) listDeparted(live []Peer) []historyCopy {
+	departed := slices.DeleteFunc(s.list(), func(c historyCopy) bool {
+		return slices.ContainsFunc(live, func(p Peer) bool { return p.Name == c.Node && p.Instance == c.instance && !p.Down })
+	})
+	return departed[:min(len(departed), maxDepartedCopies)]
+}
+
+// followNeighbour keeps a copy of one peer's history until ctx is done.
+func (r *Reporter) followNeighbour(ctx context.Context) {
+	for r.cfg.Balances != nil && backoff.Sleep(ctx, copyEvery) {
+		peers := chooseNeighbour(r.cfg.Self, r.poller.listLivePeers())
+		q := accounting.Query{}.Normalize(r.cfg.Now())
+		req := request{Want: wantBalance, Balance: q, BySignal: true}
+
+		polled := pollPeers(ctx, r.poller, peers, req, func() nodeSignals { return nodeSignals{} })
+		r.copies.addResponses(peers, polled.responses, q.End)
+	}
+}
+
+// chooseNeighbour returns the peer that follows self in the ring of names, if there is one.
+func chooseNeighbour(self string, peers []Peer) []Peer {
+	peers = slices.DeleteFunc(slices.Clone(peers), func(p Peer) bool { return p.Foreign || p.Down })
+	if len(peers) == 0 {
+		return nil
+	}
+
+	slices.SortFunc(peers, func(a, b Peer) int { return cmp.Compare(a.Name, b.Name) })
+	next := max(0, slices.IndexFunc(peers, func(p Peer) bool { return p.Name > self }))
+	return peers[next : next+1]
+}
