@@ -15,17 +15,17 @@ import (
 type Status = deliver.Status
 
 // Status returns the state of each endpoint, in the order of the Config.
-func (w *Writer) Status() (list []Status) {
+func (w *Writer) Status() []Status {
 	now := time.Now()
-	for _, e := range w.set.Handlers() {
-		s := e.Status(now)
+	list, endpoints := w.set.StatusWithHandlers()
+	for i, e := range endpoints {
+		s := &list[i]
 		s.Unit = "" // an empty unit means samples
 		s.Lanes = e.laneCount()
 		e.addTenantStatus(&s.Endpoint, now)
 		if s.Backlog+s.Apart > 0 {
 			s.FailingTenants = e.failures.summarise(now)
 		}
-		list = append(list, s)
 	}
 	return list
 }

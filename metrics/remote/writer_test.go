@@ -293,6 +293,27 @@ func TestNamedEndpointKeepsQueueWhenURLChanges(t *testing.T) {
 	})
 }
 
+func TestCountsSurviveURLChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t, func(c *Config) { c.Endpoints[0].Name = "" })
+		defer g.close()
+		synctest.Wait() // until Run has opened the queue
+
+		for i, url := range []string{"http://elsewhere/push", g.cfg.Endpoints[0].URL, "http://third/push"} {
+			g.appendSamples(1, i, 1)
+			g.cfg.Endpoints[0].URL = url
+			if err := g.Update(g.cfg); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+
+			if s := g.Status()[0]; s.Sent != 0 || s.Removed.Sent != int64(i+1) {
+				t.Errorf("after %d samples, %s has sent %d, and the removed endpoints %+v", i+1, url, s.Sent, s.Removed)
+			}
+		}
+	})
+}
+
 // A removed endpoint leaves its backlog on disk and delivers it when it is added again.
 func TestRemovedEndpointKeepsItsBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

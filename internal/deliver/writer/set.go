@@ -282,9 +282,16 @@ func (s *Set[C, H]) ReceiveBacklog(ctx context.Context, request []byte) error {
 }
 
 // Status returns the state of each endpoint, in the order of the configuration.
-func (s *Set[C, H]) Status() (list []deliver.Status) {
+func (s *Set[C, H]) Status() []deliver.Status {
+	list, _ := s.StatusWithHandlers()
+	return list
+}
+
+// StatusWithHandlers is like Status, and also returns the handler of each endpoint.
+func (s *Set[C, H]) StatusWithHandlers() (list []deliver.Status, handlers []H) {
 	s.mu.Lock()
 	endpoints := s.endpoints.Load()
+	handlers = s.handlers.Load()
 	draining := slices.Clone(s.uncounted)
 	removed := s.removedCounts
 	s.mu.Unlock()
@@ -302,7 +309,7 @@ func (s *Set[C, H]) Status() (list []deliver.Status) {
 	if len(list) > 0 {
 		list[0].Removed = removed
 	}
-	return list
+	return list, handlers
 }
 
 // addOutcomes adds the delivered and the lost items of s to sum.
