@@ -64,6 +64,7 @@ func newComponentRow(c pipeline.ComponentState) componentRow {
 const (
 	healthyState   = "healthy"
 	unhealthyState = "unhealthy" // also if it has exited, or has a problem on another node
+	failingState   = "failing"   // of a box: items or scrapes fail, but no problem names the component
 )
 
 // describeHealth returns the state of a component on this node.
@@ -139,7 +140,7 @@ func (row componentRow) matchesFilters(l pageURL) bool {
 }
 
 // healthOrder lists the states, most urgent first.
-var healthOrder = [...]string{unhealthyState, "unknown", healthyState}
+var healthOrder = [...]string{unhealthyState, failingState, "unknown", healthyState}
 
 // sortComponents sorts rows by id, since or health (the default). The prefix "-" reverses the
 // order.

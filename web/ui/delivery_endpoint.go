@@ -31,12 +31,12 @@ func (e endpointRow) ID() string { return "endpoint-" + hashID(e.Node, e.Compone
 // IsFailing reports whether the endpoint loses data or is far behind.
 func (e endpointRow) IsFailing() bool { return e.Tone == "bad" }
 
-// Severity returns the effect of a failing endpoint on the data, and otherwise "".
+// Severity returns the effect of the endpoint's state on the data, or "" if it has none.
 func (e endpointRow) Severity() report.Severity {
 	switch {
 	case e.IsFailing() && e.IsLosing:
 		return report.SeverityLost
-	case e.IsFailing(), e.HasFailingTenants():
+	case e.NeedsAttention():
 		return report.SeverityDelayed
 	}
 	return ""

@@ -173,6 +173,9 @@ func buildGraph(
 		n.Loss, n.IsFailing = describeLoss(totals[c.ID])
 		n.IsLosing = slices.ContainsFunc(totals[c.ID], isLosing)
 		n.Severity = worst[c.ID].Severity
+		if n.IsFailing && n.State == healthyState {
+			n.State = failingState
+		}
 
 		passesData := c.Data != "" && c.Data != live.Targets
 		if passesData || n.Loss != "" {

@@ -71,8 +71,7 @@ func (p graphPage) listStages() []graphStage {
 // components that are not healthy.
 func (p graphPage) listEssential() (list []int) {
 	for i, stage := range p.listStages() {
-		n := p.Nodes[i]
-		if stage == stageWriter || n.State != healthyState || n.IsFailing {
+		if stage == stageWriter || p.Nodes[i].State != healthyState {
 			list = append(list, i)
 		}
 	}

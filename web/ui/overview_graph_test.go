@@ -69,3 +69,17 @@ func TestOverviewShortensLongChains(t *testing.T) {
 	checkOverviewEdges(t, all, nil, "8 components to c9 [10 samples/s]", "c0 to 8 components [10 samples/s]")
 	checkOverviewEdges(t, all, []string{"c2", "c5"}, "c2 to c5 [10 samples/s]", "c5 to c9 [10 samples/s]")
 }
+
+// The problem about targets of several components names none of them.
+func TestFailingScrapeHasItsOwnBox(t *testing.T) {
+	all := []pipeline.ComponentState{newComponentState("writer")}
+	for i := range 20 {
+		all = append(all, newComponentState(fmt.Sprint("scrape", i), "writer"))
+	}
+	totals := map[string][]accounting.Account{"scrape7": newTotals(accounting.Scrapes, accounting.Rates{Failed: 1})}
+
+	boxes := buildGraph("", all, totals, nil).fitOverview().ListByUrgency()
+	if len(boxes) != 3 || boxes[0].ID != "scrape7" || boxes[0].State != failingState {
+		t.Errorf("got %+v", boxes)
+	}
+}

@@ -157,6 +157,6 @@ func BenchmarkPages(b *testing.B) {
 			})
 		}
 		run("component", func() { newComponentPage(all[0], all); argumentCapsules(all[0], indexExports(all)) })
-		run("graph", func() { buildGraph("", all, listTotals(all, nil, nil).layOut()) })
+		run("graph", func() { buildGraph("", all, listTotals(all, nil), nil).layOut() })
 	}
 }
