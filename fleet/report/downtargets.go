@@ -130,7 +130,7 @@ func describeCommonError(groups []DownGroup, down int) string {
 	counts := map[string]int{}
 	for _, g := range groups {
 		if g.Err != "" {
-			counts[g.Err] += g.Count
+			counts[upgradeDownError(g.Err)] += g.Count
 		}
 	}
 	if len(counts) == 0 {

@@ -17,6 +17,11 @@ func TestTimeoutOfAnOlderBuildKeepsItsReason(t *testing.T) {
 	if got := summariseScrapeError(`Get "http://a:1/metrics": ` + reason); got != reason {
 		t.Errorf("got %q", got)
 	}
+
+	const cause = "the scrape timed out after 2s (scrape_timeout)"
+	if got := describeCommonError([]DownGroup{{Err: "2s)", Count: 1}, {Err: cause, Count: 1}}, 2); got != ": "+cause {
+		t.Errorf("got %q", got)
+	}
 }
 
 func TestManyErrorsDoNotHideAJob(t *testing.T) {

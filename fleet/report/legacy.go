@@ -222,3 +222,12 @@ func summariseScrapeError(err string) string {
 	err, _, _ = strings.Cut(err, ": {") // the labels of a series follow the reason
 	return summariseFailure(parseFailure(err))
 }
+
+// upgradeDownError restores the DownGroup.Err of a timeout, which 0.4.0 cuts to a text such as "2s)".
+func upgradeDownError(err string) string {
+	timeout, isCut := strings.CutSuffix(err, ")")
+	if _, parseErr := time.ParseDuration(timeout); isCut && parseErr == nil {
+		return "the scrape timed out after " + timeout + " (scrape_timeout)"
+	}
+	return err
+}

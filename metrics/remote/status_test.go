@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/prometheus/common/config"
 
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -42,6 +43,7 @@ func TestHistoryRecordsDeliveryCounts(t *testing.T) {
 		want := status.Endpoint{
 			Name: "test", URL: "http://receiver/push", Sent: 11, SentBytes: s.SentBytes,
 			Dropped: map[string]int64{"http_400": 6}, Retried: s.Retried, Err: s.Err, FailingSince: s.FailingSince, Refused: s.Refused,
+			Failure: condition.Failure{Status: 400, Detail: "out of bounds"},
 		}
 		if diff := cmp.Diff(want, s.Endpoint); diff != "" || s.Retried < 3 {
 			t.Errorf("endpoint: %s", diff)

@@ -71,12 +71,12 @@ func (v *Visit) findCollision(body []byte, example string) *Collision {
 		n++
 	}
 	if n == 0 {
-		return &Collision{Reason: fmt.Sprintf("%s exposes several series with the same labels: %.200s", target, formatSeries(a))}
+		return &Collision{Reason: fmt.Sprintf("%s exposes several series with the same labels: %.200s", target, formatExposed(a))}
 	}
 
 	rule := rules[n-1]
 	const format = "%s gives several series the same labels, such as %.200s and %.200s of %s"
-	return &Collision{Reason: fmt.Sprintf(format, rule.name, formatSeries(a), formatSeries(b), target), Ledger: rule.ledger}
+	return &Collision{Reason: fmt.Sprintf(format, rule.name, formatExposed(a), formatExposed(b), target), Ledger: rule.ledger}
 }
 
 // listRulesOnPath returns the rules that the series with a handle passes. It follows only one branch,
@@ -144,6 +144,6 @@ func (v *Visit) applyRules(lset telemetry.Labels, rules []namedRule) telemetry.L
 	return b.Labels()
 }
 
-func formatSeries(lset telemetry.Labels) string {
+func formatExposed(lset telemetry.Labels) string {
 	return lset.Get(model.MetricNameLabel) + labels.NewBuilder(lset).Del(model.MetricNameLabel).Labels().String()
 }
