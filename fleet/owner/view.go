@@ -34,6 +34,8 @@ type Member struct {
 
 	Foreign bool // runs other software, which uses different keys for some targets
 
+	HasWithdrawn bool // it has ended this window itself, and is not known to be dead
+
 	KnowsFetchKeys bool // it can place targets by Spot.Fetch
 
 	Zone     string

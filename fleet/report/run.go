@@ -21,10 +21,12 @@ func (r *Reporter) Run(ctx context.Context) {
 	defer wg.Wait()
 
 	check := newChecker(&r.cfg, r.poller, r.local, r.briefs)
+	var takeovers takeoverTracker
 	var nextCheck time.Time
 	for ctx.Err() == nil {
 		view, changed := r.cfg.View.Get()
 		nextChange := r.updateTimeline(view)
+		r.reviewTakeovers(&takeovers)
 
 		if !time.Now().Before(nextCheck) {
 			r.sampleLosses()

@@ -14,6 +14,9 @@ const (
 	// and results for older slots are useless.
 	maxAge = 30 * time.Second
 
+	// maxPause is the longest pause after which a node can withdraw before its peers have found it dead.
+	maxPause = 5 * time.Second
+
 	// spread is the period over which catch-ups are distributed, in steps that each serve many.
 	spread     = time.Second
 	spreadStep = 50 * time.Millisecond
@@ -47,39 +50,50 @@ func (a *Agenda) findCatchUps(now time.Time, before owner.View) {
 			continue
 		}
 
+		wasServed := false
 		if former, owned := a.findOwner(t, before, at); owned {
-			end, known := findWindowEnd(a.view, former)
+			ended, known := findEndedWindow(a.view, former)
 			if !known || a.isSelf(former) { // a slot that this node already owned was skipped deliberately
 				continue
 			}
 			// The former owner has served such a slot under the old rules.
-			if end.After(at) && before.Rules(at) != a.view.Rules(at) {
+			if ended.Until.After(at) && before.Rules(at) != a.view.Rules(at) {
 				continue
 			}
-			a.round.Missed += missedSince(t, end)
+
+			wasServed = former.Until.IsZero() && hasClockSteppedBack(ended, now)
+			if !wasServed {
+				a.round.Missed += missedSince(t, ended.Until)
+			}
 		}
 
-		if hasEnded(m, now) { // another node may have served it meanwhile
+		// After this node's window, another node may have served the slot.
+		isScheduled := !hasEnded(m, now) && a.tryScheduleCatchUp(t, now)
+		if !isScheduled && !wasServed {
 			a.round.Missed++
-			continue
 		}
-		a.scheduleCatchUp(t, now)
 	}
 
 	slices.SortStableFunc(a.catchUps, func(a, b catchUp) int { return cmp.Compare(a.at, b.at) })
 }
 
-// scheduleCatchUp schedules t's latest slot.
-func (a *Agenda) scheduleCatchUp(t *scheduledEntry, now time.Time) {
+// hasClockSteppedBack reports whether m, whose end has just become known, has dated it with a clock that
+// has stepped back. It has then served its slots until about now.
+func hasClockSteppedBack(m owner.Member, now time.Time) bool {
+	return m.HasWithdrawn && now.Sub(m.Until) > maxPause
+}
+
+// tryScheduleCatchUp schedules t's latest slot, unless the next one is too close.
+func (a *Agenda) tryScheduleCatchUp(t *scheduledEntry, now time.Time) bool {
 	left := time.Duration(t.next - now.UnixNano())
 	if left < minGap {
-		a.round.Missed++
-		return
+		return false
 	}
 
 	wait := time.Duration(uint64(t.Key)>>32%uint64(spread/spreadStep)) * spreadStep
 	at := now.Add(min(wait, left/2)).UnixNano()
 	a.catchUps = append(a.catchUps, catchUp{key: t.Key, slot: t.latestSlot(), at: at})
+	return true
 }
 
 // serveCatchUps adds the catch-ups that are due to the round, unless they have become obsolete.
@@ -107,16 +121,16 @@ func (a *Agenda) serveCatchUps(now time.Time) {
 	a.catchUps = append(a.catchUps[:0], a.catchUps[n:]...)
 }
 
-// findWindowEnd returns the end of an incarnation's window, if view has one.
-func findWindowEnd(view owner.View, former owner.Member) (end time.Time, known bool) {
+// findEndedWindow returns an incarnation's window, if it has an end in view.
+func findEndedWindow(view owner.View, former owner.Member) (ended owner.Member, known bool) {
 	members := view.Members()
 	i := sort.Search(len(members), func(i int) bool { return members[i].Name >= former.Name })
 	for ; i < len(members) && members[i].Name == former.Name; i++ {
 		if m := members[i]; m.From.Equal(former.From) && !m.Until.IsZero() {
-			return m.Until, true
+			return m, true
 		}
 	}
-	return time.Time{}, false
+	return owner.Member{}, false
 }
 
 // missedSince counts the slots of t from its owner's end until before its latest slot.

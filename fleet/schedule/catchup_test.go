@@ -449,3 +449,22 @@ func TestLocalEntriesAreAlwaysServed(t *testing.T) {
 		}
 	})
 }
+
+func TestClockStepOfAPeerMissesNoSlots(t *testing.T) {
+	f := func(hasWithdrawn bool, age time.Duration, wantMissed bool) {
+		t.Helper()
+		now := time.Unix(1_800_000_000, 0)
+		me := owner.Member{Name: "me"}
+		a := NewAgenda("me")
+		a.Set(now.Add(-time.Minute), manyKeys(100, time.Second))
+		a.Turn(now, owner.NewView(me, owner.Member{Name: "other"}), false)
+
+		other := owner.Member{Name: "other", Until: now.Add(-age), HasWithdrawn: hasWithdrawn}
+		if r := a.Turn(now, owner.NewView(me, other), true); (r.Missed > 0) != wantMissed {
+			t.Errorf("%+v: %d slots are missed", other, r.Missed)
+		}
+	}
+	f(true, 30*time.Second, false)
+	f(true, 3*time.Second, true)   // a pause
+	f(false, 30*time.Second, true) // a crash
+}

@@ -135,7 +135,9 @@ func (e *Entry) appendWindows(list []owner.Member) []owner.Member {
 			w.Until = minNonZeroTime(w.Until, maxTime(e.DownAt, w.From))
 		}
 		if !w.From.IsZero() {
-			list = append(list, e.toMember(w.From, w.Until))
+			m := e.toMember(w.From, w.Until)
+			m.HasWithdrawn = !e.Down
+			list = append(list, m)
 		}
 	}
 

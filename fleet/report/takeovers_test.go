@@ -1,0 +1,50 @@
+package report
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+func TestScrapesOfAPeerThatWasCutOffAreNotSkipped(t *testing.T) {
+	f := func(name string, returns func(*Peer), ownSkips int64, wantProblem bool) {
+		synctest.Test(t, func(t *testing.T) {
+			w := newTestCluster(t, "a", "b")
+			a := w.nodes["a"]
+			a.cfg.Census = func() []status.Census { return []status.Census{{SlotsMissed: a.describe().Load.SlotsMissed}} }
+			defer w.run()()
+
+			step := func(change func(*Peer), missed int64) {
+				a.mu.Lock()
+				change(&a.peers[1])
+				a.node.Load.SlotsMissed += missed
+				a.mu.Unlock()
+				time.Sleep(16 * time.Second)
+			}
+			hasProblem := func() bool {
+				return slices.ContainsFunc(a.Node().Details, func(p NodeProblem) bool { return p.Severity == SeverityLost })
+			}
+
+			time.Sleep(time.Second)
+			step(func(p *Peer) { p.Down = true }, 20)
+			if !hasProblem() {
+				t.Errorf("%s: no scrapes are skipped while the peer is dead", name)
+			}
+
+			step(func(p *Peer) {
+				p.Down = false
+				returns(p)
+			}, ownSkips)
+			if hasProblem() != wantProblem {
+				t.Errorf("%s: the problems are %v", name, a.Node().Problems)
+			}
+		})
+	}
+	f("split", func(*Peer) {}, 0, false)
+	f("split and overload", func(*Peer) {}, 5, true)
+	f("pause", func(p *Peer) { p.From = time.Now() }, 0, true)
+	f("restart", func(p *Peer) { p.Instance = "b2" }, 0, true)
+}
