@@ -31,6 +31,9 @@ const (
 	smallWindowBytes = 1 << 20
 	minSpeedUp       = 10
 
+	// maxRepeatTime bounds the long searches of a backlog that peers have overtaken, which looks repeated.
+	maxRepeatTime = 10 * time.Second
+
 	// laneTrialTime is the time that the lanes get after a part has failed.
 	laneTrialTime = 10 * time.Second
 )
@@ -90,6 +93,7 @@ func (d *dispatcher) catchUp(ctx context.Context, repeats []savedWindow) {
 
 	previous := &flight{acked: make(chan struct{})}
 	close(previous.acked)
+	start := time.Now()
 	for count := 0; ctx.Err() == nil; count++ {
 		f := &flight{acked: make(chan struct{})}
 		if count < len(repeats) {
@@ -106,10 +110,13 @@ func (d *dispatcher) catchUp(ctx context.Context, repeats []savedWindow) {
 		d.windows.save(previous.window, f.window)
 		senders.Go(func() { d.ackWindow(ctx, f) })
 
-		// Data from before the start may have been sent beyond the windows that are repeated.
+		// Data from before the start may have been sent beyond the windows that are repeated, and far
+		// beyond if they are rejected.
+		isRepeating := !d.sender.repeats.isEmpty() && time.Since(start) < maxRepeatTime
+		mayBeSent := count < 2 || isRepeating
 		d.startParts(ctx, senders, f, slots, job{
 			position: f.records[0].position,
-			resent:   count < 2 && d.backlog.isResent(f.records[0]),
+			resent:   mayBeSent && d.backlog.isResent(f.records[0]),
 			isRepeat: f.isRepeat,
 			evidence: d.sender.loadEvidence(f.records[0].tenant),
 			onStuck:  func() { d.requestRestart(startLanes) },

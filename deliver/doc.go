@@ -29,6 +29,7 @@
 //	  delivery        retries it, and looks for evidence that its items are the cause of a failure
 //	  search          finds those items, within a time limit and a budget
 //	  suspectSet      keeps rejected series out of the requests of the others
+//	  repeatSet       decides whether the rejected pieces of a repeated request are lost
 //	receiverClient    makes all requests; has the settings, the gate, the size limit and the backoff
 //	batchCodec        converts between records and pieces
 //	health            the current errors of the receiver and the queue

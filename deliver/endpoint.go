@@ -99,6 +99,7 @@ type Endpoint struct {
 	client  *receiverClient
 	drain   *drainState
 	health  *health
+	repeats *repeatSet
 	history status.Hour
 
 	isSideDamaged bool // set by ExportApart
@@ -118,6 +119,7 @@ func New(cfg Config, signal Signal, s Settings) *Endpoint {
 	e.backlog = newBacklog(&e.cfg, signal)
 
 	codec := &batchCodec{signal: signal, isolate: cfg.Isolate, log: cfg.Log}
+	e.repeats = &repeatSet{codec: codec}
 	e.client = &receiverClient{
 		cfg:     &e.cfg,
 		codec:   codec,
@@ -134,6 +136,7 @@ func New(cfg Config, signal Signal, s Settings) *Endpoint {
 		client:   e.client,
 		codec:    codec,
 		suspects: &suspectSet{},
+		repeats:  e.repeats,
 		mixed:    loadMixedState(e.cfg.FS, path.Join(e.cfg.Dir(e.cfg.Root), mixedFile)),
 		evidence: cache.New[string, *evidence](maxEvidence, math.MaxInt).WithExpiry(cache.Period, nil),
 		logger:   rejectionLogger{log: cfg.Log, items: cfg.Items},
@@ -225,6 +228,8 @@ func (e *Endpoint) Run(ctx context.Context) {
 
 // Close closes the queue. Run must have returned.
 func (e *Endpoint) Close() {
+	e.repeats.expire(0)
+
 	left := e.backlog.queue.Stats()
 	err := e.backlog.queue.Close()
 	if err != nil {

@@ -64,7 +64,7 @@ func (d *delivery) settle(err error) (done bool, _ error) {
 func (d *delivery) newTry() Try { return d.job.newTry(d.attempt) }
 
 func (j job) newTry(before int) Try {
-	return Try{Before: before, Since: j.since, Resent: j.resent, Written: j.written, Barrier: j.barrier}
+	return Try{Before: before, Since: j.since, Resent: j.resent || j.lost, Written: j.written, Barrier: j.barrier}
 }
 
 // sendOnce makes one attempt. Unless done is true, the batch must be retried.
@@ -85,6 +85,10 @@ func (d *delivery) sendOnce(ctx context.Context) (done bool, err error) {
 	sent.lost = r.lost || sent.Outcome == Failed || sent.Repeated
 	sent.working = r.working
 	*r = sent
+	d.job.lost = d.job.lost || sent.lost
+	if r.Outcome == Taken {
+		d.repeats.recordAccepted(r.batch, d.job.resent || d.job.lost)
+	}
 
 	mayBeExpired := r.Blame == TooOld && d.job.standing == trusted && d.job.cause == nil
 	if mayBeExpired && d.job.trySkip(d.job.position) && !r.isSettled() {

@@ -233,7 +233,9 @@ func (s *search) sendPart(r rejection, p []Piece) rejection {
 		s.mixed.record()
 	}
 
-	sent := s.send(p, r.response)
+	cause := r.response
+	cause.Repeated = r.lost
+	sent := s.send(p, cause)
 	r.elapsed += sent.elapsed
 	s.recordResponse(p, sent.Answer)
 

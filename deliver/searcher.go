@@ -15,7 +15,7 @@ func (s *batchSender) searchBatch(ctx context.Context, r result, j job) (rest ba
 	root := rejection{pieces: s.codec.cutBatch(r.batch), response: r.Answer, lost: r.lost}
 	if j.standing == deferred && r.Outcome == Refused {
 		s.codec.dropPieces(root.pieces, r.Code)
-		s.client.health.recordRejectedItems(r.Answer)
+		s.recordRejectedItems(r.Answer)
 		return batch{}, nil
 	}
 
@@ -124,6 +124,7 @@ func (s *batchSender) postPart(ctx context.Context, p []Piece, j job, cause Answ
 	j = j.forPart()
 	j.cause = &cause
 	j.isRepeat = false
+	j.lost = j.lost || cause.Repeated
 
 	// A second attempt keeps the search from spreading at a receiver that fails at random. It is made
 	// only if the search has the time.
@@ -133,6 +134,7 @@ func (s *batchSender) postPart(ctx context.Context, p []Piece, j job, cause Answ
 		return r, err
 	}
 
+	j.lost = true
 	r, err = s.post(ctx, r.batch, j)
 	r.elapsed *= 2
 	r.lost = true
@@ -155,10 +157,14 @@ func (s *batchSender) applySearch(ctx context.Context, search *search, j job) []
 		}
 
 		// The receiver had these pieces from an earlier attempt, since it has accepted later ones.
-		mayBeRepeated := r.response.Blame == OutOfOrder && (r.lost || j.resent)
+		mayBeRepeated := r.response.Blame == OutOfOrder && (r.lost || j.lost || j.resent)
 		known, lost := partition(r.pieces, func(q Piece) bool { return mayBeRepeated && search.working[q.Series] })
 		s.codec.dropPieces(known, KnownReason)
-		s.codec.dropPieces(lost, r.response.Code)
+		if mayBeRepeated {
+			s.repeats.add(lost, r.response.Code)
+		} else {
+			s.codec.dropPieces(lost, r.response.Code)
+		}
 
 		if len(lost) > 0 {
 			invalid.pieces = append(invalid.pieces, lost...)
@@ -180,6 +186,8 @@ func (s *batchSender) divertUnexamined(ctx context.Context, search *search, j jo
 	r := joinRejections(search.unexamined)
 	slices.SortFunc(r.pieces, func(a, b Piece) int { return a.index - b.index })
 
+	j.lost = j.lost || slices.ContainsFunc(search.unexamined, func(r rejection) bool { return r.lost })
+
 	// A search may find the budget spent, and so learn nothing itself.
 	if search.isProductive() || s.mixed.isRecent() {
 		r.pieces = s.divert(ctx, r.pieces, j, r.response)
@@ -199,7 +207,16 @@ func (s *batchSender) recordInvalid(r rejection, search *search, j job) {
 	added := s.suspects.add(lasting, a.Code, search.judgeSeries, j.findDataTime(lasting))
 	passing, _ = splitOldest(passing)
 	s.logger.logSeries(append(added, passing...), s.codec.signal.Name, a.Text)
-	s.client.health.recordRejectedItems(a)
+	s.recordRejectedItems(a)
+}
+
+// recordRejectedItems updates the health after the rejection a. Doubled scrapes count as delivered.
+func (s *batchSender) recordRejectedItems(a Answer) {
+	if a.Code == DoubledReason {
+		s.client.health.recordAccept(Answer{Outcome: Taken})
+	} else {
+		s.client.health.recordRejectedItems(a)
+	}
 }
 
 // moveFailing moves pieces that make the receiver fail to other queues, and returns those that stay.

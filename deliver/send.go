@@ -19,6 +19,7 @@ type batchSender struct {
 	client   *receiverClient
 	codec    *batchCodec
 	suspects *suspectSet
+	repeats  *repeatSet
 	evidence *cache.Cache[string, *evidence] // by tenant
 	budget   budget
 	mixed    *mixedState
@@ -30,6 +31,7 @@ type job struct {
 	position
 	since    time.Time // of the first attempt
 	resent   bool      // the receiver may have stored the batch already, joined with other records
+	lost     bool      // a response was lost for the batch, or for the batch that it is a part of
 	isRepeat bool      // the receiver may have stored exactly this batch already
 	isPart   bool      // other parts of the batch may be delivered already
 	attempts int       // failed attempts of the batch that this one is a part of
@@ -153,6 +155,7 @@ func (s *batchSender) deliver(ctx context.Context, b batch, j job) error {
 			return nil
 		}
 
+		j.lost = j.lost || r.lost
 		b, err = s.searchBatch(ctx, r, j)
 		if err != nil {
 			return err

@@ -35,7 +35,7 @@ type Signal interface {
 type Try struct {
 	Before int       // number of earlier attempts
 	Since  time.Time // time of the first attempt
-	Resent bool      // an earlier process or another node may have sent the items
+	Resent bool      // an earlier request, process or node may have delivered the items
 
 	// The position of the request among the queues of a cluster, for a Router that moves it to
 	// another queue. Both are Unix ms, or 0 if they are unknown.
@@ -64,6 +64,10 @@ const (
 	FullReason       = "log_full"   // a queue has reached its size limit
 	KnownReason      = "known"      // no loss: the receiver already has the items
 )
+
+// DoubledReason is the Answer.Code of a rejection that is no loss, because the receiver has the same
+// scrapes from another node.
+const DoubledReason = "doubled"
 
 // An Outcome classifies the result of a request.
 type Outcome uint8

@@ -134,7 +134,9 @@ func (s *suspectSet) add(p []Piece, code string, judge func(series uint64) findi
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	s.code = code
+	if code != DoubledReason { // withheld pieces are lost
+		s.code = code
+	}
 	if s.series == nil {
 		s.series = map[uint64]suspect{}
 	}

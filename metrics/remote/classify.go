@@ -118,6 +118,13 @@ func isConflict(text string, blame deliver.Blame) bool {
 	return strings.Contains(matchErrorPattern(strings.ToLower(text)).text, "duplicate")
 }
 
+// isOutOfOrder reports whether a rejection is about order. The exemplars of a repeated request are out of
+// order too, and take the blame from its samples.
+func isOutOfOrder(text string, blame deliver.Blame) bool {
+	isOfExemplar := strings.Contains(text, "out of order exemplar") && !strings.Contains(text, "duplicate sample")
+	return blame == deliver.OutOfOrder || isOfExemplar
+}
+
 // partialTexts occur in errors after which the receiver has stored the rest of the request. Each was
 // checked against the source of the named version.
 var partialTexts = []string{

@@ -158,7 +158,7 @@ func (m *metrics) addDivvyMetrics(e *endpoint) {
 		"Samples and native histograms committed to the queue, where they survive a crash.")
 	m.rejected = m.addCounterVec("divvy_remote_refused_samples_total",
 		"Samples that were dropped as undeliverable, by reason: http_<status> of the receiver's response, "+
-			"or unreadable. It is a lower bound.")
+			"doubled if a peer has made the same scrape, or unreadable. It is a lower bound.")
 
 	m.checked = m.addCounter("divvy_remote_checked_pieces_total",
 		"Pieces of requests that were decoded again and compared with a second encoding.")

@@ -77,8 +77,11 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 	a.Size, _ = s2.DecodedLen(r.Body) // 0 if it is unknown
 
 	// The receiver rejects the samples that it has from an earlier attempt. They are not lost.
-	mayBeRepeated := try.Resent || try.Before > 0 || resp.Repeated
-	isKnown := blame == deliver.OutOfOrder && mayBeRepeated
+	mayBeRepeated := try.Resent || try.Before > 0 || resp.Repeated || e.IsSoleSuccessor(try)
+	isKnown := mayBeRepeated && isOutOfOrder(resp.Text, blame)
+	if isConflict(resp.Text, blame) && e.RecordConflict(findTimeRange(recs)) {
+		a.Code = deliver.DoubledReason
+	}
 
 	var rejected wire.Counts
 	if outcome == deliver.Stored && !isKnown {
@@ -101,6 +104,16 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 		e.tenants.countResponse(r.tenant, a, r.Samples+r.Histograms, rejected.Samples+rejected.Histograms)
 	}
 	return a
+}
+
+// findTimeRange returns the times of the oldest and the newest sample of recs.
+func findTimeRange(recs []queue.Record) (oldest, newest time.Time) {
+	first, last := recs[0].MinTime, recs[0].MaxTime
+	for _, rec := range recs[1:] {
+		first = min(first, rec.MinTime)
+		last = max(last, rec.MaxTime)
+	}
+	return time.UnixMilli(first), time.UnixMilli(last)
 }
 
 // recordRejected counts the rejected part of a request whose rest is stored, and logs it once a minute.

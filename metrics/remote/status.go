@@ -48,10 +48,14 @@ func (w *Writer) Health() (since time.Time, err error) {
 
 // readTotals returns the counts since the start.
 func (m *metrics) readTotals() deliver.Totals {
+	dropped := m.readDropped()
+	doubled := dropped[deliver.DoubledReason]
+	delete(dropped, deliver.DoubledReason)
+
 	return deliver.Totals{
-		Sent:      int64(readCounter(m.samplesSent) + readCounter(m.histogramsSent)),
+		Sent:      int64(readCounter(m.samplesSent)+readCounter(m.histogramsSent)) + doubled,
 		SentBytes: int64(readCounter(m.bytes)),
-		Dropped:   m.readDropped(),
+		Dropped:   dropped,
 	}
 }
 

@@ -75,6 +75,9 @@ func (c *tenantCounters) countResponse(tenant string, a deliver.Answer, samples,
 	case deliver.Taken:
 		n.Sent += int64(samples)
 	case deliver.Stored:
+		if a.Code == deliver.DoubledReason {
+			rejected = 0
+		}
 		n.Sent += int64(samples - rejected)
 		n.Dropped += int64(rejected)
 	case deliver.Failed, deliver.Barred:
@@ -88,7 +91,7 @@ func (c *tenantCounters) countDropped(tenant, reason string, samples int64) {
 	defer c.mu.Unlock()
 
 	n := c.touchLocked(tenant)
-	if reason == deliver.KnownReason {
+	if reason == deliver.KnownReason || reason == deliver.DoubledReason {
 		n.Sent += samples
 	} else {
 		n.Dropped += samples

@@ -154,11 +154,11 @@ func (r *queueRunner) adoptRecords(ctx context.Context, recs []queue.Record, try
 		recs[0].Barrier = try.Barrier
 	}
 
-	switch {
-	case failure != nil:
+	if failure != nil {
 		r.InheritFailure(len(recs), *failure)
 		r.progress.recordActivity(*failure)
-	case try.Resent || try.Before > 0:
+	}
+	if try.Resent || try.Before > 0 {
 		r.InheritFailure(len(recs), deliver.Answer{})
 	}
 

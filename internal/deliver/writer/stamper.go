@@ -17,6 +17,7 @@ type stamper struct {
 
 	mu          sync.Mutex
 	barriers    order.Barriers
+	overlaps    overlapLog
 	viewChanged <-chan struct{} // nil: barriers has seen no view
 }
 
@@ -73,6 +74,7 @@ func (s *stamper) followViewLocked(now time.Time) {
 	if view, changed := s.cluster.View.Get(); changed != s.viewChanged {
 		s.viewChanged = changed
 		s.barriers.SetView(view, now)
+		s.overlaps.setView(view, s.cluster.Self, now)
 	}
 	s.barriers.Confirm(now)
 }

@@ -1,0 +1,123 @@
+package writer
+
+import (
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+)
+
+const (
+	// suspectedSplit is how long a dead peer is assumed to be on the other side of a split. Its death is
+	// a problem for as long, so a second writer cannot hide behind a healthy status.
+	suspectedSplit = accounting.LossPeriod
+
+	// The sides date a split by different pulses, and learn of its repair at different times.
+	overlapLead = time.Second
+	overlapTail = 10 * time.Second
+
+	// maxOverlaps covers a split of a large cluster, which gives one for each peer.
+	maxOverlaps = 1024
+)
+
+// An overlap is a period in which this node and a peer may have scraped the same slots.
+type overlap struct {
+	peer        string
+	from, until time.Time
+}
+
+// An overlapLog tells doubled scrapes from the samples of a second writer. A planned change doubles no
+// scrape, so an overlap shows as a View that changes the past. The zero value is ready to use.
+type overlapLog struct {
+	view      owner.View
+	overlaps  []overlap
+	conflicts accounting.Episode // that no overlap explains
+}
+
+// setView records the overlaps that a new View reveals to the node self.
+func (l *overlapLog) setView(view owner.View, self string, now time.Time) {
+	before := l.view.Members()
+	l.view = view
+
+	own := slices.IndexFunc(before, func(m owner.Member) bool { return m.Name == self && !m.Peer && m.Serves(now) })
+	if own < 0 {
+		return
+	}
+
+	for _, m := range view.Members() {
+		if m.Name == self {
+			continue
+		}
+
+		i := slices.IndexFunc(before, func(old owner.Member) bool { return old.Name == m.Name && old.From.Equal(m.From) })
+		switch {
+		case i < 0:
+			l.addNewMember(m, before[own].From, now)
+		case before[i].Serves(now) && !m.Serves(now):
+			l.overlaps = append(l.overlaps, overlap{m.Name, m.Until.Add(-overlapLead), now.Add(suspectedSplit)})
+		case !before[i].Serves(now) && m.Serves(now):
+			l.confirmSplit(m.Name, before[i].Until, now)
+		}
+	}
+	l.overlaps = l.overlaps[max(0, len(l.overlaps)-maxOverlaps):]
+}
+
+// addNewMember records a window that was not known. ownFrom is the start of this node's window.
+func (l *overlapLog) addNewMember(m owner.Member, ownFrom, now time.Time) {
+	if !m.Serves(now) || m.Foreign { // the windows of other software have no start
+		l.endOverlaps(m.Name, now)
+		return
+	}
+
+	// After a long split the View has dropped the peer, whose death is the start.
+	from := slices.MaxFunc([]time.Time{m.From, ownFrom}, time.Time.Compare)
+	for _, o := range l.overlaps {
+		if o.peer == m.Name && o.from.After(from) {
+			from = o.from
+		}
+	}
+	l.confirmSplit(m.Name, from, now)
+}
+
+// confirmSplit records that a peer has served since from, unknown to this node.
+func (l *overlapLog) confirmSplit(peer string, from, now time.Time) {
+	l.endOverlaps(peer, now)
+	l.overlaps = append(l.overlaps, overlap{peer, from.Add(-overlapLead), now.Add(overlapTail)})
+}
+
+// endOverlaps ends the overlaps with a peer that is in contact again.
+func (l *overlapLog) endOverlaps(peer string, now time.Time) {
+	end := now.Add(overlapTail)
+	for i, o := range l.overlaps {
+		if o.peer == peer && o.until.After(end) {
+			l.overlaps[i].until = end
+		}
+	}
+}
+
+// recordConflict implements Endpoint.RecordConflict. An overlap does not explain conflicts that began before it.
+func (l *overlapLog) recordConflict(oldest, newest, now time.Time) (isDoubled bool) {
+	for _, o := range l.overlaps {
+		contains := func(t time.Time) bool { return !t.Before(o.from) && t.Before(o.until) }
+		hasSecondWriter := l.conflicts.IsRecent(now) && l.conflicts.Since.Before(o.from)
+		isDuring := contains(oldest) || contains(newest)
+		if isDuring && !hasSecondWriter {
+			return true
+		}
+	}
+
+	l.conflicts.Add(1, now)
+	return false
+}
+
+// RecordConflict records that the receiver has rejected a request as duplicate or out of order, given the
+// times of its samples. It reports whether the likely cause is a peer that has made the same scrapes.
+func (e *Endpoint) RecordConflict(oldest, newest time.Time) (isDoubled bool) {
+	s := &e.sets[0].stamper
+	s.followView()
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.overlaps.recordConflict(oldest, newest, time.Now())
+}

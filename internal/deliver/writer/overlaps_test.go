@@ -1,0 +1,62 @@
+package writer
+
+import (
+	"testing"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+)
+
+func TestOnlyConflictsOfAnOverlapAreDoubledScrapes(t *testing.T) {
+	at := func(second int) time.Time { return time.Unix(1_800_000_000+int64(second), 0) }
+	self := owner.Member{Name: "a", From: at(0)}
+	alive := owner.Member{Name: "b", From: at(0)}
+	ended := owner.Member{Name: "b", From: at(0), Until: at(1000)}
+
+	var l overlapLog
+	set := func(now int, peers ...owner.Member) { l.setView(owner.NewView(append(peers, self)...), "a", at(now)) }
+	reset := func(peers ...owner.Member) {
+		l = overlapLog{}
+		set(1, peers...)
+	}
+	f := func(sample, now int, want bool) {
+		t.Helper()
+		if got := l.recordConflict(at(sample), at(sample), at(now)); got != want {
+			t.Errorf("a sample of second %d: doubled is %t", sample, got)
+		}
+	}
+
+	// A long split, and a backlog from before, during and after it.
+	reset(alive)
+	set(1003, ended)
+	f(1005, 1005, true)
+	f(1200, 1200, false)
+	set(2000, alive)
+	f(900, 2001, false)
+	f(1500, 2002, true)
+	f(2020, 2020, false)
+
+	// A crash and a restart.
+	reset(alive)
+	set(1003, ended)
+	set(1010, ended, owner.Member{Name: "b", From: at(1015)})
+	f(1000, 1011, true)
+	f(1030, 1030, false)
+
+	// A second writer precedes the crash.
+	reset(alive)
+	f(990, 990, false)
+	set(1003, ended)
+	f(1005, 1005, false)
+
+	// A planned departure.
+	reset(alive)
+	set(995, ended)
+	set(1001, ended)
+	f(1002, 1002, false)
+
+	// Two nodes have started apart.
+	reset()
+	set(100, alive)
+	f(50, 101, true)
+}

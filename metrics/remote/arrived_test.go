@@ -1,0 +1,118 @@
+package remote
+
+import (
+	"net/http"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/deliver/writer"
+	"github.com/divvy-collector/divvy/internal/testkit/receivers"
+	"github.com/divvy-collector/divvy/vfs"
+)
+
+// countLost plays a history against a model of Prometheus. It returns the samples that count as lost, and
+// those that the receiver lacks although it would have accepted them.
+func countLost(t *testing.T, edit func(*Config), play func(*history)) (counted int64, missing int) {
+	synctest.Test(t, func(t *testing.T) {
+		h := &history{t: t, model: receivers.New(receivers.Config{Kind: receivers.Prometheus}), disk: vfs.NewMem(), edit: edit}
+		h.start()
+		h.scrapeFor(2)
+		play(h)
+
+		h.model.SetFault(receivers.Fault{})
+		h.scrapeFor(5)
+		time.Sleep(time.Minute)
+
+		for _, n := range h.rig.Status()[0].Dropped {
+			counted += n
+		}
+		h.rig.close()
+		missing = len(h.model.Missing())
+	})
+	return counted, missing
+}
+
+// One request hangs, so the next process repeats many requests of the other lanes.
+func TestRequestsRepeatedAfterAKillAreNotLost(t *testing.T) {
+	for _, message := range []string{Message1, Message2} {
+		counted, missing := countLost(t, func(c *Config) {
+			c.Endpoints[0].Message = message
+			c.Endpoints[0].Queue.MinLanes = 4
+			c.Endpoints[0].Queue.MaxSamples = 130
+		}, func(h *history) {
+			h.model.SetFault(receivers.Fault{Delay: 25 * time.Second})
+			h.rig.appendSamples(0, int(time.Now().UnixMilli()), 1)
+			time.Sleep(time.Second)
+
+			h.model.SetFault(receivers.Fault{Delay: 50 * time.Millisecond})
+			h.scrapeFor(13)
+			h.kill()
+			h.start()
+			h.scrapeFor(10)
+		})
+		if counted > 0 || missing > 0 {
+			t.Errorf("%s: %d samples count as lost, and %d are missing", message, counted, missing)
+		}
+	}
+}
+
+// The status 500 starts a search, whose requests repeat the stored samples.
+func TestPartsOfAStoredRequestAreNotLost(t *testing.T) {
+	counted, missing := countLost(t, func(c *Config) { c.Endpoints[0].Message = Message2 }, func(h *history) {
+		h.model.SetFault(receivers.Fault{Status: http.StatusServiceUnavailable})
+		h.scrapeFor(30)
+		h.model.SetFault(receivers.Fault{Delay: 3 * time.Second, Status: http.StatusInternalServerError, LoseResponse: true, Every: 2})
+		h.scrapeFor(40)
+	})
+	if counted > 0 || missing > 0 {
+		t.Errorf("%d samples count as lost, and %d are missing", counted, missing)
+	}
+}
+
+// writeAhead makes a second writer store a later sample of the first series.
+func (h *history) writeAhead(by time.Duration) {
+	p := receivers.Point{Series: seriesLabels(0).String(), T: time.Now().Add(by).UnixMilli(), V: -1}
+	h.model.Write(receivers.Request{Version: 1, Points: []receivers.Point{p}})
+}
+
+func TestOvertakenBacklogIsLost(t *testing.T) {
+	counted, _ := countLost(t, func(*Config) {}, func(h *history) {
+		h.dead.Store(true)
+		h.scrapeFor(5)
+		h.kill()
+		h.writeAhead(0)
+		h.start()
+		time.Sleep(5 * time.Second)
+	})
+	if counted != 5 {
+		t.Errorf("%d samples count as lost, want 5", counted)
+	}
+}
+
+func TestConflictIsLostUnlessAPeerHasMadeTheSameScrape(t *testing.T) {
+	f := func(message string, isSplit bool, want int64) {
+		t.Helper()
+		var view *cell.Cell[owner.View]
+		counted, _ := countLost(t, func(c *Config) {
+			view = cell.New(owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"}))
+			c.Cluster = &writer.Cluster{Self: "a", View: view, Peers: func() []string { return nil }, Send: func(string, []byte) {}}
+			c.Endpoints[0].Message = message
+			c.Endpoints[0].Window = time.Hour
+		}, func(h *history) {
+			if isSplit {
+				view.Set(owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b", Until: time.Now()}))
+			}
+			h.writeAhead(time.Millisecond)
+		})
+		if counted != want {
+			t.Errorf("%d samples count as lost, want %d", counted, want)
+		}
+	}
+	f(Message1, true, 0)
+	f(Message2, true, 0)
+	f(Message1, false, 1)
+	f(Message2, false, 1)
+}
