@@ -6,6 +6,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -72,6 +73,14 @@ func (inv *inventory) listSharedCensuses() (list []status.Census) {
 		}
 	}
 	return list
+}
+
+// listFingerprints returns the fingerprints of the unshared targets of all components.
+func (inv *inventory) listFingerprints() (sets []fingerprint.Set) {
+	for id, s := range pipeline.ComponentsAs[fingerprint.Source](inv.pipeline) {
+		sets = append(sets, fingerprint.Collect(id, s.ListUnshared())...)
+	}
+	return sets
 }
 
 // countSlots sums the slots of all components. Their metrics have the same counts, but gathering

@@ -41,6 +41,7 @@ func (c *Collector) newReporter() *report.Reporter {
 		Targets:      c.inventory.listTargets,
 		Summaries:    c.inventory.yieldSummaries,
 		Census:       c.inventory.listCensuses,
+		Fingerprints: c.inventory.listFingerprints,
 		Costs:        c.inventory.listCosts,
 		Scrapes:      c.inventory.listScrapes,
 		Discovered:   c.inventory.findDiscoveredLabels,

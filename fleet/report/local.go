@@ -1,6 +1,10 @@
 package report
 
-import "time"
+import (
+	"time"
+
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
 
 // localTargets caches this node's targets in the forms that reports and peers need. Loading the
 // summary or the inventory also updates the outages. It is safe for concurrent use.
@@ -23,6 +27,14 @@ func (l *localTargets) loadInventory() inventory {
 		inv.load = l.measureLoad(inv.allTargets)
 		return inv
 	})
+}
+
+// listTargets returns the targets of a component.
+func (l *localTargets) listTargets(component string) []status.Target {
+	if s := l.loadInventory().findSet(component); s != nil {
+		return s.targets
+	}
+	return []status.Target{}
 }
 
 // buildInventory returns this node's targets, bypassing the cache.

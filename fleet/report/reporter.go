@@ -15,6 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/base/configdiff"
 	"github.com/divvy-collector/divvy/internal/fleet/tap"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -55,6 +56,9 @@ type Config struct {
 
 	// Snapshots yields the active series of that component, or of all, with the component's ID.
 	Snapshots func(component string) iter.Seq2[string, volume.Snapshot]
+
+	// Fingerprints returns the sets of the unshared targets of all components.
+	Fingerprints func() []fingerprint.Set
 
 	// HasPartialTargets reports whether a component gets its targets from shared discovery.
 	HasPartialTargets func(component string) bool
@@ -139,6 +143,7 @@ type Reporter struct {
 	local          *localTargets
 	briefs         *briefExchange
 	configDiffs    *configDiffCache
+	duplicates     *duplicateFinder
 	outages        *outageTracker
 	outageExchange *outageExchange
 	pager          *targetPager
@@ -195,6 +200,7 @@ func (r *Reporter) createParts() {
 
 	r.local = &localTargets{cfg: cfg, outages: r.outages}
 	r.configDiffs = &configDiffCache{cfg: cfg, poller: r.poller}
+	r.duplicates = &duplicateFinder{cfg: cfg, poller: r.poller}
 	r.trials = &trialRunner{cfg: cfg, poller: r.poller}
 	r.logs = &logReporter{cfg: cfg, poller: r.poller, timeline: r.timeline}
 
@@ -283,6 +289,7 @@ func (r *Reporter) Fleet(ctx context.Context) Fleet {
 		ctx := detachContext(ctx)
 		polled := pollAll(ctx, r.poller, request{Want: wantNode}, r.Node)
 		r.configDiffs.fetchDifferences(ctx, updateDrift(r.lastCheck.Load().drift, polled.values()), polled.values())
+		r.duplicates.update(ctx, polled.values())
 		return polled
 	})
 	return r.buildFleet(polled)
@@ -333,7 +340,7 @@ func (r *Reporter) buildFleet(polled pollResult[Node]) Fleet {
 	judgeLostNodes(&f)
 	r.configDiffs.addTo(&f)
 
-	f.addToVerdict(listProblems(&f)...)
+	f.addToVerdict(listProblems(&f, r.duplicates.listProblems()...)...)
 	return f
 }
 

@@ -27,7 +27,7 @@ func (f *Fleet) addToVerdict(list ...Problem) {
 // listProblems returns the problems and notes of a fleet by severity. Within one severity, the order is:
 // targets that are not scraped exactly once, dead or silent nodes, their backlogs, targets that are
 // down, the problems of nodes by component, and configuration drift.
-func listProblems(f *Fleet) []Problem {
+func listProblems(f *Fleet, duplicates ...Problem) []Problem {
 	absences := mergeBacklogProblems(listAbsenceProblems(f), f.Backlogs)
 	markLosses(absences, f.Backlogs)
 	absences, groups := mergeWaitingNodes(absences, groupNodeProblems(f), f)
@@ -38,6 +38,7 @@ func listProblems(f *Fleet) []Problem {
 
 	all := slices.Concat(
 		listCoverageProblems(f),
+		duplicates,
 		absences,
 		listTargetProblems(f.Nodes),
 		ofNodes,

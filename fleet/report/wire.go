@@ -46,6 +46,7 @@ import (
 //	{"want":"series","limit":…}     []volume.Sample
 //	{"want":"config"}               configdiff.Block
 //	{"want":"local-logs"}           Unread
+//	{"want":"fingerprints",…}       []fingerprint.Set
 type request struct {
 	Want      string    `json:"want"`
 	Component string    `json:"component,omitempty"`
@@ -98,6 +99,8 @@ const (
 	wantFamilies  = "families"
 	wantGroups    = "groups"
 	wantShapes    = "shapes"
+
+	wantFingerprints = "fingerprints"
 )
 
 // servedTargets lists the targets that a node owns or has scraped recently, with the digests of all
@@ -207,10 +210,7 @@ func (r *Reporter) handleRequest(ctx context.Context, req request) (any, error) 
 		}
 		return r.pager.loadPagePart(m), nil
 	case wantList:
-		if s := r.local.loadInventory().findSet(req.Component); s != nil {
-			return s.targets, nil
-		}
-		return []status.Target{}, nil
+		return r.local.listTargets(req.Component), nil
 	case wantPast:
 		return r.readTargetHistory(req), nil
 	case wantEvents:
@@ -258,6 +258,8 @@ func (r *Reporter) handleRequest(ctx context.Context, req request) (any, error) 
 		return r.pollTapHere(req.Tap)
 	case wantSeries:
 		return r.volume.sampleSeries(req.Limit), nil
+	case wantFingerprints:
+		return r.duplicates.sampleSets(req.Limit), nil
 	case wantConfig:
 		return r.configDiffs.readConfigText(), nil
 	case wantLocalLogs:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -39,6 +40,8 @@ type target struct {
 
 	mu    sync.Mutex // held while a page is processed; guards cache
 	cache walk.Memory
+
+	fingerprints atomic.Pointer[[]fingerprint.Fingerprint] // see loadFingerprints
 
 	statusMu  sync.Mutex // guards the fields below
 	lastStart time.Time  // start of the last scrape; zero: never

@@ -119,6 +119,7 @@ func (w *Writer) Append(ctx context.Context, list []profiles.Profile) error {
 		}
 	}
 
+	w.recordFingerprints(ctx, list[0])
 	w.cfg.Flow.Add(len(recs))
 	w.metrics.observeAppend(recs[0].Kind, time.Since(start))
 	return encodeErr

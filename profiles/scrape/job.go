@@ -12,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
 	"github.com/divvy-collector/divvy/profiles"
 )
 
@@ -210,13 +211,17 @@ func (p *Pool) computeDelta(j *job, w *workspace, raw []byte, r *jobResult) []by
 // appendProfile appends a profile to the sink. Shutdown does not cancel the call, because sinks
 // stop after the pool.
 func (p *Pool) appendProfile(j *job, raw []byte) error {
+	var recorder fingerprint.Recorder
+	ctx := fingerprint.WithRecorder(context.WithoutCancel(p.requestCtx), &recorder)
+
 	start := time.Now()
-	err := j.sink.Append(context.WithoutCancel(p.requestCtx), []profiles.Profile{{
+	err := j.sink.Append(ctx, []profiles.Profile{{
 		Labels: j.req.labels,
 		Raw:    raw,
 		ID:     profileID(j.key, j.req.name, j.slot),
 		At:     start.Round(0),
 	}})
+	j.s.fingerprints.Store(&recorder.List)
 
 	m := j.set.metrics
 	m.latency.Observe(time.Since(start).Seconds())

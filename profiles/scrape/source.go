@@ -1,13 +1,18 @@
 package scrape
 
 import (
+	"sync/atomic"
+
 	"github.com/divvy-collector/divvy/fleet/handover"
+	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
 	"github.com/divvy-collector/divvy/profiles/scrape/wire"
 )
 
 // A profileSource holds the state of one profile type of one target. It is guarded by the pool's
 // mu.
 type profileSource struct {
+	fingerprints atomic.Pointer[[]fingerprint.Fingerprint] // of the last profile
+
 	req     *profileRequest
 	busy    bool // a request is in flight, or its delta is being processed
 	next    *job // waits until busy is false; may be nil

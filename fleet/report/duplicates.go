@@ -1,0 +1,189 @@
+package report
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
+)
+
+const (
+	// maxFingerprints is the number of hashes that all nodes together send for one scope, about 2 MB. It
+	// makes the comparison exact for as many targets, if they are spread evenly.
+	maxFingerprints = 100_000
+
+	// duplicatesTTLPerNode limits the rate of requests while a page is open.
+	duplicatesTTLPerNode = 200 * time.Millisecond
+)
+
+// A duplicateFinder compares the unshared targets of the nodes whenever a user asks for the status. It is
+// safe for concurrent use.
+type duplicateFinder struct {
+	cfg    *Config
+	poller *poller
+
+	local    cachedValue[[]fingerprint.Set]
+	problems cachedValue[[]Problem]
+}
+
+// sampleSets returns this node's sets, each with at most limit hashes.
+func (d *duplicateFinder) sampleSets(limit int) (sets []fingerprint.Set) {
+	if d.cfg.Fingerprints == nil {
+		return nil
+	}
+
+	for _, s := range d.local.getThrottled(d.cfg.Now(), cacheTTL, d.cfg.Fingerprints) {
+		sets = append(sets, s.Sample(limit))
+	}
+	return sets
+}
+
+// update polls the nodes that have unshared targets, unless the last result is recent. Older builds
+// reject the request, and are left out.
+func (d *duplicateFinder) update(ctx context.Context, nodes []Node) {
+	hosts := findUnsharedHosts(nodes)
+	ttl := time.Duration(len(hosts)) * duplicatesTTLPerNode
+
+	d.problems.get(d.cfg.Now(), ttl, func() []Problem {
+		if len(hosts) < 2 || d.cfg.Fingerprints == nil {
+			return nil
+		}
+
+		peers := slices.DeleteFunc(d.poller.listLivePeers(), func(p Peer) bool { return hosts[p.Name] == "" })
+		req := request{Want: wantFingerprints, Limit: maxFingerprints / len(hosts)}
+		polled := pollPeers(ctx, d.poller, peers, req, func() []fingerprint.Set { return d.sampleSets(req.Limit) })
+		return listDuplicateProblems(polled.responses, hosts)
+	})
+}
+
+// listProblems returns the result of the last update.
+func (d *duplicateFinder) listProblems() []Problem {
+	list, _ := d.problems.peek(d.cfg.Now())
+	return list
+}
+
+// findUnsharedHosts returns the host of each node with unshared targets. It omits nodes that are stopping,
+// since their replacements may run already.
+func findUnsharedHosts(nodes []Node) map[string]string {
+	hosts := map[string]string{}
+	for i := range nodes {
+		n := &nodes[i]
+		hasUnshared := slices.ContainsFunc(n.Targets, func(d Digest) bool { return !d.Clustered })
+		if !hasUnshared || !n.Until.IsZero() {
+			continue
+		}
+
+		host, _, _ := net.SplitHostPort(n.Addr)
+		if fingerprint.IsLoopback("//" + n.Addr) {
+			host = "localhost"
+		}
+		hosts[n.Name] = host
+	}
+	return hosts
+}
+
+// A duplicate describes the targets of a component that several nodes send.
+type duplicate struct {
+	count     int
+	nodes     []string
+	isCertain bool // the final labels and the receivers were compared
+	isLocal   bool // see fingerprint.Target
+}
+
+// listDuplicateProblems returns a problem or a note for each component whose series several nodes send.
+func listDuplicateProblems(responses []nodeResponse[[]fingerprint.Set], hosts map[string]string) (list []Problem) {
+	byComponent := map[string][]duplicate{}
+	for key, sets := range groupFingerprints(responses, hosts) {
+		d := duplicate{isCertain: key.Receiver != fingerprint.Receiver{}, isLocal: key.IsLocal}
+		d.count, d.nodes = fingerprint.Compare(sets)
+		if d.count > 0 {
+			byComponent[key.Component] = append(byComponent[key.Component], d)
+		}
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(byComponent)) {
+		list = append(list, mergeDuplicates(byComponent[id]).toProblem(id))
+	}
+	return list
+}
+
+// A fingerprintGroup identifies the sets that reach one receiver.
+type fingerprintGroup struct {
+	fingerprint.Scope
+	host string // of a receiver with a loopback address
+}
+
+// groupFingerprints returns the sets of each group, by node.
+func groupFingerprints(
+	responses []nodeResponse[[]fingerprint.Set], hosts map[string]string,
+) map[fingerprintGroup]map[string]fingerprint.Set {
+	groups := map[fingerprintGroup]map[string]fingerprint.Set{}
+	for _, r := range responses {
+		if hosts[r.node] == "" {
+			continue
+		}
+
+		for _, s := range r.value {
+			key := fingerprintGroup{Scope: s.Scope}
+			if s.Receiver.IsLoopback {
+				key.host = hosts[r.node]
+			}
+
+			if groups[key] == nil {
+				groups[key] = map[string]fingerprint.Set{}
+			}
+			groups[key][r.node] = s
+		}
+	}
+	return groups
+}
+
+// mergeDuplicates merges the groups of a component, or only the certain ones if there are any. Receivers
+// usually get the same targets, so their counts are not added.
+func mergeDuplicates(list []duplicate) (all duplicate) {
+	all.isCertain = slices.ContainsFunc(list, func(d duplicate) bool { return d.isCertain })
+
+	var local, remote int
+	for _, d := range list {
+		switch {
+		case d.isCertain != all.isCertain:
+			continue
+		case d.isLocal:
+			local = max(local, d.count)
+		default:
+			remote = max(remote, d.count)
+		}
+		all.nodes = append(all.nodes, d.nodes...)
+	}
+
+	slices.Sort(all.nodes)
+	all.nodes = slices.Compact(all.nodes)
+	all.count = local + remote
+	all.isLocal = local > 0
+	return all
+}
+
+func (d duplicate) toProblem(id string) Problem {
+	p := Problem{Code: condition.TargetsDuplicated, Component: id, Count: d.count, Nodes: NewNodeSet(d.nodes...)}
+
+	fault := "send the same series of " + words.Count(d.count, "target")
+	if !d.isCertain {
+		p.Severity = SeverityNote
+		fault = "may " + fault
+	}
+
+	remedy := "add clustering { enabled = true }"
+	if d.isLocal {
+		remedy = "if each node has its own target, give it a label that names the node; otherwise " + remedy
+	}
+
+	p.Cause = fmt.Sprintf("several nodes %s: %s", fault, remedy)
+	p.Text = fmt.Sprintf("%s: nodes %s %s: %s", id, words.List(d.nodes), fault, remedy)
+	return applyRule(p)
+}

@@ -1,0 +1,65 @@
+package report
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
+	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
+)
+
+func TestNodesThatSendTheSameSeriesAreNamed(t *testing.T) {
+	// targets returns the targets from first to before end. Without a URL, their receiver is not known.
+	targets := func(url string, isLocal bool, first, end uint64) (list []fingerprint.Target) {
+		for n := first; n < end; n++ {
+			var f fingerprint.Fingerprint
+			if url != "" {
+				f = fingerprint.Fingerprint{Receiver: fingerprint.NewReceiver(url, nil, ""), Series: n * 0x9e3779b97f4a7c15}
+			}
+			list = append(list, fingerprint.Target{Key: n, IsLocal: isLocal, Fingerprints: []fingerprint.Fingerprint{f}})
+		}
+		return list
+	}
+	const mimir, sidecar = "http://mimir/push", "http://localhost:9090/push"
+
+	f := func(a, b []fingerprint.Target, count int, text string) {
+		t.Helper()
+		var got []Problem
+		synctest.Test(t, func(t *testing.T) {
+			w := newTestCluster(t, "a", "b", "c")
+			for name, list := range map[string][]fingerprint.Target{"a": a, "b": b, "c": targets(mimir, false, 1e6, 1e6+5)} {
+				n := w.nodes[name]
+				n.clustered = false
+				n.node.Addr = name + ":1"
+				n.cfg.Fingerprints = func() []fingerprint.Set { return fingerprint.Collect(component, list) }
+			}
+			w.setTargets(func(string) []string { return newAddresses(1) })
+
+			fleet := w.nodes["c"].Fleet(t.Context())
+			got = slices.Concat(fleet.Problems, fleet.NoteDetails)
+		})
+
+		if len(got) != min(count, 1) {
+			t.Fatalf("the problems are %+v", got)
+		}
+		for _, p := range got {
+			isIdentified := p.Code == condition.TargetsDuplicated && p.Count == count && p.Nodes == NewNodeSet("a", "b")
+			if !isIdentified || !strings.Contains(string(p.Severity)+" "+p.Text, text) {
+				t.Errorf("got %+v, want %d targets and %q", p, count, text)
+			}
+		}
+	}
+
+	f(targets(mimir, false, 0, 1000), targets(mimir, false, 999, 2000), 1,
+		"warning prometheus.scrape.x: nodes a and b send the same series of 1 target: add clustering")
+	f(targets(mimir, false, 0, 50_000), targets(mimir, false, 0, 50_000), 50_000, "warning")
+	f(targets(mimir, true, 0, 1), targets(mimir, true, 0, 1), 1, "a label that names the node")
+	f(targets("", false, 0, 2), targets("", false, 0, 2), 2, "note prometheus.scrape.x: nodes a and b may send")
+
+	f(targets(mimir, false, 0, 5), targets(mimir, false, 5, 9), 0, "")
+	f(targets(mimir, false, 0, 5), targets(mimir+"2", false, 0, 5), 0, "")
+	f(targets(sidecar, false, 0, 5), targets(sidecar, false, 0, 5), 0, "")
+	f(targets("", true, 0, 1), targets("", true, 0, 1), 0, "")
+}

@@ -1,0 +1,13 @@
+package jobs
+
+import (
+	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
+)
+
+// ListFingerprints returns the scraped targets of all jobs: see scrape.Pool.ListFingerprints.
+func (p *Pools) ListFingerprints() (list []fingerprint.Target) {
+	for _, pool := range p.listPools() {
+		list = append(list, pool.ListFingerprints(false)...)
+	}
+	return list
+}
