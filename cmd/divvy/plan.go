@@ -44,8 +44,10 @@ func (c *Collector) describeState(ctx context.Context) plan.State {
 	}
 	state := plan.State{Model: plan.NewModel(c.loader.readConfigText(), instances), Node: c.cfg.Cluster.Node.Name}
 	state.Fingerprints = c.pipeline.Fingerprints()
+	state.Checksums = plan.SumSecrets(configdiff.Parse(c.loader.loadedSources()), state.Text)
 
 	fleet := c.reporter.Fleet(ctx)
+	state.Nodes = len(fleet.Nodes) + len(fleet.Silent)
 	for _, n := range fleet.Nodes {
 		state.Queues = append(state.Queues, n.Queues...)
 		if n.Config.Hash != c.loader.configHash() {
@@ -75,10 +77,13 @@ func evaluateForPlan(con console, cfg Config, path string, running plan.State) (
 
 	model := plan.DescribeConfig(parseMasked(config.sources, config.secrets), config.Config)
 	model.Fingerprints = pipeline.ComputeFingerprints(config.sources)
+	model.Checksums = plan.SumSecrets(configdiff.Parse(config.sources), model.Text)
 	model.Baseline = evaluateBaseline(cfg, path, running, unmaskUnchanged(running, model, config.sources))
-	if values := listMissingValues(configdiff.Compare(running.Text, model.Text)); len(values) > 0 {
+
+	model.Missing = listMissingValues(configdiff.Compare(running.Text, model.Text))
+	if len(model.Missing) > 0 {
 		model.Notes = []string{"The node's values of these are not known here, " +
-			"so the effects of changed expressions that use them may not be real: " + strings.Join(values, ", ") + "."}
+			"so the effects of changed expressions that use them may not be real: " + strings.Join(model.Missing, ", ") + "."}
 	}
 	return model, nil
 }

@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -269,9 +270,20 @@ type samplingStage struct {
 	rate float64
 }
 
-func (s *samplingStage) processLine(*line) verdict {
-	if rand.Float64() < s.rate {
+func (s *samplingStage) processLine(l *line) verdict {
+	if drawFraction(l) < s.rate {
 		return nextStep
 	}
 	return s.dropLine()
+}
+
+// drawFraction returns a random number below 1. In a replay it follows from the line's position, so
+// that two configurations keep the same lines.
+func drawFraction(l *line) float64 {
+	if *l.w.prog.p.replayTime == nil {
+		return rand.Float64()
+	}
+
+	l.entry.Branch++ // the next sampling stage decides independently
+	return rand.New(rand.NewPCG(uint64(cmp.Or(l.entry.At, l.entry.Time)), uint64(l.entry.Branch))).Float64()
 }

@@ -34,10 +34,12 @@ func newPlan(s *session) *cobra.Command {
 		Use:   "plan NEW",
 		Short: "Show what a new configuration would change",
 		Long: "Compare the configuration in NEW, a file or a directory, with the one that a node runs: changed\n" +
-			"arguments, targets gained, lost and relabeled, series dropped or aggregated, and queues left behind.\n" +
+			"arguments, targets gained, lost and relabeled, external labels and tenants, series dropped, renamed or\n" +
+			"aggregated, and queues left behind. Changes whose effect it cannot predict are listed as not computed.\n" +
 			"For lines and OTLP items it samples live data, which needs livedebugging { enabled = true } on the nodes.\n" +
 			"NEW is evaluated here, with this environment. It is not sent to the node, and no server in it is contacted.\n\n" +
-			"The exit code is 1 if queued data would be left behind, or if a query of --queries would or might change.\n" +
+			"The exit code is 1 if a backlog would be left behind, if every node would collect the same targets,\n" +
+			"or if a query of --queries would or might change.\n" +
 			"It is also 1 if a --max flag is exceeded, or if its number cannot be computed. It is 2 if NEW is invalid.\n" +
 			"OTLP log records count as lines. No --max flag covers OTLP data points or profiles.",
 		Example: "  divvy fleet plan config.alloy\n" +
@@ -62,9 +64,7 @@ func newPlan(s *session) *cobra.Command {
 				showPlan(s.newPrinter(), result)
 			}
 
-			leavesData := slices.ContainsFunc(result.Orphans, func(o plan.Orphan) bool { return o.Items > 0 })
-			changesQueries := result.Queries != nil && !result.Queries.Passes()
-			if leavesData || changesQueries || len(result.Exceeded) > 0 {
+			if !result.Passes() {
 				return exitUnhealthy()
 			}
 			return nil
@@ -74,7 +74,7 @@ func newPlan(s *session) *cobra.Command {
 	addQueriesFlag(cmd, &o.queryPaths)
 	fs := cmd.Flags()
 	fs.DurationVar(&o.sampleTime, "sample-time", 5*time.Second, "how long to sample lines and OTLP items; 0: not at all")
-	fs.Var(&o.maxSeries, "max-series-dropped", "exit with 1 if more series would be dropped, such as 100 or 5%")
+	fs.Var(&o.maxSeries, "max-series-dropped", "exit with 1 if more series would be dropped or renamed, such as 100 or 5%")
 	fs.Var(&o.maxLines, "max-lines-dropped", "exit with 1 if more of the sampled lines would be dropped, such as 0 or 5%")
 	fs.Var(&o.maxSpans, "max-spans-dropped", "exit with 1 if more of the sampled spans would be dropped, such as 0 or 5%")
 	return cmd
@@ -131,14 +131,10 @@ func showPlan(p printer, result plan.Plan) {
 	showTargetChanges(p, "+", result.Gained)
 	showTargetChanges(p, "-", result.Lost)
 	showTargetChanges(p, "~", result.Relabeled)
+	showUnshared(p, result.Unshared)
+	showDestinations(p, result.Destinations)
 
-	p.printLine("\nSeries: %s", describeDropped(result, plan.Series))
-	showCauses(p, result.Dropped)
-	if len(result.Aggregated) > 0 {
-		replaced := plan.SumSeries(result.Aggregated)
-		p.printLine("\nSeries: %s of %s replaced by aggregates", human.Count(replaced), human.Count(result.Series))
-		showCauses(p, result.Aggregated)
-	}
+	showSeries(p, result)
 	showItems(p, result)
 	showUncomputed(p, result.Uncomputed)
 	if result.Queries != nil {
@@ -160,9 +156,44 @@ func showPlan(p printer, result plan.Plan) {
 	}
 }
 
-// showOrphans counts and marks only the queues that have data.
+func showUnshared(p printer, list []plan.Unshared) {
+	for _, u := range list {
+		cause, remedy := "has no clustering block", ", or enabled = false if that is intended"
+		if u.WasShared {
+			cause, remedy = "is no longer clustered", ""
+		}
+		p.printStyled(badIf(u.InCluster), "  ! %s %s, so every node of a cluster would collect and send the same data; "+
+			"set clustering { enabled = true }%s", u.Component, cause, remedy)
+	}
+}
+
+func showDestinations(p printer, changes []plan.DestinationChange) {
+	if len(changes) > 0 {
+		p.printLine("\nExternal labels and tenants:")
+	}
+	for _, c := range changes {
+		p.printLine("  ~ %s, %s: %q => %q", c.Component, c.Setting, c.Before, c.After)
+	}
+}
+
+func showSeries(p printer, result plan.Plan) {
+	p.printLine("\nSeries: %s", describeDropped(result, plan.Series))
+	showCauses(p, result.Dropped)
+
+	show := func(effect string, causes []plan.SeriesDrop) {
+		if len(causes) > 0 {
+			p.printLine("\nSeries: %s of %s %s", human.Count(plan.SumSeries(causes)), human.Count(result.Series), effect)
+			showCauses(p, causes)
+		}
+	}
+	show("renamed; they end, and new series begin", result.Renamed)
+	show("get additional labels", result.Extended)
+	show("replaced by aggregates", result.Aggregated)
+}
+
+// showOrphans counts and marks only the queues that have a backlog.
 func showOrphans(p printer, orphans []plan.Orphan) {
-	withData := slices.DeleteFunc(slices.Clone(orphans), func(o plan.Orphan) bool { return o.Items == 0 })
+	withData := slices.DeleteFunc(slices.Clone(orphans), func(o plan.Orphan) bool { return !o.HasBacklog() })
 	limit := ""
 	if slices.ContainsFunc(withData, func(o plan.Orphan) bool { return o.IsUncertain }) {
 		limit = "up to "
@@ -174,8 +205,12 @@ func showOrphans(p printer, orphans []plan.Orphan) {
 	}
 
 	for _, o := range orphans {
-		if o.Items == 0 {
-			p.printLine("  The queue of %s for %s is empty. In case it fills before the change: %s", o.Component, o.URL, o.Remedy)
+		state := "is empty"
+		if o.Items > 0 {
+			state = fmt.Sprintf("has only %s in transit", o.Unit)
+		}
+		if !o.HasBacklog() {
+			p.printLine("  The queue of %s for %s %s. In case it fills before the change: %s", o.Component, o.URL, state, o.Remedy)
 		}
 	}
 }
@@ -236,9 +271,21 @@ func showItems(p printer, result plan.Plan) {
 		}
 
 		for _, e := range effects {
-			p.printLine("  ~ %s to %s: %s => %s, of which %s modified",
-				e.Source, e.Destination, human.Count(e.Before), human.Count(e.After), human.Count(e.Modified))
+			showItemEffect(p, e)
 		}
+	}
+}
+
+func showItemEffect(p printer, e plan.ItemEffect) {
+	p.printLine("  ~ %s to %s: %s => %s, of which %s modified; %s lost, %s gained", e.Source, e.Destination,
+		human.Count(e.Before), human.Count(e.After), human.Count(e.Modified), human.Count(e.Lost), human.Count(e.Gained))
+
+	if e.Moved > 0 {
+		p.printLine("    moved to another tenant: %s", human.Count(e.Moved))
+	}
+	if s := e.Streams; s != nil {
+		p.printLine("    streams: %s => %s; %s lost, %s gained",
+			human.Count(s.Before), human.Count(s.After), human.Count(s.Lost), human.Count(s.Gained))
 	}
 }
 

@@ -83,7 +83,7 @@ func (p *Plan) CheckQueries(set *queries.Set, running State, shapes report.Shape
 	}
 
 	gaps := p.gaps
-	if len(newRules)+len(p.Lost)+len(p.Relabeled)+len(p.Dropped) > 0 {
+	if len(newRules)+len(p.Lost)+len(p.Relabeled)+len(p.Dropped)+len(p.Destinations) > 0 || len(impact.lists) > 0 {
 		gaps = slices.Concat(gaps, listMissingSeries(running, shapes))
 	}
 	for _, gap := range gaps {

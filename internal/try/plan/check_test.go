@@ -68,6 +68,7 @@ func (c chain) buildModel(t *testing.T) Model {
 	m.Components[0].ForwardTo = []string{"out"}
 
 	relabel := Component{ID: "relabel", ForwardTo: []string{"aggregate"}, Rules: [][]*rules.Rule{parse(c.relabel)}}
+	relabel.Kind = "prometheus.relabel"
 	if c.hasBypass {
 		relabel.ForwardTo = append(relabel.ForwardTo, "out")
 	}

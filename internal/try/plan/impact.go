@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
@@ -24,7 +25,8 @@ type impact struct {
 	changedLabels map[string][]string            // of relabelled targets, by job
 	losesTargets  map[string]bool                // by job
 
-	isSent    map[string]bool // by metric name
+	doubted   map[[3]string][]string // see listDoubted; by origin and writer
+	isSent    map[string]bool        // by metric name
 	uncertain map[shapeKey][]step
 	lists     map[effectKey]*queries.SeriesList
 }
@@ -35,7 +37,7 @@ type shapeKey struct {
 	shape uint64
 }
 
-// An effectKey describes an effect. Without a label or a doubt, the series are dropped.
+// An effectKey describes an effect. Without a label, a doubt or an interval, the series are dropped.
 type effectKey struct {
 	change  string
 	isExact bool // it affects only the listed series, and not similar ones
@@ -43,6 +45,8 @@ type effectKey struct {
 	label  string // that changes
 	doubt  string
 	filter *relabel.Config // limits a doubt to the series that it may drop
+
+	interval time.Duration // a longer scrape interval
 }
 
 func newImpact(p *Plan, isSampled bool) *impact {
@@ -52,6 +56,7 @@ func newImpact(p *Plan, isSampled bool) *impact {
 		targets:       map[[2]string]telemetry.Labels{},
 		changedLabels: map[string][]string{},
 		losesTargets:  map[string]bool{},
+		doubted:       map[[3]string][]string{},
 		isSent:        map[string]bool{},
 		uncertain:     map[shapeKey][]step{},
 		lists:         map[effectKey]*queries.SeriesList{},
@@ -73,6 +78,12 @@ func newImpact(p *Plan, isSampled bool) *impact {
 				m.changedLabels[job] = append(m.changedLabels[job], l.Name)
 			}
 		})
+	}
+
+	for cause, list := range p.limited {
+		for _, series := range list {
+			m.add(effectKey{change: cause}, series)
+		}
 	}
 	return m
 }
@@ -96,6 +107,66 @@ func (m *impact) addSeries(writer string, series telemetry.Labels) {
 	for _, paths := range m.router.listAlternatives(writer, series) {
 		m.addFate(paths, series)
 	}
+	for _, d := range m.router.listDeliveries(writer, series) {
+		m.addDelivery(d, series)
+	}
+
+	for _, o := range m.router.listOrigins(series) {
+		for _, id := range m.listDoubted(o, writer) {
+			m.add(effectKey{change: id, doubt: "may read series for which the effect is not computed"}, series)
+		}
+	}
+}
+
+// addDelivery adds the effects of other tenants, external labels and intervals.
+func (m *impact) addDelivery(d delivery, series telemetry.Labels) {
+	if cause := d.describeMove(series); cause != "" {
+		m.add(effectKey{change: cause, isExact: !m.isSampled}, series)
+	}
+
+	changed, _ := d.listExternalChanges(series)
+	for _, label := range changed {
+		m.add(effectKey{change: d.nameExternalLabels(), label: label}, series)
+	}
+
+	old, source := d.before.source, d.after.source
+	isEdited := slices.ContainsFunc(source.edits, func(e edit) bool { return e.isIn("scrape_interval") })
+	if isEdited && source.scrapeInterval > old.scrapeInterval {
+		m.add(effectKey{change: "scrape_interval of " + source.ID, interval: source.scrapeInterval}, series)
+	}
+}
+
+// listDoubted returns the components with effects that are not computed, between an origin and a writer.
+func (m *impact) listDoubted(o seriesOrigin, writer string) []string {
+	key := [3]string{o.before, o.after, writer}
+	ids, isCached := m.doubted[key]
+	rt := m.router.findRoute(o.before, writer)
+	if isCached || rt == nil {
+		return ids
+	}
+
+	before, after := m.router.before, m.router.after
+	for _, u := range m.router.plan.Uncomputed {
+		id := u.Component
+		if id == "" || !slices.Contains(u.Units, Series) {
+			continue
+		}
+
+		mayAffectAll := before[id] == nil && after[id] == nil
+		affectsNew := rt.successor != nil && after.affectsRoute(id, o.after, rt.successor.ID)
+		if mayAffectAll || affectsNew || before.affectsRoute(id, o.before, writer) {
+			ids = append(ids, id)
+		}
+	}
+
+	m.doubted[key] = ids
+	return ids
+}
+
+// affectsRoute reports whether a component, or a user of its exports, is between a source and a writer.
+func (g graph) affectsRoute(id, source, writer string) bool {
+	isOnRoute := func(user string) bool { return g.reaches(source, user) && g.reaches(user, writer) }
+	return g[id] != nil && slices.ContainsFunc(g.listUsers(g[id]), isOnRoute)
 }
 
 func (m *impact) addTargetChanges(series telemetry.Labels) {
@@ -181,6 +252,8 @@ func (m *impact) listEffects() effectIndex {
 		switch {
 		case key.doubt != "":
 			effect = queries.Doubt(list, key.doubt)
+		case key.interval > 0:
+			effect = queries.RaiseInterval(list, key.interval)
 		case key.label != "":
 			effect = queries.ChangeLabels(list, []string{key.label})
 		}

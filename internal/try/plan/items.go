@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,11 @@ type ItemEffect struct {
 	Before      int64  `json:"before"`
 	After       int64  `json:"after"`
 	Modified    int64  `json:"modified"` // of After: with another text, or other labels or attributes
+
+	Lost    int64         `json:"lost"`              // of Before
+	Gained  int64         `json:"gained"`            // of After
+	Moved   int64         `json:"moved"`             // to another tenant; they count as lost and as gained
+	Streams *StreamCounts `json:"streams,omitempty"` // of lines
 }
 
 // A Source is a component whose output a plan needs.
@@ -43,13 +49,14 @@ const replayTimeout = time.Minute
 func (p *Plan) findSources(before, after graph) {
 	for _, id := range slices.Sorted(maps.Keys(before)) {
 		c := before[id]
-		family := findFamily(c)
-		hasItems := (family == "loki" || family == "otelcol") && len(c.ForwardTo) > 0
+		hasItems := canSample(c) && len(c.ForwardTo) > 0
 		if hasItems && !isReplayed(c) && len(p.listChangesAfter(id, before, after)) > 0 {
 			p.sources = append(p.sources, id)
 		}
 	}
 }
+
+func canSample(c *Component) bool { return findFamily(c) == "loki" || findFamily(c) == "otelcol" }
 
 // listChangesAfter returns the changed components that the output of a source passes, and the source
 // itself if it gets other receivers.
@@ -76,8 +83,7 @@ func isWiring(change configdiff.Change) bool {
 
 // isRewiredSource reports whether c is a source of lines or OTLP items that changes only its receivers.
 func (p *Plan) isRewiredSource(c *Component) bool {
-	family := findFamily(c)
-	isSource := (family == "loki" || family == "otelcol") && !isReplayed(c) && len(c.ForwardTo) > 0
+	isSource := canSample(c) && !isReplayed(c) && len(c.ForwardTo) > 0
 	hasOtherChange := slices.ContainsFunc(p.Changes, func(change configdiff.Change) bool {
 		return change.Component == c.ID && !isWiring(change)
 	})
@@ -222,16 +228,14 @@ func (p *Plan) findSuccessor(id string) string {
 		return ""
 	}
 
-	for _, other := range slices.Sorted(maps.Keys(after)) {
-		if before[other] == nil && after[other].Kind == before[id].Kind {
-			return other
-		}
+	if c := after.findSuccessor(before[id]); c != nil {
+		return c.ID
 	}
 	return ""
 }
 
 // compareOutputs adds the effects for the items that reach each destination.
-func (p *Plan) compareOutputs(source string, old, predicted map[string][]string) {
+func (p *Plan) compareOutputs(source string, old, predicted map[string][]sandbox.Item) {
 	for _, id := range slices.Sorted(maps.Keys(old)) {
 		if successor := p.findSuccessor(id); successor != "" && old[successor] == nil {
 			old[successor] = old[id]
@@ -243,7 +247,7 @@ func (p *Plan) compareOutputs(source string, old, predicted map[string][]string)
 	maps.Copy(destinations, predicted)
 	for _, id := range slices.Sorted(maps.Keys(destinations)) {
 		for _, unit := range ItemUnits {
-			e := compareItems(selectUnit(id, old[id], unit), selectUnit(id, predicted[id], unit))
+			e := p.compareOutput(id, unit, old[id], predicted[id])
 			e.Source = source
 			e.Destination = id
 			e.Unit = unit
@@ -255,33 +259,32 @@ func (p *Plan) compareOutputs(source string, old, predicted map[string][]string)
 }
 
 // selectUnit returns the items of one unit among those that have reached a destination.
-func selectUnit(destination string, items []string, unit string) []string {
+func selectUnit(destination string, items []sandbox.Item, unit string) []sandbox.Item {
 	name := destination[strings.LastIndex(destination, "/")+1:]
 	unitByPrefix := map[string]string{"span": Spans, "log": LogRecords, "metric": DataPoints}
 
-	return slices.DeleteFunc(slices.Clone(items), func(item string) bool {
+	return slices.DeleteFunc(slices.Clone(items), func(item sandbox.Item) bool {
 		if strings.HasPrefix(name, "loki.") {
 			return unit != Lines
 		}
-		prefix, _, _ := strings.Cut(item, " ")
+		prefix, _, _ := strings.Cut(item.Text, " ")
 		return unitByPrefix[prefix] != unit
 	})
 }
 
-func compareItems(before, after []string) ItemEffect {
-	counts := map[string]int{}
-	for _, item := range before {
-		counts[item]++
+// compareOutput compares the items of one unit at a destination.
+func (p *Plan) compareOutput(id, unit string, oldItems, newItems []sandbox.Item) ItemEffect {
+	c := cmp.Or(p.router.after[id], p.router.before[id], new(Component))
+	old := cmp.Or(c.predecessor, c)
+	before := output{selectUnit(id, oldItems, unit), c.findTenant(0)}
+	after := output{selectUnit(id, newItems, unit), c.findTenant(0)}
+	if former := findFormerEndpoint(old, c, 0); former >= 0 {
+		before.tenant = old.findTenant(former)
 	}
 
-	unchanged := 0
-	for _, item := range after {
-		if counts[item] > 0 {
-			counts[item]--
-			unchanged++
-		}
+	e := compareItems(before, after)
+	if unit == Lines {
+		e.Streams = compareStreams(before.listStreams(old.External), after.listStreams(c.External))
 	}
-
-	modified := min(len(before), len(after)) - unchanged
-	return ItemEffect{Before: int64(len(before)), After: int64(len(after)), Modified: int64(modified)}
+	return e
 }

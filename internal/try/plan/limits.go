@@ -51,8 +51,8 @@ func hasNewLimits(old, scrape *Component) bool {
 	return scrape.Limits != Limits{} && (old == nil || old.Limits != scrape.Limits)
 }
 
-// countDropped counts the series beyond the limits. Each known series stands for weight series.
-func (t limitedTargets) countDropped(dropped seriesTally, weight float64) {
+// countDropped calls drop for the series beyond the limits. Each known series stands for weight series.
+func (t limitedTargets) countDropped(weight float64, drop func(cause string, series telemetry.Labels)) {
 	for target, series := range t {
 		limits := target.scrape.Limits
 		size := float64(len(series)) * weight
@@ -60,12 +60,12 @@ func (t limitedTargets) countDropped(dropped seriesTally, weight float64) {
 		switch {
 		case limits.Samples > 0 && size > float64(limits.Samples):
 			for _, lset := range series {
-				dropped.add("sample_limit of "+target.scrape.ID, lset, weight)
+				drop("sample_limit of "+target.scrape.ID, lset)
 			}
 		case limits.Series > 0 && size > float64(limits.Series):
 			for i, isAdmitted := range walk.PredictAdmission(series, int(float64(limits.Series)/weight)) {
 				if !isAdmitted {
-					dropped.add("series_limit of "+target.scrape.ID, series[i], weight)
+					drop("series_limit of "+target.scrape.ID, series[i])
 				}
 			}
 		}

@@ -8,6 +8,8 @@
 //
 // The client evaluates the new file, so a node never sees it, and no server in it is contacted.
 //
+// Invariant: a changed argument is in Plan.Uncomputed, unless findCoverage declares it computed.
+//
 // Limitations: the new file gets the targets that the running components have found. Series are
 // known only as they are sent, so new rules are applied to those labels, and series that a removed
 // rule would let through are not known.
@@ -16,6 +18,8 @@ package plan
 import (
 	"cmp"
 	"reflect"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,6 +48,13 @@ type Model struct {
 	// older versions.
 	Fingerprints map[string]string `json:"fingerprints,omitempty"`
 
+	// Checksums covers the masked values of each top-level block that has any. It is nil from older
+	// versions, which report no external labels, tenants or clustering blocks either.
+	Checksums map[string]string `json:"checksums"`
+
+	// Missing has the expressions in changes whose values only the nodes have.
+	Missing []string `json:"-"`
+
 	// Config is the evaluated new configuration, and Baseline the text of the running one, evaluated in
 	// the same environment. Only the client has them. Baseline is nil if the evaluation fails.
 	Config   *sandbox.Config `json:"-"`
@@ -54,6 +65,7 @@ type Model struct {
 type State struct {
 	Model
 	Node   string            `json:"node"`
+	Nodes  int               `json:"nodes"`  // 0 from older versions
 	Queues []status.Endpoint `json:"queues"` // of all nodes
 	Series []volume.Sample   `json:"series"` // of all nodes
 
@@ -77,6 +89,21 @@ type Component struct {
 
 	Aggregations []Aggregation `json:"aggregations,omitempty"`
 	Limits       Limits        `json:"limits,omitzero"`
+
+	External   map[string]string `json:"external,omitempty"`   // its external labels
+	Tenants    []string          `json:"tenants,omitempty"`    // one for each endpoint
+	Clustering *bool             `json:"clustering,omitempty"` // nil without the block
+
+	text        configdiff.Block // empty in a module
+	readers     []string         // the top-level blocks that use its exports, apart from senders
+	predecessor *Component       // see findPredecessor
+	edits       []edit           // compared with the predecessor
+
+	// targetSettings has the reserved labels that configure targets, such as the tenant, by job and instance.
+	targetSettings map[[2]string]telemetry.Labels
+
+	canCluster  bool
+	lacksLabels bool // its external labels and tenants cannot be compared
 
 	isUnknown bool              // its arguments could not be evaluated
 	fetches   bool              // its exports come from the network
@@ -116,6 +143,8 @@ func NewModel(text configdiff.Block, instances []Instance) Model {
 		c.addTargets(i)
 		c.addRules(i)
 		c.addAggregations(i)
+		c.addDestination(i)
+		c.addClustering(i)
 		if c.Kind == "prometheus.scrape" {
 			c.scrapeInterval = readField[time.Duration](i.Arguments, "scrape_interval")
 			c.honoursLabels = readField[bool](i.Arguments, "honor_labels")
@@ -173,10 +202,26 @@ func DescribeConfig(text configdiff.Block, config *sandbox.Config) Model {
 
 // readField returns an argument or export, or the zero value if it is missing or has another type.
 func readField[T any](body any, name string) (value T) {
-	if field := rules.Field(body, name); field.IsValid() {
+	if field := findField(body, name); field.IsValid() {
 		value, _ = reflect.TypeAssert[T](field)
 	}
 	return value
+}
+
+// findField is like rules.Field, and also searches the structs that are squashed into body.
+func findField(body any, name string) reflect.Value {
+	found := rules.Field(body, name)
+	value := reflect.Indirect(reflect.ValueOf(body))
+	if value.Kind() != reflect.Struct {
+		return found
+	}
+
+	for field, inner := range value.Fields() {
+		if !found.IsValid() && field.Tag.Get("alloy") == ",squash" && inner.CanInterface() {
+			found = findField(inner.Interface(), name)
+		}
+	}
+	return found
 }
 
 // secretPlaceholder replaces the secrets that a component has fetched.
@@ -223,6 +268,7 @@ func (c *Component) addTargets(i Instance) {
 		}
 	}
 
+	c.targetSettings = map[[2]string]telemetry.Labels{}
 	b := labels.NewBuilder(labels.EmptyLabels())
 	for _, t := range readField[[]args.Target](i.Arguments, "targets") {
 		b.Reset(t.Target)
@@ -238,8 +284,27 @@ func (c *Component) addTargets(i Instance) {
 				b.Del(l.Name)
 			}
 		})
-		c.Targets = append(c.Targets, status.HideLabels(b.Labels()))
+
+		target := status.HideLabels(b.Labels())
+		c.Targets = append(c.Targets, target)
+		c.targetSettings[c.identifySettings(target)] = t.Target.MatchLabels(true, targetSettings...)
 	}
+}
+
+// targetSettings are the reserved labels that configure a target without locating it.
+var targetSettings = []string{
+	"__tenant_id__", "__scrape_interval__", "__scrape_timeout__", "__scrape_native_histograms__",
+	"__always_scrape_classic_histograms__", "__convert_classic_histograms_to_nhcb__",
+	"__path_exclude__", "__profile_path__", "__profile_path_prefix__",
+}
+
+// identifySettings returns the key of a target in c.targetSettings. Logs need no instance, so all
+// labels stand for it.
+func (c *Component) identifySettings(t telemetry.Target) [2]string {
+	if c.Kind == "prometheus.scrape" {
+		return identifyTarget(t)
+	}
+	return [2]string{"", t.String()}
 }
 
 // isLocation reports whether a label is part of the location that a component scrapes or reads.
@@ -301,3 +366,28 @@ func (m Model) buildGraph() graph {
 	}
 	return g
 }
+
+// addText sets the text and the readers of the top-level components.
+func (g graph) addText(text configdiff.Block) {
+	for _, c := range g {
+		c.text = findBlock(text, c.ID)
+		c.readers = nil
+	}
+
+	for _, block := range text.Blocks {
+		if strings.HasPrefix(block.Name, "declare.") { // it has a scope of its own
+			continue
+		}
+
+		// A string that looks like a reference could close a cycle.
+		source := stringLiteral.ReplaceAllString(block.String(), "")
+		for id, c := range g {
+			isSender := g[block.Name] != nil && slices.Contains(g[block.Name].ForwardTo, id)
+			if !isSender && strings.Contains(source, id+".") {
+				c.readers = append(c.readers, block.Name)
+			}
+		}
+	}
+}
+
+var stringLiteral = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|` + "`[^`]*`")

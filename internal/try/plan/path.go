@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/fleet/report/selector"
+	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/internal/try/queries"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -51,7 +52,7 @@ func (r router) listPaths(rt *route, id string) (byEndpoint [][]path) {
 
 	if rt.isWriter(c) {
 		for endpoint, list := range c.Rules {
-			isNew := func(rule *rules.Rule) bool { return !rt.applied[rule.Line()] || r.isCopied(rule, id, endpoint) }
+			isNew := func(rule *rules.Rule) bool { return !rt.applied[rule.Line()] || isCopied(rule, c, endpoint) }
 			byEndpoint = append(byEndpoint, []path{rt.listSteps(c, list, isNew)})
 		}
 		return byEndpoint
@@ -77,9 +78,10 @@ func (r router) listPaths(rt *route, id string) (byEndpoint [][]path) {
 }
 
 // isCopied reports whether only other endpoints of the running writer have a rule.
-func (r router) isCopied(rule *rules.Rule, writer string, endpoint int) bool {
-	running := r.before[writer]
-	if running == nil || endpoint >= len(running.Rules) {
+func isCopied(rule *rules.Rule, writer *Component, endpoint int) bool {
+	running := cmp.Or(writer.predecessor, writer)
+	endpoint = findFormerEndpoint(running, writer, endpoint)
+	if endpoint < 0 {
 		return false
 	}
 
@@ -104,6 +106,7 @@ func (r route) listSteps(c *Component, list []*rules.Rule, isNew func(*rules.Rul
 type fate struct {
 	droppedBy  string             // the rule, if the series does not arrive
 	changedBy  map[string]string  // the rule that removes or changes each label
+	extendedBy string             // the first rule that adds a label
 	takenBy    *placedAggregation // a new rule
 	arrivesRaw bool               // without passing a new aggregation rule that takes it
 }
@@ -129,10 +132,22 @@ func (p path) follow(series telemetry.Labels) (f fate) {
 				f.changedBy[l.Name] = cmp.Or(f.changedBy[l.Name], s.name)
 			}
 		})
+		if f.extendedBy == "" && hasAddedLabel(b, series) {
+			f.extendedBy = s.name
+		}
 	}
 
+	if !hasAddedLabel(b, series) {
+		f.extendedBy = ""
+	}
 	f.arrivesRaw = f.takenBy == nil
 	return f
+}
+
+// hasAddedLabel reports whether b has a label that series lacks, and that is sent.
+func hasAddedLabel(b *labels.Builder, series telemetry.Labels) (isAdded bool) {
+	b.Range(func(l labels.Label) { isAdded = isAdded || (!series.Has(l.Name) && l.Name != tenancy.Label) })
+	return isAdded
 }
 
 // followAll returns the fate of a series that takes all the paths to one endpoint.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -32,13 +33,20 @@ type Plan struct {
 	Aggregated []SeriesDrop `json:"seriesAggregated"`  // the series that new aggregation rules replace
 	Queries    *QueryReport `json:"queries,omitempty"` // set by CheckQueries
 
+	Renamed      []SeriesDrop        `json:"seriesRenamed"`  // they lose a label, a label's value or their tenant
+	Extended     []SeriesDrop        `json:"seriesExtended"` // they only gain labels
+	Destinations []DestinationChange `json:"destinations"`
+	Unshared     []Unshared          `json:"unshared"`
+
 	Items      []ItemEffect `json:"items"` // set by ReplaySamples
 	Sampled    float64      `json:"sampleSeconds,omitempty"`
 	Uncomputed []Uncomputed `json:"notComputed"`
 	Exceeded   []string     `json:"thresholdsFailed,omitempty"` // set by CheckThreshold
 
-	sources []string // the components whose output the change affects
-	modules []string // the instances of modules with other arguments, which Changes may not show
+	sources []string                      // the components whose output the change affects
+	modules []string                      // the instances of modules with other arguments, which Changes may not show
+	missing []string                      // see Model.Missing
+	limited map[string][]telemetry.Labels // the series that new limits drop, by cause
 	router  router
 	gaps    []string // the notes about rules whose effects are not known
 }
@@ -61,7 +69,23 @@ type Orphan struct {
 	Unit      string `json:"unit"`
 	Remedy    string `json:"remedy"`
 
-	IsUncertain bool `json:"uncertain,omitempty"` // its new URL cannot be evaluated here
+	IsUncertain bool  `json:"uncertain,omitempty"` // its new URL cannot be evaluated here
+	InTransit   int64 `json:"inTransit"`           // of Items: in queues that deliver without delay
+}
+
+// HasBacklog reports whether the queue has items that are not expected to arrive before the change.
+func (o Orphan) HasBacklog() bool { return o.Items > o.InTransit }
+
+// maxTransitTime is three times the default batch_send_deadline, the longest wait in a healthy queue.
+const maxTransitTime = 15 * time.Second
+
+// Passes reports whether the plan approves the change.
+func (p *Plan) Passes() bool {
+	leavesData := slices.ContainsFunc(p.Orphans, Orphan.HasBacklog)
+	duplicatesData := slices.ContainsFunc(p.Unshared, func(u Unshared) bool { return u.InCluster })
+	changesQueries := p.Queries != nil && !p.Queries.Passes()
+	failsCheck := changesQueries || len(p.Exceeded) > 0
+	return !leavesData && !duplicatesData && !failsCheck
 }
 
 // Compare returns the effects of replacing the running configuration by next.
@@ -76,10 +100,20 @@ func Compare(running State, next Model) Plan {
 		Orphans:    []Orphan{},
 		Items:      []ItemEffect{},
 		Uncomputed: []Uncomputed{},
+
+		Destinations: []DestinationChange{},
+		Unshared:     []Unshared{},
+		missing:      next.Missing,
+		limited:      map[string][]telemetry.Labels{},
 	}
 
 	before, after := running.buildGraph(), next.buildGraph()
+	before.addText(running.Text)
+	after.addText(next.Text)
+	findEdits(before, after, next)
 	p.findChangedModules(running.Model, next)
+
+	p.alignDestinations(running.Model, next)
 	p.keepHostValues(before, after, next)
 	p.fillGaps(before, after)
 	p.noteUnpredictable()
@@ -87,11 +121,14 @@ func Compare(running State, next Model) Plan {
 
 	p.compareTargets(before, after)
 	p.router = p.newRouter(before, after)
+	p.compareDestinations(after)
+	p.findUnshared(running)
 	p.countSeries(running.Series)
 	p.findOrphans(running, next.Text, before, after)
 
 	p.findSources(before, after)
 	p.listUncomputed(running, before, after)
+	p.checkSecrets(running.Model, next)
 	p.listReturning(before, after)
 	return p
 }
@@ -169,9 +206,7 @@ func (p *Plan) fillGaps(before, after graph) {
 			p.addNote("%s is new, so its results are not known; the plan assumes none.", id)
 		case isWritten && discovers:
 			p.addNote("%s may have other results; the plan assumes the current ones.", id)
-		case !isWritten && isInRoot:
-			p.addNote("%s differs in a secret or in its layout.", id)
-		case !isWritten:
+		case !isWritten && !isInRoot:
 			p.addNote("%s differs in its module.", id)
 		}
 	}
@@ -312,6 +347,11 @@ func (p *Plan) findOrphans(running State, text configdiff.Block, before, after g
 			})
 		}
 		p.Orphans[i].Items += q.Backlog + q.Apart
+
+		isFailing := q.Err != "" || !q.FailingSince.IsZero()
+		if !isFailing && q.Delay() < maxTransitTime {
+			p.Orphans[i].InTransit += q.Backlog
+		}
 	}
 }
 

@@ -30,6 +30,8 @@ type route struct {
 	applied map[string]bool                 // rules that the series have already passed
 	pending map[*rules.Rule]*relabel.Config // the other rules, compiled; nil: skip the rule
 	sent    map[uint64]uint64               // hash of the new labels -> hash of the current labels
+
+	successor *Component // of the writer; nil if it is removed
 }
 
 // collectRules adds the rules between a component and the writer, and reports whether a path
@@ -87,10 +89,7 @@ func (r route) traceSeries(id string, lset telemetry.Labels) (_ telemetry.Labels
 	return lset, cause
 }
 
-func (r route) isWriter(c *Component) bool {
-	isRenamedWriter := r.graph[r.writer] == nil && c.Kind == "prometheus.remote_write"
-	return c.ID == r.writer || isRenamedWriter
-}
+func (r route) isWriter(c *Component) bool { return c == r.successor }
 
 const notForwarded = "no longer forwarded to "
 
@@ -175,7 +174,8 @@ func (p *Plan) findOrigins(before, after graph) map[[2]string][]seriesOrigin {
 	origins := map[[2]string][]seriesOrigin{}
 	for _, id := range slices.Sorted(maps.Keys(before)) {
 		if !isReceiver[id] && len(before[id].ForwardTo) > 0 {
-			origins[[2]string{}] = append(origins[[2]string{}], seriesOrigin{id, id})
+			successor := cmp.Or(after.findSuccessor(before[id]), before[id])
+			origins[[2]string{}] = append(origins[[2]string{}], seriesOrigin{id, successor.ID})
 		}
 		for _, t := range before[id].Targets {
 			if key := identifyTarget(t); before[id].Kind == "prometheus.scrape" {
@@ -184,6 +184,22 @@ func (p *Plan) findOrigins(before, after graph) map[[2]string][]seriesOrigin {
 		}
 	}
 	return origins
+}
+
+// narrowOrigins leaves out the scrapes of other jobs, if one of the origins has targets of the given job.
+func (r router) narrowOrigins(origins []seriesOrigin, job string) []seriesOrigin {
+	hasJob := func(o seriesOrigin) bool {
+		return slices.ContainsFunc(r.before[o.before].Targets, func(t telemetry.Target) bool { return t.Get(model.JobLabel) == job })
+	}
+	if !slices.ContainsFunc(origins, hasJob) {
+		return origins
+	}
+
+	return slices.DeleteFunc(slices.Clone(origins), func(o seriesOrigin) bool {
+		c := r.before[o.before]
+		honoursLabels := r.after[o.after] != nil && r.after[o.after].honoursLabels
+		return len(c.Targets) > 0 && !honoursLabels && !hasJob(o)
+	})
 }
 
 func identifyTarget(lset telemetry.Labels) [2]string {
@@ -199,6 +215,9 @@ type router struct {
 
 	aggregations map[string][]placedAggregation // by component
 	paths        map[[3]string][][]path         // by origin and writer
+	deliveries   map[[3]string][]delivery       // likewise
+	relabeled    map[[2]string]seriesChange     // by job and instance
+	originsByJob map[string][]seriesOrigin      // of series without a known target
 
 	previewsBefore, previewsAfter previewList
 }
@@ -212,6 +231,9 @@ func (p *Plan) newRouter(before, after graph) router {
 		routes:       map[[2]string]*route{},
 		aggregations: indexAggregations(before, after),
 		paths:        map[[3]string][][]path{},
+		deliveries:   map[[3]string][]delivery{},
+		relabeled:    p.indexRelabeled(after),
+		originsByJob: map[string][]seriesOrigin{},
 
 		previewsBefore: before.listPreviews(),
 		previewsAfter:  after.listPreviews(),
@@ -223,7 +245,12 @@ func (r router) listOrigins(lset telemetry.Labels) []seriesOrigin {
 	if origins, ok := r.origins[identifyTarget(lset)]; ok {
 		return origins
 	}
-	return r.origins[[2]string{}]
+
+	job := lset.Get(model.JobLabel)
+	if _, ok := r.originsByJob[job]; !ok {
+		r.originsByJob[job] = r.narrowOrigins(r.origins[[2]string{}], job)
+	}
+	return r.originsByJob[job]
 }
 
 // findCause returns why a series would end, or "" if it continues from any of its possible origins.
@@ -232,19 +259,33 @@ func (r router) findCause(writer string, lset telemetry.Labels) (cause string) {
 		return "previews that end"
 	}
 
+	var collisions, dropping []string
 	for _, o := range r.listOrigins(lset) {
-		switch rt := r.findRoute(o.before, writer); {
-		case rt == nil:
-		case o.after == "":
-			cause = "targets that " + o.before + " loses"
-		default:
-			var sent telemetry.Labels
-			if sent, cause = rt.traceSeries(o.after, lset); cause == "" {
-				return rt.detectCollision(lset, sent)
-			}
+		rt := r.findRoute(o.before, writer)
+		if rt == nil {
+			continue
+		}
+
+		sent, found := rt.traceSeries(o.after, lset)
+		if o.after == "" {
+			found = "targets that " + o.before + " loses"
+		}
+		if found == "" {
+			collisions = append(collisions, rt.detectCollision(lset, sent))
+		} else {
+			cause = found
+			dropping = append(dropping, o.before)
 		}
 	}
-	return cause
+	if len(collisions) == 0 {
+		return cause
+	}
+
+	for _, id := range dropping {
+		r.plan.addUncomputed(id, []string{Series}, "%s: further series may be dropped, which cannot be told apart from "+
+			"those of other sources; divvy fleet top %s shows its samples.", id, id)
+	}
+	return collisions[0]
 }
 
 func (r router) findRoute(source, writer string) *route {
@@ -260,15 +301,18 @@ func (r router) findRoute(source, writer string) *route {
 		}
 		if !rt.collectRules(r.before, source) {
 			rt = nil
+		} else {
+			rt.successor = r.after.findSuccessor(r.before[writer])
 		}
 		r.routes[[2]string{source, writer}] = rt
 	}
 	return rt
 }
 
-// countSeries counts the series that would be dropped or aggregated.
+// countSeries counts the series that would be dropped, aggregated or renamed.
 func (p *Plan) countSeries(samples []volume.Sample) {
 	dropped, aggregated := seriesTally{}, seriesTally{}
+	renamed, extended := seriesTally{}, seriesTally{}
 	for _, s := range samples {
 		p.Series += int64(s.Total)
 		if len(s.Series) < s.Total {
@@ -277,18 +321,36 @@ func (p *Plan) countSeries(samples []volume.Sample) {
 
 		weight := float64(s.Total) / float64(len(s.Series))
 		limited := limitedTargets{}
+		changes := map[uint64]seriesChange{} // of the series that remain
 		for _, lset := range s.Series {
-			if cause := p.router.findCause(s.Component, lset); cause != "" {
+			change := p.router.findChange(s.Component, lset)
+			if cause := cmp.Or(p.router.findCause(s.Component, lset), change.droppedBy); cause != "" {
 				dropped.add(cause, lset, weight)
 			} else if rule := p.router.findReplacer(s.Component, lset); rule != "" {
 				aggregated.add(rule, lset, weight)
 			} else {
 				limited.add(p.router, s.Component, lset)
+				changes[lset.Hash()] = change
 			}
 		}
-		limited.countDropped(dropped, weight)
+
+		limited.countDropped(weight, func(cause string, lset telemetry.Labels) {
+			dropped.add(cause, lset, weight)
+			p.limited[cause] = append(p.limited[cause], lset)
+			delete(changes, lset.Hash())
+		})
+
+		for _, lset := range s.Series {
+			if change := changes[lset.Hash()]; change.renamedBy != "" {
+				renamed.add(change.renamedBy, lset, weight)
+			} else if change.extendedBy != "" {
+				extended.add(change.extendedBy, lset, weight)
+			}
+		}
 	}
 
+	p.Renamed = renamed.listCauses()
+	p.Extended = extended.listCauses()
 	p.Dropped = dropped.listCauses()
 	p.Aggregated = aggregated.listCauses()
 }

@@ -56,11 +56,18 @@ func (p *Plan) CheckThreshold(unit string, t Threshold) {
 		isComputed = isComputed && p.IsComputed(LogRecords)
 	}
 
+	// A renamed series ends, and the one that replaces it does not make up for that.
+	verb := "dropped"
+	if unit == Series && len(p.Renamed) > 0 {
+		dropped += SumSeries(p.Renamed)
+		verb = "dropped or renamed"
+	}
+
 	switch {
 	case t.text == "":
 	case t.isExceeded(dropped, total):
-		p.Exceeded = append(p.Exceeded, fmt.Sprintf("%d of %d %s would be dropped, which exceeds --max-%s-dropped %s.",
-			dropped, total, unit, unit, t.text))
+		p.Exceeded = append(p.Exceeded, fmt.Sprintf("%d of %d %s would be %s, which exceeds --max-%s-dropped %s.",
+			dropped, total, unit, verb, unit, t.text))
 	case !isComputed:
 		p.Exceeded = append(p.Exceeded, fmt.Sprintf(
 			"--max-%s-dropped cannot be checked, because the effect on %s is not computed.", unit, unit))
@@ -75,7 +82,7 @@ func (p *Plan) CountDropped(unit string) (dropped, total int64) {
 
 	for _, e := range p.Items {
 		if e.Unit == unit {
-			dropped += max(e.Before-e.After, 0)
+			dropped += e.Lost
 			total += e.Before
 		}
 	}

@@ -82,7 +82,7 @@ func TestUnchangedExpressionKeepsTheValueOfTheNode(t *testing.T) {
 
 func TestLogRecordsCountAsLines(t *testing.T) {
 	for _, p := range []Plan{
-		{Items: []ItemEffect{{Unit: LogRecords, Before: 2, After: 1}}},
+		{Items: []ItemEffect{{Unit: LogRecords, Before: 2, After: 1, Lost: 1}}},
 		{Uncomputed: []Uncomputed{{Units: []string{LogRecords}}}},
 	} {
 		p.CheckThreshold(Lines, Threshold{text: "0"})

@@ -22,6 +22,8 @@ const (
 // ItemUnits are the units other than series.
 var ItemUnits = []string{Lines, Spans, LogRecords, DataPoints, Profiles}
 
+var allUnits = append([]string{Series}, ItemUnits...)
+
 // An Uncomputed is a change, or a part of the fleet, for which the effect is not known.
 type Uncomputed struct {
 	Component string   `json:"component,omitempty"`
@@ -35,7 +37,10 @@ func (p *Plan) IsComputed(unit string) bool {
 }
 
 func (p *Plan) addUncomputed(id string, units []string, format string, args ...any) {
-	p.Uncomputed = append(p.Uncomputed, Uncomputed{id, units, fmt.Sprintf(format, args...)})
+	reason := fmt.Sprintf(format, args...)
+	if !slices.ContainsFunc(p.Uncomputed, func(u Uncomputed) bool { return u.Reason == reason }) {
+		p.Uncomputed = append(p.Uncomputed, Uncomputed{id, units, reason})
+	}
 }
 
 // listUncomputed sets p.Uncomputed, apart from the failures of ReplaySamples.
@@ -48,22 +53,23 @@ func (p *Plan) listUncomputed(running State, before, after graph) {
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(after)) {
-		if p.isChanged(before[id], after[id]) {
-			p.checkComponent(before[id], after[id], after)
+		if p.isChanged(before[id], after[id]) && before[id] != after[id] {
+			p.checkComponent(after[id])
+			p.checkTargetSettings(after[id])
 		}
 		p.checkTargets(before[id], after[id], running.SharesDiscovery)
 	}
 
-	for _, c := range p.Changes {
-		isFetchedModule := strings.HasPrefix(c.Component, "import.http.") || strings.HasPrefix(c.Component, "import.git.")
-		if isFetchedModule || c.Component == "remotecfg" {
-			p.addUncomputed(c.Component, append([]string{Series}, ItemUnits...),
-				"%s: the components that it fetches are not known; run plan with a local copy of them.", c.Component)
-		}
+	for _, id := range slices.Sorted(maps.Keys(before)) {
+		p.checkUnseenData(before[id])
 	}
+	p.checkSettings()
 
+	feedsSeries := func(id string) bool {
+		return before[id] != nil && slices.Contains(before.listUnits(before[id]), Series)
+	}
 	for _, id := range p.sources {
-		if slices.Contains(before.listUnits(before[id]), Series) {
+		if slices.ContainsFunc(p.listChangesAfter(id, before, after), feedsSeries) {
 			p.addUncomputed(id, []string{Series}, "%s: the effect on the series that come from its data is not "+
 				"computed; check it with divvy try --until.", id)
 		}
@@ -77,77 +83,34 @@ func (p *Plan) listUncomputed(running State, before, after graph) {
 func (p *Plan) checkUnknownModule(id string) {
 	isNamed := slices.ContainsFunc(p.Uncomputed, func(u Uncomputed) bool { return u.Component == id })
 	if p.hasChange(id) && !isNamed {
-		p.addUncomputed(id, append([]string{Series}, ItemUnits...),
+		p.addUncomputed(id, allUnits,
 			"%s: the effect of its arguments is not computed; run plan with a local copy of its module.", id)
 	}
 }
 
-// isChanged reports whether a component is new or has another text.
+// isChanged reports whether a component is new, has another text, or uses changed rules.
 func (p *Plan) isChanged(old, c *Component) bool {
-	if old == nil || p.hasChange(findRoot(c.ID)) {
+	if old == nil || len(c.edits) > 0 || p.hasChange(findRoot(c.ID)) {
 		return true
 	}
 	return c.ID != findRoot(c.ID) && old.Fingerprint != c.Fingerprint
 }
 
-// computedArguments are the arguments whose effect is computed, or that do not decide which data is sent.
-var computedArguments = []string{
-	"forward_to", "output", "targets", "job_name", "series_limit", "sample_limit", "scrape_interval", "clustering",
-}
-
-// checkComponent names a changed component, unless its effect is computed.
-func (p *Plan) checkComponent(old, c *Component, after graph) {
-	switch c.Kind {
-	case "discovery.relabel", "prometheus.relabel", "prometheus.aggregate", "prometheus.remote_write":
+// checkTargetSettings names a source whose targets get other reserved labels, such as the tenant.
+func (p *Plan) checkTargetSettings(c *Component) {
+	if c.predecessor == nil {
 		return
 	}
 
-	if isReplayed(c) {
-		return
-	}
-
-	units := after.listUnits(c)
-	what := strings.Join(p.listOtherArguments(c), ", ")
-	switch {
-	case old == nil && c.Kind == "prometheus.scrape":
-	case old == nil && !after.hasSenders(c.ID):
-		p.addUncomputed(c.ID, nil, "%s is new, so its data is not known.", c.ID)
-	case old == nil && len(c.ForwardTo) == 0: // a destination
-	case old == nil, c.ID != findRoot(c.ID):
-		p.addUncomputed(c.ID, units, "%s: its effect is not computed; try the change on one node first.", c.ID)
-	case what != "":
-		p.addUncomputed(c.ID, units, "%s: the effect of %s is not computed; try the change on one node first.", c.ID, what)
-	}
-}
-
-// listOtherArguments returns the changed arguments of a component whose effect is not computed.
-func (p *Plan) listOtherArguments(c *Component) (names []string) {
-	readsTargets := strings.HasSuffix(c.Kind, ".scrape") || strings.HasPrefix(c.Kind, "loki.source.")
-	for _, change := range p.Changes {
-		name, _, _ := strings.Cut(change.Argument, " ")
-		isComputed := slices.Contains(computedArguments, name) && (name != "targets" || readsTargets)
-		if change.Component != c.ID || isDestinationAddress(c.Kind, change.Argument) {
-			continue
-		}
-
-		if !isComputed || strings.HasPrefix(c.Kind, "pyroscope.") {
-			names = append(names, name)
+	for _, name := range targetSettings {
+		for target, settings := range c.targetSettings {
+			if old, ok := c.predecessor.targetSettings[target]; ok && old.Get(name) != settings.Get(name) {
+				p.addUncomputed(c.ID, p.listAffectedUnits(c), "%s: some targets get another %s, whose effect is not "+
+					"computed; try the change on one node first.", c.ID, name)
+				break
+			}
 		}
 	}
-	return slices.Compact(names)
-}
-
-// isDestinationAddress reports whether an argument is the URL or the name of a destination. These drop
-// nothing, and findOrphans covers their queues.
-func isDestinationAddress(kind, argument string) bool {
-	if strings.HasPrefix(kind, "otelcol.exporter.") {
-		addresses := []string{"client > endpoint", "traces_endpoint", "logs_endpoint", "metrics_endpoint"}
-		return slices.Contains(addresses, argument)
-	}
-
-	block, name, _ := strings.Cut(argument, " > ")
-	isEndpoint := strings.HasSuffix(kind, ".write") && strings.HasPrefix(block, "endpoint")
-	return isEndpoint && (name == "url" || name == "name")
 }
 
 // checkTargets names a scrape whose changes cannot be applied to the series of each target.
@@ -157,11 +120,14 @@ func (p *Plan) checkTargets(old, c *Component, sharesDiscovery bool) {
 	}
 
 	isOwn := func(t TargetChange) bool { return t.Component == c.ID }
-	if !hasNewLimits(old, c) && !slices.ContainsFunc(p.Lost, isOwn) {
+	isRenamed := func(t TargetChange) bool {
+		return isOwn(t) && p.router.relabeled[identifyTarget(t.Before)].renamedBy != ""
+	}
+	if !hasNewLimits(old, c) && !slices.ContainsFunc(p.Lost, isOwn) && !slices.ContainsFunc(p.Relabeled, isRenamed) {
 		return
 	}
 	if sharesDiscovery || c.honoursLabels || (old != nil && p.router.before.hidesTargets(old)) {
-		p.addUncomputed(c.ID, []string{Series}, "%s: the effect of its limits or lost targets is not computed, because "+
+		p.addUncomputed(c.ID, []string{Series}, "%s: the effect of its limits or changed targets is not computed, because "+
 			"not all series can be matched with their targets; divvy fleet targets shows their sizes.", c.ID)
 	}
 }
@@ -172,11 +138,8 @@ func (p *Plan) checkLostTarget(source *Component) {
 		return
 	}
 
-	reason := source.ID + ": the effect of its lost or relabelled targets is not computed; " +
-		"divvy fleet volume shows how much they send."
-	if !slices.ContainsFunc(p.Uncomputed, func(u Uncomputed) bool { return u.Reason == reason }) {
-		p.addUncomputed(source.ID, p.router.before.listUnits(source), "%s", reason)
-	}
+	p.addUncomputed(source.ID, p.router.before.listUnits(source), "%s: the effect of its lost or relabelled targets "+
+		"is not computed; divvy fleet volume shows how much they send.", source.ID)
 }
 
 func isReplayed(c *Component) bool {
@@ -194,9 +157,9 @@ func (g graph) hasSenders(id string) bool {
 
 // listUnits returns the units of the data that a component may affect.
 func (g graph) listUnits(c *Component) (units []string) {
-	isInput := len(c.ForwardTo) == 0 && !g.hasSenders(c.ID) // other components read its exports
+	users := g.listUsers(c)
 	for id, other := range g {
-		if g.reaches(c.ID, id) || (isInput && mayRead(other, c)) {
+		if slices.ContainsFunc(users, func(user string) bool { return g.reaches(user, id) }) {
 			units = append(units, g.listOwnUnits(other)...)
 		}
 	}
@@ -230,10 +193,31 @@ func (g graph) listOwnUnits(c *Component) (units []string) {
 	return units
 }
 
+// listUsers returns c and the components that may use its exports, directly or through others.
+func (g graph) listUsers(c *Component) []string {
+	users := []string{c.ID}
+	for i := 0; i < len(users); i++ {
+		input := g[users[i]]
+		if len(input.ForwardTo) > 0 || g.hasSenders(input.ID) {
+			continue
+		}
+
+		// The references of a module are not known, and it may export the value.
+		isInModule := input.ID != findRoot(input.ID)
+		for id, other := range g {
+			isReader := slices.Contains(input.readers, findRoot(id)) || (isInModule && mayRead(other, input))
+			if isReader && !slices.Contains(users, id) {
+				users = append(users, id)
+			}
+		}
+	}
+	return users
+}
+
 // mayRead reports whether a component may use the exports of one that handles no data itself.
 func mayRead(c, input *Component) bool {
 	switch findFamily(input) {
-	case "discovery":
+	case "discovery", "prometheus":
 		return len(c.Targets) > 0
 	case "local", "remote":
 		return true

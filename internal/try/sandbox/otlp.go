@@ -45,7 +45,10 @@ func (r *recorder) addOTLP(request []byte, err error) error {
 	if err != nil {
 		return err
 	}
-	r.addItems(flattenRequest(request, r.isCurrent)...)
+
+	for _, text := range flattenRequest(request, r.isCurrent) {
+		r.addItem(r.newOTLPItem(text))
+	}
 	return nil
 }
 

@@ -22,7 +22,7 @@ type recorder struct {
 	start time.Time // of the run, and the time of its input
 
 	mu      sync.Mutex
-	items   []string
+	items   []Item
 	samples strings.Builder // as prometheus.echo prints them
 
 	sampledTimes map[int64]bool // of the input of a replay; they do not come from the clock
@@ -52,10 +52,10 @@ func (r *recorder) newInput(t reflect.Type) any {
 	return nil
 }
 
-func (r *recorder) addItems(items ...string) {
+func (r *recorder) addItem(item Item) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.items = append(r.items, items...)
+	r.items = append(r.items, item)
 }
 
 // Write receives samples as text.
@@ -74,10 +74,10 @@ func (r *recorder) isCurrent(ns int64) bool {
 func (r *recorder) listItems() []string {
 	var ordered, unordered []string
 	for _, item := range r.items {
-		if strings.HasPrefix(item, "metric ") {
-			unordered = append(unordered, item)
+		if strings.HasPrefix(item.Text, "metric ") {
+			unordered = append(unordered, item.Text)
 		} else {
-			ordered = append(ordered, item)
+			ordered = append(ordered, item.Text)
 		}
 	}
 
@@ -103,7 +103,12 @@ func (r lineRecorder) Append(_ context.Context, list []logs.Entry) error {
 		if !e.Meta.IsEmpty() {
 			text += " metadata=" + e.Meta.String()
 		}
-		r.addItems(fmt.Sprintf("%s %s", text, e.Line))
+
+		r.addItem(Item{
+			Text:   fmt.Sprintf("%s %s", text, e.Line),
+			Stream: e.Stream.Labels,
+			Keys:   [3]string{formatKey(e.At), r.formatTimeKey(e.Time), string(e.Line)},
+		})
 	}
 	return nil
 }
@@ -112,7 +117,7 @@ type profileRecorder struct{ *recorder }
 
 func (r profileRecorder) Append(_ context.Context, list []profiles.Profile) error {
 	for _, p := range list {
-		r.addItems(p.Labels.String())
+		r.addItem(Item{Text: p.Labels.String()})
 	}
 	return nil
 }

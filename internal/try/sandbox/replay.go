@@ -76,14 +76,10 @@ func (c *Config) ListReceivers(source, path string) (ids []string) {
 
 // Replay sends a sample to the receivers of a source, which does not run itself. It returns the items
 // that reach each component that cannot run, by ID.
-func (c *Config) Replay(ctx context.Context, source string, sample Sample) (map[string][]string, error) {
+func (c *Config) Replay(ctx context.Context, source string, sample Sample) (map[string][]Item, error) {
 	r := c.newRun("")
 	r.outputs = map[string]*recorder{}
-
-	r.recorder.sampledTimes = map[int64]bool{}
-	for _, line := range sample.Lines {
-		r.recorder.sampledTimes[line.Time] = true
-	}
+	sample, r.recorder.sampledTimes = sample.separateTimes()
 
 	inputs, err := r.connectSource(ctx, source)
 	if err == nil {
@@ -93,9 +89,9 @@ func (c *Config) Replay(ctx context.Context, source string, sample Sample) (map[
 		i.stop()
 	}
 
-	items := map[string][]string{}
+	items := map[string][]Item{}
 	for id, output := range r.outputs {
-		items[id] = output.listItems()
+		items[id] = output.items
 	}
 	return items, cmp.Or(err, ctx.Err())
 }
@@ -167,7 +163,7 @@ func (r *run) connectInput(ctx context.Context, placeholder reflect.Value) (any,
 
 func (r *run) replayLines(ctx context.Context, inputs map[string][]any, lines []Line) error {
 	streams := map[string]*logs.Stream{}
-	for _, line := range lines {
+	for i, line := range lines {
 		key := line.Labels.String()
 		if streams[key] == nil {
 			streams[key] = &logs.Stream{Labels: line.Labels}
@@ -176,6 +172,7 @@ func (r *run) replayLines(ctx context.Context, inputs map[string][]any, lines []
 		r.tapped.Store(line.Tapped)
 		for _, input := range inputs["forward_to"] {
 			entry := logs.Entry{Stream: streams[key], Time: line.Time, Meta: line.Meta, Line: []byte(line.Text)}
+			entry.At = int64(i + 1) // the ID of the Item
 			if err := input.(loki.Receiver).Sink.Append(ctx, []logs.Entry{entry}); err != nil {
 				return err
 			}

@@ -150,7 +150,7 @@ func (r *run) feedTargets(ctx context.Context, c Component, in Input) error {
 	}
 
 	for _, t := range rules.Field(i.exports, "output").Interface().([]args.Target) {
-		r.recorder.addItems(t.Target.String())
+		r.recorder.addItem(Item{Text: t.Target.String()})
 	}
 	return nil
 }
