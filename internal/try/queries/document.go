@@ -107,7 +107,12 @@ func (f *File) addDocument(document any, entry string) {
 
 	w := walker{file: f}
 	w.walk(document, "", position{entry: entry})
-	if !w.isUnderstood {
+
+	switch {
+	case w.isUnderstood:
+	case kind == "GrafanaDashboard" && lookup[string](document, "spec", "json") == "":
+		f.addUnreadText(newMissingText("only the field json is read; give the dashboard itself instead"), place)
+	default:
 		f.addUnread(fmt.Sprint(document), place, noQuery)
 	}
 }
@@ -120,7 +125,7 @@ func (f *File) addConfigMap(document any, place string) {
 
 	switch {
 	case len(lookup[object](document, "binaryData")) > 0:
-		f.addProblem(place, "binaryData is not read")
+		f.addUnreadText(newMissingText("binaryData is not read"), place)
 	case len(data) == 0:
 		f.addProblem(place, noQuery)
 	}
@@ -222,6 +227,7 @@ func (w *walker) visitObject(o object, key string, at position) {
 		return
 	}
 
+	w.file.addDataSource(o, key)
 	if w.file.addLibraryPanel(o) {
 		w.isUnderstood = true
 	}

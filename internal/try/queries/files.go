@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
@@ -27,11 +28,12 @@ type File struct {
 	Queries  int      `json:"queries"`
 	Problems []string `json:"problems"` // the parts that are not understood
 
-	queries     []*query
-	unread      []*query
-	seen        map[queryKey]bool
-	libraryUses map[string]string // the names of library panels without a model, by UID
-	libraryUIDs []string          // of library panels with a model
+	queries         []*query
+	unread          []*query
+	seen            map[queryKey]bool
+	libraryUses     map[string]string // the names of library panels without a model, by UID
+	sourceIntervals []time.Duration   // of the data sources that it defines
+	libraryUIDs     []string          // of library panels with a model
 }
 
 // Read reads files, and folders with all that is below them. It fails if a file cannot be read, or

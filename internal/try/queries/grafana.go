@@ -7,8 +7,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/divvy-collector/divvy/fleet/report/selector"
 )
 
 // A dashboard has the definitions that apply to all queries of a Grafana dashboard.
@@ -184,10 +182,7 @@ func noteMissingPanels(files []*File) {
 		}
 	}
 
-	missing := &unreadText{
-		reason:   "its queries are in none of these files; export it too",
-		patterns: selector.Selector{anyName},
-	}
+	missing := newMissingText("its queries are in none of these files; export it too")
 	for _, f := range files {
 		for _, uid := range slices.Sorted(maps.Keys(f.libraryUses)) {
 			if !isDefined[uid] {

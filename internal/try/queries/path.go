@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
@@ -31,12 +32,27 @@ func (a Aggregation) judgePath(u use) outcome {
 	switch {
 	case o.verdict == Breaks:
 		return a.explainBreak(u, o)
+	case o.verdict == Safe && !isForCounters(a.Function) && u.isComparedWithClock():
+		return unknown("compares the value with time(), but aggregates lag by up to delay plus interval")
 	case o.verdict == Safe && u.hasExtension:
 		return unknown("uses anchored or smoothed")
 	case o.verdict == Safe && !u.hasOneName && !a.keepsNamesApart(u):
 		return unknown("may select several metrics, whose aggregates differ only in their names")
 	}
 	return o
+}
+
+// isComparedWithClock reports whether the series and time() are operands of one calculation.
+func (u use) isComparedWithClock() (found bool) {
+	for _, node := range u.path {
+		if b, ok := node.(*parser.BinaryExpr); ok && !b.Op.IsSetOperator() {
+			parser.Inspect(b, func(inner parser.Node, _ []parser.Node) error {
+				found = found || isCall(inner, "time")
+				return nil
+			})
+		}
+	}
+	return found
 }
 
 // keepsNamesApart reports whether several metrics are combined before a function drops their names.
@@ -60,17 +76,20 @@ func (a Aggregation) judgeCounter(u use) outcome {
 		return breaks("%s", describeStep(u.path[1]))
 	}
 
-	return pickWorse(a.judgeCombination(u.path[2:], "sum"), a.judgeRange(matrix))
+	return pickWorse(a.judgeCombination(u.path[2:], "sum"), u.judgeRange(matrix, a.Interval))
 }
 
-func (a Aggregation) judgeRange(matrix *parser.MatrixSelector) outcome {
-	shortest := minIntervals * a.Interval
+func (u use) judgeRange(matrix *parser.MatrixSelector, interval time.Duration) outcome {
+	shortest := minIntervals * interval
 	switch {
 	case matrix.RangeExpr != nil, matrix.Range == unknownRange:
 		return unknown("has a range that may be shorter than %s, four intervals", model.Duration(shortest))
+	case matrix.Range == rateInterval && u.sourceInterval > 0 && u.sourceInterval < interval:
+		return unknown("uses $__rate_interval, and a data source has a scrape interval of %s; set it to at least %s",
+			model.Duration(u.sourceInterval), model.Duration(interval))
 	case matrix.Range == rateInterval:
 		condition := fmt.Sprintf("Queries with $__rate_interval are safe only if "+
-			"the scrape interval of Grafana's data source is at least %s.", model.Duration(a.Interval))
+			"the scrape interval of Grafana's data source is at least %s.", model.Duration(interval))
 		return outcome{verdict: Safe, conditions: []string{condition}}
 	case matrix.Range < shortest:
 		return breaks("has a range of %s, but four intervals are %s", model.Duration(matrix.Range), model.Duration(shortest))

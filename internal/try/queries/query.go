@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
@@ -34,6 +35,8 @@ type use struct {
 	hasOneName      bool
 	hasExtension    bool // anchored or smoothed
 	showsExemplars  bool
+
+	sourceInterval time.Duration // see Set.findSourceInterval
 }
 
 // promParser accepts the experimental syntax too, because the server may have it enabled.

@@ -38,6 +38,11 @@ func newUnreadText(text, reason string) *unreadText {
 	return t
 }
 
+// newMissingText describes queries whose text is not available. They may read any metric.
+func newMissingText(reason string) *unreadText {
+	return &unreadText{reason: reason, patterns: selector.Selector{anyName}}
+}
+
 // newUnreadQuery describes a query that does not parse.
 func newUnreadQuery(text string, err error) *unreadText {
 	_, cause, found := strings.Cut(err.Error(), "parse error: ")
