@@ -42,9 +42,7 @@ func (st *store) listLedgers(only string) iter.Seq2[string, *accounting.Ledger] 
 func (p *Pipeline) RecordBalances(ctx context.Context) {
 	for ctx.Err() == nil {
 		now := time.Now()
-		for _, ledger := range p.store.listLedgers("") {
-			ledger.Record(now)
-		}
+		p.store.recordLedgers(now)
 		p.store.updateArchive(now)
 
 		next := time.Now().Truncate(accounting.RecordEvery).Add(accounting.RecordEvery)

@@ -34,6 +34,7 @@ func (p *Pipeline) commit(s *stage) {
 	// The commit cannot fail from here on.
 	p.blocks.recordApplied(blocks)
 	old := p.store.replaceTree(s.tree)
+	p.store.recordChange(s, old)
 	p.propagator.markHealth(s.tree)
 	s.tree.recordCutOffs(time.Now())
 

@@ -16,10 +16,11 @@ import (
 // A store holds the running tree, and gives other goroutines a consistent view of its nodes and
 // instances while a load or an export changes them. It is safe for concurrent use.
 type store struct {
-	// mu guards tree, and the values in nodes and instances, including those of a stage. It is held
+	// mu guards the fields below, and the values in nodes and instances, including those of a stage. It is held
 	// briefly, and never across a call into a component.
-	mu   sync.Mutex
-	tree *tree // the running configuration; nil before the first load
+	mu      sync.Mutex
+	tree    *tree     // the running configuration; nil before the first load
+	changed time.Time // see recordChange
 
 	removed []*instance // have left the tree, and are not in the archive yet
 	archive accounting.Archive

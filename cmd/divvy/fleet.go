@@ -1,12 +1,14 @@
 package main
 
 import (
+	"encoding/hex"
 	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/cmd/divvy/fleet"
 	"github.com/divvy-collector/divvy/internal/try/plan"
+	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -22,9 +24,21 @@ func newFleetCommand(con console) *cobra.Command {
 		Evaluate: func(path string, running plan.State) (plan.Model, error) {
 			return evaluateForPlan(con, cfg, path, running)
 		},
+		HashConfig: hashConfigAt,
 	})
 
 	planCommand, _, _ := cmd.Find([]string{"plan"})
 	addLanguageFlags(planCommand, &cfg)
 	return cmd
+}
+
+// hashConfigAt returns the hash of the configuration in a file or a directory.
+func hashConfigAt(path string) (string, error) {
+	sources, err := readSources(path)
+	if err != nil {
+		return "", err
+	}
+
+	sum := pipeline.Hash(sources)
+	return hex.EncodeToString(sum[:]), nil
 }

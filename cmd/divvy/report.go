@@ -122,6 +122,7 @@ func (d *nodeDescriber) describeNode() report.Node {
 		Conditions: append(d.cluster.listConditions(), d.inventory.listConditions()...),
 		Findings:   d.inventory.pipeline.Diagnose(),
 		Shares:     d.inventory.pipeline.ListShares(),
+		Flows:      d.inventory.pipeline.ListFlows(),
 		Awaited:    d.inventory.pipeline.ListAwaited(),
 		Passage:    d.inventory.pipeline.TracePassage(),
 		Queues:     d.inventory.listEndpoints(),

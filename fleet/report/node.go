@@ -42,6 +42,8 @@ type Node struct {
 	Awaited  []string             `json:"awaited,omitempty"`        // sources that have had no items since a recent reload changed them, and writers that drain a removed queue
 	Passage  *accounting.Passage  `json:"passage,omitempty"`        // nil from an older build
 
+	Flows []accounting.Flow `json:"flows,omitzero"` // the rates of its components; nil from an older build
+
 	// FollowsChange is true in the first hour of a process if its predecessor or a peer has run another
 	// configuration.
 	FollowsChange bool `json:"followsChange,omitempty"`

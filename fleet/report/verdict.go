@@ -43,6 +43,7 @@ func listProblems(f *Fleet, duplicates ...Problem) []Problem {
 		listTargetProblems(f.Nodes),
 		ofNodes,
 		listDriftProblems(f.Drift),
+		listVolumeProblems(f),
 	)
 	all = dropExplained(mergeQuorumProblems(all, f.Quorum))
 

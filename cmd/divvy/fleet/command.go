@@ -20,6 +20,9 @@ type Config struct {
 
 	// Evaluate reads the new configuration of divvy fleet plan.
 	Evaluate func(path string, running plan.State) (plan.Model, error)
+
+	// HashConfig returns the hash of a node that runs the configuration at path.
+	HashConfig func(path string) (string, error)
 }
 
 // New returns divvy fleet. Its errors are an *Exit.

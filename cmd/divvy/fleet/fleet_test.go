@@ -94,7 +94,7 @@ func FuzzResponseIsPrintedOrRejected(f *testing.F) {
 		resp := apiResponse{body: text, at: now}
 		var fleet report.Fleet
 		if json.Unmarshal(text, &fleet) == nil {
-			showStatus(p, resp, fleet)
+			criteria{}.showStatus(p, observation{resp: resp, fleet: fleet}, "")
 			showCoverage(p, resp, fleet)
 		}
 		var page report.Page

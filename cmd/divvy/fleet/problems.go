@@ -29,9 +29,8 @@ func listProblems(f report.Fleet) []report.Problem {
 	return problems
 }
 
-// showProblems prints the number of problems, and a row for each.
+// showProblems prints a row for each problem.
 func (p printer) showProblems(now time.Time, problems []report.Problem) {
-	p.printStyled(bad, "%s %s wrong:", formatCount(len(problems), "thing"), words.Verb(len(problems), "is", "are"))
 	if p.columns == 0 {
 		problemTable(now, problems).write(p)
 		return

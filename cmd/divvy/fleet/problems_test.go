@@ -32,7 +32,7 @@ func TestStatusShowsProblemsAndDeadNodes(t *testing.T) {
 		Nodes:     report.NewNodeSet("a", "b"),
 		Runbook:   "runbooks#x",
 	}}
-	show := func(p printer) { showStatus(p, apiResponse{at: now}, f) }
+	show := func(p printer) { criteria{}.showStatus(p, observation{resp: apiResponse{at: now}, fleet: f}, "") }
 
 	checkPrinted(t, 80, show,
 		"delayed  loki.write.out: the receiver responds with 401 Unauthorized: the token",

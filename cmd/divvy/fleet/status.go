@@ -2,15 +2,18 @@ package fleet
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"math"
+	"net/http"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/report/words"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/web/ui/human"
 )
@@ -18,6 +21,7 @@ import (
 // newStatus returns divvy fleet status.
 func newStatus(s *session) *cobra.Command {
 	g := &gate{session: s}
+	var flags criteriaFlags
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the health of the fleet and the load of each node",
@@ -28,44 +32,108 @@ func newStatus(s *session) *cobra.Command {
 			"A second table lists backlogs that are stranded on a dead node, are held by a peer, are sent through a\n" +
 			"peer, wait for a peer, keep failing and are in a side queue, or are abandoned.\n\n" +
 			"With --wait, exit with 0 as soon as all nodes serve, run the same configuration and have no problem.\n" +
-			"If the time runs out, the exit code is 1, or 2 if the node does not respond.",
+			"If the time runs out, the exit code is 1, or 2 if the node does not respond.\n\n" +
+			"With --baseline, only problems that are new or worse count, and so does each component whose volume has\n" +
+			"collapsed or multiplied.",
 		Example: "  divvy fleet status\n" +
-			"  divvy fleet status --wait=5m --settle=1m\n" +
+			"  divvy fleet status --json > before.json\n" +
+			"  divvy fleet status --wait=5m --baseline=before.json --expect-config=config.alloy\n" +
 			"  divvy fleet status --json | jq -r '.nodes[] | [.name, .load.owned] | @tsv'",
 		Args: requireArgs(0, "no arguments"),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			switch {
-			case g.wait < 0:
-				return exitFailed(fmt.Errorf("--wait %s is negative", g.wait))
-			case g.settle < 0:
-				return exitFailed(fmt.Errorf("--settle %s is negative", g.settle))
-			case cmd.Flags().Changed("wait"):
-				return g.run(cmd.Context())
-			case cmd.Flags().Changed("settle"):
-				return exitFailed(errors.New("--settle needs --wait, such as --wait=5m"))
-			}
-			return fetchAndShow(cmd.Context(), s, apiRequest{path: "status"}, showStatus)
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return runStatus(cmd, g, flags) },
 	}
 
-	cmd.Flags().DurationVar(&g.wait, "wait", 0,
+	fs := cmd.Flags()
+	fs.DurationVar(&g.wait, "wait", 0,
 		"wait at most this `duration` until all nodes run the same configuration without problems")
-	cmd.Flags().DurationVar(&g.settle, "settle", 5*time.Second,
+	fs.DurationVar(&flags.settle, "settle", 5*time.Second,
 		"with --wait, the `duration` that must have passed since the last start or reload of any node")
+	fs.StringVar(&flags.baseline, "baseline", "",
+		"fail only for what is new or worse than in this `file`, the earlier output of --json; - reads standard input")
+	fs.StringVar(&flags.failOn, "fail-on", string(report.SeverityWarning),
+		"the lowest `severity` that fails: note, warning, delayed or lost")
+	fs.StringVar(&flags.config, "expect-config", "",
+		"the `configuration` that all nodes must run: its file or directory, or its SHA-256 hash")
+	completeFiles(cmd, "baseline", "expect-config")
 	return cmd
 }
 
-// showStatus shows the verdict, the nodes and their backlogs.
-func showStatus(p printer, resp apiResponse, f report.Fleet) (healthy bool) {
-	problems := listProblems(f)
-	if len(problems) == 0 {
-		p.printStyled(good, "all is well: %s", summariseFleet(f))
-	} else {
-		p.showProblems(resp.at, problems)
+// runStatus runs divvy fleet status.
+func runStatus(cmd *cobra.Command, g *gate, flags criteriaFlags) (err error) {
+	isSet := cmd.Flags().Changed
+	switch {
+	case g.wait < 0:
+		return exitFailed(fmt.Errorf("--wait %s is negative", g.wait))
+	case flags.settle < 0:
+		return exitFailed(fmt.Errorf("--settle %s is negative", flags.settle))
+	case isSet("settle") && !isSet("wait"):
+		return exitFailed(errors.New("--settle needs --wait, such as --wait=5m"))
+
+	// An unset variable of a script must not turn off a check.
+	case isSet("baseline") && flags.baseline == "":
+		return exitFailed(errors.New("--baseline is empty; name a file, or - for standard input"))
+	case isSet("expect-config") && flags.config == "":
+		return exitFailed(errors.New("--expect-config is empty; name a file, a directory or a hash"))
 	}
 
-	showNodes(p, resp.at, f)
-	return len(problems) == 0
+	g.criteria, err = g.loadCriteria(flags, cmd.InOrStdin())
+	if err != nil {
+		return exitFailed(err)
+	}
+
+	if isSet("wait") {
+		return g.run(cmd.Context())
+	}
+	return g.check(cmd.Context())
+}
+
+// showStatus shows the verdict, the nodes and their backlogs.
+func (c criteria) showStatus(p printer, o observation, awaited string) {
+	c.showVerdict(p, o, awaited)
+	showNodes(p, o.resp.at, o.fleet)
+}
+
+// showVerdict prints the problems that fail, and then the others. It does not call a fleet well while
+// something is awaited.
+func (c criteria) showVerdict(p printer, o observation, awaited string) {
+	j := c.judge(o.fleet)
+	minor := omitNotes(j.minor)
+	known := omitNotes(j.known)
+	showGroup := func(style textStyle, state string, list []report.Problem) {
+		if n := len(list); n > 0 {
+			p.printStyled(style, "%s %s %s:", formatCount(n, "thing"), words.Verb(n, "is", "are"), state)
+			p.showProblems(o.resp.at, list)
+		}
+	}
+
+	switch {
+	case len(j.failing) > 0 && c.baseline != nil:
+		showGroup(bad, "new or worse", j.failing)
+	case len(j.failing) > 0:
+		showGroup(bad, "wrong", j.failing)
+	case awaited != "":
+		p.printStyled(bad, "not ready: waiting for %s", awaited)
+	case len(minor)+len(known) > 0:
+		p.printStyled(good, "passed: %s, %s tolerated",
+			formatCount(len(o.fleet.Nodes), "node"), formatCount(len(minor)+len(known), "problem"))
+	default:
+		p.printStyled(good, "all is well: %s", summariseFleet(o.fleet))
+	}
+
+	showGroup(plain, "below --fail-on="+string(c.lowest), minor)
+	showGroup(plain, "as in the baseline", known)
+}
+
+// isPermanent reports whether a request failed because of the command line, and not of a restart.
+func isPermanent(err error) bool {
+	var statusErr *statusError
+	if errors.As(err, &statusErr) {
+		isBusy := statusErr.status == http.StatusRequestTimeout || statusErr.status == http.StatusTooManyRequests
+		return statusErr.status < http.StatusInternalServerError && !isBusy
+	}
+
+	var certificateErr *tls.CertificateVerificationError
+	return errors.As(err, &certificateErr)
 }
 
 // showNodes shows the notes, the nodes, their backlogs and their zones.

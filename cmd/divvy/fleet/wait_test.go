@@ -29,7 +29,7 @@ func TestGateWaitsForEachCondition(t *testing.T) {
 		t.Helper()
 		fleet := newSettledFleet()
 		change(&fleet, &fleet.Nodes[1])
-		if got := findAwaited(fleet, time.Minute); got != want {
+		if got := (criteria{settle: time.Minute}).findAwaited(fleet); got != want {
 			t.Errorf("waits for %q, want %q", got, want)
 		}
 	}
@@ -114,4 +114,39 @@ func TestGatePollsUntilItPassesOrTimesOut(t *testing.T) {
 	f(2*time.Second, "waiting for a response: the server returned 503 Service Unavailable\n", starting, well)
 	f(time.Minute, forB, joining)
 	f(0, "", observation{err: exitFailed(&statusError{status: 401})})
+}
+
+func TestGateDoesNotWaitForToleratedFaults(t *testing.T) {
+	newFaultyFleet := func() *report.Fleet {
+		f := newSettledFleet()
+		f.Silent = []report.Silent{{Name: "alloy"}}
+		f.Nodes[0].Queues = []status.Endpoint{{Component: "writer", URL: "old", FailingSince: now}, {Component: "writer", URL: "main"}}
+		f.Nodes[1].Stage = "aside"
+		f.Problems = []report.Problem{
+			{Code: "receiver-failing", About: report.AboutDelivery, Severity: report.SeverityDelayed, Component: "writer", Endpoint: "old"},
+			{Code: "node-fault", About: report.AboutCluster, Severity: report.SeverityWarning, Nodes: report.NewNodeSet("b")},
+		}
+		return &f
+	}
+	f := func(want string, c criteria, change func(*report.Fleet)) {
+		t.Helper()
+		fleet := newFaultyFleet()
+		change(fleet)
+		if got := c.findAwaited(*fleet); got != want {
+			t.Errorf("waits for %q, want %q", got, want)
+		}
+	}
+
+	same := criteria{baseline: newFaultyFleet()}
+	f("", same, func(*report.Fleet) {})
+	f("data to pass through writer", same, func(f *report.Fleet) { f.Nodes[0].Queues[1].FailingSince = now })
+	f("b to serve or to leave", same, func(f *report.Fleet) { f.Nodes[1].Stage = "joining" })
+	f("the rates of the new configuration to be measured", same, func(f *report.Fleet) {
+		f.Nodes[0].Flows = []accounting.Flow{{IsSettling: true}}
+	})
+
+	removeAlloy := func(f *report.Fleet) { f.Silent = nil }
+	f("", criteria{lowest: report.SeverityLost, config: "ol"}, removeAlloy)
+	f("1 problem to end (writer)", criteria{lowest: report.SeverityDelayed}, removeAlloy)
+	f("a and b to run the configuration new", criteria{lowest: report.SeverityLost, config: "new"}, removeAlloy)
 }

@@ -1,7 +1,8 @@
 // Package accounting counts the outcomes of the items that pass through a component.
 //
 //	component ── Add ──► Ledger ── Report ──► Balance ── Merge ──► pages, divvy fleet top
-//	pipeline ── Record ──┘  └──── Diagnose ──► Finding ──────────► the list of problems
+//	pipeline ── Record ──┘  ├──── Diagnose ──► Finding ──────────► the list of problems
+//	                        └──── ListFlows ─► Flow ─────────────► the rule for volume
 //
 // A Ledger has a total for each unit, and an account for each step: a stage, a rule or an
 // endpoint. Components count once per batch.

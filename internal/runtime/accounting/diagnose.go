@@ -120,8 +120,14 @@ func (l *Ledger) ExcludeMarkers(count func() int) {
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.reloaded.IsZero() && time.Since(l.reloaded) < MaxWindow {
-		l.openAccountLocked("", Samples).reload.counts.Out += int64(count())
+	if l.reloaded.IsZero() || time.Since(l.reloaded) >= MaxWindow {
+		return
+	}
+
+	n := count()
+	l.openAccountLocked("", Samples).reload.counts.Out += int64(n)
+	if n > 0 {
+		l.marked = time.Now()
 	}
 }
 
@@ -195,7 +201,7 @@ func (l *Ledger) Diagnose(id string, now time.Time) (list []Finding) {
 			add(Returns, a, c.Returned, c.In())
 		}
 
-		if a.dropsAll(now) {
+		if a.dropsAll(now) && !slices.Contains(l.deadEnds, a.unit.Signal()) { // no rule drops those
 			list = append(list, l.describeDropLocked(id, a))
 		}
 	}

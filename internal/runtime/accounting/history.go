@@ -66,6 +66,7 @@ func (l *Ledger) Record(now time.Time) {
 	l.recorded = now.Truncate(RecordEvery)
 	for _, a := range l.totals {
 		a.history = a.history.addReading(l.recorded, a.count(), historySpan)
+		l.updateMetersLocked(a)
 		if a.firstItem.IsZero() && a.count().In() > 0 {
 			a.firstItem = now.Round(0)
 		}

@@ -19,8 +19,10 @@ type Ledger struct {
 	mu       sync.Mutex
 	totals   []*account
 	steps    []*account
-	recorded time.Time // of the last call of Record
-	reloaded time.Time // of the last call of NoteReload
+	recorded time.Time     // of the last call of Record
+	reloaded time.Time     // of the last call of NoteReload
+	marked   time.Time     // of the last staleness marker after that
+	interval time.Duration // see SetInterval
 	notice   notice
 	cutOff   cutOff
 	creates  Unit   // see MarkCreated
@@ -37,9 +39,9 @@ type account struct {
 	last    Failure
 	history history
 	reload  baseline
-	watch   silenceWatch
 
-	watchStarts []time.Time // of the watches within the history
+	in, out  meter     // only of a total
+	expected time.Time // see ExpectItems
 
 	firstItem time.Time // of the first reading with items
 	losses    Episode

@@ -39,3 +39,8 @@ func computeThroughput[N int64 | float64](r Role, a Amounts[N]) Throughput[N] {
 	}
 	return t
 }
+
+// PassesItems reports whether a component with role r can be on the way of items.
+func (r Role) PassesItems() bool {
+	return r != RoleDiscovery && r != RoleExporter && r != RoleAuxiliary
+}

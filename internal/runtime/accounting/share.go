@@ -25,7 +25,7 @@ func (l *Ledger) ListShares(id string, now time.Time) (list []Share) {
 	for _, a := range l.totals {
 		c := a.countSinceReload()
 		total := max(c.In()-c.Merged, c.Dropped)
-		hasEnded := a.isAwaitingItems(now) && now.Sub(a.watch.at) > settleTime
+		hasEnded := a.isAwaitingItems(now) && now.Sub(a.expected) > settleTime
 		isIdle := total == 0 && (span >= RecordEvery || a.count().In() == 0)
 		if !a.unit.IsData() || a.unit == Targets || isIdle || hasEnded {
 			continue

@@ -23,7 +23,7 @@ func TestSilenceIsReportedAgainAfterRollback(t *testing.T) {
 			for attempt := range 4 {
 				l.ExpectItems(time.Now())
 				l.AddForwarded(Lines, 1, nil) // in flight
-				simulateSilence(l, minSilence-RecordEvery)
+				simulateSilence(l, minWindow-RecordEvery)
 				if !l.MayBecomeSilent(time.Now()) {
 					t.Fatalf("%s, %s: attempt %d awaits no lines", fault, recovery, attempt)
 				}
@@ -33,7 +33,7 @@ func TestSilenceIsReportedAgainAfterRollback(t *testing.T) {
 					t.Fatalf("%s, %s: attempt %d has the findings %q", fault, recovery, attempt, got)
 				}
 
-				simulateSilence(l, fault-minSilence)
+				simulateSilence(l, fault-minWindow)
 				l.ExpectItems(time.Now()) // the rollback
 				l.AddForwarded(Lines, 1, nil)
 				simulateLines(l, recovery)
@@ -66,4 +66,15 @@ func TestPauseWithoutReloadDelaysSilence(t *testing.T) {
 			t.Errorf("after four times the pause, the findings are %q", got)
 		}
 	})
+}
+
+func TestNewComponentWithoutReceiversHasNoFinding(t *testing.T) {
+	l := NewLedger()
+	l.SetDeadEnds([]Unit{Samples})
+	l.NoteReload(time.Now())
+	l.AddDropped(Samples, 1000)
+
+	if got := formatFindings(l.Diagnose("a", time.Now())); got != "" {
+		t.Errorf("the findings are %q", got)
+	}
 }

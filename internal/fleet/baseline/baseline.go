@@ -1,0 +1,94 @@
+// Package baseline judges a change by comparing the status of a fleet with its status before. It finds
+// the problems that are new or worse, and the components whose volume has collapsed or multiplied.
+//
+// A restart erases the history of a node, so the comparison uses nothing but the two statuses.
+package baseline
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"github.com/divvy-collector/divvy/fleet/report"
+)
+
+// Parse decodes the output of divvy fleet status --json, of any version.
+func Parse(data []byte) (*report.Fleet, error) {
+	// Windows PowerShell redirects output as UTF-16.
+	data, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
+	if err != nil {
+		return nil, err
+	}
+	if len(bytes.TrimSpace(data)) == 0 {
+		return nil, errors.New("it is empty")
+	}
+
+	var f report.Fleet
+	if err := json.Unmarshal(data, &f); err != nil {
+		return nil, fmt.Errorf("it is not a status in JSON: %w", err)
+	}
+	if len(f.Nodes) == 0 || f.Verdict == nil {
+		return nil, errors.New("it is not the status of a fleet")
+	}
+	return &f, nil
+}
+
+// A Result divides the problems and notes of a fleet.
+type Result struct {
+	New   []report.Problem // or worse than before
+	Known []report.Problem
+}
+
+// Compare judges the status after a change.
+func Compare(before, after *report.Fleet) (r Result) {
+	c := newComparison(before, after)
+	for _, p := range slices.Concat(after.Problems, after.NoteDetails) {
+		if c.isKnown(p) {
+			r.Known = append(r.Known, p)
+		} else {
+			r.New = append(r.New, p)
+		}
+	}
+
+	for _, p := range c.listVolumeProblems() {
+		isExplained := slices.ContainsFunc(r.New, func(other report.Problem) bool {
+			return other.Component == p.Component && IsAtLeast(other.Severity, p.Severity)
+		})
+		if isExplained {
+			continue
+		}
+
+		isSame := func(other report.Problem) bool { return other.Component == p.Component && other.Code == p.Code }
+		r.New = append(slices.DeleteFunc(r.New, isSame), p)
+	}
+
+	slices.SortStableFunc(r.New, func(a, b report.Problem) int { return rank(b.Severity) - rank(a.Severity) })
+	return r
+}
+
+// severities is in ascending order.
+var severities = []report.Severity{report.SeverityNote, report.SeverityWarning, report.SeverityDelayed, report.SeverityLost}
+
+// ParseSeverity returns the severity with the given name.
+func ParseSeverity(name string) (report.Severity, error) {
+	if s := report.Severity(name); slices.Contains(severities, s) {
+		return s, nil
+	}
+	return "", errors.New("use note, warning, delayed or lost")
+}
+
+// rank orders severities. A problem of an older build has none, and may be a loss.
+func rank(s report.Severity) int {
+	if i := slices.Index(severities, s); i >= 0 {
+		return i
+	}
+	return len(severities) - 1
+}
+
+// IsAtLeast reports whether s is as severe as lowest, or worse.
+func IsAtLeast(s, lowest report.Severity) bool { return rank(s) >= rank(lowest) }
