@@ -20,6 +20,15 @@ const (
 	lossSlack  = 0.1
 )
 
+const codeHasErrors = condition.Code(accounting.HasErrors)
+
+// itemFaults follow single items, so their nodes change with the owners of targets and the connections
+// of senders.
+var itemFaults = []condition.Code{
+	condition.Code(accounting.Fails), condition.Code(accounting.Discards), codeHasErrors,
+	condition.ReceiverRejects, condition.ItemsFailing,
+}
+
 // isKnown reports whether the baseline has the problem, and it has not become worse.
 func (c *comparison) isKnown(p report.Problem) bool {
 	if p.About == report.AboutTargets {
@@ -47,7 +56,9 @@ func (c *comparison) isSame(old, p report.Problem) bool {
 	// A receiver that is down alternates between statuses, but a change can cause a client error.
 	isClientError := p.Status/100 == 4 && p.Status != http.StatusTooManyRequests
 	hasNewStatus := isClientError && p.Status != old.Status
-	isSameEndpoint := old.Endpoint == "" || old.Endpoint == p.Endpoint
+
+	// The endpoint of errors is a stage, whose number changes when another one is inserted.
+	isSameEndpoint := old.Endpoint == "" || old.Endpoint == p.Endpoint || p.Code == codeHasErrors
 	return old.Code == p.Code && isSameEndpoint && !hasNewStatus
 }
 
@@ -57,9 +68,6 @@ func isAbsence(p report.Problem) bool {
 
 // isWorse reports whether a problem has a higher severity or a greater extent than before.
 func (c *comparison) isWorse(old, p report.Problem) bool {
-	// The nodes of these depend on where senders connect.
-	ofItems := []accounting.Kind{accounting.Fails, accounting.Discards, accounting.HasErrors}
-
 	switch {
 	case isAbsence(p) && old.Nodes == p.Nodes: // its backlog comes to count as lost without any change
 		return false
@@ -69,7 +77,7 @@ func (c *comparison) isWorse(old, p report.Problem) bool {
 		return true
 	case old.Count > 0:
 		return p.Count > old.Count+old.Count/slackDivisor
-	case old.Runbook == "" || slices.Contains(ofItems, accounting.Kind(p.Code)):
+	case old.Runbook == "" || slices.Contains(itemFaults, p.Code):
 		return false
 	}
 
