@@ -6,11 +6,13 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/internal/telemetry/fingerprint"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -234,4 +236,10 @@ func (inv *inventory) listHistories() []report.History {
 		}
 	}
 	return list
+}
+
+// hasMetricNames reports whether the items of a component have the label __name__.
+func (inv *inventory) hasMetricNames(id string) bool {
+	k := inv.pipeline.FindKind(id)
+	return k.Data == live.Metrics || k.Data == live.Profiles || k.Traits.Has(trait.ConvertsSamples)
 }

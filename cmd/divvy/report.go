@@ -54,7 +54,7 @@ func (c *Collector) newReporter() *report.Reporter {
 		Balances:     c.pipeline.ListBalances,
 		IsRelay:      c.pipeline.IsRelay,
 		AddVolume:    c.inventory.addVolume,
-		Taps:         tap.NewHub(c.cfg.Cluster.Node.Name, c.pipeline.FindFeed),
+		Taps:         tap.NewHub(c.cfg.Cluster.Node.Name, c.pipeline.FindFeed, c.inventory.hasMetricNames),
 		SampleSeries: c.inventory.sampleSeries,
 		Snapshots:    c.inventory.listSnapshots,
 		ConfigText:   c.loader.readConfigText,

@@ -33,19 +33,3 @@ const (
 	runbookVolumeCollapsed  = "runbooks#the-volume-has-collapsed"
 	runbookVolumeMultiplied = "runbooks#the-volume-has-multiplied"
 )
-
-// deliveryRunbooks are the runbooks for the writers of one signal.
-type deliveryRunbooks struct{ delayed, lost string }
-
-// findDeliveryRunbooks returns the runbooks for the writer with the given ID.
-func findDeliveryRunbooks(id string) deliveryRunbooks {
-	switch p := (Problem{Component: id}); {
-	case p.IsOfLogs():
-		return deliveryRunbooks{"runbooks#divvylogsbehind", "runbooks#divvyloglinesdropped"}
-	case p.hasComponentPrefix("otelcol."):
-		return deliveryRunbooks{"runbooks#divvyotlpbehind", "runbooks#divvyotlpdropped"}
-	case p.hasComponentPrefix("pyroscope."):
-		return deliveryRunbooks{"runbooks#divvyprofilesbehind", "runbooks#divvyprofilesdropped"}
-	}
-	return deliveryRunbooks{"runbooks#divvybackloggrowing", "runbooks#divvydatadropped"}
-}

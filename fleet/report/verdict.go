@@ -229,18 +229,3 @@ func (d *Drift) describeProblem() string {
 	}
 	return text
 }
-
-// FindsTargets reports whether p is about a component that discovers or scrapes targets. If so,
-// lists of targets may be incomplete.
-func (p Problem) FindsTargets() bool {
-	return p.hasComponentPrefix("discovery.", "prometheus.scrape.", "prometheus.operator.", "pyroscope.scrape.")
-}
-
-// IsOfLogs reports whether p is about a component that reads or sends logs.
-func (p Problem) IsOfLogs() bool { return p.hasComponentPrefix("loki.", "faro.") }
-
-// hasComponentPrefix reports whether the local ID of p's component has one of the prefixes.
-func (p Problem) hasComponentPrefix(prefixes ...string) bool {
-	local := p.Component[strings.LastIndexByte(p.Component, '/')+1:]
-	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(local, prefix) })
-}

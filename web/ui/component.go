@@ -10,7 +10,10 @@ import (
 	"github.com/divvy-collector/divvy/docs"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline"
+	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/web/excerpt"
 )
@@ -69,6 +72,7 @@ func (u *UI) componentModel(r *http.Request) (any, error) {
 	all := u.cfg.Pipeline.Components()
 	u.incidents.recordHealth(all, u.cfg.Now())
 	p := newComponentPage(c, all)
+	p.Fleet = fleetPages(u.cfg.Pipeline.FindKind(id))
 	problems := indexProblems(u.listProblems(r.Context()))
 	p.Severity = problems[id].Severity
 	if row := newComponentRow(c).addProblem(problems); row.State != p.State {
@@ -196,7 +200,6 @@ func newComponentPage(c pipeline.ComponentState, all []pipeline.ComponentState) 
 		p.Dependants = append(p.Dependants, refer(local))
 	}
 
-	p.Fleet = fleetPages(c.Name)
 	if len(c.ModuleIDs) == 0 {
 		p.Manual = manualPath(c.Name)
 	}
@@ -213,28 +216,27 @@ func manualPath(kind string) string {
 }
 
 // fleetPages returns the pages related to a component type.
-func fleetPages(kind string) []navLink {
-	switch kind {
-	case "prometheus.scrape", "pyroscope.scrape":
-		return []navLink{{Path: "/targets", Name: "Targets"}}
-	case "discovery.relabel":
-		return []navLink{{Path: "/dropped", Name: "Dropped targets"}, {"of", "/relabel", "Try its rules"}}
-	case "loki.process":
-		return []navLink{{Path: "/logs", Name: "Logs"}, {"of", "/relabel", "Try stages"}}
-	case "otelcol.processor.transform", "otelcol.processor.filter":
-		return []navLink{{"of", "/relabel", "Try statements"}}
-	case "prometheus.relabel":
-		return []navLink{{"of", "/relabel", "Try its rules"}}
-	case "prometheus.remote_write", "loki.write", "pyroscope.write",
-		"otelcol.exporter.otlp", "otelcol.exporter.otlphttp", "otelcol.exporter.zipkin",
-		"otelcol.exporter.loadbalancing", "otelcol.exporter.kafka", "otelcol.exporter.syslog":
-		return []navLink{{Path: "/delivery", Name: "Delivery"}}
+func fleetPages(k component.Kind) (links []navLink) {
+	switch {
+	case k.Traits.Has(trait.Scrapes):
+		links = append(links, navLink{Path: "/targets", Name: "Targets"})
+	case k.Traits.Has(trait.HasRules) && k.Data == live.Targets:
+		links = append(links, navLink{Path: "/dropped", Name: "Dropped targets"})
+	case k.Traits.Has(trait.StoresQueue) && k.Role == accounting.RoleWriter:
+		links = append(links, navLink{Path: "/delivery", Name: "Delivery"})
+	case k.Data == live.Logs:
+		links = append(links, navLink{Path: "/logs", Name: "Logs"})
 	}
 
-	if strings.HasPrefix(kind, "loki.") || kind == "faro.receiver" {
-		return []navLink{{Path: "/logs", Name: "Logs"}}
+	switch {
+	case k.Traits.Has(trait.HasRules):
+		links = append(links, navLink{"of", "/relabel", "Try its rules"})
+	case k.Traits.Has(trait.HasStages):
+		links = append(links, navLink{"of", "/relabel", "Try stages"})
+	case k.Traits.Has(trait.HasStatements):
+		links = append(links, navLink{"of", "/relabel", "Try statements"})
 	}
-	return nil
+	return links
 }
 
 // globalID returns the full ID for a local ID in a module.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -83,9 +84,8 @@ func rankSeverity(s report.Severity) int {
 
 // findProblemPath returns the path of the page with the details of a problem that is not about targets.
 func findProblemPath(p report.Problem) string {
-	readsLogs := p.IsOfLogs() && !strings.Contains(p.Component, "loki.write.")
 	switch {
-	case p.About == report.AboutDelivery && readsLogs:
+	case p.Code == condition.ReadingBehind:
 		return "/logs"
 	case p.About == report.AboutDelivery:
 		return "/delivery"

@@ -95,7 +95,7 @@ func (u *UI) fillForm(r *http.Request) relabelPage {
 		return p
 	}
 	if c, ok := u.cfg.Pipeline.Component(id); ok {
-		u.fillFromComponent(r.Context(), &p, c)
+		u.fillFromComponent(r.Context(), &p, c, u.cfg.Pipeline.FindKind(id).Traits)
 	} else {
 		p.RulesFault = fmt.Sprintf("this node has no component %q; the Components page lists them", id)
 	}

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/web/ui/rules"
@@ -12,11 +13,11 @@ import (
 
 // fillFromComponent puts the rules, stages or statements of c into the form, with an input if the
 // form has none.
-func (u *UI) fillFromComponent(ctx context.Context, p *relabelPage, c pipeline.ComponentState) {
-	switch c.Name {
-	case "loki.process":
+func (u *UI) fillFromComponent(ctx context.Context, p *relabelPage, c pipeline.ComponentState, traits trait.Set) {
+	switch {
+	case traits.Has(trait.HasStages):
 		p.Language = languageStages
-	case "otelcol.processor.transform", "otelcol.processor.filter":
+	case traits.Has(trait.HasStatements):
 		p.Language = languageOTTL
 	default:
 		p.Rules = rules.Text(rules.Of(c.Arguments, "rule"))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/internal/web/snippet"
 	"github.com/divvy-collector/divvy/pipeline"
 )
@@ -27,7 +28,7 @@ func TestStagesAreFilledInWithoutSecrets(t *testing.T) {
 
 	var p relabelPage
 	c := pipeline.ComponentState{Name: "loki.process", Arguments: arguments{Stage: stage{`"\d+"`, "typed", []string{"a hush"}}}}
-	u.fillFromComponent(t.Context(), &p, c)
+	u.fillFromComponent(t.Context(), &p, c, trait.HasStages)
 
 	want := "stage.replace {\n  expression = `\"\\d+\"`\n  key = \"(secret)\"\n  replace = [\"a (masked)\"]\n}\n"
 	if p.Rules != want {

@@ -8,8 +8,6 @@ package tap
 import (
 	"errors"
 	"fmt"
-	"path"
-	"strings"
 	"sync"
 	"time"
 
@@ -33,15 +31,12 @@ type Request struct {
 
 // parseSelector rejects a metric name for a component whose items have none, because no item would
 // match.
-func (r Request) parseSelector() (selector.Selector, error) {
+func (r Request) parseSelector(hasNames bool) (selector.Selector, error) {
 	matchers, err := selector.Parse(r.Selector)
 	if err != nil {
 		return nil, err
 	}
 
-	id := path.Base(r.Component)
-	kind := strings.TrimSuffix(id, path.Ext(id))
-	hasNames := strings.Contains(kind, "prometheus") || strings.HasPrefix(kind, "pyroscope.")
 	for _, m := range matchers {
 		if !hasNames && m.Name == model.MetricNameLabel && !m.Matches("") {
 			return nil, fmt.Errorf("the items of %s have no label __name__: write a condition such as job=%q or name=%q",
@@ -79,6 +74,7 @@ const (
 type Hub struct {
 	node     string
 	findFeed func(component string) (*live.Feed, error)
+	hasNames func(component string) bool
 
 	mu   sync.Mutex
 	open map[Request]*subscription
@@ -91,8 +87,9 @@ type subscription struct {
 }
 
 // NewHub returns a Hub. findFeed decides at each poll whether a component may be watched.
-func NewHub(node string, findFeed func(component string) (*live.Feed, error)) *Hub {
-	return &Hub{node: node, findFeed: findFeed, open: map[Request]*subscription{}}
+// hasNames reports whether its items have metric names.
+func NewHub(node string, findFeed func(component string) (*live.Feed, error), hasNames func(component string) bool) *Hub {
+	return &Hub{node: node, findFeed: findFeed, hasNames: hasNames, open: map[Request]*subscription{}}
 }
 
 // Poll returns the items since the last call with the same request.
@@ -139,7 +136,7 @@ func (h *Hub) subscribe(r Request, feed *live.Feed) (*live.Watcher, error) {
 		}
 	}
 
-	matchers, err := r.parseSelector()
+	matchers, err := r.parseSelector(h.hasNames(r.Component))
 	if err != nil {
 		return nil, fmt.Errorf("read the selector: %w", err)
 	}

@@ -27,11 +27,13 @@ func TestSelectorAndOutcomeFollowTheText(t *testing.T) {
 	f(`dropped: span: name="GET /", attributes={}, resource={service.name="cart"}`, `service.name=cart name="GET /"`, true, Dropped)
 }
 
+func hasNames(component string) bool { return component == "series" }
+
 func TestSubscriptionEndsWithoutPolls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var feed live.Feed
 		var denied error
-		h, r := NewHub("a", func(string) (*live.Feed, error) { return &feed, denied }), Request{Selector: "job=a", Sample: 1}
+		h, r := NewHub("a", func(string) (*live.Feed, error) { return &feed, denied }, hasNames), Request{Selector: "job=a", Sample: 1}
 		_, _ = h.Poll(r)
 		for range 20 {
 			time.Sleep(PollInterval)
@@ -55,21 +57,20 @@ func TestSubscriptionEndsWithoutPolls(t *testing.T) {
 func TestMetricNameNeedsAComponentWithSeries(t *testing.T) {
 	f := func(component, text string, isValid bool) {
 		t.Helper()
-		if _, err := (Request{Component: component, Selector: text}).parseSelector(); (err == nil) != isValid {
+		if _, err := (Request{Component: component, Selector: text}).parseSelector(hasNames(component)); (err == nil) != isValid {
 			t.Errorf("%s %s: %v", component, text, err)
 		}
 	}
-	f("prometheus.relabel.a", `up{job="a"}`, true)
-	f("team.a/otelcol.exporter.prometheus.b", "up", true)
-	f("loki.process.a", "job=a", true)
-	f("loki.process.a", "error", false)
-	f("loki.process.prometheus", "error", false)
+	f("series", `up{job="a"}`, true)
+	f("series", "up", true)
+	f("lines", "job=a", true)
+	f("lines", "error", false)
 }
 
 func TestRequestsGoOnlyToTapsOfOTLP(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var feed live.Feed
-		h := NewHub("a", func(string) (*live.Feed, error) { return &feed, nil })
+		h := NewHub("a", func(string) (*live.Feed, error) { return &feed, nil }, hasNames)
 		lines, requests := Request{Sample: 1}, Request{Sample: 1, IsWhole: true}
 		_, _ = h.Poll(lines)
 		_, _ = h.Poll(requests)
