@@ -357,7 +357,7 @@ func TestPlanListsEveryArgumentThatItDoesNotModel(t *testing.T) {
 			for _, mask := range []string{"", `"***"`} {
 				p := plan.Compare(plan.State{Model: newModel(path, `"a"`, mask)}, newModel(path, `"b"`, mask))
 				got := fmt.Sprint(p.Uncomputed)
-				needsSample := sandbox.CanReplay(kind.Name) && strings.Contains(got, "no sampled source")
+				needsSample := sandbox.CanReplay(kind) && strings.Contains(got, "no sampled source")
 				if !strings.Contains(got, path) && !needsSample {
 					t.Errorf("%s, %s%s: not computed: %s", kind.Name, path, mask, got)
 				}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // A coverage is how much a plan knows about the effect of an edit.
@@ -42,7 +44,7 @@ var tuningArguments = []string{
 // findCoverage classifies an edit of c.
 func (p *Plan) findCoverage(c *Component, e edit) coverage {
 	isTraced := slices.Contains([]string{"prometheus", "loki", "otelcol"}, findFamily(c))
-	readsLogs := strings.HasPrefix(c.Kind, "loki.source.") && e.isIn("targets")
+	readsLogs := c.declared.Role.IsSource() && c.declared.Data == live.Logs && e.isIn("targets")
 
 	switch {
 	case isTraced && e.isIn("forward_to", "output"):

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/divvy-collector/divvy/internal/base/configdiff"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 )
 
 // An edit is a changed argument. Unlike a configdiff.Change, it follows a renamed component, and
@@ -37,7 +38,7 @@ func findEdits(before, after graph, next Model) {
 		}
 
 		changesExports := slices.ContainsFunc(c.edits, func(e edit) bool { return e.isIn("rule", "targets") })
-		if changesExports && strings.HasSuffix(c.Kind, ".relabel") {
+		if changesExports && c.declared.Traits.Has(trait.HasRules) {
 			relabelling = append(relabelling, c.ID)
 		}
 	}

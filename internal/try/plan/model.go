@@ -33,6 +33,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/deliver/writer"
 	"github.com/divvy-collector/divvy/internal/telemetry/volume"
 	"github.com/divvy-collector/divvy/internal/try/sandbox"
+	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/web/ui/rules"
@@ -94,6 +95,7 @@ type Component struct {
 	Tenants    []string          `json:"tenants,omitempty"`    // one for each endpoint
 	Clustering *bool             `json:"clustering,omitempty"` // nil without the block
 
+	declared    component.Kind   // see addKinds
 	text        configdiff.Block // empty in a module
 	readers     []string         // the top-level blocks that use its exports, apart from senders
 	predecessor *Component       // see findPredecessor
@@ -365,6 +367,13 @@ func (m Model) buildGraph() graph {
 		g[m.Components[i].ID] = &m.Components[i]
 	}
 	return g
+}
+
+// addKinds looks up the type of each component, because a node sends only its name.
+func (g graph) addKinds(config *sandbox.Config) {
+	for _, c := range g {
+		c.declared = config.FindKind(c.Kind)
+	}
 }
 
 // addText sets the text and the readers of the top-level components.

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/internal/base/configdiff"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -108,6 +109,8 @@ func Compare(running State, next Model) Plan {
 	}
 
 	before, after := running.buildGraph(), next.buildGraph()
+	before.addKinds(next.Config)
+	after.addKinds(next.Config)
 	before.addText(running.Text)
 	after.addText(next.Text)
 	findEdits(before, after, next)
@@ -194,7 +197,7 @@ func (p *Plan) fillGaps(before, after graph) {
 		isInRoot := id == findRoot(id)
 		isWritten := p.hasChange(findRoot(id))
 		isSame := old != nil && old.Fingerprint == c.Fingerprint
-		discovers := c.fetches || strings.HasPrefix(c.Kind, "prometheus.operator.")
+		discovers := c.fetches || c.declared.Traits.Has(trait.Discovers)
 		switch {
 		case isSame && isInRoot, isSame && !isWritten:
 		case c.isUnknown && strings.HasPrefix(c.Kind, "prometheus."):

@@ -143,7 +143,7 @@ func (p *Plan) checkLostTarget(source *Component) {
 }
 
 func isReplayed(c *Component) bool {
-	return sandbox.CanReplay(c.Kind) && (strings.HasPrefix(c.Kind, "loki.") || strings.HasPrefix(c.Kind, "otelcol."))
+	return sandbox.CanReplay(c.declared)
 }
 
 func (g graph) hasSenders(id string) bool {

@@ -24,6 +24,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -33,6 +34,7 @@ import (
 // A Config is an evaluated configuration.
 type Config struct {
 	Components []Component // receivers of data come before their sources
+	kinds      []component.Kind
 	byID       map[string]int
 	byInput    map[any]string // the ID for the placeholder that a component exports
 }
@@ -52,10 +54,10 @@ type Fetched struct {
 // Load evaluates a configuration. fetched holds the exports of components by ID; other components
 // that need the network get empty exports. Load returns the same errors as pipeline.Validate.
 func Load(cfg pipeline.Config, sources map[string][]byte, fetched map[string]Fetched) (*Config, error) {
-	c := &Config{byID: map[string]int{}, byInput: map[any]string{}}
+	c := &Config{kinds: cfg.Kinds, byID: map[string]int{}, byInput: map[any]string{}}
 	err := pipeline.Evaluate(cfg, sources, func(e pipeline.Evaluated) any {
 		exports := c.makeExports(e, fetched[e.ID])
-		if e.Arguments == nil && !canRun(e.Kind.Name) {
+		if e.Arguments == nil && !canRun(e.Kind) {
 			e.Arguments = e.Wiring // a replay needs no more of a source
 		}
 
@@ -71,8 +73,7 @@ func (c *Config) makeExports(e pipeline.Evaluated, fetched Fetched) (exports any
 		return nil
 	}
 
-	exportsOnBuild := e.Kind.Name == "local.file" || e.Kind.Name == "discovery.relabel"
-	if e.Arguments != nil && exportsOnBuild {
+	if e.Arguments != nil && e.Kind.Traits.Has(trait.ExportsOnBuild) {
 		// A missing file leaves the exports empty.
 		_, _ = e.Kind.Build(newEnv(e.ID, &exports), e.Arguments)
 		return exports
@@ -116,17 +117,21 @@ func newEnv(id string, exports *any) component.Env {
 }
 
 // canRun reports whether a component type transforms data without the network.
-func canRun(kind string) bool {
-	switch kind {
-	case "discovery.relabel", "prometheus.relabel", "prometheus.enrich", "prometheus.aggregate",
-		"loki.process", "loki.relabel", "loki.enrich", "loki.secretfilter",
-		"otelcol.exporter.loki", "otelcol.exporter.prometheus", "otelcol.receiver.loki", "otelcol.receiver.prometheus",
-		"pyroscope.relabel", "pyroscope.enrich":
-		return true
-	case "otelcol.processor.k8sattributes", "otelcol.processor.resourcedetection":
-		return false
+func canRun(k component.Kind) bool { return k.Traits.Has(trait.RunsOffline) }
+
+// FindKind returns the component type with a name, whether or not c uses it. The result is zero if
+// there is none, or if c is nil.
+func (c *Config) FindKind(name string) component.Kind {
+	if c == nil {
+		return component.Kind{}
 	}
-	return strings.HasPrefix(kind, "otelcol.processor.") || strings.HasPrefix(kind, "otelcol.connector.")
+
+	for _, k := range c.kinds {
+		if k.Name == name {
+			return k
+		}
+	}
+	return component.Kind{}
 }
 
 // findRunnable returns a component that can run here, or explains why it cannot.
@@ -137,7 +142,7 @@ func (c *Config) findRunnable(id string) (Component, error) {
 	}
 
 	switch found := c.Components[i]; {
-	case !canRun(found.Kind.Name):
+	case !canRun(found.Kind):
 		return found, fmt.Errorf("%s reads or sends data itself, so it cannot run here; %s", id, c.suggestRunnable())
 	case found.Arguments == nil:
 		return found, fmt.Errorf("the arguments of %s need a value that is missing here: %s", id, found.Missing)
@@ -149,7 +154,7 @@ func (c *Config) findRunnable(id string) (Component, error) {
 // ListRunnable returns the IDs of the components that can run here.
 func (c *Config) ListRunnable() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.byID)), func(id string) bool {
-		return !canRun(c.Components[c.byID[id]].Kind.Name)
+		return !canRun(c.Components[c.byID[id]].Kind)
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -22,13 +23,13 @@ import (
 // Explain returns the effect of each stage, rule or statement of a component on the input.
 func (c *Config) Explain(ctx context.Context, in Input) (lines []string, err error) {
 	first, err := c.findRunnable(in.Component)
-	switch kind := first.Kind.Name; {
+	switch traits := first.Kind.Traits; {
 	case err != nil:
-	case kind == "loki.process":
+	case traits.Has(trait.HasStages):
 		lines, err = c.explainStages(ctx, first, in)
-	case strings.HasSuffix(kind, ".relabel"):
+	case traits.Has(trait.HasRules):
 		lines, err = explainRules(first, in)
-	case kind == "otelcol.processor.transform", kind == "otelcol.processor.filter":
+	case traits.Has(trait.HasStatements):
 		lines, err = c.explainStatements(ctx, first, in)
 	}
 

@@ -10,8 +10,11 @@ import (
 	"strings"
 
 	"github.com/divvy-collector/divvy/components/loki"
+	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // A Sample is data that a source has forwarded.
@@ -52,8 +55,9 @@ type Line struct {
 }
 
 // CanReplay reports whether a replay runs the components of a type. It ends at all others.
-func CanReplay(kind string) bool {
-	return canRun(kind) && kind != "otelcol.exporter.prometheus" && kind != "otelcol.receiver.prometheus"
+func CanReplay(k component.Kind) bool {
+	forwardsLinesOrOTLP := k.Data == live.Logs || k.Data == live.OpenTelemetry
+	return canRun(k) && forwardsLinesOrOTLP && !k.Traits.Has(trait.ConvertsSamples)
 }
 
 // ListReceivers returns the IDs of the components in an argument of a source, such as output.traces.
@@ -143,7 +147,7 @@ func (r *run) connectInput(ctx context.Context, placeholder reflect.Value) (any,
 		return nil, errors.New("a receiver is in a module that is not available here")
 	}
 
-	if !CanReplay(r.config.Components[r.config.byID[id]].Kind.Name) {
+	if !CanReplay(r.config.Components[r.config.byID[id]].Kind) {
 		if r.outputs[id] == nil {
 			r.outputs[id] = &recorder{start: r.recorder.start, sampledTimes: r.recorder.sampledTimes}
 		}
