@@ -22,6 +22,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/try/plan"
 	"github.com/divvy-collector/divvy/internal/try/queries"
 	"github.com/divvy-collector/divvy/internal/try/sandbox"
+	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -329,6 +330,11 @@ var modelledArgument = regexp.MustCompile(`^(` +
 
 func TestPlanListsEveryArgumentThatItDoesNotModel(t *testing.T) {
 	hints := configgen.DefaultHints()
+	types, err := sandbox.Load(pipeline.Config{Kinds: components.All()}, nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	for _, kind := range components.All() {
 		id := kind.Name + ".x"
 		newText := func(path, value string) configdiff.Block {
@@ -345,6 +351,7 @@ func TestPlanListsEveryArgumentThatItDoesNotModel(t *testing.T) {
 		newModel := func(path, value, mask string) plan.Model {
 			m := plan.Model{Text: newText(path, cmp.Or(mask, value)), Components: []plan.Component{{ID: id, Kind: kind.Name}}}
 			m.Checksums = plan.SumSecrets(newText(path, value), m.Text)
+			m.Config = types
 			return m
 		}
 
