@@ -337,7 +337,7 @@ func TestDenialIsReportedAndDoesNotBlockOtherObjects(t *testing.T) {
 	e, got := startEngine(t, Config{Kind: PodMonitors, API: s.Config()})
 	got.awaitJobs(t, "podMonitor/shop/m/0\n\t10.0.0.1:8080 job=shop/m instance=10.0.0.1:8080\npodMonitor/shop/n/0\n")
 	for _, err := range []error{e.Health(), e.Objects()[1].Err} {
-		if err == nil || !strings.Contains(err.Error(), "list nodes: ") || !strings.Contains(err.Error(), "allow it in a role") {
+		if err == nil || !strings.Contains(err.Error(), " nodes: nodes is forbidden") || !strings.Contains(err.Error(), "allow it in a role") {
 			t.Errorf("got %v", err)
 		}
 	}
