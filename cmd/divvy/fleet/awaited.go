@@ -9,7 +9,6 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/report/words"
-	"github.com/divvy-collector/divvy/internal/fleet/baseline"
 )
 
 // handoverTime is how long after its leave a node may have a backlog that no peer reports: it stops
@@ -26,7 +25,7 @@ func (c criteria) findAwaited(f report.Fleet) string {
 		awaitProblems(j),
 		awaitJudgement(f, c.settle),
 		awaitData(f, j),
-		c.awaitRates(f),
+		awaitRates(j),
 	)
 }
 
@@ -175,8 +174,8 @@ func (j judgement) toleratesEndpoint(id, url string) bool {
 }
 
 // awaitRates waits until data has met the current configuration, if there is a baseline for its rates.
-func (c criteria) awaitRates(f report.Fleet) string {
-	if c.baseline == nil || len(baseline.ListSettling(&f)) == 0 {
+func awaitRates(j judgement) string {
+	if len(j.pending) == 0 {
 		return ""
 	}
 	return "the rates of the new configuration to be measured"

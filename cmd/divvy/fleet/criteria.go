@@ -29,6 +29,7 @@ type judgement struct {
 	failing []report.Problem
 	minor   []report.Problem // new, but below the lowest severity
 	known   []report.Problem // from the baseline
+	pending []string         // components whose rates cannot be compared with it yet
 }
 
 // judge returns the judgement of a status.
@@ -40,6 +41,7 @@ func (c criteria) judge(f report.Fleet) (j judgement) {
 	}
 
 	j.known = result.Known
+	j.pending = result.Pending
 	for _, p := range result.New {
 		if baseline.IsAtLeast(p.Severity, cmp.Or(c.lowest, report.SeverityWarning)) {
 			j.failing = append(j.failing, p)

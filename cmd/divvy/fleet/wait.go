@@ -57,7 +57,8 @@ func (g *gate) check(ctx context.Context) error {
 		return o.err
 	}
 
-	awaited := cmp.Or(g.awaitExpectedConfig(o.fleet), awaitProblems(g.judge(o.fleet)), g.awaitRates(o.fleet))
+	j := g.judge(o.fleet)
+	awaited := cmp.Or(g.awaitExpectedConfig(o.fleet), awaitProblems(j), awaitRates(j))
 	if err := g.show(o, awaited); err != nil {
 		return err
 	}

@@ -29,10 +29,11 @@ func Parse(data []byte) (*report.Fleet, error) {
 	}
 
 	var f report.Fleet
-	if err := json.Unmarshal(data, &f); err != nil {
-		return nil, fmt.Errorf("it is not a status in JSON: %w", err)
+	err = json.Unmarshal(data, &f)
+	if !json.Valid(data) {
+		return nil, fmt.Errorf("it is not JSON: %w", err)
 	}
-	if len(f.Nodes) == 0 || f.Verdict == nil {
+	if err != nil || len(f.Nodes) == 0 || f.Verdict == nil {
 		return nil, errors.New("it is not the status of a fleet")
 	}
 	return &f, nil
@@ -42,20 +43,28 @@ func Parse(data []byte) (*report.Fleet, error) {
 type Result struct {
 	New   []report.Problem // or worse than before
 	Known []report.Problem
+
+	Pending []string // components whose rates cannot be judged yet
 }
 
 // Compare judges the status after a change.
 func Compare(before, after *report.Fleet) (r Result) {
+	if len(after.Nodes) == 0 { // the request has failed
+		return r
+	}
+
 	c := newComparison(before, after)
 	for _, p := range slices.Concat(after.Problems, after.NoteDetails) {
 		if c.isKnown(p) {
 			r.Known = append(r.Known, p)
 		} else {
-			r.New = append(r.New, p)
+			r.New = append(r.New, c.addFormerCount(p))
 		}
 	}
 
-	for _, p := range c.listVolumeProblems() {
+	ofVolume, pending := c.listVolumeProblems()
+	r.Pending = append(pending, listSettling(after)...)
+	for _, p := range ofVolume {
 		isExplained := slices.ContainsFunc(r.New, func(other report.Problem) bool {
 			return other.Component == p.Component && IsAtLeast(other.Severity, p.Severity)
 		})

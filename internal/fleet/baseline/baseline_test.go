@@ -21,6 +21,7 @@ const faulty = `{"verdict": [], "problems": [
 	"targets": [{"component": "scrape.shop", "count": 40}],
 	"flows": [
 		{"component": "scrape.shop", "role": "source", "unit": "samples", "in": {"settled": 1000}},
+		{"component": "scrape.shop", "role": "source", "unit": "scrapes", "out": {"settled": 8}, "lost": 0.4},
 		{"component": "file.app", "role": "source", "unit": "lines", "in": {"usual": 9, "settled": 51}},
 		{"component": "process.app", "role": "processor", "unit": "lines", "in": {"usual": 9, "settled": 52}, "out": {"usual": 9, "settled": 30}},
 		{"component": "receive.in", "role": "source", "unit": "spans", "in": {"settled": 77}, "lost": 1}]}]}`
@@ -38,7 +39,11 @@ func listNew(t *testing.T, before, after string) string {
 	}
 
 	var list []string
-	for _, p := range Compare(old, current).New {
+	result := Compare(old, current)
+	for _, id := range result.Pending {
+		list = append(list, "pending "+id)
+	}
+	for _, p := range result.New {
 		list = append(list, strings.TrimSpace(fmt.Sprintf("%s %s %s", p.Severity, p.Code, p.Component)))
 	}
 	return strings.Join(list, "; ")
@@ -83,6 +88,21 @@ func TestOnlyNewAndWorseProblemsCount(t *testing.T) {
 	f("lost volume-collapsed file.new", "file.app", "file.new", "51", "0")
 	f("warning volume-collapsed file.app", `"file.app": "", `, "", "51", "0")
 	f("lost volume-collapsed process.app", "30", "0")
+	f("lost volume-collapsed scrape.shop", `"settled": 8}`, `"settled": 0}`)
+}
+
+func TestIncompleteRatesOfABaselineAreLowerBounds(t *testing.T) {
+	f := func(want string, edits ...string) {
+		t.Helper()
+		if got := listNew(t, strings.NewReplacer(edits...).Replace(faulty), faulty); got != want {
+			t.Errorf("before %q: got %q, want %q", edits, got, want)
+		}
+	}
+
+	f("", "1000", "50", `"settled": 8}`, `"settled": 0}`) // the targets were down
+	f("", `{"settled": 1000}`, `{"rate": 50}, "settling": true`)
+	f("warning volume-collapsed scrape.shop", `{"settled": 1000}`, `{"rate": 9000}, "settling": true`)
+	f("pending file.app", `"settled": 51`, `"settled": 900, "pause": 40000000000`)
 }
 
 func TestBaselineOfAnOlderBuildHasTheSameProblems(t *testing.T) {

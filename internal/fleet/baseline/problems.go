@@ -1,6 +1,7 @@
 package baseline
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 
@@ -38,6 +39,17 @@ func (c *comparison) isKnown(p report.Problem) bool {
 	return slices.ContainsFunc(slices.Concat(c.before.Problems, c.before.NoteDetails), func(old report.Problem) bool {
 		return c.isSame(old, p) && !c.isWorse(old, p)
 	})
+}
+
+// addFormerCount returns a problem that has become worse with its count in the baseline.
+func (c *comparison) addFormerCount(p report.Problem) report.Problem {
+	i := slices.IndexFunc(c.before.Problems, func(old report.Problem) bool { return c.isSame(old, p) && old.Count > 0 })
+	if i >= 0 {
+		suffix := fmt.Sprintf(" (%d in the baseline)", c.before.Problems[i].Count)
+		p.Text += suffix
+		p.Cause += suffix
+	}
+	return p
 }
 
 // isSame reports whether two problems have the same cause.

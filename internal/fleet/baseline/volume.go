@@ -1,6 +1,7 @@
 package baseline
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -15,8 +16,8 @@ func HasRates(f *report.Fleet) bool {
 	return !slices.ContainsFunc(f.Nodes, func(n report.Node) bool { return n.Flows == nil })
 }
 
-// ListSettling returns the components whose rates with the current configuration are not known yet.
-func ListSettling(f *report.Fleet) []string {
+// listSettling returns the components whose rates with the current configuration are not known yet.
+func listSettling(f *report.Fleet) []string {
 	return selectComponents(f, func(flow accounting.Flow) bool { return flow.IsSettling })
 }
 
@@ -46,14 +47,16 @@ func selectComponents(f *report.Fleet, matches func(accounting.Flow) bool) (ids 
 	return slices.Compact(ids)
 }
 
-// findSteadyRate returns the rate that a level of the baseline can be expected to keep, or 0.
+// findSteadyRate returns the rate that a level of the baseline can be expected to keep, or 0. It is a
+// lower bound while the flow is settling.
 func findSteadyRate(f accounting.Flow, l accounting.Level) float64 {
+	isPeriodic := f.Unit == accounting.Samples || f.Unit == accounting.Scrapes
 	switch {
-	case f.IsSettling && l.Since.IsZero():
-		return l.Usual
-	case f.IsSettling:
+	case l.Usual == 0 && !isPeriodic: // it may be a single burst
 		return 0
-	case l.Usual == 0 && f.Unit != accounting.Samples: // it may be a single burst, whereas scrapes repeat
+	case f.IsSettling && l.Since.IsZero():
+		return cmp.Or(l.Usual, l.Rate)
+	case f.IsSettling:
 		return 0
 	}
 	return l.Settled
@@ -62,7 +65,7 @@ func findSteadyRate(f accounting.Flow, l accounting.Level) float64 {
 // sumRates returns the rates of the fleet before and after the change, as far as both are known.
 func (c *comparison) sumRates() flows.Table {
 	t := flows.Table{}
-	if !HasRates(c.before) || !HasRates(c.after) || len(ListSettling(c.after)) > 0 {
+	if !HasRates(c.before) || !HasRates(c.after) || len(listSettling(c.after)) > 0 {
 		return t
 	}
 
@@ -84,33 +87,87 @@ func (c *comparison) sumRates() flows.Table {
 	return t
 }
 
-// listVolumeProblems returns a warning for each change of volume. A component that still exists and
-// passes nothing any more has a loss.
-func (c *comparison) listVolumeProblems() (list []report.Problem) {
+// listVolumeProblems returns a problem for each component whose volume has changed, and the components
+// for which it is too early to say.
+func (c *comparison) listVolumeProblems() (list []report.Problem, pending []string) {
 	exists := map[string]bool{}
 	for id := range listComponents(c.after) {
 		exists[c.findName(id)] = true
 	}
 
-	for _, change := range slices.Concat(c.listLostTargets(), c.rates.ListChanges()) {
+	for _, change := range slices.Concat(c.listLostTargets(), c.listFailingScrapes(), c.rates.ListChanges()) {
 		id := change.Component
 		isListed := slices.ContainsFunc(list, func(p report.Problem) bool { return p.Component == id })
-		if isListed || (!exists[id] && mayBeRemoved(change.Subject)) {
-			continue
-		}
-
-		p := report.NewVolumeProblem(change)
-		p.Severity = report.SeverityWarning
 		switch {
-		case !exists[id]:
-			p.Cause = "it was removed, and " + p.Cause
-			p.Text = id + ": " + p.Cause
-		case change.After == 0:
-			p.Severity = report.SeverityLost
+		case isListed:
+		case !exists[id] && mayBeRemoved(change.Subject):
+		case change.After > change.Before && c.isUnderstated(change.Subject):
+		case exists[id] && c.mayBePausing(change):
+			pending = append(pending, id)
+		default:
+			list = append(list, newVolumeProblem(change, exists[id]))
 		}
-		list = append(list, p)
 	}
+	return list, pending
+}
+
+// newVolumeProblem returns a warning, or a loss if a component still exists and passes nothing any more.
+func newVolumeProblem(change flows.Change, exists bool) report.Problem {
+	p := report.NewVolumeProblem(change)
+	p.Severity = report.SeverityWarning
+
+	switch {
+	case !exists:
+		p.Cause = "it was removed, and " + p.Cause
+		p.Text = p.Component + ": " + p.Cause
+	case change.After == 0:
+		p.Severity = report.SeverityLost
+	}
+	return p
+}
+
+// listFailingScrapes returns the components of which no scrape succeeds any more. Their samples do not
+// stop, because a failed scrape has some too.
+func (c *comparison) listFailingScrapes() (list []flows.Change) {
+	for _, s := range c.rates {
+		hasStopped := s.Out.Before > 0 && s.Out.After == 0
+		if s.Unit == accounting.Scrapes && hasStopped && s.Lost.After > 0 {
+			list = append(list, flows.Change{Subject: s.Subject, Shift: s.Out, IsOutput: true})
+		}
+	}
+
+	slices.SortFunc(list, func(a, b flows.Change) int { return cmp.Compare(a.Component, b.Component) })
 	return list
+}
+
+// hadFlow reports whether a node of the baseline has a matching flow for the subject.
+func (c *comparison) hadFlow(s flows.Subject, matches func(accounting.Flow) bool) bool {
+	return slices.ContainsFunc(listFlows(c.before), func(f accounting.Flow) bool {
+		return f.Unit == s.Unit && c.findName(f.Component) == s.Component && matches(f)
+	})
+}
+
+// isUnderstated reports whether the baseline has only a part of the normal rate: it was saved too early,
+// or the change has repaired most targets.
+func (c *comparison) isUnderstated(s flows.Subject) bool {
+	scrapes := c.rates[flows.Subject{Component: s.Component, Role: s.Role, Unit: accounting.Scrapes}]
+	isRepaired := scrapes != nil && scrapes.Lost.Before > scrapes.Out.Before && scrapes.Out.After > scrapes.Out.Before
+	return isRepaired || c.hadFlow(s, func(f accounting.Flow) bool { return f.IsSettling && f.In.Usual == 0 })
+}
+
+// mayBePausing reports whether items that come in bursts have had too little time since the change. A node
+// knows their rate after the second burst.
+func (c *comparison) mayBePausing(change flows.Change) bool {
+	newest := slices.MaxFunc(c.after.Nodes, func(a, b report.Node) int { return a.Config.Loaded.Compare(b.Config.Loaded) })
+	age := c.after.At.Sub(newest.Config.Loaded) - accounting.RecordEvery
+
+	return c.hadFlow(change.Subject, func(f accounting.Flow) bool {
+		pause := f.In.Pause
+		if change.IsOutput {
+			pause = f.Out.Pause
+		}
+		return pause > 0 && age < 2*min(pause, accounting.MaxStep)
+	})
 }
 
 // mayBeRemoved reports whether the absence of a component says nothing about the data. Items can

@@ -97,7 +97,10 @@ func (c Change) isCause() bool { return c.IsOutput || c.Role.IsSource() }
 
 // Describe returns the change as a phrase without its component.
 func (c Change) Describe() string {
-	if c.Unit == accounting.Targets {
+	switch c.Unit {
+	case accounting.Scrapes:
+		return "all its scrapes fail"
+	case accounting.Targets:
 		return fmt.Sprintf("its targets have fallen from %s to %s", formatRate(c.Before), formatRate(c.After))
 	}
 

@@ -26,7 +26,7 @@ type Flow struct {
 	Unit      Unit   `json:"unit,omitempty"` // empty: the component has had no items
 
 	In   Level   `json:"in,omitzero"`
-	Out  Level   `json:"out,omitzero"`   // the items that no rule drops
+	Out  Level   `json:"out,omitzero"`   // the items that no rule drops; the scrapes that succeed
 	Lost float64 `json:"lost,omitempty"` // the mean in the time of Level.Settled
 
 	// IsSettling is true until the items of the current configuration have been measured.
@@ -39,6 +39,8 @@ type Level struct {
 	Usual   float64   `json:"usual"`          // the median before that; 0: the rate is not steady
 	Settled float64   `json:"settled"`        // the median of the last minutes with the current configuration
 	Since   time.Time `json:"since,omitzero"` // since when Rate deviates from Usual on a node
+
+	Pause time.Duration `json:"pause,omitempty"` // the longest one, if items come in bursts and are not scraped
 }
 
 // SetInterval sets the interval of the scrapes that bring the component's samples or profiles, or 0.
@@ -47,9 +49,6 @@ func (l *Ledger) SetInterval(interval time.Duration) {
 	defer l.mu.Unlock()
 	l.interval = interval
 }
-
-// hasRates reports whether the items of u flow.
-func (u Unit) hasRates() bool { return u != Targets && u != Scrapes }
 
 func (a *account) countInput(t time.Time) int64 { return a.history.findCounts(t).In() }
 
@@ -60,7 +59,10 @@ func (a *account) countLost(t time.Time) int64 { return a.history.findCounts(t).
 func (a *account) newOutputCounter(role Role) counter {
 	return func(t time.Time) int64 {
 		c := a.history.findCounts(t)
-		if role == RoleWriter {
+		switch {
+		case a.unit == Scrapes:
+			return c.Out
+		case role == RoleWriter:
 			return c.In() - c.Dropped
 		}
 		return c.Out + c.Failed // a sampler may still drop the held items
@@ -69,13 +71,13 @@ func (a *account) newOutputCounter(role Role) counter {
 
 // updateMetersLocked passes the latest reading of a total to its meters. The caller must hold mu.
 func (l *Ledger) updateMetersLocked(a *account) {
-	if !a.unit.hasRates() {
+	if a.unit == Targets {
 		return
 	}
 
-	if a.unit == Samples || a.unit == Profiles {
-		a.in.interval = l.interval
-		a.out.interval = l.interval
+	if a.unit == Samples || a.unit == Profiles || a.unit == Scrapes {
+		a.in.setInterval(l.interval)
+		a.out.setInterval(l.interval)
 	}
 	a.in.update(a.countInput, l.recorded, findLatest(l.reloaded, a.expected))
 	a.out.update(a.newOutputCounter(l.role), l.recorded, l.reloaded)
@@ -99,7 +101,7 @@ func (l *Ledger) ListFlows(id string, changed time.Time) (list []Flow) {
 	}
 
 	for _, a := range l.totals {
-		if a.unit.hasRates() {
+		if a.unit != Targets {
 			list = append(list, Flow{
 				Component:  id,
 				Role:       l.role,
@@ -142,12 +144,16 @@ func (m *meter) describe(c counter, start, now time.Time) Level {
 		settled = findMedian(rates)
 	}
 
-	return Level{
+	level := Level{
 		Rate:    roundRate(c.computeRate(now.Add(-m.window()), now)),
 		Usual:   roundRate(m.usual),
 		Settled: roundRate(settled),
 		Since:   m.since,
 	}
+	if m.interval == 0 && m.pause > RecordEvery {
+		level.Pause = m.pause
+	}
+	return level
 }
 
 // roundRate keeps the status short. One item in the longest window stays above 0.

@@ -20,6 +20,10 @@ const (
 	pausesPerWindow    = 4
 	intervalsPerWindow = 2
 
+	// A known rate is replaced only from a history in which a fault that is too short to be noticed cannot
+	// be the median.
+	minRelearnSpan = 4 * minWindow
+
 	// A change is reported for this multiple of the time for which the rate was known, up to
 	// dropReportSpan. The end of a backlog that is read at the start is thus soon forgotten.
 	reportFactor = 10
@@ -77,6 +81,15 @@ type meter struct {
 	usual     float64   // 0: the rate is not steady
 	usualStep time.Duration
 	since     time.Time // start of the deviation; zero: there is none
+}
+
+// setInterval sets the scrape interval. Another interval explains another rate, so the meter starts
+// again. The interval 0 does not, because a scrape that loses its targets has it.
+func (m *meter) setInterval(interval time.Duration) {
+	if m.interval > 0 && interval > 0 && interval != m.interval {
+		*m = meter{count: m.count}
+	}
+	m.interval = interval
 }
 
 // step returns the shortest time in which items can be expected.
@@ -181,6 +194,8 @@ func (m *meter) learnUsual(c counter, now time.Time) {
 	end := now.Add(-m.window())
 	if m.usual == 0 {
 		end = now
+	} else if end.Sub(start) < minRelearnSpan {
+		return
 	}
 
 	if now.Sub(start) > MaxWindow { // older readings are a minute apart

@@ -105,6 +105,19 @@ func TestPausesOfAJobAreReportedOnlyOnce(t *testing.T) {
 	}
 }
 
+func TestShortFaultsDoNotBecomeTheUsualRate(t *testing.T) {
+	_, last := measureDeviation(t, RecordEvery, func(elapsed time.Duration) int {
+		s := elapsed.Seconds()
+		if (s >= 60 && s < 95) || (s >= 105 && s < 130) {
+			return 50
+		}
+		return 1000
+	})
+	if last > 135*time.Second {
+		t.Errorf("the rate deviates at %s", last)
+	}
+}
+
 func TestSettledRatesExcludeTheMarkersOfANewRule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := NewLedger()
