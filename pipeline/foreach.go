@@ -17,6 +17,7 @@ type loop struct {
 	owners []items.Owner // include the items only after the commit
 
 	problem string // describes the invalid items; immutable after the stage
+	invalid int    // their number
 }
 
 // stageForeach evaluates the collection of n and stages the template once for each item.

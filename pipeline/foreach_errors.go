@@ -63,6 +63,7 @@ func (s *stage) isolateItems(n *node, invalid []invalidItem) {
 		}
 	}
 
+	n.loop.invalid = len(invalid)
 	if len(invalid) > 1 {
 		n.loop.problem = fmt.Sprintf("%d items are invalid; %s", len(invalid), n.loop.problem)
 	}

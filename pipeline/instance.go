@@ -64,6 +64,8 @@ type instance struct {
 	evalError  component.Health // Since is zero if the last evaluation succeeded
 	defect     component.Health // Since is zero if the arguments have no defects
 	health     component.Health // of Run
+
+	unhealthySince time.Time // zero unless it was unhealthy at the last check
 }
 
 // localID returns the part of a full ID after the module's.

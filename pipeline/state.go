@@ -29,6 +29,10 @@ type ComponentState struct {
 	Passed        int64  // items processed since it was built
 	debug         component.Running
 	instanceBuilt bool
+
+	// UnhealthySince is when the component became unhealthy, whereas Health.Since may advance with each
+	// report. It is zero in other states, and for modules and foreach blocks.
+	UnhealthySince time.Time
 }
 
 // DebugInfo returns the component's internal state, or nil. It may be slow.
@@ -81,6 +85,7 @@ func (st *store) snapshotNode(t *tree, n *node) ComponentState {
 
 	if n.inst != nil {
 		st.fillInstanceState(n.inst, &s)
+		s.UnhealthySince = st.trackUnhealthy(n.inst, s.Health)
 		return s
 	}
 
@@ -95,6 +100,7 @@ func (st *store) snapshotNode(t *tree, n *node) ComponentState {
 		s.Health = component.Health{State: component.Unhealthy, Message: misuse}
 	case n.loop != nil && n.loop.problem != "" && n.evalError == "":
 		s.Health = component.Health{State: component.Unhealthy, Message: n.loop.problem}
+		s.Health.Extent.Local = n.loop.invalid
 	case n.evalError != "":
 		s.Health = component.Health{State: component.Unhealthy, Message: n.evalError}
 	case n.pending != "":
@@ -104,6 +110,19 @@ func (st *store) snapshotNode(t *tree, n *node) ComponentState {
 	}
 	s.Health.Since = t.createdAt
 	return s
+}
+
+// trackUnhealthy records the health of i, and returns when it became unhealthy, or zero.
+func (st *store) trackUnhealthy(i *instance, h component.Health) time.Time {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+
+	if h.State != component.Unhealthy {
+		i.unhealthySince = time.Time{}
+	} else if i.unhealthySince.IsZero() {
+		i.unhealthySince = h.Since
+	}
+	return i.unhealthySince
 }
 
 // formatWaitMessage returns the health message of a pending node.

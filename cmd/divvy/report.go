@@ -253,8 +253,13 @@ func (inv *inventory) listConditions() []condition.Condition {
 	list := inv.pipeline.ListConditions()
 	for _, s := range inv.pipeline.Components() {
 		if code := classifyHealth(s.Health); code != "" {
-			message := formatOneLine(errorText(s.Health.Message))
-			list = append(list, condition.Condition{Code: code, Component: s.ID, Since: s.Health.Since, Detail: message})
+			list = append(list, condition.Condition{
+				Code:      code,
+				Component: s.ID,
+				Since:     cmp.Or(s.UnhealthySince, s.Health.Since),
+				Detail:    formatOneLine(errorText(s.Health.Message)),
+				Extent:    s.Health.Extent,
+			})
 		}
 	}
 

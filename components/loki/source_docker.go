@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/local/dockerd"
 	"github.com/divvy-collector/divvy/logs"
@@ -180,14 +180,11 @@ func (d *sourceDocker) Update(a dockerArguments) error {
 
 // Health reports why logs cannot be read.
 func (d *sourceDocker) Health() component.Health {
-	h := component.Health{State: component.Healthy}
+	h := component.Health{State: component.Unhealthy}
 	if problem := d.source.Trouble(); problem != "" {
 		h.Message = "cannot read logs: " + problem
 	} else {
-		h.Message = summariseContainers(d.source.Statuses())
-	}
-	if strings.HasPrefix(h.Message, "cannot") {
-		h.State = component.Unhealthy
+		h = summariseContainers(d.source.Statuses())
 	}
 
 	d.mu.Lock()
@@ -200,9 +197,9 @@ func (d *sourceDocker) Health() component.Health {
 	return d.health
 }
 
-// summariseContainers returns the health message. It starts with "cannot" if reading fails for a
+// summariseContainers returns the health of the component. It is unhealthy if reading fails for a
 // container whose logging driver supports it.
-func summariseContainers(list []docker.Status) string {
+func summariseContainers(list []docker.Status) component.Health {
 	var running, unreadable, failing int
 	first := ""
 	for _, s := range list {
@@ -220,13 +217,15 @@ func summariseContainers(list []docker.Status) string {
 	}
 
 	if failing > 0 {
-		return fmt.Sprintf("cannot read %d of %d containers, such as %s", failing, len(list), first)
+		text := fmt.Sprintf("cannot read %d of %d containers, such as %s", failing, len(list), first)
+		return component.Health{State: component.Unhealthy, Message: text, Extent: condition.Extent{Local: failing}}
 	}
+
 	text := fmt.Sprintf("following %d of %d containers", running, len(list))
 	if unreadable > 0 {
 		text += fmt.Sprintf("; the logging driver of %d does not support reading", unreadable)
 	}
-	return text
+	return component.Health{State: component.Healthy, Message: text}
 }
 
 // dockerDebug is the debug information on the component's page.

@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/logs"
@@ -254,7 +255,7 @@ func (f *sourceFile) Health() component.Health {
 	if len(problems) > maxListed {
 		text += "; …"
 	}
-	return component.Health{State: component.Unhealthy, Message: text}
+	return component.Health{State: component.Unhealthy, Message: text, Extent: condition.Extent{Local: len(problems)}}
 }
 
 // fileDebug is the debug information on the component's page.

@@ -213,13 +213,12 @@ func (p *podLogs) ReceiveMessage(from string, message []byte) { p.source.Receive
 
 // Health reports why logs cannot be read.
 func (p *podLogs) Health() component.Health {
-	var h component.Health
-	h.Message, h.State = summarisePodLogs(p.source.Statuses())
+	h := summarisePodLogs(p.source.Statuses(), p.clustered.Load())
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if h.State != p.health.State || h.Message != p.health.Message {
+	if h.State != p.health.State || h.Message != p.health.Message || h.Extent != p.health.Extent {
 		h.Since = time.Now()
 		p.health = h
 	}
@@ -228,7 +227,7 @@ func (p *podLogs) Health() component.Health {
 
 // summarisePodLogs returns the health of this node's logs. If any log fails, the message starts
 // with the first problem, verbatim.
-func summarisePodLogs(list []kube.Status) (string, component.HealthState) {
+func summarisePodLogs(list []kube.Status, isShared bool) component.Health {
 	failing := 0
 	first := ""
 	for _, s := range list {
@@ -241,10 +240,18 @@ func summarisePodLogs(list []kube.Status) (string, component.HealthState) {
 		}
 	}
 
-	if failing > 0 {
-		return fmt.Sprintf("%s\n%d of %d logs cannot be read", first, failing, len(list)), component.Unhealthy
+	if failing == 0 {
+		return component.Health{State: component.Healthy, Message: fmt.Sprintf("reading the logs of %d containers", len(list))}
 	}
-	return fmt.Sprintf("reading the logs of %d containers", len(list)), component.Healthy
+
+	text := fmt.Sprintf("%s\n%d of %d logs cannot be read", first, failing, len(list))
+	h := component.Health{State: component.Unhealthy, Message: text}
+	if isShared {
+		h.Extent.Owned = failing
+	} else {
+		h.Extent.Local = failing
+	}
+	return h
 }
 
 // podsDebug is the debug information on the component's page.

@@ -188,8 +188,7 @@ func (l *sourcePodLogs) Health() component.Health {
 	h := l.podLogs.Health()
 	missing, invalid := l.finder.Problem()
 	if missing != "" {
-		h.State = component.Unhealthy
-		h.Message = missing
+		h = component.Health{State: component.Unhealthy, Message: missing, Since: h.Since}
 	} else if len(invalid) > 0 {
 		h.Message += "; wrong PodLogs: " + strings.Join(invalid[:min(len(invalid), 3)], "; ")
 	}

@@ -130,6 +130,7 @@ func (s *sourceSyslog) Health() component.Health {
 	if len(problems) > 0 {
 		health.State = component.Unhealthy
 		health.Message = strings.Join(problems, "; ")
+		health.Extent.Local = len(problems)
 	}
 
 	s.mu.Lock()

@@ -1,6 +1,7 @@
 package loki
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -27,13 +28,29 @@ func (f *sourceFile) Sources() []status.Source {
 			Lag:   s.BehindFor,
 			Bytes: s.Behind,
 		}
-		if s.OnPurpose {
+
+		switch {
+		case s.OnPurpose:
 			list[i].Skipped = s.Problem
-		} else {
+		case s.Problem != "":
 			list[i].Err = s.Problem
+		case s.Missing && !s.Running:
+			list[i].Skipped = "the file does not exist; it is read as soon as it does"
 		}
 	}
 	return append(list, f.finder.FailingSources()...)
+}
+
+// Notes reports the files that have never existed, whose paths may be misspelled.
+func (f *sourceFile) Notes() []string {
+	paths := f.tailer.ListNeverFound()
+	switch len(paths) {
+	case 0:
+		return nil
+	case 1:
+		return []string{"the file " + telemetry.Text(paths[0]) + " does not exist: check __path__"}
+	}
+	return []string{fmt.Sprintf("%d files do not exist, such as %s: check __path__", len(paths), telemetry.Text(paths[0]))}
 }
 
 // Losses counts the unread bytes of deleted files.

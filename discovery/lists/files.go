@@ -111,6 +111,11 @@ func (d *fileDiscoverer) scanFiles(ctx context.Context, up chan<- []*targetgroup
 	}
 
 	for _, pattern := range empty {
+		if err := findDeniedPath(pattern); err != nil {
+			d.log.Error("cannot search for target lists", "err", fmt.Errorf("pattern %s: %w", pattern, err))
+			continue
+		}
+
 		// A wildcard may match nothing because the lists all have another extension.
 		if len(present) == 0 || !strings.ContainsAny(pattern, `*?[`) {
 			d.log.Error("cannot find target list", "err", fmt.Errorf("no file matches %s", pattern))
@@ -130,6 +135,30 @@ func (d *fileDiscoverer) scanFiles(ctx context.Context, up chan<- []*targetgroup
 	case up <- groups:
 	case <-ctx.Done():
 	}
+}
+
+// findDeniedPath returns the permission error that keeps a pattern from matching, or nil.
+// filepath.Glob ignores such errors.
+func findDeniedPath(pattern string) error {
+	if _, err := os.Lstat(pattern); errors.Is(err, os.ErrPermission) {
+		return err
+	}
+	if !strings.ContainsAny(pattern, `*?[`) {
+		return nil
+	}
+
+	parent := filepath.Dir(pattern)
+	dirs, _ := filepath.Glob(parent) // the caller has reported a malformed pattern
+	if len(dirs) == 0 && parent != pattern {
+		return findDeniedPath(parent)
+	}
+
+	for _, dir := range dirs {
+		if _, err := os.ReadDir(dir); errors.Is(err, os.ErrPermission) {
+			return err
+		}
+	}
+	return nil
 }
 
 // readFile returns the groups of a file whose content has changed, plus an empty group for each

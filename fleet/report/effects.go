@@ -88,11 +88,12 @@ func (p *Problem) absorb(other Problem) {
 	}
 }
 
-// dropExplained omits each problem of a component that another one of that component explains. The
-// problems of delivery have been merged by receiver before.
+// dropExplained omits each problem that another one of the same component, or of the cluster, explains.
+// The problems of delivery have been merged by receiver before.
 func dropExplained(list []Problem) []Problem {
 	return slices.DeleteFunc(slices.Clone(list), func(effect Problem) bool {
 		isCause := func(p Problem) bool { return p.Component == effect.Component && explains(p.Code, effect.Code) }
-		return effect.About == AboutComponent && slices.ContainsFunc(list, isCause)
+		isEligible := effect.About == AboutComponent || effect.Code == condition.PeersMissing
+		return isEligible && slices.ContainsFunc(list, isCause)
 	})
 }

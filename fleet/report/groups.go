@@ -126,7 +126,7 @@ func (g *problemGroup) merge(now time.Time) Problem {
 	switch {
 	case p.About == AboutDelivery:
 		return restateOutage(p, g.best.node.Queues, now)
-	case p.Count > 1:
+	case len(g.listByEndpoint()) > 1:
 		return g.addEndpoints(p)
 	}
 	return g.addOtherCauses(p)
@@ -135,7 +135,7 @@ func (g *problemGroup) merge(now time.Time) Problem {
 // countAffected returns Problem.Count.
 func (g *problemGroup) countAffected() (count int) {
 	if g.best.About != AboutDelivery {
-		return len(g.listByEndpoint())
+		return cmp.Or(len(g.listByEndpoint()), g.countItems())
 	}
 
 	for _, m := range g.members {
@@ -146,6 +146,21 @@ func (g *problemGroup) countAffected() (count int) {
 		}
 	}
 	return count
+}
+
+// countItems returns the failing shared items of all nodes plus the most local ones of any node, so
+// that neither scaling nor a move changes the result. It is 0 if a node's fault is not limited to items.
+func (g *problemGroup) countItems() int {
+	var local, owned int
+	for _, m := range g.members {
+		if m.extent == (condition.Extent{}) {
+			return 0
+		}
+
+		local = max(local, m.extent.Local)
+		owned += m.extent.Owned
+	}
+	return local + owned
 }
 
 // listByEndpoint returns the first member for each endpoint, sorted by endpoint.

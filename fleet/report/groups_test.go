@@ -122,3 +122,38 @@ func TestOlderBuildsMergeInBothDirections(t *testing.T) {
 	f(Node{Queues: []status.Endpoint{{Component: "w", URL: "U", Lag: time.Hour}}}, "w is 1h0m0s behind in sending to U", "w U")
 	f(Node{Queues: []status.Endpoint{{Component: "w", URL: "U", Via: "d"}}}, "w delivers to U through node d", "w U relayed")
 }
+
+func TestCountOfItemsDoesNotDependOnNodes(t *testing.T) {
+	type extents = []condition.Extent
+	f := func(list extents, want int) {
+		t.Helper()
+		var nodes []Node
+		for _, e := range list {
+			n := newFaultyNode(condition.ComponentUnhealthy, "denied", "")
+			n.Conditions[0].Extent = e
+			nodes = append(nodes, n)
+		}
+
+		if got := judgeNodes(nodes...).Problems; len(got) != 1 || got[0].Count != want || got[0].Cause != "denied" {
+			t.Errorf("%v: got %+v; want the count %d", list, got, want)
+		}
+	}
+
+	f(extents{{Local: 4}}, 4)
+	f(extents{{Local: 4}, {Local: 4}, {Local: 1}}, 4)
+	f(extents{{Owned: 3}}, 3)
+	f(extents{{Owned: 1}, {Owned: 2}}, 3)
+	f(extents{{Local: 1}, {}}, 0)
+}
+
+func TestDeathExplainsMissingPeers(t *testing.T) {
+	alone := applyRule(Problem{Code: condition.PeersMissing})
+	death := newDeathProblem(Event{Node: "b"})
+
+	if got := dropExplained([]Problem{death, alone}); len(got) != 1 || got[0].Code != condition.NodeGone {
+		t.Errorf("got %+v", got)
+	}
+	if got := dropExplained([]Problem{alone}); len(got) != 1 {
+		t.Errorf("without a death: got %+v", got)
+	}
+}

@@ -56,7 +56,7 @@ func formatLegacyKey(p Problem) string {
 		return receiver + " tenants"
 	case p.About == AboutDelivery:
 		return receiver
-	case p.Endpoint != "" || p.Count > 0: // older builds do not have such a fault themselves
+	case p.Endpoint != "", p.Count > 0 && p.Code != condition.ComponentUnhealthy: // older builds do not have such a fault themselves
 		return p.Component + " " + string(p.Code)
 	}
 	return nodeSpecificText.ReplaceAllString(p.Text, "")

@@ -16,6 +16,8 @@ type NodeProblem struct {
 	Rank          int    `json:"rank,omitempty"`     // for older builds: the highest of one Key describes the cause best
 	MayBeHandover bool   `json:"handover,omitempty"` // a delay so short that a restart can cause it
 	WaitsFor      string `json:"waitsFor,omitempty"` // the node whose older items must arrive first
+
+	extent condition.Extent // of its condition
 }
 
 // newNodeProblem completes p by the rule for its code.
@@ -51,7 +53,10 @@ func describeCondition(c condition.Condition) NodeProblem {
 		}
 		p.Text = joinClauses(c.Component, p.Cause)
 	}
-	return newNodeProblem(p)
+
+	described := newNodeProblem(p)
+	described.extent = c.Extent
+	return described
 }
 
 // joinClauses joins two texts with a colon, unless one of them is empty.

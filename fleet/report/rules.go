@@ -98,7 +98,7 @@ var rules = map[condition.Code]rule{
 	condition.NodeWithdrawn:      {SeverityWarning, AboutCluster, runbookMembership, nil},
 	condition.NameConflict:       {SeverityWarning, AboutCluster, runbookMembership, nil},
 	condition.ClockSkew:          {SeverityWarning, AboutCluster, runbookMembership, nil},
-	condition.PeersMissing:       {SeverityWarning, AboutCluster, runbookMembership, nil},
+	condition.PeersMissing:       {SeverityWarning, AboutCluster, runbookMembership, codes{condition.NodeGone}},
 	condition.ClusterTooSmall:    {SeverityWarning, AboutCluster, runbookTooSmall, nil},
 	condition.LocationUnknown:    {SeverityWarning, AboutCluster, runbookMembership, nil},
 	condition.SecretFailing:      {SeverityWarning, AboutCluster, runbookMembership, nil},

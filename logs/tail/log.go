@@ -44,6 +44,9 @@ type progress struct {
 	behind  atomic.Int64 // undelivered bytes of all files
 	since   atomic.Int64 // Unix ns, since when bytes have been waiting; 0: none are
 	problem atomic.Pointer[problem]
+
+	missingSince atomic.Int64 // Unix ns, since when the path has had no file; 0: it has one
+	hasExisted   atomic.Bool  // since the path was selected
 }
 
 // A problem is the reason for which a log is not read.

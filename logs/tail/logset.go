@@ -121,6 +121,7 @@ func (s *logSet) listStatus(now time.Time) []Status {
 			Size:    p.size.Load(),
 			Lines:   p.lines.Load(),
 			Behind:  p.behind.Load(),
+			Missing: p.missingSince.Load() != 0,
 		}
 
 		if labels := p.labels.Load(); labels != nil {

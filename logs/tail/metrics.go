@@ -110,6 +110,7 @@ type Status struct {
 	BehindFor time.Duration    // how long Behind has been above zero
 	Problem   string           // why the log is not read; empty if it is read or has no file
 	OnPurpose bool             // Problem is intended and needs no action
+	Missing   bool             // the path has no file
 }
 
 // Status returns the progress of each log, sorted by path. It does not block on file I/O.

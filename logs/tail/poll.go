@@ -86,6 +86,10 @@ func (c *fileChecker) checkTarget(p *target, now time.Time) {
 	c.targets.watch(p, c.watcher, now)
 
 	info, err := statPath(p.path)
+	if p.path == p.log.path { // not a rotated name
+		p.log.state.recordExistence(err, now)
+	}
+
 	switch f := p.file; {
 	case err != nil:
 		c.handleMissing(p, err, now)

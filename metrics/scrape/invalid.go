@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -119,9 +120,11 @@ func (p *Pool) Fault() (since time.Time, err error) {
 	case p.inventory.limitErr != nil:
 		return invalid.since, fmt.Errorf("nothing is scraped: %w", p.inventory.limitErr)
 	case n == 1:
-		return invalid.since, fmt.Errorf("1 target is left out: %s", invalid.list[0].Reason)
+		err = fmt.Errorf("1 target is left out: %s", invalid.list[0].Reason)
 	case n > 1:
-		return invalid.since, fmt.Errorf("%d targets are left out; the first: %s", n, invalid.list[0].Reason)
+		err = fmt.Errorf("%d targets are left out; the first: %s", n, invalid.list[0].Reason)
 	}
-	return invalid.since, nil
+
+	extent := condition.Extent{Local: len(invalid.all)} // an invalid target has no owner
+	return invalid.since, condition.Wrap(err, condition.Condition{Extent: extent})
 }

@@ -68,7 +68,9 @@ func (e *grpcExporter) Shutdown(context.Context) error {
 
 // Post sends a request once.
 func (e *grpcExporter) Post(ctx context.Context, r wire.Request) otel.Reply {
-	if timeout := e.cfg.TimeoutConfig.Timeout; timeout > 0 {
+	start := time.Now()
+	timeout := e.cfg.TimeoutConfig.Timeout
+	if timeout > 0 {
 		var cancel func()
 		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
@@ -84,6 +86,8 @@ func (e *grpcExporter) Post(ctx context.Context, r wire.Request) otel.Reply {
 		if e.auth != nil && status.Code(err) == codes.Unauthenticated {
 			e.auth.RenewToken()
 		}
+
+		err = explainTimeout(err, time.Since(start), timeout)
 		return classifyGRPCError(err), parsePartialSuccess(body)
 	})
 }

@@ -78,11 +78,13 @@ func (e *httpExporter) Post(ctx context.Context, r wire.Request) otel.Reply {
 	req.Close = e.renewal.ShouldClose()
 
 	return e.sendAndCount(ctx, r, req.URL, func() (deliver.Answer, partialSuccess) {
+		start := time.Now()
 		resp, err := e.client.Do(req)
 		if err != nil || resp.StatusCode >= http.StatusInternalServerError {
 			e.renewal.RecordFailure()
 		}
 		if err != nil {
+			err = explainTimeout(err, time.Since(start), e.cfg.ClientConfig.Timeout)
 			return deliver.Reply{Err: err}.Answer(deliver.Failed, deliver.Unnamed), partialSuccess{}
 		}
 		defer resp.Body.Close()

@@ -220,6 +220,8 @@ type Health struct {
 	Message string
 	Since   time.Time      // when the state was reported
 	Code    condition.Code // why the component is unhealthy; empty: only Message says that
+
+	Extent condition.Extent // the failing items that make it unhealthy; zero: it fails as a whole
 }
 
 // HealthState is one of the four states that a component can be in.

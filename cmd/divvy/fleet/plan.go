@@ -177,8 +177,12 @@ func showDestinations(p printer, changes []plan.DestinationChange) {
 }
 
 func showSeries(p printer, result plan.Plan) {
-	p.printLine("\nSeries: %s", describeDropped(result, plan.Series))
-	showCauses(p, result.Dropped)
+	hasOtherEffects := len(result.Renamed)+len(result.Extended)+len(result.Aggregated) > 0
+	isPartlyKnown := hasOtherEffects && len(result.Dropped) == 0 && !result.IsComputed(plan.Series)
+	if !isPartlyKnown {
+		p.printLine("\nSeries: %s", describeDropped(result, plan.Series))
+		showCauses(p, result.Dropped)
+	}
 
 	show := func(effect string, causes []plan.SeriesDrop) {
 		if len(causes) > 0 {
@@ -189,6 +193,10 @@ func showSeries(p printer, result plan.Plan) {
 	show("renamed; they end, and new series begin", result.Renamed)
 	show("get additional labels", result.Extended)
 	show("replaced by aggregates", result.Aggregated)
+
+	if isPartlyKnown {
+		p.printLine("  There may be further effects; see Not computed.")
+	}
 }
 
 // showOrphans counts and marks only the queues that have a backlog.
@@ -286,6 +294,12 @@ func showItemEffect(p printer, e plan.ItemEffect) {
 	if s := e.Streams; s != nil {
 		p.printLine("    streams: %s => %s; %s lost, %s gained",
 			human.Count(s.Before), human.Count(s.After), human.Count(s.Lost), human.Count(s.Gained))
+	}
+
+	hasReplacedStreams := e.Streams != nil && e.Streams.Lost > 0 && e.Modified > 0
+	if hasReplacedStreams {
+		p.printStyled(bad, "  ! lines of %s are modified and streams end, so queries for their labels may find nothing; "+
+			"--max-lines-dropped does not count modified lines", e.Source)
 	}
 }
 

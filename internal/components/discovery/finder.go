@@ -12,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/discovery"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -109,6 +110,7 @@ func (f *finder[A]) Health() component.Health {
 			State:   component.Unhealthy,
 			Message: "cannot find all targets: " + p.String(),
 			Since:   p.Since,
+			Extent:  condition.Extent{Local: len(p.List)},
 		}
 	}
 	return component.Health{State: component.Healthy, Message: "discovery works", Since: p.Since}

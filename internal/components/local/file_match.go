@@ -128,6 +128,7 @@ func (f *fileMatch) Health() component.Health {
 		h.Message += "; may not read " + strings.Join(found.Denied, ", ")
 		if len(found.Targets) == 0 {
 			h.State = component.Unhealthy
+			h.Extent.Local = len(found.Denied)
 		}
 	}
 	if missingPaths.Text != "" {

@@ -19,6 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/components/adapter"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
+	"github.com/divvy-collector/divvy/internal/runtime/condition"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/metrics/scrape"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
@@ -370,7 +371,7 @@ func (s *prometheusScrape) LeftOut() ([]status.LeftOut, int) {
 func (s *prometheusScrape) Health() component.Health {
 	since, err := s.pool.Fault()
 	if err != nil {
-		return component.Health{State: component.Unhealthy, Message: err.Error(), Since: since}
+		return component.Health{State: component.Unhealthy, Message: err.Error(), Since: since, Extent: condition.FromError(err).Extent}
 	}
 	return component.Health{
 		State:   component.Healthy,

@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -155,10 +156,17 @@ func (c *Client) Post(ctx context.Context, r Request) deliver.Reply {
 		}
 	}
 
-	if reply, ok := c.postPlain(ctx, r); ok {
-		return reply
+	start := time.Now()
+	reply, ok := c.postPlain(ctx, r)
+	if !ok {
+		reply = c.postWithLibrary(ctx, r)
 	}
-	return c.postWithLibrary(ctx, r)
+
+	// The caller and the dialer may have shorter limits.
+	if errors.Is(reply.Err, context.DeadlineExceeded) && time.Since(start) >= c.cfg.Timeout {
+		reply.Err = fmt.Errorf("%w (remote_timeout: %s)", reply.Err, c.cfg.Timeout)
+	}
+	return reply
 }
 
 // Close closes the idle connections. Post still works afterwards.

@@ -284,3 +284,23 @@ func TestBusyClientRenewsItsConnections(t *testing.T) {
 		})
 	}
 }
+
+func TestTimeoutNamesItsArgument(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newClient(t, Config{Timeout: 5 * time.Second}, func(context.Context, string, string) (net.Conn, error) {
+			conn, _ := net.Pipe()
+			return conn, nil
+		})
+
+		err := c.Post(t.Context(), Request{}).Err
+		if !strings.HasSuffix(fmt.Sprint(err), "deadline exceeded (remote_timeout: 5s)") {
+			t.Errorf("got %v", err)
+		}
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := c.Post(ctx, Request{}).Err; err == nil || strings.Contains(err.Error(), "remote_timeout") {
+			t.Errorf("with the caller's deadline: got %v", err)
+		}
+	})
+}

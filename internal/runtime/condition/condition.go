@@ -15,6 +15,13 @@ type Condition struct {
 	Status    int       `json:"status,omitempty"`    // of an HTTP response
 	Since     time.Time `json:"since,omitzero"`      // zero: not known
 	Detail    string    `json:"detail,omitempty"`    // the error and its remedy
+	Extent    Extent    `json:"extent,omitzero"`     // zero: the fault is not limited to some items
+}
+
+// An Extent counts the items that a fault affects on one node, such as files or targets.
+type Extent struct {
+	Local int `json:"local,omitempty"` // items that each node has, or has its own version of
+	Owned int `json:"owned,omitempty"` // shared items, which only their owner counts
 }
 
 // A Code is the type of a fault. Its value is part of the API.
