@@ -38,12 +38,13 @@ func (st *store) listLedgers(only string) iter.Seq2[string, *accounting.Ledger] 
 	}
 }
 
-// RecordBalances keeps the history of all ledgers until ctx is done.
+// RecordBalances keeps the history of all ledgers, and the start of each unhealthy state, until ctx is done.
 func (p *Pipeline) RecordBalances(ctx context.Context) {
 	for ctx.Err() == nil {
 		now := time.Now()
 		p.store.recordLedgers(now)
 		p.store.updateArchive(now)
+		p.store.listStates() // sets UnhealthySince, even if nobody requests the status
 
 		next := time.Now().Truncate(accounting.RecordEvery).Add(accounting.RecordEvery)
 		backoff.Sleep(ctx, time.Until(next))
