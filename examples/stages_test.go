@@ -146,7 +146,7 @@ func (s *metricsSnapshot) wrapKind(kind component.Kind) component.Kind {
 		gather := func() { s.families, s.err = registry.Gather() }
 		return observedInstance{Running: running, beforeStop: gather}, err
 	}
-	return component.Derived{Name: kind.Name, Arguments: kind.Arguments, Exports: kind.Exports, Build: build}.Kind()
+	return component.Derived{Name: kind.Name, Arguments: kind.Arguments, Exports: kind.Exports, Build: build}.Kind().As(kind.Role, kind.Traits)
 }
 
 var metricsComment = regexp.MustCompile(`(?m)^#.*\n`)

@@ -13,7 +13,7 @@ const faulty = `{"verdict": [], "problems": [
 	{"code": "fails", "severity": "lost", "component": "receive.in", "runbook": "f", "nodes": ["a"]},
 	{"code": "receiver-failing", "severity": "delayed", "component": "write.out", "endpoint": "old", "status": 503, "runbook": "r", "nodes": ["b"]},
 	{"code": "node-gone", "endpoint": "c", "nodes": ["c"], "severity": "warning", "runbook": "n"},
-	{"code": "input-unreadable", "severity": "warning", "count": 20, "component": "file.app", "runbook": "i"},
+	{"code": "component-unhealthy", "severity": "warning", "count": 20, "component": "file.app", "runbook": "i"},
 	{"code": "targets-down", "severity": "warning", "about": "targets", "runbook": "t"}],
 "nodes": [{"name": "b", "flows": []}, {"name": "a",
 	"config": {"components": {"scrape.shop": "", "file.app": "", "process.app": "", "receive.in": "", "write.out": ""}},
@@ -72,7 +72,9 @@ func TestOnlyNewAndWorseProblemsCount(t *testing.T) {
 	f("delayed receiver-failing write.out", `["b"]`, `["a", "b"]`)
 	f("lost receiver-failing write.out", "delayed", "lost")
 	f("warning node-gone", `"c"`, `"d"`)
-	f("warning input-unreadable file.app", `"count": 20`, `"count": 23`)
+	f("warning component-unhealthy file.app", `"count": 20`, `"count": 23`)
+	f("warning component-unhealthy file.app", `"count": 20`, `"count": 0`)
+	f("warning component-unhealthy file.app", `"count": 20`, `"count": 1, "nodes": ["a", "b"]`)
 	f("lost fails receive.in", `"lost": 1`, `"lost": 3`)
 	f("warning targets-down", `"failing": 2`, `"failing": 3`)
 	f("warning targets-down", `"job": "scrape.shop"`, `"job": "db"`)

@@ -27,7 +27,7 @@ const codeHasErrors = condition.Code(accounting.HasErrors)
 // of senders.
 var itemFaults = []condition.Code{
 	condition.Code(accounting.Fails), condition.Code(accounting.Discards), codeHasErrors,
-	condition.ReceiverRejects, condition.ItemsFailing,
+	condition.ReceiverRejects, condition.ItemsFailing, condition.TenantsFailing,
 }
 
 // isKnown reports whether the baseline has the problem, and it has not become worse.
@@ -87,14 +87,17 @@ func (c *comparison) isWorse(old, p report.Problem) bool {
 		return true
 	case p.Severity == report.SeverityLost && c.losesMore(p.Component):
 		return true
-	case old.Count > 0:
-		return p.Count > old.Count+old.Count/slackDivisor
+	case old.Count > 0 && p.Count > old.Count+old.Count/slackDivisor:
+		return true
+	case old.Count > 0 && p.Count == 0 && p.Code == condition.ComponentUnhealthy: // it now fails as a whole
+		return true
 	case old.Runbook == "" || slices.Contains(itemFaults, p.Code):
 		return false
 	}
 
+	// Each of the counted items may have moved to another node.
 	addedNodes := max(len(c.after.Nodes)-len(c.before.Nodes), 0)
-	return len(p.Nodes.Names()) > len(old.Nodes.Names())+addedNodes
+	return len(p.Nodes.Names()) > max(len(old.Nodes.Names())+addedNodes, p.Count)
 }
 
 // losesMore reports whether a component loses items or rejects requests much faster than before.

@@ -3,7 +3,10 @@ package lists
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 func TestDeniedDirectoryIsFound(t *testing.T) {
@@ -12,8 +15,12 @@ func TestDeniedDirectoryIsFound(t *testing.T) {
 	if err := os.Mkdir(secret, 0); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.ReadDir(secret); err == nil {
-		t.Skip("this user may read all directories")
+
+	// Root may read all directories. The thread stays locked, so it ends with the test.
+	runtime.LockOSThread()
+	var none [2]unix.CapUserData
+	if err := unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0]); err != nil {
+		t.Fatal(err)
 	}
 
 	f := func(pattern string, want bool) {
