@@ -133,7 +133,7 @@ func (c criteria) describeBlindSpot(f report.Fleet) string {
 	case !baseline.HasRates(c.baseline) || !baseline.HasRates(&f):
 		return "rates are not compared, because a node runs or ran version 0.4.0 or older"
 	case len(uncompared) > 0:
-		return "rates are not compared for " + words.List(uncompared) + ", whose input was not steady in the baseline, or too recent"
+		return "the baseline has no steady rate for " + words.List(uncompared) + ", so a change of their volume may go unnoticed"
 	}
 	return ""
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/report/words"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/condition"
 )
@@ -33,7 +34,8 @@ var itemFaults = []condition.Code{
 // isKnown reports whether the baseline has the problem, and it has not become worse.
 func (c *comparison) isKnown(p report.Problem) bool {
 	if p.About == report.AboutTargets {
-		return !c.hasMoreDownTargets()
+		jobs, isMore := c.compareDownTargets()
+		return len(jobs) == 0 && !isMore
 	}
 
 	return slices.ContainsFunc(slices.Concat(c.before.Problems, c.before.NoteDetails), func(old report.Problem) bool {
@@ -44,11 +46,17 @@ func (c *comparison) isKnown(p report.Problem) bool {
 // addFormerCount returns a problem that has become worse with its count in the baseline.
 func (c *comparison) addFormerCount(p report.Problem) report.Problem {
 	i := slices.IndexFunc(c.before.Problems, func(old report.Problem) bool { return c.isSame(old, p) && old.Count > 0 })
-	if i >= 0 {
-		suffix := fmt.Sprintf(" (%d in the baseline)", c.before.Problems[i].Count)
-		p.Text += suffix
-		p.Cause += suffix
+	if i < 0 {
+		return p
 	}
+
+	former := fmt.Sprintf("%d in the baseline", c.before.Problems[i].Count)
+	if jobs, _ := c.compareDownTargets(); p.About == report.AboutTargets && len(jobs) > 0 {
+		former += ", with fewer in " + words.List(jobs)
+	}
+
+	p.Text += " (" + former + ")"
+	p.Cause += " (" + former + ")"
 	return p
 }
 
@@ -110,18 +118,21 @@ func (c *comparison) losesMore(id string) bool {
 	return false
 }
 
-// hasMoreDownTargets reports whether more targets are down than before, in the fleet or in one job.
-func (c *comparison) hasMoreDownTargets() bool {
+// compareDownTargets returns the sorted jobs in which more targets are down than before, and whether
+// more are down in the fleet.
+func (c *comparison) compareDownTargets() (worse []string, isMore bool) {
 	oldTotal, oldJobs := c.countDown(c.before)
 	total, jobs := c.countDown(c.after)
 	slack := oldTotal / slackDivisor
 
 	for job, count := range jobs {
 		if job != "" && count > oldJobs[job]+oldJobs[""]+slack {
-			return true
+			worse = append(worse, job)
 		}
 	}
-	return total > oldTotal+slack
+
+	slices.Sort(worse)
+	return worse, total > oldTotal+slack
 }
 
 // countDown counts the targets that are down. Those whose job is not reported have the job "".

@@ -24,9 +24,12 @@ func listSettling(f *report.Fleet) []string {
 // ListUncompared returns the sources that have had items, but have no steady input in the baseline.
 func ListUncompared(before *report.Fleet) []string {
 	ids := selectComponents(before, func(f accounting.Flow) bool { return f.Role.IsSource() && (f.Unit != "" || f.IsSettling) })
-	steady := selectComponents(before, func(f accounting.Flow) bool { return findSteadyRate(f, f.In) > 0 })
+	steady := selectComponents(before, func(f accounting.Flow) bool { return findSteadyRate(f, f.In) > 0 && !isTooRecent(f) })
 	return slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(steady, id) })
 }
+
+// isTooRecent reports whether a flow has at most a lower bound of its rates.
+func isTooRecent(f accounting.Flow) bool { return f.IsSettling && f.In.Usual == 0 }
 
 func listFlows(f *report.Fleet) (list []accounting.Flow) {
 	for i := range f.Nodes {
@@ -152,7 +155,7 @@ func (c *comparison) hadFlow(s flows.Subject, matches func(accounting.Flow) bool
 func (c *comparison) isUnderstated(s flows.Subject) bool {
 	scrapes := c.rates[flows.Subject{Component: s.Component, Role: s.Role, Unit: accounting.Scrapes}]
 	isRepaired := scrapes != nil && scrapes.Lost.Before > scrapes.Out.Before && scrapes.Out.After > scrapes.Out.Before
-	return isRepaired || c.hadFlow(s, func(f accounting.Flow) bool { return f.IsSettling && f.In.Usual == 0 })
+	return isRepaired || c.hadFlow(s, isTooRecent)
 }
 
 // mayBePausing reports whether items that come in bursts have had too little time since the change. A node

@@ -144,8 +144,10 @@ func (m *meter) describe(c counter, start, now time.Time) Level {
 		settled = findMedian(rates)
 	}
 
+	// The first items have arrived in the period before the reading at from.
+	span := min(m.window(), max(now.Sub(m.from.Add(-RecordEvery)), m.step()))
 	level := Level{
-		Rate:    roundRate(c.computeRate(now.Add(-m.window()), now)),
+		Rate:    roundRate(c.computeRate(now.Add(-span), now)),
 		Usual:   roundRate(m.usual),
 		Settled: roundRate(settled),
 		Since:   m.since,

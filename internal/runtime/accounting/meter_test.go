@@ -143,3 +143,13 @@ func TestSettledRatesExcludeTheMarkersOfANewRule(t *testing.T) {
 		})
 	})
 }
+
+func TestRateOmitsTheTimeBeforeTheFirstItems(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := NewLedger()
+		simulate(l, RecordEvery, func(time.Duration) { l.AddForwarded(Samples, 500, nil) })
+		if got := l.ListFlows("a", l.started)[0].In.Rate; got != 100 {
+			t.Errorf("the rate is %g, want 100", got)
+		}
+	})
+}
