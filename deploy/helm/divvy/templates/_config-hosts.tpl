@@ -69,7 +69,7 @@ prometheus.scrape "{{ . }}" {
 {{- end }}
 
 prometheus.relabel "host" {
-	forward_to = [prometheus.remote_write.default.receiver]
+	forward_to = [{{ include "divvy.metricsReceiver" $ }}]
 
 	rule {
 		// The kernel reports the name of the pod.
@@ -82,7 +82,7 @@ prometheus.relabel "host" {
 
 // Both targets have the same labels, so only the first may write series such as up.
 prometheus.relabel "host_network" {
-	forward_to = [prometheus.remote_write.default.receiver]
+	forward_to = [{{ include "divvy.metricsReceiver" $ }}]
 
 	rule {
 		source_labels = ["__name__"]

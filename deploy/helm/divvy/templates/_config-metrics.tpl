@@ -28,7 +28,7 @@ discovery.relabel "nodes" {
 
 prometheus.scrape "{{ $job }}" {
 	targets    = discovery.relabel.nodes.output
-	forward_to = [prometheus.remote_write.default.receiver]
+	forward_to = [{{ include "divvy.metricsReceiver" $ }}]
 
 	job_name          = "{{ $job }}"
 	scheme            = "https"
@@ -71,7 +71,7 @@ discovery.kubernetes "apiserver" {
 
 prometheus.scrape "apiserver" {
 	targets    = discovery.kubernetes.apiserver.targets
-	forward_to = [prometheus.remote_write.default.receiver]
+	forward_to = [{{ include "divvy.metricsReceiver" $ }}]
 
 	job_name          = "kube-apiserver"
 	scheme            = "https"
@@ -139,7 +139,7 @@ discovery.relabel "annotated_pods" {
 
 prometheus.scrape "annotated_pods" {
 	targets    = discovery.relabel.annotated_pods.output
-	forward_to = [prometheus.remote_write.default.receiver]
+	forward_to = [{{ include "divvy.metricsReceiver" $ }}]
 	job_name   = "kubernetes-pods"
 
 	{{ include "divvy.config.schedule" . }}
@@ -153,7 +153,7 @@ prometheus.scrape "annotated_pods" {
 {{- range $kind := .Parts.monitors }}
 
 prometheus.operator.{{ $kind }} "all" {
-	forward_to = [prometheus.remote_write.default.receiver]
+	forward_to = [{{ include "divvy.metricsReceiver" $ }}]
 	{{- with $.Values.namespaces }}
 	namespaces = {{ include "divvy.config.list" . }}
 	{{- end }}
@@ -207,7 +207,7 @@ discovery.relabel "divvy" {
 
 prometheus.scrape "divvy" {
 	targets    = discovery.relabel.divvy.output
-	forward_to = [prometheus.remote_write.default.receiver]
+	forward_to = [{{ include "divvy.metricsReceiver" $ }}]
 
 	{{ include "divvy.config.schedule" . }}
 }

@@ -40,7 +40,7 @@ otelcol.processor.k8sattributes "otlp" {
 {{- if .Values.metrics.url }}
 
 otelcol.exporter.prometheus "otlp" {
-	forward_to = [prometheus.remote_write.default.receiver]
+	forward_to = [{{ include "divvy.metricsReceiver" $ }}]
 }
 {{- end }}
 {{- if .Values.logs.url }}
