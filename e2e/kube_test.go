@@ -17,6 +17,7 @@ func TestKubernetes(t *testing.T) {
 	f("every role finds its objects", everyRoleFindsItsObjects)
 	f("a rotated secret is used", rotatedSecretIsUsed)
 	f("events arrive once", eventsArriveOnce)
+	f("the state of objects follows the server", objectStateFollowsTheServer)
 }
 
 // Pods are scraped once in each slot while objects and nodes change.
@@ -28,6 +29,7 @@ func TestKubernetesChangesCostNoSlot(t *testing.T) {
 	f("a removal during a move ends series once", removalDuringMoveEndsSeriesOnce)
 	f("pods deleted before a join are marked", podsDeletedBeforeJoinAreMarked)
 	f("many objects cost little", manyObjectsCostLittle)
+	f("the state of objects survives restarts", objectStateSurvivesRestarts)
 }
 
 // The same holds while each node watches only a part of the pods.

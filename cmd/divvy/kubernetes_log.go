@@ -31,8 +31,13 @@ func (h klogHandler) Handle(ctx context.Context, r slog.Record) error {
 		}
 	}
 
-	component := "kubernetes"
+	// kube-state-metrics logs a line for each resource whenever its generators are built.
 	caller, _ := runtime.CallersFrames([]uintptr{r.PC}).Next()
+	if r.Level <= slog.LevelInfo && strings.HasPrefix(caller.Function, "k8s.io/kube-state-metrics/") {
+		return nil
+	}
+
+	component := "kubernetes"
 	if strings.Contains(caller.Function, "cadvisor") {
 		component = "cadvisor"
 	}

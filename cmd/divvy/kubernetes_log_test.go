@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"k8s.io/klog/v2"
+	"k8s.io/kube-state-metrics/v2/pkg/builder"
+	generator "k8s.io/kube-state-metrics/v2/pkg/metric_generator"
 )
 
 // cadvisorWarning logs from a function whose name has "cadvisor", as those of the library do.
@@ -32,5 +34,19 @@ func TestKlogRecordsHaveTheirLibraryAndLevel(t *testing.T) {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the log lacks %s:\n%s", want, out.String())
 		}
+	}
+}
+
+func TestKubeStateMetricsLogsNoNoise(t *testing.T) {
+	var out safeBuffer
+	defer klog.CaptureState().Restore()
+	redirectKubernetesLog(slog.New(slog.NewTextHandler(&out, nil)))
+
+	b := builder.NewBuilder()
+	b.WithFamilyGeneratorFilter(generator.NewCompositeFamilyGeneratorFilter())
+	b.BuildStores()
+
+	if out.String() != "" {
+		t.Errorf("logged %s", out.String())
 	}
 }

@@ -16,6 +16,7 @@ func Kinds() []component.Kind {
 		GCP(),
 		GitHub(),
 		Kafka(),
+		KubeState(),
 		Memcached(),
 		MongoDB(),
 		MSSQL(),

@@ -25,15 +25,7 @@ type target struct {
 // exportTargets exports the targets in list, or a single target if list is nil. All have the
 // in-memory address that only the components of this process can dial.
 func exportTargets(env component.Env, name, instance string, list []target) {
-	common := map[string]string{
-		"__address__":           env.MemoryAddr,
-		"__scheme__":            "http",
-		"__metrics_path__":      env.HTTPPath + "metrics",
-		"__meta_component_name": "prometheus.exporter." + name,
-		"__meta_component_id":   env.ID,
-		"job":                   "integrations/" + name,
-		"instance":              hideCredentials(cmp.Or(instance, getHostname())),
-	}
+	common := buildCommonLabels(env, name, instance)
 	if list == nil {
 		env.Export(Exports{Targets: []args.Target{args.FromMap(common)}})
 		return
@@ -53,6 +45,19 @@ func exportTargets(env component.Env, name, instance string, list []target) {
 		out = append(out, args.FromMap(labels))
 	}
 	env.Export(Exports{Targets: out})
+}
+
+// buildCommonLabels returns the labels that all targets of an exporter have.
+func buildCommonLabels(env component.Env, name, instance string) map[string]string {
+	return map[string]string{
+		"__address__":           env.MemoryAddr,
+		"__scheme__":            "http",
+		"__metrics_path__":      env.HTTPPath + "metrics",
+		"__meta_component_name": "prometheus.exporter." + name,
+		"__meta_component_id":   env.ID,
+		"job":                   "integrations/" + name,
+		"instance":              hideCredentials(cmp.Or(instance, getHostname())),
+	}
 }
 
 // getHostname returns the name of this machine, which is the default instance label.

@@ -113,8 +113,12 @@ func (s *Set) newListWatch(w *Watch) (resourceType, *cache.ListWatch) {
 		r.object = &metav1.PartialObjectMetadata{}
 	}
 
-	source := s.newResourceClient(w.Key, r)
-	return r, &cache.ListWatch{
+	return r, w.trackRequests(s.newResourceClient(w.Key, r))
+}
+
+// trackRequests returns a client that retries the requests of source and records their results in w.
+func (w *Watch) trackRequests(source resourceClient) *cache.ListWatch {
+	return &cache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
 			var out runtime.Object
 			err := retryUntilResponse(ctx, func() (err error) {
@@ -200,7 +204,5 @@ func (s *Set) newResourceClient(k Key, r resourceType) resourceClient {
 		}
 	}
 
-	client := r.client(s.typed)
-	lw := cache.NewFilteredListWatchFromClient(client, k.Resource, k.Namespace, func(*metav1.ListOptions) {})
-	return resourceClient{key: k, listFunc: lw.ListWithContext, watchFunc: lw.WatchWithContext}
+	return newTypedClient(k, r.client(s.typed))
 }

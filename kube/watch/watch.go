@@ -15,7 +15,7 @@
 //
 // Invariant: no goroutine of a Set runs after Close.
 //
-// Secrets are not watched, because listing them exposes all secrets of a namespace.
+// Only ReflectBuiltin can watch Secrets, because listing them exposes all secrets of a namespace.
 package watch
 
 import (
@@ -145,14 +145,9 @@ func (s *Set) startWatch(k Key) *Watch {
 // Reflect passes the objects of k to a store until stop or Close, without trimming or keeping them.
 // The watch is not shared, and does not support Seen. failed is called for each request that fails.
 func (s *Set) Reflect(k Key, store cache.ReflectorStore, failed func()) (w *Watch, stop func()) {
-	ctx, cancel := context.WithCancel(s.ctx)
 	w = &Watch{Key: k, log: s.log, onFailure: failed}
 	r, lw := s.newListWatch(w)
-
-	s.running.Go(func() {
-		cache.NewReflector(listWatcher{lw, k.IsSmall}, r.object, store, 0).RunWithContext(ctx)
-	})
-	return w, cancel
+	return w, s.startReflector(listWatcher{lw, k.IsSmall}, r.object, store)
 }
 
 // A listWatcher can keep client-go from streaming the list.
