@@ -1,5 +1,10 @@
 # Set at least one of metrics.url, logs.url and traces.url. docs/kubernetes.md is the guide.
 
+# standard: the parts, job names and labels that the standard Kubernetes dashboards and alerts need.
+# minimal: the same, with only the metrics that those use, and all metrics of your applications.
+# Empty: the parts and labels of version 0.4.0.
+preset: ""
+
 # Limits annotated pods, monitors, pod logs and events to these namespaces, which must
 # exist. Empty: all.
 namespaces: []
@@ -26,27 +31,68 @@ metrics:
   # In seconds or minutes. A monitor can set its own.
   scrapeInterval: 30s
 
-  # job="kubelet"
+  # Further metrics that the preset minimal keeps, as regular expressions for their names.
+  addToMinimal: []
+  # Labels of pods, such as [team, app.kubernetes.io/name], that are added to kube_pod_labels
+  # and to the series of annotations and monitors. Punctuation becomes _.
+  attachPodLabels: []
+
+  # The parts. jobName sets the label job; the comment beside it has the default.
   kubelet:
     enabled: true
+    jobName: "" # kubelet
     # Verifies the certificates of kubelets with the cluster's authority, also for
     # cAdvisor. With kubeadm and kind they are self-signed by default, and would fail.
     verifyCertificate: false
-  # job="cadvisor"
   cadvisor:
     enabled: true
-  # job="kube-apiserver"
+    jobName: "" # kubelet; without a preset, cadvisor
   apiServer:
     enabled: true
-  # job="node-exporter". Only a DaemonSet has this part.
+    jobName: "" # apiserver; without a preset, kube-apiserver
+  # The next four parts scrape their addresses, or else their pods in kube-system. auto: on with
+  # addresses, or with a preset if the pods serve metrics to other hosts during the install or
+  # upgrade. helm template cannot check that, so set true there.
+  scheduler:
+    enabled: auto
+    jobName: "" # kube-scheduler
+    addresses: [] # such as ["10.0.0.1:10259"]
+  controllerManager:
+    enabled: auto
+    jobName: "" # kube-controller-manager
+    addresses: [] # such as ["10.0.0.1:10257"]
+  etcd:
+    enabled: auto
+    jobName: "" # kube-etcd
+    addresses: [] # such as ["10.0.0.1:2381"]
+  kubeProxy:
+    enabled: auto
+    jobName: "" # kube-proxy
+    addresses: [] # such as ["10.0.0.1:10249"]
+  coreDNS:
+    enabled: auto # on with a preset
+    jobName: "" # coredns
+  # The state of objects. While it is on, an existing kube-state-metrics is not scraped.
+  kubeState:
+    enabled: auto # on with a preset
+    jobName: "" # kube-state-metrics
+    # Any of secrets, configmaps and endpoints. Each divvy pod may then read their contents.
+    extraResources: []
+  # Only a DaemonSet has this part.
   hosts:
     enabled: true
+    jobName: "" # node-exporter
     # Mounts the host's root file system read-only, for node_filesystem_* and node_os_*.
     mountRoot: true
-  # job="kubernetes-pods": pods with the annotation prometheus.io/scrape: "true", and
+  # Pods with the annotation prometheus.io/scrape: "true", and
   # optionally prometheus.io/port, prometheus.io/path and prometheus.io/scheme.
   annotatedPods:
     enabled: true
+    jobName: "" # kubernetes-pods
+  # The endpoints of Services with the same annotations. Each divvy pod then watches all pods.
+  annotatedServices:
+    enabled: auto # on with a preset
+    jobName: "" # kubernetes-service-endpoints
   # PodMonitors, ServiceMonitors and Probes.
   monitors:
     enabled: true
@@ -59,9 +105,10 @@ metrics:
     # Lets ServiceMonitors name files, as in bearerTokenFile. Anyone who can create one can
     # then obtain divvy's token and any other file of its pods.
     allowArbitraryFileAccess: false
-  # divvy's own metrics, with the name of the workload as job. The mixin needs them.
+  # divvy's own metrics. The mixin needs them.
   self:
     enabled: true
+    jobName: "" # the name of the workload
 
 logs:
   # URL of Loki's push API, such as http://loki.monitoring:3100/loki/api/v1/push. Empty:

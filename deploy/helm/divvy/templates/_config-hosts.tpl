@@ -2,6 +2,10 @@
 {{- if .Parts.hosts }}
 {{- $network := list "arp" "ipvs" "netdev" "netstat" "nfs" "nfsd" "sockstat" "udp_queues" }}
 {{- $disabled := append $network "conntrack" }}
+{{- if .Values.preset }}
+{{- $disabled = $network }}
+{{- $network = append $network "lnstat" }}
+{{- end }}
 {{- $podDevices := "^(veth|cali|lxc|eni|azv|gke).*$" }}
 {{- if not .Values.metrics.hosts.mountRoot }}
 {{- $disabled = concat $disabled (list "btrfs" "filesystem" "os") }}
@@ -46,7 +50,7 @@ discovery.relabel "{{ . }}" {
 
 	rule {
 		target_label = "job"
-		replacement  = "node-exporter"
+		replacement  = {{ include "divvy.jobName" (list $ "hosts") }}
 	}
 
 	rule {
@@ -69,7 +73,7 @@ prometheus.scrape "{{ . }}" {
 {{- end }}
 
 prometheus.relabel "host" {
-	forward_to = [{{ include "divvy.metricsReceiver" $ }}]
+	forward_to = [{{ include "divvy.systemReceiver" $ }}]
 
 	rule {
 		// The kernel reports the name of the pod.
@@ -78,15 +82,40 @@ prometheus.relabel "host" {
 		target_label  = "nodename"
 		replacement   = sys.env("K8S_NODE_NAME")
 	}
+	{{- if .Values.preset }}
+
+	rule {
+		// Only the limit of conntrack is that of the host.
+		source_labels = ["__name__"]
+		regex         = "node_nf_conntrack_(entries|stat_.+)"
+		action        = "drop"
+	}
+	{{- end }}
 }
 
 // Both targets have the same labels, so only the first may write series such as up.
 prometheus.relabel "host_network" {
-	forward_to = [{{ include "divvy.metricsReceiver" $ }}]
+	forward_to = [{{ include "divvy.systemReceiver" $ }}]
+	{{- if .Values.preset }}
+
+	rule {
+		// The collector conntrack can only count the pod's connections. lnstat has the host's
+		// total, and repeats it for each CPU.
+		source_labels = ["__name__", "subsystem", "cpu"]
+		regex         = "node_lnstat_entries_total;nf_conntrack;0"
+		target_label  = "__name__"
+		replacement   = "node_nf_conntrack_entries"
+	}
+
+	rule {
+		regex  = "subsystem|cpu"
+		action = "labeldrop"
+	}
+	{{- end }}
 
 	rule {
 		source_labels = ["__name__"]
-		regex         = "node_(arp|ipvs|network|netstat|nfsd?|sockstat|udp|scrape_collector)_.+"
+		regex         = "node_(arp|ipvs|network|netstat|nf_conntrack|nfsd?|sockstat|udp|scrape_collector)_.+"
 		action        = "keep"
 	}
 }

@@ -23,16 +23,37 @@ discovery.relabel "nodes" {
 		target_label  = "node"
 	}
 }
-{{- range $job := list "kubelet" "cadvisor" }}
-{{- if get $.Parts $job }}
+{{- range $label := list "kubelet" "cadvisor" "probes" }}
+{{- if get $.Parts $label }}
+{{- $part := eq $label "cadvisor" | ternary "cadvisor" "kubelet" }}
+{{- $path := eq $label "kubelet" | ternary "/metrics" (print "/metrics/" $label) }}
+{{- $targets := "nodes" }}
+{{- $sameJob := eq (include "divvy.jobName" (list $ "kubelet")) (include "divvy.jobName" (list $ "cadvisor")) }}
+{{- if or $.Values.preset $sameJob }}
+{{- $targets = $label }}
 
-prometheus.scrape "{{ $job }}" {
-	targets    = discovery.relabel.nodes.output
-	forward_to = [{{ include "divvy.metricsReceiver" $ }}]
+discovery.relabel "{{ $label }}" {
+	targets = discovery.relabel.nodes.output
 
-	job_name          = "{{ $job }}"
+	rule {
+		target_label = "metrics_path"
+		replacement  = "{{ $path }}"
+	}
+}
+{{- end }}
+
+prometheus.scrape "{{ $label }}" {
+	targets    = discovery.relabel.{{ $targets }}.output
+	forward_to = [{{ include "divvy.systemReceiver" $ }}]
+	{{- if eq $label "cadvisor" }}
+
+	// The samples have timestamps, so an ended container would otherwise count for five more minutes.
+	track_timestamps_staleness = true
+	{{- end }}
+
+	job_name          = {{ include "divvy.jobName" (list $ $part) }}
 	scheme            = "https"
-	metrics_path      = "{{ eq $job "cadvisor" | ternary "/metrics/cadvisor" "/metrics" }}"
+	metrics_path      = "{{ $path }}"
 	honor_labels      = true
 	bearer_token_file = "/var/run/secrets/kubernetes.io/serviceaccount/token"
 
@@ -68,12 +89,28 @@ discovery.kubernetes "apiserver" {
 		label = "kubernetes.io/service-name=kubernetes"
 	}
 }
+{{- if .Values.preset }}
+
+discovery.relabel "apiserver" {
+	targets = discovery.kubernetes.apiserver.targets
+
+	rule {
+		target_label = "namespace"
+		replacement  = "default"
+	}
+
+	rule {
+		target_label = "service"
+		replacement  = "kubernetes"
+	}
+}
+{{- end }}
 
 prometheus.scrape "apiserver" {
-	targets    = discovery.kubernetes.apiserver.targets
-	forward_to = [{{ include "divvy.metricsReceiver" $ }}]
+	targets    = {{ empty .Values.preset | ternary "discovery.kubernetes.apiserver.targets" "discovery.relabel.apiserver.output" }}
+	forward_to = [{{ include "divvy.systemReceiver" $ }}]
 
-	job_name          = "kube-apiserver"
+	job_name          = {{ include "divvy.jobName" (list $ "apiServer") }}
 	scheme            = "https"
 	bearer_token_file = "/var/run/secrets/kubernetes.io/serviceaccount/token"
 
@@ -112,35 +149,22 @@ discovery.relabel "annotated_pods" {
 		target_label  = "__metrics_path__"
 	}
 
-	rule {
-		source_labels = ["__meta_kubernetes_pod_ip", "__meta_kubernetes_pod_annotation_prometheus_io_port"]
-		regex         = "([0-9.]+);([0-9]+)"
-		target_label  = "__address__"
-		replacement   = "$1:$2"
-	}
+	{{ include "divvy.config.podAddress" "__meta_kubernetes_pod_annotation_prometheus_io_port" }}
+	{{- include "divvy.config.dropCovered" . }}
+	{{- include "divvy.config.attachPodLabels" . }}
+	{{- include "divvy.config.exporterJobs" . }}
 
-	rule {
-		source_labels = ["__meta_kubernetes_pod_ip", "__meta_kubernetes_pod_annotation_prometheus_io_port"]
-		regex         = "([0-9a-f]*:[0-9a-f:]+);([0-9]+)"
-		target_label  = "__address__"
-		replacement   = "[$1]:$2"
-	}
-
-	rule {
-		source_labels = ["__meta_kubernetes_namespace"]
-		target_label  = "namespace"
-	}
-
-	rule {
-		source_labels = ["__meta_kubernetes_pod_name"]
-		target_label  = "pod"
-	}
+	{{ include "divvy.config.podIdentity" . }}
 }
 
 prometheus.scrape "annotated_pods" {
 	targets    = discovery.relabel.annotated_pods.output
 	forward_to = [{{ include "divvy.metricsReceiver" $ }}]
-	job_name   = "kubernetes-pods"
+	job_name   = {{ include "divvy.jobName" (list $ "annotatedPods") }}
+	{{- if .Values.preset }}
+
+	honor_labels = true
+	{{- end }}
 
 	{{ include "divvy.config.schedule" . }}
 
@@ -169,6 +193,10 @@ prometheus.operator.{{ $kind }} "all" {
 
 	share_discovery = true
 	{{- end }}
+	{{- if ne $kind "probes" }}
+	{{- include "divvy.config.dropCovered" $ }}
+	{{- include "divvy.config.attachPodLabels" $ }}
+	{{- end }}
 
 	scrape {
 		default_scrape_interval = {{ quote $.Values.metrics.scrapeInterval }}
@@ -189,7 +217,7 @@ discovery.relabel "divvy" {
 
 	rule {
 		target_label = "job"
-		replacement  = {{ include "divvy.name" . | quote }}
+		replacement  = {{ include "divvy.jobName" (list $ "self") }}
 	}
 
 	rule {
@@ -207,7 +235,7 @@ discovery.relabel "divvy" {
 
 prometheus.scrape "divvy" {
 	targets    = discovery.relabel.divvy.output
-	forward_to = [{{ include "divvy.metricsReceiver" $ }}]
+	forward_to = [{{ include "divvy.systemReceiver" $ }}]
 
 	{{ include "divvy.config.schedule" . }}
 }

@@ -4,10 +4,10 @@ of the configuration language. The templates of the parts get the context with t
 */}}
 {{- define "divvy.config" -}}
 {{- $parts := include "divvy.parts" . | fromYaml -}}
-{{- $context := dict "Values" .Values "Release" .Release "Parts" $parts -}}
+{{- $context := dict "Values" .Values "Release" .Release "Files" .Files "Parts" $parts -}}
 
 {{- $sections := list -}}
-{{- range list "tls" "kubelets" "apiServer" "hosts" "pods" "annotatedPods" "monitors" "self" "logFiles" "logAPI" "events" "otlp" "metricsWriter" "logsWriter" "tracesWriter" -}}
+{{- range list "tls" "kubelets" "apiServer" "system" "coreDNS" "kubeState" "hosts" "pods" "annotatedPods" "annotatedServices" "monitors" "self" "minimal" "logFiles" "logAPI" "events" "otlp" "metricsWriter" "logsWriter" "tracesWriter" -}}
 {{- $sections = append $sections (include (print "divvy.config." .) $context | trim) -}}
 {{- end -}}
 {{- compact $sections | join "\n\n" -}}

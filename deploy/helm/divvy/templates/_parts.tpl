@@ -29,6 +29,12 @@ the pod are all derived from it.
 {{- end -}}
 {{- end -}}
 
+{{- $presetParts := dict -}}
+{{- range list "kubeState" "coreDNS" "annotatedServices" -}}
+{{- $setting := dig . "enabled" "auto" $v.metrics | toString | replace "auto" (empty $v.preset | not | toString) -}}
+{{- $_ := set $presetParts . (and $metrics (eq $setting "true")) -}}
+{{- end -}}
+
 daemonSet: {{ $daemonSet }}
 autoscaled: {{ or $v.autoscaling.keda.enabled $v.autoscaling.hpa.enabled }}
 locality: {{ $v.cluster.locality | replace "auto" (ternary "host" "off" $daemonSet) | quote }}
@@ -41,6 +47,15 @@ hosts: {{ and $metrics $v.metrics.hosts.enabled $daemonSet }}
 annotatedPods: {{ and $metrics $v.metrics.annotatedPods.enabled }}
 self: {{ and $metrics $v.metrics.self.enabled }}
 monitors: {{ toJson $monitors }}
+monitorsUseToken: {{ and (has "servicemonitors" $monitors) (not (empty $v.metrics.monitors.allowArbitraryFileAccess)) }}
+
+minimal: {{ and $metrics (eq (toString $v.preset) "minimal") }}
+probes: {{ and $metrics $v.metrics.kubelet.enabled (eq (toString $v.preset) "standard") }}
+{{- range $part, $runs := $presetParts }}
+{{ $part }}: {{ $runs }}
+{{- end }}
+stateResources: {{ if $presetParts.kubeState }}{{ include "divvy.stateResources" . }}{{ else }}[]{{ end }}
+system: {{ if $metrics }}{{ include "divvy.systemParts" . }}{{ else }}[]{{ end }}
 
 logFiles: {{ and $podLogs (eq $source "files") }}
 logAPI: {{ and $podLogs (eq $source "api") }}

@@ -16,6 +16,10 @@
   resources: [events]
   verbs: [list, watch]
 {{- end }}
+{{- if .annotatedServices }}
+{{ include "divvy.endpointRules" . }}
+{{- end }}
+{{- include "divvy.stateRules" (list . "namespaced") }}
 {{- with .monitors }}
 - apiGroups: [monitoring.coreos.com]
   resources: [{{ join ", " . }}]
@@ -28,22 +32,27 @@
 {{- $kubelets := or .kubelet .cadvisor }}
 {{- $podMonitors := has "podmonitors" .monitors }}
 {{- $serviceMonitors := has "servicemonitors" .monitors }}
-{{- $sharesPods := and .shareDiscovery (or .annotatedPods .logAPI $podMonitors) }}
+{{- $sharesPods := and .shareDiscovery (or .annotatedPods .logAPI $podMonitors (has "kubeProxy" .system)) }}
 {{- if or $kubelets $sharesPods $podMonitors $serviceMonitors (ne .locality "off") }}
 # Kubelets, zones, shared discovery, and attachMetadata of monitors.
 - apiGroups: [""]
   resources: [nodes]
   verbs: [list, watch]
 {{- end }}
-{{- if $kubelets }}
+{{- if or $kubelets .monitorsUseToken }}
 - apiGroups: [""]
   resources: [nodes/metrics]
   verbs: [get]
 {{- end }}
-{{- if .apiServer }}
+{{- if .monitorsUseToken }}
+# The ServiceMonitors of kube-prometheus scrape these paths with divvy's token.
+- nonResourceURLs: [/metrics, /metrics/slis]
+  verbs: [get]
+{{- else if or .apiServer (has "scheduler" .system) (has "controllerManager" .system) }}
 - nonResourceURLs: [/metrics]
   verbs: [get]
 {{- end }}
+{{- include "divvy.stateRules" (list . "cluster") }}
 {{- if or $podMonitors $serviceMonitors .podMetadata }}
 # Monitors can select targets in any namespace, and any pod can send OTLP.
 - apiGroups: [""]
@@ -72,8 +81,19 @@
   verbs: [list]
 {{- end -}}
 
-{{- define "divvy.apiServerRules" -}}
-# Discovery of the API servers, which also reads the objects behind endpoints.
+{{/* Rules for the namespace kube-system. Argument: the parts. */}}
+{{- define "divvy.systemRules" -}}
+{{- if .coreDNS }}
+{{ include "divvy.endpointRules" . }}
+{{- else if .system }}
+- apiGroups: [""]
+  resources: [pods]
+  verbs: [list, watch]
+{{- end }}
+{{- end -}}
+
+{{- define "divvy.endpointRules" -}}
+# Discovery of endpoints, which also reads the objects behind them.
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]
   verbs: [list, watch]

@@ -55,7 +55,7 @@ spec:
           name: divvy_balance_needed_nodes
           selector:
             matchLabels:
-              job: {{ include "divvy.name" . }}
+              job: {{ include "divvy.jobName" (list . "self") }}
         target:
           type: AverageValue
           averageValue: "1"

@@ -23,8 +23,10 @@ kind: ServiceAccount
 {{- include "divvy.role" (list . (print $name ":peers") .Release.Namespace (include "divvy.peerRules" .)) }}
 
 {{- if $parts.apiServer }}
-{{- include "divvy.role" (list . (print $name ":apiserver") "default" (include "divvy.apiServerRules" .)) }}
+{{- include "divvy.role" (list . (print $name ":apiserver") "default" (include "divvy.endpointRules" .)) }}
 {{- end }}
+
+{{- include "divvy.role" (list . (print $name ":system") "kube-system" (include "divvy.systemRules" $parts)) }}
 
 {{- if $parts.monitors }}
 {{- range .Values.metrics.monitors.readSecretsIn }}
