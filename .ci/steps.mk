@@ -93,7 +93,7 @@ manifests: build $(HELM) ## rewrite deploy/kubernetes from the chart
 
 slots: .cache/ci programs ## the tests that count slots, with the machine to themselves
 	@$(E2E) -run Slot -skip 'Kubernetes|$(PROMISED)' -timeout 15m -at-once 9
-	@$(E2E) -run '^TestKubernetesChangesCostNoSlot$$' -timeout 15m
+	@$(E2E) -run '^TestKubernetesChangesCostNoSlot$$' -timeout 15m -at-once 7
 
 e2e: .cache/ci programs ## the other tests of the built binary; needs make package
 	@$(E2E) -skip 'Slot|Kubernetes|Debian|$(PROMISED)' -timeout 30m -at-once 10 -image='$(IMAGE)'

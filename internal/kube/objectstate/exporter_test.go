@@ -24,7 +24,7 @@ func TestShardsFollowNamespaces(t *testing.T) {
 		e := startExporter(t, api.Config(), podsAndNodes, nil)
 		addPod(api, "new", "job")
 		api.Delete("namespaces", "", "bank")
-		time.Sleep(2 * assignedLinger)
+		advanceTime(2 * assignedLinger)
 
 		want := []Shard{"nodes", "pods/new", "pods/shop"}
 		if !slices.Equal(e.shards.Load(), want) || !slices.Equal(e.status.Load().Watched, want) {
@@ -72,18 +72,18 @@ func TestOnlyOwnerAndSuccessorWatch(t *testing.T) {
 		lists := api.RequestCount("list", "pods")
 		for range 20 {
 			e.expect(others[len(others)-1], `pod="web"`)
-			time.Sleep(time.Minute)
+			advanceTime(time.Minute)
 		}
 		if n := api.RequestCount("list", "pods") - lists; n != 1 {
 			t.Errorf("%d lists for the scrapes of one shard", n)
 		}
-		time.Sleep(scrapedLinger)
+		advanceTime(scrapedLinger)
 		checkWatched(time.Now())
 
 		// Watches start before an announced change applies.
 		members[3].Until = time.Now().Add(5 * time.Second)
 		view.Set(owner.NewView(members...))
-		time.Sleep(2 * syncInterval)
+		advanceTime(2 * syncInterval)
 		if len(checkWatched(members[3].Until)) == len(others) {
 			t.Error("no shard has moved")
 		}
@@ -93,21 +93,21 @@ func TestOnlyOwnerAndSuccessorWatch(t *testing.T) {
 func TestLastStateIsServedForLimitedTime(t *testing.T) {
 	runWithServer(t, func(t *testing.T, api *kubefake.Server) {
 		e := startExporter(t, api.Config(), podsAndNodes, nil)
-		time.Sleep(2 * maxAge) // a state without changes does not age
+		advanceTime(2 * maxAge) // a state without changes does not age
 
 		api.SetDown(true)
-		time.Sleep(maxAge - time.Minute)
+		advanceTime(maxAge - time.Minute)
 		e.expect("pods/shop", `pod="web"`)
 		if s := e.status.Load(); s.Err == nil || s.Age.Round(time.Minute) != maxAge-time.Minute {
 			t.Errorf("status during the outage: %+v", s)
 		}
 
-		time.Sleep(2 * time.Minute)
+		advanceTime(2 * time.Minute)
 		e.expect("pods/shop", "error: the last state is older than 10m")
 
 		addPod(api, "shop", "new")
 		api.SetDown(false)
-		time.Sleep(retryTime)
+		advanceTime(retryTime)
 		e.expect("pods/shop", `pod="new"`)
 		if s := e.status.Load(); s.Err != nil || s.Age != 0 {
 			t.Errorf("status after the outage: %+v", s)
@@ -119,7 +119,7 @@ func TestNodeIsPrimedOnlyAfterListing(t *testing.T) {
 	runWithServer(t, func(t *testing.T, api *kubefake.Server) {
 		api.SetDown(true)
 		e := startExporter(t, api.Config(), Settings{Resources: []string{"nodes"}}, nil)
-		time.Sleep(2 * primeTimeout)
+		advanceTime(2 * primeTimeout)
 
 		e.expect("nodes", "error: the objects are not listed yet: list nodes")
 		if e.status.Load().IsPrimed {
@@ -127,7 +127,7 @@ func TestNodeIsPrimedOnlyAfterListing(t *testing.T) {
 		}
 
 		api.SetDown(false)
-		time.Sleep(retryTime)
+		advanceTime(retryTime)
 		if !e.status.Load().IsPrimed {
 			t.Error("not primed after the list")
 		}
@@ -179,7 +179,7 @@ func TestMissingPermissionAffectsOnlyItsResource(t *testing.T) {
 
 		api.Deny("nodes", 0)
 		api.Deny("namespaces", 0)
-		time.Sleep(retryTime)
+		advanceTime(retryTime)
 		e.expect("nodes", `node="n1"`)
 		e.expect("pods/shop", `pod="web"`)
 	})
@@ -196,7 +196,7 @@ func TestUnservedResourceIsNoFault(t *testing.T) {
 		// An outage does not change the resources of the server.
 		for _, isDown := range []bool{false, true} {
 			api.SetDown(isDown)
-			time.Sleep(retryTime)
+			advanceTime(retryTime)
 			if page := e.scrape("nodes"); page != "" {
 				t.Errorf("down is %t: %s", isDown, page)
 			}
@@ -204,7 +204,7 @@ func TestUnservedResourceIsNoFault(t *testing.T) {
 
 		api.SetDown(false)
 		api.Deny("nodes", 0)
-		time.Sleep(retryTime)
+		advanceTime(retryTime)
 		e.expect("nodes", `node="n1"`)
 	})
 }

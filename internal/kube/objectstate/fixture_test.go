@@ -84,7 +84,7 @@ func startExporter(t *testing.T, api *rest.Config, settings Settings, node *host
 	running.Go(func() { f.Run(t.Context()) })
 	t.Cleanup(running.Wait)
 
-	time.Sleep(2 * syncInterval)
+	advanceTime(2 * syncInterval)
 	return f
 }
 
@@ -110,4 +110,10 @@ func (f *fixture) expect(shard Shard, part string) {
 	if got := f.scrape(shard); !strings.Contains(got, part) {
 		f.t.Errorf("%s lacks %q:\n%s", shard, part, got)
 	}
+}
+
+// advanceTime lets virtual time pass, and waits until all goroutines are idle.
+func advanceTime(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
 }

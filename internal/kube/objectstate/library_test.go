@@ -70,7 +70,7 @@ func TestSeriesEqualThoseOfTheLibrary(t *testing.T) {
 			addPod(api, "other", "new")
 			api.Delete("pods", "shop", "old")
 			api.Set("nodes", &corev1.Node{ObjectMeta: newMeta("", "n1"), Spec: corev1.NodeSpec{Unschedulable: true}})
-			time.Sleep(2 * syncInterval)
+			advanceTime(2 * syncInterval)
 
 			var want, got strings.Builder
 			for _, w := range writers {
@@ -117,7 +117,7 @@ func TestRequestsEqualThoseOfTheLibrary(t *testing.T) {
 			config := api.Config()
 			config.Wrap(func(next http.RoundTripper) http.RoundTripper { return pathRecorder{next, &paths} })
 			start(config)
-			time.Sleep(time.Second)
+			advanceTime(time.Second)
 
 			for path := range paths.Range {
 				list = append(list, path.(string))
