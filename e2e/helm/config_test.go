@@ -78,7 +78,7 @@ func TestPodsNeedASecretByDefault(t *testing.T) {
 	f := func(want bool, args ...string) {
 		t.Helper()
 		manifests := render(t, chart, append(args, bothURLs)...)
-		for _, text := range []string{"--cluster.secret-file", "kind: Secret", `secretName: "divvy-cluster"`} {
+		for _, text := range []string{"--cluster.secret-file", "kind: Secret", `name: "divvy-cluster"`} {
 			if strings.Contains(manifests, text) != want {
 				t.Errorf("%v: the presence of %s is not %t", args, text, want)
 			}

@@ -8,6 +8,9 @@ preset: ""
 # Limits annotated pods, monitors, pod logs and events to these namespaces, which must
 # exist. Empty: all.
 namespaces: []
+# Drops the series, lines and events whose label namespace is one of these. Their annotated
+# pods are not scraped, and their logs are not read.
+excludeNamespaces: []
 
 # Labels for all series and log lines, such as {cluster: eu-1}.
 externalLabels: {}
@@ -27,6 +30,26 @@ metrics:
     tokenKey: "" # a bearer token
     tenantKey: "" # in place of tenant
     caKey: "" # the authority that signed the receiver's certificate
+  # Further arguments and blocks of the endpoint in prometheus.remote_write, such as
+  # {sigv4: {region: eu-west-1}}. {secretKey: KEY} stands for a key of auth.existingSecret.
+  settings: {}
+  # Further receivers by name, each with url, and optionally tenant, auth and settings. A
+  # name has lower-case letters and digits, and identifies the queue.
+  extraEndpoints: {}
+
+  # The following steps apply in this order to the series of all parts.
+  # Regular expressions for whole metric names. An empty keep keeps all.
+  keep: []
+  drop: []
+  # Relabel rules, such as {action: labeldrop, regex: uid}.
+  rules: []
+  # The label that names the tenant of a series, such as namespace. Without it, tenant applies.
+  tenantLabel: ""
+  # The rules of prometheus.aggregate, and optionally its interval and delay.
+  aggregation:
+    rules: []
+  # A receiver in extraConfig that gets the series in place of the writer.
+  forwardTo: ""
 
   # In seconds or minutes. A monitor can set its own.
   scrapeInterval: 30s
@@ -123,6 +146,18 @@ logs:
     tokenKey: ""
     tenantKey: ""
     caKey: ""
+  # Of the endpoint in loki.write.
+  settings: {}
+  extraEndpoints: {}
+
+  # Labels of pods to add to their lines. app.kubernetes.io/name becomes app_kubernetes_io_name.
+  attachPodLabels: []
+  # Stages of loki.process for the lines of all parts, such as {drop: {expression: DEBUG}}.
+  stages: []
+  # As in metrics, after the stages.
+  rules: []
+  tenantLabel: ""
+  forwardTo: ""
 
   pods:
     enabled: true
@@ -145,6 +180,11 @@ traces:
     tokenKey: ""
     tenantKey: ""
     caKey: ""
+  # Of the client in otelcol.exporter.otlphttp; oauth2 and sigv4 as in otelcol.auth.
+  settings: {}
+  extraEndpoints: {}
+  # An input in extraConfig that gets the traces in place of the exporters.
+  forwardTo: ""
 
 # The Service NAME-otlp accepts OTLP on the ports 4317 (gRPC) and 4318 (HTTP). It forwards
 # each signal to its URL above, and rejects a signal that has none.
@@ -152,6 +192,9 @@ otlp:
   enabled: true
   # Adds the namespace, pod and workload of the sender. Each divvy pod then watches all pods.
   podMetadata: true
+  # In a DaemonSet, senders reach only the divvy pod of their host, which then watches only
+  # the pods there. They must retry while that pod is replaced.
+  hostOnly: false
 
 # Further components. They can forward to prometheus.remote_write.default.receiver,
 # loki.write.default.receiver and otelcol.exporter.otlphttp.default.input, if the
@@ -162,11 +205,26 @@ extraArgs: []
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
+# Ports of the pods and of the Service NAME-extra, such as {name: syslog, port: 1514}, and
+# optionally protocol, appProtocol and hostPort.
+extraPorts: []
+# Further Kubernetes objects. They are not templates.
+extraObjects: []
+# Labels for the chart's objects and pods.
+commonLabels: {}
+
+# A Job that runs divvy validate before each install and upgrade.
+validation:
+  enabled: true
+  # Empty: those of the divvy pods.
+  resources: {}
 
 image:
   repository: ghcr.io/divvy-collector/divvy
   # Empty: the chart's appVersion.
   tag: ""
+  # Such as sha256:0123…. It takes precedence over the tag.
+  digest: ""
   pullPolicy: IfNotPresent
   # Names of Secrets.
   pullSecrets: []
@@ -181,13 +239,16 @@ controller:
   type: daemonset
   # Not for a DaemonSet, and not with autoscaling.
   replicas: 3
+  # The number or percentage of pods that a rollout stops at a time, such as 10%. Empty: 1, but
+  # a Deployment starts a new pod first. A StatefulSet needs the feature gate MaxUnavailableStatefulSet.
+  maxUnavailable: ""
   # A stopping pod has 20 seconds less than this to deliver its queues or hand them to a peer.
   terminationGracePeriodSeconds: 60
 
 # Queues and read positions: a directory of the host for a DaemonSet, a claim for a
 # StatefulSet, and an emptyDir for a Deployment.
 storage:
-  # For each pod, in Gi. The queues of metrics, logs and traces share 80 % of it equally, and
+  # For each pod, in Gi. The queues of all endpoints share 80 % of it equally, and
   # drop their oldest data beyond that. Kubernetes rejects a change for a StatefulSet.
   size: 5Gi
   # For a StatefulSet. Empty: the default class.
@@ -220,9 +281,14 @@ podDisruptionBudget:
   enabled: true
 
 serviceAccount:
+  create: true
+  # Empty: the name of the workload.
+  name: ""
   annotations: {}
 
 rbac:
+  # Whether the chart creates roles and their bindings.
+  create: true
   # Rules that are added to the ClusterRole.
   extraRules: []
 
@@ -231,9 +297,7 @@ cluster:
   # Whether a pod needs a secret to join. During the rollout that changes this, old and new
   # pods form separate clusters.
   useSecret: true
-  # A Secret whose key "secret" has at least 16 bytes. Empty: the chart generates one, and
-  # keeps it in upgrades. Set it for helm template and Argo CD, which would generate a new
-  # one each time.
+  # A Secret whose key "secret" has at least 16 bytes. Empty: Kubernetes generates one.
   existingSecret: ""
   # host, zone, "off", or auto: host in a DaemonSet, and otherwise off.
   locality: auto

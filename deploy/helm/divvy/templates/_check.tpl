@@ -20,9 +20,23 @@
 {{- fail (printf "the selector uses the label %s: remove it from podLabels" $label) -}}
 {{- end -}}
 {{- end -}}
+{{- range $label, $_ := pick ($v.commonLabels | default dict) "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/managed-by" "helm.sh/chart" -}}
+{{- fail (printf "the chart sets the label %s: remove it from commonLabels" $label) -}}
+{{- end -}}
+{{- if and $v.autoscaling.hpa.enabled (has .Release.Namespace $v.excludeNamespaces) -}}
+{{- fail "the HorizontalPodAutoscaler follows a metric of divvy: remove its namespace from excludeNamespaces" -}}
+{{- end -}}
+{{- if and $v.otlp.hostOnly (not $parts.daemonSet) -}}
+{{- fail "otlp.hostOnly needs a pod on each host: set controller.type=daemonset" -}}
+{{- end -}}
 
-{{- range $parts.signals -}}
-{{- include "divvy.checkReceiver" (list . (get $v .)) -}}
+{{- range $signal, $values := pick $v "metrics" "logs" "traces" -}}
+{{- if and $values.extraEndpoints (not $values.url) -}}
+{{- fail (printf "%s.extraEndpoints needs a first endpoint: set %[1]s.url" $signal) -}}
+{{- end -}}
+{{- end -}}
+{{- range include "divvy.endpoints" . | fromJsonArray -}}
+{{- include "divvy.checkReceiver" . -}}
 {{- end -}}
 
 {{- $hasCertificate := or $v.tls.existingSecret $v.tls.issuerRef -}}
@@ -38,27 +52,25 @@
 {{- end -}}
 {{- end -}}
 
-{{/* Arguments: the name of a signal, and its values. */}}
+{{/* Argument: an endpoint. */}}
 {{- define "divvy.checkReceiver" -}}
-{{- $signal := index . 0 -}}
-{{- $receiver := index . 1 -}}
-{{- $auth := $receiver.auth -}}
+{{- $auth := .auth -}}
 
-{{- $hasKey := or $auth.usernameKey $auth.passwordKey $auth.tokenKey $auth.tenantKey $auth.caKey -}}
+{{- $hasKey := or $auth.usernameKey $auth.passwordKey $auth.tokenKey $auth.tenantKey $auth.caKey .keys -}}
 {{- if and $auth.existingSecret (not $hasKey) -}}
-{{- fail (printf "%s.auth names no key of its Secret: set usernameKey and passwordKey, tokenKey, tenantKey or caKey" $signal) -}}
+{{- fail (printf "%s.auth names no key of its Secret: set usernameKey and passwordKey, tokenKey, tenantKey or caKey" .path) -}}
 {{- end -}}
 {{- if and $hasKey (not $auth.existingSecret) -}}
-{{- fail (printf "%s.auth names keys, but no Secret: set %[1]s.auth.existingSecret" $signal) -}}
+{{- fail (printf "%s names keys, but no Secret: set %[1]s.auth.existingSecret" .path) -}}
 {{- end -}}
 {{- if ne (empty $auth.usernameKey) (empty $auth.passwordKey) -}}
-{{- fail (printf "basic authentication needs two keys: set both %s.auth.usernameKey and %[1]s.auth.passwordKey" $signal) -}}
+{{- fail (printf "basic authentication needs two keys: set both %s.auth.usernameKey and %[1]s.auth.passwordKey" .path) -}}
 {{- end -}}
 {{- if and $auth.passwordKey $auth.tokenKey -}}
-{{- fail (printf "a request cannot have both a password and a token: remove %s.auth.passwordKey or %[1]s.auth.tokenKey" $signal) -}}
+{{- fail (printf "a request cannot have both a password and a token: remove %s.auth.passwordKey or %[1]s.auth.tokenKey" .path) -}}
 {{- end -}}
-{{- if and $receiver.tenant $auth.tenantKey -}}
-{{- fail (printf "the tenant is set twice: remove %s.tenant or %[1]s.auth.tenantKey" $signal) -}}
+{{- if and .tenant $auth.tenantKey -}}
+{{- fail (printf "the tenant is set twice: remove %s.tenant or %[1]s.auth.tenantKey" .path) -}}
 {{- end -}}
 {{- end -}}
 

@@ -1,6 +1,6 @@
 {{- define "divvy.config.otlp" -}}
 {{- if .Parts.otlp }}
-{{- $exporters := dict "metrics" "otelcol.exporter.prometheus.otlp" "logs" "otelcol.exporter.loki.otlp" "traces" "otelcol.exporter.otlphttp.default" }}
+{{- $exporters := dict "metrics" "otelcol.exporter.prometheus.otlp.input" "logs" "otelcol.exporter.loki.otlp.input" "traces" (include "divvy.tracesInputs" .) }}
 // A signal without an output is rejected.
 otelcol.receiver.otlp "default" {
 	grpc { }
@@ -9,13 +9,18 @@ otelcol.receiver.otlp "default" {
 
 	output {
 		{{- range .Parts.signals }}
-		{{ printf "%-7s" . }} = [{{ ternary "otelcol.processor.k8sattributes.otlp" (get $exporters .) $.Parts.podMetadata }}.input]
+		{{ printf "%-7s" . }} = [{{ ternary "otelcol.processor.k8sattributes.otlp.input" (get $exporters .) $.Parts.podMetadata }}]
 		{{- end }}
 	}
 }
 {{- if .Parts.podMetadata }}
 
 otelcol.processor.k8sattributes "otlp" {
+	{{- if .Values.otlp.hostOnly }}
+	filter {
+		node = sys.env("K8S_NODE_NAME")
+	}
+{{ end }}
 	{{- range list "k8s.pod.uid" "k8s.pod.ip" }}
 	pod_association {
 		source {
@@ -32,7 +37,7 @@ otelcol.processor.k8sattributes "otlp" {
 
 	output {
 		{{- range .Parts.signals }}
-		{{ printf "%-7s" . }} = [{{ get $exporters . }}.input]
+		{{ printf "%-7s" . }} = [{{ get $exporters . }}]
 		{{- end }}
 	}
 }
@@ -46,7 +51,7 @@ otelcol.exporter.prometheus "otlp" {
 {{- if .Values.logs.url }}
 
 otelcol.exporter.loki "otlp" {
-	forward_to = [loki.write.default.receiver]
+	forward_to = [{{ include "divvy.logsReceiver" . }}]
 }
 {{- end }}
 {{- end }}

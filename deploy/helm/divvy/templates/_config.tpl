@@ -1,16 +1,31 @@
 {{/*
 The configuration of divvy. Text from the values passes through quote, whose escapes are those
-of the configuration language. The templates of the parts get the context with the field Parts.
+of the configuration language. The templates of the parts get the context with Parts and Endpoints.
 */}}
 {{- define "divvy.config" -}}
 {{- $parts := include "divvy.parts" . | fromYaml -}}
 {{- $context := dict "Values" .Values "Release" .Release "Files" .Files "Parts" $parts -}}
+{{- $_ := set $context "Endpoints" (include "divvy.endpoints" . | fromJsonArray) -}}
 
 {{- $sections := list -}}
-{{- range list "tls" "kubelets" "apiServer" "system" "coreDNS" "kubeState" "hosts" "pods" "annotatedPods" "annotatedServices" "monitors" "self" "minimal" "logFiles" "logAPI" "events" "otlp" "metricsWriter" "logsWriter" "tracesWriter" -}}
+{{- range list "tls" "kubelets" "apiServer" "system" "coreDNS" "kubeState" "hosts" "pods" "annotatedPods" "annotatedServices" "monitors" "self" "minimal" "logFiles" "logAPI" "events" "otlp" "metricsSteps" "logsSteps" "secretFiles" "metricsWriter" "logsWriter" "tracesWriter" -}}
 {{- $sections = append $sections (include (print "divvy.config." .) $context | trim) -}}
 {{- end -}}
 {{- compact $sections | join "\n\n" -}}
+{{- end -}}
+
+{{/* The data of the ConfigMap. A final newline, which some tools trim, would make the hash uncertain. */}}
+{{- define "divvy.configFiles" -}}
+config.alloy: |-
+  {{- include "divvy.config" . | nindent 2 }}
+{{- with .Values.extraConfig }}
+extra.alloy: {{ quote . }}
+{{- end }}
+{{- end -}}
+
+{{/* The hash that divvy computes: that of the files, in the order of their names. */}}
+{{- define "divvy.configHash" -}}
+{{ print (include "divvy.config" .) .Values.extraConfig | sha256sum }}
 {{- end -}}
 
 {{/* A list of strings. */}}
@@ -54,6 +69,13 @@ discovery.kubernetes "pods" {
 
 	namespaces {
 		names = {{ include "divvy.config.list" . }}
+	}
+	{{- end }}
+	{{- with .Values.excludeNamespaces }}
+
+	selectors {
+		role  = "pod"
+		field = "metadata.namespace!={{ join ",metadata.namespace!=" . }}"
 	}
 	{{- end }}
 	{{- if .Parts.shareDiscovery }}

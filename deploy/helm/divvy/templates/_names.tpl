@@ -21,6 +21,9 @@ app.kubernetes.io/instance: {{ quote .Release.Name }}
 {{ include "divvy.selector" . }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | trunc 63 | quote }}
+{{- with .Values.commonLabels }}
+{{ toYaml . }}
+{{- end }}
 {{- end -}}
 
 {{/* The metadata of an object in the release's namespace. Arguments: the context, and a suffix of the name. */}}
@@ -39,4 +42,13 @@ metadata:
 
 {{- define "divvy.serverName" -}}
 {{ .Values.tls.serverName | default (printf "%s.%s.svc" (include "divvy.name" .) .Release.Namespace) }}
+{{- end -}}
+
+{{- define "divvy.serviceAccount" -}}
+{{- with .Values.serviceAccount.name }}{{ quote . }}{{ else }}{{ include "divvy.name" . }}{{ end -}}
+{{- end -}}
+
+{{/* Empty if the argument is false. After helm upgrade --reuse-values, newer values have no default. */}}
+{{- define "divvy.isOnByDefault" -}}
+{{- if ne (toString .) "false" }}true{{ end -}}
 {{- end -}}

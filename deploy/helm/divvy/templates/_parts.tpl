@@ -59,6 +59,7 @@ system: {{ if $metrics }}{{ include "divvy.systemParts" . }}{{ else }}[]{{ end }
 
 logFiles: {{ and $podLogs (eq $source "files") }}
 logAPI: {{ and $podLogs (eq $source "api") }}
+logPodLabels: {{ and $podLogs (not (empty $v.logs.attachPodLabels)) }}
 events: {{ and $logs $v.logs.events.enabled }}
 
 otlp: {{ $otlp }}

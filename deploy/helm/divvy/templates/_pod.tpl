@@ -7,7 +7,7 @@ changed ConfigMap itself. The templates in this file get the context with the fi
 metadata:
   labels:
     {{- include "divvy.selector" . | nindent 4 }}
-    {{- with $v.podLabels }}
+    {{- with merge dict ($v.podLabels | default dict) ($v.commonLabels | default dict) }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
   {{- with $v.podAnnotations }}
@@ -15,7 +15,7 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
-  serviceAccountName: {{ include "divvy.name" . }}
+  serviceAccountName: {{ include "divvy.serviceAccount" . }}
   enableServiceLinks: false
   # A pod leaves the cluster within 15 seconds. Then it has
   # --feature.component-shutdown-deadline to deliver its queues or hand them to a peer.
@@ -78,21 +78,11 @@ seccompProfile:
 
 {{- define "divvy.pod.container" -}}
 {{- $v := .Values -}}
-image: {{ printf "%s:%s" $v.image.repository ($v.image.tag | default .Chart.AppVersion) | quote }}
-{{- with $v.image.pullPolicy }}
-imagePullPolicy: {{ . }}
-{{- end }}
+{{ include "divvy.pod.image" . }}
 args:
   {{- include "divvy.pod.args" . | nindent 2 }}
 env:
-  - name: POD_IP
-    valueFrom:
-      fieldRef:
-        fieldPath: status.podIP
-  - name: K8S_NODE_NAME
-    valueFrom:
-      fieldRef:
-        fieldPath: spec.nodeName
+  {{- include "divvy.pod.addressEnv" . | nindent 2 }}
   # Older images ignore this variable, but would reject the flag --config.watch.
   - name: DIVVY_CONFIG_WATCH
     value: "true"
@@ -112,6 +102,9 @@ ports:
   - name: otlp-http
     containerPort: 4318
   {{- end }}
+  {{- range $v.extraPorts }}
+  - {{ set (pick . "name" "protocol" "hostPort") "containerPort" .port | toJson }}
+  {{- end }}
 # A pod is ready when it scrapes its share. There is no liveness probe: a restart does
 # not fix unhealthy components, and peers take over from a pod that hangs.
 readinessProbe:
@@ -127,8 +120,34 @@ readinessProbe:
 resources:
   {{- toYaml . | nindent 2 }}
 {{- end }}
+{{ include "divvy.pod.containerSecurityContext" . }}
+volumeMounts:
+  {{- include "divvy.pod.volumeMounts" . | nindent 2 }}
+{{- end -}}
+
+{{- define "divvy.pod.image" -}}
+{{- $image := .Values.image -}}
+{{- $tagged := printf "%s:%s" $image.repository ($image.tag | default .Chart.AppVersion) -}}
+image: {{ list $tagged $image.digest | compact | join "@" | quote }}
+{{- with $image.pullPolicy }}
+imagePullPolicy: {{ . }}
+{{- end }}
+{{- end -}}
+
+{{- define "divvy.pod.addressEnv" -}}
+- name: POD_IP
+  valueFrom:
+    fieldRef:
+      fieldPath: status.podIP
+- name: K8S_NODE_NAME
+  valueFrom:
+    fieldRef:
+      fieldPath: spec.nodeName
+{{- end -}}
+
+{{- define "divvy.pod.containerSecurityContext" -}}
 securityContext:
-  {{- with $v.securityContext }}
+  {{- with .Values.securityContext }}
   {{- toYaml . | nindent 2 }}
   {{- else }}
   allowPrivilegeEscalation: false
@@ -136,8 +155,6 @@ securityContext:
   capabilities:
     drop: [ALL]
   {{- end }}
-volumeMounts:
-  {{- include "divvy.pod.volumeMounts" . | nindent 2 }}
 {{- end -}}
 
 {{- define "divvy.pod.args" -}}

@@ -1,7 +1,7 @@
 {{/* Rules for the objects that the value namespaces limits. Argument: the parts. */}}
 {{- define "divvy.namespacedRules" -}}
-{{- if or .annotatedPods .logAPI }}
-# Annotated pods, and pods whose logs are read through the API.
+{{- if or .annotatedPods .logAPI .logPodLabels }}
+# Annotated pods, and pods whose logs are read through the API or get their labels.
 - apiGroups: [""]
   resources: [pods]
   verbs: [list, watch]
@@ -120,7 +120,7 @@ namespace (empty: the whole cluster), and the rules as text.
 {{- $rules := index . 3 | trim -}}
 {{- $role := empty $namespace | ternary "ClusterRole" "Role" -}}
 
-{{- if $rules }}
+{{- if and $rules (include "divvy.isOnByDefault" $.Values.rbac.create) }}
 {{- range $kind := list $role (print $role "Binding") }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -142,7 +142,7 @@ roleRef:
   name: {{ quote $name }}
 subjects:
   - kind: ServiceAccount
-    name: {{ include "divvy.name" $ }}
+    name: {{ include "divvy.serviceAccount" $ }}
     namespace: {{ quote $.Release.Namespace }}
 {{- end }}
 {{- end }}

@@ -25,12 +25,15 @@ tls:
   name: {{ .Values.tls.existingSecret | default (print $name "-tls") | quote }}
   files: {ca.crt: ca.crt, tls.crt: tls.crt, tls.key: tls.key}
 {{- end }}
-{{- range $signal := .Parts.signals }}
-{{- $auth := (get $.Values $signal).auth }}
+{{- range include "divvy.endpoints" . | fromJsonArray }}
+{{- $auth := .auth }}
 {{- if $auth.existingSecret }}
-{{ $signal }}:
+{{ .id }}:
   name: {{ quote $auth.existingSecret }}
   files:
+    {{- range .keys }}
+    keys/{{ . }}: {{ quote . }}
+    {{- end }}
     {{- range $file := list "username" "password" "token" "tenant" "ca" }}
     {{- with get $auth (print $file "Key") }}
     {{ $file }}: {{ quote . }}
@@ -38,6 +41,16 @@ tls:
     {{- end }}
 {{- end }}
 {{- end }}
+{{- end -}}
+
+{{/* Argument: an entry of divvy.pod.secrets. */}}
+{{- define "divvy.pod.secretSource" -}}
+secretName: {{ quote .name }}
+items:
+  {{- range $file, $key := .files }}
+  - key: {{ quote $key }}
+    path: {{ $file }}
+  {{- end }}
 {{- end -}}
 
 {{- define "divvy.pod.volumeMounts" -}}
@@ -78,13 +91,21 @@ tls:
 {{- end }}
 {{- range $name, $secret := include "divvy.pod.secrets" . | fromYaml }}
 - name: {{ $name }}-secret
+  {{- if and (eq $name "cluster") (not $.Values.cluster.existingSecret) }}
+  # The second source replaces the file of the first if it has the key "secret".
+  projected:
+    sources:
+      - secret:
+          name: {{ print $secret.name "-token" | quote }}
+          items:
+            - key: token
+              path: secret
+      - secret:
+          name: {{ quote $secret.name }}
+  {{- else }}
   secret:
-    secretName: {{ quote $secret.name }}
-    items:
-      {{- range $file, $key := $secret.files }}
-      - key: {{ quote $key }}
-        path: {{ $file }}
-      {{- end }}
+    {{- include "divvy.pod.secretSource" $secret | nindent 4 }}
+  {{- end }}
 {{- end }}
 {{- range $name, $directory := include "divvy.pod.hostDirectories" . | fromYaml }}
 - name: {{ $name }}

@@ -1,9 +1,8 @@
 apiVersion: v1
 kind: ConfigMap
 {{ include "divvy.metadata" (list . "") }}
+  annotations:
+    # For divvy fleet status --expect-config.
+    divvy/config-hash: {{ include "divvy.configHash" . | quote }}
 data:
-  config.alloy: |
-    {{- include "divvy.config" . | nindent 4 }}
-  {{- with .Values.extraConfig }}
-  extra.alloy: {{ quote . }}
-  {{- end }}
+  {{- include "divvy.configFiles" . | nindent 2 }}

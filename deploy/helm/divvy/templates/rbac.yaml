@@ -1,12 +1,18 @@
 {{- $parts := include "divvy.parts" . | fromYaml -}}
 {{- $name := include "divvy.globalName" . -}}
+{{- if include "divvy.isOnByDefault" .Values.serviceAccount.create -}}
 apiVersion: v1
 kind: ServiceAccount
-{{ include "divvy.metadata" (list . "") }}
+metadata:
+  name: {{ include "divvy.serviceAccount" . }}
+  namespace: {{ quote .Release.Namespace }}
+  labels:
+    {{- include "divvy.labels" . | nindent 4 }}
   {{- with .Values.serviceAccount.annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
+{{- end }}
 
 {{- $clusterRules := include "divvy.clusterRules" $parts }}
 {{- $namespacedRules := include "divvy.namespacedRules" $parts }}

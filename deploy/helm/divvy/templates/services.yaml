@@ -18,6 +18,9 @@ apiVersion: v1
 kind: Service
 {{ include "divvy.metadata" (list . "-otlp") }}
 spec:
+  {{- if .Values.otlp.hostOnly }}
+  internalTrafficPolicy: Local
+  {{- end }}
   selector:
     {{- include "divvy.selector" . | nindent 4 }}
   ports:
@@ -40,4 +43,17 @@ spec:
   ports:
     - name: http
       port: 12345
+{{- end }}
+{{- with .Values.extraPorts }}
+---
+apiVersion: v1
+kind: Service
+{{ include "divvy.metadata" (list $ "-extra") }}
+spec:
+  selector:
+    {{- include "divvy.selector" $ | nindent 4 }}
+  ports:
+    {{- range . }}
+    - {{ omit . "hostPort" | toJson }}
+    {{- end }}
 {{- end }}

@@ -36,15 +36,20 @@ spec:
   updateStrategy:
     rollingUpdate:
       maxSurge: 0
-      maxUnavailable: 1
+      maxUnavailable: {{ .Values.controller.maxUnavailable | default 1 }}
   {{- else if eq $type "deployment" }}
   strategy:
     rollingUpdate:
       maxSurge: 1
-      maxUnavailable: 0
+      maxUnavailable: {{ .Values.controller.maxUnavailable | default 0 }}
   {{- else }}
   serviceName: {{ include "divvy.name" . }}
   podManagementPolicy: Parallel
+  {{- with .Values.controller.maxUnavailable }}
+  updateStrategy:
+    rollingUpdate:
+      maxUnavailable: {{ . }}
+  {{- end }}
   {{- end }}
   selector:
     matchLabels:
