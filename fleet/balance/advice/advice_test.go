@@ -225,6 +225,32 @@ func TestGiantIsReported(t *testing.T) {
 	})
 }
 
+func TestGiantOnAHostIsReportedOnlyWithoutRoom(t *testing.T) {
+	f := func(usedMiB int64, want int) {
+		synctest.Test(t, func(t *testing.T) {
+			w := newTestCluster(3, 30, Advise)
+			w.targets[0].Series *= 100
+			w.targets[0].SamplesPerSecond *= 100
+
+			w.memory = map[string][2]int64{}
+			members := slices.Clone(w.view.Load().Members())
+			for i, m := range members {
+				members[i].Locality = owner.LocalityHost
+				members[i].Host = owner.HostKey(m.Name)
+				w.memory[m.Name] = [2]int64{1 << 30, usedMiB << 20}
+			}
+			w.view.Set(owner.NewView(members...))
+
+			w.run(t, 5*time.Minute+time.Second)
+			if s := w.advisers["node-0"].State(); len(s.Giants) != want {
+				t.Errorf("with %d MiB in use, the giants are %+v; want %d", usedMiB, s.Giants, want)
+			}
+		})
+	}
+	f(100, 0)
+	f(1000, 1)
+}
+
 // Shares are proportional to memory limits. A node that is short of memory sheds targets. If all
 // nodes are, the state reports how many more are needed.
 func TestSharesFollowMemory(t *testing.T) {

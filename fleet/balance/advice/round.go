@@ -24,6 +24,13 @@ func (a *Adviser) runRound(ctx context.Context, history *roundHistory) (*balance
 	reports, advice, err := a.computePlan(ctx, history, unsettled, now)
 	state := advice.State(now, a.cfg.Name)
 	defer a.metrics.countPlan(&state)
+
+	// With a node on each host, the number of nodes is not a choice, and their shares are small. A
+	// larger target, such as an API server, is a problem only if its node is short of memory.
+	if view.Locality(now) == owner.LocalityHost {
+		state.Giants = slices.DeleteFunc(state.Giants, func(g balance.Heavy) bool { return !slices.Contains(state.Full, g.Node) })
+	}
+
 	if err != nil {
 		state.Loads = []balance.Share{}
 		state.Paused = cmp.Or(obstacle, err.Error())
