@@ -82,7 +82,7 @@ RELEASED  = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 FULL = $(filter linux/%,$(RELEASED))
 EXTENSION = $(if $(shell command -v npm),editors/vscode)
 # All packaged files get the time of the commit, so that packages are reproducible.
-PACK = cd packaging && $(GO) run . -version '$(VERSION)' -time $(shell git show -s --format=%ct 2>/dev/null || echo 0) -source .. -native ../divvy
+PACK = cd packaging && $(GO) run . -version '$(VERSION)' -time $(shell git show -s --format=%ct 2>/dev/null || echo 0) -source .. -native ../divvy -repository '$(REPOSITORY)'
 
 release: build ## packages, archives, the image, the chart and the extension for VS Code in dist; see docs/install.md
 	$(if $(EXTENSION),cd $(EXTENSION) && npm ci --ignore-scripts --no-audit --no-fund,@echo "npm is missing; the extension for VS Code is left out")

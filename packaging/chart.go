@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 )
 
 // chartDir is the directory of the Helm chart in divvy's module.
@@ -28,9 +30,17 @@ func (r *Release) writeChart() error {
 	if err != nil {
 		return err
 	}
+
 	for i, f := range files {
-		if f.Path == "divvy/Chart.yaml" {
+		switch f.Path {
+		case "divvy/Chart.yaml":
 			files[i] = File{Path: f.Path, Text: versioned}
+		case "divvy/values.yaml":
+			values, err := os.ReadFile(filepath.Join(dir, "values.yaml"))
+			if err != nil {
+				return err
+			}
+			files[i] = File{Path: f.Path, Text: strings.ReplaceAll(string(values), imageRepository, r.chooseRepository())}
 		}
 	}
 
@@ -38,6 +48,9 @@ func (r *Release) writeChart() error {
 		return writeTar(w, files, r.Time)
 	})
 }
+
+// chooseRepository returns the name of the image, without a tag.
+func (r *Release) chooseRepository() string { return cmp.Or(r.Repository, imageRepository) }
 
 // setChartVersions returns the text of a Chart.yaml with another version and appVersion.
 func setChartVersions(metadata, version string) (string, error) {

@@ -104,3 +104,13 @@ func TestIncompleteChartIsRejected(t *testing.T) {
 	f("name: divvy\nversion: 0.0.0\n", nil, "appVersion:")
 	f(testChartMetadata, map[string]string{"alerts.yaml": "missing"}, "alerts.yaml")
 }
+
+func TestChartPullsFromTheRepositoryOfTheRelease(t *testing.T) {
+	r := Release{Version: "v1.2.3", Source: "..", Out: t.TempDir(), Repository: "ghcr.io/fork/divvy"}
+	check(t, r.writeChart())
+
+	values := readRegularFiles(t, filepath.Join(r.Out, "divvy-1.2.3.tgz"))["divvy/values.yaml"]
+	if !strings.Contains(values, "repository: ghcr.io/fork/divvy\n") {
+		t.Errorf("the values are:\n%s", values)
+	}
+}

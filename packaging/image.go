@@ -83,7 +83,7 @@ func (r *Release) writeImage(binaries []Binary, work string) error {
 			Add: platforms,
 			Descriptor: v1.Descriptor{Annotations: map[string]string{
 				"org.opencontainers.image.ref.name": version + v.suffix,
-				"io.containerd.image.name":          imageRepository + ":" + version + v.suffix,
+				"io.containerd.image.name":          r.chooseRepository() + ":" + version + v.suffix,
 			}},
 		})
 	}

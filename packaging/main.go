@@ -34,6 +34,9 @@ type Release struct {
 	// release has no extension.
 	Extension string
 
+	// Repository is where the image will be published. If it is empty, the chart keeps its default.
+	Repository string
+
 	common []File // manuals, completions and licences
 }
 
@@ -71,6 +74,7 @@ func run(args []string) error {
 	fs.StringVar(&r.Out, "out", "dist", "`directory` to write into")
 	fs.StringVar(&r.Native, "native", "../divvy", "a `divvy` that runs on this machine")
 	fs.StringVar(&r.Extension, "extension", "", "`directory` of the extension for VS Code, after npm ci")
+	fs.StringVar(&r.Repository, "repository", "", "`repository` of the image; empty: "+imageRepository)
 	if err := fs.Parse(args); err != nil {
 		return err
 	}

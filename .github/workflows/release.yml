@@ -25,7 +25,7 @@ jobs:
           check-latest: true
           cache: false # A release must not contain files that another workflow has cached.
       # The runner has npm, which installs the dependencies of the extension for VS Code.
-      - run: make release VERSION="$GITHUB_REF_NAME"
+      - run: make release VERSION="$GITHUB_REF_NAME" REPOSITORY="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/divvy"
       - uses: actions/upload-artifact@v6
         with:
           name: dist
