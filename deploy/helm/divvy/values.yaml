@@ -336,6 +336,9 @@ networkPolicy:
 autoscaling:
   minReplicas: 3
   maxReplicas: 10
+  # The number of pods if the chart finds no workload, as with helm template. 0: the manifest
+  # has no number, so turning autoscaling on in that way leaves one pod at first.
+  initialReplicas: 0
   # A ScaledObject that queries the pods.
   keda:
     enabled: false

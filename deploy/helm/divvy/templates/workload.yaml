@@ -14,7 +14,7 @@ repeats the present number, and the annotation makes the later ones do so too.
 {{- $kedaHPA := lookup "autoscaling/v2" "HorizontalPodAutoscaler" .Release.Namespace (print "keda-hpa-" $name) -}}
 {{- $isKept := dig "metadata" "annotations" "divvy/keep-replicas" "" $present -}}
 {{- if or $isKept (not (or $hpa $kedaHPA)) -}}
-{{- $presentReplicas = dig "spec" "replicas" 0 $present -}}
+{{- $presentReplicas = dig "spec" "replicas" .Values.autoscaling.initialReplicas $present -}}
 {{- end -}}
 {{- end -}}
 
