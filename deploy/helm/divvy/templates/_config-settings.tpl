@@ -64,7 +64,8 @@ to whose Secret {secretKey: KEY} refers, or "".
 {{- $content := printf "local.file.%s.content" (include "divvy.config.keyLabel" (list $endpoint $value.secretKey)) -}}
 {{- if hasSuffix "_file" $name -}}
 {{ printf "/etc/divvy-secrets/%s/keys/%s" $endpoint $value.secretKey | quote }}
-{{- else if has $name (list "access_key" "client_id" "tenant_id" "username") -}}
+{{- else if has $name (list "access_key" "client_id" "client_secret" "secret_key" "tenant_id" "username") -}}
+{{- /* These arguments accept no secret, or would keep its final newline. */ -}}
 string.trim_space(convert.nonsensitive({{ $content }}))
 {{- else -}}
 {{ $content }}
