@@ -88,6 +88,7 @@ cluster-test: kubeconfig .cache/ci .cache/workload .cache/divvy-$(LATEST_RELEASE
 	@DIVVY_LONG=1 $(TEST) -v -- ./e2e/cluster -count=1 -timeout 45m -parallel 16 \
 	  -image="$$(ls $(abspath $(or $(CLUSTER_IMAGE),$(PACKAGING)/dist/*-image.tar)))" \
 	  -released=../../.cache/divvy-$(LATEST_RELEASE) -workload=../../.cache/workload \
+	  -released-chart="$$(./.ci/source $(LATEST_RELEASE))/deploy/helm/divvy" \
 	  -load='$(CLUSTER_LOAD)' -stop='$(CLUSTER_STOP)' -start='$(CLUSTER_START)' $(CLUSTER_TEST)
 
 FUZZ = ./.ci/fuzz $(or $(T),30s)

@@ -30,6 +30,8 @@ var (
 	workloadPath = flag.String("workload", "", "static `binary` of ./cmd/workload")
 	logsPath     = flag.String("logs", "../../.cache/cluster-test", "`directory` for the logs of the pods")
 
+	releasedChartPath = flag.String("released-chart", "", "`directory` of the chart of the latest release")
+
 	loadCommand  = flag.String("load", "", "shell `command` that loads the archive in its argument into every node")
 	stopCommand  = flag.String("stop", "", "shell `command` that stops the node in its argument without warning")
 	startCommand = flag.String("start", "", "shell `command` that resumes the node in its argument")

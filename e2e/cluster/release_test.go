@@ -44,6 +44,7 @@ var (
 // A release is an installation of the chart in its own namespace, with its own receiver.
 type release struct {
 	*fixture
+	chart    string // its directory
 	values   values
 	receiver pod
 	sources  []pod // the pods whose scrapes and lines are counted
@@ -52,7 +53,7 @@ type release struct {
 // newRelease starts a receiver, and prepares a release that monitors the namespace of apps.
 func newRelease(t *testing.T, name string, apps *fixture, settings ...values) *release {
 	t.Helper()
-	r := &release{fixture: newFixture(t, name)}
+	r := &release{fixture: newFixture(t, name), chart: *chartPath}
 	r.receiver = r.startServers(workload{name: "receiver", node: workers[0], args: []string{"receiver"}})[0]
 
 	r.values = values{
@@ -80,7 +81,7 @@ func (r *release) helm(args ...string) {
 // apply installs or upgrades the release with its current values.
 func (r *release) apply(command string) {
 	r.t.Helper()
-	args := []string{command, "divvy", *chartPath}
+	args := []string{command, "divvy", r.chart}
 	for path, value := range r.values {
 		text, err := json.Marshal(value)
 		r.must(err)

@@ -25,6 +25,7 @@ import (
 //	POST /outage?on=true     makes both respond with 503
 //	GET  /report             counts.Received
 //	GET  /has?text=TEXT      whether the labels of a series or a line contain the text
+//	GET  /latest?metric=M    the last counts.Sample of each series of the metric
 type receiver struct {
 	metrics *receivers.Receiver
 	logs    *loki.Loki
@@ -43,6 +44,7 @@ func serveReceiver([]string) error {
 	mux.HandleFunc("POST /outage", rc.setOutage)
 	mux.HandleFunc("GET /report", rc.serveReport)
 	mux.HandleFunc("GET /has", rc.serveSearch)
+	mux.HandleFunc("GET /latest", rc.serveLatest)
 	return serve(mux)
 }
 
@@ -102,6 +104,21 @@ func (rc *receiver) serveSearch(w http.ResponseWriter, r *http.Request) {
 	json.NewEncoder(w).Encode(inSeries || inLines)
 }
 
+func (rc *receiver) serveLatest(w http.ResponseWriter, r *http.Request) {
+	latest := map[string]counts.Sample{}
+	for _, series := range rc.metrics.Series() {
+		if labelValue(series, "__name__") != r.FormValue("metric") {
+			continue
+		}
+
+		if samples := rc.metrics.Samples(series); len(samples) > 0 {
+			latest[series] = convertSample(samples[len(samples)-1])
+		}
+	}
+
+	json.NewEncoder(w).Encode(latest)
+}
+
 func (rc *receiver) serveReport(w http.ResponseWriter, _ *http.Request) {
 	rc.mu.Lock()
 	resent := slices.Clone(rc.resent)
@@ -125,14 +142,18 @@ func (rc *receiver) listSamples(metric, label string) map[string][]counts.Sample
 
 		target := counts.TargetName(labelValue(series, "pod"), labelValue(series, label))
 		for _, s := range rc.metrics.Samples(series) {
-			sample := counts.Sample{Time: time.UnixMilli(s.T), Stale: value.IsStaleNaN(s.V), Written: s.Written}
-			if !sample.Stale {
-				sample.Value = uint64(s.V)
-			}
-			byTarget[target] = append(byTarget[target], sample)
+			byTarget[target] = append(byTarget[target], convertSample(s))
 		}
 	}
 	return byTarget
+}
+
+func convertSample(s receivers.Sample) counts.Sample {
+	sample := counts.Sample{Time: time.UnixMilli(s.T), Stale: value.IsStaleNaN(s.V), Written: s.Written}
+	if !sample.Stale {
+		sample.Value = uint64(s.V)
+	}
+	return sample
 }
 
 // countLines counts the numbered lines that have the label pod of their writer.
