@@ -55,6 +55,19 @@ func TestPresetSelectsPartsAndJobNames(t *testing.T) {
 	f(renamed, parts)
 }
 
+func TestExcludedNamespacesApplyToServicesButNotToAPIServers(t *testing.T) {
+	files := renderMetricsConfig(t, "preset=standard,excludeNamespaces={default,ci}")
+	check(t, validate(t, files))
+
+	config := strings.Join(strings.Fields(files["config.alloy"]), " ")
+	if !strings.Contains(config, `role = "endpointslice" field = "metadata.namespace!=default,metadata.namespace!=ci"`) {
+		t.Error("the Services of excluded namespaces are discovered")
+	}
+	if strings.Contains(config, `target_label = "namespace" replacement = "default"`) {
+		t.Error("the API servers have an excluded namespace")
+	}
+}
+
 func TestRulesOfAPreset(t *testing.T) {
 	files := renderMetricsConfig(t, "preset=minimal,metrics.attachPodLabels={example.org/team},metrics.addToMinimal={node_zfs_.+},"+systemParts)
 	tests, err := os.ReadFile("testdata/preset-rules.yaml")

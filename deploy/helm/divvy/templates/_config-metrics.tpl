@@ -93,11 +93,14 @@ discovery.kubernetes "apiserver" {
 
 discovery.relabel "apiserver" {
 	targets = discovery.kubernetes.apiserver.targets
+	{{- /* Excluding the namespace must not drop the metrics of the API servers. */}}
+	{{- if not (has "default" .Values.excludeNamespaces) }}
 
 	rule {
 		target_label = "namespace"
 		replacement  = "default"
 	}
+	{{- end }}
 
 	rule {
 		target_label = "service"

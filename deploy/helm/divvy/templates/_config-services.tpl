@@ -8,6 +8,16 @@ discovery.kubernetes "services" {
 		names = {{ include "divvy.config.list" . }}
 	}
 	{{- end }}
+	{{- with .Values.excludeNamespaces }}
+	{{- $field := print "metadata.namespace!=" (join ",metadata.namespace!=" .) }}
+	{{- range list "endpointslice" "service" "pod" }}
+
+	selectors {
+		role  = "{{ . }}"
+		field = {{ quote $field }}
+	}
+	{{- end }}
+	{{- end }}
 }
 
 discovery.relabel "annotated_services" {
