@@ -36,10 +36,20 @@ func countRequests(ledger *accounting.Ledger, next http.Handler) http.Handler {
 
 		sender, _, _ := net.SplitHostPort(r.RemoteAddr)
 		ledger.AddFailed(accounting.Requests, 1, accounting.Failure{
-			Error:   fmt.Sprintf("HTTP %d for %.100s: %s", response.code, r.URL.Path, response.readMessage()),
+			Error:   fmt.Sprintf("HTTP %d for %.100s: %s", response.code, r.URL.Path, removeContent(response.readMessage())),
 			Example: fmt.Sprintf("from %s (%.100s)", sender, r.UserAgent()),
 		})
 	})
+}
+
+// removeContent returns a response without the parts in which the JSON decoder of OTLP quotes the request.
+// Only the sender and live debugging may see data.
+func removeContent(message string) string {
+	message, _, _ = strings.Cut(message, ", error found in #")
+	if operation, _, isNumber := strings.Cut(message, "strconv."); isNumber {
+		return operation + "invalid number"
+	}
+	return message
 }
 
 // CountHandshake counts a TLS handshake that has failed with err as a rejected request. A connection

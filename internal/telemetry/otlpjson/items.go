@@ -2,7 +2,6 @@ package otlpjson
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -25,7 +24,7 @@ func (e *PartialError) CountAsFailed(ledger *accounting.Ledger, unit accounting.
 }
 
 // Decode calls decode with the valid items of a request. If the error is a *PartialError, the result
-// has the other items. Other errors do not quote the request.
+// has the other items.
 func Decode[T any](text []byte, decode func([]byte) (T, error)) (T, error) {
 	text = RemoveNulls(text)
 	data, cause := decode(text)
@@ -40,24 +39,14 @@ func Decode[T any](text []byte, decode func([]byte) (T, error)) (T, error) {
 	valid := root.pruneObject(text, requestFields)
 	kept := countItems(valid, requestFields)
 	if kept == 0 {
-		return data, removeContent(cause)
+		return data, cause
 	}
 
 	data, err := decode(valid)
 	if err != nil {
-		return data, removeContent(err)
+		return data, err
 	}
 	return data, &PartialError{Items: countItems(text, requestFields) - kept, Cause: cause}
-}
-
-// removeContent returns the decoder's error without the parts that quote the request, because only live
-// debugging may show data. The decoder has no typed errors.
-func removeContent(err error) error {
-	text, _, _ := strings.Cut(err.Error(), ", error found in #")
-	if operation, _, isNumber := strings.Cut(text, "strconv."); isNumber {
-		text = operation + "invalid number"
-	}
-	return errors.New(text)
 }
 
 // Tolerate returns a decoder that calls Decode.
