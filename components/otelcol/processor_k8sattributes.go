@@ -42,6 +42,7 @@ type podAttributes struct {
 	table  atomic.Pointer[attributes.Table]  // nil in passthrough mode
 	finder atomic.Pointer[attributes.Finder] // for the latest arguments
 	failed kinds.Condition                   // why the finder is not running
+	demand *podDemand                        // nil: pods are watched from the start
 }
 
 func newPodAttributes(env kinds.Env, a podArguments) (kinds.Instance[podArguments], error) {
@@ -50,6 +51,7 @@ func newPodAttributes(env kinds.Env, a podArguments) (kinds.Instance[podArgument
 		gate:    otel.NewGate(env.ID),
 		outlet:  otel.Outlet{Live: env.Live, Flow: env.Flow},
 		desired: cell.New(a),
+		demand:  newPodDemand(),
 	}
 	p.outlet.Set(a.Output.buildTargets())
 	exportInput(env, p.gate, otel.Filters)
@@ -70,6 +72,13 @@ func (p *podAttributes) Update(a podArguments) error {
 // Run forwards data until ctx is done.
 func (p *podAttributes) Run(ctx context.Context) error {
 	defer p.gate.Close()
+	input := otel.Input{Metrics: p.consumeMetrics, Logs: p.consumeLogs, Traces: p.consumeTraces}
+	if p.demand != nil {
+		defer p.demand.release()
+		p.gate.Open(input)
+		p.demand.awaitData(ctx)
+	}
+
 	for ctx.Err() == nil {
 		a, changed := p.desired.Get()
 		runCtx, cancel := context.WithCancel(ctx)
@@ -85,7 +94,8 @@ func (p *podAttributes) Run(ctx context.Context) error {
 			p.table.Store(f.Table)
 		}
 
-		p.gate.Open(otel.Input{Metrics: p.consumeMetrics, Logs: p.consumeLogs, Traces: p.consumeTraces})
+		p.demand.release()
+		p.gate.Open(input)
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -113,14 +123,18 @@ func (p *podAttributes) watchPods(ctx context.Context, f *attributes.Finder, a p
 const relistTimeout = 10 * time.Second
 
 // waitForSync waits until all pods are listed or a timeout expires. It waits only if
-// wait_for_metadata is set or the previous table can be used in the meantime.
+// the previous table can be used in the meantime, wait_for_metadata is set, or data has started the watch.
 func (p *podAttributes) waitForSync(ctx context.Context, f *attributes.Finder, a podArguments) {
-	wait := relistTimeout
-	if p.table.Load() == nil {
-		if !a.Wait {
-			return
-		}
+	var wait time.Duration
+	switch {
+	case p.table.Load() != nil:
+		wait = relistTimeout
+	case a.Wait:
 		wait = a.WaitTimeout
+	case p.demand != nil:
+		wait = demandTimeout
+	default:
+		return
 	}
 
 	timeout := time.NewTimer(wait)
@@ -147,6 +161,8 @@ func (p *podAttributes) waitForSync(ctx context.Context, f *attributes.Finder, a
 // annotateResource adds the metadata of its pod to a resource, or only the sender's address in
 // passthrough mode.
 func (p *podAttributes) annotateResource(ctx context.Context, resource pcommon.Resource) {
+	p.demand.awaitPods(ctx)
+
 	sender := extractIP(client.FromContext(ctx).Addr)
 	if t := p.table.Load(); t != nil {
 		t.Annotate(resource.Attributes(), sender)
@@ -190,6 +206,10 @@ func (p *podAttributes) consumeTraces(ctx context.Context, d ptrace.Traces) erro
 
 // Health reports errors from the API server, such as a missing permission.
 func (p *podAttributes) Health() kinds.Health {
+	if p.demand.isIdle() {
+		return kinds.Health{State: kinds.Healthy, Message: "pods are listed when the first data arrives"}
+	}
+
 	f := p.finder.Load()
 	if f == nil {
 		return kinds.Health{State: kinds.Healthy, Message: "adding sender addresses only"}

@@ -65,7 +65,7 @@ func TestSpansGetPodAttributes(t *testing.T) {
 	s.SetPod(kubetest.Pod{Namespace: "shop", Name: "web-0", IP: "127.0.0.1", Labels: map[string]string{"team": "a"}})
 	s.Apply(listerRole)
 	t.Setenv("KUBECONFIG", s.Kubeconfig(s.Token("shop", "divvy")))
-	n := startNode(t, t.TempDir(), fmt.Sprintf(`
+	const config = `
 otelcol.receiver.otlp "in" {
 	http { endpoint = %q }
 	output { traces = [otelcol.processor.k8sattributes.pods.input] }
@@ -86,7 +86,8 @@ otelcol.processor.k8sattributes "pods" {
 	}
 	output { traces = [test.resources.end.input] }
 }
-test.resources "end" { }`, a...), got.kind())
+test.resources "end" { }`
+	n := startNode(t, t.TempDir(), fmt.Sprintf(config, a...), got.kind())
 	health := func() string {
 		for _, c := range n.Components() {
 			if c.Name == "otelcol.processor.k8sattributes" {
@@ -108,5 +109,16 @@ test.resources "end" { }`, a...), got.kind())
 	sendItem(t, a[0], "traces", "late")
 	if one, want := <-got, "map[container.image.tag:1 k8s.namespace.labels.stage:live k8s.pod.ip:127.0.0.1 k8s.pod.name:web-0 team:a]"; one != want {
 		t.Errorf("got %s; want %s", one, want)
+	}
+
+	// On demand, nothing is watched before the first span, which still gets its attributes.
+	t.Setenv(onDemandVariable, "true")
+	a = reserveAddrs(t, 1)
+	n = startNode(t, t.TempDir(), fmt.Sprintf(config, a...), got.kind())
+	waitFor(t, func() bool { return health() == "healthy pods are listed when the first data arrives" }, health)
+
+	sendItem(t, a[0], "traces", "first")
+	if one := <-got; !strings.Contains(one, "k8s.pod.name:web-0") {
+		t.Errorf("the first span has the attributes %s", one)
 	}
 }

@@ -86,6 +86,10 @@ env:
   # Older images ignore this variable, but would reject the flag --config.watch.
   - name: DIVVY_CONFIG_WATCH
     value: "true"
+  {{- if and .Parts.podMetadata (not $v.otlp.hostOnly) }}
+  - name: DIVVY_POD_METADATA_ON_DEMAND
+    value: "true"
+  {{- end }}
   {{- if $v.tls.enabled }}
   - name: DIVVY_ADDR
     value: https://127.0.0.1:12345
