@@ -102,6 +102,7 @@ items:
               path: secret
       - secret:
           name: {{ quote $secret.name }}
+          optional: true
   {{- else }}
   secret:
     {{- include "divvy.pod.secretSource" $secret | nindent 4 }}

@@ -5,14 +5,16 @@ Kubernetes therefore generates the secret, as the token of an account without ro
 */ -}}
 {{- if and .Values.cluster.useSecret (not .Values.cluster.existingSecret) }}
 {{- $name := print (include "divvy.name" .) "-cluster" -}}
+
+{{- /* Helm would delete its Secret if it were left out, and kubectl apply would clear an empty one. */ -}}
+{{- $present := lookup "v1" "Secret" .Release.Namespace $name -}}
+{{- if dig "metadata" "annotations" "meta.helm.sh/release-name" "" $present -}}
 apiVersion: v1
 kind: Secret
 {{ include "divvy.metadata" (list . "-cluster") }}
-{{- with lookup "v1" "Secret" .Release.Namespace $name | dig "data" "secret" "" }}
-data:
-  secret: {{ quote . }}
-{{- end }}
+data: {{ toJson $present.data }}
 ---
+{{ end -}}
 apiVersion: v1
 kind: ServiceAccount
 {{ include "divvy.metadata" (list . "-cluster") }}
