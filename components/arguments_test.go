@@ -61,6 +61,8 @@ var divvyOnlyArguments = map[string]bool{
 	"discovery.kubernetes argument . clustering":                                   true, // shared discovery
 	"discovery.kubernetes argument clustering . enabled":                           true,
 	"prometheus.operator.podmonitors argument . share_discovery":                   true,
+	"prometheus.operator.podmonitors export . targets":                             true, // for discovery.deduplicate
+	"prometheus.operator.servicemonitors export . targets":                         true,
 	"loki.write argument endpoint . order_window":                                  true, // for clusters with a backlog
 	"loki.write argument wal . max_bytes":                                          true, // size limit of the queue
 	"loki.rules.kubernetes argument . loki_namespace_template":                     true, // names that a separator cannot make

@@ -36,4 +36,8 @@ func TestOnlyClusteredComponentsAcceptPartialTargets(t *testing.T) {
 	f(`local.file_match "a" { path_targets = discovery.relabel.pods.output }`, "discovery.kubernetes.pods has clustering enabled")
 	f("loki.source.file \"a\" {\ntargets = discovery.kubernetes.pods.targets\nforward_to = []\n}", "only a part of the targets")
 	f("loki.source.api \"a\" {\nrelabel_rules = discovery.relabel.pods.rules\nforward_to = []\n}", "")
+
+	const excludesPods = "discovery.deduplicate \"a\" {\nexclude = array.concat(discovery.relabel.pods.output)\n"
+	f(excludesPods+"targets = discovery.kubernetes.pods.targets\n}", "")
+	f(excludesPods+"targets = []\n}", "only a part of the targets")
 }

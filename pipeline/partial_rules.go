@@ -21,6 +21,7 @@ import (
 // Names that the interfaces in package component prescribe.
 const (
 	targetsName    = "targets"
+	excludeName    = "exclude"
 	clusteringName = "clustering"
 )
 
@@ -70,6 +71,13 @@ func tracePartialLists(n *node, args any) partialTrace {
 		if source := findPartialSource(n.frame, use.Ref); source.id != "" {
 			t.addUse(n, args, use, source)
 		}
+	}
+
+	// A node has the same hosts in all partial lists, so a mapper may subtract one from another.
+	if t.isReader {
+		t.misuses = slices.DeleteFunc(t.misuses, func(m partialMisuse) bool {
+			return m.use.IsDirect && m.use.Statement == excludeName
+		})
 	}
 	return t
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/components/adapter"
 	"github.com/divvy-collector/divvy/internal/fleet/hostshare"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
@@ -34,7 +35,7 @@ func PodMonitors() component.Kind {
 		}
 		return podMonitorScraper{f}, nil
 	}
-	return component.Of[podArgs, component.None]("prometheus.operator.podmonitors", build).
+	return component.Of[podArgs, adapter.TargetsExport]("prometheus.operator.podmonitors", build).
 		As(accounting.RoleSource, trait.Discovers, trait.Scrapes).Shows(live.Metrics)
 }
 
@@ -80,7 +81,7 @@ func ServiceMonitors() component.Kind {
 		}
 		return f, nil
 	}
-	return component.Of[serviceArgs, component.None]("prometheus.operator.servicemonitors", build).
+	return component.Of[serviceArgs, adapter.TargetsExport]("prometheus.operator.servicemonitors", build).
 		As(accounting.RoleSource, trait.Discovers, trait.Scrapes).Shows(live.Metrics)
 }
 
@@ -156,6 +157,7 @@ func newOperatorScraper(env component.Env, kind operator.Kind, a serviceArgs) (*
 	}
 
 	f.applyArguments(a)
+	f.exportTargets(nil)
 	return f, nil
 }
 
@@ -189,9 +191,36 @@ func (s *operatorScraper) buildConfig(a serviceArgs) (operator.Config, error) {
 		Log:           s.env.Log,
 		Registry:      s.env.Registry,
 		Sharing:       sharing,
-		Publish:       func(list []*operator.Job) { s.pools.SetJobs(s.jobs.setJobs(list)) },
+		Publish:       s.publishJobs,
 		ReusesTargets: true,
 	}, nil
+}
+
+func (s *operatorScraper) publishJobs(list []*operator.Job) {
+	s.pools.SetJobs(s.jobs.setJobs(list))
+	s.exportTargets(list)
+}
+
+// exportTargets exports the targets of monitors, so that other components can skip them.
+func (s *operatorScraper) exportTargets(list []*operator.Job) {
+	// Programs that use these types as released may not set Export.
+	isMonitor := s.kind == operator.PodMonitors || s.kind == operator.ServiceMonitors
+	if !isMonitor || s.env.Export == nil {
+		return
+	}
+
+	count := 0
+	for _, job := range list {
+		count += len(job.Targets)
+	}
+
+	targets := make([]args.Target, 0, count)
+	for _, job := range list {
+		for _, t := range job.Targets {
+			targets = append(targets, args.Target{Target: t.Labels})
+		}
+	}
+	s.env.Export(adapter.TargetsExport{Targets: targets})
 }
 
 // selectOwnership returns the View and the lease that decide the ownership of targets.

@@ -78,7 +78,7 @@ func TestRulesOfAPreset(t *testing.T) {
 	check(t, os.WriteFile(filepath.Join(dir, "config.test.yaml"), tests, 0o644))
 
 	// The labels of discovery would make the expected targets hard to read.
-	endOfRules := regexp.MustCompile(`}\n\nprometheus.scrape "annotated_`)
+	endOfRules := regexp.MustCompile(`}\n\ndiscovery.deduplicate `)
 	config := endOfRules.ReplaceAllString(files["config.alloy"], "rule {\nregex = \"__(meta|tmp)_.+\"\naction = \"labeldrop\"\n}\n$0")
 	check(t, os.WriteFile(filepath.Join(dir, "config.alloy"), []byte(config), 0o644))
 

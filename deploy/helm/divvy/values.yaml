@@ -112,7 +112,8 @@ metrics:
   annotatedPods:
     enabled: true
     jobName: "" # kubernetes-pods
-  # The endpoints of Services with the same annotations. Each divvy pod then watches all pods.
+  # The endpoints of Services with the same annotations. Each divvy pod then watches all Services
+  # and their endpoints, and with attachPodLabels all pods.
   annotatedServices:
     enabled: auto # on with a preset
     jobName: "" # kubernetes-service-endpoints
@@ -190,7 +191,8 @@ traces:
 # each signal to its URL above, and rejects a signal that has none.
 otlp:
   enabled: true
-  # Adds the namespace, pod and workload of the sender. Each divvy pod then watches all pods.
+  # Adds the namespace, pod and workload of the sender. A divvy pod watches all pods once it has
+  # received OTLP.
   podMetadata: true
   # In a DaemonSet, senders reach only the divvy pod of their host, which then watches only
   # the pods there. They must retry while that pod is replaced.

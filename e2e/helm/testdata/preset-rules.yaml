@@ -4,25 +4,14 @@ tests:
     component: discovery.relabel.annotated_services
     input: |
       {__address__="10.0.0.1:80", @service_annotation_prometheus_io_scrape="true", @service_annotation_prometheus_io_port="90", @endpointslice_port="80", @pod_label_example_org_team="a"}
-      {__address__="[fd00::2]:80", @service_annotation_prometheus_io_scrape="true", @endpointslice_port="80", @pod_ip="10.0.0.2"}
+      {__address__="[fd00::2]:80", @service_annotation_prometheus_io_scrape="true", @endpointslice_port="80", @endpointslice_address_target_kind="Pod", @endpointslice_address_target_name="web-0"}
       {__address__="[fd00::3]:80", @service_annotation_prometheus_io_scrape="true", @service_annotation_prometheus_io_port="90", @service_name="web"}
       {__address__="10.0.0.4:81", @service_annotation_prometheus_io_scrape="true", @pod_container_port_number="81"}
       {__address__="10.0.0.5:80", @endpointslice_port="80"}
     output: |
       {__address__="10.0.0.1:90", example_org_team="a"}
-      {__address__="10.0.0.2:80"}
+      {__address__="[fd00::2]:80", pod="web-0"}
       {__address__="[fd00::3]:90", service="web"}
-
-  - name: an annotated pod is scraped again only at another port or path
-    component: discovery.relabel.annotated_services
-    input: |
-      {__address__="10.0.0.1:80", @service_annotation_prometheus_io_scrape="true", @service_annotation_prometheus_io_port="90", @pod_annotation_prometheus_io_scrape="true", @pod_annotation_prometheus_io_port="90", @pod_annotation_prometheus_io_path="/metrics"}
-      {__address__="10.0.0.2:80", @service_annotation_prometheus_io_scrape="true", @service_annotation_prometheus_io_port="80", @pod_annotation_prometheus_io_scrape="true", @pod_container_port_number="80"}
-      {__address__="10.0.0.3:80", @service_annotation_prometheus_io_scrape="true", @service_annotation_prometheus_io_port="80", @pod_annotation_prometheus_io_scrape="true", @pod_annotation_prometheus_io_port="90", @pod_container_port_number="80"}
-      {__address__="10.0.0.4:80", @service_annotation_prometheus_io_scrape="true", @service_annotation_prometheus_io_port="80", @pod_annotation_prometheus_io_scrape="true", @pod_annotation_prometheus_io_port="80", @pod_annotation_prometheus_io_path="/other"}
-    output: |
-      {__address__="10.0.0.3:80"}
-      {__address__="10.0.0.4:80"}
 
   - name: the targets of other parts are dropped
     component: discovery.relabel.annotated_services

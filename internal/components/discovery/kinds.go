@@ -18,6 +18,7 @@ func Kinds() []component.Kind {
 		newRegistryKind[finders.Azure]("discovery.azure"),
 		newRegistryKind[finders.Consul]("discovery.consul"),
 		newRegistryKind[finders.ConsulAgent]("discovery.consulagent"),
+		describeDeduplicate(),
 		newRegistryKind[finders.DigitalOcean]("discovery.digitalocean"),
 		newTargetsKind("discovery.dns", newFinder(dnsSDArguments.buildConfig)),
 		newTargetsKind("discovery.docker", newDiscoveryDocker),

@@ -160,8 +160,22 @@ discovery.relabel "annotated_pods" {
 	{{ include "divvy.config.podIdentity" . }}
 }
 
+{{- /* An upgrade from version 0.4.0 with its values must not remove series. */}}
+{{- $source := "discovery.relabel" }}
+{{- if or .Values.preset .Parts.annotatedServices }}
+{{- $source = "discovery.deduplicate" }}
+{{- $others := list }}
+{{- range without .Parts.monitors "probes" }}
+{{- $others = append $others (printf "prometheus.operator.%s.all.targets" .) }}
+{{- end }}
+{{- if .Parts.annotatedServices }}
+{{- $others = append $others "discovery.deduplicate.annotated_services.output" }}
+{{- end }}
+{{- include "divvy.config.deduplicate" (list "annotated_pods" $others) }}
+{{- end }}
+
 prometheus.scrape "annotated_pods" {
-	targets    = discovery.relabel.annotated_pods.output
+	targets    = {{ $source }}.annotated_pods.output
 	forward_to = [{{ include "divvy.metricsReceiver" $ }}]
 	job_name   = {{ include "divvy.jobName" (list $ "annotatedPods") }}
 	{{- if .Values.preset }}

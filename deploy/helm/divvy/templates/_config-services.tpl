@@ -10,7 +10,7 @@ discovery.kubernetes "services" {
 	{{- end }}
 	{{- with .Values.excludeNamespaces }}
 	{{- $field := print "metadata.namespace!=" (join ",metadata.namespace!=" .) }}
-	{{- range list "endpointslice" "service" "pod" }}
+	{{- range list "endpointslice" "service" }}
 
 	selectors {
 		role  = "{{ . }}"
@@ -18,15 +18,22 @@ discovery.kubernetes "services" {
 	}
 	{{- end }}
 	{{- end }}
+	{{- if not .Values.metrics.attachPodLabels }}
+
+	// The endpoints name their pods and hosts, so no pod needs to be watched.
+	selectors {
+		role  = "pod"
+		field = "spec.nodeName=none.invalid"
+	}
+	{{- end }}
 }
 
 discovery.relabel "annotated_services" {
 	targets = discovery.kubernetes.services.targets
 
 	rule {
-		// An endpoint that is not a pod has no phase.
-		source_labels = ["__meta_kubernetes_service_annotation_prometheus_io_scrape", "__meta_kubernetes_pod_phase"]
-		regex         = "true;(Running)?"
+		source_labels = ["__meta_kubernetes_service_annotation_prometheus_io_scrape"]
+		regex         = "true"
 		action        = "keep"
 	}
 
@@ -62,12 +69,11 @@ discovery.relabel "annotated_services" {
 		replacement   = "$1:$2"
 	}
 
-	// A dual-stack Service lists each pod twice.
-	{{ include "divvy.config.podAddress" "__tmp_port" }}
-	{{- if .Parts.annotatedPods }}
-
-	{{ include "divvy.config.dropAnnotatedPods" . }}
-	{{- end }}
+	rule {
+		source_labels = ["__meta_kubernetes_endpointslice_address_target_kind", "__meta_kubernetes_endpointslice_address_target_name"]
+		regex         = "Pod;(.+)"
+		target_label  = "__meta_kubernetes_pod_name"
+	}
 	{{- include "divvy.config.dropCovered" . }}
 	{{- include "divvy.config.attachPodLabels" . }}
 	{{- include "divvy.config.exporterJobs" . }}
@@ -80,8 +86,18 @@ discovery.relabel "annotated_services" {
 	}
 }
 
+{{- $others := list }}
+{{- if has "servicemonitors" .Parts.monitors }}
+{{- $others = append $others "prometheus.operator.servicemonitors.all.targets" }}
+{{- end }}
+{{- /* With shared discovery, a divvy pod knows only some targets of PodMonitors. */}}
+{{- if and (has "podmonitors" .Parts.monitors) (not .Parts.shareDiscovery) }}
+{{- $others = append $others "prometheus.operator.podmonitors.all.targets" }}
+{{- end }}
+{{- include "divvy.config.deduplicate" (list "annotated_services" $others) }}
+
 prometheus.scrape "annotated_services" {
-	targets      = discovery.relabel.annotated_services.output
+	targets      = discovery.deduplicate.annotated_services.output
 	forward_to   = [{{ include "divvy.metricsReceiver" . }}]
 	job_name     = {{ include "divvy.jobName" (list . "annotatedServices") }}
 	honor_labels = true
@@ -91,27 +107,4 @@ prometheus.scrape "annotated_services" {
 	{{ include "divvy.config.clustering" . }}
 }
 {{- end }}
-{{- end -}}
-
-{{- define "divvy.config.dropAnnotatedPods" -}}
-	// These rules drop an endpoint if the annotations of its pod name the same port and path.
-	rule {
-		source_labels = ["__meta_kubernetes_pod_annotation_prometheus_io_scrape", "__meta_kubernetes_pod_annotation_prometheus_io_port", "__meta_kubernetes_pod_container_port_number", "__meta_kubernetes_pod_annotation_prometheus_io_path"]
-		regex         = "true;;?([0-9]+).*;(?:/metrics|(.*))"
-		target_label  = "__tmp_pod_endpoint"
-		replacement   = "$1;$2"
-	}
-
-	rule {
-		source_labels = ["__tmp_port", "__metrics_path__"]
-		regex         = "([0-9]+);(?:/metrics|(.*))"
-		target_label  = "__tmp_endpoint"
-		replacement   = "$1;$2"
-	}
-
-	rule {
-		source_labels = ["__tmp_pod_endpoint"]
-		target_label  = "__tmp_endpoint"
-		action        = "dropequal"
-	}
 {{- end -}}

@@ -101,12 +101,23 @@ does so for the parts of version 0.4.0, because an upgrade would otherwise remov
 {{- if not (get $.Parts $part) }}
 
 	rule {
-		source_labels = ["__meta_kubernetes_pod_label_app_kubernetes_io_name"]
-		regex         = "{{ $name }}"
+		source_labels = ["__meta_kubernetes_pod_label_app_kubernetes_io_name", "__meta_kubernetes_service_label_app_kubernetes_io_name"]
+		regex         = "(.*;)?{{ $name }}(;.*)?"
 		target_label  = "job"
 		replacement   = {{ include "divvy.jobName" (list $ $part) }}
 	}
 {{- end }}
 {{- end }}
 {{- end }}
+{{- end -}}
+
+{{/* Arguments: the label of a discovery.relabel, and the lists of targets that other parts scrape. */}}
+{{- define "divvy.config.deduplicate" }}
+
+discovery.deduplicate "{{ index . 0 }}" {
+	targets = discovery.relabel.{{ index . 0 }}.output
+	{{- with index . 1 }}
+	exclude = array.concat({{ join ", " . }})
+	{{- end }}
+}
 {{- end -}}
