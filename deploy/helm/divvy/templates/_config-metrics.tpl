@@ -88,6 +88,8 @@ discovery.kubernetes "apiserver" {
 		role  = "endpointslice"
 		label = "kubernetes.io/service-name=kubernetes"
 	}
+
+	{{ include "divvy.config.watchNoPods" . }}
 }
 {{- if .Values.preset }}
 

@@ -20,11 +20,7 @@ discovery.kubernetes "services" {
 	{{- end }}
 	{{- if not .Values.metrics.attachPodLabels }}
 
-	// The endpoints name their pods and hosts, so no pod needs to be watched.
-	selectors {
-		role  = "pod"
-		field = "spec.nodeName=none.invalid"
-	}
+	{{ include "divvy.config.watchNoPods" . }}
 	{{- end }}
 }
 

@@ -121,3 +121,12 @@ discovery.deduplicate "{{ index . 0 }}" {
 	{{- end }}
 }
 {{- end -}}
+
+{{/* The API server has an index for this field, so the watch costs it nothing. */}}
+{{- define "divvy.config.watchNoPods" -}}
+	// No label of a pod is needed, so this selects none.
+	selectors {
+		role  = "pod"
+		field = "spec.nodeName=none.invalid"
+	}
+{{- end -}}
