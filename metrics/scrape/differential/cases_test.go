@@ -68,7 +68,9 @@ func TestTimestampsEqualPrometheus(t *testing.T) {
 	compareScrapes(t, nil, script...)
 	compareScrapes(t, []setting{configSetting("honor_timestamps: false", func(c *scrape.Config) { c.HonorTimestamps = false })}, script...)
 	// A series that returns with a timestamp before its own staleness marker is treated as new,
-	// because it is no longer cached.
+	// because it is no longer cached. A repeated sample ends its series in Prometheus' agent, but neither
+	// in its server nor here: see TestRepeatedSampleKeepsItsSeries.
+	script[1] = textPage("x 2 2000", "y 1 2000", "z 1 999")
 	compareScrapes(t, []setting{configSetting("track_timestamps_staleness: true", func(c *scrape.Config) { c.TrackTimestamps = true })}, script[:3]...)
 }
 

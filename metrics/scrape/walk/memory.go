@@ -127,6 +127,11 @@ func (m *Memory) storeLatest(timestamps map[telemetry.Handle]int64, exemplars ma
 	maps.Copy(m.exemplars, exemplars)
 }
 
+func (m *Memory) isLatestTimestamp(h telemetry.Handle, t int64) bool {
+	latest, ok := m.timestamps[h]
+	return ok && latest == t
+}
+
 // deleteLatest deletes the timestamp and exemplar of a released handle.
 func (m *Memory) deleteLatest(h telemetry.Handle) {
 	delete(m.timestamps, h)

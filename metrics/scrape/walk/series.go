@@ -119,6 +119,13 @@ func (w *Walk) admitSample(e *entry, t int64) (int64, bool) {
 	}
 
 	w.Appended++
+	if explicit && w.visit.Rules.TrackTimestamps && w.visit.Memory.isLatestTimestamp(e.handle, t) {
+		// cAdvisor repeats its samples for up to 20 seconds. A marker would hide the series, and
+		// put its next sample out of order.
+		w.matcher.setTracked(e, true)
+		return t, false
+	}
+
 	ok := true
 	switch {
 	case w.timestamps.isTooFarAhead(t):

@@ -1,6 +1,7 @@
 package walk
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/divvy-collector/divvy/telemetry"
@@ -38,4 +39,26 @@ func TestTimestampsMustIncrease(t *testing.T) {
 	// The time of the last scrape bounds only the series that had a sample at that time.
 	f(entry{handle: trackedSeries, flags: tracked}, lastScrape, rejected)
 	f(entry{handle: unknownSeries}, lastScrape, accepted)
+}
+
+func TestRepeatedSampleKeepsItsSeries(t *testing.T) {
+	rules := defaultRules()
+	rules.TrackTimestamps = true
+	sink := newRecorder()
+	w := newTestWalk(rules, sink)
+
+	f := func(page, want string) {
+		t.Helper()
+		lines, _ := scrapeAndCommit(w, sink, page, mediaText)
+		if got := strings.Join(lines, "; "); got != want || w.OutOfOrder > 0 {
+			t.Errorf("%q: got %q and %d samples out of order, want %q", page, got, w.OutOfOrder, want)
+		}
+	}
+
+	const series = `{__name__="x", instance="a:80", job="j"}`
+	f("x 1 1000\n", series+" 1 @1000")
+	f("x 1 1000\n", "")
+	f("x 2 2000\n", series+" 2 @2000")
+	f("x 2 2000\n", "")
+	f("# no series\n", series+" stale")
 }
