@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"os"
 	"reflect"
 	"slices"
 	"sync"
@@ -67,6 +68,13 @@ func (e *unixExporter) Run(ctx context.Context) error {
 
 // Update applies new settings to later scrapes.
 func (e *unixExporter) Update(a unixArguments) error {
+	// Many hosts have no udev, which node_exporter logs as an error. Any directory without udev's
+	// files gives the same metrics.
+	if _, err := os.Stat(a.UdevDataPath); err != nil && slices.Contains(a.listCollectors(), "diskstats") {
+		e.env.Log.Info("disks lack the labels from udev", "err", err)
+		a.UdevDataPath = a.SysFSPath
+	}
+
 	s := a.buildSettings()
 	next := &unixSource{countScrapes: a.IncludeExporterMetrics}
 	if i := slices.Index(s.Collectors, "textfile"); i >= 0 && a.Textfile.Directory != "" {
