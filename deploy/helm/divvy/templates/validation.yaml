@@ -96,8 +96,8 @@ kind: Job
     helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 0
-  # The log of a failure stays for an hour.
-  ttlSecondsAfterFinished: 3600
+  # The log of a failure stays for ten minutes: the alert KubeJobFailed fires after 15.
+  ttlSecondsAfterFinished: 600
   template:
     {{- $pod | nindent 4 }}
 {{- end }}
