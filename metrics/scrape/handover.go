@@ -25,6 +25,7 @@ import (
 // The old owner keeps the scrape cache longer if no other node confirms a scrape (confirm.go).
 // Series get no marker if their last owner has left or died before they end, or if the target stops
 // exposing them exactly at the move. Such series go stale at the receiver some minutes later.
+// Targets that keep their last page get these markers too, except after a crash (last_page.go).
 
 // noState is the handover state of a target. It is empty, because the next page has all series.
 type noState struct{}
@@ -35,6 +36,7 @@ type handoverConfig struct {
 	tasks  *taskGroup
 	active *activeTargets
 	outbox *post.Outbox
+	walks  chan *walk.Walk
 
 	settings  func() *settings      // returns the current ones; needs poolMu
 	sink      func() telemetry.Sink // returns the current one; locks poolMu
@@ -50,11 +52,16 @@ type handovers struct {
 	moves    moveTracker
 	recheck  recheckTimer
 	released []*target // of the round that is being served
+	pages    map[*target]*receivedPage
 }
 
 // newHandovers returns the handovers of a pool. recheck is the function of their recheckTimer.
 func newHandovers(cfg handoverConfig, recheck func()) *handovers {
-	h := &handovers{handoverConfig: cfg, recheck: recheckTimer{recheck: recheck}}
+	h := &handovers{
+		handoverConfig: cfg,
+		recheck:        recheckTimer{recheck: recheck},
+		pages:          map[*target]*receivedPage{},
+	}
 
 	set := cfg.settings()
 	h.driver = ownership.NewDriver(ownership.Config[noState]{
@@ -125,6 +132,8 @@ func (h *handovers) receiveLocked(t *target, from string, m handover.Message) {
 	case m.Kind == handover.Query, m.Kind == handover.Scheduled: // for the Commons and the clock
 	case m.Kind == handover.Unserved:
 		t.receiveUnserved(from, m.Slot)
+	case m.Kind == handover.Copied:
+		h.receivePageLocked(t, m)
 	case !h.driver.Validate(t, from, m):
 	case m.Kind == handover.Given:
 		_, _ = h.driver.Receive(t, m) // there is no state that could be invalid
@@ -149,6 +158,9 @@ func (h *handovers) applyLocked(t *target, s handover.Step[noState]) {
 		if s.Peer != "" {
 			h.released = append(h.released, t)
 		}
+	case handover.Send:
+		h.sendPageLocked(t, s.Peer, t.lastPage.page, s.At)
+		t.lastPage = keptPage{}
 	case handover.Mark:
 		h.tasks.enqueueLocked(t, func() { h.markStale(req) })
 	case handover.End:
@@ -162,6 +174,7 @@ func (h *handovers) applyLocked(t *target, s handover.Step[noState]) {
 	if t.custody.Stage() != handover.Away {
 		return
 	}
+	t.lastPage = keptPage{}
 	h.moves.clearMove(t)
 	if t.isGone() {
 		h.deleteLocked(t)
@@ -180,6 +193,9 @@ func (h *handovers) deleteLocked(t *target) {
 func (h *handovers) reportScrapeLocked(j *job, r *walk.Result) {
 	t := j.t
 	if r.Kept {
+		t.lastPage = j.lastPage
+		h.comparePagesLocked(t)
+
 		failed := r.Ended && !j.unconfirmed // the former owner has to mark the series
 		t.history.recordScrape(j.slot, j.returned, failed)
 

@@ -107,6 +107,9 @@ func (h *handovers) handOverAll() {
 	for _, t := range h.active.byKey {
 		h.driver.Leave(t)
 	}
+	for t := range h.pages {
+		h.checkPageLocked(t)
+	}
 	h.finishReleasedLocked()
 	h.poolMu.Unlock()
 

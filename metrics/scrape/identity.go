@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/metrics/lastpage"
 	"github.com/divvy-collector/divvy/internal/telemetry/tenancy"
 	"github.com/divvy-collector/divvy/local/text"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
@@ -46,6 +47,8 @@ type identity struct {
 	host        string           // the Host header; set with addr
 	uri         string           // path and query; set with addr
 	hasHostname bool             // the address is a name, which may resolve differently later
+
+	keepsLastPage bool // see lastpage.Label
 }
 
 // findOwner returns the node that serves a slot of the target according to view.
@@ -309,6 +312,7 @@ func (id *identity) readFlags(lb *labels.Builder) error {
 	id.NHCB = read(nhcbLabel)
 	id.Classic = read(classicLabel)
 	id.Native = read(nativeLabel)
+	id.keepsLastPage = lb.Get(lastpage.Label) == "true"
 	return errors.Join(errs...)
 }
 

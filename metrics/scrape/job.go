@@ -34,6 +34,7 @@ type job struct {
 	size        int    // body size on the wire, in bytes; initially that of the previous scrape
 	contentType string // likewise for the content type
 	err         error  // why there is no page
+	lastPage    keptPage
 
 	connCutoff time.Time // an older connection is not used; zero: any is
 	renew      bool      // net/http may have a connection from before connCutoff

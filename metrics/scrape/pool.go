@@ -88,6 +88,7 @@ func assemblePool(set *settings, commons *Commons) *Pool {
 		tasks:     &p.tasks,
 		active:    &p.active,
 		outbox:    p.outbox,
+		walks:     commons.walks,
 		settings:  func() *settings { return p.set },
 		sink:      p.currentSink,
 		markStale: func(req staleRequest) { commons.markStale(p, req) },
@@ -278,7 +279,7 @@ func (p *Pool) handleMessages(from string, messages []handover.Message) {
 
 	p.driveLocked(func() {
 		for _, m := range messages {
-			if m.Kind == handover.Given { // it may come before the first slot here
+			if m.Kind == handover.Given || m.Kind == handover.Copied { // they may come before the first slot here
 				p.activateLocked(m.Key)
 			}
 			if t := p.active.byKey[m.Key]; t != nil {
@@ -299,6 +300,7 @@ func (p *Pool) checkOverdue() {
 
 	p.handovers.recheck.markFired()
 	p.driveLocked(p.handovers.moves.checkOverdue)
+	p.driveLocked(p.handovers.checkPagesLocked)
 }
 
 // driveLocked is like handovers.driveLocked, and then passes the deleted targets to the clock. The

@@ -120,6 +120,10 @@ func (s *scraper) appendPage(j *job, pg fetch.Page) walk.Result {
 		j.set.metrics.bytes[distance].Add(float64(j.size))
 	}
 
+	if r.Kept && r.Err == nil {
+		j.keepPage(&visit)
+	}
+
 	j.set.observeScrape(t, j, j.start, r)
 	return r
 }

@@ -35,6 +35,7 @@ type target struct {
 	size        int    // size of the last body on the wire, in bytes
 	contentType string // of the last body
 	backoff     *memoryBackoff
+	lastPage    keptPage
 
 	taskEndedAt atomic.Int64 // end of the latest task, Unix ns; the task has appended its samples by then
 
