@@ -64,10 +64,12 @@ func (k *kubeCluster) awaitSeries(n int, accept func(testbed.Point) bool, parts 
 	})
 }
 
-// A rolling restart misses no scrape of an object, and neither it nor a crash ends a series.
+// A rolling restart misses no scrape of an object, and neither it nor a crash ends its series,
+// which would restart a pending alert. Objects that are deleted during a move go stale.
 func objectStateSurvivesRestarts(t *testing.T, api *kubetest.Server) {
 	const shards = 12
 	const podInfo = `__name__="kube_pod_info"`
+	const keptPod, deletedPod = `pod="p0000"`, `pod="deleted"`
 	requireSlotGroup(t)
 	k := newKubeCluster(t, api, 1, 3)
 
@@ -77,6 +79,8 @@ func objectStateSurvivesRestarts(t *testing.T, api *kubetest.Server) {
 		pod.Namespace = fmt.Sprint("state-", i)
 		k.api.AddNamespace(pod.Namespace, nil)
 		k.api.SetPod(pod)
+		pod.Name = "deleted"
+		k.api.SetPod(pod)
 		namespaces = append(namespaces, pod.Namespace)
 	}
 
@@ -85,18 +89,24 @@ func objectStateSurvivesRestarts(t *testing.T, api *kubetest.Server) {
 	k.configureNodes(formatKubeStateConfig(api.Kubeconfig(""), arguments), nodes...)
 	awaitScrapes := func() {
 		now := time.Now().UnixMilli()
-		k.awaitSeries(shards, func(p testbed.Point) bool { return p.T > now }, podInfo)
+		k.awaitSeries(shards, func(p testbed.Point) bool { return p.T > now }, podInfo, keptPod)
 	}
 	k.start(nodes...)
 	awaitScrapes()
 
 	for _, name := range nodes {
 		k.node(name).stop()
+		if name == "a" { // its targets have not been scraped by their new owners yet
+			for _, namespace := range namespaces {
+				k.api.DeletePod(namespace, "deleted")
+			}
+		}
 		k.node(name).start()
 	}
 	k.waitUntil(leadTime, "all nodes take part", func() bool { return k.hasConverged(nodes...) })
 	awaitScrapes()
-	for labels, points := range k.selectSeries(podInfo) {
+	k.awaitSeries(shards, testbed.Point.Stale, podInfo, deletedPod)
+	for labels, points := range k.selectSeries(podInfo, keptPod) {
 		checkSampleIntervals(t, labels, points)
 	}
 
@@ -111,14 +121,14 @@ func objectStateSurvivesRestarts(t *testing.T, api *kubetest.Server) {
 	k.node("b").kill()
 	awaitScrapes()
 	for labels, points := range k.selectSeries(`job="kube-state-metrics"`) {
-		if slices.ContainsFunc(points, testbed.Point.Stale) {
-			t.Errorf("%s was marked stale", labels)
+		if slices.ContainsFunc(points, testbed.Point.Stale) != strings.Contains(labels, deletedPod) {
+			t.Errorf("%s: exactly the deleted pods must be marked stale", labels)
 		}
 		if strings.Contains(labels, "shard=") == strings.Contains(labels, `__name__="kube_`) {
 			t.Errorf("%s: exactly up and scrape_* must name the shard", labels)
 		}
 	}
-	if n := len(k.selectSeries(podInfo)); n != shards {
+	if n := len(k.selectSeries(podInfo, keptPod)); n != shards {
 		t.Errorf("%d pods have %d series", shards, n)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/components/kubernetes"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/kube/objectstate"
+	"github.com/divvy-collector/divvy/internal/metrics/lastpage"
 	"github.com/divvy-collector/divvy/internal/runtime/accounting"
 	"github.com/divvy-collector/divvy/internal/runtime/trait"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -76,6 +77,7 @@ func newKubeState(env component.Env, a kubeStateArguments) (component.Instance[k
 	k.health.Set(component.Healthy, "not connected yet")
 	k.exporter = objectstate.New(objectstate.Config{
 		Node:    env.Sharing,
+		Memory:  env.Memory,
 		Locate:  k.locateShard,
 		Publish: k.exportShards,
 		Report:  k.recordStatus,
@@ -117,6 +119,7 @@ func (k *kubeState) buildTarget(shard objectstate.Shard) args.Target {
 	labels["job"] = "kube-state-metrics" // the standard dashboards and alerts select it
 	labels["__param_shard"] = string(shard)
 	labels[objectstate.ShardLabel] = string(shard)
+	labels[lastpage.Label] = "true" // objects are also deleted while their target moves
 	return args.FromMap(labels)
 }
 

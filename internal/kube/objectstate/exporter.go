@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/fleet/hostshare"
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
@@ -22,6 +23,7 @@ const (
 	listPollInterval = 50 * time.Millisecond
 
 	// listsPerSecond lets a node list several hundred shards within the lead of a cluster change.
+	// It applies only to servers that cannot stream lists, because client-go does not limit watches.
 	listsPerSecond = 100
 )
 
@@ -31,6 +33,7 @@ var ErrUnknownShard = errors.New("unknown shard")
 // Config connects an Exporter to its node. Only Run calls its functions, which must not block.
 type Config struct {
 	Node    *hostshare.Node        // nil: there is no cluster, so the node watches all shards
+	Memory  *memory.Account        // admits the stored series; nil: no limit
 	Locate  func(Shard) owner.Spot // returns the keys of a shard's target
 	Publish func([]Shard)          // receives all shards once they are known, and after each change
 	Report  func(Status)           // is called periodically

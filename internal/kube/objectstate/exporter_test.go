@@ -9,6 +9,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/util/flowcontrol"
 	"k8s.io/kube-state-metrics/v2/pkg/metric"
 
 	"github.com/divvy-collector/divvy/cell"
@@ -218,4 +219,86 @@ func TestPanicOfGeneratorAffectsOnlyItsMetric(t *testing.T) {
 	if err := page.WriteText(&text); err != nil || strings.Count(text.String(), "{node=") != 1 {
 		t.Errorf("%v:\n%s", err, &text)
 	}
+}
+
+func TestExpiredWatchGivesNoPartialList(t *testing.T) {
+	runWithServer(t, func(t *testing.T, api *kubefake.Server) {
+		addPod(api, "shop", "old")
+		config := api.Config()
+		config.Wrap(func(next http.RoundTripper) http.RoundTripper { return slowNamespace{next} })
+		e := startExporter(t, config, podsAndNodes, nil)
+		advanceTime(retryTime)
+		before := e.scrape("pods/shop")
+
+		api.SetDown(true)
+		advanceTime(time.Second)
+		api.Delete("pods", "shop", "old")
+		addPod(api, "shop", "new")
+		api.Expire()
+		api.SetDown(false)
+
+		var pages []string
+		for range retryTime / time.Second {
+			pages = append(pages, e.scrape("pods/shop"))
+			advanceTime(time.Second)
+		}
+
+		after := strings.NewReplacer(`"old"`, `"new"`, "shopold", "shopnew").Replace(before)
+		if got := slices.Compact(pages); !slices.Equal(got, []string{before, after}) {
+			t.Errorf("want the old page and then the new one:\n%s", strings.Join(got, "\n"))
+		}
+	})
+}
+
+func TestNodeIsNotPrimedWhileListsProgress(t *testing.T) {
+	runWithServer(t, func(t *testing.T, api *kubefake.Server) {
+		for i := range 20 {
+			addPod(api, fmt.Sprint("n", i), "web")
+		}
+		api.Deny("nodes", http.StatusInternalServerError)
+
+		// These lists take as long as those of thousands of namespaces.
+		config := api.Config()
+		config.RateLimiter = flowcontrol.NewTokenBucketRateLimiter(0.25, 1)
+		e := startExporter(t, config, podsAndNodes, nil)
+		advanceTime(2 * primeTimeout)
+		if e.status.Load().IsPrimed {
+			t.Error("primed before the last list")
+		}
+
+		advanceTime(20 * primeTimeout)
+		if !e.status.Load().IsPrimed {
+			t.Error("a failing resource keeps the node from serving the others")
+		}
+	})
+}
+
+func TestShardBeyondMemoryBudgetFailsAsWhole(t *testing.T) {
+	runWithServer(t, func(t *testing.T, api *kubefake.Server) {
+		e := startExporter(t, api.Config(), podsAndNodes, nil)
+		e.expect("pods/bank", `pod="db"`)
+		e.heap.SetLive(memoryLimitBytes)
+		e.cfg.Memory.HasRoom(0) // measures the heap
+
+		// Neither a replaced object nor a new list is growth.
+		api.Delete("pods", "bank", "db")
+		addPod(api, "bank", "db")
+		addPod(api, "shop", "new")
+		advanceTime(time.Second)
+		e.expect("pods/shop", "error: store the series of shop/new: not enough memory")
+		api.Expire()
+		advanceTime(5 * rejectionBackoff)
+
+		if !e.cfg.Memory.LoadRejections().AreRecent() {
+			t.Error("the rejection is not reported")
+		}
+		e.expect("pods/bank", `pod="db"`)
+		e.expect("pods/shop", "not enough memory")
+		e.expect("nodes", "error: write the page: not enough memory")
+
+		e.heap.SetLive(0)
+		advanceTime(2 * rejectionBackoff)
+		e.expect("pods/shop", `pod="new"`)
+		e.expect("pods/shop", `pod="web"`)
+	})
 }

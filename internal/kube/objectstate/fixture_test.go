@@ -18,6 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/fleet/hostshare"
+	"github.com/divvy-collector/divvy/internal/runtime/memory/memorytest"
 	"github.com/divvy-collector/divvy/internal/testkit/kubefake"
 	"github.com/divvy-collector/divvy/internal/testkit/memnet"
 )
@@ -64,18 +65,23 @@ func addPod(api *kubefake.Server, namespace, name string) {
 
 func locate(s Shard) owner.Spot { return owner.Spot{Key: owner.Key(xxhash.Sum64String(string(s)))} }
 
+const memoryLimitBytes = 1 << 30
+
 // A fixture is a running Exporter with its latest output.
 type fixture struct {
 	*Exporter
 	t      *testing.T
 	shards *cell.Cell[[]Shard]
 	status *cell.Cell[Status]
+	heap   *memorytest.Heap
 }
 
 func startExporter(t *testing.T, api *rest.Config, settings Settings, node *hostshare.Node) *fixture {
 	t.Helper()
 	f := &fixture{t: t, shards: cell.New[[]Shard](nil), status: cell.New(Status{})}
-	f.Exporter = New(Config{Node: node, Locate: locate, Publish: f.shards.Set, Report: f.status.Set})
+	account, heap := memorytest.NewAccount(memoryLimitBytes)
+	f.heap = heap
+	f.Exporter = New(Config{Node: node, Memory: account, Locate: locate, Publish: f.shards.Set, Report: f.status.Set})
 	if err := f.Update(api, settings); err != nil {
 		t.Fatal(err)
 	}

@@ -95,12 +95,7 @@ func (p Page) WriteText(w io.Writer) error {
 
 // decodeBlocks returns the uncompressed block of each entry, in the memory of scratch.
 func decodeBlocks(entries []*entry, scratch *bytes.Buffer) [][]byte {
-	totalBytes := 0
-	for _, e := range entries {
-		size, _ := s2.DecodedLen(e.block) // Decode returns the same error
-		totalBytes += size
-	}
-
+	totalBytes := countTextBytes(entries)
 	scratch.Reset()
 	scratch.Grow(totalBytes)
 	free := scratch.AvailableBuffer()[:totalBytes]

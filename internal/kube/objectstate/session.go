@@ -37,7 +37,6 @@ type session struct {
 
 // run keeps the shards, the watches and the status up to date until ctx is done.
 func (s *session) run(ctx context.Context) {
-	start := time.Now()
 	s.resources = buildResources(s.settings)
 	s.supervisor = supervise.FromContext(ctx)
 	s.watches.Attach(ctx)
@@ -55,7 +54,7 @@ func (s *session) run(ctx context.Context) {
 		hasShards := s.syncShards()
 		hasView := s.syncWatches(time.Now())
 
-		status := s.checkWatches(time.Since(start))
+		status := s.checkWatches()
 		status.IsPrimed = status.IsPrimed && hasShards && hasView
 		s.cfg.Report(status)
 
@@ -136,7 +135,7 @@ func (s *session) syncWatches(now time.Time) bool {
 	}
 
 	for shard, w := range s.watched {
-		if !w.isNeeded(now) {
+		if !w.isNeeded(now) || w.needsRestart(now) {
 			w.stop()
 			delete(s.watched, shard)
 		}
@@ -155,7 +154,7 @@ func (s *session) watchLocked(shard Shard) *watchedShard {
 	encode := func(object any) []byte { return w.resource.encodeSeries(object, s.supervisor) }
 
 	for _, key := range keys {
-		m := &mirror{store: store{encode: encode}}
+		m := &mirror{store: store{encode: encode, account: s.cfg.Memory}}
 		m.watch, m.stop = s.watches.ReflectBuiltin(key, w.resource.object, m)
 		w.mirrors = append(w.mirrors, m)
 	}
@@ -165,7 +164,7 @@ func (s *session) watchLocked(shard Shard) *watchedShard {
 }
 
 // checkWatches records which watches work, and returns their status.
-func (s *session) checkWatches(uptime time.Duration) Status {
+func (s *session) checkWatches() Status {
 	var mirrors []*mirror
 	if s.namespaces != nil {
 		mirrors = append(mirrors, s.namespaces)
@@ -182,7 +181,7 @@ func (s *session) checkWatches(uptime time.Duration) Status {
 		m.recordResult()
 	}
 
-	status := summariseMirrors(mirrors, uptime)
+	status := summariseMirrors(mirrors)
 	status.Watched = shards
 	return status
 }
@@ -193,7 +192,12 @@ func (s *session) readPage(shard Shard) (Page, error) {
 	if err != nil {
 		return Page{}, err
 	}
-	return w.readPage()
+
+	page, err := w.readPage()
+	if err != nil {
+		return Page{}, err
+	}
+	return page, w.admitPage(page, s.cfg.Memory)
 }
 
 // watchForScrape returns the watches of a shard, and keeps them for the next scrape.

@@ -19,12 +19,13 @@ type Status struct {
 }
 
 // primeTimeout is how long a resource that cannot be listed keeps a node from serving the others.
+// It counts from the latest first list, because thousands of namespaces can take longer.
 const primeTimeout = 30 * time.Second
 
-// summariseMirrors returns the status of a session that has run for the given time, without Watched.
-func summariseMirrors(mirrors []*mirror, uptime time.Duration) Status {
+// summariseMirrors returns the status of a session, without Watched.
+func summariseMirrors(mirrors []*mirror) Status {
 	var status Status
-	var hasListed, isWaiting bool
+	var hasListed, isWaiting, isProgressing bool
 	for _, m := range mirrors {
 		age, isListed := m.measureAge()
 		if !isListed {
@@ -33,12 +34,13 @@ func summariseMirrors(mirrors []*mirror, uptime time.Duration) Status {
 		}
 
 		hasListed = true
+		isProgressing = isProgressing || time.Since(m.loadListTime()) <= primeTimeout
 		if m.watch.Err() != nil {
 			status.Age = max(status.Age, age)
 		}
 	}
 
-	hasTimedOut := hasListed && uptime > primeTimeout
+	hasTimedOut := hasListed && !isProgressing
 	status.IsPrimed = !isWaiting || hasTimedOut
 	status.Err = joinErrors(mirrors)
 	return status

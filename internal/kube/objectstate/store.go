@@ -9,6 +9,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/divvy-collector/divvy/internal/runtime/memory"
 )
 
 // An entry is all that is kept of an object. It is immutable.
@@ -25,11 +27,16 @@ func (e *entry) GetObjectMeta() metav1.Object {
 // A store has the entries of one watch, and implements cache.TransformingStore. Unlike the library's
 // store, it replaces its contents atomically. It is safe for concurrent use.
 type store struct {
-	encode func(object any) []byte
+	encode  func(object any) []byte
+	account *memory.Account
 
 	mu        sync.Mutex
 	entries   map[cache.ObjectName]*entry // nil until the first list
 	currentAt time.Time                   // when the entries were last known to be up to date
+	listedAt  time.Time                   // of the first list
+
+	freedBytes int // of deleted entries, and not yet used by new ones
+	rejection  rejection
 }
 
 // convertObject returns the entry of an object, which may be an entry already.
@@ -37,7 +44,12 @@ func (s *store) convertObject(object any) *entry {
 	if e, ok := object.(*entry); ok {
 		return e
 	}
-	return &entry{cache.MetaObjectToName(object.(metav1.Object)), s.encode(object)}
+
+	e := &entry{cache.MetaObjectToName(object.(metav1.Object)), s.encode(object)}
+	if !s.admitEntry(e) {
+		return &entry{} // all rejected objects share one key, so they take no memory
+	}
+	return e
 }
 
 // Transformer converts the objects of a streamed list as they arrive, so that they need not all
@@ -56,7 +68,12 @@ func (s *store) Replace(objects []any, _ string) error {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	if s.rejection.err != nil {
+		clear(entries)
+	}
 	s.entries = entries
+	s.listedAt = cmp.Or(s.listedAt, time.Now())
 	s.currentAt = time.Now()
 	return nil
 }
@@ -80,6 +97,7 @@ func (s *store) Delete(object any) error {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.freedBytes += s.entries[name].countBytes()
 	delete(s.entries, name)
 	return nil
 }
@@ -102,6 +120,7 @@ func (s *store) markUnserved() {
 
 	if len(s.entries) == 0 || time.Since(s.currentAt) > maxAge {
 		s.entries = map[cache.ObjectName]*entry{}
+		s.listedAt = cmp.Or(s.listedAt, time.Now())
 		s.currentAt = time.Now()
 	}
 }
@@ -111,6 +130,12 @@ func (s *store) measureAge() (age time.Duration, isListed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return time.Since(s.currentAt), s.entries != nil
+}
+
+func (s *store) loadListTime() time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.listedAt
 }
 
 // listEntries returns the entries by name. A scrape is fastest if its lines keep their order.

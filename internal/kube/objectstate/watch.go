@@ -3,6 +3,7 @@ package objectstate
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -68,6 +69,8 @@ type watchedShard struct {
 	resource *resource
 	mirrors  []*mirror
 
+	admittedBytes atomic.Int64 // of the largest page so far
+
 	// Guarded by the mutex of the session:
 	assignedAt time.Time // when this node last was the owner or the successor
 	scrapedAt  time.Time // of the last scrape that the assignment does not explain
@@ -87,6 +90,11 @@ func (w *watchedShard) readPage() (Page, error) {
 			return Page{}, err
 		}
 		page.entries = append(page.entries, m.listEntries()...)
+
+		// This check comes last, because a rejection may empty the store at any time.
+		if err := m.loadRejection().err; err != nil {
+			return Page{}, err
+		}
 	}
 	return page, nil
 }
