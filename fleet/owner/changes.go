@@ -2,42 +2,68 @@ package owner
 
 import (
 	"slices"
+	"sort"
 	"time"
 )
 
 // Dates returns the effective times in (from, to], in order. These are the only instants at which
 // the result of Owner can change.
 func (v View) Dates(from, to time.Time) []time.Time {
-	var effectiveTimes []time.Time
-	add := func(t time.Time) {
-		if t.After(from) && !t.After(to) {
-			effectiveTimes = append(effectiveTimes, t)
-		}
+	first := sort.Search(len(v.dates), func(i int) bool { return v.dates[i].After(from) })
+	end := sort.Search(len(v.dates), func(i int) bool { return v.dates[i].After(to) })
+	if first >= end {
+		return nil
 	}
+	return slices.Clone(v.dates[first:end])
+}
 
-	for _, m := range v.members {
-		add(m.From)
-		add(m.Until)
+// listDates returns all effective times, in order. A View stores them because components call Dates
+// at each of these times.
+func (v View) listDates() []time.Time {
+	dates := dateCollector{to: time.Unix(1<<62, 0)} // later than any time in a View
+	for i := range v.members {
+		m := &v.members[i]
+		dates.addWindow(m.From, m.Until)
 		for _, effectiveTime := range []time.Time{m.Sharing.From, m.Sharing.Until} {
-			if m.Serves(effectiveTime) {
-				add(effectiveTime)
+			if !effectiveTime.IsZero() && m.Serves(effectiveTime) {
+				dates.add(effectiveTime)
 			}
 		}
 	}
 
 	for _, l := range v.loans {
-		add(l.From)
-		add(l.Until)
+		dates.addWindow(l.From, l.Until)
 	}
 
 	for _, e := range v.sizeChanges {
 		if e.below && !e.since.IsZero() && v.quorum.Patience > 0 {
-			add(e.since.Add(v.quorum.Patience))
+			dates.add(e.since.Add(v.quorum.Patience))
 		}
 	}
+	return dates.listSorted()
+}
 
-	slices.SortFunc(effectiveTimes, time.Time.Compare)
-	return slices.CompactFunc(effectiveTimes, time.Time.Equal)
+// A dateCollector collects the effective times in (from, to].
+type dateCollector struct {
+	from, to time.Time
+	dates    []time.Time
+}
+
+func (c *dateCollector) add(t time.Time) {
+	if t.After(c.from) && !t.After(c.to) {
+		c.dates = append(c.dates, t)
+	}
+}
+
+func (c *dateCollector) addWindow(from, until time.Time) {
+	c.add(from)
+	c.add(until)
+}
+
+// listSorted returns the distinct times in order.
+func (c *dateCollector) listSorted() []time.Time {
+	slices.SortFunc(c.dates, time.Time.Compare)
+	return slices.CompactFunc(c.dates, time.Time.Equal)
 }
 
 // Reign returns the time of the last change of key's owner up to t, and the previous owner. Gaining

@@ -80,3 +80,19 @@ func TestSuccessorOwnsKeyOnceOwnerIsRemoved(t *testing.T) {
 		}
 	}
 }
+
+func TestDerivedViewHasItsOwnDates(t *testing.T) {
+	f := func(v View, want int) View {
+		t.Helper()
+		if got := v.Dates(time.Time{}, time.Unix(100, 0)); len(got) != want {
+			t.Errorf("got %v, want %d dates", got, want)
+		}
+		return v
+	}
+
+	first := f(NewView(Member{Name: "a", From: time.Unix(1, 0)}), 1)
+	f(first.With(Member{Name: "a"}), 0)
+	f(first.WithLoans([]Loan{{Holder: "a", From: time.Unix(2, 0)}}), 2)
+	f(first.WithQuorum(Quorum{Size: 2, Patience: time.Second}), 2)
+	f(first, 1)
+}

@@ -63,6 +63,7 @@ func (v View) WithLoans(loans []Loan) View {
 
 	if !slices.EqualFunc(list, v.loans, func(a, b indexedLoan) bool { return a.Loan == b.Loan }) {
 		v.applyLoans(list)
+		v.dates = v.listDates()
 	}
 	return v
 }

@@ -2,6 +2,7 @@ package owner
 
 import (
 	"slices"
+	"sort"
 	"time"
 )
 
@@ -23,12 +24,21 @@ type sizeChange struct {
 // WithQuorum returns v with the quorum q. The end of the quorum's timeout depends only on the
 // members' windows, so all nodes with the same members compute the same time.
 func (v View) WithQuorum(q Quorum) View {
+	if q != v.quorum {
+		v.applyQuorum(q)
+	}
+	return v
+}
+
+// applyQuorum sets the quorum, and derives the times that depend on it and on the members.
+func (v *View) applyQuorum(q Quorum) {
 	v.quorum = q
 	v.sizeChanges = nil
 	if q.Size > 1 {
 		v.sizeChanges = findSizeChanges(v.members, q.Size)
 	}
-	return v
+
+	v.dates = v.listDates()
 }
 
 // findSizeChanges returns the changes of the number of serving members, in ascending order, for a
@@ -90,14 +100,15 @@ func (v View) Below(t time.Time) (since time.Time, below bool) {
 	return v.findBelowSince(t)
 }
 
-// findBelowSince implements Below. It searches backwards, because t is usually the present.
+// findBelowSince implements Below.
 func (v View) findBelowSince(t time.Time) (since time.Time, below bool) {
-	for i := len(v.sizeChanges) - 1; i >= 0; i-- {
-		if e := &v.sizeChanges[i]; !e.at.After(t) {
-			return e.since, e.below
-		}
+	next := sort.Search(len(v.sizeChanges), func(i int) bool { return v.sizeChanges[i].at.After(t) })
+	if next == 0 {
+		return time.Time{}, true
 	}
-	return time.Time{}, true
+
+	last := &v.sizeChanges[next-1]
+	return last.since, last.below
 }
 
 // Size returns how many members serve at t.

@@ -20,6 +20,7 @@ type View struct {
 	ring        *ring
 	quorum      Quorum
 	sizeChanges []sizeChange // of the number of serving members; only with a quorum
+	dates       []time.Time  // see listDates
 
 	places   *localityIndex // nil: there are no members
 	topology Topology
@@ -88,7 +89,8 @@ func (v View) With(members ...Member) View {
 		}
 	}
 
-	return w.WithQuorum(v.quorum)
+	w.applyQuorum(v.quorum)
+	return w
 }
 
 // names returns the distinct names of the members.

@@ -47,7 +47,11 @@ func (a *Agenda) findOwner(t *scheduledEntry, view owner.View, slot time.Time) (
 	if t.Here {
 		return owner.Member{Name: a.self}, true
 	}
-	return view.OwnerOf(owner.Spot{Key: t.Key, Foreign: t.Foreign, Fetch: t.Fetch, Place: t.Place}, slot)
+	return view.OwnerOf(t.toSpot(), slot)
+}
+
+func (e *scheduledEntry) toSpot() owner.Spot {
+	return owner.Spot{Key: e.Key, Foreign: e.Foreign, Fetch: e.Fetch, Place: e.Place}
 }
 
 // latestSlot returns the latest slot that has passed.

@@ -126,17 +126,16 @@ func (e *scheduledEntry) continueSlots(old *scheduledEntry) {
 
 // announceMoves adds the targets that leave this node at an upcoming effective time to the round.
 func (a *Agenda) announceMoves(now time.Time) {
-	effectiveTimes := a.view.Dates(now, now.Add(maxLead))
-	for i, effectiveTime := range effectiveTimes {
-		if !a.view.UsesFetchKeys(effectiveTime) {
+	datesOf := a.view.DatesBySpot(now, now.Add(maxLead))
+	for t := range a.queue.all {
+		if t.Fetch == 0 || t.Gone {
 			continue
 		}
 
-		for t := range a.queue.all {
-			if t.Fetch == 0 || t.Gone {
-				continue
-			}
-			if a.ownsSlot(t, effectiveTime.Add(-1)) && !a.ownsSlot(t, effectiveTime) {
+		effectiveTimes := datesOf(t.toSpot())
+		for i, effectiveTime := range effectiveTimes {
+			isLeaving := a.ownsSlot(t, effectiveTime.Add(-1)) && !a.ownsSlot(t, effectiveTime)
+			if isLeaving && a.view.UsesFetchKeys(effectiveTime) {
 				a.announceMove(t, effectiveTimes[i:])
 			}
 		}

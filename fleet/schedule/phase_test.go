@@ -106,3 +106,29 @@ func TestSwitchToFetchKeysCatchesUpNoSlotOfALivingNode(t *testing.T) {
 		t.Error("no slot of the dead node is caught up")
 	}
 }
+
+func TestUnrelatedChangesOfARolloutDoNotRepeatAMove(t *testing.T) {
+	now := time.Unix(1000, 0)
+	members := make([]owner.Member, 200)
+	for i := range members {
+		members[i] = owner.Member{Name: fmt.Sprint("node-", i), KnowsFetchKeys: true}
+		if i < len(members)/10 {
+			members[i].Until = now.Add(time.Duration(1+i) * time.Millisecond)
+		}
+	}
+	view := owner.NewView(members...)
+
+	var owned []Entry
+	for i := range 6000 {
+		key := owner.StringKey(fmt.Sprint(i))
+		if m, _ := view.Owner(key, now); m.Name == "node-0" {
+			owned = append(owned, Entry{Key: key, Fetch: key, Interval: time.Minute})
+		}
+	}
+
+	a := NewAgenda("node-0")
+	a.Set(now, owned)
+	if moves := len(a.Turn(now, view, true).Moves); moves < len(owned) || moves >= 2*len(owned) {
+		t.Errorf("%d moves for %d targets", moves, len(owned))
+	}
+}

@@ -68,9 +68,11 @@ func (s *Selector) Select(now time.Time, in Input) Selection {
 
 	selection := Selection{IsShared: true}
 	needed := map[string]time.Time{}
+	datesOf := in.View.DatesBySpot(now, now.Add(horizon))
 	for host := range in.Hosts {
+		spot := owner.HostSpot(host)
 		last := s.needed[host]
-		if needsHost(in, host, instants) {
+		if needsHost(in, spot, now) || needsHost(in, spot, datesOf(spot)...) {
 			last = now
 		}
 		if now.Sub(last) <= in.Linger {
@@ -83,8 +85,7 @@ func (s *Selector) Select(now time.Time, in Input) Selection {
 	return selection
 }
 
-func needsHost(in Input, host string, instants []time.Time) bool {
-	spot := owner.HostSpot(host)
+func needsHost(in Input, spot owner.Spot, instants ...time.Time) bool {
 	isSelf := func(m owner.Member, ok bool) bool { return ok && m.Name == in.Self && !m.Peer }
 
 	for _, t := range instants {

@@ -186,9 +186,33 @@ func (t *Table[S]) addOwnedRows(now time.Time, mayMove bool) {
 	}
 	t.added = nil
 
-	for i := 0; mayMove && i < len(t.listings.all); i++ {
+	// A rollout has an effective time for each node, and few of them move an item to this one.
+	if !mayMove || now.Before(t.scanAt) {
+		return
+	}
+
+	for i := range t.listings.all {
 		examine(&t.listings.all[i])
 	}
+	t.scanAt = t.findNextArrival(now)
+}
+
+// findNextArrival returns the first effective time after now at which an entry may move to this node,
+// or the end of the horizon.
+func (t *Table[S]) findNextArrival(now time.Time) time.Time {
+	next := now.Add(horizon).Round(0) // effective times follow the wall clock
+	datesOf := t.driver.view.DatesBySpot(now, next)
+
+	for i := range t.listings.all {
+		spot := t.listings.all[i].Spot
+		for _, at := range datesOf(spot) {
+			if _, isSelf := t.driver.findOwner(Item[S]{Spot: spot}, at); isSelf {
+				next = earliest(next, at)
+				break
+			}
+		}
+	}
+	return next
 }
 
 // dropRemoved deletes the items that are not listed. An owned item first has its grace period, and a

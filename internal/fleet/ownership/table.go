@@ -1,6 +1,7 @@
 package ownership
 
 import (
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/handover"
@@ -58,6 +59,7 @@ type Table[S any] struct {
 	rows      map[uint64]*row[S] // of the items that this node has owned, or has got messages about
 	dropAt    time.Time          // the first end of a grace period; zero: there is none
 	firstTurn time.Time          // zero: there has been none
+	scanAt    time.Time          // no entry moves to this node before it; zero: unknown
 	isChanged bool               // Set was called after the last Turn
 	copyAt    time.Time          // when checkpoints are sent; zero: the successors have all of them
 	early     map[earlyKey]earlyMessage
@@ -81,6 +83,10 @@ func (t *Table[S]) Turn(now time.Time, view owner.View, isNewView bool) {
 	d := t.driver
 	effectiveTimes := view.Dates(d.now, now)
 	mayMove := isNewView || len(effectiveTimes) > 0 || now.Before(d.now)
+	if isNewView || t.isChanged || now.Before(d.now) {
+		t.scanAt = time.Time{}
+	}
+
 	d.Observe(now, view)
 	t.firstTurn = earliest(t.firstTurn, now)
 
@@ -128,13 +134,23 @@ func (t *Table[S]) releaseUnstartedItems(now time.Time) {
 		return
 	}
 
+	datesOf := t.driver.view.DatesBySpot(recent, now)
 	for _, id := range t.added {
 		l := t.listings.find(id)
 		isNew := l != nil && l.since == 0 && t.rows[id] == nil
-		if isNew {
+		if isNew && t.wasOwnerBefore(l.Spot, datesOf(l.Spot)) {
 			t.releaseUnstartedItem(l, recent)
 		}
 	}
+}
+
+// wasOwnerBefore reports whether a process with this node's name owned an item just before one of
+// effectiveTimes. It is much cheaper than View.ReignOf, which sorts the times of all members.
+func (t *Table[S]) wasOwnerBefore(spot owner.Spot, effectiveTimes []time.Time) bool {
+	return slices.ContainsFunc(effectiveTimes, func(at time.Time) bool {
+		m, _ := t.driver.view.OwnerOf(spot, at.Add(-1))
+		return m.Name == t.driver.cfg.Self
+	})
 }
 
 // releaseUnstartedItem sends the initial state of l to its owner if it has moved there from this

@@ -258,3 +258,43 @@ func TestTableKeepsNoStateForItemsOfOtherNodes(t *testing.T) {
 		t.Error("the items of a node that is gone have not all started")
 	}
 }
+
+func TestRolloutScansTheEntriesOnlyWhenAnItemMayArrive(t *testing.T) {
+	const nodes, leaving = 500, 50
+	members := make([]owner.Member, nodes)
+	for i := range members {
+		members[i].Name = fmt.Sprint("node-", i)
+		if i < leaving {
+			members[i].Until = at(float64(1 + i))
+		}
+	}
+	view := owner.NewView(members...)
+
+	entries := make([]Entry, 20*nodes)
+	for i := range entries {
+		entries[i] = Entry{ID: uint64(i), Spot: owner.Spot{Key: owner.StringKey(fmt.Sprint(i))}}
+	}
+	self := members[nodes-1].Name
+	table := NewTable(Config[int]{Self: self}, LogPolicy())
+	table.Set(at(0), entries)
+
+	scans := 0
+	for second := range leaving + 1 {
+		now := at(float64(second))
+		table.listings.all[0].since = 0 // a scan sets it
+		table.Turn(now, view, second == 0)
+		if table.listings.all[0].since != 0 {
+			scans++
+		}
+
+		for _, e := range entries {
+			if m, _ := view.OwnerOf(e.Spot, now); table.Owns(e.ID) != (m.Name == self) {
+				t.Fatalf("second %d: item %d belongs to %s, but Owns is %t", second, e.ID, m.Name, table.Owns(e.ID))
+			}
+		}
+	}
+
+	if scans < 2 || scans > leaving/5 {
+		t.Errorf("%d scans for %d changes", scans, leaving)
+	}
+}
