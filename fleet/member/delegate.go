@@ -63,9 +63,7 @@ func (d delegate) MergeRemoteState(b []byte, _ bool) {
 
 	var toForward []ckit.Statement
 	d.g.state.withStates(func(s *ckit.States) { toForward = s.Merge(snapshot) })
-	for _, st := range toForward {
-		d.g.broadcast(st)
-	}
+	d.g.broadcast(toForward...)
 	d.g.state.updateForeign()
 }
 

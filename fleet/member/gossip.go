@@ -138,15 +138,19 @@ func (g *gossiper) announceState(to ckit.State) {
 	g.broadcast(st)
 }
 
-// broadcast gossips a statement for foreign nodes. A displaced node sends none about its own name.
-func (g *gossiper) broadcast(st ckit.Statement) {
-	isMuted := st.Node == g.cfg.Name && g.state.currentStage() == roster.Displaced
-	if isMuted || !g.state.needsStatements() {
+// broadcast gossips statements for foreign nodes. A displaced node sends none about its own name.
+func (g *gossiper) broadcast(statements ...ckit.Statement) {
+	if !g.state.needsStatements() {
 		return
 	}
 
-	g.counters.broadcasts.Inc()
-	g.outbox.put(st)
+	for _, st := range statements {
+		isMuted := st.Node == g.cfg.Name && g.state.currentStage() == roster.Displaced
+		if !isMuted {
+			g.counters.broadcasts.Inc()
+			g.outbox.put(st)
+		}
+	}
 }
 
 // leaveGossip announces in the gossip that this node leaves. If there are peers, it waits up to

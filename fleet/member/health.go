@@ -168,3 +168,23 @@ func stateOf(e roster.Entry, now time.Time) ckit.State {
 	}
 	return ckit.Participant
 }
+
+// maxReportedSkews is the number of peers up to which a node reports the clocks of all. A cluster of
+// 1,000 nodes would otherwise have a million series, and as many values in its status.
+const maxReportedSkews = 50
+
+// listReportedSkews implements [Node.Skews]. Each node has watchers, so each clock is reported.
+func listReportedSkews(r *roster.Roster, now time.Time) map[string]time.Duration {
+	all := r.Skews(now)
+	if len(all) <= maxReportedSkews {
+		return all
+	}
+
+	watched := map[string]time.Duration{}
+	for _, e := range r.Watched() {
+		if skew, isMeasured := all[e.Name]; isMeasured {
+			watched[e.Name] = skew
+		}
+	}
+	return watched
+}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/testkit/long"
 )
@@ -94,4 +95,24 @@ func TestAlloyLearnsTheStatesOfALargeCluster(t *testing.T) {
 	}
 	alloy := []*ckitNode{startCkitNode(t, bin, "x", ours[0].addr)}
 	t.Log(waitUntil(t, 2*time.Minute, "all agree", func() bool { return diffOwners(size+1, keys, ours, alloy) == "" }))
+}
+
+func TestReportedSkewsDoNotGrowWithTheCluster(t *testing.T) {
+	f := func(peers, want int) {
+		t.Helper()
+		now := time.Unix(1000, 0)
+		r := roster.New(roster.Config{Name: "self", Instance: 1})
+		for i := range peers {
+			e := roster.Entry{Name: fmt.Sprint("node-", i), Instance: 2}
+			r.Learn(now, e)
+			r.Compare(now, e.Name, roster.Pulse{Instance: e.Instance, Clock: now}, 0)
+		}
+		r.Tick(now)
+
+		if got := len(listReportedSkews(r, now)); got != want {
+			t.Errorf("%d peers: %d skews, want %d", peers, got, want)
+		}
+	}
+	f(50, 50)
+	f(1000, 13)
 }

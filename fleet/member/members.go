@@ -44,7 +44,7 @@ func (s *clusterState) recordMember(peer *memberlist.Node) {
 		if member.instance != 0 {
 			r.Learn(now, e)
 		}
-		s.updateForeignLocked(now)
+		s.updateForeignLocked(now, peer.Name)
 	})
 }
 
@@ -152,15 +152,18 @@ func (s *clusterState) withStates(f func(*ckit.States)) {
 
 // updateForeign passes a change of the ckit states on to the roster.
 func (s *clusterState) updateForeign() {
-	s.update(func(_ *roster.Roster, now time.Time) { s.updateForeignLocked(now) })
+	s.update(func(_ *roster.Roster, now time.Time) {
+		for name := range s.members {
+			s.updateForeignLocked(now, name)
+		}
+	})
 }
 
-// updateForeignLocked records in the roster which foreign nodes participate. The caller must hold
-// mu.
-func (s *clusterState) updateForeignLocked(now time.Time) {
-	for name, member := range s.members {
-		s.roster.SetForeign(now, name, member.instance == 0 && s.states.Of(name) == ckit.Participant)
-	}
+// updateForeignLocked records in the roster whether a member is a foreign node that participates.
+// The caller must hold mu.
+func (s *clusterState) updateForeignLocked(now time.Time, name string) {
+	takesPart := s.members[name].isForeign() && s.states.Of(name) == ckit.Participant
+	s.roster.SetForeign(now, name, takesPart)
 }
 
 // needsStatements returns false in a large cluster without nodes of other software. When one joins,

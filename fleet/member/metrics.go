@@ -184,7 +184,7 @@ func (m *collector) Collect(ch chan<- prometheus.Metric) {
 	counter(m.disagreements, float64(c.Disagreement))
 	gauge(m.disagreed, s.roster.Disagreed(now).Seconds())
 	counter(m.fenced, c.Fenced.Seconds())
-	for peer, skew := range s.roster.Skews(now) {
+	for peer, skew := range listReportedSkews(s.roster, now) {
 		gauge(m.skew, skew.Seconds(), sanitizeLabel(peer))
 	}
 	gauge(m.expected, boolToFloat(s.joinError != ""))

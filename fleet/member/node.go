@@ -154,8 +154,9 @@ func (n *Node) Skew() (skew time.Duration) {
 }
 
 // Skews returns each live peer's clock minus the local clock, by name, where it has been measured.
+// Of more than 50 peers, it returns only the watched ones.
 func (n *Node) Skews() (skews map[string]time.Duration) {
-	n.state.withRoster(func(r *roster.Roster, now time.Time) { skews = r.Skews(now) })
+	n.state.withRoster(func(r *roster.Roster, now time.Time) { skews = listReportedSkews(r, now) })
 	return skews
 }
 

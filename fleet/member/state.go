@@ -33,6 +33,7 @@ type clusterState struct {
 	members     map[string]gossipMember // the other members of the gossip, by name
 	gossiped    string                  // the metadata that memberlist has accepted
 	changes     int                     // of the roster, when view was published
+	hasMerged   bool                    // a message with entries has arrived since the last tick
 	isReady     bool                    // the node can serve and is not leaving
 	hasSearched bool                    // the first search for peers has finished
 	joinError   string                  // why the expected peers were not found, or ""
@@ -110,6 +111,7 @@ func (s *clusterState) tickRoster(lease *schedule.Lease, wasPaused bool) (result
 			r.Fence(now, lease.Served())
 		}
 
+		s.hasMerged = false
 		r.Tick(now)
 		result = tickResult{
 			actions: r.Take(),
@@ -135,11 +137,16 @@ func (s *clusterState) mergeEntries(msg roster.Message) (entries []roster.Entry)
 			entries = []roster.Entry{r.Self()}
 		}
 
-		if r.IsLarge() { // the next tick builds one View for many messages
-			s.publishPulseLocked(now)
-		} else {
+		// In a large cluster, the next tick builds one View for many messages. The digest covers all
+		// entries too, so only the first of these messages updates it. Digests differ anyway while
+		// several nodes change.
+		switch {
+		case !r.IsLarge():
 			s.publishLocked(now)
+		case !s.hasMerged:
+			s.publishPulseLocked(now)
 		}
+		s.hasMerged = true
 	})
 	return entries
 }

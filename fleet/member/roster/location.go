@@ -75,8 +75,14 @@ func latestPeriod(a, b owner.Period) owner.Period {
 
 // chooseJoinLead returns the interval between the announcement of a join and its effective time.
 func (lc *lifecycle) chooseJoinLead(now time.Time) time.Duration {
+	// Building the View is expensive, and most clusters have never shared discovery.
+	hasShared := func(p *peerState) bool { return !p.Sharing.From.IsZero() }
+	if lc.wantsSharing || !slices.ContainsFunc(lc.table.peers, hasShared) {
+		return lc.cfg.Lead
+	}
+
 	view := lc.table.currentView()
-	endsSharing := !lc.wantsSharing && view.Size(now) > 0 && view.SharesDiscovery(now)
+	endsSharing := view.Size(now) > 0 && view.SharesDiscovery(now)
 	if endsSharing {
 		return unshareLeads * lc.cfg.Lead
 	}

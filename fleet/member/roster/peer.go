@@ -76,6 +76,13 @@ func (ps peerList) listNamed(name string) []*peerState {
 	return ps[from:to]
 }
 
+// hasNamesake reports whether another incarnation has the name of the one at index i.
+func (ps peerList) hasNamesake(i int) bool {
+	hasEarlier := i > 0 && ps[i-1].Name == ps[i].Name
+	hasLater := i+1 < len(ps) && ps[i+1].Name == ps[i].Name
+	return hasEarlier || hasLater
+}
+
 // listAlive returns a new list of the peers that have not departed.
 func (ps peerList) listAlive(now time.Time) []*peerState {
 	list := make([]*peerState, 0, len(ps))

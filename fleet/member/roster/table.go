@@ -177,8 +177,9 @@ func (t *table) listMembers() []owner.Member {
 	}
 
 	own := len(members)
-	for _, p := range t.peers {
-		if !t.isOutranked(&p.Entry) {
+	for i, p := range t.peers {
+		isUnique := p.Name != t.cfg.Name && !t.peers.hasNamesake(i) // saves a search for most peers
+		if isUnique || !t.isOutranked(&p.Entry) {
 			members = p.appendWindows(members)
 		}
 	}
