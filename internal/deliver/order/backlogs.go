@@ -116,6 +116,7 @@ func (t *Tracker) RestoreHeads(data []byte) error {
 		if t.peers[name] == nil {
 			m := Message{Head: h.Head, Oldest: h.Head, Items: h.Items, Bytes: h.Bytes, Stopped: !h.IsDead}
 			t.peers[name] = &peer{Message: m, lastSeen: h.Seen, restored: true, waited: t.started}
+			t.restoredNames = append(t.restoredNames, name)
 		}
 	}
 	return nil
@@ -132,7 +133,15 @@ func (t *Tracker) forgetOutdatedHeads(m Message) {
 		t.clusterStarted = m.ClusterStarted
 	}
 
-	maps.DeleteFunc(t.peers, func(name string, p *peer) bool {
-		return p.restored && m.ClusterStarted.Before(p.lastSeen) && m.WaitsFor != name
-	})
+	remaining := t.restoredNames[:0]
+	for _, name := range t.restoredNames {
+		switch p := t.peers[name]; {
+		case p == nil || !p.restored:
+		case m.ClusterStarted.Before(p.lastSeen) && m.WaitsFor != name:
+			delete(t.peers, name)
+		default:
+			remaining = append(remaining, name)
+		}
+	}
+	t.restoredNames = remaining
 }

@@ -104,6 +104,7 @@ type Tracker struct {
 	successors map[string]successorHead
 
 	clusterStarted time.Time // see Message.ClusterStarted
+	restoredNames  []string  // includes all restored peers, so that a message costs no search of peers
 
 	head     time.Time // of the last Update
 	advanced time.Time // when the head last changed or had to wait

@@ -464,3 +464,32 @@ func TestKillAtAnyWriteOfAHandoverLosesNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestLargeClusterMakesOnePlanForManyMessagesAndLosesNothing(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		var names []string
+		for i := range maxUnbatchedPeers + 3 {
+			names = append(names, fmt.Sprint("node-", i))
+		}
+		f.startInOutage(names...)
+
+		n := f.nodes[names[0]]
+		qs := n.endpoints.Load()[0].sets[0]
+		message := order.Message{Queue: qs.qualify(qs.main.name)}.Encode()
+		before := f.peerLists.Load()
+		for range 1000 {
+			n.ReceiveMessage("another", message)
+			f.wait(100 * time.Microsecond)
+		}
+		if plans := f.peerLists.Load() - before; plans > 100 {
+			t.Errorf("%d plans for 1,000 messages", plans)
+		}
+
+		f.stop(names[1])
+		f.start("new", nil)
+		f.scrape(10 * time.Second)
+		f.setFault(nil)
+		f.scrape(time.Minute)
+		f.checkComplete()
+	})
+}

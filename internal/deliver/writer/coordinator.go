@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/internal/deliver/order"
 	"github.com/divvy-collector/divvy/internal/runtime/supervise"
 )
@@ -21,6 +23,11 @@ const (
 
 	// messageBurst is the number of messages before a pause. The cluster buffers a few hundred.
 	messageBurst = 100
+
+	// Each peer sends messages, and each plan examines all peers. With more than maxUnbatchedPeers, one
+	// plan therefore serves the messages of batchInterval. That is well below order.FreshFailure.
+	maxUnbatchedPeers = 15
+	batchInterval     = 25 * time.Millisecond
 )
 
 // A coordinator executes the plans of an order.Tracker for one queue. The coordinator of the main
@@ -32,6 +39,8 @@ type coordinator struct {
 	started time.Time
 	wake    chan struct{}
 	heads   savedHeads
+
+	isBatching atomic.Bool // the latest plan had more than maxUnbatchedPeers
 
 	mu       sync.Mutex
 	tracker  *order.Tracker
@@ -145,6 +154,10 @@ func (c *coordinator) run(ctx context.Context) {
 		} else {
 			timer.Reset(updateInterval)
 		}
+
+		if c.isBatching.Load() && !backoff.Sleep(ctx, batchInterval) {
+			return
+		}
 	}
 }
 
@@ -243,6 +256,7 @@ func (c *coordinator) updatePlan() {
 	plan := c.tracker.Update(local, now)
 	applyLimits(&plan, local, queues, heads)
 	c.limitUpdates(&plan, local.Head, now)
+	c.isBatching.Store(len(local.Peers) > maxUnbatchedPeers)
 
 	// The successor in the last message may not have been sent yet.
 	if plan.Message.Successor == "" {

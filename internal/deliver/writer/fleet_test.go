@@ -45,6 +45,7 @@ type fleet struct {
 	orderTimeout time.Duration // 0: the default
 	hangs        atomic.Bool   // requests time out, even if the receiver recovers meanwhile
 	slowness     atomic.Int64  // nanoseconds that are added to each request
+	peerLists    atomic.Int64  // calls of Cluster.Peers; each plan makes one
 	afterCall    func()        // may be nil
 
 	mu       sync.Mutex
@@ -113,7 +114,10 @@ func (f *fleet) findPeer(from *node, name string) *node {
 func (f *fleet) connect(n *node) *Cluster {
 	return &Cluster{
 		Self: n.name, View: f.view, HandoverTimeout: time.Minute, OrderTimeout: f.orderTimeout, Leaving: n.leaving,
-		Peers: func() []string { return slices.DeleteFunc(f.listNodes(), func(s string) bool { return s == n.name }) },
+		Peers: func() []string {
+			f.peerLists.Add(1)
+			return slices.DeleteFunc(f.listNodes(), func(s string) bool { return s == n.name })
+		},
 		Send: func(name string, message []byte) {
 			if to := f.findPeer(n, name); to != nil {
 				time.AfterFunc(5*time.Millisecond, func() { to.ReceiveMessage(n.name, message) })

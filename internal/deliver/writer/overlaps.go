@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -50,9 +51,9 @@ func (l *overlapLog) setView(view owner.View, self string, now time.Time) {
 			continue
 		}
 
-		i := slices.IndexFunc(before, func(old owner.Member) bool { return old.Name == m.Name && old.From.Equal(m.From) })
+		i, wasKnown := slices.BinarySearchFunc(before, m, compareWindows)
 		switch {
-		case i < 0:
+		case !wasKnown:
 			l.addNewMember(m, before[own].From, now)
 		case before[i].Serves(now) && !m.Serves(now):
 			l.overlaps = append(l.overlaps, overlap{m.Name, m.Until.Add(-overlapLead), now.Add(suspectedSplit)})
@@ -61,6 +62,11 @@ func (l *overlapLog) setView(view owner.View, self string, now time.Time) {
 		}
 	}
 	l.overlaps = l.overlaps[max(0, len(l.overlaps)-maxOverlaps):]
+}
+
+// compareWindows orders members as in a View.
+func compareWindows(a, b owner.Member) int {
+	return cmp.Or(cmp.Compare(a.Name, b.Name), a.From.Compare(b.From))
 }
 
 // addNewMember records a window that was not known. ownFrom is the start of this node's window.
