@@ -152,7 +152,7 @@ func (t *targetComparer) fetchBooks(ctx context.Context, c *componentDigests) []
 				if c.partner != "" {
 					req.Partner = t.cfg.Self
 				}
-				books[i], errs[i] = sendRequest[coverage.Book](ctx, t.poller, Peer{Name: nodes[o][0]}, req)
+				books[i], errs[i] = sendRequest[coverage.Book](ctx, t.poller, t.chooseSource(nodes[o]), req)
 			}
 			books[i].Nodes = nodes[o]
 		})
@@ -166,6 +166,12 @@ func (t *targetComparer) fetchBooks(ctx context.Context, c *componentDigests) []
 		}
 	}
 	return fetched
+}
+
+// chooseSource returns the node of a group from which this node requests the group's targets. All
+// nodes compare at the same time, so they must not all choose the same one.
+func (t *targetComparer) chooseSource(group []string) Peer {
+	return Peer{Name: group[uint64(owner.StringKey(t.cfg.Self))%uint64(len(group))]}
 }
 
 // fetchMarks returns the Marks of the odd keys of each Book. isOutdated is true if a node no longer
@@ -193,7 +199,7 @@ func (t *targetComparer) fetchMarks(
 				marks[n] = t.local.listMarks(component, keys)
 			} else {
 				req := request{Want: wantMarks, Component: component, Keys: coverage.AppendKeys(nil, keys)}
-				marks[n], err = sendRequest[[]coverage.Mark](ctx, t.poller, Peer{Name: books[n].Nodes[0]}, req)
+				marks[n], err = sendRequest[[]coverage.Mark](ctx, t.poller, t.chooseSource(books[n].Nodes), req)
 			}
 			outdated[n] = err == nil && 2*len(marks[n]) < min(len(keys), maxMarks)
 		})

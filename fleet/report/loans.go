@@ -17,9 +17,8 @@ type loanKey struct {
 	from   int64 // Unix ns
 }
 
-// recordLoans records the loans of view, as recordView does its members, and returns all retained
-// loans. The caller must hold mu.
-func (t *timeline) recordLoans(view owner.View, now time.Time) (list []owner.Loan) {
+// recordLoans records the loans of view, as recordView does its members. The caller must hold mu.
+func (t *timeline) recordLoans(view owner.View, now time.Time) {
 	past := map[loanKey]owner.Loan{}
 	for key, l := range t.loans {
 		if l.Until.IsZero() || l.Until.After(now) {
@@ -34,7 +33,6 @@ func (t *timeline) recordLoans(view owner.View, now time.Time) (list []owner.Loa
 		past[loanKey{l.Token(), l.Holder, l.From.UnixNano()}] = l
 	}
 	t.loans = past
-	return slices.Collect(maps.Values(past))
 }
 
 // listBalanceEvents returns an event for each node that gave up targets for load balancing in the

@@ -6,7 +6,16 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/base/backoff"
 	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// Each node of a rollout causes several events, and each update of the timeline examines all nodes
+// and targets. A large cluster therefore has one update for the events of batchInterval, which is
+// well below takeoverTime.
+const (
+	maxUnbatchedMembers = maxSmallPeers + 1
+	batchInterval       = 250 * time.Millisecond
 )
 
 // Run periodically checks whether each target has one owner and whether all nodes run the same
@@ -33,6 +42,10 @@ func (r *Reporter) Run(ctx context.Context) {
 			result, delay := check.checkFleet(ctx)
 			r.lastCheck.Set(result)
 			nextCheck = time.Now().Add(delay)
+		}
+
+		if len(view.Members()) > maxUnbatchedMembers && !backoff.Sleep(ctx, batchInterval) {
+			return
 		}
 
 		// An announced change takes effect without a new View, so it needs a timer.

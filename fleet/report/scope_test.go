@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -242,4 +243,20 @@ func pickLargeSize(t *testing.T) int {
 		return 32
 	}
 	return 60
+}
+
+func TestComparisonsSpreadTheirRequestsOverAGroup(t *testing.T) {
+	var group []string
+	for i := range 100 {
+		group = append(group, fmt.Sprint("new-", i))
+	}
+
+	requests := map[string]int{}
+	for i := range 100 {
+		c := targetComparer{cfg: &Config{Self: fmt.Sprint("old-", i)}}
+		requests[c.chooseSource(group).Name]++
+	}
+	if most := slices.Max(slices.Collect(maps.Values(requests))); most > 10 {
+		t.Errorf("one node gets %d of 100 requests", most)
+	}
 }

@@ -74,10 +74,17 @@ func (c historyCopy) resample(end time.Time) (signals []accounting.Signal, sizes
 
 // keepLatestCopies returns the latest copy of each history that has not expired, the latest first.
 func keepLatestCopies(copies []historyCopy, now time.Time) (list []historyCopy) {
+	type historyID struct {
+		node  string
+		since time.Time // in UTC, so that equal times are equal keys
+	}
+	isListed := map[historyID]bool{}
+
 	latestFirst := func(a, b historyCopy) int { return b.End.Compare(a.End) }
 	for _, c := range slices.SortedStableFunc(slices.Values(copies), latestFirst) {
-		isSame := func(other historyCopy) bool { return other.Node == c.Node && other.Since.Equal(c.Since) }
-		if now.Sub(c.End).Abs() < copyRetention && !slices.ContainsFunc(list, isSame) {
+		id := historyID{c.Node, c.Since.UTC()}
+		if now.Sub(c.End).Abs() < copyRetention && !isListed[id] {
+			isListed[id] = true
 			list = append(list, c)
 		}
 	}
@@ -109,12 +116,17 @@ type copyStore struct {
 
 // addResponses stores the histories of the peers that have responded to a query that ends at end.
 func (s *copyStore) addResponses(peers []Peer, responses []nodeResponse[nodeSignals], end time.Time) {
+	instances := map[string]string{}
+	for _, p := range peers {
+		instances[p.Name] = cmp.Or(instances[p.Name], p.Instance)
+	}
+
 	var added []historyCopy
 	for _, response := range responses {
-		i := slices.IndexFunc(peers, func(p Peer) bool { return p.Name == response.node })
-		if i >= 0 && !response.value.Since.IsZero() {
+		instance, isPeer := instances[response.node]
+		if isPeer && !response.value.Since.IsZero() {
 			c := newHistoryCopy(response.node, response.value, end)
-			c.instance = peers[i].Instance
+			c.instance = instance
 			added = append(added, c)
 		}
 	}
@@ -132,9 +144,12 @@ func (s *copyStore) list() []historyCopy {
 
 // listDeparted returns the latest copies from processes that are not among the live peers.
 func (s *copyStore) listDeparted(live []Peer) []historyCopy {
-	departed := slices.DeleteFunc(s.list(), func(c historyCopy) bool {
-		return slices.ContainsFunc(live, func(p Peer) bool { return p.Name == c.Node && p.Instance == c.instance && !p.Down })
-	})
+	isAlive := map[incarnation]bool{}
+	for _, p := range live {
+		isAlive[incarnation{p.Name, p.Instance}] = !p.Down
+	}
+
+	departed := slices.DeleteFunc(s.list(), func(c historyCopy) bool { return isAlive[incarnation{c.Node, c.instance}] })
 	return departed[:min(len(departed), maxDepartedCopies)]
 }
 

@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -46,7 +47,8 @@ type timeline struct {
 	aloneAt   time.Time                  // when this node last saw all of several peers dead
 	members   map[memberKey]owner.Member // includes members that the View has dropped
 	loans     map[loanKey]owner.Loan     // includes loans that the View has dropped
-	history   owner.View                 // built from members and loans
+	history   owner.View                 // built from members and loans on demand
+	isStale   bool                       // history predates the last update
 }
 
 // A memberKey identifies a current or past member.
@@ -87,6 +89,20 @@ func (t *timeline) listRecentEvents(now time.Time) []Event {
 func (t *timeline) historyView() owner.View {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if !t.isStale {
+		return t.history
+	}
+
+	members := make([]owner.Member, 0, len(t.members))
+	for _, m := range t.members {
+		if m.Until.IsZero() || m.From.Before(m.Until) {
+			members = append(members, m)
+		}
+	}
+
+	loans := slices.Collect(maps.Values(t.loans))
+	t.history = t.history.With(members...).WithLoans(loans).WithQuorum(t.view.Quorum()).WithTopology(t.view.Topology())
+	t.isStale = false
 	return t.history
 }
 
@@ -113,7 +129,7 @@ func (t *timeline) update(self string, peers []Peer, view owner.View, now time.T
 		return
 	}
 
-	known := keys()
+	var changes []*Event
 	for i := range events {
 		e := &events[i]
 		e.Seen = self
@@ -125,10 +141,15 @@ func (t *timeline) update(self string, peers []Peer, view owner.View, now time.T
 			e.Kind = eventReturned
 		}
 		e.IsPartial = view.SharesDiscovery(now)
-		e.Moved = countMoved(e, previousView, view, known)
-		if last.IsZero() {
-			e.Moved = -1
-		}
+		e.Moved = -1
+		changes = append(changes, e)
+	}
+
+	if !last.IsZero() {
+		m := moveCounter{before: previousView, after: view, spots: keys()}
+		m.countMoved(changes, last.Add(-maxCountedAge))
+	}
+	for _, e := range changes {
 		e.Text = describeEvent(e)
 	}
 	t.addEvents(events...)
@@ -164,43 +185,8 @@ func (t *timeline) recordView(view owner.View, now time.Time) {
 	}
 	t.members = past
 
-	members := make([]owner.Member, 0, len(past))
-	for _, m := range past {
-		if m.Until.IsZero() || m.From.Before(m.Until) {
-			members = append(members, m)
-		}
-	}
-	loans := t.recordLoans(view, now)
-	t.history = t.history.With(members...).WithLoans(loans).WithQuorum(view.Quorum()).WithTopology(view.Topology())
-}
-
-// countMoved counts the keys that an event moves to or from its node.
-func countMoved(e *Event, before, after owner.View, spots []owner.Spot) (n int) {
-	from, to := after, after
-	was, is := e.Date.Add(-time.Millisecond), e.Date
-
-	// A death that findDeathTime has postponed may have a Date at which the node owned no keys.
-	isPostponedDeath := e.Kind == eventDied && e.At.After(e.Date)
-	if e.Date.IsZero() || isPostponedDeath {
-		from = before
-		was, is = e.At, e.At
-	}
-
-	for _, spot := range spots {
-		a, _ := from.OwnerOf(spot, was)
-		b, _ := to.OwnerOf(spot, is)
-		if a.Name == b.Name {
-			continue
-		}
-
-		involvesNode := a.Name == e.Node || b.Name == e.Node
-		involvesObserver := e.Seen != e.Node && (a.Name == e.Seen || b.Name == e.Seen)
-		isCounted := !e.IsPartial || involvesObserver
-		if involvesNode && isCounted {
-			n++
-		}
-	}
-	return n
+	t.recordLoans(view, now)
+	t.isStale = true
 }
 
 // describeEvent returns e as a sentence. For an eventAside, e.Text must hold the reason.

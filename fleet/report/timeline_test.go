@@ -242,3 +242,45 @@ func TestOldEventsAreDropped(t *testing.T) {
 		t.Errorf("the node reports %d events", len(n.Events))
 	}
 }
+
+func TestEventsOfOneBatchCountTheirOwnTargets(t *testing.T) {
+	var peers []Peer
+	var members []owner.Member
+	for i := range 50 {
+		p := Peer{Name: fmt.Sprint("node-", i), From: at(-3600 - i)}
+		if i < 10 {
+			p.Until = at(5 + i/2)
+		}
+		peers = append(peers, p)
+		members = append(members, owner.Member{Name: p.Name, From: p.From, Until: p.Until})
+	}
+	view := owner.NewView(members...)
+
+	spots := make([]owner.Spot, 1000)
+	for i := range spots {
+		spots[i].Key = owner.StringKey(fmt.Sprint(i))
+	}
+
+	var events timeline
+	events.update("a", nil, owner.View{}, at(0), nil)
+	events.update("a", peers, view, at(1), func() []owner.Spot { return spots })
+	if got := len(events.listEvents()); got != 60 {
+		t.Fatalf("%d events, want 50 joins and 10 announcements", got)
+	}
+
+	for _, e := range events.listEvents() {
+		want := 0
+		for _, spot := range spots {
+			if m, _ := view.OwnerOf(spot, e.Date.Add(-1)); m.Name == e.Node {
+				want++
+			}
+		}
+		if e.Kind == eventJoined {
+			want = -1 // it was an hour ago
+		}
+
+		if e.Moved != want {
+			t.Errorf("%s: %d targets, want %d", e.Text, e.Moved, want)
+		}
+	}
+}
