@@ -18,9 +18,17 @@ func (n *Node) performActions() {
 		n.w.traceEvent("  " + n.Name + " is " + s.String())
 	}
 
-	if n.changes != n.roster.Changes() {
+	if n.needsNewView() {
 		n.serveRound()
 	}
+}
+
+// needsNewView reports whether the node builds a View for its next round.
+func (n *Node) needsNewView() bool {
+	if n.w.cfg.IsLarge {
+		return n.isViewDue
+	}
+	return n.changes != n.roster.Changes()
 }
 
 func (n *Node) performAction(a roster.Action) {
@@ -84,7 +92,7 @@ func (n *Node) sendEntries(to *Node, a roster.Action) {
 		to.mergeEntries(n, a.Entries...)
 
 		self := to.roster.Self()
-		p := to.roster.Pulse(to.clock())
+		p := to.makeResponsePulse()
 		n.w.send(to, n, func() {
 			n.mergeEntries(to, self)
 			n.roster.Compare(n.clock(), to.Name, p, n.w.now.Sub(sent))
@@ -95,6 +103,17 @@ func (n *Node) sendEntries(to *Node, a roster.Action) {
 			}
 		})
 	})
+}
+
+// makeResponsePulse returns the pulse for the response to a message with entries. As in fleet/member,
+// only the first message after a tick updates its digest in a large cluster.
+func (n *Node) makeResponsePulse() roster.Pulse {
+	if !n.w.cfg.IsLarge || n.pulse.Digest == 0 {
+		n.pulse = n.roster.Pulse(n.clock())
+	}
+
+	n.pulse.Clock = n.clock()
+	return n.pulse
 }
 
 // requestProbe makes a peer check a suspect. The peer responds at once if it has recent contact,
@@ -148,8 +167,9 @@ func (n *Node) serveRound() {
 		return
 	}
 
-	changed := n.changes != n.roster.Changes()
+	changed := n.needsNewView()
 	if changed {
+		n.isViewDue = false
 		n.changes = n.roster.Changes()
 		n.view = n.w.viewOf(n.roster)
 	}

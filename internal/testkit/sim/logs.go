@@ -200,7 +200,7 @@ func (s *logSource) sendMessage(node string, m handover.Message) {
 
 // reachableName returns a node's name, or "" if that node is known to be dead.
 func (w *World) reachableName(n *Node, node string) string {
-	for _, e := range n.roster.Entries() {
+	for _, e := range append(n.roster.Named(node), n.roster.Self()) {
 		if e.Name == node && !e.Down {
 			return node
 		}

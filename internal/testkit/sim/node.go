@@ -18,6 +18,8 @@ const (
 	witnessTimeout = 500 * time.Millisecond  // of a witness that tries to reach a suspect
 	redialTime     = 20 * time.Millisecond
 	never          = 1000 * time.Hour
+
+	maxSeeds = 5 // the default of --cluster.max-join-peers
 )
 
 // A Node is one incarnation of a node: a process on a host.
@@ -38,6 +40,8 @@ type Node struct {
 	agenda    *schedule.Agenda
 	lease     *schedule.Lease
 	changes   int               // of the roster, at the agenda's last turn
+	isViewDue bool              // a tick has found changes that view lacks
+	pulse     roster.Pulse      // of the latest response since the last tick, or zero
 	stage     roster.Stage      // at the last check
 	alarm     int               // sequence number of the current wake-up
 	peers     map[string]string // name -> address, remembered on disk
@@ -73,11 +77,15 @@ func (w *World) startWith(name, host string, skew time.Duration) *Node {
 		n.deliverInput(n.becomeReady)
 	})
 
-	for _, s := range w.Alive() {
-		if s != n {
-			n.seeds = append(n.seeds, s.Host)
-			n.syncRoster(s)
-		}
+	seeds := slices.DeleteFunc(w.Alive(), func(s *Node) bool { return s == n })
+	if w.cfg.IsLarge {
+		w.rnd.Shuffle(len(seeds), func(i, j int) { seeds[i], seeds[j] = seeds[j], seeds[i] })
+		seeds = seeds[:min(len(seeds), maxSeeds)]
+	}
+
+	for _, s := range seeds {
+		n.seeds = append(n.seeds, s.Host)
+		n.syncRoster(s)
 	}
 	return n
 }
@@ -167,6 +175,8 @@ func (n *Node) tick() {
 
 	n.roster.Tick(n.clock())
 	n.lease.Renew(n.clock())
+	n.pulse = roster.Pulse{}
+	n.isViewDue = n.changes != n.roster.Changes()
 
 	if c := n.roster.Changes(); c != n.linked || n.w.now.Sub(n.linkedAt) >= lifelinesEvery {
 		n.linked = c
@@ -347,7 +357,7 @@ func (n *Node) syncRoster(to *Node) {
 		to.mergeEntries(n, mine...)
 
 		theirs := to.roster.Entries()
-		p := to.roster.Pulse(to.clock())
+		p := to.makeResponsePulse()
 		n.w.send(to, n, func() {
 			n.mergeEntries(to, theirs...)
 			n.roster.Compare(n.clock(), to.Name, p, n.w.now.Sub(sent))

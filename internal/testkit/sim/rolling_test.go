@@ -1,13 +1,17 @@
 package sim
 
 import (
+	"cmp"
+	"flag"
 	"fmt"
 	"math/rand/v2"
+	"runtime/debug"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/internal/testkit/long"
 )
 
 // restartBatch stops some nodes at the same instant, starts each again under its
@@ -126,4 +130,52 @@ func TestReplacingAllNodesLeavesNoSlotWithoutAnOwner(t *testing.T) {
 		w.Run(30 * time.Second)
 		return w.checkExactlyOnce(settled)
 	})
+}
+
+var largeBatches = flag.Int("batches", 2, "of the rollout of 1,000 nodes, up to 10; each takes minutes")
+
+func TestRestartingATenthAtATimeMissesAndDoublesNothing(t *testing.T) {
+	t.Parallel()
+	restartByTenths(t, long.Pick(30, 100), 10)
+}
+
+func TestRestartingATenthOfAThousandMissesAndDoublesNothing(t *testing.T) {
+	long.Require(t)
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(7 << 30)) // the test must therefore not be parallel
+	restartByTenths(t, 1000, *largeBatches)
+}
+
+// restartByTenths plays the first batches of a rollout, with one target and one log for each node. The
+// nodes of a batch are stopped within a second, so each has its own effective times.
+func restartByTenths(t *testing.T, nodes, batches int) {
+	c := healthyConfig(cmp.Or(options.only, 1))
+	c.Keys = nodes
+	c.FetchKeys = true
+	c.IsLarge = true
+	c.Loss = 0 // the model does not retry the messages of a handover
+
+	w := New(c)
+	logs := w.ReadLogs()
+	w.StartSettled(nodes)
+	w.Run(2 * time.Second)
+	settled := w.Now()
+
+	for batch := range slices.Chunk(w.Alive()[:batches*nodes/10], nodes/10) {
+		var hosts []string
+		for _, n := range batch {
+			hosts = append(hosts, n.Host)
+			n.Leave()
+			w.Run(time.Second / time.Duration(len(batch)))
+		}
+
+		if !w.restartBatch(hosts, func() {}) {
+			t.Fatalf("restart of %v does not end: %s", hosts, w.describeStages())
+		}
+		t.Logf("after %s: %d requests for each node; %s", w.Now(), w.requests/nodes, w.Tally(settled, w.Now()-time.Second))
+	}
+
+	w.Run(logs.lag)
+	if failure := cmp.Or(w.checkExactlyOnce(settled), logs.FindBadLine(1)); failure != "" {
+		t.Error(failure)
+	}
 }

@@ -14,6 +14,7 @@
 //	settled: each key has one serving owner        Play: Owners, after every settle
 //	planned changes miss and double no slot        TestPlannedChanges…, TestARollingRestart…, TestScaling…
 //	  five of 20 at a time, also short of CPU      TestRestartingFiveOfTwenty…, TestShortStarvation…
+//	  a tenth of 1,000 at a time, also with logs   TestRestartingATenth…
 //	  all nodes at once                            TestReplacingAllNodes…
 //	  degraded network: Views agree within 10 s    TestDegradedNetworkConverges
 //	a crash: interval + 5 s, its own keys          TestACrashLeaves…
@@ -89,6 +90,10 @@ type Config struct {
 	StandAside bool // all but the old nodes look for their own faults
 
 	Hosts int // the Kubernetes nodes that the targets run on, in three zones; 0: targets have no place
+
+	// IsLarge makes a node join through five seeds instead of all nodes, and build its View at ticks
+	// instead of after each message. A real node of a large cluster builds it sooner, within 50 ms.
+	IsLarge bool
 }
 
 // A World is a cluster in virtual time.
@@ -263,8 +268,10 @@ func (w *World) viewOf(r *roster.Roster) owner.View {
 func (w *World) ringOf(members []owner.Member) owner.View {
 	slices.SortFunc(members, func(a, b owner.Member) int { return cmp.Compare(a.Name, b.Name) })
 	names := xxhash.New()
-	for _, m := range members {
-		names.WriteString(m.Name + " ")
+	for i, m := range members {
+		if i == 0 || m.Name != members[i-1].Name {
+			names.WriteString(m.Name + " ")
+		}
 	}
 
 	ring, ok := w.rings[names.Sum64()]
