@@ -16,7 +16,7 @@ include .ci/flags.mk
 GOFMT = find . -name '.?*' -prune -o -name '*.go' -print0 | xargs -0 gofmt
 
 .DEFAULT_GOAL := help
-.PHONY: help build demo check test ci ci-rest long release package bench vuln update pictures cover hooks fmt goflags clean
+.PHONY: help build demo check test ci ci-rest long release package bench bench-state vuln update pictures cover hooks fmt goflags clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  %-13s %s\n", $$1, $$2}'
@@ -108,6 +108,9 @@ package: build .cache/ci ## the same for this machine only, without the extensio
 
 bench: ## compare divvy with vmagent and Prometheus on the same targets and receiver; BENCH= takes flags (-list, -scenario)
 	./bench/run.sh $(BENCH)
+
+bench-state: build kubeserver .cache/kube-state-metrics .cache/vmagent ## compare divvy with kube-state-metrics and vmagent; BENCH= takes flags (-pods, -namespaces)
+	$(GO) test ./bench/kubestate -bench . -benchtime 1x -timeout 30m $(BENCH)
 
 update: ## rewrite golden files; read the diff before committing it
 	$(GO) test -short $$(grep -rlE 'flag.Bool\("update"|internal/testkit/script"' --include='*_test.go' --exclude-dir='.?*' . | xargs dirname | sort -u) -update

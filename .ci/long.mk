@@ -66,7 +66,7 @@ soak-slots: .cache/ci programs $(DEMO_PROGRAM) ## the tests that count slots, wi
 soak: .cache/ci package programs .cache/otelcol ## make e2e with outages of ten minutes, and more kills and reloads
 	@$(LONG_E2E) -skip 'Slot|Kubernetes|Debian|Ageing|ContribCollector|$(WITH_RELEASES)' -image='$(IMAGE)' -at-once 8 -outage 10m -soak 10m -kills 50 -reloads 200
 
-soak-kube: .cache/ci programs ## make kube with long faults
+soak-kube: .cache/ci programs .cache/kube-state-metrics ## make kube with long faults, and the comparison with kube-state-metrics
 	@$(LONG_E2E) -run Kubernetes -skip 'Slot|$(WITH_RELEASES)' -at-once 12 -long-trouble
 
 ageing: .cache/ci build ## three nodes for 45 minutes, while all names and credentials change

@@ -27,6 +27,13 @@ $(KUBESERVER)/%: e2e/kubeserver/go.mod e2e/kubeserver/%/main.go
 .cache/victoria-logs: bench/peers/logs/go.mod
 	cd bench/peers/logs && $(BUILD_TARGET) github.com/VictoriaMetrics/VictoriaLogs/app/victoria-logs
 
+.cache/kube-state-metrics: bench/peers/kubestate/go.mod
+	cd bench/peers/kubestate && $(BUILD_TARGET) k8s.io/kube-state-metrics/v2
+
+# The releases of vmagent use cgo, for a faster zstd.
+.cache/vmagent: bench/peers/go.mod
+	cd bench/peers && CGO_ENABLED=1 $(BUILD_TARGET) github.com/VictoriaMetrics/VictoriaMetrics/app/vmagent
+
 # Cortex needs this tag, as in its own Makefile. Without it the ingester panics at the first sample.
 .cache/cortex: e2e/cortex/go.mod .ci/programs.mk
 	cd e2e/cortex && $(BUILD_TARGET) -tags slicelabels github.com/cortexproject/cortex/cmd/cortex

@@ -30,6 +30,7 @@ updates:
   - package-ecosystem: gomod
     directories:
       - /bench/peers
+      - /bench/peers/kubestate
       - /bench/peers/logs
       - /bench/peers/otel
       - /e2e/ckit

@@ -11,6 +11,7 @@ import (
 const (
 	prometheusProgram   = ".cache/prometheus"
 	victoriaLogsProgram = ".cache/victoria-logs"
+	kubeStateProgram    = ".cache/kube-state-metrics"
 	ckitProgram         = ".cache/ckit"
 	profiledProgram     = ".cache/profiled"
 	demoProgram         = ".cache/demo/divvy"

@@ -24,6 +24,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/divvy-collector/divvy/bench/internal/kubeobjects"
 )
 
 type options struct {
@@ -77,8 +79,8 @@ func parseOptions(args []string) (options, error) {
 	_ = fs.Parse(args) // exits on an error
 
 	var errs []error
-	if o.hosts < 1 || o.pods < 1 || o.pods > maxPods || o.churn < 0 || o.interval < time.Second {
-		errs = append(errs, fmt.Errorf("need -hosts >= 1, -pods from 1 to %d, -churn >= 0 and -interval >= 1s", maxPods))
+	if o.hosts < 1 || o.pods < 1 || o.pods > kubeobjects.MaxPods || o.churn < 0 || o.interval < time.Second {
+		errs = append(errs, fmt.Errorf("need -hosts >= 1, -pods from 1 to %d, -churn >= 0 and -interval >= 1s", kubeobjects.MaxPods))
 	}
 	o.churn = min(o.churn, o.pods)
 	for text := range strings.SplitSeq(*sizes, ",") {
