@@ -155,6 +155,7 @@ func (v *Server) newHTTPServer(s Settings) *http.Server {
 	if h2.Enabled && h2.IdleTimeout > 0 && s.HTTP.TLS == nil {
 		// net/http has one idle timeout for both protocols. The only possible error is about
 		// cipher suites, which srv does not have.
+		//lint:ignore SA1019 there is no other way to set this timeout
 		_ = http2.ConfigureServer(srv, &http2.Server{IdleTimeout: h2.IdleTimeout})
 	}
 	return srv
