@@ -246,6 +246,13 @@ func (m *matcher) setTracked(e *entry, on bool) (ended bool) {
 	return !on && e.flags&alias == 0
 }
 
+// skipMarker keeps finishPage from marking a series that has been resolved again.
+func (m *matcher) skipMarker(h telemetry.Handle) {
+	if m.rebuilding {
+		m.handles[h] = true
+	}
+}
+
 // finishPage appends staleness markers for the cached series that the page did not have. A handle
 // from before a change of the sink's rules is left to endRenamed if its series continues under
 // another handle. finishPage returns the number of corrupt entries.

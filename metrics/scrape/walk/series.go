@@ -141,5 +141,10 @@ func (w *Walk) admitSample(e *entry, t int64) (int64, bool) {
 	if ended {
 		w.batch.appendStale(e.handle, w.now)
 	}
+
+	// A reload that turns TrackTimestamps off does not end the series.
+	if !mayGoStale && w.visit.Memory.generation != w.visit.Generation {
+		w.matcher.skipMarker(e.handle)
+	}
 	return t, ok
 }

@@ -61,4 +61,10 @@ func TestRepeatedSampleKeepsItsSeries(t *testing.T) {
 	f("x 2 2000\n", series+" 2 @2000")
 	f("x 2 2000\n", "")
 	f("# no series\n", series+" stale")
+
+	// A reload that ends the tracking keeps the series too.
+	f("x 3 90000\n", series+" 3 @90000")
+	w.visit.Rules.TrackTimestamps = false
+	w.visit.Generation++
+	f("x 4 91000\n", series+" 4 @91000")
 }

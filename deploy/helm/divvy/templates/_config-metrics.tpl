@@ -45,7 +45,9 @@ discovery.relabel "{{ $label }}" {
 prometheus.scrape "{{ $label }}" {
 	targets    = discovery.relabel.{{ $targets }}.output
 	forward_to = [{{ include "divvy.systemReceiver" $ }}]
-	{{- if eq $label "cadvisor" }}
+	{{- /* Pods of 0.4.0 get this file during an upgrade, and would mark a repeated sample stale. */}}
+	{{- $repeatsSamples := regexMatch "^1?[0-9]s$" $.Values.metrics.scrapeInterval }}
+	{{- if and (eq $label "cadvisor") (or $.Values.preset (not $repeatsSamples)) }}
 
 	// The samples have timestamps, so an ended container would otherwise count for five more minutes.
 	track_timestamps_staleness = true
