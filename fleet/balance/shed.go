@@ -1,9 +1,6 @@
 package balance
 
-import (
-	"cmp"
-	"slices"
-)
+import "slices"
 
 // loadPenalty is the cost function that shedding minimises. It rises steeply above a fair share.
 func loadPenalty(load, fair Load) float64 {
@@ -122,15 +119,23 @@ type recipient struct {
 	penalty float64
 }
 
-// listRecipients returns the nodes with the lowest penalty, excluding the donor and full nodes.
+// listRecipients returns the nodes with the lowest penalty, excluding the donor and full nodes. It
+// runs for each move, so it does not sort all nodes.
 func (p *plan) listRecipients(donor *node) []recipient {
-	list := make([]recipient, 0, len(p.nodes))
+	list := make([]recipient, 0, maxRecipients+1)
 	for _, n := range p.nodes {
-		if n != donor && !n.full {
-			list = append(list, recipient{n, loadPenalty(n.projected, n.fair)})
+		if n == donor || n.full {
+			continue
 		}
-	}
 
-	slices.SortStableFunc(list, func(a, b recipient) int { return cmp.Compare(a.penalty, b.penalty) })
-	return list[:min(len(list), maxRecipients)]
+		r := recipient{n, loadPenalty(n.projected, n.fair)}
+		at := len(list)
+		for at > 0 && r.penalty < list[at-1].penalty {
+			at--
+		}
+
+		list = slices.Insert(list, at, r)
+		list = list[:min(len(list), maxRecipients)]
+	}
+	return list
 }

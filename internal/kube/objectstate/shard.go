@@ -59,12 +59,11 @@ const horizon = time.Hour
 // newAssignment returns a function that reports whether the node self is the owner or the successor
 // of a target, at now or after an announced change.
 func newAssignment(view owner.View, self string, now time.Time) func(owner.Spot) bool {
-	instants := append([]time.Time{now}, view.Dates(now, now.Add(horizon))...)
+	datesOf := view.DatesBySpot(now, now.Add(horizon))
 	isSelf := func(m owner.Member, ok bool) bool { return ok && m.Name == self && !m.Peer }
 
 	return func(spot owner.Spot) bool {
-		return slices.ContainsFunc(instants, func(t time.Time) bool {
-			return isSelf(view.OwnerOf(spot, t)) || isSelf(view.HeirOf(spot, t))
-		})
+		isAssignedAt := func(t time.Time) bool { return isSelf(view.OwnerOf(spot, t)) || isSelf(view.HeirOf(spot, t)) }
+		return isAssignedAt(now) || slices.ContainsFunc(datesOf(spot), isAssignedAt)
 	}
 }
