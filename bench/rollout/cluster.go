@@ -82,7 +82,7 @@ func openCluster(binary string, size int, bed *testbed.Bed) (*cluster, error) {
 			"--cluster.enabled",
 			"--cluster.node-name=" + name,
 			"--cluster.advertise-address=" + addr,
-			"--cluster.join-addresses=" + strings.Join(addrs, ","),
+			"--cluster.join-addresses=" + strings.Join([]string{addrs[0], addrs[1], addrs[size-1]}, ","), // of different batches
 			// The first nodes would otherwise scrape all targets, and need the memory for that.
 			fmt.Sprint("--cluster.wait-for-size=", size*3/4),
 			path,
@@ -102,9 +102,16 @@ func (c *cluster) close() {
 	os.RemoveAll(c.dir)
 }
 
-// startAll starts a few nodes at a time, because they share the cores of one machine.
+// startAll starts a few nodes at a time, because they share the cores of one machine. Each join
+// costs all nodes CPU time, so beyond 70 nodes, five at once overload two cores.
 func (c *cluster) startAll(ctx context.Context) error {
-	return runInBatches(c.nodes, 5, func(n *node) error { return n.start(ctx) })
+	start := func(n *node) error { return n.start(ctx) }
+	first := min(len(c.nodes), 70)
+
+	if err := runInBatches(c.nodes[:first], 5, start); err != nil {
+		return err
+	}
+	return runInBatches(c.nodes[first:], 1, start)
 }
 
 // restartAll restarts the nodes in batches. As in Kubernetes, the size of a batch is rounded up.
@@ -130,6 +137,7 @@ func runInBatches(nodes []*node, size int, f func(*node) error) error {
 // start starts a process, and returns when it serves.
 func (n *node) start(ctx context.Context) error {
 	cmd := exec.Command(n.command[0], n.command[1:]...)
+	cmd.Env = append(os.Environ(), "GOMAXPROCS=1") // idle threads of so many processes would fill the machine
 	cmd.Stderr = os.Stderr
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start node %s: %w", n.addr, err)

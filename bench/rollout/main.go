@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	targetsPerNode = 30
+	targetsPerNode = 10
 	scrapeInterval = 15 * time.Second
 )
 
@@ -34,6 +34,7 @@ const tableHeader = `| nodes | phase | duration | CPU | heap | anonymous memory 
 type options struct {
 	binary         string
 	settle, window time.Duration
+	restarts       bool
 }
 
 func main() {
@@ -41,6 +42,7 @@ func main() {
 	flag.StringVar(&o.binary, "binary", "./divvy", "`path` of the program")
 	flag.DurationVar(&o.settle, "settle", 20*time.Second, "time between the forming of a cluster and the measurement")
 	flag.DurationVar(&o.window, "window", 30*time.Second, "duration of the steady phase")
+	flag.BoolVar(&o.restarts, "rollout", true, "also measure a rollout, which needs about twice the CPU time")
 	sizes := flag.String("nodes", "25,50,100", "cluster `sizes`")
 	flag.Parse()
 
@@ -85,6 +87,9 @@ func (o options) runCluster(ctx context.Context, sizeText string) error {
 	wait := func(ctx context.Context) error { return sleep(ctx, o.window) }
 	if err := c.reportPhase(ctx, "steady", bed.Fleet, wait); err != nil {
 		return err
+	}
+	if !o.restarts {
+		return nil
 	}
 	return c.reportPhase(ctx, "rollout", bed.Fleet, c.restartAll)
 }
