@@ -73,7 +73,7 @@ func TestEachDiscoveryHasLabels(t *testing.T) {
 	wellFormed := regexp.MustCompile(`^__meta_\w+(<\w+>)?$`)
 
 	// The page of discovery.aws only links to the list of Prometheus.
-	without := []string{"discovery.aws", "discovery.relabel"}
+	without := []string{"discovery.aws", "discovery.deduplicate", "discovery.relabel"}
 	for name := range x.pages {
 		if !strings.HasPrefix(name, "discovery.") {
 			continue

@@ -22,7 +22,6 @@ const (
 // computedArguments are the arguments whose effect the model computes, by component type. A replay
 // covers further types. Every other argument is listed as not computed.
 var computedArguments = map[string][]string{
-	"discovery.deduplicate":   {"targets", "exclude"},
 	"discovery.relabel":       {"targets", "rule"},
 	"prometheus.aggregate":    {"rule", "interval"},
 	"prometheus.relabel":      {"rule"},
