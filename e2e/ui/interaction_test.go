@@ -217,7 +217,7 @@ func TestLiveDataStream(t *testing.T) {
 	p.runActions(chromedp.Click(`[data-do="pause"]`))
 	count := eval[int](p, `document.querySelectorAll("#stream pre").length`)
 	p.waitUntil("time passes", "(window.since ??= performance.now(), performance.now() - since > 3500)")
-	if now := eval[int](p, `document.querySelectorAll("#stream pre").length`); now > count+500 || eval[string](p, `document.querySelector('[data-do="pause"]').textContent`) != "Resume" {
+	if now := eval[int](p, `document.querySelectorAll("#stream pre").length`); now != count || eval[string](p, `document.querySelector('[data-do="pause"]').textContent`) != "Resume" {
 		t.Errorf("a paused stream went from %d to %d lines", count, now)
 	}
 	p.runActions(chromedp.Focus("[data-search]"), input.InsertText("no line has this"))

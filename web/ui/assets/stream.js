@@ -52,6 +52,9 @@ function addItem(item) {
   }
   if (!pending.length) requestAnimationFrame(renderPending);
   pending.push(item);
+
+  // A hidden tab gets no frames. Trimming in bulk keeps the cost of an item constant.
+  if (pending.length >= 2 * maxLines) pending = pending.slice(-maxLines);
 }
 
 // renderPending appends the items received since the last frame.
@@ -117,10 +120,11 @@ const actions = {
     missed = 0;
     button.setAttribute("aria-pressed", String(paused));
     button.textContent = paused ? "Resume" : "Pause";
-    showCount();
+    renderPending(); // pending items must not appear during the pause
   },
   clear() {
     lines = [];
+    pending = [];
     pane.replaceChildren();
     showCount();
   },
