@@ -58,7 +58,7 @@ func (p *Pool) applyStepLocked(x handoverItem, step handover.Step[deltaState]) {
 		}
 	case handover.Send:
 		x.s.endWait()
-		if step.State.base != nil {
+		if step.State.base != nil && len(step.State.base) < handover.MaxState {
 			p.set.metrics.sent.Inc()
 		}
 	}
