@@ -4,7 +4,8 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// exportBytes is the payload size at which Export ends a batch.
+// exportBytes is the payload size at which Export ends a batch. A batch is in memory as a whole, and
+// each one costs its store a sync.
 const exportBytes = 8 << 20
 
 // Export passes the undelivered records to store, oldest first and in batches, and acknowledges

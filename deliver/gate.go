@@ -140,7 +140,8 @@ func (g *gate) throttle(d time.Duration) (end func()) {
 	}
 }
 
-// acceptsAfterThrottling is the number of accepted requests after which a rate limit is forgotten.
+// acceptsAfterThrottling is the number of accepted requests after which a rate limit is forgotten. Until
+// then concurrency grows by one for each, so that a burst does not exceed the limit again at once.
 const acceptsAfterThrottling = 100
 
 // recordAccept allows one more attempt at a time.

@@ -188,7 +188,9 @@ func planGroup(nodes []Node) Advice {
 		p.moveHeavyTargets(0.02) // the destination can shed only to the donor, once the heavy target has left it
 	}
 
-	// The moves must be worth their cost, for the whole cluster or for its busiest node.
+	// The moves must be worth their cost, for the whole cluster or for its busiest node. One node
+	// hardly changes the excess of a large cluster, so it has a condition of its own: each percent of
+	// the targets that moves must lower its load by half a percent of its share.
 	busiest := p.findBusiest(func(n *node) Load { return n.load })
 	after := busiest.load.ratioTo(busiest.fair)
 	fraction := float64(p.moved) / float64(p.targets)

@@ -99,6 +99,7 @@ func (p *plan) findBestSwap(from *node, limit float64) (best *heavyTarget, to *n
 			continue
 		}
 		for _, o := range p.heavy {
+			// Only a smaller target in return lowers the load of from.
 			isSmaller := o.load[0]+o.load[1] < r.load[0]+r.load[1]
 			canReceive := o.dest != from && !o.dest.full
 			if !isSmaller || !canReceive || !o.isMovable() {

@@ -77,7 +77,11 @@ func (p *plan) findBestMove(from *node) (best candidateMove) {
 
 	// A larger piece would leave the donor further below shedTo than it is above it now.
 	maxLoad := 2 * (from.projected.ratioTo(from.fair) - shedTo)
-	loanCost := 0.002 * float64(p.targets) / float64(len(p.nodes)) // the overhead of a loan, in moved targets
+
+	// The number of loans is limited, so each one costs as much as moving 1/500 of a node's targets.
+	// That favours few large pieces over many small ones.
+	loanCost := 0.002 * float64(p.targets) / float64(len(p.nodes))
+
 	penalty := loadPenalty(from.projected, from.fair)
 	most := 0.0 // the gain of best
 

@@ -19,7 +19,8 @@ import (
 
 // The silence after which a connection is pinged, and the time after which an unused one is closed.
 // A node of a large cluster holds packet connections to many peers, so they are pinged rarely. A
-// probe whose packet is lost is repeated over a stream.
+// probe whose packet is lost is repeated over a stream, so a dead connection for streams must be
+// noticed within one interval of the probes.
 const (
 	packetPing = 12 * time.Second
 	packetIdle = 22 * time.Second

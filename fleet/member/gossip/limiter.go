@@ -34,7 +34,8 @@ type clientState struct {
 	at     time.Time // of the last refill
 }
 
-// maxClients is the number of tracked addresses at which idle ones are evicted.
+// maxClients is the number of tracked addresses at which idle ones are evicted. It bounds the memory
+// that clients with changing addresses can occupy.
 const maxClients = 1024
 
 // acquire decides whether to admit a request. The caller must call release for an admitted one.

@@ -32,9 +32,12 @@ const (
 	sendTimeout = 5 * time.Second
 	dialTimeout = 2 * time.Second // connection and TLS handshake, each
 
-	bodyTimeout = 10 * time.Second // for the frames of a message, and for memberlist to accept a stream
-	maxMessages = 1024             // concurrent requests with packets
-	maxSenders  = 128              // the same from one address
+	// bodyTimeout limits the wait for the frames of a message, and for memberlist to accept a stream.
+	// It exceeds sendTimeout, so that it ends only requests that a healthy peer has already abandoned.
+	bodyTimeout = 10 * time.Second
+
+	maxMessages = 1024 // concurrent requests with packets
+	maxSenders  = 128  // the same from one address
 )
 
 // errGate is the error of streams while the gate is closed or the node is stale.
@@ -72,6 +75,9 @@ func (c Config) withDefaults() Config {
 	if c.MaxFrame == 0 {
 		c.MaxFrame = 20 << 20 // memberlist's limit for an exchange of state
 	}
+
+	// Each stream can make memberlist buffer a whole state. One address gets an eighth of them, so
+	// that a faulty peer leaves room for the others.
 	if c.MaxStreams == 0 {
 		c.MaxStreams = 256
 	}

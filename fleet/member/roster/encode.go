@@ -35,7 +35,7 @@ var ErrStranger = errors.New("not written by divvy")
 // MaxMetadata is the maximum size of a node's gossip metadata, in bytes. It equals memberlist.MetaMaxSize.
 const MaxMetadata = 512
 
-// Maximum lengths in bytes. Longer strings are truncated.
+// Maximum lengths in bytes. Longer strings are truncated, which bounds the size of an entry.
 const (
 	MaxName = 200           // of a node name or an address
 	MaxZone = owner.MaxZone // of a zone or a version

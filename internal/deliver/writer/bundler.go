@@ -8,7 +8,8 @@ import (
 )
 
 // Each tenant queue sends messages, often at the same time as the others. The cluster
-// buffers only a few hundred, for all components together.
+// buffers only a few hundred, for all components together. An endpoint without tenants sends few
+// messages, so the first ones of an interval do not wait for a bundle.
 const (
 	bundleInterval    = 100 * time.Millisecond
 	maxSingleMessages = 4         // in one interval

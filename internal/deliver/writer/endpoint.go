@@ -191,6 +191,8 @@ func (e *Endpoint) WaitOrdered(ctx context.Context, written time.Time) error {
 		return ctx.Err()
 	}
 
+	// A record that has left the queue may be at a peer instead of the receiver. The period is longer
+	// than relayBackoff, so that one failed round does not end it.
 	if time.Since(e.lastHandover.Load()) < 2*relayBackoff {
 		return errRelayed
 	}

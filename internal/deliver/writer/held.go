@@ -69,6 +69,7 @@ func (qs *queueSet) recoverHeld(q *queue.Log) {
 
 	if len(recs) > 0 {
 		// A write time before a barrier of the same queue could make two nodes wait for each other.
+		// The latest times are at the end of the queue, so reading its last MiB is enough.
 		written := recs[0].Written
 		q.Last(1<<20, func(rec queue.Record) { written = max(written, rec.Written) })
 		for i := range recs {

@@ -157,6 +157,8 @@ func (n *Node) sealQueues() {
 func (n *Node) chooseSendPeriod() int64 {
 	// perPeer limits a node to about 50 requests a second, as far as the delay allows.
 	const perPeer, shortest = 20, 50
+
+	// Fewer and larger requests cost less CPU time. A quarter of the delay leaves three quarters for retries.
 	wanted := max(1000, n.delay/6, perPeer*int64(len(n.peers)))
 	return min(wanted, max(n.delay/4, shortest))
 }

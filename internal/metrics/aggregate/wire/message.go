@@ -178,6 +178,7 @@ func EncodeFile(savedAt int64, parts []Part) []byte {
 // EncodeFileChunks is like EncodeFile, and returns consecutive chunks of the file. The data of a
 // large part is a chunk of its own, and is not copied.
 func EncodeFileChunks(savedAt int64, parts []Part) (chunks [][]byte) {
+	// Each chunk costs a write, so small parts are cheaper to copy.
 	const largeBytes = 8 << 10
 
 	b := binary.AppendVarint([]byte{version}, savedAt)
