@@ -86,12 +86,12 @@ func (c *senderControl) runSenders(ctx context.Context) {
 		start = startLanes
 		select {
 		case s = <-c.suspensions:
-			c.finishRequests()
+			c.client.gate.closeAndWait(c.findCancelAge())
 		case start = <-d.restarts:
 			if start == startLanes {
 				c.lanesUntil = time.Now().Add(laneTrialTime)
 			}
-			haveEnded := c.finishRequests()
+			haveEnded := c.finishRequests(start)
 			mayRepeat = !haveEnded || c.client.load.retrying.Load() > 0
 		case <-c.interrupts:
 		case <-ctx.Done():
@@ -147,9 +147,17 @@ func (d *dispatcher) start(ctx context.Context, start dispatchStart) (stop func(
 	}
 }
 
-// finishRequests closes the gate and waits for the requests in progress. It reports whether all
-// have ended in time.
-func (c *senderControl) finishRequests() bool {
-	cancelAge := min(max(2*c.client.latency(), minCancelAge), maxCancelAge)
-	return c.client.gate.closeAndWait(cancelAge)
+// finishRequests closes the gate and waits for the requests in progress, before a dispatcher with
+// the first step next starts. It reports whether all have ended in time.
+func (c *senderControl) finishRequests(next dispatchStart) bool {
+	// A catch-up begins when a healthy receiver has become slow. The known latency is then too low,
+	// and the receiver would store the cancelled requests.
+	if next == startCatchUp {
+		return c.client.gate.closeAndWait(maxCancelAge)
+	}
+	return c.client.gate.closeAndWait(c.findCancelAge())
+}
+
+func (c *senderControl) findCancelAge() time.Duration {
+	return min(max(2*c.client.latency(), minCancelAge), maxCancelAge)
 }

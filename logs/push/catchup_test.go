@@ -57,6 +57,51 @@ func TestBacklogIsSentConcurrentlyToAReceiverThatHasBecomeSlow(t *testing.T) {
 	})
 }
 
+// The first response starts the catch-up, while the other lanes still wait for theirs. The receiver
+// stores a cancelled request too.
+func TestStartOfACatchUpRepeatsNoSlowRequest(t *testing.T) {
+	const streams, lines = 40, 60
+	synctest.Test(t, func(t *testing.T) {
+		fx := newFixture(t, func(c *Config) {
+			c.Drain = 0
+			c.Endpoints[0].BatchBytes = 4096
+		})
+		defer fx.close()
+
+		// The outage includes the stop, which would otherwise interrupt a request of its own.
+		fx.setIntercept(func(w http.ResponseWriter, _ []byte) bool {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return true
+		})
+		fx.buildBacklog(streams, lines)
+		fx.stop()
+		synctest.Wait()
+
+		start := time.Now()
+		var firstRequests atomic.Int64
+		fx.setIntercept(func(http.ResponseWriter, []byte) bool {
+			latency := 500 * time.Millisecond
+			if time.Since(start) < latency && firstRequests.Add(1) > 1 {
+				latency = 9 * time.Second // within the timeout
+			}
+
+			time.Sleep(latency)
+			return false
+		})
+
+		fx.start()
+		time.Sleep(20 * time.Second)
+
+		if firstRequests.Load() < 2 {
+			t.Fatal("no request was slow")
+		}
+		if n := fx.Duplicates(); n > 0 {
+			t.Errorf("%d lines have arrived twice", n)
+		}
+		fx.checkOrder(streams, lines)
+	})
+}
+
 // Each stream needs several requests for one window, and the stop comes between them.
 func TestStopDuringACatchUpRepeatsNoAcceptedRequest(t *testing.T) {
 	const streams, lines = 4, 200
