@@ -66,8 +66,14 @@ soak-slots: .cache/ci programs $(DEMO_PROGRAM) ## the tests that count slots, wi
 	@$(LONG_E2E) -run Overloaded
 	@$(LONG_E2E) -run 'Kubernetes.*Slot' -at-once 8 -api-outage 2m
 
+# These tests run one after the other, so with them soak would exceed its hour on a slow machine.
+INPUTS = EveryPlantedSecret|EveryValidExtremeValue
+
+soak-inputs: .cache/ci build ## every component with extreme arguments, and with secrets while its server fails
+	@$(LONG_E2E) -run '$(INPUTS)' -at-once 8
+
 soak: .cache/ci package programs .cache/otelcol ## make e2e with outages of ten minutes, and more kills and reloads
-	@$(LONG_E2E) -skip 'Slot|Kubernetes|Debian|Ageing|ContribCollector|$(WITH_RELEASES)' -image='$(IMAGE)' -at-once 8 -outage 10m -soak 10m -kills 50 -reloads 200
+	@$(LONG_E2E) -skip '$(INPUTS)|Slot|Kubernetes|Debian|Ageing|ContribCollector|$(WITH_RELEASES)' -image='$(IMAGE)' -at-once 8 -outage 10m -soak 10m -kills 50 -reloads 200
 
 soak-kube: .cache/ci programs .cache/kube-state-metrics ## make kube with long faults, and the comparison with kube-state-metrics
 	@$(LONG_E2E) -run Kubernetes -skip 'Slot|$(WITH_RELEASES)' -at-once 12 -long-trouble

@@ -30,6 +30,7 @@ jobs:
           - old-releases
           - latency
           - soak-slots
+          - soak-inputs
           - soak
           - soak-kube
           - ageing
