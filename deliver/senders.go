@@ -10,7 +10,8 @@ import (
 )
 
 // The age at which a change of the senders cancels a request is twice the receiver's latency,
-// within these bounds. A cancelled request may arrive twice.
+// within these bounds. A cancelled request may arrive twice. The start of a catch-up always uses the
+// upper bound, which is the default timeout of loki.write.
 const (
 	minCancelAge = 3 * time.Second
 	maxCancelAge = 10 * time.Second
