@@ -60,46 +60,91 @@ func TestBacklogIsSentConcurrentlyToAReceiverThatHasBecomeSlow(t *testing.T) {
 // The first response starts the catch-up, while the other lanes still wait for theirs. The receiver
 // stores a cancelled request too.
 func TestStartOfACatchUpRepeatsNoSlowRequest(t *testing.T) {
-	const streams, lines = 40, 60
 	synctest.Test(t, func(t *testing.T) {
-		fx := newFixture(t, func(c *Config) {
-			c.Drain = 0
-			c.Endpoints[0].BatchBytes = 4096
-		})
+		fx := startCatchUpWithSlowRequests(t, 9*time.Second)
 		defer fx.close()
 
-		// The outage includes the stop, which would otherwise interrupt a request of its own.
-		fx.setIntercept(func(w http.ResponseWriter, _ []byte) bool {
-			w.WriteHeader(http.StatusServiceUnavailable)
-			return true
-		})
-		fx.buildBacklog(streams, lines)
-		fx.stop()
-		synctest.Wait()
+		time.Sleep(18 * time.Second)
 
-		start := time.Now()
-		var firstRequests atomic.Int64
-		fx.setIntercept(func(http.ResponseWriter, []byte) bool {
-			latency := 500 * time.Millisecond
-			if time.Since(start) < latency && firstRequests.Add(1) > 1 {
-				latency = 9 * time.Second // within the timeout
-			}
-
-			time.Sleep(latency)
-			return false
-		})
-
-		fx.start()
-		time.Sleep(20 * time.Second)
-
-		if firstRequests.Load() < 2 {
-			t.Fatal("no request was slow")
-		}
 		if n := fx.Duplicates(); n > 0 {
 			t.Errorf("%d lines have arrived twice", n)
 		}
-		fx.checkOrder(streams, lines)
+		fx.checkOrder(slowStartStreams, slowStartLines)
 	})
+}
+
+func TestHangingRequestsDelayACatchUpByLessThanTheirTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fx := startCatchUpWithSlowRequests(t, time.Hour)
+		defer fx.close()
+
+		time.Sleep(18 * time.Second)
+
+		fx.checkOrder(slowStartStreams, slowStartLines)
+	})
+}
+
+func TestStopDoesNotWaitForTheStartOfACatchUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fx := startCatchUpWithSlowRequests(t, time.Hour)
+		defer fx.close()
+
+		start := time.Now()
+		fx.stop()
+		if took := time.Since(start); took > time.Second {
+			t.Errorf("the stop took %s; want at most a second", took)
+		}
+
+		fx.start()
+		time.Sleep(20 * time.Second)
+		fx.checkOrder(slowStartStreams, slowStartLines)
+	})
+}
+
+// The size of the backlog of startCatchUpWithSlowRequests.
+const slowStartStreams, slowStartLines = 40, 60
+
+// startCatchUpWithSlowRequests returns a writer that started with a backlog 2 s ago. All but one of
+// its first requests take slowLatency, so the catch-up still waits for them.
+func startCatchUpWithSlowRequests(t *testing.T, slowLatency time.Duration) *fixture {
+	fx := newFixture(t, func(c *Config) {
+		c.Drain = 0
+		c.Endpoints[0].BatchBytes = 4096
+		c.Endpoints[0].Timeout = time.Minute
+	})
+
+	// The outage includes the stop, which would otherwise interrupt a request of its own.
+	fx.setIntercept(func(w http.ResponseWriter, _ []byte) bool {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		return true
+	})
+	fx.buildBacklog(slowStartStreams, slowStartLines)
+	fx.stop()
+	synctest.Wait()
+
+	start := time.Now()
+	var firstRequests atomic.Int64
+	fx.setIntercept(func(http.ResponseWriter, []byte) bool {
+		latency := 500 * time.Millisecond
+		if time.Since(start) < latency && firstRequests.Add(1) > 1 {
+			latency = slowLatency
+		}
+
+		select {
+		case <-time.After(latency):
+			return false
+		case <-t.Context().Done():
+			return true
+		}
+	})
+
+	fx.start()
+	time.Sleep(2 * time.Second)
+
+	if firstRequests.Load() < 2 {
+		t.Error("no request was slow")
+	}
+	return fx
 }
 
 // Each stream needs several requests for one window, and the stop comes between them.
